@@ -136,7 +136,8 @@ func (r *vectorReader) offer(in *vector.Input) error {
 	}
 
 	for _, proof := range file.Proofs {
-		if proof.Kind == evidence.KindNationalLists { // a registry learns of such a fork from the list itself
+		// A registry learns of a fork of the national list from the rival list itself.
+		if proof.Kind == evidence.KindNationalLists && r.View().National != nil {
 			_, err = proof.Verify(r.inForce())
 		} else {
 			err = r.AcceptProof(ctx, proof)

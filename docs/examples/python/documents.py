@@ -4,6 +4,7 @@ evidence file, receipts.
 
 import re
 
+import member_forms
 import sm2
 from certificates import canonical_name, certificate
 from encoding import (
@@ -18,7 +19,6 @@ from encoding import (
     digest,
     distinct,
     extensions,
-    non_empty_string,
     matching,
     require,
     number,
@@ -123,7 +123,7 @@ ENTRY = record(
         "api?": record(
             {"urls": array(address("https?", path=False, limit=256), 1, 64), "cas?": array(binary(1, 4096), 1, 16)}
         ),
-        "codeStarts?": array(any_object, 1, 32),
+        "codeStarts?": member_forms.CODE_STARTS,
     }
 )
 REVOCATION_REASONS = {  # N4, with their meanings in V13
@@ -166,8 +166,8 @@ NATIONAL_LIST = versioned(
         "provinces": _ascending(ENTRY, "code", 256),
         "policy": record({"clocks": CLOCKS, "skew": number(1, 3600), "formatVersion": number(1, 1000)}),
         "revokedCertificates?": array(SERIES, 1, 128),
-        "outsideCodes?": array(any_object, 1, 32),
-        "catalogue?": array(any_object, 1, 2048),
+        "outsideCodes?": member_forms.OUTSIDE_CODES,
+        "catalogue?": member_forms.CATALOGUE,
         **EXTENSIONS,
     }
 )
@@ -271,7 +271,7 @@ ANCHOR = record(
         "statusCoverage": record(
             {"kind": one_of("log", "none"), "since?": time, "interval?": number(3, 2678400), "positiveSince?": time}
         ),
-        "crls?": unique(non_empty_string, 1, 8),
+        "crls?": member_forms.CRL_ADDRESSES,
     }
 )
 TRUST_LIST = versioned(
@@ -292,8 +292,8 @@ TRUST_LIST = versioned(
         "approvalAbove?": number(1, 2**32 - 1),
         "openedTypes?": unique(credential_type, 1, 4096),
         "completeTypes?": unique(credential_type, 1, 4096),
-        "counter?": array(record({"type": credential_type, "fields": array(lambda value: value)}), 1, 4096),
-        "codes?": array(any_object, 1, 32),
+        "counter?": member_forms.COUNTER,
+        "codes?": member_forms.CODES,
         **EXTENSIONS,
     }
 )

@@ -185,7 +185,6 @@ def digest(value):
 
 time = constrained(any_time, lambda seconds: seconds > 0, "a time after 1970")
 string = matching(".*")
-non_empty_string = matching(".+")
 any_object = validator(lambda value: type(value) is dict, "an object")
 province = matching(r"[1-9]\d0000")
 anchor_id = matching(r"[a-z0-9.-]{1,64}")

@@ -25,7 +25,7 @@ class ProvinceState:
     def head_of(self, entry):
         return self.head if self.head and self.head.epoch == entry.epoch else None
 
-    def truncate(self, state):
+    def truncate(self, state, is_compromise=False):
         """Truncates the log to `state`, or clears it if it does not match that state (H9)."""
         keep = (
             state.size
@@ -33,14 +33,14 @@ class ProvinceState:
             else 0
         )
         if self.trust:
-            self.removed += statuslog.void_if_removed(self.leaves, keep, self.trust)
+            self.removed = statuslog.void_after_removal(self.leaves, keep, self.trust, self.removed, is_compromise)
 
         del self.leaves[keep:]
         self.equivocated = False
 
     def roll_back_to(self, compromised):
         """Discards the data that follows the last trusted head of a compromised province (H9)."""
-        self.truncate(compromised.log)
+        self.truncate(compromised.log, is_compromise=True)
         if self.trust and self.trust.digest != compromised.trustList:
             self.trust, self.subject_keys = None, set()  # L11
 

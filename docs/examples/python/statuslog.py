@@ -226,8 +226,8 @@ def state_of(history, void, valid_at):
     # L12: the last event of each such subject
     too_long = {e.subject: e for e in history if counts[e.subject] > LONGEST_HISTORY}
     events = [e for e in history if e.effective <= valid_at and too_long.get(e.subject, e) is e]  # L5
-    corrected = {e.corrects for e in events if e.corrects and e.corrects < e.place}  # L6
-    events = [e for e in events if e.place not in corrected or e.subject in too_long]
+    corrected = {(e.subject, e.corrects) for e in events if e.corrects and e.corrects < e.place}  # L6
+    events = [e for e in events if (e.subject, e.place) not in corrected or e.subject in too_long]
     if final := [e for e in events if e.status in FINAL]:  # L7
         first = min(final, key=lambda e: e.effective)
         compromised = first.kind in ("certificate", "seal") and any(e.status == "revoked" for e in final)
@@ -323,8 +323,10 @@ class Log:
         return state_of(*self.events(authority, kind, subjects), valid_at)
 
 
-def void_if_removed(leaves, keep, trust):
-    """L10, second case: the events that become void when the log is cut to `keep` leaves."""
+def void_after_removal(leaves, keep, trust, removed, is_compromise):
+    """Returns the removed events that are void once the log is truncated to `keep` leaves (L10).
+    `removed` holds those of earlier truncations.
+    """
     log, listed = Log(leaves, trust, ()), {sm3(k.key): k.key for k in trust.status_keys}
     signed = [
         leaf
@@ -332,15 +334,17 @@ def void_if_removed(leaves, keep, trust):
         if leaf.batch.province == trust.province and leaf.signed.signed_by(listed.get(leaf.signed.header.kid, b""))
     ]
 
-    def is_lifted(event):
-        return any(
-            e.place > event.place and (e.corrects == event.place or event.status not in FINAL and settles(e, event))
-            for e in log.history(*event.history)
+    def lifts(event, void):
+        return event.history == void.history and (
+            event.corrects == void.place or void.status not in FINAL and settles(event, void)
         )
 
-    return [
-        SimpleNamespace(**vars(event) | {"source": None})
-        for leaf in signed
-        for event in leaf.batch.events
-        if can_be_void(event) and not is_lifted(event)
-    ]
+    removed = list(removed)
+    for event in (event for leaf in signed for event in leaf.batch.events):
+        if not is_compromise and event in log.history(*event.history):
+            removed = [void for void in removed if not lifts(event, void)]
+
+        if can_be_void(event):
+            removed.append(SimpleNamespace(**vars(event) | {"source": None}))
+
+    return removed

@@ -131,13 +131,13 @@ class Verification:
         if not signers or province.rejection(anchor):
             return []
 
-        cas = [*province.cas, *self.national.roots]
+        cas = [*province.path_cas, *self.national.roots]
         renewals = [ca for ca in cas if (ca.subject, ca.key) == (anchor_cert.subject, anchor_cert.key)]
         return [
             path
             for signer in signers
             for lower in paths([signer], embedded_certs[1:], [anchor_cert, *renewals])
-            for path in paths(lower, province.cas, self.national.roots)
+            for path in paths(lower, province.path_cas, self.national.roots)
         ]
 
     def in_force(self, path):

@@ -64,6 +64,16 @@ class Province:
             if c and c.is_ca and c.algorithm in self.entry.algorithms
         ]
 
+    @cached_property
+    def path_cas(self):
+        """V5: the CAs in the first paths (T8) of the anchors that count."""
+        first_paths = [
+            min(paths([certificate_of(anchor)], self.cas, self.national.roots), key=len)
+            for anchor in self.anchors.values()
+            if not self.rejection(anchor)
+        ]
+        return [cert for path in first_paths for cert in path if cert.is_ca]
+
     def rejection(self, anchor):
         """T6 to T8: the code with which an anchor is rejected, or None if it counts."""
         cert, entry = certificate_of(anchor), self.entry

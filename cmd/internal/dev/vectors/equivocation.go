@@ -63,6 +63,14 @@ func contradictingHeads() []definition {
 		conflictCase("E1-other-root", "The next head pins another root at the same size.", set("log.root", someDigest)),
 		conflictCase("E1-earlier-with-larger-log", "A head with a lower sequence pins a larger log.",
 			set("sequence", 1), set("log.size", 2), set("log.root", someDigest)),
+		passes("H5-again-after-equivocation", "After an equivocation, the accepted head is accepted again.",
+			func(w *world) {
+				w.offerNational(accepted)
+				acceptedHead := w.offerHead(accepted)
+				w.contradictHead()
+				w.offerSignedHead(accepted, acceptedHead)
+				w.wantStanding("equivocating")
+			}),
 		refused(
 			"E1-further-head",
 			"After an equivocation, a head that continues the accepted one is refused.",
@@ -225,6 +233,16 @@ func equivocationProofs() []definition {
 			w.wantStanding("fresh")
 		}),
 		listsCase(accepted, "E3-national-lists", "Two national lists 2 meet the thresholds.", otherOperator),
+		refused("E3-no-national-list", "A proof about national lists reaches a reader that has none.", func(w *world) {
+			pinnedList := w.signNational()
+			w.vector.Pin = pinnedList.digest
+			w.offerEvidence(trust.NotReady, []evidence.Proof{{
+				Kind: evidence.KindNationalLists,
+				A:    pinnedList.raw,
+				B:    w.signNational(otherOperator).raw,
+			}})
+			w.wantUnavailable()
+		}),
 		listsCase(malformed, "E3-same-national-list", "Two envelopes have the same national list.",
 			signedByNational(1, 2)),
 		listsCase(trust.ThresholdMissed, "E3-unsigned-national-list",

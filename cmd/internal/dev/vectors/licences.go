@@ -200,7 +200,41 @@ func showVersion(version int, statuses ...statuslog.Status) func(*scenario) {
 }
 
 func licenceIdentifiers() []definition {
+	// withFileOfVersion2 revokes version 1, and fixes the subject of version 2 for a file.
+	withFileOfVersion2 := func(shownVersion int) func(*scenario) {
+		return func(s *scenario) {
+			showVersion(shownVersion, statusRevoked)(s)
+			id := versionedID(defaultAuthority, 2)
+			e := identifierEvent(newSubjectKey, id, statusValid, statuslog.MinEffectiveTime)
+			e.SourceStatusCode = "of-file"
+			s.log(e)
+		}
+	}
+
 	return []definition{
+		passes("V11-of-file", "Version 2 has only an of-file event, and version 1 is revoked.",
+			wantValid(withFileOfVersion2(2))),
+		passes("V11-lower-of-file",
+			"Version 3 has no event, version 2 has only an of-file event, and version 1 is revoked.",
+			wantValid(withFileOfVersion2(3))),
+		passes("V11-lower-earliest-void",
+			"Version 2 has no event. Version 1 has a void cancellation, followed by a void revocation.",
+			wantValid(func(s *scenario) {
+				showVersion(2)(s)
+				for _, status := range []statuslog.Status{statusCancelled, statusRevoked} {
+					e := identifierEvent(newSubjectKey, defaultIdentifier, status, onDay(8))
+					s.logWithKey(key("stranger"), nil, e)
+				}
+			})),
+		passes("L11-check-character",
+			"Version 1 is revoked. The identifier of version 2 has a wrong check character, so it has no lower versions.",
+			wantValid(func(s *scenario) {
+				id := versionedID(defaultAuthority, 2)
+				checkIndex := len(id) - 1
+				s.shareSubjectKey()
+				s.addIdentifier(id[:checkIndex] + defaultIdentifier[checkIndex:])
+				s.log(identifierEvent(newSubjectKey, defaultIdentifier, statusRevoked, onDay(8)))
+			})),
 		refused("V11-lower-suspended", "Version 2 has no event, and version 1 is suspended.",
 			wantUnknown("status-unknown", showVersion(2, statuslog.StatusSuspended))),
 		refused("V11-lower-rescinded", "Version 2 has no event, and version 1 is rescinded.",

@@ -33,6 +33,7 @@ func definitions() []definition {
 		certificateVectors(),
 		nationalListVectors(),
 		trustListVectors(),
+		frozenMemberVectors(),
 		headVectors(),
 		equivocationVectors(),
 		batchVectors(),

@@ -64,6 +64,16 @@ func compromise(c national.Compromise) edit {
 	return combine(newPeriod(national.Suspended, start), setEntry("compromised", c))
 }
 
+// withRootCount adds roots to a national list until it has count of them.
+func withRootCount(count int) edit {
+	return editValue(func(l *national.List) {
+		for len(l.Roots) < count {
+			name := fmt.Sprint("root ", len(l.Roots))
+			l.Roots = append(l.Roots, memoize(name, sm2Party(name).rootCert))
+		}
+	})
+}
+
 func inEpoch(epoch int, log national.LogState) edit {
 	return combine(setEntry("epoch", epoch), setEntry("logState", log))
 }
@@ -99,6 +109,8 @@ func nationalForms() []definition {
 			w.offerNational(accepted, drop("provinces.0"), drop("roots.0"))
 			w.wantUnavailable()
 		}),
+		firstNational(accepted, "N1-64-roots", "A list has 64 roots.", withRootCount(64)),
+		firstNational(malformed, "N1-65-roots", "A list has 65 roots.", withRootCount(65)),
 		firstNational(malformed, "N1-skew-too-large", "The skew is 3,601.", set("policy.skew", 3601)),
 		firstNational(malformed, "N1-grace-too-long", "The grace of an entry is 31,622,401.",
 			setEntry("clocks", national.Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 31622401})),

@@ -67,6 +67,14 @@ func certificateStates() []definition {
 			wantNote(endedLater, withStatus(statuslog.StatusSuperseded, afterIssue))),
 		passes("V13-before-suspension", "The requested time is before the certificate's suspension.",
 			wantValid(queryBefore(statusSuspended))),
+		passes("V13-revocation-not-effective", "The certificate's revocation takes effect a second after now.",
+			wantValid(withStatus(statusRevoked, start+1))),
+		refused("V13-revocation-replaces-final",
+			"The certificate was superseded before the requested time, and revoked after it.",
+			wantUnknown(unconfirmed, func(s *scenario) {
+				withStatus(statuslog.StatusSuperseded, afterIssue)(s)
+				queryBefore(statusRevoked)(s)
+			})),
 		refused("V13-revoked", "The certificate is revoked from the time of issue.",
 			wantInvalid(revoked, withStatus(statusRevoked, timeOfIssue))),
 		refused("V13-revoked-later", "The certificate was revoked a second after the time of issue.",

@@ -33,6 +33,7 @@ func signerVectors() []definition {
 		coveredSigners(),
 		uncoveredSigners(),
 		signerChains(),
+		pathChoices(),
 		anchorStandings(),
 		provinceStandings(),
 		compromisedKeys(),
@@ -117,6 +118,8 @@ func issuerSignatures() []definition {
 		),
 		refused("V2-carried-issuer-no-ca", "A carried certificate between the signer and the anchor is no CA.",
 			wantUnknown("issuer-in-doubt", carryIssuerWith())),
+		refused("V2-carried-issuer-key-usage", "The key usage of a carried CA has only digitalSignature.",
+			wantUnknown("issuer-in-doubt", carryIssuerWith(basicCA(), extension(15, true, []byte{3, 2, 7, 0x80})))),
 		refused("V2-carried-issuer-unknown-critical",
 			"A carried CA between the signer and the anchor has an unknown critical extension.",
 			wantUnknown("issuer-in-doubt", carryIssuerWith(basicCA(), unknownExtension(true)))),
@@ -161,6 +164,21 @@ func coveredSigners() []definition {
 			}))),
 		refused("V3-empty-subjects", "The anchor has issued the carried certificate, and its subjects are empty.",
 			wantUnknown("issuer-in-doubt", signedByClerk(func(*certs.Certificate) []string { return nil }))),
+		refused("V3-signer-is-ca", "The subjects name the carried certificate, but it is a CA.",
+			wantUnknown("issuer-not-enrolled", func(s *scenario) {
+				template := certs.Template{
+					CommonName:       "signer",
+					OrganizationCode: defaultAuthority,
+					IsCA:             true,
+					KeyUsage:         certs.KeyCertSign | certs.DigitalSignature,
+				}
+				s.setSigner(key("signer"), s.useCAAnchor(s.Root).Certify(template, key("signer").Public()))
+			})),
+		refused("V3-rejected-lists-nobody", "An unlisted key claims an authority that has only a rejected anchor.",
+			wantUnknown("issuer-not-enrolled", func(s *scenario) {
+				s.useUnlistedIssuer()
+				s.addAnchor("rejected", unlistedAuthority, selfSignedCert(certs.Template{CommonName: "other"}, key("other")))
+			})),
 		refused("V3-ca-not-among-subjects", "A CA with empty subjects signs the code itself.",
 			wantUnknown("issuer-in-doubt", signedByCA())),
 	}

@@ -128,6 +128,13 @@ func correctedEvents() []definition {
 			wantStateAt(0, "revoked",
 				onDay(5), revocation,
 				asCorrection(0, eventAbout(statuslog.KindCredential, anotherSubject, statusValid, onDay(8))))),
+		refused("L6-other-subject-key", "The correction names the same licence's event under a different subject key.",
+			func(w *world) {
+				w.log(identifierEvent(oldSubjectKey, defaultIdentifier, statusRevoked, onDay(5)))
+				w.log(asCorrection(0, identifierEvent(newSubjectKey, defaultIdentifier, statusValid, onDay(8))))
+				w.offerDefaultsWith(withSubjectKeys(newSubjectKey, oldSubjectKey))
+				w.wantIdentifier(defaultIdentifier, "revoked", onDay(5), oldSubjectKey, newSubjectKey)
+			}),
 		refused("L6-one-of-two", "A correction reverses the first of two final events.",
 			wantStateAt(onDay(9), "cancelled",
 				onDay(6), revocation, dayEvent(statusCancelled, 6), asCorrection(0, dayEvent(statusValid, 8)))),
@@ -424,6 +431,34 @@ func voidEvents() []definition {
 			voidRevocation(oneEvent(statusSuspended, 1), nil, 0, "suspended", onDay(1))),
 		refused("L10-removed", "A new epoch removes a revocation.",
 			removeEvents(nil, "in-doubt", onDay(5), revocation)),
+		refused("L10-batch-number", "A revocation is in a batch that repeats the number of the previous batch.",
+			func(w *world) {
+				w.log(dayEvent(statusValid, 1))
+				w.logWithKey(w.StatusKey(), withNumber(1), revocation)
+				wantStateAt(0, "in-doubt", onDay(5))(w)
+			}),
+		refused("L10-compromise-lifts-nothing", "A compromise removes a revocation together with its correction.",
+			func(w *world) {
+				w.offerNational(accepted)
+				pinnedHead, pinned := w.signPinnedHead()
+				w.offerSignedHead(accepted, pinnedHead)
+				w.log(revocation)
+				w.log(asCorrection(0, dayEvent(statusValid, 8)))
+				w.offerHead(accepted)
+
+				w.offerNational(accepted, compromise(pinned))
+				w.truncateLog(0)
+				w.offerSignedHead(accepted, pinnedHead)
+				w.wantStatus("in-doubt", onDay(5), "suspended")
+			}),
+		passes("L10-lifted-in-later-epoch",
+			"Epoch 2 removes a suspension, and epoch 3 removes the valid event that settled it.",
+			removeEvents(func(w *world) {
+				w.log(dayEvent(statusValid, 8))
+				w.offerHead(accepted)
+				w.truncateLog(0)
+				w.offerNational(accepted, inEpoch(3, w.logState()))
+			}, vector.None, 0, dayEvent(statusSuspended, 5))),
 		refused("L10-removed-final",
 			"A new epoch removes a revocation, and a later valid event that was no correction.",
 			removeEvents(nil, "in-doubt", onDay(5), revocation, dayEvent(statusValid, 8))),
