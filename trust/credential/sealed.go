@@ -122,18 +122,20 @@ const (
 	// The certificate had expired or is for a different use, but the list names this exact
 	// certificate.
 	KeyUnusual
-	KeyUndecided // no anchor covers it, or its status is unknown
-	KeyLapsed    // the certificate was not in force, or is for a different use
-	KeyBarred    // the certificate or a CA above it was revoked, the key stolen, or the anchor withdrawn
+	KeyCRLUnavailable // the only problem is that a CRL is missing or past its grace period
+	KeyUndecided      // no anchor covers it, or its status is unknown
+	KeyLapsed         // the certificate was not in force, or is for a different use
+	KeyBarred         // the certificate or a CA above it was revoked, the key stolen, or the anchor withdrawn
 )
 
 // MakerFinding returns the finding for a seal's maker with this key status, or "".
 func (s KeyStatus) MakerFinding() SealCode {
 	return [...]SealCode{
-		KeyUnusual:   SealMakerUnusual,
-		KeyUndecided: SealUndecided,
-		KeyLapsed:    SealMakerLapse,
-		KeyBarred:    SealMakerRevoked,
+		KeyUnusual:        SealMakerUnusual,
+		KeyCRLUnavailable: SealMakerCRLUnavailable,
+		KeyUndecided:      SealUndecided,
+		KeyLapsed:         SealMakerLapse,
+		KeyBarred:         SealMakerRevoked,
 	}[s]
 }
 
@@ -189,6 +191,8 @@ const (
 	AlgorithmWeak SealCode = "algorithm-weak"
 	// Undecided: the seal maker cannot be checked.
 	SealUndecided SealCode = "seal-undecided"
+	// Undecided: the maker's key is KeyCRLUnavailable.
+	SealMakerCRLUnavailable SealCode = "seal-maker-crl-unavailable"
 	// Passes with a note: the timestamp sets the signing time.
 	Timestamped SealCode = "time-stamped"
 	// Passes with a note: the timestamp is malformed or untrusted.
@@ -201,6 +205,8 @@ const (
 	OtherSignatureRevoked SealCode = "other-signature-revoked"
 	// Undecided: another signature in the document is undecided.
 	OtherSignatureOpen SealCode = "other-signature-open"
+	// Undecided: the only problem with another signature is a key that is KeyCRLUnavailable.
+	OtherSignatureCRLUnavailable SealCode = "other-signature-crl-unavailable"
 )
 
 // A SealFinding is a result of CheckSeals.

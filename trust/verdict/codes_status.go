@@ -1,5 +1,7 @@
 package verdict
 
+import "github.com/hutong-project/hutong/trust/credential"
+
 // The codes of step 8, status.
 var (
 	CredentialRevoked = defineCode("credential-revoked", Failed, "证照已被吊销", "The credential has been revoked.",
@@ -111,6 +113,16 @@ var (
 		"The issuing province has not yet obtained the CA's revocation list. This is not the holder's fault.")
 	CRLPastGrace = crlUnavailable.addFinding("crl-past-grace", StepStatus, "CA 的证书吊销列表已超过宽限期，证书现状不明",
 		"The CA's latest revocation list is past its grace period, so the certificate's current status is unknown.")
+	SealMakerCRLUnavailable = crlUnavailable.addFinding(Finding(credential.SealMakerCRLUnavailable), StepFormat,
+		"尚未取得制章者的 CA 的证书吊销列表，或该列表已超过宽限期，与持证人无关",
+		"The revocation list of the seal maker's CA is missing or past its grace period. This is not the holder's fault.")
+	OtherSignatureCRLUnavailable = crlUnavailable.addFinding(Finding(credential.OtherSignatureCRLUnavailable),
+		StepFormat, "尚未取得核验文件中其他签名所需的证书吊销列表，或该列表已超过宽限期，与持证人无关",
+		"A revocation list that is needed for another signature in the file is missing or past its grace period. This is not the holder's fault.")
+	// For a PDF, it is reported in StepStructure, in place of ChangedAfterSealing.
+	LaterSignatureCRLUnavailable = crlUnavailable.addFinding("later-signature-crl-unavailable", StepFormat,
+		"尚未取得 CA 的证书吊销列表，或该列表已超过宽限期，因此暂时无法确认签发机关的后续签名及随之加入的内容",
+		"A CA's revocation list is missing or past its grace period, so the issuer's later signature, and any content added with it, cannot be confirmed yet.")
 
 	ValidAtInFuture = defineCode(
 		"valid-at-in-future",
@@ -164,8 +176,8 @@ var (
 	CRLNotChecked = defineCode(
 		"crl-not-checked",
 		Passed,
-		"签发所用证书载有吊销列表地址，但发证省未获取该列表",
-		"The signer's certificate refers to a revocation list that the issuing province does not fetch.",
+		"签章单位或制章者的证书载有吊销列表地址，但发证省未获取该列表",
+		"The certificate of a signer or seal maker refers to a revocation list that the issuing province does not fetch.",
 		Advice{
 			"重要事项请向签发机关核实其证书未被吊销。",
 			"For important matters, ask the issuing authority whether its certificate has been revoked.",

@@ -15,7 +15,9 @@ import (
 
 // uncoveredContentFindings lists the findings against one of the issuer's signatures that a later
 // signature removes by covering more of the file.
-var uncoveredContentFindings = []Finding{ContentNotCovered, ContentAppended, OtherSignatureOpen}
+var uncoveredContentFindings = []Finding{
+	ContentNotCovered, ContentAppended, OtherSignatureOpen, OtherSignatureCRLUnavailable,
+}
 
 // judgeSignatures returns cred as covered by its issuer's last signature, and the verdict on that
 // revision.
@@ -58,6 +60,7 @@ func judgeSignatures(
 	lastVerdict := firstVerdict
 	ignoredCount := len(cred.LaterSigners)
 	var problems []string
+	var pending *pendingSignature
 	cred.WithLastIssuerSignature(func(nextRevision *credential.Credential) bool {
 		if nextRevision.Signer.KeyID() != cred.Signer.KeyID() && !j.shareAuthority(cred, nextRevision) {
 			return false
@@ -67,6 +70,14 @@ func judgeSignatures(
 		mayBeOtherIssuer := firstStatedVerdict != nil && !sameSoleIssuer(firstStatedVerdict, v)
 		firstStatedVerdict = cmp.Or(firstStatedVerdict, verdictIfStated(nextRevision, v))
 		newReasons := v.problemsNotIn(rejudgeForRange(nextRevision, *lastRevision, lastVerdict))
+		if isCRLTheOnlyProblem(newReasons) && !mayBeOtherIssuer {
+			pending = &pendingSignature{
+				verdict:   v,
+				endsPDF:   hasTrailingBytes(lastRevision) && !hasTrailingBytes(nextRevision),
+				crlDetail: newReasons[0].Detail,
+			}
+		}
+
 		if len(newReasons) > 0 {
 			problems = append(problems, string(newReasons[0].Finding))
 			return false
@@ -76,6 +87,8 @@ func judgeSignatures(
 			return false
 		}
 
+		v.copyCRLNote(lastVerdict)
+		pending = nil
 		lastRevision = nextRevision
 		lastVerdict = v
 		ignoredCount--
@@ -84,6 +97,10 @@ func judgeSignatures(
 
 	lastVerdict.mergeProblems(rejudgeForRange(lastRevision, *cred, firstVerdict).Reasons, "the first signature: %s",
 		uncoveredContentFindings...)
+	if pending != nil {
+		lastVerdict.reportPendingSignature(pending)
+	}
+
 	if ignoredCount > 0 {
 		detail := fmt.Sprintf("%d of %d later signatures", ignoredCount, len(cred.LaterSigners))
 		if len(problems) > 0 {

@@ -47,6 +47,7 @@ func (j *judgement) judgeUnderSigners(signers, allSigners []signer) *Verdict {
 		v.Credential = describeCredential(j.cred)
 		v.Evidence.NationalList = firstVerdict.Evidence.NationalList
 		v.markPassed(StepStructure)
+		v.reportCRLDisagreement(verdicts)
 		v.report(IssuersDisagree, summary.String())
 		if hasNoFileStatus(firstVerdict) {
 			v.report(FileStatusNotStated, "") // for judgeSignatures; retractFileStatusNotStated removes it

@@ -95,6 +95,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 		originalJudgement.issuedAt = issuedAt
 		for _, originalVerdict := range judgeUnderEachSigner(signers, originalJudgement.judgeOriginalSigner) {
 			v.mergeProblems(originalVerdict.Reasons, "the original's signature: %s")
+			v.copyCRLNote(originalVerdict)
 		}
 	}
 

@@ -18,11 +18,13 @@ import (
 // of judgeKeyUse.
 
 // partyKeyStatus returns the best status of a maker or a co-signer under the anchors that cover it.
+// It adds a note to v if the party's CRL is not checked under the best anchor (rule V14).
 //
 // The anchor needs its grant at the time of issue, because a seal is often older than the list. The
 // issuer's signature covers the party's signature, and so proves that the latter existed at the
 // time of issue.
 func (j *judgement) partyKeyStatus(
+	v *Verdict,
 	issuer *signer,
 	party credential.KeyUse,
 ) (bestStatus credential.KeyStatus, detail string) {
@@ -43,7 +45,7 @@ func (j *judgement) partyKeyStatus(
 
 	bestStatus = credential.KeyUndecided
 	detail = "no anchor with the role " + string(role) + " covers the certificate"
-	isCovered := false
+	var bestVerdict *Verdict
 	for anchor := range coveringAnchors(issuer.province, cert, role) {
 		partySigner := &signer{anchor: anchor, province: issuer.province, path: anchor.Path}
 		if anchor.Certificate.Digest() != cert.Digest() { // the anchor is a CA, which must have issued cert
@@ -56,22 +58,21 @@ func (j *judgement) partyKeyStatus(
 			partySigner.carriedCertCount = 1
 		}
 
-		if status, statusDetail := j.partyKeyStatusUnder(
-			partySigner,
-			issuer,
-			role,
-			signingCtx,
-			j.issuedAt,
-		); !isCovered ||
-			status < bestStatus {
+		partyVerdict := j.judgePartyUnder(partySigner, issuer, role, signingCtx, j.issuedAt)
+		status, statusDetail := worstKeyStatus(partyVerdict)
+		if bestVerdict == nil || status < bestStatus {
 			bestStatus = status
 			detail = statusDetail
-			isCovered = true
+			bestVerdict = partyVerdict
 		}
 
 		if bestStatus <= credential.KeyUnusual {
 			break
 		}
+	}
+
+	if bestVerdict != nil {
+		v.copyCRLNote(bestVerdict)
 	}
 
 	return bestStatus, detail
@@ -94,7 +95,7 @@ func (j *judgement) findTimestamper(
 		}
 
 		timestamper := &signer{anchor: a, province: issuer.province, path: a.Path}
-		status, _ := j.partyKeyStatusUnder(timestamper, issuer, list.RoleTimestamp, signingCtx, stampedAt)
+		status, _ := worstKeyStatus(j.judgePartyUnder(timestamper, issuer, list.RoleTimestamp, signingCtx, stampedAt))
 		if status == credential.KeyGood {
 			return a.Certificate
 		}
@@ -103,14 +104,14 @@ func (j *judgement) findTimestamper(
 	return nil
 }
 
-// partyKeyStatusUnder returns the status for the worst finding of judgeKeyUse about party. The
-// events of both the party's authority and the issuer's authority count.
-func (j *judgement) partyKeyStatusUnder(
+// judgePartyUnder returns the findings of judgeKeyUse about party. The events of both the party's
+// authority and the issuer's authority count.
+func (j *judgement) judgePartyUnder(
 	party, issuer *signer,
 	role list.Role,
 	signingCtx signingContext,
 	grantRequiredAt trust.Time,
-) (worstStatus credential.KeyStatus, detail string) {
+) *Verdict {
 	v := newVerdict(j.input)
 	j.judgeKeyUseUnder(v, party.anchor, &keyUse{
 		signingContext:   signingCtx,
@@ -120,6 +121,12 @@ func (j *judgement) partyKeyStatusUnder(
 		authorities:      slices.Compact([]string{party.anchor.Authority, issuer.anchor.Authority}),
 		grantRequiredAt:  grantRequiredAt,
 	})
+
+	return v
+}
+
+// worstKeyStatus returns the status for the worst finding in v, a result of judgePartyUnder.
+func worstKeyStatus(v *Verdict) (worstStatus credential.KeyStatus, detail string) {
 	for _, r := range v.Reasons {
 		status := credential.KeyGood
 		switch {
@@ -127,6 +134,8 @@ func (j *judgement) partyKeyStatusUnder(
 			status = credential.KeyUnusual
 		case r.Finding == CertificateMayNotSign || r.Finding == CertificateNotInForce:
 			status = credential.KeyLapsed
+		case r.isCRLUnavailable():
+			status = credential.KeyCRLUnavailable
 		case r.Outcome == Unknown:
 			status = credential.KeyUndecided
 		case r.Outcome == Failed:

@@ -44,6 +44,7 @@ var tables = map[string][]row{
 	"file status":        fileStatusRows,
 	"status":             statusRows,
 	"certificate status": certificateStatusRows,
+	"CRL reasons":        crlReasonRows(),
 	"paths":              pathRows,
 	"revoked CAs":        revokedCARows,
 	"recertified CAs":    recertifiedRows(),

@@ -12,7 +12,12 @@ import (
 // judgeSeals is step 6 for a sealed document.
 func (j *judgement) judgeSeals(v *Verdict, issuer *signer) {
 	v.markPassed(StepFormat)
-	for _, f := range j.cred.SealedDocument.CheckSeals(j.sealTrust(issuer)) {
+	sealTrust := j.sealTrust(issuer)
+	sealTrust.JudgeKey = func(k credential.KeyUse) (credential.KeyStatus, string) {
+		return j.partyKeyStatus(v, issuer, k)
+	}
+
+	for _, f := range j.cred.SealedDocument.CheckSeals(sealTrust) {
 		v.report(Finding(f.Code), f.Detail)
 	}
 }
@@ -21,7 +26,7 @@ func (j *judgement) judgeSeals(v *Verdict, issuer *signer) {
 // and the seal of a printout.
 func (j *judgement) judgeNamedSealMakers(v *Verdict, issuer *signer) {
 	for _, seal := range j.cred.Seals {
-		status, detail := j.partyKeyStatus(issuer, credential.KeyUse{
+		status, detail := j.partyKeyStatus(v, issuer, credential.KeyUse{
 			Role:        credential.RoleSealMaker,
 			Certificate: seal.Maker,
 			UsedAt:      seal.CreatedAt,
@@ -51,15 +56,14 @@ func (j *judgement) withTimestamp(issuer *signer) *judgement {
 	return &clone
 }
 
-// sealTrust lets the checks of a document ask about the other keys in it. The anchors of the
-// issuer's province decide.
+// sealTrust lets the checks of a document ask about its timestamps. The anchors of the issuer's
+// province decide. judgeSeals adds JudgeKey for the other keys.
 func (j *judgement) sealTrust(issuer *signer) credential.SealTrust {
 	return credential.SealTrust{
 		Now:            j.input.Now,
 		MaxClockSkew:   j.skew,
 		SignatureCache: issuer.province.SignatureCache(),
 		AllowRSA:       issuer.province.Entry.MayUseAlgorithm(certs.RS256),
-		JudgeKey:       func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyKeyStatus(issuer, k) },
 		FindTimestamper: func(stampedAt trust.Time, isNamed func(*certs.Certificate) bool) *certs.Certificate {
 			return j.findTimestamper(issuer, stampedAt, isNamed)
 		},

@@ -466,15 +466,15 @@ var sealRows = []row{
 				w.lists[shanghai].Anchors[i].CRLs = []string{crlAddress}
 			}
 		}
-	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	}, verdict.Indeterminate, codes{verdict.SealMakerCRLUnavailable, verdict.StatusNotPublished}},
 	{"CRL of the maker's CA, past grace", func(w *world) {
 		makerUnderCA(w)
 		w.crl(keys().ca, now-86401)
-	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	}, verdict.Indeterminate, codes{verdict.SealMakerCRLUnavailable, verdict.StatusNotPublished}},
 	{"partition of the maker, past grace", func(w *world) {
 		makerUnderCA(w)
 		w.partition(w.anchor(shanghai, "second"), keys().ca, now-86401)
-	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	}, verdict.Indeterminate, codes{verdict.SealMakerCRLUnavailable, verdict.StatusNotPublished}},
 	{"maker revoked before the seal, CRL past grace", func(w *world) {
 		makerUnderCA(w)
 		w.crl(keys().ca, now-86401)

@@ -157,9 +157,11 @@ func checkBaseSignatures(signatures []*signatureState) {
 		}
 
 		outcome := sealcheck.Failed
+		isWaitingForCRL := false
 		for _, base := range signatures {
 			if base != v && base.ID == v.listEntry.baseSignatureID {
 				outcome = base.Outcome()
+				isWaitingForCRL = base.IsWaitingForCRL()
 				coverageOutcome, checked := v.StepOutcome(sealcheck.StepCoverage)
 				if checked && coverageOutcome == sealcheck.Passed && v.isValidAndUnaltered() &&
 					base.wasOnlyAppendedTo() {
@@ -173,7 +175,12 @@ func checkBaseSignatures(signatures []*signatureState) {
 			continue
 		}
 
-		v.Record(sealcheck.StepBase, outcome, sealcheck.CodeBaseNotGood,
+		code := sealcheck.CodeBaseNotGood
+		if isWaitingForCRL {
+			code = sealcheck.CodeKeyCRLUnavailable
+		}
+
+		v.Record(sealcheck.StepBase, outcome, code,
 			"the signature that this signature builds on did not pass its checks")
 	}
 }

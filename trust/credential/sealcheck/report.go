@@ -58,8 +58,9 @@ const (
 	CodeSignerUnknown Code = "signer-unknown"
 	// A certificate cannot be read.
 	CodeCertificateMalformed Code = "certificate-malformed"
-	// For this code and the next three, see credential.KeyStatus.
+	// For this code and the next four, see credential.KeyStatus.
 	CodeKeyUnusual             Code = "key-unusual"
+	CodeKeyCRLUnavailable      Code = "key-crl-unavailable"
 	CodeKeyUndecided           Code = "key-undecided"
 	CodeKeyLapsed              Code = "key-lapsed"
 	CodeKeyBarred              Code = "key-barred"
@@ -146,6 +147,16 @@ func (s *Signature) StepOutcome(step Step) (worst Outcome, checked bool) {
 // HasCode reports whether any check has this code.
 func (s *Signature) HasCode(code Code) bool {
 	return slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Code == code })
+}
+
+// IsWaitingForCRL reports whether a CRL for one of the signature's keys is unavailable, and nothing
+// else is wrong except that the document may have been extended after signing.
+func (s *Signature) IsWaitingForCRL() bool {
+	isOtherProblem := func(c Check) bool {
+		return c.Outcome != Passed && c.Code != CodeKeyCRLUnavailable && c.Code != CodeAppendedAfterSigning
+	}
+
+	return s.HasCode(CodeKeyCRLUnavailable) && !slices.ContainsFunc(s.Checks, isOtherProblem)
 }
 
 // HasUnacceptedCheckMethod reports whether the references use a digest that cannot cover a file.

@@ -65,11 +65,12 @@ func (t *TrustOptions) checkSigner(s *Signature) {
 
 // checksByKeyStatus holds the check to record for each credential.KeyStatus.
 var checksByKeyStatus = [...]Check{
-	credential.KeyGood:      {},
-	credential.KeyUnusual:   {Code: CodeKeyUnusual},
-	credential.KeyUndecided: {Outcome: Unknown, Code: CodeKeyUndecided},
-	credential.KeyLapsed:    {Outcome: Unknown, Code: CodeKeyLapsed},
-	credential.KeyBarred:    {Outcome: Failed, Code: CodeKeyBarred},
+	credential.KeyGood:           {},
+	credential.KeyUnusual:        {Code: CodeKeyUnusual},
+	credential.KeyCRLUnavailable: {Outcome: Unknown, Code: CodeKeyCRLUnavailable},
+	credential.KeyUndecided:      {Outcome: Unknown, Code: CodeKeyUndecided},
+	credential.KeyLapsed:         {Outcome: Unknown, Code: CodeKeyLapsed},
+	credential.KeyBarred:         {Outcome: Failed, Code: CodeKeyBarred},
 }
 
 // checkKey records the status of a signer's or a maker's key.

@@ -166,6 +166,10 @@ func sealedOFDs() []definition {
 			wantUnknown("enrolment-incomplete", showLicence(func(s *scenario, _ ofdtest.Files) {
 				s.NewAnchors = s.NewAnchors[:1]
 			}))),
+		refused("V14-ofd-maker-crl", "The seal maker's anchor has an address of CRLs, and none has arrived.",
+			wantUnknown("crl-unavailable", showLicence(func(s *scenario, _ ofdtest.Files) {
+				s.NewAnchors[1].CRLs = []string{"http://crl.example.cn/root.crl"}
+			}))),
 		refused("V10-ofd-expired", "The metadata ends the licence yesterday.",
 			wantInvalid("expired", showLicence(nil, "有效期截止日期", "20270114"))),
 		refused(
