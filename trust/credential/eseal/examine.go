@@ -109,7 +109,7 @@ func (m *Message) examineContent(result credential.Examination, content *Content
 	case len(m.Content) == content.size:
 		return credential.Mismatch
 	case len(m.Content) != sha1Size:
-		return compareDigest(result, content, m.Content, m.digestAlgorithm)
+		return compareDigest(result, content, m.embeddedDigest(), m.digestAlgorithm)
 	}
 
 	// This is adbe.pkcs7.sha1. One maker's files declare a second range, and their digest is not

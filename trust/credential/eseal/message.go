@@ -2,6 +2,7 @@ package eseal
 
 import (
 	"bytes"
+	"encoding/base64"
 
 	"golang.org/x/crypto/cryptobyte/asn1"
 
@@ -247,7 +248,7 @@ func (m *Message) checkContent(content *Content, signer *certs.Certificate) erro
 	}
 
 	if m.Content != nil {
-		if !content.equals(m.Content) && !content.hasDigest(m.digestAlgorithm, m.Content, signer) {
+		if !content.equals(m.Content) && !content.hasDigest(m.digestAlgorithm, m.embeddedDigest(), signer) {
 			return ErrContentMismatch
 		}
 
@@ -259,6 +260,22 @@ func (m *Message) checkContent(content *Content, signer *certs.Certificate) erro
 	}
 
 	return nil
+}
+
+// embeddedDigest interprets the message's content as a digest. ofdrw (commit dc118137,
+// GBT35275DSContainer.setEnableFileHashBase64) can sign the digest as base64 text, because some
+// readers accept only that. Only the exact, padded encoding is decoded.
+func (m *Message) embeddedDigest() []byte {
+	if !m.digestAlgorithm.IsAccepted() || len(m.Content) != base64.StdEncoding.EncodedLen(m.digestAlgorithm.Size()) {
+		return m.Content
+	}
+
+	digest, err := base64.StdEncoding.Strict().AppendDecode(nil, m.Content)
+	if err != nil {
+		return m.Content
+	}
+
+	return digest
 }
 
 // signedData returns the signed bytes: the attributes if present, otherwise the message's content.

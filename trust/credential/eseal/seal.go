@@ -50,7 +50,7 @@ type Seal struct {
 
 // A SignerDigest names a signer's certificate.
 type SignerDigest struct {
-	Algorithm string // as encoded: "SM3" or an OID
+	Algorithm string // as encoded: "SM3", an OID or free text
 	Value     []byte
 }
 
@@ -187,10 +187,14 @@ func (s *Seal) AllowsSigner(certificate []byte) (allowed, isCertain bool) {
 
 	digest := sm3.Sum(certificate)
 	for _, d := range s.SignerDigests {
+		// Vendors choose the label: sandy3lu/stamp writes free text. A value that equals the SM3
+		// identifies the certificate, whatever the label says.
+		if bytes.Equal(d.Value, digest[:]) {
+			return true, true
+		}
+
 		if digests.LookupName(d.Algorithm) != digests.SM3 {
 			isCertain = false
-		} else if bytes.Equal(d.Value, digest[:]) {
-			return true, true
 		}
 	}
 
