@@ -24,11 +24,11 @@ type Integrity string
 const (
 	// Intact means that the first signer's signature verifies and covers the whole content.
 	Intact Integrity = "intact"
-	// SignedAgain means that the first signature verifies, and that a later signature with a
+	// SignedAgain means that the first signature matches, and that a later signature with a
 	// different key covers the whole content. The later signer may have changed the content.
 	SignedAgain Integrity = "signed-again"
-	// Weak means that signatures match the whole content, but that the first of them is too weak to
-	// rule out a forgery.
+	// Weak means that the first signer's signature matches the whole content, but is too weak to
+	// rule out a forgery. SignedAgain takes precedence.
 	Weak Integrity = "weak"
 	// Altered means that the file contradicts its signature.
 	Altered Integrity = "altered"
@@ -45,8 +45,11 @@ type Report struct {
 	// SignedAt is the signing time that the signer states, or zero.
 	SignedAt trust.Time `json:"signedAt,omitzero"`
 	// LaterSigners names the signers whose keys differ from the first signer's, in order, if
-	// one of them covers the file. Integrity is then SignedAgain or Weak.
+	// one of them covers the file. Integrity is then SignedAgain.
 	LaterSigners []string `json:"laterSigners,omitzero"`
+	// WeakSignature reports that the first signature matches, but is too weak to rule out a forgery.
+	// Integrity is then Weak or SignedAgain.
+	WeakSignature bool `json:"weakSignature,omitzero"`
 
 	// Expired and NotYetValid compare the file's own dates with the present time. Both are false
 	// unless MatchesAllContent is true, because otherwise anybody may have written those dates.
@@ -61,10 +64,12 @@ type Report struct {
 }
 
 // IsFullySigned reports whether the whole content is covered by signatures that verify.
-func (r *Report) IsFullySigned() bool { return r.Integrity == Intact || r.Integrity == SignedAgain }
+func (r *Report) IsFullySigned() bool { return r.MatchesAllContent() && !r.WeakSignature }
 
 // MatchesAllContent is like IsFullySigned, but includes weak signatures.
-func (r *Report) MatchesAllContent() bool { return r.IsFullySigned() || r.Integrity == Weak }
+func (r *Report) MatchesAllContent() bool {
+	return r.Integrity == Intact || r.Integrity == SignedAgain || r.Integrity == Weak
+}
 
 // Inspect returns the verdict of verdict.JudgeStandalone and a report. parsed and readErr are the
 // results of formats.ReadAs, and roots may be nil. The report is nil unless the input is a sealed
@@ -106,15 +111,18 @@ func Inspect(
 		}
 	}
 
-	if !report.IsFullySigned() {
+	if !report.MatchesAllContent() {
 		return v, report
 	}
 
 	report.Expired = !v.Credential.Expires.IsZero() && input.Now > v.Credential.Expires
 	report.NotYetValid = input.Now < v.Credential.NotBefore
-	if isWeak {
+	report.WeakSignature = isWeak
+	if isWeak && report.Integrity == Intact {
 		report.Integrity = Weak
-	} else if roots != nil {
+	}
+
+	if !isWeak && roots != nil {
 		report.Chain = roots.findChain(parsed, input)
 		v.Claimed.ChainsToRoot = report.Chain.Confirmed // the user's roots take the place of the national ones
 	}

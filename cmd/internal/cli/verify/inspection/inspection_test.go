@@ -49,6 +49,8 @@ func TestIntegrity(t *testing.T) {
 		{"bytes after a later signature", append(signedPDF(t, a.Signer, other), "more"...), Unconfirmed},
 		{"altered PDF", pdftest.Alter(signedPDF(t, a.Signer, other)), Altered},
 		{"weak", signedPDF(t, weak), Weak},
+		// Anybody can edit a file and sign the result, so it must not get the answer of the original.
+		{"weak and signed again", signedPDF(t, weak, other), SignedAgain},
 		{"weak and altered", pdftest.Alter(signedPDF(t, weak)), Altered},
 		{"bytes after a weak signature", append(signedPDF(t, weak), "more"...), Unconfirmed},
 		{"a weak later signature", signedPDF(t, a.Signer, weak), Unconfirmed},
