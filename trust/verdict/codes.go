@@ -45,6 +45,9 @@ var (
 		"A certificate included in the credential cannot be read.")
 	CertificateMayNotSign = enrolmentIncomplete.addFinding("certificate-may-not-sign", StepChain, "该证书不得用于签发证照",
 		"The signing certificate is not permitted to issue credentials.")
+	RenewalNotListed = enrolmentIncomplete.addFinding("renewal-not-listed", StepChain,
+		"印章可能已续期：已登记的证书在签发时不在有效期内，证照所附的同一密钥的证书尚未登记；这不等于伪造",
+		"The seal may have been renewed. The enrolled certificate was not in force at the time of issue, and the attached certificate for the same key is not enrolled yet. This does not mean that the credential is forged.")
 	AnchorNotYetGranted = enrolmentIncomplete.addFinding("anchor-not-yet-granted", StepStanding, "签发时该机关尚未取得签发权限",
 		"The issuer was not yet authorised at the time of issue.")
 	RoleNotGranted = enrolmentIncomplete.addFinding("role-not-granted", StepGrant, "该登记项没有签发证照的权限",

@@ -57,6 +57,7 @@ func (j *judgement) judgeSignerAtIssue(v *Verdict, issuer *signer) {
 		use.statedIssueTime = j.cred.IssuedAt
 	}
 
+	use.mayBeRenewed = j.carriesRenewal(issuer, &use)
 	j.judgeKeyUseUnder(v, issuer.anchor, &use)
 	j.judgeProvinceStanding(v, issuer.province.Entry, j.issuedAt)
 	if status, _, _ := issuer.province.Entry.StatusAt(

@@ -400,7 +400,7 @@ var keyRows = func() []row {
 		sealRow("within that error of the certificate's end",
 			verdict.Indeterminate, unclear, sealedPlainly, policeUntil(issued-zone)),
 		sealRow("further beyond the certificate's end",
-			verdict.Invalid, codes{verdict.CertificateNotInForce}, sealedPlainly, policeUntil(issued-zone-1)),
+			verdict.Invalid, codes{verdict.CertificateNotInForce}, policeUntil(issued-zone-1), sealedPlainly),
 	}
 }()
 

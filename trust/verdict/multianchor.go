@@ -188,5 +188,6 @@ func isOverriddenBy(s *signer, v *Verdict, otherSigner *signer, otherVerdict *Ve
 // coversIssueTime reports whether the anchor's certificates and its grant had begun and not expired
 // at the time of issue.
 func coversIssueTime(v *Verdict) bool {
-	return !v.HasFinding(CertificateNotInForce) && !v.HasFinding(TimeZoneUnclear) && !v.HasFinding(AnchorNotYetGranted)
+	dateFindings := []Finding{CertificateNotInForce, RenewalNotListed, TimeZoneUnclear, AnchorNotYetGranted}
+	return !slices.ContainsFunc(dateFindings, v.HasFinding)
 }

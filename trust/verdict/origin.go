@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -133,9 +134,12 @@ func (j *judgement) homeProvincesOf(authority string) []trust.Province {
 	return j.view.HomeProvinces(authority)
 }
 
-// findPathToRoot looks for a path from the carried certificates to a national root, including paths
-// through the CAs that any province lists.
-func (j *judgement) findPathToRoot(origin *claimedOrigin, carriedCerts []*certs.Certificate) {
+// withListedCAs returns carriedCerts, followed by the CAs of any province that may be above them.
+// lookUpCAs returns a province's CAs with a given name.
+func (j *judgement) withListedCAs(
+	carriedCerts []*certs.Certificate,
+	lookUpCAs func(*registry.Province, certs.Name) []*certs.Certificate,
+) []*certs.Certificate {
 	poolCerts := slices.Clone(carriedCerts)
 	seenIssuers := map[certs.Name]bool{}
 	for i := 0; i < len(poolCerts) && len(seenIssuers) < maxCandidates; i++ {
@@ -147,11 +151,18 @@ func (j *judgement) findPathToRoot(origin *claimedOrigin, carriedCerts []*certs.
 		seenIssuers[issuerName] = true
 		for _, province := range j.view.ProvinceCodes() {
 			if p := j.view.Provinces[province]; p.HasUsableList() {
-				poolCerts = append(poolCerts, p.CAs(issuerName)...)
+				poolCerts = append(poolCerts, lookUpCAs(p, issuerName)...)
 			}
 		}
 	}
 
+	return poolCerts
+}
+
+// findPathToRoot looks for a path from the carried certificates to a national root, including paths
+// through the CAs that any province lists.
+func (j *judgement) findPathToRoot(origin *claimedOrigin, carriedCerts []*certs.Certificate) {
+	poolCerts := j.withListedCAs(carriedCerts, (*registry.Province).CAs)
 	pool := certs.NewPool(j.view.National.Roots, poolCerts[1:])
 	path, _ := pool.FindPath(origin.signerCert, certs.PathOptions{}, j.input.Budget)
 	isSingleSigner := len(path) == 1 && !origin.signerCert.IsCA // rule C3

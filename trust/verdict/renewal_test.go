@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -36,7 +37,34 @@ func endCertificate(w *world, der []byte, s statuslog.Status, at trust.Time) {
 	})
 }
 
+// sealUnderRenewal seals a file under a current certificate, and lists only an expired certificate
+// for the same key.
+func sealUnderRenewal(w *world) {
+	w.sealed(plain)
+	w.police().Certificate = validity(begin, issued-day)
+}
+
+// listedPolice returns the police's key with the certificate that its anchor has now.
+func (w *world) listedPolice() ofdtest.Identity {
+	return ofdtest.Identity{Certificate: holderOf(w.police().Certificate), Key: keys().policeKey}
+}
+
+func listRenewal(w *world) { w.listFurther(police, policeHolder()) }
+
 var renewalRows = []row{
+	sealRow("the renewal is not listed", verdict.Indeterminate, codes{verdict.RenewalNotListed}, sealUnderRenewal),
+	sealRow("the renewal is listed", verdict.Valid, nil, sealUnderRenewal, listRenewal),
+	sealRow("the renewal is listed and withdrawn", verdict.Invalid, codes{verdict.AnchorWithdrawn},
+		sealUnderRenewal, listRenewal, func(w *world) { withdraw(w.anchor(shanghai, "the-further"), issued) }),
+	sealRow("the unlisted renewal is revoked", verdict.Invalid, codes{verdict.CertificateNotInForce},
+		sealUnderRenewal, func(w *world) { endCertificate(w, keys().police, statuslog.StatusRevoked, issued) }),
+	sealRow("the predecessor of an unlisted renewal is revoked", verdict.Invalid,
+		codes{verdict.CertificateRevoked, verdict.RenewalNotListed}, sealUnderRenewal,
+		func(w *world) { endCertificate(w, w.police().Certificate, statuslog.StatusRevoked, issued-day) }),
+	{"the carried certificate has a different key", func(w *world) {
+		w.police().Certificate = validity(begin, issued-day)
+		w.c.Chain = [][]byte{keys().second}
+	}, verdict.Invalid, codes{verdict.CertificateNotInForce}},
 	{"renewed after the issue", func(w *world) { sameKey(w, issued+day, end+day) }, verdict.Valid, nil},
 	{"an earlier certificate had expired", func(w *world) { sameKey(w, begin, issued-day) }, verdict.Valid, nil},
 	{"an earlier certificate was superseded", func(w *world) {

@@ -54,7 +54,7 @@ func (w *world) sealed(change func(*sealing)) {
 	x := &sealing{metadata: []string{"ZZBS", number.Text(), "有效期截止日期", "20270101"}}
 	x.seal = ofdtest.Seal{Version: 4, CreatedAt: grant, NotBefore: grant, NotAfter: end}
 	change(x)
-	by := ofdtest.Identity{Certificate: holderOf(k.police), Key: k.policeKey}
+	by := w.listedPolice()
 	if x.carried {
 		by = ofdtest.Identity{Certificate: holderOf(k.leaf), Key: k.leafKey}
 	}

@@ -18,6 +18,7 @@ func showUndatedPDF(w *world) {
 	document := pdftest.Document()
 	document.Data = bytes.Replace(document.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1)
 	signing := byPolice()
+	signing.Value.Signer = w.listedPolice()
 	signing.Value.Form = ofdtest.FormMessage // without attributes
 	w.file = pdftest.Seal(w.t, document, signing).Data
 	w.c = must(formats.Read(string(w.file), nil))
@@ -46,7 +47,7 @@ func undatedRows() []row {
 		{"withdrawn", func(w *world) { withdraw(w.police(), endedAt) }, verdict.AnchorWithdrawn},
 		{"compromised", func(w *world) { compromise(w, endedAt) }, verdict.KeyCompromised},
 	} {
-		show := steps(showUndatedPDF, key.end)
+		show := steps(key.end, showUndatedPDF)
 		want := codes{key.finding, verdict.IssueTimeAbsent}
 		withStartDate := steps(show, func(w *world) { w.c.NotBefore = issued })
 		aboutThePast := steps(show, func(w *world) { w.q.ValidAt = endedAt - 1 })

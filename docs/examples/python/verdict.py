@@ -1,5 +1,7 @@
 """The result for a licence (V1 to V10, V15)."""
 
+from copy import copy
+
 import ht1
 import status
 import view
@@ -55,6 +57,15 @@ def _lists_subject(anchor, cert):
     return cert.organization_code in anchor.subjects or cert.subject_digest.hex() in anchor.subjects
 
 
+def _covers(anchor, cert):
+    """Reports whether the anchor covers the certificate, whoever has issued it (V3)."""
+    anchor_cert = certificate_of(anchor)
+    if not anchor_cert.is_ca:
+        return cert is anchor_cert
+
+    return (cert is anchor_cert or not cert.is_ca) and _lists_subject(anchor, cert)
+
+
 def _credit_code(cert):
     """Returns the certificate's unified social credit code, or None (V4)."""
     return cert.organization_code if is_credit_code(cert.organization_code or "") else None
@@ -67,7 +78,7 @@ def _belongs_to(cert, anchor):
         return True
 
     if anchor_cert.is_ca:
-        return (cert is anchor_cert or not cert.is_ca) and _lists_subject(anchor, cert)
+        return _covers(anchor, cert)
 
     return cert.subject == anchor_cert.subject or (code is not None and code == _credit_code(anchor_cert))
 
@@ -124,9 +135,7 @@ class Verification:
         signers = [
             cert
             for cert in dict.fromkeys([anchor_cert, *embedded_certs[:1]])
-            if cert.key_id.startswith(self.claims.kid)
-            and (cert is anchor_cert or not cert.is_ca)
-            and (_lists_subject(anchor, cert) if anchor_cert.is_ca else cert is anchor_cert)
+            if cert.key_id.startswith(self.claims.kid) and _covers(anchor, cert)
         ]
         if not signers or province.rejection(anchor):
             return []
@@ -210,12 +219,28 @@ class Verification:
         if self.anchor and self.province.lists(self.anchor):
             anchors.append(self.anchor)
 
-        intermediates = embedded_certs[1:] + [ca for p in self.provinces.values() for ca in p.cas]
-        return (
-            embedded_certs
-            and any(paths(embedded_certs[:1], intermediates, self.national.roots))
-            and any(_belongs_to(embedded_certs[0], anchor) for anchor in anchors)
+        return any(self.embedded_paths()) and any(_belongs_to(embedded_certs[0], anchor) for anchor in anchors)
+
+    def embedded_paths(self):
+        """Yields the paths from the first embedded certificate to a root (V4, V5)."""
+        if embedded_certs := self.claims.embedded_certs:
+            intermediates = embedded_certs[1:] + [ca for p in self.provinces.values() for ca in p.cas]
+            yield from paths(embedded_certs[:1], intermediates, self.national.roots)
+
+    def is_renewal_path(self, path):
+        """Reports whether an embedded path excuses the dates of the anchor's own certificate (V5)."""
+        listed_cert = certificate_of(self.anchor)
+        if self.path[0] is not listed_cert or path[0].key != listed_cert.key or not self.in_force(path):
+            return False
+
+        is_withdrawn = any(
+            p is self.province and _covers(anchor, path[0]) and status_at(anchor, self.claims.issued) == "withdrawn"
+            for p, anchor in self.anchors_of(self.anchor.authority)
         )
+        trial = copy(self)
+        trial.path = path
+        findings = [*trial.key_compromise(), *status.certificates(trial)]
+        return not is_withdrawn and all(outcome != FAILED for outcome, _, _ in findings)
 
     def type_is_complete(self):
         """Reports whether the home province has enrolled all issuers of this type (V4, third row)."""
@@ -234,7 +259,11 @@ class Verification:
     def chain(self):
         """Checks the validity periods and key usages of the certificate path (V5)."""
         if not self.in_force(self.path):
-            yield FAILED, 3, "improperly-issued"
+            has_expired_ca = any(ca.not_after < self.claims.issued for ca in self.path[1:])
+            if not has_expired_ca and any(map(self.is_renewal_path, self.embedded_paths())):
+                yield UNKNOWN, 3, "enrolment-incomplete"
+            else:
+                yield FAILED, 3, "improperly-issued"
 
         if self.is_certified_later(self.path):
             yield NOTE, 3, "note"

@@ -237,10 +237,17 @@ func (s *setRunner) dropCRLAddresses() error {
 	})
 }
 
+// completeTypesWarning describes the renewals that rule V4 cannot recognize.
+var completeTypesWarning = phrase.New("Warning: for a complete type, a renewed certificate with a new key makes genuine credentials invalid until you list it, unless it chains to a national root and keeps the subject name or credit code. Enrol renewals before they are used.")
+
 func (s *setRunner) setCompleteTypes() error {
 	var rules []phrase.Text
 	for _, t := range s.types {
 		rules = append(rules, describeCompleteTypeRule(s.province, t, !s.turnOff))
+	}
+
+	if !s.turnOff {
+		rules = append(rules, completeTypesWarning)
 	}
 
 	if err := s.province.TrustList.SetTypesComplete(s.types, !s.turnOff, cli.Now()); err != nil {

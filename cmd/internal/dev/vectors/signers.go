@@ -34,6 +34,7 @@ func signerVectors() []definition {
 		uncoveredSigners(),
 		signerChains(),
 		pathChoices(),
+		unlistedRenewals(),
 		anchorStandings(),
 		provinceStandings(),
 		compromisedKeys(),
