@@ -3,6 +3,7 @@ package consensus
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/state/audit"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -59,6 +61,7 @@ func startHealthWatcher(r *Registry) *healthWatcher {
 	)
 	w.auditor = audit.New(audit.Config{
 		OpenView:      rep.Store().View,
+		ServedView:    rep.StateSource().View,
 		Pin:           cfg.Pin,
 		FS:            cfg.FileSystem(),
 		Dir:           cfg.Dir,
@@ -83,7 +86,12 @@ func startHealthWatcher(r *Registry) *healthWatcher {
 
 	if cfg.AuditRate >= 0 {
 		supervisor.Go(func() error {
-			if err := w.auditor.Run(supervisor.ContextUntilClosed()); err != nil {
+			err := w.auditor.Run(supervisor.ContextUntilClosed())
+			if errors.Is(err, state.ErrNeedsNewerRelease) {
+				return replica.WithRemedy(err)
+			}
+
+			if err != nil {
 				return &StopError{
 					Code:   ExitCorruptState,
 					Err:    fmt.Errorf("state verification failed: %w", err),

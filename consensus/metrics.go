@@ -84,6 +84,7 @@ var metricDefinitions = []struct{ name, labels, help string }{
 		"province",
 		"Anchors of the local province that are rejected or chain to a revoked CA, and have not been withdrawn.",
 	},
+	{"anchors_differing", "province", "Anchors that this release evaluates differently from the stored findings."},
 	{"log_size", "province", "Leaves of the province's status log."},
 	{"log_diverged", "province", "1 while the local log differs from the one that the national list names."},
 	{"list_shrunk", "province", "1 while the trust list is missing entries that an earlier list had."},
@@ -280,6 +281,7 @@ func collectProvince(emit emitFunc, nationalList *national.Document, province *r
 	if province.List != nil {
 		emit("list_number", float64(province.List.Number), code)
 		emit("anchors", float64(province.List.AcceptedCount), code)
+		emit("anchors_differing", float64(len(province.List.DifferingAnchors())), code)
 		if province.IsLocal { // only the province's own operator can fix its list
 			emit("anchors_refused", float64(len(province.List.AnchorsToCorrect(nationalList, trust.TimeOf(now)))), code)
 		}

@@ -91,6 +91,7 @@ func (r *Registry) runAudit(ctx context.Context) {
 	openView := func() (*store.View, error) { return r.store.Load().View() }
 	auditor := audit.New(audit.Config{
 		OpenView:      openView,
+		ServedView:    r.View,
 		Pin:           r.cfg.Pin,
 		FS:            r.cfg.FS,
 		Dir:           r.cfg.dataDir(),

@@ -88,6 +88,11 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "An anchor is rejected, or its CA is revoked. Its credentials fail verification.", summary_zh: "某信任锚被拒绝或其 CA 已被吊销，其证照无法通过核验。"}
 
+      - alert: HutongAnchorsDiffer
+        expr: max by (job, province) (hutong_anchors_differing) > 0 unless on (job, province) hutong_province_admitted == 0
+        labels: {severity: warning}
+        annotations: {summary: "This release evaluates some anchors differently from the stored results. Run hutong doctor.", summary_zh: "当前版本对部分信任锚的校验结果与已存结果不同，请运行 hutong doctor。"}
+
       - alert: HutongForeignAnchor
         expr: max by (job, province) (hutong_change_warnings{kind="foreign-name"}) unless on (job, province) hutong_province_admitted == 0
         labels: {severity: critical}

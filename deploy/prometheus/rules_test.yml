@@ -123,6 +123,17 @@ tests:
             exp_annotations: {summary: "Heads have no room for all heartbeats. Other provinces treat some punctual authorities as overdue.", summary_zh: "状态公告容纳不下全部心跳，部分按时报送的机关在外省被视为心跳超时。"}
   - interval: 1m
     input_series:
+      - {series: 'hutong_anchors_differing{job="hutong", instance="a", province="330000"}', values: 0x59 2x60}
+      - {series: 'hutong_anchors_differing{job="hutong", instance="b", province="330000"}', values: 0x120}
+    alert_rule_test:
+      - {alertname: HutongAnchorsDiffer, eval_time: 59m}
+      - alertname: HutongAnchorsDiffer
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, province: "330000", severity: warning}
+            exp_annotations: {summary: "This release evaluates some anchors differently from the stored results. Run hutong doctor.", summary_zh: "当前版本对部分信任锚的校验结果与已存结果不同，请运行 hutong doctor。"}
+  - interval: 1m
+    input_series:
       - {series: 'hutong_anchors_refused{job="hutong", instance="a", province="310000"}', values: 0x59 2x60}
     alert_rule_test:
       - {alertname: HutongAnchorsRefused, eval_time: 59m}

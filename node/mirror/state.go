@@ -73,6 +73,8 @@ func (m *Mirror) Warnings() (warnings []string) {
 var (
 	headAgeMetric = prometheus.NewDesc("hutong_mirror_head_age_seconds",
 		"Age of the latest head that the mirror has from a province.", []string{"province"}, nil)
+	differingAnchorsMetric = prometheus.NewDesc("hutong_anchors_differing",
+		"Anchors that this release evaluates differently from the stored findings.", []string{"province"}, nil)
 	conditionMetric = prometheus.NewDesc("hutong_mirror_condition", "1 while the mirror is in the condition.",
 		[]string{"condition"}, nil)
 )
@@ -83,12 +85,15 @@ type metricsCollector struct{ mirror *Mirror }
 // Describe implements prometheus.Collector.
 func (metricsCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- headAgeMetric
+	out <- differingAnchorsMetric
 	out <- conditionMetric
 }
 
 // Collect implements prometheus.Collector.
 func (c metricsCollector) Collect(out chan<- prometheus.Metric) {
 	for province, p := range c.mirror.registry.View().Provinces {
+		count := float64(len(p.List.DifferingAnchors()))
+		out <- prometheus.MustNewConstMetric(differingAnchorsMetric, prometheus.GaugeValue, count, string(province))
 		if p.Head != nil {
 			out <- prometheus.MustNewConstMetric(
 				headAgeMetric,

@@ -13,6 +13,10 @@ type ListedKey struct {
 	Certificates        []ListedCertificate  // of the anchors that count
 	RefusedCertificates []*certs.Certificate // of the anchors that nodes reject, without duplicates
 	CompromisedAnchors  []*list.Anchor       // the entries with CompromisedSince, including those that nodes reject
+
+	// UnreadableAnchor is an entry with this key whose certificate only a different release can
+	// parse, or nil. A revocation of that certificate cannot be looked up.
+	UnreadableAnchor *list.Anchor
 }
 
 // A ListedCertificate is a certificate with the authorities that list it.
@@ -41,7 +45,9 @@ func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
 	}
 
 	addIfSameKey := func(a *list.Anchor, anchorCert *certs.Certificate) bool {
-		if anchorCert == nil || anchorCert.CanonicalKeyID() != canonicalKeyID {
+		if anchorCert == nil { // the release that built the index has read the key
+			key.UnreadableAnchor = a
+		} else if anchorCert.CanonicalKeyID() != canonicalKeyID {
 			return false
 		}
 
@@ -50,7 +56,7 @@ func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
 			key.CompromisedAnchors = append(key.CompromisedAnchors, a)
 		}
 
-		return true
+		return anchorCert != nil
 	}
 
 	for refusedAnchor := range selection.RefusedAnchors() {
@@ -63,7 +69,15 @@ func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
 
 	for a := range selection.Anchors() {
 		if addIfSameKey(&a.Anchor, a.Certificate) {
-			key.addAnchor(a)
+			key.addCertificate(a.Certificate, a.Authority)
+		}
+	}
+
+	if p.List.HasUnreadableAnchors() {
+		for a := range selection.UnreadableAnchors() {
+			if addIfSameKey(a.Entry, a.Certificate) {
+				key.addCertificate(a.Certificate, a.Entry.Authority)
+			}
 		}
 	}
 
@@ -74,17 +88,17 @@ func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
 	return key
 }
 
-func (k *ListedKey) addAnchor(anchor *list.AcceptedAnchor) {
+func (k *ListedKey) addCertificate(cert *certs.Certificate, authority string) {
 	i := slices.IndexFunc(k.Certificates, func(c ListedCertificate) bool {
-		return c.Digest() == anchor.Certificate.Digest()
+		return c.Digest() == cert.Digest()
 	})
 	if i < 0 {
 		i = len(k.Certificates)
-		k.Certificates = append(k.Certificates, ListedCertificate{Certificate: anchor.Certificate})
+		k.Certificates = append(k.Certificates, ListedCertificate{Certificate: cert})
 	}
 
 	c := &k.Certificates[i]
-	if pos, found := slices.BinarySearch(c.Authorities, anchor.Authority); !found {
-		c.Authorities = slices.Insert(c.Authorities, pos, anchor.Authority)
+	if pos, found := slices.BinarySearch(c.Authorities, authority); !found {
+		c.Authorities = slices.Insert(c.Authorities, pos, authority)
 	}
 }

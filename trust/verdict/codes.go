@@ -41,6 +41,8 @@ var (
 		adviceEnrolmentProblem)
 	AnchorRefused = enrolmentIncomplete.addFinding("anchor-refused", StepSignature, "签发机关的登记未通过校验",
 		"The issuer's entry in the trust list was rejected.")
+	AnchorUnreadable = enrolmentIncomplete.addFinding("anchor-unreadable", StepSignature, "当前软件版本无法解析已登记的证书",
+		"This release of the software cannot read a certificate in the trust list.")
 	ChainUnreadable = enrolmentIncomplete.addFinding("chain-unreadable", StepSignature, "随附证书无法解析",
 		"A certificate included in the credential cannot be read.")
 	CertificateMayNotSign = enrolmentIncomplete.addFinding("certificate-may-not-sign", StepChain, "该证书不得用于签发证照",

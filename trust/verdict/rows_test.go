@@ -24,6 +24,7 @@ type codes = []verdict.Finding
 var tables = map[string][]row{
 	"signature":          signatureRows,
 	"unlisted":           unlistedRows,
+	"unreadable anchors": unreadableAnchorRows,
 	"lapses":             lapseRows,
 	"failing closed":     failClosedRows,
 	"algorithms":         algorithmRows,

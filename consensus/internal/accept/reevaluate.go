@@ -110,7 +110,8 @@ func isInForce(province *registry.Province, listDigest trust.Digest) bool {
 }
 
 // evaluateStoredList returns the findings of a stored list under a new national list. Those of the
-// list in force have no index, because the indexes of all lists would not fit into a command.
+// list in force omit an unchanged index, because the indexes of all lists would not fit into a
+// command.
 func (v *Verifier) evaluateStoredList(
 	ctx context.Context,
 	province *registry.Province,
@@ -149,7 +150,7 @@ func (v *Verifier) evaluateStoredList(
 		return list.Findings{}, err
 	}
 
-	if isInForce(province, stored.digest) {
+	if isInForce(province, stored.digest) && findings.HasSameIndex(&province.List.Findings) {
 		findings = findings.WithoutIndex()
 	}
 

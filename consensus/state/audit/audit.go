@@ -8,6 +8,9 @@
 // derived from them. It returns a VerificationError for data that does not verify. No verdict
 // depends on the replaced trust lists, so those are checked only when they are read.
 //
+// Intact findings about a trust list that this build would compute differently are not an error,
+// because a different release may have committed them. The audit only marks the anchors concerned.
+//
 // It reads the local database in rate-limited chunks and never modifies it. It saves its progress
 // in a file and resumes there after a restart, so restarting does not hide a problem: that problem
 // is the first thing found again.
@@ -29,6 +32,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -52,6 +56,7 @@ func newVerificationError(err error, itemFormat string, args ...any) error {
 // and SignatureRate.
 type Config struct {
 	OpenView      func() (*store.View, error) // returns the current state; the audit closes it
+	ServedView    func() *registry.View       // returns the state that verdicts use
 	Pin           trust.Digest                // of the first national list
 	FS            vfs.FS
 	Dir           string           // directory of the progress file

@@ -189,3 +189,25 @@ func TestWarningsHaveDistinctPrefixes(t *testing.T) {
 		}
 	}
 }
+
+func TestDifferingAnchorsAreAWarning(t *testing.T) {
+	var r Report
+	r.checkProvince(&api.ProvinceState{
+		Province:         "440000",
+		Status:           "admitted",
+		Freshness:        "fresh",
+		DifferingAnchors: []string{"police", "welfare"},
+		DifferingCount:   2,
+	})
+	if len(r.Findings) != 1 {
+		t.Fatalf("findings = %v, want one", r.Findings)
+	}
+
+	if got := r.Findings[0].Level; got != LevelWarning {
+		t.Errorf("level = %v, want a warning, so that the operator finishes the upgrade", got)
+	}
+
+	if got := fmt.Sprint(r.Findings[0]); !strings.Contains(got, "police, welfare") {
+		t.Errorf("finding = %s, want it to name the anchors", got)
+	}
+}

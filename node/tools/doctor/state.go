@@ -265,6 +265,22 @@ func (r *Report) checkProvince(p *api.ProvinceState) {
 	}
 
 	r.addOverdueHeartbeatFinding(p.Overdue, p.OverdueCount)
+	r.addDifferingAnchorsFinding(p)
+}
+
+// addDifferingAnchorsFinding reports only a warning, because the remedy begins with finishing the
+// upgrade.
+func (r *Report) addDifferingAnchorsFinding(p *api.ProvinceState) {
+	if p.DifferingCount == 0 {
+		return
+	}
+
+	symptom := fmt.Sprintf("%s: this release evaluates some anchors differently from the stored results, so their credentials may be indeterminate (%d in total): %s",
+		p.Province, p.DifferingCount, strings.Join(p.DifferingAnchors, ", "))
+	r.addFinding(LevelWarning, "evaluation", symptom, advice{
+		whoOperator,
+		"The stored results stay in use. Finish the upgrade or rollback on all nodes, then have that province run `hutong province publish`. If you have not changed releases, treat this as tampering (docs/operate/nodes.md).",
+	})
 }
 
 // addRefusedAnchorFindings reports each rejected anchor. A replaced CA certificate is reported

@@ -63,6 +63,7 @@ func (d *Document) compareWith(prev *Indexed, table *findingsTable) (*Comparison
 	}
 	c.changedPart.Anchors = nil
 
+	mayReuseOutcomes := !prev.isEvaluatedDifferently()
 	matcher := anchorMatcher{doc: d}
 	for oldPos := range table.ByAnchor {
 		old, newPos, err := matcher.match(table.anchorJSON(payload, uint32(oldPos)))
@@ -75,7 +76,7 @@ func (d *Document) compareWith(prev *Indexed, table *findingsTable) (*Comparison
 			c.changedPart.Anchors = append(c.changedPart.Anchors, *old)
 		}
 
-		if newPos >= 0 && bytes.Equal(old.Certificate, d.Anchors[newPos].Certificate) {
+		if mayReuseOutcomes && newPos >= 0 && bytes.Equal(old.Certificate, d.Anchors[newPos].Certificate) {
 			c.reuseOutcome(cas, oldPos, newPos, isUnchanged)
 		}
 	}
@@ -119,7 +120,7 @@ func (t *findingsTable) readCAs(payload []byte, roots []*certs.Certificate) (*ca
 			return nil, fmt.Errorf("reading anchor %d: %w", pos, err)
 		}
 
-		return certs.Parse(a.Certificate)
+		return a.parseCertificateOrNil(), nil
 	})
 }
 

@@ -21,8 +21,8 @@ import (
 // of a represented anchor stays in force.
 //
 // It reports false if ctx is done or the caller must evaluate the whole list: nationalEntry has
-// changed too, a representative has lost its path, the budget might run out, or a part of the list
-// cannot be read.
+// changed too, a representative has lost its path, the budget might run out, a part of the list
+// cannot be read, or this build is known to evaluate the list differently.
 func (h *Indexed) FindingsUnderRoots(
 	ctx context.Context,
 	nationalEntry *national.Province,
@@ -38,7 +38,7 @@ func (h *Indexed) findingsUnderRoots(
 	maxWork budget.Work,
 ) (Findings, bool) {
 	table := h.loadTable()
-	if table == nil || InputDigest(nationalEntry, h.roots) != h.InputDigest {
+	if table == nil || h.isEvaluatedDifferently() || InputDigest(nationalEntry, h.roots) != h.InputDigest {
 		return Findings{}, false
 	}
 
@@ -53,7 +53,13 @@ func (h *Indexed) findingsUnderRoots(
 		return Findings{}, false
 	}
 
-	anchorOutcomes, _ := evaluated.buildOutcomes()
+	anchorOutcomes, certificates := evaluated.buildOutcomes()
+	for pos, cert := range certificates {
+		if cert != nil && !comparison.represented.has(pos) && !table.hasTerm(uint32(pos), BySerial(cert)) {
+			return Findings{}, false // the release that built the index could not parse this certificate
+		}
+	}
+
 	return Findings{
 		Version:         FindingsVersion,
 		InputDigest:     InputDigest(nationalEntry, roots),

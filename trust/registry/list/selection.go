@@ -138,13 +138,24 @@ func (s Selection) CountAccepted() int {
 	return count
 }
 
-// Anchors yields the anchors that count. The caller must not modify them.
+func isAccepted(outcome int32) bool { return outcome != outcomeRefused }
+
+// Anchors yields the anchors that count, except for UnreadableAnchors. The caller must not modify
+// them.
 func (s Selection) Anchors() iter.Seq[*AcceptedAnchor] {
-	return iterateAnchors(
-		s,
-		func(outcome int32) bool { return outcome != outcomeRefused },
-		func(x *parsedAnchor) *AcceptedAnchor { return x.acceptedAnchor },
-	)
+	return iterateAnchors(s, isAccepted, func(x *parsedAnchor) *AcceptedAnchor { return x.acceptedAnchor })
+}
+
+// UnreadableAnchors yields the anchors that a different release accepted, but whose certificate or
+// CAs this build cannot parse. It loads as much as Anchors. The caller must not modify them.
+func (s Selection) UnreadableAnchors() iter.Seq[*RefusedAnchor] {
+	return iterateAnchors(s, isAccepted, func(x *parsedAnchor) *RefusedAnchor { return x.refusedAnchor })
+}
+
+// AcceptedEntries yields the entries of both Anchors and UnreadableAnchors. Use it for questions
+// that need no certificate. The caller must not modify the entries.
+func (s Selection) AcceptedEntries() iter.Seq[*Anchor] {
+	return iterateAnchors(s, isAccepted, func(x *parsedAnchor) *Anchor { return x.entry })
 }
 
 // RefusedAnchors yields the anchors that do not count. The caller must not modify them.

@@ -1,0 +1,131 @@
+package verdict_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// makeAnchorUnreadable simulates findings from a release with a more tolerant parser. It keeps the
+// findings of Shanghai's list, but marks one certificate as X.509 v1, which cannot have extensions.
+func (w *world) makeAnchorUnreadable(id string) {
+	w.adjust = func(view *registry.View) {
+		l := *w.lists[shanghai]
+		l.Anchors = slices.Clone(l.Anchors)
+		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == id })]
+		a.Certificate = bytes.Replace(a.Certificate, []byte{0xa0, 3, 2, 1, 2}, []byte{0xa0, 3, 2, 1, 0}, 1)
+
+		doc := must(list.Read(must(l.Sign(keys().listKey[0]))))
+		source := list.Source{Read: func() ([]byte, error) { return doc.Raw, nil }}
+		p := view.Provinces[shanghai]
+		p.List = list.NewIndexed(source, doc.Summary(), &p.List.Findings, view.National.Roots)
+	}
+}
+
+var unreadableAnchorRows = []row{{
+	"the issuer's certificate",
+	func(w *world) { w.makeAnchorUnreadable("police") },
+	verdict.Indeterminate,
+	codes{verdict.AnchorUnreadable},
+}}
+
+func TestUnreadableAnchor(t *testing.T) {
+	k := keys()
+	withdraw := func(a *list.Anchor) {
+		a.History = []list.Period{{Status: list.Granted, Since: grant}}
+		a.Status = list.Withdrawn
+		a.Since = issued - day
+	}
+	reportTheft := func(a *list.Anchor) {
+		a.CompromisedSince = issued - day
+		a.LastTrustedIndex = new(uint64(0))
+	}
+	certifyPoliceKeyBelowCA := func() []byte {
+		template := certs.Template{CommonName: "police", NotBefore: begin, NotAfter: end}
+		return must(certs.Issue(rand.Reader, template, k.policeKey.Public(), k.ca, k.caKey))
+	}
+	listPoliceKeyAsSecond := func(w *world) *list.Anchor {
+		second := w.anchor(shanghai, "second")
+		second.Certificate = certifyPoliceKeyBelowCA()
+		return second
+	}
+
+	// The credential is from the anchor "police", unless a case replaces it.
+	for _, test := range []struct {
+		name, unreadableAnchor string
+		setUp                  func(*world)
+		wantResult             verdict.Result
+		wantFinding            verdict.Finding
+	}{
+		{"an unrelated authority", "second", func(*world) {}, verdict.Valid, ""},
+		{"an unrelated CA", "ca", func(*world) {}, verdict.Valid, ""},
+		{
+			"the issuer of a type whose issuers are all listed", "police",
+			func(w *world) { w.lists[shanghai].CompleteTypes = []string{residence} },
+			verdict.Indeterminate, verdict.AnchorUnreadable,
+		},
+		{
+			"the CA above the issuer", "ca",
+			func(w *world) { w.police().Certificate = certifyPoliceKeyBelowCA() },
+			verdict.Indeterminate, verdict.AnchorUnreadable,
+		},
+		{
+			"the CA of a carried certificate", "ca",
+			func(w *world) { w.carry(k.leaf) },
+			verdict.Indeterminate, verdict.AnchorUnreadable,
+		},
+		{
+			"a withdrawn issuer", "police",
+			func(w *world) { withdraw(w.police()) },
+			verdict.Invalid, verdict.AnchorWithdrawn,
+		},
+		{
+			"an issuer whose key was stolen", "police",
+			func(w *world) { reportTheft(w.police()) },
+			verdict.Invalid, verdict.KeyCompromised,
+		},
+		{
+			"a second certificate for the issuer's key", "second",
+			func(w *world) { listPoliceKeyAsSecond(w) },
+			verdict.Indeterminate, verdict.AnchorUnreadable,
+		},
+		{
+			"a second certificate that reports the theft of the issuer's key", "second",
+			func(w *world) { reportTheft(listPoliceKeyAsSecond(w)) },
+			verdict.Invalid, verdict.KeyCompromised,
+		},
+		{
+			"the CA above a second certificate that reports the theft", "ca",
+			func(w *world) { reportTheft(listPoliceKeyAsSecond(w)) },
+			verdict.Invalid, verdict.KeyCompromised,
+		},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			w := newWorld(t)
+			test.setUp(w)
+			w.makeAnchorUnreadable(test.unreadableAnchor)
+			view := w.view()
+
+			v := verdict.Judge(view, &w.log, w.c, w.q)
+			checkConsistent(t, v)
+			if v.Result != test.wantResult {
+				t.Errorf("Judge() = %s with %v, want %s", v.Result, v.Reasons, test.wantResult)
+			}
+
+			if test.wantFinding != "" && !v.HasFinding(test.wantFinding) {
+				t.Errorf("Judge() has the reasons %v, want %s", v.Reasons, test.wantFinding)
+			}
+
+			trustList := view.Provinces[shanghai].List
+			if _, err := trustList.LoadAll().CompareWith(trustList); err != nil {
+				t.Errorf("CompareWith() = %v, want that a new list can still replace this one", err)
+			}
+		})
+	}
+}
