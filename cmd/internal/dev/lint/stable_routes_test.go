@@ -36,6 +36,7 @@ type schema struct {
 	Items                 *schema
 	OneOf                 []*schema
 	Properties            map[string]*schema
+	AdditionalProperties  json.RawMessage // false, or the schema of a map's values
 	Required              []string
 }
 

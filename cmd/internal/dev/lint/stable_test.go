@@ -97,6 +97,8 @@ func TestStable(t *testing.T) {
 		t.Errorf("no longer true, but promised through 1.x: %s", line)
 	}
 
+	assertResponsesMatchReleases(t)
+
 	if *update && !t.Failed() {
 		if err := os.WriteFile(stableFile, []byte(strings.Join(facts, "\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
