@@ -163,6 +163,13 @@ func buildLater(t *testing.T) (program string) {
 	return program
 }
 
+// buildCandidate builds the working tree as it is.
+func buildCandidate(t *testing.T) string {
+	program := filepath.Join(t.TempDir(), "hutong-candidate")
+	runIn(t, sourceRoot, "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")
+	return program
+}
+
 // buildOld builds the commit that lastRelease names.
 func buildOld(t *testing.T) string {
 	text := trusttest.Must(os.ReadFile(filepath.Join(sourceRoot, lastRelease)))

@@ -31,25 +31,37 @@ const (
 // In Shanghai the authority police signs its own batches, and the cluster signs those of welfare.
 // Zhejiang has the authority traffic.
 type upgrade struct {
-	t          *testing.T
-	dir        string // the working directory of all commands
-	old, later string // the two programs
+	t   *testing.T
+	dir string // the working directory of all commands
+
+	old       string // the program of the last release
+	candidate string // the program of this source
+	later     string // the program of this source with laterEdits
+	newer     string // candidate or later: the program whose commands are compared with the old ones
 
 	shanghai         *localnet.Cluster
 	zhejiang, mirror *localnet.Node
-	servers          []*localnet.Node // all of those
+	servers          []*localnet.Node         // all of those
+	logOffsets       map[*localnet.Node]int64 // the size of each server's log at its last restart
 
-	finalized   bool      // Shanghai has the later release's cluster version
-	credentials []*issued // by compareReaders
+	finalized     bool      // Shanghai has the later release's cluster version
+	credentials   []*issued // those that compareReaders verifies
+	tableRows     []string  // of the connector's table
+	proposalStage string    // expected of the proposal that writeProvinceData opens
+	usageCount    int       // the verifications by recordUsage
+	notReadCount  uint64    // the unreadable inputs that recordUsage has sent
 }
 
 func foundUpgrade(t *testing.T) *upgrade {
 	u := &upgrade{
-		t:        t,
-		dir:      t.TempDir(),
-		shanghai: &localnet.Cluster{Province: "310000"},
+		t:          t,
+		dir:        t.TempDir(),
+		shanghai:   &localnet.Cluster{Province: "310000"},
+		logOffsets: map[*localnet.Node]int64{},
 	}
 	u.old = buildOld(t)
+	u.candidate = buildCandidate(t)
+	u.newer = u.candidate
 	u.later = buildLater(t)
 	t.Cleanup(func() {
 		if err := localnet.Parallel(u.servers, (*localnet.Node).Stop); err != nil {
@@ -59,7 +71,7 @@ func foundUpgrade(t *testing.T) *upgrade {
 
 	old := func(line string) string {
 		t.Helper()
-		return u.run(u.old, strings.Fields(line)...)
+		return u.runLine(u.old, line)
 	}
 
 	old("national init 国家政务服务平台 --dir national --keys 1 --threshold 1")
@@ -126,6 +138,21 @@ func foundUpgrade(t *testing.T) *upgrade {
 	return u
 }
 
+// restart stops a server, starts it with program, and waits until it is ready.
+func (u *upgrade) restart(n *localnet.Node, program string) {
+	u.t.Helper()
+	u.must(n.Stop())
+	u.start(n, program)
+	u.eventually("readiness", n.CheckReady)
+}
+
+func (u *upgrade) start(n *localnet.Node, program string) {
+	u.t.Helper()
+	u.logOffsets[n] = trusttest.Must(os.Stat(n.ConfigFile + ".log")).Size()
+	n.Binary = program
+	u.must(n.Start())
+}
+
 // lead makes n the leader of Shanghai.
 func (u *upgrade) lead(n *localnet.Node) {
 	u.t.Helper()
@@ -170,6 +197,12 @@ func (u *upgrade) run(program string, args ...string) string {
 	out, err := u.try(u.t.Context(), program, args...)
 	u.must(err)
 	return out
+}
+
+// runLine is run for arguments that are separated by spaces.
+func (u *upgrade) runLine(program, line string) string {
+	u.t.Helper()
+	return u.run(program, strings.Fields(line)...)
 }
 
 func (u *upgrade) eventually(what string, try func(context.Context) error) {

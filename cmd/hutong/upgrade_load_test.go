@@ -180,8 +180,8 @@ func (l *upgradeLoad) ask(ctx context.Context) {
 	}
 }
 
-// report must follow stop.
-func (l *upgradeLoad) report() {
+func (l *upgradeLoad) stopAndAssertNothingLost() {
+	l.stop()
 	seconds := time.Since(l.began).Seconds()
 	l.t.Logf("%d queries in %.1f s (%.0f a second), %d revocations: %d wrong, %d refused %q",
 		l.asked, seconds, float64(l.asked)/seconds, len(l.revoked), l.wrong, len(l.refused),
@@ -190,6 +190,12 @@ func (l *upgradeLoad) report() {
 		l.t.Error("want verdicts, and none that is wrong or refused")
 	}
 
+	for _, n := range l.servers {
+		l.eventually("all revocations", func(ctx context.Context) error { return haveRevoked(ctx, n, l.revoked) })
+	}
+}
+
+func (l *upgradeLoad) assertLeadersOfBothReleasesSigned() {
 	signed := map[bool]int{} // batches by whether they have the addition
 	for page := (api.AuthorityBatchPage{More: true}); page.More; {
 		page = trusttest.Must(l.pick().AuthorityBatches(l.t.Context(), l.token("welfare"), page.Next))

@@ -25,9 +25,9 @@ import (
 
 // An issued is a credential that every reader judges in every later comparison.
 type issued struct {
-	file    string
-	revoked bool
-	first   string // the findings of the first verdict, which all others must repeat
+	file  string
+	want  verdict.Result
+	first string // the findings of the first verdict, which all others must repeat
 }
 
 // compareReaders lets writer publish new lists, and both releases issue and revoke. When all
@@ -42,7 +42,7 @@ func (u *upgrade) compareReaders(when, writer string) {
 	u.run(writer, "national", "sign", "--dir", "national", "--yes", "--node", nodes[2].URL())
 	u.run(writer, "province", "publish", "--dir", "shanghai", "--yes")
 	var revoked []verdict.Request
-	for _, program := range []string{u.old, u.later} {
+	for _, program := range []string{u.old, u.newer} {
 		u.issue(program, "police")
 		revoked = append(
 			revoked,
@@ -76,6 +76,8 @@ func (u *upgrade) compareReaders(when, writer string) {
 		})
 	}
 
+	u.assertProposalAndRejectedAnchorKept()
+
 	var files []string
 	for _, c := range u.credentials {
 		files = append(files, c.file)
@@ -83,7 +85,7 @@ func (u *upgrade) compareReaders(when, writer string) {
 
 	for _, n := range u.servers {
 		u.checkResponses(n)
-		for _, program := range []string{u.old, u.later} {
+		for _, program := range []string{u.old, u.newer} {
 			out, err := u.try(
 				u.t.Context(),
 				program,
@@ -102,7 +104,7 @@ func (u *upgrade) compareReaders(when, writer string) {
 		var signed api.SignedVerdict
 		u.must(json.Unmarshal(u.post(n, "/v1/verify/receipt", u.read(files[0])), &signed))
 		u.checkReceipt(n, []byte(signed.Envelope))
-		for _, program := range []string{u.old, u.later} {
+		for _, program := range []string{u.old, u.newer} {
 			for _, line := range []string{
 				"status members --token-file operator.token",
 				"status federation --token-file operator.token",
@@ -122,7 +124,7 @@ func (u *upgrade) compareReaders(when, writer string) {
 }
 
 func (u *upgrade) issue(program, authority string) *issued {
-	c := &issued{file: fmt.Sprintf("%s-%d.txt", authority, len(u.credentials))}
+	c := &issued{file: fmt.Sprintf("%s-%d.txt", authority, len(u.credentials)), want: verdict.Valid}
 	u.write(c.file, u.run(program, "issuer", "issue", upgradeLicence, "--dir", authority))
 	u.credentials = append(u.credentials, c)
 	return c
@@ -135,7 +137,7 @@ func (u *upgrade) revoke(program, authority string, n *localnet.Node) verdict.Re
 		program, "issuer", "revoke", c.file, "--dir", authority, "--node", n.URL(),
 		"--token-file", authority+".token",
 	)
-	c.revoked = true
+	c.want = verdict.Invalid
 	u.checkAddition("the batch of "+c.file, u.read(authority+"/batches/*"), program == u.later)
 	u.checkReceipt(n, u.read(authority+"/receipts/*"))
 	return verdict.Request{Credential: strings.TrimSpace(string(u.read(c.file)))}
@@ -146,7 +148,7 @@ func (u *upgrade) checkReceipt(n *localnet.Node, envelope []byte) {
 	u.checkSigned("a receipt of "+n.Name, envelope, n.Binary == u.later)
 	u.write("receipt.json", string(envelope))
 	u.run(u.old, "verify", "receipt", "receipt.json", "--node", n.URL())
-	u.run(u.later, "verify", "receipt", "receipt.json", "--node", n.URL())
+	u.run(u.newer, "verify", "receipt", "receipt.json", "--node", n.URL())
 }
 
 // awaitLists waits until all servers have the last published lists, and returns the national list
@@ -192,7 +194,6 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document) {
 
 	for i, c := range u.credentials {
 		v := out.Answers[i].Verdict
-		want := verdict.Valid
 		if v == nil {
 			u.t.Fatalf("%s gave no verdict on %s: %s", reader, c.file, output)
 		}
@@ -206,12 +207,8 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document) {
 			c.first = findings
 		}
 
-		if c.revoked {
-			want = verdict.Invalid
-		}
-
-		if v.Result != want || findings != c.first {
-			u.t.Errorf("%s on %s: %s, want %s; the first verdict was %s", reader, c.file, findings, want, c.first)
+		if v.Result != c.want || findings != c.first {
+			u.t.Errorf("%s on %s: %s, want %s; the first verdict was %s", reader, c.file, findings, c.want, c.first)
 		} else if e := v.Evidence; v.Issuer.Province == since.Province &&
 			(e.Head.Sequence < since.Sequence ||
 				e.TrustList.Version != since.TrustList.Number ||

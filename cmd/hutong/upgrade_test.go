@@ -20,12 +20,60 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestRollingUpgrade mixes the last release with a later one, which is this source with the additions
-// of laterEdits. It upgrades the three nodes of a province under load, goes back, upgrades again and
-// finalizes, as in docs/operate/nodes.md. The province's mirror and a second province
-// keep the old release, and the commands of both releases are used throughout.
+// TestRollingUpgrade follows docs/operate/nodes.md in a province that the last release has filled
+// with data. A second province keeps that release throughout. After each step, the commands of two
+// releases must get the same verdicts from all servers.
 func TestRollingUpgrade(t *testing.T) {
 	u := foundUpgrade(t)
+	u.writeProvinceData()
+	u.compareReaders("before the upgrade", u.old)
+
+	// An upgrade begins with the nodes.
+	u.switchNodesUnderLoad(u.candidate)
+	u.restart(u.mirror, u.candidate)
+	u.switchConnector(u.candidate)
+	u.enrol(u.candidate, "tourism", trusttest.AuthorityCode("310000", 14), "--interval 0")
+	u.issue(u.old, "tourism")
+	u.recordUsage(u.candidate)
+	u.waitForAudits()
+	u.compareReaders("after the upgrade", u.candidate)
+	u.assertOldReleaseReadsMirrorFiles()
+	u.installBundles(u.candidate, u.old)
+
+	// A rollback ends with the nodes.
+	u.switchConnector(u.old)
+	u.restart(u.mirror, u.old)
+	u.switchNodesUnderLoad(u.old)
+	u.recordUsage(u.old)
+	u.waitForAudits()
+	u.compareReaders("after the rollback", u.old)
+
+	u.restoreOldBackup(u.candidate)
+	u.compareReaders("after restoring the old backup", u.candidate)
+
+	upgradeToLaterRelease(t, u)
+}
+
+// switchNodesUnderLoad restarts Shanghai's nodes with program, one at a time.
+func (u *upgrade) switchNodesUnderLoad(program string) {
+	load := startUpgradeLoad(u)
+	defer load.stop()
+
+	for i, n := range u.shanghai.Nodes {
+		u.restart(n, program)
+		if i == 0 {
+			u.lead(n)
+			u.compareReaders(filepath.Base(program)+" leads two nodes of the other release", program)
+		}
+	}
+
+	load.stopAndAssertNothingLost()
+}
+
+// upgradeToLaterRelease installs a release with the additions of laterEdits under load, goes back to
+// the old release, upgrades again and finalizes.
+func upgradeToLaterRelease(t *testing.T, u *upgrade) {
+	u.newer = u.later
 	nodes := u.shanghai.Nodes
 	first := nodes[0]
 	finalize := func(ctx context.Context) error {
@@ -64,13 +112,9 @@ func TestRollingUpgrade(t *testing.T) {
 	load := startUpgradeLoad(u)
 	defer load.stop()
 
-	u.compareReaders("before the upgrade", u.old)
 	for _, program := range []string{u.later, u.old, u.later} {
 		for i, n := range nodes {
-			u.must(n.Stop())
-			n.Binary = program
-			u.must(n.Start())
-			u.eventually("readiness", n.CheckReady)
+			u.restart(n, program)
 			u.eventually("a command under the old rule", longToken)
 			if i < len(nodes)-1 {
 				refused("behind", finalize)
@@ -90,9 +134,9 @@ func TestRollingUpgrade(t *testing.T) {
 	u.eventually("the later release's version", finalize)
 	refused("bad-token", longToken)
 	u.finalized = true
-	u.compareReaders("after the upgrade", u.later)
-	load.stop()
-	load.report()
+	u.compareReaders("after finalizing", u.later)
+	load.stopAndAssertNothingLost()
+	load.assertLeadersOfBothReleasesSigned()
 
 	u.must(first.Stop())
 	files := fingerprints(t, first.DataDir())
