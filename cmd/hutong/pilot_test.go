@@ -57,6 +57,7 @@ func TestPilotPage(t *testing.T) {
 	}
 	p.steps = map[string]func(string){
 		"browsers": func(string) { p.affirmAndRevoke() },
+		"service":  func(string) { p.runConnectorService() },
 		"table":    func(string) { p.awaitVerdict(p.licenceFile, 0, "VALID\n") },
 		"sql": func(statement string) {
 			p.must(p.database.Exec(t.Context(), statement))

@@ -67,6 +67,7 @@ func (b build) writePackage(format nfpm.Packager, unitDir string, depends ...str
 		{Source: "deploy/hutong.service", Destination: unitDir + "/hutong.service"},
 		{Source: "deploy/hutong-keys.service", Destination: unitDir + "/hutong-keys.service"},
 		{Source: "deploy/hutong-passphrase.service", Destination: unitDir + "/hutong-passphrase.service"},
+		{Source: "deploy/hutong-sync.service", Destination: unitDir + "/hutong-sync.service"},
 		{Destination: "/usr/share/hutong", Type: files.TypeDir},
 		{Source: "deploy/prometheus/rules.yml", Destination: "/usr/share/hutong/rules.yml"},
 		{Source: "deploy/grafana/hutong.json", Destination: "/usr/share/hutong/grafana.json"},
