@@ -26,6 +26,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/signedranges"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -46,6 +47,7 @@ func TestIssueFiles(t *testing.T) {
 	a.affirmMany()
 	a.revokeOne()
 	a.affirmAgain()
+	a.handOverCertificate()
 	a.sharedCertificate()
 	a.secondOfficer()
 	a.versions()
@@ -264,6 +266,25 @@ func (a *archive) affirmAgain() {
 	wantRow(li, "licence.ofd", "无变化")
 	wantRow(li, "two.pdf", "无效", "不办理")
 	a.wantBatches(2)
+}
+
+func (a *archive) handOverCertificate() {
+	signer := ofdtest.NewAuthority(a, "").Signer
+	value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: a.f.Now()}
+	a.files["renewed.pdf"] = pdftest.Seal(a, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
+
+	page := a.open(a.here, browsertest.AddToken(a, a.here, "ouyang", a.police.Code))
+	page.Wait(`!!document.querySelector("#q")`)
+	a.drop(page, "one.pdf", "renewed.pdf")
+	wantRow(page, "renewed.pdf", "签章证书尚未登记")
+	page.Press("renewed.pdf")
+	issueSee(page, "签章证书尚未登记", "file-unlisted")
+
+	page.Eval(keepDownloads, nil)
+	page.Press("下载证书")
+	page.Eval(`void saved.text().then((text) => { window.savedText = text })`, nil)
+	want := signedranges.EncodeCertificates([]*certs.Certificate{signer.Certificate})
+	page.Wait(fmt.Sprintf("window.savedText === %q", want))
 }
 
 func (a *archive) sharedCertificate() {

@@ -1,7 +1,7 @@
 // The Credential screen: the document, its current verdict, its history and where it was used.
 
 import { primaryButton, sheet, table } from "../lib/components.js";
-import { $, button, fill, h, notice, statusIcon } from "../lib/dom.js";
+import { $, button, download, fill, h, notice, statusIcon } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { describeDispute } from "../lib/verdict.js";
@@ -47,7 +47,15 @@ function createViewer({ verdict, query }) {
 
 const reasonText = (reason) => t(reason.zh, reason.en) ?? reason.code;
 
-function renderRefusal({ foreign, verdict, query }) {
+const unlistedAdvice = t(
+  "文件的签名完好，但签章证书尚未登记，可能是刚刚换发。如确属本机关，请下载证书并交给省级运维人员。下载的文件不含证照内容。",
+  "The file's signature is intact, but its certificate is not enrolled yet. The seal may have been renewed. If it is your authority's, download the certificates and send them to your province's operator. The download does not include the licence."
+);
+
+const certificatesButton = (pem) =>
+  button(t("下载证书", "Download certificates"), () => download("unlisted-signers.pem", "application/x-pem-file", pem));
+
+function renderRefusal({ foreign, verdict, query, unlistedCertificates }) {
   if (query.ranges) {
     return screenHeader(
       "unread",
@@ -60,6 +68,11 @@ function renderRefusal({ foreign, verdict, query }) {
   }
 
   const path = query.path && query.path + t("：", ": ");
+  if (unlistedCertificates) {
+    const title = t("签章证书尚未登记", "The signer's certificate is not enrolled");
+    return screenHeader("open", title, [path, unlistedAdvice], certificatesButton(unlistedCertificates));
+  }
+
   if (!foreign) {
     const reasons = verdict?.reasons.map(reasonText).join(t("。", " "));
     const fileWasRead = query.file && verdict.result !== "not-read";
@@ -86,6 +99,8 @@ function renderCredential(credential, proposals) {
   const hasOwnDates = presentation || copy;
   const openProposal = proposals.find((p) => isOpen(p) && isEventAbout(p.events[0], credential));
   return [
+    credential.unlistedCertificates &&
+      notice("open", unlistedAdvice, " ", certificatesButton(credential.unlistedCertificates)),
     query.ranges &&
       credential.unknownRanges &&
       notice(

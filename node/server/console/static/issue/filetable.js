@@ -72,7 +72,10 @@ function verdictCell({ credential }) {
   const [reason] = actionableReasons(verdict);
   const isUnaffirmed = reason?.code === "file-status-not-stated";
   const note = isUnaffirmed ? describeLoggedStatus(credential) : reason && localizedText(reason);
-  return h("td.counter", statusIcon(kind), " ", h("b", label), " ", h("span.muted", note));
+  const advice =
+    credential.unlistedCertificates &&
+    t("签章证书尚未登记，点击文件名可下载证书。", "The certificate is not enrolled; open the file to download it.");
+  return h("td.counter", statusIcon(kind), " ", h("b", label), " ", h("span.muted", note), advice && h("div", advice));
 }
 
 const expiryHeading = t("有效期至", "Expiry date");
