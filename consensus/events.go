@@ -72,7 +72,8 @@ func (r *Registry) AppendEventsOnce(
 // AppendEventsNumbered is like AppendEvents, but appends only if number, which must not be 0, is
 // the authority's next batch number. Otherwise it returns a *BatchNumberError. As a result, a
 // writer that based its decision on an outdated log changes nothing, and a retried call never logs
-// the events twice.
+// the events twice. If the token in ctx belongs to a program, events that pass
+// statement.IsCopyOfTable need no second officer.
 func (r *Registry) AppendEventsNumbered(
 	ctx context.Context,
 	authority string,

@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -163,5 +164,42 @@ func TestApprovalIsRefusedAfterItsSubjectChanged(t *testing.T) {
 		o.want("suspending another credential", o.append("", changes(statuslog.StatusSuspended, 3)), "")
 		o.want("approving the new proposal", o.approve(id, "wang", "wang"), "")
 		o.want("appending it", o.append(id.String(), events), "")
+	})
+}
+
+func TestOnlyAProgramsNumberedBatchSkipsApproval(t *testing.T) {
+	withOffice(t, func(o office) {
+		appendAs := func(token string, number uint64, events []statuslog.Event) error {
+			_, err := o.AppendEventsNumbered(WithAccessToken(o.Context(), token), consensustest.Labour, number, events)
+			return err
+		}
+		revocations := changes(statuslog.StatusRevoked, 1, 2, 3, 4)
+		o.want("revoking without a connector's code", appendAs("robot", 1, revocations), state.ApprovalRequired)
+
+		for i := range revocations {
+			revocations[i].SourceStatusCode = statement.ConnectorCodePrefix
+		}
+
+		o.want("revoking as a person", appendAs("li", 1, revocations), state.ApprovalRequired)
+		o.want("revoking without a number", appendAs("robot", 0, revocations), state.ApprovalRequired)
+		o.want("revoking ahead of the log", appendAs("robot", 2, revocations), state.ApprovalRequired)
+		o.want("revoking as a connector", appendAs("robot", 1, revocations), "")
+		o.want("replacing the final statuses", appendAs("robot", 2, revocations), state.ApprovalRequired)
+		o.want("using the whole allowance", o.append("", changes(statuslog.StatusSuspended, 5, 6, 7)), "")
+	})
+}
+
+func TestFollowerForwardsAProgramsExemptProposal(t *testing.T) {
+	withOffice(t, func(o office) {
+		propose := func(key string) error {
+			return o.OpenProposal(WithAccessToken(o.Context(), "robot"), &state.OpenProposal{
+				Authority:      consensustest.Labour,
+				Officer:        state.Officer{Name: "robot"},
+				IdempotencyKey: key,
+				Events:         changes(statuslog.StatusRevoked, 1),
+			})
+		}
+		o.want("passing a program off as a person", propose("key"), trust.BadToken)
+		o.want("proposing with a connector's key", propose(statement.ConnectorProposalPrefix+"1"), "")
 	})
 }

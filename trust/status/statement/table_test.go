@@ -1,0 +1,86 @@
+package statement
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func TestIsCopyOfTable(t *testing.T) {
+	licence := trust.Subject{1}
+	otherLicence := trust.Subject{2}
+	newEntry := func(status statuslog.Status, effectiveAt trust.Time) statuslog.Entry {
+		return statuslog.Entry{Event: statuslog.Event{
+			Kind:             statuslog.KindCredential,
+			Subject:          licence,
+			Status:           status,
+			Effective:        statuslog.MinEffectiveTime + effectiveAt,
+			SourceStatusCode: ConnectorCodePrefix,
+		}}
+	}
+	voided := func(e statuslog.Entry) statuslog.Entry {
+		e.Void = true
+		return e
+	}
+
+	superseded := newEntry(statuslog.StatusSuperseded, 1)
+	revoked := newEntry(statuslog.StatusRevoked, 2)
+	other := newEntry(statuslog.StatusOther, 3)
+	valid := newEntry(statuslog.StatusValid, 4)
+	correction := other
+	correction.Corrects = &statuslog.EventRef{}
+	seal := revoked
+	seal.Kind = statuslog.KindSeal
+	link := valid
+	link.Kind = statuslog.KindAffirmation
+	link.Licence = &licence
+	relink := link
+	relink.Licence = &otherLicence
+
+	type log = []statuslog.Entry
+	for name, test := range map[string]struct {
+		log   log
+		entry statuslog.Entry
+		want  bool
+	}{
+		"a revocation":                 {nil, revoked, true},
+		"a reinstatement":              {log{other}, valid, true},
+		"a seal":                       {nil, seal, false},
+		"a second final status":        {log{revoked}, superseded, false},
+		"correcting a revocation":      {log{revoked}, correction, false},
+		"correcting an adverse status": {log{other}, correction, false},
+		"correcting a valid status":    {log{valid}, correction, true},
+		"repeating a void revocation":  {log{voided(revoked)}, revoked, true},
+		"settling a void revocation":   {log{voided(revoked), other}, valid, false},
+		"after a settled revocation":   {log{voided(revoked), valid, other}, valid, true},
+		"keeping a link":               {log{link, revoked}, link, true},
+		"leaving a superseded licence": {log{link, superseded}, relink, true},
+		"leaving a revoked licence":    {log{link, revoked}, relink, false},
+		"leaving a hidden revocation":  {log{link, superseded, revoked}, relink, false},
+		"leaving a void revocation":    {log{link, voided(revoked), other}, relink, false},
+		"settling a void link":         {log{relink, voided(link), revoked}, relink, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			historyOf := func(kind statuslog.Kind, subject trust.Subject) (history log, _ error) {
+				for i, e := range test.log {
+					e.Ref.Position = uint64(i)
+					if e.Kind == kind && e.Subject == subject {
+						history = append(history, e)
+					}
+				}
+
+				return history, nil
+			}
+
+			got, err := IsCopyOfTable([]statuslog.Event{test.entry.Event}, historyOf)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if got != test.want {
+				t.Errorf("IsCopyOfTable() = %t, want %t", got, test.want)
+			}
+		})
+	}
+}
