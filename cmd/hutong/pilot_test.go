@@ -128,6 +128,10 @@ func (p *pilotTest) affirmAndRevoke() {
 		clerk.WaitText(".verdict .word", result)
 	}
 
+	if path := p.newest[p.healthCode+".profile"]; path != "" {
+		p.Errorf("an authority that works only in the browser has the connector's profile %s", path)
+	}
+
 	officer := browsertest.Open(p.T, console+"issue.html")
 	openPermit := func() {
 		officer.Upload(`input[type=file]:not([webkitdirectory]):not(#signin-file)`, p.permitFile)

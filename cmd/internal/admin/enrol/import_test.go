@@ -166,13 +166,17 @@ func TestPositiveCoverageOfNewAuthorities(t *testing.T) {
 
 	// The operator knows that the second authority has no connector.
 	w.rowOf(rows, second, "").HeartbeatInterval = 0
-	startsAt := now() + province.DefaultHeartbeatInterval + 24*3600
+	startsAt := now()
 	if _, _, err := w.load(rows); err != nil {
 		t.Fatal(err)
 	}
 
 	positiveSince := func(code string) trust.Time { return list.PositiveSince(w.p.TrustList.Draft.Anchors, code) }
 	since := positiveSince(first.Code)
+	if since > now() {
+		t.Errorf("positive coverage starts at %s, want at once", since)
+	}
+
 	if since < startsAt || !positiveSince(second.Code).IsZero() {
 		t.Fatalf("positiveSince = %s and %s, want %s and zero", since, positiveSince(second.Code), startsAt)
 	}

@@ -248,7 +248,7 @@ func (p *Pilot) enrol(rows []*enrol.Row) error {
 	}
 
 	dir := filepath.Join(p.province.Dir(), PilotProfileDir)
-	if err := p.province.CreateAuthorityProfiles(dir, authorities, func(int) {}); err != nil {
+	if err := p.province.CreateAuthorityProfiles(dir, plan.WithoutBrowserOnly(authorities), func(int) {}); err != nil {
 		return err
 	}
 

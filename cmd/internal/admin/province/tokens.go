@@ -48,6 +48,21 @@ func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []stri
 	return slices.Compact(authorities), nil
 }
 
+// WithoutBrowserOnly returns the authorities that do not work only in the browser: they have a
+// heartbeat interval, or sign their own statuses. The others need no token for a connector.
+func (p *ImportPlan) WithoutBrowserOnly(authorities []string) []string {
+	usesProgram := map[string]bool{}
+	for i := range p.draft.Anchors {
+		a := &p.draft.Anchors[i]
+		signsStatuses := a.StatusCoverage.Kind == list.CoverageLog && a.StatusSigner != list.SignerOperator
+		if a.StatusCoverage.Interval > 0 || signsStatuses {
+			usesProgram[a.Authority] = true
+		}
+	}
+
+	return slices.DeleteFunc(slices.Clone(authorities), func(code string) bool { return !usesProgram[code] })
+}
+
 // CreateAuthorityProfiles calls CreateProfiles with a machine for each authority, named after its code.
 func (p *Province) CreateAuthorityProfiles(dir string, authorities []string, onProgress func(done int)) error {
 	principals := make([]access.Principal, len(authorities))
