@@ -37,3 +37,10 @@ type ActivityEntry struct {
 	// whether the events no longer count
 	Void bool `json:"void,omitzero"`
 }
+
+// HeldChanges describes the mass changes that the calling authority's connectors are holding.
+type HeldChanges struct {
+	// the number of licences and files that are indeterminate until a person confirms their change or
+	// repairs their rows, up to 100,000; it excludes those that were not valid before the change
+	Count int `json:"count"`
+}

@@ -22,10 +22,10 @@ import (
 // here.
 var classes = map[string]string{
 	"any address, repeated": "Verify VerifyBatch CheckReceipt Status StatusAt",
-	"any node, repeated": "VerifyAs VerifyBatchAs ShowPage LookupStatus UsageRecords AuthorityBatches SubjectKeys Proposals Proposal CRLs AuthorityProfile Preview Consents " +
+	"any node, repeated": "VerifyAs VerifyBatchAs ShowPage LookupStatus UsageRecords AuthorityBatches SubjectKeys Proposals HeldChanges CRLs AuthorityProfile Preview Consents " +
 		"Page List Find History FileHistory DraftAffirmation LookupRanges SignerReports CountryChanges CredentialTypes ListedAuthorities ListedTypes Settings " + // reads
 		"PushBatch PushBatchAndWait PushEvents PushEventsOnce PushEventsAndWait PushNumberedEvents ImportCRL PublishNationalList PublishTrustList FetchCRLs PushHeartbeat " +
-		"PushSignedHeartbeat Propose WithdrawProposal File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
+		"PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
 	"any node, only if unsent": "Query CheckIdentity HolderCode NewJoinToken Join ChangeMember Import",
 	"the first node": "NationalDrafts NationalDraft PostNationalDraft Node Ready FetchRaw Addresses Federation Country CountryMember Members Upgrade UsageRecordsState LossReport AcknowledgeLoss " +
 		"FirstHeartbeats Snapshot Export AuditCheckpoint ConsoleSignInCode",

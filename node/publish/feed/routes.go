@@ -60,7 +60,7 @@ func (h *handler) pageRoute() route.Route {
 }
 
 func routes(s *route.Shared, index *authorityIndex) []route.Route {
-	h := &handler{Shared: s, readQueue: limit.NewFairQueue(1), leafIndex: index}
+	h := &handler{Shared: s, readQueue: limit.NewFairQueue(1), leafIndex: index, markTrackers: map[string]markTracker{}}
 	return []route.Route{
 		h.pageRoute(),
 		{
@@ -87,6 +87,17 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 			AllowedQueryParams: "before",
 			Response:           api.Activity{},
 		},
+		{
+			Pattern:       "GET /v1/authority/held",
+			Policy:        route.AuthorityOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleHeld,
+			SummaryZH:     "本机关等待确认的变更数量",
+			SummaryEN:     "Count the calling authority's changes that wait for confirmation",
+			RequiredToken: "authority",
+			Response:      api.HeldChanges{},
+		},
 	}
 }
 
@@ -95,6 +106,8 @@ type handler struct {
 	readQueue *limit.FairQueue // all readers share one core, so that they cannot starve verdicts
 	leafIndex *authorityIndex  // nil on a mirror
 	isMirror  bool             // a mirror has no leader to consult
+
+	markTrackers map[string]markTracker // by authority; guarded by readQueue
 }
 
 func (h *handler) handlePage(c *route.Call) error {

@@ -225,6 +225,7 @@ func TestFolder(t *testing.T) {
 			f.correctToFinalStatus()
 			f.showActivity()
 			f.rejectConnectorProposal()
+			f.showHold()
 			f.wantNoChecksCounted()
 		})
 	}
@@ -472,6 +473,14 @@ func (f *folderTest) showActivity() {
 
 	clickOn(f.page, ".activity tbody tr:last-child button")
 	f.see("activity-detail", "确认签发（文件）；记录数：4；经办人：li", "Affirm (files); Records: 4; Made by: li")
+}
+
+func (f *folderTest) showHold() {
+	mark := f.connectorEvents(3, "other")
+	mark.Events[0].SourceStatusCode = "sync:unconfirmed"
+	trusttest.Must(f.here.Client.PushEvents(f.Context(), f.police.Token, mark))
+	goHome(f.page)
+	f.page.WaitText(".todo", f.text("1 份证照或文件的变更等待确认", "waiting for confirmation: 1"))
 }
 
 // wantNoChecksCounted checks that the officer's work is not in the operator's usage figures.

@@ -42,58 +42,6 @@ var shrunkHistories = map[string]string{
 		correct licence suspended
 		row licence valid`,
 
-	"a renewal is withdrawn when a new version replaces the licence": `
-		row licence valid until-yesterday
-		require-second-officer
-		row licence valid
-		row licence-v2 valid
-		row licence suspended
-		decide approve`,
-
-	"a renewal is withdrawn when the licence is revoked": `
-		row licence valid until-yesterday
-		require-second-officer
-		row licence valid
-		row licence revoked
-		decide approve`,
-
-	"a renewal is withdrawn when the table takes it back": `
-		row licence valid until-yesterday
-		require-second-officer
-		row licence valid
-		restore-row licence
-		decide approve`,
-
-	"the renewal of a file is withdrawn when the table takes it back": `
-		row permit valid until-yesterday
-		require-second-officer
-		row permit valid
-		restore-row permit
-		decide approve`,
-
-	"a renewal is replaced when its date is corrected": `
-		row licence valid until-yesterday
-		require-second-officer
-		row licence valid
-		renew-row licence until-1h
-		wait 2h
-		decide approve`,
-
-	"a reinstatement is withdrawn when the licence is suspended again": `
-		row licence suspended
-		require-second-officer
-		row licence valid until-2d
-		row licence suspended
-		decide approve`,
-
-	"a new state directory withdraws the reinstatement of a revoked licence": `
-		row licence suspended
-		require-second-officer
-		row licence valid until-2d
-		lose-connector-state
-		row licence revoked
-		decide approve`,
-
 	"a deleted row keeps a suspension under a new subject key": `
 		row licence valid
 		rotate-subject-key
@@ -202,31 +150,12 @@ var shrunkHistories = map[string]string{
 		affirm permit until-1h unlisted
 		wait 2h`,
 
-	"an officer reinstates a file whose revocation awaits approval": `
-		require-second-officer
-		row permit revoked
-		officer permit valid
-		require-heartbeats
-		wait 1m
-		decide approve
-		sync
-		decide approve`,
-
 	"an officer and the table revoke a licence before either is approved": `
 		row licence valid
 		require-second-officer
 		require-heartbeats
 		officer licence revoked
 		row licence revoked
-		wait 2h`,
-
-	"an officer reinstates a licence whose revocation was rejected": `
-		row licence valid
-		require-second-officer
-		require-heartbeats
-		row licence revoked
-		decide reject
-		officer licence valid
 		wait 2h`,
 
 	"an ordinary expiry needs no second officer, even with several keys": `
@@ -237,64 +166,6 @@ var shrunkHistories = map[string]string{
 		wait 30h
 		wait 45d`,
 
-	"an officer reinstates a licence whose revocation awaits approval": `
-		row licence suspended
-		require-heartbeats
-		require-second-officer
-		row licence revoked
-		officer licence valid
-		wait 1m
-		decide approve
-		wait 1m`,
-
-	"a reinstated file whose expiry date awaits approval": `
-		row permit valid
-		row permit-resealed suspended
-		row permit valid until-1h
-		require-second-officer
-		wait 2h
-		row permit-resealed valid
-		decide approve
-		wait 2h
-		row permit valid
-		decide approve
-		wait 2h`,
-
-	"the past expiry date of a file awaits approval": `
-		row permit valid
-		require-second-officer
-		require-heartbeats
-		renew-row permit until-yesterday
-		wait 2h
-		decide approve
-		wait 1m`,
-
-	"the earlier expiry date of a licence passes while it awaits approval": `
-		row licence valid until-2d
-		require-second-officer
-		renew-row licence until-1h
-		wait 2h
-		officer licence valid
-		sync`,
-
-	"an officer reinstates a licence whose first expiry date awaits approval": `
-		row licence suspended
-		require-second-officer
-		row licence valid until-yesterday
-		officer licence valid
-		sync`,
-
-	"a row is deleted while the reinstatement of its licence key awaits approval": `
-		row permit valid
-		row permit suspended
-		row permit-copy valid
-		row licence-pdf valid unsynced
-		officer permit valid
-		officer permit suspended
-		require-second-officer small-allowance
-		row permit valid
-		delete-row permit`,
-
 	"a row does not lift an officer's second suspension, which is backdated": `
 		row licence suspended
 		officer licence suspended
@@ -303,38 +174,18 @@ var shrunkHistories = map[string]string{
 		officer licence suspended backdated
 		row licence valid`,
 
-	"a licence is replaced while its file's link under a new subject key awaits approval": `
-		row permit-copy valid unsynced
-		require-second-officer small-allowance same-second
-		row licence-v2 revoked unsynced
-		row permit suspended until-2d
-		row licence-pdf valid unsynced same-second
-		row licence valid
-		rotate-subject-key
-		wait 45d`,
-
-	"an interim status is not lifted by a listing": `
-		row licence suspended
-		require-second-officer
-		row licence valid until-yesterday
-		officer licence valid
-		row permit valid
-		row licence valid until-1h`,
+	"a version that an officer blocks is not part of a mass change": `
+		officer licence suspended
+		lower-limit
+		sync
+		row permit suspended
+		row licence-v2 valid until-2d
+		row permit valid`,
 
 	"an expiry date that would fall on midnight": `
 		row licence valid until-2d same-second
 		wait 30h
 		wait 30h`,
-
-	"the allowance is raised while a change beyond it awaits approval": `
-		require-second-officer small-allowance
-		row licence-pdf valid
-		row licence gibberish
-		require-second-officer
-		require-heartbeats
-		wait 1m
-		decide approve
-		wait 1m`,
 }
 
 func TestShrunkHistories(t *testing.T) {

@@ -14,6 +14,8 @@ type Row struct {
 	Effective      int64 // when an adverse status began, which may be long before ChangedAt; 0 if it does not say
 	IsLaterVersion bool  // the row is about a version above 1, which needs an event even if it is valid
 	MustBeListed   bool  // the authority has positive coverage, now or from a later time
+	IsMarked       bool  // the connector has made the licence indeterminate during a mass change
+	IsConfirmed    bool  // a person has just confirmed a mass change
 }
 
 // CheckFromTable returns an error if a connector must not append the event f, given the licence's
@@ -56,6 +58,8 @@ func (w *World) CheckFromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	case row.Status == "" && f.Status == "other" && f.EffectiveAt == ListingTime:
 		// Without a row, the connector cannot see the events under other subject keys. This event is
 		// too early to replace any of them that is adverse.
+	case row.IsMarked && (f.Status == "other" || row.IsConfirmed):
+		// A defect of the row replaces the mark, or a person vouches for the row whatever its age.
 	case e == nil && f.Status == "valid" && !row.IsLaterVersion, e != nil && e.Status == f.Status:
 		return errors.New("that status is in force already")
 	case e == nil || e.Status == "valid":

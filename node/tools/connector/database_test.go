@@ -234,14 +234,14 @@ func massChanges(o *office) {
 	}
 
 	must(0, connector.ConfirmHold(o.cfg.StateDir, code))
-	out := o.until(c, "the confirmed slice passes", func(out connector.PassOutcome) bool { return out.Sent > 21 })
-	if out.Sent != 41 || out.Hold == nil || out.Hold.Adverse != 59 {
-		o.Fatalf("after the confirmation: %+v with the hold %+v, want 41 sent and the later 59 held", out, out.Hold)
+	out := o.until(c, "the confirmed slice passes", func(out connector.PassOutcome) bool { return out.Sent > 41 })
+	if out.Sent != 120 || out.Hold == nil || out.Hold.Adverse != 59 {
+		o.Fatalf("after the confirmation: %+v with the hold %+v, want 41 statuses and 79 marks sent, and the later 59 held", out, out.Hold)
 	}
 
 	o.set("正常", "n > 0")
 	o.until(c, "the reinstatements are held", func(out connector.PassOutcome) bool {
-		return held(out) && out.Hold.Lifted == 40 && out.Sent == 41
+		return held(out) && out.Hold.Lifted == 40 && out.Sent == 120+59 // only the marks end
 	})
 }
 

@@ -22,11 +22,12 @@
 //   - A final status, such as revoked, is never lifted.
 //   - A missing expiry date never means permanent.
 //   - An unusually large change is held until a person confirms it (see applyMassChangeLimit).
+//     Only its own licences wait, and a hold mark keeps each of them from passing.
 //   - A source that returns only some of its rows is an error.
 //   - What another source of the authority has stated is protected like a person's statement.
 //
-// While nothing is held back, the connector sends issuer heartbeats, which state that the log is
-// complete up to a time. If it stops or holds a change, the heartbeat becomes overdue, and
+// While it can read a complete table, the connector sends issuer heartbeats, which state that the
+// log is complete up to a time. Otherwise, or if it stops, the heartbeat becomes overdue, and
 // verifiers no longer answer "valid" for the authority's licences. Identifiers of licences appear
 // in the state directory, but in no log message, error or request.
 package connector

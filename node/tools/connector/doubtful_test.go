@@ -121,9 +121,10 @@ func restoredInPlace(o *office) {
 	o.sql("UPDATE $T SET zt = '暂扣' WHERE n = 0")
 	o.once(1, false)
 	o.set("吊销", "n >= 60")
-	o.once(0, true)
+	o.once(40, true)
 	o.sql("UPDATE $T SET zt = '正常', changed = %s", unknownTime)
-	o.once(0, false)
+	must(0, connector.ConfirmHold(o.cfg.StateDir, o.once(0, true).Hold.Code))
+	o.once(40, false)
 	o.wantReport("older")
 	dropped := string(must(os.ReadFile(filepath.Join(o.cfg.StateDir, connector.DroppedStatusesFile))))
 	if strings.Count(dropped, ",revoked,") != 40 ||

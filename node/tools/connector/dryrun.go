@@ -45,13 +45,12 @@ func copyConfirmedCode(srcDir, dstDir string) error {
 	return os.WriteFile(filepath.Join(dstDir, confirmedCodeFile), confirmedCode, 0o600)
 }
 
-// reportDryRunEvents counts events as if they were sent, and adds them to the report.
-func (o *outbox) reportDryRunEvents(items []outboxItem) {
-	for i := range items {
-		status := items[i].event.Status
-		o.reportRow(&row{name: items[i].row.name, status: status}, 0)
-		o.sentByStatus[status.String()]++
+// reportDryRunEvents counts the queued events by status, and adds them to the report.
+func (o *outbox) reportDryRunEvents() {
+	for i := range o.items {
+		for _, e := range o.items[i].events {
+			o.reportRow(&row{name: o.items[i].row.name, status: e.Status}, 0)
+			o.sentByStatus[e.Status.String()]++
+		}
 	}
-
-	o.totalSent += len(items)
 }

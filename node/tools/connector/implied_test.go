@@ -107,7 +107,7 @@ func lowerVersions(o *office) {
 	}
 
 	o.export(rows...)
-	o.once(0, true)
+	o.once(60, true) // the new versions, and a hold mark for each old one
 }
 
 // replacements has new versions of licences against which an officer has stated something.
@@ -224,17 +224,17 @@ func (o *office) withEnd(n int, end string) []string {
 }
 
 func manyEnds(o *office) {
-	held := func(end string) {
+	held := func(end string, markCount int) {
 		o.Helper()
 		o.export(o.withEnd(30, end)...)
-		o.once(0, true)
+		o.once(markCount, true)
 	}
 
 	o.load(30, o.withEnd(30, "2020-01-01")...)
-	held("长期")
+	held("长期", 0)
 	o.loseState()
 	o.load(30, o.withEnd(30, "2999-01-01")...)
-	held("2020-01-01")
+	held("2020-01-01", 30)
 }
 
 func personsEnd(o *office) {

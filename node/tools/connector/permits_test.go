@@ -4,7 +4,6 @@ package connector_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -87,29 +85,13 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 	})
 
 	run(newWorld(t, config.Rate{}, dailyAllowance), map[string]func(*permitOffice){
-		"a cancellation is approved":         cancellationApproved,
-		"a cancellation is rejected":         cancellationRejected,
-		"a row is fixed before the approval": fixedBeforeApproval,
-		"a suspension outlasts a rejection":  suspensionOutlastsRejection,
-		"the allowance is exhausted":         allowanceExhausted,
-		"new permits delay no suspension":    newPermitsWait,
-		"a proposed row is deleted":          proposedRowDeleted,
-		"a renewal waits":                    renewalWaits,
-		"one of two renewals is taken back":  renewalTakenBack,
-		"a due expiry waits":                 dueExpiryWaits,
-		"a reinstatement waits for a link":   adverseLinkWaits,
-		"a file's past date is approved":     pastDateOfFileApproved,
-		"a licence's past date is approved":  pastDateOfLicenceApproved,
-		"a past date is rejected and fixed":  pastDateRejected,
-		"a suspension precedes its link":     suspensionBeforeLink,
-		"a mistyped renewal is corrected":    mistypedRenewal,
-		"a restored row's date is corrected": pastDateAfterRestore,
-		"another program is not exempt":      otherProgramProposes,
+		"the table needs no approval":   tableNeedsNoApproval,
+		"another program is not exempt": otherProgramProposes,
 	})
 }
 
 // useMachineToken gives the connector the token of a program, as in an authority's profile.
-func (o *permitOffice) useMachineToken() {
+func (o *office) useMachineToken() {
 	principal := access.Principal{Name: "program-" + o.ID, Authority: o.Code, Machine: true}
 	o.cfg.Token = must(o.Nodes()[0].AddToken(principal))
 
@@ -183,23 +165,6 @@ func (o *permitOffice) loadLongAgo(sent int) {
 	o.cfg.Source = comparedAt{db, time.Now().Add(-2 * time.Hour)}
 	o.once(sent, false)
 	o.cfg.Source = nil
-}
-
-// wantHeartbeat checks that the cluster records a heartbeat from after all proposals so far.
-func (o *permitOffice) wantHeartbeat() {
-	o.Helper()
-	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
-	defer cancel()
-
-	startedAt := trust.TimeOf(time.Now())
-	must(0, nodetest.WaitUntil(ctx, "the next second", func() (bool, error) {
-		return trust.TimeOf(time.Now()) > startedAt, nil
-	}))
-
-	o.once(0, false)
-	if got := o.profile().AsOf; got <= startedAt {
-		o.Errorf("time of the heartbeat = %s, want after %s", got, startedAt)
-	}
 }
 
 func withoutExpiryColumn(o *permitOffice) {
@@ -506,178 +471,16 @@ func manyRenewals(o *permitOffice) {
 	o.wantVerdict("valid", append(renewedFiles, files[3:]...)...)
 }
 
-// cancelInTable loads a and b, and then cancels a, which needs approval.
-func (o *permitOffice) cancelInTable() {
-	o.Helper()
-	o.addRow(1, o.a, futureDate)
-	o.addRow(2, o.b, futureDate)
-	o.once(2, false)
-
-	o.set("注销", "n = 1")
-	o.once(1, false)
-	o.wantVerdict("credential-status-other", o.a)
-	o.wantVerdict("valid", o.b)
-}
-
-func cancellationApproved(o *permitOffice) {
-	o.cfg.SourceName = "food"
-	o.cancelInTable()
-	o.wantHeartbeat()
-	o.decide("approve")
-	o.wantVerdict("credential-cancelled", o.a)
-}
-
-func cancellationRejected(o *permitOffice) {
-	o.selectColumns("pdf AS file, expires") // the fix must work without a time of change
-	o.cancelInTable()
-	o.decide("reject")
-	o.wantHeartbeat()
-	o.wantVerdict("credential-status-other", o.a)
-	o.wantReport("rejected")
-
-	o.set("正常", "n = 1")
-	o.once(1, false)
-	o.wantVerdict("valid", o.a)
-}
-
-func fixedBeforeApproval(o *permitOffice) {
-	o.cancelInTable()
-	o.set("正常", "n = 1")
-	o.once(1, false)
-	if o.decide("approve") {
-		o.Error("the node accepted the approval of an outdated proposal")
-	}
-
-	o.wantVerdict("valid", o.a)
-}
-
-func suspensionOutlastsRejection(o *permitOffice) {
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.suspendByHand(o.a)
-	o.set("注销", "n = 1")
-	o.once(0, false)
-	o.decide("reject")
-	o.set("正常", "n = 1")
-	o.addRow(1, o.b, futureDate)
-	o.once(1, false)
-	o.wantVerdict("credential-suspended", o.a, o.b)
-}
-
-func allowanceExhausted(o *permitOffice) {
-	files := o.addPermits(dailyAllowance)
-	o.loadLongAgo(dailyAllowance)
-	o.set("注销", "n = 100")
-	o.once(0, false)
-	o.once(0, false)
-	o.wantOverdue(files[0])
-}
-
-func newPermitsWait(o *permitOffice) {
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-
-	files := o.addPermits(dailyAllowance)
-	o.set("暂扣", "n = 1")
-	o.once(1, false)
-	o.wantHeartbeat()
-	o.wantVerdict("credential-suspended", o.a)
-	o.wantVerdict("file-status-not-stated", files...)
-}
-
-func proposedRowDeleted(o *permitOffice) {
+func tableNeedsNoApproval(o *permitOffice) {
 	files := o.addPermits(dailyAllowance + 1)
-	o.once(0, false)
-	o.decide("approve")
-	o.sql("DELETE FROM $T WHERE n = 100")
-	o.once(1, false)
-	o.wantVerdict("credential-status-other", files[0])
-	o.wantVerdict("valid", files[1:]...)
-}
-
-func renewalWaits(o *permitOffice) {
 	o.addRow(1, o.a, pastDate)
-	o.once(1, false)
+	o.once(dailyAllowance+2, false)
+
 	o.sql("UPDATE $T SET expires = '长期'")
-	o.once(0, false)
-	o.wantHeartbeat()
-	o.wantVerdict("expired", o.a)
-	o.decide("approve")
-	o.wantVerdict("valid", o.a)
-}
-
-// renewalTakenBack has a proposal with two renewals, of which only one is still wanted.
-func renewalTakenBack(o *permitOffice) {
-	o.addRow(1, o.a, pastDate)
-	o.addRow(2, o.b, pastDate)
+	o.set("注销", "n = 100")
 	o.once(2, false)
-	o.sql("UPDATE $T SET expires = '长期'")
-	o.once(0, false)
-	o.sql("UPDATE $T SET expires = '%s' WHERE n = 1", pastDate)
-	o.once(0, false)
-	o.once(0, false)
-	o.wantReport("unapproved")
-
-	proposals := must(o.node.Proposals(o.Context(), o.Token))
-	if len(proposals) != 2 {
-		o.Errorf("the connector has made %d proposals, want 2", len(proposals))
-	}
-
-	o.decide("approve")
-	o.wantVerdict("expired", o.a)
-	o.wantVerdict("valid", o.b)
-
-	// A program cannot reject an officer's proposal.
-	officersProposal := must(o.node.Propose(o.Context(), o.Token, "by-hand", api.Events{
-		Authority: o.Code,
-		Events:    []api.Event{{Identifier: o.id(1), Status: "revoked"}},
-	}))
-	_, err := o.node.WithdrawProposal(o.Context(), o.cfg.Token, officersProposal.ID)
-	if problem, ok := errors.AsType[*client.ProblemError](err); !ok || problem.Code != "machine" {
-		o.Errorf("WithdrawProposal(an officer's proposal) = %v, want the problem machine", err)
-	}
-}
-
-// dueExpiryWaits has a row with two events, of which only the reinstatement needs no approval.
-func dueExpiryWaits(o *permitOffice) {
-	o.addRow(1, o.a, futureDate)
-	o.loadLongAgo(1)
-	o.set("暂扣", "n = 1")
-	o.loadLongAgo(1)
-
-	// The date precedes the next heartbeat. With a past date, the reinstatement would wait too.
-	dueAt := time.Now().Add(time.Duration(o.profile().Interval) * time.Second / 2)
-	o.sql("UPDATE $T SET expires = '%s'", dueAt.In(trust.ChinaZone).Format(time.DateTime))
-	o.set("正常", "n = 1")
-	o.cfg.PollInterval = time.Hour // no comparison follows the first
-	c, closeConnector := o.open()
-	defer closeConnector()
-
-	must(c.RunPass(o.Context()))
-	must(c.RunPass(o.Context()))
-	o.wantOverdue(o.a)
-}
-
-// adverseLinkWaits has a row that becomes valid again, and also gains the identifier of a licence that
-// an officer has suspended. Only the link needs approval.
-func adverseLinkWaits(o *permitOffice) {
-	o.selectColumns("id AS identifier, pdf AS file, expires, changed")
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.set("暂扣", "n = 1")
-	o.once(1, false)
-	o.set("正常", "n = 1")
-	o.sql("UPDATE $T SET id = '%s'", o.id(1))
-	o.runIssuer(0, "suspend", o.id(1))
-
-	must(o.try())
-	o.wantVerdict("credential-suspended", o.a)
-	o.decide("approve")
-	must(o.try())
-	o.wantVerdict("credential-suspended", o.a)
-
-	o.runIssuer(0, "reinstate", o.id(1))
-	o.wantVerdict("valid", o.a)
+	o.wantVerdict("credential-cancelled", files[0])
+	o.wantVerdict("valid", o.a, files[1])
 }
 
 // otherProgramProposes has a program whose source status code happens to be that of a connector.

@@ -90,12 +90,6 @@ func afterHold(o *office) {
 	o.export(o.rows()...)
 	o.cfg.Source = comparedAt{o.cfg.Source, time.Now().Add(-2 * time.Hour)} // longer ago than the heartbeat interval
 	o.once(0, false)
-	first := change(10, 40, "失效", 0, 30)
-	change(0, 1, "吊销", 1, 30)
-	change(40, 70, "失效", 0, 60)
-	change(1, 2, "吊销", 1, 60)
-	o.want("revoked revoked -")
-
 	findings := doctor.Examine(
 		o.Context(),
 		doctor.Options{NodeAddress: o.node.BaseURL(), Now: trust.TimeOf(time.Now())},
@@ -105,6 +99,16 @@ func afterHold(o *office) {
 			return f.Check == "heartbeat" && strings.Contains(f.Symptom, o.Code)
 		}) {
 		o.Errorf("the doctor finds %+v, want the overdue authority %s", findings, o.Code)
+	}
+
+	first := change(10, 40, "失效", 30, 30)
+	change(0, 1, "吊销", 1, 30)
+	change(40, 70, "失效", 30, 60)
+	change(1, 2, "吊销", 1, 60)
+	o.want("revoked revoked -")
+
+	if o.profile().Overdue {
+		o.Error("the hold has stopped the issuer heartbeat")
 	}
 
 	must(0, connector.ConfirmHold(o.cfg.StateDir, first.Code))
@@ -134,7 +138,7 @@ func dryRun(o *office) {
 	}
 
 	o.once(3, false)
-	dry("map[]", true, slices.Repeat([]string{"吊销"}, 50)...)
+	dry("map[other:47]", true, slices.Repeat([]string{"吊销"}, 50)...)
 	dry("map[valid:1]", false, "吊销", "正常", "暂扣")
 	o.load(0, o.rows("吊销", "暂扣", "暂扣")...)
 	o.wantReport()

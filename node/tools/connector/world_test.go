@@ -19,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/node/tools/connector"
@@ -87,8 +86,6 @@ type office struct {
 	database source.DatabaseConfig
 	cfg      connector.Config
 	log      bytes.Buffer
-
-	approverToken string // see decide
 }
 
 var tables atomic.Int32
@@ -307,8 +304,4 @@ func (o *office) state(n int, status string) {
 		Authority: o.Code,
 		Events:    []api.Event{{Identifier: o.id(n), Status: status}},
 	}))
-}
-
-func (o *office) secondOfficer() string {
-	return must(o.Nodes()[0].AddToken(access.Principal{Name: "second-" + o.ID, Authority: o.Code}))
 }

@@ -4,6 +4,7 @@ package connector_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"net/http"
@@ -17,7 +18,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -153,69 +153,23 @@ func twoAtOnce(o *office) {
 	o.wantEvents(30, 1)
 }
 
-// decide has a second officer approve or reject the only open proposal, and reports whether the node
-// accepted that.
-func (o *office) decide(decision string) bool {
-	o.Helper()
-	if o.approverToken == "" {
-		o.approverToken = o.secondOfficer()
-	}
-
-	var open []string
-	for _, p := range must(o.node.Proposals(o.Context(), o.Token)) {
-		if p.Stage == "pending" {
-			open = append(open, p.ID.String())
-		}
-	}
-
-	if len(open) != 1 {
-		o.Fatalf("%d proposals are open, want 1", len(open))
-	}
-
-	r := must(http.NewRequest(http.MethodPost, o.node.BaseURL()+"/v1/status-proposals/"+open[0]+"/"+decision, nil))
-	r.Header.Set("Authorization", "Bearer "+o.approverToken)
-	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
-	defer cancel()
-
-	var statusCode int
-	must(0, nodetest.WaitUntil(ctx, "the node knows the officer's token", func() (bool, error) {
-		resp, err := http.DefaultClient.Do(r)
-		if err != nil {
-			return false, err
-		}
-
-		statusCode = resp.StatusCode
-		return statusCode != http.StatusUnauthorized, resp.Body.Close()
-	}))
-
-	return statusCode == http.StatusOK
-}
-
+// secondOfficer starts with a person's token, which the cluster treats as a leader of release 1.0
+// treats every token.
 func secondOfficer(o *office) {
 	o.set("吊销", "n < 2")
-	o.set("暂扣", "n = 2")
-	o.once(3, false)
-	o.want("other other suspended")
-	o.loseState()
-	if out := o.once(0, false); out.Waiting != 2 || o.profile().Overdue {
-		o.Fatalf("RunPass() = %+v, want 2 waiting and an issuer heartbeat", out)
+	o.set("暂扣", "n BETWEEN 2 AND 6") // above the daily allowance
+	if _, err := o.try(); !errors.Is(err, connector.ErrApprovalRequired) {
+		o.Fatalf("RunPass() = %v, want ErrApprovalRequired", err)
 	}
 
-	o.decide("approve")
-	if out := o.once(0, false); out.Waiting != 0 || o.profile().Overdue {
-		o.Fatalf("RunPass() after the approval = %+v, want none waiting and an issuer heartbeat", out)
+	if !o.profile().Overdue {
+		o.Error("the connector has sent a heartbeat although its changes were refused")
 	}
 
-	o.set("暂扣", "n BETWEEN 3 AND 6") // above the day's number
-	o.once(0, false)
-	o.decide("reject")
-	o.once(0, false)
-	o.wantReport("rejected")
-	o.set("正常", "n BETWEEN 3 AND 6")
-	o.once(0, false)
-	o.wantReport()
-	o.want("revoked revoked suspended -")
-	if len(must(o.node.Proposals(o.Context(), o.Token))) != 2 {
-		o.Error("a change was proposed twice")
+	o.useMachineToken()
+	o.once(7, false)
+	o.want("revoked revoked suspended")
+	if o.profile().Overdue {
+		o.Error("the connector has sent no heartbeat")
 	}
 }

@@ -1,9 +1,11 @@
 package issuer
 
 import (
+	"context"
 	"encoding/csv"
 	"errors"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -28,6 +30,7 @@ type showOutput struct {
 	Node      *api.AuthorityProfile `json:"node,omitzero"` // absent if no node is configured
 
 	Waiting int `json:"waiting,omitzero"` // open proposals; counted only while the authority is overdue
+	Held    int `json:"held,omitzero"`    // see api.HeldChanges
 }
 
 type keyDirState struct {
@@ -107,6 +110,7 @@ func (s *sender) showAuthority(c *cobra.Command) error {
 
 	if s.nodeClient != nil && s.authorityProfileErr == nil {
 		out.Node = &s.authorityProfile
+		out.Held = s.countHeldChanges(c.Context())
 	}
 
 	if s.authorityProfile.Overdue && s.authorityProfile.SecondOfficer {
@@ -123,6 +127,23 @@ func (s *sender) showAuthority(c *cobra.Command) error {
 	}
 
 	return cli.Emit(c, out, out.print)
+}
+
+// countHeldChanges only warns about a failure, because the rest of the output needs no leader.
+func (s *sender) countHeldChanges(ctx context.Context) int {
+	if s.authorityProfile.LastBatch == 0 {
+		return 0
+	}
+
+	held, err := s.nodeClient.HeldChanges(ctx, s.token)
+	problem, isProblem := errors.AsType[*client.ProblemError](err)
+	if isProblem && problem.Status == http.StatusNotFound {
+		s.notices.Printf("This node cannot show changes that are on hold until it is upgraded to 1.1.\n")
+	} else if err != nil {
+		s.notices.Printf("WARNING: %s\n", err)
+	}
+
+	return held.Count
 }
 
 func (out showOutput) print(w i18n.Printer) {
@@ -150,8 +171,13 @@ func (out showOutput) print(w i18n.Printer) {
 		printSources(w, out.Node)
 	}
 
+	if out.Held > 0 {
+		w.Printf("Licences and files that are indeterminate because a mass change is on hold: %d. Read the connector's report.csv, and then repair the table or run `hutong issuer confirm` with the code in the connector's log.\n",
+			out.Held)
+	}
+
 	if out.Waiting > 0 {
-		w.Printf("Proposals waiting for a second officer: %d. A connector's proposals may hold back its heartbeats until they are approved in the console.\n",
+		w.Printf("Proposals waiting for a second officer: %d. A program's proposals may hold back its heartbeats until they are approved in the console.\n",
 			out.Waiting)
 	}
 }

@@ -70,6 +70,8 @@ func newSetCommand() *cobra.Command {
 	c.Long = `These rules are part of the trust list, and take effect when you run "hutong province publish":
 
 second-officer [--above N]: require a second officer for status changes that the cluster signs.
+This checks what people do by hand. Whoever holds a connector's token can suspend, lift
+suspensions, revoke and renew without a second person, but cannot undo a revocation.
 
 complete --type TYPE: declare that all of the province's issuers of this type are listed, so
 that an unlisted issuer is invalid.
@@ -191,10 +193,12 @@ func (s *setRunner) setSecondOfficer() error {
 		return err
 	}
 
-	return s.emitRules(
-		map[string]uint32{"approvalAbove": s.approvalAbove},
-		review.DescribeApprovalRule(s.approvalAbove),
-	)
+	descriptions := []phrase.Text{review.DescribeApprovalRule(s.approvalAbove)}
+	if !s.turnOff {
+		descriptions = append(descriptions, phrase.New("This does not apply to tables: whoever holds a program's token, such as a connector's, can suspend, lift suspensions, revoke and renew alone, but cannot undo a revocation. Remove the tokens that no program uses."))
+	}
+
+	return s.emitRules(map[string]uint32{"approvalAbove": s.approvalAbove}, descriptions...)
 }
 
 func (s *setRunner) setCRLs() error {

@@ -33,8 +33,9 @@ export async function homeScreen({ page, show, signal }) {
   const objectionsRequest = loadObjectionTask();
   while (!signal.aborted) {
     try {
-      const [proposals, objection] = await Promise.all([callAPI("status-proposals"), objectionsRequest, loadProfile()]);
-      const tasks = [...sourceTasks(), objection, certificateTask()].filter(Boolean);
+      const requests = [callAPI("status-proposals"), loadHoldTask(), objectionsRequest, loadProfile()];
+      const [proposals, hold, objection] = await Promise.all(requests);
+      const tasks = [...sourceTasks(), hold, objection, certificateTask()].filter(Boolean);
       updateIfChanged(headlineArea, headline(tasks.length + proposals.filter(isOpen).length));
       updateIfChanged(taskArea, tasks.length > 0 && taskList(tasks), proposalList(proposals));
     } catch (error) {
@@ -117,6 +118,33 @@ function sourceTasks() {
       "Ask your engineer to check the source's connector (hutong issuer sync). It may have stopped, or it may be waiting for confirmation."
     ),
   }));
+}
+
+async function loadHoldTask() {
+  let count;
+  try {
+    ({ count } = await callAPI("authority/held"));
+  } catch (error) {
+    if (error.status === 404) {
+      return null; // The request reached a node that has not been upgraded yet.
+    }
+
+    const title = t("无法查询是否有变更等待确认", "Cannot determine whether changes are waiting for confirmation");
+    return { dueLabel: t("今日", "Today"), title, text: explainError(error) };
+  }
+
+  if (count === 0) {
+    return null;
+  }
+
+  return {
+    dueLabel: t("立即", "Now"),
+    title: t(`${count} 份证照或文件的变更等待确认`, `Licences and files waiting for confirmation: ${count}`),
+    text: t(
+      "本机关数据表中的变更数量异常，这些证照暂时无法判定。请技术人员查看连接器的报告，然后修正数据表或确认变更（hutong issuer confirm）。",
+      "Unusually many rows of your table have changed, so these are indeterminate. Ask your engineer to read the connector's report, and then to repair the table or confirm the change (hutong issuer confirm)."
+    ),
+  };
 }
 
 function certificateTask() {

@@ -1,0 +1,243 @@
+package connector
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// Files in the state directory.
+const (
+	heldCodesFile     = "held"      // the codes of the change that is held, one per line, the newest last
+	confirmedCodeFile = "confirmed" // the code that a person has confirmed
+)
+
+// A Hold is something that waits for a person's confirmation: a mass change, unless one of the
+// fields after Contained is set.
+type Hold struct {
+	Code string `json:"code"` // for ConfirmHold
+	Rows int    `json:"rows"` // the current number of rows in the source
+	ChangeCounts
+
+	// Contained is set if only the changed licences wait. During any other hold, the log may leave a
+	// licence wrongly valid, so no issuer heartbeat is sent.
+	Contained bool `json:"contained,omitzero"`
+
+	// Unnamed counts the rows that are not valid and name no licence of the authority. They hold
+	// back only the issuer heartbeats.
+	Unnamed int `json:"unnamed,omitzero"`
+	// Replaces is set if another state directory has used the source's name. The first load then
+	// sends nothing.
+	Replaces bool `json:"replaces,omitzero"`
+	// TakenOver is set, with Replaces, if that directory has replaced this one. Nothing is sent.
+	TakenOver bool `json:"takenOver,omitzero"`
+	// AddsSource is set if the source's name is new and the authority has other sources. The first load
+	// then sends nothing, because the name may be mistyped, and a source's first heartbeat makes all
+	// verdicts about earlier times indeterminate for good.
+	AddsSource bool `json:"addsSource,omitzero"`
+	// LacksTypes is set if the table has no rows of PassOutcome.AbsentTypes. That holds back only
+	// the heartbeats.
+	LacksTypes bool `json:"lacksTypes,omitzero"`
+	// WithoutRow counts the valid files and licences in the log for which a new state directory has
+	// found no row. They become indeterminate after the confirmation. Unless Replaces is set too, they
+	// hold back only the heartbeats.
+	WithoutRow int `json:"withoutRow,omitzero"`
+}
+
+// confirmationCode returns the code that confirms a change in this state directory.
+func (c *Connector) confirmationCode(description string) string {
+	sum := sm3.Sum([]byte(c.store.Salt), []byte(description))
+	return fmt.Sprintf("%x", sum[:5])
+}
+
+// recordHold logs the hold and records its code so that ConfirmHold accepts it. Earlier codes stay
+// valid: each covers only the rows that were held when it was shown.
+func (c *Connector) recordHold(hold *Hold) error {
+	path := filepath.Join(c.storeDir, heldCodesFile)
+	codes, err := readConfirmationCodes(path)
+	if err != nil {
+		return err
+	}
+
+	if c.cfg.DryRun || slices.Contains(codes, hold.Code) {
+		return nil
+	}
+
+	switch {
+	case hold.TakenOver:
+		c.cfg.Log.Error("another connector has taken over the source, so this connector sends nothing; stop this connector, or confirm that it should take the source back",
+			"code", hold.Code, "source", c.cfg.SourceName)
+	case hold.Replaces:
+		c.cfg.Log.Warn(
+			"the authority already has a source with this name; specify a different name with --source, or confirm that this source is a replacement",
+			"code",
+			hold.Code,
+			"source",
+			c.cfg.SourceName,
+			"absentTypes",
+			c.absentTypes(),
+			"withoutRow",
+			hold.WithoutRow,
+		)
+	case hold.AddsSource:
+		c.cfg.Log.Warn("adding a source permanently makes the authority's verdicts about earlier times indeterminate; correct --source, or confirm that this is an additional table",
+			"code", hold.Code, "source", c.cfg.SourceName, "absentTypes", c.absentTypes())
+	case hold.WithoutRow > 0:
+		c.cfg.Log.Warn("some valid files or licences have no row, and become indeterminate once a person confirms it; no issuer heartbeat is sent until then; if they are in another table, name this one with --source, and if officers manage the files manually, run `hutong issuer affirm --unlisted` for those that are still in force, but never for cancelled or replaced files",
+			"code", hold.Code, "withoutRow", hold.WithoutRow)
+	case hold.LacksTypes:
+		c.cfg.Log.Warn("some granted credential types have no rows; no issuer heartbeat is sent until a person confirms that all sources are connected",
+			"code", hold.Code, "absentTypes", c.absentTypes())
+	case hold.Unnamed > 0:
+		c.cfg.Log.Warn(
+			"some rows with a status other than valid do not identify a licence of this authority; no issuer heartbeat is sent until a person fixes or confirms them; leave paper-only licences out of the query, and send the rows of a merged authority with that authority's profile",
+			"code",
+			hold.Code,
+			"rows",
+			hold.Unnamed,
+			"file",
+			c.ReportPath(),
+		)
+	case hold.Contained:
+		c.cfg.Log.Warn("a mass change is held until a person confirms it", "code", hold.Code, "rows", hold.Rows,
+			"adverse", hold.Adverse, "lifted", hold.Lifted)
+	default:
+		c.cfg.Log.Warn("the table looks incomplete or corrupt; no issuer heartbeat is sent until a person repairs it or confirms the mass change",
+			"code", hold.Code, "rows", hold.Rows,
+			"adverse", hold.Adverse, "lifted", hold.Lifted, "missing", hold.Missing, "flawed", hold.Flawed)
+	}
+
+	codes = append(codes[max(0, len(codes)-maxHeldCodes):], hold.Code)
+	return atomicfile.Write(path, func(f *os.File) error {
+		_, err := f.WriteString(strings.Join(codes, "\n") + "\n")
+		return err
+	})
+}
+
+const maxHeldCodes = 10_000
+
+// refreshConfirmedCode reads the code that a person has confirmed.
+func (c *Connector) refreshConfirmedCode() error {
+	codes, err := readConfirmationCodes(filepath.Join(c.storeDir, confirmedCodeFile))
+	if code := strings.Join(codes, ""); code != c.confirmedCode {
+		c.confirmedCode = code
+		c.needsReconcile = true
+	}
+
+	return err
+}
+
+// clearHold deletes the held and confirmed codes.
+func (c *Connector) clearHold() error {
+	return errors.Join(
+		os.RemoveAll(filepath.Join(c.storeDir, heldCodesFile)),
+		os.RemoveAll(filepath.Join(c.storeDir, confirmedCodeFile)),
+	)
+}
+
+func readConfirmationCodes(path string) ([]string, error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+
+	return strings.Fields(string(text)), err
+}
+
+// HasHold reports whether the connector that uses dir is holding a change with the given code.
+func HasHold(dir, code string) bool {
+	codes, _ := readConfirmationCodes(filepath.Join(dir, heldCodesFile))
+	return slices.Contains(codes, code)
+}
+
+// ConfirmHold lets the change with the given code go ahead at the next pass of the connector that
+// uses dir. That connector may be running.
+func ConfirmHold(dir, code string) error {
+	codes, err := readConfirmationCodes(filepath.Join(dir, heldCodesFile))
+	if err != nil {
+		return err
+	}
+
+	if !slices.Contains(codes, code) {
+		return fmt.Errorf("no change with the code %.40q is held in %s", code, dir)
+	}
+
+	if err := checkStateVersion(dir); err != nil {
+		return err
+	}
+
+	return atomicfile.Write(filepath.Join(dir, confirmedCodeFile), func(f *os.File) error {
+		_, err := f.WriteString(code + "\n")
+		return errors.Join(err, f.Chmod(0o644)) // the connector may run as another user
+	})
+}
+
+func (c *Connector) massChangeConfirmationCode(pass uint64) string {
+	return fmt.Sprint(pass, "-", c.confirmationCode(strconv.FormatUint(pass, 10)))
+}
+
+// unnamedRowsConfirmationCode differs from massChangeConfirmationCode, so that confirming a mass
+// change does not also confirm rows that name no licence.
+func (c *Connector) unnamedRowsConfirmationCode(pass uint64) string {
+	return fmt.Sprint(pass, "-", c.confirmationCode(fmt.Sprint("unnamed ", pass)))
+}
+
+// applyConfirmation clears the rows that a person has confirmed.
+//
+// A confirmation code covers the rows up to a pass, not a digest of the change. A table that changes
+// all day would invalidate a digest before anybody had read the report. A row that changes gets a
+// later pass, so the rows up to a pass are among those that the person saw.
+func (c *Connector) applyConfirmation(rowCount int) {
+	s := c.store
+	passText, _, _ := strings.Cut(c.confirmedCode, "-")
+	pass, _ := strconv.ParseUint(passText, 10, 64) // zero after an error
+
+	switch {
+	case c.confirmedCode == c.unnamedRowsConfirmationCode(pass):
+		s.UnnamedConfirmed = max(s.UnnamedConfirmed, pass)
+	case c.confirmedCode == c.massChangeConfirmationCode(pass) && pass > s.Cleared:
+		if pass > s.Checked { // otherwise the person has not seen the table's present size
+			s.Rows = rowCount
+		}
+
+		s.Cleared = pass
+		clear(s.Used[:])
+	}
+}
+
+// holdProposedRows makes the changes that release 1.0 has left unapproved or rejected wait for a
+// confirmation. Their rows are still pending, and would otherwise be sent at once.
+func (s *store) holdProposedRows() (err error) {
+	v := s.newView()
+	defer func() { err = errors.Join(err, v.close()) }()
+
+	if v.isEmpty(tableProposed) {
+		return nil
+	}
+
+	s.Pass++
+	w := s.newWriteBatch()
+	for r := range v.rows(tablePending) {
+		r.wasProposed = !r.isOrphan
+		r.firstSeenPass = s.Pass
+		w.setRow(tablePending, r)
+		if err := w.commitIfLarge(); err != nil {
+			return err
+		}
+	}
+
+	if v.err != nil {
+		return nil // close reports it
+	}
+
+	w.clearTable(tableProposed)
+	return w.commit(true)
+}

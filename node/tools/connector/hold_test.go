@@ -1,0 +1,86 @@
+package connector
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// assertStep fails unless reading rows, which have the columns expires and changed, has the result want.
+func (n *nodeless) assertStep(rows, want string) {
+	n.t.Helper()
+	n.expect([]string{"expires", "changed"}, rows, want)
+}
+
+// newHeldRevocations returns a connector that holds the revocations of a, b and c.
+func newHeldRevocations(t *testing.T) *nodeless {
+	n := newNodeless(t)
+	n.assertStep("abcdefg,valid,,2020-01-01", "")
+	n.assertStep("abc,revoked,,2020-01-02 defg,valid", "other other other [held] [unconfirmed]")
+	if !n.hold.Contained {
+		t.Fatal("the hold stops the heartbeat")
+	}
+
+	return n
+}
+
+func TestUnchangedTableWritesNothingDuringHold(t *testing.T) {
+	n := newHeldRevocations(t)
+	bytesBefore := n.store.db.Metrics().WAL.BytesIn
+	n.assertStep("abc,revoked,,2020-01-02 defg,valid", "[held] [unconfirmed]")
+	if written := n.store.db.Metrics().WAL.BytesIn - bytesBefore; written != 0 {
+		t.Errorf("the pass wrote %d bytes to the database, want 0", written)
+	}
+}
+
+func TestEndOfHold(t *testing.T) {
+	for name, test := range map[string]struct {
+		losesState bool
+		rows, want string
+	}{
+		"confirmed":               {false, "confirm abc,revoked", "revoked revoked revoked"},
+		"repaired":                {false, "abc,valid,,2020-01-03", "valid valid valid [dropped]"},
+		"repaired in part":        {false, "ab,valid,,2020-01-03 c,revoked", "valid valid [dropped] [held] [unconfirmed]"},
+		"edited after the code":   {false, "confirm ab,revoked c,cancelled", "revoked revoked [held] [unconfirmed]"},
+		"deleted":                 {false, "confirm ab,revoked", "other revoked revoked [dropped] [missing]"},
+		"restored":                {false, "abc,valid,,2020-01-01", "[dropped] [held] [unconfirmed]"},
+		"new directory":           {true, "abc,revoked", "[held] [unconfirmed]"},
+		"restored, new directory": {true, "a,valid,,2020-01-01 bc,revoked", "[held] [unconfirmed]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newHeldRevocations(t)
+			if test.losesState {
+				n.loseState()
+			}
+
+			n.assertStep(test.rows+" defg,valid", test.want)
+		})
+	}
+}
+
+func TestEmptyIdentifierUnderPositiveCoverage(t *testing.T) {
+	n := newNodeless(t)
+	n.store.positiveSince.Store(1)
+	n.assertStep("abcd,valid ???,cancelled", "valid valid valid valid [no-licence]")
+	n.assertStep("a,valid ???,valid ???,cancelled", "[held] [missing] [no-licence]")
+}
+
+func TestUpgradeHoldsProposedRows(t *testing.T) {
+	const proposedRows = "a,revoked b,valid,2998-01-01 c,valid,2996-01-01"
+	n := newNodeless(t)
+	n.store.positiveSince.Store(1)
+	n.cfg.DailyChangeLimit = 10
+	n.assertStep("abcd,valid,2997-01-01", "valid+end valid+end valid+end valid+end")
+
+	// Release 1.0 clears the rows, records its proposal, and leaves the rows pending.
+	n.cfg.Source = fileOf([]string{"expires"}, proposedRows+" d,valid,2997-01-01")
+	trusttest.Must(0, n.refreshTableCopy(t.Context()))
+	n.store.ChangeBudget = ChangeBudget{Cleared: n.store.Pass}
+	w := n.store.newWriteBatch()
+	w.set(tableProposed, placeholderKey[:], nil)
+	trusttest.Must(0, w.commit(false))
+
+	trusttest.Must(0, n.store.holdProposedRows())
+	n.assertStep(proposedRows+" d,suspended", "other other suspended [held] [unconfirmed]")
+	n.assertStep("confirm "+proposedRows+" d,suspended", "revoked valid+end valid+end")
+}
