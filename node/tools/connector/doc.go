@@ -10,21 +10,10 @@
 // and the log refuses any number but the next. A batch that was computed from an outdated log is
 // thus rejected, and neither a crash nor a second connector loses or duplicates an event.
 //
-// The table may be wrong: restored from a backup, half loaded, or edited by mistake. The rules
-// therefore make it easy to end a licence's validity and hard to restore it. Any status other than
-// valid is called adverse, and to lift one is to make the licence valid again.
-//   - A row that is missing, contradictory or unreadable gives its licence the adverse status
-//     "other" (see decideEvent).
-//   - So does an affirmed file that never had a row, unless an officer has linked it to an identifier
-//     or marked it as unlisted (see orphanFinder).
-//   - A row lifts a suspension only if it became valid after the suspension (see
-//     replacementProblem).
-//   - A final status, such as revoked, is never lifted.
-//   - A missing expiry date never means permanent.
-//   - An unusually large change is held until a person confirms it (see applyMassChangeLimit).
-//     Only its own licences wait, and a hold mark keeps each of them from passing.
-//   - A source that returns only some of its rows is an error.
-//   - What another source of the authority has stated is protected like a person's statement.
+// A pass reads the table (table.go), decides about each changed row (package rules), holds what is
+// unusual (masschange.go), and sends the rest (send.go). An unusually large change waits until a
+// person confirms it, and a hold mark keeps each of its licences from passing meanwhile. A source that
+// returns only some of its rows is an error.
 //
 // While it can read a complete table, the connector sends issuer heartbeats, which state that the
 // log is complete up to a time. Otherwise, or if it stops, the heartbeat becomes overdue, and

@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
 )
 
 // A dry run makes an ordinary pass on a copy of the state, and lists the events instead of sending
@@ -48,8 +50,8 @@ func copyConfirmedCode(srcDir, dstDir string) error {
 // reportDryRunEvents counts the queued events by status, and adds them to the report.
 func (o *outbox) reportDryRunEvents() {
 	for i := range o.items {
-		for _, e := range o.items[i].events {
-			o.reportRow(&row{name: o.items[i].row.name, status: e.Status}, 0)
+		for _, e := range o.items[i].decision.Events {
+			o.reportRow(&rules.Row{Name: o.items[i].row.Name, Status: e.Status}, 0)
 			o.sentByStatus[e.Status.String()]++
 		}
 	}

@@ -226,8 +226,8 @@ func (s *store) holdProposedRows() (err error) {
 	s.Pass++
 	w := s.newWriteBatch()
 	for r := range v.rows(tablePending) {
-		r.wasProposed = !r.isOrphan
-		r.firstSeenPass = s.Pass
+		r.WasProposed = !r.IsOrphan
+		r.FirstSeenPass = s.Pass
 		w.setRow(tablePending, r)
 		if err := w.commitIfLarge(); err != nil {
 			return err

@@ -2,8 +2,8 @@ package connector
 
 import (
 	"regexp"
-	"slices"
 
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/status/statement"
@@ -47,34 +47,20 @@ func namesLicence(sourceRow *source.Row) bool {
 
 // parseLicenceKey returns the row for the licence key of sourceRow. The parser must have a subject
 // key.
-func (p *rowParser) parseLicenceKey(sourceRow *source.Row) (row, error) {
-	r, err := p.parse(sourceRow, func(sourceRow *source.Row, r *row) error {
-		r.name = sourceRow.Fields[source.ColumnLicenceKey]
-		r.usesLicenceKey = true
+func (p *rowParser) parseLicenceKey(sourceRow *source.Row) (rules.Row, error) {
+	r, err := p.parse(sourceRow, func(sourceRow *source.Row, r *rules.Row) error {
+		r.Name = sourceRow.Fields[source.ColumnLicenceKey]
+		r.UsesLicenceKey = true
 
-		subject := statement.LicenceKeySubject(p.subjectKeys[len(p.subjectKeys)-1], p.Authority, p.sourceName, r.name)
-		r.key = newRowKey(statuslog.KindCredential, subject)
+		subject := statement.LicenceKeySubject(p.subjectKeys[len(p.subjectKeys)-1], p.Authority, p.sourceName, r.Name)
+		r.Key = rules.NewRowKey(statuslog.KindCredential, subject)
 		return nil
 	})
 
-	r.expiresAt = 0
-	if !r.flaw.leavesStatusUnknown() {
-		r.flaw = 0 // the file's row reports the flaw
+	r.ExpiresAt = 0
+	if !r.Flaw.LeavesStatusUnknown() {
+		r.Flaw = 0 // the file's row reports the flaw
 	}
 
 	return r, err
-}
-
-// isLicenceKey reports whether r is the row for a licence key itself, and not for one of its files.
-func (r *row) isLicenceKey() bool {
-	return r.usesLicenceKey && r.key.kind() == statuslog.KindCredential
-}
-
-// keyWouldReplaceLink reports whether the file of r has a licence key, although its affirmations
-// link it to a different licence. The existing link must stay, or else a revocation under that
-// licence's identifier would no longer reach the file.
-func (r *row) keyWouldReplaceLink(affirmations history) bool {
-	return r.usesLicenceKey && slices.ContainsFunc(affirmations.entries, func(e statuslog.Entry) bool {
-		return e.Licence != nil && !slices.Contains(r.licenceSubjects, *e.Licence)
-	})
 }

@@ -2,6 +2,7 @@ package connector
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -93,8 +94,8 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 			v := n.store.newView()
 			defer v.close()
 
-			h := v.historyOf(statuslog.KindAffirmation, n.authority.subjectKeys[0].FileSubject(trust.Digest{2}))
-			got := h.foldState().ApplyExpiry(trust.TimeOf(time.Now()) + 2)
+			h := v.History(statuslog.KindAffirmation, n.authority.subjectKeys[0].FileSubject(trust.Digest{2}))
+			got := statuslog.Fold(h, math.MaxInt64).ApplyExpiry(trust.TimeOf(time.Now()) + 2)
 			expired := got.Status == statuslog.StatusExpired
 			id := trusttest.Must(identifier.NewLicence(licenceType, own, fmt.Sprint('a'), 1)).Text()
 			linked := got.Licence != nil && *got.Licence == n.authority.subjectKeys[0].Subject(id)

@@ -99,6 +99,9 @@ var importers = map[string][]string{
 // ioPackages lists the packages that trust may import only in tests.
 var ioPackages = []string{"os", "net", "net/http", "io/ioutil", "os/exec", "database/sql"}
 
+// purePackages lists the standard packages that the connector's rules may import.
+var purePackages = []string{"bytes", "cmp", "fmt", "iter", "math", "slices", "strings"}
+
 func TestImportsRunOneWay(t *testing.T) {
 	t.Chdir(repository)
 	eachGoFile(t, func(path string) {
@@ -163,6 +166,11 @@ func checkFile(t *testing.T, path string) error {
 		name, err := strconv.Unquote(imp.Path.Value)
 		if err != nil {
 			return err
+		}
+
+		isPure := strings.HasPrefix(name, module+"/trust") || slices.Contains(purePackages, name)
+		if dir == "node/tools/connector/rules" && !isPure && !strings.HasSuffix(path, "_test.go") {
+			t.Errorf("%s imports %s: the connector's rules use no storage, network or clock", path, name)
 		}
 
 		if rest, own := strings.CutPrefix(name, module+"/"); own {

@@ -1,4 +1,4 @@
-package connector
+package rules
 
 import (
 	"cmp"
@@ -12,14 +12,14 @@ import (
 // isBlockedByLowerVersion reports whether the event of r would let a new version escape a person's
 // suspension, revocation or rescission of a lower one. The table may not know of it. Without the
 // event, readers find the new version in doubt.
-func (v *storeView) isBlockedByLowerVersion(r *row) bool {
-	statusIsKnown := !r.isMissing && !r.flaw.leavesStatusUnknown()
-	if r.versionSubjects == nil || !statusIsKnown || statement.CastsDoubt(r.status) {
+func (v *View) isBlockedByLowerVersion(r *Row) bool {
+	statusIsKnown := !r.IsMissing && !r.Flaw.LeavesStatusUnknown()
+	if r.VersionSubjects == nil || !statusIsKnown || statement.CastsDoubt(r.Status) {
 		return false
 	}
 
-	subjectKeyCount := len(r.allSubjects())
-	newestHistory := v.historyOf(statuslog.KindCredential, r.versionSubjects[:subjectKeyCount]...)
+	subjectKeyCount := len(r.AllSubjects())
+	newestHistory := v.historyOf(statuslog.KindCredential, r.VersionSubjects[:subjectKeyCount]...)
 	if s := newestHistory.foldState(); statement.ReplacesLowerVersions(s) && s.Status != statuslog.StatusOther {
 		return false
 	}
@@ -31,9 +31,9 @@ func (v *storeView) isBlockedByLowerVersion(r *row) bool {
 	}
 
 	// Versions below the nearest one that has events do not matter to readers of the new version.
-	isAffected := r.status == statuslog.StatusValid
-	for subjects := range slices.Chunk(r.versionSubjects[subjectKeyCount:], subjectKeyCount) {
-		isAffected = isAffected || slices.Contains(subjects, r.key.subject())
+	isAffected := r.Status == statuslog.StatusValid
+	for subjects := range slices.Chunk(r.VersionSubjects[subjectKeyCount:], subjectKeyCount) {
+		isAffected = isAffected || slices.Contains(subjects, r.Key.Subject())
 		h := v.historyOf(statuslog.KindCredential, subjects...)
 		if e := h.foldState().Entry; e != nil {
 			return isAffected && statement.CastsDoubt(e.Status) && !isFromConnector(h.attributedEntry(e))
@@ -48,35 +48,35 @@ func (v *storeView) isBlockedByLowerVersion(r *row) bool {
 // with the lower version's penalty, and the new version would then be valid without its date. So once
 // the date is due, the status "other" keeps that version indeterminate until the row can be sent. It
 // also replaces a hold mark, because no confirmation would release the row.
-func heldVersionEvent(r *row, h history, logState statuslog.State, now trust.Time) *statuslog.Event {
-	needsStatus := logState.Entry == nil && isExpiryDue(r.expiresAt, now)
+func heldVersionEvent(r *Row, h history, logState statuslog.State, now trust.Time) *statuslog.Event {
+	needsStatus := logState.Entry == nil && isExpiryDue(r.ExpiresAt, now)
 	if !needsStatus && h.holdMark() == nil {
 		return nil
 	}
 
 	code := connectorStatusCode(ProblemByPerson.String())
-	e, _ := newStatusEvent(&row{key: r.key, status: statuslog.StatusOther, sourceStatus: code}, h, logState, now)
+	e, _ := newStatusEvent(&Row{Key: r.Key, Status: statuslog.StatusOther, SourceStatus: code}, h, logState, now)
 	return e
 }
 
-// isReinstatingCorrection reports whether e is a person's correction that may put a licence back in
+// IsReinstatingCorrection reports whether e is a person's correction that may put a licence back in
 // force.
-func isReinstatingCorrection(e *statuslog.Entry) bool {
+func IsReinstatingCorrection(e *statuslog.Entry) bool {
 	isCorrection := e.Kind == statuslog.KindCredential && e.Corrects != nil && !e.Void
 	return isCorrection && !e.Status.IsFinal() && !isFromConnector(e) && !isFromOtherSource(e)
 }
 
-// isSupersessionUndone reports whether a person has undone the replacement of lower by higher:
+// IsSupersessionUndone reports whether a person has undone the replacement of lower by higher:
 // higher has a final status, and after that the event that superseded lower was corrected. The row
 // of higher then says nothing about lower, which follows its own row again.
-func (v *storeView) isSupersessionUndone(lower, higher *row) bool {
-	entries := v.historyOf(statuslog.KindCredential, lower.allSubjects()...).entries
+func (v *View) IsSupersessionUndone(lower, higher *Row) bool {
+	entries := v.historyOf(statuslog.KindCredential, lower.AllSubjects()...).entries
 	for _, e := range slices.Backward(entries) {
 		isCorrectedSupersession := func(entry statuslog.Entry) bool {
 			return entry.Ref == *e.Corrects && entry.Status == statuslog.StatusSuperseded
 		}
-		if isReinstatingCorrection(&e) && slices.ContainsFunc(entries, isCorrectedSupersession) {
-			higherState := new(v.historyOf(statuslog.KindCredential, higher.allSubjects()...)).foldState()
+		if IsReinstatingCorrection(&e) && slices.ContainsFunc(entries, isCorrectedSupersession) {
+			higherState := new(v.historyOf(statuslog.KindCredential, higher.AllSubjects()...)).foldState()
 			return higherState.IsFinal && higherState.Entry.Ref.Position <= e.Ref.Position
 		}
 	}
@@ -86,13 +86,13 @@ func (v *storeView) isSupersessionUndone(lower, higher *row) bool {
 
 // firstEvent returns the event that a licence without events needs, or nil. A valid version above 1
 // needs one so that a lower version casts no doubt on it, and a licence with a file needs its pin.
-func firstEvent(r *row, h history, now trust.Time) *statuslog.Event {
-	if r.version <= 1 {
+func firstEvent(r *Row, h history, now trust.Time) *statuslog.Event {
+	if r.Version <= 1 {
 		return subjectPinEvent(r, h)
 	}
 
 	// Even a pin would tell readers that this version has replaced the lower ones.
-	inForce := r.status == statuslog.StatusValid && r.versionSubjects != nil && !r.isMissing
+	inForce := r.Status == statuslog.StatusValid && r.VersionSubjects != nil && !r.IsMissing
 	if !inForce || h.foldState().Entry != nil {
 		return nil
 	}
@@ -101,21 +101,21 @@ func firstEvent(r *row, h history, now trust.Time) *statuslog.Event {
 		Kind:             statuslog.KindCredential,
 		Subject:          h.subject,
 		Status:           statuslog.StatusValid,
-		Effective:        min(cmp.Or(r.effectiveAt, trust.Time(r.statusChangedAt/1e6), now), now),
-		SourceStatusCode: connectorStatusCode(r.sourceStatus),
+		Effective:        min(cmp.Or(r.EffectiveAt, trust.Time(r.StatusChangedAt/1e6), now), now),
+		SourceStatusCode: connectorStatusCode(r.SourceStatus),
 	}
 }
 
 // mayBeListed reports whether a listing may state the terms of r. The first event of a version above
 // 1 must have its real time, because it also ends any doubt that a lower version casts.
-func mayBeListed(r *row, logState statuslog.State) bool {
-	return r.version <= 1 || logState.Entry != nil
+func mayBeListed(r *Row, logState statuslog.State) bool {
+	return r.Version <= 1 || logState.Entry != nil
 }
 
 // needsListing reports whether positive coverage calls for a listing of the licence of r. problem is
 // the result of decideEvent.
-func needsListing(r *row, h history, problem Problem) bool {
-	if r.status != statuslog.StatusValid || r.isMissing || problem.leavesStatusUnknown() {
+func needsListing(r *Row, h history, problem Problem) bool {
+	if r.Status != statuslog.StatusValid || r.IsMissing || problem.LeavesStatusUnknown() {
 		return false
 	}
 
@@ -125,16 +125,16 @@ func needsListing(r *row, h history, problem Problem) bool {
 
 // listingEvent returns the listing of a valid row, with its expiry date if that is known. See
 // statement.IsListing.
-func (v *storeView) listingEvent(r *row, h history, now trust.Time) *statuslog.Event {
+func (v *View) listingEvent(r *Row, h history, now trust.Time) *statuslog.Event {
 	e := &statuslog.Event{
 		Kind:             statuslog.KindCredential,
 		Subject:          h.subject,
 		Status:           statuslog.StatusValid,
 		Effective:        statuslog.MinEffectiveTime,
-		SourceStatusCode: connectorStatusCode(r.sourceStatus),
+		SourceStatusCode: connectorStatusCode(r.SourceStatus),
 	}
-	if !r.isExpiryUnknown() && !v.hasVoidExpiryByPerson(r, h, now) {
-		e.Expires = r.statedExpiry()
+	if !r.IsExpiryUnknown() && !v.hasVoidExpiryByPerson(r, h, now) {
+		e.Expires = r.StatedExpiry()
 	}
 
 	return e

@@ -1,0 +1,377 @@
+package connector
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A rowParser converts the source rows of one read into the connector's rows.
+type rowParser struct {
+	*authorityInfo
+	sourceName   string
+	statusByWord map[string]statuslog.Status
+	zone         *time.Location
+	now          time.Time
+	store        *store                               // for its file records
+	logView      *storeView                           // for IsSupersessionUndone; nil if the log has no events
+	isListed     func(authority string) (bool, error) // whether the trust list has an anchor for it
+
+	// foundTypes holds the granted types that occur in the identifiers. "" stands for all other
+	// types, which bounds the size.
+	foundTypes map[string]bool
+
+	unmappedWords map[string]bool // stops growing above maxUnmappedWords
+}
+
+// parse converts a source row. It fails only on a configuration error, which is likely to affect
+// every row. A problem with the row itself becomes the row's flaw. setKeyAndName must set the row's
+// key and name.
+func (p *rowParser) parse(sourceRow *source.Row, setKeyAndName func(*source.Row, *rules.Row) error) (r rules.Row, err error) {
+	fields := &sourceRow.Fields
+	r.Reason = fields[source.ColumnReason]
+	r.SourceStatus = cmp.Or(fields[source.ColumnSourceStatusCode], fields[source.ColumnStatus])
+	status, isKnownStatus := p.parseStatus(fields[source.ColumnStatus])
+	if !isKnownStatus || sourceRow.Malformed {
+		status = statuslog.StatusOther
+	}
+
+	r.Status = status
+	r.SpellingChecksum = int64(sourceRow.SpellingChecksum)
+	if err := setKeyAndName(sourceRow, &r); err != nil {
+		return r, err
+	}
+
+	if !isKnownStatus {
+		r.Flaw = max(r.Flaw, rules.ProblemUnknownStatus)
+	}
+
+	if sourceRow.Malformed {
+		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
+		r.StatusChangedAt = rules.UnknownChangeTime
+	} else {
+		p.parseTimes(sourceRow, &r)
+		if !isKnownStatus && len(p.unmappedWords) <= maxUnmappedWords {
+			p.unmappedWords[fields[source.ColumnStatus]] = true
+		}
+	}
+
+	// The texts are checked separately, so that an invalid text does not hide the status.
+	hasReasonOrStatusCode := r.Reason != "" || fields[source.ColumnSourceStatusCode] != ""
+	if hasReasonOrStatusCode &&
+		!p.wouldNodeAccept(rules.Row{
+			Key:          placeholderKey,
+			Status:       statuslog.StatusOther,
+			Reason:       r.Reason,
+			SourceStatus: fields[source.ColumnSourceStatusCode],
+		}) {
+		r.Reason = ""
+		r.SourceStatus = ""
+		r.Flaw = max(r.Flaw, rules.ProblemBadReason)
+	}
+
+	if r.Key.Kind() != statuslog.KindCredential && !p.wouldNodeAccept(r) {
+		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
+	}
+
+	if r.Flaw.LeavesStatusUnknown() { // the word may be from the wrong column, and so be personal data
+		r.Status = statuslog.StatusOther
+		r.EffectiveAt = 0
+		r.Reason = ""
+		r.SourceStatus = ""
+	}
+
+	if r.Key.Kind() == 0 { // the status decides whether the row holds back issuer heartbeats
+		r.Status = status
+		r.SpellingChecksum = 1
+	}
+
+	return r, nil
+}
+
+var placeholderKey = rules.NewRowKey(statuslog.KindCredential, trust.Subject{1})
+
+// wouldNodeAccept reports whether a node would accept the event of r.
+func (p *rowParser) wouldNodeAccept(r rules.Row) bool {
+	e := r.ToEvent(r.Key.Subject(), trust.TimeOf(p.now))
+	b := statuslog.Batch{
+		Province:  p.province,
+		Authority: p.Authority,
+		Number:    1,
+		Time:      e.Effective,
+		Events:    []statuslog.Event{e},
+	}
+	return b.Check() == nil
+}
+
+// parseStatus converts a status word. It accepts the codes of certState only if no mapping is
+// configured, because another system may give the same digits different meanings.
+func (p *rowParser) parseStatus(word string) (statuslog.Status, bool) {
+	if s, mapped := p.statusByWord[word]; mapped {
+		return s, true
+	}
+
+	if word == "正常" {
+		return statuslog.StatusValid, true
+	}
+
+	s, err := statuslog.ParseStatus(word)
+	if err != nil {
+		return s, false
+	}
+
+	isNumeric := word[0] <= '9'
+	return s, !isNumeric || len(p.statusByWord) == 0
+}
+
+// setKeyAndName sets the key and the name of r. The identifier takes precedence, because it reaches
+// every form of a licence.
+func (p *rowParser) setKeyAndName(sourceRow *source.Row, r *rules.Row) error {
+	fields := &sourceRow.Fields
+	var subject trust.Subject
+	r.Name = cmp.Or(
+		fields[source.ColumnIdentifier],
+		fields[source.ColumnHandle],
+		fields[source.ColumnSubject],
+		fields[source.ColumnLicenceKey],
+	)
+	switch {
+	case identifier.IsLocalName(fields[source.ColumnIdentifier]):
+		return statement.ErrLocalNumber
+	case fields[source.ColumnIdentifier] != "" && len(p.subjectKeys) == 0:
+		return route.ErrNoSubjectKey
+	case fields[source.ColumnIdentifier] != "":
+		var err error
+		if subject, err = p.resolveIdentifier(r); err != nil {
+			return err
+		}
+	case fields[source.ColumnHandle] != "":
+		subject, _ = route.SubjectFromHandle(normaliseText(r.Name)) // zero after an error
+	default:
+		err := subject.UnmarshalText([]byte(strings.ToLower(normaliseText(fields[source.ColumnSubject]))))
+		if err != nil {
+			subject = trust.Subject{}
+		}
+	}
+
+	r.Key = rules.NewRowKey(statuslog.KindCredential, subject)
+	if subject.IsZero() {
+		r.HasEmptyName = !namesLicence(sourceRow) && !sourceRow.Malformed
+		markUnnamed(r, sourceRow)
+	}
+
+	return nil
+}
+
+// markUnnamed gives r the key and the flaw of a row without a licence.
+func markUnnamed(r *rules.Row, sourceRow *source.Row) {
+	r.Name = fmt.Sprintf("%.256s", r.Name)
+	if r.Name == "" && sourceRow.Line > 0 {
+		r.Name = "#" + strconv.Itoa(sourceRow.Line)
+	}
+
+	r.Key = rules.NewRowKey(0, trust.Subject(sm3.Sum([]byte{byte(r.Status)}, []byte(r.Name))))
+	r.Flaw = cmp.Or(r.Flaw, rules.ProblemNoLicence)
+}
+
+// normaliseText removes white space and invisible characters, and replaces full-width forms by
+// ASCII. No identifier or handle has any of them.
+func normaliseText(text string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case ' ' < r && r <= '~':
+		case '！' <= r && r <= '～':
+			return r - '！' + '!'
+		case unicode.IsSpace(r) || unicode.Is(unicode.Cf, r):
+			return -1
+		}
+
+		return r
+	}, text)
+}
+
+// isPrintedNumber reports whether a value in the identifier column is really a 证照编号. Even a 证照标识
+// that breaks the standard has dots between its parts.
+func isPrintedNumber(text string) bool {
+	return text != "" && !strings.HasPrefix(text, identifier.VerbatimPrefix) &&
+		!strings.Contains(normaliseText(text), ".")
+}
+
+// resolveIdentifier returns the subject of an identifier under the oldest key, or zero. It follows
+// "Several keys" in docs/formats/writers.md.
+func (p *rowParser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
+	licence, _, err := identifier.ParseLicence(identifier.Canonical(r.Name))
+	isParsed := err == nil
+	if !isParsed {
+		normalisedLicence, _, parseErr := identifier.ParseLicence(identifier.Canonical(normaliseText(r.Name)))
+		if parseErr == nil {
+			licence = normalisedLicence
+			r.Name = normaliseText(r.Name)
+			isParsed = true
+		}
+	}
+
+	bareName, isVerbatim := strings.CutPrefix(r.Name, identifier.VerbatimPrefix)
+	r.Version = licence.Version
+	namesOtherAuthority := isParsed && licence.Issuer != p.Authority
+	if namesOtherAuthority {
+		isListed, err := p.isListed(licence.Issuer)
+		if err != nil {
+			return trust.Subject{}, err
+		}
+
+		if isListed {
+			r.Flaw = rules.ProblemOtherAuthority
+			return trust.Subject{}, nil
+		}
+	}
+
+	isIrregular := !isParsed || (namesOtherAuthority && licence.IsStandard())
+	switch {
+	case !isParsed && identifier.Check(identifier.VerbatimPrefix+bareName) != nil:
+		return trust.Subject{}, nil
+	case !isParsed && isPrintedNumber(r.Name): // a revocation under it would reach no credential
+		return trust.Subject{}, nil
+	case isIrregular && !isVerbatim: // a real licence may carry it
+		r.Flaw = rules.ProblemOddIdentifier
+	}
+
+	if !isParsed && statement.HasUnderivableLowerVersions(r.Name) {
+		r.Flaw = rules.ProblemLowerVersions
+	}
+
+	if p.grantedTypes[licence.Type] {
+		p.foundTypes[licence.Type] = true
+	} else if isParsed {
+		p.foundTypes[""] = true
+	}
+
+	if len(p.subjectKeys) == 1 {
+		return p.subjectKeys[0].Subject(r.Name), nil
+	}
+
+	for _, k := range p.subjectKeys {
+		r.Subjects = append(r.Subjects, k.Subject(r.Name))
+	}
+
+	oldestSubject := r.Subjects[len(p.subjectKeys)-1]
+	if isParsed && p.codeTypes[licence.Type] { // a first event then uses the oldest key
+		slices.Reverse(r.Subjects)
+	}
+
+	return oldestSubject, nil
+}
+
+func (p *rowParser) parseTimes(sourceRow *source.Row, r *rules.Row) {
+	effectiveAt, err := statement.ParseTime(sourceRow.Fields[source.ColumnEffective], p.zone)
+	if err != nil { // the status may not be due yet, and the table could not undo a final one
+		r.HasBadEffective = true
+		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
+		r.StatusChangedAt = rules.UnknownChangeTime
+		return
+	}
+
+	maxTime := p.now.Add(time.Duration(rules.MaxClockSkew) * time.Second)
+	if !effectiveAt.IsZero() {
+		r.EffectiveAt = trust.TimeOf(effectiveAt)
+	}
+
+	switch expires, err := statement.ParseExpiry(sourceRow.Fields[source.ColumnExpires], p.zone); {
+	case errors.Is(err, statement.ErrNoExpiry):
+	case err != nil:
+		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
+	case expires == statuslog.NoExpiry:
+		r.IsPermanent = true
+	default:
+		r.ExpiresAt = expires
+	}
+
+	// Most files do not state their expiry date in a form that nodes can read, so the row must.
+	if r.AffirmsFile && r.Status == statuslog.StatusValid && r.IsExpiryUnknown() {
+		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
+	}
+
+	if effectiveAt.After(maxTime) && r.Status != statuslog.StatusValid {
+		r.Flaw = max(r.Flaw, rules.ProblemFuture)
+	}
+
+	switch changedAt, err := statement.ParseTime(sourceRow.Fields[source.ColumnChangedAt], p.zone); {
+	case err != nil, changedAt.After(maxTime):
+		r.HasBadChanged = true
+		r.StatusChangedAt = rules.UnknownChangeTime
+		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
+	case sourceRow.HasChangedColumn:
+		r.StatusChangedAt = max(changedAt.UnixMicro(), rules.UnknownChangeTime)
+	case !effectiveAt.IsZero() && !effectiveAt.After(maxTime):
+		r.StatusChangedAt = effectiveAt.UnixMicro()
+	}
+}
+
+// A row of the source with a 证照标识 implies a row for each lower version. Package statement has
+// the rules. Implied rows are compared with the log like any other, so a crash or a lost batch
+// cannot leave a version behind.
+
+// emitWithImpliedRows calls visit with r, which is the row about a licence, and with the rows that
+// r implies. It sets r.VersionSubjects.
+func (p *rowParser) emitWithImpliedRows(r *rules.Row, visit func(rules.Row) error) error {
+	// A doubt must not cause a final status.
+	if r.Version <= 1 || r.Key.Kind() != statuslog.KindCredential || r.Flaw.LeavesStatusUnknown() {
+		return visit(*r)
+	}
+
+	var impliedRows []rules.Row
+	nowWithSkew := trust.TimeOf(p.now) + rules.MaxClockSkew
+	for _, name := range statement.SupersededVersions(r.Name, r.Status, r.EffectiveAt, nowWithSkew) {
+		lowerRow := rules.Row{
+			Name:                   name,
+			Status:                 statuslog.StatusSuperseded,
+			EffectiveAt:            r.EffectiveAt,
+			StatusChangedAt:        r.StatusChangedAt,
+			ImpliedByHigherVersion: true,
+		}
+		subject, err := p.resolveIdentifier(&lowerRow)
+		if err != nil {
+			return err
+		}
+
+		lowerRow.Key = rules.NewRowKey(statuslog.KindCredential, subject)
+		lowerRow.Flaw = 0 // the flaw is reported for r
+		if p.logView == nil || !p.logView.IsSupersessionUndone(&lowerRow, r) {
+			impliedRows = append(impliedRows, lowerRow)
+		}
+	}
+
+	if r.Status == statuslog.StatusValid && impliedRows != nil {
+		nearestRows := impliedRows[:min(len(impliedRows), statement.MaxLookBackVersions)]
+		r.VersionSubjects = slices.Clone(r.AllSubjects())
+		for i := range nearestRows {
+			r.VersionSubjects = append(r.VersionSubjects, nearestRows[i].AllSubjects()...)
+		}
+
+		for i := range nearestRows {
+			nearestRows[i].VersionSubjects = r.VersionSubjects
+		}
+	}
+
+	for _, lowerRow := range impliedRows {
+		if err := visit(lowerRow); err != nil {
+			return err
+		}
+	}
+
+	return visit(*r)
+}

@@ -1,0 +1,167 @@
+package rules
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Decision is what the connector should do about one row.
+type Decision struct {
+	// Events make the log agree with the row: its status, its supplementary event, both or neither.
+	Events []statuslog.Event
+	// Problem is reported to the authority unless it is 0.
+	Problem Problem
+	// Effect tells the mass-change limit what the events do to the licence.
+	Effect Effect
+
+	history history
+}
+
+// A Effect is what a row does to its licence. The mass-change limit ignores the zero value.
+type Effect struct {
+	IsAdverse   bool
+	LiftsStatus bool
+	// NeedsConfirmation is set if the change was held before, perhaps by another state directory. It
+	// then waits for a person even if it is the day's only change.
+	NeedsConfirmation bool
+}
+
+// Decide compares a row with the log at the time now. It changes neither.
+func Decide(r *Row, v *View, now trust.Time) Decision {
+	h := v.rowHistory(r)
+	statusEvent, problem := v.decideEvent(r, h, now)
+	supplement, problem := v.supplementaryEvent(r, h, statusEvent, problem, now)
+
+	d := Decision{Problem: problem, history: h}
+	for _, e := range []*statuslog.Event{statusEvent, supplement} {
+		if e != nil {
+			d.Events = append(d.Events, *e)
+		}
+	}
+
+	if d.Events == nil { // most rows
+		return d
+	}
+
+	d.Effect = v.effectOf(r, h, statusEvent, now)
+	if r.WasProposed {
+		isAdverse := d.Effect.IsAdverse || slices.ContainsFunc(d.Events, v.restrictsValidity)
+		d.Effect = Effect{IsAdverse: isAdverse, LiftsStatus: !isAdverse, NeedsConfirmation: true}
+	}
+
+	return d
+}
+
+// effectOf returns the effect of a row and of its status event, which may be nil. Only the row's own
+// status is adverse. An edit that moves the expiry date into or out of the past counts like a status.
+func (v *View) effectOf(r *Row, h history, e *statuslog.Event, now trust.Time) Effect {
+	mark := h.holdMark()
+	switch {
+	case r.IsMissing, r.Flaw.LeavesStatusUnknown(), h.isBlockedByLowerVersion:
+		return Effect{}
+	case e == nil:
+		prevExpiry, edited := v.previousExpiry(r)
+		wasExpired := edited && hasExpired(prevExpiry, now)
+		isExpired := edited && hasExpired(r.ExpiresAt, now)
+		return Effect{IsAdverse: isExpired && !wasExpired, LiftsStatus: wasExpired && !isExpired}
+	case mark != nil:
+		return v.effectOnMark(r, mark, now)
+	case e.Status == statuslog.StatusLapsed && v.hasAcceptedExpiry(r, now):
+		// Many licences expire on the same day. The limit has already seen that expiry, so the
+		// status adds nothing.
+		return Effect{}
+	}
+
+	return Effect{IsAdverse: e.Status != statuslog.StatusValid, LiftsStatus: e.Status == statuslog.StatusValid}
+}
+
+// effectOnMark returns the effect of a row that would replace a hold mark. A repaired row has none,
+// because it only takes back a change that was never accepted.
+func (v *View) effectOnMark(r *Row, mark *statuslog.Entry, now trust.Time) Effect {
+	if r.Status != statuslog.StatusValid || (hasExpired(r.ExpiresAt, now) && !v.hasAcceptedExpiry(r, now)) {
+		return Effect{IsAdverse: true, NeedsConfirmation: true}
+	}
+
+	// The held change may have been right, and the database restored since. If this state directory did
+	// not write the mark, only the time at which the log recorded it shows that the row is later.
+	predatesMark := mark.Number > r.LastAgreedBatch && trust.Time(r.StatusChangedAt/1e6) <= mark.Recorded
+	if r.StatusChangedAt < r.HighWaterMark || predatesMark {
+		return Effect{LiftsStatus: true, NeedsConfirmation: true}
+	}
+
+	return Effect{}
+}
+
+// hasAcceptedExpiry reports whether r was last reconciled with an expiry date that has passed.
+func (v *View) hasAcceptedExpiry(r *Row, now trust.Time) bool {
+	reconciled := v.Reconciled(r.Key)
+	return reconciled != nil && hasExpired(reconciled.ExpiresAt, now)
+}
+
+// restrictsValidity reports whether a licence could wrongly pass, now or later, until e is logged.
+func (v *View) restrictsValidity(e statuslog.Event) bool {
+	logState := new(v.historyOf(e.Kind, e.Subject)).foldState()
+	if e.Kind == statuslog.KindAffirmation && logState.Entry == nil {
+		return false // the file is not valid yet
+	}
+
+	expiresSooner := !e.Expires.IsZero() && e.Expires < cmp.Or(logState.Expires, statuslog.NoExpiry)
+	return e.Status != statuslog.StatusValid || expiresSooner || e.Licence != nil
+}
+
+// holdMark returns the event in force if that is a hold mark of this source, and otherwise nil.
+func (h *history) holdMark() *statuslog.Entry {
+	if !slices.ContainsFunc(h.entries, func(e statuslog.Entry) bool { return e.Status == statuslog.StatusOther }) {
+		return nil
+	}
+
+	if e := h.attributedEntry(h.foldState().Entry); e != nil && isOwnHoldMark(e) {
+		return e
+	}
+
+	return nil
+}
+
+func isOwnHoldMark(e *statuslog.Entry) bool {
+	return !e.Void && isFromConnector(e) && statement.IsHoldMark(&e.Event)
+}
+
+// NewHoldMark returns the event that keeps the licence of r indeterminate while d is held. It returns
+// nil if d is not adverse, or if the licence would not pass anyway.
+//
+// Heartbeats continue during the hold, and vouch for verdicts about the past too. The mark therefore
+// takes effect when the row's change does.
+func (d *Decision) NewHoldMark(r *Row, now trust.Time) *statuslog.Event {
+	logState := d.history.foldState()
+	if !d.Effect.IsAdverse || logState.Status != statuslog.StatusValid {
+		return nil
+	}
+
+	markRow := Row{Key: r.Key, Status: statuslog.StatusOther, SourceStatus: connectorStatusCode(statement.HoldMarkWord)}
+	if r.Status != statuslog.StatusValid {
+		markRow.EffectiveAt = r.EffectiveAt
+		markRow.StatusChangedAt = r.StatusChangedAt
+	} else if hasExpired(r.ExpiresAt, now) { // the event that replaces the mark must start before it expires
+		markRow.EffectiveAt = max(r.ExpiresAt-1, statuslog.MinEffectiveTime)
+	}
+
+	mark, _ := newStatusEvent(&markRow, d.history, logState, now) // a valid licence always has room for it
+	if logState.ApplyExpiry(mark.Effective).Status == statuslog.StatusExpired {
+		return nil
+	}
+
+	return mark
+}
+
+// AgreesOnAdverse reports whether the log has the adverse status of r once the events are sent.
+func (d *Decision) AgreesOnAdverse(r *Row) bool {
+	if r.Status == statuslog.StatusValid {
+		return false
+	}
+
+	return (d.Events != nil && d.Events[0].Status == r.Status) || d.history.foldState().Status == r.Status
+}

@@ -1,0 +1,271 @@
+package rules
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// expiryLeadTime is how long before a licence expires the connector writes its expiry to the log.
+// Writing every expiry at once would cost an event for every licence, although most licences
+// otherwise need none. It exceeds the longest heartbeat interval, so that no licence expires unnoticed
+// between two exports. Under positive coverage, every date is written at once.
+const expiryLeadTime trust.Time = 32 * 24 * 3600
+
+func isExpiryDue(expiry, now trust.Time) bool {
+	return !expiry.IsZero() && expiry <= now+expiryLeadTime
+}
+
+func hasExpired(expiry, now trust.Time) bool { return !expiry.IsZero() && expiry <= now+1 }
+
+// previousExpiry returns the expiry date that a valid row had when it was last reconciled, and
+// whether the date has changed since.
+func (v *View) previousExpiry(r *Row) (prevExpiry trust.Time, edited bool) {
+	if r.Status != statuslog.StatusValid || r.IsMissing {
+		return 0, false
+	}
+
+	if prev := v.Reconciled(r.Key); prev != nil && prev.Status == statuslog.StatusValid {
+		return prev.ExpiresAt, prev.ExpiresAt != r.ExpiresAt
+	}
+
+	return 0, false
+}
+
+// IsExpiryUnknown reports whether r has no expiry date, and does not reliably say "permanent"
+// either. An empty date never means permanent.
+func (r *Row) IsExpiryUnknown() bool {
+	return r.ExpiresAt.IsZero() && (!r.IsPermanent || r.Flaw >= ProblemBadTime)
+}
+
+// hasExpiry reports whether r states an expiry date that can be trusted.
+func (r *Row) hasExpiry() bool { return !r.ExpiresAt.IsZero() && !r.Flaw.LeavesStatusUnknown() }
+
+// StatedExpiry returns the expiry date that r states: statuslog.NoExpiry for 长期, and zero if it
+// states none.
+func (r *Row) StatedExpiry() trust.Time {
+	if r.IsPermanent {
+		return cmp.Or(r.ExpiresAt, statuslog.NoExpiry)
+	}
+
+	return r.ExpiresAt
+}
+
+// isRenewal reports whether the table has shown expiry, which a person has stated, and r now has a
+// different date. As with a person's suspension, a table that has not shown the expiry may not know
+// of it, and the row's date may have changed for another reason, such as a corrected time zone.
+func (v *View) isRenewal(r *Row, expiry, now trust.Time) bool {
+	prevExpiry, edited := v.previousExpiry(r)
+	if !edited || !r.hasExpiry() {
+		return false
+	}
+
+	reconciled := v.Reconciled(r.Key)
+	if reconciled == nil || !reconciled.hasExpiry() { // the date was only filled in or repaired
+		return false
+	}
+
+	return prevExpiry <= expiry || hasExpired(prevExpiry, now)
+}
+
+// lastExpiryEntry returns the event that states the expiry of a licence or a file in the log, or
+// the zero entry.
+func (h *history) lastExpiryEntry() *statuslog.Entry {
+	return cmp.Or(h.foldState().ExpiryEntry, &statuslog.Entry{})
+}
+
+// isShortenedByPerson reports whether expiryEntry is a person's statement of an earlier expiry than
+// the row's. That expiry stays until the table renews the licence, or else an unchanged table would
+// undo it.
+func (v *View) isShortenedByPerson(r *Row, expiryEntry *statuslog.Entry, now trust.Time) bool {
+	isExpiryByPerson := expiryEntry != nil && !expiryEntry.Expires.IsZero() && !isFromConnector(expiryEntry)
+	if !isExpiryByPerson || r.StatedExpiry() <= expiryEntry.Expires {
+		return false
+	}
+
+	return !v.isRenewal(r, expiryEntry.Expires, now)
+}
+
+// supplementaryEvent returns the event that a valid row needs in addition to its status, or nil:
+// the affirmation of a file, the listing or the expiry of a licence, or its firstEvent.
+// statusEvent and problem
+// are the results of decideEvent for the row. The second result is the row's final problem.
+func (v *View) supplementaryEvent(
+	r *Row,
+	h history,
+	statusEvent *statuslog.Event,
+	problem Problem,
+	now trust.Time,
+) (*statuslog.Event, Problem) {
+	switch {
+	case h.isBlockedByLowerVersion, r.IsLicenceKey(), r.IsOrphan:
+		return nil, problem
+	case r.IsMissing && v.isReleased(r, h, now): // another source or an officer may have renewed it
+		return nil, problem
+	case r.Key.Kind() == statuslog.KindFile && !r.AffirmsFile:
+		restriction, restrictionProblem := v.restrictionEvent(r, now)
+		return restriction, cmp.Or(problem, restrictionProblem)
+	case r.Key.Kind() != statuslog.KindCredential:
+		affirmation, affirmationProblem := v.affirmationEvent(r, now)
+		return affirmation, ChooseProblem(problem, affirmationProblem)
+	case statusEvent != nil, r.Status != statuslog.StatusValid && h.entries != nil:
+		return nil, problem
+	case !v.PositiveSince.IsZero() && needsListing(r, h, problem):
+		return v.listingEvent(r, h, now), problem
+	case h.entries == nil && r.Version <= 1 && !r.HasLinkedFile && !isExpiryDue(r.ExpiresAt, now): // most rows
+		return nil, problem
+	}
+
+	logState := h.foldState()
+	bothValid := r.Status == statuslog.StatusValid && logState.Status == statuslog.StatusValid
+	rowApplies := !problem.LeavesStatusUnknown() && r.EffectiveAt <= now+MaxClockSkew
+	if !bothValid || !rowApplies {
+		return firstEvent(r, h, now), problem
+	}
+
+	expiryEntry := h.attributedEntry(logState.ExpiryEntry)
+	if v.isShortenedByPerson(r, expiryEntry, now) {
+		return nil, cmp.Or(problem, expiryConflict(r, logState, now))
+	}
+
+	renewedByPerson := expiryEntry != nil && !isFromConnector(expiryEntry) && expiryEntry.Recorded > r.ExpiresAt
+	if r.IsMissing && renewedByPerson { // the row may have been deleted before this renewal
+		return nil, problem
+	}
+
+	if r.IsExpiryUnknown() && isExpiryDue(logState.Expires, now) { // the authority may have meant to make it permanent
+		problem = cmp.Or(problem, ProblemBadTime)
+	}
+
+	if !v.hasVoidExpiryByPerson(r, h, now) {
+		if event := v.expiryEvent(r, h, logState, voidExpiryToReplace(r, h, logState, now), now); event != nil {
+			return event, problem
+		}
+	} else if event := v.expiryEvent(r, h, logState, nil, now); event != nil {
+		// The expiry that counts can be replaced by an event that is too early to settle a void
+		// expiry. It must be later than a listing, which cannot extend a date.
+		event.Effective = max(h.lastExpiryEntry().Effective, statuslog.MinEffectiveTime+1)
+		wouldSettle := func(voidExpiry *statuslog.Entry) bool { return voidExpiry.Effective <= event.Effective }
+		if !logState.Expires.IsZero() && !slices.ContainsFunc(h.voidExpiries(), wouldSettle) {
+			return event, problem
+		}
+
+		problem = cmp.Or(problem, ProblemInDoubt)
+	}
+
+	if logState.ApplyExpiry(now).Status == statuslog.StatusInDoubt {
+		problem = cmp.Or(problem, ProblemInDoubt)
+	}
+
+	return firstEvent(r, h, now), problem
+}
+
+// voidExpiries returns the unsettled void expiries in h. As in statuslog.Fold, only the expiry that
+// counts can settle them.
+func (h *history) voidExpiries() (expiries []*statuslog.Entry) {
+	expiryEntry := h.lastExpiryEntry()
+	for i := range h.entries {
+		if e := &h.entries[i]; e.Void && e.LimitsValidity() && !expiryEntry.Settles(e) {
+			expiries = append(expiries, e)
+		}
+	}
+
+	return expiries
+}
+
+// hasVoidExpiryByPerson is like isShortenedByPerson, but for void expiries. An expiry from the row
+// would settle them.
+func (v *View) hasVoidExpiryByPerson(r *Row, h history, now trust.Time) bool {
+	mustStay := func(e *statuslog.Entry) bool {
+		isEarlier := r.ExpiresAt.IsZero() || r.ExpiresAt > e.Expires
+		return !isFromConnector(e) && isEarlier && !v.isRenewal(r, e.Expires, now)
+	}
+
+	return slices.ContainsFunc(h.voidExpiries(), mustStay)
+}
+
+// voidExpiryToReplace returns the latest void expiry in h if one is due, and otherwise nil. The
+// table replaces the connector's own void expiries, just as it replaces those that count.
+func voidExpiryToReplace(r *Row, h history, logState statuslog.State, now trust.Time) (latestEntry *statuslog.Entry) {
+	if logState.VoidExpiryEntry == nil || !isExpiryDue(logState.VoidExpiryEntry.Expires, now) {
+		return nil
+	}
+
+	for _, e := range h.voidExpiries() {
+		if latestEntry == nil || e.Effective > latestEntry.Effective {
+			latestEntry = e
+		}
+	}
+
+	return latestEntry
+}
+
+// expiryConflict returns the problem to report for a row that an expiry stated by a person is about
+// to contradict, or 0.
+func expiryConflict(r *Row, logState statuslog.State, now trust.Time) Problem {
+	if isExpiryDue(logState.Expires, now) && !hasExpired(r.ExpiresAt, now) {
+		return ProblemByPerson
+	}
+
+	return 0
+}
+
+// expiryEvent returns the event that gives a valid licence the expiry date of its row, if that
+// expiry or the one in the log is due. An expiry stated by a person is replaced immediately,
+// because a later pass could not tell that the row was edited. So is voidExpiry, which may be nil.
+func (v *View) expiryEvent(
+	r *Row,
+	h history,
+	logState statuslog.State,
+	voidExpiry *statuslog.Entry,
+	now trust.Time,
+) *statuslog.Event {
+	expiryEntry := h.lastExpiryEntry()
+	replacedEntry := cmp.Or(h.attributedEntry(logState.ExpiryEntry), expiryEntry)
+	extendsExpiryByPerson := !replacedEntry.Expires.IsZero() && !isFromConnector(replacedEntry) &&
+		r.ExpiresAt > replacedEntry.Expires
+	e := &statuslog.Event{
+		Kind:             statuslog.KindCredential,
+		Subject:          h.subject,
+		Status:           statuslog.StatusValid,
+		SourceStatusCode: connectorStatusCode(r.SourceStatus),
+	}
+
+	// The latest effective time decides, and an event cannot expire before it takes effect.
+	expiry := cmp.Or(r.ExpiresAt, statuslog.NoExpiry)
+	e.Effective = max(min(now, expiry-1), expiryEntry.Effective, statuslog.MinEffectiveTime)
+	if voidExpiry != nil {
+		e.Effective = max(e.Effective, voidExpiry.Effective)
+		if expiryEntry.Expires.IsZero() {
+			replacedEntry = voidExpiry
+		}
+	}
+
+	// A first date is written as a listing, which cannot extend a date under another subject key.
+	isFirstDate := logState.ExpiryEntry == nil && voidExpiry == nil
+	if isFirstDate && mayBeListed(r, logState) {
+		e.Effective = statuslog.MinEffectiveTime
+	}
+
+	e.Expires = max(expiry, e.Effective+1)
+	freeSlots := statuslog.MaxHistory - statuslog.HistoryLength(h.entries)
+	isDue := !v.PositiveSince.IsZero() || isExpiryDue(r.ExpiresAt, now) || isExpiryDue(logState.Expires, now)
+	canWait := !isDue && !extendsExpiryByPerson
+
+	switch {
+	case voidExpiry == nil && (canWait || e.Expires == expiryEntry.Expires):
+		return nil
+	case hasExpired(r.ExpiresAt, now) && hasExpired(logState.Expires, now):
+		return nil
+	case r.IsExpiryUnknown(), r.ExpiresAt.IsZero() && !isFirstDate && !isFromConnector(replacedEntry):
+		// The row does not say that the licence is permanent.
+		return nil
+	case freeSlots < 1, freeSlots == 1 && !isExpiryDue(r.ExpiresAt, now):
+		// The last slot is reserved for an adverse event.
+		return nil
+	}
+
+	return e
+}
