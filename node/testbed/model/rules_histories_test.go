@@ -182,6 +182,15 @@ var shrunkHistories = map[string]string{
 		row licence-v2 valid until-2d
 		row permit valid`,
 
+	"the hold mark of a file that was never affirmed ends with its row": `
+		lower-limit
+		sync
+		row permit suspended unsynced
+		row permit-copy suspended
+		lose-connector-state
+		delete-row permit unsynced
+		delete-row permit-copy`,
+
 	"an expiry date that would fall on midnight": `
 		row licence valid until-2d same-second
 		wait 30h

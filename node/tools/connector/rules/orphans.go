@@ -21,7 +21,9 @@ func (v *View) OrphanRow(key RowKey, now trust.Time) (_ *Row, isOwn bool) {
 
 	h := v.historyOf(kind, key.Subject())
 	logState := h.foldState()
-	if logState.Entry == nil || hasExpired(logState.Expires, now) || !v.needsRow(h, logState, now) {
+	if mark := new(v.historyOf(key.Kind(), key.Subject())).holdMark(); mark != nil {
+		logState.Entry = mark // without a row, nothing would end the mark
+	} else if logState.Entry == nil || hasExpired(logState.Expires, now) || !v.needsRow(h, logState, now) {
 		return nil, false
 	}
 

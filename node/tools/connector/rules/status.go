@@ -30,7 +30,7 @@ func (v *View) decideEvent(r *Row, h history, now trust.Time) (*statuslog.Event,
 		return nil, 0
 	}
 
-	if r.IsMissing && v.isReleased(r, h, now) {
+	if r.IsMissing && !isMarked && v.isReleased(r, h, now) {
 		return nil, 0
 	}
 
