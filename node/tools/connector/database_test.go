@@ -152,7 +152,7 @@ func badRows(o *office) {
 	o.sql("DELETE FROM $T WHERE n < 0")
 	o.once(0, false)
 	got := must(os.ReadFile(filepath.Join(o.cfg.StateDir, connector.DroppedStatusesFile)))
-	want := other.id(2) + ",revoked,unconfirmed\n"
+	want := other.id(2) + ",revoked,unconfirmed,,\n"
 	if string(got) != want {
 		o.Errorf("the dropped rows = %q, want %q", got, want)
 	}

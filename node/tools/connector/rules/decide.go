@@ -21,7 +21,7 @@ type Decision struct {
 	history history
 }
 
-// A Effect is what a row does to its licence. The mass-change limit ignores the zero value.
+// An Effect is what a row does to its licence. The mass-change limit ignores the zero value.
 type Effect struct {
 	IsAdverse   bool
 	LiftsStatus bool
