@@ -82,10 +82,8 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		}
 	}
 
-	for _, extension := range []string{".doc", ".patch", ".delta"} {
-		if fromCache[extension] < mirrors-1 {
-			t.Fatalf("the cache sent %v, want a %s file for all mirrors but one:\n%s", fromCache, extension, log)
-		}
+	if fromCache[".doc"] < 2*(mirrors-1) || fromCache[".delta"] < mirrors-1 {
+		t.Fatalf("the cache sent %v, want both lists and deltas for all mirrors but one:\n%s", fromCache, log)
 	}
 
 	// The document is in the cache now.

@@ -48,7 +48,8 @@ func (j *syncJob) fetchList(ctx context.Context, storedState *registry.Province)
 		id.Base = storedState.List.Digest
 	}
 
-	if _, isLive := j.upstream.source.(liveSource); isLive && id.Base != id.Target {
+	// A patch without a base would make the publisher hold several copies of the whole list.
+	if _, isLive := j.upstream.source.(liveSource); isLive && !id.Base.IsZero() && id.Base != id.Target {
 		compressed, err := j.fetchPatchedList(ctx, id, storedState)
 		switch {
 		case err == nil:
