@@ -398,7 +398,7 @@ var keyRows = func() []row {
 			w.sealed(func(x *sealing) { x.seal.NotAfter = issued - zone })
 		}),
 		sealRow("within that error of the certificate's end",
-			verdict.Indeterminate, unclear, sealedPlainly, policeUntil(issued-zone)),
+			verdict.Indeterminate, unclear, policeUntil(issued-zone), sealedPlainly),
 		sealRow("further beyond the certificate's end",
 			verdict.Invalid, codes{verdict.CertificateNotInForce}, policeUntil(issued-zone-1), sealedPlainly),
 	}

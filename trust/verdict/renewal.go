@@ -8,15 +8,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// carriesRenewal reports whether the issuer's listed certificate was not in force at the time of
-// use, but the credential carries a certificate for the same key that was (rule V5). CAs often
-// renew a certificate without changing its key, and the operator learns of that only later.
+// carriesRenewal reports whether the issuer's listed certificate or its CA was not in force at the
+// time of use, but the credential carries a certificate for the same key that was (rule V5). CAs
+// often renew a certificate without changing its key, and the operator learns of that only later.
 //
 // The carried certificate must chain to a national root, and must not be revoked, stolen or
 // withdrawn. Even then it only prevents a failure: nothing but the trust list can grant it.
 func (j *judgement) carriesRenewal(issuer *signer, use *keyUse) bool {
 	listedCert := issuer.anchor.Certificate
-	if issuer.carriedCertCount > 0 || listedCert.InForce(use.signedAt) {
+	hasExpiredPath := use.signedAt > issuer.anchor.ExpiresAt() && use.signedAt > issuer.anchor.UsableUntil()
+	if issuer.carriedCertCount > 0 || (listedCert.InForce(use.signedAt) && !hasExpiredPath) {
 		return false
 	}
 
@@ -41,6 +42,10 @@ func (j *judgement) carriesRenewal(issuer *signer, use *keyUse) bool {
 	carriedUse.path = path
 	trialVerdict := newVerdict(j.input)
 	j.judgeKeyUse(trialVerdict, &carriedUse)
+	if chain[0].Digest() == listedCert.Digest() && trialVerdict.HasFinding(TimeZoneUnclear) {
+		return false // nothing was renewed, and only the time zone can excuse the dates
+	}
+
 	return !slices.ContainsFunc(trialVerdict.Reasons, func(r Reason) bool { return r.Outcome == Failed })
 }
 

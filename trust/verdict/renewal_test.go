@@ -53,6 +53,9 @@ func listRenewal(w *world) { w.listFurther(police, policeHolder()) }
 
 var renewalRows = []row{
 	sealRow("the renewal is not listed", verdict.Indeterminate, codes{verdict.RenewalNotListed}, sealUnderRenewal),
+	sealRow("the renewal is not listed, and its predecessor has just expired", verdict.Indeterminate,
+		codes{verdict.RenewalNotListed}, sealUnderRenewal,
+		func(w *world) { w.police().Certificate = validity(begin, issued-1) }),
 	sealRow("the renewal is listed", verdict.Valid, nil, sealUnderRenewal, listRenewal),
 	sealRow("the renewal is listed and withdrawn", verdict.Invalid, codes{verdict.AnchorWithdrawn},
 		sealUnderRenewal, listRenewal, func(w *world) { withdraw(w.anchor(shanghai, "the-further"), issued) }),

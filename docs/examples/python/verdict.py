@@ -228,7 +228,7 @@ class Verification:
             yield from paths(embedded_certs[:1], intermediates, self.national.roots)
 
     def is_renewal_path(self, path):
-        """Reports whether an embedded path excuses the dates of the anchor's own certificate (V5)."""
+        """Reports whether an embedded path excuses the dates of the anchor's own path (V5)."""
         listed_cert = certificate_of(self.anchor)
         if self.path[0] is not listed_cert or path[0].key != listed_cert.key or not self.in_force(path):
             return False
@@ -259,8 +259,7 @@ class Verification:
     def chain(self):
         """Checks the validity periods and key usages of the certificate path (V5)."""
         if not self.in_force(self.path):
-            has_expired_ca = any(ca.not_after < self.claims.issued for ca in self.path[1:])
-            if not has_expired_ca and any(map(self.is_renewal_path, self.embedded_paths())):
+            if any(map(self.is_renewal_path, self.embedded_paths())):
                 yield UNKNOWN, 3, "enrolment-incomplete"
             else:
                 yield FAILED, 3, "improperly-issued"

@@ -63,6 +63,11 @@ func unlistedRenewals() []definition {
 			wantInvalid(improper, func(s *scenario) { renewUnderExpiredCA(s) })),
 		refused("V5-renewal-ca-recertified", "One of the two certificates of the renewal's CA has expired.",
 			wantUnknown(incomplete, func(s *scenario) { s.recertifyCA(renewUnderExpiredCA(s), onDay(1)) })),
+		refused("V5-renewal-old-ca-expired", "The listed certificate's CA has expired, and the renewal has another CA.",
+			wantUnknown(incomplete, func(s *scenario) {
+				renew(s)
+				s.recertify(s.addIntermediate(certs.Template{NotAfter: timeOfIssue - 1}), certs.Template{NotAfter: start})
+			})),
 		refused("V5-renewal-revoked", "A CRL revokes the renewal from the time of issue.",
 			wantInvalid(improper, func(s *scenario) { s.logFromCRLs(certificateEvent(renew(s), statusRevoked, timeOfIssue)) })),
 		refused("V5-renewal-withdrawn", "The renewal has an anchor of its own, which is withdrawn.",
