@@ -26,6 +26,12 @@
 // the members of a cluster keep a summary of the period that each other's store covers
 // (members.go). Each node also counts its writes to PostgreSQL, and so notices when the database
 // was restored from a backup (database.go).
+//
+// # Refusals
+//
+// The home province also counts the records of licences that were turned away for a reason that it
+// can repair (refusalcounts.go). For this, a file from an unlisted signer leaves a record too, which
+// names only the authority that the file points to (refusals.go).
 package records
 
 import (
@@ -127,6 +133,8 @@ type Manager struct {
 
 	mu              sync.Mutex
 	pendingRecords  []wire.UsageRecord // not written yet
+	pendingRefusals []wire.UsageRecord // likewise, but they do not count towards maxPendingRecords
+	refusalBudget   refusalBudget
 	pendingLosses   map[lossKey]period // not written as gaps yet
 	summaryDirty    bool               // the next flush has a summary to save
 	localSummary    storeSummary       // the latest durable summary
@@ -141,6 +149,8 @@ type Manager struct {
 	// Anyone can cause verdict records to be written. They have a separate quota, so that they
 	// cannot prevent queries from being answered.
 	verdictQuota, queryQuota quotaTracker
+
+	refusalCounts refusalCounts
 }
 
 // Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Manager that
@@ -185,6 +195,7 @@ func (m *Manager) open(cfg Config) {
 	}
 
 	m.loadState()
+	m.loadRefusalCounts()
 	m.flush(true)
 }
 

@@ -21,10 +21,11 @@ import (
 const idleFlushInterval = 10 * time.Second
 
 // RecordVerdict queues a record of a verdict without blocking. requester is the authority whose
-// access token came with the request, or "". Verdicts without a proven issuer leave no record,
-// because a forgery can name anyone.
+// access token came with the request, or "". A verdict without a proven issuer and subject leaves
+// at most a refusal record, because a forgery can name any licence.
 func (m *Manager) RecordVerdict(v *verdict.Verdict, requester string) {
 	if v.Issuer == nil || v.Subject.IsZero() {
+		m.recordRefusal(v)
 		return
 	}
 
@@ -99,7 +100,7 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	defer m.flushMu.Unlock()
 
 	m.mu.Lock()
-	if len(m.pendingRecords)+len(m.pendingLosses) == 0 && !m.summaryDirty && !evenIfIdle &&
+	if len(m.pendingRecords)+len(m.pendingRefusals)+len(m.pendingLosses) == 0 && !m.summaryDirty && !evenIfIdle &&
 		time.Since(m.lastFlushAt) < idleFlushInterval {
 		m.mu.Unlock()
 		return true
@@ -107,6 +108,8 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 
 	// A member's summary is replaced under the same lock that notes its loss, so the old one is
 	// never forgotten without the gap.
+	m.pendingRecords = append(m.pendingRecords, m.pendingRefusals...)
+	m.pendingRefusals = nil
 	batch := m.pendingRecords
 	losses := maps.Clone(m.pendingLosses)
 	summaries := savedSummaries{Local: m.nextSummary(), Members: maps.Clone(m.memberSummaries)}
@@ -126,6 +129,10 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	validRecords := slices.DeleteFunc(batch, func(u wire.UsageRecord) bool { return u.Validate() != nil })
 	m.metrics.addLost(lostRefused, len(batch)-len(validRecords))
 	err := m.writeRecords(append(m.gapRecordsFor(losses), validRecords...), row.KindVerdict)
+	if err == nil {
+		err = m.saveRefusalCounts(evenIfIdle)
+	}
+
 	if err == nil {
 		summaries.Local.OldestByHome, err = m.refreshStats()
 	}
@@ -180,6 +187,10 @@ func (m *Manager) nextSummary() storeSummary {
 // writeRecords stores records as rows or adds them to their delivery queues. kind applies to the
 // records that stay on this node and are not gaps. The caller must sync the store afterwards.
 func (m *Manager) writeRecords(records []wire.UsageRecord, kind row.Kind) error {
+	if kind == row.KindVerdict {
+		m.countRefusals(records)
+	}
+
 	var rows, gaps []wire.UsageRecord
 	queues := map[local.QueueID][]wire.UsageRecord{}
 	for _, u := range records {
@@ -187,6 +198,7 @@ func (m *Manager) writeRecords(records []wire.UsageRecord, kind row.Kind) error 
 		case kind != row.KindQuery && u.HomeProvince != m.cfg.LocalProvince:
 			q := local.QueueID{Home: u.HomeProvince, FromMirrors: mirrorName != ""}
 			queues[q] = append(queues[q], u)
+		case u.Subject == refusalSubject: // it is only counted, so it cannot displace a row
 		case isGap(u):
 			gaps = append(gaps, m.normalizeGap(u))
 		default:

@@ -1,0 +1,154 @@
+package records
+
+import (
+	"fmt"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func unlistedVerdict(authority string) *verdict.Verdict {
+	return &verdict.Verdict{
+		Result:         verdict.Indeterminate,
+		Reasons:        []verdict.Reason{verdict.IssuerInDoubt.Reason(), verdict.IssuerNotEnrolled.Reason()},
+		Claimed:        &verdict.ClaimedIssuer{Name: "text from the file", Authority: "text from the file"},
+		ApparentIssuer: &verdict.ApparentIssuer{Province: sh, Authority: authority},
+		EvaluatedAt:    trust.TimeOf(time.Now()),
+	}
+}
+
+func TestRefusalRecordNamesOnlyTheAuthority(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		abroad := open(t, zj, asIs)
+		abroad.RecordVerdict(unlistedVerdict(police), welfare)
+		abroad.flush(false)
+
+		got := abroad.outgoing()
+		if len(got) != 1 {
+			t.Fatalf("got %d records, want 1", len(got))
+		}
+
+		want := wire.UsageRecord{
+			ID:               got[0].ID,
+			Time:             abroad.now(),
+			VerifierProvince: zj,
+			HomeProvince:     sh,
+			Authority:        police,
+			Subject:          refusalSubject,
+			Result:           wire.UsageIndeterminate,
+			Reasons:          []string{"issuer-not-enrolled"},
+		}
+		if !reflect.DeepEqual(got[0], want) {
+			t.Errorf("record = %+v, want %+v", got[0], want)
+		}
+	})
+}
+
+func TestFloodOfForgeriesIsCapped(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		abroad := open(t, zj, asIs)
+		for authority := range 50 {
+			forgery := unlistedVerdict(fmt.Sprint(authority))
+			for range 2000 {
+				abroad.RecordVerdict(forgery, "")
+			}
+		}
+
+		abroad.RecordVerdict(unlistedVerdict(welfare), "")
+		abroad.flush(false)
+		for authority := range 10_000 {
+			abroad.RecordVerdict(unlistedVerdict(fmt.Sprint(authority)), "")
+		}
+
+		abroad.RecordVerdict(judged(sh, one, verdict.Valid), "")
+		abroad.flush(false)
+
+		records := abroad.outgoing()
+		if len(records) != maxRefusalsPerDay+1 {
+			t.Errorf("got %d records, want %d refusals and one genuine record", len(records), maxRefusalsPerDay)
+		}
+
+		counts := map[string]int{}
+		for _, record := range records {
+			counts[record.Authority]++
+		}
+
+		for authority, want := range map[string]int{"0": maxRefusalsPerAuthority, welfare: 1, police: 1} {
+			if counts[authority] != want {
+				t.Errorf("got %d records for %s, want %d", counts[authority], authority, want)
+			}
+		}
+	})
+}
+
+type fixedRegistry struct{ view *registry.View }
+
+func (r fixedRegistry) View() *registry.View { return r.view }
+
+func listPolice(cfg *Config) {
+	world := trusttest.NewWorld(trusttest.Config{})
+	province := world.Admit(sh)
+	province.AddAuthority(trusttest.AuthorityConfig{ID: "police", Code: police, Types: []string{"licence"}})
+	entry, _ := world.NextNational(nil).Province(sh)
+	evaluated := list.Evaluate(province.NextList(nil), entry, []*certs.Certificate{world.Root.Certificate})
+	provinces := map[trust.Province]*registry.Province{sh: {List: evaluated.ToIndexed()}}
+	cfg.Registry = fixedRegistry{&registry.View{Provinces: provinces}}
+}
+
+func TestHomeProvinceCountsRefusals(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		home := open(t, sh, listPolice)
+		var records []wire.UsageRecord
+		addRecord := func(authority string, daysAgo trust.Time, result wire.UsageResult, reasons ...string) {
+			record := told(zj, refusalSubject, byte(len(records)), home.now()-daysAgo*aDay)
+			record.Authority = authority
+			record.Result = result
+			record.Reasons = reasons
+			records = append(records, record)
+		}
+
+		for _, daysAgo := range []trust.Time{29, 6, 0, 7, 30} {
+			addRecord(police, daysAgo, wire.UsageIndeterminate, "issuer-not-enrolled")
+		}
+
+		addRecord("not listed", 0, wire.UsageIndeterminate, "issuer-not-enrolled")
+		addRecord(police, 0, wire.UsageIndeterminate, "made-up")
+		addRecord(police, 0, wire.UsageIndeterminate, "signer-unconfirmed", "enrolment-incomplete")
+		addRecord(police, 0, wire.UsageInvalid, "credential-revoked", "enrolment-incomplete")
+		home.receive(records...)
+		home.receive(records...) // the acknowledgement was lost
+		assertRefusalCounts(t, home, [][2]uint64{{2, 4}})
+		if rows := home.ask(sh, refusalSubject, 10); len(rows) > 0 {
+			t.Errorf("%d refusal records were stored as rows, want none", len(rows))
+		}
+
+		home.close()
+		time.Sleep(24 * time.Hour)
+		restarted := open(t, sh, func(cfg *Config) { *cfg = home.cfg })
+		assertRefusalCounts(t, restarted, [][2]uint64{{1, 3}})
+
+		restarted.close()
+		time.Sleep(29 * 24 * time.Hour)
+		assertRefusalCounts(t, open(t, sh, func(cfg *Config) { *cfg = home.cfg }), nil)
+	})
+}
+
+func assertRefusalCounts(t *testing.T, m *testManager, want [][2]uint64) {
+	t.Helper()
+	var got [][2]uint64
+	for _, count := range trusttest.Must(m.Refusals()).Counts {
+		got = append(got, [2]uint64{count.Last7Days, count.Last30Days})
+	}
+
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("counts for 7 and 30 days = %v, want %v", got, want)
+	}
+}
