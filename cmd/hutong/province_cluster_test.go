@@ -262,7 +262,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 			Province: "310000",
 			Settings: new(f.state(i)),
 			Keys:     f.keys,
-			National: &api.NationalState{Sequence: newest.Sequence},
+			National: &api.NationalState{Sequence: newest.Sequence, NextUpdate: newest.NextUpdate},
 			Provinces: []api.ProvinceState{{
 				Province:        "310000",
 				TrustList:       d.Number,

@@ -211,14 +211,14 @@ tests:
             exp_annotations: {summary: "A province's data is contradictory or has shrunk. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
   - interval: 1m
     input_series:
-      - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="trust-list"}', values: 259200x59 172800x60}
+      - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="trust-list"}', values: 345600x59 259200x60}
     alert_rule_test:
       - {alertname: HutongListDue, eval_time: 59m}
       - alertname: HutongListDue
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical, what: trust-list}
-            exp_annotations: {summary: "A list expires within two days.", summary_zh: "清单将在两天内到期。"}
+            exp_annotations: {summary: "A list expires within three days.", summary_zh: "清单将在三天内到期。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="trust-list"}', values: 5270400x59 5184000x60}
@@ -231,14 +231,14 @@ tests:
             exp_annotations: {summary: "A list expires within 60 days. Sign the next one.", summary_zh: "清单将在 60 天内到期，请签署下一份。"}
   - interval: 1m
     input_series:
-      - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="anchor"}', values: 2678400x59 2592000x60}
+      - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="api-certificate"}', values: 5270400x59 5184000x60}
     alert_rule_test:
       - {alertname: HutongCertificateDue, eval_time: 59m}
       - alertname: HutongCertificateDue
         eval_time: 90m
         exp_alerts:
-          - exp_labels: {job: hutong, severity: warning, what: anchor}
-            exp_annotations: {summary: "A certificate expires within 30 days.", summary_zh: "证书将在 30 天内到期。"}
+          - exp_labels: {job: hutong, severity: warning, what: api-certificate}
+            exp_annotations: {summary: "A certificate expires within 60 days.", summary_zh: "证书将在 60 天内到期。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="holidays"}', values: 1555200x59 1468800x60}
@@ -293,7 +293,8 @@ tests:
             exp_annotations: {summary: "Requests keep failing.", summary_zh: "请求持续出错。"}
   - interval: 1m
     input_series:
-      - {series: 'hutong_verdicts_total{job="hutong",result="indeterminate"}', values: 0x59 0+20x60}
+      - {series: 'hutong_verdicts_total{job="hutong",result="indeterminate",province="310000"}', values: 0x59 0+20x60}
+      - {series: 'hutong_verdicts_total{job="hutong",result="indeterminate"}', values: 0+60x120}
       - {series: 'hutong_verdicts_total{job="hutong",result="valid"}', values: 0+60x59 3600+60x60}
     alert_rule_test:
       - {alertname: HutongManyIndeterminate, eval_time: 59m}

@@ -36,9 +36,6 @@ type AuthorityProfile struct {
 	// why the authority's licences currently do not pass verification; only in the response to GET
 	// /v1/authority
 	Obstacle Obstacle `json:"obstacle,omitzero"`
-	// when the authority's newest certificate expires; present once the last third of its lifetime
-	// has begun, and only in the response to GET /v1/authority
-	CertificateEnds trust.Time `json:"certificateEnds,omitzero"`
 
 	// Interval is the maximum age of the authority's latest heartbeat, in seconds. Send a heartbeat
 	// at least three times per interval. Interval, Generation, AsOf, Overdue and Sources are absent

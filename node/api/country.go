@@ -11,7 +11,7 @@ type Level string
 // The levels.
 const (
 	LevelOK      Level = "ok"      // nothing is due
-	LevelNotice  Level = "notice"  // due within a month, or worth knowing
+	LevelNotice  Level = "notice"  // routine work, or worth knowing
 	LevelWarning Level = "warning" // due today
 	LevelUrgent  Level = "urgent"  // due now
 	LevelUnknown Level = "unknown" // the node's own data is unreliable, so it cannot tell
@@ -63,9 +63,13 @@ type DueAction struct {
 	Title   Sentence         `json:"title"`
 	Text    Sentence         `json:"text"`             // the consequence and the remedy
 	Who     Sentence         `json:"who"`              // who must act
-	Command string           `json:"command,omitzero"` // the command to run; words in capitals are placeholders
+	Command string           `json:"command,omitzero"` // the commands to run, one per line; capitals are placeholders
 	Since   trust.Time       `json:"since,omitzero"`
 	Until   trust.Time       `json:"until,omitzero"` // the deadline, which may have passed
+	// what happens if nobody acts, unless Text says so
+	Consequence Sentence `json:"consequence,omitzero"`
+	// the nodes of the cluster that report the action, unless all of them do
+	Nodes []string `json:"nodes,omitzero"`
 }
 
 // A Member is the state of one member of the national list.
@@ -111,7 +115,7 @@ type AuthorityCounts struct {
 	None int `json:"none"`
 	// the number of authorities whose heartbeat is overdue
 	Overdue int `json:"overdue"`
-	// the number of authorities whose last certificate, or a CA above it, expires within 30 days or
+	// the number of authorities whose last certificate, or a CA above it, expires within 60 days or
 	// has just expired
 	Ending   int        `json:"ending"`
 	FirstEnd trust.Time `json:"firstEnd,omitzero"`

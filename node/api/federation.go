@@ -43,7 +43,7 @@ type FederationProvince struct {
 	RefusedAnchors []RefusedAnchor `json:"refusedAnchors"`
 	// the number of all rejected anchors
 	RefusedCount int `json:"refusedCount,omitzero"`
-	// the first 20 anchors whose certificates expire within 30 days or have expired
+	// the first 20 anchors whose certificates expire within 60 days or have expired
 	EndingAnchors []ExpiringAnchor `json:"endingAnchors"`
 	// the number of all such anchors
 	EndingCount int `json:"endingCount,omitzero"`

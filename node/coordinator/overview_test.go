@@ -121,7 +121,7 @@ func TestWhatIsDue(t *testing.T) {
 		"list ends": {func(s *scene) { s.later(29 * trusttest.Day) }, api.LevelUrgent, "national-list"},
 		"last third of the list": {func(s *scene) {
 			s.age(120, nil)
-		}, api.LevelWarning, "national-list"},
+		}, api.LevelNotice, "national-list"},
 		"recent CRL": {func(s *scene) {
 			s.age(30, s.view.National.Roots[0].RawSubject)
 		}, api.LevelOK, ""},

@@ -94,7 +94,7 @@ func (f *fetching) start(member string, allow ...string) {
 	host.Config.CRLs = config.CRLs{Interval: config.Duration(time.Hour), Allow: allow}
 	host.Clock = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load()) * time.Second) }
 
-	fetcher := crls.Feature()
+	fetcher := new(crls.Service).Feature()
 	f.front = f.world.NewServerWith(f.t, apitest.WithFeature(f.t, fetcher, host))
 	f.metrics = host.Metrics
 

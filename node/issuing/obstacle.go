@@ -3,7 +3,6 @@ package issuing
 import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -11,7 +10,7 @@ import (
 )
 
 // addObstacles adds to a profile whatever prevents the authority's licences from passing
-// verification, now or soon.
+// verification.
 func (h *Handler) addObstacles(tx *consensus.ReadTx, profile *api.AuthorityProfile) {
 	view := tx.View
 	now := h.Now()
@@ -37,14 +36,6 @@ func (h *Handler) addObstacles(tx *consensus.ReadTx, profile *api.AuthorityProfi
 		profile.Obstacle = api.ObstacleAnchor
 	case !hasUsableCertificates(tx, anchorsByStatus[list.Granted], now):
 		profile.Obstacle = api.ObstacleCertificate
-	}
-
-	if deadline := expiry.AuthorityDeadline(
-		trustList,
-		profile.Authority,
-	); deadline != nil &&
-		deadline.NeedsRenewal(now) {
-		profile.CertificateEnds = deadline.ExpiresAt
 	}
 }
 

@@ -21,7 +21,7 @@ func TestActivity(t *testing.T) {
 		}
 	}
 
-	front := w.NewServerWith(t, apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost()))
+	front := w.NewServerWith(t, apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost()))
 	read := func(t *testing.T, token, query string) (page api.Activity) {
 		apitest.ReadJSON(t, front.Send(apitest.Request{Path: "/v1/authority/activity" + query, Token: token}), &page)
 		return page

@@ -37,7 +37,7 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	tokens := access.NewTokens(nil) // those of the world are shared
 	tokens.Set(access.SettingsInfo{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
 	f := w.NewServerWith(t, func(c *apitest.Config) {
-		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
+		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
 		c.Tokens = tokens
 		c.RegistryReader = polledReader{c.RegistryReader, func() { tokens.Set(access.SettingsInfo{}, nil) }}
 	})
@@ -68,7 +68,7 @@ func TestFeedWaitsForAChange(t *testing.T) {
 	}
 
 	f := w.NewServerWith(t, func(c *apitest.Config) {
-		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
+		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
 		c.RegistryReader = polledReader{c.RegistryReader, sync.OnceFunc(func() { writer.Go(revoke) })}
 	})
 
@@ -117,7 +117,7 @@ func TestEmptyPollsAreNotAudited(t *testing.T) {
 	}
 
 	f := w.NewServerWith(t, func(c *apitest.Config) {
-		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
+		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
 		c.AuditLog = audit
 	})
 
@@ -141,7 +141,7 @@ func (busyLeader) Linearize(context.Context) error { return consensus.ErrBusy }
 func TestFeedRejections(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.NewServerWith(t, func(c *apitest.Config) {
-		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
+		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
 		c.Consistency = busyLeader{c.Consistency}
 	})
 
@@ -167,7 +167,7 @@ func TestFeedRejections(t *testing.T) {
 
 func TestFeedNamesPositiveAuthoritiesOncePerTrustList(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServerWith(t, apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost()))
+	f := w.NewServerWith(t, apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost()))
 	cursor := ""
 	wantPositive := func(want map[string]trust.Time) {
 		t.Helper()

@@ -23,12 +23,12 @@ import (
 var classes = map[string]string{
 	"any address, repeated": "Verify VerifyBatch CheckReceipt Status StatusAt",
 	"any node, repeated": "VerifyAs VerifyBatchAs ShowPage LookupStatus UsageRecords AuthorityBatches SubjectKeys Proposals HeldChanges CRLs AuthorityProfile Preview Consents " +
-		"Page List Find History FileHistory DraftAffirmation LookupRanges SignerReports CountryChanges CredentialTypes ListedAuthorities ListedTypes Settings " + // reads
+		"Refusals Page List Find History FileHistory DraftAffirmation LookupRanges SignerReports CountryChanges CredentialTypes ListedAuthorities ListedTypes Settings " + // reads
 		"PushBatch PushBatchAndWait PushEvents PushEventsOnce PushEventsAndWait PushNumberedEvents ImportCRL PublishNationalList PublishTrustList FetchCRLs PushHeartbeat " +
 		"PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
 	"any node, only if unsent": "Query CheckIdentity HolderCode NewJoinToken Join ChangeMember Import",
 	"the first node": "NationalDrafts NationalDraft PostNationalDraft Node Ready FetchRaw Addresses Federation Country CountryMember Members Upgrade UsageRecordsState LossReport AcknowledgeLoss " +
-		"FirstHeartbeats Snapshot Export AuditCheckpoint ConsoleSignInCode",
+		"Tasks EnrolmentTasks ExpiringCertificates FirstHeartbeats Snapshot Export AuditCheckpoint ConsoleSignInCode",
 }
 
 // exportedCalls returns the names of the exported functions and methods that take a context and can

@@ -2,8 +2,9 @@
 //
 // The national list, a province's trust list, its signed head and the node's certificates all have
 // a limited lifetime, and most are renewed by a person. A Deadline describes one such item and how
-// to renew it. It is due in the last third of its lifetime. Watch logs each due item once a day,
-// and NewCollector exports the expiry times to Prometheus. The package renews nothing itself.
+// to renew it. It is due for its last 60 days, or the last third of a shorter lifetime. Watch logs
+// each due item once a day, and NewCollector exports the expiry times to Prometheus. The package
+// renews nothing itself.
 package expiry
 
 import (
@@ -13,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -47,9 +49,28 @@ type Deadline struct {
 	Remedy    string // how to renew it
 }
 
-// NeedsRenewal reports whether at most a third of the lifetime remains.
+// The time left at which a renewal stops being routine, and at which it becomes urgent.
+const (
+	WarningPeriod = 21 * 24 * time.Hour // a weekly visit and a holiday of two weeks
+	UrgentPeriod  = 3 * 24 * time.Hour  // a long weekend
+)
+
+// NeedsRenewal reports whether at most list.ExpiryWarningPeriod remains, and at most a third of the
+// lifetime.
 func (d *Deadline) NeedsRenewal(now trust.Time) bool {
-	return now >= d.ExpiresAt-(d.ExpiresAt-d.NotBefore)/3
+	return now >= max(d.ExpiresAt.Add(-list.ExpiryWarningPeriod), d.ExpiresAt-(d.ExpiresAt-d.NotBefore)/3)
+}
+
+// Level returns the urgency of a renewal that is due.
+func Level(expiresAt, now trust.Time) api.Level {
+	switch {
+	case expiresAt < now.Add(UrgentPeriod):
+		return api.LevelUrgent
+	case expiresAt < now.Add(WarningPeriod):
+		return api.LevelWarning
+	}
+
+	return api.LevelNotice
 }
 
 // Text describes the deadline. It includes the remedy once the item is due.
@@ -123,16 +144,12 @@ func Deadlines(view *registry.View, now trust.Time) []Deadline {
 	return deadlines
 }
 
-// reportExpiredSeconds is how long an expired authority is reported, in seconds. After that the
-// expiry is assumed to be intended.
-const reportExpiredSeconds = 30 * 24 * 60 * 60
-
 // earliestAnchorDeadline returns the deadline of the authority whose newest certificate expires
 // first, or nil.
 func earliestAnchorDeadline(trustList *list.Indexed, now trust.Time) *Deadline {
 	signerRoles := list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag()
 	earliest := list.FindFirst(
-		trustList.SelectByFlags(signerRoles).ExpiringBetween(now-reportExpiredSeconds, math.MaxInt64),
+		trustList.SelectByFlags(signerRoles).ExpiringBetween(now.Add(-list.ExpiredReportPeriod), math.MaxInt64),
 		func(anchor *list.AcceptedAnchor) bool {
 			isSuccessor := func(next *list.AcceptedAnchor) bool { // a copy maker does not succeed an issuer
 				return canIssue(next) &&
@@ -157,19 +174,6 @@ func earliestAnchorDeadline(trustList *list.Indexed, now trust.Time) *Deadline {
 }
 
 func canIssue(a *list.AcceptedAnchor) bool { return a.Status == list.Granted && a.MayIssueAny() }
-
-// AuthorityDeadline returns the deadline of the certificate under which an authority can issue
-// longest, or nil if it has none.
-func AuthorityDeadline(trustList *list.Indexed, authority string) (latest *Deadline) {
-	issuers := trustList.Select(list.ByAuthority(authority)).WithFlags(list.RoleIssuer.Flag())
-	for a := range issuers.ExpiringBetween(0, math.MaxInt64) {
-		if a.Authority == authority && canIssue(a) {
-			latest = deadlineOfAnchor(a)
-		}
-	}
-
-	return latest
-}
 
 func deadlineOfAnchor(a *list.AcceptedAnchor) *Deadline {
 	firstToExpire := slices.MinFunc(

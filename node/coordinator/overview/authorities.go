@@ -18,7 +18,7 @@ type authority struct {
 }
 
 // authoritiesOf returns province's authorities. It omits those whose last certificate expired more
-// than list.ExpiryWarningPeriod ago.
+// than list.ExpiredReportPeriod ago.
 func authoritiesOf(view *registry.View, province *registry.Province, now trust.Time) []authority {
 	const warningPeriod = trust.Time(list.ExpiryWarningPeriod / time.Second)
 	isOverdueByTerm := map[list.Term]bool{}
@@ -29,7 +29,7 @@ func authoritiesOf(view *registry.View, province *registry.Province, now trust.T
 	issuers := province.List.Issuers()
 	authorities := make([]authority, 0, len(issuers))
 	for _, issuer := range issuers {
-		if issuer.ExpiresAt >= now-warningPeriod {
+		if issuer.ExpiresAt >= now.Add(-list.ExpiredReportPeriod) {
 			authorities = append(
 				authorities,
 				authority{issuer, isOverdueByTerm[issuer.Term], issuer.ExpiresAt < now+warningPeriod},
@@ -71,7 +71,7 @@ func (a *authority) coverage() string {
 
 // fillDetail adds the refused anchors to detail, and the page that starts at offset among the
 // authorities that match words. The member must be in view's national list.
-func (h *handler) fillDetail(detail *api.MemberDetail, view *registry.View, words []string, offset int) {
+func (h *handler) fillDetail(detail *api.MemberDetail, view *registry.View, words []string, offset, limit int) {
 	h.detailMu.Lock()
 	defer h.detailMu.Unlock()
 
@@ -102,9 +102,9 @@ func (h *handler) fillDetail(detail *api.MemberDetail, view *registry.View, word
 	})
 
 	page := authorities[min(offset, len(authorities)):]
-	if len(page) > api.MaxAuthoritiesPerPage {
-		page = page[:api.MaxAuthoritiesPerPage]
-		detail.Next = offset + api.MaxAuthoritiesPerPage
+	if len(page) > limit {
+		page = page[:limit]
+		detail.Next = offset + limit
 	}
 
 	for _, a := range page {
@@ -124,7 +124,7 @@ func (h *handler) fillDetail(detail *api.MemberDetail, view *registry.View, word
 	}
 
 	refusals := province.List.Refusals()
-	for _, r := range refusals[:min(len(refusals), api.MaxAuthoritiesPerPage)] {
+	for _, r := range refusals[:min(len(refusals), limit)] {
 		detail.RefusedAnchors = append(
 			detail.RefusedAnchors,
 			api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail},

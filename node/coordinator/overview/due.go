@@ -16,17 +16,14 @@ import (
 
 const day = 24 * 60 * 60
 
-// renewalLevel returns how urgently a list with this lifetime must be replaced. With the default
-// lifetime, the levels begin when the alerts HutongListRenewal and HutongListDue fire.
+// renewalLevel returns how urgently a list with this lifetime must be replaced.
 func renewalLevel(issuedAt, expiresAt, now trust.Time) api.Level {
-	switch d := (expiry.Deadline{NotBefore: issuedAt, ExpiresAt: expiresAt}); {
-	case !d.NeedsRenewal(now):
+	deadline := expiry.Deadline{NotBefore: issuedAt, ExpiresAt: expiresAt}
+	if !deadline.NeedsRenewal(now) {
 		return api.LevelOK
-	case expiresAt-now < 2*day:
-		return api.LevelUrgent
 	}
 
-	return api.LevelWarning
+	return expiry.Level(expiresAt, now)
 }
 
 // earliestNonZero returns the earlier of two times, ignoring a zero time.
@@ -110,12 +107,15 @@ func nationalListDueItems(nationalList *api.CountryList, now trust.Time) (items 
 	}
 
 	for _, root := range nationalList.Roots {
-		if now <= root.Until && root.Until < now+rootNoticePeriod {
+		isSuccessor := func(next api.RootExpiry) bool { return next.Name == root.Name && next.Until > root.Until }
+		expiresSoon := now <= root.Until && root.Until < now+rootNoticePeriod
+		if expiresSoon && !slices.ContainsFunc(nationalList.Roots, isSuccessor) {
 			items = append(items, api.DueAction{
-				Kind:  "root",
-				Level: api.LevelNotice,
-				Who:   toSentence(partyCoordinator),
-				Until: root.Until,
+				Kind:    "root",
+				Level:   api.LevelNotice,
+				Who:     toSentence(partyCoordinator),
+				Command: "hutong national root add FILE\nhutong national sign",
+				Until:   root.Until,
 				Title: i18n.Sentence("The root %s expires soon", api.Sentence{
 					ZH: "“" + root.Name + "”",
 					EN: strconv.Quote(root.Name),

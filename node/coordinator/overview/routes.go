@@ -9,6 +9,7 @@
 package overview
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -57,7 +58,7 @@ func Feature(c Config) feature.Feature {
 			Handle:             h.handleMember,
 			SummaryZH:          "某成员的状况及其签发机关",
 			SummaryEN:          "The state of one member and its authorities",
-			AllowedQueryParams: "from search",
+			AllowedQueryParams: "from limit search",
 			Response:           api.MemberDetail{},
 		}}
 	}}
@@ -119,6 +120,11 @@ func (h *handler) handleMember(c *route.Call) error {
 		}
 	}
 
+	limit, err := strconv.Atoi(cmp.Or(c.R.URL.Query().Get("limit"), strconv.Itoa(api.MaxAuthoritiesPerPage)))
+	if err != nil || limit < 1 || limit > api.MaxAuthoritiesPerPage {
+		return trust.Refuse(trust.Malformed, "limit must be 1 to %d", api.MaxAuthoritiesPerPage)
+	}
+
 	words, err := c.SearchWords()
 	if err != nil {
 		return err
@@ -142,7 +148,7 @@ func (h *handler) handleMember(c *route.Call) error {
 		}
 	}
 
-	h.fillDetail(&detail, view, words, int(offset))
+	h.fillDetail(&detail, view, words, int(offset), limit)
 	for i := range detail.RefusedAnchors {
 		route.Translate(c.W, c.R, &detail.RefusedAnchors[i].Detail)
 	}

@@ -28,9 +28,18 @@ import (
 // leader first makes all addresses due.
 const callFetchResults = "crls"
 
+// A Service fetches a province's CRLs. The zero value is ready for Feature.
+type Service struct{ scheduler scheduler }
+
+// State returns the response of GET /v1/crls, in English. It fails if the node cannot read its log,
+// or does not catch up with the leader.
+func (service *Service) State(ctx context.Context) (api.CRLs, error) {
+	return service.scheduler.report(ctx, false)
+}
+
 // Feature fetches CRLs while its node leads, and reports on them on every node.
-func Feature() feature.Feature {
-	s := new(scheduler)
+func (service *Service) Feature() feature.Feature {
+	s := &service.scheduler
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
 			fetcher := newFetcher(newRestrictedDialer(h.Config), fetchTimeout)
@@ -107,40 +116,48 @@ func (s *scheduler) routes() []route.Route {
 	}
 }
 
-// handleReport joins the leader's results with this node's log. Without a leader, the log alone
-// still tells what is overdue.
 func (s *scheduler) handleReport(c *route.Call, fetchNow bool) error {
-	ctx := c.R.Context()
+	crls, err := s.report(c.R.Context(), fetchNow)
+	if err != nil {
+		return err
+	}
+
+	for _, p := range crls.Partitions {
+		for i := range p.Addresses {
+			route.Translate(c.W, c.R, &p.Addresses[i].Error)
+		}
+	}
+
+	return c.WriteJSON(crls)
+}
+
+// report joins the leader's results with this node's log. Without a leader, the log alone
+// still tells what is overdue.
+func (s *scheduler) report(ctx context.Context, fetchNow bool) (api.CRLs, error) {
 	leader, results, err := s.askLeaderForResults(ctx, fetchNow)
 	if err != nil && fetchNow {
-		return err
+		return api.CRLs{}, err
 	}
 
 	if err == nil { // the log must include what the leader says that it has imported
 		ctx, cancel := context.WithTimeout(ctx, route.CatchUpTimeout)
 		defer cancel()
 		if err := s.host.Registry.WaitApplied(ctx, results.Applied); err != nil {
-			return err
+			return api.CRLs{}, err
 		}
 	}
 
 	partitions, err := s.describePartitions(results.Results)
 	if err != nil {
-		return err
-	}
-
-	for _, p := range partitions {
-		for i := range p.Addresses {
-			route.Translate(c.W, c.R, &p.Addresses[i].Error)
-		}
+		return api.CRLs{}, err
 	}
 
 	uncheckedCount, err := s.countUncheckedAnchors()
 	if err != nil {
-		return err
+		return api.CRLs{}, err
 	}
 
-	return c.WriteJSON(api.CRLs{Leader: leader, Partitions: partitions, UncheckedAnchors: uncheckedCount})
+	return api.CRLs{Leader: leader, Partitions: partitions, UncheckedAnchors: uncheckedCount}, nil
 }
 
 func (s *scheduler) askLeaderForResults(

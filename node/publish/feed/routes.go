@@ -17,8 +17,11 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// A Service reads the status log for clients. The zero value is ready for Feature.
+type Service struct{ handler *handler }
+
 // Feature serves the feed of status changes (docs/formats/http.md).
-func Feature() feature.Feature {
+func (service *Service) Feature() feature.Feature {
 	var host *feature.Host
 	index := new(authorityIndex)
 
@@ -29,7 +32,7 @@ func Feature() feature.Feature {
 			index.logger = h.Log
 			return nil
 		},
-		Routes: func(s *route.Shared) []route.Route { return routes(s, index) },
+		Routes: func(s *route.Shared) []route.Route { return service.routes(s, index) },
 		Run:    func(ctx context.Context) error { return index.run(ctx, host) },
 	}
 }
@@ -59,8 +62,9 @@ func (h *handler) pageRoute() route.Route {
 	}
 }
 
-func routes(s *route.Shared, index *authorityIndex) []route.Route {
+func (service *Service) routes(s *route.Shared, index *authorityIndex) []route.Route {
 	h := &handler{Shared: s, readQueue: limit.NewFairQueue(1), leafIndex: index, markTrackers: map[string]markTracker{}}
+	service.handler = h
 	return []route.Route{
 		h.pageRoute(),
 		{
@@ -92,7 +96,7 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 			Policy:        route.AuthorityOnly,
 			Audit:         route.AuditLookup,
 			Class:         route.OtherEndpoint,
-			Handle:        h.handleHeld,
+			Handle:        service.handleHeld,
 			SummaryZH:     "本机关等待确认的变更数量",
 			SummaryEN:     "Count the calling authority's changes that wait for confirmation",
 			RequiredToken: "authority",

@@ -466,7 +466,7 @@ func (a *archive) endingCertificate() {
 	anchor.StatusSigner = list.SignerOperator
 	a.publish(func(l *list.List) { l.Anchors = append(l.Anchors, anchor) })
 	p.Navigate(browsertest.URL(a.here, "issue.html"))
-	issueSee(p, "签发证书将于", "home-certificate")
+	issueSee(p, "的证书需要续期", "home-certificate")
 
 	a.publish(func(l *list.List) {
 		i := slices.IndexFunc(l.Anchors, func(listed list.Anchor) bool { return listed.ID == anchor.ID })

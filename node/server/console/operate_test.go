@@ -143,13 +143,10 @@ func TestOperateStates(t *testing.T) {
 	edit("/v1/cluster/members", "")
 
 	p.Eval(`location.hash = ""`, nil)
-	edit("/v1/cluster/reports", `b.nodes[0].diskBytes = 0; b.nodes[0].deadlines = []`)
+	edit("/v1/tasks", `b.tasks = []`)
 	operateShows(p, "operate-well", "核验服务正常，暂无待办事项")
-	edit("/v1/cluster/reports",
-		`b.nodes[0].diskBytes *= 6; for (const d of b.nodes[0].deadlines) d.until = new Date(Date.now() + 36 * 3600e3)`)
-	province(`standing: "stale", ageSeconds: 2820`)
-	operateShows(p, "operate", "今日有 2 项待办")
-	p.WaitText(".todo", "签署新的信任清单")
+	edit("/v1/tasks", `b.tasks = b.tasks.filter((task) => task.level === "notice").slice(0, 1)`)
+	operateShows(p, "operate", "有 1 项例行工作")
 	restore = p.Intercept("*/readyz*", 503, "[-] clock: behind\nnot ready\n")
 	operateShows(p, "operate-stopped", "本节点目前无法提供核验服务")
 	restore()
@@ -177,8 +174,6 @@ func TestOperateStates(t *testing.T) {
 		operateShows(p, "province-"+standing, want)
 	}
 
-	province(`overdueCount: 1, overdue: [{ authority: "x", name: "贵州省公安厅", interval: 60, sources: ["drugs"] }]`)
-	operateShows(p, "province-overdue", "贵州省公安厅（数据源 drugs）")
 	edit("/v1/trust-lists/520000/anchors?search=",
 		`b.anchors[1].refusal = { id: "police", code: "over-claim", detail: "<b>markup</b>" }`)
 	province(`catchUp: { have: 1000, of: 4000 }, refusedCount: 1`)
@@ -248,8 +243,8 @@ func TestOperateCRLs(t *testing.T) {
 		addresses: [{ address: "ldap://ca.example/cn=crl1,c=cn", error: "the server has no such entry" }] }); 0`,
 		nil,
 	)
-	operateShows(p, "operate-crl-task", "1 份获取异常")
-	p.Press("共 1 份")
+	p.Press("查看获取情况")
+	p.WaitText("h1", "1 份获取异常")
 	operateShows(p, "crls", "no such entry")
 	p.Eval(`edits["../v1/crls/fetch"] = (body) => (window.fetchedBy = body.leader); 0`, nil)
 	p.Press("立即获取")
@@ -270,7 +265,7 @@ func TestOperateMirrors(t *testing.T) {
 		{ name: "shantou", region: "440500", health: "silent", lastContact: "2026-01-01T00:00:00Z" }); 0`,
 		nil,
 	)
-	operateShows(p, "operate-mirrors", "2 个镜像节点异常")
+	operateShows(p, "operate-mirrors", "落后 7 分钟")
 	p.WaitText("#main", "共 4 个，其中 1 个数据及时")
 	p.WaitText(".checks", "不含 4 个镜像节点")
 }

@@ -173,7 +173,7 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 		c.RegistryReader = recovering{w.Registry}
 		c.HeadKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route {
-			return feed.Feature().Routes(f.Shared)
+			return new(feed.Service).Feature().Routes(f.Shared)
 		}
 	})
 

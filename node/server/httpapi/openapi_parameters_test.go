@@ -43,6 +43,7 @@ var queryDocs = map[string]map[string]queryDoc{
 	},
 	"GET /v1/country/members/{province}": {
 		"from":   typed[uint64]("The position of the first authority to list, counted from 0."),
+		"limit":  typed[uint64]("The most authorities to list, from 1 to 200; the default is 200."),
 		"search": typed[string]("Up to 8 words, each of which must occur in the authority's name, code or anchor ID."),
 	},
 	"GET /v1/credential-types": {

@@ -96,6 +96,19 @@ func (h *Handler) UnreliableReason(v *registry.View) string {
 
 func (c readinessCheck) failed() bool { return c.failure != "" }
 
+func (c readinessCheck) failureLine() string { return fmt.Sprintf("[-] %s: %s\n", c.name, c.failure) }
+
+// ReadinessFailures returns the failed checks as /readyz?verbose lists them in English, or "".
+func (h *Handler) ReadinessFailures() (lines string) {
+	for _, c := range h.readinessChecks(h.Registry.View()) {
+		if c.failed() {
+			lines += c.failureLine()
+		}
+	}
+
+	return lines
+}
+
 // writeReadinessDetails writes the checks, then warnings [!] and information [i]. Only the checks
 // affect readiness: one stale province must not stop a service counter from working.
 func (h *Handler) writeReadinessDetails(
@@ -108,7 +121,7 @@ func (h *Handler) writeReadinessDetails(
 		if c.failure == "" {
 			fmt.Fprintf(w, "[+] %s ok\n", c.name)
 		} else {
-			fmt.Fprintf(w, "[-] %s: %s\n", c.name, c.failure)
+			fmt.Fprint(w, c.failureLine())
 		}
 	}
 

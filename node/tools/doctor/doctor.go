@@ -1,5 +1,6 @@
 // Package doctor diagnoses a node for `hutong doctor`. Each Finding says what is wrong, who can fix
-// it, and how.
+// it, and how. Package tasks has the rules for a running node, which the console shares; this package
+// adds the checks of the local machine.
 //
 // It works whether or not the node is running. It checks the configuration and the files that it
 // names, and asks the running node through the routes that need no token. If the node does not
@@ -16,40 +17,15 @@ import (
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/connect"
+	"github.com/hutong-project/hutong/node/tasks"
 	"github.com/hutong-project/hutong/trust"
-)
-
-// A Level is the urgency of a finding.
-type Level string
-
-// The levels.
-const (
-	LevelProblem Level = "problem" // act now
-	LevelWarning Level = "warning" // act on the next working day
-)
-
-// The people who can act.
-const (
-	whoOperator      = "this node's operator"
-	whoAdministrator = "the administrator of the machine or network"
-	whoListSigners   = "the holders of this province's list keys"
-	whoCoordinator   = "the national coordinator"
-	whoAuthority     = "the issuing authority"
 )
 
 // nodeTimeout bounds all requests to the node together, unless a download makes progress.
 const nodeTimeout = 15 * time.Second
 
-// A Finding is one thing that is wrong.
-type Finding struct {
-	Level   Level  `json:"level"`
-	Check   string `json:"check"` // a stable name, for scripts
-	Symptom string `json:"symptom"`
-	Who     string `json:"who"`
-	Remedy  string `json:"remedy"`
-	// At lists the nodes that have the finding, if several were examined.
-	At []string `json:"at,omitzero"`
-}
+// A Finding is one thing that is wrong or due.
+type Finding = tasks.Task
 
 // A Report is the result of an examination.
 type Report struct {
@@ -60,10 +36,10 @@ type Report struct {
 	RecordDays int64 `json:"recordDays,omitzero"`
 }
 
-// ProblemCount returns the number of findings with LevelProblem.
-func (r *Report) ProblemCount() (n int) {
+// Count returns the number of findings with a level.
+func (r *Report) Count(level tasks.Level) (n int) {
 	for _, f := range r.Findings {
-		if f.Level == LevelProblem {
+		if f.Level == level {
 			n++
 		}
 	}
@@ -73,19 +49,22 @@ func (r *Report) ProblemCount() (n int) {
 
 type advice struct{ who, remedy string }
 
-func (r *Report) addFinding(level Level, checkName, symptom string, a advice) {
+func (r *Report) addFinding(level tasks.Level, checkName, symptom string, a advice) {
 	r.Findings = append(
 		r.Findings,
 		Finding{Level: level, Check: checkName, Symptom: symptom, Who: a.who, Remedy: a.remedy},
 	)
 }
 
-func levelForUrgency(urgent bool) Level {
-	if urgent {
-		return LevelProblem
+// addTasks skips a task that the report already has, because the configuration and the running node
+// both know some deadlines.
+func (r *Report) addTasks(newTasks []tasks.Task) {
+	for _, task := range newTasks {
+		isSame := func(f Finding) bool { return f.Check == task.Check && f.Symptom == task.Symptom }
+		if !slices.ContainsFunc(r.Findings, isSame) {
+			r.Findings = append(r.Findings, task)
+		}
 	}
-
-	return LevelWarning
 }
 
 // Options say what to examine. At least one of ConfigFile and NodeAddress must be set.
@@ -111,7 +90,7 @@ func Examine(ctx context.Context, opts Options) *Report {
 		}
 	}
 
-	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(a.Level, b.Level) })
+	tasks.Sort(r.Findings)
 	return r
 }
 
@@ -136,19 +115,9 @@ func ExamineAll(ctx context.Context, nodeOptions []Options) *Report {
 			combined.RecordDays = min(cmp.Or(combined.RecordDays, r.RecordDays), r.RecordDays)
 		}
 
-		for _, f := range r.Findings {
-			index := slices.IndexFunc(combined.Findings, func(g Finding) bool {
-				return g.Level == f.Level && g.Check == f.Check && g.Symptom == f.Symptom
-			})
-			if index < 0 {
-				index = len(combined.Findings)
-				combined.Findings = append(combined.Findings, f)
-			}
-
-			combined.Findings[index].At = append(combined.Findings[index].At, nodeOptions[i].NodeAddress)
-		}
+		combined.Findings = tasks.Merge(combined.Findings, nodeOptions[i].NodeAddress, r.Findings)
 	}
 
-	slices.SortStableFunc(combined.Findings, func(a, b Finding) int { return cmp.Compare(a.Level, b.Level) })
+	tasks.Sort(combined.Findings)
 	return combined
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,27 +13,20 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/mirror"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/node/server/livesettings"
+	"github.com/hutong-project/hutong/node/tasks"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-var adviceResetHighWaterMark = advice{
-	whoAdministrator,
-	"After a restore, follow `hutong keys repair --help` on every node. Otherwise treat the node's keys as compromised.",
-}
-
-var adviceStartKeyServer = advice{
-	whoAdministrator,
-	"Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running.",
-}
+var adviceStartKeyServer = advice{tasks.WhoAdministrator, tasks.RemedyStartKeyServer}
 
 var adviceRestorePassphrase = advice{
-	whoOperator,
+	tasks.WhoOperator,
 	"As root, run `systemctl start hutong-passphrase`. If the file is still missing, run `hutong node install` again, which encrypts the passphrase.",
 }
 
@@ -44,58 +36,58 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 	r.Examined = append(r.Examined, opts.ConfigFile)
 	cfg, err := config.Load(opts.ConfigFile)
 	if err != nil {
-		r.addFinding(LevelProblem, "configuration", err.Error(), advice{
-			whoOperator,
+		r.addFinding(tasks.LevelProblem, "configuration", err.Error(), advice{
+			tasks.WhoOperator,
 			"Install the node's bundle again with `hutong node install`. Do not restart a running node until this is fixed.",
 		})
 		return nil
 	}
 
 	if keydir.CheckOwnerIfRoot(cfg.DataDir) != nil {
-		r.addFinding(LevelWarning, "user",
+		r.addFinding(tasks.LevelWarning, "user",
 			"root can read files that the node's user cannot, so this run cannot detect incorrect file ownership",
-			advice{whoOperator, "Run `runuser -u hutong -- hutong doctor`."})
+			advice{tasks.WhoOperator, "Run `runuser -u hutong -- hutong doctor`."})
 	}
 
 	cfg.Keys.PassphraseFile = cmp.Or(opts.PassphraseFile, cfg.Keys.PassphraseFile)
 	if keysDecrypted, err := checkFiles(cfg); errors.Is(err, sm2sig.ErrUnavailable) {
-		r.addFinding(LevelProblem, "key-server", err.Error(), adviceStartKeyServer)
+		r.addFinding(tasks.LevelProblem, "key-server", err.Error(), adviceStartKeyServer)
 	} else if err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			if file := cfg.Keys.PassphraseFile; file != "" && !keydir.Exists(file) && strings.Contains(line, file+":") {
-				r.addFinding(LevelProblem, "passphrase", line, adviceRestorePassphrase)
+				r.addFinding(tasks.LevelProblem, "passphrase", line, adviceRestorePassphrase)
 				continue
 			}
 
-			r.addFinding(LevelProblem, "files", line, advice{
-				whoOperator,
+			r.addFinding(tasks.LevelProblem, "files", line, advice{
+				tasks.WhoOperator,
 				"Check the passphrase, or run `hutong node install` again. Key files must be owned by the node's user and have mode 0600. Do not restart a running node until this is fixed.",
 			})
 		}
 	} else if !keysDecrypted {
-		r.addFinding(LevelWarning, "passphrase", "no passphrase is available, so the keys were not decrypted",
+		r.addFinding(tasks.LevelWarning, "passphrase", "no passphrase is available, so the keys were not decrypted",
 			advice{
-				whoOperator,
+				tasks.WhoOperator,
 				"Pass --passphrase-file. When installing into /etc/hutong, `hutong node install` encrypts the passphrase, so that the node can restart unattended.",
 			})
 	}
 
 	for _, warning := range server.SecretWarnings(cfg) {
-		r.addFinding(LevelWarning, "secrets", warning, advice{
-			whoOperator,
+		r.addFinding(tasks.LevelWarning, "secrets", warning, advice{
+			tasks.WhoOperator,
 			"Follow docs/operate/assessment.md, and pack the node's files again.",
 		})
 	}
 
 	if _, err := datadir.ReadIdentity(store.DiskFS, cfg.DataDir); errors.Is(err, state.ErrNeedsNewerRelease) {
-		r.addFinding(LevelProblem, "release", err.Error(),
+		r.addFinding(tasks.LevelProblem, "release", err.Error(),
 			advice{
-				whoOperator,
+				tasks.WhoOperator,
 				"Install the release that the other nodes run. Do not restart a running node until this is fixed.",
 			})
 	} else if errors.Is(err, datadir.ErrWrongDir) {
-		r.addFinding(LevelProblem, "data", err.Error(), advice{
-			whoOperator,
+		r.addFinding(tasks.LevelProblem, "data", err.Error(), advice{
+			tasks.WhoOperator,
 			"Follow the instructions in the message. Do not restart a running node until this is fixed.",
 		})
 	}
@@ -107,14 +99,15 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 
 	for _, d := range cfg.HolidayDeadlines(opts.Now) {
 		if d.NeedsRenewal(opts.Now) {
-			r.addHolidayWarning(d.Text(opts.Now))
+			deadline := api.DeadlineState{What: string(d.Kind), Until: d.ExpiresAt, Due: true, Detail: d.Text(opts.Now)}
+			r.addTasks(tasks.ForDeadline(deadline, opts.Now))
 		}
 	}
 
 	if cfg.Mirror == nil && len(cfg.Cluster.Members) < 3 {
-		r.addFinding(LevelWarning, "cluster-size",
+		r.addFinding(tasks.LevelWarning, "cluster-size",
 			"cluster.members has fewer than three nodes, so one failure stops the province",
-			advice{whoOperator, "Add nodes with `hutong province node add`."})
+			advice{tasks.WhoOperator, "Add nodes with `hutong province node add`."})
 	}
 
 	r.checkProtections(cfg)
@@ -130,23 +123,11 @@ func checkFiles(cfg *config.Config) (keysDecrypted bool, err error) {
 	return node.Check(cfg)
 }
 
-// addHolidayWarning warns that the holiday calendar is running out. It warns only once, although
-// both the file and the running node may show the problem.
-func (r *Report) addHolidayWarning(symptom string) {
-	if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == string(expiry.KindHolidays) }) {
-		r.addFinding(LevelWarning, string(expiry.KindHolidays), symptom,
-			advice{
-				whoOperator,
-				"Copy the State Council's notice into objections.holidays and objections.workdays in settings.yaml, and run `hutong province publish`.",
-			})
-	}
-}
-
 // checkMachine looks for reasons why a node is not running. It never binds the node's ports,
 // because the node may be starting.
 func (r *Report) checkMachine(ctx context.Context, cfg *config.Config) {
 	if usage, err := store.DiskFS.GetDiskUsage(cfg.DataDir); err == nil { // a new node has no directory yet
-		r.checkDiskSpace(float64(usage.AvailBytes), float64(usage.TotalBytes))
+		r.addTasks(tasks.ForDisk(float64(usage.AvailBytes), float64(usage.TotalBytes)))
 	}
 
 	for _, address := range []string{
@@ -157,9 +138,9 @@ func (r *Report) checkMachine(ctx context.Context, cfg *config.Config) {
 		host, _, _ := net.SplitHostPort(address)
 		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 		if err != nil {
-			r.addFinding(LevelProblem, "address", fmt.Sprintf("this machine cannot listen on %s", address),
+			r.addFinding(tasks.LevelProblem, "address", fmt.Sprintf("this machine cannot listen on %s", address),
 				advice{
-					whoOperator,
+					tasks.WhoOperator,
 					"Check that this is the right machine. Behind a gateway, set cluster.listen for this node in settings.yaml to an address that `ip address` shows, then pack and install the bundle.",
 				})
 			continue
@@ -167,9 +148,9 @@ func (r *Report) checkMachine(ctx context.Context, cfg *config.Config) {
 
 		l.Close()
 		if canConnect(ctx, address) {
-			r.addFinding(LevelWarning, "port", fmt.Sprintf("a process is already listening on %s", address),
+			r.addFinding(tasks.LevelWarning, "port", fmt.Sprintf("a process is already listening on %s", address),
 				advice{
-					whoAdministrator,
+					tasks.WhoAdministrator,
 					"Find the process with `ss -ltnp`. Unless it is this node, stop it or move it to another port.",
 				})
 		}
@@ -181,11 +162,11 @@ func (r *Report) checkClusterPorts(ctx context.Context, cfg *config.Config) {
 	for _, m := range cfg.Cluster.Members {
 		if m.ID != cfg.Node && !canConnect(ctx, m.Address) {
 			r.addFinding(
-				LevelProblem,
+				tasks.LevelProblem,
 				"cluster-port",
 				fmt.Sprintf("node %s is not accepting connections on %s", m.ID, m.Address),
 				advice{
-					whoAdministrator,
+					tasks.WhoAdministrator,
 					"Start that node with `systemctl start hutong`. If it is already running, open the port in the firewall.",
 				},
 			)
@@ -200,20 +181,4 @@ func canConnect(ctx context.Context, address string) bool {
 	}
 
 	return err == nil
-}
-
-// checkDiskSpace warns if less than a fifth of the disk is free. If that is also less than 1 GiB,
-// it reports a problem.
-func (r *Report) checkDiskSpace(freeBytes, totalBytes float64) {
-	if freeBytes < totalBytes/5 {
-		r.addFinding(
-			levelForUrgency(freeBytes < 1<<30),
-			"disk-space",
-			fmt.Sprintf("only %d of %d MiB are free on the data disk", int64(freeBytes)>>20, int64(totalBytes)>>20),
-			advice{
-				whoAdministrator,
-				"Enlarge the disk or delete files outside dataDir. If the node stopped with exit code 75, run `hutong node compact --free-reserve` and start it.",
-			},
-		)
-	}
 }

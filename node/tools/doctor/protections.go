@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/tasks"
 )
 
 // checkProtections warns about protections that `hutong province init` provides but this node does
@@ -37,8 +38,8 @@ func (r *Report) checkProtections(cfg *config.Config) {
 		},
 	} {
 		if !key.present {
-			r.addFinding(LevelWarning, string(key.kind)+"-key", key.symptom, advice{
-				whoOperator,
+			r.addFinding(tasks.LevelWarning, string(key.kind)+"-key", key.symptom, advice{
+				tasks.WhoOperator,
 				fmt.Sprintf("Run `hutong node install` again. If the bundle has no such key, first run `hutong province key rotate %s`.",
 					key.kind),
 			})
@@ -49,9 +50,9 @@ func (r *Report) checkProtections(cfg *config.Config) {
 // checkPlainHTTP warns unless host, on which a node speaks plain HTTP, is loopback.
 func (r *Report) checkPlainHTTP(host string) {
 	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
-		r.addFinding(LevelWarning, "plain-http", "tokens and credentials reach this node unencrypted",
+		r.addFinding(tasks.LevelWarning, "plain-http", "tokens and credentials reach this node unencrypted",
 			advice{
-				whoOperator,
+				tasks.WhoOperator,
 				"Run `hutong province set plain-http --off` and install the new bundles, or publish an HTTPS front end in api.trustedProxies.",
 			})
 	}

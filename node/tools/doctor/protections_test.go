@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/tasks"
 )
 
 func TestMissingProtections(t *testing.T) {
@@ -29,7 +30,7 @@ func TestMissingProtections(t *testing.T) {
 			got = append(got, f.Check)
 		}
 
-		if !slices.Equal(got, c.want) || r.ProblemCount() > 0 {
+		if !slices.Equal(got, c.want) || r.Count(tasks.LevelProblem) > 0 {
 			t.Errorf("case %d: findings = %+v, want the warnings %q", i, r.Findings, c.want)
 		}
 	}

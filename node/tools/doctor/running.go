@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -10,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/hutong-project/hutong/node/api/client"
@@ -19,8 +19,9 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
-	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/node/tasks"
 	"github.com/hutong-project/hutong/trust/progress"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // checkRunningNode checks the running node and reports whether it responds. cfg may be nil.
@@ -42,12 +43,12 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 
 	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.ProvinceCode()) {
 		r.addFinding(
-			LevelProblem,
+			tasks.LevelProblem,
 			"identity",
 			fmt.Sprintf("node %s of %s responded, but the configuration is for node %s of %s",
 				state.Node, state.Province, cfg.Node, cfg.Province),
 			advice{
-				whoOperator,
+				tasks.WhoOperator,
 				"Check --node and api.listen, and make sure that this machine has the configuration of the right node.",
 			},
 		)
@@ -65,32 +66,53 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 		r.addRequestFailure(metricsErr)
 	}
 
-	firstNewFinding := len(r.Findings)
+	facts := &tasks.NodeFacts{State: state, Metrics: tasks.ParseMetrics(string(metrics))}
 	if readyErr == nil && !ready {
-		r.addReadinessFailures(readinessText)
+		facts.Unready = cmp.Or(readinessText, "not ready")
 	}
 
 	if cfg != nil && (state.Leader == "" || len(state.Missing) > 0) {
 		r.checkClusterPorts(ctx, cfg)
 	}
 
-	r.checkNodeState(&state, opts.Now)
-	if state.Mirror != nil {
-		adaptAdviceToMirror(r.Findings[firstNewFinding:], state.Mirror)
-		r.checkMirrorSubjectKeys(state.Mirror)
-	}
-
-	r.checkTrialRoot(requestCtx, nodeClient)
-	if crls, err := nodeClient.CRLs(requestCtx); err == nil {
-		r.checkCRLs(crls)
-	} else if ready && state.Mirror == nil { // only a node fetches CRLs
+	facts.HasTrialRoot = hasTrialRoot(requestCtx, nodeClient)
+	facts.CRLs, err = nodeClient.CRLs(requestCtx)
+	if err != nil && ready && state.Mirror == nil { // only a node fetches CRLs
 		r.addRequestFailure(err)
 	}
 
-	samples := parseMetrics(string(metrics))
-	r.checkMetrics(samples, opts.Now)
-	r.checkUsageRecordDelivery(&state, samples)
+	r.RecordDays = int64(facts.Metrics["hutong_use_records_capacity_days"])
+	r.addTasks(tasks.ForNode(facts, opts.Now))
+	if state.Mirror == nil {
+		r.checkEnrolment(requestCtx, nodeClient)
+	}
+
 	return true
+}
+
+// hasTrialRoot is false for a node without a national list, which other checks report.
+func hasTrialRoot(ctx context.Context, nodeClient *client.Client) bool {
+	raw, err := nodeClient.FetchRaw(ctx, "/v1/national-list")
+	if err != nil {
+		return false
+	}
+
+	nationalList, err := national.ReadTrusted(raw)
+	return err == nil && nationalList.HasTrialRoot()
+}
+
+// checkEnrolment adds the tasks that only the node can derive.
+func (r *Report) checkEnrolment(ctx context.Context, nodeClient *client.Client) {
+	taskList, err := nodeClient.EnrolmentTasks(ctx)
+	if err != nil {
+		r.Findings = append(r.Findings,
+			tasks.Unknown("expiring seals and refused licences are unknown (no response, or release 1.0)"))
+		return
+	}
+
+	for _, action := range taskList.Tasks {
+		r.Findings = append(r.Findings, tasks.FromAction(action))
+	}
 }
 
 // NewNodeClient returns a client for address or, if that is empty, for api.listen. In the latter
@@ -161,68 +183,34 @@ func (r *Report) addRequestFailure(err error) (responds bool) {
 	var problem *client.ProblemError
 	switch {
 	case errors.As(err, &certErr):
-		r.addFinding(LevelProblem, "https", err.Error(), advice{
-			whoOperator,
+		r.addFinding(tasks.LevelProblem, "https", err.Error(), advice{
+			tasks.WhoOperator,
 			"Use the province's profile or specify the node's CA with --cacert, and connect with a host name that is in the node's certificate. If the certificate has expired, run `hutong province key rotate certificates` and install the bundles.",
 		})
 	case errors.Is(err, tlcp.ErrHandshake):
-		r.addFinding(LevelProblem, "https", err.Error(), advice{
-			whoOperator,
+		r.addFinding(tasks.LevelProblem, "https", err.Error(), advice{
+			tasks.WhoOperator,
 			"Check api.allow, the key server, --cacert and --tlcp-cert. If api.monitor is set, this command does not need TLCP.",
 		})
 	case errors.As(err, &problem) && problem.Status == http.StatusForbidden:
-		r.addFinding(LevelProblem, "access", err.Error(), advice{
-			whoOperator,
+		r.addFinding(tasks.LevelProblem, "access", err.Error(), advice{
+			tasks.WhoOperator,
 			"Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed. If you have no such address, run `hutong province publish --settings-only --out FILE` and `hutong province pack`, install one node's bundle and restart that node.",
 		})
 	case problem != nil, errors.Is(err, client.ErrUnexpectedResponse), errors.Is(err, http.ErrSchemeMismatch):
-		r.addFinding(LevelProblem, "response", err.Error(), advice{
-			whoOperator,
+		r.addFinding(tasks.LevelProblem, "response", err.Error(), advice{
+			tasks.WhoOperator,
 			"Check the port and the choice of http or https. Use the same version of hutong as the node.",
 		})
 	default:
-		r.addFinding(LevelProblem, "down", err.Error(), advice{
-			whoOperator,
+		r.addFinding(tasks.LevelProblem, "down", err.Error(), advice{
+			tasks.WhoOperator,
 			"Check the address. Run `systemctl status hutong` and `journalctl -u hutong -n 50` on the node, and look up the exit code in docs/operate/runbook.md.",
 		})
 		return false
 	}
 
 	return true
-}
-
-// parseMetrics returns the samples of Prometheus text, keyed by their name with its labels.
-func parseMetrics(text string) map[string]float64 {
-	samples := map[string]float64{}
-	for line := range strings.SplitSeq(text, "\n") {
-		name, number, _ := strings.Cut(line, " ")
-		if value, err := strconv.ParseFloat(number, 64); err == nil {
-			samples[name] = value
-		}
-	}
-
-	return samples
-}
-
-// checkMetrics checks the samples without labels. It skips a check whose metric is absent.
-func (r *Report) checkMetrics(samples map[string]float64, now trust.Time) {
-	r.checkUsageRecords(samples)
-	if free, ok := samples["hutong_disk_free_bytes"]; ok {
-		r.checkDiskSpace(free, samples["hutong_disk_size_bytes"])
-	}
-
-	openFiles := samples["process_open_fds"]
-	maxFiles := samples["process_max_fds"]
-	if maxFiles > 0 && openFiles > 0.8*maxFiles {
-		r.addFinding(LevelWarning, "open-files",
-			fmt.Sprintf("the node has %d files open, and the limit is %d", int64(openFiles), int64(maxFiles)),
-			advice{whoAdministrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})
-	}
-
-	if dueAt, ok := samples["hutong_backup_due_timestamp_seconds"]; ok && dueAt < float64(now) {
-		r.addFinding(LevelWarning, "backup", "this node has no record of a cluster backup in the last two days",
-			advice{whoOperator, "Run `hutong backup save` daily."})
-	}
 }
 
 func firstCertificate(text []byte) (*x509.Certificate, error) {

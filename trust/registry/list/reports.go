@@ -1,8 +1,10 @@
 package list
 
 import (
+	"cmp"
 	"math"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -103,30 +105,32 @@ func (h *Indexed) AnchorsToCorrect(nationalList *national.Document, now trust.Ti
 	return anchors
 }
 
-// ExpiryWarningPeriod is how long in advance operators are warned that an anchor's certificate will
-// expire. Renewal takes time: the authority must request a new anchor, and the list keys must sign
-// it.
-const ExpiryWarningPeriod = 30 * 24 * time.Hour
+// ExpiryWarningPeriod is how long in advance operators are warned that a list or a certificate will
+// expire. Renewal takes time: an authority must apply to its CA, and the list keys must sign the
+// result.
+const ExpiryWarningPeriod = 60 * 24 * time.Hour
+
+// ExpiredReportPeriod is how long an expired anchor is still reported. After that, the expiry is
+// assumed to be intended. The stored index depends on this value.
+const ExpiredReportPeriod = 30 * 24 * time.Hour
+
+// renamedSealWindow is how close to a certificate's expiry a certificate with a different name and
+// key must start to be taken for its successor.
+const renamedSealWindow = 90 * 24 * time.Hour
 
 // isExpiryMonitored reports whether the anchor is granted and, in a list issued at issuedAt, is not
 // listed merely for old credentials. notAfter is that of its certificate.
 func (a *Anchor) isExpiryMonitored(notAfter, issuedAt trust.Time) bool {
-	return a.Status == Granted && notAfter.Add(ExpiryWarningPeriod) >= issuedAt
+	return a.Status == Granted && notAfter.Add(ExpiredReportPeriod) >= issuedAt
 }
 
 // ExpiringBefore returns, in list order, the granted anchors with a certificate in their path that
 // expires before deadline. Signatures made before the expiry remain valid. It omits anchors that
 // were renewed, and those that are listed only for old credentials: their own certificate had
-// expired ExpiryWarningPeriod before the list was issued.
+// expired ExpiredReportPeriod before the list was issued.
 func (h *Indexed) ExpiringBefore(deadline trust.Time) (anchors []*AcceptedAnchor) {
 	for a := range h.SelectByFlags(FlagExpiryMonitored).ExpiringBetween(math.MinInt64, deadline) {
-		laterAnchors := h.Select(ByAuthority(a.Authority)).
-			WithFlags(FlagExpiryMonitored).
-			ExpiringBetween(deadline, math.MaxInt64)
-		renewal := FindFirst(laterAnchors, func(next *AcceptedAnchor) bool {
-			return next.Authority == a.Authority && a.isRenewedBy(next)
-		})
-		if renewal == nil {
+		if a.UsableUntil() < deadline && !h.hasSuccessor(a) {
 			anchors = append(anchors, a)
 		}
 	}
@@ -135,44 +139,106 @@ func (h *Indexed) ExpiringBefore(deadline trust.Time) (anchors []*AcceptedAnchor
 	return anchors
 }
 
-// An ExpiryWarning names an anchor that ExpiringBefore reports.
-type ExpiryWarning struct {
-	ID        string
-	ExpiresAt trust.Time // see AcceptedAnchor.ExpiresAt
+// UsableUntil is like ExpiresAt, but a CA or root lasts as long as the latest of its Renewals.
+func (a *AcceptedAnchor) UsableUntil() trust.Time {
+	until := trust.Time(math.MaxInt64)
+	for _, c := range a.Path {
+		notAfter := c.NotAfter
+		if c.IsCA {
+			for _, renewal := range a.Renewals(c) {
+				notAfter = max(notAfter, renewal.NotAfter)
+			}
+		}
+
+		until = min(until, notAfter)
+	}
+
+	return until
 }
 
-// An expiryWarningsCache is the result of ExpiryWarnings for every deadline before which
-// candidateCount of the monitored anchors expire.
+// An ExpiryWarning describes an anchor that ExpiringBefore reports.
+type ExpiryWarning struct {
+	ID, Name, Authority string
+	Roles               []Role
+	ExpiresAt           trust.Time // see AcceptedAnchor.UsableUntil
+	IsLimitedByCA       bool       // a CA or root expires before the signer's own certificate
+}
+
+// An expiryWarningsCache describes those of the first candidateCount monitored anchors to expire
+// that have no successor.
 type expiryWarningsCache struct {
 	candidateCount int
-	warnings       []ExpiryWarning
+	warnings       []ExpiryWarning // earliest first
 }
 
-// ExpiryWarnings is ExpiringBefore for callers that poll. It parses anchors only when the deadline
-// has passed another anchor's expiry. The result must not be modified.
+// ExpiryWarnings is ExpiringBefore for callers that poll, with the earliest expiry first. It parses
+// anchors only when the deadline has passed another anchor's expiry. The result must not be modified.
 func (h *Indexed) ExpiryWarnings(deadline trust.Time) []ExpiryWarning {
 	candidates := h.SelectByFlags(FlagExpiryMonitored).sortedByExpiry(math.MinInt64, deadline)
-	if cache := h.expiryWarnings.Load(); cache != nil && cache.candidateCount == len(candidates.positions) {
-		return cache.warnings
+	cache := h.expiryWarnings.Load()
+	if cache == nil || cache.candidateCount < len(candidates.positions) {
+		cache = &expiryWarningsCache{len(candidates.positions), h.describeUnrenewed(candidates)}
+		h.expiryWarnings.Store(cache)
 	}
 
-	var warnings []ExpiryWarning
-	for _, a := range h.ExpiringBefore(deadline) {
-		warnings = append(warnings, ExpiryWarning{strings.Clone(a.ID), a.ExpiresAt()})
+	count := sort.Search(len(cache.warnings), func(i int) bool { return cache.warnings[i].ExpiresAt >= deadline })
+	return cache.warnings[:count:count]
+}
+
+func (h *Indexed) describeUnrenewed(candidates Selection) (warnings []ExpiryWarning) {
+	for a := range candidates.Anchors() {
+		if h.hasSuccessor(a) {
+			continue
+		}
+
+		warning := ExpiryWarning{
+			ID:        strings.Clone(a.ID),
+			Name:      intern(a.Name),
+			Authority: intern(a.Authority),
+			ExpiresAt: a.UsableUntil(),
+		}
+		warning.IsLimitedByCA = a.Certificate.IsCA || warning.ExpiresAt < a.Certificate.NotAfter
+		for _, role := range a.Roles {
+			warning.Roles = append(warning.Roles, intern(role))
+		}
+
+		warnings = append(warnings, warning)
 	}
 
-	h.expiryWarnings.Store(&expiryWarningsCache{len(candidates.positions), warnings})
+	slices.SortStableFunc(warnings, func(a, b ExpiryWarning) int { return cmp.Compare(a.ExpiresAt, b.ExpiresAt) })
 	return warnings
 }
 
-// isRenewedBy reports whether next has a later certificate for the same subject and every grant
-// that this anchor has.
-func (a *AcceptedAnchor) isRenewedBy(next *AcceptedAnchor) bool {
-	return next.Certificate.NotAfter > a.Certificate.NotAfter &&
-		next.Certificate.Subject() == a.Certificate.Subject() &&
-		isSubset(a.Roles, next.Roles) &&
-		isSubset(a.CredentialTypes, next.CredentialTypes) &&
-		isSubset(a.Formats, next.Formats)
+// hasSuccessor reports whether the authority has an anchor that lasts longer than a, has all its
+// grants, and stands for the same seal.
+func (h *Indexed) hasSuccessor(a *AcceptedAnchor) bool {
+	until := a.UsableUntil()
+	siblings := h.Select(ByAuthority(a.Authority))
+	for next := range siblings.WithFlags(FlagExpiryMonitored).Anchors() {
+		if next.Authority != a.Authority || next.UsableUntil() <= until || !next.hasGrantsOf(a) {
+			continue
+		}
+
+		oldCert, newCert := a.Certificate, next.Certificate
+		if newCert.Subject() == oldCert.Subject() || newCert.CanonicalKeyID() == oldCert.CanonicalKeyID() {
+			return true
+		}
+
+		// A list does not record which anchor renews which. A name that first appears around the
+		// expiry is that of a renamed authority, whereas a known name belongs to a second seal.
+		isNewName := siblings.WithTerms(BySubjectName(newCert.Subject())).CountAccepted() == 1
+		if isNewName && newCert.NotBefore > max(oldCert.NotBefore, until.Add(-renamedSealWindow)) {
+			return true
+		}
+	}
+
+	return false
+}
+
+func (a *AcceptedAnchor) hasGrantsOf(other *AcceptedAnchor) bool {
+	return isSubset(other.Roles, a.Roles) &&
+		isSubset(other.CredentialTypes, a.CredentialTypes) &&
+		isSubset(other.Formats, a.Formats)
 }
 
 func isSubset[T comparable](subset, superset []T) bool {

@@ -31,6 +31,8 @@ type showOutput struct {
 
 	Waiting int `json:"waiting,omitzero"` // open proposals; counted only while the authority is overdue
 	Held    int `json:"held,omitzero"`    // see api.HeldChanges
+
+	Refusals []api.RefusalCount `json:"refusals,omitempty"`
 }
 
 type keyDirState struct {
@@ -111,6 +113,7 @@ func (s *sender) showAuthority(c *cobra.Command) error {
 	if s.nodeClient != nil && s.authorityProfileErr == nil {
 		out.Node = &s.authorityProfile
 		out.Held = s.countHeldChanges(c.Context())
+		out.Refusals = s.fetchRefusals(c.Context())
 	}
 
 	if s.authorityProfile.Overdue && s.authorityProfile.SecondOfficer {
@@ -146,6 +149,16 @@ func (s *sender) countHeldChanges(ctx context.Context) int {
 	return held.Count
 }
 
+// fetchRefusals only warns about a failure, like countHeldChanges.
+func (s *sender) fetchRefusals(ctx context.Context) []api.RefusalCount {
+	refusals, err := s.nodeClient.Refusals(ctx, s.token)
+	if err != nil || len(refusals.Missing) > 0 {
+		s.notices.Printf("The counts of refused licences are incomplete, because a node did not respond or runs release 1.0.\n")
+	}
+
+	return refusals.Counts
+}
+
 func (out showOutput) print(w i18n.Printer) {
 	w.Printf("authority %s in province %s\n", strings.TrimSpace(out.Authority+" "+out.Name), out.Province)
 	if k := out.Keys; k != nil {
@@ -174,6 +187,11 @@ func (out showOutput) print(w i18n.Printer) {
 	if out.Held > 0 {
 		w.Printf("Licences and files that are indeterminate because a mass change is on hold: %d. Read the connector's report.csv, and then repair the table or run `hutong issuer confirm` with the code in the connector's log.\n",
 			out.Held)
+	}
+
+	for _, count := range out.Refusals {
+		w.Printf("Licences turned away as %s: %d in 7 days, %d in 30 days.\n",
+			count.Reason, count.Last7Days, count.Last30Days)
 	}
 
 	if out.Waiting > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/tasks"
 	"github.com/hutong-project/hutong/node/tools/doctor"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -40,7 +41,7 @@ machine, and otherwise all nodes in the profile. The exit code is 1 if it finds 
 		}
 
 		err = cli.Emit(c, report, func(w i18n.Printer) { printFindings(w, report) })
-		if err == nil && report.ProblemCount() > 0 {
+		if err == nil && report.Count(tasks.LevelProblem) > 0 {
 			return cli.ExitCodeError(cli.ExitRefused)
 		}
 
@@ -58,10 +59,13 @@ func printFindings(w i18n.Printer, report *doctor.Report) {
 	}
 
 	for _, f := range report.Findings {
-		if f.Level == doctor.LevelProblem {
+		switch f.Level {
+		case tasks.LevelProblem:
 			w.Printf("\nPROBLEM [%s]\n", f.Check)
-		} else {
+		case tasks.LevelWarning:
 			w.Printf("\nWARNING [%s]\n", f.Check)
+		default:
+			w.Printf("\nROUTINE [%s]\n", f.Check)
 		}
 
 		if f.At != nil {
@@ -73,9 +77,20 @@ func printFindings(w i18n.Printer, report *doctor.Report) {
 
 		// Lines are not wrapped, so that a command can be copied whole.
 		w.Printf("  symptom: %s\n  who acts: %s\n  remedy: %s\n", symptom, phrase.Message(f.Who), phrase.Word(f.Remedy))
+		for command := range strings.Lines(f.Command) {
+			w.Printf("    %s\n", strings.TrimSpace(command))
+		}
+
+		if !f.Until.IsZero() {
+			w.Printf("  due by: %s\n", f.Until)
+		}
+
+		if f.Consequence != "" {
+			w.Printf("  if ignored: %s\n", phrase.Word(f.Consequence))
+		}
 	}
 
-	w.Printf("\nproblems: %d, warnings: %d\n", report.ProblemCount(), len(report.Findings)-report.ProblemCount())
+	w.Printf("\nproblems: %d, warnings: %d\n", report.Count(tasks.LevelProblem), report.Count(tasks.LevelWarning))
 }
 
 func doctorTargets(c *cobra.Command, configFile string) (targets []doctor.Options, _ error) {

@@ -145,7 +145,7 @@ func provinceProblems(p *api.FederationProvince, newestFormat uint64) (lines []p
 	}
 
 	if omitted := p.EndingCount - len(p.EndingAnchors); omitted > 0 {
-		lines = append(lines, phrase.New("the certificates of %d more anchors expire within 30 days", omitted))
+		lines = append(lines, phrase.New("the certificates of %d more anchors expire within 60 days", omitted))
 	}
 
 	for _, peer := range p.Peers {

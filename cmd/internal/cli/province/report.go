@@ -149,6 +149,14 @@ func (r *rolloutReport) compareNodesAndPeers(nodes *targetSet, docs expectedDocs
 	for _, p := range nodes.indirectPeers() {
 		r.comparePeer(p, docs)
 	}
+
+	hasExpiredNationalList := func(t *targetNode) bool {
+		return t.state.National != nil && t.state.National.NextUpdate < cli.Now()
+	}
+	if slices.ContainsFunc(nodes.reachable(), hasExpiredNationalList) {
+		r.addProblem(exitPending,
+			"the national list has expired, so no licence passes verification; ask the coordinator to run `hutong national sign`")
+	}
 }
 
 // compareNode reports on a node that was asked directly.

@@ -2,9 +2,10 @@
 // history.
 
 import { authoritySheet, fetchMemberDetail } from "../lib/authorities.js";
-import { createPanel, definitionList, formatCount, headline, muted, redraw, sheet } from "../lib/dashboard.js";
+import { createPanel, definitionList, formatCount, headline, redraw, sheet } from "../lib/dashboard.js";
 import { h, statusIcon } from "../lib/dom.js";
-import { formatAge, formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
+import { taskSheet } from "../lib/tasks.js";
+import { formatAge, formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { warningSheet } from "./changes.js";
 import { fetchJSON, formatListNumber, iconByLevel, localizedText } from "./components.js";
 import { historySheet } from "./history.js";
@@ -49,40 +50,6 @@ export function describeTrustListExpiry(member, now) {
     ? h("b", t("已过期", "expired"))
     : formatDate(member.trustListUntil);
 }
-
-function taskRow(task, now, withLinks) {
-  const secondsLeft = (Date.parse(task.until) - Date.parse(now)) / 1000;
-  const noticeLabel = secondsLeft > 0 ? formatDuration(secondsLeft) + t("内", "") : t("提示", "Note");
-  const dueLabel = { urgent: t("立即", "Now"), notice: noticeLabel }[task.level] ?? t("今日", "Today");
-  const note = task.until
-    ? t(`截止时间：${formatDayAndTime(task.until)}`, `deadline ${formatDayAndTime(task.until)}`)
-    : task.since && t(`${formatDayAndTime(task.since)} 起`, `since ${formatDayAndTime(task.since)}`);
-  return h(
-    "li",
-    h("span.by", dueLabel),
-    h(
-      "div",
-      h("b", localizedText(task.title)),
-      h("p", localizedText(task.text)),
-      h("p", t("责任方：", "Responsible: "), localizedText(task.who), note && ` · ${note}`),
-      task.command && h("p.code", task.command)
-    ),
-    withLinks && task.members?.length === 1 &&
-      h("a.button", { href: `#member=${task.members[0]}` }, t("查看详情", "See details"))
-  );
-}
-
-/**
- * Lists the tasks, if there are any. If withLinks is set, a task about a single member links to
- * that member.
- */
-export const taskSheet = (tasks, now, withLinks = true) =>
-  tasks.length > 0 &&
-  sheet(
-    t("待办事项", "To do"),
-    tasks.length > 1 && muted(t("按紧急程度排序", "most urgent first")),
-    h("ol.todo", tasks.map((task) => taskRow(task, now, withLinks)))
-  );
 
 function stateSheet(member, now) {
   const authorities = member.authorities;
@@ -142,7 +109,7 @@ export function memberScreen(query) {
       const { member, now } = detail;
       redraw(
         detailArea,
-        taskSheet(detail.due, now, false),
+        taskSheet(detail.due),
         problemSheet(
           t("异常情况及证据", "Evidence against this member"),
           (member.evidence ?? []).map((e) => [localizedText(e.text), e.since && formatDayAndTime(e.since)])

@@ -16,6 +16,7 @@ import {
   tableHeader,
 } from "../lib/dashboard.js";
 import { h, statusIcon } from "../lib/dom.js";
+import { detailsLink, taskSheet } from "../lib/tasks.js";
 import { formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
 import { warningSheet } from "./changes.js";
 import { fetchJSON, formatListNumber, iconByLevel, localizedText, memberLink } from "./components.js";
@@ -24,7 +25,6 @@ import {
   describeDataAge,
   describeNationalList,
   describeTrustListExpiry,
-  taskSheet,
 } from "./member.js";
 
 // A table of this many members can be read at a glance, so it needs no grid as a summary.
@@ -76,6 +76,8 @@ function describeRoot({ name, until }, now) {
   const note = t("（已过期，仍适用于到期前签发的证照）", " (expired; it still applies to licences issued before then)");
   return [name, t("，", ", "), formatDate(until), hasExpired && note];
 }
+
+const taskLink = ({ members }) => members?.length === 1 && detailsLink(`#member=${members[0]}`);
 
 function nationalListSheet({ nationalList: list, now }) {
   if (!list) {
@@ -203,7 +205,7 @@ export function overviewScreen() {
     (country) => {
       const hasMembers = country.members.length > 0;
       const hasGrid = country.members.length > maxMembersWithoutGrid;
-      redraw(taskArea, hasMembers && figureSheet(country), taskSheet(country.due, country.now));
+      redraw(taskArea, hasMembers && figureSheet(country), taskSheet(country.due, taskLink));
       redraw(memberArea, hasGrid ? gridSheet(country) : hasMembers && memberTable(country));
       redraw(nationalListArea, nationalListSheet(country));
       redraw(tableArea, hasGrid && memberTable(country));

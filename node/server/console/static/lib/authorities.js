@@ -30,8 +30,8 @@ function describeExpiry({ until, ending }, now) {
   return h("b", formatDate(until), hasExpired ? t("（已过期）", " (expired)") : t("（即将到期）", " (soon)"));
 }
 
-/** Creates the table of the authorities in an api.MemberDetail. */
-export function authorityTable({ member, authorities, now }) {
+/** Creates the table of the authorities in an api.MemberDetail. renderName may turn names into links. */
+export function authorityTable({ member, authorities, now }, renderName = (authority) => authority.name) {
   if (!member.trustList) {
     return emptyMessage(t("本节点尚未收到信任清单。", "This node does not have the trust list."));
   }
@@ -60,7 +60,7 @@ export function authorityTable({ member, authorities, now }) {
     ];
     return h(
       authority.overdue || authority.ending ? "tr.open" : "tr",
-      h("td", authority.name),
+      h("td", renderName(authority)),
       h("td.mono", authority.authority),
       cells.map((cell, i) => h("td", { "data-h": headings[i + 2] }, cell))
     );
@@ -86,8 +86,9 @@ function pager({ authorities, matches, next }, offset, showPage) {
 /**
  * Creates the searchable sheet of a province's authorities, those with problems first. It is a
  * panel (see createPanel) that also has searchText(). onSearch is called when that text changes.
+ * renderLocalName is passed to authorityTable if the province is the node's own.
  */
-export function authoritySheet(code, onSearch = () => {}) {
+export function authoritySheet(code, onSearch = () => {}, renderLocalName) {
   const total = h("span");
   let offset = 0;
   const finder = searchBox(() => {
@@ -100,7 +101,8 @@ export function authoritySheet(code, onSearch = () => {}) {
     (detail) => {
       const count = formatCount(detail.member.authorities.total);
       total.textContent = detail.member.trustList ? t(`（${count} 个）`, `: ${count}`) : "";
-      return [(offset > 0 || Boolean(detail.next)) && pager(detail, offset, showPage), authorityTable(detail)];
+      const table = authorityTable(detail, detail.member.local ? renderLocalName : undefined);
+      return [(offset > 0 || Boolean(detail.next)) && pager(detail, offset, showPage), table];
     }
   );
 

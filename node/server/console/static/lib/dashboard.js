@@ -14,6 +14,16 @@ export const tableHeader = (...names) => h("thead", h("tr", names.map((name) => 
 export const scrollRegion = (label, table) =>
   h("div.scroll", { tabindex: 0, role: "region", "aria-label": label }, table);
 
+/** Creates a table that becomes cards on a phone. Each row is an array of cells. */
+export function stackTable(headings, rows, emptyText) {
+  if (rows.length === 0) {
+    return emptyMessage(emptyText);
+  }
+
+  const renderRow = (cells) => h("tr", cells.map((cell, i) => h("td", { "data-h": i > 0 && headings[i] }, cell)));
+  return h("table.stack.plain", tableHeader(...headings), h("tbody", rows.map(renderRow)));
+}
+
 /** Creates a search box. It calls onSearch when the user has stopped typing; read the text with value(). */
 export function searchBox(onSearch) {
   let timer;

@@ -1,7 +1,7 @@
 // The CRLs that the province fetches: a task, a link for the overview, and a screen with every
 // address.
 
-import { headline, redraw, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
+import { createPanel, headline, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
 import { h, notice } from "../lib/dom.js";
 import { formatDate, formatTime, t } from "../lib/text.js";
 import { breadcrumb } from "./components.js";
@@ -34,35 +34,6 @@ function summarize(partitions) {
     : t(`本省获取 ${partitions.length} 份证书吊销列表`, `CRLs fetched by this province: ${partitions.length}`);
 }
 
-/** Returns one task if any CRL has a problem. The node lists the worst first. */
-export function crlTasks({ crls: { partitions } }) {
-  if (!partitions.some(needsAttention)) {
-    return [];
-  }
-
-  const urgent = ["not-loaded", "past-grace"].includes(partitions[0].health);
-  const text = urgent
-    ? t("相关证照的核验结果为“无法判定”。", "Credentials that depend on them are indeterminate.")
-    : partitions[0].health === "partial"
-      ? t(
-          "可能遗漏增量吊销列表中的记录。请运行 hutong status crls 查看处理方法。",
-          "Revocations in a delta CRL may be missed. Run hutong status crls to see how to fix this."
-        )
-      : t(
-          "目前无法获知新吊销的证书。超过宽限期后，相关证照的核验结果将为“无法判定”。",
-          "New revocations are not being received. After the grace period, the affected credentials become indeterminate."
-        );
-  return [{ title: summarize(partitions), text, urgent, href: "#crls" }];
-}
-
-/** Returns the overview's link to the screen, if the province fetches any CRLs. */
-export function crlLink({ crls: { partitions } }) {
-  const failingCount = partitions.filter(needsAttention).length;
-  const problems = failingCount > 0 && t(`，${failingCount} 份获取异常`, `, ${failingCount} failing`);
-  const total = t(`共 ${partitions.length} 份`, `${partitions.length} in all`);
-  return partitions.length > 0 && h("a", { href: "#crls" }, total, problems);
-}
-
 const headings = [
   t("状态", "Health"),
   t("地址", "Address"),
@@ -79,22 +50,25 @@ const addressRow = (partition, endpoint) =>
     h("td", { "data-h": headings[3] }, formatDateTime(partition.nextUpdate))
   );
 
+/** Creates a table with a row for each address of the partitions. */
+export function crlTable(partitions) {
+  const rows = partitions.flatMap((partition) => partition.addresses.map((address) => addressRow(partition, address)));
+  return scrollRegion(title, h("table.stack", tableHeader(...headings), h("tbody", rows)));
+}
+
 export function crlScreen(refresh) {
-  const element = h("div.page.parts");
-  let errorNotice;
+  let fetchError;
   const fetchButton = h("button.button", { type: "button", "data-key": "fetch" }, t("立即获取", "Fetch now"));
   fetchButton.addEventListener("click", async () => {
-    errorNotice = await callAPI("crls/fetch", { method: "POST" }).then(
+    fetchError = await callAPI("crls/fetch", { method: "POST" }).then(
       () => null,
-      (error) => notice("no", error.message)
+      (error) => error.message
     );
     refresh();
   });
 
-  function update({ crls: { leader, partitions } }) {
-    redraw(
-      element,
-      breadcrumb(),
+  function render({ leader, partitions }) {
+    return [
       headline(
         partitions.some(needsAttention) ? "open" : "ok",
         summarize(partitions),
@@ -102,24 +76,13 @@ export function crlScreen(refresh) {
           ? t(`证书吊销列表由主节点 ${leader} 统一获取。`, `CRLs are fetched by the leader, ${leader}.`)
           : t("主节点无响应，获取结果未知。", "The leader is not responding, so the results are unknown.")
       ),
-      errorNotice,
-      sheet(
-        title,
-        fetchButton,
-        scrollRegion(
-          title,
-          h(
-            "table.stack",
-            tableHeader(...headings),
-            h(
-              "tbody",
-              partitions.flatMap((partition) => partition.addresses.map((endpoint) => addressRow(partition, endpoint)))
-            )
-          )
-        )
-      )
-    );
+      fetchError && notice("no", fetchError),
+      sheet(title, fetchButton, crlTable(partitions)),
+    ];
   }
 
-  return { element, update };
+  // The response names every anchor, so only this screen loads it.
+  const fetchState = async () => ({ ...(await callAPI("crls")), fetchError });
+  const panel = createPanel(t("证书吊销列表", "the CRLs"), fetchState, render);
+  return { element: h("div.page.parts", breadcrumb(), panel.element), update: panel.load };
 }

@@ -1,9 +1,12 @@
 // Loads the state of the cluster and the federation.
 
 import { api, timeoutSignal } from "../lib/api.js";
-import { fetchMemberDetail } from "../lib/authorities.js";
 import { fetchWithSession } from "../lib/session.js";
+import { unknownTask } from "../lib/tasks.js";
 import { language } from "../lib/text.js";
+
+// The number of authorities on the overview.
+const maxAuthorityRows = 5;
 
 /** Calls the API as the signed-in operator. */
 export const callAPI = (path, options) => api(`../v1/${path}`, { send: fetchWithSession, ...options });
@@ -13,10 +16,6 @@ export async function fetchSignedList(path) {
   const { payload } = await api(`../v1/${path}`, { timeout: 30_000 });
   return JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
 }
-
-// Each request for the state of the usage records is audited, so it is not polled.
-let recordsState;
-const fetchRecordsStateOnce = () => (recordsState ??= callAPI("cluster/records").catch(() => null));
 
 async function fetchFailedChecks() {
   const response = await fetch("../readyz?verbose", {
@@ -38,16 +37,15 @@ async function fetchFailedChecks() {
  */
 export async function loadDashboardData() {
   const nodeRequest = api("../v1/node");
-  const [node, localDetail, failedChecks, federation, { nodes: members }, reports, crls] = await Promise.all([
+  const [node, localDetail, failedChecks, federation, { nodes: members }, reports, tasks] = await Promise.all([
     nodeRequest,
     // This request fails until a national list names the province.
-    nodeRequest.then(({ province }) => fetchMemberDetail(province)).catch(() => null),
+    nodeRequest.then(({ province }) => callAPI(`country/members/${province}?limit=${maxAuthorityRows}`)).catch(() => null),
     fetchFailedChecks(),
     callAPI("federation"),
     callAPI("cluster/members"),
     callAPI("cluster/reports"),
-    // This request fails if the node has no log, which the readiness checks already report.
-    api("../v1/crls").catch(() => ({ partitions: [] })),
+    callAPI("tasks").then((list) => list.tasks, (error) => [unknownTask(error)]),
   ]);
   const now = Date.parse(reports.now);
   const voters = members.filter((m) => m.voter);
@@ -58,13 +56,11 @@ export async function loadDashboardData() {
     localDetail,
     failedChecks,
     members,
-    crls,
-    records: await fetchRecordsStateOnce(),
+    tasks,
     now,
     healthyVoters,
     voterCount: voters.length,
     failureTolerance: healthyVoters - Math.floor(voters.length / 2) - 1,
-    contested: federation.contested,
     reports: reports.nodes,
     missing: reports.missing,
     checks: reports.checks,

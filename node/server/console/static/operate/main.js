@@ -4,11 +4,13 @@ import { $, fill, h, notice } from "../lib/dom.js";
 import { requireSession } from "../lib/session.js";
 import { startShell } from "../lib/shell.js";
 import { formatTime, t } from "../lib/text.js";
+import { authorityScreen } from "./authority.js";
 import { crlScreen } from "./crls.js";
 import { loadDashboardData } from "./data.js";
 import { membersScreen } from "./members.js";
 import { overviewScreen } from "./overview.js";
 import { provinceScreen } from "./province.js";
+import { expiringScreen, refusalScreen } from "./tasks.js";
 
 const main = $("#main");
 const errorBanner = h("div.page");
@@ -55,16 +57,18 @@ function showScreen() {
   }
 }
 
-function route() {
-  const code = /^#province=(\w+)$/.exec(location.hash)?.[1];
-  if (code) {
-    currentScreen = provinceScreen(code);
-  } else if (location.hash === "#crls") {
-    currentScreen = crlScreen(refresh);
-  } else {
-    currentScreen = location.hash === "#members" ? membersScreen(refresh) : overviewScreen();
-  }
+const screens = new Map([
+  ["province", provinceScreen],
+  ["authority", authorityScreen],
+  ["crls", () => crlScreen(refresh)],
+  ["members", () => membersScreen(refresh)],
+  ["expiring", expiringScreen],
+  ["refusals", refusalScreen],
+]);
 
+function route() {
+  const [, name, code] = /^#(\w+)(?:=([\w-]+))?$/.exec(location.hash) ?? [];
+  currentScreen = (screens.get(name) ?? overviewScreen)(code);
   if (data) {
     currentScreen.update(data);
   }

@@ -36,28 +36,6 @@ function describeProblem(mirror) {
   return "";
 }
 
-/**
- * Returns one task for all mirrors with a problem, and names the first five. A mirror behind a
- * one-way gate never reports, which is not counted as a problem.
- */
-export function mirrorTasks({ node: { mirrors = [] } }) {
-  const unhealthyMirrors = mirrors.filter(describeProblem);
-  if (unhealthyMirrors.length === 0) {
-    return [];
-  }
-
-  const problemList = unhealthyMirrors
-    .slice(0, 5)
-    .map((mirror) => mirror.name + t("：", ": ") + describeProblem(mirror))
-    .join(t("；", "; "));
-  return [
-    {
-      title: t(`${unhealthyMirrors.length} 个镜像节点异常`, `Mirrors that need attention: ${unhealthyMirrors.length}`),
-      text: problemList + (unhealthyMirrors.length > 5 ? " …" : ""),
-    },
-  ];
-}
-
 function mirrorRow(mirror) {
   const hasNeverReported = mirror.health === "never-reported";
   const state = hasNeverReported ? t("从未上报", "never reported") : describeProblem(mirror) || t("正常", "up to date");

@@ -3,19 +3,31 @@
 import { authorityTable } from "../lib/authorities.js";
 import { definitionList, formatCount, headline, linkGrid, muted, redraw, sheet } from "../lib/dashboard.js";
 import { h } from "../lib/dom.js";
-import { formatDate, formatDayAndTime, formatDuration, formatTime, t } from "../lib/text.js";
+import { refusalsTitle } from "../lib/refusals.js";
+import { iconForTasks, taskSheet } from "../lib/tasks.js";
+import { formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
 import { breakdownSheets, checksSheet } from "./checks.js";
-import { crlLink } from "./crls.js";
+import { authorityLink } from "./components.js";
 import { memberTable } from "./members.js";
 import { mirrorSheet } from "./mirrors.js";
 import { plotSheet } from "./plots.js";
 import { describeStanding, describeSuspension } from "./standing.js";
-import { collectTasks, describeFailedCheck } from "./tasks.js";
+import { taskLink } from "./tasks.js";
 
-const maxAuthorityRows = 5;
+function describeWorkload(tasks) {
+  const pressingCount = tasks.filter((task) => task.level !== "notice").length;
+  if (tasks.some((task) => task.kind === "unknown")) {
+    return t("部分情况未知，待办事项可能不全", "Some things are unknown, so there may be more to do");
+  }
 
-const isDueAfterToday = (data, task) =>
-  task.until && data.secondsSince(task.until) < 0 && formatDate(task.until) !== formatDate(data.now);
+  if (pressingCount > 0) {
+    return t(`有 ${pressingCount} 项待办需要处理`, `Tasks that need attention: ${pressingCount}`);
+  }
+
+  return tasks.length > 0
+    ? t(`核验服务正常，有 ${tasks.length} 项例行工作`, `Verification is working; routine tasks: ${tasks.length}`)
+    : t("核验服务正常，暂无待办事项", "Verification is working; no action is needed");
+}
 
 function overviewHeadline(data, tasks) {
   if (data.localSuspension) {
@@ -31,7 +43,7 @@ function overviewHeadline(data, tasks) {
     return headline(
       "no",
       t("本节点目前无法提供核验服务", "This node cannot check credentials right now"),
-      describeFailedCheck(fatalCheck)
+      fatalCheck.detail
     );
   }
 
@@ -39,60 +51,20 @@ function overviewHeadline(data, tasks) {
     return headline(
       "open",
       t("核验服务正常，但无法变更证照状态", "Verification is working, but statuses cannot be changed"),
-      describeFailedCheck(data.failedChecks[0])
+      data.failedChecks[0].detail
     );
   }
 
   const admittedProvinces = data.provinces.filter((p) => p.status === "admitted");
   const freshCount = admittedProvinces.filter((p) => p.standing === "fresh").length;
-  const upcomingCount = tasks.filter((task) => isDueAfterToday(data, task)).length;
-  const dueTodayCount = tasks.length - upcomingCount;
-  let title = t("核验服务正常，今日无待办事项", "Verification is working; nothing is due today");
-  if (dueTodayCount > 0) {
-    title = t(`核验服务正常，今日有 ${dueTodayCount} 项待办`, `Verification is working; tasks due today: ${dueTodayCount}`);
-  }
-
-  if (tasks.length === 0 && freshCount === admittedProvinces.length && data.healthyVoters === data.voterCount) {
-    title = t("核验服务正常，暂无待办事项", "Verification is working; no action is needed");
-  }
-
-  return headline("ok", title, [
+  return headline(iconForTasks(tasks), describeWorkload(tasks), [
     data.provinces.length === 1
       ? t("目前仅本省接入。", "This is the only province so far. ")
       : t(
           `已接入 ${admittedProvinces.length} 个省份，其中 ${freshCount} 个数据及时。`,
           `Provinces: ${admittedProvinces.length} connected, ${freshCount} with fresh data. `
         ),
-    upcomingCount > 0 && t(`另有 ${upcomingCount} 项待办将在一个月内到期。`, `Other tasks due within a month: ${upcomingCount}.`),
-    data.records &&
-      !data.records.database &&
-      t(
-        "用证记录未存入 PostgreSQL：试点期间可不处理，生产环境应设置 records.postgres。",
-        " Usage records are not in PostgreSQL. That is enough for a pilot; in production, set records.postgres."
-      ),
   ]);
-}
-
-function taskRow(data, task) {
-  let dueLabel = task.urgent ? t("立即", "Now") : t("今日", "Today");
-  if (isDueAfterToday(data, task)) {
-    dueLabel = formatDuration(-data.secondsSince(task.until)) + t("内", "");
-  }
-
-  const note = task.until
-    ? formatDate(task.until).replace(/^\d+年| \d+$/, "")
-    : task.since && t(`${formatTime(task.since)} 起`, `since ${formatTime(task.since)}`);
-  return h(
-    "li",
-    h("span.by", dueLabel, h("small", note)),
-    h("div", h("b", task.title), h("p", task.text)),
-    task.href &&
-      h(
-        "a.button",
-        { href: task.href },
-        task.href === "#members" ? t("查看节点", "See nodes") : t("查看详情", "See details")
-      )
-  );
 }
 
 function provinceTile(province) {
@@ -118,14 +90,6 @@ function provinceTile(province) {
       : formatDuration(province.ageSeconds),
   };
 }
-
-const taskSheet = (data, tasks) =>
-  tasks.length > 0 &&
-  sheet(
-    t("待办事项", "To do"),
-    tasks.length > 1 && muted(t("按紧急程度排序", "most urgent first")),
-    h("ol.todo", tasks.map((task) => taskRow(data, task)))
-  );
 
 // Describes an api.AuthorityCounts.
 function describeAuthorities({ total, overdue, ending, none }) {
@@ -154,7 +118,8 @@ function localSheet(data) {
     [t("本省数据", "Published data"), standing && h("a", { href: standing.href }, standing.label)],
     [t("签发机关", "Authorities"), member?.trustList && describeAuthorities(member.authorities)],
     [t("信任清单有效期至", "Trust list expires"), member?.trustListUntil && formatDate(member.trustListUntil)],
-    [t("证书吊销列表", "CRLs"), crlLink(data)],
+    [t("证书吊销列表", "CRLs"), h("a", { href: "#crls" }, t("查看获取情况", "See their state"))],
+    [refusalsTitle, h("a", { href: "#refusals" }, t("按机关和原因查看", "By authority and reason"))],
     [t("上次备份", "Last backup"), data.backup ? formatDayAndTime(data.backup.last) : t("无记录", "none recorded")],
     [t("程序版本", "Version"), [...new Set(data.reports.map((report) => report.version))].join(t("、", ", "))]
   );
@@ -174,13 +139,13 @@ function authoritySummary({ localDetail: detail }) {
 
   const total = formatCount(detail.matches);
   const linkText =
-    detail.matches > maxAuthorityRows
+    detail.matches > detail.authorities.length
       ? t(`查找或查看全部 ${total} 个`, `Search all ${total}`)
       : t("查看详情", "See details");
   return sheet(
     t("本省签发机关", "This province's authorities"),
     h("a", { href: `#province=${detail.member.province}` }, linkText),
-    authorityTable({ ...detail, authorities: detail.authorities.slice(0, maxAuthorityRows) })
+    authorityTable(detail, authorityLink)
   );
 }
 
@@ -196,11 +161,11 @@ export function overviewScreen() {
   const element = h("div.page.parts");
 
   function update(data) {
-    const tasks = collectTasks(data);
+    const { tasks } = data;
     redraw(
       element,
       overviewHeadline(data, tasks),
-      taskSheet(data, tasks),
+      taskSheet(tasks, taskLink),
       h("div.ops.even", checksSheet(data), localSheet(data)),
       breakdownSheets(data),
       provinceSheet(data),

@@ -4,19 +4,12 @@ import { api } from "../lib/api.js";
 import { authoritySheet } from "../lib/authorities.js";
 import { definitionList, formatCount, headline, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
 import { fill, h, statusIcon } from "../lib/dom.js";
+import { iconForTasks, taskSheet } from "../lib/tasks.js";
 import { formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { typeNamesByCode } from "../lib/types.js";
-import { breadcrumb, formatEntryCount } from "./components.js";
+import { authorityLink, breadcrumb, describeTypes, formatEntryCount, statusLabels } from "./components.js";
 import { fetchSignedList } from "./data.js";
-import { describeStanding, describeSuspension } from "./standing.js";
-import { overdueSources, overdueTask, renewalTasks } from "./tasks.js";
-
-const statusLabels = {
-  admitted: t("已接入", "admitted"),
-  granted: t("已授权", "granted"),
-  suspended: t("已暂停", "suspended"),
-  withdrawn: t("已退出", "withdrawn"),
-};
+import { describeStanding } from "./standing.js";
 
 const headings = [
   t("登记状态", "Listing"),
@@ -26,65 +19,8 @@ const headings = [
   t("证书有效期至", "Certificate expires"),
 ];
 
-// The Chinese for the values of api.ProvinceState.Oldest, which are English phrases.
-const stalePartsInChinese = {
-  "national list": "国家清单已过期。",
-  "contested national list": "国家清单出现分叉。",
-  "newer national list seen": "其他省份已使用更新的国家清单。",
-  "trust list, signed by keys that are no longer listed": "签署信任清单的密钥已不在国家清单中。",
-  "trust list": "信任清单已过期。",
-  head: "状态公告已过时。",
-  "head of an earlier epoch": "状态公告属于此前的纪元。",
-  "format version that this node does not read": "本节点不支持当前的格式版本。",
-  "the nodes of the cluster disagree": "各节点数据不一致。",
-  "the node has not caught up with its cluster": "本节点尚未完成数据同步。",
-  "the cluster is recovering": "集群正在恢复数据。",
-};
-
-function* recommendedSteps(data, province) {
-  const standing = describeStanding(province);
-  if (standing.needsCoordinator) {
-    yield [t("联系国家协调方", "Contact the national coordinator"), province.equivocation ?? province.shrunk];
-  }
-
-  if (data.localSuspension && (standing.isDataLate || province.province === data.localSuspension.province)) {
-    yield [t("联系国家协调方", "Contact the national coordinator"), describeSuspension(data.localSuspension).title];
-  } else if (standing.isDataLate && province.catchUp) {
-    yield [t("等待该省状态日志同步完成", "Wait for the province's status log to finish downloading")];
-  } else if (standing.isDataLate && province.local) {
-    yield [
-      t("检查本省的主节点、信任清单和国家清单", "Check your cluster's leader, the trust list and the national list"),
-      t(stalePartsInChinese[province.oldest], province.oldest),
-    ];
-  } else if (standing.isDataLate) {
-    const freshProvinceCount = data.provinces.filter((q) => !q.local && q.standing === "fresh").length;
-    const peers = province.peers ?? [];
-    const connectedCount = peers.filter((peer) => peer.connected).length;
-    yield [
-      freshProvinceCount
-        ? t(
-            `其他 ${freshProvinceCount} 个省份数据及时，故障很可能在该省一侧`,
-            `Data from other provinces (${freshProvinceCount}) is fresh, so the problem is probably on that province's side`
-          )
-        : t("先检查本省网络", "Check your own network first"),
-      t(
-        `共 ${peers.length} 个对等节点，本节点已连接 ${connectedCount} 个。`,
-        `This node is connected to ${connectedCount} of ${peers.length} peers.`
-      ),
-    ];
-    yield [t("联系该省值班人员", "Contact that province's engineer on duty")];
-  }
-
-  if (province.overdue) {
-    yield [overdueTask(province).title, overdueTask(province).text];
-  }
-
-  for (const task of renewalTasks(data)) {
-    if (task.href === standing.href) {
-      yield [task.title, [task.text, " ", task.detail]];
-    }
-  }
-}
+const overdueSources = ({ sources }) =>
+  sources ? t(`（数据源 ${sources.join("、")}）`, ` (source ${sources.join(", ")})`) : "";
 
 function provinceFacts(province, search, entry) {
   const { have: fetchedEntries, of: totalEntries } = province.catchUp ?? {};
@@ -112,6 +48,10 @@ function provinceFacts(province, search, entry) {
           `第 ${search.trustList} 号，有效期至 ${formatDate(search.nextUpdate)}`,
           `no. ${search.trustList}, until ${formatDate(search.nextUpdate)}`
         ),
+    ],
+    [
+      t("已连接的对等节点", "Connected peers"),
+      !province.local && province.peers && `${province.peers.filter((p) => p.connected).length} / ${province.peers.length}`,
     ],
     [t("状态日志", "Status log"), formatEntryCount(province.log.size)],
     [
@@ -157,13 +97,7 @@ function anchorRow(anchor, typeNames) {
       statusLabels[anchor.status] ?? anchor.status
     ),
     h("td", anchor.name),
-    cell(
-      2,
-      anchor.credentialTypes
-        .map((type) => (type === "*" ? t("所有类型", "all types") : typeNames.get(type) ?? type))
-        .join(", ") ||
-        "–"
-    ),
+    cell(2, describeTypes(anchor.credentialTypes, typeNames)),
     cell(3, overdueText ?? describeCoverage(anchor)),
     expiryCell
   );
@@ -198,7 +132,7 @@ const anchorsVersion = (province) =>
 
 export function provinceScreen(code) {
   const [headlineArea, title, tableBody] = [h("div.part"), h("summary"), h("tbody")];
-  const authorities = authoritySheet(code, loadAnchors);
+  const authorities = authoritySheet(code, loadAnchors, authorityLink);
   const anchorSheet = h(
     "details.sheet.anchors",
     title,
@@ -215,13 +149,11 @@ export function provinceScreen(code) {
 
     const standing = describeStanding(province);
     const entry = nationalList?.provinces.find((p) => p.code === code);
-    const stepItems = [...recommendedSteps(data, province)].map(([step, text], i) =>
-      h("li", h("span.by", i + 1), h("div", h("b", step), h("p", text)))
-    );
+    const tasks = data.tasks.filter((task) => province.local || task.members?.includes(code));
     fill(
       headlineArea,
-      headline(standing.kind, standing.title, standing.text),
-      stepItems.length > 0 && sheet(t("处理建议", "What to do"), null, h("ol.todo.nth", stepItems)),
+      headline(standing.kind === "ok" ? iconForTasks(tasks) : standing.kind, standing.title, standing.text),
+      taskSheet(tasks),
       sheet(t("数据状态", "State"), null, h("div.inside.wide-pairs", provinceFacts(province, search, entry)))
     );
     if (!search) {

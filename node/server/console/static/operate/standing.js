@@ -72,10 +72,7 @@ export function describeSuspension(province) {
   };
 }
 
-/**
- * Describes a province's standing. needsCoordinator means that only the coordinator can resolve the
- * problem, and isDataLate means that the province's data is not arriving.
- */
+/** Describes a province's standing. */
 export function describeStanding(province) {
   const [kind, label, text] =
     province.shrunk && province.standing === "fresh"
@@ -86,8 +83,5 @@ export function describeStanding(province) {
     t("：", ": ") +
     label +
     (province.standing === "stale" ? ` ${formatDuration(province.ageSeconds)}` : "");
-  const isDataLate = ["stale", "expired", "unavailable"].includes(province.standing);
-  const isExcluded = ["suspended", "withdrawn"].includes(province.standing);
-  const needsCoordinator = !isExcluded && (Boolean(province.shrunk) || province.standing === "equivocating");
-  return { kind, label, text, title, isDataLate, needsCoordinator, href: `#province=${province.province}` };
+  return { kind, label, text, title, href: `#province=${province.province}` };
 }

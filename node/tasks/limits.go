@@ -1,4 +1,4 @@
-package doctor
+package tasks
 
 import (
 	"fmt"
@@ -8,16 +8,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// limitWarningPercent is the share of a limit from which doctor warns.
+// limitWarningPercent is the share of a limit from which there is a task.
 const limitWarningPercent = 80
 
 var (
 	adviceListSize = advice{
-		whoListSigners,
+		WhoListSigners,
 		"Published anchors cannot be removed, so add fewer. An anchor for an authority's CA covers every renewed certificate: see `--subject` of `hutong province anchor import`.",
 	}
 	adviceSettingsSize = advice{
-		whoOperator,
+		WhoOperator,
 		"Find unused entries with `hutong province access list`, and remove them with `hutong province access remove`.",
 	}
 )
@@ -25,12 +25,12 @@ var (
 func isNearLimit(used, limit int) bool { return int64(used)*100 >= int64(limit)*limitWarningPercent }
 
 // checkListSize warns about each limit that the province's own trust list is approaching.
-func (r *Report) checkListSize(size *api.TrustListSize) {
+func (r *report) checkListSize(size *api.TrustListSize) {
 	if size == nil {
 		return
 	}
 
-	warn := func(symptom string) { r.addFinding(LevelWarning, "limit", symptom, adviceListSize) }
+	warn := func(symptom string) { r.addTask(LevelWarning, "limit", symptom, adviceListSize) }
 	if isNearLimit(size.Anchors, list.MaxAnchors) {
 		warn(fmt.Sprintf("the trust list has %d anchors, and the limit is %d", size.Anchors, list.MaxAnchors))
 	}
@@ -51,8 +51,8 @@ func (r *Report) checkListSize(size *api.TrustListSize) {
 }
 
 // checkSettingsSize warns about each limit that the province settings are approaching.
-func (r *Report) checkSettingsSize(state *api.SettingsState) {
-	warn := func(symptom string) { r.addFinding(LevelWarning, "limit", symptom, adviceSettingsSize) }
+func (r *report) checkSettingsSize(state *api.SettingsState) {
+	warn := func(symptom string) { r.addTask(LevelWarning, "limit", symptom, adviceSettingsSize) }
 	if isNearLimit(state.Entries, settings.MaxAccessEntries) {
 		warn(fmt.Sprintf("the province settings have %d access entries, and the limit is %d",
 			state.Entries, settings.MaxAccessEntries))

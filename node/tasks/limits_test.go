@@ -1,6 +1,6 @@
 //go:build integration
 
-package doctor
+package tasks
 
 import (
 	"strings"
@@ -27,16 +27,16 @@ func TestWarnsNearLimits(t *testing.T) {
 		"entries":        {settings: api.SettingsState{Entries: 40_000}, want: "the limit is 50000"},
 		"settings bytes": {settings: api.SettingsState{Bytes: 13 << 20}, want: "the limit is 16 MiB"},
 	} {
-		var r Report
+		var r report
 		r.checkNodeState(&api.NodeState{
 			Settings:  &test.settings,
 			Provinces: []api.ProvinceState{{Status: string(national.Admitted), Local: true, TrustListSize: &test.list}},
 		}, 1)
 
 		var symptoms []string
-		for _, f := range r.Findings {
-			if f.Check == "limit" && f.Level == LevelWarning {
-				symptoms = append(symptoms, f.Symptom)
+		for _, task := range r.tasks {
+			if task.Check == "limit" && task.Level == LevelWarning {
+				symptoms = append(symptoms, task.Symptom)
 			}
 		}
 

@@ -1,6 +1,6 @@
 //go:build integration
 
-package doctor
+package tasks
 
 import (
 	"slices"
@@ -14,13 +14,13 @@ func TestMirrorGetsItsOwnAdvice(t *testing.T) {
 		"":           {adviceWait, advicePublishNationalList, adviceFixMirror},
 		"not-pinned": {adviceFixUpstream, adviceFixUpstream, adviceFixMirror},
 	} {
-		var r Report
+		var r report
 		r.addReadinessFailures("[-] caught-up: no data\n[-] national-list: none accepted yet")
 		r.checkNodeState(&api.NodeState{Warnings: []string{"no home node is responding"}}, 0)
-		adaptAdviceToMirror(r.Findings, &api.MirrorState{LastError: lastError})
+		adaptAdviceToMirror(r.tasks, &api.MirrorState{LastError: lastError})
 		var got []advice
-		for _, f := range r.Findings {
-			got = append(got, advice{f.Who, f.Remedy})
+		for _, task := range r.tasks {
+			got = append(got, advice{task.Who, task.Remedy})
 		}
 
 		if !slices.Equal(got, want) {

@@ -1,6 +1,6 @@
 //go:build integration
 
-package doctor
+package tasks
 
 import (
 	"testing"
@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-func TestSettingsFindings(t *testing.T) {
+func TestSettingsTasks(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*api.SettingsState)
 		want   string // the check of the only problem
@@ -31,12 +31,12 @@ func TestSettingsFindings(t *testing.T) {
 			Peers:      []api.SettingsPeer{{Name: "node-2", LastContact: 1, Has: stamp}},
 		}
 		test.change(s)
-		var r Report
+		var r report
 		r.checkNodeState(&api.NodeState{Node: "node-1", Settings: s}, 1)
 		got := ""
-		for _, f := range r.Findings {
-			if f.Level == LevelProblem {
-				got += f.Check
+		for _, task := range r.tasks {
+			if task.Level == LevelProblem {
+				got += task.Check
 			}
 		}
 

@@ -1,4 +1,4 @@
-package doctor
+package tasks
 
 import (
 	"fmt"
@@ -12,18 +12,18 @@ const maxDeliveryDelaySeconds = 3600
 
 // checkUsageRecordDelivery reports the provinces that usage records do not reach. Other provinces
 // relay signed data, so this may be the only symptom of a blocked connection.
-func (r *Report) checkUsageRecordDelivery(state *api.NodeState, samples map[string]float64) {
+func (r *report) checkUsageRecordDelivery(state *api.NodeState, samples map[string]float64) {
 	if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Local && !p.IsAdmitted() }) {
 		return // other provinces refuse a suspended province
 	}
 
 	remedy := advice{
-		whoAdministrator,
+		WhoAdministrator,
 		"Open the federation port (7200 by default) between your nodes and that province's nodes, and ask its operator whether they are running. Objections, queries and restores also need this direct connection.",
 	}
 	if state.Mirror != nil {
 		remedy = advice{
-			whoOperator,
+			WhoOperator,
 			"Check the mirror's connection to its province's nodes, and run `hutong doctor` there.",
 		}
 	}
@@ -32,45 +32,43 @@ func (r *Report) checkUsageRecordDelivery(state *api.NodeState, samples map[stri
 		waitingSeconds := samples[`hutong_use_records_waiting_seconds{province="`+string(p.Province)+`"}`]
 		if p.IsAdmitted() && waitingSeconds > maxDeliveryDelaySeconds {
 			symptom := fmt.Sprintf("usage records for %s have been undelivered for over an hour", p.Province)
-			r.addFinding(LevelProblem, "records-undelivered", symptom, remedy)
+			r.addTask(LevelProblem, "records-undelivered", symptom, remedy)
 		}
 	}
 }
 
 // checkUsageRecords checks the metrics about usage records.
-func (r *Report) checkUsageRecords(samples map[string]float64) {
-	r.RecordDays = int64(samples["hutong_use_records_capacity_days"])
-	if retentionDays := int64(
-		samples["hutong_use_records_keep_days"],
-	); r.RecordDays > 0 &&
-		r.RecordDays < retentionDays {
-		r.addFinding(
+func (r *report) checkUsageRecords(samples map[string]float64) {
+	capacityDays := int64(samples["hutong_use_records_capacity_days"])
+	retentionDays := int64(samples["hutong_use_records_keep_days"])
+	if capacityDays > 0 && capacityDays < retentionDays {
+		r.addTask(
 			LevelWarning,
 			"records-room",
 			fmt.Sprintf("usage records must be kept for %d days, but there is only room for %d",
-				retentionDays, r.RecordDays),
+				retentionDays, capacityDays),
 			advice{
-				whoOperator,
+				WhoOperator,
 				"Raise records.maxMiB, enlarge the disk or set records.postgres (docs/operate/routine.md).",
 			},
 		)
 	}
 
 	if usesDatabase, keepsRecords := samples["hutong_use_records_database"]; keepsRecords && usesDatabase == 0 {
-		r.addFinding(
-			LevelWarning,
+		r.addTask(
+			LevelRoutine,
 			"records-no-database",
 			"each usage record is stored on only one node, and is lost if that node's disk fails",
 			advice{
-				whoOperator,
+				WhoOperator,
 				"That is enough for a pilot. In production, set records.postgres in settings.yaml and publish it (docs/operate/routine.md). Until then, save a backup daily: backups include the records of queries.",
 			},
 		)
 	}
 
 	if seconds := int64(samples["hutong_use_records_database_failing_seconds"]); seconds > 0 {
-		r.addFinding(levelForUrgency(seconds > 300), "records-database",
+		r.addTask(levelForUrgency(seconds > 300), "records-database",
 			fmt.Sprintf("PostgreSQL has been failing for %d s; usage records are queued on the nodes", seconds),
-			advice{whoAdministrator, "`hutong status records` shows the database's error (docs/operate/routine.md)."})
+			advice{WhoAdministrator, "`hutong status records` shows the database's error (docs/operate/routine.md)."})
 	}
 }

@@ -1,4 +1,4 @@
-package doctor
+package tasks
 
 import (
 	"cmp"
@@ -7,29 +7,29 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// maxCRLFindings limits the number of CRL addresses in a report. A single server that is down can
+// maxCRLTasks limits the number of CRL addresses in a report. A single server that is down can
 // account for hundreds.
-const maxCRLFindings = 5
+const maxCRLTasks = 5
 
 var adviceFixCRL = advice{
-	whoOperator,
+	WhoOperator,
 	"Check the network from the leader to the CA's server, then run `hutong cluster fetch-crls`. If the address is wrong, correct it with `hutong province anchor change`. If there is no route, set crls.proxy, or do without CRLs by running `hutong province set crls --off` (docs/operate/enrol.md).",
 }
 
 // checkCRLs reports the CRLs that are not fetched or have a gap, and the addresses that fail or
 // whose CRL is overdue, the worst first.
-func (r *Report) checkCRLs(crls api.CRLs) {
+func (r *report) checkCRLs(crls api.CRLs) {
 	if crls.UncheckedAnchors > 0 {
 		symptom, remedy := crls.DescribeUnchecked()
-		r.addFinding(LevelWarning, "crl-not-checked", symptom.String(), advice{whoOperator, remedy.String()})
+		r.addTask(LevelWarning, "crl-not-checked", symptom.String(), advice{WhoOperator, remedy.String()})
 	}
 
-	findingCount := 0
+	taskCount := 0
 	for _, partition := range crls.Partitions {
 		if symptom, remedy, ok := partition.CoverageGap(); ok {
-			findingCount++
-			if findingCount <= maxCRLFindings {
-				r.addFinding(LevelProblem, "crl", symptom.String(), advice{whoOperator, remedy.String()})
+			taskCount++
+			if taskCount <= maxCRLTasks {
+				r.addTask(LevelProblem, "crl", symptom.String(), advice{WhoOperator, remedy.String()})
 			}
 		}
 
@@ -41,20 +41,20 @@ func (r *Report) checkCRLs(crls api.CRLs) {
 				continue
 			}
 
-			findingCount++
-			if findingCount <= maxCRLFindings {
-				r.addFinding(levelForUrgency(overdue), "crl", crlSymptom(&partition, &address), adviceFixCRL)
+			taskCount++
+			if taskCount <= maxCRLTasks {
+				r.addTask(levelForUrgency(overdue), "crl", crlSymptom(&partition, &address), adviceFixCRL)
 			}
 		}
 	}
 
-	if findingCount > maxCRLFindings {
-		r.addFinding(
+	if taskCount > maxCRLTasks {
+		r.addTask(
 			LevelWarning,
 			"crl",
-			fmt.Sprintf("%d more addresses of CRLs are failing", findingCount-maxCRLFindings),
+			fmt.Sprintf("%d more addresses of CRLs are failing", taskCount-maxCRLTasks),
 			advice{
-				whoOperator,
+				WhoOperator,
 				"`hutong status crls` lists them all.",
 			},
 		)

@@ -1,0 +1,137 @@
+//go:build e2e
+
+package console_test
+
+import (
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+var authorityCount = flag.Int("authorities", 600, "the size of the larger province in TestOperateTransfer")
+
+// openTasks opens the operator's page of a province with one authority, whose first certificate
+// expires in 40 days, and whose licence of an unlisted type has been turned away.
+func openTasks(t *testing.T) (*browsertest.Page, *nodetest.Federation) {
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
+	publishAuthorities(t, f, 1)
+	n := f.Nodes()[0]
+	authority := f.Provinces["310000"].Authorities[0]
+	claims := authority.Claims()
+	claims.Type = "unlisted"
+	trusttest.Must(n.Client.Verify(t.Context(), verdict.Request{Credential: authority.Encode(claims)}))
+
+	p := browsertest.Open(t, browsertest.URL(n, "operate.html"), browsertest.PreloadScript(operateEdits))
+	p.SignIn(browsertest.AddToken(t, n, "engineer", ""))
+	return p, f
+}
+
+// publishAuthorities grows the province to count authorities. Every tenth certificate expires soon.
+func publishAuthorities(t *testing.T, f *nodetest.Federation, count int) {
+	province := f.Provinces["310000"]
+	for i := len(province.Authorities); i < count; i++ {
+		a := province.AddAuthority(trusttest.AuthorityConfig{ID: fmt.Sprint("bureau-", i), Types: []string{"licence"}})
+		anchor := &province.NewAnchors[len(province.NewAnchors)-1]
+		anchor.Name = fmt.Sprintf("上海市示例第%d局", i+1)
+		if i%10 == 0 {
+			template := certs.Template{CommonName: a.ID, NotAfter: f.Now() + trust.Time(40+i%19)*trusttest.Day}
+			a.Certificate = province.CA.Certify(template, a.Key.Public())
+			anchor.Certificate = a.Certificate.Raw
+		}
+	}
+
+	trusttest.Must(0, f.Publish(t.Context(), province.DraftList()))
+}
+
+func TestOperateTasks(t *testing.T) {
+	p, f := openTasks(t)
+	n := f.Nodes()[0]
+	code := f.Provinces["310000"].Authorities[0].Code
+	officerToken := browsertest.AddToken(t, n, "li", code)
+	operateShows(p, "tasks", "1 个机关的证照因登记不全而核验受阻")
+	p.WaitText(`[data-kind="seals"][data-level="notice"]`, "hutong province anchor import")
+	p.Wait(`!document.querySelector(".state .sign.ok")`)
+
+	p.Eval(`document.querySelector('[data-kind="seals"] a').click()`, nil)
+	operateShows(p, "tasks-expiring", "bureau-0")
+	p.Eval(`URL.createObjectURL = (blob) => ((window.exported = blob), "#"); 0`, nil)
+	p.Press("导出 CSV")
+	var csv string
+	p.Eval(`exported.text()`, &csv)
+	if !strings.Contains(csv, code) {
+		t.Errorf("the export does not contain %s:\n%s", code, csv)
+	}
+
+	p.Eval(`location.hash = "refusals"`, nil)
+	operateShows(p, "tasks-refusals", "待处理")
+	p.Press("上海市示例第1局")
+	operateShows(p, "authority", "数据源与心跳")
+	p.Press("English")
+	p.WaitText("h2", "Accounts")
+	p.Audit("authority-en")
+	p.Eval(`location.hash = ""`, nil)
+	operateShows(p, "tasks-en", "without a successor: 1")
+
+	p.Intercept("*/v1/tasks", 404, `{"code":"not-found"}`)
+	operateShows(p, "tasks-unknown", "still runs release 1.0")
+	p.WaitText("h1", "unknown")
+
+	officer := browsertest.Open(t, browsertest.URL(n, "issue.html"))
+	officer.SignIn(officerToken)
+	officer.WaitText(".todo", "bureau-0")
+	officer.WaitText("table", "待处理")
+	officer.Audit("home-tasks")
+}
+
+func TestOperateTransfer(t *testing.T) {
+	p, f := openTasks(t)
+	measureRefresh := func(count int) (size int) {
+		publishAuthorities(t, f, count)
+		operateShows(p, fmt.Sprint("tasks-", count), fmt.Sprintf("%d 张印章证书即将到期", count/10))
+
+		// The map counts each address once, even if the periodic refresh runs at the same time.
+		p.Eval(`(async () => {
+			const sizes = new Map();
+			const unmeasuredFetch = fetch;
+			window.fetch = async (path, init) => {
+				const response = await unmeasuredFetch(path, init);
+				sizes.set(path, (await response.clone().blob()).size);
+				return response;
+			};
+			await `+operateRefresh+`;
+			window.fetch = unmeasuredFetch;
+			return [...sizes.values()].reduce((sum, size) => sum + size);
+		})()`, &size)
+		t.Logf("a refresh with %d authorities transfers %d bytes", count, size)
+		return size
+	}
+
+	smallSize := measureRefresh(100)
+	if largeSize := measureRefresh(*authorityCount); largeSize > smallSize*3/2 {
+		t.Errorf("a refresh transfers %d bytes, want at most 1.5 times %d", largeSize, smallSize)
+	}
+
+	p.Press("English")
+	p.WaitText(".todo", "without a successor")
+	p.Audit("tasks-large-en")
+	p.Eval(`location.hash = "expiring"`, nil)
+	operateShows(p, "tasks-expiring-large", "bureau-0")
+}
+
+func TestOperateExpiringList(t *testing.T) {
+	p, f := openTasks(t)
+	draft := f.Provinces["310000"].DraftList()
+	draft.NextUpdate = draft.Issued + 6 // the last third of its lifetime begins in four seconds
+	trusttest.Must(0, f.Publish(t.Context(), draft))
+	operateShows(p, "tasks-list", "信任清单需要续签")
+	p.WaitText(`[data-kind="trust-list"][data-level="urgent"] .code`, "hutong province publish")
+	p.Wait(`!!document.querySelector(".state .sign.no")`)
+}

@@ -1,0 +1,198 @@
+package tasks
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// handleOfficerTasks responds with the tasks of the caller's own authority.
+func (s *service) handleOfficerTasks(c *route.Call) error {
+	authority := c.Principal.Authority
+	now := s.host.Now()
+	var r report
+	if view, province := s.localProvince(); province.List != nil {
+		s.checkSources(&r, c, view, authority)
+		r.checkOwnCertificates(expiringCertificates(province.List, authority, now), now)
+	}
+
+	r.checkOwnRefusals(s.refusalsOf(c.R.Context(), authority))
+	c.Audit.SkipOnSuccess() // the console asks every few seconds
+	return c.WritePrivateJSON(api.TaskList{Now: now, Tasks: toActions(r.tasks)})
+}
+
+// checkSources adds the tasks about the connectors of a local authority. The province must have a
+// trust list.
+func (s *service) checkSources(r *report, c *route.Call, view *registry.View, authority string) {
+	province := view.Provinces[view.LocalProvince]
+	r.checkHeartbeats(view.HeartbeatState(province, authority).Overdue, view.SourceStates(province, authority))
+
+	heldCount, err := s.cfg.CountHeld(c, authority)
+	if err != nil {
+		r.tasks = append(r.tasks, Unknown("cannot determine whether changes are waiting for confirmation"))
+	} else if heldCount > 0 {
+		r.addTask(LevelProblem, "held", fmt.Sprintf("licences and files waiting for confirmation: %d", heldCount), advice{
+			WhoAuthority,
+			"Unusually many rows of the table have changed, so these are indeterminate. Ask the engineer to read the connector's report, and then to repair the table or run `hutong issuer confirm`.",
+		})
+	}
+}
+
+func (r *report) checkHeartbeats(isOverdue bool, sources []registry.SourceState) {
+	addTask := func(symptom, remedy string) {
+		task := r.addTask(LevelProblem, "heartbeat", symptom, advice{WhoAuthority, remedy})
+		task.Consequence = "None of the authority's licences passes verification."
+	}
+
+	if isOverdue && len(sources) == 0 {
+		addTask("no data source has reported yet",
+			"Ask the engineer to start the connector, `hutong issuer sync`. If there is no database, ask the province's operator to remove the heartbeat interval.")
+	}
+
+	const remedy = "Ask the engineer to check the source's connector, `hutong issuer sync`. It may have stopped, or it may be waiting for confirmation."
+	for _, source := range sources {
+		switch {
+		case !source.Overdue:
+		case source.AsOf.IsZero():
+			addTask(fmt.Sprintf("data source %s has not finished reporting", source.Name), remedy)
+		default:
+			addTask(fmt.Sprintf("data source %s has not reported since %s", source.Name, source.AsOf), remedy)
+		}
+	}
+}
+
+// checkOwnCertificates is checkExpiring for an officer.
+func (r *report) checkOwnCertificates(certificates []api.ExpiringCertificate, now trust.Time) {
+	for _, c := range certificates {
+		symptom := fmt.Sprintf("the certificate listed as %s needs a successor", c.Anchor)
+		task := r.addTask(levelOf(expiry.Level(c.Until, now)), c.Kind, symptom, advice{
+			WhoAuthority,
+			"Renew the certificate with your CA. Before you issue licences with it, send a sealed sample to your province's operator.",
+		})
+		task.Until = c.Until
+	}
+}
+
+// checkOwnRefusals is checkRefusals for an officer.
+func (r *report) checkOwnRefusals(refusals api.Refusals) {
+	r.checkMissingRefusals(refusals)
+	if count, level := countUnresolved(refusals); count > 0 {
+		r.addTask(level, kindRefusals, "licences in your name were turned away because your enrolment does not cover them", advice{
+			WhoAuthority,
+			"If you have a new seal or issue a new type of licence, send a recently sealed file to your province's operator. Otherwise the files may be forgeries.",
+		})
+	}
+}
+
+// handleAuthority describes one authority to the operator.
+func (s *service) handleAuthority(c *route.Call) error {
+	authority := c.R.PathValue("authority")
+	view, province := s.localProvince()
+	now := s.host.Now()
+	detail := api.AuthorityDetail{Authority: authority}
+	detail.Name, detail.Certificates = describeAnchors(province.List, authority)
+	if len(detail.Certificates) == 0 {
+		return route.NotFound("The trust list has no such authority")
+	}
+
+	isOwnAnchor := func(id string) bool {
+		return slices.ContainsFunc(detail.Certificates, func(c api.AuthorityCertificate) bool { return c.Anchor == id })
+	}
+
+	var r report
+	detail.CRLs = selectCRLs(s.readCRLs(c.R.Context(), &r).Partitions, isOwnAnchor)
+	detail.Interval = view.HeartbeatState(province, authority).Interval
+	detail.Sources = view.SourceStates(province, authority)
+	detail.Accounts = s.accountsOf(authority)
+	detail.Refusals = s.refusalsOf(c.R.Context(), authority)
+
+	var refusedAnchors []api.RefusedAnchor
+	for _, a := range province.List.AnchorsToCorrect(view.National, now) {
+		if isOwnAnchor(a.ID) {
+			refusedAnchors = append(refusedAnchors,
+				api.RefusedAnchor{ID: a.ID, Code: string(a.Code), Detail: a.Detail, CAReplaced: a.CAReplaced})
+		}
+	}
+
+	r.addRefusedAnchorTasks(province.Code, refusedAnchors)
+	s.checkSources(&r, c, view, authority)
+	r.checkCRLs(api.CRLs{Partitions: detail.CRLs})
+	r.checkExpiring(expiringCertificates(province.List, authority, now), now)
+	r.checkRefusals(detail.Refusals)
+	detail.Tasks = toActions(r.tasks)
+
+	for _, p := range detail.CRLs {
+		for i := range p.Addresses {
+			route.Translate(c.W, c.R, &p.Addresses[i].Error)
+		}
+	}
+
+	return c.WritePrivateJSON(detail)
+}
+
+// describeAnchors returns an authority's name and anchors. trustList may be nil.
+func describeAnchors(trustList *list.Indexed, authority string) (name string, anchors []api.AuthorityCertificate) {
+	selection := trustList.Select(list.ByAuthority(authority))
+	expiryByID := map[string]trust.Time{}
+	for a := range selection.Anchors() {
+		expiryByID[a.ID] = a.UsableUntil()
+	}
+
+	for a := range selection.Entries() {
+		if a.Authority != authority {
+			continue
+		}
+
+		if name == "" || a.HasRole(list.RoleIssuer) {
+			name = a.Name
+		}
+
+		anchors = append(anchors, api.AuthorityCertificate{
+			Anchor:  a.ID,
+			Status:  a.Status,
+			Roles:   a.Roles,
+			Types:   a.CredentialTypes,
+			Formats: a.Formats,
+			Until:   expiryByID[a.ID],
+		})
+	}
+
+	return name, anchors
+}
+
+// selectCRLs returns the partitions that cover a selected anchor, without their other anchors.
+func selectCRLs(partitions []api.CRLPartition, isSelected func(anchorID string) bool) []api.CRLPartition {
+	selected := []api.CRLPartition{}
+	for _, p := range partitions {
+		p.Anchors = slices.DeleteFunc(slices.Clone(p.Anchors), func(id string) bool { return !isSelected(id) })
+		if len(p.Anchors) > 0 {
+			selected = append(selected, p)
+		}
+	}
+
+	return selected
+}
+
+func (s *service) accountsOf(authority string) []api.AuthorityAccount {
+	accounts := []api.AuthorityAccount{}
+	for _, principal := range s.host.Settings.Current().Access {
+		if principal.Authority != authority {
+			continue
+		}
+
+		account := api.AuthorityAccount{Name: principal.Name, Machine: principal.Machine}
+		if certificate := principal.EnrolledCertificate(); certificate != nil {
+			account.Until = certificate.NotAfter
+		}
+
+		accounts = append(accounts, account)
+	}
+
+	return accounts
+}

@@ -1,0 +1,143 @@
+package tasks
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// The kinds of the tasks that end with a new trust list.
+const (
+	kindSeals     = "seals"
+	kindSealMaker = "seal-maker"
+	kindCA        = "ca"
+	kindRefusals  = "refusals"
+)
+
+const commandEnrol = "hutong province anchor discover FOLDER --out SHEET.csv\nhutong province anchor import SHEET.csv\nhutong province publish"
+
+// expiringCertificates returns the anchors of one authority that need a successor, earliest first.
+// An empty authority stands for all. trustList may be nil.
+func expiringCertificates(trustList *list.Indexed, authority string, now trust.Time) []api.ExpiringCertificate {
+	certificates := []api.ExpiringCertificate{}
+	if trustList == nil {
+		return certificates
+	}
+
+	for _, w := range trustList.ExpiryWarnings(now.Add(list.ExpiryWarningPeriod)) {
+		// A CA matters only while signers depend on it, and they are reported instead.
+		isOnlyCA := slices.Equal(w.Roles, []list.Role{list.RoleCA})
+		isRetired := w.ExpiresAt < now.Add(-list.ExpiredReportPeriod)
+		if isOnlyCA || isRetired || (authority != "" && w.Authority != authority) {
+			continue
+		}
+
+		kind := kindSeals
+		if w.IsLimitedByCA {
+			kind = kindCA
+		} else if slices.Contains(w.Roles, list.RoleSealMaker) {
+			kind = kindSealMaker
+		}
+
+		certificates = append(certificates, api.ExpiringCertificate{
+			Anchor:    w.ID,
+			Authority: w.Authority,
+			Name:      w.Name,
+			Kind:      kind,
+			Until:     w.ExpiresAt,
+		})
+	}
+
+	return certificates
+}
+
+// expiryRules has the texts of the task for each kind of expiring certificate.
+var expiryRules = []struct{ kind, symptomFormat, remedy string }{
+	{
+		kindSeals,
+		"expiring seal certificates without a successor: %d",
+		"Export the list from the console, and ask each authority for its renewed certificate or a file sealed with it. Put these into a folder, and review the spreadsheet before you import it.",
+	},
+	{
+		kindSealMaker,
+		"expiring seal makers without a successor: %d",
+		"Ask the seal platform for its new certificate. Put it into a folder, and review the spreadsheet before you import it. Withdraw a seal maker that has closed.",
+	},
+	{
+		kindCA,
+		"anchors under an expiring CA or root: %d",
+		"Ask the CA for its new certificate. If its key changes, the authorities need new certificates too. Put these into a folder, and review the spreadsheet before you import it. Only the coordinator can list a new root.",
+	},
+}
+
+// checkExpiring adds one task for each kind among the certificates, which are sorted by expiry.
+func (r *report) checkExpiring(certificates []api.ExpiringCertificate, now trust.Time) {
+	for _, rule := range expiryRules {
+		var deadlines []trust.Time
+		for _, c := range certificates {
+			if c.Kind == rule.kind {
+				deadlines = append(deadlines, c.Until)
+			}
+		}
+
+		if len(deadlines) == 0 {
+			continue
+		}
+
+		// In a large province, some seal always expires tomorrow.
+		level := LevelRoutine
+		if rule.kind != kindSeals {
+			level = levelOf(expiry.Level(deadlines[0], now))
+		}
+
+		symptom := fmt.Sprintf(rule.symptomFormat, len(deadlines))
+		task := r.addTask(level, rule.kind, symptom, advice{WhoListSigners, rule.remedy})
+		task.Until = deadlines[0]
+		task.Command = commandEnrol
+	}
+}
+
+// checkRefusals adds one task for all unresolved refusals. The other reasons for refusals have tasks
+// of their own, which do not depend on what somebody presents at a counter.
+func (r *report) checkRefusals(refusals api.Refusals) {
+	r.checkMissingRefusals(refusals)
+	if count, level := countUnresolved(refusals); count > 0 {
+		symptom := fmt.Sprintf("authorities whose licences were turned away because their enrolment does not cover them: %d", count)
+		task := r.addTask(level, kindRefusals, symptom, advice{
+			WhoListSigners,
+			"The console names the authorities. Ask each of them for a recently sealed file, and put the files into a folder. Never enrol a file from a counter, because a forgery can name any authority.",
+		})
+		task.Command = commandEnrol
+	}
+}
+
+func (r *report) checkMissingRefusals(refusals api.Refusals) {
+	if len(refusals.Missing) > 0 {
+		r.tasks = append(r.tasks, Unknown(fmt.Sprintf("the refusals counted by %s are unknown (no response, or release 1.0)",
+			strings.Join(refusals.Missing, ", "))))
+	}
+}
+
+// countUnresolved returns the number of authorities with unresolved refusals. The level is never
+// LevelProblem, because anybody can cause refusals.
+func countUnresolved(refusals api.Refusals) (int, Level) {
+	level := LevelRoutine
+	authorities := map[string]bool{}
+	for _, count := range refusals.Counts {
+		if !count.Unresolved {
+			continue
+		}
+
+		authorities[count.Authority] = true
+		if count.Last7Days > 0 {
+			level = LevelWarning
+		}
+	}
+
+	return len(authorities), level
+}

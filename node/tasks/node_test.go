@@ -1,0 +1,192 @@
+//go:build integration
+
+package tasks
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/operate"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// The command's script doctor.txtar covers real files and nodes.
+func TestTasks(t *testing.T) {
+	const (
+		now = 1_800_000_000
+		day = 86400
+	)
+	type state = api.ProvinceState
+	province := func(p state) func(*report) {
+		p.Province = "440000"
+		p.TrustList = 1
+		if p.Status == "" {
+			p.Status = "admitted"
+		}
+
+		return func(r *report) { r.checkProvince(&p) }
+	}
+
+	deadline := func(what string, days trust.Time, due bool) func(*report) {
+		return func(r *report) {
+			r.checkNodeState(
+				&api.NodeState{Deadlines: []api.DeadlineState{{What: what, Until: now + days*day, Due: due}}},
+				now,
+			)
+		}
+	}
+
+	own := func(status string) func(*report) {
+		cutOff := state{Province: "330000", Status: "admitted", Oldest: "head", Sequence: 1}
+		return func(r *report) {
+			r.checkNodeState(&api.NodeState{
+				Province:  "440000",
+				Provinces: []state{cutOff, {Province: "440000", Status: status, Local: true}},
+			}, now)
+		}
+	}
+
+	warned := func(warning string) func(*report) {
+		empty := state{Province: "440000", Status: "admitted", Local: true}
+		return func(r *report) {
+			r.checkNodeState(&api.NodeState{Warnings: []string{warning}, Provinces: []state{empty}}, now)
+		}
+	}
+
+	metrics := func(text string) func(*report) { return func(r *report) { r.checkMetrics(ParseMetrics(text), now) } }
+	checks := func(text string) func(*report) { return func(r *report) { r.addReadinessFailures(text) } }
+	crl := func(health api.CRLHealth, fault string) func(*report) {
+		return func(r *report) {
+			r.checkCRLs(api.CRLs{
+				Partitions: []api.CRLPartition{{
+					Health:    health,
+					Anchors:   []string{"police"},
+					Addresses: []api.CRLAddress{{Error: fault}},
+				}},
+			})
+		}
+	}
+
+	for name, c := range map[string]struct {
+		examine func(*report)
+		want    string
+	}{
+		"fresh": {province(state{Freshness: "fresh"}), ""},
+		"silent neighbour": {
+			province(state{Oldest: "head", Sequence: 1}),
+			"problem freshness the operator of province 440000",
+		},
+		"new neighbour": {province(state{Oldest: "head"}), "warning freshness the operator of province 440000"},
+		"own head":      {province(state{Oldest: "head", Local: true}), "problem freshness " + WhoOperator},
+		"own list":      {province(state{Oldest: "trust list", Local: true}), "problem freshness " + WhoListSigners},
+		"fork": {
+			province(state{Oldest: "contested national list", Sequence: 1}),
+			"problem freshness " + WhoCoordinator,
+		},
+		"equivocation":    {province(state{Equivocation: "two heads"}), "problem equivocation " + WhoCoordinator},
+		"diverged":        {warned(operate.DivergedWarning), "problem diverged " + WhoOperator},
+		"new epoch":       {warned(operate.NoListInEpochWarning), "problem epoch " + WhoListSigners},
+		"peer ahead":      {warned(operate.PeersAheadWarning), "problem heads-missing " + WhoCoordinator},
+		"suspended":       {province(state{Status: "suspended", Local: true}), "problem suspended " + WhoCoordinator},
+		"own suspended":   {own("suspended"), "problem suspended " + WhoCoordinator},
+		"own withdrawn":   {own("withdrawn"), "problem withdrawn " + WhoOperator},
+		"other withdrawn": {province(state{Status: "withdrawn", Equivocation: "two heads", Oldest: "head"}), ""},
+		"other suspended": {province(state{Status: "suspended"}), ""},
+		"rejected anchor": {
+			province(state{Freshness: "fresh", Local: true, RefusedAnchors: make([]api.RefusedAnchor, 1)}),
+			"problem anchor " + WhoListSigners,
+		},
+		"overdue authorities": {
+			province(state{
+				Freshness:    "fresh",
+				Local:        true,
+				Overdue:      make([]api.OverdueAuthority, 20),
+				OverdueCount: 200,
+			}),
+			"problem heartbeat " + WhoAuthority,
+		},
+		"not due":           {deadline("trust-list", 30, false), ""},
+		"routine":           {deadline("trust-list", 59, true), "routine trust-list " + WhoListSigners},
+		"first anchor":      {deadline("anchor", 1, true), ""},
+		"due":               {deadline("trust-list", 10, true), "warning trust-list " + WhoListSigners},
+		"nearly expired":    {deadline("national-list", 2, true), "problem national-list " + WhoCoordinator},
+		"fresh CRL":         {crl(api.CRLFresh, ""), ""},
+		"failing CRL":       {crl(api.CRLFailing, "refused"), "warning crl " + WhoOperator},
+		"unread delta CRL":  {crl(api.CRLPartial, ""), "problem crl " + WhoOperator},
+		"overdue CRL":       {crl(api.CRLStale, ""), "problem crl " + WhoOperator},
+		"CRL never fetched": {crl(api.CRLNotLoaded, "refused"), "problem crl " + WhoOperator},
+		"unneeded CRL":      {crl(api.CRLUnneeded, "refused"), ""},
+		"holidays ended":    {deadline("holidays", -30, true), "warning holidays " + WhoOperator},
+		"no metrics":        {metrics(""), ""},
+		"disk filling": {
+			metrics("hutong_disk_free_bytes 1e10\nhutong_disk_size_bytes 1e11"),
+			"warning disk-space " + WhoAdministrator,
+		},
+		"disk full": {
+			metrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"),
+			"problem disk-space " + WhoAdministrator,
+		},
+		"no database": {metrics("hutong_use_records_database 0"), "routine records-no-database " + WhoOperator},
+		"database fails": {
+			metrics("hutong_use_records_database 1\nhutong_use_records_database_failing_seconds 9"),
+			"warning records-database " + WhoAdministrator,
+		},
+		"open files": {
+			metrics("process_open_fds 900\nprocess_max_fds 1024"),
+			"warning open-files " + WhoAdministrator,
+		},
+		"recent backup": {metrics("hutong_backup_due_timestamp_seconds 1.9e9"), ""},
+		"clock":         {checks("[+] leader ok\n[-] clock: behind\n"), "problem clock " + WhoAdministrator},
+		"old build": {
+			checks("[-] national-list: " + fmt.Sprintf(operate.UnsupportedFormatFailure, 2, 2)),
+			"problem national-list " + WhoOperator,
+		},
+		"unknown check": {checks("[-] new: failed"), "problem new " + WhoOperator},
+		"no reason":     {checks("Bad Gateway"), "problem ready " + WhoOperator},
+	} {
+		var r report
+		c.examine(&r)
+		var got []string
+		for _, task := range r.tasks {
+			got = append(got, fmt.Sprintf("%s %s %s", task.Level, task.Check, task.Who))
+		}
+
+		if strings.Join(got, "\n") != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestWarningsHaveDistinctPrefixes(t *testing.T) {
+	for format := range adviceByWarning {
+		for other := range adviceByWarning {
+			if other != format && matchesFormat(other, format) {
+				t.Errorf("matchesFormat(%q, %q) = true, want false", other, format)
+			}
+		}
+	}
+}
+
+func TestDifferingAnchorsAreAWarning(t *testing.T) {
+	var r report
+	r.checkProvince(&api.ProvinceState{
+		Province:         "440000",
+		Status:           "admitted",
+		Freshness:        "fresh",
+		DifferingAnchors: []string{"police", "welfare"},
+		DifferingCount:   2,
+	})
+	if len(r.tasks) != 1 {
+		t.Fatalf("tasks = %v, want one", r.tasks)
+	}
+
+	if got := r.tasks[0].Level; got != LevelWarning {
+		t.Errorf("level = %v, want a warning, so that the operator finishes the upgrade", got)
+	}
+
+	if got := fmt.Sprint(r.tasks[0]); !strings.Contains(got, "police, welfare") {
+		t.Errorf("task = %s, want it to name the anchors", got)
+	}
+}

@@ -1,0 +1,187 @@
+package tasks
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// A Node reports on the local node, in English. operate.Handler implements it.
+type Node interface {
+	State(context.Context) api.NodeState
+	ReadinessFailures() string
+}
+
+// Config holds the other features from which tasks are derived. All fields are required.
+type Config struct {
+	Node Node
+	CRLs func(context.Context) (api.CRLs, error)
+	// Refusals returns the counts of this node alone.
+	Refusals func() (api.Refusals, error)
+	// CountHeld returns api.HeldChanges.Count for an authority.
+	CountHeld func(c *route.Call, authority string) (int, error)
+}
+
+type service struct {
+	cfg       Config
+	host      *feature.Host
+	isRunning atomic.Bool
+
+	refusalsTurn       chan struct{} // whoever has filled it owns the following fields
+	refusals           api.Refusals
+	refusalsReadAt     time.Time
+	refusalsListNumber uint64 // a new trust list may resolve refusals
+}
+
+// Feature serves the tasks of the operator and of each authority, and the details behind them.
+func Feature(cfg Config) feature.Feature {
+	s := &service{cfg: cfg, refusalsTurn: make(chan struct{}, 1)}
+	return feature.Feature{
+		Open: func(host *feature.Host) error {
+			s.host = host
+			return nil
+		},
+		Routes: func(*route.Shared) []route.Route { return s.routes() },
+		Calls: []feature.CallHandler{
+			newCallHandler(s, callTasks, func(ctx context.Context) ([]Task, error) { return s.localTasks(ctx), nil }),
+			newCallHandler(s, callRefusals, func(context.Context) (api.Refusals, error) { return cfg.Refusals() }),
+		},
+		Run: func(ctx context.Context) error {
+			s.isRunning.Store(true)
+			<-ctx.Done()
+			return nil
+		},
+	}
+}
+
+func (s *service) routes() []route.Route {
+	return []route.Route{
+		{
+			Pattern:       "GET /v1/tasks",
+			Policy:        route.OperatorOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        s.handleTasks,
+			SummaryZH:     "本省的待办事项",
+			SummaryEN:     "The operator's tasks",
+			RequiredToken: "operator",
+			Response:      api.TaskList{},
+		},
+		{
+			Pattern:   "GET /v1/tasks/enrolment",
+			Policy:    route.Anyone,
+			Audit:     route.AuditLookup,
+			Class:     route.OtherEndpoint,
+			Handle:    s.handleEnrolmentTasks,
+			SummaryZH: "与证书续期和核验受阻有关的待办事项",
+			SummaryEN: "The tasks about expiring anchors and refused licences",
+			Response:  api.TaskList{},
+		},
+		{
+			Pattern:       "GET /v1/expiring-certificates",
+			Policy:        route.OperatorOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        s.handleExpiring,
+			SummaryZH:     "即将到期且未登记续期证书的信任锚",
+			SummaryEN:     "The expiring anchors that have no successor",
+			RequiredToken: "operator",
+			Response:      []api.ExpiringCertificate{},
+		},
+		{
+			Pattern:       "GET /v1/refusals",
+			Policy:        route.AuthorityOrOperator,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        s.handleRefusals,
+			SummaryZH:     "本省证照核验受阻的次数",
+			SummaryEN:     "How often the province's licences were turned away",
+			RequiredToken: "authority or operator",
+			Response:      api.Refusals{},
+		},
+		{
+			Pattern:       "GET /v1/authorities/{authority}",
+			Policy:        route.OperatorOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        s.handleAuthority,
+			SummaryZH:     "某签发机关的详情",
+			SummaryEN:     "Describe one of the province's authorities",
+			RequiredToken: "operator",
+			Response:      api.AuthorityDetail{},
+		},
+		{
+			Pattern:       "GET /v1/authority/tasks",
+			Policy:        route.AuthorityOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        s.handleOfficerTasks,
+			SummaryZH:     "本机关的待办事项",
+			SummaryEN:     "The calling authority's tasks",
+			RequiredToken: "authority",
+			Response:      api.TaskList{},
+		},
+	}
+}
+
+// localProvince returns the current view, and the local province in it, which may be empty.
+func (s *service) localProvince() (*registry.View, *registry.Province) {
+	view := s.host.Registry.View()
+	return view, cmp.Or(view.Provinces[view.LocalProvince], new(registry.Province))
+}
+
+// handleTasks collects its three parts concurrently, because each may wait for a node that hangs.
+func (s *service) handleTasks(c *route.Call) error {
+	ctx := c.R.Context()
+	var nodeTasks []Task
+	var crlReport report
+	var wg sync.WaitGroup
+	wg.Go(func() { nodeTasks = s.clusterTasks(ctx) })
+	wg.Go(func() { crlReport.checkCRLs(s.readCRLs(ctx, &crlReport)) })
+	enrolmentTasks := s.enrolmentTasks(ctx)
+	wg.Wait()
+
+	tasks := slices.Concat(nodeTasks, crlReport.tasks, enrolmentTasks)
+	return c.WritePrivateJSON(api.TaskList{Now: s.host.Now(), Tasks: toActions(tasks)})
+}
+
+// readCRLs returns the state of the CRLs. If that is unknown, it says so in r.
+func (s *service) readCRLs(ctx context.Context, r *report) api.CRLs {
+	crls, err := s.cfg.CRLs(ctx)
+	if err != nil {
+		r.tasks = append(r.tasks, Unknown("the state of the CRLs is unknown"))
+	}
+
+	return crls
+}
+
+func (s *service) handleEnrolmentTasks(c *route.Call) error {
+	return c.WriteJSON(api.TaskList{Now: s.host.Now(), Tasks: toActions(s.enrolmentTasks(c.R.Context()))})
+}
+
+func (s *service) enrolmentTasks(ctx context.Context) []Task {
+	_, province := s.localProvince()
+	now := s.host.Now()
+	var r report
+	r.checkExpiring(expiringCertificates(province.List, "", now), now)
+	r.checkRefusals(s.clusterRefusals(ctx))
+	return r.tasks
+}
+
+func (s *service) handleExpiring(c *route.Call) error {
+	_, province := s.localProvince()
+	return c.WritePrivateJSON(expiringCertificates(province.List, "", s.host.Now()))
+}
+
+// handleRefusals relies on the route's policy: only an operator has no authority.
+func (s *service) handleRefusals(c *route.Call) error {
+	return c.WritePrivateJSON(s.refusalsOf(c.R.Context(), c.Principal.Authority))
+}
