@@ -69,6 +69,16 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	search := originalJudgement.newSignerSearch(&originalCred)
 	search.assumeSignatureValid = true
 	signers, finding, detail := search.findSigners()
+	if candidates := search.unreadableCandidates; len(candidates) > 0 {
+		originalJudgement.issuedAt = max(original.IssuedAt, original.StampedAt)
+		unlisted := originalJudgement.newUnreadableJudgement(candidates[0])
+		if len(signers) == 0 {
+			unlisted.judgeUnreadableCandidates(candidates)
+		}
+
+		v.mergeProblems(unlisted.verdict.Reasons, "the original's signature: %s")
+		return
+	}
 
 	// Each filter sets the finding that is reported if it leaves no signer.
 	if len(signers) > 0 {

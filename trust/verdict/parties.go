@@ -71,6 +71,14 @@ func (j *judgement) partyKeyStatus(
 		}
 	}
 
+	for partyVerdict := range j.judgePartyUnderUnreadableAnchors(cert, role, signingCtx) {
+		if status, statusDetail := worstKeyStatus(partyVerdict); bestVerdict == nil || status < bestStatus {
+			bestStatus = status
+			detail = statusDetail
+			bestVerdict = partyVerdict
+		}
+	}
+
 	if bestVerdict != nil {
 		v.copyCRLNote(bestVerdict)
 	}

@@ -2,9 +2,11 @@ package verdict
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -62,6 +64,25 @@ func (j *judgement) findUnreadableTimestamper(issuer *signer) (_ unreadableAncho
 	return unreadableAnchor{}, false
 }
 
+// judgeWithUnreadableTimestamper replaces v, the verdict that ignores the timestamp. It keeps the
+// failures that the timestamp could not remove, because anybody can add one to a document.
+func (j *judgement) judgeWithUnreadableTimestamper(v *Verdict, signers []signer, anchor unreadableAnchor) *Verdict {
+	stamped := *j
+	stamped.issuedAt = j.cred.SealedDocument.UnverifiedTimestamp()
+	stamped.isTimestamped = true
+	stamped.isIssueTimeAssumed = false
+	stampedVerdicts := judgeUnderEachSigner(signers, stamped.judgeUnderSigner)
+
+	unlisted := &unlistedJudgement{judgement: j, verdict: j.verdictWithoutSigner(AnchorUnreadable, anchor.detail())}
+	unlisted.judgeContent() // replaces StepFormat, which ignores the timestamp in stampedVerdicts too
+	unlisted.copyFindings(v, func(r Reason) bool {
+		lacksFinding := func(other *Verdict) bool { return !other.HasFinding(r.Finding) }
+		return r.Outcome == Failed && r.Step != StepFormat && !slices.ContainsFunc(stampedVerdicts, lacksFinding)
+	})
+
+	return unlisted.verdict.conclude()
+}
+
 // judgeUnderUnreadableAnchors returns the verdict on a credential that an unreadable anchor may have
 // issued. The credential is indeterminate, unless there is evidence against it that holds under any
 // of its possible anchors.
@@ -86,15 +107,61 @@ func (j *judgement) judgeUnderUnreadableAnchors(search *signerSearch, readableSi
 
 	// The signature cannot be verified. But if the credential names its key, then it is either from
 	// one of these anchors or forged.
+	if len(readableSigners) == 0 && search.namesSigningKey() {
+		unlisted.judgeUnreadableCandidates(candidates)
+	}
+
+	return unlisted.verdict.conclude()
+}
+
+// judgeUnreadableCandidates reports the withdrawals and thefts of the signer's possible anchors,
+// unless one of them could issue the credential.
+func (j *unlistedJudgement) judgeUnreadableCandidates(candidates []unreadableAnchor) {
 	couldIssue := func(a unreadableAnchor) bool {
 		status, _, _ := a.StatusAt(j.issuedAt)
 		return status != list.Withdrawn && a.CompromisedSince.IsZero()
 	}
-	if len(readableSigners) == 0 && search.namesSigningKey() && !slices.ContainsFunc(candidates, couldIssue) {
-		for _, anchor := range candidates {
-			unlisted.judgeUnusedAnchor(anchor.province, anchor.Anchor)
-		}
+	if slices.ContainsFunc(candidates, couldIssue) {
+		return
 	}
 
-	return unlisted.verdict.conclude()
+	for _, anchor := range candidates {
+		j.judgeUnusedAnchor(anchor.province, anchor.Anchor)
+	}
+}
+
+// newUnreadableJudgement starts the judgement of a key other than the issuer's. anchor may cover
+// that key, and belongs to the issuer's province.
+func (j *judgement) newUnreadableJudgement(anchor unreadableAnchor) *unlistedJudgement {
+	v := newVerdict(j.input)
+	v.report(AnchorUnreadable, anchor.detail())
+	origin := claimedOrigin{homeProvinces: []trust.Province{anchor.province}}
+	return &unlistedJudgement{judgement: j, claimedOrigin: origin, verdict: v}
+}
+
+// judgePartyUnderUnreadableAnchors yields the findings about a maker or a co-signer under each
+// unreadable anchor that may cover it. The caller must have tried coveringAnchors, which loads them.
+func (j *judgement) judgePartyUnderUnreadableAnchors(
+	cert *certs.Certificate,
+	role list.Role,
+	signingCtx signingContext,
+) iter.Seq[*Verdict] {
+	return func(yield func(*Verdict) bool) {
+		p := signingCtx.province
+		if !p.List.HasUnreadableAnchors() {
+			return
+		}
+
+		for anchor := range p.CoveringAnchors(cert, role).UnreadableAnchors() {
+			unlisted := j.newUnreadableJudgement(unreadableAnchor{anchor.Entry, p.Code})
+			if len(anchor.Entry.Subjects) == 0 { // otherwise it is a CA, which may not have issued cert
+				use := &keyUse{signingContext: signingCtx, anchor: anchor.Entry, grantRequiredAt: j.issuedAt}
+				unlisted.judgeUnlistedKeyUse(use, true)
+			}
+
+			if !yield(unlisted.verdict) {
+				return
+			}
+		}
+	}
 }

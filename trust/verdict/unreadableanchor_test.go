@@ -129,3 +129,55 @@ func TestUnreadableAnchor(t *testing.T) {
 		})
 	}
 }
+
+func assertResultWithUnreadableAnchor(t *testing.T, w *world, anchorID string, want verdict.Result) {
+	t.Helper()
+	w.makeAnchorUnreadable(anchorID)
+	v := verdict.Judge(w.view(), &w.log, w.c, w.q)
+	checkConsistent(t, v)
+	if v.Result != want {
+		t.Errorf("Judge() = %s with %v, want %s", v.Result, v.Reasons, want)
+	}
+}
+
+func TestUnreadableAnchorOfAnotherParty(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*list.Anchor)
+		want   verdict.Result
+	}{
+		"granted":           {func(*list.Anchor) {}, verdict.Indeterminate},
+		"withdrawn earlier": {func(a *list.Anchor) { withdraw(a, issued-day) }, verdict.Invalid},
+		"withdrawn later":   {func(a *list.Anchor) { withdraw(a, issued+day) }, verdict.Indeterminate},
+		"stolen":            {stolen, verdict.Invalid},
+	} {
+		for _, partyName := range []string{"maker", "co-signer", "original's signer"} {
+			t.Run(name+"/"+partyName, func(t *testing.T) {
+				w := newWorld(t)
+				partyAnchor := allParties[partyName].make(w)
+				test.change(partyAnchor)
+				assertResultWithUnreadableAnchor(t, w, partyAnchor.ID, test.want)
+			})
+		}
+	}
+}
+
+func TestUnreadableTimestamperHidesNoFailure(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*world)
+		want   verdict.Result
+	}{
+		"granted issuer":   {func(*world) {}, verdict.Indeterminate},
+		"stolen key":       {func(w *world) { stolen(w.police()) }, verdict.Invalid},
+		"withdrawn issuer": {func(w *world) { withdraw(w.police(), issued-day) }, verdict.Invalid},
+		"withdrawn between the timestamp and the stated time": {
+			func(w *world) { withdraw(w.police(), issued-10) }, verdict.Indeterminate,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			stampedAt(issued-20, plainStamp)(w)
+			test.change(w)
+			assertResultWithUnreadableAnchor(t, w, "stamper", test.want)
+		})
+	}
+}
