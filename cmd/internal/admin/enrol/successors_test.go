@@ -266,6 +266,14 @@ var doubtfulRenewals = []struct {
 		w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
 		w.changeStatus("second", list.Suspended)
 	}},
+	{"suspension that has ended", "granted only since", func(w *renewalWorld, next certs.Template) {
+		w.changeStatus("bureau", list.Suspended)
+		w.changeStatus("bureau", list.Granted)
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+	{"key of a listed seal maker", "already belongs to anchor maker", func(w *renewalWorld, next certs.Template) {
+		w.putSignedFile(w.recertify(w.maker, next))
+	}},
 	{"lost seal", "reported a seal as lost", func(w *renewalWorld, next certs.Template) {
 		w.reports.Authorities = []api.SignerReport{{Authority: bureauCode, Recorded: now()}}
 		w.putSignedFile(w.recertify(w.bureau, next))
@@ -410,4 +418,30 @@ func TestImportChecksRenewalsAgain(t *testing.T) {
 	w.changeStatus("bureau", list.Withdrawn)
 	_, _, err = w.load(rows)
 	assertContains(t, fmt.Sprint(err), "the anchor is withdrawn")
+}
+
+func TestRenewalDoesNotUndoPastSuspension(t *testing.T) {
+	w := newRenewalWorld(t, "")
+	w.listIssuer("same-platform", trusttest.AuthorityCode("310000", 2), w.bureau)
+	w.changeStatus("bureau", list.Suspended)
+	w.changeStatus("bureau", list.Granted)
+	grantedAgainAt := w.p.TrustList.Draft.AnchorsOf(bureauCode)[0].Since
+	w.putCertificate(w.recertify(w.bureau, w.nextTemplate()))
+
+	_, rows := w.discover()
+	assertEqual(t, "new anchors by default", len(w.importRows(rows)), 1)
+
+	rows[0].HasConsent = true
+	assertEqual(t, "start of the bureau's renewal", w.importRows(rows)[0].Since, grantedAgainAt)
+}
+
+func TestRenewalOverPastSuspensionIsNotRoutine(t *testing.T) {
+	w := newRenewalWorld(t, "")
+	w.changeStatus("bureau", list.Suspended)
+	w.changeStatus("bureau", list.Granted)
+	oldList := must(w.p.TrustList.DraftList(now()))
+
+	next := w.recertify(w.bureau, w.nextTemplate())
+	must(w.p.TrustList.RenewAnchor("bureau", next.Certificate.Raw, false, now()))
+	assertContains(t, w.summarizeChangesSince(oldList)[0], "An additional certificate")
 }

@@ -188,9 +188,16 @@ func (x *SignerIndex) FindRenewal(s *ListedSigner, cert *certs.Certificate) *Lis
 
 // CanRenewWithOthers reports whether one decision about all the signers that share the certificate
 // of s extends to s. It does not if the authority has a suspended or withdrawn anchor, or a newer
-// certificate other than cert.
+// certificate other than cert, or if s was granted after cert started.
 func (x *SignerIndex) CanRenewWithOthers(s *ListedSigner, cert *certs.Certificate) bool {
-	return x.inactiveByAuthority[s.Authority] == nil && x.FindNewer(s, cert) == nil
+	return x.inactiveByAuthority[s.Authority] == nil && x.FindNewer(s, cert) == nil && !s.IsGrantedAfterStartOf(cert)
+}
+
+// IsGrantedAfterStartOf reports whether the current grant of s starts later than both its own
+// certificate and cert, as it does after a recent suspension. A renewal that is granted from the start
+// of cert would then accept licences that s does not.
+func (s *ListedSigner) IsGrantedAfterStartOf(cert *certs.Certificate) bool {
+	return s.Status == list.Granted && s.Since > max(s.Certificate.NotBefore, cert.NotBefore)
 }
 
 // FindNewer returns a granted signer with the subject name, authority and roles of s, and with a newer

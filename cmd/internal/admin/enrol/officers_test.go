@@ -1,0 +1,21 @@
+//go:build integration
+
+package enrol_test
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
+	"github.com/hutong-project/hutong/node/security/access"
+)
+
+func TestPaddedNameGetsNoSecondAccount(t *testing.T) {
+	w := newRenewalWorld(t, "")
+	principals := []access.Principal{{Name: "张伟", Authority: bureauCode}}
+	if err := w.p.CreateProfiles(t.TempDir(), principals, func(int) {}); err != nil {
+		t.Fatal(err)
+	}
+
+	officers := must(enrol.ReadOfficers(w.p, []byte("姓名,机构代码\n张\u3000伟,"+bureauCode+"\n")))
+	assertEqual(t, "HasAccess", officers[0].HasAccess, true)
+}
