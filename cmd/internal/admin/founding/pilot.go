@@ -257,11 +257,7 @@ func (p *Pilot) enrol(rows []*enrol.Row) error {
 		officers = append(officers, access.Principal{Name: code + PilotOfficerSuffix, Authority: code})
 	}
 
-	writeProfile := func(officer access.Principal, token string) error {
-		return p.province.WriteProfile(filepath.Join(dir, officer.Name+".profile"), officer.Name, token)
-	}
-
-	if err := access.AddPrincipals(p.province.AccessFilePath(), officers, writeProfile); err != nil {
+	if err := p.province.CreateProfiles(dir, officers, func(int) {}); err != nil {
 		return err
 	}
 

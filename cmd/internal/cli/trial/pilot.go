@@ -318,13 +318,14 @@ func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
 	}
 
 	authorities.Print(w)
-	if slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return !a.Manual }) {
+	needsConnector := slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return !a.Manual })
+	if needsConnector {
 		cli.PrintIndented(w, 0, "No licence of an authority that needs a connector is valid until its database is connected; see docs/pilot.md.")
 	}
 
 	for _, a := range out.Authorities {
 		if a.Positive {
-			cli.PrintIndented(w, 0, "%s has positive coverage: after about a day, a licence that is not in its database is indeterminate. For the costs and how to turn it off, see docs/issue/database.md.",
+			cli.PrintIndented(w, 0, "%s has positive coverage: a licence that is not in its database is indeterminate. For the costs and how to turn it off, see docs/issue/database.md.",
 				a.Name)
 		}
 	}
@@ -346,7 +347,10 @@ func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
 	people.AddRow("", filepath.Join(founding.PilotProfileDir, founding.PilotClerkProfile))
 	people.AddField("  officer", out.Console+"issue.html")
 	people.AddRow("", filepath.Join(founding.PilotProfileDir, "CODE"+founding.PilotOfficerSuffix+".profile"))
-	people.AddField("  connector", filepath.Join(founding.PilotProfileDir, "CODE.profile"))
+	if needsConnector {
+		people.AddField("  connector", filepath.Join(founding.PilotProfileDir, "CODE.profile"))
+	}
+
 	people.AddField("  operator", out.Console+"operate.html")
 	people.AddRow("", profile.FileName)
 	people.Print(w)
