@@ -205,6 +205,21 @@ func TestSuccessorsInheritAllTerms(t *testing.T) {
 	assertContains(t, w.summarizeChangesSince(oldList)[0], "An additional certificate")
 }
 
+func TestListedCertificateLeftInFolderCreatesNoToken(t *testing.T) {
+	w := newRenewalWorld(t, "")
+	w.putSignedFile(w.bureau)
+	listNewTokens := func() []string {
+		_, rows := w.discover()
+		_, plan, err := w.load(rows)
+		return must(w.p.AuthoritiesWithoutToken(must(plan, err)))
+	}
+
+	assertEqual(t, "new tokens after an interrupted import", listNewTokens(), []string{bureauCode})
+
+	must(w.p.TrustList.Sign(w.p.ListKeyFile(0), protector, now(), 30))
+	assertEqual(t, "new tokens once the list is signed", listNewTokens(), nil)
+}
+
 // doubtfulRenewals each put something other than a routine renewal into the folder. next describes a
 // routine renewal.
 var doubtfulRenewals = []struct {

@@ -18,6 +18,9 @@ import (
 // AuthoritiesWithoutToken returns the sorted codes of the imported authorities that can report
 // statuses and have no entry for a program in access.yaml. An officer's entry does not count,
 // unless it has the name that CreateAuthorityProfiles would use.
+//
+// A token may be absent on purpose, so renewals are ignored. So are anchors that were already in the
+// draft, unless their authority is in no signed list yet: its import may have been interrupted.
 func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []string, err error) {
 	principals, err := access.ListPrincipals(p.AccessFilePath())
 	if err != nil {
@@ -31,8 +34,15 @@ func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []stri
 		}
 	}
 
+	isInSignedList := map[string]bool{}
+	if signedList := p.TrustList.NewestSignedList(); signedList != nil {
+		for i := range signedList.Anchors {
+			isInSignedList[signedList.Anchors[i].Authority] = true
+		}
+	}
+
 	for _, r := range plan.Results {
-		if r.IsRenewal() { // a token may have been removed on purpose
+		if r.IsRenewal() || (!r.IsNew && isInSignedList[r.Anchor.Authority]) {
 			continue
 		}
 
