@@ -28,3 +28,19 @@ func TestMirrorGetsItsOwnAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestMirrorBehindOneWayGateIsRoutine(t *testing.T) {
+	levelByHealth := map[api.MirrorHealth]Level{api.MirrorNeverReported: LevelRoutine, api.MirrorSilent: LevelWarning}
+	for health, want := range levelByHealth {
+		var mirror api.AdmittedMirror
+		mirror.Health = health
+		var got []Level
+		for _, task := range ForNode(&NodeFacts{State: api.NodeState{Mirrors: []api.AdmittedMirror{mirror}}}, 0) {
+			got = append(got, task.Level)
+		}
+
+		if !slices.Equal(got, []Level{want}) {
+			t.Errorf("the tasks for a %s mirror have the levels %v, want %s", health, got, want)
+		}
+	}
+}

@@ -179,8 +179,13 @@ func (r *report) checkNodeState(state *api.NodeState, now trust.Time) {
 	for _, m := range state.Mirrors {
 		// This is only a warning, because this node is healthy and clients fail over to another
 		// address.
+		level := LevelWarning
+		if m.Health == api.MirrorNeverReported { // normal behind a one-way gate, so no alert fires either
+			level = LevelRoutine
+		}
+
 		if problem := m.ProblemDescription(); problem != "" {
-			r.addTask(LevelWarning, "mirror", problem, adviceCheckMirror)
+			r.addTask(level, "mirror", problem, adviceCheckMirror)
 		}
 	}
 
