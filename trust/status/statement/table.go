@@ -115,6 +115,11 @@ func HasFinalStatusInDoubt(history []statuslog.Entry) bool {
 // KeepsFiles reports whether a table must leave a licence's files linked to it, given the licence's
 // events in log order. Unlike MustKeepLinks, it also finds a revocation that another status hides.
 func KeepsFiles(history []statuslog.Entry) bool {
+	// Concurrent requests can make a history too long to read, and the unread events may include a revocation.
+	if statuslog.HistoryLength(history) > statuslog.MaxHistory {
+		return true
+	}
+
 	endsLicence := func(e statuslog.Entry) bool { return !e.Void && e.Status.IsFinal() && MustKeepLinks(e.Status) }
 	return MustKeepLinks(statuslog.Fold(history, math.MaxInt64).Status) ||
 		slices.ContainsFunc(statuslog.UncorrectedEntries(history, math.MaxInt64), endsLicence) ||

@@ -37,6 +37,7 @@ func TestIsCopyOfTable(t *testing.T) {
 	link.Licence = &licence
 	relink := link
 	relink.Licence = &otherLicence
+	overflow := statuslog.OverflowEntries("", statuslog.KindCredential, licence, statuslog.EventRef{}, nil)[0]
 
 	type log = []statuslog.Entry
 	for name, test := range map[string]struct {
@@ -59,6 +60,8 @@ func TestIsCopyOfTable(t *testing.T) {
 		"leaving a revoked licence":    {log{link, revoked}, relink, false},
 		"leaving a hidden revocation":  {log{link, superseded, revoked}, relink, false},
 		"leaving a void revocation":    {log{link, voided(revoked), other}, relink, false},
+		"leaving an unread history":    {log{link, overflow}, relink, false},
+		"unread, and then superseded":  {log{link, overflow, superseded}, relink, false},
 		"settling a void link":         {log{relink, voided(link), revoked}, relink, false},
 	} {
 		t.Run(name, func(t *testing.T) {
