@@ -1,8 +1,11 @@
 package connector
 
 import (
+	"encoding/json"
 	"testing"
+	"time"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -30,6 +33,34 @@ func TestUnchangedTableWritesNothingDuringHold(t *testing.T) {
 	n.assertStep("abc,revoked,,2020-01-02 defg,valid", "[held] [unconfirmed]")
 	if written := n.store.db.Metrics().WAL.BytesIn - bytesBefore; written != 0 {
 		t.Errorf("the pass wrote %d bytes to the database, want 0", written)
+	}
+}
+
+// isHeldAfterRollback reports whether release 1.0 would hold a change a month from now.
+func (n *nodeless) isHeldAfterRollback(change ChangeCounts) bool {
+	var budget ChangeBudget
+	trusttest.Must(0, json.Unmarshal(trusttest.Must(n.store.marshal()), &budget))
+	return !budget.spend(change, n.dailyLimits(n.store.Rows), trust.TimeOf(time.Now().AddDate(0, 1, 0)))
+}
+
+func TestRollbackKeepsHoldBelowDailyLimit(t *testing.T) {
+	n := newHeldRevocations(t)
+	n.assertStep("ab,valid,,2020-01-03 c,revoked defg,valid", "valid valid [dropped] [held] [unconfirmed]")
+	for _, change := range []ChangeCounts{{Adverse: 1}, {Lifted: 1}} {
+		if !n.isHeldAfterRollback(change) {
+			t.Errorf("release 1.0 would send %+v without a confirmation", change)
+		}
+	}
+
+	var restarted syncState
+	trusttest.Must(0, restarted.unmarshal(trusttest.Must(n.store.marshal())))
+	if restarted.Used != n.store.Used {
+		t.Errorf("used budgets after a restart = %v, want %v", restarted.Used, n.store.Used)
+	}
+
+	n.assertStep("abc,valid,,2020-01-03 defg,valid", "valid [dropped]")
+	if n.isHeldAfterRollback(ChangeCounts{Adverse: 1}) {
+		t.Error("release 1.0 would hold a single revocation after the hold has ended")
 	}
 }
 
