@@ -66,7 +66,9 @@ func TestDifferentFindingsAreReportedUntilTheNextEvaluation(t *testing.T) {
 			return c.leader().PublishTrustList(t.Context(), c.world.Provinces[own].NextList(nil).Raw)
 		},
 		"new grants": func(t *testing.T, c *cluster) error {
-			next := c.world.NextNational(func(l *national.List) { l.Provinces[0].Algorithms = []string{"SM2", "RS256"} })
+			next := c.world.NextNational(func(l *national.List) {
+				l.Provinces[0].Algorithms = []string{"SM2", "RS256"}
+			})
 			return c.leader().AcceptNationalLists(t.Context(), [][]byte{next.Raw})
 		},
 	}

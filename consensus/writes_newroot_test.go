@@ -86,7 +86,10 @@ type countingProposer struct {
 	verifyCount atomic.Int32
 }
 
-func (p *countingProposer) VerifyAndCommit(ctx context.Context, verify func(*ReadTx) (any, error)) (state.Reply, error) {
+func (p *countingProposer) VerifyAndCommit(
+	ctx context.Context,
+	verify func(*ReadTx) (any, error),
+) (state.Reply, error) {
 	return p.Proposer.VerifyAndCommit(ctx, func(tx *ReadTx) (any, error) {
 		p.verifyCount.Add(1)
 		return verify(tx)

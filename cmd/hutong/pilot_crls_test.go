@@ -109,7 +109,8 @@ func (p *pilotTest) assertProxyPasswordIsSecret() {
 		p.Errorf("the node has not logged the proxy's error:\n%s", log)
 	}
 
-	for _, secret := range []string{proxyPassword, base64.StdEncoding.EncodeToString([]byte("hutong:" + proxyPassword))} {
+	basicCredentials := base64.StdEncoding.EncodeToString([]byte("hutong:" + proxyPassword))
+	for _, secret := range []string{proxyPassword, basicCredentials} {
 		if strings.Contains(log, secret) {
 			p.Errorf("the node's log contains %s", secret)
 		}

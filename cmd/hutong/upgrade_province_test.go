@@ -109,7 +109,11 @@ func (u *upgrade) writeCRL(file string, stolen *certs.Certificate) {
 		Number:     big.NewInt(1),
 		ThisUpdate: now,
 		NextUpdate: now.Add(24 * time.Hour),
-		Entries:    []certs.RevokedEntry{{SerialDER: stolen.SerialDER, RevokedAt: now - 600, Reason: certs.KeyCompromise}},
+		Entries: []certs.RevokedEntry{{
+			SerialDER: stolen.SerialDER,
+			RevokedAt: now - 600,
+			Reason:    certs.KeyCompromise,
+		}},
 	}
 	u.write(file, string(trusttest.Must(certs.MakeCRL(template, u.readCertificate("shanghai/ca.pem"), caKey))))
 }

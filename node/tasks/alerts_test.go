@@ -75,7 +75,11 @@ func TestAlertRulesMatchTasks(t *testing.T) {
 
 func TestExpiringSealsAreNeverAFailure(t *testing.T) {
 	const now = 1_800_000_000
-	for kind, want := range map[string]Level{kindSeals: LevelRoutine, kindSealMaker: LevelProblem, kindCA: LevelProblem} {
+	for kind, want := range map[string]Level{
+		kindSeals:     LevelRoutine,
+		kindSealMaker: LevelProblem,
+		kindCA:        LevelProblem,
+	} {
 		var r report
 		r.checkExpiring([]api.ExpiringCertificate{{Kind: kind, Until: now}, {Kind: kind, Until: now + 1}}, now)
 		if len(r.tasks) != 1 {

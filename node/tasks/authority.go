@@ -37,7 +37,8 @@ func (s *service) checkSources(r *report, c *route.Call, view *registry.View, au
 	if err != nil {
 		r.tasks = append(r.tasks, Unknown("cannot determine whether changes are waiting for confirmation"))
 	} else if heldCount > 0 {
-		r.addTask(LevelProblem, "held", fmt.Sprintf("licences and files waiting for confirmation: %d", heldCount), advice{
+		symptom := fmt.Sprintf("licences and files waiting for confirmation: %d", heldCount)
+		r.addTask(LevelProblem, "held", symptom, advice{
 			WhoAuthority,
 			"Unusually many rows of the table have changed, so these are indeterminate. Ask the engineer to read the connector's report, and then to repair the table or run `hutong issuer confirm`.",
 		})

@@ -66,7 +66,11 @@ func (s *simulation) revivalAttempts() (events []api.Event) {
 			api.Event{Kind: "file", Subject: file, Status: "valid"},
 		)
 		for position := range s.registry.nextBatchNumber() - 1 {
-			events = append(events, api.Event{Subject: licence, Status: "valid", Corrects: &api.Position{Position: position}})
+			events = append(events, api.Event{
+				Subject:  licence,
+				Status:   "valid",
+				Corrects: &api.Position{Position: position},
+			})
 		}
 	}
 

@@ -69,9 +69,11 @@ func TestEndOfHold(t *testing.T) {
 		losesState bool
 		rows, want string
 	}{
-		"confirmed":               {false, "confirm abc,revoked", "revoked revoked revoked"},
-		"repaired":                {false, "abc,valid,,2020-01-03", "valid valid valid [dropped]"},
-		"repaired in part":        {false, "ab,valid,,2020-01-03 c,revoked", "valid valid [dropped] [held] [unconfirmed]"},
+		"confirmed": {false, "confirm abc,revoked", "revoked revoked revoked"},
+		"repaired":  {false, "abc,valid,,2020-01-03", "valid valid valid [dropped]"},
+		"repaired in part": {
+			false, "ab,valid,,2020-01-03 c,revoked", "valid valid [dropped] [held] [unconfirmed]",
+		},
 		"edited after the code":   {false, "confirm ab,revoked c,cancelled", "revoked revoked [held] [unconfirmed]"},
 		"deleted":                 {false, "confirm ab,revoked", "other revoked revoked [dropped] [missing]"},
 		"restored":                {false, "abc,valid,,2020-01-01", "[dropped] [held] [unconfirmed]"},

@@ -41,7 +41,10 @@ type rowParser struct {
 // parse converts a source row. It fails only on a configuration error, which is likely to affect
 // every row. A problem with the row itself becomes the row's flaw. setKeyAndName must set the row's
 // key and name.
-func (p *rowParser) parse(sourceRow *source.Row, setKeyAndName func(*source.Row, *rules.Row) error) (r rules.Row, err error) {
+func (p *rowParser) parse(
+	sourceRow *source.Row,
+	setKeyAndName func(*source.Row, *rules.Row) error,
+) (r rules.Row, err error) {
 	fields := &sourceRow.Fields
 	r.Reason = fields[source.ColumnReason]
 	r.SourceStatus = cmp.Or(fields[source.ColumnSourceStatusCode], fields[source.ColumnStatus])

@@ -46,7 +46,8 @@ func TestRecordedFindings(t *testing.T) {
 			var nationalEntry national.Province
 			must(0, strictjson.Unmarshal(recorded.NationalEntry, &nationalEntry))
 			doc := must(list.Read(recorded.List))
-			findings := list.ComputeFindings(doc, &nationalEntry, []*certs.Certificate{must(certs.Parse(recorded.Root))})
+			roots := []*certs.Certificate{must(certs.Parse(recorded.Root))}
+			findings := list.ComputeFindings(doc, &nationalEntry, roots)
 
 			if !bytes.Equal(must(cbor.Marshal(doc.Summary())), recorded.Summary) {
 				t.Error("the list's summary has changed")

@@ -43,7 +43,11 @@ func TestOnUnlistedSigner(t *testing.T) {
 		return ofdtest.Document(fields...).Sign(t, ofdtest.SignOptions{Value: value}).Zip(t)
 	}
 
-	anchor := list.Anchor{Authority: "own", Roles: []list.Role{list.RoleIssuer}, Certificate: own.Signer.Certificate.Raw}
+	anchor := list.Anchor{
+		Authority:   "own",
+		Roles:       []list.Role{list.RoleIssuer},
+		Certificate: own.Signer.Certificate.Raw,
+	}
 	for name, test := range map[string]struct {
 		file []byte
 		want []*certs.Certificate

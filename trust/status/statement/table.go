@@ -103,7 +103,9 @@ func mayReviveLicence(e *statuslog.Event, historyOf HistoryFunc) (bool, error) {
 func HasFinalStatusInDoubt(history []statuslog.Entry) bool {
 	for i := range history {
 		entry := &history[i]
-		settles := func(e statuslog.Entry) bool { return !e.Void && e.Status == statuslog.StatusValid && e.Settles(entry) }
+		settles := func(e statuslog.Entry) bool {
+			return !e.Void && e.Status == statuslog.StatusValid && e.Settles(entry)
+		}
 		if entry.Void && entry.Status.IsFinal() && !slices.ContainsFunc(history, settles) {
 			return true
 		}

@@ -194,7 +194,8 @@ func TestSuccessorsInheritAllTerms(t *testing.T) {
 	want.CRLs = []string{"http://crl.example/2.crl"}
 	assertEqual(t, "the bureau's successor", added[0], want)
 	assertEqual(t, "the roles of the seal maker's successor", added[1].Roles, []list.Role{list.RoleSealMaker})
-	assertEqual(t, "summary", w.summarizeChangesSince(oldList), []string{"Renewals on unchanged terms: 2 (1 with a new key)"})
+	assertEqual(t, "summary", w.summarizeChangesSince(oldList),
+		[]string{"Renewals on unchanged terms: 2 (1 with a new key)"})
 	assertEqual(t, "new anchors of a second import", len(w.importRows(rows)), 0)
 
 	_, rows = w.discover()
@@ -415,7 +416,8 @@ func TestPlatformIsRenewedWithOneDecision(t *testing.T) {
 		got = append(got, fmt.Sprint(a.Name, " ", a.StatusCoverage.Interval, a.CRLs))
 	}
 
-	assertEqual(t, "new anchors", got, []string{"Name of bureau 0 [http://crl.example/2.crl]", "Name of closed-network 3600 []"})
+	assertEqual(t, "new anchors", got,
+		[]string{"Name of bureau 0 [http://crl.example/2.crl]", "Name of closed-network 3600 []"})
 	assertEqual(t, "new anchors of a second import", len(w.importRows(rows)), 0)
 }
 

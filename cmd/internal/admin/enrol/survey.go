@@ -63,7 +63,7 @@ type signerStats struct {
 	firstSignedAt, lastSignedAt trust.Time
 	types, formats              map[string]bool
 	seals                       map[trust.Subject]bool // for an issuer: the seals that it used
-	madeSealAfterExpiry         bool                   // for a seal maker: it made a seal after its certificate had expired
+	madeSealAfterExpiry         bool                   // a seal maker used its expired certificate
 	sealUsers                   map[signerID]bool      // for a seal maker: the signers whose signatures cover its seals
 }
 
@@ -103,7 +103,9 @@ func SurveyFiles(ctx context.Context, paths []string, progress func(done, total 
 	}
 
 	knownCerts := slices.Clone(survey.certificates)
-	survey.bareCertificates = slices.DeleteFunc(slices.Clone(knownCerts), func(c *certs.Certificate) bool { return c.IsCA })
+	survey.bareCertificates = slices.DeleteFunc(slices.Clone(knownCerts), func(c *certs.Certificate) bool {
+		return c.IsCA
+	})
 
 	pathCh := make(chan string)
 	var workers sync.WaitGroup

@@ -45,7 +45,11 @@ func (l *TrustList) RenameAuthority(authority, name string, now trust.Time) ([]s
 // ChangeAuthorityStatus sets the status of all the issuing anchors of an authority, and returns the
 // ids of those that changed. It fails if none did. A withdrawn anchor stays withdrawn, because its
 // key may have been lost.
-func (l *TrustList) ChangeAuthorityStatus(authority string, change AnchorStatusChange, now trust.Time) ([]string, error) {
+func (l *TrustList) ChangeAuthorityStatus(
+	authority string,
+	change AnchorStatusChange,
+	now trust.Time,
+) ([]string, error) {
 	if !change.CompromisedSince.IsZero() {
 		return nil, errors.New("--compromised-since applies to one key; specify the id of its anchor")
 	}

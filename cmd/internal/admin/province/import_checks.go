@@ -90,7 +90,8 @@ func indexDraft(d *Draft) *draftIndex {
 // A heartbeat interval would make all the licences of an authority without a connector indeterminate.
 func (x *draftIndex) keepAuthorityTerms(result *ImportResult) {
 	spec := &result.spec
-	isCoveredIssuer := slices.Contains(rolesOrIssuer(spec.Roles), list.RoleIssuer) && spec.StatusCoverage == list.CoverageLog
+	isCoveredIssuer := slices.Contains(rolesOrIssuer(spec.Roles), list.RoleIssuer) &&
+		spec.StatusCoverage == list.CoverageLog
 	if !spec.HasProposedTerms || !isCoveredIssuer {
 		return
 	}

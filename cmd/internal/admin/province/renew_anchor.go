@@ -139,7 +139,8 @@ func (x *SignerIndex) resolveSharedRenewal(row AnchorSpec, fingerprint string, n
 	var specs []AnchorSpec
 	usedIDs := map[string]bool{}
 	for _, old := range x.byDigest[digest] {
-		if !slices.Equal(rolesOrIssuer(old.Roles), rolesOrIssuer(row.Roles)) || !x.CanRenewWithOthers(old, row.Certificate) {
+		if !slices.Equal(rolesOrIssuer(old.Roles), rolesOrIssuer(row.Roles)) ||
+			!x.CanRenewWithOthers(old, row.Certificate) {
 			continue
 		}
 

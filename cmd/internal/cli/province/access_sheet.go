@@ -56,12 +56,17 @@ func addOfficers(c *cobra.Command, p *province.Province, sheetPath, profileDir s
 		switch {
 		case officer.Err != nil:
 			badRowCount++
-			cli.Stderr(c).Printf("row %d %.40q: %s\n", officer.Number, officer.Name, phrase.Message(officer.Err.Error()))
+			cli.Stderr(c).Printf("row %d %.40q: %s\n",
+				officer.Number, officer.Name, phrase.Message(officer.Err.Error()))
 		case officer.HasAccess:
 			out.Unchanged++
 		default:
 			principals = append(principals, access.Principal{Name: officer.Account, Authority: officer.Authority})
-			out.Added = append(out.Added, accessAddOutput{Name: officer.Account, Authority: officer.Authority, Profile: path})
+			out.Added = append(out.Added, accessAddOutput{
+				Name:      officer.Account,
+				Authority: officer.Authority,
+				Profile:   path,
+			})
 		}
 	}
 

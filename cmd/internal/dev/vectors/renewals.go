@@ -56,9 +56,13 @@ func unlistedRenewals() []definition {
 				s.markTypeComplete()
 			})),
 		refused("V5-renewal-too-late", "The renewal starts a second after the time of issue.",
-			wantInvalid(improper, func(s *scenario) { s.carryRenewal(s.Root, certs.Template{NotBefore: timeOfIssue + 1}) })),
+			wantInvalid(improper, func(s *scenario) {
+				s.carryRenewal(s.Root, certs.Template{NotBefore: timeOfIssue + 1})
+			})),
 		refused("V5-renewal-no-path", "The renewal's CA is neither listed nor carried.",
-			wantInvalid(improper, func(s *scenario) { s.carryRenewal(s.Root.NewSubordinate("other CA"), certs.Template{}) })),
+			wantInvalid(improper, func(s *scenario) {
+				s.carryRenewal(s.Root.NewSubordinate("other CA"), certs.Template{})
+			})),
 		refused("V5-renewal-ca-expired", "The renewal's CA has expired.",
 			wantInvalid(improper, func(s *scenario) { renewUnderExpiredCA(s) })),
 		refused("V5-renewal-ca-recertified", "One of the two certificates of the renewal's CA has expired.",
@@ -66,10 +70,13 @@ func unlistedRenewals() []definition {
 		refused("V5-renewal-old-ca-expired", "The listed certificate's CA has expired, and the renewal has another CA.",
 			wantUnknown(incomplete, func(s *scenario) {
 				renew(s)
-				s.recertify(s.addIntermediate(certs.Template{NotAfter: timeOfIssue - 1}), certs.Template{NotAfter: start})
+				expiredCA := s.addIntermediate(certs.Template{NotAfter: timeOfIssue - 1})
+				s.recertify(expiredCA, certs.Template{NotAfter: start})
 			})),
 		refused("V5-renewal-revoked", "A CRL revokes the renewal from the time of issue.",
-			wantInvalid(improper, func(s *scenario) { s.logFromCRLs(certificateEvent(renew(s), statusRevoked, timeOfIssue)) })),
+			wantInvalid(improper, func(s *scenario) {
+				s.logFromCRLs(certificateEvent(renew(s), statusRevoked, timeOfIssue))
+			})),
 		refused("V5-renewal-withdrawn", "The renewal has an anchor of its own, which is withdrawn.",
 			wantInvalid(improper, func(s *scenario) {
 				s.addAnchor("police-2", defaultAuthority, renew(s)).Status = list.Withdrawn

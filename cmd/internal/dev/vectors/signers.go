@@ -178,7 +178,8 @@ func coveredSigners() []definition {
 		refused("V3-rejected-lists-nobody", "An unlisted key claims an authority that has only a rejected anchor.",
 			wantUnknown("issuer-not-enrolled", func(s *scenario) {
 				s.useUnlistedIssuer()
-				s.addAnchor("rejected", unlistedAuthority, selfSignedCert(certs.Template{CommonName: "other"}, key("other")))
+				s.addAnchor("rejected", unlistedAuthority,
+					selfSignedCert(certs.Template{CommonName: "other"}, key("other")))
 			})),
 		refused("V3-ca-not-among-subjects", "A CA with empty subjects signs the code itself.",
 			wantUnknown("issuer-in-doubt", signedByCA())),

@@ -90,7 +90,8 @@ func (v *View) decideEvent(r *Row, h history, now trust.Time) (*statuslog.Event,
 
 	// see expiryLeadTime
 	replacesDate := isMarked && !logState.Expires.IsZero()
-	expiryIsDue := desiredRow.Status == statuslog.StatusValid && (replacesDate || isExpiryDue(desiredRow.ExpiresAt, now))
+	expiryIsDue := desiredRow.Status == statuslog.StatusValid &&
+		(replacesDate || isExpiryDue(desiredRow.ExpiresAt, now))
 
 	// As in supplementaryEvent, the row's expiry must not replace an earlier one that a person has
 	// stated.
