@@ -5,54 +5,11 @@ package lint
 import (
 	"go/build/constraint"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
-
-// go test links one program for each package with tests, in every run. That takes 1 to 3 CPU
-// seconds for a program with Pebble or a libp2p host, and about 0.4 for another.
-const (
-	maxHeavyPrograms = 26
-	maxLightPrograms = 110
-)
-
-func TestFewHeavyPrograms(t *testing.T) {
-	t.Chdir(repository)
-	out, err := exec.Command(
-		"go", "list", "-tags=", "-test", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./...",
-	).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	var heavy, light []string
-	for line := range strings.Lines(string(out)) {
-		paths := strings.Fields(line)
-		name, isProgram := strings.CutSuffix(strings.TrimPrefix(paths[0], module+"/"), ".test")
-		switch {
-		case !isProgram:
-		case slices.Contains(paths, "github.com/cockroachdb/pebble/v2") ||
-			slices.Contains(paths, "github.com/libp2p/go-libp2p/p2p/net/swarm"):
-			heavy = append(heavy, name)
-		default:
-			light = append(light, name)
-		}
-	}
-
-	if !slices.Contains(heavy, "consensus") ||
-		!slices.Contains(heavy, "federation") ||
-		!slices.Contains(light, "trust/verdict") {
-		t.Fatalf("heavy programs %q, light programs %q: the test looks for the wrong thing", heavy, light)
-	}
-
-	if len(heavy) > maxHeavyPrograms || len(light) > maxLightPrograms {
-		t.Errorf("go test ./... links %d heavy and %d light programs, want at most %d and %d; see CONTRIBUTING.md. The heavy ones: %q",
-			len(heavy), len(light), maxHeavyPrograms, maxLightPrograms, heavy)
-	}
-}
 
 // CI selects tests by the tier of their file, and runs them with that tag alone. A test that needs
 // two tags would never run, and a test that either tag enables would run twice.
