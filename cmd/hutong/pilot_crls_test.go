@@ -31,6 +31,7 @@ type closedNetworkCA struct {
 	response    atomic.Pointer[[]byte] // what the proxy gets when it requests the CRL
 	signer      *pkitest.Party
 	licenceFile string // sealed by signer, and never revoked by its authority
+	identifier  string // of that licence
 }
 
 func (ca *closedNetworkCA) serve(response []byte) { ca.response.Store(&response) }
@@ -38,6 +39,7 @@ func (ca *closedNetworkCA) serve(response []byte) { ca.response.Store(&response)
 func (p *pilotTest) startClosedNetworkCA(pki *pkitest.PKI, licence pkitest.Licence) *closedNetworkCA {
 	p.put("clerk", "other-licence.ofd", pki.Seal(licence).Zip(p.T))
 	ca := &closedNetworkCA{pki: pki, signer: licence.Signer, licenceFile: p.path("clerk", "other-licence.ofd")}
+	ca.identifier = pki.Identifier(licence)
 	ca.serve(pki.CRL(0))
 
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -106,7 +106,9 @@ func newPilotTest(t *testing.T, query string) *pilotTest {
 	p.put("authority", "licences.sql", []byte(query))
 	p.must(p.database.Exec(t.Context(), fmt.Sprintf(
 		"CREATE TABLE licences (id int, zzbs text, zt text, jzrq text, gxsj timestamptz);"+
-			"INSERT INTO licences VALUES (1, '%s', '正常', '长期', now() - INTERVAL '30' DAY);", pki.Identifier(licence))))
+			"INSERT INTO licences VALUES (1, '%s', '正常', '长期', now() - INTERVAL '30' DAY);"+
+			"INSERT INTO licences VALUES (2, '%s', '正常', '长期', now() - INTERVAL '30' DAY);",
+		pki.Identifier(licence), p.ca.identifier)))
 	return p
 }
 

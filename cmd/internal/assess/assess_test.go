@@ -198,7 +198,7 @@ func TestOtherAlgorithmsAreDeclared(t *testing.T) {
 		`consensus/internal/members consensus/state consensus/storage/store consensus/transport federation/transport node/server node/security/apitls cmd/internal/assess
 		cmd/internal/admin/bundle cmd/internal/admin/province node/security/clustertls node/security/connect
 		node/server/console node/tools/doctor node/server/httpapi node/security/keys/keyfile
-		node/security/access/openid consensus/state/audit
+		node/security/access/openid federation/files
 		node/issuing/crls node/security/outbound node/tools/connector/source node/query/upstream trust/crypto/certs
 		trust/crypto/digests trust/credential/sealcheck trust/crypto/sm2sig`,
 	)

@@ -112,6 +112,7 @@ func TestInitBesideTheProfile(t *testing.T) {
 
 	d.run("init --name other", cli.ExitCouldNotRun, "already contains the keys")
 	d.run("issue 11100000000013338W011 --claim 姓名=张三", cli.ExitOK, "HT1:")
+	d.responses = map[string]any{"/v1/refusals": api.Refusals{}}
 	d.run("show", cli.ExitOK, "The authority signs its own statuses")
 
 	d.listed.Authority = seals

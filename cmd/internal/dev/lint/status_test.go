@@ -17,7 +17,7 @@ var rawReaders = map[string][]string{
 	// doubts.go never finds a valid status
 	"consensus/state.Events": {"state/readtx.go", "state/doubts.go"},
 	// These scan a whole log. Their callers have checked it first.
-	"(*consensus/state.ReadTx).EachSubject": {"crlimport/holds.go"},
+	"(*consensus/state.ReadTx).EachSubject": {"crlimport/holds.go", "issuing/signer_reports.go"},
 	"consensus/state.EachSubject":           {"state/readtx.go"},
 }
 
