@@ -37,11 +37,21 @@ func TestMissingProtections(t *testing.T) {
 }
 
 func TestCommonFindingIsReportedOnce(t *testing.T) {
-	r := ExamineAll(
-		t.Context(),
-		[]Options{{ConfigFile: "absent.yaml"}, {ConfigFile: "absent.yaml"}, {ConfigFile: "other.yaml"}},
-	)
-	if len(r.Findings) != 2 || len(r.Findings[0].At) != 2 || len(r.Findings[1].At) != 1 {
+	// Nothing listens on these ports.
+	r := ExamineAll(t.Context(), []Options{
+		{ConfigFile: "absent.yaml", NodeAddress: "http://127.0.0.1:1"},
+		{ConfigFile: "absent.yaml", NodeAddress: "http://127.0.0.1:2"},
+		{ConfigFile: "other.yaml", NodeAddress: "http://127.0.0.1:3"},
+	})
+
+	var nodeCounts []int
+	for _, f := range r.Findings {
+		if f.Check == "configuration" {
+			nodeCounts = append(nodeCounts, len(f.At))
+		}
+	}
+
+	if !slices.Equal(nodeCounts, []int{2, 1}) {
 		t.Errorf("findings = %+v, want one of two nodes and one of the third", r.Findings)
 	}
 }
