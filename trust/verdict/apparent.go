@@ -18,7 +18,7 @@ type ApparentIssuer struct {
 // none, that is the only authority whose anchor has the signer's subject or name. The result is nil
 // if there is no such authority with a granted anchor, or if the credential is not intact.
 func (j *unlistedJudgement) findApparentIssuer() *ApparentIssuer {
-	if !j.verdict.MatchesOwnSignature() {
+	if !j.verdict.SignedPartMatchesSignature() {
 		return nil
 	}
 

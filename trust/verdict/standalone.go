@@ -23,6 +23,8 @@ import (
 //
 // Unlike Judge, it discloses on request what an unlisted signer has signed. A counter must not use
 // it, because a page that is shown there would be taken to come from a listed issuer.
+//
+// Most programs should call package sealedfile instead, which reduces the verdict to one outcome.
 func JudgeStandalone(cred *credential.Credential, readErr error, input Input) *Verdict {
 	if readErr != nil {
 		return judgeStandaloneReadError(readErr, input)
@@ -99,10 +101,11 @@ func judgeStandaloneReadError(err error, input Input) *Verdict {
 	return v.conclude()
 }
 
-// MatchesOwnSignature reports whether the signer is unlisted, and its signature verifies over the
-// content under the certificate that the credential carries, with an algorithm that is not weak.
-// That says nothing about who signed.
-// Bytes after the signed revision of a PDF are not considered: see ChangedAfterSealing.
-func (v *Verdict) MatchesOwnSignature() bool {
+// SignedPartMatchesSignature reports whether the signer is unlisted, and its signature verifies under
+// the certificate that the credential carries, with an algorithm that is not weak.
+//
+// The file may nevertheless be forged: the result is also true for a copied seal, and for a PDF whose
+// page was replaced in a later revision. To ask whether a file is intact, use package sealedfile.
+func (v *Verdict) SignedPartMatchesSignature() bool {
 	return v.Claimed != nil && v.Claimed.Signed && !v.isContentInDoubt()
 }

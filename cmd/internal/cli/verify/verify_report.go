@@ -151,7 +151,7 @@ func addClaimedIssuerRows(table *cli.Table, v *verdict.Verdict) {
 	}
 
 	switch {
-	case v.MatchesOwnSignature() && !v.HasCode(verdict.ChangedAfterSealing.Reason().Code):
+	case v.SignedPartMatchesSignature() && !v.HasCode(verdict.ChangedAfterSealing.Reason().Code):
 		table.AddField("  signature", phrase.New("intact under that certificate; the content is unchanged"))
 	case claim.Signed && v.Result != verdict.Invalid && v.HasFinding(verdict.AlgorithmWeak):
 		table.AddField("  signature", phrase.New("made under that certificate, but too weak to rule out a forgery"))

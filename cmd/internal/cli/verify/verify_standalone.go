@@ -10,11 +10,9 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/cli/verify/inspection"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
-	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/sealedfile"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
@@ -54,7 +52,7 @@ func (flags *verifyFlags) isStandalone() bool {
 }
 
 // loadRoots reads the certificates of --roots. It returns nil if the flag is absent.
-func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error) {
+func (flags *verifyFlags) loadRoots(c *cobra.Command) (*sealedfile.Roots, error) {
 	if !c.Flags().Changed("roots") {
 		return nil, nil
 	}
@@ -77,8 +75,8 @@ func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error)
 		certificates = append(certificates, fileCerts...)
 	}
 
-	roots, ok := inspection.NewRoots(certificates)
-	if !ok {
+	roots, err := sealedfile.NewRoots(certificates)
+	if err != nil {
 		return nil, fmt.Errorf("--roots: %q contains no root certificate; add the self-signed certificate of a CA that you trust",
 			flags.rootsPath)
 	}
@@ -89,23 +87,28 @@ func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error)
 // newStandaloneVerifier returns the verifyFunc to use when there is neither a node nor a mirror's
 // folder. roots may be nil. The returned function is safe for concurrent use. It keeps no record of
 // a disclosure, because no issuer is known that the record could name.
-func newStandaloneVerifier(roots *inspection.Roots) verifyFunc {
+func newStandaloneVerifier(roots *sealedfile.Roots) verifyFunc {
 	return func(ctx context.Context, req verdict.Request, page int) (*verificationResult, error) {
-		req.Disclose = req.Disclose || page > 0
-		workBudget := budget.New(verdict.MaxWork, ctx.Done())
-		parsedCredential, err := formats.ReadAs(req.Credential, req.As, workBudget)
-		v, report := inspection.Inspect(
-			parsedCredential,
-			err,
-			verdict.Input{Request: req, Now: cli.Now(), Budget: workBudget},
-			roots,
-		)
-
-		showing := &disclosure.Rendering{Verdict: v}
-		if page > 0 {
-			showing = disclosure.Show(v, page, 0)
+		result, err := sealedfile.Check(ctx, req.Credential, sealedfile.Options{
+			Roots:     roots,
+			Now:       cli.Now().Std(),
+			Extension: req.As,
+			Disclose:  req.Disclose || page > 0,
+		})
+		if err != nil {
+			return nil, err
 		}
 
-		return &verificationResult{Rendering: showing, inspection: report, isWithoutTrustLists: true}, nil
+		rendering := &disclosure.Rendering{Verdict: result.Verdict}
+		if page > 0 {
+			rendering = disclosure.Show(result.Verdict, page, 0)
+		}
+
+		return &verificationResult{
+			Rendering:           rendering,
+			inspection:          result.Report,
+			outcome:             result.Outcome,
+			isWithoutTrustLists: true,
+		}, nil
 	}
 }

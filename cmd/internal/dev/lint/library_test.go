@@ -16,9 +16,10 @@ const maxLibraryModules = 15
 func TestLibraryStaysSmall(t *testing.T) {
 	t.Chdir(repository)
 	for dir, beyondTrust := range map[string][]string{
-		"node/api":        {"node/api"},
-		"node/api/client": {"node/api", "node/api/client"},
-		"trust/verdict":   nil,
+		"node/api":         {"node/api"},
+		"node/api/client":  {"node/api", "node/api/client"},
+		"trust/sealedfile": nil,
+		"trust/verdict":    nil,
 	} {
 		const form = `{{if .Module}}{{.ImportPath}} {{.Module.Path}} {{join .Imports " "}}{{end}}`
 		out, err := exec.Command("go", "list", "-deps", "-f", form, "./"+dir).Output()

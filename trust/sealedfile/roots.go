@@ -1,4 +1,4 @@
-package inspection
+package sealedfile
 
 import (
 	"cmp"
@@ -17,9 +17,24 @@ type Roots struct {
 	roots, intermediates []*certs.Certificate
 }
 
-// NewRoots trusts the self-signed certificates, and uses the others only as intermediates. ok is
-// false if none is self-signed.
-func NewRoots(certificates []*certs.Certificate) (_ *Roots, ok bool) {
+// ErrNoRoot is returned when none of the certificates for [Roots] is self-signed.
+var ErrNoRoot = errors.New("none of the certificates is a self-signed root")
+
+// ParseRoots is like [NewRoots] for the content of a certificate file, such as a PEM bundle. It also
+// returns the errors of [certs.ParseFile].
+func ParseRoots(file []byte) (*Roots, error) {
+	certificates, err := certs.ParseFile(file)
+	if err != nil {
+		return new(Roots), err
+	}
+
+	return NewRoots(certificates)
+}
+
+// NewRoots trusts the self-signed certificates, and uses the others only as intermediates. It returns
+// [ErrNoRoot] if none is self-signed. With an error, the roots are not nil and confirm nobody, so
+// ignoring the error does not switch the check off.
+func NewRoots(certificates []*certs.Certificate) (*Roots, error) {
 	r := new(Roots)
 	for _, c := range certificates {
 		if isSelfSigned(c) {
@@ -29,7 +44,11 @@ func NewRoots(certificates []*certs.Certificate) (_ *Roots, ok bool) {
 		}
 	}
 
-	return r, len(r.roots) > 0
+	if len(r.roots) == 0 {
+		return r, ErrNoRoot
+	}
+
+	return r, nil
 }
 
 // isSelfSigned also accepts an algorithm that cannot be checked. Old roots signed themselves with

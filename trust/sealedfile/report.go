@@ -1,43 +1,38 @@
-// Package inspection tells somebody who has a sealed file, but no node, what the file shows by
-// itself: whether it is intact, who signed it, and whether its own seal and dates rule it out.
-//
-// The checks are those of verdict.JudgeStandalone. This package summarises their results, and can
-// check the signer's certificate against roots that the user trusts. It does not use the network
-// and knows nothing about revocations, so an intact file is not necessarily valid.
-package inspection
+package sealedfile
 
 import (
 	"cmp"
 	"slices"
+	"unicode"
 
-	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Integrity says whether the content of a file is what its first signer signed.
+// Integrity says whether the content of a file is what its first signer signed. It ignores the
+// seal, the dates and the roots, so decide by the [Outcome] instead.
 type Integrity string
 
 // The values of Integrity.
 const (
-	// Intact means that the first signer's signature verifies and covers the whole content.
-	Intact Integrity = "intact"
-	// SignedAgain means that the first signature matches, and that a later signature with a
+	// ContentUnchanged means that the first signer's signature verifies and covers the whole content.
+	ContentUnchanged Integrity = "intact"
+	// ContentSignedAgain means that the first signature matches, and that a later signature with a
 	// different key covers the whole content. The later signer may have changed the content.
-	SignedAgain Integrity = "signed-again"
-	// Weak means that the first signer's signature matches the whole content, but is too weak to
-	// rule out a forgery. SignedAgain takes precedence.
-	Weak Integrity = "weak"
-	// Altered means that the file contradicts its signature.
-	Altered Integrity = "altered"
-	// Unconfirmed means that the signature could not be checked, or does not cover everything.
-	Unconfirmed Integrity = "unconfirmed"
+	ContentSignedAgain Integrity = "signed-again"
+	// ContentWeaklySigned means that the first signer's signature matches the whole content, but is too weak to
+	// rule out a forgery. ContentSignedAgain takes precedence.
+	ContentWeaklySigned Integrity = "weak"
+	// ContentAltered means that the file contradicts its signature.
+	ContentAltered Integrity = "altered"
+	// ContentUnconfirmed means that the signature could not be checked, or does not cover everything.
+	ContentUnconfirmed Integrity = "unconfirmed"
 )
 
-// A Report is the result of Inspect. The signers chose the names in it, which may be personal data.
-// Each name has at most 64 characters, all printable.
+// A Report holds the details behind an [Outcome]. The signers chose the names in it, which may be
+// personal data. Each name has at most 64 characters, all printable.
 type Report struct {
 	Integrity Integrity `json:"integrity"`
 	// Signer is the name in the first signer's certificate, or empty if no signature is readable.
@@ -45,36 +40,36 @@ type Report struct {
 	// SignedAt is the signing time that the signer states, or zero.
 	SignedAt trust.Time `json:"signedAt,omitzero"`
 	// LaterSigners names the signers whose keys differ from the first signer's, in order, if
-	// one of them covers the file. Integrity is then SignedAgain.
+	// one of them covers the file. Integrity is then ContentSignedAgain.
 	LaterSigners []string `json:"laterSigners,omitzero"`
 	// WeakSignature reports that the first signature matches, but is too weak to rule out a forgery.
-	// Integrity is then Weak or SignedAgain.
+	// Integrity is then ContentWeaklySigned or ContentSignedAgain.
 	WeakSignature bool `json:"weakSignature,omitzero"`
 
 	// Expired and NotYetValid compare the file's own dates with the present time. Both are false
-	// unless MatchesAllContent is true, because otherwise anybody may have written those dates.
+	// unless IsCoveredByAnySigner is true, because otherwise anybody may have written those dates.
 	Expired     bool `json:"expired,omitzero"`
 	NotYetValid bool `json:"notYetValid,omitzero"`
 
 	// CertificateNotInForce reports that SignedAt is outside the certificate's validity period.
 	CertificateNotInForce bool `json:"certificateNotInForce,omitzero"`
-	// Chain is present if roots were given and IsFullySigned is true. It concerns only the first
-	// signer.
+	// Chain is present if roots were given, IsCoveredByAnySigner is true and the signature is not
+	// weak. It concerns only the first signer.
 	Chain *Chain `json:"chain,omitzero"`
+
+	laterCerts []*certs.Certificate // of LaterSigners
 }
 
-// IsFullySigned reports whether the whole content is covered by signatures that verify.
-func (r *Report) IsFullySigned() bool { return r.MatchesAllContent() && !r.WeakSignature }
-
-// MatchesAllContent is like IsFullySigned, but includes weak signatures.
-func (r *Report) MatchesAllContent() bool {
-	return r.Integrity == Intact || r.Integrity == SignedAgain || r.Integrity == Weak
+// IsCoveredByAnySigner reports whether somebody's signature matches the whole content. That signature
+// may be weak, or come from someone who edited the file and signed it again.
+func (r *Report) IsCoveredByAnySigner() bool {
+	return r.Integrity == ContentUnchanged || r.Integrity == ContentSignedAgain || r.Integrity == ContentWeaklySigned
 }
 
-// Inspect returns the verdict of verdict.JudgeStandalone and a report. parsed and readErr are the
+// inspect returns the verdict of verdict.JudgeStandalone and a report. parsed and readErr are the
 // results of formats.ReadAs, and roots may be nil. The report is nil unless the input is a sealed
-// file with a readable signature. Inspect is safe for concurrent use.
-func Inspect(
+// file with a readable signature.
+func inspect(
 	parsed *credential.Credential,
 	readErr error,
 	input verdict.Input,
@@ -87,7 +82,7 @@ func Inspect(
 
 	signer := parsed.Signer
 	report := &Report{
-		Integrity: Unconfirmed,
+		Integrity: ContentUnconfirmed,
 		Signer:    certificateName(signer),
 		SignedAt:  v.Credential.Issued,
 		CertificateNotInForce: !parsed.IssuedAt.IsZero() &&
@@ -97,29 +92,30 @@ func Inspect(
 	isWeak := v.HasFinding(verdict.AlgorithmWeak)
 	switch {
 	case isAltered(v):
-		report.Integrity = Altered
+		report.Integrity = ContentAltered
 	case signatureMatches(v):
-		if names, lastCred := laterSigners(parsed, input, isWeak); len(names) > 0 {
-			report.Integrity = SignedAgain
-			report.LaterSigners = names
+		if laterCerts, lastCred := laterSigners(parsed, input, isWeak); len(laterCerts) > 0 {
+			report.Integrity = ContentSignedAgain
+			report.LaterSigners = distinctNames(laterCerts)
+			report.laterCerts = laterCerts
 
 			// JudgeStandalone reads only the dates that the first signer signed. The later signer may
 			// shorten that period, but not extend it.
 			narrowValidityPeriod(v.Credential, lastCred)
 		} else if coversAllContent(v) {
-			report.Integrity = Intact
+			report.Integrity = ContentUnchanged
 		}
 	}
 
-	if !report.MatchesAllContent() {
+	if !report.IsCoveredByAnySigner() {
 		return v, report
 	}
 
 	report.Expired = !v.Credential.Expires.IsZero() && input.Now > v.Credential.Expires
 	report.NotYetValid = input.Now < v.Credential.NotBefore
 	report.WeakSignature = isWeak
-	if isWeak && report.Integrity == Intact {
-		report.Integrity = Weak
+	if isWeak && report.Integrity == ContentUnchanged {
+		report.Integrity = ContentWeaklySigned
 	}
 
 	if !isWeak && roots != nil {
@@ -140,7 +136,7 @@ func narrowValidityPeriod(summary *verdict.Credential, c *credential.Credential)
 }
 
 // Problems returns the reasons of v that tell the user more than the report does. v must be the
-// verdict that Inspect returned with the report.
+// verdict of the same [Result].
 func (r *Report) Problems(v *verdict.Verdict) []verdict.Reason {
 	return slices.DeleteFunc(slices.Clone(v.Reasons), func(reason verdict.Reason) bool {
 		isAboutLaterSigner := isAboutCoverage(reason) || reason.Finding == verdict.LaterSignature
@@ -170,10 +166,10 @@ func signatureMatches(v *verdict.Verdict) bool {
 		return isAboutCoverage(reason) || reason.Finding == verdict.AlgorithmWeak
 	})
 
-	return !isAltered(v) && !v.HasFinding(verdict.SignatureNotChecked) && relevant.MatchesOwnSignature()
+	return !isAltered(v) && !v.HasFinding(verdict.SignatureNotChecked) && relevant.SignedPartMatchesSignature()
 }
 
-// laterSigners returns the names of those who signed after the first signer's last signature,
+// laterSigners returns the certificates of those who signed after the first signer's last signature,
 // provided that one of their signatures covers the whole file. Anybody can put a name into a file,
 // so the name in a signature that does not verify is ignored. So is a weak signature, unless
 // allowWeak is set. lastCred is the credential under the signature that covers the file.
@@ -181,7 +177,7 @@ func laterSigners(
 	firstCred *credential.Credential,
 	input verdict.Input,
 	allowWeak bool,
-) (names []string, lastCred *credential.Credential) {
+) (signers []*certs.Certificate, lastCred *credential.Credential) {
 	isCovered := false
 	lastCred = firstCred.WithLastIssuerSignature(func(next *credential.Credential) bool {
 		singleSignature := *next
@@ -193,9 +189,9 @@ func laterSigners(
 
 		isCovered = coversAllContent(v)
 		if next.Signer.KeyID() == firstCred.Signer.KeyID() {
-			names = nil
-		} else if name := certificateName(next.Signer); !slices.Contains(names, name) {
-			names = append(names, name)
+			signers = nil
+		} else {
+			signers = append(signers, next.Signer)
 		}
 
 		return true
@@ -204,14 +200,30 @@ func laterSigners(
 		return nil, nil
 	}
 
-	return names, lastCred
+	return signers, lastCred
+}
+
+func distinctNames(certificates []*certs.Certificate) (names []string) {
+	for _, c := range certificates {
+		if name := certificateName(c); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+
+	return names
 }
 
 func certificateName(c *certs.Certificate) string { return printableName(c.DisplayName()) }
 
 func printableName(name string) string {
 	const maxRunes = 64
-	runes := []rune(i18n.Printable(name))
+	runes := []rune(name)
+	for i, r := range runes {
+		if !unicode.IsGraphic(r) {
+			runes[i] = unicode.ReplacementChar
+		}
+	}
+
 	if len(runes) > maxRunes {
 		return string(runes[:maxRunes-1]) + "…"
 	}

@@ -1,6 +1,6 @@
 //go:build integration
 
-package inspection
+package sealedfile
 
 import (
 	"slices"
@@ -17,15 +17,6 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func signedPDF(t *testing.T, signers ...ofdtest.Identity) []byte {
-	file := pdftest.Document()
-	for _, signer := range signers {
-		file = pdftest.Seal(t, file, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}})
-	}
-
-	return file.Data
-}
-
 func TestIntegrity(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	other := ofdtest.NewRootCA(t, "Other")
@@ -39,36 +30,37 @@ func TestIntegrity(t *testing.T) {
 		file []byte
 		want Integrity
 	}{
-		{"PDF", signedPDF(t, a.Signer), Intact},
-		{"signed twice with one key", signedPDF(t, a.Signer, a.Signer), Intact},
-		{"the first signer signs last", signedPDF(t, a.Signer, other, a.Signer), Intact},
-		{"signed again", signedPDF(t, a.Signer, other), SignedAgain},
-		{"forged later signature", signedPDF(t, a.Signer, impostor), Unconfirmed},
-		{"forged first signature", signedPDF(t, impostor, a.Signer), Altered},
-		{"bytes after the only signature", append(signedPDF(t, a.Signer), "more"...), Unconfirmed},
-		{"bytes after a later signature", append(signedPDF(t, a.Signer, other), "more"...), Unconfirmed},
-		{"altered PDF", pdftest.Alter(signedPDF(t, a.Signer, other)), Altered},
-		{"weak", signedPDF(t, weak), Weak},
+		{"PDF", newSignedPDF(t, a.Signer), ContentUnchanged},
+		{"signed twice with one key", newSignedPDF(t, a.Signer, a.Signer), ContentUnchanged},
+		{"the first signer signs last", newSignedPDF(t, a.Signer, other, a.Signer), ContentUnchanged},
+		{"signed again", newSignedPDF(t, a.Signer, other), ContentSignedAgain},
+		{"forged later signature", newSignedPDF(t, a.Signer, impostor), ContentUnconfirmed},
+		{"forged first signature", newSignedPDF(t, impostor, a.Signer), ContentAltered},
+		{"bytes after the only signature", append(newSignedPDF(t, a.Signer), "more"...), ContentUnconfirmed},
+		{"bytes after a later signature", append(newSignedPDF(t, a.Signer, other), "more"...), ContentUnconfirmed},
+		{"altered PDF", pdftest.Alter(newSignedPDF(t, a.Signer, other)), ContentAltered},
+		{"weak", newSignedPDF(t, weak), ContentWeaklySigned},
 		// Anybody can edit a file and sign the result, so it must not get the answer of the original.
-		{"weak and signed again", signedPDF(t, weak, other), SignedAgain},
-		{"weak and altered", pdftest.Alter(signedPDF(t, weak)), Altered},
-		{"bytes after a weak signature", append(signedPDF(t, weak), "more"...), Unconfirmed},
-		{"a weak later signature", signedPDF(t, a.Signer, weak), Unconfirmed},
-		{"OFD", licence.Zip(t), Intact},
-		{"altered OFD", licence.WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip(t), Altered},
-		{"unsigned page", extended.Zip(t), Unconfirmed},
-		{"page of a later signer", extended.Sign(t, byOther).Zip(t), SignedAgain},
+		{"weak and signed again", newSignedPDF(t, weak, other), ContentSignedAgain},
+		{"weak and altered", pdftest.Alter(newSignedPDF(t, weak)), ContentAltered},
+		{"bytes after a weak signature", append(newSignedPDF(t, weak), "more"...), ContentUnconfirmed},
+		{"a weak later signature", newSignedPDF(t, a.Signer, weak), ContentUnconfirmed},
+		{"OFD", licence.Zip(t), ContentUnchanged},
+		{"altered OFD", licence.WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip(t), ContentAltered},
+		{"unsigned page", extended.Zip(t), ContentUnconfirmed},
+		{"page of a later signer", extended.Sign(t, byOther).Zip(t), ContentSignedAgain},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			parsed, err := formats.Read(string(row.file), nil)
-			v, report := Inspect(parsed, err, verdict.Input{Now: ofdtest.Now}, nil)
+			v, report := inspect(parsed, err, verdict.Input{Now: ofdtest.Now}, nil)
 			namesOther := slices.Equal(report.LaterSigners, []string{"Other"})
-			if report.Integrity != row.want || namesOther != (row.want == SignedAgain) {
-				t.Errorf("Inspect = %+v, want %s", report, row.want)
+			if report.Integrity != row.want || namesOther != (row.want == ContentSignedAgain) {
+				t.Errorf("inspect = %+v, want %s", report, row.want)
 			}
 
 			isAlarm := func(r verdict.Reason) bool { return r.Outcome != verdict.Passed }
-			if problems := report.Problems(v); slices.ContainsFunc(problems, isAlarm) == report.IsFullySigned() {
+			isFullySigned := report.IsCoveredByAnySigner() && !report.WeakSignature
+			if problems := report.Problems(v); slices.ContainsFunc(problems, isAlarm) == isFullySigned {
 				t.Errorf("Problems = %v for a file that is %s", problems, report.Integrity)
 			}
 		})
@@ -94,9 +86,17 @@ func TestTaggedExpiryOfFileSignedAgain(t *testing.T) {
 				Sign(t, ofdtest.SignOptions{Value: second})
 
 			parsed, err := formats.Read(string(file.Zip(t)), nil)
-			v, report := Inspect(parsed, err, verdict.Input{Now: ofdtest.Now}, nil)
-			if report.Integrity != SignedAgain || report.Expired != row.wantExpired || v.Credential.Expires.IsZero() {
-				t.Errorf("Inspect = %+v with expiry date %v, want %s", report, v.Credential.Expires, row.expires)
+			v, report := inspect(parsed, err, verdict.Input{Now: ofdtest.Now}, nil)
+			if report.Integrity != ContentSignedAgain {
+				t.Errorf("Integrity = %s, want %s", report.Integrity, ContentSignedAgain)
+			}
+
+			if report.Expired != row.wantExpired {
+				t.Errorf("Expired = %t, want %t", report.Expired, row.wantExpired)
+			}
+
+			if v.Credential.Expires.IsZero() {
+				t.Errorf("the verdict has no expiry date, want %s", row.expires)
 			}
 		})
 	}
@@ -110,45 +110,45 @@ func TestTruncatedNameIsMarked(t *testing.T) {
 
 func TestChain(t *testing.T) {
 	root := ofdtest.NewRootCA(t, "Root")
-	issue := func(by ofdtest.Identity, name string, from, until trust.Time) ofdtest.Identity {
+	issueCertificate := func(by ofdtest.Identity, name string, from, until trust.Time) ofdtest.Identity {
 		return by.Issue(t, certs.Template{CommonName: name, IsCA: name == "CA", NotBefore: from, NotAfter: until})
 	}
 
-	ca := issue(root, "CA", ofdtest.NotBefore, ofdtest.NotAfter)
-	lateCA := issue(root, "CA", ofdtest.Now, ofdtest.NotAfter)
-	expiredCA := issue(root, "CA", ofdtest.NotBefore, ofdtest.NotBefore+1)
+	ca := issueCertificate(root, "CA", ofdtest.NotBefore, ofdtest.NotAfter)
+	lateCA := issueCertificate(root, "CA", ofdtest.Now, ofdtest.NotAfter)
+	expiredCA := issueCertificate(root, "CA", ofdtest.NotBefore, ofdtest.NotBefore+1)
 	namesake := ofdtest.NewRootCA(t, "Root")
-	below := func(by ofdtest.Identity) ofdtest.Identity {
-		return issue(by, "Signer", ofdtest.NotBefore, ofdtest.NotAfter)
+	newSignerUnder := func(by ofdtest.Identity) ofdtest.Identity {
+		return issueCertificate(by, "Signer", ofdtest.NotBefore, ofdtest.NotAfter)
 	}
 
-	type holders = []ofdtest.Identity
+	type identities = []ofdtest.Identity
 	for _, row := range []struct {
 		name           string
 		signer         ofdtest.Identity
-		given, carried holders
+		given, carried identities
 		want           bool
 	}{
-		{"given intermediate", below(ca), holders{ca, root}, nil, true},
-		{"carried intermediate", below(ca), holders{root}, holders{ca}, true},
-		{"missing intermediate", below(ca), holders{root}, nil, false},
-		{"an intermediate is not a root", below(ca), holders{ca, namesake}, nil, false},
-		{"a carried root confirms nothing", below(namesake), holders{root}, holders{namesake}, false},
-		{"a different root with the same name", below(namesake), holders{root}, nil, false},
-		{"self-signed signer", namesake, holders{root}, nil, false},
-		{"CA certified after signing", below(lateCA), holders{lateCA, root}, nil, true},
-		{"CA expired before signing", below(expiredCA), holders{expiredCA, root}, nil, false},
+		{"given intermediate", newSignerUnder(ca), identities{ca, root}, nil, true},
+		{"carried intermediate", newSignerUnder(ca), identities{root}, identities{ca}, true},
+		{"missing intermediate", newSignerUnder(ca), identities{root}, nil, false},
+		{"an intermediate is not a root", newSignerUnder(ca), identities{ca, namesake}, nil, false},
+		{"a carried root confirms nothing", newSignerUnder(namesake), identities{root}, identities{namesake}, false},
+		{"a different root with the same name", newSignerUnder(namesake), identities{root}, nil, false},
+		{"self-signed signer", namesake, identities{root}, nil, false},
+		{"CA certified after signing", newSignerUnder(lateCA), identities{lateCA, root}, nil, true},
+		{"CA expired before signing", newSignerUnder(expiredCA), identities{expiredCA, root}, nil, false},
 		{
 			"signer expired since",
-			issue(root, "Signer", ofdtest.NotBefore, ofdtest.SignedAt+1),
-			holders{root},
+			issueCertificate(root, "Signer", ofdtest.NotBefore, ofdtest.SignedAt+1),
+			identities{root},
 			nil,
 			true,
 		},
 		{
 			"signer certified after signing",
-			issue(root, "Signer", ofdtest.Now, ofdtest.NotAfter),
-			holders{root},
+			issueCertificate(root, "Signer", ofdtest.Now, ofdtest.NotAfter),
+			identities{root},
 			nil,
 			false,
 		},
@@ -159,13 +159,13 @@ func TestChain(t *testing.T) {
 				given = append(given, h.Certificate)
 			}
 
-			parsed := trusttest.Must(formats.Read(string(signedPDF(t, row.signer)), nil))
+			parsed := trusttest.Must(formats.Read(string(newSignedPDF(t, row.signer)), nil))
 			for _, h := range row.carried {
 				parsed.Chain = append(parsed.Chain, h.Certificate.Raw)
 			}
 
 			roots, _ := NewRoots(given)
-			v, report := Inspect(parsed, nil, verdict.Input{Now: ofdtest.Now}, roots)
+			v, report := inspect(parsed, nil, verdict.Input{Now: ofdtest.Now}, roots)
 			chain := report.Chain
 			if chain.Confirmed != row.want || (row.want && chain.RootDigest != root.Certificate.Digest()) {
 				t.Errorf("chain = %+v, want confirmed = %t", chain, row.want)
