@@ -79,6 +79,7 @@ func TestRefusals(t *testing.T) {
 			"also appears in api.listen",
 		},
 		{"client certificates without TLCP", "# tlcp:", "tlcp: {requireClientCertificate: [api]}", `requires "api"`},
+		{"profiles without a monitor", "# pprof:", "pprof:", "api.pprof"},
 		{"a monitor for all", "# monitor: 127.0.0.1", "monitor: 0.0.0.0", "api.monitor"},
 		{"second document", "\nlog:\n", "\n---\nlog:\n", "more than one"},
 	} {

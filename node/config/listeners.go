@@ -46,6 +46,10 @@ func (a API) checkListeners(errs *validationErrors) {
 			a.Monitor)
 	}
 
+	if a.Pprof && a.Monitor == "" {
+		errs.add("api.pprof", "profiles are served only on api.monitor; set it to an address such as 127.0.0.1:8102")
+	}
+
 	console := a.Console
 	if console == nil {
 		return

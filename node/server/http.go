@@ -40,11 +40,12 @@ func (s *Server) openHTTP(configure func(*route.Config, *httpapi.Config)) {
 	}
 
 	apiCfg := httpapi.Config{
-		Tokens:  s.Tokens,
-		Logger:  s.Log,
-		TLCP:    s.APITLCPConfig(),
-		Console: consoleHandler,
-		Proxies: s.Config.API.Proxies(),
+		Tokens:        s.Tokens,
+		Logger:        s.Log,
+		TLCP:          s.APITLCPConfig(),
+		Console:       consoleHandler,
+		Proxies:       s.Config.API.Proxies(),
+		ServeProfiles: s.Config.API.Pprof,
 	}
 	if s.httpsReloader != nil {
 		apiCfg.TLS = s.httpsReloader.ServerConfig()

@@ -37,6 +37,7 @@ type Config struct {
 	Proxies            access.TrustedProxies // may be nil
 	MaxConns           int                   // default 4,096
 	MaxConnsPerAddress int                   // default 1,024
+	ServeProfiles      bool                  // adds /debug/pprof/ to the listener of ServeMonitor
 
 	Sessions          *session.Manager // nil disables signing in
 	OIDC              *openid.Client   // nil disables OpenID Connect; needs Sessions
@@ -61,6 +62,7 @@ type Server struct {
 	sessionHandler    *sessionHandler
 	guard             *route.Guard
 	console           Console
+	servesProfiles    bool
 	mux               *http.ServeMux
 	customMatchRoutes []route.Route // the routes with Match
 	log               *slog.Logger
@@ -83,6 +85,7 @@ func New(cfg Config) *Server {
 		proxies:        cfg.Proxies,
 		tlsConfig:      cfg.TLS,
 		tlcpConfig:     cfg.TLCP,
+		servesProfiles: cfg.ServeProfiles,
 		mux:            http.NewServeMux(),
 		log:            cfg.Logger,
 		sessionHandler: newSessionHandler(cfg),
@@ -169,6 +172,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	if s.shared.IsDraining() {
 		w.Header().Set("Connection", "close")
+	}
+
+	if s.isProfileRequest(r) {
+		serveProfile(w, r)
+		return
 	}
 
 	if !isInScope(r) {
