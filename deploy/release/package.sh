@@ -21,7 +21,7 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
 cd "$work/source"
 
 arch=$(go env GOHOSTARCH)
-export GOFLAGS='-mod=readonly -trimpath -buildvcs=false' GOWORK=off CGO_ENABLED=0 GOOS=linux GOARCH=$arch
+export GOFLAGS='-mod=readonly -trimpath -buildvcs=false' GOWORK=auto CGO_ENABLED=0 GOOS=linux GOARCH=$arch
 version=$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/base/release/release.go)
 tags=
 [ "$arch" != loong64 ] || tags=purego # see build.sh

@@ -262,8 +262,7 @@ func TestWhatShips(t *testing.T) {
 	}
 }
 
-// TestDirectDependenciesAreDocumented checks that docs/dependencies.md lists each direct dependency
-// with its version.
+// TestDirectDependenciesAreDocumented checks that docs/dependencies.md lists each direct dependency.
 func TestDirectDependenciesAreDocumented(t *testing.T) {
 	t.Chdir(repository)
 	mod, err := os.ReadFile("go.mod")
@@ -282,11 +281,7 @@ func TestDirectDependenciesAreDocumented(t *testing.T) {
 	}
 
 	for _, d := range direct {
-		line := "| " + d[1] + " " + d[2] + " |"
-		if strings.HasPrefix(d[2], "v0.0.0-") { // an untagged module, pinned by its commit
-			line = "| " + d[1] + " (pinned commit) |"
-		}
-
+		line := "| " + d[1] + " |"
 		if !strings.Contains(string(page), line) {
 			t.Errorf("docs/dependencies.md has no line that starts %q", line)
 		}

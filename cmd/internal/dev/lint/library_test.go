@@ -1,7 +1,9 @@
 package lint
 
 import (
+	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -54,5 +56,18 @@ func TestLibraryStaysSmall(t *testing.T) {
 		}
 
 		t.Logf("%s links %d modules", dir, len(modules))
+	}
+}
+
+// .ci/install tries a real installation, which is too slow for every commit.
+func TestModuleIsInstallableByVersion(t *testing.T) {
+	t.Chdir(repository)
+	goMod, err := os.ReadFile("go.mod")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if directive := regexp.MustCompile(`(?m)^(replace|exclude)\b.*`).Find(goMod); directive != nil {
+		t.Errorf("go.mod has %q, which breaks `go install module@version`; use go.work instead", directive)
 	}
 }

@@ -1,4 +1,4 @@
-// Package zstd stands in for github.com/DataDog/zstd, through a replace directive in go.mod. Pebble
+// Package zstd stands in for github.com/DataDog/zstd, through a replace directive in go.work. Pebble
 // uses that C library when cgo is available, and it takes longer to compile than this whole
 // project. This package implements the few functions that Pebble calls with
 // github.com/klauspost/compress, which Pebble itself uses without cgo.
