@@ -87,8 +87,9 @@ func (r *pageRenderer) drawShading(colorNode *xmlNode, bounds extent, state draw
 		return nil
 	}
 
-	if mapping := gradient.attr("MapType"); (mapping != "" && mapping != "Direct") ||
-		parseNumber(gradient.attr("Eccentricity"), 0) != 0 {
+	mapping := gradient.attr("MapType")
+	isDirect := mapping == "" || mapping == "Direct"
+	if !isDirect || parseNumber(gradient.attr("Eccentricity"), 0) != 0 {
 		r.recordOmission(omissionColor)
 	}
 

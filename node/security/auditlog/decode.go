@@ -43,12 +43,8 @@ func (d *blockDecoder) decodeBlock(lineNumber uint64, block []byte) (entries []E
 		entries = append(entries, e)
 	}
 
-	if reencoded, _ := d.reencoder.encodeBlock(
-		lineNumber,
-		entries,
-	); !d.require(
-		entries != nil && bytes.Equal(reencoded, block),
-	) {
+	reencoded, _ := d.reencoder.encodeBlock(lineNumber, entries)
+	if !d.require(entries != nil && bytes.Equal(reencoded, block)) {
 		return nil
 	}
 

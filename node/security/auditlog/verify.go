@@ -307,10 +307,8 @@ func (s *scanner) endProcessLines() {
 }
 
 func (s *scanner) processSignature(l *line) {
-	if w, err := ParseCheckpoint(
-		l.body,
-	); err != nil ||
-		w.Digest != (signaturePayload{s.Log, s.Lines.To, s.chainHash}).digest() {
+	w, err := ParseCheckpoint(l.body)
+	if err != nil || w.Digest != (signaturePayload{s.Log, s.Lines.To, s.chainHash}).digest() {
 		s.addFinding(LineChanged, cmp.Or(s.firstUnsignedLine, l.number))
 	} else if s.cfg.TrustedKeys != nil {
 		switch keyIndex := signerIndex(w.checkpoint, s.cfg.TrustedKeys); {

@@ -225,10 +225,8 @@ func (v *Verifier) advanceSerial(path string, next fileSerial) error {
 // storeSerials writes the serials file. It skips the write if nothing has changed, so that a
 // service can start even on a full disk. The caller holds mu.
 func (v *Verifier) storeSerials(serials []fileSerial) error {
-	if storedState, err := readSerials(
-		v.cfg.SerialsFile,
-	); err == nil && storedState.Key == v.KeyID() &&
-		slices.Equal(storedState.Files, serials) {
+	storedState, err := readSerials(v.cfg.SerialsFile)
+	if err == nil && storedState.Key == v.KeyID() && slices.Equal(storedState.Files, serials) {
 		return nil
 	}
 

@@ -177,8 +177,9 @@ func parsePeer(rawCerts [][]byte, allowSignCertOnly bool) (*Peer, error) {
 	}
 
 	if !slices.ContainsFunc(certificates[1:], func(c *certs.Certificate) bool { return !c.IsCA }) {
-		if signCert := certificates[0]; !allowSignCertOnly || signCert.IsCA || signCert.SM2Key() == nil ||
-			signCert.KeyUsage&certs.DigitalSignature == 0 {
+		signCert := certificates[0]
+		canSign := !signCert.IsCA && signCert.SM2Key() != nil && signCert.KeyUsage&certs.DigitalSignature != 0
+		if !allowSignCertOnly || !canSign {
 			return nil, errIncompletePair
 		}
 

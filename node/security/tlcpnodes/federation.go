@@ -128,11 +128,8 @@ func (f *FederationChannel) verifyPeer(peer *tlcp.Peer, peerIsServer bool, now t
 	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match
 	// issuers by their canonical name, which is in lower case, so this check must read the same form.
 	issuerName := nameAttribute([]byte(peer.SignCert.Issuer()), oidCommonName)
-	if caProvince, isPrivateCA := strings.CutPrefix(
-		issuerName,
-		PrivateCAPrefix,
-	); isPrivateCA &&
-		caProvince != string(province) {
+	caProvince, isPrivateCA := strings.CutPrefix(issuerName, PrivateCAPrefix)
+	if isPrivateCA && caProvince != string(province) {
 		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", caProvince, province)
 	}
 
@@ -140,9 +137,8 @@ func (f *FederationChannel) verifyPeer(peer *tlcp.Peer, peerIsServer bool, now t
 		pinnedCAs := slices.DeleteFunc(slices.Clone(peer.Chain), func(ca *certs.Certificate) bool {
 			return ca.CanonicalKeyID() != entry.CAKey.ID()
 		})
-		if tlcp.NewCAPool(pinnedCAs).
-			Verify(&tlcp.Peer{SignCert: peer.SignCert, EncryptCert: peer.EncryptCert}, peerIsServer, now) ==
-			nil {
+		peerWithoutChain := &tlcp.Peer{SignCert: peer.SignCert, EncryptCert: peer.EncryptCert}
+		if tlcp.NewCAPool(pinnedCAs).Verify(peerWithoutChain, peerIsServer, now) == nil {
 			return province, nil
 		}
 	}
@@ -160,8 +156,8 @@ func (f *FederationChannel) verifyPeer(peer *tlcp.Peer, peerIsServer bool, now t
 	})
 
 	err = f.rootsOf(list).Verify(&filteredPeer, peerIsServer, now)
-	if externalCAs := f.CAPool(); externalCAs != nil && err != nil &&
-		externalCAs.Verify(peer, peerIsServer, now) == nil {
+	externalCAs := f.CAPool()
+	if externalCAs != nil && err != nil && externalCAs.Verify(peer, peerIsServer, now) == nil {
 		return province, nil
 	}
 

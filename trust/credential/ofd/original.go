@@ -54,11 +54,8 @@ func parseOriginal(value string) *credential.Original {
 
 	if len(fields) == 6 {
 		seal := credential.Seal{SealedAt: original.IssuedAt, CreatedAt: parseUnixTime(fields[5])}
-		if seal.Subject, seal.Maker = parseSubjectAndCert(
-			fields[3],
-			fields[4],
-		); seal.Maker == nil ||
-			seal.CreatedAt == 0 {
+		seal.Subject, seal.Maker = parseSubjectAndCert(fields[3], fields[4])
+		if seal.Maker == nil || seal.CreatedAt == 0 {
 			return nil
 		}
 

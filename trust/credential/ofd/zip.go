@@ -75,8 +75,8 @@ func readCentralDirectory(file []byte, b *budget.Budget) ([]zipHeader, error) {
 	entryCount := uint64(u16(endRecord[10:]))
 	dirSize := uint64(u32(endRecord[12:]))
 	dirStart := uint64(u32(endRecord[16:]))
-	if locatorOffset := endOffset - zip64LocatorSize; locatorOffset >= 0 &&
-		bytes.HasPrefix(file[locatorOffset:], []byte("PK\x06\x07")) {
+	locatorOffset := endOffset - zip64LocatorSize
+	if locatorOffset >= 0 && bytes.HasPrefix(file[locatorOffset:], []byte("PK\x06\x07")) {
 		endOffset, entryCount, dirSize, dirStart, err = readZip64End(
 			file[:locatorOffset+zip64LocatorSize],
 			entryCount,
@@ -216,8 +216,8 @@ func hasConflictingPath(extra []byte, path string) bool {
 			return false
 		}
 
-		if field := extra[4 : 4+size]; id == unicodePathExtraID && size >= prefixSize &&
-			string(field[prefixSize:]) != path {
+		field := extra[4 : 4+size]
+		if id == unicodePathExtraID && size >= prefixSize && string(field[prefixSize:]) != path {
 			return true
 		}
 

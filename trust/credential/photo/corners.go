@@ -109,13 +109,9 @@ func (t *thresholdedImage) findCorners(charge chargeFunc) {
 				continue
 			}
 
-			if c, ok := t.confirmCorner(
-				x-r[4]-r[3]-(r[2]+1)/2,
-				y,
-				r.total(),
-				charge,
-			); ok &&
-				charge(len(corners), compareCost) {
+			centreX := x - r[4] - r[3] - (r[2]+1)/2
+			c, ok := t.confirmCorner(centreX, y, r.total(), charge)
+			if ok && charge(len(corners), compareCost) {
 				corners = mergeCorner(corners, c)
 			}
 		}

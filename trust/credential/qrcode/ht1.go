@@ -112,8 +112,8 @@ func readProtectedHeader(cred *credential.Credential, header []byte) string {
 	r.expectHead(majorUint, labelKID, "the second protected label")
 	cred.KID = r.readBytes(KIDSize, KIDSize, "the kid")
 	r.expectHead(majorUint, labelType, "the third protected label")
-	if start, end := r.readSpan(majorText, 0, MaxInflatedSize, "typ"); r.problem == "" &&
-		string(header[start:end]) != MediaTypeHT1 {
+	start, end := r.readSpan(majorText, 0, MaxInflatedSize, "typ")
+	if r.problem == "" && string(header[start:end]) != MediaTypeHT1 {
 		r.failf("wrong typ, expected %s", MediaTypeHT1)
 	}
 

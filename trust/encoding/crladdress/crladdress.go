@@ -140,8 +140,8 @@ func splitDN(dn string) (rdns []string) {
 			i += quotedLength(dn[i+1:])
 		case i == len(dn) || dn[i] == ',':
 			attrType, value, ok := strings.Cut(dn[start:i], "=")
-			if attrType = strings.Trim(attrType, " "); !ok ||
-				!characters.ConsistsOf(attrType, characters.Alphanumeric+".-", MaxBytes) {
+			attrType = strings.Trim(attrType, " ")
+			if !ok || !characters.ConsistsOf(attrType, characters.Alphanumeric+".-", MaxBytes) {
 				return nil
 			}
 
