@@ -15,8 +15,13 @@ func TestParseTime(t *testing.T) {
 		"0001-01-01T00:00:00Z": -62_135_596_800,
 		"9999-12-31T23:59:59Z": 253_402_300_799,
 	} {
-		if got, err := trust.ParseTime(s); err != nil || got != want || got.String() != s {
-			t.Errorf("ParseTime(%s) = %d (%s), %v, want %d", s, got, got, err, want)
+		got, err := trust.ParseTime(s)
+		if err != nil || got != want {
+			t.Errorf("ParseTime(%s) = %d, %v, want %d", s, got, err, want)
+		}
+
+		if got.String() != s {
+			t.Errorf("Time(%d).String() = %s, want %s", got, got, s)
 		}
 
 		if got := want.Std().Format(time.RFC3339); got != s {

@@ -18,24 +18,33 @@ func TestTake(t *testing.T) {
 		t.Errorf("Charge(2) of 1 = %v, want ErrExhausted", err)
 	}
 
-	if err := b.Charge(1, CostPerByte); err != ErrExhausted || b.Err() != ErrExhausted || b.Remaining() != 0 {
-		t.Errorf("after that Take = %v, Err = %v, %d left", err, b.Err(), b.Remaining())
+	err := b.Charge(1, CostPerByte)
+	if err != ErrExhausted {
+		t.Errorf("after an overdraft: Charge() = %v, want ErrExhausted", err)
+	}
+
+	if got := b.Err(); got != ErrExhausted {
+		t.Errorf("after an overdraft: Err() = %v, want ErrExhausted", got)
+	}
+
+	if got := b.Remaining(); got != 0 {
+		t.Errorf("after an overdraft: Remaining() = %v, want 0", got)
 	}
 
 	if err := New(CostPerByte, nil).Charge(1<<32, CostPerSignature); err != ErrExhausted {
-		t.Errorf("Take of the most = %v, want ErrExhausted", err)
+		t.Errorf("Charge(1<<32) = %v, want ErrExhausted", err)
 	}
 }
 
 // A canceled budget allows no work, and its error matches ErrExhausted.
 func TestEnded(t *testing.T) {
-	ended := make(chan struct{})
-	b := New(Second, ended)
+	done := make(chan struct{})
+	b := New(Second, done)
 	if err := b.Charge(1, CostPerElement); err != nil {
 		t.Fatal(err)
 	}
 
-	close(ended)
+	close(done)
 	if err := b.Charge(0, CostPerElement); err != ErrCanceled || !errors.Is(err, ErrExhausted) {
 		t.Errorf("Charge = %v, want ErrCanceled", err)
 	}
@@ -44,8 +53,16 @@ func TestEnded(t *testing.T) {
 // A nil budget is unlimited.
 func TestNil(t *testing.T) {
 	var b *Budget
-	if b.Charge(1<<32, CostPerSignature) != nil || b.Err() != nil || b.Remaining() < Second {
-		t.Error("a nil budget refuses work")
+	if err := b.Charge(1<<32, CostPerSignature); err != nil {
+		t.Errorf("Charge() = %v, want nil", err)
+	}
+
+	if err := b.Err(); err != nil {
+		t.Errorf("Err() = %v, want nil", err)
+	}
+
+	if got := b.Remaining(); got < Second {
+		t.Errorf("Remaining() = %d, want at least %d", got, Second)
 	}
 }
 

@@ -17,11 +17,14 @@ import (
 
 const (
 	authority = "11990000000000001G"
-	licence   = "1.2.156.3005.2.11990000000000001G001.11990000000000001G.TEST000000000001.001.I"
+	licenceID = "1.2.156.3005.2.11990000000000001G001.11990000000000001G.TEST000000000001.001.I"
 	stamp     = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="9 9 40 40"/>`
 )
 
-var order = Options{
+// sealV4 is the version of the seal format that most tests use.
+const sealV4 = 4
+
+var copyOptions = Options{
 	Cause: CauseOf(&query.Query{
 		From:          "310000",
 		Authority:     authority,
@@ -42,10 +45,10 @@ func must[T any](v T, err error) T {
 
 func newSealer(t testing.TB, version int) Sealer {
 	a := ofdtest.NewAuthority(t, authority)
-	return sealerOf(t, a.Signer, a.Maker, version)
+	return newSealerFor(t, a.Signer, a.Maker, version)
 }
 
-func sealerOf(t testing.TB, signer, maker ofdtest.Identity, version int) Sealer {
+func newSealerFor(t testing.TB, signer, maker ofdtest.Identity, version int) Sealer {
 	certificate := signer.Certificate.Raw
 	seal := ofdtest.Seal{
 		Version:   version,
@@ -58,66 +61,69 @@ func sealerOf(t testing.TB, signer, maker ofdtest.Identity, version int) Sealer 
 	return Sealer{Key: signer.Key, Certificate: certificate, Seal: seal.Make(t)}
 }
 
-func document(more ...string) ofdbuild.Files {
-	return ofdbuild.Document(append([]string{"ZZBS", licence, "ZZMC", "示例许可证", "CZZT", "示例甲"}, more...)...)
+func newLicence(more ...string) ofdbuild.Files {
+	return ofdbuild.Document(append([]string{"ZZBS", licenceID, "ZZMC", "示例许可证", "CZZT", "示例甲"}, more...)...)
 }
 
-func issue(s Sealer, f ofdbuild.Files) ofdbuild.Files {
+func sealWith(s Sealer, f ofdbuild.Files) ofdbuild.Files {
 	return must(f.Seal(s.Seal, s.Key, s.Certificate, ofdtest.SignedAt, stamp))
 }
 
+// Make copies only an intact original that the sealer itself issued, and never copies a copy.
 func TestOriginals(t *testing.T) {
-	s := newSealer(t, 4)
-	other := newSealer(t, 4)
-	good := issue(s, document())
+	s := newSealer(t, sealV4)
+	other := newSealer(t, sealV4)
+	good := sealWith(s, newLicence())
 	for name, row := range map[string]struct {
 		files ofdbuild.Files
 		want  error
 	}{
 		"good":         {good, nil},
-		"sealed twice": {issue(s, good), nil},
-		"placeholders": {issue(s, document("JZJZZSY", "无", "JZJYXQJZSJ", "null")), nil},
+		"sealed twice": {sealWith(s, good), nil},
+		"placeholders": {sealWith(s, newLicence("JZJZZSY", "无", "JZJYXQJZSJ", "null")), nil},
 		"missing resources": {
-			issue(s, ofdbuild.Files(ofdtest.Files(document()).WithoutFile("Doc_0/PublicRes.xml"))),
+			sealWith(s, ofdbuild.Files(ofdtest.Files(newLicence()).WithoutFile("Doc_0/PublicRes.xml"))),
 			nil,
 		},
-		"unsigned":                   {document(), ErrInvalidOriginal},
+		"unsigned":                   {newLicence(), ErrInvalidOriginal},
 		"altered":                    {good.WithFile(ofdbuild.PageFile, []byte("<Page/>")), ErrInvalidOriginal},
 		"extended":                   {good.WithFile("Doc_0/more.xml", []byte("<Page/>")), ErrInvalidOriginal},
-		"forged under the same name": {issue(other, document()), ErrInvalidOriginal},
+		"forged under the same name": {sealWith(other, newLicence()), ErrInvalidOriginal},
 		"forged with the certificate": {
-			issue(Sealer{Key: other.Key, Certificate: s.Certificate, Seal: s.Seal}, document()),
+			sealWith(Sealer{Key: other.Key, Certificate: s.Certificate, Seal: s.Seal}, newLicence()),
 			ErrInvalidOriginal,
 		},
-		"sealed jointly":  {issue(other, good), ErrInvalidOriginal},
-		"no identifier":   {issue(s, ofdbuild.Document("ZZMC", "证")), ErrInvalidOriginal},
-		"unreadable page": {issue(s, document().WithFile(ofdbuild.PageFile, []byte("<"))), ErrInvalidOriginal},
+		"sealed jointly":  {sealWith(other, good), ErrInvalidOriginal},
+		"no identifier":   {sealWith(s, ofdbuild.Document("ZZMC", "证")), ErrInvalidOriginal},
+		"unreadable page": {sealWith(s, newLicence().WithFile(ofdbuild.PageFile, []byte("<"))), ErrInvalidOriginal},
 		"sealed tomorrow": {
-			must(document().Seal(s.Seal, s.Key, s.Certificate, order.Now+86400)),
+			must(newLicence().Seal(s.Seal, s.Key, s.Certificate, copyOptions.Now+86400)),
 			ErrInvalidOriginal,
 		},
-		"only a cause": {issue(s, document("JZJZZSY", "贷款")), ErrCopyOfCopy},
+		"only a cause": {sealWith(s, newLicence("JZJZZSY", "贷款")), ErrCopyOfCopy},
 	} {
-		file, err := Make(must(row.files.Zip()), order, s)
+		file, err := Make(must(row.files.Zip()), copyOptions, s)
 		if !errors.Is(err, row.want) {
 			t.Errorf("%s: Make = %v, want %v", name, err, row.want)
 		} else if err == nil {
 			must(ofd.Read(file, nil))
-			if _, err := Make(file, order, s); !errors.Is(err, ErrCopyOfCopy) {
+			if _, err := Make(file, copyOptions, s); !errors.Is(err, ErrCopyOfCopy) {
 				t.Errorf("%s: Make of the copy = %v, want ErrCopyOfCopy", name, err)
 			}
 		}
 	}
 }
 
+// Make accepts a successor of the original's signer and every seal version. It rejects invalid
+// options, and a successor that has no seal of its own.
 func TestSealersAndOrders(t *testing.T) {
-	s := newSealer(t, 4)
-	successor := newSealer(t, 4)
-	original := must(issue(s, document()).Zip())
+	s := newSealer(t, sealV4)
+	successor := newSealer(t, sealV4)
+	original := must(sealWith(s, newLicence()).Zip())
 	successor.OriginalSigners = []*certs.Certificate{must(certs.Parse(s.Certificate))}
-	must(Make(original, order, successor))
+	must(Make(original, copyOptions, successor))
 	successor.Seal = nil
-	for _, o := range []Options{order, asPDF(order)} {
+	for _, o := range []Options{copyOptions, asPDF(copyOptions)} {
 		if _, err := Make(original, o, successor); !errors.Is(err, ErrInvalidSealer) {
 			t.Errorf("Make with another signer's seal = %v, want ErrInvalidSealer", err)
 		}
@@ -125,8 +131,8 @@ func TestSealersAndOrders(t *testing.T) {
 
 	for _, version := range []int{1, 5} {
 		s := newSealer(t, version)
-		must(Make(must(issue(s, document()).Zip()), order, s))
-		must(Make(must(issue(s, document()).Zip()), asPDF(order), s))
+		must(Make(must(sealWith(s, newLicence()).Zip()), copyOptions, s))
+		must(Make(must(sealWith(s, newLicence()).Zip()), asPDF(copyOptions), s))
 	}
 
 	for name, change := range map[string]func(*Options){
@@ -137,7 +143,7 @@ func TestSealersAndOrders(t *testing.T) {
 		"91 days":              func(o *Options) { o.ExpiresAt = o.Now + 91*86400 },
 		"after the seal's end": func(o *Options) { o.Now = ofdtest.NotAfter + 86400 },
 	} {
-		o := order
+		o := copyOptions
 		change(&o)
 		if _, err := Make(original, o, s); err == nil {
 			t.Errorf("%s: Make succeeded", name)
@@ -150,8 +156,8 @@ func TestSealersAndOrders(t *testing.T) {
 }
 
 func TestEveryPageIsMarked(t *testing.T) {
-	s := newSealer(t, 4)
-	files := issue(s, document().
+	s := newSealer(t, sealV4)
+	files := sealWith(s, newLicence().
 		WithFile(
 			"Doc_0/Document.xml",
 			[]byte(
@@ -160,7 +166,7 @@ func TestEveryPageIsMarked(t *testing.T) {
 		).
 		WithFile("Doc_0/2.xml",
 			[]byte("<?xml version='1.0' encoding='GBK'?><Page><Content>\xd6\xa4\xd5\xd5</Content></Page>")))
-	p := must(ofd.Open(must(Make(must(files.Zip()), order, s)), nil))
+	p := must(ofd.Open(must(Make(must(files.Zip()), copyOptions, s)), nil))
 	page := []string{"证照", authority, "入学登记", "2026-01-31 00:00:00"}
 	for path, texts := range map[string][]string{
 		ofdbuild.PageFile:                  page,
@@ -182,11 +188,11 @@ func TestEveryPageIsMarked(t *testing.T) {
 }
 
 func FuzzPage(f *testing.F) {
-	s := newSealer(f, 4)
+	s := newSealer(f, sealV4)
 	f.Add([]byte("<Page><Area><PhysicalBox>0 0 85 54</PhysicalBox></Area></Page>"))
 	f.Fuzz(func(t *testing.T, page []byte) {
-		for _, o := range []Options{order, asPDF(order)} {
-			_, err := Make(must(issue(s, document().WithFile(ofdbuild.PageFile, page)).Zip()), o, s)
+		for _, o := range []Options{copyOptions, asPDF(copyOptions)} {
+			_, err := Make(must(sealWith(s, newLicence().WithFile(ofdbuild.PageFile, page)).Zip()), o, s)
 			if err != nil && !errors.Is(err, ErrInvalidOriginal) {
 				t.Error(err)
 			}
@@ -195,70 +201,74 @@ func FuzzPage(f *testing.F) {
 }
 
 func TestCosignerCannotAddContent(t *testing.T) {
-	s := newSealer(t, 4)
+	s := newSealer(t, sealV4)
 	a := ofdtest.NewAuthority(t, authority)
 	a.Signer = a.Issue(
 		t,
 		certs.Template{CommonName: "Cosigner", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter},
 	)
 	s.OriginalSigners = []*certs.Certificate{a.Signer.Certificate}
-	good := issue(s, document())
+	good := sealWith(s, newLicence())
 	for want, files := range map[error]ofdbuild.Files{
 		nil:                good,
 		ErrInvalidOriginal: good.WithFile("Doc_0/more.xml", []byte("<Page/>")),
 	} {
-		_, err := Make(must(issue(sealerOf(t, a.Signer, a.Maker, 4), files).Zip()), order, s)
+		_, err := Make(must(sealWith(newSealerFor(t, a.Signer, a.Maker, sealV4), files).Zip()), copyOptions, s)
 		if !errors.Is(err, want) {
 			t.Errorf("Make = %v, want %v", err, want)
 		}
 	}
 }
 
-// A copy names one key and one seal, and not the seal's period.
+// A copy records only one key and one seal of its original, and not the seal's validity period. Make
+// therefore rejects an original whose verdict would depend on anything else.
 func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
-	s := newSealer(t, 4)
+	s := newSealer(t, sealV4)
 	a := ofdtest.NewAuthority(t, authority)
 	s.OriginalSigners = []*certs.Certificate{a.Signer.Certificate}
-	signing := func(by ofdtest.Identity, until trust.Time, stamp *ofdtest.Stamp) ofdtest.SignOptions {
+	signOptions := func(by ofdtest.Identity, until trust.Time, stamp *ofdtest.Stamp) ofdtest.SignOptions {
 		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}, NotAfter: until}
 		return ofdtest.SignOptions{
 			Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(t), Stamp: stamp},
 		}
 	}
 
-	plain := ofdtest.Files(document())
+	plain := ofdtest.Files(newLicence())
 	own := ofdtest.Identity{Certificate: must(certs.Parse(s.Certificate)), Key: s.Key}
-	cosigning := signing(a.Signer, ofdtest.NotAfter, nil)
+	cosigning := signOptions(a.Signer, ofdtest.NotAfter, nil)
 	cosigning.ShouldCover = func(name string) bool { return name == ofdbuild.PageFile }
 	for name, row := range map[string]struct {
 		files ofdtest.Files
 		want  error
 	}{
 		"stamped": {
-			plain.Sign(t, signing(own, ofdtest.NotAfter, &ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt + 2})),
+			plain.Sign(
+				t,
+				signOptions(own, ofdtest.NotAfter, &ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt + 2}),
+			),
 			nil,
 		},
 		"stamped after the seal's end": {
 			plain.Sign(
 				t,
-				signing(own, ofdtest.SignedAt+1, &ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt + 2}),
+				signOptions(own, ofdtest.SignedAt+1, &ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt + 2}),
 			),
 			ErrInvalidOriginal,
 		},
-		"sealed just after its end": {plain.Sign(t, signing(own, ofdtest.SignedAt-1, nil)), ErrInvalidOriginal},
+		"sealed just after its end": {plain.Sign(t, signOptions(own, ofdtest.SignedAt-1, nil)), ErrInvalidOriginal},
 		"another key signed first": {
-			plain.Sign(t, cosigning).Sign(t, signing(own, ofdtest.NotAfter, nil)),
+			plain.Sign(t, cosigning).Sign(t, signOptions(own, ofdtest.NotAfter, nil)),
 			ErrInvalidOriginal,
 		},
 	} {
-		if _, err := Make(row.files.Zip(t), order, s); !errors.Is(err, row.want) {
+		if _, err := Make(row.files.Zip(t), copyOptions, s); !errors.Is(err, row.want) {
 			t.Errorf("%s: Make = %v, want %v", name, err, row.want)
 		}
 	}
 }
 
 func FuzzOriginalField(f *testing.F) {
-	s := newSealer(f, 4)
+	s := newSealer(f, sealV4)
 	item := ofd.OriginalItem(&ofd.Signature{
 		Signature: sealcheck.Signature{Signer: must(certs.Parse(s.Certificate)), SigningTime: 1},
 	})
@@ -267,7 +277,8 @@ func FuzzOriginalField(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, value string) {
-		c, err := ofd.Read(must(issue(s, document("JZJZZSY", "贷款", item.Name, html.EscapeString(value))).Zip()), nil)
+		file := must(sealWith(s, newLicence("JZJZZSY", "贷款", item.Name, html.EscapeString(value))).Zip())
+		c, err := ofd.Read(file, nil)
 		if err == nil && (c.Original == nil || c.Original.IssuedAt <= 0) {
 			t.Error("Read ignored the field")
 		}

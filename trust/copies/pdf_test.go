@@ -20,27 +20,45 @@ func asPDF(o Options) Options {
 	return o
 }
 
-// pdfOf returns the PDF copy of a document, and what it is missing.
-func pdfOf(s Sealer, f ofdbuild.Files, o Options) (file []byte, gaps Gaps) {
+// makePDFCopy returns the PDF copy of a document, and what it is missing.
+func makePDFCopy(s Sealer, f ofdbuild.Files, o Options) (file []byte, gaps Gaps) {
 	o.OnGaps = func(g Gaps) { gaps = g }
-	file = must(Make(must(issue(s, f).Zip()), asPDF(o), s))
+	file = must(Make(must(sealWith(s, f).Zip()), asPDF(o), s))
 	return file, gaps
 }
 
 func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
-	s := newSealer(t, 4)
-	file := must(issue(s, document("有效期截止日期", "2030-01-01", "备注", ") /ByteRange [0 1 2 3]")).Zip())
+	s := newSealer(t, sealV4)
+	file := must(sealWith(s, newLicence("有效期截止日期", "2030-01-01", "备注", ") /ByteRange [0 1 2 3]")).Zip())
 	original := must(ofd.Read(file, nil))
-	data := must(Make(file, asPDF(order), s))
+	data := must(Make(file, asPDF(copyOptions), s))
 	c := must(pdf.Read(data, nil))
-	if c.Identifier != licence ||
-		c.Type != original.Type ||
-		c.ExpiresAt != original.ExpiresAt ||
-		c.CopyExpiresAt != order.Now.Add(DefaultLifetime) ||
-		!slices.Equal(c.CopyCauses, []string{order.Cause}) ||
-		!slices.Equal(c.Fields[:len(original.Fields)], original.Fields) ||
-		c.Original.IssuedAt != original.IssuedAt {
-		t.Errorf("the copy states %+v, want the claims of %+v", c, original)
+	if c.Identifier != licenceID {
+		t.Errorf("Identifier = %v, want %v", c.Identifier, licenceID)
+	}
+
+	if c.Type != original.Type {
+		t.Errorf("Type = %v, want %v", c.Type, original.Type)
+	}
+
+	if c.ExpiresAt != original.ExpiresAt {
+		t.Errorf("ExpiresAt = %v, want %v", c.ExpiresAt, original.ExpiresAt)
+	}
+
+	if c.CopyExpiresAt != copyOptions.Now.Add(DefaultLifetime) {
+		t.Errorf("CopyExpiresAt = %v, want %v", c.CopyExpiresAt, copyOptions.Now.Add(DefaultLifetime))
+	}
+
+	if !slices.Equal(c.CopyCauses, []string{copyOptions.Cause}) {
+		t.Errorf("CopyCauses = %v, want %v", c.CopyCauses, []string{copyOptions.Cause})
+	}
+
+	if !slices.Equal(c.Fields[:len(original.Fields)], original.Fields) {
+		t.Errorf("the first fields = %v, want %v", c.Fields[:len(original.Fields)], original.Fields)
+	}
+
+	if c.Original.IssuedAt != original.IssuedAt {
+		t.Errorf("Original.IssuedAt = %v, want %v", c.Original.IssuedAt, original.IssuedAt)
 	}
 
 	for _, part := range [][]byte{
@@ -59,17 +77,17 @@ func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 }
 
 func TestPDFReportsItsGaps(t *testing.T) {
-	s := newSealer(t, 4)
-	if _, gaps := pdfOf(s, document(), order); gaps.MissingGlyphCount == 0 || gaps.NoQRCode {
+	s := newSealer(t, sealV4)
+	if _, gaps := makePDFCopy(s, newLicence(), copyOptions); gaps.MissingGlyphCount == 0 || gaps.NoQRCode {
 		t.Errorf("without fonts: gaps = %+v, want substitute glyphs and a code", gaps)
 	}
 
-	_, gaps := pdfOf(s, document().WithFile(ofdbuild.PageFile, []byte("<")), order)
+	_, gaps := makePDFCopy(s, newLicence().WithFile(ofdbuild.PageFile, []byte("<")), copyOptions)
 	if !slices.Equal(gaps.OmissionCodes, []string{pagesOmission.Code}) {
 		t.Errorf("with an unreadable page: gaps = %+v, want it reported", gaps)
 	}
 
-	_, gaps = pdfOf(s, ofdbuild.Document("ZZBS", "local-1", "ZZLXDM", strings.Repeat("9", 65)), order)
+	_, gaps = makePDFCopy(s, ofdbuild.Document("ZZBS", "local-1", "ZZLXDM", strings.Repeat("9", 65)), copyOptions)
 	if !gaps.NoQRCode {
 		t.Errorf("with a type that no code can hold: gaps = %+v, want no code", gaps)
 	}
@@ -88,15 +106,22 @@ func TestLongestCauseFits(t *testing.T) {
 		Purpose:       string(text),
 		ID:            query.NewID(),
 	}
-	if _, gaps := pdfOf(newSealer(t, 4), document(), Options{Cause: CauseOf(q), Now: order.Now}); gaps.NoQRCode {
+	options := Options{Cause: CauseOf(q), Now: copyOptions.Now}
+	if _, gaps := makePDFCopy(newSealer(t, sealV4), newLicence(), options); gaps.NoQRCode {
 		t.Error("the copy has no code")
 	}
 
 	receiver, purpose, number := splitCause(CauseOf(q))
-	if receiver != fmt.Sprintf("%s（%s，310000）", q.AuthorityName, authority) ||
-		purpose != q.Purpose ||
-		number != q.ID {
-		t.Errorf("splitCause = %q, %q, %q, want the query's", receiver, purpose, number)
+	if receiver != fmt.Sprintf("%s（%s，310000）", q.AuthorityName, authority) {
+		t.Errorf("receiver = %v, want %v", receiver, fmt.Sprintf("%s（%s，310000）", q.AuthorityName, authority))
+	}
+
+	if purpose != q.Purpose {
+		t.Errorf("purpose = %v, want %v", purpose, q.Purpose)
+	}
+
+	if number != q.ID {
+		t.Errorf("number = %v, want %v", number, q.ID)
 	}
 }
 
@@ -105,25 +130,30 @@ func TestWrapLosesNothing(t *testing.T) {
 	lines := wrapText(widthInEms, 20, text)
 	tooWide := slices.ContainsFunc(lines, func(line string) bool { return widthInEms(line) > 20.01 })
 	got := strings.ReplaceAll(strings.Join(lines, ""), " ", "")
-	if got != strings.ReplaceAll(text, " ", "") || tooWide {
-		t.Errorf("wrap = %q", lines)
+	if got != strings.ReplaceAll(text, " ", "") {
+		t.Errorf("wrapText() = %q, want all of %q", lines, text)
+	}
+
+	if tooWide {
+		t.Errorf("wrapText() = %q, want no line wider than 20 ems", lines)
 	}
 }
 
-// wholeCopy reports whether c has all that ends a copy.
-func wholeCopy(c *credential.Credential) bool {
+// hasCopyClaims reports whether c has the claims that let a copy expire or be revoked with its
+// original.
+func hasCopyClaims(c *credential.Credential) bool {
 	return c.Identifier != "" && !c.CopyExpiresAt.IsZero() && c.Original != nil && c.Original.Signer != nil
 }
 
 func FuzzPDF(f *testing.F) {
-	file, _ := pdfOf(newSealer(f, 4), document(), order)
+	file, _ := makePDFCopy(newSealer(f, sealV4), newLicence(), copyOptions)
 	at := bytes.Index(file, []byte("/"+pdf.CopyMarker))
 	entry := file[at : at+bytes.IndexByte(file[at:], ']')+1]
 	f.Add(bytes.Clone(entry))
 	f.Fuzz(func(t *testing.T, other []byte) {
 		changed := bytes.Clone(file)
 		copy(changed[at:at+len(entry)], append(other, bytes.Repeat([]byte(" "), len(entry))...))
-		if c, err := pdf.Read(changed, nil); err == nil && c.File.SignatureErr == nil && !wholeCopy(c) {
+		if c, err := pdf.Read(changed, nil); err == nil && c.File.SignatureErr == nil && !hasCopyClaims(c) {
 			t.Error("Read accepted a copy without its marks")
 		}
 	})
@@ -152,11 +182,11 @@ func TestPrintoutNamesTheHolderAlone(t *testing.T) {
 		"a title with the holder": {[]string{"ZZMC", "张三的执业证", "Name", "张三"}, "[]"},
 	} {
 		var items []ofd.MetadataItem
-		for pair := range slices.Chunk(append(row.fields, "ZZBS", licence, "JZJZZSY", "入学"), 2) {
+		for pair := range slices.Chunk(append(row.fields, "ZZBS", licenceID, "JZJZZSY", "入学"), 2) {
 			items = append(items, ofd.MetadataItem{Name: pair[0], Value: pair[1]})
 		}
 
-		if got := fmt.Sprint(must(claimsOf(items, order.Now, newSealer(t, 4))).Fields); got != row.want {
+		if got := fmt.Sprint(must(claimsOf(items, copyOptions.Now, newSealer(t, sealV4))).Fields); got != row.want {
 			t.Errorf("%s: the code has %s, want %s", name, got, row.want)
 		}
 	}

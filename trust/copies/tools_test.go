@@ -24,7 +24,7 @@ var pictures = flag.String("pictures", "", "keep the copies and their renderings
 // A workDir runs programs that see no font of the machine.
 type workDir string
 
-func (dir workDir) run(t *testing.T, line string) string {
+func (dir workDir) runCommand(t *testing.T, line string) string {
 	t.Helper()
 	words := strings.Fields(line)
 	command := exec.Command(tier.RequireTool(t, words[0]), words[1:]...)
@@ -38,7 +38,7 @@ func (dir workDir) run(t *testing.T, line string) string {
 	return string(out)
 }
 
-func (dir workDir) write(t *testing.T, name string, data []byte) {
+func (dir workDir) writeFile(t *testing.T, name string, data []byte) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(string(dir), name), data, 0o600); err != nil {
 		t.Fatal(err)
@@ -58,18 +58,26 @@ func TestPDFInOtherPrograms(t *testing.T) {
 	}
 
 	a := ofdtest.NewAuthority(t, authority)
-	o := asPDF(order)
+	o := asPDF(copyOptions)
 	gaps := Gaps{}
 	o.OnGaps = func(g Gaps) { gaps = g }
 	original := a.Specimen(
 		t, "证照名称", "示例执业证", "证照编号", "示例第0001号", "持证主体", holder, "曾用名", "王\ue000明",
-		"证照颁发机构", issuer, "证照颁发日期", "2025-01-01", "证照标识", licence,
+		"证照颁发机构", issuer, "证照颁发日期", "2025-01-01", "证照标识", licenceID,
 	)
 	set := must(fonts.New(must(os.ReadFile("/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc"))))
-	dir.write(t, "copy.pdf", must(Make(original.Zip(t), o, Sealer{Key: a.Signer.Key, Fonts: set})))
-	dir.write(t, "fonts.conf", []byte("<fontconfig/>"))
-	if gaps.MissingGlyphCount != 1 || gaps.OmissionCodes != nil || gaps.NoQRCode {
-		t.Errorf("gaps = %+v, want one substitute glyph", gaps)
+	dir.writeFile(t, "copy.pdf", must(Make(original.Zip(t), o, Sealer{Key: a.Signer.Key, Fonts: set})))
+	dir.writeFile(t, "fonts.conf", []byte("<fontconfig/>"))
+	if gaps.MissingGlyphCount != 1 {
+		t.Errorf("gaps.MissingGlyphCount = %v, want 1", gaps.MissingGlyphCount)
+	}
+
+	if gaps.OmissionCodes != nil {
+		t.Errorf("gaps.OmissionCodes = %v, want nil", gaps.OmissionCodes)
+	}
+
+	if gaps.NoQRCode {
+		t.Error("gaps.NoQRCode = true, want false")
 	}
 
 	onLicence := []string{holder, "王\ue000明", "示例执业证"}
@@ -82,7 +90,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 		"mutool draw -F txt -o - copy.pdf 1":   onLicence,
 		"mutool draw -F txt -o - copy.pdf 2-N": inNotes,
 	} {
-		out := strings.Join(strings.Fields(dir.run(t, line)), "")
+		out := strings.Join(strings.Fields(dir.runCommand(t, line)), "")
 		for _, text := range texts {
 			if !strings.Contains(out, text) {
 				t.Errorf("%s is missing %q:\n%s", line, text, out)
@@ -95,14 +103,14 @@ func TestPDFInOtherPrograms(t *testing.T) {
 			"pdftotext -f " + page + " -l " + page + " copy.pdf -",
 			"mutool draw -F txt -o - copy.pdf " + page,
 		} {
-			words := strings.Fields(dir.run(t, line))
-			if !slices.Contains(words, licence) || !slices.Contains(words, "2025-01-01") {
+			words := strings.Fields(dir.runCommand(t, line))
+			if !slices.Contains(words, licenceID) || !slices.Contains(words, "2025-01-01") {
 				t.Errorf("%s = %q, want the identifier and the date, each as one word", line, words)
 			}
 		}
 	}
 
-	out := dir.run(t, "pdffonts copy.pdf")
+	out := dir.runCommand(t, "pdffonts copy.pdf")
 	if !regexp.MustCompile(`-\n[A-Z]{6}\+.* yes yes yes .*\n$`).MatchString(out) {
 		t.Errorf("pdffonts = %s, want one embedded subset with Unicode", out)
 	}
@@ -111,19 +119,34 @@ func TestPDFInOtherPrograms(t *testing.T) {
 		"poppler": "pdftoppm -r 150 -png copy.pdf poppler",
 		"mupdf":   "mutool draw -q -r 150 -o mupdf-%d.png copy.pdf",
 	} {
-		if out := dir.run(t, line); strings.Contains(strings.ToLower(out), "error") {
+		if out := dir.runCommand(t, line); strings.Contains(strings.ToLower(out), "error") {
 			t.Errorf("%s: %s", line, out)
 		}
 
 		picture := string(must(os.ReadFile(filepath.Join(string(dir), prefix+"-2.png"))))
-		for _, shown := range []string{picture, dir.run(t, "ZXingReader -format QRCode -bytes "+prefix+"-2.png")} {
+		scanned := dir.runCommand(t, "ZXingReader -format QRCode -bytes "+prefix+"-2.png")
+		for _, shown := range []string{picture, scanned} {
 			c, err := formats.Read(shown, nil)
-			if err != nil ||
-				!c.IsPrintout ||
-				!wholeCopy(c) ||
-				c.Identifier != licence ||
-				!slices.Contains(c.Fields, credential.Claim{Name: "持证主体", Value: holder}) {
-				t.Errorf("the code in the rendering of %s = %+v, %v", prefix, c, err)
+			if err != nil {
+				t.Errorf("%s: Read() = %v, want nil", prefix, err)
+				continue
+			}
+
+			if !c.IsPrintout {
+				t.Errorf("%s: IsPrintout = false, want true", prefix)
+			}
+
+			if !hasCopyClaims(c) {
+				t.Errorf("%s: Read() = %+v, want all the claims of a copy", prefix, c)
+			}
+
+			if c.Identifier != licenceID {
+				t.Errorf("%s: Identifier = %v, want %v", prefix, c.Identifier, licenceID)
+			}
+
+			if !slices.Contains(c.Fields, credential.Claim{Name: "持证主体", Value: holder}) {
+				t.Errorf("%s: Fields = %v, want it to contain %v",
+					prefix, c.Fields, credential.Claim{Name: "持证主体", Value: holder})
 			}
 		}
 	}

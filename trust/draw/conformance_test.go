@@ -51,15 +51,15 @@ func TestConformancePages(t *testing.T) {
 				continue
 			}
 
-			checkPage(t, p)
-			keep(t, fmt.Sprintf("%s-%d", name, n), p)
+			assertPageWellFormed(t, p)
+			savePageIfRequested(t, fmt.Sprintf("%s-%d", name, n), p)
 			pages++
 			if len(p.Omissions) == 0 {
 				complete++
 			}
 
 			t.Logf("%s, page %d: %d characters, %d seals, %d bytes of SVG, omitted %v",
-				name, n, len([]rune(textOf(p))), seals(p), len(p.SVG()), codes(p))
+				name, n, len([]rune(textOf(p))), countSeals(p), len(p.SVG()), omissionCodes(p))
 		}
 	}
 

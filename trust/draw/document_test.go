@@ -29,15 +29,15 @@ const (
 // A province lists two issuers and a maker of seals.
 type province struct {
 	*testing.T
-	view                  *registry.View
-	issuer, second, maker ofdtest.Identity
-	stranger              *ofdtest.Authority
+	view                        *registry.View
+	issuer, secondIssuer, maker ofdtest.Identity
+	stranger                    *ofdtest.Authority
 }
 
 func newProvince(t *testing.T) *province {
 	w := trusttest.NewWorld(trusttest.Config{Time: now})
 	p := w.Admit("310000")
-	listed := func(id string, role list.Role) ofdtest.Identity {
+	addAnchor := func(id string, role list.Role) ofdtest.Identity {
 		a := p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{}})
 		anchor := &p.NewAnchors[len(p.NewAnchors)-1]
 		anchor.Roles = []list.Role{role}
@@ -45,13 +45,13 @@ func newProvince(t *testing.T) *province {
 		return ofdtest.Identity{Certificate: a.Certificate, Key: a.Key}
 	}
 
-	x := &province{T: t, stranger: ofdtest.NewAuthority(t, "")}
-	x.issuer = listed("issuer", list.RoleIssuer)
-	x.second = listed("second", list.RoleIssuer)
-	x.maker = listed("maker", list.RoleSealMaker)
+	prov := &province{T: t, stranger: ofdtest.NewAuthority(t, "")}
+	prov.issuer = addAnchor("issuer", list.RoleIssuer)
+	prov.secondIssuer = addAnchor("second", list.RoleIssuer)
+	prov.maker = addAnchor("maker", list.RoleSealMaker)
 	nationalList := w.NextNational(nil)
 	entry := &nationalList.Provinces[0]
-	x.view = registry.NewView(registry.View{
+	prov.view = registry.NewView(registry.View{
 		National: nationalList,
 		Provinces: map[trust.Province]*registry.Province{p.Code: {
 			Code:  p.Code,
@@ -60,11 +60,11 @@ func newProvince(t *testing.T) *province {
 			Head:  p.NextHead(now, nil),
 		}},
 	})
-	return x
+	return prov
 }
 
-// signing covers all but the list of signatures and the files named.
-func (x *province) signing(by, maker ofdtest.Identity, picture []byte, except ...string) ofdtest.SignOptions {
+// signOptions covers all but the list of signatures and the files named.
+func (prov *province) signOptions(by, maker ofdtest.Identity, picture []byte, except ...string) ofdtest.SignOptions {
 	seal := ofdtest.Seal{
 		Version:   4,
 		Maker:     maker,
@@ -74,7 +74,7 @@ func (x *province) signing(by, maker ofdtest.Identity, picture []byte, except ..
 		Picture:   ofdbuild.Picture{Type: "PNG", Data: picture},
 	}
 	return ofdtest.SignOptions{
-		Value:  ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(x), Time: now},
+		Value:  ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(prov), Time: now},
 		Stamps: []string{stamp},
 		ShouldCover: func(name string) bool {
 			return name != ofdbuild.SignatureListFile && !slices.Contains(except, name)
@@ -82,17 +82,18 @@ func (x *province) signing(by, maker ofdtest.Identity, picture []byte, except ..
 	}
 }
 
-func (x *province) issue(f ofdtest.Files, except ...string) ofdtest.Files {
-	return f.Sign(x, x.signing(x.issuer, x.maker, grey(2, 2), except...))
+// signAsIssuer signs all files of f except the named ones.
+func (prov *province) signAsIssuer(f ofdtest.Files, except ...string) ofdtest.Files {
+	return f.Sign(prov, prov.signOptions(prov.issuer, prov.maker, greyPNG(2, 2), except...))
 }
 
-func (x *province) judge(f ofdtest.Files) (*credential.Credential, *verdict.Verdict) {
-	c := must(ofd.Read(f.Zip(x), nil))
-	return c, verdict.Judge(x.view, nil, c, verdict.Input{Now: now})
+func (prov *province) judge(f ofdtest.Files) (*credential.Credential, *verdict.Verdict) {
+	c := must(ofd.Read(f.Zip(prov), nil))
+	return c, verdict.Judge(prov.view, nil, c, verdict.Input{Now: now})
 }
 
-func (x *province) page(f ofdtest.Files) (*draw.Page, error) {
-	c, v := x.judge(f)
+func (prov *province) judgeAndRender(f ofdtest.Files) (*draw.Page, error) {
+	c, v := prov.judge(f)
 	d, err := draw.Open(c, v, nil)
 	if err != nil {
 		return nil, err
@@ -101,25 +102,29 @@ func (x *province) page(f ofdtest.Files) (*draw.Page, error) {
 	return d.RenderPage(1)
 }
 
-// annotated adds an annotation with the text 乙.
-func annotated(f ofdtest.Files) ofdtest.Files {
-	return edit(f, rootFile, "</ofd:Pages>", "</ofd:Pages><ofd:Annotations>Annots.xml</ofd:Annotations>").
+// withAnnotation adds an annotation with the text 乙.
+func withAnnotation(f ofdtest.Files) ofdtest.Files {
+	return replaceInFile(f, rootFile, "</ofd:Pages>", "</ofd:Pages><ofd:Annotations>Annots.xml</ofd:Annotations>").
 		WithFile("Doc_0/Annots.xml",
 			[]byte(`<Annotations><Page PageID="1"><FileLoc>Annot.xml</FileLoc></Page></Annotations>`)).
 		WithFile(
 			"Doc_0/Annot.xml",
 			[]byte(
-				`<PageAnnot><Annot><Appearance Boundary="0 20 100 50">`+label(1, "乙")+
+				`<PageAnnot><Annot><Appearance Boundary="0 20 100 50">`+textObject(songFont, "乙")+
 					`</Appearance></Annot></PageAnnot>`,
 			),
 		)
 }
 
+// A page shows only what the issuer signed, and reports the rest as omitted. The files that are
+// passed to signAsIssuer by name stay unsigned, and the annotation's text is 乙.
 func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
-	x := newProvince(t)
-	f := document(label(1, "甲")+photo, "")
-	by := func(signer, maker ofdtest.Identity) ofdtest.SignOptions { return x.signing(signer, maker, grey(2, 2)) }
-	forged := by(x.second, x.maker)
+	prov := newProvince(t)
+	f := newOFD(textObject(songFont, "甲")+photoObject, "")
+	signedBy := func(signer, maker ofdtest.Identity) ofdtest.SignOptions {
+		return prov.signOptions(signer, maker, greyPNG(2, 2))
+	}
+	forged := signedBy(prov.secondIssuer, prov.maker)
 	forged.ModifyValue = func(value []byte) []byte { return append(value[:len(value)-1], ^value[len(value)-1]) }
 	for _, c := range []struct {
 		name            string
@@ -128,13 +133,20 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 		pictures, seals int
 		omitted         string
 	}{
-		{"all signed", x.issue(annotated(f)), "甲乙", 2, 1, ""},
-		{"an unsigned entry file", x.issue(f, "OFD.xml"), "甲", 2, 1, ""},
-		{"an unsigned photo", x.issue(f, photoFile), "甲", 1, 1, "image unsigned-part"},
-		{"an unsigned annotation", x.issue(annotated(f), "Doc_0/Annot.xml"), "甲", 2, 1, "missing-part unsigned-part"},
+		{"all signed", prov.signAsIssuer(withAnnotation(f)), "甲乙", 2, 1, ""},
+		{"an unsigned entry file", prov.signAsIssuer(f, "OFD.xml"), "甲", 2, 1, ""},
+		{"an unsigned photo", prov.signAsIssuer(f, photoFile), "甲", 1, 1, "image unsigned-part"},
+		{
+			"an unsigned annotation",
+			prov.signAsIssuer(withAnnotation(f), "Doc_0/Annot.xml"),
+			"甲",
+			2,
+			1,
+			"missing-part unsigned-part",
+		},
 		{
 			"an unsigned list of annotations",
-			x.issue(annotated(f), "Doc_0/Annots.xml"),
+			prov.signAsIssuer(withAnnotation(f), "Doc_0/Annots.xml"),
 			"甲",
 			2,
 			1,
@@ -142,7 +154,7 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 		},
 		{
 			"an annotation that another listed issuer signed",
-			x.issue(annotated(f), "Doc_0/Annot.xml").Sign(t, by(x.second, x.maker)),
+			prov.signAsIssuer(withAnnotation(f), "Doc_0/Annot.xml").Sign(t, signedBy(prov.secondIssuer, prov.maker)),
 			"甲",
 			2,
 			1,
@@ -150,42 +162,67 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 		},
 		{
 			"an added file that makes a reference ambiguous",
-			x.issue(f).WithFile("Res/photo.png", grey(1, 1)),
+			prov.signAsIssuer(f).WithFile("Res/photo.png", greyPNG(1, 1)),
 			"甲",
 			2,
 			1,
 			"unsigned-part",
 		},
-		{"a second listed seal", x.issue(f).Sign(t, by(x.second, x.maker)), "甲", 2, 1, "later-signature"},
 		{
-			"a stranger's seal",
-			x.issue(f).Sign(t, by(x.stranger.Signer, x.stranger.Maker)),
+			"a second listed seal",
+			prov.signAsIssuer(f).Sign(t, signedBy(prov.secondIssuer, prov.maker)),
 			"甲",
 			2,
 			1,
 			"later-signature",
 		},
-		{"a forged second seal", x.issue(f).Sign(t, forged), "甲", 2, 1, "later-signature"},
-		{"a seal of an unlisted maker", f.Sign(t, by(x.issuer, x.stranger.Maker)), "甲", 1, 0, "seal-not-passed"},
+		{
+			"a stranger's seal",
+			prov.signAsIssuer(f).Sign(t, signedBy(prov.stranger.Signer, prov.stranger.Maker)),
+			"甲",
+			2,
+			1,
+			"later-signature",
+		},
+		{"a forged second seal", prov.signAsIssuer(f).Sign(t, forged), "甲", 2, 1, "later-signature"},
+		{
+			"a seal of an unlisted maker",
+			f.Sign(t, signedBy(prov.issuer, prov.stranger.Maker)),
+			"甲",
+			1,
+			0,
+			"seal-not-passed",
+		},
 		{
 			"a seal without a picture",
-			f.Sign(t, x.signing(x.issuer, x.maker, []byte("<svg/>"))),
+			f.Sign(t, prov.signOptions(prov.issuer, prov.maker, []byte("<svg/>"))),
 			"甲",
 			1,
 			0,
 			"seal-picture",
 		},
 	} {
-		p, err := x.page(c.files)
+		p, err := prov.judgeAndRender(c.files)
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
 		}
 
-		pictures := len(all[*draw.Picture](p.Elements))
-		if textOf(p) != c.text || pictures != c.pictures || seals(p) != c.seals || codes(p) != c.omitted {
-			t.Errorf("%s: text %q, %d pictures, %d seals, omitted %q; want %q, %d, %d, %q",
-				c.name, textOf(p), pictures, seals(p), codes(p), c.text, c.pictures, c.seals, c.omitted)
+		pictures := len(findElements[*draw.Picture](p.Elements))
+		if got := textOf(p); got != c.text {
+			t.Errorf("%s: text = %q, want %q", c.name, got, c.text)
+		}
+
+		if pictures != c.pictures {
+			t.Errorf("%s: pictures = %v, want %v", c.name, pictures, c.pictures)
+		}
+
+		if got := countSeals(p); got != c.seals {
+			t.Errorf("%s: seals = %v, want %v", c.name, got, c.seals)
+		}
+
+		if got := omissionCodes(p); got != c.omitted {
+			t.Errorf("%s: omissions = %q, want %q", c.name, got, c.omitted)
 		}
 	}
 }
@@ -193,16 +230,17 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 // Real banks' forms reserve a place with a picture that names no file, and some real documents name
 // a list of annotations that is in neither the package nor the signature.
 func TestContentThatNeverExistedIsNotMissing(t *testing.T) {
-	x := newProvince(t)
-	f := document(label(1, "甲")+photo, "")
+	prov := newProvince(t)
+	f := newOFD(textObject(songFont, "甲")+photoObject, "")
 	for name, files := range map[string]ofdtest.Files{
-		"a picture without a file":      document(`<ImageObject ResourceID="7"/>`, `<MultiMedia ID="7"/>`),
+		"a picture without a file":      newOFD(`<ImageObject ResourceID="7"/>`, `<MultiMedia ID="7"/>`),
 		"a picture with an absent file": f.WithoutFile(photoFile),
-		"an absent list of annotations": annotated(f).WithoutFile("Doc_0/Annots.xml").WithoutFile("Doc_0/Annot.xml"),
-		"absent annotations of a page":  annotated(f).WithoutFile("Doc_0/Annot.xml"),
+		"an absent list of annotations": withAnnotation(f).WithoutFile("Doc_0/Annots.xml").
+			WithoutFile("Doc_0/Annot.xml"),
+		"absent annotations of a page": withAnnotation(f).WithoutFile("Doc_0/Annot.xml"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := codes(must(x.page(x.issue(files)))); got != "" {
+			if got := omissionCodes(must(prov.judgeAndRender(prov.signAsIssuer(files)))); got != "" {
 				t.Errorf("omitted %q, want nothing", got)
 			}
 		})
@@ -212,18 +250,19 @@ func TestContentThatNeverExistedIsNotMissing(t *testing.T) {
 // Without a trust list, the steps that would check a seal's maker are skipped. That was once
 // reported as a failed seal, for 29 of 39 genuine files.
 func TestSealsWithoutTrustList(t *testing.T) {
-	x := newProvince(t)
-	genuine := x.signing(x.issuer, x.maker, grey(2, 2))
-	copied := x.signing(x.issuer, x.maker, grey(2, 2), "OFD.xml") // whoever signs the metadata is the issuer
-	copied.Value.Signer = x.stranger.Signer
+	prov := newProvince(t)
+	genuine := prov.signOptions(prov.issuer, prov.maker, greyPNG(2, 2))
+	// Whoever signs the metadata is the issuer, so the co-signer leaves OFD.xml unsigned.
+	copied := prov.signOptions(prov.issuer, prov.maker, greyPNG(2, 2), "OFD.xml")
+	copied.Value.Signer = prov.stranger.Signer
 	expired := genuine
 	expired.Value.Seal = ofdtest.Seal{
 		Version:  4,
-		Maker:    x.maker,
-		Signers:  [][]byte{x.issuer.Certificate.Raw},
+		Maker:    prov.maker,
+		Signers:  [][]byte{prov.issuer.Certificate.Raw},
 		NotAfter: ofdtest.SignedAt,
 	}.Make(t)
-	f := document("", "").WithFile("OFD.xml", ofdtest.Document("证照标识", "1").Data("OFD.xml"))
+	f := newOFD("", "").WithFile("OFD.xml", ofdtest.Document("证照标识", "1").Data("OFD.xml"))
 	for name, row := range map[string]struct {
 		files   ofdtest.Files
 		seals   int
@@ -237,55 +276,65 @@ func TestSealsWithoutTrustList(t *testing.T) {
 			c := must(ofd.Read(row.files.Zip(t), nil))
 			v := verdict.JudgeStandalone(c, nil, verdict.Input{Now: now, Request: verdict.Request{Disclose: true}})
 			p := must(must(draw.Open(c, v, nil)).RenderPage(1))
-			if seals(p) != row.seals || codes(p) != row.omitted {
-				t.Errorf("%d seals, omitted %q; want %d, %q", seals(p), codes(p), row.seals, row.omitted)
+			if countSeals(p) != row.seals || omissionCodes(p) != row.omitted {
+				t.Errorf("%d seals, omitted %q; want %d, %q", countSeals(p), omissionCodes(p), row.seals, row.omitted)
 			}
 		})
 	}
 }
 
+// A page is not drawn if it is malformed, or if the issuer's signature does not determine its
+// content. The files that are passed to signAsIssuer by name stay unsigned.
 func TestRefusedFiles(t *testing.T) {
-	x := newProvince(t)
-	f := document(label(1, "甲"), "")
+	prov := newProvince(t)
+	f := newOFD(textObject(songFont, "甲"), "")
 	twoRoots := f.WithFile("Doc_0/Old.xml", f.Data(rootFile))
 	for _, c := range []struct {
 		name  string
 		files ofdtest.Files
 		want  trust.RefusalCode
 	}{
-		{"two roots and a signed choice", x.issue(twoRoots), ""},
-		{"an unsigned choice of root", x.issue(twoRoots, "OFD.xml"), trust.Incomplete},
+		{"two roots and a signed choice", prov.signAsIssuer(twoRoots), ""},
+		{"an unsigned choice of root", prov.signAsIssuer(twoRoots, "OFD.xml"), trust.Incomplete},
 		{
 			"an unsigned choice, changed",
-			edit(x.issue(twoRoots, "OFD.xml"), "OFD.xml", "Document.xml", "Old.xml"),
+			replaceInFile(prov.signAsIssuer(twoRoots, "OFD.xml"), "OFD.xml", "Document.xml", "Old.xml"),
 			trust.Incomplete,
 		},
-		{"an unsigned root", x.issue(f, rootFile), trust.Incomplete},
-		{"an unsigned page", x.issue(f, ofdbuild.PageFile), trust.Incomplete},
-		{"a changed page", edit(x.issue(f), ofdbuild.PageFile, "甲", "乙"), trust.BadSignature},
-		{"a removed photo", x.issue(f).WithoutFile(photoFile), trust.BadSignature},
+		{"an unsigned root", prov.signAsIssuer(f, rootFile), trust.Incomplete},
+		{"an unsigned page", prov.signAsIssuer(f, ofdbuild.PageFile), trust.Incomplete},
+		{"a changed page", replaceInFile(prov.signAsIssuer(f), ofdbuild.PageFile, "甲", "乙"), trust.BadSignature},
+		{"a removed photo", prov.signAsIssuer(f).WithoutFile(photoFile), trust.BadSignature},
 		{
 			"a version",
-			x.issue(edit(twoRoots, "OFD.xml", "</ofd:DocBody>",
+			prov.signAsIssuer(replaceInFile(twoRoots, "OFD.xml", "</ofd:DocBody>",
 				`<Versions><Version BaseLoc="Doc_0/Old.xml"/></Versions></ofd:DocBody>`)),
 			trust.Malformed,
 		},
-		{"no size", x.issue(edit(f, ofdbuild.PageFile, "0 0 100 100", "0 0 NaN 100")), trust.Malformed},
-		{"a document type", x.issue(edit(f, ofdbuild.PageFile, "<Page>", "<!DOCTYPE Page><Page>")), trust.Incomplete},
+		{
+			"no size",
+			prov.signAsIssuer(replaceInFile(f, ofdbuild.PageFile, "0 0 100 100", "0 0 NaN 100")),
+			trust.Malformed,
+		},
+		{
+			"a document type",
+			prov.signAsIssuer(replaceInFile(f, ofdbuild.PageFile, "<Page>", "<!DOCTYPE Page><Page>")),
+			trust.Incomplete,
+		},
 	} {
-		if _, err := x.page(c.files); refusal(err) != c.want || (c.want == "" && err != nil) {
+		if _, err := prov.judgeAndRender(c.files); refusalCodeOf(err) != c.want || (c.want == "" && err != nil) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
 	}
 }
 
 func TestOpenNeedsTheFilesVerdict(t *testing.T) {
-	x := newProvince(t)
-	f := document("", "")
-	c, _ := x.judge(x.issue(f))
-	_, another := x.judge(x.issue(f))
-	unlisted := f.Sign(t, x.signing(x.stranger.Signer, x.stranger.Maker, grey(2, 2)))
-	_, unlistedErr := x.page(unlisted)
+	prov := newProvince(t)
+	f := newOFD("", "")
+	c, _ := prov.judge(prov.signAsIssuer(f))
+	_, another := prov.judge(prov.signAsIssuer(f))
+	unlisted := f.Sign(t, prov.signOptions(prov.stranger.Signer, prov.stranger.Maker, greyPNG(2, 2)))
+	_, unlistedErr := prov.judgeAndRender(unlisted)
 	_, anotherErr := draw.Open(c, another, nil)
 	_, noneErr := draw.Open(c, nil, nil)
 	for i, err := range []error{unlistedErr, anotherErr, noneErr} {
@@ -295,21 +344,21 @@ func TestOpenNeedsTheFilesVerdict(t *testing.T) {
 	}
 
 	d := must(draw.OpenTrusted(unlisted.Zip(t), nil))
-	if p := must(d.RenderPage(1)); seals(p) != 1 {
-		t.Errorf("OpenTrusted: %d seals, want 1", seals(p))
+	if p := must(d.RenderPage(1)); countSeals(p) != 1 {
+		t.Errorf("OpenTrusted: %d seals, want 1", countSeals(p))
 	}
 
 	for _, n := range []int{0, 2} {
-		if _, err := d.RenderPage(n); refusal(err) != trust.Malformed {
+		if _, err := d.RenderPage(n); refusalCodeOf(err) != trust.Malformed {
 			t.Errorf("RenderPage(%d) = %v, want malformed", n, err)
 		}
 	}
 }
 
-// Open tells the reasons against a seal by their codes.
+// A seal is not drawn if the verdict has a reason that concerns seals.
 func TestReasonsAboutSeals(t *testing.T) {
-	x := newProvince(t)
-	c, v := x.judge(x.issue(document("", "")))
+	prov := newProvince(t)
+	c, v := prov.judge(prov.signAsIssuer(newOFD("", "")))
 	for code, want := range map[verdict.Finding]int{
 		verdict.SealLost:          0,
 		verdict.SealSuspended:     0,
@@ -319,26 +368,29 @@ func TestReasonsAboutSeals(t *testing.T) {
 		verdict.StatusUnavailable: 1,
 	} {
 		v.Reasons = []verdict.Reason{code.Reason()}
-		if got := seals(must(must(draw.Open(c, v, nil)).RenderPage(1))); got != want {
+		if got := countSeals(must(must(draw.Open(c, v, nil)).RenderPage(1))); got != want {
 			t.Errorf("after %s: %d seals, want %d", code, got, want)
 		}
 	}
 }
 
+// A seal's picture may itself be a sealed OFD file. The seal on that inner file is not drawn.
 func TestSealsDoNotNest(t *testing.T) {
-	x := newProvince(t)
-	file := grey(2, 2)
+	prov := newProvince(t)
+	file := greyPNG(2, 2)
 	for _, text := range []string{"丙", "乙", "甲"} {
-		file = document(label(1, text), "").Sign(t, x.signing(x.issuer, x.maker, file)).Zip(t)
+		file = newOFD(textObject(songFont, text), "").Sign(t, prov.signOptions(prov.issuer, prov.maker, file)).Zip(t)
 	}
 
-	if p := must(must(draw.OpenTrusted(file, nil)).RenderPage(1)); textOf(p) != "甲乙" || seals(p) != 1 {
-		t.Errorf("text %q with %d seals, want the page and its own seal", textOf(p), seals(p))
+	if p := must(must(draw.OpenTrusted(file, nil)).RenderPage(1)); textOf(p) != "甲乙" || countSeals(p) != 1 {
+		t.Errorf("text %q with %d seals, want the page and its own seal", textOf(p), countSeals(p))
 	}
 }
 
+// The attributes of a stamp annotation determine the matrix of the seal's picture and the far corner
+// of its clip.
 func TestPlaceOfASeal(t *testing.T) {
-	x := newProvince(t)
+	prov := newProvince(t)
 	for attributes, want := range map[string]string{
 		``:                      "40 0 0 40 50 50 ",
 		`CTM="1 0 0 1 0 0"`:     "40 0 0 40 50 50 ",
@@ -346,20 +398,28 @@ func TestPlaceOfASeal(t *testing.T) {
 		`CTM="0 1 -1 0 40 0"`:   "0 40 -40 0 90 50 ",
 		`Clip="8 0 8 40"`:       "40 0 0 40 50 50 66 90 ",
 	} {
-		s := x.signing(x.issuer, x.maker, grey(2, 2))
+		s := prov.signOptions(prov.issuer, prov.maker, greyPNG(2, 2))
 		s.Stamps = []string{
 			strings.Replace(stamp, "/>", " "+attributes+"/>", 1),
 			strings.Replace(stamp, `PageRef="1"`, `PageRef="2"`, 1),
 		}
-		p := must(x.page(document("", "").Sign(t, s)))
+		p := must(prov.judgeAndRender(newOFD("", "").Sign(t, s)))
 		seal := p.Elements[0].(*draw.Group)
-		got := rounded(seal.Elements[0].(*draw.Picture).Matrix[:]...)
+		got := formatNumbers(seal.Elements[0].(*draw.Picture).Matrix[:]...)
 		if seal.Clip != nil {
-			got += rounded(seal.Clip[2].Points...)
+			got += formatNumbers(seal.Clip[2].Points...)
 		}
 
-		if got != want || len(p.Elements) != 1 || !seal.Multiply {
-			t.Errorf("%s: %d elements, the seal at %s; want one at %s", attributes, len(p.Elements), got, want)
+		if got != want {
+			t.Errorf("%s: position of the seal = %v, want %v", attributes, got, want)
+		}
+
+		if len(p.Elements) != 1 {
+			t.Errorf("%s: len(Elements) = %v, want 1", attributes, len(p.Elements))
+		}
+
+		if !seal.Multiply {
+			t.Errorf("%s: seal.Multiply = false, want true", attributes)
 		}
 	}
 }
@@ -369,10 +429,18 @@ func TestSpecimen(t *testing.T) {
 		t, "证照名称", "示例许可证", "持证主体", "王𠅤明\ue863", "证照颁发机构", "示例市行政审批局",
 	).Zip(t)
 	p := must(must(draw.OpenTrusted(file, nil)).RenderPage(1))
-	checkPage(t, p)
-	keep(t, "specimen", p)
-	if !strings.Contains(textOf(p), "王𠅤明\ue863") || seals(p) != 1 || codes(p) != "private-character" {
-		t.Errorf("text %q, %d seals, omitted %q", textOf(p), seals(p), codes(p))
+	assertPageWellFormed(t, p)
+	savePageIfRequested(t, "specimen", p)
+	if !strings.Contains(textOf(p), "王𠅤明\ue863") {
+		t.Errorf("text = %q, want it to contain \"王𠅤明\\ue863\"", textOf(p))
+	}
+
+	if got := countSeals(p); got != 1 {
+		t.Errorf("seals = %v, want 1", got)
+	}
+
+	if got := omissionCodes(p); got != "private-character" {
+		t.Errorf("omissions = %q, want \"private-character\"", got)
 	}
 }
 
@@ -386,8 +454,8 @@ func BenchmarkSpecimen(b *testing.B) {
 
 var pictures = flag.String("pictures", "", "write the pages that the tests draw into this directory")
 
-// keep writes a page for a person to look at.
-func keep(t *testing.T, name string, p *draw.Page) {
+// savePageIfRequested writes a page for a person to look at.
+func savePageIfRequested(t *testing.T, name string, p *draw.Page) {
 	t.Helper()
 	if *pictures == "" {
 		return

@@ -17,14 +17,16 @@ import (
 	"github.com/hutong-project/hutong/trust/draw"
 )
 
-func describe(p draw.Path) (s string) {
+func formatPath(p draw.Path) (s string) {
 	for _, segment := range p {
-		s += string(segment.Op) + rounded(segment.Points...)
+		s += string(segment.Op) + formatNumbers(segment.Points...)
 	}
 
 	return strings.TrimSpace(s)
 }
 
+// OFD path data is converted to moves, lines and cubic curves. Invalid data ends the path and adds
+// the omission "path".
 func TestPaths(t *testing.T) {
 	for data, want := range map[string]string{
 		"M 1 1 L 2 2 C L 3 3":    "M1 1 L2 2 Z M1 1 L3 3",
@@ -35,31 +37,33 @@ func TestPaths(t *testing.T) {
 		"M 0 0 L 1 1 L 2":        "M0 0 L1 1 path",
 		"M 0 0 L 1 1 L Inf 1e99": "M0 0 L1 1 path",
 	} {
-		p := must(firstPage(t, document(`<PathObject><AbbreviatedData>`+data+`</AbbreviatedData></PathObject>`, "")))
-		if got := strings.TrimSpace(describe(p.Elements[0].(*draw.Shape).Path) + " " + codes(p)); got != want {
+		files := newOFD(`<PathObject><AbbreviatedData>`+data+`</AbbreviatedData></PathObject>`, "")
+		p := must(renderFirstPage(t, files))
+		got := strings.TrimSpace(formatPath(p.Elements[0].(*draw.Shape).Path) + " " + omissionCodes(p))
+		if got != want {
 			t.Errorf("%s = %s, want %s", data, got, want)
 		}
 	}
 
 	for flags, want := range map[string]string{"0 1": "5 -5 ", "0 0": "5 5 "} { // the middle of a half circle
-		p := must(firstPage(
+		p := must(renderFirstPage(
 			t,
-			document(`<PathObject><AbbreviatedData>M 0 0 A 5 5 0 `+flags+` 10 0</AbbreviatedData></PathObject>`, ""),
+			newOFD(`<PathObject><AbbreviatedData>M 0 0 A 5 5 0 `+flags+` 10 0</AbbreviatedData></PathObject>`, ""),
 		))
-		if got := rounded(p.Elements[0].(*draw.Shape).Path[2].Points[4:]...); got != want {
+		if got := formatNumbers(p.Elements[0].(*draw.Shape).Path[2].Points[4:]...); got != want {
 			t.Errorf("an arc with the flags %s passes %s, want %s", flags, got, want)
 		}
 	}
 
 	long := `<PathObject><AbbreviatedData>M 0 0` + strings.Repeat(" L 10.000 10.000", 11_000) +
 		`</AbbreviatedData></PathObject>`
-	if p, err := firstPage(t, document(long, "")); err != nil || len(p.Elements) != 1 {
+	if p, err := renderFirstPage(t, newOFD(long, "")); err != nil || len(p.Elements) != 1 {
 		t.Errorf("a path of %d bytes: %v", len(long), err)
 	}
 }
 
 func TestClips(t *testing.T) {
-	clips := `<Clip><Area><Path Boundary="1 1 10 10">` + square + `</Path></Area></Clip></Clips>`
+	clips := `<Clip><Area><Path Boundary="1 1 10 10">` + squarePath + `</Path></Area></Clip></Clips>`
 	for object, want := range map[string]string{ // the far corner of each clip
 		`Boundary="20 20 10 10">`:                                            "",
 		`Boundary="20 20 5 5" LineWidth="1">`:                                "26.1 26.1 ",
@@ -70,11 +74,10 @@ func TestClips(t *testing.T) {
 			object += clips
 		}
 
+		p := must(renderFirstPage(t, newOFD(`<PathObject `+object+squarePath+`</PathObject>`, "")))
 		got := ""
-		for _, g := range all[*draw.Group](
-			must(firstPage(t, document(`<PathObject `+object+square+`</PathObject>`, ""))).Elements,
-		) {
-			got += rounded(g.Clip[2].Points...)
+		for _, g := range findElements[*draw.Group](p.Elements) {
+			got += formatNumbers(g.Clip[2].Points...)
 		}
 
 		if got != want {
@@ -84,13 +87,13 @@ func TestClips(t *testing.T) {
 }
 
 const (
-	colors = `<ColorSpace ID="7" Type="RGB"><Palette><CV>0 0 0</CV><CV>0 255 0</CV></Palette></ColorSpace><ColorSpace ID="8" BitsPerComponent="4"/>
+	colorResources = `<ColorSpace ID="7" Type="RGB"><Palette><CV>0 0 0</CV><CV>0 255 0</CV></Palette></ColorSpace><ColorSpace ID="8" BitsPerComponent="4"/>
 		<DrawParam ID="5" Relative="6"/><DrawParam ID="6" Relative="5"><FillColor Value="0 0 255"/></DrawParam>`
 	redToBlue = `<Segment Position="0"><Color Value="255 0 0"/></Segment><Segment Position="1"><Color Value="0 0 255"/></Segment>`
 )
 
-func filled(color string) string {
-	return `<PathObject Fill="true" Stroke="false" DrawParam="5">` + color + square + `</PathObject>`
+func filledSquare(color string) string {
+	return `<PathObject Fill="true" Stroke="false" DrawParam="5">` + color + squarePath + `</PathObject>`
 }
 
 func TestColors(t *testing.T) {
@@ -107,42 +110,45 @@ func TestColors(t *testing.T) {
 		`<FillColor><AxialShd StartPoint="2 0" EndPoint="2 0">` + redToBlue +
 			`</AxialShd></FillColor>`: "0.5 0 0.5 1 0.5 0 0.5 1 color",
 		`<FillColor Value="255"><GouraudShd/></FillColor>`: "1 1 1 1 1 1 1 1 color",
-		`<FillColor><Pattern Width="5" Height="5"><CellContent>` + filled(``) +
+		`<FillColor><Pattern Width="5" Height="5"><CellContent>` + filledSquare(``) +
 			`</CellContent></Pattern></FillColor>`: "0 0 1 1 0 0 1 1 ",
 	} {
-		p := must(firstPage(t, document(filled(color), colors)))
-		shapes := all[*draw.Shape](p.Elements)
+		p := must(renderFirstPage(t, newOFD(filledSquare(color), colorResources)))
+		shapes := findElements[*draw.Shape](p.Elements)
 		a := shapes[0].Paint.Fill
 		b := shapes[len(shapes)-1].Paint.Fill
-		if got := rounded(a.R, a.G, a.B, a.A, b.R, b.G, b.B, b.A) + codes(p); got != want {
+		if got := formatNumbers(a.R, a.G, a.B, a.A, b.R, b.G, b.B, b.A) + omissionCodes(p); got != want {
 			t.Errorf("%.60s = %s, want %s", color, got, want)
 		}
 	}
 }
 
 func TestOrderOfLayers(t *testing.T) {
-	f := edit(document(label(1, "3"), ""), ofdbuild.PageFile, "</Content>",
-		`<Layer Type="Background">`+label(1, "2")+
+	f := replaceInFile(newOFD(textObject(songFont, "3"), ""), ofdbuild.PageFile, "</Content>",
+		`<Layer Type="Background">`+textObject(songFont, "2")+
 			`</Layer></Content><Template TemplateID="8" ZOrder="Foreground"/><Template TemplateID="9"/>`)
-	f = edit(f, rootFile, "</ofd:CommonData>",
+	f = replaceInFile(f, rootFile, "</ofd:CommonData>",
 		`<TemplatePage ID="8" BaseLoc="front.XML"/><TemplatePage ID="9" BaseLoc="Back.xml"/></ofd:CommonData>`)
-	p := must(firstPage(
+	p := must(renderFirstPage(
 		t,
-		f.WithFile("Doc_0/Front.xml", sheet(label(1, "4"))).WithFile("Doc_0/Back.xml", sheet(label(1, "1"))),
+		f.WithFile("Doc_0/Front.xml", pageXML(textObject(songFont, "4"))).
+			WithFile("Doc_0/Back.xml", pageXML(textObject(songFont, "1"))),
 	))
-	if textOf(p) != "1234" || codes(p) != "" {
-		t.Errorf("drawn in the order %s, omitted %q; want 1234", textOf(p), codes(p))
+	if textOf(p) != "1234" || omissionCodes(p) != "" {
+		t.Errorf("drawn in the order %s, omitted %q; want 1234", textOf(p), omissionCodes(p))
 	}
 }
 
 func TestPagesKeepTheirOwnResources(t *testing.T) {
-	f := edit(document(photo, ""), rootFile, "</ofd:Pages>", `<Page ID="2" BaseLoc="Second.xml"/></ofd:Pages>`).
+	f := replaceInFile(newOFD(photoObject, ""), rootFile, "</ofd:Pages>",
+		`<Page ID="2" BaseLoc="Second.xml"/></ofd:Pages>`).
 		WithFile(
 			"Doc_0/Second.xml",
-			bytes.Replace(sheet(photo), []byte("<Area>"), []byte("<PageRes>Own.xml</PageRes><Area>"), 1),
+			bytes.Replace(pageXML(photoObject), []byte("<Area>"), []byte("<PageRes>Own.xml</PageRes><Area>"), 1),
 		).
 		WithFile("Doc_0/Own.xml",
-			[]byte(`<Res><All><MultiMedia ID="2"><MediaFile>own.png</MediaFile></MultiMedia></All></Res>`)).WithFile("Doc_0/own.png", grey(9, 9))
+			[]byte(`<Res><All><MultiMedia ID="2"><MediaFile>own.png</MediaFile></MultiMedia></All></Res>`)).
+		WithFile("Doc_0/own.png", greyPNG(9, 9))
 	d := must(draw.OpenUnsigned(f.Zip(t), nil))
 	for _, c := range []struct{ page, width int }{{1, 3}, {2, 9}, {1, 3}} {
 		if got := must(d.RenderPage(c.page)).Elements[0].(*draw.Picture).Image.Width; got != c.width {
@@ -151,6 +157,7 @@ func TestPagesKeepTheirOwnResources(t *testing.T) {
 	}
 }
 
+// A JPEG is kept, and the other image formats are converted to PNG.
 func TestImageTypes(t *testing.T) {
 	for name, encode := range map[string]func(io.Writer, image.Image) error{
 		"jpeg":     func(w io.Writer, m image.Image) error { return jpeg.Encode(w, m, nil) },
@@ -163,28 +170,45 @@ func TestImageTypes(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		m := must(firstPage(t, document(photo, "").WithFile(photoFile, data.Bytes()))).Elements[0].(*draw.Picture).Image
+		p := must(renderFirstPage(t, newOFD(photoObject, "").WithFile(photoFile, data.Bytes())))
+		m := p.Elements[0].(*draw.Picture).Image
 		c, kind, err := image.DecodeConfig(bytes.NewReader(m.Data))
-		if err != nil || kind != m.Type || !strings.HasSuffix(name, kind) || c.Width != 5 || m.Height != 7 {
-			t.Errorf("%s: an image of type %s with %s of %d × %d pixels, %v",
-				name, m.Type, kind, c.Width, m.Height, err)
+		if err != nil {
+			t.Errorf("%s: DecodeConfig() = %v, want nil", name, err)
+			continue
+		}
+
+		if kind != m.Type {
+			t.Errorf("%s: format of the data = %v, want %v", name, kind, m.Type)
+		}
+
+		if !strings.HasSuffix(name, kind) {
+			t.Errorf("%s: unexpected format %s", name, kind)
+		}
+
+		if c.Width != 5 {
+			t.Errorf("%s: Width = %v, want 5", name, c.Width)
+		}
+
+		if m.Height != 7 {
+			t.Errorf("%s: Height = %v, want 7", name, m.Height)
 		}
 	}
 }
 
 func TestOmissions(t *testing.T) {
 	for object, want := range map[string]string{
-		`<VideoObject/>`:                                                                          "object",
-		`<CompositeObject ResourceID="44"/>`:                                                      "missing-part",
-		`<ImageObject ResourceID="44"/>`:                                                          "image",
-		`<ImageObject ResourceID="2" Boundary="0 0 9 9" ImageMask="2"/>`:                          "image-effect",
-		`<ImageObject ResourceID="2" Boundary="200 0 9 9"/>`:                                      "misplaced",
-		`<ImageObject ResourceID="2" Boundary="0 0 9 9" CTM="9 0 0 9 50 50"/>`:                    "misplaced",
-		`<PathObject><Clips><Clip><Area><Text/></Area></Clip></Clips>` + square + `</PathObject>`: "clip",
-		`<TextObject><TextCode>甲</TextCode></TextObject>`:                                         "misplaced",
-		`<VideoObject Visible="false"/>`:                                                          "",
+		`<VideoObject/>`:                                                                              "object",
+		`<CompositeObject ResourceID="44"/>`:                                                          "missing-part",
+		`<ImageObject ResourceID="44"/>`:                                                              "image",
+		`<ImageObject ResourceID="2" Boundary="0 0 9 9" ImageMask="2"/>`:                              "image-effect",
+		`<ImageObject ResourceID="2" Boundary="200 0 9 9"/>`:                                          "misplaced",
+		`<ImageObject ResourceID="2" Boundary="0 0 9 9" CTM="9 0 0 9 50 50"/>`:                        "misplaced",
+		`<PathObject><Clips><Clip><Area><Text/></Area></Clip></Clips>` + squarePath + `</PathObject>`: "clip",
+		`<TextObject><TextCode>甲</TextCode></TextObject>`:                                             "misplaced",
+		`<VideoObject Visible="false"/>`:                                                              "",
 	} {
-		if got := codes(must(firstPage(t, document(object, "")))); got != want {
+		if got := omissionCodes(must(renderFirstPage(t, newOFD(object, "")))); got != want {
 			t.Errorf("%s omits %q, want %q", object, got, want)
 		}
 	}
@@ -199,44 +223,45 @@ func TestOmissionsAreDocumented(t *testing.T) {
 	}
 }
 
-// With -pictures, a person can check what the numbers of the other tests look like.
+// TestSampler draws rare characters, gradients, a pattern and rotated text on one page. With
+// -pictures, a person can check how they look.
 func TestSampler(t *testing.T) {
-	at := func(x, y, object string) string {
+	placeAt := func(x, y, object string) string {
 		return strings.Replace(object, " ", ` Boundary="`+x+" "+y+` 20 20" CTM="2 0 0 2 0 0" `, 1)
 	}
 
 	dot := `<PathObject Fill="true" Stroke="false"><FillColor Value="0 128 0"/><AbbreviatedData>M 0 1 A 1 1 0 1 1 1 2 C</AbbreviatedData></PathObject>`
-	p := must(firstPage(t, document(label(1, "&#xe863;&#xf0123;&#x85;&#x10abcd;&#xf5679;𠅤&#x2fff0;&#x3fff0; WAX wax")+
-		at(
+	p := must(renderFirstPage(t, newOFD(textObject(songFont, "&#xe863;&#xf0123;&#x85;&#x10abcd;&#xf5679;𠅤&#x2fff0;&#x3fff0; WAX wax")+
+		placeAt(
 			"5",
 			"30",
-			filled(
+			filledSquare(
 				`<FillColor><AxialShd StartPoint="2 2" EndPoint="8 8" Extend="3">`+redToBlue+`</AxialShd></FillColor>`,
 			),
 		)+
-		at(
+		placeAt(
 			"30",
 			"30",
-			filled(
+			filledSquare(
 				`<FillColor><RadialShd StartPoint="4 4" EndPoint="5 5" EndRadius="5">`+redToBlue+
 					`</RadialShd></FillColor>`,
 			),
 		)+
-		at(
+		placeAt(
 			"55",
 			"30",
-			filled(
+			filledSquare(
 				`<FillColor><Pattern Width="2.5" Height="2.5"><CellContent>`+dot+`</CellContent></Pattern></FillColor>`,
 			),
 		)+
-		at("5", "60", `<TextObject Size="3" ReadDirection="90"><TextCode X="0" Y="3">竖排字</TextCode></TextObject>`)+
-		at("30", "60",
+		placeAt("5", "60", `<TextObject Size="3" ReadDirection="90"><TextCode X="0" Y="3">竖排字</TextCode></TextObject>`)+
+		placeAt("30", "60",
 			`<TextObject Size="3" ReadDirection="90" CharDirection="90"><TextCode X="1" Y="0">横卧字</TextCode></TextObject>`)+
-		at("55", "60",
+		placeAt("55", "60",
 			`<TextObject Size="4" Font="3" Stroke="true" Fill="false" LineWidth="0.1"><TextCode Y="4">Go字</TextCode></TextObject>`),
-		colors).WithFile(fontFile, goRegular)))
-	keep(t, "sampler", p)
-	if codes(p) != "private-character" {
-		t.Errorf("omitted %q, want only the private characters", codes(p))
+		colorResources).WithFile(fontFile, goRegular)))
+	savePageIfRequested(t, "sampler", p)
+	if got := omissionCodes(p); got != "private-character" {
+		t.Errorf("omitted %q, want only the private characters", got)
 	}
 }

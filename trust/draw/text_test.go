@@ -14,10 +14,11 @@ import (
 )
 
 var (
-	be        = binary.BigEndian
+	bigEndian = binary.BigEndian
 	goRegular = goregular.TTF
 )
 
+// Each text object places its glyphs at the given pairs of x and y.
 func TestPlacesOfGlyphs(t *testing.T) {
 	for object, want := range map[string]string{
 		`><TextCode X="1" Y="2">甲a乙</TextCode>`:                                        "1 2 5 2 7 2 ",
@@ -32,8 +33,9 @@ func TestPlacesOfGlyphs(t *testing.T) {
 		`Boundary="10 20 50 50" CTM="0 1 -1 0 5 0"><TextCode DeltaX="3">甲乙</TextCode>`: "15 20 15 23 ",
 	} {
 		got := ""
-		for _, g := range glyphs(must(firstPage(t, document(`<TextObject Size="4" `+object+`</TextObject>`, "")))) {
-			got += rounded(g.Matrix[4:]...)
+		p := must(renderFirstPage(t, newOFD(`<TextObject Size="4" `+object+`</TextObject>`, "")))
+		for _, g := range glyphsOf(p) {
+			got += formatNumbers(g.Matrix[4:]...)
 		}
 
 		if got != want {
@@ -41,11 +43,11 @@ func TestPlacesOfGlyphs(t *testing.T) {
 		}
 	}
 
-	turned := must(firstPage(
+	turned := must(renderFirstPage(
 		t,
-		document(`<TextObject Size="4" CharDirection="90"><TextCode>甲</TextCode></TextObject>`, ""),
+		newOFD(`<TextObject Size="4" CharDirection="90"><TextCode>甲</TextCode></TextObject>`, ""),
 	))
-	if got := rounded(glyphs(turned)[0].Matrix[:4]...); got != "0 4 -4 0 " {
+	if got := formatNumbers(glyphsOf(turned)[0].Matrix[:4]...); got != "0 4 -4 0 " {
 		t.Errorf("a turned glyph has the matrix %s, want a quarter turn clockwise", got)
 	}
 }
@@ -61,13 +63,24 @@ func TestNoCharacterIsLost(t *testing.T) {
 		{"\ufffd\u0080", "private-character", 0, 2},
 		{strings.Repeat("长", 15), "misplaced", 15, 0}, // beyond its boundary
 	} {
-		p := must(firstPage(t, document(label(1, c.text), "")))
+		p := must(renderFirstPage(t, newOFD(textObject(songFont, c.text), "")))
 		svg := p.SVG()
 		texts := bytes.Count(svg, []byte("<text"))
 		paths := bytes.Count(svg, []byte("<path"))
-		if textOf(p) != c.text || codes(p) != c.omitted || texts != c.texts || paths != c.paths {
-			t.Errorf("%+q gives %+q, omitted %q, %d texts and %d paths; want %+v",
-				c.text, textOf(p), codes(p), texts, paths, c)
+		if got := textOf(p); got != c.text {
+			t.Errorf("%+q: text = %q, want %q", c.text, got, c.text)
+		}
+
+		if got := omissionCodes(p); got != c.omitted {
+			t.Errorf("%+q: omissions = %q, want %q", c.text, got, c.omitted)
+		}
+
+		if texts != c.texts {
+			t.Errorf("%+q: number of text elements = %v, want %v", c.text, texts, c.texts)
+		}
+
+		if paths != c.paths {
+			t.Errorf("%+q: number of path elements = %v, want %v", c.text, paths, c.paths)
 		}
 	}
 }
@@ -81,10 +94,10 @@ func withoutTables(font []byte, tags ...string) []byte {
 	return font
 }
 
-// cidFont returns a bare CFF font whose glyph 1 has CID 700 and this charstring.
-func cidFont(charstring []byte, subroutines ...[]byte) []byte {
+// newCIDFont returns a bare CFF font whose glyph 1 has CID 700 and this charstring.
+func newCIDFont(charstring []byte, subroutines ...[]byte) []byte {
 	index := func(entries ...[]byte) []byte {
-		b := be.AppendUint16(nil, uint16(len(entries)))
+		b := bigEndian.AppendUint16(nil, uint16(len(entries)))
 		end := 1
 		if len(entries) == 0 {
 			return b
@@ -93,7 +106,7 @@ func cidFont(charstring []byte, subroutines ...[]byte) []byte {
 		b = append(b, 2, 0, 1)
 		for _, e := range entries {
 			end += len(e)
-			b = be.AppendUint16(b, uint16(end))
+			b = bigEndian.AppendUint16(b, uint16(end))
 		}
 
 		return append(b, bytes.Join(entries, nil)...)
@@ -102,7 +115,7 @@ func cidFont(charstring []byte, subroutines ...[]byte) []byte {
 	head := func(start int) []byte { // charset, FDSelect, FDArray and CharStrings follow it
 		top := []byte{139, 139, 139, 12, 30}
 		for _, entry := range [][]byte{{0, 15}, {3, 12, 37}, {6, 12, 36}, {16, 17}} {
-			top = append(be.AppendUint16(append(top, 28), uint16(start+int(entry[0]))), entry[1:]...)
+			top = append(bigEndian.AppendUint16(append(top, 28), uint16(start+int(entry[0]))), entry[1:]...)
 		}
 
 		return bytes.Join([][]byte{{1, 0, 4, 2}, index([]byte("F")), index(top), index(), index(subroutines...)}, nil)
@@ -117,24 +130,30 @@ func cidFont(charstring []byte, subroutines ...[]byte) []byte {
 	}, nil)
 }
 
-var triangle = []byte{139, 139, 21, 239, 139, 139, 239, 5, 14}
+var triangleCharstring = []byte{139, 139, 21, 239, 139, 139, 239, 5, 14}
 
-func numbered(position, count int, glyphs ...any) string {
+// mapGlyphs returns an element that maps count characters, starting at position, to glyph numbers.
+func mapGlyphs(position, count int, glyphs ...any) string {
 	return fmt.Sprintf(`<CGTransform CodePosition="%d" CodeCount="%d"><Glyphs>%s</Glyphs></CGTransform>`,
 		position, count, fmt.Sprint(glyphs...))
 }
 
-func embedded(content string) string {
+// embeddedFontText returns a text object in the embedded font. Brackets in content enclose a
+// TextCode.
+func embeddedFontText(content string) string {
 	return `<TextObject Boundary="10 10 80 8" Font="3" Size="6">` +
 		strings.NewReplacer("[", `<TextCode Y="6">`, "]", "</TextCode>").Replace(content) + `</TextObject>`
 }
 
+// Outlines come from an embedded font by character or by glyph number. A case's text is in brackets,
+// and mapGlyphs takes a position, a number of characters and their glyphs. "-" means no outline.
 func TestEmbeddedFonts(t *testing.T) {
 	parsed := must(sfnt.Parse(goRegular))
 	index := func(char rune) int { return int(must(parsed.GlyphIndex(nil, char))) }
 	names := map[string]string{"": "-", "M0 0 L0.1 0 L0.1 -0.1 L0 0": "△"} // of outlines
-	for _, g := range glyphs(must(firstPage(t, document(label(3, "AB"), "").WithFile(fontFile, goRegular)))) {
-		names[describe(g.Outline)] = g.Chars
+	reference := must(renderFirstPage(t, newOFD(textObject(embeddedFont, "AB"), "").WithFile(fontFile, goRegular)))
+	for _, g := range glyphsOf(reference) {
+		names[formatPath(g.Outline)] = g.Chars
 	}
 
 	a := index('A')
@@ -146,28 +165,28 @@ func TestEmbeddedFonts(t *testing.T) {
 		want          string // each glyph's characters and outline, and what is omitted
 	}{
 		{"by character", "[A甲]", goRegular, "A:A 甲:- "},
-		{"by number", numbered(0, 2, b, a) + "[甲乙]", subset, "甲:B 乙:A "},
-		{"a ligature", numbered(0, 2, a) + "[甲乙丙]", subset, "甲乙:A 丙:- "},
-		{"two parts", numbered(0, 1, a, b) + "[甲]", subset, "甲:A :B "},
-		{"counted through the object", numbered(0, 1, a) + "[甲]" + numbered(1, 1, b) + "[乙]", subset, "甲:A 乙:B "},
-		{"counted in each code", numbered(0, 1, a) + "[甲]" + numbered(0, 1, b) + "[乙]", subset, "甲:A 乙:B "},
-		{"no numbers", numbered(0, 2) + "[甲乙]", subset, "甲:- 乙:- "},
-		{"glyph 0", numbered(0, 2, 0) + "[甲乙]", subset, "甲:- 乙:- font"},
-		{"beyond the font", numbered(0, 2, 60000, 65536+a) + "[甲乙]", subset, "甲:- 乙:- font"},
-		{"an empty glyph", numbered(0, 1, index(' ')) + "[甲]", subset, "甲:- font"},
-		{"a space", numbered(0, 1, index(' ')) + "[ ]", subset, " :- "},
-		{"a private character with its glyph", numbered(0, 1, a) + "[\ue863]", subset, "\ue863:A "},
-		{"bare CFF by CID", numbered(0, 2, 700, 1) + "[甲乙]", cidFont(triangle), "甲:△ 乙:- font"},
-		{"a zip", numbered(0, 1, a) + "[甲]", document("", "").Zip(t), "甲:- font"},
-		{"cut short", numbered(0, 1, a) + "[甲]", goRegular[:300], "甲:- font"},
+		{"by number", mapGlyphs(0, 2, b, a) + "[甲乙]", subset, "甲:B 乙:A "},
+		{"a ligature", mapGlyphs(0, 2, a) + "[甲乙丙]", subset, "甲乙:A 丙:- "},
+		{"two parts", mapGlyphs(0, 1, a, b) + "[甲]", subset, "甲:A :B "},
+		{"counted through the object", mapGlyphs(0, 1, a) + "[甲]" + mapGlyphs(1, 1, b) + "[乙]", subset, "甲:A 乙:B "},
+		{"counted in each code", mapGlyphs(0, 1, a) + "[甲]" + mapGlyphs(0, 1, b) + "[乙]", subset, "甲:A 乙:B "},
+		{"no numbers", mapGlyphs(0, 2) + "[甲乙]", subset, "甲:- 乙:- "},
+		{"glyph 0", mapGlyphs(0, 2, 0) + "[甲乙]", subset, "甲:- 乙:- font"},
+		{"beyond the font", mapGlyphs(0, 2, 60000, 65536+a) + "[甲乙]", subset, "甲:- 乙:- font"},
+		{"an empty glyph", mapGlyphs(0, 1, index(' ')) + "[甲]", subset, "甲:- font"},
+		{"a space", mapGlyphs(0, 1, index(' ')) + "[ ]", subset, " :- "},
+		{"a private character with its glyph", mapGlyphs(0, 1, a) + "[\ue863]", subset, "\ue863:A "},
+		{"bare CFF by CID", mapGlyphs(0, 2, 700, 1) + "[甲乙]", newCIDFont(triangleCharstring), "甲:△ 乙:- font"},
+		{"a zip", mapGlyphs(0, 1, a) + "[甲]", newOFD("", "").Zip(t), "甲:- font"},
+		{"cut short", mapGlyphs(0, 1, a) + "[甲]", goRegular[:300], "甲:- font"},
 	} {
-		p := must(firstPage(t, document(embedded(c.content), "").WithFile(fontFile, c.font)))
+		p := must(renderFirstPage(t, newOFD(embeddedFontText(c.content), "").WithFile(fontFile, c.font)))
 		got := ""
-		for _, g := range glyphs(p) {
-			got += g.Chars + ":" + names[describe(g.Outline)] + " "
+		for _, g := range glyphsOf(p) {
+			got += g.Chars + ":" + names[formatPath(g.Outline)] + " "
 		}
 
-		if got += codes(p); got != c.want {
+		if got += omissionCodes(p); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -181,7 +200,7 @@ func TestFamilies(t *testing.T) {
 		"微软雅黑":        draw.Hei,
 		"Courier New": draw.Courier,
 	} {
-		p := must(firstPage(t, document(label(9, "甲"), `<Font ID="9" FontName="`+name+`"/>`)))
+		p := must(renderFirstPage(t, newOFD(textObject(9, "甲"), `<Font ID="9" FontName="`+name+`"/>`)))
 		if got := p.Elements[0].(*draw.Text).Family; got != want {
 			t.Errorf("the family of %s = %d, want %d", name, got, want)
 		}

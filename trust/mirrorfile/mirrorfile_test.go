@@ -19,7 +19,7 @@ import (
 
 var series = mirrorfile.Series{0x5e, 15: 1}
 
-func leaves(n int) (all mirrorfile.Leaves, root trust.Digest) {
+func newLeavesAndRoot(n int) (all mirrorfile.Leaves, root trust.Digest) {
 	tree := statuslog.NewTree()
 	for i := range n {
 		all = append(all, bytes.Repeat([]byte{byte(i)}, 64))
@@ -29,8 +29,8 @@ func leaves(n int) (all mirrorfile.Leaves, root trust.Digest) {
 	return all, tree.Root()
 }
 
-func manifest() *mirrorfile.Manifest {
-	one, _ := leaves(1)
+func newDeltaManifest() *mirrorfile.Manifest {
+	one, _ := newLeavesAndRoot(1)
 	return &mirrorfile.Manifest{
 		Version:   mirrorfile.FormatVersion,
 		Series:    series,
@@ -48,15 +48,15 @@ func manifest() *mirrorfile.Manifest {
 	}
 }
 
-// samples returns an intact file of each kind, by name.
-func samples() map[string][]byte {
-	four, root := leaves(4)
+// validFilesByName returns an intact file of each kind, by name.
+func validFilesByName() map[string][]byte {
+	four, root := newLeavesAndRoot(4)
 	node := statuslog.Node{Level: 2, Hash: root}
 	inner := &mirrorfile.Subtree{Leaves: four}
 	pointer := &mirrorfile.Pointer{Series: series, BaseNumber: 7}
 	return map[string][]byte{
 		mirrorfile.PointerName:                           pointer.Marshal(),
-		manifest().FileName():                            manifest().Marshal(),
+		newDeltaManifest().FileName():                    newDeltaManifest().Marshal(),
 		mirrorfile.DocumentName(sm3.Sum([]byte("text"))): mirrorfile.MarshalDocument([]byte("text")),
 		mirrorfile.SubtreeName("310000", node):           inner.Marshal(),
 		mirrorfile.SubtreeName("820000", node): (&mirrorfile.Subtree{
@@ -66,7 +66,7 @@ func samples() map[string][]byte {
 }
 
 func TestEveryCorruptionIsDetected(t *testing.T) {
-	for name, raw := range samples() {
+	for name, raw := range validFilesByName() {
 		if err := mirrorfile.CheckFile(name, raw); err != nil {
 			t.Fatalf("CheckFile(%s) = %v", name, err)
 		}
@@ -74,13 +74,17 @@ func TestEveryCorruptionIsDetected(t *testing.T) {
 		for i := range raw {
 			changed := slices.Clone(raw)
 			changed[i] ^= 1
-			framing := strings.HasSuffix(name, ".doc") && i < 10 // gzip's header has fields without meaning
-			if mirrorfile.CheckFile(name, raw[:i]) == nil || (!framing && mirrorfile.CheckFile(name, changed) == nil) {
-				t.Errorf("CheckFile(%s) accepts corruption at byte %d", name, i)
+			isGzipHeader := strings.HasSuffix(name, ".doc") && i < 10 // gzip's header has fields without meaning
+			if mirrorfile.CheckFile(name, raw[:i]) == nil {
+				t.Errorf("CheckFile(%s) accepts a file truncated at byte %d", name, i)
+			}
+
+			if !isGzipHeader && mirrorfile.CheckFile(name, changed) == nil {
+				t.Errorf("CheckFile(%s) accepts a change at byte %d", name, i)
 			}
 		}
 
-		for other := range samples() {
+		for other := range validFilesByName() {
 			if !strings.HasSuffix(other, ".log") && other != name && mirrorfile.CheckFile(other, raw) == nil {
 				t.Errorf("CheckFile(%s) accepts the content of %s", other, name)
 			}
@@ -91,7 +95,7 @@ func TestEveryCorruptionIsDetected(t *testing.T) {
 		}
 	}
 
-	if mirrorfile.CheckFile(mirrorfile.DeltaName(series, 8), manifest().Marshal()) == nil {
+	if mirrorfile.CheckFile(mirrorfile.DeltaName(series, 8), newDeltaManifest().Marshal()) == nil {
 		t.Error("Check accepts delta 7 as delta 8")
 	}
 }
@@ -119,14 +123,14 @@ func TestRejectedManifests(t *testing.T) {
 		"two proofs":  func(m *mirrorfile.Manifest) { m.Provinces[0].EquivocationProof = make(mirrorfile.Digests, 2) },
 		"a huge head": func(m *mirrorfile.Manifest) { m.Provinces[0].Head = make([]byte, 1<<20) },
 	} {
-		m := manifest()
+		m := newDeltaManifest()
 		change(m)
 		if _, err := mirrorfile.ReadManifest(m.Marshal()); err == nil {
 			t.Errorf("ReadManifest accepts %s", name)
 		}
 	}
 
-	raw := manifest().Marshal()
+	raw := newDeltaManifest().Marshal()
 	long := slices.Concat(raw[:1], []byte{0x18}, raw[1:len(raw)-trust.HashSize])
 	sum := sm3.Sum(long)
 	if _, err := mirrorfile.ReadManifest(append(long, sum[:]...)); err == nil {
@@ -173,8 +177,8 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 	p.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"1"}})
 	w.NextNational(nil)
 	p.NextList(nil)
-	three, _ := leaves(3)
-	_, left := leaves(2)
+	three, _ := newLeavesAndRoot(3)
+	_, left := newLeavesAndRoot(2)
 	for _, leaf := range three {
 		p.Tree.Append(leaf)
 	}
@@ -198,12 +202,12 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 		bad := good
 		change(&bad)
 		if _, _, err := bad.ParseHead(); err == nil {
-			t.Errorf("Open accepts %s", name)
+			t.Errorf("ParseHead accepts %s", name)
 		}
 	}
 }
 
-var truncated = []statuslog.Entry{{
+var truncatedEvents = []statuslog.Entry{{
 	Ref:       statuslog.EventRef{Position: 3, Index: 1},
 	Authority: "A",
 	Recorded:  9,
@@ -218,9 +222,10 @@ var truncated = []statuslog.Entry{{
 }}
 
 func TestTruncatedEventsRoundTrip(t *testing.T) {
-	documents := mirrorfile.MarshalTruncatedEvents(slices.Repeat(truncated, mirrorfile.MaxArrayElements+1))
-	if got, err := mirrorfile.ReadTruncatedEvents(documents[1]); err != nil || !reflect.DeepEqual(got, truncated) {
-		t.Errorf("ReadTruncatedEvents() = %v, %v; want %v", got, err, truncated)
+	documents := mirrorfile.MarshalTruncatedEvents(slices.Repeat(truncatedEvents, mirrorfile.MaxArrayElements+1))
+	got, err := mirrorfile.ReadTruncatedEvents(documents[1])
+	if err != nil || !reflect.DeepEqual(got, truncatedEvents) {
+		t.Errorf("ReadTruncatedEvents() = %v, %v; want %v", got, err, truncatedEvents)
 	}
 }
 
@@ -249,12 +254,12 @@ func TestFormatPage(t *testing.T) {
 }
 
 func FuzzFile(f *testing.F) {
-	for name, raw := range samples() {
+	for name, raw := range validFilesByName() {
 		f.Add(name, raw)
 	}
 
-	f.Add("", mirrorfile.MarshalTruncatedEvents(truncated)[0])
-	f.Add("", manifest().Marshal()[:len(manifest().Marshal())-trust.HashSize])
+	f.Add("", mirrorfile.MarshalTruncatedEvents(truncatedEvents)[0])
+	f.Add("", newDeltaManifest().Marshal()[:len(newDeltaManifest().Marshal())-trust.HashSize])
 	f.Fuzz(func(t *testing.T, name string, raw []byte) {
 		_ = mirrorfile.CheckFile(name, raw)
 		events, err := mirrorfile.ReadTruncatedEvents(raw)

@@ -33,7 +33,7 @@ for first, last in (0xc0, 0x2af), (0x386, 0x3ce), (0x400, 0x52f), (0x1e00, 0x1ef
 
 const perlPairs = `no warnings; for (11..0xe0fff) { print "A", chr, "\tA\n" if chr =~ /[\p{Default_Ignorable_Code_Point}\p{White_Space}]/ }`
 
-func output(t *testing.T, command ...string) string {
+func runProgram(t *testing.T, command ...string) string {
 	tier.RequireTool(t, command[0])
 	out, err := exec.Command(command[0], command[1:]...).Output()
 	if err != nil || len(out) < 1000 {
@@ -56,7 +56,7 @@ func TestTableAgainstOtherPrograms(t *testing.T) {
 		{"perl", "-CS", "-e", perlPairs},
 	} {
 		t.Run(command[0], func(t *testing.T) {
-			for line := range strings.Lines(output(t, command...)) {
+			for line := range strings.Lines(runProgram(t, command...)) {
 				if a, b, _ := strings.Cut(line, "\t"); names.Key(a) != names.Key(b) {
 					t.Errorf("%+q and %+q have different keys", a, b)
 				}
@@ -65,9 +65,10 @@ func TestTableAgainstOtherPrograms(t *testing.T) {
 	}
 }
 
+// A question mark in a name may stand for exactly those characters that GB 2312 cannot encode.
 func TestMarksStandForWhatGB2312Loses(t *testing.T) {
 	const lose = `print("".join(map(chr, range(0x4e00, 0xa000))).encode("gb2312", "replace").decode("gb2312"), end="")`
-	for i, r := range []rune(output(t, "python3", "-X", "utf8", "-c", lose)) {
+	for i, r := range []rune(runProgram(t, "python3", "-X", "utf8", "-c", lose)) {
 		stored := "王" + string(rune(0x4e00+i))
 		if got := names.Compare("王?", stored); (got == query.CannotTell) != (r == '?') {
 			t.Errorf("Compare(王?, %s) = %s, and GB 2312 writes %c", stored, got, r)

@@ -100,26 +100,36 @@ func TestTidy(t *testing.T) {
 	}
 
 	if names.Clean(" \u200b") == "" {
-		t.Error("Tidy turns an invisible name into none")
+		t.Error("Clean turns an invisible name into none")
 	}
 }
 
 // The two numbers are the example of GB 11643-1999, annex A, and its old form.
 const (
-	long = "11010519491231002X"
-	old  = "110105491231002"
+	id18Digits = "11010519491231002X"
+	id15Digits = "110105491231002"
 )
 
 func TestCompareNumbers(t *testing.T) {
 	for want, pairs := range map[query.Match][][2]string{
-		query.Same: {{long, old}, {old, long}, {"１１０１０５ 19491231 002ｘ", long}, {"e1234567", "E1234567"}},
-		query.Different: {
-			{"110105194912310021", old},
-			{"110105204912310026", old},
-			{"11010519491231002?", long},
-			{"110105********002X", long},
+		query.Same: {
+			{id18Digits, id15Digits},
+			{id15Digits, id18Digits},
+			{"１１０１０５ 19491231 002ｘ", id18Digits},
+			{"e1234567", "E1234567"},
 		},
-		query.CannotTell: {{long, "110105********002X"}, {long, ""}, {long, "11010519491231002?"}, {"?", "?"}},
+		query.Different: {
+			{"110105194912310021", id15Digits},
+			{"110105204912310026", id15Digits},
+			{"11010519491231002?", id18Digits},
+			{"110105********002X", id18Digits},
+		},
+		query.CannotTell: {
+			{id18Digits, "110105********002X"},
+			{id18Digits, ""},
+			{id18Digits, "11010519491231002?"},
+			{"?", "?"},
+		},
 	} {
 		for _, p := range pairs {
 			if got := names.CompareNumbers(p[0], p[1]); got != want {
@@ -131,12 +141,12 @@ func TestCompareNumbers(t *testing.T) {
 
 func TestSpellings(t *testing.T) {
 	for h, want := range map[query.Holder][]string{
-		{Number: long}:                   {long, old + "/111"},
-		{Number: old}:                    {long + "/111", old},
-		{Number: old, NumberType: "099"}: {old + "/099"},
-		{Number: strings.ToLower(long)}:  {long, old + "/111", strings.ToLower(long)},
-		{Number: "Ｅ123"}:                 {"E123", "Ｅ123"},
-		{Number: "110105********002X"}:   nil,
+		{Number: id18Digits}:                    {id18Digits, id15Digits + "/111"},
+		{Number: id15Digits}:                    {id18Digits + "/111", id15Digits},
+		{Number: id15Digits, NumberType: "099"}: {id15Digits + "/099"},
+		{Number: strings.ToLower(id18Digits)}:   {id18Digits, id15Digits + "/111", strings.ToLower(id18Digits)},
+		{Number: "Ｅ123"}:                        {"E123", "Ｅ123"},
+		{Number: "110105********002X"}:          nil,
 	} {
 		var got []string
 		for _, form := range names.HolderSpellings(h) {
@@ -154,13 +164,13 @@ func TestImpossible(t *testing.T) {
 		true: {
 			{Number: "110105194912310021"},
 			{Number: "330000180002300013"},
-			{Number: long[1:], NumberType: "111"},
+			{Number: id18Digits[1:], NumberType: "111"},
 			{Number: "110105491331002", NumberType: "111"},
 		},
 		false: {
 			{},
-			{Number: long},
-			{Number: old, NumberType: "111"},
+			{Number: id18Digits},
+			{Number: id15Digits, NumberType: "111"},
 			{Number: "110105194912310021", NumberType: "999"},
 			{Number: "110108019999999"},
 			{Number: "830000199201300022", NumberType: "111"},
@@ -190,8 +200,8 @@ func FuzzCompare(f *testing.F) {
 		}
 
 		equal := key == names.Key(b)
-		sure := key != "" && !names.IsAmbiguous(a) && !names.IsMasked(a)
-		if got := names.Compare(a, b); (got == query.Same && !equal) || (got != query.Same && equal && sure) {
+		isUnambiguous := key != "" && !names.IsAmbiguous(a) && !names.IsMasked(a)
+		if got := names.Compare(a, b); (got == query.Same && !equal) || (got != query.Same && equal && isUnambiguous) {
 			t.Errorf("Compare(%+q, %+q) = %s", a, b, got)
 		}
 	})

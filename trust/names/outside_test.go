@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/names"
 )
 
-// Two Han characters are one exactly if Unicode says so.
+// Two Han characters have the same key exactly if they have the same NFKC form.
 func TestHanAgainstNorm(t *testing.T) {
 	for r := rune(0x2e80); r < 0x40000; r++ {
 		s := string(r)

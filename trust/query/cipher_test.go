@@ -36,7 +36,7 @@ var (
 	third     = newParty("440000")
 )
 
-func sample() *Query {
+func newQuery() *Query {
 	return &Query{
 		ID:        NewID(),
 		Time:      1800000000,
@@ -49,11 +49,11 @@ func sample() *Query {
 	}
 }
 
-func encrypted(q *Query) *Message { return trusttest.Must(requester.EncryptQuery(q, home.list)) }
+func encryptForHome(q *Query) *Message { return trusttest.Must(requester.EncryptQuery(q, home.list)) }
 
 func TestRoundTrip(t *testing.T) {
-	q := sample()
-	m := encrypted(q)
+	q := newQuery()
+	m := encryptForHome(q)
 	if got, err := home.OpenQuery(m, requester.list); err != nil || !reflect.DeepEqual(&got, q) {
 		t.Fatalf("OpenQuery = %+v, %v, want %+v", got, err, q)
 	}
@@ -82,13 +82,13 @@ func TestRoundTrip(t *testing.T) {
 }
 
 func TestForgeries(t *testing.T) {
-	m := encrypted(sample())
-	open := func(by party, m *Message, from *list.List) error {
+	m := encryptForHome(newQuery())
+	openAs := func(by party, m *Message, from *list.List) error {
 		_, err := by.OpenQuery(m, from)
 		return err
 	}
 
-	answer := func(by party, to *Message) error {
+	openAnswerFrom := func(by party, to *Message) error {
 		_, err := requester.OpenAnswer(
 			trusttest.Must(by.EncryptAnswer(&Answer{Outcome: NotFound}, to, requester.list)),
 			m,
@@ -102,7 +102,7 @@ func TestForgeries(t *testing.T) {
 	h.SignerKeyID = third.signingKey.Public().ID()
 	stolen := append(trusttest.Must(binary.Append(nil, binary.BigEndian, h)), m.signedBytes()[headerSize:]...)
 	stolen = append(stolen, trusttest.Must(third.signingKey.SignRaw(stolen))...)
-	closed := &list.List{
+	listWithClosedKey := &list.List{
 		Province:           requester.localProvince,
 		OperatorStatusKeys: []list.StatusKey{{Key: requester.signingKey.Public(), Until: new(uint64(9))}},
 	}
@@ -110,64 +110,70 @@ func TestForgeries(t *testing.T) {
 		err  error
 		want trust.RefusalCode
 	}{
-		"opened by a third party":       {open(third, m, requester.list), trust.ForeignProvince},
-		"opened without the key":        {open(newParty("820000"), m, requester.list), trust.UnknownKey},
-		"signed again by a third party": {open(home, trusttest.Must(ReadMessage(stolen)), third.list), trust.Malformed},
-		"signed with a closed key":      {open(home, m, closed), trust.UnknownKey},
+		"opened by a third party": {openAs(third, m, requester.list), trust.ForeignProvince},
+		"opened without the key":  {openAs(newParty("820000"), m, requester.list), trust.UnknownKey},
+		"signed again by a third party": {
+			openAs(home, trusttest.Must(ReadMessage(stolen)), third.list),
+			trust.Malformed,
+		},
+		"signed with a closed key": {openAs(home, m, listWithClosedKey), trust.UnknownKey},
 		"another requester inside": {
-			open(home, trusttest.Must(third.encryptAndSign(sample(), trust.Digest{}, home.list)), third.list),
+			openAs(home, trusttest.Must(third.encryptAndSign(newQuery(), trust.Digest{}, home.list)), third.list),
 			trust.ForeignProvince,
 		},
 		"unknown member": {
-			open(
+			openAs(
 				home,
 				trusttest.Must(requester.encryptAndSign(map[string]int{"示例": 1}, trust.Digest{}, home.list)),
 				requester.list,
 			),
 			trust.Malformed,
 		},
-		"answered by a third party": {answer(third, m), trust.ForeignProvince},
-		"answered by an impostor":   {answer(newParty("820000"), m), trust.UnknownKey},
-		"answer to another query":   {answer(home, encrypted(sample())), trust.DigestMismatch},
+		"answered by a third party": {openAnswerFrom(third, m), trust.ForeignProvince},
+		"answered by an impostor":   {openAnswerFrom(newParty("820000"), m), trust.UnknownKey},
+		"answer to another query":   {openAnswerFrom(home, encryptForHome(newQuery())), trust.DigestMismatch},
 	} {
-		if r, ok := trust.AsRefusal(c.err); !ok || r.Code != c.want || strings.Contains(c.err.Error(), "示例") {
-			t.Errorf("%s: %v, want %s without content", name, c.err, c.want)
+		r, ok := trust.AsRefusal(c.err)
+		if !ok || r.Code != c.want {
+			t.Errorf("%s: error = %v, want the refusal %s", name, c.err, c.want)
+			continue
+		}
+
+		if strings.Contains(c.err.Error(), "示例") {
+			t.Errorf("%s: the error %q reveals the message's content", name, c.err)
 		}
 	}
 
 	for i := 0; i < len(m.Raw); i += 5 {
 		raw := slices.Clone(m.Raw)
 		raw[i] ^= 1
-		if altered, err := ReadMessage(raw); err == nil && open(home, altered, requester.list) == nil {
+		if altered, err := ReadMessage(raw); err == nil && openAs(home, altered, requester.list) == nil {
 			t.Errorf("byte %d can be altered", i)
 		}
 	}
 }
 
+// After the home province publishes a new encryption key, queries use that key. A node with both
+// keys opens old and new queries.
 func TestRotation(t *testing.T) {
-	before := encrypted(sample())
+	before := encryptForHome(newQuery())
 	key := trusttest.NewKey()
 	next := *home.list
 	next.EncryptionKey = key.Public()
-	after := trusttest.Must(requester.EncryptQuery(sample(), &next))
+	after := trusttest.Must(requester.EncryptQuery(newQuery(), &next))
 	for _, m := range []*Message{before, after} {
-		_, err := NewCipher(
-			home.localProvince,
-			home.signingKey,
-			home.decryptionKeys[0],
-			key,
-		).OpenQuery(m, requester.list)
-		if err != nil {
+		withBothKeys := NewCipher(home.localProvince, home.signingKey, home.decryptionKeys[0], key)
+		if _, err := withBothKeys.OpenQuery(m, requester.list); err != nil {
 			t.Errorf("with both keys: %v", err)
 		}
 	}
 
-	if _, err := home.OpenQuery(
-		after,
-		requester.list,
-	); err == nil ||
-		after.header.EncryptedKey == before.header.EncryptedKey {
+	if _, err := home.OpenQuery(after, requester.list); err == nil {
 		t.Error("the old key opens a message that was encrypted under the new list")
+	}
+
+	if after.header.EncryptedKey == before.header.EncryptedKey {
+		t.Error("EncryptedKey is the same before and after the rotation")
 	}
 }
 
@@ -184,7 +190,7 @@ func TestCheckRefuses(t *testing.T) {
 
 		"authorityName": func(q *Query) { q.AuthorityName = "某局（11310000000000001G，310000）用于：入学" },
 	} {
-		q := sample()
+		q := newQuery()
 		change(q)
 		if err := q.Check(); err == nil || !strings.Contains(err.Error(), member) {
 			t.Errorf("Check = %v, want a refusal of %s", err, member)
@@ -193,11 +199,11 @@ func TestCheckRefuses(t *testing.T) {
 }
 
 func FuzzOpen(f *testing.F) {
-	f.Add(encrypted(sample()).Raw)
-	f.Add(trusttest.Must(strictjson.Marshal(sample())))
+	f.Add(encryptForHome(newQuery()).Raw)
+	f.Add(trusttest.Must(strictjson.Marshal(newQuery())))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		if m, err := ReadMessage(raw); err == nil {
-			if q, err := home.OpenQuery(m, requester.list); err == nil && q.Holder != sample().Holder {
+			if q, err := home.OpenQuery(m, requester.list); err == nil && q.Holder != newQuery().Holder {
 				t.Error("a forged query opens")
 			}
 		}
@@ -211,7 +217,7 @@ func FuzzOpen(f *testing.F) {
 
 func BenchmarkExchange(b *testing.B) {
 	for b.Loop() {
-		m := encrypted(sample())
+		m := encryptForHome(newQuery())
 		trusttest.Must(home.OpenQuery(m, requester.list))
 		trusttest.Must(requester.OpenAnswer(
 			trusttest.Must(home.EncryptAnswer(&Answer{Outcome: Answered}, m, requester.list)),
@@ -222,7 +228,7 @@ func BenchmarkExchange(b *testing.B) {
 }
 
 func TestAnswerWithTooManyValues(t *testing.T) {
-	m := encrypted(sample())
+	m := encryptForHome(newQuery())
 	reply := trusttest.Must(home.EncryptAnswer(
 		&Answer{Outcome: Answered, Found: make([]SearchResult, maxCommas/2)},
 		m,
@@ -233,13 +239,13 @@ func TestAnswerWithTooManyValues(t *testing.T) {
 	}
 }
 
-// A garbler decrypts wrongly once.
-type garbler struct {
+// A onceFaultyKey decrypts wrongly once.
+type onceFaultyKey struct {
 	sm2sig.Remote
 	flip byte
 }
 
-func (g *garbler) Decrypt(ciphertext []byte) ([]byte, error) {
+func (g *onceFaultyKey) Decrypt(ciphertext []byte) ([]byte, error) {
 	plain := trusttest.Must(home.decryptionKeys[0].Decrypt(ciphertext, sm2sig.C1C3C2))
 	plain[0] = plain[0] ^ g.flip
 	g.flip = 0
@@ -247,9 +253,9 @@ func (g *garbler) Decrypt(ciphertext []byte) ([]byte, error) {
 }
 
 func TestWronglyDecryptedKeyIsForgotten(t *testing.T) {
-	s := NewCipher("820000", home.signingKey, sm2sig.NewRemote(home.list.EncryptionKey, &garbler{flip: 1}))
+	s := NewCipher("820000", home.signingKey, sm2sig.NewRemote(home.list.EncryptionKey, &onceFaultyKey{flip: 1}))
 	for i, want := range []bool{false, true} {
-		if _, err := s.OpenQuery(encrypted(sample()), requester.list); (err == nil) != want {
+		if _, err := s.OpenQuery(encryptForHome(newQuery()), requester.list); (err == nil) != want {
 			t.Errorf("query %d: OpenQuery = %v, want success %v", i, err, want)
 		}
 	}

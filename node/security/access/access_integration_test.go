@@ -16,7 +16,7 @@ import (
 func TestManyTokens(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	file := &tokenFile{}
-	add := func(n int) {
+	appendTokens := func(n int) {
 		for range n {
 			_, digest := NewToken()
 			file.Tokens = append(file.Tokens, Principal{
@@ -27,9 +27,9 @@ func TestManyTokens(t *testing.T) {
 		}
 	}
 
-	add(1000)
+	appendTokens(1000)
 	if err := saveTokenFile(path, file); err != nil {
-		t.Fatalf("writeTokens(%d tokens) = %v, want nil", len(file.Tokens), err)
+		t.Fatalf("saveTokenFile(%d tokens) = %v, want nil", len(file.Tokens), err)
 	}
 
 	token := must(AddToken(path, "one more", "B"))
@@ -38,12 +38,12 @@ func TestManyTokens(t *testing.T) {
 	}
 
 	before := must(os.ReadFile(path))
-	add(150_000)
+	appendTokens(150_000)
 	if err := saveTokenFile(path, file); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
-		t.Errorf("writeTokens(%d tokens) = %v, want an error", len(file.Tokens), err)
+		t.Errorf("saveTokenFile(%d tokens) = %v, want an error", len(file.Tokens), err)
 	}
 
 	if after := must(os.ReadFile(path)); !bytes.Equal(after, before) {
-		t.Error("the file has changed all the same")
+		t.Error("the file changed although saving it failed")
 	}
 }

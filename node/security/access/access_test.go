@@ -14,6 +14,8 @@ import (
 	"time"
 )
 
+// A token identifies its principal, and is stored only as a digest in a file that others cannot
+// read.
 func TestTokens(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	token, err := AddToken(path, "push", "11310000000013127D")
@@ -21,8 +23,13 @@ func TestTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), token) {
-		t.Fatalf("the file holds the token itself (%v)", err)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if strings.Contains(string(text), token) {
+		t.Fatal("the file holds the token itself")
 	}
 
 	tokens, err := OpenTokens(path)
@@ -31,8 +38,16 @@ func TestTokens(t *testing.T) {
 	}
 
 	p, err := tokens.Principal(token)
-	if err != nil || p.Authority != "11310000000013127D" || p.Name != "push" {
-		t.Errorf("Principal(token) = %+v, %v", p, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if p.Authority != "11310000000013127D" {
+		t.Errorf("Authority = %q, want \"11310000000013127D\"", p.Authority)
+	}
+
+	if p.Name != "push" {
+		t.Errorf("Name = %q, want \"push\"", p.Name)
 	}
 
 	if _, err := tokens.Principal(token + "x"); !errors.Is(err, ErrUnknownToken) {
@@ -75,7 +90,7 @@ func TestTokensThatCannotBeRead(t *testing.T) {
 	must(AddToken(path, "first", "A"))
 	must(AddToken(path, "second", "B"))
 	good := must(os.ReadFile(path))
-	for name, spoil := range map[string]func() error{
+	for name, corruptFile := range map[string]func() error{
 		"cut off between two tokens": func() error {
 			return os.WriteFile(path, good[:bytes.Index(good, []byte("- name: second"))], 0o600)
 		},
@@ -89,12 +104,12 @@ func TestTokensThatCannotBeRead(t *testing.T) {
 		"gone":               func() error { return os.Remove(path) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			if err := spoil(); err != nil {
+			if err := corruptFile(); err != nil {
 				t.Fatal(err)
 			}
 
 			if _, err := ListPrincipals(path); err == nil {
-				t.Error("List() of the file = nil, want an error")
+				t.Error("ListPrincipals() of the file = nil, want an error")
 			}
 
 			_ = os.Remove(path)
@@ -119,17 +134,19 @@ func TestNobodyWithoutSettings(t *testing.T) {
 	}
 }
 
+// Admit returns 0 for an admitted request, and an HTTP status for an address that is not allowed or
+// that exceeds its rate of 2 requests a second with a burst of 3.
 func TestAddressFilter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, err := NewAddressFilter([]string{"127.0.0.0/8", "::1/128"}, 2, 3)
+		filter, err := NewAddressFilter([]string{"127.0.0.0/8", "::1/128"}, 2, 3)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		ask := func(addr string) int {
+		admitFrom := func(addr string) int {
 			r := httptest.NewRequest(http.MethodGet, "/", nil)
 			r.RemoteAddr = addr
-			return g.Admit(r)
+			return filter.Admit(r)
 		}
 
 		for _, c := range []struct {
@@ -146,14 +163,14 @@ func TestAddressFilter(t *testing.T) {
 			{"127.0.0.1:4", http.StatusTooManyRequests},
 			{"127.0.0.2:4", 0},
 		} {
-			if got := ask(c.addr); got != c.want {
+			if got := admitFrom(c.addr); got != c.want {
 				t.Errorf("Admit(%s) = %d, want %d", c.addr, got, c.want)
 			}
 		}
 
 		time.Sleep(time.Second) // fake time: two more are let through
 		for i, want := range []int{0, 0, http.StatusTooManyRequests} {
-			if got := ask("127.0.0.1:5"); got != want {
+			if got := admitFrom("127.0.0.1:5"); got != want {
 				t.Errorf("Admit %d after a second = %d, want %d", i, got, want)
 			}
 		}
@@ -164,34 +181,37 @@ func TestAddressFilter(t *testing.T) {
 // the full address.
 func TestAddressFilterIPv6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, err := NewAddressFilter([]string{"2001:db8:1::/48", "2001:db8:2::5/128"}, 2, 3)
+		filter, err := NewAddressFilter([]string{"2001:db8:1::/48", "2001:db8:2::5/128"}, 2, 3)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		ask := func(addr string) int {
+		admitFrom := func(addr string) int {
 			r := httptest.NewRequest(http.MethodGet, "/", nil)
 			r.RemoteAddr = "[" + addr + "]:1"
-			return g.Admit(r)
+			return filter.Admit(r)
 		}
 
-		in := 0
+		admitted := 0
 		for i := range 1000 {
-			if ask(fmt.Sprintf("2001:db8:1:7::%x", i+1)) == 0 {
-				in++
+			if admitFrom(fmt.Sprintf("2001:db8:1:7::%x", i+1)) == 0 {
+				admitted++
 			}
 		}
 
-		if in != 3 || len(g.limitersByNetwork) != 1 {
-			t.Errorf("%d of 1000 requests from as many addresses of one network came in, %d are counted; want the burst of 3, and 1",
-				in, len(g.limitersByNetwork))
+		if admitted != 3 {
+			t.Errorf("requests admitted from one network = %v, want 3", admitted)
+		}
+
+		if len(filter.limitersByNetwork) != 1 {
+			t.Errorf("number of rate limiters = %v, want 1", len(filter.limitersByNetwork))
 		}
 
 		for _, c := range []struct {
 			addr string
 			want int
 		}{{"2001:db8:1:107::1", 0}, {"2001:db8:2::5", 0}, {"2001:db8:2::6", http.StatusForbidden}} {
-			if got := ask(c.addr); got != c.want {
+			if got := admitFrom(c.addr); got != c.want {
 				t.Errorf("Admit(%s) = %d, want %d", c.addr, got, c.want)
 			}
 		}

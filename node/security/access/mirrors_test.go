@@ -9,13 +9,13 @@ import (
 
 func TestMirrorEntries(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	add := func(who Principal) (string, error) {
+	addMirror := func(who Principal) (string, error) {
 		who.Role = RoleMirror
 		who.Machine = true
 		return AddPrincipal(path, who)
 	}
 
-	token, err := add(Principal{Name: "suzhou", Region: "320500", Address: "https://suzhou.example"})
+	token, err := addMirror(Principal{Name: "suzhou", Region: "320500", Address: "https://suzhou.example"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func TestMirrorEntries(t *testing.T) {
 		{Name: "wuxi", Region: "320200", Address: "wuxi.example"},
 		{Name: "wuxi", Region: "320200", Address: "https://a:b@wuxi.example"},
 	} {
-		if _, err := add(bad); err == nil {
+		if _, err := addMirror(bad); err == nil {
 			t.Errorf("Add(%+v) = nil, want an error", bad)
 		}
 	}
@@ -42,14 +42,32 @@ func TestMirrorEntries(t *testing.T) {
 	}
 
 	p, err := tokens.Principal(token)
-	if err != nil ||
-		!p.IsMirror() ||
-		!p.Machine ||
-		p.SubjectKeys ||
-		p.RequesterCode() != "" ||
-		p.Address != "https://suzhou.example" ||
-		len(tokens.Mirrors()) != 1 {
-		t.Errorf("Principal = %+v, %v, want the one mirror, without subject keys", p, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if !p.IsMirror() {
+		t.Error("IsMirror() = false, want true")
+	}
+
+	if !p.Machine {
+		t.Error("Machine = false, want true")
+	}
+
+	if p.SubjectKeys {
+		t.Error("SubjectKeys = true, want false")
+	}
+
+	if got := p.RequesterCode(); got != "" {
+		t.Errorf("RequesterCode() = %q, want \"\"", got)
+	}
+
+	if p.Address != "https://suzhou.example" {
+		t.Errorf("Address = %q, want \"https://suzhou.example\"", p.Address)
+	}
+
+	if len(tokens.Mirrors()) != 1 {
+		t.Errorf("len(tokens.Mirrors()) = %v, want 1", len(tokens.Mirrors()))
 	}
 }
 

@@ -33,16 +33,16 @@ func TestKnownBlock(t *testing.T) {
 		{Time: 1799999999, Action: "a", Outcome: "403", Who: "w", Address: "h:81", Refused: true},
 	}
 	if got, _ := new(blockEncoder).encodeBlock(1, entries); string(got) != exampleBlock {
-		t.Errorf("pack = %x, want %x", got, exampleBlock)
+		t.Errorf("encodeBlock() = %x, want %x", got, exampleBlock)
 	}
 
 	if got := new(blockDecoder).decodeBlock(1, []byte(exampleBlock)); !reflect.DeepEqual(got, entries) {
-		t.Errorf("unpack = %+v, want %+v", got, entries)
+		t.Errorf("decodeBlock = %+v, want %+v", got, entries)
 	}
 }
 
 func TestUnpackRejects(t *testing.T) {
-	with := func(old, other string) string { return strings.Replace(exampleBlock, old, other, 1) }
+	exampleReplacing := func(old, other string) string { return strings.Replace(exampleBlock, old, other, 1) }
 	for name, block := range map[string]string{
 		"empty":              "",
 		"no entry":           "\x00",
@@ -50,43 +50,43 @@ func TestUnpackRejects(t *testing.T) {
 		"an additional byte": exampleBlock + "\x00",
 		"unknown run":        "\x01" + exampleBlock[1:],
 		"padded number":      "\x80" + exampleBlock,
-		"before 1970":        with("\x80", "\x81"),
-		"unknown text":       with("403\x03", "403\x08"),
-		"text twice":         with("403", "200"),
-		"control character":  with("w", "\n"),
-		"not UTF-8":          with("w", "\xff"),
-		"long string":        with("\x02w", "\x82\x06"+strings.Repeat("w", maxStoredTextBytes+1)),
-		"digest in digits":   with("\x02w", "\x41"+strings.Repeat("a", 64)),
-		"split elsewhere":    with("h:", ":h"),
-		"too many items":     with("81\x01", "81\x82\x04"+strings.Repeat("\x04\x01", maxAboutItems+1)),
+		"before 1970":        exampleReplacing("\x80", "\x81"),
+		"unknown text":       exampleReplacing("403\x03", "403\x08"),
+		"text twice":         exampleReplacing("403", "200"),
+		"control character":  exampleReplacing("w", "\n"),
+		"not UTF-8":          exampleReplacing("w", "\xff"),
+		"long string":        exampleReplacing("\x02w", "\x82\x06"+strings.Repeat("w", maxStoredTextBytes+1)),
+		"digest in digits":   exampleReplacing("\x02w", "\x41"+strings.Repeat("a", 64)),
+		"split elsewhere":    exampleReplacing("h:", ":h"),
+		"too many items":     exampleReplacing("81\x01", "81\x82\x04"+strings.Repeat("\x04\x01", maxAboutItems+1)),
 		"too many entries": exampleBlock +
 			strings.Repeat("\x00\x04\x04\x04\x04\x04\x01\x04\x01\x00", targetBlockBytes/10),
 	} {
 		if got := new(blockDecoder).decodeBlock(2, []byte(block)); got != nil {
-			t.Errorf("unpack(%s) = %d entries, want none", name, len(got))
+			t.Errorf("decodeBlock(%s) = %d entries, want none", name, len(got))
 		}
 	}
 }
 
 func TestLengthHidesRepeatedValues(t *testing.T) {
-	length := func(other string) int {
+	encodedLength := func(other string) int {
 		block, _ := new(blockEncoder).encodeBlock(1, []Entry{{About: []string{"holder:1:1"}}, {About: []string{other}}})
 		return len(block)
 	}
 
-	same := length("holder:1:1")
-	different := length("holder:2:2")
+	same := encodedLength("holder:1:1")
+	different := encodedLength("holder:2:2")
 	if same != different {
 		t.Errorf("%d bytes for one holder and %d for two, want the same", same, different)
 	}
 }
 
 func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
-	s := newSite(t)
-	l := s.open()
+	s := newFakeNode(t)
+	l := s.openLog()
 	var want []Entry
 	for day := range int64(2) {
-		s.days.Store(day)
+		s.elapsedDays.Store(day)
 		for i := range maxRunBytes / 40 {
 			subject := FormatItem("subject", sm3.Sum(encodeLineNumber(uint64(i))).String())
 			e := Entry{
@@ -99,48 +99,68 @@ func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 			want = append(want, e)
 		}
 
-		check(l.Commit(want[len(want)-1]))
+		mustSucceed(l.Commit(want[len(want)-1]))
 		want = append(want, want[len(want)-1])
 	}
 
 	l.Close()
-	r, got := s.export()
-	if !r.IsProven() ||
-		r.Entries != uint64(len(want)) ||
-		!slices.EqualFunc(got, want, func(r *ExportedEntry, e Entry) bool { return reflect.DeepEqual(r.Entry, e) }) {
-		t.Errorf("%d entries and %+v, want the %d that were written", len(got), r, len(want))
+	r, got := s.exportLog()
+	if !r.IsProven() {
+		t.Errorf("report = %+v, want a proven log", r)
+	}
+
+	if r.Entries != uint64(len(want)) {
+		t.Errorf("report.Entries = %v, want %v", r.Entries, uint64(len(want)))
+	}
+
+	if !slices.EqualFunc(got, want, func(r *ExportedEntry, e Entry) bool { return reflect.DeepEqual(r.Entry, e) }) {
+		t.Errorf("the %d exported entries differ from the %d that were written", len(got), len(want))
 	}
 }
 
+// A block is encoded relative to the earlier blocks of its run. After a deleted block, entries are
+// therefore unreadable until the next run begins.
 func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
-	s := newSite(t)
-	l := s.open()
+	s := newFakeNode(t)
+	l := s.openLog()
 	for i := range maxRunBlocks + 2 {
-		check(l.Commit(Entry{Who: fmt.Sprint(i)}))
+		mustSucceed(l.Commit(Entry{Who: fmt.Sprint(i)}))
 	}
 
 	l.Close()
-	s.edit(1, func(l []string) []string { return slices.Delete(l, 4, 5) }) // the second block
+	s.editSegmentLines(1, func(l []string) []string { return slices.Delete(l, 4, 5) }) // the second block
 	var got []string
-	r, unreadable, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *ExportedEntry) error {
+	r, unreadable, err := Export(s.verifyConfig(), []*sm2sig.PrivateKey{s.readerKey}, func(r *ExportedEntry) error {
 		got = append(got, r.Entry.Who)
 		return nil
 	})
 
 	want := []string{"0", "256", "257"}
-	if err != nil || r.Err() == nil || unreadable != maxRunBlocks-2 || !slices.Equal(got, want) {
-		t.Errorf("Export = %q, %d unreadable, %v, want %q, the others unreadable, and a finding",
-			got, unreadable, err, want)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if r.Err() == nil {
+		t.Error("report.Err() = nil, want a finding")
+	}
+
+	if unreadable != maxRunBlocks-2 {
+		t.Errorf("unreadable entries = %v, want %v", unreadable, maxRunBlocks-2)
+	}
+
+	if !slices.Equal(got, want) {
+		t.Errorf("exported entries = %v, want %v", got, want)
 	}
 }
 
 func TestAFalseCountIsNotExported(t *testing.T) {
 	for _, count := range []string{"2", "0", "01", "+1", ""} {
-		s := newSite(t)
-		s.run()
-		text := bytes.ReplaceAll(must(os.ReadFile(s.path(1))), []byte(" entries 1 "), []byte(" entries "+count+" "))
-		check(os.WriteFile(s.path(1), text, 0o600))
-		if r, all := s.export(); r.Err() == nil || all != nil {
+		s := newFakeNode(t)
+		s.writeSegment()
+		segment := must(os.ReadFile(s.segmentPath(1)))
+		text := bytes.ReplaceAll(segment, []byte(" entries 1 "), []byte(" entries "+count+" "))
+		mustSucceed(os.WriteFile(s.segmentPath(1), text, 0o600))
+		if r, all := s.exportLog(); r.Err() == nil || all != nil {
 			t.Errorf("count %q: %d entries, %v, want none and a finding", count, len(all), r.Err())
 		}
 	}
@@ -169,7 +189,7 @@ func FuzzPack(f *testing.F) {
 		want := Entry{trust.Time(at), a, b, at%2 == 1, a, b, a, b, a, []string{a, b}}.appendSplitEntries(nil)
 		block, _ := new(blockEncoder).encodeBlock(1, want)
 		if got := new(blockDecoder).decodeBlock(1, block); !reflect.DeepEqual(got, want) {
-			t.Errorf("unpack(pack(%+v)) = %+v", want, got)
+			t.Errorf("decodeBlock(encodeBlock(%+v)) = %+v", want, got)
 		}
 	})
 }

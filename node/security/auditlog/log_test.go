@@ -21,35 +21,35 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-func check(err error) {
+func mustSucceed(err error) {
 	if err != nil {
 		panic(err)
 	}
 }
 
 func must[T any](v T, err error) T {
-	check(err)
+	mustSucceed(err)
 	return v
 }
 
-// A site is a log's directory, disk, clock and key server.
-type site struct {
+// A fakeNode provides a log's directory, disk, clock and key server.
+type fakeNode struct {
 	sm2sig.Remote
-	t           *testing.T
-	cfg         Config
-	key, reader *sm2sig.PrivateKey
-	trusted     []*sm2sig.PublicKey
+	t                     *testing.T
+	cfg                   Config
+	signingKey, readerKey *sm2sig.PrivateKey
+	trustedKeys           []*sm2sig.PublicKey
 
-	mark              atomic.Pointer[Witness]
-	down, full, doubt atomic.Bool
-	days, free        atomic.Int64
+	keyServerWitness                      atomic.Pointer[Witness]
+	keyServerDown, diskFull, clockInDoubt atomic.Bool
+	elapsedDays, freeBytes                atomic.Int64
 }
 
-func newSite(t *testing.T) *site {
+func newFakeNode(t *testing.T) *fakeNode {
 	dir := t.TempDir()
-	s := &site{t: t, reader: must(sm2sig.Generate(nil))}
-	s.mark.Store(&Witness{})
-	s.free.Store(1000)
+	s := &fakeNode{t: t, readerKey: must(sm2sig.Generate(nil))}
+	s.keyServerWitness.Store(&Witness{})
+	s.freeBytes.Store(1000)
 	s.cfg = Config{
 		Dir:                  filepath.Join(dir, "audit"),
 		CheckpointFile:       filepath.Join(dir, "checkpoint"),
@@ -57,13 +57,13 @@ func newSite(t *testing.T) *site {
 		Retention:            MinRetention,
 		AnonymousBytesPerDay: 1 << 20,
 		MinFreeBytes:         100,
-		ReaderKeys:           []*sm2sig.PublicKey{s.reader.Public()},
+		ReaderKeys:           []*sm2sig.PublicKey{s.readerKey.Public()},
 		Logger:               slog.New(slog.DiscardHandler),
-		ClockInDoubt:         s.doubt.Load,
-		FreeBytes:            func() uint64 { return uint64(s.free.Load()) },
-		Now:                  func() trust.Time { return trust.Time(1800000000 + s.days.Load()*86400) },
+		ClockInDoubt:         s.clockInDoubt.Load,
+		FreeBytes:            func() uint64 { return uint64(s.freeBytes.Load()) },
+		Now:                  func() trust.Time { return trust.Time(1800000000 + s.elapsedDays.Load()*86400) },
 		syncFile: func(f *os.File) error {
-			if s.full.Load() {
+			if s.diskFull.Load() {
 				return errors.Join(syscall.ENOSPC, f.Truncate(must(f.Stat()).Size()-9))
 			}
 
@@ -71,100 +71,115 @@ func newSite(t *testing.T) *site {
 		},
 	}
 
-	s.rotate()
+	s.rotateSigningKey()
 	return s
 }
 
-func (s *site) rotate() {
-	s.key = must(sm2sig.Generate(nil))
-	s.trusted = append(s.trusted, s.key.Public())
+func (s *fakeNode) rotateSigningKey() {
+	s.signingKey = must(sm2sig.Generate(nil))
+	s.trustedKeys = append(s.trustedKeys, s.signingKey.Public())
 }
 
-func (s *site) Sign(message []byte) ([]byte, error) {
+func (s *fakeNode) Sign(message []byte) ([]byte, error) {
 	var stated signaturePayload
-	check(strictjson.Unmarshal(message[bytes.IndexByte(message, '{'):], &stated))
-	if s.down.Load() {
+	mustSucceed(strictjson.Unmarshal(message[bytes.IndexByte(message, '{'):], &stated))
+	if s.keyServerDown.Load() {
 		return nil, sm2sig.ErrUnavailable
 	}
 
-	old := s.mark.Swap(&Witness{LineNumber: stated.Number, Digest: stated.digest()})
+	old := s.keyServerWitness.Swap(&Witness{LineNumber: stated.Number, Digest: stated.digest()})
 	if stated.Number <= old.LineNumber {
 		s.t.Errorf("asked to sign line %d after line %d", stated.Number, old.LineNumber)
 	}
 
-	return s.key.SignRaw(message)
+	return s.signingKey.SignRaw(message)
 }
 
-func (s *site) open() *Log {
+func (s *fakeNode) openLog() *Log {
 	cfg := s.cfg
-	cfg.SigningKey = sm2sig.NewRemote(s.key.Public(), s)
-	cfg.HighWaterMark = *s.mark.Load()
+	cfg.SigningKey = sm2sig.NewRemote(s.signingKey.Public(), s)
+	cfg.HighWaterMark = *s.keyServerWitness.Load()
 	l := must(Open(cfg))
 	s.t.Cleanup(l.Close)
 	return l
 }
 
-var change = Entry{Action: "change", Who: "示例甲", About: []string{"identifier:990000199001010017"}}
+var changeEntry = Entry{Action: "change", Who: "示例甲", About: []string{"identifier:990000199001010017"}}
 
-// run writes a segment: header, signature, three entries with a signature each, stop, signature.
-func (s *site) run() State {
-	l := s.open()
+// writeSegment opens the log, commits three entries and closes the log. The new segment has ten
+// lines: header, signature, three entries with a signature each, stop, signature.
+func (s *fakeNode) writeSegment() State {
+	l := s.openLog()
 	defer l.Close()
 
 	for range 3 {
-		check(l.Commit(change))
+		mustSucceed(l.Commit(changeEntry))
 	}
 
 	return l.State()
 }
 
-func (s *site) check() VerifyConfig {
-	kept, _ := ReadCheckpoint(s.cfg.CheckpointFile)
+func (s *fakeNode) verifyConfig() VerifyConfig {
+	checkpoint, _ := ReadCheckpoint(s.cfg.CheckpointFile)
 	return VerifyConfig{
 		Dir:         s.cfg.Dir,
 		LogName:     s.cfg.LogName,
-		TrustedKeys: s.trusted,
+		TrustedKeys: s.trustedKeys,
 		Now:         s.cfg.Now(),
-		Witnesses:   []Witness{*s.mark.Load(), kept},
+		Witnesses:   []Witness{*s.keyServerWitness.Load(), checkpoint},
 	}
 }
 
-func (s *site) export() (r *Report, all []*ExportedEntry) {
-	r, _, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *ExportedEntry) error {
-		all = append(all, r)
+func (s *fakeNode) exportLog() (r *Report, entries []*ExportedEntry) {
+	r, _, err := Export(s.verifyConfig(), []*sm2sig.PrivateKey{s.readerKey}, func(r *ExportedEntry) error {
+		entries = append(entries, r)
 		return nil
 	})
 
-	check(err)
-	return r, all
+	mustSucceed(err)
+	return r, entries
 }
 
-func (s *site) wantProven() []*ExportedEntry {
+// assertProven checks that the log is complete and fully signed, and returns its entries.
+func (s *fakeNode) assertProven() []*ExportedEntry {
 	s.t.Helper()
-	r, all := s.export()
-	if !r.IsProven() || r.Crashes != nil || slices.ContainsFunc(all, func(r *ExportedEntry) bool { return !r.Signed }) {
+	r, entries := s.exportLog()
+	if !r.IsProven() {
 		s.t.Fatalf("report = %+v, want a proven log", r)
 	}
 
-	return all
+	if r.Crashes != nil {
+		s.t.Fatalf("report.Crashes = %v, want nil", r.Crashes)
+	}
+
+	if slices.ContainsFunc(entries, func(r *ExportedEntry) bool { return !r.Signed }) {
+		s.t.Fatalf("an exported entry is unsigned; report = %+v", r)
+	}
+
+	return entries
 }
 
-func (s *site) want(c VerifyConfig, code FindingCode) {
+func (s *fakeNode) assertFirstFinding(c VerifyConfig, code FindingCode) {
 	s.t.Helper()
-	if r := must(Verify(c)); r.IsProven() || r.Err() == nil || r.Findings[0].Code != code {
+	r := must(Verify(c))
+	if r.IsProven() {
+		s.t.Errorf("IsProven() = true, want the finding %s", code)
+	}
+
+	if r.Err() == nil || r.Findings[0].Code != code {
 		s.t.Errorf("findings = %v, want %s first", r.Findings, code)
 	}
 }
 
-func (s *site) path(n uint64) string { return filepath.Join(s.cfg.Dir, segmentName(n)) }
+func (s *fakeNode) segmentPath(n uint64) string { return filepath.Join(s.cfg.Dir, segmentName(n)) }
 
-func (s *site) edit(n uint64, f func([]string) []string) {
-	lines := slices.Collect(strings.Lines(string(must(os.ReadFile(s.path(n))))))
-	check(os.WriteFile(s.path(n), []byte(strings.Join(f(lines), "")), 0o600))
+func (s *fakeNode) editSegmentLines(n uint64, f func([]string) []string) {
+	lines := slices.Collect(strings.Lines(string(must(os.ReadFile(s.segmentPath(n))))))
+	mustSucceed(os.WriteFile(s.segmentPath(n), []byte(strings.Join(f(lines), "")), 0o600))
 }
 
-// rechain repairs numbers and chain values, which needs no key.
-func rechain(lines []string) []string {
+// repairHashChain repairs numbers and chain values, which needs no key.
+func repairHashChain(lines []string) []string {
 	previous, _ := parseLine([]byte(lines[0]))
 	for i := 1; i < len(lines); i++ {
 		l, _ := parseLine([]byte(lines[i]))
@@ -177,15 +192,16 @@ func rechain(lines []string) []string {
 	return lines
 }
 
-// pass advances the clock of a synctest bubble.
-func pass(d time.Duration) {
+// advanceClock advances the clock of a synctest bubble.
+func advanceClock(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
+// Commit waits for fsync, and concurrent commits share a write and a signature.
 func TestChangesShareWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t)
+		s := newFakeNode(t)
 		var slow atomic.Bool
 		var acknowledged atomic.Int64
 		disk := make(chan struct{})
@@ -197,84 +213,105 @@ func TestChangesShareWrites(t *testing.T) {
 			return nil
 		}
 
-		l := s.open()
+		l := s.openLog()
 		slow.Store(true)
 		var group sync.WaitGroup
 		for range 50 {
 			group.Go(func() {
-				check(l.Commit(change))
+				mustSucceed(l.Commit(changeEntry))
 				acknowledged.Add(1)
 			})
 		}
 
 		synctest.Wait()
-		l.Add(change)
+		l.Add(changeEntry)
 		if acknowledged.Load() > 0 {
 			t.Error("Commit returned before fsync")
 		}
 
 		close(disk)
 		group.Wait()
-		pass(time.Second)
-		if r, _ := s.export(); len(s.wantProven()) != 51 || r.Signatures > 3 {
-			t.Errorf("report = %+v, want 51 entries under at most 3 signatures", r)
+		advanceClock(time.Second)
+		if entries := s.assertProven(); len(entries) != 51 {
+			t.Errorf("exported %d entries, want 51", len(entries))
+		}
+
+		if r, _ := s.exportLog(); r.Signatures > 3 {
+			t.Errorf("report.Signatures = %d, want at most 3", r.Signatures)
 		}
 	})
 }
 
+// Without the key server, entries are written unsigned. On a full disk, changes are refused. The log
+// recovers from both.
 func TestOutages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t)
-		l := s.open()
-		s.down.Store(true)
-		check(l.Commit(change))
-		if _, all := s.export(); !l.State().Unsigned || len(all) != 1 || all[0].Signed {
-			t.Errorf("without the key server: %+v and %v, want one unsigned entry", l.State(), all)
+		s := newFakeNode(t)
+		l := s.openLog()
+		s.keyServerDown.Store(true)
+		mustSucceed(l.Commit(changeEntry))
+		_, entries := s.exportLog()
+		if !l.State().Unsigned {
+			t.Error("without the key server: State().Unsigned = false, want true")
 		}
 
-		s.full.Store(true)
-		for _, err := range []error{l.Commit(change), l.BeginChange(change), l.BeginChange(Entry{})} {
+		if len(entries) != 1 {
+			t.Fatalf("without the key server: number of entries = %v, want 1", len(entries))
+		}
+
+		if entries[0].Signed {
+			t.Error("without the key server: the entry is signed")
+		}
+
+		s.diskFull.Store(true)
+		for _, err := range []error{l.Commit(changeEntry), l.BeginChange(changeEntry), l.BeginChange(Entry{})} {
 			if !errors.Is(err, ErrUnavailable) {
 				t.Errorf("a change on a full disk = %v", err)
 			}
 		}
 
-		l.Add(change)
-		pass(time.Minute)
+		l.Add(changeEntry)
+		advanceClock(time.Minute)
 		if len(l.Warnings()) != 2 {
 			t.Errorf("Warnings() = %q, want two", l.Warnings())
 		}
 
-		s.down.Store(false)
-		s.full.Store(false)
-		pass(time.Minute)
-		if len(s.wantProven()) != 3 || l.Warnings() != nil {
-			t.Errorf("after the outages: %+v, want three entries and no problem", l.State())
+		s.keyServerDown.Store(false)
+		s.diskFull.Store(false)
+		advanceClock(time.Minute)
+		if entries := s.assertProven(); len(entries) != 3 {
+			t.Errorf("after the outages: %d entries, want 3", len(entries))
+		}
+
+		if warnings := l.Warnings(); warnings != nil {
+			t.Errorf("after the outages: Warnings() = %q, want none", warnings)
 		}
 	})
 }
 
+// Anonymous entries beyond their quota, and lookups and refusals on a nearly full disk, are only
+// counted. Changes are still recorded.
 func TestAnonymousFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t)
-		l := s.open()
+		s := newFakeNode(t)
+		l := s.openLog()
 		for range 100_000 {
 			l.Add(Entry{Action: "flood", Outcome: "200", Address: "192.0.2.1:1"})
 		}
 
 		omitted := l.State().OmittedAnonymous
 		l.Add(Entry{Action: "sign-in", Refused: true})
-		s.free.Store(150)
-		pass(time.Second)
+		s.freeBytes.Store(150)
+		advanceClock(time.Second)
 		l.Add(Entry{Action: "late", Refused: true})
 		l.Add(Entry{Action: "named", Who: "a"})
-		s.free.Store(50)
-		pass(time.Second)
+		s.freeBytes.Store(50)
+		advanceClock(time.Second)
 		l.Add(Entry{Action: "later", Who: "a"})
-		check(l.Commit(change))
+		mustSucceed(l.Commit(changeEntry))
 		l.Close()
 		var got []string
-		for _, r := range s.wantProven()[100_000-omitted:] {
+		for _, r := range s.assertProven()[100_000-omitted:] {
 			got = append(append(got, r.Entry.Action), r.Entry.About...)
 		}
 
@@ -282,30 +319,37 @@ func TestAnonymousFlood(t *testing.T) {
 			"sign-in",
 			"named",
 			"change",
-			change.About[0],
+			changeEntry.About[0],
 			ActionOmitted,
 			"count:1 late",
 			"count:1 later a",
 			fmt.Sprintf("count:%d flood", omitted),
 		}
-		if size := must(os.Stat(s.path(1))).Size(); !slices.Equal(got, want) || size > s.cfg.AnonymousBytesPerDay/2 {
-			t.Errorf("%d bytes ending in %q, want %q", size, got, want)
+		size := must(os.Stat(s.segmentPath(1))).Size()
+		if !slices.Equal(got, want) {
+			t.Errorf("end of the log = %v, want %v", got, want)
+		}
+
+		if size > s.cfg.AnonymousBytesPerDay/2 {
+			t.Errorf("segment size = %v, want at most %v", size, s.cfg.AnonymousBytesPerDay/2)
 		}
 	})
 }
 
+// Old segments are deleted only if the clock is trusted and the expiry notice can be signed. Verify
+// detects an early expiry and a forged notice.
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t)
-		l := s.open()
+		s := newFakeNode(t)
+		l := s.openLog()
 		for _, day := range []int64{1, 2, 100, 183} {
-			s.days.Store(day)
-			check(l.Commit(change))
+			s.elapsedDays.Store(day)
+			mustSucceed(l.Commit(changeEntry))
 		}
 
-		for _, obstacle := range []*atomic.Bool{&s.doubt, &s.down} {
+		for _, obstacle := range []*atomic.Bool{&s.clockInDoubt, &s.keyServerDown} {
 			obstacle.Store(true)
-			pass(time.Hour)
+			advanceClock(time.Hour)
 			if len(must(listSegments(s.cfg.Dir))) != 5 {
 				t.Fatal("segments expired without a clock or a signature")
 			}
@@ -313,45 +357,52 @@ func TestExpiry(t *testing.T) {
 			obstacle.Store(false)
 		}
 
-		pass(time.Hour)
+		advanceClock(time.Hour)
 		l.Close()
 		if got := must(listSegments(s.cfg.Dir)); !slices.Equal(got, []uint64{3, 4, 5}) {
 			t.Errorf("listSegments = %v, want 3 to 5", got)
 		}
 
-		s.run()
-		s.wantProven()
-		s.days.Store(150)
-		s.want(s.check(), ExpiredEarly)
-		s.days.Store(400)
-		check(os.Remove(s.path(3)))
-		s.edit(6, func(l []string) []string {
-			return rechain(append(
+		s.writeSegment()
+		s.assertProven()
+		s.elapsedDays.Store(150)
+		s.assertFirstFinding(s.verifyConfig(), ExpiredEarly)
+		s.elapsedDays.Store(400)
+		mustSucceed(os.Remove(s.segmentPath(3)))
+		s.editSegmentLines(6, func(l []string) []string {
+			return repairHashChain(append(
 				l,
 				string((&line{number: 1, kind: kindExpire, body: mustMarshal(expiryNotice{4})}).appendTo(nil)),
 			))
 		})
 
-		s.run()
-		s.want(s.check(), SegmentRemoved)
+		s.writeSegment()
+		s.assertFirstFinding(s.verifyConfig(), SegmentRemoved)
 	})
 }
 
 func TestLargeAndOddEntries(t *testing.T) {
-	s := newSite(t)
-	check(s.open().Commit(Entry{
+	s := newFakeNode(t)
+	mustSucceed(s.openLog().Commit(Entry{
 		Who:   "\xff\n",
 		About: slices.Repeat([]string{strings.Repeat("\xff", 999)}, 2*maxAboutItems+1),
 	}))
-	if all := s.wantProven(); len(all) != 3 || len(all[2].Entry.About) != 1 {
-		t.Errorf("%d entries, want 3", len(all))
+	entries := s.assertProven()
+	if len(entries) != 3 {
+		t.Fatalf("number of entries = %v, want 3", len(entries))
 	}
 
-	if _, unreadable, err := Export(s.check(), []*sm2sig.PrivateKey{s.key}, nil); unreadable != 3 || err != nil {
+	if len(entries[2].Entry.About) != 1 {
+		t.Errorf("number of items in the last entry = %v, want 1", len(entries[2].Entry.About))
+	}
+
+	_, unreadable, err := Export(s.verifyConfig(), []*sm2sig.PrivateKey{s.signingKey}, nil)
+	if unreadable != 3 || err != nil {
 		t.Errorf("Export with the node's key = %d unreadable, %v, want 3", unreadable, err)
 	}
 }
 
+// If its open segment is tampered with, the log raises an alarm and continues in a new segment.
 func TestALogLeavesADisplacedSegment(t *testing.T) {
 	for name, tamper := range map[string]func(string) error{
 		"deleted":   os.Remove,
@@ -361,16 +412,32 @@ func TestALogLeavesADisplacedSegment(t *testing.T) {
 			return errors.Join(os.Remove(path), os.WriteFile(path, text, 0o600))
 		},
 	} {
-		s := newSite(t)
-		l := s.open()
-		check(l.Commit(change))
-		check(tamper(filepath.Join(s.cfg.Dir, segmentName(1))))
-		check(l.Commit(Entry{Action: "later", Who: "示例乙"}))
+		s := newFakeNode(t)
+		l := s.openLog()
+		mustSucceed(l.Commit(changeEntry))
+		mustSucceed(tamper(filepath.Join(s.cfg.Dir, segmentName(1))))
+		mustSucceed(l.Commit(Entry{Action: "later", Who: "示例乙"}))
 		l.Close()
-		r, all := s.export()
-		if !l.State().Tampered || r.Err() == nil || len(all) != 1 || all[0].Entry.Action != "later" || !all[0].Signed {
-			t.Errorf("%s: state %+v, %v, %d entries; want an alarm, a finding and the later entry",
-				name, l.State(), r.Err(), len(all))
+		r, entries := s.exportLog()
+		if !l.State().Tampered {
+			t.Errorf("%s: State().Tampered = false, want true", name)
+		}
+
+		if r.Err() == nil {
+			t.Errorf("%s: report.Err() = nil, want a finding", name)
+		}
+
+		if len(entries) != 1 {
+			t.Errorf("%s: number of entries = %v, want 1", name, len(entries))
+			continue
+		}
+
+		if entries[0].Entry.Action != "later" {
+			t.Errorf("%s: action = %q, want \"later\"", name, entries[0].Entry.Action)
+		}
+
+		if !entries[0].Signed {
+			t.Errorf("%s: the later entry is unsigned", name)
 		}
 	}
 }

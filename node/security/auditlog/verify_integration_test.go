@@ -10,88 +10,99 @@ import (
 	"testing"
 )
 
+// Each kind of tampering with a log of three segments gets its own finding, which survives restarts.
+// A segment has ten lines: a header, three entries and a stop line, each followed by a signature.
 func TestTamperingIsNamed(t *testing.T) {
-	edit := func(n uint64, f func([]string) []string) func(*site) { return func(s *site) { s.edit(n, f) } }
-	drop := func(n uint64, from, to int) func(*site) {
-		return edit(n, func(l []string) []string { return slices.Delete(l, from, to) })
+	editSegment := func(n uint64, f func([]string) []string) func(*fakeNode) {
+		return func(s *fakeNode) { s.editSegmentLines(n, f) }
+	}
+	deleteLines := func(n uint64, from, to int) func(*fakeNode) {
+		return editSegment(n, func(l []string) []string { return slices.Delete(l, from, to) })
 	}
 
-	remove := func(n uint64) func(*site) { return func(s *site) { check(os.Remove(s.path(n))) } }
+	removeSegment := func(n uint64) func(*fakeNode) {
+		return func(s *fakeNode) { mustSucceed(os.Remove(s.segmentPath(n))) }
+	}
 	for name, c := range map[string]struct {
-		do   func(*site)
-		want FindingCode
+		tamper func(*fakeNode)
+		want   FindingCode
 	}{
-		"entry out":            {drop(2, 2, 3), LineRemoved},
-		"signature out":        {drop(2, 3, 4), LineRemoved},
-		"header out":           {drop(1, 0, 1), LineRemoved},
-		"end of a segment out": {drop(2, 6, 10), LineRemoved},
-		"changed": {edit(2, func(l []string) []string {
+		"entry out":            {deleteLines(2, 2, 3), LineRemoved},
+		"signature out":        {deleteLines(2, 3, 4), LineRemoved},
+		"header out":           {deleteLines(1, 0, 1), LineRemoved},
+		"end of a segment out": {deleteLines(2, 6, 10), LineRemoved},
+		"changed": {editSegment(2, func(l []string) []string {
 			l[2] = strings.Replace(l[2], "entries 1 ", "entries 1 AAAA", 1)
 			return l
 		}), LineChanged},
-		"changed and rechained": {edit(3, func(l []string) []string {
+		"changed and rechained": {editSegment(3, func(l []string) []string {
 			l[2] = l[4]
-			return rechain(l)
+			return repairHashChain(l)
 		}), LineChanged},
-		"swapped": {edit(2, func(l []string) []string {
+		"swapped": {editSegment(2, func(l []string) []string {
 			l[2], l[6] = l[6], l[2]
 			return l
 		}), LinesReordered},
 		"repeated": {
-			edit(2, func(l []string) []string { return slices.Insert(l, 2, l[2]) }),
+			editSegment(2, func(l []string) []string { return slices.Insert(l, 2, l[2]) }),
 			LinesReordered,
 		},
 		"signatures replaced": {
-			edit(3, func(l []string) []string { return rechain(append(l[:2:2], slices.Repeat(l[2:3], 9)...)) }),
+			editSegment(3, func(l []string) []string {
+				return repairHashChain(append(l[:2:2], slices.Repeat(l[2:3], 9)...))
+			}),
 			Rewritten,
 		},
-		"first segment":      {remove(1), SegmentRemoved},
-		"middle segment":     {remove(2), SegmentRemoved},
-		"emptied segment":    {drop(2, 0, 10), SegmentRemoved},
-		"last segment":       {remove(3), EndTruncated},
-		"last line":          {drop(3, 9, 10), EndTruncated},
-		"cut at a signature": {drop(3, 4, 10), EndTruncated},
-		"cut and checkpoint rolled back": {func(s *site) {
-			s.edit(3, func(l []string) []string {
+		"first segment":      {removeSegment(1), SegmentRemoved},
+		"middle segment":     {removeSegment(2), SegmentRemoved},
+		"emptied segment":    {deleteLines(2, 0, 10), SegmentRemoved},
+		"last segment":       {removeSegment(3), EndTruncated},
+		"last line":          {deleteLines(3, 9, 10), EndTruncated},
+		"cut at a signature": {deleteLines(3, 4, 10), EndTruncated},
+		"cut and checkpoint rolled back": {func(s *fakeNode) {
+			s.editSegmentLines(3, func(l []string) []string {
 				old, _ := parseLine([]byte(l[3]))
-				check(os.WriteFile(s.cfg.CheckpointFile, old.body, 0o600))
+				mustSucceed(os.WriteFile(s.cfg.CheckpointFile, old.body, 0o600))
 				return l[:4]
 			})
 		}, EndTruncated},
-		"cut within a line": {edit(3, func(l []string) []string { return append(l[:4], l[4][:90]) }), EndTruncated},
-		"cut without a key server": {func(s *site) {
-			remove(3)(s)
-			s.mark.Store(&Witness{})
+		"cut within a line": {
+			editSegment(3, func(l []string) []string { return append(l[:4], l[4][:90]) }),
+			EndTruncated,
+		},
+		"cut without a key server": {func(s *fakeNode) {
+			removeSegment(3)(s)
+			s.keyServerWitness.Store(&Witness{})
 		}, EndTruncated},
-		"everything":     {func(s *site) { check(os.RemoveAll(filepath.Dir(s.cfg.Dir))) }, EndTruncated},
-		"another node's": {func(s *site) { s.cfg.LogName = "310000/b" }, OtherLog},
+		"everything":     {func(s *fakeNode) { mustSucceed(os.RemoveAll(filepath.Dir(s.cfg.Dir))) }, EndTruncated},
+		"another node's": {func(s *fakeNode) { s.cfg.LogName = "310000/b" }, OtherLog},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := newFakeNode(t)
 			for range 3 {
-				s.run()
+				s.writeSegment()
 			}
 
-			s.wantProven()
-			c.do(s)
-			s.want(s.check(), c.want)
-			s.rotate()
-			if !s.run().Tampered && c.want == EndTruncated {
+			s.assertProven()
+			c.tamper(s)
+			s.assertFirstFinding(s.verifyConfig(), c.want)
+			s.rotateSigningKey()
+			if !s.writeSegment().Tampered && c.want == EndTruncated {
 				t.Error("the restart did not report the cut")
 			}
 
-			s.run()
-			s.want(s.check(), c.want)
+			s.writeSegment()
+			s.assertFirstFinding(s.verifyConfig(), c.want)
 		})
 	}
 }
 
 func TestEveryByteCounts(t *testing.T) {
-	s := newSite(t)
-	s.open().Close()
-	text := must(os.ReadFile(s.path(1)))
-	c := s.check()
-	f := must(os.OpenFile(s.path(1), os.O_WRONLY, 0))
+	s := newFakeNode(t)
+	s.openLog().Close()
+	text := must(os.ReadFile(s.segmentPath(1)))
+	c := s.verifyConfig()
+	f := must(os.OpenFile(s.segmentPath(1), os.O_WRONLY, 0))
 	defer f.Close()
 
 	for i, b := range text {
@@ -108,12 +119,12 @@ func TestEveryByteCounts(t *testing.T) {
 func TestCrashIsNotTampering(t *testing.T) {
 	for written := range 10 {
 		for _, rest := range []string{"", "12 ab", "1\x00\x00\nab\n"} {
-			s := newSite(t)
-			s.run()
+			s := newFakeNode(t)
+			s.writeSegment()
 			earlier := must(os.ReadFile(s.cfg.CheckpointFile))
-			mark := *s.mark.Load()
-			s.run()
-			s.edit(2, func(lines []string) []string {
+			mark := *s.keyServerWitness.Load()
+			s.writeSegment()
+			s.editSegmentLines(2, func(lines []string) []string {
 				// the key server has marked the signature that is being written
 				for _, text := range lines[:written+1] {
 					if l, _ := parseLine([]byte(text)); l.kind == kindSignature {
@@ -124,18 +135,31 @@ func TestCrashIsNotTampering(t *testing.T) {
 				return append(lines[:written], rest)
 			})
 
-			s.mark.Store(&Witness{LineNumber: mark.LineNumber, Digest: mark.Digest})
-			check(os.WriteFile(s.cfg.CheckpointFile, earlier, 0o600))
-			before := must(Verify(s.check()))
-			state := s.run()
-			after := must(Verify(s.check()))
+			s.keyServerWitness.Store(&Witness{LineNumber: mark.LineNumber, Digest: mark.Digest})
+			mustSucceed(os.WriteFile(s.cfg.CheckpointFile, earlier, 0o600))
+			before := must(Verify(s.verifyConfig()))
+			state := s.writeSegment()
+			after := must(Verify(s.verifyConfig()))
 			crashed := rest != "" || (written > 0 && written < 9)
-			if before.Err() != nil ||
-				state.Tampered ||
-				after.Err() != nil ||
-				len(after.Unsigned) != written%2 ||
-				crashed != (after.Crashes != nil) {
-				t.Errorf("%d lines and %q: %+v, after the restart %+v", written, rest, before, after)
+			if before.Err() != nil {
+				t.Errorf("%d lines and %q: Err() before the restart = %v, want nil", written, rest, before.Err())
+			}
+
+			if state.Tampered {
+				t.Errorf("%d lines and %q: the restart reports tampering", written, rest)
+			}
+
+			if got := after.Err(); got != nil {
+				t.Errorf("%d lines and %q: Err() after the restart = %v, want nil", written, rest, got)
+			}
+
+			if len(after.Unsigned) != written%2 {
+				t.Errorf("%d lines and %q: number of unsigned ranges = %v, want %v",
+					written, rest, len(after.Unsigned), written%2)
+			}
+
+			if crashed != (after.Crashes != nil) {
+				t.Errorf("%d lines and %q: Crashes = %v, want a crash: %v", written, rest, after.Crashes, crashed)
 			}
 		}
 	}

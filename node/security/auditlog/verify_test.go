@@ -11,44 +11,54 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
+// An attacker who also deletes the checkpoint and resets the key server leaves a log that is not
+// proven. The witnesses that an auditor saved earlier still reveal what happened.
 func TestWithoutLocalWitnesses(t *testing.T) {
-	s := newSite(t)
-	s.run()
-	s.run()
-	auditor := s.check()
-	forget := func(path string) {
-		s.mark.Store(&Witness{})
-		check(os.Remove(s.cfg.CheckpointFile))
-		check(os.RemoveAll(path))
+	s := newFakeNode(t)
+	s.writeSegment()
+	s.writeSegment()
+	auditorConfig := s.verifyConfig()
+	removeWithLocalWitnesses := func(path string) {
+		s.keyServerWitness.Store(&Witness{})
+		mustSucceed(os.Remove(s.cfg.CheckpointFile))
+		mustSucceed(os.RemoveAll(path))
 	}
 
-	forget(s.path(2))
-	if must(Verify(s.check())).IsProven() {
+	removeWithLocalWitnesses(s.segmentPath(2))
+	if must(Verify(s.verifyConfig())).IsProven() {
 		t.Error("a log without a witness is proven")
 	}
 
-	s.run()
-	s.want(s.check(), WitnessMissing)
-	forget(s.cfg.Dir)
-	s.run()
-	s.want(auditor, EndTruncated)
-	s.run()
-	s.want(auditor, Rewritten)
+	s.writeSegment()
+	s.assertFirstFinding(s.verifyConfig(), WitnessMissing)
+	removeWithLocalWitnesses(s.cfg.Dir)
+	s.writeSegment()
+	s.assertFirstFinding(auditorConfig, EndTruncated)
+	s.writeSegment()
+	s.assertFirstFinding(auditorConfig, Rewritten)
 }
 
 func TestRestartSignsNoForgedTail(t *testing.T) {
-	s := newSite(t)
-	s.run()
+	s := newFakeNode(t)
+	s.writeSegment()
 	forger := writer{cfg: &s.cfg}
 	must(forger.resume())
 	forger.addEntries([]Entry{{Action: "forged"}})
 	forger.addLine(kindStop, []byte("{}"))
-	check(forger.flush())
+	mustSucceed(forger.flush())
 	forger.closeFile()
-	s.run()
-	r, all := s.export()
-	if r.IsProven() || !slices.Equal(r.Unsigned, []LineRange{{11, 13}}) || len(all) != 7 {
-		t.Errorf("report = %+v, want lines 11 to 13 unsigned", r)
+	s.writeSegment()
+	r, all := s.exportLog()
+	if r.IsProven() {
+		t.Error("IsProven() = true, want false")
+	}
+
+	if !slices.Equal(r.Unsigned, []LineRange{{11, 13}}) {
+		t.Errorf("Unsigned = %v, want %v", r.Unsigned, []LineRange{{11, 13}})
+	}
+
+	if len(all) != 7 {
+		t.Errorf("number of entries = %v, want 7", len(all))
 	}
 
 	for _, record := range all {
@@ -59,23 +69,23 @@ func TestRestartSignsNoForgedTail(t *testing.T) {
 }
 
 func TestKeyRotation(t *testing.T) {
-	s := newSite(t)
-	old := s.key
-	s.run()
-	s.rotate()
-	s.run()
-	s.wantProven()
-	c := s.check()
-	c.TrustedKeys = s.trusted[1:]
-	s.want(c, UntrustedSignature)
-	c.TrustedKeys = s.trusted[:1]
+	s := newFakeNode(t)
+	old := s.signingKey
+	s.writeSegment()
+	s.rotateSigningKey()
+	s.writeSegment()
+	s.assertProven()
+	c := s.verifyConfig()
+	c.TrustedKeys = s.trustedKeys[1:]
+	s.assertFirstFinding(c, UntrustedSignature)
+	c.TrustedKeys = s.trustedKeys[:1]
 	if _, err := Verify(c); err == nil {
 		t.Error("Verify accepted the checkpoint of an unknown key")
 	}
 
-	s.key = old
-	s.run()
-	s.want(s.check(), RetiredKey)
+	s.signingKey = old
+	s.writeSegment()
+	s.assertFirstFinding(s.verifyConfig(), RetiredKey)
 }
 
 func FuzzSegment(f *testing.F) {
@@ -106,29 +116,26 @@ func FuzzSegment(f *testing.F) {
 	})
 }
 
-// The checkpoint has a trusted key and is old enough to have expired. Its line is before, within or
-// after the log.
+// Verify reports a different node's checkpoint, even if it has a trusted key and is old enough to
+// have expired. The checkpoint's line number is before, within or after the log.
 func TestCheckpointOfAnotherNode(t *testing.T) {
-	s := newSite(t)
-	s.cfg.SigningKey = s.key
-	check(os.Mkdir(s.cfg.Dir, 0o700))
+	s := newFakeNode(t)
+	s.cfg.SigningKey = s.signingKey
+	mustSucceed(os.Mkdir(s.cfg.Dir, 0o700))
 	w := writer{cfg: &s.cfg, lastLine: 10}
-	check(w.beginSegment(segmentHeader{Segment: 2, Start: true}))
+	mustSucceed(w.beginSegment(segmentHeader{Segment: 2, Start: true}))
 	w.addLine(kindExpire, mustMarshal(expiryNotice{2}))
-	check(w.flush())
-	check(errors.Join(os.WriteFile(s.cfg.CheckpointFile, must(w.sign()), 0o600), w.flush()))
+	mustSucceed(w.flush())
+	mustSucceed(errors.Join(os.WriteFile(s.cfg.CheckpointFile, must(w.sign()), 0o600), w.flush()))
 	w.closeFile()
-	s.days.Store(200)
-	s.wantProven()
+	s.elapsedDays.Store(200)
+	s.assertProven()
 	for _, name := range []string{s.cfg.LogName, ""} {
 		for _, number := range []uint64{5, 12, 99} {
-			other := must(
-				ParseCheckpoint(
-					must(signatureFormat.Sign(mustMarshal(signaturePayload{"310000/b", number, w.chainHash}), s.key)),
-				),
-			)
+			payload := mustMarshal(signaturePayload{"310000/b", number, w.chainHash})
+			other := must(ParseCheckpoint(must(signatureFormat.Sign(payload, s.signingKey))))
 			other.fetchedAt = w.header.Time
-			c := s.check()
+			c := s.verifyConfig()
 			c.LogName = name
 			c.Witnesses = append(c.Witnesses, other)
 			r := must(Verify(c))
@@ -144,35 +151,35 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 // checkpoint, with a false date.
 func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 	for _, first := range []uint64{1, 7} {
-		s := newSite(t)
-		s.run()
+		s := newFakeNode(t)
+		s.writeSegment()
 		file := s.cfg.CheckpointFile + ".kept"
-		check(os.WriteFile(file, must(AddFetchTime(must(os.ReadFile(s.cfg.CheckpointFile)), s.cfg.Now())), 0o600))
+		mustSucceed(os.WriteFile(file, must(AddFetchTime(must(os.ReadFile(s.cfg.CheckpointFile)), s.cfg.Now())), 0o600))
 		dated := must(ReadCheckpoint(file))
 		undated := must(ReadCheckpoint(s.cfg.CheckpointFile))
 
-		check(errors.Join(os.RemoveAll(s.cfg.Dir), os.Mkdir(s.cfg.Dir, 0o700)))
+		mustSucceed(errors.Join(os.RemoveAll(s.cfg.Dir), os.Mkdir(s.cfg.Dir, 0o700)))
 		cfg := s.cfg
-		cfg.SigningKey = sm2sig.NewRemote(s.key.Public(), s)
+		cfg.SigningKey = sm2sig.NewRemote(s.signingKey.Public(), s)
 		cfg.Now = func() trust.Time { return s.cfg.Now().Add(-2 * MinRetention) }
 		w := writer{cfg: &cfg, lastLine: dated.LineNumber + 1}
-		check(w.beginSegment(segmentHeader{Segment: first, Start: true}))
+		mustSucceed(w.beginSegment(segmentHeader{Segment: first, Start: true}))
 		w.addLine(kindExpire, mustMarshal(expiryNotice{first}))
-		check(w.flush())
-		check(errors.Join(os.WriteFile(s.cfg.CheckpointFile, must(w.sign()), 0o600), w.flush()))
+		mustSucceed(w.flush())
+		mustSucceed(errors.Join(os.WriteFile(s.cfg.CheckpointFile, must(w.sign()), 0o600), w.flush()))
 		w.closeFile()
 
-		with := func(kept Witness) VerifyConfig {
-			c := s.check()
+		configWithWitness := func(kept Witness) VerifyConfig {
+			c := s.verifyConfig()
 			c.Witnesses = append(c.Witnesses, kept)
 			return c
 		}
 
-		s.days.Store(179)
-		s.want(with(dated), StartTruncated)
-		s.days.Store(180)
-		s.want(with(undated), StartTruncated)
-		if r := must(Verify(with(dated))); r.IsProven() != (first > 1) || r.ExpiredCheckpoints != 1 {
+		s.elapsedDays.Store(179)
+		s.assertFirstFinding(configWithWitness(dated), StartTruncated)
+		s.elapsedDays.Store(180)
+		s.assertFirstFinding(configWithWitness(undated), StartTruncated)
+		if r := must(Verify(configWithWitness(dated))); r.IsProven() != (first > 1) || r.ExpiredCheckpoints != 1 {
 			t.Errorf("from segment %d, after 180 days: got %+v, want an expired checkpoint, and a finding only for segment 1",
 				first, r)
 		}

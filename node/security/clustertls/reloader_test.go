@@ -22,15 +22,15 @@ const (
 
 var protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 
-// files is a node's credentials in a directory.
-type files struct {
+// credentialFiles is a node's credentials in a directory.
+type credentialFiles struct {
 	t   *testing.T
 	cfg Config
 	ca  *CA
 	log bytes.Buffer
 }
 
-func newFiles(t *testing.T) *files {
+func newCredentialFiles(t *testing.T) *credentialFiles {
 	t.Helper()
 	dir := t.TempDir()
 	ca, err := NewClusterCA(province, time.Now())
@@ -38,7 +38,7 @@ func newFiles(t *testing.T) *files {
 		t.Fatal(err)
 	}
 
-	f := &files{t: t, ca: ca}
+	f := &credentialFiles{t: t, ca: ca}
 	f.cfg = Config{
 		Province:        province,
 		NodeID:          id,
@@ -48,13 +48,13 @@ func newFiles(t *testing.T) *files {
 		Protector:       protector,
 		Logger:          slog.New(slog.NewTextHandler(&f.log, nil)),
 	}
-	f.write(f.cfg.CAFile, ca.PEM())
-	f.certify(id, time.Now().Add(time.Hour))
+	f.writeFile(f.cfg.CAFile, ca.PEM())
+	f.replaceKeyAndCertificate(id, time.Now().Add(time.Hour))
 	return f
 }
 
-// certify replaces the key and the certificate.
-func (f *files) certify(id string, until time.Time) {
+// replaceKeyAndCertificate writes a new key, and a certificate for the node id that expires at until.
+func (f *credentialFiles) replaceKeyAndCertificate(id string, until time.Time) {
 	f.t.Helper()
 	key, err := NewKey()
 	if err != nil {
@@ -71,10 +71,10 @@ func (f *files) certify(id string, until time.Time) {
 		f.t.Fatal(err)
 	}
 
-	f.write(f.cfg.CertificateFile, text)
+	f.writeFile(f.cfg.CertificateFile, text)
 }
 
-func (f *files) write(path string, text []byte) {
+func (f *credentialFiles) writeFile(path string, text []byte) {
 	f.t.Helper()
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		f.t.Fatal(err)
@@ -87,17 +87,17 @@ func (f *files) write(path string, text []byte) {
 	}
 }
 
-func (f *files) open() *Reloader {
+func (f *credentialFiles) openReloader() *Reloader {
 	f.t.Helper()
-	opened, err := Open(f.cfg)
+	reloader, err := Open(f.cfg)
 	if err != nil {
 		f.t.Fatal(err)
 	}
 
-	return opened
+	return reloader
 }
 
-func serialOf(t *testing.T, f *Reloader) string {
+func currentSerial(t *testing.T, f *Reloader) string {
 	t.Helper()
 	c, roots, err := f.Current()
 	if err != nil || roots == nil {
@@ -109,37 +109,45 @@ func serialOf(t *testing.T, f *Reloader) string {
 
 func TestOpenRefuses(t *testing.T) {
 	for _, test := range []struct {
-		name  string
-		spoil func(f *files)
-		says  string
+		name        string
+		breakFiles  func(f *credentialFiles)
+		wantErrText string
 	}{
-		{"no key", func(f *files) { os.Remove(f.cfg.KeyFile) }, "cluster-key.pem"},
-		{"a key that others can read", func(f *files) { os.Chmod(f.cfg.KeyFile, 0o644) }, "chmod 600"},
-		{"a wrong passphrase", func(f *files) { f.cfg.Protector = keyfile.WithPassphrase("no") }, "passphrase"},
-		{"another node's certificate", func(f *files) { f.certify("310000-2", time.Now().Add(time.Hour)) }, "310000-2"},
-		{"a certificate for another key", func(f *files) {
+		{"no key", func(f *credentialFiles) { os.Remove(f.cfg.KeyFile) }, "cluster-key.pem"},
+		{"a key that others can read", func(f *credentialFiles) { os.Chmod(f.cfg.KeyFile, 0o644) }, "chmod 600"},
+		{
+			"a wrong passphrase",
+			func(f *credentialFiles) { f.cfg.Protector = keyfile.WithPassphrase("no") },
+			"passphrase",
+		},
+		{
+			"another node's certificate",
+			func(f *credentialFiles) { f.replaceKeyAndCertificate("310000-2", time.Now().Add(time.Hour)) },
+			"310000-2",
+		},
+		{"a certificate for another key", func(f *credentialFiles) {
 			text, _ := os.ReadFile(f.cfg.CertificateFile)
-			f.certify(id, time.Now().Add(time.Hour))
-			f.write(f.cfg.CertificateFile, text)
+			f.replaceKeyAndCertificate(id, time.Now().Add(time.Hour))
+			f.writeFile(f.cfg.CertificateFile, text)
 		}, "does not match the key"},
-		{"another cluster's CA", func(f *files) {
+		{"another cluster's CA", func(f *credentialFiles) {
 			ca, err := NewClusterCA(province, time.Now())
 			if err != nil {
 				f.t.Fatal(err)
 			}
 
-			f.write(f.cfg.CAFile, ca.PEM())
+			f.writeFile(f.cfg.CAFile, ca.PEM())
 		}, "does not chain to the CA"},
 		{
 			"no certificate in the file",
-			func(f *files) { f.write(f.cfg.CAFile, []byte("-----BEGIN NONSENSE-----")) },
+			func(f *credentialFiles) { f.writeFile(f.cfg.CAFile, []byte("-----BEGIN NONSENSE-----")) },
 			"cluster-ca.pem",
 		},
 	} {
-		f := newFiles(t)
-		test.spoil(f)
-		if _, err := Open(f.cfg); err == nil || !strings.Contains(err.Error(), test.says) {
-			t.Errorf("Open(%s) = %v, want an error with %q", test.name, err, test.says)
+		f := newCredentialFiles(t)
+		test.breakFiles(f)
+		if _, err := Open(f.cfg); err == nil || !strings.Contains(err.Error(), test.wantErrText) {
+			t.Errorf("Open(%s) = %v, want an error with %q", test.name, err, test.wantErrText)
 		}
 	}
 }
@@ -147,21 +155,21 @@ func TestOpenRefuses(t *testing.T) {
 // A certificate that was renewed is used without a restart; files that do not fit together change
 // nothing.
 func TestRenewedFilesAreLoaded(t *testing.T) {
-	f := newFiles(t)
-	opened := f.open()
-	first := serialOf(t, opened)
-	if again := serialOf(t, opened); again != first {
+	f := newCredentialFiles(t)
+	reloader := f.openReloader()
+	first := currentSerial(t, reloader)
+	if again := currentSerial(t, reloader); again != first {
 		t.Errorf("serial of unchanged files = %s, want %s", again, first)
 	}
 
 	until := time.Now().Add(48 * time.Hour).Truncate(time.Second)
-	f.certify(id, until)
-	second := serialOf(t, opened)
+	f.replaceKeyAndCertificate(id, until)
+	second := currentSerial(t, reloader)
 	if second == first {
 		t.Error("the renewed certificate is not used")
 	}
 
-	if got := opened.ExpiresAt(); !got.Equal(until) {
+	if got := reloader.ExpiresAt(); !got.Equal(until) {
 		t.Errorf("ExpiresAt() = %s, want %s", got, until)
 	}
 
@@ -172,9 +180,9 @@ func TestRenewedFilesAreLoaded(t *testing.T) {
 
 	for name, text := range map[string][]byte{"nonsense": []byte("nonsense"), "half a file": good[:len(good)/2]} {
 		f.log.Reset()
-		f.write(f.cfg.CertificateFile, text)
+		f.writeFile(f.cfg.CertificateFile, text)
 		for range 3 {
-			if got := serialOf(t, opened); got != second {
+			if got := currentSerial(t, reloader); got != second {
 				t.Errorf("serial after %s = %s, want the last good one, %s", name, got, second)
 			}
 		}
@@ -185,12 +193,12 @@ func TestRenewedFilesAreLoaded(t *testing.T) {
 	}
 
 	os.Remove(f.cfg.CertificateFile)
-	if got := serialOf(t, opened); got != second {
+	if got := currentSerial(t, reloader); got != second {
 		t.Errorf("serial without a file = %s, want %s", got, second)
 	}
 
-	f.certify(id, until)
-	if got := serialOf(t, opened); got == second {
+	f.replaceKeyAndCertificate(id, until)
+	if got := currentSerial(t, reloader); got == second {
 		t.Error("the certificate that fixes the fault is not used")
 	}
 }
@@ -198,51 +206,58 @@ func TestRenewedFilesAreLoaded(t *testing.T) {
 // A node with an expired certificate starts, logs it and loads the renewed one. An expired
 // certificate never replaces a valid one.
 func TestExpiredCertificate(t *testing.T) {
-	f := newFiles(t)
-	f.certify(id, time.Now().Add(-time.Minute))
-	opened := f.open()
-	err := opened.CheckValidity()
+	f := newCredentialFiles(t)
+	f.replaceKeyAndCertificate(id, time.Now().Add(-time.Minute))
+	reloader := f.openReloader()
+	err := reloader.CheckValidity()
 	if err == nil || !strings.Contains(err.Error(), "hutong province key rotate certificates") {
-		t.Errorf("Ended() = %v, want an error with what to do", err)
+		t.Errorf("CheckValidity() = %v, want an error with what to do", err)
 	}
 
 	if n := strings.Count(f.log.String(), "reject this node"); n != 1 {
 		t.Errorf("the log says %d times that the others refuse the node, want once: %s", n, f.log.String())
 	}
 
-	all := opened.Deadlines()
-	if len(all) != 2 || !all[0].NeedsRenewal(trust.TimeOf(time.Now())) ||
-		all[1].NeedsRenewal(trust.TimeOf(time.Now())) {
-		t.Errorf("Deadlines() = %+v, want the certificate due and the CA not", all)
+	all := reloader.Deadlines()
+	if len(all) != 2 {
+		t.Fatalf("number of deadlines = %v, want 2", len(all))
 	}
 
-	f.certify(id, time.Now().Add(time.Hour))
-	good := serialOf(t, opened)
-	if err := opened.CheckValidity(); err != nil {
-		t.Errorf("Ended() with the new certificate = %v, want nil", err)
+	if !all[0].NeedsRenewal(trust.TimeOf(time.Now())) {
+		t.Error("NeedsRenewal() of the certificate = false, want true")
 	}
 
-	f.certify(id, time.Now().Add(-time.Minute))
-	if got := serialOf(t, opened); got != good {
+	if all[1].NeedsRenewal(trust.TimeOf(time.Now())) {
+		t.Error("NeedsRenewal() of the CA = true, want false")
+	}
+
+	f.replaceKeyAndCertificate(id, time.Now().Add(time.Hour))
+	good := currentSerial(t, reloader)
+	if err := reloader.CheckValidity(); err != nil {
+		t.Errorf("CheckValidity() with the new certificate = %v, want nil", err)
+	}
+
+	f.replaceKeyAndCertificate(id, time.Now().Add(-time.Minute))
+	if got := currentSerial(t, reloader); got != good {
 		t.Error("a certificate that has ended took the place of a good one")
 	}
 }
 
 // The CA file may contain two certificates during a replacement.
 func TestTwoAuthorities(t *testing.T) {
-	f := newFiles(t)
-	opened := f.open()
+	f := newCredentialFiles(t)
+	reloader := f.openReloader()
 	old := f.ca
 	next, err := NewClusterCA(province, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	f.write(f.cfg.CAFile, append(old.PEM(), next.PEM()...))
-	first := serialOf(t, opened)
+	f.writeFile(f.cfg.CAFile, append(old.PEM(), next.PEM()...))
+	first := currentSerial(t, reloader)
 	f.ca = next
-	f.certify(id, time.Now().Add(time.Hour))
-	if got := serialOf(t, opened); got == first {
+	f.replaceKeyAndCertificate(id, time.Now().Add(time.Hour))
+	if got := currentSerial(t, reloader); got == first {
 		t.Error("the certificate under the new CA is not used")
 	}
 }

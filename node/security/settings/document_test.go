@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func sample() Document {
+func newValidDocument() Document {
 	entry := access.Principal{Name: "duty", Role: access.RoleOperator, Digest: strings.Repeat("a", 64)}
 	return Document{
 		Province: "310000",
@@ -23,7 +23,7 @@ func sample() Document {
 
 func TestVerify(t *testing.T) {
 	key := trusttest.NewKey()
-	raw := trusttest.Must(Sign(sample(), key))
+	raw := trusttest.Must(Sign(newValidDocument(), key))
 	for pin, want := range map[Pin]bool{
 		{key.Public(), "310000", "c"}:                true,
 		{key.Public(), "310000", ""}:                 true,
@@ -38,7 +38,7 @@ func TestVerify(t *testing.T) {
 }
 
 func TestRefusedDocuments(t *testing.T) {
-	for name, spoil := range map[string]func(*Document){
+	for name, invalidate := range map[string]func(*Document){
 		"number 0":          func(d *Document) { d.Number = 0 },
 		"no province":       func(d *Document) { d.Province = "" },
 		"an unknown role":   func(d *Document) { d.Access[0].Role = "root" },
@@ -46,8 +46,8 @@ func TestRefusedDocuments(t *testing.T) {
 		"a bad certificate": func(d *Document) { d.Access[0].Certificate = "AAAA" },
 		"too long":          func(d *Document) { d.Shared = strings.Repeat("#", MaxBytes) },
 	} {
-		d := sample()
-		spoil(&d)
+		d := newValidDocument()
+		invalidate(&d)
 		if _, err := Sign(d, trusttest.NewKey()); err == nil {
 			t.Errorf("Sign(%s) = nil, want an error", name)
 		}
@@ -56,7 +56,7 @@ func TestRefusedDocuments(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	key := trusttest.NewKey()
-	raw := trusttest.Must(Sign(sample(), key))
+	raw := trusttest.Must(Sign(newValidDocument(), key))
 	f.Add(raw)
 	f.Add(trusttest.Must(envelopeFormat.Parse(raw)).Payload)
 	f.Fuzz(func(t *testing.T, data []byte) {

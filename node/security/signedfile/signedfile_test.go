@@ -18,12 +18,12 @@ var (
 	otherKey = trusttest.Must(sm2sig.Generate(nil))
 )
 
-func signed(subject string, serial uint64, key *sm2sig.PrivateKey) []byte {
+func newSignedFile(subject string, serial uint64, key *sm2sig.PrivateKey) []byte {
 	return trusttest.Must(Sign([]byte("a: 1\n"), Statement{Subject: subject, Serial: serial}, key))
 }
 
 func TestEveryByteCounts(t *testing.T) {
-	text := signed("a", 1, key)
+	text := newSignedFile("a", 1, key)
 	trusttest.Must(Parse("f", text))
 	for i := range text {
 		flipped := bytes.Clone(text)
@@ -36,42 +36,44 @@ func TestEveryByteCounts(t *testing.T) {
 	}
 }
 
+// The node has accepted a file with subject "a" and serial 5, and its pin requires at least serial
+// 3. Each case changes the file, the pin or the stored serials before the next start.
 func TestOpen(t *testing.T) {
-	forget := func(c *Config) { _ = os.Remove(c.SerialsFile) }
+	removeSerialsFile := func(c *Config) { _ = os.Remove(c.SerialsFile) }
 	for name, c := range map[string]struct {
 		change func(*Config)
 		want   trust.RefusalCode
 	}{
 		"same":  {func(*Config) {}, ""},
-		"newer": {func(c *Config) { c.Text = signed("a", 6, key) }, ""},
+		"newer": {func(c *Config) { c.Text = newSignedFile("a", 6, key) }, ""},
 		"new key and pin": {func(c *Config) {
-			c.Text = signed("a", 1, otherKey)
+			c.Text = newSignedFile("a", 1, otherKey)
 			c.Pin = otherKey.Public().String()
 		}, ""},
-		"older": {func(c *Config) { c.Text = signed("a", 4, key) }, trust.Rollback},
+		"older": {func(c *Config) { c.Text = newSignedFile("a", 4, key) }, trust.Rollback},
 		"older than the pin": {func(c *Config) {
-			c.Text = signed("a", 2, key)
-			forget(c)
+			c.Text = newSignedFile("a", 2, key)
+			removeSerialsFile(c)
 		}, trust.Rollback},
 		"stripped, no serials": {func(c *Config) {
 			c.Text = Body(c.Text)
-			forget(c)
+			removeSerialsFile(c)
 		}, Unsigned},
 		"stripped, no pin": {func(c *Config) {
 			c.Text = Body(c.Text)
 			c.Pin = ""
 		}, Unsigned},
 		"other key, no serials": {func(c *Config) {
-			c.Text = signed("a", 6, otherKey)
-			forget(c)
+			c.Text = newSignedFile("a", 6, otherKey)
+			removeSerialsFile(c)
 		}, trust.UnknownKey},
 		"other key, no pin": {func(c *Config) {
-			c.Text = signed("a", 6, otherKey)
+			c.Text = newSignedFile("a", 6, otherKey)
 			c.Pin = ""
 		}, trust.UnknownKey},
-		"other purpose": {func(c *Config) { c.Text = signed("b", 6, key) }, trust.NotPinned},
+		"other purpose": {func(c *Config) { c.Text = newSignedFile("b", 6, key) }, trust.NotPinned},
 		"other node": {func(c *Config) {
-			c.Text = signed("b", 6, key)
+			c.Text = newSignedFile("b", 6, key)
 			c.Subject = "b"
 		}, trust.NotPinned},
 		"no pin": {func(c *Config) { c.Pin = "" }, trust.NotPinned},
@@ -79,7 +81,7 @@ func TestOpen(t *testing.T) {
 		cfg := Config{
 			Path:        "node.yaml",
 			Subject:     "a",
-			Text:        signed("a", 5, key),
+			Text:        newSignedFile("a", 5, key),
 			Pin:         Pin{key.Public().ID(), 3, "a"}.String(),
 			SerialsFile: filepath.Join(t.TempDir(), "s"),
 		}
@@ -100,9 +102,10 @@ func TestOpen(t *testing.T) {
 	}
 }
 
+// A file is accepted only with the content whose digest the newest signed main file lists.
 func TestCoveredFile(t *testing.T) {
 	t.Chdir(t.TempDir())
-	write := func(content string, serial uint64) []byte {
+	writeAndSignCA := func(content string, serial uint64) []byte {
 		trusttest.Must(0, os.WriteFile("ca", []byte(content), 0o600))
 		text := trusttest.Must(Sign(nil, Statement{
 			Subject: "a",
@@ -112,21 +115,27 @@ func TestCoveredFile(t *testing.T) {
 		return trusttest.Must(text, os.WriteFile("main", text, 0o600))
 	}
 
-	v := trusttest.Must(Open(Config{Path: "main", Subject: "a", Text: write("one", 1), SerialsFile: "s"}))
-	check := func(path, content string, want bool) {
+	v := trusttest.Must(Open(Config{Path: "main", Subject: "a", Text: writeAndSignCA("one", 1), SerialsFile: "s"}))
+	assertAccepted := func(path, content string) {
 		t.Helper()
-		if err := v.CheckCoveredFile(path, []byte(content)); (err == nil) != want {
-			t.Errorf("CheckCoveredFile(%s, %s) = %v, want success: %v", path, content, err, want)
+		if err := v.CheckCoveredFile(path, []byte(content)); err != nil {
+			t.Errorf("CheckCoveredFile(%s, %s) = %v, want nil", path, content, err)
+		}
+	}
+	assertRejected := func(path, content string) {
+		t.Helper()
+		if v.CheckCoveredFile(path, []byte(content)) == nil {
+			t.Errorf("CheckCoveredFile(%s, %s) = nil, want an error", path, content)
 		}
 	}
 
-	check("ca", "one", true)
-	check("ca", "two", false)
-	check("other", "one", false)
-	write("two", 2)
-	check("ca", "two", true)
-	write("one", 1)
-	check("ca", "one", false)
+	assertAccepted("ca", "one")
+	assertRejected("ca", "two")
+	assertRejected("other", "one")
+	writeAndSignCA("two", 2)
+	assertAccepted("ca", "two")
+	writeAndSignCA("one", 1)
+	assertRejected("ca", "one")
 }
 
 func TestRequiredFile(t *testing.T) {
@@ -146,7 +155,7 @@ func TestRequiredFile(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add(signed("a", 1, key))
+	f.Add(newSignedFile("a", 1, key))
 	f.Add([]byte(Pin{key.Public().ID(), 3, "a"}.String()))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		s, err := Parse("f", text)

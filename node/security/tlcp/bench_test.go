@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// tlsConfig is the cheapest mutual TLS 1.3 with P-256 certificates: no ML-KEM and no tickets.
-func tlsConfig() *tls.Config {
+// newTLSConfig is the cheapest mutual TLS 1.3 with P-256 certificates: no ML-KEM and no tickets.
+func newTLSConfig() *tls.Config {
 	caKey := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	ca := &x509.Certificate{
@@ -45,30 +45,30 @@ func tlsConfig() *tls.Config {
 
 // Run it with -cpu 1 to compare the work of both ends.
 func BenchmarkHandshake(b *testing.B) {
-	cc, sc := configs()
-	tc := tlsConfig()
-	run := func(name string, ends func(x, y net.Conn) (handshaker, handshaker)) {
+	clientCfg, serverCfg := newMutualAuthConfigs()
+	tlsCfg := newTLSConfig()
+	run := func(name string, newEndpoints func(x, y net.Conn) (handshaker, handshaker)) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				client, server := ends(net.Pipe())
-				mustShake(b, client, server)
+				client, server := newEndpoints(net.Pipe())
+				mustHandshake(b, client, server)
 			}
 		})
 	}
 
-	run("TLS", func(x, y net.Conn) (handshaker, handshaker) { return tls.Client(x, tc), tls.Server(y, tc) })
-	run("TLCP", func(x, y net.Conn) (handshaker, handshaker) { return Client(x, cc), Server(y, sc) })
+	run("TLS", func(x, y net.Conn) (handshaker, handshaker) { return tls.Client(x, tlsCfg), tls.Server(y, tlsCfg) })
+	run("TLCP", func(x, y net.Conn) (handshaker, handshaker) { return Client(x, clientCfg), Server(y, serverCfg) })
 	run("TLCP-first-contact", func(x, y net.Conn) (handshaker, handshaker) {
-		cc, sc := configs()
-		return Client(x, cc), Server(y, sc)
+		clientCfg, serverCfg := newMutualAuthConfigs()
+		return Client(x, clientCfg), Server(y, serverCfg)
 	})
 }
 
 func BenchmarkRecords(b *testing.B) {
 	for _, suite := range bothSuites {
 		b.Run(suite.String(), func(b *testing.B) {
-			client, server := connect(b, suite)
+			client, server := newConnectedPair(b, suite)
 			data := make([]byte, maxPlaintext)
 			b.SetBytes(maxPlaintext)
 			b.ReportAllocs()

@@ -11,66 +11,67 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
+// A client may omit its encryption certificate only if the server allows that. A server never may.
 func TestOneClientCertificate(t *testing.T) {
-	sub := root.issue("sub", smx509.KeyUsageCertSign)
-	below := sub.identity("client")
-	below.Chain = []*certs.Certificate{sub.cert}
+	sub := rootCA.issueKeyPair("sub", smx509.KeyUsageCertSign)
+	underIntermediate := sub.issueIdentity("client")
+	underIntermediate.Chain = []*certs.Certificate{sub.cert}
 	for name, tt := range map[string]struct {
 		id      *Identity
 		allowed bool
 		want    error
 	}{
-		"allowed":              {clientID, true, nil},
-		"with an intermediate": {below, true, nil},
-		"by default":           {below, false, errIncompletePair},
+		"allowed":              {clientIdentity, true, nil},
+		"with an intermediate": {underIntermediate, true, nil},
+		"by default":           {underIntermediate, false, errIncompletePair},
 		"for encryption": {
-			&Identity{SignCert: clientID.EncryptCert, SignKey: clientID.EncryptKey},
+			&Identity{SignCert: clientIdentity.EncryptCert, SignKey: clientIdentity.EncryptKey},
 			true,
 			errIncompletePair,
 		},
-		"a CA": {&Identity{SignCert: root.cert, SignKey: root.key}, true, errIncompletePair},
+		"a CA": {&Identity{SignCert: rootCA.cert, SignKey: rootCA.key}, true, errIncompletePair},
 		"without its key": {
-			&Identity{SignCert: clientID.SignCert, SignKey: serverID.SignKey},
+			&Identity{SignCert: clientIdentity.SignCert, SignKey: serverIdentity.SignKey},
 			true,
 			errInvalidSignature,
 		},
-		"of another CA": {keyPair{}.identity("client"), true, certs.ErrNoPath},
+		"of another CA": {keyPair{}.issueIdentity("client"), true, certs.ErrNoPath},
 	} {
-		a, b := sockets(t)
-		cc, sc := configs()
-		cc.Identity = always(tt.id)
-		cc.OneClientCertificate = true
-		sc.OneClientCertificate = tt.allowed
-		if _, err := shake(Client(a, cc), Server(b, sc)); !errors.Is(err, tt.want) {
+		a, b := newSocketPair(t)
+		clientCfg, serverCfg := newMutualAuthConfigs()
+		clientCfg.Identity = always(tt.id)
+		clientCfg.OneClientCertificate = true
+		serverCfg.OneClientCertificate = tt.allowed
+		if _, err := runHandshake(Client(a, clientCfg), Server(b, serverCfg)); !errors.Is(err, tt.want) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, tt.want)
 		}
 	}
 
-	a, b := sockets(t)
-	cc, sc := configs()
-	cc.OneClientCertificate = true
-	sc.OneClientCertificate = true
-	mustShake(t, gmtls.Client(a, gmtlsConfig("client")), Server(b, sc))
-	_, err := (&handshake{Conn: Client(a, cc)}).verifyPeer([][]byte{serverID.SignCert.Raw})
+	a, b := newSocketPair(t)
+	clientCfg, serverCfg := newMutualAuthConfigs()
+	clientCfg.OneClientCertificate = true
+	serverCfg.OneClientCertificate = true
+	mustHandshake(t, gmtls.Client(a, newGmtlsConfig("client")), Server(b, serverCfg))
+	_, err := (&handshake{Conn: Client(a, clientCfg)}).verifyPeer([][]byte{serverIdentity.SignCert.Raw})
 	if !errors.Is(err, errIncompletePair) {
 		t.Errorf("verifyPeer(a server with one certificate) = %v, want %v", err, errIncompletePair)
 	}
 }
 
 func TestSignMessages(t *testing.T) {
-	cc, _ := configs()
-	cc.SignMessages = true
-	h := &handshake{Conn: Client(nil, cc), identity: clientID, certRequested: true}
-	h.state.Peer = &Peer{EncryptCert: serverID.EncryptCert}
+	clientCfg, _ := newMutualAuthConfigs()
+	clientCfg.SignMessages = true
+	h := &handshake{Conn: Client(nil, clientCfg), identity: clientIdentity, certRequested: true}
+	h.state.Peer = &Peer{EncryptCert: serverIdentity.EncryptCert}
 	if err := h.sendClientKeyExchange(); err != nil {
 		t.Fatal(err)
 	}
 
-	peer := &handshake{Conn: Server(script{input: bytes.NewReader(h.flight)}, cc)}
+	peer := &handshake{Conn: Server(scriptedPeer{input: bytes.NewReader(h.flight)}, clientCfg)}
 	must(peer.readMessage(typeCertificate))
 	must(peer.readMessage(typeClientKeyExchange))
 	messages := peer.transcript
-	if !clientID.SignCert.SM2Key().Verify(messages, must(peer.readVector(typeCertificateVerify))) {
+	if !clientIdentity.SignCert.SM2Key().Verify(messages, must(peer.readVector(typeCertificateVerify))) {
 		t.Error("CertificateVerify does not sign the messages")
 	}
 }

@@ -30,10 +30,10 @@ type keyPair struct {
 	key  *sm2sig.PrivateKey
 }
 
-type edit = func(*smx509.Certificate)
+type certEdit = func(*smx509.Certificate)
 
 // certify issues a certificate. If ca has only a key, the certificate is self-signed.
-func (ca keyPair) certify(name string, usage smx509.KeyUsage, public any, edits ...edit) *certs.Certificate {
+func (ca keyPair) certify(name string, usage smx509.KeyUsage, public any, edits ...certEdit) *certs.Certificate {
 	t := &smx509.Certificate{
 		SerialNumber:          must(rand.Int(rand.Reader, big.NewInt(1<<62))),
 		Subject:               pkix.Name{CommonName: name},
@@ -56,7 +56,7 @@ func (ca keyPair) certify(name string, usage smx509.KeyUsage, public any, edits 
 	return must(certs.Parse(must(smx509.CreateCertificate(rand.Reader, t, parent, public, ca.key.CryptoSigner()))))
 }
 
-func (ca keyPair) issue(name string, usage smx509.KeyUsage, edits ...edit) keyPair {
+func (ca keyPair) issueKeyPair(name string, usage smx509.KeyUsage, edits ...certEdit) keyPair {
 	key := must(sm2sig.Generate(nil))
 	if ca.key == nil {
 		ca.key = key
@@ -65,49 +65,49 @@ func (ca keyPair) issue(name string, usage smx509.KeyUsage, edits ...edit) keyPa
 	return keyPair{ca.certify(name, usage, key.CryptoSigner().Public(), edits...), key}
 }
 
-func (ca keyPair) identity(name string, edits ...edit) *Identity {
-	s := ca.issue(name, smx509.KeyUsageDigitalSignature, edits...)
-	e := ca.issue(name, smx509.KeyUsageKeyEncipherment, edits...)
+func (ca keyPair) issueIdentity(name string, edits ...certEdit) *Identity {
+	s := ca.issueKeyPair(name, smx509.KeyUsageDigitalSignature, edits...)
+	e := ca.issueKeyPair(name, smx509.KeyUsageKeyEncipherment, edits...)
 	return &Identity{SignCert: s.cert, SignKey: s.key, EncryptCert: e.cert, EncryptKey: e.key}
 }
 
 func always[T any](v T) func() T { return func() T { return v } }
 
 var (
-	root       = keyPair{}.issue("root", smx509.KeyUsageCertSign)
-	clientID   = root.identity("client")
-	serverID   = root.identity("server")
-	bothSuites = []Suite{GCM, CBC}
+	rootCA         = keyPair{}.issueKeyPair("root", smx509.KeyUsageCertSign)
+	clientIdentity = rootCA.issueIdentity("client")
+	serverIdentity = rootCA.issueIdentity("server")
+	bothSuites     = []Suite{GCM, CBC}
 )
 
-// configs returns the two sides of a mutual handshake.
-func configs(suites ...Suite) (client, server *Config) {
-	roots := always(NewCAPool([]*certs.Certificate{root.cert}))
-	return &Config{Identity: always(clientID), Authorities: roots, ServerName: "server", Suites: suites},
-		&Config{Identity: always(serverID), Authorities: roots, ClientAuth: RequireClientCert}
+// newMutualAuthConfigs returns the two sides of a mutual handshake.
+func newMutualAuthConfigs(suites ...Suite) (client, server *Config) {
+	roots := always(NewCAPool([]*certs.Certificate{rootCA.cert}))
+	return &Config{Identity: always(clientIdentity), Authorities: roots, ServerName: "server", Suites: suites},
+		&Config{Identity: always(serverIdentity), Authorities: roots, ClientAuth: RequireClientCert}
 }
 
-// A tap is a socket whose writes a test can watch and change.
-type tap struct {
+// A tappedConn is a socket whose writes a test can watch and change.
+type tappedConn struct {
 	net.Conn
-	change func([]byte) []byte
+	onWrite func([]byte) []byte
 }
 
-func (w *tap) Write(b []byte) (int, error) {
-	if w.change == nil {
+func (w *tappedConn) Write(b []byte) (int, error) {
+	if w.onWrite == nil {
 		return w.Conn.Write(b)
 	}
 
-	_, err := w.Conn.Write(w.change(bytes.Clone(b)))
+	_, err := w.Conn.Write(w.onWrite(bytes.Clone(b)))
 	return len(b), err
 }
 
-func sockets(t testing.TB) (a, b *tap) {
+func newSocketPair(t testing.TB) (a, b *tappedConn) {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
 
-	a = &tap{Conn: must(net.Dial("tcp", l.Addr().String()))}
-	b = &tap{Conn: must(l.Accept())}
+	a = &tappedConn{Conn: must(net.Dial("tcp", l.Addr().String()))}
+	b = &tappedConn{Conn: must(l.Accept())}
 	t.Cleanup(func() {
 		a.Close()
 		b.Close()
@@ -121,31 +121,32 @@ type handshaker interface {
 	Handshake() error
 }
 
-func shake(client, server handshaker) (clientErr, serverErr error) {
+func runHandshake(client, server handshaker) (clientErr, serverErr error) {
 	done := make(chan error)
 	go func() { done <- server.Handshake() }()
 	clientErr = client.Handshake()
 	return clientErr, <-done
 }
 
-func mustShake(t testing.TB, client, server handshaker) {
+func mustHandshake(t testing.TB, client, server handshaker) {
 	t.Helper()
-	if c, s := shake(client, server); c != nil || s != nil {
-		t.Fatalf("handshake: client %v, server %v", c, s)
+	if clientErr, serverErr := runHandshake(client, server); clientErr != nil || serverErr != nil {
+		t.Fatalf("handshake: client %v, server %v", clientErr, serverErr)
 	}
 }
 
-func connect(t testing.TB, suite Suite) (client, server *Conn) {
-	a, b := sockets(t)
-	cc, sc := configs(suite)
-	client = Client(a, cc)
-	server = Server(b, sc)
-	mustShake(t, client, server)
+func newConnectedPair(t testing.TB, suite Suite) (client, server *Conn) {
+	a, b := newSocketPair(t)
+	clientCfg, serverCfg := newMutualAuthConfigs(suite)
+	client = Client(a, clientCfg)
+	server = Server(b, serverCfg)
+	mustHandshake(t, client, server)
 	return client, server
 }
 
-// echo sends data of many sizes through both directions at once, and closes the connections.
-func echo(t *testing.T, client, server net.Conn) {
+// assertEchoWorks sends data of many sizes through both directions at once, and closes the
+// connections.
+func assertEchoWorks(t *testing.T, client, server net.Conn) {
 	t.Helper()
 	want := make([]byte, 100_000)
 	rand.Read(want)

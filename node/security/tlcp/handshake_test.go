@@ -21,58 +21,65 @@ import (
 func TestClientCertificates(t *testing.T) {
 	for _, suite := range bothSuites {
 		for _, policy := range []ClientAuth{NoClientCert, OptionalClientCert, RequireClientCert} {
-			for _, id := range []*Identity{nil, clientID} {
-				a, b := sockets(t)
-				cc, sc := configs(suite)
-				cc.Identity = always(id)
-				sc.ClientAuth = policy
-				client := Client(a, cc)
-				server := Server(b, sc)
+			for _, id := range []*Identity{nil, clientIdentity} {
+				a, b := newSocketPair(t)
+				clientCfg, serverCfg := newMutualAuthConfigs(suite)
+				clientCfg.Identity = always(id)
+				serverCfg.ClientAuth = policy
+				client := Client(a, clientCfg)
+				server := Server(b, serverCfg)
 				if id == nil && policy == RequireClientCert {
-					if c, s := shake(client, server); c == nil || !errors.Is(s, errNoClientCertificate) {
-						t.Errorf("anonymous client: client %v, server %v", c, s)
+					clientErr, serverErr := runHandshake(client, server)
+					if clientErr == nil {
+						t.Error("anonymous client: the client's Handshake() = nil, want an error")
+					}
+
+					if !errors.Is(serverErr, errNoClientCertificate) {
+						t.Errorf("anonymous client: the server's Handshake() = %v, want %v",
+							serverErr, errNoClientCertificate)
 					}
 
 					continue
 				}
 
-				mustShake(t, client, server)
+				mustHandshake(t, client, server)
 				got := server.State()
 				if got.Suite != suite || (got.Peer != nil) != (id != nil && policy != NoClientCert) {
 					t.Errorf("%v, policy %d, certificate %t: State() = %v", suite, policy, id != nil, got)
 				}
 
-				echo(t, client, server)
+				assertEchoWorks(t, client, server)
 			}
 		}
 	}
 }
 
-// Each case runs as a server and as a client whose certificates are optional.
+// Each identity is presented first by a client, whose certificates are optional, and then by a
+// server. The other side must accept it, or fail with the given text.
 func TestPeerCertificates(t *testing.T) {
-	good := root.identity("server")
-	impostor := keyPair{}.issue("root", smx509.KeyUsageCertSign).identity("server")
-	sub := root.issue("sub", smx509.KeyUsageCertSign)
-	with := func(change func(*Identity)) *Identity {
+	good := rootCA.issueIdentity("server")
+	impostor := keyPair{}.issueKeyPair("root", smx509.KeyUsageCertSign).issueIdentity("server")
+	sub := rootCA.issueKeyPair("sub", smx509.KeyUsageCertSign)
+	goodIdentityWith := func(change func(*Identity)) *Identity {
 		id := *good
 		change(&id)
 		return &id
 	}
 
-	below := func(ca keyPair) *Identity {
-		id := ca.identity("server")
+	identityUnder := func(ca keyPair) *Identity {
+		id := ca.issueIdentity("server")
 		id.Chain = []*certs.Certificate{ca.cert}
 		return id
 	}
 
-	oldOrder := below(sub)
+	oldOrder := identityUnder(sub)
 	oldOrder.EncryptCert, oldOrder.Chain[0] = oldOrder.Chain[0], oldOrder.EncryptCert
 	forMail := func(c *smx509.Certificate) { c.ExtKeyUsage = []smx509.ExtKeyUsage{smx509.ExtKeyUsageEmailProtection} }
 	for name, tt := range map[string]struct {
 		id   *Identity
 		want string
 	}{
-		"intermediate CA":    {below(sub), ""},
+		"intermediate CA":    {identityUnder(sub), ""},
 		"CA between the two": {oldOrder, ""},
 		"swapped": {
 			&Identity{
@@ -84,63 +91,84 @@ func TestPeerCertificates(t *testing.T) {
 			"swapped",
 		},
 		"one and its CA": {
-			with(func(id *Identity) { id.EncryptCert = root.cert }),
+			goodIdentityWith(func(id *Identity) { id.EncryptCert = rootCA.cert }),
 			"requires both a signing certificate and an encryption",
 		},
-		"one twice":         {with(func(id *Identity) { id.EncryptCert = id.SignCert }), "not for encryption"},
-		"two subjects":      {with(func(id *Identity) { id.EncryptCert = clientID.EncryptCert }), "different owners"},
-		"forged encryption": {with(func(id *Identity) { id.EncryptCert = impostor.EncryptCert }), "no path"},
-		"forged signing": {with(func(id *Identity) {
+		"one twice": {
+			goodIdentityWith(func(id *Identity) { id.EncryptCert = id.SignCert }),
+			"not for encryption",
+		},
+		"two subjects": {
+			goodIdentityWith(func(id *Identity) { id.EncryptCert = clientIdentity.EncryptCert }),
+			"different owners",
+		},
+		"forged encryption": {
+			goodIdentityWith(func(id *Identity) { id.EncryptCert = impostor.EncryptCert }),
+			"no path",
+		},
+		"forged signing": {goodIdentityWith(func(id *Identity) {
 			id.SignCert = impostor.SignCert
 			id.SignKey = impostor.SignKey
 		}), "no path"},
 		"without the key": {
-			with(func(id *Identity) { id.SignKey = impostor.SignKey }),
+			goodIdentityWith(func(id *Identity) { id.SignKey = impostor.SignKey }),
 			"signature of the TLCP handshake",
 		},
 		"too many": {
-			with(func(id *Identity) { id.Chain = slices.Repeat([]*certs.Certificate{sub.cert}, 6) }),
+			goodIdentityWith(func(id *Identity) { id.Chain = slices.Repeat([]*certs.Certificate{sub.cert}, 6) }),
 			"too large",
 		},
-		"its own root":     {below(keyPair{}.issue("other", smx509.KeyUsageCertSign)), "no path"},
-		"issued by a leaf": {below(keyPair{clientID.SignCert, clientID.SignKey}), "no path"},
+		"its own root":     {identityUnder(keyPair{}.issueKeyPair("other", smx509.KeyUsageCertSign)), "no path"},
+		"issued by a leaf": {identityUnder(keyPair{clientIdentity.SignCert, clientIdentity.SignKey}), "no path"},
 		"expired": {
-			root.identity("server", func(c *smx509.Certificate) { c.NotAfter = time.Unix(1e9, 0) }),
+			rootCA.issueIdentity("server", func(c *smx509.Certificate) { c.NotAfter = time.Unix(1e9, 0) }),
 			"not in force",
 		},
-		"for mail":    {root.identity("server", forMail), "extended key usage"},
-		"CA for mail": {below(root.issue("sub", smx509.KeyUsageCertSign, forMail)), "extended key usage"},
-		"one key": {with(func(id *Identity) {
-			id.EncryptCert = root.certify("server", smx509.KeyUsageKeyEncipherment, id.SignKey.CryptoSigner().Public())
+		"for mail": {rootCA.issueIdentity("server", forMail), "extended key usage"},
+		"CA for mail": {
+			identityUnder(rootCA.issueKeyPair("sub", smx509.KeyUsageCertSign, forMail)),
+			"extended key usage",
+		},
+		"one key": {goodIdentityWith(func(id *Identity) {
+			id.EncryptCert = rootCA.certify(
+				"server",
+				smx509.KeyUsageKeyEncipherment,
+				id.SignKey.CryptoSigner().Public(),
+			)
 		}), "same key"},
 	} {
-		check := func(judge *Conn, err error) {
-			if (err == nil) != (tt.want == "") ||
-				(err != nil && (!strings.Contains(err.Error(), tt.want) || judge.State().Peer != nil)) {
-				t.Errorf("%s, judged by the client %t: Handshake() = %v, want %q", name, judge.isClient, err, tt.want)
+		assertHandshakeResult := func(verifier *Conn, err error) {
+			if (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
+				t.Errorf("%s, judged by the client %t: Handshake() = %v, want %q", name, verifier.isClient, err, tt.want)
+			}
+
+			if err != nil && verifier.State().Peer != nil {
+				t.Errorf("%s, judged by the client %t: State().Peer is set after a failure", name, verifier.isClient)
 			}
 		}
 
-		a, b := sockets(t)
-		cc, sc := configs()
-		cc.Identity = always(tt.id)
-		sc.ClientAuth = OptionalClientCert
-		server := Server(b, sc)
-		_, err := shake(Client(a, cc), server)
-		check(server, err)
+		a, b := newSocketPair(t)
+		clientCfg, serverCfg := newMutualAuthConfigs()
+		clientCfg.Identity = always(tt.id)
+		serverCfg.ClientAuth = OptionalClientCert
+		server := Server(b, serverCfg)
+		_, err := runHandshake(Client(a, clientCfg), server)
+		assertHandshakeResult(server, err)
 		if tt.id == oldOrder { // this package's server cannot send that order
 			continue
 		}
 
-		a, b = sockets(t)
-		cc, sc = configs()
-		sc.Identity = always(tt.id)
-		client := Client(a, cc)
-		err, _ = shake(client, Server(b, sc))
-		check(client, err)
+		a, b = newSocketPair(t)
+		clientCfg, serverCfg = newMutualAuthConfigs()
+		serverCfg.Identity = always(tt.id)
+		client := Client(a, clientCfg)
+		err, _ = runHandshake(client, Server(b, serverCfg))
+		assertHandshakeResult(client, err)
 	}
 }
 
+// Each change to the client's and the server's configuration makes the client fail with the given
+// text. The empty text means success.
 func TestConfigDecides(t *testing.T) {
 	accept := func(*Peer) error { return nil }
 	for want, change := range map[string]func(c, s *Config){
@@ -161,10 +189,10 @@ func TestConfigDecides(t *testing.T) {
 		},
 		"internal_error": func(_, s *Config) { s.Identity = nil },
 	} {
-		a, b := sockets(t)
-		cc, sc := configs()
-		change(cc, sc)
-		err, _ := shake(Client(a, cc), Server(b, sc))
+		a, b := newSocketPair(t)
+		clientCfg, serverCfg := newMutualAuthConfigs()
+		change(clientCfg, serverCfg)
+		err, _ := runHandshake(Client(a, clientCfg), Server(b, serverCfg))
 		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("Handshake() = %v, want %q", err, want)
 		}
@@ -175,41 +203,41 @@ func plainRecord(kind byte, body ...byte) []byte {
 	return append([]byte{kind, 1, 1}, vector16(body)...)
 }
 
-func message(kind byte, body []byte) []byte {
+func handshakeRecord(kind byte, body []byte) []byte {
 	return plainRecord(recordHandshake, append([]byte{kind}, vector24(body)...)...)
 }
 
-// A script is a peer that sends fixed bytes and ignores the answers.
-type script struct {
+// A scriptedPeer is a peer that sends fixed bytes and ignores the answers.
+type scriptedPeer struct {
 	net.Conn
 	input *bytes.Reader
 }
 
-func (s script) Read(b []byte) (int, error)     { return s.input.Read(b) }
-func (script) Write(b []byte) (int, error)      { return len(b), nil }
-func (script) Close() error                     { return nil }
-func (script) SetWriteDeadline(time.Time) error { return nil }
+func (s scriptedPeer) Read(b []byte) (int, error)     { return s.input.Read(b) }
+func (scriptedPeer) Write(b []byte) (int, error)      { return len(b), nil }
+func (scriptedPeer) Close() error                     { return nil }
+func (scriptedPeer) SetWriteDeadline(time.Time) error { return nil }
 
-func play(toClient bool, input []byte) error {
-	cc, sc := configs()
+func handshakeWithScriptedPeer(toClient bool, input []byte) error {
+	clientCfg, serverCfg := newMutualAuthConfigs()
 	if toClient {
-		return Client(script{input: bytes.NewReader(input)}, cc).Handshake()
+		return Client(scriptedPeer{input: bytes.NewReader(input)}, clientCfg).Handshake()
 	}
 
-	return Server(script{input: bytes.NewReader(input)}, sc).Handshake()
+	return Server(scriptedPeer{input: bytes.NewReader(input)}, serverCfg).Handshake()
 }
 
 func TestBadMessages(t *testing.T) {
 	random := make([]byte, randomSize)
-	hello := message(typeClientHello, marshalClientHello(random, bothSuites))
-	answer := message(typeServerHello, marshalServerHello(random, GCM))
-	one := message(typeCertificate, vector24(vector24(serverID.SignCert.Raw)))
-	two := message(typeCertificate, marshalCertificates(serverID))
-	exchange := message(
+	clientHello := handshakeRecord(typeClientHello, marshalClientHello(random, bothSuites))
+	serverHello := handshakeRecord(typeServerHello, marshalServerHello(random, GCM))
+	oneCert := handshakeRecord(typeCertificate, vector24(vector24(serverIdentity.SignCert.Raw)))
+	twoCerts := handshakeRecord(typeCertificate, marshalCertificates(serverIdentity))
+	keyExchange := handshakeRecord(
 		typeClientKeyExchange,
-		vector16(marshalCiphertext(must(serverID.EncryptKey.Public().Encrypt(newPremaster(), sm2sig.C1C3C2)))),
+		vector16(marshalCiphertext(must(serverIdentity.EncryptKey.Public().Encrypt(newPremaster(), sm2sig.C1C3C2)))),
 	)
-	change := plainRecord(recordChangeCipherSpec, 1)
+	changeCipherSpec := plainRecord(recordChangeCipherSpec, 1)
 	for name, tt := range map[string]struct {
 		toClient bool
 		input    []byte
@@ -218,37 +246,41 @@ func TestBadMessages(t *testing.T) {
 		"HTTP": {false, []byte("GET / HTTP/1.1\r\n"), ErrNotTLCP},
 		"foreign suites offered": {
 			false,
-			message(typeClientHello, marshalClientHello(random, []Suite{0xc02f, 0xe011, 0xe019})),
+			handshakeRecord(typeClientHello, marshalClientHello(random, []Suite{0xc02f, 0xe011, 0xe019})),
 			errNoCommonSuite,
 		},
 		"foreign suite chosen": {
 			true,
-			message(typeServerHello, marshalServerHello(random, 0xc02f)),
+			handshakeRecord(typeServerHello, marshalServerHello(random, 0xc02f)),
 			errNoCommonSuite,
 		},
-		"client with one certificate": {false, slices.Concat(hello, one), errIncompletePair},
-		"server with one certificate": {true, slices.Concat(answer, one), errIncompletePair},
+		"client with one certificate": {false, slices.Concat(clientHello, oneCert), errIncompletePair},
+		"server with one certificate": {true, slices.Concat(serverHello, oneCert), errIncompletePair},
 		"server with none": {
 			true,
-			slices.Concat(answer, message(typeCertificate, vector24(nil))),
+			slices.Concat(serverHello, handshakeRecord(typeCertificate, vector24(nil))),
 			errIncompletePair,
 		},
-		"no Certificate":       {false, slices.Concat(hello, exchange), errUnexpectedMessage},
-		"no CertificateVerify": {false, slices.Concat(hello, two, exchange, change), errUnexpectedMessage},
-		"no ServerKeyExchange": {
-			true,
-			slices.Concat(answer, two, message(typeServerHelloDone, nil)),
+		"no Certificate": {false, slices.Concat(clientHello, keyExchange), errUnexpectedMessage},
+		"no CertificateVerify": {
+			false,
+			slices.Concat(clientHello, twoCerts, keyExchange, changeCipherSpec),
 			errUnexpectedMessage,
 		},
-		"early ChangeCipherSpec": {true, slices.Concat(answer, change), errUnexpectedMessage},
+		"no ServerKeyExchange": {
+			true,
+			slices.Concat(serverHello, twoCerts, handshakeRecord(typeServerHelloDone, nil)),
+			errUnexpectedMessage,
+		},
+		"early ChangeCipherSpec": {true, slices.Concat(serverHello, changeCipherSpec), errUnexpectedMessage},
 		"early data": {
 			false,
-			slices.Concat(hello, plainRecord(recordApplicationData, 1)),
+			slices.Concat(clientHello, plainRecord(recordApplicationData, 1)),
 			errUnexpectedMessage,
 		},
 		"trailing byte": {
 			false,
-			message(typeClientHello, append(marshalClientHello(random, bothSuites), 0)),
+			handshakeRecord(typeClientHello, append(marshalClientHello(random, bothSuites), 0)),
 			errMalformed,
 		},
 		"huge message": {false, plainRecord(recordHandshake, typeClientHello, 1, 0, 0), errTooLarge},
@@ -260,33 +292,43 @@ func TestBadMessages(t *testing.T) {
 			errUnexpectedMessage,
 		},
 	} {
-		if err := play(tt.toClient, tt.input); !errors.Is(err, tt.want) {
+		if err := handshakeWithScriptedPeer(tt.toClient, tt.input); !errors.Is(err, tt.want) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, tt.want)
 		}
 	}
 }
 
 func TestTLSIsRefused(t *testing.T) {
-	a, b := sockets(t)
-	_, sc := configs()
-	c, s := shake(tls.Client(a, &tls.Config{ServerName: "server"}), Server(b, sc))
-	if c == nil || !errors.Is(s, ErrNotTLCP) {
-		t.Errorf("handshake: client %v, server %v", c, s)
+	a, b := newSocketPair(t)
+	_, serverCfg := newMutualAuthConfigs()
+	clientErr, serverErr := runHandshake(tls.Client(a, &tls.Config{ServerName: "server"}), Server(b, serverCfg))
+	if clientErr == nil {
+		t.Error("the client's Handshake() = nil, want an error")
+	}
+
+	if !errors.Is(serverErr, ErrNotTLCP) {
+		t.Errorf("the server's Handshake() = %v, want ErrNotTLCP", serverErr)
 	}
 }
 
+// An attacker replaces the GCM suite with CBC in the ClientHello. The Finished message reveals that.
 func TestDowngradeIsNoticed(t *testing.T) {
-	a, b := sockets(t)
-	cc, sc := configs()
-	sc.ClientAuth = NoClientCert
-	a.change = func(b []byte) []byte { return bytes.Replace(b, []byte{0, 4, 0xe0, 0x53}, []byte{0, 4, 0xe0, 0x13}, 1) }
-	if c, s := shake(Client(a, cc), Server(b, sc)); c == nil || !errors.Is(s, errFinishedMismatch) {
-		t.Errorf("handshake: client %v, server %v", c, s)
+	a, b := newSocketPair(t)
+	clientCfg, serverCfg := newMutualAuthConfigs()
+	serverCfg.ClientAuth = NoClientCert
+	a.onWrite = func(b []byte) []byte { return bytes.Replace(b, []byte{0, 4, 0xe0, 0x53}, []byte{0, 4, 0xe0, 0x13}, 1) }
+	clientErr, serverErr := runHandshake(Client(a, clientCfg), Server(b, serverCfg))
+	if clientErr == nil {
+		t.Error("the client's Handshake() = nil, want an error")
+	}
+
+	if !errors.Is(serverErr, errFinishedMismatch) {
+		t.Errorf("the server's Handshake() = %v, want %v", serverErr, errFinishedMismatch)
 	}
 }
 
 func TestMessagesInRecordsOfOneByte(t *testing.T) {
-	cut := func(flight []byte) (out []byte) {
+	splitIntoOneByteRecords := func(flight []byte) (out []byte) {
 		for len(flight) > 0 && flight[0] == recordHandshake {
 			end := recordHeaderSize + int(flight[3])<<8 + int(flight[4])
 			for _, b := range flight[recordHeaderSize:end] {
@@ -299,26 +341,26 @@ func TestMessagesInRecordsOfOneByte(t *testing.T) {
 		return append(out, flight...)
 	}
 
-	a, b := sockets(t)
-	a.change = cut
-	b.change = cut
-	cc, sc := configs()
-	mustShake(t, Client(a, cc), Server(b, sc))
+	a, b := newSocketPair(t)
+	a.onWrite = splitIntoOneByteRecords
+	b.onWrite = splitIntoOneByteRecords
+	clientCfg, serverCfg := newMutualAuthConfigs()
+	mustHandshake(t, Client(a, clientCfg), Server(b, serverCfg))
 }
 
-// exchange runs a client that sends ciphertext, derives its keys from premaster, and signs the
-// messages as GmSSL does.
-func exchange(t *testing.T, ciphertext, premaster []byte) error {
-	a, b := sockets(t)
-	cc, sc := configs()
+// handshakeWithPremaster runs a client that sends ciphertext, derives its keys from premaster, and
+// signs the messages as GmSSL does.
+func handshakeWithPremaster(t *testing.T, ciphertext, premaster []byte) error {
+	a, b := newSocketPair(t)
+	clientCfg, serverCfg := newMutualAuthConfigs()
 	done := make(chan error)
-	go func() { done <- Server(b, sc).Handshake() }()
+	go func() { done <- Server(b, serverCfg).Handshake() }()
 	defer func() { <-done }()
 
-	h := &handshake{Conn: Client(a, cc), identity: clientID, caPool: cc.Authorities()}
+	h := &handshake{Conn: Client(a, clientCfg), identity: clientIdentity, caPool: clientCfg.Authorities()}
 	steps := h.steps()
 	steps[len(steps)-3] = func() error {
-		h.queueMessage(typeCertificate, marshalCertificates(clientID))
+		h.queueMessage(typeCertificate, marshalCertificates(clientIdentity))
 		h.queueMessage(typeClientKeyExchange, vector16(marshalCiphertext(ciphertext)))
 		h.deriveKeys(premaster)
 		return h.queueSignature(typeCertificateVerify, h.transcript)
@@ -333,26 +375,27 @@ func exchange(t *testing.T, ciphertext, premaster []byte) error {
 	return nil
 }
 
+// Every bad premaster secret causes the same alert, so that the server is not a decryption oracle.
 func TestBadPremastersLookAlike(t *testing.T) {
-	encrypt := func(b []byte) []byte { return must(serverID.EncryptKey.Public().Encrypt(b, sm2sig.C1C3C2)) }
-	flip := func(b []byte, i int) []byte {
+	encrypt := func(b []byte) []byte { return must(serverIdentity.EncryptKey.Public().Encrypt(b, sm2sig.C1C3C2)) }
+	flipBitInByte := func(b []byte, i int) []byte {
 		b = bytes.Clone(b)
 		b[i] ^= 1
 		return b
 	}
 
 	secret := newPremaster()
-	if err := exchange(t, encrypt(secret), secret); err != nil {
+	if err := handshakeWithPremaster(t, encrypt(secret), secret); err != nil {
 		t.Fatal(err)
 	}
 
 	for name, tt := range map[string][2][]byte{
 		"unknown plaintext": {encrypt(newPremaster()), secret},
-		"wrong version":     {encrypt(flip(secret, 0)), flip(secret, 0)},
-		"off the curve":     {flip(encrypt(secret), 10), secret},
-		"wrong digest":      {flip(encrypt(secret), 70), secret},
+		"wrong version":     {encrypt(flipBitInByte(secret, 0)), flipBitInByte(secret, 0)},
+		"off the curve":     {flipBitInByte(encrypt(secret), 10), secret},
+		"wrong digest":      {flipBitInByte(encrypt(secret), 70), secret},
 	} {
-		if err := exchange(t, tt[0], tt[1]); err != alertBadRecordMAC {
+		if err := handshakeWithPremaster(t, tt[0], tt[1]); err != alertBadRecordMAC {
 			t.Errorf("%s: the client sees %v, want %v", name, err, alertBadRecordMAC)
 		}
 	}
@@ -371,16 +414,16 @@ func TestCiphertextWithShortCoordinates(t *testing.T) {
 
 func TestSilentPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cc, sc := configs()
+		clientCfg, serverCfg := newMutualAuthConfigs()
 		a, _ := net.Pipe()
-		if _, err := Server(a, sc).Read(make([]byte, 1)); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := Server(a, serverCfg).Read(make([]byte, 1)); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Read() = %v, want a timeout", err)
 		}
 
 		a, _ = net.Pipe()
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
-		if err := Client(a, cc).HandshakeContext(ctx); !errors.Is(err, context.Canceled) {
+		if err := Client(a, clientCfg).HandshakeContext(ctx); !errors.Is(err, context.Canceled) {
 			t.Errorf("HandshakeContext() = %v, want it canceled", err)
 		}
 	})
@@ -390,19 +433,19 @@ func TestSilentPeer(t *testing.T) {
 func FuzzHandshake(f *testing.F) {
 	for _, suite := range bothSuites {
 		var fromClient, fromServer []byte
-		a, b := sockets(f)
-		a.change = func(b []byte) []byte {
+		a, b := newSocketPair(f)
+		a.onWrite = func(b []byte) []byte {
 			fromClient = append(fromClient, b...)
 			return b
 		}
 
-		b.change = func(b []byte) []byte {
+		b.onWrite = func(b []byte) []byte {
 			fromServer = append(fromServer, b...)
 			return b
 		}
 
-		cc, sc := configs(suite)
-		mustShake(f, Client(a, cc), Server(b, sc))
+		clientCfg, serverCfg := newMutualAuthConfigs(suite)
+		mustHandshake(f, Client(a, clientCfg), Server(b, serverCfg))
 		f.Add(false, fromClient)
 		f.Add(true, fromServer)
 	}
@@ -410,11 +453,11 @@ func FuzzHandshake(f *testing.F) {
 	f.Fuzz(func(t *testing.T, toClient bool, input []byte) {
 		// Each fuzzing process has its own CA, so any CA must do.
 		config := &Config{
-			Identity:   always(serverID),
+			Identity:   always(serverIdentity),
 			ClientAuth: OptionalClientCert,
 			VerifyPeer: func(*Peer) error { return nil },
 		}
-		c := Server(script{input: bytes.NewReader(input)}, config)
+		c := Server(scriptedPeer{input: bytes.NewReader(input)}, config)
 		c.isClient = toClient
 		if c.Handshake() == nil {
 			t.Error("a replayed handshake succeeded")
@@ -425,9 +468,9 @@ func FuzzHandshake(f *testing.F) {
 func FuzzMessages(f *testing.F) {
 	f.Add(append(marshalClientHello(make([]byte, randomSize), bothSuites), 0, 5, 0xff, 1, 0, 1, 0))
 	f.Add(marshalServerHello(make([]byte, randomSize), GCM))
-	f.Add(marshalCertificates(clientID))
-	f.Add(marshalCertificateRequest(NewCAPool([]*certs.Certificate{root.cert})))
-	f.Add(marshalCiphertext(must(root.key.Public().Encrypt(newPremaster(), sm2sig.C1C3C2))))
+	f.Add(marshalCertificates(clientIdentity))
+	f.Add(marshalCertificateRequest(NewCAPool([]*certs.Certificate{rootCA.cert})))
+	f.Add(marshalCiphertext(must(rootCA.key.Public().Encrypt(newPremaster(), sm2sig.C1C3C2))))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		parseClientHello(input)
 		parseServerHello(input)

@@ -26,7 +26,7 @@ func TestWiresharkDecrypts(t *testing.T) {
 		var mu sync.Mutex
 		var dump bytes.Buffer
 		var flights [][]byte
-		watch := func(direction string) func([]byte) []byte {
+		captureAs := func(direction string) func([]byte) []byte {
 			return func(b []byte) []byte {
 				mu.Lock()
 				defer mu.Unlock()
@@ -37,19 +37,19 @@ func TestWiresharkDecrypts(t *testing.T) {
 			}
 		}
 
-		a, b := sockets(t)
-		a.change = watch("I")
-		b.change = watch("O")
-		cc, sc := configs(suite)
-		client := Client(a, cc)
-		server := Server(b, sc)
-		mustShake(t, client, server)
+		a, b := newSocketPair(t)
+		a.onWrite = captureAs("I")
+		b.onWrite = captureAs("O")
+		clientCfg, serverCfg := newMutualAuthConfigs(suite)
+		client := Client(a, clientCfg)
+		server := Server(b, serverCfg)
+		mustHandshake(t, client, server)
 		client.Write([]byte("GET /secret HTTP/1.1\r\n\r\n"))
 		server.Write([]byte("HTTP/1.1 204 No Content\r\n\r\n"))
 
-		h := &handshake{Conn: Server(script{input: bytes.NewReader(flights[2])}, sc)}
+		h := &handshake{Conn: Server(scriptedPeer{input: bytes.NewReader(flights[2])}, serverCfg)}
 		must(h.readMessage(typeCertificate))
-		premaster := must(serverID.EncryptKey.Decrypt(
+		premaster := must(serverIdentity.EncryptKey.Decrypt(
 			must(parseCiphertext(must(h.readVector(typeClientKeyExchange)))),
 			sm2sig.C1C3C2,
 		))
@@ -73,7 +73,7 @@ func TestWiresharkDecrypts(t *testing.T) {
 }
 
 func TestConformanceTongsuosPairs(t *testing.T) {
-	read := func(name string) *certs.Certificate {
+	readCertificate := func(name string) *certs.Certificate {
 		return must(
 			certs.ParsePEM(must(os.ReadFile(filepath.Join(conformance.Dir(t), "certs", "tongsuo", name+".crt")))),
 		)[0]
@@ -81,7 +81,7 @@ func TestConformanceTongsuosPairs(t *testing.T) {
 
 	for _, sign := range []string{"server", "client"} {
 		for _, encrypt := range []string{"server", "client"} {
-			err := checkCertificatePair(read(sign+"_sign"), read(encrypt+"_enc"))
+			err := checkCertificatePair(readCertificate(sign+"_sign"), readCertificate(encrypt+"_enc"))
 			if (err == nil) != (sign == encrypt) {
 				t.Errorf("checkCertificatePair(%s_sign, %s_enc) = %v, want success only for one owner",
 					sign, encrypt, err)

@@ -12,11 +12,11 @@ import (
 	theirx509 "github.com/tjfoc/gmsm/x509"
 )
 
-// gmtlsConfig configures an implementation that shares no code with this one, not even SM2, SM3 or
+// newGmtlsConfig configures an implementation that shares no code with this one, not even SM2, SM3 or
 // SM4. It has only the CBC suite.
-func gmtlsConfig(name string) *gmtls.Config {
+func newGmtlsConfig(name string) *gmtls.Config {
 	pool := theirx509.NewCertPool()
-	pool.AddCert(must(theirx509.ParseCertificate(root.cert.Raw)))
+	pool.AddCert(must(theirx509.ParseCertificate(rootCA.cert.Raw)))
 	config := &gmtls.Config{
 		GMSupport:    &gmtls.GMSupport{},
 		RootCAs:      pool,
@@ -26,7 +26,7 @@ func gmtlsConfig(name string) *gmtls.Config {
 	}
 	for _, usage := range []smx509.KeyUsage{smx509.KeyUsageDigitalSignature, smx509.KeyUsageKeyEncipherment} {
 		key := must(theirsm2.GenerateKey(rand.Reader))
-		cert := root.certify(
+		cert := rootCA.certify(
 			name,
 			usage,
 			must(smx509.ParsePKIXPublicKey(must(theirx509.MarshalSm2PublicKey(&key.PublicKey)))).(*ecdsa.PublicKey),
@@ -42,33 +42,34 @@ func gmtlsConfig(name string) *gmtls.Config {
 
 func TestGmtlsServer(t *testing.T) {
 	for _, policy := range []gmtls.ClientAuthType{gmtls.NoClientCert, gmtls.RequireAndVerifyClientCert} {
-		a, b := sockets(t)
-		cc, _ := configs()
-		sc := gmtlsConfig("server")
-		sc.ClientAuth = policy
-		client := Client(a, cc)
-		server := gmtls.Server(b, sc)
-		mustShake(t, client, server)
-		echo(t, client, server)
+		a, b := newSocketPair(t)
+		clientCfg, _ := newMutualAuthConfigs()
+		serverCfg := newGmtlsConfig("server")
+		serverCfg.ClientAuth = policy
+		client := Client(a, clientCfg)
+		server := gmtls.Server(b, serverCfg)
+		mustHandshake(t, client, server)
+		assertEchoWorks(t, client, server)
 	}
 }
 
 func TestGmtlsClient(t *testing.T) {
-	cc := gmtlsConfig("client")
-	_, sc := configs()
-	a, b := sockets(t)
+	clientCfg := newGmtlsConfig("client")
+	_, serverCfg := newMutualAuthConfigs()
+	a, b := newSocketPair(t)
 
 	// Given the pair, gmtls sends only the first certificate.
-	if _, err := shake(gmtls.Client(a, cc), Server(b, sc)); !errors.Is(err, errIncompletePair) {
+	if _, err := runHandshake(gmtls.Client(a, clientCfg), Server(b, serverCfg)); !errors.Is(err, errIncompletePair) {
 		t.Errorf("Handshake() = %v, want %v", err, errIncompletePair)
 	}
 
-	cc.Certificates[0].Certificate = append(cc.Certificates[0].Certificate, cc.Certificates[1].Certificate...)
-	for _, sc.ClientAuth = range []ClientAuth{NoClientCert, RequireClientCert} {
-		a, b := sockets(t)
-		client := gmtls.Client(a, cc)
-		server := Server(b, sc)
-		mustShake(t, client, server)
-		echo(t, client, server)
+	clientCfg.Certificates[0].Certificate = append(clientCfg.Certificates[0].Certificate,
+		clientCfg.Certificates[1].Certificate...)
+	for _, serverCfg.ClientAuth = range []ClientAuth{NoClientCert, RequireClientCert} {
+		a, b := newSocketPair(t)
+		client := gmtls.Client(a, clientCfg)
+		server := Server(b, serverCfg)
+		mustHandshake(t, client, server)
+		assertEchoWorks(t, client, server)
 	}
 }

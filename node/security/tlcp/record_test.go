@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-func readerOf(p recordCipher, input []byte) *recordReader {
+func newRecordReaderOf(p recordCipher, input []byte) *recordReader {
 	return &recordReader{halfConn: halfConn{cipher: p}, source: bytes.NewReader(input)}
 }
 
@@ -30,9 +30,9 @@ func TestKnownAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	known := func(name string) []byte { return must(hex.DecodeString(answers[name])) }
-	check := func(name string, got []byte) {
-		if want := known(name); len(want) == 0 || !bytes.Equal(got, want) {
+	knownAnswer := func(name string) []byte { return must(hex.DecodeString(answers[name])) }
+	assertKnownAnswer := func(name string, got []byte) {
+		if want := knownAnswer(name); len(want) == 0 || !bytes.Equal(got, want) {
 			t.Errorf("%s = %x, want %x", name, got, want)
 		}
 	}
@@ -40,33 +40,33 @@ func TestKnownAnswers(t *testing.T) {
 	for _, suite := range bothSuites {
 		h := &handshake{
 			Conn:         &Conn{state: State{Suite: suite}},
-			transcript:   known("plain"),
-			clientRandom: known("client random"),
-			serverRandom: known("server random"),
+			transcript:   knownAnswer("plain"),
+			clientRandom: knownAnswer("client random"),
+			serverRandom: knownAnswer("server random"),
 		}
-		h.deriveKeys(known("premaster"))
-		check("master", h.masterSecret)
+		h.deriveKeys(knownAnswer("premaster"))
+		assertKnownAnswer("master", h.masterSecret)
 		for side, p := range map[string]recordCipher{"client ": h.nextInCipher, "server ": h.nextOutCipher} {
-			check(side+"finished", h.finishedVerifyData(side == "client "))
-			r := readerOf(p, known(side+suite.String()))
+			assertKnownAnswer(side+"finished", h.finishedVerifyData(side == "client "))
+			r := newRecordReaderOf(p, knownAnswer(side+suite.String()))
 			r.sequence = 258
-			check("plain", must(r.readRecord(recordApplicationData)))
+			assertKnownAnswer("plain", must(r.readRecord(recordApplicationData)))
 			if suite == GCM { // CBC has a random IV
-				check(
-					side+suite.String(),
-					(&halfConn{cipher: p, sequence: 258}).appendRecords(nil, recordApplicationData, known("plain")),
-				)
+				out := &halfConn{cipher: p, sequence: 258}
+				record := out.appendRecords(nil, recordApplicationData, knownAnswer("plain"))
+				assertKnownAnswer(side+suite.String(), record)
 			}
 		}
 	}
 }
 
-// The lengths put the end of the plaintext at each position of an SM3 block.
+// Every valid padding is accepted, and a change to the plaintext, the MAC or the padding is
+// rejected. The lengths put the end of the plaintext at each position of an SM3 block.
 func TestCBCPaddings(t *testing.T) {
 	key := []byte("0123456789abcdef")
 	macKey := bytes.Repeat([]byte{7}, macSize)
 	c := newCBC(key, macKey)
-	open := func(content []byte) ([]byte, bool) {
+	encryptAndDecrypt := func(content []byte) ([]byte, bool) {
 		body := append(make([]byte, blockSize), content...)
 		cipher.NewCBCEncrypter(newSM4(key), body[:blockSize]).CryptBlocks(body[blockSize:], content)
 		return c.decrypt(new(macHeader), body)
@@ -77,13 +77,13 @@ func TestCBCPaddings(t *testing.T) {
 		mac := sm3.HMAC(macKey, new(macHeader).withLength(n), plain)
 		for padding := blockSize - n%blockSize; padding <= 256; padding += blockSize {
 			content := slices.Concat(plain, mac[:], bytes.Repeat([]byte{byte(padding - 1)}, padding))
-			if got, ok := open(content); !ok || !bytes.Equal(got, plain) {
+			if got, ok := encryptAndDecrypt(content); !ok || !bytes.Equal(got, plain) {
 				t.Fatalf("%d bytes with %d of padding are refused", n, padding)
 			}
 
 			for _, at := range []int{max(0, n-1), n + macSize - 1, n + macSize, len(content) - 2, len(content) - 1} {
 				content[at] ^= 0x80
-				if _, ok := open(content); ok {
+				if _, ok := encryptAndDecrypt(content); ok {
 					t.Fatalf("%d bytes with %d of padding are accepted with byte %d changed", n, padding, at)
 				}
 
@@ -93,6 +93,8 @@ func TestCBCPaddings(t *testing.T) {
 	}
 }
 
+// Decryption hashes the same number of bytes whatever the padding is, so that timing does not reveal
+// it.
 func TestCBCHashesTheSameForEachPadding(t *testing.T) {
 	c := newCBC(make([]byte, keySize), nil)
 	spy := &spyHash{savedHash: c.hash.(savedHash)}
@@ -129,19 +131,20 @@ func (s *spyHash) Write(b []byte) (int, error) {
 	return s.savedHash.Write(b)
 }
 
+// A read that times out in the middle of a record loses nothing, wherever the record is cut.
 func TestRecordCutInTwo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, suite := range bothSuites {
 			a, b := net.Pipe()
-			cc, sc := configs(suite)
-			client := Client(a, cc)
-			server := Server(b, sc)
-			mustShake(t, client, server)
+			clientCfg, serverCfg := newMutualAuthConfigs(suite)
+			client := Client(a, clientCfg)
+			server := Server(b, serverCfg)
+			mustHandshake(t, client, server)
 			got := make([]byte, 10)
 			for cut, size := 1, 2; cut < size; cut++ {
 				record := client.out.appendRecords(nil, recordApplicationData, []byte("hello"))
 				size = len(record)
-				_, err := readerOf(server.in.cipher, record[:cut]).readRecord(recordApplicationData)
+				_, err := newRecordReaderOf(server.in.cipher, record[:cut]).readRecord(recordApplicationData)
 				if err != io.ErrUnexpectedEOF {
 					t.Fatalf("%v, the stream ends after %d bytes: %v", suite, cut, err)
 				}
@@ -172,39 +175,54 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 			"forged close_notify",
 			"renegotiation",
 		} {
-			client, server := connect(t, suite)
-			next := func(kind byte) []byte { return client.out.appendRecords(nil, kind, []byte("hello")) }
-			first := next(recordApplicationData)
+			client, server := newConnectedPair(t, suite)
+			nextRecord := func(kind byte) []byte { return client.out.appendRecords(nil, kind, []byte("hello")) }
+			first := nextRecord(recordApplicationData)
 			want := errBadRecordMAC
 			var bad []byte
 			switch name {
 			case "changed":
-				bad = next(recordApplicationData)
+				bad = nextRecord(recordApplicationData)
 				bad[recordHeaderSize] ^= 1
 			case "repeated":
 				bad = first
 			case "dropped":
-				next(recordApplicationData)
+				nextRecord(recordApplicationData)
 			case "made into two":
-				body := next(recordApplicationData)[recordHeaderSize:]
+				body := nextRecord(recordApplicationData)[recordHeaderSize:]
 				bad = append(
 					plainRecord(recordApplicationData, body[:16]...),
 					plainRecord(recordApplicationData, body[16:]...)...)
 			case "forged close_notify":
 				bad = plainRecord(recordAlert, alertLevelWarning, 0)
 			case "renegotiation":
-				bad = next(recordHandshake)
+				bad = nextRecord(recordHandshake)
 				want = errUnexpectedMessage
 			}
 
-			client.conn.Write(slices.Concat(first, bad, next(recordApplicationData)))
+			client.conn.Write(slices.Concat(first, bad, nextRecord(recordApplicationData)))
 			got, err := io.ReadAll(server)
-			_, again := io.ReadAll(server)
-			_, writing := server.Write(got)
-			_, told := io.ReadAll(client)
-			if string(got) != "hello" || err != want || again != want || writing == nil || told != want.alert {
-				t.Errorf("%v, %s: read %q, %v, then %v; writing: %v; the client sees %v",
-					suite, name, got, err, again, writing, told)
+			_, secondReadErr := io.ReadAll(server)
+			_, writeErr := server.Write(got)
+			_, clientErr := io.ReadAll(client)
+			if string(got) != "hello" {
+				t.Errorf("%v, %s: data read = %q, want \"hello\"", suite, name, string(got))
+			}
+
+			if err != want {
+				t.Errorf("%v, %s: first read = %v, want %v", suite, name, err, want)
+			}
+
+			if secondReadErr != want {
+				t.Errorf("%v, %s: second read = %v, want %v", suite, name, secondReadErr, want)
+			}
+
+			if writeErr == nil {
+				t.Errorf("%v, %s: Write() = nil, want an error", suite, name)
+			}
+
+			if clientErr != want.alert {
+				t.Errorf("%v, %s: the client's read = %v, want %v", suite, name, clientErr, want.alert)
 			}
 		}
 	}
@@ -214,10 +232,10 @@ func TestCloseWithAPeerThatDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, blocked := range []func(*Conn, []byte) (int, error){(*Conn).Read, (*Conn).Write} {
 			a, b := net.Pipe()
-			cc, sc := configs()
-			client := Client(a, cc)
+			clientCfg, serverCfg := newMutualAuthConfigs()
+			client := Client(a, clientCfg)
 			done := make(chan error)
-			mustShake(t, client, Server(b, sc))
+			mustHandshake(t, client, Server(b, serverCfg))
 			go func() {
 				_, err := blocked(client, []byte{0})
 				done <- err
@@ -233,27 +251,24 @@ func TestCloseWithAPeerThatDoesNotRead(t *testing.T) {
 }
 
 func FuzzRecord(f *testing.F) {
-	keys := func(suite Suite) recordCipher {
+	newCipher := func(suite Suite) recordCipher {
 		p, _ := deriveRecordCiphers(suite, []byte("master"), nil, nil)
 		return p
 	}
 
 	for _, suite := range bothSuites {
-		f.Add((&halfConn{cipher: keys(suite)}).appendRecords(nil, recordApplicationData, []byte("hello")))
+		f.Add((&halfConn{cipher: newCipher(suite)}).appendRecords(nil, recordApplicationData, []byte("hello")))
 	}
 
 	f.Fuzz(func(t *testing.T, input []byte) {
 		for _, suite := range bothSuites {
-			if got, err := readerOf(
-				keys(suite),
-				input,
-			).readRecord(recordApplicationData); err == nil &&
-				string(got) != "hello" {
+			got, err := newRecordReaderOf(newCipher(suite), input).readRecord(recordApplicationData)
+			if err == nil && string(got) != "hello" {
 				t.Errorf("%v accepts the forgery %q", suite, got)
 			}
 
-			encrypted := (&halfConn{cipher: keys(suite)}).appendRecords(nil, recordApplicationData, input)
-			got, err := readerOf(keys(suite), encrypted).readRecord(recordApplicationData)
+			encrypted := (&halfConn{cipher: newCipher(suite)}).appendRecords(nil, recordApplicationData, input)
+			got, err = newRecordReaderOf(newCipher(suite), encrypted).readRecord(recordApplicationData)
 			if !bytes.Equal(got, input[:min(len(input), maxPlaintext)]) {
 				t.Errorf("%v: round trip = %x, %v", suite, got, err)
 			}

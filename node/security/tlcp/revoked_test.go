@@ -10,34 +10,34 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-func revoking(c *certs.Certificate) *CAPool {
-	return NewCAPool([]*certs.Certificate{root.cert}, c.CanonicalKeyID())
+func newPoolRevoking(c *certs.Certificate) *CAPool {
+	return NewCAPool([]*certs.Certificate{rootCA.cert}, c.CanonicalKeyID())
 }
 
 func TestRevokedKeyFailsTheHandshake(t *testing.T) {
-	renewed := root.certify("client", smx509.KeyUsageDigitalSignature, clientID.SignKey.CryptoSigner().Public())
+	renewed := rootCA.certify("client", smx509.KeyUsageDigitalSignature, clientIdentity.SignKey.CryptoSigner().Public())
 	for name, c := range map[string]struct {
-		revoked  *certs.Certificate
-		byClient bool
+		revoked          *certs.Certificate
+		detectedByClient bool
 	}{
-		"the client's signing key":       {clientID.SignCert, false},
-		"the client's encryption key":    {clientID.EncryptCert, false},
+		"the client's signing key":       {clientIdentity.SignCert, false},
+		"the client's encryption key":    {clientIdentity.EncryptCert, false},
 		"its key in another certificate": {renewed, false},
-		"the server's signing key":       {serverID.SignCert, true},
-		"the server's encryption key":    {serverID.EncryptCert, true},
+		"the server's signing key":       {serverIdentity.SignCert, true},
+		"the server's encryption key":    {serverIdentity.EncryptCert, true},
 	} {
-		a, b := sockets(t)
-		cc, sc := configs()
-		cc.Authorities = always(revoking(c.revoked))
-		sc.Authorities = always(revoking(c.revoked))
-		owner, other := shake(Client(a, cc), Server(b, sc))
-		if c.byClient {
-			owner, other = other, owner
+		a, b := newSocketPair(t)
+		clientCfg, serverCfg := newMutualAuthConfigs()
+		clientCfg.Authorities = always(newPoolRevoking(c.revoked))
+		serverCfg.Authorities = always(newPoolRevoking(c.revoked))
+		ownerErr, peerErr := runHandshake(Client(a, clientCfg), Server(b, serverCfg))
+		if c.detectedByClient {
+			ownerErr, peerErr = peerErr, ownerErr
 		}
 
-		if !errors.Is(other, ErrRevoked) || !errors.Is(owner, alertCertificateRevoked) {
+		if !errors.Is(peerErr, ErrRevoked) || !errors.Is(ownerErr, alertCertificateRevoked) {
 			t.Errorf("revoking %s: its owner gets %v and the other side %v, want the alert and ErrRevoked",
-				name, owner, other)
+				name, ownerErr, peerErr)
 		}
 	}
 }
@@ -45,18 +45,18 @@ func TestRevokedKeyFailsTheHandshake(t *testing.T) {
 func TestRevokedKeyEndsAnOpenConnection(t *testing.T) {
 	for name, use := range map[string]func(*Conn, []byte) (int, error){"Read": (*Conn).Read, "Write": (*Conn).Write} {
 		var current atomic.Pointer[CAPool]
-		current.Store(revoking(root.identity("another").SignCert))
-		a, b := sockets(t)
-		cc, sc := configs()
-		sc.Authorities = current.Load
-		client := Client(a, cc)
-		server := Server(b, sc)
-		mustShake(t, client, server)
+		current.Store(newPoolRevoking(rootCA.issueIdentity("another").SignCert))
+		a, b := newSocketPair(t)
+		clientCfg, serverCfg := newMutualAuthConfigs()
+		serverCfg.Authorities = current.Load
+		client := Client(a, clientCfg)
+		server := Server(b, serverCfg)
+		mustHandshake(t, client, server)
 		must(client.Write([]byte{1}))
 		must(client.Write([]byte{2}))
 		must(server.Read(make([]byte, 1)))
 
-		current.Store(revoking(clientID.SignCert))
+		current.Store(newPoolRevoking(clientIdentity.SignCert))
 		if n, err := use(server, make([]byte, 1)); n != 0 || !errors.Is(err, ErrRevoked) {
 			t.Errorf("%s() = %d, %v, want ErrRevoked", name, n, err)
 		}

@@ -16,16 +16,18 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// An invalid file never replaces a good certificate pair. An expiry is reported until a renewed pair
+// is loaded.
 func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := tlcpcerttest.New(t)
 		s := tlcpcert.Subject{Name: "server"}
 		paths := ca.Issue(t, s)
-		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: paths, LoadKey: tlcpcerttest.LoadKey}))
-		first := f.Identity()
+		reloader := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: paths, LoadKey: tlcpcerttest.LoadKey}))
+		first := reloader.Identity()
 		sign := first.SignKey.Public()
 		encrypt := first.EncryptKey.Public()
-		replace := func(text []byte) {
+		replacePairFile := func(text []byte) {
 			time.Sleep(time.Second) // fake time
 			if os.WriteFile(paths.Certificate, text, 0o600) != nil ||
 				os.Chtimes(paths.Certificate, time.Now(), time.Now()) != nil {
@@ -39,21 +41,25 @@ func TestReload(t *testing.T) {
 			"swapped keys":    trusttest.Must(ca.CA.IssuePair(s, encrypt, sign, time.Now())),
 			"an expired pair": trusttest.Must(ca.CA.IssuePair(s, sign, encrypt, time.Now().AddDate(-3, 0, 0))),
 		} {
-			replace(text)
-			if f.Identity() != first {
+			replacePairFile(text)
+			if reloader.Identity() != first {
 				t.Errorf("%s replaced a good pair", name)
 			}
 		}
 
-		due := func() bool { return f.Deadlines("310000")[0].NeedsRenewal(trust.TimeOf(time.Now())) }
+		needsRenewal := func() bool { return reloader.Deadlines("310000")[0].NeedsRenewal(trust.TimeOf(time.Now())) }
 		time.Sleep(731 * 24 * time.Hour)
-		if f.CheckValidity() == nil || !due() {
-			t.Error("an expired pair is not reported")
+		if reloader.CheckValidity() == nil {
+			t.Error("CheckValidity() of an expired pair = nil, want an error")
 		}
 
-		replace(trusttest.Must(ca.CA.IssuePair(s, sign, encrypt, time.Now())))
-		if err := f.CheckValidity(); err != nil || due() {
-			t.Errorf("after a renewal: CheckValidity() = %v, due %v, want neither", err, due())
+		if !needsRenewal() {
+			t.Error("NeedsRenewal() of an expired pair = false, want true")
+		}
+
+		replacePairFile(trusttest.Must(ca.CA.IssuePair(s, sign, encrypt, time.Now())))
+		if err := reloader.CheckValidity(); err != nil || needsRenewal() {
+			t.Errorf("after a renewal: CheckValidity() = %v, due %v, want neither", err, needsRenewal())
 		}
 	})
 }
@@ -63,7 +69,7 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 		ca := tlcpcerttest.New(t)
 		key := trusttest.NewKey()
 		main := filepath.Join(t.TempDir(), "node.yaml")
-		write := func(path string, text []byte) []byte {
+		writeFile := func(path string, text []byte) []byte {
 			time.Sleep(time.Second) // fake time
 			if err := os.WriteFile(path, text, 0o600); err != nil {
 				t.Fatal(err)
@@ -72,30 +78,30 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 			return text
 		}
 
-		sign := func(serial uint64) []byte {
+		signMainFile := func(serial uint64) []byte {
 			s := signedfile.Statement{
 				Subject: "node",
 				Serial:  serial,
 				Files:   trusttest.Must(signedfile.HashFiles("", []string{ca.File})),
 			}
-			return write(main, trusttest.Must(signedfile.Sign([]byte("a: b\n"), s, key)))
+			return writeFile(main, trusttest.Must(signedfile.Sign([]byte("a: b\n"), s, key)))
 		}
 
 		v := trusttest.Must(signedfile.Open(signedfile.Config{
 			Path:        main,
 			Subject:     "node",
-			Text:        sign(1),
+			Text:        signMainFile(1),
 			SerialsFile: main + ".serials",
 		}))
-		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca.File}, FileVerifier: v}))
-		old := f.CAPool()
-		write(ca.File, append(ca.PEM(), tlcpcerttest.New(t).PEM()...))
-		if f.CAPool() != old {
+		reloader := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca.File}, FileVerifier: v}))
+		old := reloader.CAPool()
+		writeFile(ca.File, append(ca.PEM(), tlcpcerttest.New(t).PEM()...))
+		if reloader.CAPool() != old {
 			t.Error("an unsigned CA file is in use")
 		}
 
-		sign(2)
-		if f.CAPool() == old {
+		signMainFile(2)
+		if reloader.CAPool() == old {
 			t.Error("the signed CA file is not in use")
 		}
 	})
@@ -105,12 +111,12 @@ func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := tlcpcerttest.New(t)
 		s := tlcpcert.Subject{Name: "server"}
-		away := false
+		keyServerDown := false
 		paths := ca.Issue(t, s)
-		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{
+		reloader := trusttest.Must(tlcpcert.Open(tlcpcert.Config{
 			Paths: paths,
 			LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
-				if away {
+				if keyServerDown {
 					return nil, sm2sig.ErrUnavailable
 				}
 
@@ -118,24 +124,25 @@ func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 			},
 		}))
 
-		first := f.Identity()
+		first := reloader.Identity()
 		time.Sleep(time.Second) // fake time
 		renewed := trusttest.Must(ca.CA.IssuePair(s, first.SignKey.Public(), first.EncryptKey.Public(), time.Now()))
-		trusttest.Must(
-			0,
-			errors.Join(
-				os.WriteFile(paths.Certificate, renewed, 0o600),
-				os.Chtimes(paths.Certificate, time.Now(), time.Now()),
-			),
+		err := errors.Join(
+			os.WriteFile(paths.Certificate, renewed, 0o600),
+			os.Chtimes(paths.Certificate, time.Now(), time.Now()),
 		)
-		away = true
-		if f.Identity() != first {
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		keyServerDown = true
+		if reloader.Identity() != first {
 			t.Fatal("the pair changed without its keys")
 		}
 
-		away = false
+		keyServerDown = false
 		time.Sleep(time.Minute)
-		if f.Identity() == first {
+		if reloader.Identity() == first {
 			t.Error("the old pair is in use a minute after the key server returned")
 		}
 	})

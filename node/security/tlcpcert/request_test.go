@@ -14,8 +14,16 @@ func TestParseRequest(t *testing.T) {
 	encrypt := trusttest.NewKey().Public()
 	good := trusttest.Must(tlcpcert.MakeRequest("counter", sign, encrypt))
 	r, err := tlcpcert.ParseRequest(good)
-	if err != nil || !r.SignKey.Equal(sign.Public()) || !r.EncryptKey.Equal(encrypt) {
-		t.Fatalf("ParseRequest() = %v, %v, want both keys", r, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if !r.SignKey.Equal(sign.Public()) {
+		t.Fatalf("SignKey = %v, want %v", r.SignKey, sign.Public())
+	}
+
+	if !r.EncryptKey.Equal(encrypt) {
+		t.Fatalf("EncryptKey = %v, want %v", r.EncryptKey, encrypt)
 	}
 
 	rekeyed := tlcpcert.Request{SignKey: r.SignKey, EncryptKey: trusttest.NewKey().Public()}

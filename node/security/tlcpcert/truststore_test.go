@@ -61,20 +61,24 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 		ca := tlcpcerttest.New(t)
 		cfg := tlcpcert.Config{Paths: ca.Issue(t, tlcpcert.Subject{Name: "server"}), LoadKey: tlcpcerttest.LoadKey}
 		f := trusttest.Must(tlcpcert.Open(cfg))
-		own := f.Identity()
-		thief := trusttest.Must(tlcpcert.ReadPair(ca.Issue(t, tlcpcert.Subject{Name: "thief"}).Certificate))
-		if err := f.CAPool().Verify(thief, false, time.Now()); err != nil {
+		localIdentity := f.Identity()
+		stolenPair := trusttest.Must(tlcpcert.ReadPair(ca.Issue(t, tlcpcert.Subject{Name: "thief"}).Certificate))
+		if err := f.CAPool().Verify(stolenPair, false, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 
 		mustWrite(t, ca.File, trusttest.Must(tlcpcert.AppendRevokedKeys(ca.PEM(), []trust.KeyID{
-			thief.SignCert.CanonicalKeyID(),
-			own.SignCert.CanonicalKeyID(),
+			stolenPair.SignCert.CanonicalKeyID(),
+			localIdentity.SignCert.CanonicalKeyID(),
 		})))
 		time.Sleep(time.Second) // fake time
-		err := f.CAPool().Verify(thief, false, time.Now())
-		if !errors.Is(err, tlcp.ErrRevoked) || f.Identity() != own {
-			t.Errorf("Verify(a revoked pair) = %v, want ErrRevoked and the old identity", err)
+		err := f.CAPool().Verify(stolenPair, false, time.Now())
+		if !errors.Is(err, tlcp.ErrRevoked) {
+			t.Errorf("Verify(a revoked pair) = %v, want ErrRevoked", err)
+		}
+
+		if f.Identity() != localIdentity {
+			t.Error("Identity() has changed, want the old identity")
 		}
 
 		if _, err := tlcpcert.Open(cfg); !errors.Is(err, tlcp.ErrRevoked) {
@@ -93,10 +97,8 @@ func FuzzRevoke(f *testing.F) {
 		}
 
 		mustWrite(t, ca.File, text)
-		if got, err := tlcpcert.ReadTrustStore(
-			ca.File,
-		); err != nil ||
-			!slices.Contains(got.RevokedKeys, trust.KeyID{2}) {
+		got, err := tlcpcert.ReadTrustStore(ca.File)
+		if err != nil || !slices.Contains(got.RevokedKeys, trust.KeyID{2}) {
 			t.Errorf("ReadTrustStore(%q) = %v, %v, want the added key", text, got.RevokedKeys, err)
 		}
 	})

@@ -31,6 +31,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// A TLCP handshake between Raft ports succeeds only between the expected members of one cluster.
 func TestCluster(t *testing.T) {
 	f := trusttest.Must(nodetest.New(nodetest.Plan{
 		UseSockets: true,
@@ -43,30 +44,30 @@ func TestCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	as := func(ca *tlcpcerttest.CA, p trust.Province, id string) func(*raftport.Config) {
+	withIdentity := func(ca *tlcpcerttest.CA, p trust.Province, id string) func(*raftport.Config) {
 		files := ca.Open(t, tlcpnodes.NodeSubject(p, id))
 		return func(c *raftport.Config) { c.SecureChannel = &tlcpnodes.ClusterChannel{Reloader: files} }
 	}
 
-	tls := func(c *raftport.Config) {
+	withTLS := func(c *raftport.Config) {
 		c.SecureChannel = nil
 		c.Credentials = consensustest.NewCA().Issue(raftport.NodeURI("310000", "node-1"), nil)
 	}
 
-	one := as(ca, "310000", "node-1")
-	two := as(ca, "310000", "node-2")
+	asNode1 := withIdentity(ca, "310000", "node-1")
+	asNode2 := withIdentity(ca, "310000", "node-2")
 	for _, c := range []struct {
 		name     string
 		from, to func(*raftport.Config)
 		want     error
 	}{
-		{"two members", one, two, nil},
-		{"from a stranger", as(ca, "310000", "node-9"), two, raftport.ErrWrongPeer},
-		{"from another province", as(ca, "330000", "node-1"), two, raftport.ErrWrongPeer},
-		{"from another CA", as(other, "310000", "node-1"), two, raftport.ErrHandshakeRejected},
-		{"to another member", one, one, raftport.ErrWrongPeer},
-		{"to TLS", one, tls, raftport.ErrProtocolMismatch},
-		{"from TLS", tls, two, raftport.ErrProtocolMismatch},
+		{"two members", asNode1, asNode2, nil},
+		{"from a stranger", withIdentity(ca, "310000", "node-9"), asNode2, raftport.ErrWrongPeer},
+		{"from another province", withIdentity(ca, "330000", "node-1"), asNode2, raftport.ErrWrongPeer},
+		{"from another CA", withIdentity(other, "310000", "node-1"), asNode2, raftport.ErrHandshakeRejected},
+		{"to another member", asNode1, asNode1, raftport.ErrWrongPeer},
+		{"to TLS", asNode1, withTLS, raftport.ErrProtocolMismatch},
+		{"from TLS", withTLS, asNode2, raftport.ErrProtocolMismatch},
 	} {
 		from := trusttest.Must(nodetest.OpenClusterPort(f.Nodes()[0], c.from))
 		to := trusttest.Must(nodetest.OpenClusterPort(f.Nodes()[1], c.to))
@@ -97,7 +98,7 @@ func (r *transcript) String() string {
 	return r.text.String()
 }
 
-func (r *transcript) await(t *testing.T, text string) {
+func (r *transcript) waitForText(t *testing.T, text string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -108,9 +109,9 @@ func (r *transcript) await(t *testing.T, text string) {
 	}
 }
 
-// gateway forwards one connection to an address, through a channel unless that is nil. It copies
+// startGateway forwards one connection to an address, through a channel unless that is nil. It copies
 // the dialer's bytes to seen.
-func gateway(t *testing.T, to string, channel admission.SecureChannel, seen io.Writer) admission.GatewayMap {
+func startGateway(t *testing.T, to string, channel admission.SecureChannel, seen io.Writer) admission.GatewayMap {
 	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -142,8 +143,12 @@ func TestFederation(t *testing.T) {
 			{Province: "310000", TLCP: true}, {Province: "330000", TLCP: true}, {Province: "340000", TLCP: true},
 		},
 	}))
-	second := f.Nodes()[1].Config.Federation.Listen
-	open := func(t *testing.T, i int, change func(*transport.Config)) (*nodetest.FederationPort, *transcript) {
+	secondNodeAddr := f.Nodes()[1].Config.Federation.Listen
+	openPortOfNode := func(
+		t *testing.T,
+		i int,
+		change func(*transport.Config),
+	) (*nodetest.FederationPort, *transcript) {
 		log := new(transcript)
 		p := trusttest.Must(f.OpenPort(f.Nodes()[i], func(c *transport.Config) {
 			c.Logger = slog.New(slog.NewTextHandler(log, nil))
@@ -156,16 +161,22 @@ func TestFederation(t *testing.T) {
 	}
 
 	unchanged := func(*transport.Config) {}
-	connect := func(t *testing.T, from, to *nodetest.FederationPort, want bool) {
+	assertHandshakeSucceeds := func(t *testing.T, from, to *nodetest.FederationPort) {
 		t.Helper()
-		if err := from.Handshake(t.Context(), to); (err == nil) != want {
-			t.Fatalf("Handshake() = %v, want success %v", err, want)
+		if err := from.Handshake(t.Context(), to); err != nil {
+			t.Fatalf("Handshake() = %v, want nil", err)
+		}
+	}
+	assertHandshakeFails := func(t *testing.T, from, to *nodetest.FederationPort) {
+		t.Helper()
+		if from.Handshake(t.Context(), to) == nil {
+			t.Fatal("Handshake() = nil, want an error")
 		}
 	}
 
-	stall := func(t *testing.T, n int) (first net.Conn) {
+	startStalledHandshakes := func(t *testing.T, n int) (first net.Conn) {
 		for i := range n {
-			conn := trusttest.Must(net.Dial("tcp", second))
+			conn := trusttest.Must(net.Dial("tcp", secondNodeAddr))
 			t.Cleanup(func() { conn.Close() })
 			conn.Write([]byte{0x16, 1})
 			if i == 0 {
@@ -178,13 +189,19 @@ func TestFederation(t *testing.T) {
 
 	t.Run("TLCP is outermost", func(t *testing.T) {
 		seen := new(transcript)
-		a, _ := open(t, 0, func(c *transport.Config) { c.GatewayMap = gateway(t, second, nil, seen) })
-		b, _ := open(t, 1, unchanged)
-		connect(t, a, b, true)
+		a, _ := openPortOfNode(t, 0, func(c *transport.Config) {
+			c.GatewayMap = startGateway(t, secondNodeAddr, nil, seen)
+		})
+		b, _ := openPortOfNode(t, 1, unchanged)
+		assertHandshakeSucceeds(t, a, b)
 		records := 0
 		for rest := seen.String(); len(rest) >= 5; records++ {
-			if rest[0] < 20 || rest[0] > 23 || rest[1:3] != "\x01\x01" {
-				t.Fatalf("record %d starts with %x, want TLCP", records, rest[:5])
+			if rest[0] < 20 || rest[0] > 23 {
+				t.Fatalf("record %d has the type %d, want 20 to 23", records, rest[0])
+			}
+
+			if rest[1:3] != "\x01\x01" {
+				t.Fatalf("record %d has the version %x, want TLCP's 0101", records, rest[1:3])
 			}
 
 			rest = rest[min(len(rest), 5+int(rest[3])<<8+int(rest[4])):]
@@ -196,59 +213,59 @@ func TestFederation(t *testing.T) {
 	})
 
 	t.Run("a gateway speaks TLCP for its node", func(t *testing.T) {
-		a, _ := open(t, 0, func(c *transport.Config) {
-			c.GatewayMap = gateway(t, second, c.TLCP, io.Discard)
+		a, _ := openPortOfNode(t, 0, func(c *transport.Config) {
+			c.GatewayMap = startGateway(t, secondNodeAddr, c.TLCP, io.Discard)
 			c.TLCP = nil
 		})
 
-		b, _ := open(t, 1, unchanged)
-		connect(t, a, b, true)
+		b, _ := openPortOfNode(t, 1, unchanged)
+		assertHandshakeSucceeds(t, a, b)
 	})
 
 	t.Run("a mixed pair", func(t *testing.T) {
-		a, without := open(t, 0, func(c *transport.Config) { c.TLCP = nil })
-		b, with := open(t, 1, unchanged)
-		connect(t, a, b, false)
-		connect(t, b, a, false)
-		with.await(t, "does not speak TLCP")
-		without.await(t, "this node's tlcp.connections does not include federation")
+		a, plainNodeLog := openPortOfNode(t, 0, func(c *transport.Config) { c.TLCP = nil })
+		b, tlcpNodeLog := openPortOfNode(t, 1, unchanged)
+		assertHandshakeFails(t, a, b)
+		assertHandshakeFails(t, b, a)
+		tlcpNodeLog.waitForText(t, "does not speak TLCP")
+		plainNodeLog.waitForText(t, "this node's tlcp.connections does not include federation")
 	})
 
 	t.Run("the pair of another province", func(t *testing.T) {
 		third := f.Nodes()[2].Config
 		files := tlcpcert.Config{Paths: *third.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
-		a, _ := open(t, 0, func(c *transport.Config) {
+		a, _ := openPortOfNode(t, 0, func(c *transport.Config) {
 			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, third.ProvinceCode(), third.Node, f.National))
 		})
 
-		b, log := open(t, 1, unchanged)
-		connect(t, a, b, false)
-		log.await(t, "certificates of a different province")
+		b, log := openPortOfNode(t, 1, unchanged)
+		assertHandshakeFails(t, a, b)
+		log.waitForText(t, "certificates of a different province")
 		if err := b.Handshake(t.Context(), a); err == nil || !strings.Contains(err.Error(), "gater rejected") {
 			t.Errorf("dialing such a peer = %v, want a rejection", err)
 		}
 	})
 
 	t.Run("a node without a list trusts no connection later", func(t *testing.T) {
-		a, _ := open(t, 0, unchanged)
-		own := f.Nodes()[1].Config
-		files := tlcpcert.Config{Paths: *own.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
-		b, _ := open(t, 1, func(c *transport.Config) {
+		a, _ := openPortOfNode(t, 0, unchanged)
+		nodeCfg := f.Nodes()[1].Config
+		files := tlcpcert.Config{Paths: *nodeCfg.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
+		b, _ := openPortOfNode(t, 1, func(c *transport.Config) {
 			c.TLCP = trusttest.Must(
-				tlcpnodes.OpenFederation(files, own.ProvinceCode(), own.Node, func() *national.Document {
+				tlcpnodes.OpenFederation(files, nodeCfg.ProvinceCode(), nodeCfg.Node, func() *national.Document {
 					return nil
 				}),
 			)
 		})
 
 		listed := b.AdmittedSet()
-		b.SetAdmittedPeers(admission.DerivePeerSet(new(registry.View), own.ProvinceCode(), b.Host().ID()))
-		if err := offer(t, a, b); err != nil {
+		b.SetAdmittedPeers(admission.DerivePeerSet(new(registry.View), nodeCfg.ProvinceCode(), b.Host().ID()))
+		if err := sendOffer(t, a, b); err != nil {
 			t.Errorf("an offer to a node without a list = %v", err)
 		}
 
 		b.SetAdmittedPeers(listed)
-		if err := offer(t, a, b); err == nil {
+		if err := sendOffer(t, a, b); err == nil {
 			t.Error("the connection with unverified certificates still works after the node admitted the peer")
 		}
 	})
@@ -256,36 +273,37 @@ func TestFederation(t *testing.T) {
 	t.Run("a suspended province only receives", func(t *testing.T) {
 		list := trusttest.Must(national.Read(f.National().Raw))
 		list.Provinces[1].Status = national.Suspended
-		own := f.Nodes()[0].Config
-		files := tlcpcert.Config{Paths: *own.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
-		a, _ := open(t, 0, func(c *transport.Config) {
+		nodeCfg := f.Nodes()[0].Config
+		files := tlcpcert.Config{Paths: *nodeCfg.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
+		a, _ := openPortOfNode(t, 0, func(c *transport.Config) {
 			c.TLCP = trusttest.Must(
-				tlcpnodes.OpenFederation(files, own.ProvinceCode(), own.Node, func() *national.Document {
+				tlcpnodes.OpenFederation(files, nodeCfg.ProvinceCode(), nodeCfg.Node, func() *national.Document {
 					return list
 				}),
 			)
 		})
 
-		a.SetAdmittedPeers(admission.DerivePeerSet(&registry.View{National: list}, own.ProvinceCode(), a.Host().ID()))
-		b, _ := open(t, 1, unchanged)
-		if err := offer(t, b, a); err == nil {
+		view := &registry.View{National: list}
+		a.SetAdmittedPeers(admission.DerivePeerSet(view, nodeCfg.ProvinceCode(), a.Host().ID()))
+		b, _ := openPortOfNode(t, 1, unchanged)
+		if err := sendOffer(t, b, a); err == nil {
 			t.Error("an offer by a suspended province = nil, want an error")
 		}
 
-		if err := offer(t, a, b); err != nil {
+		if err := sendOffer(t, a, b); err != nil {
 			t.Errorf("an offer to a suspended province = %v", err)
 		}
 	})
 
 	t.Run("stalled handshakes behind a gateway", func(t *testing.T) {
-		a, _ := open(t, 0, unchanged)
-		b, log := open(t, 1, func(c *transport.Config) {
+		a, _ := openPortOfNode(t, 0, unchanged)
+		b, log := openPortOfNode(t, 1, func(c *transport.Config) {
 			c.GatewayMap = admission.GatewayMap{"192.0.2.1:1": netip.MustParseAddrPort("127.0.0.1:1")}
 		})
 
-		oldest := stall(t, 60)
-		connect(t, a, b, true)
-		log.await(t, admission.ReasonAddressBusy)
+		oldest := startStalledHandshakes(t, 60)
+		assertHandshakeSucceeds(t, a, b)
+		log.waitForText(t, admission.ReasonAddressBusy)
 		oldest.Read(make([]byte, 1))
 		if strings.Contains(log.String(), "deadline") {
 			t.Errorf("the oldest handshake timed out, want it evicted: %s", log)
@@ -293,24 +311,24 @@ func TestFederation(t *testing.T) {
 	})
 
 	t.Run("the bounds precede the handshake", func(t *testing.T) {
-		a, _ := open(t, 0, unchanged)
+		a, _ := openPortOfNode(t, 0, unchanged)
 		seen := new(transcript)
-		b, rejections := open(t, 1, func(c *transport.Config) {
+		b, rejections := openPortOfNode(t, 1, func(c *transport.Config) {
 			c.LimitLoopback = true
-			c.TLCP = counted{c.TLCP, seen}
+			c.TLCP = countingChannel{c.TLCP, seen}
 		})
 
-		stall(t, 60)
-		connect(t, a, b, false)
-		rejections.await(t, admission.ReasonAddressBusy)
+		startStalledHandshakes(t, 60)
+		assertHandshakeFails(t, a, b)
+		rejections.waitForText(t, admission.ReasonAddressBusy)
 		if got, want := len(seen.String()), 16+4*2; got != want {
 			t.Errorf("%d handshakes started, want %d for an address with two peers", got, want)
 		}
 	})
 }
 
-// offer makes one round trip on the protocol for offers.
-func offer(t *testing.T, from, to *nodetest.FederationPort) error {
+// sendOffer makes one round trip on the protocol for offers.
+func sendOffer(t *testing.T, from, to *nodetest.FederationPort) error {
 	transport.Handle(
 		to.Transport,
 		wire.OfferProtocol,
@@ -319,13 +337,13 @@ func offer(t *testing.T, from, to *nodetest.FederationPort) error {
 	return from.Request(t.Context(), to.Host().ID(), wire.OfferProtocol, new(wire.Offer), new(wire.Offer))
 }
 
-// counted writes one byte for each handshake.
-type counted struct {
+// countingChannel writes one byte for each handshake.
+type countingChannel struct {
 	admission.SecureChannel
 	to io.Writer
 }
 
-func (c counted) Secure(raw net.Conn, server bool, verified func(trust.Province)) admission.SecureConn {
+func (c countingChannel) Secure(raw net.Conn, server bool, verified func(trust.Province)) admission.SecureConn {
 	c.to.Write([]byte{0})
 	return c.SecureChannel.Secure(raw, server, verified)
 }

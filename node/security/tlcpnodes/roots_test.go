@@ -12,18 +12,20 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// A province's CA is trusted if the national list pins its key, or if a root certifies it and has
+// not revoked it.
 func TestCAKeysAndRevokedCAs(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
-	selfSigned := func() *tlcpcert.CA {
+	newSelfSignedCA := func() *tlcpcert.CA {
 		ca := trusttest.Must(tlcpcert.NewCA("nodes", trusttest.NewKey(), time.Now()))
 		ca.IncludeRoot = true
 		return ca
 	}
 
-	named := selfSigned()
+	pinnedCA := newSelfSignedCA()
 	key := trusttest.NewKey()
-	w.Admit("310000").Entry.CAKey = named.Key.Public()
-	chained := &tlcpcert.CA{
+	w.Admit("310000").Entry.CAKey = pinnedCA.Key.Public()
+	caUnderRoot := &tlcpcert.CA{
 		Key: key,
 		Certificate: w.Root.Certify(certs.Template{
 			CommonName:   "ca",
@@ -33,33 +35,39 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 	}
 	list := w.NextNational(nil)
 	f := trusttest.Must(OpenFederation(tlcpcert.Config{}, "", "", func() *national.Document { return list }))
-	check := func(name string, p *tlcp.Peer, want bool) {
+	assertTrusted := func(name string, p *tlcp.Peer) {
 		t.Helper()
-		if _, err := f.verifyPeer(p, true, time.Now()); (err == nil) != want {
-			t.Errorf("verifyPeer(%s) = %v, want success %t", name, err, want)
+		if _, err := f.verifyPeer(p, true, time.Now()); err != nil {
+			t.Errorf("verifyPeer(%s) = %v, want nil", name, err)
+		}
+	}
+	assertRejected := func(name string, p *tlcp.Peer) {
+		t.Helper()
+		if _, err := f.verifyPeer(p, true, time.Now()); err == nil {
+			t.Errorf("verifyPeer(%s) = nil, want an error", name)
 		}
 	}
 
-	check("a pair of the named key", issue(named, NodeSubject("310000", "n1")), true)
-	check("its pair for another province", issue(named, NodeSubject("330000", "n1")), false)
-	forged := issue(selfSigned(), NodeSubject("310000", "n1"))
-	forged.Chain = append(forged.Chain, named.Certificate)
-	check("a namesake that sends the real certificate along", forged, false)
+	assertTrusted("a pair of the named key", issuePeerPair(pinnedCA, NodeSubject("310000", "n1")))
+	assertRejected("its pair for another province", issuePeerPair(pinnedCA, NodeSubject("330000", "n1")))
+	forged := issuePeerPair(newSelfSignedCA(), NodeSubject("310000", "n1"))
+	forged.Chain = append(forged.Chain, pinnedCA.Certificate)
+	assertRejected("a namesake that sends the real certificate along", forged)
 
-	pair := issue(chained, NodeSubject("330000", "n1"))
-	check("a pair under the root", pair, true)
+	pair := issuePeerPair(caUnderRoot, NodeSubject("330000", "n1"))
+	assertTrusted("a pair under the root", pair)
 	list = w.NextNational(func(l *national.List) {
 		l.RevokedCertificates = []national.RootCRL{{
 			Issuer:     w.Root.Certificate.RawSubject,
 			Series:     trust.Digest{1},
 			ThisUpdate: l.Issued,
 			Entries: []national.Revocation{{
-				Serial: national.SerialOf(chained.Certificate.SerialDER),
+				Serial: national.SerialOf(caUnderRoot.Certificate.SerialDER),
 				Since:  l.Issued - 60,
 				Reason: certs.Superseded,
 			}},
 		}}
 	})
 
-	check("a pair of a revoked CA", pair, false)
+	assertRejected("a pair of a revoked CA", pair)
 }

@@ -20,12 +20,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func issue(ca *tlcpcert.CA, s tlcpcert.Subject) *tlcp.Peer {
-	all := trusttest.Must(
-		certs.ParsePEM(
-			trusttest.Must(ca.IssuePair(s, trusttest.NewKey().Public(), trusttest.NewKey().Public(), time.Now())),
-		),
-	)
+func issuePeerPair(ca *tlcpcert.CA, s tlcpcert.Subject) *tlcp.Peer {
+	pair := trusttest.Must(ca.IssuePair(s, trusttest.NewKey().Public(), trusttest.NewKey().Public(), time.Now()))
+	all := trusttest.Must(certs.ParsePEM(pair))
 	return &tlcp.Peer{SignCert: all[0], EncryptCert: all[1], Chain: all[2:]}
 }
 
@@ -35,7 +32,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 		zj = "330000"
 	)
 	w := trusttest.NewWorld(trusttest.Config{})
-	below := func(parent *trusttest.CA, name string) *tlcpcert.CA {
+	newCAUnder := func(parent *trusttest.CA, name string) *tlcpcert.CA {
 		key := trusttest.NewKey()
 		return &tlcpcert.CA{
 			Key: key,
@@ -52,37 +49,46 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 		return &trusttest.CA{Certificate: a.Certificate, Key: a.Key}
 	}
 
-	shanghai := below(w.Root, w.Admit(sh).Entry.NameZH)
-	zhejiang := below(w.Root, w.Admit(zj).Entry.NameZH)
-	outside := tlcpcerttest.New(t)
+	shanghai := newCAUnder(w.Root, w.Admit(sh).Entry.NameZH)
+	zhejiang := newCAUnder(w.Root, w.Admit(zj).Entry.NameZH)
+	externalCA := tlcpcerttest.New(t)
 	list := w.NextNational(nil)
 	node := NodeSubject(sh, "n1")
-	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: outside.File}}, zj, "",
+	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: externalCA.File}}, zj, "",
 		func() *national.Document { return list }))
-	check := func(name string, p *tlcp.Peer, at time.Time, want string) {
+	assertTrusted := func(name string, p *tlcp.Peer, at time.Time) {
 		t.Helper()
-		got, err := f.verifyPeer(p, true, at)
-		if (want == "" && (err != nil || got != sh)) ||
-			(want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
+		if got, err := f.verifyPeer(p, true, at); err != nil || got != sh {
+			t.Errorf("verifyPeer(%s) = %q, %v, want %q", name, got, err, sh)
+		}
+	}
+	assertRejected := func(name string, p *tlcp.Peer, at time.Time, want string) {
+		t.Helper()
+		if got, err := f.verifyPeer(p, true, at); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("verifyPeer(%s) = %q, %v, want error %q", name, got, err, want)
 		}
 	}
 
-	good := issue(shanghai, node)
+	good := issuePeerPair(shanghai, node)
 	now := time.Now()
-	check("a pair of its province", good, now, "")
-	check("a pair of the configured CA", issue(outside.CA, node), now, "")
-	check("an expired pair", good, now.AddDate(3, 0, 0), "not in force")
-	check("a pair of an unknown CA", issue(tlcpcerttest.New(t).CA, node), now, "no path")
-	check("a pair of another province's CA", issue(zhejiang, node), now, "no path")
-	disguised := issue(below(asCA(zhejiang), w.Provinces[sh].Entry.NameZH), node)
+	assertTrusted("a pair of its province", good, now)
+	assertTrusted("a pair of the configured CA", issuePeerPair(externalCA.CA, node), now)
+	assertRejected("an expired pair", good, now.AddDate(3, 0, 0), "not in force")
+	assertRejected("a pair of an unknown CA", issuePeerPair(tlcpcerttest.New(t).CA, node), now, "no path")
+	assertRejected("a pair of another province's CA", issuePeerPair(zhejiang, node), now, "no path")
+	disguised := issuePeerPair(newCAUnder(asCA(zhejiang), w.Provinces[sh].Entry.NameZH), node)
 	disguised.Chain = append(disguised.Chain, zhejiang.Certificate)
-	check("a pair below another province's CA", disguised, now, "no path")
-	check("an unlisted province", issue(outside.CA, NodeSubject("340000", "n1")), now, "does not admit")
-	check("a web server", issue(shanghai, tlcpcert.Subject{Name: "310000/n1"}), now, "common name")
+	assertRejected("a pair below another province's CA", disguised, now, "no path")
+	assertRejected(
+		"an unlisted province",
+		issuePeerPair(externalCA.CA, NodeSubject("340000", "n1")),
+		now,
+		"does not admit",
+	)
+	assertRejected("a web server", issuePeerPair(shanghai, tlcpcert.Subject{Name: "310000/n1"}), now, "common name")
 	mixed := *good
-	mixed.EncryptCert = issue(shanghai, NodeSubject(sh, "another")).EncryptCert
-	check("another node's encryption certificate", &mixed, now, "common name")
+	mixed.EncryptCert = issuePeerPair(shanghai, NodeSubject(sh, "another")).EncryptCert
+	assertRejected("another node's encryption certificate", &mixed, now, "common name")
 	for _, purposes := range [][]string{
 		nil,
 		{tlcpcert.OIDClientAuth},
@@ -93,7 +99,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 			certs.Template{CommonName: node.Name, ExtendedKeyUsage: purposes},
 			trusttest.NewKey().Public(),
 		)
-		check("an authority with a node's name", &authority, now, "purposes")
+		assertRejected("an authority with a node's name", &authority, now, "purposes")
 	}
 
 	for _, c := range []*certs.Certificate{good.SignCert, good.EncryptCert} {
@@ -104,16 +110,16 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	}
 
 	list = w.NextNational(func(l *national.List) { l.Roots = [][]byte{tlcpcerttest.New(t).Certificate.Raw} })
-	check("a pair under a dropped root", good, now, "no path")
+	assertRejected("a pair under a dropped root", good, now, "no path")
 	list = w.NextNational(func(l *national.List) { l.Provinces[0].Status = national.Suspended })
-	check("a suspended province as the server", issue(outside.CA, node), now, "")
-	_, err := f.verifyPeer(issue(outside.CA, node), false, now)
+	assertTrusted("a suspended province as the server", issuePeerPair(externalCA.CA, node), now)
+	_, err := f.verifyPeer(issuePeerPair(externalCA.CA, node), false, now)
 	if err == nil || !strings.Contains(err.Error(), "does not admit") {
 		t.Errorf("verifyPeer(a suspended province as the client) = %v, want an error", err)
 	}
 
 	list = nil
-	check("without a national list", issue(outside.CA, node), now, "no national list")
+	assertRejected("without a national list", issuePeerPair(externalCA.CA, node), now, "no national list")
 	if got, err := f.verifyPeer(good, false, now); got != "" || err != nil {
 		t.Errorf("verifyPeer(a client, without a national list) = %q, %v, want no province and no error", got, err)
 	}
@@ -140,7 +146,7 @@ func TestOpenChecksTheLocalPair(t *testing.T) {
 }
 
 func FuzzNodeName(f *testing.F) {
-	good := issue(tlcpcerttest.New(f).CA, NodeSubject("310000", "n1"))
+	good := issuePeerPair(tlcpcerttest.New(f).CA, NodeSubject("310000", "n1"))
 	f.Add(good.SignCert.RawSubject)
 	f.Fuzz(func(t *testing.T, name []byte) {
 		sign := *good.SignCert
@@ -159,21 +165,26 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	list := w.NextNational(nil)
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	private := trusttest.Must(tlcpcert.NewCA(PrivateCAPrefix+"330000", trusttest.NewKey(), time.Now()))
-	if err := os.WriteFile(file, private.PEM(), 0o600); err != nil || private.Certificate.PathLen != 0 {
-		t.Fatalf("writing the CA: %v; path length %d, want 0", err, private.Certificate.PathLen)
+	if err := os.WriteFile(file, private.PEM(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := private.Certificate.PathLen; got != 0 {
+		t.Fatalf("PathLen of a private CA = %d, want 0", got)
 	}
 
 	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}}, "", "",
 		func() *national.Document { return list }))
 	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
-		if _, err := f.verifyPeer(issue(private, NodeSubject(code, "n1")), true, time.Now()); (err == nil) != want {
+		_, err := f.verifyPeer(issuePeerPair(private, NodeSubject(code, "n1")), true, time.Now())
+		if (err == nil) != want {
 			t.Errorf("verifyPeer(a node of %s) = %v, want success %t", code, err, want)
 		}
 	}
 
 	// The CA chooses how a certificate spells its issuer, and a path accepts each of these spellings.
 	for _, name := range []string{"HUTONG-TLCP-330000", " hutong-tlcp-330000"} {
-		disguised := issue(
+		disguised := issuePeerPair(
 			trusttest.Must(tlcpcert.NewCA(name, private.Key, time.Now())),
 			NodeSubject("310000", "n1"),
 		)
@@ -189,7 +200,8 @@ type absentKeyServer struct{ sm2sig.Remote }
 
 func (absentKeyServer) Sign([]byte) ([]byte, error) { return nil, sm2sig.ErrUnavailable }
 
-// The remedy for a rejected node is to replace it.
+// An unavailable key server must not look like a rejected handshake, because operators are told to
+// replace a rejected node.
 func TestAbsentKeysAreNotARejection(t *testing.T) {
 	c := &ClusterChannel{tlcpcerttest.New(t).Open(t, NodeSubject("310000", "n1"))}
 	c.Identity().SignKey = sm2sig.NewRemote(c.Identity().SignKey.Public(), absentKeyServer{})

@@ -30,13 +30,21 @@ func TestReadBits(t *testing.T) {
 		got := r.readBitString("value")
 		defects := r.defects
 		err := r.err
-		if (err == nil) != (c.want != nil) || !bytes.Equal(got, c.want) || !slices.Equal(defects, c.defects) {
-			t.Errorf("readBitString(%x) = %x, %v, %v, want %x, %v", c.content, got, defects, err, c.want, c.defects)
+		if (err == nil) != (c.want != nil) {
+			t.Errorf("readBitString(%x): error = %v, want success: %v", c.content, err, c.want != nil)
+		}
+
+		if !bytes.Equal(got, c.want) {
+			t.Errorf("readBitString(%x): value = %x, want %x", c.content, got, c.want)
+		}
+
+		if !slices.Equal(defects, c.defects) {
+			t.Errorf("readBitString(%x): defects = %v, want %v", c.content, defects, c.defects)
 		}
 	}
 }
 
-// restore adds at most maxDroppedBytes zero bytes.
+// restoreTrailingZeros adds at most maxDroppedBytes zero bytes.
 func TestRestore(t *testing.T) {
 	for _, c := range []struct{ have, size, want int }{
 		{32, 32, 32}, {31, 32, 32}, {28, 32, 32}, {27, 32, 27}, {33, 32, 33}, {3, 0, 3},
@@ -66,7 +74,7 @@ func TestRestore(t *testing.T) {
 		{[]byte{0x30, 0xff, 1, 2, 3, 4}, 0},
 	} {
 		if got := declaredSize(c.der); got != c.want {
-			t.Errorf("announced(%x) = %d, want %d", c.der, got, c.want)
+			t.Errorf("declaredSize(%x) = %d, want %d", c.der, got, c.want)
 		}
 	}
 }

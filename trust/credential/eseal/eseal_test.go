@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// rewrap returns the elements of a SEQUENCE changed by f, in a new SEQUENCE.
-func rewrap(t *testing.T, der []byte, f func(elements [][]byte) [][]byte) []byte {
+// editSequence returns the elements of a SEQUENCE changed by f, in a new SEQUENCE.
+func editSequence(t *testing.T, der []byte, f func(elements [][]byte) [][]byte) []byte {
 	t.Helper()
 	var content cryptobyte.String
 	input := cryptobyte.String(der)
@@ -49,15 +49,17 @@ func TestParseSealRejects(t *testing.T) {
 
 	v1 := makeSeal(ofdtest.Seal{Version: 1})
 	v4 := makeSeal(ofdtest.Seal{Version: 4})
-	info := func(f func([][]byte) [][]byte) []byte {
-		return rewrap(t, v4, func(e [][]byte) [][]byte { return append([][]byte{rewrap(t, e[0], f)}, e[1:]...) })
+	editSealInfo := func(f func([][]byte) [][]byte) []byte {
+		return editSequence(t, v4, func(e [][]byte) [][]byte {
+			return append([][]byte{editSequence(t, e[0], f)}, e[1:]...)
+		})
 	}
 
 	many := bytes.Repeat([]byte{4, 0}, eseal.MaxSealSigners+1)
 	for _, c := range []struct {
-		name  string
-		der   []byte
-		large bool
+		name         string
+		der          []byte
+		wantTooLarge bool
 	}{
 		{"nothing", nil, false},
 		{"no SEQUENCE", []byte{0x31, 0}, false},
@@ -67,37 +69,37 @@ func TestParseSealRejects(t *testing.T) {
 		{"length of five bytes", append([]byte{0x30, 0x85, 1, 0, 0, 0, 0}, v4[4:]...), false},
 		{"length beyond the end", []byte{0x30, 0x84, 0x7f, 0xff, 0xff, 0xff, 0}, false},
 		{"bytes after the end", append(bytes.Clone(v4), 0), false},
-		{"three elements", rewrap(t, v4, func(e [][]byte) [][]byte { return e[:3] }), false},
-		{"seven elements", rewrap(t, v4, func(e [][]byte) [][]byte { return append(e, e[1:]...) }), false},
-		{"v4 content in v1 form", rewrap(t, v1, func(e [][]byte) [][]byte {
-			return rewrapped(t, v4, e)
+		{"three elements", editSequence(t, v4, func(e [][]byte) [][]byte { return e[:3] }), false},
+		{"seven elements", editSequence(t, v4, func(e [][]byte) [][]byte { return append(e, e[1:]...) }), false},
+		{"v4 content in v1 form", editSequence(t, v1, func(e [][]byte) [][]byte {
+			return withFirstElementOf(t, v4, e)
 		}), false},
-		{"v1 content in v4 form", rewrap(t, v4, func(e [][]byte) [][]byte {
-			return append(rewrapped(t, v1, e[:1]), e[1:]...)
+		{"v1 content in v4 form", editSequence(t, v4, func(e [][]byte) [][]byte {
+			return append(withFirstElementOf(t, v1, e[:1]), e[1:]...)
 		}), false},
-		{"no picture", info(func(e [][]byte) [][]byte { return e[:3] }), false},
-		{"header after the id", info(func(e [][]byte) [][]byte {
+		{"no picture", editSealInfo(func(e [][]byte) [][]byte { return e[:3] }), false},
+		{"header after the id", editSealInfo(func(e [][]byte) [][]byte {
 			e[0], e[1] = e[1], e[0]
 			return e
 		}), false},
 		{
 			"more after extDatas",
-			info(func(e [][]byte) [][]byte { return append(e, []byte{0x30, 0}, []byte{5, 0}) }),
+			editSealInfo(func(e [][]byte) [][]byte { return append(e, []byte{0x30, 0}, []byte{5, 0}) }),
 			false,
 		},
 		{
 			"a string where extDatas belong",
-			info(func(e [][]byte) [][]byte { return append(e, []byte{0x0c, 0}) }),
+			editSealInfo(func(e [][]byte) [][]byte { return append(e, []byte{0x0c, 0}) }),
 			false,
 		},
 		{"header version 6", makeSeal(ofdtest.Seal{Version: 6}), false},
 		{"info is not a SEQUENCE", makeSeal(ofdtest.Seal{Version: 4, Info: []byte{4, 0}}), false},
 		{"too many extensions", makeSeal(ofdtest.Seal{Version: 4, ExtensionCount: 257}), true},
 		{"too many signers", func() []byte {
-			return rewrap(t, v4, func(e [][]byte) [][]byte {
-				e[0] = rewrap(t, e[0], func(e [][]byte) [][]byte {
-					e[2] = rewrap(t, e[2], func(e [][]byte) [][]byte {
-						e[3] = rewrap(t, e[3], func([][]byte) [][]byte { return [][]byte{many} })
+			return editSequence(t, v4, func(e [][]byte) [][]byte {
+				e[0] = editSequence(t, e[0], func(e [][]byte) [][]byte {
+					e[2] = editSequence(t, e[2], func(e [][]byte) [][]byte {
+						e[3] = editSequence(t, e[3], func([][]byte) [][]byte { return [][]byte{many} })
 						return e
 					})
 
@@ -110,9 +112,10 @@ func TestParseSealRejects(t *testing.T) {
 		{"too large", bytes.Repeat([]byte{0x30}, eseal.MaxSealSize+1), true},
 	} {
 		_, err := eseal.ParseSeal(c.der)
-		var wrong *eseal.MalformedError
-		if (c.large && !errors.Is(err, eseal.ErrTooLarge)) || (!c.large && !errors.As(err, &wrong)) {
-			t.Errorf("ParseSeal(%s) = %v, want it rejected (too large: %v)", c.name, err, c.large)
+		var malformedErr *eseal.MalformedError
+		if (c.wantTooLarge && !errors.Is(err, eseal.ErrTooLarge)) ||
+			(!c.wantTooLarge && !errors.As(err, &malformedErr)) {
+			t.Errorf("ParseSeal(%s) = %v, want it rejected (too large: %v)", c.name, err, c.wantTooLarge)
 		}
 	}
 
@@ -138,8 +141,12 @@ func TestSealOfManySigners(t *testing.T) {
 	}
 
 	allowed, known := s.AllowsSigner(a.Signer.Certificate.Raw)
-	if other, _ := s.AllowsSigner(a.Maker.Certificate.Raw); !allowed || !known || other {
-		t.Errorf("AllowsSigner = %v of the last signer, %v of another, want true and false", allowed, other)
+	if !allowed || !known {
+		t.Errorf("AllowsSigner(the last signer) = %t, %t, want true, true", allowed, known)
+	}
+
+	if allowed, _ := s.AllowsSigner(a.Maker.Certificate.Raw); allowed {
+		t.Error("AllowsSigner(an unlisted signer) = true, want false")
 	}
 
 	if err := s.VerifyMaker(a.Maker.Certificate); err != nil {
@@ -186,17 +193,17 @@ func TestParseValueRejects(t *testing.T) {
 
 		for n := range good {
 			v, err := eseal.ParseValue(good[:n])
-			if err == nil && verify(v, a.Signer.Certificate, []byte("data")) == nil {
+			if err == nil && verifySignature(v, a.Signer.Certificate, []byte("data")) == nil {
 				t.Errorf("%d of %d bytes of a %s value verify", n, len(good), form)
 			}
 		}
 	}
 }
 
-// rewrapped replaces the first of elements with the first element of der.
-func rewrapped(t *testing.T, der []byte, elements [][]byte) [][]byte {
+// withFirstElementOf replaces the first of elements with the first element of der.
+func withFirstElementOf(t *testing.T, der []byte, elements [][]byte) [][]byte {
 	var first []byte
-	rewrap(t, der, func(e [][]byte) [][]byte {
+	editSequence(t, der, func(e [][]byte) [][]byte {
 		first = e[0]
 		return e
 	})
@@ -211,12 +218,12 @@ func TestSignatureValues(t *testing.T) {
 	data := []byte("data")
 	raw := ofdtest.Value{Form: ofdtest.FormBare, Signer: a.Signer, RawSignature: true}.Make(t, data)
 	der := ofdtest.Value{Form: ofdtest.FormBare, Signer: a.Signer}.Make(t, data)
-	good := func(value []byte) bool {
+	isValid := func(value []byte) bool {
 		v, err := eseal.ParseValue(value)
-		return err == nil && verify(v, a.Signer.Certificate, data) == nil
+		return err == nil && verifySignature(v, a.Signer.Certificate, data) == nil
 	}
 
-	integers := func(before ...byte) []byte {
+	encodeWithIntegerPrefix := func(before ...byte) []byte {
 		var b cryptobyte.Builder
 		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
 			for _, n := range [][]byte{raw[:32], raw[32:]} {
@@ -230,36 +237,46 @@ func TestSignatureValues(t *testing.T) {
 	for _, c := range []struct {
 		value  []byte
 		defect eseal.Defect
-	}{{der, ""}, {raw, eseal.RawSignature}, {integers(0, 0), eseal.SignatureIntegers}} {
+	}{{der, ""}, {raw, eseal.RawSignature}, {encodeWithIntegerPrefix(0, 0), eseal.SignatureIntegers}} {
 		v, err := eseal.ParseValue(c.value)
-		if err != nil ||
-			!good(c.value) ||
-			(c.defect == "") != (len(v.Defects()) == 0) ||
-			(c.defect != "" && !slices.Contains(v.Defects(), c.defect)) {
-			t.Errorf("a value of %d bytes verifies: %v (%v), want it to, with defect %q",
-				len(c.value), good(c.value), err, c.defect)
+		if err != nil {
+			t.Errorf("a value of %d bytes: ParseValue() = %v, want nil", len(c.value), err)
+			continue
+		}
+
+		if !isValid(c.value) {
+			t.Errorf("a value of %d bytes: it does not verify", len(c.value))
+		}
+
+		if (c.defect == "") != (len(v.Defects()) == 0) || (c.defect != "" && !slices.Contains(v.Defects(), c.defect)) {
+			t.Errorf("a value of %d bytes: Defects() = %q, want %q", len(c.value), v.Defects(), c.defect)
 		}
 	}
 
-	if !good(integers()) {
+	if !isValid(encodeWithIntegerPrefix()) {
 		t.Error("integers without a sign byte do not verify")
 	}
 
 	for name, value := range map[string][]byte{
-		"one byte of another": integers(1),
+		"one byte of another": encodeWithIntegerPrefix(1),
 		"63 bytes":            raw[1:],
 		"65 bytes":            append(bytes.Clone(raw), 0),
 		"zeros":               make([]byte, 64),
 		"bytes after DER":     append(bytes.Clone(der), 0),
 		"r and s changed":     append(bytes.Clone(raw[32:]), raw[:32]...),
 	} {
-		if good(value) {
+		if isValid(value) {
 			t.Errorf("a value with %s verifies", name)
 		}
 	}
 
-	if v, err := eseal.ParseValue(raw); err != nil || verify(v, a.Maker.Certificate, data) == nil {
-		t.Errorf("another key verifies it (%v)", err)
+	v, err := eseal.ParseValue(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if verifySignature(v, a.Maker.Certificate, data) == nil {
+		t.Error("the signature verifies under a different key")
 	}
 }
 
@@ -271,15 +288,15 @@ func TestMessageRejects(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	digest := []byte{0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 4}
-	time := []byte{0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 5}
-	kind := []byte{0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 3}
+	digestOID := []byte{0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 4}
+	signingTimeOID := []byte{0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 5}
+	contentTypeOID := []byte{0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 3}
 	for name, der := range map[string][]byte{
-		"no messageDigest":          bytes.Replace(good, digest, append(digest[:10:10], 9), 1),
-		"signingTime in no form":    bytes.Replace(good, kind, time, 1),
+		"no messageDigest":          bytes.Replace(good, digestOID, append(digestOID[:10:10], 9), 1),
+		"signingTime in no form":    bytes.Replace(good, contentTypeOID, signingTimeOID, 1),
 		"another content type":      bytes.Replace(good, []byte{6, 1, 4, 2, 2}, []byte{6, 1, 4, 2, 3}, 1),
 		"bytes after its end":       append(bytes.Clone(good), 0),
-		"two of the same attribute": bytes.Replace(good, time, kind, 1),
+		"two of the same attribute": bytes.Replace(good, signingTimeOID, contentTypeOID, 1),
 	} {
 		if _, err := eseal.ParseMessage(der); err == nil {
 			t.Errorf("ParseMessage passed a message with %s", name)
@@ -313,7 +330,7 @@ func TestParseTimeText(t *testing.T) {
 	}
 }
 
-func corpus(f *testing.F) *ofdtest.Authority {
+func addSeedCorpus(f *testing.F) *ofdtest.Authority {
 	a := ofdtest.NewAuthority(f, "")
 	allForms := []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare}
 	for _, form := range allForms {
@@ -341,7 +358,7 @@ func corpus(f *testing.F) *ofdtest.Authority {
 
 // ParseValue never panics, and only signed values verify.
 func FuzzParseValue(f *testing.F) {
-	a := corpus(f)
+	a := addSeedCorpus(f)
 	stranger := ofdtest.NewAuthority(f, "")
 	f.Fuzz(func(t *testing.T, der []byte) {
 		v, err := eseal.ParseValue(der)
@@ -350,7 +367,7 @@ func FuzzParseValue(f *testing.F) {
 		}
 
 		for _, c := range []*certs.Certificate{a.Signer.Certificate, stranger.Signer.Certificate} {
-			verified := verify(v, c, []byte("data")) == nil
+			verified := verifySignature(v, c, []byte("data")) == nil
 			if c == stranger.Signer.Certificate && verified {
 				t.Error("verifies under a key that signed nothing")
 			}
@@ -361,7 +378,7 @@ func FuzzParseValue(f *testing.F) {
 }
 
 func FuzzParseSeal(f *testing.F) {
-	a := corpus(f)
+	a := addSeedCorpus(f)
 	f.Fuzz(func(t *testing.T, der []byte) {
 		s, err := eseal.ParseSeal(der)
 		if err != nil {
@@ -382,7 +399,7 @@ func FuzzParseSeal(f *testing.F) {
 }
 
 func FuzzParseMessage(f *testing.F) {
-	a := corpus(f)
+	a := addSeedCorpus(f)
 	f.Fuzz(func(t *testing.T, der []byte) {
 		m, err := eseal.ParseMessage(der)
 		if err != nil {
@@ -405,8 +422,8 @@ func FuzzParseTimeText(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, s string) {
 		at, _, ok := eseal.ParseTimeText(s)
-		if again, _, fine := eseal.ParseTimeText(at.String()); ok && (!fine || again != at) {
-			t.Errorf("ParseTimeText(%q) = %v, which reads as %v, %v", s, at, again, fine)
+		if again, _, againOK := eseal.ParseTimeText(at.String()); ok && (!againOK || again != at) {
+			t.Errorf("ParseTimeText(%q) = %v, which reads as %v, %v", s, at, again, againOK)
 		}
 	})
 }
@@ -421,9 +438,9 @@ func TestSealTexts(t *testing.T) {
 		"UTF8String in GBK": {0x0c, 4, 0xb9, 0xab, 0xd5, 0xc2},
 		"T61String in GBK":  {0x14, 4, 0xb9, 0xab, 0xd5, 0xc2},
 	} {
-		der := rewrap(t, seal, func(e [][]byte) [][]byte {
-			e[0] = rewrap(t, e[0], func(e [][]byte) [][]byte {
-				e[2] = rewrap(t, e[2], func(e [][]byte) [][]byte {
+		der := editSequence(t, seal, func(e [][]byte) [][]byte {
+			e[0] = editSequence(t, e[0], func(e [][]byte) [][]byte {
+				e[2] = editSequence(t, e[2], func(e [][]byte) [][]byte {
 					e[1] = text
 					return e
 				})
@@ -448,18 +465,31 @@ func TestMessageIssuerReencoded(t *testing.T) {
 	end := at + len(a.Signer.Certificate.RawIssuer)
 	der[at+bytes.LastIndexByte(der[at:end], 0x13)] = 0x0c // its last PrintableString becomes a UTF8String
 	m, err := eseal.ParseMessage(der)
-	if err != nil || !m.IsSigner(a.Signer.Certificate) || m.IsSigner(a.Maker.Certificate) {
-		t.Errorf("the issuer's name as a UTF8String is another one (%v)", err)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if !m.IsSigner(a.Signer.Certificate) {
+		t.Error("IsSigner(the signer) = false, want true")
+	}
+
+	if m.IsSigner(a.Maker.Certificate) {
+		t.Error("IsSigner(the seal's maker) = true, want false")
 	}
 
 	der[end-1]++
-	if m, err := eseal.ParseMessage(der); err != nil || m.IsSigner(a.Signer.Certificate) {
-		t.Errorf("another name is taken for the issuer's (%v)", err)
+	m, err = eseal.ParseMessage(der)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if m.IsSigner(a.Signer.Certificate) {
+		t.Error("IsSigner() with a different issuer name = true, want false")
 	}
 }
 
-// verify checks the signature of v, without comparing any digest with data.
-func verify(v *eseal.Value, signer *certs.Certificate, data []byte) error {
+// verifySignature checks the signature of v, without comparing any digest with data.
+func verifySignature(v *eseal.Value, signer *certs.Certificate, data []byte) error {
 	signed := v.SignedData(eseal.NewContent(nil, data), signer)
 	return signed.Verify(signer)
 }

@@ -29,6 +29,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
+// Each text is parsed as a start and as an expiry. The map's key is the two expected results.
 func TestDates(t *testing.T) {
 	const (
 		day        = "2026-05-31T16:00:00Z 2026-06-01T15:59:59Z"
@@ -64,7 +65,7 @@ func TestDates(t *testing.T) {
 			"20260601103000+0800",
 		},
 	} {
-		show := func(at trust.Time, ok bool) string {
+		formatResult := func(at trust.Time, ok bool) string {
 			if !ok {
 				return "unreadable"
 			} else if at.IsZero() {
@@ -75,7 +76,8 @@ func TestDates(t *testing.T) {
 		}
 
 		for _, text := range texts {
-			got := show(ParseStart(text, trust.ChinaZone)) + " " + show(ParseExpiry(text, trust.ChinaZone))
+			start := formatResult(ParseStart(text, trust.ChinaZone))
+			got := start + " " + formatResult(ParseExpiry(text, trust.ChinaZone))
 			if got != want {
 				t.Errorf("Start and End of %q = %s, want %s", text, got, want)
 			}

@@ -49,18 +49,19 @@ func TestReadOthers(t *testing.T) {
 	}
 
 	attached := pdftest.Document().AppendRevision(pdfbuild.Objects{
-		30: pdfbuild.Stream("/Type/EmbeddedFile", archive(t, "a.txt", "x")),
+		30: pdfbuild.Stream("/Type/EmbeddedFile", zipOf(t, "a.txt", "x")),
 	})
 	if _, err := Read(string(attached.Data), nil); !errors.Is(err, credential.ErrUnsigned) {
 		t.Errorf("Read of an unsigned PDF with an attached archive = %v, want %v", err, credential.ErrUnsigned)
 	}
 
-	if _, err := Read(archive(t, "%PDF-1.7", "as at the start of a stored PDF"), nil); !errors.Is(err, errPDFInside) {
+	if _, err := Read(zipOf(t, "%PDF-1.7", "as at the start of a stored PDF"), nil); !errors.Is(err, errPDFInside) {
 		t.Errorf("Read of an archive that starts like a PDF = %v, want %v", err, errPDFInside)
 	}
 }
 
-// A province gets its own code as the holder's app wrote it.
+// Read strips the prefixes and framing that a barcode scanner adds, so that a province receives its
+// own code exactly as the holder's app wrote it.
 func TestScannerAddsNothing(t *testing.T) {
 	const code = "https://s.bj.example/0123abCD"
 	for scanned, want := range map[string]string{
@@ -91,7 +92,11 @@ func TestReadImage(t *testing.T) {
 	}
 
 	_, want := Read(text, nil)
-	if _, err := Read(string(picture), nil); err == nil || want == nil || err.Error() != want.Error() {
+	if want == nil {
+		t.Fatal("Read of the text = nil, want an error")
+	}
+
+	if _, err := Read(string(picture), nil); err == nil || err.Error() != want.Error() {
 		t.Errorf("Read of an image = %v, want that of its text: %v", err, want)
 	}
 }

@@ -23,7 +23,7 @@ func TestCostlyWrappings(t *testing.T) {
 		"nothing but depth": strings.Repeat("[", 4_000_000),
 	} {
 		b := budget.New(budget.Second, nil)
-		if c, err := readDeclared(text, b); c != nil || err == nil {
+		if c, err := readAsItsWrapperType(text, b); c != nil || err == nil {
 			t.Errorf("%s: Read = %v, %v, want an error", name, c, err)
 		}
 	}

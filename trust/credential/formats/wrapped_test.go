@@ -19,10 +19,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-const issued trust.Time = 1_795_334_400
+const issuedAt trust.Time = 1_795_334_400
 
-// samples returns a QR text and an unsigned OFD file.
-func samples(t testing.TB) (code, file string) {
+// newCodeAndUnsignedOFD returns a QR text and an unsigned OFD file.
+func newCodeAndUnsignedOFD(t testing.TB) (code, file string) {
 	t.Helper()
 	key, err := sm2sig.Generate(nil)
 	if err != nil {
@@ -35,7 +35,7 @@ func samples(t testing.TB) (code, file string) {
 		Type:      "11100000000013127D001",
 		Authority: "11310000002420011X",
 		Handle:    [16]byte{1},
-		IssuedAt:  issued,
+		IssuedAt:  issuedAt,
 	}, key, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -44,8 +44,8 @@ func samples(t testing.TB) (code, file string) {
 	return code, string(ofdtest.Document().Zip(t))
 }
 
-// archive builds a zip archive of the given files.
-func archive(t testing.TB, files ...string) string {
+// zipOf builds a zip archive from pairs of a file name and its content.
+func zipOf(t testing.TB, files ...string) string {
 	t.Helper()
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
@@ -67,19 +67,19 @@ func archive(t testing.TB, files ...string) string {
 	return b.String()
 }
 
-func in64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
+func toBase64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
-// mime76 wraps base64 into MIME lines.
-func mime76(s string) string {
+// toMIMEBase64 wraps base64 into MIME lines.
+func toMIMEBase64(s string) string {
 	var b strings.Builder
-	for s = in64(s); len(s) > 76; s = s[76:] {
+	for s = toBase64(s); len(s) > 76; s = s[76:] {
 		b.WriteString(s[:76] + "\r\n")
 	}
 
 	return b.String() + s + "\r\n"
 }
 
-func email(attachments ...string) string {
+func emailWith(attachments ...string) string {
 	var b strings.Builder
 	b.WriteString(
 		"From: a@example.org\r\nSubject: =?utf-8?B?6K+B54Wn?=\r\nMIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary=xx\r\n\r\n" +
@@ -88,14 +88,14 @@ func email(attachments ...string) string {
 	for _, a := range attachments {
 		fmt.Fprintf(&b,
 			"--xx\r\nContent-Type: application/octet-stream; name=a.ofd\r\nContent-Transfer-Encoding: base64\r\n\r\n%s",
-			mime76(a))
+			toMIMEBase64(a))
 	}
 
 	return b.String() + "--xx--\r\n"
 }
 
-// readDeclared reads text as the kind of wrapper that it is.
-func readDeclared(text string, b *budget.Budget) (*credential.Credential, error) {
+// readAsItsWrapperType reads text as the kind of wrapper that it is.
+func readAsItsWrapperType(text string, b *budget.Budget) (*credential.Credential, error) {
 	as := ""
 	switch {
 	case strings.HasPrefix(text, zipMagic):
@@ -111,9 +111,9 @@ func readDeclared(text string, b *budget.Budget) (*credential.Credential, error)
 
 // An unambiguously wrapped credential gives the same result as the bare one.
 func TestReadWrapped(t *testing.T) {
-	code, file := samples(t)
+	code, file := newCodeAndUnsignedOFD(t)
 	for !strings.Contains(code, " ") { // most have one
-		code, file = samples(t)
+		code, file = newCodeAndUnsignedOFD(t)
 	}
 
 	fullWidth := strings.Map(func(r rune) rune {
@@ -147,13 +147,13 @@ func TestReadWrapped(t *testing.T) {
 		{"a code that declares its character set", `\000026` + code},
 		{"all that a scanner can add", "\x02]Q2\\000032" + code + "\r\x03"},
 		{"a code as a JSON string", `"` + code + `"`},
-		{"a code in base64", in64(code)},
-		{"a code in base64, without padding", strings.TrimRight(in64(code), "=")},
+		{"a code in base64", toBase64(code)},
+		{"a code in base64, without padding", strings.TrimRight(toBase64(code), "=")},
 		{"a code in JSON", `{"credentials":[{"credential":"` + code + `"}]}`},
 		{"a code in JSON inside JSON", `{"data":"{\"name\":\"x\",\"qrcode\":\"` + code + `\"}","n":1e999,"x":null}`},
 		{"the same code twice in JSON", `["` + code + `","` + code + `"]`},
 	} {
-		if got, err := readDeclared(c.text, nil); err != nil || got.Digest != want.Digest {
+		if got, err := readAsItsWrapperType(c.text, nil); err != nil || got.Digest != want.Digest {
 			t.Errorf("%s: Read = %+v, %v, want the credential", c.name, got, err)
 		}
 	}
@@ -168,27 +168,27 @@ func TestReadWrapped(t *testing.T) {
 		t.Errorf("an image that seems to have an archive in it: Read = %v, %v, want the credential", got, err)
 	}
 
-	portrait := `{"photo":"` + in64(string(picture)) + `","content":"` + in64(file) + `"}`
+	portrait := `{"photo":"` + toBase64(string(picture)) + `","content":"` + toBase64(file) + `"}`
 	for name, text := range map[string]string{
-		"base64":               in64(file),
-		"base64 in lines":      mime76(file),
+		"base64":               toBase64(file),
+		"base64 in lines":      toMIMEBase64(file),
 		"base64 for addresses": base64.URLEncoding.EncodeToString([]byte(file)),
-		"a data URL":           "data:application/ofd;base64," + in64(file),
+		"a data URL":           "data:application/ofd;base64," + toBase64(file),
 		"the answer of a sharing interface": `{"head":{"status":"0","message":"成功"},"data":{"contentType":"base64","certificateIdentifier":"1.2.156","content":"` +
-			in64(file) + `"}}`,
+			toBase64(file) + `"}}`,
 		"JSON with a portrait":        portrait,
-		"a zip archive":               archive(t, "证照/licence.OFD", file, "readme.txt", "x"),
-		"a zip archive made by macOS": archive(t, "a.ofd", file, "__MACOSX/._a.ofd", "\x00\x05\x16\x07"),
+		"a zip archive":               zipOf(t, "证照/licence.OFD", file, "readme.txt", "x"),
+		"a zip archive made by macOS": zipOf(t, "a.ofd", file, "__MACOSX/._a.ofd", "\x00\x05\x16\x07"),
 		"an archive with padded streams": string(
 			ofdtest.Files{{Name: "a.ofd", Data: []byte(file)}}.ZipWithChecksums(t, 0, 0),
 		),
-		"an e-mail":                          email(file),
-		"a forwarded e-mail":                 "MIME-Version: 1.0\r\nContent-Type: message/rfc822\r\n\r\n" + email(file),
-		"an archive in an e-mail":            email(archive(t, "a.ofd", file)),
-		"an e-mail with the same file twice": email(file, archive(t, "a.ofd", file)),
-		"an e-mail with a letter, too":       email(archive(t, "word/document.xml", "x"), file),
+		"an e-mail":                          emailWith(file),
+		"a forwarded e-mail":                 "MIME-Version: 1.0\r\nContent-Type: message/rfc822\r\n\r\n" + emailWith(file),
+		"an archive in an e-mail":            emailWith(zipOf(t, "a.ofd", file)),
+		"an e-mail with the same file twice": emailWith(file, zipOf(t, "a.ofd", file)),
+		"an e-mail with a letter, too":       emailWith(zipOf(t, "word/document.xml", "x"), file),
 	} {
-		_, err := readDeclared(text, budget.New(budget.Second, nil))
+		_, err := readAsItsWrapperType(text, budget.New(budget.Second, nil))
 		if !errors.Is(err, credential.ErrUnsigned) || !IsFile(text) {
 			t.Errorf("%s: Read = %v, IsFile = %v, want %v, true", name, err, IsFile(text), credential.ErrUnsigned)
 		}
@@ -197,52 +197,54 @@ func TestReadWrapped(t *testing.T) {
 
 // Base64 with spaces in place of + is accepted with a defect.
 func TestFormEncoded(t *testing.T) {
-	_, file := samples(t)
+	_, file := newCodeAndUnsignedOFD(t)
 	signer := ofdtest.NewAuthority(t, "").Signer
 	sealed := string(
 		ofdtest.Document().
 			Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer}}).
 			Zip(t),
 	)
-	if !strings.Contains(in64(sealed), "+") || !strings.Contains(in64(file), "+") {
+	if !strings.Contains(toBase64(sealed), "+") || !strings.Contains(toBase64(file), "+") {
 		t.Fatal("the base64 of the credentials has no +")
 	}
 
-	lost := func(s string) string { return strings.ReplaceAll(s, "+", " ") }
-	c, err := Read(lost(in64(sealed)), nil)
+	plusToSpace := func(s string) string { return strings.ReplaceAll(s, "+", " ") }
+	c, err := Read(plusToSpace(toBase64(sealed)), nil)
 	if err != nil ||
 		!slices.ContainsFunc(c.Defects, func(d credential.Defect) bool { return d.Code == DefectBase64Blanks }) {
 		t.Errorf("a signed file: Read = %+v, %v, want it with the defect %s", c, err, DefectBase64Blanks)
 	}
 
-	if c, err := Read(strings.ReplaceAll(mime76(sealed), "\r\n", " "), nil); err != nil || len(c.Defects) > 0 {
+	if c, err := Read(strings.ReplaceAll(toMIMEBase64(sealed), "\r\n", " "), nil); err != nil || len(c.Defects) > 0 {
 		t.Errorf("lines joined with blanks: Read = %+v, %v, want the credential without a defect", c, err)
 	}
 
 	for name, text := range map[string]string{
-		"a file":          lost(in64(file)),
-		"a file in lines": lost(mime76(file)),
-		"a file in JSON":  `{"content":"` + lost(in64(file)) + `"}`,
+		"a file":          plusToSpace(toBase64(file)),
+		"a file in lines": plusToSpace(toMIMEBase64(file)),
+		"a file in JSON":  `{"content":"` + plusToSpace(toBase64(file)) + `"}`,
 	} {
-		if _, err := readDeclared(text, budget.New(budget.Second, nil)); !errors.Is(err, credential.ErrUnsigned) {
+		_, err := readAsItsWrapperType(text, budget.New(budget.Second, nil))
+		if !errors.Is(err, credential.ErrUnsigned) {
 			t.Errorf("%s: Read = %v, want %v", name, err, credential.ErrUnsigned)
 		}
 	}
 
-	if _, err := Read(lost(in64(file[:len(file)/2])), nil); err == nil || errors.Is(err, credential.ErrUnsigned) {
+	half := plusToSpace(toBase64(file[:len(file)/2]))
+	if _, err := Read(half, nil); err == nil || errors.Is(err, credential.ErrUnsigned) {
 		t.Errorf("half a file: Read = %v, want that it is corrupt", err)
 	}
 }
 
 // Read rejects unrelated, corrupt and ambiguous input.
 func TestReadRejects(t *testing.T) {
-	code, file := samples(t)
-	other, _ := samples(t)
-	damaged := []byte(in64(file))
-	damaged[len(damaged)/2] = '*'
+	code, file := newCodeAndUnsignedOFD(t)
+	other, _ := newCodeAndUnsignedOFD(t)
+	corrupt := []byte(toBase64(file))
+	corrupt[len(corrupt)/2] = '*'
 	deep := file
 	for range maxWrapDepth + 2 {
-		deep = archive(t, "a.ofd", deep)
+		deep = zipOf(t, "a.ofd", deep)
 	}
 
 	picture, err := qrcode.RenderPNG(code)
@@ -251,9 +253,9 @@ func TestReadRejects(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		name, text string
-		want       error
-		says       string
+		name, text  string
+		want        error
+		wantErrText string
 	}{
 		{
 			"an image of a code with an OFD file behind it",
@@ -262,39 +264,44 @@ func TestReadRejects(t *testing.T) {
 			"an archive inside",
 		},
 		{"the same with a byte more", string(picture) + file + "\n", credential.ErrUnknownFormat, "an archive inside"},
-		{"an e-mail with an OFD file behind it", email(file) + file, credential.ErrUnknownFormat, "an archive inside"},
-		{"a PDF that is an e-mail too", "%PDF-1.7: x\r\n" + email(file), nil, "the PDF has no startxref"},
-		{"an OFD around another, with a relative name", archive(t, "./OFD.xml", "x", "Doc_0/a.ofd", file), nil, ""},
-		{"an OFD around another, in lower case", archive(t, "ofd.xml", "x", "Doc_0/a.ofd", file), nil, ""},
-		{"an OFD around another, in an e-mail", email(archive(t, "/OFD.xml", "x", "Doc_0/a.ofd", file)), nil, ""},
+		{
+			"an e-mail with an OFD file behind it",
+			emailWith(file) + file,
+			credential.ErrUnknownFormat,
+			"an archive inside",
+		},
+		{"a PDF that is an e-mail too", "%PDF-1.7: x\r\n" + emailWith(file), nil, "the PDF has no startxref"},
+		{"an OFD around another, with a relative name", zipOf(t, "./OFD.xml", "x", "Doc_0/a.ofd", file), nil, ""},
+		{"an OFD around another, in lower case", zipOf(t, "ofd.xml", "x", "Doc_0/a.ofd", file), nil, ""},
+		{"an OFD around another, in an e-mail", emailWith(zipOf(t, "/OFD.xml", "x", "Doc_0/a.ofd", file)), nil, ""},
 		{
 			"an OFD by its local header alone",
-			strings.Replace(archive(t, "abc.txt", "x", "a.ofd", file), "abc.txt", "OFD.xml", 1),
+			strings.Replace(zipOf(t, "abc.txt", "x", "a.ofd", file), "abc.txt", "OFD.xml", 1),
 			nil,
 			"",
 		},
-		{"an OFD before an archive", file + archive(t, "a.ofd", file), nil, ""},
+		{"an OFD before an archive", file + zipOf(t, "a.ofd", file), nil, ""},
 		{"nothing", "", credential.ErrUnknownFormat, "nothing"},
 		{"blanks", " \r\n", credential.ErrUnknownFormat, "nothing"},
 		{"a PDF", "%PDF-1.7\n%\xe2\xe3", nil, "the PDF has no startxref"},
-		{"a PDF in base64", in64("%PDF-1.7\n and so on"), nil, "the PDF has no startxref"},
+		{"a PDF in base64", toBase64("%PDF-1.7\n and so on"), nil, "the PDF has no startxref"},
 		{"an address", "https://example.org/a?b=HT1:", credential.ErrUnknownFormat, "a web address"},
 		{
 			"a Word document",
-			archive(t, "[Content_Types].xml", "x", "word/document.xml", "x"),
+			zipOf(t, "[Content_Types].xml", "x", "word/document.xml", "x"),
 			credential.ErrUnknownFormat,
 			"a Word document (Word 文档)",
 		},
 		{
 			"an Excel document in base64",
-			in64(archive(t, "[Content_Types].xml", "x", "xl/workbook.xml", "x")),
+			toBase64(zipOf(t, "[Content_Types].xml", "x", "xl/workbook.xml", "x")),
 			credential.ErrUnknownFormat,
 			"an Excel document (Excel 表格)",
 		},
 		{"a code after other text", "]Q1x" + code, nil, ""},
 		{
 			"a PDF in an archive",
-			archive(t, "a.pdf", string(pdftest.Document().Data)),
+			zipOf(t, "a.pdf", string(pdftest.Document().Data)),
 			credential.ErrUnknownFormat,
 			"check the PDF by itself",
 		},
@@ -303,47 +310,61 @@ func TestReadRejects(t *testing.T) {
 		{"HEIC", "\x00\x00\x00\x24ftypheic\x00\x00\x00\x00", nil, "HEIC"},
 		{
 			"an archive of other things",
-			archive(t, "a.txt", "x"),
+			zipOf(t, "a.txt", "x"),
 			credential.ErrUnknownFormat,
 			"zip archive without an OFD",
 		},
-		{"an archive of two", archive(t, "a.ofd", file, "b.ofd", file), credential.ErrMultipleCredentials, ""},
+		{"an archive of two", zipOf(t, "a.ofd", file, "b.ofd", file), credential.ErrMultipleCredentials, ""},
 		{"an archive in an archive, and so on", deep, nil, "layers of wrapping"},
 		{
 			"an e-mail of two",
-			email(file, string(ofdtest.Document("ZZBH", "2").Zip(t))),
+			emailWith(file, string(ofdtest.Document("ZZBH", "2").Zip(t))),
 			credential.ErrMultipleCredentials,
 			"",
 		},
-		{"an e-mail without any", email(), credential.ErrUnknownFormat, "an e-mail without"},
+		{"an e-mail without any", emailWith(), credential.ErrUnknownFormat, "an e-mail without"},
 		{"JSON without any", `{"name":"x"}`, credential.ErrUnknownFormat, "JSON without"},
 		{"JSON of two", `["` + code + `","` + other + `"]`, credential.ErrMultipleCredentials, ""},
 		{"JSON cut off", `{"credential":"` + code, nil, "JSON"},
-		{"base64 with a wrong character", string(damaged), nil, "base64"},
+		{"base64 with a wrong character", string(corrupt), nil, "base64"},
 		{"a blank inside", code[:40] + " " + code[40:], nil, ""},
 		{"a break inside", code[:40] + "\n" + code[40:], nil, ""},
-		{"an OFD file that is an archive of one, too", archive(t, "OFD.xml", "x", "a.ofd", file), nil, ""},
+		{"an OFD file that is an archive of one, too", zipOf(t, "OFD.xml", "x", "a.ofd", file), nil, ""},
 	} {
-		got, err := readDeclared(c.text, nil)
-		if got != nil ||
-			err == nil ||
-			errors.Is(err, credential.ErrUnsigned) ||
-			(c.want != nil && !errors.Is(err, c.want)) ||
-			!strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: Read = %v, %v, want %v %q", c.name, got, err, c.want, c.says)
+		got, err := readAsItsWrapperType(c.text, nil)
+		if got != nil {
+			t.Errorf("%s: credential = %v, want nil", c.name, got)
+		}
+
+		if err == nil {
+			t.Errorf("%s: Read() succeeded, want an error", c.name)
+			continue
+		}
+
+		if errors.Is(err, credential.ErrUnsigned) {
+			t.Errorf("%s: Read() = %v, want an error other than ErrUnsigned", c.name, err)
+		}
+
+		if c.want != nil && !errors.Is(err, c.want) {
+			t.Errorf("%s: Read() = %v, want %v", c.name, err, c.want)
+		}
+
+		if !strings.Contains(err.Error(), c.wantErrText) {
+			t.Errorf("%s: Read() = %q, want it to contain %q", c.name, err, c.wantErrText)
 		}
 	}
 }
 
 // Read returns within its budget for any input.
 func FuzzWrapped(f *testing.F) {
-	code, file := samples(f)
-	for _, text := range []string{code, in64(file), `{"a":["` + code + `"]}`, archive(f, "a.ofd", file), email(file)} {
+	code, file := newCodeAndUnsignedOFD(f)
+	seeds := []string{code, toBase64(file), `{"a":["` + code + `"]}`, zipOf(f, "a.ofd", file), emailWith(file)}
+	for _, text := range seeds {
 		f.Add(text)
 	}
 
 	f.Fuzz(func(t *testing.T, text string) {
-		if c, err := readDeclared(text, budget.New(budget.Second, nil)); (c == nil) != (err != nil) {
+		if c, err := readAsItsWrapperType(text, budget.New(budget.Second, nil)); (c == nil) != (err != nil) {
 			t.Errorf("Read = %v, %v, want a credential or an error", c, err)
 		}
 	})
@@ -352,7 +373,7 @@ func FuzzWrapped(f *testing.F) {
 func TestMailHeadersDrawFromTheBudget(t *testing.T) {
 	for _, repeated := range []string{";a=b", "\nA: b"} {
 		text := "MIME-Version: 1.0\nContent-Type: a/b" + strings.Repeat(repeated, 200_000) + "\n\nx"
-		if _, err := readDeclared(text, budget.New(budget.Second, nil)); !errors.Is(err, budget.ErrExhausted) {
+		if _, err := readAsItsWrapperType(text, budget.New(budget.Second, nil)); !errors.Is(err, budget.ErrExhausted) {
 			t.Errorf("Read(many %q) = %v, want %v", repeated, err, budget.ErrExhausted)
 		}
 	}
@@ -360,7 +381,7 @@ func TestMailHeadersDrawFromTheBudget(t *testing.T) {
 
 // A file of two formats is read only as the declared wrapper, and then as a part.
 func TestTwoFormatsAtOnce(t *testing.T) {
-	code, _ := samples(t)
+	code, _ := newCodeAndUnsignedOFD(t)
 	a := ofdtest.NewAuthority(t, "")
 	signed := ofdtest.Document().
 		Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer}})
@@ -377,15 +398,15 @@ func TestTwoFormatsAtOnce(t *testing.T) {
 		whole, part string // the values of as under which it is read; "ofd" stands for all that have no effect
 	}{
 		"an OFD file":            {file, "ofd zip", ""},
-		"the same in base64":     {in64(file), "ofd zip", ""},
-		"an archive":             {archive(t, "a.ofd", file), "", "zip"},
-		"an archive in base64":   {in64(archive(t, "a.ofd", file)), "", "zip"},
-		"an e-mail":              {email(file), "", "eml"},
+		"the same in base64":     {toBase64(file), "ofd zip", ""},
+		"an archive":             {zipOf(t, "a.ofd", file), "", "zip"},
+		"an archive in base64":   {toBase64(zipOf(t, "a.ofd", file)), "", "zip"},
+		"an e-mail":              {emailWith(file), "", "eml"},
 		"an image":               {string(picture), "", "ofd"},
-		"a page that is JSON":    {`["<h1>forged</h1><!--","` + in64(file) + `"]`, "", "json"},
-		"a page in a data URL":   {"data:<h1>forged<!--;base64," + in64(file), "", ""},
-		"a PDF that is a mail":   {"Subject: " + pdf + "\r\n" + email(file), "", ""},
-		"a PDF that is JSON":     {`["` + pdf + `","` + in64(file) + `"]`, "", ""},
+		"a page that is JSON":    {`["<h1>forged</h1><!--","` + toBase64(file) + `"]`, "", "json"},
+		"a page in a data URL":   {"data:<h1>forged<!--;base64," + toBase64(file), "", ""},
+		"a PDF that is a mail":   {"Subject: " + pdf + "\r\n" + emailWith(file), "", ""},
+		"a PDF that is JSON":     {`["` + pdf + `","` + toBase64(file) + `"]`, "", ""},
 		"a PDF that is an image": {string(picture[:33]) + pdf + string(picture[33:]), "", ""},
 		"a PDF that is an OFD":   {string(slices.Concat(named, signed).Zip(t)), "", "zip"},
 		"a PDF late in an OFD":   {string(slices.Concat(signed, named).Zip(t)), "", "ofd zip"},
@@ -415,7 +436,12 @@ func TestIsSharingResponse(t *testing.T) {
 	}
 
 	many := []byte(`{"head":1,"data":1` + strings.Repeat(`,"more":1`, 100_000) + "}")
-	if n := testing.AllocsPerRun(1, func() { IsSharingResponse(many) }); n > 100 || IsSharingResponse(many) {
-		t.Errorf("IsSharingResponse(100,000 fields) allocates %v times, want false after two fields", n)
+	n := testing.AllocsPerRun(1, func() { IsSharingResponse(many) })
+	if n > 100 {
+		t.Errorf("allocations for 100,000 fields = %v, want at most 100", n)
+	}
+
+	if IsSharingResponse(many) {
+		t.Error("IsSharingResponse(100,000 fields) = true, want false")
 	}
 }

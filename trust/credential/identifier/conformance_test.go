@@ -109,11 +109,20 @@ func TestConformanceLicences(t *testing.T) {
 			t.Errorf("ParseLicence(%q).IsStandard() = %v, want %v", c.ID, l.IsStandard(), c.StrictFormat)
 		}
 
-		if l.Type != c.Parts.Type ||
-			l.Issuer != c.Parts.Issuer ||
-			l.Serial != c.Parts.Serial ||
-			string(l.CheckCharacter) != c.Parts.Check {
-			t.Errorf("ParseLicence(%q) = %#v, want %+v", c.ID, l, c.Parts)
+		if l.Type != c.Parts.Type {
+			t.Errorf("%q: Type = %v, want %v", c.ID, l.Type, c.Parts.Type)
+		}
+
+		if l.Issuer != c.Parts.Issuer {
+			t.Errorf("%q: Issuer = %v, want %v", c.ID, l.Issuer, c.Parts.Issuer)
+		}
+
+		if l.Serial != c.Parts.Serial {
+			t.Errorf("%q: Serial = %v, want %v", c.ID, l.Serial, c.Parts.Serial)
+		}
+
+		if string(l.CheckCharacter) != c.Parts.Check {
+			t.Errorf("%q: CheckCharacter = %q, want %q", c.ID, string(l.CheckCharacter), c.Parts.Check)
 		}
 
 		if home, _ := identifier.HomeProvince(l.Issuer); string(home) != c.IssuerProvinceCode {

@@ -14,7 +14,7 @@ import (
 )
 
 // Identifiers that state bodies published, all with a right check character.
-var published = []string{
+var publishedIdentifiers = []string{
 	"1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.001.U",
 	"1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.002.S",
 	"1.2.156.3005.2.11100000000013338W009.11330105002500287C.2025052201.002.0",
@@ -22,17 +22,18 @@ var published = []string{
 	"1.2.156.3005.2.11100000MB03271699022.340100.000000016.001.9",
 }
 
-const specimen = "11010519491231002X" // printed in GB 11643
+const specimenCitizenNumber = "11010519491231002X" // printed in GB 11643
 
 func TestParseLicenceAccepts(t *testing.T) {
-	for i, s := range published {
+	for i, s := range publishedIdentifiers {
 		l, defects, err := identifier.ParseLicence(s)
 		if err != nil || l.Text() != s {
 			t.Errorf("ParseLicence(%q) = %q, %v", s, l.Text(), err)
 		}
 
-		want := i == len(published)-1
-		if slices.Contains(defects, identifier.IssuerNotUSCC) != want || l.IsStandard() == want {
+		wantNonStandardIssuer := i == len(publishedIdentifiers)-1
+		if slices.Contains(defects, identifier.IssuerNotUSCC) != wantNonStandardIssuer ||
+			l.IsStandard() == wantNonStandardIssuer {
 			t.Errorf("ParseLicence(%q) has defects %q and IsStandard() %v", s, defects, l.IsStandard())
 		}
 	}
@@ -65,17 +66,22 @@ func TestParseLicenceRefuses(t *testing.T) {
 			"1.2.156.3005.2.11100000000013661B006.113700000045046442.209FA4E88F9E4C878F3E9BED2CE7EA49.001.M",
 			identifier.WrongCheckCharacter,
 		},
-		{published[0] + strings.Repeat("0", 300), identifier.NotAnIdentifier},
+		{publishedIdentifiers[0] + strings.Repeat("0", 300), identifier.NotAnIdentifier},
 		// This identifier is in use, but its type and issuer are non-standard.
 		{"1.2.156.3005.2.062301.1101101102.0624_001.001.U", identifier.MalformedType},
 	} {
 		l, defects, err := identifier.ParseLicence(c.s)
 		refused := new(identifier.RefusedError)
-		if !errors.As(err, &refused) ||
-			refused.Defect != c.want ||
-			!slices.Contains(defects, c.want) ||
-			l != (identifier.Licence{}) {
-			t.Errorf("ParseLicence(%q) = %v with defects %q, want %s", c.s, err, defects, c.want)
+		if !errors.As(err, &refused) || refused.Defect != c.want {
+			t.Errorf("%q: ParseLicence() = %v, want a refusal with %s", c.s, err, c.want)
+		}
+
+		if !slices.Contains(defects, c.want) {
+			t.Errorf("%q: defects = %v, want it to contain %v", c.s, defects, c.want)
+		}
+
+		if l != (identifier.Licence{}) {
+			t.Errorf("%q: licence = %v, want the zero value", c.s, l)
 		}
 	}
 }
@@ -83,7 +89,7 @@ func TestParseLicenceRefuses(t *testing.T) {
 // The check character detects every single substitution and adjacent transposition.
 func TestCheckCharacterDetectsTypos(t *testing.T) {
 	const alphabet = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	for _, s := range published {
+	for _, s := range publishedIdentifiers {
 		l, _, err := identifier.ParseLicence(s)
 		if err != nil {
 			t.Fatal(err)
@@ -91,22 +97,23 @@ func TestCheckCharacterDetectsTypos(t *testing.T) {
 
 		body := fmt.Sprintf("%s%s%s%03d", l.Type, l.Issuer, l.Serial, l.Version)
 		whole := body + string(l.CheckCharacter)
-		right := func(s string) bool {
+		hasValidCheckCharacter := func(s string) bool {
 			check, ok := identifier.CheckCharacter(s[:len(s)-1])
 			return ok && check == s[len(s)-1]
 		}
-		if !right(whole) {
+		if !hasValidCheckCharacter(whole) {
 			t.Fatalf("CheckCharacter(%q) is not %c", body, l.CheckCharacter)
 		}
 
 		for i := range len(whole) {
 			for _, c := range alphabet {
-				if byte(c) != whole[i] && right(whole[:i]+string(c)+whole[i+1:]) {
+				if byte(c) != whole[i] && hasValidCheckCharacter(whole[:i]+string(c)+whole[i+1:]) {
 					t.Errorf("%s: character %d as %c is not noticed", s, i, c)
 				}
 			}
 
-			if i+1 < len(whole) && whole[i] != whole[i+1] && right(whole[:i]+whole[i+1:i+2]+whole[i:i+1]+whole[i+2:]) {
+			if i+1 < len(whole) && whole[i] != whole[i+1] &&
+				hasValidCheckCharacter(whole[:i]+whole[i+1:i+2]+whole[i:i+1]+whole[i+2:]) {
 				t.Errorf("%s: exchange of characters %d and %d is not noticed", s, i, i+1)
 			}
 		}
@@ -135,8 +142,8 @@ func TestCreditCodeDetectsTypos(t *testing.T) {
 
 func TestNewLicence(t *testing.T) {
 	l, err := identifier.NewLicence("11100000000013338W011", "11430000006122244L", "20230000403", 2)
-	if err != nil || l.Text() != published[1] {
-		t.Errorf("NewLicence = %q, %v, want %q", l.Text(), err, published[1])
+	if err != nil || l.Text() != publishedIdentifiers[1] {
+		t.Errorf("NewLicence = %q, %v, want %q", l.Text(), err, publishedIdentifiers[1])
 	}
 
 	for _, version := range []int{0, -1, 1000} {
@@ -147,7 +154,7 @@ func TestNewLicence(t *testing.T) {
 }
 
 func TestLicencePrintsWithoutSerial(t *testing.T) {
-	l, _, err := identifier.ParseLicence(published[0])
+	l, _, err := identifier.ParseLicence(publishedIdentifiers[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,9 +169,17 @@ func TestLicencePrintsWithoutSerial(t *testing.T) {
 }
 
 func TestCitizenIsMasked(t *testing.T) {
-	c, err := identifier.ParseCitizenNumber(specimen)
-	if err != nil || c.Number() != specimen || c.Province() != "110000" {
-		t.Fatalf("ParseCitizenNumber of the specimen: %v, province %s", err, c.Province())
+	c, err := identifier.ParseCitizenNumber(specimenCitizenNumber)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got := c.Number(); got != specimenCitizenNumber {
+		t.Fatalf("Number() = %v, want %v", got, specimenCitizenNumber)
+	}
+
+	if got := c.Province(); got != "110000" {
+		t.Fatalf("Province() = %q, want \"110000\"", got)
 	}
 
 	type holder struct{ citizen identifier.CitizenNumber }
@@ -178,7 +193,7 @@ func TestCitizenIsMasked(t *testing.T) {
 	}
 
 	printed := log.String() + string(asJSON)
-	for _, secret := range []string{specimen, "19491231", fmt.Sprintf("%x", specimen)} {
+	for _, secret := range []string{specimenCitizenNumber, "19491231", fmt.Sprintf("%x", specimenCitizenNumber)} {
 		if strings.Contains(printed, secret) {
 			t.Errorf("printing shows %s", secret)
 		}
@@ -207,8 +222,13 @@ func TestParseCitizenRefuses(t *testing.T) {
 		}
 	}
 
-	if got := (identifier.CitizenNumber{}); got.Number() != "" || got.Province() != "" {
-		t.Error("the zero Citizen has a number or a province")
+	got := (identifier.CitizenNumber{})
+	if got.Number() != "" {
+		t.Errorf("the zero CitizenNumber: Number() = %q, want \"\"", got.Number())
+	}
+
+	if got.Province() != "" {
+		t.Errorf("the zero CitizenNumber: Province() = %q, want \"\"", got.Province())
 	}
 }
 
@@ -219,8 +239,17 @@ func TestProvinces(t *testing.T) {
 	}
 
 	for _, p := range all {
-		if zh, en, ok := identifier.ProvinceName(p); !ok || !p.Valid() || zh == "" || en == "" {
-			t.Errorf("ProvinceName(%s) = %q, %q, %v", p, zh, en, ok)
+		if !p.Valid() {
+			t.Errorf("Province(%q).Valid() = false, want true", p)
+		}
+
+		zh, en, ok := identifier.ProvinceName(p)
+		if !ok {
+			t.Errorf("ProvinceName(%s) finds no province", p)
+		}
+
+		if zh == "" || en == "" {
+			t.Errorf("ProvinceName(%s) = %q, %q, want both names", p, zh, en)
 		}
 	}
 
@@ -248,7 +277,7 @@ func TestProvinces(t *testing.T) {
 }
 
 func FuzzParseLicence(f *testing.F) {
-	for _, s := range published {
+	for _, s := range publishedIdentifiers {
 		f.Add(s)
 	}
 
@@ -284,7 +313,7 @@ func FuzzParseUSCC(f *testing.F) {
 }
 
 func FuzzParseCitizen(f *testing.F) {
-	f.Add(specimen)
+	f.Add(specimenCitizenNumber)
 	f.Add("330000180002300013")
 	f.Fuzz(func(t *testing.T, s string) {
 		c, err := identifier.ParseCitizenNumber(s)

@@ -37,8 +37,17 @@ func TestOtherTextsAreNotIdentifiers(t *testing.T) {
 		}
 
 		err := Check(text)
-		if err == nil || !strings.Contains(err.Error(), form) || (text != "" && strings.Contains(err.Error(), text)) {
-			t.Errorf("Check(%q) = %v, want a refusal that names the form and omits the text", text, err)
+		if err == nil {
+			t.Errorf("Check(%q) = nil, want an error", text)
+			continue
+		}
+
+		if !strings.Contains(err.Error(), form) {
+			t.Errorf("Check(%q) = %q, want it to contain %q", text, err, form)
+		}
+
+		if text != "" && strings.Contains(err.Error(), text) {
+			t.Errorf("Check(%q) = %v, which repeats the text", text, err)
 		}
 	}
 }

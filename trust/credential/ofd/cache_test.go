@@ -17,16 +17,16 @@ const (
 	photoFile = "Doc_0/Res/photo.jpg"
 )
 
-// useCache gives the test its own cache.
-func useCache(t *testing.T, limit int) *cache {
+// installEmptyCache gives the test its own cache.
+func installEmptyCache(t *testing.T, limit int) *cache {
 	before := sharedCache
 	t.Cleanup(func() { sharedCache = before })
 	sharedCache = newCache(limit)
 	return sharedCache
 }
 
-// filler returns n bytes that do not repeat.
-func filler(n int, seed byte) []byte {
+// pseudoRandomBytes returns n bytes that do not repeat.
+func pseudoRandomBytes(n int, seed byte) []byte {
 	data := make([]byte, n)
 	x := uint32(seed) + 1
 	for i := range data {
@@ -37,17 +37,17 @@ func filler(n int, seed byte) []byte {
 	return data
 }
 
-// licence returns a document with a shared font and a personal photo.
-func licence(t *testing.T, a *ofdtest.Authority, holder int) ofdtest.Files {
+// newLicenceOfHolder returns a document with a shared font and a personal photo.
+func newLicenceOfHolder(t *testing.T, a *ofdtest.Authority, holder int) ofdtest.Files {
 	t.Helper()
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}
 	return ofdtest.Document("CZZTDM", fmt.Sprint("holder ", holder)).
-		WithFile(fontFile, filler(5000, 0)).
-		WithFile(photoFile, filler(3000, byte(holder))).
+		WithFile(fontFile, pseudoRandomBytes(5000, 0)).
+		WithFile(photoFile, pseudoRandomBytes(3000, byte(holder))).
 		Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal.Make(t)}})
 }
 
-func readFile(t *testing.T, file []byte) (*credential.Credential, *Package) {
+func mustReadPackage(t *testing.T, file []byte) (*credential.Credential, *Package) {
 	t.Helper()
 	c, err := Read(file, nil)
 	if err != nil {
@@ -57,8 +57,8 @@ func readFile(t *testing.T, file []byte) (*credential.Credential, *Package) {
 	return c, c.SealedDocument.(*sealedDocument).pkg
 }
 
-// knownFiles lists the files of a package that came from the cache.
-func knownFiles(p *Package) (paths []string) {
+// pathsFromCache lists the files of a package that came from the cache.
+func pathsFromCache(p *Package) (paths []string) {
 	for i := range p.entries {
 		if p.entries[i].isCached {
 			paths = append(paths, p.entries[i].path)
@@ -70,13 +70,13 @@ func knownFiles(p *Package) (paths []string) {
 
 // Files shared by three holders are cached regardless of compression. Personal files are not.
 func TestCacheSharedParts(t *testing.T) {
-	m := useCache(t, 1<<20)
+	m := installEmptyCache(t, 1<<20)
 	a := ofdtest.NewAuthority(t, "")
-	next := licence(t, a, 3)
-	first, _ := readFile(t, next.Zip(t))
+	next := newLicenceOfHolder(t, a, 3)
+	first, _ := mustReadPackage(t, next.Zip(t))
 	for i, holder := range []int{1, 1, 1, 2, 2, 3} {
-		c, p := readFile(t, licence(t, a, holder).Zip(t))
-		if got := knownFiles(p); len(got) > 0 {
+		c, p := mustReadPackage(t, newLicenceOfHolder(t, a, holder).Zip(t))
+		if got := pathsFromCache(p); len(got) > 0 {
 			t.Fatalf("document %d: %v are known", i, got)
 		}
 
@@ -88,48 +88,62 @@ func TestCacheSharedParts(t *testing.T) {
 	}
 
 	for name, file := range map[string][]byte{"as before": next.Zip(t), "packed otherwise": next.ZipWithChecksums(t)} {
-		c, p := readFile(t, file)
-		if got := knownFiles(p); !slices.Equal(got, []string{"/" + fontFile}) {
+		c, p := mustReadPackage(t, file)
+		if got := pathsFromCache(p); !slices.Equal(got, []string{"/" + fontFile}) {
 			t.Errorf("%s: %v are known, want the font", name, got)
 		}
 
 		if c.Digest != first.Digest {
-			t.Errorf("%s: the document has another digest with the memory than without", name)
+			t.Errorf("%s: the document has a different digest with the cache than without", name)
 		}
 
 		signer := a.Signer.Certificate
 		maker := a.Maker.Certificate
-		if m.findCertificate(signer.Raw) == nil ||
-			m.findCertificate(maker.Raw) == nil ||
-			len(m.certificates) != 2 ||
-			c.Signer != m.findCertificate(signer.Raw).Certificate {
-			t.Errorf("%s: %d certificates are known, want those of signer and maker, and the document's to be one",
-				name, len(m.certificates))
+		if m.findCertificate(signer.Raw) == nil {
+			t.Errorf("%s: the signer's certificate is not cached", name)
+			continue
+		}
+
+		if m.findCertificate(maker.Raw) == nil {
+			t.Errorf("%s: the maker's certificate is not cached", name)
+		}
+
+		if len(m.certificates) != 2 {
+			t.Errorf("%s: number of cached certificates = %v, want 2", name, len(m.certificates))
+		}
+
+		if c.Signer != m.findCertificate(signer.Raw).Certificate {
+			t.Errorf("%s: the credential does not use the cached signer certificate", name)
 		}
 	}
 }
 
 // A file with the size and CRC of a cached file but different bytes is a miss.
 func TestCacheComparesBytes(t *testing.T) {
-	m := useCache(t, 1<<20)
+	m := installEmptyCache(t, 1<<20)
 	a := ofdtest.NewAuthority(t, "")
 	for holder := range 3 {
-		c, _ := readFile(t, licence(t, a, holder).Zip(t))
+		c, _ := mustReadPackage(t, newLicenceOfHolder(t, a, holder).Zip(t))
 		c.SealedDocument.CacheSharedParts()
 	}
 
-	files := licence(t, a, 4)
-	other := filler(5000, 9)
+	files := newLicenceOfHolder(t, a, 4)
+	other := pseudoRandomBytes(5000, 9)
 	file := files.WithFile(fontFile, other).Zip(t)
-	_, p := readFile(t, file)
+	_, p := mustReadPackage(t, file)
 	altered := p.entries[p.indexByPath["/"+fontFile]]
 	for _, k := range m.youngFiles { // simulate a CRC collision
 		m.youngFiles[altered.key] = k
 	}
 
-	c, p := readFile(t, file)
-	if data, _ := p.File("/" + fontFile); !bytes.Equal(data, other) || len(knownFiles(p)) > 0 {
-		t.Error("another file was taken for the known one")
+	c, p := mustReadPackage(t, file)
+	data, _ := p.File("/" + fontFile)
+	if !bytes.Equal(data, other) {
+		t.Error("File() does not return the altered font")
+	}
+
+	if len(pathsFromCache(p)) > 0 {
+		t.Errorf("cached files = %v, want none", pathsFromCache(p))
 	}
 
 	found := c.SealedDocument.CheckSeals(credential.SealTrust{Now: ofdtest.Now, JudgeKey: ofdtest.AcceptWhileInForce})
@@ -145,14 +159,14 @@ func TestCacheIsBounded(t *testing.T) {
 		limit = 100_000
 	)
 	m := newCache(limit)
-	file := func(n int) *entry {
-		e := &entry{data: filler(size, byte(n)), key: fileKey{size, uint32(n)}, isHashed: true}
+	newEntry := func(n int) *entry {
+		e := &entry{data: pseudoRandomBytes(size, byte(n)), key: fileKey{size, uint32(n)}, isHashed: true}
 		e.digest[0] = byte(n)
 		e.digest[1] = byte(n >> 8)
 		return e
 	}
 
-	right := func(*cachedFile) bool { return true }
+	matchAny := func(*cachedFile) bool { return true }
 	for n := range maxCachedCertificates + 10 {
 		for holder := range minHolders {
 			m.observeCertificate(
@@ -168,10 +182,10 @@ func TestCacheIsBounded(t *testing.T) {
 
 	for n := range 1000 {
 		for holder := range minHolders {
-			m.observeFile(file(n), fmt.Sprint(holder))
+			m.observeFile(newEntry(n), fmt.Sprint(holder))
 		}
 
-		if m.findFile(fileKey{size, 0}, right) == nil {
+		if m.findFile(fileKey{size, 0}, matchAny) == nil {
 			t.Fatalf("after %d files the first is gone, which was asked for each time", n)
 		}
 
@@ -180,12 +194,16 @@ func TestCacheIsBounded(t *testing.T) {
 		}
 	}
 
-	if m.findFile(fileKey{size, 1}, right) != nil || m.findFile(fileKey{size, 999}, right) == nil {
-		t.Error("the second file is known after a thousand others, or the last one is not")
+	if m.findFile(fileKey{size, 1}, matchAny) != nil {
+		t.Error("the second file is still cached after a thousand others")
+	}
+
+	if m.findFile(fileKey{size, 999}, matchAny) == nil {
+		t.Error("the last file is not cached")
 	}
 
 	for n := range maxCandidates + 10 {
-		e := file(n)
+		e := newEntry(n)
 		e.digest[2] = byte(n >> 16)
 		e.key.crc = uint32(n + 2000)
 		m.observeFile(e, "one")

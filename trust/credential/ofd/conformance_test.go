@@ -76,7 +76,7 @@ type samples struct {
 	}
 }
 
-func readSamples(t *testing.T) (dir string, s samples) {
+func readExpectedResults(t *testing.T) (dir string, s samples) {
 	t.Helper()
 	dir = filepath.Join(conformance.Dir(t), "ofd")
 	data, err := os.ReadFile(filepath.Join(dir, "expected.json"))
@@ -95,7 +95,7 @@ func readSamples(t *testing.T) (dir string, s samples) {
 	return dir, s
 }
 
-func readPEM(t *testing.T, dir, name string) *certs.Certificate {
+func readCertificate(t *testing.T, dir, name string) *certs.Certificate {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(dir, name))
 	if err != nil {
@@ -119,7 +119,7 @@ func readPEM(t *testing.T, dir, name string) *certs.Certificate {
 // available signer and maker certificates, because their CA is missing keyCertSign (see
 // TestConformanceOFDStrictChain).
 func TestConformanceOFDFiles(t *testing.T) {
-	dir, all := readSamples(t)
+	dir, all := readExpectedResults(t)
 	found, err := filepath.Glob(filepath.Join(dir, "*.ofd"))
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +127,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 
 	for _, file := range found {
 		if !slices.ContainsFunc(all.Files, func(f sampleFile) bool { return f.File == filepath.Base(file) }) {
-			judgeUnknown(t, file)
+			assertDoesNotPassUntrusted(t, file)
 		}
 	}
 
@@ -138,7 +138,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			pinned := pins(t, dir, f.Pins, f.Signatures)
+			pinned := readPinnedCertificates(t, dir, f.Pins, f.Signatures)
 			p, err := ofd.Open(data, nil)
 			if f.Verdict == "malformed" {
 				if err == nil {
@@ -154,10 +154,10 @@ func TestConformanceOFDFiles(t *testing.T) {
 
 			var r *ofd.Report
 			if err == nil {
-				checkStreamed(t, data, p)
+				assertStreamingReaderAgrees(t, data, p)
 				r, err = p.Verify(
 					sealcheck.TrustOptions{
-						Now:              longAfter,
+						Now:              year2100,
 						JudgeKey:         ofdtest.AcceptWhileInForce,
 						CandidateSigners: pinned,
 					},
@@ -178,7 +178,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			}
 
 			for i := range f.Signatures {
-				compare(t, &r.Signatures[i], &f.Signatures[i])
+				assertSignatureMatches(t, &r.Signatures[i], &f.Signatures[i])
 			}
 
 			if (f.Verdict == "unsigned" && r.Outcome() == sealcheck.Passed) ||
@@ -189,11 +189,12 @@ func TestConformanceOFDFiles(t *testing.T) {
 	}
 }
 
-// longAfter is a verification time after all signing times.
-const longAfter = trust.Time(4102444800) // 2100
+// year2100 is a verification time after all signing times.
+const year2100 = trust.Time(4102444800) // 2100
 
-// judgeUnknown checks that a file without expected results does not pass when there are no anchors.
-func judgeUnknown(t *testing.T, file string) {
+// assertDoesNotPassUntrusted checks that a file without expected results does not pass when there
+// are no anchors.
+func assertDoesNotPassUntrusted(t *testing.T, file string) {
 	t.Helper()
 	data, err := os.ReadFile(file)
 	if err != nil {
@@ -206,12 +207,17 @@ func judgeUnknown(t *testing.T, file string) {
 		return
 	}
 
-	if r, err := p.Verify(sealcheck.TrustOptions{Now: longAfter}); err == nil && r.Outcome() == sealcheck.Passed {
+	if r, err := p.Verify(sealcheck.TrustOptions{Now: year2100}); err == nil && r.Outcome() == sealcheck.Passed {
 		t.Errorf("%s: passed, although nobody is trusted", filepath.Base(file))
 	}
 }
 
-func pins(t *testing.T, dir string, names []string, signatures []sampleSignature) (all []*certs.Certificate) {
+func readPinnedCertificates(
+	t *testing.T,
+	dir string,
+	names []string,
+	signatures []sampleSignature,
+) (all []*certs.Certificate) {
 	for _, s := range signatures {
 		names = append(names, s.Signer.PEM)
 		if s.Seal != nil {
@@ -222,23 +228,23 @@ func pins(t *testing.T, dir string, names []string, signatures []sampleSignature
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if name != "" {
-			all = append(all, readPEM(t, dir, name))
+			all = append(all, readCertificate(t, dir, name))
 		}
 	}
 
 	return all
 }
 
-func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
+func assertSignatureMatches(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	t.Helper()
-	is := func(what string, got, want any) {
+	assertEqual := func(what string, got, want any) {
 		t.Helper()
 		if got != want {
 			t.Errorf("a signature's %s = %v, want %v", what, got, want)
 		}
 	}
 
-	step := func(step sealcheck.Step, want *bool) {
+	assertStepPassed := func(step sealcheck.Step, want *bool) {
 		t.Helper()
 		if want == nil {
 			return // no expected result
@@ -250,31 +256,31 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 		}
 	}
 
-	is("id", got.ID, want.ID)
-	is("file", got.File, want.File)
+	assertEqual("id", got.ID, want.ID)
+	assertEqual("file", got.File, want.File)
 
 	// Only the sealed forms have standard names.
 	if (got.Seal != nil || want.Seal != nil) && got.Form != want.Form {
 		t.Errorf("signature %s: form %s, want %s", got.ID, got.Form, want.Form)
 	}
 
-	step(sealcheck.StepSignature, &want.Valid)
+	assertStepPassed(sealcheck.StepSignature, &want.Valid)
 	if want.Signer.SM3 != "" && (got.Signer == nil || got.Signer.Digest().String() != want.Signer.SM3) {
 		t.Errorf("signature %s: another signer", got.ID)
 	}
 
 	if !got.HasCode(sealcheck.CodeCheckMethodUnsupported) { // otherwise the references were not compared
-		compareReferences(t, got, want)
+		assertReferencesMatch(t, got, want)
 	}
 
-	step(sealcheck.StepSigner, want.InSignerWindow)
-	step(sealcheck.StepContent, want.DataHash)
-	step(sealcheck.StepSealSigner, want.InList)
-	step(sealcheck.StepSealFile, want.SealFile)
-	step(sealcheck.StepSealTime, want.InSealWindow)
+	assertStepPassed(sealcheck.StepSigner, want.InSignerWindow)
+	assertStepPassed(sealcheck.StepContent, want.DataHash)
+	assertStepPassed(sealcheck.StepSealSigner, want.InList)
+	assertStepPassed(sealcheck.StepSealFile, want.SealFile)
+	assertStepPassed(sealcheck.StepSealTime, want.InSealWindow)
 	if want.Seal != nil {
-		compareSeal(t, got.Seal, want.Seal)
-		is("maker's signature", !got.HasCode(sealcheck.CodeMakerSignatureInvalid), want.Seal.Valid)
+		assertSealMatches(t, got.Seal, want.Seal)
+		assertEqual("maker's signature", !got.HasCode(sealcheck.CodeMakerSignatureInvalid), want.Seal.Valid)
 	}
 
 	pinned := want.Signer.PEM != "" && (want.Seal == nil || want.Seal.Maker.PEM != "")
@@ -287,7 +293,7 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	}
 }
 
-func compareReferences(t *testing.T, got *ofd.Signature, want *sampleSignature) {
+func assertReferencesMatch(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	t.Helper()
 	if len(got.CoveredFiles) != want.References.Match || got.MissingCount != len(want.References.Missing) {
 		t.Errorf("signature %s: %d references match, %d are missing, want %d and %d",
@@ -321,7 +327,7 @@ func compareReferences(t *testing.T, got *ofd.Signature, want *sampleSignature) 
 	}
 }
 
-func compareSeal(t *testing.T, got *eseal.Seal, want *sampleSeal) {
+func assertSealMatches(t *testing.T, got *eseal.Seal, want *sampleSeal) {
 	t.Helper()
 	if got == nil {
 		t.Fatal("no seal")
@@ -329,13 +335,24 @@ func compareSeal(t *testing.T, got *eseal.Seal, want *sampleSeal) {
 
 	from, _, _ := eseal.ParseTimeText(want.From)
 	until, _, _ := eseal.ParseTimeText(want.Until)
-	if got.HeaderVersion != want.HeaderVersion ||
-		got.ID != want.ID ||
-		got.Name != want.Name ||
-		got.NotBefore != from ||
-		got.NotAfter != until {
-		t.Errorf("seal = version %d, id %s, %s to %s; want %d, %s, %s to %s",
-			got.HeaderVersion, got.ID, got.NotBefore, got.NotAfter, want.HeaderVersion, want.ID, from, until)
+	if got.HeaderVersion != want.HeaderVersion {
+		t.Errorf("seal: HeaderVersion = %v, want %v", got.HeaderVersion, want.HeaderVersion)
+	}
+
+	if got.ID != want.ID {
+		t.Errorf("seal: ID = %v, want %v", got.ID, want.ID)
+	}
+
+	if got.Name != want.Name {
+		t.Errorf("seal: Name = %v, want %v", got.Name, want.Name)
+	}
+
+	if got.NotBefore != from {
+		t.Errorf("seal: NotBefore = %v, want %v", got.NotBefore, from)
+	}
+
+	if got.NotAfter != until {
+		t.Errorf("seal: NotAfter = %v, want %v", got.NotAfter, until)
 	}
 
 	var signers []string
@@ -354,7 +371,7 @@ func compareSeal(t *testing.T, got *eseal.Seal, want *sampleSeal) {
 
 // TestConformanceOFDSeals reads every seal file of the conformance data.
 func TestConformanceOFDSeals(t *testing.T) {
-	dir, all := readSamples(t)
+	dir, all := readExpectedResults(t)
 	found, err := filepath.Glob(filepath.Join(dir, "*.esl"))
 	if err != nil {
 		t.Fatal(err)
@@ -389,7 +406,7 @@ func TestConformanceOFDSeals(t *testing.T) {
 			continue
 		}
 
-		compareSeal(t, s, want.Seal)
+		assertSealMatches(t, s, want.Seal)
 		maker, err := certs.Parse(s.Maker)
 		if err != nil {
 			t.Fatal(err)
@@ -409,13 +426,13 @@ func TestConformanceOFDSeals(t *testing.T) {
 // No signature passes under a CA without keyCertSign, even though that CA signed the signer's
 // certificate.
 func TestConformanceOFDStrictChain(t *testing.T) {
-	dir, all := readSamples(t)
+	dir, all := readExpectedResults(t)
 	const ca = "certs/ofdrw-root.pem"
 	if _, err := os.Stat(filepath.Join(dir, ca)); err != nil {
 		t.Fatalf("no %s in %s", ca, dir)
 	}
 
-	root := readPEM(t, dir, ca)
+	root := readCertificate(t, dir, ca)
 	checked := 0
 	for _, f := range all.Files {
 		if !slices.Contains(f.Pins, ca) || len(f.Pins) > 1 {
@@ -432,7 +449,7 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		r, err := p.Verify(sealcheck.TrustOptions{Now: longAfter})
+		r, err := p.Verify(sealcheck.TrustOptions{Now: year2100})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -441,9 +458,13 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 			s := &r.Signatures[i]
 			checked++
 			_, err := certs.NewPool([]*certs.Certificate{root}, nil).FindPath(s.Signer, certs.PathOptions{}, nil)
-			if err == nil || !s.Signer.VerifiesUnder(root) {
-				t.Errorf("%s, signature %s: Path = %v, want none under a CA without keyCertSign whose key fits",
-					f.File, s.ID, err)
+			if err == nil {
+				t.Errorf("%s, signature %s: FindPath() = nil, want no path under a CA without keyCertSign",
+					f.File, s.ID)
+			}
+
+			if !s.Signer.VerifiesUnder(root) {
+				t.Errorf("%s, signature %s: Signer.VerifiesUnder(root) = false, want true", f.File, s.ID)
 			}
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/budget"
@@ -14,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/costly"
 )
 
-// cost returns the work charged for opening and verifying a file, out of a ten-second budget.
-func cost(t *testing.T, file []byte) budget.Work {
+// measureVerifyCost returns the work charged for opening and verifying a file, out of a ten-second
+// budget.
+func measureVerifyCost(t *testing.T, file []byte) budget.Work {
 	t.Helper()
 	b := budget.New(10*budget.Second, nil)
 	p, err := ofd.Open(file, b)
@@ -33,8 +33,8 @@ func cost(t *testing.T, file []byte) budget.Work {
 // A file in a package is charged once, even if many others name it.
 func TestReadOnce(t *testing.T) {
 	const elements = 20_000
-	one := cost(t, costly.OFD(t, 1, elements))
-	sixteen := cost(t, costly.OFD(t, 16, elements))
+	one := measureVerifyCost(t, costly.OFD(t, 1, elements))
+	sixteen := measureVerifyCost(t, costly.OFD(t, 16, elements))
 	if one < 4*elements*budget.CostPerElement || sixteen > one+one/4 {
 		t.Errorf("a file of 4 signatures costs %d, one that names them 16 times %d", one, sixteen)
 	}
@@ -51,7 +51,7 @@ func TestCostlyFile(t *testing.T) {
 // Entries that share a local header are rejected before their data is searched repeatedly.
 func TestSharedHeaders(t *testing.T) {
 	const entries = 2000
-	file := stored(ofdtest.Files{{Name: "OFD.xml", Data: make([]byte, 1<<20)}})
+	file := zipUncompressed(ofdtest.Files{{Name: "OFD.xml", Data: make([]byte, 1<<20)}})
 	at := bytes.Index(file, []byte("PK\x01\x02"))
 	end := bytes.Index(file, []byte("PK\x05\x06"))
 	one := bytes.Clone(file[at:end])
@@ -66,8 +66,11 @@ func TestSharedHeaders(t *testing.T) {
 	file = append(file, 0, 0)
 	b := budget.New(budget.Second, nil)
 	_, err := ofd.Open(file, b)
-	if err == nil || fmt.Sprint(err) != "malformed: entries overlap at offset 0" ||
-		b.Remaining() < budget.Second/2 {
-		t.Errorf("Open = %v with %d left, want shared bytes rejected", err, b.Remaining())
+	if want := "malformed: entries overlap at offset 0"; err == nil || err.Error() != want {
+		t.Errorf("Open() = %v, want %q", err, want)
+	}
+
+	if b.Remaining() < budget.Second/2 {
+		t.Errorf("remaining budget = %d, want at least %d", b.Remaining(), budget.Second/2)
 	}
 }

@@ -22,8 +22,8 @@ func TestEntryFileNotCovered(t *testing.T) {
 	files := ofdtest.Document().
 		WithFile("CustomDatas.xml", []byte(`<CustomDatas><CustomData Name="ZZBH">1</CustomData></CustomDatas>`)).
 		Sign(t, ofdtest.SignOptions{
-			Value:       value(t, a, ofdtest.FormV4),
-			ShouldCover: func(name string) bool { return name != "OFD.xml" && name != listFile },
+			Value:       newSignedValue(t, a, ofdtest.FormV4),
+			ShouldCover: func(name string) bool { return name != "OFD.xml" && name != signatureList },
 		}).
 		WithFile(other, []byte(`<Document><Pages><Page ID="1" BaseLoc="Signs/Sign_0/p.dat"/></Pages></Document>`)).
 		WithFile(folder+"p.dat", []byte(`<Page><Content>forged</Content></Page>`))
@@ -34,22 +34,28 @@ func TestEntryFileNotCovered(t *testing.T) {
 		uncovered string
 	}{
 		{"as it was signed", func(f ofdtest.Files) ofdtest.Files { return f.WithoutFile(other) }, sealcheck.Passed, ""},
-		{"another root", inText("OFD.xml", root, other), sealcheck.Unknown, "/" + other},
-		{"another version", inText("OFD.xml", "</ofd:DocRoot>", version), sealcheck.Unknown, "/" + other},
-		{"the list as the root", inText("OFD.xml", root, listFile), sealcheck.Unknown, "/" + listFile},
-		{"the entry file as the root", inText("OFD.xml", root, "OFD.xml"), sealcheck.Unknown, "/OFD.xml"},
+		{"another root", replaceInFile("OFD.xml", root, other), sealcheck.Unknown, "/" + other},
+		{"another version", replaceInFile("OFD.xml", "</ofd:DocRoot>", version), sealcheck.Unknown, "/" + other},
+		{"the list as the root", replaceInFile("OFD.xml", root, signatureList), sealcheck.Unknown, "/" + signatureList},
+		{"the entry file as the root", replaceInFile("OFD.xml", root, "OFD.xml"), sealcheck.Unknown, "/OFD.xml"},
 	} {
-		r := verify(t, c.change(files).Zip(t), trusting(a))
+		r := mustVerify(t, c.change(files).Zip(t), trustOnly(a))
 		if !r.MetadataCovered && c.want == sealcheck.Passed {
 			t.Errorf("%s: the metadata is not covered", c.name)
 		}
 
 		s := &r.Signatures[0]
 		got, _ := s.StepOutcome(sealcheck.StepCoverage)
-		if got != c.want || r.Outcome() != c.want ||
-			(c.uncovered != "" && !slices.Contains(s.UncoveredFiles, c.uncovered)) {
-			t.Errorf("%s: coverage %v, uncovered %v, outcome %v, want %v with %q",
-				c.name, got, s.UncoveredFiles, r.Outcome(), c.want, c.uncovered)
+		if got != c.want {
+			t.Errorf("%s: outcome of the coverage step = %v, want %v", c.name, got, c.want)
+		}
+
+		if r.Outcome() != c.want {
+			t.Errorf("%s: Outcome() = %v, want %v", c.name, r.Outcome(), c.want)
+		}
+
+		if c.uncovered != "" && !slices.Contains(s.UncoveredFiles, c.uncovered) {
+			t.Errorf("%s: UncoveredFiles = %v, want it to contain %v", c.name, s.UncoveredFiles, c.uncovered)
 		}
 	}
 }

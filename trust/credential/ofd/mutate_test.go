@@ -18,15 +18,15 @@ func TestMutations(t *testing.T) {
 	allForms := []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare}
 	for _, form := range allForms {
 		t.Run(form, func(t *testing.T) {
-			v := value(t, a, form)
+			v := newSignedValue(t, a, form)
 			v.WithAttributes = true
 			files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.SignOptions{Value: v})
-			tr := trusting(a)
+			trustOpts := trustOnly(a)
 			if form != ofdtest.FormBare {
-				tr.CandidateSigners = nil // a supplied certificate would replace a corrupt one
+				trustOpts.CandidateSigners = nil // a supplied certificate would replace a corrupt one
 			}
 
-			good := verify(t, files.Zip(t), tr)
+			good := mustVerify(t, files.Zip(t), trustOpts)
 			if good.Outcome() != sealcheck.Passed {
 				t.Fatalf("the file itself is %v: %v", good.Outcome(), good.Signatures[0].Checks)
 			}
@@ -44,12 +44,12 @@ func TestMutations(t *testing.T) {
 				for at := 0; at < len(file.Data); at += step {
 					bad := bytes.Clone(file.Data)
 					bad[at] ^= 1 << (at % 8)
-					p, err := ofd.Open(stored(files.WithFile(file.Name, bad)), nil)
+					p, err := ofd.Open(zipUncompressed(files.WithFile(file.Name, bad)), nil)
 					if err != nil {
 						t.Fatal(err)
 					}
 
-					r, err := p.Verify(tr)
+					r, err := p.Verify(trustOpts)
 					if err == nil &&
 						r.Outcome() == sealcheck.Passed &&
 						len(r.Signatures[0].Defects) <= len(good.Signatures[0].Defects) {
@@ -66,11 +66,11 @@ func TestTruncations(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	allForms := []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare}
 	for _, form := range allForms {
-		files := ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: value(t, a, form)})
+		files := ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: newSignedValue(t, a, form)})
 		const name = "Doc_0/Signs/Sign_0/SignedValue.dat"
 		whole := files.Data(name)
 		for n := range whole {
-			r := verify(t, stored(files.WithFile(name, whole[:n])), trusting(a))
+			r := mustVerify(t, zipUncompressed(files.WithFile(name, whole[:n])), trustOnly(a))
 			if r.Outcome() == sealcheck.Passed {
 				t.Fatalf("%s, %d of %d bytes: passed", form, n, len(whole))
 			}

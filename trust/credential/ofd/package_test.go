@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
-// patch modifies the first local header and the first directory entry.
-func patch(t *testing.T, file []byte, local, central func(h []byte)) []byte {
+// patchZipHeaders modifies the first local header and the first directory entry.
+func patchZipHeaders(t *testing.T, file []byte, local, central func(h []byte)) []byte {
 	t.Helper()
 	file = bytes.Clone(file)
 	if local != nil {
@@ -32,8 +32,8 @@ func patch(t *testing.T, file []byte, local, central func(h []byte)) []byte {
 	return file
 }
 
-// each changes every record of the file that begins with this signature.
-func each(file []byte, record string, change func(h []byte)) {
+// editZipRecords changes every record of the file that begins with this signature.
+func editZipRecords(file []byte, record string, change func(h []byte)) {
 	for at := 0; ; at += len(record) {
 		next := bytes.Index(file[at:], []byte(record))
 		if next < 0 {
@@ -45,6 +45,9 @@ func each(file []byte, record string, change func(h []byte)) {
 	}
 }
 
+// Open rejects malformed, ambiguous and oversized zip files. The numbers are offsets of fields in
+// the zip headers. patchZipHeaders takes a change to the local header and one to the directory
+// entry.
 func TestOpenRejects(t *testing.T) {
 	good := ofdtest.Document()
 	packed := good.Zip(t)
@@ -56,8 +59,8 @@ func TestOpenRejects(t *testing.T) {
 		return func(h []byte) { binary.LittleEndian.PutUint32(h[at:], v) }
 	}
 
-	says := func(at int, v uint32) []byte { // in the first entry of the directory, and in its data descriptor
-		file := patch(t, packed, nil, put32(at, v))
+	withEntryField := func(at int, v uint32) []byte { // in the first entry of the directory, and in its data descriptor
+		file := patchZipHeaders(t, packed, nil, put32(at, v))
 		put32(at-12, v)(file[bytes.Index(file, []byte("PK\x07\x08")):])
 		return file
 	}
@@ -78,10 +81,10 @@ func TestOpenRejects(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		name string
-		file []byte
-		code trust.RefusalCode
-		says string
+		name        string
+		file        []byte
+		code        trust.RefusalCode
+		wantErrText string
 	}{
 		{"nothing", nil, trust.Malformed, "not a zip file"},
 		{"no zip", []byte("%PDF-1.7 and more than twenty-two bytes"), trust.Malformed, "not a zip file"},
@@ -137,31 +140,36 @@ func TestOpenRejects(t *testing.T) {
 
 			return f.Zip(t)
 		}(), trust.TooLarge, "times the file"},
-		{"encrypted", patch(t, packed, nil, put16(8, 1)), trust.Malformed, "encrypted"},
-		{"encrypted in the local header", patch(t, packed, put16(6, 9), nil), trust.Malformed, "encrypted"},
-		{"method", patch(t, packed, nil, put16(10, 14)), trust.Malformed, "method"},
-		{"two methods", patch(t, packed, put16(8, 0), nil), trust.Malformed, "does not match its local header"},
+		{"encrypted", patchZipHeaders(t, packed, nil, put16(8, 1)), trust.Malformed, "encrypted"},
+		{"encrypted in the local header", patchZipHeaders(t, packed, put16(6, 9), nil), trust.Malformed, "encrypted"},
+		{"method", patchZipHeaders(t, packed, nil, put16(10, 14)), trust.Malformed, "method"},
 		{
-			"two names",
-			patch(t, packed, func(h []byte) { h[30] = 'o' }, nil),
+			"two methods",
+			patchZipHeaders(t, packed, put16(8, 0), nil),
 			trust.Malformed,
 			"does not match its local header",
 		},
-		{"two sizes", patch(t, packed, func(h []byte) {
+		{
+			"two names",
+			patchZipHeaders(t, packed, func(h []byte) { h[30] = 'o' }, nil),
+			trust.Malformed,
+			"does not match its local header",
+		},
+		{"two sizes", patchZipHeaders(t, packed, func(h []byte) {
 			put16(6, 0)(h)
 			put32(18, 1)(h)
 		}, nil), trust.Malformed, "different sizes"},
 		{"no sizes, and another package where the data begins", func() []byte {
 			f := ofdtest.Files{{Name: "a.dat", Data: packed}}
-			file := stored(append(f, good...))
+			file := zipUncompressed(append(f, good...))
 			put32(18, 0)(file)
 			put32(22, 0)(file)
 			return file
 		}(), trust.Malformed, "does not give its length"},
-		{"wrong CRC", says(16, 1), trust.Malformed, "CRC"},
-		{"size too small", says(24, 5), trust.Malformed, "does not have its declared size"},
-		{"size too large", says(24, 5000), trust.Malformed, "corrupt"},
-		{"2 GiB of nothing", says(24, 1<<31), trust.TooLarge, "decompress to more"},
+		{"wrong CRC", withEntryField(16, 1), trust.Malformed, "CRC"},
+		{"size too small", withEntryField(24, 5), trust.Malformed, "does not have its declared size"},
+		{"size too large", withEntryField(24, 5000), trust.Malformed, "corrupt"},
+		{"2 GiB of nothing", withEntryField(24, 1<<31), trust.TooLarge, "decompress to more"},
 		{"entries that say 2 GiB together", func() []byte {
 			f := good
 			for i := range 33 {
@@ -169,20 +177,29 @@ func TestOpenRejects(t *testing.T) {
 			}
 
 			file := f.Zip(t)
-			each(file, "PK\x01\x02", put32(24, 64<<20))
-			each(file, "PK\x07\x08", put32(12, 64<<20))
+			editZipRecords(file, "PK\x01\x02", put32(24, 64<<20))
+			editZipRecords(file, "PK\x07\x08", put32(12, 64<<20))
 			return file
 		}(), trust.TooLarge, "decompress to more"},
-		{"size beyond reason", says(24, 1<<30), trust.TooLarge, "decompress to more"},
-		{"reaches beyond", patch(t, packed, nil, put32(20, 1<<30)), trust.Malformed, "beyond"},
-		{"no local header", patch(t, packed, nil, put32(42, 7)), trust.Malformed, "no local header"},
-		{"4 GiB", patch(t, packed, nil, put32(24, 0xffffffff)), trust.Malformed, "zip64"},
+		{"size beyond reason", withEntryField(24, 1<<30), trust.TooLarge, "decompress to more"},
+		{"reaches beyond", patchZipHeaders(t, packed, nil, put32(20, 1<<30)), trust.Malformed, "beyond"},
+		{"no local header", patchZipHeaders(t, packed, nil, put32(42, 7)), trust.Malformed, "no local header"},
+		{"4 GiB", patchZipHeaders(t, packed, nil, put32(24, 0xffffffff)), trust.Malformed, "zip64"},
 		{"overlap", overlap(), trust.Malformed, "does not match its local header"},
 	} {
 		_, err := ofd.Open(c.file, nil)
 		refusal, ok := trust.AsRefusal(err)
-		if !ok || refusal.Code != c.code || !strings.Contains(refusal.Detail, c.says) {
-			t.Errorf("%s: Open = %v, want %s with %q", c.name, err, c.code, c.says)
+		if !ok {
+			t.Errorf("%s: Open() = %v, want a refusal", c.name, err)
+			continue
+		}
+
+		if refusal.Code != c.code {
+			t.Errorf("%s: refusal.Code = %v, want %v", c.name, refusal.Code, c.code)
+		}
+
+		if !strings.Contains(refusal.Detail, c.wantErrText) {
+			t.Errorf("%s: refusal.Detail = %q, want it to contain %q", c.name, refusal.Detail, c.wantErrText)
 		}
 	}
 }
@@ -191,21 +208,26 @@ func TestOpenRejects(t *testing.T) {
 func TestWhitePage(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	white := bytes.Repeat([]byte{0xff}, 2480*3508*3)
-	file := ofdtest.Document().WithFile("Doc_0/Res/page.bmp",
-		white).Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)}).Zip(t)
+	file := ofdtest.Document().
+		WithFile("Doc_0/Res/page.bmp", white).
+		Sign(t, ofdtest.SignOptions{Value: newSignedValue(t, a, ofdtest.FormV4)}).
+		Zip(t)
 	p, err := ofd.Open(file, budget.New(budget.Second, nil))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if r, err := p.Verify(trusting(a)); err != nil || r.Outcome() != sealcheck.Passed {
+	if r, err := p.Verify(trustOnly(a)); err != nil || r.Outcome() != sealcheck.Passed {
 		t.Errorf("Verify = %+v, %v, want passed", r, err)
 	}
 }
 
 // Open rejects overlapping entries.
 func TestOpenSharedBytes(t *testing.T) {
-	file := stored(ofdtest.Files{{Name: "OFD.xml", Data: []byte("<a/>")}, {Name: "OFE.xml", Data: []byte("<a/>")}})
+	file := zipUncompressed(ofdtest.Files{
+		{Name: "OFD.xml", Data: []byte("<a/>")},
+		{Name: "OFE.xml", Data: []byte("<a/>")},
+	})
 
 	// Extend the first entry over the second.
 	size := uint32(bytes.Index(file, []byte("PK\x01\x02")) - len("OFD.xml") - 30)
@@ -254,9 +276,9 @@ func TestOpenMemory(t *testing.T) {
 
 	runtime.ReadMemStats(&after)
 	got := after.TotalAlloc - before.TotalAlloc
-	most := uint64(4 * 2 * len(data))
-	if got > most {
-		t.Errorf("Open and Verify allocate %d bytes, want at most %d", got, most)
+	limit := uint64(4 * 2 * len(data))
+	if got > limit {
+		t.Errorf("Open and Verify allocate %d bytes, want at most %d", got, limit)
 	}
 }
 
@@ -265,7 +287,7 @@ func TestXMLRejects(t *testing.T) {
 	head := `<?xml version="1.0" encoding="UTF-8"?>`
 	body := strings.TrimPrefix(entry, head)
 	nested := strings.Repeat("<a>", 40) + strings.Repeat("</a>", 40)
-	for _, c := range []struct{ name, xml, says string }{
+	for _, c := range []struct{ name, xml, wantErrText string }{
 		{"empty", "", "empty"},
 		{"truncated", entry[:len(entry)/2], "not well-formed"},
 		{"document type", head + `<!DOCTYPE OFD SYSTEM "file:///etc/passwd">` + body, "document type"},
@@ -330,14 +352,14 @@ func TestXMLRejects(t *testing.T) {
 			_, err = p.Verify(sealcheck.TrustOptions{})
 		}
 
-		if _, ok := trust.AsRefusal(err); !ok || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: Verify = %v, want a refusal with %q", c.name, err, c.says)
+		if _, ok := trust.AsRefusal(err); !ok || !strings.Contains(err.Error(), c.wantErrText) {
+			t.Errorf("%s: Verify = %v, want a refusal with %q", c.name, err, c.wantErrText)
 		}
 	}
 }
 
 func TestListRejects(t *testing.T) {
-	line := func(id, file string) string { return `<Signature ID="` + id + `" BaseLoc="` + file + `"/>` }
+	signatureElement := func(id, file string) string { return `<Signature ID="` + id + `" BaseLoc="` + file + `"/>` }
 	many := strings.Builder{}
 	for i := range 65 {
 		fmt.Fprintf(&many, `<Signature ID="%d" BaseLoc="/f%d"/>`, i, i)
@@ -348,11 +370,19 @@ func TestListRejects(t *testing.T) {
 		files = files.WithFile(fmt.Sprintf("f%d", i), nil)
 	}
 
-	for _, c := range []struct{ name, lines, says string }{
+	for _, c := range []struct{ name, lines, wantErrText string }{
 		{"no id", `<Signature BaseLoc="/OFD.xml"/>`, "entry with a missing"},
-		{"one id twice", line("1", "/OFD.xml") + line("1", "/Doc_0/Document.xml"), "duplicate ID"},
-		{"one file twice", line("1", "/OFD.xml") + line("2", "/OFD.xml"), "the same signature twice"},
-		{"nothing there", line("1", "/nothing"), "missing from the package"},
+		{
+			"one id twice",
+			signatureElement("1", "/OFD.xml") + signatureElement("1", "/Doc_0/Document.xml"),
+			"duplicate ID",
+		},
+		{
+			"one file twice",
+			signatureElement("1", "/OFD.xml") + signatureElement("2", "/OFD.xml"),
+			"the same signature twice",
+		},
+		{"nothing there", signatureElement("1", "/nothing"), "missing from the package"},
 		{"too many", many.String(), "more than 64"},
 	} {
 		p, err := ofd.Open(
@@ -363,15 +393,15 @@ func TestListRejects(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := p.Verify(sealcheck.TrustOptions{}); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: Verify = %v, want a refusal with %q", c.name, err, c.says)
+		if _, err := p.Verify(sealcheck.TrustOptions{}); err == nil || !strings.Contains(err.Error(), c.wantErrText) {
+			t.Errorf("%s: Verify = %v, want a refusal with %q", c.name, err, c.wantErrText)
 		}
 	}
 }
 
 // TestZip64 covers streaming writers, which use zip64 sizes even in small files.
 func TestZip64(t *testing.T) {
-	file := zip64(t, "OFD.xml", ofdtest.Document().Data("OFD.xml"))
+	file := newZip64Archive(t, "OFD.xml", ofdtest.Document().Data("OFD.xml"))
 	p, err := ofd.Open(file, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -392,8 +422,8 @@ func TestZip64(t *testing.T) {
 	}
 }
 
-// zip64 builds an archive of one stored file with zip64 fields in every header.
-func zip64(t *testing.T, name string, data []byte) []byte {
+// newZip64Archive builds an archive of one stored file with zip64 fields in every header.
+func newZip64Archive(t *testing.T, name string, data []byte) []byte {
 	t.Helper()
 	var plain bytes.Buffer
 	w := zip.NewWriter(&plain)

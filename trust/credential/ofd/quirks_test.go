@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// endingInZero appends comments to a Signature.xml until its SM3 ends in a zero byte.
-func endingInZero(xml []byte) []byte {
+// padUntilDigestEndsInZero appends comments to a Signature.xml until its SM3 ends in a zero byte.
+func padUntilDigestEndsInZero(xml []byte) []byte {
 	for n := 0; ; n++ {
 		longer := fmt.Appendf(nil, "%s<!-- %d -->", xml, n)
 		if sum := sm3.Sum(longer); sum[len(sum)-1] == 0 {
@@ -39,7 +39,7 @@ func TestBitStrings(t *testing.T) {
 		} {
 			for _, raw := range []bool{false, true} {
 				seal := ofdtest.Seal{
-					Version:       versionOf(form),
+					Version:       sealVersionOf(form),
 					Maker:         a.Maker,
 					Signers:       [][]byte{a.Signer.Certificate.Raw},
 					BitEncoding:   bits,
@@ -54,14 +54,20 @@ func TestBitStrings(t *testing.T) {
 					RawSignature:  raw,
 					EndInZeroByte: true,
 				}
-				file := ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: v, ModifyXML: endingInZero}).Zip(t)
-				r := verify(t, file, trusting(a))
+				options := ofdtest.SignOptions{Value: v, ModifyXML: padUntilDigestEndsInZero}
+				file := ofdtest.Document().Sign(t, options).Zip(t)
+				r := mustVerify(t, file, trustOnly(a))
 				s := &r.Signatures[0]
-				if r.Outcome() != sealcheck.Passed ||
-					!slices.Contains(s.Defects, defect) ||
-					!slices.Contains(s.Defects, "seal: "+defect) {
-					t.Errorf("%s, raw %v: Verify = %v with %v, want passed with %s; checks %v",
-						form, raw, r.Outcome(), s.Defects, defect, s.Checks)
+				if r.Outcome() != sealcheck.Passed {
+					t.Errorf("%s, raw %v: Outcome() = %v, want passed; checks %v", form, raw, r.Outcome(), s.Checks)
+				}
+
+				if !slices.Contains(s.Defects, defect) {
+					t.Errorf("%s, raw %v: Defects = %v, want it to contain %v", form, raw, s.Defects, defect)
+				}
+
+				if !slices.Contains(s.Defects, "seal: "+defect) {
+					t.Errorf("%s, raw %v: Defects = %v, want it to contain %v", form, raw, s.Defects, "seal: "+defect)
 				}
 			}
 		}
@@ -72,9 +78,9 @@ func TestBitStrings(t *testing.T) {
 // look like zip records, are rejected.
 func TestChecksums(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)})
+	files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.SignOptions{Value: newSignedValue(t, a, ofdtest.FormV4)})
 	good := files.ZipWithChecksums(t)
-	if r := verify(t, good, trusting(a)); r.Outcome() != sealcheck.Passed {
+	if r := mustVerify(t, good, trustOnly(a)); r.Outcome() != sealcheck.Passed {
 		t.Errorf("Verify = %v, want passed: %+v", r.Outcome(), r.Signatures)
 	}
 
@@ -97,7 +103,7 @@ func TestChecksums(t *testing.T) {
 	}
 
 	_, err = ofd.Open(
-		files.WithFile("a", withSum(binary.BigEndian.Uint32([]byte("PK\x03\x04")))).ZipWithChecksums(t),
+		files.WithFile("a", bytesWithAdler32(binary.BigEndian.Uint32([]byte("PK\x03\x04")))).ZipWithChecksums(t),
 		nil,
 	)
 	if err == nil {
@@ -105,9 +111,9 @@ func TestChecksums(t *testing.T) {
 	}
 }
 
-// withSum returns bytes with this Adler-32: the sum of all bytes and one, and above it the sum of
-// those sums.
-func withSum(want uint32) []byte {
+// bytesWithAdler32 returns bytes with this Adler-32: the sum of all bytes and one, and above it the
+// sum of those sums.
+func bytesWithAdler32(want uint32) []byte {
 	low := want & 0xffff
 	data := append(bytes.Repeat([]byte{0xff}, int(low-1)/0xff), byte((low-1)%0xff))
 	for high := adler32.Checksum(data) >> 16; high != want>>16; high = (high + low) % 65521 {
@@ -117,12 +123,12 @@ func withSum(want uint32) []byte {
 	return data
 }
 
-// sealTrust returns a SealTrust that accepts the keys of a test's authority.
-func sealTrust(*ofdtest.Authority) credential.SealTrust {
+// newSealTrust returns a SealTrust that accepts the keys of a test's authority.
+func newSealTrust(*ofdtest.Authority) credential.SealTrust {
 	return credential.SealTrust{Now: ofdtest.Now, MaxClockSkew: 60, JudgeKey: ofdtest.AcceptWhileInForce}
 }
 
-func signedBy(h ofdtest.Identity) func(*credential.Credential) bool {
+func isSignedBy(h ofdtest.Identity) func(*credential.Credential) bool {
 	return func(c *credential.Credential) bool { return c.Signer.KeyID() == h.Certificate.KeyID() }
 }
 
@@ -134,29 +140,29 @@ func TestQuirks(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, h := range ofdtest.Quirks {
-		t.Run(h.Name, func(t *testing.T) {
-			c, err := ofd.Read(h.Document(t, a, "ZZBH", "1"), nil)
+	for _, quirk := range ofdtest.Quirks {
+		t.Run(quirk.Name, func(t *testing.T) {
+			c, err := ofd.Read(quirk.Document(t, a, "ZZBH", "1"), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			c = c.WithLastIssuerSignature(signedBy(a.Signer))
+			c = c.WithLastIssuerSignature(isSignedBy(a.Signer))
 			if !a.Signer.Certificate.Verify(certs.SM2, c.Message, c.Signature) {
 				t.Error("the issuer's signature does not verify")
 			}
 
-			if found := c.SealedDocument.CheckSeals(sealTrust(a)); len(found) > 0 {
+			if found := c.SealedDocument.CheckSeals(newSealTrust(a)); len(found) > 0 {
 				t.Errorf("CheckSeals = %+v, want nothing", found)
 			}
 
-			if !slices.Contains(c.Defects, credential.Defect{Code: "ofd", Detail: h.ReportedDefect}) {
-				t.Errorf("defects %+v, want %q", c.Defects, h.ReportedDefect)
+			if !slices.Contains(c.Defects, credential.Defect{Code: "ofd", Detail: quirk.ReportedDefect}) {
+				t.Errorf("defects %+v, want %q", c.Defects, quirk.ReportedDefect)
 			}
 
-			row := "| " + h.Name + " |"
-			if !bytes.Contains(page, []byte(row)) || !bytes.Contains(page, []byte("`"+h.ReportedDefect+"`")) {
-				t.Errorf("docs/formats/ofd.md has no row %q with `%s`", row, h.ReportedDefect)
+			row := "| " + quirk.Name + " |"
+			if !bytes.Contains(page, []byte(row)) || !bytes.Contains(page, []byte("`"+quirk.ReportedDefect+"`")) {
+				t.Errorf("docs/formats/ofd.md has no row %q with `%s`", row, quirk.ReportedDefect)
 			}
 		})
 	}
@@ -170,51 +176,53 @@ func TestSignedAgain(t *testing.T) {
 		t,
 		certs.Template{CommonName: "Another Signer", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter},
 	)
-	signing := func(by ofdtest.Identity) ofdtest.SignOptions {
+	signOptions := func(by ofdtest.Identity) ofdtest.SignOptions {
 		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}}
 		return ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(t)}}
 	}
 
 	for name, c := range map[string]struct {
-		again func(*ofdtest.SignOptions)
-		after func(ofdtest.Files) ofdtest.Files
-		want  []credential.SealCode
+		editSecondSigning func(*ofdtest.SignOptions)
+		editAfterSigning  func(ofdtest.Files) ofdtest.Files
+		want              []credential.SealCode
 	}{
 		"by the issuer": {want: nil},
 		"by another signer": {
-			again: func(s *ofdtest.SignOptions) { *s = signing(other) },
-			want:  []credential.SealCode{credential.ContentNotCovered},
+			editSecondSigning: func(s *ofdtest.SignOptions) { *s = signOptions(other) },
+			want:              []credential.SealCode{credential.ContentNotCovered},
 		},
 		"without the new list": {
-			again: func(s *ofdtest.SignOptions) {
+			editSecondSigning: func(s *ofdtest.SignOptions) {
 				s.ShouldCover = func(n string) bool { return !strings.HasSuffix(n, "Annotations.xml") }
 			},
 			want: []credential.SealCode{credential.ContentNotCovered},
 		},
 		"and added to once more": {
-			after: func(f ofdtest.Files) ofdtest.Files { return f.WithFile("Doc_0/Annots/Page_1.xml", []byte("x")) },
-			want:  []credential.SealCode{credential.ContentNotCovered},
+			editAfterSigning: func(f ofdtest.Files) ofdtest.Files {
+				return f.WithFile("Doc_0/Annots/Page_1.xml", []byte("x"))
+			},
+			want: []credential.SealCode{credential.ContentNotCovered},
 		},
 		"with a page that was altered": {
-			after: inText("Doc_0/Pages/Page_0/Content.xml", "证照", "改"),
-			want:  []credential.SealCode{credential.ContentAltered},
+			editAfterSigning: replaceInFile("Doc_0/Pages/Page_0/Content.xml", "证照", "改"),
+			want:             []credential.SealCode{credential.ContentAltered},
 		},
 		"with the first one forged": {
-			after: func(f ofdtest.Files) ofdtest.Files {
+			editAfterSigning: func(f ofdtest.Files) ofdtest.Files {
 				return f.WithFile("Doc_0/Signs/Sign_0/SignedValue.dat", f.Data("Doc_0/Signs/Sign_1/SignedValue.dat"))
 			},
 			want: []credential.SealCode{credential.ContentAltered},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			again := signing(a.Signer)
-			if c.again != nil {
-				c.again(&again)
+			again := signOptions(a.Signer)
+			if c.editSecondSigning != nil {
+				c.editSecondSigning(&again)
 			}
 
-			files := ofdtest.SignWithWatermark(t, ofdtest.Document("ZZBH", "1"), signing(a.Signer), again)
-			if c.after != nil {
-				files = c.after(files)
+			files := ofdtest.SignWithWatermark(t, ofdtest.Document("ZZBH", "1"), signOptions(a.Signer), again)
+			if c.editAfterSigning != nil {
+				files = c.editAfterSigning(files)
 			}
 
 			read, err := ofd.Read(files.Zip(t), nil)
@@ -223,7 +231,8 @@ func TestSignedAgain(t *testing.T) {
 			}
 
 			var got []credential.SealCode
-			for _, f := range read.WithLastIssuerSignature(signedBy(a.Signer)).SealedDocument.CheckSeals(sealTrust(a)) {
+			last := read.WithLastIssuerSignature(isSignedBy(a.Signer))
+			for _, f := range last.SealedDocument.CheckSeals(newSealTrust(a)) {
 				got = append(got, f.Code)
 			}
 

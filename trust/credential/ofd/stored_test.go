@@ -6,8 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// stored builds an archive without compression, for tests that need thousands.
-func stored(files ofdtest.Files) []byte {
+// zipUncompressed builds an archive without compression, for tests that need thousands.
+func zipUncompressed(files ofdtest.Files) []byte {
 	le := binary.LittleEndian
 	var out, directory []byte
 	for _, f := range files {

@@ -14,16 +14,16 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// unlisted returns a package whose entry at index n is missing from the directory.
-func unlisted(n int) []byte {
-	forged := ofdtest.File{Name: page[1:], Data: []byte("<forged/>")}
-	file := stored(slices.Insert(slices.Clone(ofdtest.Document()), n, forged))
+// zipWithUnlistedEntry returns a package whose entry at index n is missing from the directory.
+func zipWithUnlistedEntry(n int) []byte {
+	forged := ofdtest.File{Name: pagePath[1:], Data: []byte("<forged/>")}
+	file := zipUncompressed(slices.Insert(slices.Clone(ofdtest.Document()), n, forged))
 	at := 0
 	for range n + 1 {
 		at += 4 + bytes.Index(file[at+4:], []byte("PK\x01\x02"))
 	}
 
-	length := 46 + len(page[1:])
+	length := 46 + len(pagePath[1:])
 	file = slices.Delete(file, at, at+length)
 	end := file[len(file)-22:]
 	end[8]--
@@ -32,17 +32,17 @@ func unlisted(n int) []byte {
 	return file
 }
 
-// padded returns a package with bytes between its last entry and the directory.
-func padded(padding string) []byte {
-	file := stored(ofdtest.Document())
+// zipWithPadding returns a package with bytes between its last entry and the directory.
+func zipWithPadding(padding string) []byte {
+	file := zipUncompressed(ofdtest.Document())
 	file = slices.Insert(file, bytes.Index(file, []byte("PK\x01\x02")), []byte(padding)...)
 	begin := file[len(file)-6:]
 	binary.LittleEndian.PutUint32(begin, binary.LittleEndian.Uint32(begin)+uint32(len(padding)))
 	return file
 }
 
-// raw returns a package with an additional entry of raw data.
-func raw(t *testing.T, h zip.FileHeader, packed []byte) []byte {
+// zipWithRawEntry returns a package with an additional entry of raw data.
+func zipWithRawEntry(t *testing.T, h zip.FileHeader, packed []byte) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
@@ -75,28 +75,32 @@ func raw(t *testing.T, h zip.FileHeader, packed []byte) []byte {
 // An entry that only streaming readers would see causes a rejection.
 func TestStreamingReaders(t *testing.T) {
 	document := ofdtest.Document()
-	forged := stored(ofdtest.Files{{Name: page[1:], Data: []byte("<forged/>")}})
+	forged := zipUncompressed(ofdtest.Files{{Name: pagePath[1:], Data: []byte("<forged/>")}})
 	inside := document.WithFile("a.dat", append([]byte("PK\x07\x08 and a false descriptor"), forged...))
-	first := func(change func(h []byte)) []byte { return patch(t, document.Zip(t), change, nil) }
+	patchFirstHeader := func(change func(h []byte)) []byte { return patchZipHeaders(t, document.Zip(t), change, nil) }
 	empty := []byte{3, 0} // nothing, deflated
 	for _, c := range []struct {
-		name, says string
-		file       []byte
+		name, wantErrText string
+		file              []byte
 	}{
-		{"an entry before the first", "before the first entry", unlisted(0)},
-		{"an entry between two", "not its data descriptor", unlisted(2)},
-		{"an entry after the last", "not its data descriptor", unlisted(len(document))},
-		{"padding", "not its data descriptor", padded("\x00\x00\x00\x00")},
-		{"an entry inside one of unknown length", "does not give its length", pack(t, inside, zip.Store, false)},
+		{"an entry before the first", "before the first entry", zipWithUnlistedEntry(0)},
+		{"an entry between two", "not its data descriptor", zipWithUnlistedEntry(2)},
+		{"an entry after the last", "not its data descriptor", zipWithUnlistedEntry(len(document))},
+		{"padding", "not its data descriptor", zipWithPadding("\x00\x00\x00\x00")},
+		{
+			"an entry inside one of unknown length",
+			"does not give its length",
+			zipWithMethod(t, inside, zip.Store, utf8Names),
+		},
 		{"an entry behind a deflated one", "does not have its declared size",
-			raw(
+			zipWithRawEntry(
 				t,
 				zip.FileHeader{Name: "a.dat", Method: zip.Deflate, CompressedSize64: uint64(2 + len(forged))},
 				append(empty, forged...),
 			)},
 		{"an entry behind a deflated folder", "does not have its declared size",
 			bytes.ReplaceAll(
-				raw(
+				zipWithRawEntry(
 					t,
 					zip.FileHeader{Name: "folder_", Method: zip.Deflate, CompressedSize64: uint64(2 + len(forged))},
 					append(empty, forged...),
@@ -104,20 +108,20 @@ func TestStreamingReaders(t *testing.T) {
 				[]byte("folder_"),
 				[]byte("folder/"),
 			)},
-		{"other sizes beside a descriptor", "different sizes", first(func(h []byte) { h[18] = 1 })},
+		{"other sizes beside a descriptor", "different sizes", patchFirstHeader(func(h []byte) { h[18] = 1 })},
 		{"no descriptor where one is said to follow", "not its data descriptor", func() []byte {
-			file := stored(document)
+			file := zipUncompressed(document)
 			file[6] |= 8
 			return file
 		}()},
 		{"a package in the comment", "the end record of the central directory is missing", func() []byte {
-			file := stored(document)
+			file := zipUncompressed(document)
 			binary.LittleEndian.PutUint16(file[len(file)-2:], uint16(len(forged)+1))
 			return append(append(file, forged...), 0)
 		}()},
 	} {
-		if _, err := ofd.Open(c.file, nil); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: Open = %v, want a refusal with %q", c.name, err, c.says)
+		if _, err := ofd.Open(c.file, nil); err == nil || !strings.Contains(err.Error(), c.wantErrText) {
+			t.Errorf("%s: Open = %v, want a refusal with %q", c.name, err, c.wantErrText)
 		}
 	}
 }
@@ -131,7 +135,7 @@ func TestPlaceholderSizes(t *testing.T) {
 		"the unpacked one": {0, unpacked},
 		"those of zip64":   {1<<32 - 1, 1<<32 - 1},
 	} {
-		file := patch(t, document.Zip(t), func(h []byte) {
+		file := patchZipHeaders(t, document.Zip(t), func(h []byte) {
 			binary.LittleEndian.PutUint32(h[18:], sizes[0])
 			binary.LittleEndian.PutUint32(h[22:], sizes[1])
 		}, nil)
@@ -142,14 +146,15 @@ func TestPlaceholderSizes(t *testing.T) {
 	}
 }
 
-// checkStreamed reads an accepted package like a streaming reader and compares the entries.
-func checkStreamed(t *testing.T, file []byte, p *ofd.Package) {
+// assertStreamingReaderAgrees reads an accepted package like a streaming reader and compares the
+// entries.
+func assertStreamingReaderAgrees(t *testing.T, file []byte, p *ofd.Package) {
 	t.Helper()
 	for rest := file; bytes.HasPrefix(rest, []byte("PK\x03\x04")); {
 		u16 := func(at int) int { return int(binary.LittleEndian.Uint16(rest[at:])) }
 		begin := 30 + u16(26) + u16(28)
 		name := string(rest[30 : 30+u16(26)])
-		described := u16(6)&8 != 0
+		hasDescriptor := u16(6)&8 != 0
 		source := bytes.NewReader(rest[begin:])
 		var data []byte
 		if u16(8) == 8 {
@@ -157,7 +162,7 @@ func checkStreamed(t *testing.T, file []byte, p *ofd.Package) {
 			if data, err = io.ReadAll(flate.NewReader(source)); err != nil {
 				return // such a reader stops here
 			}
-		} else if size := binary.LittleEndian.Uint32(rest[18:]); described || int64(size) > int64(source.Len()) {
+		} else if size := binary.LittleEndian.Uint32(rest[18:]); hasDescriptor || int64(size) > int64(source.Len()) {
 			return
 		} else {
 			data = make([]byte, size)
@@ -170,7 +175,7 @@ func checkStreamed(t *testing.T, file []byte, p *ofd.Package) {
 		}
 
 		rest = rest[len(rest)-source.Len():]
-		if described { // in any of the forms of a descriptor
+		if hasDescriptor { // in any of the forms of a descriptor
 			rest = rest[max(0, bytes.Index(rest, []byte("PK\x03\x04"))):]
 		}
 	}

@@ -64,10 +64,10 @@ func TestTags(t *testing.T) {
 		until     = "until 2031-04-01 23:59:59"
 		all       = "证号=A, 有效期至=2031年04月01日, " + until
 	)
-	signing := ofdtest.SignOptions{Value: value(t, ofdtest.NewAuthority(t, ""), ofdtest.FormMessage)}
+	signOptions := ofdtest.SignOptions{Value: newSignedValue(t, ofdtest.NewAuthority(t, ""), ofdtest.FormMessage)}
 	tagged := ofdtest.Document().WithTags
 	permit := tagged("证号", "A", "有效期至", "2031年04月|01日")
-	alsoListing := func(file string) ofdtest.Files {
+	permitAlsoListing := func(file string) ofdtest.Files {
 		entry := "<CustomTag><FileLoc>" + file + "</FileLoc></CustomTag>"
 		return permit.Replace(ofdtest.TagListFile, listEnd, entry+listEnd)
 	}
@@ -118,9 +118,9 @@ func TestTags(t *testing.T) {
 				Replace(tagFile, "<", `<?xml version="1.0" encoding="GBK"?><`),
 			"有效期至=20310401, " + until,
 		},
-		"a tag file listed twice":     {alsoListing("./CustomTag.xml"), all},
-		"a missing second tag file":   {alsoListing("2.xml"), all},
-		"a malformed second tag file": {alsoListing("2.xml").WithFile("Doc_0/Tags/2.xml", []byte("<")), all},
+		"a tag file listed twice":     {permitAlsoListing("./CustomTag.xml"), all},
+		"a missing second tag file":   {permitAlsoListing("2.xml"), all},
+		"a malformed second tag file": {permitAlsoListing("2.xml").WithFile("Doc_0/Tags/2.xml", []byte("<")), all},
 		"a malformed tag file":        {permit.Replace(tagFile, "</:params>", ""), ""},
 		"a malformed list":            {permit.Replace(ofdtest.TagListFile, listEnd, ""), ""},
 		"a malformed object":          {permit.Replace(page, "01日", "01日<a>"), ""},
@@ -134,35 +134,40 @@ func TestTags(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := describeTags(t, stored(row.files.Sign(t, signing))); got != row.want {
+			if got := describeTags(t, zipUncompressed(row.files.Sign(t, signOptions))); got != row.want {
 				t.Errorf("tags = %.200q, want %q", got, row.want)
 			}
 		})
 	}
 
 	signWithout := func(files ofdtest.Files, unsigned string) ofdtest.Files {
-		partial := signing
+		partial := signOptions
 		partial.ShouldCover = func(name string) bool { return name != unsigned && name != ofdbuild.SignatureListFile }
 		return files.Sign(t, partial)
 	}
 
 	for _, file := range []string{taggedRoot, ofdtest.TagListFile, tagFile, page} {
 		t.Run("unsigned or altered "+file, func(t *testing.T) {
-			altered := permit.Sign(t, signing).Replace(file, "<", " <")
-			if got := describeTags(t, stored(signWithout(permit, file))) + describeTags(t, stored(altered)); got != "" {
-				t.Errorf("tags = %q, want none", got)
+			altered := permit.Sign(t, signOptions).Replace(file, "<", " <")
+			unsigned := signWithout(permit, file)
+			if got := describeTags(t, zipUncompressed(unsigned)); got != "" {
+				t.Errorf("tags of the unsigned file = %q, want none", got)
+			}
+
+			if got := describeTags(t, zipUncompressed(altered)); got != "" {
+				t.Errorf("tags of the altered file = %q, want none", got)
 			}
 		})
 	}
 
 	t.Run("an unsigned choice among signed roots", func(t *testing.T) {
 		files := signWithout(permit.WithFile("Doc_0/Other.xml", permit.Data(taggedRoot)), "OFD.xml")
-		if got := describeTags(t, stored(files)); got != "" {
+		if got := describeTags(t, zipUncompressed(files)); got != "" {
 			t.Errorf("tags = %q, want none", got)
 		}
 	})
 
-	signed := signWithout(alsoListing("2.xml"), "OFD.xml")
+	signed := signWithout(permitAlsoListing("2.xml"), "OFD.xml")
 	withRoot := signed.WithFile("Other.xml", []byte("<Document/>"))
 	for name, files := range map[string]ofdtest.Files{
 		"nothing":                 signed,
@@ -177,7 +182,7 @@ func TestTags(t *testing.T) {
 			fmt.Sprintf(`<Signature ID="9" BaseLoc="/%s"/></ofd:Signatures>`, tagFile)),
 	} {
 		t.Run("the holder adds "+name, func(t *testing.T) {
-			if got := describeTags(t, stored(files)); got != all {
+			if got := describeTags(t, zipUncompressed(files)); got != all {
 				t.Errorf("tags = %q, want %q", got, all)
 			}
 		})
@@ -186,7 +191,7 @@ func TestTags(t *testing.T) {
 
 // No signed tag makes a file unreadable or supplies a claim, and a date that counts is also shown.
 func FuzzTags(f *testing.F) {
-	signing := ofdtest.SignOptions{Value: value(f, ofdtest.NewAuthority(f, ""), ofdtest.FormMessage)}
+	signOptions := ofdtest.SignOptions{Value: newSignedValue(f, ofdtest.NewAuthority(f, ""), ofdtest.FormMessage)}
 	files := ofdtest.Document().WithTags("证照标识", "<![CDATA[1]]><!---->", "有效期至", "2031年04月|01日")
 	names := []string{taggedRoot, ofdtest.TagListFile, ofdtest.TagFile, ofdbuild.PageFile}
 	for i, name := range names {
@@ -194,7 +199,8 @@ func FuzzTags(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, which uint8, data []byte) {
-		c, err := ofd.Read(stored(files.WithFile(names[int(which)%len(names)], data).Sign(t, signing)), nil)
+		changed := files.WithFile(names[int(which)%len(names)], data)
+		c, err := ofd.Read(zipUncompressed(changed.Sign(t, signOptions)), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -37,7 +37,7 @@ func TestTimestamp(t *testing.T) {
 		{
 			name:  "nobody is trusted",
 			stamp: ofdtest.Stamp{Signer: tsa},
-			trust: func(tr *sealcheck.TrustOptions) { tr.FindTimestamper = nil },
+			trust: func(trustOpts *sealcheck.TrustOptions) { trustOpts.FindTimestamper = nil },
 			code:  sealcheck.CodeStampNotCounted,
 		},
 		{
@@ -88,8 +88,8 @@ func TestTimestamp(t *testing.T) {
 			code:  sealcheck.CodeStampInvalid,
 		},
 	} {
-		tr := trusting(a)
-		tr.FindTimestamper = func(moment trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
+		trustOpts := trustOnly(a)
+		trustOpts.FindTimestamper = func(moment trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 			for _, c := range []*certs.Certificate{a.Signer.Certificate, tsa.Certificate} {
 				if moment <= at && named(c) {
 					return c
@@ -100,16 +100,16 @@ func TestTimestamp(t *testing.T) {
 		}
 
 		if c.trust != nil {
-			c.trust(&tr)
+			c.trust(&trustOpts)
 		}
 
 		if c.stamp.Time == 0 {
 			c.stamp.Time = at
 		}
 
-		v := value(t, a, ofdtest.FormV4)
+		v := newSignedValue(t, a, ofdtest.FormV4)
 		v.Stamp = &c.stamp
-		s := &verify(t, ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: v}).Zip(t), tr).Signatures[0]
+		s := &mustVerify(t, ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: v}).Zip(t), trustOpts).Signatures[0]
 		want := trust.Time(ofdtest.SignedAt)
 		source := "signature"
 		if c.code == sealcheck.CodeStamped {
@@ -117,9 +117,20 @@ func TestTimestamp(t *testing.T) {
 			source = "time-stamp"
 		}
 
-		if s.Outcome() != c.want || !s.HasCode(c.code) || s.SigningTime != want || s.TimeSource != source {
-			t.Errorf("%s: %v %v, signed %s from %q; want %v with %s, signed %s from %q",
-				c.name, s.Outcome(), s.Checks, s.SigningTime, s.TimeSource, c.want, c.code, want, source)
+		if got := s.Outcome(); got != c.want {
+			t.Errorf("%s: Outcome() = %v, want %v", c.name, got, c.want)
+		}
+
+		if !s.HasCode(c.code) {
+			t.Errorf("%s: checks = %v, want %s", c.name, s.Checks, c.code)
+		}
+
+		if s.SigningTime != want {
+			t.Errorf("%s: SigningTime = %v, want %v", c.name, s.SigningTime, want)
+		}
+
+		if s.TimeSource != source {
+			t.Errorf("%s: TimeSource = %v, want %v", c.name, s.TimeSource, source)
 		}
 	}
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
-const listFile = "Doc_0/Signs/Signatures.xml"
+const signatureList = "Doc_0/Signs/Signatures.xml"
 
-// inText replaces text in a file of the package.
-func inText(name, old, with string) func(ofdtest.Files) ofdtest.Files {
+// replaceInFile replaces text in a file of the package.
+func replaceInFile(name, old, with string) func(ofdtest.Files) ofdtest.Files {
 	return func(f ofdtest.Files) ofdtest.Files {
 		if !bytes.Contains(f.Data(name), []byte(old)) {
 			panic(name + " has no " + old)
@@ -28,11 +28,11 @@ func inText(name, old, with string) func(ofdtest.Files) ofdtest.Files {
 	}
 }
 
-func rename(old, name string) func(ofdtest.Files) ofdtest.Files {
+func renameFile(old, name string) func(ofdtest.Files) ofdtest.Files {
 	return func(f ofdtest.Files) ofdtest.Files { return f.WithoutFile(old).WithFile(name, f.Data(old)) }
 }
 
-func all(steps ...func(ofdtest.Files) ofdtest.Files) func(ofdtest.Files) ofdtest.Files {
+func applyAll(steps ...func(ofdtest.Files) ofdtest.Files) func(ofdtest.Files) ofdtest.Files {
 	return func(f ofdtest.Files) ofdtest.Files {
 		for _, step := range steps {
 			f = step(f)
@@ -46,7 +46,7 @@ func all(steps ...func(ofdtest.Files) ofdtest.Files) func(ofdtest.Files) ofdtest
 func TestVariants(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	const folder = "Doc_0/Signs/Sign_0/"
-	xml := func(old, with string) func([]byte) []byte {
+	replaceAll := func(old, with string) func([]byte) []byte {
 		return func(b []byte) []byte {
 			if !bytes.Contains(b, []byte(old)) {
 				t.Fatalf("the Signature.xml has no %s", old)
@@ -57,95 +57,124 @@ func TestVariants(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		name   string
-		before func(ofdtest.Files) ofdtest.Files // before signing
-		xml    func([]byte) []byte
-		after  func(ofdtest.Files) ofdtest.Files
+		name          string
+		beforeSigning func(ofdtest.Files) ofdtest.Files
+		signatureXML  func([]byte) []byte
+		afterSigning  func(ofdtest.Files) ofdtest.Files
 	}{
 		{
-			name:   "the older name space",
-			before: inText("OFD.xml", "/2016", ""),
-			xml:    xml("/2016", ""),
-			after:  inText(listFile, "/2016", ""),
+			name:          "the older name space",
+			beforeSigning: replaceInFile("OFD.xml", "/2016", ""),
+			signatureXML:  replaceAll("/2016", ""),
+			afterSigning:  replaceInFile(signatureList, "/2016", ""),
 		},
 		{
 			name: "no name space",
-			xml: func(b []byte) []byte {
-				return xml(` xmlns:ofd="http://www.ofdspec.org/2016"`, "")(xml("<ofd:", "<")(xml("</ofd:", "</")(b)))
+			signatureXML: func(b []byte) []byte {
+				withoutPrefixes := replaceAll("<ofd:", "<")(replaceAll("</ofd:", "</")(b))
+				return replaceAll(` xmlns:ofd="http://www.ofdspec.org/2016"`, "")(withoutPrefixes)
 			},
 		},
 		{
-			name:   "the list in the document's folder",
-			before: inText("OFD.xml", "/"+listFile, "Doc_0/Signatures.xml"),
-			after:  rename(listFile, "Doc_0/Signatures.xml"),
+			name:          "the list in the document's folder",
+			beforeSigning: replaceInFile("OFD.xml", "/"+signatureList, "Doc_0/Signatures.xml"),
+			afterSigning:  renameFile(signatureList, "Doc_0/Signatures.xml"),
 		},
-		{name: "the list without a slash in front", before: inText("OFD.xml", "/"+listFile, listFile)},
 		{
-			name:   "two slashes in front",
-			before: inText("OFD.xml", "/"+listFile, "//"+listFile),
-			after:  inText(listFile, `BaseLoc="/`, `BaseLoc="//`),
+			name:          "the list without a slash in front",
+			beforeSigning: replaceInFile("OFD.xml", "/"+signatureList, signatureList),
 		},
-		{name: "the signature relative to the list", after: inText(listFile, "/"+folder, "Sign_0/")},
-		{name: "the signature relative to the list, with a dot", after: inText(listFile, "/"+folder, "./Sign_0/")},
-		{name: "the signature relative to the document", after: inText(listFile, "/"+folder, "Signs/Sign_0/")},
-		{name: "the signature relative to the root", after: inText(listFile, "/"+folder, folder)},
-		{name: "the signed value from the root", xml: xml("<ofd:SignedValue>", "<ofd:SignedValue>/"+folder)},
-		{name: "the signed value relative to the root", xml: xml("<ofd:SignedValue>", "<ofd:SignedValue>"+folder)},
 		{
-			name:  "MaxSignId before",
-			after: inText(listFile, "<ofd:Signature ", "<ofd:MaxSignId>2</ofd:MaxSignId><ofd:Signature "),
+			name:          "two slashes in front",
+			beforeSigning: replaceInFile("OFD.xml", "/"+signatureList, "//"+signatureList),
+			afterSigning:  replaceInFile(signatureList, `BaseLoc="/`, `BaseLoc="//`),
+		},
+		{name: "the signature relative to the list", afterSigning: replaceInFile(signatureList, "/"+folder, "Sign_0/")},
+		{
+			name:         "the signature relative to the list, with a dot",
+			afterSigning: replaceInFile(signatureList, "/"+folder, "./Sign_0/"),
+		},
+		{
+			name:         "the signature relative to the document",
+			afterSigning: replaceInFile(signatureList, "/"+folder, "Signs/Sign_0/"),
+		},
+		{name: "the signature relative to the root", afterSigning: replaceInFile(signatureList, "/"+folder, folder)},
+		{
+			name:         "the signed value from the root",
+			signatureXML: replaceAll("<ofd:SignedValue>", "<ofd:SignedValue>/"+folder),
+		},
+		{
+			name:         "the signed value relative to the root",
+			signatureXML: replaceAll("<ofd:SignedValue>", "<ofd:SignedValue>"+folder),
+		},
+		{
+			name: "MaxSignId before",
+			afterSigning: replaceInFile(
+				signatureList,
+				"<ofd:Signature ",
+				"<ofd:MaxSignId>2</ofd:MaxSignId><ofd:Signature ",
+			),
 		},
 		{
 			name: "MaxSignId twice, with a letter",
-			after: inText(listFile, "</ofd:Signatures>",
+			afterSigning: replaceInFile(signatureList, "</ofd:Signatures>",
 				"<ofd:MaxSignId>s4</ofd:MaxSignId><ofd:MaxSignId>4</ofd:MaxSignId></ofd:Signatures>"),
 		},
-		{name: "no Type", after: inText(listFile, ` Type="Seal"`, "")},
+		{name: "no Type", afterSigning: replaceInFile(signatureList, ` Type="Seal"`, "")},
 		{
 			name: "the provider in elements",
-			xml: xml(`<ofd:Provider ProviderName="t"/>`,
+			signatureXML: replaceAll(`<ofd:Provider ProviderName="t"/>`,
 				`<ofd:Provider><ofd:ProviderName>t</ofd:ProviderName><ofd:Version>1</ofd:Version><ofd:Company>c</ofd:Company></ofd:Provider>`),
 		},
 		{
 			name: "the provider last",
-			xml: func(b []byte) []byte {
+			signatureXML: func(b []byte) []byte {
 				const provider = `<ofd:Provider ProviderName="t"/>`
-				return xml("</ofd:SignedInfo>", provider+"</ofd:SignedInfo>")(xml(provider, "")(b))
+				return replaceAll("</ofd:SignedInfo>", provider+"</ofd:SignedInfo>")(replaceAll(provider, "")(b))
 			},
 		},
 		{
 			name: "the signed value first",
-			xml: func(b []byte) []byte {
+			signatureXML: func(b []byte) []byte {
 				const value = `<ofd:SignedValue>SignedValue.dat</ofd:SignedValue>`
-				return xml("<ofd:SignedInfo>", value+"<ofd:SignedInfo>")(xml(value, "")(b))
+				return replaceAll("<ofd:SignedInfo>", value+"<ofd:SignedInfo>")(replaceAll(value, "")(b))
 			},
 		},
 		{
 			name: "parameters, a stamp and more of the provider",
-			xml: xml("<ofd:References ",
+			signatureXML: replaceAll("<ofd:References ",
 				`<ofd:Parameters><ofd:Parameter Name="a" Type="b">c</ofd:Parameter></ofd:Parameters><ofd:StampAnnot ID="1" PageRef="1" Boundary="1 1 40 40"/><ofd:ExtendData>x</ofd:ExtendData><ofd:References `),
 		},
 		{
 			name: "check values in lines",
-			xml: func(b []byte) []byte {
+			signatureXML: func(b []byte) []byte {
 				return bytes.ReplaceAll(b, []byte("</ofd:CheckValue>"), []byte("\r\n</ofd:CheckValue>"))
 			},
 		},
-		{name: "CheckMethod SM3 without a key", xml: xml("1.2.156.10197.1.401", "1.2.156.10197.1.401.1")},
-		{name: "CheckMethod SM3 under the OID for a key", xml: xml("1.2.156.10197.1.401", "1.2.156.10197.1.401.2")},
-		{name: "CheckMethod in small letters", xml: xml("1.2.156.10197.1.401", "sm3")},
-		{name: "time in digits, without a zone", xml: xml("20241231160000Z", "20250101000000")},
-		{name: "a mark of byte order", xml: func(b []byte) []byte { return append([]byte("\xef\xbb\xbf"), b...) }},
+		{
+			name:         "CheckMethod SM3 without a key",
+			signatureXML: replaceAll("1.2.156.10197.1.401", "1.2.156.10197.1.401.1"),
+		},
+		{
+			name:         "CheckMethod SM3 under the OID for a key",
+			signatureXML: replaceAll("1.2.156.10197.1.401", "1.2.156.10197.1.401.2"),
+		},
+		{name: "CheckMethod in small letters", signatureXML: replaceAll("1.2.156.10197.1.401", "sm3")},
+		{name: "time in digits, without a zone", signatureXML: replaceAll("20241231160000Z", "20250101000000")},
+		{
+			name:         "a mark of byte order",
+			signatureXML: func(b []byte) []byte { return append([]byte("\xef\xbb\xbf"), b...) },
+		},
 		{
 			name: "XML in GBK",
-			before: func(f ofdtest.Files) ofdtest.Files {
-				f = inText("OFD.xml", "UTF-8", "GBK")(f)
-				return f.WithFile("OFD.xml", []byte(inGBK(t, string(f.Data("OFD.xml")))))
+			beforeSigning: func(f ofdtest.Files) ofdtest.Files {
+				f = replaceInFile("OFD.xml", "UTF-8", "GBK")(f)
+				return f.WithFile("OFD.xml", []byte(encodeGBK(t, string(f.Data("OFD.xml")))))
 			},
 		},
 		{
 			name: "files of the signing tool",
-			after: all(
+			afterSigning: applyAll(
 				func(f ofdtest.Files) ofdtest.Files { return f.WithFile(folder+"signFilePaths.dat", []byte("x")) },
 				func(f ofdtest.Files) ofdtest.Files { return f.WithFile("Doc_0/Signs/signFilePaths.dat", []byte("x")) },
 			),
@@ -153,19 +182,27 @@ func TestVariants(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			files := ofdtest.Document("证照名称", "证照", "ZZBH", "1")
-			if c.before != nil {
-				files = c.before(files)
+			if c.beforeSigning != nil {
+				files = c.beforeSigning(files)
 			}
 
-			files = files.Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), ModifyXML: c.xml})
-			if c.after != nil {
-				files = c.after(files)
+			value := newSignedValue(t, a, ofdtest.FormV4)
+			files = files.Sign(t, ofdtest.SignOptions{Value: value, ModifyXML: c.signatureXML})
+			if c.afterSigning != nil {
+				files = c.afterSigning(files)
 			}
 
-			r := verify(t, files.Zip(t), trusting(a))
-			if len(r.Signatures) != 1 || r.Outcome() != sealcheck.Passed || !r.MetadataCovered {
-				t.Fatalf("Verify = %d signatures, %v, metadata covered %v, want one that passes: %+v",
-					len(r.Signatures), r.Outcome(), r.MetadataCovered, r.Signatures)
+			r := mustVerify(t, files.Zip(t), trustOnly(a))
+			if len(r.Signatures) != 1 {
+				t.Fatalf("len(Signatures) = %v, want 1", len(r.Signatures))
+			}
+
+			if got := r.Outcome(); got != sealcheck.Passed {
+				t.Fatalf("Outcome() = %v, want passed: %+v", got, r.Signatures)
+			}
+
+			if !r.MetadataCovered {
+				t.Fatal("MetadataCovered = false, want true")
 			}
 
 			if got := r.Metadata.Items[0]; got.Name != "证照名称" || got.Value != "证照" {
@@ -179,25 +216,27 @@ func TestVariants(t *testing.T) {
 func TestZipVariants(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	const attachment = "Doc_0/Attachs/附件 一.xml"
-	files := ofdtest.Document("ZZBH",
-		"1").WithFile(attachment, []byte("<a/>")).Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)})
-	local := func(file []byte, change func(h []byte)) []byte {
-		each(file, "PK\x03\x04", change)
+	files := ofdtest.Document("ZZBH", "1").
+		WithFile(attachment, []byte("<a/>")).
+		Sign(t, ofdtest.SignOptions{Value: newSignedValue(t, a, ofdtest.FormV4)})
+	editLocalHeaders := func(file []byte, change func(h []byte)) []byte {
+		editZipRecords(file, "PK\x03\x04", change)
 		return file
 	}
 
-	noDescriptor := func(h []byte) { binary.LittleEndian.PutUint16(h[6:], binary.LittleEndian.Uint16(h[6:])&^8) }
+	deflated := zipWithMethod(t, files, zip.Deflate, utf8Names)
+	clearDescriptorFlag := func(h []byte) { binary.LittleEndian.PutUint16(h[6:], binary.LittleEndian.Uint16(h[6:])&^8) }
 	for name, file := range map[string][]byte{
 		"paths in UTF-8":                 files.Zip(t),
-		"paths in GBK":                   pack(t, files, zip.Deflate, true),
-		"stored":                         pack(t, files, zip.Store, false),
-		"nothing where the sizes belong": local(files.Zip(t), noDescriptor),
-		"another CRC in each local header": local(pack(t, files, zip.Deflate, false), func(h []byte) {
-			noDescriptor(h)
+		"paths in GBK":                   zipWithMethod(t, files, zip.Deflate, gbkNames),
+		"stored":                         zipWithMethod(t, files, zip.Store, utf8Names),
+		"nothing where the sizes belong": editLocalHeaders(files.Zip(t), clearDescriptorFlag),
+		"another CRC in each local header": editLocalHeaders(deflated, func(h []byte) {
+			clearDescriptorFlag(h)
 			h[14]++
 		}),
-		"folders as entries of their own":   withFolders(t, files),
-		"flags that say nothing to readers": local(files.Zip(t), func(h []byte) { h[6] |= 2 }),
+		"folders as entries of their own":   zipWithFolderEntries(t, files),
+		"flags that say nothing to readers": editLocalHeaders(files.Zip(t), func(h []byte) { h[6] |= 2 }),
 	} {
 		p, err := ofd.Open(file, nil)
 		if err != nil {
@@ -205,10 +244,20 @@ func TestZipVariants(t *testing.T) {
 			continue
 		}
 
-		r, err := p.Verify(trusting(a))
-		if err != nil || r.Outcome() != sealcheck.Passed ||
-			!slices.Contains(r.Signatures[0].CoveredFiles, "/"+attachment) {
-			t.Errorf("%s: Verify = %+v, %v, want passed with %s covered", name, r, err, attachment)
+		r, err := p.Verify(trustOnly(a))
+		if err != nil {
+			t.Errorf("%s: Verify() = %v, want nil", name, err)
+			continue
+		}
+
+		if got := r.Outcome(); got != sealcheck.Passed {
+			t.Errorf("%s: Outcome() = %v, want passed", name, got)
+			continue
+		}
+
+		if !slices.Contains(r.Signatures[0].CoveredFiles, "/"+attachment) {
+			t.Errorf("%s: Signatures[0].CoveredFiles = %v, want it to contain %v",
+				name, r.Signatures[0].CoveredFiles, "/"+attachment)
 		}
 	}
 }
@@ -239,15 +288,21 @@ func TestOtherPath(t *testing.T) {
 	}
 }
 
-// pack builds an archive without the UTF-8 flag, optionally with GBK names.
-func pack(t *testing.T, files ofdtest.Files, method uint16, gbk bool) []byte {
+// The encodings of file names for zipWithMethod.
+const (
+	utf8Names = false
+	gbkNames  = true
+)
+
+// zipWithMethod builds an archive without the UTF-8 flag, optionally with GBK names.
+func zipWithMethod(t *testing.T, files ofdtest.Files, method uint16, gbk bool) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
 	for _, file := range files {
 		h := &zip.FileHeader{Name: file.Name, Method: method, NonUTF8: gbk}
 		if gbk {
-			h.Name = inGBK(t, file.Name)
+			h.Name = encodeGBK(t, file.Name)
 		}
 
 		e, err := w.CreateHeader(h)
@@ -267,7 +322,7 @@ func pack(t *testing.T, files ofdtest.Files, method uint16, gbk bool) []byte {
 	return b.Bytes()
 }
 
-func inGBK(t *testing.T, text string) string {
+func encodeGBK(t *testing.T, text string) string {
 	t.Helper()
 	encoded, err := simplifiedchinese.GBK.NewEncoder().String(text)
 	if err != nil {
@@ -277,7 +332,7 @@ func inGBK(t *testing.T, text string) string {
 	return encoded
 }
 
-func withFolders(t *testing.T, files ofdtest.Files) []byte {
+func zipWithFolderEntries(t *testing.T, files ofdtest.Files) []byte {
 	t.Helper()
 	var longer ofdtest.Files
 	made := map[string]bool{}

@@ -37,7 +37,7 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c, err := read(file)
+		c, err := readSignedPDF(file)
 		if !errors.Is(err, want.err) {
 			t.Errorf("ReadFile(%s) = %v, want %v", name, err, want.err)
 		}
@@ -48,9 +48,17 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 
 		c = c.WithLastIssuerSignature(func(*credential.Credential) bool { return true })
 		_, intact := c.SealedDocument.Parties(nil)
-		if intact == want.altered || (c.File.SealedSize < len(file)) != want.longer || c.IssuedAt == 0 {
-			t.Errorf("ReadFile(%s): intact %v, %d of %d bytes sealed at %s, want %+v",
-				name, intact, c.File.SealedSize, len(file), c.IssuedAt, want)
+		if intact == want.altered {
+			t.Errorf("%s: intact = %v, want %v", name, intact, !want.altered)
+		}
+
+		if (c.File.SealedSize < len(file)) != want.longer {
+			t.Errorf("%s: %d of %d bytes are sealed, want unsealed bytes: %v",
+				name, c.File.SealedSize, len(file), want.longer)
+		}
+
+		if c.IssuedAt == 0 {
+			t.Errorf("%s: IssuedAt is not set", name)
 		}
 	}
 }

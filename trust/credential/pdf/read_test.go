@@ -23,19 +23,19 @@ type objects = pdfbuild.Objects
 
 // The numbers of the first signature's dictionary and field.
 var (
-	value = pdftest.Document().NextObjectNumber()
-	field = pdftest.Document().NextObjectNumber() + 1
+	signatureObject = pdftest.Document().NextObjectNumber()
+	fieldObject     = pdftest.Document().NextObjectNumber() + 1
 )
 
-func sealer(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) pdfbuild.File {
-	by := ofdtest.NewRootCA(t, "signer")
+func newSealFunc(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) pdfbuild.File {
+	signer := ofdtest.NewRootCA(t, "signer")
 	return func(f pdfbuild.File, place pdfbuild.Signature) pdfbuild.File {
-		return pdftest.Seal(t, f, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: by}, Placement: place})
+		return pdftest.Seal(t, f, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}, Placement: place})
 	}
 }
 
 func TestReadFindsTheSignature(t *testing.T) {
-	seal := sealer(t)
+	seal := newSealFunc(t)
 	catalog := func(more string) string { return "<</Type/Catalog/Pages 2 0 R" + more + ">>" }
 	for name, place := range map[string]pdfbuild.Signature{
 		"a form field":       {},
@@ -56,8 +56,8 @@ func TestReadFindsTheSignature(t *testing.T) {
 		},
 		"a type from the parent field": {ExtraObjects: objects{
 			pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[30 0 R]>>"),
-			30:                     fmt.Sprintf("<</FT/Sig/Kids[30 0 R %d 0 R]>>", field),
-			field:                  fmt.Sprintf("<</V %d 0 R>>", value),
+			30:                     fmt.Sprintf("<</FT/Sig/Kids[30 0 R %d 0 R]>>", fieldObject),
+			fieldObject:            fmt.Sprintf("<</V %d 0 R>>", signatureObject),
 		}},
 		"an empty field beside it": {
 			AnnotationOnly: true,
@@ -70,7 +70,7 @@ func TestReadFindsTheSignature(t *testing.T) {
 			}
 
 			file := seal(pdfbuild.New(pdfbuild.Page{Lines: []string{"x"}, Layout: layout}), place).Data
-			c, err := read(file)
+			c, err := readSignedPDF(file)
 			if err != nil {
 				t.Errorf("%s, layout %d: Read = %v", name, layout, err)
 				continue
@@ -79,28 +79,38 @@ func TestReadFindsTheSignature(t *testing.T) {
 			from, to := pdftest.ContentsRange(file)
 			own := credential.Range{Digest: sm3.Sum(file[:from], file[to:]), End: len(file)}
 			_, intact := c.SealedDocument.Parties(nil)
-			if !intact ||
-				c.File.IssuerRangeDigest != own.Digest ||
-				c.File.SealedSize != len(file) ||
-				!slices.Contains(c.File.Ranges, own) {
-				t.Errorf("%s, layout %d: intact %v, %+v, want the whole file sealed", name, layout, intact, c.File)
+			if !intact {
+				t.Errorf("%s, layout %d: intact = false, want true", name, layout)
+			}
+
+			if c.File.IssuerRangeDigest != own.Digest {
+				t.Errorf("%s, layout %d: File.IssuerRangeDigest = %v, want %v",
+					name, layout, c.File.IssuerRangeDigest, own.Digest)
+			}
+
+			if c.File.SealedSize != len(file) {
+				t.Errorf("%s, layout %d: File.SealedSize = %v, want %v", name, layout, c.File.SealedSize, len(file))
+			}
+
+			if !slices.Contains(c.File.Ranges, own) {
+				t.Errorf("%s, layout %d: File.Ranges = %v, want it to contain %v", name, layout, c.File.Ranges, own)
 			}
 		}
 	}
 }
 
 func TestReadRejects(t *testing.T) {
-	seal := sealer(t)
+	seal := newSealFunc(t)
 	plain := pdftest.Document()
 	good := seal(plain, pdfbuild.Signature{}).Data
-	ranged := func(change func(r *[4]int)) pdfbuild.File {
+	sealWithRange := func(change func(r *[4]int)) pdfbuild.File {
 		return seal(plain, pdfbuild.Signature{OverrideRange: func(r [4]int) [4]int {
 			change(&r)
 			return r
 		}})
 	}
 
-	wide := ranged(func(r *[4]int) {
+	wide := sealWithRange(func(r *[4]int) {
 		r[2]++
 		r[3]--
 	})
@@ -110,8 +120,8 @@ func TestReadRejects(t *testing.T) {
 		unsigned  = "no signature"
 	)
 	for name, c := range map[string]struct {
-		file []byte
-		says string
+		file        []byte
+		wantErrText string
 	}{
 		"no signature": {plain.Data, unsigned},
 		"text that looks like a range": {
@@ -119,12 +129,12 @@ func TestReadRejects(t *testing.T) {
 			unsigned,
 		},
 		"a signature that nothing names": {
-			seal(plain, pdfbuild.Signature{ExtraObjects: objects{field: "<<>>"}}).Data,
+			seal(plain, pdfbuild.Signature{ExtraObjects: objects{fieldObject: "<<>>"}}).Data,
 			unsigned,
 		},
 		"usage rights": {seal(plain, pdfbuild.Signature{ExtraObjects: objects{
-			field:                  "<<>>",
-			pdfbuild.CatalogObject: fmt.Sprintf("<</Pages 2 0 R/Perms<</UR3 %d 0 R>>>>", value),
+			fieldObject:            "<<>>",
+			pdfbuild.CatalogObject: fmt.Sprintf("<</Pages 2 0 R/Perms<</UR3 %d 0 R>>>>", signatureObject),
 		}}).Data, unsigned},
 		"a document timestamp": {
 			bytes.Replace(
@@ -136,17 +146,17 @@ func TestReadRejects(t *testing.T) {
 			unsigned,
 		},
 		"saved again": {pdftest.Rewrite(good), rewritten},
-		"a range that starts late": {ranged(func(r *[4]int) {
+		"a range that starts late": {sealWithRange(func(r *[4]int) {
 			r[0]++
 			r[1]--
 		}).Data, rewritten},
-		"a gap that starts early": {ranged(func(r *[4]int) { r[1] -= 9 }).Data, rewritten},
+		"a gap that starts early": {sealWithRange(func(r *[4]int) { r[1] -= 9 }).Data, rewritten},
 		"a gap that ends late":    {wide.Data, rewritten},
-		"parts that overlap": {ranged(func(r *[4]int) {
+		"parts that overlap": {sealWithRange(func(r *[4]int) {
 			r[3] += r[2] - 5
 			r[2] = 5
 		}).Data, rewritten},
-		"a range that ends within a revision": {ranged(func(r *[4]int) { r[3] -= 20 }).Data, rewritten},
+		"a range that ends within a revision": {sealWithRange(func(r *[4]int) { r[3] -= 20 }).Data, rewritten},
 		"a signature over a broken one":       {seal(wide, pdfbuild.Signature{}).Data, rewritten},
 		"two ranges in one dictionary": {
 			seal(plain, pdfbuild.Signature{ExtraEntries: "/ByteRange[0 1 2 3]"}).Data,
@@ -165,23 +175,23 @@ func TestReadRejects(t *testing.T) {
 		"encrypted without a signature": {encryptedDocument().Data, unsigned},
 		"too large":                     {make([]byte, pdf.MaxFileSize+1), "must be at most"},
 	} {
-		if _, err := read(c.file); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: Read = %v, want %q", name, err, c.says)
+		if _, err := readSignedPDF(c.file); err == nil || !strings.Contains(err.Error(), c.wantErrText) {
+			t.Errorf("%s: Read = %v, want %q", name, err, c.wantErrText)
 		}
 	}
 }
 
 func TestIssuerIsWhoSignedFirst(t *testing.T) {
-	first := sealer(t)
-	second := sealer(t)
-	one := first(pdftest.Document(), pdfbuild.Signature{})
-	two := second(one, pdfbuild.Signature{})
-	three := first(two, pdfbuild.Signature{})
+	sealAsIssuer := newSealFunc(t)
+	sealAsOther := newSealFunc(t)
+	one := sealAsIssuer(pdftest.Document(), pdfbuild.Signature{})
+	two := sealAsOther(one, pdfbuild.Signature{})
+	three := sealAsIssuer(two, pdfbuild.Signature{})
 	for i, c := range []struct {
 		file, sealed pdfbuild.File
 		ranges       int
-	}{{one, one, 1}, {two, one, 2}, {three, three, 3}, {second(three, pdfbuild.Signature{}), three, 4}} {
-		got, err := read(c.file.Data)
+	}{{one, one, 1}, {two, one, 2}, {three, three, 3}, {sealAsOther(three, pdfbuild.Signature{}), three, 4}} {
+		got, err := readSignedPDF(c.file.Data)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -190,30 +200,45 @@ func TestIssuerIsWhoSignedFirst(t *testing.T) {
 		got = got.WithLastIssuerSignature(
 			func(next *credential.Credential) bool { return next.Signer.KeyID() == issuer },
 		)
-		if got.File.SealedSize != len(c.sealed.Data) ||
-			len(got.File.Ranges) != c.ranges ||
-			got.File.Ranges[0].End != len(one.Data) {
-			t.Errorf("%d signatures: Read = %+v, %v, want %d bytes sealed", i+1, got.File, err, len(c.sealed.Data))
+		if got.File.SealedSize != len(c.sealed.Data) {
+			t.Errorf("%d signatures: File.SealedSize = %v, want %v", i+1, got.File.SealedSize, len(c.sealed.Data))
+		}
+
+		if len(got.File.Ranges) != c.ranges {
+			t.Errorf("%d signatures: len(File.Ranges) = %v, want %v", i+1, len(got.File.Ranges), c.ranges)
+			continue
+		}
+
+		if got.File.Ranges[0].End != len(one.Data) {
+			t.Errorf("%d signatures: File.Ranges[0].End = %v, want %v", i+1, got.File.Ranges[0].End, len(one.Data))
 		}
 	}
 }
 
 // Large appended ranges must not use up the budget before the issuer's range is known.
 func TestAppendedRangesDisplaceNothing(t *testing.T) {
-	file := sealer(t)(pdftest.Document(), pdfbuild.Signature{}).Data
-	own, _ := read(file)
+	file := newSealFunc(t)(pdftest.Document(), pdfbuild.Signature{}).Data
+	own, _ := readSignedPDF(file)
 	for i := range 50 {
 		file = fmt.Appendf(file, "/ByteRange[0 1 2 %d]", 4<<20-i)
 	}
 
 	c, err := pdf.Read(append(file, make([]byte, 4<<20)...), budget.New(budget.Second, nil))
-	if err != nil || c.File.SignatureErr == nil || c.File.Ranges[0].Digest != own.File.IssuerRangeDigest {
-		t.Errorf("Read = %+v, %v, want a flaw and the issuer's range", c, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if c.File.SignatureErr == nil {
+		t.Error("SignatureErr = nil, want an error")
+	}
+
+	if c.File.Ranges[0].Digest != own.File.IssuerRangeDigest {
+		t.Errorf("File.Ranges[0].Digest = %v, want %v", c.File.Ranges[0].Digest, own.File.IssuerRangeDigest)
 	}
 }
 
 func TestReadSpendsItsBudget(t *testing.T) {
-	file := sealer(t)(pdftest.Document(), pdfbuild.Signature{}).Data
+	file := newSealFunc(t)(pdftest.Document(), pdfbuild.Signature{}).Data
 	b := budget.New(budget.Second, nil)
 	if _, err := pdf.Read(file, b); err != nil {
 		t.Fatal(err)
@@ -229,7 +254,7 @@ func TestReadSpendsItsBudget(t *testing.T) {
 
 func TestSigningTime(t *testing.T) {
 	// without attributes, so only /M has a time
-	by := ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "signer")}
+	signer := ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "signer")}
 	for written, want := range map[string]trust.Time{
 		"D:20250101000000+08'00'": ofdtest.SignedAt,
 		"D:20241231160000Z":       ofdtest.SignedAt,
@@ -244,13 +269,13 @@ func TestSigningTime(t *testing.T) {
 	} {
 		f, err := pdftest.Document().Seal(pdfbuild.Signature{
 			ExtraEntries: "/M(" + written + ")",
-			Sign:         func(signed []byte) ([]byte, error) { return by.Make(t, signed), nil },
+			Sign:         func(signed []byte) ([]byte, error) { return signer.Make(t, signed), nil },
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		if c, err := read(f.Data); err != nil || c.IssuedAt != want {
+		if c, err := readSignedPDF(f.Data); err != nil || c.IssuedAt != want {
 			t.Errorf("/M(%s): Read = %+v, %v, want the time %s", written, c, err, want)
 		}
 	}
@@ -259,44 +284,50 @@ func TestSigningTime(t *testing.T) {
 // The range and the value of an encrypted file are plain. Its other strings and its object streams
 // are not.
 func TestEncrypted(t *testing.T) {
-	by := ofdtest.NewRootCA(t, "signer")
-	encrypted := func(layout pdfbuild.Layout, v ofdtest.Value) []byte {
+	signer := ofdtest.NewRootCA(t, "signer")
+	newEncryptedPDF := func(layout pdfbuild.Layout, v ofdtest.Value) []byte {
 		f := pdfbuild.New(pdfbuild.Page{Layout: layout})
 		at := bytes.LastIndex(f.Data, []byte("/Root"))
 		f.Data = slices.Concat(f.Data[:at], []byte("/Encrypt<<>>"), f.Data[at:])
 		return pdftest.Seal(t, f, pdftest.SignatureSpec{Value: v}).Data
 	}
 
-	// without them, only /M has a time
+	// Without signed attributes, only /M has a time
 	for attributes, want := range map[bool]trust.Time{true: ofdtest.SignedAt, false: 0} {
-		c, err := read(encrypted(pdfbuild.LayoutTable, ofdtest.Value{
+		c, err := readSignedPDF(newEncryptedPDF(pdfbuild.LayoutTable, ofdtest.Value{
 			Form:           ofdtest.FormMessage,
-			Signer:         by,
+			Signer:         signer,
 			WithAttributes: attributes,
 		}))
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		if _, intact := c.SealedDocument.Parties(
-			nil,
-		); !intact || c.IssuedAt != want ||
-			c.File.SealedSize != c.File.Size {
-			t.Errorf("intact %v, issued %s, %+v, want the whole file sealed at %s", intact, c.IssuedAt, c.File, want)
+		_, intact := c.SealedDocument.Parties(nil)
+		if !intact {
+			t.Errorf("attributes %v: intact = false, want true", attributes)
+		}
+
+		if c.IssuedAt != want {
+			t.Errorf("attributes %v: IssuedAt = %v, want %v", attributes, c.IssuedAt, want)
+		}
+
+		if c.File.SealedSize != c.File.Size {
+			t.Errorf("attributes %v: File.SealedSize = %v, want %v", attributes, c.File.SealedSize, c.File.Size)
 		}
 	}
 
 	asCopy := ofdtest.Value{
 		Form:     ofdtest.FormV4,
-		Signer:   by,
-		Seal:     ofdtest.Seal{Version: 4, Maker: by}.Make(t),
+		Signer:   signer,
+		Seal:     ofdtest.Seal{Version: 4, Maker: signer}.Make(t),
 		Property: pdf.CopyMarker,
 	}
 	for name, file := range map[string][]byte{
-		"object streams": encrypted(pdfbuild.LayoutStreams, ofdtest.Value{Signer: by}),
-		"a copy":         encrypted(pdfbuild.LayoutTable, asCopy),
+		"object streams": newEncryptedPDF(pdfbuild.LayoutStreams, ofdtest.Value{Signer: signer}),
+		"a copy":         newEncryptedPDF(pdfbuild.LayoutTable, asCopy),
 	} {
-		if _, err := read(file); !errors.Is(err, credential.ErrEncrypted) {
+		if _, err := readSignedPDF(file); !errors.Is(err, credential.ErrEncrypted) {
 			t.Errorf("%s: Read = %v, want %v", name, err, credential.ErrEncrypted)
 		}
 	}
@@ -324,7 +355,7 @@ func TestNonZeroPadding(t *testing.T) {
 			file := pdftest.Seal(t, c.document, signing).Data
 			_, gapEnd := pdftest.ContentsRange(file)
 			copy(file[gapEnd-len("9f3c>"):], "9f3c>")
-			if _, err := read(file); (err == nil) != c.readable {
+			if _, err := readSignedPDF(file); (err == nil) != c.readable {
 				t.Errorf("Read() = %v, want success: %v", err, c.readable)
 			}
 		})
@@ -336,26 +367,27 @@ func TestUndatedSignatureInheritsNoTime(t *testing.T) {
 	signer := ofdtest.NewRootCA(t, "signer")
 	dated := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}}
 	undated := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Form: ofdtest.FormMessage}}
-	first, err := read(pdftest.Seal(t, pdftest.Seal(t, encryptedDocument(), dated), undated).Data)
+	first, err := readSignedPDF(pdftest.Seal(t, pdftest.Seal(t, encryptedDocument(), dated), undated).Data)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if second := first.SealedDocument.WithLaterSignature(
-		first,
-		0,
-	); first.IssuedAt != ofdtest.SignedAt ||
-		!second.IssuedAt.IsZero() {
-		t.Errorf("times of issue = %s and %s, want %s and none", first.IssuedAt, second.IssuedAt, ofdtest.SignedAt)
+	second := first.SealedDocument.WithLaterSignature(first, 0)
+	if first.IssuedAt != ofdtest.SignedAt {
+		t.Errorf("IssuedAt of the dated signature = %v, want %v", first.IssuedAt, ofdtest.SignedAt)
+	}
+
+	if !second.IssuedAt.IsZero() {
+		t.Errorf("IssuedAt of the undated signature = %v, want none", second.IssuedAt)
 	}
 }
 
 func FuzzRead(f *testing.F) {
-	seal := sealer(f)
+	seal := newSealFunc(f)
 	for _, layout := range []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams} {
 		one := seal(pdfbuild.New(pdfbuild.Page{Layout: layout}), pdfbuild.Signature{AnnotationOnly: true})
 		f.Add(one.Data)
-		f.Add(seal(one, pdfbuild.Signature{}).AppendRevision(objects{field: "null"}).Data)
+		f.Add(seal(one, pdfbuild.Signature{}).AppendRevision(objects{fieldObject: "null"}).Data)
 	}
 
 	f.Fuzz(func(t *testing.T, file []byte) {
@@ -372,8 +404,8 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// read is Read with a flaw as its error.
-func read(file []byte) (*credential.Credential, error) {
+// readSignedPDF calls pdf.Read, and also returns File.SignatureErr as an error.
+func readSignedPDF(file []byte) (*credential.Credential, error) {
 	c, err := pdf.Read(file, nil)
 	if err == nil {
 		err = c.File.SignatureErr
@@ -393,12 +425,20 @@ func TestBareRSACertificates(t *testing.T) {
 		"a corrupt CA": fmt.Sprintf("/Cert[<%x><00>]", signer.Certificate.Raw),
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, err := read(pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
+			c, err := readSignedPDF(pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
 				Value:     ofdtest.Value{Form: ofdtest.FormBareRSA, Signer: signer},
 				Placement: pdfbuild.Signature{SubFilter: "adbe.x509.rsa_sha1", ExtraEntries: entry},
 			}).Data)
-			if err != nil || c.Signer.Digest() != signer.Certificate.Digest() || c.Examination != credential.WeakMatch {
-				t.Errorf("Read() = %+v, %v, want a weak match under the signer's certificate", c, err)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if got := c.Signer.Digest(); got != signer.Certificate.Digest() {
+				t.Errorf("Signer.Digest() = %v, want %v", got, signer.Certificate.Digest())
+			}
+
+			if c.Examination != credential.WeakMatch {
+				t.Errorf("Examination = %v, want %v", c.Examination, credential.WeakMatch)
 			}
 		})
 	}
@@ -418,7 +458,7 @@ func TestEmbeddedSHA1(t *testing.T) {
 			Value:     value,
 			Placement: pdfbuild.Signature{AnnotationOnly: true, ExtraObjects: extraObjects},
 		}).Data
-		if c, err := read(pdftest.Alter(file)); err != nil || c.Examination != want {
+		if c, err := readSignedPDF(pdftest.Alter(file)); err != nil || c.Examination != want {
 			t.Errorf("Read() = %+v, %v, want the examination %d", c, err, want)
 		}
 	}

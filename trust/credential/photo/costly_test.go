@@ -13,27 +13,27 @@ import (
 
 // Decoding and scanning stop when the request is canceled.
 func TestCanceled(t *testing.T) {
-	ended := make(chan struct{})
-	close(ended)
+	done := make(chan struct{})
+	close(done)
 	for name, data := range map[string][]byte{
-		"PNG":  asPNG(t, code(t, text, 4)),
-		"JPEG": asJPEG(t, code(t, text, 4), 80),
+		"PNG":  asPNG(t, drawQR(t, qrText, 4)),
+		"JPEG": asJPEG(t, drawQR(t, qrText, 4), 80),
 	} {
-		got, err := Read(data, nil, budget.New(budget.Second, ended))
+		got, err := Read(data, nil, budget.New(budget.Second, done))
 		if got != "" || !errors.Is(err, budget.ErrCanceled) {
 			t.Errorf("%s: Read = %q, %v, want %v", name, got, err, budget.ErrCanceled)
 		}
 	}
 
-	s := newCodeSearch(1<<20, nil, budget.New(budget.Second, ended))
-	s.scanAllScales(toGray(code(t, text, 4)))
+	s := newCodeSearch(1<<20, nil, budget.New(budget.Second, done))
+	s.scanAllScales(toGray(drawQR(t, qrText, 4)))
 	if _, err := s.selectText(); len(s.wantedTexts) > 0 || !errors.Is(err, budget.ErrCanceled) {
 		t.Errorf("search = %q, %v, want %v", s.wantedTexts, err, budget.ErrCanceled)
 	}
 }
 
-// texture returns blots of about size pixels. It has many false corners.
-func texture(width, height, size int) *image.Gray {
+// drawTexture returns blots of about size pixels. It has many false corners.
+func drawTexture(width, height, size int) *image.Gray {
 	blots := newGrayImage(width/size+2, height/size+2)
 	g := image.NewGray(image.Rect(0, 0, width, height))
 	_, _ = rand.NewChaCha8([32]byte{}).Read(blots.pixels) // never fails
@@ -47,18 +47,18 @@ func texture(width, height, size int) *image.Gray {
 // A live scanner sends many frames without a code.
 func TestFrameWithoutCodeIsCheap(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		img  image.Image
-		most budget.Work
+		name    string
+		img     image.Image
+		maxWork budget.Work
 	}{
-		{"a desk", canvas(1280, 720, nil), budget.Second / 20},
-		{"a carpet", texture(1280, 720, 3), budget.Second / 6},
+		{"a desk", drawCanvas(1280, 720, nil), budget.Second / 20},
+		{"a carpet", drawTexture(1280, 720, 3), budget.Second / 6},
 	} {
 		b := budget.New(budget.Second, nil)
 		_, err := Read(asJPEG(t, c.img, 80), nil, b)
-		if !errors.Is(err, credential.ErrNoQRCode) || budget.Second-b.Remaining() > c.most {
+		if !errors.Is(err, credential.ErrNoQRCode) || budget.Second-b.Remaining() > c.maxWork {
 			t.Errorf("%s: Read = %v after %d ns of work, want no code after at most %d",
-				c.name, err, budget.Second-b.Remaining(), c.most)
+				c.name, err, budget.Second-b.Remaining(), c.maxWork)
 		}
 	}
 }
@@ -67,16 +67,16 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 // it should be at most 1.
 func BenchmarkPrices(b *testing.B) {
 	for name, data := range map[string][]byte{
-		"photo": asJPEG(b, canvas(4096, 3072, map[image.Point]image.Image{
-			{500, 500}: turned(code(b, text, 30), 20),
+		"photo": asJPEG(b, drawCanvas(4096, 3072, map[image.Point]image.Image{
+			{500, 500}: rotateWithNoise(drawQR(b, qrText, 30), 20),
 		}), 90),
-		"largest":      asJPEG(b, texture(6144, 4096, 2), 85),
-		"noise":        asJPEG(b, texture(4096, 3072, 1), 90),
-		"fine texture": asJPEG(b, texture(1700, 1700, 2), 90),
-		"texture":      asJPEG(b, texture(4096, 3072, 8), 90),
+		"largest":      asJPEG(b, drawTexture(6144, 4096, 2), 85),
+		"noise":        asJPEG(b, drawTexture(4096, 3072, 1), 90),
+		"fine texture": asJPEG(b, drawTexture(1700, 1700, 2), 90),
+		"texture":      asJPEG(b, drawTexture(4096, 3072, 8), 90),
 		"stripes":      costly.StripedPNG(b, 4096, 3072),
-		"corners":      asPNG(b, corners(160, 120)),
-		"sheet":        asPNG(b, sheet(b, 12, 9)),
+		"corners":      asPNG(b, drawFinderPatterns(160, 120)),
+		"sheet":        asPNG(b, drawSheetOfCodes(b, 12, 9)),
 	} {
 		b.Run(name, func(b *testing.B) {
 			var charged budget.Work

@@ -15,7 +15,7 @@ import (
 
 // sequentialJPEG returns a small JPEG whose header declares the given size.
 func sequentialJPEG(t *testing.T, width, height uint16) []byte {
-	data := asJPEG(t, canvas(8, 8, nil), 80)
+	data := asJPEG(t, drawCanvas(8, 8, nil), 80)
 	header := data[bytes.Index(data, []byte{0xff, 0xc0}):]
 	binary.BigEndian.PutUint16(header[5:], height)
 	binary.BigEndian.PutUint16(header[7:], width)
@@ -40,8 +40,16 @@ func TestPixelLimits(t *testing.T) {
 			_, err := Read(test.oversized, nil, budget.New(0, nil))
 			refusal, ok := trust.AsRefusal(err)
 			want := fmt.Sprintf("at most %d in total; scale it down", test.limit)
-			if !ok || refusal.Code != trust.TooLarge || !strings.Contains(refusal.Detail, want) {
-				t.Errorf("Read(oversized) = %v, want a refusal with %q", err, want)
+			if !ok {
+				t.Fatalf("Read(oversized) = %v, want a refusal", err)
+			}
+
+			if refusal.Code != trust.TooLarge {
+				t.Errorf("refusal.Code = %v, want %v", refusal.Code, trust.TooLarge)
+			}
+
+			if !strings.Contains(refusal.Detail, want) {
+				t.Errorf("refusal.Detail = %q, want it to contain %q", refusal.Detail, want)
 			}
 		})
 	}
@@ -50,8 +58,8 @@ func TestPixelLimits(t *testing.T) {
 // Phones append a video to a "motion photo". Its bytes must not be charged as scans of the image.
 func TestAppendedVideo(t *testing.T) {
 	video := bytes.Repeat([]byte{0xff, 0xda, 0x55}, 100_000)
-	data := append(asJPEG(t, code(t, text, 4), 80), video...)
-	if got, err := Read(data, nil, budget.New(budget.Second, nil)); got != text {
-		t.Errorf("Read = %q, %v, want %q", got, err, text)
+	data := append(asJPEG(t, drawQR(t, qrText, 4), 80), video...)
+	if got, err := Read(data, nil, budget.New(budget.Second, nil)); got != qrText {
+		t.Errorf("Read = %q, %v, want %q", got, err, qrText)
 	}
 }

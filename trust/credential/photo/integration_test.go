@@ -23,78 +23,91 @@ import (
 // A JPEG with hundreds of scans exhausts the budget. A striped image costs only in proportion to
 // its pixels.
 func TestCostlyImages(t *testing.T) {
-	const ten = 10 * budget.Second
+	const tenSeconds = 10 * budget.Second
 	for _, c := range []struct {
-		name string
-		data []byte
-		want error
-		most budget.Work // 0 if the budget must be exhausted
+		name    string
+		data    []byte
+		want    error
+		maxWork budget.Work // 0 if the budget must be exhausted
 	}{
 		{"a JPEG of 256 passes", costly.ProgressiveJPEG(4096, 3072, 256), budget.ErrExhausted, 0},
 		{"a JPEG of one pass", costly.ProgressiveJPEG(4096, 3072, 1), credential.ErrNoQRCode, budget.Second},
 		{"stripes", costly.StripedPNG(t, 4096, 3072), credential.ErrNoQRCode, budget.Second},
 		{"16 bits a channel", costly.DeepColourPNG(t, 4096, 3072), credential.ErrNoQRCode, budget.Second},
-		{"corners everywhere", asPNG(t, corners(160, 120)), credential.ErrNoQRCode, budget.Second},
+		{"corners everywhere", asPNG(t, drawFinderPatterns(160, 120)), credential.ErrNoQRCode, budget.Second},
 	} {
-		have := ten
-		if c.most == 0 {
-			have = budget.Second
+		available := tenSeconds
+		if c.maxWork == 0 {
+			available = budget.Second
 		}
 
-		b := budget.New(have, nil)
+		b := budget.New(available, nil)
 		_, err := Read(c.data, nil, b)
-		if spent := have - b.Remaining(); !errors.Is(err, c.want) || (c.most != 0 && spent > c.most) {
+		if spent := available - b.Remaining(); !errors.Is(err, c.want) || (c.maxWork != 0 && spent > c.maxWork) {
 			t.Errorf("%s (%d bytes): Read = %v after %d ns of work, want %v after at most %d",
-				c.name, len(c.data), err, spent, c.want, c.most)
+				c.name, len(c.data), err, spent, c.want, c.maxWork)
 		}
 	}
 }
 
 func TestLargestPhotoFitsTheBudget(t *testing.T) {
-	desk := canvas(6144, 4096, map[image.Point]image.Image{{2500, 1100}: turned(code(t, text, 20), 20)})
-	if got, err := Read(asJPEG(t, desk, 85), isCredential, budget.New(budget.Second, nil)); got != text {
-		t.Errorf("Read = %q, %v, want %q", got, err, text)
+	code := rotateWithNoise(drawQR(t, qrText, 20), 20)
+	desk := drawCanvas(6144, 4096, map[image.Point]image.Image{{2500, 1100}: code})
+	if got, err := Read(asJPEG(t, desk, 85), isCredential, budget.New(budget.Second, nil)); got != qrText {
+		t.Errorf("Read = %q, %v, want %q", got, err, qrText)
 	}
 }
 
 func TestSeveralCodes(t *testing.T) {
 	type codes = map[image.Point]image.Image
 	shop := "https://shop.example/pay"
-	second := text + "0"
-	inverted := changed(code(t, second, 4), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y })
-	carpet := texture(1000, 1000, 2)
-	draw.Draw(carpet, image.Rect(300, 300, 600, 600), code(t, text, 6), image.Point{}, draw.Src)
+	second := qrText + "0"
+	inverted := mapPixels(drawQR(t, second, 4), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y })
+	carpet := drawTexture(1000, 1000, 2)
+	draw.Draw(carpet, image.Rect(300, 300, 600, 600), drawQR(t, qrText, 6), image.Point{}, draw.Src)
 	for _, c := range []struct {
 		name string
 		img  image.Image
 		want string // "" for ErrMultipleQRCodes
 	}{
-		{"a shop's code alone", code(t, shop, 4), shop},
-		{"two shops' codes", canvas(500, 250, codes{{0, 0}: code(t, shop, 4), {250, 0}: code(t, shop+"2", 4)}), ""},
+		{"a shop's code alone", drawQR(t, shop, 4), shop},
+		{
+			"two shops' codes",
+			drawCanvas(500, 250, codes{{0, 0}: drawQR(t, shop, 4), {250, 0}: drawQR(t, shop+"2", 4)}),
+			"",
+		},
 		{
 			"beside a shop's code",
-			canvas(600, 300, codes{{20, 20}: code(t, text, 4), {280, 10}: code(t, shop, 8)}),
-			text,
+			drawCanvas(600, 300, codes{{20, 20}: drawQR(t, qrText, 4), {280, 10}: drawQR(t, shop, 8)}),
+			qrText,
 		},
 		{
 			"tiny beside a shop's code",
-			canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, shop, 20)}),
-			text,
+			drawCanvas(1700, 800, codes{{21, 21}: drawQR(t, qrText, 2), {700, 10}: drawQR(t, shop, 20)}),
+			qrText,
 		},
-		{"on a carpet", carpet, text},
-		{"among 47 shops' codes", sheet(t, 8, 6), text},
-		{"two credentials", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: code(t, second, 4)}), ""},
+		{"on a carpet", carpet, qrText},
+		{"among 47 shops' codes", drawSheetOfCodes(t, 8, 6), qrText},
+		{
+			"two credentials",
+			drawCanvas(500, 250, codes{{20, 20}: drawQR(t, qrText, 4), {280, 40}: drawQR(t, second, 4)}),
+			"",
+		},
 		{
 			"a large and a tiny credential",
-			canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, second, 16)}),
+			drawCanvas(1700, 800, codes{{21, 21}: drawQR(t, qrText, 2), {700, 10}: drawQR(t, second, 16)}),
 			"",
 		},
 		{
 			"the same in a large photo",
-			canvas(2400, 800, codes{{21, 21}: code(t, text, 3), {700, 10}: code(t, second, 16)}),
+			drawCanvas(2400, 800, codes{{21, 21}: drawQR(t, qrText, 3), {700, 10}: drawQR(t, second, 16)}),
 			"",
 		},
-		{"a dark and a light credential", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: inverted}), ""},
+		{
+			"a dark and a light credential",
+			drawCanvas(500, 250, codes{{20, 20}: drawQR(t, qrText, 4), {280, 40}: inverted}),
+			"",
+		},
 	} {
 		got, err := Read(asJPEG(t, c.img, 85), isCredential, budget.New(budget.Second, nil))
 		if got != c.want || (c.want == "") != errors.Is(err, credential.ErrMultipleQRCodes) {
@@ -109,11 +122,11 @@ func TestSimulatedPhotos(t *testing.T) {
 	zxing := tier.RequireTool(t, "ZXingReader")
 	widths := []int{smallWidth, smallWidth, smallWidth, smallWidth, smallWidth, largeWidth}
 	path := filepath.Join(t.TempDir(), "photo.jpg")
-	read := 0
-	for i, k := range kinds {
+	totalRead := 0
+	for i, k := range photoKinds {
 		var ours, theirs int
 		for n, width := range widths {
-			file, text := simulate(t, k, width, rand.New(rand.NewPCG(uint64(i), uint64(n))))
+			file, text := simulatePhoto(t, k, width, rand.New(rand.NewPCG(uint64(i), uint64(n))))
 			if got, err := Read(file, isCredential, budget.New(budget.Second, nil)); got == text {
 				ours++
 			} else if err == nil {
@@ -131,13 +144,13 @@ func TestSimulatedPhotos(t *testing.T) {
 		}
 
 		t.Logf("%s: of %d photos, Read reads %d and ZXingReader %d", k.name, len(widths), ours, theirs)
-		read += ours
+		totalRead += ours
 		if ours < theirs {
 			t.Errorf("%s: Read reads %d photos, want at least ZXingReader's %d", k.name, ours, theirs)
 		}
 	}
 
-	if all := len(kinds) * len(widths); 100*read < 97*all {
-		t.Errorf("Read reads %d of %d photos, want at least 97 %%", read, all)
+	if all := len(photoKinds) * len(widths); 100*totalRead < 97*all {
+		t.Errorf("Read reads %d of %d photos, want at least 97 %%", totalRead, all)
 	}
 }

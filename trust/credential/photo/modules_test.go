@@ -31,8 +31,8 @@ func (n eci) Encode(b *coding.Bits, _ coding.Version) { b.Write(7<<16|2<<14|uint
 
 func TestDeclaredCharacterSets(t *testing.T) {
 	const (
-		gb   = coding.String("name:\xd5\xc5\xfe\x59\xaa\xa1")
-		read = "name:张\u9fb4\ue000"
+		gbSegment = coding.String("name:\xd5\xc5\xfe\x59\xaa\xa1")
+		gbDecoded = "name:张\u9fb4\ue000"
 	)
 	plan, err := coding.NewPlan(2, coding.M, 0)
 	if err != nil {
@@ -43,15 +43,15 @@ func TestDeclaredCharacterSets(t *testing.T) {
 		segments []coding.Encoding
 		want     string
 	}{
-		"GB 2312":           {[]coding.Encoding{eci(29), gb}, read},
-		"GBK":               {[]coding.Encoding{eci(31), gb}, read},
-		"GB 18030":          {[]coding.Encoding{eci(32), gb}, read},
+		"GB 2312":           {[]coding.Encoding{eci(29), gbSegment}, gbDecoded},
+		"GBK":               {[]coding.Encoding{eci(31), gbSegment}, gbDecoded},
+		"GB 18030":          {[]coding.Encoding{eci(32), gbSegment}, gbDecoded},
 		"a credential":      {[]coding.Encoding{eci(32), coding.Alpha("HT1:A B"), coding.Num("123")}, "HT1:A B123"},
 		"a split character": {[]coding.Encoding{eci(32), coding.String("\x95\x32\x82"), coding.Num("6")}, "\U00020000"},
 		"two sets":          {[]coding.Encoding{eci(3), coding.String("\xe9"), eci(26), coding.String("张")}, "é张"},
 		"UTF-16LE":          {[]coding.Encoding{eci(33), coding.String("a\x00\x20\x5f")}, "a张"},
 		"UTF-32BE":          {[]coding.Encoding{eci(34), coding.String("\x00\x00\x5f\x20")}, "张"},
-		"binary":            {[]coding.Encoding{eci(899), gb}, string(gb)},
+		"binary":            {[]coding.Encoding{eci(899), gbSegment}, string(gbSegment)},
 		"an unknown set":    {[]coding.Encoding{eci(5000), coding.String("abc")}, "abc"},
 	} {
 		c, err := plan.Encode(row.segments...)

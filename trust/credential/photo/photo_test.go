@@ -21,10 +21,10 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-const text = "HT1:6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N IOP-IA%NFQGRJPC%OQHIZC4.OI1RM8ZA.A5:S9MKN4NN3F85QNCY0"
+const qrText = "HT1:6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N IOP-IA%NFQGRJPC%OQHIZC4.OI1RM8ZA.A5:S9MKN4NN3F85QNCY0"
 
-// code draws a QR code with scale pixels per module.
-func code(t testing.TB, text string, scale int) image.Image {
+// drawQR draws a QR code with scale pixels per module.
+func drawQR(t testing.TB, text string, scale int) image.Image {
 	t.Helper()
 	c, err := qr.Encode(text, qr.M)
 	if err != nil {
@@ -40,8 +40,8 @@ func code(t testing.TB, text string, scale int) image.Image {
 	return p
 }
 
-// canvas draws images on a light background.
-func canvas(width, height int, put map[image.Point]image.Image) *image.RGBA {
+// drawCanvas draws images on a light background.
+func drawCanvas(width, height int, put map[image.Point]image.Image) *image.RGBA {
 	c := image.NewRGBA(image.Rect(0, 0, width, height))
 	draw.Draw(c, c.Bounds(), image.NewUniform(color.RGBA{214, 205, 190, 255}), image.Point{}, draw.Src)
 	for at, p := range put {
@@ -51,8 +51,8 @@ func canvas(width, height int, put map[image.Point]image.Image) *image.RGBA {
 	return c
 }
 
-// turned rotates an image and adds noise and uneven light, like a cheap handheld camera.
-func turned(p image.Image, degrees float64) *image.Gray {
+// rotateWithNoise rotates an image and adds noise and uneven light, like a cheap handheld camera.
+func rotateWithNoise(p image.Image, degrees float64) *image.Gray {
 	b := p.Bounds()
 	sin, cos := math.Sincos(degrees * math.Pi / 180)
 	side := int(1.5 * float64(max(b.Dx(), b.Dy())))
@@ -102,45 +102,48 @@ func asJPEG(t testing.TB, p image.Image, quality int) []byte {
 
 func TestRead(t *testing.T) {
 	long := "HT1:" + strings.Repeat("6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N", 20)
-	small := code(t, text, 4)
+	small := drawQR(t, qrText, 4)
 	for _, c := range []struct {
 		name, want string
 		data       []byte
 	}{
-		{"as printed", text, asPNG(t, code(t, text, 8))},
-		{"small", text, asPNG(t, code(t, text, 3))},
-		{"a large code", long, asPNG(t, code(t, long, 4))},
-		{"JPEG", text, asJPEG(t, code(t, text, 6), 60)},
-		{"on a desk", text, asJPEG(t, canvas(1600, 1200, map[image.Point]image.Image{{900, 400}: small}), 85)},
+		{"as printed", qrText, asPNG(t, drawQR(t, qrText, 8))},
+		{"small", qrText, asPNG(t, drawQR(t, qrText, 3))},
+		{"a large code", long, asPNG(t, drawQR(t, long, 4))},
+		{"JPEG", qrText, asJPEG(t, drawQR(t, qrText, 6), 60)},
+		{"on a desk", qrText, asJPEG(t, drawCanvas(1600, 1200, map[image.Point]image.Image{{900, 400}: small}), 85)},
 		{
 			"small in a large photo",
-			text,
-			asJPEG(t, canvas(4096, 3072, map[image.Point]image.Image{{2500, 1100}: code(t, text, 8)}), 85),
+			qrText,
+			asJPEG(t, drawCanvas(4096, 3072, map[image.Point]image.Image{{2500, 1100}: drawQR(t, qrText, 8)}), 85),
 		},
-		{"turned by 20 degrees, noise, uneven light", text, asJPEG(t, turned(code(t, text, 6), 20), 80)},
-		{"upside down", text, asJPEG(t, turned(code(t, text, 6), 180), 80)},
+		{"turned by 20 degrees, noise, uneven light", qrText, asJPEG(t, rotateWithNoise(drawQR(t, qrText, 6), 20), 80)},
+		{"upside down", qrText, asJPEG(t, rotateWithNoise(drawQR(t, qrText, 6), 180), 80)},
 		{
 			"light on dark",
-			text,
-			asPNG(t, changed(code(t, text, 6), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y })),
+			qrText,
+			asPNG(
+				t,
+				mapPixels(drawQR(t, qrText, 6), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y }),
+			),
 		},
 		{
 			"in a mirror",
-			text,
-			asPNG(t, changed(code(t, text, 6), func(p *image.Gray, x, y, side int) byte {
+			qrText,
+			asPNG(t, mapPixels(drawQR(t, qrText, 6), func(p *image.Gray, x, y, side int) byte {
 				return p.GrayAt(side-1-x, y).Y
 			})),
 		},
-		{"WebP", text, asWebP(t, code(t, text, 4))},
+		{"WebP", qrText, asWebP(t, drawQR(t, qrText, 4))},
 		{
 			"a photo of 16 megapixels",
-			text,
-			asJPEG(t, canvas(4608, 3456, map[image.Point]image.Image{{2500, 1100}: code(t, text, 10)}), 85),
+			qrText,
+			asJPEG(t, drawCanvas(4608, 3456, map[image.Point]image.Image{{2500, 1100}: drawQR(t, qrText, 10)}), 85),
 		},
 		{
 			"the same code twice",
-			text,
-			asPNG(t, canvas(900, 500, map[image.Point]image.Image{{20, 20}: small, {480, 60}: small})),
+			qrText,
+			asPNG(t, drawCanvas(900, 500, map[image.Point]image.Image{{20, 20}: small, {480, 60}: small})),
 		},
 	} {
 		got, err := Read(c.data, nil, nil)
@@ -149,13 +152,13 @@ func TestRead(t *testing.T) {
 		}
 
 		if MediaType(c.data) == "" || MediaType(string(c.data)) != MediaType(c.data) {
-			t.Errorf("%s: Kind = %q, want an image's", c.name, MediaType(c.data))
+			t.Errorf("%s: MediaType = %q, want an image's", c.name, MediaType(c.data))
 		}
 	}
 }
 
-// changed returns an image whose pixels are computed from p.
-func changed(p image.Image, pixel func(p *image.Gray, x, y, side int) byte) *image.Gray {
+// mapPixels returns an image whose pixels are computed from p.
+func mapPixels(p image.Image, pixel func(p *image.Gray, x, y, side int) byte) *image.Gray {
 	from := image.NewGray(p.Bounds())
 	to := image.NewGray(p.Bounds())
 	draw.Draw(from, p.Bounds(), p, image.Point{}, draw.Src)
@@ -221,15 +224,16 @@ func asWebP(t testing.TB, p image.Image) []byte {
 func TestReadScans(t *testing.T) {
 	long := "HT1:" + strings.Repeat("6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N", 8)
 	for _, degrees := range []float64{1.3, 2.5, 4, -5} {
-		got, err := Read(asJPEG(t, scanned(code(t, long, 8), degrees), 75), nil, budget.New(budget.Second, nil))
+		scan := asJPEG(t, drawSkewedScan(drawQR(t, long, 8), degrees), 75)
+		got, err := Read(scan, nil, budget.New(budget.Second, nil))
 		if err != nil || got != long {
 			t.Errorf("skewed by %v degrees: Read = %q, %v", degrees, got, err)
 		}
 	}
 }
 
-// scanned returns a slightly blurred A4 page at 300 dpi with a code of 4.4 pixels per module.
-func scanned(p image.Image, degrees float64) *image.Gray {
+// drawSkewedScan returns a slightly blurred A4 page at 300 dpi with a code of 4.4 pixels per module.
+func drawSkewedScan(p image.Image, degrees float64) *image.Gray {
 	code := toGray(p)
 	page := image.NewGray(image.Rect(0, 0, 2480, 3508))
 	for i := range page.Pix {
@@ -260,10 +264,10 @@ func scanned(p image.Image, degrees float64) *image.Gray {
 }
 
 func TestReadRejects(t *testing.T) {
-	whole := asPNG(t, code(t, text, 4))
-	photo := asJPEG(t, code(t, text, 4), 80)
-	other := code(t, strings.Replace(text, "6BF", "6BG", 1), 4)
-	two := canvas(900, 500, map[image.Point]image.Image{{20, 20}: code(t, text, 4), {480, 60}: other})
+	whole := asPNG(t, drawQR(t, qrText, 4))
+	photo := asJPEG(t, drawQR(t, qrText, 4), 80)
+	other := drawQR(t, strings.Replace(qrText, "6BF", "6BG", 1), 4)
+	two := drawCanvas(900, 500, map[image.Point]image.Image{{20, 20}: drawQR(t, qrText, 4), {480, 60}: other})
 	for _, c := range []struct {
 		name string
 		data []byte
@@ -271,43 +275,49 @@ func TestReadRejects(t *testing.T) {
 		code trust.RefusalCode
 	}{
 		{name: "nothing", code: trust.Malformed},
-		{name: "text", data: []byte(text), code: trust.Malformed},
+		{name: "text", data: []byte(qrText), code: trust.Malformed},
 		{name: "a GIF", data: []byte("GIF89a"), code: trust.Malformed},
-		{name: "no code", data: asPNG(t, canvas(300, 200, nil)), want: credential.ErrNoQRCode},
-		{name: "one pixel", data: asPNG(t, canvas(1, 1, nil)), want: credential.ErrNoQRCode},
-		{name: "a line", data: asPNG(t, canvas(5000, 1, nil)), want: credential.ErrNoQRCode},
+		{name: "no code", data: asPNG(t, drawCanvas(300, 200, nil)), want: credential.ErrNoQRCode},
+		{name: "one pixel", data: asPNG(t, drawCanvas(1, 1, nil)), want: credential.ErrNoQRCode},
+		{name: "a line", data: asPNG(t, drawCanvas(5000, 1, nil)), want: credential.ErrNoQRCode},
 		{
 			name: "half a code",
-			data: asPNG(t, canvas(200, 100, map[image.Point]image.Image{{0, 0}: code(t, text, 4)})),
+			data: asPNG(t, drawCanvas(200, 100, map[image.Point]image.Image{{0, 0}: drawQR(t, qrText, 4)})),
 			want: credential.ErrNoQRCode,
 		},
 		{name: "two codes", data: asPNG(t, two), want: credential.ErrMultipleQRCodes},
 		{name: "two codes in a JPEG", data: asJPEG(t, two, 85), want: credential.ErrMultipleQRCodes},
-		{name: "many corners", data: asPNG(t, corners(40, 30)), want: credential.ErrNoQRCode},
+		{name: "many corners", data: asPNG(t, drawFinderPatterns(40, 30)), want: credential.ErrNoQRCode},
 		{name: "a PNG cut off", data: whole[:len(whole)/2], code: trust.Malformed},
 		{name: "a PNG's beginning", data: whole[:8], code: trust.Malformed},
 		{name: "a JPEG cut off", data: photo[:len(photo)/2], code: trust.Malformed},
 		{name: "a JPEG's beginning", data: photo[:3], code: trust.Malformed},
-		{name: "a PNG that says it has 10 million rows", data: declared(whole, 10_000_000), code: trust.TooLarge},
+		{name: "a PNG that says it has 10 million rows", data: withPNGHeight(whole, 10_000_000), code: trust.TooLarge},
 		{
 			name: "a PNG that says it has 2 thousand million rows",
-			data: declared(whole, math.MaxInt32),
+			data: withPNGHeight(whole, math.MaxInt32),
 			code: trust.TooLarge,
 		},
 		{name: "too many bytes", data: append(bytes.Clone(whole), make([]byte, MaxBytes)...), code: trust.TooLarge},
 	} {
 		got, err := Read(c.data, nil, nil)
 		refusal, _ := trust.AsRefusal(err)
-		if got != "" ||
-			(c.want != nil && !errors.Is(err, c.want)) ||
-			(c.code != "" && (refusal == nil || refusal.Code != c.code)) {
-			t.Errorf("%s: Read = %q, %v, want %v %s", c.name, got, err, c.want, c.code)
+		if got != "" {
+			t.Errorf("%s: text = %q, want \"\"", c.name, got)
+		}
+
+		if c.want != nil && !errors.Is(err, c.want) {
+			t.Errorf("%s: Read() = %v, want %v", c.name, err, c.want)
+		}
+
+		if c.code != "" && (refusal == nil || refusal.Code != c.code) {
+			t.Errorf("%s: Read() = %v, want a refusal with %s", c.name, err, c.code)
 		}
 	}
 }
 
-// corners returns a grid of finder patterns.
-func corners(across, down int) image.Image {
+// drawFinderPatterns returns a grid of finder patterns.
+func drawFinderPatterns(across, down int) image.Image {
 	g := image.NewGray(image.Rect(0, 0, across*24, down*24))
 	for i := range g.Pix {
 		g.Pix[i] = 255
@@ -327,8 +337,8 @@ func corners(across, down int) image.Image {
 
 func abs(n int) int { return max(n, -n) }
 
-// declared changes the height in a PNG header.
-func declared(data []byte, rows uint32) []byte {
+// withPNGHeight changes the height in a PNG header.
+func withPNGHeight(data []byte, rows uint32) []byte {
 	data = bytes.Clone(data)
 	for i := range 4 {
 		data[20+i] = byte(rows >> (24 - 8*i))
@@ -344,8 +354,8 @@ func declared(data []byte, rows uint32) []byte {
 
 // Read returns either text or an error for any input.
 func FuzzRead(f *testing.F) {
-	f.Add(asPNG(f, code(f, "HT1:ABC", 2)))
-	f.Add(asJPEG(f, code(f, "HT1:ABC", 2), 50))
+	f.Add(asPNG(f, drawQR(f, "HT1:ABC", 2)))
+	f.Add(asJPEG(f, drawQR(f, "HT1:ABC", 2), 50))
 	f.Add([]byte(pngMagic))
 	f.Add([]byte(jpegMagic))
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -358,7 +368,7 @@ func FuzzRead(f *testing.F) {
 
 // FuzzScan generates pixels directly, so that far more inputs reach the scanner.
 func FuzzScan(f *testing.F) {
-	small := toGray(code(f, "HT1:ABC", 2))
+	small := toGray(drawQR(f, "HT1:ABC", 2))
 	f.Add(small.pixels, uint16(small.width))
 	f.Fuzz(func(t *testing.T, shades []byte, width uint16) {
 		if width == 0 || len(shades) > 1<<16 {

@@ -14,15 +14,15 @@ import (
 func TestDecodeKeepsNothingShared(t *testing.T) {
 	key := newKey(t)
 	texts := []string{
-		encode(t, licence(), key),
-		encode(t, presentation(), key, []byte{0x30, 1}, []byte{0x30, 2}),
-		qrcodetest.Pack(sign1Of(t, goodHeader(), header{}, goodClaims())),
+		mustEncode(t, licenceClaims(), key),
+		mustEncode(t, presentationClaims(), key, []byte{0x30, 1}, []byte{0x30, 2}),
+		qrcodetest.Pack(marshalSign1(t, goodHeader(), cborMap{}, goodClaims())),
 		"HT1:" +
 			qrcodetest.Base45(appendZlibStored(
 				nil,
-				sign1Of(t, with(goodHeader(), 4, []byte("otherkid")), header{}, goodClaims()),
+				marshalSign1(t, withKey(goodHeader(), 4, []byte("otherkid")), cborMap{}, goodClaims()),
 			)),
-		"HT1:" + qrcodetest.Base45(bomb(t, 5)), // rejected, but uses the same buffers
+		"HT1:" + qrcodetest.Base45(newZlibBomb(t, 5)), // rejected, but uses the same buffers
 	}
 	want := make([]*credential.Credential, len(texts))
 	for i, text := range texts {

@@ -64,7 +64,7 @@ func TestConformanceLayers(t *testing.T) {
 			continue
 		}
 
-		for flag, got := range c.observe(t, file) {
+		for flag, got := range c.decodeLayers(t, file) {
 			if want, ok := c.Expected[flag]; ok {
 				checked[flag]++
 				if got != want {
@@ -81,8 +81,8 @@ func TestConformanceLayers(t *testing.T) {
 	t.Logf("flags checked: %v", checked)
 }
 
-// observe returns the result flags of the layers that a code reached.
-func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
+// decodeLayers returns the result flags of the layers that a code reached.
+func (c *layersCase) decodeLayers(t *testing.T, file string) map[string]bool {
 	flags := map[string]bool{}
 	packed, err := appendBase45Decoded(nil, c.Text[4:])
 	flags["EXPECTEDB45DECODE"] = err == nil &&
@@ -113,7 +113,7 @@ func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
 		}
 
 		message, _, _ := appendSigStructure(nil, protected, "", payload)
-		flags["EXPECTEDVERIFY"] = c.verifies(message, signature)
+		flags["EXPECTEDVERIFY"] = c.isSignatureValid(message, signature)
 	}
 
 	return flags
@@ -146,9 +146,9 @@ func readSign1(cose []byte) (protected, payload, signature []byte, fault string)
 	return protected, payload, signature, r.problem
 }
 
-// verifies checks the case's signature with the standard library. It shows that message is the
-// Sig_structure that the issuer built.
-func (c *layersCase) verifies(message, signature []byte) bool {
+// isSignatureValid checks the case's signature with the standard library. It shows that message is
+// the Sig_structure that the issuer built.
+func (c *layersCase) isSignatureValid(message, signature []byte) bool {
 	der, _ := base64.StdEncoding.DecodeString(c.Context.Certificate)
 	certificate, err := x509.ParseCertificate(der)
 	if err != nil {

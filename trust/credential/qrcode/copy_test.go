@@ -1,6 +1,7 @@
 package qrcode
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
@@ -9,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-func sampleCopy(t testing.TB) (*credential.Credential, ofdtest.Identity) {
+func newSampleCopy(t testing.TB) (*credential.Credential, ofdtest.Identity) {
 	signer := ofdtest.NewAuthority(t, "").Signer
 	seal := credential.Seal{Subject: trust.Subject{2}, Maker: signer.Certificate, CreatedAt: 40}
 	return &credential.Credential{
@@ -38,7 +39,7 @@ func sampleCopy(t testing.TB) (*credential.Credential, ofdtest.Identity) {
 }
 
 func TestCopyRoundTrip(t *testing.T) {
-	want, signer := sampleCopy(t)
+	want, signer := newSampleCopy(t)
 	text, err := EncodeCopy(want, signer.Key)
 	if err != nil {
 		t.Fatal(err)
@@ -50,26 +51,33 @@ func TestCopyRoundTrip(t *testing.T) {
 	}
 
 	o := c.Original
-	if !c.IsPrintout ||
-		c.IsPresentation ||
-		c.Handle != nil ||
-		c.Identifier != "local-1" ||
-		c.Type != "T" ||
-		c.Authority != "A" ||
-		c.IssuedAt != 200 ||
-		c.NotBefore != 50 ||
-		c.ExpiresAt != 900 ||
-		c.CopyExpiresAt != 300 ||
-		!slices.Equal(c.Fields, want.Fields[:1]) ||
-		c.Seals != nil ||
-		o.IssuedAt != 100 ||
-		o.Issuance != want.Original.Issuance ||
-		o.Seals[0].Subject != (trust.Subject{2}) ||
-		o.Seals[0].SealedAt != 100 ||
-		o.StampedAt != 110 ||
-		o.Seals[0].CreatedAt != 40 ||
-		o.Seals[0].Maker.Digest() != signer.Certificate.Digest() {
-		t.Errorf("Decode = %+v with %+v, want %+v", c, o, want)
+	for _, field := range []struct {
+		name      string
+		got, want any
+	}{
+		{"IsPrintout", c.IsPrintout, true},
+		{"IsPresentation", c.IsPresentation, false},
+		{"Handle", c.Handle, []byte(nil)},
+		{"Identifier", c.Identifier, "local-1"},
+		{"Type", c.Type, "T"},
+		{"Authority", c.Authority, "A"},
+		{"IssuedAt", c.IssuedAt, trust.Time(200)},
+		{"NotBefore", c.NotBefore, trust.Time(50)},
+		{"ExpiresAt", c.ExpiresAt, trust.Time(900)},
+		{"CopyExpiresAt", c.CopyExpiresAt, trust.Time(300)},
+		{"Fields", c.Fields, want.Fields[:1]},
+		{"Seals", c.Seals, []credential.Seal(nil)},
+		{"Original.IssuedAt", o.IssuedAt, trust.Time(100)},
+		{"Original.Issuance", o.Issuance, want.Original.Issuance},
+		{"Original.StampedAt", o.StampedAt, trust.Time(110)},
+		{"Original.Seals[0].Subject", o.Seals[0].Subject, trust.Subject{2}},
+		{"Original.Seals[0].SealedAt", o.Seals[0].SealedAt, trust.Time(100)},
+		{"Original.Seals[0].CreatedAt", o.Seals[0].CreatedAt, trust.Time(40)},
+		{"Original.Seals[0].Maker", o.Seals[0].Maker.Digest(), signer.Certificate.Digest()},
+	} {
+		if !reflect.DeepEqual(field.got, field.want) {
+			t.Errorf("%s = %v, want %v", field.name, field.got, field.want)
+		}
 	}
 
 	for name, change := range map[string]func(*credential.Credential){
@@ -89,7 +97,7 @@ func TestCopyRoundTrip(t *testing.T) {
 }
 
 func FuzzCopyClaims(f *testing.F) {
-	sample, signer := sampleCopy(f)
+	sample, signer := newSampleCopy(f)
 	text, _ := EncodeCopy(sample, signer.Key)
 	c, err := Decode(text)
 	if err != nil {

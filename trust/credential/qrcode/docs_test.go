@@ -31,7 +31,7 @@ func TestDocumentedExample(t *testing.T) {
 	}
 
 	if *update {
-		block := "```example\n" + exampleLines(t) + "```"
+		block := "```example\n" + generateExample(t) + "```"
 		document = exampleBlock.ReplaceAllLiteral(document, []byte(block))
 		if err := os.WriteFile(documentPath, document, 0o644); err != nil {
 			t.Fatal(err)
@@ -44,7 +44,7 @@ func TestDocumentedExample(t *testing.T) {
 	}
 
 	example := parseExample(t, string(match[1]))
-	unhex := func(name string) []byte {
+	exampleBytes := func(name string) []byte {
 		t.Helper()
 		data, err := hex.DecodeString(example[name])
 		if err != nil || len(data) == 0 {
@@ -54,14 +54,14 @@ func TestDocumentedExample(t *testing.T) {
 		return data
 	}
 
-	equal := func(what string, got, want []byte) {
+	assertEqual := func(what string, got, want []byte) {
 		t.Helper()
 		if !bytes.Equal(got, want) {
 			t.Errorf("the example's %s = %x, want %x", what, want, got)
 		}
 	}
 
-	key, err := sm2sig.ParsePublicKey(unhex("public key"))
+	key, err := sm2sig.ParsePublicKey(exampleBytes("public key"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,41 +71,53 @@ func TestDocumentedExample(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if !key.VerifyRaw(unhex("Sig_structure"), unhex("signature")) {
+	if !key.VerifyRaw(exampleBytes("Sig_structure"), exampleBytes("signature")) {
 		t.Error("the example's signature does not verify")
 	}
 
 	id := key.ID()
-	equal("key id", id[:], unhex("key id"))
-	equal("kid", c.KID, id[:KIDSize])
-	equal("Sig_structure", c.Message, unhex("Sig_structure"))
-	equal("signature", c.Signature, unhex("signature"))
-	equal("digest", c.Digest[:], unhex("digest"))
+	assertEqual("key id", id[:], exampleBytes("key id"))
+	assertEqual("kid", c.KID, id[:KIDSize])
+	assertEqual("Sig_structure", c.Message, exampleBytes("Sig_structure"))
+	assertEqual("signature", c.Signature, exampleBytes("signature"))
+	assertEqual("digest", c.Digest[:], exampleBytes("digest"))
 	packed, err := qrcodetest.FromBase45(example["text"][4:])
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	equal("zlib stream", packed, unhex("zlib stream"))
+	assertEqual("zlib stream", packed, exampleBytes("zlib stream"))
 	cose, err := qrcodetest.Unpack(example["text"])
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	equal("COSE_Sign1", cose, unhex("COSE_Sign1"))
-	claims := licence()
+	assertEqual("COSE_Sign1", cose, exampleBytes("COSE_Sign1"))
+	claims := licenceClaims()
 	payload, err := deterministicCBOR.Marshal(claims.payload())
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	equal("payload", payload, unhex("payload"))
-	if !bytes.Contains(cose, unhex("protected header")) || !bytes.Contains(cose, payload) {
-		t.Error("the example's COSE_Sign1 does not hold its protected header and payload")
+	assertEqual("payload", payload, exampleBytes("payload"))
+	if !bytes.Contains(cose, exampleBytes("protected header")) {
+		t.Error("the example's COSE_Sign1 does not contain its protected header")
 	}
 
-	if !reflect.DeepEqual(c.Fields, claims.Fields) || c.Anchor != claims.Anchor || c.ExpiresAt != claims.ExpiresAt {
-		t.Errorf("Decode(example) = %+v, want the claims %+v", c, claims)
+	if !bytes.Contains(cose, payload) {
+		t.Error("the example's COSE_Sign1 does not contain its payload")
+	}
+
+	if !reflect.DeepEqual(c.Fields, claims.Fields) {
+		t.Errorf("Fields = %+v, want %+v", c.Fields, claims.Fields)
+	}
+
+	if c.Anchor != claims.Anchor {
+		t.Errorf("Anchor = %v, want %v", c.Anchor, claims.Anchor)
+	}
+
+	if c.ExpiresAt != claims.ExpiresAt {
+		t.Errorf("ExpiresAt = %v, want %v", c.ExpiresAt, claims.ExpiresAt)
 	}
 
 	for _, value := range []string{string(claims.Province), claims.Anchor, claims.Type, claims.Authority,
@@ -143,10 +155,10 @@ func TestDocumentedLimits(t *testing.T) {
 	}
 }
 
-func exampleLines(t *testing.T) string {
+func generateExample(t *testing.T) string {
 	t.Helper()
 	key := newKey(t)
-	text := encode(t, licence(), key)
+	text := mustEncode(t, licenceClaims(), key)
 	c, err := Decode(text)
 	if err != nil {
 		t.Fatal(err)
@@ -162,14 +174,14 @@ func exampleLines(t *testing.T) string {
 		t.Fatal(err)
 	}
 
-	claims := licence()
+	claims := licenceClaims()
 	payload, err := deterministicCBOR.Marshal(claims.payload())
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	var lines strings.Builder
-	line := func(name, value string) {
+	writeValue := func(name, value string) {
 		fmt.Fprintf(&lines, "%s:\n", name)
 		for len(value) > 0 {
 			// A line never ends in a space, which an editor would take away.
@@ -183,16 +195,16 @@ func exampleLines(t *testing.T) string {
 		}
 	}
 
-	line("public key", hex.EncodeToString(key.Public().Bytes()))
-	line("key id", key.Public().ID().String())
-	line("protected header", hex.EncodeToString(protectedOf(t, key)))
-	line("payload", hex.EncodeToString(payload))
-	line("Sig_structure", hex.EncodeToString(c.Message))
-	line("signature", hex.EncodeToString(c.Signature))
-	line("COSE_Sign1", hex.EncodeToString(cose))
-	line("digest", c.Digest.String())
-	line("zlib stream", hex.EncodeToString(packed))
-	line("text", text)
+	writeValue("public key", hex.EncodeToString(key.Public().Bytes()))
+	writeValue("key id", key.Public().ID().String())
+	writeValue("protected header", hex.EncodeToString(protectedHeaderOf(t, key)))
+	writeValue("payload", hex.EncodeToString(payload))
+	writeValue("Sig_structure", hex.EncodeToString(c.Message))
+	writeValue("signature", hex.EncodeToString(c.Signature))
+	writeValue("COSE_Sign1", hex.EncodeToString(cose))
+	writeValue("digest", c.Digest.String())
+	writeValue("zlib stream", hex.EncodeToString(packed))
+	writeValue("text", text)
 	return lines.String()
 }
 

@@ -15,9 +15,9 @@ import (
 // its deterministic re-encoding.
 func FuzzDecode(f *testing.F) {
 	key := newKey(f)
-	for _, c := range []Claims{licence(), presentation()} {
+	for _, c := range []Claims{licenceClaims(), presentationClaims()} {
 		for _, chain := range [][][]byte{nil, {{0x30}}, {{0x30}, {0x31}}} {
-			cose, err := qrcodetest.Unpack(encode(f, c, key, chain...))
+			cose, err := qrcodetest.Unpack(mustEncode(f, c, key, chain...))
 			if err != nil {
 				f.Fatal(err)
 			}
@@ -26,7 +26,7 @@ func FuzzDecode(f *testing.F) {
 		}
 	}
 
-	f.Add(sign1Of(f, goodHeader(), header{}, goodClaims()))
+	f.Add(marshalSign1(f, goodHeader(), cborMap{}, goodClaims()))
 	f.Fuzz(func(t *testing.T, cose []byte) {
 		if len(cose) > MaxInflatedSize {
 			return
@@ -42,17 +42,33 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 
-		if c.Format != FormatHT1 || c.Type == "" || c.IssuedAt.IsZero() || len(c.Message) == 0 || c.Digest.IsZero() {
-			t.Errorf("Decode = %+v", c)
+		if c.Format != FormatHT1 {
+			t.Errorf("Format = %v, want %v", c.Format, FormatHT1)
 		}
 
-		checkHT1(t, c, cose)
+		if c.Type == "" {
+			t.Error("Type is empty")
+		}
+
+		if c.IssuedAt.IsZero() {
+			t.Error("IssuedAt is not set")
+		}
+
+		if len(c.Message) == 0 {
+			t.Error("Message is empty")
+		}
+
+		if c.Digest.IsZero() {
+			t.Error("Digest is not set")
+		}
+
+		assertCanonicalHT1(t, c, cose)
 	})
 }
 
-func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
+func assertCanonicalHT1(t *testing.T, c *credential.Credential, cose []byte) {
 	t.Helper()
-	var any4 cbor.Tag
+	var sign1 cbor.Tag
 	for name, data := range map[string][]byte{"COSE": cose, "Sig_structure": c.Message} {
 		var item any
 		if err := cbor.Unmarshal(data, &item); err != nil {
@@ -65,11 +81,11 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 		}
 	}
 
-	if err := cbor.Unmarshal(cose, &any4); err != nil || any4.Number != tagSign1 {
-		t.Errorf("tag %d, %v, want %d", any4.Number, err, tagSign1)
+	if err := cbor.Unmarshal(cose, &sign1); err != nil || sign1.Number != tagSign1 {
+		t.Errorf("tag %d, %v, want %d", sign1.Number, err, tagSign1)
 	}
 
-	payload := any4.Content.([]any)[2].([]byte)
+	payload := sign1.Content.([]any)[2].([]byte)
 	claims := Claims{
 		IsPresentation: c.IsPresentation,
 		Province:       c.Province,
@@ -87,19 +103,28 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 		t.Errorf("writing what was read gives other claims: %x, want %x, %v", again, payload, err)
 	}
 
-	if len(c.Signature) != signatureSize ||
-		!bytes.HasSuffix(cose, c.Signature) ||
-		len(c.KID) != KIDSize ||
-		len(c.Chain) > MaxChainLen {
-		t.Errorf("Decode = %+v", c)
+	if len(c.Signature) != signatureSize {
+		t.Errorf("len(Signature) = %v, want %v", len(c.Signature), signatureSize)
+	}
+
+	if !bytes.HasSuffix(cose, c.Signature) {
+		t.Errorf("Signature = %x, want the end of %x", c.Signature, cose)
+	}
+
+	if len(c.KID) != KIDSize {
+		t.Errorf("len(KID) = %v, want %v", len(c.KID), KIDSize)
+	}
+
+	if len(c.Chain) > MaxChainLen {
+		t.Errorf("len(Chain) = %v, want at most %v", len(c.Chain), MaxChainLen)
 	}
 }
 
 // FuzzText feeds whole texts.
 func FuzzText(f *testing.F) {
 	key := newKey(f)
-	f.Add(encode(f, licence(), key))
-	f.Add(encode(f, presentation(), key))
+	f.Add(mustEncode(f, licenceClaims(), key))
+	f.Add(mustEncode(f, presentationClaims(), key))
 	f.Add("HT1:")
 	f.Add("HT1:BB8")
 	f.Fuzz(func(t *testing.T, text string) {

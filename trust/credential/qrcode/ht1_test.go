@@ -23,8 +23,8 @@ func newKey(t testing.TB) *sm2sig.PrivateKey {
 	return key
 }
 
-// licence is a typical credential: a code of about 400 characters.
-func licence() Claims {
+// licenceClaims is a typical credential: a code of about 400 characters.
+func licenceClaims() Claims {
 	return Claims{
 		Province:  "310000",
 		Anchor:    "sh-scjg-2026",
@@ -41,8 +41,8 @@ func licence() Claims {
 	}
 }
 
-func presentation() Claims {
-	c := licence()
+func presentationClaims() Claims {
+	c := licenceClaims()
 	c.IsPresentation = true
 	c.NotBefore = 0
 	c.ExpiresAt = c.IssuedAt.Add(5 * time.Minute)
@@ -50,7 +50,7 @@ func presentation() Claims {
 	return c
 }
 
-func encode(t testing.TB, c Claims, key *sm2sig.PrivateKey, chain ...[]byte) string {
+func mustEncode(t testing.TB, c Claims, key *sm2sig.PrivateKey, chain ...[]byte) string {
 	t.Helper()
 	text, err := Encode(c, key, chain)
 	if err != nil {
@@ -63,11 +63,11 @@ func encode(t testing.TB, c Claims, key *sm2sig.PrivateKey, chain ...[]byte) str
 func TestHT1RoundTrip(t *testing.T) {
 	key := newKey(t)
 	id := key.Public().ID()
-	forever := licence()
+	forever := licenceClaims()
 	forever.ExpiresAt = 0
 	forever.NotBefore = 0
 	forever.Fields = nil
-	full := licence()
+	full := licenceClaims()
 	full.Fields = nil
 	for i := range MaxFields {
 		full.Fields = append(
@@ -82,25 +82,25 @@ func TestHT1RoundTrip(t *testing.T) {
 		claims Claims
 		chain  [][]byte
 	}{
-		{"credential", licence(), nil},
+		{"credential", licenceClaims(), nil},
 		{"for ever, no face", forever, nil},
-		{"presentation", presentation(), nil},
+		{"presentation", presentationClaims(), nil},
 		{"central body", func() Claims {
-			c := licence()
+			c := licenceClaims()
 			c.Province = "100000"
 			return c
 		}(), nil},
 		{"all face claims", full, nil},
-		{"one certificate", licence(), [][]byte{certificate}},
-		{"three certificates", licence(), [][]byte{certificate, certificate[:1], certificate[:24]}},
+		{"one certificate", licenceClaims(), [][]byte{certificate}},
+		{"three certificates", licenceClaims(), [][]byte{certificate, certificate[:1], certificate[:24]}},
 		{"longest presentation", func() Claims {
-			c := presentation()
+			c := presentationClaims()
 			c.ExpiresAt = c.IssuedAt.Add(24 * time.Hour)
 			return c
 		}(), nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			text := encode(t, test.claims, key, test.chain...)
+			text := mustEncode(t, test.claims, key, test.chain...)
 			got, err := Decode(text)
 			if err != nil {
 				t.Fatal(err)
@@ -147,7 +147,7 @@ func TestHT1RoundTrip(t *testing.T) {
 }
 
 func BenchmarkDecodeHT1(b *testing.B) {
-	text := encode(b, licence(), newKey(b))
+	text := mustEncode(b, licenceClaims(), newKey(b))
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := Decode(text); err != nil {
@@ -159,7 +159,7 @@ func BenchmarkDecodeHT1(b *testing.B) {
 }
 
 func BenchmarkDecodeHT1Deflated(b *testing.B) {
-	cose, err := qrcodetest.Unpack(encode(b, licence(), newKey(b)))
+	cose, err := qrcodetest.Unpack(mustEncode(b, licenceClaims(), newKey(b)))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -177,7 +177,7 @@ func BenchmarkDecodeHT1Deflated(b *testing.B) {
 
 func BenchmarkVerifyRaw(b *testing.B) {
 	key := newKey(b)
-	c, err := Decode(encode(b, licence(), key))
+	c, err := Decode(mustEncode(b, licenceClaims(), key))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func BenchmarkVerifyRaw(b *testing.B) {
 	public := key.Public()
 	for b.Loop() {
 		if !public.VerifyRaw(c.Message, c.Signature) {
-			b.Fatal("no")
+			b.Fatal("VerifyRaw() = false, want true")
 		}
 	}
 }

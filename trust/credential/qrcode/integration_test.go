@@ -13,8 +13,8 @@ import (
 func TestHT1EveryBitCounts(t *testing.T) {
 	key := newKey(t)
 	public := key.Public()
-	text := encode(t, licence(), key, bytes.Repeat([]byte{0x30}, 40))
-	if !passes(text, public) {
+	text := mustEncode(t, licenceClaims(), key, bytes.Repeat([]byte{0x30}, 40))
+	if !isValidCode(text, public) {
 		t.Fatal("the unchanged code does not pass")
 	}
 
@@ -39,13 +39,13 @@ func TestHT1EveryBitCounts(t *testing.T) {
 		},
 		"zlib": {packed, func(b []byte) string { return "HT1:" + qrcodetest.Base45(b) }},
 	} {
-		if !passes(layer.text(layer.data), public) {
+		if !isValidCode(layer.text(layer.data), public) {
 			t.Fatalf("%s: the unchanged code does not pass", name)
 		}
 
 		for bit := range 8 * len(layer.data) {
 			layer.data[bit/8] ^= 1 << (bit % 8)
-			if passes(layer.text(layer.data), public) {
+			if isValidCode(layer.text(layer.data), public) {
 				t.Errorf("%s: the code passes with bit %d of byte %d flipped", name, bit%8, bit/8)
 			}
 

@@ -6,8 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// passes reports whether a code is read and its signature verifies.
-func passes(text string, key *sm2sig.PublicKey) bool {
+// isValidCode reports whether a code is read and its signature verifies.
+func isValidCode(text string, key *sm2sig.PublicKey) bool {
 	c, err := Decode(text)
 	return err == nil && key.VerifyRaw(c.Message, c.Signature)
 }
@@ -16,21 +16,21 @@ func passes(text string, key *sm2sig.PublicKey) bool {
 func TestHT1EveryCharacterCounts(t *testing.T) {
 	key := newKey(t)
 	public := key.Public()
-	text := encode(t, presentation(), key)
+	text := mustEncode(t, presentationClaims(), key)
 	for i := range text {
-		if passes(text[:i]+text[i+1:], public) {
+		if isValidCode(text[:i]+text[i+1:], public) {
 			t.Errorf("the code passes without character %d", i)
 		}
 
 		for _, c := range []byte(base45Alphabet) {
-			if c != text[i] && passes(text[:i]+string(c)+text[i+1:], public) {
+			if c != text[i] && isValidCode(text[:i]+string(c)+text[i+1:], public) {
 				t.Errorf("the code passes with %q for character %d", c, i)
 			}
 		}
 	}
 
 	for _, c := range []byte(base45Alphabet) {
-		if passes(text+string(c), public) {
+		if isValidCode(text+string(c), public) {
 			t.Errorf("the code passes with %q after it", c)
 		}
 	}
@@ -39,12 +39,12 @@ func TestHT1EveryCharacterCounts(t *testing.T) {
 // TestHT1OtherContextFails signs the right bytes under another external_aad, as a status batch would.
 func TestHT1OtherContextFails(t *testing.T) {
 	key := newKey(t)
-	c, err := Decode(encode(t, licence(), key))
+	c, err := Decode(mustEncode(t, licenceClaims(), key))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	claims := licence()
+	claims := licenceClaims()
 	payload, err := deterministicCBOR.Marshal(claims.payload())
 	if err != nil {
 		t.Fatal(err)
@@ -55,14 +55,14 @@ func TestHT1OtherContextFails(t *testing.T) {
 		"":           false,
 		"application/vnd.hutong.status-batch+cbor": false,
 	} {
-		message, _, _ := appendSigStructure(nil, protectedOf(t, key), aad, payload)
+		message, _, _ := appendSigStructure(nil, protectedHeaderOf(t, key), aad, payload)
 		if got := key.Public().VerifyRaw(message, c.Signature); got != want {
 			t.Errorf("the signature verifies under external_aad %q = %v, want %v", aad, got, want)
 		}
 	}
 }
 
-func protectedOf(t *testing.T, key *sm2sig.PrivateKey) []byte {
+func protectedHeaderOf(t *testing.T, key *sm2sig.PrivateKey) []byte {
 	t.Helper()
 	protected, err := encodeProtectedHeader(key, nil)
 	if err != nil {
@@ -73,7 +73,7 @@ func protectedOf(t *testing.T, key *sm2sig.PrivateKey) []byte {
 }
 
 func TestPrefix(t *testing.T) {
-	good := encode(t, presentation(), newKey(t))
+	good := mustEncode(t, presentationClaims(), newKey(t))
 	for _, test := range []struct {
 		text string
 		want Stage
@@ -94,6 +94,6 @@ func TestPrefix(t *testing.T) {
 		{"HT1:" + good[4:] + "\n\n\n", StageBase45},
 	} {
 		_, err := Decode(test.text)
-		wantStage(t, "Decode("+test.text[:min(len(test.text), 20)]+")", err, test.want)
+		assertRejectedAt(t, "Decode("+test.text[:min(len(test.text), 20)]+")", err, test.want)
 	}
 }

@@ -21,7 +21,7 @@ func TestPNG(t *testing.T) {
 		// 3,391, 40-L 4,296.
 		{"10-M", "HT1:" + strings.Repeat("A", 311-4), 10},
 		{"11-M", "HT1:" + strings.Repeat("A", 312-4), 11},
-		{"13-M", encode(t, licence(), newKey(t)), 13},
+		{"13-M", mustEncode(t, licenceClaims(), newKey(t)), 13},
 		{"40-M", "HT1:" + strings.Repeat(":", 3391-4), 40},
 		{"40-L", "HT1:" + strings.Repeat(":", MaxPrintableLen-4), 40},
 	} {

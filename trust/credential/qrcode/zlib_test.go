@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 )
 
-// wantStage fails unless err is a refusal at the stage.
-func wantStage(t *testing.T, what string, err error, want Stage) {
+// assertRejectedAt fails unless err is a refusal at the stage.
+func assertRejectedAt(t *testing.T, what string, err error, want Stage) {
 	t.Helper()
 	var refusal *Error
 	if !errors.As(err, &refusal) {
@@ -23,9 +23,9 @@ func wantStage(t *testing.T, what string, err error, want Stage) {
 	}
 }
 
-// bomb returns a zlib stream that repeats 1 MiB of zeros. The parts can be concatenated because
-// each is byte-aligned and refers only to zeros. The Adler-32 is never reached.
-func bomb(t *testing.T, mebibytes int) []byte {
+// newZlibBomb returns a zlib stream that repeats 1 MiB of zeros. The parts can be concatenated
+// because each is byte-aligned and refers only to zeros. The Adler-32 is never reached.
+func newZlibBomb(t *testing.T, mebibytes int) []byte {
 	t.Helper()
 	var stream bytes.Buffer
 	stream.Write([]byte{0x78, 0x9C})
@@ -55,7 +55,7 @@ func bomb(t *testing.T, mebibytes int) []byte {
 
 // TestBombStaysSmall bypasses the text limit and inflates a 1 GiB bomb.
 func TestBombStaysSmall(t *testing.T) {
-	packed := bomb(t, 1024)
+	packed := newZlibBomb(t, 1024)
 	if len(packed) < 1<<20 || len(packed) > 4<<20 {
 		t.Fatalf("the bomb has %d bytes, want about 1 MiB", len(packed))
 	}
@@ -65,7 +65,7 @@ func TestBombStaysSmall(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	_, err := r.inflate()
 	runtime.ReadMemStats(&after)
-	wantStage(t, "inflating a bomb", err, StageSize)
+	assertRejectedAt(t, "inflating a bomb", err, StageSize)
 	if got := after.TotalAlloc - before.TotalAlloc; got > 256<<10 {
 		t.Errorf("inflating a bomb allocates %d bytes, want at most 256 KiB", got)
 	}
@@ -75,26 +75,27 @@ func TestBombStaysSmall(t *testing.T) {
 	}
 
 	_, err = Decode("HT1:" + qrcodetest.Base45(packed))
-	wantStage(t, "Decode(bomb as text)", err, StageSize)
+	assertRejectedAt(t, "Decode(bomb as text)", err, StageSize)
 
 	// The worst that fits the limit on the text.
-	_, err = Decode("HT1:" + qrcodetest.Base45(bomb(t, 5)))
-	wantStage(t, "Decode(small bomb)", err, StageSize)
+	_, err = Decode("HT1:" + qrcodetest.Base45(newZlibBomb(t, 5)))
+	assertRejectedAt(t, "Decode(small bomb)", err, StageSize)
 }
 
+// The 5 MiB bomb that other tests use must fit the text limit, or Decode would never inflate it.
 func TestBombFitsText(t *testing.T) {
-	if text := "HT1:" + qrcodetest.Base45(bomb(t, 5)); len(text) > MaxTextSize {
+	if text := "HT1:" + qrcodetest.Base45(newZlibBomb(t, 5)); len(text) > MaxTextSize {
 		t.Errorf("the small bomb has %d characters, above MaxTextSize: it tests nothing", len(text))
 	}
 }
 
 func TestTextLimit(t *testing.T) {
 	_, err := Decode("HT1:" + strings.Repeat("A", 65<<10))
-	wantStage(t, "Decode(65 KiB)", err, StageSize)
+	assertRejectedAt(t, "Decode(65 KiB)", err, StageSize)
 	_, err = Decode("HT1:" + strings.Repeat("0", MaxTextSize-4+1))
-	wantStage(t, "Decode(MaxText+1)", err, StageSize)
+	assertRejectedAt(t, "Decode(MaxText+1)", err, StageSize)
 	_, err = Decode("HT1:" + strings.Repeat("0", MaxTextSize-4-1))
-	wantStage(t, "Decode(MaxText−1)", err, StageCompression)
+	assertRejectedAt(t, "Decode(MaxText−1)", err, StageCompression)
 }
 
 func TestInflateLimit(t *testing.T) {
@@ -110,7 +111,7 @@ func TestInflateLimit(t *testing.T) {
 		{65535, false},
 	} {
 		data := bytes.Repeat([]byte{7}, test.size)
-		packings := map[string][]byte{"stored": appendZlibStored(nil, data), "deflated": deflated(t, data)}
+		packings := map[string][]byte{"stored": appendZlibStored(nil, data), "deflated": deflate(t, data)}
 		for name, packed := range packings {
 			got, err := (&inflater{compressed: packed}).inflate()
 			if (err == nil) != test.ok || (test.ok && !bytes.Equal(got, data)) {
@@ -118,13 +119,13 @@ func TestInflateLimit(t *testing.T) {
 			}
 
 			if !test.ok {
-				wantStage(t, name, err, StageSize)
+				assertRejectedAt(t, name, err, StageSize)
 			}
 		}
 	}
 }
 
-func deflated(t testing.TB, data []byte) []byte {
+func deflate(t testing.TB, data []byte) []byte {
 	t.Helper()
 	var packed bytes.Buffer
 	w := zlib.NewWriter(&packed)
@@ -139,8 +140,8 @@ func deflated(t testing.TB, data []byte) []byte {
 func TestInflateRejected(t *testing.T) {
 	data := []byte(strings.Repeat("a credential, a credential, ", 20))
 	stored := appendZlibStored(nil, data)
-	small := deflated(t, data)
-	change := func(packed []byte, at int, to byte) []byte {
+	small := deflate(t, data)
+	withByte := func(packed []byte, at int, to byte) []byte {
 		packed = bytes.Clone(packed)
 		packed[at] = to
 		return packed
@@ -152,30 +153,30 @@ func TestInflateRejected(t *testing.T) {
 		"header only":              small[:2],
 		"cut off":                  small[:len(small)-5],
 		"no Adler-32":              small[:len(small)-4],
-		"bad Adler-32":             change(small, len(small)-1, small[len(small)-1]^1),
+		"bad Adler-32":             withByte(small, len(small)-1, small[len(small)-1]^1),
 		"byte after":               append(bytes.Clone(small), 0),
 		"dictionary":               append([]byte{0x78, 0xBB, 0, 0, 0, 1}, small[2:]...),
 		"stored, cut off":          stored[:len(stored)-1],
 		"stored, byte after":       append(bytes.Clone(stored), 0),
-		"stored, padding":          change(stored, 2, 0x09),
-		"stored, LEN":              change(stored, 3, stored[3]^1),
-		"stored, NLEN":             change(stored, 5, stored[5]^1),
-		"stored, Adler-32":         change(stored, len(stored)-1, stored[len(stored)-1]^1),
-		"stored, header":           change(stored, 1, 0x02),
-		"stored, dictionary":       change(stored, 1, 0x20),
+		"stored, padding":          withByte(stored, 2, 0x09),
+		"stored, LEN":              withByte(stored, 3, stored[3]^1),
+		"stored, NLEN":             withByte(stored, 5, stored[5]^1),
+		"stored, Adler-32":         withByte(stored, len(stored)-1, stored[len(stored)-1]^1),
+		"stored, header":           withByte(stored, 1, 0x02),
+		"stored, dictionary":       withByte(stored, 1, 0x20),
 		"stored, other method":     append([]byte{0x79, 0x00 + 0x12}, stored[2:]...),
-		"stored, not the last":     change(stored, 2, 0x00),
+		"stored, not the last":     withByte(stored, 2, 0x00),
 		"stored, empty, no length": {0x78, 0x01, 0x01, 0, 0, 0xFF, 0xFF},
 	} {
 		_, err := (&inflater{compressed: packed}).inflate()
-		wantStage(t, "inflating: "+name, err, StageCompression)
+		assertRejectedAt(t, "inflating: "+name, err, StageCompression)
 	}
 }
 
-// A scratch remains usable after each kind of invalid stream.
+// An inflater remains usable after each kind of invalid stream.
 func TestScratchReuse(t *testing.T) {
 	data := []byte(strings.Repeat("a credential, a credential, ", 20))
-	good := deflated(t, data)
+	good := deflate(t, data)
 	r := &inflater{}
 	for i, packed := range [][]byte{
 		nil, good[:1], good, good[:len(good)-3], good, {0x78, 0x9C, 0xFF}, good, appendZlibStored(nil, data),

@@ -46,15 +46,21 @@ func TestConformanceValuesOfPDFs(t *testing.T) {
 			}
 
 			value, _ := hex.DecodeString(string(file[number(1)+1 : number(2)-1]))
-			s := read(t, value, slices.Concat(file[:number(1)], file[number(2):][:number(3)]))
-			if outcome(s, sealcheck.EmptyTrustOptions()) != sealcheck.Passed {
+			s := readSignature(t, value, slices.Concat(file[:number(1)], file[number(2):][:number(3)]))
+			if verifyOutcome(s, sealcheck.EmptyTrustOptions()) != sealcheck.Passed {
 				t.Errorf("%s: %v, want signature and content to pass",
 					name, s.Verify(sealcheck.EmptyTrustOptions(), false).Checks)
 			}
 
 			if token, over := s.ParsedValue.TimestampToken(); token != nil {
-				if stamp, err := eseal.ParseTimestamp(token); err != nil || !stamp.Covers(over) {
-					t.Errorf("%s: its timestamp is not read (%v), or covers something else", name, err)
+				stamp, err := eseal.ParseTimestamp(token)
+				if err != nil {
+					t.Errorf("%s: ParseTimestamp() = %v, want nil", name, err)
+					continue
+				}
+
+				if !stamp.Covers(over) {
+					t.Errorf("%s: the timestamp does not cover the signature", name)
 				}
 			}
 		}

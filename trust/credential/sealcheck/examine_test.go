@@ -20,9 +20,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// examine returns the examination of value over content. It fails the test if the signature passes
-// or counts as intact.
-func examine(t *testing.T, value, content []byte, signer *certs.Certificate) credential.Examination {
+// examineUnaccepted returns the examination of value over content. It fails the test if the
+// signature passes or counts as intact.
+func examineUnaccepted(t *testing.T, value, content []byte, signer *certs.Certificate) credential.Examination {
 	t.Helper()
 	s, err := sealcheck.Read(value, eseal.NewContent(nil, content), 0, nil, signer.Raw)
 	if err != nil {
@@ -35,8 +35,13 @@ func examine(t *testing.T, value, content []byte, signer *certs.Certificate) cre
 		}
 	}
 
-	if c := s.Credential("PDF"); !c.HasUnacceptedAlgorithm || c.VerifiesUnder(signer) {
-		t.Errorf("algorithm %s is accepted", c.Algorithm)
+	c := s.Credential("PDF")
+	if !c.HasUnacceptedAlgorithm {
+		t.Errorf("algorithm %s: HasUnacceptedAlgorithm = false, want true", c.Algorithm)
+	}
+
+	if c.VerifiesUnder(signer) {
+		t.Errorf("algorithm %s: VerifiesUnder(signer) = true, want false", c.Algorithm)
 	}
 
 	return s.Examination
@@ -83,11 +88,12 @@ func TestWeakSignatures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			value := v.Make(t, document)
-			if got := examine(t, value, document, v.Signer.Certificate); got != credential.WeakMatch {
+			if got := examineUnaccepted(t, value, document, v.Signer.Certificate); got != credential.WeakMatch {
 				t.Errorf("examination of the original = %d, want a weak match", got)
 			}
 
-			if got := examine(t, value, bytes.ToUpper(document), v.Signer.Certificate); got != credential.Mismatch {
+			got := examineUnaccepted(t, value, bytes.ToUpper(document), v.Signer.Certificate)
+			if got != credential.Mismatch {
 				t.Errorf("examination of altered content = %d, want a mismatch", got)
 			}
 		})
@@ -96,7 +102,7 @@ func TestWeakSignatures(t *testing.T) {
 	t.Run("a different key", func(t *testing.T) {
 		impostor := ofdtest.Identity{Certificate: short.Certificate, RSAKey: ofdtest.NewRSA(t, "other", 1024).RSAKey}
 		value := ofdtest.Value{Form: message, Signer: impostor}.Make(t, document)
-		if got := examine(t, value, document, short.Certificate); got != credential.Mismatch {
+		if got := examineUnaccepted(t, value, document, short.Certificate); got != credential.Mismatch {
 			t.Errorf("examination = %d, want a mismatch", got)
 		}
 	})
@@ -133,7 +139,7 @@ func TestUnknownVariantIsNotAltered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			value := v.Make(t, document)
 			for _, content := range [][]byte{document, bytes.ToUpper(document)} {
-				if got := examine(t, value, content, v.Signer.Certificate); got != credential.NotExamined {
+				if got := examineUnaccepted(t, value, content, v.Signer.Certificate); got != credential.NotExamined {
 					t.Errorf("examination of %q = %d, want none", content, got)
 				}
 			}
@@ -158,8 +164,12 @@ func FuzzBareRSA(f *testing.F) {
 			}
 
 			isIntact := s.Verify(sealcheck.EmptyTrustOptions(), false).IsIntact()
-			if isIntact || !s.Credential("PDF").HasUnacceptedAlgorithm {
-				t.Error("a bare RSA signature is accepted")
+			if isIntact {
+				t.Error("a bare RSA signature counts as intact")
+			}
+
+			if !s.Credential("PDF").HasUnacceptedAlgorithm {
+				t.Error("HasUnacceptedAlgorithm = false, want true")
 			}
 
 			return s.Examination.IsMatch()

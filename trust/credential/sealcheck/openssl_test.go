@@ -22,42 +22,42 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// A workshop runs OpenSSL in a directory that has the document.
-type workshop struct {
+// An opensslDir runs OpenSSL in a directory that contains the document.
+type opensslDir struct {
 	*testing.T
 	dir string
 }
 
-func newWorkshop(t *testing.T) workshop {
+func newOpenSSLDir(t *testing.T) opensslDir {
 	tier.RequireTool(t, "openssl")
-	w := workshop{t, t.TempDir()}
-	w.write("document", document)
-	return w
+	openssl := opensslDir{t, t.TempDir()}
+	openssl.writeFile("document", document)
+	return openssl
 }
 
-func (w workshop) write(name string, data []byte) {
-	if err := os.WriteFile(filepath.Join(w.dir, name), data, 0o600); err != nil {
-		w.Fatal(err)
+func (openssl opensslDir) writeFile(name string, data []byte) {
+	if err := os.WriteFile(filepath.Join(openssl.dir, name), data, 0o600); err != nil {
+		openssl.Fatal(err)
 	}
 }
 
-func (w workshop) run(args string) []byte {
-	w.Helper()
+func (openssl opensslDir) run(args string) []byte {
+	openssl.Helper()
 	var messages bytes.Buffer
-	c := exec.CommandContext(w.Context(), "openssl", strings.Fields(args)...)
-	c.Dir = w.dir
+	c := exec.CommandContext(openssl.Context(), "openssl", strings.Fields(args)...)
+	c.Dir = openssl.dir
 	c.Stderr = &messages
 	out, err := c.Output()
 	if err != nil {
-		w.Fatalf("openssl %s: %v: %s", args, err, &messages)
+		openssl.Fatalf("openssl %s: %v: %s", args, err, &messages)
 	}
 
 	return out
 }
 
-// withStamp returns a message of ofdtest with a timestamp as an unsigned attribute. It uses
-// indefinite lengths, as streaming signers do.
-func withStamp(t *testing.T, message []byte, stamp func(signature []byte) []byte) []byte {
+// withTimestamp adds a timestamp to a CMS message as an unsigned attribute. It uses indefinite
+// lengths, as streaming signers do.
+func withTimestamp(t *testing.T, message []byte, stamp func(signature []byte) []byte) []byte {
 	v, err := eseal.ParseValue(message)
 	if err != nil {
 		t.Fatal(err)
@@ -101,13 +101,15 @@ default_policy = 1.2.3
 digests = sha1, sha256, sha512, sm3
 `
 
+// CMS signatures made by OpenSSL pass if their algorithm is accepted. With any other algorithm the
+// outcome is unknown, but the signature is still compared with the content.
 func TestOpenSSLSigns(t *testing.T) {
-	w := newWorkshop(t)
-	w.run("req -x509 -newkey rsa:2048 -nodes -subj /CN=long -keyout long.key -out long.pem")
-	w.run("req -x509 -newkey rsa:1024 -nodes -subj /CN=short -keyout short.key -out short.pem")
-	w.run("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=ec -keyout ec.key -out ec.pem")
-	w.write("sha256", w.run("dgst -sha256 -binary document"))
-	w.write("sha1", w.run("dgst -sha1 -binary document"))
+	openssl := newOpenSSLDir(t)
+	openssl.run("req -x509 -newkey rsa:2048 -nodes -subj /CN=long -keyout long.key -out long.pem")
+	openssl.run("req -x509 -newkey rsa:1024 -nodes -subj /CN=short -keyout short.key -out short.pem")
+	openssl.run("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=ec -keyout ec.key -out ec.pem")
+	openssl.writeFile("sha256", openssl.run("dgst -sha256 -binary document"))
+	openssl.writeFile("sha1", openssl.run("dgst -sha1 -binary document"))
 	const long = "-signer long.pem -inkey long.key -md sha256 "
 	for options, want := range map[string]sealcheck.Outcome{
 		long + "-in document":                                              sealcheck.Passed,
@@ -125,9 +127,9 @@ func TestOpenSSLSigns(t *testing.T) {
 		"-signer short.pem -inkey short.key -in document -noattr":          sealcheck.Unknown,
 		"-signer short.pem -inkey short.key -md sha1 -in document ":        sealcheck.Unknown,
 	} {
-		value := w.run("cms -sign -binary -outform DER " + options)
-		checkShape(t, options, value, want)
-		s := read(t, value, document)
+		value := openssl.run("cms -sign -binary -outform DER " + options)
+		assertOutcome(t, options, value, want)
+		s := readSignature(t, value, document)
 		got := s.Credential("PDF").Algorithm
 		if s.CheckUsable() != nil || (certs.Algorithm(got).Family() == certs.RS256) != (want == sealcheck.Passed) {
 			t.Errorf("%s: algorithm %s, unusable: %v", options, got, s.CheckUsable())
@@ -142,7 +144,7 @@ func TestOpenSSLSigns(t *testing.T) {
 			t.Errorf("%s: algorithm = %q, want %q", options, got, want)
 		}
 
-		if got := outcome(s, sealcheck.TrustOptions{}); got != sealcheck.Unknown {
+		if got := verifyOutcome(s, sealcheck.TrustOptions{}); got != sealcheck.Unknown {
 			t.Errorf("%s without a grant of RSA: %v, want unknown", options, got)
 		}
 	}
@@ -161,24 +163,24 @@ func TestWeakTimestampDoesNotCount(t *testing.T) {
 		{"2048", "sha1", sealcheck.CodeStampNotCounted},
 	} {
 		t.Run(row.bits+"/"+row.digest, func(t *testing.T) {
-			w := newWorkshop(t)
-			w.write("tsa.cnf", []byte(strings.Replace(stamperConfig, "sha384", row.digest, 1)))
-			w.run("req -x509 -newkey rsa:" + row.bits +
+			openssl := newOpenSSLDir(t)
+			openssl.writeFile("tsa.cnf", []byte(strings.Replace(stamperConfig, "sha384", row.digest, 1)))
+			openssl.run("req -x509 -newkey rsa:" + row.bits +
 				" -nodes -subj /CN=tsa -keyout tsa.key -out tsa.pem -addext extendedKeyUsage=critical,timeStamping")
-			stamper, err := certs.Parse(w.run("x509 -in tsa.pem -outform DER"))
+			stamper, err := certs.Parse(openssl.run("x509 -in tsa.pem -outform DER"))
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			value := withStamp(t, message, func(signature []byte) []byte {
-				w.write("signature", signature)
-				w.run("ts -query -data signature -cert -out query -sha256")
-				return w.run("ts -reply -config tsa.cnf -queryfile query -signer tsa.pem -inkey tsa.key -token_out")
+			value := withTimestamp(t, message, func(signature []byte) []byte {
+				openssl.writeFile("signature", signature)
+				openssl.run("ts -query -data signature -cert -out query -sha256")
+				return openssl.run("ts -reply -config tsa.cnf -queryfile query -signer tsa.pem -inkey tsa.key -token_out")
 			})
 
 			opts := sealcheck.EmptyTrustOptions()
 			opts.FindTimestamper = func(trust.Time, func(*certs.Certificate) bool) *certs.Certificate { return stamper }
-			s := read(t, value, document).Verify(opts, false)
+			s := readSignature(t, value, document).Verify(opts, false)
 			if !s.HasCode(row.want) || (s.StampedAt != 0) != (row.want == sealcheck.CodeStamped) {
 				t.Errorf("stamped %v with %v, want %s", s.StampedAt, s.Checks, row.want)
 			}
@@ -186,51 +188,53 @@ func TestWeakTimestampDoesNotCount(t *testing.T) {
 	}
 }
 
+// A timestamp in an unsigned CMS attribute counts only if its algorithms are accepted and it covers
+// the signature.
 func TestTimestampAttribute(t *testing.T) {
-	w := newWorkshop(t)
+	openssl := newOpenSSLDir(t)
 	a := ofdtest.NewAuthority(t, "")
-	w.write("tsa.cnf", []byte(stamperConfig))
-	w.run("req -x509 -newkey rsa:2048 -nodes -subj /CN=tsa -keyout tsa.key -out tsa.pem -addext extendedKeyUsage=critical,timeStamping")
-	stamper, err := certs.Parse(w.run("x509 -in tsa.pem -outform DER"))
+	openssl.writeFile("tsa.cnf", []byte(stamperConfig))
+	openssl.run("req -x509 -newkey rsa:2048 -nodes -subj /CN=tsa -keyout tsa.key -out tsa.pem -addext extendedKeyUsage=critical,timeStamping")
+	stamper, err := certs.Parse(openssl.run("x509 -in tsa.pem -outform DER"))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	byOpenSSL := func(digest string, more ...byte) func([]byte) []byte {
+	stampWithOpenSSL := func(digest string, more ...byte) func([]byte) []byte {
 		return func(signature []byte) []byte {
-			w.write("signature", slices.Concat(signature, more))
-			w.run("ts -query -data signature -cert -out query -" + digest)
-			return w.run("ts -reply -config tsa.cnf -queryfile query -signer tsa.pem -inkey tsa.key -token_out")
+			openssl.writeFile("signature", slices.Concat(signature, more))
+			openssl.run("ts -query -data signature -cert -out query -" + digest)
+			return openssl.run("ts -reply -config tsa.cnf -queryfile query -signer tsa.pem -inkey tsa.key -token_out")
 		}
 	}
 
-	bySM2 := func(value []byte) []byte {
+	stampWithSM2 := func(value []byte) []byte {
 		return ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt}.Make(t, value)
 	}
 	message := ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer, WithAttributes: true}.Make(t, document)
 	for name, c := range map[string]struct {
-		stamp func([]byte) []byte
-		rsa   bool
-		want  sealcheck.Code
+		stamp    func([]byte) []byte
+		allowRSA bool
+		want     sealcheck.Code
 	}{
-		"SM2":                        {bySM2, false, sealcheck.CodeStamped},
-		"RSA":                        {byOpenSSL("sha256"), true, sealcheck.CodeStamped},
-		"RSA with an SM3 imprint":    {byOpenSSL("sm3"), true, sealcheck.CodeStamped},
-		"RSA with a SHA-512 imprint": {byOpenSSL("sha512"), true, sealcheck.CodeStamped},
-		"RSA without a grant":        {byOpenSSL("sha256"), false, sealcheck.CodeStampNotCounted},
-		"a SHA-1 imprint":            {byOpenSSL("sha1"), true, sealcheck.CodeStampNotCounted},
+		"SM2":                        {stampWithSM2, false, sealcheck.CodeStamped},
+		"RSA":                        {stampWithOpenSSL("sha256"), true, sealcheck.CodeStamped},
+		"RSA with an SM3 imprint":    {stampWithOpenSSL("sm3"), true, sealcheck.CodeStamped},
+		"RSA with a SHA-512 imprint": {stampWithOpenSSL("sha512"), true, sealcheck.CodeStamped},
+		"RSA without a grant":        {stampWithOpenSSL("sha256"), false, sealcheck.CodeStampNotCounted},
+		"a SHA-1 imprint":            {stampWithOpenSSL("sha1"), true, sealcheck.CodeStampNotCounted},
 		"no token": {
 			func([]byte) []byte { return der.Sequence(der.Int(1)) },
 			true,
 			sealcheck.CodeStampNotCounted,
 		},
-		"over a different message": {byOpenSSL("sha256", 0), true, sealcheck.CodeStampInvalid},
+		"over a different message": {stampWithOpenSSL("sha256", 0), true, sealcheck.CodeStampInvalid},
 	} {
-		value := withStamp(t, message, c.stamp)
-		checkShape(t, name, value, sealcheck.Passed)
-		s := read(t, value, document).Verify(sealcheck.TrustOptions{
+		value := withTimestamp(t, message, c.stamp)
+		assertOutcome(t, name, value, sealcheck.Passed)
+		s := readSignature(t, value, document).Verify(sealcheck.TrustOptions{
 			Now:      trust.TimeOf(time.Now().Add(time.Hour)),
-			AllowRSA: c.rsa,
+			AllowRSA: c.allowRSA,
 			FindTimestamper: func(_ trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 				if named(stamper) {
 					return stamper

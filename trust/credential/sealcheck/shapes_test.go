@@ -15,8 +15,8 @@ import (
 
 var document = []byte("the signed bytes of a document")
 
-// read parses a value with padding, over content in two parts.
-func read(t testing.TB, value, content []byte) *sealcheck.Signature {
+// readSignature parses a value with padding, over content in two parts.
+func readSignature(t testing.TB, value, content []byte) *sealcheck.Signature {
 	t.Helper()
 	s, err := sealcheck.Read(
 		append(slices.Clip(value), make([]byte, 9)...),
@@ -31,8 +31,8 @@ func read(t testing.TB, value, content []byte) *sealcheck.Signature {
 	return s
 }
 
-// outcome returns the worse of the steps signature and content.
-func outcome(s *sealcheck.Signature, t sealcheck.TrustOptions) sealcheck.Outcome {
+// verifyOutcome returns the worse of the steps signature and content.
+func verifyOutcome(s *sealcheck.Signature, t sealcheck.TrustOptions) sealcheck.Outcome {
 	s = s.Verify(t, false)
 	signature, checked := s.StepOutcome(sealcheck.StepSignature)
 	content, _ := s.StepOutcome(sealcheck.StepContent)
@@ -43,19 +43,21 @@ func outcome(s *sealcheck.Signature, t sealcheck.TrustOptions) sealcheck.Outcome
 	return max(signature, content)
 }
 
-// checkShape wants an outcome for the document. The value must fail over other bytes.
-func checkShape(t *testing.T, name string, value []byte, want sealcheck.Outcome) {
+// assertOutcome checks that value has the given outcome over the document, and fails over other
+// bytes.
+func assertOutcome(t *testing.T, name string, value []byte, want sealcheck.Outcome) {
 	t.Helper()
-	if s := read(t, value, document); outcome(s, sealcheck.EmptyTrustOptions()) != want {
+	if s := readSignature(t, value, document); verifyOutcome(s, sealcheck.EmptyTrustOptions()) != want {
 		t.Errorf("%s: %v, want %v", name, s.Verify(sealcheck.EmptyTrustOptions(), false).Checks, want)
 	}
 
-	if got := outcome(read(t, value, bytes.ToUpper(document)), sealcheck.EmptyTrustOptions()); got != sealcheck.Failed {
+	got := verifyOutcome(readSignature(t, value, bytes.ToUpper(document)), sealcheck.EmptyTrustOptions())
+	if got != sealcheck.Failed {
 		t.Errorf("%s over other bytes: %v, want failed", name, got)
 	}
 }
 
-func shapes(t testing.TB) map[string][]byte {
+func newValuesOfEachForm(t testing.TB) map[string][]byte {
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
 	z := a.Signer.Certificate.SM2Key().Z()
@@ -93,9 +95,10 @@ func shapes(t testing.TB) map[string][]byte {
 	return all
 }
 
+// Every accepted form of a signed value passes for the signed document, and for no other.
 func TestShapes(t *testing.T) {
-	for name, value := range shapes(t) {
-		checkShape(t, name, value, sealcheck.Passed)
+	for name, value := range newValuesOfEachForm(t) {
+		assertOutcome(t, name, value, sealcheck.Passed)
 		if _, err := sealcheck.Read(append(value, 0, 1), eseal.NewContent(nil, document), 0, nil); err == nil {
 			t.Errorf("%s: Read accepts padding that is not zero", name)
 		}
@@ -108,8 +111,8 @@ func TestUnsignedContentType(t *testing.T) {
 	t.Run("zero", func(t *testing.T) {
 		value.ContentType = []int{0, 0}
 		message := value.Make(t, document)
-		checkShape(t, "content type 0.0", message, sealcheck.Passed)
-		if got := read(t, message, document).Defects; !slices.Contains(got, string(eseal.ContentTypeZero)) {
+		assertOutcome(t, "content type 0.0", message, sealcheck.Passed)
+		if got := readSignature(t, message, document).Defects; !slices.Contains(got, string(eseal.ContentTypeZero)) {
 			t.Errorf("defects = %q, want %s", got, eseal.ContentTypeZero)
 		}
 	})
@@ -132,7 +135,7 @@ func TestUnknownSignatureSchemeIsNamed(t *testing.T) {
 		Algorithm: []int{1, 2, 156, 10197, 1, 401},
 	}
 	const want = "SM2/SM3/1.2.156.10197.1.401"
-	if got := read(t, value.Make(t, document), document).Credential("OFD").Algorithm; got != want {
+	if got := readSignature(t, value.Make(t, document), document).Credential("OFD").Algorithm; got != want {
 		t.Errorf("algorithm = %q, want %q", got, want)
 	}
 }
@@ -154,7 +157,7 @@ func TestContentIsHashedOnce(t *testing.T) {
 
 // FuzzRead checks that no value passes for two different contents.
 func FuzzRead(f *testing.F) {
-	for _, value := range shapes(f) {
+	for _, value := range newValuesOfEachForm(f) {
 		f.Add(value)
 		f.Add(slices.Concat([]byte{0x30, 0x80}, value[4:], []byte{0, 0, 0}))
 	}
@@ -170,7 +173,7 @@ func FuzzRead(f *testing.F) {
 
 			s.Credential("PDF")
 			sealcheck.Parties([]*sealcheck.Signature{s.Verify(sealcheck.EmptyTrustOptions(), false)}, 0, nil)
-			return outcome(s, sealcheck.EmptyTrustOptions()) == sealcheck.Passed
+			return verifyOutcome(s, sealcheck.EmptyTrustOptions()) == sealcheck.Passed
 		}
 		if passes(document) && passes(document[1:]) {
 			t.Error("one value passes for two contents")

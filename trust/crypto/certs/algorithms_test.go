@@ -17,25 +17,25 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// A standard value is a certificate made by the standard library, with its key.
-type standard struct {
+// A stdlibCert is a certificate made by the standard library, with its key.
+type stdlibCert struct {
 	*certs.Certificate
 	key crypto.Signer
 }
 
-func newStandard(
+func newStdlibCert(
 	t *testing.T,
 	name string,
 	key crypto.Signer,
-	issuer *standard,
+	issuer *stdlibCert,
 	change func(*x509.Certificate),
-) *standard {
+) *stdlibCert {
 	t.Helper()
 	template := &x509.Certificate{
 		SerialNumber:          big.NewInt(7),
 		Subject:               pkix.Name{CommonName: name},
-		NotBefore:             begin.Std(),
-		NotAfter:              begin.Add(365 * day).Std(),
+		NotBefore:             validFrom.Std(),
+		NotAfter:              validFrom.Add(365 * day).Std(),
 		KeyUsage:              x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,
@@ -60,10 +60,10 @@ func newStandard(
 		t.Fatal(err)
 	}
 
-	return &standard{parse(t, der), key}
+	return &stdlibCert{mustParse(t, der), key}
 }
 
-func ecKey(t *testing.T, curve elliptic.Curve) *ecdsa.PrivateKey {
+func newECKey(t *testing.T, curve elliptic.Curve) *ecdsa.PrivateKey {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(curve, rand.Reader)
 	if err != nil {
@@ -78,8 +78,8 @@ func TestECKeysSignNoCredentials(t *testing.T) {
 	message := []byte("message")
 	hash := sha256.Sum256(message)
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384()} {
-		key := ecKey(t, curve)
-		c := newStandard(t, "EC", key, nil, nil)
+		key := newECKey(t, curve)
+		c := newStdlibCert(t, "EC", key, nil, nil)
 		r, s, err := ecdsa.Sign(rand.Reader, key, hash[:])
 		if err != nil {
 			t.Fatal(err)
@@ -88,11 +88,14 @@ func TestECKeysSignNoCredentials(t *testing.T) {
 		size := curve.Params().BitSize / 8
 		raw := append(r.FillBytes(make([]byte, size)), s.FillBytes(make([]byte, size))...)
 		_, ok := c.Algorithm()
-		if ok ||
-			c.Verify(certs.SM2, message, raw) ||
-			c.Verify(certs.RS256, message, raw) ||
-			c.Verify("", message, raw) {
-			t.Errorf("a %s key verifies a credential", c.KeyType())
+		if ok {
+			t.Errorf("a %s key has an algorithm for credentials", c.KeyType())
+		}
+
+		for _, algorithm := range []certs.Algorithm{certs.SM2, certs.RS256, ""} {
+			if c.Verify(algorithm, message, raw) {
+				t.Errorf("Verify(%q) with a %s key = true, want false", algorithm, c.KeyType())
+			}
 		}
 
 		if err := c.CheckCanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyAlgorithm) {
@@ -107,7 +110,7 @@ func TestVerifyRS256(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c := newStandard(t, "RSA", key, nil, nil)
+	c := newStdlibCert(t, "RSA", key, nil, nil)
 	if alg, ok := c.Algorithm(); alg != certs.RS256 || !ok {
 		t.Errorf("Algorithm() = %s, %v, want RS256", alg, ok)
 	}
@@ -134,11 +137,15 @@ func TestVerifyRS256(t *testing.T) {
 		}
 	}
 
-	if c.Verify(certs.RS256, []byte("other"), pkcs1) || c.Verify(certs.SM2, message, pkcs1) {
-		t.Error("Verify takes another message or algorithm")
+	if c.Verify(certs.RS256, []byte("other"), pkcs1) {
+		t.Error("Verify(a different message) = true, want false")
 	}
 
-	ec := newStandard(t, "EC", ecKey(t, elliptic.P256()), nil, nil)
+	if c.Verify(certs.SM2, message, pkcs1) {
+		t.Error("Verify(a different algorithm) = true, want false")
+	}
+
+	ec := newStdlibCert(t, "EC", newECKey(t, elliptic.P256()), nil, nil)
 	for name, alg := range map[string]x509.SignatureAlgorithm{
 		"PKCS #1":     x509.SHA256WithRSA,
 		"PSS":         x509.SHA256WithRSAPSS,
@@ -146,7 +153,7 @@ func TestVerifyRS256(t *testing.T) {
 		"PKCS #1 384": x509.SHA384WithRSA,
 		"PKCS #1 512": x509.SHA512WithRSA,
 	} {
-		below := newStandard(t, "Below", ec.key, c, func(t *x509.Certificate) { t.SignatureAlgorithm = alg })
+		below := newStdlibCert(t, "Below", ec.key, c, func(t *x509.Certificate) { t.SignatureAlgorithm = alg })
 		if err := below.CheckSignatureFrom(c.Certificate); err != nil {
 			t.Errorf("CheckSignatureFrom with %s = %v", name, err)
 		}
@@ -158,7 +165,7 @@ func TestVerifyRS256(t *testing.T) {
 }
 
 func TestSmallAndLargeRSAKeysAreNotUsed(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	for bits, want := range map[uint]bool{1024: false, 2047: false, 2048: true, 8192: true, 8193: false} {
 		n := new(big.Int).Lsh(big.NewInt(1), bits-1)
 		spki, err := x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: n.SetBit(n, 0, 1), E: 65537})
@@ -166,9 +173,9 @@ func TestSmallAndLargeRSAKeysAreNotUsed(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		made := craftedFrom(root, root.key)
-		made.spki = spki
-		if _, ok := parse(t, made.sign(t, root.key)).Algorithm(); ok != want {
+		draft := newCertDraft(root, root.key)
+		draft.spki = spki
+		if _, ok := mustParse(t, draft.sign(t, root.key)).Algorithm(); ok != want {
 			t.Errorf("an RSA key of %d bits has an algorithm: %v, want %v", bits, ok, want)
 		}
 	}
@@ -177,14 +184,14 @@ func TestSmallAndLargeRSAKeysAreNotUsed(t *testing.T) {
 func TestChainsOfECKeys(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384(), elliptic.P521()} {
 		name := curve.Params().Name
-		root := newStandard(t, "Root "+name, ecKey(t, curve), nil, nil)
-		leaf := newStandard(t, "Leaf", ecKey(t, elliptic.P256()), root, nil)
-		path, err := pathTo(leaf.Certificate, nil, []*certs.Certificate{root.Certificate})
+		root := newStdlibCert(t, "Root "+name, newECKey(t, curve), nil, nil)
+		leaf := newStdlibCert(t, "Leaf", newECKey(t, elliptic.P256()), root, nil)
+		path, err := findPath(leaf.Certificate, nil, []*certs.Certificate{root.Certificate})
 		if err != nil || len(path) != 2 {
 			t.Errorf("Path under %s = %d certificates, %v", name, len(path), err)
 		}
 
-		same := newStandard(t, "Root "+name, ecKey(t, curve), nil, nil)
+		same := newStdlibCert(t, "Root "+name, newECKey(t, curve), nil, nil)
 		if err := leaf.CheckSignatureFrom(same.Certificate); !errors.Is(err, certs.ErrSignature) {
 			t.Errorf("CheckSignatureFrom another key on %s = %v, want ErrSignature", name, err)
 		}
@@ -194,19 +201,19 @@ func TestChainsOfECKeys(t *testing.T) {
 // The signature algorithm must match the issuer's key. SM2 and ECDSA signatures look alike, so a
 // library that ignores the curve could confuse them.
 func TestSignatureAlgorithmMustFitTheKey(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	for name, algorithm := range map[string][]byte{
 		"ECDSA with SHA-256":  sequence(oid(1, 2, 840, 10045, 4, 3, 2)),
 		"RSA with SHA-256":    sequence(oid(1, 2, 840, 113549, 1, 1, 11), []byte{5, 0}),
 		"RSA-PSS, no params":  sequence(oid(1, 2, 840, 113549, 1, 1, 10)),
 		"SHA-1":               sequence(oid(1, 2, 840, 10045, 4, 1)),
 		"a known typo of SM2": sequence(oid(1, 2, 156, 10197, 501)),
-		"SM2 with parameters": sequence(oid(1, 2, 156, 10197, 1, 501), element(2, []byte{1})),
+		"SM2 with parameters": sequence(oid(1, 2, 156, 10197, 1, 501), element(tagInteger, []byte{1})),
 		"nothing":             sequence(),
 	} {
-		made := craftedFrom(root, newKey(t))
-		made.algorithm = algorithm
-		c := parse(t, made.sign(t, root.key))
+		draft := newCertDraft(root, newKey(t))
+		draft.algorithm = algorithm
+		c := mustParse(t, draft.sign(t, root.key))
 		want := certs.ErrAlgorithm
 		if strings.HasSuffix(name, "with SHA-256") {
 			want = certs.ErrSignature
@@ -217,9 +224,9 @@ func TestSignatureAlgorithmMustFitTheKey(t *testing.T) {
 		}
 	}
 
-	made := craftedFrom(root, newKey(t))
-	made.algorithm = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 0})
-	if err := parse(t, made.sign(t, root.key)).CheckSignatureFrom(root.Certificate); err != nil {
+	draft := newCertDraft(root, newKey(t))
+	draft.algorithm = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 0})
+	if err := mustParse(t, draft.sign(t, root.key)).CheckSignatureFrom(root.Certificate); err != nil {
 		t.Errorf("SM2 with NULL parameters: CheckSignatureFrom = %v, want nil", err)
 	}
 }

@@ -8,45 +8,50 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-func numbered(n int) (digest [32]byte) {
+func fakeDigest(n int) (digest [32]byte) {
 	binary.BigEndian.PutUint64(digest[:], uint64(n))
 	return digest
 }
 
 // The cache stores successes but not failures, separately for each key and digest.
 func TestSignatureCache(t *testing.T) {
-	maker := newRoot(t, caTemplate("Maker", -1)).Certificate
-	other := newRoot(t, caTemplate("Maker", -1)).Certificate
-	var k certs.SignatureCache
-	asked := 0
-	answer := func(yes bool) func() bool {
+	maker := newRoot(t, caTemplate("Maker", anyPathLen)).Certificate
+	other := newRoot(t, caTemplate("Maker", anyPathLen)).Certificate
+	var cache certs.SignatureCache
+	verifyCalls := 0
+	verifierReturning := func(yes bool) func() bool {
 		return func() bool {
-			asked++
+			verifyCalls++
 			return yes
 		}
 	}
 
 	for i, row := range []struct {
-		digest       [32]byte
-		maker        *certs.Certificate
-		answer, want bool
-		asked        int
+		digest        [32]byte
+		maker         *certs.Certificate
+		isValid, want bool
+		verifyCalls   int
 	}{
-		{numbered(1), maker, false, false, 1},
-		{numbered(1), maker, false, false, 2},
-		{numbered(1), maker, true, true, 3},
-		{numbered(1), maker, false, true, 3}, // cached
-		{numbered(2), maker, false, false, 4},
-		{numbered(1), other, false, false, 5},
+		{fakeDigest(1), maker, false, false, 1},
+		{fakeDigest(1), maker, false, false, 2},
+		{fakeDigest(1), maker, true, true, 3},
+		{fakeDigest(1), maker, false, true, 3}, // cached
+		{fakeDigest(2), maker, false, false, 4},
+		{fakeDigest(1), other, false, false, 5},
 	} {
-		if got := k.VerifySeal(row.digest, row.maker, answer(row.answer)); got != row.want || asked != row.asked {
-			t.Errorf("row %d: Seal = %v after %d queries, want %v after %d", i, got, asked, row.want, row.asked)
+		got := cache.VerifySeal(row.digest, row.maker, verifierReturning(row.isValid))
+		if got != row.want || verifyCalls != row.verifyCalls {
+			t.Errorf("row %d: Seal = %v after %d queries, want %v after %d", i, got, verifyCalls, row.want, row.verifyCalls)
 		}
 	}
 
-	var none *certs.SignatureCache
-	if !none.VerifySeal(numbered(1), maker, answer(true)) || none.VerifySeal(numbered(1), maker, answer(false)) {
-		t.Error("a nil Checks does not give the answer itself")
+	var nilCache *certs.SignatureCache
+	if !nilCache.VerifySeal(fakeDigest(1), maker, verifierReturning(true)) {
+		t.Error("a nil cache: VerifySeal(a valid seal) = false, want true")
+	}
+
+	if nilCache.VerifySeal(fakeDigest(1), maker, verifierReturning(false)) {
+		t.Error("a nil cache: VerifySeal(an invalid seal) = true, want false")
 	}
 }
 
@@ -54,20 +59,20 @@ func TestSignatureCache(t *testing.T) {
 func TestSignatureCacheIsBounded(t *testing.T) {
 	const (
 		limit = 2048
-		more  = 5000
+		total = 5000
 	)
-	maker := newRoot(t, caTemplate("Maker", -1)).Certificate
-	var k certs.SignatureCache
-	yes := func() bool { return true }
-	no := func() bool { return false }
-	for n := range more {
-		k.VerifySeal(numbered(n), maker, yes)
-		k.VerifySeal(numbered(n), maker, yes)
+	maker := newRoot(t, caTemplate("Maker", anyPathLen)).Certificate
+	var cache certs.SignatureCache
+	alwaysValid := func() bool { return true }
+	alwaysInvalid := func() bool { return false }
+	for n := range total {
+		cache.VerifySeal(fakeDigest(n), maker, alwaysValid)
+		cache.VerifySeal(fakeDigest(n), maker, alwaysValid)
 	}
 
-	for n := range more {
-		if got, want := k.VerifySeal(numbered(n), maker, no), n >= more-limit; got != want {
-			t.Fatalf("result %d of %d is held: %v, want %v", n, more, got, want)
+	for n := range total {
+		if got, want := cache.VerifySeal(fakeDigest(n), maker, alwaysInvalid), n >= total-limit; got != want {
+			t.Fatalf("result %d of %d is held: %v, want %v", n, total, got, want)
 		}
 	}
 }
@@ -75,19 +80,19 @@ func TestSignatureCacheIsBounded(t *testing.T) {
 // The cache does not change which paths exist. A signature cached for one CA does not apply to
 // another CA with the same name.
 func TestPathWithCache(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
-	other := newRoot(t, caTemplate("Root", -1))
-	sub := root.issue(t, caTemplate("Sub", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
+	other := newRoot(t, caTemplate("Root", anyPathLen))
+	sub := root.issue(t, caTemplate("Sub", anyPathLen))
 	leaf := sub.issue(t, leafTemplate("Leaf"))
-	var k certs.SignatureCache
+	var cache certs.SignatureCache
 	for range 2 {
-		path, err := k.NewPool(list(root), list(sub)).FindPath(leaf.Certificate, certs.PathOptions{}, nil)
-		if err != nil || !slices.Equal(path, list(leaf, sub, root)) {
+		path, err := cache.NewPool(certsOf(root), certsOf(sub)).FindPath(leaf.Certificate, certs.PathOptions{}, nil)
+		if err != nil || !slices.Equal(path, certsOf(leaf, sub, root)) {
 			t.Fatalf("FindPath = %d certificates, %v, want 3", len(path), err)
 		}
 
-		if _, err := k.NewPool(list(other), list(sub)).
-			FindPath(leaf.Certificate, certs.PathOptions{}, nil); err == nil {
+		_, err = cache.NewPool(certsOf(other), certsOf(sub)).FindPath(leaf.Certificate, certs.PathOptions{}, nil)
+		if err == nil {
 			t.Fatal("a path leads to another root of the same name")
 		}
 	}

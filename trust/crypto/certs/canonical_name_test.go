@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// example returns the bytes of a named example in docs/spec.md.
-func example(t *testing.T, heading string) []byte {
+// readSpecExample returns the bytes of a named example in docs/spec.md.
+func readSpecExample(t *testing.T, heading string) []byte {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/spec.md")
 	if err != nil {
@@ -31,17 +31,18 @@ func example(t *testing.T, heading string) []byte {
 
 // Equivalent names have the same canonical form, and the documented example is correct.
 func TestNameOf(t *testing.T) {
-	if got, want := certs.CanonicalName(example(t, "name")), example(t, "canonical"); string(got) != string(want) {
+	got := certs.CanonicalName(readSpecExample(t, "name"))
+	if want := readSpecExample(t, "canonical"); string(got) != string(want) {
 		t.Errorf("CanonicalName the page's example = %x, want %x", got, want)
 	}
 
-	attribute := func(last int, kind byte, value string) []byte {
-		return sequence(oid(2, 5, 4, last), element(kind, []byte(value)))
+	attribute := func(last int, tag byte, value string) []byte {
+		return sequence(oid(2, 5, 4, last), element(tag, []byte(value)))
 	}
 
-	part := func(kind byte, value string) []byte { return element(0x31, attribute(3, kind, value)) }
-	country := element(0x31, attribute(6, 19, "CN"))
-	both := func(a, b []byte) []byte { return sequence(element(0x31, slices.Concat(a, b))) }
+	rdn := func(tag byte, value string) []byte { return element(tagSet, attribute(3, tag, value)) }
+	country := element(tagSet, attribute(6, tagPrintableString, "CN"))
+	multiValuedName := func(a, b []byte) []byte { return sequence(element(tagSet, slices.Concat(a, b))) }
 	for _, c := range []struct {
 		name string
 		a, b []byte
@@ -49,39 +50,59 @@ func TestNameOf(t *testing.T) {
 	}{
 		{
 			"UTF8String and PrintableString",
-			sequence(country, part(12, "Example CA")),
-			sequence(country, part(19, "Example CA")),
+			sequence(country, rdn(tagUTF8String, "Example CA")),
+			sequence(country, rdn(tagPrintableString, "Example CA")),
 			true,
 		},
 		{
 			"UTF8String and BMPString",
-			sequence(part(12, "认证𠀀")),
-			sequence(part(30, "\x8b\xa4\x8b\xc1\xd8\x40\xdc\x00")),
+			sequence(rdn(tagUTF8String, "认证𠀀")),
+			sequence(rdn(tagBMPString, "\x8b\xa4\x8b\xc1\xd8\x40\xdc\x00")),
 			true,
 		},
-		{"UniversalString", sequence(part(12, "认")), sequence(part(28, "\x00\x00\x8b\xa4")), true},
-		{"letters and blanks", sequence(part(12, " Example \t CA ")), sequence(part(12, "example ca")), true},
+		{
+			"UniversalString",
+			sequence(rdn(tagUTF8String, "认")),
+			sequence(rdn(tagUniversalString, "\x00\x00\x8b\xa4")),
+			true,
+		},
+		{
+			"letters and blanks",
+			sequence(rdn(tagUTF8String, " Example \t CA ")),
+			sequence(rdn(tagUTF8String, "example ca")),
+			true,
+		},
 		{
 			"attributes in another order",
-			both(attribute(3, 12, "a"), attribute(10, 12, "b")),
-			both(attribute(10, 19, "b"), attribute(3, 19, "a")),
+			multiValuedName(attribute(3, tagUTF8String, "a"), attribute(10, tagUTF8String, "b")),
+			multiValuedName(attribute(10, tagPrintableString, "b"), attribute(3, tagPrintableString, "a")),
 			true,
 		},
-		{"an empty part", sequence(country, element(0x31, nil)), sequence(country), true},
-		{"parts in another order", sequence(country, part(12, "a")), sequence(part(12, "a"), country), false},
+		{"an empty part", sequence(country, element(tagSet, nil)), sequence(country), true},
 		{
-			"two parts and one of two",
-			sequence(part(12, "a"), part(12, "b")),
-			both(attribute(3, 12, "a"), attribute(3, 12, "b")),
+			"parts in another order",
+			sequence(country, rdn(tagUTF8String, "a")),
+			sequence(rdn(tagUTF8String, "a"), country),
 			false,
 		},
-		{"another letter", sequence(part(12, "a")), sequence(part(12, "b")), false},
-		{"capitals beyond ASCII", sequence(part(12, "É")), sequence(part(12, "é")), false},
-		{"composed and decomposed", sequence(part(12, "é")), sequence(part(12, "e\u0301")), false},
-		{"no break", sequence(part(12, "a\u00a0b")), sequence(part(12, "a b")), false},
-		{"GBK, whose second bytes look like letters", sequence(part(12, "\xc4A")), sequence(part(12, "\xc4a")), false},
-		{"half a surrogate", sequence(part(30, "\xd8\x40")), sequence(part(12, "\ufffd")), false},
-		{"bytes that are not a string", sequence(part(4, "A")), sequence(part(4, "a")), false},
+		{
+			"two parts and one of two",
+			sequence(rdn(tagUTF8String, "a"), rdn(tagUTF8String, "b")),
+			multiValuedName(attribute(3, tagUTF8String, "a"), attribute(3, tagUTF8String, "b")),
+			false,
+		},
+		{"another letter", sequence(rdn(tagUTF8String, "a")), sequence(rdn(tagUTF8String, "b")), false},
+		{"capitals beyond ASCII", sequence(rdn(tagUTF8String, "É")), sequence(rdn(tagUTF8String, "é")), false},
+		{"composed and decomposed", sequence(rdn(tagUTF8String, "é")), sequence(rdn(tagUTF8String, "e\u0301")), false},
+		{"no break", sequence(rdn(tagUTF8String, "a\u00a0b")), sequence(rdn(tagUTF8String, "a b")), false},
+		{
+			"GBK, whose second bytes look like letters",
+			sequence(rdn(tagUTF8String, "\xc4A")),
+			sequence(rdn(tagUTF8String, "\xc4a")),
+			false,
+		},
+		{"half a surrogate", sequence(rdn(tagBMPString, "\xd8\x40")), sequence(rdn(tagUTF8String, "\ufffd")), false},
+		{"bytes that are not a string", sequence(rdn(tagOctetString, "A")), sequence(rdn(tagOctetString, "a")), false},
 		{"malformed", []byte{0x30, 1}, []byte{0x30, 2}, false},
 	} {
 		if got := certs.CanonicalName(c.a) == certs.CanonicalName(c.b); got != c.same {
@@ -93,7 +114,7 @@ func TestNameOf(t *testing.T) {
 // CanonicalName is idempotent and grows a name by a small factor at most.
 func FuzzNameOf(f *testing.F) {
 	f.Add(commonName("Example  CA"))
-	f.Add(sequence(element(0x31, sequence(oid(2, 5, 4, 3), element(30, []byte("\x8b\xa4"))))))
+	f.Add(sequence(element(tagSet, sequence(oid(2, 5, 4, 3), element(tagBMPString, []byte("\x8b\xa4"))))))
 	f.Add([]byte{0x30, 0})
 	f.Fuzz(func(t *testing.T, der []byte) {
 		name := certs.CanonicalName(der)

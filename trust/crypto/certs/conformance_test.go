@@ -50,7 +50,7 @@ func readCertificate(t *testing.T, dir, name string) *certs.Certificate {
 	return all[n-1]
 }
 
-// readJSON reads a file of expected results. It skips the test if the file is missing.
+// readJSON reads a file of expected results. It fails the test if the file is missing.
 func readJSON(t *testing.T, path string, into any) {
 	t.Helper()
 	data, err := os.ReadFile(path)
@@ -90,13 +90,13 @@ type expectation struct {
 	At                   map[string]string
 }
 
-func checkFields(t *testing.T, c *certs.Certificate, want expectation) {
+func assertFieldsMatch(t *testing.T, c *certs.Certificate, want expectation) {
 	t.Helper()
 	if got := c.Digest().String(); got != want.SM3Der {
 		t.Errorf("%s: Digest() = %s, want %s", want.File, got, want.SM3Der)
 	}
 
-	if c.SubjectText != want.Subject && libraryName(c.RawSubject) != want.Subject {
+	if c.SubjectText != want.Subject && formatNameWithStdlib(c.RawSubject) != want.Subject {
 		t.Errorf("%s: SubjectText = %s, want %s", want.File, c.SubjectText, want.Subject)
 	}
 
@@ -132,8 +132,9 @@ func checkFields(t *testing.T, c *certs.Certificate, want expectation) {
 	}
 }
 
-// libraryName formats a name like the standard library, which abbreviates some attributes differently.
-func libraryName(raw []byte) string {
+// formatNameWithStdlib formats a name like the standard library, which abbreviates some attributes
+// differently.
+func formatNameWithStdlib(raw []byte) string {
 	var name pkix.RDNSequence
 	if _, err := asn1.Unmarshal(raw, &name); err != nil {
 		return ""
@@ -159,10 +160,10 @@ func TestConformanceProvincialChains(t *testing.T) {
 		t.Fatal("the folder has no root")
 	}
 
-	readOthers(t, dir)
+	assertAllCertificatesParse(t, dir)
 	for i, want := range file.Certs {
 		c := all[i]
-		checkFields(t, c, want)
+		assertFieldsMatch(t, c, want)
 		at, err := trust.ParseTime(want.VerifiedAt)
 		if err != nil {
 			t.Fatal(err)
@@ -173,7 +174,7 @@ func TestConformanceProvincialChains(t *testing.T) {
 			continue
 		}
 
-		path, err := pathTo(c, all, []*certs.Certificate{roots[want.ChainsTo]})
+		path, err := findPath(c, all, []*certs.Certificate{roots[want.ChainsTo]})
 		if err != nil {
 			t.Errorf("Path(%s) under %s: %v, want a path", want.File, want.ChainsTo, err)
 			continue
@@ -192,15 +193,16 @@ func TestConformanceProvincialChains(t *testing.T) {
 				continue
 			}
 
-			if _, err := pathTo(c, all, []*certs.Certificate{other}); !errors.Is(err, certs.ErrNoPath) {
+			if _, err := findPath(c, all, []*certs.Certificate{other}); !errors.Is(err, certs.ErrNoPath) {
 				t.Errorf("Path(%s) under %s = %v, want ErrNoPath", want.File, file.Certs[j].File, err)
 			}
 		}
 	}
 }
 
-// readOthers parses every certificate in the directory, including those without expected results.
-func readOthers(t *testing.T, dir string) {
+// assertAllCertificatesParse parses every certificate in the directory, including those without
+// expected results.
+func assertAllCertificatesParse(t *testing.T, dir string) {
 	t.Helper()
 	for _, pattern := range []string{"*.pem", "*.crt", "*.cer", "*.der"} {
 		files, err := filepath.Glob(filepath.Join(dir, pattern))
@@ -256,9 +258,9 @@ func TestConformanceTestChain(t *testing.T) {
 	today, _ := trust.ParseTime("2026-11-22T00:00:00Z")
 	for _, want := range file.Certs {
 		c := readCertificate(t, dir, want.File)
-		checkFields(t, c, want)
+		assertFieldsMatch(t, c, want)
 		got := "unknown-authority"
-		path, err := pathTo(c, intermediates, roots)
+		path, err := findPath(c, intermediates, roots)
 		if err == nil {
 			got = "valid"
 			if _, ok := certs.AllInForce(path, today); !ok {

@@ -12,21 +12,36 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// A crafted is a hand-built certificate, which may be malformed.
-type crafted struct {
-	version      int    // 0 for v1; −1 leaves it out
-	serial       []byte // content of the INTEGER
-	algorithm    []byte // whole AlgorithmIdentifier
-	outer        []byte // the unsigned one, if it is to differ
-	issuer       []byte
-	subject      []byte
-	validity     []byte
-	spki         []byte
-	extensions   []extension
-	afterTBS     []byte                  // inside tbsCertificate, at its end
-	afterOutside []byte                  // inside the certificate, after the signature
-	encode       func(der []byte) []byte // encodes the signature; nil means DER
+// A certDraft is a hand-built certificate, which may be malformed.
+type certDraft struct {
+	version         int    // 0 for v1; −1 leaves it out
+	serial          []byte // content of the INTEGER
+	algorithm       []byte // whole AlgorithmIdentifier
+	outerAlgorithm  []byte // the unsigned one, if it is to differ
+	issuer          []byte
+	subject         []byte
+	validity        []byte
+	spki            []byte
+	extensions      []extension
+	afterTBS        []byte                  // inside tbsCertificate, at its end
+	afterSignature  []byte                  // inside the certificate, after the signature
+	encodeSignature func(der []byte) []byte // encodes the signature; nil means DER
 }
+
+// The ASN.1 tags of hand-built values.
+const (
+	tagInteger         = 2
+	tagBitString       = 3
+	tagOctetString     = 4
+	tagUTF8String      = 12
+	tagPrintableString = 19
+	tagIA5String       = 22
+	tagUTCTime         = 23
+	tagGeneralizedTime = 24
+	tagUniversalString = 28
+	tagBMPString       = 30
+	tagSet             = 0x31
+)
 
 type extension struct {
 	oid      string
@@ -39,8 +54,8 @@ var (
 	basicConstraintsCA = extension{"2.5.29.19", true, sequence([]byte{1, 1, 0xff})}
 )
 
-func craftedFrom(issuer authority, key *sm2sig.PrivateKey) crafted {
-	return crafted{
+func newCertDraft(issuer authority, key *sm2sig.PrivateKey) certDraft {
+	return certDraft{
 		version:   2,
 		serial:    []byte{5},
 		algorithm: sm2WithSM3,
@@ -51,14 +66,14 @@ func craftedFrom(issuer authority, key *sm2sig.PrivateKey) crafted {
 	}
 }
 
-func (c crafted) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
+func (c certDraft) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
 	t.Helper()
 	var content [][]byte
 	if c.version >= 0 {
-		content = append(content, element(0xa0, element(2, []byte{byte(c.version)})))
+		content = append(content, element(0xa0, element(tagInteger, []byte{byte(c.version)})))
 	}
 
-	content = append(content, element(2, c.serial), c.algorithm, c.issuer, c.validity, c.subject, c.spki)
+	content = append(content, element(tagInteger, c.serial), c.algorithm, c.issuer, c.validity, c.subject, c.spki)
 	if len(c.extensions) > 0 {
 		var all [][]byte
 		for _, e := range c.extensions {
@@ -72,7 +87,7 @@ func (c crafted) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
 				parts = append(parts, []byte{1, 1, 0xff})
 			}
 
-			all = append(all, sequence(append(parts, element(4, e.value))...))
+			all = append(all, sequence(append(parts, element(tagOctetString, e.value))...))
 		}
 
 		content = append(content, element(0xa3, sequence(all...)))
@@ -84,16 +99,16 @@ func (c crafted) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
 		t.Fatal(err)
 	}
 
-	if c.encode != nil {
-		signature = c.encode(signature)
+	if c.encodeSignature != nil {
+		signature = c.encodeSignature(signature)
 	}
 
 	outer := c.algorithm
-	if c.outer != nil {
-		outer = c.outer
+	if c.outerAlgorithm != nil {
+		outer = c.outerAlgorithm
 	}
 
-	return sequence(tbs, outer, element(3, append([]byte{0}, signature...)), c.afterOutside)
+	return sequence(tbs, outer, element(tagBitString, append([]byte{0}, signature...)), c.afterSignature)
 }
 
 func keyUsage(usage certs.KeyUsage) extension {
@@ -104,14 +119,14 @@ func keyUsage(usage certs.KeyUsage) extension {
 		}
 	}
 
-	return extension{"2.5.29.15", true, element(3, append([]byte{7}, b[:]...))}
+	return extension{"2.5.29.15", true, element(tagBitString, append([]byte{7}, b[:]...))}
 }
 
 func commonName(name string) []byte {
-	return sequence(element(0x31, sequence(oid(2, 5, 4, 3), element(12, []byte(name)))))
+	return sequence(element(tagSet, sequence(oid(2, 5, 4, 3), element(tagUTF8String, []byte(name)))))
 }
 
-func utcTime(text string) []byte { return element(23, []byte(text)) }
+func utcTime(text string) []byte { return element(tagUTCTime, []byte(text)) }
 
 func oid(arcs ...int) []byte {
 	der, err := stdasn1.Marshal(stdasn1.ObjectIdentifier(arcs))

@@ -52,7 +52,7 @@ func TestConformanceCRLs(t *testing.T) {
 			return err
 		}
 
-		compareCRL(t, filepath.Base(path), data, cas)
+		assertCRLAgreesWithLibrary(t, filepath.Base(path), data, cas)
 		return nil
 	})
 	if err != nil {
@@ -64,7 +64,7 @@ func TestConformanceCRLs(t *testing.T) {
 	}
 }
 
-func compareCRL(t *testing.T, name string, data []byte, cas []*certs.Certificate) {
+func assertCRLAgreesWithLibrary(t *testing.T, name string, data []byte, cas []*certs.Certificate) {
 	t.Helper()
 	der, err := certs.CRLFromFile(data)
 	if err != nil {

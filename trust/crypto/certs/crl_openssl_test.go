@@ -79,7 +79,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
-			run := func(args ...string) {
+			runOpenSSL := func(args ...string) {
 				t.Helper()
 				cmd := exec.Command(openssl, args...)
 				cmd.Dir = dir
@@ -102,8 +102,8 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				}
 			}
 
-			run(append([]string{"genpkey", "-out", "key.pem"}, c.key...)...)
-			run(append(
+			runOpenSSL(append([]string{"genpkey", "-out", "key.pem"}, c.key...)...)
+			runOpenSSL(append(
 				[]string{
 					"req", "-x509", "-new", "-key", "key.pem", "-" + c.digest, "-subj", "/C=CN/CN=OpenSSL CA",
 					"-days", "36500", "-addext", "keyUsage=critical,keyCertSign,cRLSign", "-out", "ca.pem",
@@ -111,7 +111,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				c.sigopt...,
 			)...)
 			makeCRL := func(more ...string) (*certs.CRL, error) {
-				run(slices.Concat(
+				runOpenSSL(slices.Concat(
 					[]string{
 						"ca", "-gencrl", "-config", "ca.cnf", "-cert", "ca.pem", "-keyfile", "key.pem",
 						"-md", c.digest, "-out", "crl.pem", "-crl_lastupdate", "20260601000000Z",
@@ -143,20 +143,37 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				t.Errorf("CheckSignatureFrom = %v, want nil", err)
 			}
 
-			if got := slices.Collect(crl.Entries()); !slices.EqualFunc(got, want, sameEntry) {
+			if got := slices.Collect(crl.Entries()); !slices.EqualFunc(got, want, isSameEntry) {
 				t.Errorf("entries %+v, want %+v", got, want)
 			}
 
-			if crl.Number != "4000" ||
-				crl.ThisUpdate != date("2026-06-01") ||
-				crl.NextUpdate != date("2026-07-01") ||
-				len(crl.Defects) > 0 {
-				t.Errorf("number %s, %s to %s, defects %q", crl.Number, crl.ThisUpdate, crl.NextUpdate, crl.Defects)
+			if crl.Number != "4000" {
+				t.Errorf("crl.Number = %q, want \"4000\"", crl.Number)
 			}
 
-			if part, err := makeCRL("-crlexts", "part"); err != nil || part.RawPartition == nil ||
-				part.EntryCount != len(want) {
-				t.Errorf("a list for a part: ParseCRL = %v, want its part and %d entries", err, len(want))
+			if crl.ThisUpdate != date("2026-06-01") {
+				t.Errorf("crl.ThisUpdate = %v, want %v", crl.ThisUpdate, date("2026-06-01"))
+			}
+
+			if crl.NextUpdate != date("2026-07-01") {
+				t.Errorf("crl.NextUpdate = %v, want %v", crl.NextUpdate, date("2026-07-01"))
+			}
+
+			if len(crl.Defects) > 0 {
+				t.Errorf("crl.Defects = %v, want none", crl.Defects)
+			}
+
+			part, err := makeCRL("-crlexts", "part")
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if part.RawPartition == nil {
+				t.Error("a partitioned CRL: RawPartition is not set")
+			}
+
+			if part.EntryCount != len(want) {
+				t.Errorf("a partitioned CRL: EntryCount = %v, want %v", part.EntryCount, len(want))
 			}
 
 			if c.sigopt != nil && c.name == "SM2" {
@@ -173,8 +190,17 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				}
 			}
 
-			if delta, err := makeCRL("-crlexts", "delta"); err != nil || !delta.IsDelta || crl.IsDelta {
-				t.Errorf("ParseCRL(a delta CRL) = %v, want that only it is a delta", err)
+			delta, err := makeCRL("-crlexts", "delta")
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if !delta.IsDelta {
+				t.Error("IsDelta of a delta CRL = false, want true")
+			}
+
+			if crl.IsDelta {
+				t.Error("IsDelta of a complete CRL = true, want false")
 			}
 
 			_, err = makeCRL("-crlexts", "indirect")
@@ -187,7 +213,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 
 func TestOpenSSLAcceptsOurCRL(t *testing.T) {
 	openssl := tier.RequireTool(t, "openssl")
-	ca := testCA(t)
+	ca := newCRLIssuer(t)
 	der, err := certs.MakeCRL(certs.CRLTemplate{
 		ThisUpdate: date("2026-06-01"),
 		NextUpdate: date("2026-07-01"),

@@ -18,38 +18,68 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// A craftedCRL is a hand-built CRL, which may be malformed.
-type craftedCRL struct {
-	version    []byte // whole element; nil leaves it out
-	algorithm  []byte
-	outer      []byte // the unsigned one, if it is to differ
-	issuer     []byte
-	times      [][]byte
-	entries    [][]byte // nil: no revokedCertificates
-	extensions [][]byte // nil: none
-	after      []byte   // inside tbsCertList, at its end
-	outside    []byte   // inside the CRL, after the signature
+// A crlDraft is a hand-built CRL, which may be malformed.
+type crlDraft struct {
+	version         []byte // whole element; nil leaves it out
+	algorithm       []byte
+	outerAlgorithm  []byte // the unsigned one, if it is to differ
+	issuer          []byte
+	times           [][]byte
+	entries         [][]byte // nil: no revokedCertificates
+	extensions      [][]byte // nil: none
+	afterExtensions []byte   // inside tbsCertList, at its end
+	afterSignature  []byte   // inside the CRL, after the signature
 }
 
 var (
 	thisUpdate = utcTime("260601000000Z")
 	nextUpdate = utcTime("260701000000Z")
-	number7    = ext(20, false, element(2, []byte{7}))
+	crlNumber7 = ext(idCRLNumber, element(tagInteger, []byte{7}))
 )
 
-func ext(last int, critical bool, value []byte) []byte {
-	parts := [][]byte{oid(2, 5, 29, last)}
-	if critical {
-		parts = append(parts, []byte{1, 1, 0xff})
-	}
+// The last arcs of the OIDs of extensions, which all start with 2.5.29.
+const (
+	idCRLNumber         = 20
+	idReasonCode        = 21
+	idHoldInstruction   = 23
+	idInvalidityDate    = 24
+	idDeltaCRL          = 27
+	idIssuingPoint      = 28
+	idCertificateIssuer = 29
+	idAuthorityKeyID    = 35
+	idFreshestCRL       = 46
+	idUnknown           = 99
+)
 
-	return sequence(append(parts, element(4, value))...)
+// The reason codes of RFC 5280, section 5.3.1.
+const (
+	reasonKeyCompromise = 1
+	reasonCessation     = 5
+	reasonHold          = 6
+	reasonUnassigned    = 7
+	reasonRemoveFromCRL = 8
+)
+
+func ext(id int, value []byte) []byte {
+	return sequence(oid(2, 5, 29, id), element(tagOctetString, value))
 }
 
-func keyIDExt(ca authority) []byte { return ext(35, false, sequence(element(0x80, ca.SubjectKeyID))) }
+func criticalExt(id int, value []byte) []byte {
+	return sequence(oid(2, 5, 29, id), []byte{1, 1, 0xff}, element(tagOctetString, value))
+}
 
-func entryOf(serial []byte, revoked string, extensions ...[]byte) []byte {
-	parts := [][]byte{element(2, serial), utcTime(revoked)}
+func reasonExt(reason byte) []byte { return ext(idReasonCode, []byte{10, 1, reason}) }
+
+func invalidityDateExt(at string) []byte {
+	return ext(idInvalidityDate, element(tagGeneralizedTime, []byte(at)))
+}
+
+func keyIDExt(ca authority) []byte {
+	return ext(idAuthorityKeyID, sequence(element(0x80, ca.SubjectKeyID)))
+}
+
+func crlEntry(serial []byte, revoked string, extensions ...[]byte) []byte {
+	parts := [][]byte{element(tagInteger, serial), utcTime(revoked)}
 	if len(extensions) > 0 {
 		parts = append(parts, sequence(extensions...))
 	}
@@ -57,17 +87,17 @@ func entryOf(serial []byte, revoked string, extensions ...[]byte) []byte {
 	return sequence(parts...)
 }
 
-func plainCRL(ca authority) craftedCRL {
-	return craftedCRL{
-		version:    element(2, []byte{1}),
+func newCRLDraft(ca authority) crlDraft {
+	return crlDraft{
+		version:    element(tagInteger, []byte{1}),
 		algorithm:  sm2WithSM3,
 		issuer:     ca.RawSubject,
 		times:      [][]byte{thisUpdate, nextUpdate},
-		extensions: [][]byte{keyIDExt(ca), number7},
+		extensions: [][]byte{keyIDExt(ca), crlNumber7},
 	}
 }
 
-func (c craftedCRL) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
+func (c crlDraft) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
 	t.Helper()
 	content := [][]byte{c.version, c.algorithm, c.issuer, slices.Concat(c.times...)}
 	if c.entries != nil {
@@ -78,21 +108,21 @@ func (c craftedCRL) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
 		content = append(content, element(0xa0, sequence(c.extensions...)))
 	}
 
-	tbs := sequence(append(content, c.after)...)
+	tbs := sequence(append(content, c.afterExtensions)...)
 	signature, err := key.Sign(tbs)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	outer := c.outer
+	outer := c.outerAlgorithm
 	if outer == nil {
 		outer = c.algorithm
 	}
 
-	return sequence(tbs, outer, element(3, append([]byte{0}, signature...)), c.outside)
+	return sequence(tbs, outer, element(tagBitString, append([]byte{0}, signature...)), c.afterSignature)
 }
 
-func testCA(t testing.TB) authority { return newRoot(t, caTemplate("CRL CA", -1)) }
+func newCRLIssuer(t testing.TB) authority { return newRoot(t, caTemplate("CRL CA", anyPathLen)) }
 
 func date(text string) trust.Time {
 	at, err := trust.ParseTime(text + "T00:00:00Z")
@@ -104,29 +134,29 @@ func date(text string) trust.Time {
 }
 
 func TestParseCRL(t *testing.T) {
-	ca := testCA(t)
+	ca := newCRLIssuer(t)
 	for _, c := range []struct {
 		name    string
-		change  func(c *craftedCRL)
+		change  func(c *crlDraft)
 		want    []certs.RevokedEntry
 		number  string
 		defects []string
 	}{
-		{"empty", func(*craftedCRL) {}, nil, "7", nil},
+		{"empty", func(*crlDraft) {}, nil, "7", nil},
 		{
 			"empty list written out",
-			func(c *craftedCRL) { c.entries = [][]byte{} },
+			func(c *crlDraft) { c.entries = [][]byte{} },
 			nil,
 			"7",
 			[]string{"present but empty"},
 		},
-		{"reasons and dates", func(c *craftedCRL) {
+		{"reasons and dates", func(c *crlDraft) {
 			c.entries = [][]byte{
-				entryOf([]byte{5}, "260501000000Z"),
-				entryOf([]byte{0, 0x80}, "260502000000Z", ext(21, false, []byte{10, 1, 6})),
-				entryOf([]byte{6}, "260503000000Z",
-					ext(21, false, []byte{10, 1, 1}), ext(24, false, element(24, []byte("20260401000000Z"))),
-					ext(23, false, oid(1, 2, 3))),
+				crlEntry([]byte{5}, "260501000000Z"),
+				crlEntry([]byte{0, 0x80}, "260502000000Z", reasonExt(reasonHold)),
+				crlEntry([]byte{6}, "260503000000Z",
+					reasonExt(reasonKeyCompromise), invalidityDateExt("20260401000000Z"),
+					ext(idHoldInstruction, oid(1, 2, 3))),
 			}
 		}, []certs.RevokedEntry{
 			{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")},
@@ -140,15 +170,15 @@ func TestParseCRL(t *testing.T) {
 		}, "7", nil},
 		{
 			"a serial number that is too long meets its certificate all the same",
-			func(c *craftedCRL) { c.entries = [][]byte{entryOf([]byte{0, 0, 5}, "260501000000Z")} },
+			func(c *crlDraft) { c.entries = [][]byte{crlEntry([]byte{0, 0, 5}, "260501000000Z")} },
 			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")}},
 			"7",
 			[]string{"1 entries: serial number is not in its shortest form"},
 		},
 		{
 			"negative and zero",
-			func(c *craftedCRL) {
-				c.entries = [][]byte{entryOf([]byte{0xfb}, "260501000000Z"), entryOf([]byte{0}, "260501000000Z")}
+			func(c *crlDraft) {
+				c.entries = [][]byte{crlEntry([]byte{0xfb}, "260501000000Z"), crlEntry([]byte{0}, "260501000000Z")}
 			},
 			[]certs.RevokedEntry{
 				{SerialDER: []byte{2, 1, 0xfb}, RevokedAt: date("2026-05-01")},
@@ -159,8 +189,8 @@ func TestParseCRL(t *testing.T) {
 		},
 		{
 			"a reason that is none",
-			func(c *craftedCRL) {
-				c.entries = [][]byte{entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 7}))}
+			func(c *crlDraft) {
+				c.entries = [][]byte{crlEntry([]byte{5}, "260501000000Z", reasonExt(reasonUnassigned))}
 			},
 			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")}},
 			"7",
@@ -168,8 +198,8 @@ func TestParseCRL(t *testing.T) {
 		},
 		{
 			"removeFromCRL, a date to come",
-			func(c *craftedCRL) {
-				c.entries = [][]byte{entryOf([]byte{5}, "260602000000Z", ext(21, false, []byte{10, 1, 8}))}
+			func(c *crlDraft) {
+				c.entries = [][]byte{crlEntry([]byte{5}, "260602000000Z", reasonExt(reasonRemoveFromCRL))}
 			},
 			[]certs.RevokedEntry{{
 				SerialDER: []byte{2, 1, 5},
@@ -179,13 +209,13 @@ func TestParseCRL(t *testing.T) {
 			"7",
 			[]string{"1 entries: removeFromCRL in a complete CRL", "1 entries: revocation date after thisUpdate"},
 		},
-		{"a serial number twice: the worst counts, once", func(c *craftedCRL) {
+		{"a serial number twice: the worst counts, once", func(c *crlDraft) {
 			c.entries = [][]byte{
-				entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 5})),
-				entryOf([]byte{6}, "260501000000Z"),
-				entryOf([]byte{5}, "260502000000Z",
-					ext(21, false, []byte{10, 1, 1}), ext(24, false, element(24, []byte("20260401000000Z")))),
-				entryOf([]byte{5}, "260503000000Z", ext(21, false, []byte{10, 1, 6})),
+				crlEntry([]byte{5}, "260501000000Z", reasonExt(reasonCessation)),
+				crlEntry([]byte{6}, "260501000000Z"),
+				crlEntry([]byte{5}, "260502000000Z",
+					reasonExt(reasonKeyCompromise), invalidityDateExt("20260401000000Z")),
+				crlEntry([]byte{5}, "260503000000Z", reasonExt(reasonHold)),
 			}
 		}, []certs.RevokedEntry{
 			{
@@ -198,23 +228,23 @@ func TestParseCRL(t *testing.T) {
 		}, "7", []string{"1 serial numbers appear twice"}},
 		{
 			"no number, no key identifier",
-			func(c *craftedCRL) { c.extensions = nil },
+			func(c *crlDraft) { c.extensions = nil },
 			nil,
 			"",
 			[]string{"no CRL number", "no authority key identifier"},
 		},
-		{"version 1", func(c *craftedCRL) {
+		{"version 1", func(c *crlDraft) {
 			c.version = nil
 			c.extensions = nil
 		}, nil, "", []string{"version 1", "no CRL number", "no authority key identifier"}},
-		{"freshest CRL, and one that nobody knows", func(c *craftedCRL) {
-			c.extensions = append(c.extensions, ext(46, false, sequence()), ext(99, false, nil))
+		{"freshest CRL, and one that nobody knows", func(c *crlDraft) {
+			c.extensions = append(c.extensions, ext(idFreshestCRL, sequence()), ext(idUnknown, nil))
 		}, nil, "7", nil},
 		{
 			"removeFromCRL in a delta",
-			func(c *craftedCRL) {
-				c.extensions = append(c.extensions, ext(27, true, element(2, []byte{6})))
-				c.entries = [][]byte{entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 8}))}
+			func(c *crlDraft) {
+				c.extensions = append(c.extensions, criticalExt(idDeltaCRL, element(tagInteger, []byte{6})))
+				c.entries = [][]byte{crlEntry([]byte{5}, "260501000000Z", reasonExt(reasonRemoveFromCRL))}
 			},
 			[]certs.RevokedEntry{{
 				SerialDER: []byte{2, 1, 5},
@@ -224,13 +254,14 @@ func TestParseCRL(t *testing.T) {
 			"7",
 			nil,
 		},
-		{"the largest number", func(c *craftedCRL) {
-			c.extensions[1] = ext(20, false, element(2, append([]byte{0x7f}, bytes.Repeat([]byte{0xff}, 19)...)))
+		{"the largest number", func(c *crlDraft) {
+			largest := append([]byte{0x7f}, bytes.Repeat([]byte{0xff}, 19)...)
+			c.extensions[1] = ext(idCRLNumber, element(tagInteger, largest))
 		}, nil, "730750818665451459101842416358141509827966271487", nil},
 	} {
-		crafted := plainCRL(ca)
-		c.change(&crafted)
-		got, err := certs.ParseCRL(crafted.sign(t, ca.key))
+		draft := newCRLDraft(ca)
+		c.change(&draft)
+		got, err := certs.ParseCRL(draft.sign(t, ca.key))
 		if err != nil {
 			t.Errorf("%s: ParseCRL = %v, want no error", c.name, err)
 			continue
@@ -240,16 +271,27 @@ func TestParseCRL(t *testing.T) {
 			t.Errorf("%s: CheckSignatureFrom = %v, want nil", c.name, err)
 		}
 
-		if got.Number != c.number ||
-			got.EntryCount != len(c.want) ||
-			got.ThisUpdate != date("2026-06-01") ||
-			got.NextUpdate != date("2026-07-01") ||
-			!bytes.Equal(got.RawIssuer, ca.RawSubject) {
-			t.Errorf("%s: number %s, %d entries, %s to %s, want number %s, %d",
-				c.name, got.Number, got.EntryCount, got.ThisUpdate, got.NextUpdate, c.number, len(c.want))
+		if got.Number != c.number {
+			t.Errorf("%s: Number = %v, want %v", c.name, got.Number, c.number)
 		}
 
-		if entries := slices.Collect(got.Entries()); !slices.EqualFunc(entries, c.want, sameEntry) {
+		if got.EntryCount != len(c.want) {
+			t.Errorf("%s: EntryCount = %v, want %v", c.name, got.EntryCount, len(c.want))
+		}
+
+		if got.ThisUpdate != date("2026-06-01") {
+			t.Errorf("%s: ThisUpdate = %v, want %v", c.name, got.ThisUpdate, date("2026-06-01"))
+		}
+
+		if got.NextUpdate != date("2026-07-01") {
+			t.Errorf("%s: NextUpdate = %v, want %v", c.name, got.NextUpdate, date("2026-07-01"))
+		}
+
+		if !bytes.Equal(got.RawIssuer, ca.RawSubject) {
+			t.Errorf("%s: RawIssuer = %x, want %x", c.name, got.RawIssuer, ca.RawSubject)
+		}
+
+		if entries := slices.Collect(got.Entries()); !slices.EqualFunc(entries, c.want, isSameEntry) {
 			t.Errorf("%s: entries %+v, want %+v", c.name, entries, c.want)
 		}
 
@@ -266,7 +308,7 @@ func TestParseCRL(t *testing.T) {
 	}
 }
 
-func sameEntry(a, b certs.RevokedEntry) bool {
+func isSameEntry(a, b certs.RevokedEntry) bool {
 	return bytes.Equal(a.SerialDER, b.SerialDER) &&
 		a.RevokedAt == b.RevokedAt &&
 		a.Reason == b.Reason &&
@@ -274,129 +316,140 @@ func sameEntry(a, b certs.RevokedEntry) bool {
 }
 
 func TestParseCRLRejects(t *testing.T) {
-	ca := testCA(t)
-	entry := entryOf([]byte{5}, "260501000000Z")
-	withExtension := func(e []byte) func(*craftedCRL) {
-		return func(c *craftedCRL) { c.extensions = append(c.extensions, e) }
+	ca := newCRLIssuer(t)
+	entry := crlEntry([]byte{5}, "260501000000Z")
+	withExtension := func(e []byte) func(*crlDraft) {
+		return func(c *crlDraft) { c.extensions = append(c.extensions, e) }
 	}
 
-	withEntry := func(e ...[]byte) func(*craftedCRL) { return func(c *craftedCRL) { c.entries = e } }
+	withEntry := func(e ...[]byte) func(*crlDraft) { return func(c *crlDraft) { c.entries = e } }
 	for _, c := range []struct {
 		name   string
-		change func(c *craftedCRL)
+		change func(c *crlDraft)
 		want   string
 	}{
-		{"extensions in version 1", func(c *craftedCRL) { c.version = nil }, "a version 1 CRL cannot have extensions"},
-		{"version 3", func(c *craftedCRL) { c.version = element(2, []byte{2}) }, "malformed version"},
-		{"no issuer", func(c *craftedCRL) { c.issuer = sequence() }, "issuer's name is empty"},
-		{"no next update", func(c *craftedCRL) { c.times = c.times[:1] }, "missing nextUpdate"},
-		{"times in the other order", func(c *craftedCRL) { slices.Reverse(c.times) }, "is not after thisUpdate"},
-		{"equal times", func(c *craftedCRL) { c.times = [][]byte{thisUpdate, thisUpdate} }, "is not after thisUpdate"},
-		{"before 1970", func(c *craftedCRL) { c.times[0] = utcTime("690101000000Z") }, "not after 1970"},
-		{"indirect", withExtension(ext(28, true, sequence([]byte{0x84, 1, 0xff}))), "indirect CRLs"},
+		{"extensions in version 1", func(c *crlDraft) { c.version = nil }, "a version 1 CRL cannot have extensions"},
+		{"version 3", func(c *crlDraft) { c.version = element(tagInteger, []byte{2}) }, "malformed version"},
+		{"no issuer", func(c *crlDraft) { c.issuer = sequence() }, "issuer's name is empty"},
+		{"no next update", func(c *crlDraft) { c.times = c.times[:1] }, "missing nextUpdate"},
+		{"times in the other order", func(c *crlDraft) { slices.Reverse(c.times) }, "is not after thisUpdate"},
+		{"equal times", func(c *crlDraft) { c.times = [][]byte{thisUpdate, thisUpdate} }, "is not after thisUpdate"},
+		{"before 1970", func(c *crlDraft) { c.times[0] = utcTime("690101000000Z") }, "not after 1970"},
+		{"indirect", withExtension(criticalExt(idIssuingPoint, sequence([]byte{0x84, 1, 0xff}))), "indirect CRLs"},
 		{
 			"indirect with a name",
-			withExtension(ext(
-				28,
-				true,
+			withExtension(criticalExt(
+				idIssuingPoint,
 				sequence(element(0xa0, element(0xa0, element(0x86, []byte("http://a")))), []byte{0x84, 1, 0xff}),
 			)),
 			"indirect CRLs",
 		},
 		{
 			"attribute certificates",
-			withExtension(ext(28, true, sequence([]byte{0x85, 1, 0xff}))),
+			withExtension(criticalExt(idIssuingPoint, sequence([]byte{0x85, 1, 0xff}))),
 			"attribute certificates",
 		},
 		{
 			"a part with more",
-			withExtension(ext(28, true, sequence([]byte{0x86, 1, 0xff}))),
+			withExtension(criticalExt(idIssuingPoint, sequence([]byte{0x86, 1, 0xff}))),
 			"malformed issuingDistributionPoint",
 		},
 		{
 			"a part out of order",
-			withExtension(ext(28, true, sequence([]byte{0x82, 1, 0xff}, []byte{0x81, 1, 0xff}))),
+			withExtension(criticalExt(idIssuingPoint, sequence([]byte{0x82, 1, 0xff}, []byte{0x81, 1, 0xff}))),
 			"malformed issuingDistributionPoint",
 		},
-		{"malformed part", withExtension(ext(28, true, []byte{5, 0})), "malformed issuingDistributionPoint"},
+		{
+			"malformed part",
+			withExtension(criticalExt(idIssuingPoint, []byte{5, 0})),
+			"malformed issuingDistributionPoint",
+		},
 		{
 			"unknown critical extension",
-			withExtension(ext(99, true, nil)),
+			withExtension(criticalExt(idUnknown, nil)),
 			"unsupported critical extension 2.5.29.99",
 		},
-		{"number twice", withExtension(number7), "2.5.29.20 appears twice"},
+		{"number twice", withExtension(crlNumber7), "2.5.29.20 appears twice"},
 		{
 			"negative number",
-			func(c *craftedCRL) { c.extensions[1] = ext(20, false, element(2, []byte{0x80})) },
+			func(c *crlDraft) { c.extensions[1] = ext(idCRLNumber, element(tagInteger, []byte{0x80})) },
 			"malformed CRL number",
 		},
-		{"number of 21 bytes", func(c *craftedCRL) {
-			c.extensions[1] = ext(20, false, element(2, append([]byte{1}, make([]byte, 20)...)))
+		{"number of 21 bytes", func(c *crlDraft) {
+			c.extensions[1] = ext(idCRLNumber, element(tagInteger, append([]byte{1}, make([]byte, 20)...)))
 		}, "malformed CRL number"},
 		{
 			"an entry of another issuer",
-			withEntry(entryOf([]byte{5}, "260501000000Z", ext(29, true, sequence()))),
+			withEntry(crlEntry([]byte{5}, "260501000000Z", criticalExt(idCertificateIssuer, sequence()))),
 			"certificateIssuer, which only an indirect CRL has",
 		},
 		{
 			"critical extension of an entry",
-			withEntry(entry, entryOf([]byte{6}, "260501000000Z", ext(23, true, oid(1, 2)))),
+			withEntry(entry, crlEntry([]byte{6}, "260501000000Z", criticalExt(idHoldInstruction, oid(1, 2)))),
 			"entry 1: reading extension 2.5.29.23: unsupported critical extension",
 		},
 		{
 			"reason in words",
-			withEntry(entryOf([]byte{5}, "260501000000Z", ext(21, false, element(12, []byte("hold"))))),
+			withEntry(crlEntry([]byte{5}, "260501000000Z", ext(idReasonCode, element(tagUTF8String, []byte("hold"))))),
 			"malformed reasonCode",
 		},
 		{
 			"reason twice",
-			withEntry(entryOf([]byte{5}, "260501000000Z",
-				ext(21, false, []byte{10, 1, 1}), ext(21, false, []byte{10, 1, 6}))),
+			withEntry(crlEntry([]byte{5}, "260501000000Z",
+				reasonExt(reasonKeyCompromise), reasonExt(reasonHold))),
 			"appears twice",
 		},
 		{
 			"malformed invalidity date",
-			withEntry(entryOf([]byte{5}, "260501000000Z", ext(24, false, element(24, []byte("2026"))))),
+			withEntry(crlEntry([]byte{5}, "260501000000Z", invalidityDateExt("2026"))),
 			"malformed invalidityDate",
 		},
-		{"1001 serial numbers twice", func(c *craftedCRL) {
+		{"1001 serial numbers twice", func(c *crlDraft) {
 			for i := range 2002 {
-				c.entries = append(c.entries, entryOf([]byte{1, byte(i / 2 >> 8), byte(i / 2)}, "260501000000Z"))
+				c.entries = append(c.entries, crlEntry([]byte{1, byte(i / 2 >> 8), byte(i / 2)}, "260501000000Z"))
 			}
 		}, "1001 serial numbers appear twice"},
 		{
 			"a serial number of 65 bytes",
-			withEntry(entryOf(bytes.Repeat([]byte{1}, 65), "260501000000Z")),
+			withEntry(crlEntry(bytes.Repeat([]byte{1}, 65), "260501000000Z")),
 			"serial number has 65 bytes",
 		},
-		{"an entry without date", withEntry(sequence(element(2, []byte{5}))), "entry 0: reading revocationDate"},
+		{
+			"an entry without date",
+			withEntry(sequence(element(tagInteger, []byte{5}))),
+			"entry 0: reading revocationDate",
+		},
 		{
 			"bytes after an entry's extensions",
-			withEntry(sequence(element(2, []byte{5}), utcTime("260501000000Z"), sequence(), []byte{5, 0})),
+			withEntry(sequence(element(tagInteger, []byte{5}), utcTime("260501000000Z"), sequence(), []byte{5, 0})),
 			"entry 0: malformed extensions",
 		},
 		{
 			"bytes after the extensions",
-			func(c *craftedCRL) { c.after = []byte{5, 0} },
+			func(c *crlDraft) { c.afterExtensions = []byte{5, 0} },
 			"malformed extensions, or bytes after them",
 		},
-		{"bytes after the signature", func(c *craftedCRL) { c.outside = []byte{5, 0} }, "malformed signatureValue"},
+		{
+			"bytes after the signature",
+			func(c *crlDraft) { c.afterSignature = []byte{5, 0} },
+			"malformed signatureValue",
+		},
 		{
 			"two algorithms",
-			func(c *craftedCRL) { c.outer = sequence(oid(1, 2, 840, 10045, 4, 3, 2)) },
+			func(c *crlDraft) { c.outerAlgorithm = sequence(oid(1, 2, 840, 10045, 4, 3, 2)) },
 			"signature algorithms do not match",
 		},
 	} {
-		crafted := plainCRL(ca)
-		c.change(&crafted)
-		_, err := certs.ParseCRL(crafted.sign(t, ca.key))
-		wantRefused(t, c.name, err, trust.Malformed, c.want)
+		draft := newCRLDraft(ca)
+		c.change(&draft)
+		_, err := certs.ParseCRL(draft.sign(t, ca.key))
+		assertRefused(t, c.name, err, trust.Malformed, c.want)
 	}
 }
 
 // TestParseCRLPart covers the partitioned CRLs of large CAs.
 func TestParseCRLPart(t *testing.T) {
-	ca := testCA(t)
+	ca := newCRLIssuer(t)
 	point := element(0xa0, element(0xa0, element(0x86, []byte("ldap://ca.example/cn=crl17"))))
 	for name, part := range map[string][]byte{
 		"a distribution point": sequence(point),
@@ -405,28 +458,47 @@ func TestParseCRLPart(t *testing.T) {
 		"of some reasons":      sequence(point, []byte{0x83, 2, 7, 0x80}),
 		"false written out":    sequence(point, []byte{0x81, 1, 0}, []byte{0x84, 1, 0}),
 	} {
-		crafted := plainCRL(ca)
-		crafted.extensions = append(crafted.extensions, ext(28, true, part))
-		crl, err := certs.ParseCRL(crafted.sign(t, ca.key))
-		if err != nil || !bytes.Equal(crl.RawPartition, part) || crl.CheckSignatureFrom(ca.Certificate) != nil {
-			t.Errorf("%s: ParseCRL = %+v, %v, want its part", name, crl, err)
+		draft := newCRLDraft(ca)
+		draft.extensions = append(draft.extensions, criticalExt(idIssuingPoint, part))
+		crl, err := certs.ParseCRL(draft.sign(t, ca.key))
+		if err != nil {
+			t.Errorf("%s: ParseCRL() = %v, want nil", name, err)
+			continue
+		}
+
+		if !bytes.Equal(crl.RawPartition, part) {
+			t.Errorf("%s: RawPartition = %x, want %x", name, crl.RawPartition, part)
+		}
+
+		if got := crl.CheckSignatureFrom(ca.Certificate); got != nil {
+			t.Errorf("%s: CheckSignatureFrom() = %v, want nil", name, got)
 		}
 	}
 }
 
-func wantRefused(t *testing.T, name string, err error, code trust.RefusalCode, detail string) {
+func assertRefused(t *testing.T, name string, err error, code trust.RefusalCode, detail string) {
 	t.Helper()
-	if r, ok := trust.AsRefusal(err); !ok || r.Code != code || !strings.Contains(r.Detail, detail) {
-		t.Errorf("%s: %v, want %s with %q", name, err, code, detail)
+	r, ok := trust.AsRefusal(err)
+	if !ok {
+		t.Errorf("%s: error = %v, want the refusal %s", name, err, code)
+		return
+	}
+
+	if r.Code != code {
+		t.Errorf("%s: refusal code = %s, want %s", name, r.Code, code)
+	}
+
+	if !strings.Contains(r.Detail, detail) {
+		t.Errorf("%s: refusal detail = %q, want it to contain %q", name, r.Detail, detail)
 	}
 }
 
 // TestCRLBytes covers corrupt DER and PEM framing.
 func TestCRLBytes(t *testing.T) {
-	ca := testCA(t)
-	crafted := plainCRL(ca)
-	crafted.entries = [][]byte{entryOf([]byte{5}, "260501000000Z")}
-	whole := crafted.sign(t, ca.key)
+	ca := newCRLIssuer(t)
+	draft := newCRLDraft(ca)
+	draft.entries = [][]byte{crlEntry([]byte{5}, "260501000000Z")}
+	whole := draft.sign(t, ca.key)
 	for _, c := range []struct {
 		name string
 		der  []byte
@@ -458,7 +530,7 @@ func TestCRLBytes(t *testing.T) {
 		{"too large", make([]byte, certs.MaxCRLSize+1), trust.TooLarge, "must be at most"},
 	} {
 		_, err := certs.ParseCRL(c.der)
-		wantRefused(t, c.name, err, c.code, c.want)
+		assertRefused(t, c.name, err, c.code, c.want)
 	}
 
 	for i := range whole {
@@ -491,7 +563,7 @@ func TestCRLBytes(t *testing.T) {
 	} {
 		der, err := certs.CRLFromFile(c.in)
 		if c.want != "" {
-			wantRefused(t, "PEM: "+c.name, err, trust.Malformed, c.want)
+			assertRefused(t, "PEM: "+c.name, err, trust.Malformed, c.want)
 		} else if err != nil || !bytes.Equal(der, whole) {
 			t.Errorf("PEM: %s: CRLFromFile = %d bytes, %v, want %d", c.name, len(der), err, len(whole))
 		}
@@ -499,21 +571,21 @@ func TestCRLBytes(t *testing.T) {
 }
 
 func TestCRLSigner(t *testing.T) {
-	ca := testCA(t)
-	other := testCA(t)
-	plain := craftedFrom(ca, ca.key)
+	ca := newCRLIssuer(t)
+	other := newCRLIssuer(t)
+	plain := newCertDraft(ca, ca.key)
 	plain.subject = ca.RawSubject
 	plain.extensions = []extension{basicConstraintsCA, keyUsage(certs.KeyCertSign)}
-	noCRLSign := parse(t, plain.sign(t, ca.key))
+	noCRLSign := mustParse(t, plain.sign(t, ca.key))
 	plain.extensions = []extension{keyUsage(certs.CRLSign)}
-	listsOnly := parse(t, plain.sign(t, ca.key))
+	listsOnly := mustParse(t, plain.sign(t, ca.key))
 	plain.extensions = nil
-	noCA := parse(t, plain.sign(t, ca.key))
+	noCA := mustParse(t, plain.sign(t, ca.key))
 	plain.extensions = []extension{basicConstraintsCA}
-	noUsage := parse(t, plain.sign(t, ca.key))
+	noUsage := mustParse(t, plain.sign(t, ca.key))
 	plain.extensions = []extension{basicConstraintsCA, {"1.2.3.4", true, nil}}
-	critical := parse(t, plain.sign(t, ca.key))
-	crl, err := certs.ParseCRL(plainCRL(ca).sign(t, ca.key))
+	critical := mustParse(t, plain.sign(t, ca.key))
+	crl, err := certs.ParseCRL(newCRLDraft(ca).sign(t, ca.key))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -530,22 +602,29 @@ func TestCRLSigner(t *testing.T) {
 		{"no CA", noCA, certs.ErrNotCRLSigner},
 		{"no CA, for lists alone", listsOnly, nil},
 		{"critical extension", critical, certs.ErrCriticalExtension},
-		{"another name", newRoot(t, caTemplate("Another", -1)).Certificate, certs.ErrIssuerName},
+		{"another name", newRoot(t, caTemplate("Another", anyPathLen)).Certificate, certs.ErrIssuerName},
 	} {
 		if err := crl.CheckSignatureFrom(c.ca); !errors.Is(err, c.want) {
 			t.Errorf("%s: CheckSignatureFrom = %v, want %v", c.name, err, c.want)
 		}
 	}
 
-	again, err := certs.ParseCRL(plainCRL(ca).sign(t, ca.key))
-	if err != nil || again.ContentDigest() != crl.ContentDigest() || bytes.Equal(again.Raw, crl.Raw) {
-		t.Errorf("signed again: content %s and %s (%v), want one content in other bytes",
-			again.ContentDigest().Short(), crl.ContentDigest().Short(), err)
+	again, err := certs.ParseCRL(newCRLDraft(ca).sign(t, ca.key))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if again.ContentDigest() != crl.ContentDigest() {
+		t.Errorf("ContentDigest() after signing again = %v, want %v", again.ContentDigest(), crl.ContentDigest())
+	}
+
+	if bytes.Equal(again.Raw, crl.Raw) {
+		t.Error("signing again gives the same bytes, want a different signature")
 	}
 }
 
-// manyEntries returns n entries with serial numbers of 16 bytes, every third with a reason.
-func manyEntries(n int) []certs.RevokedEntry {
+// newRevokedEntries returns n entries with serial numbers of 16 bytes, every third with a reason.
+func newRevokedEntries(n int) []certs.RevokedEntry {
 	entries := make([]certs.RevokedEntry, n)
 	for i := range entries {
 		serial := fmt.Appendf([]byte{2, 16}, "%016d", (i*7919)%n)
@@ -559,13 +638,13 @@ func manyEntries(n int) []certs.RevokedEntry {
 }
 
 func BenchmarkParseCRL(b *testing.B) {
-	ca := testCA(b)
+	ca := newCRLIssuer(b)
 	der, err := certs.MakeCRL(
 		certs.CRLTemplate{
 			Number:     big.NewInt(1),
 			ThisUpdate: date("2026-06-01"),
 			NextUpdate: date("2026-07-01"),
-			Entries:    manyEntries(100_000),
+			Entries:    newRevokedEntries(100_000),
 		},
 		ca.Certificate,
 		ca.key,
@@ -595,16 +674,16 @@ func BenchmarkParseCRL(b *testing.B) {
 
 // ParseCRL terminates, is deterministic, and reports an EntryCount that matches Entries.
 func FuzzParseCRL(f *testing.F) {
-	ca := testCA(f)
-	crafted := plainCRL(ca)
-	f.Add(crafted.sign(f, ca.key))
-	crafted.entries = [][]byte{
-		entryOf([]byte{0, 0x80}, "260502000000Z", ext(21, false, []byte{10, 1, 6})),
-		entryOf([]byte{6}, "260503000000Z", ext(24, false, element(24, []byte("20260401000000Z")))),
+	ca := newCRLIssuer(f)
+	draft := newCRLDraft(ca)
+	f.Add(draft.sign(f, ca.key))
+	draft.entries = [][]byte{
+		crlEntry([]byte{0, 0x80}, "260502000000Z", reasonExt(reasonHold)),
+		crlEntry([]byte{6}, "260503000000Z", invalidityDateExt("20260401000000Z")),
 	}
-	f.Add(crafted.sign(f, ca.key))
-	crafted.entries = append(crafted.entries, crafted.entries...)
-	f.Add(crafted.sign(f, ca.key))
+	f.Add(draft.sign(f, ca.key))
+	draft.entries = append(draft.entries, draft.entries...)
+	f.Add(draft.sign(f, ca.key))
 	f.Fuzz(func(t *testing.T, der []byte) {
 		c, err := certs.ParseCRL(der)
 		if err != nil {

@@ -16,23 +16,26 @@ func rdn(last int, value string) []byte {
 }
 
 var (
-	country   = der.Sequence(der.Set(rdn(6, "CN")))
-	directory = der.Tagged(4, der.Sequence(der.Set(rdn(6, "CN")), der.Set(rdn(3, "crl 2"))))
+	countryName   = der.Sequence(der.Set(rdn(6, "CN")))
+	directoryName = der.Tagged(4, der.Sequence(der.Set(rdn(6, "CN")), der.Set(rdn(3, "crl 2"))))
 )
 
-var pointCases = []struct {
+var distributionPointCases = []struct {
 	points [][]byte
 	want   []string
 }{
-	{[][]byte{fullName(directory)}, nil},
+	{[][]byte{fullName(directoryName)}, nil},
 	{
 		[][]byte{fullName(uriName("ftp://a/1"), uriName("http://a/1")), fullName(uriName("http://a/1"))},
 		[]string{"ftp://a/1", "http://a/1"},
 	},
 	{[][]byte{fullName(uriName("ldap://a/o=\xd6\xd0\xb9\xfa"))}, []string{"ldap://a/o=中国"}},
-	{[][]byte{fullName(directory), fullName(uriName("Ldap://a:3890/c=cn"))}, []string{"ldap://a:3890/CN=crl 2,C=CN"}},
 	{
-		[][]byte{fullName(directory, uriName("ldap://a/cn=crl 2,c=cn"), uriName("ldap://a/c=de"))},
+		[][]byte{fullName(directoryName), fullName(uriName("Ldap://a:3890/c=cn"))},
+		[]string{"ldap://a:3890/CN=crl 2,C=CN"},
+	},
+	{
+		[][]byte{fullName(directoryName, uriName("ldap://a/cn=crl 2,c=cn"), uriName("ldap://a/c=de"))},
 		[]string{"ldap://a/cn=crl 2,c=cn", "ldap://a/c=de"},
 	},
 	{
@@ -50,9 +53,11 @@ func pointsExtension(points [][]byte) (value []byte) {
 	return der.Sequence(value)
 }
 
+// CRLAddresses turns the names in a cRLDistributionPoints extension into URLs.
 func TestCRLAddresses(t *testing.T) {
-	for i, c := range pointCases {
-		got := (&Certificate{RawIssuer: country, rawCRLDistributionPoints: pointsExtension(c.points)}).CRLAddresses()
+	for i, c := range distributionPointCases {
+		cert := &Certificate{RawIssuer: countryName, rawCRLDistributionPoints: pointsExtension(c.points)}
+		got := cert.CRLAddresses()
 		if !slices.Equal(got, c.want) {
 			t.Errorf("case %d: CRLAddresses() = %q, want %q", i, got, c.want)
 		}
@@ -60,12 +65,12 @@ func TestCRLAddresses(t *testing.T) {
 }
 
 func FuzzCRLPoints(f *testing.F) {
-	for _, c := range pointCases {
+	for _, c := range distributionPointCases {
 		f.Add(pointsExtension(c.points))
 	}
 
 	f.Fuzz(func(t *testing.T, value []byte) {
-		cert := &Certificate{RawIssuer: country, rawCRLDistributionPoints: value}
+		cert := &Certificate{RawIssuer: countryName, rawCRLDistributionPoints: value}
 		if got := cert.CRLPoints(); len(got) > 2*maxPointNames {
 			t.Errorf("CRLPoints() has %d points", len(got))
 		}

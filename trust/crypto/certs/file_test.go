@@ -12,14 +12,14 @@ import (
 
 // All file encodings give the same certificate, and other files get a specific error.
 func TestParseFile(t *testing.T) {
-	a := newRoot(t, caTemplate("A", -1))
+	a := newRoot(t, caTemplate("A", anyPathLen))
 	block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Raw})
 	encoded := base64.StdEncoding.EncodeToString(a.Raw)
 	signedData := oid(1, 2, 840, 113549, 1, 7, 2)
-	const mark = "\xef\xbb\xbf"
+	const byteOrderMark = "\xef\xbb\xbf"
 	for name, file := range map[string][]byte{
 		"PEM":                           block,
-		"PEM with a mark of byte order": append([]byte(mark), block...),
+		"PEM with a mark of byte order": append([]byte(byteOrderMark), block...),
 		"PEM with text":                 append([]byte("subject=A\n"), block...),
 		"a bundle": sequence(
 			signedData,
@@ -34,17 +34,28 @@ func TestParseFile(t *testing.T) {
 			[]byte("\xa0\x80\x30\x80\x02\x01\x01\x31\x00\x30\x80\x05\x00\x00\x00\xa0\x80"), a.Raw, make([]byte, 8)),
 		"DER":             a.Raw,
 		"base64":          []byte(encoded),
-		"base64 in lines": []byte(mark + encoded[:64] + "\r\n" + encoded[64:] + "\r\n"),
+		"base64 in lines": []byte(byteOrderMark + encoded[:64] + "\r\n" + encoded[64:] + "\r\n"),
 	} {
-		if all, err := certs.ParseFile(file); err != nil || len(all) != 1 || all[0].Digest() != a.Digest() {
-			t.Errorf("ParseFile(%s) = %d certificates, %v, want the one", name, len(all), err)
+		all, err := certs.ParseFile(file)
+		if err != nil {
+			t.Errorf("%s: ParseFile() = %v, want nil", name, err)
+			continue
+		}
+
+		if len(all) != 1 {
+			t.Errorf("%s: number of certificates = %v, want 1", name, len(all))
+			continue
+		}
+
+		if got := all[0].Digest(); got != a.Digest() {
+			t.Errorf("%s: digest = %v, want %v", name, got, a.Digest())
 		}
 	}
 
 	bundle := sequence(signedData, element(0xa0, sequence(a.Raw)))
 	for name, c := range map[string]struct {
-		file []byte
-		says string
+		file        []byte
+		wantErrText string
 	}{
 		"nothing":                       {nil, "unknown format"},
 		"text":                          {[]byte("hello"), "unknown format"},
@@ -63,8 +74,8 @@ func TestParseFile(t *testing.T) {
 			"expected CERTIFICATE",
 		},
 	} {
-		if all, err := certs.ParseFile(c.file); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("ParseFile(%s) = %d certificates, %v, want an error with %q", name, len(all), err, c.says)
+		if all, err := certs.ParseFile(c.file); err == nil || !strings.Contains(err.Error(), c.wantErrText) {
+			t.Errorf("ParseFile(%s) = %d certificates, %v, want an error with %q", name, len(all), err, c.wantErrText)
 		}
 	}
 }

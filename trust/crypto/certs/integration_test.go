@@ -21,8 +21,8 @@ import (
 
 // A CRL with 100,000 entries round-trips through our parser and the library's.
 func TestMadeCRL(t *testing.T) {
-	ca := testCA(t)
-	want := manyEntries(100_000)
+	ca := newCRLIssuer(t)
+	want := newRevokedEntries(100_000)
 	der, err := certs.MakeCRL(
 		certs.CRLTemplate{
 			Number:     big.NewInt(1 << 40),
@@ -46,10 +46,16 @@ func TestMadeCRL(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if !slices.EqualFunc(slices.Collect(got.Entries()), want, sameEntry) ||
-		len(got.Defects) > 0 ||
-		got.Number != "1099511627776" {
-		t.Errorf("number %s, defects %q, or other entries than were written", got.Number, got.Defects)
+	if !slices.EqualFunc(slices.Collect(got.Entries()), want, isSameEntry) {
+		t.Error("Entries() differ from the entries that were written")
+	}
+
+	if len(got.Defects) > 0 {
+		t.Errorf("Defects = %v, want none", got.Defects)
+	}
+
+	if got.Number != "1099511627776" {
+		t.Errorf("Number = %q, want \"1099511627776\"", got.Number)
 	}
 
 	theirs, err := smx509.ParseRevocationList(der)
@@ -82,11 +88,11 @@ func TestMadeCRL(t *testing.T) {
 // OpenSSL is an independent implementation.
 func TestOpenSSLAcceptsTheChain(t *testing.T) {
 	openssl := tier.RequireTool(t, "openssl")
-	root := newRoot(t, caTemplate("Test Root", -1))
+	root := newRoot(t, caTemplate("Test Root", anyPathLen))
 	sub := root.issue(t, caTemplate("Test CA", 0))
 	leaf := sub.issue(t, leafTemplate("Leaf"))
 	dir := t.TempDir()
-	write := func(name string, c authority) string {
+	writePEM := func(name string, c authority) string {
 		path := filepath.Join(dir, name)
 		err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}), 0o600)
 		if err != nil {
@@ -97,25 +103,25 @@ func TestOpenSSLAcceptsTheChain(t *testing.T) {
 	}
 
 	// OpenSSL applies the user ID only to the last certificate, so check each link separately.
-	verify := func(issuer, subject string) (string, error) {
+	verifyWithOpenSSL := func(issuer, subject string) (string, error) {
 		out, err := exec.Command(
 			openssl, "verify", "-x509_strict", "-partial_chain", "-vfyopt", "distid:1234567812345678",
-			"-attime", strconv.FormatInt(int64(begin.Add(day)), 10), "-CAfile", issuer, subject,
+			"-attime", strconv.FormatInt(int64(validFrom.Add(day)), 10), "-CAfile", issuer, subject,
 		).CombinedOutput()
 		return strings.TrimSpace(string(out)), err
 	}
 
-	rootFile := write("root", root)
-	subFile := write("sub", sub)
-	leafFile := write("leaf", leaf)
+	rootFile := writePEM("root", root)
+	subFile := writePEM("sub", sub)
+	leafFile := writePEM("leaf", leaf)
 	for _, link := range [][2]string{{rootFile, subFile}, {subFile, leafFile}, {rootFile, rootFile}} {
-		if out, err := verify(link[0], link[1]); err != nil {
+		if out, err := verifyWithOpenSSL(link[0], link[1]); err != nil {
 			t.Errorf("openssl verify of %s under %s: %v: %s", link[1], link[0], err, out)
 		}
 	}
 
-	other := newRoot(t, caTemplate("Test Root", -1))
-	if out, err := verify(write("other", other), subFile); err == nil {
+	other := newRoot(t, caTemplate("Test Root", anyPathLen))
+	if out, err := verifyWithOpenSSL(writePEM("other", other), subFile); err == nil {
 		t.Errorf("openssl verify under another root = %s, want an error", out)
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 const day = 24 * time.Hour
 
-var begin = trust.TimeOf(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))
+var validFrom = trust.TimeOf(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))
 
 func newKey(t testing.TB) *sm2sig.PrivateKey {
 	t.Helper()
@@ -26,7 +26,7 @@ func newKey(t testing.TB) *sm2sig.PrivateKey {
 	return key
 }
 
-func parse(t testing.TB, der []byte) *certs.Certificate {
+func mustParse(t testing.TB, der []byte) *certs.Certificate {
 	t.Helper()
 	c, err := certs.Parse(der)
 	if err != nil {
@@ -36,12 +36,15 @@ func parse(t testing.TB, der []byte) *certs.Certificate {
 	return c
 }
 
+// anyPathLen is the path length of a CA that may have any number of CAs below it.
+const anyPathLen = -1
+
 func caTemplate(name string, pathLen int) certs.Template {
 	return certs.Template{
 		CommonName:   name,
 		Organization: "Test Authority",
-		NotBefore:    begin,
-		NotAfter:     begin.Add(3650 * day),
+		NotBefore:    validFrom,
+		NotAfter:     validFrom.Add(3650 * day),
 		IsCA:         true,
 		PathLen:      pathLen,
 	}
@@ -52,8 +55,8 @@ func leafTemplate(name string) certs.Template {
 		CommonName:       name,
 		Organization:     "Test Authority",
 		OrganizationCode: "11310000MAFAKE0193",
-		NotBefore:        begin,
-		NotAfter:         begin.Add(365 * day),
+		NotBefore:        validFrom,
+		NotAfter:         validFrom.Add(365 * day),
 	}
 }
 
@@ -65,36 +68,36 @@ type authority struct {
 
 func newRoot(t testing.TB, template certs.Template) authority {
 	t.Helper()
-	return rootWithKey(t, template, newKey(t))
+	return newRootWithKey(t, template, newKey(t))
 }
 
-func rootWithKey(t testing.TB, template certs.Template, key *sm2sig.PrivateKey) authority {
+func newRootWithKey(t testing.TB, template certs.Template, key *sm2sig.PrivateKey) authority {
 	t.Helper()
 	der, err := certs.CreateSelfSigned(rand.Reader, template, key)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	return authority{parse(t, der), key}
+	return authority{mustParse(t, der), key}
 }
 
 func (a authority) issue(t testing.TB, template certs.Template) authority {
 	t.Helper()
-	return a.issueFor(t, template, newKey(t))
+	return a.issueForKey(t, template, newKey(t))
 }
 
-func (a authority) issueFor(t testing.TB, template certs.Template, key *sm2sig.PrivateKey) authority {
+func (a authority) issueForKey(t testing.TB, template certs.Template, key *sm2sig.PrivateKey) authority {
 	t.Helper()
 	der, err := certs.Issue(rand.Reader, template, key.Public(), a.Certificate, a.key)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	return authority{parse(t, der), key}
+	return authority{mustParse(t, der), key}
 }
 
 func TestMadeCertificates(t *testing.T) {
-	root := newRoot(t, caTemplate("Test Root", -1))
+	root := newRoot(t, caTemplate("Test Root", anyPathLen))
 	sub := root.issue(t, caTemplate("Test CA", 0))
 	leaf := sub.issue(t, leafTemplate("测试机关"))
 
@@ -107,27 +110,49 @@ func TestMadeCertificates(t *testing.T) {
 			t.Errorf("%s: Algorithm() = %s, %v, want SM2", c.SubjectText, alg, ok)
 		}
 
-		if len(c.SerialText) != 32 || len(c.SerialDER) != 18 || c.SerialDER[0] != 2 {
-			t.Errorf("%s: serial %s as % x, want 16 bytes", c.SubjectText, c.SerialText, c.SerialDER)
+		if len(c.SerialText) != 32 {
+			t.Errorf("%s: len(SerialText) = %v, want 32", c.SubjectText, len(c.SerialText))
+		}
+
+		if len(c.SerialDER) != 18 || c.SerialDER[0] != 2 {
+			t.Errorf("%s: SerialDER = %x, want an INTEGER of 16 bytes", c.SubjectText, c.SerialDER)
 		}
 	}
 
-	if root.KeyID() != root.key.Public().ID() || leaf.KeyID() != leaf.key.Public().ID() {
-		t.Error("KeyID() is not the key's own id")
+	if got := root.KeyID(); got != root.key.Public().ID() {
+		t.Errorf("root.KeyID() = %v, want %v", got, root.key.Public().ID())
 	}
 
-	if !root.IsCA || root.PathLen != -1 || !sub.IsCA || sub.PathLen != 0 || leaf.IsCA || leaf.PathLen != -1 {
-		t.Errorf("cA and path length: root %v %d, sub %v %d, leaf %v %d",
-			root.IsCA, root.PathLen, sub.IsCA, sub.PathLen, leaf.IsCA, leaf.PathLen)
+	if got := leaf.KeyID(); got != leaf.key.Public().ID() {
+		t.Errorf("leaf.KeyID() = %v, want %v", got, leaf.key.Public().ID())
 	}
 
-	if root.KeyUsage != certs.KeyCertSign|certs.CRLSign ||
-		leaf.KeyUsage != certs.DigitalSignature|certs.NonRepudiation {
-		t.Errorf("key usage: root %b, leaf %b", root.KeyUsage, leaf.KeyUsage)
+	if !root.IsCA || root.PathLen != -1 {
+		t.Errorf("root: IsCA, PathLen = %v, %d, want true, -1", root.IsCA, root.PathLen)
 	}
 
-	if leaf.SubjectText != "CN=测试机关,O=Test Authority,C=CN" || leaf.IssuerText != sub.SubjectText {
-		t.Errorf("leaf is %s by %s", leaf.SubjectText, leaf.IssuerText)
+	if !sub.IsCA || sub.PathLen != 0 {
+		t.Errorf("sub: IsCA, PathLen = %v, %d, want true, 0", sub.IsCA, sub.PathLen)
+	}
+
+	if leaf.IsCA || leaf.PathLen != -1 {
+		t.Errorf("leaf: IsCA, PathLen = %v, %d, want false, -1", leaf.IsCA, leaf.PathLen)
+	}
+
+	if root.KeyUsage != certs.KeyCertSign|certs.CRLSign {
+		t.Errorf("root.KeyUsage = %v, want %v", root.KeyUsage, certs.KeyCertSign|certs.CRLSign)
+	}
+
+	if leaf.KeyUsage != certs.DigitalSignature|certs.NonRepudiation {
+		t.Errorf("leaf.KeyUsage = %v, want %v", leaf.KeyUsage, certs.DigitalSignature|certs.NonRepudiation)
+	}
+
+	if leaf.SubjectText != "CN=测试机关,O=Test Authority,C=CN" {
+		t.Errorf("leaf.SubjectText = %q, want \"CN=测试机关,O=Test Authority,C=CN\"", leaf.SubjectText)
+	}
+
+	if leaf.IssuerText != sub.SubjectText {
+		t.Errorf("leaf.IssuerText = %v, want %v", leaf.IssuerText, sub.SubjectText)
 	}
 
 	if leaf.OrganizationCode() != "11310000MAFAKE0193" || root.OrganizationCode() != "" {
@@ -135,14 +160,20 @@ func TestMadeCertificates(t *testing.T) {
 			leaf.OrganizationCode(), root.OrganizationCode())
 	}
 
-	if leaf.NotBefore != begin || leaf.NotAfter != begin.Add(365*day) {
+	if leaf.NotBefore != validFrom || leaf.NotAfter != validFrom.Add(365*day) {
 		t.Errorf("leaf is valid %v to %v", leaf.NotBefore, leaf.NotAfter)
 	}
 
-	if !slices.Equal(leaf.AuthorityKeyID, sub.SubjectKeyID) ||
-		!slices.Equal(root.AuthorityKeyID, root.SubjectKeyID) ||
-		len(sub.SubjectKeyID) == 0 {
-		t.Error("key identifiers do not match")
+	if !slices.Equal(leaf.AuthorityKeyID, sub.SubjectKeyID) {
+		t.Errorf("leaf.AuthorityKeyID = %v, want %v", leaf.AuthorityKeyID, sub.SubjectKeyID)
+	}
+
+	if !slices.Equal(root.AuthorityKeyID, root.SubjectKeyID) {
+		t.Errorf("root.AuthorityKeyID = %v, want %v", root.AuthorityKeyID, root.SubjectKeyID)
+	}
+
+	if len(sub.SubjectKeyID) == 0 {
+		t.Error("sub.SubjectKeyID is empty")
 	}
 
 	if err := leaf.CheckCanSign(certs.SignDocuments); err != nil {
@@ -170,7 +201,7 @@ func TestMakingRejects(t *testing.T) {
 	root := newRoot(t, caTemplate("Test Root", 0))
 	leaf := root.issue(t, leafTemplate("Leaf"))
 	key := newKey(t)
-	with := func(change func(*certs.Template)) certs.Template {
+	leafWith := func(change func(*certs.Template)) certs.Template {
 		template := leafTemplate("Leaf")
 		change(&template)
 		return template
@@ -180,11 +211,11 @@ func TestMakingRejects(t *testing.T) {
 		template certs.Template
 		issuer   authority
 	}{
-		"no name":               {with(func(t *certs.Template) { t.CommonName = "" }), root},
-		"ends before it begins": {with(func(t *certs.Template) { t.NotAfter = t.NotBefore }), root},
-		"serial zero":           {with(func(t *certs.Template) { t.Serial = []byte{0} }), root},
-		"serial too long":       {with(func(t *certs.Template) { t.Serial = make([]byte, 21) }), root},
-		"code with a space":     {with(func(t *certs.Template) { t.OrganizationCode = "1131 0000" }), root},
+		"no name":               {leafWith(func(t *certs.Template) { t.CommonName = "" }), root},
+		"ends before it begins": {leafWith(func(t *certs.Template) { t.NotAfter = t.NotBefore }), root},
+		"serial zero":           {leafWith(func(t *certs.Template) { t.Serial = []byte{0} }), root},
+		"serial too long":       {leafWith(func(t *certs.Template) { t.Serial = make([]byte, 21) }), root},
+		"code with a space":     {leafWith(func(t *certs.Template) { t.OrganizationCode = "1131 0000" }), root},
 		"issuer is a leaf":      {leafTemplate("Leaf"), leaf},
 		"other key":             {leafTemplate("Leaf"), authority{root.Certificate, key}},
 		"CA below path length":  {caTemplate("Sub", 0), root},
@@ -195,7 +226,7 @@ func TestMakingRejects(t *testing.T) {
 		}
 	}
 
-	c := parse(t, mustIssue(t, root, with(func(t *certs.Template) { t.Serial = []byte{0x80, 1} })))
+	c := mustParse(t, mustIssue(t, root, leafWith(func(t *certs.Template) { t.Serial = []byte{0x80, 1} })))
 	if c.SerialText != "8001" ||
 		string(c.SerialDER) != "\x02\x03\x00\x80\x01" {
 		t.Errorf("serial 8001 reads as %s, % x", c.SerialText, c.SerialDER)
@@ -233,11 +264,19 @@ func TestVerifySM2(t *testing.T) {
 		t.Error("one form of the signature passes for the other")
 	}
 
-	if c.Verify("", message, raw) || c.Verify("RS256", message, raw) {
-		t.Error("a signature verifies under another algorithm than the key's")
+	if c.Verify("", message, raw) {
+		t.Error("Verify(no algorithm) = true, want false")
 	}
 
-	if c.Verify(certs.SM2, []byte("other"), raw) || c.Verify(certs.SM2, message, nil) {
-		t.Error("a bad signature verifies")
+	if c.Verify("RS256", message, raw) {
+		t.Error("Verify(RS256) = true, want false")
+	}
+
+	if c.Verify(certs.SM2, []byte("other"), raw) {
+		t.Error("Verify(a different message) = true, want false")
+	}
+
+	if c.Verify(certs.SM2, message, nil) {
+		t.Error("Verify(no signature) = true, want false")
 	}
 }

@@ -8,12 +8,12 @@ import (
 )
 
 func TestSameName(t *testing.T) {
-	part := func(last int, kind byte, text string) []byte {
-		return element(0x31, sequence(oid(2, 5, 4, last), element(kind, []byte(text))))
+	rdn := func(last int, tag byte, text string) []byte {
+		return element(tagSet, sequence(oid(2, 5, 4, last), element(tag, []byte(text))))
 	}
 
-	country := part(6, 19, "CN")
-	unit := part(10, 12, "认证中心")
+	country := rdn(6, tagPrintableString, "CN")
+	unit := rdn(10, tagUTF8String, "认证中心")
 	name := sequence(country, unit)
 	for _, c := range []struct {
 		what  string
@@ -22,21 +22,25 @@ func TestSameName(t *testing.T) {
 	}{
 		{"itself", name, true},
 		{"in another order", sequence(unit, country), true},
-		{"other kinds of strings", sequence(part(6, 12, "CN"), part(10, 30, "\x8b\xa4\x8b\xc1\x4e\x2d\x5f\xc3")), true},
-		{"in GBK", sequence(country, part(10, 12, "\xc8\xcf\xd6\xa4\xd6\xd0\xd0\xc4")), true},
-		{"another value", sequence(part(6, 19, "CM"), unit), false},
-		{"another part", sequence(part(7, 19, "CN"), unit), false},
+		{
+			"other kinds of strings",
+			sequence(rdn(6, tagUTF8String, "CN"), rdn(10, tagBMPString, "\x8b\xa4\x8b\xc1\x4e\x2d\x5f\xc3")),
+			true,
+		},
+		{"in GBK", sequence(country, rdn(10, tagUTF8String, "\xc8\xcf\xd6\xa4\xd6\xd0\xd0\xc4")), true},
+		{"another value", sequence(rdn(6, tagPrintableString, "CM"), unit), false},
+		{"another part", sequence(rdn(7, tagPrintableString, "CN"), unit), false},
 		{"a part less", sequence(unit), false},
 		{"a part twice", sequence(country, country, unit), false},
-		{"no string", sequence(part(6, 4, "CN"), unit), false},
+		{"no string", sequence(rdn(6, tagOctetString, "CN"), unit), false},
 		{"no name", []byte{1}, false},
 	} {
-		if got := certs.SameNameIgnoringOrder(
-			name,
-			c.other,
-		); got != c.want ||
-			certs.SameNameIgnoringOrder(c.other, name) != c.want {
-			t.Errorf("SameNameIgnoringOrder(%s) = %v, want %v", c.what, got, c.want)
+		if got := certs.SameNameIgnoringOrder(name, c.other); got != c.want {
+			t.Errorf("%s: SameNameIgnoringOrder(name, other) = %v, want %v", c.what, got, c.want)
+		}
+
+		if got := certs.SameNameIgnoringOrder(c.other, name); got != c.want {
+			t.Errorf("%s: SameNameIgnoringOrder(other, name) = %v, want %v", c.what, got, c.want)
 		}
 	}
 

@@ -55,11 +55,11 @@ func certificateWithSubject(t *testing.T, subject string) *certs.Certificate {
 	for rdn := range strings.SplitSeq(subject, "/") {
 		attribute, value, _ := strings.Cut(rdn, "=")
 		attributeOID := oid(2, 5, 4, map[string]int{"CN": 3, "O": 10}[attribute])
-		rdns = append(rdns, element(0x31, sequence(attributeOID, element(12, []byte(value)))))
+		rdns = append(rdns, element(tagSet, sequence(attributeOID, element(tagUTF8String, []byte(value)))))
 	}
 
-	root := newRoot(t, caTemplate("Root", -1))
-	template := craftedFrom(root, root.key)
+	root := newRoot(t, caTemplate("Root", anyPathLen))
+	template := newCertDraft(root, root.key)
 	template.subject = sequence(rdns...)
-	return parse(t, template.sign(t, root.key))
+	return mustParse(t, template.sign(t, root.key))
 }

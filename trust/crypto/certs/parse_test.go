@@ -18,7 +18,7 @@ import (
 
 // Changing any byte of a certificate breaks parsing or its signature.
 func TestEveryByteIsSignedOrRead(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	leaf := root.issue(t, leafTemplate("Leaf"))
 	for i := range leaf.Raw {
 		for _, mask := range []byte{0x01, 0x20, 0x80, 0xff} {
@@ -38,8 +38,8 @@ func TestEveryByteIsSignedOrRead(t *testing.T) {
 }
 
 func TestParseKeepsItsOwnBytes(t *testing.T) {
-	der := bytes.Clone(newRoot(t, caTemplate("Root", -1)).Raw)
-	c := parse(t, der)
+	der := bytes.Clone(newRoot(t, caTemplate("Root", anyPathLen)).Raw)
+	c := mustParse(t, der)
 	clear(der)
 	if err := c.CheckSignatureFrom(c); err != nil {
 		t.Errorf("a certificate changes with the buffer it was parsed from: %v", err)
@@ -47,50 +47,50 @@ func TestParseKeepsItsOwnBytes(t *testing.T) {
 }
 
 func TestParseRejects(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	key := newKey(t)
-	for name, change := range map[string]func(*crafted){
-		"v4": func(c *crafted) { c.version = 3 },
-		"extensions in v1": func(c *crafted) {
+	for name, change := range map[string]func(*certDraft){
+		"v4": func(c *certDraft) { c.version = 3 },
+		"extensions in v1": func(c *certDraft) {
 			c.version = -1
 			c.extensions = []extension{basicConstraintsCA}
 		},
-		"empty serial":            func(c *crafted) { c.serial = nil },
-		"serial of 65 bytes":      func(c *crafted) { c.serial = bytes.Repeat([]byte{1}, 65) },
-		"other algorithm outside": func(c *crafted) { c.outer = sequence(oid(1, 2, 840, 10045, 4, 3, 2)) },
-		"other parameters outside": func(c *crafted) {
-			c.outer = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 1, 0})
+		"empty serial":            func(c *certDraft) { c.serial = nil },
+		"serial of 65 bytes":      func(c *certDraft) { c.serial = bytes.Repeat([]byte{1}, 65) },
+		"other algorithm outside": func(c *certDraft) { c.outerAlgorithm = sequence(oid(1, 2, 840, 10045, 4, 3, 2)) },
+		"other parameters outside": func(c *certDraft) {
+			c.outerAlgorithm = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 1, 0})
 		},
-		"bytes at the end of what is signed": func(c *crafted) { c.afterTBS = []byte{5, 0} },
-		"bytes after the signature":          func(c *crafted) { c.afterOutside = []byte{5, 0} },
-		"date that does not exist": func(c *crafted) {
+		"bytes at the end of what is signed": func(c *certDraft) { c.afterTBS = []byte{5, 0} },
+		"bytes after the signature":          func(c *certDraft) { c.afterSignature = []byte{5, 0} },
+		"date that does not exist": func(c *certDraft) {
 			c.validity = sequence(utcTime("260230000000Z"), utcTime("270101000000Z"))
 		},
-		"time as text": func(c *crafted) {
-			c.validity = sequence(element(12, []byte("260101000000Z")), utcTime("270101000000Z"))
+		"time as text": func(c *certDraft) {
+			c.validity = sequence(element(tagUTF8String, []byte("260101000000Z")), utcTime("270101000000Z"))
 		},
-		"three times": func(c *crafted) {
+		"three times": func(c *certDraft) {
 			c.validity = sequence(utcTime("260101000000Z"), utcTime("270101000000Z"), utcTime("270101000000Z"))
 		},
-		"basicConstraints twice": func(c *crafted) {
+		"basicConstraints twice": func(c *certDraft) {
 			c.extensions = []extension{basicConstraintsCA, basicConstraintsCA}
 		},
-		"keyUsage twice": func(c *crafted) {
+		"keyUsage twice": func(c *certDraft) {
 			c.extensions = []extension{keyUsage(1), keyUsage(certs.KeyCertSign)}
 		},
-		"cA neither true nor false": func(c *crafted) {
+		"cA neither true nor false": func(c *certDraft) {
 			c.extensions = []extension{{"2.5.29.19", true, sequence([]byte{1, 1, 1})}}
 		},
-		"negative path length": func(c *crafted) {
+		"negative path length": func(c *certDraft) {
 			c.extensions = []extension{{"2.5.29.19", true, sequence([]byte{1, 1, 0xff}, []byte{2, 1, 0xff})}}
 		},
-		"keyUsage that is not a BIT STRING": func(c *crafted) {
+		"keyUsage that is not a BIT STRING": func(c *certDraft) {
 			c.extensions = []extension{{"2.5.29.15", true, []byte{4, 2, 7, 0x80}}}
 		},
-		"bytes after keyUsage": func(c *crafted) {
+		"bytes after keyUsage": func(c *certDraft) {
 			c.extensions = []extension{{"2.5.29.15", true, []byte{3, 2, 7, 0x80, 5, 0}}}
 		},
-		"too many extensions": func(c *crafted) {
+		"too many extensions": func(c *certDraft) {
 			for i := range 65 {
 				c.extensions = append(c.extensions, extension{
 					"1.2.3." + strings.Repeat("1", i/9+1) + string(rune('1'+i%9)),
@@ -100,7 +100,7 @@ func TestParseRejects(t *testing.T) {
 			}
 		},
 	} {
-		c := craftedFrom(root, key)
+		c := newCertDraft(root, key)
 		change(&c)
 		if parsed, err := certs.Parse(c.sign(t, root.key)); err == nil {
 			t.Errorf("%s: parsed with defects %q, want an error", name, parsed.Defects)
@@ -123,158 +123,173 @@ func TestParseRejects(t *testing.T) {
 
 // Non-conforming certificates parse, report their defect and still verify.
 func TestParseTolerates(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	key := newKey(t)
-	badIA5 := sequence(element(0x31, sequence(oid(1, 2, 840, 113549, 1, 9, 1), element(22, []byte("\xce\xd2@x.cn")))))
+	badAddress := element(tagIA5String, []byte("\xce\xd2@x.cn"))
+	badIA5 := sequence(element(tagSet, sequence(oid(1, 2, 840, 113549, 1, 9, 1), badAddress)))
 	for name, c := range map[string]struct {
-		change  func(*crafted)
-		defect  string // "" for none
-		signing error
-		check   func(*certs.Certificate) bool
+		change         func(*certDraft)
+		defect         string // "" for none
+		wantCanSignErr error
+		check          func(*certs.Certificate) bool
 	}{
-		"bad IA5String in the subject": {func(c *crafted) { c.subject = badIA5 }, "non-conforming certificate", nil,
+		"bad IA5String in the subject": {func(c *certDraft) { c.subject = badIA5 }, "non-conforming certificate", nil,
 			func(c *certs.Certificate) bool {
 				return strings.HasSuffix(c.SubjectText, "@x.cn") && bytes.Equal(c.RawSubject, badIA5)
 			}},
 		"unreadable subject": {
-			func(c *crafted) { c.subject = sequence([]byte{4, 1, 0}) },
+			func(c *certDraft) { c.subject = sequence([]byte{4, 1, 0}) },
 			"unreadable subject name",
 			nil,
 			nil,
 		},
 		"empty relative name": {
-			func(c *crafted) { c.subject = sequence(element(0x31, nil), commonName("X")[2:]) },
+			func(c *certDraft) { c.subject = sequence(element(tagSet, nil), commonName("X")[2:]) },
 			"",
 			nil,
 			func(c *certs.Certificate) bool { return c.SubjectText == "CN=X" },
 		},
 		"bad alternative name": {
-			func(c *crafted) { c.extensions = []extension{{"2.5.29.17", false, []byte{1, 2, 3}}} },
+			func(c *certDraft) { c.extensions = []extension{{"2.5.29.17", false, []byte{1, 2, 3}}} },
 			"non-conforming certificate",
 			nil,
 			nil,
 		},
-		"long serial with zeros": {func(c *crafted) { c.serial = []byte{0, 0, 0x85} }, "not in its shortest form", nil,
+		"long serial with zeros": {
+			func(c *certDraft) { c.serial = []byte{0, 0, 0x85} },
+			"not in its shortest form",
+			nil,
 			func(c *certs.Certificate) bool {
 				return c.SerialText == "85" && string(c.SerialDER) == "\x02\x02\x00\x85"
-			}},
-		"negative serial": {func(c *crafted) { c.serial = []byte{0xff, 0x85} }, "negative", nil,
+			},
+		},
+		"negative serial": {func(c *certDraft) { c.serial = []byte{0xff, 0x85} }, "negative", nil,
 			func(c *certs.Certificate) bool { return string(c.SerialDER) == "\x02\x01\x85" }},
-		"GeneralizedTime": {func(c *crafted) {
-			c.validity = sequence(element(24, []byte("20260101000000Z")), element(24, []byte("20990101000000Z")))
+		"GeneralizedTime": {func(c *certDraft) {
+			c.validity = sequence(
+				element(tagGeneralizedTime, []byte("20260101000000Z")),
+				element(tagGeneralizedTime, []byte("20990101000000Z")),
+			)
 		}, "", nil, func(c *certs.Certificate) bool { return c.NotAfter.String() == "2099-01-01T00:00:00Z" }},
-		"v1": {func(c *crafted) { c.version = -1 }, "", nil, func(c *certs.Certificate) bool {
+		"v1": {func(c *certDraft) { c.version = -1 }, "", nil, func(c *certs.Certificate) bool {
 			return !c.IsCA && !c.KeyUsagePresent
 		}},
 		"no key usage": {
-			func(c *crafted) { c.extensions = []extension{{"2.5.29.14", false, element(4, []byte("id"))}} },
+			func(c *certDraft) {
+				c.extensions = []extension{{"2.5.29.14", false, element(tagOctetString, []byte("id"))}}
+			},
 			"",
 			nil,
 			nil,
 		},
-		"empty key usage": {func(c *crafted) { c.extensions = []extension{keyUsage(0)} }, "", certs.ErrKeyUsage, nil},
+		"empty key usage": {func(c *certDraft) { c.extensions = []extension{keyUsage(0)} }, "", certs.ErrKeyUsage, nil},
 		"nonRepudiation": {
-			func(c *crafted) { c.extensions = []extension{keyUsage(certs.NonRepudiation)} },
+			func(c *certDraft) { c.extensions = []extension{keyUsage(certs.NonRepudiation)} },
 			"",
 			nil,
 			nil,
 		},
 		"encryption only": {
-			func(c *crafted) { c.extensions = []extension{keyUsage(certs.KeyEncipherment | certs.DecipherOnly)} },
+			func(c *certDraft) { c.extensions = []extension{keyUsage(certs.KeyEncipherment | certs.DecipherOnly)} },
 			"",
 			certs.ErrKeyUsage,
 			nil,
 		},
 		"all key usages": {
-			func(c *crafted) { c.extensions = []extension{keyUsage(0x1ff)} },
+			func(c *certDraft) { c.extensions = []extension{keyUsage(0x1ff)} },
 			"mixed key usage",
 			nil,
 			nil,
 		},
 		"critical unknown": {
-			func(c *crafted) { c.extensions = []extension{{"1.2.3.4", true, nil}} },
+			func(c *certDraft) { c.extensions = []extension{{"1.2.3.4", true, nil}} },
 			"1.2.3.4",
 			certs.ErrCriticalExtension,
 			nil,
 		},
 		"critical name constraints": {
-			func(c *crafted) { c.extensions = []extension{{"2.5.29.30", true, sequence()}} },
+			func(c *certDraft) { c.extensions = []extension{{"2.5.29.30", true, sequence()}} },
 			"2.5.29.30",
 			certs.ErrCriticalExtension,
 			nil,
 		},
-		"critical extended key usage": {func(c *crafted) {
+		"critical extended key usage": {func(c *certDraft) {
 			c.extensions = []extension{{"2.5.29.37", true, sequence(oid(1, 3, 6, 1, 5, 5, 7, 3, 2))}}
 		}, "", nil, func(c *certs.Certificate) bool {
 			return slices.Equal(c.ExtendedKeyUsage, []string{"1.3.6.1.5.5.7.3.2"})
 		}},
 		"malformed extended key usage": {
-			func(c *crafted) { c.extensions = []extension{{"2.5.29.37", false, []byte{1}}} },
+			func(c *certDraft) { c.extensions = []extension{{"2.5.29.37", false, []byte{1}}} },
 			"malformed extended",
 			certs.ErrExtendedUsage,
 			nil,
 		},
-		"key under the SM2 algorithm identifier": {func(c *crafted) {
+		"key under the SM2 algorithm identifier": {func(c *certDraft) {
 			c.spki = bytes.Replace(c.spki, oid(1, 2, 840, 10045, 2, 1), oid(1, 2, 156, 10197, 1, 301), 1)
 			c.spki[1]++
 			c.spki[3]++
 		}, "names the SM2 curve", nil, nil},
-		"key whose curve has the identifier of SM2 signatures": {func(c *crafted) {
+		"key whose curve has the identifier of SM2 signatures": {func(c *certDraft) {
 			c.spki = bytes.Replace(c.spki, oid(1, 2, 156, 10197, 1, 301), oid(1, 2, 156, 10197, 1, 301, 1), 1)
 			c.spki[1]++
 			c.spki[3]++
 		}, "names the SM2 signature", nil, nil},
-		"key under the SM2 algorithm identifier alone": {func(c *crafted) {
+		"key under the SM2 algorithm identifier alone": {func(c *certDraft) {
 			c.spki = sequence(sequence(oid(1, 2, 156, 10197, 1, 301)), c.spki[23:])
 		}, "names the SM2 curve", nil, nil},
 		"NULL in one of the two algorithms": {
-			func(c *crafted) { c.outer = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 0}) },
+			func(c *certDraft) { c.outerAlgorithm = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 0}) },
 			"non-conforming",
 			nil,
 			nil,
 		},
 		"raw signature": {
-			func(c *crafted) { c.encode = rawSignature },
+			func(c *certDraft) { c.encodeSignature = rawSignature },
 			"signature is not in DER",
 			nil,
 			nil,
 		},
-		"signature with a zero in front of each integer": {func(c *crafted) {
-			c.encode = func(der []byte) []byte {
+		"signature with a zero in front of each integer": {func(c *certDraft) {
+			c.encodeSignature = func(der []byte) []byte {
 				rs := rawSignature(der)
-				return sequence(element(2, append([]byte{0, 0}, rs[:32]...)), element(2, append([]byte{0}, rs[32:]...)))
+				return sequence(
+					element(tagInteger, append([]byte{0, 0}, rs[:32]...)),
+					element(tagInteger, append([]byte{0}, rs[32:]...)),
+				)
 			}
 		}, "signature is not in DER", nil, nil},
 		"key on no curve": {
-			func(c *crafted) { c.spki = append(bytes.Clone(c.spki[:len(c.spki)-1]), c.spki[len(c.spki)-1]^1) },
+			func(c *certDraft) { c.spki = append(bytes.Clone(c.spki[:len(c.spki)-1]), c.spki[len(c.spki)-1]^1) },
 			"unusable public key",
 			certs.ErrKeyAlgorithm,
 			nil,
 		},
 		// The library rejects these two under some process settings, so we always reject them.
 		"RSA with exponent 3": {
-			func(c *crafted) { c.spki = rsaSPKI(2048, 3) },
+			func(c *certDraft) { c.spki = rsaSPKI(2048, 3) },
 			"unusable public key: RSA exponent is 3",
 			certs.ErrKeyAlgorithm,
 			nil,
 		},
 		"RSA with an odd size": {
-			func(c *crafted) { c.spki = rsaSPKI(2049, 65537) },
+			func(c *certDraft) { c.spki = rsaSPKI(2049, 65537) },
 			"odd number of bits",
 			certs.ErrKeyAlgorithm,
 			nil,
 		},
-		"RSA as large as the smallest": {func(c *crafted) { c.spki = rsaSPKI(2048, 65537) }, "", nil, nil},
+		"RSA as large as the smallest": {func(c *certDraft) { c.spki = rsaSPKI(2048, 65537) }, "", nil, nil},
 		"unknown kind of key": {
-			func(c *crafted) { c.spki = sequence(sequence(oid(1, 3, 101, 113)), element(3, []byte{0, 1, 2})) },
+			func(c *certDraft) {
+				c.spki = sequence(sequence(oid(1, 3, 101, 113)), element(tagBitString, []byte{0, 1, 2}))
+			},
 			"unusable public key",
 			certs.ErrKeyAlgorithm,
 			nil,
 		},
 	} {
-		made := craftedFrom(root, key)
-		c.change(&made)
-		got, err := certs.Parse(made.sign(t, root.key))
+		draft := newCertDraft(root, key)
+		c.change(&draft)
+		got, err := certs.Parse(draft.sign(t, root.key))
 		if err != nil {
 			t.Errorf("%s: %v, want it read", name, err)
 			continue
@@ -285,21 +300,21 @@ func TestParseTolerates(t *testing.T) {
 			defects = append(defects, err.Error())
 		}
 
-		has := strings.Contains(strings.Join(defects, "; "), c.defect)
-		if !has || (c.defect == "" && len(defects) > 0) {
+		hasDefect := strings.Contains(strings.Join(defects, "; "), c.defect)
+		if !hasDefect || (c.defect == "" && len(defects) > 0) {
 			t.Errorf("%s: defects = %q, want %q", name, defects, c.defect)
 		}
 
-		if err := got.CheckCanSign(certs.SignDocuments); !errors.Is(err, c.signing) {
-			t.Errorf("%s: CheckCanSign = %v, want %v", name, err, c.signing)
+		if err := got.CheckCanSign(certs.SignDocuments); !errors.Is(err, c.wantCanSignErr) {
+			t.Errorf("%s: CheckCanSign = %v, want %v", name, err, c.wantCanSignErr)
 		}
 
 		if err := got.CheckSignatureFrom(root.Certificate); err != nil {
 			t.Errorf("%s: CheckSignatureFrom(root) = %v", name, err)
 		}
 
-		path, err := pathTo(got, nil, list(root))
-		if wantPath := !errors.Is(c.signing, certs.ErrCriticalExtension); wantPath != (err == nil) {
+		path, err := findPath(got, nil, certsOf(root))
+		if wantPath := !errors.Is(c.wantCanSignErr, certs.ErrCriticalExtension); wantPath != (err == nil) {
 			t.Errorf("%s: Path = %d certificates, %v", name, len(path), err)
 		}
 
@@ -327,27 +342,27 @@ func rawSignature(der []byte) []byte {
 }
 
 func TestOrganizationCode(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	const code = "11310000MAFAKE0193"
 	for name, c := range map[string]struct {
 		value []byte
 		want  string
 	}{
-		"PrintableString":   {element(19, []byte(code)), code},
-		"UTF8String":        {element(12, []byte(code)), code},
-		"IA5String":         {element(22, []byte(code)), code},
+		"PrintableString":   {element(tagPrintableString, []byte(code)), code},
+		"UTF8String":        {element(tagUTF8String, []byte(code)), code},
+		"IA5String":         {element(tagIA5String, []byte(code)), code},
 		"bare":              {[]byte(code), code},
-		"with hyphen":       {element(19, []byte("MAFAKE01-9")), "MAFAKE01-9"},
+		"with hyphen":       {element(tagPrintableString, []byte("MAFAKE01-9")), "MAFAKE01-9"},
 		"empty":             {nil, ""},
-		"empty string":      {element(19, nil), ""},
-		"bytes after it":    {append(element(19, []byte(code)), 'X'), ""},
-		"other characters":  {element(12, []byte("机关")), ""},
+		"empty string":      {element(tagPrintableString, nil), ""},
+		"bytes after it":    {append(element(tagPrintableString, []byte(code)), 'X'), ""},
+		"other characters":  {element(tagUTF8String, []byte("机关")), ""},
 		"too long":          {bytes.Repeat([]byte("1"), 65), ""},
 		"in a wrong length": {append([]byte{19, 200}, code...), ""},
 	} {
-		made := craftedFrom(root, root.key)
-		made.extensions = []extension{{"1.2.156.10260.4.1.4", false, c.value}}
-		got := parse(t, made.sign(t, root.key))
+		draft := newCertDraft(root, root.key)
+		draft.extensions = []extension{{"1.2.156.10260.4.1.4", false, c.value}}
+		got := mustParse(t, draft.sign(t, root.key))
 		if got.OrganizationCode() != c.want || (c.want == "") != (len(got.Defects) > 0) {
 			t.Errorf("%s: OrganizationCode() = %q with defects %q, want %q",
 				name, got.OrganizationCode(), got.Defects, c.want)
@@ -356,7 +371,7 @@ func TestOrganizationCode(t *testing.T) {
 }
 
 func TestCheckSignatureFromRequiresCA(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	for name, c := range map[string]struct {
 		extensions []extension
 		want       error
@@ -375,10 +390,10 @@ func TestCheckSignatureFromRequiresCA(t *testing.T) {
 		},
 	} {
 		key := newKey(t)
-		made := craftedFrom(root, key)
-		made.extensions = c.extensions
-		issuer := authority{parse(t, made.sign(t, root.key)), key}
-		below := issuer.issueAnyway(t, "Below")
+		draft := newCertDraft(root, key)
+		draft.extensions = c.extensions
+		issuer := authority{mustParse(t, draft.sign(t, root.key)), key}
+		below := issuer.issueLeafUnchecked(t, "Below")
 		if err := below.CheckSignatureFrom(issuer.Certificate); !errors.Is(err, c.want) {
 			t.Errorf("%s: CheckSignatureFrom = %v, want %v", name, err, c.want)
 		}
@@ -391,46 +406,46 @@ func TestCheckSignatureFromRequiresCA(t *testing.T) {
 
 func TestEmptyNamesDoNotChain(t *testing.T) {
 	key := newKey(t)
-	made := craftedFrom(newRoot(t, caTemplate("Root", -1)), key)
-	made.issuer = sequence()
-	made.subject = sequence()
-	made.extensions = []extension{basicConstraintsCA}
-	c := parse(t, made.sign(t, key))
+	draft := newCertDraft(newRoot(t, caTemplate("Root", anyPathLen)), key)
+	draft.issuer = sequence()
+	draft.subject = sequence()
+	draft.extensions = []extension{basicConstraintsCA}
+	c := mustParse(t, draft.sign(t, key))
 	if err := c.CheckSignatureFrom(c); !errors.Is(err, certs.ErrIssuerName) {
 		t.Errorf("CheckSignatureFrom without names = %v, want ErrIssuerName", err)
 	}
 }
 
 func TestNameIsBounded(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	var parts [][]byte
 	for range 50 {
 		parts = append(
 			parts,
-			element(0x31, sequence(oid(2, 5, 4, 11), element(12, []byte(strings.Repeat("字\n", 300))))),
+			element(tagSet, sequence(oid(2, 5, 4, 11), element(tagUTF8String, []byte(strings.Repeat("字\n", 300))))),
 		)
 	}
 
-	made := craftedFrom(root, root.key)
-	made.subject = sequence(parts...)
-	c := parse(t, made.sign(t, root.key))
+	draft := newCertDraft(root, root.key)
+	draft.subject = sequence(parts...)
+	c := mustParse(t, draft.sign(t, root.key))
 	if len(c.SubjectText) > 512 || strings.Contains(c.SubjectText, "\n") {
 		t.Errorf("SubjectText has %d bytes: %.60q…, want at most 512 without line breaks",
 			len(c.SubjectText), c.SubjectText)
 	}
 
-	made.subject = sequence(element(
+	draft.subject = sequence(element(
 		0x31,
-		sequence(oid(2, 5, 4, 10), element(30, []byte{0x6d, 0x4b, 0x8b, 0xd5, 0, ','})),
+		sequence(oid(2, 5, 4, 10), element(tagBMPString, []byte{0x6d, 0x4b, 0x8b, 0xd5, 0, ','})),
 	))
-	if c := parse(t, made.sign(t, root.key)); c.SubjectText != `O=测试\,` {
+	if c := mustParse(t, draft.sign(t, root.key)); c.SubjectText != `O=测试\,` {
 		t.Errorf(`SubjectText of a BMPString = %q, want "O=测试\\,"`, c.SubjectText)
 	}
 }
 
 func TestParsePEM(t *testing.T) {
-	a := newRoot(t, caTemplate("A", -1))
-	b := newRoot(t, caTemplate("B", -1))
+	a := newRoot(t, caTemplate("A", anyPathLen))
+	b := newRoot(t, caTemplate("B", anyPathLen))
 	block := func(kind string, der []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
@@ -442,14 +457,33 @@ func TestParsePEM(t *testing.T) {
 		"with text": "subject=A\n" + one + "\nissuer=B\n",
 		"CRLF":      strings.ReplaceAll(one, "\n", "\r\n"),
 	} {
-		if all, err := certs.ParsePEM([]byte(file)); err != nil || len(all) != 1 || all[0].Digest() != a.Digest() {
-			t.Errorf("ParsePEM(%s) = %d certificates, %v", name, len(all), err)
+		all, err := certs.ParsePEM([]byte(file))
+		if err != nil {
+			t.Errorf("%s: ParsePEM() = %v, want nil", name, err)
+			continue
+		}
+
+		if len(all) != 1 {
+			t.Errorf("%s: number of certificates = %v, want 1", name, len(all))
+			continue
+		}
+
+		if got := all[0].Digest(); got != a.Digest() {
+			t.Errorf("%s: digest = %v, want %v", name, got, a.Digest())
 		}
 	}
 
 	all, err := certs.ParsePEM([]byte(one + "text\n" + two))
-	if err != nil || len(all) != 2 || all[1].Digest() != b.Digest() {
-		t.Errorf("ParsePEM of two = %d certificates, %v", len(all), err)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if len(all) != 2 {
+		t.Fatalf("number of certificates = %v, want 2", len(all))
+	}
+
+	if got := all[1].Digest(); got != b.Digest() {
+		t.Errorf("digest of the second certificate = %v, want %v", got, b.Digest())
 	}
 
 	for name, file := range map[string]string{
@@ -471,7 +505,7 @@ func TestParsePEM(t *testing.T) {
 
 // TestParseLengths covers non-DER and incorrect lengths.
 func TestParseLengths(t *testing.T) {
-	good := newRoot(t, caTemplate("Root", -1)).Raw
+	good := newRoot(t, caTemplate("Root", anyPathLen)).Raw
 	content := good[4:] // a certificate has 256 bytes or more
 	for name, der := range map[string][]byte{
 		"indefinite":      append(append([]byte{0x30, 0x80}, content...), 0, 0),
@@ -498,16 +532,36 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 
-		if !bytes.Equal(c.Raw, der) || c.PathLen < -1 || len(c.SerialDER) < 3 || len(c.SubjectText) > 512 {
-			t.Fatalf("Parse gives %+v", c)
+		if !bytes.Equal(c.Raw, der) {
+			t.Fatalf("Raw = %x, want %x", c.Raw, der)
+		}
+
+		if c.PathLen < -1 {
+			t.Fatalf("PathLen = %v, want at least -1", c.PathLen)
+		}
+
+		if len(c.SerialDER) < 3 {
+			t.Fatalf("len(SerialDER) = %v, want at least 3", len(c.SerialDER))
+		}
+
+		if len(c.SubjectText) > 512 {
+			t.Fatalf("len(SubjectText) = %v, want at most 512", len(c.SubjectText))
 		}
 
 		again, err := certs.Parse(c.Raw)
-		if err != nil || again.Digest() != c.Digest() || again.KeyID() != c.KeyID() {
-			t.Fatalf("parsing again gives %v, %v", again, err)
+		if err != nil {
+			t.Fatal(err)
 		}
 
-		_, _ = pathTo(c, []*certs.Certificate{c}, []*certs.Certificate{root.Certificate})
+		if got := again.Digest(); got != c.Digest() {
+			t.Fatalf("Digest() after parsing again = %v, want %v", got, c.Digest())
+		}
+
+		if got := again.KeyID(); got != c.KeyID() {
+			t.Fatalf("KeyID() after parsing again = %v, want %v", got, c.KeyID())
+		}
+
+		_, _ = findPath(c, []*certs.Certificate{c}, []*certs.Certificate{root.Certificate})
 		certs.AllInForce([]*certs.Certificate{c}, trust.Time(0))
 		_ = c.CheckCanSign(certs.SignDocuments)
 		c.Verify(certs.SM2, der, make([]byte, 64))
@@ -515,7 +569,7 @@ func FuzzParse(f *testing.F) {
 }
 
 func FuzzParsePEM(f *testing.F) {
-	root := newRoot(f, caTemplate("Root", -1))
+	root := newRoot(f, caTemplate("Root", anyPathLen))
 	f.Add(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Raw}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if all, err := certs.ParsePEM(data); (err == nil) != (len(all) > 0) {
@@ -526,7 +580,7 @@ func FuzzParsePEM(f *testing.F) {
 
 // Times are parsed by fixed rules that do not depend on package time.
 func TestValidityForms(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	key := newKey(t)
 	const (
 		utc     = 23
@@ -565,9 +619,9 @@ func TestValidityForms(t *testing.T) {
 		{general, "99991231235959-0800", ""},
 		{general, "20260101000000+2400", ""},
 	} {
-		made := craftedFrom(root, key)
-		made.validity = sequence(element(c.tag, []byte(c.text)), element(general, []byte("20990101000000Z")))
-		got, err := certs.Parse(made.sign(t, root.key))
+		draft := newCertDraft(root, key)
+		draft.validity = sequence(element(c.tag, []byte(c.text)), element(general, []byte("20990101000000Z")))
+		got, err := certs.Parse(draft.sign(t, root.key))
 		if (err == nil) != (c.want != "") || (err == nil && got.NotBefore.String() != c.want) {
 			t.Errorf("notBefore %q (tag %d) = %v, %v, want %q", c.text, c.tag, got, err, c.want)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-func list(authorities ...authority) (all []*certs.Certificate) {
+func certsOf(authorities ...authority) (all []*certs.Certificate) {
 	for _, a := range authorities {
 		all = append(all, a.Certificate)
 	}
@@ -19,133 +19,152 @@ func list(authorities ...authority) (all []*certs.Certificate) {
 	return all
 }
 
-// pathTo searches a new pool and ignores dates.
-func pathTo(leaf *certs.Certificate, others, roots []*certs.Certificate) ([]*certs.Certificate, error) {
+// findPath searches a new pool and ignores dates.
+func findPath(leaf *certs.Certificate, others, roots []*certs.Certificate) ([]*certs.Certificate, error) {
 	return certs.NewPool(roots, others).
 		FindPath(leaf, certs.PathOptions{}, budget.New(512*budget.CostPerSignature, nil))
 }
 
 func TestPath(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
-	otherRoot := newRoot(t, caTemplate("Root", -1)) // the same name, another key
-	sub := root.issue(t, caTemplate("Sub", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
+	otherRoot := newRoot(t, caTemplate("Root", anyPathLen)) // the same name, another key
+	sub := root.issue(t, caTemplate("Sub", anyPathLen))
 	subZero := root.issue(t, caTemplate("Sub Zero", 0))
-	deep := sub.issue(t, caTemplate("Deep", -1))
-	underZero := subZero.issueCAAnyway(t, "Under Zero")
+	deep := sub.issue(t, caTemplate("Deep", anyPathLen))
+	underZero := subZero.issueCAUnchecked(t, "Under Zero")
 	leaf := sub.issue(t, leafTemplate("Leaf"))
 	zeroLeaf := subZero.issue(t, leafTemplate("Leaf"))
 	deepLeaf := deep.issue(t, leafTemplate("Leaf"))
 	pinned := newRoot(t, leafTemplate("Pinned"))
-	leafAsCA := authority{leaf.Certificate, leaf.key}.issueAnyway(t, "Under Leaf")
+	leafAsCA := authority{leaf.Certificate, leaf.key}.issueLeafUnchecked(t, "Under Leaf")
 
 	for name, c := range map[string]struct {
 		leaf                 authority
 		intermediates, roots []*certs.Certificate
 		want                 []*certs.Certificate // nil: no path
-		why                  error
+		wantCause            error
 	}{
-		"one CA":                         {leaf, list(deep, sub), list(root), list(leaf, sub, root), nil},
-		"two CAs":                        {deepLeaf, list(sub, deep), list(root), list(deepLeaf, deep, sub, root), nil},
-		"root repeated in intermediates": {leaf, list(root, sub, leaf), list(root), list(leaf, sub, root), nil},
-		"right one of two roots":         {leaf, list(sub), list(otherRoot, root), list(leaf, sub, root), nil},
-		"intermediate is the root":       {leaf, list(sub), list(sub), list(leaf, sub), nil},
-		"path length 0 with a leaf":      {zeroLeaf, list(subZero), list(root), list(zeroLeaf, subZero, root), nil},
-		"leaf is a CA":                   {sub, nil, list(root), list(sub, root), nil},
-		"leaf is the root":               {root, nil, list(root), list(root), nil},
-		"leaf is pinned":                 {pinned, list(sub), list(pinned, root), list(pinned), nil},
-		"no intermediate":                {leaf, nil, list(root), nil, certs.ErrIssuerName},
-		"no roots":                       {leaf, list(sub, root), nil, nil, nil},
-		"other key under the same name":  {sub, nil, list(otherRoot), nil, certs.ErrSignature},
-		"self-signed, not a root":        {pinned, list(pinned), list(root), nil, certs.ErrNotCA},
+		"one CA": {leaf, certsOf(deep, sub), certsOf(root), certsOf(leaf, sub, root), nil},
+		"two CAs": {
+			deepLeaf,
+			certsOf(sub, deep),
+			certsOf(root),
+			certsOf(deepLeaf, deep, sub, root),
+			nil,
+		},
+		"root repeated in intermediates": {
+			leaf,
+			certsOf(root, sub, leaf),
+			certsOf(root),
+			certsOf(leaf, sub, root),
+			nil,
+		},
+		"right one of two roots":   {leaf, certsOf(sub), certsOf(otherRoot, root), certsOf(leaf, sub, root), nil},
+		"intermediate is the root": {leaf, certsOf(sub), certsOf(sub), certsOf(leaf, sub), nil},
+		"path length 0 with a leaf": {
+			zeroLeaf,
+			certsOf(subZero),
+			certsOf(root),
+			certsOf(zeroLeaf, subZero, root),
+			nil,
+		},
+		"leaf is a CA":                  {sub, nil, certsOf(root), certsOf(sub, root), nil},
+		"leaf is the root":              {root, nil, certsOf(root), certsOf(root), nil},
+		"leaf is pinned":                {pinned, certsOf(sub), certsOf(pinned, root), certsOf(pinned), nil},
+		"no intermediate":               {leaf, nil, certsOf(root), nil, certs.ErrIssuerName},
+		"no roots":                      {leaf, certsOf(sub, root), nil, nil, nil},
+		"other key under the same name": {sub, nil, certsOf(otherRoot), nil, certs.ErrSignature},
+		"self-signed, not a root":       {pinned, certsOf(pinned), certsOf(root), nil, certs.ErrNotCA},
 		"path length 0 with a CA below": {
 			underZero.issue(t, leafTemplate("Leaf")),
-			list(underZero, subZero),
-			list(root),
+			certsOf(underZero, subZero),
+			certsOf(root),
 			nil,
 			nil,
 		},
-		"end entity as issuer": {leafAsCA, list(leaf, sub), list(root), nil, certs.ErrNotCA},
+		"end entity as issuer": {leafAsCA, certsOf(leaf, sub), certsOf(root), nil, certs.ErrNotCA},
 	} {
-		got, err := pathTo(c.leaf.Certificate, c.intermediates, c.roots)
+		got, err := findPath(c.leaf.Certificate, c.intermediates, c.roots)
 		if !slices.Equal(got, c.want) {
-			t.Errorf("%s: Path = %d certificates, %v, want %d", name, len(got), err, len(c.want))
+			t.Errorf("%s: FindPath = %d certificates, %v, want %d", name, len(got), err, len(c.want))
 		}
 
-		if (c.want == nil) != errors.Is(err, certs.ErrNoPath) || (c.why != nil && !errors.Is(err, c.why)) {
-			t.Errorf("%s: Path = %v, want ErrNoPath with %v", name, err, c.why)
+		if (c.want == nil) != errors.Is(err, certs.ErrNoPath) || (c.wantCause != nil && !errors.Is(err, c.wantCause)) {
+			t.Errorf("%s: FindPath = %v, want ErrNoPath with %v", name, err, c.wantCause)
 		}
 	}
 }
 
-// issueCAAnyway issues a CA certificate, ignoring a's path length.
-func (a authority) issueCAAnyway(t *testing.T, name string) authority {
+// issueCAUnchecked issues a CA certificate, ignoring a's path length.
+func (a authority) issueCAUnchecked(t *testing.T, name string) authority {
 	t.Helper()
 	key := newKey(t)
-	tbs := craftedFrom(a, key)
+	tbs := newCertDraft(a, key)
 	tbs.subject = commonName(name)
 	tbs.extensions = []extension{basicConstraintsCA, keyUsage(certs.KeyCertSign)}
-	return authority{parse(t, tbs.sign(t, a.key)), key}
+	return authority{mustParse(t, tbs.sign(t, a.key)), key}
 }
 
-// issueAnyway issues an end-entity certificate even if a is not a CA.
-func (a authority) issueAnyway(t *testing.T, name string) authority {
+// issueLeafUnchecked issues an end-entity certificate even if a is not a CA.
+func (a authority) issueLeafUnchecked(t *testing.T, name string) authority {
 	t.Helper()
 	key := newKey(t)
-	tbs := craftedFrom(a, key)
+	tbs := newCertDraft(a, key)
 	tbs.subject = commonName(name)
-	return authority{parse(t, tbs.sign(t, a.key)), key}
+	return authority{mustParse(t, tbs.sign(t, a.key)), key}
 }
 
 func TestPathLengthIsBounded(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	chain := []authority{root}
 	for i := range certs.MaxPathLength {
-		chain = append(chain, chain[i].issue(t, caTemplate(fmt.Sprintf("CA %d", i), -1)))
+		chain = append(chain, chain[i].issue(t, caTemplate(fmt.Sprintf("CA %d", i), anyPathLen)))
 	}
 
 	for i, c := range chain {
-		path, err := pathTo(c.Certificate, list(chain...), list(root))
+		path, err := findPath(c.Certificate, certsOf(chain...), certsOf(root))
 		if wantPath := i+1 <= certs.MaxPathLength; wantPath != (err == nil) || (wantPath && len(path) != i+1) {
-			t.Errorf("Path of %d certificates: got %d, %v", i+1, len(path), err)
+			t.Errorf("FindPath of %d certificates: got %d, %v", i+1, len(path), err)
 		}
 	}
 }
 
 func TestPathThroughCrossCertificates(t *testing.T) {
-	a := newRoot(t, caTemplate("A", -1))
-	b := newRoot(t, caTemplate("B", -1))
-	aByB := b.issueFor(t, caTemplate("A", -1), a.key)
-	bByA := a.issueFor(t, caTemplate("B", -1), b.key)
+	a := newRoot(t, caTemplate("A", anyPathLen))
+	b := newRoot(t, caTemplate("B", anyPathLen))
+	aByB := b.issueForKey(t, caTemplate("A", anyPathLen), a.key)
+	bByA := a.issueForKey(t, caTemplate("B", anyPathLen), b.key)
 	leaf := a.issue(t, leafTemplate("Leaf"))
-	other := newRoot(t, caTemplate("Other", -1))
-	if path, err := pathTo(leaf.Certificate, list(aByB, bByA, a), list(b)); err != nil || len(path) != 3 {
-		t.Errorf("Path over a cross certificate = %d certificates, %v, want 3", len(path), err)
+	other := newRoot(t, caTemplate("Other", anyPathLen))
+	if path, err := findPath(leaf.Certificate, certsOf(aByB, bByA, a), certsOf(b)); err != nil || len(path) != 3 {
+		t.Errorf("FindPath over a cross certificate = %d certificates, %v, want 3", len(path), err)
 	}
 
-	if _, err := pathTo(leaf.Certificate, list(aByB, bByA, a, b), list(other)); !errors.Is(err, certs.ErrNoPath) {
-		t.Errorf("Path in a ring = %v, want ErrNoPath", err)
+	_, err := findPath(leaf.Certificate, certsOf(aByB, bByA, a, b), certsOf(other))
+	if !errors.Is(err, certs.ErrNoPath) {
+		t.Errorf("FindPath in a ring = %v, want ErrNoPath", err)
 	}
 }
 
-// Path succeeds among a hundred CAs with the same name, at one signature check each at most.
+// FindPath succeeds among a hundred CAs with the same name, at one signature check each at most.
 func TestPathAmongNamesakes(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	var namesakes []*certs.Certificate
 	var last authority
 	for range 100 {
-		last = root.issue(t, caTemplate("Same", -1))
+		last = root.issue(t, caTemplate("Same", anyPathLen))
 		namesakes = append(namesakes, last.Certificate)
 	}
 
-	leaf := last.issueAnyway(t, "Leaf without key identifiers")
-	path, err := pathTo(leaf.Certificate, namesakes, list(root))
-	if err != nil || !slices.Equal(path, list(leaf, last, root)) {
-		t.Errorf("Path among 100 namesakes = %d certificates, %v", len(path), err)
+	leaf := last.issueLeafUnchecked(t, "Leaf without key identifiers")
+	path, err := findPath(leaf.Certificate, namesakes, certsOf(root))
+	if err != nil || !slices.Equal(path, certsOf(leaf, last, root)) {
+		t.Errorf("FindPath among 100 namesakes = %d certificates, %v", len(path), err)
 	}
 
-	stranger := newRoot(t, caTemplate("Root", -1))
-	if _, err := pathTo(leaf.Certificate, namesakes, list(stranger)); !errors.Is(err, certs.ErrNoPath) {
-		t.Errorf("Path among 100 namesakes to a stranger = %v, want ErrNoPath", err)
+	stranger := newRoot(t, caTemplate("Root", anyPathLen))
+	if _, err := findPath(leaf.Certificate, namesakes, certsOf(stranger)); !errors.Is(err, certs.ErrNoPath) {
+		t.Errorf("FindPath among 100 namesakes to a stranger = %v, want ErrNoPath", err)
 	}
 }
 
@@ -154,43 +173,43 @@ func TestPathAmongRenewals(t *testing.T) {
 	key := newKey(t)
 	var renewals []*certs.Certificate
 	for range 100 {
-		renewals = append(renewals, rootWithKey(t, caTemplate("Same", -1), key).Certificate)
+		renewals = append(renewals, newRootWithKey(t, caTemplate("Same", anyPathLen), key).Certificate)
 	}
 
 	leaf := authority{renewals[0], key}.issue(t, leafTemplate("Leaf"))
-	other := newRoot(t, caTemplate("Same", -1))
-	if _, err := pathTo(leaf.Certificate, renewals, list(other)); !errors.Is(err, certs.ErrNoPath) {
-		t.Errorf("Path = %v, want ErrNoPath", err)
+	other := newRoot(t, caTemplate("Same", anyPathLen))
+	if _, err := findPath(leaf.Certificate, renewals, certsOf(other)); !errors.Is(err, certs.ErrNoPath) {
+		t.Errorf("FindPath = %v, want ErrNoPath", err)
 	}
 
-	if path, err := pathTo(leaf.Certificate, renewals, renewals[99:]); err != nil || len(path) != 2 {
-		t.Errorf("Path = %d certificates, %v, want 2", len(path), err)
+	if path, err := findPath(leaf.Certificate, renewals, renewals[99:]); err != nil || len(path) != 2 {
+		t.Errorf("FindPath = %d certificates, %v, want 2", len(path), err)
 	}
 }
 
 func TestPathGivesUpOnTooManyCandidates(t *testing.T) {
 	key := newKey(t)
 	signer := newKey(t)
-	sample := rootWithKey(t, caTemplate("Same", -1), key)
-	tbs := craftedFrom(sample, key)
+	sample := newRootWithKey(t, caTemplate("Same", anyPathLen), key)
+	tbs := newCertDraft(sample, key)
 	tbs.subject = sample.RawSubject
 	tbs.extensions = []extension{basicConstraintsCA}
 	var many []*certs.Certificate
 	for range 600 { // each has its own unrelated key
 		tbs.spki = newKey(t).Public().Bytes()
-		many = append(many, parse(t, tbs.sign(t, signer)))
+		many = append(many, mustParse(t, tbs.sign(t, signer)))
 	}
 
-	leaf := sample.issueAnyway(t, "Leaf")
-	if _, err := pathTo(leaf.Certificate, many, many[:1]); !errors.Is(err, budget.ErrExhausted) {
-		t.Errorf("Path among 600 namesakes = %v, want ErrExhausted", err)
+	leaf := sample.issueLeafUnchecked(t, "Leaf")
+	if _, err := findPath(leaf.Certificate, many, many[:1]); !errors.Is(err, budget.ErrExhausted) {
+		t.Errorf("FindPath among 600 namesakes = %v, want ErrExhausted", err)
 	}
 }
 
 func TestAllInForce(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", anyPathLen))
 	leaf := root.issue(t, leafTemplate("Leaf"))
-	path := list(leaf, root)
+	path := certsOf(leaf, root)
 	for _, c := range []struct {
 		at  trust.Time
 		bad *certs.Certificate

@@ -45,9 +45,16 @@ func TestSum(t *testing.T) {
 		"":     "",
 	} {
 		sum := a.Sum([]byte("a"), []byte("bc"))
-		if !strings.HasPrefix(hex.EncodeToString(sum), want) || len(sum) != a.Size() || a.IsAccepted() != (want != "") {
-			t.Errorf("%s: Sum = %x, Size = %d, Accepted = %v, want a sum that starts with %q",
-				a, sum, a.Size(), a.IsAccepted(), want)
+		if !strings.HasPrefix(hex.EncodeToString(sum), want) {
+			t.Errorf("%s: Sum() = %x, want the prefix %q", a, sum, want)
+		}
+
+		if len(sum) != a.Size() {
+			t.Errorf("%s: len(sum) = %v, want %v", a, len(sum), a.Size())
+		}
+
+		if got := a.IsAccepted(); got != (want != "") {
+			t.Errorf("%s: IsAccepted() = %v, want %v", a, got, want != "")
 		}
 	}
 }

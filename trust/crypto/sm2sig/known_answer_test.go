@@ -23,12 +23,12 @@ const (
 	sampleS       = "b1b6aa29df212fd8763182bc0d421ca1bb9038fd1f7f42d4840b69c485bbc1aa"
 	sampleMessage = "message digest"
 
-	order = "fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54123"
-	zero  = "0000000000000000000000000000000000000000000000000000000000000000"
+	curveOrder = "fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54123"
+	zeroScalar = "0000000000000000000000000000000000000000000000000000000000000000"
 )
 
 func TestSampleOfTheStandard(t *testing.T) {
-	k := fixedKey(t, sampleD)
+	k := newKeyFromScalar(t, sampleD)
 	public, err := ParsePublicKey(unhex(t, hex.EncodeToString([]byte(spkiPrefix))+"04"+sampleX+sampleY))
 	if err != nil {
 		t.Fatal(err)
@@ -58,15 +58,15 @@ func TestSampleOfTheStandard(t *testing.T) {
 // TestZA computes ZA by the formula, for keys whose coordinates begin with zero bits among others.
 func TestZA(t *testing.T) {
 	for range 8 {
-		k := generate(t).Public()
-		if got, want := k.za, userHash(k, "1234567812345678"); got != want {
+		k := newKey(t).Public()
+		if got, want := k.za, computeZA(k, "1234567812345678"); got != want {
 			t.Errorf("za of %s = %s, want %s", k, got, want)
 		}
 	}
 }
 
-// userHash is ZA = SM3(ENTL ‖ ID ‖ a ‖ b ‖ xG ‖ yG ‖ xA ‖ yA), written from GB/T 32918.2 alone.
-func userHash(k *PublicKey, id string) trust.Digest {
+// computeZA is ZA = SM3(ENTL ‖ ID ‖ a ‖ b ‖ xG ‖ yG ‖ xA ‖ yA), written from GB/T 32918.2 alone.
+func computeZA(k *PublicKey, id string) trust.Digest {
 	const abG = "fffffffeffffffffffffffffffffffffffffffff00000000fffffffffffffffc" +
 		"28e9fa9e9d9f5e344d5a9e4bcf6509a7f39789f515ab8f92ddbcbd414d940e93" +
 		"32c4ae2c1f1981195f9904466a39c9948fe30bbff2660be1715a4589334c74c7" +
@@ -79,8 +79,8 @@ func userHash(k *PublicKey, id string) trust.Digest {
 	return sm3.Sum(binary.BigEndian.AppendUint16(nil, uint16(8*len(id))), []byte(id), curve, k.spki[len(spkiPrefix)+1:])
 }
 
-// fixedKey returns the key with the scalar d, whose leading zeros may be left out.
-func fixedKey(t testing.TB, d string) *PrivateKey {
+// newKeyFromScalar returns the key with the scalar d, whose leading zeros may be left out.
+func newKeyFromScalar(t testing.TB, d string) *PrivateKey {
 	t.Helper()
 	key, err := sm2.NewPrivateKey(unhex(t, strings.Repeat("0", 64-len(d))+d))
 	if err != nil {
@@ -95,7 +95,7 @@ func fixedKey(t testing.TB, d string) *PrivateKey {
 	return k
 }
 
-func generate(t testing.TB) *PrivateKey {
+func newKey(t testing.TB) *PrivateKey {
 	t.Helper()
 	k, err := Generate(nil)
 	if err != nil {

@@ -10,7 +10,7 @@ func TestNormalize(t *testing.T) {
 	r := bytes.Repeat([]byte{0x91}, 32)
 	s := append([]byte{0, 0}, bytes.Repeat([]byte{0x17}, 30)...)
 	raw := append(bytes.Clone(r), s...)
-	integers := func(all ...[]byte) []byte {
+	sequenceOf := func(all ...[]byte) []byte {
 		var content []byte
 		for _, n := range all {
 			content = append(append(content, 2, byte(len(n))), n...)
@@ -19,24 +19,24 @@ func TestNormalize(t *testing.T) {
 		return append([]byte{0x30, byte(len(content))}, content...)
 	}
 
-	signed := append([]byte{0}, r...)
-	short := s[2:]
+	rWithSignByte := append([]byte{0}, r...)
+	trimmedS := s[2:]
 	for _, c := range []struct {
 		name  string
 		value []byte
 		want  Form
 	}{
-		{"DER", integers(signed, short), FormDER},
+		{"DER", sequenceOf(rWithSignByte, trimmedS), FormDER},
 		{"r ‖ s", raw, FormRaw},
-		{"no sign byte", integers(r, short), FormLoose},
-		{"both of 32 bytes", integers(r, s), FormLoose},
-		{"both of 33 bytes", integers(signed, append([]byte{0}, s...)), FormLoose},
+		{"no sign byte", sequenceOf(r, trimmedS), FormLoose},
+		{"both of 32 bytes", sequenceOf(r, s), FormLoose},
+		{"both of 33 bytes", sequenceOf(rWithSignByte, append([]byte{0}, s...)), FormLoose},
 		{"nothing", nil, FormNone},
-		{"an integer without bytes", integers(nil, short), FormNone},
-		{"33 bytes of value", integers(append([]byte{1}, r...), short), FormNone},
-		{"one integer", integers(signed), FormNone},
-		{"three integers", integers(signed, short, short), FormNone},
-		{"a byte more", append(integers(signed, short), 0), FormNone},
+		{"an integer without bytes", sequenceOf(nil, trimmedS), FormNone},
+		{"33 bytes of value", sequenceOf(append([]byte{1}, r...), trimmedS), FormNone},
+		{"one integer", sequenceOf(rWithSignByte), FormNone},
+		{"three integers", sequenceOf(rWithSignByte, trimmedS, trimmedS), FormNone},
+		{"a byte more", append(sequenceOf(rWithSignByte, trimmedS), 0), FormNone},
 		{"63 bytes", raw[:63], FormNone},
 	} {
 		got, form := Normalize(c.value)
@@ -46,7 +46,7 @@ func TestNormalize(t *testing.T) {
 	}
 
 	// Real DER signatures round-trip.
-	k := generate(t)
+	k := newKey(t)
 	for range 50 {
 		der, err := k.Sign([]byte("message"))
 		if err != nil {
@@ -54,8 +54,16 @@ func TestNormalize(t *testing.T) {
 		}
 
 		rs, form := Normalize(der)
-		if form != FormDER || !k.Public().VerifyRaw([]byte("message"), rs) || !bytes.Equal(RawToDER(rs), der) {
-			t.Fatalf("Normalize(%x) = %x, %v", der, rs, form)
+		if form != FormDER {
+			t.Fatalf("Normalize(%x): form = %v, want %v", der, form, FormDER)
+		}
+
+		if !k.Public().VerifyRaw([]byte("message"), rs) {
+			t.Fatalf("Normalize(%x): the result %x does not verify", der, rs)
+		}
+
+		if !bytes.Equal(RawToDER(rs), der) {
+			t.Fatalf("Normalize(%x): RawToDER(rs) = %x, want %x", der, RawToDER(rs), der)
 		}
 	}
 }

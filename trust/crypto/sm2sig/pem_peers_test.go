@@ -14,7 +14,7 @@ import (
 	"github.com/emmansun/gmsm/sm4"
 )
 
-func succeed[T any](v T, err error) T {
+func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
@@ -35,9 +35,9 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 			"06092a811ccf5501831102" +
 			"301c" + "06082a811ccf55016802" + "0410%[3]s" + "0481a0%[4]s"
 	)
-	k := fixedKey(t, "00"+sampleD[2:]) // the scalar must keep its 32 bytes
+	k := newKeyFromScalar(t, "00"+sampleD[2:]) // the scalar must keep its 32 bytes
 	spki := k.Public().Bytes()
-	plain := succeed(hex.DecodeString(fmt.Sprintf(
+	plain := must(hex.DecodeString(fmt.Sprintf(
 		"308193"+"020100"+"3013"+"06072a8648ce3d0201"+curve+
 			"0479"+"3077"+"020101"+"0420%064x"+"a00a"+curve+"a144"+"034200%x"+"0a0a0a0a0a0a0a0a0a0a",
 		k.localKey.D,
@@ -46,10 +46,10 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 	encrypt := func(rounds int, salt, iv []byte) []byte {
 		out := make([]byte, len(plain))
 		cipher.NewCBCEncrypter(
-			succeed(sm4.NewCipher(succeed(pbkdf2.Key(sm3.New, string(passphrase), salt, rounds, 16)))),
+			must(sm4.NewCipher(must(pbkdf2.Key(sm3.New, string(passphrase), salt, rounds, 16)))),
 			iv,
 		).CryptBlocks(out, plain)
-		return succeed(
+		return must(
 			hex.DecodeString(fmt.Sprintf(
 				layout,
 				rounds,
@@ -60,7 +60,7 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 		)
 	}
 
-	block, _ := pem.Decode(succeed(k.EncryptPEMForGmSSL(passphrase)))
+	block, _ := pem.Decode(must(k.EncryptPEMForGmSSL(passphrase)))
 	found := regexp.MustCompile(
 		"^" + fmt.Sprintf(layout, DefaultPBKDF2Rounds, "(.{32})", "(.{32})", ".{320}") + "$",
 	).FindStringSubmatch(hex.EncodeToString(block.Bytes))
@@ -68,8 +68,8 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 		t.Fatalf("EncryptPEMForGmSSL() = %s %x, want GmSSL's layout", block.Type, block.Bytes)
 	}
 
-	salt := succeed(hex.DecodeString(found[1]))
-	iv := succeed(hex.DecodeString(found[2]))
+	salt := must(hex.DecodeString(found[1]))
+	iv := must(hex.DecodeString(found[2]))
 	if want := encrypt(DefaultPBKDF2Rounds, salt, iv); !bytes.Equal(block.Bytes, want) {
 		t.Errorf("EncryptPEMForGmSSL() = %x, want %x", block.Bytes, want)
 	}

@@ -18,14 +18,23 @@ import (
 var passphrase = []byte("correct horse 口令")
 
 func TestPEMRoundTrip(t *testing.T) {
-	k := generate(t)
+	k := newKey(t)
 	text, err := k.EncryptPEM(passphrase)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if block, rest := pem.Decode(text); block == nil || block.Type != encryptedPEMType || len(rest) != 0 {
-		t.Fatalf("EncryptPEM = %s, want one block of %s", text, encryptedPEMType)
+	block, rest := pem.Decode(text)
+	if block == nil {
+		t.Fatalf("EncryptPEM() = %s, want a PEM block", text)
+	}
+
+	if block.Type != encryptedPEMType {
+		t.Fatalf("block.Type = %v, want %v", block.Type, encryptedPEMType)
+	}
+
+	if len(rest) != 0 {
+		t.Fatalf("len(rest) = %v, want 0", len(rest))
 	}
 
 	got, err := DecryptPEM(text, passphrase)
@@ -47,14 +56,14 @@ func TestPEMRoundTrip(t *testing.T) {
 }
 
 func TestDecryptPEMRejects(t *testing.T) {
-	k := generate(t)
+	k := newKey(t)
 	good, err := k.EncryptPEM(passphrase)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	block, _ := pem.Decode(good)
-	clear, err := pkcs8.MarshalPrivateKey(k.localKey, nil, nil)
+	plainDER, err := pkcs8.MarshalPrivateKey(k.localKey, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +73,7 @@ func TestDecryptPEMRejects(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	encrypted := func(key any, opts pkcs.KDFOpts) []byte {
+	encryptKey := func(key any, opts pkcs.KDFOpts) []byte {
 		der, err := pkcs8.MarshalPrivateKey(key, passphrase, pkcs.NewPBESEncrypter(pkcs.SM4CBC, opts))
 		if err != nil {
 			t.Fatal(err)
@@ -96,30 +105,30 @@ func TestDecryptPEMRejects(t *testing.T) {
 			"",
 		},
 		{"bad padding", pemOf(encryptedPEMType, badPadding), passphrase, ErrWrongPassphrase, ""},
-		{"in the clear", pemOf("PRIVATE KEY", clear), passphrase, ErrNotEncrypted, ""},
-		{"in the clear, without passphrase", pemOf("PRIVATE KEY", clear), nil, ErrNotEncrypted, ""},
-		{"SEC 1", pemOf("EC PRIVATE KEY", clear), passphrase, ErrNotEncrypted, ""},
-		{"in the clear under the encrypted type", pemOf(encryptedPEMType, clear), nil, ErrWrongPassphrase, ""},
+		{"in the clear", pemOf("PRIVATE KEY", plainDER), passphrase, ErrNotEncrypted, ""},
+		{"in the clear, without passphrase", pemOf("PRIVATE KEY", plainDER), nil, ErrNotEncrypted, ""},
+		{"SEC 1", pemOf("EC PRIVATE KEY", plainDER), passphrase, ErrNotEncrypted, ""},
+		{"in the clear under the encrypted type", pemOf(encryptedPEMType, plainDER), nil, ErrWrongPassphrase, ""},
 		{
 			"in the clear under the encrypted type, with passphrase",
-			pemOf(encryptedPEMType, clear),
+			pemOf(encryptedPEMType, plainDER),
 			passphrase,
 			ErrWrongPassphrase,
 			"",
 		},
 		{"public key", pemOf("PUBLIC KEY", k.Public().Bytes()), passphrase, nil, `type "PUBLIC KEY"`},
-		{"P-256 inside", encrypted(p256, fast), passphrase, nil, "not an SM2 key"},
+		{"P-256 inside", encryptKey(p256, fast), passphrase, nil, "not an SM2 key"},
 		{
 			"too many rounds",
-			encrypted(k.localKey, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, maxPBKDF2Rounds+1)),
+			encryptKey(k.localKey, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, maxPBKDF2Rounds+1)),
 			passphrase,
 			nil,
 			"round count is 2000001",
 		},
-		{"scrypt", encrypted(k.localKey, pkcs.NewScryptOpts(16, 2, 1, 1)), passphrase, nil, "expected PBKDF2"},
+		{"scrypt", encryptKey(k.localKey, pkcs.NewScryptOpts(16, 2, 1, 1)), passphrase, nil, "expected PBKDF2"},
 		{
 			"HMAC-SHA-512/256",
-			encrypted(k.localKey, pkcs.NewPBKDF2Opts(pkcs.SHA512_256, 16, 1)),
+			encryptKey(k.localKey, pkcs.NewPBKDF2Opts(pkcs.SHA512_256, 16, 1)),
 			passphrase,
 			nil,
 			"unsupported algorithm 1.2.840.113549.2.13",
@@ -138,11 +147,21 @@ func TestDecryptPEMRejects(t *testing.T) {
 		},
 	} {
 		k, err := DecryptPEM(c.data, c.pass)
-		if err == nil ||
-			k != nil ||
-			(c.want != nil && !errors.Is(err, c.want)) ||
-			!strings.Contains(err.Error(), c.text) {
-			t.Errorf("DecryptPEM(%s) = %v, %v, want an error %v %q", c.name, k, err, c.want, c.text)
+		if err == nil {
+			t.Errorf("%s: DecryptPEM() succeeded, want an error", c.name)
+			continue
+		}
+
+		if k != nil {
+			t.Errorf("%s: key = %v, want nil", c.name, k)
+		}
+
+		if c.want != nil && !errors.Is(err, c.want) {
+			t.Errorf("%s: DecryptPEM() = %v, want %v", c.name, err, c.want)
+		}
+
+		if !strings.Contains(err.Error(), c.text) {
+			t.Errorf("%s: DecryptPEM() = %q, want it to contain %q", c.name, err, c.text)
 		}
 	}
 }
@@ -152,7 +171,7 @@ func pemOf(kind string, der []byte) []byte {
 }
 
 func FuzzDecryptPEM(f *testing.F) {
-	k := fixedKey(f, sampleD)
+	k := newKeyFromScalar(f, sampleD)
 	der, err := pkcs8.MarshalPrivateKey(
 		k.localKey,
 		passphrase,

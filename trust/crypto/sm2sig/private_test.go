@@ -17,7 +17,7 @@ import (
 
 // TestPrivateKeyIsNeverShown prints a key in every way that a log line or an error could.
 func TestPrivateKeyIsNeverShown(t *testing.T) {
-	k := fixedKey(t, sampleD)
+	k := newKeyFromScalar(t, sampleD)
 	type holder struct {
 		Key   *PrivateKey
 		Value PrivateKey
@@ -55,7 +55,7 @@ func TestPrivateKeyIsNeverShown(t *testing.T) {
 
 	for _, text := range shown {
 		for _, secret := range secrets {
-			if strings.Contains(strings.ToLower(text), secret) || strings.Contains(hexText(text), secret) {
+			if strings.Contains(strings.ToLower(text), secret) || strings.Contains(decodeHexText(text), secret) {
 				t.Errorf("%q shows the key", text)
 			}
 		}
@@ -70,8 +70,8 @@ func TestPrivateKeyIsNeverShown(t *testing.T) {
 	}
 }
 
-// hexText undoes what %x does to a string.
-func hexText(s string) string {
+// decodeHexText undoes what %x does to a string.
+func decodeHexText(s string) string {
 	b, err := hex.DecodeString(strings.ToLower(s))
 	if err != nil {
 		return ""
@@ -106,15 +106,15 @@ func TestGenerate(t *testing.T) {
 		t.Error("Generate without randomness = no error, want one")
 	}
 
-	a := generate(t)
-	b := generate(t)
+	a := newKey(t)
+	b := newKey(t)
 	if a.Public().Equal(b.Public()) {
 		t.Error("two generated keys are equal")
 	}
 }
 
 func TestCryptoSigner(t *testing.T) {
-	k := generate(t)
+	k := newKey(t)
 	signer := k.CryptoSigner()
 	if !k.public.point.Equal(signer.Public()) {
 		t.Errorf("CryptoSigner().Public() = %v, want the key's point", signer.Public())

@@ -28,13 +28,13 @@ func TestParsePublicKeyRejects(t *testing.T) {
 		{"bare point", "04" + sampleX + sampleY, "65 bytes"},
 		{"compressed", prefix + "03" + sampleX, "59 bytes"},
 		{"hybrid point", prefix + "07" + sampleX + sampleY, "point form 0x07"},
-		{"infinity, padded", prefix + "00" + zero + zero, "point form 0x00"},
+		{"infinity, padded", prefix + "00" + zeroScalar + zeroScalar, "point form 0x00"},
 		{"P-256", strings.Replace(good, "06082a811ccf5501822d", "06082a8648ce3d030107", 1), "sm2p256v1"},
 		{"SM2 as the algorithm", strings.Replace(good, "06072a8648ce3d0201", "06082a811ccf550182", 1), "sm2p256v1"},
 		{"unused bits", strings.Replace(good, "03420004", "03420104", 1), "sm2p256v1"},
 		{"long form of the length", "308159" + good[4:], "92 bytes"},
 		{"not on the curve", prefix + "04" + sampleX + sampleX, "not on"},
-		{"0, 0", prefix + "04" + zero + zero, ""},
+		{"0, 0", prefix + "04" + zeroScalar + zeroScalar, ""},
 		{"x = p", prefix + "04" + p + sampleY, ""},
 	} {
 		_, err := ParsePublicKey(unhex(t, c.spki))
@@ -45,11 +45,19 @@ func TestParsePublicKeyRejects(t *testing.T) {
 }
 
 func TestPublicKeyForms(t *testing.T) {
-	k := generate(t).Public()
+	k := newKey(t).Public()
 	spki := k.Bytes()
 	again, err := ParsePublicKey(spki)
-	if err != nil || !again.Equal(k) || again.ID() != k.ID() {
-		t.Fatalf("ParsePublicKey(Bytes) = %v, %v, want %v", again, err, k)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if !again.Equal(k) {
+		t.Fatalf("ParsePublicKey(Bytes()) = %v, want %v", again, k)
+	}
+
+	if got := again.ID(); got != k.ID() {
+		t.Fatalf("ID() after parsing = %v, want %v", got, k.ID())
 	}
 
 	if want := trust.KeyID(sm3.Sum(spki)); k.ID() != want || k.String() != want.String() {
@@ -61,8 +69,12 @@ func TestPublicKeyForms(t *testing.T) {
 		t.Error("a change to what Bytes returned changed the key")
 	}
 
-	if k.Equal(generate(t).Public()) || k.Equal(nil) {
-		t.Error("Equal(another key) = true, want false")
+	if k.Equal(newKey(t).Public()) {
+		t.Error("Equal(a different key) = true, want false")
+	}
+
+	if k.Equal(nil) {
+		t.Error("Equal(nil) = true, want false")
 	}
 
 	text, err := k.MarshalText()
@@ -85,7 +97,7 @@ func TestPublicKeyForms(t *testing.T) {
 }
 
 func TestUnmarshalTextRejects(t *testing.T) {
-	good := base64.StdEncoding.EncodeToString(generate(t).Public().Bytes())
+	good := base64.StdEncoding.EncodeToString(newKey(t).Public().Bytes())
 	for _, c := range []struct{ name, text string }{
 		{"empty", ""},
 		{"no padding", strings.TrimRight(good, "=")},
@@ -95,7 +107,7 @@ func TestUnmarshalTextRejects(t *testing.T) {
 		{"space before", " " + good},
 		{"unused bits set", good[:len(good)-3] + string(good[len(good)-3]+1) + "=="},
 		{"URL alphabet", "_" + good[1:]},
-		{"hexadecimal", hex.EncodeToString(generate(t).Public().Bytes())},
+		{"hexadecimal", hex.EncodeToString(newKey(t).Public().Bytes())},
 	} {
 		var k PublicKey
 		if err := k.UnmarshalText([]byte(c.text)); err == nil {
@@ -156,7 +168,7 @@ func pointAt(x, y *big.Int) *ecdsa.PublicKey {
 }
 
 func FuzzParsePublicKey(f *testing.F) {
-	f.Add(fixedKey(f, sampleD).Public().Bytes())
+	f.Add(newKeyFromScalar(f, sampleD).Public().Bytes())
 	f.Add([]byte(spkiPrefix))
 	f.Fuzz(func(t *testing.T, spki []byte) {
 		k, err := ParsePublicKey(spki)
@@ -167,7 +179,7 @@ func FuzzParsePublicKey(f *testing.F) {
 }
 
 func FuzzUnmarshalText(f *testing.F) {
-	text, err := fixedKey(f, sampleD).Public().MarshalText()
+	text, err := newKeyFromScalar(f, sampleD).Public().MarshalText()
 	if err != nil {
 		f.Fatal(err)
 	}

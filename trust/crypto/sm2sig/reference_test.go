@@ -7,8 +7,8 @@ import (
 
 // Verify agrees with the library on valid and invalid signatures.
 func TestReferenceVerify(t *testing.T) {
-	k := generate(t)
-	other := generate(t).Public()
+	k := newKey(t)
+	other := newKey(t).Public()
 	message := []byte("of some three hundred bytes")
 	rs, err := k.SignRaw(message)
 	if err != nil {

@@ -25,16 +25,16 @@ func TestKnownAnswer(t *testing.T) {
 
 	for _, s := range [][]byte{encrypted, c.Encrypt(want, context)} {
 		if got, err := c.Decrypt(s, context); !bytes.Equal(got, want) {
-			t.Errorf("Open = %x, %v, want %x", got, err, want)
+			t.Errorf("Decrypt = %x, %v, want %x", got, err, want)
 		}
 
 		if _, err := c.Decrypt(s, nil); err == nil {
-			t.Error("Open accepts another context")
+			t.Error("Decrypt accepts another context")
 		}
 	}
 
 	if _, err := c.Decrypt(encrypted[:5], context); err == nil {
-		t.Error("Open accepts 5 bytes")
+		t.Error("Decrypt accepts 5 bytes")
 	}
 
 	if bytes.Equal(c.Encrypt(want, nil), c.Encrypt(want, nil)) {

@@ -24,7 +24,7 @@ const javaDecoder = `class Decode { public static void main(String[] a) throws E
 // other code of the same character.
 func TestAllCodesAgainstOtherDecoders(t *testing.T) {
 	java := filepath.Join(t.TempDir(), "Decode.java")
-	codes := allCodes()
+	codes := allGB18030Codes()
 	if err := os.WriteFile(java, []byte(javaDecoder), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
-// allCodes returns the codes of two and four bytes that GB 18030 maps to Unicode.
-func allCodes() (all [][]byte) {
+// allGB18030Codes returns the codes of two and four bytes that GB 18030 maps to Unicode.
+func allGB18030Codes() (all [][]byte) {
 	for lead := byte(0x81); lead <= 0xfe; lead++ {
 		for trail := byte(0x40); trail <= 0xfe; trail++ {
 			if trail != 0x7f {
@@ -32,7 +32,7 @@ func allCodes() (all [][]byte) {
 }
 
 func TestEachCharacterHasOneCode(t *testing.T) {
-	text, ok := charset.GB18030.Decode(bytes.Join(allCodes(), nil))
+	text, ok := charset.GB18030.Decode(bytes.Join(allGB18030Codes(), nil))
 	seen := make([]bool, 0x110000)
 	n := 0
 	for _, r := range text {

@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
 
-var accepted = map[string]crladdress.Address{
+var validAddresses = map[string]crladdress.Address{
 	"ldap://ldap.ca.example:2389/cn=crl1603,ou=crl16,ou=crl,c=cn?certificateRevocationList,*?base?cn=crl1603": {
 		HostPort: "ldap.ca.example:2389",
 		IsLDAP:   true,
@@ -36,7 +36,7 @@ var accepted = map[string]crladdress.Address{
 }
 
 func TestParse(t *testing.T) {
-	for text, want := range accepted {
+	for text, want := range validAddresses {
 		if got, err := crladdress.Parse(text); got != want || err != nil {
 			t.Errorf("Parse(%q) = %+v, %v, want %+v", text, got, err, want)
 		}
@@ -99,7 +99,7 @@ func TestPoint(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	for text := range accepted {
+	for text := range validAddresses {
 		f.Add(text)
 	}
 

@@ -14,7 +14,7 @@ import (
 
 const (
 	exampleType = "application/vnd.hutong.example+json"
-	limit       = 1 << 20
+	sizeLimit   = 1 << 20
 )
 
 func TestPAE(t *testing.T) {
@@ -37,10 +37,10 @@ func TestEnvelopeRoundTrip(t *testing.T) {
 	e := dsse.New(exampleType, payload)
 	payload[2] = 'X' // the envelope has a copy
 	for range 3 {
-		sign(t, e, generate(t))
+		mustSign(t, e, newKey(t))
 	}
 
-	data := marshal(t, e)
+	data := mustMarshal(t, e)
 	got, err := dsse.Parse(data, len(data))
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestEnvelopeRoundTrip(t *testing.T) {
 		t.Errorf("Parse(Marshal) = %+v, want %+v", got, e)
 	}
 
-	if again := marshal(t, got); !bytes.Equal(again, data) {
+	if again := mustMarshal(t, got); !bytes.Equal(again, data) {
 		t.Errorf("Marshal again = %s, want %s", again, data)
 	}
 
@@ -61,37 +61,41 @@ func TestEnvelopeRoundTrip(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	const good = `{"payloadType":"t","payload":"e30=","signatures":[{"keyid":"k","sig":"AA=="}]}`
-	if _, err := dsse.Parse([]byte(good), limit); err != nil {
+	if _, err := dsse.Parse([]byte(good), sizeLimit); err != nil {
 		t.Fatalf("Parse(good) = %v", err)
 	}
 
-	change := func(old, new string) string { return strings.Replace(good, old, new, 1) }
+	replace := func(old, new string) string { return strings.Replace(good, old, new, 1) }
 	many := strings.Repeat(`{"keyid":"k","sig":"AA=="},`, dsse.MaxSignatures)
 	for _, c := range []struct{ name, text, want string }{
 		{"empty", ``, "no value"},
-		{"too long", good + strings.Repeat(" ", limit), "must be at most 1048576"},
-		{"no payloadType", change(`"payloadType":"t",`, ``), "payloadType: missing"},
-		{"empty payloadType", change(`"t"`, `""`), "payloadType: size is 0 bytes"},
-		{"long payloadType", change(`"t"`, `"`+strings.Repeat("t", 256)+`"`), "payloadType: size is 256 bytes"},
-		{"no payload", change(`"payload":"e30=",`, ``), "payload: missing"},
-		{"empty payload", change(`e30=`, ``), "payload: must not be empty"},
-		{"payload twice", change(`"payload"`, `"payload":"e30=","payload"`), "duplicate"},
-		{"payload as JSON", change(`"e30="`, `{}`), "payload: got an object"},
-		{"payload in base64 of URLs", change(`e30=`, `_30=`), "payload: must be canonical"},
-		{"payload without padding", change(`e30=`, `e30`), "payload: must be canonical"},
-		{"payload with unused bits", change(`e30=`, `e31=`), "payload: must be canonical"},
-		{"no signatures member", change(`,"signatures":[{"keyid":"k","sig":"AA=="}]`, ``), "signatures: missing"},
-		{"null signatures", change(`[{"keyid":"k","sig":"AA=="}]`, `null`), "signatures: must not be null"},
-		{"65 signatures", change(`[`, `[`+many), "signatures: count is 65, must be at most 64"},
-		{"no keyid", change(`"keyid":"k",`, ``), "signatures[0].keyid: missing"},
-		{"no sig", change(`,"sig":"AA=="`, ``), "signatures[0].sig: missing"},
-		{"unknown field", change(`"sig"`, `"cert":"x","sig"`), "signatures[0].cert: unknown"},
-		{"other letter case", change(`"keyid"`, `"keyID"`), "signatures[0].keyID: unknown"},
+		{"too long", good + strings.Repeat(" ", sizeLimit), "must be at most 1048576"},
+		{"no payloadType", replace(`"payloadType":"t",`, ``), "payloadType: missing"},
+		{"empty payloadType", replace(`"t"`, `""`), "payloadType: size is 0 bytes"},
+		{"long payloadType", replace(`"t"`, `"`+strings.Repeat("t", 256)+`"`), "payloadType: size is 256 bytes"},
+		{"no payload", replace(`"payload":"e30=",`, ``), "payload: missing"},
+		{"empty payload", replace(`e30=`, ``), "payload: must not be empty"},
+		{"payload twice", replace(`"payload"`, `"payload":"e30=","payload"`), "duplicate"},
+		{"payload as JSON", replace(`"e30="`, `{}`), "payload: got an object"},
+		{"payload in base64 of URLs", replace(`e30=`, `_30=`), "payload: must be canonical"},
+		{"payload without padding", replace(`e30=`, `e30`), "payload: must be canonical"},
+		{"payload with unused bits", replace(`e30=`, `e31=`), "payload: must be canonical"},
+		{"no signatures member", replace(`,"signatures":[{"keyid":"k","sig":"AA=="}]`, ``), "signatures: missing"},
+		{"null signatures", replace(`[{"keyid":"k","sig":"AA=="}]`, `null`), "signatures: must not be null"},
+		{"65 signatures", replace(`[`, `[`+many), "signatures: count is 65, must be at most 64"},
+		{"no keyid", replace(`"keyid":"k",`, ``), "signatures[0].keyid: missing"},
+		{"no sig", replace(`,"sig":"AA=="`, ``), "signatures[0].sig: missing"},
+		{"unknown field", replace(`"sig"`, `"cert":"x","sig"`), "signatures[0].cert: unknown"},
+		{"other letter case", replace(`"keyid"`, `"keyID"`), "signatures[0].keyID: unknown"},
 		{"text after", good + good, "text after the end"},
 	} {
-		e, err := dsse.Parse([]byte(c.text), limit)
-		if err == nil || e != nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("Parse(%s) = %v, %v, want an error with %q", c.name, e, err, c.want)
+		e, err := dsse.Parse([]byte(c.text), sizeLimit)
+		if e != nil {
+			t.Errorf("Parse(%s) = %v, want no envelope", c.name, e)
+		}
+
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("Parse(%s) = %v, want an error with %q", c.name, err, c.want)
 		}
 	}
 
@@ -120,18 +124,24 @@ func TestMarshalRefuses(t *testing.T) {
 }
 
 func TestSignReplaces(t *testing.T) {
-	a := generate(t)
-	b := generate(t)
+	a := newKey(t)
+	b := newKey(t)
 	e := dsse.New(exampleType, []byte("p"))
-	sign(t, e, a)
-	sign(t, e, b)
+	mustSign(t, e, a)
+	mustSign(t, e, b)
 	first := e.Signatures[0]
 	e.Signatures = append(e.Signatures, first) // as if somebody had added a copy
-	sign(t, e, a)
-	if len(e.Signatures) != 2 ||
-		e.Signatures[0].KeyID != b.Public().ID().String() ||
-		e.Signatures[1].KeyID != a.Public().ID().String() {
-		t.Fatalf("signatures after signing twice with one key: %v", e.Signatures)
+	mustSign(t, e, a)
+	if len(e.Signatures) != 2 {
+		t.Fatalf("len(Signatures) = %v, want 2", len(e.Signatures))
+	}
+
+	if e.Signatures[0].KeyID != b.Public().ID().String() {
+		t.Fatalf("Signatures[0].KeyID = %v, want %v", e.Signatures[0].KeyID, b.Public().ID().String())
+	}
+
+	if e.Signatures[1].KeyID != a.Public().ID().String() {
+		t.Fatalf("Signatures[1].KeyID = %v, want %v", e.Signatures[1].KeyID, a.Public().ID().String())
 	}
 
 	if bytes.Equal(e.Signatures[1].Sig, first.Sig) {
@@ -139,13 +149,14 @@ func TestSignReplaces(t *testing.T) {
 	}
 }
 
+// An envelope with the maximum number of signatures can be signed only by replacing one of them.
 func TestSignLeavesRoom(t *testing.T) {
 	e := dsse.New(exampleType, []byte("p"))
 	for i := range dsse.MaxSignatures {
 		e.Signatures = append(e.Signatures, dsse.Signature{KeyID: fmt.Sprint(i), Sig: []byte{1}})
 	}
 
-	k := generate(t)
+	k := newKey(t)
 	if err := e.Sign(k); err == nil || len(e.Signatures) != dsse.MaxSignatures {
 		t.Errorf("Sign a full envelope: %v, %d signatures, want an error and %d",
 			err, len(e.Signatures), dsse.MaxSignatures)
@@ -163,20 +174,20 @@ func TestSignLeavesRoom(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	k := generate(f)
+	k := newKey(f)
 	e := dsse.New(exampleType, []byte(`{"version":1}`))
-	f.Add(marshal(f, e))
-	sign(f, e, k)
-	f.Add(marshal(f, e))
+	f.Add(mustMarshal(f, e))
+	mustSign(f, e, k)
+	f.Add(mustMarshal(f, e))
 	f.Add([]byte(`{"payloadType":"t","payload":"e31=","signatures":null}`))
 	keys := []*sm2sig.PublicKey{k.Public()}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		got, err := dsse.Parse(data, limit)
+		got, err := dsse.Parse(data, sizeLimit)
 		if err != nil {
 			return
 		}
 
-		again, err := dsse.Parse(marshal(t, got), 2*limit)
+		again, err := dsse.Parse(mustMarshal(t, got), 2*sizeLimit)
 		if err != nil || !reflect.DeepEqual(again, got) {
 			t.Errorf("Parse(Marshal) of %q = %+v, %v, want %+v", data, again, err, got)
 		}
@@ -187,7 +198,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-func generate(t testing.TB) *sm2sig.PrivateKey {
+func newKey(t testing.TB) *sm2sig.PrivateKey {
 	t.Helper()
 	k, err := sm2sig.Generate(nil)
 	if err != nil {
@@ -197,14 +208,14 @@ func generate(t testing.TB) *sm2sig.PrivateKey {
 	return k
 }
 
-func sign(t testing.TB, e *dsse.Envelope, k *sm2sig.PrivateKey) {
+func mustSign(t testing.TB, e *dsse.Envelope, k *sm2sig.PrivateKey) {
 	t.Helper()
 	if err := e.Sign(k); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func marshal(t testing.TB, e *dsse.Envelope) []byte {
+func mustMarshal(t testing.TB, e *dsse.Envelope) []byte {
 	t.Helper()
 	data, err := e.Marshal()
 	if err != nil {

@@ -21,8 +21,8 @@ func TestFormatPageCommand(t *testing.T) {
 		tier.SkipOrFail(t, "an openssl with SM2")
 	}
 
-	example := pageExample(t)
-	e, err := dsse.Parse([]byte(example["envelope"]), limit)
+	example := readSpecExample(t)
+	e, err := dsse.Parse([]byte(example["envelope"]), sizeLimit)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestFormatPageCommand(t *testing.T) {
 		t.Fatal("docs/spec.md has no openssl command")
 	}
 
-	keys := pageKeys(t, example["keys"])
+	keys := parseSpecKeys(t, example["keys"])
 	dir := t.TempDir()
 	for i, signer := range []int{0, 2} {
 		for name, data := range map[string][]byte{

@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 )
 
-var fence = regexp.MustCompile("(?s)```[a-z]+ ([a-z0-9-]+)\n(.*?)\n```")
+var fencedBlock = regexp.MustCompile("(?s)```[a-z]+ ([a-z0-9-]+)\n(.*?)\n```")
 
-// pageExample returns the named blocks of the format page.
-func pageExample(t *testing.T) map[string]string {
+// readSpecExample returns the named blocks of the format page.
+func readSpecExample(t *testing.T) map[string]string {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/spec.md")
 	if err != nil {
@@ -25,7 +25,7 @@ func pageExample(t *testing.T) map[string]string {
 	}
 
 	blocks := map[string]string{}
-	for _, match := range fence.FindAllStringSubmatch(string(page), -1) {
+	for _, match := range fencedBlock.FindAllStringSubmatch(string(page), -1) {
 		blocks[match[1]] = match[2]
 	}
 
@@ -38,7 +38,7 @@ func pageExample(t *testing.T) map[string]string {
 	return blocks
 }
 
-func pageKeys(t *testing.T, block string) (keys []*sm2sig.PublicKey) {
+func parseSpecKeys(t *testing.T, block string) (keys []*sm2sig.PublicKey) {
 	t.Helper()
 	for line := range strings.Lines(block) {
 		text, id, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -58,9 +58,9 @@ func pageKeys(t *testing.T, block string) (keys []*sm2sig.PublicKey) {
 }
 
 func TestFormatPage(t *testing.T) {
-	example := pageExample(t)
-	keys := pageKeys(t, example["keys"])
-	e, err := dsse.Parse([]byte(example["envelope"]), limit)
+	example := readSpecExample(t)
+	keys := parseSpecKeys(t, example["keys"])
+	e, err := dsse.Parse([]byte(example["envelope"]), sizeLimit)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestFormatPage(t *testing.T) {
 		t.Errorf("PAE on the page = %q, %s, want %q, %s", example["pae"], example["pae-sm3"], pae, sm3.Sum(pae))
 	}
 
-	if got := string(marshal(t, e)); got != example["envelope"] {
+	if got := string(mustMarshal(t, e)); got != example["envelope"] {
 		t.Errorf("envelope on the page = %s, we write %s", example["envelope"], got)
 	}
 
@@ -91,8 +91,8 @@ func TestFormatPage(t *testing.T) {
 		t.Errorf("Verify with a threshold of 2 = %v, %v, want %v", signers, err, want)
 	}
 
-	var few *dsse.ThresholdError
-	if _, err := e.Verify(exampleType, keys, 3); !errors.As(err, &few) {
+	var thresholdErr *dsse.ThresholdError
+	if _, err := e.Verify(exampleType, keys, 3); !errors.As(err, &thresholdErr) {
 		t.Errorf("Verify with a threshold of 3 = %v, want a ThresholdError", err)
 	}
 }

@@ -12,15 +12,15 @@ import (
 )
 
 func TestVerify(t *testing.T) {
-	a := generate(t)
-	b := generate(t)
-	c := generate(t)
-	stranger := generate(t)
+	a := newKey(t)
+	b := newKey(t)
+	c := newKey(t)
+	stranger := newKey(t)
 	abc := []*sm2sig.PublicKey{a.Public(), b.Public(), c.Public()}
 	signedBy := func(keys ...*sm2sig.PrivateKey) *dsse.Envelope {
 		e := dsse.New(exampleType, []byte(`{"version":1}`))
 		for _, k := range keys {
-			sign(t, e, k)
+			mustSign(t, e, k)
 		}
 
 		return e
@@ -33,23 +33,23 @@ func TestVerify(t *testing.T) {
 		return dsse.Signature{KeyID: keyID, Sig: signedBy(k).Signatures[0].Sig}
 	}
 
-	with := func(e *dsse.Envelope, more ...dsse.Signature) *dsse.Envelope {
+	appendSigs := func(e *dsse.Envelope, more ...dsse.Signature) *dsse.Envelope {
 		e.Signatures = append(e.Signatures, more...)
 		return e
 	}
 
-	before := func(e *dsse.Envelope, more ...dsse.Signature) *dsse.Envelope {
+	prependSigs := func(e *dsse.Envelope, more ...dsse.Signature) *dsse.Envelope {
 		e.Signatures = append(more, e.Signatures...)
 		return e
 	}
 
 	for _, test := range []struct {
-		name      string
-		e         *dsse.Envelope
-		keys      []*sm2sig.PublicKey
-		threshold int
-		want      []*sm2sig.PrivateKey // nil: too few
-		got       int                  // of a ThresholdError
+		name           string
+		e              *dsse.Envelope
+		keys           []*sm2sig.PublicKey
+		threshold      int
+		want           []*sm2sig.PrivateKey // nil: too few
+		wantValidCount int                  // of a ThresholdError
 	}{
 		{"1 of 1", signedBy(a), abc[:1], 1, []*sm2sig.PrivateKey{a}, 0},
 		{"2 of 3", signedBy(c, a), abc, 2, []*sm2sig.PrivateKey{a, c}, 0},
@@ -59,10 +59,10 @@ func TestVerify(t *testing.T) {
 		{"one too few", signedBy(a), abc, 2, nil, 1},
 		{"only strangers", signedBy(stranger), abc, 1, nil, 0},
 		{"a stranger beside", signedBy(stranger, a, b), abc, 2, []*sm2sig.PrivateKey{a, b}, 0},
-		{"a key signed twice", with(signedBy(a), signature(a, id(a))), abc, 2, nil, 1},
+		{"a key signed twice", appendSigs(signedBy(a), signature(a, id(a))), abc, 2, nil, 1},
 		{
 			"a key signed 64 times",
-			with(signedBy(), slices.Repeat([]dsse.Signature{signature(a, id(a))}, 64)...),
+			appendSigs(signedBy(), slices.Repeat([]dsse.Signature{signature(a, id(a))}, 64)...),
 			abc,
 			2,
 			nil,
@@ -84,21 +84,21 @@ func TestVerify(t *testing.T) {
 			nil,
 			1,
 		},
-		{"a's signature under b's id", with(signedBy(a), signature(a, id(b))), abc, 2, nil, 1},
-		{"a's signature under a stranger's id", with(signedBy(), signature(a, id(stranger))), abc, 1, nil, 0},
-		{"a's signature under no id", with(signedBy(), signature(a, "")), abc, 1, nil, 0},
+		{"a's signature under b's id", appendSigs(signedBy(a), signature(a, id(b))), abc, 2, nil, 1},
+		{"a's signature under a stranger's id", appendSigs(signedBy(), signature(a, id(stranger))), abc, 1, nil, 0},
+		{"a's signature under no id", appendSigs(signedBy(), signature(a, "")), abc, 1, nil, 0},
 		{
 			"a's signature under its id in capitals",
-			with(signedBy(), signature(a, strings.ToUpper(id(a)))),
+			appendSigs(signedBy(), signature(a, strings.ToUpper(id(a)))),
 			abc,
 			1,
 			nil,
 			0,
 		},
-		{"a stranger under a's id", with(signedBy(), signature(stranger, id(a))), abc, 1, nil, 0},
+		{"a stranger under a's id", appendSigs(signedBy(), signature(stranger, id(a))), abc, 1, nil, 0},
 		{
 			"a stranger under a's id blocks nobody",
-			before(signedBy(a, b), signature(stranger, id(a))),
+			prependSigs(signedBy(a, b), signature(stranger, id(a))),
 			abc,
 			2,
 			[]*sm2sig.PrivateKey{a, b},
@@ -106,7 +106,7 @@ func TestVerify(t *testing.T) {
 		},
 		{
 			"a stranger under a's id after a",
-			with(signedBy(a, b), signature(stranger, id(a))),
+			appendSigs(signedBy(a, b), signature(stranger, id(a))),
 			abc,
 			2,
 			[]*sm2sig.PrivateKey{a, b},
@@ -114,7 +114,7 @@ func TestVerify(t *testing.T) {
 		},
 		{
 			"no signature at all under a's id",
-			before(signedBy(b), dsse.Signature{KeyID: id(a)}),
+			prependSigs(signedBy(b), dsse.Signature{KeyID: id(a)}),
 			abc,
 			1,
 			[]*sm2sig.PrivateKey{b},
@@ -123,14 +123,26 @@ func TestVerify(t *testing.T) {
 	} {
 		signers, err := test.e.Verify(exampleType, test.keys, test.threshold)
 		if test.want == nil {
-			var few *dsse.ThresholdError
-			if !errors.As(err, &few) ||
-				few.Got != test.got ||
-				few.Want != test.threshold ||
-				len(few.Signers) != test.got ||
-				signers != nil {
-				t.Errorf("%s: Verify = %v, %v, want a ThresholdError with %d of %d",
-					test.name, signers, err, test.got, test.threshold)
+			var thresholdErr *dsse.ThresholdError
+			if !errors.As(err, &thresholdErr) {
+				t.Errorf("%s: Verify() = %v, want a ThresholdError", test.name, err)
+				continue
+			}
+
+			if thresholdErr.Got != test.wantValidCount {
+				t.Errorf("%s: Got = %v, want %v", test.name, thresholdErr.Got, test.wantValidCount)
+			}
+
+			if thresholdErr.Want != test.threshold {
+				t.Errorf("%s: Want = %v, want %v", test.name, thresholdErr.Want, test.threshold)
+			}
+
+			if len(thresholdErr.Signers) != test.wantValidCount {
+				t.Errorf("%s: len(Signers) = %v, want %v", test.name, len(thresholdErr.Signers), test.wantValidCount)
+			}
+
+			if signers != nil {
+				t.Errorf("%s: signers = %v, want nil", test.name, signers)
 			}
 
 			continue
@@ -148,12 +160,12 @@ func TestVerify(t *testing.T) {
 }
 
 func TestVerifyFindsSignatureAfterFalseOnes(t *testing.T) {
-	key := generate(t)
+	key := newKey(t)
 	keys := []*sm2sig.PublicKey{key.Public()}
 	other := dsse.New(exampleType, []byte("other"))
-	sign(t, other, key)
+	mustSign(t, other, key)
 	e := dsse.New(exampleType, []byte("p"))
-	sign(t, e, key)
+	mustSign(t, e, key)
 	genuine := e.Signatures[0]
 
 	e.Signatures = slices.Repeat(other.Signatures, dsse.MaxSignatures-1)
@@ -168,11 +180,11 @@ func TestVerifyFindsSignatureAfterFalseOnes(t *testing.T) {
 }
 
 func TestVerifyRefusesContradictions(t *testing.T) {
-	a := generate(t)
-	b := generate(t)
+	a := newKey(t)
+	b := newKey(t)
 	e := dsse.New(exampleType, []byte("p"))
-	sign(t, e, a)
-	sign(t, e, b)
+	mustSign(t, e, a)
+	mustSign(t, e, b)
 	for _, c := range []struct {
 		name      string
 		keys      []*sm2sig.PublicKey
@@ -189,10 +201,22 @@ func TestVerifyRefusesContradictions(t *testing.T) {
 		{"zero key", []*sm2sig.PublicKey{new(sm2sig.PublicKey), a.Public()}, 1, "listed key 0 is not set"},
 	} {
 		signers, err := e.Verify(exampleType, c.keys, c.threshold)
-		var few *dsse.ThresholdError
-		if err == nil || signers != nil || errors.As(err, &few) || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: Verify = %v, %v, want an error with %q that is not a ThresholdError",
-				c.name, signers, err, c.want)
+		var thresholdErr *dsse.ThresholdError
+		if err == nil {
+			t.Errorf("%s: Verify() succeeded, want an error", c.name)
+			continue
+		}
+
+		if signers != nil {
+			t.Errorf("%s: signers = %v, want nil", c.name, signers)
+		}
+
+		if errors.As(err, &thresholdErr) {
+			t.Errorf("%s: Verify() = %v, want an error other than ThresholdError", c.name, err)
+		}
+
+		if !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: Verify() = %q, want it to contain %q", c.name, err, c.want)
 		}
 	}
 
@@ -205,12 +229,12 @@ func TestVerifyRefusesContradictions(t *testing.T) {
 	}
 }
 
-// TestVerifyBindsTypeAndPayload changes what was signed, in ways that leave the rest as it was.
+// A signature is valid only for the exact payload type and payload that were signed.
 func TestVerifyBindsTypeAndPayload(t *testing.T) {
-	k := generate(t)
+	k := newKey(t)
 	keys := []*sm2sig.PublicKey{k.Public()}
 	e := dsse.New(exampleType, []byte(`{"version":1}`))
-	sign(t, e, k)
+	mustSign(t, e, k)
 
 	if _, err := e.Verify("application/vnd.hutong.other+json", keys, 1); !errors.Is(err, dsse.ErrPayloadType) {
 		t.Errorf("Verify as another type = %v, want %v", err, dsse.ErrPayloadType)
@@ -218,8 +242,8 @@ func TestVerifyBindsTypeAndPayload(t *testing.T) {
 
 	relabelled := *e
 	relabelled.PayloadType = "application/vnd.hutong.other+json"
-	var few *dsse.ThresholdError
-	if _, err := relabelled.Verify(relabelled.PayloadType, keys, 1); !errors.As(err, &few) {
+	var thresholdErr *dsse.ThresholdError
+	if _, err := relabelled.Verify(relabelled.PayloadType, keys, 1); !errors.As(err, &thresholdErr) {
 		t.Errorf("Verify of a relabelled envelope = %v, want a ThresholdError", err)
 	}
 
@@ -227,7 +251,7 @@ func TestVerifyBindsTypeAndPayload(t *testing.T) {
 		changed := *e
 		changed.Payload = slices.Clone(e.Payload)
 		changed.Payload[bit/8] ^= 1 << (bit % 8)
-		if _, err := changed.Verify(exampleType, keys, 1); !errors.As(err, &few) {
+		if _, err := changed.Verify(exampleType, keys, 1); !errors.As(err, &thresholdErr) {
 			t.Errorf("Verify with bit %d of the payload flipped = %v, want a ThresholdError", bit, err)
 		}
 	}
@@ -240,16 +264,16 @@ func TestVerifyBindsTypeAndPayload(t *testing.T) {
 
 	bare := *e
 	bare.Signatures = []dsse.Signature{{KeyID: k.Public().ID().String(), Sig: sig}}
-	if _, err := bare.Verify(exampleType, keys, 1); !errors.As(err, &few) {
+	if _, err := bare.Verify(exampleType, keys, 1); !errors.As(err, &thresholdErr) {
 		t.Errorf("Verify of a signature of the bare payload = %v, want a ThresholdError", err)
 	}
 }
 
 func TestThresholdErrorSaysGotAndWant(t *testing.T) {
-	k := generate(t)
+	k := newKey(t)
 	e := dsse.New(exampleType, []byte("p"))
-	sign(t, e, k)
-	_, err := e.Verify(exampleType, []*sm2sig.PublicKey{k.Public(), generate(t).Public()}, 2)
+	mustSign(t, e, k)
+	_, err := e.Verify(exampleType, []*sm2sig.PublicKey{k.Public(), newKey(t).Public()}, 2)
 	const want = "verifying an envelope: found 1 valid signatures by distinct listed keys, but the threshold is 2"
 	if err == nil || err.Error() != want {
 		t.Errorf("Verify = %v, want %q", err, want)

@@ -11,22 +11,22 @@ import (
 func TestUnmarshalResponse(t *testing.T) {
 	const contact = `,"contact":{"address":"a"}`
 	var want list
-	if err := strictjson.Unmarshal([]byte(minimal(contact)), &want); err != nil {
+	if err := strictjson.Unmarshal([]byte(validJSON(contact)), &want); err != nil {
 		t.Fatal(err)
 	}
 
 	for text, ok := range map[string]bool{
-		minimal(contact + `,"added":[null,-1.5e3,{"a":"b"}]`):                    true,
-		minimal(`,"contact":{"added":null,"address":"a"}`):                       true,
-		minimal(contact + `,"Name":"other","Ignored":"x"`):                       true,
-		minimal(contact + `,"name":"other"`):                                     false,
-		minimal(contact + `,"n\u0061me":"other"`):                                false,
-		minimal(`,"contact":{"Address":"a"}`):                                    false,
-		minimal(`,"contact":null`):                                               false,
-		minimal(`,"byte":1.0`):                                                   false,
-		minimal(`,"added":nul`):                                                  false,
-		minimal(`,"added":01`):                                                   false,
-		minimal(`,"added":` + strings.Repeat("[", 40) + strings.Repeat("]", 40)): false,
+		validJSON(contact + `,"added":[null,-1.5e3,{"a":"b"}]`):                    true,
+		validJSON(`,"contact":{"added":null,"address":"a"}`):                       true,
+		validJSON(contact + `,"Name":"other","Ignored":"x"`):                       true,
+		validJSON(contact + `,"name":"other"`):                                     false,
+		validJSON(contact + `,"n\u0061me":"other"`):                                false,
+		validJSON(`,"contact":{"Address":"a"}`):                                    false,
+		validJSON(`,"contact":null`):                                               false,
+		validJSON(`,"byte":1.0`):                                                   false,
+		validJSON(`,"added":nul`):                                                  false,
+		validJSON(`,"added":01`):                                                   false,
+		validJSON(`,"added":` + strings.Repeat("[", 40) + strings.Repeat("]", 40)): false,
 	} {
 		var got list
 		err := strictjson.UnmarshalResponse([]byte(text), &got)

@@ -27,8 +27,8 @@ type list struct {
 	Codes     []trust.Province   `json:"codes,omitempty"`
 	Contact   *peer              `json:"contact,omitzero"`
 	Matrix    [2][]int           `json:"matrix,omitzero"`
-	Extra     raw                `json:"extra,omitzero"`
-	Any       raw                `json:"any,omitzero"`
+	Extra     rawJSON            `json:"extra,omitzero"`
+	Any       rawJSON            `json:"any,omitzero"`
 	Nested    map[string][]*peer `json:"nested,omitempty"`
 	Self      *list              `json:"self,omitzero"`
 	Untagged  string             `json:",omitzero"`
@@ -37,13 +37,13 @@ type list struct {
 	hidden    int
 }
 
-// A raw value is arbitrary unparsed JSON.
-type raw string
+// A rawJSON value is arbitrary unparsed JSON.
+type rawJSON string
 
-func (r raw) MarshalJSON() ([]byte, error) { return []byte(r), nil }
+func (r rawJSON) MarshalJSON() ([]byte, error) { return []byte(r), nil }
 
-func (r *raw) UnmarshalJSON(b []byte) error {
-	*r = raw(b)
+func (r *rawJSON) UnmarshalJSON(b []byte) error {
+	*r = rawJSON(b)
 	return nil
 }
 
@@ -57,30 +57,30 @@ type province struct {
 	Name string         `json:"name"`
 }
 
-// minimal returns a list with all required fields, followed by more.
-func minimal(more string) string {
+// validJSON returns a list with all required fields, followed by more.
+func validJSON(more string) string {
 	return `{"version":1,"name":"n","sequence":0,"current":false,"issued":"2026-11-22T08:00:00Z","data":"","provinces":[]` +
 		more + `}`
 }
 
 func TestAccepts(t *testing.T) {
 	for _, c := range []struct{ name, text string }{
-		{"minimal", minimal(``)},
-		{"white space around and inside", " \t\r\n" + strings.Replace(minimal(``), ":", " : ", 1) + "\n"},
+		{"minimal", validJSON(``)},
+		{"white space around and inside", " \t\r\n" + strings.Replace(validJSON(``), ":", " : ", 1) + "\n"},
 		{
 			"members in another order",
 			`{"provinces":[{"name":"上海","code":"310000"}],"data":"AA==","issued":"2026-11-22T08:00:00Z","current":true,"sequence":9007199254740991,"name":"\u4e0a","version":1}`,
 		},
 		{
 			"maps, lists, pointers",
-			minimal(
+			validJSON(
 				`,"peers":{"a":{"address":"x"},"b":{"address":"","note":"n"}},"codes":["310000","820000"],"contact":{"address":""},"matrix":[[],[1,2]],"nested":{"x":[{"address":"y"}]}`),
 		},
-		{"free values", minimal(`,"extra":{"a":[1,"x",true,{}]},"any":{"b":[0]}`)},
-		{"digest", minimal(`,"previous":"` + strings.Repeat("ab", 32) + `"`)},
-		{"untagged", minimal(`,"Untagged":"x"`)},
-		{"itself inside", minimal(`,"self":` + minimal(`,"self":`+minimal(``)) + ``)},
-		{"32 levels", minimal(`,"any":` + strings.Repeat("[", 31) + strings.Repeat("]", 31))},
+		{"free values", validJSON(`,"extra":{"a":[1,"x",true,{}]},"any":{"b":[0]}`)},
+		{"digest", validJSON(`,"previous":"` + strings.Repeat("ab", 32) + `"`)},
+		{"untagged", validJSON(`,"Untagged":"x"`)},
+		{"itself inside", validJSON(`,"self":` + validJSON(`,"self":`+validJSON(``)) + ``)},
+		{"32 levels", validJSON(`,"any":` + strings.Repeat("[", 31) + strings.Repeat("]", 31))},
 	} {
 		var l list
 		if err := strictjson.Unmarshal([]byte(c.text), &l); err != nil {
@@ -90,122 +90,134 @@ func TestAccepts(t *testing.T) {
 }
 
 func TestRefuses(t *testing.T) {
-	self := `"self":` + minimal(``)
+	self := `"self":` + validJSON(``)
 	for _, c := range []struct{ name, text, want string }{
 		// The text as a whole.
 		{"empty", ``, "no value"},
 		{"white space only", " \n", "no value"},
 		{"cut", `{"version":1`, "byte"},
 		{"cut inside a list", `{"provinces":[`, "byte"},
-		{"text after", minimal(``) + "x", "text after the end"},
-		{"second value", minimal(``) + minimal(``), "text after the end"},
+		{"text after", validJSON(``) + "x", "text after the end"},
+		{"second value", validJSON(``) + validJSON(``), "text after the end"},
 		{"comma at the end", `{"version":1,}`, "byte"},
-		{"comment", "/* c */" + minimal(``), "byte"},
-		{"byte order mark", "\ufeff" + minimal(``), "byte"},
+		{"comment", "/* c */" + validJSON(``), "byte"},
+		{"byte order mark", "\ufeff" + validJSON(``), "byte"},
 		{"single quotes", `{'version':1}`, "byte"},
 		{"bare word", `valid`, "byte"},
 		{"list instead of object", `[]`, "value: got a list, expected an object"},
 		{"string instead of object", `"x"`, "value: got a string, expected an object"},
 		{"null as a whole", `null`, "value: must not be null"},
 		// Fields.
-		{"unknown", minimal(`,"extension":1`), "extension: unknown field"},
-		{"unknown in a list", minimal(`,"contact":{"address":"","port":1}`), "contact.port: unknown field"},
-		{"other letter case", strings.Replace(minimal(``), `"sequence"`, `"Sequence"`, 1), "Sequence: unknown field"},
-		{"both letter cases", minimal(`,"Sequence":5`), "Sequence: unknown field"},
-		{"ignored field", minimal(`,"Ignored":"x"`), "Ignored: unknown field"},
-		{"unexported field", minimal(`,"hidden":1`), "hidden: unknown field"},
-		{"Go name of a tagged field", minimal(`,"Name":"x"`), "Name: unknown field"},
-		{"embedded struct by its name", minimal(`,"Base":{"version":1}`), "Base: unknown field"},
-		{"twice", minimal(`,"name":"m"`), `name: duplicate`},
-		{"twice by an escape", minimal(`,"\u006eame":"m"`), `name: duplicate`},
-		{"twice in a map", minimal(`,"peers":{"a":{"address":"x"},"a":{"address":"x"}}`), `peers.a: duplicate`},
-		{"twice in a free value", minimal(`,"any":{"a":1,"a":1}`), `any.a: duplicate`},
-		{"twice in raw text", minimal(`,"extra":{"a":1,"a":1}`), `extra.a: duplicate`},
-		{"missing", strings.Replace(minimal(``), `"sequence":0,`, ``, 1), "sequence: missing"},
-		{"missing list", strings.Replace(minimal(``), `,"provinces":[]`, ``, 1), "provinces: missing"},
-		{"missing of the embedded", strings.Replace(minimal(``), `"version":1,`, ``, 1), "version: missing"},
+		{"unknown", validJSON(`,"extension":1`), "extension: unknown field"},
+		{"unknown in a list", validJSON(`,"contact":{"address":"","port":1}`), "contact.port: unknown field"},
+		{"other letter case", strings.Replace(validJSON(``), `"sequence"`, `"Sequence"`, 1), "Sequence: unknown field"},
+		{"both letter cases", validJSON(`,"Sequence":5`), "Sequence: unknown field"},
+		{"ignored field", validJSON(`,"Ignored":"x"`), "Ignored: unknown field"},
+		{"unexported field", validJSON(`,"hidden":1`), "hidden: unknown field"},
+		{"Go name of a tagged field", validJSON(`,"Name":"x"`), "Name: unknown field"},
+		{"embedded struct by its name", validJSON(`,"Base":{"version":1}`), "Base: unknown field"},
+		{"twice", validJSON(`,"name":"m"`), `name: duplicate`},
+		{"twice by an escape", validJSON(`,"\u006eame":"m"`), `name: duplicate`},
+		{"twice in a map", validJSON(`,"peers":{"a":{"address":"x"},"a":{"address":"x"}}`), `peers.a: duplicate`},
+		{"twice in a free value", validJSON(`,"any":{"a":1,"a":1}`), `any.a: duplicate`},
+		{"twice in raw text", validJSON(`,"extra":{"a":1,"a":1}`), `extra.a: duplicate`},
+		{"missing", strings.Replace(validJSON(``), `"sequence":0,`, ``, 1), "sequence: missing"},
+		{"missing list", strings.Replace(validJSON(``), `,"provinces":[]`, ``, 1), "provinces: missing"},
+		{"missing of the embedded", strings.Replace(validJSON(``), `"version":1,`, ``, 1), "version: missing"},
 		{
 			"missing in a list",
-			strings.Replace(minimal(``), `[]`, `[{"code":"310000","name":"a"},{"name":"b"}]`, 1),
+			strings.Replace(validJSON(``), `[]`, `[{"code":"310000","name":"a"},{"name":"b"}]`, 1),
 			"provinces[1].code: missing",
 		},
-		{"missing in a map", minimal(`,"peers":{"a":{"note":"x"}}`), "peers.a.address: missing"},
-		{"missing in a map of lists", minimal(`,"nested":{"a":[{"address":"x"},{}]}`), "nested.a[1].address: missing"},
-		{"missing behind a pointer", minimal(`,"contact":{}`), "contact.address: missing"},
-		{"missing deep inside", minimal(`,` + strings.Replace(self, `"name":"n",`, ``, 1)), "self.name: missing"},
+		{"missing in a map", validJSON(`,"peers":{"a":{"note":"x"}}`), "peers.a.address: missing"},
+		{
+			"missing in a map of lists",
+			validJSON(`,"nested":{"a":[{"address":"x"},{}]}`),
+			"nested.a[1].address: missing",
+		},
+		{"missing behind a pointer", validJSON(`,"contact":{}`), "contact.address: missing"},
+		{"missing deep inside", validJSON(`,` + strings.Replace(self, `"name":"n",`, ``, 1)), "self.name: missing"},
 		{"empty object", `{}`, "version: missing"},
 		// null.
 		{
 			"null number",
-			strings.Replace(minimal(``), `"sequence":0`, `"sequence":null`, 1),
+			strings.Replace(validJSON(``), `"sequence":0`, `"sequence":null`, 1),
 			"sequence: must not be null",
 		},
-		{"null list", strings.Replace(minimal(``), `[]`, `null`, 1), "provinces: must not be null"},
-		{"null pointer", minimal(`,"contact":null`), "contact: must not be null"},
-		{"null in a list", strings.Replace(minimal(``), `[]`, `[null]`, 1), "provinces[0]: must not be null"},
-		{"null in a free value", minimal(`,"any":[null]`), "any[0]: must not be null"},
-		{"null in raw text", minimal(`,"extra":{"a":null}`), "extra.a: must not be null"},
-		{"null text", strings.Replace(minimal(``), `"2026-11-22T08:00:00Z"`, `null`, 1), "issued: must not be null"},
+		{"null list", strings.Replace(validJSON(``), `[]`, `null`, 1), "provinces: must not be null"},
+		{"null pointer", validJSON(`,"contact":null`), "contact: must not be null"},
+		{"null in a list", strings.Replace(validJSON(``), `[]`, `[null]`, 1), "provinces[0]: must not be null"},
+		{"null in a free value", validJSON(`,"any":[null]`), "any[0]: must not be null"},
+		{"null in raw text", validJSON(`,"extra":{"a":null}`), "extra.a: must not be null"},
+		{"null text", strings.Replace(validJSON(``), `"2026-11-22T08:00:00Z"`, `null`, 1), "issued: must not be null"},
 		// Numbers.
-		{"2^53", number(`9007199254740992`), "sequence: must be an integer"},
-		{"2^64", number(`18446744073709551616`), "sequence: must be an integer"},
-		{"negative", number(`-1`), "sequence: must be an integer"},
-		{"minus zero", number(`-0`), "sequence: must be an integer"},
-		{"fraction", number(`1.0`), "sequence: must be an integer"},
-		{"exponent", number(`1e3`), "sequence: must be an integer"},
-		{"leading zero", number(`01`), "byte"},
-		{"plus", number(`+1`), "byte"},
-		{"hexadecimal", number(`0x1`), "byte"},
-		{"fraction in a free value", minimal(`,"any":[0.5]`), "any[0]: must be an integer"},
-		{"fraction in raw text", minimal(`,"extra":1.5`), "extra: must be an integer"},
-		{"out of the Go type", minimal(`,"byte":256`), "byte: "},
-		{"number as a string", number(`"1"`), "sequence: "},
+		{"2^53", jsonWithSequence(`9007199254740992`), "sequence: must be an integer"},
+		{"2^64", jsonWithSequence(`18446744073709551616`), "sequence: must be an integer"},
+		{"negative", jsonWithSequence(`-1`), "sequence: must be an integer"},
+		{"minus zero", jsonWithSequence(`-0`), "sequence: must be an integer"},
+		{"fraction", jsonWithSequence(`1.0`), "sequence: must be an integer"},
+		{"exponent", jsonWithSequence(`1e3`), "sequence: must be an integer"},
+		{"leading zero", jsonWithSequence(`01`), "byte"},
+		{"plus", jsonWithSequence(`+1`), "byte"},
+		{"hexadecimal", jsonWithSequence(`0x1`), "byte"},
+		{"fraction in a free value", validJSON(`,"any":[0.5]`), "any[0]: must be an integer"},
+		{"fraction in raw text", validJSON(`,"extra":1.5`), "extra: must be an integer"},
+		{"out of the Go type", validJSON(`,"byte":256`), "byte: "},
+		{"number as a string", jsonWithSequence(`"1"`), "sequence: "},
 		// Types.
-		{"number for a string", strings.Replace(minimal(``), `"n"`, `1`, 1), "name: got a number, expected a string"},
-		{"boolean for a number", number(`true`), "sequence: got a boolean, expected a number"},
-		{"object for a list", strings.Replace(minimal(``), `[]`, `{}`, 1), "provinces: got an object, expected a list"},
-		{"list for a string", strings.Replace(minimal(``), `"n"`, `["n"]`, 1), "name: got a list, expected a string"},
-		{"list for an object", minimal(`,"contact":[]`), "contact: got a list, expected an object"},
-		{"number for an object", minimal(`,"contact":1`), "contact: got a number, expected an object"},
+		{"number for a string", strings.Replace(validJSON(``), `"n"`, `1`, 1), "name: got a number, expected a string"},
+		{"boolean for a number", jsonWithSequence(`true`), "sequence: got a boolean, expected a number"},
+		{
+			"object for a list",
+			strings.Replace(validJSON(``), `[]`, `{}`, 1),
+			"provinces: got an object, expected a list",
+		},
+		{"list for a string", strings.Replace(validJSON(``), `"n"`, `["n"]`, 1), "name: got a list, expected a string"},
+		{"list for an object", validJSON(`,"contact":[]`), "contact: got a list, expected an object"},
+		{"number for an object", validJSON(`,"contact":1`), "contact: got a number, expected an object"},
 		{
 			"boolean for a list",
-			strings.Replace(minimal(``), `[]`, `true`, 1),
+			strings.Replace(validJSON(``), `[]`, `true`, 1),
 			"provinces: got a boolean, expected a list",
 		},
-		{"object for a text", strings.Replace(minimal(``), `"2026-11-22T08:00:00Z"`, `{}`, 1), "issued: got an object"},
-		{"number for a text", strings.Replace(minimal(``), `"2026-11-22T08:00:00Z"`, `1`, 1), "issued: "},
+		{
+			"object for a text",
+			strings.Replace(validJSON(``), `"2026-11-22T08:00:00Z"`, `{}`, 1),
+			"issued: got an object",
+		},
+		{"number for a text", strings.Replace(validJSON(``), `"2026-11-22T08:00:00Z"`, `1`, 1), "issued: "},
 		{
 			"text that its type refuses",
-			strings.Replace(minimal(``), `08:00:00Z`, `08:00:00+00:00`, 1),
+			strings.Replace(validJSON(``), `08:00:00Z`, `08:00:00+00:00`, 1),
 			"issued: invalid time",
 		},
-		{"array of another length", minimal(`,"matrix":[[]]`), "matrix"},
+		{"array of another length", validJSON(`,"matrix":[[]]`), "matrix"},
 		// Bytes.
-		{"base64 without padding", bytesOf(`AA`), "data: must be canonical"},
-		{"base64 with unused bits", bytesOf(`AB==`), "data: must be canonical"},
-		{"base64 of URLs", bytesOf(`__8=`), "data: must be canonical"},
-		{"base64 with a line break", bytesOf(`AA\n==`), "data: unexpected line break"},
-		{"base64 with a space", bytesOf(`A A=`), "data: must be canonical"},
+		{"base64 without padding", jsonWithData(`AA`), "data: must be canonical"},
+		{"base64 with unused bits", jsonWithData(`AB==`), "data: must be canonical"},
+		{"base64 of URLs", jsonWithData(`__8=`), "data: must be canonical"},
+		{"base64 with a line break", jsonWithData(`AA\n==`), "data: unexpected line break"},
+		{"base64 with a space", jsonWithData(`A A=`), "data: must be canonical"},
 		{
 			"list of numbers for bytes",
-			strings.Replace(minimal(``), `"data":""`, `"data":[0]`, 1),
+			strings.Replace(validJSON(``), `"data":""`, `"data":[0]`, 1),
 			"data: got a list, expected a base64 string",
 		},
 		// Text and depth.
-		{"bad UTF-8", strings.Replace(minimal(``), `"n"`, "\"\xff\"", 1), "UTF-8"},
-		{"incomplete surrogate pair", strings.Replace(minimal(``), `"n"`, `"\ud800"`, 1), "surrogate"},
-		{"control character", strings.Replace(minimal(``), `"n"`, "\"\x01\"", 1), "byte"},
-		{"bad UTF-8 in a name", minimal(",\"\xff\":1"), "UTF-8"},
+		{"bad UTF-8", strings.Replace(validJSON(``), `"n"`, "\"\xff\"", 1), "UTF-8"},
+		{"incomplete surrogate pair", strings.Replace(validJSON(``), `"n"`, `"\ud800"`, 1), "surrogate"},
+		{"control character", strings.Replace(validJSON(``), `"n"`, "\"\x01\"", 1), "byte"},
+		{"bad UTF-8 in a name", validJSON(",\"\xff\":1"), "UTF-8"},
 		{
 			"33 levels",
-			minimal(`,"any":` + strings.Repeat("[", 32) + strings.Repeat("]", 32)),
+			validJSON(`,"any":` + strings.Repeat("[", 32) + strings.Repeat("]", 32)),
 			"nesting exceeds 32 levels",
 		},
-		{"33 levels of a type", deep(33), "nesting exceeds 32 levels"},
+		{"33 levels of a type", nestedJSON(33), "nesting exceeds 32 levels"},
 		{"a million brackets", strings.Repeat("[", 1_000_000), "expected an object"},
 		{
 			"a million brackets in a free value",
-			minimal(`,"any":` + strings.Repeat("[", 1_000_000)),
+			validJSON(`,"any":` + strings.Repeat("[", 1_000_000)),
 			"nesting exceeds 32 levels",
 		},
 	} {
@@ -222,24 +234,25 @@ func TestRefuses(t *testing.T) {
 	}
 }
 
-func number(text string) string {
-	return strings.Replace(minimal(``), `"sequence":0`, `"sequence":`+text, 1)
+func jsonWithSequence(text string) string {
+	return strings.Replace(validJSON(``), `"sequence":0`, `"sequence":`+text, 1)
 }
 
-func bytesOf(text string) string {
-	return strings.Replace(minimal(``), `"data":""`, `"data":"`+text+`"`, 1)
+func jsonWithData(text string) string {
+	return strings.Replace(validJSON(``), `"data":""`, `"data":"`+text+`"`, 1)
 }
 
-// deep nests lists in lists by their type.
-func deep(levels int) string {
-	text := minimal(``)
+// nestedJSON nests lists in lists by their type.
+func nestedJSON(levels int) string {
+	text := validJSON(``)
 	for range levels - 1 {
-		text = minimal(`,"self":` + text)
+		text = validJSON(`,"self":` + text)
 	}
 
 	return text
 }
 
+// Unmarshal keeps nothing of the target's old value.
 func TestUnmarshalReplaces(t *testing.T) {
 	l := list{
 		Untagged:  "old",
@@ -247,12 +260,24 @@ func TestUnmarshalReplaces(t *testing.T) {
 		Provinces: []province{{Name: "old"}},
 		Contact:   &peer{Note: "old"},
 	}
-	if err := strictjson.Unmarshal([]byte(minimal(`,"contact":{"address":"new"}`)), &l); err != nil {
+	if err := strictjson.Unmarshal([]byte(validJSON(`,"contact":{"address":"new"}`)), &l); err != nil {
 		t.Fatal(err)
 	}
 
-	if l.Untagged != "" || l.Peers != nil || len(l.Provinces) != 0 || l.Contact.Note != "" {
-		t.Errorf("Unmarshal kept something of the old value: %+v", l)
+	if l.Untagged != "" {
+		t.Errorf("Untagged = %q, want \"\"", l.Untagged)
+	}
+
+	if l.Peers != nil {
+		t.Errorf("Peers = %v, want nil", l.Peers)
+	}
+
+	if len(l.Provinces) != 0 {
+		t.Errorf("len(Provinces) = %v, want 0", len(l.Provinces))
+	}
+
+	if l.Contact.Note != "" {
+		t.Errorf("Contact.Note = %q, want \"\"", l.Contact.Note)
 	}
 }
 
@@ -278,14 +303,14 @@ func TestUnmarshalTarget(t *testing.T) {
 // TestErrorsAreShort feeds names that would fill a log.
 func TestErrorsAreShort(t *testing.T) {
 	long := strings.Repeat("x", 100_000)
-	text := minimal(
+	text := validJSON(
 		`,"any":` + strings.Repeat(`{"`+strings.Repeat("y", 60)+`":`, 20) + `{"` + long + `":null}` +
 			strings.Repeat(`}`, 20),
 	)
 	for _, text := range []string{
 		text,
-		minimal(`,"` + long + `":1`),
-		minimal(`,"any":{"` + long + `":1,"` + long + `":1}`),
+		validJSON(`,"` + long + `":1`),
+		validJSON(`,"any":{"` + long + `":1,"` + long + `":1}`),
 	} {
 		err := strictjson.Unmarshal([]byte(text), new(list))
 		if err == nil || len(err.Error()) > 500 {
@@ -364,15 +389,15 @@ func TestRoundTrip(t *testing.T) {
 
 func FuzzUnmarshal(f *testing.F) {
 	for _, text := range []string{
-		minimal(``),
-		minimal(`,"peers":{"a":{"address":"x"}},"any":[{"a":1}]`),
+		validJSON(``),
+		validJSON(`,"peers":{"a":{"address":"x"}},"any":[{"a":1}]`),
 		`null`,
 		`{"version":1e5}`,
-		deep(4),
-		bytesOf(`AB==`),
-		minimal(`,"matrix":[[1],[2]],"extra":[]`),
-		number(`9007199254740992`),
-		minimal(`,"\u006eame":"m"`),
+		nestedJSON(4),
+		jsonWithData(`AB==`),
+		validJSON(`,"matrix":[[1],[2]],"extra":[]`),
+		jsonWithSequence(`9007199254740992`),
+		validJSON(`,"\u006eame":"m"`),
 	} {
 		f.Add([]byte(text))
 	}
@@ -406,7 +431,7 @@ func FuzzUnmarshal(f *testing.F) {
 }
 
 func BenchmarkUnmarshal(b *testing.B) {
-	text := []byte(strings.Replace(minimal(``), `[]`,
+	text := []byte(strings.Replace(validJSON(``), `[]`,
 		`[`+strings.Repeat(`{"code":"310000","name":"上海"},`, 999)+`{"code":"310000","name":"上海"}]`, 1))
 	b.SetBytes(int64(len(text)))
 	for b.Loop() {

@@ -52,8 +52,17 @@ func TestMember(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if b, ok := v.Member("b"); !ok || b.Kind != String || b.Text != "x" {
-		t.Errorf("Member(b) = %+v, %v", b, ok)
+	b, ok := v.Member("b")
+	if !ok {
+		t.Fatal("Member(b): not found")
+	}
+
+	if b.Kind != String {
+		t.Errorf("Member(b): Kind = %v, want %v", b.Kind, String)
+	}
+
+	if b.Text != "x" {
+		t.Errorf("Member(b): Text = %q, want \"x\"", b.Text)
 	}
 
 	if c, ok := v.Member("c"); ok {
@@ -115,7 +124,7 @@ func FuzzReadValue(f *testing.F) {
 		}
 
 		v, err := ReadValue(data)
-		if valid := json.Valid(data); (err == nil && !valid) || (err != nil && valid && !stricter(err)) {
+		if valid := json.Valid(data); (err == nil && !valid) || (err != nil && valid && !isStricterThanStdlib(err)) {
 			t.Fatalf("ReadValue(%q) = %v, the standard library says that this is JSON: %v", data, err, valid)
 		}
 
@@ -135,8 +144,8 @@ func FuzzReadValue(f *testing.F) {
 	})
 }
 
-// stricter reports whether err is of a rule that the standard library does not have.
-func stricter(err error) bool {
+// isStricterThanStdlib reports whether err is of a rule that the standard library does not have.
+func isStricterThanStdlib(err error) bool {
 	for _, rule := range []string{"duplicate", "UTF-8", "surrogate", "levels"} {
 		if strings.Contains(err.Error(), rule) {
 			return true

@@ -13,15 +13,15 @@ func TestFairQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		crowd := netip.MustParsePrefix("198.51.100.7/32")
 		counter := netip.MustParsePrefix("203.0.113.9/32")
-		turns := NewFairQueue(1)
-		if err := turns.Acquire(t.Context(), crowd); err != nil {
+		queue := NewFairQueue(1)
+		if err := queue.Acquire(t.Context(), crowd); err != nil {
 			t.Fatal(err)
 		}
 
 		var served []string
-		wait := func(who string, from netip.Prefix) {
+		startWaiter := func(who string, from netip.Prefix) {
 			go func() {
-				if turns.Acquire(t.Context(), from) == nil {
+				if queue.Acquire(t.Context(), from) == nil {
 					served = append(served, who) // the single slot serializes this
 				}
 			}()
@@ -29,16 +29,16 @@ func TestFairQueue(t *testing.T) {
 			synctest.Wait()
 		}
 
-		wait("crowd", crowd)
-		wait("crowd", crowd)
-		wait("counter", counter)
-		gone, leave := context.WithCancel(t.Context())
-		go func() { _ = turns.Acquire(gone, counter) }()
+		startWaiter("crowd", crowd)
+		startWaiter("crowd", crowd)
+		startWaiter("counter", counter)
+		canceledCtx, cancel := context.WithCancel(t.Context())
+		go func() { _ = queue.Acquire(canceledCtx, counter) }()
 		synctest.Wait()
-		leave() // a cancelled request must not delay others
+		cancel() // a cancelled request must not delay others
 		synctest.Wait()
 		for range 3 {
-			turns.Release()
+			queue.Release()
 			synctest.Wait()
 		}
 
@@ -46,9 +46,17 @@ func TestFairQueue(t *testing.T) {
 			t.Errorf("places went to %v, want the counter second", served)
 		}
 
-		turns.Release()
-		if turns.freeSlots != 1 || len(turns.waiters) != 0 || len(turns.waitingClients) != 0 {
-			t.Errorf("%d places free, %d addresses wait, want 1 and none", turns.freeSlots, len(turns.waiters))
+		queue.Release()
+		if queue.freeSlots != 1 {
+			t.Errorf("freeSlots = %v, want 1", queue.freeSlots)
+		}
+
+		if len(queue.waiters) != 0 {
+			t.Errorf("len(waiters) = %v, want 0", len(queue.waiters))
+		}
+
+		if len(queue.waitingClients) != 0 {
+			t.Errorf("len(waitingClients) = %v, want 0", len(queue.waitingClients))
 		}
 	})
 }

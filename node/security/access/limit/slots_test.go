@@ -33,13 +33,13 @@ func TestFairShares(t *testing.T) {
 }
 
 func testFairShares(t *testing.T) {
-	p := NewSlots(4, 2)
-	ended := ""
+	slots := NewSlots(4, 2)
+	evicted := ""
 	var first *Slot
 	for i, c := range []struct {
-		from  string
-		want  bool
-		ended string // the batches evicted so far
+		from    string
+		want    bool
+		evicted string // the batches evicted so far
 	}{
 		{"10.0.0.1:1", true, ""},
 		{"10.0.0.1:2", true, ""},
@@ -50,9 +50,9 @@ func testFairShares(t *testing.T) {
 		{"10.0.0.4:1", true, "10.0.0.1:1"},
 		{"10.0.0.5:1", false, "10.0.0.1:1"},
 	} {
-		got := p.Acquire(c.from, func() { ended += c.from })
-		if (got != nil) != c.want || ended != c.ended {
-			t.Errorf("enter %d = %t, and %q ended, want %t, %q", i, got != nil, ended, c.want, c.ended)
+		got := slots.Acquire(c.from, func() { evicted += c.from })
+		if (got != nil) != c.want || evicted != c.evicted {
+			t.Errorf("Acquire %d = %t, and %q evicted, want %t, %q", i, got != nil, evicted, c.want, c.evicted)
 		}
 
 		if i == 0 {
@@ -60,17 +60,17 @@ func testFairShares(t *testing.T) {
 		}
 	}
 
-	p.Release(first)
-	if p.Acquire("10.0.0.5:2", nil) != nil {
+	slots.Release(first)
+	if slots.Acquire("10.0.0.5:2", nil) != nil {
 		t.Error("a place that another address got is given again when its first batch ends")
 	}
 
-	p.Release(p.activeSlots[0])
-	if p.Acquire("10.0.0.5:3", nil) == nil {
+	slots.Release(slots.activeSlots[0])
+	if slots.Acquire("10.0.0.5:3", nil) == nil {
 		t.Error("a place that was left is not given again")
 	}
 
-	p = NewSlots(4, 2)
+	slots = NewSlots(4, 2)
 	for i, c := range []struct {
 		from string
 		want bool
@@ -80,8 +80,8 @@ func testFairShares(t *testing.T) {
 		{"[2001:db8::3]:1", false},
 		{"[2001:db8:0:100::1]:1", true},
 	} {
-		if got := p.Acquire(c.from, nil); (got != nil) != c.want {
-			t.Errorf("enter %d over IPv6 = %t, want %t", i, got != nil, c.want)
+		if got := slots.Acquire(c.from, nil); (got != nil) != c.want {
+			t.Errorf("Acquire %d over IPv6 = %t, want %t", i, got != nil, c.want)
 		}
 	}
 }

@@ -47,23 +47,24 @@ func newFixture() *fixture {
 	return f
 }
 
-func (f *fixture) request() *http.Request {
+func (f *fixture) newSignedRequest() *http.Request {
 	r := httptest.NewRequest("POST", "/v1/crls?plan=true", strings.NewReader("abc"))
 	r.Header.Set("Content-Type", "text/plain")
 	r.Header.Set("Idempotency-Key", "k")
 	return trusttest.Must(r, f.signer.Sign(r, []byte("abc"), f.nonces.Challenge(), f.now))
 }
 
+// verify checks the signature and the body of r, and returns the refusal code, or "" on success.
 func (f *fixture) verify(r *http.Request) trust.RefusalCode {
 	_, err := f.verifier.Verify(r, netip.Prefix{})
 	if err == nil {
 		_, err = io.ReadAll(r.Body)
 	}
 
-	return codeOf(err)
+	return refusalCodeOf(err)
 }
 
-func codeOf(err error) trust.RefusalCode {
+func refusalCodeOf(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
 	}
@@ -74,7 +75,7 @@ func codeOf(err error) trust.RefusalCode {
 // The digest is that of "abc" in GB/T 32905, annex A.
 func TestSignatureBase(t *testing.T) {
 	f := newFixture()
-	r := f.request()
+	r := f.newSignedRequest()
 	s := trusttest.Must(parseSignature(r))
 	want := `"@method": POST
 "@path": /v1/crls
@@ -85,15 +86,21 @@ func TestSignatureBase(t *testing.T) {
 "@signature-params": ("@method" "@path" "@query" "content-digest" "content-type" "idempotency-key");created=1800000000;keyid="` +
 		f.signer.Certificate.Digest().String() +
 		`";nonce="` + f.nonces.Challenge() + "." + s.Random + `";tag="hutong-310000"`
-	if !f.signer.Key.Public().VerifyRaw([]byte(want), s.value) || s.NodeID() != "n1" {
-		t.Errorf("signed for node %q:\n%s\nwant n1:\n%s", s.NodeID(), api.SignatureBase(r), want)
+	if !f.signer.Key.Public().VerifyRaw([]byte(want), s.value) {
+		t.Errorf("the signature does not cover the expected base; SignatureBase() = %q, want %q",
+			api.SignatureBase(r), want)
+	}
+
+	if got := s.NodeID(); got != "n1" {
+		t.Errorf("NodeID() = %q, want \"n1\"", got)
 	}
 }
 
+// Each case changes a signed request, the clock or the node before the request is verified.
 func TestRefusals(t *testing.T) {
 	var f *fixture
 	var r *http.Request
-	input := func(old, new string) {
+	replaceInSignatureInput := func(old, new string) {
 		r.Header.Set(api.SignatureInputHeader, strings.Replace(r.Header.Get(api.SignatureInputHeader), old, new, 1))
 	}
 
@@ -118,17 +125,17 @@ func TestRefusals(t *testing.T) {
 		"idempotency key": {func() { r.Header.Set("Idempotency-Key", "l") }, api.CodeWrongSignature},
 		"body":            {func() { r.Body = io.NopCloser(strings.NewReader("abd")) }, api.CodeWrongSignature},
 		"no body":         {func() { r.ContentLength = 0 }, api.CodeWrongSignature},
-		"time":            {func() { input("=1800000000", "=1800000001") }, api.CodeWrongSignature},
-		"nonce":           {func() { input(`";tag`, `A";tag`) }, api.CodeWrongSignature},
-		"other key":       {func() { r = newFixture().request() }, api.CodeWrongSignature},
+		"time":            {func() { replaceInSignatureInput("=1800000000", "=1800000001") }, api.CodeWrongSignature},
+		"nonce":           {func() { replaceInSignatureInput(`";tag`, `A";tag`) }, api.CodeWrongSignature},
+		"other key":       {func() { r = newFixture().newSignedRequest() }, api.CodeWrongSignature},
 		"other province": {func() {
 			f.signer.Audience = "110000"
-			r = f.request()
+			r = f.newSignedRequest()
 		}, api.CodeWrongAudience},
 		"changed audience": {func() {
 			f.signer.Audience = "110000"
-			r = f.request()
-			input("hutong-11", "hutong-31")
+			r = f.newSignedRequest()
+			replaceInSignatureInput("hutong-11", "hutong-31")
 		}, api.CodeWrongSignature},
 		"removed header": {func() { r.Header.Del("Idempotency-Key") }, trust.Malformed},
 		"second header":  {func() { r.Header.Add("Content-Type", "a/b") }, trust.Malformed},
@@ -137,7 +144,7 @@ func TestRefusals(t *testing.T) {
 		"restart":        {func() { f.nonces = NewNonceStore("n1") }, api.CodeStaleChallenge},
 	} {
 		f = newFixture()
-		r = f.request()
+		r = f.newSignedRequest()
 		c.change()
 		if got := f.verify(r); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
@@ -147,7 +154,7 @@ func TestRefusals(t *testing.T) {
 
 func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 	f := newFixture()
-	forged := newFixture().request()
+	forged := newFixture().newSignedRequest()
 	for range maxFailuresPerSecond {
 		f.verify(forged)
 	}
@@ -156,20 +163,21 @@ func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 		t.Errorf("got %q, want %q", got, api.CodeLoginLimited)
 	}
 
-	if _, err := f.verifier.Verify(f.request(), netip.MustParsePrefix("10.0.0.1/32")); err != nil {
+	if _, err := f.verifier.Verify(f.newSignedRequest(), netip.MustParsePrefix("10.0.0.1/32")); err != nil {
 		t.Errorf("another address: %v", err)
 	}
 
 	f.now = f.now.Add(time.Second)
-	if f.verify(f.request()) != "" {
+	if f.verify(f.newSignedRequest()) != "" {
 		t.Error("the limit outlasts its second")
 	}
 }
 
 func TestNoncesAreBounded(t *testing.T) {
 	s := NewNonceStore("n")
-	spend := func(certificate, n int, at int64, want trust.RefusalCode) {
-		got := codeOf(s.Spend(Nonce{trust.Digest{byte(certificate)}, at, s.challenge, fmt.Sprint(n)}, time.Unix(at, 0)))
+	assertSpend := func(certificate, n int, at int64, want trust.RefusalCode) {
+		nonce := Nonce{trust.Digest{byte(certificate)}, at, s.challenge, fmt.Sprint(n)}
+		got := refusalCodeOf(s.Spend(nonce, time.Unix(at, 0)))
 		if got != want {
 			t.Fatalf("Spend(%d, %d) at %d = %q, want %q", certificate, n, at, got, want)
 		}
@@ -177,21 +185,21 @@ func TestNoncesAreBounded(t *testing.T) {
 
 	for certificate := range maxNonces / maxNoncesPerCertificate {
 		for n := range maxNoncesPerCertificate {
-			spend(certificate, n, 1000, "")
+			assertSpend(certificate, n, 1000, "")
 		}
 
-		spend(certificate, -1, 1000, api.CodeLoginLimited)
+		assertSpend(certificate, -1, 1000, api.CodeLoginLimited)
 	}
 
-	spend(9, 0, 1000, api.CodeLoginLimited)
-	spend(0, 0, 1000, api.CodeReplayed)
-	spend(0, -1, 1e6, "")
-	spend(0, 0, 1000, api.CodeWrongTime) // the clock has stepped back
-	spend(0, -2, 1001, "")
+	assertSpend(9, 0, 1000, api.CodeLoginLimited)
+	assertSpend(0, 0, 1000, api.CodeReplayed)
+	assertSpend(0, -1, 1e6, "")
+	assertSpend(0, 0, 1000, api.CodeWrongTime) // the clock has stepped back
+	assertSpend(0, -2, 1001, "")
 }
 
 func FuzzVerify(z *testing.F) {
-	seed := newFixture().request()
+	seed := newFixture().newSignedRequest()
 	z.Add(seed.Header.Get(api.SignatureInputHeader), seed.Header.Get(api.SignatureHeader))
 	f := newFixture()
 	z.Fuzz(func(t *testing.T, input, signature string) {

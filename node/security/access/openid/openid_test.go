@@ -19,13 +19,13 @@ import (
 
 // A flow is an attempt that the provider has approved.
 type flow struct {
-	provider  *openidtest.Provider
-	cfg       Config
-	encrypted string
-	query     url.Values
+	provider        *openidtest.Provider
+	cfg             Config
+	encryptedCookie string
+	query           url.Values
 }
 
-func begin(t *testing.T, p *openidtest.Provider) *flow {
+func startApprovedSignIn(t *testing.T, p *openidtest.Provider) *flow {
 	cfg := Config{
 		Issuer:       p.URL,
 		ClientID:     openidtest.ClientID,
@@ -34,27 +34,36 @@ func begin(t *testing.T, p *openidtest.Provider) *flow {
 		Clock:        time.Now,
 	}
 	cfg.Roots.AddCert(p.Certificate())
-	address, encrypted, err := New(cfg).BeginSignIn(t.Context(), "operator")
+	address, encryptedCookie, err := New(cfg).BeginSignIn(t.Context(), "operator")
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	u, _ := url.Parse(address)
-	return &flow{p, cfg, encrypted, p.Approve(u.Query())}
+	return &flow{p, cfg, encryptedCookie, p.Approve(u.Query())}
 }
 
-// finish uses a new client, as another node would.
-func (f *flow) finish(t *testing.T) (session.Identity, string, error) {
-	return New(f.cfg).FinishSignIn(t.Context(), f.encrypted, f.query)
+// finishSignIn uses a new client, as another node would.
+func (f *flow) finishSignIn(t *testing.T) (session.Identity, string, error) {
+	return New(f.cfg).FinishSignIn(t.Context(), f.encryptedCookie, f.query)
 }
 
 func TestFinish(t *testing.T) {
 	for _, groups := range []any{"ops", []any{1, "ops"}} {
-		f := begin(t, openidtest.Start(t))
+		f := startApprovedSignIn(t, openidtest.Start(t))
 		f.provider.SetClaims(openidtest.Claims{"name": "王芳", "groups": groups})
 		want := session.Identity{Name: "u1", DisplayName: "王芳", Groups: []string{"ops"}}
-		if got, role, err := f.finish(t); err != nil || role != "operator" || !reflect.DeepEqual(got, want) {
-			t.Errorf("Finish() = %v, %q, %v, want %v, operator", got, role, err, want)
+		got, role, err := f.finishSignIn(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if role != "operator" {
+			t.Errorf("role = %q, want \"operator\"", role)
+		}
+
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("identity = %+v, want %+v", got, want)
 		}
 	}
 }
@@ -74,7 +83,7 @@ func TestUnusableKeysDoNotSpoilTheKeySet(t *testing.T) {
 		`null`,
 		`"key"`,
 	} {
-		f := begin(t, openidtest.Start(t))
+		f := startApprovedSignIn(t, openidtest.Start(t))
 		f.provider.EditResponses("/keys", func(body map[string]any) int {
 			own := body["keys"].([]any)[0].(map[string]any)
 			own["x5c"] = []string{"AA=="} // stands for a certificate that crypto/x509 cannot read
@@ -82,19 +91,19 @@ func TestUnusableKeysDoNotSpoilTheKeySet(t *testing.T) {
 			return http.StatusOK
 		})
 
-		if _, _, err := f.finish(t); err != nil {
-			t.Errorf("Finish() with the additional key %s = %v", other, err)
+		if _, _, err := f.finishSignIn(t); err != nil {
+			t.Errorf("FinishSignIn() with the additional key %s = %v", other, err)
 		}
 	}
 }
 
 func TestFinishRejects(t *testing.T) {
 	const person = "110101199003077777"
-	claim := func(name string, value any) func(*flow) {
+	setClaim := func(name string, value any) func(*flow) {
 		return func(f *flow) { f.provider.SetClaims(openidtest.Claims{"name": person, name: value}) }
 	}
 
-	respond := func(path string, status int, name string, value any) func(*flow) {
+	setResponseField := func(path string, status int, name string, value any) func(*flow) {
 		return func(f *flow) {
 			f.provider.EditResponses(path, func(body map[string]any) int {
 				body[name] = value
@@ -103,7 +112,7 @@ func TestFinishRejects(t *testing.T) {
 		}
 	}
 
-	key := func(name string, value any) func(*flow) {
+	setPublishedKeyField := func(name string, value any) func(*flow) {
 		return func(f *flow) {
 			f.provider.EditResponses("/keys", func(body map[string]any) int {
 				body["keys"].([]any)[0].(map[string]any)[name] = value
@@ -112,9 +121,9 @@ func TestFinishRejects(t *testing.T) {
 		}
 	}
 
-	signedWith := func(algorithm string) func(*flow) {
+	setTokenAlgorithm := func(algorithm string) func(*flow) {
 		text := base64.RawURLEncoding.EncodeToString
-		return respond("/token", 200, "id_token",
+		return setResponseField("/token", 200, "id_token",
 			text([]byte(`{"alg":"`+algorithm+`"}`))+"."+text([]byte(`{"sub":"`+person+`"}`))+".AA")
 	}
 
@@ -125,22 +134,22 @@ func TestFinishRejects(t *testing.T) {
 		want   string
 	}{
 		{"no cookie", func(f *flow) {
-			f.encrypted = ""
+			f.encryptedCookie = ""
 			f.query.Del("state")
 		}, CauseOtherBrowser, "not started by this browser"},
 		{
 			"another browser's response",
-			func(f *flow) { f.query = begin(t, f.provider).query },
+			func(f *flow) { f.query = startApprovedSignIn(t, f.provider).query },
 			CauseOtherBrowser,
 			"not started by this browser",
 		},
 		{
 			"stolen code",
-			func(f *flow) { f.query["code"] = begin(t, f.provider).query["code"] },
+			func(f *flow) { f.query["code"] = startApprovedSignIn(t, f.provider).query["code"] },
 			CauseCodeRefused,
 			"status 400",
 		},
-		{"replay", func(f *flow) { _, _, _ = f.finish(t) }, CauseCodeRefused, "status 400"},
+		{"replay", func(f *flow) { _, _, _ = f.finishSignIn(t) }, CauseCodeRefused, "status 400"},
 		{
 			"late",
 			func(f *flow) { f.cfg.Clock = func() time.Time { return time.Now().Add(11 * time.Minute) } },
@@ -155,58 +164,79 @@ func TestFinishRejects(t *testing.T) {
 			f.query.Del("code")
 			f.query.Set("error", person)
 		}, CauseDenied, "no code"},
-		{"wrong secret", respond("/token", 400, "error", "invalid_client"), CauseClientRefused, "invalid_client"},
+		{
+			"wrong secret",
+			setResponseField("/token", 400, "error", "invalid_client"),
+			CauseClientRefused,
+			"invalid_client",
+		},
 		{
 			"the secret in the error",
-			respond("/token", 401, "error", "bad "+openidtest.ClientSecret),
+			setResponseField("/token", 401, "error", "bad "+openidtest.ClientSecret),
 			CauseClientRefused,
 			"status 401",
 		},
-		{"provider fails", respond("/token", 503, "error", "server_error"), CauseUnavailable, "status 503"},
+		{"provider fails", setResponseField("/token", 503, "error", "server_error"), CauseUnavailable, "status 503"},
 		{"provider down", func(f *flow) { f.provider.Close() }, CauseUnavailable, "unavailable"},
-		{"only OAuth", respond("/token", 200, "id_token", nil), CauseNoIDToken, "has no ID token"},
-		{"no JWS", respond("/token", 200, "id_token", person), CauseMalformed, "not a signed JWT"},
-		{"HS256", signedWith("HS256"), CauseAlgorithm, `"HS256"`},
-		{"SM2", signedWith("SM2"), CauseAlgorithm, `"SM2"`},
-		{"unsigned", signedWith("none"), CauseAlgorithm, `"none"`},
-		{"no key set", respond("/keys", 404, "keys", nil), CauseKeySet, "status 404"},
-		{"no list of keys", respond("/keys", 200, "keys", "1"), CauseKeySet, "did not return a JWK Set"},
+		{"only OAuth", setResponseField("/token", 200, "id_token", nil), CauseNoIDToken, "has no ID token"},
+		{"no JWS", setResponseField("/token", 200, "id_token", person), CauseMalformed, "not a signed JWT"},
+		{"HS256", setTokenAlgorithm("HS256"), CauseAlgorithm, `"HS256"`},
+		{"SM2", setTokenAlgorithm("SM2"), CauseAlgorithm, `"SM2"`},
+		{"unsigned", setTokenAlgorithm("none"), CauseAlgorithm, `"none"`},
+		{"no key set", setResponseField("/keys", 404, "keys", nil), CauseKeySet, "status 404"},
+		{"no list of keys", setResponseField("/keys", 200, "keys", "1"), CauseKeySet, "did not return a JWK Set"},
 		{"forged", func(f *flow) { f.provider.UseUnpublishedKey() }, CauseSignature, "usable keys: 1 of 1"},
-		{"another key id", key("kid", "2"), CauseSignature, "usable keys: 0 of 1"},
-		{"a key for encryption", key("use", "enc"), CauseSignature, "usable keys: 0 of 1"},
-		{"a key for another algorithm", key("alg", "RS256"), CauseSignature, "usable keys: 0 of 1"},
+		{"another key id", setPublishedKeyField("kid", "2"), CauseSignature, "usable keys: 0 of 1"},
+		{"a key for encryption", setPublishedKeyField("use", "enc"), CauseSignature, "usable keys: 0 of 1"},
+		{"a key for another algorithm", setPublishedKeyField("alg", "RS256"), CauseSignature, "usable keys: 0 of 1"},
 		{"untrusted server", func(f *flow) { f.cfg.Roots = x509.NewCertPool() }, CauseUntrusted, "unknown authority"},
 		{"plain HTTP", func(f *flow) { f.cfg.Issuer = "http://127.0.0.1:1" }, CauseUntrusted, "does not use https"},
 		{"issuer with a slash", func(f *flow) { f.cfg.Issuer += "/" }, CauseDiscovery, "did not match"},
-		{"issuer", claim("iss", "https://other.example"), CauseOtherIssuer, "other.example"},
-		{"audience", claim("aud", "other"), CauseOtherClient, "a different client"},
-		{"no audience", claim("aud", []string{}), CauseOtherClient, "a different client"},
-		{"two audiences", claim("aud", []string{openidtest.ClientID, "other"}), CauseOtherClient, "a different client"},
-		{"party", claim("azp", []string{"other"}), CauseOtherClient, "a different client"},
-		{"expired", claim("exp", 1), CauseClock, "expired"},
-		{"not yet valid", claim("nbf", time.Now().Add(time.Hour).Unix()), CauseClock, "not yet valid"},
-		{"nonce", claim("nonce", ""), CauseOtherAttempt, "a different sign-in attempt"},
-		{"sub is a number", claim("sub", json.Number(person)), CauseMalformed, `"sub"`},
-		{"exp is a word", claim("exp", "soon"), CauseMalformed, "wrong type"},
-		{"no name", claim("sub", ""), CauseNoName, `"sub"`},
+		{"issuer", setClaim("iss", "https://other.example"), CauseOtherIssuer, "other.example"},
+		{"audience", setClaim("aud", "other"), CauseOtherClient, "a different client"},
+		{"no audience", setClaim("aud", []string{}), CauseOtherClient, "a different client"},
+		{
+			"two audiences",
+			setClaim("aud", []string{openidtest.ClientID, "other"}),
+			CauseOtherClient,
+			"a different client",
+		},
+		{"party", setClaim("azp", []string{"other"}), CauseOtherClient, "a different client"},
+		{"expired", setClaim("exp", 1), CauseClock, "expired"},
+		{"not yet valid", setClaim("nbf", time.Now().Add(time.Hour).Unix()), CauseClock, "not yet valid"},
+		{"nonce", setClaim("nonce", ""), CauseOtherAttempt, "a different sign-in attempt"},
+		{"sub is a number", setClaim("sub", json.Number(person)), CauseMalformed, `"sub"`},
+		{"exp is a word", setClaim("exp", "soon"), CauseMalformed, "wrong type"},
+		{"no name", setClaim("sub", ""), CauseNoName, `"sub"`},
 	} {
-		f := begin(t, openidtest.Start(t))
+		f := startApprovedSignIn(t, openidtest.Start(t))
 		c.change(f)
-		_, _, err := f.finish(t)
-		if err == nil || CauseOf(err) != c.cause || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: Finish() = %v with cause %s, want %q with cause %s",
-				c.name, err, CauseOf(err), c.want, c.cause)
-		} else if text := err.Error(); strings.Contains(text, openidtest.ClientSecret) ||
-			strings.Contains(text, person) ||
-			strings.Contains(text, "eyJ") {
-			t.Errorf("%s: Finish() = %v, which reveals a secret, a person or a token", c.name, err)
+		_, _, err := f.finishSignIn(t)
+		if err == nil {
+			t.Errorf("%s: FinishSignIn() = nil, want %q with cause %s", c.name, c.want, c.cause)
+			continue
+		}
+
+		if got := CauseOf(err); got != c.cause {
+			t.Errorf("%s: CauseOf(%v) = %s, want %s", c.name, err, got, c.cause)
+		}
+
+		if !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: FinishSignIn() = %v, want %q", c.name, err, c.want)
+		}
+
+		const jwtPrefix = "eyJ"
+		for _, secret := range []string{openidtest.ClientSecret, person, jwtPrefix} {
+			if strings.Contains(err.Error(), secret) {
+				t.Errorf("%s: FinishSignIn() = %v, which reveals %q", c.name, err, secret)
+			}
 		}
 	}
 }
 
 // TestEachCauseIsExplained reads the causes from the source, so that a new one cannot be missing its texts.
 func TestEachCauseIsExplained(t *testing.T) {
-	read := func(path string) string {
+	readFile := func(path string) string {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -215,16 +245,20 @@ func TestEachCauseIsExplained(t *testing.T) {
 		return string(text)
 	}
 
-	causes := regexp.MustCompile(`Cause = "(.+?)"`).FindAllStringSubmatch(read("cause.go"), -1)
+	causes := regexp.MustCompile(`Cause = "(.+?)"`).FindAllStringSubmatch(readFile("cause.go"), -1)
 	if len(causes) == 0 {
 		t.Fatal("cause.go has no causes")
 	}
 
-	page := read("../../../server/console/static/lib/signin.js")
-	manual := read("../../../../docs/operate/routine.md")
+	page := readFile("../../../server/console/static/lib/signin.js")
+	manual := readFile("../../../../docs/operate/routine.md")
 	for _, c := range causes {
-		if !regexp.MustCompile(`\n  "?`+c[1]+`"?: `).MatchString(page) || !strings.Contains(manual, "`"+c[1]+"`") {
-			t.Errorf("the sign-in page or the manual is missing the cause %s", c[1])
+		if !regexp.MustCompile(`\n  "?` + c[1] + `"?: `).MatchString(page) {
+			t.Errorf("the sign-in page is missing the cause %s", c[1])
+		}
+
+		if !strings.Contains(manual, "`"+c[1]+"`") {
+			t.Errorf("the manual is missing the cause %s", c[1])
 		}
 	}
 }

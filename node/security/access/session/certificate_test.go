@@ -16,17 +16,15 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// A session that was started with a certificate ends when the certificate expires or is removed.
 func TestCertificateExpires(t *testing.T) {
 	for _, want := range []error{access.ErrCertificateExpired, access.ErrUnknownCertificate} {
 		synctest.Test(t, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "access.yaml")
 			now := trust.TimeOf(time.Now())
 			template := certs.Template{CommonName: "li", NotBefore: now, NotAfter: now.Add(time.Minute)}
-			c := trusttest.Must(
-				certs.Parse(
-					trusttest.Must(certs.CreateSelfSigned(rand.Reader, template, trusttest.Must(sm2sig.Generate(nil)))),
-				),
-			)
+			der := trusttest.Must(certs.CreateSelfSigned(rand.Reader, template, trusttest.Must(sm2sig.Generate(nil))))
+			c := trusttest.Must(certs.Parse(der))
 			err := errors.Join(
 				access.CreateTokenFile(path),
 				access.EnrolCertificate(path, access.Principal{Name: "li", Role: access.RoleOperator}, c),
@@ -51,9 +49,14 @@ func TestCertificateExpires(t *testing.T) {
 			}
 
 			time.Sleep(2 * time.Second)
-			_, ended := m.VerifyTicket(s.Ticket)
-			if _, err := m.IssueRequestTicket(c.Digest()); err != want || ended == nil {
-				t.Errorf("request: %v, session: %v; want %v and an ended session", err, ended, want)
+			_, sessionErr := m.VerifyTicket(s.Ticket)
+			_, err = m.IssueRequestTicket(c.Digest())
+			if err != want {
+				t.Errorf("IssueRequestTicket() = %v, want %v", err, want)
+			}
+
+			if sessionErr == nil {
+				t.Error("VerifyTicket() = nil, want an error because the session has ended")
 			}
 		})
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 )
 
-// signedIn runs test with a fresh session, in fake time. file is the token file.
-func signedIn(t *testing.T, test func(t *testing.T, m *Manager, s Session, file string)) {
+// runWithSession runs test with a fresh session, in fake time. file is the token file.
+func runWithSession(t *testing.T, test func(t *testing.T, m *Manager, s Session, file string)) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "access.yaml")
 		token, addErr := access.AddOperatorToken(file, "duty")
@@ -27,91 +27,102 @@ func signedIn(t *testing.T, test func(t *testing.T, m *Manager, s Session, file 
 	})
 }
 
-func wantOpen(t *testing.T, when string, m *Manager, s Session, want error) {
+func assertSessionValid(t *testing.T, when string, m *Manager, s Session) {
 	t.Helper()
-	if _, err := m.Principal(s.Ticket); !errors.Is(err, want) {
-		t.Errorf("Principal(ticket) %s = %v, want %v", when, err, want)
+	if _, err := m.Principal(s.Ticket); err != nil {
+		t.Errorf("Principal(ticket) %s = %v, want nil", when, err)
+	}
+}
+
+func assertSessionEnded(t *testing.T, when string, m *Manager, s Session) {
+	t.Helper()
+	if _, err := m.Principal(s.Ticket); !errors.Is(err, ErrSessionEnded) {
+		t.Errorf("Principal(ticket) %s = %v, want ErrSessionEnded", when, err)
 	}
 }
 
 func TestIdleTimeout(t *testing.T) {
-	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		time.Sleep(15*time.Minute - time.Second)
-		wantOpen(t, "after 14:59", m, s, nil)
+		assertSessionValid(t, "after 14:59", m, s)
 		time.Sleep(time.Second)
-		wantOpen(t, "after 15:00", m, s, ErrSessionEnded)
+		assertSessionEnded(t, "after 15:00", m, s)
 		if _, err := m.Renew(s); !errors.Is(err, ErrSessionEnded) {
-			t.Errorf("Renew(expired) = %v, want ErrEnded", err)
+			t.Errorf("Renew(expired) = %v, want ErrSessionEnded", err)
 		}
 	})
 }
 
 func TestMaxLifetime(t *testing.T) {
-	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		for range 47 {
 			time.Sleep(10 * time.Minute)
 			s, _ = m.Renew(s)
 		}
 
-		wantOpen(t, "after 7 h 50 min", m, s, nil)
+		assertSessionValid(t, "after 7 h 50 min", m, s)
 		if _, err := m.StartWithToken(s.Ticket); !errors.Is(err, access.ErrUnknownToken) {
 			t.Errorf("StartWithToken(ticket) = %v, want ErrUnknownToken", err)
 		}
 
 		time.Sleep(10 * time.Minute)
-		wantOpen(t, "after 8 h", m, s, ErrSessionEnded)
+		assertSessionEnded(t, "after 8 h", m, s)
 	})
 }
 
 func TestRemovedToken(t *testing.T) {
-	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		m.cfg.Tokens.Set(access.SettingsInfo{}, nil)
-		wantOpen(t, "without its token", m, s, ErrSessionEnded)
+		assertSessionEnded(t, "without its token", m, s)
 	})
 }
 
 func TestOtherNodes(t *testing.T) {
-	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
-		foreign := m.cfg
-		behind := m.cfg
-		foreign.TicketKey[0]++
-		behind.Clock = func() time.Time { return time.Now().Add(-time.Hour) }
-		wantOpen(t, "in the same cluster", New(m.cfg), s, nil)
-		wantOpen(t, "in another cluster", New(foreign), s, ErrSessionEnded)
-		wantOpen(t, "from the future", New(behind), s, ErrSessionEnded)
+	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
+		otherCluster := m.cfg
+		slowClock := m.cfg
+		otherCluster.TicketKey[0]++
+		slowClock.Clock = func() time.Time { return time.Now().Add(-time.Hour) }
+		assertSessionValid(t, "in the same cluster", New(m.cfg), s)
+		assertSessionEnded(t, "in another cluster", New(otherCluster), s)
+		assertSessionEnded(t, "from the future", New(slowClock), s)
 	})
 }
 
 func TestEnd(t *testing.T) {
-	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		time.Sleep(time.Minute)
 		copied, _ := m.Renew(s)
-		wantOpen(t, "of a renewed copy", m, copied, nil)
+		assertSessionValid(t, "of a renewed copy", m, copied)
 		if err := m.SignOut(t.Context(), s); err != nil {
 			t.Fatal(err)
 		}
 
-		wantOpen(t, "of a renewed copy after signing out", m, copied, ErrSessionEnded)
+		assertSessionEnded(t, "of a renewed copy after signing out", m, copied)
 	})
 }
 
 func TestSignOutSurvivesARestart(t *testing.T) {
-	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		dir := filepath.Join(t.TempDir(), "data")
 		m.cfg.SignOutFile = filepath.Join(dir, "sign-outs.json")
 		if m.SignOut(t.Context(), s) == nil {
 			t.Error("SignOut() without a directory = nil, want an error")
 		}
 
-		wantOpen(t, "although the write failed", m, s, ErrSessionEnded)
+		assertSessionEnded(t, "although the write failed", m, s)
 		restarted := New(m.cfg)
 		if err := errors.Join(os.Mkdir(dir, 0o700), m.RecordSignOuts(nil), restarted.LoadSignOuts()); err != nil {
 			t.Fatal(err)
 		}
 
-		wantOpen(t, "after a restart", restarted, s, ErrSessionEnded)
-		if err := os.Truncate(m.cfg.SignOutFile, 5); err != nil || New(m.cfg).LoadSignOuts() == nil {
-			t.Errorf("LoadSignOuts() of a truncated file = nil, want an error; truncating: %v", err)
+		assertSessionEnded(t, "after a restart", restarted, s)
+		if err := os.Truncate(m.cfg.SignOutFile, 5); err != nil {
+			t.Fatal(err)
+		}
+
+		if New(m.cfg).LoadSignOuts() == nil {
+			t.Error("LoadSignOuts() of a truncated file = nil, want an error")
 		}
 	})
 }
@@ -138,7 +149,7 @@ func TestGrants(t *testing.T) {
 		}
 
 		if err == nil {
-			wantOpen(t, "without its grant", New(Config{Clock: time.Now}), s, ErrSessionEnded)
+			assertSessionEnded(t, "without its grant", New(Config{Clock: time.Now}), s)
 		}
 	}
 }
@@ -157,7 +168,7 @@ func FuzzOpen(f *testing.F) {
 	f.Fuzz(func(t *testing.T, at, cut uint8, insert string) {
 		changed := encrypted[:min(int(at), len(encrypted))] + insert + encrypted[min(int(at)+int(cut), len(encrypted)):]
 		if got := key.Decrypt(changed, new(string)); got != (changed == encrypted) {
-			t.Errorf("Open(%q) = %t; the original is %q", changed, got, encrypted)
+			t.Errorf("Decrypt(%q) = %t; the original is %q", changed, got, encrypted)
 		}
 	})
 }

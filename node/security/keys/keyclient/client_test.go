@@ -18,14 +18,14 @@ import (
 )
 
 var (
-	private = trusttest.NewKey()
-	message = []byte("message")
+	privateKey = trusttest.NewKey()
+	message    = []byte("message")
 )
 
-func fileOf(role Role) []byte {
+func wrappedKeyFile(role Role) []byte {
 	f := WrappedKey{Role: role, Ciphertext: []byte{1}}
 	if !role.IsSecret() {
-		f.PublicKey = private.Public()
+		f.PublicKey = privateKey.Public()
 	}
 
 	return f.Marshal()
@@ -33,10 +33,11 @@ func fileOf(role Role) []byte {
 
 func errOf[T any](_ T, err error) error { return err }
 
-type behaviour func(conn net.Conn, request frame.Frame)
+type serverBehaviour func(conn net.Conn, request frame.Frame)
 
-// fake returns a client of a key server that behaves like b. With nil there is no key server.
-func fake(t *testing.T, cfg Config, b behaviour) *Client {
+// newClientOfFakeServer returns a client of a key server that behaves like b. With nil there is no
+// key server.
+func newClientOfFakeServer(t *testing.T, cfg Config, b serverBehaviour) *Client {
 	cfg.Socket = filepath.Join(t.TempDir(), "s")
 	c := New(cfg)
 	if b == nil {
@@ -65,26 +66,29 @@ func fake(t *testing.T, cfg Config, b behaviour) *Client {
 	return c
 }
 
-func answers(code frame.Code, data []byte) behaviour {
+func respondWith(code frame.Code, data []byte) serverBehaviour {
 	return func(conn net.Conn, _ frame.Frame) { frame.Write(conn, frame.Frame{Code: code, Data: data}) }
 }
 
+// Whatever a faulty key server does, every operation fails with ErrUnavailable.
 func TestBadKeyServers(t *testing.T) {
-	writes := func(raw string) behaviour { return func(conn net.Conn, _ frame.Frame) { io.WriteString(conn, raw) } }
-	for name, b := range map[string]behaviour{
+	respondWithRawBytes := func(raw string) serverBehaviour {
+		return func(conn net.Conn, _ frame.Frame) { io.WriteString(conn, raw) }
+	}
+	for name, b := range map[string]serverBehaviour{
 		"absent":        nil,
-		"silent":        writes(""),
-		"stalls":        writes("\x80\x00\x00\x00\x00\x00\x00\x00\x40half"),
-		"huge":          writes("\x80\x00\x00\x00\x00\xff\xff\xff\xff"),
+		"silent":        respondWithRawBytes(""),
+		"stalls":        respondWithRawBytes("\x80\x00\x00\x00\x00\x00\x00\x00\x40half"),
+		"huge":          respondWithRawBytes("\x80\x00\x00\x00\x00\xff\xff\xff\xff"),
 		"hangs up":      func(conn net.Conn, _ frame.Frame) { conn.Close() },
-		"fails":         answers(frame.Failed, nil),
-		"empty":         answers(frame.OK, nil),
-		"32 bytes":      answers(frame.OK, make([]byte, 32)),
-		"other request": answers(frame.OK, append(frame.Frame{}.Checksum(message), message...)),
-		"unknown code":  answers(0, trusttest.Must(private.SignRaw(message))),
-		"other message": answers(frame.OK, trusttest.Must(private.SignRaw([]byte("other")))),
-		"other key":     answers(frame.OK, trusttest.Must(trusttest.NewKey().SignRaw(message))),
-		"other role":    answers(frame.OK, fileOf(RoleList)),
+		"fails":         respondWith(frame.Failed, nil),
+		"empty":         respondWith(frame.OK, nil),
+		"32 bytes":      respondWith(frame.OK, make([]byte, 32)),
+		"other request": respondWith(frame.OK, append(frame.Frame{}.Checksum(message), message...)),
+		"unknown code":  respondWith(0, trusttest.Must(privateKey.SignRaw(message))),
+		"other message": respondWith(frame.OK, trusttest.Must(privateKey.SignRaw([]byte("other")))),
+		"other key":     respondWith(frame.OK, trusttest.Must(trusttest.NewKey().SignRaw(message))),
+		"other role":    respondWith(frame.OK, wrappedKeyFile(RoleList)),
 	} {
 		var observed []error
 
@@ -95,22 +99,28 @@ func TestBadKeyServers(t *testing.T) {
 			timeout = 50 * time.Millisecond
 		}
 
-		c := fake(t, Config{
+		c := newClientOfFakeServer(t, Config{
 			Timeout:     timeout,
 			ObserveCall: func(_ string, _ time.Duration, err error) { observed = append(observed, err) },
 		}, b)
-		key := trusttest.Must(c.OpenKey(fileOf(RoleHead)))
+		key := trusttest.Must(c.OpenKey(wrappedKeyFile(RoleHead)))
 		for i, err := range []error{
 			errOf(key.Sign(message)),
 			errOf(key.DeriveKey("a")),
-			errOf(c.Unwrap(fileOf(RoleSecret))),
+			errOf(c.Unwrap(wrappedKeyFile(RoleSecret))),
 			errOf(c.Generate(RoleHead, "")),
 			errOf(key.Decrypt(trusttest.Must(key.Public().Encrypt(message, sm2sig.C1C3C2)), sm2sig.C1C3C2)),
 		} {
-			if !errors.Is(err, sm2sig.ErrUnavailable) ||
-				errors.Is(err, fs.ErrNotExist) ||
-				!errors.Is(observed[i], sm2sig.ErrUnavailable) {
-				t.Errorf("%s: call %d = %v, observed %v, want ErrUnavailable", name, i, err, observed[i])
+			if !errors.Is(err, sm2sig.ErrUnavailable) {
+				t.Errorf("%s: call %d = %v, want ErrUnavailable", name, i, err)
+			}
+
+			if errors.Is(err, fs.ErrNotExist) {
+				t.Errorf("%s: call %d = %v, which must not match ErrNotExist", name, i, err)
+			}
+
+			if !errors.Is(observed[i], sm2sig.ErrUnavailable) {
+				t.Errorf("%s: observed error of call %d = %v, want ErrUnavailable", name, i, observed[i])
 			}
 		}
 
@@ -120,29 +130,31 @@ func TestBadKeyServers(t *testing.T) {
 	}
 }
 
+// A flood of stalled TLCP handshake signatures does not keep the node from signing a head.
 func TestHandshakesBlockNoHead(t *testing.T) {
 	const flood = maxConcurrentCalls + maxConcurrentHandshakes
 	arrived := make(chan bool, flood)
 	release := make(chan bool)
-	c := fake(t, Config{Timeout: time.Minute}, func(conn net.Conn, request frame.Frame) {
-		if bytes.Equal(request.Key, fileOf(RoleTLCPSign)) {
+	c := newClientOfFakeServer(t, Config{Timeout: time.Minute}, func(conn net.Conn, request frame.Frame) {
+		if bytes.Equal(request.Key, wrappedKeyFile(RoleTLCPSign)) {
 			arrived <- true
 			<-release
 		}
 
-		answers(frame.OK, trusttest.Must(private.SignRaw(request.Data)))(conn, request)
+		respondWith(frame.OK, trusttest.Must(privateKey.SignRaw(request.Data)))(conn, request)
 	})
 
 	var group sync.WaitGroup
 	for range flood {
-		group.Go(func() { trusttest.Must(c.OpenKey(fileOf(RoleTLCPSign))).Sign(message) })
+		group.Go(func() { trusttest.Must(c.OpenKey(wrappedKeyFile(RoleTLCPSign))).Sign(message) })
 	}
 
 	for range maxConcurrentHandshakes {
 		<-arrived
 	}
 
-	if _, err := trusttest.Must(c.OpenKey(fileOf(RoleHead))).Sign(message); err != nil || len(c.callSlots) != 0 {
+	_, err := trusttest.Must(c.OpenKey(wrappedKeyFile(RoleHead))).Sign(message)
+	if err != nil || len(c.callSlots) != 0 {
 		t.Errorf("Sign = %v, and handshakes occupy %d of its slots", err, len(c.callSlots))
 	}
 
@@ -151,8 +163,8 @@ func TestHandshakesBlockNoHead(t *testing.T) {
 }
 
 func FuzzParseFile(f *testing.F) {
-	f.Add(fileOf(RoleHead))
-	f.Add(append([]byte("Node: a\n"), fileOf(RoleSecret)...))
+	f.Add(wrappedKeyFile(RoleHead))
+	f.Add(append([]byte("Node: a\n"), wrappedKeyFile(RoleSecret)...))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		file, err := ParseWrappedKey(data)
 		if err != nil || len(data) > maxFileBytes/2 {
@@ -160,11 +172,20 @@ func FuzzParseFile(f *testing.F) {
 		}
 
 		again, err := ParseWrappedKey(file.Marshal())
-		if err != nil ||
-			again.ID != file.ID ||
-			again.Role != file.Role ||
-			!bytes.Equal(again.Ciphertext, file.Ciphertext) {
-			t.Errorf("round trip = %v, %v, want %v", again, err, file)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if again.ID != file.ID {
+			t.Errorf("ID after a round trip = %v, want %v", again.ID, file.ID)
+		}
+
+		if again.Role != file.Role {
+			t.Errorf("Role after a round trip = %v, want %v", again.Role, file.Role)
+		}
+
+		if !bytes.Equal(again.Ciphertext, file.Ciphertext) {
+			t.Errorf("Ciphertext after a round trip = %x, want %x", again.Ciphertext, file.Ciphertext)
 		}
 	})
 }

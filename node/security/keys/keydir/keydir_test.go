@@ -110,8 +110,16 @@ func TestJSONIsStrict(t *testing.T) {
 	}
 
 	var got sample
-	if err := keydir.ReadJSON(path, &got); err != nil || got.Name != want.Name || !got.Key.Equal(want.Key) {
-		t.Errorf("ReadJSON(WriteJSON(%+v)) = %+v, %v", want, got, err)
+	if err := keydir.ReadJSON(path, &got); err != nil {
+		t.Fatal(err)
+	}
+
+	if got.Name != want.Name {
+		t.Errorf("Name = %q, want %q", got.Name, want.Name)
+	}
+
+	if !got.Key.Equal(want.Key) {
+		t.Errorf("Key = %v, want %v", got.Key, want.Key)
 	}
 
 	text, err := os.ReadFile(path)
@@ -181,7 +189,7 @@ func TestRequestNeedsEveryKey(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	read := func(raw []byte, keys ...*sm2sig.PublicKey) trust.RefusalCode {
+	readRequest := func(raw []byte, keys ...*sm2sig.PublicKey) trust.RefusalCode {
 		_, err := keydir.ReadRequest(raw, requestType, new(request), func() []*sm2sig.PublicKey { return keys })
 		if r, ok := trust.AsRefusal(err); ok {
 			return r.Code
@@ -194,17 +202,17 @@ func TestRequestNeedsEveryKey(t *testing.T) {
 		return ""
 	}
 
-	both, err := keydir.SignRequest(requestType, request{keydir.RequestVersion}, a, b)
+	signedByBoth, err := keydir.SignRequest(requestType, request{keydir.RequestVersion}, a, b)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	one, err := keydir.SignRequest(requestType, request{keydir.RequestVersion}, a)
+	signedByOne, err := keydir.SignRequest(requestType, request{keydir.RequestVersion}, a)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	other, err := keydir.SignRequest(requestType+"2", request{keydir.RequestVersion}, a, b)
+	ofOtherType, err := keydir.SignRequest(requestType+"2", request{keydir.RequestVersion}, a, b)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,15 +223,15 @@ func TestRequestNeedsEveryKey(t *testing.T) {
 		keys []*sm2sig.PublicKey
 		want trust.RefusalCode
 	}{
-		{"both keys", both, []*sm2sig.PublicKey{a.Public(), b.Public()}, ""},
-		{"one of two", one, []*sm2sig.PublicKey{a.Public(), b.Public()}, trust.BadSignature},
-		{"one key in two roles", both, []*sm2sig.PublicKey{a.Public(), a.Public()}, trust.Contradiction},
-		{"no key", both, nil, "error"},
-		{"another type", other, []*sm2sig.PublicKey{a.Public(), b.Public()}, trust.Malformed},
+		{"both keys", signedByBoth, []*sm2sig.PublicKey{a.Public(), b.Public()}, ""},
+		{"one of two", signedByOne, []*sm2sig.PublicKey{a.Public(), b.Public()}, trust.BadSignature},
+		{"one key in two roles", signedByBoth, []*sm2sig.PublicKey{a.Public(), a.Public()}, trust.Contradiction},
+		{"no key", signedByBoth, nil, "error"},
+		{"another type", ofOtherType, []*sm2sig.PublicKey{a.Public(), b.Public()}, trust.Malformed},
 		{"no JSON", []byte("x"), nil, trust.Malformed},
 		{"too large", make([]byte, keydir.MaxRequestBytes+1), nil, trust.TooLarge},
 	} {
-		if got := read(test.raw, test.keys...); got != test.want {
+		if got := readRequest(test.raw, test.keys...); got != test.want {
 			t.Errorf("ReadRequest(%s) = %q, want %q", test.name, got, test.want)
 		}
 	}

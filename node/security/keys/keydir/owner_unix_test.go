@@ -13,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// outsider is a user and group that owns nothing and has no name.
-const outsider = 54321
+// otherUserID is a user and group that owns nothing and has no name.
+const otherUserID = 54321
 
-func asRoot(t *testing.T) {
+func requireRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		tier.SkipOrFail(t, "root, to give files away")
@@ -24,13 +24,13 @@ func asRoot(t *testing.T) {
 }
 
 func TestWriteKeepsTheOwner(t *testing.T) {
-	asRoot(t)
+	requireRoot(t)
 	path := filepath.Join(t.TempDir(), "f")
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := os.Chown(path, outsider, outsider); err != nil {
+	if err := os.Chown(path, otherUserID, otherUserID); err != nil {
 		t.Fatal(err)
 	}
 
@@ -43,16 +43,21 @@ func TestWriteKeepsTheOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if is := info.Sys().(*syscall.Stat_t); is.Uid != outsider || is.Gid != outsider || info.Mode().Perm() != 0o600 {
-		t.Errorf("Write over a file of %d:%[1]d made one of %d:%d, mode %v", outsider, is.Uid, is.Gid, info.Mode())
+	stat := info.Sys().(*syscall.Stat_t)
+	if stat.Uid != otherUserID || stat.Gid != otherUserID {
+		t.Errorf("owner = %d:%d, want %d for both", stat.Uid, stat.Gid, otherUserID)
+	}
+
+	if info.Mode().Perm() != 0o600 {
+		t.Errorf("mode = %v, want 0600", info.Mode())
 	}
 }
 
 func TestCheckUser(t *testing.T) {
-	asRoot(t)
+	requireRoot(t)
 	own := t.TempDir()
 	others := t.TempDir()
-	if err := os.Chown(others, outsider, outsider); err != nil {
+	if err := os.Chown(others, otherUserID, otherUserID); err != nil {
 		t.Fatal(err)
 	}
 

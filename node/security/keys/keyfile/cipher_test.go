@@ -14,10 +14,8 @@ import (
 func TestSecretNeedsAnAuthenticatedCipher(t *testing.T) {
 	protector := WithPassphrase("genuine")
 	for cipher, want := range map[pkcs.Cipher]bool{pkcs.SM4GCM: true, pkcs.AES256CBC: false} {
-		algorithm, data, err := pkcs.NewPBESEncrypter(
-			cipher,
-			pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1),
-		).Encrypt(rand.Reader, protector.Passphrase, []byte("text"))
+		encrypter := pkcs.NewPBESEncrypter(cipher, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1))
+		algorithm, data, err := encrypter.Encrypt(rand.Reader, protector.Passphrase, []byte("text"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -27,10 +25,10 @@ func TestSecretNeedsAnAuthenticatedCipher(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, err = NewSecretFile("file",
-			protector).Decrypt(pem.EncodeToMemory(&pem.Block{Type: secretPEMType, Bytes: der}))
+		file := pem.EncodeToMemory(&pem.Block{Type: secretPEMType, Bytes: der})
+		_, err = NewSecretFile("file", protector).Decrypt(file)
 		if (err == nil) != want {
-			t.Errorf("Open() with cipher %v = %v, want success: %v", cipher.OID(), err, want)
+			t.Errorf("Decrypt() with cipher %v = %v, want success: %v", cipher.OID(), err, want)
 		}
 	}
 }

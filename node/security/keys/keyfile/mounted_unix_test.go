@@ -9,6 +9,8 @@ import (
 	"testing/fstest"
 )
 
+// A group-readable key file is accepted only if root owns it and has made it read-only for the
+// reader's own group, as in a mounted Kubernetes secret.
 func TestMountedSecrets(t *testing.T) {
 	for _, c := range []struct {
 		mode     fs.FileMode
@@ -24,8 +26,12 @@ func TestMountedSecrets(t *testing.T) {
 		{0o440, 0, 0, 0, false},
 	} {
 		info, err := fstest.MapFS{"key": {Mode: c.mode, Sys: &syscall.Stat_t{Uid: c.uid, Gid: c.gid}}}.Stat("key")
-		if err != nil || isMountedForGroup(info, c.reader) != c.want {
-			t.Errorf("isMountedForGroup(%+v) is wrong: %v", c, err)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := isMountedForGroup(info, c.reader); got != c.want {
+			t.Errorf("isMountedForGroup(%+v) = %v, want %v", c, got, c.want)
 		}
 	}
 }

@@ -39,8 +39,16 @@ func TestSealedDocumentVerifies(t *testing.T) {
 		}
 
 		r, err := p.Verify(sealcheck.TrustOptions{Now: ofdtest.Now, JudgeKey: ofdtest.AcceptWhileInForce})
-		if err != nil || r.Outcome() != want || len(r.Signatures[0].Defects) > 0 {
-			t.Errorf("Verify = %+v, %v, want %v without defects", r, err, want)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := r.Outcome(); got != want {
+			t.Errorf("Outcome() = %v, want %v", got, want)
+		}
+
+		if len(r.Signatures[0].Defects) > 0 {
+			t.Errorf("Signatures[0].Defects = %v, want none", r.Signatures[0].Defects)
 		}
 	}
 }

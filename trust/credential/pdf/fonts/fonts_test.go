@@ -11,29 +11,44 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 )
 
+// Without any font file, Latin characters have their usual widths, and other visible characters are
+// reported as missing.
 func TestLatin(t *testing.T) {
-	u := (*fonts.Set)(nil).NewSubset()
+	subset := (*fonts.Set)(nil).NewSubset()
 	for _, row := range []struct {
 		r       rune
 		advance float64
 	}{{'0', .556}, {'\t', .278}, {'\u3000', 1}, {'\U000E0100', 0}, {'王', 1}, {'\uf800', 1}, {'\u202e', 1}, {'王', 1}} {
-		if got := u.AddGlyph(row.r); got.Advance != row.advance || got.Code == 0 {
+		if got := subset.AddGlyph(row.r); got.Advance != row.advance || got.Code == 0 {
 			t.Errorf("AddGlyph(%U) = %v, want a code and an advance of %v", row.r, got, row.advance)
 		}
 	}
 
-	if got, want := u.MissingRunes(), []rune{'王', '\uf800', '\u202e'}; !slices.Equal(got, want) {
+	if got, want := subset.MissingRunes(), []rune{'王', '\uf800', '\u202e'}; !slices.Equal(got, want) {
 		t.Errorf("MissingRunes() = %U, want %U", got, want)
 	}
 }
 
+// WidenGlyph adds one glyph for a wider cell, reuses it for a similar width, and never narrows a
+// glyph.
 func TestWidened(t *testing.T) {
-	u := (*fonts.Set)(nil).NewSubset()
-	dot := u.AddGlyph('.')
-	wide := u.WidenGlyph(dot, .5)
-	if wide.Advance != .5 || wide.Code == dot.Code || u.WidenGlyph(dot, .51) != wide || u.WidenGlyph(dot, .2) != dot {
-		t.Errorf("WidenGlyph(%v, 0.5) = %v, want one additional glyph of that advance, and none for a narrower cell",
-			dot, wide)
+	subset := (*fonts.Set)(nil).NewSubset()
+	dot := subset.AddGlyph('.')
+	wide := subset.WidenGlyph(dot, .5)
+	if wide.Advance != .5 {
+		t.Errorf("wide.Advance = %v, want %v", wide.Advance, .5)
+	}
+
+	if wide.Code == dot.Code {
+		t.Errorf("the widened glyph has the code of the original, %v", dot.Code)
+	}
+
+	if got := subset.WidenGlyph(dot, .51); got != wide {
+		t.Errorf("WidenGlyph(dot, .51) = %v, want %v", got, wide)
+	}
+
+	if got := subset.WidenGlyph(dot, .2); got != dot {
+		t.Errorf("WidenGlyph(dot, .2) = %v, want %v", got, dot)
 	}
 }
 

@@ -23,25 +23,26 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-const size = 100 // pixels in one em
+const emPixels = 100 // pixels in one em
 
-// pageOf returns a PDF with text on one line, one em for each character.
-func pageOf(u *fonts.Subset, text []rune) []byte {
+// newPDFWithText returns a PDF with text on one line, one em for each character.
+func newPDFWithText(u *fonts.Subset, text []rune) []byte {
 	var content strings.Builder
 	for i, r := range text {
-		fmt.Fprintf(&content, "BT /F %d Tf %d %d Td <%04X> Tj ET\n", size, i*size, size/2, u.AddGlyph(r).Code)
+		fmt.Fprintf(&content, "BT /F %d Tf %d %d Td <%04X> Tj ET\n",
+			emPixels, i*emPixels, emPixels/2, u.AddGlyph(r).Code)
 	}
 
 	objects := u.Objects(5)
 	objects[1] = "<</Type/Catalog/Pages 2 0 R>>"
 	objects[2] = "<</Type/Pages/Count 1/Kids[3 0 R]>>"
 	objects[3] = fmt.Sprintf("<</Type/Page/Parent 2 0 R/MediaBox[0 0 %d %d]/Contents 4 0 R/Resources<</Font<</F 5 0 R>>>>>>",
-		len(text)*size, 2*size)
+		len(text)*emPixels, 2*emPixels)
 	objects[4] = pdfbuild.Stream("", content.String())
 	return pdfbuild.File{}.AppendRevision(objects).Data
 }
 
-func run(t *testing.T, program string, args ...string) []byte {
+func runProgram(t *testing.T, program string, args ...string) []byte {
 	t.Helper()
 	tier.RequireTool(t, program)
 	out, err := exec.Command(program, args...).Output()
@@ -52,7 +53,7 @@ func run(t *testing.T, program string, args ...string) []byte {
 	return out
 }
 
-func reference(t *testing.T, file []byte, member int, text []rune) *image.Alpha {
+func drawWithOpenType(t *testing.T, file []byte, member int, text []rune) *image.Alpha {
 	t.Helper()
 	all, err := opentype.ParseCollection(file)
 	if err != nil {
@@ -64,24 +65,25 @@ func reference(t *testing.T, file []byte, member int, text []rune) *image.Alpha 
 		t.Fatal(err)
 	}
 
-	face, err := opentype.NewFace(f, &opentype.FaceOptions{Size: size, DPI: 72})
+	face, err := opentype.NewFace(f, &opentype.FaceOptions{Size: emPixels, DPI: 72})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	ink := image.NewAlpha(image.Rect(0, 0, len(text)*size, 2*size))
+	ink := image.NewAlpha(image.Rect(0, 0, len(text)*emPixels, 2*emPixels))
 	for i, r := range text {
-		(&font.Drawer{Dst: ink, Src: image.Opaque, Face: face, Dot: fixed.P(i*size, 3*size/2)}).DrawString(string(r))
+		dot := fixed.P(i*emPixels, 3*emPixels/2)
+		(&font.Drawer{Dst: ink, Src: image.Opaque, Face: face, Dot: dot}).DrawString(string(r))
 	}
 
 	return ink
 }
 
-// compare counts the black pixels of the cell's character in got, and the pixels that are black in
-// one picture and white in the other.
-func compare(got image.Image, want *image.Alpha, cell int) (ink, wrong int) {
-	for y := range 2 * size {
-		for x := cell * size; x < (cell+1)*size; x++ {
+// comparePixels counts the black pixels of the cell's character in got, and the pixels that are
+// black in one picture and white in the other.
+func comparePixels(got image.Image, want *image.Alpha, cell int) (ink, wrong int) {
+	for y := range 2 * emPixels {
+		for x := cell * emPixels; x < (cell+1)*emPixels; x++ {
 			red, _, _, _ := got.At(x, y).RGBA()
 			black := 255 - int(red>>8)
 			if black > 127 {
@@ -118,11 +120,11 @@ func TestViewers(t *testing.T) {
 		const absent = '\U0010FF00'
 		text := append([]rune(row.text), absent)
 		file := filepath.Join(t.TempDir(), "text.pdf")
-		if err := os.WriteFile(file, pageOf(set.NewSubset(), text), 0o600); err != nil {
+		if err := os.WriteFile(file, newPDFWithText(set.NewSubset(), text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 
-		got := strings.Join(strings.Fields(string(run(t, "pdftotext", "-raw", file, "-"))), "")
+		got := strings.Join(strings.Fields(string(runProgram(t, "pdftotext", "-raw", file, "-"))), "")
 		if got != string(text) {
 			t.Errorf("%s: pdftotext = %+q, want %+q", row.name, got, string(text))
 		}
@@ -131,15 +133,15 @@ func TestViewers(t *testing.T) {
 			{"pdftoppm", "-r", "72", "-png", file},
 			{"mutool", "draw", "-q", "-r", "72", "-F", "png", "-o", "-", file},
 		} {
-			got, err := png.Decode(bytes.NewReader(run(t, viewer[0], viewer[1:]...)))
+			got, err := png.Decode(bytes.NewReader(runProgram(t, viewer[0], viewer[1:]...)))
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			want := reference(t, row.file, row.member, []rune(row.text))
+			want := drawWithOpenType(t, row.file, row.member, []rune(row.text))
 			for i, r := range text {
-				ink, wrong := compare(got, want, i)
-				if ink < size || (r != absent && wrong > ink/10) {
+				ink, wrong := comparePixels(got, want, i)
+				if ink < emPixels || (r != absent && wrong > ink/10) {
 					t.Errorf("%s, %s: %U has %d black pixels, and %d differ from the font's",
 						row.name, viewer[0], r, ink, wrong)
 				}

@@ -18,8 +18,8 @@ import (
 
 var layouts = []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams, pdfbuild.LayoutHybrid}
 
-// with returns a file with a table whose objects 1, 2, … have these texts.
-func with(texts ...string) string {
+// pdfWithObjects returns a file with a table whose objects 1, 2, … have these texts.
+func pdfWithObjects(texts ...string) string {
 	all := pdfbuild.Objects{}
 	for i, text := range texts {
 		all[i+1] = text
@@ -28,8 +28,8 @@ func with(texts ...string) string {
 	return string(pdfbuild.File{}.AppendRevision(all).Data)
 }
 
-// read returns one object of a file.
-func read(file string, number int, b *budget.Budget) (objects.Object, error) {
+// readObject returns one object of a file.
+func readObject(file string, number int, b *budget.Budget) (objects.Object, error) {
 	f, err := objects.Open([]byte(file), b)
 	if err != nil {
 		return nil, err
@@ -46,17 +46,17 @@ func deflate(data string) string {
 	return out.String()
 }
 
-// streamed returns a file in which object 2, at offset 9, is container. A cross-reference stream
-// with the given entries and data follows.
-func streamed(container, entries, rows string) string {
+// pdfWithXrefStream returns a file in which object 2, at offset 9, is container. A cross-reference
+// stream with the given entries and data follows.
+func pdfWithXrefStream(container, entries, rows string) string {
 	head := "%PDF-1.5\n2 0 obj" + container + "\nendobj\n"
 	return fmt.Sprintf("%s3 0 obj%s\nendobj\nstartxref\n%d\n%%%%EOF",
 		head, pdfbuild.Stream("/Type/XRef"+entries, rows), len(head))
 }
 
-// packed returns a file that lists object 1 as part of container.
-func packed(container string) string {
-	return streamed(container, "/W[1 1 0]/Index[1 2]", "\x02\x02\x01\x09")
+// pdfWithObjStream returns a file that lists object 1 as part of container.
+func pdfWithObjStream(container string) string {
+	return pdfWithXrefStream(container, "/W[1 1 0]/Index[1 2]", "\x02\x02\x01\x09")
 }
 
 func TestValues(t *testing.T) {
@@ -81,7 +81,7 @@ func TestValues(t *testing.T) {
 		"1 1 R":                     nil, // another generation
 		"% a comment with [\n12 %]": int64(12),
 	} {
-		if got, err := read(with(text), 1, nil); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := readObject(pdfWithObjects(text), 1, nil); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q = %#v, %v, want %#v", text, got, err, want)
 		}
 	}
@@ -98,19 +98,29 @@ func TestStringsKnowTheirPlace(t *testing.T) {
 	} {
 		// offsets count from the header, places from the first byte
 		for _, before := range []string{"", "\xef\xbb\xbf"} {
-			file := before + with(text)
-			o, err := read(file, 1, nil)
+			file := before + pdfWithObjects(text)
+			o, err := readObject(file, 1, nil)
 			got, _ := o.(objects.String)
-			if err != nil ||
-				string(got.Value) != want ||
-				file[got.Start:got.End] != text ||
-				got.Hex != (text[0] == '<') {
-				t.Errorf("%q = %+v, %v, want %q and its place", text, o, err, want)
+			if err != nil {
+				t.Errorf("%q: error = %v, want nil", text, err)
+				continue
+			}
+
+			if string(got.Value) != want {
+				t.Errorf("%q: Value = %q, want %q", text, string(got.Value), want)
+			}
+
+			if file[got.Start:got.End] != text {
+				t.Errorf("%q: text from Start to End = %v, want %v", text, file[got.Start:got.End], text)
+			}
+
+			if got.Hex != (text[0] == '<') {
+				t.Errorf("%q: Hex = %v, want %v", text, got.Hex, text[0] == '<')
 			}
 		}
 	}
 
-	o, err := read(packed(pdfbuild.Stream("/N 1/First 4", "1 0 <41>")), 1, nil)
+	o, err := readObject(pdfWithObjStream(pdfbuild.Stream("/N 1/First 4", "1 0 <41>")), 1, nil)
 	if want := (objects.String{Value: []byte("A"), Hex: true}); err != nil || !reflect.DeepEqual(o, want) {
 		t.Errorf("a string in an object stream = %+v, %v, want no place", o, err)
 	}
@@ -122,9 +132,19 @@ func TestRepeatedKeys(t *testing.T) {
 		"<</A 1/#41 2>>":     true,
 		"<</A null/A 2>>":    true,
 	} {
-		o, err := read(with(text), 1, nil)
-		if d, _ := o.(objects.Dict); err != nil || d.HasRepeatedKey() != want || d.Get("A") != int64(2) {
-			t.Errorf("%s = %+v, %v, want /A 2 and repeated: %t", text, o, err, want)
+		o, err := readObject(pdfWithObjects(text), 1, nil)
+		d, _ := o.(objects.Dict)
+		if err != nil {
+			t.Errorf("%s: error = %v, want nil", text, err)
+			continue
+		}
+
+		if got := d.HasRepeatedKey(); got != want {
+			t.Errorf("%s: HasRepeatedKey() = %v, want %v", text, got, want)
+		}
+
+		if got := d.Get("A"); got != int64(2) {
+			t.Errorf("%s: Get(\"A\") = %v, want %v", text, got, int64(2))
 		}
 	}
 }
@@ -156,28 +176,36 @@ func TestTheNewestRevisionWins(t *testing.T) {
 				}
 			}
 
-			if !bytes.Equal(objects.PreviousRevision(data), first.Data) || objects.PreviousRevision(first.Data) != nil {
-				t.Errorf("layouts %d, %d: Earlier does not go back by one revision", older, newer)
+			if !bytes.Equal(objects.PreviousRevision(data), first.Data) {
+				t.Errorf("layouts %d, %d: PreviousRevision(second revision) is not the first revision", older, newer)
+			}
+
+			if objects.PreviousRevision(first.Data) != nil {
+				t.Errorf("layouts %d, %d: PreviousRevision(first revision) is not nil", older, newer)
 			}
 		}
 	}
 }
 
 func TestAnUpdateFreesAnObject(t *testing.T) {
-	file := with("/Old")
+	file := pdfWithObjects("/Old")
 	file += fmt.Sprintf("xref 1 1 0 1 f trailer<</Prev %d>>startxref %d %%%%EOF",
 		strings.Index(file, "xref"), len(file))
-	if got, err := read(file, 1, nil); got != nil || err != nil {
+	if got, err := readObject(file, 1, nil); got != nil || err != nil {
 		t.Errorf("the freed object = %v, %v, want nil", got, err)
 	}
 }
 
 func TestAnAttachedFileEndsNoRevision(t *testing.T) {
-	inner := with("1")
-	file := with(pdfbuild.Stream("", inner))
+	inner := pdfWithObjects("1")
+	file := pdfWithObjects(pdfbuild.Stream("", inner))
 	f, err := objects.Open([]byte(file), nil)
-	if err != nil || f.EndsRevision(strings.Index(file, inner)+len(inner)) {
-		t.Errorf("Open = %v, or the end of the attachment counts as that of a revision", err)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if f.EndsRevision(strings.Index(file, inner) + len(inner)) {
+		t.Error("EndsRevision(the end of the attachment) = true, want false")
 	}
 }
 
@@ -195,25 +223,26 @@ func TestPredictors(t *testing.T) {
 	} {
 		entries := fmt.Sprintf("/N 1/First 4/Filter[/FlateDecode]/DecodeParms[<</Predictor %d/Columns 4>>]",
 			c.predictor)
-		if got, err := read(packed(pdfbuild.Stream(entries, deflate(c.rows))), 1, nil); got != objects.Name("Abc") {
+		got, err := readObject(pdfWithObjStream(pdfbuild.Stream(entries, deflate(c.rows))), 1, nil)
+		if got != objects.Name("Abc") {
 			t.Errorf("%s: %v, %v, want /Abc", name, got, err)
 		}
 	}
 }
 
 func TestCorruptionElsewhereIsTolerated(t *testing.T) {
-	file := with("/Whole", "<</Length 99999/Filter/FlateDecode>>stream\nbroken", "<<(")
-	for number, damaged := range map[int]bool{1: false, 2: false, 3: true} {
-		if _, err := read(file, number, nil); (err != nil) != damaged {
-			t.Errorf("object %d: %v, want an error: %t", number, err, damaged)
+	file := pdfWithObjects("/Whole", "<</Length 99999/Filter/FlateDecode>>stream\nbroken", "<<(")
+	for number, isCorrupt := range map[int]bool{1: false, 2: false, 3: true} {
+		if _, err := readObject(file, number, nil); (err != nil) != isCorrupt {
+			t.Errorf("object %d: %v, want an error: %t", number, err, isCorrupt)
 		}
 	}
 }
 
 func TestEncrypted(t *testing.T) {
 	for _, file := range []string{
-		strings.Replace(with("1"), "/Root", "/Encrypt 9 0 R/Root", 1),
-		streamed("0", "/W[1 1 1]/Size 0/Encrypt<<>>", ""),
+		strings.Replace(pdfWithObjects("1"), "/Root", "/Encrypt 9 0 R/Root", 1),
+		pdfWithXrefStream("0", "/W[1 1 1]/Size 0/Encrypt<<>>", ""),
 	} {
 		if f, err := objects.Open([]byte(file), nil); err != nil || !f.IsEncrypted() {
 			t.Errorf("Open(%q) = %v, want an encrypted file", file, err)
@@ -221,16 +250,16 @@ func TestEncrypted(t *testing.T) {
 	}
 }
 
-type rejection struct{ file, want string }
+type malformedFile struct{ file, want string }
 
-func rejections() map[string]rejection {
-	good := with("/Good")
+func malformedFiles() map[string]malformedFile {
+	good := pdfWithObjects("/Good")
 	edit := func(old, new string) string { return strings.Replace(good, old, new, 1) }
-	flated := func(entries, data string) string {
-		return packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode"+entries, data))
+	withFlateStream := func(entries, data string) string {
+		return pdfWithObjStream(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode"+entries, data))
 	}
 
-	return map[string]rejection{
+	return map[string]malformedFile{
 		"no header":              {edit("%PDF", "%FDP"), "no PDF header"},
 		"cut short":              {good[:60], "no startxref"},
 		"startxref elsewhere":    {edit("startxref\n", "startxref\n20 "), "expected an object"},
@@ -243,53 +272,68 @@ func rejections() map[string]rejection {
 		"no trailer":             {edit("trailer\n", "trailer 1"), "expected a trailer"},
 		"a billion entries":      {edit("xref\n0 2", "xref\n0 1000000000"), "cross-reference entries"},
 		"another object":         {edit("1 0 obj", "2 0 obj"), "is not at offset"},
-		"references in a circle": {with("2 0 R", "1 0 R"), "cycle"},
-		"deep":                   {with(strings.Repeat("[", 100)), "nesting"},
-		"open string":            {with("(a"), "expected a string"},
-		"not hexadecimal":        {with("<4g>"), "expected a string"},
-		"key without a value":    {with("<</A>>"), "expected a value"},
-		"value without a key":    {with("<<1 2>>"), "expected a key"},
-		"wide fields":            {streamed("0", "/W[1 9 1]/Size 0", ""), "expected cross-references"},
-		"odd index":              {streamed("0", "/W[1 1 1]/Index[1]", ""), "pairs"},
-		"missing rows":           {streamed("0", "/W[1 1 1]/Size 2", "abc"), "as many"},
-		"rows of no bytes":       {streamed("0", "/W[0 0 0]/Size 1000000000", ""), "cross-reference entries"},
-		"stream inside itself":   {streamed("0", "/W[1 1 0]/Index[1 1]", "\x02\x01"), "depend on each other"},
-		"length inside itself":   {packed("<</N 1/First 4/Length 1 0 R>>stream\n1 0 5"), "depend on each other"},
-		"length beyond":          {packed("<</N 1/First 4/Length 9999>>stream\n1 0 5"), "invalid length"},
-		"no object stream":       {packed("<<>>"), "not an object stream"},
-		"not in the stream":      {packed(pdfbuild.Stream("/N 1/First 4", "7 0 5")), "is not in object stream"},
-		"beyond the stream":      {packed(pdfbuild.Stream("/N 1/First 40", "1 0 5")), "is not in object stream"},
-		"a billion objects":      {packed(pdfbuild.Stream("/N 1000000000/First 4", "1 0 5")), "values"},
-		"other filter":           {packed(pdfbuild.Stream("/N 1/First 4/Filter/LZWDecode", "1 0 5")), "filter other"},
-		"corrupt stream":         {flated("", deflate("1 0 5")[:5]), "is corrupt"},
-		"no columns":             {flated("/DecodeParms<</Predictor 2/Columns 0>>", deflate("1 0 5")), "predictor"},
+		"references in a circle": {pdfWithObjects("2 0 R", "1 0 R"), "cycle"},
+		"deep":                   {pdfWithObjects(strings.Repeat("[", 100)), "nesting"},
+		"open string":            {pdfWithObjects("(a"), "expected a string"},
+		"not hexadecimal":        {pdfWithObjects("<4g>"), "expected a string"},
+		"key without a value":    {pdfWithObjects("<</A>>"), "expected a value"},
+		"value without a key":    {pdfWithObjects("<<1 2>>"), "expected a key"},
+		"wide fields":            {pdfWithXrefStream("0", "/W[1 9 1]/Size 0", ""), "expected cross-references"},
+		"odd index":              {pdfWithXrefStream("0", "/W[1 1 1]/Index[1]", ""), "pairs"},
+		"missing rows":           {pdfWithXrefStream("0", "/W[1 1 1]/Size 2", "abc"), "as many"},
+		"rows of no bytes":       {pdfWithXrefStream("0", "/W[0 0 0]/Size 1000000000", ""), "cross-reference entries"},
+		"stream inside itself":   {pdfWithXrefStream("0", "/W[1 1 0]/Index[1 1]", "\x02\x01"), "depend on each other"},
+		"length inside itself": {
+			pdfWithObjStream("<</N 1/First 4/Length 1 0 R>>stream\n1 0 5"),
+			"depend on each other",
+		},
+		"length beyond":    {pdfWithObjStream("<</N 1/First 4/Length 9999>>stream\n1 0 5"), "invalid length"},
+		"no object stream": {pdfWithObjStream("<<>>"), "not an object stream"},
+		"not in the stream": {
+			pdfWithObjStream(pdfbuild.Stream("/N 1/First 4", "7 0 5")),
+			"is not in object stream",
+		},
+		"beyond the stream": {
+			pdfWithObjStream(pdfbuild.Stream("/N 1/First 40", "1 0 5")),
+			"is not in object stream",
+		},
+		"a billion objects": {pdfWithObjStream(pdfbuild.Stream("/N 1000000000/First 4", "1 0 5")), "values"},
+		"other filter": {
+			pdfWithObjStream(pdfbuild.Stream("/N 1/First 4/Filter/LZWDecode", "1 0 5")),
+			"filter other",
+		},
+		"corrupt stream": {withFlateStream("", deflate("1 0 5")[:5]), "is corrupt"},
+		"no columns": {
+			withFlateStream("/DecodeParms<</Predictor 2/Columns 0>>", deflate("1 0 5")),
+			"predictor",
+		},
 		"half a row": {
-			flated("/DecodeParms<</Predictor 12/Columns 9>>", deflate("\x001 0 5")),
+			withFlateStream("/DecodeParms<</Predictor 12/Columns 9>>", deflate("\x001 0 5")),
 			"predictor",
 		},
 		"unknown PNG filter": {
-			flated("/DecodeParms<</Predictor 12/Columns 5>>", deflate("\x051 0 5")),
+			withFlateStream("/DecodeParms<</Predictor 12/Columns 5>>", deflate("\x051 0 5")),
 			"predictor",
 		},
 	}
 }
 
 func TestRejects(t *testing.T) {
-	all := rejections()
+	all := malformedFiles()
 	updated := pdfbuild.File{}
 	for range objects.MaxXrefSections + 1 {
 		updated = updated.AppendRevision(pdfbuild.Objects{1: "1"})
 	}
 
-	all["many updates"] = rejection{string(updated.Data), "sections"}
-	all["bomb"] = rejection{
-		packed(
+	all["many updates"] = malformedFile{string(updated.Data), "sections"}
+	all["bomb"] = malformedFile{
+		pdfWithObjStream(
 			pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode", deflate(strings.Repeat(" ", objects.MaxDecodedBytes+1))),
 		),
 		"bytes in",
 	}
 	for name, c := range all {
-		_, err := read(c.file, 1, nil)
+		_, err := readObject(c.file, 1, nil)
 		if _, refused := trust.AsRefusal(err); !refused || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want a refusal with %q", name, err, c.want)
 		}
@@ -299,31 +343,32 @@ func TestRejects(t *testing.T) {
 func TestWorkIsCharged(t *testing.T) {
 	const size = 100_000
 	for name, file := range map[string]string{
-		"string":          with("(" + strings.Repeat("a", size) + ")"),
-		"unclosed string": with("<" + strings.Repeat("a", size)),
-		"looking for R":   with("1" + strings.Repeat(" ", size)),
-		"values":          with("[" + strings.Repeat("/", size/50) + "]"),
-		"appended bytes":  with("1") + strings.Repeat(" ", size),
-		"entries":         streamed("0", "/W[0 0 0]/Size 100000", ""),
-		"inflating": packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode",
+		"string":          pdfWithObjects("(" + strings.Repeat("a", size) + ")"),
+		"unclosed string": pdfWithObjects("<" + strings.Repeat("a", size)),
+		"looking for R":   pdfWithObjects("1" + strings.Repeat(" ", size)),
+		"values":          pdfWithObjects("[" + strings.Repeat("/", size/50) + "]"),
+		"appended bytes":  pdfWithObjects("1") + strings.Repeat(" ", size),
+		"entries":         pdfWithXrefStream("0", "/W[0 0 0]/Size 100000", ""),
+		"inflating": pdfWithObjStream(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode",
 			deflate("1 0 /A"+strings.Repeat(" ", size)))),
 	} {
-		if _, err := read(file, 1, budget.New(size*budget.CostPerByte, nil)); !errors.Is(err, budget.ErrExhausted) {
+		_, err := readObject(file, 1, budget.New(size*budget.CostPerByte, nil))
+		if !errors.Is(err, budget.ErrExhausted) {
 			t.Errorf("%s: %v, want ErrExhausted", name, err)
 		}
 	}
 
 	scan := pdfbuild.New(pdfbuild.Page{PaddingBytes: 10 * size})
 	smallBudget := budget.New(size*budget.CostPerByte/10, nil)
-	if _, err := read(string(scan.Data), pdfbuild.PictureObject, smallBudget); err != nil {
+	if _, err := readObject(string(scan.Data), pdfbuild.PictureObject, smallBudget); err != nil {
 		t.Errorf("reading a picture's dictionary = %v, want its data to cost nothing", err)
 	}
 }
 
-// walk visits everything that o leads to, and checks the places of strings.
-func walk(t *testing.T, data []byte, f *objects.File, o objects.Object) {
+// assertObjectTreeValid visits everything that o leads to, and checks the places of strings.
+func assertObjectTreeValid(t *testing.T, data []byte, f *objects.File, o objects.Object) {
 	o, err := f.Resolve(o)
-	checkError(t, err)
+	assertDocumentedError(t, err)
 	switch o := o.(type) {
 	case objects.String:
 		written := data[o.Start:o.End]
@@ -332,16 +377,16 @@ func walk(t *testing.T, data []byte, f *objects.File, o objects.Object) {
 		}
 	case objects.Array:
 		for _, element := range o {
-			walk(t, data, f, element)
+			assertObjectTreeValid(t, data, f, element)
 		}
 	case objects.Dict:
 		for _, key := range []objects.Name{"Root", "Pages", "Kids", "Annots", "AcroForm", "Fields", "V", "Contents"} {
-			walk(t, data, f, o.Get(key))
+			assertObjectTreeValid(t, data, f, o.Get(key))
 		}
 	}
 }
 
-func checkError(t *testing.T, err error) {
+func assertDocumentedError(t *testing.T, err error) {
 	_, refused := trust.AsRefusal(err)
 	if err != nil && !refused && !errors.Is(err, budget.ErrExhausted) && !errors.Is(err, objects.ErrEncrypted) {
 		t.Fatalf("an error of no documented kind: %v", err)
@@ -361,24 +406,28 @@ func FuzzOpen(f *testing.F) {
 		f.Add(file.Data)
 	}
 
-	f.Add([]byte(packed(pdfbuild.Stream("/N 1/First 4", "1 0 [(a\\053)<41>/A#42 1.5 2 0 R]"))))
-	for _, c := range rejections() {
+	f.Add([]byte(pdfWithObjStream(pdfbuild.Stream("/N 1/First 4", "1 0 [(a\\053)<41>/A#42 1.5 2 0 R]"))))
+	for _, c := range malformedFiles() {
 		f.Add([]byte(c.file))
 	}
 
 	f.Fuzz(func(t *testing.T, data []byte) {
 		before := bytes.Clone(data)
 		file, err := objects.Open(data, budget.New(budget.Second/500, nil))
-		checkError(t, err)
+		assertDocumentedError(t, err)
 		if err == nil {
-			walk(t, data, file, file.Trailer())
-			walk(t, data, file, objects.Ref{Number: 1})
+			assertObjectTreeValid(t, data, file, file.Trailer())
+			assertObjectTreeValid(t, data, file, objects.Ref{Number: 1})
 			file.EndsRevision(len(data))
 		}
 
 		earlier := objects.PreviousRevision(data)
-		if (earlier != nil && len(earlier) >= len(data)) || !bytes.Equal(data, before) {
-			t.Fatal("Earlier does not shorten the file, or the file was changed")
+		if earlier != nil && len(earlier) >= len(data) {
+			t.Fatalf("PreviousRevision() has %d bytes, want fewer than %d", len(earlier), len(data))
+		}
+
+		if !bytes.Equal(data, before) {
+			t.Fatal("the input was modified")
 		}
 	})
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-func fill(path draw.Path, c draw.Color) *draw.Shape {
+func filledShape(path draw.Path, c draw.Color) *draw.Shape {
 	return &draw.Shape{Matrix: draw.Matrix{1, 0, 0, 1, 0, 0}, Path: path, Paint: draw.Paint{Fill: c, EvenOdd: true}}
 }
 
@@ -38,10 +38,10 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 	cyan := draw.Color{G: 1, B: 1, A: 1}
 	d := New(nil)
 	d.AddPage(100, 40).Draw([]draw.Element{
-		&draw.Group{Clip: square(0, 0, 10), Elements: []draw.Element{fill(square(0, 0, 20), red)}},
-		fill(append(square(20, 0, 20), square(26, 6, 8)...), red),
-		fill(square(40, 0, 20), yellow),
-		&draw.Group{Multiply: true, Elements: []draw.Element{fill(square(40, 0, 20), cyan)}},
+		&draw.Group{Clip: square(0, 0, 10), Elements: []draw.Element{filledShape(square(0, 0, 20), red)}},
+		filledShape(append(square(20, 0, 20), square(26, 6, 8)...), red),
+		filledShape(square(40, 0, 20), yellow),
+		&draw.Group{Multiply: true, Elements: []draw.Element{filledShape(square(40, 0, 20), cyan)}},
 		&draw.Picture{
 			Matrix: draw.Matrix{20, 0, 0, 20, 60, 0},
 			Image:  &draw.Image{Type: "png", Data: encoded.Bytes(), Width: 1, Height: 8},
@@ -55,18 +55,8 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 			},
 		},
 	}, nil)
-	render := exec.Command(
-		tier.RequireTool(t, "mutool"),
-		"draw",
-		"-q",
-		"-r",
-		"25.4",
-		"-F",
-		"png",
-		"-o",
-		"-",
-		"page.pdf",
-	)
+	mutool := tier.RequireTool(t, "mutool")
+	render := exec.Command(mutool, "draw", "-q", "-r", "25.4", "-F", "png", "-o", "-", "page.pdf")
 	render.Dir = t.TempDir()
 	err := os.WriteFile(
 		filepath.Join(render.Dir, "page.pdf"),

@@ -13,6 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
+const testPurpose = "p"
+
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -23,10 +25,10 @@ func must[T any](v T, err error) T {
 
 func newKeys() *Keys { return must(NewKeys(must(sm2sig.Generate(rand.Reader)))) }
 
-func random(n int) []byte { return must(io.ReadAll(io.LimitReader(rand.Reader, int64(n)))) }
+func randomBytes(n int) []byte { return must(io.ReadAll(io.LimitReader(rand.Reader, int64(n)))) }
 
-func readStream(k *Keys, file []byte) ([]byte, error) {
-	r, err := k.NewReader(bytes.NewReader(file), "p")
+func decryptAsStream(k *Keys, file []byte) ([]byte, error) {
+	r, err := k.NewReader(bytes.NewReader(file), testPurpose)
 	if err != nil {
 		return nil, err
 	}
@@ -34,11 +36,11 @@ func readStream(k *Keys, file []byte) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
-func wantRefused(t *testing.T, what any, k *Keys, file []byte, want error) {
+func assertDecryptFails(t *testing.T, what any, k *Keys, file []byte, want error) {
 	t.Helper()
-	_, streamErr := readStream(k, file)
-	if _, err := k.Decrypt(file, "p"); !errors.Is(err, want) || !errors.Is(streamErr, want) {
-		t.Fatalf("%v: Open = %v, Read = %v, want %v", what, err, streamErr, want)
+	_, streamErr := decryptAsStream(k, file)
+	if _, err := k.Decrypt(file, testPurpose); !errors.Is(err, want) || !errors.Is(streamErr, want) {
+		t.Fatalf("%v: Decrypt = %v, Read = %v, want %v", what, err, streamErr, want)
 	}
 }
 
@@ -56,26 +58,27 @@ func TestRoundTrip(t *testing.T) {
 	}
 
 	for _, n := range sizes {
-		plain := random(n)
+		plain := randomBytes(n)
 		file := new(bytes.Buffer)
-		w := k.NewWriter(file, "p")
+		w := k.NewWriter(file, testPurpose)
 		for part := range slices.Chunk(plain, 9001) {
 			must(w.Write(part))
 		}
 
 		must(0, w.Close())
 		r := bytes.NewReader(file.Bytes())
-		if !bytes.Equal(must(k.Decrypt(file.Bytes(), "p")), plain) {
-			t.Fatalf("Open of %d bytes differs", n)
+		if !bytes.Equal(must(k.Decrypt(file.Bytes(), testPurpose)), plain) {
+			t.Fatalf("Decrypt of %d bytes differs", n)
 		}
 
 		got := make([]byte, n/2)
-		_, err := must(k.NewReaderAt(r, r.Size(), "p")).ReadAt(got, int64(n/3))
+		_, err := must(k.NewReaderAt(r, r.Size(), testPurpose)).ReadAt(got, int64(n/3))
 		if !bytes.Equal(got, plain[n/3:][:n/2]) {
 			t.Fatalf("ReadAt in %d bytes differs: %v", n, err)
 		}
 
-		if err := errors.Join(iotest.TestReader(must(k.NewReader(r, "p")), plain), VerifyChecksums(file)); err != nil {
+		stream := must(k.NewReader(r, testPurpose))
+		if err := errors.Join(iotest.TestReader(stream, plain), VerifyChecksums(file)); err != nil {
 			t.Fatalf("%d bytes: %.200v", n, err)
 		}
 	}
@@ -83,57 +86,63 @@ func TestRoundTrip(t *testing.T) {
 
 func TestTampering(t *testing.T) {
 	k := newKeys()
-	plain := random(2*maxFramePlaintext + 5)
-	small := k.Encrypt(plain[:100], "p")
+	plain := randomBytes(2*maxFramePlaintext + 5)
+	small := k.Encrypt(plain[:100], testPurpose)
 	for i := range small {
 		bad := bytes.Clone(small)
 		bad[i] ^= 1
-		wantRefused(t, i, k, bad, ErrAltered)
-		wantRefused(t, i, k, small[:max(i, len(magic))], ErrAltered)
-		if VerifyChecksums(bytes.NewReader(bad)) == nil || VerifyChecksums(bytes.NewReader(small[:i])) == nil {
-			t.Fatalf("Scan accepts a change or a cut at byte %d", i)
+		assertDecryptFails(t, i, k, bad, ErrAltered)
+		assertDecryptFails(t, i, k, small[:max(i, len(magic))], ErrAltered)
+		if VerifyChecksums(bytes.NewReader(bad)) == nil {
+			t.Fatalf("VerifyChecksums() accepts a change at byte %d", i)
+		}
+
+		if VerifyChecksums(bytes.NewReader(small[:i])) == nil {
+			t.Fatalf("VerifyChecksums() accepts a file truncated at byte %d", i)
 		}
 	}
 
-	file := k.Encrypt(plain, "p")
-	other := k.Encrypt(plain, "p")
+	file := k.Encrypt(plain, testPurpose)
+	other := k.Encrypt(plain, testPurpose)
 	const (
-		a = HeaderSize
-		b = HeaderSize + fullFrameSize
-		c = HeaderSize + 2*fullFrameSize
+		frame1 = HeaderSize
+		frame2 = HeaderSize + fullFrameSize
+		frame3 = HeaderSize + 2*fullFrameSize
 	)
-	changed := bytes.Clone(file[a : b-crcSize])
+	changed := bytes.Clone(file[frame1 : frame2-crcSize])
 	changed[9] ^= 1
 	forger := newKeys()
 	forger.secrets[0].headerPrefix = k.secrets[0].headerPrefix
 	for what, bad := range map[string][]byte{
-		"changed with a new CRC": slices.Concat(file[:a], appendCRC(changed, 0), file[b:]),
-		"reordered":              slices.Concat(file[:a], file[b:c], file[a:b], file[c:]),
-		"frame removed":          slices.Concat(file[:a], file[b:]),
-		"marker moved forward":   slices.Concat(file[:b], file[len(file)-markerSize:]),
-		"spliced":                slices.Concat(file[:b], other[b:]),
+		"changed with a new CRC": slices.Concat(file[:frame1], appendCRC(changed, 0), file[frame2:]),
+		"reordered":              slices.Concat(file[:frame1], file[frame2:frame3], file[frame1:frame2], file[frame3:]),
+		"frame removed":          slices.Concat(file[:frame1], file[frame2:]),
+		"marker moved forward":   slices.Concat(file[:frame2], file[len(file)-markerSize:]),
+		"spliced":                slices.Concat(file[:frame2], other[frame2:]),
 		"extended":               slices.Concat(file, []byte{0}),
 		"other purpose":          k.Encrypt(plain, "q"),
-		"forged":                 forger.Encrypt(plain, "p"),
+		"forged":                 forger.Encrypt(plain, testPurpose),
 	} {
-		wantRefused(t, what, k, bad, ErrAltered)
+		assertDecryptFails(t, what, k, bad, ErrAltered)
 	}
 
-	wantRefused(t, "plain", k, plain, ErrNotEncrypted)
+	assertDecryptFails(t, "plain", k, plain, ErrNotEncrypted)
 }
 
+// After a key rotation, old files stay readable and new files use the new key. Any other key gives
+// ErrMissingKey.
 func TestKeys(t *testing.T) {
 	old := must(sm2sig.Generate(rand.Reader))
 	next := must(sm2sig.Generate(rand.Reader))
-	file := must(NewKeys(old)).Encrypt([]byte("x"), "p")
+	file := must(NewKeys(old)).Encrypt([]byte("x"), testPurpose)
 	both := must(NewKeys(next, old))
-	must(both.Decrypt(file, "p"))
-	must(must(NewKeys(next)).Decrypt(both.Encrypt(nil, "p"), "p"))
-	wantRefused(t, "other key", must(NewKeys(next)), file, ErrMissingKey)
-	wantRefused(t, "no key", nil, file, ErrMissingKey)
+	must(both.Decrypt(file, testPurpose))
+	must(must(NewKeys(next)).Decrypt(both.Encrypt(nil, testPurpose), testPurpose))
+	assertDecryptFails(t, "other key", must(NewKeys(next)), file, ErrMissingKey)
+	assertDecryptFails(t, "no key", nil, file, ErrMissingKey)
 	wrong := newKeys()
 	copy(wrong.secrets[0].headerPrefix, file[:checkValueOffset])
-	wantRefused(t, "a key server derives another secret", wrong, file, ErrMissingKey)
+	assertDecryptFails(t, "a key server derives another secret", wrong, file, ErrMissingKey)
 }
 
 // The file was made from the format's page with OpenSSL, through Python's cryptography 48.
@@ -147,15 +156,16 @@ func TestKnownAnswer(t *testing.T) {
 			[32]byte(must(hex.DecodeString("6d52ff06c7fd983916388a0c8a10d090b603e1b5b324325f1a0c25cd5e0d6bb1"))),
 		}},
 	}
-	if got, err := k.Decrypt(file, "p"); string(got) != "hutong" {
-		t.Errorf("Open = %q, %v, want hutong", got, err)
+	if got, err := k.Decrypt(file, testPurpose); string(got) != "hutong" {
+		t.Errorf("Decrypt = %q, %v, want hutong", got, err)
 	}
 }
 
+// Corruption before a journal's last marker is an error. Later corruption only loses the torn tail.
 func TestJournal(t *testing.T) {
 	k := newKeys()
 	file := new(bytes.Buffer)
-	w := k.NewWriter(file, "p")
+	w := k.NewWriter(file, testPurpose)
 	must(io.WriteString(w, "durable"))
 	must(0, w.WriteMarker())
 	durable := file.Len() - markerSize
@@ -164,13 +174,13 @@ func TestJournal(t *testing.T) {
 	for i := range file.Len() {
 		bad := bytes.Clone(file.Bytes())
 		bad[i] ^= 1
-		got, err := k.DecryptJournal(bad, "p")
+		got, err := k.DecryptJournal(bad, testPurpose)
 		if (i < durable && !errors.Is(err, ErrAltered)) || (i >= durable && string(got) != "durable") {
 			t.Errorf("DecryptJournal(byte %d changed, %d durable) = %q, %v", i, durable, got, err)
 		}
 	}
 
-	if got := must(k.DecryptJournal(file.Bytes(), "p")); string(got) != "durable and torn" {
+	if got := must(k.DecryptJournal(file.Bytes(), testPurpose)); string(got) != "durable and torn" {
 		t.Errorf("DecryptJournal = %q, want all", got)
 	}
 }
@@ -178,16 +188,16 @@ func TestJournal(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	k := &Keys{[]secret{{headerPrefix: []byte(magic + "0123456789abcdef")}}}
 	plain := []byte("the only content")
-	f.Add(k.Encrypt(plain, "p"))
+	f.Add(k.Encrypt(plain, testPurpose))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		scanErr := VerifyChecksums(bytes.NewReader(file))
-		streamed, streamErr := readStream(k, file)
-		opened, err := k.Decrypt(file, "p")
+		streamed, streamErr := decryptAsStream(k, file)
+		opened, err := k.Decrypt(file, testPurpose)
 		if (err == nil) != (streamErr == nil) || (err == nil && (scanErr != nil || !bytes.Equal(opened, plain))) {
-			t.Fatalf("Open = %q, %v; Read = %v; Scan = %v", opened, err, streamErr, scanErr)
+			t.Fatalf("Decrypt = %q, %v; Read = %v; VerifyChecksums = %v", opened, err, streamErr, scanErr)
 		}
 
-		got, _ := k.DecryptJournal(bytes.Clone(file), "p")
+		got, _ := k.DecryptJournal(bytes.Clone(file), testPurpose)
 		if !bytes.HasPrefix(plain, got) || !bytes.HasPrefix(plain, streamed) {
 			t.Fatalf("released %q and %q, want prefixes of %q", got, streamed, plain)
 		}
@@ -195,8 +205,8 @@ func FuzzRead(f *testing.F) {
 }
 
 func BenchmarkWrite(b *testing.B) {
-	w := newKeys().NewWriter(io.Discard, "p")
-	plain := random(1 << 20)
+	w := newKeys().NewWriter(io.Discard, testPurpose)
+	plain := randomBytes(1 << 20)
 	b.SetBytes(1 << 20)
 	for b.Loop() {
 		must(w.Write(plain))

@@ -18,7 +18,7 @@ import (
 
 const markup = `<b a="1">&`
 
-var driving = []string{
+var drivingLicenceFields = []string{
 	"ZZBS",
 	"1.2.156.3005.2.11100000000013127D009.11310000002420000X.20260001.001.X",
 	"证照名称",
@@ -43,7 +43,7 @@ var driving = []string{
 
 func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	files := a.Specimen(t, driving...)
+	files := a.Specimen(t, drivingLicenceFields...)
 	for _, f := range files {
 		var err error
 		for d := xml.NewDecoder(bytes.NewReader(f.Data)); err == nil && strings.HasSuffix(f.Name, ".xml"); {
@@ -61,8 +61,16 @@ func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
 	}
 
 	r, err := p.Verify(sealcheck.TrustOptions{Now: ofdtest.Now, JudgeKey: ofdtest.AcceptWhileInForce})
-	if err != nil || r.Outcome() != sealcheck.Passed || len(r.Signatures[0].Defects) > 0 {
-		t.Fatalf("Verify = %+v, %v, want passed without defects", r, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got := r.Outcome(); got != sealcheck.Passed {
+		t.Fatalf("Outcome() = %v, want passed", got)
+	}
+
+	if len(r.Signatures[0].Defects) > 0 {
+		t.Fatalf("Signatures[0].Defects = %v, want none", r.Signatures[0].Defects)
 	}
 
 	if !slices.Contains(r.Metadata.Items, ofd.MetadataItem{Name: "备注", Value: markup}) {
@@ -71,14 +79,26 @@ func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
 }
 
 func TestSpecimenIsDrawnInFull(t *testing.T) {
-	d, err := draw.OpenTrusted(ofdtest.NewAuthority(t, "").Specimen(t, driving...).Zip(t), nil)
+	d, err := draw.OpenTrusted(ofdtest.NewAuthority(t, "").Specimen(t, drivingLicenceFields...).Zip(t), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	page, err := d.RenderPage(1)
-	if err != nil || page.Width != specimen.Width || page.Height != specimen.Height || len(page.Omissions) > 0 {
-		t.Fatalf("RenderPage(1) = %+v, %v, want A5 with nothing omitted", page, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if page.Width != specimen.Width {
+		t.Fatalf("page.Width = %v, want %v", page.Width, specimen.Width)
+	}
+
+	if page.Height != specimen.Height {
+		t.Fatalf("page.Height = %v, want %v", page.Height, specimen.Height)
+	}
+
+	if len(page.Omissions) > 0 {
+		t.Fatalf("page.Omissions = %v, want none", page.Omissions)
 	}
 
 	svg := page.SVG()
