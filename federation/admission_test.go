@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -20,121 +21,125 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
+// DerivePeerSet admits the peers that the national list or a trust list names, except for the local
+// cluster and suspended provinces.
 func TestAdmission(t *testing.T) {
-	w := newWorld(t, sh, zj, gd)
+	w := newWorld(t, shanghai, zhejiang, guangdong)
 	ids := make(map[trust.Province]peer.ID)
-	for _, code := range w.order {
+	for _, code := range w.provinces {
 		ids[code] = w.at[code].id
 	}
 
-	day := must(peer.IDFromPublicKey(identityOf("day").GetPublic()))
-	reg := w.at[sh].reg
-	second := w.publishNational(suspend(gd))
+	trustListPeer := must(peer.IDFromPublicKey(identityOf("day").GetPublic()))
+	reg := w.at[shanghai].reg
+	second := w.signNextNational(suspend(guangdong))
 	if err := reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 		t.Fatal(err)
 	}
 
 	doc := must(list.Read(must((&list.List{
 		Version:    1,
-		Province:   zj,
+		Province:   zhejiang,
 		Epoch:      1,
 		Number:     1,
 		Issued:     1,
 		NextUpdate: 2,
 		Peers: []national.Peer{
-			{ID: day.String()},
-			{ID: ids[gd].String()},
-			{ID: ids[zj].String(), Addrs: []string{"/ip4/10.3.3.3/tcp/1"}},
+			{ID: trustListPeer.String()},
+			{ID: ids[guangdong].String()},
+			{ID: ids[zhejiang].String(), Addrs: []string{"/ip4/10.3.3.3/tcp/1"}},
 		},
-	}).Sign(key(string(zj) + " list")))))
-	reg.change(zj, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).ToIndexed() })
-	a := admission.DerivePeerSet(reg.View(), sh, ids[sh])
+	}).Sign(keyNamed(string(zhejiang) + " list")))))
+	reg.editProvince(zhejiang, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).ToIndexed() })
+	admitted := admission.DerivePeerSet(reg.View(), shanghai, ids[shanghai])
 	for _, test := range []struct {
 		what string
 		id   peer.ID
 		home trust.Province
 		ok   bool
 	}{
-		{"itself", ids[sh], "", false},
-		{"entry peer", ids[zj], zj, true},
-		{"day-to-day peer", day, zj, true},
-		{"suspended province's entry peer named by another's trust list", ids[gd], "", false},
+		{"itself", ids[shanghai], "", false},
+		{"entry peer", ids[zhejiang], zhejiang, true},
+		{"day-to-day peer", trustListPeer, zhejiang, true},
+		{"suspended province's entry peer named by another's trust list", ids[guangdong], "", false},
 		{"nobody", peer.ID("nobody"), "", false},
 	} {
-		if home, ok := a.ProvinceOf(test.id); home != test.home || ok != test.ok {
-			t.Errorf("home(%s) = %q, %v; want %q, %v", test.what, home, ok, test.home, test.ok)
+		if home, ok := admitted.ProvinceOf(test.id); home != test.home || ok != test.ok {
+			t.Errorf("ProvinceOf(%s) = %q, %v; want %q, %v", test.what, home, ok, test.home, test.ok)
 		}
 	}
 
-	if _, ok := admission.DerivePeerSet(reg.View(), zj, ids[zj]).ProvinceOf(day); ok {
+	if _, ok := admission.DerivePeerSet(reg.View(), zhejiang, ids[zhejiang]).ProvinceOf(trustListPeer); ok {
 		t.Error("a node that was removed from the local cluster is admitted since a list still names it, want it rejected")
 	}
 
-	if got := a.PeerIDsByProvince[zj]; !slices.Equal(got, []peer.ID{ids[zj], day}) {
-		t.Errorf("peers of %s = %v, want the entry peer first", zj, got)
+	if got := admitted.PeerIDsByProvince[zhejiang]; !slices.Equal(got, []peer.ID{ids[zhejiang], trustListPeer}) {
+		t.Errorf("peers of %s = %v, want the entry peer first", zhejiang, got)
 	}
 
-	if got := len(a.Peers[ids[zj]].Addrs); got != 2 {
+	if got := len(admitted.Peers[ids[zhejiang]].Addrs); got != 2 {
 		t.Errorf("addresses of a peer named by both lists = %d, want 2", got)
 	}
 
-	if !slices.Equal(a.TargetProvinces, []trust.Province{zj}) {
-		t.Errorf("targets = %v, want %s alone", a.TargetProvinces, zj)
+	if !slices.Equal(admitted.TargetProvinces, []trust.Province{zhejiang}) {
+		t.Errorf("targets = %v, want %s alone", admitted.TargetProvinces, zhejiang)
 	}
 }
 
-// The sender of the head is first, then the province's peers, then others. Recently blamed peers
-// are last.
+// A province's own peers are asked first, then the sender of the head, then others. Recently blamed
+// peers are asked last.
 func TestSourcesAreInOrder(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, codes...)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, fourProvinces...)
 		w.startAll()
-		later(time.Second)
-		n := w.at[sh].node
-		ids := func(order ...trust.Province) (all []peer.ID) {
-			for _, code := range order {
-				all = append(all, w.at[code].id)
+		advanceClock(time.Second)
+		n := w.at[shanghai].node
+		assertSourceOrder := func(when string, provinces ...trust.Province) {
+			t.Helper()
+			var want []peer.ID
+			for _, code := range provinces {
+				want = append(want, w.at[code].id)
 			}
 
-			return all
+			if got := n.net.FetchSourcesFor(zhejiang, w.at[guangdong].id); !slices.Equal(got, want) {
+				t.Errorf("sources %s = %v, want %v", when, got, want)
+			}
 		}
 
-		if got, want := n.net.FetchSourcesFor(zj, w.at[gd].id), ids(zj, gd, sc); !slices.Equal(got, want) {
-			t.Errorf("sources = %v, want %v", got, want)
-		}
+		assertSourceOrder("at first", zhejiang, guangdong, sichuan)
 
-		n.net.BlamePeer(w.at[gd].id, errors.New("lied"))
-		if got, want := n.net.FetchSourcesFor(zj, w.at[gd].id), ids(zj, sc, gd); !slices.Equal(got, want) {
-			t.Errorf("sources after blame = %v, want %v", got, want)
-		}
+		n.net.BlamePeer(w.at[guangdong].id, errors.New("lied"))
+		assertSourceOrder("after blame", zhejiang, sichuan, guangdong)
 
-		later(transport.ProbationPeriod)
-		if got, want := n.net.FetchSourcesFor(zj, w.at[gd].id), ids(zj, gd, sc); !slices.Equal(got, want) {
-			t.Errorf("sources a minute after blame = %v, want %v", got, want)
-		}
+		advanceClock(transport.ProbationPeriod)
+		assertSourceOrder("a minute after blame", zhejiang, guangdong, sichuan)
 	})
 }
 
+// A peer is sent the heads that are newer than its summary or conflict with it, and both heads of a
+// known equivocation.
 func TestHeadsBeyond(t *testing.T) {
-	w := newWorld(t, sh, zj)
-	reg := w.at[sh].reg
-	reg.signHead(leaf(0, 10))
-	first := reg.View().Provinces[sh].Head
+	w := newWorld(t, shanghai, zhejiang)
+	reg := w.at[shanghai].reg
+	reg.signHead(newLeaf(0, 10))
+	first := reg.View().Provinces[shanghai].Head
 	reg.signHead()
-	second := reg.View().Provinces[sh].Head
-	line := func(d *head.Document) wire.Summary {
+	second := reg.View().Provinces[shanghai].Head
+	summaryOf := func(d *head.Document) wire.Summary {
 		return wire.Summary{
-			Provinces: []wire.ProvinceSummary{{Province: sh, Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}},
+			Provinces: []wire.ProvinceSummary{
+				{Province: shanghai, Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest},
+			},
 		}
 	}
 
-	fork := line(second)
+	fork := summaryOf(second)
 	fork.Provinces[0].Digest = first.Digest
-	newer := line(second)
+	newer := summaryOf(second)
 	newer.Provinces[0].Epoch = 2
-	check := func(what string, theirs wire.Summary, want ...[]byte) {
+	assertHeadsToSend := func(what string, peerSummary wire.Summary, want ...[]byte) {
 		t.Helper()
-		if got := headsToSend(reg.View(), &theirs); !slices.EqualFunc(got, want, bytes.Equal) {
+		if got := headsToSend(reg.View(), &peerSummary); !slices.EqualFunc(got, want, bytes.Equal) {
 			t.Errorf("headsToSend of %s = %d heads, want %d", what, len(got), len(want))
 		}
 	}
@@ -143,45 +148,42 @@ func TestHeadsBeyond(t *testing.T) {
 		t.Errorf("MarshalCompact() = %d and %d bytes, want at most 300", len(first), len(second))
 	}
 
-	check("nothing held", wire.Summary{}, second.MarshalCompact())
-	check("an older head", line(first), second.MarshalCompact())
-	check("the same head", line(second))
-	check("another head under the number", fork, second.MarshalCompact())
-	check("a newer epoch", newer)
-	reg.change(sh, func(p *registry.Province) { p.Equivocation = &registry.Evidence{A: second, B: first} })
-	check("the same head, without the proof", line(second), second.MarshalCompact(), first.MarshalCompact())
+	assertHeadsToSend("nothing held", wire.Summary{}, second.MarshalCompact())
+	assertHeadsToSend("an older head", summaryOf(first), second.MarshalCompact())
+	assertHeadsToSend("the same head", summaryOf(second))
+	assertHeadsToSend("another head under the number", fork, second.MarshalCompact())
+	assertHeadsToSend("a newer epoch", newer)
+	reg.editProvince(shanghai, func(p *registry.Province) { p.Equivocation = &registry.Evidence{A: second, B: first} })
+	assertHeadsToSend("the same head, without the proof", summaryOf(second),
+		second.MarshalCompact(), first.MarshalCompact())
 }
 
 // If the relay of a validly signed head withholds the national list, other peers are asked.
 func TestNationalListComesFromAnySource(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
-		second := w.publishNational(func(*national.List) {})
-		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		second := w.signNextNational(func(*national.List) {})
+		if err := w.at[shanghai].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
 		}
 
-		w.at[sh].reg.setLeading(false)
-		w.at[zj].reg.setLeading(false)
-		w.at[sh].reg.signHead(leaf(0, 10))
-		for _, code := range w.order {
-			w.at[code].addHost()
-		}
-
-		w.linkAll()
-		w.at[sh].start()
-		w.at[zj].start()
-		later(time.Second)
-		w.at[zj].node.receiveRelayed(w.at[gd].id, w.at[sh].reg.View().Provinces[sh].Head.Raw)
-		later(time.Second)
-		w.holds(zj, sh)
-		if got := w.at[zj].reg.View().National.Sequence; got != 2 {
+		w.at[shanghai].reg.setLeading(false)
+		w.at[zhejiang].reg.setLeading(false)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.addAndLinkHosts()
+		w.at[shanghai].start()
+		w.at[zhejiang].start()
+		advanceClock(time.Second)
+		w.at[zhejiang].node.receiveRelayed(w.at[guangdong].id, w.at[shanghai].stateOf(shanghai).Head.Raw)
+		advanceClock(time.Second)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		if got := w.at[zhejiang].reg.View().National.Sequence; got != 2 {
 			t.Errorf("national list = %d, want 2", got)
 		}
 	})
 }
 
-func prefixes(texts ...string) (all []netip.Prefix) {
+func parsePrefixes(texts ...string) (all []netip.Prefix) {
 	for _, text := range texts {
 		all = append(all, netip.MustParsePrefix(text))
 	}

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -14,19 +15,15 @@ import (
 // A peer that exhausts its budget is rejected and counted until the budget refills. Other peers are
 // still served.
 func TestPeerBudget(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
-		greedy := w.at[gd]
-		for _, code := range w.order {
-			w.at[code].addHost()
-		}
-
-		w.linkAll()
-		w.at[sh].start()
-		w.at[zj].start()
-		later(time.Second)
-		ask := func() bool {
-			got, _ := greedy.try(w.at[sh], wire.NationalProtocol, func(s network.Stream) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		greedy := w.at[guangdong]
+		w.addAndLinkHosts()
+		w.at[shanghai].start()
+		w.at[zhejiang].start()
+		advanceClock(time.Second)
+		isRequestAnswered := func() bool {
+			got, _ := greedy.sendRaw(w.at[shanghai], wire.NationalProtocol, func(s network.Stream) {
 				_ = wire.Write(s, &wire.NationalRequest{From: 1})
 				_ = s.CloseWrite()
 			})
@@ -37,25 +34,25 @@ func TestPeerBudget(t *testing.T) {
 		const burst = 3000 // 50 streams a second for a minute
 		answered := 0
 		for range burst + 100 {
-			if ask() {
+			if isRequestAnswered() {
 				answered++
 			}
 		}
 
-		// exchanges took some, and a few met the bound on open streams
-		if spare := answered - burst; spare > 0 || spare < -300 {
+		// Exchanges use some of the budget, and a few requests hit the limit on open streams.
+		if excess := answered - burst; excess > 0 || excess < -300 {
 			t.Errorf("answered %d requests at once, want about %v", answered, burst)
 		}
 
-		if got := w.at[sh].counted("rejected_total", "reason=over-budget"); got < 100 {
+		if got := w.at[shanghai].counterValue("rejected_total", "reason=over-budget"); got < 100 {
 			t.Errorf("rejected over budget = %d, want at least 100", got)
 		}
 
-		w.at[zj].reg.signHead(leaf(0, 10))
-		later(100 * time.Millisecond)
-		w.holds(sh, zj)
-		later(time.Second)
-		if !ask() {
+		w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+		advanceClock(100 * time.Millisecond)
+		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
+		advanceClock(time.Second)
+		if !isRequestAnswered() {
 			t.Error("a second later the peer still gets nothing")
 		}
 	})
@@ -64,40 +61,40 @@ func TestPeerBudget(t *testing.T) {
 // A province that signs a large trust list with every head hits its quota and delays no other. Its
 // last list is accepted later.
 func TestBudgetOfTrustLists(t *testing.T) {
-	kept := listByteRate
+	originalRate := listByteRate
 	listByteRate = admission.RateWithMinuteBurst(1 << 10) // 60 KiB at once: large lists are slow to sign
-	defer func() { listByteRate = kept }()
+	defer func() { listByteRate = originalRate }()
 
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
-		later(time.Second)
+		advanceClock(time.Second)
 		const renewals = 60
 		for i := range renewals {
-			w.at[gd].reg.setList(func(l *list.List) {
+			w.at[guangdong].reg.signNextList(func(l *list.List) {
 				l.Anchors = nil
 				for j := range 10 {
-					l.Anchors = append(l.Anchors, anchorNamed(j))
+					l.Anchors = append(l.Anchors, newPaddingAnchor(j))
 				}
 			})
 
-			w.at[gd].reg.signHead(leaf(uint64(i), 10))
-			later(200 * time.Millisecond)
+			w.at[guangdong].reg.signHead(newLeaf(uint64(i), 10))
+			advanceClock(200 * time.Millisecond)
 		}
 
-		if got := len(w.at[sh].reg.lists); got < 3 || got > renewals/2 {
+		if got := len(w.at[shanghai].reg.lists); got < 3 || got > renewals/2 {
 			t.Errorf("of %d trust lists %d were taken in, want some and far from all", renewals, got)
 		}
 
-		if got := w.at[sh].counted("rejected_total", "reason="+admission.ReasonOverBudget); got == 0 {
+		if got := w.at[shanghai].counterValue("rejected_total", "reason="+admission.ReasonOverBudget); got == 0 {
 			t.Error("no list over the budget was counted")
 		}
 
-		w.at[zj].reg.setList(func(*list.List) {})
-		w.at[zj].reg.signHead(leaf(0, 10))
-		later(time.Second)
-		w.holds(sh, zj)
-		later(2 * time.Minute)
-		w.holds(sh, gd)
+		w.at[zhejiang].reg.signNextList(func(*list.List) {})
+		w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
+		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
+		advanceClock(2 * time.Minute)
+		w.at[shanghai].assertHasLatestHeadOf(guangdong)
 	})
 }

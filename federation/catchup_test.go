@@ -20,39 +20,39 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// An absence is a world in which one node missed a log's growth. Its sources hold the whole log,
-// and nobody pushes.
-type absence struct {
+// A catchUpWorld is a world in which every province except Zhejiang has Shanghai's log. No node
+// pushes.
+type catchUpWorld struct {
 	*world
-	late  *cluster
-	truth *fakeRegistry
+	lagging *cluster
+	origin  *fakeRegistry
 }
 
 const (
-	js = trust.Province("320000")
-	fj = trust.Province("350000")
-	hb = trust.Province("420000")
+	jiangsu = trust.Province("320000")
+	fujian  = trust.Province("350000")
+	hubei   = trust.Province("420000")
 )
 
-// away creates 上海's log and copies it to all provinces except 浙江.
-func away(t *testing.T, leaves [][]byte) *absence {
-	w := newWorld(t, sh, zj, gd, sc, js, fj, hb)
-	w.at[sh].reg.signHead(leaves...)
-	truth := w.at[sh].reg.View().Provinces[sh]
-	for _, code := range w.order {
+// newCatchUpWorld creates Shanghai's log and copies it to all provinces except Zhejiang.
+func newCatchUpWorld(t *testing.T, leaves [][]byte) *catchUpWorld {
+	w := newWorld(t, shanghai, zhejiang, guangdong, sichuan, jiangsu, fujian, hubei)
+	w.at[shanghai].reg.signHead(leaves...)
+	truth := w.at[shanghai].stateOf(shanghai)
+	for _, code := range w.provinces {
 		w.at[code].reg.setLeading(false)
 		w.at[code].addHost()
-		if code != sh && code != zj {
-			w.at[code].reg.acceptAll(truth, w.at[sh].reg)
+		if code != shanghai && code != zhejiang {
+			w.at[code].reg.copyProvince(truth, w.at[shanghai].reg)
 		}
 	}
 
 	w.linkAll()
-	return &absence{world: w, late: w.at[zj], truth: w.at[sh].reg}
+	return &catchUpWorld{world: w, lagging: w.at[zhejiang], origin: w.at[shanghai].reg}
 }
 
-// acceptAll lets r hold what a province has, without checks.
-func (r *fakeRegistry) acceptAll(p *registry.Province, from *fakeRegistry) {
+// copyProvince copies a province's state from another registry, without checks.
+func (r *fakeRegistry) copyProvince(p *registry.Province, from *fakeRegistry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -62,25 +62,25 @@ func (r *fakeRegistry) acceptAll(p *registry.Province, from *fakeRegistry) {
 	r.nodes = from.nodes // shared, together with its lock
 	r.nodesMu = from.nodesMu
 	r.lists[p.List.Digest] = p.List.ReadRaw()
-	r.change(p.Code, func(q *registry.Province) {
+	r.editProvince(p.Code, func(q *registry.Province) {
 		q.Head = p.Head
 		q.List = p.List
 		q.Log = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
 	})
 }
 
-// begin has the late node learn of 上海's newest head from source.
-func (a *absence) begin(source trust.Province) *headCandidate {
-	return a.late.node.receiveRelayed(a.at[source].id, a.truth.View().Provinces[sh].Head.Raw)
+// startCatchUpVia gives the lagging node Shanghai's latest head, as if source had relayed it.
+func (w *catchUpWorld) startCatchUpVia(source trust.Province) *headCandidate {
+	return w.lagging.node.receiveRelayed(w.at[source].id, w.origin.View().Provinces[shanghai].Head.Raw)
 }
 
-// serves counts how many leaves the provinces handed out.
-func (a *absence) serves() map[trust.Province]int {
+// servedLeafCounts returns how many leaves each province has served.
+func (w *catchUpWorld) servedLeafCounts() map[trust.Province]int {
 	served := map[trust.Province]int{}
-	for code, c := range a.at {
+	for code, c := range w.at {
 		c.reg.mu.Lock()
-		if c.reg.served > 0 {
-			served[code] = c.reg.served
+		if c.reg.servedLeafCount > 0 {
+			served[code] = c.reg.servedLeafCount
 		}
 
 		c.reg.mu.Unlock()
@@ -92,121 +92,123 @@ func (a *absence) serves() map[trust.Province]int {
 // A node catches up while peers lie, withhold, reorder, stall and die. Each is blamed and spoils
 // only its own subtrees.
 func TestCatchUpAmongBadPeers(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const count = 30_000
-		a := away(t, manyLeaves(count, 500))
+		w := newCatchUpWorld(t, newLeaves(count, 500))
 		var answers atomic.Int32
-		alter := func(change func(*wire.LogResponse)) func(*wire.LogRequest) wire.Message {
+		alteredResponse := func(change func(*wire.LogResponse)) func(*wire.LogRequest) wire.Message {
 			return func(q *wire.LogRequest) wire.Message {
-				m := a.truth.answerLog(q).(*wire.LogResponse)
+				m := w.origin.honestLogResponse(q).(*wire.LogResponse)
 				m.Leaves = slices.Clone(m.Leaves)
 				change(m)
 				return m
 			}
 		}
 
-		for _, code := range []trust.Province{gd, sc, js, fj, hb} {
-			a.at[code].serveListsOf(a.truth)
+		for _, code := range []trust.Province{guangdong, sichuan, jiangsu, fujian, hubei} {
+			w.at[code].serveListsOf(w.origin)
 		}
 
-		answerWith(a.at[gd], wire.LogProtocol, alter(func(m *wire.LogResponse) {
-			m.Leaves[len(m.Leaves)-1] = leaf(1, 999)
+		respondWith(w.at[guangdong], wire.LogProtocol, alteredResponse(func(m *wire.LogResponse) {
+			m.Leaves[len(m.Leaves)-1] = newLeaf(1, 999)
 		}))
 
-		answerWith(a.at[sc], wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
-		answerWith(a.at[js], wire.LogProtocol, alter(func(m *wire.LogResponse) { slices.Reverse(m.Leaves) }))
-		answerWith(a.at[fj], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+		respondWith(w.at[sichuan], wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
+		respondWith(w.at[jiangsu], wire.LogProtocol, alteredResponse(func(m *wire.LogResponse) {
+			slices.Reverse(m.Leaves)
+		}))
+		respondWith(w.at[fujian], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 			if answers.Add(1) == 3 {
-				go func() { _ = a.at[fj].host.Close() }()
+				go func() { _ = w.at[fujian].host.Close() }()
 			}
 
-			return a.truth.answerLog(q)
+			return w.origin.honestLogResponse(q)
 		})
 
-		a.at[hb].swallow(wire.LogProtocol)
-		a.at[sh].start()
-		answerWith(a.at[sh], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+		w.at[hubei].neverRespondTo(wire.LogProtocol)
+		w.at[shanghai].start()
+		respondWith(w.at[shanghai], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 			if q.Index == 0 {
 				q.Level = 0 // an undersized response, so that all the bad peers get their turn
 			}
 
-			return a.truth.answerLog(q)
+			return w.origin.honestLogResponse(q)
 		})
 
-		a.late.start()
-		later(time.Second)
-		c := a.begin(gd)
+		w.lagging.start()
+		advanceClock(time.Second)
+		c := w.startCatchUpVia(guangdong)
 		<-c.done
 		if c.err != nil {
 			t.Fatalf("catching up = %v", c.err)
 		}
 
-		a.holds(zj, sh)
-		for _, code := range []trust.Province{gd, js} {
-			if page := a.late.node.net.PeerState(a.at[code].id); page.BlamedAt.IsZero() {
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		for _, code := range []trust.Province{guangdong, jiangsu} {
+			if state := w.lagging.node.net.PeerState(w.at[code].id); state.BlamedAt.IsZero() {
 				t.Errorf("the liar %s was not blamed", code)
 			}
 		}
 
-		if page := a.late.node.net.PeerState(a.at[sh].id); !page.BlamedAt.IsZero() {
-			t.Errorf("the honest source was blamed: %s", page.LastError)
+		if state := w.lagging.node.net.PeerState(w.at[shanghai].id); !state.BlamedAt.IsZero() {
+			t.Errorf("the honest source was blamed: %s", state.LastError)
 		}
 
-		if got := a.late.counted("refusals_total", "code=root-mismatch"); got != 2 {
+		if got := w.lagging.counterValue("refusals_total", "code=root-mismatch"); got != 2 {
 			t.Errorf("root mismatches = %d, want one for each of two liars", got)
 		}
 
 		// The waste is at most one false subtree from each liar.
-		fetched := a.late.counted("fetched_bytes_total", "kind=log")
-		log := totalBytes(a.truth.leaves[sh])
+		fetched := w.lagging.counterValue("fetched_bytes_total", "kind=log")
+		log := totalBytes(w.origin.leaves[shanghai])
 		if fetched > log+2*wire.MaxLeavesBytes {
 			t.Errorf("fetched %d bytes of leaves for a log of %d, want at most 2 subtrees more", fetched, log)
 		}
 
-		if r := a.late.reg; r.largest > maxStageBytes {
-			t.Errorf("the registry got %d bytes of leaves in one call, want at most %d", r.largest, maxStageBytes)
+		if r := w.lagging.reg; r.largestCallBytes > maxStageBytes {
+			t.Errorf("the registry got %d bytes of leaves in one call, want at most %d", r.largestCallBytes, maxStageBytes)
 		}
 	})
 }
 
 // The whole log comes from the province itself, once, even if a relay sent the head.
 func TestCatchUpPrefersTheProvince(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		a := away(t, manyLeaves(20_000, 800))
-		for _, code := range a.order {
-			a.at[code].start()
+	synctest.Test(t, func(t *testing.T) {
+		w := newCatchUpWorld(t, newLeaves(20_000, 800))
+		for _, code := range w.provinces {
+			w.at[code].start()
 		}
 
-		must(a.mn.ConnectPeers(a.late.id, a.at[sh].id))
-		later(time.Second)
-		c := a.begin(gd)
+		must(w.network.ConnectPeers(w.lagging.id, w.at[shanghai].id))
+		advanceClock(time.Second)
+		c := w.startCatchUpVia(guangdong)
 		<-c.done
-		a.holds(zj, sh)
-		if served := a.serves(); len(served) != 1 || served[sh] != 20_000 {
-			t.Errorf("leaves served = %v, want 20000 by %s alone", served, sh)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		if served := w.servedLeafCounts(); len(served) != 1 || served[shanghai] != 20_000 {
+			t.Errorf("leaves served = %v, want 20000 by %s alone", served, shanghai)
 		}
 	})
 }
 
 // An interrupted fetch resumes under a newer head and does not request staged leaves again.
 func TestCatchUpResumes(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const (
 			first  = 24_000
 			second = 30_000
 		)
-		all := manyLeaves(second, 500)
-		w := newWorld(t, sh, zj)
-		w.at[sh].reg.signHead(all[:first]...)
-		w.at[sh].reg.setLeading(false)
-		w.at[zj].reg.setLeading(false)
-		w.at[sh].addHost()
-		w.at[zj].addHost()
+		all := newLeaves(second, 500)
+		w := newWorld(t, shanghai, zhejiang)
+		w.at[shanghai].reg.signHead(all[:first]...)
+		w.at[shanghai].reg.setLeading(false)
+		w.at[zhejiang].reg.setLeading(false)
+		w.at[shanghai].addHost()
+		w.at[zhejiang].addHost()
 		w.linkAll()
-		truth := w.at[sh].reg
-		late := w.at[zj]
-		w.at[sh].serveListsOf(truth)
-		asked := map[uint64]int{} // leaves handed out, by position
+		truth := w.at[shanghai].reg
+		late := w.at[zhejiang]
+		w.at[shanghai].serveListsOf(truth)
+		requested := map[uint64]int{} // leaves handed out, by position
 		limit := uint64(12_000)
 		var mu sync.Mutex
 		answer := func(q *wire.LogRequest) wire.Message {
@@ -217,49 +219,49 @@ func TestCatchUpResumes(t *testing.T) {
 				return &wire.LogResponse{}
 			}
 
-			m := truth.answerLog(q).(*wire.LogResponse)
+			m := truth.honestLogResponse(q).(*wire.LogResponse)
 			for i := range uint64(len(m.Leaves)) {
-				asked[q.Index<<q.Level+i]++
+				requested[q.Index<<q.Level+i]++
 			}
 
 			return m
 		}
 
-		answerWith(w.at[sh], wire.LogProtocol, answer)
+		respondWith(w.at[shanghai], wire.LogProtocol, answer)
 		late.start()
-		later(time.Second)
-		c := late.node.receiveRelayed(w.at[sh].id, truth.View().Provinces[sh].Head.Raw)
+		advanceClock(time.Second)
+		c := late.node.receiveRelayed(w.at[shanghai].id, truth.View().Provinces[shanghai].Head.Raw)
 		<-c.done
 		if c.outcome != wire.OutcomeRetry {
 			t.Fatalf("result of a fetch from a source that stops = %v, %v, want retry", c.outcome, c.err)
 		}
 
-		staged := late.reg.View().Provinces[sh].StagedLog
+		staged := late.reg.View().Provinces[shanghai].StagedLog
 		if staged.Size < 8000 || staged.Size >= first {
 			t.Fatalf("staged after the first attempt = %d, want most of the %d that could be had", staged.Size, limit)
 		}
 
-		later(maxFetchBackoff)
+		advanceClock(maxFetchBackoff)
 
 		// The province goes on meanwhile: another head, over a longer log.
 		mu.Lock()
 		limit = second
 		mu.Unlock()
 		truth.signHead(all[first:]...)
-		c = late.node.receiveRelayed(w.at[sh].id, truth.View().Provinces[sh].Head.Raw)
+		c = late.node.receiveRelayed(w.at[shanghai].id, truth.View().Provinces[shanghai].Head.Raw)
 		<-c.done
 		if c.err != nil {
 			t.Fatalf("second attempt = %v", c.err)
 		}
 
-		w.holds(zj, sh)
-		for position, n := range asked {
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		for position, n := range requested {
 			if position < staged.Size && n > 1 {
 				t.Fatalf("leaf %d was handed out %d times, want once: it was staged", position, n)
 			}
 		}
 
-		if got := late.reg.stagedUp[sh]; got > second {
+		if got := late.reg.stagedLeafCounts[shanghai]; got > second {
 			t.Errorf("leaves staged in all = %d, want at most the log's %d", got, second)
 		}
 	})
@@ -267,94 +269,95 @@ func TestCatchUpResumes(t *testing.T) {
 
 // If a province replaces its log, the staged leaves are dropped and the new log is fetched.
 func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		a := away(t, manyLeaves(9000, 1000))
-		for _, code := range []trust.Province{sh, gd, zj} {
-			a.at[code].start()
+	synctest.Test(t, func(t *testing.T) {
+		w := newCatchUpWorld(t, newLeaves(9000, 1000))
+		for _, code := range []trust.Province{shanghai, guangdong, zhejiang} {
+			w.at[code].start()
 		}
 
-		later(time.Second)
-		head := a.truth.View().Provinces[sh].Head
-		list := a.truth.View().Provinces[sh].List
-		other := registry.Update{Province: sh, Head: head.Raw, List: list.ReadRaw(), Leaves: manyLeaves(100, 50)}
-		if err := a.late.reg.StageLeaves(t.Context(), other); err != nil {
+		advanceClock(time.Second)
+		head := w.origin.View().Provinces[shanghai].Head
+		list := w.origin.View().Provinces[shanghai].List
+		other := registry.Update{Province: shanghai, Head: head.Raw, List: list.ReadRaw(), Leaves: newLeaves(100, 50)}
+		if err := w.lagging.reg.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
 
-		c := a.begin(sh)
+		c := w.startCatchUpVia(shanghai)
 		<-c.done
 		if c.err != nil {
 			t.Fatal(c.err)
 		}
 
-		a.holds(zj, sh)
-		if page := a.late.node.net.PeerState(a.at[sh].id); !page.BlamedAt.IsZero() {
-			t.Errorf("the honest source was blamed: %s", page.LastError)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		if state := w.lagging.node.net.PeerState(w.at[shanghai].id); !state.BlamedAt.IsZero() {
+			t.Errorf("the honest source was blamed: %s", state.LastError)
 		}
 	})
 }
 
-// The same where a part of the log is held already.
+// Staged leaves of a different log are also dropped if the node has already accepted the start of
+// the log.
 func TestStagedLeavesOfADifferentLogAreDroppedBehindAHead(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
-		all := manyLeaves(9000, 1000)
-		w.at[sh].reg.signHead(all[:10]...)
-		later(time.Second)
-		w.holds(zj, sh)
-		head := w.at[sh].reg.View().Provinces[sh].Head
-		other := registry.Update{Province: sh, Head: head.Raw, FirstLeafIndex: 10, Leaves: manyLeaves(100, 50)}
-		if err := w.at[zj].reg.StageLeaves(t.Context(), other); err != nil {
+		advanceClock(time.Second)
+		all := newLeaves(9000, 1000)
+		w.at[shanghai].reg.signHead(all[:10]...)
+		advanceClock(time.Second)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		head := w.at[shanghai].stateOf(shanghai).Head
+		other := registry.Update{Province: shanghai, Head: head.Raw, FirstLeafIndex: 10, Leaves: newLeaves(100, 50)}
+		if err := w.at[zhejiang].reg.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
 
-		w.at[sh].reg.setLeading(false)
-		w.at[sh].reg.signHead(all[10:]...)
-		c := w.at[zj].node.receiveRelayed(w.at[sh].id, w.at[sh].reg.View().Provinces[sh].Head.Raw)
+		w.at[shanghai].reg.setLeading(false)
+		w.at[shanghai].reg.signHead(all[10:]...)
+		c := w.at[zhejiang].node.receiveRelayed(w.at[shanghai].id, w.at[shanghai].stateOf(shanghai).Head.Raw)
 		<-c.done
 		if c.err != nil {
 			t.Errorf("catching up at the first attempt = %v", c.err)
 		}
 
-		w.holds(zj, sh)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 	})
 }
 
 // If the first source sends single leaves, other sources take over.
 func TestSourceWithShortResponses(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		a := away(t, manyLeaves(5000, 2000))
-		var asked atomic.Int32
-		a.at[gd].serveListsOf(a.truth)
-		answerWith(a.at[gd], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-			asked.Add(1)
-			s := must(a.truth.Subtree(sh, q.Size, uint(q.Level), q.Index, 1))
+	synctest.Test(t, func(t *testing.T) {
+		w := newCatchUpWorld(t, newLeaves(5000, 2000))
+		var requested atomic.Int32
+		w.at[guangdong].serveListsOf(w.origin)
+		respondWith(w.at[guangdong], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+			requested.Add(1)
+			s := must(w.origin.Subtree(shanghai, q.Size, uint(q.Level), q.Index, 1))
 			return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
 		})
 
-		a.at[sh].start()
-		a.at[js].start()
-		a.late.start()
-		later(time.Second)
-		c := a.begin(gd)
+		w.at[shanghai].start()
+		w.at[jiangsu].start()
+		w.lagging.start()
+		advanceClock(time.Second)
+		c := w.startCatchUpVia(guangdong)
 		<-c.done
-		a.holds(zj, sh)
-		if asked := asked.Load(); asked != 1 {
-			t.Errorf("a source that doles out leaves was asked %d times, want once", asked)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		if requested := requested.Load(); requested != 1 {
+			t.Errorf("a source that sends single leaves was asked %d times, want once", requested)
 		}
 	})
 }
 
 // Progress is visible while a log is fetched, and gone afterwards.
 func TestCatchUpIsShown(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		a := away(t, manyLeaves(12_000, 1000))
+	synctest.Test(t, func(t *testing.T) {
+		w := newCatchUpWorld(t, newLeaves(12_000, 1000))
 		release := make(chan struct{})
 		var reached atomic.Bool
-		a.at[sh].serveListsOf(a.truth)
-		a.at[sh].host.SetStreamHandler(wire.LogProtocol.ID, func(s network.Stream) {
+		w.at[shanghai].serveListsOf(w.origin)
+		w.at[shanghai].host.SetStreamHandler(wire.LogProtocol.ID, func(s network.Stream) {
 			defer s.Close()
 
 			q := new(wire.LogRequest)
@@ -367,12 +370,12 @@ func TestCatchUpIsShown(t *testing.T) {
 				<-release
 			}
 
-			_ = wire.Write(s, a.truth.answerLog(q))
+			_ = wire.Write(s, w.origin.honestLogResponse(q))
 		})
 
-		a.late.start()
+		w.lagging.start()
 		time.Sleep(time.Second)
-		c := a.begin(sh)
+		c := w.startCatchUpVia(shanghai)
 		time.Sleep(2 * time.Second) // less than the first-byte timeout
 		synctest.Wait()
 		if !reached.Load() {
@@ -380,29 +383,44 @@ func TestCatchUpIsShown(t *testing.T) {
 		}
 
 		var progress *CatchUpProgress
-		for _, s := range a.late.node.Status() {
-			if s.Province == sh {
+		for _, s := range w.lagging.node.Status() {
+			if s.Province == shanghai {
 				progress = s.CatchUp
 			}
 		}
 
-		if progress == nil ||
-			progress.TotalLeaves != 12_000 ||
-			progress.StoredLeaves == 0 ||
-			progress.StoredLeaves >= 12_000 ||
-			progress.LeavesPerSecond <= 0 ||
-			!slices.Equal(progress.Sources, []peer.ID{a.at[sh].id}) {
-			t.Errorf("progress = %+v, want some of 12000 leaves from one source", progress)
+		if progress == nil {
+			t.Fatal("progress is nil")
 		}
 
-		if got := a.late.gauge("catchup_of_leaves", sh); got != 12_000 {
+		if progress.TotalLeaves != 12_000 {
+			t.Errorf("TotalLeaves = %v, want 12000", progress.TotalLeaves)
+		}
+
+		if progress.StoredLeaves == 0 {
+			t.Error("StoredLeaves = 0, want more")
+		}
+
+		if progress.StoredLeaves >= 12_000 {
+			t.Errorf("StoredLeaves = %v, want less than 12000", progress.StoredLeaves)
+		}
+
+		if progress.LeavesPerSecond <= 0 {
+			t.Errorf("LeavesPerSecond = %v, want more than 0", progress.LeavesPerSecond)
+		}
+
+		if !slices.Equal(progress.Sources, []peer.ID{w.at[shanghai].id}) {
+			t.Errorf("Sources = %v, want only %v", progress.Sources, w.at[shanghai].id)
+		}
+
+		if got := w.lagging.gaugeValue("catchup_of_leaves", shanghai); got != 12_000 {
 			t.Errorf("metric of leaves = %v, want 12000", got)
 		}
 
 		close(release)
 		<-c.done
-		a.holds(zj, sh)
-		for _, s := range a.late.node.Status() {
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		for _, s := range w.lagging.node.Status() {
 			if s.CatchUp != nil {
 				t.Errorf("%s is still shown as catching up", s.Province)
 			}
@@ -410,8 +428,8 @@ func TestCatchUpIsShown(t *testing.T) {
 	})
 }
 
-// gauge returns a metric of one province.
-func (c *cluster) gauge(name string, code trust.Province) float64 {
+// gaugeValue returns a metric of one province.
+func (c *cluster) gaugeValue(name string, code trust.Province) float64 {
 	families, err := c.metrics.Gather()
 	if err != nil {
 		c.w.t.Fatal(err)
@@ -432,31 +450,35 @@ func (c *cluster) gauge(name string, code trust.Province) float64 {
 	return -1
 }
 
-// The registry is without a leader for a while: the leaves wait.
+// Staging is retried while the registry has no leader.
 func TestStagingWaitsForALeader(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		a := away(t, manyLeaves(9000, 1000))
-		a.at[sh].start()
-		a.late.start()
-		later(time.Second)
-		failures := 0
-		a.late.reg.mu.Lock()
-		a.late.reg.holdStaging = func(context.Context) error {
-			failures++
-			if failures <= 3 {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCatchUpWorld(t, newLeaves(9000, 1000))
+		w.at[shanghai].start()
+		w.lagging.start()
+		advanceClock(time.Second)
+		attempts := 0
+		w.lagging.reg.mu.Lock()
+		w.lagging.reg.beforeStage = func(context.Context) error {
+			attempts++
+			if attempts <= 3 {
 				return fmt.Errorf("no leader")
 			}
 
 			return nil
 		}
 
-		a.late.reg.mu.Unlock()
-		c := a.begin(sh)
+		w.lagging.reg.mu.Unlock()
+		c := w.startCatchUpVia(shanghai)
 		<-c.done
-		if c.err != nil || failures < 4 {
-			t.Errorf("result = %v after %d attempts to stage, want none after more than 3", c.err, failures)
+		if c.err != nil {
+			t.Errorf("error of the fetch = %v, want nil", c.err)
 		}
 
-		a.holds(zj, sh)
+		if attempts < 4 {
+			t.Errorf("attempts to stage = %v, want at least 4", attempts)
+		}
+
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 	})
 }

@@ -40,10 +40,9 @@ func (n *Node) PeerClockOffsets() []ClockOffset {
 	var offsets []ClockOffset
 	for id := range admittedSet.Peers {
 		state := n.net.PeerState(id)
-		if province, ok := admittedSet.ProvinceOf(
-			id,
-		); ok && !state.ClockSampledAt.IsZero() &&
-			time.Since(state.ClockSampledAt) < clockSampleLifetime {
+		province, isAdmitted := admittedSet.ProvinceOf(id)
+		hasRecentSample := !state.ClockSampledAt.IsZero() && time.Since(state.ClockSampledAt) < clockSampleLifetime
+		if isAdmitted && hasRecentSample {
 			offsets = append(offsets, ClockOffset{Peer: id, Province: province, Offset: state.ClockOffset})
 		}
 	}

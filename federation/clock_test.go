@@ -2,6 +2,7 @@ package federation
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -11,45 +12,54 @@ import (
 
 // A node measures its clock against the others. One province with a wrong clock has no effect.
 func TestClockOffsets(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, codes...)
-		w.at[sh].ahead = 40 * time.Second
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, fourProvinces...)
+		w.at[shanghai].clockOffset = 40 * time.Second
 		w.startAll()
-		later(time.Minute)
-		for _, code := range []trust.Province{sh, zj, gd, sc} {
+		advanceClock(time.Minute)
+		for _, code := range []trust.Province{shanghai, zhejiang, guangdong, sichuan} {
 			got, known := w.at[code].node.MedianClockOffset()
 			want := time.Duration(0)
-			if code == sh {
+			if code == shanghai {
 				want = -40 * time.Second
 			}
 
 			if diff := got - want; !known || diff.Abs() > 100*time.Millisecond {
-				t.Errorf("ClockOffset() of %s = %s, %v, want %s", code, got, known, want)
+				t.Errorf("MedianClockOffset() of %s = %s, %v, want %s", code, got, known, want)
 			}
 		}
 
 		seen := false
-		for _, c := range w.at[zj].node.PeerClockOffsets() {
-			if c.Province == sh {
+		for _, c := range w.at[zhejiang].node.PeerClockOffsets() {
+			if c.Province == shanghai {
 				seen = true
 				if diff := c.Offset - 40*time.Second; diff.Abs() > 100*time.Millisecond {
-					t.Errorf("offset of %s as %s measured it = %s, want 40s", sh, zj, c.Offset)
+					t.Errorf("offset of %s as %s measured it = %s, want 40s", shanghai, zhejiang, c.Offset)
 				}
 			}
 		}
 
 		if !seen {
-			t.Errorf("%s has not measured the clock of %s", zj, sh)
+			t.Errorf("%s has not measured the clock of %s", zhejiang, shanghai)
 		}
 
 		metrics := prometheus.NewPedanticRegistry()
-		metrics.MustRegister(statusCollector{w.at[sh].node})
+		metrics.MustRegister(statusCollector{w.at[shanghai].node})
 		families, err := metrics.Gather()
-		if err != nil ||
-			len(families) == 0 ||
-			families[0].GetName() != "hutong_clock_offset_seconds" ||
-			len(families[0].GetMetric()) != 3 {
-			t.Fatalf("Gather() = %v, %v, want one offset for each of three peers", families, err)
+		if err != nil {
+			t.Fatalf("Gather(): %v", err)
+		}
+
+		if len(families) == 0 {
+			t.Fatal("Gather(): no metrics")
+		}
+
+		if got := families[0].GetName(); got != "hutong_clock_offset_seconds" {
+			t.Fatalf("Gather(): first metric = %q, want hutong_clock_offset_seconds", got)
+		}
+
+		if len(families[0].GetMetric()) != 3 {
+			t.Fatalf("Gather(): number of peers with an offset = %d, want 3", len(families[0].GetMetric()))
 		}
 
 		if got := families[0].GetMetric()[0].GetGauge().GetValue(); got > -39 || got < -41 {
@@ -74,7 +84,7 @@ func TestMildMedian(t *testing.T) {
 		{[]time.Duration{-100, -90, -2, 1}, -2},
 	} {
 		if got := medianNearestZero(test.offsets); got != test.want {
-			t.Errorf("mildMedian(%v) = %d, want %d", test.offsets, got, test.want)
+			t.Errorf("medianNearestZero(%v) = %d, want %d", test.offsets, got, test.want)
 		}
 	}
 }

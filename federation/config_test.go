@@ -6,20 +6,20 @@ import (
 )
 
 func TestConfigIsChecked(t *testing.T) {
-	good := func() Config {
+	newValidConfig := func() Config {
 		return Config{
 			Identity:      identityOf("x"),
 			Listen:        "127.0.0.1:0",
-			LocalProvince: sh,
-			Registry:      newFakeRegistry(sh, newWorld(t, sh).NationalLists[0].Raw),
+			LocalProvince: shanghai,
+			Registry:      newFakeRegistry(shanghai, newWorld(t, shanghai).NationalLists[0].Raw),
 		}
 	}
 
-	if _, err := good().withDefaults(); err != nil {
+	if _, err := newValidConfig().withDefaults(); err != nil {
 		t.Fatalf("withDefaults() of a good configuration = %v", err)
 	}
 
-	for want, spoil := range map[string]func(*Config){
+	for want, invalidate := range map[string]func(*Config){
 		"identity":                           func(c *Config) { c.Identity = nil },
 		`listen: invalid address ""`:         func(c *Config) { c.Listen = "" },
 		"expected host:port":                 func(c *Config) { c.Listen = "/ip4/127.0.0.1/udp/1/quic-v1" },
@@ -28,8 +28,8 @@ func TestConfigIsChecked(t *testing.T) {
 		"registry":                           func(c *Config) { c.Registry = nil },
 		"exchange":                           func(c *Config) { c.ExchangeInterval = -1 },
 	} {
-		c := good()
-		spoil(&c)
+		c := newValidConfig()
+		invalidate(&c)
 		if _, err := c.withDefaults(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("withDefaults() with a wrong %q = %v, want an error that names it", want, err)
 		}

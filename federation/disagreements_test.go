@@ -3,6 +3,7 @@ package federation
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
@@ -11,27 +12,27 @@ import (
 
 // A cluster with new keys cannot verify its former heads, so the peer's summary must suffice.
 func TestStandingNamesAPeerThatIsAhead(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(time.Second)
+		advanceClock(time.Second)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
 
-		report := func(lead uint64, want ...trust.Province) {
-			claimed := *w.at[sh].reg.View().Provinces[sh].Head
+		assertAheadAfterClaiming := func(lead uint64, want ...trust.Province) {
+			claimed := *w.at[shanghai].stateOf(shanghai).Head
 			claimed.Sequence += lead
-			w.at[zj].reg.mu.Lock()
-			w.at[zj].reg.change(sh, func(p *registry.Province) { p.Head = &claimed })
-			w.at[zj].reg.mu.Unlock()
-			later(2 * time.Minute)
+			w.at[zhejiang].reg.mu.Lock()
+			w.at[zhejiang].reg.editProvince(shanghai, func(p *registry.Province) { p.Head = &claimed })
+			w.at[zhejiang].reg.mu.Unlock()
+			advanceClock(2 * time.Minute)
 
-			if _, ahead := w.at[sh].node.DisagreeingProvinces(); !slices.Equal(ahead, want) {
+			if _, ahead := w.at[shanghai].node.DisagreeingProvinces(); !slices.Equal(ahead, want) {
 				t.Errorf("DisagreeingProvinces() with a lead of %d = %v ahead, want %v", lead, ahead, want)
 			}
 		}
 
-		report(5, zj)
-		report(0)
+		assertAheadAfterClaiming(5, zhejiang)
+		assertAheadAfterClaiming(0)
 	})
 }

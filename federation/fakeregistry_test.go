@@ -22,50 +22,50 @@ import (
 // A fakeRegistry is an in-memory registry. It verifies national lists, heads, trust lists and
 // roots, but not the batches in leaves.
 type fakeRegistry struct {
-	own trust.Province
-	pin trust.Digest // set by empty
+	localProvince trust.Province
+	pin           trust.Digest // set by clearAndPinTo
 
-	mu       sync.Mutex
-	view     *registry.View
-	changed  chan struct{}
-	leading  bool
-	chain    [][]byte // national lists by sequence − 1
-	forks    []registry.Fork
-	lists    map[trust.Digest][]byte // trust lists and rivals
-	leaves   map[trust.Province][][]byte
-	trees    map[trust.Province]*statuslog.Tree
-	staged   map[trust.Province][][]byte // beyond leaves
-	nodes    map[fakeNode]trust.Digest
-	nodesMu  *sync.Mutex // guards nodes, which registries may share
-	stagedTr map[trust.Province]*statuslog.Tree
-	stagings int
-	stagedUp map[trust.Province]int // leaves that were staged and not held yet, in all
-	served   int                    // leaves handed out in subtrees
-	accepted []uint64               // sequences accepted from elsewhere, in order
-	largest  int                    // bytes of leaves in the largest single call
-	proved   int                    // proofs taken
-	// hold, when set, is called without the lock at the start of each AcceptUpdate.
-	hold func(ctx context.Context, u registry.Update) error
-	// confirmed, when set, is called without the lock by NotifyPeerProgress.
-	confirmed func()
-	// holdStaging, when set, is called without the lock at the start of each StageLeaves.
-	holdStaging func(ctx context.Context) error
+	mu                 sync.Mutex
+	view               *registry.View
+	changed            chan struct{}
+	leading            bool
+	nationalChain      [][]byte // national lists by sequence − 1
+	forks              []registry.Fork
+	lists              map[trust.Digest][]byte // trust lists and rivals
+	leaves             map[trust.Province][][]byte
+	trees              map[trust.Province]*statuslog.Tree
+	staged             map[trust.Province][][]byte // beyond leaves
+	nodes              map[treePosition]trust.Digest
+	nodesMu            *sync.Mutex // guards nodes, which registries may share
+	stagedTrees        map[trust.Province]*statuslog.Tree
+	stageCallCount     int
+	stagedLeafCounts   map[trust.Province]int // leaves that were staged and not held yet, in all
+	servedLeafCount    int                    // leaves handed out in subtrees
+	acceptedSequences  []uint64               // sequences accepted from elsewhere, in order
+	largestCallBytes   int                    // bytes of leaves in the largest single call
+	acceptedProofCount int                    // proofs taken
+	// beforeAccept, when set, is called without the lock at the start of each AcceptUpdate.
+	beforeAccept func(ctx context.Context, u registry.Update) error
+	// onPeerProgress, when set, is called without the lock by NotifyPeerProgress.
+	onPeerProgress func()
+	// beforeStage, when set, is called without the lock at the start of each StageLeaves.
+	beforeStage func(ctx context.Context) error
 }
 
 func newFakeRegistry(own trust.Province, pinned []byte) *fakeRegistry {
 	r := &fakeRegistry{
-		own:      own,
-		changed:  make(chan struct{}),
-		leading:  true,
-		chain:    [][]byte{pinned},
-		lists:    make(map[trust.Digest][]byte),
-		leaves:   make(map[trust.Province][][]byte),
-		trees:    make(map[trust.Province]*statuslog.Tree),
-		staged:   make(map[trust.Province][][]byte),
-		nodes:    make(map[fakeNode]trust.Digest),
-		nodesMu:  new(sync.Mutex),
-		stagedTr: make(map[trust.Province]*statuslog.Tree),
-		stagedUp: make(map[trust.Province]int),
+		localProvince:    own,
+		changed:          make(chan struct{}),
+		leading:          true,
+		nationalChain:    [][]byte{pinned},
+		lists:            make(map[trust.Digest][]byte),
+		leaves:           make(map[trust.Province][][]byte),
+		trees:            make(map[trust.Province]*statuslog.Tree),
+		staged:           make(map[trust.Province][][]byte),
+		nodes:            make(map[treePosition]trust.Digest),
+		nodesMu:          new(sync.Mutex),
+		stagedTrees:      make(map[trust.Province]*statuslog.Tree),
+		stagedLeafCounts: make(map[trust.Province]int),
 	}
 	doc := must(national.Read(pinned))
 	if err := doc.CheckPinned(doc.Digest); err != nil {
@@ -76,11 +76,11 @@ func newFakeRegistry(own trust.Province, pinned []byte) *fakeRegistry {
 	return r
 }
 
-// empty empties a new registry, and pins it to a list. The chain has gaps before that list.
-func (r *fakeRegistry) empty(pinned *national.Document) {
+// clearAndPinTo empties a new registry, and pins it to a list. The chain has gaps before that list.
+func (r *fakeRegistry) clearAndPinTo(pinned *national.Document) {
 	r.pin = pinned.Digest
-	r.chain = make([][]byte, pinned.Sequence-1)
-	r.view = registry.NewView(registry.View{LocalProvince: r.own})
+	r.nationalChain = make([][]byte, pinned.Sequence-1)
+	r.view = registry.NewView(registry.View{LocalProvince: r.localProvince})
 }
 
 // setView replaces the view; the caller holds mu, or nobody else has the registry yet.
@@ -99,7 +99,7 @@ func (r *fakeRegistry) setView(
 		}
 
 		p.Entry = entry
-		p.IsLocal = entry.Code == r.own
+		p.IsLocal = entry.Code == r.localProvince
 		p.ListKeysRevoked = p.List != nil && p.List.LoadAll().CheckSignersListed(entry) != nil
 		next[entry.Code] = p
 		if r.trees[entry.Code] == nil {
@@ -108,7 +108,7 @@ func (r *fakeRegistry) setView(
 	}
 
 	r.view = registry.NewView(registry.View{
-		LocalProvince: r.own,
+		LocalProvince: r.localProvince,
 		National:      doc,
 		Forks:         r.forks,
 		IsContested:   contested,
@@ -118,8 +118,8 @@ func (r *fakeRegistry) setView(
 	r.changed = make(chan struct{})
 }
 
-// change lets edit work on a copy of p's state.
-func (r *fakeRegistry) change(p trust.Province, edit func(*registry.Province)) {
+// editProvince lets edit work on a copy of p's state.
+func (r *fakeRegistry) editProvince(p trust.Province, edit func(*registry.Province)) {
 	provinces := maps.Clone(r.view.Provinces)
 	clone := *provinces[p]
 	edit(&clone)
@@ -156,7 +156,7 @@ func (r *fakeRegistry) Linearize(context.Context) error {
 
 func (r *fakeRegistry) NotifyPeerProgress() {
 	r.mu.Lock()
-	confirmed := r.confirmed
+	confirmed := r.onPeerProgress
 	r.mu.Unlock()
 	if confirmed != nil {
 		confirmed()
@@ -176,11 +176,11 @@ func (r *fakeRegistry) NationalChain(from uint64, maxBytes int) ([][]byte, error
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if from < 1 || from > uint64(len(r.chain)) || r.chain[from-1] == nil {
+	if from < 1 || from > uint64(len(r.nationalChain)) || r.nationalChain[from-1] == nil {
 		return nil, nil
 	}
 
-	return wire.TruncateItems(r.chain[from-1:], max(maxBytes, len(r.chain[from-1]))), nil
+	return wire.TruncateItems(r.nationalChain[from-1:], max(maxBytes, len(r.nationalChain[from-1]))), nil
 }
 
 func (r *fakeRegistry) ConflictingListEnvelope(digest trust.Digest) ([]byte, error) {
@@ -197,12 +197,12 @@ func (r *fakeRegistry) Leaves(p trust.Province, from, to uint64, maxBytes int) (
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	held := r.leaves[p]
-	if from >= uint64(len(held)) {
+	stored := r.leaves[p]
+	if from >= uint64(len(stored)) {
 		return nil, nil
 	}
 
-	return wire.TruncateItems(held[from:min(to, uint64(len(held)))], maxBytes), nil
+	return wire.TruncateItems(stored[from:min(to, uint64(len(stored)))], maxBytes), nil
 }
 
 func (r *fakeRegistry) AcceptNationalLists(_ context.Context, chain [][]byte) error {
@@ -221,24 +221,25 @@ func (r *fakeRegistry) AcceptNationalLists(_ context.Context, chain [][]byte) er
 				return err
 			}
 
-			r.chain = append(r.chain, raw)
+			r.nationalChain = append(r.nationalChain, raw)
 			r.setView(doc, nil, false)
 			continue
 		}
 
-		held := must(national.Read(r.chain[min(doc.Sequence, have.Sequence)-1]))
-		if doc.Digest == held.Digest {
+		stored := must(national.Read(r.nationalChain[min(doc.Sequence, have.Sequence)-1]))
+		if doc.Digest == stored.Digest {
 			continue
 		}
 
-		if doc.Contradicts(held) {
-			if err := doc.CheckSignedAsSuccessor(must(national.Read(r.chain[max(doc.Sequence, 2)-2]))); err != nil {
+		if doc.Contradicts(stored) {
+			predecessor := must(national.Read(r.nationalChain[max(doc.Sequence, 2)-2]))
+			if err := doc.CheckSignedAsSuccessor(predecessor); err != nil {
 				return err
 			}
 
 			if r.lists[doc.Digest] == nil {
 				r.lists[doc.Digest] = raw
-				r.forks = append(r.forks, registry.Fork{Sequence: held.Sequence, Rival: doc.Digest})
+				r.forks = append(r.forks, registry.Fork{Sequence: stored.Sequence, Rival: doc.Digest})
 			}
 
 			r.setView(have, r.view.Provinces, true)
@@ -249,7 +250,7 @@ func (r *fakeRegistry) AcceptNationalLists(_ context.Context, chain [][]byte) er
 			return err
 		}
 
-		r.chain = append(r.chain, raw)
+		r.nationalChain = append(r.nationalChain, raw)
 		r.setView(doc, r.view.Provinces, false)
 	}
 
@@ -258,7 +259,7 @@ func (r *fakeRegistry) AcceptNationalLists(_ context.Context, chain [][]byte) er
 
 func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) error {
 	r.mu.Lock()
-	hold := r.hold
+	hold := r.beforeAccept
 	r.mu.Unlock()
 	if hold != nil {
 		if err := hold(ctx, u); err != nil {
@@ -274,48 +275,49 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 		return err
 	}
 
-	held := r.view.Provinces[u.Province]
-	if held == nil {
+	stored := r.view.Provinces[u.Province]
+	if stored == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s", u.Province)
 	}
 
-	if err := doc.CheckSigned(held.Entry); err != nil {
+	if err := doc.CheckSigned(stored.Entry); err != nil {
 		return err
 	}
 
-	if held.Head != nil {
-		if why, yes := head.Contradicts(held.Head, doc); yes {
-			r.change(u.Province, func(p *registry.Province) {
-				p.Equivocation = &registry.Evidence{A: held.Head, B: doc, Reason: why}
+	if stored.Head != nil {
+		if why, yes := head.Contradicts(stored.Head, doc); yes {
+			r.editProvince(u.Province, func(p *registry.Province) {
+				p.Equivocation = &registry.Evidence{A: stored.Head, B: doc, Reason: why}
 			})
 
 			return trust.Refuse(trust.Equivocation, "%s", why)
 		}
 	}
 
-	if err := doc.CheckFollows(held.Head, held.Entry, trust.TimeOf(time.Now()), r.view.National.Policy); err != nil {
+	now := trust.TimeOf(time.Now())
+	if err := doc.CheckFollows(stored.Head, stored.Entry, now, r.view.National.Policy); err != nil {
 		return err
 	}
 
-	evaluated := held.List
+	evaluated := stored.List
 	if u.List != nil {
 		read, err := list.Read(must(list.Expand(u.List)))
 		if err != nil {
 			return err
 		}
 
-		if err := read.CheckSigned(held.Entry); err != nil {
+		if err := read.CheckSigned(stored.Entry); err != nil {
 			return err
 		}
 
-		evaluated = list.Evaluate(read, held.Entry, r.view.National.Roots).ToIndexed()
+		evaluated = list.Evaluate(read, stored.Entry, r.view.National.Roots).ToIndexed()
 	}
 
 	if evaluated == nil || evaluated.Digest != doc.TrustList.Digest {
 		return trust.Refuse(trust.DigestMismatch, "trust list")
 	}
 
-	run, err := r.run(u.Province, u.FirstLeafIndex, u.Leaves)
+	run, err := r.mergeWithStaged(u.Province, u.FirstLeafIndex, u.Leaves)
 	if err != nil {
 		return err
 	}
@@ -334,8 +336,8 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 	r.leaves[u.Province] = append(r.leaves[u.Province], run...)
 	delete(r.staged, u.Province)
 	r.lists[evaluated.Digest] = evaluated.ReadRaw()
-	r.accepted = append(r.accepted, doc.Sequence)
-	r.change(u.Province, func(p *registry.Province) {
+	r.acceptedSequences = append(r.acceptedSequences, doc.Sequence)
+	r.editProvince(u.Province, func(p *registry.Province) {
 		p.Head = doc
 		p.List = evaluated
 		p.Log = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
@@ -349,18 +351,18 @@ func (r *fakeRegistry) AcceptProof(_ context.Context, proof evidence.Proof) erro
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	held := r.view.Provinces[proof.Province]
-	if held == nil || held.IsLocal || held.Head == nil {
+	stored := r.view.Provinces[proof.Province]
+	if stored == nil || stored.IsLocal || stored.Head == nil {
 		return trust.Refuse(trust.Incomplete, "no head of %s", proof.Province)
 	}
 
 	why, err := proof.Verify(r.view.National)
-	if err != nil || held.Equivocation != nil {
+	if err != nil || stored.Equivocation != nil {
 		return err
 	}
 
-	r.proved++
-	r.change(proof.Province, func(p *registry.Province) {
+	r.acceptedProofCount++
+	r.editProvince(proof.Province, func(p *registry.Province) {
 		p.Equivocation = &registry.Evidence{
 			A:      must(head.Read(proof.A)),
 			B:      must(head.Read(proof.B)),
@@ -372,9 +374,9 @@ func (r *fakeRegistry) AcceptProof(_ context.Context, proof evidence.Proof) erro
 	return nil
 }
 
-// run returns the staged leaves followed by the new ones among leaves.
-func (r *fakeRegistry) run(p trust.Province, from uint64, leaves [][]byte) ([][]byte, error) {
-	r.measure(leaves)
+// mergeWithStaged returns the staged leaves followed by the new ones among leaves.
+func (r *fakeRegistry) mergeWithStaged(p trust.Province, from uint64, leaves [][]byte) ([][]byte, error) {
+	r.recordCallSize(leaves)
 	have := uint64(len(r.leaves[p]))
 	end := have + uint64(len(r.staged[p]))
 	if from < have || from > end {
@@ -391,18 +393,18 @@ func (r *fakeRegistry) run(p trust.Province, from uint64, leaves [][]byte) ([][]
 	return append(r.staged[p][:len(r.staged[p]):len(r.staged[p])], leaves[known:]...), nil
 }
 
-func (r *fakeRegistry) measure(leaves [][]byte) {
+func (r *fakeRegistry) recordCallSize(leaves [][]byte) {
 	size := 0
 	for _, l := range leaves {
 		size += len(l)
 	}
 
-	r.largest = max(r.largest, size)
+	r.largestCallBytes = max(r.largestCallBytes, size)
 }
 
 func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error {
 	r.mu.Lock()
-	hold := r.holdStaging
+	hold := r.beforeStage
 	r.mu.Unlock()
 	if hold != nil {
 		if err := hold(ctx); err != nil {
@@ -413,19 +415,19 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.stagings++
+	r.stageCallCount++
 	before := len(r.staged[u.Province])
 	if len(u.Leaves) == 0 {
 		delete(r.staged, u.Province)
 	} else {
-		run, err := r.run(u.Province, u.FirstLeafIndex, u.Leaves)
+		run, err := r.mergeWithStaged(u.Province, u.FirstLeafIndex, u.Leaves)
 		if err != nil {
 			return err
 		}
 
 		tree := r.trees[u.Province].Clone()
 		if before > 0 {
-			tree = r.stagedTr[u.Province]
+			tree = r.stagedTrees[u.Province]
 		}
 
 		for _, l := range run[before:] {
@@ -433,14 +435,14 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 		}
 
 		r.staged[u.Province] = run
-		r.stagedTr[u.Province] = tree
-		r.stagedUp[u.Province] += len(run) - before
+		r.stagedTrees[u.Province] = tree
+		r.stagedLeafCounts[u.Province] += len(run) - before
 	}
 
-	r.change(u.Province, func(p *registry.Province) {
+	r.editProvince(u.Province, func(p *registry.Province) {
 		p.StagedLog = registry.LogInfo{}
 		if staged := r.staged[u.Province]; len(staged) > 0 {
-			tree := r.stagedTr[u.Province]
+			tree := r.stagedTrees[u.Province]
 			p.StagedLog = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
 		}
 	})
@@ -448,16 +450,16 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 	return nil
 }
 
-// A fakeNode is a position in the tree of one province's log.
-type fakeNode struct {
+// A treePosition is a position in the tree of one province's log.
+type treePosition struct {
 	province trust.Province
 	level    uint
 	index    uint64
 }
 
-// node returns the root over leaves that are held; the caller holds mu.
-func (r *fakeRegistry) node(p trust.Province, level uint, index uint64) trust.Digest {
-	place := fakeNode{p, level, index}
+// subtreeRoot returns the root over leaves that are held; the caller holds mu.
+func (r *fakeRegistry) subtreeRoot(p trust.Province, level uint, index uint64) trust.Digest {
+	place := treePosition{p, level, index}
 	if d, known := r.nodes[place]; known {
 		return d
 	}
@@ -466,7 +468,7 @@ func (r *fakeRegistry) node(p trust.Province, level uint, index uint64) trust.Di
 	if level == 0 {
 		d = statuslog.LeafHash(r.leaves[p][index])
 	} else {
-		d = statuslog.NodeHash(r.node(p, level-1, 2*index), r.node(p, level-1, 2*index+1))
+		d = statuslog.NodeHash(r.subtreeRoot(p, level-1, 2*index), r.subtreeRoot(p, level-1, 2*index+1))
 	}
 
 	r.nodes[place] = d
@@ -483,27 +485,27 @@ func (r *fakeRegistry) Subtree(
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	held := r.leaves[p]
-	if size > uint64(len(held)) || index >= size>>level {
+	stored := r.leaves[p]
+	if size > uint64(len(stored)) || index >= size>>level {
 		return nil, nil
 	}
 
 	from := index << level
-	leaves := wire.TruncateItems(held[from:from+1<<level], maxBytes)
+	leaves := wire.TruncateItems(stored[from:from+1<<level], maxBytes)
 	l := statuslog.LargestSubtreeLevel(from, from+uint64(len(leaves)), level)
 	r.nodesMu.Lock()
 	defer r.nodesMu.Unlock()
 
 	path, err := statuslog.SubtreePath(l, from>>l, size, func(level uint, index uint64) (trust.Digest, error) {
-		return r.node(p, level, index), nil
+		return r.subtreeRoot(p, level, index), nil
 	})
 
-	r.served += 1 << l
+	r.servedLeafCount += 1 << l
 	return &statuslog.Subtree{Level: l, Index: from >> l, Leaves: leaves[:1<<l], Path: path}, err
 }
 
-// answerLog returns an honest response.
-func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
+// honestLogResponse returns an honest response.
+func (r *fakeRegistry) honestLogResponse(q *wire.LogRequest) wire.Message {
 	if s := must(r.Subtree(q.Province, q.Size, uint(q.Level), q.Index, wire.MaxLeavesBytes)); s != nil {
 		return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
 	}
@@ -511,27 +513,27 @@ func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
 	return &wire.LogResponse{}
 }
 
-// setList signs and accepts the local province's next trust list; a head follows with signHead.
-func (r *fakeRegistry) setList(edit func(*list.List)) {
+// signNextList signs and accepts the local province's next trust list; a head follows with signHead.
+func (r *fakeRegistry) signNextList(edit func(*list.List)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	now := trust.TimeOf(time.Now())
-	held := r.view.Provinces[r.own]
-	l := list.List{Version: 1, Province: r.own, Epoch: held.Entry.Epoch, Number: 1}
-	if held.List != nil {
-		l = held.List.LoadAll().List
+	stored := r.view.Provinces[r.localProvince]
+	l := list.List{Version: 1, Province: r.localProvince, Epoch: stored.Entry.Epoch, Number: 1}
+	if stored.List != nil {
+		l = stored.List.LoadAll().List
 		l.Number++
-		l.Previous = held.List.Digest
+		l.Previous = stored.List.Digest
 	}
 
 	l.Issued = now
 	l.NextUpdate = now.Add(240 * time.Hour)
 	edit(&l)
-	doc := must(list.Read(must(l.Sign(key(string(r.own) + " list")))))
+	doc := must(list.Read(must(l.Sign(keyNamed(string(r.localProvince) + " list")))))
 	r.lists[doc.Digest] = doc.Raw
-	evaluated := list.Evaluate(doc, held.Entry, r.view.National.Roots).ToIndexed()
-	r.change(r.own, func(p *registry.Province) { p.List = evaluated })
+	evaluated := list.Evaluate(doc, stored.Entry, r.view.National.Roots).ToIndexed()
+	r.editProvince(r.localProvince, func(p *registry.Province) { p.List = evaluated })
 }
 
 // signHead appends leaves to the local log and signs the next head.
@@ -539,53 +541,53 @@ func (r *fakeRegistry) signHead(leaves ...[]byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	tree := r.trees[r.own].Clone()
+	tree := r.trees[r.localProvince].Clone()
 	for _, l := range leaves {
 		tree.Append(l)
 	}
 
-	r.trees[r.own] = tree
-	r.leaves[r.own] = append(r.leaves[r.own], leaves...)
-	doc := must(head.Read(issueHead(r.nextHead(), r.own)))
-	r.change(r.own, func(p *registry.Province) {
+	r.trees[r.localProvince] = tree
+	r.leaves[r.localProvince] = append(r.leaves[r.localProvince], leaves...)
+	doc := must(head.Read(signHeadAs(r.nextHead(), r.localProvince)))
+	r.editProvince(r.localProvince, func(p *registry.Province) {
 		p.Head = doc
 		p.Log = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
 	})
 }
 
-// forget truncates the local log to size leaves and keeps the head.
-func (r *fakeRegistry) forget(size int) {
+// truncateLog truncates the local log to size leaves and keeps the head.
+func (r *fakeRegistry) truncateLog(size int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.leaves[r.own] = slices.Clone(r.leaves[r.own][:size])
-	r.trees[r.own] = statuslog.NewTree()
-	for _, l := range r.leaves[r.own] {
-		r.trees[r.own].Append(l)
+	r.leaves[r.localProvince] = slices.Clone(r.leaves[r.localProvince][:size])
+	r.trees[r.localProvince] = statuslog.NewTree()
+	for _, l := range r.leaves[r.localProvince] {
+		r.trees[r.localProvince].Append(l)
 	}
 
 	r.nodesMu.Lock()
 	defer r.nodesMu.Unlock()
 
-	maps.DeleteFunc(r.nodes, func(at fakeNode, _ trust.Digest) bool { return at.province == r.own })
+	maps.DeleteFunc(r.nodes, func(at treePosition, _ trust.Digest) bool { return at.province == r.localProvince })
 }
 
 // nextHead returns what the local province would sign now; the caller holds mu.
 func (r *fakeRegistry) nextHead() head.Head {
-	held := r.view.Provinces[r.own]
-	tree := r.trees[r.own]
+	stored := r.view.Provinces[r.localProvince]
+	tree := r.trees[r.localProvince]
 	h := head.Head{
 		Version:      1,
-		Province:     r.own,
-		Epoch:        held.Entry.Epoch,
+		Province:     r.localProvince,
+		Epoch:        stored.Entry.Epoch,
 		Sequence:     1,
 		Issued:       trust.TimeOf(time.Now()),
-		TrustList:    head.ListRef{Number: held.List.Number, Digest: held.List.Digest},
+		TrustList:    head.ListRef{Number: stored.List.Number, Digest: stored.List.Digest},
 		Log:          national.LogState{Size: tree.Size(), Root: tree.Root()},
 		NationalList: head.NationalRef{Sequence: r.view.National.Sequence, Digest: r.view.National.Digest},
 	}
-	if held.Head != nil {
-		h.Sequence = held.Head.Sequence + 1
+	if stored.Head != nil {
+		h.Sequence = stored.Head.Sequence + 1
 	}
 
 	return h

@@ -30,41 +30,41 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func proved(name string, role national.Role, code trust.Province) national.Key {
-	return must(national.NewKey(key(name), role, code))
+func newListedKey(name string, role national.Role, code trust.Province) national.Key {
+	return must(national.NewKey(keyNamed(name), role, code))
 }
 
-// keys is shared by all worlds.
-var keys trusttest.Keyring
+// keyring is shared by all worlds.
+var keyring trusttest.Keyring
 
-func key(name string) *sm2sig.PrivateKey { return keys.Key(name) }
+func keyNamed(name string) *sm2sig.PrivateKey { return keyring.Key(name) }
 
 // A world is a few provinces with one node each, and the coordinator.
 type world struct {
 	*trusttest.World
-	t     *testing.T
-	mn    mocknet.Mocknet
-	at    map[trust.Province]*cluster
-	order []trust.Province
+	t         *testing.T
+	network   mocknet.Mocknet
+	at        map[trust.Province]*cluster
+	provinces []trust.Province
 }
 
 // A cluster is one province's node with a registry in memory.
 type cluster struct {
-	w        *world
-	code     trust.Province
-	identity crypto.PrivKey
-	id       peer.ID
-	addr     string
-	host     host.Host
-	reg      *fakeRegistry
-	node     *Node
-	metrics  *prometheus.Registry
-	stop     context.CancelFunc
-	done     chan struct{}
-	exchange time.Duration // zero: the default
-	ahead    time.Duration // of its clock
-	keys     heldKeys
-	records  UsageRecordStore // nil: none are kept
+	w                *world
+	code             trust.Province
+	identity         crypto.PrivKey
+	id               peer.ID
+	addr             string
+	host             host.Host
+	reg              *fakeRegistry
+	node             *Node
+	metrics          *prometheus.Registry
+	stop             context.CancelFunc
+	done             chan struct{}
+	exchangeInterval time.Duration // zero: the default
+	clockOffset      time.Duration // of its clock
+	subjectKeys      fakeKeyStore
+	usageRecords     UsageRecordStore // nil: none are kept
 }
 
 // identityOf derives an Ed25519 key from a name, so that peer ids are the same in every run.
@@ -78,12 +78,12 @@ func identityOf(name string) crypto.PrivKey {
 	return private
 }
 
-var codes = []trust.Province{"310000", "330000", "440000", "510000"}
+var fourProvinces = []trust.Province{"310000", "330000", "440000", "510000"}
 
 // newWorld makes provinces with registries that hold each other's national list, but starts no node.
 func newWorld(t *testing.T, provinces ...trust.Province) *world {
-	w := &world{t: t, mn: mocknet.New(), at: make(map[trust.Province]*cluster), order: provinces}
-	w.World = trusttest.NewWorld(trusttest.Config{Keys: &keys})
+	w := &world{t: t, network: mocknet.New(), at: make(map[trust.Province]*cluster), provinces: provinces}
+	w.World = trusttest.NewWorld(trusttest.Config{Keys: &keyring})
 	for i, code := range provinces {
 		identity := identityOf(string(code))
 		c := &cluster{
@@ -97,18 +97,18 @@ func newWorld(t *testing.T, provinces ...trust.Province) *world {
 		w.Admit(code).Entry.Peers = []national.Peer{{ID: c.id.String(), Addrs: []string{c.addr}}}
 	}
 
-	w.publishNational(func(*national.List) {})
+	w.signNextNational(func(*national.List) {})
 	for _, code := range provinces {
 		w.at[code].reg = newFakeRegistry(code, w.NationalLists[0].Raw)
-		w.at[code].reg.setList(func(*list.List) {})
+		w.at[code].reg.signNextList(func(*list.List) {})
 	}
 
-	t.Cleanup(func() { _ = w.mn.Close() })
+	t.Cleanup(func() { _ = w.network.Close() })
 	return w
 }
 
-// publishNational signs the next national list after applying change.
-func (w *world) publishNational(change func(*national.List)) []byte {
+// signNextNational signs the next national list after applying change.
+func (w *world) signNextNational(change func(*national.List)) []byte {
 	return w.NextNational(change).Raw
 }
 
@@ -127,7 +127,7 @@ func suspend(code trust.Province) func(*national.List) {
 
 // linkAll makes every pair of hosts able to connect.
 func (w *world) linkAll() {
-	if err := w.mn.LinkAll(); err != nil {
+	if err := w.network.LinkAll(); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -136,20 +136,25 @@ func (w *world) linkAll() {
 func (w *world) disconnect(a, b trust.Province) {
 	ida := w.at[a].id
 	idb := w.at[b].id
-	for _, l := range w.mn.LinksBetweenPeers(ida, idb) {
-		if err := w.mn.Unlink(l); err != nil {
+	for _, l := range w.network.LinksBetweenPeers(ida, idb) {
+		if err := w.network.Unlink(l); err != nil {
 			w.t.Fatal(err)
 		}
 	}
 
-	if err := w.mn.DisconnectPeers(ida, idb); err != nil {
+	if err := w.network.DisconnectPeers(ida, idb); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
+// stateOf returns what c's registry has stored about a province.
+func (c *cluster) stateOf(province trust.Province) *registry.Province {
+	return c.reg.View().Provinces[province]
+}
+
 // addHost puts the province's host on the network, without a node: for hostile peers.
 func (c *cluster) addHost() {
-	h, err := c.w.mn.AddPeer(c.identity, must(multiaddr.NewMultiaddr(c.addr)))
+	h, err := c.w.network.AddPeer(c.identity, must(multiaddr.NewMultiaddr(c.addr)))
 	if err != nil {
 		c.w.t.Fatal(err)
 	}
@@ -160,22 +165,22 @@ func (c *cluster) addHost() {
 func (c *cluster) config() Config {
 	c.metrics = prometheus.NewRegistry()
 	return must(Config{
-		SubjectKeys:          c.keys,
-		UsageRecords:         c.records,
+		SubjectKeys:          c.subjectKeys,
+		UsageRecords:         c.usageRecords,
 		Identity:             c.identity,
 		Listen:               "127.0.0.1:0",
 		LocalProvince:        c.code,
 		PinnedNationalDigest: c.reg.pin,
 		Registry:             c.reg,
 		Registerer:           c.metrics,
-		ExchangeInterval:     c.exchange,
-		Clock:                func() time.Time { return time.Now().Add(c.ahead) },
-		Logger:               slog.New(slog.NewTextHandler(logTo, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		ExchangeInterval:     c.exchangeInterval,
+		Clock:                func() time.Time { return time.Now().Add(c.clockOffset) },
+		Logger:               slog.New(slog.NewTextHandler(logOutput, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}.withDefaults())
 }
 
-// logTo is where nodes of tests log to; set it to os.Stderr while looking for a fault.
-var logTo io.Writer = io.Discard
+// logOutput is where nodes of tests log to; set it to os.Stderr while looking for a fault.
+var logOutput io.Writer = io.Discard
 
 // start puts the province's node on its host.
 func (c *cluster) start() {
@@ -217,58 +222,57 @@ func (c *cluster) close() {
 	c.node = nil
 }
 
-// startAll starts a node for every province, linked with all others.
-func (w *world) startAll() {
-	for _, code := range w.order {
+// addAndLinkHosts puts the hosts of all provinces on the network, but starts no node.
+func (w *world) addAndLinkHosts() {
+	for _, code := range w.provinces {
 		w.at[code].addHost()
 	}
 
 	w.linkAll()
-	for _, code := range w.order {
+}
+
+// startAll starts a node for every province, linked with all others.
+func (w *world) startAll() {
+	w.addAndLinkHosts()
+	for _, code := range w.provinces {
 		w.at[code].start()
 	}
 }
 
-// holds fails unless at holds exactly of's own newest head and log.
-func (w *world) holds(at, of trust.Province) {
-	w.t.Helper()
-	want := w.at[of].reg.View().Provinces[of]
-	got := w.at[at].reg.View().Provinces[of]
+// assertHasLatestHeadOf checks that c has the same head, log and trust list of a province as that
+// province itself.
+func (c *cluster) assertHasLatestHeadOf(province trust.Province) {
+	c.w.t.Helper()
+	want := c.w.at[province].stateOf(province)
+	got := c.reg.View().Provinces[province]
 	switch {
 	case got == nil || got.Head == nil:
-		w.t.Errorf("%s holds no head of %s, want sequence %d", at, of, want.Head.Sequence)
+		c.w.t.Errorf("%s holds no head of %s, want sequence %d", c.code, province, want.Head.Sequence)
 	case got.Head.Digest != want.Head.Digest:
-		w.t.Errorf("%s holds head %d of %s, want %d", at, got.Head.Sequence, of, want.Head.Sequence)
+		c.w.t.Errorf("%s holds head %d of %s, want %d", c.code, got.Head.Sequence, province, want.Head.Sequence)
 	case got.Log.Root != want.Log.Root:
-		w.t.Errorf("%s holds %d leaves of %s, want %d with the same root", at, got.Log.Size, of, want.Log.Size)
+		c.w.t.Errorf("%s holds %d leaves of %s, want %d with the same root", c.code, got.Log.Size, province, want.Log.Size)
 	case got.List == nil || got.List.Digest != want.List.Digest:
-		w.t.Errorf("%s holds another trust list of %s than %s itself", at, of, of)
+		c.w.t.Errorf("%s holds another trust list of %s than %s itself", c.code, province, province)
 	}
 }
 
-// holdsNone fails if at holds a head of of.
-func (w *world) holdsNone(at, of trust.Province) {
-	w.t.Helper()
-	if p := w.at[at].reg.View().Provinces[of]; p != nil && p.Head != nil {
-		w.t.Errorf("%s holds head %d of %s, want none", at, p.Head.Sequence, of)
+// assertHasNoHeadOf checks that c has accepted no head of a province.
+func (c *cluster) assertHasNoHeadOf(province trust.Province) {
+	c.w.t.Helper()
+	if p := c.reg.View().Provinces[province]; p != nil && p.Head != nil {
+		c.w.t.Errorf("%s holds head %d of %s, want none", c.code, p.Head.Sequence, province)
 	}
 }
 
-// bubble runs test on fake time. The world's cleanups run inside, so that a goroutine left over
-// fails the test.
-func bubble(t *testing.T, test func(t *testing.T)) {
-	t.Helper()
-	synctest.Test(t, test)
-}
-
-// later lets d of fake time pass.
-func later(d time.Duration) {
+// advanceClock lets d of fake time pass.
+func advanceClock(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// counted returns the sum of a counter's values whose labels hold all of those given as "name=value".
-func (c *cluster) counted(name string, labels ...string) int {
+// counterValue returns the sum of a counter's samples that have all the given "name=value" labels.
+func (c *cluster) counterValue(name string, labels ...string) int {
 	c.w.t.Helper()
 	families, err := c.metrics.Gather()
 	if err != nil {
@@ -296,24 +300,24 @@ func (c *cluster) counted(name string, labels ...string) int {
 	return int(sum)
 }
 
-// leaf returns the bytes of a leaf; the federation does not look into them.
-func leaf(position uint64, size int) []byte {
+// newLeaf returns the bytes of a leaf; the federation does not look into them.
+func newLeaf(position uint64, size int) []byte {
 	signed := make([]byte, size)
 	binary.BigEndian.PutUint64(signed, position)
 	return statuslog.Leaf{Position: position, Recorded: trust.TimeOf(time.Now()), RawBatch: signed}.Marshal()
 }
 
-func manyLeaves(n, size int) [][]byte {
+func newLeaves(n, size int) [][]byte {
 	leaves := make([][]byte, n)
 	for i := range leaves {
-		leaves[i] = leaf(uint64(i), size+i%7)
+		leaves[i] = newLeaf(uint64(i), size+i%7)
 	}
 
 	return leaves
 }
 
-func issueHead(h head.Head, code trust.Province) []byte {
-	return must(h.Sign(key(string(code) + " head")))
+func signHeadAs(h head.Head, code trust.Province) []byte {
+	return must(h.Sign(keyNamed(string(code) + " head")))
 }
 
 var _ Registry = (*fakeRegistry)(nil)

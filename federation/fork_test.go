@@ -3,6 +3,7 @@ package federation
 import (
 	"math/bits"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
@@ -14,73 +15,89 @@ import (
 // A longer log that does not extend the earlier one is not accepted. The proof contains the two
 // differing leaves.
 func TestTwoLogsAreProved(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
-		liar := w.at[sh].reg
-		liar.signHead(leaf(0, 10), leaf(1, 10))
-		later(time.Second)
-		w.holds(zj, sh)
-		first := w.at[zj].reg.View().Provinces[sh].Head
+		advanceClock(time.Second)
+		liar := w.at[shanghai].reg
+		liar.signHead(newLeaf(0, 10), newLeaf(1, 10))
+		advanceClock(time.Second)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		first := w.at[zhejiang].stateOf(shanghai).Head
 
-		liar.forget(1)
-		liar.signHead(leaf(1, 20), leaf(2, 10), leaf(3, 10))
-		later(time.Minute)
-		held := w.at[zj].reg.View().Provinces[sh]
-		if held.Equivocation == nil || held.Head.Digest != first.Digest {
-			t.Fatalf("Equivocation = %v under head %d, want a proof under head %d",
-				held.Equivocation, held.Head.Sequence, first.Sequence)
+		liar.truncateLog(1)
+		liar.signHead(newLeaf(1, 20), newLeaf(2, 10), newLeaf(3, 10))
+		advanceClock(time.Minute)
+		stored := w.at[zhejiang].stateOf(shanghai)
+		if stored.Equivocation == nil {
+			t.Fatal("Equivocation = nil, want a proof")
 		}
 
-		if f := held.Equivocation.Fork; f == nil || f.Index != 1 || f.Check(first.Log, held.Equivocation.B.Log) != nil {
-			t.Errorf("fork = %+v, want one at index 1 that holds", f)
+		if stored.Head.Digest != first.Digest {
+			t.Fatalf("the stored head is number %d, want head %d unchanged", stored.Head.Sequence, first.Sequence)
+		}
+
+		f := stored.Equivocation.Fork
+		if f == nil {
+			t.Fatal("Fork is nil")
+		}
+
+		if f.Index != 1 {
+			t.Errorf("Fork.Index = %v, want 1", f.Index)
+		}
+
+		if got := f.Check(first.Log, stored.Equivocation.B.Log); got != nil {
+			t.Errorf("Fork.Check() = %v, want nil", got)
 		}
 	})
 }
 
 // Finding the fork of two long logs needs only a few leaves.
 func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const (
 			size = 3000
 			at   = 1234
 		)
-		w := newWorld(t, sh, zj)
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
-		liar := w.at[sh].reg
+		advanceClock(time.Second)
+		liar := w.at[shanghai].reg
 		var leaves [][]byte
 		for i := range uint64(size) {
-			leaves = append(leaves, leaf(i, 200))
+			leaves = append(leaves, newLeaf(i, 200))
 		}
 
 		liar.signHead(leaves...)
-		later(10 * time.Second)
-		w.holds(zj, sh)
-		first := w.at[zj].reg.View().Provinces[sh].Head
-		liar.forget(at)
+		advanceClock(10 * time.Second)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		first := w.at[zhejiang].stateOf(shanghai).Head
+		liar.truncateLog(at)
 		leaves = nil
 		for i := range uint64(size) {
-			leaves = append(leaves, leaf(at+i, 201))
+			leaves = append(leaves, newLeaf(at+i, 201))
 		}
 
 		liar.mu.Lock()
-		liar.served = 0
+		liar.servedLeafCount = 0
 		liar.mu.Unlock()
 		liar.signHead(leaves...)
-		later(time.Minute)
-		held := w.at[zj].reg.View().Provinces[sh]
-		if held.Equivocation == nil || held.Equivocation.Fork == nil {
-			t.Fatalf("Equivocation = %v, want a proof with two leaves", held.Equivocation)
+		advanceClock(time.Minute)
+		stored := w.at[zhejiang].stateOf(shanghai)
+		if stored.Equivocation == nil || stored.Equivocation.Fork == nil {
+			t.Fatalf("Equivocation = %v, want a proof with two leaves", stored.Equivocation)
 		}
 
-		if f := held.Equivocation.Fork; f.Index != at || f.Check(first.Log, held.Equivocation.B.Log) != nil {
-			t.Errorf("fork at index %d, Check() = %v, want one at %d that holds",
-				f.Index, f.Check(first.Log, held.Equivocation.B.Log), at)
+		f := stored.Equivocation.Fork
+		if f.Index != at {
+			t.Errorf("Fork.Index = %v, want %v", f.Index, at)
 		}
 
-		proof := held.Equivocation.Proof()
+		if got := f.Check(first.Log, stored.Equivocation.B.Log); got != nil {
+			t.Errorf("Fork.Check() = %v, want nil", got)
+		}
+
+		proof := stored.Equivocation.Proof()
 		file := must((&evidence.File{Version: 1, Proofs: []evidence.Proof{proof}}).Marshal())
 		if len(file) > 8<<10 {
 			t.Errorf("the proof has %d bytes, want less than 8 KiB: two heads, two leaves of 200 bytes, two paths",
@@ -91,55 +108,59 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 		liar.mu.Lock()
 		defer liar.mu.Unlock()
 
-		if most := 2*size + bits.Len(size); liar.served > most {
-			t.Errorf("%d leaves were served, want at most %d", liar.served, most)
+		if limit := 2*size + bits.Len(size); liar.servedLeafCount > limit {
+			t.Errorf("%d leaves were served, want at most %d", liar.servedLeafCount, limit)
 		}
 	})
 }
 
 // A proof reaches a province that never saw the second log and already holds a later head.
 func TestForkIsPassedOn(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd, sc)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong, sichuan)
 		w.startAll()
-		later(time.Second)
-		liar := w.at[sh].reg
-		liar.signHead(leaf(0, 10), leaf(1, 10))
-		later(time.Second)
-		w.disconnect(sh, zj)
-		w.disconnect(zj, gd)
-		w.disconnect(zj, sc)
-		liar.signHead(leaf(2, 10)) // zj alone does not hear of it
-		later(time.Minute)
-		w.holds(gd, sh)
-		w.holds(sc, sh)
-		honest := w.at[gd].reg.View().Provinces[sh].Head
+		advanceClock(time.Second)
+		liar := w.at[shanghai].reg
+		liar.signHead(newLeaf(0, 10), newLeaf(1, 10))
+		advanceClock(time.Second)
+		w.disconnect(shanghai, zhejiang)
+		w.disconnect(zhejiang, guangdong)
+		w.disconnect(zhejiang, sichuan)
+		liar.signHead(newLeaf(2, 10)) // only Zhejiang misses this head
+		advanceClock(time.Minute)
+		w.at[guangdong].assertHasLatestHeadOf(shanghai)
+		w.at[sichuan].assertHasLatestHeadOf(shanghai)
+		honest := w.at[guangdong].stateOf(shanghai).Head
 
-		w.disconnect(sh, gd)
-		w.disconnect(sh, sc)
-		liar.forget(1)
-		must(w.mn.LinkPeers(w.at[sh].id, w.at[zj].id))
-		liar.signHead(leaf(1, 20), leaf(2, 20), leaf(3, 20))
-		later(time.Minute)
-		if e := w.at[zj].reg.View().Provinces[sh].Equivocation; e == nil || e.Fork == nil {
-			t.Fatalf("Equivocation at %s = %v, want a fork", zj, e)
+		w.disconnect(shanghai, guangdong)
+		w.disconnect(shanghai, sichuan)
+		liar.truncateLog(1)
+		must(w.network.LinkPeers(w.at[shanghai].id, w.at[zhejiang].id))
+		liar.signHead(newLeaf(1, 20), newLeaf(2, 20), newLeaf(3, 20))
+		advanceClock(time.Minute)
+		if e := w.at[zhejiang].stateOf(shanghai).Equivocation; e == nil || e.Fork == nil {
+			t.Fatalf("Equivocation at %s = %v, want a fork", zhejiang, e)
 		}
 
-		w.disconnect(sh, zj)
-		must(w.mn.LinkPeers(w.at[zj].id, w.at[gd].id)) // sc hears it from gd
-		later(3 * time.Minute)
-		for _, at := range []trust.Province{gd, sc} {
-			p := w.at[at].reg.View().Provinces[sh]
-			if p.Equivocation == nil || p.Equivocation.Fork == nil || p.Head.Digest != honest.Digest {
-				t.Errorf("%s knows of %v under head %d, want the fork under head %d",
-					at, p.Equivocation, p.Head.Sequence, honest.Sequence)
+		w.disconnect(shanghai, zhejiang)
+		must(w.network.LinkPeers(w.at[zhejiang].id, w.at[guangdong].id)) // Sichuan gets the proof from Guangdong
+		advanceClock(3 * time.Minute)
+		for _, at := range []trust.Province{guangdong, sichuan} {
+			p := w.at[at].stateOf(shanghai)
+			if p.Equivocation == nil || p.Equivocation.Fork == nil {
+				t.Errorf("at %s: Equivocation = %v, want a fork", at, p.Equivocation)
 			}
 
-			if got := w.at[at].reg.proved; got != 1 {
+			if p.Head.Digest != honest.Digest {
+				t.Errorf("at %s: the stored head is number %d, want head %d unchanged",
+					at, p.Head.Sequence, honest.Sequence)
+			}
+
+			if got := w.at[at].reg.acceptedProofCount; got != 1 {
 				t.Errorf("%s took %d proofs, want 1", at, got)
 			}
 
-			if got := w.at[at].counted("refusals_total", "code=equivocation"); got < 1 || got > 2 {
+			if got := w.at[at].counterValue("refusals_total", "code=equivocation"); got < 1 || got > 2 {
 				t.Errorf("equivocation counted %d times at %s, want once or twice", got, at)
 			}
 		}
@@ -148,54 +169,69 @@ func TestForkIsPassedOn(t *testing.T) {
 
 // An invalid proof is refused and changes nothing.
 func TestFalseProofsAreRefused(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
-		later(time.Second)
-		w.at[sh].reg.signHead(leaf(0, 10), leaf(1, 10))
-		later(time.Second)
-		one := w.at[sh].reg.View().Provinces[sh].Head
-		w.at[sh].reg.signHead(leaf(2, 10))
-		later(time.Second)
-		two := w.at[sh].reg.View().Provinces[sh].Head
-		w.holds(zj, sh)
-		docs := []*head.Document{one, two}
-		good := evidence.Proof{Kind: evidence.KindHeads, Province: sh, A: one.Raw, B: two.Raw}
-		file := func(proofs ...evidence.Proof) []byte {
+		advanceClock(time.Second)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10), newLeaf(1, 10))
+		advanceClock(time.Second)
+		firstHead := w.at[shanghai].stateOf(shanghai).Head
+		w.at[shanghai].reg.signHead(newLeaf(2, 10))
+		advanceClock(time.Second)
+		secondHead := w.at[shanghai].stateOf(shanghai).Head
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		docs := []*head.Document{firstHead, secondHead}
+		agreeingHeads := evidence.Proof{
+			Kind:     evidence.KindHeads,
+			Province: shanghai,
+			A:        firstHead.Raw,
+			B:        secondHead.Raw,
+		}
+		evidenceFile := func(proofs ...evidence.Proof) []byte {
 			return must((&evidence.File{Version: 1, Proofs: proofs}).Marshal())
 		}
 
 		for name, answer := range map[string][]byte{
-			"nothing":          nil,
-			"no file":          {1},
-			"no proof":         file(),
-			"two proofs":       file(good, good),
-			"another province": file(evidence.Proof{Kind: evidence.KindHeads, Province: gd, A: one.Raw, B: two.Raw}),
-			"heads that agree": file(good),
-			"one head twice":   file(evidence.Proof{Kind: evidence.KindHeads, Province: sh, A: one.Raw, B: one.Raw}),
-			"a stranger's heads": file(evidence.Proof{
+			"nothing":    nil,
+			"no file":    {1},
+			"no proof":   evidenceFile(),
+			"two proofs": evidenceFile(agreeingHeads, agreeingHeads),
+			"another province": evidenceFile(evidence.Proof{
 				Kind:     evidence.KindHeads,
-				Province: sh,
-				A:        one.Raw,
-				B:        must(two.Sign(key("x"))),
+				Province: guangdong,
+				A:        firstHead.Raw,
+				B:        secondHead.Raw,
 			}),
-			"national lists": file(evidence.Proof{
+			"heads that agree": evidenceFile(agreeingHeads),
+			"one head twice": evidenceFile(evidence.Proof{
+				Kind:     evidence.KindHeads,
+				Province: shanghai,
+				A:        firstHead.Raw,
+				B:        firstHead.Raw,
+			}),
+			"a stranger's heads": evidenceFile(evidence.Proof{
+				Kind:     evidence.KindHeads,
+				Province: shanghai,
+				A:        firstHead.Raw,
+				B:        must(secondHead.Sign(keyNamed("x"))),
+			}),
+			"national lists": evidenceFile(evidence.Proof{
 				Kind: evidence.KindNationalLists,
 				A:    w.NationalLists[0].Raw,
 				B:    w.NationalLists[0].Raw,
 			}),
 		} {
-			answerWith(w.at[gd], wire.EvidenceProtocol, func(*wire.EvidenceRequest) wire.Message {
+			respondWith(w.at[guangdong], wire.EvidenceProtocol, func(*wire.EvidenceRequest) wire.Message {
 				return &wire.EvidenceResponse{File: answer}
 			})
 
-			w.at[zj].node.exchanger.fetcher.fetchEquivocationProofs(t.Context(), w.at[gd].id, docs)
-			if e := w.at[zj].reg.View().Provinces[sh].Equivocation; e != nil {
+			w.at[zhejiang].node.exchanger.fetcher.fetchEquivocationProofs(t.Context(), w.at[guangdong].id, docs)
+			if e := w.at[zhejiang].stateOf(shanghai).Equivocation; e != nil {
 				t.Fatalf("%s: Equivocation = %v, want none", name, e.Reason)
 			}
 		}
 
-		if got := w.at[zj].counted("refusals_total", "code=malformed"); got == 0 {
+		if got := w.at[zhejiang].counterValue("refusals_total", "code=malformed"); got == 0 {
 			t.Error("false proofs were refused and not counted")
 		}
 	})
@@ -203,35 +239,35 @@ func TestFalseProofsAreRefused(t *testing.T) {
 
 // A source that gives wrong leaves of an honest log proves nothing against the province.
 func TestLyingSourceProvesNothing(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
-		later(time.Second)
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(time.Second)
-		w.holds(zj, sh)
-		for code, size := range map[trust.Province]int{sh: 30, gd: 40} {
-			answerWith(w.at[code], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+		advanceClock(time.Second)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		for code, size := range map[trust.Province]int{shanghai: 30, guangdong: 40} {
+			respondWith(w.at[code], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 				var lies [][]byte
 				for i := range uint64(1) << q.Level {
-					lies = append(lies, leaf(q.Index<<q.Level+i, size))
+					lies = append(lies, newLeaf(q.Index<<q.Level+i, size))
 				}
 
 				return &wire.LogResponse{Level: q.Level, Leaves: lies}
 			})
 		}
 
-		w.disconnect(sh, zj)
-		w.at[sh].reg.signHead(leaf(1, 10))
-		head := w.at[sh].reg.View().Provinces[sh].Head
-		doc := w.at[zj].node.receiveRelayed(w.at[gd].id, head.Raw)
+		w.disconnect(shanghai, zhejiang)
+		w.at[shanghai].reg.signHead(newLeaf(1, 10))
+		head := w.at[shanghai].stateOf(shanghai).Head
+		doc := w.at[zhejiang].node.receiveRelayed(w.at[guangdong].id, head.Raw)
 		if doc != nil {
 			<-doc.done
 		}
 
-		later(time.Minute)
-		if held := w.at[zj].reg.View().Provinces[sh]; held.Equivocation != nil {
-			t.Errorf("Equivocation = %v, want none: only the sources lied", held.Equivocation)
+		advanceClock(time.Minute)
+		if stored := w.at[zhejiang].stateOf(shanghai); stored.Equivocation != nil {
+			t.Errorf("Equivocation = %v, want none: only the sources lied", stored.Equivocation)
 		}
 	})
 }

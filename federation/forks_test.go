@@ -2,6 +2,7 @@ package federation
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
@@ -10,22 +11,22 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// forked returns lists 2 to 4 of the world's chain, and lists 3 to 7 of another branch, which
+// newNationalBranches returns lists 2 to 4 of the world's chain, and lists 3 to 7 of another branch, which
 // changes the coordinator's keys at once.
-func forked(w *world) (honest, other [][]byte) {
+func newNationalBranches(w *world) (honest, other [][]byte) {
 	for range 3 {
-		honest = append(honest, w.publishNational(func(*national.List) {}))
+		honest = append(honest, w.signNextNational(func(*national.List) {}))
 	}
 
-	thief := trusttest.NewKey()
+	attackerKey := trusttest.NewKey()
 	l := w.SignSuccessor(w.NationalLists[1], nil).List
-	l.Keys = []national.Key{must(national.NewKey(thief, national.RoleNational, ""))}
+	l.Keys = []national.Key{must(national.NewKey(attackerKey, national.RoleNational, ""))}
 	l.Threshold = 1
-	other = [][]byte{honest[0], must(l.Sign(thief, w.NationalKeys[0], w.NationalKeys[1]))}
+	other = [][]byte{honest[0], must(l.Sign(attackerKey, w.NationalKeys[0], w.NationalKeys[1]))}
 	for range 4 {
 		l.Sequence++
 		l.Previous = must(national.Read(other[len(other)-1])).Digest
-		other = append(other, must(l.Sign(thief)))
+		other = append(other, must(l.Sign(attackerKey)))
 	}
 
 	return honest, other
@@ -38,7 +39,7 @@ func (w *world) acceptNational(at trust.Province, chain [][]byte) {
 	}
 }
 
-func (w *world) wantFork(at trust.Province, sequence uint64) {
+func (w *world) assertNationalFork(at trust.Province, sequence uint64) {
 	w.t.Helper()
 	if forks := w.at[at].reg.View().Forks; len(forks) == 0 || forks[0].Sequence != sequence {
 		w.t.Errorf("forks at %s = %v, want one at number %d", at, forks, sequence)
@@ -46,32 +47,33 @@ func (w *world) wantFork(at trust.Province, sequence uint64) {
 }
 
 func TestForkBelowBothNewestListsIsFound(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		honest, other := forked(w)
-		w.acceptNational(sh, honest)
-		w.acceptNational(zj, other)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		honest, other := newNationalBranches(w)
+		w.acceptNational(shanghai, honest)
+		w.acceptNational(zhejiang, other)
 		w.startAll()
-		later(time.Minute)
-		w.wantFork(sh, 3)
-		w.wantFork(zj, 3)
+		advanceClock(time.Minute)
+		w.assertNationalFork(shanghai, 3)
+		w.assertNationalFork(zhejiang, 3)
 	})
 }
 
-// Both provinces are on one branch, so only the summary's rivals can tell the second.
+// Both provinces follow the same branch, so Zhejiang can learn of the fork only from Shanghai's
+// summary.
 func TestForkOfTheNationalListIsPassedOn(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		honest, other := forked(w)
-		w.acceptNational(sh, honest)
-		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), other); refusalCode(err) != trust.Equivocation {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		honest, other := newNationalBranches(w)
+		w.acceptNational(shanghai, honest)
+		if err := w.at[shanghai].reg.AcceptNationalLists(t.Context(), other); refusalCode(err) != trust.Equivocation {
 			t.Fatalf("AcceptNationalLists(other branch) = %v, want %s", err, trust.Equivocation)
 		}
 
 		w.startAll()
-		later(time.Minute)
-		w.wantFork(zj, 3)
-		if got := w.at[zj].reg.View().National; got.Digest != w.National().Digest {
+		advanceClock(time.Minute)
+		w.assertNationalFork(zhejiang, 3)
+		if got := w.at[zhejiang].reg.View().National; got.Digest != w.National().Digest {
 			t.Errorf("list in force = %d (%s), want the honest list 4", got.Sequence, got.Digest.Short())
 		}
 	})
@@ -79,23 +81,24 @@ func TestForkOfTheNationalListIsPassedOn(t *testing.T) {
 
 // The peer's summary shows nothing unusual. Its head names a list of another branch.
 func TestHeadThatNamesADifferentListRevealsTheFork(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		honest, other := forked(w)
-		w.acceptNational(sh, honest)
-		w.acceptNational(zj, honest)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		honest, other := newNationalBranches(w)
+		w.acceptNational(shanghai, honest)
+		w.acceptNational(zhejiang, honest)
 		w.startAll()
-		later(time.Minute)
-		reg := w.at[zj].reg
+		advanceClock(time.Minute)
+		reg := w.at[zhejiang].reg
 		reg.mu.Lock()
-		reg.chain = append(reg.chain[:1:1], other...)
+		reg.nationalChain = append(reg.nationalChain[:1:1], other...)
 		reg.mu.Unlock()
-		w.Provinces[zj].NextList(nil)
-		doc := w.Provinces[zj].NextHead(w.Now(), func(h *head.Head) {
+		w.Provinces[zhejiang].NextList(nil)
+		doc := w.Provinces[zhejiang].NextHead(w.Now(), func(h *head.Head) {
 			h.NationalList.Digest = must(national.Read(other[2])).Digest
 		})
 
-		w.at[sh].node.exchanger.receiver.checkAndEnqueue(t.Context(), &headCandidate{head: doc, sender: w.at[zj].id})
-		w.wantFork(sh, 3)
+		candidate := &headCandidate{head: doc, sender: w.at[zhejiang].id}
+		w.at[shanghai].node.exchanger.receiver.checkAndEnqueue(t.Context(), candidate)
+		w.assertNationalFork(shanghai, 3)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/trust/registry"
@@ -12,72 +13,80 @@ import (
 // Peers report the heads that this cluster is missing. During recovery its own head is fetched like a
 // foreign one.
 func TestQueryHeads(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
-		later(time.Second)
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(time.Second)
-		lost := w.at[sh].reg.View().Provinces[sh].Head
-		var handed []registry.Update
-		w.at[sh].reg.mu.Lock()
-		w.at[sh].reg.hold = func(_ context.Context, u registry.Update) error {
-			handed = append(handed, u)
+		advanceClock(time.Second)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
+		lostHead := w.at[shanghai].stateOf(shanghai).Head
+		var updates []registry.Update
+		w.at[shanghai].reg.mu.Lock()
+		w.at[shanghai].reg.beforeAccept = func(_ context.Context, u registry.Update) error {
+			updates = append(updates, u)
 			return errors.New("not yet") // else the first answer could be accepted before the second peer is asked
 		}
 
-		w.at[sh].reg.change(sh, func(p *registry.Province) {
+		w.at[shanghai].reg.editProvince(shanghai, func(p *registry.Province) {
 			p.Head = nil
 			p.Log = registry.LogInfo{}
 		})
 
-		view := *w.at[sh].reg.view
+		view := *w.at[shanghai].reg.view
 		view.Recovery = &registry.Recovery{Reason: "a test"}
-		w.at[sh].reg.view = registry.NewView(view)
-		w.at[sh].reg.mu.Unlock()
+		w.at[shanghai].reg.view = registry.NewView(view)
+		w.at[shanghai].reg.mu.Unlock()
 
-		w.at[gd].reg.setLeading(false)
+		w.at[guangdong].reg.setLeading(false)
 		answered := map[string]bool{}
-		for _, heard := range w.at[sh].node.QueryHeads(t.Context(), true) {
-			if want := heard.Province == gd; heard.IsLagging != want {
-				t.Errorf("Lagging of %s = %v, want %v", heard.Province, heard.IsLagging, want)
+		for _, reported := range w.at[shanghai].node.QueryHeads(t.Context(), true) {
+			if want := reported.Province == guangdong; reported.IsLagging != want {
+				t.Errorf("Lagging of %s = %v, want %v", reported.Province, reported.IsLagging, want)
 			}
 
-			for _, raw := range heard.Heads {
-				if string(raw) == string(lost.Raw) {
-					answered[string(heard.Province)] = true
+			for _, raw := range reported.Heads {
+				if string(raw) == string(lostHead.Raw) {
+					answered[string(reported.Province)] = true
 				}
 			}
 		}
 
-		if !answered[string(zj)] || !answered[string(gd)] {
-			t.Errorf("provinces that told of the lost head = %v, want %s and %s", answered, zj, gd)
+		if !answered[string(zhejiang)] || !answered[string(guangdong)] {
+			t.Errorf("provinces that told of the lost head = %v, want %s and %s", answered, zhejiang, guangdong)
 		}
 
-		later(2 * time.Second)
-		w.at[sh].reg.mu.Lock()
-		defer w.at[sh].reg.mu.Unlock()
+		advanceClock(2 * time.Second)
+		w.at[shanghai].reg.mu.Lock()
+		defer w.at[shanghai].reg.mu.Unlock()
 
-		if len(handed) == 0 || handed[0].Province != sh || len(handed[0].Leaves) != 1 {
-			t.Errorf("updates handed to the registry = %+v, want the lost head with its leaf", handed)
+		if len(updates) == 0 {
+			t.Fatal("the registry received no update, want the lost head")
+		}
+
+		if updates[0].Province != shanghai {
+			t.Errorf("province of the update = %v, want %v", updates[0].Province, shanghai)
+		}
+
+		if len(updates[0].Leaves) != 1 {
+			t.Errorf("leaves in the update = %d, want 1", len(updates[0].Leaves))
 		}
 	})
 }
 
 // QueryHeads returns at the caller's deadline and omits silent peers.
 func TestQueryHeadsEndsInTime(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
-		w.disconnect(sh, zj)
-		w.mn.UnlinkPeers(w.at[sh].id, w.at[zj].id)
+		advanceClock(time.Second)
+		w.disconnect(shanghai, zhejiang)
+		w.network.UnlinkPeers(w.at[shanghai].id, w.at[zhejiang].id)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 
 		start := time.Now()
-		if heard := w.at[sh].node.QueryHeads(ctx, false); len(heard) != 0 {
-			t.Errorf("QueryHeads() of nobody = %d answers, want none", len(heard))
+		if reported := w.at[shanghai].node.QueryHeads(ctx, false); len(reported) != 0 {
+			t.Errorf("QueryHeads() of nobody = %d answers, want none", len(reported))
 		}
 
 		if took := time.Since(start); took > time.Second {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -20,49 +21,44 @@ import (
 
 // One peer cannot hold more streams open than the bound; another peer is not affected.
 func TestStreamsAreBounded(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
-		for _, code := range w.order {
-			w.at[code].addHost()
-		}
-
-		w.linkAll()
-		w.at[sh].start()
-		w.at[zj].start()
-		later(time.Second)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		w.addAndLinkHosts()
+		w.at[shanghai].start()
+		w.at[zhejiang].start()
+		advanceClock(time.Second)
 		for range 50 {
-			s := must(w.at[gd].host.NewStream(t.Context(), w.at[sh].id, wire.HeadProtocol.ID))
+			s := must(w.at[guangdong].host.NewStream(t.Context(), w.at[shanghai].id, wire.HeadProtocol.ID))
 			defer s.Reset()
 			_, _ = s.Write([]byte{0})
 		}
 
-		later(time.Second)
-		if got, want := w.at[sh].counted("rejected_total",
-			"reason=busy"), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
-			t.Errorf("streams rejected = %d, want %d", got, want)
+		advanceClock(time.Second)
+		wantRejected := 50 - wire.HeadProtocol.MaxStreamsPerPeer
+		if got := w.at[shanghai].counterValue("rejected_total", "reason=busy"); got != wantRejected {
+			t.Errorf("streams rejected = %d, want %d", got, wantRejected)
 		}
 
-		w.at[zj].reg.signHead(leaf(0, 10))
-		later(time.Second)
-		w.holds(sh, zj)
-		later(wire.HeadProtocol.Timeout)
+		w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
+		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
+		advanceClock(wire.HeadProtocol.Timeout)
 		for range wire.HeadProtocol.MaxStreamsPerPeer {
-			s := must(w.at[gd].host.NewStream(t.Context(), w.at[sh].id, wire.HeadProtocol.ID))
+			s := must(w.at[guangdong].host.NewStream(t.Context(), w.at[shanghai].id, wire.HeadProtocol.ID))
 			defer s.Reset()
 			_, _ = s.Write([]byte{0})
 		}
 
-		later(time.Second)
-		if got, want := w.at[sh].counted("rejected_total",
-			"reason=busy"), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
-			t.Errorf("streams rejected after all slots were released = %d, want still %d", got, want)
+		advanceClock(time.Second)
+		if got := w.at[shanghai].counterValue("rejected_total", "reason=busy"); got != wantRejected {
+			t.Errorf("streams rejected after all slots were released = %d, want still %d", got, wantRejected)
 		}
 	})
 }
 
 // Heads are refused with their reason, and nothing changes.
 func TestPushedHeadIsRefused(t *testing.T) {
-	good := func(r *fakeRegistry) head.Head {
+	nextHeadOf := func(r *fakeRegistry) head.Head {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return r.nextHead()
@@ -73,58 +69,70 @@ func TestPushedHeadIsRefused(t *testing.T) {
 		from trust.Province
 		code trust.RefusalCode
 	}{
-		"no head": {func(*world) []byte { return []byte("{}") }, sh, trust.Malformed},
+		"no head": {func(*world) []byte { return []byte("{}") }, shanghai, trust.Malformed},
 		"another's": {
-			func(w *world) []byte { return issueHead(good(w.at[sh].reg), sh) },
-			gd,
+			func(w *world) []byte { return signHeadAs(nextHeadOf(w.at[shanghai].reg), shanghai) },
+			guangdong,
 			trust.ForeignProvince,
 		},
-		"foreign signature": {func(w *world) []byte { return issueHead(good(w.at[sh].reg), gd) }, sh, trust.UnknownKey},
+		"foreign signature": {
+			func(w *world) []byte { return signHeadAs(nextHeadOf(w.at[shanghai].reg), guangdong) },
+			shanghai,
+			trust.UnknownKey,
+		},
 		"from the future": {func(w *world) []byte {
-			h := good(w.at[sh].reg)
+			h := nextHeadOf(w.at[shanghai].reg)
 			h.Issued = h.Issued.Add(10 * time.Minute)
-			return issueHead(h, sh)
-		}, sh, trust.FromFuture},
+			return signHeadAs(h, shanghai)
+		}, shanghai, trust.FromFuture},
 		"another epoch": {func(w *world) []byte {
-			h := good(w.at[sh].reg)
+			h := nextHeadOf(w.at[shanghai].reg)
 			h.Epoch = 2
-			return issueHead(h, sh)
-		}, sh, trust.WrongEpoch},
+			return signHeadAs(h, shanghai)
+		}, shanghai, trust.WrongEpoch},
 		"a leap": {func(w *world) []byte {
-			h := good(w.at[sh].reg)
+			h := nextHeadOf(w.at[shanghai].reg)
 			h.Sequence = 1 << 52
-			return issueHead(h, sh)
-		}, sh, trust.FastForward},
+			return signHeadAs(h, shanghai)
+		}, shanghai, trust.FastForward},
 		"unknown province": {func(w *world) []byte {
-			h := good(w.at[sh].reg)
+			h := nextHeadOf(w.at[shanghai].reg)
 			h.Province = "990000"
-			return issueHead(h, "990000")
-		}, sh, trust.UnknownProvince},
+			return signHeadAs(h, "990000")
+		}, shanghai, trust.UnknownProvince},
 	}
 
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
-				w := newWorld(t, sh, zj, gd)
-				w.at[zj].addHost()
-				w.at[sh].addHost()
-				w.at[gd].addHost()
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, shanghai, zhejiang, guangdong)
+				w.at[zhejiang].addHost()
+				w.at[shanghai].addHost()
+				w.at[guangdong].addHost()
 				w.linkAll()
-				w.at[zj].start()
+				w.at[zhejiang].start()
 				raw := test.push(w)
 				var reply wire.PushResponse
-				_, err := w.at[test.from].try(w.at[zj], wire.HeadProtocol, func(s network.Stream) {
+				_, err := w.at[test.from].sendRaw(w.at[zhejiang], wire.HeadProtocol, func(s network.Stream) {
 					_ = wire.Write(s, &wire.Push{Head: raw})
 					if err := wire.Read(s, s.Scope(), &reply); err != nil {
 						t.Error(err)
 					}
 				})
-				if err != nil || reply.Outcome != wire.OutcomeRefused || reply.Code != string(test.code) {
-					t.Errorf("answer = %+v, %v; want refused with %s", reply, err, test.code)
+				if err != nil {
+					t.Errorf("pushing the head: %v", err)
 				}
 
-				w.holdsNone(zj, sh)
-				if got := w.at[zj].counted("refusals_total", "code="+string(test.code)); got == 0 {
+				if reply.Outcome != wire.OutcomeRefused {
+					t.Errorf("pushing the head: Outcome = %v, want %v", reply.Outcome, wire.OutcomeRefused)
+				}
+
+				if reply.Code != string(test.code) {
+					t.Errorf("pushing the head: Code = %q, want %q", reply.Code, test.code)
+				}
+
+				w.at[zhejiang].assertHasNoHeadOf(shanghai)
+				if got := w.at[zhejiang].counterValue("refusals_total", "code="+string(test.code)); got == 0 {
 					t.Errorf("refusals with %s = 0, want it counted", test.code)
 				}
 			})
@@ -134,44 +142,44 @@ func TestPushedHeadIsRefused(t *testing.T) {
 
 // Wrong attached data is fetched again, and the head is still accepted.
 func TestWrongAttachmentIsReplaced(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		w.at[sh].reg.setLeading(false)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		w.at[shanghai].reg.setLeading(false)
 		w.startAll()
-		later(time.Second)
-		w.at[sh].reg.signHead(leaf(0, 10), leaf(1, 10))
+		advanceClock(time.Second)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10), newLeaf(1, 10))
 		m := wire.Push{
-			Head:   w.at[sh].reg.View().Provinces[sh].Head.Raw,
+			Head:   w.at[shanghai].stateOf(shanghai).Head.Raw,
 			List:   []byte("[]"),
-			Leaves: [][]byte{leaf(0, 10), leaf(9, 10)},
+			Leaves: [][]byte{newLeaf(0, 10), newLeaf(9, 10)},
 		}
-		r := w.at[zj].node.exchanger.receiver.receivePush(
+		r := w.at[zhejiang].node.exchanger.receiver.receivePush(
 			t.Context(),
-			transport.Caller{ID: w.at[sh].id, Province: sh},
+			transport.Caller{ID: w.at[shanghai].id, Province: shanghai},
 			m,
 		)
 		if r.outcome != wire.OutcomeAccepted {
-			t.Errorf("push with a wrong gift = %d, %v; want accepted", r.outcome, r.err)
+			t.Errorf("push with wrong attachments = %d, %v; want accepted", r.outcome, r.err)
 		}
 
-		w.holds(zj, sh)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 	})
 }
 
 // A silent peer delays the push to its province only briefly.
 func TestSilentPeerIsHedged(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		silent := w.unlisted("silent")
-		silent.swallow(protocols...)
-		second := w.publishNational(func(l *national.List) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		silent := w.addUnlistedHost("silent")
+		silent.neverRespondTo(allProtocols...)
+		second := w.signNextNational(func(l *national.List) {
 			l.Provinces[1].Peers = append(
 				[]national.Peer{{ID: silent.id.String(), Addrs: []string{silent.addr}}},
 				l.Provinces[1].Peers...,
 			)
 		})
 
-		for _, code := range w.order {
+		for _, code := range w.provinces {
 			if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 				t.Fatal(err)
 			}
@@ -180,78 +188,75 @@ func TestSilentPeerIsHedged(t *testing.T) {
 		}
 
 		w.linkAll()
-		w.at[zj].reg.setLeading(false) // nothing but the push shall bring the head
-		w.at[sh].exchange = time.Hour
-		w.at[sh].start()
-		w.at[zj].start()
-		later(20 * time.Second)
+		w.at[zhejiang].reg.setLeading(false) // so that only the push delivers the head
+		w.at[shanghai].exchangeInterval = time.Hour
+		w.at[shanghai].start()
+		w.at[zhejiang].start()
+		advanceClock(20 * time.Second)
 
-		// the one that answered last
-		w.at[sh].node.net.UpdatePeerState(
+		// The peer that responded most recently is tried first.
+		w.at[shanghai].node.net.UpdatePeerState(
 			silent.id,
 			func(p *transport.PeerState) { p.LastSuccessAt = time.Now().Add(time.Second) },
 		)
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(pushHedgeDelay - time.Second)
-		w.holdsNone(zj, sh)
-		later(2 * time.Second)
-		w.holds(zj, sh)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(pushHedgeDelay - time.Second)
+		w.at[zhejiang].assertHasNoHeadOf(shanghai)
+		advanceClock(2 * time.Second)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 	})
 }
 
 // Heads that pin unavailable data cause a backoff.
 func TestHeadsThatPinNothingBackOff(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
-		hostile := w.at[gd]
-		for _, code := range w.order {
-			w.at[code].addHost()
-		}
-
-		w.linkAll()
-		asked := 0
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		hostile := w.at[guangdong]
+		w.addAndLinkHosts()
+		requestCount := 0
 		hostile.serveListsOf(hostile.reg)
-		answerWith(hostile, wire.LogProtocol, func(*wire.LogRequest) wire.Message {
-			asked++
+		respondWith(hostile, wire.LogProtocol, func(*wire.LogRequest) wire.Message {
+			requestCount++
 			return &wire.LogResponse{}
 		})
 
-		w.at[sh].start()
-		w.at[zj].start()
+		w.at[shanghai].start()
+		w.at[zhejiang].start()
 		for i := range 300 {
-			hostile.reg.signHead(leaf(uint64(i), 10))
-			n := w.at[sh].node
-			n.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Province: gd}, wire.Push{
-				Head: hostile.reg.View().Provinces[gd].Head.Raw,
+			hostile.reg.signHead(newLeaf(uint64(i), 10))
+			n := w.at[shanghai].node
+			caller := transport.Caller{ID: hostile.id, Province: guangdong}
+			n.exchanger.receiver.receivePush(t.Context(), caller, wire.Push{
+				Head: hostile.reg.View().Provinces[guangdong].Head.Raw,
 			})
-			later(200 * time.Millisecond)
+			advanceClock(200 * time.Millisecond)
 		}
 
-		if asked == 0 || asked > 15 {
-			t.Errorf("a minute of heads that pin nothing had the log asked for %d times, want 1 to 15", asked)
+		if requestCount == 0 || requestCount > 15 {
+			t.Errorf("a minute of heads that pin nothing had the log asked for %d times, want 1 to 15", requestCount)
 		}
 
-		answerWith(hostile, wire.LogProtocol, hostile.reg.answerLog)
-		later(maxFetchBackoff)
-		w.at[sh].node.exchanger.receiver.receivePush(
+		respondWith(hostile, wire.LogProtocol, hostile.reg.honestLogResponse)
+		advanceClock(maxFetchBackoff)
+		w.at[shanghai].node.exchanger.receiver.receivePush(
 			t.Context(),
-			transport.Caller{ID: hostile.id, Province: gd},
+			transport.Caller{ID: hostile.id, Province: guangdong},
 			wire.Push{
-				Head: hostile.reg.View().Provinces[gd].Head.Raw,
+				Head: hostile.reg.View().Provinces[guangdong].Head.Raw,
 			},
 		)
-		w.holds(sh, gd)
+		w.at[shanghai].assertHasLatestHeadOf(guangdong)
 	})
 }
 
 // If the registry cannot decide, the head is pushed again.
 func TestUndecidedHeadComesAgain(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
+		advanceClock(time.Second)
 		tries := 0
-		w.at[zj].reg.hold = func(context.Context, registry.Update) error {
+		w.at[zhejiang].reg.beforeAccept = func(context.Context, registry.Update) error {
 			tries++
 			if tries < 3 {
 				return errors.New("no leader")
@@ -260,10 +265,10 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 			return nil
 		}
 
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(5 * time.Second)
-		w.holds(zj, sh)
-		if got := w.at[zj].counted("refusals_total"); got != 0 {
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(5 * time.Second)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		if got := w.at[zhejiang].counterValue("refusals_total"); got != 0 {
 			t.Errorf("refusals = %d, want none: nothing was wrong with the head", got)
 		}
 	})
@@ -274,20 +279,20 @@ func TestPeerWithADifferentProtocolVersion(t *testing.T) {
 		"/hutong/exchange/2": "only version 2 of this protocol, but this node uses version 3; the peer runs a release candidate",
 		"/hutong/exchange/4": "only version 4 of this protocol, but this node uses version 3; install a newer release",
 	} {
-		bubble(t, func(t *testing.T) {
-			w := newWorld(t, sh, zj)
-			for _, code := range w.order {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, shanghai, zhejiang)
+			for _, code := range w.provinces {
 				w.at[code].addHost()
 			}
 
-			w.at[zj].swallow(wire.Protocol{ID: served})
+			w.at[zhejiang].neverRespondTo(wire.Protocol{ID: served})
 			w.linkAll()
-			w.at[sh].start()
-			later(time.Second)
+			w.at[shanghai].start()
+			advanceClock(time.Second)
 
-			err := w.at[sh].node.net.WithStream(
+			err := w.at[shanghai].node.net.WithStream(
 				t.Context(),
-				w.at[zj].id,
+				w.at[zhejiang].id,
 				wire.ExchangeProtocol,
 				func(network.Stream) error { return nil },
 			)

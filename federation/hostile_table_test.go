@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -24,73 +25,73 @@ import (
 // state of 310000 must not change, the attack must be counted under a bounded label, and 310000 and
 // 330000 must stay in sync.
 type hostileRow struct {
-	name     string
-	does     func(x *hostile)
-	counter  string // of hutong_federation
-	label    string // one that the count must have
-	evidence bool   // 440000 contradicted itself: the proof is kept, and nothing else changes
-	silent   bool   // indistinguishable from a peer that has nothing: nothing is counted
+	name         string
+	attack       func(x *attacker)
+	counter      string // of hutong_federation
+	label        string // one that the count must have
+	wantEvidence bool   // 440000 contradicted itself: the proof is kept, and nothing else changes
+	isUncounted  bool   // indistinguishable from a peer that has nothing: nothing is counted
 }
 
-// A hostile is the peer with its keys, and what 310000 holds of it.
-type hostile struct {
-	t    *testing.T
-	w    *world
-	c    *cluster
-	held *head.Document
+// An attacker is a peer of Guangdong that has stolen its province's head key and attacks Shanghai.
+type attacker struct {
+	t            *testing.T
+	w            *world
+	peer         *cluster
+	acceptedHead *head.Document
 }
 
-// next returns the head that would follow honestly.
-func (x *hostile) next() head.Head {
-	x.c.reg.mu.Lock()
-	defer x.c.reg.mu.Unlock()
-	return x.c.reg.nextHead()
+// nextHead returns the head that would follow honestly.
+func (x *attacker) nextHead() head.Head {
+	x.peer.reg.mu.Lock()
+	defer x.peer.reg.mu.Unlock()
+	return x.peer.reg.nextHead()
 }
 
-// forged returns the next head as edit leaves it, signed with the province's head key.
-func (x *hostile) forged(edit func(*head.Head)) []byte {
-	h := x.next()
+// forgeHead edits the next head and signs it with the province's head key.
+func (x *attacker) forgeHead(edit func(*head.Head)) []byte {
+	h := x.nextHead()
 	edit(&h)
-	return must(h.Sign(key(string(gd) + " head")))
+	return must(h.Sign(keyNamed(string(guangdong) + " head")))
 }
 
-func (x *hostile) push(m wire.Push) {
-	_, _ = x.c.try(x.w.at[sh], wire.HeadProtocol, func(s network.Stream) { _ = wire.Write(s, &m) })
+func (x *attacker) push(m wire.Push) {
+	_, _ = x.peer.sendRaw(x.w.at[shanghai], wire.HeadProtocol, func(s network.Stream) { _ = wire.Write(s, &m) })
 }
 
-func (x *hostile) pushHead(raw []byte) { x.push(wire.Push{Head: raw}) }
+func (x *attacker) pushHead(raw []byte) { x.push(wire.Push{Head: raw}) }
 
-// tell sends a summary and heads in an exchange.
-func (x *hostile) tell(mine wire.Summary, heads ...[]byte) {
-	_, _ = x.c.try(x.w.at[sh], wire.ExchangeProtocol, func(s network.Stream) {
-		if wire.Write(s, &mine) == nil && wire.Read(s, s.Scope(), new(wire.ExchangeResponse)) == nil {
+// sendExchange sends a summary and heads in an exchange.
+func (x *attacker) sendExchange(summary wire.Summary, heads ...[]byte) {
+	_, _ = x.peer.sendRaw(x.w.at[shanghai], wire.ExchangeProtocol, func(s network.Stream) {
+		if wire.Write(s, &summary) == nil && wire.Read(s, s.Scope(), new(wire.ExchangeResponse)) == nil {
 			_ = wire.Write(s, &wire.ExchangeRest{Heads: heads})
 			_ = s.CloseWrite()
 		}
 	})
 }
 
-// serveChain makes the peer answer for national lists.
-func (x *hostile) serveChain(lists ...[]byte) {
-	answerWith(x.c, wire.NationalProtocol, func(*wire.NationalRequest) wire.Message {
+// serveNationalLists makes the peer answer for national lists.
+func (x *attacker) serveNationalLists(lists ...[]byte) {
+	respondWith(x.peer, wire.NationalProtocol, func(*wire.NationalRequest) wire.Message {
 		return &wire.NationalResponse{Lists: lists}
 	})
 }
 
-// resigned returns an envelope with another payload type, payload or signatures.
-func resigned(raw []byte, edit func(*dsse.Envelope)) []byte {
+// editEnvelope returns an envelope with another payload type, payload or signatures.
+func editEnvelope(raw []byte, edit func(*dsse.Envelope)) []byte {
 	e := must(dsse.Parse(raw, 1<<20))
 	edit(e)
 	return must(e.Marshal())
 }
 
-// fingerprint returns a digest of a view, excluding proofs of equivocation and the data of 310000 and 330000.
-func fingerprint(view *registry.View) trust.Digest {
+// stateDigest returns a digest of a view, excluding proofs of equivocation and the data of 310000 and 330000.
+func stateDigest(view *registry.View) trust.Digest {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d %s %v\n", view.National.Sequence, view.National.Digest, view.IsContested)
 	for _, code := range view.ProvinceCodes() {
 		p := view.Provinces[code]
-		if code == sh || code == zj {
+		if code == shanghai || code == zhejiang {
 			continue
 		}
 
@@ -117,82 +118,71 @@ var boundedReasons = []string{
 }
 
 func runHostileRow(t *testing.T, row hostileRow) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
-		x := &hostile{t: t, w: w, c: w.at[gd]}
-		for _, code := range w.order {
-			w.at[code].addHost()
-		}
-
-		w.linkAll()
-		second := w.publishNational(func(*national.List) {})
-		for _, code := range w.order {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		x := &attacker{t: t, w: w, peer: w.at[guangdong]}
+		w.addAndLinkHosts()
+		second := w.signNextNational(func(*national.List) {})
+		for _, code := range w.provinces {
 			if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		x.c.reg.setList(func(*list.List) {}) // number 2
-		x.c.reg.signHead(leaf(0, 10))
-		x.c.reg.signHead(leaf(1, 10))
-		x.held = x.c.reg.View().Provinces[gd].Head
+		x.peer.reg.signNextList(func(*list.List) {}) // number 2
+		x.peer.reg.signHead(newLeaf(0, 10))
+		x.peer.reg.signHead(newLeaf(1, 10))
+		x.acceptedHead = x.peer.reg.View().Provinces[guangdong].Head
 		first := registry.Update{
-			Province: gd,
-			Head:     x.held.Raw,
-			List:     x.c.reg.View().Provinces[gd].List.ReadRaw(),
-			Leaves:   must(x.c.reg.Leaves(gd, 0, 2, 1<<20)),
+			Province: guangdong,
+			Head:     x.acceptedHead.Raw,
+			List:     x.peer.reg.View().Provinces[guangdong].List.ReadRaw(),
+			Leaves:   must(x.peer.reg.Leaves(guangdong, 0, 2, 1<<20)),
 		}
-		for _, code := range []trust.Province{sh, zj} {
+		for _, code := range []trust.Province{shanghai, zhejiang} {
 			if err := w.at[code].reg.AcceptUpdate(t.Context(), first); err != nil {
 				t.Fatal(err)
 			}
 		}
 
 		// only the attack and pushes happen
-		w.at[sh].exchange = time.Hour
-		w.at[zj].exchange = time.Hour
-		w.at[sh].start()
-		w.at[zj].start()
-		later(10 * time.Second)
-		before := fingerprint(w.at[sh].reg.View())
+		w.at[shanghai].exchangeInterval = time.Hour
+		w.at[zhejiang].exchangeInterval = time.Hour
+		w.at[shanghai].start()
+		w.at[zhejiang].start()
+		advanceClock(10 * time.Second)
+		before := stateDigest(w.at[shanghai].reg.View())
 
-		go row.does(x)
-		later(200 * time.Millisecond)
-		w.at[zj].reg.signHead(leaf(0, 10))
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(time.Second)
-		w.holds(sh, zj)
-		w.holds(zj, sh)
-		later(time.Minute)
+		go row.attack(x)
+		advanceClock(200 * time.Millisecond)
+		w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
+		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		advanceClock(time.Minute)
 
-		if after := fingerprint(w.at[sh].reg.View()); after != before {
+		if after := stateDigest(w.at[shanghai].reg.View()); after != before {
 			t.Errorf("digest of the state = %s, want %s as before", after.Short(), before.Short())
 		}
 
-		if got := w.at[sh].reg.View().Provinces[gd].Equivocation != nil; got != row.evidence {
-			t.Errorf("a proof of contradiction is kept = %v, want %v", got, row.evidence)
+		if got := w.at[shanghai].stateOf(guangdong).Equivocation != nil; got != row.wantEvidence {
+			t.Errorf("a proof of contradiction is kept = %v, want %v", got, row.wantEvidence)
 		}
 
-		if got := w.at[sh].counted(row.counter, row.label); !row.silent && got == 0 {
+		if got := w.at[shanghai].counterValue(row.counter, row.label); !row.isUncounted && got == 0 {
 			t.Errorf("%s{%s} = 0, want it counted", row.counter, row.label)
 		}
 
-		for _, label := range w.at[sh].labels("rejected_total", "reason") {
+		for _, label := range w.at[shanghai].labelValues("rejected_total", "reason") {
 			if !slices.Contains(boundedReasons, label) {
 				t.Errorf("rejected_total has reason %q, which is not of the closed set", label)
 			}
 		}
 
-		for _, label := range w.at[sh].labels("refusals_total", "province") {
-			if known := []string{
-				string(sh),
-				string(zj),
-				string(gd),
-				otherProvinceLabel,
-			}; !slices.Contains(
-				known,
-				label,
-			) {
+		for _, label := range w.at[shanghai].labelValues("refusals_total", "province") {
+			knownLabels := []string{string(shanghai), string(zhejiang), string(guangdong), otherProvinceLabel}
+			if !slices.Contains(knownLabels, label) {
 				t.Errorf("refusals_total has province %q, which a peer made up", label)
 			}
 		}
@@ -203,34 +193,35 @@ func refusedWith(code trust.RefusalCode) (counter, label string) {
 	return "refusals_total", "code=" + string(code)
 }
 
-func turnedWith(reason string) (counter, label string) {
+func rejectedWith(reason string) (counter, label string) {
 	return "rejected_total", "reason=" + reason
 }
 
-// row is a hostileRow whose count is given by refusedWith or turnedWith.
-func row(name string, does func(x *hostile)) func(counter, label string) hostileRow {
+// newRow returns a function that completes a hostileRow with the counter that the attack must
+// increase. Its arguments usually come from refusedWith or rejectedWith.
+func newRow(name string, does func(x *attacker)) func(counter, label string) hostileRow {
 	return func(counter, label string) hostileRow {
-		return hostileRow{name: name, does: does, counter: counter, label: label}
+		return hostileRow{name: name, attack: does, counter: counter, label: label}
 	}
 }
 
 func (r hostileRow) withEvidence() hostileRow {
-	r.evidence = true
+	r.wantEvidence = true
 	return r
 }
 
 // TestHostileTable runs the rows. Names in brackets are those of the TUF conformance suite with the
 // same meaning.
 func TestHostileTable(t *testing.T) {
-	for _, rows := range [][]hostileRow{rollbackRows(), signatureRows(), shapeRows(), nationalRows(), relayRows()} {
+	for _, rows := range [][]hostileRow{rollbackRows(), signatureRows(), malformedRows(), nationalRows(), relayRows()} {
 		for _, r := range rows {
 			t.Run(r.name, func(t *testing.T) { runHostileRow(t, r) })
 		}
 	}
 }
 
-// labels returns the values that a label of a counter has.
-func (c *cluster) labels(name, label string) (values []string) {
+// labelValues returns the values that a label of a counter has.
+func (c *cluster) labelValues(name, label string) (values []string) {
 	c.w.t.Helper()
 	families, err := c.metrics.Gather()
 	if err != nil {

@@ -25,15 +25,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// swallow makes a bare host accept streams and never respond.
-func (c *cluster) swallow(protocols ...wire.Protocol) {
+// neverRespondTo makes a bare host accept streams and never respond.
+func (c *cluster) neverRespondTo(protocols ...wire.Protocol) {
 	for _, proto := range protocols {
 		c.host.SetStreamHandler(proto.ID, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
 	}
 }
 
-// answerWith makes a bare host respond to each request of a protocol with the result of reply.
-func answerWith[Q any, M interface {
+// respondWith makes a bare host respond to each request of a protocol with the result of reply.
+func respondWith[Q any, M interface {
 	*Q
 	wire.Message
 }](c *cluster, proto wire.Protocol, reply func(M) wire.Message) {
@@ -49,18 +49,18 @@ func answerWith[Q any, M interface {
 // serveListsOf makes a bare host serve the true lists, so that it stays the first source to be
 // asked for leaves.
 func (c *cluster) serveListsOf(truth *fakeRegistry) {
-	answerWith(c, wire.ListProtocol, func(q *wire.ListRequest) wire.Message {
+	respondWith(c, wire.ListProtocol, func(q *wire.ListRequest) wire.Message {
 		return &wire.ListResponse{Patch: must(newListPatcher(truth).makePatch(q)).raw}
 	})
 }
 
-// wholeList returns a response that contains the whole envelope raw.
-func wholeList(raw []byte) *wire.ListResponse {
+// wholeListResponse returns a response that contains the whole envelope raw.
+func wholeListResponse(raw []byte) *wire.ListResponse {
 	return &wire.ListResponse{Patch: must(listpatch.Make(nil, must(list.ParseEnvelope(raw))))}
 }
 
-// anchorNamed returns an invalid anchor that only pads a list.
-func anchorNamed(i int) list.Anchor {
+// newPaddingAnchor returns an invalid anchor that only pads a list.
+func newPaddingAnchor(i int) list.Anchor {
 	return list.Anchor{
 		ID:              fmt.Sprintf("a%04d", i),
 		Name:            "厅",
@@ -76,8 +76,8 @@ func anchorNamed(i int) list.Anchor {
 	}
 }
 
-// unlisted adds a host that no list names.
-func (w *world) unlisted(name string) *cluster {
+// addUnlistedHost adds a host that no list names.
+func (w *world) addUnlistedHost(name string) *cluster {
 	identity := identityOf(name)
 	c := &cluster{
 		w:        w,
@@ -90,8 +90,8 @@ func (w *world) unlisted(name string) *cluster {
 	return c
 }
 
-// try opens a stream from c to to, calls send with it, and reads until EOF or a reset.
-func (c *cluster) try(to *cluster, proto wire.Protocol, send func(network.Stream)) (answered []byte, err error) {
+// sendRaw opens a stream from c to to, calls send with it, and reads until EOF or a reset.
+func (c *cluster) sendRaw(to *cluster, proto wire.Protocol, send func(network.Stream)) (answered []byte, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 
@@ -105,44 +105,46 @@ func (c *cluster) try(to *cluster, proto wire.Protocol, send func(network.Stream
 	return io.ReadAll(s)
 }
 
-var protocols = []wire.Protocol{
+var allProtocols = []wire.Protocol{
 	wire.HeadProtocol, wire.ExchangeProtocol, wire.NationalProtocol, wire.ListProtocol, wire.LogProtocol,
 	wire.SubjectKeyProtocol, wire.EvidenceProtocol, wire.UsageProtocol, wire.OfferProtocol,
 }
 
 // An unlisted peer receives no bytes on any protocol.
 func TestUnlistedPeerGetsNothing(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(time.Second)
-		mallory := w.unlisted("mallory")
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
+		mallory := w.addUnlistedHost("mallory")
 		w.linkAll()
 		requests := []wire.Message{
-			&wire.Push{Head: w.at[zj].reg.View().Provinces[sh].Head.Raw},
+			&wire.Push{Head: w.at[zhejiang].stateOf(shanghai).Head.Raw},
 			&wire.Summary{},
 			&wire.NationalRequest{From: 1},
-			&wire.ListRequest{Province: sh, Digest: w.at[sh].reg.View().Provinces[sh].List.Digest},
-			&wire.LogRequest{Province: sh, Size: 1},
-			&wire.SubjectKeyRequest{Province: sh, Digest: trust.Digest{1}},
-			&wire.EvidenceRequest{Province: sh, Epoch: 1},
-			&wire.UsageRequest{Records: []wire.UsageRecord{sampleUse}},
+			&wire.ListRequest{Province: shanghai, Digest: w.at[shanghai].stateOf(shanghai).List.Digest},
+			&wire.LogRequest{Province: shanghai, Size: 1},
+			&wire.SubjectKeyRequest{Province: shanghai, Digest: trust.Digest{1}},
+			&wire.EvidenceRequest{Province: shanghai, Epoch: 1},
+			&wire.UsageRequest{Records: []wire.UsageRecord{sampleRecord}},
 			&wire.Offer{Sequence: 9},
 		}
-		for i, proto := range protocols {
-			got, err := mallory.try(w.at[sh], proto, func(s network.Stream) { _ = wire.Write(s, requests[i]) })
+		for i, proto := range allProtocols {
+			got, err := mallory.sendRaw(w.at[shanghai], proto, func(s network.Stream) {
+				_ = wire.Write(s, requests[i])
+			})
 			if len(got) > 0 || err == nil {
 				t.Errorf("a stranger's %s gave %d bytes, %v; want none and an error", proto.ID, len(got), err)
 			}
 		}
 
-		later(2 * time.Second)
-		if got := w.at[sh].counted("rejected_total", "reason=not-admitted"); got != len(protocols) {
-			t.Errorf("rejected = %d, want %d", got, len(protocols))
+		advanceClock(2 * time.Second)
+		if got := w.at[shanghai].counterValue("rejected_total", "reason=not-admitted"); got != len(allProtocols) {
+			t.Errorf("rejected = %d, want %d", got, len(allProtocols))
 		}
 
-		if got := w.at[sh].host.Network().Connectedness(mallory.id); got == network.Connected {
+		if got := w.at[shanghai].host.Network().Connectedness(mallory.id); got == network.Connected {
 			t.Error("a stranger is still connected after a sweep")
 		}
 	})
@@ -150,124 +152,130 @@ func TestUnlistedPeerGetsNothing(t *testing.T) {
 
 // A province is disconnected in both directions as soon as the national list suspends it.
 func TestSuspendedProvinceIsDisconnected(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
-		for _, code := range w.order {
-			w.at[code].reg.signHead(leaf(0, 10))
+		for _, code := range w.provinces {
+			w.at[code].reg.signHead(newLeaf(0, 10))
 		}
 
-		later(time.Second)
-		w.holds(sh, gd)
-		conns := func(at trust.Province) []network.Conn { return w.at[at].host.Network().ConnsToPeer(w.at[gd].id) }
-		earlier := append(conns(sh), conns(zj)...)
-		second := w.publishNational(suspend(gd))
-		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
+		advanceClock(time.Second)
+		w.at[shanghai].assertHasLatestHeadOf(guangdong)
+		connsToGuangdong := func(at trust.Province) []network.Conn {
+			return w.at[at].host.Network().ConnsToPeer(w.at[guangdong].id)
+		}
+		earlier := append(connsToGuangdong(shanghai), connsToGuangdong(zhejiang)...)
+		second := w.signNextNational(suspend(guangdong))
+		if err := w.at[shanghai].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := w.at[zj].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
+		if err := w.at[zhejiang].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
 		}
 
 		synctest.Wait()
-		for _, at := range []trust.Province{sh, zj} {
-			for _, c := range conns(at) {
+		for _, at := range []trust.Province{shanghai, zhejiang} {
+			for _, c := range connsToGuangdong(at) {
 				// The province is offered the list, and dials again to offer it in turn. A real
 				// host's gate refuses that; mocknet has none.
-				if slices.Contains(earlier, c) || c.Stat().Direction != network.DirInbound {
-					t.Errorf("%s is still connected with a suspended province", at)
+				if slices.Contains(earlier, c) {
+					t.Errorf("%s has kept an earlier connection with the suspended province", at)
+				}
+
+				if c.Stat().Direction != network.DirInbound {
+					t.Errorf("%s has an outbound connection to the suspended province", at)
 				}
 			}
 		}
 
-		before := w.at[sh].reg.View().Provinces[gd].Head.Sequence
-		w.at[gd].reg.signHead(leaf(1, 10))
-		w.at[sh].reg.signHead(leaf(1, 10))
-		later(time.Minute)
-		if got := w.at[sh].reg.View().Provinces[gd].Head.Sequence; got != before {
+		before := w.at[shanghai].stateOf(guangdong).Head.Sequence
+		w.at[guangdong].reg.signHead(newLeaf(1, 10))
+		w.at[shanghai].reg.signHead(newLeaf(1, 10))
+		advanceClock(time.Minute)
+		if got := w.at[shanghai].stateOf(guangdong).Head.Sequence; got != before {
 			t.Errorf("head of a suspended province = %d, want %d: its peers are not heard", got, before)
 		}
 
-		if got := w.at[gd].reg.View().Provinces[sh].Head.Sequence; got != 1 {
-			t.Errorf("suspended province holds head %d of %s, want 1, from before", got, sh)
+		if got := w.at[guangdong].stateOf(shanghai).Head.Sequence; got != 1 {
+			t.Errorf("suspended province holds head %d of %s, want 1, from before", got, shanghai)
 		}
 
-		w.holds(zj, sh)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 	})
 }
 
 // A relay that alters leaves, serves another list or stays silent is blamed, and another source is
 // asked.
 func TestLyingSource(t *testing.T) {
-	other := func(r *fakeRegistry) []byte {
-		l := r.View().Provinces[sh].List.LoadAll().List
+	signDifferentList := func(r *fakeRegistry) []byte {
+		l := r.View().Provinces[shanghai].List.LoadAll().List
 		l.Number++
 		l.Previous = trust.Digest{1}
-		return must(l.Sign(key(string(sh) + " list")))
+		return must(l.Sign(keyNamed(string(shanghai) + " list")))
 	}
 
 	lies := map[string]func(liar *cluster, truth *fakeRegistry){
 		"leaves altered": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-				m := truth.answerLog(q).(*wire.LogResponse)
+			respondWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				m := truth.honestLogResponse(q).(*wire.LogResponse)
 				m.Leaves = slices.Clone(m.Leaves)
 				m.Leaves[0] = append(slices.Clone(m.Leaves[0]), 0)
 				return m
 			})
 		},
 		"leaves too many": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-				return &wire.LogResponse{Level: q.Level + 1, Leaves: make2(2<<q.Level, leaf(0, 10))}
+			respondWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				return &wire.LogResponse{Level: q.Level + 1, Leaves: repeatItem(2<<q.Level, newLeaf(0, 10))}
 			})
 		},
 		"leaves in another order": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-				m := truth.answerLog(q).(*wire.LogResponse)
+			respondWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				m := truth.honestLogResponse(q).(*wire.LogResponse)
 				m.Leaves = slices.Clone(m.Leaves)
 				slices.Reverse(m.Leaves)
 				return m
 			})
 		},
 		"another path": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-				m := truth.answerLog(q).(*wire.LogResponse)
+			respondWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				m := truth.honestLogResponse(q).(*wire.LogResponse)
 				m.Path[0][0] ^= 1
 				return m
 			})
 		},
 		"leaves of a larger log": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-				m := truth.answerLog(q).(*wire.LogResponse)
+			respondWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				m := truth.honestLogResponse(q).(*wire.LogResponse)
 				m.Path = append(m.Path, trust.Digest{1})
 				return m
 			})
 		},
 		"no leaves": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
+			respondWith(liar, wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
 		},
 		"another list": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
-				return wholeList(other(truth))
+			respondWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
+				return wholeListResponse(signDifferentList(truth))
 			})
 		},
 		"list without signatures": func(liar *cluster, truth *fakeRegistry) {
-			l := truth.View().Provinces[sh].List.LoadAll().List
+			l := truth.View().Provinces[shanghai].List.LoadAll().List
 			bare := must(l.Sign())
-			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
-				return wholeList(bare)
+			respondWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
+				return wholeListResponse(bare)
 			})
 		},
 		"garbage for a list": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
+			respondWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
 				return &wire.ListResponse{Patch: []byte("{}")}
 			})
 		},
 		"silence": func(liar *cluster, truth *fakeRegistry) {
-			liar.swallow(wire.ListProtocol, wire.LogProtocol)
+			liar.neverRespondTo(wire.ListProtocol, wire.LogProtocol)
 		},
 		"another message": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
+			respondWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
 				return &wire.PushResponse{Outcome: wire.OutcomeAlreadyHave}
 			})
 		},
@@ -275,26 +283,22 @@ func TestLyingSource(t *testing.T) {
 
 	for name, lie := range lies {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
-				w := newWorld(t, sh, zj, gd)
-				w.at[sh].reg.setLeading(false) // does not push: all comes through the liar's exchange
-				w.at[zj].reg.setLeading(false)
-				w.at[sh].reg.signHead(leaf(0, 100), leaf(1, 100), leaf(2, 100))
-				liar := w.at[gd]
-				for _, code := range w.order {
-					w.at[code].addHost()
-				}
-
-				w.linkAll()
-				liar.serveListsOf(w.at[sh].reg)
-				lie(liar, w.at[sh].reg)
-				w.at[sh].start()
-				w.at[zj].start()
-				later(time.Second)
-				w.at[zj].node.assumeUnreachable(sh)
-				doc := w.at[sh].reg.View().Provinces[sh].Head
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, shanghai, zhejiang, guangdong)
+				w.at[shanghai].reg.setLeading(false) // does not push: all comes through the liar's exchange
+				w.at[zhejiang].reg.setLeading(false)
+				w.at[shanghai].reg.signHead(newLeaf(0, 100), newLeaf(1, 100), newLeaf(2, 100))
+				liar := w.at[guangdong]
+				w.addAndLinkHosts()
+				liar.serveListsOf(w.at[shanghai].reg)
+				lie(liar, w.at[shanghai].reg)
+				w.at[shanghai].start()
+				w.at[zhejiang].start()
+				advanceClock(time.Second)
+				w.at[zhejiang].node.assumeUnreachable(shanghai)
+				doc := w.at[shanghai].stateOf(shanghai).Head
 				go func() {
-					_, _ = liar.try(w.at[zj], wire.ExchangeProtocol, func(s network.Stream) {
+					_, _ = liar.sendRaw(w.at[zhejiang], wire.ExchangeProtocol, func(s network.Stream) {
 						_ = wire.Write(s, &wire.Summary{})
 						_ = wire.Read(s, s.Scope(), new(wire.ExchangeResponse))
 						_ = wire.Write(s, &wire.ExchangeRest{Heads: [][]byte{doc.Raw}})
@@ -302,13 +306,13 @@ func TestLyingSource(t *testing.T) {
 					})
 				}()
 
-				later(wire.ListProtocol.FirstByteTimeout + time.Second)
-				w.holds(zj, sh)
-				if w.at[zj].node.net.PeerState(liar.id).BlamedAt.IsZero() {
+				advanceClock(wire.ListProtocol.FirstByteTimeout + time.Second)
+				w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+				if w.at[zhejiang].node.net.PeerState(liar.id).BlamedAt.IsZero() {
 					t.Error("the liar was not blamed")
 				}
 
-				if got := w.at[zj].node.net.PeerState(w.at[sh].id).BlamedAt; !got.IsZero() {
+				if got := w.at[zhejiang].node.net.PeerState(w.at[shanghai].id).BlamedAt; !got.IsZero() {
 					t.Error("the honest source was blamed")
 				}
 			})
@@ -316,46 +320,43 @@ func TestLyingSource(t *testing.T) {
 	}
 }
 
-// A lie early in a log of several answers spoils only that run.
+// A log needs several responses, and a relay alters a leaf in the first. The node counts one
+// mismatch and still gets the log.
 func TestLyingSourceOfALargeLog(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
-		w.at[sh].reg.setLeading(false)
-		w.at[zj].reg.setLeading(false)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		w.at[shanghai].reg.setLeading(false)
+		w.at[zhejiang].reg.setLeading(false)
 		var leaves [][]byte
 		for i := range 12 {
-			leaves = append(leaves, leaf(uint64(i), 1000<<10))
+			leaves = append(leaves, newLeaf(uint64(i), 1000<<10))
 		}
 
-		w.at[sh].reg.signHead(leaves...)
-		liar := w.at[gd]
-		truth := w.at[sh].reg
-		for _, code := range w.order {
-			w.at[code].addHost()
-		}
-
-		w.linkAll()
+		w.at[shanghai].reg.signHead(leaves...)
+		liar := w.at[guangdong]
+		truth := w.at[shanghai].reg
+		w.addAndLinkHosts()
 		liar.serveListsOf(truth)
-		answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-			m := truth.answerLog(q).(*wire.LogResponse)
+		respondWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+			m := truth.honestLogResponse(q).(*wire.LogResponse)
 			if q.Index == 0 {
 				m.Leaves = slices.Clone(m.Leaves)
-				m.Leaves[1] = leaf(77, 1000<<10)
+				m.Leaves[1] = newLeaf(77, 1000<<10)
 			}
 
 			return m
 		})
 
-		w.at[sh].start()
-		w.at[zj].start()
-		w.disconnect(sh, zj) // so that the liar is asked first
-		r := w.at[zj].node.receiveRelayed(liar.id, truth.View().Provinces[sh].Head.Raw)
+		w.at[shanghai].start()
+		w.at[zhejiang].start()
+		w.disconnect(shanghai, zhejiang) // so that the liar is asked first
+		r := w.at[zhejiang].node.receiveRelayed(liar.id, truth.View().Provinces[shanghai].Head.Raw)
 		synctest.Wait()
 		w.linkAll()
-		later(time.Minute)
+		advanceClock(time.Minute)
 		<-r.done
-		w.holds(zj, sh)
-		if got := w.at[zj].counted("refusals_total", "code=root-mismatch", "province=310000"); got != 1 {
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		if got := w.at[zhejiang].counterValue("refusals_total", "code=root-mismatch", "province=310000"); got != 1 {
 			t.Errorf("root mismatches = %d, want 1", got)
 		}
 	})
@@ -380,60 +381,60 @@ func (n *Node) receiveRelayed(source peer.ID, raw []byte) *headCandidate {
 
 // An invalid stream of an admitted peer is reset in time and counted. Other peers are still served.
 func TestHostileStreams(t *testing.T) {
-	prefix := func(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n) }
-	framed := func(body []byte) []byte { return append(prefix(uint32(len(body))), body...) }
+	lengthPrefix := func(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n) }
+	frameOf := func(body []byte) []byte { return append(lengthPrefix(uint32(len(body))), body...) }
 	cases := map[string]struct {
 		send   func(network.Stream)
 		reason string
 		within time.Duration
 	}{
 		"length beyond the limit": {
-			func(s network.Stream) { _, _ = s.Write(prefix(1 << 31)) },
+			func(s network.Stream) { _, _ = s.Write(lengthPrefix(1 << 31)) },
 			admission.ReasonOversize,
 			time.Second,
 		},
 		"length zero": {
-			func(s network.Stream) { _, _ = s.Write(prefix(0)) },
+			func(s network.Stream) { _, _ = s.Write(lengthPrefix(0)) },
 			admission.ReasonOversize,
 			time.Second,
 		},
 		"garbage": {
-			func(s network.Stream) { _, _ = s.Write(framed([]byte("GET / HTTP/1.1"))) },
+			func(s network.Stream) { _, _ = s.Write(frameOf([]byte("GET / HTTP/1.1"))) },
 			admission.ReasonMalformed,
 			time.Second,
 		},
 		"deep nesting": {
-			func(s network.Stream) { _, _ = s.Write(framed(bytes.Repeat([]byte{0x81}, 60))) },
+			func(s network.Stream) { _, _ = s.Write(frameOf(bytes.Repeat([]byte{0x81}, 60))) },
 			admission.ReasonMalformed,
 			time.Second,
 		},
 		"huge array, no elements": {
-			func(s network.Stream) { _, _ = s.Write(framed([]byte{0x9b, 0, 0, 0, 1, 0, 0, 0, 0})) },
+			func(s network.Stream) { _, _ = s.Write(frameOf([]byte{0x9b, 0, 0, 0, 1, 0, 0, 0, 0})) },
 			admission.ReasonMalformed,
 			time.Second,
 		},
 		"indefinite length": {
-			func(s network.Stream) { _, _ = s.Write(framed([]byte{0x9f, 0xff})) },
+			func(s network.Stream) { _, _ = s.Write(frameOf([]byte{0x9f, 0xff})) },
 			admission.ReasonMalformed,
 			time.Second,
 		},
 		"a map": {
-			func(s network.Stream) { _, _ = s.Write(framed([]byte{0xa0})) },
+			func(s network.Stream) { _, _ = s.Write(frameOf([]byte{0xa0})) },
 			admission.ReasonMalformed,
 			time.Second,
 		},
 		"trailing bytes": {
-			func(s network.Stream) { _, _ = s.Write(framed([]byte{0x81, 0x01, 0x00})) },
+			func(s network.Stream) { _, _ = s.Write(frameOf([]byte{0x81, 0x01, 0x00})) },
 			admission.ReasonMalformed,
 			time.Second,
 		},
 		"number not minimal": {
-			func(s network.Stream) { _, _ = s.Write(framed([]byte{0x81, 0x18, 0x01})) },
+			func(s network.Stream) { _, _ = s.Write(frameOf([]byte{0x81, 0x18, 0x01})) },
 			admission.ReasonMalformed,
 			time.Second,
 		},
 		"cut off": {func(s network.Stream) {
-			_, _ = s.Write(prefix(40))
+			_, _ = s.Write(lengthPrefix(40))
 			_, _ = s.Write([]byte{0x81})
 			_ = s.CloseWrite()
 		}, admission.ReasonBroken, time.Second},
@@ -443,7 +444,7 @@ func TestHostileStreams(t *testing.T) {
 			wire.NationalProtocol.Timeout + time.Second,
 		},
 		"one byte a second": {func(s network.Stream) {
-			_, _ = s.Write(prefix(60))
+			_, _ = s.Write(lengthPrefix(60))
 			for range 60 { // the sender notices the reset at its next byte
 				if _, err := s.Write([]byte{0}); err != nil {
 					return
@@ -453,7 +454,7 @@ func TestHostileStreams(t *testing.T) {
 			}
 		}, admission.ReasonSlow, wire.NationalProtocol.Timeout + 3*time.Second},
 		"endless": {func(s network.Stream) {
-			_, _ = s.Write(prefix(50))
+			_, _ = s.Write(lengthPrefix(50))
 			for {
 				if _, err := s.Write(make([]byte, 1<<16)); err != nil {
 					return
@@ -464,22 +465,18 @@ func TestHostileStreams(t *testing.T) {
 
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
-				w := newWorld(t, sh, zj, gd)
-				hostile := w.at[gd]
-				for _, code := range w.order {
-					w.at[code].addHost()
-				}
-
-				w.linkAll()
-				w.at[sh].start()
-				w.at[zj].start()
-				later(time.Second)
-				before := fingerprint(w.at[sh].reg.View())
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, shanghai, zhejiang, guangdong)
+				hostile := w.at[guangdong]
+				w.addAndLinkHosts()
+				w.at[shanghai].start()
+				w.at[zhejiang].start()
+				advanceClock(time.Second)
+				before := stateDigest(w.at[shanghai].reg.View())
 				start := time.Now()
 				ended := make(chan time.Duration, 1)
 				go func() {
-					got, err := hostile.try(w.at[sh], wire.NationalProtocol, test.send)
+					got, err := hostile.sendRaw(w.at[shanghai], wire.NationalProtocol, test.send)
 					if len(got) > 0 || err == nil {
 						t.Errorf("answer = %d bytes, %v; want none and a reset", len(got), err)
 					}
@@ -487,19 +484,19 @@ func TestHostileStreams(t *testing.T) {
 					ended <- time.Since(start)
 				}()
 
-				w.at[sh].reg.signHead(leaf(0, 10))
-				later(100 * time.Millisecond)
-				w.holds(zj, sh)
+				w.at[shanghai].reg.signHead(newLeaf(0, 10))
+				advanceClock(100 * time.Millisecond)
+				w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 				if got := <-ended; got > test.within {
 					t.Errorf("stream ended after %v, want at most %v", got, test.within)
 				}
 
 				synctest.Wait()
-				if after := fingerprint(w.at[sh].reg.View()); after != before {
+				if after := stateDigest(w.at[shanghai].reg.View()); after != before {
 					t.Errorf("digest of the state = %s, want %s as before", after.Short(), before.Short())
 				}
 
-				if got := w.at[sh].counted("rejected_total", "reason="+test.reason); got != 1 {
+				if got := w.at[shanghai].counterValue("rejected_total", "reason="+test.reason); got != 1 {
 					t.Errorf("rejected as %s = %d, want 1", test.reason, got)
 				}
 			})
@@ -507,7 +504,7 @@ func TestHostileStreams(t *testing.T) {
 	}
 }
 
-func make2(n int, item []byte) [][]byte {
+func repeatItem(n int, item []byte) [][]byte {
 	items := make([][]byte, n)
 	for i := range items {
 		items[i] = item
@@ -518,7 +515,7 @@ func make2(n int, item []byte) [][]byte {
 
 func TestPageNamesTheProtocols(t *testing.T) {
 	raw := must(os.ReadFile("../docs/formats/federation.md"))
-	for _, c := range protocols {
+	for _, c := range allProtocols {
 		if !strings.Contains(string(raw), string(c.ID)) {
 			t.Errorf("docs/formats/federation.md is missing %s", c.ID)
 		}

@@ -34,11 +34,11 @@ func (c *cluster) startTCP(change func(*Config)) {
 	c.run()
 }
 
-// listAddresses publishes a national list that names where the nodes listen now, and has it
-// accepted by those named.
-func (w *world) listAddresses(at ...trust.Province) {
+// publishAddressesTo gives provinces a new national list with the addresses at which the nodes
+// listen.
+func (w *world) publishAddressesTo(at ...trust.Province) {
 	w.t.Helper()
-	raw := w.publishNational(func(l *national.List) {
+	raw := w.signNextNational(func(l *national.List) {
 		for i := range l.Provinces {
 			if c := w.at[l.Provinces[i].Code]; c.node != nil {
 				l.Provinces[i].Peers = []national.Peer{{ID: c.id.String(), Addrs: c.node.Addrs()}}
@@ -53,12 +53,12 @@ func (w *world) listAddresses(at ...trust.Province) {
 	}
 }
 
-// reaches waits until at holds of's newest head.
-func (w *world) reaches(at, of trust.Province) {
-	w.t.Helper()
-	eventually(w.t, "head of "+string(of)+" at "+string(at), func() bool {
-		want := w.at[of].reg.View().Provinces[of]
-		got := w.at[at].reg.View().Provinces[of]
+// waitForLatestHeadOf waits in real time until c has the latest head of a province.
+func (c *cluster) waitForLatestHeadOf(province trust.Province) {
+	c.w.t.Helper()
+	waitFor(c.w.t, "head of "+string(province)+" at "+string(c.code), func() bool {
+		want := c.w.at[province].stateOf(province)
+		got := c.reg.View().Provinces[province]
 		return got.Head != nil && got.Head.Digest == want.Head.Digest
 	})
 }
@@ -66,25 +66,27 @@ func (w *world) reaches(at, of trust.Province) {
 // A peer that moved is reached at its new address once a list names it, without a restart, and no
 // longer at the old one.
 func TestMovedPeerIsDialled(t *testing.T) {
-	w := newWorld(t, sh, zj)
-	w.at[sh].exchange = time.Hour // the head shall come by a dial of sh's own
-	w.at[sh].startTCP(nil)
-	w.at[zj].startTCP(nil)
-	w.listAddresses(sh, zj)
-	w.at[sh].reg.signHead(leaf(0, 10))
-	w.reaches(zj, sh)
-	before := w.at[zj].host.Addrs()[0]
-	w.at[zj].close()
-	w.at[zj].reg.setLeading(false) // it does not call
-	w.at[zj].startTCP(nil)
-	w.at[sh].reg.signHead(leaf(1, 10))
-	eventually(t, "a failed push", func() bool { return w.at[sh].counted("pushes_total", "answer=unanswered") > 0 })
-	w.listAddresses(sh, zj)
-	w.at[sh].reg.signHead(leaf(2, 10))
-	w.reaches(zj, sh)
-	for _, addr := range w.at[sh].host.Peerstore().Addrs(w.at[zj].id) {
-		if addr.Equal(before) {
-			t.Errorf("%s is still known at %s, where it was before", zj, before)
+	w := newWorld(t, shanghai, zhejiang)
+	w.at[shanghai].exchangeInterval = time.Hour // so that only a push delivers the head
+	w.at[shanghai].startTCP(nil)
+	w.at[zhejiang].startTCP(nil)
+	w.publishAddressesTo(shanghai, zhejiang)
+	w.at[shanghai].reg.signHead(newLeaf(0, 10))
+	w.at[zhejiang].waitForLatestHeadOf(shanghai)
+	oldAddr := w.at[zhejiang].host.Addrs()[0]
+	w.at[zhejiang].close()
+	w.at[zhejiang].reg.setLeading(false) // a follower does not dial
+	w.at[zhejiang].startTCP(nil)
+	w.at[shanghai].reg.signHead(newLeaf(1, 10))
+	waitFor(t, "a failed push", func() bool {
+		return w.at[shanghai].counterValue("pushes_total", "answer=unanswered") > 0
+	})
+	w.publishAddressesTo(shanghai, zhejiang)
+	w.at[shanghai].reg.signHead(newLeaf(2, 10))
+	w.at[zhejiang].waitForLatestHeadOf(shanghai)
+	for _, addr := range w.at[shanghai].host.Peerstore().Addrs(w.at[zhejiang].id) {
+		if addr.Equal(oldAddr) {
+			t.Errorf("%s is still known at %s, where it was before", zhejiang, oldAddr)
 		}
 	}
 }
@@ -92,10 +94,10 @@ func TestMovedPeerIsDialled(t *testing.T) {
 // A flood of silent connections from an unlisted address is bounded and counted. A listed province
 // can still connect.
 func TestFloodOverTCP(t *testing.T) {
-	w := newWorld(t, sh, zj)
-	w.at[sh].startTCP(func(cfg *Config) { cfg.limitLoopback = true })
-	w.at[zj].startTCP(nil)
-	_, port, err := net.SplitHostPort(tcpAddr(t, w.at[sh]))
+	w := newWorld(t, shanghai, zhejiang)
+	w.at[shanghai].startTCP(func(cfg *Config) { cfg.limitLoopback = true })
+	w.at[zhejiang].startTCP(nil)
+	_, port, err := net.SplitHostPort(tcpAddr(t, w.at[shanghai]))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,16 +119,16 @@ func TestFloodOverTCP(t *testing.T) {
 		flood = append(flood, c)
 	}
 
-	refused := func() int {
-		return w.at[sh].counted("rejected_total", "reason=address-busy") +
-			w.at[sh].counted("rejected_total", "reason=address-rate")
+	rejectedCount := func() int {
+		return w.at[shanghai].counterValue("rejected_total", "reason=address-busy") +
+			w.at[shanghai].counterValue("rejected_total", "reason=address-rate")
 	}
 
 	want := 300 - 24 // the pending handshakes that one unlisted address may have
-	eventually(t, "the flood's refusals", func() bool { return refused() >= want })
-	w.listAddresses(sh, zj)
-	w.at[zj].reg.signHead(leaf(0, 10))
-	w.reaches(sh, zj)
+	waitFor(t, "the flood's refusals", func() bool { return rejectedCount() >= want })
+	w.publishAddressesTo(shanghai, zhejiang)
+	w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+	w.at[shanghai].waitForLatestHeadOf(zhejiang)
 }
 
 func tcpAddr(t *testing.T, c *cluster) string {
@@ -149,18 +151,18 @@ func tcpAddr(t *testing.T, c *cluster) string {
 
 // A listed peer outside the allowed ranges is rejected before the handshake.
 func TestRangesOverTCP(t *testing.T) {
-	w := newWorld(t, sh, zj)
-	w.at[sh].startTCP(func(cfg *Config) { cfg.AllowedRanges = prefixes("10.0.0.0/8") })
-	h := bareHost(t, string(zj), w.at[sh])
-	h.Peerstore().AddAddrs(w.at[sh].id, w.at[sh].host.Addrs(), peerstore.PermanentAddrTTL)
+	w := newWorld(t, shanghai, zhejiang)
+	w.at[shanghai].startTCP(func(cfg *Config) { cfg.AllowedRanges = parsePrefixes("10.0.0.0/8") })
+	h := newBareHost(t, string(zhejiang), w.at[shanghai])
+	h.Peerstore().AddAddrs(w.at[shanghai].id, w.at[shanghai].host.Addrs(), peerstore.PermanentAddrTTL)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 
-	if _, err := h.NewStream(ctx, w.at[sh].id, wire.NationalProtocol.ID); err == nil {
+	if _, err := h.NewStream(ctx, w.at[shanghai].id, wire.NationalProtocol.ID); err == nil {
 		t.Error("a stream from outside the ranges = nil, want an error")
 	}
 
-	eventually(t, "the refusal in the metrics", func() bool {
-		return w.at[sh].counted("rejected_total", "reason=address") > 0
+	waitFor(t, "the refusal in the metrics", func() bool {
+		return w.at[shanghai].counterValue("rejected_total", "reason=address") > 0
 	})
 }

@@ -14,16 +14,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// accept signs the next national list and gives it to one province.
-func (w *world) accept(at trust.Province, change func(*national.List)) {
+// publishNationalAt signs the next national list and gives it to one province.
+func (w *world) publishNationalAt(at trust.Province, change func(*national.List)) {
 	w.t.Helper()
-	if err := w.at[at].reg.AcceptNationalLists(w.t.Context(), [][]byte{w.publishNational(change)}); err != nil {
+	if err := w.at[at].reg.AcceptNationalLists(w.t.Context(), [][]byte{w.signNextNational(change)}); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// holdsNational fails unless each province holds the list with that number; 0 means none.
-func (w *world) holdsNational(want uint64, provinces ...trust.Province) {
+// assertNationalSequence fails unless each province holds the list with that number; 0 means none.
+func (w *world) assertNationalSequence(want uint64, provinces ...trust.Province) {
 	w.t.Helper()
 	for _, code := range provinces {
 		if got := summarizeView(w.at[code].reg.View()).NationalSequence; got != want {
@@ -38,21 +38,21 @@ func unchanged(*national.List) {}
 func TestFirstListSpreads(t *testing.T) {
 	for _, pinned := range []int{1, 2, 3} {
 		t.Run(fmt.Sprint("pinned to list ", pinned), func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
-				w := newWorld(t, sh, zj)
-				w.accept(sh, unchanged)
-				w.accept(sh, unchanged)
-				w.at[sh].reg.signHead(leaf(0, 10))
-				w.at[zj].reg.empty(w.NationalLists[pinned-1])
-				w.at[sh].exchange = 24 * time.Hour
-				w.at[zj].exchange = 24 * time.Hour
-				w.at[sh].start()
-				later(time.Hour)
-				w.at[zj].start()
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, shanghai, zhejiang)
+				w.publishNationalAt(shanghai, unchanged)
+				w.publishNationalAt(shanghai, unchanged)
+				w.at[shanghai].reg.signHead(newLeaf(0, 10))
+				w.at[zhejiang].reg.clearAndPinTo(w.NationalLists[pinned-1])
+				w.at[shanghai].exchangeInterval = 24 * time.Hour
+				w.at[zhejiang].exchangeInterval = 24 * time.Hour
+				w.at[shanghai].start()
+				advanceClock(time.Hour)
+				w.at[zhejiang].start()
 				w.linkAll()
-				later(maxOfferBackoff * 6 / 5)
-				w.holdsNational(3, zj)
-				w.holds(zj, sh)
+				advanceClock(maxOfferBackoff * 6 / 5)
+				w.assertNationalSequence(3, zhejiang)
+				w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 			})
 		})
 	}
@@ -60,17 +60,17 @@ func TestFirstListSpreads(t *testing.T) {
 
 // A stranger can give a node without a list the pinned list, and do nothing else.
 func TestStrangerOffersOnlyThePinnedList(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		first := w.NationalLists[0].Raw
-		second := w.publishNational(unchanged)
-		to := w.at[zj]
-		mallory := w.unlisted("mallory")
-		to.reg.empty(w.NationalLists[0])
-		to.start()
+		second := w.signNextNational(unchanged)
+		receiver := w.at[zhejiang]
+		mallory := w.addUnlistedHost("mallory")
+		receiver.reg.clearAndPinTo(w.NationalLists[0])
+		receiver.start()
 		w.linkAll()
-		offer := func(lists ...[]byte) []byte {
-			got, _ := mallory.try(to, wire.OfferProtocol, func(s network.Stream) {
+		offerLists := func(lists ...[]byte) []byte {
+			got, _ := mallory.sendRaw(receiver, wire.OfferProtocol, func(s network.Stream) {
 				_ = wire.Write(s, &wire.Offer{Sequence: 9})
 				_ = wire.Write(s, &wire.NationalResponse{Lists: lists})
 			})
@@ -78,84 +78,87 @@ func TestStrangerOffersOnlyThePinnedList(t *testing.T) {
 			return got
 		}
 
-		for _, proto := range protocols {
+		for _, proto := range allProtocols {
 			if proto != wire.OfferProtocol {
-				_, _ = mallory.try(to, proto, func(s network.Stream) { _ = wire.Write(s, &wire.Summary{}) })
+				_, _ = mallory.sendRaw(receiver, proto, func(s network.Stream) { _ = wire.Write(s, &wire.Summary{}) })
 			}
 		}
 
-		if got, want := to.counted("rejected_total", "reason=not-admitted"), len(protocols)-1; got != want {
+		got := receiver.counterValue("rejected_total", "reason=not-admitted")
+		if want := len(allProtocols) - 1; got != want {
 			t.Errorf("%d streams of other protocols are rejected, want %d", got, want)
 		}
 
-		offer([]byte("junk"))
-		offer(second)
-		offer(bytes.ReplaceAll(first, []byte(`"sig":"ME`), []byte(`"sig":"MF`)))
-		w.holdsNational(0, zj)
-		offer(first, []byte("junk"))
+		offerLists([]byte("junk"))
+		offerLists(second)
+		offerLists(bytes.ReplaceAll(first, []byte(`"sig":"ME`), []byte(`"sig":"MF`)))
+		w.assertNationalSequence(0, zhejiang)
+		offerLists(first, []byte("junk"))
 		synctest.Wait() // for Run, which shuts strangers out when it sees the list
-		w.holdsNational(1, zj)
-		if got := offer(second); len(got) > 0 {
+		w.assertNationalSequence(1, zhejiang)
+		if got := offerLists(second); len(got) > 0 {
 			t.Errorf("a node with a list sent %d bytes to a stranger, want none", len(got))
 		}
 
-		w.holdsNational(1, zj)
+		w.assertNationalSequence(1, zhejiang)
 	})
 }
 
 // A suspended province learns of its suspension and of its readmission. In between it gets nothing
 // but national lists.
 func TestSuspendedProvinceIsTold(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(time.Second)
-		w.accept(sh, suspend(gd))
-		later(time.Second)
-		w.holdsNational(2, zj, gd)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
+		w.publishNationalAt(shanghai, suspend(guangdong))
+		advanceClock(time.Second)
+		w.assertNationalSequence(2, zhejiang, guangdong)
 
-		w.disconnect(sh, gd)
-		w.disconnect(zj, gd)
-		w.accept(zj, unchanged)
-		w.at[sh].reg.signHead(leaf(1, 10))
-		w.at[gd].reg.signHead(leaf(0, 10))
-		later(time.Hour)
+		w.disconnect(shanghai, guangdong)
+		w.disconnect(zhejiang, guangdong)
+		w.publishNationalAt(zhejiang, unchanged)
+		w.at[shanghai].reg.signHead(newLeaf(1, 10))
+		w.at[guangdong].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Hour)
 		w.linkAll()
-		later(maxOfferBackoff * 6 / 5)
-		w.holdsNational(3, gd)
-		w.holdsNone(sh, gd)
-		if got := w.at[gd].reg.View().Provinces[sh].Head.Sequence; got != 1 {
-			t.Errorf("the suspended province holds head %d of %s, want 1", got, sh)
+		advanceClock(maxOfferBackoff * 6 / 5)
+		w.assertNationalSequence(3, guangdong)
+		w.at[shanghai].assertHasNoHeadOf(guangdong)
+		if got := w.at[guangdong].stateOf(shanghai).Head.Sequence; got != 1 {
+			t.Errorf("the suspended province holds head %d of %s, want 1", got, shanghai)
 		}
 
-		w.accept(zj, func(l *national.List) {
+		w.publishNationalAt(zhejiang, func(l *national.List) {
 			p := &l.Provinces[2]
 			p.History = append(p.History, national.Period{Status: p.Status, Since: p.Since, Reason: p.Reason})
 			p.Status = national.Admitted
 			p.Since = l.Issued
 		})
 
-		later(time.Second)
-		w.holdsNational(4, sh, gd)
-		later(time.Minute)
-		w.holds(gd, sh)
-		w.holds(sh, gd)
+		advanceClock(time.Second)
+		w.assertNationalSequence(4, shanghai, guangdong)
+		advanceClock(time.Minute)
+		w.at[guangdong].assertHasLatestHeadOf(shanghai)
+		w.at[shanghai].assertHasLatestHeadOf(guangdong)
 	})
 }
 
 // An attacker keeps the offer's connection open and opens streams on it. It also asks for the same list
 // again and again.
 func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, gd)
-		thief := w.at[gd]
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, guangdong)
+		suspendedPeer := w.at[guangdong]
 		copies := 0
-		w.accept(sh, suspend(gd))
-		thief.addHost()
-		thief.host.SetStreamHandler(wire.OfferProtocol.ID, func(s network.Stream) {
-			for _, proto := range protocols {
-				got, err := thief.try(w.at[sh], proto, func(s network.Stream) { _ = wire.Write(s, &wire.Summary{}) })
+		w.publishNationalAt(shanghai, suspend(guangdong))
+		suspendedPeer.addHost()
+		suspendedPeer.host.SetStreamHandler(wire.OfferProtocol.ID, func(s network.Stream) {
+			for _, proto := range allProtocols {
+				got, err := suspendedPeer.sendRaw(w.at[shanghai], proto, func(s network.Stream) {
+					_ = wire.Write(s, &wire.Summary{})
+				})
 				if len(got) > 0 || err == nil {
 					t.Errorf("%s during an offer gave %d bytes, %v; want none and an error", proto.ID, len(got), err)
 				}
@@ -168,15 +171,20 @@ func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 			}
 		})
 
-		w.at[sh].addHost()
+		w.at[shanghai].addHost()
 		w.linkAll()
-		w.at[sh].start()
-		later(minOfferBackoff / 2)
-		if got := w.at[sh].counted("rejected_total", "reason=not-admitted"); got != len(protocols) || copies != 1 {
-			t.Errorf("%d streams are rejected and %d lists sent, want %d and 1", got, copies, len(protocols))
+		w.at[shanghai].start()
+		advanceClock(minOfferBackoff / 2)
+		got := w.at[shanghai].counterValue("rejected_total", "reason=not-admitted")
+		if got != len(allProtocols) {
+			t.Errorf("rejected streams = %v, want %v", got, len(allProtocols))
 		}
 
-		if w.at[sh].node.net.IsConnected(thief.id) {
+		if copies != 1 {
+			t.Errorf("national lists sent = %v, want 1", copies)
+		}
+
+		if w.at[shanghai].node.net.IsConnected(suspendedPeer.id) {
 			t.Error("the suspended peer is connected after the offer")
 		}
 	})

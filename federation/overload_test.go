@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -16,14 +17,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
+// ConfirmedLogSize returns the log size that enough provinces have confirmed, and how many
+// provinces take part. Unreachable provinces and those that have stalled for long are excluded.
 func TestProgress(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd, sc)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong, sichuan)
 		w.startAll()
-		later(time.Second)
-		home := w.at[sh]
+		advanceClock(time.Second)
+		home := w.at[shanghai]
 		leaves := uint64(0)
-		stall := func(code trust.Province) {
+		stallProvince := func(code trust.Province) {
 			w.at[code].reg.setLeading(false)
 			for _, p := range []wire.Protocol{wire.HeadProtocol, wire.ExchangeProtocol} {
 				w.at[code].node.net.Serve(p, func(context.Context, transport.Caller, network.Stream) error {
@@ -39,58 +42,58 @@ func TestProgress(t *testing.T) {
 			provinces int
 		}{
 			{"all confirm", func() {}, 1, 3},
-			{"one stalls", func() { stall(zj) }, 2, 3},
-			{"only one confirms", func() { stall(gd) }, 2, 3},
-			{"one is dead", func() { w.disconnect(sh, zj) }, 4, 2},
-			{"one has stalled for long", func() { later(confirmTimeout) }, 5, 1},
+			{"one stalls", func() { stallProvince(zhejiang) }, 2, 3},
+			{"only one confirms", func() { stallProvince(guangdong) }, 2, 3},
+			{"one is dead", func() { w.disconnect(shanghai, zhejiang) }, 4, 2},
+			{"one has stalled for long", func() { advanceClock(confirmTimeout) }, 5, 1},
 			{"on a follower", func() { home.reg.setLeading(false) }, 0, 0},
 		} {
 			step.change()
-			home.reg.signHead(leaf(leaves, 100))
+			home.reg.signHead(newLeaf(leaves, 100))
 			leaves++
-			later(time.Second)
-			h := home.reg.View().Provinces[sh].Head
+			advanceClock(time.Second)
+			h := home.reg.View().Provinces[shanghai].Head
 			if size, n := home.node.ConfirmedLogSize(h.Epoch); size != step.size || n != step.provinces {
-				t.Errorf("%s: Progress = %d, %d, want %d, %d", step.name, size, n, step.size, step.provinces)
+				t.Errorf("%s: ConfirmedLogSize() = %d, %d, want %d, %d", step.name, size, n, step.size, step.provinces)
 			}
 
-			if got := home.node.unconfirmedLeafCounts()[zj]; step.provinces > 0 && got != leaves-1 {
+			if got := home.node.unconfirmedLeafCounts()[zhejiang]; step.provinces > 0 && got != leaves-1 {
 				t.Errorf("%s: unconfirmed = %d, want %d", step.name, got, leaves-1)
 			}
 		}
 	})
 }
 
-// The registry hears of a confirmation when ConfirmedLogSize already includes it.
+// When the registry is notified of a confirmation, ConfirmedLogSize already includes it.
 func TestRegistryHearsOfConfirmation(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
-		home := w.at[sh]
-		var heard atomic.Uint64
+		advanceClock(time.Second)
+		home := w.at[shanghai]
+		var confirmedSize atomic.Uint64
 		home.reg.mu.Lock()
-		home.reg.confirmed = func() {
-			h := home.reg.View().Provinces[sh].Head
+		home.reg.onPeerProgress = func() {
+			h := home.reg.View().Provinces[shanghai].Head
 			size, _ := home.node.ConfirmedLogSize(h.Epoch)
-			heard.Store(size)
+			confirmedSize.Store(size)
 		}
 
 		home.reg.mu.Unlock()
-		home.reg.signHead(leaf(0, 100))
-		later(time.Second)
-		if got := heard.Load(); got != 1 {
-			t.Errorf("Progress after a push = %d, want 1", got)
+		home.reg.signHead(newLeaf(0, 100))
+		advanceClock(time.Second)
+		if got := confirmedSize.Load(); got != 1 {
+			t.Errorf("ConfirmedLogSize() after a push = %d, want 1", got)
 		}
 
-		w.at[zj].node.net.Serve(wire.HeadProtocol, func(context.Context, transport.Caller, network.Stream) error {
+		w.at[zhejiang].node.net.Serve(wire.HeadProtocol, func(context.Context, transport.Caller, network.Stream) error {
 			return wire.ErrBusy
 		})
 
-		home.reg.signHead(leaf(1, 100))
-		later(4 * DefaultExchangeInterval)
-		if got := heard.Load(); got != 2 {
-			t.Errorf("Progress after exchanges without a push = %d, want 2", got)
+		home.reg.signHead(newLeaf(1, 100))
+		advanceClock(4 * DefaultExchangeInterval)
+		if got := confirmedSize.Load(); got != 2 {
+			t.Errorf("ConfirmedLogSize() after exchanges without a push = %d, want 2", got)
 		}
 	})
 }
@@ -98,11 +101,11 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 // The only source sends half of a large piece, and then closes the stream or hangs.
 func TestPieceStopsHalfway(t *testing.T) {
 	for _, hangs := range []bool{false, true} {
-		bubble(t, func(t *testing.T) {
-			w := newWorld(t, sh, zj)
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, shanghai, zhejiang)
 			w.startAll()
-			later(time.Second)
-			home := w.at[sh]
+			advanceClock(time.Second)
+			home := w.at[shanghai]
 			var stopped atomic.Bool
 			home.node.net.Serve(
 				wire.LogProtocol,
@@ -113,11 +116,11 @@ func TestPieceStopsHalfway(t *testing.T) {
 					}
 
 					if stopped.Swap(true) {
-						return wire.Write(s, home.reg.answerLog(&q))
+						return wire.Write(s, home.reg.honestLogResponse(&q))
 					}
 
 					var frame bytes.Buffer
-					_ = wire.Write(&frame, home.reg.answerLog(&q))
+					_ = wire.Write(&frame, home.reg.honestLogResponse(&q))
 					_, err := s.Write(frame.Bytes()[:frame.Len()/2])
 					if hangs {
 						<-ctx.Done()
@@ -127,19 +130,19 @@ func TestPieceStopsHalfway(t *testing.T) {
 				},
 			)
 
-			home.reg.signHead(manyLeaves(1024, 500)...)
-			later(100 * time.Millisecond)
-			if p := w.at[zj].reg.View().Provinces[sh]; p != nil && p.Log.Size+p.StagedLog.Size > 0 {
+			home.reg.signHead(newLeaves(1024, 500)...)
+			advanceClock(100 * time.Millisecond)
+			if p := w.at[zhejiang].stateOf(shanghai); p != nil && p.Log.Size+p.StagedLog.Size > 0 {
 				t.Errorf("after half a piece: %d leaves and %d staged, want no part of it",
 					p.Log.Size, p.StagedLog.Size)
 			}
 
 			if hangs {
-				later(wire.LogProtocol.Timeout)
+				advanceClock(wire.LogProtocol.Timeout)
 			}
 
-			later(time.Second)
-			w.holds(zj, sh)
+			advanceClock(time.Second)
+			w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		})
 	}
 }
@@ -147,21 +150,23 @@ func TestPieceStopsHalfway(t *testing.T) {
 // The only other province needs minutes for a head, as after an outage of the link. It must limit
 // the writers, or it never catches up.
 func TestSlowFetchTakesPart(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
-		home := w.at[sh]
-		slow := w.at[zj].reg
+		advanceClock(time.Second)
+		home := w.at[shanghai]
+		slow := w.at[zhejiang].reg
 		slow.mu.Lock()
-		slow.hold = func(ctx context.Context, _ registry.Update) error { return delay.Sleep(ctx, 3*confirmTimeout) }
+		slow.beforeAccept = func(ctx context.Context, _ registry.Update) error {
+			return delay.Sleep(ctx, 3*confirmTimeout)
+		}
 		slow.mu.Unlock()
 		for i := range uint64(4) {
-			home.reg.signHead(leaf(i, 100))
-			later(confirmTimeout / 2)
-			h := home.reg.View().Provinces[sh].Head
+			home.reg.signHead(newLeaf(i, 100))
+			advanceClock(confirmTimeout / 2)
+			h := home.reg.View().Provinces[shanghai].Head
 			if size, n := home.node.ConfirmedLogSize(h.Epoch); size != 0 || n != 1 {
-				t.Errorf("after %d heads: Progress = %d, %d, want 0, 1", i+1, size, n)
+				t.Errorf("after %d heads: ConfirmedLogSize() = %d, %d, want 0, 1", i+1, size, n)
 			}
 		}
 	})

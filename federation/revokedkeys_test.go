@@ -3,6 +3,7 @@ package federation
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
@@ -12,56 +13,55 @@ import (
 // A cluster holds a copy of a list that is missing the new key's signature. When the old key is revoked,
 // it fetches a complete copy. If there is none, it still accepts heads and blames no peer.
 func TestCompleteCopyIsFetched(t *testing.T) {
-	for _, exists := range []bool{true, false} {
-		bubble(t, func(t *testing.T) {
-			w := newWorld(t, sh, zj, gd)
-			listKeys := func(names ...string) func(*national.List) {
+	for _, hasCompleteCopy := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, shanghai, zhejiang, guangdong)
+			withListKeys := func(names ...string) func(*national.List) {
 				return func(l *national.List) {
-					p := &l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool {
-						return p.Code == sh
-					})]
+					i := slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == shanghai })
+					p := &l.Provinces[i]
 
 					p.ListKeys = nil
 					for _, name := range names {
-						p.ListKeys = append(p.ListKeys, proved(name, national.RoleList, sh))
+						p.ListKeys = append(p.ListKeys, newListedKey(name, national.RoleList, shanghai))
 					}
 				}
 			}
 
-			old := string(sh) + " list"
-			next := "next list key"
-			publish := func(raw []byte) {
-				for _, code := range []trust.Province{sh, zj, gd} {
+			oldKey := string(shanghai) + " list"
+			newKey := "next list key"
+			acceptEverywhere := func(raw []byte) {
+				for _, code := range []trust.Province{shanghai, zhejiang, guangdong} {
 					if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{raw}); err != nil {
 						t.Fatal(err)
 					}
 				}
 			}
 
-			publish(w.publishNational(listKeys(old, next)))
+			acceptEverywhere(w.signNextNational(withListKeys(oldKey, newKey)))
 			w.startAll()
-			later(time.Second)
-			w.at[sh].reg.signHead(leaf(0, 10))
-			later(time.Second)
-			w.holds(zj, sh)
+			advanceClock(time.Second)
+			w.at[shanghai].reg.signHead(newLeaf(0, 10))
+			advanceClock(time.Second)
+			w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 
-			home := w.at[sh].reg
-			if exists {
-				held := home.View().Provinces[sh].List
+			home := w.at[shanghai].reg
+			if hasCompleteCopy {
+				stored := home.View().Provinces[shanghai].List
 				home.mu.Lock()
-				home.lists[held.Digest] = must(held.LoadAll().List.Sign(key(old), key(next)))
+				home.lists[stored.Digest] = must(stored.LoadAll().List.Sign(keyNamed(oldKey), keyNamed(newKey)))
 				home.mu.Unlock()
 			}
 
-			publish(w.publishNational(listKeys(next)))
-			home.signHead(leaf(1, 10))
-			later(time.Second)
-			w.holds(zj, sh)
-			if got := w.at[zj].reg.View().Provinces[sh].ListKeysRevoked; got == exists {
-				t.Errorf("ListKeysRevoked = %v where a complete copy exists: %v", got, exists)
+			acceptEverywhere(w.signNextNational(withListKeys(newKey)))
+			home.signHead(newLeaf(1, 10))
+			advanceClock(time.Second)
+			w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+			if got := w.at[zhejiang].stateOf(shanghai).ListKeysRevoked; got == hasCompleteCopy {
+				t.Errorf("ListKeysRevoked = %v where a complete copy exists: %v", got, hasCompleteCopy)
 			}
 
-			if got := w.at[zj].counted("refusals_total"); got != 0 {
+			if got := w.at[zhejiang].counterValue("refusals_total"); got != 0 {
 				t.Errorf("%d refusals were counted, want none", got)
 			}
 		})

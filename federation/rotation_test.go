@@ -2,6 +2,7 @@ package federation
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -13,73 +14,69 @@ import (
 // While the trust list names a node's old and new peer key, other provinces serve both. Afterwards
 // they reject the old one.
 func TestPeerKeyIsReplaced(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		old := w.unlisted("old")
-		fresh := w.unlisted("fresh")
-		for _, c := range []*cluster{old, fresh} {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		oldPeer := w.addUnlistedHost("old")
+		newPeer := w.addUnlistedHost("fresh")
+		for _, c := range []*cluster{oldPeer, newPeer} {
 			// the same node, hence the same address
-			c.code = sh
-			c.reg = w.at[sh].reg
+			c.code = shanghai
+			c.reg = w.at[shanghai].reg
 			c.addr = "/ip4/10.9.9.9/tcp/4001"
 		}
 
-		for _, code := range w.order {
-			w.at[code].addHost()
-		}
-
-		w.linkAll()
-		w.at[sh].start()
-		w.at[zj].start()
-		leader := w.at[sh].node
-		does := func(c *cluster, want bool) {
+		w.addAndLinkHosts()
+		w.at[shanghai].start()
+		w.at[zhejiang].start()
+		leader := w.at[shanghai].node
+		assertServedOnlyByZhejiang := func(c *cluster) {
 			t.Helper()
-			served := func(from *cluster) bool {
+			isServedBy := func(from *cluster) bool {
 				_, err := c.node.exchanger.exchangeWith(t.Context(), from.id)
 				return err == nil
 			}
-			if served(w.at[sh]) {
+			if isServedBy(w.at[shanghai]) {
 				t.Errorf("%s is served by its own cluster over libp2p", c.id)
 			}
 
-			if got := served(w.at[zj]); got != want {
-				t.Errorf("%s is served by %s = %v, want %v", c.id, zj, got, want)
+			if !isServedBy(w.at[zhejiang]) {
+				t.Errorf("%s is not served by %s", c.id, zhejiang)
 			}
 		}
 
-		names := func(ids ...peer.ID) {
-			w.at[sh].reg.setList(func(l *list.List) {
+		publishPeers := func(ids ...peer.ID) {
+			w.at[shanghai].reg.signNextList(func(l *list.List) {
 				l.Peers = nil
 				for _, id := range ids {
-					l.Peers = append(l.Peers, national.Peer{ID: id.String(), Addrs: []string{old.addr}})
+					l.Peers = append(l.Peers, national.Peer{ID: id.String(), Addrs: []string{oldPeer.addr}})
 				}
 			})
 
-			w.at[sh].reg.signHead()
-			later(2 * time.Second)
-			w.holds(zj, sh)
+			w.at[shanghai].reg.signHead()
+			advanceClock(2 * time.Second)
+			w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		}
 
-		names(old.id)
-		old.start()
-		later(time.Second)
-		does(old, true)
+		publishPeers(oldPeer.id)
+		oldPeer.start()
+		advanceClock(time.Second)
+		assertServedOnlyByZhejiang(oldPeer)
 
-		names(old.id, fresh.id)
-		does(old, true)
-		old.close() // the node is stopped and started with its new key
-		fresh.start()
-		later(time.Second)
-		does(fresh, true)
+		publishPeers(oldPeer.id, newPeer.id)
+		assertServedOnlyByZhejiang(oldPeer)
+		oldPeer.close() // the node is stopped and started with its new key
+		newPeer.start()
+		advanceClock(time.Second)
+		assertServedOnlyByZhejiang(newPeer)
 
-		names(fresh.id)
-		does(fresh, true)
-		if a := leader.net.AdmittedSet(); a.Peers[old.id] != nil {
+		publishPeers(newPeer.id)
+		assertServedOnlyByZhejiang(newPeer)
+		if a := leader.net.AdmittedSet(); a.Peers[oldPeer.id] != nil {
 			t.Error("the old peer is still admitted by its own cluster")
 		}
 
-		if w.at[zj].node.net.AdmittedSet().Peers[old.id] != nil {
-			t.Errorf("the old peer is still admitted by %s", zj)
+		if w.at[zhejiang].node.net.AdmittedSet().Peers[oldPeer.id] != nil {
+			t.Errorf("the old peer is still admitted by %s", zhejiang)
 		}
 	})
 }

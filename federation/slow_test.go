@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -37,9 +38,9 @@ func writeSlowly(ctx context.Context, s network.Stream, msg wire.Message, pause 
 	}
 }
 
-// trickleLog makes a running node serve the log of truth just fast enough to avoid the timeout. It
+// serveLogSlowly makes a running node serve the log of truth just fast enough to avoid the timeout. It
 // returns the number of requests.
-func (c *cluster) trickleLog(truth *fakeRegistry) *atomic.Int32 {
+func (c *cluster) serveLogSlowly(truth *fakeRegistry) *atomic.Int32 {
 	requestCount := new(atomic.Int32)
 	c.node.net.Serve(wire.LogProtocol, func(ctx context.Context, from transport.Caller, s network.Stream) error {
 		var request wire.LogRequest
@@ -48,88 +49,88 @@ func (c *cluster) trickleLog(truth *fakeRegistry) *atomic.Int32 {
 		}
 
 		requestCount.Add(1)
-		return writeSlowly(ctx, s, truth.answerLog(&request), wire.LogProtocol.Timeout-time.Second)
+		return writeSlowly(ctx, s, truth.honestLogResponse(&request), wire.LogProtocol.Timeout-time.Second)
 	})
 
 	return requestCount
 }
 
-// startWithRelays starts four provinces that do not push. 广东 and 四川 have the log of 上海. 浙江
-// does not have the log, and is not connected to 上海.
+// startWithRelays starts four provinces that do not push. Guangdong and Sichuan have Shanghai's
+// log. Zhejiang does not have the log, and is not connected to Shanghai.
 func startWithRelays(t *testing.T, leaves [][]byte) *world {
-	w := newWorld(t, sh, zj, gd, sc)
-	w.at[sh].reg.signHead(leaves...)
+	w := newWorld(t, shanghai, zhejiang, guangdong, sichuan)
+	w.at[shanghai].reg.signHead(leaves...)
 	for _, c := range w.at {
 		c.reg.setLeading(false)
 	}
 
 	w.startAll()
-	for _, relay := range []trust.Province{gd, sc} {
-		<-w.at[relay].node.receiveRelayed(w.at[sh].id, w.at[sh].reg.View().Provinces[sh].Head.Raw).done
+	for _, relay := range []trust.Province{guangdong, sichuan} {
+		<-w.at[relay].node.receiveRelayed(w.at[shanghai].id, w.at[shanghai].stateOf(shanghai).Head.Raw).done
 	}
 
-	w.disconnect(sh, zj)
+	w.disconnect(shanghai, zhejiang)
 	return w
 }
 
-// relayHead gives 浙江 the head of 上海 as if 广东 had relayed it.
-func (w *world) relayHead() *headCandidate {
-	return w.at[zj].node.receiveRelayed(w.at[gd].id, w.at[gd].reg.View().Provinces[sh].Head.Raw)
+// relayHeadToZhejiang gives Zhejiang the head of Shanghai, as if Guangdong had relayed it.
+func (w *world) relayHeadToZhejiang() *headCandidate {
+	return w.at[zhejiang].node.receiveRelayed(w.at[guangdong].id, w.at[guangdong].stateOf(shanghai).Head.Raw)
 }
 
 // A node that has not yet tried to reach a province asks that province before a relay.
 func TestUntriedProvinceComesBeforeRelay(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := startWithRelays(t, manyLeaves(1, 10))
-		node := w.at[zj].node
-		if got := node.net.FetchSourcesFor(sh, w.at[gd].id)[0]; got != w.at[sh].id {
+	synctest.Test(t, func(t *testing.T) {
+		w := startWithRelays(t, newLeaves(1, 10))
+		node := w.at[zhejiang].node
+		if got := node.net.FetchSourcesFor(shanghai, w.at[guangdong].id)[0]; got != w.at[shanghai].id {
 			t.Errorf("first source = %s, want the province's own peer", got)
 		}
 
-		node.assumeUnreachable(sh)
-		if got := node.net.FetchSourcesFor(sh, w.at[gd].id)[0]; got != w.at[gd].id {
+		node.assumeUnreachable(shanghai)
+		if got := node.net.FetchSourcesFor(shanghai, w.at[guangdong].id)[0]; got != w.at[guangdong].id {
 			t.Errorf("first source after a failure = %s, want the relay", got)
 		}
 	})
 }
 
 func TestPushInterruptsTricklingRelay(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := startWithRelays(t, manyLeaves(16, 100<<10))
-		w.at[gd].trickleLog(w.at[sh].reg)
-		w.relayHead()
-		later(time.Minute)
-		w.holdsNone(zj, sh)
+	synctest.Test(t, func(t *testing.T) {
+		w := startWithRelays(t, newLeaves(16, 100<<10))
+		w.at[guangdong].serveLogSlowly(w.at[shanghai].reg)
+		w.relayHeadToZhejiang()
+		advanceClock(time.Minute)
+		w.at[zhejiang].assertHasNoHeadOf(shanghai)
 
 		w.linkAll()
-		w.at[sh].reg.signHead(leaf(16, 10))
-		w.at[sh].reg.setLeading(true)
-		later(time.Second)
-		w.holds(zj, sh)
+		w.at[shanghai].reg.signHead(newLeaf(16, 10))
+		w.at[shanghai].reg.setLeading(true)
+		advanceClock(time.Second)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 	})
 }
 
 // Pushes of a province that cannot serve its log must not stop a slow relay from finishing.
 func TestFailingProvinceDoesNotInterruptRelay(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := startWithRelays(t, manyLeaves(2, 70<<10))
-		for _, relay := range []trust.Province{gd, sc} {
-			w.at[relay].trickleLog(w.at[sh].reg)
+	synctest.Test(t, func(t *testing.T) {
+		w := startWithRelays(t, newLeaves(2, 70<<10))
+		for _, relay := range []trust.Province{guangdong, sichuan} {
+			w.at[relay].serveLogSlowly(w.at[shanghai].reg)
 		}
 
-		w.at[sh].node.net.Serve(wire.LogProtocol, func(context.Context, transport.Caller, network.Stream) error {
+		w.at[shanghai].node.net.Serve(wire.LogProtocol, func(context.Context, transport.Caller, network.Stream) error {
 			return errors.New("the disk has failed")
 		})
 
-		cand := w.relayHead()
-		later(time.Second)
+		cand := w.relayHeadToZhejiang()
+		advanceClock(time.Second)
 		w.linkAll()
 		for range 20 {
-			_, _ = w.at[sh].try(w.at[zj], wire.HeadProtocol, func(s network.Stream) {
+			_, _ = w.at[shanghai].sendRaw(w.at[zhejiang], wire.HeadProtocol, func(s network.Stream) {
 				_ = wire.Write(s, &wire.Push{Head: cand.head.Raw})
 			})
 
-			if w.at[zj].node.exchanger.fetcher.hasHead(cand.head) {
+			if w.at[zhejiang].node.exchanger.fetcher.hasHead(cand.head) {
 				return
 			}
 		}
@@ -140,17 +141,17 @@ func TestFailingProvinceDoesNotInterruptRelay(t *testing.T) {
 
 // A response that takes many timeouts is accepted, but the next subtree comes from a different relay.
 func TestSlowRelayIsLeft(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := startWithRelays(t, manyLeaves(7, 100<<10)) // three subtrees
-		requestCount := w.at[gd].trickleLog(w.at[sh].reg)
-		<-w.relayHead().done
-		w.holds(zj, sh)
+	synctest.Test(t, func(t *testing.T) {
+		w := startWithRelays(t, newLeaves(7, 100<<10)) // three subtrees
+		requestCount := w.at[guangdong].serveLogSlowly(w.at[shanghai].reg)
+		<-w.relayHeadToZhejiang().done
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		if got := requestCount.Load(); got != 1 {
 			t.Errorf("the slow relay got %d requests, want 1", got)
 		}
 
-		got := w.at[zj].counted("fetched_bytes_total", "kind=log")
-		if want := totalBytes(w.at[sh].reg.leaves[sh]); got != want {
+		got := w.at[zhejiang].counterValue("fetched_bytes_total", "kind=log")
+		if want := totalBytes(w.at[shanghai].reg.leaves[shanghai]); got != want {
 			t.Errorf("fetched %d bytes of leaves, want %d", got, want)
 		}
 	})
@@ -163,19 +164,19 @@ func TestRelayTurnsGrow(t *testing.T) {
 		slowRelays []trust.Province
 		within     time.Duration
 	}{
-		"one slow relay":   {[]trust.Province{gd}, firstRelayTurn + time.Minute},
-		"only slow relays": {[]trust.Province{gd, sc}, 4 * firstRelayTurn},
+		"one slow relay":   {[]trust.Province{guangdong}, firstRelayTurn + time.Minute},
+		"only slow relays": {[]trust.Province{guangdong, sichuan}, 4 * firstRelayTurn},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
-				w := startWithRelays(t, manyLeaves(16, 120<<10)) // one subtree, which trickles for over 9 minutes
+			synctest.Test(t, func(t *testing.T) {
+				w := startWithRelays(t, newLeaves(16, 120<<10)) // one subtree, which trickles for over 9 minutes
 				for _, relay := range test.slowRelays {
-					w.at[relay].trickleLog(w.at[sh].reg)
+					w.at[relay].serveLogSlowly(w.at[shanghai].reg)
 				}
 
-				w.relayHead()
-				later(test.within)
-				w.holds(zj, sh)
+				w.relayHeadToZhejiang()
+				advanceClock(test.within)
+				w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 			})
 		})
 	}
@@ -183,10 +184,10 @@ func TestRelayTurnsGrow(t *testing.T) {
 
 // While one peer trickles an exchange, the periodic exchanges with other provinces continue.
 func TestTricklingExchangeDelaysNoOtherProvince(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
-		w.at[sh].reg.setLeading(false)
-		w.at[gd].reg.setLeading(false)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		w.at[shanghai].reg.setLeading(false)
+		w.at[guangdong].reg.setLeading(false)
 		w.startAll()
 		response := &wire.ExchangeResponse{Heads: slices.Repeat([][]byte{make([]byte, 40<<10)}, 25)}
 		trickle := func(ctx context.Context, from transport.Caller, s network.Stream) error {
@@ -197,21 +198,22 @@ func TestTricklingExchangeDelaysNoOtherProvince(t *testing.T) {
 			return writeSlowly(ctx, s, response, wire.ExchangeProtocol.Timeout-time.Second)
 		}
 
-		w.at[gd].node.net.Serve(wire.ExchangeProtocol, trickle)
-		later(2 * DefaultExchangeInterval)
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(2 * DefaultExchangeInterval)
-		w.holds(zj, sh)
+		w.at[guangdong].node.net.Serve(wire.ExchangeProtocol, trickle)
+		advanceClock(2 * DefaultExchangeInterval)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(2 * DefaultExchangeInterval)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 	})
 }
 
 // A query has a fixed timeout. Other streams may last as long as they make progress.
 func TestOnlyQueriesHaveATotalTimeout(t *testing.T) {
 	for proto, wantErr := range map[wire.Protocol]bool{wire.QueryProtocol: true, wire.EvidenceProtocol: false} {
-		bubble(t, func(t *testing.T) {
-			w := newWorld(t, sh, zj)
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, shanghai, zhejiang)
 			w.startAll()
-			w.at[sh].node.net.Serve(proto, func(ctx context.Context, from transport.Caller, s network.Stream) error {
+			responder := w.at[shanghai].node.net
+			responder.Serve(proto, func(ctx context.Context, from transport.Caller, s network.Stream) error {
 				if err := wire.Read(s, from.Scope, new(wire.Offer)); err != nil {
 					return err
 				}
@@ -219,9 +221,9 @@ func TestOnlyQueriesHaveATotalTimeout(t *testing.T) {
 				return writeSlowly(ctx, s, &wire.EvidenceResponse{File: make([]byte, 10*progress.Step)}, 5*time.Second)
 			})
 
-			later(time.Second)
-			requester := w.at[zj].node.net
-			err := requester.Request(t.Context(), w.at[sh].id, proto, new(wire.Offer), new(wire.EvidenceResponse))
+			advanceClock(time.Second)
+			requester := w.at[zhejiang].node.net
+			err := requester.Request(t.Context(), w.at[shanghai].id, proto, new(wire.Offer), new(wire.EvidenceResponse))
 			if (err != nil) != wantErr {
 				t.Errorf("a response of %s over 50 s: error = %v, want an error: %t", proto.ID, err, wantErr)
 			}
@@ -232,26 +234,27 @@ func TestOnlyQueriesHaveATotalTimeout(t *testing.T) {
 // A node without a national list keeps the connection of an unlisted peer only while that peer's
 // offer makes progress.
 func TestUnlistedConnectionLastsWhileItProgresses(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		newNode := w.at[zj]
-		newNode.reg.empty(w.National())
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		newNode := w.at[zhejiang]
+		newNode.reg.clearAndPinTo(w.National())
 		newNode.start()
-		stranger := w.unlisted("stranger")
+		stranger := w.addUnlistedHost("stranger")
 		w.linkAll()
 		var writeErr error
-		_, _ = stranger.try(newNode, wire.OfferProtocol, func(s network.Stream) {
+		_, _ = stranger.sendRaw(newNode, wire.OfferProtocol, func(s network.Stream) {
 			_ = wire.Write(s, &wire.Offer{Sequence: 1})
 			_ = wire.Read(s, s.Scope(), new(wire.Offer))
 			lists := &wire.NationalResponse{Lists: [][]byte{make([]byte, 5*progress.Step)}}
 			writeErr = writeSlowly(t.Context(), s, lists, wire.OfferProtocol.Timeout-time.Second)
 		})
 
-		if got := newNode.counted("fetched_bytes_total", "kind=national"); writeErr != nil || got != 5*progress.Step {
+		got := newNode.counterValue("fetched_bytes_total", "kind=national")
+		if writeErr != nil || got != 5*progress.Step {
 			t.Errorf("a slow offer delivered %d bytes, %v; want %d", got, writeErr, 5*progress.Step)
 		}
 
-		later(wire.OfferProtocol.Timeout + 2*sweepInterval)
+		advanceClock(wire.OfferProtocol.Timeout + 2*sweepInterval)
 		if newNode.node.net.IsConnected(stranger.id) {
 			t.Error("the idle connection is still open")
 		}
@@ -260,10 +263,10 @@ func TestUnlistedConnectionLastsWhileItProgresses(t *testing.T) {
 
 // setLargeList publishes a list that is too large to attach to a push.
 func (c *cluster) setLargeList(anchorCount int) {
-	c.reg.setList(func(l *list.List) {
+	c.reg.signNextList(func(l *list.List) {
 		l.Anchors = nil
 		for i := range anchorCount {
-			l.Anchors = append(l.Anchors, anchorNamed(i))
+			l.Anchors = append(l.Anchors, newPaddingAnchor(i))
 		}
 	})
 }
@@ -286,52 +289,52 @@ func (s *blockingStore) CompressedList(province trust.Province, digest trust.Dig
 }
 
 func TestPatcherSharesWorkAndIsolatesProvinces(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		reg := newWorld(t, sh).at[sh].reg
-		store := &blockingStore{Store: reg, blockedProvince: gd, releaseCh: make(chan struct{})}
+	synctest.Test(t, func(t *testing.T) {
+		reg := newWorld(t, shanghai).at[shanghai].reg
+		store := &blockingStore{Store: reg, blockedProvince: guangdong, releaseCh: make(chan struct{})}
 		defer close(store.releaseCh)
 
 		patcher := newListPatcher(store)
 		for _, request := range []struct {
 			requester trust.Province
 			digest    trust.Digest
-		}{{gd, trust.Digest{1}}, {sc, trust.Digest{1}}, {gd, trust.Digest{2}}} {
-			listRequest := &wire.ListRequest{Province: gd, Digest: request.digest}
+		}{{guangdong, trust.Digest{1}}, {sichuan, trust.Digest{1}}, {guangdong, trust.Digest{2}}} {
+			listRequest := &wire.ListRequest{Province: guangdong, Digest: request.digest}
 			go func() { _, _ = patcher.patchFor(t.Context(), request.requester, listRequest) }()
-			later(0)
+			advanceClock(0)
 		}
 
 		if got := store.blockedLoads.Load(); got != 1 {
 			t.Errorf("%d lists are being loaded, want 1: one request shares it, and one waits for its turn", got)
 		}
 
-		request := &wire.ListRequest{Province: sh, Digest: reg.View().Provinces[sh].List.Digest}
-		if patch, err := patcher.patchFor(t.Context(), zj, request); err != nil || len(patch.raw) == 0 {
+		request := &wire.ListRequest{Province: shanghai, Digest: reg.View().Provinces[shanghai].List.Digest}
+		if patch, err := patcher.patchFor(t.Context(), zhejiang, request); err != nil || len(patch.raw) == 0 {
 			t.Errorf("patchFor() of another province = %d bytes, %v; want a patch", len(patch.raw), err)
 		}
 	})
 }
 
 func TestPatcherWaitsForMemory(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		reg := newWorld(t, sh).at[sh].reg
+	synctest.Test(t, func(t *testing.T) {
+		reg := newWorld(t, shanghai).at[shanghai].reg
 		patcher := newListPatcher(reg)
 		patcher.memory.TryAcquire(maxPatchingBytes) // as if other provinces were getting large lists
 
 		var isDone atomic.Bool
 		go func() {
-			request := &wire.ListRequest{Province: sh, Digest: reg.View().Provinces[sh].List.Digest}
-			_, err := patcher.patchFor(t.Context(), zj, request)
+			request := &wire.ListRequest{Province: shanghai, Digest: reg.View().Provinces[shanghai].List.Digest}
+			_, err := patcher.patchFor(t.Context(), zhejiang, request)
 			isDone.Store(err == nil)
 		}()
 
-		later(time.Second)
+		advanceClock(time.Second)
 		if isDone.Load() {
 			t.Error("a patch was made beyond the memory limit")
 		}
 
 		patcher.memory.Release(maxPatchingBytes)
-		later(time.Second)
+		advanceClock(time.Second)
 		if !isDone.Load() {
 			t.Error("no patch was made after the memory became free")
 		}
@@ -340,22 +343,22 @@ func TestPatcherWaitsForMemory(t *testing.T) {
 
 // The source charges the whole list for a tiny patch.
 func TestPatchIsChargedAsWholeList(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		w.at[sh].setLargeList(200)
-		w.at[sh].reg.setLeading(false)
-		w.at[zj].reg.setLeading(false)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		w.at[shanghai].setLargeList(200)
+		w.at[shanghai].reg.setLeading(false)
+		w.at[zhejiang].reg.setLeading(false)
 		w.startAll()
-		source := w.at[sh].node.net
+		source := w.at[shanghai].node.net
 		const burstBytes = 960 << 20
-		account := source.AdmittedSet().Peers[w.at[zj].id].Account
-		source.ChargeBytes(transport.Caller{ID: w.at[zj].id, Account: account}, burstBytes-100<<10)
+		account := source.AdmittedSet().Peers[w.at[zhejiang].id].Account
+		source.ChargeBytes(transport.Caller{ID: w.at[zhejiang].id, Account: account}, burstBytes-100<<10)
 
-		digest := w.at[sh].reg.View().Provinces[sh].List.Digest
-		request := &wire.ListRequest{Province: sh, Digest: digest, Base: digest}
+		digest := w.at[shanghai].stateOf(shanghai).List.Digest
+		request := &wire.ListRequest{Province: shanghai, Digest: digest, Base: digest}
 		for i, wantErr := range []bool{false, true} {
-			requester := w.at[zj].node.net
-			err := requester.Request(t.Context(), w.at[sh].id, wire.ListProtocol, request, new(wire.ListResponse))
+			requester := w.at[zhejiang].node.net
+			err := requester.Request(t.Context(), w.at[shanghai].id, wire.ListProtocol, request, new(wire.ListResponse))
 			if (err != nil) != wantErr {
 				t.Errorf("request %d with 100 KiB of budget left: error = %v, want an error: %t", i+1, err, wantErr)
 			}

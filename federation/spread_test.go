@@ -3,6 +3,7 @@ package federation
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,35 +18,35 @@ import (
 )
 
 const (
-	sh = trust.Province("310000")
-	zj = trust.Province("330000")
-	gd = trust.Province("440000")
-	sc = trust.Province("510000")
+	shanghai  = trust.Province("310000")
+	zhejiang  = trust.Province("330000")
+	guangdong = trust.Province("440000")
+	sichuan   = trust.Province("510000")
 )
 
 // A new head reaches every other province by push, with its list and leaves, long before an
 // exchange would bring it.
 func TestPushSpreads(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, codes...)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, fourProvinces...)
 		w.startAll()
-		later(time.Second)
-		w.at[sh].reg.signHead(leaf(0, 100), leaf(1, 100))
-		later(100 * time.Millisecond)
-		for _, at := range []trust.Province{zj, gd, sc} {
-			w.holds(at, sh)
+		advanceClock(time.Second)
+		w.at[shanghai].reg.signHead(newLeaf(0, 100), newLeaf(1, 100))
+		advanceClock(100 * time.Millisecond)
+		for _, at := range []trust.Province{zhejiang, guangdong, sichuan} {
+			w.at[at].assertHasLatestHeadOf(shanghai)
 		}
 
-		w.at[sh].reg.signHead(leaf(2, 100))
-		later(100 * time.Millisecond)
-		for _, at := range []trust.Province{zj, gd, sc} {
-			w.holds(at, sh)
-			if got := w.at[at].counted("fetched_bytes_total", "kind=log"); got > 300 {
+		w.at[shanghai].reg.signHead(newLeaf(2, 100))
+		advanceClock(100 * time.Millisecond)
+		for _, at := range []trust.Province{zhejiang, guangdong, sichuan} {
+			w.at[at].assertHasLatestHeadOf(shanghai)
+			if got := w.at[at].counterValue("fetched_bytes_total", "kind=log"); got > 300 {
 				t.Errorf("%s fetched %d bytes of leaves, want those of the second head to come with the push", at, got)
 			}
 		}
 
-		if got := w.at[sh].counted("pushes_total", "answer=accepted"); got != 6 {
+		if got := w.at[shanghai].counterValue("pushes_total", "answer=accepted"); got != 6 {
 			t.Errorf("pushes accepted = %d, want 6: two heads, three provinces", got)
 		}
 	})
@@ -53,73 +54,70 @@ func TestPushSpreads(t *testing.T) {
 
 // Two disconnected provinces synchronize through a third.
 func TestExchangeGoesAroundACut(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
-		later(time.Second)
-		w.disconnect(sh, zj)
-		w.at[sh].reg.signHead(leaf(0, 100))
-		w.at[zj].reg.signHead(leaf(0, 200), leaf(1, 200))
-		later(time.Second)
-		w.holds(gd, sh)
-		w.holds(gd, zj)
-		w.holdsNone(zj, sh)
-		w.holdsNone(sh, zj)
-		later(time.Minute)
-		w.holds(zj, sh)
-		w.holds(sh, zj)
+		advanceClock(time.Second)
+		w.disconnect(shanghai, zhejiang)
+		w.at[shanghai].reg.signHead(newLeaf(0, 100))
+		w.at[zhejiang].reg.signHead(newLeaf(0, 200), newLeaf(1, 200))
+		advanceClock(time.Second)
+		w.at[guangdong].assertHasLatestHeadOf(shanghai)
+		w.at[guangdong].assertHasLatestHeadOf(zhejiang)
+		w.at[zhejiang].assertHasNoHeadOf(shanghai)
+		w.at[shanghai].assertHasNoHeadOf(zhejiang)
+		advanceClock(time.Minute)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
 	})
 }
 
 // A node that joins late catches up as soon as it becomes leader.
 func TestNewLeaderCatchesUpAtOnce(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
-		for _, code := range w.order {
-			w.at[code].addHost()
-		}
-
-		w.linkAll()
-		for _, at := range []trust.Province{sh, zj} {
-			w.at[at].exchange = time.Hour // only the new node starts exchanges
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		w.addAndLinkHosts()
+		for _, at := range []trust.Province{shanghai, zhejiang} {
+			w.at[at].exchangeInterval = time.Hour // only the new node starts exchanges
 			w.at[at].start()
 		}
 
-		later(time.Second)
+		advanceClock(time.Second)
 		for i := range 30 {
-			w.at[sh].reg.signHead(leaf(uint64(i), 1000))
-			later(time.Second)
+			w.at[shanghai].reg.signHead(newLeaf(uint64(i), 1000))
+			advanceClock(time.Second)
 		}
 
-		later(time.Minute) // no push is tried again
-		w.at[gd].reg.setLeading(false)
-		w.at[gd].start()
-		later(200 * time.Millisecond)
-		w.holdsNone(gd, sh)
-		w.at[gd].reg.setLeading(true)
-		later(200 * time.Millisecond)
-		w.holds(gd, sh)
+		advanceClock(time.Minute) // no push is tried again
+		w.at[guangdong].reg.setLeading(false)
+		w.at[guangdong].start()
+		advanceClock(200 * time.Millisecond)
+		w.at[guangdong].assertHasNoHeadOf(shanghai)
+		w.at[guangdong].reg.setLeading(true)
+		advanceClock(200 * time.Millisecond)
+		w.at[guangdong].assertHasLatestHeadOf(shanghai)
 	})
 }
 
 // A follower neither pushes nor exchanges, but it serves requests and accepts pushes.
 func TestOnlyTheLeaderPushes(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		w.at[sh].reg.setLeading(false)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		w.at[shanghai].reg.setLeading(false)
 		w.startAll()
-		later(time.Second)
-		if got := w.at[zj].counted("exchanges_total", "outcome=answered"); got == 0 {
+		advanceClock(time.Second)
+		if got := w.at[zhejiang].counterValue("exchanges_total", "outcome=answered"); got == 0 {
 			t.Error("a node that does not lead answered no exchange")
 		}
 
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(2 * time.Second)
-		w.holdsNone(zj, sh)
-		w.at[zj].reg.signHead(leaf(0, 10))
-		later(time.Second)
-		w.holds(sh, zj)
-		if got := w.at[sh].counted("exchanges_total") + w.at[sh].counted("pushes_total"); got != 0 {
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(2 * time.Second)
+		w.at[zhejiang].assertHasNoHeadOf(shanghai)
+		w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
+		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
+		got := w.at[shanghai].counterValue("exchanges_total") + w.at[shanghai].counterValue("pushes_total")
+		if got != 0 {
 			t.Errorf("a node that does not lead began %d pushes and exchanges, want none", got)
 		}
 	})
@@ -127,29 +125,29 @@ func TestOnlyTheLeaderPushes(t *testing.T) {
 
 // A new national list is accepted before the data that depends on it.
 func TestNationalListTravelsFirst(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
-		later(time.Second)
+		advanceClock(time.Second)
 
 		// From number 2 on, 上海 has another head key; 3 changes nothing.
-		second := w.publishNational(func(l *national.List) {
-			l.Provinces[0].HeadKeys = []national.Key{proved("h-second", national.RoleHead, sh)}
+		second := w.signNextNational(func(l *national.List) {
+			l.Provinces[0].HeadKeys = []national.Key{newListedKey("h-second", national.RoleHead, shanghai)}
 		})
 
-		third := w.publishNational(func(*national.List) {})
-		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), [][]byte{second, third}); err != nil {
+		third := w.signNextNational(func(*national.List) {})
+		if err := w.at[shanghai].reg.AcceptNationalLists(t.Context(), [][]byte{second, third}); err != nil {
 			t.Fatal(err)
 		}
 
-		w.at[sh].reg.mu.Lock()
-		h := w.at[sh].reg.nextHead()
-		doc := must(head.Read(must(h.Sign(key("h-second")))))
-		w.at[sh].reg.change(sh, func(p *registry.Province) { p.Head = doc })
-		w.at[sh].reg.mu.Unlock()
-		later(time.Second)
-		for _, at := range []trust.Province{zj, gd} {
-			w.holds(at, sh)
+		w.at[shanghai].reg.mu.Lock()
+		h := w.at[shanghai].reg.nextHead()
+		doc := must(head.Read(must(h.Sign(keyNamed("h-second")))))
+		w.at[shanghai].reg.editProvince(shanghai, func(p *registry.Province) { p.Head = doc })
+		w.at[shanghai].reg.mu.Unlock()
+		advanceClock(time.Second)
+		for _, at := range []trust.Province{zhejiang, guangdong} {
+			w.at[at].assertHasLatestHeadOf(shanghai)
 			if got := w.at[at].reg.View().National.Sequence; got != 3 {
 				t.Errorf("national list at %s = %d, want 3", at, got)
 			}
@@ -159,29 +157,29 @@ func TestNationalListTravelsFirst(t *testing.T) {
 
 // Each node fetches a conflicting national list, marks its own as contested and then stops asking.
 func TestRivalNationalListIsShown(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		second := w.publishNational(func(*national.List) {})
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		second := w.signNextNational(func(*national.List) {})
 		w.NationalLists = w.NationalLists[:1]
-		rival := w.publishNational(func(l *national.List) { l.Operator = "another" })
+		rival := w.signNextNational(func(l *national.List) { l.Operator = "another" })
 		err := errors.Join(
-			w.at[sh].reg.AcceptNationalLists(t.Context(), [][]byte{second}),
-			w.at[zj].reg.AcceptNationalLists(t.Context(), [][]byte{rival}),
+			w.at[shanghai].reg.AcceptNationalLists(t.Context(), [][]byte{second}),
+			w.at[zhejiang].reg.AcceptNationalLists(t.Context(), [][]byte{rival}),
 		)
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		w.startAll()
-		later(2 * time.Minute)
-		for _, at := range w.order {
+		advanceClock(2 * time.Minute)
+		for _, at := range w.provinces {
 			if !w.at[at].reg.View().IsContested {
 				t.Errorf("national list at %s is not contested", at)
 			}
 
-			before := w.at[at].counted("fetched_bytes_total", "kind=national")
-			later(2 * time.Minute)
-			if got := w.at[at].counted("fetched_bytes_total", "kind=national") - before; got > 0 {
+			before := w.at[at].counterValue("fetched_bytes_total", "kind=national")
+			advanceClock(2 * time.Minute)
+			if got := w.at[at].counterValue("fetched_bytes_total", "kind=national") - before; got > 0 {
 				t.Errorf("%s fetched another %d bytes of national lists after the proof, want none", at, got)
 			}
 		}
@@ -193,33 +191,37 @@ const maxStageBytes = maxFinalUpdateBytes + wire.MaxLeavesBytes
 
 // A log larger than one call is staged in pieces that stay within the bound.
 func TestLargeLogIsStaged(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
+		advanceClock(time.Second)
 		var leaves [][]byte
 		for i := range 20 {
-			leaves = append(leaves, leaf(uint64(i), 600<<10))
+			leaves = append(leaves, newLeaf(uint64(i), 600<<10))
 		}
 
-		w.at[sh].reg.signHead(leaves...)
-		later(time.Second)
-		w.holds(zj, sh)
-		if r := w.at[zj].reg; r.stagings < 2 || r.largest > maxStageBytes {
-			t.Errorf("12 MB of leaves came in %d stagings of at most %d bytes, want at least 2 of at most %d",
-				r.stagings, r.largest, maxStageBytes)
+		w.at[shanghai].reg.signHead(leaves...)
+		advanceClock(time.Second)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		r := w.at[zhejiang].reg
+		if r.stageCallCount < 2 {
+			t.Errorf("12 MB of leaves: calls of StageLeaves = %v, want at least 2", r.stageCallCount)
+		}
+
+		if r.largestCallBytes > maxStageBytes {
+			t.Errorf("12 MB of leaves: bytes in the largest call = %v, want at most %v", r.largestCallBytes, maxStageBytes)
 		}
 	})
 }
 
 // While one head is being accepted, only the newest later head is queued.
 func TestNewestHeadWins(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
+		advanceClock(time.Second)
 		release := make(chan struct{})
-		w.at[zj].reg.hold = func(ctx context.Context, u registry.Update) error {
+		w.at[zhejiang].reg.beforeAccept = func(ctx context.Context, u registry.Update) error {
 			select {
 			case <-release:
 				return nil
@@ -230,19 +232,19 @@ func TestNewestHeadWins(t *testing.T) {
 
 		var pushed [][]byte
 		for i := range 5 {
-			w.at[sh].reg.mu.Lock()
-			h := w.at[sh].reg.nextHead()
-			w.at[sh].reg.mu.Unlock()
+			w.at[shanghai].reg.mu.Lock()
+			h := w.at[shanghai].reg.nextHead()
+			w.at[shanghai].reg.mu.Unlock()
 			h.Sequence = uint64(i + 1)
-			pushed = append(pushed, issueHead(h, sh))
+			pushed = append(pushed, signHeadAs(h, shanghai))
 		}
 
 		results := make(chan headResult, len(pushed))
 		for _, raw := range pushed {
 			go func() {
-				results <- w.at[zj].node.exchanger.receiver.receivePush(
+				results <- w.at[zhejiang].node.exchanger.receiver.receivePush(
 					t.Context(),
-					transport.Caller{ID: w.at[sh].id, Province: sh},
+					transport.Caller{ID: w.at[shanghai].id, Province: shanghai},
 					wire.Push{Head: raw},
 				)
 			}()
@@ -252,7 +254,7 @@ func TestNewestHeadWins(t *testing.T) {
 
 		close(release)
 		synctest.Wait()
-		if got, want := w.at[zj].reg.accepted, []uint64{1, 5}; len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
+		if got, want := w.at[zhejiang].reg.acceptedSequences, []uint64{1, 5}; !slices.Equal(got, want) {
 			t.Errorf("sequences accepted = %v, want %v", got, want)
 		}
 
@@ -269,73 +271,78 @@ func TestNewestHeadWins(t *testing.T) {
 
 // A province that never answers, and one whose acceptance hangs, delay nobody else.
 func TestStuckProvinceDelaysNobody(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, codes...)
-		w.at[zj].addHost() // takes connections, speaks no protocol
-		w.at[zj].swallow(
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, fourProvinces...)
+		w.at[zhejiang].addHost() // takes connections, speaks no protocol
+		w.at[zhejiang].neverRespondTo(
 			wire.HeadProtocol,
 			wire.ExchangeProtocol,
 			wire.ListProtocol,
 			wire.LogProtocol,
 			wire.NationalProtocol,
 		)
-		for _, code := range []trust.Province{sh, gd, sc} {
+		for _, code := range []trust.Province{shanghai, guangdong, sichuan} {
 			w.at[code].addHost()
 		}
 
 		w.linkAll()
-		for _, code := range []trust.Province{sh, gd, sc} {
+		for _, code := range []trust.Province{shanghai, guangdong, sichuan} {
 			w.at[code].start()
 		}
 
-		w.at[gd].reg.hold = func(ctx context.Context, _ registry.Update) error {
+		w.at[guangdong].reg.beforeAccept = func(ctx context.Context, _ registry.Update) error {
 			<-ctx.Done()
 			return ctx.Err()
 		}
 
-		later(time.Minute)
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(200 * time.Millisecond)
-		w.holds(sc, sh)
-		w.at[sh].reg.signHead(leaf(1, 10))
-		later(200 * time.Millisecond)
-		w.holds(sc, sh)
+		advanceClock(time.Minute)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(200 * time.Millisecond)
+		w.at[sichuan].assertHasLatestHeadOf(shanghai)
+		w.at[shanghai].reg.signHead(newLeaf(1, 10))
+		advanceClock(200 * time.Millisecond)
+		w.at[sichuan].assertHasLatestHeadOf(shanghai)
 	})
 }
 
 // Exchanges detect two heads with one number, and every registry stores the proof.
 func TestEquivocationIsPassedOn(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
-		liar := w.at[sh]
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		liar := w.at[shanghai]
 		liar.addHost()
-		liar.reg.signHead(leaf(0, 10))
-		one := liar.reg.View().Provinces[sh]
+		liar.reg.signHead(newLeaf(0, 10))
+		original := liar.reg.View().Provinces[shanghai]
 		liar.reg.mu.Lock()
 		h := liar.reg.nextHead()
 		liar.reg.mu.Unlock()
-		h.Sequence = one.Head.Sequence
+		h.Sequence = original.Head.Sequence
 		h.NationalList.Digest = trust.Digest{1}
-		two := issueHead(h, sh)
-		for at, raw := range map[trust.Province][]byte{zj: one.Head.Raw, gd: two} {
-			update := registry.Update{Province: sh, Head: raw, List: one.List.ReadRaw(), Leaves: [][]byte{leaf(0, 10)}}
+		conflictingHead := signHeadAs(h, shanghai)
+		for at, raw := range map[trust.Province][]byte{zhejiang: original.Head.Raw, guangdong: conflictingHead} {
+			update := registry.Update{
+				Province: shanghai,
+				Head:     raw,
+				List:     original.List.ReadRaw(),
+				Leaves:   [][]byte{newLeaf(0, 10)},
+			}
 			if err := w.at[at].reg.AcceptUpdate(t.Context(), update); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		w.at[zj].addHost()
-		w.at[gd].addHost()
+		w.at[zhejiang].addHost()
+		w.at[guangdong].addHost()
 		w.linkAll()
-		w.at[zj].start()
-		w.at[gd].start()
-		later(time.Minute)
-		for _, at := range []trust.Province{zj, gd} {
-			if w.at[at].reg.View().Provinces[sh].Equivocation == nil {
-				t.Errorf("%s does not know that %s signed two heads %d", at, sh, h.Sequence)
+		w.at[zhejiang].start()
+		w.at[guangdong].start()
+		advanceClock(time.Minute)
+		for _, at := range []trust.Province{zhejiang, guangdong} {
+			if w.at[at].stateOf(shanghai).Equivocation == nil {
+				t.Errorf("%s does not know that %s signed two heads %d", at, shanghai, h.Sequence)
 			}
 
-			if got := w.at[at].counted("refusals_total", "code=equivocation"); got < 1 || got > 2 {
+			if got := w.at[at].counterValue("refusals_total", "code=equivocation"); got < 1 || got > 2 {
 				t.Errorf("equivocation counted %d times at %s in a minute, want once or twice", got, at)
 			}
 		}
@@ -344,121 +351,158 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 
 // If a peer holds a local head that the registry lost, the registry is told.
 func TestLostLocalHeadIsReported(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(time.Second)
-		w.holds(zj, sh)
-		var handed []registry.Update
-		w.at[sh].reg.mu.Lock()
-		w.at[sh].reg.hold = func(_ context.Context, u registry.Update) error {
-			handed = append(handed, u)
+		advanceClock(time.Second)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+		var updates []registry.Update
+		w.at[shanghai].reg.mu.Lock()
+		w.at[shanghai].reg.beforeAccept = func(_ context.Context, u registry.Update) error {
+			updates = append(updates, u)
 			return trust.Refuse(trust.ForeignProvince, "own head")
 		}
 
-		w.at[sh].reg.change(sh, func(p *registry.Province) { p.Head = nil })
-		w.at[sh].reg.mu.Unlock()
-		later(time.Minute)
-		w.at[sh].reg.mu.Lock()
-		defer w.at[sh].reg.mu.Unlock()
+		w.at[shanghai].reg.editProvince(shanghai, func(p *registry.Province) { p.Head = nil })
+		w.at[shanghai].reg.mu.Unlock()
+		advanceClock(time.Minute)
+		w.at[shanghai].reg.mu.Lock()
+		defer w.at[shanghai].reg.mu.Unlock()
 
-		if len(handed) == 0 || handed[0].Province != sh || handed[0].Leaves != nil {
-			t.Errorf("updates handed to the registry = %d, want the bare head of %s", len(handed), sh)
+		if len(updates) == 0 {
+			t.Fatal("the registry received no update, want the lost head")
+		}
+
+		if updates[0].Province != shanghai {
+			t.Errorf("province of the update = %v, want %v", updates[0].Province, shanghai)
+		}
+
+		if updates[0].Leaves != nil {
+			t.Errorf("leaves in the update = %v, want nil", updates[0].Leaves)
 		}
 	})
 }
 
 func TestAwaitPublished(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
+		advanceClock(time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 
-		if err := w.at[sh].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
+		if err := w.at[shanghai].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished before any head = %v, want a deadline", err)
 		}
 
 		done := make(chan error)
-		go func() { done <- w.at[sh].node.AwaitPublished(t.Context(), 1) }()
-		w.at[sh].reg.signHead(leaf(0, 10))
+		go func() { done <- w.at[shanghai].node.AwaitPublished(t.Context(), 1) }()
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
 		if err := <-done; err != nil {
 			t.Errorf("AwaitPublished after a push = %v, want nil", err)
 		}
 
-		w.holds(zj, sh)
+		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 
-		w.publishNational(func(l *national.List) {
+		w.signNextNational(func(l *national.List) {
 			l.Provinces[0].Epoch = 2
 			l.Provinces[0].LogState = &national.LogState{Root: statuslog.NewTree().Root()}
 		})
 
-		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), w.RawNationalLists()[1:]); err != nil {
+		if err := w.at[shanghai].reg.AcceptNationalLists(t.Context(), w.RawNationalLists()[1:]); err != nil {
 			t.Fatal(err)
 		}
 
-		later(3 * time.Second)
-		if err := w.at[sh].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
+		advanceClock(3 * time.Second)
+		if err := w.at[shanghai].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished after a new epoch = %v, want a deadline", err)
 		}
 	})
 }
 
 func TestStatus(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
-		later(time.Second)
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(time.Second)
-		w.disconnect(zj, gd)
-		w.mn.UnlinkPeers(w.at[zj].id, w.at[gd].id)
-		later(time.Minute)
-		all := w.at[zj].node.Status()
-		if len(all) != 3 || all[0].Province != sh || all[1].Province != zj || all[2].Province != gd {
-			t.Fatalf("Status() = %+v, want one line each in order of code", all)
+		advanceClock(time.Second)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(time.Second)
+		w.disconnect(zhejiang, guangdong)
+		w.network.UnlinkPeers(w.at[zhejiang].id, w.at[guangdong].id)
+		advanceClock(time.Minute)
+		statuses := w.at[zhejiang].node.Status()
+		var provinces []trust.Province
+		for _, status := range statuses {
+			provinces = append(provinces, status.Province)
 		}
 
-		s := all[0]
-		if s.Sequence != 1 ||
-			s.HeadAge != 61*time.Second ||
-			s.HeadLag != 0 ||
-			s.LastHeadSender != w.at[sh].id ||
-			len(s.Peers) != 1 ||
-			!s.Peers[0].Connected {
-			t.Errorf("status of %s = %+v, want sequence 1, 61 s old, from its own connected peer", sh, s)
+		if want := []trust.Province{shanghai, zhejiang, guangdong}; !slices.Equal(provinces, want) {
+			t.Fatalf("provinces in Status() = %v, want %v", provinces, want)
 		}
 
-		if !all[1].IsLocal || all[1].HeadAge >= 0 {
-			t.Errorf("status of the local province = %+v, want local and without a head", all[1])
+		s := statuses[0]
+		if s.Sequence != 1 {
+			t.Errorf("status of %s: Sequence = %v, want 1", shanghai, s.Sequence)
 		}
 
-		if p := all[2].Peers[0]; p.Connected || p.LastError == "" {
-			t.Errorf("peer that cannot be reached = %+v, want not connected and why", p)
+		if s.HeadAge != 61*time.Second {
+			t.Errorf("status of %s: HeadAge = %v, want %v", shanghai, s.HeadAge, 61*time.Second)
+		}
+
+		if s.HeadLag != 0 {
+			t.Errorf("status of %s: HeadLag = %v, want 0", shanghai, s.HeadLag)
+		}
+
+		if s.LastHeadSender != w.at[shanghai].id {
+			t.Errorf("status of %s: LastHeadSender = %v, want %v", shanghai, s.LastHeadSender, w.at[shanghai].id)
+		}
+
+		if len(s.Peers) != 1 {
+			t.Fatalf("status of %s: len(Peers) = %d, want 1", shanghai, len(s.Peers))
+		}
+
+		if !s.Peers[0].Connected {
+			t.Errorf("status of %s: Peers[0].Connected = false, want true", shanghai)
+		}
+
+		if !statuses[1].IsLocal {
+			t.Error("status of the local province: IsLocal = false, want true")
+		}
+
+		if statuses[1].HeadAge >= 0 {
+			t.Errorf("status of the local province: HeadAge = %v, want a negative age for no head", statuses[1].HeadAge)
+		}
+
+		p := statuses[2].Peers[0]
+		if p.Connected {
+			t.Error("unreachable peer: Connected = true, want false")
+		}
+
+		if p.LastError == "" {
+			t.Error("unreachable peer: LastError is empty")
 		}
 	})
 }
 
 // A trust list too large for a push is fetched from the pusher, and the next one as a small patch.
 func TestLargeListIsFetched(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		later(time.Second)
-		publish := func(anchorCount int) (fetchedBytes int) {
-			before := w.at[zj].counted("fetched_bytes_total", "kind=list")
-			w.at[sh].setLargeList(anchorCount)
-			w.at[sh].reg.signHead()
-			later(time.Second)
-			w.holds(zj, sh)
-			return w.at[zj].counted("fetched_bytes_total", "kind=list") - before
+		advanceClock(time.Second)
+		publishAndMeasure := func(anchorCount int) (fetchedBytes int) {
+			before := w.at[zhejiang].counterValue("fetched_bytes_total", "kind=list")
+			w.at[shanghai].setLargeList(anchorCount)
+			w.at[shanghai].reg.signHead()
+			advanceClock(time.Second)
+			w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+			return w.at[zhejiang].counterValue("fetched_bytes_total", "kind=list") - before
 		}
 
-		first := publish(200)
-		if second := publish(201); second == 0 || second > first/2 {
+		first := publishAndMeasure(200)
+		if second := publishAndMeasure(201); second == 0 || second > first/2 {
 			t.Errorf("fetched %d bytes for a list and %d for one more anchor, want at most half", first, second)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -17,10 +18,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// heldKeys are the subject keys that a node holds.
-type heldKeys []*statuslog.SubjectKey
+// fakeKeyStore are the subject keys that a node holds.
+type fakeKeyStore []*statuslog.SubjectKey
 
-func (h heldKeys) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
+func (h fakeKeyStore) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
 	for _, k := range h {
 		if k.Digest() == d {
 			return k
@@ -30,115 +31,125 @@ func (h heldKeys) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
 	return nil
 }
 
-func subjectKey(b byte) *statuslog.SubjectKey {
+func newSubjectKey(b byte) *statuslog.SubjectKey {
 	return must(statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize)))
 }
 
 // A subject key is fetched from any province that holds it. Unlisted keys are not served.
 func TestSubjectKeyIsFetched(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		one := subjectKey(1)
-		secret := subjectKey(2)
-		w := newWorld(t, sh, zj, gd)
-		w.at[sh].keys = heldKeys{one, secret}
-		w.at[gd].keys = heldKeys{one}
-		w.at[sh].reg.setList(func(l *list.List) { l.SubjectKeyDigest = one.Digest() })
+	synctest.Test(t, func(t *testing.T) {
+		listedKey := newSubjectKey(1)
+		unlistedKey := newSubjectKey(2)
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		w.at[shanghai].subjectKeys = fakeKeyStore{listedKey, unlistedKey}
+		w.at[guangdong].subjectKeys = fakeKeyStore{listedKey}
+		w.at[shanghai].reg.signNextList(func(l *list.List) { l.SubjectKeyDigest = listedKey.Digest() })
 		w.startAll()
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(2 * time.Second)
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(2 * time.Second)
 
-		if got, err := w.at[zj].node.FetchSubjectKey(t.Context(), sh, one.Digest()); err != nil || *got != *one {
-			t.Errorf("SubjectKey of %s = %v, %v, want %v", sh, got, err, one)
+		got, err := w.at[zhejiang].node.FetchSubjectKey(t.Context(), shanghai, listedKey.Digest())
+		if err != nil || *got != *listedKey {
+			t.Errorf("FetchSubjectKey of %s = %v, %v, want %v", shanghai, got, err, listedKey)
 		}
 
-		if got, err := w.at[zj].node.FetchSubjectKey(t.Context(), sh, secret.Digest()); !errors.Is(err, ErrNotHeld) {
-			t.Errorf("SubjectKey that no list names = %v, %v, want %v", got, err, ErrNotHeld)
+		got, err = w.at[zhejiang].node.FetchSubjectKey(t.Context(), shanghai, unlistedKey.Digest())
+		if !errors.Is(err, ErrNotHeld) {
+			t.Errorf("FetchSubjectKey that no list names = %v, %v, want %v", got, err, ErrNotHeld)
 		}
 
-		if got, err := w.at[zj].node.FetchSubjectKey(t.Context(), gd, one.Digest()); !errors.Is(err, ErrNotHeld) {
-			t.Errorf("SubjectKey of another province = %v, %v, want %v", got, err, ErrNotHeld)
+		got, err = w.at[zhejiang].node.FetchSubjectKey(t.Context(), guangdong, listedKey.Digest())
+		if !errors.Is(err, ErrNotHeld) {
+			t.Errorf("FetchSubjectKey of another province = %v, %v, want %v", got, err, ErrNotHeld)
 		}
 
-		w.at[sh].close()
-		later(2 * time.Second)
-		if got, err := w.at[zj].node.FetchSubjectKey(t.Context(), sh, one.Digest()); err != nil || *got != *one {
-			t.Errorf("SubjectKey with %s away = %v, %v, want %v from %s", sh, got, err, one, gd)
+		w.at[shanghai].close()
+		advanceClock(2 * time.Second)
+		got, err = w.at[zhejiang].node.FetchSubjectKey(t.Context(), shanghai, listedKey.Digest())
+		if err != nil || *got != *listedKey {
+			t.Errorf("FetchSubjectKey with %s away = %v, %v, want %v from %s", shanghai, got, err, listedKey, guangdong)
 		}
 	})
 }
 
 // A key with the wrong SM3 is rejected and does not appear in the error. The next peer is asked.
 func TestWrongSubjectKey(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		one := subjectKey(1)
-		false1 := subjectKey(9)
-		w := newWorld(t, sh, zj, gd)
-		w.at[sh].reg.setList(func(l *list.List) { l.SubjectKeyDigest = one.Digest() })
+	synctest.Test(t, func(t *testing.T) {
+		listedKey := newSubjectKey(1)
+		wrongKey := newSubjectKey(9)
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		w.at[shanghai].reg.signNextList(func(l *list.List) { l.SubjectKeyDigest = listedKey.Digest() })
 		w.startAll()
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(2 * time.Second)
-		for _, answer := range [][]byte{false1.Bytes(), make([]byte, 32)} {
-			answerWith(w.at[sh], wire.SubjectKeyProtocol, func(*wire.SubjectKeyRequest) wire.Message {
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(2 * time.Second)
+		for _, answer := range [][]byte{wrongKey.Bytes(), make([]byte, 32)} {
+			respondWith(w.at[shanghai], wire.SubjectKeyProtocol, func(*wire.SubjectKeyRequest) wire.Message {
 				return &wire.SubjectKeyResponse{Key: answer}
 			})
 
-			key, err := w.at[zj].node.FetchSubjectKey(t.Context(), sh, one.Digest())
-			if key != nil || err == nil || strings.Contains(fmt.Sprint(err), fmt.Sprintf("%x", answer[:4])) {
-				t.Errorf("SubjectKey from a liar = %v, %v, want an error without the key in it", key, err)
+			key, err := w.at[zhejiang].node.FetchSubjectKey(t.Context(), shanghai, listedKey.Digest())
+			if key != nil || err == nil {
+				t.Errorf("FetchSubjectKey() from a liar = %v, %v, want only an error", key, err)
+			}
+
+			if strings.Contains(fmt.Sprint(err), fmt.Sprintf("%x", answer[:4])) {
+				t.Errorf("the error reveals the key: %v", err)
 			}
 		}
 
-		got := w.at[zj].counted("refusals_total", "province="+string(sh), "code="+string(trust.Contradiction))
+		got := w.at[zhejiang].counterValue("refusals_total", "province="+string(shanghai),
+			"code="+string(trust.Contradiction))
 		if got != 2 {
 			t.Errorf("refusals = %d, want 2", got)
 		}
 
-		w.at[sh].swallow(wire.SubjectKeyProtocol)
+		w.at[shanghai].neverRespondTo(wire.SubjectKeyProtocol)
 		start := time.Now()
-		if key, err := w.at[zj].node.FetchSubjectKey(t.Context(), sh, one.Digest()); key != nil || err == nil {
-			t.Errorf("SubjectKey from who never answers = %v, %v, want an error", key, err)
+		key, err := w.at[zhejiang].node.FetchSubjectKey(t.Context(), shanghai, listedKey.Digest())
+		if key != nil || err == nil {
+			t.Errorf("FetchSubjectKey from a silent peer = %v, %v, want an error", key, err)
 		}
 
 		if took := time.Since(start); took > wire.SubjectKeyProtocol.Timeout {
-			t.Errorf("SubjectKey took %s, want at most %s", took, wire.SubjectKeyProtocol.Timeout)
+			t.Errorf("FetchSubjectKey took %s, want at most %s", took, wire.SubjectKeyProtocol.Timeout)
 		}
 
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := w.at[zj].node.FetchSubjectKey(ctx, sh, one.Digest()); err == nil {
-			t.Error("SubjectKey after its context ended = no error")
+		if _, err := w.at[zhejiang].node.FetchSubjectKey(ctx, shanghai, listedKey.Digest()); err == nil {
+			t.Error("FetchSubjectKey after its context ended = no error")
 		}
 	})
 }
 
 // A suspended province gets no keys.
 func TestSubjectKeyOfSuspended(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		one := subjectKey(1)
-		w := newWorld(t, sh, zj)
-		w.at[sh].keys = heldKeys{one}
-		w.at[sh].reg.setList(func(l *list.List) { l.SubjectKeyDigest = one.Digest() })
+	synctest.Test(t, func(t *testing.T) {
+		listedKey := newSubjectKey(1)
+		w := newWorld(t, shanghai, zhejiang)
+		w.at[shanghai].subjectKeys = fakeKeyStore{listedKey}
+		w.at[shanghai].reg.signNextList(func(l *list.List) { l.SubjectKeyDigest = listedKey.Digest() })
 		w.startAll()
-		w.at[sh].reg.signHead(leaf(0, 10))
-		later(2 * time.Second)
-		asked := func() []byte {
-			got, _ := w.at[zj].try(w.at[sh], wire.SubjectKeyProtocol, func(s network.Stream) {
-				_ = wire.Write(s, &wire.SubjectKeyRequest{Province: sh, Digest: one.Digest()})
+		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		advanceClock(2 * time.Second)
+		requestKey := func() []byte {
+			got, _ := w.at[zhejiang].sendRaw(w.at[shanghai], wire.SubjectKeyProtocol, func(s network.Stream) {
+				_ = wire.Write(s, &wire.SubjectKeyRequest{Province: shanghai, Digest: listedKey.Digest()})
 			})
 
 			return got
 		}
-		if !bytes.Contains(asked(), one.Bytes()) {
+		if !bytes.Contains(requestKey(), listedKey.Bytes()) {
 			t.Fatal("an admitted peer is not given the key")
 		}
 
-		w.publishNational(suspend(zj))
-		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), w.RawNationalLists()); err != nil {
+		w.signNextNational(suspend(zhejiang))
+		if err := w.at[shanghai].reg.AcceptNationalLists(t.Context(), w.RawNationalLists()); err != nil {
 			t.Fatal(err)
 		}
 
-		later(3 * time.Second)
-		if got := asked(); len(got) != 0 {
+		advanceClock(3 * time.Second)
+		if got := requestKey(); len(got) != 0 {
 			t.Errorf("a suspended province's peer is given %d bytes, want none", len(got))
 		}
 	})

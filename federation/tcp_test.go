@@ -26,8 +26,8 @@ import (
 // reach it.
 const testTimeout = 2 * time.Minute
 
-// eventually waits for a condition in real time.
-func eventually(t *testing.T, what string, condition func() bool) {
+// waitFor waits for a condition in real time.
+func waitFor(t *testing.T, what string, condition func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(testTimeout)
 	for !condition() {
@@ -42,8 +42,8 @@ func eventually(t *testing.T, what string, condition func() bool) {
 // Over real TCP, a head spreads, an unlisted peer gets nothing, and a suspended province is
 // disconnected.
 func TestOverTCP(t *testing.T) {
-	w := newWorld(t, sh, zj)
-	for _, code := range w.order {
+	w := newWorld(t, shanghai, zhejiang)
+	for _, code := range w.provinces {
 		c := w.at[code]
 		cfg := c.config()
 		node, err := New(cfg)
@@ -57,49 +57,49 @@ func TestOverTCP(t *testing.T) {
 	}
 
 	// The list names where the nodes really listen.
-	second := w.publishNational(func(l *national.List) {
+	second := w.signNextNational(func(l *national.List) {
 		for i := range l.Provinces {
 			c := w.at[l.Provinces[i].Code]
 			l.Provinces[i].Peers = []national.Peer{{ID: c.id.String(), Addrs: c.node.Addrs()}}
 		}
 	})
 
-	accept := func(raw []byte) {
-		for _, code := range w.order {
+	acceptEverywhere := func(raw []byte) {
+		for _, code := range w.provinces {
 			if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{raw}); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 
-	accept(second)
-	w.at[sh].reg.signHead(leaf(0, 1000), leaf(1, 1000))
-	holds := func() bool {
-		p := w.at[zj].reg.View().Provinces[sh]
+	acceptEverywhere(second)
+	w.at[shanghai].reg.signHead(newLeaf(0, 1000), newLeaf(1, 1000))
+	hasHead := func() bool {
+		p := w.at[zhejiang].stateOf(shanghai)
 		return p.Head != nil && p.Log.Size == 2
 	}
 
-	eventually(t, "head of 310000 at 330000", holds)
-	w.holds(zj, sh)
+	waitFor(t, "head of 310000 at 330000", hasHead)
+	w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 
-	for _, id := range w.at[sh].host.Mux().Protocols() {
+	for _, id := range w.at[shanghai].host.Mux().Protocols() {
 		if !strings.HasPrefix(string(id), "/hutong/") && !strings.HasPrefix(string(id), "/ipfs/id/") {
 			t.Errorf("node serves %s, want nothing but its own protocols and identify", id)
 		}
 	}
 
-	unlistedGetsNothing(t, w.at[sh])
+	assertUnlistedPeerGetsNothing(t, w.at[shanghai])
 
-	accept(w.publishNational(suspend(zj)))
-	eventually(t, "disconnection", func() bool { return !w.at[sh].node.net.IsConnected(w.at[zj].id) })
-	_, err := w.at[zj].node.exchanger.exchangeWith(t.Context(), w.at[sh].id)
+	acceptEverywhere(w.signNextNational(suspend(zhejiang)))
+	waitFor(t, "disconnection", func() bool { return !w.at[shanghai].node.net.IsConnected(w.at[zhejiang].id) })
+	_, err := w.at[zhejiang].node.exchanger.exchangeWith(t.Context(), w.at[shanghai].id)
 	if err == nil {
 		t.Error("exchange of a suspended province = nil, want an error")
 	}
 }
 
-// bareHost returns a TCP host that serves no protocols and can dial c.
-func bareHost(t *testing.T, name string, c *cluster) host.Host {
+// newBareHost returns a TCP host that serves no protocols and can dial c.
+func newBareHost(t *testing.T, name string, c *cluster) host.Host {
 	t.Helper()
 	net := must(transport.Open(transport.Config{
 		Identity:   identityOf(name),
@@ -115,13 +115,13 @@ func bareHost(t *testing.T, name string, c *cluster) host.Host {
 	return net.Host()
 }
 
-func unlistedGetsNothing(t *testing.T, c *cluster) {
+func assertUnlistedPeerGetsNothing(t *testing.T, c *cluster) {
 	t.Helper()
-	h := bareHost(t, "tcp stranger", c)
+	h := newBareHost(t, "tcp stranger", c)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 
-	before := c.counted("rejected_total", "reason=not-admitted")
+	before := c.counterValue("rejected_total", "reason=not-admitted")
 	s, err := h.NewStream(ctx, c.id, wire.NationalProtocol.ID)
 	if err == nil {
 		_ = wire.Write(s, &wire.NationalRequest{From: 1})
@@ -131,8 +131,8 @@ func unlistedGetsNothing(t *testing.T, c *cluster) {
 		}
 	}
 
-	eventually(t, "the stranger's refusal in the metrics", func() bool {
-		return c.counted("rejected_total", "reason=not-admitted") > before
+	waitFor(t, "the stranger's refusal in the metrics", func() bool {
+		return c.counterValue("rejected_total", "reason=not-admitted") > before
 	})
 
 	if slices.Contains(c.host.Network().Peers(), h.ID()) {
@@ -141,8 +141,8 @@ func unlistedGetsNothing(t *testing.T, c *cluster) {
 }
 
 func TestPortInUse(t *testing.T) {
-	w := newWorld(t, sh, zj)
-	cfg := w.at[sh].config()
+	w := newWorld(t, shanghai, zhejiang)
+	cfg := w.at[shanghai].config()
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	first, err := New(cfg)
 	if err != nil {
@@ -150,7 +150,7 @@ func TestPortInUse(t *testing.T) {
 	}
 	defer first.Close()
 
-	second := w.at[zj].config()
+	second := w.at[zhejiang].config()
 	second.Listen = tcpAddr(t, &cluster{host: first.net.Host()})
 	if node, err := New(second); err == nil {
 		node.Close()

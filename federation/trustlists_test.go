@@ -2,6 +2,7 @@ package federation
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/federation/admission"
@@ -11,12 +12,14 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
+// An unsigned trust list is always refused. It uses up a province's quota only if the province
+// itself served it as a new list.
 func TestUnsignedListIsChargedToItsProvince(t *testing.T) {
 	defer func(rate admission.Rate) { listByteRate = rate }(listByteRate)
 	listByteRate = admission.RateWithMinuteBurst(1 << 10)
 
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj, gd)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang, guangdong)
 		for _, c := range w.at {
 			c.reg.setLeading(false)
 		}
@@ -24,30 +27,33 @@ func TestUnsignedListIsChargedToItsProvince(t *testing.T) {
 		w.startAll()
 		unsigned := dsse.New(list.PayloadType, make([]byte, 100<<10))
 		response := &wire.ListResponse{Patch: must(listpatch.Make(nil, unsigned))}
-		for _, c := range []*cluster{w.at[sh], w.at[gd]} {
-			answerWith(c, wire.ListProtocol, func(*wire.ListRequest) wire.Message { return response })
+		for _, c := range []*cluster{w.at[shanghai], w.at[guangdong]} {
+			respondWith(c, wire.ListProtocol, func(*wire.ListRequest) wire.Message { return response })
 		}
 
-		later(time.Second)
-		f := w.at[zj].node.exchanger.fetcher
-		entry, _ := lookupProvince(f.registry, sh)
-		newList := &wire.ListRequest{Province: sh, Digest: unsigned.Digest()}
-		storedList := &wire.ListRequest{Province: sh, Digest: unsigned.Digest(), Base: unsigned.Digest()}
+		advanceClock(time.Second)
+		f := w.at[zhejiang].node.exchanger.fetcher
+		entry, _ := lookupProvince(f.registry, shanghai)
+		newList := &wire.ListRequest{Province: shanghai, Digest: unsigned.Digest()}
+		storedList := &wire.ListRequest{Province: shanghai, Digest: unsigned.Digest(), Base: unsigned.Digest()}
 		for _, test := range []struct {
 			name        string
 			source      *cluster
 			request     *wire.ListRequest
 			wantCharged bool
 		}{
-			{"a relay", w.at[gd], newList, false},
-			{"a search for signatures", w.at[sh], storedList, false},
-			{"the province", w.at[sh], newList, true},
+			{"a relay", w.at[guangdong], newList, false},
+			{"a search for signatures", w.at[shanghai], storedList, false},
+			{"the province", w.at[shanghai], newList, true},
 		} {
 			_, err := f.fetchTrustListFrom(t.Context(), test.source.id, entry, test.request)
-			isCharged := f.quotaFor(sh).byteBucket.IsEmpty(listByteRate, time.Now())
-			if refusalCode(err) == "" || isCharged != test.wantCharged {
-				t.Errorf("%s: error = %v, charged = %t; want a refusal, %t",
-					test.name, err, isCharged, test.wantCharged)
+			isCharged := f.quotaFor(shanghai).byteBucket.IsEmpty(listByteRate, time.Now())
+			if refusalCode(err) == "" {
+				t.Errorf("%s: error = %v, want a refusal", test.name, err)
+			}
+
+			if isCharged != test.wantCharged {
+				t.Errorf("%s: charged = %v, want %v", test.name, isCharged, test.wantCharged)
 			}
 		}
 	})

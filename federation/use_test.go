@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
@@ -14,12 +15,12 @@ import (
 
 // fakeRecords stores records in memory.
 type fakeRecords struct {
-	mu    sync.Mutex
-	taken []wire.UsageRecord
-	err   error // returned by the next Receive
+	mu     sync.Mutex
+	stored []wire.UsageRecord
+	err    error // returned by the next Receive
 }
 
-func (f *fakeRecords) Receive(_ context.Context, told []wire.UsageRecord) (int, error) {
+func (f *fakeRecords) Receive(_ context.Context, records []wire.UsageRecord) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -28,14 +29,14 @@ func (f *fakeRecords) Receive(_ context.Context, told []wire.UsageRecord) (int, 
 		return 0, err
 	}
 
-	f.taken = append(f.taken, told...)
-	return len(told), nil
+	f.stored = append(f.stored, records...)
+	return len(records), nil
 }
 
 func (f *fakeRecords) Held(context.Context, wire.UsageQuery) ([]wire.UsageRecord, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Clone(f.taken), nil
+	return slices.Clone(f.stored), nil
 }
 
 func (f *fakeRecords) count() int {
@@ -45,48 +46,46 @@ func (f *fakeRecords) count() int {
 
 // Records go only to their home province and can be sent again after a failure.
 func TestUsesAreSent(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		home := new(fakeRecords)
 		other := new(fakeRecords)
-		w := newWorld(t, sh, zj, gd)
-		w.at[sh].records = home
-		w.at[gd].records = other
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		w.at[shanghai].usageRecords = home
+		w.at[guangdong].usageRecords = other
 		w.startAll()
-		later(2 * time.Second)
+		advanceClock(2 * time.Second)
 
 		home.err = errors.New("the disk is full")
-		if kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.UsageRecord{sampleUse}); err == nil {
-			t.Errorf("SendUsageRecords to a full disk = %d, nil, want an error", kept)
+		count, err := w.at[zhejiang].node.SendUsageRecords(t.Context(), shanghai, []wire.UsageRecord{sampleRecord})
+		if err == nil {
+			t.Errorf("SendUsageRecords to a full disk = %d, nil, want an error", count)
 		}
 
-		if kept, err := w.at[zj].node.SendUsageRecords(
-			t.Context(),
-			sh,
-			[]wire.UsageRecord{sampleUse},
-		); kept != 1 ||
-			err != nil {
-			t.Errorf("SendUsageRecords = %d, %v, want 1", kept, err)
+		count, err = w.at[zhejiang].node.SendUsageRecords(t.Context(), shanghai, []wire.UsageRecord{sampleRecord})
+		if err != nil || count != 1 {
+			t.Errorf("SendUsageRecords = %d, %v, want 1", count, err)
 		}
 
-		if home.count() != 1 || other.count() != 0 {
-			t.Errorf("%d records at home and %d elsewhere, want 1 and 0", home.count(), other.count())
+		if got := home.count(); got != 1 {
+			t.Errorf("records in the home province = %v, want 1", got)
 		}
 
-		ofZhejiang := changedUse(func(u *wire.UsageRecord) {
-			u.VerifierProvince = sh
-			u.HomeProvince = zj
+		if got := other.count(); got != 0 {
+			t.Errorf("records in another province = %v, want 0", got)
+		}
+
+		ofZhejiang := sampleRecordWith(func(u *wire.UsageRecord) {
+			u.VerifierProvince = shanghai
+			u.HomeProvince = zhejiang
 		})
 
-		if kept, err := w.at[sh].node.SendUsageRecords(
-			t.Context(),
-			zj,
-			[]wire.UsageRecord{ofZhejiang},
-		); kept != 0 ||
-			err != nil {
-			t.Errorf("SendUsageRecords to a province that keeps none = %d, %v, want 0 and no error", kept, err)
+		count, err = w.at[shanghai].node.SendUsageRecords(t.Context(), zhejiang, []wire.UsageRecord{ofZhejiang})
+		if err != nil || count != 0 {
+			t.Errorf("SendUsageRecords to a province that keeps none = %d, %v, want 0 and no error", count, err)
 		}
 
-		if _, err := w.at[zj].node.SendUsageRecords(t.Context(), "650000", []wire.UsageRecord{sampleUse}); err == nil {
+		_, err = w.at[zhejiang].node.SendUsageRecords(t.Context(), "650000", []wire.UsageRecord{sampleRecord})
+		if err == nil {
 			t.Error("SendUsageRecords to a province that is in no list = no error")
 		}
 	})
@@ -94,25 +93,25 @@ func TestUsesAreSent(t *testing.T) {
 
 // One record with a wrong verifier or home province makes the receiver reject the whole message.
 func TestUsesOfOthersAreRefused(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		home := new(fakeRecords)
-		w := newWorld(t, sh, zj, gd)
-		w.at[sh].records = home
+		w := newWorld(t, shanghai, zhejiang, guangdong)
+		w.at[shanghai].usageRecords = home
 		w.startAll()
-		later(2 * time.Second)
+		advanceClock(2 * time.Second)
 		for name, change := range map[string]func(*wire.UsageRecord){
-			"judged in another province": func(u *wire.UsageRecord) { u.VerifierProvince = gd },
-			"judged at home":             func(u *wire.UsageRecord) { u.VerifierProvince = sh },
-			"of another home":            func(u *wire.UsageRecord) { u.HomeProvince = gd },
+			"judged in another province": func(u *wire.UsageRecord) { u.VerifierProvince = guangdong },
+			"judged at home":             func(u *wire.UsageRecord) { u.VerifierProvince = shanghai },
+			"of another home":            func(u *wire.UsageRecord) { u.HomeProvince = guangdong },
 			"of no home":                 func(u *wire.UsageRecord) { u.HomeProvince = "650000" },
 		} {
-			kept, err := w.at[zj].node.SendUsageRecords(
+			count, err := w.at[zhejiang].node.SendUsageRecords(
 				t.Context(),
-				sh,
-				[]wire.UsageRecord{sampleUse, changedUse(change)},
+				shanghai,
+				[]wire.UsageRecord{sampleRecord, sampleRecordWith(change)},
 			)
 			if err == nil {
-				t.Errorf("a record %s: %d kept, want an error", name, kept)
+				t.Errorf("a record %s: %d kept, want an error", name, count)
 			}
 		}
 
@@ -120,14 +119,14 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 			t.Errorf("%d records were kept, want none", got)
 		}
 
-		if got := w.at[sh].counted("rejected_total", "reason=malformed"); got != 4 {
+		if got := w.at[shanghai].counterValue("rejected_total", "reason=malformed"); got != 4 {
 			t.Errorf("rejected = %d, want 4", got)
 		}
 	})
 }
 
-// sampleUse is the record that the page shows: 330000 found a credential of 310000 revoked.
-var sampleUse = wire.UsageRecord{
+// sampleRecord says that Zhejiang found a credential of Shanghai revoked.
+var sampleRecord = wire.UsageRecord{
 	ID:               [16]byte{7},
 	Time:             1800000000,
 	VerifierProvince: "330000",
@@ -139,8 +138,8 @@ var sampleUse = wire.UsageRecord{
 	Reasons:          []string{"credential-revoked"},
 }
 
-func changedUse(change func(*wire.UsageRecord)) wire.UsageRecord {
-	u := sampleUse
+func sampleRecordWith(change func(*wire.UsageRecord)) wire.UsageRecord {
+	u := sampleRecord
 	change(&u)
 	return u
 }

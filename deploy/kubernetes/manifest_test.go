@@ -29,7 +29,7 @@ const (
 )
 
 var (
-	hosts           = []string{"a.example", "b.example", "c.example"} // of the Services hutong-N
+	serviceHosts    = []string{"a.example", "b.example", "c.example"} // of the Services hutong-N
 	manifest        = string(trusttest.Must(os.ReadFile("hutong.yaml")))
 	mirrorDocuments = strings.Split(string(trusttest.Must(os.ReadFile("mirror.yaml"))), "\n---\n")
 )
@@ -41,7 +41,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func run(t *testing.T, program string, args ...string) string {
+func runCommand(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder
 	cmd := exec.Command(program, args...)
@@ -54,15 +54,15 @@ func run(t *testing.T, program string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// binary is the program under test.
-var binary string
+// hutongBinary is the program under test.
+var hutongBinary string
 
-func hutong(t *testing.T, line string) string {
+func runHutong(t *testing.T, line string) string {
 	t.Helper()
-	return run(t, binary, strings.Fields(line)...)
+	return runCommand(t, hutongBinary, strings.Fields(line)...)
 }
 
-func decode(t *testing.T, text string, v any) {
+func decodeYAML(t *testing.T, text string, v any) {
 	t.Helper()
 	must(t, json.Unmarshal(trusttest.Must(yaml.YAMLToJSON([]byte(text))), v))
 }
@@ -73,14 +73,14 @@ type secret struct {
 }
 
 func TestKubernetes(t *testing.T) {
-	binary = tier.HutongBinary(t)
+	hutongBinary = tier.HutongBinary(t)
 	deploy := trusttest.Must(filepath.Abs(".."))
 	t.Chdir(t.TempDir())
 	t.Setenv("HUTONG_PASSPHRASE", "a passphrase for tests")
 	must(t, os.WriteFile("hutong.yaml", []byte(manifest), 0o600))
 	for _, line := range []string{
 		"national init --dir national test",
-		"province init 310000 --dir shanghai --host " + strings.Join(hosts, ",") + " --allow 0.0.0.0/0",
+		"province init 310000 --dir shanghai --host " + strings.Join(serviceHosts, ",") + " --allow 0.0.0.0/0",
 		"national admit --dir national shanghai/request.json",
 		"national sign --dir national --key national/keys/national-1.pem --yes",
 		"national sign --dir national --key national/keys/national-2.pem --yes",
@@ -88,7 +88,7 @@ func TestKubernetes(t *testing.T) {
 		"province node add --dir shanghai pudong https://pudong.example:8100 --mirror",
 		"province pack --dir shanghai --kubernetes hutong.yaml",
 	} {
-		hutong(t, line)
+		runHutong(t, line)
 	}
 
 	var secrets struct{ Items []secret }
@@ -96,7 +96,10 @@ func TestKubernetes(t *testing.T) {
 	text := trusttest.Must(os.ReadFile("shanghai/secrets.json"))
 	must(t, json.Unmarshal(text, &secrets))
 	must(t, json.Unmarshal(text, &raw))
-	passphrases := []secret{passphrase(t, "hutong-passphrase", ""), passphrase(t, "hutong-passphrase-pudong", "pudong")}
+	passphrases := []secret{
+		newPassphraseSecret(t, "hutong-passphrase", ""),
+		newPassphraseSecret(t, "hutong-passphrase-pudong", "pudong"),
+	}
 	for _, s := range secrets.Items {
 		for name, content := range s.Data {
 			for _, p := range [][]byte{
@@ -112,11 +115,11 @@ func TestKubernetes(t *testing.T) {
 	}
 
 	documents := strings.Split(manifest, "\n---\n")
-	var set workload
-	decode(t, documents[0], &set)
+	var statefulSet workload
+	decodeYAML(t, documents[0], &statefulSet)
 
 	t.Run("published schemas", func(t *testing.T) {
-		validate := schemas(t)
+		validate := newSchemaValidator(t)
 		for _, d := range slices.Concat(documents, mirrorDocuments, []string{string(raw.Items[0])}) {
 			must(t, validate(d))
 		}
@@ -137,7 +140,7 @@ func TestKubernetes(t *testing.T) {
 		for i, name := range []string{"node-1", "node-2", "node-3", "pudong"} {
 			dir := t.TempDir()
 			files := map[string][]byte{}
-			run(t, "tar", "-xf", "shanghai/"+name+".tar", "-C", dir)
+			runCommand(t, "tar", "-xf", "shanghai/"+name+".tar", "-C", dir)
 			for _, f := range trusttest.Must(os.ReadDir(dir)) {
 				files[f.Name()] = trusttest.Must(os.ReadFile(filepath.Join(dir, f.Name())))
 			}
@@ -155,35 +158,39 @@ func TestKubernetes(t *testing.T) {
 				Healthcheck struct{ Test []string }
 			}
 		}
-		decode(t, string(trusttest.Must(os.ReadFile(deploy+"/compose/compose.yaml"))), &compose)
+		decodeYAML(t, string(trusttest.Must(os.ReadFile(deploy+"/compose/compose.yaml"))), &compose)
 		want := compose.Services["shanghai-1"]
-		got := set.Spec.Template.Spec.Containers[0]
-		if strings.Replace(strings.Join(got.Args, " "), "/$(POD)", "", 1) != strings.Join(want.Command, " ") ||
-			!reflect.DeepEqual(got.ReadinessProbe.Exec.Command, want.Healthcheck.Test[1:]) {
-			t.Errorf("the pod runs %+v, Compose runs %+v", got, want)
+		got := statefulSet.Spec.Template.Spec.Containers[0]
+		if strings.Replace(strings.Join(got.Args, " "), "/$(POD)", "", 1) != strings.Join(want.Command, " ") {
+			t.Errorf("the pod's arguments = %q, want those of Compose: %q", got.Args, want.Command)
+		}
+
+		if !reflect.DeepEqual(got.ReadinessProbe.Exec.Command, want.Healthcheck.Test[1:]) {
+			t.Errorf("the readiness probe = %q, want that of Compose: %q",
+				got.ReadinessProbe.Exec.Command, want.Healthcheck.Test[1:])
 		}
 	})
 
 	t.Run("pods", func(t *testing.T) {
-		testPods(t, set, slices.Concat(secrets.Items, passphrases), deploy+"/Dockerfile")
+		testPods(t, statefulSet, slices.Concat(secrets.Items, passphrases), deploy+"/Dockerfile")
 	})
 }
 
-// passphrase returns a Secret with the passphrase of a mirror, or else of the nodes.
-func passphrase(t *testing.T, name, mirror string) secret {
+// newPassphraseSecret returns a Secret with the passphrase of a mirror, or else of the nodes.
+func newPassphraseSecret(t *testing.T, name, mirror string) secret {
 	s := secret{
 		Data: map[string][]byte{
-			"passphrase": []byte(hutong(t, "province pack --dir shanghai --show-passphrase "+mirror) + "\n"),
+			"passphrase": []byte(runHutong(t, "province pack --dir shanghai --show-passphrase "+mirror) + "\n"),
 		},
 	}
 	s.Metadata.Name = name
 	return s
 }
 
-// schemas returns a validator that also rejects unknown fields, like kubectl's strict validation.
-func schemas(t *testing.T) func(document string) error {
+// newSchemaValidator returns a validator that also rejects unknown fields, like kubectl's strict validation.
+func newSchemaValidator(t *testing.T) func(document string) error {
 	var module struct{ Dir, Sum string }
-	must(t, json.Unmarshal([]byte(run(t, "go", "mod", "download", "-json", schemaModule)), &module))
+	must(t, json.Unmarshal([]byte(runCommand(t, "go", "mod", "download", "-json", schemaModule)), &module))
 	if module.Sum != schemaSum {
 		t.Fatalf("%s has the checksum %s, want %s", schemaModule, module.Sum, schemaSum)
 	}
@@ -203,7 +210,7 @@ func schemas(t *testing.T) func(document string) error {
 
 	return func(document string) error {
 		var o map[string]any
-		decode(t, document, &o)
+		decodeYAML(t, document, &o)
 		group := strings.Replace(o["apiVersion"].(string), "/", ".", 1)
 		if group == "v1" {
 			group = "core.v1"

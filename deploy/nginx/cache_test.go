@@ -18,33 +18,35 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// sentFile matches a line of the access log with the name of a file that never changes, and the
+// sentFilePattern matches a line of the access log with the name of a file that never changes, and the
 // node that sent it or "-".
-var sentFile = regexp.MustCompile(`(?m) GET \S*/v1/files/(\S+\.\w+) 200 \d+ \S+ (\S+)$`)
+var sentFilePattern = regexp.MustCompile(`(?m) GET \S*/v1/files/(\S+\.\w+) 200 \d+ \S+ (\S+)$`)
 
+// The node sends each immutable file once, and nginx serves the other mirrors from its cache.
+// Access control also applies to cached files.
 func TestMirrorsShareTheCache(t *testing.T) {
-	const mirrors = 3
+	const mirrorCount = 3
 	f := startNodes(t, 1, config.Rate{})
 	ctx := t.Context()
-	check := func(err error) {
+	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	check(errors.Join(f.PublishAll(ctx), f.WaitForLists(ctx, f.Nodes()[0])))
+	must(errors.Join(f.PublishAll(ctx), f.WaitForLists(ctx, f.Nodes()[0])))
 	police := f.Provinces["310000"].Authorities[0]
 	nginx := startNginx(t, f, "/hutong")
-	var all []*nodetest.Node
-	for i := range mirrors {
+	var mirrorNodes []*nodetest.Node
+	for i := range mirrorCount {
 		m := trusttest.Must(f.StartMirror(fmt.Sprint("mirror-", i), func(m *nodetest.Node) {
 			m.Config.Mirror.CAFile = nginx.CertificateFile
 		}, nginx.URL))
 
 		t.Cleanup(func() { _ = m.Stop() })
-		check(nodetest.WaitReady(ctx, m))
-		all = append(all, m)
+		must(nodetest.WaitReady(ctx, m))
+		mirrorNodes = append(mirrorNodes, m)
 	}
 
 	for range 3 {
@@ -54,8 +56,8 @@ func TestMirrorsShareTheCache(t *testing.T) {
 			police.Token,
 			police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
 		))
-		for _, m := range all {
-			check(nodetest.WaitUntil(ctx, m.Name+" knows the revocation", func() (bool, error) {
+		for _, m := range mirrorNodes {
+			must(nodetest.WaitUntil(ctx, m.Name+" knows the revocation", func() (bool, error) {
 				v, err := m.Client.Verify(ctx, verdict.Request{Credential: code})
 				return err == nil && v.HasFinding(verdict.CredentialRevoked), err
 			}))
@@ -66,7 +68,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 	fromNode := map[string]int{}
 	fromCache := map[string]int{}
 	document := ""
-	for _, line := range sentFile.FindAllStringSubmatch(log, -1) {
+	for _, line := range sentFilePattern.FindAllStringSubmatch(log, -1) {
 		name := line[1]
 		if line[2] == "-" {
 			fromCache[name[strings.LastIndex(name, "."):]]++
@@ -82,7 +84,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		}
 	}
 
-	if fromCache[".doc"] < 2*(mirrors-1) || fromCache[".delta"] < mirrors-1 {
+	if fromCache[".doc"] < 2*(mirrorCount-1) || fromCache[".delta"] < mirrorCount-1 {
 		t.Fatalf("the cache sent %v, want both lists and deltas for all mirrors but one:\n%s", fromCache, log)
 	}
 
@@ -92,16 +94,16 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		want                int
 	}{
 		{"a mirror", "127.0.0.1", "", http.StatusOK},
-		{"an office with a token", otherWorkstation, police.Token, http.StatusOK},
-		{"an office without one", otherWorkstation, "", http.StatusUnauthorized},
-		{"a stranger", stranger, "", http.StatusForbidden},
+		{"an office with a token", otherWorkstationIP, police.Token, http.StatusOK},
+		{"an office without one", otherWorkstationIP, "", http.StatusUnauthorized},
+		{"a stranger", strangerIP, "", http.StatusForbidden},
 	} {
 		header := []string{"X-Forwarded-For", "127.0.0.1"}
 		if c.token != "" {
 			header = append(header, "Authorization", "Bearer "+c.token)
 		}
 
-		if got := nginx.get(c.address, document, header...).StatusCode; got != c.want {
+		if got := nginx.getFrom(c.address, document, header...).StatusCode; got != c.want {
 			t.Errorf("%s gets status %d, want %d", c.who, got, c.want)
 		}
 	}

@@ -42,9 +42,9 @@ import (
 
 // The addresses of clients. nginx itself connects from 127.0.0.1.
 const (
-	workstation      = "127.0.0.2"
-	otherWorkstation = "127.0.0.3"
-	stranger         = "127.0.0.9"
+	workstationIP      = "127.0.0.2"
+	otherWorkstationIP = "127.0.0.3"
+	strangerIP         = "127.0.0.9"
 )
 
 func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation {
@@ -68,23 +68,23 @@ func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation 
 	return f
 }
 
-// A front is nginx and a client's view of it.
-type front struct {
+// A reverseProxy is a running nginx, with methods that send requests to it.
+type reverseProxy struct {
 	*servers.Nginx
 	t *testing.T
 }
 
-func startNginx(t *testing.T, f *nodetest.Federation, path string) front {
+func startNginx(t *testing.T, f *nodetest.Federation, path string) reverseProxy {
 	site := servers.NginxSite{ConfigFile: "hutong.conf", Path: path}
 	for _, n := range f.Nodes() {
 		site.Nodes = append(site.Nodes, n.APIAddress())
 	}
 
-	return front{servers.StartForTest(t, site.Start), t}
+	return reverseProxy{servers.StartForTest(t, site.Start), t}
 }
 
-// from returns an HTTP client with a source address.
-func (f front) from(address string) *http.Client {
+// httpClientFrom returns an HTTP client with a source address.
+func (f reverseProxy) httpClientFrom(address string) *http.Client {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(trusttest.Must(os.ReadFile(f.CertificateFile)))
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
@@ -93,24 +93,24 @@ func (f front) from(address string) *http.Client {
 	return &http.Client{Transport: transport}
 }
 
-func (f front) client() *client.Client {
-	return trusttest.Must(client.New(f.URL, client.Config{HTTP: f.from(workstation)}))
+func (f reverseProxy) newAPIClient() *client.Client {
+	return trusttest.Must(client.New(f.URL, client.Config{HTTP: f.httpClientFrom(workstationIP)}))
 }
 
-// get returns the response after redirects, with a closed body.
-func (f front) get(address, path string, header ...string) *http.Response {
+// getFrom returns the response after redirects, with a closed body.
+func (f reverseProxy) getFrom(address, path string, header ...string) *http.Response {
 	req := trusttest.Must(http.NewRequest(http.MethodGet, f.URL+path, nil))
 	for i := 0; i < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
 
-	resp := trusttest.Must(f.from(address).Do(req))
+	resp := trusttest.Must(f.httpClientFrom(address).Do(req))
 	_ = resp.Body.Close()
 	return resp
 }
 
-// photo returns a PNG of several megabytes with a QR code on a noisy background.
-func photo(text string) string {
+// newLargePhoto returns a PNG of several megabytes with a QR code on a noisy background.
+func newLargePhoto(text string) string {
 	code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.RenderPNG(text)))))
 	const side = 1000
 	picture := image.NewGray(image.Rect(0, 0, 2400, 1800))
@@ -130,8 +130,8 @@ func photo(text string) string {
 	return file.String()
 }
 
-// wantValid reads the responses to a batch, and wants each line valid and in order.
-func wantValid(t *testing.T, responses io.ReadCloser, lines int) {
+// assertAllLinesValid checks that a batch has one valid verdict for each line, in order.
+func assertAllLinesValid(t *testing.T, responses io.ReadCloser, lines int) {
 	t.Helper()
 	defer responses.Close()
 
@@ -144,8 +144,12 @@ func wantValid(t *testing.T, responses io.ReadCloser, lines int) {
 		}
 	}
 
-	if n != lines || scan.Err() != nil {
-		t.Errorf("%d responses and %v, want %d", n, scan.Err(), lines)
+	if n != lines {
+		t.Errorf("number of responses = %v, want %v", n, lines)
+	}
+
+	if scan.Err() != nil {
+		t.Errorf("reading the responses: %v", scan.Err())
 	}
 }
 
@@ -164,10 +168,10 @@ func TestBehindNginx(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	signing := client.WithSigner(ctx, trusttest.Must(login.LoadSigner(keys, "310000", nodetest.Protector)))
+	signingCtx := client.WithSigner(ctx, trusttest.Must(login.LoadSigner(keys, "310000", nodetest.Protector)))
 	for _, n := range f.Nodes() {
 		err := nodetest.WaitUntil(ctx, "the node knows the list and the officer", func() (bool, error) {
-			_, err := n.Client.Federation(signing, client.ByCertificate)
+			_, err := n.Client.Federation(signingCtx, client.ByCertificate)
 			return err == nil, nil
 		})
 		if err := errors.Join(err, f.WaitForLists(ctx, n)); err != nil {
@@ -175,27 +179,31 @@ func TestBehindNginx(t *testing.T) {
 		}
 	}
 
-	root := startNginx(t, f, "")
-	below := startNginx(t, f, "/hutong")
-	for name, nginx := range map[string]front{"root": root, "path": below} {
-		c := nginx.client()
+	atRoot := startNginx(t, f, "")
+	atSubpath := startNginx(t, f, "/hutong")
+	for name, nginx := range map[string]reverseProxy{"root": atRoot, "path": atSubpath} {
+		c := nginx.newAPIClient()
 		t.Run(name+"/photo", func(t *testing.T) {
-			file := photo(code)
+			file := newLargePhoto(code)
 			v, err := c.Verify(ctx, verdict.Request{Credential: file})
-			if err != nil || v.Result != verdict.Valid || len(file) < 4<<20 {
-				t.Errorf("Verify(a photo of %d bytes) = %+v, %v, want valid", len(file), v, err)
+			if err != nil || v.Result != verdict.Valid {
+				t.Errorf("Verify(a photo) = %+v, %v, want valid", v, err)
+			}
+
+			if len(file) < 4<<20 {
+				t.Errorf("the photo has %d bytes, want at least 4 MiB", len(file))
 			}
 		})
 
 		t.Run(name+"/signed request", func(t *testing.T) {
-			if _, err := c.Federation(signing, client.ByCertificate); err != nil {
+			if _, err := c.Federation(signingCtx, client.ByCertificate); err != nil {
 				t.Error(err)
 			}
 		})
 
 		t.Run(name+"/redirects", func(t *testing.T) {
 			for _, path := range []string{"", "/", "/console"} {
-				resp := nginx.get(workstation, path, "Accept", "text/html")
+				resp := nginx.getFrom(workstationIP, path, "Accept", "text/html")
 				if got := resp.Request.URL.String(); resp.StatusCode != http.StatusOK || got != nginx.URL+"/console/" {
 					t.Errorf("GET %q leads to %s with %s, want the console", path, got, resp.Status)
 				}
@@ -203,8 +211,8 @@ func TestBehindNginx(t *testing.T) {
 		})
 
 		t.Run(name+"/address filter", func(t *testing.T) {
-			for _, claimed := range []string{"", workstation, "127.0.0.1", workstation + ", 127.0.0.1"} {
-				got := nginx.get(stranger, "/v1/node", "X-Forwarded-For", claimed).StatusCode
+			for _, claimed := range []string{"", workstationIP, "127.0.0.1", workstationIP + ", 127.0.0.1"} {
+				got := nginx.getFrom(strangerIP, "/v1/node", "X-Forwarded-For", claimed).StatusCode
 				if got != http.StatusForbidden {
 					t.Errorf("a stranger who claims to be %q gets %d, want 403", claimed, got)
 				}
@@ -224,51 +232,62 @@ func TestBehindNginx(t *testing.T) {
 
 			page, err := feed.Page(ctx, next, api.MaxFeedWait)
 			err = errors.Join(err, <-pushed)
-			if err != nil || len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject {
-				t.Errorf("Page() = %+v, %v, want the revocation", page, err)
+			if err != nil {
+				t.Fatalf("Page(): %v", err)
+			}
+
+			if len(page.Changes) != 1 {
+				t.Fatalf("Page(): Changes = %+v, want only the revocation", page.Changes)
+			}
+
+			if page.Changes[0].Subject != event.Subject {
+				t.Errorf("Page(): Changes[0].Subject = %v, want %v", page.Changes[0].Subject, event.Subject)
 			}
 		})
 	}
 
 	t.Run("slow uploads", func(t *testing.T) {
-		file := photo(code)
-		lines := new(sync.WaitGroup)
-		over := func(kbits int) *client.Client {
-			line := root.from(workstation)
-			transport := line.Transport.(*http.Transport)
+		file := newLargePhoto(code)
+		uploads := new(sync.WaitGroup)
+		newThrottledClient := func(kbits int) *client.Client {
+			httpClient := atRoot.httpClientFrom(workstationIP)
+			transport := httpClient.Transport.(*http.Transport)
 			transport.DialContext = memnet.Throttle(transport.DialContext, kbits)
-			return trusttest.Must(client.New(root.URL, client.Config{HTTP: line}))
+			return trusttest.Must(client.New(atRoot.URL, client.Config{HTTP: httpClient}))
 		}
 
-		lines.Go(func() { // about 35 s, which is more than any limit of a whole request
-			v, err := over(1000).VerifyAs(signing, client.ByCertificate, verdict.Request{Credential: file})
+		uploads.Go(func() { // about 35 s, which is more than any limit of a whole request
+			slowClient := newThrottledClient(1000)
+			v, err := slowClient.VerifyAs(signingCtx, client.ByCertificate, verdict.Request{Credential: file})
 			if err != nil || v.Result != verdict.Valid {
 				t.Errorf("VerifyAs(a photo at 1 Mbit/s) = %+v, %v, want valid", v, err)
 			}
 		})
 
-		if _, err := over(24).Verify(ctx, verdict.Request{Credential: file}); !errors.Is(err, api.ErrUploadStalled) {
+		_, err := newThrottledClient(24).Verify(ctx, verdict.Request{Credential: file})
+		if !errors.Is(err, api.ErrUploadStalled) {
 			t.Errorf("Verify(a photo at 24 kbit/s) = %v, want %v", err, api.ErrUploadStalled)
 		}
 
-		lines.Wait()
+		uploads.Wait()
 	})
 
 	// Far more than the sockets between nginx and a node hold.
 	const lines = 30_000
 	batch := strings.Repeat(code+"\n", lines)
 	t.Run("batch in one request", func(t *testing.T) {
-		resp := trusttest.Must(root.from(workstation).Post(
-			root.URL+"/v1/verify/batch",
+		resp := trusttest.Must(atRoot.httpClientFrom(workstationIP).Post(
+			atRoot.URL+"/v1/verify/batch",
 			api.NDJSONMediaType,
 			io.MultiReader(strings.NewReader(batch)),
 		))
-		wantValid(t, resp.Body, lines)
+		assertAllLinesValid(t, resp.Body, lines)
 	})
 
 	t.Run("batch of the command line", func(t *testing.T) {
 		cmd := exec.Command(
-			tier.HutongBinary(t), "verify", "--batch", "-", "--node", below.URL, "--cacert", below.CertificateFile,
+			tier.HutongBinary(t), "verify", "--batch", "-",
+			"--node", atSubpath.URL, "--cacert", atSubpath.CertificateFile,
 		)
 		cmd.Stdin = strings.NewReader(batch)
 		cmd.Env = append(os.Environ(), "HUTONG_LANG=en")
@@ -280,8 +299,8 @@ func TestBehindNginx(t *testing.T) {
 
 	t.Run("a request that is too large harms nobody else", func(t *testing.T) {
 		for range f.Nodes() {
-			resp, err := root.from(otherWorkstation).Post(
-				root.URL+"/v1/verify/batch",
+			resp, err := atRoot.httpClientFrom(otherWorkstationIP).Post(
+				atRoot.URL+"/v1/verify/batch",
 				api.NDJSONMediaType,
 				bytes.NewReader(make([]byte, 17<<20)),
 			)
@@ -290,13 +309,18 @@ func TestBehindNginx(t *testing.T) {
 			}
 		}
 
-		wantValid(t, trusttest.Must(root.client().VerifyBatch(ctx, verdict.Request{}, strings.NewReader(code))), 1)
+		responses := trusttest.Must(atRoot.newAPIClient().VerifyBatch(ctx, verdict.Request{}, strings.NewReader(code)))
+		assertAllLinesValid(t, responses, 1)
 	})
 
 	t.Run("no query in the log", func(t *testing.T) {
-		log := string(trusttest.Must(os.ReadFile(below.AccessLogFile)))
-		if !strings.Contains(log, "/v1/feed/") || strings.Contains(log, "after=") {
-			t.Errorf("the access log is\n%.2000s", log)
+		log := string(trusttest.Must(os.ReadFile(atSubpath.AccessLogFile)))
+		if !strings.Contains(log, "/v1/feed/") {
+			t.Errorf("the access log has no request for the feed:\n%.2000s", log)
+		}
+
+		if strings.Contains(log, "after=") {
+			t.Errorf("the access log contains a query:\n%.2000s", log)
 		}
 	})
 
@@ -307,11 +331,11 @@ func TestBehindNginx(t *testing.T) {
 			}
 		}
 
-		for _, address := range []string{"127.0.0.1", workstation, otherWorkstation} {
+		for _, address := range []string{"127.0.0.1", workstationIP, otherWorkstationIP} {
 			ctx, cancel := context.WithTimeout(ctx, time.Minute)
 			defer cancel()
 
-			c := trusttest.Must(client.New(below.URL, client.Config{HTTP: below.from(address)}))
+			c := trusttest.Must(client.New(atSubpath.URL, client.Config{HTTP: atSubpath.httpClientFrom(address)}))
 			if _, err := c.Verify(ctx, verdict.Request{Credential: code}); err != nil {
 				t.Errorf("Verify() from %s with one node left: %v", address, err)
 			}
@@ -319,11 +343,12 @@ func TestBehindNginx(t *testing.T) {
 	})
 }
 
-// Each client has one allowance, whatever it claims and however many nodes there are.
+// Each client has one rate limit, whatever it sends in X-Forwarded-For and however many nodes there
+// are.
 func TestRateLimitBehindNginx(t *testing.T) {
 	const burst = 200 // the start of the nodes uses that of 127.0.0.1
 	nginx := startNginx(t, startNodes(t, 2, config.Rate{PerSecond: 0.0001, Burst: burst}), "/hutong")
-	c := nginx.from(workstation)
+	c := nginx.httpClientFrom(workstationIP)
 	served := 0
 	for i := range burst + 10 {
 		req := trusttest.Must(http.NewRequest(http.MethodHead, nginx.URL+"/v1/node", nil))
@@ -334,7 +359,12 @@ func TestRateLimitBehindNginx(t *testing.T) {
 		}
 	}
 
-	if other := nginx.get(otherWorkstation, "/v1/node").StatusCode; served != burst || other != http.StatusOK {
-		t.Errorf("%d requests were served and another client gets %d, want %d and 200", served, other, burst)
+	other := nginx.getFrom(otherWorkstationIP, "/v1/node").StatusCode
+	if served != burst {
+		t.Errorf("requests served = %v, want %v", served, burst)
+	}
+
+	if other != http.StatusOK {
+		t.Errorf("status for another client = %v, want %v", other, http.StatusOK)
 	}
 }

@@ -149,9 +149,9 @@ func findTermsFiles(source fs.FS, module string, packages []string) ([]string, e
 		}
 
 		for _, e := range entries {
-			if name := e.Name(); !e.IsDir() &&
-				path.Ext(name) != ".go" &&
-				(licenceFilePattern.MatchString(name) || noticeFilePattern.MatchString(name)) {
+			name := e.Name()
+			isLicenceOrNotice := licenceFilePattern.MatchString(name) || noticeFilePattern.MatchString(name)
+			if isLicenceOrNotice && !e.IsDir() && path.Ext(name) != ".go" {
 				names[path.Join(dir, name)] = true
 			}
 		}

@@ -34,8 +34,8 @@ MERCHANTABILITY or FITNESS FOR A PARTICULAR PURPOSE. See the GNU General Public 
 
 type tree = map[string]string
 
-// termsOf reads a module of which only the package a/b is linked.
-func termsOf(files tree) (licenceTerms, error) {
+// readModuleTerms reads a module of which only the package a/b is linked.
+func readModuleTerms(files tree) (licenceTerms, error) {
 	source := fstest.MapFS{"a/b/licence.go": {}}
 	for name, text := range files {
 		source[name] = &fstest.MapFile{Data: []byte(text)}
@@ -62,10 +62,19 @@ func TestAcceptedTerms(t *testing.T) {
 			"LICENSE a/COPYING",
 		},
 	} {
-		got, err := termsOf(c.files)
+		got, err := readModuleTerms(c.files)
 		texts := strings.Join(slices.Sorted(maps.Keys(got.texts)), " ")
-		if licence := joinLicences(got.licences); err != nil || licence != c.licence || texts != c.texts {
-			t.Errorf("readTerms(%s) = %q in %q, %v, want %q in %q", name, licence, texts, err, c.licence, c.texts)
+		licence := joinLicences(got.licences)
+		if err != nil {
+			t.Errorf("readTerms(%s): %v", name, err)
+		}
+
+		if licence != c.licence {
+			t.Errorf("readTerms(%s): licence = %v, want %v", name, licence, c.licence)
+		}
+
+		if texts != c.texts {
+			t.Errorf("readTerms(%s): texts = %v, want %v", name, texts, c.texts)
 		}
 	}
 }
@@ -86,7 +95,7 @@ func TestRefusedTerms(t *testing.T) {
 		"in a linked directory": {tree{"LICENSE": mit, "a/b/LICENSE": mit + gpl}, "a/b/LICENSE: the licence GPL-3.0"},
 		"in a choice":           {tree{"LICENSE": "SPDX-License-Identifier: MIT OR SSPL-1.0"}, "SSPL-1.0 is not"},
 	} {
-		if _, err := termsOf(c.files); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := readModuleTerms(c.files); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("readTerms(%s) = %v, want an error with %q", name, err, c.want)
 		}
 	}

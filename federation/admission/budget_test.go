@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 )
 
-// Bytes count as well, and a province cannot have more by having more peers.
+// Each peer and each province has a byte budget, so additional peers do not get a province more
+// bytes.
 func TestBudgetOfBytesAndProvinces(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	var b Budgets
@@ -27,8 +28,12 @@ func TestBudgetOfBytesAndProvinces(t *testing.T) {
 		t.Error("a stream was begun by a peer whose bytes are spent")
 	}
 
-	if !b.TryChargeStream(ids[1], "310000", now) || !b.TryChargeStream(ids[2], "330000", now) {
-		t.Error("another peer was refused")
+	if !b.TryChargeStream(ids[1], "310000", now) {
+		t.Error("another peer of the same province was refused")
+	}
+
+	if !b.TryChargeStream(ids[2], "330000", now) {
+		t.Error("a peer of another province was refused")
 	}
 
 	if !b.TryChargeStream(ids[0], "310000", now.Add(time.Second)) {
@@ -56,12 +61,12 @@ func TestBudgetOfBytesAndProvinces(t *testing.T) {
 func TestStreamCountsAreReleased(t *testing.T) {
 	var counts StreamLimiter
 	p := wire.Protocol{MaxStreamsPerPeer: 1, MaxStreamsPerAccount: 1}
-	leave, _ := counts.Acquire(p, "a", "310000")
+	release, _ := counts.Acquire(p, "a", "310000")
 	if _, ok := counts.Acquire(p, "b", "310000"); ok {
 		t.Error("Acquire() beyond the account's limit = true, want false")
 	}
 
-	leave()
+	release()
 	if len(counts.openCounts) != 0 {
 		t.Errorf("counts after the stream ended = %v, want none", counts.openCounts)
 	}

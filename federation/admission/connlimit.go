@@ -134,13 +134,9 @@ func (l *connLimiter) acquireForGateway(now time.Time) (reservation *connReserva
 	defer l.mu.Unlock()
 
 	_, _, peerRate := l.addrLimits(1)
-	if n := float64(
-		l.peerCount,
-	); !l.gatewayState.connBucket.tryCharge(
-		Rate{n * peerRate.PerSecond, n * peerRate.Burst},
-		1,
-		now,
-	) {
+	peerCount := float64(l.peerCount)
+	gatewayRate := Rate{peerCount * peerRate.PerSecond, peerCount * peerRate.Burst}
+	if !l.gatewayState.connBucket.tryCharge(gatewayRate, 1, now) {
 		l.onReject(ReasonAddressRate)
 		return nil, nil
 	}

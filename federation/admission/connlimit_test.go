@@ -14,45 +14,49 @@ import (
 	"github.com/hutong-project/hutong/federation/ipgroup"
 )
 
-// at returns the i-th address of an unlisted range.
-func at(i int) netip.Addr {
+// unlistedAddr returns the i-th address of an unlisted range.
+func unlistedAddr(i int) netip.Addr {
 	return netip.AddrFrom4([4]byte{192, 0, byte(i >> 8), byte(i)})
 }
 
-type rejections map[string]int
+type rejectionCounts map[string]int
 
-func (c rejections) count(reason string) { c[reason]++ }
+func (c rejectionCounts) record(reason string) { c[reason]++ }
 
 // All provinces can reconnect at once from one unlisted address.
 func TestManyPeersBehindOneAddress(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	for _, peers := range []int{25, 34, 160, 1000} {
-		counts := rejections{}
-		d := newConnLimiter(counts.count)
-		d.resize(peers, nil)
+		counts := rejectionCounts{}
+		limiter := newConnLimiter(counts.record)
+		limiter.resize(peers, nil)
 		gateway := netip.MustParseAddr("198.51.100.7")
-		in := 0
+		admitted := 0
 		for range peers { // each handshake finishes immediately
-			if p := d.acquire(gateway, now); p != nil {
+			if p := limiter.acquire(gateway, now); p != nil {
 				p.markAuthenticated()
-				in++
+				admitted++
 			}
 		}
 
-		if in != peers || len(counts) != 0 {
-			t.Errorf("of %d peers behind one address %d came in, refused %v; want all", peers, in, counts)
+		if admitted != peers {
+			t.Errorf("%d peers behind one address: admitted = %v, want %v", peers, admitted, peers)
 		}
 
-		again := 0
+		if len(counts) != 0 {
+			t.Errorf("%d peers behind one address: rejections = %v, want none", peers, counts)
+		}
+
+		admittedAgain := 0
 		for range peers { // a second connection each, as when both sides dial
-			if p := d.acquire(gateway, now.Add(time.Minute)); p != nil {
+			if p := limiter.acquire(gateway, now.Add(time.Minute)); p != nil {
 				p.markAuthenticated()
-				again++
+				admittedAgain++
 			}
 		}
 
-		if again != peers {
-			t.Errorf("of %d second connections %d came in, refused %v; want all", peers, again, counts)
+		if admittedAgain != peers {
+			t.Errorf("of %d second connections %d came in, refused %v; want all", peers, admittedAgain, counts)
 		}
 	}
 }
@@ -60,75 +64,80 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 // The limits change with the lists while connections are open.
 func TestConnLimiterFollowsTheLists(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	counts := rejections{}
-	d := newConnLimiter(counts.count)
-	come := func(n int) (in int) {
+	counts := rejectionCounts{}
+	limiter := newConnLimiter(counts.record)
+	openConnections := func(n int) (admitted int) {
 		for range n {
-			if p := d.acquire(at(1), now); p != nil {
+			if p := limiter.acquire(unlistedAddr(1), now); p != nil {
 				p.markAuthenticated()
-				in++
+				admitted++
 			}
 
 			now = now.Add(time.Second)
 		}
 
-		return in
+		return admitted
 	}
 
-	few, _, _ := d.addrLimits(0)
-	if got := come(1000); got != few {
-		t.Errorf("with no peers %d connections of one address came in, want %d", got, few)
+	initialLimit, _, _ := limiter.addrLimits(0)
+	if got := openConnections(1000); got != initialLimit {
+		t.Errorf("with no peers %d connections of one address came in, want %d", got, initialLimit)
 	}
 
-	d.resize(400, nil)
-	many, _, _ := d.addrLimits(0)
-	if got := come(1000); got != many-few || many <= few {
-		t.Errorf("with 400 peers %d more came in, want %d more", got, many-few)
+	limiter.resize(400, nil)
+	largerLimit, _, _ := limiter.addrLimits(0)
+	got := openConnections(1000)
+	if got != largerLimit-initialLimit {
+		t.Errorf("with 400 peers: additional connections = %v, want %v", got, largerLimit-initialLimit)
 	}
 
-	if counts[ReasonAddressBusy] != 2000-many {
-		t.Errorf("refused = %v, want %d as %s", counts, 2000-many, ReasonAddressBusy)
+	if largerLimit <= initialLimit {
+		t.Errorf("with 400 peers: limit per address = %v, want more than %v", largerLimit, initialLimit)
+	}
+
+	if counts[ReasonAddressBusy] != 2000-largerLimit {
+		t.Errorf("refused = %v, want %d as %s", counts, 2000-largerLimit, ReasonAddressBusy)
 	}
 }
 
 // Stalled handshakes cannot lock out listed addresses.
 func TestFloodLeavesRoom(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	counts := rejections{}
-	d := newConnLimiter(counts.count)
+	counts := rejectionCounts{}
+	limiter := newConnLimiter(counts.record)
 	listed := netip.MustParseAddr("10.0.0.1")
-	d.resize(20, map[netip.Addr]int{listed: 1})
-	one := 0
+	limiter.resize(20, map[netip.Addr]int{listed: 1})
+	pendingOfOne := 0
 	for range 10_000 {
-		if d.acquire(at(0), now) != nil {
-			one++
+		if limiter.acquire(unlistedAddr(0), now) != nil {
+			pendingOfOne++
 		}
 
 		now = now.Add(10 * time.Millisecond)
 	}
 
-	if want := maxTotalPending(20) / 4; one != want {
-		t.Errorf("one address holds %d handshakes, want %d", one, want)
+	if want := maxTotalPending(20) / 4; pendingOfOne != want {
+		t.Errorf("one address holds %d handshakes, want %d", pendingOfOne, want)
 	}
 
-	all := one
+	pendingOfAll := pendingOfOne
 	for i := range 10_000 {
-		if d.acquire(at(i+1), now) != nil {
-			all++
+		if limiter.acquire(unlistedAddr(i+1), now) != nil {
+			pendingOfAll++
 		}
 	}
 
-	if want := maxTotalPending(20) / 2; all != want {
-		t.Errorf("all unknown addresses hold %d handshakes, want %d", all, want)
+	if want := maxTotalPending(20) / 2; pendingOfAll != want {
+		t.Errorf("all unknown addresses hold %d handshakes, want %d", pendingOfAll, want)
 	}
 
-	p := d.acquire(listed, now)
+	p := limiter.acquire(listed, now)
 	if p == nil {
 		t.Fatalf("a listed address was turned away during a flood: %v", counts)
 	}
 
-	if len(d.statesByPrefix) > maxTrackedAddrs {
-		t.Errorf("addresses = %d, want at most %d", len(d.statesByPrefix), maxTrackedAddrs)
+	if len(limiter.statesByPrefix) > maxTrackedAddrs {
+		t.Errorf("addresses = %d, want at most %d", len(limiter.statesByPrefix), maxTrackedAddrs)
 	}
 
 	if len(counts) != 1 || counts[ReasonAddressBusy] == 0 {
@@ -139,97 +148,111 @@ func TestFloodLeavesRoom(t *testing.T) {
 // A flood from a listed address affects only that address.
 func TestFloodFromAListedAddress(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	d := newConnLimiter(rejections{}.count)
+	limiter := newConnLimiter(rejectionCounts{}.record)
 	bad := netip.MustParseAddr("10.0.0.1")
 	good := netip.MustParseAddr("10.0.0.2")
-	d.resize(20, map[netip.Addr]int{bad: 1, good: 1})
-	held := 0
+	limiter.resize(20, map[netip.Addr]int{bad: 1, good: 1})
+	pending := 0
 	for range 1000 {
-		if d.acquire(bad, now) != nil {
-			held++
+		if limiter.acquire(bad, now) != nil {
+			pending++
 		}
 
 		now = now.Add(time.Second)
 	}
 
-	if _, want, _ := d.addrLimits(1); held != want {
-		t.Errorf("handshakes held from a listed address = %d, want %d", held, want)
+	if _, want, _ := limiter.addrLimits(1); pending != want {
+		t.Errorf("handshakes held from a listed address = %d, want %d", pending, want)
 	}
 
-	if d.acquire(good, now) == nil || d.acquire(at(1), now) == nil {
-		t.Error("another address was turned away")
+	if limiter.acquire(good, now) == nil {
+		t.Error("another listed address was rejected")
+	}
+
+	if limiter.acquire(unlistedAddr(1), now) == nil {
+		t.Error("an unlisted address was rejected")
 	}
 }
 
 // New connections that end at once are bounded by their rate, which recovers.
 func TestConnLimiterRate(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	counts := rejections{}
-	d := newConnLimiter(counts.count)
-	in := 0
+	counts := rejectionCounts{}
+	limiter := newConnLimiter(counts.record)
+	admitted := 0
 	for range 1000 {
-		if p := d.acquire(at(0), now); p != nil {
-			in++
+		if p := limiter.acquire(unlistedAddr(0), now); p != nil {
+			admitted++
 			p.release()
 			p.release() // libp2p ends a connection more than once
 		}
 	}
 
-	_, _, rate := d.addrLimits(0)
-	if in != int(rate.Burst) || counts[ReasonAddressRate] != 1000-in {
-		t.Errorf("of 1000 connections at once %d came in, refused %v; want %v", in, counts, rate.Burst)
+	_, _, rate := limiter.addrLimits(0)
+	if admitted != int(rate.Burst) {
+		t.Errorf("1000 connections at once: admitted = %v, want %v", admitted, int(rate.Burst))
 	}
 
-	if d.acquire(at(1), now) == nil {
+	if counts[ReasonAddressRate] != 1000-admitted {
+		t.Errorf("1000 connections at once: rejections for the rate = %v, want %v", counts[ReasonAddressRate], 1000-admitted)
+	}
+
+	if limiter.acquire(unlistedAddr(1), now) == nil {
 		t.Error("another address was turned away")
 	}
 
-	if d.acquire(at(0), now.Add(time.Second)) == nil {
+	if limiter.acquire(unlistedAddr(0), now.Add(time.Second)) == nil {
 		t.Error("an address was turned away a second after its burst")
 	}
 
-	if w := d.statesByPrefix[ipgroup.PrefixOf(at(0))]; w.openCount != 1 || w.pendingCount != 1 {
-		t.Errorf("address has %d open, %d pending, want 1 and 1", w.openCount, w.pendingCount)
+	state := limiter.statesByPrefix[ipgroup.PrefixOf(unlistedAddr(0))]
+	if state.openCount != 1 || state.pendingCount != 1 {
+		t.Errorf("address has %d open, %d pending, want 1 and 1", state.openCount, state.pendingCount)
 	}
 }
 
 // Idle addresses are evicted when the table is full.
 func TestConnLimiterForgets(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	d := newConnLimiter(rejections{}.count)
+	limiter := newConnLimiter(rejectionCounts{}.record)
 	for i := range maxTrackedAddrs {
-		d.acquire(netip.AddrFrom4([4]byte{20, byte(i >> 16), byte(i >> 8), byte(i)}), now).release()
+		limiter.acquire(netip.AddrFrom4([4]byte{20, byte(i >> 16), byte(i >> 8), byte(i)}), now).release()
 	}
 
-	if d.acquire(at(0), now) != nil {
+	if limiter.acquire(unlistedAddr(0), now) != nil {
 		t.Errorf("one more than %d addresses at once came in", maxTrackedAddrs)
 	}
 
-	if p := d.acquire(at(0), now.Add(time.Hour)); p == nil || len(d.statesByPrefix) != 1 {
-		t.Errorf("an hour later: %v with %d addresses, want in and 1", p, len(d.statesByPrefix))
+	p := limiter.acquire(unlistedAddr(0), now.Add(time.Hour))
+	if p == nil {
+		t.Error("an hour later: a new address was rejected")
+	}
+
+	if len(limiter.statesByPrefix) != 1 {
+		t.Errorf("an hour later: tracked addresses = %d, want 1", len(limiter.statesByPrefix))
 	}
 }
 
-// Through libp2p's own manager: 25 peers behind one address connect, keep two connections each, and
-// the limits of the whole system follow the lists.
+// In libp2p's resource manager, 25 peers behind one address can open two connections each. The
+// system-wide limit grows with the number of listed peers.
 func TestResourcesFollowTheLists(t *testing.T) {
-	listed := func(n int) *PeerSet {
-		a := &PeerSet{Peers: make(map[peer.ID]*Peer)}
+	peerSetOfSize := func(n int) *PeerSet {
+		peers := &PeerSet{Peers: make(map[peer.ID]*Peer)}
 		for i := range n {
 			id := peer.ID(fmt.Sprint("behind ", i))
-			a.Peers[id] = &Peer{
+			peers.Peers[id] = &Peer{
 				Addrs: []multiaddr.Multiaddr{multiaddr.StringCast(fmt.Sprintf("/ip4/10.0.%d.%d/tcp/1", i/250, i%250))},
 			}
 		}
 
-		return a
+		return peers
 	}
 
-	counts := rejections{}
-	a := listed(25)
-	r, err := NewResourceLimiter(false, nil, counts.count)
+	counts := rejectionCounts{}
+	peers := peerSetOfSize(25)
+	r, err := NewResourceLimiter(false, nil, counts.record)
 	if err == nil {
-		err = r.Resize(a)
+		err = r.Resize(peers)
 	}
 
 	if err != nil {
@@ -239,8 +262,8 @@ func TestResourcesFollowTheLists(t *testing.T) {
 	defer r.Close()
 
 	var scopes []network.ConnManagementScope
-	connect := func(a *PeerSet) (in int) {
-		for id := range a.Peers {
+	connectEachTwice := func(peers *PeerSet) (admitted int) {
+		for id := range peers.Peers {
 			for range 2 {
 				scope, err := r.OpenConnection(
 					network.DirInbound,
@@ -256,23 +279,28 @@ func TestResourcesFollowTheLists(t *testing.T) {
 				}
 
 				scopes = append(scopes, scope)
-				in++
+				admitted++
 			}
 		}
 
-		return in
+		return admitted
 	}
 
-	if got := connect(a); got != 50 || len(counts) != 0 {
-		t.Errorf("25 peers behind one address have %d connections, refused %v; want 50", got, counts)
+	got := connectEachTwice(peers)
+	if got != 50 {
+		t.Errorf("25 peers behind one address: connections = %v, want 50", got)
+	}
+
+	if len(counts) != 0 {
+		t.Errorf("25 peers behind one address: rejections = %v, want none", counts)
 	}
 
 	for _, s := range scopes {
 		s.Done()
 	}
 
-	many := listed(600)
-	if err := r.Resize(many); err != nil {
+	largerLimit := peerSetOfSize(600)
+	if err := r.Resize(largerLimit); err != nil {
 		t.Fatal(err)
 	}
 
@@ -289,13 +317,13 @@ func TestResourcesFollowTheLists(t *testing.T) {
 		t.Errorf("limit of connections after the list grew = %d, want %d", got, 4*600)
 	}
 
-	if w := r.connLimiter.statesByPrefix[ipgroup.PrefixOf(netip.MustParseAddr("198.51.100.7"))]; w.openCount != 0 ||
-		w.pendingCount != 0 {
-		t.Errorf("address after all ended: %d open, %d pending, want none", w.openCount, w.pendingCount)
+	state := r.connLimiter.statesByPrefix[ipgroup.PrefixOf(netip.MustParseAddr("198.51.100.7"))]
+	if state.openCount != 0 || state.pendingCount != 0 {
+		t.Errorf("after all connections ended: %d open, %d pending, want none", state.openCount, state.pendingCount)
 	}
 
 	scopes = nil
-	if got := connect(many); got < 600 {
+	if got := connectEachTwice(largerLimit); got < 600 {
 		t.Errorf("600 peers behind one address have %d connections at once, want at least one each; refused %v",
 			got, counts)
 	}

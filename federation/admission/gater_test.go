@@ -37,7 +37,7 @@ func TestGate(t *testing.T) {
 			t.Errorf("InterceptSecured(%s) = %v, want %v", test.who, got, test.want)
 		}
 
-		if got, _ := g.InterceptUpgraded(connOf{id: test.id}); got != test.want {
+		if got, _ := g.InterceptUpgraded(fakeConn{id: test.id}); got != test.want {
 			t.Errorf("InterceptUpgraded(%s) = %v, want %v", test.who, got, test.want)
 		}
 	}
@@ -50,7 +50,7 @@ func TestGate(t *testing.T) {
 // A peer is dialed only at its listed addresses.
 func TestDialledWhereListed(t *testing.T) {
 	id := peer.ID("x")
-	addrs := func(texts ...string) (all []multiaddr.Multiaddr) {
+	parseAddrs := func(texts ...string) (all []multiaddr.Multiaddr) {
 		for _, text := range texts {
 			all = append(all, multiaddr.StringCast(text))
 		}
@@ -63,12 +63,12 @@ func TestDialledWhereListed(t *testing.T) {
 		addr   string
 		want   bool
 	}{
-		{addrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.1/tcp/1", true},
-		{addrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.1/tcp/2", false},
-		{addrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.2/tcp/1", false},
-		{addrs("/ip4/10.0.0.1/tcp/1", "/ip6/fd00::1/tcp/9"), "/ip6/fd00::1/tcp/9", true},
-		{addrs("/dns/node.example/tcp/7"), "/ip4/10.0.0.9/tcp/7", true}, // the resolved name
-		{addrs("/dns/node.example/tcp/7"), "/ip4/10.0.0.9/tcp/8", false},
+		{parseAddrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.1/tcp/1", true},
+		{parseAddrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.1/tcp/2", false},
+		{parseAddrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.2/tcp/1", false},
+		{parseAddrs("/ip4/10.0.0.1/tcp/1", "/ip6/fd00::1/tcp/9"), "/ip6/fd00::1/tcp/9", true},
+		{parseAddrs("/dns/node.example/tcp/7"), "/ip4/10.0.0.9/tcp/7", true}, // the resolved name
+		{parseAddrs("/dns/node.example/tcp/7"), "/ip4/10.0.0.9/tcp/8", false},
 		{nil, "/ip4/10.0.0.1/tcp/1", false},
 	} {
 		g := &Gater{}
@@ -90,17 +90,17 @@ func TestAllowedRanges(t *testing.T) {
 		want  bool
 	}{
 		{nil, "/ip4/192.0.2.1/tcp/1", true},
-		{prefixes("10.0.0.0/8"), "/ip4/10.1.2.3/tcp/1", true},
-		{prefixes("10.0.0.0/8"), "/ip4/11.1.2.3/tcp/1", false},
-		{prefixes("10.0.0.0/8"), "/ip6/::ffff:10.1.2.3/tcp/1", true},
-		{prefixes("10.0.0.0/8"), "/ip6/fd00::1/tcp/1", false},
-		{prefixes("10.0.0.0/8", "fd00::/8"), "/ip6/fd00::1/tcp/1", true},
-		{prefixes("10.0.0.0/8"), "/dns/x/tcp/1", false},
+		{parsePrefixes("10.0.0.0/8"), "/ip4/10.1.2.3/tcp/1", true},
+		{parsePrefixes("10.0.0.0/8"), "/ip4/11.1.2.3/tcp/1", false},
+		{parsePrefixes("10.0.0.0/8"), "/ip6/::ffff:10.1.2.3/tcp/1", true},
+		{parsePrefixes("10.0.0.0/8"), "/ip6/fd00::1/tcp/1", false},
+		{parsePrefixes("10.0.0.0/8", "fd00::/8"), "/ip6/fd00::1/tcp/1", true},
+		{parsePrefixes("10.0.0.0/8"), "/dns/x/tcp/1", false},
 	} {
 		addr := multiaddr.StringCast(test.addr)
 		g := &Gater{allowedRanges: test.allow, onReject: func(reason string) { refused[reason]++ }}
 		g.admittedSet.Store(&PeerSet{Peers: map[peer.ID]*Peer{id: {Addrs: []multiaddr.Multiaddr{addr}}}})
-		if got := g.InterceptAccept(connOf{remote: addr}); got != test.want {
+		if got := g.InterceptAccept(fakeConn{remote: addr}); got != test.want {
 			t.Errorf("InterceptAccept(%s) within %v = %v, want %v", test.addr, test.allow, got, test.want)
 		}
 
@@ -114,18 +114,18 @@ func TestAllowedRanges(t *testing.T) {
 	}
 }
 
-type connOf struct {
+type fakeConn struct {
 	network.Conn
 	id     peer.ID
 	remote multiaddr.Multiaddr
 }
 
-func (c connOf) Stat() network.ConnStats              { return network.ConnStats{} }
-func (c connOf) RemoteMultiaddr() multiaddr.Multiaddr { return c.remote }
+func (c fakeConn) Stat() network.ConnStats              { return network.ConnStats{} }
+func (c fakeConn) RemoteMultiaddr() multiaddr.Multiaddr { return c.remote }
 
-func (c connOf) RemotePeer() peer.ID { return c.id }
+func (c fakeConn) RemotePeer() peer.ID { return c.id }
 
-func prefixes(texts ...string) (all []netip.Prefix) {
+func parsePrefixes(texts ...string) (all []netip.Prefix) {
 	for _, text := range texts {
 		all = append(all, netip.MustParsePrefix(text))
 	}

@@ -16,31 +16,39 @@ func TestViaReplacesListedAddresses(t *testing.T) {
 		name, multiaddr.StringCast("/ip6/2001:db8::1/tcp/7201"), multiaddr.StringCast("/ip4/10.0.0.1/tcp/7202"),
 	}}}}
 	port := netip.MustParseAddrPort
-	a := GatewayMap{
+	mapped := GatewayMap{
 		"Node.example:7201":    port("127.0.0.1:1"),
 		"[2001:db8:0::1]:7201": port("[::1]:2"),
 		"10.0.0.1:7201":        port("127.0.0.1:3"),
 	}.Apply(listed)
-	got := fmt.Sprint(a.Peers["p"].Addrs)
+	got := fmt.Sprint(mapped.Peers["p"].Addrs)
 	want := "[/ip4/127.0.0.1/tcp/1 /ip6/::1/tcp/2 /ip4/10.0.0.1/tcp/7202]"
 	if got != want {
 		t.Errorf("Apply() = %s, want %s", got, want)
 	}
 
-	if a.canDial("p", name) || !listed.canDial("p", name) {
-		t.Error("the listed address must be dialable only in the original set")
+	if mapped.canDial("p", name) {
+		t.Error("the listed address is still dialable in the result of Apply()")
+	}
+
+	if !listed.canDial("p", name) {
+		t.Error("the listed address is no longer dialable in the original set")
 	}
 }
 
 func TestGatewayIsBounded(t *testing.T) {
-	counts := rejections{}
+	counts := rejectionCounts{}
 	now := time.Unix(1e9, 0)
-	l := newConnLimiter(counts.count)
+	l := newConnLimiter(counts.record)
 	for range 1000 {
 		l.acquireForGateway(now)
 	}
 
-	if l.gatewayState.pendingCount != 32 || counts[ReasonAddressRate] != 1000-16*40 {
-		t.Errorf("%d pending and rejections %v, want 32 and a burst of 640", l.gatewayState.pendingCount, counts)
+	if l.gatewayState.pendingCount != 32 {
+		t.Errorf("pending handshakes = %v, want 32", l.gatewayState.pendingCount)
+	}
+
+	if counts[ReasonAddressRate] != 1000-16*40 {
+		t.Errorf("rejections beyond the burst of 640 = %v, want %v", counts[ReasonAddressRate], 1000-16*40)
 	}
 }

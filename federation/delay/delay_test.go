@@ -27,17 +27,17 @@ func TestSleep(t *testing.T) {
 
 func TestBackoffKeepsItsBounds(t *testing.T) {
 	for first, seconds := range map[time.Duration][]time.Duration{time.Second: {1, 2, 4, 5, 5}, time.Minute: {5, 5}} {
-		pauses := NewBackoff(first, 5*time.Second)
+		backoff := NewBackoff(first, 5*time.Second)
 		for range 1000 {
 			for i, n := range seconds {
-				got := pauses.NextBackOff()
-				most := n * time.Second
-				if got > most || got <= most*3/4 {
-					t.Fatalf("pause %d of NewBackoff(%v, 5s) = %v, want the last quarter of %v", i, first, got, most)
+				got := backoff.NextBackOff()
+				upperBound := n * time.Second
+				if got > upperBound || got <= upperBound*3/4 {
+					t.Fatalf("pause %d of NewBackoff(%v, 5s) = %v, want the last quarter of %v", i, first, got, upperBound)
 				}
 			}
 
-			pauses.Reset()
+			backoff.Reset()
 		}
 	}
 }

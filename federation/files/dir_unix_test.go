@@ -18,19 +18,19 @@ import (
 func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 	document := []byte("a signed list")
 	name := mirrorfile.DocumentName(sm3.Sum(document))
-	good := mirrorfile.MarshalDocument(document)
+	intact := mirrorfile.MarshalDocument(document)
 	elsewhere := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(elsewhere, good, 0o600); err != nil {
+	if err := os.WriteFile(elsewhere, intact, 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	for what, put := range map[string]func(path string) error{
+	for what, createFile := range map[string]func(path string) error{
 		"a link":      func(path string) error { return os.Symlink(elsewhere, path) },
 		"a FIFO":      func(path string) error { return syscall.Mkfifo(path, 0o600) },
 		"a directory": func(path string) error { return os.Mkdir(path, 0o700) },
-		"half a file": func(path string) error { return os.WriteFile(path, good[:len(good)/2], 0o600) },
+		"half a file": func(path string) error { return os.WriteFile(path, intact[:len(intact)/2], 0o600) },
 		"64 GiB": func(path string) error {
-			return errors.Join(os.WriteFile(path, good, 0o600), os.Truncate(path, 64<<30))
+			return errors.Join(os.WriteFile(path, intact, 0o600), os.Truncate(path, 64<<30))
 		},
 	} {
 		dir := t.TempDir()
@@ -41,7 +41,7 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 			mirrorfile.PointerName,
 			"junk\n",
 		} {
-			if err := put(filepath.Join(dir, file)); err != nil {
+			if err := createFile(filepath.Join(dir, file)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -53,11 +53,11 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 			}
 		}
 
-		if err := os.WriteFile(filepath.Join(dir, "again-1-"+name), good, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, "again-1-"+name), intact, 0o600); err != nil {
 			t.Fatal(err)
 		}
 
-		if got, err := d.Fetch(t.Context(), name); !bytes.Equal(got, good) {
+		if got, err := d.Fetch(t.Context(), name); !bytes.Equal(got, intact) {
 			t.Errorf("%s: Fetch() = %q, %v, want the intact copy", what, got, err)
 		}
 	}
@@ -69,21 +69,21 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 
 // A subtree that has not arrived may need any file within it, and no other.
 func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
-	subtree := func(province trust.Province, level uint, index uint64) mirrorfile.FileName {
+	subtreeName := func(province trust.Province, level uint, index uint64) mirrorfile.FileName {
 		n := mirrorfile.FileName{Kind: mirrorfile.KindSubtree, Province: province}
 		n.Node.Level = level
 		n.Node.Index = index
 		return n
 	}
 
-	n := neededFiles{missingSubtrees: []mirrorfile.FileName{subtree("310000", 4, 1)}}
+	n := neededFiles{missingSubtrees: []mirrorfile.FileName{subtreeName("310000", 4, 1)}}
 	for name, want := range map[mirrorfile.FileName]bool{
-		subtree("310000", 4, 1):         true,
-		subtree("310000", 0, 16):        true,
-		subtree("310000", 0, 31):        true,
-		subtree("310000", 0, 15):        false,
-		subtree("310000", 0, 32):        false,
-		subtree("330000", 0, 16):        false,
+		subtreeName("310000", 4, 1):     true,
+		subtreeName("310000", 0, 16):    true,
+		subtreeName("310000", 0, 31):    true,
+		subtreeName("310000", 0, 15):    false,
+		subtreeName("310000", 0, 32):    false,
+		subtreeName("330000", 0, 16):    false,
 		{Kind: mirrorfile.KindDocument}: false,
 	} {
 		if got := n.contains(name.String()); got != want {

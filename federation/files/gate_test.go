@@ -11,8 +11,8 @@ import (
 
 func TestGateMakesTheFaultsThatItCounts(t *testing.T) {
 	const (
-		files   = 100
-		content = "0123456789"
+		fileCount = 100
+		content   = "0123456789"
 	)
 	cfg := filestest.GateConfig{
 		SourceDir:    t.TempDir(),
@@ -24,43 +24,56 @@ func TestGateMakesTheFaultsThatItCounts(t *testing.T) {
 		TruncateRate: 0.2,
 		MovesFiles:   true,
 	}
-	for i := range files {
+	for i := range fileCount {
 		if err := os.WriteFile(filepath.Join(cfg.SourceDir, fmt.Sprint(i)), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	g := filestest.NewGate(cfg)
-	after := func(rounds int) (arrived, whole int) {
+	runRoundsAndCount := func(rounds int) (arrived, complete int) {
 		for range rounds {
 			if err := g.Step(); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		for i := range files {
+		for i := range fileCount {
 			data, err := os.ReadFile(filepath.Join(cfg.DestDir, fmt.Sprint(i)))
 			if err == nil {
 				arrived++
 			}
 
 			if string(data) == content {
-				whole++
+				complete++
 			}
 		}
 
-		return arrived, whole
+		return arrived, complete
 	}
 
-	if arrived, whole := after(1); whole != 0 || arrived != files-g.Counts().Lost-g.Counts().Delayed {
-		t.Errorf("after one round %d files are there and %d whole, with %+v; want halves of those on time",
-			arrived, whole, g.Counts())
+	arrived, complete := runRoundsAndCount(1)
+	if complete != 0 {
+		t.Errorf("after one round: complete files = %v, want 0", complete)
 	}
 
-	arrived, whole := after(15)
+	if arrived != fileCount-g.Counts().Lost-g.Counts().Delayed {
+		t.Errorf("after one round: %d files have arrived, want all that are neither lost nor delayed: %+v",
+			arrived, g.Counts())
+	}
+
+	arrived, complete = runRoundsAndCount(15)
 	c := g.Counts()
-	if arrived != files-c.Lost || whole != arrived-c.Truncated || min(c.Lost, c.Repeated, c.Delayed, c.Truncated) == 0 {
-		t.Errorf("%d files are there and %d whole, which does not fit %+v", arrived, whole, c)
+	if arrived != fileCount-c.Lost {
+		t.Errorf("arrived files = %v, want %v", arrived, fileCount-c.Lost)
+	}
+
+	if complete != arrived-c.Truncated {
+		t.Errorf("complete files = %v, want %v", complete, arrived-c.Truncated)
+	}
+
+	if min(c.Lost, c.Repeated, c.Delayed, c.Truncated) == 0 {
+		t.Errorf("Counts() = %+v, want some faults of each kind", c)
 	}
 
 	if left, _ := os.ReadDir(cfg.SourceDir); len(left) != 0 {

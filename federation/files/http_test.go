@@ -14,9 +14,9 @@ import (
 	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
-type roundTrip func(*http.Request) (*http.Response, error)
+type roundTripFunc func(*http.Request) (*http.Response, error)
 
-func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // An endlessBody delivers size bytes after each delay, until its request ends.
 type endlessBody struct {
@@ -44,16 +44,19 @@ func TestEndlessResponsesEnd(t *testing.T) {
 		"silent":   {delay: time.Hour},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			client := &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
+			client := &http.Client{Transport: roundTripFunc(func(r *http.Request) (*http.Response, error) {
 				body.request = r
 				return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(body)}, nil
 			})}
 
-			raw, err := files.NewHTTPSource("https://upstream.example", client,
-				"").Fetch(t.Context(), mirrorfile.BaseName(mirrorfile.Series{}, 1))
-			if err == nil || body.read > mirrorfile.MaxManifestBytes+64<<10 {
-				t.Errorf("%s: Fetch() = %d bytes, %v after reading %d; want an error within the limit",
-					name, len(raw), err, body.read)
+			source := files.NewHTTPSource("https://upstream.example", client, "")
+			raw, err := source.Fetch(t.Context(), mirrorfile.BaseName(mirrorfile.Series{}, 1))
+			if err == nil {
+				t.Errorf("%s: Fetch() = %d bytes, want an error", name, len(raw))
+			}
+
+			if body.read > mirrorfile.MaxManifestBytes+64<<10 {
+				t.Errorf("%s: bytes read = %v, want at most %v", name, body.read, mirrorfile.MaxManifestBytes+64<<10)
 			}
 		})
 	}
@@ -73,21 +76,27 @@ func TestStatusesOfAnUpstream(t *testing.T) {
 		{[]int{http.StatusUnauthorized}, "api.followers"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			left := test.statuses
-			client := &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
-				if len(left) == 0 ||
-					r.URL.String() != "https://upstream.example/v1/files/"+name ||
-					r.Header.Get("Authorization") != "Bearer secret" {
+			remaining := test.statuses
+			client := &http.Client{Transport: roundTripFunc(func(r *http.Request) (*http.Response, error) {
+				if len(remaining) == 0 {
 					t.Errorf("%v: an unexpected request for %s", test.statuses, r.URL)
 					return nil, errors.ErrUnsupported
 				}
 
+				if want := "https://upstream.example/v1/files/" + name; r.URL.String() != want {
+					t.Errorf("%v: URL = %s, want %s", test.statuses, r.URL, want)
+				}
+
+				if got := r.Header.Get("Authorization"); got != "Bearer secret" {
+					t.Errorf("%v: Authorization = %q, want Bearer secret", test.statuses, got)
+				}
+
 				response := &http.Response{
-					StatusCode: left[0],
+					StatusCode: remaining[0],
 					Header:     http.Header{"Location": {"https://stranger.example"}},
 					Body:       http.NoBody,
 				}
-				left = left[1:]
+				remaining = remaining[1:]
 				return response, nil
 			})}
 

@@ -18,8 +18,9 @@ const stageThresholdBytes = 4 << 20
 // acceptLog accepts the head with the leaves that the registry is missing.
 func (j *syncJob) acceptLog(ctx context.Context) error {
 	storedState := j.storedState()
-	if storedSize := storedState.Log.Size; len(j.Leaves) > 0 && j.FirstNewLeaf <= storedSize &&
-		storedSize < j.head.Log.Size {
+	storedSize := storedState.Log.Size
+	canUseAttachedLeaves := len(j.Leaves) > 0 && j.FirstNewLeaf <= storedSize && storedSize < j.head.Log.Size
+	if canUseAttachedLeaves {
 		update := j.update
 		update.FirstLeafIndex = storedSize
 		update.Leaves = j.Leaves[storedSize-j.FirstNewLeaf:]

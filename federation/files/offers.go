@@ -135,11 +135,8 @@ func (p *provinceSync) resetSourceTimeout() {
 // mu.
 func (p *provinceSync) nextOffer() (earliest *provinceOffer, wait time.Duration) {
 	for _, o := range p.offers {
-		if untilDue := max(
-			0,
-			time.Until(o.nextAttemptAt),
-		); len(o.pendingEntries) > 0 &&
-			(earliest == nil || untilDue < wait) {
+		untilDue := max(0, time.Until(o.nextAttemptAt))
+		if len(o.pendingEntries) > 0 && (earliest == nil || untilDue < wait) {
 			earliest = o
 			wait = untilDue
 		}

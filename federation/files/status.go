@@ -148,8 +148,9 @@ func (u *upstream) healthRank(view *registry.View) int {
 // isStale reports whether the registry has a much newer head than the source. The caller holds mu.
 func (u *upstream) isStale(view *registry.View) bool {
 	for province, o := range u.offers {
-		if p := view.Provinces[province]; p != nil && !p.IsLocal && p.Head != nil &&
-			p.Head.Issued > o.newestHeadIssuedAt+staleAfterSeconds {
+		p := view.Provinces[province]
+		hasForeignHead := p != nil && !p.IsLocal && p.Head != nil
+		if hasForeignHead && p.Head.Issued > o.newestHeadIssuedAt+staleAfterSeconds {
 			return true
 		}
 	}

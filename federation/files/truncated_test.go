@@ -16,13 +16,13 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// roomForTen keeps the events of the last import, and refuses more than ten.
-type roomForTen struct {
+// tenEventRegistry keeps the events of the last import, and refuses more than ten.
+type tenEventRegistry struct {
 	Registry
 	events []statuslog.Entry
 }
 
-func (r *roomForTen) ImportTruncatedEvents(_ context.Context, _ trust.Province, events []statuslog.Entry) error {
+func (r *tenEventRegistry) ImportTruncatedEvents(_ context.Context, _ trust.Province, events []statuslog.Entry) error {
 	if len(events) > 10 {
 		return trust.Refuse(trust.TooLarge, "too many")
 	}
@@ -31,7 +31,7 @@ func (r *roomForTen) ImportTruncatedEvents(_ context.Context, _ trust.Province, 
 	return nil
 }
 
-func (r *roomForTen) TruncatedEvents(trust.Province, uint64) ([]statuslog.Entry, error) {
+func (r *tenEventRegistry) TruncatedEvents(trust.Province, uint64) ([]statuslog.Entry, error) {
 	return r.events, nil
 }
 
@@ -42,6 +42,8 @@ func (s reportFiles) Fetch(_ context.Context, name string) ([]byte, error) { ret
 
 func (reportFiles) String() string { return "reports" }
 
+// The registry has room for ten truncated events. Whatever a hostile source reports, the events of
+// the honest source are stored.
 func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 	const (
 		honest  = 0
@@ -59,7 +61,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 		"two small reports of one source":       {{honest, 5, 0}, {hostile, 4, 0}, {hostile, 4, 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			stored := new(roomForTen)
+			stored := new(tenEventRegistry)
 			f := new(Follower)
 			f.cfg.Registry = stored
 			for range 3 {
@@ -71,7 +73,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 			}
 
 			p := &provinceSync{Follower: f}
-			held := &registry.Province{Entry: &national.Province{Epoch: 2}, Head: &head.Document{}}
+			province := &registry.Province{Entry: &national.Province{Epoch: 2}, Head: &head.Document{}}
 			var want []statuslog.Entry
 			for n, o := range offers {
 				events := make([]statuslog.Entry, o.events)
@@ -97,12 +99,11 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 				for _, document := range mirrorfile.MarshalTruncatedEvents(events) {
 					digest := trust.Digest(sm3.Sum(document))
 					j.TruncatedDocuments = append(j.TruncatedDocuments, digest)
-					j.upstream.source.(reportFiles)[mirrorfile.DocumentName(digest)] = mirrorfile.MarshalDocument(
-						document,
-					)
+					source := j.upstream.source.(reportFiles)
+					source[mirrorfile.DocumentName(digest)] = mirrorfile.MarshalDocument(document)
 				}
 
-				err := j.importTruncatedEvents(t.Context(), held)
+				err := j.importTruncatedEvents(t.Context(), province)
 				if err != nil && (o.from != hostile || refusalCode(err) != trust.TooLarge) {
 					t.Fatalf("offer %d: importTruncatedEvents() = %v", n, err)
 				}
@@ -123,15 +124,9 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 
 func TestLongEventsMakeALargeReport(t *testing.T) {
 	long := []statuslog.Entry{{Authority: strings.Repeat("A", statuslog.MaxAuthorityBytes)}}
-	if ordinary := slices.Repeat(
-		[]statuslog.Entry{{Authority: "police"}},
-		3,
-	); estimateEventBytes(
-		long,
-	) <= estimateEventBytes(
-		ordinary,
-	) {
-		t.Errorf("estimateSize() = %d for one long event, want more than the %d of three ordinary ones",
-			estimateEventBytes(long), estimateEventBytes(ordinary))
+	ordinary := slices.Repeat([]statuslog.Entry{{Authority: "police"}}, 3)
+	if got, ordinaryBytes := estimateEventBytes(long), estimateEventBytes(ordinary); got <= ordinaryBytes {
+		t.Errorf("estimateEventBytes() = %d for one long event, want more than the %d of three ordinary ones",
+			got, ordinaryBytes)
 	}
 }

@@ -39,8 +39,12 @@ func TestUpstreamWithADifferentFormatVersion(t *testing.T) {
 		}
 
 		_, err := fetchManifest(t.Context(), sourceOfOneFile(base.Marshal()), base.FileName())
-		if err == nil || errors.Is(err, errCorrupt) || !strings.Contains(err.Error(), want) {
-			t.Errorf("fetchManifest(version %d) = %v, want %q and no corruption", version, err, want)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("fetchManifest(version %d) = %v, want %q", version, err, want)
+		}
+
+		if errors.Is(err, errCorrupt) {
+			t.Errorf("fetchManifest(version %d) = %v, want an error other than errCorrupt", version, err)
 		}
 	}
 }

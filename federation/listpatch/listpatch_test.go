@@ -42,14 +42,19 @@ var testEncoder = trusttest.Must(zstd.NewWriter(nil, zstd.WithSingleSegment(true
 
 func compress(content []byte) []byte { return testEncoder.EncodeAll(content, nil) }
 
-func encode(p patch) []byte { return compress(trusttest.Must(encMode.Marshal(p))) }
+func encodePatch(p patch) []byte { return compress(trusttest.Must(encMode.Marshal(p))) }
 
-func checkRoundTrip(t *testing.T, base, payload []byte) (patchBytes int) {
+func assertRoundTrip(t *testing.T, base, payload []byte) (patchBytes int) {
 	t.Helper()
 	want := envelopeOf(payload)
 	raw := trusttest.Must(Make(base, want))
-	if got, err := Apply(base, raw, want.Digest()); err != nil || !reflect.DeepEqual(got, want) {
-		t.Fatalf("Apply(Make()) did not return the envelope; error: %v", err)
+	got, err := Apply(base, raw, want.Digest())
+	if err != nil {
+		t.Fatalf("Apply(Make()): %v", err)
+	}
+
+	if !reflect.DeepEqual(got, want) {
+		t.Fatal("Apply(Make()): the result differs from the original envelope")
 	}
 
 	return len(raw)
@@ -79,7 +84,7 @@ func TestPatchSizeFollowsTheChange(t *testing.T) {
 		"every status changes":    {base, allSuspended, 10 * len(anchors)},
 		"no base":                 {nil, anchors, 900 * len(anchors)},
 	} {
-		if got := checkRoundTrip(t, test.base, payloadOf(test.anchors)); got > test.maxBytes {
+		if got := assertRoundTrip(t, test.base, payloadOf(test.anchors)); got > test.maxBytes {
 			t.Errorf("%s: the patch is %d bytes, want at most %d", name, got, test.maxBytes)
 		}
 	}
@@ -102,9 +107,11 @@ func TestMakeOmitsMalformedSignatures(t *testing.T) {
 func TestApplyRefuses(t *testing.T) {
 	base := bytes.Repeat([]byte("x"), 1<<20)
 	wholeBase := piece{End: uint64(len(base))}
-	valid := encode(patch{Pieces: []piece{wholeBase}})
-	withSignatures := func(s ...signature) []byte { return encode(patch{Pieces: []piece{wholeBase}, Signatures: s}) }
-	copies := func(n int) []byte { return encode(patch{Pieces: slices.Repeat([]piece{wholeBase}, n)}) }
+	valid := encodePatch(patch{Pieces: []piece{wholeBase}})
+	withSignatures := func(s ...signature) []byte {
+		return encodePatch(patch{Pieces: []piece{wholeBase}, Signatures: s})
+	}
+	patchWithCopies := func(n int) []byte { return encodePatch(patch{Pieces: slices.Repeat([]piece{wholeBase}, n)}) }
 	withHeader := func(h zstd.Header) []byte {
 		var validHeader zstd.Header
 		blocks := trusttest.Must(validHeader.DecodeAndStrip(compress(make([]byte, 20<<20))))
@@ -121,12 +128,12 @@ func TestApplyRefuses(t *testing.T) {
 	}{
 		"different base":       {bytes.ToUpper(base), valid, trust.DigestMismatch},
 		"missing base":         {nil, valid, trust.Malformed},
-		"wrong digest":         {base, copies(10), trust.DigestMismatch},
-		"expands beyond limit": {base, copies(maxPayloadBytes/len(base) + 1), trust.TooLarge},
-		"empty result":         {base, copies(0), trust.TooLarge},
-		"reversed range":       {base, encode(patch{Pieces: []piece{{Start: 2, End: 1}}}), trust.Malformed},
-		"range overflows":      {base, encode(patch{Pieces: []piece{{End: 1<<64 - 1}}}), trust.Malformed},
-		"too many pieces":      {base, encode(patch{Pieces: make([]piece, maxPieces+1)}), trust.Malformed},
+		"wrong digest":         {base, patchWithCopies(10), trust.DigestMismatch},
+		"expands beyond limit": {base, patchWithCopies(maxPayloadBytes/len(base) + 1), trust.TooLarge},
+		"empty result":         {base, patchWithCopies(0), trust.TooLarge},
+		"reversed range":       {base, encodePatch(patch{Pieces: []piece{{Start: 2, End: 1}}}), trust.Malformed},
+		"range overflows":      {base, encodePatch(patch{Pieces: []piece{{End: 1<<64 - 1}}}), trust.Malformed},
+		"too many pieces":      {base, encodePatch(patch{Pieces: make([]piece, maxPieces+1)}), trust.Malformed},
 		"too many signatures":  {base, withSignatures(make([]signature, dsse.MaxSignatures+1)...), trust.TooLarge},
 		"long signature":       {base, withSignatures(signature{Sig: make([]byte, 73)}), trust.TooLarge},
 		"not zstd":             {base, []byte("{}"), trust.Malformed},
@@ -185,7 +192,7 @@ func FuzzApply(f *testing.F) {
 		Pieces:     []piece{{End: 2, Text: []byte("X")}, {Start: 3, End: 4}},
 		Signatures: []signature{{Sig: []byte{1}}},
 	}
-	f.Add(encode(seed))
+	f.Add(encodePatch(seed))
 	f.Add(trusttest.Must(encMode.Marshal(seed)))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		for _, raw := range [][]byte{input, compress(input)} {
@@ -210,7 +217,7 @@ func FuzzRoundTrip(f *testing.F) {
 	f.Add([]byte{}, []byte("{}"))
 	f.Fuzz(func(t *testing.T, base, payload []byte) {
 		if len(payload) > 0 {
-			checkRoundTrip(t, base, payload)
+			assertRoundTrip(t, base, payload)
 		}
 	})
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// samples holds one of every message, with its bytes as docs/formats/federation.md has them.
-var samples = []struct {
+// sampleMessages holds one of every message, with its bytes as docs/formats/federation.md has them.
+var sampleMessages = []struct {
 	m    Message
 	want string
 }{
@@ -70,7 +70,7 @@ var samples = []struct {
 		&SubjectKeyRequest{Province: "820000", Digest: trust.Digest{1}},
 		"8266383230303030582001" + strings.Repeat("00", 31),
 	},
-	{&UsageRequest{Records: []UsageRecord{sampleUse}}, "8181" + sampleUseBytes},
+	{&UsageRequest{Records: []UsageRecord{sampleRecord}}, "8181" + sampleRecordHex},
 	{&UsageResponse{StoredCount: 1}, "8101"},
 	{&QueryRequest{Query: []byte{0xaa}}, "8141aa"},
 	{&QueryResponse{Refusal: trust.Expired}, "82406765787069726564"},
@@ -78,13 +78,13 @@ var samples = []struct {
 	{&SubjectKeyResponse{Key: bytes.Repeat([]byte{7}, 32)}, "815820" + strings.Repeat("07", 32)},
 }
 
-const sampleUseBytes = "8c50070000000000000000000000000000001a6b49d200663333303030307231313333303030303030323438323336354166333130303030723131333130303030303032343230303834595820090000000000000000000000000000000000000000000000000000000000000002817263726564656e7469616c2d7265766f6b6564606060"
+const sampleRecordHex = "8c50070000000000000000000000000000001a6b49d200663333303030307231313333303030303030323438323336354166333130303030723131333130303030303032343230303834595820090000000000000000000000000000000000000000000000000000000000000002817263726564656e7469616c2d7265766f6b6564606060"
 
 func TestMessagesRoundTrip(t *testing.T) {
-	for _, s := range samples {
+	for _, s := range sampleMessages {
 		var wire bytes.Buffer
 		if err := Write(&wire, s.m); err != nil {
-			t.Errorf("writeFrame(%T) = %v", s.m, err)
+			t.Errorf("Write(%T) = %v", s.m, err)
 			continue
 		}
 
@@ -92,15 +92,15 @@ func TestMessagesRoundTrip(t *testing.T) {
 			t.Errorf("bytes of %T = %s, want %s", s.m, got, s.want)
 		}
 
-		back := reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message)
-		if err := Read(&wire, noScope{}, back); err != nil {
-			t.Errorf("readFrame(%T) = %v", s.m, err)
+		decoded := reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message)
+		if err := Read(&wire, unlimitedScope{}, decoded); err != nil {
+			t.Errorf("Read(%T) = %v", s.m, err)
 			continue
 		}
 
-		again, err := encode(back)
-		if err != nil || hex.EncodeToString(again) != s.want {
-			t.Errorf("bytes of %T read and written = %x, %v; want %s", s.m, again, err, s.want)
+		reencoded, err := encode(decoded)
+		if err != nil || hex.EncodeToString(reencoded) != s.want {
+			t.Errorf("bytes of %T read and written = %x, %v; want %s", s.m, reencoded, err, s.want)
 		}
 	}
 }
@@ -113,29 +113,29 @@ func TestPageHasTheBytes(t *testing.T) {
 	}
 
 	page := strings.NewReplacer(" ", "", "\n", "").Replace(string(raw))
-	for _, s := range samples {
+	for _, s := range sampleMessages {
 		if !strings.Contains(page, s.want) {
 			t.Errorf("docs/formats/federation.md is missing the bytes of %T: %s", s.m, s.want)
 		}
 
-		if limit := grouped(s.m.maxSize()); !strings.Contains(string(raw), "at most "+limit+" bytes") {
+		if limit := formatThousands(s.m.maxSize()); !strings.Contains(string(raw), "at most "+limit+" bytes") {
 			t.Errorf("docs/formats/federation.md is missing the limit of %T: %s bytes", s.m, limit)
 		}
 	}
 }
 
-// grouped writes n with a comma before every three digits.
-func grouped(n int) string {
+// formatThousands writes n with a comma before every three digits.
+func formatThousands(n int) string {
 	if n < 1000 {
 		return strconv.Itoa(n)
 	}
 
-	return fmt.Sprintf("%s,%03d", grouped(n/1000), n%1000)
+	return fmt.Sprintf("%s,%03d", formatThousands(n/1000), n%1000)
 }
 
-// A chain of many small lists fills its answer and still fits.
+// A response that is filled to its limit with small national lists can still be encoded.
 func TestManySmallListsFit(t *testing.T) {
-	m := &NationalResponse{Lists: TruncateItems(make2(1<<20, make([]byte, 100)), MaxChainBytes)}
+	m := &NationalResponse{Lists: TruncateItems(repeatItem(1<<20, make([]byte, 100)), MaxChainBytes)}
 	if body, err := encode(m); err != nil || len(body) < MaxChainBytes {
 		t.Errorf("answer of %d lists of 100 bytes = %d bytes, %v; want a full one", len(m.Lists), len(body), err)
 	}
@@ -144,16 +144,16 @@ func TestManySmallListsFit(t *testing.T) {
 // Every truncated, extended or altered encoding is rejected, or is the canonical encoding of
 // another message.
 func TestMessagesHaveOneEncoding(t *testing.T) {
-	for _, s := range samples {
+	for _, s := range sampleMessages {
 		body := must(encode(s.m))
-		fresh := func() Message { return reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message) }
+		newEmptyMessage := func() Message { return reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message) }
 		for i := range body {
-			if err := decode(body[:i], fresh()); err == nil {
+			if err := decode(body[:i], newEmptyMessage()); err == nil {
 				t.Errorf("decode(%T cut to %d bytes) = nil, want an error", s.m, i)
 			}
 		}
 
-		if err := decode(append(body[:len(body):len(body)], 0), fresh()); err == nil {
+		if err := decode(append(body[:len(body):len(body)], 0), newEmptyMessage()); err == nil {
 			t.Errorf("decode(%T and a byte) = nil, want an error", s.m)
 		}
 
@@ -161,13 +161,13 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 			for bit := range 8 {
 				changed := bytes.Clone(body)
 				changed[i] ^= 1 << bit
-				m := fresh()
+				m := newEmptyMessage()
 				if decode(changed, m) != nil {
 					continue
 				}
 
-				if again, err := encode(m); err != nil || !bytes.Equal(again, changed) {
-					t.Errorf("decode(%x) as %T is taken and written as %x, %v", changed, m, again, err)
+				if reencoded, err := encode(m); err != nil || !bytes.Equal(reencoded, changed) {
+					t.Errorf("decode(%x) as %T is taken and written as %x, %v", changed, m, reencoded, err)
 				}
 			}
 		}
@@ -201,7 +201,7 @@ func TestMessagesAreChecked(t *testing.T) {
 		"summary with large number":    &Summary{Provinces: []ProvinceSummary{{Province: "330000", Size: big}}},
 		"exchange with empty head":     &ExchangeRest{Heads: [][]byte{{}}},
 		"exchange with large head":     &ExchangeRest{Heads: [][]byte{make([]byte, head.MaxBytes+1)}},
-		"exchange with many heads":     &ExchangeRest{Heads: make2(MaxProvinces+1, []byte{1})},
+		"exchange with many heads":     &ExchangeRest{Heads: repeatItem(MaxProvinces+1, []byte{1})},
 		"exchange with bad summary":    &ExchangeResponse{Summary: Summary{NationalSequence: big}},
 		"exchange with a large time":   &ExchangeResponse{Time: big},
 		"offer of a large number":      &Offer{Sequence: big},
@@ -226,47 +226,47 @@ func TestMessagesAreChecked(t *testing.T) {
 		"neither answer nor refusal":   &QueryResponse{},
 		"answer and refusal":           &QueryResponse{Answer: []byte{1}, Refusal: trust.Expired},
 		"too many uses": &UsageRequest{
-			Records: slices.Repeat([]UsageRecord{sampleUse}, MaxUsageRecords+1),
+			Records: slices.Repeat([]UsageRecord{sampleRecord}, MaxUsageRecords+1),
 		},
 		"use without a time": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Time = 0 })},
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) { u.Time = 0 })},
 		},
 		"use before 1970": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Time = -1 })},
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) { u.Time = -1 })},
 		},
 		"use without a result": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Result = 0 })},
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) { u.Result = 0 })},
 		},
 		"use with result 4": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Result = 4 })},
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) { u.Result = 4 })},
 		},
 		"use of nobody's credential": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Authority = "" })},
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) { u.Authority = "" })},
 		},
 		"use of no subject": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Subject = trust.Subject{} })},
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) { u.Subject = trust.Subject{} })},
 		},
 		"use with a long requester": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) {
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) {
 				u.Requester = strings.Repeat("x", maxAuthorityBytes+1)
 			})},
 		},
 		"use at no province": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.VerifierProvince = "" })},
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) { u.VerifierProvince = "" })},
 		},
 		"use of no province's": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.HomeProvince = "x" })},
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) { u.HomeProvince = "x" })},
 		},
 		"use with an odd reason": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Reasons = []string{"张三"} })},
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) { u.Reasons = []string{"张三"} })},
 		},
 		"use with a long purpose": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) {
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) {
 				u.Purpose = strings.Repeat("x", maxPurposeBytes+1)
 			})},
 		},
 		"use with many reasons": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) {
+			Records: []UsageRecord{sampleRecordWith(func(u *UsageRecord) {
 				u.Reasons = slices.Repeat([]string{"expired"}, MaxUsageReasons+1)
 			})},
 		},
@@ -274,7 +274,7 @@ func TestMessagesAreChecked(t *testing.T) {
 	} {
 		err := m.validate()
 		if _, refused := trust.AsRefusal(err); !refused {
-			t.Errorf("check of %s = %v, want a refusal", name, err)
+			t.Errorf("validate() of %s = %v, want a refusal", name, err)
 		}
 
 		if body, err := encMode.Marshal(m); err == nil {
@@ -288,7 +288,7 @@ func TestMessagesAreChecked(t *testing.T) {
 
 // A message has space for the longest valid records.
 func TestLongUsesFit(t *testing.T) {
-	long := changedUse(func(u *UsageRecord) {
+	long := sampleRecordWith(func(u *UsageRecord) {
 		u.Time = maxInteger
 		u.Requester = strings.Repeat("x", maxAuthorityBytes)
 		u.Authority = strings.Repeat("x", maxAuthorityBytes)
@@ -307,23 +307,32 @@ func TestLongUsesFit(t *testing.T) {
 // it is too large.
 func TestFrameSizeIsCheckedFirst(t *testing.T) {
 	r := &countingReader{r: bytes.NewReader([]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3})}
-	err := Read(r, noScope{}, new(NationalRequest))
-	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.TooLarge || r.n != lengthPrefixSize {
-		t.Errorf("readFrame of 2 GiB = %v after %d bytes, want too-large after %d", err, r.n, lengthPrefixSize)
+	err := Read(r, unlimitedScope{}, new(NationalRequest))
+	refusal, ok := trust.AsRefusal(err)
+	if !ok || refusal.Code != trust.TooLarge {
+		t.Errorf("Read(a frame of 2 GiB): error = %v, want too-large", err)
+	}
+
+	if r.bytesRead != lengthPrefixSize {
+		t.Errorf("Read(a frame of 2 GiB): bytes read = %v, want %v", r.bytesRead, lengthPrefixSize)
 	}
 
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	err = Read(bytes.NewReader([]byte{0, 0xf0, 0, 0, 1}), noScope{}, new(ListResponse))
+	err = Read(bytes.NewReader([]byte{0, 0xf0, 0, 0, 1}), unlimitedScope{}, new(ListResponse))
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, io.ErrUnexpectedEOF) || got > 1<<20 {
-		t.Errorf("a frame that claims 15 MiB and brings one byte = %v with %d bytes allocated, want io.ErrUnexpectedEOF with few",
-			err, got)
+	got := after.TotalAlloc - before.TotalAlloc
+	if !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("Read(one byte of a frame of 15 MiB): error = %v, want io.ErrUnexpectedEOF", err)
 	}
 
-	err = Read(bytes.NewReader([]byte{0, 0, 0, 2, 0x81, 3}), fullScope{}, new(NationalRequest))
+	if got > 1<<20 {
+		t.Errorf("Read(one byte of a frame of 15 MiB): bytes allocated = %v, want at most %v", got, 1<<20)
+	}
+
+	err = Read(bytes.NewReader([]byte{0, 0, 0, 2, 0x81, 3}), exhaustedScope{}, new(NationalRequest))
 	if !errors.Is(err, ErrBusy) {
-		t.Errorf("readFrame without memory left = %v, want ErrBusy", err)
+		t.Errorf("Read without memory left = %v, want ErrBusy", err)
 	}
 }
 
@@ -334,63 +343,63 @@ func TestClip(t *testing.T) {
 		want string
 	}{{"abc", 5, "abc"}, {"abcdef", 3, "abc"}, {"省份", 4, "省"}, {"a\xffb", 5, "ab"}, {"", 3, ""}} {
 		if got := TruncateText(test.s, test.max); got != test.want {
-			t.Errorf("clip(%q, %d) = %q, want %q", test.s, test.max, got, test.want)
+			t.Errorf("TruncateText(%q, %d) = %q, want %q", test.s, test.max, got, test.want)
 		}
 	}
 }
 
 func FuzzMessages(f *testing.F) {
-	for i, s := range samples {
+	for i, s := range sampleMessages {
 		f.Add(byte(i), must(encode(s.m)))
 	}
 
 	f.Add(byte(0), bytes.Repeat([]byte{0x81}, 1000))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
-		m := reflect.New(reflect.TypeOf(samples[int(kind)%len(samples)].m).Elem()).Interface().(Message)
+		m := reflect.New(reflect.TypeOf(sampleMessages[int(kind)%len(sampleMessages)].m).Elem()).Interface().(Message)
 		if decode(body, m) != nil {
 			return
 		}
 
-		if again, err := encode(m); err != nil || !bytes.Equal(again, body) {
-			t.Errorf("decode(%x) as %T is taken and written as %x, %v", body, m, again, err)
+		if reencoded, err := encode(m); err != nil || !bytes.Equal(reencoded, body) {
+			t.Errorf("decode(%x) as %T is taken and written as %x, %v", body, m, reencoded, err)
 		}
 	})
 }
 
 func FuzzReadFrame(f *testing.F) {
-	for _, s := range samples {
+	for _, s := range sampleMessages {
 		var wire bytes.Buffer
 		_ = Write(&wire, s.m)
 		f.Add(wire.Bytes())
 	}
 
 	f.Fuzz(func(t *testing.T, wire []byte) {
-		for _, s := range samples {
+		for _, s := range sampleMessages {
 			m := reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message)
 			r := bytes.NewReader(wire)
-			if Read(r, noScope{}, m) == nil && r.Len() == len(wire) {
-				t.Errorf("readFrame as %T took nothing and succeeded", m)
+			if Read(r, unlimitedScope{}, m) == nil && r.Len() == len(wire) {
+				t.Errorf("Read as %T took nothing and succeeded", m)
 			}
 		}
 	})
 }
 
-type noScope struct{}
+type unlimitedScope struct{}
 
-func (noScope) ReserveMemory(int, uint8) error { return nil }
+func (unlimitedScope) ReserveMemory(int, uint8) error { return nil }
 
-type fullScope struct{}
+type exhaustedScope struct{}
 
-func (fullScope) ReserveMemory(int, uint8) error { return errors.New("limit reached") }
+func (exhaustedScope) ReserveMemory(int, uint8) error { return errors.New("limit reached") }
 
 type countingReader struct {
-	r io.Reader
-	n int
+	r         io.Reader
+	bytesRead int
 }
 
 func (c *countingReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
-	c.n += n
+	c.bytesRead += n
 	return n, err
 }
 
@@ -418,8 +427,9 @@ func TestBadUseQueries(t *testing.T) {
 	}
 }
 
-// sampleUse is the record that the page shows: 330000 found a credential of 310000 revoked.
-var sampleUse = UsageRecord{
+// sampleRecord is the example in docs/formats/federation.md: 330000 found a credential of 310000
+// revoked.
+var sampleRecord = UsageRecord{
 	ID:               [16]byte{7},
 	Time:             1800000000,
 	VerifierProvince: "330000",
@@ -431,8 +441,8 @@ var sampleUse = UsageRecord{
 	Reasons:          []string{"credential-revoked"},
 }
 
-func changedUse(change func(*UsageRecord)) UsageRecord {
-	u := sampleUse
+func sampleRecordWith(change func(*UsageRecord)) UsageRecord {
+	u := sampleRecord
 	change(&u)
 	return u
 }
@@ -445,7 +455,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func make2(n int, item []byte) [][]byte {
+func repeatItem(n int, item []byte) [][]byte {
 	items := make([][]byte, n)
 	for i := range items {
 		items[i] = item

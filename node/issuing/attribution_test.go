@@ -17,15 +17,16 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Two authorities list the certificate of one platform.
+// Two authorities list the same certificate. Either may change the status of a file sealed with it,
+// until one of them affirms the file.
 func TestWhoseFileUnderASharedCertificate(t *testing.T) {
-	k := newKeyed(t)
-	platform := ofdtest.Identity{Key: k.SigningIssuer.Key}
-	platform.Certificate = k.CA.Certify(certs.Template{CommonName: "platform"}, platform.Key.Public())
-	trusttest.Must(0, k.Publish(t.Context(), func(l *list.List) {
-		l.SubjectKeyDigest = k.one.Digest()
+	w := newSubjectKeyWorld(t)
+	platform := ofdtest.Identity{Key: w.SigningIssuer.Key}
+	platform.Certificate = w.CA.Certify(certs.Template{CommonName: "platform"}, platform.Key.Public())
+	trusttest.Must(0, w.Publish(t.Context(), func(l *list.List) {
+		l.SubjectKeyDigest = w.key1.Digest()
 		for _, a := range l.Anchors {
-			if a.ID == k.SigningIssuer.ID || a.ID == k.OperatedIssuer.ID {
+			if a.ID == w.SigningIssuer.ID || a.ID == w.OperatedIssuer.ID {
 				a.ID = "platform-" + a.ID
 				a.Certificate = platform.Certificate.Raw
 				a.StatusKeys = nil
@@ -36,42 +37,42 @@ func TestWhoseFileUnderASharedCertificate(t *testing.T) {
 		}
 	}))
 
-	f := k.holding(k.one)
-	seal := func(by ofdtest.Identity, fields ...string) ofdtest.Files {
+	server := w.newServerWithKeys(w.key1)
+	newSealedFile := func(by ofdtest.Identity, fields ...string) ofdtest.Files {
 		signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: by}}
 		return ofdtest.Document(fields...).Sign(t, signing)
 	}
-	silent := seal(platform)
-	affirmed := seal(platform, "备注", "1")
-	numbered := seal(platform, "ZZBS", "L-1")
-	unlisted := seal(ofdtest.NewRootCA(t, "other"), "ZZBS", "L-1")
+	withoutEvents := newSealedFile(platform)
+	affirmed := newSealedFile(platform, "备注", "1")
+	numbered := newSealedFile(platform, "ZZBS", "L-1")
+	unlisted := newSealedFile(ofdtest.NewRootCA(t, "other"), "ZZBS", "L-1")
 	affirmation := permanentAffirmation(sm3.Sum(affirmed.Data("Doc_0/Signs/Sign_0/Signature.xml")), "")
-	events := api.Events{Authority: k.OperatedIssuer.Code, Events: []api.Event{affirmation}}
-	apitest.ReadJSON(t, f.Send(apitest.Request{
+	events := api.Events{Authority: w.OperatedIssuer.Code, Events: []api.Event{affirmation}}
+	apitest.ReadJSON(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.BatchesPath,
 		ContentType: route.JSONMediaType,
-		Token:       k.OperatedIssuerToken,
+		Token:       w.OperatedIssuerToken,
 		Body:        string(trusttest.Must(strictjson.Marshal(events))),
 	}), new(api.Receipt))
 
 	type attribution struct{ mayChange, unattributed, foreign, refused bool }
-	open := attribution{mayChange: true, unattributed: true}
+	unattributed := attribution{mayChange: true, unattributed: true}
 	for _, c := range []struct {
 		name, token string
 		file        ofdtest.Files
 		want        attribution
 	}{
-		{"without events, for one", k.SigningIssuerToken, silent, open},
-		{"without events, for the other", k.OperatedIssuerToken, silent, open},
-		{"affirmed by the caller", k.OperatedIssuerToken, affirmed, attribution{mayChange: true}},
-		{"affirmed by the other", k.SigningIssuerToken, affirmed, attribution{foreign: true, refused: true}},
-		{"with an identifier, for one", k.SigningIssuerToken, numbered, open},
-		{"with an identifier, for the other", k.OperatedIssuerToken, numbered, open},
-		{"of an unlisted signer", k.SigningIssuerToken, unlisted, attribution{refused: true}},
+		{"without events, for one", w.SigningIssuerToken, withoutEvents, unattributed},
+		{"without events, for the other", w.OperatedIssuerToken, withoutEvents, unattributed},
+		{"affirmed by the caller", w.OperatedIssuerToken, affirmed, attribution{mayChange: true}},
+		{"affirmed by the other", w.SigningIssuerToken, affirmed, attribution{foreign: true, refused: true}},
+		{"with an identifier, for one", w.SigningIssuerToken, numbered, unattributed},
+		{"with an identifier, for the other", w.OperatedIssuerToken, numbered, unattributed},
+		{"of an unlisted signer", w.SigningIssuerToken, unlisted, attribution{refused: true}},
 	} {
 		var h api.History
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/credentials/history",
 			ContentType: formats.OFDType,

@@ -20,24 +20,24 @@ import (
 // TestBadBatches checks that one error rejects the whole batch, with a code and the error's location.
 func TestBadBatches(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
-	_, one := apitest.Issue(t, w.SigningIssuer)
-	_, two := apitest.Issue(t, w.SigningIssuer)
-	number := apitest.WantProblem(t, f.Send(apitest.Request{
+	server := w.NewServer(t)
+	_, firstHandle := apitest.Issue(t, w.SigningIssuer)
+	_, secondHandle := apitest.Issue(t, w.SigningIssuer)
+	number := apitest.WantProblem(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.BatchesPath,
 		ContentType: api.BatchMediaType,
 		Token:       w.SigningIssuerToken,
-		Body:        string(w.SigningIssuer.SignBatch(1<<40, apitest.RevocationEvents(one)...)),
+		Body:        string(w.SigningIssuer.SignBatch(1<<40, apitest.RevocationEvents(firstHandle)...)),
 	}).Result(), http.StatusConflict, "wrong-number").Expected
 	now := trust.TimeOf(time.Now())
-	signed := func(change func(*statuslog.Batch)) apitest.Request {
+	signedRequest := func(change func(*statuslog.Batch)) apitest.Request {
 		b := statuslog.Batch{
 			Province:  sample.Code,
 			Authority: w.SigningIssuer.Code,
 			Number:    number,
 			Time:      now,
-			Events:    apitest.RevocationEvents(one, two),
+			Events:    apitest.RevocationEvents(firstHandle, secondHandle),
 		}
 		change(&b)
 		return apitest.Request{
@@ -49,10 +49,10 @@ func TestBadBatches(t *testing.T) {
 		}
 	}
 
-	events := func(change func(e []api.Event)) apitest.Request {
+	eventsRequest := func(change func(e []api.Event)) apitest.Request {
 		all := []api.Event{
-			{Handle: fmt.Sprintf("%x", one), Status: "revoked"},
-			{Handle: fmt.Sprintf("%x", two), Status: "revoked"},
+			{Handle: fmt.Sprintf("%x", firstHandle), Status: "revoked"},
+			{Handle: fmt.Sprintf("%x", secondHandle), Status: "revoked"},
 		}
 		change(all)
 		body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{Authority: w.OperatedIssuer.Code, Events: all}))
@@ -65,8 +65,8 @@ func TestBadBatches(t *testing.T) {
 		}
 	}
 
-	handle := fmt.Sprintf("%x", one)
-	nullDate := events(func(e []api.Event) { e[1].Effective = new(trust.Time(1)) }) // Marshal would omit zero
+	handle := fmt.Sprintf("%x", firstHandle)
+	nullDate := eventsRequest(func(e []api.Event) { e[1].Effective = new(trust.Time(1)) }) // Marshal would omit zero
 	nullDate.Body = strings.Replace(nullDate.Body, "00:00:01Z", "00:00:00Z", 1)
 	for _, c := range []struct {
 		name   string
@@ -77,21 +77,21 @@ func TestBadBatches(t *testing.T) {
 	}{
 		{
 			"the second event has no status",
-			events(func(e []api.Event) { e[1].Status = "" }),
+			eventsRequest(func(e []api.Event) { e[1].Status = "" }),
 			400,
 			"malformed",
 			"events[1]",
 		},
 		{
 			"the second event has a bad handle",
-			events(func(e []api.Event) { e[1].Handle = "ab" }),
+			eventsRequest(func(e []api.Event) { e[1].Handle = "ab" }),
 			400,
 			"malformed",
 			"events[1]",
 		},
 		{
 			"the second event is of the future",
-			events(func(e []api.Event) { e[1].Effective = new(now.Add(time.Hour)) }),
+			eventsRequest(func(e []api.Event) { e[1].Effective = new(now.Add(time.Hour)) }),
 			422,
 			"from-future",
 			"event 1",
@@ -99,99 +99,101 @@ func TestBadBatches(t *testing.T) {
 		{"the second event has a null date", nullDate, 400, "malformed", "time is before 1970-01-02"},
 		{
 			"the second event says the same of the same",
-			events(func(e []api.Event) { e[1].Handle = handle }),
+			eventsRequest(func(e []api.Event) { e[1].Handle = handle }),
 			422,
 			"contradiction",
 			"events 0 and 1",
 		},
 		{
 			"the second event links to nowhere",
-			events(func(e []api.Event) { e[1].Successor = &api.Link{Province: "330000", Subject: trust.Subject{1}} }),
+			eventsRequest(func(e []api.Event) {
+				e[1].Successor = &api.Link{Province: "330000", Subject: trust.Subject{1}}
+			}),
 			400,
 			"malformed",
 			"event 1",
 		},
 		{
 			"the second event corrects what is to come",
-			events(func(e []api.Event) { e[1].Corrects = &api.Position{Position: 1 << 40} }),
+			eventsRequest(func(e []api.Event) { e[1].Corrects = &api.Position{Position: 1 << 40} }),
 			400,
 			"malformed",
 			"",
 		},
 		{
 			"a seal is named by a handle",
-			events(func(e []api.Event) { e[1].Kind = "seal" }),
+			eventsRequest(func(e []api.Event) { e[1].Kind = "seal" }),
 			400,
 			"malformed",
 			"exactly one of seal and subject",
 		},
 		{
 			"the second event ended before it began",
-			events(func(e []api.Event) { e[1].Expires = -2208988800 }),
+			eventsRequest(func(e []api.Event) { e[1].Expires = -2208988800 }),
 			400,
 			"malformed",
 			"event 1: expires must be later than effective",
 		},
 		{
 			"signed: the second event ends as it begins",
-			signed(func(b *statuslog.Batch) { b.Events[1].Expires = b.Events[1].Effective }),
+			signedRequest(func(b *statuslog.Batch) { b.Events[1].Expires = b.Events[1].Effective }),
 			400,
 			"malformed",
 			"event 1: expires must be later than effective",
 		},
 		{
 			"signed: the second event is of the year 1",
-			signed(func(b *statuslog.Batch) { b.Events[1].Effective = -62135596800 }),
+			signedRequest(func(b *statuslog.Batch) { b.Events[1].Effective = -62135596800 }),
 			400,
 			"malformed",
 			"event 1: effective must not be before 1970-01-02",
 		},
 		{
 			"signed: the second event is of the future",
-			signed(func(b *statuslog.Batch) { b.Events[1].Effective = now.Add(time.Hour) }),
+			signedRequest(func(b *statuslog.Batch) { b.Events[1].Effective = now.Add(time.Hour) }),
 			422,
 			"from-future",
 			"event 1",
 		},
 		{
 			"signed: the second event corrects what is to come",
-			signed(func(b *statuslog.Batch) { b.Events[1].Corrects = &statuslog.EventRef{Position: 1 << 40} }),
+			signedRequest(func(b *statuslog.Batch) { b.Events[1].Corrects = &statuslog.EventRef{Position: 1 << 40} }),
 			400,
 			"malformed",
 			"",
 		},
 		{
 			"signed in the future",
-			signed(func(b *statuslog.Batch) { b.Time = now.Add(time.Hour) }),
+			signedRequest(func(b *statuslog.Batch) { b.Time = now.Add(time.Hour) }),
 			422,
 			"from-future",
 			"",
 		},
 		{
 			"another province's",
-			signed(func(b *statuslog.Batch) { b.Province = "330000" }),
+			signedRequest(func(b *statuslog.Batch) { b.Province = "330000" }),
 			403,
 			"foreign-province",
 			"330000",
 		},
 		{
 			"another authority's",
-			signed(func(b *statuslog.Batch) { b.Authority = w.OperatedIssuer.Code }),
+			signedRequest(func(b *statuslog.Batch) { b.Authority = w.OperatedIssuer.Code }),
 			403,
 			"forbidden",
 			"",
 		},
-		{"one number too far", signed(func(b *statuslog.Batch) { b.Number++ }), 409, "wrong-number", ""},
+		{"one number too far", signedRequest(func(b *statuslog.Batch) { b.Number++ }), 409, "wrong-number", ""},
 		{
 			"one number too low",
-			signed(func(b *statuslog.Batch) { b.Number = max(number, 2) - 1 }),
+			signedRequest(func(b *statuslog.Batch) { b.Number = max(number, 2) - 1 }),
 			409,
 			"wrong-number",
 			"",
 		},
 		{
 			"as if the operator had signed",
-			signed(func(b *statuslog.Batch) { b.Operator = true }),
+			signedRequest(func(b *statuslog.Batch) { b.Operator = true }),
 			403,
 			"unknown-key",
 			"only the cluster",
@@ -202,8 +204,8 @@ func TestBadBatches(t *testing.T) {
 		}
 
 		before := w.RegistryState()
-		f.Log.Reset()
-		p := apitest.WantProblem(t, f.Send(c.in).Result(), c.status, c.code)
+		server.Log.Reset()
+		p := apitest.WantProblem(t, server.Send(c.in).Result(), c.status, c.code)
 		if !strings.Contains(p.Detail, c.detail) {
 			t.Errorf("%s: detail %q, want it to name %q", c.name, p.Detail, c.detail)
 		}
@@ -212,8 +214,8 @@ func TestBadBatches(t *testing.T) {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.name, after, before)
 		}
 
-		if f.Log.Len() > 0 {
-			t.Errorf("%s: bad input was logged: %s", c.name, f.Log)
+		if server.Log.Len() > 0 {
+			t.Errorf("%s: bad input was logged: %s", c.name, server.Log)
 		}
 	}
 }
@@ -223,20 +225,20 @@ func TestBadBatches(t *testing.T) {
 // exist, and lifting a final status.
 func TestRedundantEvents(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
-	for _, is := range []*trusttest.Authority{w.SigningIssuer, w.OperatedIssuer} {
-		_, handle := apitest.Issue(t, is)
+	server := w.NewServer(t)
+	for _, issuer := range []*trusttest.Authority{w.SigningIssuer, w.OperatedIssuer} {
+		_, handle := apitest.Issue(t, issuer)
 		now := trust.TimeOf(time.Now())
-		say := func(status statuslog.Status, effective trust.Time) {
+		pushStatus := func(status statuslog.Status, effective trust.Time) {
 			t.Helper()
 			e := trusttest.Event(handle, status)
 			e.Effective = effective
 			in := apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath}
-			if is.Operated {
+			if issuer.Operated {
 				in.ContentType = route.JSONMediaType
 				in.Token = w.OperatedIssuerToken
 				in.Body = string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
-					Authority: is.Code,
+					Authority: issuer.Code,
 					Events: []api.Event{
 						{Subject: &e.Subject, Status: status.String(), Effective: &effective},
 					},
@@ -248,44 +250,57 @@ func TestRedundantEvents(t *testing.T) {
 					ContentType: api.BatchMediaType,
 					Token:       w.SigningIssuerToken,
 				}
-				probe.Body = string(is.SignBatch(1<<40, e))
-				number := apitest.WantProblem(t, f.Send(probe).Result(), http.StatusConflict, "wrong-number").Expected
+				probe.Body = string(issuer.SignBatch(1<<40, e))
+				response := server.Send(probe).Result()
+				number := apitest.WantProblem(t, response, http.StatusConflict, "wrong-number").Expected
 				in.ContentType = api.BatchMediaType
 				in.Token = w.SigningIssuerToken
-				in.Body = string(is.SignBatch(number, e))
+				in.Body = string(issuer.SignBatch(number, e))
 			}
 
 			var r api.Receipt
-			apitest.ReadJSON(t, f.Send(in), &r)
-			if r.Count != 1 || r.Index == 0 {
-				t.Errorf("receipt %+v, want one of one event", r)
+			apitest.ReadJSON(t, server.Send(in), &r)
+			if r.Count != 1 {
+				t.Errorf("receipt: Count = %v, want 1", r.Count)
+			}
+
+			if r.Index == 0 {
+				t.Error("receipt: Index = 0, want more")
 			}
 		}
 
-		want := func(what string, status statuslog.Status, since trust.Time) {
+		assertStatus := func(what string, status statuslog.Status, since trust.Time) {
 			t.Helper()
 			var s api.CredentialStatus
-			apitest.ReadJSON(t, f.Send(apitest.Request{
+			apitest.ReadJSON(t, server.Send(apitest.Request{
 				Path: fmt.Sprintf("/v1/credentials/status?province=310000&handle=%x", handle),
 			}), &s)
-			if len(s.Statuses) != 1 || s.Statuses[0].Status != status || s.Statuses[0].Since != since {
-				t.Errorf("%s: status %+v, want %s since %s", what, s.Statuses, status, since)
+			if len(s.Statuses) != 1 {
+				t.Fatalf("%s: Statuses = %+v, want one", what, s.Statuses)
+			}
+
+			if s.Statuses[0].Status != status {
+				t.Errorf("%s: Status = %v, want %v", what, s.Statuses[0].Status, status)
+			}
+
+			if s.Statuses[0].Since != since {
+				t.Errorf("%s: Since = %v, want %v", what, s.Statuses[0].Since, since)
 			}
 		}
 
 		at := now.Add(-time.Hour)
-		say(statuslog.StatusValid, at)
-		want("a suspension that is not there was lifted", statuslog.StatusValid, at)
-		say(statuslog.StatusRevoked, at.Add(time.Minute))
-		say(statuslog.StatusRevoked, at.Add(2*time.Minute))
-		want("revoked again", statuslog.StatusRevoked, at.Add(time.Minute))
-		say(statuslog.StatusRevoked, at.Add(time.Minute))
-		want("revoked again in the same words", statuslog.StatusRevoked, at.Add(time.Minute))
-		say(statuslog.StatusCancelled, at.Add(3*time.Minute))
-		want("cancelled after it was revoked", statuslog.StatusRevoked, at.Add(time.Minute))
-		say(statuslog.StatusValid, at.Add(4*time.Minute))
-		want("lifted what is final", statuslog.StatusRevoked, at.Add(time.Minute))
-		say(statuslog.StatusRevoked, at.Add(30*time.Second))
-		want("revoked from an earlier moment on", statuslog.StatusRevoked, at.Add(30*time.Second))
+		pushStatus(statuslog.StatusValid, at)
+		assertStatus("a suspension that is not there was lifted", statuslog.StatusValid, at)
+		pushStatus(statuslog.StatusRevoked, at.Add(time.Minute))
+		pushStatus(statuslog.StatusRevoked, at.Add(2*time.Minute))
+		assertStatus("revoked again", statuslog.StatusRevoked, at.Add(time.Minute))
+		pushStatus(statuslog.StatusRevoked, at.Add(time.Minute))
+		assertStatus("revoked again in the same words", statuslog.StatusRevoked, at.Add(time.Minute))
+		pushStatus(statuslog.StatusCancelled, at.Add(3*time.Minute))
+		assertStatus("cancelled after it was revoked", statuslog.StatusRevoked, at.Add(time.Minute))
+		pushStatus(statuslog.StatusValid, at.Add(4*time.Minute))
+		assertStatus("lifted what is final", statuslog.StatusRevoked, at.Add(time.Minute))
+		pushStatus(statuslog.StatusRevoked, at.Add(30*time.Second))
+		assertStatus("revoked from an earlier moment on", statuslog.StatusRevoked, at.Add(30*time.Second))
 	}
 }

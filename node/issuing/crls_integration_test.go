@@ -26,12 +26,12 @@ import (
 // CRL lifts a hold by omitting it, and that CRL numbers never decrease.
 func TestImportCRL(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	now := trust.TimeOf(time.Now())
 	var entries []certs.RevokedEntry
 	for i := range 4 * statuslog.MaxEvents {
 		entries = append(entries, certs.RevokedEntry{
-			SerialDER: serialOf(i),
+			SerialDER: serialNumber(i),
 			RevokedAt: now - 1000,
 			Reason:    certs.KeyCompromise,
 		})
@@ -39,82 +39,140 @@ func TestImportCRL(t *testing.T) {
 
 	for i := range statuslog.MaxEvents + 10 { // more events than fit in one batch
 		entries = append(entries, certs.RevokedEntry{
-			SerialDER: serialOf(1<<20 + i),
+			SerialDER: serialNumber(1<<20 + i),
 			RevokedAt: now - 1000,
 			Reason:    certs.CertificateHold,
 		})
 	}
 
-	first := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(5, now-100, entries...))
-	var a api.CRLImport
+	first := crlRequest(t, w, w.OperatedIssuerToken, newCRL(5, now-100, entries...))
+	var result api.CRLImport
 	busy := w.NewServerWith(
 		t,
 		func(c *apitest.Config) { c.IssuingConfig.StatusLog = &busyLog{c.IssuingConfig.StatusLog, 1} },
 	)
-	apitest.ReadJSON(t, busy.Send(first), &a)
-	if a.Complete || a.New != statuslog.MaxEvents || len(a.Receipts) != 1 {
-		t.Fatalf("busy after one batch: complete %v, %d new, %d receipts, want that batch",
-			a.Complete, a.New, len(a.Receipts))
+	apitest.ReadJSON(t, busy.Send(first), &result)
+	if result.Complete {
+		t.Fatal("busy after one batch: Complete = true, want false")
+	}
+
+	if result.New != statuslog.MaxEvents {
+		t.Fatalf("busy after one batch: New = %v, want %v", result.New, statuslog.MaxEvents)
+	}
+
+	if len(result.Receipts) != 1 {
+		t.Fatalf("busy after one batch: len(Receipts) = %d, want 1", len(result.Receipts))
 	}
 
 	if got := busy.Send(first).Code; got != http.StatusServiceUnavailable {
 		t.Fatalf("busy without progress: status %d, want 503", got)
 	}
 
-	apitest.ReadJSON(t, f.Send(first), &a)
-	if a.Complete ||
-		a.New != issuing.MaxCRLEvents ||
-		len(a.Receipts) != 4 ||
-		a.Entries != len(entries) ||
-		a.Number != "5" {
-		t.Fatalf("first answer: complete %v, %d new, %d receipts, %d entries",
-			a.Complete, a.New, len(a.Receipts), a.Entries)
+	apitest.ReadJSON(t, server.Send(first), &result)
+	if result.Complete {
+		t.Fatal("first import: Complete = true, want false")
 	}
 
-	apitest.ReadJSON(t, f.Send(first), &a)
-	if !a.Complete || a.New != 10 || len(a.Receipts) != 1 || a.Receipts[0].Count != 11 {
-		t.Fatalf("second answer: %+v, want the last 10 and the crl event", a)
+	if result.New != issuing.MaxCRLEvents {
+		t.Fatalf("first import: New = %v, want %v", result.New, issuing.MaxCRLEvents)
+	}
+
+	if len(result.Receipts) != 4 {
+		t.Fatalf("first import: len(Receipts) = %d, want 4", len(result.Receipts))
+	}
+
+	if result.Entries != len(entries) {
+		t.Fatalf("first import: Entries = %v, want %v", result.Entries, len(entries))
+	}
+
+	if result.Number != "5" {
+		t.Fatalf("first import: Number = %q, want 5", result.Number)
+	}
+
+	apitest.ReadJSON(t, server.Send(first), &result)
+	if !result.Complete {
+		t.Fatal("second import: Complete = false, want true")
+	}
+
+	if result.New != 10 {
+		t.Fatalf("second import: New = %v, want 10", result.New)
+	}
+
+	if len(result.Receipts) != 1 {
+		t.Fatalf("second import: len(Receipts) = %d, want 1", len(result.Receipts))
+	}
+
+	if result.Receipts[0].Count != 11 {
+		t.Fatalf("second import: the batch has %d events, want the last 10 and the crl event", result.Receipts[0].Count)
 	}
 
 	before := w.RegistryState()
-	apitest.ReadJSON(t, f.Send(first), &a)
-	if !a.Complete || a.New+a.Changed+a.Lifted != 0 || len(a.Receipts) != 0 || w.RegistryState() != before {
-		t.Errorf("the same again: %+v, want nothing", a)
+	apitest.ReadJSON(t, server.Send(first), &result)
+	if !result.Complete {
+		t.Error("repeated import: Complete = false, want true")
 	}
 
-	second := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(6, now-50, entries[:len(entries)-5]...))
-	apitest.ReadJSON(t, f.Send(second), &a)
-	if !a.Complete || a.New+a.Changed != 0 || a.Lifted != 5 {
-		t.Errorf("without five holds: %+v, want 5 lifted", a)
+	if result.New+result.Changed+result.Lifted != 0 {
+		t.Errorf("repeated import: %d new, %d changed and %d lifted, want none", result.New, result.Changed, result.Lifted)
+	}
+
+	if len(result.Receipts) != 0 {
+		t.Errorf("repeated import: len(Receipts) = %d, want 0", len(result.Receipts))
+	}
+
+	if got := w.RegistryState(); got != before {
+		t.Errorf("repeated import: registry state = %v, want %v", got, before)
+	}
+
+	second := crlRequest(t, w, w.OperatedIssuerToken, newCRL(6, now-50, entries[:len(entries)-5]...))
+	apitest.ReadJSON(t, server.Send(second), &result)
+	if !result.Complete {
+		t.Error("without five holds: Complete = false, want true")
+	}
+
+	if result.New+result.Changed != 0 {
+		t.Errorf("without five holds: %d new and %d changed, want none", result.New, result.Changed)
+	}
+
+	if result.Lifted != 5 {
+		t.Errorf("without five holds: Lifted = %v, want 5", result.Lifted)
 	}
 
 	// The other authority has the same CA and shares the import.
 	before = w.RegistryState()
 	second.Token = w.SigningIssuerToken
-	apitest.ReadJSON(t, f.Send(second), &a)
-	if !a.Complete || len(a.Receipts) != 0 || w.RegistryState() != before {
-		t.Errorf("the same from another authority: %+v, want nothing", a)
+	apitest.ReadJSON(t, server.Send(second), &result)
+	if !result.Complete {
+		t.Error("repeated by another authority: Complete = false, want true")
 	}
 
-	foreign := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(7, now))
-	foreign.Body = string(foreignCRL(t, now))
-	cut := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(7, now))
-	cut.Body = cut.Body[:len(cut.Body)-3]
-	bad := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(7, now))
-	spoilt := []byte(bad.Body)
-	spoilt[len(spoilt)-1] ^= 1
-	bad.Body = string(spoilt)
-	extra := func(last int, value []byte) certs.CRLTemplate {
-		c := crl(7, now)
+	if len(result.Receipts) != 0 {
+		t.Errorf("repeated by another authority: len(Receipts) = %d, want 0", len(result.Receipts))
+	}
+
+	if got := w.RegistryState(); got != before {
+		t.Errorf("repeated by another authority: registry state = %v, want %v", got, before)
+	}
+
+	foreign := crlRequest(t, w, w.OperatedIssuerToken, newCRL(7, now))
+	foreign.Body = string(newForeignCRL(t, now))
+	truncated := crlRequest(t, w, w.OperatedIssuerToken, newCRL(7, now))
+	truncated.Body = truncated.Body[:len(truncated.Body)-3]
+	bad := crlRequest(t, w, w.OperatedIssuerToken, newCRL(7, now))
+	corrupted := []byte(bad.Body)
+	corrupted[len(corrupted)-1] ^= 1
+	bad.Body = string(corrupted)
+	crlWithExtension := func(last int, value []byte) certs.CRLTemplate {
+		c := newCRL(7, now)
 		c.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, last}, Critical: true, Value: value}}
 		return c
 	}
 
-	expired := crl(7, now-10)
+	expired := newCRL(7, now-10)
 	expired.NextUpdate = now - 1
-	huge := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(7, now))
+	huge := crlRequest(t, w, w.OperatedIssuerToken, newCRL(7, now))
 	huge.Body = "\x30\x84\x17\xd7\x84\x00" + huge.Body[4:]
-	stated := func(authority, kind string) apitest.Request {
+	eventRequest := func(authority, kind string) apitest.Request {
 		in := api.Events{
 			Authority: authority,
 			Events:    []api.Event{{Kind: kind, Subject: &trust.Subject{1}, Status: "valid", Expires: now + 1000}},
@@ -134,46 +192,46 @@ func TestImportCRL(t *testing.T) {
 		status int
 		code   string
 	}{
-		{"a lower number", crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(5, now)), 409, "rollback"},
-		{"an earlier time", crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(8, now-60)), 409, "rollback"},
+		{"a lower number", crlRequest(t, w, w.OperatedIssuerToken, newCRL(5, now)), 409, "rollback"},
+		{"an earlier time", crlRequest(t, w, w.OperatedIssuerToken, newCRL(8, now-60)), 409, "rollback"},
 		{
 			"another one with the number",
-			crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(6, now-50)),
+			crlRequest(t, w, w.OperatedIssuerToken, newCRL(6, now-50)),
 			409,
 			"equivocation",
 		},
 		{"a foreign CA's", foreign, 403, "unknown-authority"},
-		{"cut off", cut, 400, "malformed"},
+		{"cut off", truncated, 400, "malformed"},
 		{"ten million entries announced", huge, 400, "malformed"},
 		{"bad signature", bad, 403, "bad-signature"},
 		{
 			"a delta with a negative base",
-			crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, extra(27, []byte{2, 1, 0xff})),
+			crlRequest(t, w, w.OperatedIssuerToken, crlWithExtension(27, []byte{2, 1, 0xff})),
 			400,
 			"malformed",
 		},
 		{
 			"indirect",
-			crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, extra(28, []byte{0x30, 3, 0x84, 1, 0xff})),
+			crlRequest(t, w, w.OperatedIssuerToken, crlWithExtension(28, []byte{0x30, 3, 0x84, 1, 0xff})),
 			400,
 			"malformed",
 		},
-		{"expired", crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, expired), 422, "expired"},
+		{"expired", crlRequest(t, w, w.OperatedIssuerToken, expired), 422, "expired"},
 		{
 			"from the future",
-			crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(7, now.Add(time.Hour))),
+			crlRequest(t, w, w.OperatedIssuerToken, newCRL(7, now.Add(time.Hour))),
 			422,
 			"from-future",
 		},
 		{
 			"a lower number from another authority",
-			crlRequest(t, w, apitest.CRLsPath, w.SigningIssuerToken, crl(5, now)),
+			crlRequest(t, w, w.SigningIssuerToken, newCRL(5, now)),
 			409,
 			"rollback",
 		},
-		{"a crl event without a CRL", stated(w.OperatedIssuer.Code, "crl"), 400, "malformed"},
-		{"an event in the name of the CRLs", stated(statuslog.CRLAuthority, "certificate"), 403, "forbidden"},
-		{"no token", crlRequest(t, w, apitest.CRLsPath, "", crl(7, now)), 401, "unauthorized"},
+		{"a crl event without a CRL", eventRequest(w.OperatedIssuer.Code, "crl"), 400, "malformed"},
+		{"an event in the name of the CRLs", eventRequest(statuslog.CRLAuthority, "certificate"), 403, "forbidden"},
+		{"no token", crlRequest(t, w, "", newCRL(7, now)), 401, "unauthorized"},
 		{
 			"as text",
 			apitest.Request{
@@ -200,26 +258,26 @@ func TestImportCRL(t *testing.T) {
 		},
 	} {
 		before := w.RegistryState()
-		t.Run(c.name, func(t *testing.T) { apitest.WantProblem(t, f.Send(c.in).Result(), c.status, c.code) })
+		t.Run(c.name, func(t *testing.T) { apitest.WantProblem(t, server.Send(c.in).Result(), c.status, c.code) })
 		if after := w.RegistryState(); after != before {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.name, after, before)
 		}
 	}
 
-	f.IssuingHandler.Importing().Lock()
-	apitest.WantProblem(t, f.Send(second).Result(), http.StatusServiceUnavailable, "busy")
-	f.IssuingHandler.Importing().Unlock()
-	if held, _ := f.IssuingHandler.CRLBodies().Usage(); held != 0 {
+	server.IssuingHandler.CRLImportMutex().Lock()
+	apitest.WantProblem(t, server.Send(second).Result(), http.StatusServiceUnavailable, "busy")
+	server.IssuingHandler.CRLImportMutex().Unlock()
+	if held, _ := server.IssuingHandler.CRLBodyQuota().Usage(); held != 0 {
 		t.Errorf("%d bytes are held after the answers, want none", held)
 	}
 
-	if f.Log.Len() > 0 {
-		t.Errorf("bad input was logged: %s", f.Log)
+	if server.Log.Len() > 0 {
+		t.Errorf("bad input was logged: %s", server.Log)
 	}
 }
 
-// foreignCRL returns a CRL of an unlisted CA.
-func foreignCRL(t *testing.T, now trust.Time) []byte {
+// newForeignCRL returns a CRL of an unlisted CA.
+func newForeignCRL(t *testing.T, now trust.Time) []byte {
 	t.Helper()
 	key := apitest.Must[*sm2sig.PrivateKey](t)(sm2sig.Generate(nil))
 	ca := certs.Template{CommonName: "foreign CA", IsCA: true, PathLen: -1, NotBefore: now - 1000, NotAfter: now + 1000}
@@ -234,7 +292,7 @@ func foreignCRL(t *testing.T, now trust.Time) []byte {
 // A busyLog accepts a number of writes and is then busy.
 type busyLog struct {
 	issuing.StatusLog
-	room int
+	remainingWrites int
 }
 
 func (l *busyLog) AppendEventsOnce(
@@ -242,8 +300,8 @@ func (l *busyLog) AppendEventsOnce(
 	authority, key string,
 	events []statuslog.Event,
 ) (consensus.Receipt, error) {
-	l.room--
-	if l.room < 0 {
+	l.remainingWrites--
+	if l.remainingWrites < 0 {
 		return consensus.Receipt{}, consensus.ErrBusy
 	}
 

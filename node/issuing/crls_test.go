@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-func crl(number int64, made trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
+func newCRL(number int64, made trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
 	return certs.CRLTemplate{
 		Number:     big.NewInt(number),
 		ThisUpdate: made,
@@ -27,34 +27,34 @@ func crl(number int64, made trust.Time, entries ...certs.RevokedEntry) certs.CRL
 	}
 }
 
-func crlRequest(t *testing.T, w *apitest.World, path, token string, template certs.CRLTemplate) apitest.Request {
+func crlRequest(t *testing.T, w *apitest.World, token string, template certs.CRLTemplate) apitest.Request {
 	t.Helper()
 	return apitest.Request{
 		Method:      http.MethodPost,
-		Path:        path,
+		Path:        apitest.CRLsPath,
 		ContentType: api.CRLMediaType,
 		Token:       token,
 		Body:        string(w.CA.SignCRL(template)),
 	}
 }
 
-// serialOf returns a serial number that no test certificate has.
-func serialOf(n int) []byte { return binary.BigEndian.AppendUint32([]byte{2, 5, 1}, uint32(n)) }
+// serialNumber returns a serial number that no test certificate has.
+func serialNumber(n int) []byte { return binary.BigEndian.AppendUint32([]byte{2, 5, 1}, uint32(n)) }
 
-// changeAudit keeps the entry of the last change.
-type changeAudit struct {
+// lastChangeAudit keeps the entry of the last change.
+type lastChangeAudit struct {
 	countingAudit
 	last auditlog.Entry
 }
 
-func (a *changeAudit) BeginChange(auditlog.Entry) error { return nil }
+func (result *lastChangeAudit) BeginChange(auditlog.Entry) error { return nil }
 
-func (a *changeAudit) Commit(e auditlog.Entry) error {
-	a.last = e
+func (result *lastChangeAudit) Commit(e auditlog.Entry) error {
+	result.last = e
 	return nil
 }
 
-// TestOldOrForgedCRLIsRefused has a province of its own, because the numbers of a CA's CRLs only rise.
+// The test does not use the shared province, because a CA's CRL number can never be lowered again.
 func TestOldOrForgedCRLIsRefused(t *testing.T) {
 	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{
 		Dir:         filepath.Join(t.TempDir(), "data"),
@@ -64,31 +64,35 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 
 	w := *apitest.Open(t)
 	w.Province = p
-	audit := new(changeAudit)
-	f := w.NewServerWith(t, func(c *apitest.Config) { c.AuditLog = audit })
+	audit := new(lastChangeAudit)
+	server := w.NewServerWith(t, func(c *apitest.Config) { c.AuditLog = audit })
 	now := trust.TimeOf(time.Now())
-	request := func(number int64, made trust.Time) apitest.Request {
-		entry := certs.RevokedEntry{SerialDER: serialOf(0), RevokedAt: now - 1000, Reason: certs.KeyCompromise}
-		return crlRequest(t, &w, apitest.CRLsPath, w.OperatedIssuerToken, crl(number, made, entry))
+	importRequest := func(number int64, made trust.Time) apitest.Request {
+		entry := certs.RevokedEntry{SerialDER: serialNumber(0), RevokedAt: now - 1000, Reason: certs.KeyCompromise}
+		return crlRequest(t, &w, w.OperatedIssuerToken, newCRL(number, made, entry))
 	}
 
-	var a api.CRLImport
-	apitest.ReadJSON(t, f.Send(request(6, now-50)), &a)
-	if !a.Complete || a.New != 1 {
-		t.Fatalf("the first import = %+v, want one new entry", a)
+	var result api.CRLImport
+	apitest.ReadJSON(t, server.Send(importRequest(6, now-50)), &result)
+	if !result.Complete {
+		t.Fatal("first import: Complete = false, want true")
 	}
 
-	batch := a.Receipts[0]
-	about := []string{"document:" + a.Content.String(), fmt.Sprintf("batch:%d %s", batch.Position, batch.Digest)}
+	if result.New != 1 {
+		t.Fatalf("first import: New = %v, want 1", result.New)
+	}
+
+	batch := result.Receipts[0]
+	about := []string{"document:" + result.Content.String(), fmt.Sprintf("batch:%d %s", batch.Position, batch.Digest)}
 	if !slices.Equal(audit.last.About, about) {
 		t.Errorf("the audit entry is about %q, want %q", audit.last.About, about)
 	}
 
-	apitest.WantProblem(t, f.Send(request(5, now)).Result(), http.StatusConflict, "rollback")
-	apitest.WantProblem(t, f.Send(request(7, now-60)).Result(), http.StatusConflict, "rollback")
-	forged := request(7, now)
+	apitest.WantProblem(t, server.Send(importRequest(5, now)).Result(), http.StatusConflict, "rollback")
+	apitest.WantProblem(t, server.Send(importRequest(7, now-60)).Result(), http.StatusConflict, "rollback")
+	forged := importRequest(7, now)
 	der := []byte(forged.Body)
 	der[len(der)-1] ^= 1
 	forged.Body = string(der)
-	apitest.WantProblem(t, f.Send(forged).Result(), http.StatusForbidden, "bad-signature")
+	apitest.WantProblem(t, server.Send(forged).Result(), http.StatusForbidden, "bad-signature")
 }

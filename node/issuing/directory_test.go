@@ -20,9 +20,9 @@ import (
 func TestTrustListWithoutDownload(t *testing.T) {
 	const brokenCount = api.MaxAnchorsPerSearch + 1
 
-	k := newKeyed(t)
-	server := k.NewServer(t)
-	err := k.Publish(t.Context(), func(l *list.List) {
+	w := newSubjectKeyWorld(t)
+	server := w.NewServer(t)
+	err := w.Publish(t.Context(), func(l *list.List) {
 		for i := range brokenCount { // these are refused, because their certificates cannot be parsed
 			anchor := trusttest.BareAnchor(fmt.Sprintf("zz-%03d", i), []byte{0x30, byte(i)})
 			anchor.Name = fmt.Sprintf("第%d区 Bureau", i)
@@ -35,22 +35,29 @@ func TestTrustListWithoutDownload(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	get := func(path string, response any) {
+	getJSON := func(path string, response any) {
 		t.Helper()
-		apitest.ReadJSON(t, server.Send(apitest.Request{Path: path, Token: k.OperatedIssuerToken}), response)
+		apitest.ReadJSON(t, server.Send(apitest.Request{Path: path, Token: w.OperatedIssuerToken}), response)
 	}
-	trustList := k.Registry.View().Provinces["310000"].List
+	trustList := w.Registry.View().Provinces["310000"].List
 	anchors := trustList.LoadAll().List.Anchors
 
 	t.Run("an authority gets only its own anchors", func(t *testing.T) {
 		var profile api.AuthorityProfile
-		get("/v1/authority", &profile)
+		getJSON("/v1/authority", &profile)
 		want := slices.DeleteFunc(slices.Clone(anchors), func(a list.Anchor) bool {
-			return a.Authority != k.OperatedIssuer.Code
+			return a.Authority != w.OperatedIssuer.Code
 		})
-		if len(want) == 0 || !reflect.DeepEqual(profile.Anchors, want) || profile.TrustList != trustList.Digest {
-			t.Errorf("the profile has %+v of list %s, want %+v of %s",
-				profile.Anchors, profile.TrustList, want, trustList.Digest)
+		if len(want) == 0 {
+			t.Error("the authority has no anchors in the trust list")
+		}
+
+		if !reflect.DeepEqual(profile.Anchors, want) {
+			t.Errorf("Anchors = %+v, want %+v", profile.Anchors, want)
+		}
+
+		if profile.TrustList != trustList.Digest {
+			t.Errorf("TrustList = %v, want %v", profile.TrustList, trustList.Digest)
 		}
 	})
 
@@ -64,15 +71,22 @@ func TestTrustListWithoutDownload(t *testing.T) {
 			{"bureau", brokenCount, "zz-000"},
 			{"BUREAU  第17区", 1, "zz-017"},
 			{"zz-200", 1, "zz-200"},
-			{k.OperatedIssuer.Code, 1, k.OperatedIssuer.ID},
+			{w.OperatedIssuer.Code, 1, w.OperatedIssuer.ID},
 			{"bureau nowhere", 0, ""},
 		} {
 			var got api.AnchorSearch
-			get("/v1/trust-lists/310000/anchors?search="+url.QueryEscape(c.text), &got)
-			if got.Total != len(anchors) || got.Matches != c.wantMatches ||
-				len(got.Anchors) != min(c.wantMatches, api.MaxAnchorsPerSearch) {
-				t.Fatalf("searching for %q returned %d of %d matches among %d anchors, want %d matches",
-					c.text, len(got.Anchors), got.Matches, got.Total, c.wantMatches)
+			getJSON("/v1/trust-lists/310000/anchors?search="+url.QueryEscape(c.text), &got)
+			if got.Total != len(anchors) {
+				t.Fatalf("searching for %q: Total = %v, want %v", c.text, got.Total, len(anchors))
+			}
+
+			if got.Matches != c.wantMatches {
+				t.Fatalf("searching for %q: Matches = %v, want %v", c.text, got.Matches, c.wantMatches)
+			}
+
+			if len(got.Anchors) != min(c.wantMatches, api.MaxAnchorsPerSearch) {
+				t.Fatalf("searching for %q: len(Anchors) = %d, want %d",
+					c.text, len(got.Anchors), min(c.wantMatches, api.MaxAnchorsPerSearch))
 			}
 
 			if c.wantMatches == 0 {
@@ -80,8 +94,13 @@ func TestTrustListWithoutDownload(t *testing.T) {
 			}
 
 			first := got.Anchors[0]
-			if first.ID != c.wantFirstID || (first.Refusal != nil) != strings.HasPrefix(first.ID, "zz-") {
-				t.Errorf("searching for %q returned %+v first, want %s", c.text, first, c.wantFirstID)
+			if first.ID != c.wantFirstID {
+				t.Errorf("searching for %q: first anchor = %v, want %v", c.text, first.ID, c.wantFirstID)
+			}
+
+			if (first.Refusal != nil) != strings.HasPrefix(first.ID, "zz-") {
+				t.Errorf("searching for %q: anchor %s has the refusal %+v, want one only for a broken anchor",
+					c.text, first.ID, first.Refusal)
 			}
 		}
 
@@ -91,9 +110,9 @@ func TestTrustListWithoutDownload(t *testing.T) {
 
 	t.Run("authorities and types", func(t *testing.T) {
 		var authorities api.ListedAuthorities
-		get("/v1/trust-lists/310000/authorities", &authorities)
+		getJSON("/v1/trust-lists/310000/authorities", &authorities)
 		var types api.ListedTypes
-		get("/v1/trust-lists/310000/types", &types)
+		getJSON("/v1/trust-lists/310000/types", &types)
 		for _, anchor := range anchors {
 			if _, found := slices.BinarySearch(authorities.Authorities, anchor.Authority); !found {
 				t.Errorf("the authorities do not include %s", anchor.Authority)
@@ -110,10 +129,14 @@ func TestTrustListWithoutDownload(t *testing.T) {
 
 	t.Run("polled states count what they omit", func(t *testing.T) {
 		var states []api.ProvinceState
-		get("/v1/trust-lists", &states)
-		if got := states[0]; len(got.RefusedAnchors) != api.MaxProblemsPerProvince || got.RefusedCount != brokenCount {
-			t.Errorf("the state names %d of %d refused anchors, want %d of %d",
-				len(got.RefusedAnchors), got.RefusedCount, api.MaxProblemsPerProvince, brokenCount)
+		getJSON("/v1/trust-lists", &states)
+		got := states[0]
+		if len(got.RefusedAnchors) != api.MaxProblemsPerProvince {
+			t.Errorf("len(RefusedAnchors) = %d, want %d", len(got.RefusedAnchors), api.MaxProblemsPerProvince)
+		}
+
+		if got.RefusedCount != brokenCount {
+			t.Errorf("RefusedCount = %v, want %v", got.RefusedCount, brokenCount)
 		}
 	})
 }

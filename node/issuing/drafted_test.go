@@ -17,47 +17,47 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A drafting is a log in which licence R is revoked, version 2 of licence V has replaced version 1,
+// A draftFixture is a log in which licence R is revoked, version 2 of licence V has replaced version 1,
 // and the issuance of version 2 of licence I is recorded.
-type drafting struct {
+type draftFixture struct {
 	authority string
-	states    issuing.States
+	states    issuing.AuthorityLog
 }
 
 func TestDrafts(t *testing.T) {
-	k := newKeyed(t)
-	k.name(k.one)
-	f := k.holding(k.one)
-	d := drafting{authority: k.OperatedIssuer.Code}
+	w := newSubjectKeyWorld(t)
+	w.publishSubjectKeys(w.key1)
+	server := w.newServerWithKeys(w.key1)
+	d := draftFixture{authority: w.OperatedIssuer.Code}
 
-	issuance := statement.NewIssuance(d.licence("I", 2))
-	request := k.said("", "")
+	issuance := statement.NewIssuance(d.newLicence("I", 2))
+	request := w.eventRequest("", "")
 	request.Body = string(trusttest.Must(strictjson.Marshal(api.Events{
 		Authority: d.authority,
 		Events: []api.Event{
-			{Identifier: d.licence("R", 1).Identifier, Status: "revoked"},
-			{Identifier: d.licence("V", 2).Identifier, Status: "valid"},
+			{Identifier: d.newLicence("R", 1).Identifier, Status: "revoked"},
+			{Identifier: d.newLicence("V", 2).Identifier, Status: "valid"},
 			api.EventFromLog(&issuance.Event),
 		},
 	})))
-	apitest.ReadJSON(t, f.Send(request), new(api.Receipt))
+	apitest.ReadJSON(t, server.Send(request), new(api.Receipt))
 
-	log := trusttest.Must(f.IssuingHandler.Registry.OpenLocalLog(t.Context(), "", 0, f.IssuingHandler.Now()))
+	log := trusttest.Must(server.IssuingHandler.Registry.OpenLocalLog(t.Context(), "", 0, server.IssuingHandler.Now()))
 	defer log.Close()
 
-	d.states = issuing.StatesOf(f.IssuingHandler, log, d.authority)
+	d.states = issuing.NewAuthorityLog(server.IssuingHandler, log, d.authority)
 	t.Run("affirmation", d.testAffirmation)
 	t.Run("issuance", d.testIssuance)
 	t.Run("file", d.testFile)
 	t.Run("licence", d.testLicence)
 }
 
-func (d drafting) licence(serial string, version int) *credential.Credential {
+func (d draftFixture) newLicence(serial string, version int) *credential.Credential {
 	id := trusttest.Must(identifier.NewLicence("11100000000013338W011", d.authority, serial, version)).Text()
 	return &credential.Credential{Identifier: id, Message: []byte(id)}
 }
 
-func (d drafting) subject(t *testing.T, c *credential.Credential) trust.Subject {
+func (d draftFixture) subjectOf(t *testing.T, c *credential.Credential) trust.Subject {
 	t.Helper()
 	if c.Identifier == "" {
 		return trust.Subject{9}
@@ -109,7 +109,7 @@ func rangeWith(status statuslog.Status) statement.Range {
 	}
 }
 
-func (d drafting) testAffirmation(t *testing.T) {
+func (d draftFixture) testAffirmation(t *testing.T) {
 	affirmed := statement.Range{AffirmedTerms: &statement.Terms{Expires: statuslog.NoExpiry}}
 	end := trusttest.Must(statement.ParseExpiry("2090-01-01", trust.ChinaZone))
 	for name, c := range map[string]struct {
@@ -136,18 +136,18 @@ func (d drafting) testAffirmation(t *testing.T) {
 	}
 }
 
-func (d drafting) testIssuance(t *testing.T) {
+func (d draftFixture) testIssuance(t *testing.T) {
 	const implied = "valid by subject, superseded by subject"
 	for name, c := range map[string]struct {
 		licence *credential.Credential
 		want    string
 	}{
-		"first version":  {d.licence("N", 1), "valid issuance by subject"},
-		"second version": {d.licence("N", 2), "valid issuance by subject, " + implied},
-		"lower revoked":  {d.licence("R", 2), "valid issuance by subject"},
-		"recorded":       {d.licence("I", 2), implied},
+		"first version":  {d.newLicence("N", 1), "valid issuance by subject"},
+		"second version": {d.newLicence("N", 2), "valid issuance by subject, " + implied},
+		"lower revoked":  {d.newLicence("R", 2), "valid issuance by subject"},
+		"recorded":       {d.newLicence("I", 2), implied},
 	} {
-		p := issuing.PresentLicence(c.licence, d.subject(t, c.licence))
+		p := issuing.PresentLicence(c.licence, d.subjectOf(t, c.licence))
 		got := describeDraft(issuing.DraftIssuance(d.states, p))
 		if got != c.want {
 			t.Errorf("%s: draftIssuance() = %q, want %q", name, got, c.want)
@@ -155,9 +155,9 @@ func (d drafting) testIssuance(t *testing.T) {
 	}
 }
 
-func (d drafting) testFile(t *testing.T) {
+func (d draftFixture) testFile(t *testing.T) {
 	suspension := statuslog.Event{Status: statuslog.StatusSuspended}
-	replaced := d.subject(t, d.licence("V", 1))
+	replaced := d.subjectOf(t, d.newLicence("V", 1))
 	for name, c := range map[string]struct {
 		ranges []statement.Range
 		want   string
@@ -174,7 +174,7 @@ func (d drafting) testFile(t *testing.T) {
 	}
 }
 
-func (d drafting) testLicence(t *testing.T) {
+func (d draftFixture) testLicence(t *testing.T) {
 	revocation := statuslog.Event{Status: statuslog.StatusRevoked}
 	correction := statuslog.Event{Status: statuslog.StatusValid, Corrects: new(statuslog.EventRef)}
 	for name, c := range map[string]struct {
@@ -182,15 +182,15 @@ func (d drafting) testLicence(t *testing.T) {
 		event   statuslog.Event
 		want    string
 	}{
-		"current":     {d.licence("V", 2), revocation, "revoked by identifier"},
+		"current":     {d.newLicence("V", 2), revocation, "revoked by identifier"},
 		"handle":      {new(credential.Credential), revocation, "revoked by subject"},
-		"repeated":    {d.licence("R", 1), revocation, ""},
-		"replaced":    {d.licence("V", 1), revocation, "refused"},
-		"correction":  {d.licence("N", 1), correction, "refused"},
-		"lifts final": {d.licence("R", 1), statuslog.Event{Status: statuslog.StatusValid}, "refused"},
-		"also final":  {d.licence("R", 1), statuslog.Event{Status: statuslog.StatusRescinded}, "refused"},
+		"repeated":    {d.newLicence("R", 1), revocation, ""},
+		"replaced":    {d.newLicence("V", 1), revocation, "refused"},
+		"correction":  {d.newLicence("N", 1), correction, "refused"},
+		"lifts final": {d.newLicence("R", 1), statuslog.Event{Status: statuslog.StatusValid}, "refused"},
+		"also final":  {d.newLicence("R", 1), statuslog.Event{Status: statuslog.StatusRescinded}, "refused"},
 	} {
-		p := issuing.PresentLicence(c.licence, d.subject(t, c.licence))
+		p := issuing.PresentLicence(c.licence, d.subjectOf(t, c.licence))
 		got := describeDraft(issuing.DraftForLicence(d.states, p, c.event))
 		if got != c.want {
 			t.Errorf("%s: draftLicenceStatusChange() = %q, want %q", name, got, c.want)

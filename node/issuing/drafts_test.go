@@ -41,14 +41,14 @@ func TestReadDraftQuery(t *testing.T) {
 }
 
 func TestDecidingEventOfAFile(t *testing.T) {
-	with := func(status statuslog.Status) statement.Range {
+	rangeWithStatus := func(status statuslog.Status) statement.Range {
 		entry := &statuslog.Entry{Event: statuslog.Event{Status: status}}
 		return statement.Range{FileState: statuslog.State{Status: status, IsFinal: status.IsFinal(), Entry: entry}}
 	}
 
-	valid := with(statuslog.StatusValid)
-	suspended := with(statuslog.StatusSuspended)
-	revoked := with(statuslog.StatusRevoked)
+	valid := rangeWithStatus(statuslog.StatusValid)
+	suspended := rangeWithStatus(statuslog.StatusSuspended)
+	revoked := rangeWithStatus(statuslog.StatusRevoked)
 	affirmation := new(statuslog.Entry)
 	for name, c := range map[string]struct {
 		ranges []statement.Range

@@ -15,16 +15,16 @@ const MaxCRLEvents = maxCRLEvents
 
 var ConvertEvents = toLogEvents
 
-func (h *Handler) Importing() *sync.Mutex { return &h.crlImportMu }
+func (h *Handler) CRLImportMutex() *sync.Mutex { return &h.crlImportMu }
 
-func (h *Handler) CRLBodies() *route.BodyQuota { return h.crlBodyQuota }
+func (h *Handler) CRLBodyQuota() *route.BodyQuota { return h.crlBodyQuota }
 
 func (h *Handler) SetPublishTimeout(d time.Duration) { h.publishTimeout = d }
 
-type States = authorityLog
+type AuthorityLog = authorityLog
 
 var (
-	StatesOf         = (*Handler).newAuthorityLog
+	NewAuthorityLog  = (*Handler).newAuthorityLog
 	DraftAffirmation = authorityLog.draftAffirmation
 	DraftIssuance    = authorityLog.draftIssuance
 	DraftForFile     = authorityLog.draftFileStatusChange

@@ -30,8 +30,8 @@ const (
 	ldapInsufficientAccess = 50
 )
 
-// serversWords is a text of a server, which no error may repeat.
-const serversWords = "SECRET"
+// serverSecret is a text that the fake servers send. No error may repeat it.
+const serverSecret = "SECRET"
 
 // ldapEntry returns a SearchResultEntry with one attribute.
 func ldapEntry(dn, attribute string, values ...[]byte) []byte {
@@ -43,7 +43,7 @@ func ldapEntry(dn, attribute string, values ...[]byte) []byte {
 // ldapResponse returns the messages that answer the n-th request of a connection.
 func ldapResponse(n, result int, entries ...[]byte) (messages []byte) {
 	const searchResultDone asn1.Tag = 0x65
-	done := der.Element(searchResultDone, der.Enum(result), der.OctetString(nil), der.OctetString([]byte(serversWords)))
+	done := der.Element(searchResultDone, der.Enum(result), der.OctetString(nil), der.OctetString([]byte(serverSecret)))
 	for _, operation := range append(entries, done) {
 		messages = append(messages, der.Sequence(der.Int(n), operation)...)
 	}
@@ -86,8 +86,8 @@ func serveEntries(t *testing.T, dn string, entries ...[]byte) string {
 	return "ldap://" + serveResponses(t, ldapResponse(1, ldapSuccess, entries...)) + "/" + dn
 }
 
-// serveBelow returns the address of a base without a CRL, with entries below it.
-func serveBelow(t *testing.T, base string, entries ...[]byte) string {
+// serveBelowBase returns the address of a base without a CRL, with entries below it.
+func serveBelowBase(t *testing.T, base string, entries ...[]byte) string {
 	host := serveResponses(t, ldapResponse(1, ldapSuccess), ldapResponse(2, ldapSuccess, entries...))
 	return "ldap://" + host + "/" + base
 }
@@ -115,14 +115,14 @@ func newWebServer(t *testing.T) *webServer {
 	return s
 }
 
-// file serves content at a path, and returns its address.
-func (s *webServer) file(path string, content []byte) string {
+// serveFile serves content at a path, and returns its address.
+func (s *webServer) serveFile(path string, content []byte) string {
 	s.paths.Store(path, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(content) }))
 	return s.url + path
 }
 
-// redirects returns an address that leads to target after n redirects.
-func (s *webServer) redirects(path string, n int, target string) string {
+// serveRedirects returns an address that leads to target after n redirects.
+func (s *webServer) serveRedirects(path string, n int, target string) string {
 	for range n {
 		path += "x"
 		s.paths.Store(path, http.RedirectHandler(target, http.StatusFound))

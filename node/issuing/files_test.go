@@ -28,9 +28,9 @@ func permanentAffirmation(file trust.Digest, identifier string) api.Event {
 // TestStatusOfAFile states and looks up a status by a signed range, across a rotation of the
 // subject key.
 func TestStatusOfAFile(t *testing.T) {
-	k := newKeyed(t)
+	w := newSubjectKeyWorld(t)
 	file := trust.Digest{7}
-	post := func(path, token string, body any) apitest.Request {
+	newPost := func(path, token string, body any) apitest.Request {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        path,
@@ -40,56 +40,70 @@ func TestStatusOfAFile(t *testing.T) {
 		}
 	}
 
-	says := func(events ...api.Event) apitest.Request {
-		return post(
+	eventsRequest := func(events ...api.Event) apitest.Request {
+		return newPost(
 			apitest.BatchesPath,
-			k.OperatedIssuerToken,
-			api.Events{Authority: k.OperatedIssuer.Code, Events: events},
+			w.OperatedIssuerToken,
+			api.Events{Authority: w.OperatedIssuer.Code, Events: events},
 		)
 	}
 
-	asks := func(token string) apitest.Request {
-		return post(apitest.StatusPath, token, api.StatusRequest{Province: sample.Code, File: file})
+	lookupRequest := func(token string) apitest.Request {
+		return newPost(apitest.StatusPath, token, api.StatusRequest{Province: sample.Code, File: file})
 	}
 
-	k.name(k.one)
-	f := k.holding(k.one, k.two)
-	apitest.ReadJSON(t, f.Send(says(api.Event{File: file, Status: "suspended", NeverAffirmed: true})), new(api.Receipt))
-	k.name(k.two, k.one)
-	apitest.ReadJSON(t, f.Send(says(permanentAffirmation(file, ""))), new(api.Receipt))
+	w.publishSubjectKeys(w.key1)
+	server := w.newServerWithKeys(w.key1, w.key2)
+	suspension := api.Event{File: file, Status: "suspended", NeverAffirmed: true}
+	apitest.ReadJSON(t, server.Send(eventsRequest(suspension)), new(api.Receipt))
+	w.publishSubjectKeys(w.key2, w.key1)
+	apitest.ReadJSON(t, server.Send(eventsRequest(permanentAffirmation(file, ""))), new(api.Receipt))
 
 	var own, other api.CredentialStatus
-	apitest.ReadJSON(t, f.Send(asks(k.OperatedIssuerToken)), &own)
-	if len(own.Statuses) != 1 ||
-		own.Statuses[0].Status != statuslog.StatusSuspended ||
-		len(own.Affirmations) != 1 ||
-		own.Subject != k.one.FileSubject(file) {
-		t.Errorf("the authority's lookup = %+v, want a suspension under the earlier key, and an affirmation", own)
+	apitest.ReadJSON(t, server.Send(lookupRequest(w.OperatedIssuerToken)), &own)
+	if len(own.Statuses) != 1 || own.Statuses[0].Status != statuslog.StatusSuspended {
+		t.Errorf("the authority's lookup: Statuses = %+v, want one suspension", own.Statuses)
 	}
 
-	apitest.ReadJSON(t, f.Send(asks(k.SigningIssuerToken)), &other)
+	if len(own.Affirmations) != 1 {
+		t.Errorf("the authority's lookup: len(Affirmations) = %d, want 1", len(own.Affirmations))
+	}
+
+	if own.Subject != w.key1.FileSubject(file) {
+		t.Errorf("the authority's lookup: Subject = %s, want the subject under the earlier key", own.Subject)
+	}
+
+	apitest.ReadJSON(t, server.Send(lookupRequest(w.SigningIssuerToken)), &other)
 	if len(other.Statuses)+len(other.Affirmations) != 0 {
 		t.Errorf("another authority's lookup = %+v, want no statement", other)
 	}
 
-	for token, want := range map[string]api.CredentialStatus{k.OperatedIssuerToken: own, k.SigningIssuerToken: other} {
+	for token, want := range map[string]api.CredentialStatus{w.OperatedIssuerToken: own, w.SigningIssuerToken: other} {
 		var all []api.RangeStatus
-		apitest.ReadJSON(
-			t,
-			f.Send(post("/v1/authority/ranges", token, api.RangesRequest{Ranges: []trust.Digest{file}})),
-			&all,
-		)
+		request := newPost("/v1/authority/ranges", token, api.RangesRequest{Ranges: []trust.Digest{file}})
+		apitest.ReadJSON(t, server.Send(request), &all)
 
 		got := all[0]
 		sameStatements := slices.Equal(got.Statuses, want.Statuses) && slices.Equal(got.Affirmations, want.Affirmations)
-		if !sameStatements || got.Subject != want.Subject || got.AffirmedByOther != (token == k.SigningIssuerToken) {
-			t.Errorf("the lookup of ranges = %+v, want it to agree with %+v", got, want)
+		if !sameStatements {
+			t.Errorf("the lookup of ranges: got %+v, want the statements of %+v", got, want)
+		}
+
+		if got.Subject != want.Subject {
+			t.Errorf("the lookup of ranges: Subject = %v, want %v", got.Subject, want.Subject)
+		}
+
+		if got.AffirmedByOther != (token == w.SigningIssuerToken) {
+			t.Errorf("the lookup of ranges: AffirmedByOther = %v, want %v",
+				got.AffirmedByOther, token == w.SigningIssuerToken)
 		}
 	}
 
-	apitest.WantProblem(t, f.Send(asks("")).Result(), http.StatusUnauthorized, "unauthorized")
-	for _, in := range []apitest.Request{asks(k.OperatedIssuerToken), says(api.Event{File: file, Status: "revoked"})} {
-		apitest.WantProblem(t, k.holding(k.two).Send(in).Result(), http.StatusServiceUnavailable, "subject-key-missing")
+	apitest.WantProblem(t, server.Send(lookupRequest("")).Result(), http.StatusUnauthorized, "unauthorized")
+	revocation := eventsRequest(api.Event{File: file, Status: "revoked"})
+	for _, in := range []apitest.Request{lookupRequest(w.OperatedIssuerToken), revocation} {
+		apitest.WantProblem(t, w.newServerWithKeys(w.key2).Send(in).Result(),
+			http.StatusServiceUnavailable, "subject-key-missing")
 	}
 
 	for _, e := range []api.Event{
@@ -100,6 +114,6 @@ func TestStatusOfAFile(t *testing.T) {
 		{File: file, Identifier: apitest.LicenceID, Status: "revoked"},
 		{Kind: "file", Handle: "00112233445566778899aabbccddeeff", Status: "revoked"},
 	} {
-		apitest.WantProblem(t, f.Send(says(e)).Result(), http.StatusBadRequest, "malformed")
+		apitest.WantProblem(t, server.Send(eventsRequest(e)).Result(), http.StatusBadRequest, "malformed")
 	}
 }

@@ -45,7 +45,7 @@ func FuzzEvents(f *testing.F) {
 			return
 		}
 
-		events, err := toLogEvents(&in, unkeyed{})
+		events, err := toLogEvents(&in, unkeyedResolver{})
 		if err != nil {
 			if p, log := route.ProblemOf(err); log || p.Status != 400 {
 				t.Errorf("read = %v, want a refusal as malformed", err)
@@ -54,14 +54,25 @@ func FuzzEvents(f *testing.F) {
 			return
 		}
 
-		if len(events) != len(in.Events) || len(events) == 0 || len(events) > statuslog.MaxEvents {
-			t.Fatalf("read %d events of %d", len(events), len(in.Events))
+		if len(events) != len(in.Events) {
+			t.Fatalf("number of events = %d, want %d", len(events), len(in.Events))
+		}
+
+		if len(events) == 0 || len(events) > statuslog.MaxEvents {
+			t.Fatalf("%d events were accepted, want 1 to %d", len(events), statuslog.MaxEvents)
 		}
 
 		for i, e := range events {
-			if !e.Kind.IsKnown() || !e.Status.IsKnown() ||
-				e.Effective != *cmp.Or(in.Events[i].Effective, new(trust.Time)) {
-				t.Errorf("event %d is %+v, want a known kind and status and the time that was given", i, e)
+			if !e.Kind.IsKnown() {
+				t.Errorf("event %d: unknown kind %v", i, e.Kind)
+			}
+
+			if !e.Status.IsKnown() {
+				t.Errorf("event %d: unknown status %v", i, e.Status)
+			}
+
+			if e.Effective != *cmp.Or(in.Events[i].Effective, new(trust.Time)) {
+				t.Errorf("event %d: Effective = %v, want %v", i, e.Effective, in.Events[i].Effective)
 			}
 
 			if in.Events[i].Handle != "" && e.Subject.IsZero() {
@@ -71,13 +82,13 @@ func FuzzEvents(f *testing.F) {
 	})
 }
 
-// unkeyed implements route.SubjectResolver without a subject key.
-type unkeyed struct{}
+// unkeyedResolver implements route.SubjectResolver without a subject key.
+type unkeyedResolver struct{}
 
-func (unkeyed) ResolveIdentifier(id string) (trust.Subject, error) {
+func (unkeyedResolver) ResolveIdentifier(id string) (trust.Subject, error) {
 	return trust.Subject(sm3.Sum([]byte(id))), identifier.Check(id)
 }
 
-func (unkeyed) ResolveFile(_ statuslog.Kind, d trust.Digest) (trust.Subject, error) {
+func (unkeyedResolver) ResolveFile(_ statuslog.Kind, d trust.Digest) (trust.Subject, error) {
 	return trust.Subject(d), nil
 }

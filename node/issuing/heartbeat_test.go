@@ -30,8 +30,10 @@ func (a *countingAudit) Add(auditlog.Entry) { a.entries++ }
 
 func (a *countingAudit) Warnings() []string { return nil }
 
+// An authority that promises heartbeats is overdue until the node accepts one. A heartbeat needs
+// that authority's token, and also its signature unless the operator signs for it.
 func TestHeartbeats(t *testing.T) {
-	w := newKeyed(t)
+	w := newSubjectKeyWorld(t)
 	audit := new(countingAudit)
 	err := w.Publish(t.Context(), func(l *list.List) {
 		for i := range l.Anchors {
@@ -42,9 +44,9 @@ func TestHeartbeats(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f := w.NewServerWith(t, func(c *apitest.Config) { c.AuditLog = audit })
+	server := w.NewServerWith(t, func(c *apitest.Config) { c.AuditLog = audit })
 	post := func(path, token, kind string, body []byte) *httptest.ResponseRecorder {
-		return f.Send(apitest.Request{
+		return server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        path,
 			ContentType: kind,
@@ -53,9 +55,9 @@ func TestHeartbeats(t *testing.T) {
 		})
 	}
 
-	sign := func(token string) api.IssuerHeartbeat {
+	newHeartbeat := func(token string) api.IssuerHeartbeat {
 		var p api.AuthorityProfile
-		apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
+		apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
 		return api.IssuerHeartbeat{
 			Version:    api.HeartbeatVersion,
 			Province:   sample.Code,
@@ -68,24 +70,24 @@ func TestHeartbeats(t *testing.T) {
 	}
 
 	code, _ := w.SigningIssuer.Issue()
-	judge := func() (v verdict.Verdict) {
+	verifyCredential := func() (v verdict.Verdict) {
 		apitest.ReadJSON(t, post("/v1/verify", "", "text/plain", []byte(code)), &v)
 		return v
 	}
 
 	const path = "/v1/issuer-heartbeats"
-	own := sign(w.SigningIssuerToken)
-	operated := sign(w.OperatedIssuerToken)
-	plain := trusttest.Must(strictjson.Marshal(own))
-	signed := trusttest.Must(own.Sign(w.SigningIssuer.StatusKey))
-	apitest.WantProblem(t, post(path, w.SigningIssuerToken, route.JSONMediaType, plain).Result(), http.StatusForbidden,
-		"unknown-key")
-	apitest.WantProblem(t,
-		post(path, w.SigningIssuerToken, api.EnvelopeMediaType, trusttest.Must(own.Sign(w.SigningIssuer.Key))).Result(),
+	selfSigned := newHeartbeat(w.SigningIssuerToken)
+	operated := newHeartbeat(w.OperatedIssuerToken)
+	plain := trusttest.Must(strictjson.Marshal(selfSigned))
+	signed := trusttest.Must(selfSigned.Sign(w.SigningIssuer.StatusKey))
+	apitest.WantProblem(t, post(path, w.SigningIssuerToken, route.JSONMediaType, plain).Result(),
+		http.StatusForbidden, "unknown-key")
+	wronglySigned := trusttest.Must(selfSigned.Sign(w.SigningIssuer.Key))
+	apitest.WantProblem(t, post(path, w.SigningIssuerToken, api.EnvelopeMediaType, wronglySigned).Result(),
 		http.StatusForbidden, "bad-signature")
 	for kind, body := range map[string][]byte{route.JSONMediaType: plain, api.EnvelopeMediaType: signed} {
-		apitest.WantProblem(t, post(path, w.OperatedIssuerToken, kind, body).Result(), http.StatusForbidden,
-			"forbidden")
+		apitest.WantProblem(t, post(path, w.OperatedIssuerToken, kind, body).Result(),
+			http.StatusForbidden, "forbidden")
 	}
 
 	var profile api.AuthorityProfile
@@ -94,24 +96,35 @@ func TestHeartbeats(t *testing.T) {
 		post(path, w.OperatedIssuerToken, route.JSONMediaType, trusttest.Must(strictjson.Marshal(operated))),
 		&profile,
 	)
-	if profile.Overdue || profile.AsOf != operated.Time {
-		t.Errorf("profile after a heartbeat = %+v", profile)
+	if profile.Overdue {
+		t.Error("profile after a heartbeat: Overdue = true, want false")
+	}
+
+	if profile.AsOf != operated.Time {
+		t.Errorf("profile after a heartbeat: AsOf = %v, want %v", profile.AsOf, operated.Time)
 	}
 
 	var firstHeartbeats []api.FirstHeartbeat
-	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/first-heartbeats"}), &firstHeartbeats)
-	if len(firstHeartbeats) != 1 || firstHeartbeats[0].Authority != operated.Authority ||
-		firstHeartbeats[0].Time < operated.Time {
-		t.Errorf("first heartbeats = %+v, want only that of %s", firstHeartbeats, operated.Authority)
+	apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/first-heartbeats"}), &firstHeartbeats)
+	if len(firstHeartbeats) != 1 || firstHeartbeats[0].Authority != operated.Authority {
+		t.Fatalf("first heartbeats = %+v, want only that of %s", firstHeartbeats, operated.Authority)
+	}
+
+	if firstHeartbeats[0].Time < operated.Time {
+		t.Errorf("time of the first heartbeat = %v, want at least %v", firstHeartbeats[0].Time, operated.Time)
 	}
 
 	var state api.NodeState
-	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/node"}), &state)
+	apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/node"}), &state)
 	want := []api.OverdueAuthority{
 		{Authority: w.SigningIssuer.Code, Name: state.Provinces[0].Overdue[0].Name, Interval: 3600},
 	}
-	if v := judge(); !v.HasFinding(verdict.AuthorityNotLoaded) || !reflect.DeepEqual(state.Provinces[0].Overdue, want) {
-		t.Errorf("before the first heartbeat: %v, and the node names %+v", v.Reasons, state.Provinces[0].Overdue)
+	if v := verifyCredential(); !v.HasFinding(verdict.AuthorityNotLoaded) {
+		t.Errorf("before the first heartbeat: Reasons = %v, want %s", v.Reasons, verdict.AuthorityNotLoaded)
+	}
+
+	if got := state.Provinces[0].Overdue; !reflect.DeepEqual(got, want) {
+		t.Errorf("before the first heartbeat: Overdue = %+v, want %+v", got, want)
 	}
 
 	before := audit.entries
@@ -120,16 +133,21 @@ func TestHeartbeats(t *testing.T) {
 	}
 
 	if n := audit.entries - before; n != 1 {
-		t.Errorf("three signs left %d audit entries, want one for the first", n)
+		t.Errorf("three heartbeats left %d audit entries, want one for the first", n)
 	}
 
-	if v := judge(); v.Result != verdict.Valid || v.Evidence.Authority.AsOf != own.Time {
-		t.Errorf("after the first heartbeat: %s %v, %+v", v.Result, v.Reasons, v.Evidence.Authority)
+	v := verifyCredential()
+	if v.Result != verdict.Valid {
+		t.Fatalf("after the first heartbeat: verdict = %s %v, want valid", v.Result, v.Reasons)
+	}
+
+	if v.Evidence.Authority.AsOf != selfSigned.Time {
+		t.Errorf("after the first heartbeat: AsOf = %v, want %v", v.Evidence.Authority.AsOf, selfSigned.Time)
 	}
 }
 
 func TestLookupForOneAuthorityOmitsOtherOverdueAuthorities(t *testing.T) {
-	w := newKeyed(t)
+	w := newSubjectKeyWorld(t)
 	err := w.Publish(t.Context(), func(l *list.List) {
 		for i := range l.Anchors {
 			l.Anchors[i].StatusCoverage.Interval = 3600

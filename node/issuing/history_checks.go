@@ -45,23 +45,24 @@ func (h *Handler) checkAppendable(
 		return nil
 	}
 
-	if _, found, err := state.BatchPosition(
-		localLog.ReadTx.StoreReader(),
-		h.Province,
-		batchDigest,
-	); err != nil ||
-		found {
+	_, isLogged, err := state.BatchPosition(localLog.ReadTx.StoreReader(), h.Province, batchDigest)
+	if err != nil {
 		return err
 	}
 
-	if priorResult, err := state.LoadPriorResult(
-		localLog.ReadTx.StoreReader(),
-		localLog.Province,
-		authority,
-		idempotencyKey,
-	); err != nil ||
-		priorResult != nil {
+	if isLogged {
+		return nil
+	}
+
+	priorResult, err := state.LoadPriorResult(
+		localLog.ReadTx.StoreReader(), localLog.Province, authority, idempotencyKey,
+	)
+	if err != nil {
 		return err
+	}
+
+	if priorResult != nil {
+		return nil
 	}
 
 	return refusalErr

@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// history returns n events about one handle, the last of which says valid.
-func history(handle trusttest.Handle, n int) (events []api.Event) {
+// newValidEvents returns n events that give one handle the status valid at different times.
+func newValidEvents(handle trusttest.Handle, n int) (events []api.Event) {
 	for i := range n {
 		events = append(events, api.Event{
 			Handle:    hex.EncodeToString(handle[:]),
@@ -34,11 +34,11 @@ func history(handle trusttest.Handle, n int) (events []api.Event) {
 
 func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	text, handle := w.OperatedIssuer.Issue()
 	_, other := w.OperatedIssuer.Issue()
 	push := func(key string, events ...api.Event) (status int, p api.Problem) {
-		got := f.Send(apitest.Request{
+		got := server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/status-batches",
 			ContentType: route.JSONMediaType,
@@ -52,8 +52,8 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 		return got.Code, p
 	}
 
-	all := history(handle, statuslog.MaxHistory+1)
-	status, p := push("too-many", append(history(other, 1), all...)...)
+	all := newValidEvents(handle, statuslog.MaxHistory+1)
+	status, p := push("too-many", append(newValidEvents(other, 1), all...)...)
 	if status != http.StatusConflict || !slices.Equal(p.Events, []int{len(all)}) {
 		t.Fatalf("one event too many = %d %+v, want 409 that names event %d", status, p, len(all))
 	}
@@ -72,18 +72,18 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 		t.Fatalf("a revocation = %d %+v, want 200", status, p)
 	}
 
-	if v := apitest.Judge(f, text); !v.HasFinding(verdict.CredentialRevoked) {
+	if v := apitest.Judge(server, text); !v.HasFinding(verdict.CredentialRevoked) {
 		t.Errorf("the verdict = %s %v, want revoked", v.Result, v.Reasons)
 	}
 }
 
 func TestACorrectionOfAnExpiryStatesAnExpiry(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	_, handle := w.OperatedIssuer.Issue()
 	push := func(key string, e api.Event, want int, answer any) {
 		t.Helper()
-		got := f.Send(apitest.Request{
+		got := server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/status-batches",
 			ContentType: route.JSONMediaType,
@@ -94,35 +94,44 @@ func TestACorrectionOfAnExpiryStatesAnExpiry(t *testing.T) {
 				Events:    []api.Event{e},
 			}))),
 		})
-		if err := json.Unmarshal(got.Body.Bytes(), answer); err != nil || got.Code != want {
+		if got.Code != want {
 			t.Fatalf("%s = %d %s, want %d", key, got.Code, got.Body, want)
+		}
+
+		if err := json.Unmarshal(got.Body.Bytes(), answer); err != nil {
+			t.Fatalf("%s: decoding %s: %v", key, got.Body, err)
 		}
 	}
 
-	e := history(handle, 1)[0]
+	e := newValidEvents(handle, 1)[0]
 	logged := new(api.Position)
-	end := trust.TimeOf(time.Now()) + trusttest.Day
-	e.Expires = end + trusttest.Day
+	expiresAt := trust.TimeOf(time.Now()) + trusttest.Day
+	e.Expires = expiresAt + trusttest.Day
 	push("renewal", e, http.StatusOK, logged)
 	e.Corrects = &api.Position{Position: logged.Position}
 	e.Expires = 0
 	push("without-end", e, http.StatusBadRequest, new(api.Problem))
-	e.Expires = end
+	e.Expires = expiresAt
 	push("with-end", e, http.StatusOK, logged)
 }
 
-// Another province's cluster may log anything. Only that credential suffers.
+// Another province's cluster can log more events for a credential than the limit allows. Only that
+// credential's verdict becomes indeterminate.
 func TestAnOverlongHistoryIsUnknown(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	text, handle := w.OperatedIssuer.Issue()
-	innocent, _ := w.OperatedIssuer.Issue()
-	events := trusttest.Must(issuing.ConvertEvents(&api.Events{Events: history(handle, statuslog.MaxHistory+1)}, nil))
+	otherText, _ := w.OperatedIssuer.Issue()
+	history := newValidEvents(handle, statuslog.MaxHistory+1)
+	events := trusttest.Must(issuing.ConvertEvents(&api.Events{Events: history}, nil))
 	trusttest.Must(w.Registry.AppendEvents(t.Context(), w.OperatedIssuer.Code, events))
-	v := apitest.Judge(f, text)
-	other := apitest.Judge(f, innocent)
-	if v.Result != verdict.Indeterminate || other.Result != verdict.Valid {
-		t.Errorf("the verdicts = %s and %s, want indeterminate for the credential and valid for another",
-			v.Result, other.Result)
+	v := apitest.Judge(server, text)
+	other := apitest.Judge(server, otherText)
+	if v.Result != verdict.Indeterminate {
+		t.Errorf("verdict with an overlong history = %v, want %v", v.Result, verdict.Indeterminate)
+	}
+
+	if other.Result != verdict.Valid {
+		t.Errorf("verdict on another credential = %v, want %v", other.Result, verdict.Valid)
 	}
 }

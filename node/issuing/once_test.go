@@ -18,8 +18,8 @@ import (
 // rejected, and that a rejected request does not consume its key.
 func TestIdempotencyKey(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
-	push := func(keys []string, body string) apitest.Request {
+	server := w.NewServer(t)
+	requestWithKeys := func(keys []string, body string) apitest.Request {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
@@ -30,7 +30,7 @@ func TestIdempotencyKey(t *testing.T) {
 		}
 	}
 
-	body := func(events ...api.Event) string {
+	encodeEvents := func(events ...api.Event) string {
 		return string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
 			Authority: w.OperatedIssuer.Code,
 			Events:    events,
@@ -39,17 +39,27 @@ func TestIdempotencyKey(t *testing.T) {
 
 	_, one := apitest.Issue(t, w.OperatedIssuer)
 	_, two := apitest.Issue(t, w.OperatedIssuer)
-	event := func(handle any) api.Event { return api.Event{Handle: fmt.Sprintf("%x", handle), Status: "suspended"} }
+	suspension := func(handle any) api.Event {
+		return api.Event{Handle: fmt.Sprintf("%x", handle), Status: "suspended"}
+	}
 	key := []string{"key/1~!" + strings.Repeat("k", 57)} // the maximum length
-	in := body(event(one), event(two))
+	in := encodeEvents(suspension(one), suspension(two))
 	var first, again api.Receipt
-	apitest.ReadJSON(t, f.Send(push(key, in)), &first)
-	if first.First != 0 || first.Count != 2 || first.Index == 0 {
-		t.Errorf("receipt %+v, want events 0 and 1 of a batch and an index", first)
+	apitest.ReadJSON(t, server.Send(requestWithKeys(key, in)), &first)
+	if first.First != 0 {
+		t.Errorf("receipt: First = %v, want 0", first.First)
+	}
+
+	if first.Count != 2 {
+		t.Errorf("receipt: Count = %v, want 2", first.Count)
+	}
+
+	if first.Index == 0 {
+		t.Error("receipt: Index = 0, want more")
 	}
 
 	before := w.RegistryState()
-	apitest.ReadJSON(t, f.Send(push(key, in)), &again)
+	apitest.ReadJSON(t, server.Send(requestWithKeys(key, in)), &again)
 	if again.Index < first.Index {
 		t.Errorf("index of the repetition %d, want at least %d", again.Index, first.Index)
 	}
@@ -66,8 +76,8 @@ func TestIdempotencyKey(t *testing.T) {
 		status int
 		code   string
 	}{
-		{"other events", key, body(event(one)), 409, "key-reused"},
-		{"the same in another order", key, body(event(two), event(one)), 409, "key-reused"},
+		{"other events", key, encodeEvents(suspension(one)), 409, "key-reused"},
+		{"the same in another order", key, encodeEvents(suspension(two), suspension(one)), 409, "key-reused"},
 		{"an empty key", []string{""}, in, 400, "malformed"},
 		{"two keys", []string{"a", "b"}, in, 400, "malformed"},
 		{"65 bytes", []string{strings.Repeat("k", 65)}, in, 400, "malformed"},
@@ -76,12 +86,16 @@ func TestIdempotencyKey(t *testing.T) {
 		{
 			"refused under a new key",
 			[]string{"new"},
-			body(api.Event{Handle: fmt.Sprintf("%x", one), Status: "valid", Effective: new(trust.Time(32503680000))}),
+			encodeEvents(api.Event{
+				Handle:    fmt.Sprintf("%x", one),
+				Status:    "valid",
+				Effective: new(trust.Time(32503680000)),
+			}),
 			422,
 			"from-future",
 		},
 	} {
-		answer := f.Send(push(c.keys, c.body))
+		answer := server.Send(requestWithKeys(c.keys, c.body))
 		if strings.Contains(answer.Body.String(), apitest.PersonalData) {
 			t.Errorf("%s: the answer repeats the key: %s", c.name, answer.Body)
 		}
@@ -94,7 +108,7 @@ func TestIdempotencyKey(t *testing.T) {
 	}
 
 	var next api.Receipt
-	apitest.ReadJSON(t, f.Send(push([]string{"new"}, body(event(one)))), &next)
+	apitest.ReadJSON(t, server.Send(requestWithKeys([]string{"new"}, encodeEvents(suspension(one)))), &next)
 	if next.Number != first.Number+1 {
 		t.Errorf("the next batch has number %d, want %d", next.Number, first.Number+1)
 	}

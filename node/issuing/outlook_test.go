@@ -20,29 +20,31 @@ import (
 )
 
 func TestProfileNamesTheObstacle(t *testing.T) {
-	k := newKeyed(t)
+	w := newSubjectKeyWorld(t)
 	now := trust.TimeOf(time.Now())
-	ahead := time.Duration(0)
-	f := k.NewServerWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return time.Now().Add(ahead) } })
-	check := func(when, token string, want api.Obstacle) {
+	clockOffset := time.Duration(0)
+	server := w.NewServerWith(t, func(c *apitest.Config) {
+		c.Clock = func() time.Time { return time.Now().Add(clockOffset) }
+	})
+	assertObstacle := func(when, token string, want api.Obstacle) {
 		t.Helper()
 		var p api.AuthorityProfile
-		apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
+		apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
 		if p.Obstacle != want {
 			t.Errorf("the obstacle %s = %q, want %q", when, p.Obstacle, want)
 		}
 	}
 
-	check("at first", k.OperatedIssuerToken, "")
+	assertObstacle("at first", w.OperatedIssuerToken, "")
 
-	revoked := certs.RevokedEntry{SerialDER: k.OperatedIssuer.Certificate.SerialDER, RevokedAt: now - 100}
-	request := crlRequest(t, k.World, apitest.CRLsPath, k.OperatedIssuerToken, crl(1, now-50, revoked))
-	apitest.ReadJSON(t, f.Send(request), new(api.CRLImport))
-	check("with a revoked certificate", k.OperatedIssuerToken, api.ObstacleCertificate)
-	check("of another authority", k.SigningIssuerToken, "")
+	revoked := certs.RevokedEntry{SerialDER: w.OperatedIssuer.Certificate.SerialDER, RevokedAt: now - 100}
+	request := crlRequest(t, w.World, w.OperatedIssuerToken, newCRL(1, now-50, revoked))
+	apitest.ReadJSON(t, server.Send(request), new(api.CRLImport))
+	assertObstacle("with a revoked certificate", w.OperatedIssuerToken, api.ObstacleCertificate)
+	assertObstacle("of another authority", w.SigningIssuerToken, "")
 
-	err := k.Publish(t.Context(), func(l *list.List) {
-		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == k.SigningIssuer.ID })]
+	err := w.Publish(t.Context(), func(l *list.List) {
+		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == w.SigningIssuer.ID })]
 		a.History = []list.Period{{Status: a.Status, Since: a.Since}}
 		a.Status = list.Suspended
 		a.Since = now - 10
@@ -51,23 +53,24 @@ func TestProfileNamesTheObstacle(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	check("with a suspended anchor", k.SigningIssuerToken, api.ObstacleAnchor)
+	assertObstacle("with a suspended anchor", w.SigningIssuerToken, api.ObstacleAnchor)
 
-	ahead = time.Hour
-	check("with an old head", k.SigningIssuerToken, api.ObstacleProvince)
+	clockOffset = time.Hour
+	assertObstacle("with an old head", w.SigningIssuerToken, api.ObstacleProvince)
 }
 
 func TestPreviewJudgesEachEventAlone(t *testing.T) {
 	w := apitest.Open(t)
 	_, handle := w.OperatedIssuer.Issue()
 	_, full := w.OperatedIssuer.Issue()
-	then := trust.TimeOf(time.Now()) - 100
+	effectiveAt := trust.TimeOf(time.Now()) - 100
 	logged := trusttest.Event(handle, statuslog.StatusSuspended)
-	logged.Effective = then
-	events := trusttest.Must(issuing.ConvertEvents(&api.Events{Events: history(full, statuslog.MaxHistory)}, nil))
+	logged.Effective = effectiveAt
+	history := newValidEvents(full, statuslog.MaxHistory)
+	events := trusttest.Must(issuing.ConvertEvents(&api.Events{Events: history}, nil))
 	trusttest.Must(w.Registry.AppendEvents(t.Context(), w.OperatedIssuer.Code, append(events, logged)))
 
-	about := func(h trusttest.Handle, status string, effective trust.Time) api.Event {
+	newEvent := func(h trusttest.Handle, status string, effective trust.Time) api.Event {
 		return api.Event{Handle: hex.EncodeToString(h[:]), Status: status, Effective: &effective}
 	}
 	tests := []struct {
@@ -75,12 +78,12 @@ func TestPreviewJudgesEachEventAlone(t *testing.T) {
 		event          api.Event
 		faulty, logged bool
 	}{
-		{"the same", about(handle, "suspended", then), false, true},
-		{"another time", about(handle, "suspended", then+1), false, false},
-		{"another status", about(handle, "revoked", then), false, false},
-		{"no such status", about(handle, "lost", then), true, false},
-		{"a full history", about(full, "suspended", then), true, false},
-		{"a final status in a full history", about(full, "revoked", then), false, false},
+		{"the same", newEvent(handle, "suspended", effectiveAt), false, true},
+		{"another time", newEvent(handle, "suspended", effectiveAt+1), false, false},
+		{"another status", newEvent(handle, "revoked", effectiveAt), false, false},
+		{"no such status", newEvent(handle, "lost", effectiveAt), true, false},
+		{"a full history", newEvent(full, "suspended", effectiveAt), true, false},
+		{"a final status in a full history", newEvent(full, "revoked", effectiveAt), false, false},
 	}
 	in := api.Events{Authority: w.OperatedIssuer.Code}
 	for _, test := range tests {
@@ -96,17 +99,21 @@ func TestPreviewJudgesEachEventAlone(t *testing.T) {
 		Body:        string(trusttest.Must(strictjson.Marshal(in))),
 	}), &got)
 	for i, test := range tests {
-		if (got[i].Fault != "") != test.faulty || got[i].Logged != test.logged {
-			t.Errorf("%s: the preview = %+v, want a fault: %t, logged: %t", test.name, got[i], test.faulty, test.logged)
+		if (got[i].Fault != "") != test.faulty {
+			t.Errorf("%s: Fault = %q, want a fault: %v", test.name, got[i].Fault, test.faulty)
+		}
+
+		if got[i].Logged != test.logged {
+			t.Errorf("%s: Logged = %v, want %v", test.name, got[i].Logged, test.logged)
 		}
 	}
 }
 
 func TestOnlyTheIssuerGetsADraft(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	text, handle := w.OperatedIssuer.Issue()
-	draft := func(token string) apitest.Request {
+	draftRequest := func(token string) apitest.Request {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/status-drafts?status=revoked",
@@ -117,12 +124,20 @@ func TestOnlyTheIssuerGetsADraft(t *testing.T) {
 	}
 
 	var got api.StatusDraft
-	apitest.ReadJSON(t, f.Send(draft(w.OperatedIssuerToken)), &got)
+	apitest.ReadJSON(t, server.Send(draftRequest(w.OperatedIssuerToken)), &got)
 	subject := statuslog.HandleSubject(handle[:])
-	if len(got.Events) != 1 || got.Events[0].Status != "revoked" || *got.Events[0].Subject != subject {
-		t.Errorf("the draft = %+v, want the revocation of %s", got.Events, subject)
+	if len(got.Events) != 1 {
+		t.Fatalf("the draft: len(Events) = %d, want 1", len(got.Events))
 	}
 
-	apitest.WantProblem(t, f.Send(draft(w.SigningIssuerToken)).Result(), http.StatusUnprocessableEntity,
-		"contradiction")
+	if got.Events[0].Status != "revoked" {
+		t.Errorf("the draft: Events[0].Status = %q, want revoked", got.Events[0].Status)
+	}
+
+	if *got.Events[0].Subject != subject {
+		t.Errorf("the draft: Events[0].Subject = %v, want %v", *got.Events[0].Subject, subject)
+	}
+
+	apitest.WantProblem(t, server.Send(draftRequest(w.SigningIssuerToken)).Result(),
+		http.StatusUnprocessableEntity, "contradiction")
 }

@@ -22,13 +22,13 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A shakyLog fails its first append without effect, and its second after it has taken effect.
-type shakyLog struct {
+// A flakyLog fails its first append without effect, and its second after it has taken effect.
+type flakyLog struct {
 	issuing.StatusLog
 	calls int
 }
 
-func (l *shakyLog) AppendEventsOnce(
+func (l *flakyLog) AppendEventsOnce(
 	ctx context.Context,
 	authority, key string,
 	events []statuslog.Event,
@@ -51,11 +51,13 @@ func (noConfirmations) ConfirmationTimes(context.Context, issuing.LogPrefix) (ma
 	return nil, nil
 }
 
+// The outcome of an approval is unknown twice: once before and once after the append. Repeating the
+// approval logs the event exactly once.
 func TestInterruptedApprovalAppendsOnce(t *testing.T) {
-	w := newKeyed(t)
+	w := newSubjectKeyWorld(t)
 	file := filepath.Join(t.TempDir(), "access.yaml")
-	li := trusttest.Must(access.AddToken(file, "li", w.OperatedIssuer.Code))
-	wang := trusttest.Must(access.AddToken(file, "wang", w.OperatedIssuer.Code))
+	liToken := trusttest.Must(access.AddToken(file, "li", w.OperatedIssuer.Code))
+	wangToken := trusttest.Must(access.AddToken(file, "wang", w.OperatedIssuer.Code))
 	last := w.Registry.View().Provinces[sample.Code].List
 	err := w.Registry.PublishTrustList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
 		l.ApprovalAbove = 1
@@ -64,16 +66,18 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f := w.NewServerWith(t, func(c *apitest.Config) {
+	server := w.NewServerWith(t, func(c *apitest.Config) {
 		c.Tokens = trusttest.Must(access.OpenTokens(file))
-		c.IssuingConfig.StatusLog = &shakyLog{StatusLog: c.IssuingConfig.StatusLog}
+		c.IssuingConfig.StatusLog = &flakyLog{StatusLog: c.IssuingConfig.StatusLog}
 		c.IssuingConfig.Proposals = w.Registry
 		c.IssuingConfig.Confirmations = noConfirmations{}
 	})
 
-	get := func(path string, out any) { apitest.ReadJSON(t, f.Send(apitest.Request{Path: path, Token: li}), out) }
+	getJSON := func(path string, out any) {
+		apitest.ReadJSON(t, server.Send(apitest.Request{Path: path, Token: liToken}), out)
+	}
 	post := func(token, path string, in any) *httptest.ResponseRecorder {
-		return f.Send(apitest.Request{
+		return server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        path,
 			ContentType: route.JSONMediaType,
@@ -83,21 +87,25 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	}
 
 	var profile api.AuthorityProfile
-	get("/v1/authority", &profile)
-	if !profile.Operated || !profile.SecondOfficer {
-		t.Errorf("profile = %+v, want operated, with a second officer", profile)
+	getJSON("/v1/authority", &profile)
+	if !profile.Operated {
+		t.Error("profile: Operated = false, want true")
+	}
+
+	if !profile.SecondOfficer {
+		t.Error("profile: SecondOfficer = false, want true")
 	}
 
 	code, _ := w.OperatedIssuer.Issue()
 	var before, after api.History
-	apitest.ReadJSON(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &before)
+	apitest.ReadJSON(t, post(liToken, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &before)
 	in := api.Events{
 		Authority: w.OperatedIssuer.Code,
 		Revision:  before.Revision,
 		Events:    []api.Event{{Subject: &before.Subject, Status: "revoked"}},
 	}
 	var previews []api.EventPreview
-	apitest.ReadJSON(t, post(li, "/v1/status-previews", in), &previews)
+	apitest.ReadJSON(t, post(liToken, "/v1/status-previews", in), &previews)
 	if !previews[0].Approval {
 		t.Errorf("previews = %+v, want a need for approval", previews)
 	}
@@ -112,31 +120,40 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	for n := 2; n > 0; n-- {
 		suspend.Events = suspend.Events[:n]
 		previews = nil
-		apitest.ReadJSON(t, post(li, "/v1/status-previews", suspend), &previews)
+		apitest.ReadJSON(t, post(liToken, "/v1/status-previews", suspend), &previews)
 		if previews[0].Approval != (n > 1) {
 			t.Errorf("previews of %d suspensions = %+v, want approval above 1", n, previews)
 		}
 	}
 
 	var p api.Proposal
-	apitest.ReadJSON(t, post(li, "/v1/status-proposals", in), &p)
+	apitest.ReadJSON(t, post(liToken, "/v1/status-proposals", in), &p)
 	path := "/v1/status-proposals/" + p.ID.String()
 	for _, stage := range []string{"approved", "recorded"} {
-		apitest.WantProblem(t, post(wang, path+"/approve", "").Result(), http.StatusServiceUnavailable,
-			"unknown-outcome")
-		apitest.WantProblem(t, post(li, path+"/reject", "").Result(), http.StatusConflict, "conflict")
-		get(path, &p)
+		apitest.WantProblem(t, post(wangToken, path+"/approve", "").Result(),
+			http.StatusServiceUnavailable, "unknown-outcome")
+		apitest.WantProblem(t, post(liToken, path+"/reject", "").Result(), http.StatusConflict, "conflict")
+		getJSON(path, &p)
 		if p.Stage != stage {
 			t.Errorf("stage = %s, want %s", p.Stage, stage)
 		}
 	}
 
-	get("/v1/status-proposals", new([]api.Proposal))
-	apitest.ReadJSON(t, post(li, path+"/approve", ""), &p) // the proposer may finish what another officer has approved
-	apitest.ReadJSON(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &after)
-	if len(after.Events) != 1 || p.Stage != "recorded" || p.Decider != "wang" {
-		t.Fatalf("events = %+v, proposal = %+v, want one event that wang approved", after.Events, p)
+	getJSON("/v1/status-proposals", new([]api.Proposal))
+	// The proposer may finish what another officer has approved.
+	apitest.ReadJSON(t, post(liToken, path+"/approve", ""), &p)
+	apitest.ReadJSON(t, post(liToken, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &after)
+	if len(after.Events) != 1 {
+		t.Fatalf("events = %+v, want one", after.Events)
 	}
 
-	get(fmt.Sprint("/v1/status-progress/", *p.Position), new(issuing.Progress))
+	if p.Stage != "recorded" {
+		t.Fatalf("Stage = %q, want recorded", p.Stage)
+	}
+
+	if p.Decider != "wang" {
+		t.Fatalf("Decider = %q, want wang", p.Decider)
+	}
+
+	getJSON(fmt.Sprint("/v1/status-progress/", *p.Position), new(issuing.Progress))
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 )
 
-// confirmations adapts a function to PublicationWaiter.
-type confirmations func(context.Context, consensus.Receipt) error
+// waiterFunc adapts a function to PublicationWaiter.
+type waiterFunc func(context.Context, consensus.Receipt) error
 
-func (c confirmations) AwaitPublished(ctx context.Context, r consensus.Receipt) error {
+func (c waiterFunc) AwaitPublished(ctx context.Context, r consensus.Receipt) error {
 	return c(ctx, r)
 }
 
@@ -23,22 +23,22 @@ func (c confirmations) AwaitPublished(ctx context.Context, r consensus.Receipt) 
 // times out with a problem that includes the receipt. Either way the batch is logged once.
 func TestWaitPublished(t *testing.T) {
 	w := apitest.Open(t)
-	var asked consensus.Receipt
+	var awaited consensus.Receipt
 	confirmed := w.NewServerWith(t, func(c *apitest.Config) {
-		c.IssuingConfig.PublicationWaiter = confirmations(func(_ context.Context, r consensus.Receipt) error {
-			asked = r
+		c.IssuingConfig.PublicationWaiter = waiterFunc(func(_ context.Context, r consensus.Receipt) error {
+			awaited = r
 			return nil
 		})
 	})
 
 	_, handle := apitest.Issue(t, w.SigningIssuer)
-	var number *consensus.BatchNumberError // tests share the authority
+	var numberErr *consensus.BatchNumberError // tests share the authority
 	_, err := w.Registry.AppendBatch(t.Context(), w.SigningIssuer.SignBatch(1<<40, apitest.RevocationEvents(handle)...))
-	if !errors.As(err, &number) {
+	if !errors.As(err, &numberErr) {
 		t.Fatalf("AppendBatch(far ahead) = %v, want the number expected", err)
 	}
 
-	signed := w.SigningIssuer.SignBatch(number.Expected, apitest.RevocationEvents(handle)...)
+	signed := w.SigningIssuer.SignBatch(numberErr.Expected, apitest.RevocationEvents(handle)...)
 	push := apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/status-batches?wait=published",
@@ -48,23 +48,31 @@ func TestWaitPublished(t *testing.T) {
 	}
 	var first api.Receipt
 	apitest.ReadJSON(t, confirmed.Send(push), &first)
-	if asked.Position != first.Position || asked.Digest != first.Digest {
-		t.Errorf("AwaitPublished was asked about %+v, want the receipt %+v", asked, first)
+	if awaited.Position != first.Position || awaited.Digest != first.Digest {
+		t.Errorf("AwaitPublished was asked about %+v, want the receipt %+v", awaited, first)
 	}
 
-	nobody := w.NewServerWith(t, func(c *apitest.Config) {
-		c.IssuingConfig.PublicationWaiter = confirmations(func(ctx context.Context, _ consensus.Receipt) error {
+	neverConfirmed := w.NewServerWith(t, func(c *apitest.Config) {
+		c.IssuingConfig.PublicationWaiter = waiterFunc(func(ctx context.Context, _ consensus.Receipt) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})
 	})
 
-	nobody.IssuingHandler.SetPublishTimeout(10 * time.Millisecond)
-	alone := w.NewServer(t)
-	for _, f := range []*apitest.TestServer{nobody, alone} {
+	neverConfirmed.IssuingHandler.SetPublishTimeout(10 * time.Millisecond)
+	withoutWaiter := w.NewServer(t)
+	for _, f := range []*apitest.TestServer{neverConfirmed, withoutWaiter} {
 		p := apitest.WantProblem(t, f.Send(push).Result(), http.StatusGatewayTimeout, "not-published")
-		if p.Receipt == nil || p.Receipt.Position != first.Position || p.Receipt.Digest != first.Digest {
-			t.Errorf("receipt in the problem = %+v, want %+v", p.Receipt, first)
+		if p.Receipt == nil {
+			t.Fatal("the problem: Receipt is nil")
+		}
+
+		if p.Receipt.Position != first.Position {
+			t.Errorf("the problem: Receipt.Position = %v, want %v", p.Receipt.Position, first.Position)
+		}
+
+		if p.Receipt.Digest != first.Digest {
+			t.Errorf("the problem: Receipt.Digest = %v, want %v", p.Receipt.Digest, first.Digest)
 		}
 	}
 

@@ -22,59 +22,67 @@ import (
 // TestEventsByIdentifier checks that a credential keeps its subject across a key rotation and that
 // identifiers and keys do not leak.
 func TestEventsByIdentifier(t *testing.T) {
-	k := newKeyed(t)
-	f := k.holding(k.one, k.two)
-	apitest.WantProblem(t, f.Send(k.said(apitest.LicenceID, "revoked")).Result(), http.StatusConflict, "no-subject-key")
-	apitest.WantProblem(t, f.Send(k.asked(apitest.LicenceID, k.OperatedIssuerToken)).Result(), http.StatusConflict,
-		"no-subject-key")
-	k.name(k.one)
+	w := newSubjectKeyWorld(t)
+	server := w.newServerWithKeys(w.key1, w.key2)
+	apitest.WantProblem(t, server.Send(w.eventRequest(apitest.LicenceID, "revoked")).Result(),
+		http.StatusConflict, "no-subject-key")
+	apitest.WantProblem(t, server.Send(w.lookupRequest(apitest.LicenceID, w.OperatedIssuerToken)).Result(),
+		http.StatusConflict, "no-subject-key")
+	w.publishSubjectKeys(w.key1)
 
 	var receipt api.Receipt
-	apitest.ReadJSON(t, f.Send(k.said(strings.ToLower(apitest.LicenceID), "suspended")), &receipt)
-	if err := k.WaitForHead(t.Context()); err != nil {
+	apitest.ReadJSON(t, server.Send(w.eventRequest(strings.ToLower(apitest.LicenceID), "suspended")), &receipt)
+	if err := w.WaitForHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
 	var status api.CredentialStatus
-	apitest.ReadJSON(t, f.Send(k.asked(apitest.LicenceID, k.OperatedIssuerToken)), &status)
-	if len(status.Statuses) != 1 ||
-		status.Statuses[0].Status != statuslog.StatusSuspended ||
-		status.Subject != k.one.Subject(apitest.LicenceID) {
-		t.Errorf("status = %+v, want suspended under the subject of the key", status)
+	apitest.ReadJSON(t, server.Send(w.lookupRequest(apitest.LicenceID, w.OperatedIssuerToken)), &status)
+	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusSuspended {
+		t.Errorf("Statuses = %+v, want one suspension", status.Statuses)
 	}
 
-	apitest.ReadJSON(t, f.Send(k.asked(apitest.LicenceID, k.SigningIssuerToken)), &status)
+	if status.Subject != w.key1.Subject(apitest.LicenceID) {
+		t.Errorf("Subject = %v, want %v", status.Subject, w.key1.Subject(apitest.LicenceID))
+	}
+
+	apitest.ReadJSON(t, server.Send(w.lookupRequest(apitest.LicenceID, w.SigningIssuerToken)), &status)
 	if len(status.Statuses) != 0 {
 		t.Errorf("status for another authority = %+v, want none", status)
 	}
 
-	apitest.ReadJSON(t, f.Send(k.asked(apitest.OtherLicenceID, k.OperatedIssuerToken)), &status)
-	if len(status.Statuses) != 0 || status.Subject != k.one.Subject(apitest.OtherLicenceID) {
-		t.Errorf("status of another credential = %+v, want none", status)
+	apitest.ReadJSON(t, server.Send(w.lookupRequest(apitest.OtherLicenceID, w.OperatedIssuerToken)), &status)
+	if len(status.Statuses) != 0 {
+		t.Errorf("another credential: Statuses = %+v, want none", status.Statuses)
 	}
 
-	k.name(k.two, k.one)
-	apitest.ReadJSON(t, f.Send(k.said(apitest.LicenceID, "valid")), &receipt) // must use the subject of the suspension
+	if status.Subject != w.key1.Subject(apitest.OtherLicenceID) {
+		t.Errorf("another credential: Subject = %v, want %v", status.Subject, w.key1.Subject(apitest.OtherLicenceID))
+	}
+
+	w.publishSubjectKeys(w.key2, w.key1)
+	// This event must use the subject of the suspension.
+	apitest.ReadJSON(t, server.Send(w.eventRequest(apitest.LicenceID, "valid")), &receipt)
 	status = api.CredentialStatus{}
-	apitest.ReadJSON(t, f.Send(k.asked(apitest.LicenceID, k.OperatedIssuerToken)), &status)
+	apitest.ReadJSON(t, server.Send(w.lookupRequest(apitest.LicenceID, w.OperatedIssuerToken)), &status)
 	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusValid {
 		t.Errorf("status after the lift = %+v, want valid", status)
 	}
 
 	// the next version, so it supersedes under that subject too
-	apitest.ReadJSON(t, f.Send(k.said(apitest.OtherLicenceID, "revoked")), &receipt)
-	if err := k.WaitForHead(t.Context()); err != nil {
+	apitest.ReadJSON(t, server.Send(w.eventRequest(apitest.OtherLicenceID, "revoked")), &receipt)
+	if err := w.WaitForHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
-	tx := k.Registry.ReadTx()
+	tx := w.Registry.ReadTx()
 	defer tx.Close()
 
 	for subject, want := range map[trust.Subject]int{
-		k.one.Subject(apitest.LicenceID):      2,
-		k.two.Subject(apitest.LicenceID):      0,
-		k.one.Subject(apitest.OtherLicenceID): 0,
-		k.two.Subject(apitest.OtherLicenceID): 1,
+		w.key1.Subject(apitest.LicenceID):      2,
+		w.key2.Subject(apitest.LicenceID):      0,
+		w.key1.Subject(apitest.OtherLicenceID): 0,
+		w.key2.Subject(apitest.OtherLicenceID): 1,
 	} {
 		entries, err := tx.Events(sample.Code, "", statuslog.KindCredential, subject)
 		if err != nil || len(entries) != want {
@@ -85,11 +93,11 @@ func TestEventsByIdentifier(t *testing.T) {
 	for _, secret := range []string{
 		apitest.LicenceID,
 		"20230000403",
-		hex.EncodeToString(k.one.Bytes()),
-		hex.EncodeToString(k.two.Bytes()),
+		hex.EncodeToString(w.key1.Bytes()),
+		hex.EncodeToString(w.key2.Bytes()),
 	} {
-		if strings.Contains(strings.ToUpper(f.Log.String()), strings.ToUpper(secret)) {
-			t.Errorf("the log holds %q: %s", secret, f.Log)
+		if strings.Contains(strings.ToUpper(server.Log.String()), strings.ToUpper(secret)) {
+			t.Errorf("the log holds %q: %s", secret, server.Log)
 		}
 	}
 }
@@ -97,17 +105,17 @@ func TestEventsByIdentifier(t *testing.T) {
 // A revocation by either name reaches the other, although the subject key changed after the code
 // was issued.
 func TestHandleAndIdentifierShareAStatus(t *testing.T) {
-	k := newKeyed(t)
-	f := k.holding(k.one, k.two)
-	k.name(k.one)
+	w := newSubjectKeyWorld(t)
+	server := w.newServerWithKeys(w.key1, w.key2)
+	w.publishSubjectKeys(w.key1)
 	lookUp := func(in api.StatusRequest) (status api.CredentialStatus) {
 		in.Province = sample.Code
 		body := apitest.Must[[]byte](t)(strictjson.Marshal(in))
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.StatusPath,
 			ContentType: route.JSONMediaType,
-			Token:       k.OperatedIssuerToken,
+			Token:       w.OperatedIssuerToken,
 			Body:        string(body),
 		}), &status)
 		return status
@@ -117,14 +125,14 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	for i := range ids {
 		ids[i] = apitest.Must[identifier.Licence](t)(identifier.NewLicence(
 			sample.CredentialType,
-			k.OperatedIssuer.Code,
+			w.OperatedIssuer.Code,
 			fmt.Sprint(i),
 			1,
 		)).Text()
 		handles[i] = lookUp(api.StatusRequest{Identifier: ids[i]}).Handle
 	}
 
-	k.name(k.two, k.one)
+	w.publishSubjectKeys(w.key2, w.key1)
 	if got := lookUp(api.StatusRequest{Identifier: ids[0]}).Handle; got != handles[0] || got == "" {
 		t.Fatalf("handle after the rotation = %q, want %q", got, handles[0])
 	}
@@ -134,7 +142,7 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	}
 
 	body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
-		Authority: k.OperatedIssuer.Code,
+		Authority: w.OperatedIssuer.Code,
 		Events: []api.Event{
 			{Identifier: strings.TrimPrefix(ids[0], identifier.RootOID+"."), Status: "revoked"},
 			{Handle: handles[1], Status: "revoked"},
@@ -142,11 +150,11 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	}))
 	apitest.ReadJSON(
 		t,
-		f.Send(apitest.Request{
+		server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
 			ContentType: route.JSONMediaType,
-			Token:       k.OperatedIssuerToken,
+			Token:       w.OperatedIssuerToken,
 			Body:        string(body),
 		}),
 		new(api.Receipt),
@@ -157,7 +165,8 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 		}
 	}
 
-	apitest.WantProblem(t, f.Send(k.said("JY23101010000002", "revoked")).Result(), http.StatusBadRequest, "malformed")
-	apitest.WantProblem(t, f.Send(k.asked("JY23101010000002", k.OperatedIssuerToken)).Result(), http.StatusBadRequest,
-		"malformed")
+	apitest.WantProblem(t, server.Send(w.eventRequest("JY23101010000002", "revoked")).Result(),
+		http.StatusBadRequest, "malformed")
+	apitest.WantProblem(t, server.Send(w.lookupRequest("JY23101010000002", w.OperatedIssuerToken)).Result(),
+		http.StatusBadRequest, "malformed")
 }

@@ -20,29 +20,30 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-type heldKeys []*statuslog.SubjectKey
+type fakeKeyStore []*statuslog.SubjectKey
 
-func (h heldKeys) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
-	for _, k := range h {
-		if k.Digest() == d {
-			return k
+func (h fakeKeyStore) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
+	for _, w := range h {
+		if w.Digest() == d {
+			return w
 		}
 	}
 
 	return nil
 }
 
-// A keyed is a province whose list names subject keys.
-type keyed struct {
+// A subjectKeyWorld is a province for a single test, with two subject keys that the test can
+// publish.
+type subjectKeyWorld struct {
 	*apitest.World
-	t   *testing.T
-	one *statuslog.SubjectKey
-	two *statuslog.SubjectKey
+	t    *testing.T
+	key1 *statuslog.SubjectKey
+	key2 *statuslog.SubjectKey
 
-	secondToken string // of another officer of Operated
+	secondOfficerToken string // of another officer of OperatedIssuer
 }
 
-func newKeyed(t *testing.T) *keyed {
+func newSubjectKeyWorld(t *testing.T) *subjectKeyWorld {
 	t.Helper()
 	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{
 		Dir:         filepath.Join(t.TempDir(), "data"),
@@ -61,43 +62,43 @@ func newKeyed(t *testing.T) *keyed {
 	w.OperatedIssuerToken = apitest.Must[string](t)(access.AddToken(tokens, "operated", w.OperatedIssuer.Code))
 	second := apitest.Must[string](t)(access.AddToken(tokens, "second", w.OperatedIssuer.Code))
 	w.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(tokens))
-	key := func(b byte) *statuslog.SubjectKey {
+	newKey := func(b byte) *statuslog.SubjectKey {
 		return apitest.Must[*statuslog.SubjectKey](t)(
 			statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize)),
 		)
 	}
 
-	return &keyed{w, t, key(0xA1), key(0xB2), second}
+	return &subjectKeyWorld{w, t, newKey(0xA1), newKey(0xB2), second}
 }
 
-// name publishes a list that names these keys, the present one first.
-func (k *keyed) name(keys ...*statuslog.SubjectKey) {
-	k.t.Helper()
-	tx := k.Registry.ReadTx()
+// publishSubjectKeys publishes a trust list that names the keys. The first is the current key.
+func (w *subjectKeyWorld) publishSubjectKeys(keys ...*statuslog.SubjectKey) {
+	w.t.Helper()
+	tx := w.Registry.ReadTx()
 	last := tx.View.Provinces[sample.Code].List
 	tx.Close()
-	raw := k.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+	raw := w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
 		l.SubjectKeyDigest = keys[0].Digest()
 		for _, earlier := range keys[1:] {
 			l.EarlierSubjectKeys = append(l.EarlierSubjectKeys, earlier.Digest())
 		}
 	})
 
-	if err := k.Registry.PublishTrustList(k.t.Context(), raw); err != nil {
-		k.t.Fatal(err)
+	if err := w.Registry.PublishTrustList(w.t.Context(), raw); err != nil {
+		w.t.Fatal(err)
 	}
 
-	if err := k.WaitForHead(k.t.Context()); err != nil {
-		k.t.Fatal(err)
+	if err := w.WaitForHead(w.t.Context()); err != nil {
+		w.t.Fatal(err)
 	}
 }
 
-func (k *keyed) holding(keys ...*statuslog.SubjectKey) *apitest.TestServer {
-	return k.NewServerWith(k.t, func(c *apitest.Config) { c.SubjectKeys = heldKeys(keys) })
+func (w *subjectKeyWorld) newServerWithKeys(keys ...*statuslog.SubjectKey) *apitest.TestServer {
+	return w.NewServerWith(w.t, func(c *apitest.Config) { c.SubjectKeys = fakeKeyStore(keys) })
 }
 
-func (k *keyed) asked(id, token string) apitest.Request {
-	body := apitest.Must[[]byte](k.t)(strictjson.Marshal(api.StatusRequest{Province: sample.Code, Identifier: id}))
+func (w *subjectKeyWorld) lookupRequest(id, token string) apitest.Request {
+	body := apitest.Must[[]byte](w.t)(strictjson.Marshal(api.StatusRequest{Province: sample.Code, Identifier: id}))
 	return apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.StatusPath,
@@ -107,16 +108,16 @@ func (k *keyed) asked(id, token string) apitest.Request {
 	}
 }
 
-func (k *keyed) said(id, status string) apitest.Request {
-	body := apitest.Must[[]byte](k.t)(strictjson.Marshal(api.Events{
-		Authority: k.OperatedIssuer.Code,
+func (w *subjectKeyWorld) eventRequest(id, status string) apitest.Request {
+	body := apitest.Must[[]byte](w.t)(strictjson.Marshal(api.Events{
+		Authority: w.OperatedIssuer.Code,
 		Events:    []api.Event{{Identifier: id, Status: status}},
 	}))
 	return apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.BatchesPath,
 		ContentType: route.JSONMediaType,
-		Token:       k.OperatedIssuerToken,
+		Token:       w.OperatedIssuerToken,
 		Body:        string(body),
 	}
 }
@@ -124,15 +125,15 @@ func (k *keyed) said(id, status string) apitest.Request {
 // TestStatusByIdentifierIsRefused checks that a lookup by identifier needs a token and all subject
 // keys.
 func TestStatusByIdentifierIsRefused(t *testing.T) {
-	k := newKeyed(t)
-	k.name(k.two, k.one)
-	f := k.holding(k.two)
-	body := func(text string) apitest.Request {
+	w := newSubjectKeyWorld(t)
+	w.publishSubjectKeys(w.key2, w.key1)
+	server := w.newServerWithKeys(w.key2)
+	rawLookup := func(text string) apitest.Request {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.StatusPath,
 			ContentType: route.JSONMediaType,
-			Token:       k.SigningIssuerToken,
+			Token:       w.SigningIssuerToken,
 			Body:        text,
 		}
 	}
@@ -144,78 +145,99 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 		status int
 		code   string
 	}{
-		{"no token", k.asked(apitest.LicenceID, ""), http.StatusUnauthorized, "unauthorized"},
-		{"unknown token", k.asked(apitest.LicenceID, "ht_x"), http.StatusUnauthorized, "unauthorized"},
+		{"no token", w.lookupRequest(apitest.LicenceID, ""), http.StatusUnauthorized, "unauthorized"},
+		{"unknown token", w.lookupRequest(apitest.LicenceID, "ht_x"), http.StatusUnauthorized, "unauthorized"},
 		{
 			"earlier key not held",
-			k.asked(apitest.LicenceID, k.SigningIssuerToken),
+			w.lookupRequest(apitest.LicenceID, w.SigningIssuerToken),
 			http.StatusServiceUnavailable,
 			"subject-key-missing",
 		},
 		{
 			"events, earlier key not held",
-			k.said(apitest.LicenceID, "revoked"),
+			w.eventRequest(apitest.LicenceID, "revoked"),
 			http.StatusServiceUnavailable,
 			"subject-key-missing",
 		},
-		{"no identifier", k.asked("", k.SigningIssuerToken), http.StatusBadRequest, "malformed"},
-		{"blank in the identifier", k.asked("a b", k.SigningIssuerToken), http.StatusBadRequest, "malformed"},
+		{"no identifier", w.lookupRequest("", w.SigningIssuerToken), http.StatusBadRequest, "malformed"},
+		{"blank in the identifier", w.lookupRequest("a b", w.SigningIssuerToken), http.StatusBadRequest, "malformed"},
 		{
 			"too long an identifier",
-			k.asked(strings.Repeat("1", 257), k.SigningIssuerToken),
+			w.lookupRequest(strings.Repeat("1", 257), w.SigningIssuerToken),
 			http.StatusBadRequest,
 			"malformed",
 		},
-		{"blank in an event's identifier", k.said("a b", "revoked"), http.StatusBadRequest, "malformed"},
+		{"blank in an event's identifier", w.eventRequest("a b", "revoked"), http.StatusBadRequest, "malformed"},
 		{
 			"handle and identifier",
-			body(fmt.Sprintf(`{"province":"310000","handle":"%s","identifier":"1"}`, handle)),
+			rawLookup(fmt.Sprintf(`{"province":"310000","handle":"%s","identifier":"1"}`, handle)),
 			http.StatusBadRequest,
 			"malformed",
 		},
-		{"bad handle", body(`{"province":"310000","handle":"12"}`), http.StatusBadRequest, "malformed"},
-		{"unknown field", body(`{"province":"310000","identifier":"1","x":1}`), http.StatusBadRequest, "malformed"},
-		{"unknown province", body(`{"province":"990000","identifier":"1"}`), http.StatusForbidden, "unknown-province"},
+		{"bad handle", rawLookup(`{"province":"310000","handle":"12"}`), http.StatusBadRequest, "malformed"},
+		{
+			"unknown field",
+			rawLookup(`{"province":"310000","identifier":"1","x":1}`),
+			http.StatusBadRequest,
+			"malformed",
+		},
+		{
+			"unknown province",
+			rawLookup(`{"province":"990000","identifier":"1"}`),
+			http.StatusForbidden,
+			"unknown-province",
+		},
 		{
 			"another province",
-			body(fmt.Sprintf(`{"province":"440000","identifier":%q}`, apitest.LicenceID)),
+			rawLookup(fmt.Sprintf(`{"province":"440000","identifier":%q}`, apitest.LicenceID)),
 			http.StatusForbidden,
 			"forbidden",
 		},
 		{"keys without a token", apitest.Request{Path: "/v1/subject-keys"}, http.StatusUnauthorized, "unauthorized"},
 		{
 			"keys, one not held",
-			apitest.Request{Path: "/v1/subject-keys", Token: k.SigningIssuerToken},
+			apitest.Request{Path: "/v1/subject-keys", Token: w.SigningIssuerToken},
 			http.StatusServiceUnavailable,
 			"subject-key-missing",
 		},
 	} {
-		p := apitest.WantProblem(t, f.Send(test.in).Result(), test.status, test.code)
+		p := apitest.WantProblem(t, server.Send(test.in).Result(), test.status, test.code)
 		if strings.Contains(p.Detail+p.Title, "20230000403") {
 			t.Errorf("%s: the problem %+v repeats the identifier", test.name, p)
 		}
 	}
 
 	var status api.CredentialStatus
-	in := body(fmt.Sprintf(`{"province":"310000","handle":"%s"}`, handle))
+	in := rawLookup(fmt.Sprintf(`{"province":"310000","handle":"%s"}`, handle))
 	in.Token = ""
-	apitest.ReadJSON(t, f.Send(in), &status)
-	if len(status.Statuses) != 0 || !status.Subject.IsZero() {
-		t.Errorf("status of a handle = %+v, want none", status)
+	apitest.ReadJSON(t, server.Send(in), &status)
+	if len(status.Statuses) != 0 {
+		t.Errorf("lookup of a handle: Statuses = %+v, want none", status.Statuses)
+	}
+
+	if !status.Subject.IsZero() {
+		t.Errorf("lookup of a handle: Subject = %s, want none", status.Subject)
 	}
 }
 
-// TestSubjectKeysForAuthorities: the province's authorities get its keys, as the list names them.
+// An authority can download its province's subject keys, in the order of the trust list.
 func TestSubjectKeysForAuthorities(t *testing.T) {
-	k := newKeyed(t)
-	k.name(k.two, k.one)
-	out := k.holding(k.one, k.two).Send(apitest.Request{Path: "/v1/subject-keys", Token: k.SigningIssuerToken})
+	w := newSubjectKeyWorld(t)
+	w.publishSubjectKeys(w.key2, w.key1)
+	server := w.newServerWithKeys(w.key1, w.key2)
+	out := server.Send(apitest.Request{Path: "/v1/subject-keys", Token: w.SigningIssuerToken})
 	var answer api.SubjectKeys
 	apitest.ReadJSON(t, out, &answer)
-	if len(answer.Keys) != 2 ||
-		answer.Keys[0].Key != hex.EncodeToString(k.two.Bytes()) ||
-		answer.Keys[1].Digest != k.one.Digest() {
-		t.Errorf("keys = %+v, want the present one and the earlier one", answer)
+	if len(answer.Keys) != 2 {
+		t.Fatalf("len(Keys) = %d, want 2", len(answer.Keys))
+	}
+
+	if answer.Keys[0].Key != hex.EncodeToString(w.key2.Bytes()) {
+		t.Errorf("current key = %v, want %v", answer.Keys[0].Key, hex.EncodeToString(w.key2.Bytes()))
+	}
+
+	if answer.Keys[1].Digest != w.key1.Digest() {
+		t.Errorf("digest of the earlier key = %v, want %v", answer.Keys[1].Digest, w.key1.Digest())
 	}
 
 	if got := out.Header().Get("Cache-Control"); got != "no-store" {

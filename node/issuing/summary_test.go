@@ -14,11 +14,13 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// Drafts and histories can be requested with the digests of a file's signed ranges instead of the
+// file.
 func TestRequestsWithoutTheFile(t *testing.T) {
-	k := newKeyed(t)
-	k.name(k.one)
-	front := k.holding(k.one)
-	post := func(token, path string, body any) apitest.Request {
+	w := newSubjectKeyWorld(t)
+	w.publishSubjectKeys(w.key1)
+	server := w.newServerWithKeys(w.key1)
+	newPost := func(token, path string, body any) apitest.Request {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        path,
@@ -30,23 +32,24 @@ func TestRequestsWithoutTheFile(t *testing.T) {
 
 	affirmed := []trust.Digest{{1}}
 	unknown := []trust.Digest{{2}}
-	apitest.ReadJSON(t, front.Send(post(k.OperatedIssuerToken, apitest.BatchesPath, api.Events{
-		Authority: k.OperatedIssuer.Code,
+	apitest.ReadJSON(t, server.Send(newPost(w.OperatedIssuerToken, apitest.BatchesPath, api.Events{
+		Authority: w.OperatedIssuer.Code,
 		Events:    []api.Event{{Kind: "affirmation", File: affirmed[0], Status: "valid", Expires: statuslog.NoExpiry}},
 	})), new(api.Receipt))
 
 	const (
-		history = "/v1/credentials/history"
-		revoke  = "/v1/status-drafts?status=revoked"
-		affirm  = "/v1/status-drafts?status=valid&kind=affirmation&expires=never"
+		historyPath = "/v1/credentials/history"
+		revokePath  = "/v1/status-drafts?status=revoked"
+		affirmPath  = "/v1/status-drafts?status=valid&kind=affirmation&expires=never"
 	)
 
 	t.Run("another authority's file looks like an unknown one", func(t *testing.T) {
-		read := func(ranges []trust.Digest) string {
-			return front.Send(post(k.SigningIssuerToken, history, api.HistoryRequest{Ranges: ranges})).Body.String()
+		readHistory := func(ranges []trust.Digest) string {
+			request := newPost(w.SigningIssuerToken, historyPath, api.HistoryRequest{Ranges: ranges})
+			return server.Send(request).Body.String()
 		}
 
-		if got, want := read(affirmed), read(unknown); got != want {
+		if got, want := readHistory(affirmed), readHistory(unknown); got != want {
 			t.Errorf("history = %s, want %s", got, want)
 		}
 	})
@@ -58,68 +61,77 @@ func TestRequestsWithoutTheFile(t *testing.T) {
 		byOther bool
 		refusal string
 	}{
-		{name: "known digest", path: revoke, body: api.FileSummary{Ranges: affirmed}},
-		{name: "unknown earlier digest", path: revoke, body: api.FileSummary{Ranges: []trust.Digest{{2}, {1}}}},
-		{name: "examined file", path: revoke, body: api.FileSummary{Ranges: unknown, Examined: true}},
-		{name: "whole file", path: affirm, body: api.FileSummary{Ranges: unknown, Examined: true, Affirmable: true}},
+		{name: "known digest", path: revokePath, body: api.FileSummary{Ranges: affirmed}},
+		{name: "unknown earlier digest", path: revokePath, body: api.FileSummary{Ranges: []trust.Digest{{2}, {1}}}},
+		{name: "examined file", path: revokePath, body: api.FileSummary{Ranges: unknown, Examined: true}},
+		{
+			name: "whole file",
+			path: affirmPath,
+			body: api.FileSummary{Ranges: unknown, Examined: true, Affirmable: true},
+		},
 		{
 			name:    "unknown last digest",
-			path:    revoke,
+			path:    revokePath,
 			body:    api.FileSummary{Ranges: []trust.Digest{{1}, {2}}},
 			refusal: "contradiction",
 		},
 		{
 			name:    "changed after sealing",
-			path:    affirm,
+			path:    affirmPath,
 			body:    api.FileSummary{Ranges: unknown, Examined: true},
 			refusal: "contradiction",
 		},
 		{
 			name:    "claimed by another authority meanwhile",
-			path:    affirm,
+			path:    affirmPath,
 			body:    api.FileSummary{Ranges: affirmed, Examined: true, Affirmable: true, Unclaimed: true},
 			byOther: true,
 			refusal: "contradiction",
 		},
 		{
 			name:    "digest of another authority",
-			path:    revoke,
+			path:    revokePath,
 			body:    api.FileSummary{Ranges: affirmed},
 			byOther: true,
 			refusal: "contradiction",
 		},
 		{
 			name:    "outdated revision",
-			path:    revoke + "&revision=" + unknown[0].String(),
+			path:    revokePath + "&revision=" + unknown[0].String(),
 			body:    api.FileSummary{Ranges: affirmed},
 			refusal: "conflict",
 		},
-		{name: "empty summary", path: revoke, body: api.FileSummary{}, refusal: "malformed"},
-		{name: "no ranges", path: history, body: api.HistoryRequest{Ranges: []trust.Digest{}}, refusal: "malformed"},
+		{name: "empty summary", path: revokePath, body: api.FileSummary{}, refusal: "malformed"},
+		{
+			name:    "no ranges",
+			path:    historyPath,
+			body:    api.HistoryRequest{Ranges: []trust.Digest{}},
+			refusal: "malformed",
+		},
 		{
 			name:    "summary with two names",
-			path:    revoke,
+			path:    revokePath,
 			body:    api.FileSummary{Ranges: affirmed, Subject: trust.Subject{1}},
 			refusal: "malformed",
 		},
 		{
 			name:    "history with two names",
-			path:    history,
+			path:    historyPath,
 			body:    api.HistoryRequest{Ranges: affirmed, Subject: &trust.Subject{1}},
 			refusal: "malformed",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			token := k.OperatedIssuerToken
+			token := w.OperatedIssuerToken
 			if tt.byOther {
-				token = k.SigningIssuerToken
+				token = w.SigningIssuerToken
 			}
 
 			var got struct {
 				Code   string
 				Events []any
 			}
-			body := front.Send(post(token, tt.path, tt.body)).Body.Bytes()
+			body := server.Send(newPost(token, tt.path, tt.body)).Body.Bytes()
 			if err := json.Unmarshal(body, &got); err != nil {
 				t.Fatal(err)
 			}

@@ -22,14 +22,14 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 	defer p.Close()
 
 	now := trust.TimeOf(time.Now())
-	add := func(subject byte, status statuslog.Status) {
+	appendStatus := func(subject byte, status statuslog.Status) {
 		e := statuslog.Event{Kind: statuslog.KindCertificate, Status: status, Effective: now}
 		e.Subject[0] = subject
 		trusttest.Must(appendEvents(t.Context(), p.Registry, []statuslog.Event{e}))
 	}
 
 	holds := new(HoldCache)
-	check := func(when string, want ...byte) {
+	assertOnHold := func(when string, want ...byte) {
 		t.Helper()
 
 		tx := p.Registry.ReadTx()
@@ -46,26 +46,28 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 		}
 	}
 
-	add(1, statuslog.StatusSuspended)
-	add(2, statuslog.StatusRevoked)
-	check("at first", 1)
+	appendStatus(1, statuslog.StatusSuspended)
+	appendStatus(2, statuslog.StatusRevoked)
+	assertOnHold("at first", 1)
 
 	// Certificate 1 appears again only if the old events are read again.
 	clear(holds.subjects)
-	add(3, statuslog.StatusSuspended)
-	add(4, statuslog.StatusRevoked)
-	check("after additional leaves", 3)
+	appendStatus(3, statuslog.StatusSuspended)
+	appendStatus(4, statuslog.StatusRevoked)
+	assertOnHold("after additional leaves", 3)
 
 	for name, change := range map[string]func(*registry.Province){
-		"a closed key":  func(was *registry.Province) { was.IgnoredLeaves = registry.IgnoredLeaves{{Position: 1}} },
-		"a truncation":  func(was *registry.Province) { was.TruncatedEventCount++ },
-		"a shorter log": func(was *registry.Province) { was.Log.Size++ },
-		"another root":  func(was *registry.Province) { was.Log.Root[0]++ },
-		"another leaf":  func(was *registry.Province) { was.Log.Size-- },
+		"a closed key": func(covered *registry.Province) {
+			covered.IgnoredLeaves = registry.IgnoredLeaves{{Position: 1}}
+		},
+		"a truncation":  func(covered *registry.Province) { covered.TruncatedEventCount++ },
+		"a shorter log": func(covered *registry.Province) { covered.Log.Size++ },
+		"another root":  func(covered *registry.Province) { covered.Log.Root[0]++ },
+		"another leaf":  func(covered *registry.Province) { covered.Log.Size-- },
 	} {
 		clear(holds.subjects)
 		holds.coveredState = &registry.Province{Entry: holds.coveredState.Entry, Log: holds.coveredState.Log}
 		change(holds.coveredState)
-		check("after "+name, 1, 3)
+		assertOnHold("after "+name, 1, 3)
 	}
 }

@@ -16,12 +16,12 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// isDelta is OpenSSL's configuration of deltaCRLIndicator.
-const isDelta = "2.5.29.27 = critical,ASN1:INTEGER:1"
+// deltaIndicator is OpenSSL's configuration of deltaCRLIndicator.
+const deltaIndicator = "2.5.29.27 = critical,ASN1:INTEGER:1"
 
 // Each anchor finds its delta CRL in another way. At first the CA serves only complete CRLs.
 func TestDeltaCRLs(t *testing.T) {
-	w := start(t, 1, time.Hour)
+	w := startWorld(t, 1, time.Hour)
 	var files sync.Map
 	web := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if crl, found := files.Load(r.URL.Path[1:]); found {
@@ -41,20 +41,20 @@ func TestDeltaCRLs(t *testing.T) {
 		"copies":     {"crlDistributionPoints = " + uri("4") + "," + uri("4-copy")},
 		"only-delta": {"freshestCRL = " + uri("5-delta")},
 	} {
-		w.ca.with(extensions...)
-		w.enrol(id)
+		w.ca.withExtensions(extensions...)
+		w.addAnchor(id)
 	}
 
-	w.enrol("directory", w.slapd.URL(taxDN))
-	plain := w.ca.crl("", 1, nil)
+	w.addAnchor("directory", w.slapd.URL(taxDN))
+	plain := w.ca.issueCRL("", 1, nil)
 	for _, name := range []string{"1", "2", "4"} {
 		files.Store(name, plain)
 	}
 
-	files.Store("3", w.ca.with("freshestCRL = "+uri("3-delta")).crl("", 1, nil))
-	files.Store("5-delta", w.ca.with(isDelta).crl("", 2, nil))
-	w.must(w.slapd.PutCRL(taxDN, w.ca.with("freshestCRL = point").crl(taxDN, 1, nil)))
-	w.publish()
+	files.Store("3", w.ca.withExtensions("freshestCRL = "+uri("3-delta")).issueCRL("", 1, nil))
+	files.Store("5-delta", w.ca.withExtensions(deltaIndicator).issueCRL("", 2, nil))
+	w.must(w.slapd.PutCRL(taxDN, w.ca.withExtensions("freshestCRL = point").issueCRL(taxDN, 1, nil)))
+	w.publishTrustList()
 
 	const partitions = 6
 	n := w.f.Nodes()[0]
@@ -64,24 +64,34 @@ func TestDeltaCRLs(t *testing.T) {
 		return err == nil, nil
 	}))
 
-	var all map[string]api.CRLPartition
-	fetch := func() {
+	var byAnchor map[string]api.CRLPartition
+	fetchAll := func() {
 		trusttest.Must(n.Client.FetchCRLs(w.ctx, operator))
-		all = w.settled(n, partitions)
+		byAnchor = w.waitForFetches(n, partitions)
 	}
 
-	want := func(id string, health api.CRLHealth, remedy string, result verdict.Result, code verdict.Finding) {
+	assertCRLState := func(
+		id string, health api.CRLHealth, remedy string, result verdict.Result, code verdict.Finding,
+	) {
 		t.Helper()
-		p := all[id]
+		p := byAnchor[id]
 		_, got, gap := p.CoverageGap()
-		if p.Health != health || gap != (remedy != "") || (gap && !strings.Contains(got.String(), remedy)) {
-			t.Errorf("the CRL of %s = %+v with the remedy %q, want %s and %q", id, p, got, health, remedy)
+		if p.Health != health {
+			t.Errorf("the CRL of %s: Health = %s, want %s; partition: %+v", id, p.Health, health, p)
 		}
 
-		w.wantVerdict(id, result, code)
+		if gap != (remedy != "") {
+			t.Errorf("the CRL of %s: has a coverage gap = %v, want %v", id, gap, remedy != "")
+		}
+
+		if gap && !strings.Contains(got.String(), remedy) {
+			t.Errorf("the CRL of %s: remedy = %q, want %q", id, got, remedy)
+		}
+
+		w.waitForVerdict(id, result, code)
 	}
 
-	fetch()
+	fetchAll()
 	for id, remedy := range map[string]string{
 		"two-points": "Fix the failing address",
 		"freshest":   "Fix the failing address",
@@ -89,48 +99,48 @@ func TestDeltaCRLs(t *testing.T) {
 		"by-the-crl": "Add " + web.URL + "/3-delta",
 		"directory":  "Ask the CA",
 	} {
-		want(id, api.CRLPartial, remedy, verdict.Valid, verdict.CRLNotChecked)
+		assertCRLState(id, api.CRLPartial, remedy, verdict.Valid, verdict.CRLNotChecked)
 	}
 
-	want("only-delta", api.CRLNotLoaded, "the complete CRL", verdict.Indeterminate, verdict.CRLNotLoaded)
+	assertCRLState("only-delta", api.CRLNotLoaded, "the complete CRL", verdict.Indeterminate, verdict.CRLNotLoaded)
 
-	empty := w.ca.with(isDelta).crl("", 2, nil)
+	empty := w.ca.withExtensions(deltaIndicator).issueCRL("", 2, nil)
 	files.Store("1-delta", empty)
 	files.Store("2-delta", empty)
 	files.Store("4-copy", plain)
-	w.must(w.slapd.PutDeltaCRL(taxDN, w.ca.with(isDelta).crl(taxDN, 2, nil)))
-	fetch()
+	w.must(w.slapd.PutDeltaCRL(taxDN, w.ca.withExtensions(deltaIndicator).issueCRL(taxDN, 2, nil)))
+	fetchAll()
 	for _, id := range []string{"two-points", "freshest", "copies", "directory"} {
-		want(id, api.CRLFresh, "", verdict.Valid, "")
+		assertCRLState(id, api.CRLFresh, "", verdict.Valid, "")
 	}
 
-	// A copy is an alternative. A delta CRL and its complete CRL are none for each other.
+	// A copy can replace a missing CRL, but a delta CRL and its complete CRL cannot replace each other.
 	for _, name := range []string{"1-delta", "2", "4"} {
 		files.Delete(name)
 	}
 
-	fetch()
-	want("two-points", api.CRLFailing, "", verdict.Valid, "")
-	want("freshest", api.CRLFailing, "", verdict.Valid, "")
-	want("copies", api.CRLFresh, "", verdict.Valid, "")
+	fetchAll()
+	assertCRLState("two-points", api.CRLFailing, "", verdict.Valid, "")
+	assertCRLState("freshest", api.CRLFailing, "", verdict.Valid, "")
+	assertCRLState("copies", api.CRLFresh, "", verdict.Valid, "")
 
-	revoking := func(id, point string) []byte {
-		return w.ca.with(isDelta).crl(point, 3, reasons{w.certificates[id]: "keyCompromise"})
+	deltaRevoking := func(id, point string) []byte {
+		return w.ca.withExtensions(deltaIndicator).issueCRL(point, 3, revocations{w.certificates[id]: "keyCompromise"})
 	}
 
-	files.Store("1-delta", revoking("two-points", ""))
-	files.Store("2-delta", revoking("freshest", web.URL+"/2-delta"))
+	files.Store("1-delta", deltaRevoking("two-points", ""))
+	files.Store("2-delta", deltaRevoking("freshest", web.URL+"/2-delta"))
 	files.Store("2", plain)
-	w.must(w.slapd.PutDeltaCRL(taxDN, revoking("directory", taxDN)))
-	fetch()
+	w.must(w.slapd.PutDeltaCRL(taxDN, deltaRevoking("directory", taxDN)))
+	fetchAll()
 	for _, id := range []string{"two-points", "freshest", "directory"} {
-		want(id, api.CRLFresh, "", verdict.Invalid, verdict.CertificateRevoked)
+		assertCRLState(id, api.CRLFresh, "", verdict.Invalid, verdict.CertificateRevoked)
 	}
 
-	size := func() uint64 { return trusttest.Must(n.Client.Node(w.ctx)).Provinces[0].Log.Size }
-	before := size()
-	fetch()
-	if size() != before {
-		t.Errorf("unchanged CRLs: %d leaves, want %d", size(), before)
+	logSize := func() uint64 { return trusttest.Must(n.Client.Node(w.ctx)).Provinces[0].Log.Size }
+	before := logSize()
+	fetchAll()
+	if logSize() != before {
+		t.Errorf("unchanged CRLs: %d leaves, want %d", logSize(), before)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// TestPublic: addresses that stay within a network, or lead back into it by another name.
+// Private and special addresses are not public, even if they are embedded in an IPv6 address.
 func TestPublic(t *testing.T) {
 	for text, want := range map[string]bool{
 		"8.8.8.8":         true,
@@ -93,7 +93,7 @@ func TestGet(t *testing.T) {
 
 	roots := x509.NewCertPool()
 	roots.AddCert(server.Certificate())
-	get := func(g restrictedDialer, roots *x509.CertPool, address string) ([]byte, error) {
+	downloadWith := func(g restrictedDialer, roots *x509.CertPool, address string) ([]byte, error) {
 		client := g.NewHTTPClient()
 		client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots}
 		return download(t.Context(), client, address, mediaType, 1<<20)
@@ -103,13 +103,13 @@ func TestGet(t *testing.T) {
 		AllowedRanges: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
 	}
 	for _, path := range []string{"/crl", "/moved"} {
-		if got, err := get(loopback, roots, server.URL+path); err != nil || string(got) != "content" {
+		if got, err := downloadWith(loopback, roots, server.URL+path); err != nil || string(got) != "content" {
 			t.Errorf("download(%s) = %q, %v, want the content", path, got, err)
 		}
 	}
 
 	for _, path := range []string{"/circle", "/plain", "/endless", "/none"} {
-		if got, err := get(loopback, roots, server.URL+path); err == nil {
+		if got, err := downloadWith(loopback, roots, server.URL+path); err == nil {
 			t.Errorf("download(%s) = %d bytes, want an error", path, len(got))
 		}
 	}
@@ -117,18 +117,19 @@ func TestGet(t *testing.T) {
 	// Private addresses are rejected, whether literal or resolved, unless the configuration allows
 	// them.
 	port := server.URL[strings.LastIndex(server.URL, ":"):]
-	for _, inside := range []string{
+	for _, privateURL := range []string{
 		server.URL,
 		"https://localhost" + port,
 		"https://[::1]" + port,
 		"https://169.254.169.254",
 	} {
-		if got, err := get(restrictedDialer{}, roots, inside+"/crl"); !errors.Is(err, errNotPublic) {
-			t.Errorf("download(%s) = %q, %v, want %v", inside, got, err, errNotPublic)
+		if got, err := downloadWith(restrictedDialer{}, roots, privateURL+"/crl"); !errors.Is(err, errNotPublic) {
+			t.Errorf("download(%s) = %q, %v, want %v", privateURL, got, err, errNotPublic)
 		}
 	}
 
-	if got, err := get(loopback, x509.NewCertPool(), server.URL+"/crl"); !errors.Is(err, errBadServerCertificate) {
+	got, err := downloadWith(loopback, x509.NewCertPool(), server.URL+"/crl")
+	if !errors.Is(err, errBadServerCertificate) {
 		t.Errorf("download from a server with an untrusted certificate = %q, %v, want %v",
 			got, err, errBadServerCertificate)
 	}

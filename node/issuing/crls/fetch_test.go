@@ -27,8 +27,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// serve sends what response writes to the first client, and then hangs. It returns an LDAP address.
-func serve(t *testing.T, response func(io.Writer)) string {
+// startServer sends what response writes to the first client, and then hangs. It returns an LDAP address.
+func startServer(t *testing.T, response func(io.Writer)) string {
 	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -46,8 +46,8 @@ func serve(t *testing.T, response func(io.Writer)) string {
 	return "ldap://" + l.Addr().String() + "/cn=crl1,c=cn"
 }
 
-// gigabyte writes head and then repeats part, until the client closes the connection.
-func gigabyte(head, part []byte) func(io.Writer) {
+// sendGigabyte writes head and then repeats part, until the client closes the connection.
+func sendGigabyte(head, part []byte) func(io.Writer) {
 	part = bytes.Repeat(part, 1+(64<<10)/len(part))
 	return func(w io.Writer) {
 		_, err := w.Write(head)
@@ -57,7 +57,7 @@ func gigabyte(head, part []byte) func(io.Writer) {
 	}
 }
 
-func once(message []byte) func(io.Writer) { return func(w io.Writer) { _, _ = w.Write(message) } }
+func sendOnce(message []byte) func(io.Writer) { return func(w io.Writer) { _, _ = w.Write(message) } }
 
 func entryMessage(values ...[]byte) []byte {
 	attribute := der.Sequence(der.OctetString([]byte("certificateRevocationList;binary")), der.Element(0x31, values...))
@@ -83,7 +83,7 @@ func TestHostileServers(t *testing.T) {
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/gigabyte":
-			gigabyte(nil, []byte{0})(w)
+			sendGigabyte(nil, []byte{0})(w)
 		case "/metadata":
 			http.Redirect(w, r, "http://169.254.169.254/", http.StatusFound)
 		case "/port":
@@ -97,56 +97,54 @@ func TestHostileServers(t *testing.T) {
 
 	defer web.Close()
 
+	diagnostic := der.Sequence(
+		der.Int(1),
+		der.Element(0x65, der.Element(0x0a, []byte{50}), der.OctetString(nil), der.OctetString([]byte("SECRET"))),
+	)
 	large := entryMessage(der.OctetString(make([]byte, 2<<20)))
 	for _, c := range []struct {
 		name, address, want string
 		mib                 uint64 // allocated in total, including garbage
 	}{
-		{"a gigabyte announced", serve(t, gigabyte([]byte{0x30, 0x84, 0x40, 0, 0, 0}, []byte{0})), "exceeds", 8},
-		{"no length", serve(t, gigabyte([]byte{0x30, 0x80}, []byte{4, 0})), "not valid LDAP", 8},
+		{
+			"a gigabyte announced",
+			startServer(t, sendGigabyte([]byte{0x30, 0x84, 0x40, 0, 0, 0}, []byte{0})),
+			"exceeds",
+			8,
+		},
+		{"no length", startServer(t, sendGigabyte([]byte{0x30, 0x80}, []byte{4, 0})), "not valid LDAP", 8},
 		{
 			"a gigabyte of small entries",
-			serve(t, gigabyte(nil, der.Sequence(der.Int(7), der.Element(0x64)))),
+			startServer(t, sendGigabyte(nil, der.Sequence(der.Int(7), der.Element(0x64)))),
 			"too many elements",
 			16,
 		},
 		{
 			"a million empty values",
-			serve(t, once(entryMessage(bytes.Repeat([]byte{4, 0}, 1<<20)))),
+			startServer(t, sendOnce(entryMessage(bytes.Repeat([]byte{4, 0}, 1<<20)))),
 			"too many elements",
 			16,
 		},
-		{"deep nesting", serve(t, once(nested)), "too many elements", 8},
+		{"deep nesting", startServer(t, sendOnce(nested)), "too many elements", 8},
 		{
 			"a large entry, then too much",
-			serve(t, gigabyte(large, []byte{0x30, 0x84, 0x01, 0xff, 0xff, 0xff})),
+			startServer(t, sendGigabyte(large, []byte{0x30, 0x84, 0x01, 0xff, 0xff, 0xff})),
 			"exceeds",
 			64,
 		},
-		{"another protocol", serve(t, once([]byte("SSH-2.0\r\n"))), "not valid LDAP", 8},
+		{"another protocol", startServer(t, sendOnce([]byte("SSH-2.0\r\n"))), "not valid LDAP", 8},
 		{"a gigabyte over HTTP", web.URL + "/gigabyte", "exceeds", 256},
 		{"a redirect inwards", web.URL + "/metadata", "a different server", 8},
 		{"a redirect to another port", web.URL + "/port", "a different server", 8},
 		{
 			"a banner",
-			strings.NewReplacer("ldap", "http", ",", "").Replace(serve(t, once([]byte("SECRET\r\n")))),
+			strings.NewReplacer("ldap", "http", ",", "").Replace(startServer(t, sendOnce([]byte("SECRET\r\n")))),
 			"does not use the protocol",
 			8,
 		},
 		{
 			"a diagnostic message",
-			serve(
-				t,
-				once(der.Sequence(
-					der.Int(1),
-					der.Element(
-						0x65,
-						der.Element(0x0a, []byte{50}),
-						der.OctetString(nil),
-						der.OctetString([]byte("SECRET")),
-					),
-				)),
-			),
+			startServer(t, sendOnce(diagnostic)),
 			"result 50",
 			8,
 		},
@@ -158,18 +156,23 @@ func TestHostileServers(t *testing.T) {
 		err := fetchFrom(t, restrictedDialer{AllowedRanges: loopbackRanges}, time.Minute, c.address)
 		runtime.ReadMemStats(&after)
 		mib := (after.TotalAlloc - before.TotalAlloc) >> 20
-		if err == nil ||
-			!strings.Contains(err.Error(), c.want) ||
-			strings.Contains(err.Error(), "SECRET") ||
-			mib > c.mib {
-			t.Errorf("%s: fetch() = %v with %d MiB, want %q with at most %d", c.name, err, mib, c.want, c.mib)
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: fetch() = %v, want %q", c.name, err, c.want)
+		}
+
+		if err != nil && strings.Contains(err.Error(), "SECRET") {
+			t.Errorf("%s: the error repeats the server's text: %v", c.name, err)
+		}
+
+		if mib > c.mib {
+			t.Errorf("%s: fetch() allocated %d MiB, want at most %d", c.name, mib, c.mib)
 		}
 	}
 }
 
 func TestServerHangs(t *testing.T) {
 	for _, scheme := range []string{"ldap", "http"} {
-		address := scheme + strings.TrimPrefix(serve(t, once(nil)), "ldap")
+		address := scheme + strings.TrimPrefix(startServer(t, sendOnce(nil)), "ldap")
 		err := fetchFrom(t, restrictedDialer{AllowedRanges: loopbackRanges}, 50*time.Millisecond, address)
 		if err == nil || !strings.Contains(err.Error(), "in 50ms") {
 			t.Errorf("fetch(%s) = %v, want a timeout", address, err)
@@ -226,8 +229,9 @@ func TestFetchIsTimedByItsProgress(t *testing.T) {
 	}
 }
 
+// A node fetches from loopback only if its cluster runs on loopback or crls.allow permits it.
 func TestGuard(t *testing.T) {
-	cluster := func(address string, allow ...string) *config.Config {
+	newConfig := func(address string, allow ...string) *config.Config {
 		return &config.Config{
 			CRLs:    config.CRLs{Allow: allow},
 			Cluster: config.Cluster{Members: []config.Member{{Address: address}}},
@@ -238,11 +242,11 @@ func TestGuard(t *testing.T) {
 		cfg     *config.Config
 		allowed bool
 	}{
-		{cluster("127.0.0.1:7101"), true},
-		{cluster("10.31.0.1:7101"), false},
-		{cluster("node.example:7101", "127.0.0.1/32"), true},
+		{newConfig("127.0.0.1:7101"), true},
+		{newConfig("10.31.0.1:7101"), false},
+		{newConfig("node.example:7101", "127.0.0.1/32"), true},
 	} {
-		err := fetchFrom(t, newRestrictedDialer(c.cfg), time.Minute, serve(t, once([]byte("hello"))))
+		err := fetchFrom(t, newRestrictedDialer(c.cfg), time.Minute, startServer(t, sendOnce([]byte("hello"))))
 		if errors.Is(err, errNotPublic) == c.allowed {
 			t.Errorf("fetch from loopback by a node at %s = %v, want allowed: %v",
 				c.cfg.Cluster.Members[0].Address, err, c.allowed)
@@ -269,7 +273,7 @@ func TestSchedule(t *testing.T) {
 		}
 	}
 
-	for failures, most := range map[int]time.Duration{
+	for failures, upperBound := range map[int]time.Duration{
 		1:    initialRetryDelay,
 		2:    2 * initialRetryDelay,
 		1000: maxRetryDelay,
@@ -279,8 +283,8 @@ func TestSchedule(t *testing.T) {
 			a.recordFailure(day)
 		}
 
-		if got := a.recordFailure(day); got > most || got <= most*3/4 {
-			t.Errorf("the wait after %d failures = %s, want the last quarter of %s", failures, got, most)
+		if got := a.recordFailure(day); got > upperBound || got <= upperBound*3/4 {
+			t.Errorf("the wait after %d failures = %s, want the last quarter of %s", failures, got, upperBound)
 		}
 	}
 }
@@ -291,8 +295,13 @@ func FuzzBounded(f *testing.F) {
 	f.Add([]byte{0x30, 0x84, 0, 0, 0, 3, 2, 1, 1})
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		c := newBoundedConn(t.Context(), readerConn{Reader: bytes.NewReader(sent)}, make(chan struct{}, 1))
-		if got, _ := io.ReadAll(c); !bytes.HasPrefix(sent, got) || !new(boundedConn).isCheapToDecode(got, 1) {
-			t.Errorf("Read passed on %x of %x", got, sent)
+		got, _ := io.ReadAll(c)
+		if !bytes.HasPrefix(sent, got) {
+			t.Errorf("Read() returned %q, want a prefix of %q", got, sent)
+		}
+
+		if !new(boundedConn).isCheapToDecode(got, 1) {
+			t.Errorf("Read() returned %q, which is too expensive to decode", got)
 		}
 	})
 }

@@ -27,8 +27,8 @@ import (
 )
 
 const (
-	home trust.Province = "310000"
-	away trust.Province = "330000"
+	home      trust.Province = "310000"
+	elsewhere trust.Province = "330000"
 )
 
 // The entries of the CA's directory.
@@ -41,7 +41,7 @@ const (
 	aloneDN   = "cn=only,o=Small CA,c=cn"
 )
 
-type reasons = map[*certs.Certificate]string
+type revocations = map[*certs.Certificate]string
 
 // A world is a province whose authorities have certificates of an OpenSSL CA, and a second province
 // that verifies their licences.
@@ -56,7 +56,7 @@ type world struct {
 	licences     map[string]string
 }
 
-func start(t *testing.T, nodes int, interval time.Duration) *world {
+func startWorld(t *testing.T, nodes int, interval time.Duration) *world {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	w := &world{
@@ -75,7 +75,7 @@ func start(t *testing.T, nodes int, interval time.Duration) *world {
 				NodeCount: nodes,
 				Configure: func(c *config.Config) { c.CRLs.Interval = config.Duration(interval) },
 			},
-			{Province: away},
+			{Province: elsewhere},
 		},
 	}))
 	t.Cleanup(func() { w.must(w.f.Close()) })
@@ -94,8 +94,8 @@ func (w *world) must(err error) {
 	}
 }
 
-// enrol drafts an anchor with the addresses that its new certificate names.
-func (w *world) enrol(id string, point ...string) *certs.Certificate {
+// addAnchor drafts an anchor with the addresses that its new certificate names.
+func (w *world) addAnchor(id string, point ...string) *certs.Certificate {
 	p := w.f.Provinces[home]
 	a := p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{"licence"}, Operated: true})
 	a.Certificate = w.ca.certify(id, a.Key.Public(), point...)
@@ -109,7 +109,7 @@ func (w *world) enrol(id string, point ...string) *certs.Certificate {
 	return a.Certificate
 }
 
-func (w *world) publish() {
+func (w *world) publishTrustList() {
 	l := w.f.Provinces[home].DraftList()
 	l.ApprovalAbove = 1 // CRLs need no second officer
 	w.must(w.f.Publish(w.ctx, l))
@@ -122,14 +122,15 @@ func (w *world) follower() *nodetest.Node {
 	})]
 }
 
-func (w *world) visitor() *nodetest.Node { return w.f.Nodes()[len(w.f.Nodes())-1] }
+func (w *world) foreignNode() *nodetest.Node { return w.f.Nodes()[len(w.f.Nodes())-1] }
 
-// wantVerdict waits until the other province judges the licence of an anchor so.
-func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Finding) {
+// waitForVerdict waits until the other province gives the result and finding for an anchor's
+// licence. An empty code requires that the CRL was checked and is not stale.
+func (w *world) waitForVerdict(id string, result verdict.Result, code verdict.Finding) {
 	w.Helper()
 	var last *verdict.Verdict
 	err := nodetest.WaitUntil(w.ctx, "the verdict", func() (_ bool, err error) {
-		last, err = w.visitor().Client.Verify(w.ctx, verdict.Request{Credential: w.licences[id]})
+		last, err = w.foreignNode().Client.Verify(w.ctx, verdict.Request{Credential: w.licences[id]})
 		return err == nil &&
 			last.Result == result &&
 			((code == "" && !last.HasFinding(verdict.CRLStale) && !last.HasFinding(verdict.CRLNotChecked)) ||
@@ -140,9 +141,9 @@ func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Findi
 	}
 }
 
-// settled waits until n shows results for the given number of partitions, and returns the CRL
+// waitForFetches waits until n shows results for the given number of partitions, and returns the CRL
 // partitions by anchor.
-func (w *world) settled(n *nodetest.Node, partitions int) map[string]api.CRLPartition {
+func (w *world) waitForFetches(n *nodetest.Node, partitions int) map[string]api.CRLPartition {
 	w.Helper()
 	byAnchor := map[string]api.CRLPartition{}
 	w.must(nodetest.WaitUntil(w.ctx, "the fetches", func() (bool, error) {
@@ -161,22 +162,29 @@ func (w *world) settled(n *nodetest.Node, partitions int) map[string]api.CRLPart
 	return byAnchor
 }
 
-func (w *world) wantHealth(all map[string]api.CRLPartition, id string, health api.CRLHealth, fault string) {
+func (w *world) assertHealth(all map[string]api.CRLPartition, id string, health api.CRLHealth, wantErr string) {
 	w.Helper()
 	p := all[id]
 	a := p.Addresses[0]
-	if p.Health != health ||
-		!strings.Contains(a.Error, fault) ||
-		(a.Error == "") != (fault == "") ||
-		(fault == "" && a.LastSuccess == 0) {
-		w.Errorf("the CRL of %s = %+v, want %s and the error %q", id, p, health, fault)
+	if p.Health != health {
+		w.Errorf("the CRL of %s: Health = %s, want %s; partition: %+v", id, p.Health, health, p)
+	}
+
+	if !strings.Contains(a.Error, wantErr) || (a.Error == "") != (wantErr == "") {
+		w.Errorf("the CRL of %s: Error = %q, want %q", id, a.Error, wantErr)
+	}
+
+	if wantErr == "" && a.LastSuccess == 0 {
+		w.Errorf("the CRL of %s: LastSuccess = 0, want a time", id)
 	}
 }
 
+// A cluster fetches OpenSSL's CRLs from OpenLDAP under many forms of address. Old, forged and
+// misplaced CRLs are refused, and the others change verdicts in another province.
 func TestSlapd(t *testing.T) {
-	w := start(t, 3, time.Hour)
+	w := startWorld(t, 3, time.Hour)
 	var downloads atomic.Int32
-	webCRL := w.ca.crl("", 1, nil)
+	webCRL := w.ca.issueCRL("", 1, nil)
 	web := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
 		downloads.Add(1)
 		_, _ = out.Write(webCRL)
@@ -186,65 +194,74 @@ func TestSlapd(t *testing.T) {
 
 	server := w.slapd.Address
 	query := "?certificateRevocationList,*?base?cn=crl1603"
-	tax := w.enrol("tax", "ldap://"+server+"/"+taxDN+query)
-	w.enrol("http-in-ldap-syntax", "http://"+server+"/"+taxDN+query)
-	w.enrol("other", w.slapd.URL(otherDN))
-	chinese := w.enrol("chinese", w.slapd.URL(chineseDN))
-	w.enrol("directory-name", sealDN, "Ldap://"+server+"/c=cn")
-	w.enrol("base", "ldap://"+server+"/o=Small CA,c=cn")
-	w.enrol("wide-base", "Ldap://"+server+"/c=cn")
-	w.enrol("web-1", web.URL+"/SM2 CA.crl")
-	w.enrol("web-2", web.URL+"/SM2%20CA.crl")
-	w.enrol("alternatives", w.slapd.URL("cn=none,c=cn"), web.URL+"/SM2 CA.crl")
-	w.enrol("referral", w.slapd.URL("cn=moved,c=cn"))
-	listAt := func(address string) {
+	tax := w.addAnchor("tax", "ldap://"+server+"/"+taxDN+query)
+	w.addAnchor("http-in-ldap-syntax", "http://"+server+"/"+taxDN+query)
+	w.addAnchor("other", w.slapd.URL(otherDN))
+	chinese := w.addAnchor("chinese", w.slapd.URL(chineseDN))
+	w.addAnchor("directory-name", sealDN, "Ldap://"+server+"/c=cn")
+	w.addAnchor("base", "ldap://"+server+"/o=Small CA,c=cn")
+	w.addAnchor("wide-base", "Ldap://"+server+"/c=cn")
+	w.addAnchor("web-1", web.URL+"/SM2 CA.crl")
+	w.addAnchor("web-2", web.URL+"/SM2%20CA.crl")
+	w.addAnchor("alternatives", w.slapd.URL("cn=none,c=cn"), web.URL+"/SM2 CA.crl")
+	w.addAnchor("referral", w.slapd.URL("cn=moved,c=cn"))
+	overrideCRLAddress := func(address string) {
 		anchors := w.f.Provinces[home].NewAnchors
 		anchors[len(anchors)-1].CRLs = []string{address}
 	}
 
-	w.enrol("wrong-address", w.slapd.URL("cn=crl8,c=cn"))
-	listAt(w.slapd.URL(otherDN))
-	w.enrol("wrong-address-no-name", w.slapd.URL("cn=crl9,c=cn"))
-	listAt(w.slapd.URL(chineseDN))
-	w.enrol("entry-below-base", "ldap://"+server+"/o=Seal CA,c=cn")
-	listAt(w.slapd.URL(sealDN))
-	old := w.ca.crl(taxDN, 5, nil)
+	w.addAnchor("wrong-address", w.slapd.URL("cn=crl8,c=cn"))
+	overrideCRLAddress(w.slapd.URL(otherDN))
+	w.addAnchor("wrong-address-no-name", w.slapd.URL("cn=crl9,c=cn"))
+	overrideCRLAddress(w.slapd.URL(chineseDN))
+	w.addAnchor("entry-below-base", "ldap://"+server+"/o=Seal CA,c=cn")
+	overrideCRLAddress(w.slapd.URL(sealDN))
+	old := w.ca.issueCRL(taxDN, 5, nil)
 	w.must(errors.Join(
 		w.slapd.PutCRL(taxDN, old),
-		w.slapd.PutCRL(otherDN, w.ca.crl(w.slapd.URL(otherDN), 900, nil)),
-		w.slapd.PutCRL(chineseDN, w.ca.crl("", 3, nil)),
-		w.slapd.PutCRL(sealDN, w.ca.crl(sealDN, 0, nil)),
-		w.slapd.PutCRL(aloneDN, w.ca.crl("", 70, nil)),
+		w.slapd.PutCRL(otherDN, w.ca.issueCRL(w.slapd.URL(otherDN), 900, nil)),
+		w.slapd.PutCRL(chineseDN, w.ca.issueCRL("", 3, nil)),
+		w.slapd.PutCRL(sealDN, w.ca.issueCRL(sealDN, 0, nil)),
+		w.slapd.PutCRL(aloneDN, w.ca.issueCRL("", 70, nil)),
 		w.slapd.PutReferral("cn=moved,c=cn", "ldap://"+server+"/"+aloneDN),
 	))
-	w.publish()
+	w.publishTrustList()
 
 	const partitions = 11
 	n := w.follower()
-	all := w.settled(n, partitions)
+	all := w.waitForFetches(n, partitions)
 	for _, id := range []string{"tax", "other", "chinese", "directory-name", "base", "entry-below-base", "web-1"} {
-		w.wantHealth(all, id, api.CRLFresh, "")
-		w.wantVerdict(id, verdict.Valid, "")
+		w.assertHealth(all, id, api.CRLFresh, "")
+		w.waitForVerdict(id, verdict.Valid, "")
 	}
 
-	w.wantHealth(all, "alternatives", api.CRLFresh, "no such entry")
+	w.assertHealth(all, "alternatives", api.CRLFresh, "no such entry")
 	both := all["http-in-ldap-syntax"].Addresses
-	if len(both) != 2 || both[0].Error+both[1].Error != "" || downloads.Load() != 1 {
-		t.Errorf("addresses = %+v after %d downloads, want two that work and one download", both, downloads.Load())
+	if len(both) != 2 || both[0].Error+both[1].Error != "" {
+		t.Errorf("addresses = %+v, want two without errors", both)
 	}
 
-	if got := all["referral"]; got.ThisUpdate != 0 || !strings.Contains(got.Addresses[0].Error, "a referral") {
-		t.Errorf("a referral = %+v, want no CRL", got)
+	if got := downloads.Load(); got != 1 {
+		t.Errorf("downloads = %v, want 1", got)
 	}
 
-	w.wantVerdict("referral", verdict.Indeterminate, verdict.CRLNotLoaded)
-	w.wantHealth(w.settled(n, partitions), "wide-base", api.CRLNotLoaded, "several LDAP entries")
+	got := all["referral"]
+	if got.ThisUpdate != 0 {
+		t.Errorf("a referral: ThisUpdate = %v, want 0", got.ThisUpdate)
+	}
+
+	if !strings.Contains(got.Addresses[0].Error, "a referral") {
+		t.Errorf("a referral: Error = %q, want it to mention the referral", got.Addresses[0].Error)
+	}
+
+	w.waitForVerdict("referral", verdict.Indeterminate, verdict.CRLNotLoaded)
+	w.assertHealth(w.waitForFetches(n, partitions), "wide-base", api.CRLNotLoaded, "several LDAP entries")
 	for id, want := range map[string]string{
 		"wrong-address":         "wrong CRL partition",
 		"wrong-address-no-name": "different CRL partition",
 	} {
-		w.wantHealth(all, id, api.CRLNotLoaded, want)
-		w.wantVerdict(id, verdict.Indeterminate, verdict.CRLNotLoaded)
+		w.assertHealth(all, id, api.CRLNotLoaded, want)
+		w.waitForVerdict(id, verdict.Indeterminate, verdict.CRLNotLoaded)
 	}
 
 	operator := trusttest.Must(n.AddOperator("operator"))
@@ -253,50 +270,56 @@ func TestSlapd(t *testing.T) {
 		return err == nil, nil
 	}))
 
-	fetch := func(dn string, crl []byte) map[string]api.CRLPartition {
+	serveAndFetch := func(dn string, crl []byte) map[string]api.CRLPartition {
 		t.Helper()
 		w.must(w.slapd.PutCRL(dn, crl))
 		trusttest.Must(n.Client.FetchCRLs(w.ctx, operator))
-		return w.settled(n, partitions)
+		return w.waitForFetches(n, partitions)
 	}
 
-	size := func() uint64 { return trusttest.Must(n.Client.Node(w.ctx)).Provinces[0].Log.Size }
-	before := size()
-	fetch(taxDN, old)
-	if size() != before || downloads.Load() != 2 {
-		t.Errorf("unchanged CRLs: %d leaves after %d downloads, want %d after 2", size(), downloads.Load(), before)
+	logSize := func() uint64 { return trusttest.Must(n.Client.Node(w.ctx)).Provinces[0].Log.Size }
+	before := logSize()
+	serveAndFetch(taxDN, old)
+	if got := logSize(); got != before {
+		t.Errorf("unchanged CRLs: log size = %v, want %v", got, before)
+	}
+
+	if got := downloads.Load(); got != 2 {
+		t.Errorf("unchanged CRLs: downloads = %v, want 2", got)
 	}
 
 	// A hold stays whatever else the server returns, and ends with the partition's next CRL.
-	fetch(taxDN, w.ca.crl(taxDN, 6, reasons{tax: "holdInstruction,holdInstructionNone"}))
-	w.wantVerdict("tax", verdict.Invalid, verdict.CertificateSuspended)
-	before = size()
-	w.wantHealth(fetch(taxDN, old), "tax", api.CRLFailing, "rollback")
-	w.wantHealth(fetch(taxDN, w.ca.crl(otherDN, 901, nil)), "tax", api.CRLFailing, "wrong CRL partition")
-	w.wantHealth(fetch(taxDN, w.ca.crl("", 902, nil)), "tax", api.CRLFailing, "rollback")
-	forged := w.ca.crl(taxDN, 7, nil)
+	serveAndFetch(taxDN, w.ca.issueCRL(taxDN, 6, revocations{tax: "holdInstruction,holdInstructionNone"}))
+	w.waitForVerdict("tax", verdict.Invalid, verdict.CertificateSuspended)
+	before = logSize()
+	w.assertHealth(serveAndFetch(taxDN, old), "tax", api.CRLFailing, "rollback")
+	w.assertHealth(serveAndFetch(taxDN, w.ca.issueCRL(otherDN, 901, nil)), "tax", api.CRLFailing, "wrong CRL partition")
+	w.assertHealth(serveAndFetch(taxDN, w.ca.issueCRL("", 902, nil)), "tax", api.CRLFailing, "rollback")
+	forged := w.ca.issueCRL(taxDN, 7, nil)
 	forged[len(forged)-1] ^= 1
-	w.wantHealth(fetch(taxDN, forged), "tax", api.CRLFailing, "bad-signature")
-	if size() != before {
-		t.Errorf("refused CRLs: %d leaves, want %d", size(), before)
+	w.assertHealth(serveAndFetch(taxDN, forged), "tax", api.CRLFailing, "bad-signature")
+	if logSize() != before {
+		t.Errorf("refused CRLs: %d leaves, want %d", logSize(), before)
 	}
 
-	w.wantHealth(fetch(taxDN, w.ca.crl(taxDN, 7, nil)), "tax", api.CRLFresh, "")
-	w.wantVerdict("tax", verdict.Valid, "")
+	w.assertHealth(serveAndFetch(taxDN, w.ca.issueCRL(taxDN, 7, nil)), "tax", api.CRLFresh, "")
+	w.waitForVerdict("tax", verdict.Valid, "")
 
-	// A partition without a name: another one's high number does no lasting harm, and a revoked
-	// anchor gives the next one away.
-	fetch(chineseDN, w.ca.crl("", 950, nil))
-	w.wantHealth(fetch(chineseDN, w.ca.crl("", 4, reasons{chinese: "keyCompromise"})), "chinese", api.CRLFresh, "")
-	w.wantVerdict("chinese", verdict.Invalid, verdict.CertificateRevoked)
-	w.wantHealth(fetch(chineseDN, w.ca.crl("", 951, nil)), "chinese", api.CRLFailing, "wrong CRL partition")
+	// This partition has no name. A CRL of a different partition with a high number does not block
+	// later CRLs. Once an anchor is revoked, a CRL that omits the anchor is recognized as wrong.
+	serveAndFetch(chineseDN, w.ca.issueCRL("", 950, nil))
+	w.assertHealth(serveAndFetch(chineseDN, w.ca.issueCRL("", 4, revocations{chinese: "keyCompromise"})),
+		"chinese", api.CRLFresh, "")
+	w.waitForVerdict("chinese", verdict.Invalid, verdict.CertificateRevoked)
+	w.assertHealth(serveAndFetch(chineseDN, w.ca.issueCRL("", 951, nil)),
+		"chinese", api.CRLFailing, "wrong CRL partition")
 
-	w.wantMetrics(fmt.Sprintf(`hutong_crl_last_success_timestamp_seconds{address=%q} 0`, w.slapd.URL("cn=moved,c=cn")))
-	w.wantMetrics(fmt.Sprintf(`hutong_crl_next_update_timestamp_seconds{address=%q}`, w.slapd.URL(chineseDN)))
+	w.assertOneNodeExports(fmt.Sprintf(`hutong_crl_last_success_timestamp_seconds{address=%q} 0`, w.slapd.URL("cn=moved,c=cn")))
+	w.assertOneNodeExports(fmt.Sprintf(`hutong_crl_next_update_timestamp_seconds{address=%q}`, w.slapd.URL(chineseDN)))
 }
 
-// wantMetrics checks that exactly one node has a sample.
-func (w *world) wantMetrics(sample string) {
+// assertOneNodeExports checks that exactly one node has a sample.
+func (w *world) assertOneNodeExports(sample string) {
 	all := ""
 	for _, n := range w.f.Nodes() {
 		all += string(trusttest.Must(n.Client.FetchRaw(w.ctx, "/metrics")))
@@ -307,35 +330,38 @@ func (w *world) wantMetrics(sample string) {
 	}
 }
 
-// Nobody asks for a fetch here. More addresses hang than there are fetches at once.
+// Periodic fetches import a new CRL even if more addresses hang than the node fetches concurrently.
 func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
-	w := start(t, 1, time.Second)
+	w := startWorld(t, 1, time.Second)
 	silent := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	defer silent.Close()
 
 	for i := range 20 {
-		w.enrol(fmt.Sprint("hangs-", i), fmt.Sprintf("ldap://%s/cn=crl%d,c=cn", silent.Addr(), i))
+		w.addAnchor(fmt.Sprint("hangs-", i), fmt.Sprintf("ldap://%s/cn=crl%d,c=cn", silent.Addr(), i))
 	}
 
-	tax := w.enrol("tax", w.slapd.URL(taxDN))
-	w.enrol("other", w.slapd.URL(taxDN))
+	tax := w.addAnchor("tax", w.slapd.URL(taxDN))
+	w.addAnchor("other", w.slapd.URL(taxDN))
 	w.f.Provinces[home].NewAnchors[0].CRLs = []string{w.slapd.URL(rootDN)} // of the role ca
 	rootCRL := func(made trust.Time, entries ...certs.RevokedEntry) []byte {
 		return w.f.Root.SignCRL(certs.CRLTemplate{ThisUpdate: made, NextUpdate: made + trusttest.Day, Entries: entries})
 	}
 
-	w.must(errors.Join(w.slapd.PutCRL(taxDN, w.ca.crl(taxDN, 1, nil)), w.slapd.PutCRL(rootDN, rootCRL(w.f.Now()-10))))
-	w.publish()
-	w.wantVerdict("tax", verdict.Valid, "")
-	w.must(w.slapd.PutCRL(taxDN, w.ca.crl(taxDN, 2, reasons{tax: "keyCompromise"})))
-	w.wantVerdict("tax", verdict.Invalid, verdict.CertificateRevoked)
-	w.wantVerdict("other", verdict.Valid, "")
+	w.must(errors.Join(
+		w.slapd.PutCRL(taxDN, w.ca.issueCRL(taxDN, 1, nil)),
+		w.slapd.PutCRL(rootDN, rootCRL(w.f.Now()-10)),
+	))
+	w.publishTrustList()
+	w.waitForVerdict("tax", verdict.Valid, "")
+	w.must(w.slapd.PutCRL(taxDN, w.ca.issueCRL(taxDN, 2, revocations{tax: "keyCompromise"})))
+	w.waitForVerdict("tax", verdict.Invalid, verdict.CertificateRevoked)
+	w.waitForVerdict("other", verdict.Valid, "")
 	w.must(w.slapd.PutCRL(rootDN, rootCRL(w.f.Now(), certs.RevokedEntry{
 		SerialDER: w.ca.certificate.SerialDER,
 		RevokedAt: w.f.Now() - trusttest.Day,
 		Reason:    certs.CACompromise,
 	})))
-	w.wantVerdict("other", verdict.Invalid, verdict.CertificateRevoked)
+	w.waitForVerdict("other", verdict.Invalid, verdict.CertificateRevoked)
 	for _, p := range trusttest.Must(w.f.Nodes()[0].Client.CRLs(w.ctx)).Partitions {
 		if strings.HasPrefix(p.Anchors[0], "hangs") && p.Health != api.CRLWaiting {
 			t.Errorf("the CRL of %s = %+v, want that its first fetch still hangs", p.Anchors[0], p)

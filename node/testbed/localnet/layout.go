@@ -62,11 +62,9 @@ func linkFiles(dir string, pathsByName map[string]string) error {
 	}
 
 	for _, e := range entries {
-		if linkPath := filepath.Join(
-			dir,
-			e.Name(),
-		); e.Type()&os.ModeSymlink != 0 && config.IsKnownFile(e.Name()) &&
-			!isTarget[linkPath] {
+		linkPath := filepath.Join(dir, e.Name())
+		isKnownLink := e.Type()&os.ModeSymlink != 0 && config.IsKnownFile(e.Name())
+		if isKnownLink && !isTarget[linkPath] {
 			err = errors.Join(err, os.Remove(linkPath))
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// scripted starts a node whose program is a shell script.
-func scripted(t *testing.T, script string) *Node {
+// startScriptNode starts a node whose program is a shell script.
+func startScriptNode(t *testing.T, script string) *Node {
 	t.Helper()
 	dir := t.TempDir()
 	n := &Node{Name: "n", Binary: filepath.Join(dir, "node"), ConfigFile: filepath.Join(dir, "node.yaml")}
@@ -28,20 +28,32 @@ func scripted(t *testing.T, script string) *Node {
 }
 
 func TestRetryReportsAnUnexpectedExit(t *testing.T) {
-	n := scripted(t, "echo disk full; exit 75")
+	n := startScriptNode(t, "echo disk full; exit 75")
 	err := Retry(t.Context(), "nothing", Timeout, func(context.Context) error { return io.EOF }, n)
 	exit, ok := errors.AsType[*exec.ExitError](err)
-	if !ok || exit.ExitCode() != 75 || !strings.Contains(err.Error(), "disk full") {
-		t.Errorf("Retry() = %v, want exit code 75 with the log", err)
+	if !ok {
+		t.Fatalf("Retry() = %v, want an ExitError", err)
 	}
 
-	if n.Kill() == nil || n.Stop() == nil {
-		t.Error("Kill() or Stop() of a failed node = nil, want an error")
+	if got := exit.ExitCode(); got != 75 {
+		t.Errorf("exit code = %v, want 75", got)
+	}
+
+	if !strings.Contains(err.Error(), "disk full") {
+		t.Errorf("Retry() = %v, want an error that quotes the log", err)
+	}
+
+	if n.Kill() == nil {
+		t.Error("Kill() of a failed node = nil, want an error")
+	}
+
+	if n.Stop() == nil {
+		t.Error("Stop() of a failed node = nil, want an error")
 	}
 }
 
 func TestKillAndRestart(t *testing.T) {
-	n := scripted(t, "exec sleep 600")
+	n := startScriptNode(t, "exec sleep 600")
 	if n.Start() == nil {
 		t.Error("Start() of a running node = nil, want an error")
 	}

@@ -26,8 +26,16 @@ func TestLinkIsShared(t *testing.T) {
 			receivers.Go(func() {
 				data, err := io.ReadAll(server)
 				elapsed := time.Since(start).Round(100 * time.Millisecond)
-				if len(data) != size || err != nil || elapsed != 2500*time.Millisecond {
-					t.Errorf("read %d bytes, %v after %v; want %d after 2.5s", len(data), err, elapsed, size)
+				if len(data) != size {
+					t.Errorf("ReadAll(): bytes read = %d, want %d", len(data), size)
+				}
+
+				if err != nil {
+					t.Errorf("ReadAll(): %v", err)
+				}
+
+				if elapsed != 2500*time.Millisecond {
+					t.Errorf("ReadAll(): elapsed = %v, want %v", elapsed, 2500*time.Millisecond)
 				}
 			})
 		}

@@ -15,5 +15,5 @@ func TestWhoLearnsWhatInMemory(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 
-	whoLearnsWhat(t, ctx, program)
+	testPersonalDataDoesNotLeak(t, ctx, program)
 }

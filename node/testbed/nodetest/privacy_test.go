@@ -11,5 +11,5 @@ import (
 
 func TestWhoLearnsWhat(t *testing.T) {
 	t.Parallel()
-	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) { whoLearnsWhat(t, ctx, "") })
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) { testPersonalDataDoesNotLeak(t, ctx, "") })
 }

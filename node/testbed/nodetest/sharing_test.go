@@ -22,6 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// Clients of the GB/T 36906 and CertShare interfaces can query, download and verify a licence in
+// another province, with either kind of store.
 func TestOldClients(t *testing.T) {
 	for _, store := range []string{"gbt36906", "certshare"} {
 		t.Run(store, func(t *testing.T) {
@@ -35,13 +37,13 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	f := nodetest.StartReady(t, ctx, nodetest.Plan{
 		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{
-			{Province: asking, NodeCount: 3},
+			{Province: askingProvince, NodeCount: 3},
 			{
 				Province:     home,
 				StoreDialect: store,
 				Configure: func(c *config.Config) {
 					c.Services.Rights = append(c.Services.Rights, config.QueryPermission{
-						Province:   string(asking),
+						Province:   string(askingProvince),
 						Authority:  "*",
 						Operations: []string{"search", "copy"},
 						Law:        "test",
@@ -58,17 +60,17 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 		counter:   nodes[0],
 		relay:     nodes[1],
 		home:      nodes[3],
-		requester: f.Requesters[asking],
+		requester: f.Requesters[askingProvince],
 		store:     f.Stores[home],
 	}
-	id, original, err := v.store.Issue(name, number)
+	id, original, err := v.store.Issue(holderName, holderNumber)
 	v.must(err)
 
-	v.until("the subject key has arrived", func() bool {
+	v.waitFor("the subject key has arrived", func() bool {
 		return must(v.counter.Client.Verify(ctx, verdict.Request{Credential: string(original)})).Result == verdict.Valid
 	})
 
-	// One set of members serves all operations. call returns the last group of want.
+	// One set of members serves all operations. postAndMatch returns the last group of want.
 	data := map[string]any{
 		"certificateIdentifier": id,
 		"certIdentifier":        id,
@@ -77,13 +79,13 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 		"certCodes":             []string{nodetest.LicenceType},
 		"certTypeCode":          nodetest.LicenceType,
 		"certificateTypeCode":   nodetest.LicenceType,
-		"certificateHolderCode": number,
+		"certificateHolderCode": holderNumber,
 		"certificateData":       fmt.Sprintf(`{"ZZBS":%q,"CZZT":%q}`, id, clerk),
-		"certData":              map[string]string{"holder": name, "holderCode": number},
+		"certData":              map[string]string{"holder": holderName, "holderCode": holderNumber},
 	}
-	call := func(node int, path, want string) string {
+	postAndMatch := func(node *nodetest.Node, path, want string) string {
 		t.Helper()
-		got := string(v.http(nodes[node], "POST",
+		got := string(v.sendHTTP(node, "POST",
 			path, v.requester.Token, string(must(json.Marshal(map[string]any{"data": data})))))
 		m := regexp.MustCompile(want).FindStringSubmatch(got)
 		if m == nil {
@@ -97,26 +99,27 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 		national = "/license/national/"
 		content  = `"content":"([^"]+)"`
 	)
-	judge := func(file []byte, message, result string) {
+	assertFileVerdict := func(file []byte, message, result string) {
 		t.Helper()
 		data["certificate"] = file
 		defer delete(data, "certificate")
 
 		strict := must(v.counter.Client.Verify(ctx, verdict.Request{Credential: string(file)}))
-		call(0, national+"verifyfile", fmt.Sprintf(`%s \[%s.*"result":"%s"`, message, strict.Result, result))
+		postAndMatch(nodes[0], national+"verifyfile",
+			fmt.Sprintf(`%s \[%s.*"result":"%s"`, message, strict.Result, result))
 	}
 
-	call(0, national+"queryinfo", `"status":"1".*code-needed`)
-	call(0, national+"verifyinfo", `"result":"6"`)
-	data["trxId"] = call(0, "/ChannelVerify/begin/verify", `"trxId":"([^"]+)"`)
-	call(1, "/ChannelVerify/current/status", `"verifyStatus":1`)
+	postAndMatch(nodes[0], national+"queryinfo", `"status":"1".*code-needed`)
+	postAndMatch(nodes[0], national+"verifyinfo", `"result":"6"`)
+	data["trxId"] = postAndMatch(nodes[0], "/ChannelVerify/begin/verify", `"trxId":"([^"]+)"`)
+	postAndMatch(nodes[1], "/ChannelVerify/current/status", `"verifyStatus":1`)
 	_, consent, _ := strings.Cut(data["trxId"].(string), "-")
 	v.must(v.home.Client.DecideConsent(ctx, v.store.HoldersToken, consent, api.ConsentDecision{Granted: true}))
-	call(2, "/CertShare/queryCertInfosByVerifyTrx", name)
-	call(1, "/CertShare/queryCertInfosByVerifyTrx", `"status":100.*code-used`)
+	postAndMatch(nodes[2], "/CertShare/queryCertInfosByVerifyTrx", holderName)
+	postAndMatch(nodes[1], "/CertShare/queryCertInfosByVerifyTrx", `"status":100.*code-used`)
 
-	link := must(url.Parse(call(0, "/CertShare/downloadUrl", content))).RequestURI()
-	copied := v.http(nodes[1], "GET", link, "", "")
+	link := must(url.Parse(postAndMatch(nodes[0], "/CertShare/downloadUrl", content))).RequestURI()
+	copied := v.sendHTTP(nodes[1], "GET", link, "", "")
 	again := must(f.HTTP.Get(nodes[2].Client.BaseURL() + link))
 	v.must(again.Body.Close())
 	if again.StatusCode != http.StatusForbidden {
@@ -124,38 +127,34 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	}
 
 	data["fileType"] = "pdf"
-	judge(must(base64.StdEncoding.DecodeString(call(0, "/CertShare/downloadFile", content))), purpose+".*", "0")
-	judge(copied, purpose+".*", "0")
-	judge(original, "文件验证通过；系统未掌握此文件的有效期截止日期", "0")
-	judge(renamed(original), "", "1")
+	downloaded := postAndMatch(nodes[0], "/CertShare/downloadFile", content)
+	assertFileVerdict(must(base64.StdEncoding.DecodeString(downloaded)), purpose+".*", "0")
+	assertFileVerdict(copied, purpose+".*", "0")
+	assertFileVerdict(original, "文件验证通过；系统未掌握此文件的有效期截止日期", "0")
+	assertFileVerdict(forgeHolderName(original), "", "1")
 	data["certificate"] = original
 	data["certificateHolderName"] = clerk
-	call(0, national+"verifyfile", `indeterminate requirement-not-met.*"result":"4"`)
+	postAndMatch(nodes[0], national+"verifyfile", `indeterminate requirement-not-met.*"result":"4"`)
 	delete(data, "certificate")
 	delete(data, "certificateHolderName")
 
-	call(0, national+"query", "right-needed") // stays in 上海, which has granted no right
+	postAndMatch(nodes[0], national+"query", "right-needed") // stays in 上海, which has granted no right
 	data["province"] = home
-	call(0, national+"query", regexp.QuoteMeta(id))
-	call(0, "/CertShare/verifyCertInfo", `"result":"0"`)
+	postAndMatch(nodes[0], national+"query", regexp.QuoteMeta(id))
+	postAndMatch(nodes[0], "/CertShare/verifyCertInfo", `"result":"0"`)
 
-	v.revoke(id, copied)
-	judge(copied, "", "3")
-	call(0, "/CertShare/downloadFile", `"status":21`)
+	v.revokeAndWait(id, copied)
+	assertFileVerdict(copied, "", "3")
+	postAndMatch(nodes[0], "/CertShare/downloadFile", `"status":21`)
 }
 
-// renamed forges the holder's name in an OFD file.
-func renamed(file []byte) []byte {
+// forgeHolderName forges the holder's name in an OFD file.
+func forgeHolderName(file []byte) []byte {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
 	for _, f := range must(zip.NewReader(bytes.NewReader(file), int64(len(file)))).File {
-		must(
-			must(w.Create(f.Name)).Write(bytes.ReplaceAll(
-				must(io.ReadAll(must(f.Open()))),
-				[]byte(name),
-				[]byte(clerk),
-			)),
-		)
+		content := bytes.ReplaceAll(must(io.ReadAll(must(f.Open()))), []byte(holderName), []byte(clerk))
+		must(must(w.Create(f.Name)).Write(content))
 	}
 
 	must(0, w.Close())

@@ -56,12 +56,12 @@ func TestStoreOverTLCP(t *testing.T) {
 		defer front.Close()
 
 		running.Go(func() { _ = front.Serve(store) })
-		_, _, err := f.Stores[home].Issue(name, number)
+		_, _, err := f.Stores[home].Issue(holderName, holderNumber)
 		v.must(err)
 		a := must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{
 			Province: home,
-			Name:     name,
-			Number:   number,
+			Name:     holderName,
+			Number:   holderNumber,
 			Purpose:  purpose,
 		}))
 		if a.Outcome != query.Answered {

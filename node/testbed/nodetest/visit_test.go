@@ -27,40 +27,40 @@ import (
 )
 
 const (
-	asking   trust.Province = "310000"
-	relaying trust.Province = "330000"
-	home     trust.Province = "440000"
+	askingProvince trust.Province = "310000"
+	relayProvince  trust.Province = "330000"
+	home           trust.Province = "440000"
 
-	name    = "欧阳示例甲"
-	number  = "990000198711230466" // not that of the examples, which are part of the program
-	purpose = "申请某种疾病的医疗救助"
-	clerk   = "三号窗口的司马示例"
-	ground  = "姓名中有一个错别字"
+	holderName   = "欧阳示例甲"
+	holderNumber = "990000198711230466" // not that of the examples, which are part of the program
+	purpose      = "申请某种疾病的医疗救助"
+	clerk        = "三号窗口的司马示例"
+	ground       = "姓名中有一个错别字"
 )
 
-// whoLearnsWhat checks docs/secure/privacy.md. 上海 asks 广东. 浙江 relays everyone's lists and logs.
+// testPersonalDataDoesNotLeak checks docs/secure/privacy.md. 上海 asks 广东. 浙江 relays everyone's lists and logs.
 // With a program the nodes are processes, and it searches their memory too (Linux).
-func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
+func testPersonalDataDoesNotLeak(t *testing.T, ctx context.Context, program string) {
 	dir := t.TempDir()
 	logFile := must(os.Create(filepath.Join(dir, "log")))
 	defer logFile.Close()
 
 	log := slog.New(slog.NewJSONHandler(logFile, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	debug := func(c *config.Config) { c.Log.Level = "debug" }
+	enableDebugLog := func(c *config.Config) { c.Log.Level = "debug" }
 	f := nodetest.StartReady(t, ctx, nodetest.Plan{
 		Dir:           dir,
 		Binary:        program,
 		EnableQueries: true,
 		Logger:        log,
 		Clusters: []nodetest.ClusterPlan{
-			{Province: asking, Configure: debug},
-			{Province: relaying, LiveCodes: true, Configure: debug},
+			{Province: askingProvince, Configure: enableDebugLog},
+			{Province: relayProvince, LiveCodes: true, Configure: enableDebugLog},
 			{
 				Province:     home,
 				StoreDialect: "certshare",
 				LiveCodes:    true,
 				Configure: func(c *config.Config) {
-					debug(c)
+					enableDebugLog(c)
 					c.Services.Codes = []config.CodeDisclosurePolicy{
 						{Pattern: "app", HolderCode: []string{"info"}},
 						{Pattern: "bare"},
@@ -82,41 +82,45 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 		counter:   nodes[0],
 		relay:     nodes[1],
 		home:      nodes[2],
-		requester: f.Requesters[asking],
+		requester: f.Requesters[askingProvince],
 		store:     f.Stores[home],
 	}
 
-	id, original, err := v.store.Issue(name, number)
+	id, original, err := v.store.Issue(holderName, holderNumber)
 	v.must(err)
-	v.until("the counter has the subject key", func() bool {
+	v.waitFor("the counter has the subject key", func() bool {
 		return must(v.counter.Client.Verify(ctx, verdict.Request{Credential: string(original)})).Result == verdict.Valid
 	})
 
 	copied, code := v.copyWithConsent(id)
-	v.otherServices(id)
-	scans := &scanning{visit: v, id: id}
-	scans.everyEndpoint()
-	v.revoke(id, copied.File)
-	scans.want(v.requester.Token, scans.show(0), "invalid home credential-revoked")
+	v.useOtherServices(id)
+	scans := &liveCodeVisit{visit: v, id: id}
+	scans.testEveryEndpoint()
+	v.revokeAndWait(id, copied.File)
+	scans.assertVerdict(v.requester.Token, scans.newCodeRequest(appCode), "invalid home credential-revoked")
 
 	serial := strings.Split(id, ".")[7]
 	secrets := search.ForTexts(append(
-		scans.secrets, name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]),
+		scans.secrets, holderName, holderNumber, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]),
 		scans.photo[200:240],
 	)...)
 	for _, n := range nodes {
-		if found := secrets.InBytes(v.http(n, "GET", "/metrics", "", "")); found != nil {
+		if found := secrets.InBytes(v.sendHTTP(n, "GET", "/metrics", "", "")); found != nil {
 			t.Errorf("the metrics of %s contain %q", n.Name, found)
 		}
 	}
 
-	sent := string(v.http(v.counter, "GET", "/metrics", "", ""))
-	if !strings.Contains(sent, `"sent",province="440000"`) || strings.Contains(sent, `"sent",province="330000"`) {
-		t.Error("want queries to 广东, and none to 浙江, whose codes look alike")
+	sent := string(v.sendHTTP(v.counter, "GET", "/metrics", "", ""))
+	if !strings.Contains(sent, `"sent",province="440000"`) {
+		t.Error("the metrics show no queries to 广东")
+	}
+
+	if strings.Contains(sent, `"sent",province="330000"`) {
+		t.Error("the metrics show queries to 浙江, whose codes only look like those of 广东")
 	}
 
 	if program != "" {
-		if !slices.Contains(search.ForTexts(name).InMemory(v.counter.Process()), name) {
+		if !slices.Contains(search.ForTexts(holderName).InMemory(v.counter.Process()), holderName) {
 			t.Error("the search misses the name in the requesting node's memory")
 		}
 
@@ -134,9 +138,12 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 		}
 	}
 
-	if len(search.ForTexts(v.requester.Code).InDir(t, records)) == 0 ||
-		len(search.ForTexts(purpose).InDir(t, records)) == 0 {
-		t.Error("the search misses the requester or the purpose in the usage records")
+	if len(search.ForTexts(v.requester.Code).InDir(t, records)) == 0 {
+		t.Error("the search does not find the requester in the usage records")
+	}
+
+	if len(search.ForTexts(purpose).InDir(t, records)) == 0 {
+		t.Error("the search does not find the purpose in the usage records")
 	}
 }
 
@@ -156,12 +163,12 @@ func (v visit) must(err error) {
 	}
 }
 
-func (v visit) until(what string, done func() bool) {
+func (v visit) waitFor(what string, done func() bool) {
 	v.Helper()
 	v.must(nodetest.WaitUntil(v.ctx, what, func() (bool, error) { return done(), nil }))
 }
 
-func (v visit) ask(q api.Query, want query.Outcome) api.Answer {
+func (v visit) assertQueryOutcome(q api.Query, want query.Outcome) api.Answer {
 	v.Helper()
 	q.Province = home
 	q.Purpose = purpose
@@ -174,7 +181,7 @@ func (v visit) ask(q api.Query, want query.Outcome) api.Answer {
 	return a
 }
 
-func (v visit) http(n *nodetest.Node, method, path, token, body string) []byte {
+func (v visit) sendHTTP(n *nodetest.Node, method, path, token, body string) []byte {
 	v.Helper()
 	r := must(http.NewRequestWithContext(v.ctx, method, n.Client.BaseURL()+path, strings.NewReader(body)))
 	r.Close = true
@@ -196,30 +203,37 @@ func (v visit) http(n *nodetest.Node, method, path, token, body string) []byte {
 
 func (v visit) copyWithConsent(id string) (copied api.Answer, code string) {
 	q := api.Query{Operation: query.OpConsent, Identifier: id}
-	q.Consent.ID = v.ask(q, query.Answered).Consent.ID
+	q.Consent.ID = v.assertQueryOutcome(q, query.Answered).Consent.ID
 	v.must(v.home.Client.DecideConsent(v.ctx, v.store.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
 	q = api.Query{
 		Operation:  query.OpCopy,
 		Identifier: id,
-		HolderCode: v.ask(q, query.Answered).Consent.Grants[0].HolderCode,
+		HolderCode: v.assertQueryOutcome(q, query.Answered).Consent.Grants[0].HolderCode,
 	}
-	copied = v.ask(q, query.Answered)
-	v.ask(q, query.NotAllowed)
+	copied = v.assertQueryOutcome(q, query.Answered)
+	v.assertQueryOutcome(q, query.NotAllowed)
 	return copied, q.HolderCode
 }
 
-func (v visit) otherServices(id string) {
-	code := func() string {
-		r := api.HolderCodeRequest{Identifier: id, Province: asking, Authority: v.requester.Code, Purpose: purpose}
+func (v visit) useOtherServices(id string) {
+	newHolderCode := func() string {
+		r := api.HolderCodeRequest{
+			Identifier: id,
+			Province:   askingProvince,
+			Authority:  v.requester.Code,
+			Purpose:    purpose,
+		}
 		return must(v.home.Client.HolderCode(v.ctx, v.store.HoldersToken, r)).HolderCode
 	}
 
-	v.ask(api.Query{Operation: query.OpInfo, Identifier: id, HolderCode: code()}, query.Answered)
-	v.ask(api.Query{Operation: query.OpCompare, Identifier: id, Holder: api.Holder{Name: new(name)}}, query.Answered)
+	v.assertQueryOutcome(api.Query{Operation: query.OpInfo, Identifier: id, HolderCode: newHolderCode()},
+		query.Answered)
+	comparison := api.Query{Operation: query.OpCompare, Identifier: id, Holder: api.Holder{Name: new(holderName)}}
+	v.assertQueryOutcome(comparison, query.Answered)
 	for want, h := range map[query.Match][2]string{
-		query.Same:      {name, number},
-		query.Different: {clerk, number},
-		query.NoRecord:  {name, "990000199001010025"},
+		query.Same:      {holderName, holderNumber},
+		query.Different: {clerk, holderNumber},
+		query.NoRecord:  {holderName, "990000199001010025"},
 	} {
 		check := api.IdentityCheck{Province: home, Name: h[0], Number: h[1], Purpose: purpose}
 		if a := must(v.counter.Client.CheckIdentity(v.ctx, v.requester.Token, check)); a.Match != want {
@@ -228,49 +242,48 @@ func (v visit) otherServices(id string) {
 	}
 
 	request := fmt.Sprintf(`{"data":{"certificateIdentifier":%q,"certificateCopyCause":%q,"authCode":%q}}`,
-		id, purpose, code())
+		id, purpose, newHolderCode())
 	var link struct{ Data struct{ Content string } }
 	v.must(json.Unmarshal(
-		v.http(v.counter, "POST", "/license/national/getdownloadurl", v.requester.Token, request),
+		v.sendHTTP(v.counter, "POST", "/license/national/getdownloadurl", v.requester.Token, request),
 		&link,
 	))
-	file := v.http(v.counter, "GET", must(url.Parse(link.Data.Content)).RequestURI(), "", "")
-	if search.ForTexts(name).InBytes(file) == nil {
+	file := v.sendHTTP(v.counter, "GET", must(url.Parse(link.Data.Content)).RequestURI(), "", "")
+	if search.ForTexts(holderName).InBytes(file) == nil {
 		v.Fatalf("the download is %.200q, want the copy", file)
 	}
 
-	v.http(v.counter, "POST", "/CertShare/queryCertInfo", v.requester.Token, request[:len(request)-3])
+	v.sendHTTP(v.counter, "POST", "/CertShare/queryCertInfo", v.requester.Token, request[:len(request)-3])
 
 	var objection struct{ ID, State string }
 	request = fmt.Sprintf(`{"identifier":%q,"item":"certificateHolderName","ground":%q}`, id, ground)
-	v.must(json.Unmarshal(v.http(v.counter, "POST", "/v1/objections", v.requester.Token, request), &objection))
+	v.must(json.Unmarshal(v.sendHTTP(v.counter, "POST", "/v1/objections", v.requester.Token, request), &objection))
 	path := "/v1/objections/" + objection.ID
-	v.until("the objection is filed", func() bool {
-		v.must(json.Unmarshal(v.http(v.counter, "GET", path, v.requester.Token, ""), &objection))
+	v.waitFor("the objection is filed", func() bool {
+		v.must(json.Unmarshal(v.sendHTTP(v.counter, "GET", path, v.requester.Token, ""), &objection))
 		return objection.State == "filed"
 	})
 
-	v.http(v.home, "POST", path+"/steps", v.store.Authority.Token, fmt.Sprintf(`{"state":"accepted","note":%q}`, name))
-	v.http(v.counter, "GET", path, v.requester.Token, "")
+	v.sendHTTP(v.home, "POST", path+"/steps", v.store.Authority.Token,
+		fmt.Sprintf(`{"state":"accepted","note":%q}`, holderName))
+	v.sendHTTP(v.counter, "GET", path, v.requester.Token, "")
 }
 
-// revoke returns when the revocation has reached both other provinces.
-func (v visit) revoke(id string, copied []byte) {
+// revokeAndWait returns when the revocation has reached both other provinces.
+func (v visit) revokeAndWait(id string, copied []byte) {
 	a := v.store.Authority
 	must(v.home.Client.PushEvents(v.ctx, a.Token, api.Events{
 		Authority: a.Code,
 		Events:    []api.Event{{Identifier: id, Status: "revoked"}},
 	}))
-	v.until("the copy is invalid", func() bool {
-		return must(v.counter.Client.Verify(
-			v.ctx,
-			verdict.Request{Credential: string(copied)},
-		)).Result == verdict.Invalid
+	v.waitFor("the copy is invalid", func() bool {
+		request := verdict.Request{Credential: string(copied)}
+		return must(v.counter.Client.Verify(v.ctx, request)).Result == verdict.Invalid
 	})
 
 	seen, _, err := v.counter.ProvinceState(v.ctx, home)
 	v.must(err)
-	v.until("the relay has the log", func() bool {
+	v.waitFor("the relay has the log", func() bool {
 		relayed, _, _ := v.relay.ProvinceState(v.ctx, home)
 		return relayed.Sequence >= seen.Sequence
 	})

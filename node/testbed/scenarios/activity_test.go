@@ -22,26 +22,29 @@ import (
 func TestActivityNamesOfficers(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 3)
+		p := startTwoProvinces(t, ctx, 3)
 		nodes := p.Clusters[0].Nodes
-		add := func(n *nodetest.Node, a *trusttest.Authority, name string, isMachine bool) officer {
-			principal := access.Principal{Name: name, Authority: a.Code, Machine: isMachine}
+		addOfficer := func(n *nodetest.Node, principal access.Principal) officer {
 			o := officer{t, n, trusttest.Must(nodes[0].AddToken(principal))}
 			for _, n := range nodes {
-				o.until("the token is loaded", func() bool {
+				o.waitFor("the token is loaded", func() bool {
 					return officer{t, n, o.token}.call("authority", nil, nil) == "ok"
 				})
 			}
 
 			return o
 		}
-		li := add(nodes[0], p.hospital, "officer-li", false)
-		wang := add(nodes[1], p.hospital, "officer-wang", false)
-		robot := add(nodes[2], p.hospital, "officer-robot", true)
-		zhao := add(nodes[1], p.police, "officer-zhao", false)
+		li := addOfficer(nodes[0], access.Principal{Name: "officer-li", Authority: p.hospital.Code})
+		wang := addOfficer(nodes[1], access.Principal{Name: "officer-wang", Authority: p.hospital.Code})
+		robot := addOfficer(nodes[2], access.Principal{
+			Name:      "officer-robot",
+			Authority: p.hospital.Code,
+			Machine:   true,
+		})
+		zhao := addOfficer(nodes[1], access.Principal{Name: "officer-zhao", Authority: p.police.Code})
 
 		// The leader may merge these requests into one batch. Their sizes tell them apart.
-		suspend := func(o officer, subjects ...byte) func() string {
+		suspensionBy := func(o officer, subjects ...byte) func() string {
 			events := api.Events{Authority: p.hospital.Code}
 			for _, subject := range subjects {
 				events.Events = append(events.Events, api.Event{Subject: &trust.Subject{subject}, Status: "suspended"})
@@ -49,10 +52,11 @@ func TestActivityNamesOfficers(t *testing.T) {
 
 			return func() string { return o.call("status-batches", events, nil) }
 		}
-		atOnce(suspend(li, 1), suspend(wang, 2, 3), suspend(robot, 4, 5, 6))
+		runConcurrently(suspensionBy(li, 1), suspensionBy(wang, 2, 3), suspensionBy(robot, 4, 5, 6))
 
 		hospital := officers{T: t, authority: p.hospital, li: li}
-		wang.want("ok", hospital.propose(hospital.change(hospital.credential(), "revoked"))+"/approve", "", nil)
+		revocation := hospital.statusChange(hospital.newCredential(), "revoked")
+		wang.assertCall("ok", hospital.propose(revocation)+"/approve", "", nil)
 
 		// A signed batch that somebody else sends again keeps its first submitter.
 		signed := p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))
@@ -60,27 +64,31 @@ func TestActivityNamesOfficers(t *testing.T) {
 		trusttest.Must(nodes[2].Client.PushBatch(ctx, p.police.Token, signed))
 
 		for _, n := range nodes {
-			wantActivity(officer{t, n, li.token},
+			assertActivity(officer{t, n, li.token},
 				"1 revoked by officer-li, approved by officer-wang",
 				"1 suspended by officer-li",
 				"2 suspended by officer-wang",
 				"3 suspended by officer-robot (program)")
-			wantActivity(officer{t, n, zhao.token}, "1 revoked by officer-zhao")
+			assertActivity(officer{t, n, zhao.token}, "1 revoked by officer-zhao")
 		}
 
 		page := trusttest.Must(nodes[0].Client.AuthorityBatches(ctx, fmt.Sprint(li.token), ""))
 		hasName := func(batch api.AuthorityBatch) bool { return bytes.Contains(batch.Signed, []byte("officer-")) }
-		if len(page.Batches) == 0 || slices.ContainsFunc(page.Batches, hasName) {
-			t.Errorf("batches = %+v, want some, and no officer's name in them", page.Batches)
+		if len(page.Batches) == 0 {
+			t.Error("AuthorityBatches() returned no batches")
+		}
+
+		if slices.ContainsFunc(page.Batches, hasName) {
+			t.Errorf("batches = %+v, want no officer's name in them", page.Batches)
 		}
 	})
 }
 
-// wantActivity compares the authority's activity with want, which must be sorted.
-func wantActivity(o officer, want ...string) {
+// assertActivity compares the authority's activity with want, which must be sorted.
+func assertActivity(o officer, want ...string) {
 	o.t.Helper()
 	var activity api.Activity
-	o.want("ok", "authority/activity", nil, &activity)
+	o.assertCall("ok", "authority/activity", nil, &activity)
 	var got []string
 	for _, change := range activity.Changes {
 		text := fmt.Sprintf("%d %s by %s", change.Events, change.Status, change.Submitter)

@@ -18,16 +18,16 @@ import (
 func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		check := func(err error) {
+		must := func(err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}, Operated: true}}
+		authorities := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}, Operated: true}}
 		f := nodetest.StartReady(t, ctx, nodetest.Plan{
-			Clusters: []nodetest.ClusterPlan{{Province: home, NodeCount: 3, Authorities: grants}},
+			Clusters: []nodetest.ClusterPlan{{Province: home, NodeCount: 3, Authorities: authorities}},
 		})
 		seed := f.Nodes()[0]
 		police := f.Provinces[home].Authorities[0]
@@ -36,7 +36,7 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 			want = append(want, api.Address{Name: n.Config.Node, URL: n.Client.BaseURL(), Region: string(home)})
 		}
 
-		check(localnet.Retry(ctx, "the address list", localnet.Timeout, func(ctx context.Context) error {
+		must(localnet.Retry(ctx, "the address list", localnet.Timeout, func(ctx context.Context) error {
 			if list, err := seed.Client.Addresses(ctx); err != nil || !slices.Equal(list.Addresses, want) {
 				return fmt.Errorf("got %+v, %v, want %+v", list, err, want)
 			}
@@ -56,8 +56,8 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 			Events:    []api.Event{{Handle: fmt.Sprintf("%032x", 1), Status: "revoked"}},
 		}
 		first, err := c.PushEventsOnce(ctx, token, "key", events)
-		check(err)
-		check(seed.Stop())
+		must(err)
+		must(seed.Stop())
 		if again, err := c.PushEventsOnce(ctx, token, "key", events); err != nil || again.Position != first.Position {
 			t.Errorf("PushEventsOnce(without the seed) = %+v, %v, want position %d", again, err, first.Position)
 		}

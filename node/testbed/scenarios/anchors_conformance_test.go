@@ -32,19 +32,20 @@ import (
 // observer is a province without certificates of its own: it learns everything over libp2p.
 const observer = trust.Province("100000")
 
-// maxGenuine is how many provinces get a cluster. TestConformanceGenuineAnchors of
+// maxGenuineProvinces is how many provinces get a cluster. TestConformanceGenuineAnchors of
 // trust/registry/list looks at all.
-const maxGenuine = 6
+const maxGenuineProvinces = 6
 
-// genuine is the content of the directory of genuine certificates.
-type genuine struct {
+// genuineCerts is the content of the directory of genuine certificates.
+type genuineCerts struct {
 	root      *certs.Certificate
 	provinces map[trust.Province][]*certs.Certificate // CA certificates under root
 	foreign   []*certs.Certificate                    // certificates under other roots
 }
 
-// readGenuine discovers it: the root is the certificate that the others chain to.
-func readGenuine(t *testing.T) *genuine {
+// readGenuineCerts reads the conformance data. The root is the certificate that the others chain
+// to.
+func readGenuineCerts(t *testing.T) *genuineCerts {
 	t.Helper()
 	dir := filepath.Join(conformance.Dir(t), "certs")
 	text, err := os.ReadFile(filepath.Join(dir, "expected.json"))
@@ -64,7 +65,7 @@ func readGenuine(t *testing.T) *genuine {
 		t.Fatalf("reading expected.json: %v", err)
 	}
 
-	g := &genuine{provinces: map[trust.Province][]*certs.Certificate{}}
+	g := &genuineCerts{provinces: map[trust.Province][]*certs.Certificate{}}
 	known := map[trust.Digest]bool{}
 	for _, e := range expected.Certs {
 		c := readPEM(t, filepath.Join(dir, e.File))[0]
@@ -73,7 +74,7 @@ func readGenuine(t *testing.T) *genuine {
 		case e.File == e.ChainsTo && g.root == nil:
 			g.root = c
 		case e.ProvinceCode.Valid() && e.ChainsTo != "" && e.Result == "valid" && c.IsCA:
-			if _, known := g.provinces[e.ProvinceCode]; !known && len(g.provinces) == maxGenuine {
+			if _, known := g.provinces[e.ProvinceCode]; !known && len(g.provinces) == maxGenuineProvinces {
 				t.Logf("%s is left out: each province is a cluster", e.File)
 				continue
 			}
@@ -86,13 +87,18 @@ func readGenuine(t *testing.T) *genuine {
 		t.Fatalf("%s names no root with provincial certificates under it", dir)
 	}
 
-	g.foreign = findForeign(t, dir, known, g.root)
+	g.foreign = findForeignCerts(t, dir, known, g.root)
 	return g
 }
 
-// findForeign returns every SM2 certificate below dir that is not under root, each once, and one
+// findForeignCerts returns every SM2 certificate below dir that is not under root, each once, and one
 // made here, so that there is always one.
-func findForeign(t *testing.T, dir string, seen map[trust.Digest]bool, root *certs.Certificate) []*certs.Certificate {
+func findForeignCerts(
+	t *testing.T,
+	dir string,
+	seen map[trust.Digest]bool,
+	root *certs.Certificate,
+) []*certs.Certificate {
 	t.Helper()
 	stranger := trusttest.NewWorld(trusttest.Config{}).Root
 	below := stranger.NewSubordinate("另一根下的认证中心")
@@ -139,17 +145,17 @@ func readPEM(t *testing.T, path string) []*certs.Certificate {
 
 // Ids of the anchors in a list of genuine certificates, before a number.
 const (
-	namedAnchor   = "named"   // a genuine CA with one subject
-	silentAnchor  = "silent"  // a genuine CA with empty subjects
-	foreignAnchor = "foreign" // under another root
+	namedAnchor       = "named"   // a genuine CA with one subject
+	subjectlessAnchor = "silent"  // a genuine CA with empty subjects
+	foreignAnchor     = "foreign" // under another root
 )
 
 const genuineType = "licence"
 
 // anchors returns those of one province: each genuine CA twice, and every foreign certificate.
-func (g *genuine) anchors(code trust.Province, subject string) []list.Anchor {
+func (g *genuineCerts) anchors(code trust.Province, subject string) []list.Anchor {
 	var anchors []list.Anchor
-	add := func(id string, i int, c *certs.Certificate, subjects ...string) {
+	addAnchor := func(id string, i int, c *certs.Certificate, subjects ...string) {
 		a := trusttest.BareAnchor(fmt.Sprintf("%s-%03d", id, i), c.Raw)
 		a.CredentialTypes = []string{genuineType}
 		a.Formats = []string{qrcode.FormatHT1}
@@ -158,12 +164,12 @@ func (g *genuine) anchors(code trust.Province, subject string) []list.Anchor {
 	}
 
 	for i, c := range g.provinces[code] {
-		add(namedAnchor, i, c, subject)
-		add(silentAnchor, i, c)
+		addAnchor(namedAnchor, i, c, subject)
+		addAnchor(subjectlessAnchor, i, c)
 	}
 
 	for i, c := range g.foreign {
-		add(foreignAnchor, i, c)
+		addAnchor(foreignAnchor, i, c)
 	}
 
 	slices.SortFunc(anchors, func(a, b list.Anchor) int { return cmp.Compare(a.ID, b.ID) })
@@ -171,11 +177,12 @@ func (g *genuine) anchors(code trust.Province, subject string) []list.Anchor {
 }
 
 // TestConformanceGenuineAnchors publishes trust lists of genuine provincial CA certificates under
-// the genuine national root, and looks at what every province's node makes of them.
+// the genuine national root. Every node must accept them, and refuse certificates under other
+// roots.
 func TestConformanceGenuineAnchors(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		g := readGenuine(t)
+		g := readGenuineCerts(t)
 		plan := nodetest.Plan{Roots: [][]byte{g.root.Raw}, Clusters: []nodetest.ClusterPlan{{Province: observer}}}
 		for code := range g.provinces {
 			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code})
@@ -183,8 +190,8 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 
 		f := nodetest.StartForTest(t, ctx, plan)
 		for code := range g.provinces {
-			j := f.Provinces[code]
-			l := j.DraftList()
+			province := f.Provinces[code]
+			l := province.DraftList()
 			l.Anchors = g.anchors(code, subjectOf(t, code))
 			if err := f.Publish(ctx, l); err != nil {
 				t.Fatalf("a list with %d foreign certificates is taken, so that the rest counts: %v",
@@ -199,7 +206,7 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			pictures := g.pictures(t, ctx, n)
+			pictures := g.assertProvinceStates(t, ctx, n)
 			if first == nil {
 				first = pictures
 			}
@@ -211,7 +218,7 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 
 		for code, cas := range g.provinces {
 			for i := range cas {
-				checkSilent(t, ctx, f.Clusters[0].Nodes[0], code, i)
+				assertSelfSignedIssuerInDoubt(t, ctx, f.Clusters[0].Nodes[0], code, i)
 			}
 		}
 
@@ -229,9 +236,9 @@ func subjectOf(t *testing.T, code trust.Province) string {
 	return string(subject)
 }
 
-// pictures checks a node's view of each province with genuine anchors, and returns the part that
+// assertProvinceStates checks a node's view of each province with genuine anchors, and returns the part that
 // all nodes must agree on.
-func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) []api.ProvinceState {
+func (g *genuineCerts) assertProvinceStates(t *testing.T, ctx context.Context, n *nodetest.Node) []api.ProvinceState {
 	t.Helper()
 	state, err := n.Client.Node(ctx)
 	if err != nil {
@@ -245,15 +252,28 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 			continue
 		}
 
-		if p.Anchors != 2*len(cas) || len(p.RefusedAnchors) != len(g.foreign) {
-			t.Errorf("%s shows of %s %d anchors and %d refused, want %d and %d",
-				n.Name, p.Province, p.Anchors, len(p.RefusedAnchors), 2*len(cas), len(g.foreign))
+		if p.Anchors != 2*len(cas) {
+			t.Errorf("%s at %s: Anchors = %v, want %v", p.Province, n.Name, p.Anchors, 2*len(cas))
+		}
+
+		if len(p.RefusedAnchors) != len(g.foreign) {
+			t.Errorf("%s at %s: len(RefusedAnchors) = %d, want %d",
+				p.Province, n.Name, len(p.RefusedAnchors), len(g.foreign))
 		}
 
 		for _, r := range p.RefusedAnchors {
-			if r.Code != string(trust.NotChained) || r.ID[:len(foreignAnchor)] != foreignAnchor || r.Detail == "" {
-				t.Errorf("%s shows of %s %+v, want a foreign anchor, %s and why",
-					n.Name, p.Province, r, trust.NotChained)
+			if r.Code != string(trust.NotChained) {
+				t.Errorf("anchor %s of %s at %s: Code = %s, want %s",
+					r.ID, p.Province, n.Name, r.Code, trust.NotChained)
+			}
+
+			if r.ID[:len(foreignAnchor)] != foreignAnchor {
+				t.Errorf("anchor %s of %s at %s: refused, although it is under the national root",
+					r.ID, p.Province, n.Name)
+			}
+
+			if r.Detail == "" {
+				t.Errorf("anchor %s of %s at %s: Detail is empty", r.ID, p.Province, n.Name)
 			}
 		}
 
@@ -269,10 +289,10 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 	return pictures
 }
 
-// checkSilent verifies two codes that carry their signer's certificate. The anchor with a subject
+// assertSelfSignedIssuerInDoubt verifies two codes that carry their signer's certificate. The anchor with a subject
 // checks it against the genuine CA, which did not issue it. The anchor without subjects does not
 // consider it at all.
-func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust.Province, i int) {
+func assertSelfSignedIssuerInDoubt(t *testing.T, ctx context.Context, n *nodetest.Node, code trust.Province, i int) {
 	t.Helper()
 	key, err := sm2sig.Generate(rand.Reader)
 	if err != nil {
@@ -292,8 +312,8 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 	}
 
 	for anchor, want := range map[string]verdict.Finding{
-		namedAnchor:  verdict.IssuerInDoubt,
-		silentAnchor: verdict.IssuerInDoubt,
+		namedAnchor:       verdict.IssuerInDoubt,
+		subjectlessAnchor: verdict.IssuerInDoubt,
 	} {
 		c := qrcode.Claims{
 			Province:  code,
@@ -314,7 +334,7 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 		}
 
 		if v.Result != verdict.Indeterminate || !v.HasFinding(want) {
-			t.Errorf("Verify() of a code under anchor %s of %s = %s, want invalid %s", c.Anchor, code, explain(v), want)
+			t.Errorf("Verify() of a code under anchor %s of %s = %s, want indeterminate %s", c.Anchor, code, describeVerdict(v), want)
 		}
 	}
 }

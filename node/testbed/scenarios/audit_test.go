@@ -38,7 +38,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	check := func(err error) {
+	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
@@ -49,8 +49,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	keyFile := filepath.Join(t.TempDir(), "audit.pem")
 	key, file := keyServer.GenerateKey(keyclient.RoleAudit)
 	reader, _ := keyServer.GenerateKey(keyclient.RoleAuditReader)
-	check(os.WriteFile(keyFile, file, 0o600))
-	audited := func(c *config.Config) {
+	must(os.WriteFile(keyFile, file, 0o600))
+	enableAudit := func(c *config.Config) {
 		c.Keys.Server = keyServer.Socket
 		c.Keys.AuditFile = keyFile
 		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
@@ -59,22 +59,22 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	f := nodetest.StartForTest(t, ctx, nodetest.Plan{
 		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{
-			{Province: home, StoreDialect: "gbt36906", Configure: audited},
+			{Province: home, StoreDialect: "gbt36906", Configure: enableAudit},
 			{Province: elsewhere},
 		},
 	})
 	n := f.Clusters[0].Nodes[0]
-	abroad := f.Clusters[1].Nodes[0]
+	otherNode := f.Clusters[1].Nodes[0]
 	token := f.Requesters[home].Token
-	check(f.PublishAll(ctx))
-	check(f.WaitForLists(ctx, n))
-	check(f.WaitForLists(ctx, abroad))
+	must(f.PublishAll(ctx))
+	must(f.WaitForLists(ctx, n))
+	must(f.WaitForLists(ctx, otherNode))
 	const (
 		name   = "示例甲"
 		number = "990000199001010017"
 	)
 	id, _, err := f.Stores[home].Issue(name, number)
-	check(err)
+	must(err)
 	post := func(path, token, body string) {
 		r := trusttest.Must(http.NewRequestWithContext(
 			ctx,
@@ -83,7 +83,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 			strings.NewReader(body),
 		))
 		r.Header.Set("Authorization", "Bearer "+token)
-		check(trusttest.Must(n.HTTP.Do(r)).Body.Close())
+		must(trusttest.Must(n.HTTP.Do(r)).Body.Close())
 	}
 
 	loginFile := filepath.Join(t.TempDir(), "li.pem")
@@ -91,38 +91,38 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	signer := trusttest.Must(login.LoadSigner(loginFile, home, nodetest.Protector))
 	digest := certificate.Digest().String()
 	var nonces api.Challenge
-	check(json.Unmarshal(trusttest.Must(n.Client.FetchRaw(ctx, "/v1/session/challenge")), &nonces))
-	signed := func(path, signed, sent string) string {
+	must(json.Unmarshal(trusttest.Must(n.Client.FetchRaw(ctx, "/v1/session/challenge")), &nonces))
+	postSignedBody := func(path, signed, sent string) string {
 		r := trusttest.Must(http.NewRequestWithContext(
 			ctx,
 			http.MethodPost,
 			"http://"+n.APIAddress()+path,
 			strings.NewReader(sent),
 		))
-		check(signer.Sign(r, []byte(signed), nonces.Challenge, time.Now()))
+		must(signer.Sign(r, []byte(signed), nonces.Challenge, time.Now()))
 		resp := trusttest.Must(n.HTTP.Do(r))
 		defer resp.Body.Close()
 
 		return string(trusttest.Must(io.ReadAll(resp.Body)))
 	}
 
-	signed("/v1/session", "", "")
+	postSignedBody("/v1/session", "", "")
 	requester := trusttest.Must(trusttest.Must(access.OpenTokens(n.Settings.DraftFile)).Principal(token))
 	requester.Name = "li"
-	check(n.Enrol(requester, certificate))
-	signed("/v1/session", "", "")
+	must(n.Enrol(requester, certificate))
+	postSignedBody("/v1/session", "", "")
 	search := `{"data":{"certificateHolderCode":"` + number + `","certificateTypeCode":"` +
 		strings.Split(id, ".")[5] + `"}}`
 	for covered, want := range map[string]string{
 		search: "does not allow this authority",
 		"{}":   "the body does not match",
 	} {
-		if got := signed("/license/national/query", covered, search); !strings.Contains(got, want) {
+		if got := postSignedBody("/license/national/query", covered, search); !strings.Contains(got, want) {
 			t.Errorf("GB/T 36906 with a signature of %s = %s, want %s", covered, got, want)
 		}
 	}
 
-	trusttest.Must(abroad.Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{
+	trusttest.Must(otherNode.Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{
 		Operation:  query.OpStatus,
 		Identifier: id,
 	}))
@@ -139,7 +139,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	post("/v1/session", f.Stores[home].HoldersToken, "")
 	post("/v1/session", "wrong", "")
 	var frame strings.Builder
-	check(jpeg.Encode(&frame, image.NewGray(image.Rect(0, 0, 64, 64)), nil))
+	must(jpeg.Encode(&frame, image.NewGray(image.Rect(0, 0, 64, 64)), nil))
 	post("/v1/verify/frame", "", frame.String())
 	post("/v1/verify/frame", "", "no picture")
 	warnings := trusttest.Must(n.Client.Node(ctx)).Warnings
@@ -148,26 +148,33 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	}
 
 	keyServer.Restart()
-	check(n.Stop())
+	must(n.Stop())
 
 	cfg := trusttest.Must(config.Load(n.ConfigFile))
-	export := func() (r *auditlog.Report, text string) {
+	exportAuditLog := func() (r *auditlog.Report, text string) {
 		r, _, err := auditlog.Export(
 			trusttest.Must(server.AuditVerifyConfig(cfg, []*sm2sig.PublicKey{key.Public()})),
 			[]*sm2sig.PrivateKey{reader},
 			func(r *auditlog.ExportedEntry) error {
-				text += strings.Join(append([]string{r.Entry.Action, r.Entry.Who, r.Entry.Outcome}, r.Entry.About...),
-					";") +
-					"\n"
+				fields := append([]string{r.Entry.Action, r.Entry.Who, r.Entry.Outcome}, r.Entry.About...)
+				text += strings.Join(fields, ";") + "\n"
 				return nil
 			},
 		)
 
-		check(err)
+		must(err)
 		return r, text
 	}
 
-	r, text := export()
+	r, text := exportAuditLog()
+	if !r.IsProven() {
+		t.Fatalf("report = %+v, want a proven log", r)
+	}
+
+	if strings.Contains(text, token) {
+		t.Fatalf("the audit log contains a token:\n%s", text)
+	}
+
 	for _, want := range []string{
 		"start;.*configuration:" + sm3.Sum(trusttest.Must(os.ReadFile(n.ConfigFile))).String(),
 		"access;.*granted:",
@@ -185,29 +192,41 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		"POST /v1/session;li;200;certificate:" + digest,
 		"sharing;li;not-allowed;certificate:" + digest,
 	} {
-		if !r.IsProven() || strings.Contains(text, token) || !regexp.MustCompile("(?m)^"+want).MatchString(text) {
-			t.Fatalf("report %+v, want a proven log with %s and without tokens:\n%s", r, want, text)
+		if !regexp.MustCompile("(?m)^" + want).MatchString(text) {
+			t.Fatalf("the audit log has no entry that matches %s:\n%s", want, text)
 		}
 	}
 
-	if !strings.Contains(text, "/frame;;400") || strings.Contains(text, "/frame;;200") {
-		t.Errorf("the log has\n%s\nwant only the refused frame of a camera", text)
+	if !strings.Contains(text, "/frame;;400") {
+		t.Errorf("the audit log is missing the refused camera frame:\n%s", text)
+	}
+
+	if strings.Contains(text, "/frame;;200") {
+		t.Errorf("the audit log has an entry for an accepted camera frame:\n%s", text)
 	}
 
 	settings := cfg.AuditSettings()
 	stored := trusttest.Must(os.ReadFile(filepath.Join(settings.Dir, "000000000001.log")))
 	for _, personal := range []string{name, number, id, "示例事项", "127.0.0.1"} {
-		if bytes.Contains(stored, []byte(personal)) ||
-			bytes.Contains(stored, []byte(sm3.Sum([]byte(personal)).String())) {
+		if bytes.Contains(stored, []byte(personal)) {
 			t.Errorf("the segment reveals %s", personal)
+		}
+
+		if bytes.Contains(stored, []byte(sm3.Sum([]byte(personal)).String())) {
+			t.Errorf("the segment contains the unkeyed digest of %s", personal)
 		}
 	}
 
-	check(os.RemoveAll(settings.Dir))
-	check(os.Remove(settings.Checkpoint))
-	check(n.Start())
-	check(n.Stop())
-	if r, _ := export(); len(r.Findings) != 1 || r.Findings[0].Code != auditlog.EndTruncated || r.Unsigned != nil {
-		t.Errorf("after deleting everything and restarting: %+v, want a signed end-truncated", r)
+	must(os.RemoveAll(settings.Dir))
+	must(os.Remove(settings.Checkpoint))
+	must(n.Start())
+	must(n.Stop())
+	r, _ = exportAuditLog()
+	if len(r.Findings) != 1 || r.Findings[0].Code != auditlog.EndTruncated {
+		t.Errorf("after deleting the log and restarting: Findings = %+v, want only end-truncated", r.Findings)
+	}
+
+	if r.Unsigned != nil {
+		t.Errorf("after deleting the log and restarting: Unsigned = %+v, want nil", r.Unsigned)
 	}
 }

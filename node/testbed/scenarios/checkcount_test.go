@@ -25,12 +25,13 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// work is what all nodes of both provinces spend on one revocation.
-type work struct{ batchParses, batchSignatures, headParses, headSignatures, successions int }
+// checkCounts counts the parses and checks that all nodes of both provinces perform for one
+// revocation.
+type checkCounts struct{ batchParses, batchSignatures, headParses, headSignatures, successions int }
 
 // matches treats headParses as an upper bound: the sender's followers may apply the signed head
 // after the receiver has.
-func (w work) matches(want work) bool {
+func (w checkCounts) matches(want checkCounts) bool {
 	w.headParses = max(w.headParses, want.headParses)
 	return w == want
 }
@@ -49,12 +50,12 @@ func TestChecksOfOneRevocation(t *testing.T) {
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		// The periodic exchange would deliver some heads a second time, so it must not occur during
 		// the test.
-		plan := pairPlan(nodetest.ClusterPlan{
+		plan := twoProvincePlan(nodetest.ClusterPlan{
 			NodeCount: 3,
 			Configure: func(c *config.Config) { c.Federation.ExchangeInterval = config.Duration(time.Hour) },
 		})
 		plan.Clusters[1].Configure = plan.Clusters[0].Configure
-		p := startPairOf(t, ctx, plan)
+		p := startTwoProvincesFromPlan(t, ctx, plan)
 		leader, err := p.Clusters[0].WaitForLeader(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -66,19 +67,21 @@ func TestChecksOfOneRevocation(t *testing.T) {
 			name      string
 			authority *trusttest.Authority
 			through   *nodetest.Node
-			want      []work // any of them
+			// Any of these: parses and signature checks of the batch, parses and signature checks of
+			// the head, and checks of succession.
+			want []checkCounts
 		}{
-			{"three nodes to one, through the leader", p.police, leader, []work{{6, 2, 9, 2, 2}}},
-			{"three nodes to one, through a follower", p.police, follower, []work{{7, 2, 9, 2, 2}}},
-			{"three nodes to one, signed by the operator", p.hospital, leader, []work{{6, 2, 9, 2, 2}}},
+			{"three nodes to one, through the leader", p.police, leader, []checkCounts{{6, 2, 9, 2, 2}}},
+			{"three nodes to one, through a follower", p.police, follower, []checkCounts{{7, 2, 9, 2, 2}}},
+			{"three nodes to one, signed by the operator", p.hospital, leader, []checkCounts{{6, 2, 9, 2, 2}}},
 			{
 				"one node to three, received by the leader or by a follower",
 				p.bureau,
-				p.there,
-				[]work{{6, 2, 7, 2, 4}, {6, 2, 8, 3, 5}},
+				p.otherNode,
+				[]checkCounts{{6, 2, 7, 2, 4}, {6, 2, 8, 3, 5}},
 			},
 		} {
-			got := countRevocation(t, ctx, p, test.authority, test.through)
+			got := countChecksOfRevocation(t, ctx, p, test.authority, test.through)
 			if !slices.ContainsFunc(test.want, got.matches) {
 				t.Errorf("%s: work = %+v, want one of %+v", test.name, got, test.want)
 			}
@@ -86,15 +89,15 @@ func TestChecksOfOneRevocation(t *testing.T) {
 	})
 }
 
-// countRevocation revokes a credential and returns the work on its batch and on the first head that
+// countChecksOfRevocation revokes a credential and returns the work on its batch and on the first head that
 // pins the batch.
-func countRevocation(
+func countChecksOfRevocation(
 	t *testing.T,
 	ctx context.Context,
-	p *pair,
+	p *twoProvinces,
 	a *trusttest.Authority,
 	through *nodetest.Node,
-) (w work) {
+) (w checkCounts) {
 	var mu sync.Mutex
 	steps := map[string][3]int{}
 	stop := probe.Observe(func(step probe.Step, document []byte) {
@@ -141,7 +144,7 @@ func countRevocation(
 func revokeEverywhere(
 	t *testing.T,
 	ctx context.Context,
-	p *pair,
+	p *twoProvinces,
 	a *trusttest.Authority,
 	through *nodetest.Node,
 ) (trust.Province, api.Receipt) {
@@ -162,7 +165,7 @@ func revokeEverywhere(
 	}
 
 	for _, n := range slices.Concat(p.Clusters[1].Nodes, p.Clusters[0].Nodes) {
-		becomes(t, ctx, n, issue(t, a, claims), verdict.Invalid, "")
+		waitForVerdict(t, ctx, n, a.Encode(claims), verdict.Invalid, "")
 	}
 
 	return claims.Province, receipt

@@ -20,37 +20,43 @@ import (
 func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		check := func(errs ...error) {
+		must := func(errs ...error) {
 			t.Helper()
 			if err := errors.Join(errs...); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		p := startPair(t, ctx, 1)
-		revoke := func() string {
+		p := startTwoProvinces(t, ctx, 1)
+		issueAndRevoke := func() string {
 			code, handle := p.police.Issue()
-			_, err := p.here.Client.PushBatch(
+			_, err := p.homeNode.Client.PushBatch(
 				ctx,
 				p.police.Token,
 				p.police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
 			)
-			check(err)
+			must(err)
 			return code
 		}
 
-		check(p.there.Stop())
-		before := revoke()
+		must(p.otherNode.Stop())
+		revokedCode := issueAndRevoke()
 		synctest.Wait() // no file changes during the copy
-		data := p.here.DataDir()
+		data := p.homeNode.DataDir()
 		image := filepath.Join(t.TempDir(), "data")
-		check(copyPrivately(data, image), p.here.Stop(), os.RemoveAll(data), os.Rename(image, data))
+		must(copyPrivately(data, image), p.homeNode.Stop(), os.RemoveAll(data), os.Rename(image, data))
 
-		check(p.here.Start(), p.there.Start(), nodetest.WaitReady(ctx, p.here), nodetest.WaitReady(ctx, p.there))
-		wants(t, "after the crash",
-			judge(t, ctx, p.here, verdict.Request{Credential: before}), verdict.Invalid, verdict.CredentialRevoked)
-		for _, code := range []string{before, revoke()} {
-			becomes(t, ctx, p.there, code, verdict.Invalid, verdict.CredentialRevoked)
+		must(
+			p.homeNode.Start(),
+			p.otherNode.Start(),
+			nodetest.WaitReady(ctx, p.homeNode),
+			nodetest.WaitReady(ctx, p.otherNode),
+		)
+		assertVerdict(t, "after the crash",
+			verifyAt(t, ctx, p.homeNode, verdict.Request{Credential: revokedCode}),
+			verdict.Invalid, verdict.CredentialRevoked)
+		for _, code := range []string{revokedCode, issueAndRevoke()} {
+			waitForVerdict(t, ctx, p.otherNode, code, verdict.Invalid, verdict.CredentialRevoked)
 		}
 	})
 }

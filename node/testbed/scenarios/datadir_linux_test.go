@@ -43,14 +43,11 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 	links := t.TempDir()
 	elsewhere := trusttest.Must(filepath.EvalSymlinks(t.TempDir()))
 	good := filepath.Join(disk, "data")
-	trusttest.Must(
-		0,
-		errors.Join(
-			os.Symlink(disk, links+"/disk"),
-			os.Symlink(elsewhere, links+"/other"),
-			os.Symlink("absent", links+"/broken"),
-		),
-	)
+	trusttest.Must(0, errors.Join(
+		os.Symlink(disk, links+"/disk"),
+		os.Symlink(elsewhere, links+"/other"),
+		os.Symlink("absent", links+"/broken"),
+	))
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		f := trusttest.Must(nodetest.New(nodetest.Plan{
 			Dir:      t.TempDir(),
@@ -59,7 +56,7 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 		defer f.Close()
 
 		n := f.Nodes()[0]
-		use := func(dir string) *config.Config {
+		configureDataDir := func(dir string) *config.Config {
 			n.Config.DataDir = dir
 			trusttest.Must(0, n.Configure())
 			return trusttest.Must(config.Load(n.ConfigFile))
@@ -72,7 +69,7 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 			links + "/broken":  "mount the disk",
 			readOnly + "/data": "not writable",
 		} {
-			cfg := use(dir)
+			cfg := configureDataDir(dir)
 			_, checkErr := node.Check(cfg)
 			_, restoreErr := node.Restore(cfg, bytes.NewReader(nil), repair.RestoreOptions{}, n.Logger)
 			_, recoverErr := node.Recover(ctx, cfg, repair.RecoverOptions{}, n.Logger)
@@ -90,7 +87,7 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 			}
 		}
 
-		cfg := use(good)
+		cfg := configureDataDir(good)
 		trusttest.Must(node.Check(cfg))
 		trusttest.Must(0, errors.Join(n.Start(), f.PublishNational(ctx), f.PublishAll(ctx)))
 		var backup bytes.Buffer

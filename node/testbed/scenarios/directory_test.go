@@ -27,14 +27,14 @@ import (
 // A revocation is in no backup, and the only other province never answers. A memory stick gives it
 // back to the restored cluster, also after the coordinator has ended the epoch of the stick's head.
 func TestRecoveryTakesItsOwnDataFromADirectory(t *testing.T) {
-	t.Run("the same epoch", func(t *testing.T) { recoverFromADirectory(t, false) })
-	t.Run("a new epoch", func(t *testing.T) { recoverFromADirectory(t, true) })
+	t.Run("the same epoch", func(t *testing.T) { testRecoveryFromDirectory(t, false) })
+	t.Run("a new epoch", func(t *testing.T) { testRecoveryFromDirectory(t, true) })
 }
 
-func recoverFromADirectory(t *testing.T, newEpoch bool) {
+func testRecoveryFromDirectory(t *testing.T, newEpoch bool) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		check := func(errs ...error) {
+		must := func(errs ...error) {
 			t.Helper()
 			if err := errors.Join(errs...); err != nil {
 				t.Fatal(err)
@@ -54,61 +54,61 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 			{Province: elsewhere},
 		}})
 
-		here := f.Clusters[0].Nodes[0]
+		homeNode := f.Clusters[0].Nodes[0]
 		police := f.Provinces[home].Authorities[0]
-		token := trusttest.Must(here.AddOperator("operator"))
-		check(f.PublishAll(ctx), f.WaitForLists(ctx, here), f.Clusters[1].Nodes[0].Stop())
+		token := trusttest.Must(homeNode.AddOperator("operator"))
+		must(f.PublishAll(ctx), f.WaitForLists(ctx, homeNode), f.Clusters[1].Nodes[0].Stop())
 		var backup bytes.Buffer
-		trusttest.Must(here.Client.Snapshot(ctx, token, &backup))
+		trusttest.Must(homeNode.Client.Snapshot(ctx, token, &backup))
 		code, handle := police.Issue()
-		trusttest.Must(here.Client.PushBatch(
+		trusttest.Must(homeNode.Client.PushBatch(
 			ctx,
 			police.Token,
 			police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
 		))
 		mirror := t.TempDir()
-		check(nodetest.WaitUntil(ctx, "the stick has the revocation", func() (bool, error) {
+		must(nodetest.WaitUntil(ctx, "the stick has the revocation", func() (bool, error) {
+			source := files.NewHTTPSource(homeNode.URL(), f.HTTP, "")
 			err := errors.Join(
-				files.NewWriter(files.WriterConfig{Dir: written, Source: files.NewHTTPSource(here.URL(), f.HTTP, "")}).
-					WriteOnce(ctx),
-				f.RunMirrorOnce(ctx, written, here.Config.NationalPinDigest(), mirror),
+				files.NewWriter(files.WriterConfig{Dir: written, Source: source}).WriteOnce(ctx),
+				f.RunMirrorOnce(ctx, written, homeNode.Config.NationalPinDigest(), mirror),
 			)
 			if err != nil {
 				return false, nil
 			}
 
-			held := trusttest.Must(folder.Open(mirror, folder.Config{}))
-			return held.Judge(code, verdict.Input{}).HasFinding(verdict.CredentialRevoked), held.Close()
+			mirrorFolder := trusttest.Must(folder.Open(mirror, folder.Config{}))
+			return mirrorFolder.Judge(code, verdict.Input{}).HasFinding(verdict.CredentialRevoked), mirrorFolder.Close()
 		}))
 
-		whole, _, err := here.ProvinceState(ctx, home)
-		check(err, here.Stop(), os.RemoveAll(here.DataDir()))
+		original, _, err := homeNode.ProvinceState(ctx, home)
+		must(err, homeNode.Stop(), os.RemoveAll(homeNode.DataDir()))
 		trusttest.Must(node.Restore(
-			trusttest.Must(config.Load(here.ConfigFile)),
+			trusttest.Must(config.Load(homeNode.ConfigFile)),
 			bytes.NewReader(backup.Bytes()),
 			repair.RestoreOptions{},
-			here.Logger,
+			homeNode.Logger,
 		))
-		check(here.Start())
-		here.Client.Close()
+		must(homeNode.Start())
+		homeNode.Client.Close()
 		if newEpoch {
 			n := f.NextNational(func(l *national.List) {
 				l.Provinces[0].Epoch = 2
-				l.Provinces[0].LogState = &national.LogState{Size: whole.Log.Size, Root: whole.Log.Root}
+				l.Provinces[0].LogState = &national.LogState{Size: original.Log.Size, Root: original.Log.Root}
 			})
 
-			check(f.Clusters[0].PublishNational(ctx, n.Raw))
+			must(f.Clusters[0].PublishNational(ctx, n.Raw))
 		}
 
-		check(os.Rename(written, stick))
-		check(nodetest.WaitUntil(ctx, "the cluster has its batch back", func() (bool, error) {
-			p, _, err := here.ProvinceState(ctx, home)
+		must(os.Rename(written, stick))
+		must(nodetest.WaitUntil(ctx, "the cluster has its batch back", func() (bool, error) {
+			p, _, err := homeNode.ProvinceState(ctx, home)
 			return err == nil && p.Log.Size == 1, nil
 		}))
 
-		check(here.Client.ChangeMember(ctx, token, "give-up", api.GiveUpRequest{Province: elsewhere}))
-		check(nodetest.WaitUntil(ctx, "the recovery has ended", func() (bool, error) {
-			state, err := here.Client.Node(ctx)
+		must(homeNode.Client.ChangeMember(ctx, token, "give-up", api.GiveUpRequest{Province: elsewhere}))
+		must(nodetest.WaitUntil(ctx, "the recovery has ended", func() (bool, error) {
+			state, err := homeNode.Client.Node(ctx)
 			return state.Recovering == "", err
 		}))
 
@@ -117,10 +117,10 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 			first.Epoch = 2
 			first.Number = 1
 			first.Previous = trust.Digest{}
-			check(f.Publish(ctx, first))
+			must(f.Publish(ctx, first))
 		}
 
-		check(nodetest.WaitReady(ctx, here))
-		becomes(t, ctx, here, code, verdict.Invalid, verdict.CredentialRevoked)
+		must(nodetest.WaitReady(ctx, homeNode))
+		waitForVerdict(t, ctx, homeNode, code, verdict.Invalid, verdict.CredentialRevoked)
 	})
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A published revocation that a trust list or a new epoch takes back is in doubt at every status
-// endpoint of another province, and alarms it.
+// If a trust list or a new epoch excludes a published revocation, another province reports the
+// status as in doubt at every endpoint, and raises an alarm.
 func TestRevocationThatStopsCounting(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
@@ -40,33 +40,33 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			},
 		}})
 
-		here := f.Clusters[0].Nodes[0]
-		there := f.Clusters[1].Nodes[0]
+		homeNode := f.Clusters[0].Nodes[0]
+		otherNode := f.Clusters[1].Nodes[0]
 		p := f.Provinces[home]
 		police := p.Authorities[0]
-		token := trusttest.Must(there.AddOperator("operator"))
-		check := func(err error) {
+		token := trusttest.Must(otherNode.AddOperator("operator"))
+		must := func(err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		check(f.PublishAll(ctx))
-		check(f.WaitForLists(ctx, there))
+		must(f.PublishAll(ctx))
+		must(f.WaitForLists(ctx, otherNode))
 		text, handle := police.Issue()
-		state := func(number uint64, s statuslog.Status, result verdict.Result) {
+		pushAndWaitForResult := func(number uint64, s statuslog.Status, result verdict.Result) {
 			t.Helper()
-			_, err := here.Client.PushBatch(ctx, police.Token, police.SignBatch(number, trusttest.Event(handle, s)))
-			check(err)
-			becomes(t, ctx, there, text, result, "")
+			_, err := homeNode.Client.PushBatch(ctx, police.Token, police.SignBatch(number, trusttest.Event(handle, s)))
+			must(err)
+			waitForVerdict(t, ctx, otherNode, text, result, "")
 		}
 
-		alarm := func(want bool) {
+		waitForDoubtAlarm := func(want bool) {
 			t.Helper()
-			check(nodetest.WaitUntil(ctx, "the warning and the metric follow", func() (bool, error) {
-				node, err := there.Client.Node(ctx)
-				metrics, _ := there.Client.FetchRaw(ctx, "/metrics")
+			must(nodetest.WaitUntil(ctx, "the warning and the metric follow", func() (bool, error) {
+				node, err := otherNode.Client.Node(ctx)
+				metrics, _ := otherNode.Client.FetchRaw(ctx, "/metrics")
 				warns := slices.ContainsFunc(node.Warnings, func(w string) bool {
 					return strings.Contains(w, "in doubt")
 				})
@@ -76,74 +76,70 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			}))
 		}
 
-		inDoubt := func() {
+		assertInDoubtEverywhere := func() {
 			t.Helper()
-			becomes(t, ctx, there, text, verdict.Indeterminate, verdict.StatusInDoubt)
-			got := trusttest.Must(there.Client.Status(ctx, home, hex.EncodeToString(handle[:]))).Statuses
+			waitForVerdict(t, ctx, otherNode, text, verdict.Indeterminate, verdict.StatusInDoubt)
+			got := trusttest.Must(otherNode.Client.Status(ctx, home, hex.EncodeToString(handle[:]))).Statuses
 			if len(got) != 1 || got[0].Status != statuslog.StatusInDoubt {
 				t.Errorf("Status() = %+v, want in doubt", got)
 			}
 
-			rows := trusttest.Must(client.Feed{
-				Client:   there.Client,
-				Token:    token,
-				Province: home,
-			}.Page(ctx, "", 0)).Changes
+			feed := client.Feed{Client: otherNode.Client, Token: token, Province: home}
+			rows := trusttest.Must(feed.Page(ctx, "", 0)).Changes
 			if len(rows) == 0 || rows[len(rows)-1].Status != statuslog.StatusInDoubt {
 				t.Errorf("the feed has %+v, want it to end in doubt", rows)
 			}
 
 			dir := t.TempDir()
-			check(nodetest.WaitUntil(ctx, "a new mirror has the doubt", func() (bool, error) {
-				return doubtsByFolder(ctx, f, there, dir, text)
+			must(nodetest.WaitUntil(ctx, "a new mirror has the doubt", func() (bool, error) {
+				return isInDoubtAtMirror(ctx, f, otherNode, dir, text)
 			}))
 
-			alarm(true)
+			waitForDoubtAlarm(present)
 		}
 
-		state(1, statuslog.StatusRevoked, verdict.Invalid)
+		pushAndWaitForResult(1, statuslog.StatusRevoked, verdict.Invalid)
 		l := p.DraftList()
-		l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool {
-			return a.ID == "police"
-		})].StatusKeys = []list.StatusKey{{Key: police.StatusKey.Public(), From: 1}}
+		i := slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == "police" })
+		l.Anchors[i].StatusKeys = []list.StatusKey{{Key: police.StatusKey.Public(), From: 1}}
 
-		check(f.Publish(ctx, l))
-		inDoubt()
-		state(1, statuslog.StatusValid, verdict.Valid)
-		alarm(false)
+		must(f.Publish(ctx, l))
+		assertInDoubtEverywhere()
+		pushAndWaitForResult(1, statuslog.StatusValid, verdict.Valid)
+		waitForDoubtAlarm(absent)
 
 		// The province loses its log, and its next epoch starts with an empty one.
-		state(2, statuslog.StatusRevoked, verdict.Invalid)
-		check(here.Stop())
+		pushAndWaitForResult(2, statuslog.StatusRevoked, verdict.Invalid)
+		must(homeNode.Stop())
 		f.NextNational(func(l *national.List) {
 			l.Provinces[0].Epoch = 2
 			l.Provinces[0].LogState = &national.LogState{Root: p.Tree.Root()}
 		})
 
-		check(f.Clusters[1].PublishNational(ctx, f.National().Raw))
-		wants(t, "under the old head",
-			judge(t, ctx, there, verdict.Request{Credential: text, AcceptStale: true}), verdict.Indeterminate,
-			verdict.EvidenceUnavailable)
+		must(f.Clusters[1].PublishNational(ctx, f.National().Raw))
+		assertVerdict(t, "under the old head",
+			verifyAt(t, ctx, otherNode, verdict.Request{Credential: text, AcceptStale: true}),
+			verdict.Indeterminate, verdict.EvidenceUnavailable)
 		next := p.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
 			l.Previous = trust.Digest{}
 		})
 
-		check(
+		must(
 			filestest.NewBase(filestest.Province{
 				National: f.National(),
 				Head:     p.NextHead(trust.TimeOf(time.Now()), nil),
 				List:     next.Raw,
 			}).Write(inbox),
 		)
-		inDoubt()
+		assertInDoubtEverywhere()
 	})
 }
 
-// doubtsByFolder brings a mirror's folder up to date from n, and reports whether it leaves the
+// isInDoubtAtMirror brings a mirror's folder up to date from n, and reports whether it leaves the
 // status of a credential in doubt.
-func doubtsByFolder(
+func isInDoubtAtMirror(
 	ctx context.Context,
 	f *nodetest.Federation,
 	n *nodetest.Node,
@@ -153,11 +149,11 @@ func doubtsByFolder(
 		return false, err
 	}
 
-	held, err := folder.Open(dir, folder.Config{})
+	mirrorFolder, err := folder.Open(dir, folder.Config{})
 	if err != nil {
 		return false, err
 	}
 
-	v := held.Judge(credential, verdict.Input{})
-	return v.Result == verdict.Indeterminate && v.HasFinding(verdict.StatusInDoubt), held.Close()
+	v := mirrorFolder.Judge(credential, verdict.Input{})
+	return v.Result == verdict.Indeterminate && v.HasFinding(verdict.StatusInDoubt), mirrorFolder.Close()
 }

@@ -27,14 +27,14 @@ func TestTwoProvinces(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		there := f.Clusters[1].Nodes[0]
-		if err := f.WaitForLists(ctx, there); err != nil {
+		otherNode := f.Clusters[1].Nodes[0]
+		if err := f.WaitForLists(ctx, otherNode); err != nil {
 			t.Fatal(err)
 		}
 
 		for _, code := range []trust.Province{"310000", "440000"} {
 			police := f.Provinces[code].Authorities[0]
-			v, err := there.Client.Verify(ctx, verdict.Request{Credential: police.Encode(police.Claims())})
+			v, err := otherNode.Client.Verify(ctx, verdict.Request{Credential: police.Encode(police.Claims())})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -38,29 +38,30 @@ const (
 	passport = "passport"
 )
 
-// pair is two provinces that know each other.
-type pair struct {
+// twoProvinces is two provinces that know each other.
+type twoProvinces struct {
 	*nodetest.Federation
-	here, there *nodetest.Node       // a node of home, the node of elsewhere
-	police      *trusttest.Authority // of home, signs its own status batches
-	hospital    *trusttest.Authority // of home, the operator signs for it
-	bureau      *trusttest.Authority // of elsewhere
-	lists       *trusttest.Province
+	homeNode, otherNode *nodetest.Node       // a node of home, the node of elsewhere
+	police              *trusttest.Authority // of home, signs its own status batches
+	hospital            *trusttest.Authority // of home, the operator signs for it
+	bureau              *trusttest.Authority // of elsewhere
+	homeProvince        *trusttest.Province
 }
 
-// startPair starts both provinces and waits until each holds the other's list.
-func startPair(t *testing.T, ctx context.Context, homeNodes int) *pair {
+// startTwoProvinces starts both provinces and waits until each holds the other's list.
+func startTwoProvinces(t *testing.T, ctx context.Context, homeNodes int) *twoProvinces {
 	t.Helper()
-	return startPairWith(t, ctx, nodetest.ClusterPlan{NodeCount: homeNodes})
+	return startTwoProvincesWith(t, ctx, nodetest.ClusterPlan{NodeCount: homeNodes})
 }
 
-// startPairWith takes Nodes and Configure of the home cluster, and TLCP of both, from plan.
-func startPairWith(t *testing.T, ctx context.Context, plan nodetest.ClusterPlan) *pair {
+// startTwoProvincesWith takes NodeCount and Configure of the home cluster, and TLCP of both, from
+// plan.
+func startTwoProvincesWith(t *testing.T, ctx context.Context, plan nodetest.ClusterPlan) *twoProvinces {
 	t.Helper()
-	return startPairOf(t, ctx, pairPlan(plan))
+	return startTwoProvincesFromPlan(t, ctx, twoProvincePlan(plan))
 }
 
-func pairPlan(plan nodetest.ClusterPlan) nodetest.Plan {
+func twoProvincePlan(plan nodetest.ClusterPlan) nodetest.Plan {
 	return nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{
 			Province:  home,
@@ -81,24 +82,23 @@ func pairPlan(plan nodetest.ClusterPlan) nodetest.Plan {
 	}}
 }
 
-// startPairOf starts a plan from pairPlan.
-func startPairOf(t *testing.T, ctx context.Context, plan nodetest.Plan) *pair {
+// startTwoProvincesFromPlan starts a plan from twoProvincePlan.
+func startTwoProvincesFromPlan(t *testing.T, ctx context.Context, plan nodetest.Plan) *twoProvinces {
 	t.Helper()
 	f := nodetest.StartReady(t, ctx, plan)
-	p := &pair{Federation: f, here: f.Clusters[0].Nodes[0], there: f.Clusters[1].Nodes[0], lists: f.Provinces[home]}
-	p.hospital = p.lists.Authorities[0]
-	p.police = p.lists.Authorities[1]
+	p := &twoProvinces{
+		Federation:   f,
+		homeNode:     f.Clusters[0].Nodes[0],
+		otherNode:    f.Clusters[1].Nodes[0],
+		homeProvince: f.Provinces[home],
+	}
+	p.hospital = p.homeProvince.Authorities[0]
+	p.police = p.homeProvince.Authorities[1]
 	p.bureau = f.Provinces[elsewhere].Authorities[0]
 	return p
 }
 
-func issue(t *testing.T, a *trusttest.Authority, c qrcode.Claims) string {
-	t.Helper()
-	text := a.Encode(c)
-	return text
-}
-
-func judge(t *testing.T, ctx context.Context, n *nodetest.Node, in verdict.Request) *verdict.Verdict {
+func verifyAt(t *testing.T, ctx context.Context, n *nodetest.Node, in verdict.Request) *verdict.Verdict {
 	t.Helper()
 	v, err := n.Client.Verify(ctx, in)
 	if err != nil {
@@ -108,16 +108,24 @@ func judge(t *testing.T, ctx context.Context, n *nodetest.Node, in verdict.Reque
 	return v
 }
 
-// wants checks a verdict's result and reason. An empty code requires that no reason is decisive.
-func wants(t *testing.T, what string, v *verdict.Verdict, result verdict.Result, code verdict.Finding) {
+// assertVerdict checks a verdict's result and reason. An empty code requires that no reason is decisive.
+func assertVerdict(t *testing.T, what string, v *verdict.Verdict, result verdict.Result, code verdict.Finding) {
 	t.Helper()
-	if v.Result != result || (code != "" && !v.HasFinding(code)) || (code == "" && len(v.Reasons) > 0) {
-		t.Errorf("%s: Verify() = %s, want %s %q", what, explain(v), result, code)
+	if v.Result != result {
+		t.Errorf("%s: Verify() = %s, want the result %s", what, describeVerdict(v), result)
+	}
+
+	if code != "" && !v.HasFinding(code) {
+		t.Errorf("%s: Verify() = %s, want the reason %s", what, describeVerdict(v), code)
+	}
+
+	if code == "" && len(v.Reasons) > 0 {
+		t.Errorf("%s: Verify() = %s, want no reasons", what, describeVerdict(v))
 	}
 }
 
-// becomes waits until the node returns the given result.
-func becomes(
+// waitForVerdict waits until the node returns the given result.
+func waitForVerdict(
 	t *testing.T,
 	ctx context.Context,
 	n *nodetest.Node,
@@ -133,16 +141,16 @@ func becomes(
 		return err == nil && v.Result == result && (code == "" || v.HasFinding(code)), err
 	})
 	if err != nil {
-		t.Fatalf("%v: the last verdict is %s, want %s %q", err, explain(last), result, code)
+		t.Fatalf("%v: the last verdict is %s, want %s %q", err, describeVerdict(last), result, code)
 	}
 }
 
-// TestCredentialJudgedElsewhere: every rule that decides about a credential, asked over HTTP in
-// another province.
+// Each rule for credentials gives the same verdict over HTTP in the issuing province and in
+// another.
 func TestCredentialJudgedElsewhere(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, 1)
 		now := trust.TimeOf(time.Now())
 		stranger := *p.police
 		var err error
@@ -268,30 +276,41 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 				test.change(&c)
 			}
 
-			test.in.Credential = issue(t, signer, c)
-			for _, n := range []*nodetest.Node{p.there, p.here} {
-				wants(t, test.name+" at "+n.Name, judge(t, ctx, n, test.in), test.result, test.code)
+			test.in.Credential = signer.Encode(c)
+			for _, n := range []*nodetest.Node{p.otherNode, p.homeNode} {
+				assertVerdict(t, test.name+" at "+n.Name, verifyAt(t, ctx, n, test.in), test.result, test.code)
 			}
 		}
 
-		v := judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, p.police.Claims())})
-		if v.Credential == nil ||
-			len(v.Credential.Fields) != 0 ||
-			v.Issuer == nil ||
-			v.Issuer.Province != home ||
-			v.Issuer.Authority != p.police.Code {
-			t.Errorf("Verify() = credential %+v of issuer %+v, want no face claims and the police of %s",
-				v.Credential, v.Issuer, home)
+		v := verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: p.police.Encode(p.police.Claims())})
+		if v.Credential == nil {
+			t.Fatal("Verify(): Credential is nil")
 		}
 
-		testUnreadable(t, ctx, p)
-		testTampered(t, ctx, p)
+		if len(v.Credential.Fields) != 0 {
+			t.Errorf("Verify(): len(Credential.Fields) = %d, want 0", len(v.Credential.Fields))
+		}
+
+		if v.Issuer == nil {
+			t.Fatal("Verify(): Issuer is nil")
+		}
+
+		if v.Issuer.Province != home {
+			t.Errorf("Verify(): Issuer.Province = %v, want %v", v.Issuer.Province, home)
+		}
+
+		if v.Issuer.Authority != p.police.Code {
+			t.Errorf("Verify(): Issuer.Authority = %v, want %v", v.Issuer.Authority, p.police.Code)
+		}
+
+		testUnreadableInput(t, ctx, p)
+		testTamperedCodes(t, ctx, p)
 	})
 }
 
-// testUnreadable checks that unreadable input gets a verdict that ends at step 1, not an error.
-func testUnreadable(t *testing.T, ctx context.Context, p *pair) {
-	good := issue(t, p.police, p.police.Claims())
+// testUnreadableInput checks that unreadable input gets a verdict that ends at step 1, not an error.
+func testUnreadableInput(t *testing.T, ctx context.Context, p *twoProvinces) {
+	good := p.police.Encode(p.police.Claims())
 	for name, test := range map[string]struct {
 		text string
 		code verdict.Finding
@@ -304,18 +323,18 @@ func testUnreadable(t *testing.T, ctx context.Context, p *pair) {
 		"no COSE":              {qrcodetest.Pack([]byte("not COSE")), verdict.BadCOSE},
 		"more than 8 KiB":      {good + strings.Repeat("0", 8<<10), verdict.TooLarge},
 		"just under 64 KiB":    {"HT1:" + strings.Repeat("0", 60<<10), verdict.TooLarge},
-		"a bomb":               {"HT1:" + qrcodetest.Base45(bomb(t, 4)), verdict.TooLarge},
-		"a bomb in a bomb":     {qrcodetest.Pack(bomb(t, 4)), verdict.BadCOSE},
+		"a bomb":               {"HT1:" + qrcodetest.Base45(newZlibBomb(t, 4)), verdict.TooLarge},
+		"a bomb in a bomb":     {qrcodetest.Pack(newZlibBomb(t, 4)), verdict.BadCOSE},
 		"a good one, and more": {good + good, verdict.BadBase45},
 	} {
-		v := judge(t, ctx, p.there, verdict.Request{Credential: test.text})
-		wants(t, name, v, verdict.NotRead, test.code)
+		v := verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: test.text})
+		assertVerdict(t, name, v, verdict.NotRead, test.code)
 	}
 }
 
-// bomb returns a zlib stream of the given MiB of zeros. It repeats one compressed block for speed.
+// newZlibBomb returns a zlib stream of the given MiB of zeros. It repeats one compressed block for speed.
 // The stream has no checksum, because no reader should get that far.
-func bomb(t *testing.T, megabytes int) []byte {
+func newZlibBomb(t *testing.T, megabytes int) []byte {
 	t.Helper()
 	var packed bytes.Buffer
 	w, err := flate.NewWriter(&packed, flate.BestCompression)
@@ -324,30 +343,31 @@ func bomb(t *testing.T, megabytes int) []byte {
 	}
 
 	zeros := make([]byte, 1<<20)
-	next := func() []byte {
+	compressMiB := func() []byte {
 		packed.Reset()
 		_, _ = w.Write(zeros) // cannot fail
 		_ = w.Flush()
 		return bytes.Clone(packed.Bytes())
 	}
 
-	stream := append([]byte{0x78, 0xda}, next()...)
-	return append(stream, bytes.Repeat(next(), megabytes-1)...)
+	stream := append([]byte{0x78, 0xda}, compressMiB()...)
+	return append(stream, bytes.Repeat(compressMiB(), megabytes-1)...)
 }
 
-// testTampered changes one bit in each byte of a code.
-func testTampered(t *testing.T, ctx context.Context, p *pair) {
-	cose, err := qrcodetest.Unpack(issue(t, p.police, p.police.Claims()))
+// testTamperedCodes changes one bit in each byte of a code.
+func testTamperedCodes(t *testing.T, ctx context.Context, p *twoProvinces) {
+	cose, err := qrcodetest.Unpack(p.police.Encode(p.police.Claims()))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	wants(t, "packed again", judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack(cose)}), verdict.Valid,
-		"")
+	assertVerdict(t, "packed again",
+		verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: qrcodetest.Pack(cose)}),
+		verdict.Valid, "")
 	for i := range cose {
 		changed := slices.Clone(cose)
 		changed[i] ^= 1 << (i % 8)
-		v := judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack(changed)})
+		v := verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: qrcodetest.Pack(changed)})
 		if v.Result == verdict.Valid {
 			t.Errorf("Verify() with bit %d of byte %d changed = valid, want invalid", i%8, i)
 		}
@@ -358,18 +378,18 @@ func testTampered(t *testing.T, ctx context.Context, p *pair) {
 func TestStatusTravels(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, 1)
 		claims := p.police.Claims()
-		text := issue(t, p.police, claims)
-		push := func(status statuslog.Status) api.Receipt {
+		text := p.police.Encode(claims)
+		pushStatusTwice := func(status statuslog.Status) api.Receipt {
 			t.Helper()
 			signed := p.police.NextBatch(trusttest.Event(claims.Handle, status))
-			receipt, err := p.here.Client.PushBatch(ctx, p.police.Token, signed)
+			receipt, err := p.homeNode.Client.PushBatch(ctx, p.police.Token, signed)
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			again, err := p.here.Client.PushBatch(ctx, p.police.Token, signed)
+			again, err := p.homeNode.Client.PushBatch(ctx, p.police.Token, signed)
 			again.Index = receipt.Index
 			again.Envelope = receipt.Envelope
 			if err != nil || !reflect.DeepEqual(again, receipt) {
@@ -379,62 +399,90 @@ func TestStatusTravels(t *testing.T) {
 			return receipt
 		}
 
-		becomes(t, ctx, p.there, text, verdict.Valid, "")
-		first := push(statuslog.StatusSuspended)
-		becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialSuspended)
-		push(statuslog.StatusValid)
-		becomes(t, ctx, p.there, text, verdict.Valid, "")
-		last := push(statuslog.StatusRevoked)
-		becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialRevoked)
-		wants(t, "at home",
-			judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Invalid, verdict.CredentialRevoked)
-		if first.Number != 1 ||
-			first.Position != 0 ||
-			last.Number != 3 ||
-			last.Position != 2 ||
-			last.Index <= first.Index {
-			t.Errorf("receipts = %+v and %+v, want numbers 1 and 3 at positions 0 and 2, and a rising index",
-				first, last)
+		waitForVerdict(t, ctx, p.otherNode, text, verdict.Valid, "")
+		first := pushStatusTwice(statuslog.StatusSuspended)
+		waitForVerdict(t, ctx, p.otherNode, text, verdict.Invalid, verdict.CredentialSuspended)
+		pushStatusTwice(statuslog.StatusValid)
+		waitForVerdict(t, ctx, p.otherNode, text, verdict.Valid, "")
+		last := pushStatusTwice(statuslog.StatusRevoked)
+		waitForVerdict(t, ctx, p.otherNode, text, verdict.Invalid, verdict.CredentialRevoked)
+		assertVerdict(t, "at home",
+			verifyAt(t, ctx, p.homeNode, verdict.Request{Credential: text}),
+			verdict.Invalid, verdict.CredentialRevoked)
+		if first.Number != 1 {
+			t.Errorf("Number of the first receipt = %v, want 1", first.Number)
 		}
 
-		before := judge(t, ctx, p.there, verdict.Request{Credential: text, ValidAt: claims.IssuedAt.Add(time.Minute)})
-		wants(t, "before it was suspended", before, verdict.Valid, "")
+		if first.Position != 0 {
+			t.Errorf("Position of the first receipt = %v, want 0", first.Position)
+		}
 
-		status, err := p.there.Client.Status(ctx, home, hex.EncodeToString(claims.Handle[:]))
+		if last.Number != 3 {
+			t.Errorf("Number of the last receipt = %v, want 3", last.Number)
+		}
+
+		if last.Position != 2 {
+			t.Errorf("Position of the last receipt = %v, want 2", last.Position)
+		}
+
+		if last.Index <= first.Index {
+			t.Errorf("Index of the last receipt = %v, want more than %v", last.Index, first.Index)
+		}
+
+		before := verifyAt(t, ctx, p.otherNode, verdict.Request{
+			Credential: text,
+			ValidAt:    claims.IssuedAt.Add(time.Minute),
+		})
+		assertVerdict(t, "before it was suspended", before, verdict.Valid, "")
+
+		status, err := p.otherNode.Client.Status(ctx, home, hex.EncodeToString(claims.Handle[:]))
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		if len(status.Statuses) != 1 ||
-			status.Statuses[0].Status != statuslog.StatusRevoked ||
-			status.Statuses[0].Authority != p.police.Code ||
-			status.Log.Size != 3 {
-			t.Errorf("Status() = %+v, want revoked by the police in a log of 3", status)
+		if len(status.Statuses) != 1 {
+			t.Fatalf("Status(): len(Statuses) = %d, want 1", len(status.Statuses))
 		}
 
-		testOperated(t, ctx, p)
+		if status.Statuses[0].Status != statuslog.StatusRevoked {
+			t.Errorf("Status(): Statuses[0].Status = %v, want %v", status.Statuses[0].Status, statuslog.StatusRevoked)
+		}
+
+		if status.Statuses[0].Authority != p.police.Code {
+			t.Errorf("Status(): Statuses[0].Authority = %v, want %v", status.Statuses[0].Authority, p.police.Code)
+		}
+
+		if status.Log.Size != 3 {
+			t.Errorf("Status(): Log.Size = %v, want 3", status.Log.Size)
+		}
+
+		testOperatedAuthority(t, ctx, p)
 	})
 }
 
-// testOperated: the cluster signs for an authority that cannot.
-func testOperated(t *testing.T, ctx context.Context, p *pair) {
+// testOperatedAuthority revokes a credential of an authority for which the cluster signs.
+func testOperatedAuthority(t *testing.T, ctx context.Context, p *twoProvinces) {
 	claims := p.hospital.Claims()
-	text := issue(t, p.hospital, claims)
+	text := p.hospital.Encode(claims)
 	in := api.Events{
 		Authority: p.hospital.Code,
 		Events:    []api.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "吊销", Reason: "测试"}},
 	}
-	receipt, err := p.here.Client.PushEvents(ctx, p.hospital.Token, in)
+	receipt, err := p.homeNode.Client.PushEvents(ctx, p.hospital.Token, in)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if receipt.Authority != p.hospital.Code || receipt.Number != 1 {
-		t.Errorf("PushEvents() = %+v, want number 1 of the hospital", receipt)
+	if receipt.Authority != p.hospital.Code {
+		t.Errorf("PushEvents(): Authority = %v, want %v", receipt.Authority, p.hospital.Code)
 	}
 
-	becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialRevoked)
-	status, err := p.there.Client.Status(ctx, home, in.Events[0].Handle)
+	if receipt.Number != 1 {
+		t.Errorf("PushEvents(): Number = %v, want 1", receipt.Number)
+	}
+
+	waitForVerdict(t, ctx, p.otherNode, text, verdict.Invalid, verdict.CredentialRevoked)
+	status, err := p.otherNode.Client.Status(ctx, home, in.Events[0].Handle)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -448,15 +496,15 @@ func testOperated(t *testing.T, ctx context.Context, p *pair) {
 func TestIssuerWithdrawn(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, 1)
 		older := p.police.Claims()
 		newer := p.police.Claims()
 		newer.IssuedAt = trust.TimeOf(time.Now())
-		oldText := issue(t, p.police, older)
-		newText := issue(t, p.police, newer)
-		becomes(t, ctx, p.there, newText, verdict.Valid, "")
+		oldText := p.police.Encode(older)
+		newText := p.police.Encode(newer)
+		waitForVerdict(t, ctx, p.otherNode, newText, verdict.Valid, "")
 
-		l := p.lists.DraftList()
+		l := p.homeProvince.DraftList()
 		greedy := trusttest.BareAnchor("greedy", p.police.Certificate.Raw)
 		greedy.CredentialTypes = []string{licence, passport}
 		greedy.Formats = []string{qrcode.FormatHT1}
@@ -474,27 +522,29 @@ func TestIssuerWithdrawn(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		becomes(t, ctx, p.there, newText, verdict.Invalid, verdict.AnchorWithdrawn)
-		wants(t, "issued before",
-			judge(t, ctx, p.there, verdict.Request{Credential: oldText}), verdict.Valid, verdict.AnchorWithdrawnLater)
+		waitForVerdict(t, ctx, p.otherNode, newText, verdict.Invalid, verdict.AnchorWithdrawn)
+		assertVerdict(t, "issued before",
+			verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: oldText}),
+			verdict.Valid, verdict.AnchorWithdrawnLater)
 
-		over := p.police.Claims()
-		over.Anchor = greedy.ID
-		over.Authority = greedy.Authority
-		wants(t, "under an anchor that asks for too much",
-			judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, over)}), verdict.Indeterminate,
-			verdict.AnchorRefused)
-		hospital := issue(t, p.hospital, p.hospital.Claims())
-		wants(t, "the rest of that list", judge(t, ctx, p.there, verdict.Request{Credential: hospital}), verdict.Valid,
-			"")
+		greedyClaims := p.police.Claims()
+		greedyClaims.Anchor = greedy.ID
+		greedyClaims.Authority = greedy.Authority
+		assertVerdict(t, "under an anchor that asks for too much",
+			verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: p.police.Encode(greedyClaims)}),
+			verdict.Indeterminate, verdict.AnchorRefused)
+		hospital := p.hospital.Encode(p.hospital.Claims())
+		assertVerdict(t, "the rest of that list",
+			verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: hospital}),
+			verdict.Valid, "")
 	})
 }
 
-// TestSubjectsDecide: a CA certifies many; only those that its anchor names may issue.
+// A certificate from a listed CA can issue credentials only if the CA's anchor names its subject.
 func TestSubjectsDecide(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, 1)
 		key, err := sm2sig.Generate(rand.Reader)
 		if err != nil {
 			t.Fatal(err)
@@ -507,7 +557,7 @@ func TestSubjectsDecide(t *testing.T) {
 			OrganizationCode: subject,
 			NotBefore:        now.Add(-2 * time.Hour),
 			NotAfter:         now.Add(time.Hour),
-		}, key.Public(), p.lists.CA.Certificate, p.lists.CA.Key)
+		}, key.Public(), p.homeProvince.CA.Certificate, p.homeProvince.CA.Key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -520,10 +570,11 @@ func TestSubjectsDecide(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		wants(t, "a CA with empty subjects",
-			judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Indeterminate, verdict.IssuerNotEnrolled)
+		assertVerdict(t, "a CA with empty subjects",
+			verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: text}),
+			verdict.Indeterminate, verdict.IssuerNotEnrolled)
 
-		l := p.lists.DraftList()
+		l := p.homeProvince.DraftList()
 		l.Anchors[0].CredentialTypes = []string{licence}
 		l.Anchors[0].Formats = []string{qrcode.FormatHT1}
 		l.Anchors[0].Subjects = []string{"MA0000002"}
@@ -531,18 +582,18 @@ func TestSubjectsDecide(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		becomes(t, ctx, p.there, text, verdict.Indeterminate, verdict.IssuerNotEnrolled)
-		l = p.lists.DraftList()
+		waitForVerdict(t, ctx, p.otherNode, text, verdict.Indeterminate, verdict.IssuerNotEnrolled)
+		l = p.homeProvince.DraftList()
 		l.Anchors[0].Subjects = []string{"MA0000002", subject}
 		if err := p.Publish(ctx, l); err != nil {
 			t.Fatal(err)
 		}
 
-		becomes(t, ctx, p.there, text, verdict.Valid, "")
+		waitForVerdict(t, ctx, p.otherNode, text, verdict.Valid, "")
 	})
 }
 
-func explain(v *verdict.Verdict) string {
+func describeVerdict(v *verdict.Verdict) string {
 	var text strings.Builder
 	text.WriteString(string(v.Result))
 	for _, r := range v.Reasons {

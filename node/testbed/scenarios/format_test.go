@@ -21,8 +21,8 @@ import (
 func TestProvincesWithTwoPrograms(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 1)
-		restart := func(n *nodetest.Node, reads int) {
+		p := startTwoProvinces(t, ctx, 1)
+		restartWithFormatVersion := func(n *nodetest.Node, reads int) {
 			t.Helper()
 			if err := n.Stop(); err != nil {
 				t.Fatal(err)
@@ -35,24 +35,24 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		}
 
 		const next = national.NewestFormatVersion + 1
-		restart(p.here, next)
-		token := issue(t, p.police, p.police.Claims())
-		judged := func(n *nodetest.Node, want verdict.Result, code verdict.Finding) func() (bool, error) {
+		restartWithFormatVersion(p.homeNode, next)
+		credential := p.police.Encode(p.police.Claims())
+		givesVerdict := func(n *nodetest.Node, want verdict.Result, code verdict.Finding) func() (bool, error) {
 			return func() (bool, error) {
-				v, err := n.Client.Verify(ctx, verdict.Request{Credential: token})
+				v, err := n.Client.Verify(ctx, verdict.Request{Credential: credential})
 				return err == nil && v.Result == want && (code == "" || v.HasFinding(code)), nil
 			}
 		}
 
-		wait := func(what string, condition func() (bool, error)) {
+		waitFor := func(what string, condition func() (bool, error)) {
 			t.Helper()
 			if err := nodetest.WaitUntil(ctx, what, condition); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		wait("a verdict elsewhere", judged(p.there, verdict.Valid, ""))
-		reads := func(n *nodetest.Node, here, there uint64) func() (bool, error) {
+		waitFor("a verdict elsewhere", givesVerdict(p.otherNode, verdict.Valid, ""))
+		reportsVersions := func(n *nodetest.Node, here, there uint64) func() (bool, error) {
 			return func() (bool, error) {
 				s, err := n.Client.Federation(ctx, "")
 				return err == nil &&
@@ -62,16 +62,16 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			}
 		}
 
-		wait("what the provinces read, at home", reads(p.here, next, next-1))
-		wait("what the provinces read, elsewhere", reads(p.there, next, next-1))
+		waitFor("what the provinces read, at home", reportsVersions(p.homeNode, next, next-1))
+		waitFor("what the provinces read, elsewhere", reportsVersions(p.otherNode, next, next-1))
 
-		// A mirror counts like a node, also for the provinces that never hear from it.
-		mirror := trusttest.Must(p.here.AddToken(access.Principal{
+		// A mirrorToken counts like a node, also for the provinces that never hear from it.
+		mirrorToken := trusttest.Must(p.homeNode.AddToken(access.Principal{
 			Role:   access.RoleMirror,
 			Name:   "pudong",
 			Region: "310115",
 		}))
-		report := func(release string, version uint64) int {
+		sendMirrorReport := func(release string, version uint64) int {
 			body := trusttest.Must(json.Marshal(api.MirrorReport{
 				Release:       release,
 				FormatVersion: version,
@@ -80,10 +80,10 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			r := trusttest.Must(http.NewRequestWithContext(
 				ctx,
 				http.MethodPost,
-				p.here.URL()+tracker.ReportPath,
+				p.homeNode.URL()+tracker.ReportPath,
 				bytes.NewReader(body),
 			))
-			r.Header = http.Header{"Authorization": {"Bearer " + mirror}, "Content-Type": {"application/json"}}
+			r.Header = http.Header{"Authorization": {"Bearer " + mirrorToken}, "Content-Type": {"application/json"}}
 			response := trusttest.Must(
 				(&http.Transport{DialContext: p.Network.DialContext, DisableKeepAlives: true}).RoundTrip(r),
 			)
@@ -92,29 +92,34 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			return response.StatusCode
 		}
 
-		a := report("1.0.0", 0)
-		b := report("\x1b[2J", next)
-		if a != http.StatusBadRequest || b != http.StatusBadRequest {
-			t.Errorf("reports without a format version and with a bad release = %d, %d, want 400", a, b)
+		noVersionStatus := sendMirrorReport("1.0.0", 0)
+		badReleaseStatus := sendMirrorReport("\x1b[2J", next)
+		if noVersionStatus != http.StatusBadRequest {
+			t.Errorf("status of a report without a format version = %v, want %v", noVersionStatus, http.StatusBadRequest)
+		}
+
+		if badReleaseStatus != http.StatusBadRequest {
+			t.Errorf("status of a report with an invalid release = %v, want %v", badReleaseStatus, http.StatusBadRequest)
 		}
 
 		for _, version := range []uint64{next - 1, next} {
-			if status := report("1.0.0-rc.1", version); status != http.StatusOK {
+			if status := sendMirrorReport("1.0.0-rc.1", version); status != http.StatusOK {
 				t.Fatalf("the mirror's report = %d, want 200", status)
 			}
 
-			wait("what the mirror reads, at home", reads(p.here, version, next-1))
-			wait("what the mirror reads, elsewhere", reads(p.there, version, next-1))
+			waitFor("what the mirror reads, at home", reportsVersions(p.homeNode, version, next-1))
+			waitFor("what the mirror reads, elsewhere", reportsVersions(p.otherNode, version, next-1))
 		}
 
 		raise := p.NextNational(func(l *national.List) { l.Policy.FormatVersion = next })
-		if _, err := p.here.Client.PublishNationalList(ctx, raise.Raw); err != nil {
+		if _, err := p.homeNode.Client.PublishNationalList(ctx, raise.Raw); err != nil {
 			t.Fatal(err)
 		}
 
-		wait("that the older program leaves it open", judged(p.there, verdict.Indeterminate, verdict.FormatNotRead))
-		wait("a verdict of the newer program", judged(p.here, verdict.Valid, ""))
-		restart(p.there, next)
-		wait("a verdict after the update", judged(p.there, verdict.Valid, ""))
+		waitFor("that the older program leaves it open",
+			givesVerdict(p.otherNode, verdict.Indeterminate, verdict.FormatNotRead))
+		waitFor("a verdict of the newer program", givesVerdict(p.homeNode, verdict.Valid, ""))
+		restartWithFormatVersion(p.otherNode, next)
+		waitFor("a verdict after the update", givesVerdict(p.otherNode, verdict.Valid, ""))
 	})
 }

@@ -24,10 +24,10 @@ import (
 // twoIssuers is one node whose province has a store and two more authorities of the store's type.
 type twoIssuers struct {
 	*testing.T
-	ctx  context.Context
-	f    *nodetest.Federation
-	n    *nodetest.Node
-	a, b *trusttest.Authority
+	ctx              context.Context
+	f                *nodetest.Federation
+	node             *nodetest.Node
+	issuerA, issuerB *trusttest.Authority
 }
 
 func startTwoIssuers(t *testing.T, ctx context.Context) twoIssuers {
@@ -44,44 +44,46 @@ func startTwoIssuers(t *testing.T, ctx context.Context) twoIssuers {
 		}},
 	})
 	w := twoIssuers{t, ctx, f, f.Nodes()[0], f.Provinces[home].Authorities[0], f.Provinces[home].Authorities[1]}
-	w.publish(func(*list.List) {})
+	w.publishTrustList(func(*list.List) {})
 	return w
 }
 
-func (w twoIssuers) publish(change func(*list.List)) {
+func (w twoIssuers) publishTrustList(change func(*list.List)) {
 	w.Helper()
 	l := w.f.Provinces[home].DraftList()
 	change(l)
-	if err := errors.Join(w.f.Publish(w.ctx, l), w.f.WaitForLists(w.ctx, w.n)); err != nil {
+	if err := errors.Join(w.f.Publish(w.ctx, l), w.f.WaitForLists(w.ctx, w.node)); err != nil {
 		w.Fatal(err)
 	}
 }
 
-func (w twoIssuers) push(by *trusttest.Authority, key string, e api.Event) (api.Receipt, error) {
-	return w.n.Client.PushEventsOnce(w.ctx, by.Token, key, api.Events{Authority: by.Code, Events: []api.Event{e}})
+func (w twoIssuers) pushEvent(by *trusttest.Authority, key string, e api.Event) (api.Receipt, error) {
+	return w.node.Client.PushEventsOnce(w.ctx, by.Token, key, api.Events{Authority: by.Code, Events: []api.Event{e}})
 }
 
-func (w twoIssuers) want(when, text string, reason verdict.Finding) {
+func (w twoIssuers) assertFinding(when, text string, reason verdict.Finding) {
 	w.Helper()
-	if v := judge(w.T, w.ctx, w.n, verdict.Request{Credential: text}); !v.HasFinding(reason) {
-		w.Errorf("%s: the verdict is %s, want %s", when, explain(v), reason)
+	if v := verifyAt(w.T, w.ctx, w.node, verdict.Request{Credential: text}); !v.HasFinding(reason) {
+		w.Errorf("%s: the verdict is %s, want %s", when, describeVerdict(v), reason)
 	}
 }
 
-func (w twoIssuers) refused(what string, err error, code string) {
+func (w twoIssuers) assertRefused(what string, err error, code string) {
 	w.Helper()
 	if p, ok := errors.AsType[*client.ProblemError](err); !ok || p.Code != code {
 		w.Errorf("%s = %v, want %s", what, err, code)
 	}
 }
 
+// A trust list excludes earlier revocations, which puts them in doubt. Neither an older CRL nor a
+// single officer can clear the doubt.
 func TestADoubtIsNotClearedCheaply(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := startTwoIssuers(t, ctx)
 		p := w.f.Provinces[home]
 		now := trust.TimeOf(time.Now())
-		stolen, _ := w.a.Issue()
+		stolen, _ := w.issuerA.Issue()
 		older := p.CA.SignCRL(certs.CRLTemplate{
 			Number:     big.NewInt(1),
 			ThisUpdate: now - 600,
@@ -93,31 +95,31 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 			NextUpdate: now + trusttest.Day,
 			Entries: []certs.RevokedEntry{
 				{
-					SerialDER:      w.a.Certificate.SerialDER,
+					SerialDER:      w.issuerA.Certificate.SerialDER,
 					RevokedAt:      now - 60,
 					InvalidityDate: now - trusttest.Day,
 					Reason:         certs.KeyCompromise,
 				},
 			},
 		})
-		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
-		revoked, handle := w.b.Issue()
+		trusttest.Must(w.node.Client.ImportCRL(w.ctx, w.issuerA.Token, newer))
+		revoked, handle := w.issuerB.Issue()
 		event := api.Event{Handle: hex.EncodeToString(handle[:]), Status: "revoked"}
-		last := trusttest.Must(w.push(w.b, "revocation", event))
-		w.publish(func(l *list.List) {
+		last := trusttest.Must(w.pushEvent(w.issuerB, "revocation", event))
+		w.publishTrustList(func(l *list.List) {
 			l.OperatorStatusKeys = []list.StatusKey{{Key: p.OperatorKey().Public(), From: last.Position + 1}}
 			l.ApprovalAbove = 100
 		})
 
-		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.b.Token, older))
-		w.want("after an older CRL", stolen, verdict.StatusInDoubt)
-		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
-		w.want("after the same CRL again", stolen, verdict.CertificateRevoked)
+		trusttest.Must(w.node.Client.ImportCRL(w.ctx, w.issuerB.Token, older))
+		w.assertFinding("after an older CRL", stolen, verdict.StatusInDoubt)
+		trusttest.Must(w.node.Client.ImportCRL(w.ctx, w.issuerA.Token, newer))
+		w.assertFinding("after the same CRL again", stolen, verdict.CertificateRevoked)
 
 		event.Status = "valid"
-		_, err := w.push(w.b, "lift", event)
-		w.refused("a lift by one officer", err, "approval-required")
-		w.want("after that", revoked, verdict.StatusInDoubt)
+		_, err := w.pushEvent(w.issuerB, "lift", event)
+		w.assertRefused("a lift by one officer", err, "approval-required")
+		w.assertFinding("after that", revoked, verdict.StatusInDoubt)
 	})
 }
 
@@ -125,26 +127,24 @@ func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := startTwoIssuers(t, ctx)
-		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, w.a.Code, "X1", 1)).Text()
-		_, err := w.push(w.b, "foreign", api.Event{Identifier: id, Status: "revoked"})
-		w.refused("an event about another's identifier", err, "malformed")
+		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, w.issuerA.Code, "X1", 1)).Text()
+		_, err := w.pushEvent(w.issuerB, "foreign", api.Event{Identifier: id, Status: "revoked"})
+		w.assertRefused("an event about another's identifier", err, "malformed")
 		lookUp := api.StatusRequest{Province: home, Identifier: id}
-		_, err = w.n.Client.LookupStatus(w.ctx, w.b.Token, lookUp)
-		w.refused("a lookup of it", err, "unknown-authority")
+		_, err = w.node.Client.LookupStatus(w.ctx, w.issuerB.Token, lookUp)
+		w.assertRefused("a lookup of it", err, "unknown-authority")
 
-		claims := w.b.Claims()
-		copy(
-			claims.Handle[:],
-			trusttest.Must(hex.DecodeString(trusttest.Must(w.n.Client.LookupStatus(w.ctx, w.a.Token, lookUp)).Handle)),
-		)
+		claims := w.issuerB.Claims()
+		handle := trusttest.Must(w.node.Client.LookupStatus(w.ctx, w.issuerA.Token, lookUp)).Handle
+		copy(claims.Handle[:], trusttest.Must(hex.DecodeString(handle)))
 		claims.Fields = []credential.Claim{{Name: "证照标识", Value: id}}
-		w.want("a code with it", w.b.Encode(claims), verdict.AuthorityMismatch)
+		w.assertFinding("a code with it", w.issuerB.Encode(claims), verdict.AuthorityMismatch)
 
-		id = trusttest.Must(identifier.NewLicence(nodetest.LicenceType, trusttest.AuthorityCode(home, 77), "X1",
-			1)).Text()
-		trusttest.Must(w.push(w.b, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
+		unlistedAuthority := trusttest.AuthorityCode(home, 77)
+		id = trusttest.Must(identifier.NewLicence(nodetest.LicenceType, unlistedAuthority, "X1", 1)).Text()
+		trusttest.Must(w.pushEvent(w.issuerB, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
 		query := api.Query{Operation: query.OpStatus, Identifier: id, Province: home}
-		a := trusttest.Must(w.n.Client.Query(w.ctx, w.f.Requesters[home].Token, query))
+		a := trusttest.Must(w.node.Client.Query(w.ctx, w.f.Requesters[home].Token, query))
 		if a.Status == "revoked" || a.Status == "active" {
 			t.Errorf("the status of an identifier that either authority may have issued = %q, want none", a.Status)
 		}

@@ -36,28 +36,34 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// Whether a test expects a warning or a task.
+const (
+	present = true
+	absent  = false
+)
+
 // A faultyKeyServer stands between a node and its real key server.
 type faultyKeyServer struct {
 	*keyservertest.KeyServer
 	fault atomic.Value // "wrong", "slow" or anything else
 }
 
-func (h *faultyKeyServer) listen(t *testing.T) (socket string) {
-	l := trusttest.Must(net.Listen("unix", h.Socket+"2"))
+func (faulty *faultyKeyServer) listen(t *testing.T) (socket string) {
+	l := trusttest.Must(net.Listen("unix", faulty.Socket+"2"))
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			go h.relay(conn)
+			go faulty.relay(conn)
 		}
 	}()
 
 	return l.Addr().String()
 }
 
-func (h *faultyKeyServer) relay(node net.Conn) {
+func (faulty *faultyKeyServer) relay(node net.Conn) {
 	defer node.Close()
 
-	keyServer, err := net.Dial("unix", h.Socket)
+	keyServer, err := net.Dial("unix", faulty.Socket)
 	if err != nil {
 		return
 	}
@@ -68,19 +74,24 @@ func (h *faultyKeyServer) relay(node net.Conn) {
 	}()
 
 	for answer, err := frame.Read(keyServer); err == nil; answer, err = frame.Read(keyServer) {
-		if h.fault.Load() == "wrong" && len(answer.Data) > 0 {
+		if faulty.fault.Load() == "wrong" && len(answer.Data) > 0 {
 			answer.Data[0] ^= 1
 		}
 
-		if h.fault.Load() != "slow" { // otherwise the key server has signed, but the node gives up first
+		if faulty.fault.Load() != "slow" { // otherwise the key server has signed, but the node gives up first
 			frame.Write(node, answer)
 		}
 	}
 }
 
-// startHeld starts a pair, moves the keys at home into key servers, and restarts those nodes
-// without a passphrase. A key server has a real socket, so these tests run on the real clock.
-func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, map[*nodetest.Node]*faultyKeyServer) {
+// startWithKeyServers starts two provinces, moves the keys of home into key servers, and restarts
+// those nodes without a passphrase. A key server has a real socket, so these tests run on the real
+// clock.
+func startWithKeyServers(
+	t *testing.T,
+	ctx context.Context,
+	plan nodetest.ClusterPlan,
+) (*twoProvinces, map[*nodetest.Node]*faultyKeyServer) {
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()
@@ -89,7 +100,7 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 		}
 	}
 
-	p := startPairWith(t, ctx, nodetest.ClusterPlan{NodeCount: nodes, TLCP: tlcp})
+	p := startTwoProvincesWith(t, ctx, plan)
 	server := keyservertest.Start(t)
 	protector := nodetest.Protector
 	protector.KeyServer = server.Client
@@ -111,7 +122,7 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 	return p, keyServers
 }
 
-func examine(ctx context.Context, n *nodetest.Node) *doctor.Report {
+func runDoctor(ctx context.Context, n *nodetest.Node) *doctor.Report {
 	return doctor.Examine(ctx, doctor.Options{
 		NodeAddress:  n.URL(),
 		ClientConfig: connect.Config{Dial: n.Host.Network.DialContext},
@@ -119,7 +130,7 @@ func examine(ctx context.Context, n *nodetest.Node) *doctor.Report {
 	})
 }
 
-func awaitKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
+func waitForKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
 	t.Helper()
 	err := nodetest.WaitUntil(ctx, "the status tells the key server's state", func() (bool, error) {
 		s, err := n.Client.Node(ctx)
@@ -133,12 +144,20 @@ func awaitKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node, 
 	defer response.Body.Close()
 
 	metric := strings.Contains(string(trusttest.Must(io.ReadAll(response.Body))), "\nhutong_key_server_failing 1")
-	report := examine(ctx, n)
+	report := runDoctor(ctx, n)
 	found := slices.ContainsFunc(report.Findings, func(f doctor.Finding) bool { return f.Check == "key-server" })
 	log := string(trusttest.Must(os.ReadFile(n.ConfigFile + ".log")))
 	logged := strings.LastIndex(log, "server is not working") > strings.LastIndex(log, "server is working again")
-	if metric != want || found != want || logged != want {
-		t.Errorf("failing by the metric %v, the doctor %v, the log %v, want %v", metric, found, logged, want)
+	if metric != want {
+		t.Errorf("the metric reports a failing key server = %v, want %v", metric, want)
+	}
+
+	if found != want {
+		t.Errorf("the doctor reports a failing key server = %v, want %v", found, want)
+	}
+
+	if logged != want {
+		t.Errorf("the log reports a failing key server = %v, want %v", logged, want)
 	}
 }
 
@@ -146,53 +165,54 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 	for _, fault := range []string{"wrong", "slow", "absent"} {
 		t.Run(fault, func(t *testing.T) {
 			ctx := t.Context()
-			p, keyServers := startHeld(t, ctx, 1, false)
+			p, keyServers := startWithKeyServers(t, ctx, nodetest.ClusterPlan{NodeCount: 1})
 			ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 			defer cancel()
 
-			h := keyServers[p.here]
+			faulty := keyServers[p.homeNode]
 			claims := p.police.Claims()
 			operated := p.hospital.Claims()
-			text := issue(t, p.police, claims)
-			h.fault.Store(fault)
+			text := p.police.Encode(claims)
+			faulty.fault.Store(fault)
 			if fault == "absent" {
-				h.Stop()
+				faulty.Stop()
 			}
 
-			awaitKeyServerWarning(t, ctx, p.here, true)
-			wants(t, "without a key server", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid,
-				"")
-			trusttest.Must(p.here.Client.PushBatch(
+			waitForKeyServerWarning(t, ctx, p.homeNode, present)
+			assertVerdict(t, "without a key server",
+				verifyAt(t, ctx, p.homeNode, verdict.Request{Credential: text}),
+				verdict.Valid, "")
+			trusttest.Must(p.homeNode.Client.PushBatch(
 				ctx,
 				p.police.Token,
 				p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked)),
 			))
-			becomes(t, ctx, p.here, text, verdict.Invalid, verdict.CredentialRevoked)
-			push := func() error {
+			waitForVerdict(t, ctx, p.homeNode, text, verdict.Invalid, verdict.CredentialRevoked)
+			pushOperatedEvents := func() error {
 				events := []api.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}}
-				_, err := p.here.Client.PushEvents(ctx, p.hospital.Token, api.Events{
+				_, err := p.homeNode.Client.PushEvents(ctx, p.hospital.Token, api.Events{
 					Authority: p.hospital.Code,
 					Events:    events,
 				})
 				return err
 			}
 
-			refused(t, ctx, p, []refusal{{"events", push, 503, "busy"}})
-			response := trusttest.Must(p.HTTP.Post("http://"+p.here.APIAddress()+"/v1/verify/receipt", "text/plain",
+			assertRefusedWithoutEffect(t, ctx, p, []refusalCase{{"events", pushOperatedEvents, 503, "busy"}})
+			response := trusttest.Must(p.HTTP.Post("http://"+p.homeNode.APIAddress()+"/v1/verify/receipt", "text/plain",
 				strings.NewReader(text)))
 			response.Body.Close()
 			if response.StatusCode != 503 {
 				t.Errorf("a receipt: %s, want 503", response.Status)
 			}
 
-			h.Restart()
-			h.fault.Store("")
-			becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialRevoked)
-			if err := push(); err != nil {
+			faulty.Restart()
+			faulty.fault.Store("")
+			waitForVerdict(t, ctx, p.otherNode, text, verdict.Invalid, verdict.CredentialRevoked)
+			if err := pushOperatedEvents(); err != nil {
 				t.Errorf("PushEvents() after the key server's return = %v", err)
 			}
 
-			awaitKeyServerWarning(t, ctx, p.here, false)
+			waitForKeyServerWarning(t, ctx, p.homeNode, absent)
 		})
 	}
 }
@@ -203,8 +223,8 @@ func TestLeaderWithoutKeyServerHandsOver(t *testing.T) {
 	}
 }
 
-// awaitHeads waits for two more heads of the local province.
-func awaitHeads(t *testing.T, ctx context.Context, n *nodetest.Node) {
+// waitForTwoMoreHeads waits for two more heads of the local province.
+func waitForTwoMoreHeads(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	t.Helper()
 	seen := map[uint64]bool{}
 	err := nodetest.WaitUntil(ctx, "more heads", func() (bool, error) {
@@ -221,11 +241,11 @@ func awaitHeads(t *testing.T, ctx context.Context, n *nodetest.Node) {
 }
 
 func testHandOver(t *testing.T, tlcp bool) {
-	p, keyServers := startHeld(t, t.Context(), 3, tlcp)
+	p, keyServers := startWithKeyServers(t, t.Context(), nodetest.ClusterPlan{NodeCount: 3, TLCP: tlcp})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 
-	awaitHeads(t, ctx, p.here)
+	waitForTwoMoreHeads(t, ctx, p.homeNode)
 	leader := trusttest.Must(p.Clusters[0].WaitForLeader(ctx))
 	claims := p.police.Claims()
 	keyServers[leader].Stop()
@@ -234,20 +254,20 @@ func testHandOver(t *testing.T, tlcp bool) {
 		p.police.Token,
 		p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked)),
 	))
-	becomes(t, ctx, p.there, issue(t, p.police, claims), verdict.Invalid, verdict.CredentialRevoked)
-	awaitKeyServerWarning(t, ctx, leader, true)
+	waitForVerdict(t, ctx, p.otherNode, p.police.Encode(claims), verdict.Invalid, verdict.CredentialRevoked)
+	waitForKeyServerWarning(t, ctx, leader, present)
 }
 
 func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
-	p, keyServers := startHeld(t, t.Context(), 3, true)
+	p, keyServers := startWithKeyServers(t, t.Context(), nodetest.ClusterPlan{NodeCount: 3, TLCP: true})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	awaitHeads(t, ctx, p.here)
+	waitForTwoMoreHeads(t, ctx, p.homeNode)
 	leader := trusttest.Must(p.Clusters[0].WaitForLeader(ctx))
 	claims := p.police.Claims()
-	for _, h := range keyServers {
-		h.Stop()
+	for _, faulty := range keyServers {
+		faulty.Stop()
 	}
 
 	err := nodetest.WaitUntil(ctx, "the leader rules out both followers", func() (bool, error) {
@@ -263,11 +283,11 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 		p.police.Token,
 		p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked)),
 	))
-	becomes(t, ctx, leader, issue(t, p.police, claims), verdict.Invalid, verdict.CredentialRevoked)
+	waitForVerdict(t, ctx, leader, p.police.Encode(claims), verdict.Invalid, verdict.CredentialRevoked)
 }
 
 func TestRestoreBelowAHighWaterMark(t *testing.T) {
-	p, keyServers := startHeld(t, t.Context(), 1, false)
+	p, keyServers := startWithKeyServers(t, t.Context(), nodetest.ClusterPlan{NodeCount: 1})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 
@@ -279,25 +299,26 @@ func TestRestoreBelowAHighWaterMark(t *testing.T) {
 	}
 
 	var backup bytes.Buffer
-	token := trusttest.Must(p.here.AddOperator("backup"))
+	token := trusttest.Must(p.homeNode.AddOperator("backup"))
 	must(nodetest.WaitUntil(ctx, "a backup", func() (bool, error) {
-		_, err := p.here.Client.Snapshot(ctx, token, &backup)
+		_, err := p.homeNode.Client.Snapshot(ctx, token, &backup)
 		return err == nil, nil
-	}), p.there.Stop())
+	}), p.otherNode.Stop())
 
-	awaitHeads(t, ctx, p.here) // that nobody receives
-	must(p.here.Stop(), os.RemoveAll(p.here.DataDir()))
+	waitForTwoMoreHeads(t, ctx, p.homeNode) // that nobody receives
+	must(p.homeNode.Stop(), os.RemoveAll(p.homeNode.DataDir()))
 	trusttest.Must(node.Restore(
-		trusttest.Must(config.Load(p.here.ConfigFile)),
+		trusttest.Must(config.Load(p.homeNode.ConfigFile)),
 		bytes.NewReader(backup.Bytes()),
 		repair.RestoreOptions{},
-		p.here.Logger,
+		p.homeNode.Logger,
 	))
-	must(p.there.Start(), p.here.Start(), nodetest.WaitUntil(ctx, "the doctor names the way out", func() (bool, error) {
-		report := examine(ctx, p.here)
+	must(p.otherNode.Start(), p.homeNode.Start())
+	must(nodetest.WaitUntil(ctx, "the doctor names the way out", func() (bool, error) {
+		report := runDoctor(ctx, p.homeNode)
 		return strings.Contains(fmt.Sprint(report.Findings), "keys repair"), nil
 	}))
 
-	trusttest.Must(keyServers[p.here].Server.ResetHighWaterMark("head/"+string(home), "restored"))
-	awaitHeads(t, ctx, p.there)
+	trusttest.Must(keyServers[p.homeNode].Server.ResetHighWaterMark("head/"+string(home), "restored"))
+	waitForTwoMoreHeads(t, ctx, p.otherNode)
 }

@@ -21,22 +21,22 @@ import (
 func TestWithoutLeader(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 3)
+		p := startTwoProvinces(t, ctx, 3)
 		nodes := p.Clusters[0].Nodes
 		claims := p.police.Claims()
 		operated := p.hospital.Claims()
-		text := issue(t, p.police, claims)
+		text := p.police.Encode(claims)
 		signed := p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))
 		events := api.Events{
 			Authority: p.hospital.Code,
 			Events:    []api.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}},
 		}
-		raw, err := p.lists.DraftList().Sign(p.lists.ListKey())
+		raw, err := p.homeProvince.DraftList().Sign(p.homeProvince.ListKey())
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		following := p.NextNational(func(*national.List) {})
+		nextNational := p.NextNational(func(*national.List) {})
 		for _, n := range nodes {
 			if err := p.WaitForLists(ctx, n); err != nil {
 				t.Fatal(err)
@@ -49,32 +49,36 @@ func TestWithoutLeader(t *testing.T) {
 			}
 		}
 
-		waitLeaderless(t, ctx, p.here)
-		wants(t, "without a leader", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid, "")
-		if ready, text, err := p.here.Client.Ready(ctx); ready || err != nil {
+		waitForNoLeader(t, ctx, p.homeNode)
+		assertVerdict(t, "without a leader",
+			verifyAt(t, ctx, p.homeNode, verdict.Request{Credential: text}),
+			verdict.Valid, "")
+		if ready, text, err := p.homeNode.Client.Ready(ctx); ready || err != nil {
 			t.Errorf("Ready() = %v, %q, %v, want not ready", ready, text, err)
 		}
 
-		refused(t, ctx, p, []refusal{
+		assertRefusedWithoutEffect(t, ctx, p, []refusalCase{
 			{"a batch", func() error {
-				_, err := p.here.Client.PushBatch(ctx, p.police.Token, signed)
+				_, err := p.homeNode.Client.PushBatch(ctx, p.police.Token, signed)
 				return err
 			}, 503, "no-leader"},
 			{"events", func() error {
-				_, err := p.here.Client.PushEvents(ctx, p.hospital.Token, events)
+				_, err := p.homeNode.Client.PushEvents(ctx, p.hospital.Token, events)
 				return err
 			}, 503, "no-leader"},
 			{"a trust list", func() error {
-				_, err := p.here.Client.PublishTrustList(ctx, raw)
+				_, err := p.homeNode.Client.PublishTrustList(ctx, raw)
 				return err
 			}, 503, "no-leader"},
 			{"a national list", func() error {
-				_, err := p.here.Client.PublishNationalList(ctx, following.Raw)
+				_, err := p.homeNode.Client.PublishNationalList(ctx, nextNational.Raw)
 				return err
 			}, 503, "no-leader"},
 		})
 
-		wants(t, "elsewhere", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Valid, "")
+		assertVerdict(t, "elsewhere",
+			verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: text}),
+			verdict.Valid, "")
 
 		if err := nodes[1].Start(); err != nil {
 			t.Fatal(err)
@@ -90,13 +94,13 @@ func TestWithoutLeader(t *testing.T) {
 			}
 		}
 
-		becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialRevoked)
+		waitForVerdict(t, ctx, p.otherNode, text, verdict.Invalid, verdict.CredentialRevoked)
 	})
 }
 
-// waitLeaderless waits until the node has known no leader for some Raft heartbeats. A node to which
+// waitForNoLeader waits until the node has known no leader for some Raft heartbeats. A node to which
 // leadership was handed by the last one that stopped leads for a moment, until it misses the others.
-func waitLeaderless(t *testing.T, ctx context.Context, n *nodetest.Node) {
+func waitForNoLeader(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	t.Helper()
 	var since time.Time
 	err := nodetest.WaitUntil(ctx, n.Name+" knows that there is no leader", func() (bool, error) {

@@ -21,11 +21,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var thisMachine = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}
+var loopbackSubject = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}
 
 func TestTLCPListeners(t *testing.T) {
 	ca := tlcpcerttest.New(t)
-	pair := ca.Issue(t, thisMachine)
+	pair := ca.Issue(t, loopbackSubject)
 	console := freeports.Address()
 	monitor := freeports.Address()
 	plan := nodetest.ClusterPlan{
@@ -41,16 +41,16 @@ func TestTLCPListeners(t *testing.T) {
 	nodes, token := startPlanWithOperator(t, nodetest.Plan{UseSockets: true, Clusters: []nodetest.ClusterPlan{plan}})
 	api := nodes[0].APIAddress()
 	files := ca.Open(t, tlcpcert.Subject{Name: "officer", ClientOnly: true})
-	over := func(identity func() *tlcp.Identity) *http.Transport {
+	newTLCPTransport := func(identity func() *tlcp.Identity) *http.Transport {
 		transport := &http.Transport{}
 		tlcp.ConfigureTransport(transport, &tlcp.Config{Identity: identity, Authorities: files.CAPool})
 		return transport
 	}
 
-	officer := over(files.Identity)
-	anonymous := over(nil)
-	stranger := over(tlcpcerttest.New(t).Open(t, thisMachine).Identity)
-	outside := over(files.Identity)
+	officer := newTLCPTransport(files.Identity)
+	anonymous := newTLCPTransport(nil)
+	stranger := newTLCPTransport(tlcpcerttest.New(t).Open(t, loopbackSubject).Identity)
+	outside := newTLCPTransport(files.Identity)
 	ordinary := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	outside.DialContext = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).DialContext
 	const refused = 0
@@ -86,8 +86,12 @@ func TestTLCPListeners(t *testing.T) {
 			resp.Body.Close()
 		}
 
-		if status != tt.status || !strings.Contains(string(body), tt.text) {
-			t.Errorf("case %d: GET %s = %d, %v; want %d with %q", i, tt.url, status, err, tt.status, tt.text)
+		if status != tt.status {
+			t.Errorf("case %d: GET %s = %d, %v; want %d", i, tt.url, status, err, tt.status)
+		}
+
+		if !strings.Contains(string(body), tt.text) {
+			t.Errorf("case %d: the response to GET %s does not contain %q", i, tt.url, tt.text)
 		}
 	}
 
@@ -99,9 +103,21 @@ func TestTLCPListeners(t *testing.T) {
 	req.Header.Set("Authorization", "Bearer "+token)
 	resp := trusttest.Must(officer.RoundTrip(req))
 	resp.Body.Close()
-	if c := resp.Cookies(); len(c) != 1 || !c[0].Secure || !strings.HasPrefix(c[0].Name, "__Host-") || !reused {
-		t.Errorf("signing in = %s with cookies %v, reused %t; want a secure cookie on the open connection",
-			resp.Status, c, reused)
+	c := resp.Cookies()
+	if len(c) != 1 {
+		t.Fatalf("signing in = %s with the cookies %v, want one cookie", resp.Status, c)
+	}
+
+	if !c[0].Secure {
+		t.Error("the cookie is not marked Secure")
+	}
+
+	if !strings.HasPrefix(c[0].Name, "__Host-") {
+		t.Errorf("the cookie's name = %q, want the prefix __Host-", c[0].Name)
+	}
+
+	if !reused {
+		t.Error("signing in did not reuse the open connection")
 	}
 
 	cfg := trusttest.Must(config.Load(nodes[0].ConfigFile))

@@ -34,7 +34,7 @@ func TestLoginByTLCP(t *testing.T) {
 		tlcp.ConfigureTransport(transport, pair.ClientConfig())
 		defer transport.CloseIdleConnections()
 
-		signIn := func(want string, header ...string) {
+		assertSignInResponse := func(want string, header ...string) {
 			t.Helper()
 			r := trusttest.Must(http.NewRequest(http.MethodPost, "https://"+nodes[0].APIAddress()+"/v1/session", nil))
 			for _, name := range header {
@@ -49,16 +49,16 @@ func TestLoginByTLCP(t *testing.T) {
 			}
 		}
 
-		signIn("unknown-certificate", api.LoginHeader)
+		assertSignInResponse("unknown-certificate", api.LoginHeader)
 		err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().SignCert)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		signIn(`"name":"li"`, api.LoginHeader)
-		signIn("unauthorized")
-		signIn("cross-origin", api.LoginHeader, "Sec-Fetch-Site")
-		signIn("no-certificate", api.LoginHeader, "X-Forwarded-For")
+		assertSignInResponse(`"name":"li"`, api.LoginHeader)
+		assertSignInResponse("unauthorized")
+		assertSignInResponse("cross-origin", api.LoginHeader, "Sec-Fetch-Site")
+		assertSignInResponse("no-certificate", api.LoginHeader, "X-Forwarded-For")
 		c := trusttest.Must(client.New(nodes[0].URL(), client.Config{HTTP: &http.Client{Transport: transport}}))
 		defer c.Close()
 

@@ -33,20 +33,20 @@ import (
 func TestLosingACluster(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		watching, stop := context.WithCancel(ctx)
-		defer stop()
+		watchCtx, stopWatching := context.WithCancel(ctx)
+		defer stopWatching()
 
-		l := startLoss(ctx, t, watching)
+		l := startLossScenario(ctx, t, watchCtx)
 		f := l.f
 
-		l.push(ctx)
-		saved := l.backup(ctx)
+		l.publishBatch(ctx)
+		saved := l.takeBackup(ctx)
 		load, stopLoad := context.WithCancel(ctx)
 		var group sync.WaitGroup
-		group.Go(func() { l.load(load) })
-		l.push(ctx)
-		l.until(ctx, "load since the backup that others hold", func() bool { return l.heldByOthers(ctx) >= 20 })
-		l.loseAll()
+		group.Go(func() { l.pushContinuously(load) })
+		l.publishBatch(ctx)
+		l.waitFor(ctx, "load since the backup that others hold", func() bool { return l.logSizeElsewhere(ctx) >= 20 })
+		l.destroyHomeCluster()
 		stopLoad()
 		group.Wait()
 		_, old, err := backup.Inspect(bytes.NewReader(saved), store.DiskFS, t.TempDir(), nil)
@@ -54,12 +54,12 @@ func TestLosingACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		l.survived = l.heldByOthers(ctx)
-		if had := old.Provinces[home].Log.Size; had+10 > l.survived {
-			t.Errorf("the backup has %d of %d leaves that others hold, want it to be missing some", had, l.survived)
+		l.survivingLeafCount = l.logSizeElsewhere(ctx)
+		if backupSize := old.Provinces[home].Log.Size; backupSize+10 > l.survivingLeafCount {
+			t.Errorf("the backup has %d of %d leaves that others hold, want it to be missing some", backupSize, l.survivingLeafCount)
 		}
 
-		l.restore(saved)
+		l.restoreHomeCluster(saved)
 
 		for _, n := range f.Clusters[0].Nodes {
 			if err := n.Start(); err != nil {
@@ -67,25 +67,25 @@ func TestLosingACluster(t *testing.T) {
 			}
 		}
 
-		l.until(ctx, "the cluster is settled", func() bool {
+		l.waitFor(ctx, "the cluster is settled", func() bool {
 			state, err := f.Clusters[0].Nodes[0].Client.Node(ctx)
 			return err == nil && state.Leader != "" && state.Recovering == ""
 		})
 
-		l.checkPublished(ctx)
-		l.push(ctx)
-		if got := l.heldByOthers(ctx); got <= l.survived {
-			t.Errorf("leaves that another province holds after the next batch = %d, want more than %d", got, l.survived)
+		l.assertPublishedBatchesSurvive(ctx)
+		l.publishBatch(ctx)
+		if got := l.logSizeElsewhere(ctx); got <= l.survivingLeafCount {
+			t.Errorf("leaves that another province holds after the next batch = %d, want more than %d", got, l.survivingLeafCount)
 		}
 
-		stop()
-		l.checkHeads()
+		stopWatching()
+		l.assertNoConflictingHeads()
 	})
 }
 
-// startLoss starts three nodes of home with an authority, and two other provinces, and watches the
-// heads that these see until watching ends.
-func startLoss(ctx context.Context, t *testing.T, watching context.Context) *loss {
+// startLossScenario starts three nodes of home with an authority, and two other provinces. It
+// collects the heads that the nodes report until watchCtx is done.
+func startLossScenario(ctx context.Context, t *testing.T, watchCtx context.Context) *lossScenario {
 	t.Helper()
 	f := nodetest.StartForTest(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{
@@ -100,43 +100,43 @@ func startLoss(ctx context.Context, t *testing.T, watching context.Context) *los
 		t.Fatal(err)
 	}
 
-	l := &loss{t: t, f: f, police: f.Provinces[home].Authorities[0], pushing: make(chan struct{}, 1)}
-	for _, n := range []*nodetest.Node{l.witness(1), l.witness(2)} {
+	l := &lossScenario{t: t, f: f, police: f.Provinces[home].Authorities[0], pushLock: make(chan struct{}, 1)}
+	for _, n := range []*nodetest.Node{l.firstNodeOf(1), l.firstNodeOf(2)} {
 		if err := f.WaitForLists(ctx, n); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	l.watch(watching)
+	l.startCollectingHeads(watchCtx)
 	return l
 }
 
-// loss is what the test knows of the province that is lost.
-type loss struct {
+// A lossScenario records the batches and heads of a province that loses its nodes.
+type lossScenario struct {
 	t      *testing.T
 	f      *nodetest.Federation
 	police *trusttest.Authority
 
-	survived uint64 // leaves that other provinces hold of the lost cluster
+	survivingLeafCount uint64 // leaves that other provinces hold of the lost cluster
 
-	pushing chan struct{} // a lock, because batches have numbers; waiting for a sync.Mutex would stop the fake clock
+	pushLock chan struct{} // a lock, because batches have numbers; waiting for a sync.Mutex would stop the fake clock
 
-	mu      sync.Mutex
-	taken   []taken
-	unknown uint64                          // batches that may have been taken while the nodes stopped
-	heads   map[trust.Digest]*head.Document // every head of home that any node ever showed
+	mu                  sync.Mutex
+	acknowledged        []acknowledgedBatch
+	unknownOutcomeCount uint64                          // batches that may have been taken while the nodes stopped
+	heads               map[trust.Digest]*head.Document // every head of home that any node ever showed
 }
 
-// taken is a batch that the cluster gave a receipt for.
-type taken struct {
+// An acknowledgedBatch is a batch for which the cluster returned a receipt.
+type acknowledgedBatch struct {
 	position uint64
 	signed   []byte
 }
 
-func (l *loss) witness(i int) *nodetest.Node { return l.f.Clusters[i].Nodes[0] }
+func (l *lossScenario) firstNodeOf(i int) *nodetest.Node { return l.f.Clusters[i].Nodes[0] }
 
-// heldBy returns how much of the province's log a node of another one holds.
-func (l *loss) heldBy(ctx context.Context, n *nodetest.Node) uint64 {
+// logSizeAt returns the size of the home province's log at n.
+func (l *lossScenario) logSizeAt(ctx context.Context, n *nodetest.Node) uint64 {
 	l.t.Helper()
 	state, err := n.Client.Node(ctx)
 	if err != nil {
@@ -152,13 +152,13 @@ func (l *loss) heldBy(ctx context.Context, n *nodetest.Node) uint64 {
 	return 0
 }
 
-// heldByOthers is heldBy of the other province that holds more: one confirmation makes a batch
-// published.
-func (l *loss) heldByOthers(ctx context.Context) uint64 {
-	return max(l.heldBy(ctx, l.witness(1)), l.heldBy(ctx, l.witness(2)))
+// logSizeElsewhere returns the largest size of the home province's log in another province. One
+// confirmation is enough to make a batch published.
+func (l *lossScenario) logSizeElsewhere(ctx context.Context) uint64 {
+	return max(l.logSizeAt(ctx, l.firstNodeOf(1)), l.logSizeAt(ctx, l.firstNodeOf(2)))
 }
 
-func (l *loss) until(ctx context.Context, what string, done func() bool) {
+func (l *lossScenario) waitFor(ctx context.Context, what string, done func() bool) {
 	l.t.Helper()
 	if err := nodetest.WaitUntil(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
 		_, text, _ := l.f.Clusters[0].Nodes[0].Client.Ready(context.WithoutCancel(ctx))
@@ -166,23 +166,22 @@ func (l *loss) until(ctx context.Context, what string, done func() bool) {
 	}
 }
 
-func (l *loss) batch() []byte {
+func (l *lossScenario) nextBatch() []byte {
 	l.t.Helper()
-	signed := l.police.NextBatch(trusttest.Event(l.police.Claims().Handle, statuslog.StatusRevoked))
-	return signed
+	return l.police.NextBatch(trusttest.Event(l.police.Claims().Handle, statuslog.StatusRevoked))
 }
 
-// push publishes a batch. It accepts the number that the cluster expects, because unpublished
+// publishBatch publishes a batch. It accepts the number that the cluster expects, because unpublished
 // batches are lost.
-func (l *loss) push(ctx context.Context) {
+func (l *lossScenario) publishBatch(ctx context.Context) {
 	l.t.Helper()
-	l.pushing <- struct{}{}
-	defer func() { <-l.pushing }()
+	l.pushLock <- struct{}{}
+	defer func() { <-l.pushLock }()
 
-	signed := l.batch()
-	l.until(ctx, "a batch is published", func() bool {
+	signed := l.nextBatch()
+	l.waitFor(ctx, "a batch is published", func() bool {
 		receipt, err := l.f.Clusters[0].Nodes[0].Client.PushBatchAndWait(ctx, l.police.Token, signed)
-		l.keep(receipt, signed, err)
+		l.recordReceipt(receipt, signed, err)
 		var problem *client.ProblemError
 		if errors.As(err, &problem) && problem.Expected > 0 {
 			b := l.police.DraftBatch(
@@ -201,7 +200,7 @@ func (l *loss) push(ctx context.Context) {
 	})
 }
 
-func (l *loss) keep(receipt api.Receipt, signed []byte, err error) {
+func (l *lossScenario) recordReceipt(receipt api.Receipt, signed []byte, err error) {
 	if err != nil {
 		return
 	}
@@ -209,19 +208,19 @@ func (l *loss) keep(receipt api.Receipt, signed []byte, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.taken = append(l.taken, taken{receipt.Position, signed})
+	l.acknowledged = append(l.acknowledged, acknowledgedBatch{receipt.Position, signed})
 }
 
-// load pushes batches until ctx is done. A batch that was not taken is sent again before the next one.
-func (l *loss) load(ctx context.Context) {
+// pushContinuously pushes batches until ctx is done. A batch that was not taken is sent again before the next one.
+func (l *lossScenario) pushContinuously(ctx context.Context) {
 	for ctx.Err() == nil {
-		l.pushing <- struct{}{}
-		signed := l.batch()
-		receipt, err := l.insist(ctx, signed)
-		<-l.pushing
-		l.keep(receipt, signed, err)
+		l.pushLock <- struct{}{}
+		signed := l.nextBatch()
+		receipt, err := l.pushWithRetry(ctx, signed)
+		<-l.pushLock
+		l.recordReceipt(receipt, signed, err)
 		if err != nil {
-			l.unknown++
+			l.unknownOutcomeCount++
 			return
 		}
 
@@ -232,8 +231,8 @@ func (l *loss) load(ctx context.Context) {
 	}
 }
 
-// insist pushes a batch until it is answered, by a receipt or a refusal, or ctx is done.
-func (l *loss) insist(ctx context.Context, signed []byte) (receipt api.Receipt, err error) {
+// pushWithRetry pushes a batch until it is answered, by a receipt or a refusal, or ctx is done.
+func (l *lossScenario) pushWithRetry(ctx context.Context, signed []byte) (receipt api.Receipt, err error) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -251,8 +250,8 @@ func (l *loss) insist(ctx context.Context, signed []byte) (receipt api.Receipt, 
 	}
 }
 
-// backup returns a backup of the current state.
-func (l *loss) backup(ctx context.Context) []byte {
+// takeBackup returns a backup of the current state.
+func (l *lossScenario) takeBackup(ctx context.Context) []byte {
 	l.t.Helper()
 	c := l.f.Clusters[0]
 	token, err := c.Nodes[0].AddOperator("operator")
@@ -261,7 +260,7 @@ func (l *loss) backup(ctx context.Context) []byte {
 	}
 
 	var file bytes.Buffer
-	l.until(ctx, "a backup", func() bool {
+	l.waitFor(ctx, "a backup", func() bool {
 		file.Reset()
 		_, err := c.Nodes[1].Client.Snapshot(ctx, token, &file)
 		return err == nil
@@ -270,8 +269,8 @@ func (l *loss) backup(ctx context.Context) []byte {
 	return file.Bytes()
 }
 
-// loseAll stops every node of the province at once and deletes what they held.
-func (l *loss) loseAll() {
+// destroyHomeCluster stops every node of the province at once and deletes what they held.
+func (l *lossScenario) destroyHomeCluster() {
 	l.t.Helper()
 	var group sync.WaitGroup
 	for _, n := range l.f.Clusters[0].Nodes {
@@ -286,7 +285,7 @@ func (l *loss) loseAll() {
 	}
 }
 
-func (l *loss) restore(backup []byte) {
+func (l *lossScenario) restoreHomeCluster(backup []byte) {
 	l.t.Helper()
 	for _, n := range l.f.Clusters[0].Nodes {
 		cfg, err := config.Load(n.ConfigFile)
@@ -301,14 +300,14 @@ func (l *loss) restore(backup []byte) {
 	}
 }
 
-// watch collects every head of the province that any running node shows, until ctx is done.
-func (l *loss) watch(ctx context.Context) {
+// startCollectingHeads collects every head of the province that any running node shows, until ctx is done.
+func (l *lossScenario) startCollectingHeads(ctx context.Context) {
 	l.heads = map[trust.Digest]*head.Document{}
 	for _, c := range l.f.Clusters {
 		for _, n := range c.Nodes {
 			go func() {
 				for ctx.Err() == nil {
-					l.look(ctx, n)
+					l.collectHead(ctx, n)
 					select {
 					case <-ctx.Done():
 					case <-time.After(20 * time.Millisecond):
@@ -319,8 +318,8 @@ func (l *loss) watch(ctx context.Context) {
 	}
 }
 
-// look keeps the head of the province that a node shows. A node that does not run shows none.
-func (l *loss) look(ctx context.Context, n *nodetest.Node) {
+// collectHead records the home province's head at n, unless n is stopped.
+func (l *lossScenario) collectHead(ctx context.Context, n *nodetest.Node) {
 	answer, err := n.Client.FetchRaw(ctx, "/v1/heads")
 	if err != nil {
 		return
@@ -340,17 +339,17 @@ func (l *loss) look(ctx context.Context, n *nodetest.Node) {
 	}
 }
 
-// checkPublished sends every batch again that others hold: the cluster answers with the receipt
-// that it gave before.
-func (l *loss) checkPublished(ctx context.Context) {
+// assertPublishedBatchesSurvive sends every published batch again, and checks that its position is
+// unchanged.
+func (l *lossScenario) assertPublishedBatchesSurvive(ctx context.Context) {
 	l.t.Helper()
 	found := uint64(0)
-	for _, b := range l.taken {
-		if b.position >= l.survived {
+	for _, b := range l.acknowledged {
+		if b.position >= l.survivingLeafCount {
 			continue
 		}
 
-		receipt, err := l.insist(ctx, b.signed)
+		receipt, err := l.pushWithRetry(ctx, b.signed)
 		if err != nil || receipt.Position != b.position {
 			l.t.Errorf("after the restore the batch at position %d stands at %d, %v", b.position, receipt.Position, err)
 		}
@@ -358,12 +357,12 @@ func (l *loss) checkPublished(ctx context.Context) {
 		found++
 	}
 
-	if found+l.unknown < l.survived {
-		l.t.Errorf("published batches that were looked for = %d, want all %d", found, l.survived)
+	if found+l.unknownOutcomeCount < l.survivingLeafCount {
+		l.t.Errorf("published batches that were looked for = %d, want all %d", found, l.survivingLeafCount)
 	}
 }
 
-func (l *loss) checkHeads() {
+func (l *lossScenario) assertNoConflictingHeads() {
 	l.t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -25,7 +25,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func (w *world) awaitAddresses(n *nodetest.Node, self api.Responder, want ...api.Address) {
+func (w *world) waitForAddresses(n *nodetest.Node, self api.Responder, want ...api.Address) {
 	w.t.Helper()
 	w.must(localnet.Retry(w.ctx, "the address list of "+n.Name, localnet.Timeout, func(ctx context.Context) error {
 		list, err := n.Client.Addresses(ctx)
@@ -40,12 +40,12 @@ func (w *world) awaitAddresses(n *nodetest.Node, self api.Responder, want ...api
 func TestAddressList(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		w := newWorld(t, ctx)
-		var ahead atomic.Int64
+		w := startSingleNode(t, ctx)
+		var clockOffset atomic.Int64
 		want := []api.Address{{Name: w.node.Config.Node, URL: w.node.Client.BaseURL(), Region: "310000"}}
-		m := w.mirror("pudong", func(m *nodetest.Node) {
+		m := w.startMirror("pudong", func(m *nodetest.Node) {
 			m.Config.API.Region = "310115"
-			m.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+			m.Clock = func() time.Time { return time.Now().Add(time.Duration(clockOffset.Load())) }
 			want = append(want, api.Address{
 				Name:   "pudong",
 				URL:    "http://" + m.Config.API.Listen,
@@ -63,10 +63,10 @@ func TestAddressList(t *testing.T) {
 				Name:   "unlisted",
 				Region: "310101",
 			}))
-			w.awaitAddresses(w.node, api.Responder{Region: "310000", Fresh: true}, want...)
+			w.waitForAddresses(w.node, api.Responder{Region: "310000", Fresh: true}, want...)
 		}, w.node.Client.BaseURL())
 
-		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115", Fresh: true}, want...)
+		w.waitForAddresses(m, api.Responder{Mirror: true, Region: "310115", Fresh: true}, want...)
 
 		c := trusttest.Must(client.New(w.node.Client.BaseURL(), client.Config{
 			HTTP:               w.HTTP,
@@ -75,18 +75,18 @@ func TestAddressList(t *testing.T) {
 		defer c.Close()
 
 		code, _ := w.police.Issue()
-		for _, after := range []func() error{w.node.Stop, m.Stop} {
+		for _, stop := range []func() error{w.node.Stop, m.Stop} {
 			if v, err := c.Verify(w.ctx, verdict.Request{Credential: code}); err != nil || v.Result != verdict.Valid {
 				t.Fatalf("Verify() = %+v, %v, want valid from the node and then from the mirror that it named", v, err)
 			}
 
-			w.must(after())
+			w.must(stop())
 		}
 
 		w.must(m.Start())
-		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115"}, want...)
-		ahead.Store(int64(day + time.Minute))
-		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115"})
+		w.waitForAddresses(m, api.Responder{Mirror: true, Region: "310115"}, want...)
+		clockOffset.Store(int64(day + time.Minute))
+		w.waitForAddresses(m, api.Responder{Mirror: true, Region: "310115"})
 	})
 }
 
@@ -124,51 +124,69 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 
 		link.Start()
 		t.Cleanup(link.Close)
-		near := w.mirror("near", nil, link.URL)
-		far := w.mirror("far", nil, near.URL())
+		near := w.startMirror("near", nil, link.URL)
+		far := w.startMirror("far", nil, near.URL())
 		valid, handle := w.police.Issue()
-		fresh := func(m *nodetest.Node) bool {
-			v := w.judge(m, valid)
+		isFresh := func(m *nodetest.Node) bool {
+			v := w.verifyAt(m, valid)
 			status := trusttest.Must(m.Client.Status(w.ctx, "310000", hex.EncodeToString(handle[:])))
 			self := trusttest.Must(m.Client.Addresses(w.ctx)).Self
-			if v.Result != verdict.Valid || v.NotFresh == self.Fresh || status.NotFresh == self.Fresh {
-				t.Fatalf("%s says %+v, %+v and %+v, want valid and the same freshness in all", m.Name, v, status, self)
+			if v.Result != verdict.Valid {
+				t.Fatalf("%s: verdict = %s, want valid", m.Name, describeVerdict(v))
+			}
+
+			if v.NotFresh == self.Fresh {
+				t.Fatalf("%s: the verdict has NotFresh = %v, but the mirror reports Fresh = %v",
+					m.Name, v.NotFresh, self.Fresh)
+			}
+
+			if status.NotFresh == self.Fresh {
+				t.Fatalf("%s: the status has NotFresh = %v, but the mirror reports Fresh = %v",
+					m.Name, status.NotFresh, self.Fresh)
 			}
 
 			return !v.NotFresh
 		}
 
-		w.await(far, w.revoked(), verdict.CredentialRevoked)
-		w.must(nodetest.WaitUntil(w.ctx, "the far mirror is fresh", func() (bool, error) { return fresh(far), nil }))
+		w.waitForFinding(far, w.issueAndRevoke(), verdict.CredentialRevoked)
+		w.must(nodetest.WaitUntil(w.ctx, "the far mirror is fresh", func() (bool, error) { return isFresh(far), nil }))
 		for range 20 {
 			time.Sleep(time.Second)
-			if !fresh(near) || !fresh(far) {
-				t.Fatal("a mirror is not fresh, although its upstream responds")
+			if !isFresh(near) {
+				t.Fatal("the near mirror is not fresh, although its upstream responds")
+			}
+
+			if !isFresh(far) {
+				t.Fatal("the far mirror is not fresh, although its upstream responds")
 			}
 		}
 
 		hung.Store(true)
-		revoked := w.revoked()
+		revoked := w.issueAndRevoke()
 		time.Sleep(files.MaxConfirmationAge + time.Second)
 		c := trusttest.Must(client.New(client.MirrorPrefix+near.URL()+","+w.node.URL(), client.Config{HTTP: w.HTTP}))
 		defer c.Close()
 
 		v, err := c.Verify(w.ctx, verdict.Request{Credential: revoked})
-		if err != nil || v.Result != verdict.Invalid || fresh(near) {
+		if err != nil || v.Result != verdict.Invalid {
 			t.Errorf("Verify() = %+v, %v, want invalid from the node, because the mirror is not fresh", v, err)
 		}
 
+		if isFresh(near) {
+			t.Error("the near mirror is fresh, although its upstream hangs")
+		}
+
 		time.Sleep(files.MaxConfirmationAge)
-		if fresh(far) {
+		if isFresh(far) {
 			t.Error("a mirror is fresh, although its upstream is not")
 		}
 
 		hung.Store(false)
 		w.must(near.Stop())
 		w.must(near.Start())
-		w.await(far, revoked, verdict.CredentialRevoked)
-		w.must(
-			nodetest.WaitUntil(w.ctx, "the far mirror is fresh again", func() (bool, error) { return fresh(far), nil }),
-		)
+		w.waitForFinding(far, revoked, verdict.CredentialRevoked)
+		w.must(nodetest.WaitUntil(w.ctx, "the far mirror is fresh again", func() (bool, error) {
+			return isFresh(far), nil
+		}))
 	})
 }

@@ -22,7 +22,7 @@ import (
 func TestRevocationPassesADirectory(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		check := func(err error) {
+		must := func(err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
@@ -41,7 +41,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 		web := f.Network.NewUnstartedServer(http.StripPrefix(files.URLPath, http.FileServer(http.Dir(out))))
 		web.Start()
 		t.Cleanup(web.Close)
-		start := func(name, publish, upstream string) *nodetest.Node {
+		startMirror := func(name, publish, upstream string) *nodetest.Node {
 			m := trusttest.Must(f.StartMirror(name, func(m *nodetest.Node) {
 				m.Config.Mirror.Publish = publish
 			}, upstream))
@@ -50,42 +50,55 @@ func TestRevocationPassesADirectory(t *testing.T) {
 			return m
 		}
 
-		start("outer", out, home.URL())
-		inner := start("inner", "", in)
-		served := start("served", "", web.URL)
+		startMirror("outer", out, home.URL())
+		inner := startMirror("inner", "", in)
+		served := startMirror("served", "", web.URL)
 		code, handle := police.Issue()
-		becomes := func(want verdict.Result) {
+		waitForResultAtMirrors := func(want verdict.Result) {
 			t.Helper()
 			for _, m := range []*nodetest.Node{inner, served} {
-				check(nodetest.WaitUntil(ctx, m.Name+" says "+string(want), func() (bool, error) {
+				must(nodetest.WaitUntil(ctx, m.Name+" says "+string(want), func() (bool, error) {
 					v, err := m.Client.Verify(ctx, verdict.Request{Credential: code})
 					return err == nil && v.Result == want, gate.Step()
 				}))
 			}
 
-			held, err := folder.Open(inner.DataDir(), folder.Config{Pin: f.NationalLists[0].Digest})
-			check(err)
-			defer held.Close()
+			mirrorFolder, err := folder.Open(inner.DataDir(), folder.Config{Pin: f.NationalLists[0].Digest})
+			must(err)
+			defer mirrorFolder.Close()
 
-			if got := held.Judge(code, verdict.Input{}); got.Result != want {
+			if got := mirrorFolder.Judge(code, verdict.Input{}); got.Result != want {
 				t.Errorf("the folder says %+v, want %s", got, want)
 			}
 		}
 
-		becomes(verdict.Valid)
+		waitForResultAtMirrors(verdict.Valid)
 		feed := client.Feed{Client: inner.Client, Province: "310000"}
 		next := trusttest.Must(feed.Page(ctx, "", 0)).Next
 		event := trusttest.Event(handle, statuslog.StatusRevoked)
 		trusttest.Must(home.Client.PushBatch(ctx, police.Token, police.NextBatch(event)))
-		becomes(verdict.Invalid)
+		waitForResultAtMirrors(verdict.Invalid)
 		page, err := feed.Page(ctx, next, 0)
-		if err != nil || len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject || page.Reset != "" {
-			t.Errorf("Page() = %+v, %v, want the revocation", page, err)
+		if err != nil {
+			t.Fatalf("Page(): %v", err)
+		}
+
+		if len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject {
+			t.Errorf("Page(): Changes = %+v, want only the revocation", page.Changes)
+		}
+
+		if page.Reset != "" {
+			t.Errorf("Page(): Reset = %q, want none", page.Reset)
 		}
 
 		page, err = feed.Page(ctx, "1.0.99.1.0000000000000001", 0)
-		if err != nil || page.Reset == "" || page.Reset == api.ResetStart {
-			t.Errorf("Page(a cursor beyond the log) = %+v, %v, want a reset", page, err)
+		if err != nil {
+			t.Fatalf("Page(a cursor beyond the log): %v", err)
+		}
+
+		if page.Reset == "" || page.Reset == api.ResetStart {
+			t.Errorf("Page(a cursor beyond the log): Reset = %q, want a reset other than %q",
+				page.Reset, api.ResetStart)
 		}
 
 		if _, err := folder.Open(inner.DataDir(), folder.Config{Pin: trust.Digest{1}}); err == nil {

@@ -23,34 +23,34 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A loneWorld is a world without other provinces, with a backup and an admitted mirror.
-type loneWorld struct {
+// A recoveryWorld is a world without other provinces, with a backup and an admitted mirror.
+type recoveryWorld struct {
 	*world
-	token  string // an operator's
-	backup bytes.Buffer
-	city   *nodetest.Node
+	operatorToken string // an operator's
+	backup        bytes.Buffer
+	mirror        *nodetest.Node
 }
 
-func newLoneWorld(t *testing.T, ctx context.Context) *loneWorld {
-	w := &loneWorld{world: newWorld(t, ctx)}
-	w.token = trusttest.Must(w.node.AddOperator("operator"))
+func startNodeWithMirrorAndBackup(t *testing.T, ctx context.Context) *recoveryWorld {
+	w := &recoveryWorld{world: startSingleNode(t, ctx)}
+	w.operatorToken = trusttest.Must(w.node.AddOperator("operator"))
 	file := filepath.Join(t.TempDir(), "city.token")
 	w.must(os.WriteFile(file, []byte(trusttest.Must(w.node.AddToken(access.Principal{
 		Role:   access.RoleMirror,
 		Name:   "city",
 		Region: "310100",
 	}))), 0o600))
-	w.city = w.mirror("city", func(m *nodetest.Node) {
+	w.mirror = w.startMirror("city", func(m *nodetest.Node) {
 		m.Config.Mirror.Home = []string{w.node.URL()}
 		m.Config.Mirror.TokenFile = file
 	}, w.node.URL())
 
-	trusttest.Must(w.node.Client.Snapshot(ctx, w.token, &w.backup))
+	trusttest.Must(w.node.Client.Snapshot(ctx, w.operatorToken, &w.backup))
 	return w
 }
 
-// restore restores the node, and returns the mirrors that the report of its recovery names.
-func (w *loneWorld) restore(afterStart ...func() error) []string {
+// restoreFromBackup restores the node, and returns the mirrors that the report of its recovery names.
+func (w *recoveryWorld) restoreFromBackup(afterStart ...func() error) []string {
 	w.must(errors.Join(w.node.Stop(), os.RemoveAll(w.node.DataDir())))
 	trusttest.Must(node.Restore(
 		trusttest.Must(config.Load(w.node.ConfigFile)),
@@ -63,8 +63,8 @@ func (w *loneWorld) restore(afterStart ...func() error) []string {
 		w.must(step())
 	}
 
-	w.awaitState(w.node, "the recovery has ended", func(s api.NodeState) bool { return s.Loss != nil })
-	return trusttest.Must(w.node.Client.LossReport(w.ctx, w.token)).Mirrors
+	w.waitForState(w.node, "the recovery has ended", func(s api.NodeState) bool { return s.Loss != nil })
+	return trusttest.Must(w.node.Client.LossReport(w.ctx, w.operatorToken)).Mirrors
 }
 
 // Only a mirror has the last national list, trust list and revocations. The restored cluster gets
@@ -72,15 +72,15 @@ func (w *loneWorld) restore(afterStart ...func() error) []string {
 func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		w := newLoneWorld(t, ctx)
+		w := startNodeWithMirrorAndBackup(t, ctx)
 		good, _ := w.police.Issue()
 		next := w.NextNational(nil)
 		w.must(errors.Join(w.PublishNational(ctx), w.PublishAll(ctx)))
-		lost := []string{w.revoked(), w.revoked(), w.revoked()} // two subtrees
-		w.await(w.city, lost[2], verdict.CredentialRevoked)
+		lost := []string{w.issueAndRevoke(), w.issueAndRevoke(), w.issueAndRevoke()} // two subtrees
+		w.waitForFinding(w.mirror, lost[2], verdict.CredentialRevoked)
 
-		if missed := w.restore(); len(missed) > 0 {
-			t.Errorf("the report names the mirrors %v, want none", missed)
+		if missedMirrors := w.restoreFromBackup(); len(missedMirrors) > 0 {
+			t.Errorf("the report names the mirrors %v, want none", missedMirrors)
 		}
 
 		w.must(nodetest.WaitReady(ctx, w.node))
@@ -90,13 +90,13 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		}
 
 		for _, code := range lost {
-			if v := w.judge(w.node, code); !v.HasFinding(verdict.CredentialRevoked) {
+			if v := w.verifyAt(w.node, code); !v.HasFinding(verdict.CredentialRevoked) {
 				t.Errorf("the restored node says %s %v, want revoked", v.Result, v.Reasons)
 			}
 		}
 
-		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
-		if v := w.judge(w.city, good); v.Result != verdict.Valid {
+		w.waitForFinding(w.mirror, w.issueAndRevoke(), verdict.CredentialRevoked)
+		if v := w.verifyAt(w.mirror, good); v.Result != verdict.Valid {
 			t.Errorf("the mirror says %s %v about a good credential, want valid", v.Result, v.Reasons)
 		}
 
@@ -108,7 +108,7 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 			bytes.NewReader([]byte(`{"level":0,"index":0}`)),
 		))
 		req.Header.Set("Content-Type", "application/json")
-		req.Header.Set("Authorization", "Bearer "+string(trusttest.Must(os.ReadFile(w.city.Config.Mirror.TokenFile))))
+		req.Header.Set("Authorization", "Bearer "+string(trusttest.Must(os.ReadFile(w.mirror.Config.Mirror.TokenFile))))
 		resp := trusttest.Must(w.node.HTTP.Do(req))
 		resp.Body.Close()
 		if resp.StatusCode != http.StatusConflict {
@@ -122,24 +122,24 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		w := newLoneWorld(t, ctx)
+		w := startNodeWithMirrorAndBackup(t, ctx)
 		good, _ := w.police.Issue()
-		lost := w.revoked()
-		w.await(w.city, lost, verdict.CredentialRevoked)
-		w.must(w.city.Stop())
-		if missed := w.restore(); !slices.Equal(missed, []string{"city"}) {
-			t.Errorf("the report names the mirrors %v, want city", missed)
+		lost := w.issueAndRevoke()
+		w.waitForFinding(w.mirror, lost, verdict.CredentialRevoked)
+		w.must(w.mirror.Stop())
+		if missedMirrors := w.restoreFromBackup(); !slices.Equal(missedMirrors, []string{"city"}) {
+			t.Errorf("the report names the mirrors %v, want city", missedMirrors)
 		}
 
-		w.must(w.city.Start())
-		w.await(w.city, good, verdict.ProvinceEquivocating)
-		state := trusttest.Must(w.city.Client.Node(ctx))
-		if trusttest.Must(w.city.Client.Addresses(ctx)).Self.Fresh {
+		w.must(w.mirror.Start())
+		w.waitForFinding(w.mirror, good, verdict.ProvinceEquivocating)
+		state := trusttest.Must(w.mirror.Client.Node(ctx))
+		if trusttest.Must(w.mirror.Client.Addresses(ctx)).Self.Fresh {
 			t.Errorf("the mirror calls itself fresh in the state %+v", state.Mirror)
 		}
 
 		for code, want := range map[string]verdict.Result{good: verdict.Valid, lost: verdict.Invalid} {
-			both := trusttest.Must(client.New(w.city.URL()+","+w.node.URL(), client.Config{HTTP: w.node.HTTP}))
+			both := trusttest.Must(client.New(w.mirror.URL()+","+w.node.URL(), client.Config{HTTP: w.node.HTTP}))
 			if v, err := both.Verify(ctx, verdict.Request{Credential: code}); err != nil || v.Result != want {
 				t.Errorf("a client of the mirror and the node gets %s, %v, want %s", v.Result, err, want)
 			}
@@ -154,19 +154,19 @@ func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		w := newLoneWorld(t, ctx)
-		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
+		w := startNodeWithMirrorAndBackup(t, ctx)
+		w.waitForFinding(w.mirror, w.issueAndRevoke(), verdict.CredentialRevoked)
 		pinned := trusttest.Must(w.node.Client.Node(ctx)).Provinces[0].Log
-		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
-		w.must(w.city.Stop()) // until the cluster has the national list
+		w.waitForFinding(w.mirror, w.issueAndRevoke(), verdict.CredentialRevoked)
+		w.must(w.mirror.Stop()) // until the cluster has the national list
 		w.NextNational(func(l *national.List) {
 			l.Provinces[0].Epoch = 2
 			l.Provinces[0].LogState = &national.LogState{Size: pinned.Size, Root: pinned.Root}
 		})
 
-		missed := w.restore(func() error { return w.PublishNational(ctx) }, w.city.Start)
-		if !slices.Equal(missed, []string{"city"}) {
-			t.Errorf("the report names the mirrors %v, want city", missed)
+		missedMirrors := w.restoreFromBackup(func() error { return w.PublishNational(ctx) }, w.mirror.Start)
+		if !slices.Equal(missedMirrors, []string{"city"}) {
+			t.Errorf("the report names the mirrors %v, want city", missedMirrors)
 		}
 
 		if got := trusttest.Must(w.node.Client.Node(ctx)).Provinces[0].Log.Root; got != pinned.Root {

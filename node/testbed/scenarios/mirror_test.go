@@ -35,7 +35,7 @@ type world struct {
 	police *trusttest.Authority
 }
 
-func newWorld(t *testing.T, ctx context.Context) *world {
+func startSingleNode(t *testing.T, ctx context.Context) *world {
 	f := nodetest.StartReady(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}},
 	}})
@@ -49,14 +49,14 @@ func (w *world) must(err error) {
 	}
 }
 
-func (w *world) mirror(name string, change func(*nodetest.Node), upstreams ...string) *nodetest.Node {
+func (w *world) startMirror(name string, change func(*nodetest.Node), upstreams ...string) *nodetest.Node {
 	m, err := w.StartMirror(name, change, upstreams...)
 	w.must(err)
 	w.t.Cleanup(func() { w.must(m.Stop()) })
 	return m
 }
 
-func (w *world) revoked() string {
+func (w *world) issueAndRevoke() string {
 	code, handle := w.police.Issue()
 	_, err := w.node.Client.PushBatch(
 		w.ctx,
@@ -67,15 +67,15 @@ func (w *world) revoked() string {
 	return code
 }
 
-func (w *world) judge(n *nodetest.Node, code string) *verdict.Verdict {
+func (w *world) verifyAt(n *nodetest.Node, code string) *verdict.Verdict {
 	w.t.Helper()
 	v, err := n.Client.Verify(w.ctx, verdict.Request{Credential: code})
 	w.must(err)
 	return v
 }
 
-// await waits until n judges a code with a reason.
-func (w *world) await(n *nodetest.Node, code string, reason verdict.Finding) {
+// waitForFinding waits until n judges a code with a reason.
+func (w *world) waitForFinding(n *nodetest.Node, code string, reason verdict.Finding) {
 	w.t.Helper()
 	w.must(nodetest.WaitUntil(w.ctx, n.Name+" says "+string(reason), func() (bool, error) {
 		v, err := n.Client.Verify(w.ctx, verdict.Request{Credential: code})
@@ -83,8 +83,8 @@ func (w *world) await(n *nodetest.Node, code string, reason verdict.Finding) {
 	}))
 }
 
-// awaitState waits until the state of n meets a condition.
-func (w *world) awaitState(n *nodetest.Node, what string, met func(api.NodeState) bool) (state api.NodeState) {
+// waitForState waits until the state of n meets a condition.
+func (w *world) waitForState(n *nodetest.Node, what string, met func(api.NodeState) bool) (state api.NodeState) {
 	w.t.Helper()
 	w.must(nodetest.WaitUntil(w.ctx, what, func() (_ bool, err error) {
 		state, err = n.Client.Node(w.ctx)
@@ -94,10 +94,10 @@ func (w *world) awaitState(n *nodetest.Node, what string, met func(api.NodeState
 	return state
 }
 
-func disconnected(s api.NodeState) bool { return s.Mirror.LastError != "" }
+func hasUpstreamError(s api.NodeState) bool { return s.Mirror.LastError != "" }
 
-// problemOf returns the status and the problem's code of the response to a request.
-func (w *world) problemOf(n *nodetest.Node, method, path, body string) (int, string) {
+// sendRequest returns the status and the problem's code of the response to a request.
+func (w *world) sendRequest(n *nodetest.Node, method, path, body string) (int, string) {
 	req := trusttest.Must(http.NewRequestWithContext(w.ctx, method, n.URL()+path, strings.NewReader(body)))
 	req.Header.Set("Content-Type", "text/plain")
 	resp, err := n.HTTP.Do(req)
@@ -113,18 +113,18 @@ func (w *world) problemOf(n *nodetest.Node, method, path, body string) (int, str
 func TestChain(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		w := newWorld(t, ctx)
-		near := w.mirror("near", nil, w.node.URL())
-		far := w.mirror("far", nil, near.URL())
+		w := startSingleNode(t, ctx)
+		near := w.startMirror("near", nil, w.node.URL())
+		far := w.startMirror("far", nil, near.URL())
 		w.must(nodetest.WaitReady(w.ctx, far))
 		valid, handle := w.police.Issue()
-		revoked := w.revoked()
-		w.await(far, revoked, verdict.CredentialRevoked)
+		revoked := w.issueAndRevoke()
+		w.waitForFinding(far, revoked, verdict.CredentialRevoked)
 		for _, code := range []string{valid, revoked, valid[:len(valid)-3] + "000", "no code"} {
 			var got, want []byte
 			w.must(nodetest.WaitUntil(w.ctx, "both judge in one second and by one head", func() (bool, error) {
-				a := w.judge(far, code)
-				b := w.judge(w.node, code)
+				a := w.verifyAt(far, code)
+				b := w.verifyAt(w.node, code)
 				got = trusttest.Must(strictjson.Marshal(a))
 				want = trusttest.Must(strictjson.Marshal(b))
 				return a.EvaluatedAt == b.EvaluatedAt && reflect.DeepEqual(a.Evidence, b.Evidence), nil
@@ -148,14 +148,14 @@ func TestChain(t *testing.T) {
 			"POST /CertShare/x",
 		} {
 			method, path, _ := strings.Cut(request, " ")
-			got, code := w.problemOf(far, method, path, valid)
+			got, code := w.sendRequest(far, method, path, valid)
 			if got != http.StatusMisdirectedRequest || code != api.CodeNodeOnly {
 				t.Errorf("%s = %d %s, want 421 %s", request, got, code, api.CodeNodeOnly)
 			}
 		}
 
 		byIdentifier := `{"province": "310000", "identifier": "1.2.156.3005.2.1"}`
-		got, code := w.problemOf(far, http.MethodPost, "/v1/credentials/status", byIdentifier)
+		got, code := w.sendRequest(far, http.MethodPost, "/v1/credentials/status", byIdentifier)
 		if code != api.CodeNodeOnly {
 			t.Errorf("a lookup by identifier = %d %s, want %s", got, code, api.CodeNodeOnly)
 		}
@@ -165,7 +165,7 @@ func TestChain(t *testing.T) {
 			"/v1/trust-lists/310000/anchors", "/v1/trust-lists/310000/authorities", "/v1/trust-lists/310000/types",
 			"/v1/trust-lists", "/v1/trust-lists/310000", "/v1/heads", "/livez", "/metrics", "/console/",
 		} {
-			if got, code := w.problemOf(far, http.MethodGet, path, ""); got != http.StatusOK {
+			if got, code := w.sendRequest(far, http.MethodGet, path, ""); got != http.StatusOK {
 				t.Errorf("GET %s = %d %s, want 200", path, got, code)
 			}
 		}
@@ -177,41 +177,56 @@ func TestChain(t *testing.T) {
 func TestCutOff(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		w := newWorld(t, ctx)
+		w := startSingleNode(t, ctx)
 		valid, _ := w.police.Issue()
-		revoked := w.revoked()
-		m := w.mirror("mirror", nil, w.node.URL())
-		w.await(m, revoked, verdict.CredentialRevoked)
+		revoked := w.issueAndRevoke()
+		m := w.startMirror("mirror", nil, w.node.URL())
+		w.waitForFinding(m, revoked, verdict.CredentialRevoked)
 		w.must(errors.Join(w.node.Stop(), m.Stop(), m.Start()))
 		w.must(m.CheckReady(w.ctx))
-		a := w.judge(m, valid)
-		b := w.judge(m, revoked)
-		if a.Result != verdict.Valid || b.Result != verdict.Invalid {
-			t.Errorf("after a restart the verdicts are %s and %s, want valid and invalid", a.Result, b.Result)
+		a := w.verifyAt(m, valid)
+		b := w.verifyAt(m, revoked)
+		if a.Result != verdict.Valid {
+			t.Errorf("after a restart: verdict on the valid credential = %v, want %v", a.Result, verdict.Valid)
+		}
+
+		if b.Result != verdict.Invalid {
+			t.Errorf("after a restart: verdict on the revoked credential = %v, want %v", b.Result, verdict.Invalid)
 		}
 
 		w.must(m.Stop())
 		m.Clock = func() time.Time { return time.Now().Add(2 * time.Hour) }
 		w.must(m.Start())
-		state := w.awaitState(m, "the mirror misses its upstream", disconnected)
-		if state.Kind != api.KindMirror ||
-			state.Province != "310000" ||
-			state.Mirror.AgeSeconds < 7200 ||
-			len(state.Warnings) == 0 {
-			t.Errorf("two hours later the state is %+v with %+v, want a mirror with old data and a warning",
-				state, state.Mirror)
+		state := w.waitForState(m, "the mirror misses its upstream", hasUpstreamError)
+		if state.Kind != api.KindMirror {
+			t.Errorf("two hours later: Kind = %v, want %v", state.Kind, api.KindMirror)
+		}
+
+		if state.Province != "310000" {
+			t.Errorf("two hours later: Province = %q, want 310000", state.Province)
+		}
+
+		if state.Mirror.AgeSeconds < 7200 {
+			t.Errorf("two hours later: Mirror.AgeSeconds = %v, want at least 7200", state.Mirror.AgeSeconds)
+		}
+
+		if len(state.Warnings) == 0 {
+			t.Error("two hours later: the mirror has no warnings")
 		}
 
 		w.must(m.CheckReady(w.ctx))
-		if v := w.judge(m, valid); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.StaleHead) {
+		if v := w.verifyAt(m, valid); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.StaleHead) {
 			t.Errorf("two hours later the verdict is %s %v, want %s", v.Result, v.Reasons, verdict.StaleHead)
 		}
 
 		w.must(errors.Join(m.Stop(), os.RemoveAll(filepath.Join(m.DataDir(), "registry")), m.Start()))
-		got, code := w.problemOf(m, http.MethodPost, "/v1/verify", valid)
-		if got != http.StatusServiceUnavailable || code != "not-ready" || m.CheckReady(w.ctx) == nil {
-			t.Errorf("without data POST /v1/verify = %d %s, want 503 not-ready from a mirror that is not ready",
-				got, code)
+		got, code := w.sendRequest(m, http.MethodPost, "/v1/verify", valid)
+		if got != http.StatusServiceUnavailable || code != "not-ready" {
+			t.Errorf("without data: POST /v1/verify = %d %s, want 503 not-ready", got, code)
+		}
+
+		if m.CheckReady(w.ctx) == nil {
+			t.Error("without data: CheckReady() = nil, want an error")
 		}
 	})
 }
@@ -219,14 +234,23 @@ func TestCutOff(t *testing.T) {
 func TestWrongPin(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		w := newWorld(t, ctx)
-		m := w.mirror("mirror", func(m *nodetest.Node) {
+		w := startSingleNode(t, ctx)
+		m := w.startMirror("mirror", func(m *nodetest.Node) {
 			m.Config.NationalPin = trust.Digest{1}.String()
 		}, w.node.URL())
 
-		w.awaitState(m, "the mirror refuses its upstream", disconnected)
-		if ready, text, err := m.Client.Ready(w.ctx); ready || err != nil || !strings.Contains(text, "federation") {
-			t.Errorf("Ready() = %t, %q, %v, want a text about another federation", ready, text, err)
+		w.waitForState(m, "the mirror refuses its upstream", hasUpstreamError)
+		ready, text, err := m.Client.Ready(w.ctx)
+		if ready {
+			t.Error("Ready(): the mirror is ready despite the wrong pin")
+		}
+
+		if err != nil {
+			t.Errorf("Ready(): %v", err)
+		}
+
+		if !strings.Contains(text, "federation") {
+			t.Errorf("Ready(): text = %q, want it to mention a different federation", text)
 		}
 	})
 }
@@ -238,10 +262,10 @@ func TestWrongClock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-				w := newWorld(t, ctx)
+				w := startSingleNode(t, ctx)
 				var shift atomic.Int64
 				shift.Store(int64(offset))
-				m := w.mirror("mirror", func(m *nodetest.Node) {
+				m := w.startMirror("mirror", func(m *nodetest.Node) {
 					m.Clock = func() time.Time { return time.Now().Add(time.Duration(shift.Load())).Round(0) }
 				}, w.node.URL())
 
@@ -250,10 +274,14 @@ func TestWrongClock(t *testing.T) {
 				code := w.police.Encode(claims)
 				for range 2 {
 					shift.Store(int64(offset))
-					w.awaitState(m, "the mirror doubts its clock", func(s api.NodeState) bool { return s.Clock != "" })
+					w.waitForState(m, "the mirror doubts its clock", func(s api.NodeState) bool {
+						return s.Clock != ""
+					})
 					v, err := m.Client.Verify(w.ctx, verdict.Request{Credential: code, AcceptStale: true})
 					p, ok := errors.AsType[*client.ProblemError](err)
-					if !((ok && p.Code == "not-ready") || (err == nil && v.Result == verdict.Indeterminate)) {
+					isNotReady := ok && p.Code == "not-ready"
+					isIndeterminate := err == nil && v.Result == verdict.Indeterminate
+					if !isNotReady && !isIndeterminate {
 						t.Errorf("Verify() = %+v, %v, want indeterminate or not-ready", v, err)
 					}
 
@@ -263,8 +291,8 @@ func TestWrongClock(t *testing.T) {
 
 					shift.Store(0)
 					w.must(nodetest.WaitReady(w.ctx, m))
-					w.await(m, w.revoked(), verdict.CredentialRevoked)
-					if v := w.judge(m, code); v.Result != verdict.Valid {
+					w.waitForFinding(m, w.issueAndRevoke(), verdict.CredentialRevoked)
+					if v := w.verifyAt(m, code); v.Result != verdict.Valid {
 						t.Errorf("with the right clock the verdict is %s %v, want valid", v.Result, v.Reasons)
 					}
 				}

@@ -25,7 +25,7 @@ func TestPinnedListIsAccepted(t *testing.T) {
 		}))
 		defer f.Close()
 
-		put := func(n *nodetest.Node, list []byte) {
+		writeNationalFile := func(n *nodetest.Node, list []byte) {
 			dir := filepath.Dir(n.ConfigFile)
 			trusttest.Must(0, os.MkdirAll(dir, 0o700))
 			trusttest.Must(0, os.WriteFile(filepath.Join(dir, config.NationalFile), list, 0o600))
@@ -33,31 +33,26 @@ func TestPinnedListIsAccepted(t *testing.T) {
 
 		n := f.Nodes()[0]
 		pinned := f.National().Raw
-		put(n, f.NextNational(nil).Raw)
+		writeNationalFile(n, f.NextNational(nil).Raw)
 		_, err := node.Check(trusttest.Must(config.Load(n.ConfigFile)))
 		if err == nil || !strings.Contains(err.Error(), "nationalPin") {
 			t.Errorf("Check() with another list = %v, want an error about nationalPin", err)
 		}
 
-		put(n, pinned)
+		writeNationalFile(n, pinned)
 		trusttest.Must(0, n.Start())
-		m := trusttest.Must(f.StartMirror("mirror", func(m *nodetest.Node) { put(m, pinned) }, t.TempDir()))
+		m := trusttest.Must(f.StartMirror("mirror", func(m *nodetest.Node) {
+			writeNationalFile(m, pinned)
+		}, t.TempDir()))
 		defer m.Stop()
 
 		for _, server := range []*nodetest.Node{n, m} {
-			trusttest.Must(
-				0,
-				localnet.Retry(
-					ctx,
-					"the national list at "+server.Name,
-					localnet.Timeout,
-					func(ctx context.Context) error {
-						_, _, err := server.ProvinceState(ctx, home)
-						return err
-					},
-					server,
-				),
-			)
+			readState := func(ctx context.Context) error {
+				_, _, err := server.ProvinceState(ctx, home)
+				return err
+			}
+			what := "the national list at " + server.Name
+			trusttest.Must(0, localnet.Retry(ctx, what, localnet.Timeout, readState, server))
 		}
 	})
 }

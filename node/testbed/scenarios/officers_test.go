@@ -45,7 +45,7 @@ func (o officer) call(path string, in, out any) string {
 	}
 
 	problem := api.Problem{}
-	o.until(path+" is available", func() bool {
+	o.waitFor(path+" is available", func() bool {
 		r := trusttest.Must(http.NewRequest(method, "http://"+o.node.APIAddress()+"/v1/"+path, bytes.NewReader(body)))
 		r.Header = http.Header{"Content-Type": {"application/json"}}
 		if signer, ok := o.token.(*api.RequestSigner); ok {
@@ -76,7 +76,7 @@ func (o officer) call(path string, in, out any) string {
 	return problem.Code
 }
 
-func (o officer) until(what string, done func() bool) {
+func (o officer) waitFor(what string, done func() bool) {
 	ctx, cancel := context.WithTimeout(o.t.Context(), time.Minute)
 	defer cancel()
 	if err := nodetest.WaitUntil(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
@@ -84,15 +84,15 @@ func (o officer) until(what string, done func() bool) {
 	}
 }
 
-func (o officer) want(code, path string, in, out any) {
+func (o officer) assertCall(code, path string, in, out any) {
 	o.t.Helper()
 	if got := o.call(path, in, out); got != code {
 		o.t.Fatalf("%s at %s = %s, want %s", path, o.node.Name, got, code)
 	}
 }
 
-// atOnce runs the calls concurrently and returns their results in order.
-func atOnce(calls ...func() string) []string {
+// runConcurrently runs the calls concurrently and returns their results in order.
+func runConcurrently(calls ...func() string) []string {
 	var group sync.WaitGroup
 	results := make([]string, len(calls))
 	for i, call := range calls {
@@ -111,6 +111,8 @@ type officers struct {
 	li, wang, zhao, foreign officer
 }
 
+// Revocations and renewals need the approval of a second person, whichever nodes the officers use.
+// Of two concurrent decisions or changes, only one succeeds.
 func TestOfficers(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
@@ -127,7 +129,7 @@ func TestOfficers(t *testing.T) {
 		}})
 		nodes := f.Clusters[0].Nodes
 		authorities := f.Provinces[home].Authorities
-		add := func(name string, n *nodetest.Node) officer {
+		addOfficer := func(name string, n *nodetest.Node) officer {
 			return officer{
 				t,
 				n,
@@ -138,19 +140,19 @@ func TestOfficers(t *testing.T) {
 		o := officers{
 			t,
 			authorities[0],
-			add("li", nodes[0]),
-			add("wang", nodes[1]),
-			add("zhao", nodes[2]),
+			addOfficer("li", nodes[0]),
+			addOfficer("wang", nodes[1]),
+			addOfficer("zhao", nodes[2]),
 			officer{t, nodes[0], authorities[1].Token},
 		}
-		rule := f.Provinces[home].DraftList()
-		rule.ApprovalAbove = 100
-		if err := cmp.Or(f.Publish(ctx, rule), f.PublishAll(ctx)); err != nil {
+		draft := f.Provinces[home].DraftList()
+		draft.ApprovalAbove = 100
+		if err := cmp.Or(f.Publish(ctx, draft), f.PublishAll(ctx)); err != nil {
 			t.Fatal(err)
 		}
 
 		for _, n := range nodes {
-			o.li.until("the tokens are loaded", func() bool {
+			o.li.waitFor("the tokens are loaded", func() bool {
 				return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok"
 			})
 		}
@@ -171,8 +173,8 @@ func TestOfficers(t *testing.T) {
 				Machine:   true,
 			})),
 		}
-		machine.want("machine", "session", struct{}{}, nil)
-		machine.want("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)
+		machine.assertCall("machine", "session", struct{}{}, nil)
+		machine.assertCall("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)
 		alias := officer{
 			t,
 			nodes[2],
@@ -182,51 +184,59 @@ func TestOfficers(t *testing.T) {
 				Authority: o.authority.Code,
 			})),
 		}
-		alias.want("same-officer", o.propose(o.change(o.credential(), "revoked"))+"/approve", "", nil)
-		position := o.approval()
+		alias.assertCall("same-officer", o.propose(o.statusChange(o.newCredential(), "revoked"))+"/approve", "", nil)
+		position := o.testApprovalCannotBeBypassed()
 		for range 5 {
-			o.decisionsAtOnce()
-			o.changesAtOnce()
+			o.testConcurrentDecisions()
+			o.testConcurrentChanges()
 		}
 
-		o.outdatedRevision()
+		o.testOutdatedRevision()
 
 		var progress issuing.Progress
-		confirmed := func(at officer, position uint64) bool {
+		isConfirmed := func(at officer, position uint64) bool {
 			return at.call(fmt.Sprint("status-progress/", position), nil, &progress) == "ok" &&
 				progress.Provinces[0].Confirmed
 		}
 
 		for _, at := range []officer{o.li, o.wang, o.zhao} {
-			at.until("the other province confirms", func() bool { return confirmed(at, position) })
+			at.waitFor("the other province confirms", func() bool { return isConfirmed(at, position) })
 		}
 
-		there := f.Clusters[1].Nodes[0]
-		if held, _, err := there.ProvinceState(ctx, home); err != nil || held.Log.Size <= position {
-			t.Errorf("the province that confirmed has %d leaves, %v, want more than %d", held.Log.Size, err, position)
+		otherNode := f.Clusters[1].Nodes[0]
+		if state, _, err := otherNode.ProvinceState(ctx, home); err != nil || state.Log.Size <= position {
+			t.Errorf("the province that confirmed has %d leaves, %v, want more than %d", state.Log.Size, err, position)
 		}
 
-		if err := there.Stop(); err != nil {
+		if err := otherNode.Stop(); err != nil {
 			t.Fatal(err)
 		}
 
 		var receipt api.Receipt
-		o.li.want("ok", "status-batches", o.change(o.credential(), "suspended"), &receipt)
-		if confirmed(o.li, receipt.Position) || progress.Position != receipt.Position || len(progress.Provinces) != 1 {
-			t.Errorf("progress with a stopped province = %+v, want one that has not confirmed", progress)
+		o.li.assertCall("ok", "status-batches", o.statusChange(o.newCredential(), "suspended"), &receipt)
+		if isConfirmed(o.li, receipt.Position) {
+			t.Error("progress: the stopped province has confirmed the batch")
 		}
 
-		o.li.want("not-found", fmt.Sprint("status-progress/", receipt.Position+1), nil, nil)
+		if progress.Position != receipt.Position {
+			t.Errorf("progress: Position = %v, want %v", progress.Position, receipt.Position)
+		}
+
+		if len(progress.Provinces) != 1 {
+			t.Errorf("progress: len(Provinces) = %d, want 1", len(progress.Provinces))
+		}
+
+		o.li.assertCall("not-found", fmt.Sprint("status-progress/", receipt.Position+1), nil, nil)
 	})
 }
 
-func (o officers) credential() (h api.History) {
+func (o officers) newCredential() (h api.History) {
 	_, handle := o.authority.Issue()
-	o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
+	o.li.assertCall("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
 	return h
 }
 
-func (o officers) change(h api.History, status string) api.Events {
+func (o officers) statusChange(h api.History, status string) api.Events {
 	return api.Events{
 		Authority: o.authority.Code,
 		Revision:  h.Revision,
@@ -234,9 +244,9 @@ func (o officers) change(h api.History, status string) api.Events {
 	}
 }
 
-func (o officers) wantEvents(h api.History, want int) (now api.History) {
+func (o officers) assertEventCount(h api.History, want int) (now api.History) {
 	o.Helper()
-	o.zhao.want("ok", "credentials/history", api.HistoryRequest{Subject: &h.Subject}, &now)
+	o.zhao.assertCall("ok", "credentials/history", api.HistoryRequest{Subject: &h.Subject}, &now)
 	if len(now.Events) != want {
 		o.Fatalf("history = %+v, want %d events", now.Events, want)
 	}
@@ -246,14 +256,14 @@ func (o officers) wantEvents(h api.History, want int) (now api.History) {
 
 func (o officers) propose(in api.Events) (path string) {
 	var p api.Proposal
-	o.li.want("ok", "status-proposals", in, &p)
+	o.li.assertCall("ok", "status-proposals", in, &p)
 	return "status-proposals/" + p.ID.String()
 }
 
-// approval tries every way around the second officer, and returns the position of the approved
+// testApprovalCannotBeBypassed tries every way around the second officer, and returns the position of the approved
 // revocation.
-func (o officers) approval() uint64 {
-	h := o.credential()
+func (o officers) testApprovalCannotBeBypassed() uint64 {
+	h := o.newCredential()
 	for _, e := range []api.Event{
 		{Status: "吊销"},
 		{Status: "04"},
@@ -268,76 +278,92 @@ func (o officers) approval() uint64 {
 			Authority: o.authority.Code,
 			Events:    []api.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, e},
 		}
-		o.li.want("approval-required", "status-batches", in, nil)
+		o.li.assertCall("approval-required", "status-batches", in, nil)
 	}
 
 	// A licence's first date needs no approval, but a renewal does.
 	expiresAt := trust.TimeOf(time.Now().AddDate(0, 0, 20))
 	expiry := api.Event{Subject: &trust.Subject{0xe1}, Status: "valid", Expires: expiresAt}
-	o.li.want("ok", "status-batches", api.Events{Authority: o.authority.Code, Events: []api.Event{expiry}}, nil)
+	o.li.assertCall("ok", "status-batches", api.Events{Authority: o.authority.Code, Events: []api.Event{expiry}}, nil)
 	expiry.Expires = expiry.Expires.Add(time.Hour)
 	renewal := api.Events{Authority: o.authority.Code, Events: []api.Event{expiry}}
-	o.li.want("approval-required", "status-batches", renewal, nil)
+	o.li.assertCall("approval-required", "status-batches", renewal, nil)
 
-	path := o.propose(o.change(h, "revoked"))
-	o.wang.want("ok", "status-proposals", o.change(h, "revoked"), nil) // a repetition leaves li the proposer
-	o.wang.want("conflict", "status-proposals", o.change(h, "cancelled"), nil)
-	officer{o.T, o.wang.node, o.li.token}.want("same-officer", path+"/approve", "", nil)
-	o.foreign.want("not-found", path+"/approve", "", nil)
-	o.foreign.want("not-found", path, nil, nil)
-	o.wantEvents(h, 0)
+	path := o.propose(o.statusChange(h, "revoked"))
+	// A repetition leaves li the proposer.
+	o.wang.assertCall("ok", "status-proposals", o.statusChange(h, "revoked"), nil)
+	o.wang.assertCall("conflict", "status-proposals", o.statusChange(h, "cancelled"), nil)
+	officer{o.T, o.wang.node, o.li.token}.assertCall("same-officer", path+"/approve", "", nil)
+	o.foreign.assertCall("not-found", path+"/approve", "", nil)
+	o.foreign.assertCall("not-found", path, nil, nil)
+	o.assertEventCount(h, 0)
 
 	var p api.Proposal
-	got := atOnce(func() string { return o.wang.call(path+"/approve", "", &p) }, func() string {
-		return o.zhao.call(path+"/approve", "", nil)
-	})
-	if !slices.Equal(got, []string{"ok", "ok"}) || p.Stage != "recorded" || p.Proposer != "li" {
-		o.Fatalf("two approvals = %v, %+v, want both to see li's proposal recorded", got, p)
+	got := runConcurrently(
+		func() string { return o.wang.call(path+"/approve", "", &p) },
+		func() string { return o.zhao.call(path+"/approve", "", nil) },
+	)
+	if !slices.Equal(got, []string{"ok", "ok"}) {
+		o.Fatalf("two approvals: results = %v, want both ok", got)
 	}
 
-	o.li.want("conflict", path+"/reject", "", nil)
+	if p.Stage != "recorded" {
+		o.Fatalf("two approvals: Stage = %q, want recorded", p.Stage)
+	}
+
+	if p.Proposer != "li" {
+		o.Fatalf("two approvals: Proposer = %q, want li", p.Proposer)
+	}
+
+	o.li.assertCall("conflict", path+"/reject", "", nil)
 	var previews []api.EventPreview
-	in := o.change(o.wantEvents(h, 1), "valid")
+	in := o.statusChange(o.assertEventCount(h, 1), "valid")
 	in.Events = append(in.Events, api.Event{Handle: "1", Status: "valid"})
-	o.li.want("ok", "status-previews", in, &previews)
-	if previews[0].Status != statuslog.StatusRevoked || previews[1].Fault == "" {
-		o.Errorf("previews = %+v, want still revoked, and a fault", previews)
+	o.li.assertCall("ok", "status-previews", in, &previews)
+	if previews[0].Status != statuslog.StatusRevoked {
+		o.Errorf("previewed status after reinstating = %v, want %v", previews[0].Status, statuslog.StatusRevoked)
+	}
+
+	if previews[1].Fault == "" {
+		o.Error("the preview of an invalid handle has no fault")
 	}
 
 	return *p.Position
 }
 
-func (o officers) decisionsAtOnce() {
-	h := o.credential()
-	path := o.propose(o.change(h, "revoked"))
-	got := atOnce(func() string { return o.zhao.call(path+"/reject", "", nil) }, func() string {
-		return o.wang.call(path+"/approve", "", nil)
-	})
+func (o officers) testConcurrentDecisions() {
+	h := o.newCredential()
+	path := o.propose(o.statusChange(h, "revoked"))
+	got := runConcurrently(
+		func() string { return o.zhao.call(path+"/reject", "", nil) },
+		func() string { return o.wang.call(path+"/approve", "", nil) },
+	)
 	if !slices.Contains(got, "ok") || !slices.Contains(got, "conflict") {
 		o.Fatalf("rejection and approval at once = %v, want one conflict", got)
 	}
 
-	o.wantEvents(h, slices.Index(got, "ok"))
+	o.assertEventCount(h, slices.Index(got, "ok"))
 }
 
-func (o officers) changesAtOnce() {
-	h := o.credential()
-	in := []api.Events{o.change(h, "suspended"), o.change(h, "not-active")}
-	got := atOnce(func() string { return o.li.call("status-batches", in[0], nil) }, func() string {
-		return o.wang.call("status-batches", in[1], nil)
-	})
+func (o officers) testConcurrentChanges() {
+	h := o.newCredential()
+	in := []api.Events{o.statusChange(h, "suspended"), o.statusChange(h, "not-active")}
+	got := runConcurrently(
+		func() string { return o.li.call("status-batches", in[0], nil) },
+		func() string { return o.wang.call("status-batches", in[1], nil) },
+	)
 	if !slices.Contains(got, "ok") || !slices.Contains(got, "key-reused") {
 		o.Fatalf("two changes at once = %v, want one rejected", got)
 	}
 
-	o.zhao.want("ok", "status-batches", in[slices.Index(got, "ok")], nil)
-	o.wantEvents(h, 1)
+	o.zhao.assertCall("ok", "status-batches", in[slices.Index(got, "ok")], nil)
+	o.assertEventCount(h, 1)
 }
 
-func (o officers) outdatedRevision() {
-	h := o.credential()
-	o.wang.want("ok", "status-batches", o.change(api.History{Subject: h.Subject}, "suspended"), nil)
-	o.li.want("conflict", "status-batches", o.change(h, "valid"), nil)
-	o.li.want("conflict", "status-proposals", o.change(h, "revoked"), nil)
-	o.wantEvents(h, 1)
+func (o officers) testOutdatedRevision() {
+	h := o.newCredential()
+	o.wang.assertCall("ok", "status-batches", o.statusChange(api.History{Subject: h.Subject}, "suspended"), nil)
+	o.li.assertCall("conflict", "status-batches", o.statusChange(h, "valid"), nil)
+	o.li.assertCall("conflict", "status-proposals", o.statusChange(h, "revoked"), nil)
+	o.assertEventCount(h, 1)
 }

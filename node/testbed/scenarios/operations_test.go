@@ -23,7 +23,7 @@ import (
 func TestAlertsUseRealMetrics(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPairWith(t, ctx, nodetest.ClusterPlan{
+		p := startTwoProvincesWith(t, ctx, nodetest.ClusterPlan{
 			NodeCount: 1,
 			Configure: func(c *config.Config) {
 				reader := trusttest.Must(sm2sig.Generate(nil)).Public()
@@ -42,7 +42,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		read := func(response *http.Response, err error) string {
+		readBody := func(response *http.Response, err error) string {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -53,8 +53,8 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			return string(body)
 		}
 
-		read(n.HTTP.Post("http://"+n.APIAddress()+"/v1/verify", "text/plain", strings.NewReader("HT1:X")))
-		read(n.HTTP.Post("http://"+n.APIAddress()+"/v1/snapshot-links", "", nil))
+		readBody(n.HTTP.Post("http://"+n.APIAddress()+"/v1/verify", "text/plain", strings.NewReader("HT1:X")))
+		readBody(n.HTTP.Post("http://"+n.APIAddress()+"/v1/snapshot-links", "", nil))
 		want := []string{"hutong_publication_seconds_count 1", `hutong_http_errors_total{status="401"}`}
 		for _, path := range []string{"../../../deploy/prometheus/rules.yml", "../../../deploy/grafana/hutong.json"} {
 			text, err := os.ReadFile(path)
@@ -94,7 +94,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			}
 
 			err := nodetest.WaitUntil(ctx, name, func() (bool, error) {
-				return strings.Contains(read(n.HTTP.Get("http://"+n.APIAddress()+"/metrics")), "\n"+name), nil
+				return strings.Contains(readBody(n.HTTP.Get("http://"+n.APIAddress()+"/metrics")), "\n"+name), nil
 			})
 			if err != nil {
 				t.Fatal(err)

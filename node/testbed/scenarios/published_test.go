@@ -9,32 +9,30 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestWaitPublished: a batch counts as published when the other province has it, whichever node is
-// asked.
+// At any node, PushBatchAndWait returns only after the other province has the batch.
 func TestWaitPublished(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 3)
-		batch := func() []byte {
-			signed := p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))
-			return signed
+		p := startTwoProvinces(t, ctx, 3)
+		nextBatch := func() []byte {
+			return p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))
 		}
 
 		for _, n := range p.Clusters[0].Nodes { // one leads, two follow
-			receipt, err := n.Client.PushBatchAndWait(ctx, p.police.Token, batch())
+			receipt, err := n.Client.PushBatchAndWait(ctx, p.police.Token, nextBatch())
 			if err != nil {
 				t.Fatalf("PushBatchAndWait at %s = %v, want a receipt", n.Name, err)
 			}
 
-			state, err := p.there.Client.Node(ctx)
+			state, err := p.otherNode.Client.Node(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			for _, held := range state.Provinces {
-				if held.Province == home && held.Log.Size <= receipt.Position {
+			for _, province := range state.Provinces {
+				if province.Province == home && province.Log.Size <= receipt.Position {
 					t.Errorf("after PushBatchAndWait at %s the other province holds %d leaves, want more than %d",
-						n.Name, held.Log.Size, receipt.Position)
+						n.Name, province.Log.Size, receipt.Position)
 				}
 			}
 		}

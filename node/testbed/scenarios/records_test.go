@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,11 +28,15 @@ import (
 func TestUsesComeHome(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 3)
+		p := startTwoProvinces(t, ctx, 3)
 		claims := p.police.Claims()
-		text := issue(t, p.police, claims)
-		wants(t, "abroad", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Valid, "")
-		wants(t, "at home", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid, "")
+		text := p.police.Encode(claims)
+		assertVerdict(t, "abroad",
+			verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: text}),
+			verdict.Valid, "")
+		assertVerdict(t, "at home",
+			verifyAt(t, ctx, p.homeNode, verdict.Request{Credential: text}),
+			verdict.Valid, "")
 
 		query := api.UsageRequest{Handle: hex.EncodeToString(claims.Handle[:])}
 		for _, n := range p.Clusters[0].Nodes {
@@ -49,16 +54,17 @@ func TestUsesComeHome(t *testing.T) {
 				seen[string(u.Province)+" "+string(u.Result)]++
 			}
 
-			if len(uses.Uses) != 2 || seen["310000 valid"] != 1 || seen["330000 valid"] != 1 {
-				t.Errorf("%s shows %+v, want one use in each province", n.Name, uses.Uses)
+			if want := map[string]int{"310000 valid": 1, "330000 valid": 1}; !maps.Equal(seen, want) {
+				t.Errorf("usage records at %s = %v, want %v", n.Name, seen, want)
 			}
 		}
 
-		if uses, err := p.here.Client.UsageRecords(ctx, p.hospital.Token, query); err != nil || len(uses.Uses) != 0 {
-			t.Errorf("another authority sees %+v, %v, want nothing", uses.Uses, err)
+		page, err := p.homeNode.Client.UsageRecords(ctx, p.hospital.Token, query)
+		if err != nil || len(page.Uses) != 0 {
+			t.Errorf("another authority sees %+v, %v, want nothing", page.Uses, err)
 		}
 
-		_, err := p.there.Client.UsageRecords(
+		_, err = p.otherNode.Client.UsageRecords(
 			ctx,
 			p.bureau.Token,
 			api.UsageRequest{Province: home, Handle: query.Handle},
@@ -67,14 +73,14 @@ func TestUsesComeHome(t *testing.T) {
 			t.Error("the other province shows uses of a credential that is not its own")
 		}
 
-		err = post(ctx, p.here, "/v1/credentials/history", p.hospital.Token, "application/json",
+		err = postRaw(ctx, p.homeNode, "/v1/credentials/history", p.hospital.Token, "application/json",
 			fmt.Appendf(nil, `{"credential":%q}`, text))
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		err = nodetest.WaitUntil(ctx, "another authority's look has a record", func() (bool, error) {
-			uses, err := p.here.Client.UsageRecords(ctx, p.police.Token, query)
+			uses, err := p.homeNode.Client.UsageRecords(ctx, p.police.Token, query)
 			return slices.ContainsFunc(
 				uses.Uses,
 				func(u api.UsageRecord) bool { return u.Requester == p.hospital.Code },
@@ -103,7 +109,7 @@ func TestUsesComeHome(t *testing.T) {
 		var uses api.UsagePage
 		err = nodetest.WaitUntil(ctx, "only node-3 is missing", func() (done bool, err error) {
 			// A busy one may be late.
-			uses, err = p.here.Client.UsageRecords(ctx, p.police.Token, query)
+			uses, err = p.homeNode.Client.UsageRecords(ctx, p.police.Token, query)
 			return slices.Equal(uses.Missing, []string{"node-3"}), err
 		})
 		if err != nil {
@@ -112,9 +118,8 @@ func TestUsesComeHome(t *testing.T) {
 	})
 }
 
-// Each node gives out fields once. One node's backup brings all three records back after the loss
-// of every disk. The removal of a node then says that it would lose records, and leaves a gap if
-// the operator accepts that.
+// Each of three nodes answers a query. One node's backup restores all three usage records after
+// every disk is lost. Removing a node then needs --lose-records, and leaves a gap in the records.
 func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
@@ -136,7 +141,7 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 		})
 
 		trusttest.Must(0, f.PublishAll(ctx))
-		l := &loss{t: t, f: f}
+		l := &lossScenario{t: t, f: f}
 		nodes := f.Clusters[0].Nodes
 		store := f.Stores[home]
 		id, _, err := store.Issue("示例甲", "990000199001010017")
@@ -149,26 +154,26 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 			}
 
 			q.Purpose = "办理居住证 " + n.Name
-			l.until(ctx, "an answer", func() bool {
+			l.waitFor(ctx, "an answer", func() bool {
 				a, _ := n.Client.Query(ctx, f.Requesters[home].Token, q)
 				return a.Outcome == query.Answered
 			})
 		}
 
-		saved := l.backup(ctx)
-		l.loseAll()
-		l.restore(saved)
+		saved := l.takeBackup(ctx)
+		l.destroyHomeCluster()
+		l.restoreHomeCluster(saved)
 		for _, n := range nodes {
 			trusttest.Must(0, n.Start())
 		}
 
 		var uses api.UsagePage
-		find := func() bool {
+		fetchRecordsOfAllNodes := func() bool {
 			uses, err = nodes[0].Client.UsageRecords(ctx, store.HoldersToken, api.UsageRequest{Identifier: id})
 			return err == nil && len(uses.Missing) == 0
 		}
 
-		l.until(ctx, "all nodes answer", find)
+		l.waitFor(ctx, "all nodes answer", fetchRecordsOfAllNodes)
 		for _, n := range nodes {
 			if !slices.ContainsFunc(uses.Uses, func(u api.UsageRecord) bool {
 				return u.Outcome == "answered" && u.Purpose == "办理居住证 "+n.Name
@@ -184,21 +189,21 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 		operator := trusttest.Must(f.Clusters[0].Nodes[0].AddOperator("remover"))
 		time.Sleep(time.Minute) // fake time: the gap of the restore is past
 		change := api.MemberChange{ID: nodes[2].Config.Node}
-		removed := trust.TimeOf(time.Now())
-		if err := nodes[0].Client.ChangeMember(ctx, operator, "remove", change); err == nil ||
-			!strings.Contains(err.Error(), "--lose-records") {
+		removedAt := trust.TimeOf(time.Now())
+		err = nodes[0].Client.ChangeMember(ctx, operator, "remove", change)
+		if err == nil || !strings.Contains(err.Error(), "--lose-records") {
 			t.Fatalf("removal = %v, want a refusal that names the flag", err)
 		}
 
 		change.LoseRecords = true
-		l.until(ctx, "the removal", func() bool {
+		l.waitFor(ctx, "the removal", func() bool {
 			return nodes[0].Client.ChangeMember(ctx, operator, "remove", change) == nil
 		})
 
-		l.until(ctx, "a gap for the removed node", func() bool {
-			return find() &&
+		l.waitFor(ctx, "a gap for the removed node", func() bool {
+			return fetchRecordsOfAllNodes() &&
 				slices.ContainsFunc(uses.Gaps, func(g api.UsageGap) bool {
-					return g.Cause == "lost" && g.Until >= removed
+					return g.Cause == "lost" && g.Until >= removedAt
 				})
 		})
 	})

@@ -21,18 +21,18 @@ import (
 func TestRecoveringACluster(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		watching, stop := context.WithCancel(ctx)
-		defer stop()
+		watchCtx, stopWatching := context.WithCancel(ctx)
+		defer stopWatching()
 
-		l := startLoss(ctx, t, watching)
+		l := startLossScenario(ctx, t, watchCtx)
 		f := l.f
-		l.push(ctx)
-		load, stopLoad := context.WithCancel(ctx)
+		l.publishBatch(ctx)
+		loadCtx, stopLoad := context.WithCancel(ctx)
 		var group sync.WaitGroup
-		group.Go(func() { l.load(load) })
-		l.until(ctx, "load that others hold", func() bool { return l.heldByOthers(ctx) >= 20 })
+		group.Go(func() { l.pushContinuously(loadCtx) })
+		l.waitFor(ctx, "load that others hold", func() bool { return l.logSizeElsewhere(ctx) >= 20 })
 
-		last := f.Clusters[0].Nodes[0]
+		survivor := f.Clusters[0].Nodes[0]
 		lost := f.Clusters[0].Nodes[1:]
 		var stopping sync.WaitGroup
 		for _, n := range lost {
@@ -42,12 +42,12 @@ func TestRecoveringACluster(t *testing.T) {
 		stopping.Wait()
 		stopLoad()
 		group.Wait()
-		if err := last.Stop(); err != nil {
+		if err := survivor.Stop(); err != nil {
 			t.Fatal(err)
 		}
 
-		l.survived = l.heldByOthers(ctx)
-		cfg, err := config.Load(last.ConfigFile)
+		l.survivingLeafCount = l.logSizeElsewhere(ctx)
+		cfg, err := config.Load(survivor.ConfigFile)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,30 +63,30 @@ func TestRecoveringACluster(t *testing.T) {
 			t.Fatalf("Recover(a log of %d entries) = %v", found.LastIndex, err)
 		}
 
-		if err := last.Start(); err != nil {
+		if err := survivor.Start(); err != nil {
 			t.Fatal(err)
 		}
 
-		state, err := last.Client.Node(ctx)
+		state, err := survivor.Client.Node(ctx)
 		if err != nil || !strings.Contains(state.Recovering, "node-2") {
 			t.Errorf("after the recovery unsettled = %q, %v, want the lost nodes named", state.Recovering, err)
 		}
 
-		l.until(ctx, "the cluster is settled", func() bool {
-			state, err := last.Client.Node(ctx)
+		l.waitFor(ctx, "the cluster is settled", func() bool {
+			state, err := survivor.Client.Node(ctx)
 			return err == nil && state.Leader != "" && state.Recovering == ""
 		})
 
-		l.checkPublished(ctx)
-		for _, b := range l.taken {
-			if _, err := l.insist(ctx, b.signed); err != nil {
+		l.assertPublishedBatchesSurvive(ctx)
+		for _, b := range l.acknowledged {
+			if _, err := l.pushWithRetry(ctx, b.signed); err != nil {
 				t.Errorf("the batch that was acknowledged at position %d is gone: %v", b.position, err)
 			}
 		}
 
-		l.push(ctx)
-		if got := l.heldByOthers(ctx); got <= l.survived {
-			t.Errorf("leaves that another province holds after the next batch = %d, want more than %d", got, l.survived)
+		l.publishBatch(ctx)
+		if got := l.logSizeElsewhere(ctx); got <= l.survivingLeafCount {
+			t.Errorf("leaves that another province holds after the next batch = %d, want more than %d", got, l.survivingLeafCount)
 		}
 
 		if err := lost[0].Start(); err != nil {
@@ -95,7 +95,7 @@ func TestRecoveringACluster(t *testing.T) {
 
 		// The remaining node is not a majority of the old members, so the lost node stays isolated
 		// and reports why.
-		l.until(ctx, "the lost node knows that it was removed", func() bool {
+		l.waitFor(ctx, "the lost node knows that it was removed", func() bool {
 			state, err := lost[0].Client.Node(ctx)
 			return err == nil && strings.Contains(state.Excluded, "was removed")
 		})
@@ -108,7 +108,7 @@ func TestRecoveringACluster(t *testing.T) {
 			t.Errorf("the lost node ended with %v, want no error", err)
 		}
 
-		stop()
-		l.checkHeads()
+		stopWatching()
+		l.assertNoConflictingHeads()
 	})
 }

@@ -26,32 +26,35 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A refusal is a request that a node must reject, with the expected response.
-type refusal struct {
+// A refusalCase is a request that a node must reject, with the expected response.
+type refusalCase struct {
 	name   string
-	do     func() error
+	send   func() error
 	status int
 	code   string
 }
 
-// refused sends each request, checks the response, and checks that the nodes' state is unchanged.
-func refused(t *testing.T, ctx context.Context, p *pair, table []refusal) {
+// assertRefusedWithoutEffect sends each request, checks the response, and checks that the nodes' state is unchanged.
+func assertRefusedWithoutEffect(t *testing.T, ctx context.Context, p *twoProvinces, table []refusalCase) {
 	t.Helper()
-	before := [2]api.NodeState{stableState(t, ctx, p.here), stableState(t, ctx, p.there)}
+	before := [2]api.NodeState{stableState(t, ctx, p.homeNode), stableState(t, ctx, p.otherNode)}
 	for _, test := range table {
-		err := test.do()
+		err := test.send()
 		var got *client.ProblemError
-		if !errors.As(err, &got) || got.Status != test.status || got.Code != test.code {
-			t.Errorf("%s: answer %v, want %d %s", test.name, err, test.status, test.code)
+		if !errors.As(err, &got) {
+			t.Errorf("%s: error = %v, want the problem %d %s", test.name, err, test.status, test.code)
+		} else if got.Status != test.status || got.Code != test.code {
+			t.Errorf("%s: problem = %d %s (%v), want %d %s",
+				test.name, got.Status, got.Code, err, test.status, test.code)
 		}
 
-		if now := stableState(t, ctx, p.here); !reflect.DeepEqual(now, before[0]) {
-			t.Fatalf("%s: changed what %s believes:\n%+v, want\n%+v", test.name, p.here.Name, now, before[0])
+		if now := stableState(t, ctx, p.homeNode); !reflect.DeepEqual(now, before[0]) {
+			t.Fatalf("%s: changed what %s believes:\n%+v, want\n%+v", test.name, p.homeNode.Name, now, before[0])
 		}
 	}
 
-	if now := stableState(t, ctx, p.there); !reflect.DeepEqual(now, before[1]) {
-		t.Errorf("what %s believes changed:\n%+v, want\n%+v", p.there.Name, now, before[1])
+	if now := stableState(t, ctx, p.otherNode); !reflect.DeepEqual(now, before[1]) {
+		t.Errorf("what %s believes changed:\n%+v, want\n%+v", p.otherNode.Name, now, before[1])
 	}
 }
 
@@ -94,10 +97,10 @@ func newKey(t *testing.T) *sm2sig.PrivateKey {
 func TestBatchesRefused(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, 1)
 		claims := p.police.Claims()
 		event := trusttest.Event(claims.Handle, statuslog.StatusRevoked)
-		text := issue(t, p.police, claims)
+		text := p.police.Encode(claims)
 
 		// Signs a batch of the police after a change, and pushes it with a token.
 		push := func(token string, key *sm2sig.PrivateKey, change func(b *statuslog.Batch)) func() error {
@@ -112,16 +115,16 @@ func TestBatchesRefused(t *testing.T) {
 					return err
 				}
 
-				_, err = p.here.Client.PushBatch(ctx, token, signed)
+				_, err = p.homeNode.Client.PushBatch(ctx, token, signed)
 				return err
 			}
 		}
 
-		police := p.police.Token
+		policeToken := p.police.Token
 		key := p.police.StatusKey
 		stranger := newKey(t)
-		raw := func(n *nodetest.Node, token, kind string, body []byte) func() error {
-			return func() error { return post(ctx, n, "/v1/status-batches", token, kind, body) }
+		pushRaw := func(n *nodetest.Node, token, kind string, body []byte) func() error {
+			return func() error { return postRaw(ctx, n, "/v1/status-batches", token, kind, body) }
 		}
 
 		signed, err := p.police.DraftBatch(p.police.Number+1, event).Sign(key)
@@ -133,115 +136,125 @@ func TestBatchesRefused(t *testing.T) {
 		flipped[len(flipped)-1] ^= 1
 		events := `{"authority":"` + p.hospital.Code +
 			`","events":[{"handle":"00112233445566778899aabbccddeeff","status":"revoked"}]}`
-		refused(t, ctx, p, []refusal{
+		assertRefusedWithoutEffect(t, ctx, p, []refusalCase{
 			{"without a token", push("", key, nil), 401, "unauthorized"},
 			{"with a wrong token", push("ht_wrong", key, nil), 401, "unauthorized"},
 			{"with another province's token", push(p.bureau.Token, key, nil), 401, "unauthorized"},
 			{"with another authority's token", push(p.hospital.Token, key, nil), 403, "forbidden"},
 			{
 				"for another authority",
-				push(police, key, func(b *statuslog.Batch) { b.Authority = p.hospital.Code }),
+				push(policeToken, key, func(b *statuslog.Batch) { b.Authority = p.hospital.Code }),
 				403,
 				"forbidden",
 			},
-			{"signed by another authority", push(police, p.bureau.StatusKey, nil), 403, "unknown-key"},
-			{"signed by the key of its credentials", push(police, p.police.Key, nil), 403, "unknown-key"},
-			{"signed by no listed key", push(police, stranger, nil), 403, "unknown-key"},
-			{"signed by the operator", push(police, p.lists.OperatorKey(), nil), 403, "unknown-key"},
+			{"signed by another authority", push(policeToken, p.bureau.StatusKey, nil), 403, "unknown-key"},
+			{"signed by the key of its credentials", push(policeToken, p.police.Key, nil), 403, "unknown-key"},
+			{"signed by no listed key", push(policeToken, stranger, nil), 403, "unknown-key"},
+			{"signed by the operator", push(policeToken, p.homeProvince.OperatorKey(), nil), 403, "unknown-key"},
 			{
 				"signed by the operator, and marked so",
-				push(police, p.lists.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }),
+				push(policeToken, p.homeProvince.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }),
 				403,
 				"unknown-key",
 			},
 			{
 				"of another province",
-				push(police, key, func(b *statuslog.Batch) { b.Province = elsewhere }),
+				push(policeToken, key, func(b *statuslog.Batch) { b.Province = elsewhere }),
 				403,
 				"foreign-province",
 			},
-			{"number 2 first", push(police, key, func(b *statuslog.Batch) { b.Number = 2 }), 409, "wrong-number"},
+			{"number 2 first", push(policeToken, key, func(b *statuslog.Batch) { b.Number = 2 }), 409, "wrong-number"},
 			{
 				"an hour in the future",
-				push(police, key, func(b *statuslog.Batch) { b.Time = b.Time.Add(time.Hour) }),
+				push(policeToken, key, func(b *statuslog.Batch) { b.Time = b.Time.Add(time.Hour) }),
 				422,
 				"from-future",
 			},
-			{"effective an hour in the future", push(police, key, func(b *statuslog.Batch) {
+			{"effective an hour in the future", push(policeToken, key, func(b *statuslog.Batch) {
 				b.Events = []statuslog.Event{event}
 				b.Events[0].Effective = b.Time.Add(time.Hour)
 			}), 422, "from-future"},
-			{"one flipped bit", raw(p.here, police, api.BatchMediaType, flipped), 403, "bad-signature"},
-			{"broken off", raw(p.here, police, api.BatchMediaType, signed[:len(signed)-1]), 400, "malformed"},
+			{"one flipped bit", pushRaw(p.homeNode, policeToken, api.BatchMediaType, flipped), 403, "bad-signature"},
 			{
-				"with more behind it",
-				raw(p.here, police, api.BatchMediaType, append(bytes.Clone(signed), 0)),
+				"broken off",
+				pushRaw(p.homeNode, policeToken, api.BatchMediaType, signed[:len(signed)-1]),
 				400,
 				"malformed",
 			},
-			{"at another province", raw(p.there, p.bureau.Token, api.BatchMediaType, signed), 403, "forbidden"},
-			{"as another type", raw(p.here, police, "text/plain", signed), 415, "unsupported-media-type"},
+			{
+				"with more behind it",
+				pushRaw(p.homeNode, policeToken, api.BatchMediaType, append(bytes.Clone(signed), 0)),
+				400,
+				"malformed",
+			},
+			{"at another province", pushRaw(p.otherNode, p.bureau.Token, api.BatchMediaType, signed), 403, "forbidden"},
+			{"as another type", pushRaw(p.homeNode, policeToken, "text/plain", signed), 415, "unsupported-media-type"},
 			{
 				"over a megabyte",
-				raw(p.here, police, api.BatchMediaType, make([]byte, statuslog.MaxBatchBytes+1)),
+				pushRaw(p.homeNode, policeToken, api.BatchMediaType, make([]byte, statuslog.MaxBatchBytes+1)),
 				413,
 				"too-large",
 			},
-			{"a credential", raw(p.here, police, api.BatchMediaType, []byte(text)), 400, "malformed"},
+			{"a credential", pushRaw(p.homeNode, policeToken, api.BatchMediaType, []byte(text)), 400, "malformed"},
 
 			{
 				"events of who signs itself",
-				raw(p.here, police, "application/json",
+				pushRaw(p.homeNode, policeToken, "application/json",
 					[]byte(strings.ReplaceAll(events, p.hospital.Code, p.police.Code))),
 				403,
 				"unknown-key",
 			},
-			{"events with another's token", raw(p.here, police, "application/json", []byte(events)), 403, "forbidden"},
+			{
+				"events with another's token",
+				pushRaw(p.homeNode, policeToken, "application/json", []byte(events)),
+				403,
+				"forbidden",
+			},
 			{
 				"events with a key that stands twice",
-				raw(p.here, p.hospital.Token, "application/json",
+				pushRaw(p.homeNode, p.hospital.Token, "application/json",
 					[]byte(strings.Replace(events, `"status"`, `"status":"valid","status"`, 1))),
 				400,
 				"malformed",
 			},
 			{
 				"events with an unknown field",
-				raw(p.here, p.hospital.Token, "application/json",
+				pushRaw(p.homeNode, p.hospital.Token, "application/json",
 					[]byte(strings.Replace(events, `"status"`, `"states":1,"status"`, 1))),
 				400,
 				"malformed",
 			},
 			{
 				"events with other letter case",
-				raw(p.here, p.hospital.Token, "application/json",
+				pushRaw(p.homeNode, p.hospital.Token, "application/json",
 					[]byte(strings.Replace(events, `"status"`, `"Status"`, 1))),
 				400,
 				"malformed",
 			},
 			{
 				"events with more behind them",
-				raw(p.here, p.hospital.Token, "application/json", []byte(events+"{}")),
+				pushRaw(p.homeNode, p.hospital.Token, "application/json", []byte(events+"{}")),
 				400,
 				"malformed",
 			},
 			{
 				"events with an unknown status",
-				raw(p.here, p.hospital.Token, "application/json",
+				pushRaw(p.homeNode, p.hospital.Token, "application/json",
 					[]byte(strings.Replace(events, "revoked", "gone", 1))),
 				400,
 				"malformed",
 			},
 			{
 				"no events",
-				raw(p.here, p.hospital.Token, "application/json",
+				pushRaw(p.homeNode, p.hospital.Token, "application/json",
 					[]byte(`{"authority":"`+p.hospital.Code+`","events":[]}`)),
 				400,
 				"malformed",
 			},
 		})
 
-		if v := judge(t, ctx, p.there, verdict.Request{Credential: text}); v.Result != "valid" {
-			t.Errorf("after all refusals: Verify() = %s, want valid", explain(v))
+		if v := verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: text}); v.Result != "valid" {
+			t.Errorf("after all refusals: Verify() = %s, want valid", describeVerdict(v))
 		}
 	})
 }
@@ -250,50 +263,50 @@ func TestBatchesRefused(t *testing.T) {
 func TestListsRefused(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 1)
-		if err := p.Publish(ctx, p.lists.DraftList()); err != nil { // number 2, so that there is a lower one
+		p := startTwoProvinces(t, ctx, 1)
+		if err := p.Publish(ctx, p.homeProvince.DraftList()); err != nil { // number 2, so that there is a lower one
 			t.Fatal(err)
 		}
 
-		if err := p.WaitForLists(ctx, p.there); err != nil {
+		if err := p.WaitForLists(ctx, p.otherNode); err != nil {
 			t.Fatal(err)
 		}
 
 		testTrustListsRefused(t, ctx, p)
 		testNationalListsRefused(t, ctx, p)
-		refused(t, ctx, p, []refusal{
+		assertRefusedWithoutEffect(t, ctx, p, []refusalCase{
 			{
 				"a head has no way in over HTTP",
-				func() error { return post(ctx, p.here, "/v1/heads", "", "application/json", []byte("{}")) },
+				func() error { return postRaw(ctx, p.homeNode, "/v1/heads", "", "application/json", []byte("{}")) },
 				405,
 				"method-not-allowed",
 			},
 			{"a query with a key that stands twice", func() error {
-				return post(ctx, p.here, "/v1/verify", "", "application/json",
+				return postRaw(ctx, p.homeNode, "/v1/verify", "", "application/json",
 					[]byte(`{"credential":"HT1:","credential":"HT1:"}`))
 			}, 400, "malformed"},
 			{"a query with an unknown field", func() error {
-				return post(ctx, p.here, "/v1/verify", "", "application/json",
+				return postRaw(ctx, p.homeNode, "/v1/verify", "", "application/json",
 					[]byte(`{"credential":"HT1:","now":"2026-01-01T00:00:00Z"}`))
 			}, 400, "malformed"},
 			{"a query with an unknown parameter", func() error {
-				return post(ctx, p.here, "/v1/verify?now=2026-01-01T00:00:00Z", "", "text/plain", []byte("HT1:"))
+				return postRaw(ctx, p.homeNode, "/v1/verify?now=2026-01-01T00:00:00Z", "", "text/plain", []byte("HT1:"))
 			}, 400, "malformed"},
 		})
 
-		for _, text := range [][]byte{make([]byte, 65<<10), bomb(t, 1<<10)} { // they get a verdict: not-read
-			if err := post(ctx, p.here, "/v1/verify", "", "text/plain", text); err != nil {
+		for _, text := range [][]byte{make([]byte, 65<<10), newZlibBomb(t, 1<<10)} { // they get a verdict: not-read
+			if err := postRaw(ctx, p.homeNode, "/v1/verify", "", "text/plain", text); err != nil {
 				t.Errorf("a text of %d bytes: answer %v, want a verdict", len(text), err)
 			}
 		}
 	})
 }
 
-func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
-	key := p.lists.ListKey()
+func testTrustListsRefused(t *testing.T, ctx context.Context, p *twoProvinces) {
+	key := p.homeProvince.ListKey()
 	publish := func(n *nodetest.Node, key *sm2sig.PrivateKey, change func(l *list.List)) func() error {
 		return func() error {
-			l := p.lists.DraftList()
+			l := p.homeProvince.DraftList()
 			if change != nil {
 				change(l)
 			}
@@ -308,98 +321,103 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		}
 	}
 
-	payload, err := p.lists.DraftList().Payload()
+	payload, err := p.homeProvince.DraftList().Payload()
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	signed := func(payload string) func() error {
-		return postSigned(ctx, p.here, "/v1/trust-lists", list.PayloadType, payload, key)
+	publishPayload := func(payload string) func() error {
+		return postSigned(ctx, p.homeNode, "/v1/trust-lists", list.PayloadType, payload, key)
 	}
 
-	first := `"formatVersion":1`
-	refused(t, ctx, p, []refusal{
-		{"a lower number", publish(p.here, key, func(l *list.List) {
+	version := `"formatVersion":1`
+	assertRefusedWithoutEffect(t, ctx, p, []refusalCase{
+		{"a lower number", publish(p.homeNode, key, func(l *list.List) {
 			l.Number = 1
 			l.Previous = trust.Digest{}
 		}), 409, "rollback"},
-		{"another list under the number in force", publish(p.here, key, func(l *list.List) {
+		{"another list under the number in force", publish(p.homeNode, key, func(l *list.List) {
 			l.Number = 2
 			l.Previous = trust.Digest{1}
 		}), 409, "equivocation"},
 		{
 			"another list before it",
-			publish(p.here, key, func(l *list.List) { l.Previous = trust.Digest{1} }),
+			publish(p.homeNode, key, func(l *list.List) { l.Previous = trust.Digest{1} }),
 			409,
 			"wrong-succession",
 		},
 		{
 			"an earlier time",
-			publish(p.here, key, func(l *list.List) { l.Issued = l.Issued.Add(-time.Hour) }),
+			publish(p.homeNode, key, func(l *list.List) { l.Issued = l.Issued.Add(-time.Hour) }),
 			409,
 			"rollback",
 		},
 		{
 			"an hour in the future",
-			publish(p.here, key, func(l *list.List) { l.Issued = l.Issued.Add(time.Hour) }),
+			publish(p.homeNode, key, func(l *list.List) { l.Issued = l.Issued.Add(time.Hour) }),
 			422,
 			"from-future",
 		},
-		{"another epoch", publish(p.here, key, func(l *list.List) { l.Epoch = 2 }), 409, "wrong-epoch"},
+		{"another epoch", publish(p.homeNode, key, func(l *list.List) { l.Epoch = 2 }), 409, "wrong-epoch"},
 		{
 			"without an anchor that it had",
-			publish(p.here, key, func(l *list.List) { l.Anchors = l.Anchors[1:] }),
+			publish(p.homeNode, key, func(l *list.List) { l.Anchors = l.Anchors[1:] }),
 			409,
 			"wrong-succession",
 		},
-		{"signed by a stranger", publish(p.here, newKey(t), nil), 403, "threshold-missed"},
-		{"signed by another province", publish(p.here, p.Provinces[elsewhere].ListKey(), nil), 403, "threshold-missed"},
-		{"signed by a head key", publish(p.here, p.lists.HeadKey(), nil), 403, "threshold-missed"},
-		{"of another province", publish(p.there, key, nil), 403, "foreign-province"},
+		{"signed by a stranger", publish(p.homeNode, newKey(t), nil), 403, "threshold-missed"},
+		{
+			"signed by another province",
+			publish(p.homeNode, p.Provinces[elsewhere].ListKey(), nil),
+			403,
+			"threshold-missed",
+		},
+		{"signed by a head key", publish(p.homeNode, p.homeProvince.HeadKey(), nil), 403, "threshold-missed"},
+		{"of another province", publish(p.otherNode, key, nil), 403, "foreign-province"},
 		{
 			"of an unknown province",
-			publish(p.here, key, func(l *list.List) { l.Province = "440000" }),
+			publish(p.homeNode, key, func(l *list.List) { l.Province = "440000" }),
 			403,
 			"unknown-province",
 		},
 		{
 			"with an unknown field",
-			signed(strings.Replace(string(payload), first, first+`,"extra":1`, 1)),
+			publishPayload(strings.Replace(string(payload), version, version+`,"extra":1`, 1)),
 			400,
 			"malformed",
 		},
 		{
 			"with a key that stands twice",
-			signed(strings.Replace(string(payload), first, first+","+first, 1)),
+			publishPayload(strings.Replace(string(payload), version, version+","+version, 1)),
 			400,
 			"malformed",
 		},
 		{
 			"of another version",
-			signed(strings.Replace(string(payload), first, `"formatVersion":2`, 1)),
+			publishPayload(strings.Replace(string(payload), version, `"formatVersion":2`, 1)),
 			422,
 			"unsupported-version",
 		},
 		{
 			"no envelope",
-			func() error { return post(ctx, p.here, "/v1/trust-lists", "", "application/json", payload) },
+			func() error { return postRaw(ctx, p.homeNode, "/v1/trust-lists", "", "application/json", payload) },
 			400,
 			"malformed",
 		},
 		{"over 192 MiB", func() error {
-			return post(ctx, p.here, "/v1/trust-lists", "", "application/json", make([]byte, list.MaxBytes+1))
+			return postRaw(ctx, p.homeNode, "/v1/trust-lists", "", "application/json", make([]byte, list.MaxBytes+1))
 		}, 413, "too-large"},
 	})
 }
 
-func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
+func testNationalListsRefused(t *testing.T, ctx context.Context, p *twoProvinces) {
 	keys := p.NationalKeys
-	in := p.National()
+	current := p.National()
 	publish := func(keys []*sm2sig.PrivateKey, change func(l *national.List)) func() error {
 		return func() error {
-			l := in.List
+			l := current.List
 			l.Sequence++
-			l.Previous = in.Digest
+			l.Previous = current.Digest
 			if change != nil {
 				change(&l)
 			}
@@ -409,21 +427,21 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 				return err
 			}
 
-			_, err = p.here.Client.PublishNationalList(ctx, raw)
+			_, err = p.homeNode.Client.PublishNationalList(ctx, raw)
 			return err
 		}
 	}
 
-	next := in.List
+	next := current.List
 	next.Sequence = 2
-	next.Previous = in.Digest
+	next.Previous = current.Digest
 	payload, err := next.Payload()
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	first := `"formatVersion":1`
-	refused(t, ctx, p, []refusal{
+	version := `"formatVersion":1`
+	assertRefusedWithoutEffect(t, ctx, p, []refusalCase{
 		{"one signature of two", publish(keys[:1], nil), 403, "threshold-missed"},
 		{"one signature twice", publish([]*sm2sig.PrivateKey{keys[0], keys[0]}, nil), 403, "threshold-missed"},
 		{"signed by strangers", publish([]*sm2sig.PrivateKey{newKey(t), newKey(t)}, nil), 403, "threshold-missed"},
@@ -448,20 +466,21 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		},
 		{
 			"with an unknown field",
-			postSigned(ctx, p.here, "/v1/national-list",
-				national.PayloadType, strings.Replace(string(payload), first, first+`,"extra":1`, 1), keys...),
+			postSigned(ctx, p.homeNode, "/v1/national-list",
+				national.PayloadType, strings.Replace(string(payload), version, version+`,"extra":1`, 1), keys...),
 			400,
 			"malformed",
 		},
 		{
 			"with a key that stands twice",
-			postSigned(ctx, p.here, "/v1/national-list",
-				national.PayloadType, strings.Replace(string(payload), first, first+","+first, 1), keys...),
+			postSigned(ctx, p.homeNode, "/v1/national-list",
+				national.PayloadType, strings.Replace(string(payload), version, version+","+version, 1), keys...),
 			400,
 			"malformed",
 		},
 		{"over 2 MiB", func() error {
-			return post(ctx, p.here, "/v1/national-list", "", "application/json", make([]byte, national.MaxBytes+1))
+			return postRaw(ctx, p.homeNode, "/v1/national-list", "", "application/json",
+				make([]byte, national.MaxBytes+1))
 		}, 413, "too-large"},
 	})
 }
@@ -486,12 +505,12 @@ func postSigned(
 			return err
 		}
 
-		return post(ctx, n, path, "", "application/json", raw)
+		return postRaw(ctx, n, path, "", "application/json", raw)
 	}
 }
 
-// post sends a body that the client would not send. A refusal is a *client.ProblemError.
-func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body []byte) error {
+// postRaw sends a body that the client would not send. A refusal is a *client.ProblemError.
+func postRaw(ctx context.Context, n *nodetest.Node, path, token, kind string, body []byte) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.Client.BaseURL()+path, bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -525,7 +544,7 @@ func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body 
 	return problem
 }
 
-// TestBodyThatNeverEnds: a body that drips costs one connection for the ten seconds of
+// The node closes a connection whose request body trickles in for longer than the ten seconds in
 // docs/integrate/http.md.
 func TestBodyThatNeverEnds(t *testing.T) {
 	t.Parallel()
@@ -538,7 +557,7 @@ func TestBodyThatNeverEnds(t *testing.T) {
 		}
 		defer conn.Close()
 
-		begun := time.Now()
+		startedAt := time.Now()
 		_, err = io.WriteString(conn,
 			"POST /v1/verify HTTP/1.1\r\nHost: node\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n")
 		if err != nil {
@@ -558,7 +577,7 @@ func TestBodyThatNeverEnds(t *testing.T) {
 		for {
 			select {
 			case <-ended:
-				if took := time.Since(begun); took > limit {
+				if took := time.Since(startedAt); took > limit {
 					t.Errorf("the connection ended after %v, want at most %v", took, limit)
 				}
 
@@ -569,7 +588,7 @@ func TestBodyThatNeverEnds(t *testing.T) {
 				return
 			case <-drip.C:
 				_, _ = io.WriteString(conn, "1\r\nA\r\n") // the node may have ended it meanwhile
-				if time.Since(begun) > limit {
+				if time.Since(startedAt) > limit {
 					t.Fatalf("the connection is open after %v, want it ended", limit)
 				}
 			}

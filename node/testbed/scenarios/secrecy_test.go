@@ -32,8 +32,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestStrayCodes scans one province's live code where it does not belong, while another claims all
-// that a list can. It reads the audit logs with their reader's key.
+// A live code must reach only its own province's store, even if it is entered in the wrong field
+// and another province registers the widest possible pattern. It must not appear in any response,
+// data directory, log or audit log.
 func TestStrayCodes(t *testing.T) {
 	t.Parallel()
 
@@ -53,7 +54,7 @@ func TestStrayCodes(t *testing.T) {
 		network := memnet.New()
 		var mu sync.Mutex
 		received := map[trust.Province][]string{}
-		resolver := func(code trust.Province, p pattern.Pattern) *nodetest.Resolver {
+		startResolver := func(code trust.Province, p pattern.Pattern) *nodetest.Resolver {
 			r := &nodetest.Resolver{
 				Province: code,
 				Pattern:  p,
@@ -75,7 +76,7 @@ func TestStrayCodes(t *testing.T) {
 		}
 
 		code := site.URL + "/" + secret
-		owner := resolver(home, pattern.Pattern{
+		owner := startResolver(home, pattern.Pattern{
 			ID:        "app",
 			Name:      "应用码",
 			Start:     site.URL + "/",
@@ -84,7 +85,7 @@ func TestStrayCodes(t *testing.T) {
 			Alphabet:  pattern.Hex,
 			Kind:      pattern.Live,
 		})
-		rival := resolver(elsewhere, pattern.Pattern{
+		rival := startResolver(elsewhere, pattern.Pattern{
 			ID:        "any",
 			Name:      "号码",
 			MinLength: 12,
@@ -129,7 +130,7 @@ func TestStrayCodes(t *testing.T) {
 		}
 
 		secrets := search.ForTexts(secret, code, number)
-		call := func(n *nodetest.Node, method, path string, body any) string {
+		sendAndAssertNoLeak := func(n *nodetest.Node, method, path string, body any) string {
 			text, ok := body.(string)
 			if !ok {
 				text = string(trusttest.Must(json.Marshal(body)))
@@ -152,21 +153,21 @@ func TestStrayCodes(t *testing.T) {
 		}
 
 		type object = map[string]any
-		post := func(path string, body any, want string) {
+		assertPostResponse := func(path string, body any, want string) {
 			t.Helper()
-			if got := call(f.Nodes()[0], http.MethodPost, path, body); !strings.Contains(got, want) {
+			if got := sendAndAssertNoLeak(f.Nodes()[0], http.MethodPost, path, body); !strings.Contains(got, want) {
 				t.Errorf("POST %s %v = %s, want %s", path, body, got, want)
 			}
 		}
 
-		post("/v1/verify", object{"credential": code, "purpose": "办事"}, `"result":"valid"`)
-		post("/v1/verify/receipt", object{"credential": number, "purpose": "办事", "province": elsewhere},
+		assertPostResponse("/v1/verify", object{"credential": code, "purpose": "办事"}, `"result":"valid"`)
+		assertPostResponse("/v1/verify/receipt", object{"credential": number, "purpose": "办事", "province": elsewhere},
 			`"result":"valid"`)
-		post("/v1/verify/batch", fmt.Sprintf("{\"credential\":%q}\n", code), "code-needs-home")
+		assertPostResponse("/v1/verify/batch", fmt.Sprintf("{\"credential\":%q}\n", code), "code-needs-home")
 		for _, field := range []string{
 			"purpose", "clerk", "matter", "matterName", "case", "holderName", "holderNumber",
 		} {
-			post("/v1/verify", object{
+			assertPostResponse("/v1/verify", object{
 				"credential": number,
 				"purpose":    "办事",
 				"province":   elsewhere,
@@ -177,7 +178,7 @@ func TestStrayCodes(t *testing.T) {
 		for _, field := range []string{
 			"type", "numberType", "province", "pattern", "as", "consistency", "validAt", code,
 		} {
-			post("/v1/verify", object{
+			assertPostResponse("/v1/verify", object{
 				"credential": "111122223333",
 				"purpose":    "办事",
 				"province":   counter,
@@ -193,14 +194,15 @@ func TestStrayCodes(t *testing.T) {
 			strings.ToUpper(code): "not-a-credential",
 			"HT1:" + secret:       "not-read",
 		} {
-			post("/v1/verify", object{"credential": text, "purpose": "办事"}, want)
-			post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": text, "useCause": "办事"}}, "")
+			assertPostResponse("/v1/verify", object{"credential": text, "purpose": "办事"}, want)
+			assertPostResponse("/CertShare/queryCertInfoByQRcode",
+				object{"data": object{"qrcode": text, "useCause": "办事"}}, "")
 		}
 
 		policeConfig := trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}
 		signed, _ := f.Provinces[home].AddAuthority(policeConfig).Issue()
-		post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": signed, "useCause": "办事"}},
-			"is not a registered provincial code")
+		assertPostResponse("/CertShare/queryCertInfoByQRcode",
+			object{"data": object{"qrcode": signed, "useCause": "办事"}}, "is not a registered provincial code")
 		for field, value := range map[string]any{
 			"purpose":     code,
 			"clerk":       code,
@@ -227,43 +229,50 @@ func TestStrayCodes(t *testing.T) {
 				delete(q, field)
 			}
 
-			post("/v1/queries", q, "stray-code")
+			assertPostResponse("/v1/queries", q, "stray-code")
 		}
 
-		post("/v1/queries", object{
+		assertPostResponse("/v1/queries", object{
 			"operation":  "info",
 			"province":   home,
 			"purpose":    number,
 			"identifier": strayLicence,
 		}, "stray-code")
-		post("/v1/objections", object{
+		assertPostResponse("/v1/objections", object{
 			"identifier": strayLicence,
 			"item":       "certificateHolderName",
 			"ground":     code,
 		}, "live code")
-		call(f.Nodes()[0], http.MethodGet, "/v1/objections/"+url.PathEscape(code), "")
+		sendAndAssertNoLeak(f.Nodes()[0], http.MethodGet, "/v1/objections/"+url.PathEscape(code), "")
 
 		mu.Lock()
-		if len(received) != 2 ||
-			!slices.Equal(received[home], []string{code}) ||
-			!slices.Equal(received[elsewhere], []string{number}) {
-			t.Errorf("the stores received %q, want each its own code once", received)
+		if len(received) != 2 {
+			t.Errorf("stores that received a code = %d, want 2", len(received))
+		}
+
+		if !slices.Equal(received[home], []string{code}) {
+			t.Errorf("the store of %s received %q, want its own code once", home, received[home])
+		}
+
+		if !slices.Equal(received[elsewhere], []string{number}) {
+			t.Errorf("the store of %s received %q, want its own code once", elsewhere, received[elsewhere])
 		}
 
 		mu.Unlock()
 		audit := ""
 		for _, n := range f.Nodes() {
-			call(n, http.MethodGet, "/metrics", "")
+			sendAndAssertNoLeak(n, http.MethodGet, "/metrics", "")
 			if err := n.Stop(); err != nil {
 				t.Fatal(err)
 			}
 
 			key := f.Provinces[trust.Province(n.Config.Province)].OperatorKey().Public()
-			check := trusttest.Must(server.AuditVerifyConfig(
+			verifyCfg := trusttest.Must(server.AuditVerifyConfig(
 				trusttest.Must(config.Load(n.ConfigFile)),
 				[]*sm2sig.PublicKey{key},
 			))
-			_, _, err := auditlog.Export(check, []*sm2sig.PrivateKey{reader}, func(r *auditlog.ExportedEntry) error {
+			readers := []*sm2sig.PrivateKey{reader}
+			_, _, err := auditlog.Export(verifyCfg, readers, func(r *auditlog.ExportedEntry) error {
 				audit += fmt.Sprintln(r.Entry)
 				return nil
 			})
@@ -277,8 +286,16 @@ func TestStrayCodes(t *testing.T) {
 		}
 
 		found := secrets.InBytes([]byte(audit))
-		if found != nil || !strings.Contains(audit, "purpose:(withheld)") || !strings.Contains(audit, "purpose:办事") {
-			t.Errorf("the audit logs contain %q, want the purposes without any code:\n%s", found, audit)
+		if found != nil {
+			t.Errorf("the audit logs contain %q:\n%s", found, audit)
+		}
+
+		if !strings.Contains(audit, "purpose:(withheld)") {
+			t.Errorf("the audit logs have no withheld purpose:\n%s", audit)
+		}
+
+		if !strings.Contains(audit, "purpose:办事") {
+			t.Errorf("the audit logs are missing the ordinary purpose:\n%s", audit)
 		}
 
 		if found := secrets.InBytes(trusttest.Must(os.ReadFile(logs.Name()))); found != nil {

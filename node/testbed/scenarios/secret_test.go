@@ -22,15 +22,10 @@ func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 		cfg := &nodes[0].Config
 		tokens := trusttest.Must(access.OpenTokens(nodes[0].Settings.DraftFile))
 		for _, file := range append(slices.Clone(cfg.Keys.HeadFiles), cfg.Keys.SecretFile) {
-			key := trusttest.Must(
-				trusttest.Must(keyfile.LoadSM2(
-					file,
-					nodetest.Protector,
-				)).DeriveKey("hutong/v1/session/" + string(home)),
-			)
-			s := trusttest.Must(
-				session.New(session.Config{TicketKey: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token),
-			)
+			privateKey := trusttest.Must(keyfile.LoadSM2(file, nodetest.Protector))
+			ticketKey := trusttest.Must(privateKey.DeriveKey("hutong/v1/session/" + string(home)))
+			sessions := session.New(session.Config{TicketKey: ticketKey, Tokens: tokens, Clock: time.Now})
+			s := trusttest.Must(sessions.StartWithToken(token))
 			req, _ := http.NewRequestWithContext(
 				ctx,
 				http.MethodGet,

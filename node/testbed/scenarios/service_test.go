@@ -52,8 +52,8 @@ func TestServiceManager(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// hear returns the next notification that starts with want.
-	hear := func(want string) string {
+	// waitForNotification returns the next notification that starts with want.
+	waitForNotification := func(want string) string {
 		t.Helper()
 		data := make([]byte, 4096)
 		for {
@@ -83,11 +83,11 @@ func TestServiceManager(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- node.Run(ctx, cfg, slog.New(slog.DiscardHandler), nil) }()
 
-	if got := hear("STATUS=opening"); !strings.Contains(got, "EXTEND_TIMEOUT_USEC=") {
+	if got := waitForNotification("STATUS=opening"); !strings.Contains(got, "EXTEND_TIMEOUT_USEC=") {
 		t.Errorf("while it opens the node says %q, want it to ask for time", got)
 	}
 
-	hear("READY=1")
+	waitForNotification("READY=1")
 	answer, err := http.Get("http://" + cfg.API.Listen + "/livez")
 	if err != nil {
 		t.Fatalf("once it said READY=1: %v", err)
@@ -98,10 +98,10 @@ func TestServiceManager(t *testing.T) {
 		t.Errorf("once it said READY=1, GET /livez = %d, want %d", answer.StatusCode, http.StatusOK)
 	}
 
-	hear("WATCHDOG=1")
-	hear("WATCHDOG=1")
+	waitForNotification("WATCHDOG=1")
+	waitForNotification("WATCHDOG=1")
 	cancel()
-	if got := hear("STOPPING=1"); !strings.Contains(got, "EXTEND_TIMEOUT_USEC=") {
+	if got := waitForNotification("STOPPING=1"); !strings.Contains(got, "EXTEND_TIMEOUT_USEC=") {
 		t.Errorf("when it stops the node says %q, want it to ask for time", got)
 	}
 

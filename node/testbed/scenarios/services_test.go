@@ -21,7 +21,7 @@ import (
 func TestServicesInACluster(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		check := func(err error) {
+		must := func(err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
@@ -35,19 +35,19 @@ func TestServicesInACluster(t *testing.T) {
 				{Province: elsewhere},
 			},
 		})
-		check(f.PublishAll(ctx))
+		must(f.PublishAll(ctx))
 		nodes := f.Clusters[0].Nodes
-		abroad := f.Clusters[1].Nodes[0]
-		s := f.Stores[home]
-		hall := f.Requesters[home].Token
-		for _, n := range append([]*nodetest.Node{abroad}, nodes...) {
-			check(f.WaitForLists(ctx, n))
+		otherNode := f.Clusters[1].Nodes[0]
+		store := f.Stores[home]
+		requesterToken := f.Requesters[home].Token
+		for _, n := range append([]*nodetest.Node{otherNode}, nodes...) {
+			must(f.WaitForLists(ctx, n))
 		}
 
 		person := api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
-		id, _, err := s.Issue(person.Name, person.Number)
-		check(err)
-		summary := func(a api.Answer, err error) string {
+		id, _, err := store.Issue(person.Name, person.Number)
+		must(err)
+		outcomeOf := func(a api.Answer, err error) string {
 			if err != nil {
 				return err.Error()
 			}
@@ -55,7 +55,7 @@ func TestServicesInACluster(t *testing.T) {
 			return cmp.Or(a.Reason, string(a.Match), string(a.Outcome))
 		}
 
-		want := func(got, want string) {
+		assertOutcome := func(got, want string) {
 			t.Helper()
 			if got != want {
 				t.Fatalf("answer = %s, want %s", got, want)
@@ -63,44 +63,44 @@ func TestServicesInACluster(t *testing.T) {
 		}
 
 		q := api.Query{Operation: query.OpConsent, Identifier: id, Purpose: person.Purpose}
-		want(summary(nodes[0].Client.Query(ctx, hall, q)), "answered")
-		q.Consent.ID = trusttest.Must(nodes[1].Client.Consents(ctx, s.HoldersToken, "")).Consents[0].ID
-		check(nodes[2].Client.DecideConsent(ctx, s.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
-		q.HolderCode = trusttest.Must(nodes[0].Client.Query(ctx, hall, q)).Consent.Grants[0].HolderCode
+		assertOutcome(outcomeOf(nodes[0].Client.Query(ctx, requesterToken, q)), "answered")
+		q.Consent.ID = trusttest.Must(nodes[1].Client.Consents(ctx, store.HoldersToken, "")).Consents[0].ID
+		must(nodes[2].Client.DecideConsent(ctx, store.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
+		q.HolderCode = trusttest.Must(nodes[0].Client.Query(ctx, requesterToken, q)).Consent.Grants[0].HolderCode
 		q.Operation = query.OpCopy
 		q.Consent = query.ConsentRequest{}
 		results := make([]string, len(nodes))
 		var group sync.WaitGroup
 		for i, n := range nodes {
-			group.Go(func() { results[i] = summary(n.Client.Query(ctx, hall, q)) })
+			group.Go(func() { results[i] = outcomeOf(n.Client.Query(ctx, requesterToken, q)) })
 		}
 
 		group.Wait()
 		slices.Sort(results)
-		want(strings.Join(results, " "), "answered code-used code-used")
+		assertOutcome(strings.Join(results, " "), "answered code-used code-used")
 
 		for i := range 10 {
 			guess := person
 			guess.Number = fmt.Sprintf("E%08d", i)
-			want(summary(nodes[i%3].Client.CheckIdentity(ctx, hall, guess)), "not-found")
+			assertOutcome(outcomeOf(nodes[i%3].Client.CheckIdentity(ctx, requesterToken, guess)), "not-found")
 		}
 
-		a, err := abroad.Client.CheckIdentity(ctx, f.Requesters[elsewhere].Token, person)
-		want(summary(a, err), "same")
+		a, err := otherNode.Client.CheckIdentity(ctx, f.Requesters[elsewhere].Token, person)
+		assertOutcome(outcomeOf(a, err), "same")
 
 		for _, n := range nodes {
-			check(n.Stop())
-			check(n.Start())
-			check(
+			must(n.Stop())
+			must(n.Start())
+			must(
 				nodetest.WaitUntil(ctx, "the node is ready",
 					func() (bool, error) { return n.CheckReady(ctx) == nil, nil }),
 			)
-			want(summary(n.Client.Query(ctx, hall, q)), "code-used")
-			want(summary(n.Client.CheckIdentity(ctx, hall, person)), "too-many-guesses")
+			assertOutcome(outcomeOf(n.Client.Query(ctx, requesterToken, q)), "code-used")
+			assertOutcome(outcomeOf(n.Client.CheckIdentity(ctx, requesterToken, person)), "too-many-guesses")
 		}
 
-		check(nodetest.WaitUntil(ctx, "the holder sees the identity check", func() (bool, error) {
-			page, err := nodes[0].Client.UsageRecords(ctx, s.HoldersToken, api.UsageRequest{Identifier: id})
+		must(nodetest.WaitUntil(ctx, "the holder sees the identity check", func() (bool, error) {
+			page, err := nodes[0].Client.UsageRecords(ctx, store.HoldersToken, api.UsageRequest{Identifier: id})
 			return slices.ContainsFunc(page.Uses, func(u api.UsageRecord) bool {
 				return u.Query == a.ID && u.Province == elsewhere && u.Operation == "identity" && u.Outcome == "same"
 			}), err

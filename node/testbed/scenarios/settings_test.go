@@ -26,46 +26,46 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A managed cluster has two operators in its bundles.
-type managed struct {
+// A settingsCluster is a cluster whose initial settings have two operators, duty and leaver.
+type settingsCluster struct {
 	*testing.T
 	*nodetest.Federation
-	ctx          context.Context
-	nodes        []*nodetest.Node
-	duty, leaver string // tokens
+	ctx                    context.Context
+	nodes                  []*nodetest.Node
+	dutyToken, leaverToken string // tokens
 }
 
-// manage runs test with a cluster that has not started.
-func manage(t *testing.T, size int, test func(*managed)) {
+// runWithCluster runs test with a cluster that has not started.
+func runWithCluster(t *testing.T, size int, test func(*settingsCluster)) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		f := trusttest.Must(nodetest.New(nodetest.Plan{
 			Dir:      t.TempDir(),
 			Clusters: []nodetest.ClusterPlan{{Province: home, NodeCount: size}},
 		}))
-		m := &managed{T: t, Federation: f, ctx: ctx, nodes: f.Nodes()}
+		m := &settingsCluster{T: t, Federation: f, ctx: ctx, nodes: f.Nodes()}
 		t.Cleanup(func() { m.must(f.Close()) })
-		m.duty = trusttest.Must(m.nodes[0].AddOperator("duty"))
-		m.leaver = trusttest.Must(m.nodes[0].AddOperator("leaver"))
+		m.dutyToken = trusttest.Must(m.nodes[0].AddOperator("duty"))
+		m.leaverToken = trusttest.Must(m.nodes[0].AddOperator("leaver"))
 		test(m)
 	})
 }
 
-func (m *managed) must(errs ...error) {
+func (m *settingsCluster) must(errs ...error) {
 	m.Helper()
 	if err := errors.Join(errs...); err != nil {
 		m.Fatal(err)
 	}
 }
 
-func (m *managed) state(n *nodetest.Node) *api.SettingsState {
+func (m *settingsCluster) settingsAt(n *nodetest.Node) *api.SettingsState {
 	return trusttest.Must(n.Client.Node(m.ctx)).Settings
 }
 
-func (m *managed) await(n *nodetest.Node, what string, met func(*api.SettingsState) bool) {
+func (m *settingsCluster) waitForSettings(n *nodetest.Node, what string, met func(*api.SettingsState) bool) {
 	m.Helper()
 	m.must(localnet.Retry(m.ctx, what, time.Minute, func(context.Context) error {
-		if !met(m.state(n)) {
+		if !met(m.settingsAt(n)) {
 			return errors.New("not yet")
 		}
 
@@ -73,9 +73,9 @@ func (m *managed) await(n *nodetest.Node, what string, met func(*api.SettingsSta
 	}))
 }
 
-// settle starts the stopped nodes, and waits until all have the replicated settings and know that
+// startAndWaitForSync starts the stopped nodes, and waits until all have the replicated settings and know that
 // of each other.
-func (m *managed) settle() {
+func (m *settingsCluster) startAndWaitForSync() {
 	m.Helper()
 	for _, n := range m.nodes {
 		if !n.IsRunning() {
@@ -84,98 +84,106 @@ func (m *managed) settle() {
 	}
 
 	for _, n := range m.nodes {
-		m.await(n, "equal settings", func(s *api.SettingsState) bool {
-			unheard := func(p api.SettingsPeer) bool { return !p.Mirror && p.LastContact.IsZero() }
-			return s.Replicated && s.MismatchWarnings() == nil && !slices.ContainsFunc(s.Peers, unheard)
+		m.waitForSettings(n, "equal settings", func(s *api.SettingsState) bool {
+			isUncontacted := func(p api.SettingsPeer) bool { return !p.Mirror && p.LastContact.IsZero() }
+			return s.Replicated && s.MismatchWarnings() == nil && !slices.ContainsFunc(s.Peers, isUncontacted)
 		})
 	}
 }
 
-func (m *managed) wantToken(when, token string, works bool, at ...*nodetest.Node) {
+func (m *settingsCluster) assertTokenAccepted(when, token string, nodes ...*nodetest.Node) {
 	m.Helper()
-	for _, n := range at {
-		_, err := n.Client.Settings(m.ctx, token)
-		p, refused := errors.AsType[*client.ProblemError](err)
-		if (works && err != nil) || (!works && (!refused || p.Status != http.StatusUnauthorized)) {
-			m.Errorf("%s: Settings() at %s = %v, want the token to work: %t", when, n.Name, err, works)
+	for _, n := range nodes {
+		if _, err := n.Client.Settings(m.ctx, token); err != nil {
+			m.Errorf("%s: Settings() at %s = %v, want nil", when, n.Name, err)
 		}
 	}
 }
 
-// signed returns the document in force at the first node, changed and signed again.
-func (m *managed) signed(change func(*settings.Document)) []byte {
-	d := trusttest.Must(settings.Read(trusttest.Must(m.nodes[0].Client.Settings(m.ctx, m.duty)).Envelope)).Document
+func (m *settingsCluster) assertTokenRefused(when, token string, nodes ...*nodetest.Node) {
+	m.Helper()
+	for _, n := range nodes {
+		_, err := n.Client.Settings(m.ctx, token)
+		if p, ok := errors.AsType[*client.ProblemError](err); !ok || p.Status != http.StatusUnauthorized {
+			m.Errorf("%s: Settings() at %s = %v, want status 401", when, n.Name, err)
+		}
+	}
+}
+
+// signEditedSettings returns the document in force at the first node, changed and signed again.
+func (m *settingsCluster) signEditedSettings(change func(*settings.Document)) []byte {
+	d := trusttest.Must(settings.Read(trusttest.Must(m.nodes[0].Client.Settings(m.ctx, m.dutyToken)).Envelope)).Document
 	change(&d)
 	return trusttest.Must(settings.Sign(d, m.nodes[0].Settings.Key))
 }
 
 func TestRemovedTokenIsRefusedEverywhere(t *testing.T) {
-	manage(t, 3, func(m *managed) {
-		m.settle()
+	runWithCluster(t, 3, func(m *settingsCluster) {
+		m.startAndWaitForSync()
 		m.must(m.nodes[2].Stop())
-		out := trusttest.Must(m.nodes[0].Client.RemoveAccess(m.ctx, m.duty, "leaver"))
+		out := trusttest.Must(m.nodes[0].Client.RemoveAccess(m.ctx, m.dutyToken, "leaver"))
 		if len(out.Removals) != 1 || out.Removals[0].By != "duty" {
 			m.Errorf("RemoveAccess() = %+v, want one removal by duty", out)
 		}
 
-		m.wantToken("after its removal", m.leaver, false, m.nodes[:2]...)
-		if got := m.state(m.nodes[0]).MismatchWarnings(); len(got) != 1 || !strings.Contains(got[0], "node-3") {
+		m.assertTokenRefused("after its removal", m.leaverToken, m.nodes[:2]...)
+		if got := m.settingsAt(m.nodes[0]).MismatchWarnings(); len(got) != 1 || !strings.Contains(got[0], "node-3") {
 			m.Errorf("MismatchWarnings() = %q, want the stopped node", got)
 		}
 
 		m.must(m.nodes[1].PublishSettings())
-		m.settle()
-		m.wantToken("after a document that still lists it", m.leaver, false, m.nodes...)
+		m.startAndWaitForSync()
+		m.assertTokenRefused("after a document that still lists it", m.leaverToken, m.nodes...)
 
 		m.must(m.nodes[0].RemoveAccess("leaver"))
 		again := trusttest.Must(m.nodes[0].AddOperator("leaver"))
-		m.wantToken("a new token of that name", again, true, m.nodes...)
+		m.assertTokenAccepted("a new token of that name", again, m.nodes...)
 		m.must(m.nodes[0].RemoveAccess("leaver"))
-		m.wantToken("after a document without it", again, false, m.nodes...)
+		m.assertTokenRefused("after a document without it", again, m.nodes...)
 	})
 }
 
 func TestRemovedCertificateCanBeEnrolledAgain(t *testing.T) {
-	manage(t, 1, func(m *managed) {
+	runWithCluster(t, 1, func(m *settingsCluster) {
 		n := m.nodes[0]
 		file := filepath.Join(m.TempDir(), "li.pem")
 		li := access.Principal{Name: "li", Role: access.RoleOperator}
 		certificate := trusttest.Must(login.CreateCertificate(file, "li", 1, nodetest.Protector))
 		m.must(n.Enrol(li, certificate))
-		m.settle()
+		m.startAndWaitForSync()
 		m.ctx = client.WithSigner(m.ctx, trusttest.Must(login.LoadSigner(file, home, nodetest.Protector)))
-		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.duty, certificate.Digest().String()))
-		m.wantToken("after its removal", client.ByCertificate, false, n)
+		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.dutyToken, certificate.Digest().String()))
+		m.assertTokenRefused("after its removal", client.ByCertificate, n)
 		m.must(n.RemoveAccess("li"), n.Enrol(li, certificate))
-		m.wantToken("after a new enrolment", client.ByCertificate, true, n)
+		m.assertTokenAccepted("after a new enrolment", client.ByCertificate, n)
 	})
 }
 
 func TestSettingsWithoutAQuorum(t *testing.T) {
-	manage(t, 3, func(m *managed) {
+	runWithCluster(t, 3, func(m *settingsCluster) {
 		n := m.nodes[0]
 		m.must(n.Start())
-		m.wantToken("without a state", m.leaver, true, n)
+		m.assertTokenAccepted("without a state", m.leaverToken, n)
 		added := trusttest.Must(n.AddOperator("added"))
 		if out := trusttest.Must(n.Client.RemoveAccess(m.ctx, added, "leaver")); out.State.Replicated {
 			m.Error("a removal without a quorum is reported as replicated")
 		}
 
 		m.must(n.Stop(), n.Start())
-		m.wantToken("after a restart", m.leaver, false, n)
-		m.settle()
-		m.wantToken("with a quorum", m.leaver, false, m.nodes...)
-		m.wantToken("with a quorum", added, true, m.nodes...)
+		m.assertTokenRefused("after a restart", m.leaverToken, n)
+		m.startAndWaitForSync()
+		m.assertTokenRefused("with a quorum", m.leaverToken, m.nodes...)
+		m.assertTokenAccepted("with a quorum", added, m.nodes...)
 	})
 }
 
 func TestRefusedSettings(t *testing.T) {
-	manage(t, 1, func(m *managed) {
-		m.settle()
+	runWithCluster(t, 1, func(m *settingsCluster) {
+		m.startAndWaitForSync()
 		n := m.nodes[0]
-		before := m.state(m.nodes[0]).InForce
-		next := func(change func(*settings.Document)) []byte {
-			return m.signed(func(d *settings.Document) {
+		before := m.settingsAt(m.nodes[0]).InForce
+		signNextSettings := func(change func(*settings.Document)) []byte {
+			return m.signEditedSettings(func(d *settings.Document) {
 				d.Number++
 				change(d)
 			})
@@ -186,11 +194,17 @@ func TestRefusedSettings(t *testing.T) {
 			raw  []byte
 			want string
 		}{
-			"another key":      {stranger, "bad-signature"},
-			"another province": {next(func(d *settings.Document) { d.Province = elsewhere }), "bad-signature"},
-			"an older number":  {m.signed(func(d *settings.Document) { d.Number-- }), "rollback"},
-			"the same number":  {m.signed(func(d *settings.Document) { d.Access = nil }), "equivocation"},
-			"a wrong setting":  {next(func(d *settings.Document) { d.Shared = "api: {alow: []}" }), "malformed"},
+			"another key": {stranger, "bad-signature"},
+			"another province": {
+				signNextSettings(func(d *settings.Document) { d.Province = elsewhere }),
+				"bad-signature",
+			},
+			"an older number": {m.signEditedSettings(func(d *settings.Document) { d.Number-- }), "rollback"},
+			"the same number": {m.signEditedSettings(func(d *settings.Document) { d.Access = nil }), "equivocation"},
+			"a wrong setting": {
+				signNextSettings(func(d *settings.Document) { d.Shared = "api: {alow: []}" }),
+				"malformed",
+			},
 		} {
 			_, err := n.Client.PublishSettings(m.ctx, test.raw)
 			if p, ok := errors.AsType[*client.ProblemError](err); !ok || p.Code != test.want {
@@ -198,9 +212,13 @@ func TestRefusedSettings(t *testing.T) {
 			}
 		}
 
-		s := trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(*settings.Document) {})))
-		if !s.InForce.Matches(before) || !s.Replicated {
-			m.Errorf("PublishSettings(the same document) = %+v, want %+v, replicated", s, before)
+		s := trusttest.Must(n.Client.PublishSettings(m.ctx, m.signEditedSettings(func(*settings.Document) {})))
+		if !s.InForce.Matches(before) {
+			m.Errorf("PublishSettings(the same document): InForce = %+v, want %+v", s.InForce, before)
+		}
+
+		if !s.Replicated {
+			m.Error("PublishSettings(the same document): Replicated = false, want true")
 		}
 
 		authority := trusttest.Must(n.AddToken(access.Principal{
@@ -208,52 +226,60 @@ func TestRefusedSettings(t *testing.T) {
 			Authority: trusttest.AuthorityCode(home, 1),
 		}))
 		_, readErr := n.Client.Settings(m.ctx, authority)
-		if _, err := n.Client.RemoveAccess(m.ctx, authority, "duty"); err == nil || readErr == nil {
-			m.Errorf("an authority reads (%v) or removes (%v)", readErr, err)
+		if readErr == nil {
+			m.Error("Settings() with an authority's token = nil, want an error")
+		}
+
+		if _, err := n.Client.RemoveAccess(m.ctx, authority, "duty"); err == nil {
+			m.Error("RemoveAccess() with an authority's token = nil, want an error")
 		}
 	})
 }
 
 func TestStolenSettingsKeyIsReplaced(t *testing.T) {
-	manage(t, 1, func(m *managed) {
-		m.settle()
+	runWithCluster(t, 1, func(m *settingsCluster) {
+		m.startAndWaitForSync()
 		n := m.nodes[0]
-		trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(d *settings.Document) {
+		trusttest.Must(n.Client.PublishSettings(m.ctx, m.signEditedSettings(func(d *settings.Document) {
 			d.Number = 1<<53 - 1
 			d.Access = nil
 		})))
 
-		m.wantToken("under the attacker's document", m.duty, false, n)
+		m.assertTokenRefused("under the attacker's document", m.dutyToken, n)
 		n.Settings.Key = trusttest.NewKey()
 		m.must(n.Stop(), n.PublishSettings(), n.Configure())
-		m.settle()
-		m.wantToken("with a new bundle", m.duty, true, n)
+		m.startAndWaitForSync()
+		m.assertTokenAccepted("with a new bundle", m.dutyToken, n)
 	})
 }
 
 func TestSharedSettingsApplyOrWait(t *testing.T) {
-	manage(t, 2, func(m *managed) {
-		m.settle()
+	runWithCluster(t, 2, func(m *settingsCluster) {
+		m.startAndWaitForSync()
 		n := m.nodes[0]
 		other := m.nodes[1]
 		n.Config.API.MachineTokensOnly = true
 		n.Config.Records.Off = true
 		m.must(n.PublishSettings())
-		m.wantToken("with machineTokensOnly", m.duty, false, m.nodes...)
-		got := m.state(n).RestartWarnings("node-1")
-		if len(got) != 2 || !slices.Equal(m.state(other).InForce.Restart, []string{"records.off"}) {
-			m.Errorf("RestartWarnings() = %q, want records.off at both nodes", got)
+		m.assertTokenRefused("with machineTokensOnly", m.dutyToken, m.nodes...)
+		got := m.settingsAt(n).RestartWarnings("node-1")
+		if len(got) != 2 {
+			m.Errorf("RestartWarnings() = %q, want one for each node", got)
+		}
+
+		if got := m.settingsAt(other).InForce.Restart; !slices.Equal(got, []string{"records.off"}) {
+			m.Errorf("settings that wait for a restart = %q, want records.off", got)
 		}
 
 		m.must(other.Stop(), other.Start())
-		if got := m.state(other).InForce.Restart; got != nil {
+		if got := m.settingsAt(other).InForce.Restart; got != nil {
 			m.Errorf("after a restart %q still wait", got)
 		}
 	})
 }
 
 func TestSettingsCannotLockOutTheirSender(t *testing.T) {
-	manage(t, 1, func(m *managed) {
+	runWithCluster(t, 1, func(m *settingsCluster) {
 		const proxy, office = "192.0.2.1/32", "10.31.0.0/16"
 		n := m.nodes[0]
 		m.must(n.Configure())
@@ -286,22 +312,26 @@ func TestSettingsCannotLockOutTheirSender(t *testing.T) {
 				continue
 			}
 
-			if err == nil || !strings.Contains(err.Error(), step.lockedOut) || store.Current() != before {
-				m.Errorf("%s: Accept() = %v, want no change and a refusal for %s", step.name, err, step.lockedOut)
+			if err == nil || !strings.Contains(err.Error(), step.lockedOut) {
+				m.Errorf("%s: Accept() = %v, want a refusal for %s", step.name, err, step.lockedOut)
+			}
+
+			if store.Current() != before {
+				m.Errorf("%s: Accept() changed the settings in force", step.name)
 			}
 		}
 	})
 }
 
-// restoreAfterRemoval restores a backup that still has the leaver. Only the first surviving nodes
+// removeLeaverAndRestoreBackup restores a backup that still has the leaver. Only the first surviving nodes
 // keep their own copies.
-func (m *managed) restoreAfterRemoval(surviving int) {
-	m.settle()
+func (m *settingsCluster) removeLeaverAndRestoreBackup(surviving int) {
+	m.startAndWaitForSync()
 	m.must(m.PublishNational(m.ctx))
 	time.Sleep(2 * time.Second) // the copies are older than the backup
 	var backup bytes.Buffer
-	trusttest.Must(m.nodes[0].Client.Snapshot(m.ctx, m.duty, &backup))
-	trusttest.Must(m.nodes[0].Client.RemoveAccess(m.ctx, m.duty, "leaver"))
+	trusttest.Must(m.nodes[0].Client.Snapshot(m.ctx, m.dutyToken, &backup))
+	trusttest.Must(m.nodes[0].Client.RemoveAccess(m.ctx, m.dutyToken, "leaver"))
 	m.must(m.Close())
 	for i, n := range m.nodes {
 		cfg := trusttest.Must(config.Load(n.ConfigFile))
@@ -318,40 +348,46 @@ func (m *managed) restoreAfterRemoval(surviving int) {
 		))
 	}
 
-	m.settle()
+	m.startAndWaitForSync()
 }
 
+// A token that was removed after the backup stays removed if one node still has its local copy of
+// the settings.
 func TestOneCopyHealsARestore(t *testing.T) {
-	manage(t, 3, func(m *managed) {
-		m.restoreAfterRemoval(1)
-		m.await(m.nodes[2], "the restore is healed", func(s *api.SettingsState) bool { return s.Restored.IsZero() })
-		m.wantToken("after the restore", m.leaver, false, m.nodes...)
+	runWithCluster(t, 3, func(m *settingsCluster) {
+		const survivingCopies = 1
+		m.removeLeaverAndRestoreBackup(survivingCopies)
+		m.waitForSettings(m.nodes[2], "the restore is healed", func(s *api.SettingsState) bool {
+			return s.Restored.IsZero()
+		})
+		m.assertTokenRefused("after the restore", m.leaverToken, m.nodes...)
 	})
 }
 
 func TestRestoreWithoutACopyIsReported(t *testing.T) {
-	manage(t, 1, func(m *managed) {
-		m.restoreAfterRemoval(0)
+	runWithCluster(t, 1, func(m *settingsCluster) {
+		const survivingCopies = 0
+		m.removeLeaverAndRestoreBackup(survivingCopies)
 		n := m.nodes[0]
 
 		// signed before the restore
-		trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(d *settings.Document) { d.Number++ })))
+		trusttest.Must(n.Client.PublishSettings(m.ctx, m.signEditedSettings(func(d *settings.Document) { d.Number++ })))
 		m.must(n.Stop(), n.Start())
 		time.Sleep(10 * time.Second)
-		if m.state(n).Restored.IsZero() {
+		if m.settingsAt(n).Restored.IsZero() {
 			m.Error("the state does not say that access is that of the backup")
 		}
 
 		trusttest.Must(n.SignSettings()) // its number is taken
 		m.must(n.PublishSettings())
-		if !m.state(n).Restored.IsZero() {
+		if !m.settingsAt(n).Restored.IsZero() {
 			m.Error("a new document does not clear the report")
 		}
 	})
 }
 
 func TestMirrorFollowsTheSettings(t *testing.T) {
-	manage(t, 1, func(m *managed) {
+	runWithCluster(t, 1, func(m *settingsCluster) {
 		n := m.nodes[0]
 		file := filepath.Join(m.TempDir(), "token")
 		m.must(os.WriteFile(file, []byte(trusttest.Must(n.AddToken(access.Principal{
@@ -359,7 +395,7 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 			Role:   access.RoleMirror,
 			Region: "310100",
 		}))), 0o600))
-		m.settle()
+		m.startAndWaitForSync()
 		city := trusttest.Must(m.StartMirror("city", func(c *nodetest.Node) {
 			c.Config.Mirror.Home = []string{n.URL()}
 			c.Config.Mirror.TokenFile = file
@@ -367,7 +403,7 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 		}, n.URL()))
 
 		m.Cleanup(func() { m.must(city.Stop()) })
-		knows := func(token string) bool {
+		mirrorAccepts := func(token string) bool {
 			r := trusttest.Must(http.NewRequestWithContext(
 				m.ctx,
 				http.MethodGet,
@@ -382,23 +418,27 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 		}
 
 		added := trusttest.Must(n.AddOperator("added"))
-		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.duty, "leaver"))
-		m.await(n, "the mirror reports the change", func(s *api.SettingsState) bool {
+		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.dutyToken, "leaver"))
+		m.waitForSettings(n, "the mirror reports the change", func(s *api.SettingsState) bool {
 			return s.Peers[0].Has.Matches(s.InForce)
 		})
 
 		m.must(n.Stop(), city.Stop(), city.Start())
-		if !knows(added) || knows(m.leaver) {
-			m.Errorf("the mirror knows the added token: %t, and the removed one: %t", knows(added), knows(m.leaver))
+		if !mirrorAccepts(added) {
+			m.Error("the mirror refuses the added token")
 		}
 
-		m.settle()
-		m.await(n, "the mirror reports again", func(s *api.SettingsState) bool {
+		if mirrorAccepts(m.leaverToken) {
+			m.Error("the mirror accepts the removed token")
+		}
+
+		m.startAndWaitForSync()
+		m.waitForSettings(n, "the mirror reports again", func(s *api.SettingsState) bool {
 			return !s.Peers[0].LastContact.IsZero()
 		})
 
 		m.must(city.Stop(), n.RemoveAccess("added"))
-		m.await(n, "the stopped mirror differs",
+		m.waitForSettings(n, "the stopped mirror differs",
 			func(s *api.SettingsState) bool { return len(s.MismatchWarnings()) == 1 })
 	})
 }

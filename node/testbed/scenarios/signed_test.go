@@ -39,15 +39,15 @@ func TestSignedRequestsInACluster(t *testing.T) {
 	var first api.Challenge
 	_ = json.Unmarshal(trusttest.Must(nodes[0].Client.FetchRaw(t.Context(), "/v1/session/challenge")), &first)
 	const (
-		write = "/v1/cluster/join-tokens"
-		body  = `{"seconds":60}`
+		writePath = "/v1/cluster/join-tokens"
+		body      = `{"seconds":60}`
 	)
-	sign := func(path string) http.Header {
+	signedHeader := func(path string) http.Header {
 		r := trusttest.Must(http.NewRequest(http.MethodPost, path, nil))
 		return trusttest.Must(r.Header, signer.Sign(r, []byte(body), first.Challenge, time.Now()))
 	}
 
-	post := func(n *nodetest.Node, path string, header http.Header, body, want string) error {
+	postExpecting := func(n *nodetest.Node, path string, header http.Header, body, want string) error {
 		r := trusttest.Must(http.NewRequest(http.MethodPost, n.Client.BaseURL()+path, strings.NewReader(body)))
 		r.Header = header
 		r.Close = true
@@ -61,37 +61,49 @@ func TestSignedRequestsInACluster(t *testing.T) {
 		return nil
 	}
 
-	check := func(errs ...error) {
+	must := func(errs ...error) {
 		t.Helper()
 		if err := errors.Join(errs...); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	var used http.Header
+	var usedHeader http.Header
 	for _, n := range nodes { // one forwards to the leader, and one uses the other's challenge
-		check(localnet.Retry(t.Context(), write, time.Minute, func(context.Context) error {
-			used = sign(write)
-			return post(n, write, used, body, access.TokenPrefix)
+		must(localnet.Retry(t.Context(), writePath, time.Minute, func(context.Context) error {
+			usedHeader = signedHeader(writePath)
+			return postExpecting(n, writePath, usedHeader, body, access.TokenPrefix)
 		}))
 
-		check(post(nodes[0], write, used, body, "replayed"), post(nodes[1], write, used, body, "replayed"))
+		must(
+			postExpecting(nodes[0], writePath, usedHeader, body, "replayed"),
+			postExpecting(nodes[1], writePath, usedHeader, body, "replayed"),
+		)
 	}
 
-	for _, path := range []string{write, "/v1/verify", "/v1/verify/batch", "/v1/trust-lists"} {
-		check(post(nodes[0], path, sign(path), `{"seconds":99}`, "wrong-signature"))
+	for _, path := range []string{writePath, "/v1/verify", "/v1/verify/batch", "/v1/trust-lists"} {
+		must(postExpecting(nodes[0], path, signedHeader(path), `{"seconds":99}`, "wrong-signature"))
 	}
 
-	check(post(nodes[1], "/v1/session", sign("/v1/session"), body, `"name":"li"`),
-		post(nodes[1], "/v1/verify/batch", sign("/v1/verify/batch"), body, `"line":1`),
-		post(nodes[0], write, http.Header{api.LoginHeader: {"tlcp"}}, body, "no-certificate"))
+	must(postExpecting(nodes[1], "/v1/session", signedHeader("/v1/session"), body, `"name":"li"`),
+		postExpecting(nodes[1], "/v1/verify/batch", signedHeader("/v1/verify/batch"), body, `"line":1`),
+		postExpecting(nodes[0], writePath, http.Header{api.LoginHeader: {"tlcp"}}, body, "no-certificate"))
 
-	read := func(n *nodetest.Node) error {
+	sendSignedRead := func(n *nodetest.Node) error {
 		_, err := n.Client.Federation(client.WithSigner(t.Context(), signer), client.ByCertificate)
 		return err
 	}
 
 	// without a majority
-	check(read(nodes[0]), nodes[0].Stop(), post(nodes[1], write, used, body, "stale-challenge"), read(nodes[1]))
-	check(nodes[0].Start(), post(nodes[0], write, used, body, "stale-challenge"), read(nodes[0]))
+	must(
+		sendSignedRead(nodes[0]),
+		nodes[0].Stop(),
+		postExpecting(nodes[1], writePath, usedHeader, body, "stale-challenge"),
+		sendSignedRead(nodes[1]),
+	)
+	must(
+		nodes[0].Start(),
+		postExpecting(nodes[0], writePath, usedHeader, body, "stale-challenge"),
+		sendSignedRead(nodes[0]),
+	)
 }

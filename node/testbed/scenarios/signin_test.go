@@ -53,7 +53,7 @@ func TestSessionAtEveryNode(t *testing.T) {
 		nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home, NodeCount: 2})
 		jar, _ := cookiejar.New(nil)
 		header := http.Header{"Authorization": {"Bearer " + token}}
-		post := func(n *nodetest.Node, path string, want int) (body []byte) {
+		assertPostStatus := func(n *nodetest.Node, path string, want int) (body []byte) {
 			t.Helper()
 			err := localnet.Retry(ctx, path, time.Minute, func(ctx context.Context) error {
 				req, _ := http.NewRequestWithContext(
@@ -88,45 +88,45 @@ func TestSessionAtEveryNode(t *testing.T) {
 		}
 
 		var state api.SessionState
-		err := json.Unmarshal(post(nodes[0], "/v1/session", http.StatusOK), &state)
+		err := json.Unmarshal(assertPostStatus(nodes[0], "/v1/session", http.StatusOK), &state)
 		if err != nil || state.User == nil {
 			t.Fatalf("signing in: %+v, %v", state, err)
 		}
 
 		header = http.Header{api.SessionHeader: {state.User.ID}}
 		for _, n := range nodes {
-			post(n, "/v1/cluster/join-tokens", http.StatusOK)
+			assertPostStatus(n, "/v1/cluster/join-tokens", http.StatusOK)
 		}
 
 		site := &url.URL{Scheme: "http", Host: "127.0.0.1"}
-		copied := jar.Cookies(site)
-		post(nodes[0], "/v1/session/end", http.StatusOK)
-		jar.SetCookies(site, copied)
-		post(nodes[1], "/v1/session/renew", http.StatusUnauthorized)
+		copiedCookies := jar.Cookies(site)
+		assertPostStatus(nodes[0], "/v1/session/end", http.StatusOK)
+		jar.SetCookies(site, copiedCookies)
+		assertPostStatus(nodes[1], "/v1/session/renew", http.StatusUnauthorized)
 
 		if err := errors.Join(nodes[0].Stop(), nodes[1].Stop(), nodes[0].Start()); err != nil {
 			t.Fatal(err)
 		}
 
-		jar.SetCookies(site, copied)
-		post(nodes[0], "/v1/session/renew", http.StatusUnauthorized)
+		jar.SetCookies(site, copiedCookies)
+		assertPostStatus(nodes[0], "/v1/session/renew", http.StatusUnauthorized)
 
 		loaded := trusttest.Must(config.Load(nodes[1].ConfigFile))
-		missed := filepath.Join(loaded.DataDir, "sign-outs.json")
-		if err := errors.Join(os.Remove(missed), nodes[1].Start()); err != nil {
+		signOutsFile := filepath.Join(loaded.DataDir, "sign-outs.json")
+		if err := errors.Join(os.Remove(signOutsFile), nodes[1].Start()); err != nil {
 			t.Fatal(err)
 		}
 
 		err = localnet.Retry(ctx, "the sign-outs of the other node", time.Minute, func(context.Context) error {
-			_, err := os.Stat(missed)
+			_, err := os.Stat(signOutsFile)
 			return err
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		jar.SetCookies(site, copied)
-		post(nodes[1], "/v1/session/renew", http.StatusUnauthorized)
+		jar.SetCookies(site, copiedCookies)
+		assertPostStatus(nodes[1], "/v1/session/renew", http.StatusUnauthorized)
 	})
 }
 
@@ -144,8 +144,8 @@ func TestHTTPS(t *testing.T) {
 			},
 		})
 
-		// servesFile trusts only the certificate that is in the file now.
-		servesFile := func(context.Context) error {
+		// checkServedCertificate trusts only the certificate that is in the file now.
+		checkServedCertificate := func(context.Context) error {
 			text, _ := os.ReadFile(files.CertificateFile)
 			roots := x509.NewCertPool()
 			roots.AppendCertsFromPEM(text)
@@ -167,7 +167,7 @@ func TestHTTPS(t *testing.T) {
 			return nil
 		}
 
-		if err := localnet.Retry(ctx, "the first certificate", time.Minute, servesFile); err != nil {
+		if err := localnet.Retry(ctx, "the first certificate", time.Minute, checkServedCertificate); err != nil {
 			t.Fatal(err)
 		}
 
@@ -175,7 +175,7 @@ func TestHTTPS(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := localnet.Retry(ctx, "the second certificate", time.Minute, servesFile); err != nil {
+		if err := localnet.Retry(ctx, "the second certificate", time.Minute, checkServedCertificate); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -62,8 +62,8 @@ func revokeMany(t *testing.T, ctx context.Context, f *nodetest.Federation, clust
 	return size
 }
 
-// awaitLog waits until node has the whole log of a cluster.
-func awaitLog(t *testing.T, ctx context.Context, f *nodetest.Federation, node *nodetest.Node, cluster int) {
+// waitForLog waits until node has the whole log of a cluster.
+func waitForLog(t *testing.T, ctx context.Context, f *nodetest.Federation, node *nodetest.Node, cluster int) {
 	t.Helper()
 	source := f.Clusters[cluster]
 	want, _, err := source.Nodes[0].ProvinceState(ctx, source.Province)
@@ -93,7 +93,7 @@ func TestPublicationOverSlowLink(t *testing.T) {
 		publisher := f.Nodes()[0]
 		province := f.Provinces[f.Clusters[0].Province]
 		publisher.Host.SetLink(slowLink(100))
-		publish := func(anchorCount int) (shareOfList float64) {
+		publishAndMeasure := func(anchorCount int) (shareOfList float64) {
 			for range anchorCount {
 				id := fmt.Sprintf("bureau-%04d", len(province.Authorities))
 				province.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{"licence"}})
@@ -116,11 +116,11 @@ func TestPublicationOverSlowLink(t *testing.T) {
 			return float64(sent-sentBefore) / float64(len(receivers)*listBytes)
 		}
 
-		if got := publish(1000); got > 0.3 {
+		if got := publishAndMeasure(1000); got > 0.3 {
 			t.Errorf("a new list cost %.3f times its size for each province, want at most 0.3", got)
 		}
 
-		if got := publish(1); got > 0.02 {
+		if got := publishAndMeasure(1); got > 0.02 {
 			t.Errorf("one more anchor cost %.3f times the list for each province, want at most 0.02", got)
 		}
 	})
@@ -143,8 +143,8 @@ func TestCatchUpOverSlowLink(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		awaitLog(t, ctx, f, returning, 0)
-		awaitLog(t, ctx, f, returning, 1)
+		waitForLog(t, ctx, f, returning, 0)
+		waitForLog(t, ctx, f, returning, 1)
 		_, received := returning.Host.Traffic()
 		if got := received - receivedBefore; got < logBytes || got > logBytes*5/4 {
 			t.Errorf("received %d bytes for logs of %d, want 1 to 1.25 times as many", got, logBytes)
@@ -161,7 +161,7 @@ func TestTricklingRelayIsLeftForTheProvince(t *testing.T) {
 		receiver := f.Nodes()[2]
 		f.Network.Partition(map[*memnet.Host]int{receiver.Host: 2})
 		logBytes := revokeMany(t, ctx, f, 0, 16)
-		awaitLog(t, ctx, f, relay, 0)
+		waitForLog(t, ctx, f, relay, 0)
 
 		relay.Host.SetLink(slowLink(80))
 		sentBefore, _ := relay.Host.Traffic()
@@ -176,7 +176,7 @@ func TestTricklingRelayIsLeftForTheProvince(t *testing.T) {
 
 		f.Network.Partition(map[*memnet.Host]int{receiver.Host: 1})
 		revokeMany(t, ctx, f, 0, 1)
-		awaitLog(t, ctx, f, receiver, 0)
+		waitForLog(t, ctx, f, receiver, 0)
 		if sent, _ := relay.Host.Traffic(); sent-sentBefore > logBytes/2 {
 			t.Errorf("the relay sent %d bytes of a log of %d, want at most half", sent-sentBefore, logBytes)
 		}

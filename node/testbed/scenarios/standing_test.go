@@ -20,9 +20,9 @@ import (
 // lasts, repeat none of its advice, and keep their verdicts.
 func TestRefusedHeadIsAProblemAtEveryNode(t *testing.T) {
 	t.Parallel()
-	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
+	authorities := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	plan := nodetest.Plan{
-		Clusters:      []nodetest.ClusterPlan{{Province: home, NodeCount: 3, Authorities: grants}},
+		Clusters:      []nodetest.ClusterPlan{{Province: home, NodeCount: 3, Authorities: authorities}},
 		FakeProvinces: []trust.Province{"440000"},
 	}
 	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
@@ -34,7 +34,7 @@ func TestRefusedHeadIsAProblemAtEveryNode(t *testing.T) {
 			}
 
 			for _, n := range f.Clusters[0].Nodes {
-				awaitRefusal(t, ctx, n, refusal != nil)
+				waitForRefusalReport(t, ctx, n, refusal != nil)
 
 				v, err := n.Client.Verify(ctx, verdict.Request{Credential: police.Encode(police.Claims())})
 				if err != nil || v.Result != verdict.Valid {
@@ -45,7 +45,7 @@ func TestRefusedHeadIsAProblemAtEveryNode(t *testing.T) {
 	})
 }
 
-func awaitRefusal(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
+func waitForRefusalReport(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
 	t.Helper()
 	err := nodetest.WaitUntil(ctx, "the metric follows the refusal", func() (bool, error) {
 		metrics, err := n.Client.FetchRaw(ctx, "/metrics")
@@ -55,12 +55,16 @@ func awaitRefusal(t *testing.T, ctx context.Context, n *nodetest.Node, want bool
 		t.Fatal(err)
 	}
 
-	findings := examine(ctx, n).Findings
+	findings := runDoctor(ctx, n).Findings
 	refused := slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Check == "head-refused" })
 	destructive := slices.ContainsFunc(findings, func(f doctor.Finding) bool {
 		return strings.Contains(f.Symptom+f.Remedy, "backup restore")
 	})
-	if refused != want || destructive {
-		t.Errorf("findings = %v, want head-refused: %v, and no restore", findings, want)
+	if refused != want {
+		t.Errorf("findings = %v, want head-refused: %v", findings, want)
+	}
+
+	if destructive {
+		t.Errorf("findings = %v, want no advice to restore a backup", findings)
 	}
 }

@@ -60,58 +60,73 @@ func TestStartRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	head := cfg.Keys.HeadFiles[0]
+	headKeyFile := cfg.Keys.HeadFiles[0]
 	for _, test := range []struct {
-		name  string
-		spoil func(t *testing.T) (fix func())
-		want  error  // in the error's chain; nil: not looked at
-		says  string // in the error's text
+		name        string
+		injectFault func(t *testing.T) (fix func())
+		want        error  // in the error's chain; nil: not looked at
+		wantText    string // in the error's text
 	}{
-		{"the port of the interface is in use", listener(n.APIAddress()), syscall.EADDRINUSE, "api.listen"},
-		{"the port of Raft is in use", listener(cfg.LocalMember().Address), nil, "address already in use"},
-		{"the port of the federation is in use", listener(cfg.Federation.Listen), nil, "address already in use"},
+		{"the port of the interface is in use", occupyPort(n.APIAddress()), syscall.EADDRINUSE, "api.listen"},
+		{"the port of Raft is in use", occupyPort(cfg.LocalMember().Address), nil, "address already in use"},
+		{"the port of the federation is in use", occupyPort(cfg.Federation.Listen), nil, "address already in use"},
 		{
 			"a data directory of another cluster",
-			edited(n, "cluster:", "dataDir: "+foreignData(t, otherCfg)+"\ncluster:"),
+			editConfig(n, "cluster:", "dataDir: "+copyDataDirIdentity(t, otherCfg)+"\ncluster:"),
 			consensus.ErrWrongDir,
 			string(elsewhere),
 		},
 		{
 			"a data directory from another national list",
-			edited(n, cfg.NationalPin, strings.Repeat("f", 64)),
+			editConfig(n, cfg.NationalPin, strings.Repeat("f", 64)),
 			consensus.ErrWrongDir,
 			"national list",
 		},
 		{
 			"a data directory that is not one",
-			edited(n, "cluster:", "dataDir: ..\ncluster:"),
+			editConfig(n, "cluster:", "dataDir: ..\ncluster:"),
 			consensus.ErrWrongDir,
 			"empty directory",
 		},
-		{"a data directory that others can read", mode(cfg.DataDir, 0o755), consensus.ErrWrongDir, "chmod"},
-		{"a head key that others can read", mode(head, 0o644), keyfile.ErrExposed, "chmod 600 " + head},
-		{"a head key that the group can read", mode(head, 0o640), keyfile.ErrExposed, head},
+		{"a data directory that others can read", changeMode(cfg.DataDir, 0o755), consensus.ErrWrongDir, "chmod"},
+		{
+			"a head key that others can read",
+			changeMode(headKeyFile, 0o644),
+			keyfile.ErrExposed,
+			"chmod 600 " + headKeyFile,
+		},
+		{"a head key that the group can read", changeMode(headKeyFile, 0o640), keyfile.ErrExposed, headKeyFile},
 		{
 			"a passphrase that others can read",
-			mode(cfg.Keys.PassphraseFile, 0o604),
+			changeMode(cfg.Keys.PassphraseFile, 0o604),
 			keyfile.ErrExposed,
 			cfg.Keys.PassphraseFile,
 		},
-		{"province settings that are none", content(cfg.Path(config.SettingsFile), "{}"), nil, "hutong province pack"},
-		{"a corrupt copy of the province settings", content(livesettings.LocalCopyPath(cfg), "{"), nil, "delete it"},
-		{"a wrong passphrase", content(cfg.Keys.PassphraseFile, "another\n"), nil, "passphrase"},
-		{"a head key that is none", content(head, "not a key\n"), nil, head},
-		{"no head key", content(head, ""), nil, head},
+		{
+			"province settings that are none",
+			overwriteFile(cfg.Path(config.SettingsFile), "{}"),
+			nil,
+			"hutong province pack",
+		},
+		{
+			"a corrupt copy of the province settings",
+			overwriteFile(livesettings.LocalCopyPath(cfg), "{"),
+			nil,
+			"delete it",
+		},
+		{"a wrong passphrase", overwriteFile(cfg.Keys.PassphraseFile, "another\n"), nil, "passphrase"},
+		{"a head key that is none", overwriteFile(headKeyFile, "not a key\n"), nil, headKeyFile},
+		{"no head key", overwriteFile(headKeyFile, ""), nil, headKeyFile},
 		{
 			"a peer key that is none",
-			content(cfg.Federation.IdentityFile, "not a key\n"),
+			overwriteFile(cfg.Federation.IdentityFile, "not a key\n"),
 			nil,
 			cfg.Federation.IdentityFile,
 		},
-		{"an unknown key in the configuration", edited(n, "cluster:", "datadir: x\ncluster:"), nil, "datadir"},
+		{"an unknown key in the configuration", editConfig(n, "cluster:", "datadir: x\ncluster:"), nil, "datadir"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			fix := test.spoil(t)
+			fix := test.injectFault(t)
 			err := n.Start()
 			if errors.Is(test.want, consensus.ErrWrongDir) {
 				if _, err := node.Check(trusttest.Must(config.Load(n.ConfigFile))); !errors.Is(err, test.want) {
@@ -125,8 +140,8 @@ func TestStartRefused(t *testing.T) {
 				t.Fatalf("Start() = nil, want an error; stopping it: %v", n.Stop())
 			case test.want != nil && !errors.Is(err, test.want):
 				t.Errorf("Start() = %v, want %v", err, test.want)
-			case !strings.Contains(err.Error(), test.says):
-				t.Errorf("Start() = %v, want a text with %q", err, test.says)
+			case !strings.Contains(err.Error(), test.wantText):
+				t.Errorf("Start() = %v, want a text with %q", err, test.wantText)
 			}
 
 			text := err.Error()
@@ -149,8 +164,8 @@ func TestStartRefused(t *testing.T) {
 	}
 }
 
-// foreignData copies the identity of another cluster's data directory into a new one.
-func foreignData(t *testing.T, other *config.Config) string {
+// copyDataDirIdentity copies the identity of another cluster's data directory into a new one.
+func copyDataDirIdentity(t *testing.T, other *config.Config) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -166,7 +181,7 @@ func foreignData(t *testing.T, other *config.Config) string {
 		if e.Type().IsRegular() {
 			err := os.WriteFile(
 				filepath.Join(dir, e.Name()),
-				[]byte(read(t, filepath.Join(other.DataDir, e.Name()))),
+				[]byte(readFile(t, filepath.Join(other.DataDir, e.Name()))),
 				0o600,
 			)
 			if err != nil {
@@ -178,7 +193,7 @@ func foreignData(t *testing.T, other *config.Config) string {
 	return dir
 }
 
-func read(t *testing.T, path string) string {
+func readFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -188,8 +203,8 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// listener takes a port.
-func listener(address string) func(t *testing.T) func() {
+// occupyPort takes a port.
+func occupyPort(address string) func(t *testing.T) func() {
 	return func(t *testing.T) func() {
 		l, err := net.Listen("tcp", address)
 		if err != nil {
@@ -200,8 +215,8 @@ func listener(address string) func(t *testing.T) func() {
 	}
 }
 
-// mode gives a file or folder other permissions.
-func mode(path string, perm os.FileMode) func(t *testing.T) func() {
+// changeMode gives a file or folder other permissions.
+func changeMode(path string, perm os.FileMode) func(t *testing.T) func() {
 	return func(t *testing.T) func() {
 		info, err := os.Stat(path)
 		if err != nil {
@@ -216,10 +231,10 @@ func mode(path string, perm os.FileMode) func(t *testing.T) func() {
 	}
 }
 
-// content gives a file another content.
-func content(path, text string) func(t *testing.T) func() {
+// overwriteFile gives a file another content.
+func overwriteFile(path, text string) func(t *testing.T) func() {
 	return func(t *testing.T) func() {
-		before := read(t, path)
+		before := readFile(t, path)
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -228,14 +243,14 @@ func content(path, text string) func(t *testing.T) func() {
 	}
 }
 
-// edited changes the configuration of a node.
-func edited(n *nodetest.Node, old, text string) func(t *testing.T) func() {
+// editConfig changes the configuration of a node.
+func editConfig(n *nodetest.Node, old, text string) func(t *testing.T) func() {
 	return func(t *testing.T) func() {
-		before := read(t, n.ConfigFile)
+		before := readFile(t, n.ConfigFile)
 		if !strings.Contains(before, old) {
 			t.Fatalf("the configuration of %s has no %q", n.Name, old)
 		}
 
-		return content(n.ConfigFile, strings.Replace(before, old, text, 1))(t)
+		return overwriteFile(n.ConfigFile, strings.Replace(before, old, text, 1))(t)
 	}
 }

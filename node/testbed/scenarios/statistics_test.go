@@ -27,11 +27,11 @@ import (
 func TestCheckStatistics(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 3)
+		p := startTwoProvinces(t, ctx, 3)
 		nodes := p.Clusters[0].Nodes
 		operator := officer{t, nodes[0], trusttest.Must(nodes[0].AddOperator("engineer"))}
-		localCode := issue(t, p.police, p.police.Claims())
-		foreignCode := issue(t, p.bureau, p.bureau.Claims())
+		localCode := p.police.Encode(p.police.Claims())
+		foreignCode := p.bureau.Encode(p.bureau.Claims())
 		for i, check := range []struct {
 			path, body, followUp string
 		}{
@@ -48,10 +48,10 @@ func TestCheckStatistics(t *testing.T) {
 
 		trusttest.Must(nodes[0].Client.Verify(client.WithFollowUp(ctx), verdict.Request{Credential: localCode}))
 
-		wantChecks := func(missing []string, want ...api.ProvinceChecks) {
+		assertReportedChecks := func(missing []string, want ...api.ProvinceChecks) {
 			t.Helper()
 			var reports operate.Reports
-			operator.until("the expected nodes report", func() bool {
+			operator.waitFor("the expected nodes report", func() bool {
 				return operator.call("cluster/reports", nil, &reports) == "ok" && slices.Equal(reports.Missing, missing)
 			})
 			if !slices.Equal(reports.Checks.Provinces, want) {
@@ -61,16 +61,16 @@ func TestCheckStatistics(t *testing.T) {
 
 		local := api.ProvinceChecks{Province: home, Counts: api.ResultCounts{Valid: 1}}
 		unread := api.ProvinceChecks{Counts: api.ResultCounts{NotRead: 1}}
-		foreign := func(count uint64) api.ProvinceChecks {
+		foreignChecks := func(count uint64) api.ProvinceChecks {
 			return api.ProvinceChecks{Province: elsewhere, Counts: api.ResultCounts{Valid: count}}
 		}
-		wantChecks(nil, foreign(3), unread, local)
+		assertReportedChecks(nil, foreignChecks(3), unread, local)
 
 		trusttest.Must(0, nodes[2].Stop())
-		wantChecks([]string{nodes[2].Config.Node}, foreign(2), local)
+		assertReportedChecks([]string{nodes[2].Config.Node}, foreignChecks(2), local)
 
 		trusttest.Must(0, nodes[2].Start())
-		wantChecks(nil, foreign(3), unread, local)
+		assertReportedChecks(nil, foreignChecks(3), unread, local)
 
 		metrics := string(trusttest.Must(nodes[0].Client.FetchRaw(ctx, "/metrics")))
 		want := `hutong_verdicts_total{province="` + string(home) + `",reason="",result="valid"} 1`
@@ -83,7 +83,7 @@ func TestCheckStatistics(t *testing.T) {
 func TestCheckStatisticsSurviveARestore(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		n := startPair(t, ctx, 1).here
+		n := startTwoProvinces(t, ctx, 1).homeNode
 		token := trusttest.Must(n.AddOperator("engineer"))
 		var backup bytes.Buffer
 		trusttest.Must(n.Client.Snapshot(ctx, token, &backup))
@@ -96,7 +96,7 @@ func TestCheckStatisticsSurviveARestore(t *testing.T) {
 		trusttest.Must(0, n.Start())
 
 		var reports operate.Reports
-		officer{t, n, token}.want("ok", "cluster/reports", nil, &reports)
+		officer{t, n, token}.assertCall("ok", "cluster/reports", nil, &reports)
 		want := []api.ProvinceChecks{{Counts: api.ResultCounts{NotRead: 1}}}
 		if !slices.Equal(reports.Checks.Provinces, want) {
 			t.Errorf("checks after a restore = %+v, want %+v", reports.Checks.Provinces, want)

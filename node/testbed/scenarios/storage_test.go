@@ -32,8 +32,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// filesWith returns the contents of the files below dir that contain text, by path.
-func filesWith(dir, text string) map[string][]byte {
+// filesContaining returns the contents of the files below dir that contain text, by path.
+func filesContaining(dir, text string) map[string][]byte {
 	found := map[string][]byte{}
 	return trusttest.Must(found, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
@@ -81,26 +81,30 @@ func TestEncryptingACluster(t *testing.T) {
 			},
 		}
 		must(f.PublishAll(ctx))
-		o.li.until("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
+		o.li.waitFor("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
 		code, handle := police.Issue()
 		var h api.History
-		o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
+		o.li.assertCall("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
 		subject := string(h.Subject[:row.SubjectPrefixSize])
 		records := filepath.Join(first.DataDir(), "records")
-		work := func() string {
-			o.li.until("a verdict", func() bool {
+		verifyAndPropose := func() string {
+			o.li.waitFor("a verdict", func() bool {
 				v, err := first.Client.Verify(ctx, verdict.Request{Credential: code})
 				return err == nil && v.Result == verdict.Valid
 			})
 
-			return o.propose(o.change(o.credential(), "revoked"))
+			return o.propose(o.statusChange(o.newCredential(), "revoked"))
 		}
 
-		proposal := work()
+		proposal := verifyAndPropose()
 		must(first.Stop())
-		plain := filesWith(records, subject)
-		if len(plain) == 0 || len(filesWith(first.DataDir(), name)) < 2 {
-			t.Fatal("the search misses the subject in the plain records, or the name in the plain state and Raft log")
+		plain := filesContaining(records, subject)
+		if len(plain) == 0 {
+			t.Fatal("the search does not find the subject in the unencrypted usage records")
+		}
+
+		if len(filesContaining(first.DataDir(), name)) < 2 {
+			t.Fatal("the search does not find the name in both the unencrypted state and the Raft log")
 		}
 
 		for _, n := range nodes {
@@ -109,11 +113,11 @@ func TestEncryptingACluster(t *testing.T) {
 			must(n.Configure())
 			trusttest.Must(node.EncryptStorage(trusttest.Must(config.Load(n.ConfigFile)), true))
 			must(n.Start())
-			work()
+			verifyAndPropose()
 		}
 
 		var p api.Proposal
-		o.li.want("ok", proposal, nil, &p)
+		o.li.assertCall("ok", proposal, nil, &p)
 		if p.Proposer != name {
 			t.Errorf("proposer = %q, want %q", p.Proposer, name)
 		}
@@ -121,7 +125,7 @@ func TestEncryptingACluster(t *testing.T) {
 		for _, n := range nodes {
 			must(n.Stop())
 			for _, secret := range []string{name, subject, police.Code} {
-				for path := range filesWith(n.DataDir(), secret) {
+				for path := range filesContaining(n.DataDir(), secret) {
 					// The history of trust lists names authorities, but no person or credential.
 					if dir := filepath.Base(filepath.Dir(path)); secret != police.Code || dir != "changes" {
 						t.Errorf("%s contains %q", path, secret)
@@ -151,8 +155,16 @@ func TestEncryptingACluster(t *testing.T) {
 		must(os.WriteFile(path, data, 0o600))
 		err := first.Start()
 		stop, ok := errors.AsType[*consensus.StopError](err)
-		if !ok || stop.Code != consensus.ExitCorruptState || !strings.Contains(err.Error(), path) {
-			t.Errorf("Start() = %v, want exit code 77 for %s", err, path)
+		if !ok {
+			t.Fatalf("Start() = %v, want a StopError", err)
+		}
+
+		if stop.Code != consensus.ExitCorruptState {
+			t.Errorf("exit code = %v, want %v", stop.Code, consensus.ExitCorruptState)
+		}
+
+		if !strings.Contains(err.Error(), path) {
+			t.Errorf("Start() = %v, want an error that names %s", err, path)
 		}
 	})
 }
@@ -176,10 +188,14 @@ func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	var saved bytes.Buffer
 	trusttest.Must(n.Client.Snapshot(t.Context(), token, &saved))
 	trusttest.Must(0, n.Stop())
-	before := filesWith(n.DataDir(), "")
+	before := filesContaining(n.DataDir(), "")
 	err := n.Start()
-	if !errors.Is(err, sm2sig.ErrUnavailable) || !maps.EqualFunc(before, filesWith(n.DataDir(), ""), bytes.Equal) {
-		t.Fatalf("Start() = %v, want ErrUnavailable and unchanged files", err)
+	if !errors.Is(err, sm2sig.ErrUnavailable) {
+		t.Fatalf("Start() = %v, want ErrUnavailable", err)
+	}
+
+	if !maps.EqualFunc(before, filesContaining(n.DataDir(), ""), bytes.Equal) {
+		t.Fatal("the failed start changed the data directory")
 	}
 
 	h.Restart()

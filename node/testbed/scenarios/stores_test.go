@@ -22,13 +22,13 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A numbering adapter gives the one licence of a store a local number.
-type numbering struct {
+// A localNumberAdapter gives the only licence of a store a local number.
+type localNumberAdapter struct {
 	adapter.Adapter
 	id, number string
 }
 
-func (n *numbering) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
+func (n *localNumberAdapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
 	if r.Matter.Code == "" {
 		return adapter.FindResponse{}, adapter.ErrRefused
 	}
@@ -49,14 +49,14 @@ func (n *numbering) Find(ctx context.Context, r adapter.FindRequest) (adapter.Fi
 func TestALocalNumberFromAnotherProvince(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		check := func(err error) {
+		must := func(err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		front := &numbering{number: "440300202000000001"}
+		front := &localNumberAdapter{number: "440300202000000001"}
 		network := memnet.New()
 		server := network.NewUnstartedServer(adapter.Handler(
 			front,
@@ -66,7 +66,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		server.Start()
 		defer server.Close()
 
-		var behind config.Store
+		var backendConfig config.Store
 		f := nodetest.StartForTest(t, ctx, nodetest.Plan{
 			Network:       network,
 			EnableQueries: true,
@@ -74,11 +74,11 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 				Province:     home,
 				StoreDialect: config.AdapterDialect,
 				Configure: func(c *config.Config) {
-					behind = c.Stores[0]
+					backendConfig = c.Stores[0]
 					c.Stores = []config.Store{{
 						Dialect:      config.AdapterDialect,
 						Address:      server.URL,
-						TokenFile:    behind.TokenFile,
+						TokenFile:    backendConfig.TokenFile,
 						LocalNumbers: true,
 					}}
 					c.Services.Rights = []config.QueryPermission{{
@@ -91,15 +91,15 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 			}, {Province: elsewhere}},
 		})
 
-		check(f.PublishAll(ctx))
-		own := f.Nodes()[0]
-		abroad := f.Nodes()[1]
+		must(f.PublishAll(ctx))
+		homeNode := f.Nodes()[0]
+		otherNode := f.Nodes()[1]
 		s := f.Stores[home]
-		check(f.WaitForLists(ctx, own))
-		check(f.WaitForLists(ctx, abroad))
+		must(f.WaitForLists(ctx, homeNode))
+		must(f.WaitForLists(ctx, otherNode))
 		id, _, err := s.Issue("示例甲", "990000199001010017")
-		check(err)
-		store := trusttest.Must(upstream.Open(behind, nodetest.Protector))
+		must(err)
+		store := trusttest.Must(upstream.Open(backendConfig, nodetest.Protector))
 		store.SetDialer(network.Dial)
 		front.id = id
 		front.Adapter = store
@@ -111,33 +111,33 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 			LocalNumber: front.number,
 			Purpose:     "示例事项",
 		}
-		until := func(what string, holds func(api.Answer) bool) {
+		waitForAnswer := func(what string, isExpected func(api.Answer) bool) {
 			t.Helper()
 			var a api.Answer
 			err := nodetest.WaitUntil(ctx, what, func() (_ bool, err error) {
-				a, err = abroad.Client.Query(ctx, f.Requesters[elsewhere].Token, q)
-				return holds(a), err
+				a, err = otherNode.Client.Query(ctx, f.Requesters[elsewhere].Token, q)
+				return isExpected(a), err
 			})
 			if err != nil {
 				t.Fatalf("%v; the last answer is %s %s %s", err, a.Outcome, a.Reason, a.Status)
 			}
 		}
 
-		until("the store demands the matter", func(a api.Answer) bool { return a.Reason == "store-refused" })
+		waitForAnswer("the store demands the matter", func(a api.Answer) bool { return a.Reason == "store-refused" })
 		q.Matter = query.Matter{Code: "M1"}
 		q.Case = "办件 42"
-		until("a copy arrives", func(a api.Answer) bool { return len(a.File) > 0 })
+		waitForAnswer("a copy arrives", func(a api.Answer) bool { return len(a.File) > 0 })
 
 		local := identifier.LocalName(q.Type, s.Authority.Code, front.number)
-		_, err = own.Client.PushEvents(ctx, s.Authority.Token, api.Events{
+		_, err = homeNode.Client.PushEvents(ctx, s.Authority.Token, api.Events{
 			Authority: s.Authority.Code,
 			Events:    []api.Event{{Identifier: id, Status: "revoked"}},
 		})
-		check(err)
+		must(err)
 		q.Operation = query.OpStatus
-		until("the number finds the revoked licence", func(a api.Answer) bool { return a.Status == "revoked" })
+		waitForAnswer("the number finds the revoked licence", func(a api.Answer) bool { return a.Status == "revoked" })
 		for _, name := range []string{id, local} {
-			page, err := own.Client.UsageRecords(ctx, s.HoldersToken, api.UsageRequest{Identifier: name})
+			page, err := homeNode.Client.UsageRecords(ctx, s.HoldersToken, api.UsageRequest{Identifier: name})
 			if !slices.ContainsFunc(page.Uses, func(u api.UsageRecord) bool {
 				return u.Operation == "copy" && u.Purpose == q.Purpose && u.Matter == "M1" && u.Case == q.Case
 			}) {
@@ -148,16 +148,16 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 	})
 }
 
-// A crowded adapter answers nobody until a number of calls are open at once.
-type crowded struct {
+// A barrierAdapter blocks calls until a given number of them are open at once.
+type barrierAdapter struct {
 	adapter.Adapter
-	missing atomic.Int32
-	full    chan struct{}
+	remaining atomic.Int32
+	full      chan struct{}
 }
 
-func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
+func (c *barrierAdapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
 	if r.Purpose == "crowd" {
-		if c.missing.Add(-1) == 0 {
+		if c.remaining.Add(-1) == 0 {
 			close(c.full)
 		}
 
@@ -171,13 +171,14 @@ func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.Find
 	return adapter.FindResponse{Licences: []adapter.Licence{}}, nil
 }
 
-// No bound between a client in one province and the store of another is lower than the relay's.
+// The store responds only when 512 calls are open, so the test fails if any limit between a client
+// and another province's store is lower.
 func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		const open = 512
-		store := &crowded{full: make(chan struct{})}
-		store.missing.Store(open)
+		const queryCount = 512
+		store := &barrierAdapter{full: make(chan struct{})}
+		store.remaining.Store(queryCount)
 		network := memnet.New()
 		server := network.NewUnstartedServer(adapter.Handler(
 			store,
@@ -211,7 +212,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 		})
 
 		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, f.Stores[home].Authority.Code, "1", 1)).Text()
-		answered := func(purpose string) (bool, error) {
+		isAnswered := func(purpose string) (bool, error) {
 			a, err := f.Nodes()[1].Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{
 				Operation:  query.OpInfo,
 				Identifier: id,
@@ -221,7 +222,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 		}
 
 		err := errors.Join(f.PublishAll(ctx), nodetest.WaitUntil(ctx, "the home answers", func() (bool, error) {
-			return answered("alone")
+			return isAnswered("alone")
 		}))
 		if err != nil {
 			t.Fatal(err)
@@ -229,18 +230,18 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 
 		var group sync.WaitGroup
 		var got atomic.Int32
-		for range open {
+		for range queryCount {
 			group.Go(func() {
-				if ok, _ := answered("crowd"); ok {
+				if ok, _ := isAnswered("crowd"); ok {
 					got.Add(1)
 				}
 			})
 		}
 
 		group.Wait()
-		if got.Load() != open {
+		if got.Load() != queryCount {
 			t.Errorf("%d queries reached the store and %d were answered, want %d",
-				open-store.missing.Load(), got.Load(), open)
+				queryCount-store.remaining.Load(), got.Load(), queryCount)
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPairWith(t, ctx, nodetest.ClusterPlan{NodeCount: 3})
+		p := startTwoProvincesWith(t, ctx, nodetest.ClusterPlan{NodeCount: 3})
 		list := p.NextNational(func(l *national.List) {
 			e := &l.Provinces[0]
 			e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
@@ -36,13 +36,20 @@ func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 			for _, n := range c.Nodes {
 				metrics, err := n.Client.FetchRaw(ctx, "/metrics")
 				excluded := bytes.Contains(metrics, fmt.Appendf(nil, `hutong_province_admitted{province="%s"} 0`, home))
-				own := bytes.Contains(
+				reportsSuspension := bytes.Contains(
 					metrics,
 					[]byte(`hutong_suspended_timestamp_seconds{reason="audit",status="suspended"}`),
 				)
-				if err != nil || !excluded || own != (c.Province == home) {
-					t.Errorf("metrics of %s: %s is not admitted: %v; the local province is suspended: %v; error %v",
-						n.Name, home, excluded, own, err)
+				if err != nil {
+					t.Fatalf("metrics of %s: %v", n.Name, err)
+				}
+
+				if !excluded {
+					t.Errorf("metrics of %s: %s is not reported as excluded", n.Name, home)
+				}
+
+				if reportsSuspension != (c.Province == home) {
+					t.Errorf("metrics of %s: reports its own suspension = %v, want %v", n.Name, reportsSuspension, c.Province == home)
 				}
 			}
 		}

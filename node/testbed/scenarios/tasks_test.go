@@ -81,7 +81,7 @@ func TestRefusalsBecomeATask(t *testing.T) {
 				consoleKinds[task.Kind] = true
 			}
 
-			for _, finding := range examine(ctx, nodes[0]).Findings {
+			for _, finding := range runDoctor(ctx, nodes[0]).Findings {
 				doctorKinds[finding.Check] = true
 			}
 
@@ -92,15 +92,15 @@ func TestRefusalsBecomeATask(t *testing.T) {
 
 		province.AddAuthority(trusttest.AuthorityConfig{ID: "health-2", Code: health.Code, Types: types})
 		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
-		assertTask("refusals", true)
+		assertTask("refusals", present)
 
 		province.AddAuthority(trusttest.AuthorityConfig{ID: "police-2", Code: police.Code, Types: types})
 		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
-		assertTask("refusals", false)
-		assertTask("unknown", false)
+		assertTask("refusals", absent)
+		assertTask("unknown", absent)
 
 		trusttest.Must(0, nodes[2].Stop())
 		time.Sleep(30 * time.Second)
-		assertTask("unknown", true)
+		assertTask("unknown", present)
 	})
 }
