@@ -54,10 +54,12 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 	} {
 		v := view(c.change)
 		log, err := v.OpenLog(nil, here, now, nil)
-		if (err == nil) != (c.refusal == "") ||
-			(err != nil && !strings.Contains(err.Error(), c.refusal)) ||
-			(log.Standing == registry.StandingFresh) != c.current {
-			t.Errorf("%s: OpenLog() = %s, %v, want fresh %t, refusal %q", name, log.Standing, err, c.current, c.refusal)
+		if (err == nil) != (c.refusal == "") || (err != nil && !strings.Contains(err.Error(), c.refusal)) {
+			t.Errorf("%s: OpenLog() = %v, want the refusal %q", name, err, c.refusal)
+		}
+
+		if (log.Standing == registry.StandingFresh) != c.current {
+			t.Errorf("%s: Standing = %s, want fresh: %t", name, log.Standing, c.current)
 		}
 
 		if age := v.Age(here, now); err != nil && age.Freshness != registry.Unavailable {
@@ -87,8 +89,12 @@ func TestReadsAreChargedAndEndWithTheRequest(t *testing.T) {
 
 	short := read(9, budget.New(10*budget.CostPerLookup, ended))
 	long := read(10, budget.New(10*budget.CostPerLookup, ended))
-	if short != nil || !errors.Is(long, budget.ErrExhausted) {
-		t.Errorf("Events() = %v within the budget and %v beyond it, want nil and %v", short, long, budget.ErrExhausted)
+	if short != nil {
+		t.Errorf("Events() within the budget = %v, want nil", short)
+	}
+
+	if !errors.Is(long, budget.ErrExhausted) {
+		t.Errorf("Events() beyond the budget = %v, want %v", long, budget.ErrExhausted)
 	}
 
 	close(ended)

@@ -400,8 +400,12 @@ func TestCandidates(t *testing.T) {
 		}
 	}
 
-	if !shanghai.HasAuthority("A-a") || shanghai.HasAuthority("A-c") {
-		t.Error("HasAuthority does not tell a listed authority from another one")
+	if !shanghai.HasAuthority("A-a") {
+		t.Error("HasAuthority(a listed authority) = false, want true")
+	}
+
+	if shanghai.HasAuthority("A-c") {
+		t.Error("HasAuthority(an unlisted authority) = true, want false")
 	}
 }
 
@@ -447,8 +451,12 @@ func TestChainedCA(t *testing.T) {
 	}
 
 	got := candidates(v, &credential.Credential{Province: here, Chain: [][]byte{{1}}})
-	if len(got) != 1 || registry.MayHaveSigned(got[0], &credential.Credential{}) {
-		t.Errorf("Candidates of a credential with a chain = %v, want the CA, which does not sign itself", ids(got))
+	if len(got) != 1 {
+		t.Fatalf("candidates for a credential with a chain = %v, want the CA", ids(got))
+	}
+
+	if registry.MayHaveSigned(got[0], &credential.Credential{}) {
+		t.Error("MayHaveSigned(the CA) = true, want false")
 	}
 }
 
@@ -504,8 +512,12 @@ func TestNextView(t *testing.T) {
 	c := &credential.Credential{Province: here}
 	a := candidates(first, c)
 	b := candidates(second, c)
-	if len(a) != 1 || len(b) != 1 || a[0] != b[0] {
-		t.Errorf("Candidates of a copied province = %v, want those before it, %v", ids(b), ids(a))
+	if len(a) != 1 || len(b) != 1 {
+		t.Fatalf("candidates in the two views = %v and %v, want one in each", ids(a), ids(b))
+	}
+
+	if a[0] != b[0] {
+		t.Error("the copied province does not share its parsed anchor with the original")
 	}
 
 	third := next

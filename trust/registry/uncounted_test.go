@@ -21,8 +21,13 @@ func TestUncountedGrowsBehindViews(t *testing.T) {
 			t.Errorf("view %d = %v, want the first %d", i, view, i)
 		}
 
-		if last := uint64(3 * i); view.Contains(last) || view.Contains(last+1) || (i > 0 && !view.Contains(last-3)) {
-			t.Errorf("view %d does not end before position %d", i, last)
+		last := uint64(3 * i)
+		if view.Contains(last) || view.Contains(last+1) {
+			t.Errorf("view %d contains position %d or %d, which are after its end", i, last, last+1)
+		}
+
+		if i > 0 && !view.Contains(last-3) {
+			t.Errorf("view %d is missing position %d", i, last-3)
 		}
 	}
 }

@@ -114,9 +114,16 @@ func TestWeakFileShowsOnlyItsSigner(t *testing.T) {
 		"without lists": verdict.JudgeStandalone(w.c, nil, w.q),
 	} {
 		showsSigner := v.Claimed != nil && v.Claimed.Name == "registry" && v.Claimed.Signed
-		if v.Issuer != nil || v.HasDisclosure() || !showsSigner {
-			t.Errorf("%s: issuer %v, disclosed %t, claimed %+v; want only a claimed signer that matches",
-				name, v.Issuer, v.HasDisclosure(), v.Claimed)
+		if v.Issuer != nil {
+			t.Errorf("%s: Issuer = %v, want nil", name, v.Issuer)
+		}
+
+		if v.HasDisclosure() {
+			t.Errorf("%s: HasDisclosure() = true, want false", name)
+		}
+
+		if !showsSigner {
+			t.Errorf("%s: Claimed = %+v, want the signer registry with a matching signature", name, v.Claimed)
 		}
 	}
 }
@@ -289,9 +296,17 @@ func TestADifferentAlgorithmHidesNothing(t *testing.T) {
 			w.sealed(plain)
 			w.c.Algorithm = "SM2/SHA-1"
 			change(w)
-			if v := w.judge(); v.Result != verdict.Invalid || !v.HasFinding(want) ||
-				!v.HasFinding(verdict.SignatureNotChecked) {
-				t.Errorf("verdict = %s %v, want invalid with %s", v.Result, findingsOf(v), want)
+			v := w.judge()
+			if v.Result != verdict.Invalid {
+				t.Errorf("verdict = %s %v, want invalid", v.Result, findingsOf(v))
+			}
+
+			if !v.HasFinding(want) {
+				t.Errorf("findings = %v, want %s among them", findingsOf(v), want)
+			}
+
+			if !v.HasFinding(verdict.SignatureNotChecked) {
+				t.Errorf("findings = %v, want %s among them", findingsOf(v), verdict.SignatureNotChecked)
 			}
 		})
 	}

@@ -207,9 +207,12 @@ func TestOfHome(t *testing.T) {
 				&q,
 				&r.answer,
 			)
-			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) || v.Basis != verdict.BasisHome {
-				t.Errorf("JudgeHomeAnswer = %s %v by %s, want %s %v by the home",
-					v.Result, findingsOf(v), v.Basis, r.want, r.codes)
+			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) {
+				t.Errorf("JudgeHomeAnswer() = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.codes)
+			}
+
+			if v.Basis != verdict.BasisHome {
+				t.Errorf("Basis = %v, want %v", v.Basis, verdict.BasisHome)
 			}
 		})
 	}

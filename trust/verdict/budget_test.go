@@ -68,9 +68,16 @@ func TestSpentAnywhere(t *testing.T) {
 				}
 
 				spent++
-				if v.Result != verdict.Indeterminate || len(v.Reasons) != 1 || v.Issuer != nil {
-					t.Errorf("after %d of work %s %v, want only that it costs too much",
-						work, v.Result, findingsOf(v))
+				if v.Result != verdict.Indeterminate {
+					t.Errorf("budget %d: verdict = %s %v, want indeterminate", work, v.Result, findingsOf(v))
+				}
+
+				if len(v.Reasons) != 1 {
+					t.Errorf("budget %d: findings = %v, want only too-costly", work, allFindingsOf(v))
+				}
+
+				if v.Issuer != nil {
+					t.Errorf("budget %d: Issuer = %v, want nil", work, v.Issuer)
 				}
 			}
 

@@ -69,9 +69,16 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 			titled(w, r.face)
 			v := w.judge()
 			got := v.Credential.TypeName + "/" + v.Credential.TypeNameEN
-			if got != r.want || v.HasFinding(verdict.TypeNameMismatch) != r.noted || v.Result != verdict.Valid {
-				t.Errorf("%d entries, face %q: %s, named %q with %v, want valid and %q",
-					len(r.entries), r.face, v.Result, got, findingsOf(v), r.want)
+			if got != r.want {
+				t.Errorf("type names = %q, want %q", got, r.want)
+			}
+
+			if got := v.HasFinding(verdict.TypeNameMismatch); got != r.noted {
+				t.Errorf("HasFinding(TypeNameMismatch) = %v, want %v", got, r.noted)
+			}
+
+			if v.Result != verdict.Valid {
+				t.Errorf("verdict = %s %v, want valid", v.Result, findingsOf(v))
 			}
 
 			if got := receipt.New(shanghai, "node", v).Type; got != v.Credential.TypeName {

@@ -57,9 +57,10 @@ func TestConformanceLapses(t *testing.T) {
 			w.lists[shanghai].Anchors = []list.Anchor{}
 			w.age(10)
 			v := w.judge()
-			if !slices.Equal(findingsOf(v), notEnrolled) || !v.Claimed.Signed || !v.Claimed.ChainsToRoot {
-				t.Errorf("nobody listed: %v %+v, want only issuer-not-enrolled, signed and chained",
-					findingsOf(v), v.Claimed)
+			if !slices.Equal(findingsOf(v), notEnrolled) {
+				t.Errorf("nobody listed: findings = %v, want only issuer-not-enrolled", findingsOf(v))
+			} else if !v.Claimed.Signed || !v.Claimed.ChainsToRoot {
+				t.Errorf("nobody listed: Claimed = %+v, want signed and chained", v.Claimed)
 			}
 
 			names := []string{"maker", "maker-code", "maker-ended", "maker-server", "signer", "stamper-plain"}
@@ -439,13 +440,24 @@ func TestConformanceCodes(t *testing.T) {
 			for _, input := range []string{text, photoOf(text)} {
 				v, _ := w.scan(input)
 				c := v.Candidates
-				if v.Result != verdict.Indeterminate ||
-					len(c) != 1 ||
-					c[0].Pattern != name ||
-					c[0].Province != homeOf[name] ||
-					c[0].Kind != kind {
-					t.Errorf("%s = %s %v with %v, want the one candidate of %s",
-						name, v.Result, findingsOf(v), c, homeOf[name])
+				if v.Result != verdict.Indeterminate {
+					t.Errorf("verdict = %s %v, want indeterminate", v.Result, findingsOf(v))
+				}
+
+				if len(c) != 1 {
+					t.Fatalf("Candidates = %v, want one", c)
+				}
+
+				if c[0].Pattern != name {
+					t.Errorf("candidate's pattern = %q, want %q", c[0].Pattern, name)
+				}
+
+				if c[0].Province != homeOf[name] {
+					t.Errorf("candidate's province = %v, want %v", c[0].Province, homeOf[name])
+				}
+
+				if c[0].Kind != kind {
+					t.Errorf("candidate's kind = %v, want %v", c[0].Kind, kind)
 				}
 			}
 		})

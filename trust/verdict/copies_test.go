@@ -254,8 +254,12 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 			for form, file := range allCopies(c.file, c.q.Now, successor) {
 				original := c.verify(c.file)
 				v := c.verify(file)
-				if original.Result != row.want || v.Result != row.want {
-					t.Errorf("original %s, %s %s %v, want %s", original.Result, form, v.Result, v.Reasons, row.want)
+				if original.Result != row.want {
+					t.Errorf("verdict on the original = %s %v, want %s", original.Result, original.Reasons, row.want)
+				}
+
+				if v.Result != row.want {
+					t.Errorf("%s: verdict = %s %v, want %s", form, v.Result, findingsOf(v), row.want)
 				}
 			}
 		})
@@ -372,10 +376,16 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 			}
 
 			v := verdict.Judge(w.view(), &w.log, w.c, w.q)
-			if v.Result != row.result ||
-				!v.HasFinding(row.code) ||
-				(v.Result == verdict.Valid && v.HasFinding(verdict.StatusNotPublished)) {
-				t.Errorf("verdict = %s %v, want %s %s", v.Result, v.Reasons, row.result, row.code)
+			if v.Result != row.result {
+				t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), row.result)
+			}
+
+			if !v.HasFinding(row.code) {
+				t.Errorf("findings = %v, want %s among them", findingsOf(v), row.code)
+			}
+
+			if v.Result == verdict.Valid && v.HasFinding(verdict.StatusNotPublished) {
+				t.Errorf("findings = %v, want no status-not-published in a valid verdict", findingsOf(v))
 			}
 		})
 	}

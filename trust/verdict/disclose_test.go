@@ -84,10 +84,16 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 			}
 
 			v.WithholdDisclosure()
-			if v.HasDisclosure() ||
-				bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) ||
-				v.Document() != nil {
-				t.Error("Withhold leaves a disclosure")
+			if v.HasDisclosure() {
+				t.Error("after WithholdDisclosure: HasDisclosure() = true, want false")
+			}
+
+			if bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) {
+				t.Error("after WithholdDisclosure: Show() still contains the holder's name")
+			}
+
+			if v.Document() != nil {
+				t.Error("after WithholdDisclosure: Document() is not nil")
 			}
 		})
 	}
@@ -117,7 +123,11 @@ func TestWhatAnAttackerMayHaveSignedIsNotShown(t *testing.T) {
 				v.Credential.Fields != nil,
 				v.Credential.CounterFields != nil,
 			}
-			if !v.HasFinding(code) || slices.Contains(got, !want) {
+			if !v.HasFinding(code) {
+				t.Errorf("findings = %v, want %s among them", findingsOf(v), code)
+			}
+
+			if slices.Contains(got, !want) {
 				t.Errorf("%s (%v): intact, mark, face and counter = %v, want all %v", code, v.Result, got, want)
 			}
 		})
@@ -147,9 +157,16 @@ func TestAPageThatIsNotDrawnIsReported(t *testing.T) {
 			}
 
 			s := disclosure.Show(v, r.page, 0).Pages[0]
-			if s.SVG != "" || len(s.Omitted) != 1 || s.Omitted[0].Code != r.want || v.Result != verdict.Valid {
-				t.Errorf("Show(page %d) omits %v of a verdict that is %s, want %s and valid",
-					r.page, s.Omitted, v.Result, r.want)
+			if s.SVG != "" {
+				t.Errorf("SVG has %d bytes, want none", len(s.SVG))
+			}
+
+			if len(s.Omitted) != 1 || s.Omitted[0].Code != r.want {
+				t.Errorf("Omitted = %v, want only %s", s.Omitted, r.want)
+			}
+
+			if v.Result != verdict.Valid {
+				t.Errorf("verdict = %s %v, want valid", v.Result, findingsOf(v))
 			}
 		})
 	}
@@ -182,8 +199,12 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 	first, work := show(t, 1, 0, 0)
 	second, _ := show(t, 2, 0, 0)
 	both := slices.Concat(first, second)
-	if len(both) != 2 || both[0].SVG == "" || both[1].SVG == "" {
-		t.Fatalf("alone, the two pages are %.200v", both)
+	if len(both) != 2 {
+		t.Fatalf("drawing each page alone gives %d pages, want 2", len(both))
+	}
+
+	if both[0].SVG == "" || both[1].SVG == "" {
+		t.Fatalf("pages = %.200v, want an SVG in each", both)
 	}
 
 	size := both[0].Size() + both[1].Size()
@@ -224,9 +245,16 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 			w.c = must(formats.Read(string(r.file), nil))
 			w.q.Disclose = true
 			s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.RenderedPage{})[0]
-			if !bytes.Equal(s.PDF, r.want) || s.PDFBytes != len(r.want) || len(s.Omitted) != r.omitted {
-				t.Errorf("%d bytes and the omissions %v, want %d bytes and %d",
-					len(s.PDF), s.Omitted, len(r.want), r.omitted)
+			if !bytes.Equal(s.PDF, r.want) {
+				t.Errorf("PDF has %d bytes, which differ from the %d expected bytes", len(s.PDF), len(r.want))
+			}
+
+			if s.PDFBytes != len(r.want) {
+				t.Errorf("PDFBytes = %v, want %v", s.PDFBytes, len(r.want))
+			}
+
+			if len(s.Omitted) != r.omitted {
+				t.Errorf("Omitted = %v, want %d omissions", s.Omitted, r.omitted)
 			}
 		})
 	}
@@ -283,11 +311,17 @@ func TestCounterFields(t *testing.T) {
 			)
 			r.change(w)
 			v := w.judge()
-			if got := fmt.Sprint(
-				v.Credential.CounterFields,
-			); got != r.want || v.Credential.Fields != nil ||
-				v.HasDisclosure() {
-				t.Errorf("counter = %s, face = %v, want %s and no disclosure", got, v.Credential.Fields, r.want)
+			got := fmt.Sprint(v.Credential.CounterFields)
+			if got != r.want {
+				t.Errorf("CounterFields = %v, want %v", got, r.want)
+			}
+
+			if v.Credential.Fields != nil {
+				t.Errorf("Credential.Fields = %v, want nil", v.Credential.Fields)
+			}
+
+			if v.HasDisclosure() {
+				t.Error("HasDisclosure() = true, want false")
 			}
 
 			w.q.Disclose = true
@@ -310,8 +344,12 @@ func TestDisclosureOfTheCauseAlone(t *testing.T) {
 	v := w.judge()
 	c := v.Credential
 	disclosesMore := c.Identifier != "" || c.Fields != nil || v.Document() != nil
-	if c.Copy.Cause == "" || disclosesMore {
-		t.Errorf("credential = %+v with the cause %q, want the cause alone", c, c.Copy.Cause)
+	if c.Copy.Cause == "" {
+		t.Error("the copy's cause is not disclosed")
+	}
+
+	if disclosesMore {
+		t.Errorf("credential = %+v, want no identifier, fields or document", c)
 	}
 
 	v.WithholdDisclosure()

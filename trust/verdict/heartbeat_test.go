@@ -119,7 +119,16 @@ func TestVerdictHasTheAgeOfTheAuthority(t *testing.T) {
 
 	// The head is 10 s old, and says only that the heartbeat was on time.
 	w.heartbeatAgo(45)
-	if got := w.judge().Evidence.Authority; got.IntervalSeconds != 60 || got.AsOf != now-70 || *got.AgeSeconds != 70 {
-		t.Errorf("Evidence.Authority = %+v, want an interval of 60 s and an age of 70 s", got)
+	got := w.judge().Evidence.Authority
+	if got.IntervalSeconds != 60 {
+		t.Errorf("IntervalSeconds = %d, want 60", got.IntervalSeconds)
+	}
+
+	if got.AsOf != now-70 {
+		t.Errorf("AsOf = %v, want %v", got.AsOf, now-70)
+	}
+
+	if *got.AgeSeconds != 70 {
+		t.Errorf("AgeSeconds = %d, want 70", *got.AgeSeconds)
 	}
 }

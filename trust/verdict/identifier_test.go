@@ -224,7 +224,11 @@ func TestNoIdentifierInVerdicts(t *testing.T) {
 			w := newWorld(t)
 			saying(onlyOne, held, under(one, police, 3, statuslog.StatusRevoked))(w)
 			said := fmt.Sprintf("%+v", *w.judge())
-			if w.c.Identifier == "" || strings.Contains(said, w.c.Identifier) || strings.Contains(said, "20260001") {
+			if w.c.Identifier == "" {
+				t.Fatal("the test credential has no identifier")
+			}
+
+			if strings.Contains(said, w.c.Identifier) || strings.Contains(said, "20260001") {
 				t.Errorf("the answer is %s, want nothing of %q in it", said, w.c.Identifier)
 			}
 		})

@@ -47,8 +47,12 @@ func TestNeverValidPDF(t *testing.T) {
 			ended := revoked.shown()
 			a := inForce.verdictOn(f.Data)
 			b := ended.verdictOn(f.Data)
-			if a.Result != verdict.Valid || !b.HasFinding(verdict.CredentialRevoked) {
-				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", findingsOf(a), findingsOf(b))
+			if a.Result != verdict.Valid {
+				t.Fatalf("verdict on the affirmed file = %s %v, want valid", a.Result, findingsOf(a))
+			}
+
+			if !b.HasFinding(verdict.CredentialRevoked) {
+				t.Fatalf("findings on the revoked file = %v, want credential-revoked", findingsOf(b))
 			}
 
 			from, to := pdftest.ContentsRange(f.Data)
@@ -57,8 +61,12 @@ func TestNeverValidPDF(t *testing.T) {
 				file[at] ^= 1 << (at % 8)
 				signed := at < from || at >= to
 				v := ended.verdictOn(file)
-				if (signed && passesOrIsGenuine(inForce.verdictOn(file))) || passesOrIsGenuine(v) {
-					t.Errorf("byte %d of %d is changed, and the file passes", at, len(file))
+				if signed && passesOrIsGenuine(inForce.verdictOn(file)) {
+					t.Errorf("the affirmed file passes with signed byte %d of %d changed", at, len(file))
+				}
+
+				if passesOrIsGenuine(v) {
+					t.Errorf("the revoked file passes with byte %d of %d changed", at, len(file))
 				}
 
 				if !signed && v.Issuer != nil && !v.HasFinding(verdict.CredentialRevoked) {

@@ -60,10 +60,8 @@ func (j *judgement) judgeSignerAtIssue(v *Verdict, issuer *signer) {
 	use.mayBeRenewed = j.carriesRenewal(issuer, &use)
 	j.judgeKeyUseUnder(v, issuer.anchor, &use)
 	j.judgeProvinceStanding(v, issuer.province.Entry, j.issuedAt)
-	if status, _, _ := issuer.province.Entry.StatusAt(
-		use.statedIssueTime,
-	); status == national.Suspended ||
-		status == national.Withdrawn {
+	status, _, _ := issuer.province.Entry.StatusAt(use.statedIssueTime)
+	if status == national.Suspended || status == national.Withdrawn {
 		j.judgeProvinceStanding(v, issuer.province.Entry, use.statedIssueTime)
 	}
 

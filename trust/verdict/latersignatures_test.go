@@ -150,9 +150,17 @@ func TestLaterSignatures(t *testing.T) {
 			}
 
 			named := len(shown.Omitted) == 1 && shown.Omitted[0].Code == "later-signature"
-			if drawn := shown.SVG != asIssued.SVG; shown.SVG == "" || drawn != row.counts || named == row.counts {
-				t.Errorf("the later seal is drawn: %v, omitted %v, want it drawn: %v, and otherwise named",
-					drawn, shown.Omitted, row.counts)
+			drawn := shown.SVG != asIssued.SVG
+			if shown.SVG == "" {
+				t.Error("the page is not drawn")
+			}
+
+			if drawn != row.counts {
+				t.Errorf("the later seal is drawn: %t, want %t", drawn, row.counts)
+			}
+
+			if named == row.counts {
+				t.Errorf("Omitted = %v, want later-signature: %t", shown.Omitted, !row.counts)
 			}
 		})
 
@@ -179,10 +187,16 @@ func TestLaterSignatures(t *testing.T) {
 
 			v := w.present(twice)
 			shown := disclosure.Show(v, 1, 0).Pages[0].PDF
-			if v.Result != want || v.HasFinding(verdict.ChangedAfterSealing) == row.counts ||
-				len(shown) != len(sealed) {
-				t.Errorf("verdict = %s %v with %d bytes shown, want %s with %d",
-					v.Result, v.Reasons, len(shown), want, len(sealed))
+			if v.Result != want {
+				t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), want)
+			}
+
+			if v.HasFinding(verdict.ChangedAfterSealing) == row.counts {
+				t.Errorf("findings = %v, want changed-after-sealing: %t", findingsOf(v), !row.counts)
+			}
+
+			if len(shown) != len(sealed) {
+				t.Errorf("%d bytes are shown, want %d", len(shown), len(sealed))
 			}
 		})
 	}
@@ -286,9 +300,12 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 	}
 
 	v = w.present(pdftest.Seal(t, once, byAnybody()).Data)
-	if v.Claimed.LastSigner != "" || v.HasFinding(verdict.ChangedAfterSealing) {
-		t.Errorf("signed twice with one key: %v, claimed %+v, want one signer of the whole file",
-			findingsOf(v), v.Claimed)
+	if v.Claimed.LastSigner != "" {
+		t.Errorf("signed twice with one key: Claimed.LastSigner = %q, want none", v.Claimed.LastSigner)
+	}
+
+	if v.HasFinding(verdict.ChangedAfterSealing) {
+		t.Errorf("signed twice with one key: findings = %v, want no changed-after-sealing", findingsOf(v))
 	}
 }
 
@@ -327,10 +344,17 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 				row.change(x, ofdtest.SignOptions{Value: sealedValue(w, by.Certificate, by.Key, seal)})
 			})
 
-			if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police ||
-				!v.HasFinding(verdict.LaterSignature) {
-				t.Errorf("verdict = %s %v by %s, want %s by the police",
-					v.Result, v.Reasons, v.Issuer.Anchor, row.want)
+			v := w.judge()
+			if v.Result != row.want {
+				t.Fatalf("verdict = %s %v, want %s", v.Result, findingsOf(v), row.want)
+			}
+
+			if v.Issuer.Authority != police {
+				t.Errorf("Issuer.Authority = %v, want %v", v.Issuer.Authority, police)
+			}
+
+			if !v.HasFinding(verdict.LaterSignature) {
+				t.Errorf("findings = %v, want %s among them", findingsOf(v), verdict.LaterSignature)
 			}
 		})
 	}

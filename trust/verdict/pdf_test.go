@@ -310,14 +310,24 @@ func TestSealedVersionOfAChangedPDF(t *testing.T) {
 	shownPDF(statuslog.StatusValid, signedAgain(byHarbour, replacedPage()))(w)
 	changed := w.judge()
 	sealed := w.shown().verdictOn(w.file[:changed.Credential.SealedBytes])
-	if changed.Issuer.Anchor != "police" ||
-		sealed.Result != verdict.Valid ||
-		sealed.Credential.Digest == changed.Credential.Digest {
-		t.Errorf("the sealed version of %s's file is %s %v, want the police's, valid, with its own digest",
-			changed.Issuer.Anchor, sealed.Result, findingsOf(sealed))
+	if changed.Issuer.Anchor != "police" {
+		t.Errorf("anchor of the changed file = %q, want police", changed.Issuer.Anchor)
 	}
 
-	if c := sealed.Credential; c.Type != "" || c.SealedBytes != 0 {
-		t.Errorf("credential = %+v, want neither the anchor's type nor a length", c)
+	if sealed.Result != verdict.Valid {
+		t.Errorf("verdict on the sealed version = %s %v, want valid", sealed.Result, findingsOf(sealed))
+	}
+
+	if sealed.Credential.Digest == changed.Credential.Digest {
+		t.Error("the sealed version has the same digest as the changed file")
+	}
+
+	c := sealed.Credential
+	if c.Type != "" {
+		t.Errorf("Type = %q, want none", c.Type)
+	}
+
+	if c.SealedBytes != 0 {
+		t.Errorf("SealedBytes = %d, want 0", c.SealedBytes)
 	}
 }

@@ -52,10 +52,8 @@ func TestCopyWithLaterBytes(t *testing.T) {
 	w := newWorld(t)
 	w.pdfWorld()
 	attached := pdftest.Document().AppendRevision(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
-	if v := w.shown().
-		verdictOn(pdftest.Seal(t, attached, byPolice()).Data); !v.HasFinding(
-		verdict.FileStatusNotStated,
-	) {
+	v = w.shown().verdictOn(pdftest.Seal(t, attached, byPolice()).Data)
+	if !v.HasFinding(verdict.FileStatusNotStated) {
 		t.Errorf("a sealed PDF with the copy attached: verdict = %s %v, want it genuine", v.Result, findingsOf(v))
 	}
 }
@@ -212,10 +210,16 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			row.change(c.world)
 			for form, file := range all {
 				v := c.verify(file)
-				if v.Result != row.result ||
-					!v.HasFinding(row.code) ||
-					(v.Result == verdict.Valid && v.HasFinding(verdict.PrintedCopy) != (form == "printout")) {
-					t.Errorf("%s: verdict = %s %v, want %s %s", form, v.Result, v.Reasons, row.result, row.code)
+				if v.Result != row.result {
+					t.Errorf("%s: verdict = %s %v, want %s", form, v.Result, findingsOf(v), row.result)
+				}
+
+				if !v.HasFinding(row.code) {
+					t.Errorf("%s: findings = %v, want %s among them", form, findingsOf(v), row.code)
+				}
+
+				if v.Result == verdict.Valid && v.HasFinding(verdict.PrintedCopy) != (form == "printout") {
+					t.Errorf("%s: findings = %v, want printed-copy for a printout and no other form", form, findingsOf(v))
 				}
 			}
 		})
@@ -229,11 +233,8 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			c := first.forSubtest(t)
 			claims := must(pdf.Read(all[copies.PDF], nil))
 			forge(claims)
-			if v := c.verify(
-				[]byte(must(qrcode.EncodeCopy(claims, maker.Key))),
-			); !v.HasFinding(
-				verdict.RoleNotGranted,
-			) {
+			v := c.verify([]byte(must(qrcode.EncodeCopy(claims, maker.Key))))
+			if !v.HasFinding(verdict.RoleNotGranted) {
 				t.Errorf("a code with %s: verdict = %s %v, want role-not-granted", name, v.Result, v.Reasons)
 			}
 		})
@@ -260,11 +261,8 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 	claims := must(pdf.Read(c.copy, nil))
 	claims.Identifier = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text()
 	claims.Authority = ""
-	if v := c.verify(
-		[]byte(must(qrcode.EncodeCopy(claims, keys().policeKey))),
-	); !v.HasFinding(
-		verdict.IssuerNotEnrolled,
-	) {
+	v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey))))
+	if !v.HasFinding(verdict.IssuerNotEnrolled) {
 		t.Errorf("another authority's identifier alone: verdict = %s %v, want issuer-not-enrolled",
 			v.Result, findingsOf(v))
 	}

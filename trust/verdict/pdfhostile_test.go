@@ -181,7 +181,11 @@ func TestHostilePDFs(t *testing.T) {
 // wantUndecided checks that the verdict has the reason, and calls the file neither valid nor invalid.
 func wantUndecided(t *testing.T, name string, v *verdict.Verdict, want verdict.Finding) {
 	t.Helper()
-	if v.Result == verdict.Valid || v.Result == verdict.Invalid || !v.HasFinding(want) {
-		t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, v.Reasons, want)
+	if v.Result == verdict.Valid || v.Result == verdict.Invalid {
+		t.Errorf("%s: verdict = %s %v, want neither valid nor invalid", name, v.Result, v.Reasons)
+	}
+
+	if !v.HasFinding(want) {
+		t.Errorf("%s: findings = %v, want %s among them", name, findingsOf(v), want)
 	}
 }

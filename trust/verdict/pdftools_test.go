@@ -174,8 +174,13 @@ func TestPDFTools(t *testing.T) {
 func wantReadable(t *testing.T, name string, file []byte) {
 	t.Helper()
 	f, err := objects.Open(file, nil)
-	if err != nil || !f.EndsRevision(len(file)) {
-		t.Errorf("%s: objects.Open = %v, or the file does not end with a revision", name, err)
+	if err != nil {
+		t.Errorf("%s: objects.Open() = %v, want nil", name, err)
+		return
+	}
+
+	if !f.EndsRevision(len(file)) {
+		t.Errorf("%s: the file does not end with a revision", name)
 		return
 	}
 

@@ -281,11 +281,16 @@ func TestRecognition(t *testing.T) {
 			}
 
 			v, sent := w.scan(r.input)
-			if !slices.Equal(findingsOf(v), codes{r.code}) ||
-				sent.Home.Province != r.sentTo ||
-				len(v.Candidates) != r.among {
-				t.Errorf("%v with candidates %v, sent to %q; want %s with %d, sent to %q",
-					findingsOf(v), v.Candidates, sent.Home.Province, r.code, r.among, r.sentTo)
+			if !slices.Equal(findingsOf(v), codes{r.code}) {
+				t.Errorf("findings = %v, want only %s", findingsOf(v), r.code)
+			}
+
+			if sent.Home.Province != r.sentTo {
+				t.Errorf("Home.Province = %q, want %q", sent.Home.Province, r.sentTo)
+			}
+
+			if len(v.Candidates) != r.among {
+				t.Errorf("Candidates = %v, want %d of them", v.Candidates, r.among)
 			}
 
 			want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.among > 0]
@@ -293,10 +298,14 @@ func TestRecognition(t *testing.T) {
 				t.Errorf("result %s, want %s", v.Result, want)
 			}
 
-			if r.sentTo != "" &&
-				(!sent.Home.Pattern.Matches(sent.Code.Text()) ||
-					(sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted)) {
-				t.Errorf("sent as %+v, which does not fit %s", sent.Home.Pattern, r.code)
+			if r.sentTo != "" {
+				if !sent.Home.Pattern.Matches(sent.Code.Text()) {
+					t.Errorf("the pattern %+v does not match the code that is sent", sent.Home.Pattern)
+				}
+
+				if (sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted) {
+					t.Errorf("the pattern's kind is %s, which does not fit %s", sent.Home.Pattern.Kind, r.code)
+				}
 			}
 
 			shown := fmt.Sprintf("%s %s %v %+v %#v",
@@ -306,10 +315,12 @@ func TestRecognition(t *testing.T) {
 				shown = string(must(json.Marshal(v)))
 			}
 
-			if strings.Contains(strings.ToLower(shown), strings.ToLower(secret)) ||
-				strings.Contains(shown, number) ||
-				v.Credential != nil {
-				t.Errorf("the code or its digest is shown: %s", shown)
+			if strings.Contains(strings.ToLower(shown), strings.ToLower(secret)) || strings.Contains(shown, number) {
+				t.Errorf("the output contains the code: %s", shown)
+			}
+
+			if v.Credential != nil {
+				t.Errorf("Credential = %v, want nil", v.Credential)
 			}
 		})
 	}

@@ -133,14 +133,21 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 		t.Errorf("result %s from checks %v, want %s", v.Result, v.Checks, want)
 	}
 
-	if (v.HasFinding(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil) ||
-		(v.Claimed != nil && v.Issuer != nil) {
-		t.Errorf("issuer %v and claimed %v with the reasons %v", v.Issuer, v.Claimed, findingsOf(v))
+	if v.HasFinding(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil {
+		t.Errorf("the findings are %v, but neither Issuer nor Claimed is set", findingsOf(v))
+	}
+
+	if v.Claimed != nil && v.Issuer != nil {
+		t.Errorf("Issuer = %v and Claimed = %v, want at most one of them", v.Issuer, v.Claimed)
 	}
 
 	for _, reason := range v.Reasons {
-		if reason.ZH == "" || reason.EN == "" || reason.Advice.ZH == "" || reason.Advice.EN == "" {
-			t.Errorf("reason %s has no message, or no advice", reason.Finding)
+		if reason.ZH == "" || reason.EN == "" {
+			t.Errorf("message of %s = %q, %q, want both languages", reason.Finding, reason.ZH, reason.EN)
+		}
+
+		if reason.Advice.ZH == "" || reason.Advice.EN == "" {
+			t.Errorf("advice of %s = %q, want both languages", reason.Finding, reason.Advice)
 		}
 	}
 }
@@ -292,8 +299,17 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 				want = v.Reasons[i]
 			}
 
-			if got := v.Checks[r.step-1]; want.Finding != r.want || got.Code != want.Code || got.Detail != want.Detail {
-				t.Errorf("check = %+v among %v, want the code and detail of %q", got, findingsOf(v), r.want)
+			got := v.Checks[r.step-1]
+			if want.Finding != r.want {
+				t.Errorf("findings = %v, want %s among them", findingsOf(v), r.want)
+			}
+
+			if got.Code != want.Code {
+				t.Errorf("Code = %q, want %q", got.Code, want.Code)
+			}
+
+			if got.Detail != want.Detail {
+				t.Errorf("Detail = %q, want %q", got.Detail, want.Detail)
 			}
 		})
 	}

@@ -63,13 +63,8 @@ func (j *judgement) sealAuthorities(issuer *signer, seal *credential.Seal) []str
 	authorities := []string{issuer.anchor.Authority}
 	addOwner := func(c *certs.Certificate, role list.Role) {
 		for _, t := range [...]trust.Time{j.issuedAt, j.input.Now} {
-			if owner := certificateOwner(
-				issuer.province,
-				c,
-				role,
-				t,
-			); owner != "" &&
-				!slices.Contains(authorities, owner) {
+			owner := certificateOwner(issuer.province, c, role, t)
+			if owner != "" && !slices.Contains(authorities, owner) {
 				authorities = append(authorities, owner)
 			}
 		}
@@ -149,11 +144,8 @@ func (j *judgement) sealState(entries []statuslog.Entry, now, statedAt, stampedA
 	}
 
 	for _, usedAt := range [...]trust.Time{stampedAt, statedAt} {
-		if stateAtUse := statuslog.Fold(
-			uncorrectedEntries,
-			usedAt,
-		); stateAtUse.IsFinal ||
-			stateAtUse.Status == statuslog.StatusSuspended {
+		stateAtUse := statuslog.Fold(uncorrectedEntries, usedAt)
+		if stateAtUse.IsFinal || stateAtUse.Status == statuslog.StatusSuspended {
 			return stateAtUse
 		}
 	}

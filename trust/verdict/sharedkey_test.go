@@ -140,8 +140,13 @@ func TestSharedKeyRenews(t *testing.T) {
 			file := revisions[len(order)-1]
 			fileEvent(p.issuer, rangeOf(revisions[0]), ended)(p.world)
 			affirms(p.issuer, rangeOf(file))(p.world)
-			if v := p.present(file); v.Result != verdict.Valid || v.Issuer.Authority != p.issuer {
-				t.Errorf("%s by %s: verdict = %s %v, want valid", order, p.issuer, v.Result, findingsOf(v))
+			v := p.present(file)
+			if v.Result != verdict.Valid {
+				t.Fatalf("verdict = %s %v, want valid", v.Result, findingsOf(v))
+			}
+
+			if v.Issuer.Authority != p.issuer {
+				t.Errorf("Issuer.Authority = %v, want %v", v.Issuer.Authority, p.issuer)
 			}
 		})
 	}

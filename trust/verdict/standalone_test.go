@@ -109,9 +109,12 @@ func TestJudgeAlone(t *testing.T) {
 	for _, r := range aloneRows(t) {
 		t.Run(r.name, func(t *testing.T) {
 			v := judgeAlone(string(r.input), verdict.Request{Disclose: true})
-			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) || v.HasDisclosure() != r.disclosed {
-				t.Errorf("JudgeStandalone = %s %v, disclosed %v; want %s %v, %v",
-					v.Result, findingsOf(v), v.HasDisclosure(), r.want, r.codes, r.disclosed)
+			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) {
+				t.Errorf("JudgeStandalone() = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.codes)
+			}
+
+			if v.HasDisclosure() != r.disclosed {
+				t.Errorf("HasDisclosure() = %v, want %v", v.HasDisclosure(), r.disclosed)
 			}
 
 			if formats.IsFile(string(r.input)) {

@@ -180,9 +180,21 @@ func TestTagsAreOnlyShown(t *testing.T) {
 
 	w := newOFDWorld(t)
 	v := w.present(file)
-	if c := v.Credential; !v.HasFinding(verdict.FileStatusNotStated) || c.HasIdentifier || c.Type != "" ||
-		len(c.Tags) != 3 {
-		t.Errorf("verdict = %v on %+v, want a bare file with three tags", findingsOf(v), c)
+	c := v.Credential
+	if !v.HasFinding(verdict.FileStatusNotStated) {
+		t.Errorf("findings = %v, want %s among them", findingsOf(v), verdict.FileStatusNotStated)
+	}
+
+	if c.HasIdentifier {
+		t.Error("HasIdentifier = true, want false")
+	}
+
+	if c.Type != "" {
+		t.Errorf("Type = %q, want none", c.Type)
+	}
+
+	if len(c.Tags) != 3 {
+		t.Errorf("Tags = %v, want 3 tags", c.Tags)
 	}
 
 	w.q.HolderName = new("示例商店")

@@ -48,21 +48,11 @@ func (v *Verdict) setTypeNameFromFields(nationalList *national.Document, claims 
 
 	summary := v.Credential
 	name := TypeName(claims)
-	if otherType, collides := nationalList.NameCollision(
-		summary.Type,
-		name,
-	); collides &&
-		v.Outcome(StepGrant) == Passed {
-		v.report(
-			TypeNameMismatch,
-			"the credential has the name of "+typeLabel(
-				nationalList,
-				otherType.Code,
-			)+", and the type "+typeLabel(
-				nationalList,
-				summary.Type,
-			),
-		)
+	otherType, collides := nationalList.NameCollision(summary.Type, name)
+	if collides && v.Outcome(StepGrant) == Passed {
+		otherLabel := typeLabel(nationalList, otherType.Code)
+		ownLabel := typeLabel(nationalList, summary.Type)
+		v.report(TypeNameMismatch, "the credential has the name of "+otherLabel+", and the type "+ownLabel)
 		return
 	}
 

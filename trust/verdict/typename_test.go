@@ -39,8 +39,12 @@ func TestTypeName(t *testing.T) {
 
 func TestEveryCodeHasAdvice(t *testing.T) {
 	for _, r := range AllReasons() {
-		if r.Advice.ZH == "" || r.Advice.EN == "" || (r.Outcome != Passed && r.Advice == adviceNoAction) {
-			t.Errorf("%s has the advice %q, want an action in both languages", r.Finding, r.Advice)
+		if r.Advice.ZH == "" || r.Advice.EN == "" {
+			t.Errorf("%s has the advice %q, want both languages", r.Finding, r.Advice)
+		}
+
+		if r.Outcome != Passed && r.Advice == adviceNoAction {
+			t.Errorf("%s has the advice %q, want an action", r.Finding, r.Advice)
 		}
 	}
 }

@@ -412,22 +412,54 @@ func TestClaimed(t *testing.T) {
 	strangersPaper(w)
 	v := w.judge()
 	c := v.Claimed
-	if c.Name != "某市市场监督管理局" ||
-		c.Authority != stranger ||
-		!c.Signed ||
-		!c.ChainsToRoot ||
-		c.Seal == "" ||
-		!strings.Contains(c.CertifiedBy, "test CA") {
-		t.Errorf("claimed = %+v, want the certificate's name and CA, the code and the seal, signed and chained", c)
+	if c.Name != "某市市场监督管理局" {
+		t.Errorf("Name = %q, want 某市市场监督管理局", c.Name)
 	}
 
-	if v.Issuer != nil || v.Credential.Fields != nil || v.Credential.TypeName != "" {
-		t.Errorf("issuer %v, credential %+v; want nothing shown as verified", v.Issuer, v.Credential)
+	if c.Authority != stranger {
+		t.Errorf("Authority = %v, want %v", c.Authority, stranger)
+	}
+
+	if !c.Signed {
+		t.Error("Signed = false, want true")
+	}
+
+	if !c.ChainsToRoot {
+		t.Error("ChainsToRoot = false, want true")
+	}
+
+	if c.Seal == "" {
+		t.Error("Seal is empty, want the seal's name")
+	}
+
+	if !strings.Contains(c.CertifiedBy, "test CA") {
+		t.Errorf("CertifiedBy = %q, want the test CA", c.CertifiedBy)
+	}
+
+	if v.Issuer != nil {
+		t.Errorf("Issuer = %v, want nil", v.Issuer)
+	}
+
+	if v.Credential.Fields != nil {
+		t.Errorf("Credential.Fields = %v, want nil", v.Credential.Fields)
+	}
+
+	if v.Credential.TypeName != "" {
+		t.Errorf("Credential.TypeName = %q, want none", v.Credential.TypeName)
 	}
 
 	w.paper(stranger, selfMade("a\x1b[2Jb\u202ec", "", keys().leafKey))
-	if c := w.judge().Claimed; strings.ContainsAny(c.Name+c.CertifiedBy, "\x1b\u202e") || !c.Signed || c.ChainsToRoot {
-		t.Errorf("claimed = %+v, want printable names, signed and not chained", c)
+	c = w.judge().Claimed
+	if strings.ContainsAny(c.Name+c.CertifiedBy, "\x1b\u202e") {
+		t.Errorf("Name, CertifiedBy = %q, %q, want no control characters", c.Name, c.CertifiedBy)
+	}
+
+	if !c.Signed {
+		t.Error("self-signed: Signed = false, want true")
+	}
+
+	if c.ChainsToRoot {
+		t.Error("self-signed: ChainsToRoot = true, want false")
 	}
 
 	w.codeOfNewKey(shanghai, unenrolled)

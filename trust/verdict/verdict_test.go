@@ -81,8 +81,13 @@ func TestEvidenceAndTimes(t *testing.T) {
 		t.Errorf("evaluatedAt, validAt = %s, %s, want %s, %s", v.EvaluatedAt, v.ValidAt, now, now-day)
 	}
 
-	if l := v.Evidence.Log; l == nil || l.Position == nil || *l.Position != 7 {
-		t.Errorf("evidence.log = %+v, want position 7", l)
+	l := v.Evidence.Log
+	if l == nil || l.Position == nil {
+		t.Fatalf("Evidence.Log = %+v, want a position", l)
+	}
+
+	if *l.Position != 7 {
+		t.Errorf("Evidence.Log.Position = %d, want 7", *l.Position)
 	}
 
 	w = newWorld(t)
@@ -98,8 +103,13 @@ func TestEvidenceAndTimes(t *testing.T) {
 		t.Errorf("detail of an unknown anchor = %s, want %s", got, want)
 	}
 
-	if e := w.judge().Evidence; e.NationalList != 1 || e.TrustList == nil || e.Head == nil {
-		t.Errorf("evidence of an unknown issuer = %+v, want the lists that were searched", e)
+	e := w.judge().Evidence
+	if e.NationalList != 1 {
+		t.Errorf("unknown issuer: NationalList = %d, want 1", e.NationalList)
+	}
+
+	if e.TrustList == nil || e.Head == nil {
+		t.Errorf("unknown issuer: Evidence = %+v, want the trust list and head that were searched", e)
 	}
 }
 
@@ -122,8 +132,16 @@ func TestSuccessorIsTold(t *testing.T) {
 			w := newWorld(t)
 			change(w)
 			v := w.judge()
-			if v.Successor == nil || v.Successor.Province != zhejiang || v.Successor.Subject != successorSubject {
-				t.Errorf("successor = %+v, want %+v", v.Successor, link)
+			if v.Successor == nil {
+				t.Fatalf("Successor = nil, want %+v", link)
+			}
+
+			if v.Successor.Province != zhejiang {
+				t.Errorf("Successor.Province = %v, want %v", v.Successor.Province, zhejiang)
+			}
+
+			if v.Successor.Subject != successorSubject {
+				t.Errorf("Successor.Subject = %v, want %v", v.Successor.Subject, successorSubject)
 			}
 		})
 	}
@@ -175,8 +193,12 @@ func TestSeveralIssuersAreNamed(t *testing.T) {
 	w.c.Anchor = ""
 	v := w.judge()
 	const want = "310000/police: valid; 310000/twice: invalid"
-	if len(v.Reasons) != 1 || v.Reasons[0].Detail != want || v.Issuer != nil {
-		t.Errorf("reasons %+v, issuer %+v, want detail %q and no issuer", v.Reasons, v.Issuer, want)
+	if len(v.Reasons) != 1 || v.Reasons[0].Detail != want {
+		t.Errorf("Reasons = %+v, want one with the detail %q", v.Reasons, want)
+	}
+
+	if v.Issuer != nil {
+		t.Errorf("Issuer = %v, want nil", v.Issuer)
 	}
 }
 
@@ -265,7 +287,11 @@ func TestCodes(t *testing.T) {
 		enSeen[reason.EN] = true
 	}
 
-	if len(slices.Compact(slices.Clone(all))) != len(all) || len(all) != len(maps.Collect(maps.All(zhSeen))) {
+	if len(slices.Compact(slices.Clone(all))) != len(all) {
+		t.Error("AllReasons() repeats a reason")
+	}
+
+	if len(all) != len(maps.Collect(maps.All(zhSeen))) {
 		t.Errorf("AllReasons() has %d findings with %d messages, want each once", len(all), len(zhSeen))
 	}
 

@@ -35,8 +35,16 @@ func TestCompactRoundTrip(t *testing.T) {
 			t.Fatalf("%s: ReadCompact(MarshalCompact()) = %v, want no error", name, err)
 		}
 
-		if !bytes.Equal(again.Raw, raw) || again.Digest != d.Digest || !reflect.DeepEqual(again.Head, d.Head) {
+		if !bytes.Equal(again.Raw, raw) {
 			t.Errorf("%s: ReadCompact(MarshalCompact()) = %s, want %s", name, again.Raw, raw)
+		}
+
+		if again.Digest != d.Digest {
+			t.Errorf("%s: Digest = %v, want %v", name, again.Digest, d.Digest)
+		}
+
+		if !reflect.DeepEqual(again.Head, d.Head) {
+			t.Errorf("%s: Head = %+v, want %+v", name, again.Head, d.Head)
 		}
 	}
 }

@@ -216,8 +216,13 @@ func TestSignPayloadRepeatsAnAgreedPayload(t *testing.T) {
 	payload := must(first().Payload())
 	a := must(head.Read(must(head.SignPayload(payload, keys()[0]))))
 	b := must(head.Read(must(head.SignPayload(payload, keys()[1]))))
-	if why, yes := head.Contradicts(a, b); yes || a.Digest != b.Digest {
+	why, yes := head.Contradicts(a, b)
+	if yes {
 		t.Errorf("two signatures over one payload: Contradicts() = %q, %v, want no contradiction", why, yes)
+	}
+
+	if a.Digest != b.Digest {
+		t.Errorf("the digests are %s and %s, want them equal", a.Digest, b.Digest)
 	}
 }
 

@@ -221,8 +221,12 @@ func FuzzHeartbeats(f *testing.F) {
 		runs := must(head.Read(raw)).HeartbeatRuns
 		start := 0
 		for _, run := range runs {
-			if run.End <= start || run.End > list.MaxAnchors || run.Time < 0 || run.Time > h.Issued {
-				t.Fatalf("a head of %s has the run %+v after index %d", h.Issued, run, start)
+			if run.End <= start || run.End > list.MaxAnchors {
+				t.Fatalf("End = %d, want %d to %d", run.End, start+1, list.MaxAnchors)
+			}
+
+			if run.Time < 0 || run.Time > h.Issued {
+				t.Fatalf("Time = %d, want 0 to %d", run.Time, h.Issued)
 			}
 
 			start = run.End

@@ -49,7 +49,11 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 	}
 
 	e := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()})
-	if len(e.Anchors) != 3 || len(e.RefusedAnchors) != 1 || e.RefusedAnchors[0].Code != trust.Contradiction {
+	if len(e.Anchors) != 3 {
+		t.Errorf("len(Anchors) = %d, want 3", len(e.Anchors))
+	}
+
+	if len(e.RefusedAnchors) != 1 || e.RefusedAnchors[0].Code != trust.Contradiction {
 		t.Errorf("Evaluate() refuses %+v, want only the end entity with the role ca", e.RefusedAnchors)
 	}
 
@@ -68,8 +72,16 @@ func TestNotChainedNamesTheMissingIssuer(t *testing.T) {
 	}
 	refused := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).RefusedAnchors
 	for i := range want {
-		if i >= len(refused) || refused[i].Code != trust.NotChained || !strings.HasPrefix(refused[i].Detail, want[i]) {
-			t.Fatalf("Evaluate() refuses %+v, want %q", refused, want)
+		if i >= len(refused) {
+			t.Fatalf("Evaluate() refuses %+v, want %d refusals", refused, len(want))
+		}
+
+		if refused[i].Code != trust.NotChained {
+			t.Fatalf("refusal %d: Code = %v, want %v", i, refused[i].Code, trust.NotChained)
+		}
+
+		if !strings.HasPrefix(refused[i].Detail, want[i]) {
+			t.Fatalf("refusal %d: Detail = %q, want the prefix %q", i, refused[i].Detail, want[i])
 		}
 	}
 }

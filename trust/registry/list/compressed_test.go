@@ -97,9 +97,13 @@ func FuzzDecompress(f *testing.F) {
 			return
 		}
 
-		if again, err := list.Decompress(list.Compress(envelope)); err != nil ||
-			!bytes.Equal(again.Payload, envelope.Payload) {
-			t.Errorf("Decompress(Compress(e)) fails or has a different payload: %v", err)
+		again, err := list.Decompress(list.Compress(envelope))
+		if err != nil {
+			t.Fatalf("Decompress(Compress(e)) = %v, want nil", err)
+		}
+
+		if !bytes.Equal(again.Payload, envelope.Payload) {
+			t.Error("Decompress(Compress(e)) has a different payload")
 		}
 	})
 }

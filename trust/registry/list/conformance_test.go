@@ -58,12 +58,13 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 		l.Anchors = []list.Anchor{anchor("foreign", pkiOnce().stranger), anchor("genuine", read(c.File))}
 		e.Authorities = []string{l.Anchors[0].Authority}
 		got := list.Evaluate(signed(t, l, 0, 1), e, []*certs.Certificate{must(certs.Parse(read(c.ChainsTo)))})
-		if len(got.Anchors) != 1 ||
-			got.Anchors[0].ID != "genuine" ||
-			len(got.RefusedAnchors) != 1 ||
-			got.RefusedAnchors[0].Code != trust.NotChained {
-			t.Errorf("%s: Evaluate() = %d counting and %v refused, want the genuine one counting and the foreign one not-chained",
-				c.File, len(got.Anchors), got.RefusedAnchors)
+		if len(got.Anchors) != 1 || got.Anchors[0].ID != "genuine" {
+			t.Errorf("%s: Evaluate() accepts %d anchors and refuses %v, want only the genuine one accepted", c.File, len(got.Anchors), got.RefusedAnchors)
+			continue
+		}
+
+		if len(got.RefusedAnchors) != 1 || got.RefusedAnchors[0].Code != trust.NotChained {
+			t.Errorf("%s: Evaluate() refuses %v, want only the foreign anchor, as not-chained", c.File, got.RefusedAnchors)
 			continue
 		}
 

@@ -127,16 +127,25 @@ func TestEvaluate(t *testing.T) {
 			test.refused["a"] = trust.OverClaim
 		}
 
-		if !slices.Equal(ids(got), test.counts) ||
-			(fmt.Sprint(refused) != fmt.Sprint(test.refused) && len(refused)+len(test.refused) > 0) {
-			t.Errorf("%s: Evaluate() = %v counting and %v refused, want %v and %v",
-				test.name, ids(got), got.RefusedAnchors, test.counts, test.refused)
+		if !slices.Equal(ids(got), test.counts) {
+			t.Errorf("%s: Evaluate() accepts %v, want %v", test.name, ids(got), test.counts)
+		}
+
+		if fmt.Sprint(refused) != fmt.Sprint(test.refused) && len(refused)+len(test.refused) > 0 {
+			t.Errorf("%s: Evaluate() refuses %v, want %v", test.name, got.RefusedAnchors, test.refused)
 		}
 
 		for _, a := range got.Anchors {
-			if a.Province != e.Code || a.Path[0] != a.Certificate || len(a.Path) == 1 {
-				t.Errorf("%s: anchor %s of %s has a path of %d, want one that starts with its certificate",
-					test.name, a.ID, a.Province, len(a.Path))
+			if a.Province != e.Code {
+				t.Errorf("%s: anchor %s: Province = %v, want %v", test.name, a.ID, a.Province, e.Code)
+			}
+
+			if a.Path[0] != a.Certificate {
+				t.Errorf("%s: anchor %s: the path does not start with the anchor's certificate", test.name, a.ID)
+			}
+
+			if len(a.Path) == 1 {
+				t.Errorf("%s: anchor %s: the path has no issuer", test.name, a.ID)
 			}
 		}
 	}
@@ -146,8 +155,10 @@ func TestPathsEndInTheRoot(t *testing.T) {
 	got := list.Evaluate(signed(t, list1(), 0, 1), entry(), []*certs.Certificate{root()})
 	for i, want := range []int{2, 3, 4} {
 		path := got.Anchors[i].Path
-		if len(path) != want || path[len(path)-1].Digest() != root().Digest() {
+		if len(path) != want {
 			t.Errorf("Path of %s has %d certificates, want %d up to the root", got.Anchors[i].ID, len(path), want)
+		} else if path[len(path)-1].Digest() != root().Digest() {
+			t.Errorf("Path of %s does not end in the root", got.Anchors[i].ID)
 		}
 	}
 }
@@ -288,9 +299,16 @@ func TestStatusAt(t *testing.T) {
 		{1 << 40, list.Withdrawn, 300, "merged"},
 	} {
 		status, since, reason := a.StatusAt(test.at)
-		if status != test.status || since != test.since || reason != test.reason {
-			t.Errorf("StatusAt(%d) = %q, %d, %q, want %q, %d, %q",
-				test.at, status, since, reason, test.status, test.since, test.reason)
+		if status != test.status {
+			t.Errorf("StatusAt(%d): status = %q, want %q", test.at, status, test.status)
+		}
+
+		if since != test.since {
+			t.Errorf("StatusAt(%d): since = %v, want %v", test.at, since, test.since)
+		}
+
+		if reason != test.reason {
+			t.Errorf("StatusAt(%d): reason = %q, want %q", test.at, reason, test.reason)
 		}
 	}
 }
@@ -332,11 +350,16 @@ func TestStatusSigners(t *testing.T) {
 		counter := statuslog.NewCounter(l)
 		got, _ := counter.KeyAtPosition(m)
 		err := counter.CheckSigner(m)
-		if codeOf(err) != test.want ||
-			(err == nil) != got.Equal(key(test.n).Public()) ||
-			errors.Is(err, list.ErrOutsideSpan) != test.outside {
-			t.Errorf("%s: Key(), CheckSigner() = %v, %v, want %q (outside a span: %v)",
-				test.name, got, err, test.want, test.outside)
+		if codeOf(err) != test.want {
+			t.Errorf("%s: CheckSigner() = %v, want %q", test.name, err, test.want)
+		}
+
+		if (err == nil) != got.Equal(key(test.n).Public()) {
+			t.Errorf("%s: KeyAtPosition() = %v, want the signer's key: %t", test.name, got, err == nil)
+		}
+
+		if errors.Is(err, list.ErrOutsideSpan) != test.outside {
+			t.Errorf("%s: CheckSigner() = %v, want ErrOutsideSpan: %t", test.name, err, test.outside)
 		}
 	}
 }

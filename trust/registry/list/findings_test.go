@@ -180,9 +180,12 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 			}
 		}
 
-		if little.Remaining() > 0 || costly == 0 || costly == n {
-			t.Errorf("%s: with a quarter of the work %d anchors are refused as too costly, and %d is left; want some, and nothing",
-				name, costly, little.Remaining())
+		if little.Remaining() > 0 {
+			t.Errorf("%s, with a quarter of the budget: Remaining() = %d, want 0", name, little.Remaining())
+		}
+
+		if costly == 0 || costly == n {
+			t.Errorf("%s, with a quarter of the budget: %d of %d anchors are too costly, want some but not all", name, costly, n)
 		}
 	}
 }

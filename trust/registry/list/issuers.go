@@ -41,11 +41,8 @@ func (h *Indexed) Issuers() []Issuer {
 		}
 
 		issuer := &issuers[len(issuers)-1]
-		if expiresAt := min(
-			table.rowAt(pos).notAfter,
-			table.Chains[table.ByAnchor[pos]].ExpiresAt,
-		); issuer.AnchorCount == 0 ||
-			expiresAt > issuer.ExpiresAt {
+		expiresAt := min(table.rowAt(pos).notAfter, table.Chains[table.ByAnchor[pos]].ExpiresAt)
+		if issuer.AnchorCount == 0 || expiresAt > issuer.ExpiresAt {
 			issuer.ExpiresAt = expiresAt
 			issuer.LastExpiringPos = pos
 		}

@@ -100,8 +100,13 @@ func (c comparison) lists() {
 	var cas []*certs.Certificate
 	for _, want := range c.e.Anchors {
 		got := c.p.Anchor(want.ID)
-		if got == nil || !reflect.DeepEqual(got.Anchor, want.Anchor) || got.IsSingleSigner() != want.IsSingleSigner() {
+		if got == nil || !reflect.DeepEqual(got.Anchor, want.Anchor) {
 			c.t.Errorf("%s: Anchor(%s) = %v, want %v", c.name, want.ID, got, want)
+			return
+		}
+
+		if got.IsSingleSigner() != want.IsSingleSigner() {
+			c.t.Errorf("%s: anchor %s: IsSingleSigner() = %v, want %v", c.name, want.ID, got.IsSingleSigner(), want.IsSingleSigner())
 			return
 		}
 

@@ -79,8 +79,8 @@ func (h *Indexed) AnchorsToCorrect(nationalList *national.Document, now trust.Ti
 	}
 
 	hour := now / 3600
-	if cache := h.anchorsToCorrect.Load(); cache != nil && cache.nationalDigest == nationalList.Digest &&
-		cache.hour == hour {
+	cache := h.anchorsToCorrect.Load()
+	if cache != nil && cache.nationalDigest == nationalList.Digest && cache.hour == hour {
 		return cache.anchors
 	}
 

@@ -22,8 +22,12 @@ func TestSubjectKeys(t *testing.T) {
 	} {
 		earlier := slices.Clone(test.list.EarlierSubjectKeys)
 		got := test.list.SubjectKeyDigests()
-		if !slices.Equal(got, test.want) || !slices.Equal(earlier, test.list.EarlierSubjectKeys) {
-			t.Errorf("SubjectKeyDigests() = %v, want %v and the list as it was", got, test.want)
+		if !slices.Equal(got, test.want) {
+			t.Errorf("SubjectKeyDigests() = %v, want %v", got, test.want)
+		}
+
+		if !slices.Equal(earlier, test.list.EarlierSubjectKeys) {
+			t.Errorf("SubjectKeyDigests() changed EarlierSubjectKeys from %v to %v", earlier, test.list.EarlierSubjectKeys)
 		}
 	}
 }

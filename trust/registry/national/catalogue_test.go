@@ -67,9 +67,13 @@ func TestCatalogueLeavesRoom(t *testing.T) {
 		d := signed(t, l, 0, 1)
 		t.Logf("%d types add %d bytes", n, len(d.Raw)-bare)
 		last := l.Catalogue[n-1]
-		if d.TypeCatalogue().Label(last.Code) != last.NameZH+" ("+last.Code+")" || len(d.Raw) > national.MaxBytes/3 {
-			t.Errorf("%d types: the last is %q in %d bytes, want its name in a third of the limit",
-				n, d.TypeCatalogue().Label(last.Code), len(d.Raw))
+		want := last.NameZH + " (" + last.Code + ")"
+		if got := d.TypeCatalogue().Label(last.Code); got != want {
+			t.Errorf("%d types: label of the last type = %q, want %q", n, got, want)
+		}
+
+		if len(d.Raw) > national.MaxBytes/3 {
+			t.Errorf("%d types: the list has %d bytes, want at most %d", n, len(d.Raw), national.MaxBytes/3)
 		}
 	}
 }

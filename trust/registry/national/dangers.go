@@ -21,8 +21,8 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	lines = append(dangerousCatalogueChanges(old.Catalogue, new.Catalogue), dangerousCodeChanges(old, new)...)
 	for _, crl := range old.RevokedCertificates {
 		for _, oldEntry := range crl.Entries {
-			if newEntry, ok := new.revocations[certs.CanonicalName(crl.Issuer)][oldEntry.Serial]; !ok ||
-				newEntry.Merge(oldEntry) != newEntry {
+			newEntry, ok := new.revocations[certs.CanonicalName(crl.Issuer)][oldEntry.Serial]
+			if !ok || newEntry.Merge(oldEntry) != newEntry {
 				lines = append(
 					lines,
 					phrase.New("DANGEROUS: this revocation is removed or becomes less strict: %s",
@@ -35,8 +35,8 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	for _, crl := range new.RevokedCertificates {
 		stricterCount := 0
 		for _, newEntry := range crl.Entries {
-			if oldEntry, ok := old.revocations[certs.CanonicalName(crl.Issuer)][newEntry.Serial]; !ok ||
-				oldEntry.Merge(newEntry) != oldEntry {
+			oldEntry, ok := old.revocations[certs.CanonicalName(crl.Issuer)][newEntry.Serial]
+			if !ok || oldEntry.Merge(newEntry) != oldEntry {
 				stricterCount++
 			}
 		}

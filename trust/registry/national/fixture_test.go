@@ -127,8 +127,12 @@ func signed(t testing.TB, l *national.List, signers ...int) *national.Document {
 		t.Fatalf("Read(what Sign returned) = %v, want no error", err)
 	}
 
-	if !bytes.Equal(d.Raw, raw) || d.Digest != sm3.Sum(must(dsse.Parse(raw, national.MaxBytes)).Payload) {
-		t.Fatalf("Read() kept other bytes or another digest than what it was given")
+	if !bytes.Equal(d.Raw, raw) {
+		t.Fatal("Read().Raw differs from the input")
+	}
+
+	if d.Digest != sm3.Sum(must(dsse.Parse(raw, national.MaxBytes)).Payload) {
+		t.Fatalf("Read().Digest = %s, want the digest of the payload", d.Digest)
 	}
 
 	return d

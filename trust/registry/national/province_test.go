@@ -57,9 +57,16 @@ func TestStatusAt(t *testing.T) {
 		{300, national.Admitted, 300, "audit ended"}, {1 << 40, national.Admitted, 300, "audit ended"},
 	} {
 		status, since, reason := e.StatusAt(test.at)
-		if status != test.status || since != test.since || reason != test.reason {
-			t.Errorf("StatusAt(%d) = %q, %d, %q, want %q, %d, %q",
-				test.at, status, since, reason, test.status, test.since, test.reason)
+		if status != test.status {
+			t.Errorf("StatusAt(%d): status = %q, want %q", test.at, status, test.status)
+		}
+
+		if since != test.since {
+			t.Errorf("StatusAt(%d): since = %v, want %v", test.at, since, test.since)
+		}
+
+		if reason != test.reason {
+			t.Errorf("StatusAt(%d): reason = %q, want %q", test.at, reason, test.reason)
 		}
 	}
 

@@ -110,9 +110,13 @@ func TestReadCopiesInput(t *testing.T) {
 	raw := must(list1().Sign(key(0), key(1)))
 	d := must(national.Read(raw))
 	clear(raw)
-	if err := d.CheckPinned(d.Digest); err != nil || len(d.Raw) == 0 || d.Raw[0] != '{' {
-		t.Errorf("after the caller's bytes changed CheckPinned() = %v and Raw starts with %q, want nil and {",
-			err, d.Raw[0])
+	err := d.CheckPinned(d.Digest)
+	if err != nil {
+		t.Errorf("after the input was cleared: CheckPinned() = %v, want nil", err)
+	}
+
+	if len(d.Raw) == 0 || d.Raw[0] != '{' {
+		t.Errorf("after the input was cleared: Raw = %.10q, want the envelope", d.Raw)
 	}
 }
 
@@ -173,8 +177,10 @@ func TestKeyProofMessage(t *testing.T) {
 		{"admin", "310000", false},
 	} {
 		k, err := national.NewKey(key(0), test.role, test.code)
-		if (err == nil) != test.ok || (err == nil && !k.HasValidProof(test.role, test.code)) {
-			t.Errorf("NewKey(%s, %q) = %v, want a proved key: %v", test.role, test.code, err, test.ok)
+		if (err == nil) != test.ok {
+			t.Errorf("NewKey(%s, %q) = %v, want success: %t", test.role, test.code, err, test.ok)
+		} else if err == nil && !k.HasValidProof(test.role, test.code) {
+			t.Errorf("NewKey(%s, %q) has an invalid proof", test.role, test.code)
 		}
 	}
 }
@@ -207,8 +213,16 @@ func FuzzRead(f *testing.F) {
 		}
 
 		again, err := national.Read(must(dsse.New(national.PayloadType, payload).Marshal()))
-		if err != nil || again.Sequence != d.Sequence || len(again.Provinces) != len(d.Provinces) {
-			t.Errorf("reading what Payload wrote = %v, want the same list", err)
+		if err != nil {
+			t.Fatalf("Read(Payload()) = %v, want nil", err)
+		}
+
+		if again.Sequence != d.Sequence {
+			t.Errorf("Sequence = %v, want %v", again.Sequence, d.Sequence)
+		}
+
+		if len(again.Provinces) != len(d.Provinces) {
+			t.Errorf("len(Provinces) = %v, want %v", len(again.Provinces), len(d.Provinces))
 		}
 	})
 }

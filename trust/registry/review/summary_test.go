@@ -142,9 +142,12 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 	header := []string{".Version", ".Province", ".Epoch", ".Number", ".Issued", ".NextUpdate", ".Previous"}
 	var paths []string
 	leaves(t, reflect.ValueOf(fullList()).Elem(), "", func(path string, _ func()) { paths = append(paths, path) })
-	if len(paths) < 50 || len(Compare(fullList(), fullList()).Lines()) > 0 {
-		t.Fatalf("%d values were found, and an unchanged list has the changes %q",
-			len(paths), Compare(fullList(), fullList()).Lines())
+	if len(paths) < 50 {
+		t.Fatalf("fullList has %d values, want at least 50", len(paths))
+	}
+
+	if len(Compare(fullList(), fullList()).Lines()) > 0 {
+		t.Fatalf("an unchanged list has the changes %q", Compare(fullList(), fullList()).Lines())
 	}
 
 	for _, path := range subtract(paths, header) {
@@ -155,8 +158,13 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 			}
 		})
 
-		if d := Compare(fullList(), changed); len(d.Lines()) == 0 || summaryText(d) == "" {
-			t.Errorf("a change of %s is not shown", path)
+		d := Compare(fullList(), changed)
+		if len(d.Lines()) == 0 {
+			t.Errorf("a change of %s is missing from Lines()", path)
+		}
+
+		if summaryText(d) == "" {
+			t.Errorf("a change of %s is missing from the summary", path)
 		}
 
 		for _, old := range []*list.List{fullList(), {}} {
@@ -165,10 +173,9 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 			}
 		}
 
-		if slices.Equal(
-			trusttest.English(Compare(&list.List{}, changed).Lines()),
-			trusttest.English(Compare(&list.List{}, fullList()).Lines()),
-		) {
+		changedLines := trusttest.English(Compare(&list.List{}, changed).Lines())
+		originalLines := trusttest.English(Compare(&list.List{}, fullList()).Lines())
+		if slices.Equal(changedLines, originalLines) {
 			t.Errorf("%s is not shown in a first list", path)
 		}
 	}
@@ -326,10 +333,16 @@ func TestDangerousChanges(t *testing.T) {
 		d := Compare(fullList(), next)
 		first := d.Summarize()[0]
 		text := summaryText(d)
-		if (c.want == riskNone && first.DangerousCount > 0) ||
-			(c.want != riskNone && first.Heading.Format != riskHeadings[c.want].Format) ||
-			!strings.Contains(text, c.says) {
-			t.Errorf("%s: the summary is\n%swant risk %d first, and %q", name, text, c.want, c.says)
+		if c.want == riskNone && first.DangerousCount > 0 {
+			t.Errorf("%s: the summary is\n%swant no dangerous change", name, text)
+		}
+
+		if c.want != riskNone && first.Heading.Format != riskHeadings[c.want].Format {
+			t.Errorf("%s: first heading = %q, want %q", name, first.Heading.Format, riskHeadings[c.want].Format)
+		}
+
+		if !strings.Contains(text, c.says) {
+			t.Errorf("%s: the summary is\n%swant it to contain %q", name, text, c.says)
 		}
 
 		top := Rows(fullList(), next)[0].Items[0]
@@ -346,11 +359,20 @@ func TestDangerousChanges(t *testing.T) {
 	}
 
 	s := Compare(old, next).Summarize()
-	if len(s) != 1 ||
-		s[0].DangerousCount != 200 ||
-		len(s[0].Lines) != 1 ||
-		strings.Count(s[0].Lines[0].String(), "n1") != 111 {
-		t.Errorf("200 dropped intervals give %v, want one line that names every anchor", s)
+	if len(s) != 1 {
+		t.Fatalf("200 dropped intervals give %v, want one section", s)
+	}
+
+	if s[0].DangerousCount != 200 {
+		t.Errorf("DangerousCount = %d, want 200", s[0].DangerousCount)
+	}
+
+	if len(s[0].Lines) != 1 {
+		t.Fatalf("Lines = %v, want one line", s[0].Lines)
+	}
+
+	if got := strings.Count(s[0].Lines[0].String(), "n1"); got != 111 {
+		t.Errorf("count of named anchors that start with n1 = %d, want 111", got)
 	}
 }
 
@@ -369,16 +391,33 @@ func TestOneRowForEachAuthority(t *testing.T) {
 		t.Fatalf("Rows = %v, want the province and one authority", rows)
 	}
 
-	if items := rows[0].Items; len(items) != 2 || !items[0].IsDangerous() || !items[1].Detail {
-		t.Errorf("the first row has %v, want the epoch as a danger and the peer as a detail", items)
+	items := rows[0].Items
+	if len(items) != 2 {
+		t.Fatalf("the first row has %v, want 2 items", items)
+	}
+
+	if !items[0].IsDangerous() {
+		t.Errorf("first item = %v, want the epoch as a danger", items[0])
+	}
+
+	if !items[1].Detail {
+		t.Errorf("second item = %v, want the peer as a detail", items[1])
 	}
 
 	row := rows[1]
 	showsName := slices.ContainsFunc(row.Items, func(i RowItem) bool {
 		return !i.Detail && strings.Contains(i.Text.String(), "公安部")
 	})
-	if row.Name != "某局" || !slices.Equal(row.Types, []string{"t", "u"}) || !showsName {
-		t.Errorf("the second row = %v, want both names and both types", row)
+	if row.Name != "某局" {
+		t.Errorf("second row: Name = %q, want 某局", row.Name)
+	}
+
+	if !slices.Equal(row.Types, []string{"t", "u"}) {
+		t.Errorf("second row: Types = %v, want [t u]", row.Types)
+	}
+
+	if !showsName {
+		t.Errorf("second row: Items = %v, want the new anchor's name outside the details", row.Items)
 	}
 }
 
@@ -408,9 +447,10 @@ func TestRaisedCoverageStartsTakeOneLine(t *testing.T) {
 		"with a longer interval": {listWith(1000, 600), listWith(2000, 900), 4, riskCoverage},
 	} {
 		diff := Compare(c.old, c.new)
-		if len(diff.changes) != c.wantLines || diff.changes[0].risk != c.wantRisk {
-			t.Errorf("%s: Compare() = %v, want %d lines, the first with risk %d",
-				name, diff.Lines(), c.wantLines, c.wantRisk)
+		if len(diff.changes) != c.wantLines {
+			t.Errorf("%s: Compare() = %v, want %d lines", name, diff.Lines(), c.wantLines)
+		} else if diff.changes[0].risk != c.wantRisk {
+			t.Errorf("%s: risk of the first change = %v, want %v", name, diff.changes[0].risk, c.wantRisk)
 		}
 	}
 }

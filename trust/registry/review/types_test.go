@@ -14,7 +14,11 @@ func TestNameTypes(t *testing.T) {
 	before := lines[0].String()
 	got := LabelTypes(types, lines)[0].String()
 	want := "anchor test types 示例证 (" + code + ") other"
-	if got != want || lines[0].String() != before {
-		t.Errorf("LabelTypes = %q, and its argument became %q, want %q and no change", got, lines[0], want)
+	if got != want {
+		t.Errorf("LabelTypes() = %q, want %q", got, want)
+	}
+
+	if lines[0].String() != before {
+		t.Errorf("LabelTypes() changed its argument from %q to %q", before, lines[0])
 	}
 }

@@ -108,10 +108,8 @@ func (c *CheckedCRL) RecordServingAddress(address string, log Log) error {
 			continue
 		}
 
-		if _, isBelow := baseAddress.DescendantAddress(
-			parsedAddress.DN,
-		); isBelow &&
-			!slices.Contains(points, baseAddress.Point()) {
+		_, isBelow := baseAddress.DescendantAddress(parsedAddress.DN)
+		if isBelow && !slices.Contains(points, baseAddress.Point()) {
 			points = append(points, baseAddress.Point())
 		}
 	}

@@ -106,12 +106,20 @@ func TestCertificatesIdentifyPartitions(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got := w.listing([]string{c.address}, []string{second}).CRLPartitions()
-			if len(got) != 2 ||
-				got[0].CRLSubjects[0] != want[0].CRLSubjects[0] ||
-				got[1].CRLSubjects[0] != want[1].CRLSubjects[0] ||
-				(got[0].ForeignAddresses != nil) != c.foreign {
-				t.Errorf("with the address %s: partitions = %+v, want the same series as before, and foreign: %v",
-					c.address, got, c.foreign)
+			if len(got) != 2 {
+				t.Fatalf("CRLPartitions() = %+v, want 2 partitions", got)
+			}
+
+			if got[0].CRLSubjects[0] != want[0].CRLSubjects[0] {
+				t.Errorf("series of partition 0 = %v, want %v", got[0].CRLSubjects[0], want[0].CRLSubjects[0])
+			}
+
+			if got[1].CRLSubjects[0] != want[1].CRLSubjects[0] {
+				t.Errorf("series of partition 1 = %v, want %v", got[1].CRLSubjects[0], want[1].CRLSubjects[0])
+			}
+
+			if (got[0].ForeignAddresses != nil) != c.foreign {
+				t.Errorf("ForeignAddresses = %v, want some: %t", got[0].ForeignAddresses, c.foreign)
 			}
 		})
 	}
@@ -153,10 +161,16 @@ func TestHoldsOfPartitions(t *testing.T) {
 	}
 
 	moved := w.listing([]string{mirror}, []string{second})
-	if fetch(moved, 1) != 0 ||
-		fetch(moved, 0, entry(0, certs.CertificateHold, now-2*hour)) != 0 ||
-		fetch(moved, 0) != 1 {
-		t.Error("after a change of address, the hold did not end exactly when the anchor's CRL omitted it")
+	if got := fetch(moved, 1); got != 0 {
+		t.Errorf("after a change of address: holds lifted by a different partition = %d, want 0", got)
+	}
+
+	if got := fetch(moved, 0, entry(0, certs.CertificateHold, now-2*hour)); got != 0 {
+		t.Errorf("after a change of address: holds lifted by a CRL that lists the hold = %d, want 0", got)
+	}
+
+	if got := fetch(moved, 0); got != 1 {
+		t.Errorf("after a change of address: holds lifted by a CRL that omits the hold = %d, want 1", got)
 	}
 }
 

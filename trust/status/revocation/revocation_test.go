@@ -214,17 +214,37 @@ func TestImport(t *testing.T) {
 		late,
 	))
 	p := w.take(first, 100)
-	if len(p.Events) != 6 || p.NewCount != 5 || p.ChangedCount+p.LiftedCount+p.KeptWorseCount != 0 {
-		t.Errorf("first: %d events, %+v, want 5 new and the crl event", len(p.Events), p)
+	if len(p.Events) != 6 {
+		t.Fatalf("first CRL: %d events, want 5 about certificates and 1 about the CRL", len(p.Events))
+	}
+
+	if p.NewCount != 5 {
+		t.Errorf("first CRL: NewCount = %d, want 5", p.NewCount)
+	}
+
+	if p.ChangedCount+p.LiftedCount+p.KeptWorseCount != 0 {
+		t.Errorf("first CRL: %d changed, %d lifted, %d kept, want none", p.ChangedCount, p.LiftedCount, p.KeptWorseCount)
 	}
 
 	last := p.Events[5]
-	if last.Kind != statuslog.KindCRL ||
-		last.SourceStatusCode != "2" ||
-		last.Effective != now-3*hour ||
-		last.Expires != now+24*hour ||
-		last.Subject != statuslog.CRLSubject(w.ca, nil) {
-		t.Errorf("crl event %+v", last)
+	if last.Kind != statuslog.KindCRL {
+		t.Errorf("last event: Kind = %v, want %v", last.Kind, statuslog.KindCRL)
+	}
+
+	if last.SourceStatusCode != "2" {
+		t.Errorf("last event: SourceStatusCode = %q, want 2", last.SourceStatusCode)
+	}
+
+	if last.Effective != now-3*hour {
+		t.Errorf("last event: Effective = %v, want %v", last.Effective, now-3*hour)
+	}
+
+	if last.Expires != now+24*hour {
+		t.Errorf("last event: Expires = %v, want %v", last.Expires, now+24*hour)
+	}
+
+	if last.Subject != statuslog.CRLSubject(w.ca, nil) {
+		t.Errorf("last event: Subject = %v, want %v", last.Subject, statuslog.CRLSubject(w.ca, nil))
 	}
 
 	w.want(1, statuslog.StatusSuperseded, now-9*hour)
@@ -252,8 +272,24 @@ func TestImport(t *testing.T) {
 		entry(4, certs.Superseded, now-60*hour),
 	))
 	p = w.take(second, 100)
-	if len(p.Events) != 4 || p.NewCount != 0 || p.ChangedCount != 2 || p.LiftedCount != 1 || p.KeptWorseCount != 1 {
-		t.Errorf("second: %d events, %+v, want 2 changed, 1 lifted, 1 kept and the crl event", len(p.Events), p)
+	if len(p.Events) != 4 {
+		t.Errorf("second CRL: len(Events) = %d, want 4", len(p.Events))
+	}
+
+	if p.NewCount != 0 {
+		t.Errorf("second CRL: NewCount = %d, want 0", p.NewCount)
+	}
+
+	if p.ChangedCount != 2 {
+		t.Errorf("second CRL: ChangedCount = %d, want 2", p.ChangedCount)
+	}
+
+	if p.LiftedCount != 1 {
+		t.Errorf("second CRL: LiftedCount = %d, want 1", p.LiftedCount)
+	}
+
+	if p.KeptWorseCount != 1 {
+		t.Errorf("second CRL: KeptWorseCount = %d, want 1", p.KeptWorseCount)
 	}
 
 	w.want(1, statuslog.StatusRevoked, now-9*hour) // the earlier date wins
@@ -556,9 +592,13 @@ func TestTheftFollowsNoReason(t *testing.T) {
 		w.want(1, statuslog.StatusRevoked, now-hour)
 
 		entries := w.log.entries[subject]
-		if got := revocation.IsRevokedWithoutReason(entries); len(entries) != step.events || got != (step.events == 1) {
-			t.Errorf("CRL %d: IsRevokedWithoutReason() = %v with %d events, want %d events",
-				i, got, len(entries), step.events)
+		got := revocation.IsRevokedWithoutReason(entries)
+		if len(entries) != step.events {
+			t.Errorf("CRL %d: the log has %d events, want %d", i, len(entries), step.events)
+		}
+
+		if got != (step.events == 1) {
+			t.Errorf("CRL %d: IsRevokedWithoutReason() = %t, want %t", i, got, step.events == 1)
 		}
 	}
 }

@@ -94,8 +94,16 @@ func TestRead(t *testing.T) {
 		} {
 			t.Run(name+"/"+c.name, func(t *testing.T) {
 				got, err := r.Read(string(c.data))
-				if !slices.Equal(got.Ranges, c.ranges) || got.Whole != c.whole || !errors.Is(err, c.err) {
-					t.Errorf("Read(%s) = %+v, %v, want %v, whole = %v, %v", c.name, got, err, c.ranges, c.whole, c.err)
+				if !errors.Is(err, c.err) {
+					t.Errorf("Read() = %v, want %v", err, c.err)
+				}
+
+				if !slices.Equal(got.Ranges, c.ranges) {
+					t.Errorf("Ranges = %v, want %v", got.Ranges, c.ranges)
+				}
+
+				if got.Whole != c.whole {
+					t.Errorf("Whole = %t, want %t", got.Whole, c.whole)
 				}
 			})
 		}

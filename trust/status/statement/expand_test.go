@@ -207,8 +207,13 @@ func TestExpand(t *testing.T) {
 		{"1=affirm 1=revoked 2=affirm", "1=revoked", "refused"},
 	} {
 		t.Run(c.story, func(t *testing.T) {
-			if got, told := play(t, c.story); got != c.want || strings.Join(told, "\n") != c.told {
-				t.Errorf("%s = %s with %q, want %s with %q", c.story, got, told, c.want, c.told)
+			got, told := play(t, c.story)
+			if got != c.want {
+				t.Errorf("statuses = %q, want %q", got, c.want)
+			}
+
+			if strings.Join(told, "\n") != c.told {
+				t.Errorf("warnings = %q, want %q", told, c.told)
 			}
 		})
 	}

@@ -101,16 +101,28 @@ func TestBatchRoundTrip(t *testing.T) {
 		t.Errorf("ReadBatch(Sign(b)) = %+v, want %+v", got.Batch, *want)
 	}
 
-	if got.KeyID != key.Public().ID() || got.Digest != sm3.Sum(raw) || !bytes.Equal(got.Raw, raw) {
-		t.Errorf("ReadBatch: key id %s, digest %s, want %s, %s", got.KeyID, got.Digest, key.Public().ID(), sm3.Sum(raw))
+	if got.KeyID != key.Public().ID() {
+		t.Errorf("KeyID = %v, want %v", got.KeyID, key.Public().ID())
+	}
+
+	if got.Digest != sm3.Sum(raw) {
+		t.Errorf("Digest = %v, want %v", got.Digest, sm3.Sum(raw))
+	}
+
+	if !bytes.Equal(got.Raw, raw) {
+		t.Errorf("Raw = %x, want %x", got.Raw, raw)
 	}
 
 	if !got.Verify(key.Public()) {
 		t.Error("Verify(own key) = false, want true")
 	}
 
-	if got.Verify(newKey(t).Public()) || got.Verify(nil) {
-		t.Error("Verify(another key or none) = true, want false")
+	if got.Verify(newKey(t).Public()) {
+		t.Error("Verify(a different key) = true, want false")
+	}
+
+	if got.Verify(nil) {
+		t.Error("Verify(nil) = true, want false")
 	}
 
 	entries := got.Entries(40, monday+5)
@@ -123,7 +135,11 @@ func TestBatchRoundTrip(t *testing.T) {
 		Operator:  true,
 		Event:     want.Events[4],
 	}
-	if len(entries) != 5 || !reflect.DeepEqual(last, want4) {
+	if len(entries) != 5 {
+		t.Errorf("len(Entries(40)) = %d, want 5", len(entries))
+	}
+
+	if !reflect.DeepEqual(last, want4) {
 		t.Errorf("Entries(40) ends in %+v, want %+v", last, want4)
 	}
 
@@ -189,10 +205,16 @@ func TestAnotherLibraryReadsTheSignedForm(t *testing.T) {
 		t.Error("go-cose verifies our batch without external_aad, want a refusal")
 	}
 
-	if len(m.Headers.Protected) != 3 ||
-		m.Headers.Protected[int64(16)] != PayloadType ||
-		len(m.Headers.Unprotected) != 0 {
-		t.Errorf("headers = %v, want alg, kid and typ protected, none unprotected", m.Headers)
+	if len(m.Headers.Protected) != 3 {
+		t.Errorf("protected headers = %v, want alg, kid and typ", m.Headers.Protected)
+	}
+
+	if m.Headers.Protected[int64(16)] != PayloadType {
+		t.Errorf("typ header = %v, want %v", m.Headers.Protected[int64(16)], PayloadType)
+	}
+
+	if len(m.Headers.Unprotected) != 0 {
+		t.Errorf("unprotected headers = %v, want none", m.Headers.Unprotected)
 	}
 }
 
@@ -428,8 +450,10 @@ func checkRefusal(t *testing.T, what string, err error, code trust.RefusalCode, 
 	}
 
 	r, ok := trust.AsRefusal(err)
-	if !ok || r.Code != code || !strings.Contains(r.Detail, says) {
-		t.Errorf("%s = %v, want %s that says %q", what, err, code, says)
+	if !ok || r.Code != code {
+		t.Errorf("%s = %v, want the refusal %s", what, err, code)
+	} else if !strings.Contains(r.Detail, says) {
+		t.Errorf("%s = %v, want a detail that contains %q", what, err, says)
 	}
 }
 

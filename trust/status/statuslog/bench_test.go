@@ -30,8 +30,12 @@ func BenchmarkReadBatch(b *testing.B) {
 			b.SetBytes(int64(len(raw)))
 			for b.Loop() {
 				s, err := ReadBatch(raw)
-				if err != nil || !s.Verify(key.Public()) {
-					b.Fatal(err, "or a bad signature")
+				if err != nil {
+					b.Fatalf("ReadBatch() = %v, want nil", err)
+				}
+
+				if !s.Verify(key.Public()) {
+					b.Fatal("Verify() = false, want true")
 				}
 			}
 		})

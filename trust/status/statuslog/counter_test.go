@@ -88,8 +88,16 @@ func TestCounterKeysAndSpans(t *testing.T) {
 			m := LeafMeta{tt.position, tt.province, tt.author, 1, tt.key.ID(), tt.operator}
 			c := NewCounter(l)
 			key, why := c.KeyAtPosition(m)
-			if why != tt.want || (key != nil) != (why == NotIgnored) || (key != nil && !key.Equal(tt.key)) {
-				t.Errorf("Key = %v, %q, want %q", key, why, tt.want)
+			if why != tt.want {
+				t.Errorf("reason from KeyAtPosition() = %q, want %q", why, tt.want)
+			}
+
+			if (key != nil) != (why == NotIgnored) {
+				t.Errorf("KeyAtPosition() = %v, %q, want either a key or a reason", key, why)
+			}
+
+			if key != nil && !key.Equal(tt.key) {
+				t.Errorf("KeyAtPosition() = %v, want %v", key, tt.key)
 			}
 
 			counts, why := c.CountLeaf(m)
@@ -153,8 +161,12 @@ func TestCounterNumbers(t *testing.T) {
 				got = append(got, why)
 			}
 
-			if !slices.Equal(got, want) || !maps.Equal(c.LastBatchNumbers(), wantLast) {
-				t.Errorf("resumed at %d: %v, last %v, want %v, %v", stop, got, c.LastBatchNumbers(), want, wantLast)
+			if !slices.Equal(got, want) {
+				t.Errorf("reasons = %q, want %q", got, want)
+			}
+
+			if !maps.Equal(c.LastBatchNumbers(), wantLast) {
+				t.Errorf("LastBatchNumbers() = %v, want %v", c.LastBatchNumbers(), wantLast)
 			}
 
 			if c.NextBatchNumber("A") != 11 || c.NextBatchNumber("C") != 1 {

@@ -334,8 +334,8 @@ func correctedIndexes(entries []Entry, asOf trust.Time) map[int]bool {
 			continue
 		}
 
-		if e := &entries[targetIndex]; e.Authority == correction.Authority && e.Kind == correction.Kind &&
-			e.Subject == correction.Subject {
+		e := &entries[targetIndex]
+		if e.Authority == correction.Authority && e.Kind == correction.Kind && e.Subject == correction.Subject {
 			if indexes == nil {
 				indexes = map[int]bool{}
 			}

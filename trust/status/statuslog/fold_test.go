@@ -166,9 +166,16 @@ func TestFold(t *testing.T) {
 			entries := story(tt.events...)
 			for _, want := range tt.want {
 				got := Fold(entries, want.day*day)
-				if got.Status != want.status || got.Since != want.since*day || got.IsFinal != want.status.IsFinal() {
-					t.Errorf("Fold(day %d) = %v since day %d, final %v, want %v since day %d",
-						want.day, got.Status, got.Since/day, got.IsFinal, want.status, want.since)
+				if got.Status != want.status {
+					t.Errorf("day %d: Status = %v, want %v", want.day, got.Status, want.status)
+				}
+
+				if got.Since != want.since*day {
+					t.Errorf("day %d: Since = day %d, want day %d", want.day, got.Since/day, want.since)
+				}
+
+				if got.IsFinal != want.status.IsFinal() {
+					t.Errorf("day %d: IsFinal = %v, want %v", want.day, got.IsFinal, want.status.IsFinal())
 				}
 
 				if (got.Entry == nil) != (got.Status == 0) || (got.Entry != nil && got.Entry.Status != got.Status) {
@@ -189,8 +196,13 @@ func TestOnlyTheSameAuthorityCorrects(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			entries := story(ev(StatusRevoked, 5), ev(StatusValid, 6, 1))
 			change(&entries[1])
-			if got := Fold(entries, 9*day); got.Status != StatusRevoked || !got.IsFinal {
-				t.Errorf("%s corrects: Fold = %v, want revoked", name, got.Status)
+			got := Fold(entries, 9*day)
+			if got.Status != StatusRevoked {
+				t.Errorf("Status = %v, want %v", got.Status, StatusRevoked)
+			}
+
+			if !got.IsFinal {
+				t.Error("IsFinal = false, want true")
 			}
 		})
 	}

@@ -119,9 +119,12 @@ func FuzzUnmarshalTree(f *testing.F) {
 		before := tree.Root()
 		longer := tree.Clone()
 		longer.Append(nil)
-		if longer.Size() != tree.Size()+1 || tree.Root() != before {
-			t.Fatalf("tree %x: a clone that grew has size %d and changed the root: %v",
-				b, longer.Size(), tree.Root() != before)
+		if longer.Size() != tree.Size()+1 {
+			t.Fatalf("tree %x: size of the clone after Append = %v, want %v", b, longer.Size(), tree.Size()+1)
+		}
+
+		if tree.Root() != before {
+			t.Fatalf("tree %x: appending to a clone changed the original's root", b)
 		}
 	})
 }

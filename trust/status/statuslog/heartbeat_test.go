@@ -43,11 +43,16 @@ func TestOnlyTheAuthorityCanSignAHeartbeat(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := trusttest.Must(statuslog.ReadHeartbeat(trusttest.Must(exampleHeartbeat.Sign(key))))
 			id, err := s.VerifyUnder(l)
-			if (err == nil) != (key == own) ||
-				(err == nil && id != own.Public().ID()) ||
-				s.Heartbeat != exampleHeartbeat {
-				t.Errorf("VerifyUnder() of %+v = %s, %v; the key is the authority's: %t",
-					s.Heartbeat, id, err, key == own)
+			if (err == nil) != (key == own) {
+				t.Errorf("VerifyUnder() = %v, want success: %t", err, key == own)
+			}
+
+			if err == nil && id != own.Public().ID() {
+				t.Errorf("VerifyUnder() = key %s, want %s", id, own.Public().ID())
+			}
+
+			if s.Heartbeat != exampleHeartbeat {
+				t.Errorf("Heartbeat = %v, want %v", s.Heartbeat, exampleHeartbeat)
 			}
 		})
 	}

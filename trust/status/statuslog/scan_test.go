@@ -93,8 +93,20 @@ func readersAgree(t *testing.T, raw []byte) bool {
 	for i := range want.Events {
 		from, to := got.EventSpan(i)
 		e, size, err := ReadEvent(raw[from:])
-		if err != nil || size != to-from || size > MaxEventBytes || !reflect.DeepEqual(e, want.Events[i]) {
-			t.Fatalf("event %d of %x at %d to %d = %+v, %d bytes, %v", i, raw, from, to, e, size, err)
+		if err != nil {
+			t.Fatalf("event %d of %x: ReadEvent() = %v, want nil", i, raw, err)
+		}
+
+		if size != to-from {
+			t.Fatalf("event %d of %x: size = %v, want %v", i, raw, size, to-from)
+		}
+
+		if size > MaxEventBytes {
+			t.Fatalf("event %d of %x: size = %d, want at most %d", i, raw, size, MaxEventBytes)
+		}
+
+		if !reflect.DeepEqual(e, want.Events[i]) {
+			t.Fatalf("event %d of %x: ReadEvent() = %+v, want %+v", i, raw, e, want.Events[i])
 		}
 
 		if _, _, err := ReadEvent(raw[from : to-1]); err == nil {
@@ -170,15 +182,24 @@ func TestLastByteWrong(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := ReadBatch(raw)
-			if r, ok := trust.AsRefusal(err); s != nil || !ok || r.Code != trust.Malformed {
-				t.Errorf("last byte %s: %v, want Malformed and no events", name, err)
+			if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.Malformed {
+				t.Errorf("ReadBatch() = %v, want %s", err, trust.Malformed)
+			}
+
+			if s != nil {
+				t.Error("ReadBatch() returned a batch, want nil")
 			}
 		})
 	}
 
 	for _, want := range []bool{true, false} {
-		if s, err := ReadBatch(good); err != nil || s.Verify(key.Public()) != want {
-			t.Errorf("ReadBatch: %v; want Verify = %v", err, want)
+		s, err := ReadBatch(good)
+		if err != nil {
+			t.Fatalf("ReadBatch() = %v, want nil", err)
+		}
+
+		if got := s.Verify(key.Public()); got != want {
+			t.Errorf("Verify() = %v, want %v", got, want)
 		}
 
 		good[len(good)-1] ^= 1

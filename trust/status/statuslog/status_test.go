@@ -101,9 +101,16 @@ func TestStatusWords(t *testing.T) {
 		t.Errorf("%d statuses are known, want 12", known)
 	}
 
-	if Status(0).String() != "none" || Status(0).Chinese() != "无" || Status(50).String() != "status 50" {
-		t.Errorf("Status(0), Status(50) = %q, %q, %q, want none, 无, status 50",
-			Status(0), Status(0).Chinese(), Status(50))
+	if Status(0).String() != "none" {
+		t.Errorf("Status(0).String() = %q, want none", Status(0).String())
+	}
+
+	if Status(0).Chinese() != "无" {
+		t.Errorf("Status(0).Chinese() = %q, want 无", Status(0).Chinese())
+	}
+
+	if Status(50).String() != "status 50" {
+		t.Errorf("Status(50).String() = %q, want status 50", Status(50).String())
 	}
 }
 

@@ -108,8 +108,13 @@ func TestCloneIsIndependent(t *testing.T) {
 			two.Append([]byte{byte(i)})
 		}
 
-		if got, want := base.Root(), merkleTreeHash(leaves[:n]); got != want || base.Size() != uint64(n) {
-			t.Errorf("root of %d leaves after its clones grew = %s, want %s", n, got, want)
+		got, want := base.Root(), merkleTreeHash(leaves[:n])
+		if got != want {
+			t.Errorf("root of %d leaves after the clones grew = %s, want %s", n, got, want)
+		}
+
+		if base.Size() != uint64(n) {
+			t.Errorf("size after the clones grew = %v, want %v", base.Size(), uint64(n))
 		}
 
 		if got, want := one.Root(), merkleTreeHash(leaves[:n+7]); got != want {
@@ -154,8 +159,12 @@ func TestExtend(t *testing.T) {
 					tt.name, longer.Size(), longer.Root(), tt.size, tt.root)
 			}
 
-			if base.Size() != 5 || base.Root() != rootOf5 {
-				t.Errorf("Extend with %s changed the tree it started from", tt.name)
+			if base.Size() != 5 {
+				t.Errorf("size of the original tree = %d, want 5", base.Size())
+			}
+
+			if base.Root() != rootOf5 {
+				t.Errorf("root of the original tree = %v, want %v", base.Root(), rootOf5)
 			}
 		})
 	}

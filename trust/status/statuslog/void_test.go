@@ -67,13 +67,21 @@ func TestVoidEntriesLeaveRoomToSettleThem(t *testing.T) {
 
 func TestNoEventStatesADoubt(t *testing.T) {
 	text, err := StatusInDoubt.MarshalText()
-	var back Status
-	if err != nil || back.UnmarshalText(text) != nil || back != StatusInDoubt {
-		t.Errorf("StatusInDoubt is written as %q, %v, and read as %s", text, err, back)
+	if err != nil {
+		t.Fatalf("MarshalText() = %v, want nil", err)
 	}
 
-	if _, err := ParseStatus(string(text)); err == nil || StatusInDoubt.IsKnown() {
-		t.Errorf("ParseStatus(%q) = %v, want a refusal and a status that no batch may have", text, err)
+	var back Status
+	if err := back.UnmarshalText(text); err != nil || back != StatusInDoubt {
+		t.Errorf("UnmarshalText(%q) = %s, %v, want %s", text, back, err, StatusInDoubt)
+	}
+
+	if _, err := ParseStatus(string(text)); err == nil {
+		t.Errorf("ParseStatus(%q) succeeded, want a refusal", text)
+	}
+
+	if StatusInDoubt.IsKnown() {
+		t.Error("StatusInDoubt.IsKnown() = true, want false so that no batch may have it")
 	}
 }
 

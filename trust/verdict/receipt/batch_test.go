@@ -23,8 +23,13 @@ func FuzzReadBatch(f *testing.F) {
 		NationalList: 1,
 	}
 	good := trusttest.Must(want.Sign(x.list, []*sm2sig.PrivateKey{x.own.HeadKey()}))
-	if d, err := receipt.ReadBatch(good); err != nil || d.Verify(x.list) != nil {
-		f.Fatalf("a genuine receipt is refused: %v", err)
+	genuine, err := receipt.ReadBatch(good)
+	if err != nil {
+		f.Fatalf("ReadBatch(a genuine receipt) = %v, want nil", err)
+	}
+
+	if err := genuine.Verify(x.list); err != nil {
+		f.Fatalf("Verify(a genuine receipt) = %v, want nil", err)
 	}
 
 	f.Add(good)

@@ -126,10 +126,16 @@ func TestCheck(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			input := edited(t, signed, `"formatVersion":1`, `"formatVersion":7,"new":true`)
 			got := receipt.Check([]byte(input), f.list, nil)
-			if got.Outcome != receipt.NotRead ||
-				!strings.Contains(got.EN, "Upgrade") ||
-				!strings.Contains(got.Detail, "version is 7, but this program reads only version 1") {
-				t.Errorf("Check(a later version) = %+v, want not-read with both versions and the remedy", got)
+			if got.Outcome != receipt.NotRead {
+				t.Errorf("Outcome = %v, want %v", got.Outcome, receipt.NotRead)
+			}
+
+			if !strings.Contains(got.EN, "Upgrade") {
+				t.Errorf("EN = %q, want the advice to upgrade", got.EN)
+			}
+
+			if !strings.Contains(got.Detail, "version is 7, but this program reads only version 1") {
+				t.Errorf("Detail = %q, want both versions", got.Detail)
 			}
 		})
 	}

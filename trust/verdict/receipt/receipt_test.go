@@ -65,8 +65,12 @@ func TestRoundTrip(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if err := d.Verify(f.list); err != nil || !reflect.DeepEqual(d.Receipt, f.receipt) {
-				t.Errorf("Read() = %+v, Verify() = %v, want %+v, nil", d.Receipt, err, f.receipt)
+			if err := d.Verify(f.list); err != nil {
+				t.Errorf("Verify() = %v, want nil", err)
+			}
+
+			if !reflect.DeepEqual(d.Receipt, f.receipt) {
+				t.Errorf("Read() = %+v, want %+v", d.Receipt, f.receipt)
 			}
 		})
 	}
