@@ -83,7 +83,7 @@ func TestExtensions(t *testing.T) {
 		},
 	}
 
-	full := func(members int) trust.Extensions {
+	largestExtensions := func(members int) trust.Extensions {
 		e := trust.Extensions{}
 		for i := range members {
 			e[fmt.Sprintf("%064d", i)] = bytes.Repeat([]byte{1}, 512)
@@ -92,16 +92,16 @@ func TestExtensions(t *testing.T) {
 		return e
 	}
 
-	for format, carry := range formats {
-		for _, e := range []trust.Extensions{nil, {"b": {0}, "a.z-9": {1}}, full(8)} {
-			if got, err := carry(e); err != nil || !reflect.DeepEqual(got, e) {
+	for format, roundTrip := range formats {
+		for _, e := range []trust.Extensions{nil, {"b": {0}, "a.z-9": {1}}, largestExtensions(8)} {
+			if got, err := roundTrip(e); err != nil || !reflect.DeepEqual(got, e) {
 				t.Errorf("%s with %d extensions: got %d, %v, want them unchanged", format, len(e), len(got), err)
 			}
 		}
 
 		for name, e := range map[string]trust.Extensions{
 			"no member":     {},
-			"nine members":  full(9),
+			"nine members":  largestExtensions(9),
 			"no name":       {"": {1}},
 			"a long name":   {strings.Repeat("a", 65): {1}},
 			"upper case":    {"A": {1}},
@@ -109,7 +109,7 @@ func TestExtensions(t *testing.T) {
 			"no value":      {"a": {}},
 			"a long value":  {"a": make([]byte, 513)},
 		} {
-			_, err := carry(e)
+			_, err := roundTrip(e)
 			if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.Malformed {
 				t.Errorf("%s with %s: %v, want %s", format, name, err, trust.Malformed)
 			}

@@ -8,13 +8,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// takenBack is a store that, like a cluster, omits the void entries that cannot be void.
-type takenBack struct {
+// fakeStore is a store that, like a cluster, omits the void entries that cannot be void.
+type fakeStore struct {
 	registry.StatusReader
 	entries []statuslog.Entry
 }
 
-func (s takenBack) Events(
+func (s fakeStore) Events(
 	_ trust.Province,
 	_ string,
 	kind statuslog.Kind,
@@ -50,7 +50,7 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 		return e
 	}
 
-	ended := func(e E) E {
+	expired := func(e E) E {
 		e.Expires = now - 1
 		return e
 	}
@@ -70,11 +70,9 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 		"stated before":       {[]E{affirm(&licence), void(affirm(&licence))}, valid},
 		"replaced":            {[]E{void(affirm(&licence)), affirm(&other), revoke(licence)}, valid},
 		"it replaced another": {[]E{affirm(&other), void(affirm(&licence))}, inDoubt},
-		"expired anyway":      {[]E{ended(affirm(nil)), void(affirm(&licence))}, statuslog.StatusExpired},
+		"expired anyway":      {[]E{expired(affirm(nil)), void(affirm(&licence))}, statuslog.StatusExpired},
 	} {
-		log := must(view(
-			func(*registry.View, *registry.Province) {},
-		).OpenLog(takenBack{entries: test.entries}, here, now, nil))
+		log := must(newView(noChange).OpenLog(fakeStore{entries: test.entries}, localCode, now, nil))
 		if got := must(log.State(must(log.Events("", statuslog.KindAffirmation, file)), now)).Status; got != test.want {
 			t.Errorf("%s: the file is %s, want %s", name, got, test.want)
 		}
@@ -85,8 +83,8 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 	}
 }
 
-// A status that leaves the result open, under one name of a file, must not hide one that makes it
-// invalid under another.
+// A file and its linked licence each have a status. An inconclusive status of one must not hide a
+// status of the other that makes the file invalid.
 func TestTheGravestNameDecides(t *testing.T) {
 	const (
 		valid   = statuslog.StatusValid
@@ -125,10 +123,10 @@ func TestTheGravestNameDecides(t *testing.T) {
 			return statuslog.Entry{Event: e}
 		}
 
-		log := must(view(func(*registry.View, *registry.Province) {}).OpenLog(takenBack{entries: []statuslog.Entry{
+		log := must(newView(noChange).OpenLog(fakeStore{entries: []statuslog.Entry{
 			event(statuslog.KindAffirmation, file, test.file, &licence),
 			event(statuslog.KindCredential, licence, test.licence, nil),
-		}}, here, now, nil))
+		}}, localCode, now, nil))
 		if got := must(log.State(must(log.Events("", statuslog.KindAffirmation, file)), now)).Status; got != test.want {
 			t.Errorf("%+v: the file is %s", test, got)
 		}

@@ -25,12 +25,12 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		change  func(*V, *P)
-		refusal string // empty: it opens
-		current bool
+		change    func(*V, *P)
+		refusal   string // empty: it opens
+		wantFresh bool
 	}{
 		"fresh":     {func(*V, *P) {}, "", true},
-		"stale":     {func(_ *V, p *P) { p.Head = headOf(here, now-3600) }, "", false},
+		"stale":     {func(_ *V, p *P) { p.Head = newHead(localCode, now-3600) }, "", false},
 		"suspended": {func(_ *V, p *P) { p.Entry.Status = national.Suspended }, "", false},
 		"own, before its first head": {func(_ *V, p *P) {
 			p.IsLocal = true
@@ -52,53 +52,53 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 		"foreign, fetched since":         {recovering(now-3600, false), "", true},
 		"below the head that a peer has": {func(_ *V, p *P) { p.BelowMinHead = true }, "recovering", false},
 	} {
-		v := view(c.change)
-		log, err := v.OpenLog(nil, here, now, nil)
+		v := newView(c.change)
+		log, err := v.OpenLog(nil, localCode, now, nil)
 		if (err == nil) != (c.refusal == "") || (err != nil && !strings.Contains(err.Error(), c.refusal)) {
 			t.Errorf("%s: OpenLog() = %v, want the refusal %q", name, err, c.refusal)
 		}
 
-		if (log.Standing == registry.StandingFresh) != c.current {
-			t.Errorf("%s: Standing = %s, want fresh: %t", name, log.Standing, c.current)
+		if (log.Standing == registry.StandingFresh) != c.wantFresh {
+			t.Errorf("%s: Standing = %s, want fresh: %t", name, log.Standing, c.wantFresh)
 		}
 
-		if age := v.Age(here, now); err != nil && age.Freshness != registry.Unavailable {
+		if age := v.Age(localCode, now); err != nil && age.Freshness != registry.Unavailable {
 			t.Errorf("%s: Age() = %s for an incomplete log, want unavailable", name, age.Freshness)
 		}
 	}
 }
 
-// histories is a store in which every subject has the same number of events.
-type histories struct {
+// fixedLengthStore is a store in which every subject has the same number of events.
+type fixedLengthStore struct {
 	registry.StatusReader
 	length int
 }
 
-func (h histories) Events(trust.Province, string, statuslog.Kind, trust.Subject) ([]statuslog.Entry, error) {
+func (h fixedLengthStore) Events(trust.Province, string, statuslog.Kind, trust.Subject) ([]statuslog.Entry, error) {
 	return make([]statuslog.Entry, h.length), nil
 }
 
 func TestReadsAreChargedAndEndWithTheRequest(t *testing.T) {
-	v := view(func(*registry.View, *registry.Province) {})
-	ended := make(chan struct{})
+	v := newView(noChange)
+	done := make(chan struct{})
 	read := func(length int, b *budget.Budget) error {
-		log := must(v.OpenLog(histories{length: length}, here, now, b))
+		log := must(v.OpenLog(fixedLengthStore{length: length}, localCode, now, b))
 		_, err := log.Events("a", statuslog.KindCredential, trust.Subject{1})
 		return err
 	}
 
-	short := read(9, budget.New(10*budget.CostPerLookup, ended))
-	long := read(10, budget.New(10*budget.CostPerLookup, ended))
-	if short != nil {
-		t.Errorf("Events() within the budget = %v, want nil", short)
+	withinBudgetErr := read(9, budget.New(10*budget.CostPerLookup, done))
+	overBudgetErr := read(10, budget.New(10*budget.CostPerLookup, done))
+	if withinBudgetErr != nil {
+		t.Errorf("Events() within the budget = %v, want nil", withinBudgetErr)
 	}
 
-	if !errors.Is(long, budget.ErrExhausted) {
-		t.Errorf("Events() beyond the budget = %v, want %v", long, budget.ErrExhausted)
+	if !errors.Is(overBudgetErr, budget.ErrExhausted) {
+		t.Errorf("Events() beyond the budget = %v, want %v", overBudgetErr, budget.ErrExhausted)
 	}
 
-	close(ended)
-	if err := read(0, budget.New(budget.Second, ended)); !errors.Is(err, budget.ErrCanceled) {
+	close(done)
+	if err := read(0, budget.New(budget.Second, done)); !errors.Is(err, budget.ErrCanceled) {
 		t.Errorf("Events() after the request = %v, want %v", err, budget.ErrCanceled)
 	}
 }

@@ -14,18 +14,18 @@ import (
 func TestNewerList(t *testing.T) {
 	// the first is the local province
 	code := func(i int) trust.Province { return trust.Province(fmt.Sprintf("%d0000", 31+i)) }
-	country := func(provinces int, naming ...int) map[trust.Province]*registry.Province {
+	newProvinces := func(provinces int, namingNewerList ...int) map[trust.Province]*registry.Province {
 		all := map[trust.Province]*registry.Province{}
 		for i := range provinces {
 			all[code(i)] = &registry.Province{
 				Code:  code(i),
-				Entry: entry(code(i)),
-				List:  evaluated(code(i)),
-				Head:  headOf(code(i), now),
+				Entry: newNationalEntry(code(i)),
+				List:  newTrustList(code(i)),
+				Head:  newHead(code(i), now),
 			}
 		}
 
-		for _, i := range naming {
+		for _, i := range namingNewerList {
 			all[code(i)].Head.NationalList = head.NationalRef{Sequence: 9, Digest: trust.Digest{9}}
 		}
 
@@ -38,28 +38,28 @@ func TestNewerList(t *testing.T) {
 		change    func(map[trust.Province]*registry.Province)
 		want      uint64
 	}{
-		{"nobody", country(4), nil, 0},
-		{"one of two", country(2, 1), nil, 0},
-		{"one of four", country(4, 1), nil, 0},
-		{"two of four", country(4, 1, 2), nil, 9},
-		{"two of six are a third, not more", country(6, 1, 2), nil, 0},
-		{"three of six", country(6, 1, 2, 3), nil, 9},
-		{"the local cluster is not another province", country(4, 0, 1), nil, 0},
+		{"nobody", newProvinces(4), nil, 0},
+		{"one of two", newProvinces(2, 1), nil, 0},
+		{"one of four", newProvinces(4, 1), nil, 0},
+		{"two of four", newProvinces(4, 1, 2), nil, 9},
+		{"two of six are a third, not more", newProvinces(6, 1, 2), nil, 0},
+		{"three of six", newProvinces(6, 1, 2, 3), nil, 9},
+		{"the local cluster is not another province", newProvinces(4, 0, 1), nil, 0},
 		{
 			"two lists with one number",
-			country(4, 1, 2),
+			newProvinces(4, 1, 2),
 			func(all map[trust.Province]*registry.Province) { all[code(2)].Head.NationalList.Digest[0]++ },
 			0,
 		},
 		{
 			"a suspended province has no voice",
-			country(4, 1, 2),
+			newProvinces(4, 1, 2),
 			func(all map[trust.Province]*registry.Province) { all[code(2)].Entry.Status = national.Suspended },
 			0,
 		},
 		{
 			"nor has one that contradicted itself",
-			country(4, 1, 2),
+			newProvinces(4, 1, 2),
 			func(all map[trust.Province]*registry.Province) { all[code(2)].Equivocation = &registry.Evidence{} },
 			0,
 		},
@@ -68,7 +68,11 @@ func TestNewerList(t *testing.T) {
 			r.change(r.provinces)
 		}
 
-		v := registry.NewView(registry.View{LocalProvince: code(0), National: doc(), Provinces: r.provinces})
+		v := registry.NewView(registry.View{
+			LocalProvince: code(0),
+			National:      newNationalList(),
+			Provinces:     r.provinces,
+		})
 		var heads []*head.Document
 		for _, p := range r.provinces {
 			heads = append(heads, p.Head)

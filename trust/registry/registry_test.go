@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	now  trust.Time = 1_780_000_000
-	day  trust.Time = 24 * 60 * 60
-	here            = trust.Province("310000")
-	they            = trust.Province("330000")
+	now        trust.Time = 1_780_000_000
+	day        trust.Time = 24 * 60 * 60
+	localCode             = trust.Province("310000")
+	remoteCode            = trust.Province("330000")
 )
 
 func must[T any](v T, err error) T {
@@ -31,14 +31,14 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// doc is a national list in force; registry looks at its numbers, policy and entries only.
-func doc(entries ...national.Province) *national.Document {
+// newNationalList returns a national list in force, with only the fields that this package reads.
+func newNationalList(entries ...national.Province) *national.Document {
 	return &national.Document{
 		List: national.List{Sequence: 3, NextUpdate: now + day, Policy: national.DefaultPolicy(), Provinces: entries},
 	}
 }
 
-func entry(code trust.Province) *national.Province {
+func newNationalEntry(code trust.Province) *national.Province {
 	return &national.Province{
 		Code:       code,
 		Status:     national.Admitted,
@@ -48,25 +48,26 @@ func entry(code trust.Province) *national.Province {
 	}
 }
 
-func headOf(code trust.Province, issued trust.Time) *head.Document {
+func newHead(code trust.Province, issued trust.Time) *head.Document {
 	return &head.Document{
 		Head:   head.Head{Province: code, Sequence: 1, Issued: issued, NationalList: head.NationalRef{Sequence: 3}},
 		Digest: trust.Digest{7},
 	}
 }
 
-// evaluated is a list with these anchors, whose certificates are all national roots.
-func evaluated(code trust.Province, anchors ...list.Anchor) *list.Indexed {
+// newTrustList returns an evaluated list with these anchors, whose certificates are all national
+// roots.
+func newTrustList(code trust.Province, anchors ...list.Anchor) *list.Indexed {
 	l := list.List{Province: code, NextUpdate: now + day, Anchors: anchors}
 	var roots []*certs.Certificate
 	for _, a := range anchors {
 		roots = append(roots, must(certs.Parse(a.Certificate)))
 	}
 
-	return list.Evaluate(&list.Document{List: l}, entry(code), roots).ToIndexed()
+	return list.Evaluate(&list.Document{List: l}, newNationalEntry(code), roots).ToIndexed()
 }
 
-func anchorOf(id string, der []byte) list.Anchor {
+func newAnchor(id string, der []byte) list.Anchor {
 	return list.Anchor{
 		ID:              id,
 		Authority:       "A-" + id,
@@ -78,7 +79,7 @@ func anchorOf(id string, der []byte) list.Anchor {
 	}
 }
 
-func certificate(key *sm2sig.PrivateKey, name string) []byte {
+func newSelfSignedCert(key *sm2sig.PrivateKey, name string) []byte {
 	return must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: name,
 		NotBefore:  now - day,
@@ -86,9 +87,21 @@ func certificate(key *sm2sig.PrivateKey, name string) []byte {
 	}, key))
 }
 
-func view(change func(v *registry.View, p *registry.Province)) *registry.View {
-	p := &registry.Province{Code: here, Entry: entry(here), List: evaluated(here), Head: headOf(here, now)}
-	v := registry.View{LocalProvince: here, National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}}
+func noChange(*registry.View, *registry.Province) {}
+
+// newView returns a view of one province with fresh data, after applying change.
+func newView(change func(v *registry.View, p *registry.Province)) *registry.View {
+	p := &registry.Province{
+		Code:  localCode,
+		Entry: newNationalEntry(localCode),
+		List:  newTrustList(localCode),
+		Head:  newHead(localCode, now),
+	}
+	v := registry.View{
+		LocalProvince: localCode,
+		National:      newNationalList(),
+		Provinces:     map[trust.Province]*registry.Province{localCode: p},
+	}
 	change(&v, p)
 	return registry.NewView(v)
 }
@@ -276,23 +289,23 @@ func TestAge(t *testing.T) {
 			p.ListKeysRevoked = true
 		}, registry.Unavailable, registry.PartListKeys},
 	} {
-		v := view(r.change)
-		if got := v.Age(here, now); got.Freshness != r.want || got.Part != r.part {
+		v := newView(r.change)
+		if got := v.Age(localCode, now); got.Freshness != r.want || got.Part != r.part {
 			t.Errorf("%s: Age = %s by %s, want %s by %s", r.name, got.Freshness, got.Part, r.want, r.part)
 		}
 	}
 
-	if got := view(func(*registry.View, *registry.Province) {}).Age(they, now); got.Freshness != registry.Unavailable {
+	if got := newView(noChange).Age(remoteCode, now); got.Freshness != registry.Unavailable {
 		t.Errorf("Age of a province not in the view = %s, want unavailable", got.Freshness)
 	}
 
-	stale := view(func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 400 })
-	if got := stale.Age(here, now); got.StaleSince != now-100 {
+	stale := newView(func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 400 })
+	if got := stale.Age(localCode, now); got.StaleSince != now-100 {
 		t.Errorf("Age.Since = %s, want %s", got.StaleSince, now-100)
 	}
 }
 
-func ids(anchors []*list.AcceptedAnchor) (found []string) {
+func anchorIDs(anchors []*list.AcceptedAnchor) (found []string) {
 	for _, a := range anchors {
 		found = append(found, string(a.Province)+"/"+a.ID)
 	}
@@ -301,73 +314,92 @@ func ids(anchors []*list.AcceptedAnchor) (found []string) {
 }
 
 func TestCandidates(t *testing.T) {
-	one := must(sm2sig.Generate(rand.Reader))
-	two := must(sm2sig.Generate(rand.Reader))
-	a := certificate(one, "a")
-	b := certificate(two, "b")
-	renewed := certificate(one, "a renewed")
+	key1 := must(sm2sig.Generate(rand.Reader))
+	key2 := must(sm2sig.Generate(rand.Reader))
+	a := newSelfSignedCert(key1, "a")
+	b := newSelfSignedCert(key2, "b")
+	renewed := newSelfSignedCert(key1, "a renewed")
 	ca := must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: "ca",
 		NotBefore:  now - day,
 		NotAfter:   now + day,
 		IsCA:       true,
 		PathLen:    -1,
-	}, two))
-	speaking := anchorOf("ca", ca)
-	speaking.Subjects = []string{"11310000000000000X"}
-	silent := anchorOf("mute", ca)
+	}, key2))
+	caWithSubjects := newAnchor("ca", ca)
+	caWithSubjects.Subjects = []string{"11310000000000000X"}
+	caWithoutSubjects := newAnchor("mute", ca)
 	shanghai := &registry.Province{
-		Code:  here,
-		Entry: entry(here),
-		List:  evaluated(here, anchorOf("a", a), anchorOf("b", b), speaking, silent, anchorOf("renewed", renewed)),
-		Head:  headOf(here, now),
+		Code:  localCode,
+		Entry: newNationalEntry(localCode),
+		List: newTrustList(
+			localCode,
+			newAnchor("a", a),
+			newAnchor("b", b),
+			caWithSubjects,
+			caWithoutSubjects,
+			newAnchor("renewed", renewed),
+		),
+		Head: newHead(localCode, now),
 	}
 	zhejiang := &registry.Province{
-		Code:  they,
-		Entry: entry(they),
-		List:  evaluated(they, anchorOf("a", a)),
-		Head:  headOf(they, now),
+		Code:  remoteCode,
+		Entry: newNationalEntry(remoteCode),
+		List:  newTrustList(remoteCode, newAnchor("a", a)),
+		Head:  newHead(remoteCode, now),
 	}
-	headless := &registry.Province{Code: "440000", Entry: entry("440000"), List: evaluated("440000", anchorOf("a", a))}
+	headless := &registry.Province{
+		Code:  "440000",
+		Entry: newNationalEntry("440000"),
+		List:  newTrustList("440000", newAnchor("a", a)),
+	}
 	v := registry.NewView(registry.View{
-		National: doc(),
+		National: newNationalList(),
 		Provinces: map[trust.Province]*registry.Province{
-			here:     shanghai,
-			they:     zhejiang,
-			"440000": headless,
-			"450000": {Code: "450000"},
+			localCode:  shanghai,
+			remoteCode: zhejiang,
+			"440000":   headless,
+			"450000":   {Code: "450000"},
 		},
 	})
 
-	keyHint := one.Public().ID()
+	keyHint := key1.Public().ID()
 	for _, r := range []struct {
 		name string
 		c    credential.Credential
 		want []string
 	}{
-		{"key hint", credential.Credential{Province: here, KID: keyHint[:8]}, []string{"310000/a", "310000/renewed"}},
+		{
+			"key hint",
+			credential.Credential{Province: localCode, KID: keyHint[:8]},
+			[]string{"310000/a", "310000/renewed"},
+		},
 		{
 			"longer key hint",
-			credential.Credential{Province: here, KID: keyHint[:]},
+			credential.Credential{Province: localCode, KID: keyHint[:]},
 			[]string{"310000/a", "310000/renewed"},
 		},
 		{
 			"key hint wrong at its end",
-			credential.Credential{Province: here, KID: append(slices.Clone(keyHint[:8]), ^keyHint[8])},
+			credential.Credential{Province: localCode, KID: append(slices.Clone(keyHint[:8]), ^keyHint[8])},
 			nil,
 		},
-		{"key hint too short", credential.Credential{Province: here, KID: keyHint[:7]}, nil},
-		{"key hint too long", credential.Credential{Province: here, KID: append(slices.Clone(keyHint[:]), 0)}, nil},
+		{"key hint too short", credential.Credential{Province: localCode, KID: keyHint[:7]}, nil},
+		{
+			"key hint too long",
+			credential.Credential{Province: localCode, KID: append(slices.Clone(keyHint[:]), 0)},
+			nil,
+		},
 		{
 			"anchor",
-			credential.Credential{Province: here, Anchor: "renewed", KID: keyHint[:8]},
+			credential.Credential{Province: localCode, Anchor: "renewed", KID: keyHint[:8]},
 			[]string{"310000/renewed"},
 		},
-		{"anchor with another key", credential.Credential{Province: here, Anchor: "b", KID: keyHint[:8]}, nil},
-		{"anchor that is not listed", credential.Credential{Province: here, Anchor: "c"}, nil},
+		{"anchor with another key", credential.Credential{Province: localCode, Anchor: "b", KID: keyHint[:8]}, nil},
+		{"anchor that is not listed", credential.Credential{Province: localCode, Anchor: "c"}, nil},
 		{
 			"no hint: all but the CAs",
-			credential.Credential{Province: here},
+			credential.Credential{Province: localCode},
 			[]string{"310000/a", "310000/b", "310000/renewed"},
 		},
 		{"no province", credential.Credential{KID: keyHint[:8]}, []string{"310000/a", "310000/renewed", "330000/a"}},
@@ -376,26 +408,26 @@ func TestCandidates(t *testing.T) {
 		{"province not in the view", credential.Credential{Province: "460000"}, nil},
 		{
 			"chain: the hint's anchors, then the CA that speaks",
-			credential.Credential{Province: here, Chain: [][]byte{a}, KID: keyHint[:8]},
+			credential.Credential{Province: localCode, Chain: [][]byte{a}, KID: keyHint[:8]},
 			[]string{"310000/a", "310000/renewed", "310000/ca"},
 		},
 		{
 			"chain, anchor a CA",
-			credential.Credential{Province: here, Anchor: "ca", Chain: [][]byte{a}, KID: keyHint[:8]},
+			credential.Credential{Province: localCode, Anchor: "ca", Chain: [][]byte{a}, KID: keyHint[:8]},
 			[]string{"310000/ca"},
 		},
 		{
 			"chain, anchor a CA that speaks for nobody",
-			credential.Credential{Province: here, Anchor: "mute", Chain: [][]byte{a}, KID: keyHint[:8]},
+			credential.Credential{Province: localCode, Anchor: "mute", Chain: [][]byte{a}, KID: keyHint[:8]},
 			nil,
 		},
 		{
 			"no chain, anchor a CA with another key",
-			credential.Credential{Province: here, Anchor: "ca", KID: keyHint[:8]},
+			credential.Credential{Province: localCode, Anchor: "ca", KID: keyHint[:8]},
 			nil,
 		},
 	} {
-		if got := ids(candidates(v, &r.c)); !slices.Equal(got, r.want) {
+		if got := anchorIDs(findCandidates(v, &r.c)); !slices.Equal(got, r.want) {
 			t.Errorf("%s: Candidates = %v, want %v", r.name, got, r.want)
 		}
 	}
@@ -409,8 +441,8 @@ func TestCandidates(t *testing.T) {
 	}
 }
 
-// candidates searches as a verdict does. A carried certificate names every CA as its issuer.
-func candidates(v *registry.View, c *credential.Credential) (found []*list.AcceptedAnchor) {
+// findCandidates searches as a verdict does. A carried certificate names every CA as its issuer.
+func findCandidates(v *registry.View, c *credential.Credential) (found []*list.AcceptedAnchor) {
 	for _, p := range v.CandidateProvinces(c) {
 		s := registry.AnchorSearch{Credential: c}
 		for _, ca := range p.List.CAs() {
@@ -425,34 +457,38 @@ func candidates(v *registry.View, c *credential.Credential) (found []*list.Accep
 	return found
 }
 
-// TestChainedCA: a CA that chains to a national root signs no credential itself.
+// A CA is a candidate only for credentials that carry a certificate, and never signs a credential
+// itself.
 func TestChainedCA(t *testing.T) {
 	rootKey := must(sm2sig.Generate(rand.Reader))
 	caKey := must(sm2sig.Generate(rand.Reader))
 	template := certs.Template{CommonName: "root", NotBefore: now - day, NotAfter: now + day, IsCA: true, PathLen: -1}
 	root := must(certs.Parse(must(certs.CreateSelfSigned(rand.Reader, template, rootKey))))
 	template.CommonName = "ca"
-	a := anchorOf("ca", must(certs.Issue(rand.Reader, template, caKey.Public(), root, rootKey)))
+	a := newAnchor("ca", must(certs.Issue(rand.Reader, template, caKey.Public(), root, rootKey)))
 	a.Subjects = []string{"11310000000000000X"}
-	chained := entry(here)
+	chained := newNationalEntry(localCode)
 	p := &registry.Province{
-		Code:  here,
+		Code:  localCode,
 		Entry: chained,
-		Head:  headOf(here, now),
+		Head:  newHead(localCode, now),
 		List: list.Evaluate(
-			&list.Document{List: list.List{Province: here, Anchors: []list.Anchor{a}}},
+			&list.Document{List: list.List{Province: localCode, Anchors: []list.Anchor{a}}},
 			chained,
 			[]*certs.Certificate{root},
 		).ToIndexed(),
 	}
-	v := registry.NewView(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
-	if got := candidates(v, &credential.Credential{Province: here}); got != nil {
-		t.Errorf("Candidates of a credential without a chain = %v, want none", ids(got))
+	v := registry.NewView(registry.View{
+		National:  newNationalList(),
+		Provinces: map[trust.Province]*registry.Province{localCode: p},
+	})
+	if got := findCandidates(v, &credential.Credential{Province: localCode}); got != nil {
+		t.Errorf("Candidates of a credential without a chain = %v, want none", anchorIDs(got))
 	}
 
-	got := candidates(v, &credential.Credential{Province: here, Chain: [][]byte{{1}}})
+	got := findCandidates(v, &credential.Credential{Province: localCode, Chain: [][]byte{{1}}})
 	if len(got) != 1 {
-		t.Fatalf("candidates for a credential with a chain = %v, want the CA", ids(got))
+		t.Fatalf("candidates for a credential with a chain = %v, want the CA", anchorIDs(got))
 	}
 
 	if registry.MayHaveSigned(got[0], &credential.Credential{}) {
@@ -460,10 +496,11 @@ func TestChainedCA(t *testing.T) {
 	}
 }
 
+// TestRefused checks which credentials FindRefusedAnchor attributes to an anchor that was refused.
 func TestRefused(t *testing.T) {
-	greedy := anchorOf("greedy", certificate(must(sm2sig.Generate(rand.Reader)), "g"))
-	greedy.CredentialTypes = []string{"other"}
-	p := &registry.Province{Code: here, List: evaluated(here, greedy)}
+	overClaiming := newAnchor("greedy", newSelfSignedCert(must(sm2sig.Generate(rand.Reader)), "g"))
+	overClaiming.CredentialTypes = []string{"other"}
+	p := &registry.Province{Code: localCode, List: newTrustList(localCode, overClaiming)}
 	hint := p.List.LoadAll().RefusedAnchors[0].Certificate.KeyID()
 	hinted := credential.Credential{KID: hint[:8]}
 	otherHint := hinted
@@ -492,28 +529,30 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestNextView: a province that is copied for the next view keeps its index, and gets a new one
-// with a new list.
+// A province that is copied into the next view keeps its index until its trust list changes.
 func TestNextView(t *testing.T) {
 	key := must(sm2sig.Generate(rand.Reader))
 	p := &registry.Province{
-		Code:  here,
-		Entry: entry(here),
-		List:  evaluated(here, anchorOf("a", certificate(key, "a"))),
-		Head:  headOf(here, now),
+		Code:  localCode,
+		Entry: newNationalEntry(localCode),
+		List:  newTrustList(localCode, newAnchor("a", newSelfSignedCert(key, "a"))),
+		Head:  newHead(localCode, now),
 	}
-	first := registry.NewView(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
-	next := *p
-	next.Head = headOf(here, now+1)
-	second := registry.NewView(registry.View{
-		National:  doc(),
-		Provinces: map[trust.Province]*registry.Province{here: &next},
+	first := registry.NewView(registry.View{
+		National:  newNationalList(),
+		Provinces: map[trust.Province]*registry.Province{localCode: p},
 	})
-	c := &credential.Credential{Province: here}
-	a := candidates(first, c)
-	b := candidates(second, c)
+	next := *p
+	next.Head = newHead(localCode, now+1)
+	second := registry.NewView(registry.View{
+		National:  newNationalList(),
+		Provinces: map[trust.Province]*registry.Province{localCode: &next},
+	})
+	c := &credential.Credential{Province: localCode}
+	a := findCandidates(first, c)
+	b := findCandidates(second, c)
 	if len(a) != 1 || len(b) != 1 {
-		t.Fatalf("candidates in the two views = %v and %v, want one in each", ids(a), ids(b))
+		t.Fatalf("candidates in the two views = %v and %v, want one in each", anchorIDs(a), anchorIDs(b))
 	}
 
 	if a[0] != b[0] {
@@ -521,15 +560,15 @@ func TestNextView(t *testing.T) {
 	}
 
 	third := next
-	third.List = evaluated(here, anchorOf("z", certificate(key, "z")))
+	third.List = newTrustList(localCode, newAnchor("z", newSelfSignedCert(key, "z")))
 	v := registry.NewView(
-		registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &third}},
+		registry.View{National: newNationalList(), Provinces: map[trust.Province]*registry.Province{localCode: &third}},
 	)
-	if got := ids(candidates(v, c)); !slices.Equal(got, []string{"310000/z"}) {
+	if got := anchorIDs(findCandidates(v, c)); !slices.Equal(got, []string{"310000/z"}) {
 		t.Errorf("Candidates after a new list = %v, want 310000/z", got)
 	}
 
-	if got := ids(candidates(first, c)); !slices.Equal(got, []string{"310000/a"}) {
+	if got := anchorIDs(findCandidates(first, c)); !slices.Equal(got, []string{"310000/a"}) {
 		t.Errorf("Candidates of the view before = %v, want 310000/a", got)
 	}
 }
@@ -537,12 +576,12 @@ func TestNextView(t *testing.T) {
 func TestCodes(t *testing.T) {
 	v := registry.NewView(registry.View{
 		Provinces: map[trust.Province]*registry.Province{
-			they:     {Code: they},
-			here:     {Code: here},
-			"820000": {Code: "820000"},
+			remoteCode: {Code: remoteCode},
+			localCode:  {Code: localCode},
+			"820000":   {Code: "820000"},
 		},
 	})
-	if got, want := v.ProvinceCodes(), []trust.Province{here, they, "820000"}; !slices.Equal(got, want) {
+	if got, want := v.ProvinceCodes(), []trust.Province{localCode, remoteCode, "820000"}; !slices.Equal(got, want) {
 		t.Errorf("ProvinceCodes = %v, want %v", got, want)
 	}
 }
@@ -556,7 +595,7 @@ func TestReadHead(t *testing.T) {
 
 	h := head.Head{
 		Version:      1,
-		Province:     they,
+		Province:     remoteCode,
 		Epoch:        1,
 		Sequence:     1,
 		Issued:       now,
@@ -574,7 +613,8 @@ func TestReadHead(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	u.VerifiedHead, err = doc.Verify(&national.Province{Code: they, HeadKeys: []national.Key{{Key: key.Public()}}}, nil)
+	entry := &national.Province{Code: remoteCode, HeadKeys: []national.Key{{Key: key.Public()}}}
+	u.VerifiedHead, err = doc.Verify(entry, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,10 +20,16 @@ import (
 
 var rsaSigners = map[int]ofdtest.Identity{} // by the size of the key
 
-// rsaSigned is a document that the police signs with RSA, under a web server's certificate that the
-// national list has as a single signer.
-func rsaSigned(bits int, granted bool, after func(ofdtest.Files) ofdtest.Files) func(*world) {
-	return rsaSignedWith(nil, bits, granted, after)
+// Whether the national list lets Shanghai use RSA.
+const (
+	rsaGranted    = true
+	rsaNotGranted = false
+)
+
+// withRSAOFD uses an OFD that the police signed with RSA, under a web server's certificate that the
+// national list has as a single signer. editFiles, if not nil, changes the file after signing.
+func withRSAOFD(bits int, granted bool, editFiles func(ofdtest.Files) ofdtest.Files) func(*world) {
+	return withRSAOFDUsing(nil, bits, granted, editFiles)
 }
 
 var (
@@ -31,12 +37,13 @@ var (
 	sha512 = asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 2, 3}
 )
 
-// rsaSignedWith uses one digest for the signature and the references. nil stands for SHA-256 and SM3.
-func rsaSignedWith(
+// withRSAOFDUsing uses one digest for the signature and the references. nil stands for SHA-256 and
+// SM3.
+func withRSAOFDUsing(
 	digest asn1.ObjectIdentifier,
 	bits int,
 	granted bool,
-	after func(ofdtest.Files) ofdtest.Files,
+	editFiles func(ofdtest.Files) ofdtest.Files,
 ) func(*world) {
 	return func(w *world) {
 		if rsaSigners[bits].RSAKey == nil {
@@ -44,24 +51,29 @@ func rsaSignedWith(
 				bits, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
 		}
 
-		by := rsaSigners[bits]
-		w.sealed(func(x *sealing) {
-			x.after = func(ofdtest.Files) ofdtest.Files {
-				value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issued, DigestAlgorithm: digest}
+		signer := rsaSigners[bits]
+		w.useSealedOFD(func(x *ofdOptions) {
+			x.editFiles = func(ofdtest.Files) ofdtest.Files {
+				value := ofdtest.Value{
+					Form:            ofdtest.FormMessage,
+					Signer:          signer,
+					Time:            issuedAt,
+					DigestAlgorithm: digest,
+				}
 				files := ofdtest.Document(x.metadata...).Sign(w.t, ofdtest.SignOptions{
 					Value:       value,
 					CheckMethod: digest.String(),
 				})
-				if after != nil {
-					return after(files)
+				if editFiles != nil {
+					return editFiles(files)
 				}
 
 				return files
 			}
 		})
 
-		w.police().Certificate = by.Certificate.Raw
-		w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
+		w.policeAnchor().Certificate = signer.Certificate.Raw
+		w.national.Roots = append(w.national.Roots, signer.Certificate.Raw)
 		if granted {
 			w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
 		}
@@ -70,22 +82,22 @@ func rsaSignedWith(
 
 // The forms of an RSA signature in a PDF, without their signer.
 var (
-	strongRSA   = ofdtest.Value{Form: ofdtest.FormMessage, Time: issued}
-	rsaWithSHA1 = ofdtest.Value{Form: ofdtest.FormMessage, Time: issued, DigestAlgorithm: ofdtest.SHA1}
-	bareRSA     = ofdtest.Value{Form: ofdtest.FormBareRSA, Time: issued}
+	strongRSA   = ofdtest.Value{Form: ofdtest.FormMessage, Time: issuedAt}
+	rsaWithSHA1 = ofdtest.Value{Form: ofdtest.FormMessage, Time: issuedAt, DigestAlgorithm: ofdtest.SHA1}
+	bareRSA     = ofdtest.Value{Form: ofdtest.FormBareRSA, Time: issuedAt}
 )
 
-// affirmedRSAPDF shows a PDF that the police has signed in these forms with a listed key of 2,048
-// bits. The log affirms every range. change may be nil.
-func affirmedRSAPDF(change func([]byte) []byte, values ...ofdtest.Value) func(*world) {
+// withAffirmedRSAPDF uses a PDF that the police signed once for each value, with a listed key of
+// 2,048 bits. The log affirms every signed range. change may be nil.
+func withAffirmedRSAPDF(change func([]byte) []byte, values ...ofdtest.Value) func(*world) {
 	return func(w *world) {
-		rsaSigned(2048, true, nil)(w)
-		w.pdfWorld()
+		withRSAOFD(2048, rsaGranted, nil)(w)
+		w.allowPDFs()
 		file := pdftest.Document()
 		for _, value := range values {
 			value.Signer = rsaSigners[2048]
 			file = pdftest.Seal(w.t, file, pdftest.SignatureSpec{Value: value})
-			affirms(police, rangeOf(file.Data))(w)
+			withAffirmation(police, lastRangeDigest(file.Data))(w)
 		}
 
 		w.file = file.Data
@@ -93,25 +105,25 @@ func affirmedRSAPDF(change func([]byte) []byte, values ...ofdtest.Value) func(*w
 			w.file = change(file.Data)
 		}
 
-		w.c = must(formats.Read(string(w.file), nil))
+		w.cred = must(formats.Read(string(w.file), nil))
 	}
 }
 
 func signWithShortKey(w *world, modifyValue func([]byte) []byte) func(*ofdtest.SignOptions) {
-	rsaSigned(1024, false, nil)(newWorld(w.t)) // creates the key
+	withRSAOFD(1024, rsaNotGranted, nil)(newWorld(w.t)) // creates the key
 	return func(s *ofdtest.SignOptions) {
-		s.Value = ofdtest.Value{Form: ofdtest.FormMessage, Signer: rsaSigners[1024], Time: issued}
+		s.Value = ofdtest.Value{Form: ofdtest.FormMessage, Signer: rsaSigners[1024], Time: issuedAt}
 		s.ModifyValue = modifyValue
 	}
 }
 
 func TestWeakFileShowsOnlyItsSigner(t *testing.T) {
 	w := newWorld(t)
-	affirmedRSAPDF(nil, bareRSA)(w)
-	w.q.Disclose = true
+	withAffirmedRSAPDF(nil, bareRSA)(w)
+	w.input.Disclose = true
 	for name, v := range map[string]*verdict.Verdict{
 		"with lists":    w.judge(),
-		"without lists": verdict.JudgeStandalone(w.c, nil, w.q),
+		"without lists": verdict.JudgeStandalone(w.cred, nil, w.input),
 	} {
 		showsSigner := v.Claimed != nil && v.Claimed.Name == "registry" && v.Claimed.Signed
 		if v.Issuer != nil {
@@ -134,167 +146,191 @@ func TestKeySizeIsNamed(t *testing.T) {
 		n := new(big.Int).Lsh(big.NewInt(1), uint(bits-1))
 		key := &rsa.PublicKey{N: n.SetBit(n, 0, 1), E: 65537}
 		template := &x509.Certificate{SerialNumber: big.NewInt(1)}
-		signer.Certificate = holderOf(must(x509.CreateCertificate(rand.Reader, template, template, key, signer.RSAKey)))
+		der := must(x509.CreateCertificate(rand.Reader, template, template, key, signer.RSAKey))
+		signer.Certificate = mustParseCert(der)
 		file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}}).Data
 
-		v := judgeAlone(string(file), verdict.Request{})
+		v := judgeStandalone(string(file), verdict.Request{})
 		want := fmt.Sprintf("RSA key has %d bits, must have 1024 to 8192", bits)
-		if !slices.Equal(findingsOf(v), codes{verdict.SignatureNotChecked}) || v.Reasons[0].Detail != want {
+		if !slices.Equal(findingsOf(v), findingList{verdict.SignatureNotChecked}) || v.Reasons[0].Detail != want {
 			t.Errorf("reasons = %+v, want signature-not-checked with the detail %q", v.Reasons, want)
 		}
 	}
 }
 
-func andThen(first, second func(*world)) func(*world) {
-	return func(w *world) {
-		first(w)
-		second(w)
-	}
-}
-
-func otherSignatureXML(f ofdtest.Files) ofdtest.Files {
+func alterSignatureXML(f ofdtest.Files) ofdtest.Files {
 	const name = "Doc_0/Signs/Sign_0/Signature.xml"
 	return f.WithFile(name, append(slices.Clip(f.Data(name)), '\n'))
 }
 
-var algorithmRows = []row{
+var algorithmRows = []verdictCase{
 	{
 		"RSA, granted",
-		rsaSigned(2048, true, nil),
+		withRSAOFD(2048, rsaGranted, nil),
 		verdict.Valid,
-		codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
+		findingList{verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
 	},
 	{
 		"RSA, granted and altered",
-		rsaSigned(2048, true, otherSignatureXML),
+		withRSAOFD(2048, rsaGranted, alterSignatureXML),
 		verdict.Invalid,
-		codes{verdict.SignatureInvalid},
+		findingList{verdict.SignatureInvalid},
 	},
 	{
 		"RSA with SHA-384",
-		rsaSignedWith(sha384, 2048, true, nil),
+		withRSAOFDUsing(sha384, 2048, rsaGranted, nil),
 		verdict.Valid,
-		codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
+		findingList{verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
 	},
 	{
 		"RSA with SHA-512",
-		rsaSignedWith(sha512, 2048, true, nil),
+		withRSAOFDUsing(sha512, 2048, rsaGranted, nil),
 		verdict.Valid,
-		codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
+		findingList{verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
 	},
 	{
 		"RSA with SHA-512, and another page",
-		rsaSignedWith(sha512, 2048, true, func(f ofdtest.Files) ofdtest.Files {
+		withRSAOFDUsing(sha512, 2048, rsaGranted, func(f ofdtest.Files) ofdtest.Files {
 			return f.WithFile(ofdbuild.PageFile, []byte("<x/>"))
 		}),
 		verdict.Invalid,
-		codes{verdict.ContentAltered, verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
+		findingList{verdict.ContentAltered, verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
 	},
 	{
 		"RSA with SHA-512, not granted",
-		rsaSignedWith(sha512, 2048, false, nil),
+		withRSAOFDUsing(sha512, 2048, rsaNotGranted, nil),
 		verdict.Indeterminate,
-		codes{verdict.AlgorithmNotAccepted},
+		findingList{verdict.AlgorithmNotAccepted},
 	},
-	{"RSA, not granted", rsaSigned(2048, false, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
-	{"RSA, granted to another province", andThen(rsaSigned(2048, false, nil), func(w *world) {
+	{
+		"RSA, not granted",
+		withRSAOFD(2048, rsaNotGranted, nil),
+		verdict.Indeterminate,
+		findingList{verdict.AlgorithmNotAccepted},
+	},
+	{"RSA, granted to another province", inOrder(withRSAOFD(2048, rsaNotGranted, nil), func(w *world) {
 		w.province(zhejiang).Algorithms = []string{"SM2", "RS256"}
-	}), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
-	{"RSA, granted but not admitted as a single signer", andThen(rsaSigned(2048, true, nil), func(w *world) {
+	}), verdict.Indeterminate, findingList{verdict.AlgorithmNotAccepted}},
+	{"RSA, granted but not admitted as a single signer", inOrder(withRSAOFD(2048, rsaGranted, nil), func(w *world) {
 		w.national.Roots = w.national.Roots[:1]
-	}), verdict.Indeterminate, codes{verdict.AnchorRefused}},
-	{"a short key", rsaSigned(1024, true, nil), verdict.Indeterminate, codes{verdict.AlgorithmWeak}},
+	}), verdict.Indeterminate, findingList{verdict.AnchorRefused}},
+	{"a short key", withRSAOFD(1024, rsaGranted, nil), verdict.Indeterminate, findingList{verdict.AlgorithmWeak}},
 	{
 		"a short key, altered",
-		rsaSigned(1024, true, otherSignatureXML),
+		withRSAOFD(1024, rsaGranted, alterSignatureXML),
 		verdict.Invalid,
-		codes{verdict.SignatureInvalid},
+		findingList{verdict.SignatureInvalid},
 	},
-	{"SHA-1", rsaSignedWith(ofdtest.SHA1, 2048, true, nil), verdict.Indeterminate, codes{verdict.AlgorithmWeak}},
+	{
+		"SHA-1",
+		withRSAOFDUsing(ofdtest.SHA1, 2048, rsaGranted, nil),
+		verdict.Indeterminate,
+		findingList{verdict.AlgorithmWeak},
+	},
 	{
 		"SHA-1, and an altered page",
-		rsaSignedWith(ofdtest.SHA1, 2048, true, func(f ofdtest.Files) ofdtest.Files {
+		withRSAOFDUsing(ofdtest.SHA1, 2048, rsaGranted, func(f ofdtest.Files) ofdtest.Files {
 			return f.WithFile(ofdbuild.PageFile, []byte("<x/>"))
 		}),
 		verdict.Invalid,
-		codes{verdict.ContentAltered, verdict.AlgorithmWeak},
+		findingList{verdict.ContentAltered, verdict.AlgorithmWeak},
 	},
 	{
 		"a short key with SHA-256 references, and an added page",
-		rsaSignedWith(ofdtest.SHA256, 1024, true, func(f ofdtest.Files) ofdtest.Files {
+		withRSAOFDUsing(ofdtest.SHA256, 1024, rsaGranted, func(f ofdtest.Files) ofdtest.Files {
 			return f.WithFile("Doc_0/Pages/Page_1/Content.xml", []byte("<x/>"))
 		}),
 		verdict.Indeterminate,
-		codes{verdict.AlgorithmWeak, verdict.ContentNotCovered},
+		findingList{verdict.AlgorithmWeak, verdict.ContentNotCovered},
 	},
 	{"an older signature with a short key", func(w *world) {
-		w.sealed(func(x *sealing) { x.before = signWithShortKey(w, nil) })
-	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},
+		w.useSealedOFD(func(x *ofdOptions) { x.earlierSignature = signWithShortKey(w, nil) })
+	}, verdict.Indeterminate, findingList{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},
 	{"an older signature with a short key, forged", func(w *world) {
-		w.sealed(func(x *sealing) {
-			x.before = signWithShortKey(w, func(value []byte) []byte { return flip(value, len(value)-1) })
+		w.useSealedOFD(func(x *ofdOptions) {
+			x.earlierSignature = signWithShortKey(w, func(value []byte) []byte { return flipBit(value, len(value)-1) })
 		})
-	}, verdict.Invalid, codes{verdict.OtherSignatureBad, verdict.StatusNotPublished}},
-	{"affirmed, with RSA", affirmedRSAPDF(nil, strongRSA), verdict.Valid, codes{verdict.CertificateUsageUnusual}},
-	{"affirmed, with SHA-1", affirmedRSAPDF(nil, rsaWithSHA1), verdict.Indeterminate, codes{verdict.AlgorithmWeak}},
-	{"affirmed, with bare RSA", affirmedRSAPDF(nil, bareRSA), verdict.Indeterminate, codes{verdict.AlgorithmWeak}},
-	{"bare RSA, altered", affirmedRSAPDF(pdftest.Alter, bareRSA), verdict.Invalid, codes{verdict.SignatureInvalid}},
+	}, verdict.Invalid, findingList{verdict.OtherSignatureBad, verdict.StatusNotPublished}},
+	{
+		"affirmed, with RSA",
+		withAffirmedRSAPDF(nil, strongRSA),
+		verdict.Valid,
+		findingList{verdict.CertificateUsageUnusual},
+	},
+	{
+		"affirmed, with SHA-1",
+		withAffirmedRSAPDF(nil, rsaWithSHA1),
+		verdict.Indeterminate,
+		findingList{verdict.AlgorithmWeak},
+	},
+	{
+		"affirmed, with bare RSA",
+		withAffirmedRSAPDF(nil, bareRSA),
+		verdict.Indeterminate,
+		findingList{verdict.AlgorithmWeak},
+	},
+	{
+		"bare RSA, altered",
+		withAffirmedRSAPDF(pdftest.Alter, bareRSA),
+		verdict.Invalid,
+		findingList{verdict.SignatureInvalid},
+	},
 	{
 		"bare RSA, and a line is appended",
-		affirmedRSAPDF(func(file []byte) []byte { return append(file, '\n') }, bareRSA),
+		withAffirmedRSAPDF(func(file []byte) []byte { return append(file, '\n') }, bareRSA),
 		verdict.Indeterminate,
-		codes{verdict.ChangedAfterSealing, verdict.AlgorithmWeak},
+		findingList{verdict.ChangedAfterSealing, verdict.AlgorithmWeak},
 	},
 	{
 		"a weak signature does not extend a strong one",
-		affirmedRSAPDF(nil, strongRSA, rsaWithSHA1),
+		withAffirmedRSAPDF(nil, strongRSA, rsaWithSHA1),
 		verdict.Indeterminate,
-		codes{verdict.ChangedAfterSealing, verdict.LaterSignature, verdict.CertificateUsageUnusual},
+		findingList{verdict.ChangedAfterSealing, verdict.LaterSignature, verdict.CertificateUsageUnusual},
 	},
 	{
 		"a strong signature does not repair a weak one",
-		affirmedRSAPDF(nil, rsaWithSHA1, strongRSA),
+		withAffirmedRSAPDF(nil, rsaWithSHA1, strongRSA),
 		verdict.Indeterminate,
-		codes{verdict.AlgorithmWeak, verdict.CertificateUsageUnusual},
+		findingList{verdict.AlgorithmWeak, verdict.CertificateUsageUnusual},
 	},
 	{"an older signature with RSA that is not granted", func(w *world) {
-		rsaSigned(2048, false, nil)(newWorld(w.t))
-		w.sealed(func(x *sealing) {
-			x.before = func(s *ofdtest.SignOptions) {
-				s.Value = ofdtest.Value{Form: ofdtest.FormMessage, Signer: rsaSigners[2048], Time: issued}
+		withRSAOFD(2048, rsaNotGranted, nil)(newWorld(w.t))
+		w.useSealedOFD(func(x *ofdOptions) {
+			x.earlierSignature = func(s *ofdtest.SignOptions) {
+				s.Value = ofdtest.Value{Form: ofdtest.FormMessage, Signer: rsaSigners[2048], Time: issuedAt}
 			}
 		})
-	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},
+	}, verdict.Indeterminate, findingList{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},
 	{"short RSA key, no national list", func(w *world) {
-		rsaSigned(1024, true, nil)(w)
-		w.noNational = true
-	}, verdict.Indeterminate, codes{verdict.AlgorithmWeak}},
+		withRSAOFD(1024, rsaGranted, nil)(w)
+		w.noNationalList = true
+	}, verdict.Indeterminate, findingList{verdict.AlgorithmWeak}},
 	{"unknown algorithm, key stolen according to another province", func(w *world) {
-		w.sealed(plain)
-		w.c.Algorithm = "unknown"
-		stolen(w.inZhejiang(keys().police))
-	}, verdict.Indeterminate, codes{verdict.SignatureNotChecked, verdict.IssuerInDoubt}},
+		w.useSealedOFD(defaultOFD)
+		w.cred.Algorithm = "unknown"
+		markKeyStolen(w.listInZhejiang(keys().police))
+	}, verdict.Indeterminate, findingList{verdict.SignatureNotChecked, verdict.IssuerInDoubt}},
 	{"unknown algorithm, stolen key of two authorities", func(w *world) {
-		w.sealed(plain)
-		w.c.Algorithm = "unknown"
-		stolen(double(w, "twice", cityHall))
-	}, verdict.Invalid, codes{verdict.KeyCompromised, verdict.SignatureNotChecked}},
+		w.useSealedOFD(defaultOFD)
+		w.cred.Algorithm = "unknown"
+		markKeyStolen(listPoliceCertAgain(w, "twice", cityHall))
+	}, verdict.Invalid, findingList{verdict.KeyCompromised, verdict.SignatureNotChecked}},
 }
 
 // Nobody signs the name of the algorithm, so a holder can change it.
 func TestADifferentAlgorithmHidesNothing(t *testing.T) {
 	for want, change := range map[verdict.Finding]func(*world){
 		verdict.CredentialRevoked: func(w *world) {
-			w.c.Handle = handle[:]
-			w.state(statuslog.StatusRevoked, issued)
+			w.cred.Handle = defaultHandle[:]
+			w.logStatus(statuslog.StatusRevoked, issuedAt)
 		},
-		verdict.KeyCompromised:  func(w *world) { stolen(w.police()) },
-		verdict.AnchorWithdrawn: func(w *world) { withdraw(w.police(), issued-day) },
+		verdict.KeyCompromised:  func(w *world) { markKeyStolen(w.policeAnchor()) },
+		verdict.AnchorWithdrawn: func(w *world) { withdraw(w.policeAnchor(), issuedAt-day) },
 	} {
 		t.Run(string(want), func(t *testing.T) {
 			w := newWorld(t)
-			w.sealed(plain)
-			w.c.Algorithm = "SM2/SHA-1"
+			w.useSealedOFD(defaultOFD)
+			w.cred.Algorithm = "SM2/SHA-1"
 			change(w)
 			v := w.judge()
 			if v.Result != verdict.Invalid {

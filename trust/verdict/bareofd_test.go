@@ -21,88 +21,92 @@ func rangeOfSignature(f ofdtest.Files, index int) trust.Digest {
 	return sm3.Sum(f.Data(fmt.Sprintf("Doc_0/Signs/Sign_%d/Signature.xml", index)))
 }
 
+// An OFD without an identifier gets its status from events about its signed range. Each case logs a
+// status for the original file, and then judges a possibly modified copy.
 func TestOFDWithoutAnIdentifier(t *testing.T) {
 	const (
 		affirmed = statuslog.StatusValid
 		revoked  = statuslog.StatusRevoked
 	)
 	signing := ofdtest.SignOptions{
-		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeSigner(), Time: issuedAt},
 	}
 	sign := func(metadata ...string) ofdtest.Files { return ofdtest.Document(metadata...).Sign(t, signing) }
-	withoutEntry := signing
-	withoutEntry.ShouldCover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.SignatureListFile }
-	ended := []byte(`<CustomDatas><CustomData Name="有效期至">20200101</CustomData></CustomDatas>`)
-	repacked := func(_ *testing.T, f ofdtest.Files) ofdtest.Files {
+	exceptEntryFile := signing
+	exceptEntryFile.ShouldCover = func(name string) bool {
+		return name != "OFD.xml" && name != ofdbuild.SignatureListFile
+	}
+	expiredMetadata := []byte(`<CustomDatas><CustomData Name="有效期至">20200101</CustomData></CustomDatas>`)
+	repack := func(_ *testing.T, f ofdtest.Files) ofdtest.Files {
 		f = slices.Clone(f)
 		slices.Reverse(f)
 		return f.WithFile(ofdbuild.SignatureListFile, append(bytes.Clone(f.Data(ofdbuild.SignatureListFile)), '\n'))
 	}
 
-	again := func(t *testing.T, f ofdtest.Files) ofdtest.Files { return f.Sign(t, signing) }
-	byHarbour := func(t *testing.T, f ofdtest.Files) ofdtest.Files {
+	signAgain := func(t *testing.T, f ofdtest.Files) ofdtest.Files { return f.Sign(t, signing) }
+	signAsHarbour := func(t *testing.T, f ofdtest.Files) ofdtest.Files {
 		return f.Sign(t, ofdtest.SignOptions{
-			Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: byHarbour().Value.Signer, Time: issued},
+			Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: harbourSignature().Value.Signer, Time: issuedAt},
 		})
 	}
 
-	typed := func(metadata ...string) func(*testing.T, ofdtest.Files) ofdtest.Files {
+	replaceMetadata := func(metadata ...string) func(*testing.T, ofdtest.Files) ofdtest.Files {
 		return func(_ *testing.T, f ofdtest.Files) ofdtest.Files {
 			return f.WithFile("OFD.xml", ofdtest.Document(metadata...).Data("OFD.xml"))
 		}
 	}
 
 	for name, row := range map[string]struct {
-		files  ofdtest.Files
-		status statuslog.Status
-		change func(*testing.T, ofdtest.Files) ofdtest.Files
-		want   verdict.Result
-		codes  codes
+		files    ofdtest.Files
+		status   statuslog.Status
+		change   func(*testing.T, ofdtest.Files) ofdtest.Files
+		want     verdict.Result
+		findings findingList
 	}{
 		"no statement": {
 			sign(),
 			0,
 			nil,
 			verdict.Indeterminate,
-			codes{verdict.FileStatusNotStated},
+			findingList{verdict.FileStatusNotStated},
 		},
 		"a placeholder as its identifier": {
 			sign("ZZBS", "无", "ZZLXDM", residence),
 			0,
 			nil,
 			verdict.Indeterminate,
-			codes{verdict.FileStatusNotStated},
+			findingList{verdict.FileStatusNotStated},
 		},
 		"affirmed":                   {sign(), affirmed, nil, verdict.Valid, nil},
-		"affirmed, and packed again": {sign(), affirmed, repacked, verdict.Valid, nil},
+		"affirmed, and packed again": {sign(), affirmed, repack, verdict.Valid, nil},
 		"affirmed, and another signs": {
 			sign(),
 			affirmed,
-			byHarbour,
+			signAsHarbour,
 			verdict.Valid,
-			codes{verdict.LaterSignature},
+			findingList{verdict.LaterSignature},
 		},
 		"affirmed, and signed again": {
 			sign(),
 			affirmed,
-			again,
+			signAgain,
 			verdict.Indeterminate,
-			codes{verdict.FileStatusNotStated},
+			findingList{verdict.FileStatusNotStated},
 		},
-		"revoked": {sign(), revoked, nil, verdict.Invalid, codes{verdict.CredentialRevoked}},
+		"revoked": {sign(), revoked, nil, verdict.Invalid, findingList{verdict.CredentialRevoked}},
 		"revoked, and packed again": {
 			sign(),
 			revoked,
-			repacked,
+			repack,
 			verdict.Invalid,
-			codes{verdict.CredentialRevoked},
+			findingList{verdict.CredentialRevoked},
 		},
 		"revoked, and signed again": {
 			sign(),
 			revoked,
-			again,
+			signAgain,
 			verdict.Invalid,
-			codes{verdict.CredentialRevoked},
+			findingList{verdict.CredentialRevoked},
 		},
 		"a granted type": {sign("ZZLXDM", residence), affirmed, nil, verdict.Valid, nil},
 		"another type": {
@@ -110,77 +114,80 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 			affirmed,
 			nil,
 			verdict.Indeterminate,
-			codes{verdict.TypeNotGranted},
+			findingList{verdict.TypeNotGranted},
 		},
 		"an end that has passed": {
 			sign("有效期至", "20200101"),
 			affirmed,
 			nil,
 			verdict.Invalid,
-			codes{verdict.Expired},
+			findingList{verdict.Expired},
 		},
 		"unsigned data of its maker": {
-			ofdtest.Document("producer", "x").Sign(t, withoutEntry),
+			ofdtest.Document("producer", "x").Sign(t, exceptEntryFile),
 			affirmed,
 			nil,
 			verdict.Valid,
 			nil,
 		},
 		"an unsigned field of a licence": {
-			ofdtest.Document("持证主体", "x").Sign(t, withoutEntry),
+			ofdtest.Document("持证主体", "x").Sign(t, exceptEntryFile),
 			affirmed,
 			nil,
 			verdict.Indeterminate,
-			codes{verdict.ContentNotCovered},
+			findingList{verdict.ContentNotCovered},
 		},
 		"revoked, with an identifier typed in": {
-			ofdtest.Document().Sign(t, withoutEntry),
+			ofdtest.Document().Sign(t, exceptEntryFile),
 			revoked,
-			typed("ZZBS", "1"),
+			replaceMetadata("ZZBS", "1"),
 			verdict.Invalid,
-			codes{verdict.CredentialRevoked, verdict.ContentNotCovered},
+			findingList{verdict.CredentialRevoked, verdict.ContentNotCovered},
 		},
 		"revoked, with an authority typed in": {
-			ofdtest.Document().Sign(t, withoutEntry),
+			ofdtest.Document().Sign(t, exceptEntryFile),
 			revoked,
-			typed("ZZBFJGDM", library),
+			replaceMetadata("ZZBFJGDM", library),
 			verdict.Invalid,
-			codes{verdict.CredentialRevoked, verdict.ContentNotCovered},
+			findingList{verdict.CredentialRevoked, verdict.ContentNotCovered},
 		},
 		"affirmed, with an identifier typed in": {
-			ofdtest.Document().Sign(t, withoutEntry),
+			ofdtest.Document().Sign(t, exceptEntryFile),
 			affirmed,
-			typed("ZZBS", "1"),
+			replaceMetadata("ZZBS", "1"),
 			verdict.Indeterminate,
-			codes{verdict.ContentNotCovered},
+			findingList{verdict.ContentNotCovered},
 		},
 		"an identifier typed in before signed metadata": {
-			ofdtest.Document().WithFile("CustomDatas.xml", ended).Sign(t, withoutEntry),
+			ofdtest.Document().WithFile("CustomDatas.xml", expiredMetadata).Sign(t, exceptEntryFile),
 			affirmed,
-			typed("ZZBS", "1"),
+			replaceMetadata("ZZBS", "1"),
 			verdict.Invalid,
-			codes{verdict.Expired, verdict.ContentNotCovered},
+			findingList{verdict.Expired, verdict.ContentNotCovered},
 		},
 		"unsigned data beside a signed end": {
-			ofdtest.Document("producer", "x").WithFile("CustomDatas.xml", ended).Sign(t, withoutEntry),
+			ofdtest.Document("producer", "x").WithFile("CustomDatas.xml", expiredMetadata).Sign(t, exceptEntryFile),
 			affirmed,
 			nil,
 			verdict.Invalid,
-			codes{verdict.Expired},
+			findingList{verdict.Expired},
 		},
 	} {
-		for _, coverage := range []list.Coverage{{Kind: list.CoverageNone}, {Kind: list.CoverageLog, Since: grant}} {
+		for _, coverage := range []list.Coverage{
+			{Kind: list.CoverageNone},
+			{Kind: list.CoverageLog, Since: grantedAt},
+		} {
 			t.Run(fmt.Sprintf("%s/coverage %s", name, coverage.Kind), func(t *testing.T) {
 				w := newWorld(t)
-				w.pdfWorld()
-				w.police().Formats = []string{ofd.Format}
-				w.police().StatusCoverage = coverage
+				w.allowPDFs()
+				w.policeAnchor().Formats = []string{ofd.Format}
+				w.policeAnchor().StatusCoverage = coverage
 				if row.status != 0 {
-					affirms(police, rangeOfSignature(row.files, 0))(w)
+					withAffirmation(police, rangeOfSignature(row.files, 0))(w)
 				}
 
 				if row.status == revoked {
-					states(police, rangeOfSignature(row.files, 0), revoked)(w)
+					withFileStatus(police, rangeOfSignature(row.files, 0), revoked)(w)
 				}
 
 				files := row.files
@@ -188,9 +195,9 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 					files = row.change(t, files)
 				}
 
-				v := w.present(files.Zip(t))
-				if v.Result != row.want || !slices.Equal(findingsOf(v), row.codes) {
-					t.Errorf("verdict = %s %v, want %s %v", v.Result, findingsOf(v), row.want, row.codes)
+				v := w.judgeAndDisclose(files.Zip(t))
+				if v.Result != row.want || !slices.Equal(findingsOf(v), row.findings) {
+					t.Errorf("verdict = %s %v, want %s %v", v.Result, findingsOf(v), row.want, row.findings)
 				}
 
 				if slices.ContainsFunc(v.Credential.Fields, func(c verdict.Claim) bool { return c.Value == "x" }) {

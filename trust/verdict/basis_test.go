@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// showing returns a home's answer with one licence for each status, which a reason may follow.
-func showing(match query.Match, statuses ...string) query.Answer {
+// answerWithLicences returns a home's answer with one licence for each status, which a reason may
+// follow.
+func answerWithLicences(match query.Match, statuses ...string) query.Answer {
 	var body query.CodeAnswer
 	for _, status := range statuses {
 		status, reason, _ := strings.Cut(status, " ")
@@ -28,18 +29,18 @@ func showing(match query.Match, statuses ...string) query.Answer {
 }
 
 var homeRows = map[string]struct {
-	answer  query.Answer
-	printed bool
-	name    string // stated in the query
-	want    verdict.Result
-	codes   codes
+	answer   query.Answer
+	printed  bool
+	name     string // stated in the query
+	want     verdict.Result
+	findings findingList
 }{
 	"in force": {
-		showing("", "active", "active"),
+		answerWithLicences("", "active", "active"),
 		false,
 		"",
 		verdict.Valid,
-		codes{verdict.HomeConfirmed},
+		findingList{verdict.HomeConfirmed},
 	},
 	"without its photo": {
 		query.Answer{
@@ -50,152 +51,159 @@ var homeRows = map[string]struct {
 		false,
 		"",
 		verdict.Valid,
-		codes{verdict.HomeConfirmed, verdict.PhotoOmitted},
+		findingList{verdict.HomeConfirmed, verdict.PhotoOmitted},
 	},
 	"the named holder": {
-		showing(query.Same, "active"),
+		answerWithLicences(query.Same, "active"),
 		false,
 		"甲",
 		verdict.Valid,
-		codes{verdict.HomeConfirmed},
+		findingList{verdict.HomeConfirmed},
 	},
 	"the name was ignored": {
-		showing("", "active"),
+		answerWithLicences("", "active"),
 		false,
 		"甲",
 		verdict.Indeterminate,
-		codes{verdict.CodeOfAnother},
+		findingList{verdict.CodeOfAnother},
 	},
 	"somebody else": {
-		showing(query.Different),
+		answerWithLicences(query.Different),
 		false,
 		"甲",
 		verdict.Indeterminate,
-		codes{verdict.CodeOfAnother},
+		findingList{verdict.CodeOfAnother},
 	},
 	"different, yet shown": {
-		showing(query.Different, "active"),
+		answerWithLicences(query.Different, "active"),
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.HomeUnavailable},
+		findingList{verdict.HomeUnavailable},
 	},
-	"no licence": {showing(""), false, "", verdict.Indeterminate, codes{verdict.HomeUnavailable}},
+	"no licence": {answerWithLicences(""), false, "", verdict.Indeterminate, findingList{verdict.HomeUnavailable}},
 	"all ended": {
-		showing("", "revoked", "expired", "revoked"),
+		answerWithLicences("", "revoked", "expired", "revoked"),
 		false,
 		"",
 		verdict.Invalid,
-		codes{verdict.Expired, verdict.CredentialRevoked},
+		findingList{verdict.Expired, verdict.CredentialRevoked},
 	},
 	"one of two revoked": {
-		showing("", "active", "revoked"),
+		answerWithLicences("", "active", "revoked"),
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.StatusesDiffer},
+		findingList{verdict.StatusesDiffer},
 	},
 	"one of two unclear": {
-		showing("", "unknown", "revoked"),
+		answerWithLicences("", "unknown", "revoked"),
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.StatusesDiffer},
+		findingList{verdict.StatusesDiffer},
 	},
 	"a new status": {
-		showing("", "dormant"),
+		answerWithLicences("", "dormant"),
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.CredentialStatusOther},
+		findingList{verdict.CredentialStatusOther},
 	},
 	"unknown for a reason": {
-		showing("", "unknown identifier-not-linked"),
+		answerWithLicences("", "unknown identifier-not-linked"),
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.IdentifierNotLinked},
+		findingList{verdict.IdentifierNotLinked},
 	},
 	"a reason that would pass": {
-		showing("", "unknown status-not-published"),
+		answerWithLicences("", "unknown status-not-published"),
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.CredentialStatusOther},
+		findingList{verdict.CredentialStatusOther},
 	},
 	"printed": {
-		showing("", "active"),
+		answerWithLicences("", "active"),
 		true,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.RegisterHasRecord},
+		findingList{verdict.RegisterHasRecord},
 	},
-	"printed and revoked": {showing("", "revoked"), true, "", verdict.Invalid, codes{verdict.CredentialRevoked}},
+	"printed and revoked": {
+		answerWithLicences("", "revoked"),
+		true,
+		"",
+		verdict.Invalid,
+		findingList{verdict.CredentialRevoked},
+	},
 	"unknown": {
 		query.Answer{Outcome: query.NotFound},
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.CodeUnknown},
+		findingList{verdict.CodeUnknown},
 	},
 	"printed and unknown": {
 		query.Answer{Outcome: query.NotFound},
 		true,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.RegisterShowsNothing},
+		findingList{verdict.RegisterShowsNothing},
 	},
 	"expired": {
 		query.Answer{Outcome: query.NotAllowed, Reason: query.ReasonCodeEnded},
 		false,
 		"",
 		verdict.Invalid,
-		codes{verdict.CodeEnded},
+		findingList{verdict.CodeEnded},
 	},
 	"used": {
 		query.Answer{Outcome: query.NotAllowed, Reason: query.ReasonCodeSpent},
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.CodeUsed},
+		findingList{verdict.CodeUsed},
 	},
 	"closed": {
 		query.Answer{Outcome: query.NotAllowed, Reason: "right-needed"},
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.CodeNotAllowed},
+		findingList{verdict.CodeNotAllowed},
 	},
 	"limited": {
 		query.Answer{Outcome: query.Limited, Reason: "too-many-guesses"},
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.CodeRateLimited},
+		findingList{verdict.CodeRateLimited},
 	},
 	"unreachable": {
 		query.Answer{Outcome: query.TryLater, Reason: "home-unreachable"},
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.HomeUnavailable},
+		findingList{verdict.HomeUnavailable},
 	},
 	"answered without a body": {
 		query.Answer{Outcome: query.Answered, Status: "active"},
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.HomeUnavailable},
+		findingList{verdict.HomeUnavailable},
 	},
 	"no purpose": {
 		query.Answer{Outcome: query.Malformed, Reason: "purpose-needed"},
 		false,
 		"",
 		verdict.Indeterminate,
-		codes{verdict.CodeNeedsPurpose},
+		findingList{verdict.CodeNeedsPurpose},
 	},
 }
 
+// TestOfHome checks the verdict for each kind of answer that a code's home province can give.
 func TestOfHome(t *testing.T) {
 	for name, r := range homeRows {
 		t.Run(name, func(t *testing.T) {
@@ -207,8 +215,8 @@ func TestOfHome(t *testing.T) {
 				&q,
 				&r.answer,
 			)
-			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) {
-				t.Errorf("JudgeHomeAnswer() = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.codes)
+			if v.Result != r.want || !slices.Equal(findingsOf(v), r.findings) {
+				t.Errorf("JudgeHomeAnswer() = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.findings)
 			}
 
 			if v.Basis != verdict.BasisHome {

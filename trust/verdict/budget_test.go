@@ -15,59 +15,59 @@ import (
 // TestSpentAnywhere checks that any budget yields either the correct verdict or too-costly, never a
 // partial result.
 func TestSpentAnywhere(t *testing.T) {
-	code := must(qrcode.Encode(claims(), keys().policeKey, nil))
-	codes := newWorld(t).shown()
+	code := must(qrcode.Encode(defaultClaims(), keys().policeKey, nil))
+	codeVerifier := newWorld(t).newVerifier()
 	w := newWorld(t)
 	var good, altered ofdtest.Files
-	w.sealed(func(x *sealing) {
-		x.after = func(f ofdtest.Files) ofdtest.Files {
+	w.useSealedOFD(func(x *ofdOptions) {
+		x.editFiles = func(f ofdtest.Files) ofdtest.Files {
 			good = f
 			altered = f.WithFile(pageFile, []byte("<a/>"))
 			return f
 		}
 	})
 
-	files := w.shown()
+	fileVerifier := w.newVerifier()
 	for _, c := range []struct {
-		name  string
-		shown *shown
-		text  string
-		want  verdict.Result
+		name     string
+		verifier *verifier
+		text     string
+		want     verdict.Result
 	}{
-		{"a code", codes, code, verdict.Valid},
-		{"a picture of it", codes, string(must(qrcode.RenderPNG(code))), verdict.Valid},
-		{"a sealed document", files, string(good.Zip(t)), verdict.Valid},
-		{"an altered one", files, string(altered.Zip(t)), verdict.Invalid},
+		{"a code", codeVerifier, code, verdict.Valid},
+		{"a picture of it", codeVerifier, string(must(qrcode.RenderPNG(code))), verdict.Valid},
+		{"a sealed document", fileVerifier, string(good.Zip(t)), verdict.Valid},
+		{"an altered one", fileVerifier, string(altered.Zip(t)), verdict.Invalid},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			whole := judgeWithin(c.shown, c.text, verdict.MaxWork)
-			if whole.Result != c.want || whole.HasFinding(verdict.TooCostly) {
-				t.Fatalf("verdict = %s %v, want %s", whole.Result, findingsOf(whole), c.want)
+			withFullBudget := judgeWithBudget(c.verifier, c.text, verdict.MaxWork)
+			if withFullBudget.Result != c.want || withFullBudget.HasFinding(verdict.TooCostly) {
+				t.Fatalf("verdict = %s %v, want %s", withFullBudget.Result, findingsOf(withFullBudget), c.want)
 			}
 
-			spent := 0
+			exhaustedCount := 0
 			step := budget.Work(20 * 1000) // a fifth of a signature
 			if photo.MediaType(c.text) != "" {
 				step *= 100
 			}
 
 			for work := budget.Work(0); ; work += step {
-				v := judgeWithin(c.shown, c.text, work)
+				v := judgeWithBudget(c.verifier, c.text, work)
 				// The reader of photos skips what it cannot pay for, until it has a code.
 				if v.HasFinding(verdict.NoQRCode) {
 					continue
 				}
 
 				if !v.HasFinding(verdict.TooCostly) {
-					if v.Result != whole.Result || !slices.Equal(findingsOf(v), findingsOf(whole)) {
+					if v.Result != withFullBudget.Result || !slices.Equal(findingsOf(v), findingsOf(withFullBudget)) {
 						t.Errorf("after %d of work %s %v, want %s %v",
-							work, v.Result, findingsOf(v), whole.Result, findingsOf(whole))
+							work, v.Result, findingsOf(v), withFullBudget.Result, findingsOf(withFullBudget))
 					}
 
 					break
 				}
 
-				spent++
+				exhaustedCount++
 				if v.Result != verdict.Indeterminate {
 					t.Errorf("budget %d: verdict = %s %v, want indeterminate", work, v.Result, findingsOf(v))
 				}
@@ -81,15 +81,15 @@ func TestSpentAnywhere(t *testing.T) {
 				}
 			}
 
-			if spent < 3 {
-				t.Errorf("spent at %d points, want several", spent)
+			if exhaustedCount < 3 {
+				t.Errorf("spent at %d points, want several", exhaustedCount)
 			}
 		})
 	}
 }
 
-func judgeWithin(s *shown, text string, work budget.Work) *verdict.Verdict {
-	q := s.q
+func judgeWithBudget(s *verifier, text string, work budget.Work) *verdict.Verdict {
+	q := s.input
 	q.Budget = budget.New(work, nil)
 	c, err := formats.Read(text, q.Budget)
 	if err != nil {

@@ -28,30 +28,30 @@ var (
 	}
 )
 
-func catalogued(w *world, entries ...national.CredentialType) {
+func setCatalogue(w *world, entries ...national.CredentialType) {
 	w.national.Catalogue = slices.SortedFunc(slices.Values(entries), func(a, b national.CredentialType) int {
 		return strings.Compare(a.Code, b.Code)
 	})
 }
 
-func titled(w *world, name string) {
-	w.c.Fields = append(w.c.Fields, credential.Claim{Name: "证照类型名称", Value: name})
+func addTypeNameField(w *world, name string) {
+	w.cred.Fields = append(w.cred.Fields, credential.Claim{Name: "证照类型名称", Value: name})
 }
 
-func sensitive(w *world) {
+func markTypeSensitive(w *world) {
 	entry := residenceEntry
 	entry.Sensitive = true
-	catalogued(w, entry)
+	setCatalogue(w, entry)
 }
 
 func TestTheCatalogueNamesTheType(t *testing.T) {
 	both := []national.CredentialType{residenceEntry, healthEntry}
 	other := []national.CredentialType{healthEntry}
 	for _, r := range []struct {
-		name       string
-		entries    []national.CredentialType
-		face, want string
-		noted      bool
+		name         string
+		entries      []national.CredentialType
+		title, want  string
+		wantMismatch bool
 	}{
 		{"no title", both, "", "居住证/Residence permit", false},
 		{"local title", both, "上海市居住证", "居住证/Residence permit", false},
@@ -65,16 +65,16 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
-			catalogued(w, r.entries...)
-			titled(w, r.face)
+			setCatalogue(w, r.entries...)
+			addTypeNameField(w, r.title)
 			v := w.judge()
 			got := v.Credential.TypeName + "/" + v.Credential.TypeNameEN
 			if got != r.want {
 				t.Errorf("type names = %q, want %q", got, r.want)
 			}
 
-			if got := v.HasFinding(verdict.TypeNameMismatch); got != r.noted {
-				t.Errorf("HasFinding(TypeNameMismatch) = %v, want %v", got, r.noted)
+			if got := v.HasFinding(verdict.TypeNameMismatch); got != r.wantMismatch {
+				t.Errorf("HasFinding(TypeNameMismatch) = %v, want %v", got, r.wantMismatch)
 			}
 
 			if v.Result != verdict.Valid {
@@ -82,7 +82,7 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 			}
 
 			if got := receipt.New(shanghai, "node", v).Type; got != v.Credential.TypeName {
-				t.Errorf("face %q: the receipt's type = %q, want %q", r.face, got, v.Credential.TypeName)
+				t.Errorf("face %q: the receipt's type = %q, want %q", r.title, got, v.Credential.TypeName)
 			}
 		})
 	}
@@ -90,8 +90,8 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 
 func TestDetailsNameTheType(t *testing.T) {
 	w := newWorld(t)
-	catalogued(w, residenceEntry)
-	w.police().CredentialTypes = []string{health}
+	setCatalogue(w, residenceEntry)
+	w.policeAnchor().CredentialTypes = []string{health}
 	if v := w.judge(); !v.HasFinding(verdict.TypeNotGranted) || !strings.Contains(v.Reasons[0].Detail, "居住证") {
 		t.Errorf("reasons = %v, want type-not-granted with the type's name", v.Reasons)
 	}
@@ -99,8 +99,8 @@ func TestDetailsNameTheType(t *testing.T) {
 
 func TestAReceiptDoesNotNameAForgery(t *testing.T) {
 	w := newWorld(t)
-	catalogued(w, residenceEntry)
-	w.c.Signature[0] ^= 1
+	setCatalogue(w, residenceEntry)
+	w.cred.Signature[0] ^= 1
 	if got := receipt.New(shanghai, "node", w.judge()).Type; got != "" {
 		t.Errorf("the receipt's type = %q, want none", got)
 	}
@@ -112,13 +112,13 @@ func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
 		local  = "11100000000013127D999"
 	)
 	w := newWorld(t)
-	catalogued(w, national.CredentialType{
+	setCatalogue(w, national.CredentialType{
 		Code:      listed,
 		NameZH:    "居民身份证",
 		NameEN:    "Identity card",
 		DefinedBy: "公安部",
 	})
-	shown := func(code, name string) query.DisclosedLicence {
+	newLicence := func(code, name string) query.DisclosedLicence {
 		return query.DisclosedLicence{
 			Type:       code,
 			TypeName:   name,
@@ -129,7 +129,11 @@ func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
 	}
 
 	body := query.CodeAnswer{
-		Licences: []query.DisclosedLicence{shown(listed, "护照"), shown(local, "居民身份证"), shown(local, "借书证")},
+		Licences: []query.DisclosedLicence{
+			newLicence(listed, "护照"),
+			newLicence(local, "居民身份证"),
+			newLicence(local, "借书证"),
+		},
 	}
 	view := w.view()
 	v := verdict.JudgeHomeAnswer(

@@ -4,7 +4,7 @@ import "testing"
 
 // TestConcludeFailsClosed checks that a skipped step does not count as passed.
 func TestConcludeFailsClosed(t *testing.T) {
-	all := func() *Verdict {
+	newPassedVerdict := func() *Verdict {
 		v := newVerdict(Input{})
 		for step := StepStructure; int(step) <= stepCount; step++ {
 			v.markPassed(step)
@@ -13,12 +13,12 @@ func TestConcludeFailsClosed(t *testing.T) {
 		return v
 	}
 
-	if got := all().conclude().Result; got != Valid {
+	if got := newPassedVerdict().conclude().Result; got != Valid {
 		t.Fatalf("all steps passed: %s, want valid", got)
 	}
 
 	for step := StepStructure; int(step) <= stepCount; step++ {
-		v := all()
+		v := newPassedVerdict()
 		v.Checks[step-1].Outcome = Skipped
 		want := Indeterminate
 		if step == StepFormat {

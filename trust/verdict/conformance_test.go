@@ -34,7 +34,7 @@ func TestConformanceLapses(t *testing.T) {
 	}
 
 	read := func(name string) []byte { return must(os.ReadFile(filepath.Join(dir, name))) }
-	certificate := func(name string) []byte { return must(certs.ParsePEM(read("anchors/" + name + ".pem")))[0].Raw }
+	readCertificate := func(name string) []byte { return must(certs.ParsePEM(read("anchors/" + name + ".pem")))[0].Raw }
 	for file, want := range map[string]struct {
 		result verdict.Result
 		code   verdict.Finding
@@ -47,15 +47,15 @@ func TestConformanceLapses(t *testing.T) {
 		t.Run(file, func(t *testing.T) {
 			c := must(formats.Read(string(read(file)), nil))
 			w := newWorld(t)
-			w.c = c
-			w.q.Now = must(trust.ParseTime("2027-01-10T00:00:00Z"))
-			w.national.NextUpdate = w.q.Now + day
-			w.national.Issued = w.q.Now - day
-			w.national.Roots = append(w.national.Roots, certificate("ca"))
-			w.lists[shanghai].Issued = w.q.Now - day
-			w.lists[shanghai].NextUpdate = w.q.Now + day
+			w.cred = c
+			w.input.Now = must(trust.ParseTime("2027-01-10T00:00:00Z"))
+			w.national.NextUpdate = w.input.Now + day
+			w.national.Issued = w.input.Now - day
+			w.national.Roots = append(w.national.Roots, readCertificate("ca"))
+			w.lists[shanghai].Issued = w.input.Now - day
+			w.lists[shanghai].NextUpdate = w.input.Now + day
 			w.lists[shanghai].Anchors = []list.Anchor{}
-			w.age(10)
+			w.setHeadAge(10)
 			v := w.judge()
 			if !slices.Equal(findingsOf(v), notEnrolled) {
 				t.Errorf("nobody listed: findings = %v, want only issuer-not-enrolled", findingsOf(v))
@@ -65,7 +65,7 @@ func TestConformanceLapses(t *testing.T) {
 
 			names := []string{"maker", "maker-code", "maker-ended", "maker-server", "signer", "stamper-plain"}
 			for _, name := range names {
-				a := anchor(name, c.Authority, certificate(name))
+				a := newAnchor(name, c.Authority, readCertificate(name))
 				a.Since = must(trust.ParseTime("2024-01-01T00:00:00Z"))
 				a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 				a.Formats = []string{"OFD"}
@@ -106,7 +106,7 @@ func TestConformanceUnlisted(t *testing.T) {
 			readable++
 			t.Run(filepath.Base(file), func(t *testing.T) {
 				w := newWorld(t)
-				w.c = c
+				w.cred = c
 				v := w.judge()
 				t.Log(filepath.Base(file), v.Result, findingsOf(v))
 				want := slices.Contains([]string{"tampered-invoice.ofd", "SESV4SignDoc.ofd"}, filepath.Base(file))
@@ -133,13 +133,15 @@ func TestConformanceAlone(t *testing.T) {
 		}
 
 		for _, file := range files {
-			t.Run(filepath.Base(file), func(t *testing.T) { checkSameFacts(t, string(must(os.ReadFile(file)))) })
+			t.Run(filepath.Base(file), func(t *testing.T) {
+				assertSameFactsWithoutLists(t, string(must(os.ReadFile(file))))
+			})
 		}
 	}
 }
 
-// TestConformanceSealStatus ends the seals of real documents under the esID and name that an
-// independent parser has read.
+// TestConformanceSealStatus reports the seals of real documents as lost or retired, using the esID
+// and name that an independent parser has read.
 func TestConformanceSealStatus(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
 	var samples struct {
@@ -166,13 +168,13 @@ func TestConformanceSealStatus(t *testing.T) {
 
 			newSampleWorld := func(t *testing.T) *world {
 				w := newWorld(t)
-				w.c = c
-				w.q.Now = max(now, c.IssuedAt+day)
+				w.cred = c
+				w.input.Now = max(now, c.IssuedAt+day)
 
 				// They are single signers, because the CAs of the real documents are not available.
 				w.national.Roots = slices.CompactFunc([][]byte{c.Signer.Raw, c.Seals[0].Maker.Raw}, bytes.Equal)
-				issuer := anchor("police", police, c.Signer.Raw)
-				maker := anchor("maker", cityHall, c.Seals[0].Maker.Raw)
+				issuer := newAnchor("police", police, c.Signer.Raw)
+				maker := newAnchor("maker", cityHall, c.Seals[0].Maker.Raw)
 				maker.Roles = []list.Role{list.RoleSealMaker}
 				maker.CredentialTypes = []string{}
 				issuer.Since = c.IssuedAt - day
@@ -189,28 +191,29 @@ func TestConformanceSealStatus(t *testing.T) {
 			subject := must(statuslog.ParseSealSubject(s.Seal.EsID, s.Seal.Name))
 			for _, row := range []struct {
 				name  string
-				event change
+				event worldChange
 				want  verdict.Finding
 			}{
-				{"lost before the issue", aboutSeal(subject, police, sealLost, c.IssuedAt-day), verdict.SealLost},
+				{"lost before the issue", withSealEvent(subject, police, sealLost, c.IssuedAt-day), verdict.SealLost},
 				{
 					"lost after the issue",
-					aboutSeal(subject, cityHall, sealLost, c.IssuedAt+day),
+					withSealEvent(subject, cityHall, sealLost, c.IssuedAt+day),
 					verdict.SealLostUnproven,
 				},
 				{
 					"retired after the issue",
-					aboutSeal(subject, police, sealEnded, c.IssuedAt+day),
+					withSealEvent(subject, police, sealEnded, c.IssuedAt+day),
 					verdict.SealRetiredLater,
 				},
-				{"reported lost by a stranger", aboutSeal(subject, library, sealLost, c.IssuedAt-day), ""},
+				{"reported lost by a stranger", withSealEvent(subject, library, sealLost, c.IssuedAt-day), ""},
 			} {
 				judged++
 				t.Run(fmt.Sprintf("%s/signature %d/%s", f.File, i, row.name), func(t *testing.T) {
 					w := newSampleWorld(t)
 					row.event(w)
 					added := slices.Compact(slices.DeleteFunc(findingsOf(w.judge()), before.HasFinding))
-					if (row.want == "" && len(added) > 0) || (row.want != "" && !slices.Equal(added, codes{row.want})) {
+					if (row.want == "" && len(added) > 0) ||
+						(row.want != "" && !slices.Equal(added, findingList{row.want})) {
 						t.Errorf("%s: the event adds %v, want %q", f.File, added, row.want)
 					}
 				})
@@ -254,21 +257,21 @@ func TestConformanceProvincialCAs(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%d subjects", ca.SubjectText, len(subjects)), func(t *testing.T) {
 				w := newWorld(t)
 				w.national.Roots = append(slices.Clone(w.national.Roots), roots...)
-				genuine := anchor("genuine", police, ca.Raw)
+				genuine := newAnchor("genuine", police, ca.Raw)
 				genuine.Subjects = subjects
 				w.lists[shanghai].Anchors = append([]list.Anchor{genuine}, w.lists[shanghai].Anchors...)
-				sortGenuine(w)
+				sortAnchorsByID(w)
 				for _, chain := range [][][]byte{nil, {keys().leaf}} {
-					c := claims()
+					c := defaultClaims()
 					c.Anchor = "genuine"
-					w.c = w.issue(c, keys().leafKey, chain...)
+					w.cred = w.issueCode(c, keys().leafKey, chain...)
 					if v := w.judge(); v.Result == verdict.Valid || !v.HasFinding(verdict.IssuerInDoubt) {
 						t.Errorf("%s with %d subjects, %d carried: %s %v, want the issuer in doubt",
 							ca.SubjectText, len(subjects), len(chain), v.Result, findingsOf(v))
 					}
 				}
 
-				if v := newWorldJudged(w); v.Result != verdict.Valid {
+				if v := judgeDefaultCode(w); v.Result != verdict.Valid {
 					t.Errorf("another anchor beside %s: %s %v, want valid", ca.SubjectText, v.Result, findingsOf(v))
 				}
 			})
@@ -276,7 +279,7 @@ func TestConformanceProvincialCAs(t *testing.T) {
 	}
 }
 
-func sortGenuine(w *world) {
+func sortAnchorsByID(w *world) {
 	slices.SortFunc(w.lists[shanghai].Anchors, func(a, b list.Anchor) int {
 		return bytes.Compare([]byte(a.ID), []byte(b.ID))
 	})
@@ -293,7 +296,7 @@ func TestConformanceMakersHabits(t *testing.T) {
 		return data
 	}
 
-	certificate := func(t *testing.T, name string) []byte {
+	readCertificate := func(t *testing.T, name string) []byte {
 		return must(certs.ParsePEM(read(t, "anchors/"+name+".pem")))[0].Raw
 	}
 	for name, defect := range map[string]string{
@@ -310,16 +313,16 @@ func TestConformanceMakersHabits(t *testing.T) {
 			}
 
 			w := newWorld(t)
-			w.sealed(plain)
-			w.c = c
-			w.national.Roots = append(w.national.Roots, certificate(t, "ca"))
-			issuer := w.police()
+			w.useSealedOFD(defaultOFD)
+			w.cred = c
+			w.national.Roots = append(w.national.Roots, readCertificate(t, "ca"))
+			issuer := w.policeAnchor()
 			maker := w.anchor(shanghai, "second")
-			issuer.Certificate = certificate(t, "signer")
+			issuer.Certificate = readCertificate(t, "signer")
 			issuer.Authority = c.Authority
 			issuer.CredentialTypes = []string{c.Type}
 			issuer.Since = ofdtest.NotBefore
-			maker.Certificate = certificate(t, "maker")
+			maker.Certificate = readCertificate(t, "maker")
 			maker.Since = ofdtest.NotBefore
 			var defects []string
 			for _, d := range c.Defects {
@@ -338,15 +341,15 @@ func TestConformanceMakersHabits(t *testing.T) {
 func TestConformanceSealedPDF(t *testing.T) {
 	cases := filepath.Join(conformance.Dir(t), "..", "cases", "files")
 	w := newWorld(t)
-	w.pdfWorld()
-	certificate := func(name string) []byte {
+	w.allowPDFs()
+	readCertificate := func(name string) []byte {
 		return must(certs.ParseFile(must(os.ReadFile(filepath.Join(cases, "anchors", name+".pem")))))[0].Raw
 	}
 
-	w.national.Roots = [][]byte{certificate("ca"), certificate("rsa-signer")}
+	w.national.Roots = [][]byte{readCertificate("ca"), readCertificate("rsa-signer")}
 	w.lists[shanghai].Anchors = nil
 	for _, name := range []string{"maker", "rsa-signer", "signer"} {
-		a := anchor(name, police, certificate(name))
+		a := newAnchor(name, police, readCertificate(name))
 		a.Formats = []string{pdf.Format}
 		a.Since = ofdtest.NotBefore
 		if name == "maker" {
@@ -357,10 +360,10 @@ func TestConformanceSealedPDF(t *testing.T) {
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 	}
 
-	check := func(name string, result verdict.Result, code verdict.Finding) {
+	assertVerdict := func(name string, result verdict.Result, code verdict.Finding) {
 		t.Run(name+"/"+string(code), func(t *testing.T) {
 			file := must(os.ReadFile(filepath.Join(cases, "sealed-pdf", name+".pdf")))
-			v := w.forSubtest(t).shown().verdictOn(file)
+			v := w.forSubtest(t).newVerifier().judgeFile(file)
 			if v.Result != result || v.Reasons[0].Finding != code {
 				t.Errorf("%s: %s %v, want %s %s", name, v.Result, findingsOf(v), result, code)
 			}
@@ -374,35 +377,37 @@ func TestConformanceSealedPDF(t *testing.T) {
 		"cms-sm2-twice",
 		"cms-sm2-digest-inside",
 	} {
-		check(name, verdict.Indeterminate, verdict.FileStatusNotStated)
+		assertVerdict(name, verdict.Indeterminate, verdict.FileStatusNotStated)
 	}
 
-	check("seal-z-digest-saved-by-viewer", verdict.Indeterminate, verdict.ChangedAfterSealing)
-	check("seal-z-digest-rewritten", verdict.Indeterminate, verdict.FileRewritten)
-	check("cms-sm2-altered", verdict.Invalid, verdict.ContentAltered)
-	check("unsigned", verdict.NotRead, verdict.Unsigned)
-	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.AlgorithmNotAccepted)
+	assertVerdict("seal-z-digest-saved-by-viewer", verdict.Indeterminate, verdict.ChangedAfterSealing)
+	assertVerdict("seal-z-digest-rewritten", verdict.Indeterminate, verdict.FileRewritten)
+	assertVerdict("cms-sm2-altered", verdict.Invalid, verdict.ContentAltered)
+	assertVerdict("unsigned", verdict.NotRead, verdict.Unsigned)
+	assertVerdict("cms-rsa-no-attributes", verdict.Indeterminate, verdict.AlgorithmNotAccepted)
 	w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
-	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.FileStatusNotStated)
+	assertVerdict("cms-rsa-no-attributes", verdict.Indeterminate, verdict.FileStatusNotStated)
 }
 
-// TestConformanceCodes grants the shapes of real codes all at once. The lists have room for three
-// members, which stand in for the homes.
+// TestConformanceCodes lists the patterns of real codes together, and checks that each sample
+// matches only its own pattern. The three test provinces take the place of the real home provinces.
 func TestConformanceCodes(t *testing.T) {
-	signed := shape("suishenma-signed", "https://s.sh.gov.cn/", 100, 600, pattern.Base64, pattern.Live)
+	signed := newPattern("suishenma-signed", "https://s.sh.gov.cn/", 100, 600, pattern.Base64, pattern.Live)
 	signed.End = "##"
 	homes := map[trust.Province][]pattern.Pattern{
-		shanghai: {shape("suishenma-token", "https://s.sh.gov.cn/", 63, 63, pattern.Hex, pattern.Live), signed},
+		shanghai: {newPattern("suishenma-token", "https://s.sh.gov.cn/", 63, 63, pattern.Hex, pattern.Live), signed},
 		zhejiang: {
-			shape("ankangma", "https://akm.ahzwfw.gov.cn/akm-sj-mgr/", 80, 300, pattern.ASCII, pattern.Live),
-			shape("shandong-number", "", 12, 12, pattern.Digits, pattern.Live),
-			shape("health-card", "", 66, 66, pattern.ASCII, pattern.Live),
+			newPattern("ankangma", "https://akm.ahzwfw.gov.cn/akm-sj-mgr/", 80, 300, pattern.ASCII, pattern.Live),
+			newPattern("shandong-number", "", 12, 12, pattern.Digits, pattern.Live),
+			newPattern("health-card", "", 66, 66, pattern.ASCII, pattern.Live),
 		},
-		hainan: {shape("land-title", "", 70, 200, pattern.Text, pattern.Printed)},
+		hainan: {newPattern("land-title", "", 70, 200, pattern.Text, pattern.Printed)},
 		pattern.Ministries: {
-			shape("chsi", "https://www.chsi.com.cn/xlcx/bg.do?vcode=", 53, 57, pattern.Alphanumeric, pattern.Printed),
-			shape("gsxt", "http://www.gsxt.gov.cn/index.html?uniscid=", 60, 60, pattern.Alphanumeric, pattern.Printed),
-			shape("yibao", "", 28, 28, pattern.Digits, pattern.Live),
+			newPattern("chsi", "https://www.chsi.com.cn/xlcx/bg.do?vcode=", 53, 57,
+				pattern.Alphanumeric, pattern.Printed),
+			newPattern("gsxt", "http://www.gsxt.gov.cn/index.html?uniscid=", 60, 60,
+				pattern.Alphanumeric, pattern.Printed),
+			newPattern("yibao", "", 28, 28, pattern.Digits, pattern.Live),
 		},
 	}
 	w := newWorld(t)
@@ -413,7 +418,7 @@ func TestConformanceCodes(t *testing.T) {
 			if home == pattern.Ministries {
 				w.national.OutsideCodes = append(w.national.OutsideCodes, pattern.OutsideCode{Pattern: p, App: "官方应用"})
 			} else {
-				w.serve(home, p)
+				w.listPattern(home, p)
 			}
 		}
 	}

@@ -25,50 +25,57 @@ import (
 
 func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 	const name = "示例甲"
-	replace := func(file string, content func(old []byte) []byte) func(*sealing) {
-		return func(x *sealing) {
-			x.after = func(f ofdtest.Files) ofdtest.Files { return f.WithFile(file, content(f.Data(file))) }
+	replace := func(file string, content func(old []byte) []byte) func(*ofdOptions) {
+		return func(x *ofdOptions) {
+			x.editFiles = func(f ofdtest.Files) ofdtest.Files { return f.WithFile(file, content(f.Data(file))) }
 		}
 	}
 
-	longer := func(old []byte) []byte { return append(slices.Clone(old), ' ') }
+	appendSpace := func(old []byte) []byte { return append(slices.Clone(old), ' ') }
 	for _, r := range []struct {
-		name  string
-		seal  func(*sealing)
-		after func(*world)
-		want  bool
+		name   string
+		seal   func(*ofdOptions)
+		change func(*world)
+		want   bool
 	}{
-		{"genuine", plain, nil, true},
-		{"expired", plain, func(w *world) { w.q.ValidAt = end }, true},
+		{"genuine", defaultOFD, nil, true},
+		{"expired", defaultOFD, func(w *world) { w.input.ValidAt = certEnd }, true},
 		{
 			"the seal's maker is not listed",
-			plain,
+			defaultOFD,
 			func(w *world) { w.anchor(shanghai, "second").Roles = []list.Role{list.RoleIssuer} },
 			true,
 		},
-		{"the page is altered", replace(ofdbuild.PageFile, longer), nil, false},
-		{"the metadata is altered", replace("OFD.xml", longer), nil, false},
-		{"an unsigned page is added", replace("Doc_0/Pages/Page_1/Content.xml", longer), nil, false},
-		{"the signer is not listed", func(x *sealing) { x.by = ofdtest.NewAuthority(t, police).Signer }, nil, false},
+		{"the page is altered", replace(ofdbuild.PageFile, appendSpace), nil, false},
+		{"the metadata is altered", replace("OFD.xml", appendSpace), nil, false},
+		{"an unsigned page is added", replace("Doc_0/Pages/Page_1/Content.xml", appendSpace), nil, false},
 		{
-			"the signer is listed, but as no issuer",
-			func(x *sealing) { x.by = ofdtest.Identity{Certificate: holderOf(keys().second), Key: keys().secondKey} },
+			"the signer is not listed",
+			func(x *ofdOptions) { x.signer = ofdtest.NewAuthority(t, police).Signer },
 			nil,
 			false,
 		},
-		{"not asked for", plain, func(w *world) { w.q.Disclose = false }, false},
-		{"only the cause of a copy is asked for", plain, func(w *world) { w.q.CauseOnly = true }, false},
+		{
+			"the signer is listed, but as no issuer",
+			func(x *ofdOptions) {
+				x.signer = ofdtest.Identity{Certificate: mustParseCert(keys().second), Key: keys().secondKey}
+			},
+			nil,
+			false,
+		},
+		{"not asked for", defaultOFD, func(w *world) { w.input.Disclose = false }, false},
+		{"only the cause of a copy is asked for", defaultOFD, func(w *world) { w.input.CauseOnly = true }, false},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
-			w.sealed(func(x *sealing) {
+			w.useSealedOFD(func(x *ofdOptions) {
 				x.metadata = append(x.metadata, "持证主体", name)
 				r.seal(x)
 			})
 
-			w.q.Disclose = true
-			if r.after != nil {
-				r.after(w)
+			w.input.Disclose = true
+			if r.change != nil {
+				r.change(w)
 			}
 
 			v := w.judge()
@@ -101,19 +108,19 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 
 func TestWhatAnAttackerMayHaveSignedIsNotShown(t *testing.T) {
 	for code, change := range map[verdict.Finding]func(*world){
-		verdict.KeyCompromised:         func(w *world) { compromise(w, issued) },
-		verdict.KeyCompromisedUnproven: func(w *world) { compromise(w, issued+1) }, // an attacker backdates
-		verdict.AuthorityMismatch:      func(w *world) { w.c.Authority = cityHall },
+		verdict.KeyCompromised:         func(w *world) { compromisePoliceKey(w, issuedAt) },
+		verdict.KeyCompromisedUnproven: func(w *world) { compromisePoliceKey(w, issuedAt+1) }, // an attacker backdates
+		verdict.AuthorityMismatch:      func(w *world) { w.cred.Authority = cityHall },
 		verdict.KeyCompromisedLater: func(w *world) {
-			compromise(w, issued+1)
-			proveAt(w, police, 4)
+			compromisePoliceKey(w, issuedAt+1)
+			logIssuance(w, police, 4)
 		},
 	} {
 		t.Run(string(code), func(t *testing.T) {
 			w := newWorld(t)
-			w.c.Fields = append(w.c.Fields, credential.Claim{Name: "准驾车型", Value: "A2"})
+			w.cred.Fields = append(w.cred.Fields, credential.Claim{Name: "准驾车型", Value: "A2"})
 			w.lists[shanghai].Counter = []list.CounterFields{{Type: residence, Fields: []string{"准驾车型"}}}
-			w.q.Disclose = true
+			w.input.Disclose = true
 			change(w)
 			v := w.judge()
 			want := code == verdict.KeyCompromisedLater
@@ -136,10 +143,10 @@ func TestWhatAnAttackerMayHaveSignedIsNotShown(t *testing.T) {
 
 func TestAPageThatIsNotDrawnIsReported(t *testing.T) {
 	for _, r := range []struct {
-		name  string
-		page  int
-		spent bool
-		want  string
+		name          string
+		page          int
+		exhaustBudget bool
+		want          string
 	}{
 		{"page without a size", 1, false, "not-drawn"},
 		{"after the last page", 2, false, "no-such-page"},
@@ -148,12 +155,12 @@ func TestAPageThatIsNotDrawnIsReported(t *testing.T) {
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
-			w.sealed(plain) // its page has no size
-			w.q.Disclose = true
-			w.q.Budget = budget.New(verdict.MaxWork, nil)
+			w.useSealedOFD(defaultOFD) // its page has no size
+			w.input.Disclose = true
+			w.input.Budget = budget.New(verdict.MaxWork, nil)
 			v := w.judge()
-			if r.spent {
-				_ = w.q.Budget.Charge(1, w.q.Budget.Remaining())
+			if r.exhaustBudget {
+				_ = w.input.Budget.Charge(1, w.input.Budget.Remaining())
 			}
 
 			s := disclosure.Show(v, r.page, 0).Pages[0]
@@ -174,19 +181,19 @@ func TestAPageThatIsNotDrawnIsReported(t *testing.T) {
 
 func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 	w := newWorld(t)
-	w.sealed(plain)
+	w.useSealedOFD(defaultOFD)
 	signing := ofdtest.SignOptions{
-		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeSigner(), Time: issuedAt},
 	}
 	file := ofdtest.Files(specimen.Document("ZZBS", licenceID)).WithSecondPage().Sign(t, signing).Zip(t)
 
-	// show leaves so much work for drawing, unless that is 0, and returns how much was used.
-	show := func(t *testing.T, number, maxBytes int, work budget.Work) ([]disclosure.RenderedPage, budget.Work) {
+	// drawPages leaves so much work for drawing, unless that is 0, and returns how much was used.
+	drawPages := func(t *testing.T, number, maxBytes int, work budget.Work) ([]disclosure.RenderedPage, budget.Work) {
 		w := w.forSubtest(t)
 		b := budget.New(verdict.MaxWork, nil)
-		w.c = must(formats.Read(string(file), nil))
-		w.q.Disclose = true
-		w.q.Budget = b
+		w.cred = must(formats.Read(string(file), nil))
+		w.input.Disclose = true
+		w.input.Budget = b
 		v := w.judge()
 		if work > 0 {
 			_ = b.Charge(1, b.Remaining()-work)
@@ -196,8 +203,8 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 		return disclosure.Show(v, number, maxBytes).Pages, before - b.Remaining()
 	}
 
-	first, work := show(t, 1, 0, 0)
-	second, _ := show(t, 2, 0, 0)
+	first, work := drawPages(t, 1, 0, 0)
+	second, _ := drawPages(t, 2, 0, 0)
 	both := slices.Concat(first, second)
 	if len(both) != 2 {
 		t.Fatalf("drawing each page alone gives %d pages, want 2", len(both))
@@ -220,7 +227,7 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 		{"the first spends the work", 1, size, work + 1, first},
 	} {
 		t.Run(r.name, func(t *testing.T) {
-			if got, _ := show(t, r.number, r.maxBytes, r.work); !reflect.DeepEqual(got, r.want) {
+			if got, _ := drawPages(t, r.number, r.maxBytes, r.work); !reflect.DeepEqual(got, r.want) {
 				t.Errorf("%d pages, want %d that equal those drawn alone", len(got), len(r.want))
 			}
 		})
@@ -228,7 +235,7 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 }
 
 func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
-	file := pdftest.Seal(t, pdftest.Document(), byPolice()).Data
+	file := pdftest.Seal(t, pdftest.Document(), policeSignature()).Data
 	for _, r := range []struct {
 		name       string
 		file, want []byte
@@ -237,13 +244,13 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 		{"as sealed", file, file, 0},
 		{"with later bytes", slices.Concat(file, []byte("% later\n")), file, 1},
 		{"altered", pdftest.Alter(file), nil, 0},
-		{"by anybody", pdftest.Seal(t, pdftest.Document(), byAnybody()).Data, nil, 0},
+		{"by anybody", pdftest.Seal(t, pdftest.Document(), unlistedSignature()).Data, nil, 0},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
-			w.pdfWorld()
-			w.c = must(formats.Read(string(r.file), nil))
-			w.q.Disclose = true
+			w.allowPDFs()
+			w.cred = must(formats.Read(string(r.file), nil))
+			w.input.Disclose = true
 			s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.RenderedPage{})[0]
 			if !bytes.Equal(s.PDF, r.want) {
 				t.Errorf("PDF has %d bytes, which differ from the %d expected bytes", len(s.PDF), len(r.want))
@@ -260,6 +267,8 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 	}
 }
 
+// A verdict shows without disclosure only the fields that the issuer's province has chosen for
+// service counters. Receipts and records never contain their values.
 func TestCounterFields(t *testing.T) {
 	const class = "C1E-示例"
 	chosen := []list.CounterFields{{Type: residence, Fields: []string{"absent", "zjcx", "准驾车型"}}}
@@ -276,36 +285,36 @@ func TestCounterFields(t *testing.T) {
 		}, "[]"},
 		{"sensitive", func(w *world) {
 			w.lists[shanghai].Counter = chosen
-			sensitive(w)
+			markTypeSensitive(w)
 		}, "[]"},
 		{"sensitive, opened by another province", func(w *world) {
-			sensitive(w)
+			markTypeSensitive(w)
 			w.lists[shanghai].Counter = chosen
 			w.lists[zhejiang].OpenedTypes = []string{residence}
 		}, "[]"},
 		{"sensitive, opened by its home", func(w *world) {
-			sensitive(w)
+			markTypeSensitive(w)
 			w.lists[shanghai].Counter = chosen
 			w.lists[shanghai].OpenedTypes = []string{residence}
 		}, "[{ZJCX A2} {准驾车型 " + class + "}]"},
-		{"in the catalogue, and not chosen", func(w *world) { catalogued(w, residenceEntry) }, "[]"},
+		{"in the catalogue, and not chosen", func(w *world) { setCatalogue(w, residenceEntry) }, "[]"},
 		{"undecided", func(w *world) {
 			w.lists[shanghai].Counter = chosen
-			is(statuslog.StatusOther)(w)
+			withStatus(statuslog.StatusOther)(w)
 		}, "[{ZJCX A2} {准驾车型 " + class + "}]"},
 		{"revoked", func(w *world) {
 			w.lists[shanghai].Counter = chosen
-			is(statuslog.StatusRevoked)(w)
+			withStatus(statuslog.StatusRevoked)(w)
 		}, "[]"},
 		{"forged", func(w *world) {
 			w.lists[shanghai].Counter = chosen
-			w.c.Signature[0] ^= 1
+			w.cred.Signature[0] ^= 1
 		}, "[]"},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
-			w.c.Fields = append(
-				w.c.Fields,
+			w.cred.Fields = append(
+				w.cred.Fields,
 				credential.Claim{Name: "准驾车型", Value: class},
 				credential.Claim{Name: "ZJCX", Value: "A2"},
 			)
@@ -324,11 +333,11 @@ func TestCounterFields(t *testing.T) {
 				t.Error("HasDisclosure() = true, want false")
 			}
 
-			w.q.Disclose = true
+			w.input.Disclose = true
 			v = w.judge()
-			kept := fmt.Sprint(receipt.New(shanghai, "node", v), disclosure.NewRecord(v), v.Reasons, v.Checks)
-			if strings.Contains(kept, class) {
-				t.Errorf("the receipt, the record or a reason has a field: %s", kept)
+			recorded := fmt.Sprint(receipt.New(shanghai, "node", v), disclosure.NewRecord(v), v.Reasons, v.Checks)
+			if strings.Contains(recorded, class) {
+				t.Errorf("the receipt, the record or a reason has a field: %s", recorded)
 			}
 		})
 	}
@@ -336,10 +345,10 @@ func TestCounterFields(t *testing.T) {
 
 func TestDisclosureOfTheCauseAlone(t *testing.T) {
 	w := newWorld(t)
-	w.sealed(plain)
-	copied(w)
-	w.q.Disclose = true
-	w.q.CauseOnly = true
+	w.useSealedOFD(defaultOFD)
+	useOFDCopy(w)
+	w.input.Disclose = true
+	w.input.CauseOnly = true
 
 	v := w.judge()
 	c := v.Credential

@@ -18,32 +18,32 @@ func TestDisputeChangesOnlyItsField(t *testing.T) {
 		t.Run(status.String(), func(t *testing.T) {
 			w := newWorld(t)
 			if status != 0 {
-				w.state(status, now-9)
+				w.logStatus(status, now-9)
 			}
 
-			want := newWorldJudged(w)
-			check := func(when string) {
+			want := judgeDefaultCode(w)
+			assertVerdict := func(when string) {
 				if got := w.judge(); !reflect.DeepEqual(got, want) {
 					t.Errorf("%s, %s: Judge() = %+v, want %+v", status, when, got, want)
 				}
 			}
 
 			e := statuslog.Event{Kind: statuslog.KindDispute, Status: statuslog.StatusDisputed, Effective: now - 5}
-			w.say(zhejiang, statuslog.DisputeAuthority, 1, e)
-			check("disputed by another province")
-			w.say(shanghai, statuslog.DisputeAuthority, 1, e)
+			w.logEvent(zhejiang, statuslog.DisputeAuthority, 1, e)
+			assertVerdict("disputed by another province")
+			w.logEvent(shanghai, statuslog.DisputeAuthority, 1, e)
 			want.DisputedSince = e.Effective
-			check("disputed")
+			assertVerdict("disputed")
 			e.Status = statuslog.StatusSettled
 			want.DisputedSince = 0
-			w.say(shanghai, statuslog.DisputeAuthority, 2, e)
-			check("settled")
+			w.logEvent(shanghai, statuslog.DisputeAuthority, 2, e)
+			assertVerdict("settled")
 		})
 	}
 }
 
-// newWorldJudged judges the ordinary credential in w.
-func newWorldJudged(w *world) *verdict.Verdict {
-	w.c = w.issue(claims(), keys().policeKey)
+// judgeDefaultCode replaces the credential with the default code and judges it.
+func judgeDefaultCode(w *world) *verdict.Verdict {
+	w.cred = w.issueCode(defaultClaims(), keys().policeKey)
 	return w.judge()
 }

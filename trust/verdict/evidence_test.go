@@ -9,15 +9,15 @@ import (
 )
 
 type proof struct {
-	kind    string
-	forgery bool
-	codes   string
+	kind         string
+	showsForgery bool
+	findings     string
 }
 
-// evidence lists the findings that make a credential invalid, by what proves it. A gap in a list or
-// a lapse of the issuer proves nothing, so its outcome must be Unknown. Only the first three kinds
-// may suspect a forgery.
-var evidence = []proof{
+// invalidityProofs lists the findings that make a credential invalid, by what proves it. A gap in a
+// list or a lapse of the issuer proves nothing, so its outcome must be Unknown. Only the first
+// three kinds may suspect a forgery.
+var invalidityProofs = []proof{
 	{
 		"a broken signature",
 		true,
@@ -45,8 +45,8 @@ var evidence = []proof{
 func TestInvalidNeedsEvidence(t *testing.T) {
 	failing := map[string]bool{}
 	for _, r := range verdict.AllReasons() {
-		at := slices.IndexFunc(evidence, func(e proof) bool {
-			return slices.Contains(strings.Fields(e.codes), string(r.Finding))
+		at := slices.IndexFunc(invalidityProofs, func(e proof) bool {
+			return slices.Contains(strings.Fields(e.findings), string(r.Finding))
 		})
 
 		failing[string(r.Finding)] = r.Outcome == verdict.Failed
@@ -54,14 +54,14 @@ func TestInvalidNeedsEvidence(t *testing.T) {
 			t.Errorf("%s makes a credential invalid: name its evidence in this test, or make it Unknown", r.Finding)
 		}
 
-		accuses := strings.Contains(r.Advice.EN, "suspected forger") || strings.Contains(r.Advice.ZH, "涉嫌伪造")
-		if accuses && (at < 0 || !evidence[at].forgery) {
+		suspectsForgery := strings.Contains(r.Advice.EN, "suspected forger") || strings.Contains(r.Advice.ZH, "涉嫌伪造")
+		if suspectsForgery && (at < 0 || !invalidityProofs[at].showsForgery) {
 			t.Errorf("the advice of %s suspects a forgery without evidence of one", r.Finding)
 		}
 	}
 
-	for _, e := range evidence {
-		for code := range strings.FieldsSeq(e.codes) {
+	for _, e := range invalidityProofs {
+		for code := range strings.FieldsSeq(e.findings) {
 			if !failing[code] {
 				t.Errorf("%s is listed as %s, but does not make a credential invalid", code, e.kind)
 			}

@@ -18,34 +18,34 @@ import (
 
 // A log or a list that cannot be read must hide no evidence against a credential.
 
-var failClosedRows = []row{
+var failClosedRows = []verdictCase{
 	{"the delta CRLs are unreadable", func(w *world) {
-		deltaUntil(now)(w)
-		w.breakLog(shanghai, statuslog.KindCRL, statuslog.DeltaCRLSubject(statuslog.CRLSubject(keys().root, nil)))
-	}, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
+		withDeltaCRLUntil(now)(w)
+		w.failLogReads(shanghai, statuslog.KindCRL, statuslog.DeltaCRLSubject(statuslog.CRLSubject(keys().root, nil)))
+	}, verdict.Indeterminate, findingList{verdict.StatusUnavailable}},
 	{"the status of a lower version is unreadable", func(w *world) {
-		w.lists[shanghai].SubjectKeyDigest = one.Digest()
-		w.q.SubjectKeys = heldKeys{one}
-		w.c.Identifier = secondVersion
-		w.breakLog(shanghai, statuslog.KindCredential, one.Subject(licenceID))
-	}, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
+		w.lists[shanghai].SubjectKeyDigest = subjectKey1.Digest()
+		w.input.SubjectKeys = subjectKeySet{subjectKey1}
+		w.cred.Identifier = secondVersionID
+		w.failLogReads(shanghai, statuslog.KindCredential, subjectKey1.Subject(licenceID))
+	}, verdict.Indeterminate, findingList{verdict.StatusUnavailable}},
 	{"the home is unknown, and a province has too many entries", func(w *world) {
 		for i := range 128 {
-			double(w, fmt.Sprintf("z%03d", i), police)
+			listPoliceCertAgain(w, fmt.Sprintf("z%03d", i), police)
 		}
 
 		unplaced := string(must(identifier.MakeUSCC("11", "990000", "00000001"))) // of no province
-		twin(w).Authority = unplaced
-		w.c.Province = ""
-		w.c.Authority = ""
-		w.c.Anchor = ""
-	}, verdict.Indeterminate, codes{verdict.TooManyCandidates}},
+		listPoliceCertInZhejiang(w).Authority = unplaced
+		w.cred.Province = ""
+		w.cred.Authority = ""
+		w.cred.Anchor = ""
+	}, verdict.Indeterminate, findingList{verdict.TooManyCandidates}},
 }
 
-// An interceptedLog calls before ahead of each lookup, which fails if before does.
+// An interceptedLog calls beforeLookup before each lookup, and returns its error if it fails.
 type interceptedLog struct {
-	*logs
-	before func(authority string) error
+	*fakeLog
+	beforeLookup func(authority string) error
 }
 
 func (l interceptedLog) Events(
@@ -54,20 +54,20 @@ func (l interceptedLog) Events(
 	k statuslog.Kind,
 	s trust.Subject,
 ) ([]statuslog.Entry, error) {
-	if err := l.before(authority); err != nil {
+	if err := l.beforeLookup(authority); err != nil {
 		return nil, err
 	}
 
-	return l.logs.Events(p, authority, k, s)
+	return l.fakeLog.Events(p, authority, k, s)
 }
 
 // "Platforms" in docs/formats/signed-values.md: all authorities are tried if the log cannot tell
 // which of them have events.
 func TestPlatformWithoutALookupAcrossAuthorities(t *testing.T) {
-	w := newPlatform(t, 6)
+	w := newPlatformWorld(t, 6)
 	view := w.view()
-	issuer := tenant(5)
-	other := tenant(4)
+	issuer := tenantCode(5)
+	other := tenantCode(4)
 	log := interceptedLog{&w.log, func(authority string) error {
 		if authority == "" {
 			return errors.New("reading the disk")
@@ -76,42 +76,57 @@ func TestPlatformWithoutALookupAcrossAuthorities(t *testing.T) {
 		return nil
 	}}
 
-	stated := platformOFD(w, identifierOf(issuer))
-	numbered := platformOFD(w, "L-1")
-	bare := pdftest.Seal(t, pdftest.Document(), asPatent(w)).Data
-	reportsTheft := func(w *world) { w.say(shanghai, other, 8, certificateEvent(keys().police)) }
+	withAuthority := sealPlatformOFD(w, licenceIDOf(issuer))
+	withoutAuthority := sealPlatformOFD(w, "L-1")
+	bare := pdftest.Seal(t, pdftest.Document(), policeSealSignature(w)).Data
+	reportsTheft := func(w *world) { w.logEvent(shanghai, other, 8, certRevocationEvent(keys().police)) }
 	registeredAndRevoked := func(w *world) {
-		w.say(shanghai, issuer, 7, w.issuance(issued))
-		w.say(shanghai, other, 8, statuslog.Event{
+		w.logEvent(shanghai, issuer, 7, w.issuanceEvent(issuedAt))
+		w.logEvent(shanghai, other, 8, statuslog.Event{
 			Subject:   fileKey.Subject("L-1"),
 			Status:    statuslog.StatusRevoked,
 			Effective: now - day,
 		})
 	}
-	affirmedAndRevoked := steps(affirms(issuer, rangeOf(bare)), states(other, rangeOf(bare), statuslog.StatusRevoked))
+	affirmedAndRevoked := inOrder(
+		withAffirmation(issuer, lastRangeDigest(bare)),
+		withFileStatus(other, lastRangeDigest(bare), statuslog.StatusRevoked),
+	)
 
 	for _, c := range []struct {
-		name   string
-		file   []byte
-		change change
-		result verdict.Result
-		codes  codes
+		name     string
+		file     []byte
+		change   worldChange
+		result   verdict.Result
+		findings findingList
 	}{
-		{"no event", stated, steps(), verdict.Valid, nil},
-		{"another reports a theft", stated, reportsTheft, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
-		{"a revoked licence", numbered, registeredAndRevoked, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
-		{"a revoked file", bare, affirmedAndRevoked, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+		{"no event", withAuthority, noChange, verdict.Valid, nil},
+		{
+			"another reports a theft",
+			withAuthority,
+			reportsTheft,
+			verdict.Indeterminate,
+			findingList{verdict.KeyInDoubt},
+		},
+		{
+			"a revoked licence",
+			withoutAuthority,
+			registeredAndRevoked,
+			verdict.Indeterminate,
+			findingList{verdict.IssuersDisagree},
+		},
+		{"a revoked file", bare, affirmedAndRevoked, verdict.Indeterminate, findingList{verdict.IssuersDisagree}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := w.forSubtest(t)
 			clear(w.log.entries)
-			w.c = must(formats.Read(string(c.file), nil))
+			w.cred = must(formats.Read(string(c.file), nil))
 			c.change(w)
 
-			v := verdict.Judge(view, log, w.c, w.q)
-			lacks := func(f verdict.Finding) bool { return !v.HasFinding(f) }
-			if v.Result != c.result || slices.ContainsFunc(c.codes, lacks) {
-				t.Errorf("Judge() = %s %v, want %s %v", v.Result, findingsOf(v), c.result, c.codes)
+			v := verdict.Judge(view, log, w.cred, w.input)
+			isMissing := func(f verdict.Finding) bool { return !v.HasFinding(f) }
+			if v.Result != c.result || slices.ContainsFunc(c.findings, isMissing) {
+				t.Errorf("Judge() = %s %v, want %s %v", v.Result, findingsOf(v), c.result, c.findings)
 			}
 		})
 	}
@@ -122,21 +137,21 @@ func TestListThatIsFoundCorruptDuringTheSteps(t *testing.T) {
 	view := w.view()
 	p := view.Provinces[shanghai]
 	raw := p.List.ReadRaw()
-	var damage error
-	source := list.Source{Read: func() ([]byte, error) { return raw, damage }}
+	var readErr error
+	source := list.Source{Read: func() ([]byte, error) { return raw, readErr }}
 	p.List = list.NewIndexed(source, &p.List.Summary, &p.List.Findings, view.National.Roots)
-	if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result != verdict.Valid {
+	if v := verdict.Judge(view, &w.log, w.cred, w.input); v.Result != verdict.Valid {
 		t.Fatalf("Judge() before the corruption = %s %v, want valid", v.Result, findingsOf(v))
 	}
 
 	// The log is first read after the signer has been found.
 	log := interceptedLog{&w.log, func(string) error {
-		damage = errors.New("reading the disk")
+		readErr = errors.New("reading the disk")
 		p.List.ReadRaw()
 		return nil
 	}}
 
-	v := verdict.Judge(view, log, w.c, w.q)
+	v := verdict.Judge(view, log, w.cred, w.input)
 	if v.Result != verdict.Indeterminate || !v.HasFinding(verdict.TrustListUnavailable) {
 		t.Errorf("Judge() = %s %v, want indeterminate with %s", v.Result, findingsOf(v), verdict.TrustListUnavailable)
 	}
@@ -144,8 +159,8 @@ func TestListThatIsFoundCorruptDuringTheSteps(t *testing.T) {
 
 func TestUnlistedSignerWithAnUnreadableLog(t *testing.T) {
 	w := newWorld(t)
-	w.codeOfNewKey(shanghai, police)
-	w.breakLog(shanghai, statuslog.KindCredential, credentialSubject())
+	w.useCodeOfUnlistedKey(shanghai, police)
+	w.failLogReads(shanghai, statuslog.KindCredential, credentialSubject())
 	if v := w.judge(); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.StatusUnavailable) {
 		t.Errorf("Judge() = %s %v, want indeterminate with %s", v.Result, findingsOf(v), verdict.StatusUnavailable)
 	}
@@ -153,9 +168,9 @@ func TestUnlistedSignerWithAnUnreadableLog(t *testing.T) {
 
 func TestRecordWithoutACompleteLog(t *testing.T) {
 	w := newWorld(t)
-	w.adjust = func(v *registry.View) { v.Provinces[shanghai].Head = nil }
+	w.adjustView = func(v *registry.View) { v.Provinces[shanghai].Head = nil }
 	view := w.view()
-	got, err := verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], verdict.StoreRecord{}, w.q)
+	got, err := verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], verdict.StoreRecord{}, w.input)
 	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.NotReady {
 		t.Errorf("JudgeRecord() = %+v, %v, want the refusal %s", got, err, trust.NotReady)
 	}

@@ -11,11 +11,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// setInterval gives the police a heartbeat interval of 60 s under another anchor than the
-// credential's. The head has these times.
-func (w *world) setInterval(times ...head.HeartbeatTimes) {
+// setHeartbeats gives the police a heartbeat interval of 60 s, on an anchor other than the
+// credential's, and puts the given times into the head.
+func (w *world) setHeartbeats(times ...head.HeartbeatTimes) {
 	w.anchor(shanghai, "ca").StatusCoverage.Interval = 60
-	w.adjust = func(v *registry.View) {
+	w.adjustView = func(v *registry.View) {
 		p := v.Provinces[shanghai]
 		p.Head.TrustList.Digest = p.List.Digest
 		intervals := slices.Repeat(p.List.HeartbeatIntervals[:1], len(times))
@@ -23,23 +23,22 @@ func (w *world) setInterval(times ...head.HeartbeatTimes) {
 	}
 }
 
-// heartbeatAgo gives the police a latest heartbeat that was so many seconds old when the head was
-// issued.
-func (w *world) heartbeatAgo(seconds trust.Time) {
-	w.setInterval(head.HeartbeatTimes{FirstAt: now - 10*day, LatestAt: w.heads[shanghai].Issued - seconds})
+// setHeartbeatAge sets how old the latest heartbeat of the police was when the head was issued.
+func (w *world) setHeartbeatAge(seconds trust.Time) {
+	w.setHeartbeats(head.HeartbeatTimes{FirstAt: now - 10*day, LatestAt: w.heads[shanghai].Issued - seconds})
 }
 
 var (
-	overdue   = codes{verdict.HeartbeatOverdue}
-	notLoaded = codes{verdict.AuthorityNotLoaded}
+	overdue   = findingList{verdict.HeartbeatOverdue}
+	notLoaded = findingList{verdict.AuthorityNotLoaded}
 )
 
-var heartbeatRows = []row{
-	{"at the end of the interval", func(w *world) { w.heartbeatAgo(60) }, verdict.Valid, nil},
-	{"a second past the interval", func(w *world) { w.heartbeatAgo(61) }, verdict.Indeterminate, overdue},
+var heartbeatRows = []verdictCase{
+	{"at the end of the interval", func(w *world) { w.setHeartbeatAge(60) }, verdict.Valid, nil},
+	{"a second past the interval", func(w *world) { w.setHeartbeatAge(61) }, verdict.Indeterminate, overdue},
 	{"the shortest interval counts", func(w *world) {
-		w.heartbeatAgo(31)
-		w.police().StatusCoverage.Interval = 30
+		w.setHeartbeatAge(31)
+		w.policeAnchor().StatusCoverage.Interval = 30
 	}, verdict.Indeterminate, overdue},
 	{
 		"another authority is overdue",
@@ -47,67 +46,67 @@ var heartbeatRows = []row{
 		verdict.Valid,
 		nil,
 	},
-	{"no heartbeat yet", func(w *world) { w.setInterval(head.HeartbeatTimes{}) }, verdict.Indeterminate, notLoaded},
-	{"the head is missing heartbeats", func(w *world) { w.setInterval() }, verdict.Indeterminate, notLoaded},
+	{"no heartbeat yet", func(w *world) { w.setHeartbeats(head.HeartbeatTimes{}) }, verdict.Indeterminate, notLoaded},
+	{"the head is missing heartbeats", func(w *world) { w.setHeartbeats() }, verdict.Indeterminate, notLoaded},
 	{"the head has too many heartbeats", func(w *world) {
 		s := head.HeartbeatTimes{FirstAt: 1, LatestAt: now}
-		w.setInterval(s, s)
+		w.setHeartbeats(s, s)
 	}, verdict.Indeterminate, notLoaded},
 
 	{"punctual, under an old head", func(w *world) {
-		w.age(300)
-		w.heartbeatAgo(60)
+		w.setHeadAge(300)
+		w.setHeartbeatAge(60)
 	}, verdict.Valid, nil},
 	{"punctual, under a stale head", func(w *world) {
-		w.age(301)
-		w.heartbeatAgo(60)
-	}, verdict.Indeterminate, codes{verdict.StaleHead}},
+		w.setHeadAge(301)
+		w.setHeartbeatAge(60)
+	}, verdict.Indeterminate, findingList{verdict.StaleHead}},
 	{"punctual, stale data accepted", func(w *world) {
-		w.age(301)
-		w.heartbeatAgo(60)
-		w.q.AcceptStale = true
-	}, verdict.Valid, codes{verdict.StaleAccepted}},
+		w.setHeadAge(301)
+		w.setHeartbeatAge(60)
+		w.input.AcceptStale = true
+	}, verdict.Valid, findingList{verdict.StaleAccepted}},
 	{"overdue, stale data accepted", func(w *world) {
-		w.heartbeatAgo(61)
-		w.q.AcceptStale = true
+		w.setHeartbeatAge(61)
+		w.input.AcceptStale = true
 	}, verdict.Indeterminate, overdue},
 
 	{"overdue, logged as valid", func(w *world) {
-		w.heartbeatAgo(61)
-		w.state(statuslog.StatusValid, now-day)
+		w.setHeartbeatAge(61)
+		w.logStatus(statuslog.StatusValid, now-day)
 	}, verdict.Indeterminate, overdue},
 	{"overdue, revoked", func(w *world) {
-		w.heartbeatAgo(2 * day)
-		w.state(statuslog.StatusRevoked, now-3*day)
+		w.setHeartbeatAge(2 * day)
+		w.logStatus(statuslog.StatusRevoked, now-3*day)
 	},
-		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.HeartbeatOverdue}},
+		verdict.Invalid, findingList{verdict.CredentialRevoked, verdict.HeartbeatOverdue}},
 	{"overdue, suspended", func(w *world) {
-		w.heartbeatAgo(day + 50)
-		w.state(statuslog.StatusSuspended, now-3*day)
+		w.setHeartbeatAge(day + 50)
+		w.logStatus(statuslog.StatusSuspended, now-3*day)
 	},
-		verdict.Invalid, codes{verdict.CredentialSuspended, verdict.HeartbeatOverdue}},
+		verdict.Invalid, findingList{verdict.CredentialSuspended, verdict.HeartbeatOverdue}},
 	{"overdue past grace, suspended", func(w *world) {
-		w.heartbeatAgo(day + 51)
-		w.state(statuslog.StatusSuspended, now-3*day)
+		w.setHeartbeatAge(day + 51)
+		w.logStatus(statuslog.StatusSuspended, now-3*day)
 	},
-		verdict.Indeterminate, codes{verdict.HeartbeatOverdue, verdict.CredentialSuspendedPastGrace}},
+		verdict.Indeterminate, findingList{verdict.HeartbeatOverdue, verdict.CredentialSuspendedPastGrace}},
 	{"revoked during the first load", func(w *world) {
-		w.setInterval(head.HeartbeatTimes{})
-		w.state(statuslog.StatusRevoked, now-day)
+		w.setHeartbeats(head.HeartbeatTimes{})
+		w.logStatus(statuslog.StatusRevoked, now-day)
 	},
-		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.AuthorityNotLoaded}},
+		verdict.Invalid, findingList{verdict.CredentialRevoked, verdict.AuthorityNotLoaded}},
 
 	{"asked about the second of the first heartbeat", func(w *world) {
-		w.heartbeatAgo(0)
-		w.q.ValidAt = now - 10*day
+		w.setHeartbeatAge(0)
+		w.input.ValidAt = now - 10*day
 	}, verdict.Valid, nil},
 	{"asked about the second before", func(w *world) {
-		w.heartbeatAgo(0)
-		w.q.ValidAt = now - 10*day - 1
-	}, verdict.Indeterminate, codes{verdict.StatusNotCovered}},
+		w.setHeartbeatAge(0)
+		w.input.ValidAt = now - 10*day - 1
+	}, verdict.Indeterminate, findingList{verdict.StatusNotCovered}},
 	{"the first heartbeat is ahead of this clock", func(w *world) {
-		w.age(-5)
-		w.setInterval(head.HeartbeatTimes{FirstAt: now + 5, LatestAt: now})
+		w.setHeadAge(-5)
+		w.setHeartbeats(head.HeartbeatTimes{FirstAt: now + 5, LatestAt: now})
 	}, verdict.Valid, nil},
 }
 
@@ -118,14 +117,14 @@ func TestVerdictHasTheAgeOfTheAuthority(t *testing.T) {
 	}
 
 	// The head is 10 s old, and says only that the heartbeat was on time.
-	w.heartbeatAgo(45)
+	w.setHeartbeatAge(45)
 	got := w.judge().Evidence.Authority
 	if got.IntervalSeconds != 60 {
 		t.Errorf("IntervalSeconds = %d, want 60", got.IntervalSeconds)
 	}
 
 	if got.AsOf != now-70 {
-		t.Errorf("AsOf = %v, want %v", got.AsOf, now-70)
+		t.Fatalf("AsOf = %v, want %v", got.AsOf, now-70)
 	}
 
 	if *got.AgeSeconds != 70 {

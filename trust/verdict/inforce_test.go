@@ -15,36 +15,39 @@ import (
 
 var licenceID = must(identifier.NewLicence(residence, police, "20260001", 1)).Text()
 
-var secondVersion = must(identifier.NewLicence(residence, police, "20260001", 2)).Text()
+var secondVersionID = must(identifier.NewLicence(residence, police, "20260001", 2)).Text()
 
-// ofdShowing makes the credential an OFD with this metadata, whose issuer publishes statuses.
-func ofdShowing(metadata ...string) func(*world) {
+// withOFDMetadata makes the credential an OFD with this metadata, whose issuer publishes statuses.
+func withOFDMetadata(metadata ...string) func(*world) {
 	return func(w *world) {
-		identified(onlyOne, onlyOne)(w)
-		w.sealed(func(x *sealing) { x.metadata = metadata })
-		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
+		withLicenceOFD(onlyKey1, onlyKey1)(w)
+		w.useSealedOFD(func(x *ofdOptions) { x.metadata = metadata })
+		w.policeAnchor().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grantedAt}
 	}
 }
 
-// codeShowing makes the credential a code without an end, with these names and values on its face.
-func codeShowing(face ...string) func(*world) {
+// withUndatedCode uses a code without an expiry time. fields alternates names and values.
+func withUndatedCode(fields ...string) func(*world) {
 	return func(w *world) {
-		c := claims()
+		c := defaultClaims()
 		c.ExpiresAt = 0
 		c.Fields = nil
-		for pair := range slices.Chunk(face, 2) {
+		for pair := range slices.Chunk(fields, 2) {
 			c.Fields = append(c.Fields, credential.Claim{Name: pair[0], Value: pair[1]})
 			if pair[1] == licenceID {
-				c.Handle = one.Handle(licenceID)
+				c.Handle = subjectKey1.Handle(licenceID)
 			}
 		}
 
-		w.lists[shanghai].SubjectKeyDigest = one.Digest()
-		w.q.SubjectKeys = heldKeys{one}
-		w.c = w.issue(c, keys().policeKey)
+		w.lists[shanghai].SubjectKeyDigest = subjectKey1.Digest()
+		w.input.SubjectKeys = subjectKeySet{subjectKey1}
+		w.cred = w.issueCode(c, keys().policeKey)
 	}
 }
 
+func noChange(*world) {}
+
+// inOrder returns a change that applies the given changes in order.
 func inOrder(changes ...func(*world)) func(*world) {
 	return func(w *world) {
 		for _, change := range changes {
@@ -53,104 +56,108 @@ func inOrder(changes ...func(*world)) func(*world) {
 	}
 }
 
-// statedUnder logs an event of the police under a name, later than all before it.
-func statedUnder(name string, s statuslog.Status, until trust.Time) func(*world) {
-	return fileEvent(police, trust.Digest{}, statuslog.Event{Subject: one.Subject(name), Status: s, Expires: until})
+// withStatusOf logs a status from the police for an identifier, after all existing events.
+func withStatusOf(name string, s statuslog.Status, until trust.Time) func(*world) {
+	return withFileEvent(police, trust.Digest{}, statuslog.Event{
+		Subject: subjectKey1.Subject(name),
+		Status:  s,
+		Expires: until,
+	})
 }
 
-var nameRows = func() []row {
-	file := ofdShowing("ZZBS", licenceID, "证照编号", "l0001")
-	code := codeShowing("证照编号", "L0001")
-	revoked := statedUnder("L0001", statuslog.StatusRevoked, 0)
+var nameRows = func() []verdictCase {
+	file := withOFDMetadata("ZZBS", licenceID, "证照编号", "l0001")
+	code := withUndatedCode("证照编号", "L0001")
+	revoked := withStatusOf("L0001", statuslog.StatusRevoked, 0)
 
 	pinned := func(w *world) {
-		w.say(shanghai, police, 0, *statement.PinEvent(one.Subject(licenceID), statuslog.State{}))
+		w.logEvent(shanghai, police, 0, *statement.PinEvent(subjectKey1.Subject(licenceID), statuslog.State{}))
 	}
 
-	withoutSubjectKeys := func(w *world) { w.q.SubjectKeys = nil }
+	withoutSubjectKeys := func(w *world) { w.input.SubjectKeys = nil }
 
-	return []row{
+	return []verdictCase{
 		{"its printed number is another credential's identifier", inOrder(file, revoked), verdict.Valid, nil},
 		{
 			"its lower version is suspended",
-			inOrder(ofdShowing("ZZBS", secondVersion), statedUnder(licenceID, statuslog.StatusSuspended, 0)),
+			inOrder(withOFDMetadata("ZZBS", secondVersionID), withStatusOf(licenceID, statuslog.StatusSuspended, 0)),
 			verdict.Indeterminate,
-			codes{verdict.VersionNotStated},
+			findingList{verdict.VersionNotStated},
 		},
 		{"a printed number needs no subject key", inOrder(code, withoutSubjectKeys), verdict.Valid, nil},
 		{
 			"a file with only a printed number",
-			ofdShowing("ZZLXDM", residence, "证照编号", "L0001"),
+			withOFDMetadata("ZZLXDM", residence, "证照编号", "L0001"),
 			verdict.Indeterminate,
-			codes{verdict.FileStatusNotStated},
+			findingList{verdict.FileStatusNotStated},
 		},
 		{"the link to its file does not replace coverage", inOrder(file, pinned, func(w *world) {
-			w.police().StatusCoverage.Since = now - day
-			w.q.ValidAt = now - 2*day
+			w.policeAnchor().StatusCoverage.Since = now - day
+			w.input.ValidAt = now - 2*day
 		}),
-			verdict.Indeterminate, codes{verdict.StatusNotCovered}},
+			verdict.Indeterminate, findingList{verdict.StatusNotCovered}},
 	}
 }()
 
 // It is 08:00 on 1 June in China.
-var endRows = func() []row {
-	file := ofdShowing("ZZBS", licenceID)
-	expired := codes{verdict.Expired}
-	ended := statedUnder(licenceID, statuslog.StatusValid, now-day)
-	return []row{
-		{"the log has an end", inOrder(file, statedUnder(licenceID, statuslog.StatusValid, now)), verdict.Valid, nil},
-		{"the end in the log has passed", inOrder(file, ended), verdict.Invalid, expired},
+var expiryRows = func() []verdictCase {
+	file := withOFDMetadata("ZZBS", licenceID)
+	expired := findingList{verdict.Expired}
+	expiredInLog := withStatusOf(licenceID, statuslog.StatusValid, now-day)
+	return []verdictCase{
+		{"the log has an end", inOrder(file, withStatusOf(licenceID, statuslog.StatusValid, now)), verdict.Valid, nil},
+		{"the end in the log has passed", inOrder(file, expiredInLog), verdict.Invalid, expired},
 		{
 			"before the end in the log",
-			inOrder(file, ended, func(w *world) { w.q.ValidAt = now - day }),
+			inOrder(file, expiredInLog, func(w *world) { w.input.ValidAt = now - day }),
 			verdict.Valid,
 			nil,
 		},
 		{
 			"renewed in the log",
-			inOrder(file, ended, statedUnder(licenceID, statuslog.StatusValid, now+day)),
+			inOrder(file, expiredInLog, withStatusOf(licenceID, statuslog.StatusValid, now+day)),
 			verdict.Valid,
 			nil,
 		},
 		{
 			"the log does not extend a signed end",
 			inOrder(
-				ofdShowing("ZZBS", licenceID, "ZZYXQJZRQ", "2026-05-20"),
-				statedUnder(licenceID, statuslog.StatusValid, now+day),
+				withOFDMetadata("ZZBS", licenceID, "ZZYXQJZRQ", "2026-05-20"),
+				withStatusOf(licenceID, statuslog.StatusValid, now+day),
 			),
 			verdict.Invalid,
 			expired,
 		},
 		{
 			"a file's end under a common name",
-			ofdShowing("ZZBS", licenceID, "有效期至", "2026-05-20"),
+			withOFDMetadata("ZZBS", licenceID, "有效期至", "2026-05-20"),
 			verdict.Invalid,
 			expired,
 		},
 		{
 			"one end in two notations",
-			ofdShowing("ZZBS", licenceID, "有效期至", "2026年6月1日", "ZZYXQJZRQ", "20260601"),
+			withOFDMetadata("ZZBS", licenceID, "有效期至", "2026年6月1日", "ZZYXQJZRQ", "20260601"),
 			verdict.Valid,
 			nil,
 		},
 		{
 			"the last day, written with a time",
-			ofdShowing("ZZBS", licenceID, "有效期截止日期", "2026-06-01 00:00:00"),
+			withOFDMetadata("ZZBS", licenceID, "有效期截止日期", "2026-06-01 00:00:00"),
 			verdict.Valid,
 			nil,
 		},
-		{"an end on a code's face", codeShowing("有效期至", "2026-05-31"), verdict.Invalid, expired},
+		{"an end on a code's face", withUndatedCode("有效期至", "2026-05-31"), verdict.Invalid, expired},
 		{
 			"a start on a code's face",
-			codeShowing("有效期自", "2026-06-02"),
+			withUndatedCode("有效期自", "2026-06-02"),
 			verdict.Invalid,
-			codes{verdict.NotYetValid},
+			findingList{verdict.NotYetValid},
 		},
 		{
 			"an unreadable end on a code's face",
-			codeShowing("有效期至", "年底"),
+			withUndatedCode("有效期至", "年底"),
 			verdict.Indeterminate,
-			codes{verdict.DateUnreadable},
+			findingList{verdict.DateUnreadable},
 		},
 	}
 }()
@@ -167,7 +174,7 @@ func TestPlaceholderIsNotAnIdentifier(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			ofdShowing("ZZLXDM", residence, "ZZBS", text)(w)
+			withOFDMetadata("ZZLXDM", residence, "ZZBS", text)(w)
 			if v := w.judge(); v.Result != verdict.Indeterminate {
 				t.Errorf("Judge(a file whose identifier is %q) = %s %v, want indeterminate",
 					text, v.Result, findingsOf(v))

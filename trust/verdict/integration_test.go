@@ -24,29 +24,31 @@ func passesOrIsGenuine(v *verdict.Verdict) bool {
 // TestNeverValidPDF changes every byte of an affirmed file and of a revoked one.
 func TestNeverValidPDF(t *testing.T) {
 	for name, signings := range map[string]func(*world) []pdftest.SignatureSpec{
-		"a seal":       func(w *world) []pdftest.SignatureSpec { return []pdftest.SignatureSpec{asPatent(w)} },
-		"two messages": func(*world) []pdftest.SignatureSpec { return []pdftest.SignatureSpec{byPolice(), byPolice()} },
+		"a seal": func(w *world) []pdftest.SignatureSpec { return []pdftest.SignatureSpec{policeSealSignature(w)} },
+		"two messages": func(*world) []pdftest.SignatureSpec {
+			return []pdftest.SignatureSpec{policeSignature(), policeSignature()}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			good := newWorld(t)
 			revoked := newWorld(t)
-			good.pdfWorld()
-			revoked.pdfWorld()
+			good.allowPDFs()
+			revoked.allowPDFs()
 			f := pdftest.Document()
 			for _, s := range signings(good) {
 				f = pdftest.Seal(t, f, s)
 				for _, w := range []*world{good, revoked} {
-					affirms(police, rangeOf(f.Data))(w)
+					withAffirmation(police, lastRangeDigest(f.Data))(w)
 				}
 
-				states(police, rangeOf(f.Data), statuslog.StatusRevoked)(revoked)
+				withFileStatus(police, lastRangeDigest(f.Data), statuslog.StatusRevoked)(revoked)
 			}
 
-			inForce := good.shown()
-			ended := revoked.shown()
-			a := inForce.verdictOn(f.Data)
-			b := ended.verdictOn(f.Data)
+			ifAffirmed := good.newVerifier()
+			ifRevoked := revoked.newVerifier()
+			a := ifAffirmed.judgeFile(f.Data)
+			b := ifRevoked.judgeFile(f.Data)
 			if a.Result != verdict.Valid {
 				t.Fatalf("verdict on the affirmed file = %s %v, want valid", a.Result, findingsOf(a))
 			}
@@ -60,8 +62,8 @@ func TestNeverValidPDF(t *testing.T) {
 			for at := 0; at < len(file); at++ {
 				file[at] ^= 1 << (at % 8)
 				signed := at < from || at >= to
-				v := ended.verdictOn(file)
-				if signed && passesOrIsGenuine(inForce.verdictOn(file)) {
+				v := ifRevoked.judgeFile(file)
+				if signed && passesOrIsGenuine(ifAffirmed.judgeFile(file)) {
 					t.Errorf("the affirmed file passes with signed byte %d of %d changed", at, len(file))
 				}
 
@@ -74,7 +76,7 @@ func TestNeverValidPDF(t *testing.T) {
 				}
 
 				file[at] = f.Data[at]
-				if at%7 == 0 && passesOrIsGenuine(ended.verdictOn(file[:at])) {
+				if at%7 == 0 && passesOrIsGenuine(ifRevoked.judgeFile(file[:at])) {
 					t.Errorf("the first %d bytes of the revoked file pass", at)
 				}
 			}
@@ -89,22 +91,22 @@ func TestNeverValidOFD(t *testing.T) {
 		t.Run(fmt.Sprintf("version %d", version), func(t *testing.T) {
 			w := newWorld(t)
 			var files ofdtest.Files
-			w.sealed(func(x *sealing) {
+			w.useSealedOFD(func(x *ofdOptions) {
 				x.form = form
 				x.seal.Version = version
-				x.after = func(f ofdtest.Files) ofdtest.Files {
+				x.editFiles = func(f ofdtest.Files) ofdtest.Files {
 					files = f
 					return f
 				}
 			})
 
-			s := w.shown()
+			s := w.newVerifier()
 			for _, file := range files {
 				if strings.HasSuffix(file.Name, "Signatures.xml") {
 					continue // not signed: it only says where the signatures are
 				}
 
-				s.never(t, fmt.Sprint(form, " ", file.Name), file.Data, 7, func(b []byte) string {
+				s.assertNoBitFlipIsValid(t, fmt.Sprint(form, " ", file.Name), file.Data, 7, func(b []byte) string {
 					return string(files.WithFile(file.Name, b).Zip(t))
 				})
 			}
@@ -117,6 +119,6 @@ func TestCostlyPDFs(t *testing.T) {
 	copy(huge, "%PDF-1.7\n")
 	_, err := pdf.Read(huge, budget.New(0, nil))
 	w := newWorld(t)
-	wantUndecided(t, "100 MB", verdict.JudgeReadError(w.view(), err, w.q), verdict.TooLarge)
-	wantUndecided(t, "many values in every revision", w.judgePDF(costly.PDF(8, 200_000)), verdict.TooCostly)
+	assertUndecided(t, "100 MB", verdict.JudgeReadError(w.view(), err, w.input), verdict.TooLarge)
+	assertUndecided(t, "many values in every revision", w.judgePDF(costly.PDF(8, 200_000)), verdict.TooCostly)
 }

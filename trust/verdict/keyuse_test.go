@@ -21,79 +21,83 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// listAlso adds an anchor of the library to Shanghai's list.
-func (w *world) listAlso(certificate []byte) *list.Anchor {
-	a := anchor("zz", library, certificate)
+// listForLibrary adds an anchor of the library to Shanghai's list.
+func (w *world) listForLibrary(certificate []byte) *list.Anchor {
+	a := newAnchor("zz", library, certificate)
 	a.Formats = []string{ofd.Format, pdf.Format}
 	a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 	return w.anchor(shanghai, "zz")
 }
 
-// recertified returns another certificate of a key, from the root.
-func recertified(key *sm2sig.PrivateKey, code string) []byte {
-	return certify("again", key, keys().root, keys().rootKey, func(t *certs.Template) { t.OrganizationCode = code }).Raw
+// recertifyKey returns another certificate of a key, from the root.
+func recertifyKey(key *sm2sig.PrivateKey, code string) []byte {
+	return issueCert("again", key, keys().root, keys().rootKey, func(t *certs.Template) {
+		t.OrganizationCode = code
+	}).Raw
 }
 
-// A party is a key that takes part in a sealed document. make builds the document and returns the
+// A party is a key that takes part in a sealed document. setUp builds the document and returns the
 // party's anchor.
 type party struct {
-	make func(*world) *list.Anchor
-	key  func() *sm2sig.PrivateKey
-	bad  verdict.Finding // if the key could not sign
+	setUp            func(*world) *list.Anchor
+	key              func() *sm2sig.PrivateKey
+	findingIfRevoked verdict.Finding // if the key could not sign
 }
 
 var allParties = map[string]party{
 	"issuer": {func(w *world) *list.Anchor {
-		w.sealed(plain)
-		return w.police()
+		w.useSealedOFD(defaultOFD)
+		return w.policeAnchor()
 	}, func() *sm2sig.PrivateKey { return keys().policeKey }, ""},
 	"maker": {func(w *world) *list.Anchor {
-		w.sealed(func(x *sealing) { x.seal.CreatedAt = issued })
+		w.useSealedOFD(func(x *ofdOptions) { x.seal.CreatedAt = issuedAt })
 		return w.anchor(shanghai, "second")
 	}, func() *sm2sig.PrivateKey { return keys().secondKey }, verdict.SealMakerRevoked},
 	"co-signer": {func(w *world) *list.Anchor {
-		withLibrarySeal(true, 0)(w)
+		withLibrarySeal(beforeIssuer, 0)(w)
 		return w.anchor(shanghai, "the-library")
 	},
 		func() *sm2sig.PrivateKey { return keys().harbourKey }, verdict.OtherSignatureRevoked},
 	"timestamp authority": {func(w *world) *list.Anchor {
-		stampedAt(issued, plainStamp)(w)
+		withTimestampedOFD(issuedAt, defaultStamp)(w)
 		return w.anchor(shanghai, "stamper")
 	},
 		func() *sm2sig.PrivateKey { return keys().harbourKey }, verdict.TimestampIgnored},
 	"original's signer": {func(w *world) *list.Anchor {
-		w.sealed(plain)
+		w.useSealedOFD(defaultOFD)
 		k := keys()
 		seal := ofdtest.Seal{
 			Version:   4,
-			CreatedAt: grant,
-			NotBefore: grant,
-			NotAfter:  end,
+			CreatedAt: grantedAt,
+			NotBefore: grantedAt,
+			NotAfter:  certEnd,
 			Signers:   [][]byte{k.leaf},
-			Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
+			Maker:     ofdtest.Identity{Certificate: mustParseCert(k.second), Key: k.secondKey},
 		}
 		by := copies.Sealer{
 			Key:             k.leafKey,
 			Certificate:     k.leaf,
 			Seal:            seal.Make(w.t),
-			OriginalSigners: []*certs.Certificate{holderOf(k.police)},
+			OriginalSigners: []*certs.Certificate{mustParseCert(k.police)},
 		}
-		w.c = must(ofd.Read(must(copies.Make(w.file, copies.Options{Cause: "入学", Now: now}, by)), nil))
-		return w.police()
+		w.cred = must(ofd.Read(must(copies.Make(w.file, copies.Options{Cause: "入学", Now: now}, by)), nil))
+		return w.policeAnchor()
 	}, func() *sm2sig.PrivateKey { return keys().policeKey }, ""},
 }
 
+// Withdrawals, compromises and revocations have the same effect on every key that takes part in a
+// sealed document.
 func TestOneRuleForEveryKey(t *testing.T) {
-	revoke := func(w *world, by string, der []byte) { w.say(shanghai, by, 0, revokedLongAgo(der)) }
+	revoke := func(w *world, by string, der []byte) { w.logEvent(shanghai, by, 0, earlyRevocationEvent(der)) }
 	for name, row := range map[string]struct {
 		change func(*world, *list.Anchor, party)
 		want   verdict.Result
 	}{
 		"sound":            {func(*world, *list.Anchor, party) {}, verdict.Valid},
-		"withdrawn before": {func(_ *world, a *list.Anchor, _ party) { withdraw(a, issued-day) }, verdict.Invalid},
-		"withdrawn later":  {func(_ *world, a *list.Anchor, _ party) { withdraw(a, issued+day) }, verdict.Valid},
-		"stolen":           {func(_ *world, a *list.Anchor, _ party) { stolen(a) }, verdict.Invalid},
+		"withdrawn before": {func(_ *world, a *list.Anchor, _ party) { withdraw(a, issuedAt-day) }, verdict.Invalid},
+		"withdrawn later":  {func(_ *world, a *list.Anchor, _ party) { withdraw(a, issuedAt+day) }, verdict.Valid},
+		"stolen":           {func(_ *world, a *list.Anchor, _ party) { markKeyStolen(a) }, verdict.Invalid},
 		"revoked by a CRL": {
 			func(w *world, a *list.Anchor, _ party) { revoke(w, statuslog.CRLAuthority, a.Certificate) },
 			verdict.Invalid,
@@ -103,42 +107,44 @@ func TestOneRuleForEveryKey(t *testing.T) {
 			verdict.Invalid,
 		},
 		"revoked by the root": {func(w *world, a *list.Anchor, _ party) {
-			w.rootRevokes(holderOf(a.Certificate), certs.Superseded, grant)
+			w.revokeByRoot(mustParseCert(a.Certificate), certs.Superseded, grantedAt)
 		}, verdict.Invalid},
 		"its CRL never arrived": {
 			func(_ *world, a *list.Anchor, _ party) { a.CRLs = []string{crlAddress} },
 			verdict.Indeterminate,
 		},
 		"stolen under another certificate, role and authority": {func(w *world, _ *list.Anchor, p party) {
-			a := w.listAlso(recertified(p.key(), ""))
+			a := w.listForLibrary(recertifyKey(p.key(), ""))
 			a.Roles = []list.Role{list.RoleTimestamp}
 			a.CredentialTypes = []string{}
-			stolen(a)
+			markKeyStolen(a)
 		}, verdict.Invalid},
 		"stolen in an entry that nodes reject": {func(w *world, a *list.Anchor, _ party) {
-			other := w.listAlso(a.Certificate)
-			w.refuse(other)
-			stolen(other)
+			other := w.listForLibrary(a.Certificate)
+			w.makeAnchorRefused(other)
+			markKeyStolen(other)
 		}, verdict.Invalid},
 		"another certificate of the key is revoked": {func(w *world, _ *list.Anchor, p party) {
-			a := w.listAlso(recertified(p.key(), ""))
+			a := w.listForLibrary(recertifyKey(p.key(), ""))
 			a.Roles = []list.Role{list.RoleTimestamp}
 			a.CredentialTypes = []string{}
 			revoke(w, statuslog.CRLAuthority, a.Certificate)
 		}, verdict.Indeterminate},
 	} {
-		for who, p := range allParties {
-			t.Run(name+"/"+who, func(t *testing.T) {
+		for partyName, p := range allParties {
+			t.Run(name+"/"+partyName, func(t *testing.T) {
 				w := newWorld(t)
-				row.change(w, p.make(w), p)
+				row.change(w, p.setUp(w), p)
 				v := w.judge()
 				want := row.want
-				if p.bad == verdict.TimestampIgnored { // anybody can remove a stamp, so a bad one harms nothing
+				// Anybody can remove a stamp, so a bad one harms nothing.
+				if p.findingIfRevoked == verdict.TimestampIgnored {
 					if v.Result != verdict.Valid || v.HasFinding(verdict.Timestamped) != (want == verdict.Valid) {
 						t.Errorf("verdict = %s %v, want valid, and the stamp to count: %v",
 							v.Result, findingsOf(v), want == verdict.Valid)
 					}
-				} else if v.Result != want || (want == verdict.Invalid && p.bad != "" && !v.HasFinding(p.bad)) {
+				} else if v.Result != want ||
+					(want == verdict.Invalid && p.findingIfRevoked != "" && !v.HasFinding(p.findingIfRevoked)) {
 					t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), want)
 				}
 			})
@@ -146,261 +152,271 @@ func TestOneRuleForEveryKey(t *testing.T) {
 	}
 }
 
-// sharedPDF is a PDF under a certificate that the police and the library list, or the police and
-// the harbour. Its authorities make these statements about it.
-func sharedPDF(other string, statements map[string]statuslog.Status, then ...change) change {
+// withSharedKeyPDF uses a PDF whose certificate is listed for both the police and the other
+// authority. statements has the status that each authority logs for the file.
+func withSharedKeyPDF(other string, statements map[string]statuslog.Status, then ...worldChange) worldChange {
 	return func(w *world) {
-		shownPDF(0, asIssued)(w)
+		withPDF(noStatus, asIssued)(w)
 		if other == harbour {
-			w.alsoInZhejiang(ofdtest.Identity{Certificate: holderOf(keys().police)})
+			w.listPDFSignerInZhejiang(ofdtest.Identity{Certificate: mustParseCert(keys().police)})
 		} else {
-			w.listAlso(keys().police)
+			w.listForLibrary(keys().police)
 		}
 
 		for by, status := range statements {
 			if status == statuslog.StatusValid {
-				affirms(by, rangeOf(w.file))(w)
+				withAffirmation(by, lastRangeDigest(w.file))(w)
 			} else {
-				states(by, rangeOf(w.file), status)(w)
+				withFileStatus(by, lastRangeDigest(w.file), status)(w)
 			}
 		}
 
-		steps(then...)(w)
+		inOrder(then...)(w)
 	}
 }
 
-// underVendor is an affirmed PDF of the police, under the certificate of a company in Zhejiang.
-func underVendor(w *world) {
+// useVendorSignedPDF uses an affirmed PDF of the police that is signed under the certificate of a
+// company in Zhejiang.
+func useVendorSignedPDF(w *world) {
 	k := keys()
+	vendor := string(must(identifier.MakeUSCC("91", "330108", "00000007")))
 	by := ofdtest.Identity{
-		Certificate: holderOf(recertified(k.leafKey, string(must(identifier.MakeUSCC("91", "330108", "00000007"))))),
+		Certificate: mustParseCert(recertifyKey(k.leafKey, vendor)),
 		Key:         k.leafKey,
 	}
-	w.pdfWorld()
-	w.police().Certificate = by.Certificate.Raw
-	w.file = pdftest.Seal(w.t, pdftest.Document(), messageBy(by)).Data
-	w.c = must(pdf.Read(w.file, nil))
-	affirms(police, rangeOf(w.file))(w)
+	w.allowPDFs()
+	w.policeAnchor().Certificate = by.Certificate.Raw
+	w.file = pdftest.Seal(w.t, pdftest.Document(), signatureBy(by)).Data
+	w.cred = must(pdf.Read(w.file, nil))
+	withAffirmation(police, lastRangeDigest(w.file))(w)
 }
 
-// underAnotherCA returns a signer with the police's code, under a CA of the root that no list has.
-func underAnotherCA() ofdtest.Identity {
+// newSignerUnderUnlistedCA returns a signer with the police's code, under a CA of the root that no
+// list has.
+func newSignerUnderUnlistedCA() ofdtest.Identity {
 	k := keys()
-	ca := certify("another licensed CA", k.subCAKey, k.root, k.rootKey, authorityOf(begin, end, -1))
+	ca := issueCert("another licensed CA", k.subCAKey, k.root, k.rootKey, asCA(certStart, certEnd, -1))
 	return ofdtest.Identity{
-		Certificate: certify("police", k.leafKey, ca, k.subCAKey, func(*certs.Template) {}),
+		Certificate: issueCert("police", k.leafKey, ca, k.subCAKey, func(*certs.Template) {}),
 		Key:         k.leafKey,
 	}
 }
 
-// namingCRL returns a certificate of the leaf's key that names a CRL which no anchor has.
-func namingCRL() []byte {
+// newLeafNamingCRL returns a certificate of the leaf's key that names a CRL which no anchor has.
+func newLeafNamingCRL() []byte {
 	k := keys()
-	return certify("leaf", k.leafKey, k.ca, k.caKey, func(t *certs.Template) {
+	return issueCert("leaf", k.leafKey, k.ca, k.caKey, func(t *certs.Template) {
 		t.CRLAddresses = []string{"ldap://ca.example/cn=crl37"}
 	}).Raw
 }
 
-func signedAt(at trust.Time) change {
-	return func(w *world) { w.sealed(func(x *sealing) { x.at = at }) }
+func withOFDSignedAt(at trust.Time) worldChange {
+	return func(w *world) { w.useSealedOFD(func(x *ofdOptions) { x.signedAt = at }) }
 }
 
-func policeUntil(until trust.Time) change {
-	return func(w *world) { w.police().Certificate = validity(begin, until) }
+func withPoliceCertUntil(until trust.Time) worldChange {
+	return func(w *world) { w.policeAnchor().Certificate = newPoliceCert(certStart, until) }
 }
 
-var keyRows = func() []row {
-	type said = map[string]statuslog.Status
+var keyRows = func() []verdictCase {
+	type statuses = map[string]statuslog.Status
 	const (
 		affirmed = statuslog.StatusValid
 		revoked  = statuslog.StatusRevoked
 		zone     = credential.TimeZoneSkew
 	)
-	disagree := codes{verdict.IssuersDisagree}
-	unclear := codes{verdict.TimeZoneUnclear}
-	revokeFile := func(w *world) { states(police, rangeOf(w.file), revoked)(w) }
-	return []row{
+	disagree := findingList{verdict.IssuersDisagree}
+	unclear := findingList{verdict.TimeZoneUnclear}
+	revokeFile := func(w *world) { withFileStatus(police, lastRangeDigest(w.file), revoked)(w) }
+	return []verdictCase{
 		sealRow(
 			"a stolen key, in the name of its second authority",
 			verdict.Invalid,
-			codes{verdict.KeyCompromised},
+			findingList{verdict.KeyCompromised},
 			func(w *world) {
-				w.paper(library, ofdtest.Identity{})
-				w.listAlso(keys().police)
-				withdraw(w.police(), issued-day)
-				stolen(w.police())
+				w.useOFDFrom(library, ofdtest.Identity{})
+				w.listForLibrary(keys().police)
+				withdraw(w.policeAnchor(), issuedAt-day)
+				markKeyStolen(w.policeAnchor())
 			},
 		),
 		sealRow(
 			"a shared key that the other authority has revoked",
 			verdict.Indeterminate,
-			codes{verdict.KeyInDoubt},
-			sealedPlainly,
+			findingList{verdict.KeyInDoubt},
+			useDefaultOFD,
 			func(w *world) {
-				w.listAlso(keys().police)
-				w.say(shanghai, library, 0, revokedLongAgo(keys().police))
+				w.listForLibrary(keys().police)
+				w.logEvent(shanghai, library, 0, earlyRevocationEvent(keys().police))
 			},
 		),
 		sealRow(
 			"a shared key that the other authority no longer uses",
 			verdict.Valid,
 			nil,
-			sealedPlainly,
+			useDefaultOFD,
 			func(w *world) {
-				withdraw(w.listAlso(keys().police), grant+1)
-				e := revokedLongAgo(keys().police)
+				withdraw(w.listForLibrary(keys().police), grantedAt+1)
+				e := earlyRevocationEvent(keys().police)
 				e.Status = statuslog.StatusCancelled
-				w.say(shanghai, library, 0, e)
+				w.logEvent(shanghai, library, 0, e)
 			},
 		),
 		{"a CA's key that is stolen in another authority's entry", func(w *world) {
-			w.carry(keys().leaf)
-			stolen(w.listAlso(keys().ca.Raw))
+			w.useCodeWithChain(keys().leaf)
+			markKeyStolen(w.listForLibrary(keys().ca.Raw))
 		},
-			verdict.Invalid, codes{verdict.KeyCompromised}},
+			verdict.Invalid, findingList{verdict.KeyCompromised}},
 		{"the same above a certificate that is listed itself", func(w *world) {
-			w.police().Certificate = certify("police",
+			w.policeAnchor().Certificate = issueCert("police",
 				keys().policeKey, keys().ca, keys().caKey, func(t *certs.Template) { t.OrganizationCode = "" }).Raw
-			stolen(w.anchor(shanghai, "ca"))
+			markKeyStolen(w.anchor(shanghai, "ca"))
 		}, verdict.Valid, nil},
 		{"the same, and the CA's entry names its subject", func(w *world) {
-			w.police().Certificate = certify("police",
+			w.policeAnchor().Certificate = issueCert("police",
 				keys().policeKey, keys().ca, keys().caKey, func(*certs.Template) {}).Raw
-			stolen(w.anchor(shanghai, "ca"))
-		}, verdict.Invalid, codes{verdict.KeyCompromised}},
+			markKeyStolen(w.anchor(shanghai, "ca"))
+		}, verdict.Invalid, findingList{verdict.KeyCompromised}},
 		{"stolen in one province, granted in another", func(w *world) {
-			twin(w)
-			stolen(w.police())
-			w.c.Province = ""
-			w.c.Authority = ""
+			listPoliceCertInZhejiang(w)
+			markKeyStolen(w.policeAnchor())
+			w.cred.Province = ""
+			w.cred.Authority = ""
 		}, verdict.Indeterminate, disagree},
-		{"a PDF after its stolen anchor was dropped", steps(shownPDF(0, asIssued), func(w *world) {
-			drop(w, "police")
-			w.adjust = func(v *registry.View) { v.Provinces[shanghai].DroppedEntries = "anchor police" }
+		{"a PDF after its stolen anchor was dropped", inOrder(withPDF(noStatus, asIssued), func(w *world) {
+			removeAnchor(w, "police")
+			w.adjustView = func(v *registry.View) { v.Provinces[shanghai].DroppedEntries = "anchor police" }
 		}), verdict.Indeterminate, inDoubt},
 
 		{
 			"an authority changes its CA",
-			func(w *world) { w.paper(police, underAnotherCA()) },
+			func(w *world) { w.useOFDFrom(police, newSignerUnderUnlistedCA()) },
 			verdict.Indeterminate,
 			inDoubt,
 		},
 		{
 			"a platform seals for an authority that is not listed",
-			func(w *world) { w.paper(unenrolled, ofdtest.Identity{}) },
+			func(w *world) { w.useOFDFrom(unenrolled, ofdtest.Identity{}) },
 			verdict.Indeterminate,
 			notEnrolled,
 		},
 		{
 			"a platform seals for one that has listed other keys",
-			func(w *world) { w.paper(harbour, ofdtest.Identity{}) },
+			func(w *world) { w.useOFDFrom(harbour, ofdtest.Identity{}) },
 			verdict.Indeterminate,
 			inDoubt,
 		},
 		{"a stolen platform key seals for one that is not listed", func(w *world) {
-			w.paper(unenrolled, ofdtest.Identity{})
-			stolen(w.police())
+			w.useOFDFrom(unenrolled, ofdtest.Identity{})
+			markKeyStolen(w.policeAnchor())
 		},
-			verdict.Invalid, codes{verdict.KeyCompromised}},
+			verdict.Invalid, findingList{verdict.KeyCompromised}},
 		{"the listed authority has left the platform", func(w *world) {
-			w.paper(unenrolled, ofdtest.Identity{})
-			withdraw(w.police(), issued-day)
+			w.useOFDFrom(unenrolled, ofdtest.Identity{})
+			withdraw(w.policeAnchor(), issuedAt-day)
 		},
 			verdict.Indeterminate, notEnrolled},
 		{
 			"another province reports the key as stolen",
-			func(w *world) { stolen(w.inZhejiang(keys().police)) },
+			func(w *world) { markKeyStolen(w.listInZhejiang(keys().police)) },
 			verdict.Indeterminate,
-			codes{verdict.KeyInDoubt},
+			findingList{verdict.KeyInDoubt},
 		},
 
 		{
 			"a shared key, no statement",
-			sharedPDF(library, nil),
+			withSharedKeyPDF(library, nil),
 			verdict.Indeterminate,
-			codes{verdict.FileStatusNotStated, verdict.SeveralIssuers},
+			findingList{verdict.FileStatusNotStated, verdict.SeveralIssuers},
 		},
-		{"a shared key, affirmed by one", sharedPDF(library, said{library: affirmed}), verdict.Valid, nil},
+		{"a shared key, affirmed by one", withSharedKeyPDF(library, statuses{library: affirmed}), verdict.Valid, nil},
 		{
 			"a shared key, revoked by one",
-			sharedPDF(library, said{library: revoked}),
+			withSharedKeyPDF(library, statuses{library: revoked}),
 			verdict.Invalid,
-			codes{verdict.CredentialRevoked},
+			findingList{verdict.CredentialRevoked},
 		},
 		{
 			"a shared key, affirmed by one and revoked by the other",
-			sharedPDF(library, said{library: affirmed, police: revoked}),
+			withSharedKeyPDF(library, statuses{library: affirmed, police: revoked}),
 			verdict.Indeterminate,
 			disagree,
 		},
 		{
 			"the same, and the other has lost the format",
-			sharedPDF(library, said{library: affirmed, police: revoked}, func(w *world) {
-				w.police().Formats = []string{"HT1"}
+			withSharedKeyPDF(library, statuses{library: affirmed, police: revoked}, func(w *world) {
+				w.policeAnchor().Formats = []string{"HT1"}
 			}),
 			verdict.Indeterminate,
 			disagree,
 		},
-		{"a shared key, affirmed in one province", sharedPDF(harbour, said{harbour: affirmed}), verdict.Valid, nil},
+		{
+			"a shared key, affirmed in one province",
+			withSharedKeyPDF(harbour, statuses{harbour: affirmed}),
+			verdict.Valid,
+			nil,
+		},
 		{
 			"the same, revoked in the other",
-			sharedPDF(harbour, said{harbour: affirmed, police: revoked}),
+			withSharedKeyPDF(harbour, statuses{harbour: affirmed, police: revoked}),
 			verdict.Indeterminate,
 			disagree,
 		},
 		{
 			"the same, stolen in the other",
-			sharedPDF(harbour, said{harbour: affirmed}, func(w *world) { stolen(w.police()) }),
+			withSharedKeyPDF(harbour, statuses{harbour: affirmed}, func(w *world) { markKeyStolen(w.policeAnchor()) }),
 			verdict.Indeterminate,
-			codes{verdict.KeyInDoubt},
+			findingList{verdict.KeyInDoubt},
 		},
-		{"a vendor's certificate", underVendor, verdict.Valid, nil},
+		{"a vendor's certificate", useVendorSignedPDF, verdict.Valid, nil},
 		{
 			"a vendor's certificate, revoked",
-			steps(underVendor, revokeFile),
+			inOrder(useVendorSignedPDF, revokeFile),
 			verdict.Invalid,
-			codes{verdict.CredentialRevoked},
+			findingList{verdict.CredentialRevoked},
 		},
-		{"the same, and the vendor's province affirms it", steps(underVendor, revokeFile, func(w *world) {
-			w.alsoInZhejiang(ofdtest.Identity{Certificate: w.c.Signer})
-			affirms(harbour, rangeOf(w.file))(w)
+		{"the same, and the vendor's province affirms it", inOrder(useVendorSignedPDF, revokeFile, func(w *world) {
+			w.listPDFSignerInZhejiang(ofdtest.Identity{Certificate: w.cred.Signer})
+			withAffirmation(harbour, lastRangeDigest(w.file))(w)
 		}), verdict.Indeterminate, disagree},
 
 		{
 			"a CRL that nobody fetches",
-			func(w *world) { w.carry(namingCRL()) },
+			func(w *world) { w.useCodeWithChain(newLeafNamingCRL()) },
 			verdict.Valid,
-			codes{verdict.CRLNotChecked},
+			findingList{verdict.CRLNotChecked},
 		},
 		{"the same, and the CA's complete CRL has arrived", func(w *world) {
-			w.carry(namingCRL())
-			w.crl(keys().ca, now)
+			w.useCodeWithChain(newLeafNamingCRL())
+			w.logCRL(keys().ca, now)
 		}, verdict.Valid, nil},
 		{"the CRL of a single signer, which nobody can fetch", func(w *world) {
 			k := keys()
 			namesCRL := func(t *certs.Template) { t.CRLAddresses = []string{crlAddress} }
-			w.police().Certificate = certify("police", k.policeKey, k.foreignCA, k.foreignCAKey, namesCRL).Raw
-			w.national.Roots = append(w.national.Roots, w.police().Certificate)
-		}, verdict.Valid, codes{verdict.SingleSignerCRL}},
+			w.policeAnchor().Certificate = issueCert("police", k.policeKey, k.foreignCA, k.foreignCAKey, namesCRL).Raw
+			w.national.Roots = append(w.national.Roots, w.policeAnchor().Certificate)
+		}, verdict.Valid, findingList{verdict.SingleSignerCRL}},
 		{"an intermediate CA's CRL that nobody fetches", func(w *world) {
 			k := keys()
-			w.carry(k.deepLeaf, certify("test sub CA", k.subCAKey, k.ca, k.caKey, func(t *certs.Template) {
+			w.useCodeWithChain(k.deepLeaf, issueCert("test sub CA", k.subCAKey, k.ca, k.caKey, func(t *certs.Template) {
 				t.Organization = "Hutong test"
 				t.OrganizationCode = ""
 				t.IsCA = true
 				t.CRLAddresses = []string{crlAddress}
 			}).Raw)
-		}, verdict.Valid, codes{verdict.CRLNotChecked}},
+		}, verdict.Valid, findingList{verdict.CRLNotChecked}},
 
-		sealRow("China's time labelled as UTC", verdict.Indeterminate, unclear, signedAt(now+skew+zone)),
-		sealRow("further ahead than that", verdict.Invalid, codes{verdict.NotYetValid}, signedAt(now+skew+zone+1)),
+		sealRow("China's time labelled as UTC", verdict.Indeterminate, unclear, withOFDSignedAt(now+skew+zone)),
+		sealRow("further ahead than that", verdict.Invalid, findingList{verdict.NotYetValid},
+			withOFDSignedAt(now+skew+zone+1)),
 		sealRow("sealed within that error of the seal's end", verdict.Indeterminate, unclear, func(w *world) {
-			w.sealed(func(x *sealing) { x.seal.NotAfter = issued - zone })
+			w.useSealedOFD(func(x *ofdOptions) { x.seal.NotAfter = issuedAt - zone })
 		}),
 		sealRow("within that error of the certificate's end",
-			verdict.Indeterminate, unclear, policeUntil(issued-zone), sealedPlainly),
+			verdict.Indeterminate, unclear, withPoliceCertUntil(issuedAt-zone), useDefaultOFD),
 		sealRow("further beyond the certificate's end",
-			verdict.Invalid, codes{verdict.CertificateNotInForce}, policeUntil(issued-zone-1), sealedPlainly),
+			verdict.Invalid, findingList{verdict.CertificateNotInForce}, withPoliceCertUntil(issuedAt-zone-1),
+			useDefaultOFD),
 	}
 }()
 
@@ -409,8 +425,8 @@ func TestCarriedCACastsNoDoubt(t *testing.T) {
 	k := keys()
 	withSM3 := []byte("\x2a\x81\x1c\xcf\x55\x01\x83\x75")
 	withSHA1 := []byte("\x2a\x81\x1c\xcf\x55\x01\x83\x76")
-	listed := certify("a stranger", k.leafKey, k.ca, k.caKey, func(t *certs.Template) { t.OrganizationCode = "" }).Raw
-	foreign := certify("a stranger", k.leafKey, k.foreignCA, k.foreignCAKey, func(t *certs.Template) {
+	listed := issueCert("a stranger", k.leafKey, k.ca, k.caKey, func(t *certs.Template) { t.OrganizationCode = "" }).Raw
+	foreign := issueCert("a stranger", k.leafKey, k.foreignCA, k.foreignCAKey, func(t *certs.Template) {
 		t.OrganizationCode = ""
 	}).Raw
 
@@ -424,8 +440,8 @@ func TestCarriedCACastsNoDoubt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.codeOfNewKey("440000", stranger)
-			w.c.Chain = chain
+			w.useCodeOfUnlistedKey("440000", stranger)
+			w.cred.Chain = chain
 			if v := w.judge(); !slices.Equal(findingsOf(v), notEnrolled) {
 				t.Errorf("verdict = %s %v, want only issuer-not-enrolled", v.Result, findingsOf(v))
 			}
@@ -433,26 +449,28 @@ func TestCarriedCACastsNoDoubt(t *testing.T) {
 	}
 }
 
+// If the original was sealed with a key that is listed for a different authority, its copy is
+// indeterminate and not invalid.
 func TestCopyOfAPlatformsPaperIsNotAForgery(t *testing.T) {
 	k := keys()
-	c := &copying{world: newWorld(t)}
-	c.sealed(plain)
-	c.police().Authority = library
+	c := &copyWorld{world: newWorld(t)}
+	c.useSealedOFD(defaultOFD)
+	c.policeAnchor().Authority = library
 	seal := ofdtest.Seal{
 		Version:   4,
-		CreatedAt: grant,
-		NotBefore: grant,
-		NotAfter:  end,
+		CreatedAt: grantedAt,
+		NotBefore: grantedAt,
+		NotAfter:  certEnd,
 		Signers:   [][]byte{k.leaf},
-		Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
+		Maker:     ofdtest.Identity{Certificate: mustParseCert(k.second), Key: k.secondKey},
 	}
 	by := copies.Sealer{
 		Key:             k.leafKey,
 		Certificate:     k.leaf,
 		Seal:            seal.Make(t),
-		OriginalSigners: []*certs.Certificate{holderOf(k.police)},
+		OriginalSigners: []*certs.Certificate{mustParseCert(k.police)},
 	}
-	v := c.verify(must(copies.Make(c.file, copies.Options{Cause: "入学", Now: now}, by)))
+	v := c.judgeFile(must(copies.Make(c.file, copies.Options{Cause: "入学", Now: now}, by)))
 	if v.Result != verdict.Indeterminate || !v.HasFinding(verdict.IssuerNotEnrolled) {
 		t.Errorf("verdict = %s %v, want issuer-not-enrolled, like its original", v.Result, findingsOf(v))
 	}
@@ -460,45 +478,47 @@ func TestCopyOfAPlatformsPaperIsNotAForgery(t *testing.T) {
 
 func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 	k := keys()
-	maker := ofdtest.Identity{Certificate: holderOf(recertified(k.subCAKey, "")), Key: k.subCAKey}
+	maker := ofdtest.Identity{Certificate: mustParseCert(recertifyKey(k.subCAKey, "")), Key: k.subCAKey}
 	seal := ofdtest.Seal{
 		Version:   4,
 		ID:        "31010100000002",
 		Maker:     maker,
 		Signers:   [][]byte{k.police},
-		CreatedAt: grant,
-		NotBefore: grant,
-		NotAfter:  end,
+		CreatedAt: grantedAt,
+		NotBefore: grantedAt,
+		NotAfter:  certEnd,
 	}.Make(t)
 	for name, row := range map[string]struct {
-		change change
+		change worldChange
 		want   verdict.Result
 	}{
 		"both are good": {func(*world) {}, verdict.Valid},
 		"the original's maker is revoked": {
-			func(w *world) { w.aboutMaker(statuslog.StatusRevoked, grant-day) },
+			func(w *world) { w.logMakerStatus(statuslog.StatusRevoked, grantedAt-day) },
 			verdict.Invalid,
 		},
 		"the copy's maker is revoked": {
-			func(w *world) { w.say(shanghai, statuslog.CRLAuthority, 0, revokedLongAgo(maker.Certificate.Raw)) },
+			func(w *world) {
+				w.logEvent(shanghai, statuslog.CRLAuthority, 0, earlyRevocationEvent(maker.Certificate.Raw))
+			},
 			verdict.Invalid,
 		},
-		"the original's maker is not listed": {func(w *world) { drop(w, "second") }, verdict.Indeterminate},
-		"a timestamp":                        {stampedAt(issued+2*day, plainStamp), verdict.Valid},
+		"the original's maker is not listed": {func(w *world) { removeAnchor(w, "second") }, verdict.Indeterminate},
+		"a timestamp":                        {withTimestampedOFD(issuedAt+2*day, defaultStamp), verdict.Valid},
 		"a timestamp after the seal's end": {
-			steps(stampedAt(issued+2*day, plainStamp), sealIs(sealEnded, issued+day)),
+			inOrder(withTimestampedOFD(issuedAt+2*day, defaultStamp), withSealStatus(sealEnded, issuedAt+day)),
 			verdict.Invalid,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &copying{world: newWorld(t)}
-			c.sealed(plain)
+			c := &copyWorld{world: newWorld(t)}
+			c.useSealedOFD(defaultOFD)
 			row.change(c.world)
-			a := c.listAlso(maker.Certificate.Raw)
+			a := c.listForLibrary(maker.Certificate.Raw)
 			a.Roles = []list.Role{list.RoleSealMaker}
 			a.CredentialTypes = []string{}
-			for form, file := range allCopies(c.file, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
-				if v := c.verify(file); v.Result != row.want {
+			for form, file := range makeCopyInEachForm(c.file, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
+				if v := c.judgeFile(file); v.Result != row.want {
 					t.Errorf("%s: verdict = %s %v, want %s", form, v.Result, findingsOf(v), row.want)
 				}
 			}
@@ -509,12 +529,12 @@ func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 func TestCouldIssue(t *testing.T) {
 	for _, r := range []struct {
 		name   string
-		change change
+		change worldChange
 		want   bool
 	}{
-		{"withdrawn later", func(w *world) { withdraw(w.police(), issued+1) }, true},
-		{"withdrawn by then", func(w *world) { withdraw(w.police(), issued) }, false},
-		{"stolen later", func(w *world) { compromise(w, issued+1) }, false},
+		{"withdrawn later", func(w *world) { withdraw(w.policeAnchor(), issuedAt+1) }, true},
+		{"withdrawn by then", func(w *world) { withdraw(w.policeAnchor(), issuedAt) }, false},
+		{"stolen later", func(w *world) { compromisePoliceKey(w, issuedAt+1) }, false},
 		{"no head", func(w *world) { delete(w.heads, shanghai) }, false},
 	} {
 		t.Run(r.name, func(t *testing.T) {
@@ -522,7 +542,7 @@ func TestCouldIssue(t *testing.T) {
 			r.change(w)
 
 			view := w.view()
-			got := verdict.CouldIssue(view, &w.log, view.Provinces[shanghai].Anchor("police"), issued, w.q)
+			got := verdict.CouldIssue(view, &w.log, view.Provinces[shanghai].Anchor("police"), issuedAt, w.input)
 			if got != r.want {
 				t.Errorf("CouldIssue = %t, want %t", got, r.want)
 			}

@@ -9,16 +9,22 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// madeBy seals a document with a seal whose maker has an odd certificate. The list names that
-// certificate, or only its CA.
-func madeBy(itself bool, change func(*certs.Template)) func(*world) {
+// Whether the trust list has the seal maker's own certificate.
+const (
+	makerListed  = true
+	onlyCAListed = false
+)
+
+// withSealMakerCert seals a document with a seal whose maker has an odd certificate. The list names
+// that certificate, or only its CA.
+func withSealMakerCert(isListed bool, change func(*certs.Template)) func(*world) {
 	return func(w *world) {
 		k := keys()
-		t := certs.Template{CommonName: "maker", OrganizationCode: police, NotBefore: begin, NotAfter: end}
+		t := certs.Template{CommonName: "maker", OrganizationCode: police, NotBefore: certStart, NotAfter: certEnd}
 		change(&t)
-		maker := holderOf(must(certs.Issue(rand.Reader, t, k.secondKey.Public(), k.ca, k.caKey)))
-		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Identity{Certificate: maker, Key: k.secondKey} })
-		if itself {
+		maker := mustParseCert(must(certs.Issue(rand.Reader, t, k.secondKey.Public(), k.ca, k.caKey)))
+		w.useSealedOFD(func(x *ofdOptions) { x.seal.Maker = ofdtest.Identity{Certificate: maker, Key: k.secondKey} })
+		if isListed {
 			w.anchor(shanghai, "second").Certificate = maker.Raw
 		} else {
 			w.anchor(shanghai, "ca").Roles = []list.Role{list.RoleSealMaker}
@@ -26,49 +32,51 @@ func madeBy(itself bool, change func(*certs.Template)) func(*world) {
 	}
 }
 
-func expiredEarly(t *certs.Template) { t.NotAfter = grant - day }
-func forStamps(t *certs.Template)    { t.ExtendedKeyUsage = []string{certs.Timestamping} }
+func expiredEarly(t *certs.Template)    { t.NotAfter = grantedAt - day }
+func forTimestamping(t *certs.Template) { t.ExtendedKeyUsage = []string{certs.Timestamping} }
 
-var lapseRows = []row{
+var lapseRows = []verdictCase{
 	{
 		"listed maker, expired",
-		madeBy(true, expiredEarly),
+		withSealMakerCert(makerListed, expiredEarly),
 		verdict.Valid,
-		codes{verdict.SealMakerUnusual, verdict.StatusNotPublished},
+		findingList{verdict.SealMakerUnusual, verdict.StatusNotPublished},
 	},
 	{
 		"listed maker, other usage",
-		madeBy(true, forStamps),
+		withSealMakerCert(makerListed, forTimestamping),
 		verdict.Valid,
-		codes{verdict.SealMakerUnusual, verdict.StatusNotPublished},
+		findingList{verdict.SealMakerUnusual, verdict.StatusNotPublished},
 	},
 	{
 		"maker under a CA, expired",
-		madeBy(false, expiredEarly),
+		withSealMakerCert(onlyCAListed, expiredEarly),
 		verdict.Indeterminate,
-		codes{verdict.SealMakerLapse, verdict.StatusNotPublished},
+		findingList{verdict.SealMakerLapse, verdict.StatusNotPublished},
 	},
 	{
 		"maker under a CA, other usage",
-		madeBy(false, forStamps),
+		withSealMakerCert(onlyCAListed, forTimestamping),
 		verdict.Indeterminate,
-		codes{verdict.SealMakerLapse, verdict.StatusNotPublished},
+		findingList{verdict.SealMakerLapse, verdict.StatusNotPublished},
 	},
 	{"maker withdrawn", func(w *world) {
-		w.sealed(func(*sealing) {})
-		withdraw(w.anchor(shanghai, "second"), issued-day)
+		w.useSealedOFD(func(*ofdOptions) {})
+		withdraw(w.anchor(shanghai, "second"), issuedAt-day)
 	},
-		verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+		verdict.Invalid, findingList{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"maker compromised between the seal and the sealing", func(w *world) {
-		w.sealed(func(*sealing) {})
-		stolen(w.anchor(shanghai, "second"))
+		w.useSealedOFD(func(*ofdOptions) {})
+		markKeyStolen(w.anchor(shanghai, "second"))
 	},
-		verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+		verdict.Indeterminate, findingList{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"listed timestamp authority without the usage", func(w *world) {
-		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Signer.Certificate = holderOf(keys().harbour) })(w)
+		withTimestampedOFD(issuedAt+3600, func(s *ofdtest.Stamp) {
+			s.Signer.Certificate = mustParseCert(keys().harbour)
+		})(w)
 		w.anchor(shanghai, "stamper").Certificate = keys().harbour
-	}, verdict.Valid, codes{verdict.Timestamped, verdict.StatusNotPublished}},
+	}, verdict.Valid, findingList{verdict.Timestamped, verdict.StatusNotPublished}},
 	{"seal dated before its maker's certificate", func(w *world) {
-		madeBy(true, func(t *certs.Template) { t.NotBefore = issued - day })(w)
-	}, verdict.Valid, codes{verdict.StatusNotPublished}},
+		withSealMakerCert(makerListed, func(t *certs.Template) { t.NotBefore = issuedAt - day })(w)
+	}, verdict.Valid, findingList{verdict.StatusNotPublished}},
 }

@@ -24,114 +24,125 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-func policeHolder() ofdtest.Identity {
-	return ofdtest.Identity{Certificate: holderOf(keys().police), Key: keys().policeKey}
+func policeSigner() ofdtest.Identity {
+	return ofdtest.Identity{Certificate: mustParseCert(keys().police), Key: keys().policeKey}
 }
 
-// furtherKey lists a new key for an authority of Shanghai, as the anchor "the-further".
-func (w *world) furtherKey(authority string) ofdtest.Identity {
+// listNewSigner lists a new key for an authority of Shanghai, as the anchor "the-further".
+func (w *world) listNewSigner(authority string) ofdtest.Identity {
 	k := keys()
 	key := must(sm2sig.Generate(rand.Reader))
 	der := must(certs.Issue(
 		rand.Reader,
-		certs.Template{CommonName: "further", NotBefore: begin, NotAfter: end},
+		certs.Template{CommonName: "further", NotBefore: certStart, NotAfter: certEnd},
 		key.Public(),
 		k.root,
 		k.rootKey,
 	))
-	return w.listFurther(authority, ofdtest.Identity{Certificate: holderOf(der), Key: key})
+	return w.listSigner(authority, ofdtest.Identity{Certificate: mustParseCert(der), Key: key})
 }
 
-func (w *world) listFurther(authority string, h ofdtest.Identity) ofdtest.Identity {
-	a := anchor("the-further", authority, h.Certificate.Raw)
+func (w *world) listSigner(authority string, h ofdtest.Identity) ofdtest.Identity {
+	a := newAnchor("the-further", authority, h.Certificate.Raw)
 	a.Formats = []string{ofd.Format, pdf.Format}
 	a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 	return h
 }
 
-func (w *world) present(file []byte) *verdict.Verdict {
-	w.q.Budget = budget.New(verdict.MaxWork, nil)
-	w.q.Disclose = true
-	w.c = must(formats.Read(string(file), w.q.Budget))
+func (w *world) judgeAndDisclose(file []byte) *verdict.Verdict {
+	w.input.Budget = budget.New(verdict.MaxWork, nil)
+	w.input.Disclose = true
+	w.cred = must(formats.Read(string(file), w.input.Budget))
 	return w.judge()
 }
 
-// Both formats count the same later signatures as the issuer's.
+// TestLaterSignatures checks when a second signature counts as the issuer's own. The rule is the
+// same for OFD and PDF.
 func TestLaterSignatures(t *testing.T) {
-	further := func(w *world) *list.Anchor { return w.anchor(shanghai, "the-further") }
-	byCRL := func(status statuslog.Status, at trust.Time) func(*world) {
+	laterAnchor := func(w *world) *list.Anchor { return w.anchor(shanghai, "the-further") }
+	withCRLStatus := func(status statuslog.Status, at trust.Time) func(*world) {
 		return func(w *world) {
-			e := certificateEvent(further(w).Certificate)
+			e := certRevocationEvent(laterAnchor(w).Certificate)
 			e.Status = status
 			e.Effective = at
-			w.say(shanghai, statuslog.CRLAuthority, 0, e)
+			w.logEvent(shanghai, statuslog.CRLAuthority, 0, e)
 		}
 	}
 
 	stolenLater := func(w *world) {
-		further(w).CompromisedSince = issued + day
-		further(w).LastTrustedIndex = new(uint64)
+		laterAnchor(w).CompromisedSince = issuedAt + day
+		laterAnchor(w).LastTrustedIndex = new(uint64)
 	}
 
 	for name, row := range map[string]struct {
-		authority string
-		change    func(*world)
-		at        trust.Time // that the later signature states
-		counts    bool
+		authority      string
+		change         func(*world)
+		at             trust.Time // that the later signature states
+		countsAsIssuer bool
 	}{
-		"a second key of the issuer": {police, func(*world) {}, issued, true},
+		"a second key of the issuer": {police, func(*world) {}, issuedAt, true},
 		"the same, withdrawn afterwards": {
 			police,
-			func(w *world) { withdraw(further(w), issued+day) },
-			issued,
+			func(w *world) { withdraw(laterAnchor(w), issuedAt+day) },
+			issuedAt,
 			true,
 		},
 		"the same, withdrawn before": {
 			police,
-			func(w *world) { withdraw(further(w), issued-day) },
-			issued,
+			func(w *world) { withdraw(laterAnchor(w), issuedAt-day) },
+			issuedAt,
 			false,
 		},
 		"the same, and the signature is backdated": {
 			police,
-			func(w *world) { withdraw(further(w), issued-day) },
-			issued - 2*day,
+			func(w *world) { withdraw(laterAnchor(w), issuedAt-day) },
+			issuedAt - 2*day,
 			false,
 		},
-		"the same, stolen says the list": {police, stolenLater, issued, false},
-		"the same, stolen says a CRL":    {police, byCRL(statuslog.StatusRevoked, issued+day), issued, false},
+		"the same, stolen says the list": {police, stolenLater, issuedAt, false},
+		"the same, stolen says a CRL": {
+			police,
+			withCRLStatus(statuslog.StatusRevoked, issuedAt+day),
+			issuedAt,
+			false,
+		},
 		"the same, not granted the format": {
 			police,
-			func(w *world) { further(w).Formats = []string{"HT1"} },
-			issued,
+			func(w *world) { laterAnchor(w).Formats = []string{"HT1"} },
+			issuedAt,
 			false,
 		},
-		"an unlisted key":                         {police, func(w *world) { drop(w, "the-further") }, issued, false},
-		"another authority":                       {library, func(*world) {}, issued, false},
-		"another authority, stolen says the list": {library, stolenLater, issued, false},
+		"an unlisted key": {
+			police,
+			func(w *world) { removeAnchor(w, "the-further") },
+			issuedAt,
+			false,
+		},
+		"another authority":                       {library, func(*world) {}, issuedAt, false},
+		"another authority, stolen says the list": {library, stolenLater, issuedAt, false},
 		"another authority, stolen says a CRL": {
 			library,
-			byCRL(statuslog.StatusRevoked, issued+day),
-			issued,
+			withCRLStatus(statuslog.StatusRevoked, issuedAt+day),
+			issuedAt,
 			false,
 		},
 		"another authority, superseded": {
 			library,
-			byCRL(statuslog.StatusSuperseded, issued-day),
-			issued,
+			withCRLStatus(statuslog.StatusSuperseded, issuedAt-day),
+			issuedAt,
 			false,
 		},
 	} {
 		t.Run(name+"/OFD", func(t *testing.T) {
 			w := newWorld(t)
 			var seal ofdtest.Seal
-			w.sealed(func(x *sealing) { seal = x.seal })
-			seal.Maker = ofdtest.Identity{Certificate: holderOf(keys().second), Key: keys().secondKey}
+			w.useSealedOFD(func(x *ofdOptions) { seal = x.seal })
+			seal.Maker = ofdtest.Identity{Certificate: mustParseCert(keys().second), Key: keys().secondKey}
 			seal.Picture = must(specimen.Seal("示例局"))
 			signing := func(by ofdtest.Identity, at trust.Time) ofdtest.SignOptions {
 				s := ofdtest.SignOptions{
-					Value:  sealedValue(w, by.Certificate, by.Key, seal),
+					Value:  newSealSignature(w, by.Certificate, by.Key, seal),
 					Stamps: []string{specimen.StampAnnot},
 				}
 				s.Value.Time = at
@@ -139,60 +150,60 @@ func TestLaterSignatures(t *testing.T) {
 			}
 
 			id := must(identifier.NewLicence(residence, police, "20260001", 1)).Text()
-			once := ofdtest.Files(specimen.Document("ZZBS", id)).Sign(t, signing(policeHolder(), issued))
-			twice := once.Sign(t, signing(w.furtherKey(row.authority), row.at))
+			once := ofdtest.Files(specimen.Document("ZZBS", id)).Sign(t, signing(policeSigner(), issuedAt))
+			twice := once.Sign(t, signing(w.listNewSigner(row.authority), row.at))
 			row.change(w)
-			asIssued := disclosure.Show(w.present(once.Zip(t)), 1, 0).Pages[0]
-			v := w.present(twice.Zip(t))
+			asIssued := disclosure.Show(w.judgeAndDisclose(once.Zip(t)), 1, 0).Pages[0]
+			v := w.judgeAndDisclose(twice.Zip(t))
 			shown := disclosure.Show(v, 1, 0).Pages[0]
-			if v.Result != verdict.Valid || v.HasFinding(verdict.LaterSignature) == row.counts {
-				t.Errorf("verdict = %s %v, want valid, with a note: %v", v.Result, v.Reasons, !row.counts)
+			if v.Result != verdict.Valid || v.HasFinding(verdict.LaterSignature) == row.countsAsIssuer {
+				t.Errorf("verdict = %s %v, want valid, with a note: %v", v.Result, v.Reasons, !row.countsAsIssuer)
 			}
 
-			named := len(shown.Omitted) == 1 && shown.Omitted[0].Code == "later-signature"
+			isReportedOmitted := len(shown.Omitted) == 1 && shown.Omitted[0].Code == "later-signature"
 			drawn := shown.SVG != asIssued.SVG
 			if shown.SVG == "" {
 				t.Error("the page is not drawn")
 			}
 
-			if drawn != row.counts {
-				t.Errorf("the later seal is drawn: %t, want %t", drawn, row.counts)
+			if drawn != row.countsAsIssuer {
+				t.Errorf("the later seal is drawn: %t, want %t", drawn, row.countsAsIssuer)
 			}
 
-			if named == row.counts {
-				t.Errorf("Omitted = %v, want later-signature: %t", shown.Omitted, !row.counts)
+			if isReportedOmitted == row.countsAsIssuer {
+				t.Errorf("Omitted = %v, want later-signature: %t", shown.Omitted, !row.countsAsIssuer)
 			}
 		})
 
 		t.Run(name+"/PDF", func(t *testing.T) {
 			w := newWorld(t)
-			w.pdfWorld()
-			once := pdftest.Seal(t, pdftest.Document(), byPolice())
-			later := messageBy(w.furtherKey(row.authority))
+			w.allowPDFs()
+			once := pdftest.Seal(t, pdftest.Document(), policeSignature())
+			later := signatureBy(w.listNewSigner(row.authority))
 			later.Value.Time = row.at
 			twice := pdftest.Seal(t, once, later).Data
-			w.say(shanghai, police, 1, statuslog.Event{ // too late to prove the file older than a theft
+			w.logEvent(shanghai, police, 1, statuslog.Event{ // too late to prove the file older than a theft
 				Kind:      statuslog.KindAffirmation,
-				Subject:   fileKey.FileSubject(rangeOf(twice)),
+				Subject:   fileKey.FileSubject(lastRangeDigest(twice)),
 				Status:    statuslog.StatusValid,
 				Effective: now,
 			})
 			row.change(w)
 			want := verdict.Indeterminate
 			sealed := once.Data
-			if row.counts {
+			if row.countsAsIssuer {
 				want = verdict.Valid
 				sealed = twice
 			}
 
-			v := w.present(twice)
+			v := w.judgeAndDisclose(twice)
 			shown := disclosure.Show(v, 1, 0).Pages[0].PDF
 			if v.Result != want {
 				t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), want)
 			}
 
-			if v.HasFinding(verdict.ChangedAfterSealing) == row.counts {
-				t.Errorf("findings = %v, want changed-after-sealing: %t", findingsOf(v), !row.counts)
+			if v.HasFinding(verdict.ChangedAfterSealing) == row.countsAsIssuer {
+				t.Errorf("findings = %v, want changed-after-sealing: %t", findingsOf(v), !row.countsAsIssuer)
 			}
 
 			if len(shown) != len(sealed) {
@@ -205,27 +216,27 @@ func TestLaterSignatures(t *testing.T) {
 // The list of signatures is not signed, so the holder can edit it.
 func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 	w := newWorld(t)
-	w.sealed(plain)
+	w.useSealedOFD(defaultOFD)
 	sign := func(by ofdtest.Identity, cover func(string) bool) ofdtest.SignOptions {
 		return ofdtest.SignOptions{
-			Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issued},
+			Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issuedAt},
 			ShouldCover: cover,
 		}
 	}
 
-	notList := func(name string) bool { return name != ofdbuild.SignatureListFile }
-	content := func(name string) bool { return notList(name) && name != "OFD.xml" }
+	exceptSignatureList := func(name string) bool { return name != ofdbuild.SignatureListFile }
+	onlyContent := func(name string) bool { return exceptSignatureList(name) && name != "OFD.xml" }
 	files := ofdtest.Document("ZZBS", licenceID).Sign(
 		t,
-		sign(w.furtherKey(library), content),
-	).Sign(t, sign(policeHolder(), notList))
-	stolen(w.anchor(shanghai, "the-further"))
-	if v := w.present(files.Zip(t)); !v.HasFinding(verdict.OtherSignatureRevoked) {
+		sign(w.listNewSigner(library), onlyContent),
+	).Sign(t, sign(policeSigner(), exceptSignatureList))
+	markKeyStolen(w.anchor(shanghai, "the-further"))
+	if v := w.judgeAndDisclose(files.Zip(t)); !v.HasFinding(verdict.OtherSignatureRevoked) {
 		t.Errorf("as issued: verdict = %s %v, want other-signature-revoked", v.Result, findingsOf(v))
 	}
 
 	entries := strings.SplitAfter(string(files.Data(ofdbuild.SignatureListFile)), "<ofd:Signature ")
-	v := w.present(files.WithFile(ofdbuild.SignatureListFile, []byte(entries[0]+entries[2])).Zip(t))
+	v := w.judgeAndDisclose(files.WithFile(ofdbuild.SignatureListFile, []byte(entries[0]+entries[2])).Zip(t))
 	if !v.HasFinding(verdict.OtherSignatureOpen) {
 		t.Errorf("without the first entry: verdict = %s %v, want other-signature-open", v.Result, findingsOf(v))
 	}
@@ -245,13 +256,13 @@ func TestOrdersOfSignatures(t *testing.T) {
 	} {
 		t.Run(order, func(t *testing.T) {
 			w := newWorld(t)
-			w.pdfWorld()
+			w.allowPDFs()
 			w.national.Roots = append(w.national.Roots, rsa.Certificate.Raw)
 			w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
 			by := map[rune]pdftest.SignatureSpec{
-				'S': byPolice(),
-				'R': messageBy(w.listFurther(police, rsa)),
-				'x': byAnybody(),
+				'S': policeSignature(),
+				'R': signatureBy(w.listSigner(police, rsa)),
+				'x': unlistedSignature(),
 			}
 			f := pdftest.Document()
 			for _, key := range order {
@@ -260,32 +271,35 @@ func TestOrdersOfSignatures(t *testing.T) {
 				f = pdftest.Seal(t, f, s)
 			}
 
-			affirms(police, rangeOf(f.Data))(w)
-			if v := w.present(f.Data); v.Result != want {
+			withAffirmation(police, lastRangeDigest(f.Data))(w)
+			if v := w.judgeAndDisclose(f.Data); v.Result != want {
 				t.Errorf("verdict = %s %v, want %s", v.Result, v.Reasons, want)
 			}
 		})
 	}
 }
 
+// A second signature with a good key does not make up for a first signature whose anchor was
+// withdrawn.
 func TestLaterKeyHealsNothing(t *testing.T) {
 	w := newWorld(t)
-	w.pdfWorld()
-	file := pdftest.Seal(t, pdftest.Seal(t, pdftest.Document(), byPolice()), messageBy(w.furtherKey(police))).Data
-	affirms(police, rangeOf(file))(w)
-	withdraw(w.police(), issued-day)
-	v := w.present(file)
-	if v.Result != verdict.Invalid || !slices.Equal(findingsOf(v), codes{verdict.AnchorWithdrawn}) {
+	w.allowPDFs()
+	once := pdftest.Seal(t, pdftest.Document(), policeSignature())
+	file := pdftest.Seal(t, once, signatureBy(w.listNewSigner(police))).Data
+	withAffirmation(police, lastRangeDigest(file))(w)
+	withdraw(w.policeAnchor(), issuedAt-day)
+	v := w.judgeAndDisclose(file)
+	if v.Result != verdict.Invalid || !slices.Equal(findingsOf(v), findingList{verdict.AnchorWithdrawn}) {
 		t.Errorf("verdict = %s %v, want only the withdrawal of the first key", v.Result, v.Reasons)
 	}
 }
 
 func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 	w := newWorld(t)
-	by := messageBy(w.furtherKey(police))
-	drop(w, "the-further")
-	once := pdftest.Seal(t, pdftest.Document(), byAnybody())
-	v := w.present(pdftest.Seal(t, once, by).Data)
+	by := signatureBy(w.listNewSigner(police))
+	removeAnchor(w, "the-further")
+	once := pdftest.Seal(t, pdftest.Document(), unlistedSignature())
+	v := w.judgeAndDisclose(pdftest.Seal(t, once, by).Data)
 	if v.Claimed.Name != "anybody" || v.Claimed.LastSigner != "further" {
 		t.Errorf("claimed = %+v, want both signers", v.Claimed)
 	}
@@ -294,12 +308,12 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 		t.Errorf("signed with two keys: %v, want the missing enrolment before the change", got)
 	}
 
-	v = w.present(append(pdftest.Seal(t, once, by).Data, "%later\n"...))
+	v = w.judgeAndDisclose(append(pdftest.Seal(t, once, by).Data, "%later\n"...))
 	if got := findingsOf(v); got[0] != verdict.ChangedAfterSealing {
 		t.Errorf("changed after both signatures: %v, want the change first", got)
 	}
 
-	v = w.present(pdftest.Seal(t, once, byAnybody()).Data)
+	v = w.judgeAndDisclose(pdftest.Seal(t, once, unlistedSignature()).Data)
 	if v.Claimed.LastSigner != "" {
 		t.Errorf("signed twice with one key: Claimed.LastSigner = %q, want none", v.Claimed.LastSigner)
 	}
@@ -312,24 +326,24 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 // A later signer cannot become the issuer, or make the licence invalid.
 func TestLaterSignerTakesNothingOver(t *testing.T) {
 	for name, row := range map[string]struct {
-		change func(*sealing, ofdtest.SignOptions)
+		change func(*ofdOptions, ofdtest.SignOptions)
 		want   verdict.Result
 	}{
-		"its seal follows a signature without one": {func(x *sealing, later ofdtest.SignOptions) {
+		"its seal follows a signature without one": {func(x *ofdOptions, later ofdtest.SignOptions) {
 			x.form = ofdtest.FormMessage
-			x.again = func(s *ofdtest.SignOptions) { *s = later }
+			x.laterSignature = func(s *ofdtest.SignOptions) { *s = later }
 		}, verdict.Valid},
-		"its signature is broken": {func(x *sealing, later ofdtest.SignOptions) {
+		"its signature is broken": {func(x *ofdOptions, later ofdtest.SignOptions) {
 			later.Value.Signer.Key = keys().leafKey
-			x.again = func(s *ofdtest.SignOptions) { *s = later }
+			x.laterSignature = func(s *ofdtest.SignOptions) { *s = later }
 		}, verdict.Valid},
-		"the same, and the issuer signed the list": {func(x *sealing, later ofdtest.SignOptions) {
+		"the same, and the issuer signed the list": {func(x *ofdOptions, later ofdtest.SignOptions) {
 			later.Value.Signer.Key = keys().leafKey
 			x.signing.ShouldCover = func(string) bool { return true }
-			x.again = func(s *ofdtest.SignOptions) { *s = later }
+			x.laterSignature = func(s *ofdtest.SignOptions) { *s = later }
 		}, verdict.Indeterminate},
-		"its tool changes the entry file": {func(x *sealing, later ofdtest.SignOptions) {
-			x.after = func(f ofdtest.Files) ofdtest.Files {
+		"its tool changes the entry file": {func(x *ofdOptions, later ofdtest.SignOptions) {
+			x.editFiles = func(f ofdtest.Files) ofdtest.Files {
 				return f.WithFile("OFD.xml",
 					[]byte(strings.Replace(string(f.Data("OFD.xml")), "DocID>1", "DocID>2", 1))).Sign(t, later)
 			}
@@ -337,11 +351,11 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			by := w.furtherKey(library)
-			w.sealed(func(x *sealing) {
+			by := w.listNewSigner(library)
+			w.useSealedOFD(func(x *ofdOptions) {
 				seal := x.seal
 				seal.Maker = by
-				row.change(x, ofdtest.SignOptions{Value: sealedValue(w, by.Certificate, by.Key, seal)})
+				row.change(x, ofdtest.SignOptions{Value: newSealSignature(w, by.Certificate, by.Key, seal)})
 			})
 
 			v := w.judge()

@@ -15,46 +15,46 @@ import (
 // A column is one format of the matrix, with a constructor for a valid credential.
 type column struct {
 	format string
-	make   func(w *world, at trust.Time)
+	issue  func(w *world, at trust.Time)
 }
 
 var columns = []column{
 	{"HT1", func(w *world, at trust.Time) {
-		c := claims()
+		c := defaultClaims()
 		c.IssuedAt = at
-		w.c = w.issue(c, keys().policeKey)
+		w.cred = w.issueCode(c, keys().policeKey)
 	}},
-	{"OFD", func(w *world, at trust.Time) { w.sealed(func(x *sealing) { x.at = at }) }},
+	{"OFD", func(w *world, at trust.Time) { w.useSealedOFD(func(x *ofdOptions) { x.signedAt = at }) }},
 }
 
-// moment is the time at which timed defects take effect.
-var moment = now - 10*day
+// eventAt is the time at which timed defects take effect.
+var eventAt = now - 10*day
 
-// A timing places the time of issue and the requested time relative to moment.
+// A timing places the time of issue and the requested time relative to eventAt.
 type timing struct {
 	name            string
 	issued, validAt trust.Time
 }
 
 var timings = []timing{
-	{"before, −1 s", issued, moment - 1},
-	{"before, +0 s", issued, moment},
-	{"before, now", issued, 0},
-	{"at, now", moment, 0},
-	{"after, now", moment + day, 0},
+	{"before, −1 s", issuedAt, eventAt - 1},
+	{"before, +0 s", issuedAt, eventAt},
+	{"before, now", issuedAt, 0},
+	{"at, now", eventAt, 0},
+	{"after, now", eventAt + day, 0},
 }
 
 // untimed is the timing of a defect that does not depend on time.
-var untimed = []timing{{"", issued, 0}}
+var untimed = []timing{{"", issuedAt, 0}}
 
 // A defect is one row of the matrix, or one row per timing.
 type defect struct {
-	name   string
-	timed  bool
-	not    string                                   // formats in which it cannot occur
-	before func(w *world, f *column)                // changes the world, before the credential is made
-	make   func(w *world, f *column, at trust.Time) // default: the format's valid credential
-	after  func(w *world, f *column)                // changes the credential or the request
+	name        string
+	timed       bool
+	skipFormats string                                   // formats in which it cannot occur
+	beforeIssue func(w *world, f *column)                // changes the world, before the credential is made
+	issue       func(w *world, f *column, at trust.Time) // default: the format's valid credential
+	afterIssue  func(w *world, f *column)                // changes the credential or the request
 }
 
 const matrixFile = "testdata/matrix.txt"
@@ -94,21 +94,21 @@ func TestMatrix(t *testing.T) {
 		}
 
 		for _, at := range times { // timings with equal results share a row
-			own := ""
+			timingCells := ""
 			for i := range columns {
 				want := recordedCell(string(page), part, d.name, at.name, i)
-				cell := matrixCell(t, part, &d, at, &columns[i], want)
+				cell := runMatrixCell(t, part, &d, at, &columns[i], want)
 				complete = complete && cell != ""
-				own += " " + cell + " |"
+				timingCells += " " + cell + " |"
 			}
 
-			if len(names) > 0 && own != cells {
+			if len(names) > 0 && timingCells != cells {
 				flush()
 				names = names[:0]
 			}
 
 			names = append(names, at.name)
-			cells = own
+			cells = timingCells
 		}
 
 		flush()
@@ -127,11 +127,11 @@ func TestMatrix(t *testing.T) {
 		return
 	}
 
-	held := strings.Split(string(page), "\n")
+	recordedLines := strings.Split(string(page), "\n")
 	for i, line := range strings.Split(want, "\n") {
-		if i >= len(held) || held[i] != line {
+		if i >= len(recordedLines) || recordedLines[i] != line {
 			t.Errorf("the matrix has\n%s\nwant line %d of %s:\n%s",
-				line, i+1, matrixFile, append(held, "")[min(i, len(held))])
+				line, i+1, matrixFile, append(recordedLines, "")[min(i, len(recordedLines))])
 		}
 	}
 }
@@ -154,42 +154,42 @@ func recordedCell(page, part, defectName, timingName string, columnIndex int) st
 	return ""
 }
 
-// matrixCell checks one cell in a subtest and returns its text, or "" if the subtest was not
+// runMatrixCell checks one cell in a subtest and returns its text, or "" if the subtest was not
 // selected or did not finish.
-func matrixCell(t *testing.T, part string, d *defect, at timing, f *column, want string) string {
-	if slices.Contains(strings.Fields(d.not), f.format) {
+func runMatrixCell(t *testing.T, part string, d *defect, at timing, f *column, want string) string {
+	if slices.Contains(strings.Fields(d.skipFormats), f.format) {
 		return "–"
 	}
 
 	cell := ""
 	t.Run(part+"/"+d.name+"/"+at.name+"/"+f.format, func(t *testing.T) {
 		w := newWorld(t)
-		if d.before != nil {
-			d.before(w, f)
+		if d.beforeIssue != nil {
+			d.beforeIssue(w, f)
 		}
 
-		create := d.make
+		create := d.issue
 		if create == nil {
-			create = func(w *world, f *column, at trust.Time) { f.make(w, at) }
+			create = func(w *world, f *column, at trust.Time) { f.issue(w, at) }
 		}
 
 		create(w, f, at.issued)
-		w.q.ValidAt = at.validAt
-		if d.after != nil {
-			d.after(w, f)
+		w.input.ValidAt = at.validAt
+		if d.afterIssue != nil {
+			d.afterIssue(w, f)
 		}
 
 		v := w.judge()
-		checkConsistent(t, v)
-		checkStandaloneAgrees(t, w, v)
+		assertConsistent(t, v)
+		assertStandaloneAgrees(t, w, v)
 		cell = string(v.Result)
 
 		// Omit the note that every OFD verdict has here, because no log covers its issuer.
-		said := slices.DeleteFunc(findingsOf(v), func(c verdict.Finding) bool {
+		findings := slices.DeleteFunc(findingsOf(v), func(c verdict.Finding) bool {
 			return c == verdict.StatusNotPublished && f.format == "OFD"
 		})
 
-		cell += listed(said)
+		cell += formatFindings(findings)
 		if v.Successor != nil {
 			cell += fmt.Sprintf(" → %s", v.Successor.Province)
 		}
@@ -202,8 +202,8 @@ func matrixCell(t *testing.T, part string, d *defect, at timing, f *column, want
 	return cell
 }
 
-// listed names each finding by its code, followed by its own name if that differs.
-func listed(findings []verdict.Finding) (text string) {
+// formatFindings names each finding by its code, followed by its own name if that differs.
+func formatFindings(findings []verdict.Finding) (text string) {
 	separator := ": "
 	for _, f := range findings {
 		code := string(f.Reason().Code)
@@ -231,8 +231,8 @@ and the requested time, which is one second earlier (−1 s), that time (+0 s), 
 Other tests in trust/verdict cover combined defects and the boundaries of grace and skew.
 `
 
-// drop takes an anchor out of Shanghai's list.
-func drop(w *world, id string) {
+// removeAnchor takes an anchor out of Shanghai's list.
+func removeAnchor(w *world, id string) {
 	l := w.lists[shanghai]
 	l.Anchors = slices.DeleteFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == id })
 }

@@ -15,29 +15,30 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A shown is a credential as it is presented, in a world in which it is valid.
-type shown struct {
-	view *registry.View
-	log  *logs
-	q    verdict.Input
+// A verifier judges many inputs against one view of a world.
+type verifier struct {
+	view  *registry.View
+	log   *fakeLog
+	input verdict.Input
 }
 
-func (w *world) shown() *shown { return &shown{w.view(), &w.log, w.q} }
+func (w *world) newVerifier() *verifier { return &verifier{w.view(), &w.log, w.input} }
 
-// result reads a credential and judges it, whatever is wrong with it.
-func (s *shown) result(text string) verdict.Result {
+// resultOf reads a credential and judges it, whatever is wrong with it.
+func (s *verifier) resultOf(text string) verdict.Result {
 	c, err := formats.Read(text, nil)
 	if err != nil {
-		return verdict.JudgeReadError(nil, err, s.q).Result
+		return verdict.JudgeReadError(nil, err, s.input).Result
 	}
 
-	return verdict.Judge(s.view, s.log, c, s.q).Result
+	return verdict.Judge(s.view, s.log, c, s.input).Result
 }
 
-// never checks that the credential is valid, and that flipping any byte of data makes it not valid.
-func (s *shown) never(t *testing.T, what string, data []byte, step int, text func([]byte) string) {
+// assertNoBitFlipIsValid checks that the credential is valid, and that flipping any byte of data
+// makes it not valid.
+func (s *verifier) assertNoBitFlipIsValid(t *testing.T, what string, data []byte, step int, text func([]byte) string) {
 	t.Helper()
-	if got := s.result(text(data)); got != verdict.Valid {
+	if got := s.resultOf(text(data)); got != verdict.Valid {
 		t.Fatalf("%s: the credential itself is %s", what, got)
 	}
 
@@ -50,7 +51,7 @@ func (s *shown) never(t *testing.T, what string, data []byte, step int, text fun
 		}
 
 		bad[at] ^= 1 << (at % 8)
-		if s.result(text(bad)) == verdict.Valid {
+		if s.resultOf(text(bad)) == verdict.Valid {
 			t.Errorf("%s: valid with byte %d of %d flipped", what, at, len(data))
 		}
 
@@ -62,11 +63,11 @@ func (s *shown) never(t *testing.T, what string, data []byte, step int, text fun
 // length.
 func TestNeverValidCodes(t *testing.T) {
 	w := newWorld(t)
-	text := must(qrcode.Encode(claims(), keys().policeKey, nil))
-	s := w.shown()
-	s.never(t, "HT1", must(qrcodetest.Unpack(text)), 1, qrcodetest.Pack)
+	text := must(qrcode.Encode(defaultClaims(), keys().policeKey, nil))
+	s := w.newVerifier()
+	s.assertNoBitFlipIsValid(t, "HT1", must(qrcodetest.Unpack(text)), 1, qrcodetest.Pack)
 	for n := range text {
-		if s.result(text[:n]) == verdict.Valid {
+		if s.resultOf(text[:n]) == verdict.Valid {
 			t.Errorf("valid with %d of %d characters", n, len(text))
 		}
 	}
@@ -76,24 +77,24 @@ func TestNeverValidCodes(t *testing.T) {
 // judged twice to fill the caches, and again after the change.
 func TestCaches(t *testing.T) {
 	for _, row := range []struct {
-		name   string
-		change func(w *world)
-		same   bool // only the log changes, not the View
-		want   verdict.Finding
+		name      string
+		change    func(w *world)
+		keepsView bool // only the log changes, not the View
+		want      verdict.Finding
 	}{
 		{"the signer's certificate is revoked", func(w *world) {
-			w.say(shanghai, police, 0, certificateEvent(keys().leaf))
+			w.logEvent(shanghai, police, 0, certRevocationEvent(keys().leaf))
 		}, true, verdict.CertificateRevokedUnproven},
 		{
 			"the CA's certificate is revoked",
-			func(w *world) { w.say(shanghai, police, 0, certificateEvent(keys().ca.Raw)) },
+			func(w *world) { w.logEvent(shanghai, police, 0, certRevocationEvent(keys().ca.Raw)) },
 			true,
 			verdict.CertificateRevokedUnproven,
 		},
 		{"the maker's certificate is revoked from before the seal", func(w *world) {
-			e := certificateEvent(keys().second)
-			e.Effective = grant - day
-			w.say(shanghai, cityHall, 0, e)
+			e := certRevocationEvent(keys().second)
+			e.Effective = grantedAt - day
+			w.logEvent(shanghai, cityHall, 0, e)
 		}, true, verdict.SealMakerRevoked},
 		{
 			"the trust list lists the signer no more",
@@ -101,10 +102,10 @@ func TestCaches(t *testing.T) {
 			false,
 			verdict.IssuerNotEnrolled,
 		},
-		{"the trust list drops the CA", func(w *world) { drop(w, "ca") }, false, verdict.IssuerInDoubt},
+		{"the trust list drops the CA", func(w *world) { removeAnchor(w, "ca") }, false, verdict.IssuerInDoubt},
 		{"the trust list drops the maker", func(w *world) {
-			drop(w, "second")
-			maker := anchor("z-maker", cityHall, keys().police)
+			removeAnchor(w, "second")
+			maker := newAnchor("z-maker", cityHall, keys().police)
 			maker.Roles = []list.Role{list.RoleSealMaker}
 			maker.CredentialTypes = []string{}
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, maker)
@@ -118,16 +119,16 @@ func TestCaches(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			w := newWorld(t)
-			w.sealed(func(x *sealing) { x.carried = true })
+			w.useSealedOFD(func(x *ofdOptions) { x.signerUnderCA = true })
 			view := w.view()
 			for range 2 {
-				if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result != verdict.Valid {
+				if v := verdict.Judge(view, &w.log, w.cred, w.input); v.Result != verdict.Valid {
 					t.Fatalf("before: %s %v, want valid", v.Result, findingsOf(v))
 				}
 			}
 
 			row.change(w)
-			if !row.same {
+			if !row.keepsView {
 				next := w.view()
 				all := make(map[trust.Province]*registry.Province)
 				for code, p := range view.Provinces { // a node derives the next View by copying
@@ -143,15 +144,15 @@ func TestCaches(t *testing.T) {
 				view = registry.NewView(copied)
 			}
 
-			if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result == verdict.Valid || !v.HasFinding(row.want) {
+			if v := verdict.Judge(view, &w.log, w.cred, w.input); v.Result == verdict.Valid || !v.HasFinding(row.want) {
 				t.Errorf("after: %s %v, want it to say %s", v.Result, findingsOf(v), row.want)
 			}
 		})
 	}
 }
 
-// certificateEvent revokes a certificate as of now.
-func certificateEvent(der []byte) statuslog.Event {
+// certRevocationEvent revokes a certificate as of now.
+func certRevocationEvent(der []byte) statuslog.Event {
 	return statuslog.Event{
 		Kind:      statuslog.KindCertificate,
 		Subject:   certificateSubject(der),

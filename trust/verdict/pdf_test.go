@@ -22,46 +22,48 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// pdfWorld lets the police and the harbour seal PDFs, and makes second a seal maker.
-func (w *world) pdfWorld() {
-	w.police().Formats = []string{pdf.Format}
+// allowPDFs lets the police and the harbour seal PDFs, makes the anchor "second" a seal maker, and
+// sets up the subject keys.
+func (w *world) allowPDFs() {
+	w.policeAnchor().Formats = []string{pdf.Format}
 	w.anchor(zhejiang, "harbour").Formats = []string{pdf.Format}
 	maker := w.anchor(shanghai, "second")
 	maker.Roles = []list.Role{list.RoleSealMaker}
 	maker.CredentialTypes = []string{}
 	w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
 	w.lists[zhejiang].SubjectKeyDigest = harbourFileKey.Digest()
-	w.q.SubjectKeys = heldKeys{fileKey, harbourFileKey}
+	w.input.SubjectKeys = subjectKeySet{fileKey, harbourFileKey}
 }
 
-func messageBy(h ofdtest.Identity) pdftest.SignatureSpec {
+func signatureBy(h ofdtest.Identity) pdftest.SignatureSpec {
 	return pdftest.SignatureSpec{
-		Value:     ofdtest.Value{Signer: h, Time: issued},
+		Value:     ofdtest.Value{Signer: h, Time: issuedAt},
 		Placement: pdfbuild.Signature{ReservedBytes: 1000},
 	}
 }
 
-func byPolice() pdftest.SignatureSpec {
-	return messageBy(ofdtest.Identity{Certificate: holderOf(keys().police), Key: keys().policeKey})
+func policeSignature() pdftest.SignatureSpec {
+	return signatureBy(ofdtest.Identity{Certificate: mustParseCert(keys().police), Key: keys().policeKey})
 }
 
-func byHarbour() pdftest.SignatureSpec {
-	return messageBy(ofdtest.Identity{Certificate: holderOf(keys().harbour), Key: keys().harbourKey})
+func harbourSignature() pdftest.SignatureSpec {
+	return signatureBy(ofdtest.Identity{Certificate: mustParseCert(keys().harbour), Key: keys().harbourKey})
 }
 
-func byAnybody() pdftest.SignatureSpec {
+func unlistedSignature() pdftest.SignatureSpec {
 	own := must(certs.CreateSelfSigned(
 		rand.Reader,
-		certs.Template{CommonName: "anybody", NotBefore: begin, NotAfter: end},
+		certs.Template{CommonName: "anybody", NotBefore: certStart, NotAfter: certEnd},
 		keys().leafKey,
 	))
-	return messageBy(ofdtest.Identity{Certificate: holderOf(own), Key: keys().leafKey})
+	return signatureBy(ofdtest.Identity{Certificate: mustParseCert(own), Key: keys().leafKey})
 }
 
-// asPatent is the police's seal signature in the shape of the patent office.
-func asPatent(w *world) pdftest.SignatureSpec {
-	s := byPolice()
-	maker := ofdtest.Identity{Certificate: holderOf(keys().second), Key: keys().secondKey}
+// policeSealSignature returns a seal signature of the police in the form that the patent office
+// uses.
+func policeSealSignature(w *world) pdftest.SignatureSpec {
+	s := policeSignature()
+	maker := ofdtest.Identity{Certificate: mustParseCert(keys().second), Key: keys().secondKey}
 	s.Value.Form = ofdtest.FormV4
 	s.HashWithZ = true
 	s.Placement = pdfbuild.Signature{AnnotationOnly: true}
@@ -69,15 +71,15 @@ func asPatent(w *world) pdftest.SignatureSpec {
 		Version:   4,
 		Maker:     maker,
 		Signers:   [][]byte{keys().police},
-		CreatedAt: grant,
-		NotBefore: grant,
-		NotAfter:  end,
+		CreatedAt: grantedAt,
+		NotBefore: grantedAt,
+		NotAfter:  certEnd,
 	}.Make(w.t)
 	return s
 }
 
-// rangeOf computes the digest of the last range without the reader.
-func rangeOf(file []byte) trust.Digest {
+// lastRangeDigest computes the digest of the last range without the reader.
+func lastRangeDigest(file []byte) trust.Digest {
 	from, to := pdftest.ContentsRange(file)
 	return sm3.Sum(file[:from], file[to:])
 }
@@ -91,15 +93,15 @@ type pdfChange func(w *world, f pdfbuild.File) []byte
 
 func asIssued(_ *world, f pdfbuild.File) []byte { return f.Data }
 
-func appended(text string) pdfChange {
+func appendText(text string) pdfChange {
 	return func(_ *world, f pdfbuild.File) []byte { return slices.Concat(f.Data, []byte(text)) }
 }
 
-func updated(objects pdfbuild.Objects) pdfChange {
+func appendRevision(objects pdfbuild.Objects) pdfChange {
 	return func(_ *world, f pdfbuild.File) []byte { return f.AppendRevision(objects).Data }
 }
 
-func signedAgain(by func() pdftest.SignatureSpec, with pdfbuild.Objects) pdfChange {
+func appendSignature(by func() pdftest.SignatureSpec, with pdfbuild.Objects) pdfChange {
 	return func(w *world, f pdfbuild.File) []byte {
 		s := by()
 		s.Placement.ExtraObjects = with
@@ -107,14 +109,14 @@ func signedAgain(by func() pdftest.SignatureSpec, with pdfbuild.Objects) pdfChan
 	}
 }
 
-func valueOf(by func() pdftest.SignatureSpec) pdfChange {
+func replaceSignature(by func() pdftest.SignatureSpec) pdfChange {
 	return func(w *world, f pdfbuild.File) []byte {
 		return pdftest.ReplaceSignature(f.Data, func(signed []byte) []byte { return by().Make(w.t, signed) })
 	}
 }
 
-// inGap overwrites the unsigned bytes from the end of the gap backwards.
-func inGap(text string) pdfChange {
+// overwriteGapEnd overwrites the unsigned bytes from the end of the gap backwards.
+func overwriteGapEnd(text string) pdfChange {
 	return func(_ *world, f pdfbuild.File) []byte {
 		file := bytes.Clone(f.Data)
 		_, to := pdftest.ContentsRange(file)
@@ -129,38 +131,43 @@ func withoutSignature() pdfbuild.Objects {
 	return pdfbuild.Objects{pdftest.Document().NextObjectNumber() + 1: "<</Type/Annot/Subtype/Text>>"}
 }
 
-// shownPDF shows a changed PDF of the police, about whose original range they have stated the
-// status, if it is not 0.
-func shownPDF(status statuslog.Status, change pdfChange) func(*world) {
+// noStatus means that the log has no event about a file.
+const noStatus statuslog.Status = 0
+
+// withPDF signs a PDF as the police, logs the status for its signed range, and uses the result of
+// change as the credential.
+func withPDF(status statuslog.Status, change pdfChange) func(*world) {
 	return func(w *world) {
-		w.pdfWorld()
-		f := pdftest.Seal(w.t, pdftest.Document(), byPolice())
+		w.allowPDFs()
+		f := pdftest.Seal(w.t, pdftest.Document(), policeSignature())
 		if status != 0 {
-			affirms(police, rangeOf(f.Data))(w)
+			withAffirmation(police, lastRangeDigest(f.Data))(w)
 		}
 
 		if status != 0 && status != statuslog.StatusValid {
-			states(police, rangeOf(f.Data), status)(w)
+			withFileStatus(police, lastRangeDigest(f.Data), status)(w)
 		}
 
 		w.file = change(w, f)
-		w.c = must(formats.Read(string(w.file), budget.New(verdict.MaxWork, nil)))
+		w.cred = must(formats.Read(string(w.file), budget.New(verdict.MaxWork, nil)))
 	}
 }
 
 // pdfRows are also a section of the matrix.
-var pdfRows = func() []row {
+var pdfRows = func() []verdictCase {
 	const (
-		open     = verdict.Indeterminate
-		bad      = verdict.Invalid
-		affirmed = statuslog.StatusValid
-		revoked  = statuslog.StatusRevoked
+		indeterminate = verdict.Indeterminate
+		invalid       = verdict.Invalid
+		affirmed      = statuslog.StatusValid
+		revoked       = statuslog.StatusRevoked
 	)
-	genuine := codes{verdict.FileStatusNotStated}
-	changed := codes{verdict.ChangedAfterSealing}
-	countersigned := codes{verdict.ChangedAfterSealing, verdict.LaterSignature}
-	revokedAndChanged := codes{verdict.CredentialRevoked, verdict.ChangedAfterSealing}
-	patent := func(w *world, _ pdfbuild.File) []byte { return pdftest.Seal(w.t, pdftest.Document(), asPatent(w)).Data }
+	notStated := findingList{verdict.FileStatusNotStated}
+	changed := findingList{verdict.ChangedAfterSealing}
+	countersigned := findingList{verdict.ChangedAfterSealing, verdict.LaterSignature}
+	revokedAndChanged := findingList{verdict.CredentialRevoked, verdict.ChangedAfterSealing}
+	sealInAnnotation := func(w *world, _ pdfbuild.File) []byte {
+		return pdftest.Seal(w.t, pdftest.Document(), policeSealSignature(w)).Data
+	}
 	with := func(change func(*world)) pdfChange {
 		return func(w *world, f pdfbuild.File) []byte {
 			change(w)
@@ -168,121 +175,141 @@ var pdfRows = func() []row {
 		}
 	}
 
-	return []row{
-		{"no statement of its authority", shownPDF(0, asIssued), open, genuine},
-		{"a seal signature in an annotation, over Z and the range", shownPDF(0, patent), open, genuine},
-		{"the same, with a seal that has ended", shownPDF(0, func(w *world, _ pdfbuild.File) []byte {
-			s := asPatent(w)
+	return []verdictCase{
+		{"no statement of its authority", withPDF(noStatus, asIssued), indeterminate, notStated},
+		{"a seal signature in an annotation, over Z and the range", withPDF(noStatus, sealInAnnotation), indeterminate, notStated},
+		{"the same, with a seal that has ended", withPDF(noStatus, func(w *world, _ pdfbuild.File) []byte {
+			s := policeSealSignature(w)
 			s.Value.Seal = ofdtest.Seal{
 				Version:   4,
-				Maker:     ofdtest.Identity{Certificate: holderOf(keys().second), Key: keys().secondKey},
+				Maker:     ofdtest.Identity{Certificate: mustParseCert(keys().second), Key: keys().secondKey},
 				Signers:   [][]byte{keys().police},
-				CreatedAt: grant,
-				NotBefore: grant,
-				NotAfter:  issued - day,
+				CreatedAt: grantedAt,
+				NotBefore: grantedAt,
+				NotAfter:  issuedAt - day,
 			}.Make(w.t)
 			return pdftest.Seal(w.t, pdftest.Document(), s).Data
-		}), bad, codes{verdict.SealNotInForce}},
+		}), invalid, findingList{verdict.SealNotInForce}},
 		{
 			"its issuer is granted no type",
-			shownPDF(0, with(func(w *world) { w.police().CredentialTypes = []string{} })),
-			open,
-			genuine,
+			withPDF(noStatus, with(func(w *world) { w.policeAnchor().CredentialTypes = []string{} })),
+			indeterminate,
+			notStated,
 		},
 		{
 			"its issuer is not granted the format",
-			shownPDF(affirmed, with(func(w *world) { w.police().Formats = []string{"OFD"} })),
-			open,
-			codes{verdict.FormatNotGranted},
+			withPDF(affirmed, with(func(w *world) { w.policeAnchor().Formats = []string{"OFD"} })),
+			indeterminate,
+			findingList{verdict.FormatNotGranted},
 		},
-		{"its signer is not listed", shownPDF(0, valueOf(byAnybody)), open, codes{verdict.IssuerNotEnrolled}},
-		{"its signer is not listed, and a signed byte is altered", shownPDF(0, func(w *world, f pdfbuild.File) []byte {
-			return pdftest.Alter(valueOf(byAnybody)(w, f))
-		}), bad, codes{verdict.ContentAltered}},
-		{"signed twice by its issuer", shownPDF(0, signedAgain(byPolice, replacedPage())), open, genuine},
-		{"affirmed", shownPDF(affirmed, asIssued), verdict.Valid, nil},
+		{
+			"its signer is not listed",
+			withPDF(noStatus, replaceSignature(unlistedSignature)),
+			indeterminate,
+			findingList{verdict.IssuerNotEnrolled},
+		},
+		{"its signer is not listed, and a signed byte is altered", withPDF(noStatus, func(w *world, f pdfbuild.File) []byte {
+			return pdftest.Alter(replaceSignature(unlistedSignature)(w, f))
+		}), invalid, findingList{verdict.ContentAltered}},
+		{
+			"signed twice by its issuer",
+			withPDF(noStatus, appendSignature(policeSignature, replacedPage())),
+			indeterminate,
+			notStated,
+		},
+		{"affirmed", withPDF(affirmed, asIssued), verdict.Valid, nil},
 		{
 			"affirmed, and a signed byte is altered",
-			shownPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Alter(f.Data) }),
-			bad,
-			codes{verdict.ContentAltered},
+			withPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Alter(f.Data) }),
+			invalid,
+			findingList{verdict.ContentAltered},
 		},
 		{
 			"affirmed, and saved again",
-			shownPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Rewrite(f.Data) }),
-			open,
-			codes{verdict.FileRewritten},
+			withPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Rewrite(f.Data) }),
+			indeterminate,
+			findingList{verdict.FileRewritten},
 		},
-		{"affirmed, and a line end is added", shownPDF(affirmed, appended("\n")), open, changed},
-		{"affirmed, and an update replaces the page", shownPDF(affirmed, updated(replacedPage())), open, changed},
+		{"affirmed, and a line end is added", withPDF(affirmed, appendText("\n")), indeterminate, changed},
+		{
+			"affirmed, and an update replaces the page",
+			withPDF(affirmed, appendRevision(replacedPage())),
+			indeterminate,
+			changed,
+		},
 		{
 			"affirmed, and another authority replaces the page and signs",
-			shownPDF(affirmed, signedAgain(byHarbour, replacedPage())),
-			open,
+			withPDF(affirmed, appendSignature(harbourSignature, replacedPage())),
+			indeterminate,
 			countersigned,
 		},
 		{
 			"affirmed, and another authority hides the signature and signs",
-			shownPDF(affirmed, signedAgain(byHarbour, withoutSignature())),
-			open,
+			withPDF(affirmed, appendSignature(harbourSignature, withoutSignature())),
+			indeterminate,
 			countersigned,
 		},
-		{"affirmed, and anybody signs it too", shownPDF(affirmed, signedAgain(byAnybody, nil)), open, countersigned},
+		{
+			"affirmed, and anybody signs it too",
+			withPDF(affirmed, appendSignature(unlistedSignature, nil)),
+			indeterminate,
+			countersigned,
+		},
 		{
 			"affirmed, and other bytes than zeros follow the value",
-			shownPDF(affirmed, inGap("01>")),
+			withPDF(affirmed, overwriteGapEnd("01>")),
 			verdict.NotRead,
-			codes{verdict.Malformed},
+			findingList{verdict.Malformed},
 		},
-		{"revoked", shownPDF(revoked, asIssued), bad, codes{verdict.CredentialRevoked}},
+		{"revoked", withPDF(revoked, asIssued), invalid, findingList{verdict.CredentialRevoked}},
 		{
 			"revoked, and signed again by its issuer",
-			shownPDF(revoked, signedAgain(byPolice, nil)),
-			bad,
-			codes{verdict.CredentialRevoked},
+			withPDF(revoked, appendSignature(policeSignature, nil)),
+			invalid,
+			findingList{verdict.CredentialRevoked},
 		},
 		{
 			"revoked, and a wrong startxref is added",
-			shownPDF(revoked, appended("startxref\n7\n%%EOF\n")),
-			bad,
+			withPDF(revoked, appendText("startxref\n7\n%%EOF\n")),
+			invalid,
 			revokedAndChanged,
 		},
 		{
 			"revoked, and an update hides the signature",
-			shownPDF(revoked, updated(withoutSignature())),
-			bad,
+			withPDF(revoked, appendRevision(withoutSignature())),
+			invalid,
 			revokedAndChanged,
 		},
 		{
 			"revoked, and an archive is added",
-			shownPDF(revoked, appended("PK\x03\x04PK\x01\x02PK\x05\x06")),
-			bad,
+			withPDF(revoked, appendText("PK\x03\x04PK\x01\x02PK\x05\x06")),
+			invalid,
 			revokedAndChanged,
 		},
 		{
 			"revoked, and a thousand ranges are added",
-			shownPDF(revoked, appended(strings.Repeat("/ByteRange[0 1 2 9999]", 1000))),
+			withPDF(revoked, appendText(strings.Repeat("/ByteRange[0 1 2 9999]", 1000))),
 			verdict.NotRead,
-			codes{verdict.TooLarge},
+			findingList{verdict.TooLarge},
 		},
 		{
 			"revoked, and the value is anybody's",
-			shownPDF(revoked, valueOf(byAnybody)),
-			open,
-			codes{verdict.IssuerNotEnrolled},
+			withPDF(revoked, replaceSignature(unlistedSignature)),
+			indeterminate,
+			findingList{verdict.IssuerNotEnrolled},
 		},
 		{
 			"revoked, and the value is another authority's",
-			shownPDF(revoked, valueOf(byHarbour)),
-			open,
-			codes{verdict.FileStatusNotStated},
+			withPDF(revoked, replaceSignature(harbourSignature)),
+			indeterminate,
+			findingList{verdict.FileStatusNotStated},
 		},
-		{"revoked, and the value names another algorithm", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
+		{"revoked, and the value names another algorithm", withPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
 			return bytes.ReplaceAll(f.Data, []byte("2a811ccf55018311"), []byte("2a811ccf55018312")) // the OID of SM3
-		}), open, codes{verdict.SignatureNotChecked}},
-		{"revoked, and the value is unreadable", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
+		}), indeterminate, findingList{verdict.SignatureNotChecked}},
+		{"revoked, and the value is unreadable", withPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
 			return pdftest.ReplaceSignature(f.Data, func([]byte) []byte { return []byte{1} })
-		}), verdict.NotRead, codes{verdict.Malformed}},
+		}), verdict.NotRead, findingList{verdict.Malformed}},
 	}
 }()
 
@@ -290,32 +317,33 @@ var pdfRows = func() []row {
 func pdfMatrix() string {
 	text := "\n## Sealed PDF\n\n| the file | result |\n|---|---|\n"
 	for _, r := range pdfRows {
-		text += fmt.Sprintf("| %s | %s%s |\n", r.name, r.want, listed(r.codes))
+		text += fmt.Sprintf("| %s | %s%s |\n", r.name, r.want, formatFindings(r.findings))
 	}
 
 	return text
 }
 
-func (s *shown) verdictOn(file []byte) *verdict.Verdict {
+func (s *verifier) judgeFile(file []byte) *verdict.Verdict {
 	c, err := formats.Read(string(file), nil)
 	if err != nil {
-		return verdict.JudgeReadError(nil, err, s.q)
+		return verdict.JudgeReadError(nil, err, s.input)
 	}
 
-	return verdict.Judge(s.view, s.log, c, s.q)
+	return verdict.Judge(s.view, s.log, c, s.input)
 }
 
+// Truncating a changed PDF to SealedBytes recovers the valid file that its issuer sealed.
 func TestSealedVersionOfAChangedPDF(t *testing.T) {
 	w := newWorld(t)
-	shownPDF(statuslog.StatusValid, signedAgain(byHarbour, replacedPage()))(w)
+	withPDF(statuslog.StatusValid, appendSignature(harbourSignature, replacedPage()))(w)
 	changed := w.judge()
-	sealed := w.shown().verdictOn(w.file[:changed.Credential.SealedBytes])
+	sealed := w.newVerifier().judgeFile(w.file[:changed.Credential.SealedBytes])
 	if changed.Issuer.Anchor != "police" {
 		t.Errorf("anchor of the changed file = %q, want police", changed.Issuer.Anchor)
 	}
 
 	if sealed.Result != verdict.Valid {
-		t.Errorf("verdict on the sealed version = %s %v, want valid", sealed.Result, findingsOf(sealed))
+		t.Fatalf("verdict on the sealed version = %s %v, want valid", sealed.Result, findingsOf(sealed))
 	}
 
 	if sealed.Credential.Digest == changed.Credential.Digest {

@@ -22,7 +22,7 @@ import (
 )
 
 func TestCopyCorruptedInTransport(t *testing.T) {
-	c := newCopying(t, copies.PDF)
+	c := newCopyWorld(t, copies.PDF)
 	files := map[string][]byte{
 		"line break appended": append(bytes.Clone(c.copy), "\r\n"...),
 		"padded with zeros":   append(bytes.Clone(c.copy), make([]byte, 500)...),
@@ -34,7 +34,7 @@ func TestCopyCorruptedInTransport(t *testing.T) {
 	for name, file := range files {
 		t.Run(name, func(t *testing.T) {
 			c := c.forSubtest(t)
-			if v := c.verify(file); v.Result != verdict.NotRead {
+			if v := c.judgeFile(file); v.Result != verdict.NotRead {
 				t.Errorf("%d of %d bytes: verdict = %s %v, want not-read",
 					len(file), len(c.copy), v.Result, findingsOf(v))
 			}
@@ -43,29 +43,29 @@ func TestCopyCorruptedInTransport(t *testing.T) {
 }
 
 func TestCopyWithLaterBytes(t *testing.T) {
-	c := newCopying(t, copies.PDF)
-	v := c.verify(append(bytes.Clone(c.copy), "9 0 obj\n<<>>\nendobj\n%%EOF\n"...))
+	c := newCopyWorld(t, copies.PDF)
+	v := c.judgeFile(append(bytes.Clone(c.copy), "9 0 obj\n<<>>\nendobj\n%%EOF\n"...))
 	if v.Result != verdict.Indeterminate || v.Reasons[0].Finding != verdict.ChangedAfterSealing {
 		t.Errorf("an update: verdict = %s %v, want changed-after-sealing", v.Result, findingsOf(v))
 	}
 
 	w := newWorld(t)
-	w.pdfWorld()
+	w.allowPDFs()
 	attached := pdftest.Document().AppendRevision(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
-	v = w.shown().verdictOn(pdftest.Seal(t, attached, byPolice()).Data)
+	v = w.newVerifier().judgeFile(pdftest.Seal(t, attached, policeSignature()).Data)
 	if !v.HasFinding(verdict.FileStatusNotStated) {
 		t.Errorf("a sealed PDF with the copy attached: verdict = %s %v, want it genuine", v.Result, findingsOf(v))
 	}
 }
 
-// entryOf returns the fields of a PDF copy as they are written.
-func entryOf(file []byte) string {
+// copyFieldsOf returns the fields of a PDF copy as they are written.
+func copyFieldsOf(file []byte) string {
 	entry := file[bytes.LastIndex(file, []byte("/"+pdf.CopyMarker)):]
 	return string(entry[:bytes.IndexByte(entry, ']')+1])
 }
 
 func TestPDFCopyThatWasChanged(t *testing.T) {
-	c := newCopying(t, copies.PDF)
+	c := newCopyWorld(t, copies.PDF)
 	inHex := func(s string) []byte { return fmt.Appendf(nil, "%x", s) }
 	for name, file := range map[string][]byte{
 		"a page":      bytes.Replace(c.copy, []byte("MediaBox[0 0"), []byte("MediaBox[9 0"), 1),
@@ -73,20 +73,20 @@ func TestPDFCopyThatWasChanged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := c.forSubtest(t)
-			if v := c.verify(file); v.Result != verdict.Invalid || !v.HasFinding(verdict.ContentAltered) {
+			if v := c.judgeFile(file); v.Result != verdict.Invalid || !v.HasFinding(verdict.ContentAltered) {
 				t.Errorf("verdict = %s %v, want content-altered", v.Result, v.Reasons)
 			}
 		})
 	}
 
-	under(subjectKey(1), police, 1, statuslog.StatusRevoked)(c.world)
+	withStatusUnderKey(newSubjectKey(1), police, 1, statuslog.StatusRevoked)(c.world)
 	for name, update := range map[string]string{
 		"a wrong startxref follows":   "startxref\n7\n%%EOF\n",
 		"an empty copy entry follows": "9 0 obj\n<</HutongCopy[]>>\nendobj\n%%EOF\n",
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := c.forSubtest(t)
-			if v := c.verify(append(bytes.Clone(c.copy), update...)); !v.HasFinding(verdict.CredentialRevoked) {
+			if v := c.judgeFile(append(bytes.Clone(c.copy), update...)); !v.HasFinding(verdict.CredentialRevoked) {
 				t.Errorf("revoked, and %q follows: verdict = %s %v, want credential-revoked",
 					update, v.Result, findingsOf(v))
 			}
@@ -94,24 +94,25 @@ func TestPDFCopyThatWasChanged(t *testing.T) {
 	}
 }
 
-// An authority seals what others hand in, and may be granted PDF for its letters alone.
+// An authority may seal PDFs that others have written. Such a PDF must not pass as a copy of a
+// licence just because it contains a copy's fields.
 func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
-	c := newCopying(t, copies.PDF)
-	entry := entryOf(c.copy)
+	c := newCopyWorld(t, copies.PDF)
+	entry := copyFieldsOf(c.copy)
 	k := keys()
 	seal := ofdtest.Seal{
 		Version:   4,
-		CreatedAt: grant,
-		NotBefore: grant,
-		NotAfter:  end,
+		CreatedAt: grantedAt,
+		NotBefore: grantedAt,
+		NotAfter:  certEnd,
 		Signers:   [][]byte{k.police},
-		Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
+		Maker:     ofdtest.Identity{Certificate: mustParseCert(k.second), Key: k.secondKey},
 	}.Make(t)
-	sealed := func(entry, property string) []byte {
+	sealPDF := func(entry, property string) []byte {
 		return must(pdftest.Document().Seal(pdfbuild.Signature{
 			ExtraEntries: entry,
 			Sign: func(signed []byte) ([]byte, error) {
-				return ofdbuild.Sign(ofdbuild.EncodeToSign(seal, c.q.Now, signed, property), k.policeKey, k.police)
+				return ofdbuild.Sign(ofdbuild.EncodeToSign(seal, c.input.Now, signed, property), k.policeKey, k.police)
 			},
 		})).Data
 	}
@@ -121,26 +122,26 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 		formats []string
 		want    verdict.Finding
 	}{
-		"both marks":           {sealed(entry, pdf.CopyMarker), []string{"OFD"}, verdict.AnnotatedCopy},
-		"a grant of PDF alone": {sealed(entry, pdf.CopyMarker), []string{"PDF"}, verdict.FormatNotGranted},
-		"the fields alone":     {sealed(entry, "PDF"), []string{"OFD", "PDF"}, verdict.FileStatusNotStated},
-		"no fields":            {sealed("", pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
+		"both marks":           {sealPDF(entry, pdf.CopyMarker), []string{"OFD"}, verdict.AnnotatedCopy},
+		"a grant of PDF alone": {sealPDF(entry, pdf.CopyMarker), []string{"PDF"}, verdict.FormatNotGranted},
+		"the fields alone":     {sealPDF(entry, "PDF"), []string{"OFD", "PDF"}, verdict.FileStatusNotStated},
+		"no fields":            {sealPDF("", pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
 		"a reference": {
-			sealed("/HutongCopy 1 0 R", pdf.CopyMarker),
+			sealPDF("/HutongCopy 1 0 R", pdf.CopyMarker),
 			[]string{"OFD", "PDF"},
 			verdict.Malformed,
 		},
-		"the fields twice": {sealed(entry+entry, pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
+		"the fields twice": {sealPDF(entry+entry, pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
 		"no original": {
-			sealed(entry[:bytes.LastIndexByte([]byte(entry[:len(entry)-2]), '\n')]+"]", pdf.CopyMarker),
+			sealPDF(entry[:bytes.LastIndexByte([]byte(entry[:len(entry)-2]), '\n')]+"]", pdf.CopyMarker),
 			[]string{"OFD"},
 			verdict.Malformed,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := c.forSubtest(t)
-			c.police().Formats = row.formats // every case sets the whole grant
-			v := c.verify(row.file)
+			c.policeAnchor().Formats = row.formats // every case sets the whole grant
+			v := c.judgeFile(row.file)
 			if !v.HasFinding(row.want) || (v.Result == verdict.Valid) != (row.want == verdict.AnnotatedCopy) {
 				t.Errorf("verdict = %s %v, want %s", v.Result, v.Reasons, row.want)
 			}
@@ -148,25 +149,26 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 	}
 }
 
-// The copy maker is the anchor "ca" with the key leafKey.
+// The OFD, PDF and printed forms of a copy get the same verdict. The copy maker is the anchor "ca"
+// with the key leafKey.
 func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 	k := keys()
 	maker := copies.Sealer{
 		Key:             k.leafKey,
 		Certificate:     k.leaf,
-		OriginalSigners: []*certs.Certificate{holderOf(k.police)},
+		OriginalSigners: []*certs.Certificate{mustParseCert(k.police)},
 		Seal: ofdtest.Seal{
 			Version:   4,
-			CreatedAt: grant,
-			NotBefore: grant,
-			NotAfter:  end,
+			CreatedAt: grantedAt,
+			NotBefore: grantedAt,
+			NotAfter:  certEnd,
 			Signers:   [][]byte{k.leaf},
-			Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
+			Maker:     ofdtest.Identity{Certificate: mustParseCert(k.second), Key: k.secondKey},
 		}.Make(t),
 	}
-	newMaking := func(t *testing.T) *copying {
-		c := newCopying(t, copies.OFD)
-		c.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
+	newCopyMakerWorld := func(t *testing.T) *copyWorld {
+		c := newCopyWorld(t, copies.OFD)
+		c.policeAnchor().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grantedAt}
 		a := c.anchor(shanghai, "ca")
 		a.Roles = []list.Role{list.RoleCopyMaker}
 		a.StatusKeys = []list.StatusKey{}
@@ -174,8 +176,8 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 		return c
 	}
 
-	first := newMaking(t)
-	all := allCopies(first.file, now, maker)
+	first := newCopyMakerWorld(t)
+	all := makeCopyInEachForm(first.file, now, maker)
 	for name, row := range map[string]struct {
 		change func(*world)
 		result verdict.Result
@@ -183,11 +185,11 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 	}{
 		"as made": {func(*world) {}, verdict.Valid, verdict.AnnotatedCopy},
 		"revoked": {
-			under(subjectKey(1), police, 1, statuslog.StatusRevoked),
+			withStatusUnderKey(newSubjectKey(1), police, 1, statuslog.StatusRevoked),
 			verdict.Invalid,
 			verdict.CredentialRevoked,
 		},
-		"ended": {func(w *world) { w.q.Now += 31 * day }, verdict.Invalid, verdict.CopyEnded},
+		"ended": {func(w *world) { w.input.Now += 31 * day }, verdict.Invalid, verdict.CopyEnded},
 		"a type that it is missing": {
 			func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} },
 			verdict.Indeterminate,
@@ -199,17 +201,17 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			verdict.FormatNotGranted,
 		},
 		"the seal's maker reports its loss": {func(w *world) {
-			lost := statuslog.Event{Kind: statuslog.KindSeal, Status: statuslog.StatusRevoked, Effective: issued}
-			key := subjectOf{shanghai, statuslog.KindSeal, w.c.Seals[0].Subject}
+			lost := statuslog.Event{Kind: statuslog.KindSeal, Status: statuslog.StatusRevoked, Effective: issuedAt}
+			key := logKey{shanghai, statuslog.KindSeal, w.cred.Seals[0].Subject}
 			w.anchor(shanghai, "second").Authority = cityHall
 			w.log.entries[key] = []statuslog.Entry{{Authority: cityHall, Event: lost}}
 		}, verdict.Invalid, verdict.SealLost},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newMaking(t)
+			c := newCopyMakerWorld(t)
 			row.change(c.world)
 			for form, file := range all {
-				v := c.verify(file)
+				v := c.judgeFile(file)
 				if v.Result != row.result {
 					t.Errorf("%s: verdict = %s %v, want %s", form, v.Result, findingsOf(v), row.result)
 				}
@@ -219,7 +221,8 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 				}
 
 				if v.Result == verdict.Valid && v.HasFinding(verdict.PrintedCopy) != (form == "printout") {
-					t.Errorf("%s: findings = %v, want printed-copy for a printout and no other form", form, findingsOf(v))
+					t.Errorf("%s: findings = %v, want printed-copy for a printout and no other form",
+						form, findingsOf(v))
 				}
 			}
 		})
@@ -233,7 +236,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			c := first.forSubtest(t)
 			claims := must(pdf.Read(all[copies.PDF], nil))
 			forge(claims)
-			v := c.verify([]byte(must(qrcode.EncodeCopy(claims, maker.Key))))
+			v := c.judgeFile([]byte(must(qrcode.EncodeCopy(claims, maker.Key))))
 			if !v.HasFinding(verdict.RoleNotGranted) {
 				t.Errorf("a code with %s: verdict = %s %v, want role-not-granted", name, v.Result, v.Reasons)
 			}
@@ -243,7 +246,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 
 // Otherwise any issuer could sign a code with another's identifier, which no revocation would reach.
 func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
-	c := newCopying(t, copies.PDF)
+	c := newCopyWorld(t, copies.PDF)
 	for name, id := range map[string]identifier.Licence{
 		"another authority": must(identifier.NewLicence(residence, cityHall, "20260001", 1)),
 		"another type":      must(identifier.NewLicence(residence[:len(residence)-3]+"999", police, "20260001", 1)),
@@ -253,7 +256,7 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 			claims := must(pdf.Read(c.copy, nil))
 			claims.Identifier = id.Text()
 			if text, err := qrcode.EncodeCopy(claims, keys().policeKey); err == nil {
-				t.Errorf("the code is read, and %s", c.verify([]byte(text)).Result)
+				t.Errorf("the code is read, and %s", c.judgeFile([]byte(text)).Result)
 			}
 		})
 	}
@@ -261,7 +264,7 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 	claims := must(pdf.Read(c.copy, nil))
 	claims.Identifier = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text()
 	claims.Authority = ""
-	v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey))))
+	v := c.judgeFile([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey))))
 	if !v.HasFinding(verdict.IssuerNotEnrolled) {
 		t.Errorf("another authority's identifier alone: verdict = %s %v, want issuer-not-enrolled",
 			v.Result, findingsOf(v))

@@ -22,25 +22,25 @@ var layoutNames = map[pdfbuild.Layout]string{
 	pdfbuild.LayoutHybrid:  "hybrid",
 }
 
-func policeSigning(place pdfbuild.Signature) pdftest.SignatureSpec {
+func policeSignatureAt(place pdfbuild.Signature) pdftest.SignatureSpec {
 	return pdftest.SignatureSpec{
 		Value: ofdtest.Value{
-			Signer: ofdtest.Identity{Certificate: holderOf(keys().police), Key: keys().policeKey},
-			Time:   issued,
+			Signer: ofdtest.Identity{Certificate: mustParseCert(keys().police), Key: keys().policeKey},
+			Time:   issuedAt,
 		},
 		Placement: place,
 	}
 }
 
-// affirmingPDF returns a world in which the police may seal PDFs and have affirmed every range of
-// file. Only its form can then keep it from being valid.
-func affirmingPDF(t *testing.T, file []byte) *world {
+// newWorldAffirming returns a world in which the police may seal PDFs and have affirmed every range
+// of file. Only its form can then keep it from being valid.
+func newWorldAffirming(t *testing.T, file []byte) *world {
 	w := newWorld(t)
-	asFile()(w)
-	w.police().Formats = []string{pdf.Format}
+	withTwiceSignedFile()(w)
+	w.policeAnchor().Formats = []string{pdf.Format}
 	if c, err := pdf.Read(file, nil); err == nil {
 		for _, r := range c.File.Ranges {
-			affirms(police, r.Digest)(w)
+			withAffirmation(police, r.Digest)(w)
 		}
 	}
 
@@ -49,7 +49,7 @@ func affirmingPDF(t *testing.T, file []byte) *world {
 
 // judgePDF reads and judges a file under one budget, as a node does.
 func (w *world) judgePDF(file []byte) *verdict.Verdict {
-	q := w.q
+	q := w.input
 	q.Budget = budget.New(verdict.MaxWork, nil)
 	c, err := formats.Read(string(file), q.Budget)
 	if err != nil {
@@ -63,7 +63,7 @@ func TestHostilePDFs(t *testing.T) {
 	for _, layout := range pdfLayouts {
 		blank := pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.DocumentText}, Layout: layout})
 		seal := func(f pdfbuild.File, place pdfbuild.Signature) []byte {
-			return pdftest.Seal(t, f, policeSigning(place)).Data
+			return pdftest.Seal(t, f, policeSignatureAt(place)).Data
 		}
 
 		withRange := func(change func(r *[4]int)) []byte {
@@ -80,8 +80,8 @@ func TestHostilePDFs(t *testing.T) {
 			})
 		}
 
-		good := pdftest.Seal(t, blank, policeSigning(pdfbuild.Signature{}))
-		edited := func(old, new string) []byte { // the last occurrence
+		good := pdftest.Seal(t, blank, policeSignatureAt(pdfbuild.Signature{}))
+		replaceLast := func(old, new string) []byte { // the last occurrence
 			at := bytes.LastIndex(good.Data, []byte(old))
 			return slices.Concat(good.Data[:at], []byte(new), good.Data[at+len(old):])
 		}
@@ -103,9 +103,9 @@ func TestHostilePDFs(t *testing.T) {
 			},
 			"a page tree with a circle": {withPages("<</Type/Pages/Count 1/Kids[2 0 R 3 0 R 2 0 R]>>"), ""},
 			"a signature on no page":    {withPages("<</Type/Pages/Count 1/Kids[2 0 R]>>"), verdict.Unsigned},
-			"a wrong startxref":         {edited("startxref\n", "startxref\n9"), verdict.FileRewritten},
+			"a wrong startxref":         {replaceLast("startxref\n", "startxref\n9"), verdict.FileRewritten},
 			"cut short":                 {good.Data[:len(good.Data)-8], verdict.Malformed},
-			"encrypted":                 {edited("/Root", "/Encrypt 1 0 R/Root"), verdict.FileEncrypted},
+			"encrypted":                 {replaceLast("/Root", "/Encrypt 1 0 R/Root"), verdict.FileEncrypted},
 			"two /ByteRange entries": {
 				seal(blank, pdfbuild.Signature{ExtraEntries: "/ByteRange[0 1 2 3]"}),
 				verdict.Malformed,
@@ -139,7 +139,7 @@ func TestHostilePDFs(t *testing.T) {
 		}
 
 		if layout != pdfbuild.LayoutTable {
-			all["a corrupt object stream"] = hostile{edited("/First", "/Burst"), verdict.Malformed}
+			all["a corrupt object stream"] = hostile{replaceLast("/First", "/Burst"), verdict.Malformed}
 		}
 
 		for name, update := range map[string]pdfbuild.Objects{
@@ -149,11 +149,11 @@ func TestHostilePDFs(t *testing.T) {
 		} {
 			all["another "+name] = hostile{good.AppendRevision(update).Data, verdict.ChangedAfterSealing}
 			for who, by := range map[string]ofdtest.Identity{
-				"a stranger":     {Certificate: holderOf(keys().foreignLeaf), Key: keys().leafKey},
-				"another issuer": {Certificate: holderOf(keys().harbour), Key: keys().harbourKey},
+				"a stranger":     {Certificate: mustParseCert(keys().foreignLeaf), Key: keys().leafKey},
+				"another issuer": {Certificate: mustParseCert(keys().harbour), Key: keys().harbourKey},
 			} {
 				again := pdftest.SignatureSpec{
-					Value:     ofdtest.Value{Signer: by, Time: issued},
+					Value:     ofdtest.Value{Signer: by, Time: issuedAt},
 					Placement: pdfbuild.Signature{ExtraObjects: update},
 				}
 				all["another "+name+", signed by "+who] = hostile{
@@ -165,11 +165,11 @@ func TestHostilePDFs(t *testing.T) {
 
 		for name, c := range all {
 			t.Run(layoutNames[layout]+"/"+name, func(t *testing.T) {
-				w := affirmingPDF(t, c.file)
+				w := newWorldAffirming(t, c.file)
 				w.anchor(zhejiang, "harbour").Formats = []string{pdf.Format}
 				v := w.judgePDF(c.file)
 				if c.want != "" {
-					wantUndecided(t, name, v, c.want)
+					assertUndecided(t, name, v, c.want)
 				} else if v.Result != verdict.Valid {
 					t.Errorf("verdict = %s %v, want valid", v.Result, v.Reasons)
 				}
@@ -178,8 +178,9 @@ func TestHostilePDFs(t *testing.T) {
 	}
 }
 
-// wantUndecided checks that the verdict has the reason, and calls the file neither valid nor invalid.
-func wantUndecided(t *testing.T, name string, v *verdict.Verdict, want verdict.Finding) {
+// assertUndecided checks that the verdict has the reason, and calls the file neither valid nor
+// invalid.
+func assertUndecided(t *testing.T, name string, v *verdict.Verdict, want verdict.Finding) {
 	t.Helper()
 	if v.Result == verdict.Valid || v.Result == verdict.Invalid {
 		t.Errorf("%s: verdict = %s %v, want neither valid nor invalid", name, v.Result, v.Reasons)

@@ -20,39 +20,40 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A workshop is a directory in which other programs work on files.
-type workshop string
+// A toolDir is a directory in which other programs work on files.
+type toolDir string
 
-func (dir workshop) run(t *testing.T, words ...string) {
+func (dir toolDir) run(t *testing.T, args ...string) {
 	t.Helper()
-	command := exec.Command(tier.RequireTool(t, words[0]), words[1:]...)
+	command := exec.Command(tier.RequireTool(t, args[0]), args[1:]...)
 	command.Dir = string(dir)
 	if out, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", words, err, out)
+		t.Fatalf("%s: %v\n%s", args, err, out)
 	}
 }
 
-func (dir workshop) read(name string) []byte {
+func (dir toolDir) read(name string) []byte {
 	return must(os.ReadFile(filepath.Join(string(dir), name)))
 }
 
-func (dir workshop) write(t *testing.T, name string, data []byte) {
+func (dir toolDir) write(t *testing.T, name string, data []byte) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(string(dir), name), data, 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// world lists the signer and the timestamp authority of SignPDF.java for "SM2" or "RSA", and affirms a file.
-func (dir workshop) world(t *testing.T, algorithm, affirmed string) *world {
-	w := affirmingPDF(t, dir.read(affirmed))
+// newWorld returns a world with three provinces, in which the credential is a valid QR code from
+// the Shanghai police.
+func (dir toolDir) newWorld(t *testing.T, algorithm, affirmed string) *world {
+	w := newWorldAffirming(t, dir.read(affirmed))
 	w.national.Roots = append(w.national.Roots, dir.read(algorithm+"-root.der"))
 	w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
-	w.police().Certificate = dir.read(algorithm + "-signer.der")
-	stamper := anchor("stamper", cityHall, dir.read(algorithm+"-stamper.der"))
+	w.policeAnchor().Certificate = dir.read(algorithm + "-signer.der")
+	stamper := newAnchor("stamper", cityHall, dir.read(algorithm+"-stamper.der"))
 	stamper.Roles = []list.Role{list.RoleTimestamp}
 	stamper.CredentialTypes = []string{}
-	stamper.Formats = w.police().Formats
+	stamper.Formats = w.policeAnchor().Formats
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, stamper)
 	return w
 }
@@ -84,13 +85,13 @@ func TestPDFTools(t *testing.T) {
 	}
 
 	tier.RequireTool(t, "javac")
-	dir := workshop(t.TempDir())
+	dir := toolDir(t.TempDir())
 	dir.run(t, "java", "-cp",
-		strings.Join(jars, ":"), must(filepath.Abs("testdata/SignPDF.java")), fmt.Sprint(int64(issued)))
+		strings.Join(jars, ":"), must(filepath.Abs("testdata/SignPDF.java")), fmt.Sprint(int64(issuedAt)))
 	dir.write(t, "update.js", []byte(updateScript))
 
 	for _, algorithm := range []string{"SM2", "RSA"} {
-		for shape, want := range map[string]codes{
+		for shape, want := range map[string]findingList{
 			"plain":   nil,
 			"direct":  nil,
 			"twice":   nil,
@@ -98,7 +99,7 @@ func TestPDFTools(t *testing.T) {
 		} {
 			name := algorithm + "-" + shape + ".pdf"
 			t.Run(name, func(t *testing.T) {
-				w := dir.world(t, algorithm, name)
+				w := dir.newWorld(t, algorithm, name)
 				file := dir.read(name)
 				if v := w.judgePDF(file); v.Result != verdict.Valid || !slices.Equal(findingsOf(v), want) {
 					t.Errorf("verdict = %s %v, want valid %v", v.Result, v.Reasons, want)
@@ -119,12 +120,12 @@ func TestPDFTools(t *testing.T) {
 
 	// In a file with an owner password, PDFBox 2.0.27 pads the signature with non-zero bytes, and
 	// iText 5.5.13.3 has the signing time only in the encrypted /M.
-	for name, want := range map[string]codes{
+	for name, want := range map[string]findingList{
 		"protected-pdfbox.pdf": nil,
 		"protected-itext.pdf":  {verdict.IssueTimeAbsent},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := dir.world(t, "SM2", name).judgePDF(dir.read(name))
+			v := dir.newWorld(t, "SM2", name).judgePDF(dir.read(name))
 			if v.Result != verdict.Valid || !slices.Equal(findingsOf(v), want) {
 				t.Errorf("verdict = %s %v, want valid %v", v.Result, v.Reasons, want)
 			}
@@ -139,21 +140,21 @@ func TestPDFTools(t *testing.T) {
 			"unsigned.pdf":  verdict.Unsigned,
 		} {
 			t.Run(name, func(t *testing.T) {
-				wantUndecided(t, name, dir.world(t, "SM2", "SM2-plain.pdf").judgePDF(dir.read(name)), want)
+				assertUndecided(t, name, dir.newWorld(t, "SM2", "SM2-plain.pdf").judgePDF(dir.read(name)), want)
 			})
 		}
 	})
 
 	worlds := map[string]*world{
-		"SM2-stamped.pdf": dir.world(t, "SM2", "SM2-stamped.pdf"),
-		"RSA-twice.pdf":   dir.world(t, "RSA", "RSA-twice.pdf"),
+		"SM2-stamped.pdf": dir.newWorld(t, "SM2", "SM2-stamped.pdf"),
+		"RSA-twice.pdf":   dir.newWorld(t, "RSA", "RSA-twice.pdf"),
 	}
 	for _, layout := range pdfLayouts {
 		name := fmt.Sprintf("own-%d.pdf", layout)
-		signing := policeSigning(pdfbuild.Signature{AnnotationOnly: layout == pdfbuild.LayoutStreams})
+		signing := policeSignatureAt(pdfbuild.Signature{AnnotationOnly: layout == pdfbuild.LayoutStreams})
 		dir.write(t, name, pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Layout: layout}), signing).Data)
 		dir.run(t, "qpdf", "--check", name)
-		worlds[name] = affirmingPDF(t, dir.read(name))
+		worlds[name] = newWorldAffirming(t, dir.read(name))
 	}
 
 	for name, w := range worlds {
@@ -162,16 +163,16 @@ func TestPDFTools(t *testing.T) {
 			t.Run(name+"/"+command, func(t *testing.T) {
 				dir.write(t, "out.pdf", dir.read(name))
 				dir.run(t, strings.Fields(command)...)
-				wantUndecided(t, name, w.forSubtest(t).judgePDF(dir.read("out.pdf")), want)
+				assertUndecided(t, name, w.forSubtest(t).judgePDF(dir.read("out.pdf")), want)
 				if want != verdict.FileEncrypted { // or a reader that fails on the tool's output would pass
-					wantReadable(t, name, dir.read("out.pdf"))
+					assertReadable(t, name, dir.read("out.pdf"))
 				}
 			})
 		}
 	}
 }
 
-func wantReadable(t *testing.T, name string, file []byte) {
+func assertReadable(t *testing.T, name string, file []byte) {
 	t.Helper()
 	f, err := objects.Open(file, nil)
 	if err != nil {

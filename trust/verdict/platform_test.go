@@ -18,45 +18,47 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func tenant(i int) string {
+func tenantCode(i int) string {
 	return string(must(identifier.MakeUSCC("11", "310000", fmt.Sprint(80_000_000+i))))
 }
 
-// newPlatform returns a world in which the police's certificate is listed for n authorities: the
+// newPlatformWorld returns a world in which the police's certificate is listed for n authorities: the
 // police, and the tenants from 1 to n-1.
-func newPlatform(t testing.TB, n int) *world {
+func newPlatformWorld(t testing.TB, n int) *world {
 	w := newWorld(t)
-	w.pdfWorld()
-	w.police().Formats = []string{ofd.Format, pdf.Format}
+	w.allowPDFs()
+	w.policeAnchor().Formats = []string{ofd.Format, pdf.Format}
 	for i := 1; i < n; i++ {
-		double(w, fmt.Sprintf("tenant-%04d", i), tenant(i)).Formats = w.police().Formats
+		listPoliceCertAgain(w, fmt.Sprintf("tenant-%04d", i), tenantCode(i)).Formats = w.policeAnchor().Formats
 	}
 
 	return w
 }
 
-func platformOFD(w *world, id string) []byte {
+func sealPlatformOFD(w *world, id string) []byte {
 	document := ofdtest.Document("ZZBS", id, "证照类型代码", residence)
-	return document.Sign(w.t, ofdtest.SignOptions{Value: asPatent(w).Value}).Zip(w.t)
+	return document.Sign(w.t, ofdtest.SignOptions{Value: policeSealSignature(w).Value}).Zip(w.t)
 }
 
-func identifierOf(authority string) string {
+func licenceIDOf(authority string) string {
 	return must(identifier.NewLicence(residence, authority, "1", 1)).Text()
 }
 
+// TestPlatform lists one certificate for 140 authorities, as a shared sealing platform does, and
+// checks which authority's anchor and events decide the verdict.
 func TestPlatform(t *testing.T) {
-	w := newPlatform(t, 140)
-	issuer := tenant(139)
-	other := tenant(138)
-	own := w.furtherKey(issuer)
-	withdraw(w.police(), issued-day) // the first anchor of the key must decide nothing
+	w := newPlatformWorld(t, 140)
+	issuer := tenantCode(139)
+	other := tenantCode(138)
+	issuerSigner := w.listNewSigner(issuer)
+	withdraw(w.policeAnchor(), issuedAt-day) // the first anchor of the key must decide nothing
 	view := w.view()
 
-	expect := func(t *testing.T, what string, file []byte, result verdict.Result, findings ...verdict.Finding) {
+	assertVerdict := func(t *testing.T, what string, file []byte, result verdict.Result, findings ...verdict.Finding) {
 		t.Helper()
-		v := verdict.Judge(view, &w.log, must(formats.Read(string(file), nil)), w.q)
-		lacks := func(f verdict.Finding) bool { return !v.HasFinding(f) }
-		if v.Result != result || slices.ContainsFunc(findings, lacks) {
+		v := verdict.Judge(view, &w.log, must(formats.Read(string(file), nil)), w.input)
+		isMissing := func(f verdict.Finding) bool { return !v.HasFinding(f) }
+		if v.Result != result || slices.ContainsFunc(findings, isMissing) {
 			t.Errorf("%s: verdict = %s %v, want %s %v", what, v.Result, findingsOf(v), result, findings)
 		} else if result == verdict.Valid && v.Issuer.Authority != issuer {
 			t.Errorf("%s: the issuer is %s, want %s", what, v.Issuer.Authority, issuer)
@@ -66,63 +68,65 @@ func TestPlatform(t *testing.T) {
 	revoke := func(by string, e statuslog.Event) {
 		e.Status = statuslog.StatusRevoked
 		e.Effective = now - day
-		w.say(shanghai, by, 8, e)
+		w.logEvent(shanghai, by, 8, e)
 	}
 
-	stated := platformOFD(w, identifierOf(issuer))
-	expect(t, "stated", stated, verdict.Valid)
-	expect(t, "withdrawn", platformOFD(w, identifierOf(police)), verdict.Invalid, verdict.AnchorWithdrawn)
-	expect(t, "unlisted", platformOFD(w, identifierOf(tenant(500))), verdict.Indeterminate, verdict.IssuerNotEnrolled)
+	withAuthority := sealPlatformOFD(w, licenceIDOf(issuer))
+	assertVerdict(t, "stated", withAuthority, verdict.Valid)
+	assertVerdict(t, "withdrawn", sealPlatformOFD(w, licenceIDOf(police)), verdict.Invalid, verdict.AnchorWithdrawn)
+	assertVerdict(t, "unlisted", sealPlatformOFD(w, licenceIDOf(tenantCode(500))),
+		verdict.Indeterminate, verdict.IssuerNotEnrolled)
 
-	file := pdftest.Seal(t, pdftest.Document(), asPatent(w)).Data
-	affirms(cityHall, rangeOf(file))(w) // which does not list the key
-	expect(t, "unaffirmed", file, verdict.Indeterminate, verdict.FileStatusNotStated, verdict.SeveralIssuers)
-	affirms(issuer, rangeOf(file))(w)
-	expect(t, "affirmed", file, verdict.Valid)
-	states(other, rangeOf(file), statuslog.StatusRevoked)(w)
-	expect(t, "revoked by another", file, verdict.Indeterminate, verdict.IssuersDisagree)
+	file := pdftest.Seal(t, pdftest.Document(), policeSealSignature(w)).Data
+	withAffirmation(cityHall, lastRangeDigest(file))(w) // which does not list the key
+	assertVerdict(t, "unaffirmed", file, verdict.Indeterminate, verdict.FileStatusNotStated, verdict.SeveralIssuers)
+	withAffirmation(issuer, lastRangeDigest(file))(w)
+	assertVerdict(t, "affirmed", file, verdict.Valid)
+	withFileStatus(other, lastRangeDigest(file), statuslog.StatusRevoked)(w)
+	assertVerdict(t, "revoked by another", file, verdict.Indeterminate, verdict.IssuersDisagree)
 
 	for name, by := range map[string][2]ofdtest.Identity{
-		"the platform first": {policeHolder(), own},
-		"the platform last":  {own, policeHolder()},
+		"the platform first": {policeSigner(), issuerSigner},
+		"the platform last":  {issuerSigner, policeSigner()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := w.forSubtest(t)
 			clear(w.log.entries)
-			once := pdftest.Seal(t, pdftest.Document(), messageBy(by[0]))
-			twice := pdftest.Seal(t, once, messageBy(by[1])).Data
-			affirms(issuer, rangeOf(twice))(w)
-			expect(t, "affirmed", twice, verdict.Valid)
-			states(issuer, rangeOf(once.Data), statuslog.StatusRevoked)(w)
-			expect(t, "revoked", twice, verdict.Invalid, verdict.CredentialRevoked)
+			once := pdftest.Seal(t, pdftest.Document(), signatureBy(by[0]))
+			twice := pdftest.Seal(t, once, signatureBy(by[1])).Data
+			withAffirmation(issuer, lastRangeDigest(twice))(w)
+			assertVerdict(t, "affirmed", twice, verdict.Valid)
+			withFileStatus(issuer, lastRangeDigest(once.Data), statuslog.StatusRevoked)(w)
+			assertVerdict(t, "revoked", twice, verdict.Invalid, verdict.CredentialRevoked)
 		})
 	}
 
 	clear(w.log.entries)
-	numbered := platformOFD(w, "L-1")
-	expect(t, "no authority", numbered, verdict.Indeterminate)
-	w.c = must(formats.Read(string(numbered), nil))
-	w.say(shanghai, issuer, 7, w.issuance(issued))
-	expect(t, "no authority, registered", numbered, verdict.Valid)
+	withoutAuthority := sealPlatformOFD(w, "L-1")
+	assertVerdict(t, "no authority", withoutAuthority, verdict.Indeterminate)
+	w.cred = must(formats.Read(string(withoutAuthority), nil))
+	w.logEvent(shanghai, issuer, 7, w.issuanceEvent(issuedAt))
+	assertVerdict(t, "no authority, registered", withoutAuthority, verdict.Valid)
 	revoke(other, statuslog.Event{Subject: fileKey.Subject("L-1")})
-	expect(t, "no authority, revoked by another", numbered, verdict.Indeterminate, verdict.IssuersDisagree)
+	assertVerdict(t, "no authority, revoked by another", withoutAuthority,
+		verdict.Indeterminate, verdict.IssuersDisagree)
 
-	revoke(other, certificateEvent(keys().police))
-	expect(t, "another reports a theft", stated, verdict.Indeterminate, verdict.KeyInDoubt)
+	revoke(other, certRevocationEvent(keys().police))
+	assertVerdict(t, "another reports a theft", withAuthority, verdict.Indeterminate, verdict.KeyInDoubt)
 }
 
 // Each authority lists the same CA for its own certificates.
 func TestManyAuthoritiesUnderOneCA(t *testing.T) {
 	w := newWorld(t)
 	for i := range 130 {
-		a := anchor(fmt.Sprintf("tenant-%04d", i), tenant(i), keys().ca.Raw)
-		a.Subjects = []string{tenant(i)}
+		a := newAnchor(fmt.Sprintf("tenant-%04d", i), tenantCode(i), keys().ca.Raw)
+		a.Subjects = []string{tenantCode(i)}
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 	}
 
-	w.carry(keys().leaf)
-	w.c.Anchor = ""
-	w.c.Authority = ""
+	w.useCodeWithChain(keys().leaf)
+	w.cred.Anchor = ""
+	w.cred.Authority = ""
 	if v := w.judge(); v.Result != verdict.Valid {
 		t.Errorf("verdict = %s %v, want valid", v.Result, findingsOf(v))
 	}
@@ -132,8 +136,8 @@ func TestManyAuthoritiesUnderOneCA(t *testing.T) {
 // for 2,000. The second should cost at most 1.5 times the first. The status log is in memory.
 func BenchmarkPlatform(b *testing.B) {
 	for _, n := range []int{1, 2000} {
-		w := newPlatform(b, n)
-		w.adjust = func(v *registry.View) { // as on a node, with the usual cache
+		w := newPlatformWorld(b, n)
+		w.adjustView = func(v *registry.View) { // as on a node, with the usual cache
 			p := v.Provinces[shanghai]
 			raw := p.List.ReadRaw()
 			d := must(list.Read(raw))
@@ -145,9 +149,9 @@ func BenchmarkPlatform(b *testing.B) {
 		view := w.view()
 		run := func(format string, file []byte) {
 			judge := func(b *testing.B) {
-				w.q.Budget = budget.New(verdict.MaxWork, nil)
-				c := must(formats.Read(string(file), w.q.Budget))
-				if v := verdict.Judge(view, &w.log, c, w.q); v.Result != verdict.Valid {
+				w.input.Budget = budget.New(verdict.MaxWork, nil)
+				c := must(formats.Read(string(file), w.input.Budget))
+				if v := verdict.Judge(view, &w.log, c, w.input); v.Result != verdict.Valid {
 					b.Fatalf("verdict = %s %v, want valid", v.Result, findingsOf(v))
 				}
 			}
@@ -161,9 +165,9 @@ func BenchmarkPlatform(b *testing.B) {
 			})
 		}
 
-		file := pdftest.Seal(b, pdftest.Document(), asPatent(w)).Data
-		affirms(police, rangeOf(file))(w)
+		file := pdftest.Seal(b, pdftest.Document(), policeSealSignature(w)).Data
+		withAffirmation(police, lastRangeDigest(file))(w)
 		run(pdf.Format, file)
-		run(ofd.Format, platformOFD(w, identifierOf(police)))
+		run(ofd.Format, sealPlatformOFD(w, licenceIDOf(police)))
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// positiveFrom gives every authority of Shanghai that the log covers positive coverage.
-func positiveFrom(since trust.Time) change {
+// withPositiveCoverage gives every authority of Shanghai that the log covers positive coverage.
+func withPositiveCoverage(since trust.Time) worldChange {
 	return func(w *world) {
 		for i := range w.lists[shanghai].Anchors {
 			if coverage := &w.lists[shanghai].Anchors[i].StatusCoverage; coverage.Kind == list.CoverageLog {
@@ -22,25 +22,27 @@ func positiveFrom(since trust.Time) change {
 	}
 }
 
-func withListing(w *world) { w.state(statuslog.StatusValid, statuslog.MinEffectiveTime) }
+func logAsListed(w *world) { w.logStatus(statuslog.StatusValid, statuslog.MinEffectiveTime) }
 
+// Under positive coverage, a record that is active in the licence store is reported as active only
+// if the status log lists it.
 func TestRecordUnderPositiveCoverage(t *testing.T) {
 	const active, revoked, unknown = query.StatusActive, query.StatusRevoked, query.StatusUnknown
-	region := string(must(identifier.MakeUSCC("11", "310000", "00000009"))) // the trust list does not have it
-	listing := func(issuer string, expiresAt trust.Time) change {
+	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009"))) // the trust list does not have it
+	listing := func(issuer string, expiresAt trust.Time) worldChange {
 		return func(w *world) {
-			w.say(shanghai, police, 1, statuslog.Event{
-				Subject:   one.Subject(identifierOf(issuer)),
+			w.logEvent(shanghai, police, 1, statuslog.Event{
+				Subject:   subjectKey1.Subject(licenceIDOf(issuer)),
 				Status:    statuslog.StatusValid,
 				Effective: statuslog.MinEffectiveTime,
 				Expires:   expiresAt,
 			})
 		}
 	}
-	renewal := func(expiresAt trust.Time) change {
-		return steps(listing(region, now-day), func(w *world) {
-			w.say(shanghai, police, 2, statuslog.Event{
-				Subject:   one.Subject(identifierOf(region)),
+	renewal := func(expiresAt trust.Time) worldChange {
+		return inOrder(listing(unlisted, now-day), func(w *world) {
+			w.logEvent(shanghai, police, 2, statuslog.Event{
+				Subject:   subjectKey1.Subject(licenceIDOf(unlisted)),
 				Status:    statuslog.StatusValid,
 				Effective: now - 2*day,
 				Expires:   expiresAt,
@@ -52,35 +54,35 @@ func TestRecordUnderPositiveCoverage(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		issuer      string
-		change      change
+		change      worldChange
 		store, want string
 	}{
-		"not listed":                         {police, steps(), active, unknown},
-		"not listed, revoked in the store":   {police, steps(), revoked, revoked},
-		"before the start":                   {police, positiveFrom(now + 1), active, active},
+		"not listed":                         {police, noChange, active, unknown},
+		"not listed, revoked in the store":   {police, noChange, revoked, revoked},
+		"before the start":                   {police, withPositiveCoverage(now + 1), active, active},
 		"listed":                             {police, listing(police, now+day), active, active},
 		"listed, revoked in the store":       {police, listing(police, now+day), revoked, revoked},
 		"listed and expired":                 {police, listing(police, now-1), active, query.StatusExpired},
-		"unknown issuer, not listed":         {region, steps(), active, unknown},
-		"unknown issuer, listed":             {region, listing(region, now+day), active, active},
-		"unknown issuer, expired":            {region, listing(region, now-1), active, unknown},
-		"unknown issuer, renewed":            {region, renewal(now + day), active, active},
-		"unknown issuer, renewed, revoked":   {region, renewal(now + day), revoked, revoked},
-		"unknown issuer, renewed, expired":   {region, renewal(now - 1), active, unknown},
-		"unknown issuer may not be positive": {region, onlyPoliceIsPositive, active, active},
+		"unknown issuer, not listed":         {unlisted, noChange, active, unknown},
+		"unknown issuer, listed":             {unlisted, listing(unlisted, now+day), active, active},
+		"unknown issuer, expired":            {unlisted, listing(unlisted, now-1), active, unknown},
+		"unknown issuer, renewed":            {unlisted, renewal(now + day), active, active},
+		"unknown issuer, renewed, revoked":   {unlisted, renewal(now + day), revoked, revoked},
+		"unknown issuer, renewed, expired":   {unlisted, renewal(now - 1), active, unknown},
+		"unknown issuer may not be positive": {unlisted, onlyPoliceIsPositive, active, active},
 		"unknown issuer, positive by another anchor": {
-			region, steps(onlyPoliceIsPositive, secondBelongsToPolice), active, unknown,
+			unlisted, inOrder(onlyPoliceIsPositive, secondBelongsToPolice), active, unknown,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.lists[shanghai].SubjectKeyDigest = one.Digest()
-			w.q.SubjectKeys = heldKeys{one}
-			steps(positiveFrom(now), c.change)(w)
+			w.lists[shanghai].SubjectKeyDigest = subjectKey1.Digest()
+			w.input.SubjectKeys = subjectKeySet{subjectKey1}
+			inOrder(withPositiveCoverage(now), c.change)(w)
 
 			view := w.view()
-			record := verdict.StoreRecord{Name: must(identifier.ParseName(identifierOf(c.issuer)))}
-			status := must(verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q))
+			record := verdict.StoreRecord{Name: must(identifier.ParseName(licenceIDOf(c.issuer)))}
+			status := must(verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.input))
 			if got := status.MergeStoreStatus(c.store); got != c.want {
 				t.Errorf("the status is %q, want %q", got, c.want)
 			}

@@ -20,8 +20,8 @@ type caCertificate struct {
 	rootRemoved bool // nodes reject its anchor
 }
 
-// underCACertificates lists the certificates in the given order, and the police below them.
-func underCACertificates(certificates ...caCertificate) func(*world) {
+// withCACertificates lists the certificates in the given order, and the police below them.
+func withCACertificates(certificates ...caCertificate) func(*world) {
 	return func(w *world) {
 		k := keys()
 		var anchors []list.Anchor
@@ -29,21 +29,21 @@ func underCACertificates(certificates ...caCertificate) func(*world) {
 			root, rootKey := k.root, k.rootKey
 			if c.rootRemoved {
 				rootKey = k.foreignCAKey
-				root = certify("removed root", rootKey, nil, nil, authorityOf(begin, end, -1))
+				root = issueCert("removed root", rootKey, nil, nil, asCA(certStart, certEnd, -1))
 			}
 
-			ca := certify("recertified CA", k.caKey, root, rootKey, authorityOf(c.from, c.until, -1))
-			anchors = append(anchors, anchor("a-"+string(rune('a'+i)), police, ca.Raw))
-			w.police().Certificate = certify("police", k.policeKey, ca, k.caKey, func(*certs.Template) {}).Raw
+			ca := issueCert("recertified CA", k.caKey, root, rootKey, asCA(c.from, c.until, -1))
+			anchors = append(anchors, newAnchor("a-"+string(rune('a'+i)), police, ca.Raw))
+			w.policeAnchor().Certificate = issueCert("police", k.policeKey, ca, k.caKey, func(*certs.Template) {}).Raw
 
 			if c.inLog {
-				event := certificateEvent(ca.Raw)
+				event := certRevocationEvent(ca.Raw)
 				event.Status = revocation.StatusOf(c.reason)
 				event.SourceStatusCode = c.reason.String()
 				event.Effective = c.revokedAt
-				w.say(shanghai, statuslog.CRLAuthority, uint64(i), event)
+				w.logEvent(shanghai, statuslog.CRLAuthority, uint64(i), event)
 			} else if c.revokedAt != 0 {
-				w.rootRevokes(ca, c.reason, c.revokedAt)
+				w.revokeByRoot(ca, c.reason, c.revokedAt)
 			}
 		}
 
@@ -54,12 +54,12 @@ func underCACertificates(certificates ...caCertificate) func(*world) {
 // recertifiedRows follows the practice of the national SM2 roots. In 2021 one of them certified a CA
 // key of 2014, under which tax invoices had been signed in 2020. A root's CRL lists a replaced CA
 // certificate as superseded, or without a reason.
-func recertifiedRows() []row {
-	current := caCertificate{from: begin, until: end}
-	late := caCertificate{from: issued + 1, until: end}
-	expired := caCertificate{from: begin, until: issued - 1}
+func recertifiedRows() []verdictCase {
+	current := caCertificate{from: certStart, until: certEnd}
+	late := caCertificate{from: issuedAt + 1, until: certEnd}
+	expired := caCertificate{from: certStart, until: issuedAt - 1}
 	revoked := func(reason certs.Reason, at trust.Time) caCertificate {
-		return caCertificate{from: begin, until: end, revokedAt: at, reason: reason}
+		return caCertificate{from: certStart, until: certEnd, revokedAt: at, reason: reason}
 	}
 
 	logged := func(c caCertificate) caCertificate {
@@ -67,28 +67,28 @@ func recertifiedRows() []row {
 		return c
 	}
 
-	superseded := revoked(certs.Superseded, issued)
-	noReason := revoked(certs.Unspecified, issued)
-	compromised := revoked(certs.CACompromise, issued)
+	superseded := revoked(certs.Superseded, issuedAt)
+	noReason := revoked(certs.Unspecified, issuedAt)
+	compromised := revoked(certs.CACompromise, issuedAt)
 	compromisedAndExpired := compromised
-	compromisedAndExpired.until = issued - 1
+	compromisedAndExpired.until = issuedAt - 1
 	compromisedAndRejected := compromised
 	compromisedAndRejected.rootRemoved = true
 
-	certifiedLater := codes{verdict.CACertifiedLater}
-	keyRevoked := codes{verdict.CertificateRevoked}
-	rows := []row{
-		{"certified after the issue", underCACertificates(late), verdict.Valid, certifiedLater},
-		{"expired", underCACertificates(expired), verdict.Invalid, codes{verdict.CertificateNotInForce}},
+	certifiedLater := findingList{verdict.CACertifiedLater}
+	keyRevoked := findingList{verdict.CertificateRevoked}
+	rows := []verdictCase{
+		{"certified after the issue", withCACertificates(late), verdict.Valid, certifiedLater},
+		{"expired", withCACertificates(expired), verdict.Invalid, findingList{verdict.CertificateNotInForce}},
 		{
 			"certified and granted after the issue",
-			steps(underCACertificates(late), func(w *world) { w.police().Since = issued + 1 }),
+			inOrder(withCACertificates(late), func(w *world) { w.policeAnchor().Since = issuedAt + 1 }),
 			verdict.Indeterminate,
-			codes{verdict.AnchorNotYetGranted, verdict.CACertifiedLater},
+			findingList{verdict.AnchorNotYetGranted, verdict.CACertifiedLater},
 		},
 		{
 			"the signer's own certificate is superseded",
-			func(w *world) { w.rootRevokes(holderOf(keys().police), certs.Superseded, issued) },
+			func(w *world) { w.revokeByRoot(mustParseCert(keys().police), certs.Superseded, issuedAt) },
 			verdict.Invalid,
 			keyRevoked,
 		},
@@ -98,22 +98,22 @@ func recertifiedRows() []row {
 		name     string
 		old, new caCertificate
 		want     verdict.Result
-		codes    codes
+		findings findingList
 	}{
 		{"both in force now", current, late, verdict.Valid, nil},
 		{"expired and certified later", expired, late, verdict.Valid, certifiedLater},
 		{"superseded", superseded, current, verdict.Valid, nil},
 		{"no reason", noReason, current, verdict.Valid, nil},
 		{"no reason, in the log", logged(noReason), current, verdict.Valid, nil},
-		{"no reason, after the issue", revoked(certs.Unspecified, issued+1), late, verdict.Valid, certifiedLater},
-		{"on hold", revoked(certs.CertificateHold, issued), current, verdict.Valid, nil},
-		{"expired and superseded", expired, superseded, verdict.Indeterminate, codes{verdict.CAReplaced}},
+		{"no reason, after the issue", revoked(certs.Unspecified, issuedAt+1), late, verdict.Valid, certifiedLater},
+		{"on hold", revoked(certs.CertificateHold, issuedAt), current, verdict.Valid, nil},
+		{"expired and superseded", expired, superseded, verdict.Indeterminate, findingList{verdict.CAReplaced}},
 		{
 			"superseded twice",
 			superseded,
-			revoked(certs.Superseded, issued+1),
+			revoked(certs.Superseded, issuedAt+1),
 			verdict.Valid,
-			codes{verdict.CertificateRevokedLater},
+			findingList{verdict.CertificateRevokedLater},
 		},
 		{"compromised", compromised, current, verdict.Invalid, keyRevoked},
 		{"compromised, in the log", logged(compromised), current, verdict.Invalid, keyRevoked},
@@ -122,14 +122,14 @@ func recertifiedRows() []row {
 		{
 			"compromised after the issue",
 			current,
-			revoked(certs.KeyCompromise, issued+1),
+			revoked(certs.KeyCompromise, issuedAt+1),
 			verdict.Indeterminate,
-			codes{verdict.CertificateRevokedUnproven},
+			findingList{verdict.CertificateRevokedUnproven},
 		},
 	} {
 		rows = append(rows,
-			row{pair.name + ", old first", underCACertificates(pair.old, pair.new), pair.want, pair.codes},
-			row{pair.name + ", new first", underCACertificates(pair.new, pair.old), pair.want, pair.codes},
+			verdictCase{pair.name + ", old first", withCACertificates(pair.old, pair.new), pair.want, pair.findings},
+			verdictCase{pair.name + ", new first", withCACertificates(pair.new, pair.old), pair.want, pair.findings},
 		)
 	}
 

@@ -25,20 +25,20 @@ import (
 )
 
 const (
-	appStart = "https://app.sh.example/"
-	secret   = "5eC7e7a0b1c2d3e4"
-	appCode  = appStart + secret
-	number   = "904417260538"
-	shopCode = "https://shop.example/pay"
+	appStart    = "https://app.sh.example/"
+	codeSecret  = "5eC7e7a0b1c2d3e4"
+	appCode     = appStart + codeSecret
+	numericCode = "904417260538"
+	shopCode    = "https://shop.example/pay"
 )
 
-func shape(id, start string, least, most int, a pattern.Alphabet, kind pattern.Kind) pattern.Pattern {
+func newPattern(id, start string, minLength, maxLength int, a pattern.Alphabet, kind pattern.Kind) pattern.Pattern {
 	return pattern.Pattern{
 		ID:        id,
 		Name:      "码 " + id,
 		Start:     start,
-		MinLength: least,
-		MaxLength: most,
+		MinLength: minLength,
+		MaxLength: maxLength,
 		Alphabet:  a,
 		Kind:      kind,
 	}
@@ -53,19 +53,20 @@ func (w *world) grantStart(code trust.Province, start string, kind pattern.Kind)
 	}
 }
 
-// serve grants and lists a pattern.
-func (w *world) serve(code trust.Province, p pattern.Pattern) {
+// listPattern grants and lists a pattern.
+func (w *world) listPattern(code trust.Province, p pattern.Pattern) {
 	w.grantStart(code, p.Start, p.Kind)
 	l := w.lists[code]
 	l.Codes = append(l.Codes, p)
 	slices.SortFunc(l.Codes, func(a, b pattern.Pattern) int { return strings.Compare(a.ID, b.ID) })
 }
 
-// scanWorld gives Shanghai an app's code, and Zhejiang the greediest pattern that a list may have.
-func scanWorld(t testing.TB) *world {
+// newScanWorld gives Shanghai an app's code, and Zhejiang the greediest pattern that a list may have.
+func newScanWorld(t testing.TB) *world {
 	w := newWorld(t)
-	w.serve(shanghai, shape("app", appStart, len(appCode), len(appCode), pattern.Hex, pattern.Live))
-	w.serve(zhejiang, shape("any", "", pattern.MinCodeBytes, pattern.MaxBareCodeBytes, pattern.Text, pattern.Live))
+	w.listPattern(shanghai, newPattern("app", appStart, len(appCode), len(appCode), pattern.Hex, pattern.Live))
+	greedy := newPattern("any", "", pattern.MinCodeBytes, pattern.MaxBareCodeBytes, pattern.Text, pattern.Live)
+	w.listPattern(zhejiang, greedy)
 	return w
 }
 
@@ -73,13 +74,13 @@ func scanWorld(t testing.TB) *world {
 func (w *world) scan(input string) (*verdict.Verdict, verdict.ScannedCode) {
 	w.t.Helper()
 	view := w.view()
-	_, err := formats.ReadAs(input, w.q.As, nil)
+	_, err := formats.ReadAs(input, w.input.As, nil)
 	if err == nil {
 		w.t.Fatal("the input is a credential")
 	}
 
-	sent, _ := verdict.ExtractScannedCode(view, err, w.q.Request)
-	return verdict.JudgeReadError(view, err, w.q), sent
+	sent, _ := verdict.ExtractScannedCode(view, err, w.input.Request)
+	return verdict.JudgeReadError(view, err, w.input), sent
 }
 
 // photoOf returns a PNG file that shows codes side by side.
@@ -95,29 +96,29 @@ func photoOf(texts ...string) string {
 	return must(&file, png.Encode(&file, photo)).String()
 }
 
-func loosen(w *world) {
-	w.lists[shanghai].Codes[0] = shape("app", appStart, 30, 400, pattern.ASCII, pattern.Live)
+func loosenAppPattern(w *world) {
+	w.lists[shanghai].Codes[0] = newPattern("app", appStart, 30, 400, pattern.ASCII, pattern.Live)
 }
 
-func shareNumbers(w *world) {
-	w.serve(shanghai, shape("number", "", 12, 12, pattern.Digits, pattern.Live))
+func listNumbersInShanghai(w *world) {
+	w.listPattern(shanghai, newPattern("number", "", 12, 12, pattern.Digits, pattern.Live))
 }
 
-func shareStart(w *world) { w.serve(zhejiang, w.lists[shanghai].Codes[0]) }
+func listAppInZhejiang(w *world) { w.listPattern(zhejiang, w.lists[shanghai].Codes[0]) }
 
-func endShanghai(w *world, status national.Status) {
+func setShanghaiStatus(w *world, status national.Status) {
 	p := w.province(shanghai)
-	p.History = []national.Period{{Status: national.Admitted, Since: grant}}
+	p.History = []national.Period{{Status: national.Admitted, Since: grantedAt}}
 	p.Status = status
 	p.Since = now - 2*day
 }
 
 var scanRows = map[string]struct {
-	input  string
-	change func(*world)
-	code   verdict.Finding
-	sentTo trust.Province
-	among  int // candidates
+	input          string
+	change         func(*world)
+	code           verdict.Finding
+	sentTo         trust.Province
+	candidateCount int // candidates
 }{
 	"an app's code":  {appCode, nil, verdict.CodeNeedsHome, shanghai, 1},
 	"from a scanner": {"]Q1" + appCode + "\r\n", nil, verdict.CodeNeedsHome, shanghai, 1},
@@ -130,64 +131,70 @@ var scanRows = map[string]struct {
 		1,
 	},
 	"beside a shop's":      {photoOf(shopCode, appCode), nil, verdict.CodeNeedsHome, shanghai, 1},
-	"beside another's":     {photoOf(number, appCode), nil, verdict.SeveralCodes, "", 0},
-	"beside a wrapped HT1": {photoOf("xHT1:"+secret, appCode), nil, verdict.SeveralCodes, "", 0},
+	"beside another's":     {photoOf(numericCode, appCode), nil, verdict.SeveralCodes, "", 0},
+	"beside a wrapped HT1": {photoOf("xHT1:"+codeSecret, appCode), nil, verdict.SeveralCodes, "", 0},
 	"two shops'":           {photoOf(shopCode, shopCode+"2"), nil, verdict.SeveralCodes, "", 0},
-	"a bare number":        {number, nil, verdict.CodeAmbiguous, "", 1},
+	"a bare number":        {numericCode, nil, verdict.CodeAmbiguous, "", 1},
 	"a payment code": {
 		"289000000000000017",
-		func(w *world) { w.q.Pattern = "any" },
+		func(w *world) { w.input.Pattern = "any" },
 		verdict.CodeAmbiguous,
 		"",
 		1,
 	},
-	"a start of digits": {number, func(w *world) {
-		w.serve(shanghai, shape("digits", number[:4], 12, 12, pattern.Digits, pattern.Live))
+	"a start of digits": {numericCode, func(w *world) {
+		w.listPattern(shanghai, newPattern("digits", numericCode[:4], 12, 12, pattern.Digits, pattern.Live))
 		w.lists[zhejiang].Codes[0].MinLength = 20
 	}, verdict.CodeAmbiguous, "", 1},
-	"its home is named": {number, func(w *world) { w.q.Province = "330000" }, verdict.CodeNeedsHome, zhejiang, 1},
-	"like a prefix": {"shm:" + secret, func(w *world) {
-		w.serve(shanghai, shape("short", "shm:", 20, 20, pattern.Hex, pattern.Live))
+	"its home is named": {
+		numericCode,
+		func(w *world) { w.input.Province = "330000" },
+		verdict.CodeNeedsHome,
+		zhejiang,
+		1,
+	},
+	"like a prefix": {"shm:" + codeSecret, func(w *world) {
+		w.listPattern(shanghai, newPattern("short", "shm:", 20, 20, pattern.Hex, pattern.Live))
 	}, verdict.CodeNeedsHome, shanghai, 1},
-	"binary": {"BIN1\x00\xff" + secret + "\n", func(w *world) {
-		w.serve(shanghai, shape("binary", "BIN1", 23, 23, pattern.Bytes, pattern.Live))
+	"binary": {"BIN1\x00\xff" + codeSecret + "\n", func(w *world) {
+		w.listPattern(shanghai, newPattern("binary", "BIN1", 23, 23, pattern.Bytes, pattern.Live))
 	}, verdict.CodeNeedsHome, shanghai, 1},
 	"the longest start": {appCode, func(w *world) {
-		w.serve(zhejiang, shape("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
+		w.listPattern(zhejiang, newPattern("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
 	}, verdict.CodeNeedsHome, zhejiang, 1},
 
-	"two owners": {number, shareNumbers, verdict.CodeAmbiguous, "", 2},
-	"the clerk chooses": {number, func(w *world) {
-		shareNumbers(w)
-		w.q.Province = "310000"
+	"two owners": {numericCode, listNumbersInShanghai, verdict.CodeAmbiguous, "", 2},
+	"the clerk chooses": {numericCode, func(w *world) {
+		listNumbersInShanghai(w)
+		w.input.Province = "310000"
 	}, verdict.CodeNeedsHome, shanghai, 1},
-	"the clerk is wrong": {appCode, func(w *world) { w.q.Province = "330000" }, verdict.CodeAmbiguous, "", 1},
-	"a shared start":     {appCode, shareStart, verdict.CodeAmbiguous, "", 2},
+	"the clerk is wrong": {appCode, func(w *world) { w.input.Province = "330000" }, verdict.CodeAmbiguous, "", 1},
+	"a shared start":     {appCode, listAppInZhejiang, verdict.CodeAmbiguous, "", 2},
 	"a rival without a list": {appCode, func(w *world) {
-		shareStart(w)
+		listAppInZhejiang(w)
 		w.lists[shanghai] = nil
 	}, verdict.CodeAmbiguous, "", 2},
 	"a suspended rival": {appCode, func(w *world) {
-		shareStart(w)
-		endShanghai(w, national.Suspended)
+		listAppInZhejiang(w)
+		setShanghaiStatus(w, national.Suspended)
 	}, verdict.CodeAmbiguous, "", 2},
 	"a silent rival": {
-		number,
+		numericCode,
 		func(w *world) { w.grantStart(shanghai, "", pattern.Live) },
 		verdict.CodeAmbiguous,
 		"",
 		2,
 	},
-	"two numbers in a row": {number + "111111222222", shareNumbers, verdict.CodeAmbiguous, "", 2},
-	"a ministry's shape too": {number, func(w *world) {
+	"two numbers in a row": {numericCode + "111111222222", listNumbersInShanghai, verdict.CodeAmbiguous, "", 2},
+	"a ministry's shape too": {numericCode, func(w *world) {
 		w.national.OutsideCodes = []pattern.OutsideCode{{
-			Pattern: shape("m", "", 12, 12, pattern.Digits, pattern.Live),
+			Pattern: newPattern("m", "", 12, 12, pattern.Digits, pattern.Live),
 			App:     "官方应用",
 		}}
 	}, verdict.CodeAmbiguous, "", 2},
-	"a ministry's": {"https://m.example/" + secret, func(w *world) {
+	"a ministry's": {"https://m.example/" + codeSecret, func(w *world) {
 		w.national.OutsideCodes = []pattern.OutsideCode{{
-			Pattern: shape("m", "https://m.example/", 20, 90, pattern.Hex, pattern.Live),
+			Pattern: newPattern("m", "https://m.example/", 20, 90, pattern.Hex, pattern.Live),
 			App:     "官方应用",
 		}}
 	}, verdict.CodeNeedsApp, "", 1},
@@ -195,7 +202,7 @@ var scanRows = map[string]struct {
 	"an over-claim": {appCode, func(w *world) {
 		w.lists[zhejiang].Codes = append(
 			w.lists[zhejiang].Codes,
-			shape("taken", appStart+"5", 30, 50, pattern.Hex, pattern.Live),
+			newPattern("taken", appStart+"5", 30, 50, pattern.Hex, pattern.Live),
 		)
 	}, verdict.CodeNeedsHome, shanghai, 1},
 	"live, granted as printed": {
@@ -208,29 +215,29 @@ var scanRows = map[string]struct {
 	"an unlisted length": {appCode + "0", nil, verdict.CodeNotServed, "", 1},
 	"suspended": {
 		appCode,
-		func(w *world) { endShanghai(w, national.Suspended) },
+		func(w *world) { setShanghaiStatus(w, national.Suspended) },
 		verdict.CodeNotServed,
 		"",
 		1,
 	},
 	"withdrawn": {appCode, func(w *world) {
-		endShanghai(w, national.Withdrawn)
+		setShanghaiStatus(w, national.Withdrawn)
 		w.province(shanghai).LastHead = &national.HeadRef{Epoch: 1, Sequence: 5, Digest: trust.Digest{1}}
 	}, verdict.CodeNotServed, "", 1},
 	"equivocating": {appCode, func(w *world) { w.equivocating[shanghai] = true }, verdict.CodeNotServed, "", 1},
 	"signed by stolen keys": {appCode, func(w *world) {
-		w.adjust = func(v *registry.View) { v.Provinces[shanghai].ListKeysRevoked = true }
+		w.adjustView = func(v *registry.View) { v.Provinces[shanghai].ListKeysRevoked = true }
 	}, verdict.CodeNotServed, "", 1},
 
 	"printed and live": {appCode, func(w *world) {
-		w.serve(shanghai, shape("paper", appStart, 30, 50, pattern.ASCII, pattern.Printed))
+		w.listPattern(shanghai, newPattern("paper", appStart, 30, 50, pattern.ASCII, pattern.Printed))
 	}, verdict.CodePrinted, shanghai, 1},
 	"printed under a shorter start": {appCode, func(w *world) {
-		w.serve(shanghai, shape("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
+		w.listPattern(shanghai, newPattern("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
 		w.lists[shanghai].Codes[0].Kind = pattern.Printed
 	}, verdict.CodePrinted, shanghai, 1},
 	"printed by another": {appCode, func(w *world) {
-		w.serve(zhejiang, shape("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
+		w.listPattern(zhejiang, newPattern("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
 		w.lists[shanghai].Codes[0].Kind = pattern.Printed
 	}, verdict.CodePrinted, zhejiang, 1},
 	"a greedy printed pattern": {
@@ -241,47 +248,49 @@ var scanRows = map[string]struct {
 		1,
 	},
 
-	"a longer host":       {"https://app.sh.example.cn/" + secret, nil, verdict.NotACredential, "", 0},
-	"a user name":         {"https://app.sh.example@evil.example/" + secret, nil, verdict.NotACredential, "", 0},
-	"a Cyrillic letter":   {"https://аpp.sh.example/" + secret, nil, verdict.NotACredential, "", 0},
-	"without TLS":         {"http://app.sh.example/" + secret, nil, verdict.NotACredential, "", 0},
+	"a longer host":       {"https://app.sh.example.cn/" + codeSecret, nil, verdict.NotACredential, "", 0},
+	"a user name":         {"https://app.sh.example@evil.example/" + codeSecret, nil, verdict.NotACredential, "", 0},
+	"a Cyrillic letter":   {"https://аpp.sh.example/" + codeSecret, nil, verdict.NotACredential, "", 0},
+	"without TLS":         {"http://app.sh.example/" + codeSecret, nil, verdict.NotACredential, "", 0},
 	"Caps Lock":           {strings.ToUpper(appCode), nil, verdict.NotACredential, "", 0},
-	"an input method":     {"https：、、app。sh。example、" + secret, nil, verdict.NotAQRPayload, "", 0},
-	"scanned twice":       {appCode + appCode, loosen, verdict.SeveralCredentials, "", 0},
-	"a number twice":      {number + number, nil, verdict.SeveralCredentials, "", 0},
-	"after a number":      {number + appCode, nil, verdict.SeveralCredentials, "", 0},
-	"before an address":   {appCode + "https://other.example/1", loosen, verdict.SeveralCredentials, "", 0},
-	"before a credential": {appCode + "HT1:ABC", loosen, verdict.NotACredential, "", 0},
-	"a corrupt HT1":       {"ht1:" + secret, nil, verdict.BadBase45, "", 0},
-	"HT1 after a key":     {"xHT1:" + secret, nil, verdict.NotAQRPayload, "", 0},
+	"an input method":     {"https：、、app。sh。example、" + codeSecret, nil, verdict.NotAQRPayload, "", 0},
+	"scanned twice":       {appCode + appCode, loosenAppPattern, verdict.SeveralCredentials, "", 0},
+	"a number twice":      {numericCode + numericCode, nil, verdict.SeveralCredentials, "", 0},
+	"after a number":      {numericCode + appCode, nil, verdict.SeveralCredentials, "", 0},
+	"before an address":   {appCode + "https://other.example/1", loosenAppPattern, verdict.SeveralCredentials, "", 0},
+	"before a credential": {appCode + "HT1:ABC", loosenAppPattern, verdict.NotACredential, "", 0},
+	"a corrupt HT1":       {"ht1:" + codeSecret, nil, verdict.BadBase45, "", 0},
+	"HT1 after a key":     {"xHT1:" + codeSecret, nil, verdict.NotAQRPayload, "", 0},
 	"HT1 in base64": {
-		base64.StdEncoding.EncodeToString([]byte("HT1:" + secret)),
+		base64.StdEncoding.EncodeToString([]byte("HT1:" + codeSecret)),
 		nil,
 		verdict.BadBase45,
 		"",
 		0,
 	},
 	"a JWT": {
-		"eyJhbGciOiJub25lIn0." + strings.Repeat("e30", pattern.MaxBareCodeBytes) + "." + secret + "~",
+		"eyJhbGciOiJub25lIn0." + strings.Repeat("e30", pattern.MaxBareCodeBytes) + "." + codeSecret + "~",
 		nil,
 		verdict.NotAQRPayload,
 		"",
 		0,
 	},
-	"JSON":                  {`{"a":"` + secret + `"}`, nil, verdict.NotACredential, "", 0},
-	"without national list": {appCode, func(w *world) { w.noNational = true }, verdict.NotACredential, "", 0},
+	"JSON":                  {`{"a":"` + codeSecret + `"}`, nil, verdict.NotACredential, "", 0},
+	"without national list": {appCode, func(w *world) { w.noNationalList = true }, verdict.NotACredential, "", 0},
 }
 
+// TestRecognition checks the finding for each scanned input and the province that it would be sent
+// to. The verdict must not reveal the code.
 func TestRecognition(t *testing.T) {
 	for name, r := range scanRows {
 		t.Run(name, func(t *testing.T) {
-			w := scanWorld(t)
+			w := newScanWorld(t)
 			if r.change != nil {
 				r.change(w)
 			}
 
 			v, sent := w.scan(r.input)
-			if !slices.Equal(findingsOf(v), codes{r.code}) {
+			if !slices.Equal(findingsOf(v), findingList{r.code}) {
 				t.Errorf("findings = %v, want only %s", findingsOf(v), r.code)
 			}
 
@@ -289,11 +298,11 @@ func TestRecognition(t *testing.T) {
 				t.Errorf("Home.Province = %q, want %q", sent.Home.Province, r.sentTo)
 			}
 
-			if len(v.Candidates) != r.among {
-				t.Errorf("Candidates = %v, want %d of them", v.Candidates, r.among)
+			if len(v.Candidates) != r.candidateCount {
+				t.Errorf("Candidates = %v, want %d of them", v.Candidates, r.candidateCount)
 			}
 
-			want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.among > 0]
+			want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.candidateCount > 0]
 			if v.Result != want {
 				t.Errorf("result %s, want %s", v.Result, want)
 			}
@@ -308,15 +317,16 @@ func TestRecognition(t *testing.T) {
 				}
 			}
 
-			shown := fmt.Sprintf("%s %s %v %+v %#v",
+			output := fmt.Sprintf("%s %s %v %+v %#v",
 				must(json.Marshal(v)), must(json.Marshal([]any{receipt.New(zhejiang, "1", v), sent})), sent, sent.Home,
 				sent)
 			if r.sentTo == "" {
-				shown = string(must(json.Marshal(v)))
+				output = string(must(json.Marshal(v)))
 			}
 
-			if strings.Contains(strings.ToLower(shown), strings.ToLower(secret)) || strings.Contains(shown, number) {
-				t.Errorf("the output contains the code: %s", shown)
+			hasSecret := strings.Contains(strings.ToLower(output), strings.ToLower(codeSecret))
+			if hasSecret || strings.Contains(output, numericCode) {
+				t.Errorf("the output contains the code: %s", output)
 			}
 
 			if v.Credential != nil {
@@ -327,7 +337,7 @@ func TestRecognition(t *testing.T) {
 }
 
 func TestCredentialsWinOverPatterns(t *testing.T) {
-	text := must(qrcode.Encode(claims(), keys().policeKey, nil))
+	text := must(qrcode.Encode(defaultClaims(), keys().policeKey, nil))
 	for name, input := range map[string]string{
 		"text":            text,
 		"lower-case text": strings.ToLower(text),

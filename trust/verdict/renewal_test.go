@@ -11,11 +11,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// sameKey lists another certificate for the key of the police, and makes the credential name no
-// anchor, as a sealed file does.
-func sameKey(w *world, from, until trust.Time) *list.Anchor {
+// listRenewedPoliceCert lists another certificate for the key of the police, and makes the
+// credential name no anchor, as a sealed file does.
+func listRenewedPoliceCert(w *world, from, until trust.Time) *list.Anchor {
 	k := keys()
-	a := double(w, "twice", police)
+	a := listPoliceCertAgain(w, "twice", police)
 	a.Certificate = must(certs.Issue(
 		rand.Reader,
 		certs.Template{CommonName: "police", NotBefore: from, NotAfter: until},
@@ -24,12 +24,12 @@ func sameKey(w *world, from, until trust.Time) *list.Anchor {
 		k.rootKey,
 	))
 	a.Since = from
-	w.c.Anchor = ""
+	w.cred.Anchor = ""
 	return a
 }
 
-func endCertificate(w *world, der []byte, s statuslog.Status, at trust.Time) {
-	w.say(shanghai, police, 0, statuslog.Event{
+func logCertStatus(w *world, der []byte, s statuslog.Status, at trust.Time) {
+	w.logEvent(shanghai, police, 0, statuslog.Event{
 		Kind:      statuslog.KindCertificate,
 		Subject:   certificateSubject(der),
 		Status:    s,
@@ -40,59 +40,73 @@ func endCertificate(w *world, der []byte, s statuslog.Status, at trust.Time) {
 // sealUnderRenewal seals a file under a current certificate, and lists only an expired certificate
 // for the same key.
 func sealUnderRenewal(w *world) {
-	w.sealed(plain)
-	w.police().Certificate = validity(begin, issued-day)
+	w.useSealedOFD(defaultOFD)
+	w.policeAnchor().Certificate = newPoliceCert(certStart, issuedAt-day)
 }
 
-// listedPolice returns the police's key with the certificate that its anchor has now.
-func (w *world) listedPolice() ofdtest.Identity {
-	return ofdtest.Identity{Certificate: holderOf(w.police().Certificate), Key: keys().policeKey}
+// listedPoliceSigner returns the police's key with the certificate that its anchor has now.
+func (w *world) listedPoliceSigner() ofdtest.Identity {
+	return ofdtest.Identity{Certificate: mustParseCert(w.policeAnchor().Certificate), Key: keys().policeKey}
 }
 
-func listRenewal(w *world) { w.listFurther(police, policeHolder()) }
+func listRenewal(w *world) { w.listSigner(police, policeSigner()) }
 
-var renewalRows = []row{
-	sealRow("the renewal is not listed", verdict.Indeterminate, codes{verdict.RenewalNotListed}, sealUnderRenewal),
+var renewalRows = []verdictCase{
+	sealRow("the renewal is not listed", verdict.Indeterminate, findingList{verdict.RenewalNotListed},
+		sealUnderRenewal),
 	sealRow("the renewal is not listed, and its predecessor has just expired", verdict.Indeterminate,
-		codes{verdict.RenewalNotListed}, sealUnderRenewal,
-		func(w *world) { w.police().Certificate = validity(begin, issued-1) }),
+		findingList{verdict.RenewalNotListed}, sealUnderRenewal,
+		func(w *world) { w.policeAnchor().Certificate = newPoliceCert(certStart, issuedAt-1) }),
 	sealRow("the renewal is listed", verdict.Valid, nil, sealUnderRenewal, listRenewal),
-	sealRow("the renewal is listed and withdrawn", verdict.Invalid, codes{verdict.AnchorWithdrawn},
-		sealUnderRenewal, listRenewal, func(w *world) { withdraw(w.anchor(shanghai, "the-further"), issued) }),
-	sealRow("the unlisted renewal is revoked", verdict.Invalid, codes{verdict.CertificateNotInForce},
-		sealUnderRenewal, func(w *world) { endCertificate(w, keys().police, statuslog.StatusRevoked, issued) }),
+	sealRow("the renewal is listed and withdrawn", verdict.Invalid, findingList{verdict.AnchorWithdrawn},
+		sealUnderRenewal, listRenewal, func(w *world) { withdraw(w.anchor(shanghai, "the-further"), issuedAt) }),
+	sealRow("the unlisted renewal is revoked", verdict.Invalid, findingList{verdict.CertificateNotInForce},
+		sealUnderRenewal, func(w *world) { logCertStatus(w, keys().police, statuslog.StatusRevoked, issuedAt) }),
 	sealRow("the predecessor of an unlisted renewal is revoked", verdict.Invalid,
-		codes{verdict.CertificateRevoked, verdict.RenewalNotListed}, sealUnderRenewal,
-		func(w *world) { endCertificate(w, w.police().Certificate, statuslog.StatusRevoked, issued-day) }),
+		findingList{verdict.CertificateRevoked, verdict.RenewalNotListed}, sealUnderRenewal,
+		func(w *world) { logCertStatus(w, w.policeAnchor().Certificate, statuslog.StatusRevoked, issuedAt-day) }),
 	{"the carried certificate has a different key", func(w *world) {
-		w.police().Certificate = validity(begin, issued-day)
-		w.c.Chain = [][]byte{keys().second}
-	}, verdict.Invalid, codes{verdict.CertificateNotInForce}},
-	{"renewed after the issue", func(w *world) { sameKey(w, issued+day, end+day) }, verdict.Valid, nil},
-	{"an earlier certificate had expired", func(w *world) { sameKey(w, begin, issued-day) }, verdict.Valid, nil},
+		w.policeAnchor().Certificate = newPoliceCert(certStart, issuedAt-day)
+		w.cred.Chain = [][]byte{keys().second}
+	}, verdict.Invalid, findingList{verdict.CertificateNotInForce}},
+	{
+		"renewed after the issue",
+		func(w *world) { listRenewedPoliceCert(w, issuedAt+day, certEnd+day) },
+		verdict.Valid,
+		nil,
+	},
+	{
+		"an earlier certificate had expired",
+		func(w *world) { listRenewedPoliceCert(w, certStart, issuedAt-day) },
+		verdict.Valid,
+		nil,
+	},
 	{"an earlier certificate was superseded", func(w *world) {
-		endCertificate(w, sameKey(w, begin, issued+day).Certificate, statuslog.StatusSuperseded, issued-day)
+		earlier := listRenewedPoliceCert(w, certStart, issuedAt+day)
+		logCertStatus(w, earlier.Certificate, statuslog.StatusSuperseded, issuedAt-day)
 	}, verdict.Valid, nil},
 	{"an earlier certificate is revoked, so its key may be stolen", func(w *world) {
-		endCertificate(w, sameKey(w, begin, issued+day).Certificate, statuslog.StatusRevoked, issued-day)
-	}, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
+		earlier := listRenewedPoliceCert(w, certStart, issuedAt+day)
+		logCertStatus(w, earlier.Certificate, statuslog.StatusRevoked, issuedAt-day)
+	}, verdict.Indeterminate, findingList{verdict.KeyInDoubt}},
 	{"the anchor of an earlier certificate is suspended", func(w *world) {
-		a := sameKey(w, begin, issued+day)
-		a.History = []list.Period{{Status: list.Granted, Since: begin}}
+		a := listRenewedPoliceCert(w, certStart, issuedAt+day)
+		a.History = []list.Period{{Status: list.Granted, Since: certStart}}
 		a.Status = list.Suspended
-		a.Since = issued - day
-	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+		a.Since = issuedAt - day
+	}, verdict.Indeterminate, findingList{verdict.IssuersDisagree}},
 	{"the renewal is revoked, so an attacker may have chosen the time", func(w *world) {
-		endCertificate(w, sameKey(w, issued+day, end+day).Certificate, statuslog.StatusRevoked, issued+2*day)
-	}, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
+		renewal := listRenewedPoliceCert(w, issuedAt+day, certEnd+day)
+		logCertStatus(w, renewal.Certificate, statuslog.StatusRevoked, issuedAt+2*day)
+	}, verdict.Indeterminate, findingList{verdict.KeyInDoubt}},
 	{"the key of an earlier certificate is compromised", func(w *world) {
-		a := sameKey(w, begin, issued-day)
-		a.CompromisedSince = issued - 2*day
+		a := listRenewedPoliceCert(w, certStart, issuedAt-day)
+		a.CompromisedSince = issuedAt - 2*day
 		a.LastTrustedIndex = new(uint64)
-	}, verdict.Invalid, codes{verdict.KeyCompromised}},
+	}, verdict.Invalid, findingList{verdict.KeyCompromised}},
 	{"the renewal is of another authority", func(w *world) {
-		sameKey(w, issued+day, end+day).Authority = cityHall
-		w.c.Authority = ""
+		listRenewedPoliceCert(w, issuedAt+day, certEnd+day).Authority = cityHall
+		w.cred.Authority = ""
 	},
-		verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+		verdict.Indeterminate, findingList{verdict.IssuersDisagree}},
 }

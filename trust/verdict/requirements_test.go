@@ -8,127 +8,157 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// demanding applies the changes, and then makes the demands of r.
-func demanding(r verdict.Request, changes ...func(*world)) func(*world) {
+// withRequest applies the changes, and then sets the request to r.
+func withRequest(r verdict.Request, changes ...func(*world)) func(*world) {
 	return func(w *world) {
 		for _, change := range changes {
 			change(w)
 		}
 
-		w.q.Request = r
+		w.input.Request = r
 	}
 }
 
 // codeWithFields issues a code with these names and values.
-func codeWithFields(face ...string) func(*world) {
+func codeWithFields(fields ...string) func(*world) {
 	return func(w *world) {
-		c := claims()
+		c := defaultClaims()
 		c.Fields = nil
-		for pair := range slices.Chunk(face, 2) {
+		for pair := range slices.Chunk(fields, 2) {
 			c.Fields = append(c.Fields, credential.Claim{Name: pair[0], Value: pair[1]})
 		}
 
-		w.c = w.issue(c, keys().policeKey)
+		w.cred = w.issueCode(c, keys().policeKey)
 	}
 }
 
 // fileWithFields seals an OFD file with these further names and values.
-func fileWithFields(face ...string) func(*world) {
-	return func(w *world) { w.sealed(func(x *sealing) { x.metadata = append(x.metadata, face...) }) }
+func fileWithFields(fields ...string) func(*world) {
+	return func(w *world) { w.useSealedOFD(func(x *ofdOptions) { x.metadata = append(x.metadata, fields...) }) }
 }
 
-var demandRows = func() []row {
+var requirementRows = func() []verdictCase {
 	type request = verdict.Request
 	const (
-		good        = verdict.Valid
-		open        = verdict.Indeterminate
-		own         = "990000199001010017"
-		other       = "990000199001010025"
-		anotherType = "11990000000000001G002"
+		valid         = verdict.Valid
+		indeterminate = verdict.Indeterminate
+		holderID      = "990000199001010017"
+		otherID       = "990000199001010025"
+		anotherType   = "11990000000000001G002"
 	)
 	unmet := verdict.RequirementNotMet
-	unsure := verdict.RequirementNotChecked
-	person := codeWithFields("姓名", "张三", "公民身份号码", own)
-	company := codeWithFields("持证主体", "示例公司", "姓名", "张三", "身份证号", own)
-	file := fileWithFields("持证主体", "张三,李四", "持证主体代码", own+","+other)
-	affirmed := shownPDF(statuslog.StatusValid, asIssued)
-	return []row{
+	unchecked := verdict.RequirementNotChecked
+	person := codeWithFields("姓名", "张三", "公民身份号码", holderID)
+	company := codeWithFields("持证主体", "示例公司", "姓名", "张三", "身份证号", holderID)
+	file := fileWithFields("持证主体", "张三,李四", "持证主体代码", holderID+","+otherID)
+	affirmed := withPDF(statuslog.StatusValid, asIssued)
+	return []verdictCase{
 		{
 			"all are met",
-			demanding(request{
+			withRequest(request{
 				HolderName:   new("张 三"),
-				HolderNumber: new(own),
+				HolderNumber: new(holderID),
 				NumberType:   "111",
 				Type:         residence,
 				Province:     string(shanghai),
 			}, person),
-			good,
+			valid,
 			nil,
 		},
-		{"an empty name", demanding(request{HolderName: new("")}, person), open, codes{unsure}},
+		{"an empty name", withRequest(request{HolderName: new("")}, person), indeterminate, findingList{unchecked}},
 		{
 			"a blank number",
-			demanding(request{HolderName: new("张三"), HolderNumber: new(" ")}, person),
-			open,
-			codes{unsure},
+			withRequest(request{HolderName: new("张三"), HolderNumber: new(" ")}, person),
+			indeterminate,
+			findingList{unchecked},
 		},
-		{"another name", demanding(request{HolderName: new("李四")}, person), open, codes{unmet}},
-		{"a namesake", demanding(request{HolderName: new("张三"), HolderNumber: new(other)}, person), open, codes{unmet}},
-		{"another type", demanding(request{Type: anotherType}), open, codes{unmet}},
-		{"another province", demanding(request{Province: string(zhejiang)}), open, codes{unmet}},
-		{"a pattern", demanding(request{Pattern: "app"}), open, codes{unmet}},
+		{"another name", withRequest(request{HolderName: new("李四")}, person), indeterminate, findingList{unmet}},
+		{
+			"a namesake",
+			withRequest(request{HolderName: new("张三"), HolderNumber: new(otherID)}, person),
+			indeterminate,
+			findingList{unmet},
+		},
+		{"another type", withRequest(request{Type: anotherType}), indeterminate, findingList{unmet}},
+		{"another province", withRequest(request{Province: string(zhejiang)}), indeterminate, findingList{unmet}},
+		{"a pattern", withRequest(request{Pattern: "app"}), indeterminate, findingList{unmet}},
 		{
 			"the code has no number",
-			demanding(request{HolderName: new("张三"), HolderNumber: new(own)}),
-			open,
-			codes{unsure},
+			withRequest(request{HolderName: new("张三"), HolderNumber: new(holderID)}),
+			indeterminate,
+			findingList{unchecked},
 		},
-		{"the code has no face", demanding(request{HolderName: new("张三")}, codeWithFields()), open, codes{unsure}},
-		{"a masked name", demanding(request{HolderName: new("张*")}, codeWithFields("姓名", "张*")), open, codes{unsure}},
+		{
+			"the code has no face",
+			withRequest(request{HolderName: new("张三")}, codeWithFields()),
+			indeterminate,
+			findingList{unchecked},
+		},
+		{
+			"a masked name",
+			withRequest(request{HolderName: new("张*")}, codeWithFields("姓名", "张*")),
+			indeterminate,
+			findingList{unchecked},
+		},
 		{
 			"two names",
-			demanding(request{HolderName: new("张三")}, codeWithFields("持证主体", "张三", "CZZT", "李四", "姓名", "张三")),
-			open,
-			codes{unsure},
+			withRequest(request{HolderName: new("张三")}, codeWithFields("持证主体", "张三", "CZZT", "李四", "姓名", "张三")),
+			indeterminate,
+			findingList{unchecked},
 		},
-		{"a company", demanding(request{HolderName: new("示例公司")}, company), good, nil},
-		{"its representative's name", demanding(request{HolderName: new("张三")}, company), open, codes{unmet}},
-		{"its representative's number", demanding(request{HolderNumber: new(own)}, company), open, codes{unsure}},
+		{"a company", withRequest(request{HolderName: new("示例公司")}, company), valid, nil},
+		{
+			"its representative's name",
+			withRequest(request{HolderName: new("张三")}, company),
+			indeterminate,
+			findingList{unmet},
+		},
+		{
+			"its representative's number",
+			withRequest(request{HolderNumber: new(holderID)}, company),
+			indeterminate,
+			findingList{unchecked},
+		},
 		{
 			"a person's number beside the holder",
-			demanding(request{HolderNumber: new(own)}, codeWithFields("持证主体", "张三", "姓名", "张三", "身份证号", own)),
-			good,
+			withRequest(
+				request{HolderNumber: new(holderID)},
+				codeWithFields("持证主体", "张三", "姓名", "张三", "身份证号", holderID),
+			),
+			valid,
 			nil,
 		},
 		{
 			"a file's co-owner",
-			demanding(request{HolderName: new("李四"), HolderNumber: new(other), Type: residence}, file),
-			good,
-			codes{verdict.StatusNotPublished},
+			withRequest(request{HolderName: new("李四"), HolderNumber: new(otherID), Type: residence}, file),
+			valid,
+			findingList{verdict.StatusNotPublished},
 		},
 		{
 			"another's file of another type",
-			demanding(request{HolderName: new("王五"), Type: anotherType}, file),
-			open,
-			codes{unmet, unmet, verdict.StatusNotPublished},
+			withRequest(request{HolderName: new("王五"), Type: anotherType}, file),
+			indeterminate,
+			findingList{unmet, unmet, verdict.StatusNotPublished},
 		},
 		{
 			"a bare file",
-			demanding(request{HolderName: new("张三"), Type: residence}, affirmed),
-			open,
-			codes{unsure, unsure},
+			withRequest(request{HolderName: new("张三"), Type: residence}, affirmed),
+			indeterminate,
+			findingList{unchecked, unchecked},
 		},
 		{
 			"a revoked licence",
-			demanding(request{HolderName: new("李四")}, func(w *world) { w.state(statuslog.StatusRevoked, issued) }),
+			withRequest(request{HolderName: new("李四")}, func(w *world) {
+				w.logStatus(statuslog.StatusRevoked, issuedAt)
+			}),
 			verdict.Invalid,
-			codes{verdict.CredentialRevoked, unmet},
+			findingList{verdict.CredentialRevoked, unmet},
 		},
 		{
 			"a forgery",
-			demanding(request{HolderName: new("张三")}, func(w *world) { w.c.Signature[0] ^= 1 }),
+			withRequest(request{HolderName: new("张三")}, func(w *world) { w.cred.Signature[0] ^= 1 }),
 			verdict.Invalid,
-			codes{verdict.SignatureInvalid},
+			findingList{verdict.SignatureInvalid},
 		},
 	}
 }()

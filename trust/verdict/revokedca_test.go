@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// rootRevokes puts c into the national list.
-func (w *world) rootRevokes(c *certs.Certificate, reason certs.Reason, since trust.Time) {
+// revokeByRoot adds a revocation of c to the national list.
+func (w *world) revokeByRoot(c *certs.Certificate, reason certs.Reason, since trust.Time) {
 	w.national.RevokedCertificates = append(w.national.RevokedCertificates, national.RootCRL{
 		Issuer:     c.RawIssuer,
 		Series:     trust.Digest{1, byte(len(w.national.RevokedCertificates))},
@@ -20,41 +20,47 @@ func (w *world) rootRevokes(c *certs.Certificate, reason certs.Reason, since tru
 	})
 }
 
-// underRevokedCA gives the police a certificate of the CA, which the root revokes.
-func underRevokedCA(reason certs.Reason, since trust.Time, then ...func(*world)) func(*world) {
+// withRevokedCA gives the police a certificate of the CA, which the root revokes.
+func withRevokedCA(reason certs.Reason, since trust.Time, then ...func(*world)) func(*world) {
 	return func(w *world) {
 		k := keys()
-		w.police().Certificate = certify("police", k.policeKey, k.ca, k.caKey, func(*certs.Template) {}).Raw
-		w.rootRevokes(k.ca, reason, since)
+		w.policeAnchor().Certificate = issueCert("police", k.policeKey, k.ca, k.caKey, func(*certs.Template) {}).Raw
+		w.revokeByRoot(k.ca, reason, since)
 		for _, change := range then {
 			change(w)
 		}
 	}
 }
 
-// replacedCA revokes the first of two certificates of one CA key.
-func replacedCA(reason certs.Reason) func(*world) {
+// withReplacedCA revokes the first of two certificates of one CA key.
+func withReplacedCA(reason certs.Reason) func(*world) {
 	return func(w *world) {
-		renewedCA(end, begin)(w)
-		w.rootRevokes(holderOf(w.anchor(shanghai, "a-first").Certificate), reason, issued-day)
+		withRenewedCA(certEnd, certStart)(w)
+		w.revokeByRoot(mustParseCert(w.anchor(shanghai, "a-first").Certificate), reason, issuedAt-day)
 	}
 }
 
-func makerUnderRevokedCA(reason certs.Reason, since trust.Time) func(*world) {
+func withRevokedMakerCA(reason certs.Reason, since trust.Time) func(*world) {
 	return func(w *world) {
-		makerUnderCA(w)
-		w.rootRevokes(keys().ca, reason, since)
+		useMakerUnderCA(w)
+		w.revokeByRoot(keys().ca, reason, since)
 	}
 }
 
-// makerCAs lists the CA for the seal maker, and a namesake with another key. The root revokes one
-// of them.
-func makerCAs(revokeNamesake bool) func(*world) {
+// Which of two CAs with the same name is revoked.
+const (
+	namesakeRevoked = true
+	makerCARevoked  = false
+)
+
+// withNamesakeMakerCAs lists the CA for the seal maker, and a namesake with another key. The root
+// revokes one of them.
+func withNamesakeMakerCAs(revokeNamesake bool) func(*world) {
 	return func(w *world) {
 		k := keys()
-		makerUnderCA(w)
-		namesake := certify("test CA", k.subCAKey, k.root, k.rootKey, func(t *certs.Template) {
-			authorityOf(begin, end, -1)(t)
+		useMakerUnderCA(w)
+		namesake := issueCert("test CA", k.subCAKey, k.root, k.rootKey, func(t *certs.Template) {
+			asCA(certStart, certEnd, -1)(t)
 			t.Organization = "Hutong test"
 		})
 
@@ -65,156 +71,166 @@ func makerCAs(revokeNamesake bool) func(*world) {
 		other.ID = "third"
 		other.Certificate = namesake.Raw
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, other)
-		w.rootRevokes(
+		w.revokeByRoot(
 			map[bool]*certs.Certificate{false: k.ca, true: namesake}[revokeNamesake],
 			certs.CACompromise,
-			grant-day,
+			grantedAt-day,
 		)
 	}
 }
 
-var revokedCARows = []row{
+var revokedCARows = []verdictCase{
 	{
 		"ceased before the issue",
-		underRevokedCA(certs.CessationOfOperation, issued),
+		withRevokedCA(certs.CessationOfOperation, issuedAt),
 		verdict.Invalid,
-		codes{verdict.CertificateRevoked},
+		findingList{verdict.CertificateRevoked},
 	},
 	{
 		"superseded before the issue",
-		underRevokedCA(certs.Superseded, issued),
+		withRevokedCA(certs.Superseded, issuedAt),
 		verdict.Indeterminate,
-		codes{verdict.CAReplaced},
+		findingList{verdict.CAReplaced},
 	},
 	{
 		"without a reason before the issue",
-		underRevokedCA(certs.Unspecified, issued),
+		withRevokedCA(certs.Unspecified, issuedAt),
 		verdict.Indeterminate,
-		codes{verdict.CAReplaced},
+		findingList{verdict.CAReplaced},
 	},
 	{
 		"superseded above the seal maker",
-		makerUnderRevokedCA(certs.Superseded, grant),
+		withRevokedMakerCA(certs.Superseded, grantedAt),
 		verdict.Indeterminate,
-		codes{verdict.SealUndecided, verdict.StatusNotPublished},
+		findingList{verdict.SealUndecided, verdict.StatusNotPublished},
 	},
 	{
 		"superseded after the issue",
-		underRevokedCA(certs.Superseded, issued+1),
+		withRevokedCA(certs.Superseded, issuedAt+1),
 		verdict.Valid,
-		codes{verdict.CertificateRevokedLater},
+		findingList{verdict.CertificateRevokedLater},
 	},
 	{
 		"without a reason after the issue",
-		underRevokedCA(certs.Unspecified, issued+1),
+		withRevokedCA(certs.Unspecified, issuedAt+1),
 		verdict.Indeterminate,
-		codes{verdict.CertificateRevokedUnproven},
+		findingList{verdict.CertificateRevokedUnproven},
 	},
 	{
 		"stolen after the requested time",
-		underRevokedCA(certs.CACompromise, now-10, func(w *world) { w.q.ValidAt = now - 100 }),
+		withRevokedCA(certs.CACompromise, now-10, func(w *world) { w.input.ValidAt = now - 100 }),
 		verdict.Indeterminate,
-		codes{verdict.CertificateRevokedUnproven},
+		findingList{verdict.CertificateRevokedUnproven},
 	},
 	{
 		"superseded after the requested time",
-		underRevokedCA(certs.Superseded, now-10, func(w *world) { w.q.ValidAt = now - 100 }),
+		withRevokedCA(certs.Superseded, now-10, func(w *world) { w.input.ValidAt = now - 100 }),
 		verdict.Valid,
 		nil,
 	},
-	{"on hold", underRevokedCA(certs.CertificateHold, issued), verdict.Invalid, codes{verdict.CertificateSuspended}},
+	{
+		"on hold",
+		withRevokedCA(certs.CertificateHold, issuedAt),
+		verdict.Invalid,
+		findingList{verdict.CertificateSuspended},
+	},
 	{
 		"on hold after the issue",
-		underRevokedCA(certs.CertificateHold, issued+1),
+		withRevokedCA(certs.CertificateHold, issuedAt+1),
 		verdict.Indeterminate,
-		codes{verdict.CertificateSuspendedLater},
+		findingList{verdict.CertificateSuspendedLater},
 	},
-	{"the province's log calls it valid", underRevokedCA(certs.CertificateHold, issued, func(w *world) {
-		lift := certificateEvent(keys().ca.Raw)
+	{"the province's log calls it valid", withRevokedCA(certs.CertificateHold, issuedAt, func(w *world) {
+		lift := certRevocationEvent(keys().ca.Raw)
 		lift.Status = statuslog.StatusValid
 		lift.Effective = now - 1
-		w.say(shanghai, police, 0, lift)
-		w.say(shanghai, statuslog.CRLAuthority, 1, lift)
-	}), verdict.Invalid, codes{verdict.CertificateSuspended}},
-	{"another CA", func(w *world) { w.rootRevokes(keys().ca, certs.CACompromise, begin) }, verdict.Valid, nil},
-	{"the same serial under another root", underRevokedCA(certs.CACompromise, begin, func(w *world) {
+		w.logEvent(shanghai, police, 0, lift)
+		w.logEvent(shanghai, statuslog.CRLAuthority, 1, lift)
+	}), verdict.Invalid, findingList{verdict.CertificateSuspended}},
+	{"another CA", func(w *world) { w.revokeByRoot(keys().ca, certs.CACompromise, certStart) }, verdict.Valid, nil},
+	{"the same serial under another root", withRevokedCA(certs.CACompromise, certStart, func(w *world) {
 		w.national.RevokedCertificates[0].Issuer = keys().foreignCA.RawSubject
 	}), verdict.Valid, nil},
-	{"two CRLs of one name, of which the worse counts", underRevokedCA(certs.Unspecified, issued+day, func(w *world) {
-		w.rootRevokes(keys().ca, certs.Superseded, issued+1)
-	}), verdict.Indeterminate, codes{verdict.CertificateRevokedUnproven}},
+	{"two CRLs of one name, of which the worse counts", withRevokedCA(certs.Unspecified, issuedAt+day, func(w *world) {
+		w.revokeByRoot(keys().ca, certs.Superseded, issuedAt+1)
+	}), verdict.Indeterminate, findingList{verdict.CertificateRevokedUnproven}},
 	{"above a carried certificate", func(w *world) {
-		w.carry(keys().leaf)
-		w.rootRevokes(keys().ca, certs.CACompromise, issued)
+		w.useCodeWithChain(keys().leaf)
+		w.revokeByRoot(keys().ca, certs.CACompromise, issuedAt)
 	},
-		verdict.Invalid, codes{verdict.CertificateRevoked}},
-	{"superseded by a certificate for the same key", replacedCA(certs.Superseded), verdict.Valid, nil},
+		verdict.Invalid, findingList{verdict.CertificateRevoked}},
+	{"superseded by a certificate for the same key", withReplacedCA(certs.Superseded), verdict.Valid, nil},
 	{
 		"stolen, with another certificate for the same key",
-		replacedCA(certs.CACompromise),
+		withReplacedCA(certs.CACompromise),
 		verdict.Invalid,
-		codes{verdict.CertificateRevoked},
+		findingList{verdict.CertificateRevoked},
 	},
 
 	{
 		"above the seal maker",
-		makerUnderRevokedCA(certs.CessationOfOperation, grant),
+		withRevokedMakerCA(certs.CessationOfOperation, grantedAt),
 		verdict.Invalid,
-		codes{verdict.SealMakerRevoked, verdict.StatusNotPublished},
+		findingList{verdict.SealMakerRevoked, verdict.StatusNotPublished},
 	},
 	{"above the seal maker, by a CRL in the province's log", func(w *world) {
-		makerUnderCA(w)
-		revocation := certificateEvent(keys().ca.Raw)
+		useMakerUnderCA(w)
+		revocation := certRevocationEvent(keys().ca.Raw)
 		revocation.Status = statuslog.StatusRevoked
-		revocation.Effective = grant
-		w.say(shanghai, statuslog.CRLAuthority, 0, revocation)
-	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+		revocation.Effective = grantedAt
+		w.logEvent(shanghai, statuslog.CRLAuthority, 0, revocation)
+	}, verdict.Invalid, findingList{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{
 		"above the seal maker, on hold",
-		makerUnderRevokedCA(certs.CertificateHold, issued),
+		withRevokedMakerCA(certs.CertificateHold, issuedAt),
 		verdict.Indeterminate,
-		codes{verdict.SealUndecided, verdict.StatusNotPublished},
+		findingList{verdict.SealUndecided, verdict.StatusNotPublished},
 	},
 	{
 		"above the seal maker, after the seal was made",
-		makerUnderRevokedCA(certs.Superseded, grant+1),
+		withRevokedMakerCA(certs.Superseded, grantedAt+1),
 		verdict.Valid,
-		codes{verdict.StatusNotPublished},
+		findingList{verdict.StatusNotPublished},
 	},
 	{
 		"the CA that is listed for seal makers",
-		makerCAs(false),
+		withNamesakeMakerCAs(makerCARevoked),
 		verdict.Invalid,
-		codes{verdict.SealMakerRevoked, verdict.StatusNotPublished},
+		findingList{verdict.SealMakerRevoked, verdict.StatusNotPublished},
 	},
-	{"a namesake of that CA", makerCAs(true), verdict.Valid, codes{verdict.StatusNotPublished}},
+	{
+		"a namesake of that CA",
+		withNamesakeMakerCAs(namesakeRevoked),
+		verdict.Valid,
+		findingList{verdict.StatusNotPublished},
+	},
 	{"above the timestamp authority", func(w *world) {
 		k := keys()
-		c := certify("stamper", k.harbourKey, k.ca, k.caKey, func(t *certs.Template) {
+		c := issueCert("stamper", k.harbourKey, k.ca, k.caKey, func(t *certs.Template) {
 			t.ExtendedKeyUsage = []string{certs.Timestamping}
 		})
 
-		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Signer.Certificate = c })(w)
+		withTimestampedOFD(issuedAt+3600, func(s *ofdtest.Stamp) { s.Signer.Certificate = c })(w)
 		w.anchor(shanghai, "stamper").Certificate = c.Raw
 		if !w.judge().HasFinding(verdict.Timestamped) {
 			w.t.Error("the stamp does not count without the revocation")
 		}
 
-		w.rootRevokes(k.ca, certs.CACompromise, now-1)
-	}, verdict.Valid, codes{verdict.TimestampIgnored, verdict.StatusNotPublished}},
+		w.revokeByRoot(k.ca, certs.CACompromise, now-1)
+	}, verdict.Valid, findingList{verdict.TimestampIgnored, verdict.StatusNotPublished}},
 
 	{"the role ca links a path, whatever its status", func(w *world) {
 		k := keys()
-		w.police().Certificate = certify("police", k.policeKey, k.ca, k.caKey, func(*certs.Template) {}).Raw
-		withdraw(asCA(w.anchor(shanghai, "ca")), issued-day)
+		w.policeAnchor().Certificate = issueCert("police", k.policeKey, k.ca, k.caKey, func(*certs.Template) {}).Raw
+		withdraw(restrictToRoleCA(w.anchor(shanghai, "ca")), issuedAt-day)
 	}, verdict.Valid, nil},
 	{"the role ca vouches for nobody", func(w *world) {
-		asCA(w.anchor(shanghai, "ca"))
-		w.carry(keys().leaf)
-	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
+		restrictToRoleCA(w.anchor(shanghai, "ca"))
+		w.useCodeWithChain(keys().leaf)
+	}, verdict.Indeterminate, findingList{verdict.IssuerNotEnrolled}},
 }
 
-func asCA(a *list.Anchor) *list.Anchor {
+func restrictToRoleCA(a *list.Anchor) *list.Anchor {
 	a.Roles = []list.Role{list.RoleCA}
 	a.Subjects = nil
 	a.CredentialTypes = nil

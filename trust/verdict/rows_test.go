@@ -10,18 +10,18 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A row is one test case: a change to the default world and the expected verdict. codes lists all
+// A verdictCase is a change to the default world and the expected verdict. findings lists all
 // reasons in order.
-type row struct {
-	name   string
-	change func(w *world)
-	want   verdict.Result
-	codes  []verdict.Finding
+type verdictCase struct {
+	name     string
+	change   func(w *world)
+	want     verdict.Result
+	findings []verdict.Finding
 }
 
-type codes = []verdict.Finding
+type findingList = []verdict.Finding
 
-var tables = map[string][]row{
+var verdictTables = map[string][]verdictCase{
 	"signature":          signatureRows,
 	"unlisted":           unlistedRows,
 	"unreadable anchors": unreadableAnchorRows,
@@ -41,7 +41,7 @@ var tables = map[string][]row{
 	"seal status":        sealStatusRows,
 	"identifiers":        identifierRows,
 	"names":              nameRows,
-	"ends":               endRows,
+	"ends":               expiryRows,
 	"file status":        fileStatusRows,
 	"status":             statusRows,
 	"certificate status": certificateStatusRows,
@@ -55,11 +55,13 @@ var tables = map[string][]row{
 	"coverage":           coverageRows,
 	"freshness":          freshnessRows,
 	"clock":              clockRows,
-	"demands":            demandRows,
+	"demands":            requirementRows,
 }
 
+// TestJudge applies each case of verdictTables to a world with a valid credential, and checks the
+// verdict.
 func TestJudge(t *testing.T) {
-	for name, rows := range tables {
+	for name, rows := range verdictTables {
 		for _, r := range rows {
 			t.Run(name+"/"+r.name, func(t *testing.T) {
 				w := newWorld(t)
@@ -68,12 +70,12 @@ func TestJudge(t *testing.T) {
 				}
 
 				v := w.judge()
-				if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) {
-					t.Errorf("Judge = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.codes)
+				if v.Result != r.want || !slices.Equal(findingsOf(v), r.findings) {
+					t.Errorf("Judge = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.findings)
 				}
 
-				checkConsistent(t, v)
-				checkStandaloneAgrees(t, w, v)
+				assertConsistent(t, v)
+				assertStandaloneAgrees(t, w, v)
 			})
 		}
 	}
@@ -81,11 +83,11 @@ func TestJudge(t *testing.T) {
 
 // findingsOf leaves out ExpiryNotStated, which nearly every bare file in the tables has.
 // TestTaggedDates checks when that note appears.
-func findingsOf(v *verdict.Verdict) codes {
+func findingsOf(v *verdict.Verdict) findingList {
 	return slices.DeleteFunc(allFindingsOf(v), func(f verdict.Finding) bool { return f == verdict.ExpiryNotStated })
 }
 
-func allFindingsOf(v *verdict.Verdict) (found codes) {
+func allFindingsOf(v *verdict.Verdict) (found findingList) {
 	for _, reason := range v.Reasons {
 		found = append(found, reason.Finding)
 	}
@@ -93,8 +95,8 @@ func allFindingsOf(v *verdict.Verdict) (found codes) {
 	return found
 }
 
-// checkConsistent checks the invariants of every verdict.
-func checkConsistent(t *testing.T, v *verdict.Verdict) {
+// assertConsistent checks the invariants of every verdict.
+func assertConsistent(t *testing.T, v *verdict.Verdict) {
 	t.Helper()
 	worst := verdict.Passed
 	for i, c := range v.Checks {
@@ -155,16 +157,16 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 // TestEveryFindingHasARow checks that some row produces each finding.
 func TestEveryFindingHasARow(t *testing.T) {
 	seen := map[verdict.Finding]bool{}
-	for _, rows := range tables {
+	for _, rows := range verdictTables {
 		for _, r := range rows {
-			for _, code := range r.codes {
+			for _, code := range r.findings {
 				seen[code] = true
 			}
 		}
 	}
 
 	for _, r := range homeRows {
-		for _, code := range r.codes {
+		for _, code := range r.findings {
 			seen[code] = true
 		}
 	}
@@ -173,8 +175,8 @@ func TestEveryFindingHasARow(t *testing.T) {
 		seen[r.code] = true
 	}
 
-	for _, r := range aloneRows(t) {
-		for _, code := range r.codes {
+	for _, r := range standaloneCases(t) {
+		for _, code := range r.findings {
 			seen[code] = true
 		}
 	}
@@ -192,6 +194,7 @@ func TestEveryFindingHasARow(t *testing.T) {
 	}
 }
 
+// TestAllWell checks that the default credential passes every step that applies to it.
 func TestAllWell(t *testing.T) {
 	v := newWorld(t).judge()
 	if v.Result != verdict.Valid || len(v.Reasons) != 0 {
@@ -223,22 +226,22 @@ func TestStepOutcomes(t *testing.T) {
 		change func(w *world)
 		want   []verdict.Outcome
 	}{
-		{"forged", func(w *world) { w.c.Signature[0] ^= 1 }, []verdict.Outcome{p, f, s, s, s, s, s, s, p}},
-		{"unknown issuer", func(w *world) { w.c.Anchor = "nobody" }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
+		{"forged", func(w *world) { w.cred.Signature[0] ^= 1 }, []verdict.Outcome{p, f, s, s, s, s, s, s, p}},
+		{"unknown issuer", func(w *world) { w.cred.Anchor = "nobody" }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
 		{
 			"carried certificate not listed",
-			func(w *world) { w.carry(keys().unlisted) },
+			func(w *world) { w.useCodeWithChain(keys().unlisted) },
 			[]verdict.Outcome{p, u, s, s, s, s, s, s, p},
 		},
 		{"presentation", func(w *world) {
-			w.c.IsPresentation = true
-			w.c.IssuedAt = now
-			w.c.ExpiresAt = now + 60
+			w.cred.IsPresentation = true
+			w.cred.IssuedAt = now
+			w.cred.ExpiresAt = now + 60
 		}, []verdict.Outcome{p, p, p, p, p, p, p, p, p}},
-		{"no national list", func(w *world) { w.noNational = true }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
+		{"no national list", func(w *world) { w.noNationalList = true }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
 		{"issuers disagree", func(w *world) {
-			withdraw(double(w, "twice", police), issued)
-			w.c.Anchor = ""
+			withdraw(listPoliceCertAgain(w, "twice", police), issuedAt)
+			w.cred.Anchor = ""
 		}, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
 	} {
 		t.Run(r.name, func(t *testing.T) {
@@ -257,8 +260,7 @@ func TestStepOutcomes(t *testing.T) {
 	}
 }
 
-// TestCheckNamesTheFirstWorstFinding: a step with several findings carries the code of the one that
-// decided it.
+// A step with several findings reports the code of the first finding with the worst outcome.
 func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 	for _, r := range []struct {
 		name   string
@@ -269,25 +271,25 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 		{"none", func(*world) {}, verdict.StepGrant, ""},
 		{
 			"a note",
-			func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} },
+			func(w *world) { w.policeAnchor().StatusCoverage = list.Coverage{Kind: list.CoverageNone} },
 			verdict.StepStatus,
 			verdict.StatusNotPublished,
 		},
 		{"two failures", func(w *world) {
-			w.police().Formats = []string{"OFD"}
-			w.c.Type = "x"
+			w.policeAnchor().Formats = []string{"OFD"}
+			w.cred.Type = "x"
 		}, verdict.StepGrant, verdict.TypeNotGranted},
 		{"two notes", func(w *world) {
-			withdraw(w.police(), issued+1)
-			preferGoodStanding(w.province(shanghai), national.Suspended, issued+1)
+			withdraw(w.policeAnchor(), issuedAt+1)
+			setProvinceStatus(w.province(shanghai), national.Suspended, issuedAt+1)
 		}, verdict.StepStanding, verdict.AnchorWithdrawnLater},
 		{"a note, then a failure", func(w *world) {
-			withdraw(w.police(), issued+1)
-			preferGoodStanding(w.province(shanghai), national.Withdrawn, issued)
+			withdraw(w.policeAnchor(), issuedAt+1)
+			setProvinceStatus(w.province(shanghai), national.Withdrawn, issuedAt)
 		}, verdict.StepStanding, verdict.ProvinceWithdrawn},
 		{"a failure, then an unknown", func(w *world) {
-			withdraw(w.police(), issued)
-			preferGoodStanding(w.province(shanghai), national.Suspended, issued)
+			withdraw(w.policeAnchor(), issuedAt)
+			setProvinceStatus(w.province(shanghai), national.Suspended, issuedAt)
 		}, verdict.StepStanding, verdict.AnchorWithdrawn},
 	} {
 		t.Run(r.name, func(t *testing.T) {

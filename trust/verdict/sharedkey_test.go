@@ -19,63 +19,68 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A platform is a world in which two authorities list one key, S. The issuer also has the key I,
-// and the other authority the key O.
-type platform struct {
+// A sharedKeyWorld is a world in which two authorities list one key, S. The issuer also has the key
+// I, and the other authority the key O.
+type sharedKeyWorld struct {
 	*world
 	issuer, other string
 	keys          map[rune]ofdtest.Identity
 }
 
-// onPlatforms runs f with either authority as the issuer, because the order of their anchors must
-// decide nothing.
-func onPlatforms(t *testing.T, name string, f func(*testing.T, platform)) {
+// runWithEitherIssuer runs f with either authority as the issuer, because the order of their
+// anchors must decide nothing.
+func runWithEitherIssuer(t *testing.T, name string, f func(*testing.T, sharedKeyWorld)) {
 	for issuer, other := range map[string]string{police: library, library: police} {
 		t.Run(name+"/issued by "+issuer, func(t *testing.T) {
-			p := platform{newWorld(t), issuer, other, map[rune]ofdtest.Identity{'S': policeHolder()}}
-			p.pdfWorld()
-			p.police().Formats = []string{ofd.Format, pdf.Format}
-			double(p.world, "shared", library).Formats = []string{ofd.Format, pdf.Format}
-			p.keys['O'] = p.furtherKey(other)
+			p := sharedKeyWorld{newWorld(t), issuer, other, map[rune]ofdtest.Identity{'S': policeSigner()}}
+			p.allowPDFs()
+			p.policeAnchor().Formats = []string{ofd.Format, pdf.Format}
+			listPoliceCertAgain(p.world, "shared", library).Formats = []string{ofd.Format, pdf.Format}
+			p.keys['O'] = p.listNewSigner(other)
 			p.anchor(shanghai, "the-further").ID = "the-different"
-			p.keys['I'] = p.furtherKey(issuer)
+			p.keys['I'] = p.listNewSigner(issuer)
 			f(t, p)
 		})
 	}
 }
 
-// shared returns an authority's anchor for the key S.
-func (p platform) shared(authority string) *list.Anchor {
+// sharedKeyAnchor returns an authority's anchor for the key S.
+func (p sharedKeyWorld) sharedKeyAnchor(authority string) *list.Anchor {
 	if authority == police {
-		return p.police()
+		return p.policeAnchor()
 	}
 
 	return p.anchor(shanghai, "shared")
 }
 
-// sign returns the revisions of a PDF that is signed with these keys in turn.
-func (p platform) sign(t *testing.T, order string) (revisions [][]byte) {
+// signPDFRevisions returns the revisions of a PDF that is signed with these keys in turn.
+func (p sharedKeyWorld) signPDFRevisions(t *testing.T, order string) (revisions [][]byte) {
 	f := pdftest.Document()
 	for _, key := range order {
-		f = pdftest.Seal(t, f, messageBy(p.keys[key]))
+		f = pdftest.Seal(t, f, signatureBy(p.keys[key]))
 		revisions = append(revisions, f.Data)
 	}
 
 	return revisions
 }
 
-var ended = statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Expires: now - day}
+var expiredAffirmation = statuslog.Event{
+	Kind:    statuslog.KindAffirmation,
+	Status:  statuslog.StatusValid,
+	Expires: now - day,
+}
 
-// Only the last range is affirmed, so nothing about an earlier one says which of the platform's
-// authorities has signed.
+// When two authorities list one key, only the issuer's anchor affects the verdict. In an order of
+// signatures, S is the shared key and I is the issuer's own key. Only the last range is affirmed,
+// so the log does not show which authority made the earlier signatures.
 func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 	for name, row := range map[string]struct {
 		change   func(*list.Anchor)
 		ofIssuer verdict.Result // if the change is to the issuer's anchor
 	}{
-		"suspended":     {func(a *list.Anchor) { suspend(a, issued-day) }, verdict.Indeterminate},
-		"withdrawn":     {func(a *list.Anchor) { withdraw(a, issued-day) }, verdict.Invalid},
-		"granted later": {func(a *list.Anchor) { since(a, issued+day) }, verdict.Indeterminate},
+		"suspended":     {func(a *list.Anchor) { suspend(a, issuedAt-day) }, verdict.Indeterminate},
+		"withdrawn":     {func(a *list.Anchor) { withdraw(a, issuedAt-day) }, verdict.Invalid},
+		"granted later": {func(a *list.Anchor) { setGrantTime(a, issuedAt+day) }, verdict.Indeterminate},
 		"overdue":       {func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }, verdict.Indeterminate},
 	} {
 		for _, order := range []string{"S", "SS", "SI", "IS", "SSI", "SIS", "ISI", "ISS"} {
@@ -84,7 +89,8 @@ func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 					continue // that signature does not count; see TestLaterSignatures
 				}
 
-				onPlatforms(t, fmt.Sprintf("%s/%s/ofIssuer=%t", name, order, ofIssuer), func(t *testing.T, p platform) {
+				caseName := fmt.Sprintf("%s/%s/ofIssuer=%t", name, order, ofIssuer)
+				runWithEitherIssuer(t, caseName, func(t *testing.T, p sharedKeyWorld) {
 					changed := p.other
 					want := verdict.Valid
 					if ofIssuer {
@@ -92,10 +98,10 @@ func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 						want = row.ofIssuer
 					}
 
-					row.change(p.shared(changed))
-					file := p.sign(t, order)[len(order)-1]
-					affirms(p.issuer, rangeOf(file))(p.world)
-					if v := p.present(file); v.Result != want {
+					row.change(p.sharedKeyAnchor(changed))
+					file := p.signPDFRevisions(t, order)[len(order)-1]
+					withAffirmation(p.issuer, lastRangeDigest(file))(p.world)
+					if v := p.judgeAndDisclose(file); v.Result != want {
 						t.Errorf("%s by %s, %s %s: verdict = %s %v, want %s",
 							order, p.issuer, changed, name, v.Result, findingsOf(v), want)
 					}
@@ -105,24 +111,25 @@ func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 	}
 }
 
-// The issuer has affirmed its file. The other authority signs it again, and affirms the new range,
-// and perhaps the issuer's too.
+// The issuer has affirmed its file. The other authority cannot make a valid file by signing it
+// again and affirming the new range, or both ranges. In an order of signatures, S is the shared
+// key, I is the issuer's key and O is the other authority's key.
 func TestSharedKeyTakesNoFileOver(t *testing.T) {
 	for _, order := range []string{"SS", "SO", "IS", "SSS", "SSO", "SIS", "SIO", "ISS"} {
-		for _, end := range []trust.Time{0, ended.Expires} {
+		for _, end := range []trust.Time{0, expiredAffirmation.Expires} {
 			for _, affirmed := range []int{1, 2} {
 				name := fmt.Sprintf("%s/expired=%t/%d ranges affirmed", order, end != 0, affirmed)
-				onPlatforms(t, name, func(t *testing.T, p platform) {
-					revisions := p.sign(t, order)
-					e := ended
+				runWithEitherIssuer(t, name, func(t *testing.T, p sharedKeyWorld) {
+					revisions := p.signPDFRevisions(t, order)
+					e := expiredAffirmation
 					slices.Reverse(revisions)
 					e.Expires = end
-					fileEvent(p.issuer, rangeOf(revisions[1]), e)(p.world)
+					withFileEvent(p.issuer, lastRangeDigest(revisions[1]), e)(p.world)
 					for _, r := range revisions[:affirmed] {
-						affirms(p.other, rangeOf(r))(p.world)
+						withAffirmation(p.other, lastRangeDigest(r))(p.world)
 					}
 
-					if v := p.present(revisions[0]); v.Result == verdict.Valid {
+					if v := p.judgeAndDisclose(revisions[0]); v.Result == verdict.Valid {
 						t.Errorf("%s by %s until %s, %d ranges affirmed by the other: verdict = valid %v",
 							order, p.issuer, end, affirmed, findingsOf(v))
 					}
@@ -132,15 +139,16 @@ func TestSharedKeyTakesNoFileOver(t *testing.T) {
 	}
 }
 
-// An issuer replaces its own expired file by signing it again.
+// An issuer replaces its own expired file by signing it again. In an order of signatures, S is the
+// shared key and I is the issuer's own key.
 func TestSharedKeyRenews(t *testing.T) {
 	for _, order := range []string{"SS", "SI", "IS", "SSS"} {
-		onPlatforms(t, order, func(t *testing.T, p platform) {
-			revisions := p.sign(t, order)
+		runWithEitherIssuer(t, order, func(t *testing.T, p sharedKeyWorld) {
+			revisions := p.signPDFRevisions(t, order)
 			file := revisions[len(order)-1]
-			fileEvent(p.issuer, rangeOf(revisions[0]), ended)(p.world)
-			affirms(p.issuer, rangeOf(file))(p.world)
-			v := p.present(file)
+			withFileEvent(p.issuer, lastRangeDigest(revisions[0]), expiredAffirmation)(p.world)
+			withAffirmation(p.issuer, lastRangeDigest(file))(p.world)
+			v := p.judgeAndDisclose(file)
 			if v.Result != verdict.Valid {
 				t.Fatalf("verdict = %s %v, want valid", v.Result, findingsOf(v))
 			}
@@ -155,46 +163,50 @@ func TestSharedKeyRenews(t *testing.T) {
 // Another province lists the first key too, and only it knows that the key was withdrawn. Nothing
 // that the second signature fixes hides that.
 func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
-	notList := func(name string) bool { return name != ofdbuild.SignatureListFile }
+	exceptSignatureList := func(name string) bool { return name != ofdbuild.SignatureListFile }
 	for name, row := range map[string]struct {
 		cover func(string) bool // of the first signature
 		ended bool              // the first range was affirmed, and has expired
 	}{
-		"nothing":  {notList, false},
+		"nothing":  {exceptSignatureList, false},
 		"the list": {func(string) bool { return true }, false},
 		"omitted content": {
-			func(name string) bool { return notList(name) && !strings.HasSuffix(name, "Content.xml") },
+			func(name string) bool { return exceptSignatureList(name) && !strings.HasSuffix(name, "Content.xml") },
 			false,
 		},
-		"an end": {notList, true},
+		"an end": {exceptSignatureList, true},
 	} {
 		for withdrawn, want := range map[bool]verdict.Result{false: verdict.Valid, true: verdict.Indeterminate} {
 			t.Run(fmt.Sprintf("%s/withdrawn=%t", name, withdrawn), func(t *testing.T) {
 				w := newWorld(t)
-				w.pdfWorld()
-				w.police().Formats = []string{ofd.Format}
-				elsewhere := twin(w)
+				w.allowPDFs()
+				w.policeAnchor().Formats = []string{ofd.Format}
+				elsewhere := listPoliceCertInZhejiang(w)
 				elsewhere.Formats = []string{ofd.Format}
 				if withdrawn {
-					withdraw(elsewhere, issued-day)
+					withdraw(elsewhere, issuedAt-day)
 				}
 
 				first := ofdtest.SignOptions{
-					Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+					Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeSigner(), Time: issuedAt},
 					ShouldCover: row.cover,
 				}
 				second := ofdtest.SignOptions{
-					Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: w.furtherKey(police), Time: issued},
-					ShouldCover: notList,
+					Value: ofdtest.Value{
+						Form:   ofdtest.FormMessage,
+						Signer: w.listNewSigner(police),
+						Time:   issuedAt,
+					},
+					ShouldCover: exceptSignatureList,
 				}
 				file := ofdtest.Document().Sign(t, first).Sign(t, second).Zip(t)
 				ranges := must(formats.Read(string(file), nil)).File.Ranges
-				affirms(police, ranges[1].Digest)(w)
+				withAffirmation(police, ranges[1].Digest)(w)
 				if row.ended {
-					fileEvent(police, ranges[0].Digest, ended)(w)
+					withFileEvent(police, ranges[0].Digest, expiredAffirmation)(w)
 				}
 
-				if v := w.present(file); v.Result != want {
+				if v := w.judgeAndDisclose(file); v.Result != want {
 					t.Errorf("withdrawn %v: verdict = %s %v, want %s", withdrawn, v.Result, findingsOf(v), want)
 				}
 			})
@@ -217,27 +229,27 @@ func TestWhoJudgesACosigner(t *testing.T) {
 	)
 	for _, c := range []struct {
 		name              string
-		act               func(*world)
+		change            func(*world)
 		shared, own, both verdict.Result
 	}{
 		{"nobody objects", func(*world) {}, valid, valid, valid},
 		{
 			"Shanghai suspends",
-			func(w *world) { suspend(w.anchor(shanghai, "the-cosigner"), issued-day) },
+			func(w *world) { suspend(w.anchor(shanghai, "the-cosigner"), issuedAt-day) },
 			indeterminate,
 			indeterminate,
 			indeterminate,
 		},
 		{
 			"Zhejiang suspends",
-			func(w *world) { suspend(w.anchor(zhejiang, "the-cosigner"), issued-day) },
+			func(w *world) { suspend(w.anchor(zhejiang, "the-cosigner"), issuedAt-day) },
 			indeterminate,
 			valid,
 			valid,
 		},
 		{
 			"Zhejiang withdraws",
-			func(w *world) { withdraw(w.anchor(zhejiang, "the-cosigner"), issued-day) },
+			func(w *world) { withdraw(w.anchor(zhejiang, "the-cosigner"), issuedAt-day) },
 			indeterminate,
 			valid,
 			indeterminate,
@@ -246,16 +258,16 @@ func TestWhoJudgesACosigner(t *testing.T) {
 		for signedWith, want := range map[string]verdict.Result{shared: c.shared, own: c.own, both: c.both} {
 			t.Run(c.name+"/"+signedWith, func(t *testing.T) {
 				w := newWorld(t)
-				w.pdfWorld()
-				w.police().Formats = []string{ofd.Format}
-				twin(w).Formats = []string{ofd.Format}
-				cosigner := w.furtherKey(library)
+				w.allowPDFs()
+				w.policeAnchor().Formats = []string{ofd.Format}
+				listPoliceCertInZhejiang(w).Formats = []string{ofd.Format}
+				cosigner := w.listNewSigner(library)
 				w.anchor(shanghai, "the-further").ID = "the-cosigner"
 				w.lists[zhejiang].Anchors = append(
 					w.lists[zhejiang].Anchors,
-					anchor("the-cosigner", harbour, cosigner.Certificate.Raw),
+					newAnchor("the-cosigner", harbour, cosigner.Certificate.Raw),
 				)
-				further := w.furtherKey(police)
+				secondSigner := w.listNewSigner(police)
 
 				files := ofdtest.Document("证照类型代码", residence)
 				sign := func(by ofdtest.Identity, omitted string) {
@@ -263,7 +275,7 @@ func TestWhoJudgesACosigner(t *testing.T) {
 						return name != ofdbuild.SignatureListFile && path.Base(name) != omitted
 					}
 					files = files.Sign(t, ofdtest.SignOptions{
-						Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issued},
+						Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issuedAt},
 						ShouldCover: cover,
 					})
 				}
@@ -271,20 +283,20 @@ func TestWhoJudgesACosigner(t *testing.T) {
 				sign(cosigner, "OFD.xml")
 				switch signedWith {
 				case shared:
-					sign(policeHolder(), "")
+					sign(policeSigner(), "")
 				case own:
-					sign(further, "")
+					sign(secondSigner, "")
 				case both:
-					sign(policeHolder(), "Content.xml")
-					sign(further, "")
+					sign(policeSigner(), "Content.xml")
+					sign(secondSigner, "")
 				}
 
 				file := files.Zip(t)
 				ranges := must(formats.Read(string(file), nil)).File.Ranges
-				affirms(police, ranges[len(ranges)-1].Digest)(w)
+				withAffirmation(police, ranges[len(ranges)-1].Digest)(w)
 
-				c.act(w)
-				if v := w.present(file); v.Result != want {
+				c.change(w)
+				if v := w.judgeAndDisclose(file); v.Result != want {
 					t.Errorf("signed with %s; %s: verdict = %s %v, want %s",
 						signedWith, c.name, v.Result, findingsOf(v), want)
 				}
@@ -293,33 +305,34 @@ func TestWhoJudgesACosigner(t *testing.T) {
 	}
 }
 
-// A licence with a non-standard identifier names no authority. Its first signature covers too
-// little under each that lists the key.
+// A licence names no authority, and its first signature, made with a shared key, omits the page.
+// The authority whose second signature covers the page is the issuer, and its anchor for the shared
+// key still counts.
 func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 	for _, issuer := range []string{police, library} {
 		t.Run("issued by "+issuer, func(t *testing.T) {
 			w := newWorld(t)
-			w.sealed(plain)
+			w.useSealedOFD(defaultOFD)
 			w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
-			w.q.SubjectKeys = heldKeys{fileKey}
-			double(w, "shared", library).Formats = []string{ofd.Format}
+			w.input.SubjectKeys = subjectKeySet{fileKey}
+			listPoliceCertAgain(w, "shared", library).Formats = []string{ofd.Format}
 			first := ofdtest.SignOptions{
-				Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+				Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeSigner(), Time: issuedAt},
 			}
 			second := first
 			first.ShouldCover = func(name string) bool {
 				return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.SignatureListFile
 			}
 
-			second.Value.Signer = w.furtherKey(issuer)
+			second.Value.Signer = w.listNewSigner(issuer)
 			file := ofdtest.Document("ZZBS", "L-1", "证照类型代码", residence).Sign(t, first).Sign(t, second).Zip(t)
-			if v := w.present(file); v.Result != verdict.Valid {
+			if v := w.judgeAndDisclose(file); v.Result != verdict.Valid {
 				t.Errorf("by %s: verdict = %s %v, want valid", issuer, v.Result, findingsOf(v))
 			}
 
-			anchors := map[string]*list.Anchor{police: w.police(), library: w.anchor(shanghai, "shared")}
-			suspend(anchors[issuer], issued-day)
-			if v := w.present(file); !v.HasFinding(verdict.AnchorSuspended) {
+			anchors := map[string]*list.Anchor{police: w.policeAnchor(), library: w.anchor(shanghai, "shared")}
+			suspend(anchors[issuer], issuedAt-day)
+			if v := w.judgeAndDisclose(file); !v.HasFinding(verdict.AnchorSuspended) {
 				t.Errorf("by %s during a suspension: verdict = %s %v, want anchor-suspended",
 					issuer, v.Result, findingsOf(v))
 			}
@@ -328,7 +341,7 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 }
 
 // The police have affirmed the first range. The library shares their key, signs again, and affirms
-// the second range.
+// the second range. That must not remove the expiry date that the police have stated.
 func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 	for name, row := range map[string]struct {
 		end          trust.Time // of the police's affirmation
@@ -343,31 +356,31 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.pdfWorld()
-			w.police().Formats = []string{ofd.Format}
-			double(w, "shared", library).Formats = []string{ofd.Format}
+			w.allowPDFs()
+			w.policeAnchor().Formats = []string{ofd.Format}
+			listPoliceCertAgain(w, "shared", library).Formats = []string{ofd.Format}
 			s := ofdtest.SignOptions{
-				Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+				Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeSigner(), Time: issuedAt},
 			}
 			s.ShouldCover = func(name string) bool { return name != ofdbuild.SignatureListFile }
 			once := ofdtest.Document().Sign(t, s)
 			if row.ownKey {
-				s.Value.Signer = w.furtherKey(library)
+				s.Value.Signer = w.listNewSigner(library)
 			}
 
 			twice := once.Sign(t, s).Zip(t)
 			ranges := must(formats.Read(string(twice), nil)).File.Ranges
-			fileEvent(police, ranges[0].Digest, statuslog.Event{
+			withFileEvent(police, ranges[0].Digest, statuslog.Event{
 				Kind:    statuslog.KindAffirmation,
 				Status:  statuslog.StatusValid,
 				Expires: row.end,
 			})(w)
-			affirms(library, ranges[1].Digest)(w)
+			withAffirmation(library, ranges[1].Digest)(w)
 			if row.both {
-				affirms(library, ranges[0].Digest)(w)
+				withAffirmation(library, ranges[0].Digest)(w)
 			}
 
-			if v := w.present(twice); v.Result != row.want {
+			if v := w.judgeAndDisclose(twice); v.Result != row.want {
 				t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), row.want)
 			}
 		})

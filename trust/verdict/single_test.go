@@ -15,54 +15,57 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// central is a ministry, whose code names no province.
-var central = string(must(identifier.MakeUSCC("11", "100000", "00000005")))
+// centralAuthority is a ministry, whose code names no province.
+var centralAuthority = string(must(identifier.MakeUSCC("11", "100000", "00000005")))
 
-// underOwnCA returns a signer with a new key, under a CA that is no national root.
-func underOwnCA(name string) ofdtest.Identity {
+// newSignerUnderPrivateCA returns a signer with a new key, under a CA that is no national root.
+func newSignerUnderPrivateCA(name string) ofdtest.Identity {
 	k := keys()
 	key := must(sm2sig.Generate(rand.Reader))
-	t := certs.Template{CommonName: name, NotBefore: begin, NotAfter: end}
+	t := certs.Template{CommonName: name, NotBefore: certStart, NotAfter: certEnd}
 	return ofdtest.Identity{
-		Certificate: holderOf(must(certs.Issue(rand.Reader, t, key.Public(), k.foreignCA, k.foreignCAKey))),
+		Certificate: mustParseCert(must(certs.Issue(rand.Reader, t, key.Public(), k.foreignCA, k.foreignCAKey))),
 		Key:         key,
 	}
 }
 
-// single makes Shanghai list by as a single signer of PDFs in place of the police.
-func (w *world) single(by ofdtest.Identity, authority string) {
+// listSingleSigner makes Shanghai list by as a single signer of PDFs in place of the police.
+func (w *world) listSingleSigner(by ofdtest.Identity, authority string) {
 	w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
-	w.police().Certificate = by.Certificate.Raw
-	w.police().Authority = authority
-	w.province(shanghai).Authorities = []string{central}
+	w.policeAnchor().Certificate = by.Certificate.Raw
+	w.policeAnchor().Authority = authority
+	w.province(shanghai).Authorities = []string{centralAuthority}
 }
 
-// alsoInZhejiang makes Zhejiang list the same signer as its harbour's.
-func (w *world) alsoInZhejiang(by ofdtest.Identity) *list.Anchor {
-	a := w.inZhejiang(by.Certificate.Raw)
+// listPDFSignerInZhejiang makes Zhejiang list the same signer as its harbour's.
+func (w *world) listPDFSignerInZhejiang(by ofdtest.Identity) *list.Anchor {
+	a := w.listInZhejiang(by.Certificate.Raw)
 	a.Formats = []string{pdf.Format}
 	return a
 }
 
-// refuse makes nodes reject an anchor of Shanghai, for a type that the province may not grant.
-func (w *world) refuse(a *list.Anchor) {
+// makeAnchorRefused makes nodes reject an anchor of Shanghai, for a type that the province may not
+// grant.
+func (w *world) makeAnchorRefused(a *list.Anchor) {
 	w.province(shanghai).Types = []string{residence}
 	a.CredentialTypes = []string{health}
 }
 
+// TestSignersOfPDFs checks PDFs from single signers, whose own certificates are national roots, and
+// from signers whose anchors are refused.
 func TestSignersOfPDFs(t *testing.T) {
 	const (
-		open = verdict.Indeterminate
-		bad  = verdict.Invalid
+		indeterminate = verdict.Indeterminate
+		invalid       = verdict.Invalid
 	)
 	type signer = ofdtest.Identity
-	coded := underOwnCA("局 " + central)
-	plain := underOwnCA("中心")
-	local := underOwnCA("局 " + police)
-	renewed := underOwnCA("局 " + central)
-	underCA := certified("局", unenrolled)
-	uncoded := certified("局", "")
-	caFor := func(w *world, subject string) *list.Anchor {
+	withCode := newSignerUnderPrivateCA("局 " + centralAuthority)
+	withoutCode := newSignerUnderPrivateCA("中心")
+	local := newSignerUnderPrivateCA("局 " + police)
+	renewed := newSignerUnderPrivateCA("局 " + centralAuthority)
+	underCA := newCertifiedSigner("局", unenrolled)
+	uncoded := newCertifiedSigner("局", "")
+	listCAFor := func(w *world, subject string) *list.Anchor {
 		a := w.anchor(shanghai, "ca")
 		a.Subjects = []string{subject}
 		a.Authority = unenrolled
@@ -70,101 +73,106 @@ func TestSignersOfPDFs(t *testing.T) {
 		return a
 	}
 
-	refused := codes{verdict.AnchorRefused}
+	refused := findingList{verdict.AnchorRefused}
 	for name, row := range map[string]struct {
-		by     signer
-		change func(w *world, by signer)
-		want   verdict.Result
-		codes  codes
+		by       signer
+		change   func(w *world, by signer)
+		want     verdict.Result
+		findings findingList
 	}{
 		"a single signer": {
-			coded,
-			func(w *world, by signer) { w.single(by, central) },
-			open,
-			codes{verdict.FileStatusNotStated},
+			withCode,
+			func(w *world, by signer) { w.listSingleSigner(by, centralAuthority) },
+			indeterminate,
+			findingList{verdict.FileStatusNotStated},
 		},
-		"its next certificate": {renewed, func(w *world, _ signer) { w.single(coded, central) }, open, inDoubt},
-		"a single signer that is not listed yet": {coded, func(w *world, by signer) {
+		"its next certificate": {
+			renewed,
+			func(w *world, _ signer) { w.listSingleSigner(withCode, centralAuthority) },
+			indeterminate,
+			inDoubt,
+		},
+		"a single signer that is not listed yet": {withCode, func(w *world, by signer) {
 			w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
-		}, open, notEnrolled},
+		}, indeterminate, notEnrolled},
 		"the same, of a listed authority": {local, func(w *world, by signer) {
 			w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
-		}, open, notEnrolled},
+		}, indeterminate, notEnrolled},
 
 		"stolen, and granted by another province": {local, func(w *world, by signer) {
-			w.single(by, police)
-			stolen(w.police())
-			w.alsoInZhejiang(by)
-		}, bad, codes{verdict.KeyCompromised}},
+			w.listSingleSigner(by, police)
+			markKeyStolen(w.policeAnchor())
+			w.listPDFSignerInZhejiang(by)
+		}, invalid, findingList{verdict.KeyCompromised}},
 		"a ministry's under a company's code, withdrawn": {
-			underOwnCA("局 " + string(must(identifier.MakeUSCC("91", "110108", "00000006")))),
+			newSignerUnderPrivateCA("局 " + string(must(identifier.MakeUSCC("91", "110108", "00000006")))),
 			func(w *world, by signer) {
-				w.single(by, central)
-				withdraw(w.police(), issued-day)
+				w.listSingleSigner(by, centralAuthority)
+				withdraw(w.policeAnchor(), issuedAt-day)
 			},
-			bad,
-			codes{verdict.AnchorWithdrawn},
+			invalid,
+			findingList{verdict.AnchorWithdrawn},
 		},
-		"a ministry's, withdrawn by another province": {plain, func(w *world, by signer) {
-			w.single(by, central)
-			withdraw(w.alsoInZhejiang(by), issued-day)
-		}, open, codes{verdict.IssuersDisagree}},
-		"a ministry's with its code, granted by another province too": {coded, func(w *world, by signer) {
-			w.single(by, central)
-			stolen(w.police())
-			w.alsoInZhejiang(by)
-		}, bad, codes{verdict.KeyCompromised}},
+		"a ministry's, withdrawn by another province": {withoutCode, func(w *world, by signer) {
+			w.listSingleSigner(by, centralAuthority)
+			withdraw(w.listPDFSignerInZhejiang(by), issuedAt-day)
+		}, indeterminate, findingList{verdict.IssuersDisagree}},
+		"a ministry's with its code, granted by another province too": {withCode, func(w *world, by signer) {
+			w.listSingleSigner(by, centralAuthority)
+			markKeyStolen(w.policeAnchor())
+			w.listPDFSignerInZhejiang(by)
+		}, invalid, findingList{verdict.KeyCompromised}},
 
 		"a refused CA": {
 			underCA,
-			func(w *world, _ signer) { w.refuse(caFor(w, unenrolled)) },
-			open,
+			func(w *world, _ signer) { w.makeAnchorRefused(listCAFor(w, unenrolled)) },
+			indeterminate,
 			refused,
 		},
 		"a refused CA for others": {
 			underCA,
-			func(w *world, _ signer) { w.refuse(caFor(w, cityHall)) },
-			open,
+			func(w *world, _ signer) { w.makeAnchorRefused(listCAFor(w, cityHall)) },
+			indeterminate,
 			notEnrolled,
 		},
 		"a refused and withdrawn CA": {underCA, func(w *world, _ signer) {
-			w.refuse(caFor(w, unenrolled))
-			withdraw(w.anchor(shanghai, "ca"), issued-day)
-		}, bad, codes{verdict.AnchorWithdrawn, verdict.AnchorRefused}},
+			w.makeAnchorRefused(listCAFor(w, unenrolled))
+			withdraw(w.anchor(shanghai, "ca"), issuedAt-day)
+		}, invalid, findingList{verdict.AnchorWithdrawn, verdict.AnchorRefused}},
 		"the same, listed again and refused again": {underCA, func(w *world, _ signer) {
-			w.refuse(caFor(w, unenrolled))
+			w.makeAnchorRefused(listCAFor(w, unenrolled))
 			again := *w.anchor(shanghai, "ca")
 			again.ID = "zz"
-			withdraw(w.anchor(shanghai, "ca"), issued-day)
+			withdraw(w.anchor(shanghai, "ca"), issuedAt-day)
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, again)
-		}, open, refused},
+		}, indeterminate, refused},
 		"a refused CA that names the subject": {uncoded, func(w *world, by signer) {
-			w.refuse(caFor(w, by.Certificate.SubjectDigest().String()))
-		}, open, refused},
+			w.makeAnchorRefused(listCAFor(w, by.Certificate.SubjectDigest().String()))
+		}, indeterminate, refused},
 		"stolen, and no longer a single signer": {local, func(w *world, by signer) {
-			w.single(by, police)
+			w.listSingleSigner(by, police)
 			w.national.Roots = w.national.Roots[:1]
-			stolen(w.police())
-		}, bad, codes{verdict.KeyCompromised, verdict.AnchorRefused}},
-		"the same without a code": {plain, func(w *world, by signer) {
-			w.single(by, central)
+			markKeyStolen(w.policeAnchor())
+		}, invalid, findingList{verdict.KeyCompromised, verdict.AnchorRefused}},
+		"the same without a code": {withoutCode, func(w *world, by signer) {
+			w.listSingleSigner(by, centralAuthority)
 			w.national.Roots = w.national.Roots[:1]
-			stolen(w.police())
-		}, open, codes{verdict.AnchorRefused, verdict.IssuerInDoubt}},
+			markKeyStolen(w.policeAnchor())
+		}, indeterminate, findingList{verdict.AnchorRefused, verdict.IssuerInDoubt}},
 		"stolen in a refused entry of another province": {
-			plain,
-			func(w *world, by signer) { stolen(w.alsoInZhejiang(by)) },
-			open,
-			codes{verdict.AnchorRefused, verdict.IssuerInDoubt},
+			withoutCode,
+			func(w *world, by signer) { markKeyStolen(w.listPDFSignerInZhejiang(by)) },
+			indeterminate,
+			findingList{verdict.AnchorRefused, verdict.IssuerInDoubt},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.pdfWorld()
+			w.allowPDFs()
 			row.change(w, row.by)
-			v := w.shown().verdictOn(pdftest.Seal(t, pdftest.Document(), messageBy(row.by)).Data)
-			if v.Result != row.want || !slices.Equal(findingsOf(v), row.codes) {
-				t.Errorf("verdict = %s %v, want %s %v", v.Result, findingsOf(v), row.want, row.codes)
+			v := w.newVerifier().judgeFile(pdftest.Seal(t, pdftest.Document(), signatureBy(row.by)).Data)
+			if v.Result != row.want || !slices.Equal(findingsOf(v), row.findings) {
+				t.Errorf("verdict = %s %v, want %s %v", v.Result, findingsOf(v), row.want, row.findings)
 			}
 		})
 	}

@@ -16,15 +16,15 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-type aloneRow struct {
+type standaloneCase struct {
 	name      string
 	input     []byte
 	want      verdict.Result
-	codes     codes
+	findings  findingList
 	disclosed bool
 }
 
-func aloneRows(t *testing.T) []aloneRow {
+func standaloneCases(t *testing.T) []standaloneCase {
 	a := ofdtest.NewAuthority(t, stranger)
 	licence := a.Specimen(t)
 	altered := licence.WithFile(pageFile, []byte("<a/>"))
@@ -44,73 +44,85 @@ func aloneRows(t *testing.T) []aloneRow {
 	}
 
 	lateSigner := a.Issue(t, certs.Template{CommonName: "late", NotBefore: ofdtest.Now, NotAfter: ofdtest.NotAfter})
-	const open = verdict.Indeterminate
+	const indeterminate = verdict.Indeterminate
 	const invalid = verdict.Invalid
-	return []aloneRow{
-		{"OFD", licence.Zip(t), open, codes{verdict.NoListAsked}, true},
-		{"altered OFD", altered.Zip(t), verdict.Invalid, codes{verdict.ContentAltered}, false},
-		{"added page", extended.Zip(t), open, codes{verdict.NoListAsked, verdict.ContentNotCovered}, false},
+	return []standaloneCase{
+		{"OFD", licence.Zip(t), indeterminate, findingList{verdict.NoListAsked}, true},
+		{"altered OFD", altered.Zip(t), verdict.Invalid, findingList{verdict.ContentAltered}, false},
+		{
+			"added page",
+			extended.Zip(t),
+			indeterminate,
+			findingList{verdict.NoListAsked, verdict.ContentNotCovered},
+			false,
+		},
 		// Anybody can copy a bureau's seal from one of its files. That was once reported as intact.
-		{"copied seal", sealedBy(a.Maker, ofdtest.Seal{}), invalid, codes{verdict.SealOfOthers}, true},
+		{"copied seal", sealedBy(a.Maker, ofdtest.Seal{}), invalid, findingList{verdict.SealOfOthers}, true},
 		{
 			"expired seal",
 			sealedBy(a.Signer, ofdtest.Seal{NotAfter: ofdtest.SignedAt - day}),
 			invalid,
-			codes{verdict.SealNotInForce},
+			findingList{verdict.SealNotInForce},
 			true,
 		},
 		{
 			"expired licence",
 			sealedBy(a.Signer, ofdtest.Seal{}, "有效期至", "20250601"),
 			invalid,
-			codes{verdict.Expired, verdict.NoListAsked},
+			findingList{verdict.Expired, verdict.NoListAsked},
 			true,
 		},
 		{
 			"certificate not yet in force",
 			signedBy(lateSigner),
-			open,
-			codes{verdict.NoListAsked, verdict.RenewalNotChecked},
+			indeterminate,
+			findingList{verdict.NoListAsked, verdict.RenewalNotChecked},
 			true,
 		},
 		// Fully digital tax invoices (数电票) have no signature, and their QR code is not a secret.
-		{"unsigned OFD", ofdtest.Document().Zip(t), verdict.NotRead, codes{verdict.Unsigned}, false},
+		{"unsigned OFD", ofdtest.Document().Zip(t), verdict.NotRead, findingList{verdict.Unsigned}, false},
 		{
 			"code of a digital invoice",
 			[]byte("01,32,,26990000000000000001,100.00,20260101,,0000"),
 			verdict.NotRead,
-			codes{verdict.InvoiceCode},
+			findingList{verdict.InvoiceCode},
 			false,
 		},
 		{
 			"code of an older invoice",
 			[]byte("01,10,099000000000,00000001,88.50,20200101,00000000000000000000,0A1B,\r\n"),
 			verdict.NotRead,
-			codes{verdict.InvoiceCode},
+			findingList{verdict.InvoiceCode},
 			false,
 		},
-		{"PDF", letter, open, codes{verdict.NoListAsked}, true},
-		{"altered PDF", pdftest.Alter(letter), verdict.Invalid, codes{verdict.ContentAltered}, false},
-		{"forged PDF", forged, verdict.Invalid, codes{verdict.SignatureInvalid}, false},
-		{"rewritten PDF", pdftest.Rewrite(letter), open, codes{verdict.FileRewritten}, false},
-		{"unsigned PDF", pdftest.Document().Data, verdict.NotRead, codes{verdict.Unsigned}, false},
-		{"app's code", []byte(appCode), open, codes{verdict.CodeMayNeedHome}, false},
-		{"number", []byte("沪卫证字2026第17号"), verdict.NotRead, codes{verdict.OnlyANumber, verdict.CodeMayNeedHome}, false},
+		{"PDF", letter, indeterminate, findingList{verdict.NoListAsked}, true},
+		{"altered PDF", pdftest.Alter(letter), verdict.Invalid, findingList{verdict.ContentAltered}, false},
+		{"forged PDF", forged, verdict.Invalid, findingList{verdict.SignatureInvalid}, false},
+		{"rewritten PDF", pdftest.Rewrite(letter), indeterminate, findingList{verdict.FileRewritten}, false},
+		{"unsigned PDF", pdftest.Document().Data, verdict.NotRead, findingList{verdict.Unsigned}, false},
+		{"app's code", []byte(appCode), indeterminate, findingList{verdict.CodeMayNeedHome}, false},
+		{
+			"number",
+			[]byte("沪卫证字2026第17号"),
+			verdict.NotRead,
+			findingList{verdict.OnlyANumber, verdict.CodeMayNeedHome},
+			false,
+		},
 	}
 }
 
-func judgeAlone(input string, r verdict.Request) *verdict.Verdict {
+func judgeStandalone(input string, r verdict.Request) *verdict.Verdict {
 	work := budget.New(verdict.MaxWork, nil)
 	c, err := formats.Read(input, work)
 	return verdict.JudgeStandalone(c, err, verdict.Input{Request: r, Now: now, Budget: work})
 }
 
 func TestJudgeAlone(t *testing.T) {
-	for _, r := range aloneRows(t) {
+	for _, r := range standaloneCases(t) {
 		t.Run(r.name, func(t *testing.T) {
-			v := judgeAlone(string(r.input), verdict.Request{Disclose: true})
-			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) {
-				t.Errorf("JudgeStandalone() = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.codes)
+			v := judgeStandalone(string(r.input), verdict.Request{Disclose: true})
+			if v.Result != r.want || !slices.Equal(findingsOf(v), r.findings) {
+				t.Errorf("JudgeStandalone() = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.findings)
 			}
 
 			if v.HasDisclosure() != r.disclosed {
@@ -118,8 +130,8 @@ func TestJudgeAlone(t *testing.T) {
 			}
 
 			if formats.IsFile(string(r.input)) {
-				checkConsistent(t, v)
-				checkSameFacts(t, string(r.input))
+				assertConsistent(t, v)
+				assertSameFactsWithoutLists(t, string(r.input))
 			}
 		})
 	}
@@ -127,10 +139,10 @@ func TestJudgeAlone(t *testing.T) {
 
 func TestRSANeedsNoGrantWithoutLists(t *testing.T) {
 	w := newWorld(t)
-	rsaSigned(2048, true, nil)(w)
+	withRSAOFD(2048, rsaGranted, nil)(w)
 
-	got := findingsOf(verdict.JudgeStandalone(w.c, nil, w.q))
-	want := codes{verdict.NoListAsked}
+	got := findingsOf(verdict.JudgeStandalone(w.cred, nil, w.input))
+	want := findingList{verdict.NoListAsked}
 	if !slices.Equal(got, want) {
 		t.Errorf("JudgeStandalone finds %v, want %v", got, want)
 	}
@@ -140,27 +152,27 @@ func TestRSANeedsNoGrantWithoutLists(t *testing.T) {
 // one. A node accepts such a file, so it must not be invalid without a node.
 func TestFileWithOutdatedCertificate(t *testing.T) {
 	w := newWorld(t)
-	w.pdfWorld()
+	w.allowPDFs()
 	k := keys()
-	template := certs.Template{CommonName: "police", NotBefore: begin, NotAfter: issued - 2*day}
-	outdated := holderOf(must(certs.Issue(rand.Reader, template, k.policeKey.Public(), k.root, k.rootKey)))
-	value := ofdtest.Value{Signer: ofdtest.Identity{Certificate: outdated, Key: k.policeKey}, Time: issued}
+	template := certs.Template{CommonName: "police", NotBefore: certStart, NotAfter: issuedAt - 2*day}
+	outdated := mustParseCert(must(certs.Issue(rand.Reader, template, k.policeKey.Public(), k.root, k.rootKey)))
+	value := ofdtest.Value{Signer: ofdtest.Identity{Certificate: outdated, Key: k.policeKey}, Time: issuedAt}
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
-	affirms(police, rangeOf(file))(w)
-	w.c = must(formats.Read(string(file), nil))
+	withAffirmation(police, lastRangeDigest(file))(w)
+	w.cred = must(formats.Read(string(file), nil))
 
 	if v := w.judge(); v.Result != verdict.Valid {
 		t.Errorf("Judge = %s %v, want valid", v.Result, findingsOf(v))
 	}
 
-	alone := verdict.JudgeStandalone(w.c, nil, w.q)
+	alone := verdict.JudgeStandalone(w.cred, nil, w.input)
 	if alone.Result != verdict.Indeterminate || !alone.HasFinding(verdict.RenewalNotChecked) {
 		t.Errorf("JudgeStandalone = %s %v, want indeterminate with renewal-not-checked", alone.Result, findingsOf(alone))
 	}
 }
 
 // findingsThatNeedAList are the failures that cannot be known from a sealed file alone.
-var findingsThatNeedAList = codes{
+var findingsThatNeedAList = findingList{
 	verdict.IssuerRuledOut, verdict.AuthorityMismatch, verdict.TimestampInvalid,
 	verdict.CredentialRevoked, verdict.CredentialSuspended, verdict.CredentialCancelled, verdict.CredentialRescinded,
 	verdict.CredentialLapsed, verdict.CredentialSuperseded, verdict.CredentialNotActive,
@@ -182,17 +194,17 @@ func needsList(c *credential.Credential, v *verdict.Verdict, r verdict.Reason) b
 	return r.Code == verdict.KeyCompromised.Reason().Code || slices.Contains(findingsThatNeedAList, r.Finding)
 }
 
-// checkStandaloneAgrees compares v, a node's verdict on the credential of w, with the verdict
+// assertStandaloneAgrees compares v, a node's verdict on the credential of w, with the verdict
 // without a node. Whatever the node rejects for a reason that needs no list must be reported, and
 // nothing that the node accepts may be rejected.
-func checkStandaloneAgrees(t *testing.T, w *world, v *verdict.Verdict) {
+func assertStandaloneAgrees(t *testing.T, w *world, v *verdict.Verdict) {
 	t.Helper()
-	alone := verdict.JudgeStandalone(w.c, nil, w.q)
+	alone := verdict.JudgeStandalone(w.cred, nil, w.input)
 	if alone.Result == verdict.Valid || (alone.Result == verdict.Invalid && v.Result == verdict.Valid) {
 		t.Errorf("JudgeStandalone = %s %v, beside %s with lists", alone.Result, findingsOf(alone), v.Result)
 	}
 
-	if w.c == nil || w.c.SealedDocument == nil { // a code need not carry its certificate
+	if w.cred == nil || w.cred.SealedDocument == nil { // a code need not carry its certificate
 		return
 	}
 
@@ -202,17 +214,18 @@ func checkStandaloneAgrees(t *testing.T, w *world, v *verdict.Verdict) {
 			want = verdict.RenewalNotChecked
 		}
 
-		if r.Outcome == verdict.Failed && !needsList(w.c, v, r) && !alone.HasFinding(want) {
+		if r.Outcome == verdict.Failed && !needsList(w.cred, v, r) && !alone.HasFinding(want) {
 			t.Errorf("JudgeStandalone = %s %v, want it to report %s", alone.Result, findingsOf(alone), want)
 		}
 	}
 }
 
-// checkSameFacts compares the verdict on a file alone with that under lists that are missing its issuer.
-func checkSameFacts(t *testing.T, file string) {
+// assertSameFactsWithoutLists compares the verdict on a file alone with that under lists that are
+// missing its issuer.
+func assertSameFactsWithoutLists(t *testing.T, file string) {
 	t.Helper()
-	got := factsOf(judgeAlone(file, verdict.Request{}))
-	want := factsOf(newWorld(t).shown().verdictOn([]byte(file)))
+	got := factsOf(judgeStandalone(file, verdict.Request{}))
+	want := factsOf(newWorld(t).newVerifier().judgeFile([]byte(file)))
 	if got != want {
 		t.Errorf("alone:\n%s\nwant, as with lists:\n%s", got, want)
 	}

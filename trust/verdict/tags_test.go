@@ -15,10 +15,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// signedByPolice signs all files but the signature list and the named ones.
-func signedByPolice(t *testing.T, files ofdtest.Files, unsigned ...string) ofdtest.Files {
+// signAsPolice signs all files but the signature list and the named ones.
+func signAsPolice(t *testing.T, files ofdtest.Files, unsigned ...string) ofdtest.Files {
 	return files.Sign(t, ofdtest.SignOptions{
-		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeSigner(), Time: issuedAt},
 		ShouldCover: func(name string) bool {
 			return name != ofdbuild.SignatureListFile && !slices.Contains(unsigned, name)
 		},
@@ -27,8 +27,8 @@ func signedByPolice(t *testing.T, files ofdtest.Files, unsigned ...string) ofdte
 
 func newOFDWorld(t *testing.T) *world {
 	w := newWorld(t)
-	w.pdfWorld()
-	w.police().Formats = []string{ofd.Format}
+	w.allowPDFs()
+	w.policeAnchor().Formats = []string{ofd.Format}
 	return w
 }
 
@@ -42,53 +42,59 @@ func TestTaggedDates(t *testing.T) {
 		undated = trust.Time(0)
 	)
 	tagged := func(name, value string, metadata ...string) ofdtest.Files {
-		return signedByPolice(t, ofdtest.Document(metadata...).WithTags(name, value))
+		return signAsPolice(t, ofdtest.Document(metadata...).WithTags(name, value))
 	}
 
-	unsignedTag := signedByPolice(t, ofdtest.Document().WithTags("有效期至", past), ofdtest.TagFile)
-	expired := codes{verdict.Expired}
-	noExpiry := codes{verdict.ExpiryNotStated}
+	unsignedTag := signAsPolice(t, ofdtest.Document().WithTags("有效期至", past), ofdtest.TagFile)
+	expired := findingList{verdict.Expired}
+	noExpiry := findingList{verdict.ExpiryNotStated}
 	for name, row := range map[string]struct {
 		files         ofdtest.Files
 		affirmedUntil trust.Time
 		result        verdict.Result
-		findings      codes
+		findings      findingList
 	}{
-		"on its last day":          {tagged("有效期至", today), undated, verdict.Valid, nil},
-		"expired":                  {tagged("有效期至", past), undated, verdict.Invalid, expired},
-		"not yet valid":            {tagged("有效期自", future), undated, verdict.Invalid, codes{verdict.NotYetValid}},
-		"a later date in the log":  {tagged("有效期至", past), end, verdict.Invalid, expired},
+		"on its last day": {tagged("有效期至", today), undated, verdict.Valid, nil},
+		"expired":         {tagged("有效期至", past), undated, verdict.Invalid, expired},
+		"not yet valid": {
+			tagged("有效期自", future),
+			undated,
+			verdict.Invalid,
+			findingList{verdict.NotYetValid},
+		},
+		"a later date in the log":  {tagged("有效期至", past), certEnd, verdict.Invalid, expired},
 		"an earlier one":           {tagged("有效期至", future), now - 1, verdict.Invalid, expired},
 		"a later date in metadata": {tagged("有效期至", past, "有效期至", future), undated, verdict.Invalid, expired},
 		"expired by metadata":      {tagged("有效期至", future, "有效期至", past), undated, verdict.Invalid, expired},
 		"an incomplete date":       {tagged("有效期至", "2020年"), undated, verdict.Valid, noExpiry},
-		"excessive tags":           {signedByPolice(t, costly.Tags(30_000)), undated, verdict.Valid, noExpiry},
-		"no date anywhere":         {signedByPolice(t, ofdtest.Document()), undated, verdict.Valid, noExpiry},
-		"a date only in the log":   {signedByPolice(t, ofdtest.Document()), end, verdict.Valid, nil},
+		"excessive tags":           {signAsPolice(t, costly.Tags(30_000)), undated, verdict.Valid, noExpiry},
+		"no date anywhere":         {signAsPolice(t, ofdtest.Document()), undated, verdict.Valid, noExpiry},
+		"a date only in the log":   {signAsPolice(t, ofdtest.Document()), certEnd, verdict.Valid, nil},
 		"an unsigned tag": {
-			unsignedTag, undated, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ExpiryNotStated},
+			unsignedTag, undated, verdict.Indeterminate,
+			findingList{verdict.ContentNotCovered, verdict.ExpiryNotStated},
 		},
-		"covered by a second signature": {signedByPolice(t, unsignedTag), undated, verdict.Invalid, expired},
+		"covered by a second signature": {signAsPolice(t, unsignedTag), undated, verdict.Invalid, expired},
 		"an unsigned part was added after the second signature": {
-			signedByPolice(t, unsignedTag).WithFile("CustomTag.xml", []byte("<a/>")),
-			undated, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
+			signAsPolice(t, unsignedTag).WithFile("CustomTag.xml", []byte("<a/>")),
+			undated, verdict.Invalid, findingList{verdict.Expired, verdict.ContentNotCovered},
 		},
 		"an unsigned part was added": {
 			tagged("有效期至", past).WithFile("CustomTag.xml", []byte("<a/>")),
-			undated, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
+			undated, verdict.Invalid, findingList{verdict.Expired, verdict.ContentNotCovered},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newOFDWorld(t)
-			fileEvent(police, rangeOfSignature(row.files, 0), statuslog.Event{
+			withFileEvent(police, rangeOfSignature(row.files, 0), statuslog.Event{
 				Kind:    statuslog.KindAffirmation,
 				Status:  statuslog.StatusValid,
 				Expires: row.affirmedUntil,
 			})(w)
 
 			file := row.files.Zip(t)
-			undisclosed := w.shown().verdictOn(file)
-			v := w.present(file)
+			undisclosed := w.newVerifier().judgeFile(file)
+			v := w.judgeAndDisclose(file)
 			if got := allFindingsOf(v); v.Result != row.result || !slices.Equal(got, row.findings) {
 				t.Errorf("verdict = %s %v, want %s %v", v.Result, got, row.result, row.findings)
 			}
@@ -108,7 +114,7 @@ func TestPermanentMustBeStated(t *testing.T) {
 		dated     = "dated"
 	)
 	bare := ofdtest.Document
-	identifier := newCopying(t, copies.OFD).c.Identifier
+	identifier := newCopyWorld(t, copies.OFD).cred.Identifier
 	identified := func(metadata ...string) ofdtest.Files {
 		return ofdtest.Document(append([]string{"证照标识", identifier}, metadata...)...)
 	}
@@ -121,7 +127,7 @@ func TestPermanentMustBeStated(t *testing.T) {
 		"an undated affirmation":     {bare(), 0, unknown},
 		"a permanent affirmation":    {bare(), statuslog.NoExpiry, permanent},
 		"a date in the file":         {bare("有效期至", "20440201"), statuslog.NoExpiry, dated},
-		"a date in the log":          {bare("有效期至", "长期"), end, dated},
+		"a date in the log":          {bare("有效期至", "长期"), certEnd, dated},
 		"an identifier and no date":  {identified(), 0, unknown},
 		"a placeholder":              {identified("有效期至", "1900-01-01"), 0, unknown},
 		"长期 in the metadata":         {identified("有效期至", "长期"), 0, permanent},
@@ -132,14 +138,14 @@ func TestPermanentMustBeStated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newOFDWorld(t)
-			files := signedByPolice(t, row.files)
-			fileEvent(police, rangeOfSignature(files, 0), statuslog.Event{
+			files := signAsPolice(t, row.files)
+			withFileEvent(police, rangeOfSignature(files, 0), statuslog.Event{
 				Kind:    statuslog.KindAffirmation,
 				Status:  statuslog.StatusValid,
 				Expires: row.loggedExpiry,
 			})(w)
 
-			v := w.present(files.Zip(t))
+			v := w.judgeAndDisclose(files.Zip(t))
 			var got []string
 			for answer, isGiven := range map[string]bool{
 				permanent: v.Credential.Permanent,
@@ -161,8 +167,8 @@ func TestPermanentMustBeStated(t *testing.T) {
 func TestTaggedDateWithoutTrustList(t *testing.T) {
 	files := ofdtest.Document().WithTags("有效期至", "2026年05月31日")
 	for name, signed := range map[string]ofdtest.Files{
-		"covered by the first signature":  signedByPolice(t, files),
-		"covered by the second signature": signedByPolice(t, signedByPolice(t, files, ofdtest.TagFile)),
+		"covered by the first signature":  signAsPolice(t, files),
+		"covered by the second signature": signAsPolice(t, signAsPolice(t, files, ofdtest.TagFile)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, err := ofd.Read(signed.Zip(t), nil)
@@ -174,15 +180,15 @@ func TestTaggedDateWithoutTrustList(t *testing.T) {
 }
 
 func TestTagsAreOnlyShown(t *testing.T) {
-	identifier := newCopying(t, copies.OFD).c.Identifier
+	identifier := newCopyWorld(t, copies.OFD).cred.Identifier
 	files := ofdtest.Document().WithTags("证照标识", identifier, "证照类型代码", residence, "持证主体", "示例商店")
-	file := signedByPolice(t, files).Zip(t)
+	file := signAsPolice(t, files).Zip(t)
 
 	w := newOFDWorld(t)
-	v := w.present(file)
+	v := w.judgeAndDisclose(file)
 	c := v.Credential
 	if !v.HasFinding(verdict.FileStatusNotStated) {
-		t.Errorf("findings = %v, want %s among them", findingsOf(v), verdict.FileStatusNotStated)
+		t.Fatalf("findings = %v, want %s among them", findingsOf(v), verdict.FileStatusNotStated)
 	}
 
 	if c.HasIdentifier {
@@ -197,34 +203,34 @@ func TestTagsAreOnlyShown(t *testing.T) {
 		t.Errorf("Tags = %v, want 3 tags", c.Tags)
 	}
 
-	w.q.HolderName = new("示例商店")
-	if v := w.present(file); !v.HasFinding(verdict.RequirementNotChecked) {
+	w.input.HolderName = new("示例商店")
+	if v := w.judgeAndDisclose(file); !v.HasFinding(verdict.RequirementNotChecked) {
 		t.Errorf("with a required holder: verdict = %v, want that it was not compared", findingsOf(v))
 	}
 
-	altered := signedByPolice(t, files).Replace("Doc_0/PublicRes.xml", "<", " <")
-	if v := w.present(altered.Zip(t)); v.Credential.Tags != nil {
+	altered := signAsPolice(t, files).Replace("Doc_0/PublicRes.xml", "<", " <")
+	if v := w.judgeAndDisclose(altered.Zip(t)); v.Credential.Tags != nil {
 		t.Errorf("an altered file discloses %v, want nothing", v.Credential.Tags)
 	}
 }
 
 func TestCopiesKeepTaggedDates(t *testing.T) {
-	c := newCopying(t, copies.OFD)
+	c := newCopyWorld(t, copies.OFD)
 	k := keys()
 	seal := ofdtest.Seal{
 		Version:   4,
-		CreatedAt: grant,
-		NotBefore: grant,
-		NotAfter:  end,
+		CreatedAt: grantedAt,
+		NotBefore: grantedAt,
+		NotAfter:  certEnd,
 		Signers:   [][]byte{k.police},
-		Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
+		Maker:     ofdtest.Identity{Certificate: mustParseCert(k.second), Key: k.secondKey},
 	}.Make(t)
-	files := ofdtest.Document("证照标识", c.c.Identifier, "有效期至", "20990101").WithTags("有效期至", "2026年05月31日")
-	original := signedByPolice(t, files).Zip(t)
-	for form, file := range allCopies(original, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
+	files := ofdtest.Document("证照标识", c.cred.Identifier, "有效期至", "20990101").WithTags("有效期至", "2026年05月31日")
+	original := signAsPolice(t, files).Zip(t)
+	for form, file := range makeCopyInEachForm(original, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
 		t.Run(form, func(t *testing.T) {
 			c := c.forSubtest(t)
-			if v := c.verify(file); !v.HasFinding(verdict.Expired) {
+			if v := c.judgeFile(file); !v.HasFinding(verdict.Expired) {
 				t.Errorf("verdict = %s %v, want expired", v.Result, findingsOf(v))
 			}
 		})

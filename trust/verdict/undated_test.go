@@ -14,19 +14,19 @@ import (
 // showUndatedPDF shows an affirmed PDF of the police whose signing time cannot be read. iText
 // 5.5.13.3 writes that time only to /M, which is encrypted in a file with an owner password.
 func showUndatedPDF(w *world) {
-	w.pdfWorld()
+	w.allowPDFs()
 	document := pdftest.Document()
 	document.Data = bytes.Replace(document.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1)
-	signing := byPolice()
-	signing.Value.Signer = w.listedPolice()
+	signing := policeSignature()
+	signing.Value.Signer = w.listedPoliceSigner()
 	signing.Value.Form = ofdtest.FormMessage // without attributes
 	w.file = pdftest.Seal(w.t, document, signing).Data
-	w.c = must(formats.Read(string(w.file), nil))
-	affirms(police, rangeOf(w.file))(w)
+	w.cred = must(formats.Read(string(w.file), nil))
+	withAffirmation(police, lastRangeDigest(w.file))(w)
 }
 
-func undatedRows() []row {
-	rows := []row{{"a key in force", showUndatedPDF, verdict.Valid, codes{verdict.IssueTimeAbsent}}}
+func undatedRows() []verdictCase {
+	rows := []verdictCase{{"a key in force", showUndatedPDF, verdict.Valid, findingList{verdict.IssueTimeAbsent}}}
 	endedAt := now - 10
 	for _, key := range []struct {
 		name    string
@@ -36,25 +36,25 @@ func undatedRows() []row {
 		{"expired", func(w *world) {
 			k := keys()
 			expires := func(t *certs.Template) { t.NotAfter = endedAt }
-			w.police().Certificate = certify("police", k.policeKey, k.root, k.rootKey, expires).Raw
+			w.policeAnchor().Certificate = issueCert("police", k.policeKey, k.root, k.rootKey, expires).Raw
 		}, verdict.CertificateNotInForce},
 		{"revoked", func(w *world) {
-			endCertificate(w, keys().police, statuslog.StatusRevoked, endedAt)
+			logCertStatus(w, keys().police, statuslog.StatusRevoked, endedAt)
 		}, verdict.CertificateRevoked},
 		{"superseded", func(w *world) {
-			endCertificate(w, keys().police, statuslog.StatusSuperseded, endedAt)
+			logCertStatus(w, keys().police, statuslog.StatusSuperseded, endedAt)
 		}, verdict.CertificateRevoked},
-		{"withdrawn", func(w *world) { withdraw(w.police(), endedAt) }, verdict.AnchorWithdrawn},
-		{"compromised", func(w *world) { compromise(w, endedAt) }, verdict.KeyCompromised},
+		{"withdrawn", func(w *world) { withdraw(w.policeAnchor(), endedAt) }, verdict.AnchorWithdrawn},
+		{"compromised", func(w *world) { compromisePoliceKey(w, endedAt) }, verdict.KeyCompromised},
 	} {
-		show := steps(key.end, showUndatedPDF)
-		want := codes{key.finding, verdict.IssueTimeAbsent}
-		withStartDate := steps(show, func(w *world) { w.c.NotBefore = issued })
-		aboutThePast := steps(show, func(w *world) { w.q.ValidAt = endedAt - 1 })
+		show := inOrder(key.end, showUndatedPDF)
+		want := findingList{key.finding, verdict.IssueTimeAbsent}
+		withStartDate := inOrder(show, func(w *world) { w.cred.NotBefore = issuedAt })
+		aboutThePast := inOrder(show, func(w *world) { w.input.ValidAt = endedAt - 1 })
 		rows = append(rows,
-			row{key.name, show, verdict.Invalid, want},
-			row{key.name + " after the start date", withStartDate, verdict.Invalid, want},
-			row{key.name + " after the requested time", aboutThePast, verdict.Invalid, want},
+			verdictCase{key.name, show, verdict.Invalid, want},
+			verdictCase{key.name + " after the start date", withStartDate, verdict.Invalid, want},
+			verdictCase{key.name + " after the requested time", aboutThePast, verdict.Invalid, want},
 		)
 	}
 

@@ -93,9 +93,9 @@ var unreadableRows = []struct {
 // Scanning again helps only if a scanner or a keyboard may have lost characters.
 func TestOnlyDamagedScansAreRepeated(t *testing.T) {
 	for _, r := range verdict.AllReasons() {
-		again := strings.Contains(r.Advice.EN, "Scan the code again") || strings.Contains(r.Advice.ZH, "重新扫描")
+		advisesRescan := strings.Contains(r.Advice.EN, "Scan the code again") || strings.Contains(r.Advice.ZH, "重新扫描")
 		if r.Step == verdict.StepStructure &&
-			again != (r.Finding == verdict.BadBase45 || r.Finding == verdict.BadCompression) {
+			advisesRescan != (r.Finding == verdict.BadBase45 || r.Finding == verdict.BadCompression) {
 			t.Errorf("the advice of %s is %q", r.Finding, r.Advice.EN)
 		}
 	}
@@ -105,11 +105,11 @@ func TestUnreadable(t *testing.T) {
 	for _, r := range unreadableRows {
 		t.Run(r.name, func(t *testing.T) {
 			v := verdict.JudgeReadError(nil, r.err, verdict.Input{Now: now})
-			if v.Result != r.want || !slices.Equal(findingsOf(v), codes{r.code}) {
+			if v.Result != r.want || !slices.Equal(findingsOf(v), findingList{r.code}) {
 				t.Errorf("JudgeReadError(%v) = %s %v, want %s %v", r.err, v.Result, findingsOf(v), r.want, r.code)
 			}
 
-			checkConsistent(t, v)
+			assertConsistent(t, v)
 		})
 	}
 

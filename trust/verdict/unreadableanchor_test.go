@@ -15,7 +15,7 @@ import (
 // makeAnchorUnreadable simulates findings from a release with a more tolerant parser. It keeps the
 // findings of Shanghai's list, but marks one certificate as X.509 v1, which cannot have extensions.
 func (w *world) makeAnchorUnreadable(id string) {
-	w.adjust = func(view *registry.View) {
+	w.adjustView = func(view *registry.View) {
 		l := *w.lists[shanghai]
 		l.Anchors = slices.Clone(l.Anchors)
 		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == id })]
@@ -28,26 +28,26 @@ func (w *world) makeAnchorUnreadable(id string) {
 	}
 }
 
-var unreadableAnchorRows = []row{{
+var unreadableAnchorRows = []verdictCase{{
 	"the issuer's certificate",
 	func(w *world) { w.makeAnchorUnreadable("police") },
 	verdict.Indeterminate,
-	codes{verdict.AnchorUnreadable},
+	findingList{verdict.AnchorUnreadable},
 }}
 
 func TestUnreadableAnchor(t *testing.T) {
 	k := keys()
 	withdraw := func(a *list.Anchor) {
-		a.History = []list.Period{{Status: list.Granted, Since: grant}}
+		a.History = []list.Period{{Status: list.Granted, Since: grantedAt}}
 		a.Status = list.Withdrawn
-		a.Since = issued - day
+		a.Since = issuedAt - day
 	}
 	reportTheft := func(a *list.Anchor) {
-		a.CompromisedSince = issued - day
+		a.CompromisedSince = issuedAt - day
 		a.LastTrustedIndex = new(uint64(0))
 	}
 	certifyPoliceKeyBelowCA := func() []byte {
-		template := certs.Template{CommonName: "police", NotBefore: begin, NotAfter: end}
+		template := certs.Template{CommonName: "police", NotBefore: certStart, NotAfter: certEnd}
 		return must(certs.Issue(rand.Reader, template, k.policeKey.Public(), k.ca, k.caKey))
 	}
 	listPoliceKeyAsSecond := func(w *world) *list.Anchor {
@@ -72,22 +72,22 @@ func TestUnreadableAnchor(t *testing.T) {
 		},
 		{
 			"the CA above the issuer", "ca",
-			func(w *world) { w.police().Certificate = certifyPoliceKeyBelowCA() },
+			func(w *world) { w.policeAnchor().Certificate = certifyPoliceKeyBelowCA() },
 			verdict.Indeterminate, verdict.AnchorUnreadable,
 		},
 		{
 			"the CA of a carried certificate", "ca",
-			func(w *world) { w.carry(k.leaf) },
+			func(w *world) { w.useCodeWithChain(k.leaf) },
 			verdict.Indeterminate, verdict.AnchorUnreadable,
 		},
 		{
 			"a withdrawn issuer", "police",
-			func(w *world) { withdraw(w.police()) },
+			func(w *world) { withdraw(w.policeAnchor()) },
 			verdict.Invalid, verdict.AnchorWithdrawn,
 		},
 		{
 			"an issuer whose key was stolen", "police",
-			func(w *world) { reportTheft(w.police()) },
+			func(w *world) { reportTheft(w.policeAnchor()) },
 			verdict.Invalid, verdict.KeyCompromised,
 		},
 		{
@@ -112,8 +112,8 @@ func TestUnreadableAnchor(t *testing.T) {
 			w.makeAnchorUnreadable(test.unreadableAnchor)
 			view := w.view()
 
-			v := verdict.Judge(view, &w.log, w.c, w.q)
-			checkConsistent(t, v)
+			v := verdict.Judge(view, &w.log, w.cred, w.input)
+			assertConsistent(t, v)
 			if v.Result != test.wantResult {
 				t.Errorf("Judge() = %s with %v, want %s", v.Result, v.Reasons, test.wantResult)
 			}
@@ -133,8 +133,8 @@ func TestUnreadableAnchor(t *testing.T) {
 func assertResultWithUnreadableAnchor(t *testing.T, w *world, anchorID string, want verdict.Result) {
 	t.Helper()
 	w.makeAnchorUnreadable(anchorID)
-	v := verdict.Judge(w.view(), &w.log, w.c, w.q)
-	checkConsistent(t, v)
+	v := verdict.Judge(w.view(), &w.log, w.cred, w.input)
+	assertConsistent(t, v)
 	if v.Result != want {
 		t.Errorf("Judge() = %s with %v, want %s", v.Result, v.Reasons, want)
 	}
@@ -146,14 +146,14 @@ func TestUnreadableAnchorOfAnotherParty(t *testing.T) {
 		want   verdict.Result
 	}{
 		"granted":           {func(*list.Anchor) {}, verdict.Indeterminate},
-		"withdrawn earlier": {func(a *list.Anchor) { withdraw(a, issued-day) }, verdict.Invalid},
-		"withdrawn later":   {func(a *list.Anchor) { withdraw(a, issued+day) }, verdict.Indeterminate},
-		"stolen":            {stolen, verdict.Invalid},
+		"withdrawn earlier": {func(a *list.Anchor) { withdraw(a, issuedAt-day) }, verdict.Invalid},
+		"withdrawn later":   {func(a *list.Anchor) { withdraw(a, issuedAt+day) }, verdict.Indeterminate},
+		"stolen":            {markKeyStolen, verdict.Invalid},
 	} {
 		for _, partyName := range []string{"maker", "co-signer", "original's signer"} {
 			t.Run(name+"/"+partyName, func(t *testing.T) {
 				w := newWorld(t)
-				partyAnchor := allParties[partyName].make(w)
+				partyAnchor := allParties[partyName].setUp(w)
 				test.change(partyAnchor)
 				assertResultWithUnreadableAnchor(t, w, partyAnchor.ID, test.want)
 			})
@@ -167,15 +167,15 @@ func TestUnreadableTimestamperHidesNoFailure(t *testing.T) {
 		want   verdict.Result
 	}{
 		"granted issuer":   {func(*world) {}, verdict.Indeterminate},
-		"stolen key":       {func(w *world) { stolen(w.police()) }, verdict.Invalid},
-		"withdrawn issuer": {func(w *world) { withdraw(w.police(), issued-day) }, verdict.Invalid},
+		"stolen key":       {func(w *world) { markKeyStolen(w.policeAnchor()) }, verdict.Invalid},
+		"withdrawn issuer": {func(w *world) { withdraw(w.policeAnchor(), issuedAt-day) }, verdict.Invalid},
 		"withdrawn between the timestamp and the stated time": {
-			func(w *world) { withdraw(w.police(), issued-10) }, verdict.Indeterminate,
+			func(w *world) { withdraw(w.policeAnchor(), issuedAt-10) }, verdict.Indeterminate,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			stampedAt(issued-20, plainStamp)(w)
+			withTimestampedOFD(issuedAt-20, defaultStamp)(w)
 			test.change(w)
 			assertResultWithUnreadableAnchor(t, w, "stamper", test.want)
 		})

@@ -18,10 +18,10 @@ import (
 
 func TestJSON(t *testing.T) {
 	w := newWorld(t)
-	stale(w)
-	w.q.AcceptStale = true
-	w.state(statuslog.StatusRevoked, now-day)
-	w.c.Defects = []credential.Defect{{Code: "odd-order", Detail: "Keys are out of order."}}
+	makeHeadStale(w)
+	w.input.AcceptStale = true
+	w.logStatus(statuslog.StatusRevoked, now-day)
+	w.cred.Defects = []credential.Defect{{Code: "odd-order", Detail: "Keys are out of order."}}
 	data, err := strictjson.Marshal(w.judge())
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestJSON(t *testing.T) {
 		`{"step":9,"name":"freshness","outcome":"passed","code":"stale-accepted","detail":"head, since 2026-05-31T23:59:59Z"}],` +
 		`"basis":"signature",` +
 		`"credential":{"format":"HT1","type":"11310000000000000X001","province":"310000","digest":"` +
-		w.c.Digest.String() + `",` +
+		w.cred.Digest.String() + `",` +
 		`"issued":"2026-05-02T00:00:00Z","expires":"2027-06-01T00:00:00Z","presentation":false,` +
 		`"defects":[{"code":"odd-order","detail":"Keys are out of order."}],"intact":true},` +
 		`"issuer":{"province":"310000","provinceZh":"省","provinceEn":"province","anchor":"police","name":"签发机构 police","authority":"` +
@@ -74,8 +74,8 @@ func TestJSON(t *testing.T) {
 
 func TestEvidenceAndTimes(t *testing.T) {
 	w := newWorld(t)
-	w.q.ValidAt = now - day
-	w.say(shanghai, police, 7, statuslog.Event{Status: statuslog.StatusValid, Effective: issued})
+	w.input.ValidAt = now - day
+	w.logEvent(shanghai, police, 7, statuslog.Event{Status: statuslog.StatusValid, Effective: issuedAt})
 	v := w.judge()
 	if v.EvaluatedAt != now || v.ValidAt != now-day {
 		t.Errorf("evaluatedAt, validAt = %s, %s, want %s, %s", v.EvaluatedAt, v.ValidAt, now, now-day)
@@ -96,7 +96,7 @@ func TestEvidenceAndTimes(t *testing.T) {
 	}
 
 	// A list that was searched without success is evidence too.
-	w.c.Anchor = "nobody"
+	w.cred.Anchor = "nobody"
 	got := w.judge().Reasons[0].Detail
 	want := "the signer is listed as police of 310000, which does not cover this credential"
 	if got != want {
@@ -118,10 +118,10 @@ func TestSuccessorIsTold(t *testing.T) {
 	for name, change := range map[string]func(w *world){
 		"transferred, then superseded": func(w *world) {
 			transferOut(w)
-			w.state(statuslog.StatusSuperseded, now)
+			w.logStatus(statuslog.StatusSuperseded, now)
 		},
 		"superseded": func(w *world) {
-			w.say(shanghai, police, 0, statuslog.Event{
+			w.logEvent(shanghai, police, 0, statuslog.Event{
 				Status:    statuslog.StatusSuperseded,
 				Effective: now,
 				Successor: &link,
@@ -164,9 +164,9 @@ func TestNoPersonalData(t *testing.T) {
 	}{
 		{"not asked for", false, nil, false},
 		{"asked for", true, nil, true},
-		{"asked for, revoked", true, is(statuslog.StatusRevoked), true},
-		{"asked for, forged", true, func(w *world) { w.c.Signature[0] ^= 1 }, false},
-		{"asked for, issuer unknown", true, func(w *world) { w.c.Anchor = "nobody" }, false},
+		{"asked for, revoked", true, withStatus(statuslog.StatusRevoked), true},
+		{"asked for, forged", true, func(w *world) { w.cred.Signature[0] ^= 1 }, false},
+		{"asked for, issuer unknown", true, func(w *world) { w.cred.Anchor = "nobody" }, false},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
@@ -174,7 +174,7 @@ func TestNoPersonalData(t *testing.T) {
 				r.change(w)
 			}
 
-			w.q.Disclose = r.disclose
+			w.input.Disclose = r.disclose
 			data := must(strictjson.Marshal(w.judge()))
 			if got := bytes.Contains(data, []byte(name)); got != r.want {
 				t.Errorf("the answer holds the name: %v, want %v", got, r.want)
@@ -189,8 +189,8 @@ func TestNoPersonalData(t *testing.T) {
 
 func TestSeveralIssuersAreNamed(t *testing.T) {
 	w := newWorld(t)
-	withdraw(double(w, "twice", police), issued)
-	w.c.Anchor = ""
+	withdraw(listPoliceCertAgain(w, "twice", police), issuedAt)
+	w.cred.Anchor = ""
 	v := w.judge()
 	const want = "310000/police: valid; 310000/twice: invalid"
 	if len(v.Reasons) != 1 || v.Reasons[0].Detail != want {
@@ -210,22 +210,23 @@ func TestNeverPanics(t *testing.T) {
 
 	w := newWorld(t)
 	view := w.view()
-	if v := verdict.Judge(view, &w.log, &credential.Credential{}, w.q); v.Result == verdict.Valid {
+	if v := verdict.Judge(view, &w.log, &credential.Credential{}, w.input); v.Result == verdict.Valid {
 		t.Errorf("Judge of an empty credential = %s, want not valid", v.Result)
 	}
 
-	if v := verdict.Judge(nil, &w.log, w.c, w.q); !v.HasFinding(verdict.NotConfigured) {
+	if v := verdict.Judge(nil, &w.log, w.cred, w.input); !v.HasFinding(verdict.NotConfigured) {
 		t.Errorf("Judge without a view = %v, want %s", findingsOf(v), verdict.NotConfigured)
 	}
 }
 
 func FuzzJudge(f *testing.F) {
 	w := newWorld(f)
-	w.carry(keys().leaf)
+	w.useCodeWithChain(keys().leaf)
 	view := w.view()
-	good := *w.c
+	good := *w.cred
 	f.Add("310000", "ca",
-		good.Type, police, good.KID, int64(issued), int64(now), good.Chain[0], good.Message, good.Signature, int64(now))
+		good.Type, police, good.KID, int64(issuedAt), int64(now),
+		good.Chain[0], good.Message, good.Signature, int64(now))
 	f.Add("", "", "", "", []byte{}, int64(0), int64(0), []byte{}, good.Message, good.Signature, int64(0))
 	f.Add("330000", "harbour", health, "x",
 		[]byte("12345678"), int64(-1), int64(1)<<62, good.Chain[0][:40], []byte{}, []byte{}, int64(-1)<<62)
@@ -244,7 +245,7 @@ func FuzzJudge(f *testing.F) {
 				Anchor:    anchor,
 				Type:      kind,
 				Authority: authority,
-				Handle:    handle[:],
+				Handle:    defaultHandle[:],
 				KID:       kid,
 				IssuedAt:  trust.Time(from),
 				ExpiresAt: trust.Time(until),
@@ -257,7 +258,7 @@ func FuzzJudge(f *testing.F) {
 				Now:     now,
 				Request: verdict.Request{ValidAt: trust.Time(validAt)},
 			})
-			checkConsistent(t, v)
+			assertConsistent(t, v)
 			if v.Result == verdict.Valid &&
 				!(bytes.Equal(message, good.Message) && bytes.Equal(signature, good.Signature)) {
 				t.Errorf("Judge of another message = valid")
@@ -305,7 +306,7 @@ func BenchmarkJudge(b *testing.B) {
 	view := w.view()
 	b.ReportAllocs()
 	for b.Loop() {
-		if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result != verdict.Valid {
+		if v := verdict.Judge(view, &w.log, w.cred, w.input); v.Result != verdict.Valid {
 			b.Fatal(findingsOf(v))
 		}
 	}
@@ -314,9 +315,10 @@ func BenchmarkJudge(b *testing.B) {
 // BenchmarkSignatureAlone is the lower bound for BenchmarkJudge.
 func BenchmarkSignatureAlone(b *testing.B) {
 	w := newWorld(b)
-	a := slices.Collect(w.view().CandidateProvinces(w.c)[0].CandidateAnchors(registry.AnchorSearch{Credential: w.c}))[0]
+	search := registry.AnchorSearch{Credential: w.cred}
+	a := slices.Collect(w.view().CandidateProvinces(w.cred)[0].CandidateAnchors(search))[0]
 	for b.Loop() {
-		if !a.Certificate.Verify("SM2", w.c.Message, w.c.Signature) {
+		if !a.Certificate.Verify("SM2", w.cred.Message, w.cred.Signature) {
 			b.Fatal("does not verify")
 		}
 	}
@@ -325,7 +327,7 @@ func BenchmarkSignatureAlone(b *testing.B) {
 // A head from a clock that is slightly ahead has age 0, because strict parsers reject negative numbers.
 func TestAgeOfAHeadFromAClockAhead(t *testing.T) {
 	w := newWorld(t)
-	w.age(-3)
+	w.setHeadAge(-3)
 	v := w.judge()
 	if v.Result != verdict.Valid {
 		t.Fatalf("Judge with a head 3 s ahead = %s %v, want valid", v.Result, v.Reasons)

@@ -69,15 +69,15 @@ func newWorld() *world {
 			Peers:         []national.Peer{},
 		}},
 	}
-	w.doc = w.sign(w.list)
+	w.doc = w.signNational(w.list)
 	return w
 }
 
-func (w *world) sign(l *national.List) *national.Document {
+func (w *world) signNational(l *national.List) *national.Document {
 	return must(national.Read(must(l.Sign(w.coordinator))))
 }
 
-func (w *world) head(sequence uint64, leaves [][]byte, change func(*head.Head), key *sm2sig.PrivateKey) []byte {
+func (w *world) signHead(sequence uint64, leaves [][]byte, change func(*head.Head), key *sm2sig.PrivateKey) []byte {
 	tree := statuslog.NewTree()
 	for _, leaf := range leaves {
 		tree.Append(leaf)
@@ -100,18 +100,18 @@ func (w *world) head(sequence uint64, leaves [][]byte, change func(*head.Head), 
 	return must(h.Sign(key))
 }
 
-func leaves(n int, mark byte) (all [][]byte) {
+func newLeaves(n int, label byte) (all [][]byte) {
 	for i := range n {
 		all = append(
 			all,
-			statuslog.Leaf{Position: uint64(i), Recorded: start, RawBatch: []byte{mark, byte(i)}}.Marshal(),
+			statuslog.Leaf{Position: uint64(i), Recorded: start, RawBatch: []byte{label, byte(i)}}.Marshal(),
 		)
 	}
 
 	return all
 }
 
-func codeOf(err error) trust.RefusalCode {
+func refusalCode(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
 	}
@@ -127,10 +127,10 @@ func codeOf(err error) trust.RefusalCode {
 func TestProofs(t *testing.T) {
 	w := newWorld()
 	stranger := must(sm2sig.Generate(nil))
-	a := leaves(3, 'a')
-	forked := append(leaves(2, 'a'), leaves(5, 'b')[2:]...)
-	first := w.head(1, a, nil, w.headKey)
-	proof := func(b []byte) evidence.Proof {
+	a := newLeaves(3, 'a')
+	forked := append(newLeaves(2, 'a'), newLeaves(5, 'b')[2:]...)
+	first := w.signHead(1, a, nil, w.headKey)
+	againstFirst := func(b []byte) evidence.Proof {
 		return evidence.Proof{Kind: evidence.KindHeads, Province: "310000", A: first, B: b}
 	}
 
@@ -138,12 +138,12 @@ func TestProofs(t *testing.T) {
 		Kind:     evidence.KindLeaves,
 		Province: "310000",
 		A:        first,
-		B:        w.head(2, forked, nil, w.headKey),
+		B:        w.signHead(2, forked, nil, w.headKey),
 		Fork:     statuslogtest.Fork(t, a, forked),
 	}
 	rival := *w.list
 	rival.Operator = "y"
-	other := w.sign(&rival)
+	other := w.signNational(&rival)
 	second := *w.list
 	second.Sequence = 2
 	second.Previous = w.doc.Digest
@@ -154,19 +154,23 @@ func TestProofs(t *testing.T) {
 		proof evidence.Proof
 		want  trust.RefusalCode
 	}{
-		{"same sequence, other payload", proof(w.head(1, a, func(h *head.Head) { h.Issued++ }, w.headKey)), ""},
+		{
+			"same sequence, other payload",
+			againstFirst(w.signHead(1, a, func(h *head.Head) { h.Issued++ }, w.headKey)),
+			"",
+		},
 		{
 			"higher sequence, lower list",
-			proof(w.head(2, a, func(h *head.Head) { h.TrustList.Number = 1 }, w.headKey)),
+			againstFirst(w.signHead(2, a, func(h *head.Head) { h.TrustList.Number = 1 }, w.headKey)),
 			"",
 		},
-		{"higher sequence, smaller log", proof(w.head(2, a[:2], nil, w.headKey)), ""},
+		{"higher sequence, smaller log", againstFirst(w.signHead(2, a[:2], nil, w.headKey)), ""},
 		{
 			"same list version, other digest",
-			proof(w.head(2, a, func(h *head.Head) { h.TrustList.Digest = trust.Digest{2} }, w.headKey)),
+			againstFirst(w.signHead(2, a, func(h *head.Head) { h.TrustList.Digest = trust.Digest{2} }, w.headKey)),
 			"",
 		},
-		{"same size, other root", proof(w.head(2, leaves(3, 'b'), nil, w.headKey)), ""},
+		{"same size, other root", againstFirst(w.signHead(2, newLeaves(3, 'b'), nil, w.headKey)), ""},
 		{"two leaves at one index", fork, ""},
 		{
 			"two national lists, one of them known",
@@ -175,16 +179,24 @@ func TestProofs(t *testing.T) {
 		},
 		{
 			"two national lists after the known one",
-			evidence.Proof{Kind: evidence.KindNationalLists, A: w.sign(&second).Raw, B: w.sign(&secondRival).Raw},
+			evidence.Proof{
+				Kind: evidence.KindNationalLists,
+				A:    w.signNational(&second).Raw,
+				B:    w.signNational(&secondRival).Raw,
+			},
 			"",
 		},
 
-		{"no contradiction", proof(w.head(2, a, nil, w.headKey)), trust.Malformed},
-		{"same head", proof(first), trust.Malformed},
-		{"another epoch", proof(w.head(1, a, func(h *head.Head) { h.Epoch = 2 }, w.headKey)), trust.Malformed},
-		{"a stranger's head", proof(w.head(1, nil, nil, stranger)), trust.UnknownKey},
-		{"a list key's head", proof(w.head(1, nil, nil, w.listKey)), trust.UnknownKey},
-		{"no head", proof([]byte("{}")), trust.Malformed},
+		{"no contradiction", againstFirst(w.signHead(2, a, nil, w.headKey)), trust.Malformed},
+		{"same head", againstFirst(first), trust.Malformed},
+		{
+			"another epoch",
+			againstFirst(w.signHead(1, a, func(h *head.Head) { h.Epoch = 2 }, w.headKey)),
+			trust.Malformed,
+		},
+		{"a stranger's head", againstFirst(w.signHead(1, nil, nil, stranger)), trust.UnknownKey},
+		{"a list key's head", againstFirst(w.signHead(1, nil, nil, w.listKey)), trust.UnknownKey},
+		{"no head", againstFirst([]byte("{}")), trust.Malformed},
 		{
 			"longer log without a fork",
 			evidence.Proof{Kind: evidence.KindHeads, Province: "310000", A: first, B: fork.B},
@@ -196,7 +208,7 @@ func TestProofs(t *testing.T) {
 				Kind:     evidence.KindLeaves,
 				Province: "310000",
 				A:        first,
-				B:        w.head(2, leaves(5, 'a'), nil, w.headKey),
+				B:        w.signHead(2, newLeaves(5, 'a'), nil, w.headKey),
 				Fork:     fork.Fork,
 			},
 			trust.RootMismatch,
@@ -219,7 +231,7 @@ func TestProofs(t *testing.T) {
 		},
 		{
 			"national lists that follow each other",
-			evidence.Proof{Kind: evidence.KindNationalLists, A: w.doc.Raw, B: w.sign(&second).Raw},
+			evidence.Proof{Kind: evidence.KindNationalLists, A: w.doc.Raw, B: w.signNational(&second).Raw},
 			trust.Malformed,
 		},
 		{
@@ -228,9 +240,9 @@ func TestProofs(t *testing.T) {
 			trust.ThresholdMissed,
 		},
 	} {
-		why, err := test.proof.Verify(w.doc)
-		if codeOf(err) != test.want || (why == "") != (err != nil) {
-			t.Errorf("%s: Verify() = %q, %v, want %q", test.name, why, err, test.want)
+		reason, err := test.proof.Verify(w.doc)
+		if refusalCode(err) != test.want || (reason == "") != (err != nil) {
+			t.Errorf("%s: Verify() = %q, %v, want %q", test.name, reason, err, test.want)
 		}
 
 		if test.want != "" {

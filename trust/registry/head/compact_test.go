@@ -13,24 +13,24 @@ import (
 
 // The compact form restores the envelope byte for byte, including signatures.
 func TestCompactRoundTrip(t *testing.T) {
-	twice := must(dsse.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
+	twice := must(dsse.Parse(must(newHead().Sign(keys()[0])), head.MaxBytes))
 	if err := twice.Sign(keys()[1]); err != nil {
 		t.Fatal(err)
 	}
 
 	for name, raw := range map[string][]byte{
-		"one signature":  must(first().Sign(keys()[0])),
+		"one signature":  must(newHead().Sign(keys()[0])),
 		"two signatures": must(twice.Marshal()),
-		"no signature":   must(dsse.New(head.PayloadType, must(first().Payload())).Marshal()),
+		"no signature":   must(dsse.New(head.PayloadType, must(newHead().Payload())).Marshal()),
 	} {
 		d := must(head.Read(raw))
-		carried := d.MarshalCompact()
-		if 2*len(carried) > len(raw) {
+		compact := d.MarshalCompact()
+		if 2*len(compact) > len(raw) {
 			t.Errorf("%s: MarshalCompact() = %d bytes of an envelope of %d, want less than half",
-				name, len(carried), len(raw))
+				name, len(compact), len(raw))
 		}
 
-		again, err := head.ReadCompact(carried)
+		again, err := head.ReadCompact(compact)
 		if err != nil {
 			t.Fatalf("%s: ReadCompact(MarshalCompact()) = %v, want no error", name, err)
 		}
@@ -49,14 +49,14 @@ func TestCompactRoundTrip(t *testing.T) {
 	}
 }
 
-func extended() *head.Head {
-	h := first()
+func newHeadWithExtensions() *head.Head {
+	h := newHead()
 	h.Extensions = trust.Extensions{"x": {1}}
 	return h
 }
 
 func TestExtensionsHaveNoCompactForm(t *testing.T) {
-	raw := must(extended().Sign(keys()[0]))
+	raw := must(newHeadWithExtensions().Sign(keys()[0]))
 	if got := must(head.Read(raw)).MarshalCompact(); !bytes.Equal(got, raw) {
 		t.Errorf("MarshalCompact() = %q, want the envelope", got)
 	}
@@ -64,17 +64,17 @@ func TestExtensionsHaveNoCompactForm(t *testing.T) {
 
 // An envelope with another program's formatting is sent unchanged, so its signature stays valid.
 func TestCompactKeepsForeignFormatting(t *testing.T) {
-	payload := string(must(first().Payload()))
+	payload := string(must(newHead().Payload()))
 	other := dsse.New(head.PayloadType, []byte(strings.Replace(payload, `,"province"`, `, "province"`, 1)))
 	if err := other.Sign(keys()[0]); err != nil {
 		t.Fatal(err)
 	}
 
-	hinted := must(dsse.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
+	hinted := must(dsse.Parse(must(newHead().Sign(keys()[0])), head.MaxBytes))
 	hinted.Signatures[0].KeyID = "the head key"
 	for name, raw := range map[string][]byte{
 		"payload with a space":  must(other.Marshal()),
-		"envelope with a space": append(must(first().Sign(keys()[0])), '\n'),
+		"envelope with a space": append(must(newHead().Sign(keys()[0])), '\n'),
 		"a keyid of words":      must(hinted.Marshal()),
 	} {
 		d := must(head.Read(raw))
@@ -89,32 +89,32 @@ func TestCompactKeepsForeignFormatting(t *testing.T) {
 }
 
 func TestReadCompactIsStrict(t *testing.T) {
-	carried := must(head.Read(must(first().Sign(keys()[0])))).MarshalCompact()
-	swap := func(old, new string) []byte {
-		if bytes.Count(carried, []byte(old)) != 1 {
-			t.Fatalf("the compact form has %q %d times, want once", old, bytes.Count(carried, []byte(old)))
+	compact := must(head.Read(must(newHead().Sign(keys()[0])))).MarshalCompact()
+	replaceOnce := func(old, new string) []byte {
+		if bytes.Count(compact, []byte(old)) != 1 {
+			t.Fatalf("the compact form has %q %d times, want once", old, bytes.Count(compact, []byte(old)))
 		}
 
-		return bytes.Replace(carried, []byte(old), []byte(new), 1)
+		return bytes.Replace(compact, []byte(old), []byte(new), 1)
 	}
 
 	for _, test := range []struct {
 		name    string
-		carried []byte
+		compact []byte
 		want    trust.RefusalCode
 	}{
-		{"as it is", carried, ""},
+		{"as it is", compact, ""},
 		{"nothing", nil, trust.Malformed},
 		{"too large", append([]byte{0x8d}, make([]byte, head.MaxBytes)...), trust.TooLarge},
-		{"cut off", carried[:len(carried)-1], trust.Malformed},
-		{"a byte after it", append(bytes.Clone(carried), 0), trust.Malformed},
-		{"twelve elements", append([]byte{0x8c}, carried[1:]...), trust.Malformed},
-		{"another version", swap("\x8d\x01\x66", "\x8d\x02\x66"), trust.UnsupportedVersion},
-		{"a longer integer", swap("\x01\x18\x64", "\x01\x19\x00\x64"), trust.Malformed},
-		{"no province", swap("310000", "31000x"), trust.Malformed},
-		{"a time before 1970", swap("\x1a\x6b\x02\xa1\x00", "\x3a\x6b\x02\xa1\x00"), trust.Malformed},
+		{"cut off", compact[:len(compact)-1], trust.Malformed},
+		{"a byte after it", append(bytes.Clone(compact), 0), trust.Malformed},
+		{"twelve elements", append([]byte{0x8c}, compact[1:]...), trust.Malformed},
+		{"another version", replaceOnce("\x8d\x01\x66", "\x8d\x02\x66"), trust.UnsupportedVersion},
+		{"a longer integer", replaceOnce("\x01\x18\x64", "\x01\x19\x00\x64"), trust.Malformed},
+		{"no province", replaceOnce("310000", "31000x"), trust.Malformed},
+		{"a time before 1970", replaceOnce("\x1a\x6b\x02\xa1\x00", "\x3a\x6b\x02\xa1\x00"), trust.Malformed},
 	} {
-		if _, err := head.ReadCompact(test.carried); codeOf(err) != test.want {
+		if _, err := head.ReadCompact(test.compact); refusalCode(err) != test.want {
 			t.Errorf("%s: ReadCompact() = %v, want %q", test.name, err, test.want)
 		}
 	}
@@ -122,37 +122,37 @@ func TestReadCompactIsStrict(t *testing.T) {
 
 // Flipping any bit of the compact form gets the head rejected.
 func TestFlippedBitsOfCompact(t *testing.T) {
-	carried := must(head.Read(must(first().Sign(keys()[0])))).MarshalCompact()
-	for i := range 8 * len(carried) {
-		bad := bytes.Clone(carried)
+	compact := must(head.Read(must(newHead().Sign(keys()[0])))).MarshalCompact()
+	for i := range 8 * len(compact) {
+		bad := bytes.Clone(compact)
 		bad[i/8] ^= 1 << (i % 8)
 		d, err := head.ReadCompact(bad)
 		if err == nil {
-			err = d.CheckSigned(entry())
+			err = d.CheckSigned(newNationalEntry())
 		}
 
-		if codeOf(err) == "" || codeOf(err) == "error" {
+		if refusalCode(err) == "" || refusalCode(err) == "error" {
 			t.Errorf("bit %d flipped: ReadCompact and CheckSigned = %v, want a refusal", i, err)
 		}
 	}
 }
 
 func FuzzReadCompact(f *testing.F) {
-	f.Add(must(extended().Sign(keys()[0])))
-	f.Add(must(head.Read(must(first().Sign(keys()[0])))).MarshalCompact())
-	f.Add(must(first().Sign(keys()[0])))
-	f.Fuzz(func(t *testing.T, carried []byte) {
-		d, err := head.ReadCompact(carried)
+	f.Add(must(newHeadWithExtensions().Sign(keys()[0])))
+	f.Add(must(head.Read(must(newHead().Sign(keys()[0])))).MarshalCompact())
+	f.Add(must(newHead().Sign(keys()[0])))
+	f.Fuzz(func(t *testing.T, compact []byte) {
+		d, err := head.ReadCompact(compact)
 		if err != nil {
-			if codeOf(err) == "error" {
+			if refusalCode(err) == "error" {
 				t.Errorf("ReadCompact() = %v, want a refusal", err)
 			}
 
 			return
 		}
 
-		if got := d.MarshalCompact(); carried[0] != '{' && !bytes.Equal(got, carried) {
-			t.Errorf("MarshalCompact() of what ReadCompact read = %x, want %x", got, carried)
+		if got := d.MarshalCompact(); compact[0] != '{' && !bytes.Equal(got, compact) {
+			t.Errorf("MarshalCompact() of what ReadCompact read = %x, want %x", got, compact)
 		}
 
 		if again := must(head.ReadCompact(d.MarshalCompact())); !bytes.Equal(again.Raw, d.Raw) {

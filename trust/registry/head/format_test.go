@@ -15,8 +15,8 @@ func TestFormatPage(t *testing.T) {
 	page := string(must(os.ReadFile("../../../docs/formats/federation.md")))
 	_, block, _ := strings.Cut(page, "```text compact\n")
 	block, _, _ = strings.Cut(block, "```")
-	carried := must(hex.DecodeString(strings.Join(strings.Fields(block), "")))
-	d, err := head.ReadCompact(carried)
+	compact := must(hex.DecodeString(strings.Join(strings.Fields(block), "")))
+	d, err := head.ReadCompact(compact)
 	if err != nil {
 		t.Fatalf("ReadCompact(the example) = %v, want no error", err)
 	}
@@ -25,7 +25,7 @@ func TestFormatPage(t *testing.T) {
 		t.Errorf("Digest = %s, which the page does not say", d.Digest)
 	}
 
-	if got := d.MarshalCompact(); !bytes.Equal(got, carried) {
-		t.Errorf("MarshalCompact() = %x, want the page's %x", got, carried)
+	if got := d.MarshalCompact(); !bytes.Equal(got, compact) {
+		t.Errorf("MarshalCompact() = %x, want the page's %x", got, compact)
 	}
 }

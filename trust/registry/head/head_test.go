@@ -38,7 +38,7 @@ var keys = sync.OnceValue(func() (keys [4]*sm2sig.PrivateKey) {
 	return keys
 })
 
-func entry() *national.Province {
+func newNationalEntry() *national.Province {
 	return &national.Province{
 		Code:   "310000",
 		Status: national.Admitted,
@@ -49,7 +49,7 @@ func entry() *national.Province {
 	}
 }
 
-func first() *head.Head {
+func newHead() *head.Head {
 	return &head.Head{
 		Version:      1,
 		Province:     "310000",
@@ -62,9 +62,9 @@ func first() *head.Head {
 	}
 }
 
-// changed returns the first head, changed and signed.
-func changed(changes ...func(*head.Head)) *head.Document {
-	h := first()
+// signHead applies the changes to the result of newHead and signs it.
+func signHead(changes ...func(*head.Head)) *head.Document {
+	h := newHead()
 	for _, change := range changes {
 		change(h)
 	}
@@ -72,7 +72,7 @@ func changed(changes ...func(*head.Head)) *head.Document {
 	return must(head.Read(must(h.Sign(keys()[0]))))
 }
 
-func codeOf(err error) trust.RefusalCode {
+func refusalCode(err error) trust.RefusalCode {
 	var refusal *trust.Refusal
 	switch {
 	case err == nil:
@@ -86,10 +86,10 @@ func codeOf(err error) trust.RefusalCode {
 
 func TestHeadsThatAreRefused(t *testing.T) {
 	for _, test := range []struct {
-		name   string
-		want   trust.RefusalCode
-		where  string
-		change func(*head.Head)
+		name       string
+		want       trust.RefusalCode
+		wantDetail string
+		change     func(*head.Head)
 	}{
 		{"as it is", "", "", func(*head.Head) {}},
 		{"empty log", "", "", func(h *head.Head) { h.Log = national.LogState{Root: sm3.Sum()} }},
@@ -110,18 +110,18 @@ func TestHeadsThatAreRefused(t *testing.T) {
 		{"empty log with a root", trust.Contradiction, "log", func(h *head.Head) { h.Log.Size = 0 }},
 		{"log with the root of nothing", trust.Contradiction, "log", func(h *head.Head) { h.Log.Root = sm3.Sum() }},
 	} {
-		h := first()
+		h := newHead()
 		test.change(h)
 		_, err := h.Payload()
-		if codeOf(err) != test.want || (err != nil && !strings.Contains(fmt.Sprint(err), test.where)) {
-			t.Errorf("%s: Payload() = %v, want %q about %q", test.name, err, test.want, test.where)
+		if refusalCode(err) != test.want || (err != nil && !strings.Contains(fmt.Sprint(err), test.wantDetail)) {
+			t.Errorf("%s: Payload() = %v, want %q about %q", test.name, err, test.want, test.wantDetail)
 		}
 	}
 }
 
 func TestReadIsStrict(t *testing.T) {
-	payload := string(must(first().Payload()))
-	enveloped := func(payloadType, payload string) []byte {
+	payload := string(must(newHead().Payload()))
+	signEnvelope := func(payloadType, payload string) []byte {
 		e := dsse.New(payloadType, []byte(payload))
 		if err := e.Sign(keys()[0]); err != nil {
 			t.Fatal(err)
@@ -135,7 +135,7 @@ func TestReadIsStrict(t *testing.T) {
 			t.Fatalf("the payload is missing %q, want it there to be replaced", old)
 		}
 
-		return enveloped(head.PayloadType, strings.Replace(payload, old, new, 1))
+		return signEnvelope(head.PayloadType, strings.Replace(payload, old, new, 1))
 	}
 
 	for _, test := range []struct {
@@ -143,11 +143,11 @@ func TestReadIsStrict(t *testing.T) {
 		raw  []byte
 		want trust.RefusalCode
 	}{
-		{"as it is", enveloped(head.PayloadType, payload), ""},
+		{"as it is", signEnvelope(head.PayloadType, payload), ""},
 		{"nothing", nil, trust.Malformed},
 		{"too large", make([]byte, head.MaxBytes+1), trust.TooLarge},
-		{"a list's payload type", enveloped(list.PayloadType, payload), trust.Malformed},
-		{"text after the payload", enveloped(head.PayloadType, payload+" 1"), trust.Malformed},
+		{"a list's payload type", signEnvelope(list.PayloadType, payload), trust.Malformed},
+		{"text after the payload", signEnvelope(head.PayloadType, payload+" 1"), trust.Malformed},
 		{"unknown field", replace(`"sequence"`, `"custom":1,"sequence"`), trust.Malformed},
 		{"missing member", replace(`"sequence":100,`, ``), trust.Malformed},
 		{"member twice", replace(`"sequence":100`, `"sequence":100,"sequence":100`), trust.Malformed},
@@ -155,7 +155,7 @@ func TestReadIsStrict(t *testing.T) {
 		{"null", replace(`"sequence":100`, `"sequence":null`), trust.Malformed},
 		{"digest in capitals", replace(`"digest":"03`, `"digest":"0A`), trust.Malformed},
 	} {
-		if _, err := head.Read(test.raw); codeOf(err) != test.want {
+		if _, err := head.Read(test.raw); refusalCode(err) != test.want {
 			t.Errorf("%s: Read() = %v, want %q", test.name, err, test.want)
 		}
 	}
@@ -163,13 +163,13 @@ func TestReadIsStrict(t *testing.T) {
 
 // Flipping any bit of an envelope gets the head rejected.
 func TestFlippedBits(t *testing.T) {
-	raw := must(first().Sign(keys()[0]))
+	raw := must(newHead().Sign(keys()[0]))
 	for i := range 8 * len(raw) {
 		bad := bytes.Clone(raw)
 		bad[i/8] ^= 1 << (i % 8)
 		d, err := head.Read(bad)
 		if err == nil {
-			err = d.CheckSigned(entry())
+			err = d.CheckSigned(newNationalEntry())
 		}
 
 		if err == nil {
@@ -179,41 +179,51 @@ func TestFlippedBits(t *testing.T) {
 }
 
 func TestCheckSigned(t *testing.T) {
-	sign := func(n int) *head.Document { return must(head.Read(must(first().Sign(keys()[n])))) }
+	signWithKey := func(n int) *head.Document { return must(head.Read(must(newHead().Sign(keys()[n])))) }
 	forged := func() *head.Document {
-		e := must(dsse.Parse(must(first().Sign(keys()[3])), head.MaxBytes))
+		e := must(dsse.Parse(must(newHead().Sign(keys()[3])), head.MaxBytes))
 		e.Signatures[0].KeyID = keys()[0].Public().ID().String()
 		return must(head.Read(must(e.Marshal())))
 	}
 
-	unsigned := must(head.Read(must(dsse.New(head.PayloadType, must(first().Payload())).Marshal())))
+	unsigned := must(head.Read(must(dsse.New(head.PayloadType, must(newHead().Payload())).Marshal())))
 	for _, test := range []struct {
 		name   string
 		d      *head.Document
 		want   trust.RefusalCode
 		change func(*national.Province)
 	}{
-		{"one head key", sign(0), "", nil},
-		{"the other head key", sign(1), "", nil},
-		{"a stranger's", sign(2), trust.UnknownKey, nil},
+		{"one head key", signWithKey(0), "", nil},
+		{"the other head key", signWithKey(1), "", nil},
+		{"a stranger's", signWithKey(2), trust.UnknownKey, nil},
 		{"a stranger's under a listed key's id", forged(), trust.BadSignature, nil},
 		{"unsigned", unsigned, trust.UnknownKey, nil},
-		{"another province's entry", sign(0), trust.ForeignProvince, func(e *national.Province) { e.Code = "330000" }},
-		{"key no longer listed", sign(0), trust.UnknownKey, func(e *national.Province) { e.HeadKeys = e.HeadKeys[1:] }},
+		{
+			"another province's entry",
+			signWithKey(0),
+			trust.ForeignProvince,
+			func(e *national.Province) { e.Code = "330000" },
+		},
+		{
+			"key no longer listed",
+			signWithKey(0),
+			trust.UnknownKey,
+			func(e *national.Province) { e.HeadKeys = e.HeadKeys[1:] },
+		},
 	} {
-		e := entry()
+		e := newNationalEntry()
 		if test.change != nil {
 			test.change(e)
 		}
 
-		if err := test.d.CheckSigned(e); codeOf(err) != test.want {
+		if err := test.d.CheckSigned(e); refusalCode(err) != test.want {
 			t.Errorf("%s: CheckSigned() = %v, want %q", test.name, err, test.want)
 		}
 	}
 }
 
 func TestSignPayloadRepeatsAnAgreedPayload(t *testing.T) {
-	payload := must(first().Payload())
+	payload := must(newHead().Payload())
 	a := must(head.Read(must(head.SignPayload(payload, keys()[0]))))
 	b := must(head.Read(must(head.SignPayload(payload, keys()[1]))))
 	why, yes := head.Contradicts(a, b)
@@ -227,7 +237,7 @@ func TestSignPayloadRepeatsAnAgreedPayload(t *testing.T) {
 }
 
 func TestAge(t *testing.T) {
-	h := first()
+	h := newHead()
 	for _, test := range []struct {
 		now  trust.Time
 		want time.Duration
@@ -239,9 +249,9 @@ func TestAge(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add(must(first().Payload()))
-	f.Add(must(extended().Payload()))
-	f.Add(must(first().Sign(keys()[0])))
+	f.Add(must(newHead().Payload()))
+	f.Add(must(newHeadWithExtensions().Payload()))
+	f.Add(must(newHead().Sign(keys()[0])))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) == 0 {
 			return
@@ -250,7 +260,7 @@ func FuzzRead(f *testing.F) {
 		for _, raw := range [][]byte{data, must(dsse.New(head.PayloadType, data).Marshal())} {
 			d, err := head.Read(raw)
 			if err != nil {
-				if codeOf(err) == "error" {
+				if refusalCode(err) == "error" {
 					t.Errorf("Read() = %v, want a refusal", err)
 				}
 
@@ -268,36 +278,36 @@ func FuzzRead(f *testing.F) {
 // An earlier result is reused only for the same head, while its key is listed, and against the same
 // predecessor.
 func TestVerifyAgain(t *testing.T) {
-	d := must(head.Read(must(first().Sign(keys()[0]))))
-	e := entry()
+	d := must(head.Read(must(newHead().Sign(keys()[0]))))
+	e := newNationalEntry()
 	v := must(d.Verify(e, nil))
-	if again, err := d.Verify(entry(), v); again != v {
+	if again, err := d.Verify(newNationalEntry(), v); again != v {
 		t.Errorf("Verify() again = %p, %v, want the earlier result", again, err)
 	}
 
-	dropped := entry()
+	dropped := newNationalEntry()
 	dropped.HeadKeys = dropped.HeadKeys[1:]
-	if _, err := d.Verify(dropped, v); codeOf(err) != trust.UnknownKey {
+	if _, err := d.Verify(dropped, v); refusalCode(err) != trust.UnknownKey {
 		t.Errorf("Verify() after the key was dropped = %v, want %q", err, trust.UnknownKey)
 	}
 
-	forged := must(head.Read(must(first().Sign(keys()[2]))))
+	forged := must(head.Read(must(newHead().Sign(keys()[2]))))
 	for _, earlier := range []*head.Verified{v, {}} {
-		if _, err := forged.Verify(e, earlier); codeOf(err) != trust.UnknownKey {
+		if _, err := forged.Verify(e, earlier); refusalCode(err) != trust.UnknownKey {
 			t.Errorf("Verify() with the result for another head = %v, want %q", err, trust.UnknownKey)
 		}
 	}
 
 	policy := national.DefaultPolicy()
 	v = must(v.VerifyFollows(nil, e, start, policy))
-	_, err := v.VerifyFollows(changed(func(h *head.Head) { h.Sequence++ }), e, start, policy)
-	if codeOf(err) != trust.Rollback {
+	_, err := v.VerifyFollows(signHead(func(h *head.Head) { h.Sequence++ }), e, start, policy)
+	if refusalCode(err) != trust.Rollback {
 		t.Errorf("VerifyFollows() of a later head = %v, want %q", err, trust.Rollback)
 	}
 
-	next := entry()
+	next := newNationalEntry()
 	next.Epoch++
-	if _, err := v.VerifyFollows(nil, next, start, policy); codeOf(err) != trust.WrongEpoch {
+	if _, err := v.VerifyFollows(nil, next, start, policy); refusalCode(err) != trust.WrongEpoch {
 		t.Errorf("VerifyFollows() in the next epoch = %v, want %q", err, trust.WrongEpoch)
 	}
 }

@@ -28,19 +28,19 @@ type shares struct {
 
 func randomAuthorities(count int, s shares) authorities {
 	random := rand.New(rand.NewPCG(uint64(count), 1))
-	below := func(limit trust.Time) trust.Time { return trust.Time(random.Int64N(int64(limit))) }
-	issuedAt := first().Issued
+	randomBelow := func(limit trust.Time) trust.Time { return trust.Time(random.Int64N(int64(limit))) }
+	issuedAt := newHead().Issued
 	var a authorities
 	for range count {
 		interval := []trust.Time{60, 900, 3600, secondsPerDay}[random.IntN(4)]
-		since := issuedAt - 100*secondsPerDay - below(1000*secondsPerDay)
-		times := head.HeartbeatTimes{FirstAt: since - below(2), LatestAt: issuedAt - below(interval+1)}
+		since := issuedAt - 100*secondsPerDay - randomBelow(1000*secondsPerDay)
+		times := head.HeartbeatTimes{FirstAt: since - randomBelow(2), LatestAt: issuedAt - randomBelow(interval+1)}
 		if random.Float64() < s.newlyLoaded {
-			times.FirstAt = since + 1 + below(30*secondsPerDay)
+			times.FirstAt = since + 1 + randomBelow(30*secondsPerDay)
 		}
 
 		if random.Float64() < s.overdue {
-			times.LatestAt = issuedAt - interval - 1 - below(10*secondsPerDay)
+			times.LatestAt = issuedAt - interval - 1 - randomBelow(10*secondsPerDay)
 		}
 
 		if random.Float64() < s.withoutHeartbeat {
@@ -57,7 +57,7 @@ func randomAuthorities(count int, s shares) authorities {
 // signedHead returns the head that describes a, as another province receives it.
 func (a authorities) signedHead(t *testing.T) (doc *head.Document, omittedCount int) {
 	t.Helper()
-	h := first()
+	h := newHead()
 	runs, omittedCount := head.NewHeartbeatRuns(h.Issued, a.intervals, a.times)
 	h.Heartbeats = runs.Encode(h.Issued)
 	raw, err := h.Sign(keys()[0])
@@ -74,8 +74,8 @@ type losses struct {
 	establishedStart int // the trust list has the first heartbeat, but the head states a later one
 }
 
-// checkNeverBetter fails the test if doc gives an authority a better state than it has.
-func (a authorities) checkNeverBetter(t *testing.T, doc *head.Document) (lost losses) {
+// assertNeverBetter fails the test if doc gives an authority a better state than it has.
+func (a authorities) assertNeverBetter(t *testing.T, doc *head.Document) (lost losses) {
 	t.Helper()
 	for i, truth := range a.times {
 		got, isOverdue := doc.Heartbeat(a.intervals, i)
@@ -100,7 +100,7 @@ func (a authorities) checkNeverBetter(t *testing.T, doc *head.Document) (lost lo
 }
 
 func TestHeartbeatRunsKnownAnswer(t *testing.T) {
-	issuedAt := first().Issued
+	issuedAt := newHead().Issued
 	a := authorities{
 		intervals: slices.Repeat([]list.HeartbeatInterval{{Interval: 60, Since: issuedAt - secondsPerDay}}, 5),
 		times: []head.HeartbeatTimes{
@@ -152,7 +152,7 @@ func TestHeadIsNeverBetterThanTheTruth(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a := randomAuthorities(c.count, c.shares)
 			doc, omittedCount := a.signedHead(t)
-			lost := a.checkNeverBetter(t, doc)
+			lost := a.assertNeverBetter(t, doc)
 			t.Logf("%d bytes, %+v", len(doc.Heartbeats), lost)
 			if len(doc.Heartbeats) > c.maxBytes {
 				t.Errorf("the heartbeats take %d bytes, want at most %d", len(doc.Heartbeats), c.maxBytes)
@@ -194,12 +194,12 @@ func TestMalformedHeartbeats(t *testing.T) {
 		"a padded count":       {0x83, 0, 0},
 		"a padded age":         {3, 0x80, 0},
 		"an empty run":         {1, 0},
-		"in 1970":              binary.AppendUvarint([]byte{3}, uint64(first().Issued)+1),
+		"in 1970":              binary.AppendUvarint([]byte{3}, uint64(newHead().Issued)+1),
 		"above 64 bits":        bytes.Repeat([]byte{0xff}, 11),
 		"a count that wraps":   append(binary.AppendUvarint([]byte{3, 0}, 1<<64-1), 0),
 		"too many authorities": append(binary.AppendUvarint(nil, 2*list.MaxAnchors), 0, 2, 0),
 	} {
-		h := first()
+		h := newHead()
 		h.Heartbeats = encoded
 		_, err := h.Payload()
 		if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.Malformed {
@@ -211,7 +211,7 @@ func TestMalformedHeartbeats(t *testing.T) {
 func FuzzHeartbeats(f *testing.F) {
 	f.Add([]byte{0x05, 0x00, 0x02, 0x3e, 0x02, 0x00, 0x03, 0x91, 0x1c})
 	f.Fuzz(func(t *testing.T, encoded []byte) {
-		h := first()
+		h := newHead()
 		h.Heartbeats = encoded
 		raw, err := h.Sign(keys()[0])
 		if err != nil {
@@ -244,7 +244,7 @@ func FuzzNewHeartbeatRuns(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 20, 200, 20, 200, 20, 20, 20, 1, 20, 20, 20, 200}, uint16(1))
 	f.Add([]byte{20, 30, 200, 20, 40, 200, 200, 20, 20, 0, 0, 0}, uint16(4000))
 	f.Fuzz(func(t *testing.T, data []byte, repeats uint16) {
-		issuedAt := first().Issued
+		issuedAt := newHead().Issued
 		timeOf := func(b byte) trust.Time { return issuedAt + 10 - trust.Time(b) }
 		var a authorities
 		for b := range slices.Chunk(bytes.Repeat(data[:min(len(data)/3, 8)*3], int(repeats)%5000), 3) {
@@ -258,6 +258,6 @@ func FuzzNewHeartbeatRuns(f *testing.F) {
 		}
 
 		doc, _ := a.signedHead(t)
-		a.checkNeverBetter(t, doc)
+		a.assertNeverBetter(t, doc)
 	})
 }

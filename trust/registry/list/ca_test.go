@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func caAnchor(id string, certificate []byte) list.Anchor {
-	a := anchor(id, certificate)
+func newCAAnchor(id string, certificate []byte) list.Anchor {
+	a := newAnchor(id, certificate)
 	a.Authority = "somebody"
 	a.Roles = []list.Role{list.RoleCA}
 	a.CredentialTypes = nil
@@ -21,12 +21,12 @@ func caAnchor(id string, certificate []byte) list.Anchor {
 }
 
 func TestRoleCAGrantsNothing(t *testing.T) {
-	l := list1()
+	l := newFirstList()
 	for name, change := range map[string]func(*list.Anchor){
 		"subject":    func(a *list.Anchor) { a.Subjects = []string{"91310000XX"} },
 		"type":       func(a *list.Anchor) { a.CredentialTypes = []string{"seal"} },
 		"format":     func(a *list.Anchor) { a.Formats = []string{"OFD"} },
-		"status key": func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: key(23).Public()}} },
+		"status key": func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: testKey(23).Public()}} },
 		"operator":   func(a *list.Anchor) { a.StatusSigner = list.SignerOperator },
 		"coverage":   func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: start} },
 		"compromise": func(a *list.Anchor) {
@@ -35,20 +35,20 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 		},
 		"another role": func(a *list.Anchor) { a.Roles = []list.Role{list.RoleCA, list.RoleIssuer} },
 	} {
-		l.Anchors[0] = caAnchor("ca", pkiOnce().ca)
+		l.Anchors[0] = newCAAnchor("ca", testPKI().ca)
 		change(&l.Anchors[0])
 		if _, err := l.Sign(); err == nil {
 			t.Errorf("Sign(a ca with a %s) = nil, want a refusal", name)
 		}
 	}
 
-	l.Anchors[0] = caAnchor("ca", pkiOnce().ca)
-	l.Anchors = append(l.Anchors, caAnchor("not-a-ca", pkiOnce().leaf))
+	l.Anchors[0] = newCAAnchor("ca", testPKI().ca)
+	l.Anchors = append(l.Anchors, newCAAnchor("not-a-ca", testPKI().leaf))
 	if signers := l.Signers().Authorities; len(signers) != 1 || signers[0].Code == "somebody" {
 		t.Errorf("Signers() = %v, want none for the authority of a ca", signers)
 	}
 
-	e := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()})
+	e := list.Evaluate(signWithKeys(t, l), newNationalEntry(), []*certs.Certificate{rootCert()})
 	if len(e.Anchors) != 3 {
 		t.Errorf("len(Anchors) = %d, want 3", len(e.Anchors))
 	}
@@ -63,14 +63,14 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 }
 
 func TestNotChainedNamesTheMissingIssuer(t *testing.T) {
-	l := list1()
-	l.Anchors = append(l.Anchors[1:], caAnchor("stranger", pkiOnce().stranger))
+	l := newFirstList()
+	l.Anchors = append(l.Anchors[1:], newCAAnchor("stranger", testPKI().stranger))
 	want := []string{
 		`the issuer "CN=provincial CA,C=CN" is missing`,
 		`the issuer "CN=provincial CA,C=CN" is missing`,
 		`"CN=another root,C=CN" is not a national root`,
 	}
-	refused := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).RefusedAnchors
+	refused := list.Evaluate(signWithKeys(t, l), newNationalEntry(), []*certs.Certificate{rootCert()}).RefusedAnchors
 	for i := range want {
 		if i >= len(refused) {
 			t.Fatalf("Evaluate() refuses %+v, want %d refusals", refused, len(want))
@@ -87,20 +87,20 @@ func TestNotChainedNamesTheMissingIssuer(t *testing.T) {
 }
 
 func TestAnchorsToFixOmitWithdrawnAnchorsAndAreCached(t *testing.T) {
-	l := list1()
+	l := newFirstList()
 	l.Anchors = l.Anchors[1:] // without their CA
 	a := &l.Anchors[0]
 	a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
 	a.Status = list.Withdrawn
 	a.Since = start
-	held := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).ToIndexed()
+	indexed := list.Evaluate(signWithKeys(t, l), newNationalEntry(), []*certs.Certificate{rootCert()}).ToIndexed()
 	n := &national.Document{}
-	got := held.AnchorsToCorrect(n, start)
+	got := indexed.AnchorsToCorrect(n, start)
 	if len(got) != 1 || got[0].ID != l.Anchors[1].ID {
 		t.Fatalf("AnchorsToCorrect() = %+v, want only anchor %s", got, l.Anchors[1].ID)
 	}
 
-	if again := held.AnchorsToCorrect(n, start); &again[0] != &got[0] {
+	if again := indexed.AnchorsToCorrect(n, start); &again[0] != &got[0] {
 		t.Error("AnchorsToCorrect() examined the list again")
 	}
 }

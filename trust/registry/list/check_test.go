@@ -50,7 +50,7 @@ func TestListsThatArePermitted(t *testing.T) {
 		}},
 		{"begins later", func(l *list.List) { l.Anchors[0].Since = start + 90*day }},
 	} {
-		l := list1()
+		l := newFirstList()
 		test.change(l)
 		if _, err := l.Payload(); err != nil {
 			t.Errorf("%s: Payload() = %v, want no error", test.name, err)
@@ -64,10 +64,10 @@ func TestListsThatAreRefused(t *testing.T) {
 		contradiction = trust.Contradiction
 	)
 	for _, test := range []struct {
-		name   string
-		want   trust.RefusalCode
-		where  string // expected in the refusal
-		change func(*list.List)
+		name       string
+		want       trust.RefusalCode
+		wantDetail string // expected in the refusal
+		change     func(*list.List)
 	}{
 		{"unknown version", trust.UnsupportedVersion, "format version is 2", func(l *list.List) { l.Version = 2 }},
 		{"no province", malformed, "province", func(l *list.List) { l.Province = "" }},
@@ -194,34 +194,34 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"empty span", contradiction, "statusKeys[0]", func(l *list.List) { l.Anchors[2].StatusKeys[0].From = 100 }},
 		{"status key not set", malformed, "key", func(l *list.List) { l.Anchors[2].StatusKeys[0].Key = nil }},
 		{"status key twice in an anchor", contradiction, "statusKeys[1]", func(l *list.List) {
-			l.Anchors[2].StatusKeys[1].Key = key(21).Public()
+			l.Anchors[2].StatusKeys[1].Key = testKey(21).Public()
 		}},
 		{"status key in two anchors", contradiction, "statusKeys[1]", func(l *list.List) {
-			l.Anchors[0].StatusKeys = []list.StatusKey{{Key: key(22).Public()}}
+			l.Anchors[0].StatusKeys = []list.StatusKey{{Key: testKey(22).Public()}}
 		}},
 		{"status key that is the operator's too", contradiction, "statusKeys[0]", func(l *list.List) {
-			l.Anchors[0].StatusKeys = []list.StatusKey{{Key: key(20).Public()}}
+			l.Anchors[0].StatusKeys = []list.StatusKey{{Key: testKey(20).Public()}}
 		}},
 		{"too many status keys", malformed, "statusKeys", func(l *list.List) {
 			l.Anchors[0].StatusKeys = make([]list.StatusKey, list.MaxStatusKeys+1)
 			for i := range l.Anchors[0].StatusKeys {
-				l.Anchors[0].StatusKeys[i].Key = key(23).Public()
+				l.Anchors[0].StatusKeys[i].Key = testKey(23).Public()
 			}
 		}},
 	} {
-		l := list1()
+		l := newFirstList()
 		test.change(l)
 		_, err := l.Payload()
-		if got := codeOf(err); got != test.want || !strings.Contains(fmt.Sprint(err), test.where) {
-			t.Errorf("%s: Payload() = %v, want %s about %q", test.name, err, test.want, test.where)
+		if got := refusalCode(err); got != test.want || !strings.Contains(fmt.Sprint(err), test.wantDetail) {
+			t.Errorf("%s: Payload() = %v, want %s about %q", test.name, err, test.want, test.wantDetail)
 		}
 	}
 }
 
-func enveloped(payloadType, payload string) []byte {
+func signEnvelope(payloadType, payload string) []byte {
 	e := dsse.New(payloadType, []byte(payload))
 	for _, n := range []int{0, 1} {
-		if err := e.Sign(key(n)); err != nil {
+		if err := e.Sign(testKey(n)); err != nil {
 			panic(err)
 		}
 	}
@@ -230,13 +230,13 @@ func enveloped(payloadType, payload string) []byte {
 }
 
 func TestReadIsStrict(t *testing.T) {
-	payload := string(must(list1().Payload()))
+	payload := string(must(newFirstList().Payload()))
 	replace := func(old, new string) []byte {
 		if strings.Count(payload, old) == 0 {
 			t.Fatalf("the payload is missing %q, want it there to be replaced", old)
 		}
 
-		return enveloped(list.PayloadType, strings.Replace(payload, old, new, 1))
+		return signEnvelope(list.PayloadType, strings.Replace(payload, old, new, 1))
 	}
 
 	for _, test := range []struct {
@@ -244,11 +244,11 @@ func TestReadIsStrict(t *testing.T) {
 		raw  []byte
 		want trust.RefusalCode
 	}{
-		{"as it is", enveloped(list.PayloadType, payload), ""},
+		{"as it is", signEnvelope(list.PayloadType, payload), ""},
 		{"nothing", nil, trust.Malformed},
 		{"too large", make([]byte, list.MaxBytes+1), trust.TooLarge},
-		{"another payload type", enveloped(national.PayloadType, payload), trust.Malformed},
-		{"text after the payload", enveloped(list.PayloadType, payload+"{}"), trust.Malformed},
+		{"another payload type", signEnvelope(national.PayloadType, payload), trust.Malformed},
+		{"text after the payload", signEnvelope(list.PayloadType, payload+"{}"), trust.Malformed},
 		{"unknown field", replace(`"epoch"`, `"custom":1,"epoch"`), trust.Malformed},
 		{"unknown field of an anchor", replace(`"authority"`, `"custom":1,"authority"`), trust.Malformed},
 		{"missing member", replace(`"epoch":1,`, ``), trust.Malformed},
@@ -259,22 +259,22 @@ func TestReadIsStrict(t *testing.T) {
 		{"negative", replace(`"epoch":1`, `"epoch":-1`), trust.Malformed},
 		{"certificate in PEM", replace(`"certificate":"`, `"certificate":"-----BEGIN`), trust.Malformed},
 	} {
-		if _, err := list.Read(test.raw); codeOf(err) != test.want {
+		if _, err := list.Read(test.raw); refusalCode(err) != test.want {
 			t.Errorf("%s: Read() = %v, want %q", test.name, err, test.want)
 		}
 	}
 }
 
 func TestRoundTrip(t *testing.T) {
-	payload := must(list1().Payload())
-	d := signed(t, list1(), 0, 1)
+	payload := must(newFirstList().Payload())
+	d := signWithQuorum(t, newFirstList())
 	if again := must(d.List.Payload()); !bytes.Equal(again, payload) {
 		t.Errorf("Payload() of what Read returned = %s, want %s", again, payload)
 	}
 }
 
 func FuzzRead(f *testing.F) {
-	l := list1()
+	l := newFirstList()
 	l.Anchors = l.Anchors[2:]
 	f.Add(must(l.Payload()))
 	l.Extensions = trust.Extensions{"x": {1}}
@@ -288,7 +288,7 @@ func FuzzRead(f *testing.F) {
 		for _, raw := range [][]byte{payload, must(dsse.New(list.PayloadType, payload).Marshal())} {
 			d, err := list.Read(raw)
 			if err != nil {
-				if codeOf(err) == "error" {
+				if refusalCode(err) == "error" {
 					t.Errorf("Read() = %v, want a refusal", err)
 				}
 
@@ -299,7 +299,7 @@ func FuzzRead(f *testing.F) {
 				t.Errorf("Payload() of what Read took = %v, want no error", err)
 			}
 
-			e := list.Evaluate(d, entry(), nil)
+			e := list.Evaluate(d, newNationalEntry(), nil)
 			if got := len(e.Anchors) + len(e.RefusedAnchors); got != len(d.List.Anchors) {
 				t.Errorf("Evaluate() = %d anchors counted or refused, want all %d", got, len(d.List.Anchors))
 			}

@@ -14,9 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// successor returns the sample's next list, in which random anchors are added, removed or changed.
-func (s *sample) successor(t testing.TB) *list.Document {
-	l := next(s.doc)
+// randomSuccessor returns the sample's next list, in which random anchors are added, removed or
+// changed.
+func (s *randomList) randomSuccessor(t testing.TB) *list.Document {
+	l := newSuccessor(s.doc)
 	l.Issued += oneOf[trust.Time](s, 0, 45) * day // some certificates are then no longer monitored
 	l.NextUpdate = l.Issued + day
 	l.Anchors = slices.Clone(s.doc.Anchors)
@@ -28,25 +29,25 @@ func (s *sample) successor(t testing.TB) *list.Document {
 		case 1:
 			l.Anchors[pos].Name = "renamed"
 		case 2:
-			l.Anchors[pos] = s.anchor(l.Anchors[pos].ID, oneOf(s, s.certificates...))
+			l.Anchors[pos] = s.randomAnchor(l.Anchors[pos].ID, oneOf(s, s.certificates...))
 		default:
 			id := fmt.Sprintf("%s-%d", l.Anchors[pos].ID, s.Uint32())
-			l.Anchors = append(l.Anchors, s.anchor(id, oneOf(s, s.certificates...)))
+			l.Anchors = append(l.Anchors, s.randomAnchor(id, oneOf(s, s.certificates...)))
 		}
 	}
 
 	slices.SortFunc(l.Anchors, func(a, b list.Anchor) int { return strings.Compare(a.ID, b.ID) })
-	return signed(t, l, 0, 1)
+	return signWithQuorum(t, l)
 }
 
 // Each node's audit evaluates a list from scratch, and must find what the leader found.
 func TestComparisonGivesTheSameResults(t *testing.T) {
 	shortcutCount := 0
 	for seed := range uint64(8) {
-		s := newSample(t, seed)
-		prev := s.hold(list.ComputeFindings(s.doc, s.entry, s.roots), nil)
+		s := newRandomList(t, seed)
+		prev := s.newIndexed(list.ComputeFindings(s.doc, s.entry, s.roots), nil)
 		for range 4 {
-			doc := s.successor(t)
+			doc := s.randomSuccessor(t)
 			roots := oneOf(s, s.roots, s.roots, s.roots[1:], s.roots[:2])
 			comparison := must(doc.CompareWith(prev))
 			work := oneOf(s, list.EvaluateWork, list.EvaluateWork, budget.Work(s.IntN(60))*budget.CostPerSignature)
@@ -79,24 +80,24 @@ func TestComparisonGivesTheSameResults(t *testing.T) {
 // The test plants a forged certificate under findings that accept it. Only a comparison that does
 // not verify the signature again can keep accepting it, and only for exactly that certificate.
 func TestComparisonVerifiesOnlyNewCertificates(t *testing.T) {
-	roots := []*certs.Certificate{root()}
-	genuine := list.Evaluate(signed(t, list1(), 0, 1), entry(), roots)
+	roots := []*certs.Certificate{rootCert()}
+	genuine := list.Evaluate(signWithQuorum(t, newFirstList()), newNationalEntry(), roots)
 	endEntity := list.FindFirst(slices.Values(genuine.Anchors), func(a *list.AcceptedAnchor) bool {
 		return !a.Certificate.IsCA
 	})
 	forge := func(change byte) *list.Document {
-		l := list1()
+		l := newFirstList()
 		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == endEntity.ID })]
 		a.Certificate = slices.Clone(a.Certificate)
 		a.Certificate[len(a.Certificate)-1] += change
-		return signed(t, l, 0, 1)
+		return signWithQuorum(t, l)
 	}
 
-	findings := list.ComputeFindings(genuine.Document, entry(), roots)
+	findings := list.ComputeFindings(genuine.Document, newNationalEntry(), roots)
 	planted := forge(1)
-	prev := list.NewIndexed(reading(planted.Raw), planted.Summary(), &findings, roots)
+	prev := list.NewIndexed(sourceOf(planted.Raw), planted.Summary(), &findings, roots)
 	for change, want := range map[byte]uint64{1: findings.AcceptedCount, 2: findings.AcceptedCount - 1} {
-		got := must(must(forge(change).CompareWith(prev)).ComputeFindings(t.Context(), entry(), roots))
+		got := must(must(forge(change).CompareWith(prev)).ComputeFindings(t.Context(), newNationalEntry(), roots))
 		if got.AcceptedCount != want {
 			t.Errorf("forgery %d: %d anchors count, want %d", change, got.AcceptedCount, want)
 		}
@@ -104,29 +105,30 @@ func TestComparisonVerifiesOnlyNewCertificates(t *testing.T) {
 }
 
 func TestSignatureChecksCountEachKeyOfACA(t *testing.T) {
-	roots := []*certs.Certificate{root()}
+	roots := []*certs.Certificate{rootCert()}
 	checksOf := func(l *list.List) int {
-		return list.Evaluate(signed(t, l, 0, 1), entry(), roots).ToIndexed().SignatureChecks()
+		return list.Evaluate(signWithQuorum(t, l), newNationalEntry(), roots).ToIndexed().SignatureChecks()
 	}
 
-	l := list1()
+	l := newFirstList()
 	if got := checksOf(l); got != len(l.Anchors) {
 		t.Errorf("SignatureChecks() = %d, want one for each of %d anchors", got, len(l.Anchors))
 	}
 
 	// The issuer of the anchor "leaf" gets a second key.
 	template := certs.Template{CommonName: "CA below", IsCA: true, PathLen: -1, NotBefore: start, NotAfter: start + day}
-	rekeyedCA := must(certs.Issue(rand.Reader, template, key(15).Public(), must(certs.Parse(pkiOnce().ca)), key(11)))
-	l.Anchors = append(l.Anchors, anchor("rekeyed", rekeyedCA))
+	ca := must(certs.Parse(testPKI().ca))
+	rekeyedCA := must(certs.Issue(rand.Reader, template, testKey(15).Public(), ca, testKey(11)))
+	l.Anchors = append(l.Anchors, newAnchor("rekeyed", rekeyedCA))
 	if got, want := checksOf(l), len(l.Anchors)+1; got != want {
 		t.Errorf("SignatureChecks() with a second key = %d, want %d", got, want)
 	}
 }
 
 func TestComparisonWithCorruptList(t *testing.T) {
-	s := newSample(t, 0)
+	s := newRandomList(t, 0)
 	findings := list.ComputeFindings(s.doc, s.entry, s.roots)
-	prev := list.NewIndexed(reading(signed(t, list1(), 0, 1).Raw), s.doc.Summary(), &findings, s.roots)
+	prev := list.NewIndexed(sourceOf(signWithQuorum(t, newFirstList()).Raw), s.doc.Summary(), &findings, s.roots)
 	if _, err := s.doc.CompareWith(prev); err == nil {
 		t.Error("CompareWith(a list with the wrong payload) succeeded")
 	}

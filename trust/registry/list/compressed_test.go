@@ -12,7 +12,7 @@ import (
 )
 
 func TestCompressRoundTrip(t *testing.T) {
-	doc := newSample(t, 0).doc
+	doc := newRandomList(t, 0).doc
 	compressed := doc.Compressed()
 	if len(compressed) > len(doc.Raw)/2 {
 		t.Errorf("Compressed() has %d of %d bytes, want at most half", len(compressed), len(doc.Raw))
@@ -24,7 +24,7 @@ func TestCompressRoundTrip(t *testing.T) {
 		}
 
 		again := must(list.ReadCompressed(data))
-		if err := again.CheckSigned(entry()); err != nil || again.Digest != doc.Digest {
+		if err := again.CheckSigned(newNationalEntry()); err != nil || again.Digest != doc.Digest {
 			t.Errorf("ReadCompressed(%s) = %s, signed: %v, want %s", name, again.Digest, err, doc.Digest)
 		}
 
@@ -33,7 +33,7 @@ func TestCompressRoundTrip(t *testing.T) {
 		}
 	}
 
-	if _, err := list.Read(compressed); codeOf(err) != trust.Malformed {
+	if _, err := list.Read(compressed); refusalCode(err) != trust.Malformed {
 		t.Errorf("Read(compressed) = %v, want %s: outside input is never compressed", err, trust.Malformed)
 	}
 }
@@ -61,7 +61,7 @@ func TestExpandLargePayload(t *testing.T) {
 
 // A relay must not be able to inflate a list beyond what a cluster can store.
 func TestCompressDropsOversizedSignatures(t *testing.T) {
-	doc := signed(t, list1(), 0, 1)
+	doc := signWithQuorum(t, newFirstList())
 	envelope := must(list.ParseEnvelope(doc.Raw))
 	envelope.Signatures = append(envelope.Signatures, dsse.Signature{KeyID: strings.Repeat("x", 1<<10)})
 	if got := list.Compress(envelope); !bytes.Equal(got, doc.Compressed()) {
@@ -70,7 +70,7 @@ func TestCompressDropsOversizedSignatures(t *testing.T) {
 }
 
 func TestDecompressRejects(t *testing.T) {
-	compressed := signed(t, list1(), 0, 1).Compressed()
+	compressed := signWithQuorum(t, newFirstList()).Compressed()
 	half := list.Compress(&dsse.Envelope{Payload: make([]byte, list.MaxBytes/4*3/2+1)})
 	for name, data := range map[string][]byte{
 		"truncated":          compressed[:len(compressed)-1],
@@ -82,14 +82,14 @@ func TestDecompressRejects(t *testing.T) {
 			&dsse.Envelope{Payload: []byte("x"), Signatures: make([]dsse.Signature, 65)},
 		),
 	} {
-		if _, err := list.Decompress(data); codeOf(err) != trust.Malformed {
+		if _, err := list.Decompress(data); refusalCode(err) != trust.Malformed {
 			t.Errorf("Decompress(%s) = %v, want %s", name, err, trust.Malformed)
 		}
 	}
 }
 
 func FuzzDecompress(f *testing.F) {
-	f.Add(signed(f, list1(), 0, 1).Compressed())
+	f.Add(signWithQuorum(f, newFirstList()).Compressed())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		list.SizeOf(data)
 		envelope, err := list.Decompress(data)
@@ -110,11 +110,11 @@ func FuzzDecompress(f *testing.F) {
 
 // The signatures are checked again when the national list changes the keys or the threshold.
 func TestSignatureCheckDependsOnTheEntry(t *testing.T) {
-	doc := signed(t, list1(), 0)
-	oneSigner := entry()
+	doc := signWithKeys(t, newFirstList(), 0)
+	oneSigner := newNationalEntry()
 	oneSigner.ListThreshold = 1
-	higherThreshold := entry()
-	droppedKey := entry()
+	higherThreshold := newNationalEntry()
+	droppedKey := newNationalEntry()
 	droppedKey.ListThreshold = 1
 	droppedKey.ListKeys = droppedKey.ListKeys[1:]
 	if err := doc.CheckSigned(oneSigner); err != nil {
@@ -122,7 +122,7 @@ func TestSignatureCheckDependsOnTheEntry(t *testing.T) {
 	}
 
 	for _, err := range []error{doc.CheckSigned(higherThreshold), doc.CheckSigned(droppedKey)} {
-		if codeOf(err) != trust.ThresholdMissed {
+		if refusalCode(err) != trust.ThresholdMissed {
 			t.Errorf("CheckSigned(a changed entry) = %v, want %s", err, trust.ThresholdMissed)
 		}
 	}

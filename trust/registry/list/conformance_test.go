@@ -50,25 +50,27 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 		}
 
 		tried++
-		l := list1()
-		e := entry()
+		l := newFirstList()
+		e := newNationalEntry()
 		l.Province = trust.Province(c.ProvinceCode)
 		e.Code = trust.Province(c.ProvinceCode)
 		e.Types = []string{"*"}
-		l.Anchors = []list.Anchor{anchor("foreign", pkiOnce().stranger), anchor("genuine", read(c.File))}
+		l.Anchors = []list.Anchor{newAnchor("foreign", testPKI().stranger), newAnchor("genuine", read(c.File))}
 		e.Authorities = []string{l.Anchors[0].Authority}
-		got := list.Evaluate(signed(t, l, 0, 1), e, []*certs.Certificate{must(certs.Parse(read(c.ChainsTo)))})
+		got := list.Evaluate(signWithQuorum(t, l), e, []*certs.Certificate{must(certs.Parse(read(c.ChainsTo)))})
 		if len(got.Anchors) != 1 || got.Anchors[0].ID != "genuine" {
-			t.Errorf("%s: Evaluate() accepts %d anchors and refuses %v, want only the genuine one accepted", c.File, len(got.Anchors), got.RefusedAnchors)
+			t.Errorf("%s: Evaluate() accepts %d anchors and refuses %v, want only the genuine one accepted",
+				c.File, len(got.Anchors), got.RefusedAnchors)
 			continue
 		}
 
 		if len(got.RefusedAnchors) != 1 || got.RefusedAnchors[0].Code != trust.NotChained {
-			t.Errorf("%s: Evaluate() refuses %v, want only the foreign anchor, as not-chained", c.File, got.RefusedAnchors)
+			t.Errorf("%s: Evaluate() refuses %v, want only the foreign anchor, as not-chained",
+				c.File, got.RefusedAnchors)
 			continue
 		}
 
-		if got.Anchors[0].Covers(must(certs.Parse(pkiOnce().leaf))) {
+		if got.Anchors[0].Covers(must(certs.Parse(testPKI().leaf))) {
 			t.Errorf("%s: Covers() with empty subjects = true, want false", c.File)
 		}
 	}

@@ -15,20 +15,20 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A crowd is a list of ten anchors, which are all national roots, with room for one. It counts how
-// often one is parsed.
-type crowd struct {
+// A countingProvince has ten anchors, which are all national roots, and a cache that holds only
+// one. It counts how often an anchor is parsed.
+type countingProvince struct {
 	*registry.Province
-	payload io.ReaderAt
-	parsed  int
+	payload    io.ReaderAt
+	parseCount int
 }
 
-func (c *crowd) ReadAt(p []byte, offset int64) (int, error) {
-	c.parsed++
+func (c *countingProvince) ReadAt(p []byte, offset int64) (int, error) {
+	c.parseCount++
 	return c.payload.ReadAt(p, offset)
 }
 
-func selfSigned(serial, n int, ca bool, crls ...string) *certs.Certificate {
+func newSelfSigned(serial, keyIndex int, ca bool, crls ...string) *certs.Certificate {
 	t := certs.Template{
 		CommonName:   "office",
 		IsCA:         ca,
@@ -37,23 +37,23 @@ func selfSigned(serial, n int, ca bool, crls ...string) *certs.Certificate {
 		NotAfter:     start + day,
 		CRLAddresses: crls,
 	}
-	return must(certs.Parse(must(certs.CreateSelfSigned(rand.Reader, t, key(n)))))
+	return must(certs.Parse(must(certs.CreateSelfSigned(rand.Reader, t, testKey(keyIndex)))))
 }
 
-func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
-	l := list1()
-	e := entry()
+func newCountingProvince(t *testing.T, fill func(i int, a *list.Anchor)) *countingProvince {
+	l := newFirstList()
+	e := newNationalEntry()
 	l.Anchors = nil
 	var roots []*certs.Certificate
 	for i := range 10 {
-		l.Anchors = append(l.Anchors, anchor(fmt.Sprint("a", i), nil))
+		l.Anchors = append(l.Anchors, newAnchor(fmt.Sprint("a", i), nil))
 		fill(i, &l.Anchors[i])
 		roots = append(roots, must(certs.Parse(l.Anchors[i].Certificate)))
 	}
 
-	d := signed(t, l, 0, 1)
-	c := new(crowd)
-	source := reading(d.Raw)
+	d := signWithQuorum(t, l)
+	c := new(countingProvince)
+	source := sourceOf(d.Raw)
 	source.Cache = list.NewCache(1)
 	source.StorePayload = func(payload []byte) io.ReaderAt {
 		c.payload = bytes.NewReader(payload)
@@ -69,33 +69,34 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 	}
 
 	c.List.CAs()
-	c.parsed = 0
+	c.parseCount = 0
 	return c
 }
 
-// A province must not get past the limit on candidates, with which it could make another's
-// credentials too costly.
+// A search must not parse more anchors than CountCandidateAnchors reports. Otherwise a province
+// could evade the limit on candidates and make a different province's credentials too costly to
+// verify.
 func TestCountCoversWhatASearchParses(t *testing.T) {
-	victim := selfSigned(0, 15, false).KeyID()
+	victim := newSelfSigned(0, 15, asEndEntity).KeyID()
 	search := registry.AnchorSearch{Credential: &credential.Credential{KID: victim[:]}}
-	behindCollision := newCrowd(t, func(i int, a *list.Anchor) {
-		a.Certificate = selfSigned(i, 16-min(i, 1), false).Raw
+	behindCollision := newCountingProvince(t, func(i int, a *list.Anchor) {
+		a.Certificate = newSelfSigned(i, 16-min(i, 1), asEndEntity).Raw
 	})
 
-	behindCollision.List.Collide(0, list.ByKey(victim[:]))
-	asCAs := newCrowd(t, func(i int, a *list.Anchor) {
-		a.Certificate = selfSigned(i, 15, true).Raw
+	behindCollision.List.AddCollidingTerm(0, list.ByKey(victim[:]))
+	asCAs := newCountingProvince(t, func(i int, a *list.Anchor) {
+		a.Certificate = newSelfSigned(i, 15, asCA).Raw
 		a.Roles = []list.Role{list.RoleCA}
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		a.CredentialTypes = nil
 		a.Formats = nil
 	})
 
-	for name, c := range map[string]*crowd{"behind a collision": behindCollision, "as CAs": asCAs} {
+	for name, c := range map[string]*countingProvince{"behind a collision": behindCollision, "as CAs": asCAs} {
 		counted := c.CountCandidateAnchors(search)
 		_ = slices.Collect(c.CandidateAnchors(search))
-		if c.parsed > counted {
-			t.Errorf("the key is listed %s: %d anchors were parsed, but %d counted", name, c.parsed, counted)
+		if c.parseCount > counted {
+			t.Errorf("the key is listed %s: %d anchors were parsed, but %d counted", name, c.parseCount, counted)
 		}
 	}
 }
@@ -103,16 +104,16 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 // Anybody can make a certificate that names one of the addresses that all anchors of a CA share.
 func TestPartitionOfParsesTheAnchorsOnce(t *testing.T) {
 	both := sampleAddresses[:2]
-	c := newCrowd(t, func(i int, a *list.Anchor) {
-		a.Certificate = selfSigned(i, 15, false, both...).Raw
+	c := newCountingProvince(t, func(i int, a *list.Anchor) {
+		a.Certificate = newSelfSigned(i, 15, asEndEntity, both...).Raw
 		a.CRLs = both
 	})
 
-	stranger := selfSigned(20, 16, false, both[0])
+	stranger := newSelfSigned(20, 16, asEndEntity, both[0])
 	c.CRLPartitionOf(stranger)
-	c.parsed = 0
-	if p := c.CRLPartitionOf(stranger); p == nil || c.parsed > 1 {
+	c.parseCount = 0
+	if p := c.CRLPartitionOf(stranger); p == nil || c.parseCount > 1 {
 		t.Errorf("the second CRLPartitionOf() = %v after parsing %d anchors, want a partition after at most one",
-			p, c.parsed)
+			p, c.parseCount)
 	}
 }

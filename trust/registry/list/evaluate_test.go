@@ -15,7 +15,7 @@ import (
 )
 
 func TestEvaluate(t *testing.T) {
-	x := pkiOnce()
+	testCerts := testPKI()
 	ids := func(e *list.Evaluated) (ids []string) {
 		for _, a := range e.Anchors {
 			ids = append(ids, a.ID)
@@ -25,17 +25,17 @@ func TestEvaluate(t *testing.T) {
 	}
 
 	for _, test := range []struct {
-		name    string
-		counts  []string
-		refused map[string]trust.RefusalCode
-		change  func(*list.List, *national.Province)
+		name     string
+		accepted []string
+		refused  map[string]trust.RefusalCode
+		change   func(*list.List, *national.Province)
 	}{
 		{"all chain", []string{"ca", "ca.sub", "leaf"}, nil, func(*list.List, *national.Province) {}},
 		{
 			"certificate that cannot be read",
 			[]string{"ca", "ca.sub"},
 			map[string]trust.RefusalCode{"leaf": trust.Malformed},
-			func(l *list.List, _ *national.Province) { l.Anchors[2].Certificate = x.leaf[:90] },
+			func(l *list.List, _ *national.Province) { l.Anchors[2].Certificate = testCerts.leaf[:90] },
 		},
 		{
 			"CA between cannot be read",
@@ -45,7 +45,12 @@ func TestEvaluate(t *testing.T) {
 		},
 		{"another root", []string{"ca.sub", "leaf"}, map[string]trust.RefusalCode{"x": trust.NotChained},
 			func(l *list.List, _ *national.Province) {
-				l.Anchors = []list.Anchor{anchor("a", x.ca), l.Anchors[1], l.Anchors[2], anchor("x", x.stranger)}
+				l.Anchors = []list.Anchor{
+					newAnchor("a", testCerts.ca),
+					l.Anchors[1],
+					l.Anchors[2],
+					newAnchor("x", testCerts.stranger),
+				}
 				l.Anchors[0].CredentialTypes = []string{"222"} // rejected, but still the issuer of the others
 			}},
 		{"type of another kind", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
@@ -71,7 +76,7 @@ func TestEvaluate(t *testing.T) {
 		{"withdrawn counts for the time before", []string{"ca", "ca.sub", "leaf"}, nil,
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Status = list.Withdrawn }},
 		{"one certificate in two anchors", []string{"ca", "ca.sub", "leaf", "x"}, nil,
-			func(l *list.List, _ *national.Province) { l.Anchors = append(l.Anchors, anchor("x", x.ca)) }},
+			func(l *list.List, _ *national.Province) { l.Anchors = append(l.Anchors, newAnchor("x", testCerts.ca)) }},
 		{
 			"authority of another province",
 			[]string{"ca", "ca.sub"},
@@ -108,13 +113,13 @@ func TestEvaluate(t *testing.T) {
 		{"authority of no province", []string{"ca", "ca.sub", "leaf"}, nil,
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "police" }},
 	} {
-		l := list1()
-		e := entry()
+		l := newFirstList()
+		e := newNationalEntry()
 		test.change(l, e)
-		d := signed(t, l, 0, 1)
-		roots := []*certs.Certificate{root()}
+		d := signWithQuorum(t, l)
+		roots := []*certs.Certificate{rootCert()}
 		got := list.Evaluate(d, e, roots)
-		sameAs(t, test.name, d, e, roots, got)
+		assertRestoredFromFindings(t, test.name, d, e, roots, got)
 		refused := map[string]trust.RefusalCode{}
 		for _, r := range got.RefusedAnchors {
 			refused[r.ID] = r.Code
@@ -127,8 +132,8 @@ func TestEvaluate(t *testing.T) {
 			test.refused["a"] = trust.OverClaim
 		}
 
-		if !slices.Equal(ids(got), test.counts) {
-			t.Errorf("%s: Evaluate() accepts %v, want %v", test.name, ids(got), test.counts)
+		if !slices.Equal(ids(got), test.accepted) {
+			t.Errorf("%s: Evaluate() accepts %v, want %v", test.name, ids(got), test.accepted)
 		}
 
 		if fmt.Sprint(refused) != fmt.Sprint(test.refused) && len(refused)+len(test.refused) > 0 {
@@ -152,12 +157,12 @@ func TestEvaluate(t *testing.T) {
 }
 
 func TestPathsEndInTheRoot(t *testing.T) {
-	got := list.Evaluate(signed(t, list1(), 0, 1), entry(), []*certs.Certificate{root()})
+	got := list.Evaluate(signWithQuorum(t, newFirstList()), newNationalEntry(), []*certs.Certificate{rootCert()})
 	for i, want := range []int{2, 3, 4} {
 		path := got.Anchors[i].Path
 		if len(path) != want {
 			t.Errorf("Path of %s has %d certificates, want %d up to the root", got.Anchors[i].ID, len(path), want)
-		} else if path[len(path)-1].Digest() != root().Digest() {
+		} else if path[len(path)-1].Digest() != rootCert().Digest() {
 			t.Errorf("Path of %s does not end in the root", got.Anchors[i].ID)
 		}
 	}
@@ -165,35 +170,35 @@ func TestPathsEndInTheRoot(t *testing.T) {
 
 // A CA's path length limit also applies to end entities, whose paths extend those of their CAs.
 func TestPathLength(t *testing.T) {
-	x := pkiOnce()
+	testCerts := testPKI()
 	template := certs.Template{CommonName: "narrow CA", IsCA: true, PathLen: 0, NotBefore: start, NotAfter: start + day}
-	narrow := must(certs.Issue(rand.Reader, template, key(15).Public(), root(), key(10)))
+	narrow := must(certs.Issue(rand.Reader, template, testKey(15).Public(), rootCert(), testKey(10)))
 	wide := must(certs.Parse(narrow))
 	wide.PathLen = -1 // lets certs issue a CA below one that allows none
 	template.CommonName = "CA too deep"
 	template.PathLen = -1
-	deep := must(certs.Issue(rand.Reader, template, key(16).Public(), wide, key(15)))
+	deep := must(certs.Issue(rand.Reader, template, testKey(16).Public(), wide, testKey(15)))
 	template.CommonName = "entity"
 	template.IsCA = false
-	under := must(certs.Issue(rand.Reader, template, key(17).Public(), must(certs.Parse(narrow)), key(15)))
-	tooDeep := must(certs.Issue(rand.Reader, template, key(18).Public(), must(certs.Parse(deep)), key(16)))
-	l := list1()
+	under := must(certs.Issue(rand.Reader, template, testKey(17).Public(), must(certs.Parse(narrow)), testKey(15)))
+	tooDeep := must(certs.Issue(rand.Reader, template, testKey(18).Public(), must(certs.Parse(deep)), testKey(16)))
+	l := newFirstList()
 	l.Anchors = []list.Anchor{
-		anchor("a-narrow", narrow),
-		anchor("b-deep", deep),
-		anchor("c-under", under),
-		anchor("d-too-deep", tooDeep),
-		anchor("e-ca", x.ca),
+		newAnchor("a-narrow", narrow),
+		newAnchor("b-deep", deep),
+		newAnchor("c-under", under),
+		newAnchor("d-too-deep", tooDeep),
+		newAnchor("e-ca", testCerts.ca),
 	}
-	got := list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
-	var counts []string
+	got := list.Evaluate(signWithQuorum(t, l), newNationalEntry(), []*certs.Certificate{rootCert()})
+	var accepted []string
 	for _, a := range got.Anchors {
-		counts = append(counts, a.ID)
+		accepted = append(accepted, a.ID)
 	}
 
 	// A CA anchor issues certificates, so it counts as an intermediate.
-	if want := []string{"a-narrow", "c-under", "e-ca"}; !slices.Equal(counts, want) {
-		t.Errorf("Evaluate() = %v counting and %v refused, want %v counting", counts, got.RefusedAnchors, want)
+	if want := []string{"a-narrow", "c-under", "e-ca"}; !slices.Equal(accepted, want) {
+		t.Errorf("Evaluate() = %v counting and %v refused, want %v counting", accepted, got.RefusedAnchors, want)
 	}
 
 	i := slices.IndexFunc(got.RefusedAnchors, func(r list.RefusedAnchor) bool { return r.ID == "d-too-deep" })
@@ -202,12 +207,14 @@ func TestPathLength(t *testing.T) {
 	}
 }
 
+// TestSpeaksFor checks which certificates an anchor covers.
 func TestSpeaksFor(t *testing.T) {
-	x := pkiOnce()
-	issue := func(t certs.Template, n int) *certs.Certificate {
+	testCerts := testPKI()
+	issue := func(t certs.Template, keyIndex int) *certs.Certificate {
 		t.NotBefore = start
 		t.NotAfter = start + day
-		return must(certs.Parse(must(certs.Issue(rand.Reader, t, key(n).Public(), must(certs.Parse(x.ca)), key(11)))))
+		ca := must(certs.Parse(testCerts.ca))
+		return must(certs.Parse(must(certs.Issue(rand.Reader, t, testKey(keyIndex).Public(), ca, testKey(11)))))
 	}
 
 	listed := issue(certs.Template{CommonName: "listed", OrganizationCode: "11310000MB0000000B"}, 30)
@@ -220,13 +227,13 @@ func TestSpeaksFor(t *testing.T) {
 		IsCA:             true,
 		PathLen:          -1,
 	}, 34)
-	l := list1()
+	l := newFirstList()
 	l.Anchors[0].Subjects = []string{"11310000MB0000000B", named.SubjectDigest().String()}
-	e := list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
+	e := list.Evaluate(signWithQuorum(t, l), newNationalEntry(), []*certs.Certificate{rootCert()})
 	ca := e.Anchors[0]
 	sub := e.Anchors[1]
 	leaf := e.Anchors[2]
-	own := must(certs.Parse(x.leaf))
+	own := must(certs.Parse(testCerts.leaf))
 	for _, test := range []struct {
 		name string
 		a    *list.AcceptedAnchor
@@ -251,7 +258,7 @@ func TestSpeaksFor(t *testing.T) {
 }
 
 func TestGrants(t *testing.T) {
-	a := anchor("a", nil)
+	a := newAnchor("a", nil)
 	for _, test := range []struct {
 		name      string
 		got, want bool
@@ -313,19 +320,21 @@ func TestStatusAt(t *testing.T) {
 	}
 }
 
+// TestStatusSigners checks who may sign a status batch. Key 20 is the operator's. The authority has
+// key 21 before position 100, and key 22 from then on.
 func TestStatusSigners(t *testing.T) {
-	l := list1()
+	l := newFirstList()
 	l.Anchors[0].Authority = "hospital"
 	l.Anchors[0].StatusSigner = list.SignerOperator
 	self := l.Anchors[2].Authority
 	for _, test := range []struct {
-		name      string
-		n         int
-		authority string
-		operator  bool
-		position  uint64
-		want      trust.RefusalCode
-		outside   bool
+		name        string
+		keyIndex    int
+		authority   string
+		operator    bool
+		position    uint64
+		want        trust.RefusalCode
+		outsideSpan bool
 	}{
 		{"own key", 21, self, false, 0, "", false},
 		{"last position of the span", 21, self, false, 99, "", false},
@@ -342,7 +351,7 @@ func TestStatusSigners(t *testing.T) {
 	} {
 		m := statuslog.LeafMeta{
 			Province:  l.Province,
-			KeyID:     key(test.n).Public().ID(),
+			KeyID:     testKey(test.keyIndex).Public().ID(),
 			Authority: test.authority,
 			Operator:  test.operator,
 			Position:  test.position,
@@ -350,36 +359,39 @@ func TestStatusSigners(t *testing.T) {
 		counter := statuslog.NewCounter(l)
 		got, _ := counter.KeyAtPosition(m)
 		err := counter.CheckSigner(m)
-		if codeOf(err) != test.want {
+		if refusalCode(err) != test.want {
 			t.Errorf("%s: CheckSigner() = %v, want %q", test.name, err, test.want)
 		}
 
-		if (err == nil) != got.Equal(key(test.n).Public()) {
+		if (err == nil) != got.Equal(testKey(test.keyIndex).Public()) {
 			t.Errorf("%s: KeyAtPosition() = %v, want the signer's key: %t", test.name, got, err == nil)
 		}
 
-		if errors.Is(err, list.ErrOutsideSpan) != test.outside {
-			t.Errorf("%s: CheckSigner() = %v, want ErrOutsideSpan: %t", test.name, err, test.outside)
+		if errors.Is(err, list.ErrOutsideSpan) != test.outsideSpan {
+			t.Errorf("%s: CheckSigner() = %v, want ErrOutsideSpan: %t", test.name, err, test.outsideSpan)
 		}
 	}
 }
 
 func BenchmarkEvaluate(b *testing.B) {
-	x := pkiOnce()
-	l := list1()
-	sub := must(certs.Parse(x.sub))
+	testCerts := testPKI()
+	l := newFirstList()
+	sub := must(certs.Parse(testCerts.sub))
 	for i := range 2000 {
 		t := certs.Template{CommonName: fmt.Sprint("authority ", i), NotBefore: start, NotAfter: start + day}
 		l.Anchors = append(
 			l.Anchors,
-			anchor(fmt.Sprintf("m%06d", i), must(certs.Issue(rand.Reader, t, key(13).Public(), sub, key(12)))),
+			newAnchor(
+				fmt.Sprintf("m%06d", i),
+				must(certs.Issue(rand.Reader, t, testKey(13).Public(), sub, testKey(12))),
+			),
 		)
 	}
 
-	d := signed(b, l, 0, 1)
-	roots := []*certs.Certificate{root()}
+	d := signWithQuorum(b, l)
+	roots := []*certs.Certificate{rootCert()}
 	for b.Loop() {
-		if e := list.Evaluate(d, entry(), roots); len(e.RefusedAnchors) > 0 {
+		if e := list.Evaluate(d, newNationalEntry(), roots); len(e.RefusedAnchors) > 0 {
 			b.Fatalf("Evaluate() refused %v, want none", e.RefusedAnchors[0])
 		}
 	}

@@ -17,8 +17,8 @@ func EvaluateWithin(d *Document, entry *national.Province, roots []*certs.Certif
 	return evaluate(d, entry, roots, evaluationOptions{workBudget: work})
 }
 
-// Cached counts the parsed anchors of h.
-func (h *Indexed) Cached() (n int) {
+// CachedCount counts the parsed anchors of h.
+func (h *Indexed) CachedCount() (n int) {
 	for at := range h.loadTable().slots {
 		if h.decodedTable.slots[at].Load() != nil {
 			n++
@@ -28,8 +28,8 @@ func (h *Indexed) Cached() (n int) {
 	return n
 }
 
-// Collide gives the anchor at a position another term, as a collision of the hash would.
-func (h *Indexed) Collide(at int, t Term) {
+// AddCollidingTerm gives the anchor at a position another term, as a collision of the hash would.
+func (h *Indexed) AddCollidingTerm(at int, t Term) {
 	x := &h.loadTable().index
 	t |= Term(at)
 	i := sort.Search(len(x.terms)/termSize, func(i int) bool { return x.termAt(i) >= t })

@@ -14,12 +14,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func reading(raw []byte) list.Source {
+func sourceOf(raw []byte) list.Source {
 	return list.Source{Read: func() ([]byte, error) { return raw, nil }}
 }
 
-// sameAs compares an evaluated list with one restored from its findings.
-func sameAs(
+// assertRestoredFromFindings compares an evaluated list with one restored from its findings.
+func assertRestoredFromFindings(
 	t *testing.T,
 	name string,
 	d *list.Document,
@@ -33,9 +33,9 @@ func sameAs(
 		t.Errorf("%s: ComputeFindings() twice gives different findings", name)
 	}
 
-	held := list.NewIndexed(reading(d.Raw), d.Summary(), &f, roots)
-	got := held.LoadAll()
-	if err := held.CorruptionErr(); err != nil {
+	indexed := list.NewIndexed(sourceOf(d.Raw), d.Summary(), &f, roots)
+	got := indexed.LoadAll()
+	if err := indexed.CorruptionErr(); err != nil {
 		t.Fatalf("%s: the list cannot be read from its findings: %v", name, err)
 	}
 
@@ -44,13 +44,13 @@ func sameAs(
 			name, f.AcceptedCount, f.RefusedCount, len(want.Anchors), len(want.RefusedAnchors))
 	}
 
-	if !reflect.DeepEqual(shown(got), shown(want)) {
-		t.Errorf("%s: the findings tell %v, want %v", name, shown(got), shown(want))
+	if !reflect.DeepEqual(describeAnchors(got), describeAnchors(want)) {
+		t.Errorf("%s: the findings tell %v, want %v", name, describeAnchors(got), describeAnchors(want))
 	}
 }
 
-// shown returns the parts of an evaluated list that verdicts use.
-func shown(e *list.Evaluated) (lines []string) {
+// describeAnchors returns the parts of an evaluated list that verdicts use.
+func describeAnchors(e *list.Evaluated) (lines []string) {
 	for _, a := range e.Anchors {
 		line := fmt.Sprint(a.ID, a.Province, a.Covers(a.Certificate), a.Subjects)
 		for _, c := range a.Path {
@@ -69,8 +69,8 @@ func shown(e *list.Evaluated) (lines []string) {
 
 // InputDigest changes exactly when a relevant part of the national list changes.
 func TestGrounds(t *testing.T) {
-	roots := []*certs.Certificate{root()}
-	before := list.InputDigest(entry(), roots)
+	roots := []*certs.Certificate{rootCert()}
+	before := list.InputDigest(newNationalEntry(), roots)
 	for name, change := range map[string]func(*national.Province){
 		"types":       func(e *national.Province) { e.Types = []string{"112*"} },
 		"authorities": func(e *national.Province) { e.Authorities = []string{"11330000*"} },
@@ -79,18 +79,18 @@ func TestGrounds(t *testing.T) {
 		"threshold":   func(e *national.Province) { e.ListThreshold = 1 },
 		"code":        func(e *national.Province) { e.Code = "330000" },
 	} {
-		e := entry()
+		e := newNationalEntry()
 		change(e)
 		if list.InputDigest(e, roots) == before {
 			t.Errorf("InputDigest() is the same with another %s", name)
 		}
 	}
 
-	if list.InputDigest(entry(), nil) == before {
+	if list.InputDigest(newNationalEntry(), nil) == before {
 		t.Error("InputDigest() is the same with other roots")
 	}
 
-	e := entry()
+	e := newNationalEntry()
 	e.NameEN = "x"
 	e.Peers = nil
 	e.Status = national.Suspended
@@ -103,22 +103,22 @@ func TestGrounds(t *testing.T) {
 
 // A stored list that cannot be loaded has no anchors and reports the corruption.
 func TestHeldListThatIsCorrupt(t *testing.T) {
-	d := signed(t, list1(), 0, 1)
-	f := list.ComputeFindings(d, entry(), []*certs.Certificate{root()})
+	d := signWithQuorum(t, newFirstList())
+	f := list.ComputeFindings(d, newNationalEntry(), []*certs.Certificate{rootCert()})
 	other := f
 	other.Outcomes = f.Outcomes[:len(f.Outcomes)-1]
-	for name, held := range map[string]*list.Indexed{
-		"another text": list.NewIndexed(reading([]byte("{}")), d.Summary(), &f, []*certs.Certificate{root()}),
-		"no roots":     list.NewIndexed(reading(d.Raw), d.Summary(), &f, nil),
-		"cut findings": list.NewIndexed(reading(d.Raw), d.Summary(), &other, []*certs.Certificate{root()}),
+	for name, indexed := range map[string]*list.Indexed{
+		"another text": list.NewIndexed(sourceOf([]byte("{}")), d.Summary(), &f, []*certs.Certificate{rootCert()}),
+		"no roots":     list.NewIndexed(sourceOf(d.Raw), d.Summary(), &f, nil),
+		"cut findings": list.NewIndexed(sourceOf(d.Raw), d.Summary(), &other, []*certs.Certificate{rootCert()}),
 	} {
-		if err := held.CorruptionErr(); err != nil {
+		if err := indexed.CorruptionErr(); err != nil {
 			t.Errorf("%s: CorruptionErr() = %v before anybody asked for anchors", name, err)
 		}
 
-		if e := held.LoadAll(); len(e.Anchors) > 0 || held.CorruptionErr() == nil {
+		if e := indexed.LoadAll(); len(e.Anchors) > 0 || indexed.CorruptionErr() == nil {
 			t.Errorf("%s: %d anchors, CorruptionErr() = %v; want none, and why",
-				name, len(e.Anchors), held.CorruptionErr())
+				name, len(e.Anchors), indexed.CorruptionErr())
 		}
 	}
 }
@@ -132,7 +132,7 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 		return must(certs.Issue(rand.Reader, template, key.Public(), issuer, by))
 	}
 
-	liar := must(
+	namesakeCA := must(
 		certs.Parse(
 			must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 				CommonName: "CA",
@@ -140,66 +140,67 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 				PathLen:    -1,
 				NotBefore:  start,
 				NotAfter:   start + day,
-			}, key(30))),
+			}, testKey(30))),
 		),
 	)
-	for name, make := range map[string]func(i int) []byte{
+	for name, newCert := range map[string]func(i int) []byte{
 		"CAs of one name, each with a key of its own, signed by none of them": func(i int) []byte {
-			return issue("CA", true, key(40+i), key(30), liar)
+			return issue("CA", asCA, testKey(40+i), testKey(30), namesakeCA)
 		},
 		"one CA with many certificates": func(i int) []byte {
 			if i%2 == 0 {
-				return issue("CA", true, key(30), key(10), root())
+				return issue("CA", asCA, testKey(30), testKey(10), rootCert())
 			}
 
-			return issue(fmt.Sprint(i), false, key(31), key(30), liar)
+			return issue(fmt.Sprint(i), asEndEntity, testKey(31), testKey(30), namesakeCA)
 		},
 	} {
-		l := list1()
+		l := newFirstList()
 		l.Anchors = nil
 		for i := range n {
-			a := anchor(fmt.Sprintf("a%03d", i), make(i))
+			a := newAnchor(fmt.Sprintf("a%03d", i), newCert(i))
 			l.Anchors = append(l.Anchors, a)
 		}
 
-		d := signed(t, l, 0, 1)
-		roots := []*certs.Certificate{root()}
+		d := signWithQuorum(t, l)
+		roots := []*certs.Certificate{rootCert()}
 		work := budget.New(list.EvaluateWork, nil)
-		list.EvaluateWithin(d, entry(), roots, work)
+		list.EvaluateWithin(d, newNationalEntry(), roots, work)
 		spent := list.EvaluateWork - work.Remaining()
-		if most := budget.Work(n*n) * (budget.CostPerSignature + budget.CostPerElement); spent == 0 || spent > most {
-			t.Errorf("%s: %d anchors cost %d, want at most %d and not nothing", name, n, spent, most)
+		if limit := budget.Work(n*n) * (budget.CostPerSignature + budget.CostPerElement); spent == 0 || spent > limit {
+			t.Errorf("%s: %d anchors cost %d, want at most %d and not nothing", name, n, spent, limit)
 		}
 
-		little := budget.New(spent/4, nil)
-		e := list.EvaluateWithin(d, entry(), roots, little)
-		costly := 0
+		smallBudget := budget.New(spent/4, nil)
+		e := list.EvaluateWithin(d, newNationalEntry(), roots, smallBudget)
+		tooCostlyCount := 0
 		for _, r := range e.RefusedAnchors {
 			if r.Code == trust.TooCostly {
-				costly++
+				tooCostlyCount++
 			}
 		}
 
-		if little.Remaining() > 0 {
-			t.Errorf("%s, with a quarter of the budget: Remaining() = %d, want 0", name, little.Remaining())
+		if smallBudget.Remaining() > 0 {
+			t.Errorf("%s, with a quarter of the budget: Remaining() = %d, want 0", name, smallBudget.Remaining())
 		}
 
-		if costly == 0 || costly == n {
-			t.Errorf("%s, with a quarter of the budget: %d of %d anchors are too costly, want some but not all", name, costly, n)
+		if tooCostlyCount == 0 || tooCostlyCount == n {
+			t.Errorf("%s, with a quarter of the budget: %d of %d anchors are too costly, want some but not all",
+				name, tooCostlyCount, n)
 		}
 	}
 }
 
-// TestLargeHonestListFits: the largest list that fits into MaxBytes with certificates of the usual
-// size is within the budget.
+// The largest list that fits into MaxBytes, with certificates of the usual size, can be evaluated
+// within the budget.
 func TestLargeHonestListFits(t *testing.T) {
-	d := signed(t, list1(), 0, 1)
+	d := signWithQuorum(t, newFirstList())
 	work := budget.New(list.EvaluateWork, nil)
-	list.EvaluateWithin(d, entry(), []*certs.Certificate{root()}, work)
-	each := (list.EvaluateWork - work.Remaining()) / budget.Work(len(d.List.Anchors))
+	list.EvaluateWithin(d, newNationalEntry(), []*certs.Certificate{rootCert()}, work)
+	costPerAnchor := (list.EvaluateWork - work.Remaining()) / budget.Work(len(d.List.Anchors))
 	smallest := len(d.Raw) / len(d.List.Anchors)
-	if most := list.MaxBytes / smallest; each*budget.Work(most) > list.EvaluateWork {
+	if limit := list.MaxBytes / smallest; costPerAnchor*budget.Work(limit) > list.EvaluateWork {
 		t.Errorf("%d anchors of %d bytes fit into a list and cost %d each, which is more than the %d for all",
-			most, smallest, each, list.EvaluateWork)
+			limit, smallest, costPerAnchor, list.EvaluateWork)
 	}
 }

@@ -26,8 +26,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// key returns the n-th key of this test run.
-func key(n int) *sm2sig.PrivateKey {
+// testKey returns the n-th key of this test run.
+func testKey(n int) *sm2sig.PrivateKey {
 	keysMu.Lock()
 	defer keysMu.Unlock()
 
@@ -47,7 +47,7 @@ var (
 // CA below it, 13 an end entity below that, 14 another root's, 20 and above status keys.
 type pki struct{ root, ca, sub, leaf, stranger []byte }
 
-var pkiOnce = sync.OnceValue(func() (x pki) {
+var testPKI = sync.OnceValue(func() (x pki) {
 	issue := func(name, code string, ca bool, n int, issuer []byte, by int) []byte {
 		t := certs.Template{
 			CommonName:       name,
@@ -58,31 +58,37 @@ var pkiOnce = sync.OnceValue(func() (x pki) {
 			NotAfter:         start + 1000*day,
 		}
 		if issuer == nil {
-			return must(certs.CreateSelfSigned(rand.Reader, t, key(n)))
+			return must(certs.CreateSelfSigned(rand.Reader, t, testKey(n)))
 		}
 
-		return must(certs.Issue(rand.Reader, t, key(n).Public(), must(certs.Parse(issuer)), key(by)))
+		return must(certs.Issue(rand.Reader, t, testKey(n).Public(), must(certs.Parse(issuer)), testKey(by)))
 	}
 
-	x.root = issue("root", "", true, 10, nil, 0)
-	x.ca = issue("provincial CA", "", true, 11, x.root, 10)
-	x.sub = issue("CA below", "", true, 12, x.ca, 11)
-	x.leaf = issue("an authority", "11310000MB0000000A", false, 13, x.sub, 12)
-	x.stranger = issue("another root", "", true, 14, nil, 0)
+	x.root = issue("root", "", asCA, 10, nil, 0)
+	x.ca = issue("provincial CA", "", asCA, 11, x.root, 10)
+	x.sub = issue("CA below", "", asCA, 12, x.ca, 11)
+	x.leaf = issue("an authority", "11310000MB0000000A", asEndEntity, 13, x.sub, 12)
+	x.stranger = issue("another root", "", asCA, 14, nil, 0)
 	return x
 })
 
-func root() *certs.Certificate { return must(certs.Parse(pkiOnce().root)) }
+// The kinds of test certificate.
+const (
+	asCA        = true
+	asEndEntity = false
+)
 
-func entry() *national.Province {
+func rootCert() *certs.Certificate { return must(certs.Parse(testPKI().root)) }
+
+func newNationalEntry() *national.Province {
 	return &national.Province{
 		Code:   "310000",
 		NameZH: "上海市",
 		NameEN: "Shanghai",
 		Status: national.Admitted,
 		Since:  start - 100*day,
-		ListKeys: []national.Key{must(national.NewKey(key(0), national.RoleList, "310000")),
-			must(national.NewKey(key(1), national.RoleList, "310000"))},
+		ListKeys: []national.Key{must(national.NewKey(testKey(0), national.RoleList, "310000")),
+			must(national.NewKey(testKey(1), national.RoleList, "310000"))},
 		ListThreshold: 2,
 		Epoch:         1,
 		Algorithms:    []string{"SM2"},
@@ -90,7 +96,7 @@ func entry() *national.Province {
 	}
 }
 
-func anchor(id string, certificate []byte) list.Anchor {
+func newAnchor(id string, certificate []byte) list.Anchor {
 	return list.Anchor{
 		ID:              id,
 		Name:            "上海市公安局",
@@ -106,9 +112,10 @@ func anchor(id string, certificate []byte) list.Anchor {
 	}
 }
 
-// list1 is a fresh valid list number 1 of 310000 with a CA, a CA below and an end entity.
-func list1() *list.List {
-	x := pkiOnce()
+// newFirstList returns a valid first list of 310000 with three anchors: a CA, a subordinate CA and
+// an end entity.
+func newFirstList() *list.List {
+	x := testPKI()
 	l := &list.List{
 		Version:            1,
 		Province:           "310000",
@@ -116,20 +123,20 @@ func list1() *list.List {
 		Number:             1,
 		Issued:             start,
 		NextUpdate:         start + 7*day,
-		Anchors:            []list.Anchor{anchor("ca", x.ca), anchor("ca.sub", x.sub), anchor("leaf", x.leaf)},
-		OperatorStatusKeys: []list.StatusKey{{Key: key(20).Public()}},
+		Anchors:            []list.Anchor{newAnchor("ca", x.ca), newAnchor("ca.sub", x.sub), newAnchor("leaf", x.leaf)},
+		OperatorStatusKeys: []list.StatusKey{{Key: testKey(20).Public()}},
 		SupplyPoints:       []string{"https://trust.example/310000"},
 		Peers:              []national.Peer{{ID: "12D3KooWA", Addrs: []string{"/dns4/node.example/tcp/4001"}}},
 	}
 	l.Anchors[0].Subjects = []string{"11310000MB0000000B", "91310000XX"}
 	l.Anchors[2].StatusKeys = []list.StatusKey{
-		{Key: key(21).Public(), Until: new(uint64(100))},
-		{Key: key(22).Public(), From: 100},
+		{Key: testKey(21).Public(), Until: new(uint64(100))},
+		{Key: testKey(22).Public(), From: 100},
 	}
 	return l
 }
 
-func next(prev *list.Document) *list.List {
+func newSuccessor(prev *list.Document) *list.List {
 	l := prev.List
 	l.Anchors = slices.Clone(l.Anchors)
 	l.Number++
@@ -139,11 +146,17 @@ func next(prev *list.Document) *list.List {
 	return &l
 }
 
-func signed(t testing.TB, l *list.List, signers ...int) *list.Document {
+// signWithQuorum signs l with both list keys of the province and parses the result.
+func signWithQuorum(t testing.TB, l *list.List) *list.Document {
+	t.Helper()
+	return signWithKeys(t, l, 0, 1)
+}
+
+func signWithKeys(t testing.TB, l *list.List, signers ...int) *list.Document {
 	t.Helper()
 	var private []*sm2sig.PrivateKey
 	for _, n := range signers {
-		private = append(private, key(n))
+		private = append(private, testKey(n))
 	}
 
 	raw, err := l.Sign(private...)
@@ -159,8 +172,8 @@ func signed(t testing.TB, l *list.List, signers ...int) *list.Document {
 	return d
 }
 
-// codeOf returns the refusal's code, "" for nil and "error" for other errors.
-func codeOf(err error) trust.RefusalCode {
+// refusalCode returns the refusal's code, "" for nil and "error" for other errors.
+func refusalCode(err error) trust.RefusalCode {
 	var refusal *trust.Refusal
 	switch {
 	case err == nil:

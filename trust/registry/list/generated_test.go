@@ -13,9 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A sample is a random list. Its names, keys and addresses come from small sets, so that they meet
-// in every combination.
-type sample struct {
+// A randomList is a generated trust list. Its names, keys and addresses come from small sets, so
+// that they occur in every combination.
+type randomList struct {
 	*rand.Rand
 	doc          *list.Document
 	entry        *national.Province
@@ -40,14 +40,14 @@ var (
 	sampleTypes = []string{"11100001", "11100002", "11100003", "11100001", "11100002", "11100003", "99900001"}
 )
 
-func oneOf[T any](s *sample, all ...T) T { return all[s.IntN(len(all))] }
+func oneOf[T any](s *randomList, all ...T) T { return all[s.IntN(len(all))] }
 
-func someOf[T any](s *sample, all ...T) []T {
+func someOf[T any](s *randomList, all ...T) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(T) bool { return s.IntN(3) > 0 })
 }
 
-// issue makes a certificate for a key. by may be nil. One in eight has a wrong signature.
-func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certificate {
+// issueCert makes a certificate for a key. by may be nil. One in eight has a wrong signature.
+func (s *randomList) issueCert(name string, ca bool, keyIndex int, by *issuer) *certs.Certificate {
 	t := certs.Template{
 		CommonName: name,
 		IsCA:       ca,
@@ -63,11 +63,11 @@ func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certifica
 	t.Serial = []byte{byte(1 + s.IntN(40))}
 	var der []byte
 	if by == nil {
-		der = must(certs.CreateSelfSigned(crand.Reader, t, key(n)))
+		der = must(certs.CreateSelfSigned(crand.Reader, t, testKey(keyIndex)))
 	} else {
-		careless := *by.Certificate // it ignores its own path length
-		careless.PathLen = -1
-		der = must(certs.Issue(crand.Reader, t, key(n).Public(), &careless, key(by.key)))
+		unconstrained := *by.Certificate // it ignores its own path length
+		unconstrained.PathLen = -1
+		der = must(certs.Issue(crand.Reader, t, testKey(keyIndex).Public(), &unconstrained, testKey(by.key)))
 		if s.IntN(8) == 0 {
 			der[len(der)-1]++
 		}
@@ -76,41 +76,41 @@ func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certifica
 	c := must(certs.Parse(der))
 	s.certificates = append(s.certificates, c)
 	if ca {
-		s.cas = append(s.cas, issuer{c, n})
+		s.cas = append(s.cas, issuer{c, keyIndex})
 	}
 
 	return c
 }
 
-func newSample(t testing.TB, seed uint64) *sample {
-	s := &sample{Rand: rand.New(rand.NewPCG(seed, 0)), entry: entry()}
+func newRandomList(t testing.TB, seed uint64) *randomList {
+	s := &randomList{Rand: rand.New(rand.NewPCG(seed, 0)), entry: newNationalEntry()}
 	s.roots = []*certs.Certificate{
-		s.issue("root", true, 10, nil),
-		s.issue("single signer", false, 11, nil),
-		s.issue(oneOf(s, "root", "other"), true, 12, nil),
+		s.issueCert("root", asCA, 10, nil),
+		s.issueCert("single signer", asEndEntity, 11, nil),
+		s.issueCert(oneOf(s, "root", "other"), asCA, 12, nil),
 	}
 	for range 5 { // renewals, new keys and cross-certificates
-		s.issue(oneOf(s, "CA 1", "CA 2"), true, oneOf(s, 13, 13, 14), new(oneOf(s, s.cas...)))
+		s.issueCert(oneOf(s, "CA 1", "CA 2"), asCA, oneOf(s, 13, 13, 14), new(oneOf(s, s.cas...)))
 	}
 
 	for range 30 {
-		s.issue(oneOf(s, "office 1", "office 2"), false, 15+s.IntN(8), new(oneOf(s, s.cas...)))
+		s.issueCert(oneOf(s, "office 1", "office 2"), asEndEntity, 15+s.IntN(8), new(oneOf(s, s.cas...)))
 	}
 
-	l := list1()
+	l := newFirstList()
 	l.Anchors = nil
 	listed := slices.Concat(s.certificates[:len(s.certificates)-4], someOf(s, s.certificates[:12]...))
 	s.Shuffle(len(listed), func(i, j int) { listed[i], listed[j] = listed[j], listed[i] })
 	for i, c := range listed {
-		l.Anchors = append(l.Anchors, s.anchor(fmt.Sprintf("a%02d", i), c))
+		l.Anchors = append(l.Anchors, s.randomAnchor(fmt.Sprintf("a%02d", i), c))
 	}
 
-	s.doc = signed(t, l, 0, 1)
+	s.doc = signWithQuorum(t, l)
 	return s
 }
 
-func (s *sample) anchor(id string, c *certs.Certificate) list.Anchor {
-	a := anchor(id, oneOf(s, append(slices.Repeat([][]byte{c.Raw}, 20), []byte("no certificate"))...))
+func (s *randomList) randomAnchor(id string, c *certs.Certificate) list.Anchor {
+	a := newAnchor(id, oneOf(s, append(slices.Repeat([][]byte{c.Raw}, 20), []byte("no certificate"))...))
 	a.Name = oneOf(s, "office 1", "bureau")
 	a.Authority = oneOf(s, append(sampleCodes, sampleCodes[:3]...)...)
 	a.Roles = oneOf(s, a.Roles, a.Roles, []list.Role{list.RoleSealMaker}, []list.Role{

@@ -23,27 +23,27 @@ import (
 func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 	tiny := list.NewCache(1)
 	for seed := range uint64(18) {
-		s := newSample(t, seed)
+		s := newRandomList(t, seed)
 		e := list.Evaluate(s.doc, s.entry, s.roots)
-		found := list.ComputeFindings(s.doc, s.entry, s.roots)
-		helds := map[string]*list.Indexed{"stored": s.hold(found, nil)}
+		findings := list.ComputeFindings(s.doc, s.entry, s.roots)
+		indexedLists := map[string]*list.Indexed{"stored": s.newIndexed(findings, nil)}
 		if seed < 2 {
-			helds["stored, room for one"] = s.hold(found, tiny)
+			indexedLists["stored, room for one"] = s.newIndexed(findings, tiny)
 		}
 
 		var group sync.WaitGroup
-		for name, h := range helds {
+		for name, h := range indexedLists {
 			p := &registry.Province{List: h}
 			registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
 			c := comparison{t, fmt.Sprintf("seed %d, %s", seed, name), s, e, p}
-			group.Go(c.lists)
-			group.Go(c.texts)
-			group.Go(c.certificates)
+			group.Go(c.assertListsAgree)
+			group.Go(c.assertTextSearchesAgree)
+			group.Go(c.assertCertSearchesAgree)
 		}
 
 		group.Wait()
-		if h := helds["stored, room for one"]; h != nil && h.Cached() > 1 {
-			t.Errorf("seed %d: %d anchors are in a cache for one", seed, h.Cached())
+		if h := indexedLists["stored, room for one"]; h != nil && h.CachedCount() > 1 {
+			t.Errorf("seed %d: %d anchors are in a cache for one", seed, h.CachedCount())
 		}
 	}
 }
@@ -51,12 +51,12 @@ func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 type comparison struct {
 	t    *testing.T
 	name string
-	*sample
-	e *list.Evaluated
-	p *registry.Province
+	*randomList
+	evaluated *list.Evaluated
+	province  *registry.Province
 }
 
-func (c comparison) same(what string, got, want any) {
+func (c comparison) assertSame(what string, got, want any) {
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		c.t.Errorf("%s: %s = %v, want %v", c.name, what, got, want)
 	}
@@ -72,15 +72,16 @@ func idsWhere(all []*list.AcceptedAnchor, wanted func(*list.AcceptedAnchor) bool
 	return ids
 }
 
-// finds checks that a selection has all anchors for which wanted holds.
-func (c comparison) finds(what string, s list.Selection, wanted func(*list.AcceptedAnchor) bool) {
-	c.same(what, idsWhere(slices.Collect(s.Anchors()), wanted), idsWhere(c.e.Anchors, wanted))
+// assertIncludes checks that a selection has all anchors for which wanted holds.
+func (c comparison) assertIncludes(what string, s list.Selection, wanted func(*list.AcceptedAnchor) bool) {
+	c.assertSame(what, idsWhere(slices.Collect(s.Anchors()), wanted), idsWhere(c.evaluated.Anchors, wanted))
 }
 
-// exactly checks that a selection has no others.
-func (c comparison) exactly(what string, s list.Selection, wanted func(*list.AcceptedAnchor) bool) {
-	c.same(what, idsWhere(slices.Collect(s.Anchors()), nil), idsWhere(c.e.Anchors, wanted))
-	c.same("the number of "+what, s.CountAccepted(), len(idsWhere(c.e.Anchors, wanted)))
+// assertSelectsExactly checks that a selection has the anchors for which wanted holds, and no
+// others.
+func (c comparison) assertSelectsExactly(what string, s list.Selection, wanted func(*list.AcceptedAnchor) bool) {
+	c.assertSame(what, idsWhere(slices.Collect(s.Anchors()), nil), idsWhere(c.evaluated.Anchors, wanted))
+	c.assertSame("the number of "+what, s.CountAccepted(), len(idsWhere(c.evaluated.Anchors, wanted)))
 }
 
 func digests(all []*certs.Certificate) (short []string) {
@@ -93,26 +94,27 @@ func digests(all []*certs.Certificate) (short []string) {
 	return short
 }
 
-func (c comparison) lists() {
-	h := c.p.List
+func (c comparison) assertListsAgree() {
+	h := c.province.List
 	n := &national.Document{}
-	c.same("the whole list", shown(h.LoadAll()), shown(c.e))
+	c.assertSame("the whole list", describeAnchors(h.LoadAll()), describeAnchors(c.evaluated))
 	var cas []*certs.Certificate
-	for _, want := range c.e.Anchors {
-		got := c.p.Anchor(want.ID)
+	for _, want := range c.evaluated.Anchors {
+		got := c.province.Anchor(want.ID)
 		if got == nil || !reflect.DeepEqual(got.Anchor, want.Anchor) {
 			c.t.Errorf("%s: Anchor(%s) = %v, want %v", c.name, want.ID, got, want)
 			return
 		}
 
 		if got.IsSingleSigner() != want.IsSingleSigner() {
-			c.t.Errorf("%s: anchor %s: IsSingleSigner() = %v, want %v", c.name, want.ID, got.IsSingleSigner(), want.IsSingleSigner())
+			c.t.Errorf("%s: anchor %s: IsSingleSigner() = %v, want %v",
+				c.name, want.ID, got.IsSingleSigner(), want.IsSingleSigner())
 			return
 		}
 
 		for _, at := range []trust.Time{start - 60*day, start, start + 15*day, start + 100*day} {
-			c.same("PathAt", digests(got.PathAt(n, at, false)), digests(want.PathAt(n, at, false)))
-			c.same("PathAt above", digests(got.PathAt(n, at, true)), digests(want.PathAt(n, at, true)))
+			c.assertSame("PathAt", digests(got.PathAt(n, at, false)), digests(want.PathAt(n, at, false)))
+			c.assertSame("PathAt above", digests(got.PathAt(n, at, true)), digests(want.PathAt(n, at, true)))
 		}
 
 		cas = append(cas, slices.DeleteFunc(slices.Clone(want.Path), func(c *certs.Certificate) bool {
@@ -120,9 +122,9 @@ func (c comparison) lists() {
 		})...)
 	}
 
-	for i, want := range c.e.RefusedAnchors {
-		got, _ := c.p.FindRefusedAnchor(&credential.Credential{Anchor: want.ID}, nil)
-		c.same("Refused", []any{got.ID, got.Code, h.Refusals()[i].ID, c.p.Anchor(want.ID)}, []any{
+	for i, want := range c.evaluated.RefusedAnchors {
+		got, _ := c.province.FindRefusedAnchor(&credential.Credential{Anchor: want.ID}, nil)
+		c.assertSame("Refused", []any{got.ID, got.Code, h.Refusals()[i].ID, c.province.Anchor(want.ID)}, []any{
 			want.ID,
 			want.Code,
 			want.ID,
@@ -133,10 +135,10 @@ func (c comparison) lists() {
 		}
 	}
 
-	c.same("CAs", digests(h.CAs()), digests(cas))
-	c.exactly("Direct",
+	c.assertSame("CAs", digests(h.CAs()), digests(cas))
+	c.assertSelectsExactly("Direct",
 		h.SelectByFlags(list.FlagDirectSigner), func(a *list.AcceptedAnchor) bool { return a.Covers(a.Certificate) })
-	c.exactly(
+	c.assertSelectsExactly(
 		"seal makers",
 		h.SelectByFlags(list.RoleSealMaker.Flag()).ListedAsOf(start-10*day),
 		func(a *list.AcceptedAnchor) bool {
@@ -145,27 +147,27 @@ func (c comparison) lists() {
 		},
 	)
 
-	ending := func(a *list.AcceptedAnchor) bool {
+	expiresSoon := func(a *list.AcceptedAnchor) bool {
 		return a.HasRole(list.RoleIssuer) && a.ExpiresAt() >= start && a.ExpiresAt() < start+30*day
 	}
 
 	got := idsWhere(slices.Collect(h.SelectByFlags(list.RoleIssuer.Flag()).ExpiringBetween(start, start+30*day)), nil)
-	c.same("Ending", slices.Sorted(slices.Values(got)), idsWhere(c.e.Anchors, ending))
-	c.same("CorruptionErr", h.CorruptionErr(), nil)
+	c.assertSame("Ending", slices.Sorted(slices.Values(got)), idsWhere(c.evaluated.Anchors, expiresSoon))
+	c.assertSame("CorruptionErr", h.CorruptionErr(), nil)
 }
 
-func (c comparison) texts() {
-	h := c.p.List
+func (c comparison) assertTextSearchesAgree() {
+	h := c.province.List
 	for _, text := range slices.Concat(sampleCodes, []string{
 		"",
 		"office 1",
 		"bureau",
-		c.sample.certificates[20].SubjectDigest().String(),
+		c.randomList.certificates[20].SubjectDigest().String(),
 	}) {
-		c.same(
+		c.assertSame(
 			"Known "+text,
-			idsWhere(slices.Collect(c.p.AnchorsKnownAs(text)), nil),
-			idsWhere(c.e.Anchors, func(a *list.AcceptedAnchor) bool {
+			idsWhere(slices.Collect(c.province.AnchorsKnownAs(text)), nil),
+			idsWhere(c.evaluated.Anchors, func(a *list.AcceptedAnchor) bool {
 				texts := append([]string{a.Authority, a.Name}, a.Subjects...)
 				if a.Covers(a.Certificate) {
 					texts = append(texts, a.Certificate.OrganizationCode(), a.Certificate.SubjectDigest().String())
@@ -175,10 +177,10 @@ func (c comparison) texts() {
 			}),
 		)
 
-		c.same(
+		c.assertSame(
 			"HasAuthority "+text,
-			c.p.HasAuthority(text),
-			slices.ContainsFunc(c.e.Anchors, func(a *list.AcceptedAnchor) bool {
+			c.province.HasAuthority(text),
+			slices.ContainsFunc(c.evaluated.Anchors, func(a *list.AcceptedAnchor) bool {
 				return a.Authority == text && !a.HasRole(list.RoleCA)
 			}),
 		)
@@ -187,28 +189,30 @@ func (c comparison) texts() {
 			return a.Authority != text
 		})
 
-		c.same("Part "+text, h.ForAuthority(text).Anchors, own)
+		c.assertSame("Part "+text, h.ForAuthority(text).Anchors, own)
 	}
 
 	for _, name := range sampleTypes {
-		c.finds("ByType", h.Select(list.ByType(name)), func(a *list.AcceptedAnchor) bool { return a.IssuesType(name) })
+		c.assertIncludes("ByType", h.Select(list.ByType(name)), func(a *list.AcceptedAnchor) bool {
+			return a.IssuesType(name)
+		})
 		first := list.FindFirst(h.Select(list.ByCodeType(name)).Entries(), func(a *list.Anchor) bool {
 			return a.IssuesCodes(name)
 		})
 
-		c.same("ByCodes", first != nil, slices.ContainsFunc(c.doc.List.Anchors, func(a list.Anchor) bool {
+		c.assertSame("ByCodes", first != nil, slices.ContainsFunc(c.doc.List.Anchors, func(a list.Anchor) bool {
 			return a.IssuesCodes(name)
 		}))
 	}
 }
 
-func (c comparison) certificates() {
-	h := c.p.List
-	partitions := c.p.CRLPartitions()
-	for _, x := range c.sample.certificates {
-		c.finds("Covering",
+func (c comparison) assertCertSearchesAgree() {
+	h := c.province.List
+	partitions := c.province.CRLPartitions()
+	for _, x := range c.randomList.certificates {
+		c.assertIncludes("Covering",
 			h.Select(list.CoveringTerms(x)...), func(a *list.AcceptedAnchor) bool { return a.Covers(x) })
-		c.finds(
+		c.assertIncludes(
 			"BySerial or Below",
 			h.Select(list.BySerial(x)).Union(h.SelectUnderCA(x.SameIssuerAndSerial)),
 			func(a *list.AcceptedAnchor) bool {
@@ -216,52 +220,55 @@ func (c comparison) certificates() {
 			},
 		)
 
-		c.same("CAs by name",
-			len(c.p.CAs(x.Subject())) > 0,
+		c.assertSame("CAs by name",
+			len(c.province.CAs(x.Subject())) > 0,
 			slices.ContainsFunc(h.CAs(), func(ca *certs.Certificate) bool { return ca.Subject() == x.Subject() }))
-		got := c.p.CRLPartitionOf(x)
-		want := c.partitionOf(partitions, x)
+		got := c.province.CRLPartitionOf(x)
+		want := c.referencePartitionOf(partitions, x)
 		if (got == nil) != (want == nil) ||
 			(got != nil && (got.Point != want.Point || !slices.Equal(got.CRLSubjects, want.CRLSubjects))) {
 			c.t.Errorf("%s: CRLPartitionOf(%s) = %v, want %v", c.name, x.SerialText, got, want)
 		}
 
 		key := x.KeyID()
-		c.candidates(x, &[]credential.Credential{
+		c.assertCandidatesAgree(x, &[]credential.Credential{
 			{KID: key[:]}, {KID: append(key[:8:8], ^key[8])},
 			{KID: key[:8]}, {},
 		}[x.SerialDER[2]%4])
 	}
 }
 
-func (c comparison) candidates(carried *certs.Certificate, cred *credential.Credential) {
+func (c comparison) assertCandidatesAgree(carried *certs.Certificate, cred *credential.Credential) {
 	signs := func(a *list.AcceptedAnchor) bool {
 		return a.Covers(a.Certificate) && registry.MatchesKeyHint(cred, a.Certificate)
 	}
 
-	want := append(idsWhere(c.e.Anchors, signs), idsWhere(c.e.Anchors, func(a *list.AcceptedAnchor) bool {
+	want := idsWhere(c.evaluated.Anchors, signs)
+	want = append(want, idsWhere(c.evaluated.Anchors, func(a *list.AcceptedAnchor) bool {
 		return a.Certificate.IsCA && len(a.Subjects) > 0 && a.Certificate.Subject() == carried.Issuer() && !signs(a)
 	})...)
 
 	search := registry.AnchorSearch{Credential: cred, IssuerNames: []certs.Name{carried.Issuer()}}
-	c.same("Candidates", idsWhere(slices.Collect(c.p.CandidateAnchors(search)), nil), want)
+	c.assertSame("Candidates", idsWhere(slices.Collect(c.province.CandidateAnchors(search)), nil), want)
 	if len(cred.KID) == list.KeyHintSize+1 { // it fits no key, but the index knows only its start
-		c.same("CountCandidates is not too low", c.p.CountCandidateAnchors(search) >= len(want), true)
+		c.assertSame("CountCandidates is not too low", c.province.CountCandidateAnchors(search) >= len(want), true)
 		return
 	}
 
-	c.same("CountCandidates", c.p.CountCandidateAnchors(search), len(want))
+	c.assertSame("CountCandidates", c.province.CountCandidateAnchors(search), len(want))
 }
 
-// partitionOf is the rule of CRLPartitionOf as a walk over all anchors and partitions.
-func (c comparison) partitionOf(all []*registry.CRLPartition, x *certs.Certificate) *registry.CRLPartition {
+// referencePartitionOf is the rule of CRLPartitionOf as a walk over all anchors and partitions.
+func (c comparison) referencePartitionOf(all []*registry.CRLPartition, x *certs.Certificate) *registry.CRLPartition {
 	first := func(wanted func(*registry.CRLPartition) bool) *registry.CRLPartition {
 		return list.FindFirst(slices.Values(all), func(p *registry.CRLPartition) bool {
 			return p.CA == x.Issuer() && wanted(p)
 		})
 	}
 
-	listed := idsWhere(c.e.Anchors, func(a *list.AcceptedAnchor) bool { return a.Certificate.SameIssuerAndSerial(x) })
+	listed := idsWhere(c.evaluated.Anchors, func(a *list.AcceptedAnchor) bool {
+		return a.Certificate.SameIssuerAndSerial(x)
+	})
 	if len(listed) > 0 {
 		for _, id := range listed {
 			p := first(func(p *registry.CRLPartition) bool { return slices.Contains(idsWhere(p.Anchors, nil), id) })

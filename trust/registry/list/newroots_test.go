@@ -14,14 +14,14 @@ import (
 
 // changeRoots returns roots with one root removed, or with one added at a random position. Any
 // certificate may become a root, including a listed CA or end entity.
-func (s *sample) changeRoots(roots []*certs.Certificate) []*certs.Certificate {
+func (s *randomList) changeRoots(roots []*certs.Certificate) []*certs.Certificate {
 	roots = slices.Clone(roots)
 	pos := s.IntN(len(roots))
 	if len(roots) > 1 && s.IntN(3) == 0 {
 		return slices.Delete(roots, pos, pos+1)
 	}
 
-	newRoot := oneOf(s, oneOf(s, s.certificates...), oneOf(s, s.cas...).Certificate, root())
+	newRoot := oneOf(s, oneOf(s, s.certificates...), oneOf(s, s.cas...).Certificate, rootCert())
 	return slices.Insert(roots, pos, newRoot)
 }
 
@@ -33,11 +33,11 @@ func FuzzNewRoots(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, seed uint64) {
-		s := newSample(t, seed)
+		s := newRandomList(t, seed)
 		roots := s.roots
 		findings := list.ComputeFindings(s.doc, s.entry, roots)
 		for step := range 6 {
-			stored := list.NewIndexed(reading(s.doc.Raw), s.doc.Summary(), &findings, roots)
+			stored := list.NewIndexed(sourceOf(s.doc.Raw), s.doc.Summary(), &findings, roots)
 			roots = s.changeRoots(roots)
 			if s.IntN(8) == 0 {
 				s.entry.Types = someOf(s, sampleTypes...)
@@ -64,15 +64,16 @@ func FuzzNewRoots(f *testing.F) {
 // The stored findings accept a certificate that this build cannot parse, as those of a different
 // release might. The anchor keeps counting only if it is not parsed again.
 func TestNewRootDoesNotParseRepresentedAnchors(t *testing.T) {
-	roots := []*certs.Certificate{root()}
-	l := list1()
-	l.Anchors = append(l.Anchors, anchor("leaf2", slices.Clone(pkiOnce().leaf)))
-	findings := list.ComputeFindings(signed(t, l, 0, 1), entry(), roots)
+	roots := []*certs.Certificate{rootCert()}
+	l := newFirstList()
+	l.Anchors = append(l.Anchors, newAnchor("leaf2", slices.Clone(testPKI().leaf)))
+	findings := list.ComputeFindings(signWithQuorum(t, l), newNationalEntry(), roots)
 	l.Anchors[3].Certificate[0]++
-	doc := signed(t, l, 0, 1)
-	stored := list.NewIndexed(reading(doc.Raw), doc.Summary(), &findings, roots)
+	doc := signWithQuorum(t, l)
+	stored := list.NewIndexed(sourceOf(doc.Raw), doc.Summary(), &findings, roots)
 
-	got, ok := stored.FindingsUnderRoots(t.Context(), entry(), append(roots, must(certs.Parse(pkiOnce().stranger))))
+	newRoots := append(roots, must(certs.Parse(testPKI().stranger)))
+	got, ok := stored.FindingsUnderRoots(t.Context(), newNationalEntry(), newRoots)
 	if !ok {
 		t.Fatal("FindingsUnderRoots() requires a full evaluation for an unrelated root")
 	}
@@ -83,17 +84,18 @@ func TestNewRootDoesNotParseRepresentedAnchors(t *testing.T) {
 }
 
 func TestCanceledEvaluationHasNoFindings(t *testing.T) {
-	roots := []*certs.Certificate{root()}
-	doc := signed(t, list1(), 0, 1)
+	roots := []*certs.Certificate{rootCert()}
+	doc := signWithQuorum(t, newFirstList())
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 
-	if _, err := list.ComputeFindingsContext(ctx, doc, entry(), roots); !errors.Is(err, context.Canceled) {
+	if _, err := list.ComputeFindingsContext(ctx, doc, newNationalEntry(), roots); !errors.Is(err, context.Canceled) {
 		t.Errorf("ComputeFindingsContext() = %v, want %v", err, context.Canceled)
 	}
 
-	stored := list.NewIndexed(reading(doc.Raw), doc.Summary(), new(list.ComputeFindings(doc, entry(), roots)), roots)
-	if _, ok := stored.FindingsUnderRoots(ctx, entry(), roots); ok {
+	findings := list.ComputeFindings(doc, newNationalEntry(), roots)
+	stored := list.NewIndexed(sourceOf(doc.Raw), doc.Summary(), &findings, roots)
+	if _, ok := stored.FindingsUnderRoots(ctx, newNationalEntry(), roots); ok {
 		t.Error("FindingsUnderRoots() returned findings")
 	}
 }

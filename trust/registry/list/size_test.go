@@ -15,10 +15,10 @@ import (
 
 func TestDraftRefusesWithLimitAndRemedy(t *testing.T) {
 	withCertificates := func(count int, certificate func() []byte) *list.List {
-		l := list1()
+		l := newFirstList()
 		l.Anchors = nil
 		for i := range count {
-			l.Anchors = append(l.Anchors, anchor(fmt.Sprintf("a%06d", i), certificate()))
+			l.Anchors = append(l.Anchors, newAnchor(fmt.Sprintf("a%06d", i), certificate()))
 		}
 
 		return l
@@ -37,17 +37,17 @@ func TestDraftRefusesWithLimitAndRemedy(t *testing.T) {
 	} {
 		_, err := l.Draft()
 		want := fmt.Sprintf("at most %d; published anchors cannot be removed", limit)
-		if codeOf(err) != trust.TooLarge || !strings.Contains(err.Error(), want) {
+		if refusalCode(err) != trust.TooLarge || !strings.Contains(err.Error(), want) {
 			t.Errorf("Draft() = %v, want %s with %q", err, trust.TooLarge, want)
 		}
 	}
 }
 
 func TestDraftIsTheUnsignedList(t *testing.T) {
-	l := list1()
+	l := newFirstList()
 	l.Anchors = nil
 	for i := range 600 { // there is no limit on the CRL addresses of all anchors together
-		a := anchor(fmt.Sprintf("a%06d", i), []byte("certificate"))
+		a := newAnchor(fmt.Sprintf("a%06d", i), []byte("certificate"))
 		for n := range list.MaxCRLs {
 			a.CRLs = append(a.CRLs, fmt.Sprintf("http://crl.example/%d-%d.crl", i, n))
 		}

@@ -27,7 +27,8 @@ func TestSubjectKeys(t *testing.T) {
 		}
 
 		if !slices.Equal(earlier, test.list.EarlierSubjectKeys) {
-			t.Errorf("SubjectKeyDigests() changed EarlierSubjectKeys from %v to %v", earlier, test.list.EarlierSubjectKeys)
+			t.Errorf("SubjectKeyDigests() changed EarlierSubjectKeys from %v to %v",
+				earlier, test.list.EarlierSubjectKeys)
 		}
 	}
 }
@@ -49,15 +50,15 @@ func TestSubjectKeysAreKept(t *testing.T) {
 		{"another", func(l *list.List) { l.SubjectKeyDigest = two }, trust.WrongSuccession},
 		{"gone", func(l *list.List) { l.SubjectKeyDigest = trust.Digest{} }, trust.WrongSuccession},
 	} {
-		first := list1()
-		next := list1()
+		first := newFirstList()
+		next := newFirstList()
 		first.SubjectKeyDigest = one
 		next.SubjectKeyDigest = one
 		test.change(next)
-		prev := signed(t, first, 0, 1)
+		prev := signWithQuorum(t, first)
 		next.Number = 2
 		next.Previous = prev.Digest
-		if err := signed(t, next, 0, 1).CheckKeepsHistory(prev); codeOf(err) != test.want {
+		if err := signWithQuorum(t, next).CheckKeepsHistory(prev); refusalCode(err) != test.want {
 			t.Errorf("%s: CheckKeepsHistory() = %v, want %q", test.name, err, test.want)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// catalogue returns n examples with texts of a usual length: a name of 10 characters, 36 in
+// newCatalogue returns n examples with texts of a usual length: a name of 10 characters, 36 in
 // English, and a body of 8.
-func catalogue(n int) (all national.Catalogue) {
+func newCatalogue(n int) (all national.Catalogue) {
 	for i := range n {
 		all = append(all, national.CredentialType{
 			Code:      fmt.Sprintf("11990000000000%07d", i),
@@ -28,8 +28,8 @@ func catalogue(n int) (all national.Catalogue) {
 }
 
 func TestCatalogueIsChecked(t *testing.T) {
-	for name, spoil := range map[string]func(*national.Catalogue){
-		"too many":     func(c *national.Catalogue) { *c = catalogue(national.MaxCatalogueEntries + 1) },
+	for name, corrupt := range map[string]func(*national.Catalogue){
+		"too many":     func(c *national.Catalogue) { *c = newCatalogue(national.MaxCatalogueEntries + 1) },
 		"out of order": func(c *national.Catalogue) { slices.Reverse(*c) },
 		"a code twice": func(c *national.Catalogue) { (*c)[1].Code = (*c)[0].Code },
 		"a pattern":    func(c *national.Catalogue) { (*c)[1].Code = "2*" },
@@ -43,16 +43,16 @@ func TestCatalogueIsChecked(t *testing.T) {
 		"a direction mark":  func(c *national.Catalogue) { (*c)[0].DefinedBy = "部\u202e" },
 		"none of the ten":   func(c *national.Catalogue) { (*c)[0].Kind = "借书证" },
 		"too much text": func(c *national.Catalogue) {
-			*c = catalogue(1000)
+			*c = newCatalogue(1000)
 			for i := range *c {
 				(*c)[i].DefinedBy = strings.Repeat("部", national.MaxTextRunes)
 			}
 		},
 	} {
-		l := list1()
-		l.Catalogue = catalogue(2)
-		spoil(&l.Catalogue)
-		if _, err := l.Payload(); codeOf(err) != trust.Malformed {
+		l := newFirstList()
+		l.Catalogue = newCatalogue(2)
+		corrupt(&l.Catalogue)
+		if _, err := l.Payload(); refusalCode(err) != trust.Malformed {
 			t.Errorf("%s: Payload() = %v, want malformed", name, err)
 		}
 	}
@@ -60,12 +60,12 @@ func TestCatalogueIsChecked(t *testing.T) {
 
 // Every national list repeats the catalogue, so even the largest one must leave room for the rest.
 func TestCatalogueLeavesRoom(t *testing.T) {
-	l := list1()
-	bare := len(signed(t, l, 0, 1).Raw)
+	l := newFirstList()
+	baseSize := len(signWithQuorum(t, l).Raw)
 	for _, n := range []int{1000, national.MaxCatalogueEntries} {
-		l.Catalogue = catalogue(n)
-		d := signed(t, l, 0, 1)
-		t.Logf("%d types add %d bytes", n, len(d.Raw)-bare)
+		l.Catalogue = newCatalogue(n)
+		d := signWithQuorum(t, l)
+		t.Logf("%d types add %d bytes", n, len(d.Raw)-baseSize)
 		last := l.Catalogue[n-1]
 		want := last.NameZH + " (" + last.Code + ")"
 		if got := d.TypeCatalogue().Label(last.Code); got != want {
@@ -79,12 +79,12 @@ func TestCatalogueLeavesRoom(t *testing.T) {
 }
 
 func TestPreviewOfTheCatalogue(t *testing.T) {
-	with := func(c national.Catalogue) *national.Document {
+	listWith := func(c national.Catalogue) *national.Document {
 		return &national.Document{List: national.List{Catalogue: c}}
 	}
 
 	text := func(lines []phrase.Text) string { return strings.Join(trusttest.English(lines), "\n") }
-	large := with(catalogue(1000))
+	large := listWith(newCatalogue(1000))
 	large.Catalogue[999].Sensitive = true
 	if got := national.Diff(nil, &large.List); len(got) != 21 || !strings.Contains(text(got), "980 more") {
 		t.Errorf("Diff of an import = %s, want 20 types and a count", text(got))
@@ -95,7 +95,7 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 		t.Errorf("Dangers of an import = %s, want the sensitive type", text(got))
 	}
 
-	changed := with(slices.Clone(large.Catalogue[1:]))
+	changed := listWith(slices.Clone(large.Catalogue[1:]))
 	changed.Catalogue[997].NameZH = "居民身份证"
 	changed.Catalogue[998].Sensitive = false
 	if got := national.Diff(&large.List, &changed.List); len(got) != 3 {

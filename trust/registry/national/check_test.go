@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// p finds an entry to change.
-func p(l *national.List, code trust.Province) *national.Province {
+// entryOf returns a province's entry in l, for a test to change.
+func entryOf(l *national.List, code trust.Province) *national.Province {
 	for i := range l.Provinces {
 		if l.Provinces[i].Code == code {
 			return &l.Provinces[i]
@@ -31,18 +31,18 @@ func withdraw(e *national.Province, since trust.Time) {
 	e.LastHead = &national.HeadRef{Epoch: e.Epoch, Sequence: 7, Digest: trust.Digest{1}}
 }
 
-// api returns a change that gives a province an HTTP API.
-func api(cas [][]byte, urls ...string) func(*national.List) {
-	return func(l *national.List) { p(l, "310000").API = &national.API{URLs: urls, CAs: cas} }
+// withAPI returns a change that gives a province an HTTP API.
+func withAPI(cas [][]byte, urls ...string) func(*national.List) {
+	return func(l *national.List) { entryOf(l, "310000").API = &national.API{URLs: urls, CAs: cas} }
 }
 
-// retire returns a change that gives a province these retired head keys, by their numbers.
-func retire(numbers ...int) func(*national.List) {
+// withRetiredKeys returns a change that gives a province these retired head keys, by their numbers.
+func withRetiredKeys(numbers ...int) func(*national.List) {
 	return func(l *national.List) {
-		e := p(l, "310000")
+		e := entryOf(l, "310000")
 		e.RetiredHeadKeys = []national.RetiredKey{}
 		for _, n := range numbers {
-			e.RetiredHeadKeys = append(e.RetiredHeadKeys, national.RetiredKey{Key: key(n).Public(), Until: start})
+			e.RetiredHeadKeys = append(e.RetiredHeadKeys, national.RetiredKey{Key: testKey(n).Public(), Until: start})
 		}
 	}
 }
@@ -55,32 +55,32 @@ func TestListsThatArePermitted(t *testing.T) {
 		{"as it is", func(*national.List) {}},
 		{"no province yet", func(l *national.List) { l.Provinces = nil }},
 		{"suspended", func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.History = []national.Period{{Status: national.Admitted, Since: e.Since}}
 			e.Status = national.Suspended
 			e.Since = start
 			e.Reason = "audit under way"
 		}},
-		{"withdrawn", func(l *national.List) { withdraw(p(l, "330000"), start) }},
+		{"withdrawn", func(l *national.List) { withdraw(entryOf(l, "330000"), start) }},
 		{"a later epoch", func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.Epoch = 2
 			e.LogState = &national.LogState{Size: 9, Root: trust.Digest{9}}
 		}},
 		{"a later epoch of an empty log", func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.Epoch = 2
 			e.LogState = &national.LogState{Root: sm3.Sum()}
 		}},
-		{"an API", api([][]byte{make([]byte, 4096)}, "https://10.31.0.1:8100", "http://[::1]:8100")},
-		{"a CA certificate", func(l *national.List) { p(l, "310000").CACertificate = make([]byte, 4096) }},
-		{"retired head keys", retire(40, 41)},
+		{"an API", withAPI([][]byte{make([]byte, 4096)}, "https://10.31.0.1:8100", "http://[::1]:8100")},
+		{"a CA certificate", func(l *national.List) { entryOf(l, "310000").CACertificate = make([]byte, 4096) }},
+		{"retired head keys", withRetiredKeys(40, 41)},
 		{"own clocks", func(l *national.List) {
-			p(l, "310000").Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
+			entryOf(l, "310000").Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
 		}},
 		// The result must not depend on the toolchain's Unicode version.
 		{"a name with Han characters that Unicode added lately, and one not yet there", func(l *national.List) {
-			p(l, "310000").NameZH = "\U000323b0\U00033479\U0003fffd县"
+			entryOf(l, "310000").NameZH = "\U000323b0\U00033479\U0003fffd县"
 		}},
 		// An old node must be able to learn that a newer version is in force.
 		{"a format version that no program knows yet", func(l *national.List) {
@@ -88,7 +88,7 @@ func TestListsThatArePermitted(t *testing.T) {
 		}},
 		{"the longest name", func(l *national.List) { l.Operator = strings.Repeat("国", national.MaxTextRunes) }},
 	} {
-		l := list1()
+		l := newFirstList()
 		test.change(l)
 		if _, err := l.Payload(); err != nil {
 			t.Errorf("%s: Payload() = %v, want no error", test.name, err)
@@ -102,10 +102,10 @@ func TestListsThatAreRefused(t *testing.T) {
 		contradiction = trust.Contradiction
 	)
 	for _, test := range []struct {
-		name   string
-		want   trust.RefusalCode
-		where  string // expected in the refusal
-		change func(*national.List)
+		name       string
+		want       trust.RefusalCode
+		wantDetail string // expected in the refusal
+		change     func(*national.List)
 	}{
 		{"unknown version", trust.UnsupportedVersion, "format version is 2", func(l *national.List) { l.Version = 2 }},
 		{"sequence 0", malformed, "sequence", func(l *national.List) { l.Sequence = 0 }},
@@ -123,13 +123,23 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"name too long", malformed, "operator", func(l *national.List) {
 			l.Operator = strings.Repeat("国", national.MaxTextRunes+1)
 		}},
-		{"line break in a name", malformed, "nameEn", func(l *national.List) { p(l, "310000").NameEN = "Shang\nhai" }},
+		{
+			"line break in a name",
+			malformed,
+			"nameEn",
+			func(l *national.List) { entryOf(l, "310000").NameEN = "Shang\nhai" },
+		},
 		{"direction mark in a name", malformed, "nameZh", func(l *national.List) {
-			p(l, "310000").NameZH = "上\u202e海"
+			entryOf(l, "310000").NameZH = "上\u202e海"
 		}},
-		{"space at the end of a name", malformed, "nameZh", func(l *national.List) { p(l, "310000").NameZH = "上海 " }},
+		{
+			"space at the end of a name",
+			malformed,
+			"nameZh",
+			func(l *national.List) { entryOf(l, "310000").NameZH = "上海 " },
+		},
 		{"reason too long", malformed, "reason", func(l *national.List) {
-			p(l, "310000").Reason = strings.Repeat("x", national.MaxReasonRunes+1)
+			entryOf(l, "310000").Reason = strings.Repeat("x", national.MaxReasonRunes+1)
 		}},
 
 		{"no keys", malformed, "keys", func(l *national.List) { l.Keys = nil }},
@@ -144,39 +154,39 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"a key that is not set", malformed, "keys[1].key", func(l *national.List) { l.Keys[1].Key = nil }},
 		{"one key twice", contradiction, "keys[2]", func(l *national.List) { l.Keys[2] = l.Keys[0] }},
 		{"one key in two roles", contradiction, "headKeys[0]", func(l *national.List) {
-			p(l, "310000").HeadKeys = []national.Key{proved(10, national.RoleHead, "310000")}
+			entryOf(l, "310000").HeadKeys = []national.Key{newProvedKey(10, national.RoleHead, "310000")}
 		}},
 		{"one key in two provinces", contradiction, "330000.headKeys[0]", func(l *national.List) {
-			p(l, "330000").HeadKeys = []national.Key{proved(12, national.RoleHead, "330000")}
+			entryOf(l, "330000").HeadKeys = []national.Key{newProvedKey(12, national.RoleHead, "330000")}
 		}},
 		{"coordinator key in a province", contradiction, "310000.listKeys[0]", func(l *national.List) {
-			p(l, "310000").ListKeys[0] = proved(0, national.RoleList, "310000")
+			entryOf(l, "310000").ListKeys[0] = newProvedKey(0, national.RoleList, "310000")
 		}},
-		{"an empty array of retired keys", malformed, "retiredHeadKeys", retire()},
+		{"an empty array of retired keys", malformed, "retiredHeadKeys", withRetiredKeys()},
 		{
 			"too many retired keys",
 			malformed,
 			"retiredHeadKeys",
-			retire(slices.Repeat([]int{40}, national.MaxRetiredKeys+1)...),
+			withRetiredKeys(slices.Repeat([]int{40}, national.MaxRetiredKeys+1)...),
 		},
-		{"a key retired twice", contradiction, "retiredHeadKeys[1]", retire(40, 40)},
-		{"a retired key that is a head key", contradiction, "retiredHeadKeys[0]", retire(12)},
-		{"a retired key that is the coordinator's", contradiction, "retiredHeadKeys[0]", retire(0)},
+		{"a key retired twice", contradiction, "retiredHeadKeys[1]", withRetiredKeys(40, 40)},
+		{"a retired key that is a head key", contradiction, "retiredHeadKeys[0]", withRetiredKeys(12)},
+		{"a retired key that is the coordinator's", contradiction, "retiredHeadKeys[0]", withRetiredKeys(0)},
 		{"key without its holder's proof", trust.BadSignature, "keys[0]", func(l *national.List) {
 			l.Keys[0].Proof = l.Keys[1].Proof
 		}},
 		{"empty proof", trust.BadSignature, "keys[0]", func(l *national.List) { l.Keys[0].Proof = nil }},
 		{"key proved for another province", trust.BadSignature, "headKeys[0]", func(l *national.List) {
-			p(l, "310000").HeadKeys = []national.Key{proved(40, national.RoleHead, "330000")}
+			entryOf(l, "310000").HeadKeys = []national.Key{newProvedKey(40, national.RoleHead, "330000")}
 		}},
 		{"key proved for another role", trust.BadSignature, "headKeys[0]", func(l *national.List) {
-			p(l, "310000").HeadKeys = []national.Key{proved(40, national.RoleList, "310000")}
+			entryOf(l, "310000").HeadKeys = []national.Key{newProvedKey(40, national.RoleList, "310000")}
 		}},
 		{"list threshold that cannot be met", contradiction, "listKeys", func(l *national.List) {
-			p(l, "310000").ListThreshold = 3
+			entryOf(l, "310000").ListThreshold = 3
 		}},
-		{"no list key", malformed, "listKeys", func(l *national.List) { p(l, "310000").ListKeys = nil }},
-		{"no head key", malformed, "headKeys", func(l *national.List) { p(l, "310000").HeadKeys = nil }},
+		{"no list key", malformed, "listKeys", func(l *national.List) { entryOf(l, "310000").ListKeys = nil }},
+		{"no head key", malformed, "headKeys", func(l *national.List) { entryOf(l, "310000").HeadKeys = nil }},
 
 		{"root is not a certificate", malformed, "roots[0]", func(l *national.List) { l.Roots[0] = []byte{0x30, 0} }},
 		{"root twice", malformed, "roots[1]", func(l *national.List) { l.Roots = append(l.Roots, l.Roots[0]) }},
@@ -189,162 +199,167 @@ func TestListsThatAreRefused(t *testing.T) {
 			l.Provinces[0], l.Provinces[1] = l.Provinces[1], l.Provinces[0]
 		}},
 		{"a province twice", malformed, "province 310000", func(l *national.List) {
-			l.Provinces[1] = province("310000", 50)
+			l.Provinces[1] = newProvince("310000", 50)
 		}},
 		{"too many provinces", malformed, "provinces", func(l *national.List) {
 			l.Provinces = nil
 			for i := range national.MaxProvinces + 1 {
-				e := province("310000", 10)
+				e := newProvince("310000", 10)
 				e.Code = trust.Province(strconv.Itoa(100000 + i))
 				l.Provinces = append(l.Provinces, e)
 			}
 		}},
-		{"a code of no known form", malformed, "code", func(l *national.List) { p(l, "330000").Code = "330100" }},
+		{"a code of no known form", malformed, "code", func(l *national.List) { entryOf(l, "330000").Code = "330100" }},
 
-		{"unknown status", malformed, "status", func(l *national.List) { p(l, "310000").Status = "Admitted" }},
-		{"no since", malformed, "since", func(l *national.List) { p(l, "310000").Since = 0 }},
+		{"unknown status", malformed, "status", func(l *national.List) { entryOf(l, "310000").Status = "Admitted" }},
+		{"no since", malformed, "since", func(l *national.List) { entryOf(l, "310000").Since = 0 }},
 		{"history that does not end before", contradiction, "must start after", func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.History = []national.Period{{Status: national.Suspended, Since: e.Since}}
 		}},
 		{"history newest first", contradiction, "must start after", func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.History = []national.Period{
 				{Status: national.Suspended, Since: e.Since - 1},
 				{Status: national.Admitted, Since: e.Since - 2},
 			}
 		}},
 		{"unknown status in the history", malformed, "status", func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.History = []national.Period{{Status: "", Since: e.Since - 1}}
 		}},
 		{"admitted after a withdrawal", contradiction, "history", func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.History = []national.Period{{Status: national.Withdrawn, Since: e.Since - 1}}
 		}},
 		{"withdrawn without lastHead", contradiction, "lastHead", func(l *national.List) {
-			withdraw(p(l, "330000"), start)
-			p(l, "330000").LastHead = nil
+			withdraw(entryOf(l, "330000"), start)
+			entryOf(l, "330000").LastHead = nil
 		}},
 		{"lastHead while admitted", contradiction, "lastHead", func(l *national.List) {
-			p(l, "330000").LastHead = &national.HeadRef{Epoch: 1, Sequence: 1, Digest: trust.Digest{1}}
+			entryOf(l, "330000").LastHead = &national.HeadRef{Epoch: 1, Sequence: 1, Digest: trust.Digest{1}}
 		}},
 		{"lastHead of another epoch", contradiction, "lastHead", func(l *national.List) {
-			withdraw(p(l, "330000"), start)
-			p(l, "330000").LastHead.Epoch = 2
+			withdraw(entryOf(l, "330000"), start)
+			entryOf(l, "330000").LastHead.Epoch = 2
 		}},
 		{"lastHead that names no head", malformed, "lastHead", func(l *national.List) {
-			withdraw(p(l, "330000"), start)
-			p(l, "330000").LastHead.Digest = trust.Digest{}
+			withdraw(entryOf(l, "330000"), start)
+			entryOf(l, "330000").LastHead.Digest = trust.Digest{}
 		}},
 		{"withdrawn in the future", contradiction, "the withdrawal (", func(l *national.List) {
-			withdraw(p(l, "330000"), start+1)
+			withdraw(entryOf(l, "330000"), start+1)
 		}},
 
-		{"epoch 0", malformed, "epoch", func(l *national.List) { p(l, "310000").Epoch = 0 }},
+		{"epoch 0", malformed, "epoch", func(l *national.List) { entryOf(l, "310000").Epoch = 0 }},
 		{"later epoch without logState", contradiction, "logState", func(l *national.List) {
-			p(l, "310000").Epoch = 2
+			entryOf(l, "310000").Epoch = 2
 		}},
 		{"root of an empty log that is not the SM3 of nothing", contradiction, "logState", func(l *national.List) {
-			p(l, "310000").LogState = &national.LogState{Root: trust.Digest{1}}
+			entryOf(l, "310000").LogState = &national.LogState{Root: trust.Digest{1}}
 		}},
 		{"root of nothing for a log of some", contradiction, "logState", func(l *national.List) {
-			p(l, "310000").LogState = &national.LogState{Size: 1, Root: sm3.Sum()}
+			entryOf(l, "310000").LogState = &national.LogState{Size: 1, Root: sm3.Sum()}
 		}},
 		{"no root", malformed, "logState", func(l *national.List) {
-			p(l, "310000").LogState = &national.LogState{Size: 1}
+			entryOf(l, "310000").LogState = &national.LogState{Size: 1}
 		}},
 
 		{"peer in two provinces", contradiction, "peers", func(l *national.List) {
-			p(l, "330000").Peers = p(l, "310000").Peers
+			entryOf(l, "330000").Peers = entryOf(l, "310000").Peers
 		}},
 		{"peer twice", malformed, "peers[1]", func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.Peers = append(e.Peers, e.Peers[0])
 		}},
 		{"peer id with other characters", malformed, "peers[0].id", func(l *national.List) {
-			p(l, "310000").Peers[0].ID = "12D3/KooW"
+			entryOf(l, "310000").Peers[0].ID = "12D3/KooW"
 		}},
 		{"too many peers", malformed, "peers", func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.Peers = nil
 			for i := range national.MaxPeers + 1 {
 				e.Peers = append(e.Peers, national.Peer{ID: fmt.Sprintf("peer%d", i)})
 			}
 		}},
 		{"address too long", malformed, "addrs[0]", func(l *national.List) {
-			p(l, "310000").Peers[0].Addrs = []string{"/dns4/" + strings.Repeat("a", national.MaxAddressBytes)}
+			entryOf(l, "310000").Peers[0].Addrs = []string{"/dns4/" + strings.Repeat("a", national.MaxAddressBytes)}
 		}},
 		{"address that is none", malformed, "addrs[0]", func(l *national.List) {
-			p(l, "310000").Peers[0].Addrs = []string{"node.example:4001"}
+			entryOf(l, "310000").Peers[0].Addrs = []string{"node.example:4001"}
 		}},
 		{"address with a peer id", malformed, "addrs[0]", func(l *national.List) {
-			p(l, "310000").Peers[0].Addrs = []string{"/ip4/10.0.0.1/tcp/4001/p2p/12D3KooWX"}
+			entryOf(l, "310000").Peers[0].Addrs = []string{"/ip4/10.0.0.1/tcp/4001/p2p/12D3KooWX"}
 		}},
 
 		{"unknown algorithm", malformed, "algorithms", func(l *national.List) {
-			p(l, "820000").Algorithms = []string{"RS1"}
+			entryOf(l, "820000").Algorithms = []string{"RS1"}
 		}},
-		{"no algorithm", malformed, "algorithms", func(l *national.List) { p(l, "820000").Algorithms = nil }},
+		{"no algorithm", malformed, "algorithms", func(l *national.List) { entryOf(l, "820000").Algorithms = nil }},
 		{"an algorithm twice", malformed, "algorithms", func(l *national.List) {
-			p(l, "820000").Algorithms = []string{"SM2", "SM2"}
+			entryOf(l, "820000").Algorithms = []string{"SM2", "SM2"}
 		}},
 		{"star inside a pattern", malformed, "types", func(l *national.List) {
-			p(l, "310000").Types = []string{"11*01"}
+			entryOf(l, "310000").Types = []string{"11*01"}
 		}},
-		{"two stars", malformed, "types", func(l *national.List) { p(l, "310000").Types = []string{"11**"} }},
-		{"empty pattern", malformed, "types", func(l *national.List) { p(l, "310000").Types = []string{""} }},
-		{"pattern twice", malformed, "types", func(l *national.List) { p(l, "310000").Types = []string{"11*", "11*"} }},
+		{"two stars", malformed, "types", func(l *national.List) { entryOf(l, "310000").Types = []string{"11**"} }},
+		{"empty pattern", malformed, "types", func(l *national.List) { entryOf(l, "310000").Types = []string{""} }},
+		{
+			"pattern twice",
+			malformed,
+			"types",
+			func(l *national.List) { entryOf(l, "310000").Types = []string{"11*", "11*"} },
+		},
 
 		{"authorities of several regions", malformed, "authorities", func(l *national.List) {
-			p(l, "310000").Authorities = []string{"11*"}
+			entryOf(l, "310000").Authorities = []string{"11*"}
 		}},
 		{"authority without a place", malformed, "authorities", func(l *national.List) {
-			p(l, "310000").Authorities = []string{"11990000MB0000000A"}
+			entryOf(l, "310000").Authorities = []string{"11990000MB0000000A"}
 		}},
 		{"authority in lower case", malformed, "authorities", func(l *national.List) {
-			p(l, "310000").Authorities = []string{"11330000mb0000000a"}
+			entryOf(l, "310000").Authorities = []string{"11330000mb0000000a"}
 		}},
 		{"authority twice", malformed, "authorities", func(l *national.List) {
-			p(l, "310000").Authorities = []string{"330000", "330000"}
+			entryOf(l, "310000").Authorities = []string{"330000", "330000"}
 		}},
 		{"authorities, none", malformed, "authorities", func(l *national.List) {
-			p(l, "310000").Authorities = []string{}
+			entryOf(l, "310000").Authorities = []string{}
 		}},
 
-		{"API without an address", malformed, "310000.api.urls", api(nil)},
+		{"API without an address", malformed, "310000.api.urls", withAPI(nil)},
 		{
 			"API with too many addresses",
 			malformed,
 			"api.urls",
-			api(nil, slices.Repeat([]string{"https://a"}, national.MaxPeers+1)...),
+			withAPI(nil, slices.Repeat([]string{"https://a"}, national.MaxPeers+1)...),
 		},
-		{"API of another scheme", malformed, "api.urls", api(nil, "file://a")},
-		{"API without a host", malformed, "api.urls", api(nil, "https://")},
-		{"API with a path", malformed, "api.urls", api(nil, "https://a/v1")},
-		{"API with a user", malformed, "api.urls", api(nil, "https://a@b")},
-		{"API with two hosts in one address", malformed, "api.urls", api(nil, "https://a,b")},
-		{"API outside ASCII", malformed, "api.urls", api(nil, "https://上海")},
+		{"API of another scheme", malformed, "api.urls", withAPI(nil, "file://a")},
+		{"API without a host", malformed, "api.urls", withAPI(nil, "https://")},
+		{"API with a path", malformed, "api.urls", withAPI(nil, "https://a/v1")},
+		{"API with a user", malformed, "api.urls", withAPI(nil, "https://a@b")},
+		{"API with two hosts in one address", malformed, "api.urls", withAPI(nil, "https://a,b")},
+		{"API outside ASCII", malformed, "api.urls", withAPI(nil, "https://上海")},
 		{
 			"API with a long address",
 			malformed,
 			"api.urls",
-			api(nil, "https://"+strings.Repeat("a", national.MaxAddressBytes)),
+			withAPI(nil, "https://"+strings.Repeat("a", national.MaxAddressBytes)),
 		},
-		{"API with CAs, none", malformed, "api.cas", api([][]byte{}, "https://a")},
-		{"API with an empty CA", malformed, "api.cas", api([][]byte{{}}, "https://a")},
-		{"API with a large CA", malformed, "api.cas", api([][]byte{make([]byte, 4097)}, "https://a")},
-		{"API with too many CAs", malformed, "api.cas", api(slices.Repeat([][]byte{{1}}, 17), "https://a")},
+		{"API with CAs, none", malformed, "api.cas", withAPI([][]byte{}, "https://a")},
+		{"API with an empty CA", malformed, "api.cas", withAPI([][]byte{{}}, "https://a")},
+		{"API with a large CA", malformed, "api.cas", withAPI([][]byte{make([]byte, 4097)}, "https://a")},
+		{"API with too many CAs", malformed, "api.cas", withAPI(slices.Repeat([][]byte{{1}}, 17), "https://a")},
 		{"empty CA certificate", malformed, "caCertificate", func(l *national.List) {
-			p(l, "310000").CACertificate = []byte{}
+			entryOf(l, "310000").CACertificate = []byte{}
 		}},
 		{"large CA certificate", malformed, "caCertificate", func(l *national.List) {
-			p(l, "310000").CACertificate = make([]byte, 4097)
+			entryOf(l, "310000").CACertificate = make([]byte, 4097)
 		}},
 		{"CA certificate beside a CA key", contradiction, "caKey and caCertificate", func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.CACertificate = []byte{1}
-			e.CAKey = proved(99, national.RoleHead, "310000").Key
+			e.CAKey = newProvedKey(99, national.RoleHead, "310000").Key
 		}},
 
 		{"policy without a format version", malformed, "policy.formatVersion", func(l *national.List) {
@@ -360,14 +375,14 @@ func TestListsThatAreRefused(t *testing.T) {
 		}},
 		{"grace of years", malformed, "grace", func(l *national.List) { l.Policy.Clocks.Grace = 1 << 40 }},
 		{"clocks of a province", contradiction, "310000.clocks", func(l *national.List) {
-			p(l, "310000").Clocks = &national.Clocks{HeadInterval: 2, MaxHeadAge: 2}
+			entryOf(l, "310000").Clocks = &national.Clocks{HeadInterval: 2, MaxHeadAge: 2}
 		}},
 	} {
-		l := list1()
+		l := newFirstList()
 		test.change(l)
 		_, err := l.Payload()
-		if got := codeOf(err); got != test.want || !strings.Contains(fmt.Sprint(err), test.where) {
-			t.Errorf("%s: Payload() = %v, want %s about %q", test.name, err, test.want, test.where)
+		if got := refusalCode(err); got != test.want || !strings.Contains(fmt.Sprint(err), test.wantDetail) {
+			t.Errorf("%s: Payload() = %v, want %s about %q", test.name, err, test.want, test.wantDetail)
 		}
 	}
 }

@@ -28,8 +28,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// key returns the n-th key of this test run.
-func key(n int) *sm2sig.PrivateKey {
+// testKey returns the n-th key of this test run.
+func testKey(n int) *sm2sig.PrivateKey {
 	keysMu.Lock()
 	defer keysMu.Unlock()
 
@@ -45,8 +45,8 @@ var (
 	keys   []*sm2sig.PrivateKey
 )
 
-func proved(n int, role national.Role, code trust.Province) national.Key {
-	return must(national.NewKey(key(n), role, code))
+func newProvedKey(n int, role national.Role, code trust.Province) national.Key {
+	return must(national.NewKey(testKey(n), role, code))
 }
 
 var rootDER = sync.OnceValue(func() []byte {
@@ -55,21 +55,24 @@ var rootDER = sync.OnceValue(func() []byte {
 		IsCA:       true,
 		NotBefore:  start - 1000*day,
 		NotAfter:   start + 9000*day,
-	}, key(99)))
+	}, testKey(99)))
 })
 
-// province returns an admitted province whose list keys are keys n and n+1 (threshold 2), whose
+// newProvince returns an admitted province whose list keys are keys n and n+1 (threshold 2), whose
 // head key is n+2.
-func province(code trust.Province, n int) national.Province {
+func newProvince(code trust.Province, n int) national.Province {
 	return national.Province{
-		Code:          code,
-		NameZH:        "上海市",
-		NameEN:        "Shanghai",
-		Status:        national.Admitted,
-		Since:         start - 100*day,
-		ListKeys:      []national.Key{proved(n, national.RoleList, code), proved(n+1, national.RoleList, code)},
+		Code:   code,
+		NameZH: "上海市",
+		NameEN: "Shanghai",
+		Status: national.Admitted,
+		Since:  start - 100*day,
+		ListKeys: []national.Key{
+			newProvedKey(n, national.RoleList, code),
+			newProvedKey(n+1, national.RoleList, code),
+		},
 		ListThreshold: 2,
-		HeadKeys:      []national.Key{proved(n+2, national.RoleHead, code)},
+		HeadKeys:      []national.Key{newProvedKey(n+2, national.RoleHead, code)},
 		Epoch:         1,
 		Algorithms:    []string{"SM2"},
 		Types:         []string{"*"},
@@ -77,28 +80,29 @@ func province(code trust.Province, n int) national.Province {
 	}
 }
 
-// list1 is a fresh valid list number 1: coordinator keys 0, 1, 2 with threshold 2; 310000, 330000 and 820000.
-func list1() *national.List {
-	at := province("820000", 30)
-	at.NameZH = "澳门特别行政区"
-	at.NameEN = "Macao"
+// newFirstList returns a valid first list with the provinces 310000, 330000 and 820000. The
+// coordinator has the keys 0, 1 and 2, with a threshold of 2.
+func newFirstList() *national.List {
+	macao := newProvince("820000", 30)
+	macao.NameZH = "澳门特别行政区"
+	macao.NameEN = "Macao"
 	return &national.List{
 		Version:    1,
 		Sequence:   1,
 		Issued:     start,
 		NextUpdate: start + 30*day,
 		Operator:   "国家政务服务平台",
-		Keys: []national.Key{proved(0, national.RoleNational, ""), proved(1, national.RoleNational, ""),
-			proved(2, national.RoleNational, "")},
+		Keys: []national.Key{newProvedKey(0, national.RoleNational, ""), newProvedKey(1, national.RoleNational, ""),
+			newProvedKey(2, national.RoleNational, "")},
 		Threshold: 2,
 		Roots:     [][]byte{rootDER()},
-		Provinces: []national.Province{province("310000", 10), province("330000", 20), at},
+		Provinces: []national.Province{newProvince("310000", 10), newProvince("330000", 20), macao},
 		Policy:    national.DefaultPolicy(),
 	}
 }
 
-// next returns a valid list that follows prev, for a test to change.
-func next(prev *national.Document) *national.List {
+// newSuccessor returns a valid list that follows prev, for a test to change.
+func newSuccessor(prev *national.Document) *national.List {
 	l := prev.List
 	l.Provinces = slices.Clone(l.Provinces)
 	l.Keys = slices.Clone(l.Keys)
@@ -109,12 +113,18 @@ func next(prev *national.Document) *national.List {
 	return &l
 }
 
-// signed signs l with the given keys and parses the result.
-func signed(t testing.TB, l *national.List, signers ...int) *national.Document {
+// signWithQuorum signs l with two of the three coordinator keys and parses the result.
+func signWithQuorum(t testing.TB, l *national.List) *national.Document {
+	t.Helper()
+	return signWithKeys(t, l, 0, 1)
+}
+
+// signWithKeys signs l with the given keys and parses the result.
+func signWithKeys(t testing.TB, l *national.List, signers ...int) *national.Document {
 	t.Helper()
 	var private []*sm2sig.PrivateKey
 	for _, n := range signers {
-		private = append(private, key(n))
+		private = append(private, testKey(n))
 	}
 
 	raw, err := l.Sign(private...)
@@ -138,8 +148,8 @@ func signed(t testing.TB, l *national.List, signers ...int) *national.Document {
 	return d
 }
 
-// codeOf returns the refusal's code, "" for nil and "error" for other errors.
-func codeOf(err error) trust.RefusalCode {
+// refusalCode returns the refusal's code, "" for nil and "error" for other errors.
+func refusalCode(err error) trust.RefusalCode {
 	var refusal *trust.Refusal
 	switch {
 	case err == nil:

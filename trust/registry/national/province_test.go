@@ -76,41 +76,41 @@ func TestStatusAt(t *testing.T) {
 }
 
 func TestClocks(t *testing.T) {
-	l := list1()
-	if got := p(l, "330000").EffectiveClocks(l.Policy); got != l.Policy.Clocks {
+	l := newFirstList()
+	if got := entryOf(l, "330000").EffectiveClocks(l.Policy); got != l.Policy.Clocks {
 		t.Errorf("EffectiveClocks() without own clocks = %v, want the policy's", got)
 	}
 
 	own := national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
-	p(l, "330000").Clocks = &own
-	if got := p(l, "330000").EffectiveClocks(l.Policy); got != own {
+	entryOf(l, "330000").Clocks = &own
+	if got := entryOf(l, "330000").EffectiveClocks(l.Policy); got != own {
 		t.Errorf("EffectiveClocks() = %v, want its own %v", got, own)
 	}
 }
 
 func TestDiff(t *testing.T) {
-	first := signed(t, list1(), 0, 1)
+	first := signWithQuorum(t, newFirstList())
 	if got := national.Diff(&first.List, &first.List); len(got) != 0 {
 		t.Errorf("Diff(a list, itself) = %q, want nothing", got)
 	}
 
-	l := next(first)
+	l := newSuccessor(first)
 	l.Threshold = 3
 	l.Policy.Clocks.Grace = 3600
-	withdraw(p(l, "330000"), start)
-	e := p(l, "310000")
-	e.HeadKeys = []national.Key{proved(70, national.RoleHead, "310000")}
-	retire(12)(l)
+	withdraw(entryOf(l, "330000"), start)
+	e := entryOf(l, "310000")
+	e.HeadKeys = []national.Key{newProvedKey(70, national.RoleHead, "310000")}
+	withRetiredKeys(12)(l)
 	e.Types = []string{"111*"}
-	l.Provinces = append(l.Provinces[:2:2], province("440000", 60), l.Provinces[2])
+	l.Provinces = append(l.Provinces[:2:2], newProvince("440000", 60), l.Provinces[2])
 	got := trusttest.English(national.Diff(&first.List, l))
 	for _, want := range []string{
 		"sequence: 1 → 2",
 		"threshold: 2 of 3 → 3 of 3",
 		"policy grace (s): 86400 → 3600",
-		"310000 + head key " + key(70).Public().ID().String(),
-		"310000 − head key " + key(12).Public().ID().String(),
-		"310000 + retired head key " + key(12).Public().ID().String() + ", for receipts until 2026-11-22T08:00:00Z",
+		"310000 + head key " + testKey(70).Public().ID().String(),
+		"310000 − head key " + testKey(12).Public().ID().String(),
+		"310000 + retired head key " + testKey(12).Public().ID().String() + ", for receipts until 2026-11-22T08:00:00Z",
 		"310000 + type 111*",
 		"310000 − type *",
 		"330000 status: admitted since 2026-08-14T08:00:00Z → withdrawn since 2026-11-22T08:00:00Z (merged)",

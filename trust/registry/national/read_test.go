@@ -14,21 +14,21 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func endEntity() []byte {
+func newEndEntityCert() []byte {
 	return must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: "no CA",
 		NotBefore:  start,
 		NotAfter:   start + day,
-	}, key(98)))
+	}, testKey(98)))
 }
 
 func payloadOf(l *national.List) string { return string(must(l.Payload())) }
 
-// enveloped puts any bytes into an envelope signed by coordinator keys.
-func enveloped(payloadType, payload string) []byte {
+// signEnvelope puts any bytes into an envelope signed by coordinator keys.
+func signEnvelope(payloadType, payload string) []byte {
 	e := dsse.New(payloadType, []byte(payload))
 	for _, n := range []int{0, 1} {
-		if err := e.Sign(key(n)); err != nil {
+		if err := e.Sign(testKey(n)); err != nil {
 			panic(err)
 		}
 	}
@@ -39,16 +39,16 @@ func enveloped(payloadType, payload string) []byte {
 // These are the TUF conformance suite's cases about shape: custom fields, a wrong type and a
 // missing part.
 func TestReadIsStrict(t *testing.T) {
-	payload := payloadOf(list1())
+	payload := payloadOf(newFirstList())
 	replace := func(old, new string) []byte {
 		if strings.Count(payload, old) == 0 {
 			t.Fatalf("the payload is missing %q, want it there to be replaced", old)
 		}
 
-		return enveloped(national.PayloadType, strings.Replace(payload, old, new, 1))
+		return signEnvelope(national.PayloadType, strings.Replace(payload, old, new, 1))
 	}
 
-	good := enveloped(national.PayloadType, payload)
+	good := signEnvelope(national.PayloadType, payload)
 	for _, test := range []struct {
 		name string
 		raw  []byte
@@ -59,9 +59,9 @@ func TestReadIsStrict(t *testing.T) {
 		{"nothing", nil, trust.Malformed},
 		{"too large", make([]byte, national.MaxBytes+1), trust.TooLarge},
 		{"the payload without envelope", []byte(payload), trust.Malformed},
-		{"another payload type", enveloped("application/vnd.hutong.trust-list+json", payload), trust.Malformed},
+		{"another payload type", signEnvelope("application/vnd.hutong.trust-list+json", payload), trust.Malformed},
 		{"text after the envelope", append(bytes.Clone(good), '{'), trust.Malformed},
-		{"text after the payload", enveloped(national.PayloadType, payload+"x"), trust.Malformed},
+		{"text after the payload", signEnvelope(national.PayloadType, payload+"x"), trust.Malformed},
 		{"unknown field", replace(`"sequence"`, `"custom":1,"sequence"`), trust.Malformed},
 		{"unknown field of a province", replace(`"nameZh"`, `"custom":1,"nameZh"`), trust.Malformed},
 		{"missing member", replace(`"sequence":1,`, ``), trust.Malformed},
@@ -77,15 +77,15 @@ func TestReadIsStrict(t *testing.T) {
 		{"root in another alphabet", replace(`"roots":["`, `"roots":["-_`), trust.Malformed},
 		{"unknown version", replace(`"formatVersion":1`, `"formatVersion":2`), trust.UnsupportedVersion},
 	} {
-		if _, err := national.Read(test.raw); codeOf(err) != test.want {
+		if _, err := national.Read(test.raw); refusalCode(err) != test.want {
 			t.Errorf("%s: Read() = %v, want %q", test.name, err, test.want)
 		}
 	}
 }
 
 func TestReadGivesWhatWasSigned(t *testing.T) {
-	l := list1()
-	d := signed(t, l, 0, 1)
+	l := newFirstList()
+	d := signWithQuorum(t, l)
 	again := must(d.List.Payload())
 	if !bytes.Equal(again, []byte(payloadOf(l))) {
 		t.Errorf("Payload() of what Read returned = %s, want the payload that was read", again)
@@ -107,7 +107,7 @@ func TestReadGivesWhatWasSigned(t *testing.T) {
 }
 
 func TestReadCopiesInput(t *testing.T) {
-	raw := must(list1().Sign(key(0), key(1)))
+	raw := must(newFirstList().Sign(testKey(0), testKey(1)))
 	d := must(national.Read(raw))
 	clear(raw)
 	err := d.CheckPinned(d.Digest)
@@ -122,7 +122,7 @@ func TestReadCopiesInput(t *testing.T) {
 
 // Read or CheckPinned rejects every flipped bit of an envelope.
 func TestFlippedBits(t *testing.T) {
-	raw := must(list1().Sign(key(0), key(1)))
+	raw := must(newFirstList().Sign(testKey(0), testKey(1)))
 	pin := must(national.Read(raw)).Digest
 	for i := 0; i < 8*len(raw); i += 61 {
 		bad := bytes.Clone(raw)
@@ -145,10 +145,10 @@ func TestSigners(t *testing.T) {
 		{[]int{2, 0}, []int{0, 2}},
 		{[]int{10, 1}, []int{1}},
 	} {
-		got, err := signed(t, list1(), test.sign...).Signers()
+		got, err := signWithKeys(t, newFirstList(), test.sign...).Signers()
 		var want []trust.KeyID
 		for _, n := range test.want {
-			want = append(want, key(n).Public().ID())
+			want = append(want, testKey(n).Public().ID())
 		}
 
 		if err != nil || !slices.Equal(got, want) {
@@ -176,7 +176,7 @@ func TestKeyProofMessage(t *testing.T) {
 		{national.RoleList, "31", false},
 		{"admin", "310000", false},
 	} {
-		k, err := national.NewKey(key(0), test.role, test.code)
+		k, err := national.NewKey(testKey(0), test.role, test.code)
 		if (err == nil) != test.ok {
 			t.Errorf("NewKey(%s, %q) = %v, want success: %t", test.role, test.code, err, test.ok)
 		} else if err == nil && !k.HasValidProof(test.role, test.code) {
@@ -186,21 +186,21 @@ func TestKeyProofMessage(t *testing.T) {
 }
 
 func TestDigestIsOfThePayloadAsCarried(t *testing.T) {
-	payload := strings.Replace(payloadOf(list1()), "{", "{ ", 1)
-	d := must(national.Read(enveloped(national.PayloadType, payload)))
+	payload := strings.Replace(payloadOf(newFirstList()), "{", "{ ", 1)
+	d := must(national.Read(signEnvelope(national.PayloadType, payload)))
 	if want := sm3.Sum([]byte(payload)); d.Digest != want {
 		t.Errorf("Digest = %s, want %s", d.Digest, want)
 	}
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add(must(list1().Sign(key(0), key(1))))
-	f.Add(must(list1().Sign()))
+	f.Add(must(newFirstList().Sign(testKey(0), testKey(1))))
+	f.Add(must(newFirstList().Sign()))
 	f.Add([]byte(`{"payloadType":"` + national.PayloadType + `","payload":"e30=","signatures":[]}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		d, err := national.Read(raw)
 		if err != nil {
-			if codeOf(err) == "error" {
+			if refusalCode(err) == "error" {
 				t.Errorf("Read() = %v, want a refusal", err)
 			}
 
@@ -229,9 +229,9 @@ func FuzzRead(f *testing.F) {
 
 // FuzzPayload fuzzes the payload directly, so that the fuzzer need not produce base64.
 func FuzzPayload(f *testing.F) {
-	f.Add([]byte(payloadOf(list1())))
-	f.Add([]byte(payloadOf(revoking())))
-	extended := list1()
+	f.Add([]byte(payloadOf(newFirstList())))
+	f.Add([]byte(payloadOf(newListWithRevocations())))
+	extended := newFirstList()
 	extended.Extensions = trust.Extensions{"x": {1}}
 	f.Add([]byte(payloadOf(extended)))
 	f.Fuzz(func(t *testing.T, payload []byte) {
@@ -239,7 +239,8 @@ func FuzzPayload(f *testing.F) {
 			return
 		}
 
-		if _, err := national.Read(must(dsse.New(national.PayloadType, payload).Marshal())); codeOf(err) == "error" {
+		_, err := national.Read(must(dsse.New(national.PayloadType, payload).Marshal()))
+		if refusalCode(err) == "error" {
 			t.Errorf("Read() = %v, want a refusal or none", err)
 		}
 	})
@@ -248,7 +249,7 @@ func FuzzPayload(f *testing.F) {
 // Those who sign the list learn that a new root is a single signer.
 func TestSingleSignerAmongRoots(t *testing.T) {
 	lines := national.DangerousChanges(nil, &national.Document{
-		Roots: []*certs.Certificate{must(certs.Parse(endEntity()))},
+		Roots: []*certs.Certificate{must(certs.Parse(newEndEntityCert()))},
 	})
 	if len(lines) != 1 || !strings.Contains(lines[0].Format, "single signer") {
 		t.Errorf("Dangers() = %v, want one line about a single signer", lines)

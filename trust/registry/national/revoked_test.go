@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// revoking returns list1 with two revocations.
-func revoking() *national.List {
-	l := list1()
+// newListWithRevocations returns a first list with two revocations.
+func newListWithRevocations() *national.List {
+	l := newFirstList()
 	l.RevokedCertificates = []national.RootCRL{{
 		Issuer:     must(certs.Parse(rootDER())).RawSubject,
 		Series:     trust.Digest{1},
@@ -28,7 +28,7 @@ func revoking() *national.List {
 }
 
 func TestRevokedCertificatesAreStrict(t *testing.T) {
-	payload := payloadOf(revoking())
+	payload := payloadOf(newListWithRevocations())
 	read := func(payload string) error {
 		_, err := national.Read(must(dsse.New(national.PayloadType, []byte(payload)).Marshal()))
 		return err
@@ -52,7 +52,7 @@ func TestRevokedCertificatesAreStrict(t *testing.T) {
 		{`,"reason":"certificateHold"`, ``},
 		{`"thisUpdate":"2026-11-22`, `"thisUpdate":"2026-11-21`},
 	} {
-		code := codeOf(read(strings.Replace(payload, change[0], change[1], 1)))
+		code := refusalCode(read(strings.Replace(payload, change[0], change[1], 1)))
 		if code != trust.Malformed && code != trust.Contradiction {
 			t.Errorf("Read(%s in place of %s) = %q, want a refusal", change[1], change[0], code)
 		}
@@ -60,7 +60,7 @@ func TestRevokedCertificatesAreStrict(t *testing.T) {
 }
 
 func TestMostRevocationsLeaveRoom(t *testing.T) {
-	l := revoking()
+	l := newListWithRevocations()
 	crl := &l.RevokedCertificates[0]
 	crl.Entries = nil
 	for i := range national.MaxRevocations + 1 {
@@ -71,7 +71,7 @@ func TestMostRevocationsLeaveRoom(t *testing.T) {
 		})
 	}
 
-	if _, err := l.Sign(); codeOf(err) != trust.Malformed {
+	if _, err := l.Sign(); refusalCode(err) != trust.Malformed {
 		t.Errorf("Sign(one too many) = %v, want %s", err, trust.Malformed)
 	}
 
@@ -81,8 +81,9 @@ func TestMostRevocationsLeaveRoom(t *testing.T) {
 	}
 }
 
+// TestDangers checks how many warnings the signers get for each change to a root's revocations.
 func TestDangers(t *testing.T) {
-	old := signed(t, revoking())
+	old := signWithKeys(t, newListWithRevocations())
 	for name, c := range map[string]struct {
 		change func(*national.Revocation)
 		want   int
@@ -94,18 +95,18 @@ func TestDangers(t *testing.T) {
 		"a hold":         {func(r *national.Revocation) { r.Reason = certs.CertificateHold }, 1},
 		"another serial": {func(r *national.Revocation) { r.Serial = "01" }, 2},
 	} {
-		l := revoking()
+		l := newListWithRevocations()
 		c.change(&l.RevokedCertificates[0].Entries[0])
-		if got := trusttest.English(national.DangerousChanges(old, signed(t, l))); len(got) != c.want {
+		if got := trusttest.English(national.DangerousChanges(old, signWithKeys(t, l))); len(got) != c.want {
 			t.Errorf("Dangers(%s) = %q, want %d lines", name, got, c.want)
 		}
 	}
 
-	if got := national.DangerousChanges(signed(t, list1()), old); len(got) != 1 {
+	if got := national.DangerousChanges(signWithKeys(t, newFirstList()), old); len(got) != 1 {
 		t.Errorf("Dangers(two new revocations) = %q, want 1 line", trusttest.English(got))
 	}
 
-	if got := national.DangerousChanges(old, signed(t, list1())); len(got) != 2 {
+	if got := national.DangerousChanges(old, signWithKeys(t, newFirstList())); len(got) != 2 {
 		t.Errorf("Dangers(no revocations) = %q, want 2 lines", trusttest.English(got))
 	}
 }

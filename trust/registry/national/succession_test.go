@@ -11,8 +11,8 @@ import (
 )
 
 func TestFirstListIsPinned(t *testing.T) {
-	l := list1()
-	good := signed(t, l, 0, 2)
+	l := newFirstList()
+	good := signWithKeys(t, l, 0, 2)
 	for _, test := range []struct {
 		name string
 		d    *national.Document
@@ -22,27 +22,28 @@ func TestFirstListIsPinned(t *testing.T) {
 		{"pinned and signed", good, good.Digest, ""},
 		{"another pin", good, trust.Digest{1}, trust.NotPinned},
 		{"no pin", good, trust.Digest{}, trust.NotPinned},
-		{"unsigned", signed(t, l), good.Digest, trust.ThresholdMissed},
-		{"one signature", signed(t, l, 1), good.Digest, trust.ThresholdMissed},
-		{"a province's key", signed(t, l, 1, 10), good.Digest, trust.ThresholdMissed},
+		{"unsigned", signWithKeys(t, l), good.Digest, trust.ThresholdMissed},
+		{"one signature", signWithKeys(t, l, 1), good.Digest, trust.ThresholdMissed},
+		{"a province's key", signWithKeys(t, l, 1, 10), good.Digest, trust.ThresholdMissed},
 	} {
-		if got := codeOf(test.d.CheckPinned(test.pin)); got != test.want {
+		if got := refusalCode(test.d.CheckPinned(test.pin)); got != test.want {
 			t.Errorf("%s: CheckPinned() = %q, want %q", test.name, got, test.want)
 		}
 	}
 }
 
 // TestSuccession has the root rotation cases of the TUF conformance suite, and cases about the
-// history of provinces.
+// history of provinces. Keys 0 to 2 are the coordinator's, with a threshold of 2, and keys 10 and
+// 12 are a province's.
 func TestSuccession(t *testing.T) {
-	l := list1()
-	withdraw(p(l, "330000"), start-day)
-	e := p(l, "310000")
+	l := newFirstList()
+	withdraw(entryOf(l, "330000"), start-day)
+	e := entryOf(l, "310000")
 	e.Epoch = 2
 	e.LogState = &national.LogState{Size: 5, Root: trust.Digest{5}}
-	first := signed(t, l, 0, 1)
+	first := signWithQuorum(t, l)
 	rotate := func(l *national.List) {
-		l.Keys = []national.Key{proved(5, national.RoleNational, ""), proved(6, national.RoleNational, "")}
+		l.Keys = []national.Key{newProvedKey(5, national.RoleNational, ""), newProvedKey(6, national.RoleNational, "")}
 		l.Threshold = 2
 	}
 
@@ -79,90 +80,95 @@ func TestSuccession(t *testing.T) {
 		{"issued before", trust.Rollback, []int{0, 1}, func(l *national.List) { l.Issued = start - 1 }},
 
 		{"province joins", "", []int{0, 1}, func(l *national.List) {
-			l.Provinces = append(l.Provinces[:2:2], province("440000", 60), l.Provinces[2])
+			l.Provinces = append(l.Provinces[:2:2], newProvince("440000", 60), l.Provinces[2])
 		}},
 		{"province vanishes", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
 			l.Provinces = l.Provinces[:2]
 		}},
-		{"suspended", "", []int{0, 1}, func(l *national.List) { suspend(p(l, "310000")) }},
+		{"suspended", "", []int{0, 1}, func(l *national.List) { suspend(entryOf(l, "310000")) }},
 		{"suspended and back", "", []int{0, 1}, func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			suspend(e)
 			e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
 			e.Status = national.Admitted
 			e.Since = start + 1
 		}},
-		{"withdrawn", "", []int{0, 1}, func(l *national.List) { withdraw(p(l, "820000"), start+day) }},
+		{"withdrawn", "", []int{0, 1}, func(l *national.List) { withdraw(entryOf(l, "820000"), start+day) }},
 		{"suspended without a history", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
-			p(l, "310000").Status = national.Suspended
-			p(l, "310000").Since = start
+			entryOf(l, "310000").Status = national.Suspended
+			entryOf(l, "310000").Since = start
 		}},
-		{"since rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) { p(l, "310000").Since++ }},
+		{
+			"since rewritten",
+			trust.WrongSuccession,
+			[]int{0, 1},
+			func(l *national.List) { entryOf(l, "310000").Since++ },
+		},
 		{"reason rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
-			p(l, "310000").Reason = "other"
+			entryOf(l, "310000").Reason = "other"
 		}},
 		{"history rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
-			p(l, "330000").History = []national.Period{{
+			entryOf(l, "330000").History = []national.Period{{
 				Status: national.Suspended,
-				Since:  p(l, "330000").History[0].Since,
+				Since:  entryOf(l, "330000").History[0].Since,
 			}}
 		}},
 		{"history dropped", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
-			p(l, "330000").History = nil
+			entryOf(l, "330000").History = nil
 		}},
 		{"withdrawn and back", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
-			e := p(l, "330000")
-			*e = province("330000", 20)
+			e := entryOf(l, "330000")
+			*e = newProvince("330000", 20)
 		}},
 		{"last head rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
-			p(l, "330000").LastHead = &national.HeadRef{Epoch: 1, Sequence: 8, Digest: trust.Digest{8}}
+			entryOf(l, "330000").LastHead = &national.HeadRef{Epoch: 1, Sequence: 8, Digest: trust.Digest{8}}
 		}},
 		{"epoch raised", "", []int{0, 1}, func(l *national.List) {
-			e := p(l, "310000")
+			e := entryOf(l, "310000")
 			e.Epoch = 3
 			e.LogState = &national.LogState{Size: 4, Root: trust.Digest{4}}
 		}},
 		{"epoch falls", trust.Rollback, []int{0, 1}, func(l *national.List) {
-			p(l, "310000").Epoch = 1
-			p(l, "310000").LogState = nil
+			entryOf(l, "310000").Epoch = 1
+			entryOf(l, "310000").LogState = nil
 		}},
 		{"log state changes within an epoch", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
-			p(l, "310000").LogState = &national.LogState{Size: 4, Root: trust.Digest{4}}
+			entryOf(l, "310000").LogState = &national.LogState{Size: 4, Root: trust.Digest{4}}
 		}},
 		{"keys of a province rotated", "", []int{0, 1}, func(l *national.List) {
-			e := p(l, "310000")
-			e.HeadKeys = []national.Key{proved(70, national.RoleHead, "310000")}
-			e.ListKeys = []national.Key{proved(71, national.RoleList, "310000")}
+			e := entryOf(l, "310000")
+			e.HeadKeys = []national.Key{newProvedKey(70, national.RoleHead, "310000")}
+			e.ListKeys = []national.Key{newProvedKey(71, national.RoleList, "310000")}
 			e.ListThreshold = 1
 		}},
 	} {
-		n := next(first)
+		n := newSuccessor(first)
 		test.change(n)
-		d := signed(t, n, test.signers...)
-		if err := d.CheckFollows(first); codeOf(err) != test.want {
+		d := signWithKeys(t, n, test.signers...)
+		if err := d.CheckFollows(first); refusalCode(err) != test.want {
 			t.Errorf("%s: CheckFollows() = %v, want %q", test.name, err, test.want)
 		}
 	}
 }
 
 func TestSameNumber(t *testing.T) {
-	zero := signed(t, list1(), 0, 1)
-	one := signed(t, next(zero), 0, 1)
-	l := next(zero)
+	first := signWithQuorum(t, newFirstList())
+	second := signWithQuorum(t, newSuccessor(first))
+	l := newSuccessor(first)
 	l.Operator = "another word under the same number"
-	other := signed(t, l, 0, 2)
+	other := signWithKeys(t, l, 0, 2)
 	for _, test := range []struct {
 		name    string
 		d, prev *national.Document
 		want    trust.RefusalCode
 	}{
-		{"the list itself", one, one, trust.Rollback},
-		{"another list under its number", other, one, trust.Equivocation},
-		{"another list that nobody signed", signed(t, l), one, trust.ThresholdMissed},
-		{"the other one also follows the list below", other, zero, ""},
-		{"the list below", zero, one, trust.Rollback},
+		{"the list itself", second, second, trust.Rollback},
+		{"another list under its number", other, second, trust.Equivocation},
+		{"another list that nobody signed", signWithKeys(t, l), second, trust.ThresholdMissed},
+		{"the other one also follows the list below", other, first, ""},
+		{"the list below", first, second, trust.Rollback},
 	} {
-		if err := test.d.CheckFollows(test.prev); codeOf(err) != test.want {
+		if err := test.d.CheckFollows(test.prev); refusalCode(err) != test.want {
 			t.Errorf("%s: CheckFollows() = %v, want %q", test.name, err, test.want)
 		}
 	}
@@ -170,44 +176,44 @@ func TestSameNumber(t *testing.T) {
 
 // A key counts once regardless of its key id, and a signature counts only for its payload.
 func TestSignaturesThatDoNotCount(t *testing.T) {
-	first := signed(t, list1(), 0, 1)
-	payload := []byte(payloadOf(next(first)))
+	first := signWithQuorum(t, newFirstList())
+	payload := []byte(payloadOf(newSuccessor(first)))
 	sign := func(n int) dsse.Signature {
 		e := dsse.New(national.PayloadType, payload)
-		if err := e.Sign(key(n)); err != nil {
+		if err := e.Sign(testKey(n)); err != nil {
 			t.Fatal(err)
 		}
 
 		return e.Signatures[0]
 	}
 
-	renamed := func(s dsse.Signature, id string) dsse.Signature {
+	withKeyID := func(s dsse.Signature, id string) dsse.Signature {
 		s.KeyID = id
 		return s
 	}
 
 	other := must(dsse.Parse(first.Raw, national.MaxBytes)).Signatures
-	id1 := key(1).Public().ID().String()
-	damaged := sign(1)
-	damaged.Sig = bytes.Clone(damaged.Sig)
-	damaged.Sig[len(damaged.Sig)-1] ^= 1
+	id1 := testKey(1).Public().ID().String()
+	corrupt := sign(1)
+	corrupt.Sig = bytes.Clone(corrupt.Sig)
+	corrupt.Sig[len(corrupt.Sig)-1] ^= 1
 	for _, test := range []struct {
 		name       string
 		signatures []dsse.Signature
 		want       trust.RefusalCode
 	}{
 		{"two keys", []dsse.Signature{sign(0), sign(1)}, ""},
-		{"two keys and one that does not verify", []dsse.Signature{damaged, sign(0), sign(1)}, ""},
+		{"two keys and one that does not verify", []dsse.Signature{corrupt, sign(0), sign(1)}, ""},
 		{"two keys and a stranger", []dsse.Signature{sign(50), sign(0), sign(1)}, ""},
 		{"one key twice", []dsse.Signature{sign(0), sign(0)}, trust.ThresholdMissed},
-		{"one key under two names", []dsse.Signature{sign(0), renamed(sign(0), id1)}, trust.ThresholdMissed},
+		{"one key under two names", []dsse.Signature{sign(0), withKeyID(sign(0), id1)}, trust.ThresholdMissed},
 		{
 			"key id in capitals",
-			[]dsse.Signature{sign(0), renamed(sign(1), strings.ToUpper(id1))},
+			[]dsse.Signature{sign(0), withKeyID(sign(1), strings.ToUpper(id1))},
 			trust.ThresholdMissed,
 		},
-		{"no key id", []dsse.Signature{sign(0), renamed(sign(1), "")}, trust.ThresholdMissed},
-		{"a signature that does not verify", []dsse.Signature{sign(0), damaged}, trust.ThresholdMissed},
+		{"no key id", []dsse.Signature{sign(0), withKeyID(sign(1), "")}, trust.ThresholdMissed},
+		{"a signature that does not verify", []dsse.Signature{sign(0), corrupt}, trust.ThresholdMissed},
 		{"signatures of another list", other, trust.ThresholdMissed},
 	} {
 		e := dsse.New(national.PayloadType, payload)
@@ -218,7 +224,7 @@ func TestSignaturesThatDoNotCount(t *testing.T) {
 			continue
 		}
 
-		if err := d.CheckFollows(first); codeOf(err) != test.want {
+		if err := d.CheckFollows(first); refusalCode(err) != test.want {
 			t.Errorf("%s: CheckFollows() = %v, want %q", test.name, err, test.want)
 		}
 	}
@@ -226,38 +232,40 @@ func TestSignaturesThatDoNotCount(t *testing.T) {
 
 // Succession does not depend on the current time.
 func TestExpiredListStillPreventsRollback(t *testing.T) {
-	l := list1()
+	l := newFirstList()
 	l.NextUpdate = l.Issued + 1
-	first := signed(t, l, 0, 1)
-	n := next(first)
+	first := signWithQuorum(t, l)
+	n := newSuccessor(first)
 	n.Issued = start + 400*day
 	n.NextUpdate = start + 401*day
-	second := signed(t, n, 0, 1)
+	second := signWithQuorum(t, n)
 	if err := second.CheckFollows(first); err != nil {
 		t.Errorf("CheckFollows(a list expired for a year) = %v, want nil", err)
 	}
 
-	if err := first.CheckFollows(second); codeOf(err) != trust.Rollback {
+	if err := first.CheckFollows(second); refusalCode(err) != trust.Rollback {
 		t.Errorf("the expired list after its successor: CheckFollows() = %v, want %s", err, trust.Rollback)
 	}
 }
 
 func TestCheckTime(t *testing.T) {
-	d := signed(t, list1(), 0, 1)
+	d := signWithQuorum(t, newFirstList())
 	for _, test := range []struct {
 		now  trust.Time
 		want trust.RefusalCode
 	}{
 		{start, ""}, {start - 60, ""}, {start - 61, trust.FromFuture}, {start + 4000*day, ""},
 	} {
-		if err := d.CheckNotFromFuture(test.now, 60); codeOf(err) != test.want {
+		if err := d.CheckNotFromFuture(test.now, 60); refusalCode(err) != test.want {
 			t.Errorf("CheckNotFromFuture(issued %+d s, 60) = %v, want %q", test.now-start, err, test.want)
 		}
 	}
 }
 
+// TestCompromise checks how the next national list may change the entry of a province that is
+// suspended because its keys were compromised.
 func TestCompromise(t *testing.T) {
-	pin := func(sequence uint64) *national.Compromise {
+	compromisedAtHead := func(sequence uint64) *national.Compromise {
 		return &national.Compromise{
 			Head:      national.HeadRef{Epoch: 1, Sequence: sequence, Digest: trust.Digest{1}},
 			TrustList: trust.Digest{2},
@@ -265,39 +273,45 @@ func TestCompromise(t *testing.T) {
 		}
 	}
 
-	status := func(e *national.Province, s national.Status) {
+	setStatus := func(e *national.Province, s national.Status) {
 		e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
 		e.Status = s
 		e.Since++
 	}
 
 	nextEpoch := func(e *national.Province) {
-		status(e, national.Admitted)
+		setStatus(e, national.Admitted)
 		e.Epoch = 2
-		e.LogState = &pin(5).Log
-		e.HeadKeys = []national.Key{proved(70, national.RoleHead, "310000")}
-		e.ListKeys = []national.Key{proved(71, national.RoleList, "310000")}
+		e.LogState = &compromisedAtHead(5).Log
+		e.HeadKeys = []national.Key{newProvedKey(70, national.RoleHead, "310000")}
+		e.ListKeys = []national.Key{newProvedKey(71, national.RoleList, "310000")}
 		e.ListThreshold = 1
 	}
 
-	l := list1()
-	stolen := *p(l, "310000")
-	status(p(l, "310000"), national.Suspended)
-	p(l, "310000").Compromised = pin(5)
-	first := signed(t, l, 0, 1)
+	l := newFirstList()
+	stolen := *entryOf(l, "310000")
+	setStatus(entryOf(l, "310000"), national.Suspended)
+	entryOf(l, "310000").Compromised = compromisedAtHead(5)
+	first := signWithQuorum(t, l)
 	for name, test := range map[string]struct {
 		want   trust.RefusalCode
 		change func(*national.Province)
 	}{
-		"unchanged":                {"", func(*national.Province) {}},
-		"an earlier head":          {"", func(e *national.Province) { e.Compromised = pin(4) }},
-		"a later head":             {trust.WrongSuccession, func(e *national.Province) { e.Compromised = pin(6) }},
-		"removed":                  {trust.WrongSuccession, func(e *national.Province) { e.Compromised = nil }},
-		"readmitted in that epoch": {trust.Contradiction, func(e *national.Province) { status(e, national.Admitted) }},
-		"next epoch":               {"", nextEpoch},
+		"unchanged":       {"", func(*national.Province) {}},
+		"an earlier head": {"", func(e *national.Province) { e.Compromised = compromisedAtHead(4) }},
+		"a later head": {
+			trust.WrongSuccession,
+			func(e *national.Province) { e.Compromised = compromisedAtHead(6) },
+		},
+		"removed": {trust.WrongSuccession, func(e *national.Province) { e.Compromised = nil }},
+		"readmitted in that epoch": {
+			trust.Contradiction,
+			func(e *national.Province) { setStatus(e, national.Admitted) },
+		},
+		"next epoch": {"", nextEpoch},
 		"next epoch, a longer log": {trust.WrongSuccession, func(e *national.Province) {
 			nextEpoch(e)
-			e.LogState = &pin(6).Log
+			e.LogState = &compromisedAtHead(6).Log
 		}},
 		"next epoch, old head keys": {trust.WrongSuccession, func(e *national.Province) {
 			nextEpoch(e)
@@ -309,21 +323,21 @@ func TestCompromise(t *testing.T) {
 		}},
 		"next epoch, another pin": {trust.WrongSuccession, func(e *national.Province) {
 			nextEpoch(e)
-			e.Compromised = pin(4)
+			e.Compromised = compromisedAtHead(4)
 		}},
 		"next epoch, old head key retired": {trust.WrongSuccession, func(e *national.Province) {
 			nextEpoch(e)
 			e.RetiredHeadKeys = []national.RetiredKey{{Key: stolen.HeadKeys[0].Key, Until: e.Since}}
 		}},
 	} {
-		n := next(first)
-		test.change(p(n, "310000"))
+		n := newSuccessor(first)
+		test.change(entryOf(n, "310000"))
 		_, err := n.Payload()
 		if err == nil {
-			err = signed(t, n, 0, 1).CheckFollows(first)
+			err = signWithQuorum(t, n).CheckFollows(first)
 		}
 
-		if codeOf(err) != test.want {
+		if refusalCode(err) != test.want {
 			t.Errorf("%s: %v, want %q", name, err, test.want)
 		}
 	}

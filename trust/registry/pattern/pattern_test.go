@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-var app = pattern.Pattern{
+var appPattern = pattern.Pattern{
 	ID:        "app",
 	Name:      "随申码",
 	Start:     "https://a.example/",
@@ -18,7 +18,7 @@ var app = pattern.Pattern{
 }
 
 func TestCheck(t *testing.T) {
-	if err := pattern.CheckPatterns("codes", []pattern.Pattern{app}); err != nil {
+	if err := pattern.CheckPatterns("codes", []pattern.Pattern{appPattern}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -40,7 +40,7 @@ func TestCheck(t *testing.T) {
 		},
 		"a blank end": func(p *pattern.Pattern) { p.End = " " },
 	} {
-		p := app
+		p := appPattern
 		change(&p)
 		if p.Check("code") == nil {
 			t.Errorf("%s: Check = nil, want a refusal", name)
@@ -56,20 +56,20 @@ func TestCheck(t *testing.T) {
 		}
 	}
 
-	for _, all := range [][]pattern.Pattern{{}, {app, app}} {
+	for _, all := range [][]pattern.Pattern{{}, {appPattern, appPattern}} {
 		if pattern.CheckPatterns("codes", all) == nil {
 			t.Errorf("CheckPatterns(%v) = nil, want a refusal", all)
 		}
 	}
 }
 
-// rivals has an honest member, and one that claims all that a list can.
-var rivals = pattern.Set{Members: []pattern.Member{
+// competingPatterns has an honest member, and one that claims all that a list can.
+var competingPatterns = pattern.Set{Members: []pattern.Member{
 	{
 		Province:  "310000",
 		IsServing: true,
-		Grants:    []pattern.Grant{{Start: app.Start, Kind: pattern.Live}},
-		Patterns:  []pattern.Pattern{app},
+		Grants:    []pattern.Grant{{Start: appPattern.Start, Kind: pattern.Live}},
+		Patterns:  []pattern.Pattern{appPattern},
 	},
 	{
 		Province:  "330000",
@@ -85,7 +85,7 @@ var rivals = pattern.Set{Members: []pattern.Member{
 			},
 			{
 				ID:        "taken",
-				Start:     app.Start + "1",
+				Start:     appPattern.Start + "1",
 				MinLength: 20,
 				MaxLength: 200,
 				Alphabet:  pattern.Bytes,
@@ -104,7 +104,7 @@ func TestHoldsLive(t *testing.T) {
 		"202612270001":                  false,
 		"https://b.example/123456":      false,
 	} {
-		if got := rivals.ContainsLiveCode(text); got != want {
+		if got := competingPatterns.ContainsLiveCode(text); got != want {
 			t.Errorf("ContainsLiveCode(%q) = %v, want %v", text, got, want)
 		}
 	}
@@ -115,17 +115,17 @@ func TestHoldsLive(t *testing.T) {
 func FuzzRecognize(f *testing.F) {
 	f.Add("", "")
 	f.Add("123456", "\xff")
-	f.Add("http", app.Start)
+	f.Add("http", appPattern.Start)
 	f.Fuzz(func(t *testing.T, before, after string) {
-		for _, text := range []string{before + app.Start + "123456" + after, before + after} {
-			found := rivals.Recognize(text)
+		for _, text := range []string{before + appPattern.Start + "123456" + after, before + after} {
+			found := competingPatterns.Recognize(text)
 			home, ok := found.SelectHome("330000", "")
-			if ok && home.MaySend && (strings.Contains(text, app.Start) || home.Pattern.ID != "any") {
+			if ok && home.MaySend && (strings.Contains(text, appPattern.Start) || home.Pattern.ID != "any") {
 				t.Errorf("%q goes to %+v", text, home)
 			}
 
 			home, ok = found.SelectHome("", "")
-			if ok && home.MaySend && (!home.Pattern.Matches(text) || strings.Count(text, app.Start) > 1) {
+			if ok && home.MaySend && (!home.Pattern.Matches(text) || strings.Count(text, appPattern.Start) > 1) {
 				t.Errorf("%q goes to %+v, but is not one such code", text, home)
 			}
 		}

@@ -89,8 +89,8 @@ func fullList() *list.List {
 	}
 }
 
-// leaves calls visit with a function that changes one value below v, for each value.
-func leaves(t *testing.T, v reflect.Value, path string, visit func(path string, change func())) {
+// forEachField calls visit with a function that changes one value below v, for each value.
+func forEachField(t *testing.T, v reflect.Value, path string, visit func(path string, change func())) {
 	switch value := v.Interface().(type) {
 	case *sm2sig.PublicKey:
 		visit(path, func() { v.Set(reflect.ValueOf(summaryKeys()[4])) })
@@ -110,12 +110,12 @@ func leaves(t *testing.T, v reflect.Value, path string, visit func(path string, 
 	switch {
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			leaves(t, v.Field(i), path+"."+v.Type().Field(i).Name, visit)
+			forEachField(t, v.Field(i), path+"."+v.Type().Field(i).Name, visit)
 		}
 	case v.Kind() == reflect.Pointer && !v.IsNil():
-		leaves(t, v.Elem(), path, visit)
+		forEachField(t, v.Elem(), path, visit)
 	case v.Kind() == reflect.Slice && v.Len() > 0:
-		leaves(t, v.Index(0), path, visit)
+		forEachField(t, v.Index(0), path, visit)
 		visit(path+" emptied", v.SetZero)
 	case v.Kind() == reflect.String:
 		visit(path, func() { v.SetString(v.String() + "x") })
@@ -141,7 +141,7 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 	// the operator does not choose them
 	header := []string{".Version", ".Province", ".Epoch", ".Number", ".Issued", ".NextUpdate", ".Previous"}
 	var paths []string
-	leaves(t, reflect.ValueOf(fullList()).Elem(), "", func(path string, _ func()) { paths = append(paths, path) })
+	forEachField(t, reflect.ValueOf(fullList()).Elem(), "", func(path string, _ func()) { paths = append(paths, path) })
 	if len(paths) < 50 {
 		t.Fatalf("fullList has %d values, want at least 50", len(paths))
 	}
@@ -152,7 +152,7 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 
 	for _, path := range subtract(paths, header) {
 		changed := fullList()
-		leaves(t, reflect.ValueOf(changed).Elem(), "", func(p string, change func()) {
+		forEachField(t, reflect.ValueOf(changed).Elem(), "", func(p string, change func()) {
 			if p == path {
 				change()
 			}
@@ -190,100 +190,104 @@ func newAnchor(id string, authority int, c *certs.Certificate) list.Anchor {
 
 // Each dangerous change is named before 200 routine ones.
 func TestDangerousChanges(t *testing.T) {
-	var crowd []list.Anchor
+	var routineAnchors []list.Anchor
 	plain := summaryCA().Certify(certs.Template{CommonName: "x"}, summaryKeys()[4])
 	for i := range 200 {
-		crowd = append(crowd, newAnchor(fmt.Sprint("n", i), 100+i, plain))
+		routineAnchors = append(routineAnchors, newAnchor(fmt.Sprint("n", i), 100+i, plain))
 	}
 
 	own := certificateFor(1, 4)
 	foreign := certificateFor(2, 4)
-	edit := func(f func(*list.Anchor)) func(*list.List) { return func(l *list.List) { f(&l.Anchors[0]) } }
-	add := func(authority int, c *certs.Certificate, f func(*list.Anchor)) func(*list.List) {
+	editAnchor := func(f func(*list.Anchor)) func(*list.List) { return func(l *list.List) { f(&l.Anchors[0]) } }
+	addAnchor := func(authority int, c *certs.Certificate, f func(*list.Anchor)) func(*list.List) {
 		return func(l *list.List) {
 			l.Anchors = append(l.Anchors, newAnchor("b", authority, c))
 			f(&l.Anchors[len(l.Anchors)-1])
 		}
 	}
 
-	asItIs := func(*list.Anchor) {}
-	then := func(a *list.Anchor, s list.Status) {
+	unchanged := func(*list.Anchor) {}
+	appendStatus := func(a *list.Anchor, s list.Status) {
 		a.History = periodsOf(a)
 		a.Status = s
 		a.Since++
 	}
 
 	for name, c := range map[string]struct {
-		change func(*list.List)
-		want   risk
-		says   string
+		change   func(*list.List)
+		want     risk
+		wantText string
 	}{
 		"a CA with subjects": {
-			add(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }),
+			addAnchor(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }),
 			riskCASubjects,
 			"anchor b + subject victim",
 		},
 		"an additional subject": {
-			edit(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }),
+			editAnchor(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }),
 			riskCASubjects,
 			"victim",
 		},
-		"another authority":  {add(3, foreign, asItIs), riskAuthorityMismatch, "CN=某局"},
-		"an earlier grant":   {edit(func(a *list.Anchor) { a.History[0].Since-- }), riskDates, "00:16:39"},
-		"a later suspension": {edit(func(a *list.Anchor) { a.Since++ }), riskDates, "00:33:21"},
-		"a later compromise": {edit(func(a *list.Anchor) { a.CompromisedSince++ }), riskCompromise, "previously:"},
+		"another authority":  {addAnchor(3, foreign, unchanged), riskAuthorityMismatch, "CN=某局"},
+		"an earlier grant":   {editAnchor(func(a *list.Anchor) { a.History[0].Since-- }), riskDates, "00:16:39"},
+		"a later suspension": {editAnchor(func(a *list.Anchor) { a.Since++ }), riskDates, "00:33:21"},
+		"a later compromise": {
+			editAnchor(func(a *list.Anchor) { a.CompromisedSince++ }),
+			riskCompromise,
+			"previously:",
+		},
 		"a re-grant": {
-			edit(func(a *list.Anchor) { then(a, list.Granted) }),
+			editAnchor(func(a *list.Anchor) { appendStatus(a, list.Granted) }),
 			riskRegrant,
 			"suspended → granted",
 		},
-		"a re-grant in between": {edit(func(a *list.Anchor) {
-			then(a, list.Granted)
-			then(a, list.Suspended)
+		"a re-grant in between": {editAnchor(func(a *list.Anchor) {
+			appendStatus(a, list.Granted)
+			appendStatus(a, list.Suspended)
 		}), riskRegrant, "suspended → granted"},
 		"a stolen key again": {
-			add(2, certificateFor(2, 0), asItIs),
+			addAnchor(2, certificateFor(2, 0), unchanged),
 			riskRegrant,
 			"has the key of anchor a",
 		},
 		"operator signing": {
-			edit(func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }),
+			editAnchor(func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }),
 			riskStatusSigner,
 			"the authority → the operator",
 		},
 		"the same by a sibling": {
-			add(1, own, func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }),
+			addAnchor(1, own, func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }),
 			riskStatusSigner,
 			"the authority → the operator",
 		},
 		"a sibling's status key": {
-			add(1, own, func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: summaryKeys()[4]}} }),
+			addAnchor(1, own, func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: summaryKeys()[4]}} }),
 			riskStatusSigner,
 			"+ status key",
 		},
-		"a sibling": {add(1, own, asItIs), riskAdditionalCertificate, own.Digest().String()},
+		"a sibling": {addAnchor(1, own, unchanged), riskAdditionalCertificate, own.Digest().String()},
 		"a sibling drops its heartbeats": {
-			add(1, own, func(a *list.Anchor) { a.StatusCoverage.Interval = 0 }),
+			addAnchor(1, own, func(a *list.Anchor) { a.StatusCoverage.Interval = 0 }),
 			riskCoverage,
 			"no longer has a heartbeat interval",
 		},
 		"no coverage": {
-			edit(func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageNone} }),
+			editAnchor(func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageNone} }),
 			riskCoverage,
 			"→ revocations not reported",
 		},
 		"a longer interval": {
-			edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 3600 }),
+			editAnchor(func(a *list.Anchor) { a.StatusCoverage.Interval = 3600 }),
 			riskCoverage,
 			"1h",
 		},
 		"no CRL": {
-			edit(func(a *list.Anchor) { a.CRLs = nil }),
+			editAnchor(func(a *list.Anchor) { a.CRLs = nil }),
 			riskCRL,
 			"− CRL address " + ownCRL,
 		},
 		"a foreign CRL": {
-			add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{"http://x.example"} }),
+			addAnchor(2, foreign, func(a *list.Anchor) { a.CRLs = []string{"http://x.example"} }),
 			riskCRL,
 			"http://x.example",
 		},
@@ -317,18 +321,18 @@ func TestDangerousChanges(t *testing.T) {
 		"a higher limit": {func(l *list.List) { l.ApprovalAbove = 51 }, riskFewerApprovals, "was 50"},
 		"a lower limit":  {func(l *list.List) { l.ApprovalAbove = 49 }, riskNone, "49"},
 		"a shorter interval": {
-			edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }),
+			editAnchor(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }),
 			riskNone,
 			"every 1m",
 		},
 		"a new authority": {
-			add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{ownCRL} }),
+			addAnchor(2, foreign, func(a *list.Anchor) { a.CRLs = []string{ownCRL} }),
 			riskNone,
 			"201",
 		},
 	} {
 		next := fullList()
-		next.Anchors = append(next.Anchors, crowd...)
+		next.Anchors = append(next.Anchors, routineAnchors...)
 		c.change(next)
 		d := Compare(fullList(), next)
 		first := d.Summarize()[0]
@@ -341,8 +345,8 @@ func TestDangerousChanges(t *testing.T) {
 			t.Errorf("%s: first heading = %q, want %q", name, first.Heading.Format, riskHeadings[c.want].Format)
 		}
 
-		if !strings.Contains(text, c.says) {
-			t.Errorf("%s: the summary is\n%swant it to contain %q", name, text, c.says)
+		if !strings.Contains(text, c.wantText) {
+			t.Errorf("%s: the summary is\n%swant it to contain %q", name, text, c.wantText)
 		}
 
 		top := Rows(fullList(), next)[0].Items[0]
@@ -352,8 +356,8 @@ func TestDangerousChanges(t *testing.T) {
 		}
 	}
 
-	old := &list.List{Number: 1, Anchors: crowd}
-	next := &list.List{Anchors: slices.Clone(crowd)}
+	old := &list.List{Number: 1, Anchors: routineAnchors}
+	next := &list.List{Anchors: slices.Clone(routineAnchors)}
 	for i := range next.Anchors {
 		next.Anchors[i].StatusCoverage.Interval = 0
 	}
@@ -376,6 +380,7 @@ func TestDangerousChanges(t *testing.T) {
 	}
 }
 
+// Changes to the province share one row, and so do the changes to all anchors of one authority.
 func TestOneRowForEachAuthority(t *testing.T) {
 	next := fullList()
 	next.Epoch++

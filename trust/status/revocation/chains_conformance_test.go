@@ -35,9 +35,9 @@ type chainCase struct {
 	depth         *int // the most CAs between leaf and root that the suite allows
 }
 
-// answer evaluates a case as a verdict does. It requires a valid path with no certificate revoked
+// validate evaluates a case as a verdict does. It requires a valid path with no certificate revoked
 // by an importable CRL.
-func (c *chainCase) answer() error {
+func (c *chainCase) validate() error {
 	parse := func(all [][]byte) (read []*certs.Certificate) {
 		for _, der := range all {
 			if one, err := certs.Parse(der); err == nil { // skip unparsable certificates
@@ -60,7 +60,7 @@ func (c *chainCase) answer() error {
 		return err
 	}
 
-	if !usableKey(leaf) {
+	if !hasUsableKey(leaf) {
 		return certs.ErrKeyAlgorithm
 	}
 
@@ -73,17 +73,17 @@ func (c *chainCase) answer() error {
 		}
 	}
 
-	log := newMemory()
-	taken := len(c.crls) == 0 // a list of the leaf's CA, where there are any
-	var refused error
+	log := newFakeLog()
+	hasIssuerCRL := len(c.crls) == 0 // a list of the leaf's CA, where there are any
+	var importErr error
 	for _, der := range c.crls {
 		crl, err := certs.ParseCRL(der)
 		if err == nil {
-			err = takeIn(crl, anchors, log, c.at)
+			err = importCRL(crl, anchors, log, c.at)
 		}
 
-		taken = taken || (err == nil && !crl.IsDelta && crl.Issuer() == leaf.Issuer())
-		refused = errors.Join(refused, err)
+		hasIssuerCRL = hasIssuerCRL || (err == nil && !crl.IsDelta && crl.Issuer() == leaf.Issuer())
+		importErr = errors.Join(importErr, err)
 	}
 
 	for _, one := range path {
@@ -93,20 +93,20 @@ func (c *chainCase) answer() error {
 		}
 	}
 
-	if !taken {
-		return fmt.Errorf("no list of the issuer: %w", refused)
+	if !hasIssuerCRL {
+		return fmt.Errorf("no list of the issuer: %w", importErr)
 	}
 
 	return nil
 }
 
-func takeIn(crl *certs.CRL, anchors []*list.AcceptedAnchor, log *memory, at trust.Time) error {
-	in, err := revocation.Check(crl, &national.Document{}, anchors, police, log, at, time.Minute)
+func importCRL(crl *certs.CRL, anchors []*list.AcceptedAnchor, log *fakeLog, at trust.Time) error {
+	checked, err := revocation.Check(crl, &national.Document{}, anchors, police, log, at, time.Minute)
 	if err != nil {
 		return err
 	}
 
-	p, err := in.Plan(log, 1000)
+	p, err := checked.Plan(log, 1000)
 	if err == nil {
 		log.append(p.Events...)
 	}
@@ -245,23 +245,23 @@ func TestConformanceChains(t *testing.T) {
 	for suite, cases := range map[string][]*chainCase{"PKITS": readPKITS(t), "x509-limbo": readLimbo(t)} {
 		t.Run(suite, func(t *testing.T) {
 			agreed := 0
-			by := map[string]int{}
+			countByRule := map[string]int{}
 			for _, c := range cases {
-				err := c.answer()
+				err := c.validate()
 				if (err == nil) == c.valid {
 					agreed++
 					continue
 				}
 
-				rule := c.rule(err == nil)
-				by[rule]++
+				rule := c.deviationRule(err == nil)
+				countByRule[rule]++
 				if !documented[rule] {
 					t.Errorf("%s: %v, want valid: %v, and no rule of docs/evidence/correctness.md says why (%q)",
 						c.id, err, c.valid, rule)
 				}
 			}
 
-			t.Logf("%s: %d of %d agree; the others by rule: %v", suite, agreed, len(cases), by)
+			t.Logf("%s: %d of %d agree; the others by rule: %v", suite, agreed, len(cases), countByRule)
 		})
 	}
 }

@@ -18,12 +18,12 @@ import (
 // A deviation is a rule, named in docs/evidence/correctness.md, by which a result differs from a
 // suite's.
 type deviation struct {
-	name  string
-	taken bool // true if this project accepts the case and the suite rejects it
-	fits  func(c *chainCase, parsed []*x509.Certificate) bool
+	name     string
+	accepted bool // true if this project accepts the case and the suite rejects it
+	applies  func(c *chainCase, parsed []*x509.Certificate) bool
 }
 
-func any509(f func(*x509.Certificate) bool) func(*chainCase, []*x509.Certificate) bool {
+func anyCertificate(f func(*x509.Certificate) bool) func(*chainCase, []*x509.Certificate) bool {
 	return func(_ *chainCase, all []*x509.Certificate) bool { return slices.ContainsFunc(all, f) }
 }
 
@@ -45,8 +45,8 @@ func hasExtension(last int) func(*x509.Certificate) bool {
 }
 
 var deviations = []deviation{
-	{"name constraints", false, any509(hasExtension(30))},
-	{"certificate policies", false, any509(func(c *x509.Certificate) bool {
+	{"name constraints", false, anyCertificate(hasExtension(30))},
+	{"certificate policies", false, anyCertificate(func(c *x509.Certificate) bool {
 		return hasExtension(33)(c) || hasExtension(36)(c) || hasExtension(54)(c)
 	})},
 	{"certificate policies", true, func(_ *chainCase, all []*x509.Certificate) bool {
@@ -64,10 +64,10 @@ var deviations = []deviation{
 			return false
 		}
 
-		return !usableKey(c)
+		return !hasUsableKey(c)
 	}},
-	{"indirect lists", false, func(c *chainCase, _ []*x509.Certificate) bool { return c.refusesList("indirect") }},
-	{"indirect lists", true, func(_ *chainCase, all []*x509.Certificate) bool { return namesListIssuer(all[0]) }},
+	{"indirect lists", false, func(c *chainCase, _ []*x509.Certificate) bool { return c.refusesCRL("indirect") }},
+	{"indirect lists", true, func(_ *chainCase, all []*x509.Certificate) bool { return namesCRLIssuer(all[0]) }},
 	{"delta lists", false, func(c *chainCase, _ []*x509.Certificate) bool {
 		return slices.ContainsFunc(c.crls, func(der []byte) bool {
 			crl, err := certs.ParseCRL(der)
@@ -86,21 +86,21 @@ var deviations = []deviation{
 	}},
 }
 
-// rule returns the name of the first rule by which the answer may differ, or "".
-func (c *chainCase) rule(taken bool) string {
+// deviationRule returns the name of the first rule by which the answer may differ, or "".
+func (c *chainCase) deviationRule(accepted bool) string {
 	var parsed []*x509.Certificate
 	for _, der := range slices.Concat([][]byte{c.leaf}, c.others, c.roots) {
 		one, err := x509.ParseCertificate(der)
 		switch {
 		case err == nil:
 			parsed = append(parsed, one)
-		case taken: // this project tolerates harmless defects that crypto/x509 rejects
+		case accepted: // this project tolerates harmless defects that crypto/x509 rejects
 			return "form"
 		}
 	}
 
 	for _, d := range slices.Concat(deviations, formDeviations) {
-		if d.taken == taken && len(parsed) > 0 && d.fits(c, parsed) {
+		if d.accepted == accepted && len(parsed) > 0 && d.applies(c, parsed) {
 			return d.name
 		}
 	}
@@ -108,7 +108,7 @@ func (c *chainCase) rule(taken bool) string {
 	return ""
 }
 
-func (c *chainCase) refusesList(kind string) bool {
+func (c *chainCase) refusesCRL(kind string) bool {
 	return slices.ContainsFunc(c.crls, func(der []byte) bool {
 		_, err := certs.ParseCRL(der)
 		return err != nil && strings.Contains(err.Error(), kind)
@@ -141,8 +141,8 @@ func sharePolicy(all []*x509.Certificate) bool {
 	return shared == nil || len(shared) > 0
 }
 
-// namesListIssuer reports whether a certificate says that somebody else signs its CRL (cRLIssuer).
-func namesListIssuer(c *x509.Certificate) bool {
+// namesCRLIssuer reports whether a certificate says that somebody else signs its CRL (cRLIssuer).
+func namesCRLIssuer(c *x509.Certificate) bool {
 	value, _, ok := extensionOf(c, 2, 5, 29, 31)
 	var points []struct {
 		Point  asn1.RawValue  `asn1:"optional,tag:0"`
@@ -176,9 +176,9 @@ func documentedRules(t *testing.T) map[string]bool {
 	return rules
 }
 
-// usableKey reports whether an end entity's key may sign credentials, or is on P-256, which stands
+// hasUsableKey reports whether an end entity's key may sign credentials, or is on P-256, which stands
 // in for SM2 in the suites.
-func usableKey(c *certs.Certificate) bool {
+func hasUsableKey(c *certs.Certificate) bool {
 	_, ok := c.Algorithm()
 	return ok || c.KeyType() == "P-256"
 }

@@ -6,13 +6,12 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/revocation"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The CA issues its CRLs at full hours, and they arrive in the order of the steps.
+// A delta CRL can add revocations and holds, but only a newer complete CRL lifts a hold. The CA
+// issues its CRLs on the hour, and they arrive in the order of the steps.
 func TestDeltasOnlyAdd(t *testing.T) {
 	const (
 		complete = false
@@ -21,7 +20,7 @@ func TestDeltasOnlyAdd(t *testing.T) {
 	)
 	const (
 		valid   = statuslog.StatusValid
-		held    = statuslog.StatusSuspended
+		onHold  = statuslog.StatusSuspended
 		revoked = statuslog.StatusRevoked
 	)
 	type step struct {
@@ -39,33 +38,33 @@ func TestDeltasOnlyAdd(t *testing.T) {
 		"a revocation before any complete CRL": {{delta, 2, certs.KeyCompromise, revoked}},
 		"a revocation in an outdated delta":    {{complete, 3, omitted, 0}, {delta, 2, certs.KeyCompromise, revoked}},
 		"removeFromCRL waits": {
-			{complete, 1, certs.CertificateHold, held},
-			{delta, 2, omitted, held},
-			{delta, 3, certs.RemoveFromCRL, held},
+			{complete, 1, certs.CertificateHold, onHold},
+			{delta, 2, omitted, onHold},
+			{delta, 3, certs.RemoveFromCRL, onHold},
 			{complete, 4, omitted, valid},
 		},
 		"only a newer complete CRL lifts a delta's hold": {
-			{delta, 3, certs.CertificateHold, held},
-			{complete, 2, omitted, held},
-			{complete, 3, omitted, held},
+			{delta, 3, certs.CertificateHold, onHold},
+			{complete, 2, omitted, onHold},
+			{complete, 3, omitted, onHold},
 			{complete, 4, omitted, valid},
 			{delta, 3, certs.CertificateHold, valid},
 		},
 		"a hold that is lifted and renewed": {
-			{complete, 1, certs.CertificateHold, held},
-			{delta, 3, certs.CertificateHold, held},
+			{complete, 1, certs.CertificateHold, onHold},
+			{delta, 3, certs.CertificateHold, onHold},
 			{complete, 2, omitted, valid},
-			{delta, 3, certs.CertificateHold, held},
+			{delta, 3, certs.CertificateHold, onHold},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			p := w.listing([]string{first}, nil)
+			p := w.newProvinceWithCRLs([]string{crl1URL}, nil)
 			for i, s := range steps {
-				made := now - 10*hour + s.hour*hour
+				issuedAt := now - 10*hour + s.hour*hour
 				template := certs.CRLTemplate{
 					Number:     big.NewInt(int64(s.hour)),
-					ThisUpdate: made,
+					ThisUpdate: issuedAt,
 					NextUpdate: now + hour,
 				}
 				if s.delta {
@@ -73,14 +72,12 @@ func TestDeltasOnlyAdd(t *testing.T) {
 				}
 
 				if s.reason != omitted {
-					template.Entries = []certs.RevokedEntry{entry(0, s.reason, made-1)}
+					template.Entries = []certs.RevokedEntry{crlEntry(0, s.reason, issuedAt-1)}
 				}
 
-				in := trusttest.Must(revocation.CheckFetched(
-					w.make(template), &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew,
-				))
-				if !in.IsFullyImported() {
-					w.apply(in, nil)
+				checked := trusttest.Must(w.checkFetched(p, w.signCRL(template)))
+				if !checked.IsFullyImported() {
+					w.importChecked(checked, nil)
 				}
 
 				subject := statuslog.CertificateSubject(w.ca.Subject(), serial(0))
@@ -95,16 +92,16 @@ func TestDeltasOnlyAdd(t *testing.T) {
 
 func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 	w := newWorld(t)
-	older := w.template(now - 2*hour)
-	newer := w.template(now - hour)
+	older := w.nextTemplate(now - 2*hour)
+	newer := w.nextTemplate(now - hour)
 	older.BaseNumber = big.NewInt(1)
 	newer.BaseNumber = big.NewInt(1)
-	events := w.take(w.make(newer), 1).Events
+	events := w.importInPages(w.signCRL(newer), 1).Events
 	if len(events) != 1 || events[0].Subject != statuslog.DeltaCRLSubject(statuslog.CRLSubject(w.ca, nil)) {
 		t.Errorf("events of a delta CRL = %+v, want one that does not count as a complete CRL", events)
 	}
 
-	if _, err := w.check(w.make(older)); err == nil {
+	if _, err := w.checkCRL(w.signCRL(older)); err == nil {
 		t.Error("Check accepts an older delta CRL")
 	}
 }
@@ -113,29 +110,25 @@ func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 // revocations of 2.
 func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
 	w := newWorld(t)
-	p := w.listing([]string{first}, nil)
-	fetch := func(number int64, base *big.Int, entries ...certs.RevokedEntry) int {
-		crl := w.make(certs.CRLTemplate{
+	p := w.newProvinceWithCRLs([]string{crl1URL}, nil)
+	importAndCountEvents := func(number int64, base *big.Int, entries ...certs.RevokedEntry) int {
+		crl := w.signCRL(certs.CRLTemplate{
 			Number:     big.NewInt(number),
 			BaseNumber: base,
 			ThisUpdate: now - trust.Time(5-number)*hour,
 			NextUpdate: now + hour,
 			Entries:    entries,
 		})
-		return len(
-			w.apply(revocation.CheckFetched(
-				crl, &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew,
-			)).Events,
-		)
+		return len(w.importChecked(w.checkFetched(p, crl)).Events)
 	}
 
-	fetch(1, nil)
-	if got := fetch(3, big.NewInt(2), entry(0, certs.KeyCompromise, now-3*hour)); got != 1 {
+	importAndCountEvents(1, nil)
+	if got := importAndCountEvents(3, big.NewInt(2), crlEntry(0, certs.KeyCompromise, now-3*hour)); got != 1 {
 		t.Errorf("a delta without its base gives %d events, want only its revocation", got)
 	}
 
-	fetch(2, nil)
-	if got := fetch(4, big.NewInt(2)); got != 1 {
+	importAndCountEvents(2, nil)
+	if got := importAndCountEvents(4, big.NewInt(2)); got != 1 {
 		t.Errorf("a delta with its base gives %d events, want its own", got)
 	}
 }

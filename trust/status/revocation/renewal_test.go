@@ -15,9 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// respelled renews the CA's certificate with the same key, and the same name in another string type
-// and letter case.
-func (w *world) respelled() *certs.Certificate {
+// caWithRespelledName renews the CA's certificate with the same key, and the same name in another
+// string type and letter case.
+func (w *world) caWithRespelledName() *certs.Certificate {
 	w.t.Helper()
 	printable := []byte("\x13\x06CRL CA")
 	utf8 := []byte("\x0c\x06crl ca")
@@ -34,7 +34,8 @@ func (w *world) respelled() *certs.Certificate {
 // of the name.
 func TestOtherSpelling(t *testing.T) {
 	w := newWorld(t)
-	der, err := certs.MakeCRL(w.template(now-hour, entry(1, certs.KeyCompromise, now-9*hour)), w.respelled(), w.key)
+	template := w.nextTemplate(now-hour, crlEntry(1, certs.KeyCompromise, now-9*hour))
+	der, err := certs.MakeCRL(template, w.caWithRespelledName(), w.key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,13 +49,14 @@ func TestOtherSpelling(t *testing.T) {
 		t.Fatal("the CRL spells the name as the certificate does")
 	}
 
-	w.take(crl, 100)
-	w.want(1, statuslog.StatusRevoked, now-9*hour)
-	w.take(w.make(w.template(now, entry(1, certs.KeyCompromise, now-9*hour))), 100) // one series, however it is spelled
+	w.importInPages(crl, 100)
+	w.assertCertStatus(1, statuslog.StatusRevoked, now-9*hour)
+	// Both spellings belong to one series.
+	w.importInPages(w.signNextCRL(now, crlEntry(1, certs.KeyCompromise, now-9*hour)), 100)
 }
 
-// TestTwoKeys: a CA with two keys under one name keeps a list for each. Neither lifts the holds of
-// the other, and each has numbers of its own.
+// A CA with two keys under one name has a separately numbered CRL series for each key. Neither
+// series lifts the holds of the other.
 func TestTwoKeys(t *testing.T) {
 	w := newWorld(t)
 	second := *w
@@ -64,23 +66,23 @@ func TestTwoKeys(t *testing.T) {
 		Path:   []*certs.Certificate{second.ca},
 	})
 	second.anchors = w.anchors
-	second.number = 100
-	w.take(w.make(w.template(now-5*hour, entry(1, certs.CertificateHold, now-9*hour))), 100)
-	second.take(second.make(second.template(now-4*hour, entry(2, certs.CertificateHold, now-9*hour))), 100)
+	second.lastCRLNumber = 100
+	w.importInPages(w.signNextCRL(now-5*hour, crlEntry(1, certs.CertificateHold, now-9*hour)), 100)
+	second.importInPages(second.signNextCRL(now-4*hour, crlEntry(2, certs.CertificateHold, now-9*hour)), 100)
 
 	// a lower number, of the other key
-	w.take(w.make(w.template(now-3*hour, entry(1, certs.CertificateHold, now-9*hour))), 100)
-	w.want(1, statuslog.StatusSuspended, now-9*hour)
-	w.want(2, statuslog.StatusSuspended, now-9*hour)
-	second.take(second.make(second.template(now-2*hour)), 100)
-	w.want(1, statuslog.StatusSuspended, now-9*hour)
-	w.want(2, statuslog.StatusValid, now-2*hour)
+	w.importInPages(w.signNextCRL(now-3*hour, crlEntry(1, certs.CertificateHold, now-9*hour)), 100)
+	w.assertCertStatus(1, statuslog.StatusSuspended, now-9*hour)
+	w.assertCertStatus(2, statuslog.StatusSuspended, now-9*hour)
+	second.importInPages(second.signNextCRL(now-2*hour), 100)
+	w.assertCertStatus(1, statuslog.StatusSuspended, now-9*hour)
+	w.assertCertStatus(2, statuslog.StatusValid, now-2*hour)
 }
 
 // Among a CA's certificates for one key, Check uses the one that was in force when the CRL was issued.
 func TestRenewedCA(t *testing.T) {
 	w := newWorld(t)
-	renewed := func(from, until trust.Time) *certs.Certificate {
+	newCACert := func(from, until trust.Time) *certs.Certificate {
 		der, err := certs.CreateSelfSigned(rand.Reader, certs.Template{
 			CommonName: "CRL CA",
 			NotBefore:  from,
@@ -100,24 +102,24 @@ func TestRenewedCA(t *testing.T) {
 		return c
 	}
 
-	ended := renewed(now-100*hour, now-50*hour)
-	current := renewed(now-60*hour, now+100*hour)
+	expired := newCACert(now-100*hour, now-50*hour)
+	current := newCACert(now-60*hour, now+100*hour)
 	anchor := func(ca *certs.Certificate) *list.AcceptedAnchor {
 		return &list.AcceptedAnchor{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{ca}}
 	}
 
-	crl := w.make(w.template(now - hour))
+	crl := w.signNextCRL(now - hour)
 	for name, c := range map[string]struct {
-		anchors []*list.AcceptedAnchor
-		good    bool
+		anchors      []*list.AcceptedAnchor
+		wantAccepted bool
 	}{
-		"ended only":          {[]*list.AcceptedAnchor{anchor(ended)}, false},
-		"ended, then renewed": {[]*list.AcceptedAnchor{anchor(ended), anchor(current)}, true},
+		"ended only":          {[]*list.AcceptedAnchor{anchor(expired)}, false},
+		"ended, then renewed": {[]*list.AcceptedAnchor{anchor(expired), anchor(current)}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := revocation.Check(crl, &national.Document{}, c.anchors, police, w.log, now, skew)
-			if (err == nil) != c.good {
-				t.Errorf("Check = %v, want it taken: %v", err, c.good)
+			if (err == nil) != c.wantAccepted {
+				t.Errorf("Check = %v, want it taken: %v", err, c.wantAccepted)
 			}
 		})
 	}
@@ -145,7 +147,7 @@ func TestRecertifiedCA(t *testing.T) {
 					Effective:        now - 2*hour,
 				})
 
-				crl := w.make(w.template(now - hour))
+				crl := w.signNextCRL(now - hour)
 				_, err := revocation.Check(crl, &national.Document{}, anchors, police, w.log, now, skew)
 				if want := reason != certs.CACompromise; (err == nil) != want {
 					t.Errorf("Check() = %v, want success: %v", err, want)
@@ -159,7 +161,7 @@ func TestRecertifiedCA(t *testing.T) {
 func TestRevokedSigner(t *testing.T) {
 	w := newWorld(t)
 	subject := statuslog.CertificateSubject(w.ca.Issuer(), w.ca.SerialDER)
-	ended := func(s statuslog.Status) {
+	logCAStatus := func(s statuslog.Status) {
 		w.log.append(statuslog.Event{
 			Kind:      statuslog.KindCertificate,
 			Subject:   subject,
@@ -168,20 +170,20 @@ func TestRevokedSigner(t *testing.T) {
 		})
 	}
 
-	before := w.make(w.template(now - 3*hour))
-	after := w.make(w.template(now - hour))
-	ended(statuslog.StatusSuperseded)
-	if _, err := w.check(before); err != nil {
+	before := w.signNextCRL(now - 3*hour)
+	after := w.signNextCRL(now - hour)
+	logCAStatus(statuslog.StatusSuperseded)
+	if _, err := w.checkCRL(before); err != nil {
 		t.Errorf("made before the certificate was superseded: Check = %v, want it taken", err)
 	}
 
-	if _, err := w.check(after); err == nil {
+	if _, err := w.checkCRL(after); err == nil {
 		t.Error("made after the certificate was superseded: it is taken")
 	}
 
-	w.log = newMemory()
-	ended(statuslog.StatusRevoked)
-	if _, err := w.check(before); err == nil {
+	w.log = newFakeLog()
+	logCAStatus(statuslog.StatusRevoked)
+	if _, err := w.checkCRL(before); err == nil {
 		t.Error("signed with a key that was revoked since: it is taken")
 	}
 }
@@ -191,14 +193,14 @@ func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
 	w := newWorld(t)
 	w.anchors[0].Path = w.anchors[1].Path
 	subject := statuslog.CertificateSubject(w.ca.Issuer(), w.ca.SerialDER)
-	w.log.appendAs(other, statuslog.Event{
+	w.log.appendAs(otherAuthority, statuslog.Event{
 		Kind:      statuslog.KindCertificate,
 		Subject:   subject,
 		Status:    statuslog.StatusRevoked,
 		Effective: now - 2*hour,
 	})
-	crl := w.make(w.template(now))
-	for authority, accepted := range map[string]bool{police: true, other: false} {
+	crl := w.signNextCRL(now)
+	for authority, accepted := range map[string]bool{police: true, otherAuthority: false} {
 		t.Run("imported by "+authority, func(t *testing.T) {
 			_, err := revocation.Check(crl, &national.Document{}, w.anchors, authority, w.log, now, skew)
 			if (err == nil) != accepted {
@@ -215,18 +217,19 @@ func TestNamesakeOfAHigherCA(t *testing.T) {
 	namesake := newWorld(t)
 	between, _ := newCA(t, "Subordinate CA")
 	w.anchors[0].Path = []*certs.Certificate{namesake.ca, between, w.ca}
-	forged := namesake.make(namesake.template(now, entry(1, certs.KeyCompromise, now-hour)))
-	_, err := revocation.Check(forged, &national.Document{}, w.anchors, other, w.log, now, skew)
+	forged := namesake.signNextCRL(now, crlEntry(1, certs.KeyCompromise, now-hour))
+	_, err := revocation.Check(forged, &national.Document{}, w.anchors, otherAuthority, w.log, now, skew)
 	if r, refused := trust.AsRefusal(err); !refused || r.Code != trust.UnknownAuthority {
 		t.Errorf("Check(the namesake's CRL) = %v, want %s", err, trust.UnknownAuthority)
 	}
 
-	if _, err := w.check(w.make(w.template(now))); err != nil {
+	if _, err := w.checkCRL(w.signNextCRL(now)); err != nil {
 		t.Errorf("Check(the real CA's CRL) = %v, want nil", err)
 	}
 
 	w.anchors[0].Path = []*certs.Certificate{namesake.ca, w.ca}
-	if _, err := revocation.Check(forged, &national.Document{}, w.anchors, other, w.log, now, skew); err != nil {
+	_, err = revocation.Check(forged, &national.Document{}, w.anchors, otherAuthority, w.log, now, skew)
+	if err != nil {
 		t.Errorf("Check(a CRL under a new key that the CA has certified itself) = %v, want nil", err)
 	}
 }

@@ -22,27 +22,27 @@ import (
 )
 
 const (
-	police = "11310000002420084Y"
-	other  = "11310000002420164J"
-	skew   = time.Minute
-	hour   = trust.Time(3600)
+	police         = "11310000002420084Y"
+	otherAuthority = "11310000002420164J"
+	skew           = time.Minute
+	hour           = trust.Time(3600)
 )
 
 var now, _ = trust.ParseTime("2026-06-10T00:00:00Z")
 
-// A memory is an in-memory log.
-type memory struct {
+// A fakeLog is an in-memory log.
+type fakeLog struct {
 	position uint64
 	entries  map[trust.Subject][]statuslog.Entry
 	order    []trust.Subject
-	broken   error
+	readErr  error
 }
 
-func newMemory() *memory { return &memory{entries: map[trust.Subject][]statuslog.Entry{}} }
+func newFakeLog() *fakeLog { return &fakeLog{entries: map[trust.Subject][]statuslog.Entry{}} }
 
-func (m *memory) append(events ...statuslog.Event) { m.appendAs(statuslog.CRLAuthority, events...) }
+func (m *fakeLog) append(events ...statuslog.Event) { m.appendAs(statuslog.CRLAuthority, events...) }
 
-func (m *memory) appendAs(authority string, events ...statuslog.Event) {
+func (m *fakeLog) appendAs(authority string, events ...statuslog.Event) {
 	for i, e := range events {
 		if _, known := m.entries[e.Subject]; !known {
 			m.order = append(m.order, e.Subject)
@@ -58,13 +58,13 @@ func (m *memory) appendAs(authority string, events ...statuslog.Event) {
 	m.position++
 }
 
-func (m *memory) Events(authority string, _ statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+func (m *fakeLog) Events(authority string, _ statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
 	return slices.DeleteFunc(slices.Clone(m.entries[s]), func(e statuslog.Entry) bool {
 		return e.Authority != authority
-	}), m.broken
+	}), m.readErr
 }
 
-func (m *memory) ForEachCertificate(f func(trust.Subject, []statuslog.Entry) error) error {
+func (m *fakeLog) ForEachCertificate(f func(trust.Subject, []statuslog.Entry) error) error {
 	for _, s := range m.order {
 		if e, _ := m.Events(statuslog.CRLAuthority, 0, s); len(e) > 0 && e[0].Kind == statuslog.KindCertificate {
 			if err := f(s, e); err != nil {
@@ -77,12 +77,12 @@ func (m *memory) ForEachCertificate(f func(trust.Subject, []statuslog.Entry) err
 }
 
 type world struct {
-	t       *testing.T
-	ca      *certs.Certificate
-	key     *sm2sig.PrivateKey
-	anchors []*list.AcceptedAnchor
-	log     *memory
-	number  int64
+	t             *testing.T
+	ca            *certs.Certificate
+	key           *sm2sig.PrivateKey
+	anchors       []*list.AcceptedAnchor
+	log           *fakeLog
+	lastCRLNumber int64
 }
 
 func newCA(t *testing.T, name string) (*certs.Certificate, *sm2sig.PrivateKey) {
@@ -112,10 +112,10 @@ func newCA(t *testing.T, name string) (*certs.Certificate, *sm2sig.PrivateKey) {
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, log: newMemory(), number: 1}
+	w := &world{t: t, log: newFakeLog(), lastCRLNumber: 1}
 	w.ca, w.key = newCA(t, "CRL CA")
 	w.anchors = []*list.AcceptedAnchor{
-		{Anchor: list.Anchor{Authority: other}, Path: []*certs.Certificate{}},
+		{Anchor: list.Anchor{Authority: otherAuthority}, Path: []*certs.Certificate{}},
 		{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{w.ca}},
 	}
 	return w
@@ -123,21 +123,21 @@ func newWorld(t *testing.T) *world {
 
 func serial(n int) []byte { return []byte{2, 2, byte(1 + n>>8&0x3f), byte(n)} }
 
-func entry(n int, r certs.Reason, revoked trust.Time) certs.RevokedEntry {
+func crlEntry(n int, r certs.Reason, revoked trust.Time) certs.RevokedEntry {
 	return certs.RevokedEntry{SerialDER: serial(n), RevokedAt: revoked, Reason: r}
 }
 
-func (w *world) template(made trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
-	w.number++
+func (w *world) nextTemplate(issuedAt trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
+	w.lastCRLNumber++
 	return certs.CRLTemplate{
-		Number:     big.NewInt(w.number),
-		ThisUpdate: made,
+		Number:     big.NewInt(w.lastCRLNumber),
+		ThisUpdate: issuedAt,
 		NextUpdate: now + 24*hour,
 		Entries:    entries,
 	}
 }
 
-func (w *world) make(t certs.CRLTemplate) *certs.CRL {
+func (w *world) signCRL(t certs.CRLTemplate) *certs.CRL {
 	w.t.Helper()
 	der, err := certs.MakeCRL(t, w.ca, w.key)
 	if err != nil {
@@ -152,26 +152,32 @@ func (w *world) make(t certs.CRLTemplate) *certs.CRL {
 	return c
 }
 
-func (w *world) check(c *certs.CRL) (*revocation.CheckedCRL, error) {
+// signNextCRL returns a CRL with the next number.
+func (w *world) signNextCRL(issuedAt trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
+	w.t.Helper()
+	return w.signCRL(w.nextTemplate(issuedAt, entries...))
+}
+
+func (w *world) checkCRL(c *certs.CRL) (*revocation.CheckedCRL, error) {
 	return revocation.Check(c, &national.Document{}, w.anchors, police, w.log, now, skew)
 }
 
-// take imports a CRL in pages of the given size and returns the counts.
-func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
+// importInPages imports a CRL in pages of the given size and returns the counts.
+func (w *world) importInPages(c *certs.CRL, pageSize int) (total revocation.Plan) {
 	w.t.Helper()
 	for range 1000 {
-		in, err := w.check(c)
+		checked, err := w.checkCRL(c)
 		if err != nil {
 			w.t.Fatal(err)
 		}
 
-		p, err := in.Plan(w.log, page)
+		p, err := checked.Plan(w.log, pageSize)
 		if err != nil {
 			w.t.Fatal(err)
 		}
 
-		if (len(p.Events) > page && !p.IsComplete) || len(p.Events) > page+1 {
-			w.t.Fatalf("plan of %d events, want at most %d", len(p.Events), page)
+		if (len(p.Events) > pageSize && !p.IsComplete) || len(p.Events) > pageSize+1 {
+			w.t.Fatalf("plan of %d events, want at most %d", len(p.Events), pageSize)
 		}
 
 		w.log.append(p.Events...)
@@ -189,31 +195,33 @@ func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
 	return total
 }
 
-func (w *world) status(n int) statuslog.State {
+func (w *world) certState(n int) statuslog.State {
 	return statuslog.Fold(w.log.entries[statuslog.CertificateSubject(w.ca.Subject(), serial(n))], now)
 }
 
-func (w *world) want(n int, status statuslog.Status, since trust.Time) {
+func (w *world) assertCertStatus(n int, status statuslog.Status, since trust.Time) {
 	w.t.Helper()
-	if got := w.status(n); got.Status != status || (status != 0 && got.Since != since) {
+	if got := w.certState(n); got.Status != status || (status != 0 && got.Since != since) {
 		w.t.Errorf("certificate %d: %s since %s, want %s since %s", n, got.Status, got.Since, status, since)
 	}
 }
 
+// TestImport imports four CRLs in turn, and checks the statuses of the certificates, which are
+// identified by serial number.
 func TestImport(t *testing.T) {
 	w := newWorld(t)
-	invalid := entry(4, certs.KeyCompromise, now-5*hour)
+	invalid := crlEntry(4, certs.KeyCompromise, now-5*hour)
 	invalid.InvalidityDate = now - 50*hour
-	late := entry(5, certs.Unspecified, now+hour)
-	first := w.make(w.template(
+	late := crlEntry(5, certs.Unspecified, now+hour)
+	first := w.signNextCRL(
 		now-3*hour,
-		entry(1, certs.Superseded, now-9*hour),
-		entry(2, certs.CertificateHold, now-8*hour),
-		entry(3, certs.CertificateHold, now-8*hour),
+		crlEntry(1, certs.Superseded, now-9*hour),
+		crlEntry(2, certs.CertificateHold, now-8*hour),
+		crlEntry(3, certs.CertificateHold, now-8*hour),
 		invalid,
 		late,
-	))
-	p := w.take(first, 100)
+	)
+	p := w.importInPages(first, 100)
 	if len(p.Events) != 6 {
 		t.Fatalf("first CRL: %d events, want 5 about certificates and 1 about the CRL", len(p.Events))
 	}
@@ -223,7 +231,8 @@ func TestImport(t *testing.T) {
 	}
 
 	if p.ChangedCount+p.LiftedCount+p.KeptWorseCount != 0 {
-		t.Errorf("first CRL: %d changed, %d lifted, %d kept, want none", p.ChangedCount, p.LiftedCount, p.KeptWorseCount)
+		t.Errorf("first CRL: %d changed, %d lifted, %d kept, want none",
+			p.ChangedCount, p.LiftedCount, p.KeptWorseCount)
 	}
 
 	last := p.Events[5]
@@ -247,12 +256,12 @@ func TestImport(t *testing.T) {
 		t.Errorf("last event: Subject = %v, want %v", last.Subject, statuslog.CRLSubject(w.ca, nil))
 	}
 
-	w.want(1, statuslog.StatusSuperseded, now-9*hour)
-	w.want(2, statuslog.StatusSuspended, now-8*hour)
-	w.want(4, statuslog.StatusRevoked, now-50*hour)
-	w.want(5, statuslog.StatusRevoked, now-3*hour) // at the latest when the list was made
+	w.assertCertStatus(1, statuslog.StatusSuperseded, now-9*hour)
+	w.assertCertStatus(2, statuslog.StatusSuspended, now-8*hour)
+	w.assertCertStatus(4, statuslog.StatusRevoked, now-50*hour)
+	w.assertCertStatus(5, statuslog.StatusRevoked, now-3*hour) // at the latest when the list was made
 
-	if again := w.take(first, 100); len(again.Events) != 0 {
+	if again := w.importInPages(first, 100); len(again.Events) != 0 {
 		t.Errorf("the same again: %d events, want none", len(again.Events))
 	}
 
@@ -265,13 +274,13 @@ func TestImport(t *testing.T) {
 		Effective: now - 2*hour,
 		Reason:    "by hand",
 	})
-	second := w.make(w.template(
+	second := w.signNextCRL(
 		now-hour,
-		entry(3, certs.CessationOfOperation, now-2*hour),
-		entry(1, certs.KeyCompromise, now-4*hour),
-		entry(4, certs.Superseded, now-60*hour),
-	))
-	p = w.take(second, 100)
+		crlEntry(3, certs.CessationOfOperation, now-2*hour),
+		crlEntry(1, certs.KeyCompromise, now-4*hour),
+		crlEntry(4, certs.Superseded, now-60*hour),
+	)
+	p = w.importInPages(second, 100)
 	if len(p.Events) != 4 {
 		t.Errorf("second CRL: len(Events) = %d, want 4", len(p.Events))
 	}
@@ -292,44 +301,44 @@ func TestImport(t *testing.T) {
 		t.Errorf("second CRL: KeptWorseCount = %d, want 1", p.KeptWorseCount)
 	}
 
-	w.want(1, statuslog.StatusRevoked, now-9*hour) // the earlier date wins
-	w.want(2, statuslog.StatusValid, now-hour)
-	w.want(3, statuslog.StatusCancelled, now-2*hour)
-	w.want(4, statuslog.StatusRevoked, now-50*hour)
-	w.want(5, statuslog.StatusRevoked, now-3*hour)
-	w.want(9, statuslog.StatusSuspended, now-2*hour) // the authority's own hold is not lifted
-	if again := w.take(second, 100); len(again.Events) != 0 {
+	w.assertCertStatus(1, statuslog.StatusRevoked, now-9*hour) // the earlier date wins
+	w.assertCertStatus(2, statuslog.StatusValid, now-hour)
+	w.assertCertStatus(3, statuslog.StatusCancelled, now-2*hour)
+	w.assertCertStatus(4, statuslog.StatusRevoked, now-50*hour)
+	w.assertCertStatus(5, statuslog.StatusRevoked, now-3*hour)
+	w.assertCertStatus(9, statuslog.StatusSuspended, now-2*hour) // the authority's own hold is not lifted
+	if again := w.importInPages(second, 100); len(again.Events) != 0 {
 		t.Errorf("the second again: %+v, want nothing", again.Events)
 	}
 
 	// removeFromCRL lifts, too; a hold can come back; an earlier date moves the date.
-	third := w.make(w.template(
+	third := w.signNextCRL(
 		now,
-		entry(2, certs.CertificateHold, now-8*hour),
-		entry(3, certs.CessationOfOperation, now-6*hour),
-	))
-	w.take(third, 100)
-	w.want(2, statuslog.StatusSuspended, now-8*hour)
-	w.want(3, statuslog.StatusCancelled, now-6*hour)
-	w.take(
-		w.make(w.template(now, entry(2, certs.RemoveFromCRL, now-8*hour), entry(8, certs.RemoveFromCRL, now-8*hour))),
+		crlEntry(2, certs.CertificateHold, now-8*hour),
+		crlEntry(3, certs.CessationOfOperation, now-6*hour),
+	)
+	w.importInPages(third, 100)
+	w.assertCertStatus(2, statuslog.StatusSuspended, now-8*hour)
+	w.assertCertStatus(3, statuslog.StatusCancelled, now-6*hour)
+	w.importInPages(
+		w.signNextCRL(now, crlEntry(2, certs.RemoveFromCRL, now-8*hour), crlEntry(8, certs.RemoveFromCRL, now-8*hour)),
 		100,
 	)
-	w.want(2, statuslog.StatusValid, now)
-	w.want(8, 0, 0)
+	w.assertCertStatus(2, statuslog.StatusValid, now)
+	w.assertCertStatus(8, 0, 0)
 }
 
-// Each partition of a CA's certificates has its own CRL numbers and holds.
-// After a theft of the operator's key, the next CRL settles the doubts about its CA's certificates.
+// After a compromise of the operator's key has made revocations void, the next CRL settles the
+// doubts about its CA's certificates.
 func TestCRLSettlesDoubts(t *testing.T) {
 	w := newWorld(t)
 	w.anchors[0].Path = []*certs.Certificate{{SerialDER: serial(3)}}
-	w.take(
-		w.make(w.template(
+	w.importInPages(
+		w.signNextCRL(
 			now-2*hour,
-			entry(1, certs.KeyCompromise, now-3*hour),
-			entry(2, certs.KeyCompromise, now-3*hour),
-		)),
+			crlEntry(1, certs.KeyCompromise, now-3*hour),
+			crlEntry(2, certs.KeyCompromise, now-3*hour),
+		),
 		10,
 	)
 	for _, n := range []int{3, 4} {
@@ -346,36 +355,38 @@ func TestCRLSettlesDoubts(t *testing.T) {
 		entries[0].Void = entries[0].IsAdverse()
 	}
 
-	w.take(w.make(w.template(now-hour, entry(1, certs.KeyCompromise, now-3*hour))), 10)
-	w.want(1, statuslog.StatusRevoked, now-3*hour)
-	w.want(2, statuslog.StatusValid, now-hour)
-	w.want(3, statuslog.StatusValid, now-hour)
-	w.want(4, statuslog.StatusInDoubt, now-3*hour) // it may be another CA's
+	w.importInPages(w.signNextCRL(now-hour, crlEntry(1, certs.KeyCompromise, now-3*hour)), 10)
+	w.assertCertStatus(1, statuslog.StatusRevoked, now-3*hour)
+	w.assertCertStatus(2, statuslog.StatusValid, now-hour)
+	w.assertCertStatus(3, statuslog.StatusValid, now-hour)
+	w.assertCertStatus(4, statuslog.StatusInDoubt, now-3*hour) // it may be another CA's
 }
 
+// Each partition of a CA's certificates has its own CRL numbers and holds.
 func TestParts(t *testing.T) {
 	w := newWorld(t)
-	part := func(name byte, number int64, made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
-		c := w.template(made, entries...)
+	signPartitionCRL := func(name byte, number int64, issuedAt trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
+		c := w.nextTemplate(issuedAt, entries...)
 		c.Number = big.NewInt(number)
 		c.ExtraExtensions = []pkix.Extension{{
 			Id:       asn1.ObjectIdentifier{2, 5, 29, 28},
 			Critical: true,
 			Value:    []byte{0x30, 7, 0xa0, 5, 0xa0, 3, 0x86, 1, name},
 		}}
-		return w.make(c)
+		return w.signCRL(c)
 	}
 
-	w.take(
-		part('a', 9, now-3*hour, entry(1, certs.CertificateHold, now-9*hour), entry(2, certs.Superseded, now-9*hour)),
+	w.importInPages(
+		signPartitionCRL('a', 9, now-3*hour,
+			crlEntry(1, certs.CertificateHold, now-9*hour), crlEntry(2, certs.Superseded, now-9*hour)),
 		100,
 	)
-	w.take(part('b', 3, now-3*hour, entry(3, certs.CertificateHold, now-9*hour)), 100)
-	w.take(part('b', 4, now-2*hour), 100)
-	w.want(1, statuslog.StatusSuspended, now-9*hour)
-	w.want(2, statuslog.StatusSuperseded, now-9*hour)
-	w.want(3, statuslog.StatusValid, now-2*hour)
-	if _, err := w.check(part('a', 8, now)); err == nil {
+	w.importInPages(signPartitionCRL('b', 3, now-3*hour, crlEntry(3, certs.CertificateHold, now-9*hour)), 100)
+	w.importInPages(signPartitionCRL('b', 4, now-2*hour), 100)
+	w.assertCertStatus(1, statuslog.StatusSuspended, now-9*hour)
+	w.assertCertStatus(2, statuslog.StatusSuperseded, now-9*hour)
+	w.assertCertStatus(3, statuslog.StatusValid, now-2*hour)
+	if _, err := w.checkCRL(signPartitionCRL('a', 8, now)); err == nil {
 		t.Error("a lower number of the same part is taken")
 	}
 
@@ -392,11 +403,11 @@ func TestCheckRefuses(t *testing.T) {
 		caller string
 		code   trust.RefusalCode
 	}{
-		{"the next one", func(w *world) *certs.CRL { return w.make(w.template(now)) }, police, ""},
+		{"the next one", func(w *world) *certs.CRL { return w.signNextCRL(now) }, police, ""},
 		{
 			"another authority's",
-			func(w *world) *certs.CRL { return w.make(w.template(now)) },
-			other,
+			func(w *world) *certs.CRL { return w.signNextCRL(now) },
+			otherAuthority,
 			trust.UnknownAuthority,
 		},
 		{
@@ -404,7 +415,7 @@ func TestCheckRefuses(t *testing.T) {
 			func(w *world) *certs.CRL {
 				foreign := newWorld(w.t)
 				foreign.ca, foreign.key = newCA(w.t, "Foreign CA")
-				return foreign.make(foreign.template(now))
+				return foreign.signNextCRL(now)
 			},
 			police,
 			trust.UnknownAuthority,
@@ -413,47 +424,47 @@ func TestCheckRefuses(t *testing.T) {
 			"signed with another key",
 			func(w *world) *certs.CRL {
 				impostor := newWorld(w.t) // a CA of the same name with another key
-				return impostor.make(impostor.template(now))
+				return impostor.signNextCRL(now)
 			},
 			police,
 			trust.BadSignature,
 		},
 		{
 			"from the future",
-			func(w *world) *certs.CRL { return w.make(w.template(now + 61)) },
+			func(w *world) *certs.CRL { return w.signNextCRL(now + 61) },
 			police,
 			trust.FromFuture,
 		},
 		{"expired", func(w *world) *certs.CRL {
-			c := w.template(now - hour)
+			c := w.nextTemplate(now - hour)
 			c.NextUpdate = now
-			return w.make(c)
+			return w.signCRL(c)
 		}, police, trust.Expired},
 		{"made after the CA had ended", func(w *world) *certs.CRL {
-			c := w.template(now - 10001*hour)
-			return w.make(c)
+			c := w.nextTemplate(now - 10001*hour)
+			return w.signCRL(c)
 		}, police, trust.BadSignature},
 		{"a lower number", func(w *world) *certs.CRL {
-			c := w.template(now)
+			c := w.nextTemplate(now)
 			c.Number = big.NewInt(10)
-			return w.make(c)
+			return w.signCRL(c)
 		}, police, trust.Rollback},
 		{
 			"an earlier time",
-			func(w *world) *certs.CRL { return w.make(w.template(now - 2*hour)) },
+			func(w *world) *certs.CRL { return w.signNextCRL(now - 2*hour) },
 			police,
 			trust.Rollback,
 		},
 		{"the same number, other content", func(w *world) *certs.CRL {
-			c := w.template(now-hour, entry(1, certs.Superseded, now-9*hour))
+			c := w.nextTemplate(now-hour, crlEntry(1, certs.Superseded, now-9*hour))
 			c.Number = big.NewInt(11)
-			return w.make(c)
+			return w.signCRL(c)
 		}, police, trust.Equivocation},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
-			w.number = 10
-			w.take(w.make(w.template(now-hour)), 10)
+			w.lastCRLNumber = 10
+			w.importInPages(w.signNextCRL(now-hour), 10)
 
 			_, err := revocation.Check(c.crl(w), &national.Document{}, w.anchors, c.caller, w.log, now, skew)
 			r, refused := trust.AsRefusal(err)
@@ -466,18 +477,18 @@ func TestCheckRefuses(t *testing.T) {
 
 func TestUnreadableLog(t *testing.T) {
 	w := newWorld(t)
-	c := w.make(w.template(now, entry(1, certs.Superseded, now)))
-	in, err := w.check(c)
+	c := w.signNextCRL(now, crlEntry(1, certs.Superseded, now))
+	checked, err := w.checkCRL(c)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	w.log.broken = errors.New("broken")
-	if _, err := w.check(c); !errors.Is(err, w.log.broken) {
+	w.log.readErr = errors.New("broken")
+	if _, err := w.checkCRL(c); !errors.Is(err, w.log.readErr) {
 		t.Errorf("Check = %v, want the log's error", err)
 	}
 
-	if _, err := in.Plan(w.log, 1); !errors.Is(err, w.log.broken) {
+	if _, err := checked.Plan(w.log, 1); !errors.Is(err, w.log.readErr) {
 		t.Errorf("Plan = %v, want the log's error", err)
 	}
 }
@@ -494,45 +505,45 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 			random := mathrand.New(mathrand.NewPCG(seed, 1))
 			whole := newWorld(t)
 			pages := *whole
-			pages.log = newMemory()
-			var held, final [12]bool
+			pages.log = newFakeLog()
+			var onHold, final [12]bool
 			for n := range 6 {
-				made := now - hour*trust.Time(20-n)
+				issuedAt := now - hour*trust.Time(20-n)
 				var entries []certs.RevokedEntry
-				for i := range held {
-					held[i] = false
+				for i := range onHold {
+					onHold[i] = false
 					if random.IntN(2) == 0 {
 						continue
 					}
 
-					e := entry(i, reasons[random.IntN(len(reasons))], made-trust.Time(random.IntN(30))*hour)
-					held[i] = e.Reason == certs.CertificateHold
-					final[i] = final[i] || (!held[i] && e.Reason != certs.RemoveFromCRL)
+					e := crlEntry(i, reasons[random.IntN(len(reasons))], issuedAt-trust.Time(random.IntN(30))*hour)
+					onHold[i] = e.Reason == certs.CertificateHold
+					final[i] = final[i] || (!onHold[i] && e.Reason != certs.RemoveFromCRL)
 					entries = append(entries, e)
 				}
 
-				c := whole.make(whole.template(made, entries...))
-				whole.take(c, 1000)
-				if in, err := pages.check(c); err != nil {
+				c := whole.signNextCRL(issuedAt, entries...)
+				whole.importInPages(c, 1000)
+				if checked, err := pages.checkCRL(c); err != nil {
 					t.Fatal(err)
-				} else if p, err := in.Plan(pages.log, 5); err != nil {
+				} else if p, err := checked.Plan(pages.log, 5); err != nil {
 					t.Fatal(err)
 				} else { // a partial import before a crash
 					pages.log.append(p.Events[:random.IntN(len(p.Events)+1)]...)
 				}
 
-				pages.take(c, 1+random.IntN(3))
-				for i := range held {
-					a := whole.status(i)
-					b := pages.status(i)
+				pages.importInPages(c, 1+random.IntN(3))
+				for i := range onHold {
+					a := whole.certState(i)
+					b := pages.certState(i)
 					if a.Status != b.Status || a.Since != b.Since {
 						t.Fatalf("seed %d, CRL %d, certificate %d: whole %s since %s, in pages %s since %s",
 							seed, n, i, a.Status, a.Since, b.Status, b.Since)
 					}
 
-					if a.IsFinal != final[i] || (!final[i] && held[i] != (a.Status == statuslog.StatusSuspended)) {
+					if a.IsFinal != final[i] || (!final[i] && onHold[i] != (a.Status == statuslog.StatusSuspended)) {
 						t.Fatalf("seed %d, CRL %d, certificate %d: %s, want final %v or held %v",
-							seed, n, i, a.Status, final[i], held[i])
+							seed, n, i, a.Status, final[i], onHold[i])
 					}
 				}
 			}
@@ -543,16 +554,16 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 // The events of a plan can be signed for any CRL content.
 func TestEventsFitBatches(t *testing.T) {
 	w := newWorld(t)
-	odd := entry(2, certs.KeyCompromise, now-hour)
+	odd := crlEntry(2, certs.KeyCompromise, now-hour)
 	odd.InvalidityDate = 1
 	var entries []certs.RevokedEntry
 	for i := range 4100 {
-		entries = append(entries, entry(i+3, certs.AACompromise, now-hour))
+		entries = append(entries, crlEntry(i+3, certs.AACompromise, now-hour))
 	}
 
-	template := w.template(now, append(entries, odd, entry(1, certs.Superseded, 0))...)
+	template := w.nextTemplate(now, append(entries, odd, crlEntry(1, certs.Superseded, 0))...)
 	template.Number = new(big.Int).Lsh(big.NewInt(1), 158)
-	p := w.take(w.make(template), 1<<20)
+	p := w.importInPages(w.signCRL(template), 1<<20)
 	if len(p.Events) != 4103 {
 		t.Fatalf("%d events, want 4103", len(p.Events))
 	}
@@ -588,8 +599,8 @@ func TestTheftFollowsNoReason(t *testing.T) {
 		{certs.Unspecified, 2},
 	} {
 		at := now - hour + trust.Time(i)
-		w.take(w.make(w.template(at, entry(1, step.reason, at))), 10)
-		w.want(1, statuslog.StatusRevoked, now-hour)
+		w.importInPages(w.signNextCRL(at, crlEntry(1, step.reason, at)), 10)
+		w.assertCertStatus(1, statuslog.StatusRevoked, now-hour)
 
 		entries := w.log.entries[subject]
 		got := revocation.IsRevokedWithoutReason(entries)

@@ -30,25 +30,25 @@ func TestRead(t *testing.T) {
 	twice, second := seal(once, own.Signer)
 	countersigned, _ := seal(once, other.Signer)
 	thrice, third := seal(countersigned, own.Signer)
-	others, _ := seal(pdftest.Document(), other.Signer)
+	sealedByOther, _ := seal(pdftest.Document(), other.Signer)
 	withSHA1 := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
 		Value: ofdtest.Value{Signer: own.Signer, DigestAlgorithm: []int{1, 3, 14, 3, 2, 26}},
 	})
-	further := ofdtest.NewRootCA(t, "second key")
-	twoKeys, byFurther := seal(once, further)
+	secondSigner := ofdtest.NewRootCA(t, "second key")
+	twoKeys, secondKeyRange := seal(once, secondSigner)
 	impostor, _ := seal(once, ofdtest.NewAuthority(t, code).Signer)
 	sign := func(f ofdtest.Files, by ofdtest.Identity) ofdtest.Files {
 		return f.Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: by}})
 	}
 
 	bare := sign(ofdtest.Document(), own.Signer)
-	bareTwice := sign(bare, further)
-	xml := []trust.Digest{
+	bareTwice := sign(bare, secondSigner)
+	ofdRanges := []trust.Digest{
 		sm3.Sum(bare.Data("Doc_0/Signs/Sign_0/Signature.xml")),
 		sm3.Sum(bareTwice.Data("Doc_0/Signs/Sign_1/Signature.xml")),
 	}
 	issuer := []list.Role{list.RoleIssuer}
-	furtherAnchor := list.Anchor{Authority: code, Roles: issuer, Certificate: further.Certificate.Raw}
+	secondAnchor := list.Anchor{Authority: code, Roles: issuer, Certificate: secondSigner.Certificate.Raw}
 	neighbour := list.Anchor{Authority: "another", Roles: issuer, Certificate: other.Signer.Certificate.Raw}
 	for name, anchor := range map[string]list.Anchor{
 		"listed signer": {Authority: code, Roles: issuer, Certificate: own.Signer.Certificate.Raw},
@@ -59,7 +59,7 @@ func TestRead(t *testing.T) {
 			Subjects:    []string{code},
 		},
 	} {
-		r := signedranges.NewReader([]list.Anchor{neighbour, anchor, furtherAnchor}, code)
+		r := signedranges.NewReader([]list.Anchor{neighbour, anchor, secondAnchor}, code)
 		for _, c := range []struct {
 			name   string
 			data   []byte
@@ -71,12 +71,12 @@ func TestRead(t *testing.T) {
 			{"signed twice", twice.Data, []trust.Digest{first, second}, true, nil},
 			{"another has signed in between", thrice.Data, []trust.Digest{first, third}, true, nil},
 			{"countersigned", countersigned.Data, []trust.Digest{first}, false, nil},
-			{"two keys", twoKeys.Data, []trust.Digest{first, byFurther}, true, nil},
+			{"two keys", twoKeys.Data, []trust.Digest{first, secondKeyRange}, true, nil},
 			{"countersigned under the authority's code", impostor.Data, []trust.Digest{first}, false, nil},
-			{"an OFD", bare.Zip(t), xml[:1], true, nil},
-			{"an OFD with two keys", bareTwice.Zip(t), xml, true, nil},
-			{"a countersigned OFD", sign(bare, other.Signer).Zip(t), xml[:1], true, nil},
-			{"an extended OFD", bare.WithFile("Doc_0/more.xml", nil).Zip(t), xml[:1], false, nil},
+			{"an OFD", bare.Zip(t), ofdRanges[:1], true, nil},
+			{"an OFD with two keys", bareTwice.Zip(t), ofdRanges, true, nil},
+			{"a countersigned OFD", sign(bare, other.Signer).Zip(t), ofdRanges[:1], true, nil},
+			{"an extended OFD", bare.WithFile("Doc_0/more.xml", nil).Zip(t), ofdRanges[:1], false, nil},
 			{"an altered OFD", bare.WithFile("Doc_0/Document.xml", nil).Zip(t), nil, false, signedranges.ErrAltered},
 			{
 				"an OFD with an identifier",
@@ -88,7 +88,7 @@ func TestRead(t *testing.T) {
 			{"extended", slices.Concat(once.Data, []byte("%\n")), []trust.Digest{first}, false, nil},
 			{"altered", pdftest.Alter(once.Data), nil, false, signedranges.ErrAltered},
 			{"with SHA-1", withSHA1.Data, nil, false, signedranges.ErrAlgorithmNotAccepted},
-			{"another's", others.Data, nil, false, signedranges.ErrNotSealedByAuthority},
+			{"another's", sealedByOther.Data, nil, false, signedranges.ErrNotSealedByAuthority},
 			{"rewritten", pdftest.Rewrite(once.Data), nil, false, credential.ErrRewritten},
 			{"unsigned", pdftest.Document().Data, nil, false, credential.ErrUnsigned},
 		} {

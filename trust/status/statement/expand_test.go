@@ -20,7 +20,7 @@ const (
 	start       trust.Time = 1_700_000_000
 )
 
-func version(n int) string {
+func versionID(n int) string {
 	l, err := identifier.NewLicence(licenceType, issuer, "1", n)
 	if err != nil {
 		panic(err)
@@ -29,46 +29,48 @@ func version(n int) string {
 	return l.Text()
 }
 
-// names has the names of one licence. F is its file.
-var names = map[string]string{
-	"1": version(1),
-	"2": version(2),
-	"3": version(3),
+// identifiersByLabel has the identifiers of one licence. 1 to 3 are its versions, F is its file,
+// and X is a non-standard identifier.
+var identifiersByLabel = map[string]string{
+	"1": versionID(1),
+	"2": versionID(2),
+	"3": versionID(3),
 	"F": "file",
-	"X": identifier.VerbatimPrefix + strings.Replace(version(2), ".1.002", ".1-1.002", 1),
+	"X": identifier.VerbatimPrefix + strings.Replace(versionID(2), ".1.002", ".1-1.002", 1),
 }
 
-// A log implements statement.Log. A subject is the short form of its name.
-type log struct {
+// A fakeLog implements statement.Log. The subject of an identifier is its label.
+type fakeLog struct {
 	entries []statuslog.Entry
 	batches uint64
 }
 
-func subjectOf(short string) trust.Subject { return trust.Subject{short[0]} }
+func subjectOf(label string) trust.Subject { return trust.Subject{label[0]} }
 
-func (l *log) fold(kind statuslog.Kind, s trust.Subject) statuslog.State {
+func (l *fakeLog) fold(kind statuslog.Kind, s trust.Subject) statuslog.State {
 	return statuslog.Fold(slices.DeleteFunc(slices.Clone(l.entries), func(e statuslog.Entry) bool {
 		return e.Kind != kind || e.Subject != s
 	}), math.MaxInt64)
 }
 
-func (l *log) State(s trust.Subject) (statuslog.State, error) {
+func (l *fakeLog) State(s trust.Subject) (statuslog.State, error) {
 	return l.fold(statuslog.KindCredential, s), nil
 }
 
-func (l *log) Lookup(name string) (trust.Subject, statuslog.State, error) {
-	for short, long := range names {
-		if long == name {
-			return subjectOf(short), l.fold(statuslog.KindCredential, subjectOf(short)), nil
+func (l *fakeLog) Lookup(name string) (trust.Subject, statuslog.State, error) {
+	for label, id := range identifiersByLabel {
+		if id == name {
+			return subjectOf(label), l.fold(statuslog.KindCredential, subjectOf(label)), nil
 		}
 	}
 
 	return trust.Subject{}, statuslog.State{}, errors.New("an unknown name")
 }
 
-// read reads NAME=VERB. The verb is a status, or affirm, issue, archive, correct or future. The
-// verb late states valid from two requests before. The verb correct:STATUS corrects to that status.
-func (l *log) read(text string, now trust.Time) (s statement.Statement) {
+// parseStatement reads NAME=VERB. The verb is a status, or affirm, issue, archive, correct or
+// future. The verb late states valid from two requests before. The verb correct:STATUS corrects to
+// that status.
+func (l *fakeLog) parseStatement(text string, now trust.Time) (s statement.Statement) {
 	name, verb, _ := strings.Cut(text, "=")
 	s.Event = statuslog.Event{
 		Kind:      statuslog.KindCredential,
@@ -76,7 +78,7 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 		Status:    statuslog.StatusValid,
 		Effective: now,
 	}
-	s.Identifier = names[name]
+	s.Identifier = identifiersByLabel[name]
 	s.FileState = l.fold(statuslog.KindFile, subjectOf("F"))
 	s.LinkedLicence = l.fold(statuslog.KindAffirmation, subjectOf("F")).Licence
 	if name == "F" {
@@ -114,28 +116,28 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	return s
 }
 
-// play sends requests, which have statements separated by commas. It returns the statuses, and what
-// the last request was told.
-func play(t *testing.T, story string) (statuses string, told []string) {
-	l := new(log)
-	for request := range strings.FieldsSeq(story) {
+// applyRequests applies space-separated requests, each of which has comma-separated statements. It
+// returns the resulting statuses and the warnings of the last request.
+func applyRequests(t *testing.T, requests string) (statuses string, warnings []string) {
+	l := new(fakeLog)
+	for request := range strings.FieldsSeq(requests) {
 		l.batches++
 		now := start + trust.Time(l.batches)
 		var all []statement.Statement
 		for text := range strings.SplitSeq(request, ",") {
-			all = append(all, l.read(text, now))
+			all = append(all, l.parseStatement(text, now))
 		}
 
-		events, warnings, err := statement.Expand(all, l, now)
-		told = warnings
+		events, requestWarnings, err := statement.Expand(all, l, now)
+		warnings = requestWarnings
 		if err != nil {
-			told = []string{"refused"}
+			warnings = []string{"refused"}
 			continue
 		}
 
 		b := statuslog.Batch{Province: "430000", Authority: issuer, Number: l.batches, Time: now, Events: events}
 		if err := errors.Join(b.Check(), b.CheckNewDates()); err != nil {
-			t.Errorf("%s: the batch of %s: %v", story, request, err)
+			t.Errorf("%s: the batch of %s: %v", requests, request, err)
 		}
 
 		for i, e := range events {
@@ -147,17 +149,21 @@ func play(t *testing.T, story string) (statuses string, told []string) {
 	}
 
 	var found []string
-	for _, short := range []string{"1", "2", "3"} {
-		if s := l.fold(statuslog.KindCredential, subjectOf(short)); s.Entry != nil {
-			found = append(found, fmt.Sprint(short, "=", s.Status))
+	for _, label := range []string{"1", "2", "3"} {
+		if s := l.fold(statuslog.KindCredential, subjectOf(label)); s.Entry != nil {
+			found = append(found, fmt.Sprint(label, "=", s.Status))
 		}
 	}
 
-	return strings.Join(found, " "), told
+	return strings.Join(found, " "), warnings
 }
 
+// TestExpand checks the events that a statement implies for a licence's other versions. Spaces
+// separate requests, and commas separate the statements of one request. A statement is
+// TARGET=ACTION, where the target is a version number, F for the licence's file, or X for a
+// non-standard identifier.
 func TestExpand(t *testing.T) {
-	for _, c := range []struct{ story, want, told string }{
+	for _, c := range []struct{ requests, want, warnings string }{
 		{"3=revoked", "1=superseded 2=superseded 3=revoked", ""},
 		{"1=revoked 3=valid", "1=revoked 2=superseded 3=valid", ""},
 		{"1=suspended 2=issue", "1=superseded 2=valid", statement.WarnSuspensionNotInherited},
@@ -206,19 +212,20 @@ func TestExpand(t *testing.T) {
 		{"1=affirm F=superseded F=revoked", "1=valid", ""},
 		{"1=affirm 1=revoked 2=affirm", "1=revoked", "refused"},
 	} {
-		t.Run(c.story, func(t *testing.T) {
-			got, told := play(t, c.story)
+		t.Run(c.requests, func(t *testing.T) {
+			got, warnings := applyRequests(t, c.requests)
 			if got != c.want {
 				t.Errorf("statuses = %q, want %q", got, c.want)
 			}
 
-			if strings.Join(told, "\n") != c.told {
-				t.Errorf("warnings = %q, want %q", told, c.told)
+			if strings.Join(warnings, "\n") != c.warnings {
+				t.Errorf("warnings = %q, want %q", warnings, c.warnings)
 			}
 		})
 	}
 }
 
+// The event from PinEvent does not lift an existing suspension.
 func TestPinLiftsNothing(t *testing.T) {
 	suspension := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: start}
 	got := statuslog.Fold([]statuslog.Entry{
@@ -231,7 +238,7 @@ func TestPinLiftsNothing(t *testing.T) {
 }
 
 func TestTooManyVersions(t *testing.T) {
-	all := slices.Repeat([]statement.Statement{{Identifier: version(999)}}, 5)
+	all := slices.Repeat([]statement.Statement{{Identifier: versionID(999)}}, 5)
 	if _, _, err := statement.Expand(all, nil, start); !errors.Is(err, statement.ErrTooManyEvents) {
 		t.Errorf("Expand(five times version 999) = %v, want ErrTooManyEvents before any lookup", err)
 	}
@@ -241,9 +248,9 @@ func TestImpliedEventsMustFitIntoTheBatch(t *testing.T) {
 	wantByCount := map[int]error{statuslog.MaxEvents - 1: nil, statuslog.MaxEvents: statement.ErrTooManyEvents}
 	for stated, want := range wantByCount {
 		t.Run(fmt.Sprintf("%d statements", stated), func(t *testing.T) {
-			l := new(log)
+			l := new(fakeLog)
 			all := make([]statement.Statement, stated)
-			all[0] = l.read("2=valid", start) // supersedes version 1
+			all[0] = l.parseStatement("2=valid", start) // supersedes version 1
 			if _, _, err := statement.Expand(all, l, start); !errors.Is(err, want) {
 				t.Errorf("Expand(%d statements that imply one event) = %v, want %v", stated, err, want)
 			}
@@ -251,6 +258,8 @@ func TestImpliedEventsMustFitIntoTheBatch(t *testing.T) {
 	}
 }
 
+// A status for a version that has been superseded is refused. In TARGET=STATUS, the target is a
+// version number, or F for a file that is linked to version 1.
 func TestCheckCurrent(t *testing.T) {
 	for _, c := range []struct {
 		history, request string
@@ -264,9 +273,9 @@ func TestCheckCurrent(t *testing.T) {
 		{"1=superseded", "F=revoked", false},
 	} {
 		t.Run(c.request+" after "+c.history, func(t *testing.T) {
-			l := new(log)
-			l.entries = []statuslog.Entry{{Event: l.read(c.history, start).Event}}
-			s := l.read(c.request, start)
+			l := new(fakeLog)
+			l.entries = []statuslog.Entry{{Event: l.parseStatement(c.history, start).Event}}
+			s := l.parseStatement(c.request, start)
 			if s.Kind == statuslog.KindFile {
 				s.LinkedLicence = new(subjectOf("1"))
 			}

@@ -15,11 +15,13 @@ func affirmedRange(sourceStatusCode string) statement.Range {
 }
 
 func withFileStatus(r statement.Range, status statuslog.Status, sourceStatusCode string) statement.Range {
-	r.FileState = rangeWith(status, 0).FileState
+	r.FileState = rangeWithStatus(status, 0).FileState
 	r.FileState.Entry.SourceStatusCode = sourceStatusCode
 	return r
 }
 
+// TestAffirmingBesideConnector checks manual affirmations by an authority whose connector also
+// publishes statuses from a table.
 func TestAffirmingBesideConnector(t *testing.T) {
 	type (
 		given  = statement.Affirmation

@@ -31,10 +31,10 @@ func newKey(t testing.TB) *sm2sig.PrivateKey {
 	return key
 }
 
-func subjectOf(n int) trust.Subject { return HandleSubject(fmt.Appendf(nil, "handle %09d", n)) }
+func testSubject(n int) trust.Subject { return HandleSubject(fmt.Appendf(nil, "handle %09d", n)) }
 
-// fullBatch uses every field of the format.
-func fullBatch() *Batch {
+// newFullBatch uses every field of the format.
+func newFullBatch() *Batch {
 	return &Batch{
 		Province:  "310000",
 		Authority: "11310000MB2F30373R",
@@ -44,7 +44,7 @@ func fullBatch() *Batch {
 		Events: []Event{
 			{
 				Kind:             KindCredential,
-				Subject:          subjectOf(1),
+				Subject:          testSubject(1),
 				Status:           StatusRevoked,
 				Reason:           "伪造材料",
 				SourceStatusCode: "07",
@@ -53,14 +53,14 @@ func fullBatch() *Batch {
 			},
 			{
 				Kind:      KindCredential,
-				Subject:   subjectOf(2),
+				Subject:   testSubject(2),
 				Status:    StatusTransferred,
 				Effective: monday - day,
-				Successor: &Link{"330000", subjectOf(3)},
+				Successor: &Link{"330000", testSubject(3)},
 			},
 			{
 				Kind:      KindCredential,
-				Subject:   subjectOf(4),
+				Subject:   testSubject(4),
 				Status:    StatusValid,
 				Effective: -day,
 				Corrects:  &EventRef{12, 4095},
@@ -73,12 +73,12 @@ func fullBatch() *Batch {
 				Effective:        monday,
 				Expires:          monday + 7*day,
 			},
-			{Kind: KindSeal, Subject: subjectOf(6), Status: StatusOther, SourceStatusCode: "99", Effective: monday},
+			{Kind: KindSeal, Subject: testSubject(6), Status: StatusOther, SourceStatusCode: "99", Effective: monday},
 		},
 	}
 }
 
-func signed(t testing.TB, b *Batch, key *sm2sig.PrivateKey) []byte {
+func mustSign(t testing.TB, b *Batch, key *sm2sig.PrivateKey) []byte {
 	t.Helper()
 	raw, err := b.Sign(key)
 	if err != nil {
@@ -90,8 +90,8 @@ func signed(t testing.TB, b *Batch, key *sm2sig.PrivateKey) []byte {
 
 func TestBatchRoundTrip(t *testing.T) {
 	key := newKey(t)
-	want := fullBatch()
-	raw := signed(t, want, key)
+	want := newFullBatch()
+	raw := mustSign(t, want, key)
 	got, err := ReadBatch(raw)
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +127,7 @@ func TestBatchRoundTrip(t *testing.T) {
 
 	entries := got.Entries(40, monday+5)
 	last := entries[len(entries)-1]
-	want4 := Entry{
+	wantLast := Entry{
 		Ref:       EventRef{40, 4},
 		Authority: want.Authority,
 		Recorded:  monday + 5,
@@ -139,8 +139,8 @@ func TestBatchRoundTrip(t *testing.T) {
 		t.Errorf("len(Entries(40)) = %d, want 5", len(entries))
 	}
 
-	if !reflect.DeepEqual(last, want4) {
-		t.Errorf("Entries(40) ends in %+v, want %+v", last, want4)
+	if !reflect.DeepEqual(last, wantLast) {
+		t.Errorf("Entries(40) ends in %+v, want %+v", last, wantLast)
 	}
 
 	if m := got.Meta(40); m != (LeafMeta{40, "310000", want.Authority, 7, key.Public().ID(), true}) {
@@ -191,7 +191,7 @@ func (v sm2Verifier) Verify(message, signature []byte) error {
 
 func TestAnotherLibraryReadsTheSignedForm(t *testing.T) {
 	key := newKey(t)
-	raw := signed(t, fullBatch(), key)
+	raw := mustSign(t, newFullBatch(), key)
 	var m cose.Sign1Message
 	if err := m.UnmarshalCBOR(raw); err != nil {
 		t.Fatal(err)
@@ -219,12 +219,12 @@ func TestAnotherLibraryReadsTheSignedForm(t *testing.T) {
 }
 
 func TestEventRules(t *testing.T) {
-	link := func() *Link { return &Link{"330000", subjectOf(8)} }
+	link := func() *Link { return &Link{"330000", testSubject(8)} }
 	tests := []struct {
-		name   string
-		change func(b *Batch, e *Event)
-		code   trust.RefusalCode
-		says   string
+		name       string
+		change     func(b *Batch, e *Event)
+		code       trust.RefusalCode
+		wantDetail string
 	}{
 		{"as it is", func(*Batch, *Event) {}, "", ""},
 		{"bad province", func(b *Batch, _ *Event) { b.Province = "310100" }, trust.Malformed, "province"},
@@ -294,7 +294,7 @@ func TestEventRules(t *testing.T) {
 		},
 		{"a credential that names a licence", func(_ *Batch, e *Event) {
 			e.Status = StatusValid
-			e.Licence = new(subjectOf(9))
+			e.Licence = new(testSubject(9))
 		}, trust.Malformed, "only an affirmation"},
 		{"superseded with successor", func(_ *Batch, e *Event) {
 			e.Status = StatusSuperseded
@@ -308,7 +308,7 @@ func TestEventRules(t *testing.T) {
 		{"revoked with successor", func(_ *Batch, e *Event) { e.Successor = link() }, trust.Malformed, "successor"},
 		{"successor in no province", func(_ *Batch, e *Event) {
 			e.Status = StatusSuperseded
-			e.Successor = &Link{"33", subjectOf(8)}
+			e.Successor = &Link{"33", testSubject(8)}
 		}, trust.Malformed, "link in event 1"},
 		{"successor without subject", func(_ *Batch, e *Event) {
 			e.Status = StatusSuperseded
@@ -420,18 +420,18 @@ func TestEventRules(t *testing.T) {
 				Number:    1,
 				Time:      monday,
 				Events: []Event{
-					{Kind: KindCredential, Subject: subjectOf(1), Status: StatusValid, Effective: monday},
-					{Kind: KindCredential, Subject: subjectOf(2), Status: StatusRevoked, Effective: monday},
+					{Kind: KindCredential, Subject: testSubject(1), Status: StatusValid, Effective: monday},
+					{Kind: KindCredential, Subject: testSubject(2), Status: StatusRevoked, Effective: monday},
 				},
 			}
 			tt.change(b, &b.Events[1])
 			_, err := b.Sign(key)
-			checkRefusal(t, "Sign", err, tt.code, tt.says)
+			assertRefusal(t, "Sign", err, tt.code, tt.wantDetail)
 
 			// ReadBatch must give the same result for a batch that was signed without validation.
-			_, readErr := ReadBatch(signAnyway(t, encodeBatch(b), key))
+			_, readErr := ReadBatch(signUnvalidated(t, encodeBatch(b), key))
 			if !strings.Contains(tt.name, "UTF-8") {
-				checkRefusal(t, "ReadBatch", readErr, tt.code, tt.says)
+				assertRefusal(t, "ReadBatch", readErr, tt.code, tt.wantDetail)
 			} else if readErr == nil {
 				t.Error("ReadBatch of text that is not UTF-8 = nil, want a refusal")
 			}
@@ -439,7 +439,9 @@ func TestEventRules(t *testing.T) {
 	}
 }
 
-func checkRefusal(t *testing.T, what string, err error, code trust.RefusalCode, says string) {
+// assertRefusal checks that err is a refusal with the given code, whose detail contains wantDetail.
+// An empty code requires a nil error.
+func assertRefusal(t *testing.T, what string, err error, code trust.RefusalCode, wantDetail string) {
 	t.Helper()
 	if code == "" {
 		if err != nil {
@@ -452,19 +454,20 @@ func checkRefusal(t *testing.T, what string, err error, code trust.RefusalCode, 
 	r, ok := trust.AsRefusal(err)
 	if !ok || r.Code != code {
 		t.Errorf("%s = %v, want the refusal %s", what, err, code)
-	} else if !strings.Contains(r.Detail, says) {
-		t.Errorf("%s = %v, want a detail that contains %q", what, err, says)
+	} else if !strings.Contains(r.Detail, wantDetail) {
+		t.Errorf("%s = %v, want a detail that contains %q", what, err, wantDetail)
 	}
 }
 
-// signAnyway makes the signed form of any payload.
-func signAnyway(t testing.TB, payload []byte, key *sm2sig.PrivateKey) []byte {
+// signUnvalidated makes the signed form of any payload.
+func signUnvalidated(t testing.TB, payload []byte, key *sm2sig.PrivateKey) []byte {
 	t.Helper()
 	id := key.Public().ID()
-	return signUnder(t, encode(&protectedHeaders{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType}), payload, key)
+	protected := encode(&protectedHeaders{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
+	return signWithHeaders(t, protected, payload, key)
 }
 
-func signUnder(t testing.TB, protected, payload []byte, key *sm2sig.PrivateKey) []byte {
+func signWithHeaders(t testing.TB, protected, payload []byte, key *sm2sig.PrivateKey) []byte {
 	t.Helper()
 	signature, err := key.SignRaw(toBeSigned(protected, payload))
 	if err != nil {
@@ -479,7 +482,7 @@ func TestBatchTooLarge(t *testing.T) {
 	for i := range MaxEvents {
 		b.Events = append(b.Events, Event{
 			Kind:      KindCredential,
-			Subject:   subjectOf(i),
+			Subject:   testSubject(i),
 			Status:    StatusRevoked,
 			Effective: monday,
 			Reason:    strings.Repeat("r", 256),
@@ -487,14 +490,16 @@ func TestBatchTooLarge(t *testing.T) {
 	}
 
 	_, err := b.Sign(newKey(t))
-	checkRefusal(t, "Sign of 4096 long events", err, trust.TooLarge, "fewer events")
+	assertRefusal(t, "Sign of 4096 long events", err, trust.TooLarge, "fewer events")
 	_, err = ReadBatch(make([]byte, MaxBatchBytes+1))
-	checkRefusal(t, "ReadBatch of 1 MiB + 1", err, trust.TooLarge, "1048577")
+	assertRefusal(t, "ReadBatch of 1 MiB + 1", err, trust.TooLarge, "1048577")
 	b.Events = append(b.Events, b.Events[0])
 	_, err = b.Sign(newKey(t))
-	checkRefusal(t, "Sign of 4097 events", err, trust.Malformed, "4097 events")
+	assertRefusal(t, "Sign of 4097 events", err, trust.Malformed, "4097 events")
 }
 
+// TestOneEncodingOnly checks that ReadBatch rejects every non-canonical payload, header and
+// envelope.
 func TestOneEncodingOnly(t *testing.T) {
 	key := newKey(t)
 	id := key.Public().ID()
@@ -504,15 +509,15 @@ func TestOneEncodingOnly(t *testing.T) {
 		Number:    1,
 		Time:      monday,
 		Events: []Event{
-			{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Effective: monday}},
+			{Kind: KindCredential, Subject: testSubject(1), Status: StatusRevoked, Effective: monday}},
 	})
-	h := hex.EncodeToString(payload)
-	replaced := func(old, new string) []byte {
-		if strings.Count(h, old) != 1 {
-			t.Fatalf("%q stands %d times in %s, want once", old, strings.Count(h, old), h)
+	payloadHex := hex.EncodeToString(payload)
+	replaceHex := func(old, new string) []byte {
+		if strings.Count(payloadHex, old) != 1 {
+			t.Fatalf("%q stands %d times in %s, want once", old, strings.Count(payloadHex, old), payloadHex)
 		}
 
-		b, err := hex.DecodeString(strings.Replace(h, old, new, 1))
+		b, err := hex.DecodeString(strings.Replace(payloadHex, old, new, 1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -520,52 +525,53 @@ func TestOneEncodingOnly(t *testing.T) {
 		return b
 	}
 
-	subject := "025820" + subjectOf(1).String()
+	subject := "025820" + testSubject(1).String()
 	payloads := map[string][]byte{
-		"longer integer":          replaced("0401051a", "041801051a"),
-		"another order of keys":   replaced("036141"+"0401", "0401"+"036141"),
-		"duplicate key":           replaced("a7010102", "a801010101"+"02"),
-		"unknown key":             replaced("a7010102", "a80001010102"),
-		"version 0":               replaced("a7010102", "a7010002"),
-		"operator as integer":     replaced("06f40781", "06000781"),
-		"operator null":           replaced("06f40781", "06f60781"),
-		"indefinite events":       append(replaced("06f40781", "06f4079f"), 0xff),
-		"province as bytes":       replaced("0266333130", "0246333130"),
-		"subject of 31 bytes":     replaced(subject, "02581f"+subjectOf(1).String()[2:]),
-		"subject of 33 bytes":     replaced(subject, "02582100"+subjectOf(1).String()),
-		"subject as text":         replaced(subject, "027820"+strings.Repeat("41", 32)),
-		"subject null":            replaced(subject, "02f6"),
-		"tagged time":             replaced("041a", "04c11a"),
-		"float kind":              replaced("0781a4"+"0101", "0781a4"+"01f93c00"),
+		"longer integer":          replaceHex("0401051a", "041801051a"),
+		"another order of keys":   replaceHex("036141"+"0401", "0401"+"036141"),
+		"duplicate key":           replaceHex("a7010102", "a801010101"+"02"),
+		"unknown key":             replaceHex("a7010102", "a80001010102"),
+		"version 0":               replaceHex("a7010102", "a7010002"),
+		"operator as integer":     replaceHex("06f40781", "06000781"),
+		"operator null":           replaceHex("06f40781", "06f60781"),
+		"indefinite events":       append(replaceHex("06f40781", "06f4079f"), 0xff),
+		"province as bytes":       replaceHex("0266333130", "0246333130"),
+		"subject of 31 bytes":     replaceHex(subject, "02581f"+testSubject(1).String()[2:]),
+		"subject of 33 bytes":     replaceHex(subject, "02582100"+testSubject(1).String()),
+		"subject as text":         replaceHex(subject, "027820"+strings.Repeat("41", 32)),
+		"subject null":            replaceHex(subject, "02f6"),
+		"tagged time":             replaceHex("041a", "04c11a"),
+		"float kind":              replaceHex("0781a4"+"0101", "0781a4"+"01f93c00"),
 		"trailing byte":           append(bytes.Clone(payload), 0),
 		"cut short":               payload[:len(payload)-1],
 		"empty":                   {},
 		"an array, not a map":     {0x80},
-		"text keys":               replaced("a7010102", "a76131"+"0102"),
-		"events of a huge length": replaced("06f40781", "06f4079a00ffffff"),
+		"text keys":               replaceHex("a7010102", "a76131"+"0102"),
+		"events of a huge length": replaceHex("06f40781", "06f4079a00ffffff"),
 	}
 
 	// Missing and superfluous fields also change the map's header.
-	payloads["no operator"] = bytes.Replace(replaced("a7010102", "a6010102"), []byte{0x06, 0xf4, 0x07}, []byte{0x07}, 1)
-	payloads["no version"] = replaced("a7010102", "a602")
-	payloads["expires zero written"] = append(replaced("0781a4", "0781a5"), 0x05, 0x00)
-	payloads["reason empty written"] = append(replaced("0781a4", "0781a5"), 0x06, 0x60)
-	payloads["key 8 without a value"] = append(replaced("0781a4", "0781a5"), 0x08)
-	payloads["successor null"] = append(replaced("0781a4", "0781a5"), 0x09, 0xf6)
-	payloads["successor of one member"] = append(replaced("0781a4", "0781a5"), 0x09, 0x81, 0x60)
-	payloads["corrects with a negative position"] = append(replaced("0781a4", "0781a5"), 0x0a, 0x82, 0x20, 0x00)
+	sixMembers := replaceHex("a7010102", "a6010102")
+	payloads["no operator"] = bytes.Replace(sixMembers, []byte{0x06, 0xf4, 0x07}, []byte{0x07}, 1)
+	payloads["no version"] = replaceHex("a7010102", "a602")
+	payloads["expires zero written"] = append(replaceHex("0781a4", "0781a5"), 0x05, 0x00)
+	payloads["reason empty written"] = append(replaceHex("0781a4", "0781a5"), 0x06, 0x60)
+	payloads["key 8 without a value"] = append(replaceHex("0781a4", "0781a5"), 0x08)
+	payloads["successor null"] = append(replaceHex("0781a4", "0781a5"), 0x09, 0xf6)
+	payloads["successor of one member"] = append(replaceHex("0781a4", "0781a5"), 0x09, 0x81, 0x60)
+	payloads["corrects with a negative position"] = append(replaceHex("0781a4", "0781a5"), 0x0a, 0x82, 0x20, 0x00)
 	payloads["deep nesting"] = append(
-		replaced("0781a4", "0781a5"),
+		replaceHex("0781a4", "0781a5"),
 		append([]byte{0x09}, bytes.Repeat([]byte{0x81}, 1000)...)...,
 	)
 	for name, p := range payloads {
 		t.Run("payload/"+name, func(t *testing.T) {
-			_, err := ReadBatch(signAnyway(t, p, key))
-			checkRefusal(t, "ReadBatch, payload with "+name, err, trust.Malformed, "")
+			_, err := ReadBatch(signUnvalidated(t, p, key))
+			assertRefusal(t, "ReadBatch, payload with "+name, err, trust.Malformed, "")
 		})
 	}
 
-	if _, err := ReadBatch(signAnyway(t, payload, key)); err != nil {
+	if _, err := ReadBatch(signUnvalidated(t, payload, key)); err != nil {
 		t.Fatalf("ReadBatch of the payload as it is: %v", err)
 	}
 
@@ -584,12 +590,12 @@ func TestOneEncodingOnly(t *testing.T) {
 	}
 	for name, p := range protected {
 		t.Run("protected headers/"+name, func(t *testing.T) {
-			_, err := ReadBatch(signUnder(t, encode(p), payload, key))
-			checkRefusal(t, "ReadBatch, protected headers with "+name, err, trust.Malformed, "")
+			_, err := ReadBatch(signWithHeaders(t, encode(p), payload, key))
+			assertRefusal(t, "ReadBatch, protected headers with "+name, err, trust.Malformed, "")
 		})
 	}
 
-	good, err := ReadBatch(signAnyway(t, payload, key))
+	good, err := ReadBatch(signUnvalidated(t, payload, key))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -631,7 +637,7 @@ func TestOneEncodingOnly(t *testing.T) {
 	for name, raw := range outer {
 		t.Run("envelope/"+name, func(t *testing.T) {
 			_, err := ReadBatch(raw)
-			checkRefusal(t, "ReadBatch, "+name, err, trust.Malformed, "")
+			assertRefusal(t, "ReadBatch, "+name, err, trust.Malformed, "")
 		})
 	}
 }
@@ -639,13 +645,13 @@ func TestOneEncodingOnly(t *testing.T) {
 // After any bit flip, the batch is rejected or its signature is invalid.
 func TestEveryFlippedBitIsNoticed(t *testing.T) {
 	key := newKey(t)
-	raw := signed(t, &Batch{
+	raw := mustSign(t, &Batch{
 		Province:  "310000",
 		Authority: "A",
 		Number:    1,
 		Time:      monday,
 		Events: []Event{
-			{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Effective: monday}},
+			{Kind: KindCredential, Subject: testSubject(1), Status: StatusRevoked, Effective: monday}},
 	}, key)
 	parsed := 0
 	for i := range len(raw) * 8 {
@@ -682,7 +688,7 @@ func TestCheckTime(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			b := &Batch{Time: tt.time, Events: []Event{{Effective: monday}, {Effective: tt.effective}}}
-			checkRefusal(t, "CheckTime", b.CheckNotFromFuture(monday, time.Minute), tt.want, "")
+			assertRefusal(t, "CheckTime", b.CheckNotFromFuture(monday, time.Minute), tt.want, "")
 		})
 	}
 }
@@ -693,6 +699,6 @@ func TestCheckPosition(t *testing.T) {
 		t.Errorf("CheckCorrectsOnlyEarlier(10) of a correction of 9 = %v, want no error", err)
 	}
 
-	checkRefusal(t, "CheckCorrectsOnlyEarlier(9) of a correction of 9", b.CheckCorrectsOnlyEarlier(9), trust.Malformed,
+	assertRefusal(t, "CheckCorrectsOnlyEarlier(9) of a correction of 9", b.CheckCorrectsOnlyEarlier(9), trust.Malformed,
 		"event 1")
 }

@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-func batchOf(n int) *Batch {
+func newBatchOfSize(n int) *Batch {
 	batch := &Batch{Province: "310000", Authority: "11310000MB2F30373R", Number: 1, Time: monday}
 	for i := range n {
 		batch.Events = append(batch.Events, Event{
 			Kind:             KindCredential,
-			Subject:          subjectOf(i),
+			Subject:          testSubject(i),
 			Status:           StatusRevoked,
 			SourceStatusCode: "07",
 			Effective:        monday,
@@ -24,7 +24,7 @@ func batchOf(n int) *Batch {
 func BenchmarkReadBatch(b *testing.B) {
 	key := newKey(b)
 	for _, n := range []int{1, 64, MaxEvents} {
-		raw := signed(b, batchOf(n), key)
+		raw := mustSign(b, newBatchOfSize(n), key)
 		b.Run(fmt.Sprintf("events=%d", n), func(b *testing.B) {
 			b.ReportAllocs()
 			b.SetBytes(int64(len(raw)))
@@ -52,7 +52,7 @@ func BenchmarkTreeAppend(b *testing.B) {
 }
 
 func BenchmarkLeafHashOfFullBatch(b *testing.B) {
-	leaf := Leaf{Position: 1, Recorded: monday, RawBatch: signed(b, batchOf(MaxEvents), newKey(b))}.Marshal()
+	leaf := Leaf{Position: 1, Recorded: monday, RawBatch: mustSign(b, newBatchOfSize(MaxEvents), newKey(b))}.Marshal()
 	b.SetBytes(int64(len(leaf)))
 	for b.Loop() {
 		LeafHash(leaf)
@@ -60,7 +60,7 @@ func BenchmarkLeafHashOfFullBatch(b *testing.B) {
 }
 
 func BenchmarkFold(b *testing.B) {
-	entries := story(ev(StatusValid, 1), ev(StatusSuspended, 5), ev(StatusValid, 8))
+	entries := entriesOf(onDay(StatusValid, 1), onDay(StatusSuspended, 5), onDay(StatusValid, 8))
 	b.ReportAllocs()
 	for b.Loop() {
 		if Fold(entries, 9*day).Status != StatusValid {

@@ -11,11 +11,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-func until(n uint64) *uint64 { return &n }
+func untilPosition(n uint64) *uint64 { return &n }
 
-// counterList has an authority that signs by itself (A, two anchors), one that the operator signs
-// for (B), and one that first had the operator sign and then got a key (C).
-func counterList(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
+// newListWithStatusKeys has an authority that signs by itself (A, two anchors), one that the
+// operator signs for (B), and one that first had the operator sign and then got a key (C).
+func newListWithStatusKeys(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
 	return &list.List{
 		Province: "310000",
 		Anchors: []list.Anchor{
@@ -24,7 +24,7 @@ func counterList(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
 				Authority:    "A",
 				Status:       list.Withdrawn,
 				StatusSigner: list.SignerSelf,
-				StatusKeys:   []list.StatusKey{{Key: own, From: 0, Until: until(100)}},
+				StatusKeys:   []list.StatusKey{{Key: own, From: 0, Until: untilPosition(100)}},
 			},
 			{
 				ID:           "a2",
@@ -32,7 +32,7 @@ func counterList(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
 				Status:       list.Granted,
 				StatusSigner: list.SignerSelf,
 				StatusKeys: []list.StatusKey{
-					{Key: renewed, From: 90, Until: until(95)}, {Key: renewed, From: 100}},
+					{Key: renewed, From: 90, Until: untilPosition(95)}, {Key: renewed, From: 100}},
 			},
 			{ID: "b", Authority: "B", Status: list.Granted, StatusSigner: list.SignerOperator},
 			{ID: "c1", Authority: "C", Status: list.Granted, StatusSigner: list.SignerOperator},
@@ -48,20 +48,22 @@ func counterList(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
 	}
 }
 
+// TestCounterKeysAndSpans checks which keys may sign for an authority at each log position. A signs
+// for itself, the operator signs for B, and both may sign for C.
 func TestCounterKeysAndSpans(t *testing.T) {
 	own := newKey(t).Public()
 	renewed := newKey(t).Public()
 	operator := newKey(t).Public()
 	late := newKey(t).Public()
-	l := counterList(own, renewed, operator, late)
+	l := newListWithStatusKeys(own, renewed, operator, late)
 	tests := []struct {
-		name     string
-		position uint64
-		province trust.Province
-		author   string
-		key      *sm2sig.PublicKey
-		operator bool
-		want     IgnoreReason
+		name      string
+		position  uint64
+		province  trust.Province
+		authority string
+		key       *sm2sig.PublicKey
+		operator  bool
+		want      IgnoreReason
 	}{
 		{"own key", 0, "310000", "A", own, false, NotIgnored},
 		{"last position of the span", 99, "310000", "A", own, false, NotIgnored},
@@ -85,24 +87,24 @@ func TestCounterKeysAndSpans(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			m := LeafMeta{tt.position, tt.province, tt.author, 1, tt.key.ID(), tt.operator}
+			m := LeafMeta{tt.position, tt.province, tt.authority, 1, tt.key.ID(), tt.operator}
 			c := NewCounter(l)
-			key, why := c.KeyAtPosition(m)
-			if why != tt.want {
-				t.Errorf("reason from KeyAtPosition() = %q, want %q", why, tt.want)
+			key, reason := c.KeyAtPosition(m)
+			if reason != tt.want {
+				t.Errorf("reason from KeyAtPosition() = %q, want %q", reason, tt.want)
 			}
 
-			if (key != nil) != (why == NotIgnored) {
-				t.Errorf("KeyAtPosition() = %v, %q, want either a key or a reason", key, why)
+			if (key != nil) != (reason == NotIgnored) {
+				t.Errorf("KeyAtPosition() = %v, %q, want either a key or a reason", key, reason)
 			}
 
 			if key != nil && !key.Equal(tt.key) {
 				t.Errorf("KeyAtPosition() = %v, want %v", key, tt.key)
 			}
 
-			counts, why := c.CountLeaf(m)
-			if counts != (tt.want == NotIgnored) || why != tt.want {
-				t.Errorf("Next = %v, %q, want %q", counts, why, tt.want)
+			counts, reason := c.CountLeaf(m)
+			if counts != (tt.want == NotIgnored) || reason != tt.want {
+				t.Errorf("Next = %v, %q, want %q", counts, reason, tt.want)
 			}
 
 			if last := c.LastBatchNumbers(); (len(last) == 1) != counts {
@@ -112,10 +114,11 @@ func TestCounterKeysAndSpans(t *testing.T) {
 	}
 }
 
+// A batch counts only if its number is above that of its authority's last counted batch.
 func TestCounterNumbers(t *testing.T) {
 	own := newKey(t).Public()
 	operator := newKey(t).Public()
-	l := counterList(own, newKey(t).Public(), operator, newKey(t).Public())
+	l := newListWithStatusKeys(own, newKey(t).Public(), operator, newKey(t).Public())
 	stranger := newKey(t).Public()
 	leaf := func(position uint64, authority string, number uint64, key *sm2sig.PublicKey) LeafMeta {
 		return LeafMeta{position, "310000", authority, number, key.ID(), key == operator}
@@ -157,8 +160,8 @@ func TestCounterNumbers(t *testing.T) {
 					c = ResumeCounter(l.Signers(), c.LastBatchNumbers())
 				}
 
-				_, why := c.CountLeaf(m)
-				got = append(got, why)
+				_, reason := c.CountLeaf(m)
+				got = append(got, reason)
 			}
 
 			if !slices.Equal(got, want) {
@@ -177,9 +180,8 @@ func TestCounterNumbers(t *testing.T) {
 	}
 }
 
-// TestClosingASpanUndoesAnAttackersBatch: an attacker's batch with a huge number blocks the authority until the
-// list closes the span of the stolen key before it; counted again, the authority's later batches are
-// all there.
+// An attacker's batch with a huge number blocks the authority's later batches. They count again
+// once the trust list ends the stolen key's span before the attacker's batch.
 func TestClosingASpanUndoesAnAttackersBatch(t *testing.T) {
 	stolen := newKey(t).Public()
 	fresh := newKey(t).Public()
@@ -192,39 +194,41 @@ func TestClosingASpanUndoesAnAttackersBatch(t *testing.T) {
 		{4, "310000", "A", MaxNumber, stolen.ID(), false},
 		{5, "310000", "A", 2, fresh.ID(), false},
 	}
-	count := func() string {
+	ignoreReasons := func() string {
 		c := NewCounter(l)
 		var s []IgnoreReason
 		for _, m := range leaves {
-			_, why := c.CountLeaf(m)
-			s = append(s, why)
+			_, reason := c.CountLeaf(m)
+			s = append(s, reason)
 		}
 
 		return fmt.Sprintf("%q", s)
 	}
 
-	if got, want := count(), `["" "" "number-not-above"]`; got != want {
+	if got, want := ignoreReasons(), `["" "" "number-not-above"]`; got != want {
 		t.Errorf("with the span open: %s, want %s", got, want)
 	}
 
-	l.Anchors[0].StatusKeys[0].Until = until(4)
-	if got, want := count(), `["" "outside-span" ""]`; got != want {
+	l.Anchors[0].StatusKeys[0].Until = untilPosition(4)
+	if got, want := ignoreReasons(), `["" "outside-span" ""]`; got != want {
 		t.Errorf("with the span closed at 4: %s, want %s", got, want)
 	}
 }
 
+// A Counter shares no memory with its arguments or its results.
 func TestCounterKeepsNothingThatChanges(t *testing.T) {
 	key := newKey(t).Public()
 	l := &list.List{
 		Province: "310000",
-		Anchors:  []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: key, Until: until(10)}}}},
+		Anchors:  []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: key, Until: untilPosition(10)}}}},
 	}
 	last := map[string]uint64{"A": 3}
 	c := ResumeCounter(l.Signers(), last)
 	last["A"] = 0
 	*l.Anchors[0].StatusKeys[0].Until = 0
 	c.LastBatchNumbers()["A"] = 0
-	if counts, why := c.CountLeaf(LeafMeta{5, "310000", "A", 3, key.ID(), false}); counts || why != NumberNotAbove {
-		t.Errorf("Next(3 after 3) = %v, %q, want %q", counts, why, NumberNotAbove)
+	counts, reason := c.CountLeaf(LeafMeta{5, "310000", "A", 3, key.ID(), false})
+	if counts || reason != NumberNotAbove {
+		t.Errorf("Next(3 after 3) = %v, %q, want %q", counts, reason, NumberNotAbove)
 	}
 }

@@ -7,14 +7,14 @@ import (
 )
 
 func TestCheckCRLFollows(t *testing.T) {
-	crl := func(number, content string, made trust.Time) *Event {
+	crl := func(number, content string, issuedAt trust.Time) *Event {
 		return &Event{
 			Kind:             KindCRL,
 			Status:           StatusValid,
 			SourceStatusCode: number,
 			Reason:           content,
-			Effective:        made,
-			Expires:          made + 30*day,
+			Effective:        issuedAt,
+			Expires:          issuedAt + 30*day,
 		}
 	}
 
@@ -51,14 +51,14 @@ func TestCheckCRLFollows(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			err := CheckCRLFollows(c.before, c.next)
-			if got := codeOf(err); got != c.want {
+			if got := refusalCode(err); got != c.want {
 				t.Errorf("CheckCRLFollows = %v, want code %q", err, c.want)
 			}
 		})
 	}
 }
 
-func codeOf(err error) trust.RefusalCode {
+func refusalCode(err error) trust.RefusalCode {
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}

@@ -21,7 +21,7 @@ func TestDisputeRules(t *testing.T) {
 			Number:    1,
 			Time:      monday,
 			Operator:  true,
-			Events:    []Event{DisputeEvent(subjectOf(1), true)},
+			Events:    []Event{DisputeEvent(testSubject(1), true)},
 		}
 		b.Events[0].Effective = monday
 		change(b, &b.Events[0])
@@ -29,9 +29,9 @@ func TestDisputeRules(t *testing.T) {
 	}
 
 	for _, test := range []struct {
-		name   string
-		change func(*Batch, *Event)
-		says   string
+		name       string
+		change     func(*Batch, *Event)
+		wantDetail string
 	}{
 		{"by an authority", func(b *Batch, _ *Event) { b.Authority = "A" }, "disputes, and no other events"},
 		{"not by the operator", func(b *Batch, _ *Event) { b.Operator = false }, "disputes, and no other events"},
@@ -49,13 +49,13 @@ func TestDisputeRules(t *testing.T) {
 		{"with a correction", func(_ *Batch, e *Event) { e.Corrects = &EventRef{} }, "optional field"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			_, err := ReadBatch(signAnyway(t, payload(test.change), key))
-			checkRefusal(t, test.name, err, trust.Malformed, test.says)
+			_, err := ReadBatch(signUnvalidated(t, payload(test.change), key))
+			assertRefusal(t, test.name, err, trust.Malformed, test.wantDetail)
 		})
 	}
 
 	good := payload(func(*Batch, *Event) {})
-	if _, err := ReadBatch(signAnyway(t, good, key)); err != nil {
+	if _, err := ReadBatch(signUnvalidated(t, good, key)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -9,18 +9,19 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// ev returns an event with a status, an effective day and optionally the number, from 1, of the
-// event that it corrects.
-func ev(s Status, from trust.Time, corrects ...int) Event {
-	e := Event{Kind: KindCredential, Subject: subjectOf(1), Status: s, Effective: from * day}
-	if len(corrects) > 0 {
-		e.Corrects = &EventRef{Position: uint64(corrects[0])}
-	}
+// onDay returns an event whose status takes effect on the given day.
+func onDay(s Status, from trust.Time) Event {
+	return Event{Kind: KindCredential, Subject: testSubject(1), Status: s, Effective: from * day}
+}
 
+// correctionOf makes e a correction of the event at the given position, counted from 1.
+func correctionOf(position uint64, e Event) Event {
+	e.Corrects = &EventRef{Position: position}
 	return e
 }
 
-func story(events ...Event) []Entry {
+// entriesOf puts the events into log entries at consecutive positions, starting at 1.
+func entriesOf(events ...Event) []Entry {
 	entries := make([]Entry, len(events))
 	for i, e := range events {
 		entries[i] = Entry{Ref: EventRef{Position: uint64(i + 1)}, Authority: "A", Event: e}
@@ -29,6 +30,7 @@ func story(events ...Event) []Entry {
 	return entries
 }
 
+// TestFold checks the status that a sequence of events gives on certain days.
 func TestFold(t *testing.T) {
 	const (
 		valid       = StatusValid
@@ -51,119 +53,152 @@ func TestFold(t *testing.T) {
 		want   []at
 	}{
 		{"nothing said", nil, []at{{10, 0, 0}}},
-		{"not yet effective", []Event{ev(revoked, 5)}, []at{{4, 0, 0}, {5, revoked, 5}, {9, revoked, 5}}},
-		{"suspended and lifted", []Event{ev(valid, 1), ev(suspended, 5), ev(valid, 8)},
+		{"not yet effective", []Event{onDay(revoked, 5)}, []at{{4, 0, 0}, {5, revoked, 5}, {9, revoked, 5}}},
+		{"suspended and lifted", []Event{onDay(valid, 1), onDay(suspended, 5), onDay(valid, 8)},
 			[]at{{4, valid, 1}, {5, suspended, 5}, {7, suspended, 5}, {8, valid, 8}}},
 		{
 			"suspended again",
-			[]Event{ev(suspended, 1), ev(valid, 2), ev(suspended, 3)},
+			[]Event{onDay(suspended, 1), onDay(valid, 2), onDay(suspended, 3)},
 			[]at{{2, valid, 2}, {3, suspended, 3}},
 		},
-		{"lifted on the day it began", []Event{ev(suspended, 5), ev(valid, 5)}, []at{{5, valid, 5}}},
+		{"lifted on the day it began", []Event{onDay(suspended, 5), onDay(valid, 5)}, []at{{5, valid, 5}}},
 		{
 			"a late issue event lifts nothing",
-			[]Event{ev(suspended, 5), ev(valid, 1)},
+			[]Event{onDay(suspended, 5), onDay(valid, 1)},
 			[]at{{3, valid, 1}, {6, suspended, 5}},
 		},
 		{
 			"late history with an activation lifts nothing",
-			[]Event{ev(suspended, 5), ev(inactive, 1), ev(valid, 2)},
+			[]Event{onDay(suspended, 5), onDay(inactive, 1), onDay(valid, 2)},
 			[]at{{1, inactive, 1}, {3, valid, 2}, {6, suspended, 5}},
 		},
 		{
 			"a suspension dated back holds",
-			[]Event{ev(valid, 8), ev(suspended, 5)},
+			[]Event{onDay(valid, 8), onDay(suspended, 5)},
 			[]at{{6, suspended, 5}, {9, suspended, 5}},
 		},
-		{"and is lifted by a later word", []Event{ev(valid, 8), ev(suspended, 5), ev(valid, 6)}, []at{{9, valid, 6}}},
+		{
+			"and is lifted by a later word",
+			[]Event{onDay(valid, 8), onDay(suspended, 5), onDay(valid, 6)},
+			[]at{{9, valid, 6}},
+		},
 		{
 			"a final event stands",
-			[]Event{ev(revoked, 5), ev(valid, 8), ev(suspended, 9), ev(transferred, 10)},
+			[]Event{onDay(revoked, 5), onDay(valid, 8), onDay(suspended, 9), onDay(transferred, 10)},
 			[]at{{4, 0, 0}, {20, revoked, 5}},
 		},
 		{
 			"a final event dated back",
-			[]Event{ev(valid, 8), ev(revoked, 2)},
+			[]Event{onDay(valid, 8), onDay(revoked, 2)},
 			[]at{{1, 0, 0}, {3, revoked, 2}, {9, revoked, 2}},
 		},
 		{
 			"two final events: since the first day",
-			[]Event{ev(revoked, 5), ev(cancelled, 3)},
+			[]Event{onDay(revoked, 5), onDay(cancelled, 3)},
 			[]at{{4, cancelled, 3}, {6, cancelled, 3}},
 		},
 		{
 			"two final events of one day: the first said",
-			[]Event{ev(revoked, 5), ev(cancelled, 5)},
+			[]Event{onDay(revoked, 5), onDay(cancelled, 5)},
 			[]at{{6, revoked, 5}},
 		},
-		{"final after suspension", []Event{ev(suspended, 2), ev(revoked, 5)}, []at{{3, suspended, 2}, {6, revoked, 5}}},
-		{"corrected", []Event{ev(revoked, 5), ev(valid, 5, 1)}, []at{{4, 0, 0}, {5, valid, 5}, {9, valid, 5}}},
+		{
+			"final after suspension",
+			[]Event{onDay(suspended, 2), onDay(revoked, 5)},
+			[]at{{3, suspended, 2}, {6, revoked, 5}},
+		},
+		{
+			"corrected",
+			[]Event{onDay(revoked, 5), correctionOf(1, onDay(valid, 5))},
+			[]at{{4, 0, 0}, {5, valid, 5}, {9, valid, 5}},
+		},
 		{
 			"corrected from a later day on",
-			[]Event{ev(revoked, 5), ev(valid, 8, 1)},
+			[]Event{onDay(revoked, 5), correctionOf(1, onDay(valid, 8))},
 			[]at{{7, revoked, 5}, {8, valid, 8}},
 		},
-		{"corrected to another final status", []Event{ev(revoked, 5), ev(cancelled, 5, 1)}, []at{{6, cancelled, 5}}},
-		{"valid without naming the final event", []Event{ev(revoked, 5), ev(valid, 8)}, []at{{9, revoked, 5}}},
+		{
+			"corrected to another final status",
+			[]Event{onDay(revoked, 5), correctionOf(1, onDay(cancelled, 5))},
+			[]at{{6, cancelled, 5}},
+		},
+		{"valid without naming the final event", []Event{onDay(revoked, 5), onDay(valid, 8)}, []at{{9, revoked, 5}}},
 		{
 			"a correction of the wrong event",
-			[]Event{ev(suspended, 2), ev(revoked, 5), ev(valid, 8, 1)},
+			[]Event{onDay(suspended, 2), onDay(revoked, 5), correctionOf(1, onDay(valid, 8))},
 			[]at{{9, revoked, 5}},
 		},
-		{"a correction of nothing", []Event{ev(revoked, 5), ev(valid, 8, 7)}, []at{{9, revoked, 5}}},
+		{
+			"a correction of nothing",
+			[]Event{onDay(revoked, 5), correctionOf(7, onDay(valid, 8))},
+			[]at{{9, revoked, 5}},
+		},
 		{
 			"a correction of one of two final events",
-			[]Event{ev(revoked, 5), ev(cancelled, 6), ev(valid, 8, 1)},
+			[]Event{onDay(revoked, 5), onDay(cancelled, 6), correctionOf(1, onDay(valid, 8))},
 			[]at{{9, cancelled, 6}},
 		},
 		{
 			"both corrected",
-			[]Event{ev(revoked, 5), ev(cancelled, 6), ev(valid, 8, 1), ev(valid, 9, 2)},
+			[]Event{
+				onDay(revoked, 5),
+				onDay(cancelled, 6),
+				correctionOf(1, onDay(valid, 8)),
+				correctionOf(2, onDay(valid, 9)),
+			},
 			[]at{{8, cancelled, 6}, {9, valid, 9}},
 		},
 		{
 			"a correction corrected brings nothing back",
-			[]Event{ev(revoked, 5), ev(cancelled, 5, 1), ev(valid, 6, 2)},
+			[]Event{onDay(revoked, 5), correctionOf(1, onDay(cancelled, 5)), correctionOf(2, onDay(valid, 6))},
 			[]at{{9, valid, 6}},
 		},
 		{
 			"revoked again after a correction",
-			[]Event{ev(revoked, 5), ev(valid, 6, 1), ev(rescinded, 7)},
+			[]Event{onDay(revoked, 5), correctionOf(1, onDay(valid, 6)), onDay(rescinded, 7)},
 			[]at{{6, valid, 6}, {8, rescinded, 7}},
 		},
 		{
 			"a correction uncovers a suspension of a later day",
-			[]Event{ev(suspended, 6), ev(revoked, 7), ev(valid, 5, 2)},
+			[]Event{onDay(suspended, 6), onDay(revoked, 7), correctionOf(2, onDay(valid, 5))},
 			[]at{{9, suspended, 6}},
 		},
 		{
 			"a correction of a later event does not reach ahead",
-			[]Event{ev(valid, 1, 2), ev(revoked, 5)},
+			[]Event{correctionOf(2, onDay(valid, 1)), onDay(revoked, 5)},
 			[]at{{9, revoked, 5}},
 		},
-		{"a correction of itself", []Event{ev(revoked, 5, 1)}, []at{{9, revoked, 5}}},
-		{"a suspension taken back", []Event{ev(valid, 1), ev(suspended, 5), ev(valid, 2, 2)}, []at{{9, valid, 2}}},
+		{"a correction of itself", []Event{correctionOf(1, onDay(revoked, 5))}, []at{{9, revoked, 5}}},
+		{
+			"a suspension taken back",
+			[]Event{onDay(valid, 1), onDay(suspended, 5), correctionOf(2, onDay(valid, 2))},
+			[]at{{9, valid, 2}},
+		},
 		{
 			"transferred and called off",
-			[]Event{ev(valid, 1), ev(transferred, 5), ev(valid, 7)},
+			[]Event{onDay(valid, 1), onDay(transferred, 5), onDay(valid, 7)},
 			[]at{{6, transferred, 5}, {8, valid, 7}},
 		},
 		{
 			"transferred and ended",
-			[]Event{ev(transferred, 5), ev(cancelled, 7)},
+			[]Event{onDay(transferred, 5), onDay(cancelled, 7)},
 			[]at{{6, transferred, 5}, {8, cancelled, 7}},
 		},
-		{"other and back", []Event{ev(other, 5), ev(valid, 6)}, []at{{5, other, 5}, {6, valid, 6}}},
-		{"not active, then active", []Event{ev(inactive, 5), ev(valid, 6)}, []at{{5, inactive, 5}, {6, valid, 6}}},
+		{"other and back", []Event{onDay(other, 5), onDay(valid, 6)}, []at{{5, other, 5}, {6, valid, 6}}},
+		{
+			"not active, then active",
+			[]Event{onDay(inactive, 5), onDay(valid, 6)},
+			[]at{{5, inactive, 5}, {6, valid, 6}},
+		},
 		{
 			"two words that are not valid: the later day",
-			[]Event{ev(suspended, 6), ev(other, 5)},
+			[]Event{onDay(suspended, 6), onDay(other, 5)},
 			[]at{{5, other, 5}, {6, suspended, 6}},
 		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			entries := story(tt.events...)
+			entries := entriesOf(tt.events...)
 			for _, want := range tt.want {
 				got := Fold(entries, want.day*day)
 				if got.Status != want.status {
@@ -189,12 +224,12 @@ func TestFold(t *testing.T) {
 func TestOnlyTheSameAuthorityCorrects(t *testing.T) {
 	for name, change := range map[string]func(e *Entry){
 		"another authority": func(e *Entry) { e.Authority = "B" },
-		"another subject":   func(e *Entry) { e.Subject = subjectOf(2) },
+		"another subject":   func(e *Entry) { e.Subject = testSubject(2) },
 		"another kind":      func(e *Entry) { e.Kind = KindSeal },
 		"another index":     func(e *Entry) { e.Corrects = &EventRef{1, 1} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			entries := story(ev(StatusRevoked, 5), ev(StatusValid, 6, 1))
+			entries := entriesOf(onDay(StatusRevoked, 5), correctionOf(1, onDay(StatusValid, 6)))
 			change(&entries[1])
 			got := Fold(entries, 9*day)
 			if got.Status != StatusRevoked {
@@ -209,42 +244,42 @@ func TestOnlyTheSameAuthorityCorrects(t *testing.T) {
 }
 
 func TestFoldLinks(t *testing.T) {
-	there := &Link{"330000", subjectOf(2)}
-	elsewhere := &Link{"440000", subjectOf(3)}
-	linked := func(e Event, successor *Link) Event {
+	there := &Link{"330000", testSubject(2)}
+	elsewhere := &Link{"440000", testSubject(3)}
+	withSuccessor := func(e Event, successor *Link) Event {
 		e.Successor = successor
 		return e
 	}
 
-	out := linked(ev(StatusTransferred, 5), there)
+	transferOut := withSuccessor(onDay(StatusTransferred, 5), there)
 	tests := []struct {
 		name      string
 		events    []Event
 		successor *Link
 	}{
-		{"transfer out", []Event{out}, there},
-		{"named only later", []Event{ev(StatusTransferred, 4), out}, there},
-		{"pending, then suspended", []Event{out, ev(StatusSuspended, 6)}, there},
-		{"called off", []Event{out, ev(StatusValid, 6)}, nil},
+		{"transfer out", []Event{transferOut}, there},
+		{"named only later", []Event{onDay(StatusTransferred, 4), transferOut}, there},
+		{"pending, then suspended", []Event{transferOut, onDay(StatusSuspended, 6)}, there},
+		{"called off", []Event{transferOut, onDay(StatusValid, 6)}, nil},
 		{
 			"called off, sent elsewhere",
-			[]Event{out, ev(StatusValid, 6), linked(ev(StatusTransferred, 7), elsewhere)},
+			[]Event{transferOut, onDay(StatusValid, 6), withSuccessor(onDay(StatusTransferred, 7), elsewhere)},
 			elsewhere,
 		},
-		{"ended after the transfer", []Event{out, ev(StatusCancelled, 7)}, there},
-		{"ended, a late valid", []Event{out, ev(StatusCancelled, 7), ev(StatusValid, 8)}, there},
-		{"superseded", []Event{linked(ev(StatusSuperseded, 5), elsewhere)}, elsewhere},
+		{"ended after the transfer", []Event{transferOut, onDay(StatusCancelled, 7)}, there},
+		{"ended, a late valid", []Event{transferOut, onDay(StatusCancelled, 7), onDay(StatusValid, 8)}, there},
+		{"superseded", []Event{withSuccessor(onDay(StatusSuperseded, 5), elsewhere)}, elsewhere},
 		{
 			"superseded by mistake",
-			[]Event{linked(ev(StatusSuperseded, 5), elsewhere), ev(StatusValid, 5, 1)},
+			[]Event{withSuccessor(onDay(StatusSuperseded, 5), elsewhere), correctionOf(1, onDay(StatusValid, 5))},
 			nil,
 		},
-		{"transferred by mistake", []Event{out, ev(StatusRevoked, 6, 1)}, nil},
-		{"a word too old to be in force", []Event{ev(StatusSuspended, 7), out}, nil},
+		{"transferred by mistake", []Event{transferOut, correctionOf(1, onDay(StatusRevoked, 6))}, nil},
+		{"a word too old to be in force", []Event{onDay(StatusSuspended, 7), transferOut}, nil},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			got := Fold(story(tt.events...), 9*day)
+			got := Fold(entriesOf(tt.events...), 9*day)
 			if got.Successor != tt.successor {
 				t.Errorf("Fold = successor %v, want %v", got.Successor, tt.successor)
 			}
@@ -253,37 +288,41 @@ func TestFoldLinks(t *testing.T) {
 }
 
 func TestFoldExpires(t *testing.T) {
-	expiring := func(e Event, on trust.Time) Event {
+	withExpiry := func(e Event, on trust.Time) Event {
 		e.Expires = on * day
 		return e
 	}
 
-	issued := expiring(ev(StatusValid, 1), 10)
-	renewed := expiring(ev(StatusValid, 5), 20)
+	issued := withExpiry(onDay(StatusValid, 1), 10)
+	renewed := withExpiry(onDay(StatusValid, 5), 20)
 	tests := []struct {
 		name   string
 		events []Event
 		want   trust.Time
 	}{
-		{"none stated", []Event{ev(StatusValid, 1)}, 0},
+		{"none stated", []Event{onDay(StatusValid, 1)}, 0},
 		{"stated", []Event{issued}, 10},
-		{"kept by an event without", []Event{issued, ev(StatusSuspended, 2)}, 10},
-		{"the last day of a suspension", []Event{issued, expiring(ev(StatusSuspended, 2), 3), ev(StatusValid, 3)}, 10},
-		{"revoked without one", []Event{issued, ev(StatusRevoked, 2)}, 0},
-		{"revoked with its own", []Event{issued, expiring(ev(StatusRevoked, 2), 30), renewed}, 30},
+		{"kept by an event without", []Event{issued, onDay(StatusSuspended, 2)}, 10},
+		{
+			"the last day of a suspension",
+			[]Event{issued, withExpiry(onDay(StatusSuspended, 2), 3), onDay(StatusValid, 3)},
+			10,
+		},
+		{"revoked without one", []Event{issued, onDay(StatusRevoked, 2)}, 0},
+		{"revoked with its own", []Event{issued, withExpiry(onDay(StatusRevoked, 2), 30), renewed}, 30},
 		{"renewed", []Event{issued, renewed}, 20},
 		{"renewed, the issue sent late", []Event{renewed, issued}, 20},
-		{"renewed by mistake", []Event{issued, renewed, ev(StatusValid, 5, 2)}, 10},
+		{"renewed by mistake", []Event{issued, renewed, correctionOf(2, onDay(StatusValid, 5))}, 10},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := Fold(story(tt.events...), 9*day).Expires; got != tt.want*day {
+			if got := Fold(entriesOf(tt.events...), 9*day).Expires; got != tt.want*day {
 				t.Errorf("Fold.Expires = day %d, want day %d", got/day, tt.want)
 			}
 		})
 	}
 
-	if got := Fold(story(issued, renewed), 4*day).Expires; got != 10*day {
+	if got := Fold(entriesOf(issued, renewed), 4*day).Expires; got != 10*day {
 		t.Errorf("before the renewal: Fold.Expires = day %d, want day 10", got/day)
 	}
 }
@@ -301,7 +340,7 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 	for range 20000 {
 		var events []Event
 		for i := range 1 + r.IntN(6) {
-			e := ev(statuses[r.IntN(len(statuses))], trust.Time(1+r.IntN(5)))
+			e := onDay(statuses[r.IntN(len(statuses))], trust.Time(1+r.IntN(5)))
 			if i > 0 && r.IntN(3) == 0 {
 				e.Corrects = &EventRef{Position: uint64(1 + r.IntN(i))}
 			}
@@ -309,7 +348,7 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 			events = append(events, e)
 		}
 
-		entries := story(events...)
+		entries := entriesOf(events...)
 		at := trust.Time(1+r.IntN(5)) * day
 		before := append([]Entry(nil), entries...)
 		got := Fold(entries, at)
@@ -323,19 +362,19 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 				continue
 			}
 
-			taken := false
+			corrected := false
 			lifted := false
 			for _, later := range entries[i+1:] {
 				if later.Effective > at {
 					continue
 				}
 
-				taken = taken || (later.Corrects != nil && *later.Corrects == e.Ref)
+				corrected = corrected || (later.Corrects != nil && *later.Corrects == e.Ref)
 				lifted = lifted || later.Effective >= e.Effective
 			}
 
-			final = final || (e.Status.IsFinal() && !taken)
-			if e.Status != StatusValid && !taken && !lifted && got.Status == StatusValid {
+			final = final || (e.Status.IsFinal() && !corrected)
+			if e.Status != StatusValid && !corrected && !lifted && got.Status == StatusValid {
 				t.Fatalf("Fold(%+v, day %d) = valid, though event %d (%v) stands", events, at/day, i, e.Status)
 			}
 		}
@@ -403,8 +442,8 @@ func TestOnlyAFinalEventReplacesAnOverflow(t *testing.T) {
 		for _, position := range []uint64{0, 2} { // before and after the event
 			t.Run(fmt.Sprintf("%s/overflow at position %d", status, position), func(t *testing.T) {
 				entries := append(
-					story(ev(status, 5)),
-					OverflowEntries("A", KindCredential, subjectOf(2), EventRef{Position: position}, nil)...,
+					entriesOf(onDay(status, 5)),
+					OverflowEntries("A", KindCredential, testSubject(2), EventRef{Position: position}, nil)...,
 				)
 				SortEntries(entries)
 				if got := Fold(entries, 9*day).Status; got != want {

@@ -13,11 +13,11 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog/statuslogtest"
 )
 
-func leavesOf(n int, mark string) (leaves [][]byte) {
+func newLeaves(n int, label string) (leaves [][]byte) {
 	for i := range n {
 		leaves = append(
 			leaves,
-			statuslog.Leaf{Position: uint64(i), Recorded: 1000, RawBatch: []byte(mark + fmt.Sprint(i))}.Marshal(),
+			statuslog.Leaf{Position: uint64(i), Recorded: 1000, RawBatch: []byte(label + fmt.Sprint(i))}.Marshal(),
 		)
 	}
 
@@ -27,30 +27,30 @@ func leavesOf(n int, mark string) (leaves [][]byte) {
 // FindFork needs one leaf from each log per bit of the shorter size. It finds nothing if one log
 // extends the other.
 func TestFindFork(t *testing.T) {
-	common := leavesOf(40, "a")
+	common := newLeaves(40, "a")
 	for _, test := range []struct{ common, a, b int }{
 		{0, 1, 1}, {0, 9, 30}, {1, 1, 1}, {7, 1, 2}, {8, 8, 3}, {16, 1, 24}, {31, 2, 9}, {32, 1, 1},
 		{40, 100, 1}, {40, 1, 100}, {0, 0, 0}, {0, 0, 5}, {5, 0, 0}, {5, 0, 40}, {33, 30, 0},
 	} {
 		t.Run(fmt.Sprintf("%d common leaves, then %d and %d", test.common, test.a, test.b), func(t *testing.T) {
-			log := func(more int, mark string) [][]byte {
-				return append(slices.Clone(common[:test.common]), leavesOf(test.common+more, mark)[test.common:]...)
+			log := func(more int, label string) [][]byte {
+				return append(slices.Clone(common[:test.common]), newLeaves(test.common+more, label)[test.common:]...)
 			}
 
 			a := log(test.a, "x")
 			b := log(test.b, "y")
-			asked := 0
+			fetchCount := 0
 			left := statuslogtest.NewSide(t, a)
 			right := statuslogtest.NewSide(t, b)
 			leaf := right.FetchLeaf
 			right.FetchLeaf = func(index uint64) (statuslog.Inclusion, error) {
-				asked++
+				fetchCount++
 				return leaf(index)
 			}
 
 			fork, err := statuslog.FindFork(left, right)
-			if most := bits.Len(uint(min(len(a), len(b)))); err != nil || asked > most {
-				t.Errorf("FindFork(%+v) asked for %d leaves, %v, want at most %d", test, asked, err, most)
+			if maxFetches := bits.Len(uint(min(len(a), len(b)))); err != nil || fetchCount > maxFetches {
+				t.Errorf("FindFork(%+v) asked for %d leaves, %v, want at most %d", test, fetchCount, err, maxFetches)
 			}
 
 			if forked := test.a > 0 && test.b > 0; forked != (fork != nil) {
@@ -67,12 +67,12 @@ func TestFindFork(t *testing.T) {
 
 // FindFork fails if a side returns an error or a leaf that does not match its root.
 func TestFindForkOfALiar(t *testing.T) {
-	honest := statuslogtest.NewSide(t, leavesOf(9, "a"))
+	honest := statuslogtest.NewSide(t, newLeaves(9, "a"))
 	for name, test := range map[string]struct {
 		leaf func(index uint64) (statuslog.Inclusion, error)
 		want trust.RefusalCode
 	}{
-		"leaves of another log": {statuslogtest.NewSide(t, leavesOf(9, "b")).FetchLeaf, trust.RootMismatch},
+		"leaves of another log": {statuslogtest.NewSide(t, newLeaves(9, "b")).FetchLeaf, trust.RootMismatch},
 		"no path": {
 			func(uint64) (statuslog.Inclusion, error) { return statuslog.Inclusion{Leaf: []byte{1}}, nil },
 			trust.Malformed,
@@ -84,7 +84,7 @@ func TestFindForkOfALiar(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fork, err := statuslog.FindFork(honest, statuslog.LogSide{Log: honest.Log, FetchLeaf: test.leaf})
-			if fork != nil || codeOf(err) != test.want {
+			if fork != nil || refusalCode(err) != test.want {
 				t.Errorf("FindFork() = %v, %v, want %q", fork, err, test.want)
 			}
 		})
@@ -92,12 +92,12 @@ func TestFindForkOfALiar(t *testing.T) {
 }
 
 func TestFork(t *testing.T) {
-	a := leavesOf(9, "a")
-	b := append(leavesOf(5, "a"), leavesOf(12, "b")[5:]...)
-	sa := statuslogtest.NewSide(t, a).Log
-	sb := statuslogtest.NewSide(t, b).Log
-	if fork := statuslogtest.Fork(t, a, b); fork.Check(sa, sb) != nil {
-		t.Fatalf("Check() = %v, want no error", fork.Check(sa, sb))
+	a := newLeaves(9, "a")
+	b := append(newLeaves(5, "a"), newLeaves(12, "b")[5:]...)
+	stateA := statuslogtest.NewSide(t, a).Log
+	stateB := statuslogtest.NewSide(t, b).Log
+	if fork := statuslogtest.Fork(t, a, b); fork.Check(stateA, stateB) != nil {
+		t.Fatalf("Check() = %v, want no error", fork.Check(stateA, stateB))
 	}
 
 	for _, test := range []struct {
@@ -115,18 +115,18 @@ func TestFork(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			f := *statuslogtest.Fork(t, a, b)
-			x := sa
-			y := sb
+			x := stateA
+			y := stateB
 			test.change(&f, &x, &y)
-			if got := codeOf(f.Check(x, y)); got != test.want {
+			if got := refusalCode(f.Check(x, y)); got != test.want {
 				t.Errorf("Check(%s) = %q, want %q", test.name, got, test.want)
 			}
 		})
 	}
 }
 
-// codeOf returns the refusal's code, "" for nil and "error" for any other error.
-func codeOf(err error) trust.RefusalCode {
+// refusalCode returns the refusal's code, "" for nil and "error" for any other error.
+func refusalCode(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
 	}

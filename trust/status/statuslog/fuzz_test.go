@@ -17,14 +17,14 @@ func FuzzReadBatch(f *testing.F) {
 		Number:    1,
 		Time:      monday,
 		Events: []Event{
-			{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Effective: monday}},
+			{Kind: KindCredential, Subject: testSubject(1), Status: StatusRevoked, Effective: monday}},
 	}
-	for _, b := range []*Batch{small, fullBatch()} {
-		raw := signed(f, b, key)
+	for _, b := range []*Batch{small, newFullBatch()} {
+		raw := mustSign(f, b, key)
 		f.Add(raw)
 		f.Add(raw[:len(raw)-1])
 		f.Add(append([]byte{0xd8, 0x12}, raw[1:]...))
-		f.Add(signAnyway(f, append([]byte{0xbf}, encodeBatch(b)[1:]...), key))
+		f.Add(signUnvalidated(f, append([]byte{0xbf}, encodeBatch(b)[1:]...), key))
 	}
 
 	f.Add([]byte{0xd2, 0x84, 0x40, 0xa0, 0x40, 0x40})
@@ -52,7 +52,7 @@ func FuzzReadBatch(f *testing.F) {
 
 // FuzzPayload lets the fuzzer reach the payload without a length to get right.
 func FuzzPayload(f *testing.F) {
-	f.Add(encodeBatch(fullBatch()))
+	f.Add(encodeBatch(newFullBatch()))
 	f.Add([]byte{0xa0})
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		b, err := decodeBatch(payload)
@@ -95,7 +95,7 @@ func FuzzReadLeaf(f *testing.F) {
 
 func FuzzUnmarshalTree(f *testing.F) {
 	tree := NewTree()
-	for _, l := range leavesUpTo(7) {
+	for _, l := range newLeaves(7) {
 		b, err := tree.MarshalBinary()
 		if err != nil {
 			f.Fatal(err)

@@ -18,20 +18,20 @@ func toBeSigned(protected, payload []byte) []byte {
 	return encode([]any{"Signature1", protected, []byte(PayloadType), payload})
 }
 
-// enveloped returns payload with valid headers and a signature of zeros.
-func enveloped(payload []byte) []byte {
+// wrapInEnvelope returns payload with valid headers and a signature of zeros.
+func wrapInEnvelope(payload []byte) []byte {
 	protected := encode(&protectedHeaders{Algorithm: Algorithm, KeyID: make([]byte, trust.HashSize), Type: PayloadType})
 	return encode(&coseSign1{Protected: protected, Payload: payload, Signature: make([]byte, 64)})
 }
 
-// edgeBatches returns valid batches with the smallest event, the largest event, each size of
+// edgeCaseBatches returns valid batches with the smallest event, the largest event, each size of
 // integer, extensions, and a dispute.
-func edgeBatches() (all []*Batch) {
-	link := &Link{Province: "440000", Subject: subjectOf(2)}
+func edgeCaseBatches() (all []*Batch) {
+	link := &Link{Province: "440000", Subject: testSubject(2)}
 	for _, e := range []Event{
 		{Status: StatusRevoked, Effective: 1},
 		{Status: StatusOther, Effective: -24, Expires: 24, Reason: "注销", Corrects: &EventRef{}},
-		{Kind: KindAffirmation, Status: StatusValid, Effective: 1, Licence: new(subjectOf(2))},
+		{Kind: KindAffirmation, Status: StatusValid, Effective: 1, Licence: new(testSubject(2))},
 		{Status: StatusSuperseded, Effective: 256, Expires: 65536, SourceStatusCode: "7", Successor: link},
 		{
 			Status:           StatusSuperseded,
@@ -44,15 +44,15 @@ func edgeBatches() (all []*Batch) {
 		},
 	} {
 		e.Kind = max(e.Kind, KindCredential)
-		e.Subject = subjectOf(1)
+		e.Subject = testSubject(1)
 		all = append(all, &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{e}})
 	}
 
-	dispute := DisputeEvent(subjectOf(1), true)
+	dispute := DisputeEvent(testSubject(1), true)
 	dispute.Effective = monday
-	extended := batchOf(1)
+	extended := newBatchOfSize(1)
 	extended.Extensions = trust.Extensions{"b": {1}, "c": {2, 3}, "aa": {4}}
-	return append(all, batchOf(2), extended,
+	return append(all, newBatchOfSize(2), extended,
 		&Batch{
 			Province:  "310000",
 			Authority: DisputeAuthority,
@@ -63,8 +63,8 @@ func edgeBatches() (all []*Batch) {
 		})
 }
 
-// readersAgree compares ReadBatch with the general reader, and reports whether they accept raw.
-func readersAgree(t *testing.T, raw []byte) bool {
+// assertReadersAgree compares ReadBatch with the general reader, and reports whether they accept raw.
+func assertReadersAgree(t *testing.T, raw []byte) bool {
 	if len(raw) > MaxBatchBytes {
 		return false
 	}
@@ -118,20 +118,20 @@ func readersAgree(t *testing.T, raw []byte) bool {
 }
 
 func FuzzReadersAgree(f *testing.F) {
-	for _, b := range append(edgeBatches(), fullBatch()) {
+	for _, b := range append(edgeCaseBatches(), newFullBatch()) {
 		f.Add(encodeBatch(b))
-		f.Add(enveloped(encodeBatch(b)))
+		f.Add(wrapInEnvelope(encodeBatch(b)))
 	}
 
 	f.Fuzz(func(t *testing.T, b []byte) {
-		readersAgree(t, b)
-		readersAgree(t, enveloped(b))
+		assertReadersAgree(t, b)
+		assertReadersAgree(t, wrapInEnvelope(b))
 	})
 }
 
-// eachEdit calls f with b after each truncation, deletion and bit flip, and with each byte taken as
-// a head and made longer.
-func eachEdit(b []byte, f func([]byte)) {
+// forEachMutation calls f with b after each truncation, deletion and bit flip, and with each byte
+// taken as a head and made longer.
+func forEachMutation(b []byte, f func([]byte)) {
 	for i, old := range b {
 		f(b[:i])
 		edits := [][]byte{
@@ -148,37 +148,40 @@ func eachEdit(b []byte, f func([]byte)) {
 	}
 }
 
+// TestReadersAgree compares the one-pass reader with the general CBOR decoder on valid batches and
+// on their mutations.
 func TestReadersAgree(t *testing.T) {
-	for _, b := range edgeBatches() {
-		if !readersAgree(t, enveloped(encodeBatch(b))) {
+	for _, b := range edgeCaseBatches() {
+		if !assertReadersAgree(t, wrapInEnvelope(encodeBatch(b))) {
 			t.Fatalf("both readers reject %+v", b)
 		}
 
-		eachEdit(encodeBatch(b), func(payload []byte) { readersAgree(t, enveloped(payload)) })
+		forEachMutation(encodeBatch(b), func(payload []byte) { assertReadersAgree(t, wrapInEnvelope(payload)) })
 	}
 
-	eachEdit(enveloped(encodeBatch(batchOf(1))), func(raw []byte) { readersAgree(t, raw) })
+	forEachMutation(wrapInEnvelope(encodeBatch(newBatchOfSize(1))), func(raw []byte) { assertReadersAgree(t, raw) })
 	for n, want := range map[int]bool{0: false, MaxEvents: true, MaxEvents + 1: false} {
 		t.Run(fmt.Sprintf("%d events", n), func(t *testing.T) {
-			if got := readersAgree(t, enveloped(encodeBatch(batchOf(n)))); got != want {
+			if got := assertReadersAgree(t, wrapInEnvelope(encodeBatch(newBatchOfSize(n)))); got != want {
 				t.Errorf("%d events: accepted = %v", n, got)
 			}
 		})
 	}
 }
 
+// TestLastByteWrong checks that ReadBatch examines a full batch up to its last byte.
 func TestLastByteWrong(t *testing.T) {
 	key := newKey(t)
-	payload := encodeBatch(batchOf(MaxEvents))
-	good := signAnyway(t, payload, key)
+	payload := encodeBatch(newBatchOfSize(MaxEvents))
+	good := signUnvalidated(t, payload, key)
 	last := len(payload) - 1
 	for name, raw := range map[string][]byte{
 		"missing":                       good[:len(good)-1],
 		"surplus":                       slices.Concat(good, []byte{0}),
-		"missing in the payload":        signAnyway(t, payload[:last], key),
-		"surplus in the payload":        signAnyway(t, slices.Concat(payload, []byte{0}), key),
-		"not UTF-8 in the payload":      signAnyway(t, slices.Concat(payload[:last], []byte{0xff}), key),
-		"a control code in the payload": signAnyway(t, slices.Concat(payload[:last], []byte{7}), key),
+		"missing in the payload":        signUnvalidated(t, payload[:last], key),
+		"surplus in the payload":        signUnvalidated(t, slices.Concat(payload, []byte{0}), key),
+		"not UTF-8 in the payload":      signUnvalidated(t, slices.Concat(payload[:last], []byte{0xff}), key),
+		"a control code in the payload": signUnvalidated(t, slices.Concat(payload[:last], []byte{7}), key),
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := ReadBatch(raw)
@@ -209,7 +212,7 @@ func TestLastByteWrong(t *testing.T) {
 func TestContradictionAmongCollidingSubjects(t *testing.T) {
 	for _, n := range []int{3, MaxEvents} {
 		t.Run(fmt.Sprintf("%d events", n), func(t *testing.T) {
-			b := batchOf(n)
+			b := newBatchOfSize(n)
 			for i := range b.Events {
 				b.Events[i].Subject = trust.Subject{0xff, 0xff}
 				binary.BigEndian.PutUint16(b.Events[i].Subject[30:], uint16(i))
@@ -228,7 +231,7 @@ func TestContradictionAmongCollidingSubjects(t *testing.T) {
 }
 
 func TestReadBatchAllocatesPerBatch(t *testing.T) {
-	raw := enveloped(encodeBatch(batchOf(MaxEvents)))
+	raw := wrapInEnvelope(encodeBatch(newBatchOfSize(MaxEvents)))
 	if n := testing.AllocsPerRun(3, func() { _, _ = ReadBatch(raw) }); n > 16 {
 		t.Errorf("%v allocations for %d events, want at most 16", n, MaxEvents)
 	}
@@ -236,7 +239,7 @@ func TestReadBatchAllocatesPerBatch(t *testing.T) {
 
 // BenchmarkReaders compares the two readers. Both figures include the rules and the digest.
 func BenchmarkReaders(b *testing.B) {
-	raw := enveloped(encodeBatch(batchOf(1000)))
+	raw := wrapInEnvelope(encodeBatch(newBatchOfSize(1000)))
 	b.Run("general", func(b *testing.B) {
 		for b.Loop() {
 			_, _ = decodeSignedBatch(raw)

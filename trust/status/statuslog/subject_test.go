@@ -42,7 +42,7 @@ func TestSubjectKnownAnswers(t *testing.T) {
 
 // A CA has one series of CRLs for each of its keys, whatever certificate it has for it.
 func TestCRLSubject(t *testing.T) {
-	made := func(name string, key *sm2sig.PrivateKey) *certs.Certificate {
+	newCA := func(name string, key *sm2sig.PrivateKey) *certs.Certificate {
 		der, err := certs.CreateSelfSigned(rand.Reader, certs.Template{
 			CommonName: name,
 			NotBefore:  1,
@@ -71,20 +71,20 @@ func TestCRLSubject(t *testing.T) {
 
 	id := keys[0].Public().ID()
 	name := "0\x1e1\x0b0\x09\x06\x03U\x04\x06\x0c\x02cn1\x0f0\x0d\x06\x03U\x04\x03\x0c\x06the ca"
-	got := CRLSubject(made("The CA", keys[0]), nil)
+	got := CRLSubject(newCA("The CA", keys[0]), nil)
 	part := []byte("0\x00")
 	if want := trust.Subject(sm3.Sum([]byte("hutong/crl/v1\x00"), []byte(name), id[:])); got != want {
 		t.Errorf("CRLSubject = %s, want %s", got, want)
 	}
 
-	if CRLSubject(made("THE  ca", keys[0]), nil) != got {
+	if CRLSubject(newCA("THE  ca", keys[0]), nil) != got {
 		t.Error("a renewed certificate of the CA has another series")
 	}
 
 	for name, other := range map[string]trust.Subject{
-		"another key": CRLSubject(made("The CA", keys[1]), nil),
-		"another CA":  CRLSubject(made("A CA", keys[0]), nil),
-		"a part":      CRLSubject(made("The CA", keys[0]), part),
+		"another key": CRLSubject(newCA("The CA", keys[1]), nil),
+		"another CA":  CRLSubject(newCA("A CA", keys[0]), nil),
+		"a part":      CRLSubject(newCA("The CA", keys[0]), part),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if other == got {

@@ -32,20 +32,20 @@ func (sm3Hasher) HashChildren(l, r []byte) []byte {
 
 func (sm3Hasher) Size() int { return trust.HashSize }
 
-// notedNodes appends leaves to an empty tree and returns every node that the tree noted.
-func notedNodes(leaves [][]byte) map[[2]uint64]trust.Digest {
-	noted := map[[2]uint64]trust.Digest{}
+// allTreeNodes appends leaves to an empty tree and returns every node's hash by level and index.
+func allTreeNodes(leaves [][]byte) map[[2]uint64]trust.Digest {
+	nodes := map[[2]uint64]trust.Digest{}
 	tree := NewTree()
 	for _, l := range leaves {
-		tree.AppendWithVisitor(l, func(n Node) { noted[[2]uint64{uint64(n.Level), n.Index}] = n.Hash })
+		tree.AppendWithVisitor(l, func(n Node) { nodes[[2]uint64{uint64(n.Level), n.Index}] = n.Hash })
 	}
 
-	return noted
+	return nodes
 }
 
-func nodesOf(noted map[[2]uint64]trust.Digest) NodeLookup {
+func newNodeLookup(nodes map[[2]uint64]trust.Digest) NodeLookup {
 	return func(level uint, index uint64) (trust.Digest, error) {
-		d, ok := noted[[2]uint64{uint64(level), index}]
+		d, ok := nodes[[2]uint64{uint64(level), index}]
 		if !ok {
 			return d, fmt.Errorf("node %d of level %d was not noted", index, level)
 		}
@@ -57,19 +57,19 @@ func nodesOf(noted map[[2]uint64]trust.Digest) NodeLookup {
 // For every aligned subtree of every small log, the path verifies and yields the preceding tree. At
 // level 0 the library accepts it too.
 func TestSubtreesOfSmallLogs(t *testing.T) {
-	leaves := leavesUpTo(70)
-	nodes := nodesOf(notedNodes(leaves)) // also of leaves beyond the size: paths must not use them
+	leaves := newLeaves(70)
+	nodes := newNodeLookup(allTreeNodes(leaves)) // also of leaves beyond the size: paths must not use them
 	for size := 1; size <= len(leaves); size++ {
-		root := merkleTreeHash(leaves[:size])
+		root := referenceRoot(leaves[:size])
 		for level := uint(0); 1<<level <= size; level++ {
 			for index := 0; (index+1)<<level <= size; index++ {
-				s := subtreeOf(t, leaves, nodes, level, uint64(index), uint64(size))
+				s := newSubtree(t, leaves, nodes, level, uint64(index), uint64(size))
 				before, err := s.Verify(uint64(size), root)
 				if err != nil {
 					t.Fatalf("Verify(subtree %d of level %d of %d leaves) = %v", index, level, size, err)
 				}
 
-				want := merkleTreeHash(leaves[:index<<level])
+				want := referenceRoot(leaves[:index<<level])
 				if before.Root() != want || before.Size() != uint64(index)<<level {
 					t.Errorf("tree before subtree %d of level %d of %d = %d leaves, root %s; want %d, %s",
 						index, level, size, before.Size(), before.Root(), index<<level, want)
@@ -92,7 +92,7 @@ func TestSubtreesOfSmallLogs(t *testing.T) {
 	}
 }
 
-func subtreeOf(t *testing.T, leaves [][]byte, nodes NodeLookup, level uint, index, size uint64) *Subtree {
+func newSubtree(t *testing.T, leaves [][]byte, nodes NodeLookup, level uint, index, size uint64) *Subtree {
 	t.Helper()
 	path, err := SubtreePath(level, index, size, nodes)
 	if err != nil {
@@ -103,9 +103,9 @@ func subtreeOf(t *testing.T, leaves [][]byte, nodes NodeLookup, level uint, inde
 }
 
 func TestSubtreeVerifyRefuses(t *testing.T) {
-	leaves := leavesUpTo(45)
-	nodes := nodesOf(notedNodes(leaves))
-	root := merkleTreeHash(leaves)
+	leaves := newLeaves(45)
+	nodes := newNodeLookup(allTreeNodes(leaves))
+	root := referenceRoot(leaves)
 	tests := []struct {
 		name   string
 		change func(*Subtree)
@@ -156,18 +156,18 @@ func TestSubtreeVerifyRefuses(t *testing.T) {
 		{"path hash changed", func(s *Subtree) { s.Path[1][3] ^= 1 }, 45, root, trust.RootMismatch},
 		{"path too short", func(s *Subtree) { s.Path = s.Path[:len(s.Path)-1] }, 45, root, trust.Malformed},
 		{"path too long", func(s *Subtree) { s.Path = append(s.Path, trust.Digest{}) }, 45, root, trust.Malformed},
-		{"another root", func(*Subtree) {}, 45, merkleTreeHash(leaves[:44]), trust.RootMismatch},
-		{"another size", func(*Subtree) {}, 44, merkleTreeHash(leaves[:44]), trust.RootMismatch},
-		{"a larger log's path", func(*Subtree) {}, 28, merkleTreeHash(leaves[:28]), trust.Malformed},
+		{"another root", func(*Subtree) {}, 45, referenceRoot(leaves[:44]), trust.RootMismatch},
+		{"another size", func(*Subtree) {}, 44, referenceRoot(leaves[:44]), trust.RootMismatch},
+		{"a larger log's path", func(*Subtree) {}, 28, referenceRoot(leaves[:28]), trust.Malformed},
 	}
 
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			s := subtreeOf(t, leaves, nodes, 2, 6, 45)
+			s := newSubtree(t, leaves, nodes, 2, 6, 45)
 			s.Leaves = slices.Clone(s.Leaves)
 			tt.change(s)
 			before, err := s.Verify(tt.size, tt.root)
-			checkRefusal(t, "Verify with "+tt.name, err, tt.want, "")
+			assertRefusal(t, "Verify with "+tt.name, err, tt.want, "")
 			if (before == nil) != (tt.want != "") {
 				t.Errorf("Verify with %s returned a tree: %v", tt.name, before != nil)
 			}
@@ -176,9 +176,9 @@ func TestSubtreeVerifyRefuses(t *testing.T) {
 }
 
 func TestSubtreePathErrors(t *testing.T) {
-	broken := errors.New("disk")
-	fails := func(uint, uint64) (trust.Digest, error) { return trust.Digest{}, broken }
-	if _, err := SubtreePath(0, 1, 3, fails); !errors.Is(err, broken) {
+	readErr := errors.New("disk")
+	failingLookup := func(uint, uint64) (trust.Digest, error) { return trust.Digest{}, readErr }
+	if _, err := SubtreePath(0, 1, 3, failingLookup); !errors.Is(err, readErr) {
 		t.Errorf("SubtreePath(unreadable nodes) = %v, want that error", err)
 	}
 
@@ -190,13 +190,14 @@ func TestSubtreePathErrors(t *testing.T) {
 		"log too large":               {0, 0, MaxNumber + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if _, err := SubtreePath(uint(place[0]), place[1], place[2], fails); err == nil || errors.Is(err, broken) {
+			_, err := SubtreePath(uint(place[0]), place[1], place[2], failingLookup)
+			if err == nil || errors.Is(err, readErr) {
 				t.Errorf("SubtreePath(%v) = %v, want that the place is outside", place, err)
 			}
 		})
 	}
 
-	if path, err := SubtreePath(3, 0, 8, fails); err != nil || len(path) != 0 {
+	if path, err := SubtreePath(3, 0, 8, failingLookup); err != nil || len(path) != 0 {
 		t.Errorf("SubtreePath(the whole log) = %d hashes, %v, want none", len(path), err)
 	}
 }
@@ -205,7 +206,7 @@ func TestSubtreePathErrors(t *testing.T) {
 func TestLargestCutsARange(t *testing.T) {
 	for _, tt := range []struct {
 		from, to uint64
-		most     uint
+		maxLevel uint
 		want     []uint
 	}{
 		{0, 1, 16, []uint{0}},
@@ -216,14 +217,14 @@ func TestLargestCutsARange(t *testing.T) {
 		{5, 6, 16, []uint{0}},
 		{1 << 40, 1<<40 + 3, 16, []uint{1, 0}},
 	} {
-		t.Run(fmt.Sprintf("%d to %d up to level %d", tt.from, tt.to, tt.most), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%d to %d up to level %d", tt.from, tt.to, tt.maxLevel), func(t *testing.T) {
 			var got []uint
 			for at := tt.from; at < tt.to; at += 1 << got[len(got)-1] {
-				got = append(got, LargestSubtreeLevel(at, tt.to, tt.most))
+				got = append(got, LargestSubtreeLevel(at, tt.to, tt.maxLevel))
 			}
 
 			if !slices.Equal(got, tt.want) {
-				t.Errorf("levels of [%d, %d) up to %d = %v, want %v", tt.from, tt.to, tt.most, got, tt.want)
+				t.Errorf("levels of [%d, %d) up to %d = %v, want %v", tt.from, tt.to, tt.maxLevel, got, tt.want)
 			}
 		})
 	}
@@ -232,9 +233,9 @@ func TestLargestCutsARange(t *testing.T) {
 // FuzzSubtree checks that only the log's true leaves verify.
 func FuzzSubtree(f *testing.F) {
 	const size = 45
-	leaves := leavesUpTo(size)
-	nodes := nodesOf(notedNodes(leaves))
-	root := merkleTreeHash(leaves)
+	leaves := newLeaves(size)
+	nodes := newNodeLookup(allTreeNodes(leaves))
+	root := referenceRoot(leaves)
 	f.Add(uint8(2), uint64(6), uint64(size), uint8(24), uint8(4), []byte{})
 	f.Add(uint8(0), uint64(44), uint64(size), uint8(44), uint8(1), []byte{1, 2})
 	f.Add(uint8(5), uint64(0), uint64(size), uint8(0), uint8(32), []byte{0})
@@ -263,7 +264,7 @@ func FuzzSubtree(f *testing.F) {
 			return
 		}
 
-		if s.End() > size || before.Root() != merkleTreeHash(leaves[:s.Start()]) {
+		if s.End() > size || before.Root() != referenceRoot(leaves[:s.Start()]) {
 			t.Fatalf("Verify took subtree %d of level %d of a log of %d, said to have %d", index, level, size, claimed)
 		}
 

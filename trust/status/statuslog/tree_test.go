@@ -9,9 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// merkleTreeHash is the definition of RFC 6962, section 2.1, word for word; it shares nothing with
+// referenceRoot is the definition of RFC 6962, section 2.1, word for word; it shares nothing with
 // Tree.
-func merkleTreeHash(leaves [][]byte) trust.Digest {
+func referenceRoot(leaves [][]byte) trust.Digest {
 	switch n := len(leaves); n {
 	case 0:
 		return sm3.Sum(nil)
@@ -23,13 +23,13 @@ func merkleTreeHash(leaves [][]byte) trust.Digest {
 			k *= 2
 		}
 
-		left := merkleTreeHash(leaves[:k])
-		right := merkleTreeHash(leaves[k:])
+		left := referenceRoot(leaves[:k])
+		right := referenceRoot(leaves[k:])
 		return sm3.Sum(append(append([]byte{1}, left[:]...), right[:]...))
 	}
 }
 
-func leavesUpTo(n int) [][]byte {
+func newLeaves(n int) [][]byte {
 	leaves := make([][]byte, n)
 	for i := range leaves {
 		leaves[i] = Leaf{Position: uint64(i), Recorded: monday, RawBatch: fmt.Appendf(nil, "batch %d", i)}.Marshal()
@@ -39,10 +39,10 @@ func leavesUpTo(n int) [][]byte {
 }
 
 func TestTreeAgainstTheDefinition(t *testing.T) {
-	leaves := leavesUpTo(130)
+	leaves := newLeaves(130)
 	tree := NewTree()
 	for n := 0; ; n++ {
-		if got, want := tree.Root(), merkleTreeHash(leaves[:n]); got != want || tree.Size() != uint64(n) {
+		if got, want := tree.Root(), referenceRoot(leaves[:n]); got != want || tree.Size() != uint64(n) {
 			t.Fatalf("root of %d leaves = %s (size %d), want %s", n, got, tree.Size(), want)
 		}
 
@@ -94,7 +94,7 @@ func TestTreeKnownAnswers(t *testing.T) {
 }
 
 func TestCloneIsIndependent(t *testing.T) {
-	leaves := leavesUpTo(40)
+	leaves := newLeaves(40)
 	for n := range 33 {
 		base := NewTree()
 		for _, l := range leaves[:n] {
@@ -108,7 +108,7 @@ func TestCloneIsIndependent(t *testing.T) {
 			two.Append([]byte{byte(i)})
 		}
 
-		got, want := base.Root(), merkleTreeHash(leaves[:n])
+		got, want := base.Root(), referenceRoot(leaves[:n])
 		if got != want {
 			t.Errorf("root of %d leaves after the clones grew = %s, want %s", n, got, want)
 		}
@@ -117,21 +117,21 @@ func TestCloneIsIndependent(t *testing.T) {
 			t.Errorf("size after the clones grew = %v, want %v", base.Size(), uint64(n))
 		}
 
-		if got, want := one.Root(), merkleTreeHash(leaves[:n+7]); got != want {
+		if got, want := one.Root(), referenceRoot(leaves[:n+7]); got != want {
 			t.Errorf("root of the first clone at %d leaves = %s, want %s", n+7, got, want)
 		}
 	}
 }
 
 func TestExtend(t *testing.T) {
-	leaves := leavesUpTo(20)
+	leaves := newLeaves(20)
 	base := NewTree()
 	for _, l := range leaves[:5] {
 		base.Append(l)
 	}
 
 	rootOf5 := base.Root()
-	rootOf20 := merkleTreeHash(leaves)
+	rootOf20 := referenceRoot(leaves)
 	swapped := append([][]byte(nil), leaves[5:]...)
 	swapped[0], swapped[1] = swapped[1], swapped[0]
 	tests := []struct {
@@ -148,12 +148,12 @@ func TestExtend(t *testing.T) {
 		{"swapped", swapped, 20, rootOf20, trust.RootMismatch},
 		{"another root", leaves[5:], 20, rootOf5, trust.RootMismatch},
 		{"no root", leaves[5:], 20, trust.Digest{}, trust.RootMismatch},
-		{"the size of another tree", leaves[5:], 19, merkleTreeHash(leaves[:19]), trust.RootMismatch},
+		{"the size of another tree", leaves[5:], 19, referenceRoot(leaves[:19]), trust.RootMismatch},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			longer, err := base.Extend(tt.leaves, tt.size, tt.root)
-			checkRefusal(t, "Extend with "+tt.name, err, tt.want, "")
+			assertRefusal(t, "Extend with "+tt.name, err, tt.want, "")
 			if err == nil && (longer.Size() != tt.size || longer.Root() != tt.root) {
 				t.Errorf("Extend with %s = size %d, root %s, want %d, %s",
 					tt.name, longer.Size(), longer.Root(), tt.size, tt.root)
@@ -172,7 +172,7 @@ func TestExtend(t *testing.T) {
 
 func TestUnmarshalTreeRefuses(t *testing.T) {
 	tree := NewTree()
-	for _, l := range leavesUpTo(7) {
+	for _, l := range newLeaves(7) {
 		tree.Append(l)
 	}
 
@@ -181,7 +181,7 @@ func TestUnmarshalTreeRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	change := func(i int, to byte) []byte {
+	withByte := func(i int, to byte) []byte {
 		b := bytes.Clone(good)
 		b[i] = to
 		return b
@@ -190,9 +190,9 @@ func TestUnmarshalTreeRefuses(t *testing.T) {
 	tests := map[string][]byte{
 		"nothing":       nil,
 		"no size":       good[:8],
-		"another form":  change(0, 2),
-		"a smaller set": change(8, 6),
-		"a larger set":  change(8, 15),
+		"another form":  withByte(0, 2),
+		"a smaller set": withByte(8, 6),
+		"a larger set":  withByte(8, 15),
 		"one byte less": good[:len(good)-1],
 		"one byte more": append(bytes.Clone(good), 0),
 		"size 2^53":     append([]byte{1, 0, 0x20, 0, 0, 0, 0, 0, 0}, make([]byte, 32)...),
@@ -200,7 +200,7 @@ func TestUnmarshalTreeRefuses(t *testing.T) {
 	for name, b := range tests {
 		t.Run(name, func(t *testing.T) {
 			_, err := UnmarshalTree(b)
-			checkRefusal(t, "UnmarshalTree of "+name, err, trust.Malformed, "stored tree")
+			assertRefusal(t, "UnmarshalTree of "+name, err, trust.Malformed, "stored tree")
 		})
 	}
 }

@@ -11,10 +11,10 @@ import (
 )
 
 func FuzzReadBatch(f *testing.F) {
-	x := newFixture()
+	fx := newFixture()
 	want := receipt.Batch{
 		Version:      1,
-		Province:     x.own.Code,
+		Province:     fx.signer.Code,
 		Authority:    "A",
 		Number:       7,
 		Digest:       trust.Digest{1},
@@ -22,21 +22,21 @@ func FuzzReadBatch(f *testing.F) {
 		Recorded:     1000,
 		NationalList: 1,
 	}
-	good := trusttest.Must(want.Sign(x.list, []*sm2sig.PrivateKey{x.own.HeadKey()}))
+	good := trusttest.Must(want.Sign(fx.list, []*sm2sig.PrivateKey{fx.signer.HeadKey()}))
 	genuine, err := receipt.ReadBatch(good)
 	if err != nil {
 		f.Fatalf("ReadBatch(a genuine receipt) = %v, want nil", err)
 	}
 
-	if err := genuine.Verify(x.list); err != nil {
+	if err := genuine.Verify(fx.list); err != nil {
 		f.Fatalf("Verify(a genuine receipt) = %v, want nil", err)
 	}
 
 	f.Add(good)
-	f.Add(x.raw) // the same key signed it, for a verdict
+	f.Add(fx.raw) // the same key signed it, for a verdict
 	f.Fuzz(func(t *testing.T, data []byte) {
 		d, err := receipt.ReadBatch(data)
-		if err == nil && d.Verify(x.list) == nil && !reflect.DeepEqual(d.Batch, want) {
+		if err == nil && d.Verify(fx.list) == nil && !reflect.DeepEqual(d.Batch, want) {
 			t.Errorf("Verify accepts %+v, which nobody signed", d.Batch)
 		}
 	})

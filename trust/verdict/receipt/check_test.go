@@ -15,17 +15,17 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// rotated returns the next list, in which the signer has another head key. It retires the old one,
-// unless until is zero.
-func (f fixture) rotated(until trust.Time) *national.List {
+// listWithKeyRetiredAt returns the next national list, in which the signer has a new head key. The
+// old key is retired at until, or dropped if until is zero.
+func (f fixture) listWithKeyRetiredAt(until trust.Time) *national.List {
 	l := *f.list
 	l.Sequence++
 	l.Provinces = append([]national.Province(nil), l.Provinces...)
 	l.Provinces[0].HeadKeys = []national.Key{
-		trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, f.own.Code)),
+		trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, f.signer.Code)),
 	}
 	if until != 0 {
-		l.Provinces[0].RetiredHeadKeys = []national.RetiredKey{{Key: f.own.HeadKey().Public(), Until: until}}
+		l.Provinces[0].RetiredHeadKeys = []national.RetiredKey{{Key: f.signer.HeadKey().Public(), Until: until}}
 	}
 
 	return &l
@@ -34,7 +34,7 @@ func (f fixture) rotated(until trust.Time) *national.List {
 func TestCheck(t *testing.T) {
 	f := newFixture()
 	f.receipt.Evidence.NationalList = f.list.Sequence
-	genuine := trusttest.Must(f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))
+	genuine := trusttest.Must(f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.signer.HeadKey()}))
 	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
 	envelope.Payload = bytes.Replace(envelope.Payload, []byte("invalid"), []byte("valid"), 1)
 	altered := trusttest.Must(envelope.Marshal())
@@ -45,21 +45,20 @@ func TestCheck(t *testing.T) {
 	}.Sign(envelope.Payload, f.other.HeadKey()))
 	at := f.receipt.EvaluatedAt
 	batch := trusttest.Must(receipt.Batch{
-		Province: f.own.Code,
+		Province: f.signer.Code,
 		Recorded: at,
-	}.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))
-	suspended := f.rotated(at)
+	}.Sign(f.list, []*sm2sig.PrivateKey{f.signer.HeadKey()}))
+	suspended := f.listWithKeyRetiredAt(at)
 	suspended.Provinces[0].Status = national.Suspended
-	edited := func(t *testing.T, signed []byte, old, new string) string {
+	editAndSign := func(t *testing.T, signed []byte, old, new string) string {
 		e := trusttest.Must(dsse.Parse(signed, len(signed)))
 		if !bytes.Contains(e.Payload, []byte(old)) {
 			t.Fatalf("the payload %s is missing %s", e.Payload, old)
 		}
 
 		payload := bytes.Replace(e.Payload, []byte(old), []byte(new), 1)
-		return string(
-			trusttest.Must(dsse.Format{PayloadType: e.PayloadType, MaxBytes: 1 << 20}.Sign(payload, f.own.HeadKey())),
-		)
+		format := dsse.Format{PayloadType: e.PayloadType, MaxBytes: 1 << 20}
+		return string(trusttest.Must(format.Sign(payload, f.signer.HeadKey())))
 	}
 
 	for name, row := range map[string]struct {
@@ -73,32 +72,32 @@ func TestCheck(t *testing.T) {
 		"code with Caps Lock": {strings.ToLower(code), f.list, receipt.Confirmed, true},
 		"batch":               {string(batch), f.list, receipt.Confirmed, true},
 		"unknown reason": {
-			edited(t, genuine, "credential-revoked", "of-a-later-release"),
+			editAndSign(t, genuine, "credential-revoked", "of-a-later-release"),
 			f.list,
 			receipt.Confirmed,
 			true,
 		},
 		"altered":                {receipt.QRText(altered), f.list, receipt.Refused, false},
 		"another province's key": {string(foreign), f.list, receipt.Indeterminate, false},
-		"unknown province":       {edited(t, genuine, "310000", "440000"), f.list, receipt.Indeterminate, false},
-		"retired key":            {code, f.rotated(at), receipt.Confirmed, true},
-		"retired key, too late":  {code, f.rotated(at - 1), receipt.Indeterminate, true},
-		"retired key, altered":   {string(altered), f.rotated(at), receipt.Refused, false},
-		"batch, retired key":     {string(batch), f.rotated(at), receipt.Confirmed, true},
-		"batch, too late":        {string(batch), f.rotated(at - 1), receipt.Indeterminate, true},
-		"dropped key":            {code, f.rotated(0), receipt.Indeterminate, false},
+		"unknown province":       {editAndSign(t, genuine, "310000", "440000"), f.list, receipt.Indeterminate, false},
+		"retired key":            {code, f.listWithKeyRetiredAt(at), receipt.Confirmed, true},
+		"retired key, too late":  {code, f.listWithKeyRetiredAt(at - 1), receipt.Indeterminate, true},
+		"retired key, altered":   {string(altered), f.listWithKeyRetiredAt(at), receipt.Refused, false},
+		"batch, retired key":     {string(batch), f.listWithKeyRetiredAt(at), receipt.Confirmed, true},
+		"batch, too late":        {string(batch), f.listWithKeyRetiredAt(at - 1), receipt.Indeterminate, true},
+		"dropped key":            {code, f.listWithKeyRetiredAt(0), receipt.Indeterminate, false},
 		"suspended province":     {code, suspended, receipt.Indeterminate, true},
 		"suspended, altered":     {string(altered), suspended, receipt.Refused, false},
 		"extensions": {
-			edited(t, batch, "}", `,"extensions":{"a":"AA=="}}`),
+			editAndSign(t, batch, "}", `,"extensions":{"a":"AA=="}}`),
 			f.list,
 			receipt.Confirmed,
 			true,
 		},
-		"empty extensions":        {edited(t, genuine, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
-		"batch, empty extensions": {edited(t, batch, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
+		"empty extensions":        {editAndSign(t, genuine, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
+		"batch, empty extensions": {editAndSign(t, batch, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
 		"version 0": {
-			edited(t, genuine, `"formatVersion":1`, `"formatVersion":0`),
+			editAndSign(t, genuine, `"formatVersion":1`, `"formatVersion":0`),
 			f.list,
 			receipt.NotRead,
 			false,
@@ -124,7 +123,7 @@ func TestCheck(t *testing.T) {
 		"later version of a batch":   batch,
 	} {
 		t.Run(name, func(t *testing.T) {
-			input := edited(t, signed, `"formatVersion":1`, `"formatVersion":7,"new":true`)
+			input := editAndSign(t, signed, `"formatVersion":1`, `"formatVersion":7,"new":true`)
 			got := receipt.Check([]byte(input), f.list, nil)
 			if got.Outcome != receipt.NotRead {
 				t.Errorf("Outcome = %v, want %v", got.Outcome, receipt.NotRead)

@@ -19,18 +19,18 @@ import (
 )
 
 type fixture struct {
-	own, other   *trusttest.Province
-	list         *national.List
-	receipt      receipt.Receipt
-	raw, payload []byte
+	signer, other *trusttest.Province
+	list          *national.List
+	receipt       receipt.Receipt
+	raw, payload  []byte
 }
 
 func newFixture() (f fixture) {
 	w := trusttest.NewWorld(trusttest.Config{})
-	f.own = w.Admit("310000")
+	f.signer = w.Admit("310000")
 	f.other = w.Admit("330000")
 	f.list = &w.NextNational(nil).List
-	f.receipt = receipt.New(f.own.Code, "node-1", &verdict.Verdict{
+	f.receipt = receipt.New(f.signer.Code, "node-1", &verdict.Verdict{
 		Result:      verdict.Invalid,
 		EvaluatedAt: w.Now(),
 		ValidAt:     w.Now() - 5,
@@ -44,7 +44,7 @@ func newFixture() (f fixture) {
 		},
 		Issuer: &verdict.Issuer{Province: f.other.Code, Name: "公安厅"},
 	})
-	f.raw = trusttest.Must(f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.other.HeadKey(), f.own.HeadKey()}))
+	f.raw = trusttest.Must(f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.other.HeadKey(), f.signer.HeadKey()}))
 	f.payload = trusttest.Must(dsse.Parse(f.raw, len(f.raw))).Payload
 	return f
 }
@@ -91,14 +91,14 @@ func TestRefusals(t *testing.T) {
 	}{
 		"altered result":         {trusttest.Must(altered.Marshal()), trust.BadSignature},
 		"another province's key": {sign(receipt.PayloadType, f.payload, f.other.HeadKey()), trust.UnknownKey},
-		"a list key":             {sign(receipt.PayloadType, f.payload, f.own.ListKey()), trust.UnknownKey},
-		"signed as a head":       {sign(head.PayloadType, f.payload, f.own.HeadKey()), trust.Malformed},
+		"a list key":             {sign(receipt.PayloadType, f.payload, f.signer.ListKey()), trust.UnknownKey},
+		"signed as a head":       {sign(head.PayloadType, f.payload, f.signer.HeadKey()), trust.Malformed},
 		"unknown result": {
-			sign(receipt.PayloadType, edit("invalid", "fine"), f.own.HeadKey()),
+			sign(receipt.PayloadType, edit("invalid", "fine"), f.signer.HeadKey()),
 			trust.Malformed,
 		},
 		"two results": {
-			sign(receipt.PayloadType, edit("{", `{"result":"valid",`), f.own.HeadKey()),
+			sign(receipt.PayloadType, edit("{", `{"result":"valid",`), f.signer.HeadKey()),
 			trust.Malformed,
 		},
 		"truncated": {f.raw[:len(f.raw)/2], trust.Malformed},
@@ -120,7 +120,8 @@ func TestRefusals(t *testing.T) {
 func TestSuspendedProvince(t *testing.T) {
 	f := newFixture()
 	f.list.Provinces[0].Status = national.Suspended
-	if _, err := f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}); !errors.Is(err, receipt.ErrNoHeadKey) {
+	_, err := f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.signer.HeadKey()})
+	if !errors.Is(err, receipt.ErrNoHeadKey) {
 		t.Errorf("Sign() = %v, want ErrNoHeadKey", err)
 	}
 

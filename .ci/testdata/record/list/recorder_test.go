@@ -29,9 +29,9 @@ import (
 // TestRecordFindings writes a list of unusual certificates and its findings to $RECORD_DIR. Each
 // anchor's name describes its certificate.
 func TestRecordFindings(t *testing.T) {
-	l := list1()
+	l := newFirstList()
 	add := func(name string, certificate []byte) *list.Anchor {
-		a := anchor(fmt.Sprintf("odd-%04d", len(l.Anchors)), certificate)
+		a := newAnchor(fmt.Sprintf("odd-%04d", len(l.Anchors)), certificate)
 		a.Name = name
 		a.CRLs = []string{"http://crl.example/1.crl"}
 		l.Anchors = append(l.Anchors, a)
@@ -39,7 +39,7 @@ func TestRecordFindings(t *testing.T) {
 	}
 
 	leaf := leafWithManyExtensions()
-	for name, tbs := range map[string][]byte{"leaf": leaf, "CA": childrenOf(pkiOnce().sub)[0]} {
+	for name, tbs := range map[string][]byte{"leaf": leaf, "CA": childrenOf(testPKI().sub)[0]} {
 		variants := mutateDER(name, tbs)
 		delete(variants, name+" missing")
 		for _, description := range slices.Sorted(maps.Keys(variants)) {
@@ -65,11 +65,11 @@ func TestRecordFindings(t *testing.T) {
 		add(description, encodeDER(sequenceTag, leaf, parts[1], encodeDER(asn1.TagBitString, []byte{0}, signature)))
 	}
 
-	rawSignature := encodeDER(asn1.TagBitString, []byte{0}, must(key(11).SignRaw(leaf)))
+	rawSignature := encodeDER(asn1.TagBitString, []byte{0}, must(testKey(11).SignRaw(leaf)))
 	add("raw signature", encodeDER(sequenceTag, leaf, parts[1], rawSignature))
 	add("trailing byte", append(slices.Clip(plain), 0))
-	add("national root", pkiOnce().root)
-	add("unknown root", pkiOnce().stranger)
+	add("national root", testPKI().root)
+	add("unknown root", testPKI().stranger)
 	add("type not granted", plain).CredentialTypes = []string{"999"}
 	add("foreign authority", plain).Authority = "11330000MB0000000A"
 	add("end entity with subjects", plain).Subjects = []string{"91310000XX"}
@@ -81,10 +81,10 @@ func TestRecordFindings(t *testing.T) {
 	stolen.CompromisedSince = start
 	stolen.LastTrustedIndex = new(uint64(1))
 
-	doc := signed(t, l, 0, 1)
-	nationalEntry := entry()
+	doc := signWithQuorum(t, l)
+	nationalEntry := newNationalEntry()
 	nationalEntry.Algorithms = []string{"SM2", "RS256"}
-	findings := list.ComputeFindings(doc, nationalEntry, []*certs.Certificate{root()})
+	findings := list.ComputeFindings(doc, nationalEntry, []*certs.Certificate{rootCert()})
 	t.Logf("%d anchors are accepted and %d rejected", findings.AcceptedCount, findings.RefusedCount)
 
 	var data bytes.Buffer
@@ -92,7 +92,7 @@ func TestRecordFindings(t *testing.T) {
 	must(0, cbor.NewEncoder(writer).Encode(map[string]any{
 		"List":          doc.Raw,
 		"NationalEntry": must(strictjson.Marshal(nationalEntry)),
-		"Root":          pkiOnce().root,
+		"Root":          testPKI().root,
 		"Findings":      findings,
 		"Summary":       must(cbor.Marshal(doc.Summary())),
 		"Signers":       must(cbor.Marshal(doc.Signers())),
@@ -125,16 +125,16 @@ func leafWithManyExtensions() []byte {
 	donor := must(x509.CreateCertificate(rand.Reader, template, template, signer.Public(), signer))
 	donorFields := childrenOf(childrenOf(donor)[0])
 
-	fields := childrenOf(childrenOf(pkiOnce().sub)[0])
+	fields := childrenOf(childrenOf(testPKI().sub)[0])
 	fields[5] = donorFields[5]
-	fields[6] = must(certs.Parse(pkiOnce().leaf)).RawSPKI
+	fields[6] = must(certs.Parse(testPKI().leaf)).RawSPKI
 	fields[7] = donorFields[7]
 	return encodeDER(sequenceTag, fields...)
 }
 
 func signWithCA(tbs []byte) []byte {
-	algorithm := childrenOf(pkiOnce().sub)[1]
-	return encodeDER(sequenceTag, tbs, algorithm, encodeDER(asn1.TagBitString, []byte{0}, must(key(11).Sign(tbs))))
+	algorithm := childrenOf(testPKI().sub)[1]
+	return encodeDER(sequenceTag, tbs, algorithm, encodeDER(asn1.TagBitString, []byte{0}, must(testKey(11).Sign(tbs))))
 }
 
 // mutateDER returns variants of an element by their descriptions. In each variant, one element of
