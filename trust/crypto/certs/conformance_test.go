@@ -180,7 +180,7 @@ func TestConformanceProvincialChains(t *testing.T) {
 			continue
 		}
 
-		if path[len(path)-1] != roots[want.ChainsTo] && path[0] != c {
+		if path[len(path)-1] != roots[want.ChainsTo] || path[0] != c {
 			t.Errorf("Path(%s) does not go from the certificate to the root", want.File)
 		}
 

@@ -313,7 +313,9 @@ func TestErrorsAreShort(t *testing.T) {
 		validJSON(`,"any":{"` + long + `":1,"` + long + `":1}`),
 	} {
 		err := strictjson.Unmarshal([]byte(text), new(list))
-		if err == nil || len(err.Error()) > 500 {
+		if err == nil {
+			t.Error("Unmarshal with a long name returned no error")
+		} else if len(err.Error()) > 500 {
 			t.Errorf("Unmarshal with a long name: error of %d bytes, want 1 to 500", len(err.Error()))
 		}
 	}
