@@ -75,8 +75,12 @@ func TestAuditOfASoundState(t *testing.T) {
 			const least = 7 + ownBatches + 1
 			passes := m.healthWatcher.auditor.PassCount()
 			signatures := m.healthWatcher.auditor.SignatureCount()
-			if passes < 3 || signatures < least*passes {
-				t.Errorf("%s made %d passes over %d signatures, want 3 of at least %d", m.id, passes, signatures, least)
+			if passes < 3 {
+				t.Errorf("%s: PassCount() = %d, want at least 3", m.id, passes)
+			}
+
+			if signatures < least*passes {
+				t.Errorf("%s: SignatureCount() = %v, want at least %v", m.id, signatures, least*passes)
 			}
 		}
 	})
@@ -102,9 +106,12 @@ func TestAuditAcrossEpochs(t *testing.T) {
 
 		passes := m.healthWatcher.auditor.PassCount()
 		time.Sleep(5 * time.Minute)
-		if err := m.replica.Supervisor().Failure(); err != nil || m.healthWatcher.auditor.PassCount() < passes+3 {
-			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop",
-				m.healthWatcher.auditor.PassCount()-passes, err)
+		if err := m.replica.Supervisor().Failure(); err != nil {
+			t.Errorf("the node stopped: %v", err)
+		}
+
+		if got := m.healthWatcher.auditor.PassCount(); got < passes+3 {
+			t.Errorf("PassCount() = %d, want at least %d", got, passes+3)
 		}
 	})
 }
@@ -178,9 +185,16 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 				var stop *StopError
 				var fault *audit.VerificationError
 				err := m.replica.Supervisor().Failure()
-				if !errors.As(err, &stop) || stop.Code != ExitCorruptState || !errors.As(err, &fault) {
-					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d",
-						err, ExitCorruptState)
+				if !errors.As(err, &stop) {
+					t.Fatalf("Failure() = %v, want a StopError", err)
+				}
+
+				if stop.Code != ExitCorruptState {
+					t.Fatalf("exit code = %d (%v), want %d", stop.Code, err, ExitCorruptState)
+				}
+
+				if !errors.As(err, &fault) {
+					t.Fatalf("Failure() = %v, want a VerificationError", err)
 				}
 
 				if !strings.Contains(fault.Error(), test.want) {

@@ -68,8 +68,16 @@ func TestCorruptionUnderARunningNode(t *testing.T) {
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
 		var stopped *StopError
 		err := m.replica.Supervisor().Failure()
-		if a.exit(m.id) != ExitCorruptState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
-			t.Errorf("exit code %d for %v, want %d and the file", a.exit(m.id), err, ExitCorruptState)
+		if got := a.exit(m.id); got != ExitCorruptState {
+			t.Errorf("exit code = %v, want %v", got, ExitCorruptState)
+		}
+
+		if !errors.As(err, &stopped) {
+			t.Fatalf("Failure() = %v, want a StopError", err)
+		}
+
+		if want := ".sst"; !strings.Contains(err.Error(), want) {
+			t.Errorf("Failure() = %q, want it to contain %q", err, want)
 		}
 	})
 }

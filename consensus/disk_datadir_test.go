@@ -51,8 +51,20 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 
 		got := again.Identity()
 		held := first.Identity()
-		if !got.Begun || got.Incarnation.IsZero() || got.Incarnation != held.Incarnation || got.Met["n2"] != met["n2"] {
-			t.Errorf("%s() says %+v, want %+v", name, got, held)
+		if !got.Begun {
+			t.Errorf("%s(): Begun = false, want true", name)
+		}
+
+		if got.Incarnation.IsZero() {
+			t.Errorf("%s(): Incarnation is zero", name)
+		}
+
+		if got.Incarnation != held.Incarnation {
+			t.Errorf("%s(): Incarnation = %v, want %v", name, got.Incarnation, held.Incarnation)
+		}
+
+		if got.Met["n2"] != met["n2"] {
+			t.Errorf("%s(): Met[n2] = %v, want %v", name, got.Met["n2"], met["n2"])
 		}
 
 		for what, change := range map[string]func(*datadir.Identity){

@@ -73,8 +73,12 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 		time.Sleep(leader.cfg.HeartbeatTimeout / 4) // heartbeats have failed, but the lease still holds
 		start := time.Now()
 		leader.replica.RecordContact(member.id)
-		if !leader.replica.IsLeader() || !time.Now().Equal(start) {
+		if !leader.replica.IsLeader() {
 			t.Error("RecordContact() returned only after the node had lost leadership")
+		}
+
+		if !time.Now().Equal(start) {
+			t.Errorf("RecordContact() blocked for %s, want it to return at once", time.Since(start))
 		}
 
 		time.Sleep(2 * leader.cfg.HeartbeatTimeout)

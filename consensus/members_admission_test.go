@@ -278,8 +278,12 @@ func TestWipedNodeAloneDoesNotParticipate(t *testing.T) {
 	w.wipe("n2")
 	w.start("n2")
 	w.until("n2 stands for election", func() bool { return w.nodes["n2"].replica.Raft().State() == raft.Candidate })
-	if id, _, _ := w.nodes["n2"].Leader(); id != "" || identity(w.nodes["n2"]).Admitted {
+	if id, _, _ := w.nodes["n2"].Leader(); id != "" {
 		t.Errorf("a wiped node that is alone has leader %q, want none", id)
+	}
+
+	if identity(w.nodes["n2"]).Admitted {
+		t.Error("a wiped node that is alone was admitted")
 	}
 
 	w.start("n1")
@@ -529,7 +533,11 @@ func TestNewerNodeIsRejected(t *testing.T) {
 
 	n := log.count("a node was rejected")
 	met := identity(w.nodes["n1"]).Met
-	if n != 1 || len(met) != 0 {
-		t.Errorf("the listener logged %d rejections and noted %v, want 1 and nothing", n, met)
+	if n != 1 {
+		t.Errorf("number of logged rejections = %d, want 1", n)
+	}
+
+	if len(met) != 0 {
+		t.Errorf("the listener recorded the nodes %v, want none", met)
 	}
 }

@@ -40,8 +40,20 @@ func TestAutopilotPromotes(t *testing.T) {
 		c.joinNode("n5", 2, true)
 		time.Sleep(2 * time.Minute)
 		s, _ := c.follower().member(t, "n5")
-		if s.Voter || !s.ReadOnly || s.Health == nil || !s.Health.Healthy {
-			t.Errorf("n5, which reads only, after two minutes = %+v, want it healthy and without a vote", s)
+		if s.Voter {
+			t.Error("n5 after two minutes: Voter = true, want false")
+		}
+
+		if !s.ReadOnly {
+			t.Error("n5 after two minutes: ReadOnly = false, want true")
+		}
+
+		if s.Health == nil {
+			t.Fatal("n5 after two minutes: Health is nil")
+		}
+
+		if !s.Health.Healthy {
+			t.Error("n5 after two minutes: Healthy = false, want true")
 		}
 
 		leader := c.leader()
@@ -55,8 +67,12 @@ func TestAutopilotPromotes(t *testing.T) {
 		}
 
 		for _, id := range []string{"n4", "n5"} {
-			if err := c.leader().Cluster().Promote(t.Context(), id, false); err != nil || !c.votes(id) {
-				t.Errorf("Promote(%s) = %v, votes: %v, want a vote", id, err, c.votes(id))
+			if err := c.leader().Cluster().Promote(t.Context(), id, false); err != nil {
+				t.Errorf("Promote(%s) = %v, want nil", id, err)
+			}
+
+			if !c.votes(id) {
+				t.Errorf("%s is not a voter after Promote()", id)
 			}
 		}
 
@@ -109,8 +125,17 @@ func TestAutopilotWatches(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		leader := c.leader()
 		for _, id := range []string{m.id, dead.id} {
-			if s, ok := leader.member(t, id); !ok || s.Health == nil || s.Health.Healthy {
-				t.Errorf("%s after ten minutes away = %+v, %v, want it there and unhealthy", id, s, ok)
+			s, ok := leader.member(t, id)
+			if !ok {
+				t.Fatalf("%s after ten minutes away: it is no longer a member", id)
+			}
+
+			if s.Health == nil {
+				t.Fatalf("%s after ten minutes away: Health is nil", id)
+			}
+
+			if s.Health.Healthy {
+				t.Errorf("%s after ten minutes away: Healthy = true, want false", id)
 			}
 		}
 
@@ -197,8 +222,17 @@ func TestAutopilotOff(t *testing.T) {
 		c.begin()
 		c.joinNode("n2", 1, false)
 		time.Sleep(2 * time.Minute)
-		if s, _ := c.leader().member(t, "n2"); s.Voter || s.Health == nil || !s.Health.Healthy {
-			t.Errorf("n2 with autopilot off = %+v, want it healthy and without a vote", s)
+		s, _ := c.leader().member(t, "n2")
+		if s.Voter {
+			t.Error("n2 with autopilot off: Voter = true, want false")
+		}
+
+		if s.Health == nil {
+			t.Fatal("n2 with autopilot off: Health is nil")
+		}
+
+		if !s.Health.Healthy {
+			t.Error("n2 with autopilot off: Healthy = false, want true")
 		}
 	})
 }

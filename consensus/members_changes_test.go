@@ -97,8 +97,17 @@ func TestJoinPromoteRemove(t *testing.T) {
 			follower.Cluster().Promote(t.Context(), "n4", false), trust.Behind)
 		c.joining(m)
 		c.settle()
-		if s, ok := c.leader().member(t, "n4"); !ok || s.Voter || !s.Reachable {
-			t.Errorf("n4 after joining = %+v, %v, want a node without a vote that answers", s, ok)
+		s, ok := c.leader().member(t, "n4")
+		if !ok {
+			t.Fatal("n4 after joining: it is not a member")
+		}
+
+		if s.Voter {
+			t.Error("n4 after joining: Voter = true, want false")
+		}
+
+		if !s.Reachable {
+			t.Error("n4 after joining: Reachable = false, want true")
 		}
 
 		if err := follower.Cluster().Promote(t.Context(), "n4", false); err != nil {

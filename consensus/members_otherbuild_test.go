@@ -33,10 +33,16 @@ func TestNewerDataDirectoryIsRejected(t *testing.T) {
 	}
 
 	_, err = Open(cfg)
-	if !errors.Is(err, ErrWrongDir) ||
-		strings.Contains(err.Error(), "\n") ||
-		!strings.Contains(err.Error(), newerFormat) {
-		t.Errorf("Open(format 4) = %v, want ErrWrongDir and a remedy on one line", err)
+	if !errors.Is(err, ErrWrongDir) {
+		t.Fatalf("Open(format 4) = %v, want ErrWrongDir", err)
+	}
+
+	if strings.Contains(err.Error(), "\n") {
+		t.Errorf("Open(format 4) = %q, want a single line", err)
+	}
+
+	if want := newerFormat; !strings.Contains(err.Error(), want) {
+		t.Errorf("Open(format 4) = %q, want it to contain %q", err, want)
 	}
 
 	if files := consensustest.Must(os.ReadDir(cfg.Dir)); len(files) != 1 {
@@ -132,8 +138,12 @@ func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 		d.eventually("the local log", func() bool { return logOf(m, own) == world.own.Head.Log })
 		d.awaitRecovery()
 		receipt := d.push(2, "second")
-		if receipt.Position != 1 || d.published().View().Provinces[own].Head.Sequence <= world.own.Head.Sequence {
-			t.Errorf("the next batch has position %d, want 1 under a later head", receipt.Position)
+		if receipt.Position != 1 {
+			t.Errorf("position of the next batch = %d, want 1", receipt.Position)
+		}
+
+		if got := d.published().View().Provinces[own].Head.Sequence; got <= world.own.Head.Sequence {
+			t.Errorf("sequence of the next head = %v, want more than %v", got, world.own.Head.Sequence)
 		}
 	})
 }

@@ -44,9 +44,12 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		}
 
 		age := old.View().NationalAge(consensustest.StartTime)
-		if newer.View().UnsupportedFormatVersion() != 0 || old.replica.Supervisor().Failure() != nil {
-			t.Errorf("unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs",
-				newer.View().UnsupportedFormatVersion(), age, old.replica.Supervisor().Failure())
+		if got := newer.View().UnsupportedFormatVersion(); got != 0 {
+			t.Errorf("UnsupportedFormatVersion() on an upgraded node = %d, want 0", got)
+		}
+
+		if old.replica.Supervisor().Failure() != nil {
+			t.Errorf("the outdated node stopped: %v (NationalAge() = %v)", old.replica.Supervisor().Failure(), age)
 		}
 
 		c.stop(old)

@@ -51,7 +51,12 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		}
 	}
 
-	if missing := r.UnhealthyMembers(t.Context()); len(missing) != 2 || missing[0].ID != "n2" || missing[1].ID != "n3" {
+	missing := r.UnhealthyMembers(t.Context())
+	if len(missing) != 2 {
+		t.Fatalf("UnhealthyMembers() = %+v, want two", missing)
+	}
+
+	if missing[0].ID != "n2" || missing[1].ID != "n3" {
 		t.Errorf("UnhealthyMembers() = %+v, want n2 and n3", missing)
 	}
 }

@@ -167,12 +167,10 @@ func collectAdmissionStatus(emit emitFunc, view *registry.View, province *regist
 	}
 
 	emit("province_admitted", boolToFloat(entry.Status == national.Admitted), string(province.Code))
-	if headNationalSequence, _ := view.CompareNationalList(
-		province,
-	); headNationalSequence > 0 &&
-		entry.Status == national.Admitted {
-		emit("national_list_lag",
-			float64(view.National.Sequence-min(headNationalSequence, view.National.Sequence)), string(province.Code))
+	headNationalSequence, _ := view.CompareNationalList(province)
+	if headNationalSequence > 0 && entry.Status == national.Admitted {
+		lag := view.National.Sequence - min(headNationalSequence, view.National.Sequence)
+		emit("national_list_lag", float64(lag), string(province.Code))
 	}
 
 	if province.Code == view.LocalProvince && entry.Status != national.Admitted {

@@ -124,10 +124,13 @@ func TestTimeOfAClockThatWasMoved(t *testing.T) {
 			}
 		}
 
-		if after := m.View(); after.AppliedIndex != before.AppliedIndex ||
-			after.LatestCommandTime != before.LatestCommandTime {
-			t.Errorf("then entry %d says %s, want still entry %d with %s",
-				after.AppliedIndex, after.LatestCommandTime, before.AppliedIndex, before.LatestCommandTime)
+		after := m.View()
+		if after.AppliedIndex != before.AppliedIndex {
+			t.Errorf("AppliedIndex = %v, want %v", after.AppliedIndex, before.AppliedIndex)
+		}
+
+		if after.LatestCommandTime != before.LatestCommandTime {
+			t.Errorf("LatestCommandTime = %v, want %v", after.LatestCommandTime, before.LatestCommandTime)
 		}
 	})
 }
@@ -149,8 +152,17 @@ func TestNewEpochDropsFutureTimes(t *testing.T) {
 		c.publishIn(2)
 		c.push(2, "afterwards")
 		time.Sleep(5 * time.Second)
-		if h := c.leader().View().Provinces[own].Head; h.Epoch != 2 || h.Log.Size != 2 || h.Issued > now() {
-			t.Errorf("head = %+v, want epoch 2 with 2 leaves, issued by %s", h.Head, now())
+		h := c.leader().View().Provinces[own].Head
+		if h.Epoch != 2 {
+			t.Errorf("epoch of the head = %d, want 2", h.Epoch)
+		}
+
+		if h.Log.Size != 2 {
+			t.Errorf("log size of the head = %d, want 2", h.Log.Size)
+		}
+
+		if h.Issued > now() {
+			t.Errorf("the head was issued at %s, want %s or earlier", h.Issued, now())
 		}
 	})
 }

@@ -65,8 +65,12 @@ func TestInstalling(t *testing.T) {
 
 		got := m.digest(t)
 		n := len(must(t, m.fs.List, "data/state"))
-		if got != want || n != files {
-			t.Errorf("after spoilt snapshots the state is %s in %d files, want %s in %d", got, n, want, files)
+		if got != want {
+			t.Errorf("after corrupt snapshots: state digest = %v, want %v", got, want)
+		}
+
+		if n != files {
+			t.Errorf("after corrupt snapshots: number of files = %v, want %v", n, files)
 		}
 
 		s := create()
@@ -76,13 +80,24 @@ func TestInstalling(t *testing.T) {
 
 		synctest.Wait() // the header is read
 		now := m.Health().IncomingSnapshot
-		if now == nil ||
-			now.Phase != "receiving" ||
-			now.ReceivedBytes != uint64(len(archive)/2) ||
-			now.ExpectedBytes != uint64(len(archive)) ||
-			now.Index != meta.Index {
-			t.Errorf("IncomingSnapshot() half way = %+v, want %d of %d bytes up to entry %d",
-				now, len(archive)/2, len(archive), meta.Index)
+		if now == nil {
+			t.Fatal("halfway: IncomingSnapshot is nil")
+		}
+
+		if now.Phase != "receiving" {
+			t.Errorf("halfway: Phase = %q, want receiving", now.Phase)
+		}
+
+		if now.ReceivedBytes != uint64(len(archive)/2) {
+			t.Errorf("halfway: ReceivedBytes = %d, want %d", now.ReceivedBytes, uint64(len(archive)/2))
+		}
+
+		if now.ExpectedBytes != uint64(len(archive)) {
+			t.Errorf("halfway: ExpectedBytes = %d, want %d", now.ExpectedBytes, uint64(len(archive)))
+		}
+
+		if now.Index != meta.Index {
+			t.Errorf("halfway: Index = %v, want %v", now.Index, meta.Index)
 		}
 
 		if _, err := s.Write(archive[len(archive)/2:]); err != nil {

@@ -53,8 +53,12 @@ func TestRaft697DivergentTail(t *testing.T) {
 
 		c.join(old)
 		c.checkEqual()
-		if n, _ := old.replica.Snapshots().Stats(); n != 1 || next.replica.Raft().LastIndex() >= tail {
-			t.Errorf("the deposed leader installed %d snapshots, want 1 within its tail", n)
+		if n, _ := old.replica.Snapshots().Stats(); n != 1 {
+			t.Errorf("the deposed leader installed %d snapshots, want 1", n)
+		}
+
+		if got := next.replica.Raft().LastIndex(); got >= tail {
+			t.Errorf("LastIndex() of the new leader = %d, want less than the old leader's %d", got, tail)
 		}
 
 		if err := old.logs.GetLog(before+1, new(raft.Log)); err == nil {

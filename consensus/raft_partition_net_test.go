@@ -150,9 +150,16 @@ func (l *workload) end() {
 		l.w.c.t.Error(s)
 	}
 
-	if l.acked.Load() < 10 || l.reads.Load() < 100 || l.none.Load() == 0 {
-		l.w.c.t.Errorf("%d batches were acknowledged, %d readings given and %d refused: too few to show anything",
-			l.acked.Load(), l.reads.Load(), l.none.Load())
+	if got := l.acked.Load(); got < 10 {
+		l.w.c.t.Errorf("too little activity: acknowledged batches = %d, want at least 10", got)
+	}
+
+	if got := l.reads.Load(); got < 100 {
+		l.w.c.t.Errorf("too little activity: successful reads = %d, want at least 100", got)
+	}
+
+	if l.none.Load() == 0 {
+		l.w.c.t.Error("too little activity: refused reads = 0, want more")
 	}
 }
 

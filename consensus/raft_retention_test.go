@@ -75,9 +75,16 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		}
 
 		n, _ := behind.replica.Snapshots().Stats()
-		if n-earlier != 1 || behind.View().Provinces[own].Log.Size != 200 || largest < 2*limit {
-			t.Errorf("%d snapshots, %d leaves, a log of up to %d bytes, want 1, 200, at least %d",
-				n-earlier, behind.View().Provinces[own].Log.Size, largest, 2*limit)
+		if n-earlier != 1 {
+			t.Errorf("number of installed snapshots = %d, want 1", n-earlier)
+		}
+
+		if got := behind.View().Provinces[own].Log.Size; got != 200 {
+			t.Errorf("log size on the follower = %d, want 200", got)
+		}
+
+		if largest < 2*limit {
+			t.Errorf("peak bytes in the leader's Raft log = %v, want at least %v", largest, 2*limit)
 		}
 
 		for _, m := range c.nodes {

@@ -237,8 +237,12 @@ func TestLargestCommandOverSlowLinks(t *testing.T) {
 		}
 
 		n, longest := stop()
-		if n < 20 || longest > 3*time.Second {
-			t.Errorf("%d revocations meanwhile, one of which took %s, want at least 20 within 3s each", n, longest)
+		if n < 20 {
+			t.Errorf("number of concurrent revocations = %d, want at least 20", n)
+		}
+
+		if longest > 3*time.Second {
+			t.Errorf("longest latency of a revocation = %v, want at most %v", longest, 3*time.Second)
 		}
 
 		if now := leader.replica.Raft().CurrentTerm(); now != term {

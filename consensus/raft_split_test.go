@@ -272,14 +272,27 @@ func TestResync(t *testing.T) {
 				_, n.transport = raft.NewInmemTransport(n.address())
 				s.ways.Store(n.id, &Registry{replica: replica.New(Config{})}) // it calls but does not serve
 				done, err := repair.Resync(t.Context(), s.config(n), "", nil)
-				if err != nil || done.From == "" || done.Entry <= stood {
-					t.Fatalf("Resync() = %+v, %v; want the state of another node, beyond entry %d", done, err, stood)
+				if err != nil {
+					t.Fatalf("Resync() = %v, want nil", err)
+				}
+
+				if done.From == "" {
+					t.Fatal("Resync().From is empty, want the ID of another node")
+				}
+
+				if done.Entry <= stood {
+					t.Fatalf("Resync().Entry = %v, want more than %v", done.Entry, stood)
 				}
 
 				s.start(n)
 				s.settle()
-				if got := n.View().Provinces[own]; got.List.Number != 2 || got.Log.Size != 1 {
-					t.Errorf("the node has trust list %d and %d leaves, want 2 and 1", got.List.Number, got.Log.Size)
+				got := n.View().Provinces[own]
+				if got.List.Number != 2 {
+					t.Errorf("after the resync: trust list number = %d, want 2", got.List.Number)
+				}
+
+				if got.Log.Size != 1 {
+					t.Errorf("after the resync: log size = %d, want 1", got.Log.Size)
 				}
 
 				s.checkEqual()

@@ -14,8 +14,16 @@ func TestPlainTrafficStaysOnOneMachine(t *testing.T) {
 	cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 	cfg.Members = append(cfg.Members, Member{ID: "n2", Address: "192.0.2.1:7101"})
 	_, err := Open(cfg)
-	if err == nil || !strings.Contains(err.Error(), "cluster.pem") || !strings.Contains(err.Error(), "192.0.2.1") {
-		t.Errorf("Open(a member elsewhere, no TLS) = %v, want an error with the address and the remedy", err)
+	if err == nil {
+		t.Fatal("Open(a remote member, no TLS) succeeded, want an error")
+	}
+
+	if want := "cluster.pem"; !strings.Contains(err.Error(), want) {
+		t.Errorf("Open(a remote member, no TLS) = %q, want it to contain %q", err, want)
+	}
+
+	if want := "192.0.2.1"; !strings.Contains(err.Error(), want) {
+		t.Errorf("Open(a remote member, no TLS) = %q, want it to contain %q", err, want)
 	}
 
 	for address, want := range map[string]bool{

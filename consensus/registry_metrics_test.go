@@ -86,8 +86,13 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 
-	if age, ok := values["hutong_raft_snapshot_age_seconds"]; !ok || age < 0 || age > 60 {
-		t.Errorf("hutong_raft_snapshot_age_seconds = %v, %v, want a few seconds", age, ok)
+	age, ok := values["hutong_raft_snapshot_age_seconds"]
+	if !ok {
+		t.Error("hutong_raft_snapshot_age_seconds is missing")
+	}
+
+	if age < 0 || age > 60 {
+		t.Errorf("hutong_raft_snapshot_age_seconds = %v, want 0 to 60", age)
 	}
 
 	checkMetricsPage(t)

@@ -298,9 +298,16 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 		_, m.transport = raft.NewInmemTransport(m.address())
 		var stopped *StopError
 		_, err := Open(c.config(m))
-		if !errors.As(err, &stopped) || stopped.Code != ExitCorruptState || !strings.Contains(err.Error(), "new id") {
-			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy",
-				err, ExitCorruptState)
+		if !errors.As(err, &stopped) {
+			t.Fatalf("Open(a state older than the log) = %v, want a StopError", err)
+		}
+
+		if stopped.Code != ExitCorruptState {
+			t.Errorf("exit code = %v, want %v", stopped.Code, ExitCorruptState)
+		}
+
+		if want := "new id"; !strings.Contains(err.Error(), want) {
+			t.Errorf("Open(a state older than the log) = %q, want it to contain %q", err, want)
 		}
 
 		m.fs = now
@@ -345,11 +352,13 @@ func FuzzCommand(f *testing.F) {
 			t.Fatalf("Encode(Decode(%x)) = %v", b, err)
 		}
 
-		if back, err := state.DecodeCommand(
-			again,
-		); err != nil ||
-			!bytes.Equal(consensustest.Must(state.EncodeCommand(back)), again) {
-			t.Errorf("Decode(Encode(x)) differs for %x: %v", b, err)
+		back, err := state.DecodeCommand(again)
+		if err != nil {
+			t.Fatalf("DecodeCommand(%x) = %v, want nil", again, err)
+		}
+
+		if !bytes.Equal(consensustest.Must(state.EncodeCommand(back)), again) {
+			t.Errorf("DecodeCommand(EncodeCommand(x)) differs for %x", b)
 		}
 	})
 }

@@ -207,12 +207,14 @@ func (d *driver) stageLeaves(t *rapid.T) {
 	c.UnverifiedIndexes = d.unverified(&l.List, c.FirstIndex, c.Leaves)
 	before := d.view().Provinces[foreign]
 	reply := d.propose(c, want)
-	if after := d.view().Provinces[foreign]; after.Log != before.Log {
+	after := d.view().Provinces[foreign]
+	if after.Log != before.Log {
 		t.Fatalf("staging changed the log of %s from %v to %v", foreign, before.Log, after.Log)
-	} else if end := c.FirstIndex + uint64(len(c.Leaves)); reply.Outcome == state.Applied &&
-		len(c.Leaves) > 0 &&
-		after.StagedLog.Size < end {
-		t.Fatalf("leaves up to %d were staged, and %d are", end, after.StagedLog.Size)
+	}
+
+	end := c.FirstIndex + uint64(len(c.Leaves))
+	if reply.Outcome == state.Applied && len(c.Leaves) > 0 && after.StagedLog.Size < end {
+		t.Fatalf("staged log size = %d, want at least %d", after.StagedLog.Size, end)
 	}
 }
 

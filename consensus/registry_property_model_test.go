@@ -46,9 +46,12 @@ func beliefOf(t *rapid.T, r *bareReplica) belief {
 func checkStep(t *rapid.T, before, after belief) {
 	a := before.view
 	b := after.view
-	if b.LatestCommandTime < a.LatestCommandTime || b.AppliedIndex <= a.AppliedIndex {
-		t.Fatalf("newest %s, applied %d after %s, %d: want both to rise",
-			b.LatestCommandTime, b.AppliedIndex, a.LatestCommandTime, a.AppliedIndex)
+	if b.LatestCommandTime < a.LatestCommandTime {
+		t.Fatalf("LatestCommandTime = %v, want at least %v", b.LatestCommandTime, a.LatestCommandTime)
+	}
+
+	if b.AppliedIndex <= a.AppliedIndex {
+		t.Fatalf("AppliedIndex = %v, want more than %v", b.AppliedIndex, a.AppliedIndex)
 	}
 
 	if a.National != nil && (b.National == nil || b.National.Sequence < a.National.Sequence ||
@@ -100,19 +103,33 @@ func checkStep(t *rapid.T, before, after belief) {
 func checkNoRollback(t *rapid.T, p, q *registry.Province) {
 	if l := p.List; l != nil {
 		m := q.List
-		if m == nil ||
-			m.Epoch < l.Epoch ||
-			(m.Epoch == l.Epoch && (m.Number < l.Number || (m.Number == l.Number && m.Digest != l.Digest))) {
-			t.Fatalf("the trust list of %s fell from (%d, %d)", p.Code, l.Epoch, l.Number)
+		if m == nil {
+			t.Fatalf("trust list of %s: it has vanished", p.Code)
+		}
+
+		if m.Epoch < l.Epoch {
+			t.Fatalf("trust list of %s: epoch = %v, want at least %v", p.Code, m.Epoch, l.Epoch)
+		}
+
+		if m.Epoch == l.Epoch && (m.Number < l.Number || (m.Number == l.Number && m.Digest != l.Digest)) {
+			t.Fatalf("trust list of %s: number %d (%s) replaced number %d (%s)",
+				p.Code, m.Number, m.Digest, l.Number, l.Digest)
 		}
 	}
 
 	if h := p.Head; h != nil {
 		g := q.Head
-		if g == nil ||
-			g.Epoch < h.Epoch ||
-			(g.Epoch == h.Epoch && (g.Sequence < h.Sequence || (g.Sequence == h.Sequence && g.Digest != h.Digest))) {
-			t.Fatalf("the head of %s fell from (%d, %d)", p.Code, h.Epoch, h.Sequence)
+		if g == nil {
+			t.Fatalf("head of %s: it has vanished", p.Code)
+		}
+
+		if g.Epoch < h.Epoch {
+			t.Fatalf("head of %s: epoch = %v, want at least %v", p.Code, g.Epoch, h.Epoch)
+		}
+
+		if g.Epoch == h.Epoch && (g.Sequence < h.Sequence || (g.Sequence == h.Sequence && g.Digest != h.Digest)) {
+			t.Fatalf("head of %s: sequence %d (%s) replaced sequence %d (%s)",
+				p.Code, g.Sequence, g.Digest, h.Sequence, h.Digest)
 		}
 	}
 }
@@ -214,9 +231,13 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 	end := uint64(0)
 	for i, raw := range leaves {
 		leaf, err := statuslog.ReadLeaf(raw)
-		if err != nil || leaf.Position < end || leaf.Position >= p.Log.NextPosition {
-			t.Fatalf("leaf %d of %s says position %d, want %d to below %d; %v",
-				i, p.Code, leaf.Position, end, p.Log.NextPosition, err)
+		if err != nil {
+			t.Fatalf("leaf %d of %s: ReadLeaf() = %v, want nil", i, p.Code, err)
+		}
+
+		if leaf.Position < end || leaf.Position >= p.Log.NextPosition {
+			t.Fatalf("leaf %d of %s: position = %d, want it in [%d, %d)",
+				i, p.Code, leaf.Position, end, p.Log.NextPosition)
 		}
 
 		end = leaf.Position + 1
@@ -323,12 +344,29 @@ func agree(t *rapid.T, heads []*head.Document, h *head.Document) {
 			a, b = b, a
 		}
 
-		if a.Sequence == b.Sequence ||
-			b.TrustList.Number < a.TrustList.Number ||
-			b.Log.Size < a.Log.Size ||
-			b.Issued < a.Issued ||
-			(b.Log.Size == a.Log.Size && b.Log.Root != a.Log.Root) {
-			t.Fatalf("heads %d and %d of %s contradict each other", a.Sequence, b.Sequence, h.Province)
+		if a.Sequence == b.Sequence {
+			t.Fatalf("heads %d and %d of %s: different heads have the same sequence",
+				a.Sequence, b.Sequence, h.Province)
+		}
+
+		if b.TrustList.Number < a.TrustList.Number {
+			t.Fatalf("heads %d and %d of %s: later trust list number = %v, want at least %v",
+				a.Sequence, b.Sequence, h.Province, b.TrustList.Number, a.TrustList.Number)
+		}
+
+		if b.Log.Size < a.Log.Size {
+			t.Fatalf("heads %d and %d of %s: later log size = %v, want at least %v",
+				a.Sequence, b.Sequence, h.Province, b.Log.Size, a.Log.Size)
+		}
+
+		if b.Issued < a.Issued {
+			t.Fatalf("heads %d and %d of %s: later issue time = %v, want at least %v",
+				a.Sequence, b.Sequence, h.Province, b.Issued, a.Issued)
+		}
+
+		if b.Log.Size == a.Log.Size && b.Log.Root != a.Log.Root {
+			t.Fatalf("heads %d and %d of %s: logs of equal size have the roots %s and %s",
+				a.Sequence, b.Sequence, h.Province, a.Log.Root, b.Log.Root)
 		}
 	}
 }

@@ -186,9 +186,8 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 		}
 
 		var news any
-		if news, err = d.verifier(c.Pin).
-			VerifyNationalLists(context.Background(), tx, docs); err == nil &&
-			news == nil {
+		news, err = d.verifier(c.Pin).VerifyNationalLists(context.Background(), tx, docs)
+		if err == nil && news == nil {
 			return reply, true
 		}
 

@@ -35,11 +35,20 @@ func TestSingleNode(t *testing.T) {
 		defer d.Close()
 
 		entries, err := d.Events(own, "", statuslog.KindCredential, event.Subject)
-		if err != nil ||
-			len(entries) != 1 ||
-			entries[0].Status != statuslog.StatusRevoked ||
-			entries[0].Recorded != receipt.RecordedAt {
-			t.Errorf("Events() = %v, %v, want one revocation recorded %s", entries, err, receipt.RecordedAt)
+		if err != nil {
+			t.Fatalf("Events() = %v, want nil", err)
+		}
+
+		if len(entries) != 1 {
+			t.Fatalf("number of events = %d, want 1", len(entries))
+		}
+
+		if entries[0].Status != statuslog.StatusRevoked {
+			t.Errorf("status of the event = %v, want %v", entries[0].Status, statuslog.StatusRevoked)
+		}
+
+		if entries[0].Recorded != receipt.RecordedAt {
+			t.Errorf("recording time of the event = %v, want %v", entries[0].Recorded, receipt.RecordedAt)
 		}
 
 		c.eventually("a head over the batch", func() bool {
@@ -87,14 +96,33 @@ func TestWritesThroughAFollower(t *testing.T) {
 			consensustest.Labour,
 			[]statuslog.Event{consensustest.Revocation("b")},
 		)
-		if err != nil || operated.Number != 1 || operated.Position != 1 {
-			t.Errorf("AppendEvents() = %+v, %v, want number 1 at position 1", operated, err)
+		if err != nil {
+			t.Fatalf("AppendEvents() = %v, want nil", err)
+		}
+
+		if operated.Number != 1 {
+			t.Errorf("AppendEvents().Number = %d, want 1", operated.Number)
+		}
+
+		if operated.Position != 1 {
+			t.Errorf("AppendEvents().Position = %d, want 1", operated.Position)
 		}
 
 		again, err := c.leader().AppendBatch(t.Context(), signed)
-		if err != nil || again.Position != receipt.Position || again.RecordedAt != receipt.RecordedAt ||
-			again.Number != 1 {
-			t.Errorf("AppendBatch(same bytes) = %+v, %v, want the receipt %+v", again, err, receipt)
+		if err != nil {
+			t.Fatalf("repeated batch: AppendBatch() = %v, want nil", err)
+		}
+
+		if again.Position != receipt.Position {
+			t.Errorf("repeated batch: Position = %v, want %v", again.Position, receipt.Position)
+		}
+
+		if again.RecordedAt != receipt.RecordedAt {
+			t.Errorf("repeated batch: RecordedAt = %v, want %v", again.RecordedAt, receipt.RecordedAt)
+		}
+
+		if again.Number != 1 {
+			t.Errorf("repeated batch: Number = %d, want 1", again.Number)
 		}
 
 		c.checkEqual()

@@ -51,9 +51,16 @@ func TestBackupHoldsTheState(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if view.AppliedIndex != label.Index || label.Province != consensustest.LocalProvince || label.Node != m.id {
-				t.Errorf("InspectBackup() = %+v with a state at entry %d, want both at one entry, of %s by %s",
-					label, view.AppliedIndex, consensustest.LocalProvince, m.id)
+			if view.AppliedIndex != label.Index {
+				t.Errorf("the backup is at entry %d, but its label says %d", view.AppliedIndex, label.Index)
+			}
+
+			if label.Province != consensustest.LocalProvince {
+				t.Errorf("label.Province = %v, want %v", label.Province, consensustest.LocalProvince)
+			}
+
+			if label.Node != m.id {
+				t.Errorf("label.Node = %v, want %v", label.Node, m.id)
 			}
 		}
 
@@ -69,8 +76,12 @@ func TestBackupHoldsTheState(t *testing.T) {
 
 		got := view.Provinces[consensustest.LocalProvince].Log
 		want := m.View().Provinces[consensustest.LocalProvince].Log
-		if got != want || got.Size != 20 {
-			t.Errorf("log in the backup = %+v, want %+v with 20 leaves", got, want)
+		if got != want {
+			t.Errorf("log in the backup = %+v, want %+v", got, want)
+		}
+
+		if got.Size != 20 {
+			t.Errorf("log size in the backup = %d, want 20", got.Size)
 		}
 
 		names := must(t, m.fs.List, "data/state")

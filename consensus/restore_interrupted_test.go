@@ -41,8 +41,12 @@ func TestInterruptedRestore(t *testing.T) {
 		fresh := func() { cfg.LogStore = raft.NewInmemStore() }
 		fresh()
 		_, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true})
-		if !errors.Is(err, consensustest.ErrInjected) || moves != 2 {
-			t.Fatalf("Restore() = %v after %d moves, want it cut off in the second", err, moves)
+		if !errors.Is(err, consensustest.ErrInjected) {
+			t.Fatalf("Restore() = %v, want ErrInjected", err)
+		}
+
+		if moves != 2 {
+			t.Fatalf("number of renames = %d, want 2", moves)
 		}
 
 		cfg.FS = m.fs

@@ -63,9 +63,14 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 
 				time.Sleep(time.Minute)
 				for _, n := range d.nodes {
-					if v := n.View(); v.Recovery == nil || v.Provinces[own].Head.Log != stands {
-						t.Fatalf("after a minute %s is unsettled: %+v, with head %+v; want it to wait and to sign nothing",
-							n.id, v.Recovery, v.Provinces[own].Head.Head)
+					v := n.View()
+					if v.Recovery == nil {
+						t.Fatalf("%s after a minute: the recovery has ended, want it to wait", n.id)
+					}
+
+					if v.Provinces[own].Head.Log != stands {
+						t.Fatalf("%s after a minute: log of the head = %+v, want %+v",
+							n.id, v.Provinces[own].Head.Log, stands)
 					}
 				}
 
@@ -144,9 +149,17 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 
 			d.awaitRecovery()
 			d.published()
-			if v := m.View().Provinces[own]; v.HasDiverged || v.Log.Size != 7 || len(v.IgnoredLeaves) > 0 {
-				t.Errorf("restored from %s: log %+v, diverged %v, not counting %v; want 7 leaves",
-					name, v.Log, v.HasDiverged, v.IgnoredLeaves)
+			v := m.View().Provinces[own]
+			if v.HasDiverged {
+				t.Errorf("restored from %s: HasDiverged = true, want false", name)
+			}
+
+			if v.Log.Size != 7 {
+				t.Errorf("restored from %s: log size = %d, want 7", name, v.Log.Size)
+			}
+
+			if len(v.IgnoredLeaves) > 0 {
+				t.Errorf("restored from %s: IgnoredLeaves = %v, want none", name, v.IgnoredLeaves)
 			}
 
 			if r := d.push(8, "afterwards"); r.LeafIndex != 7 {

@@ -89,13 +89,25 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 
 				time.Sleep(time.Minute)
 				v := m.View()
-				if v.Recovery == nil ||
-					!strings.Contains(v.Recovery.Problem, "3 leaves that the national list pins") ||
-					v.Provinces[own].HasDiverged ||
-					v.Provinces[own].Log.Size != 1 ||
-					v.CheckLogComplete(own, now()) == nil {
-					t.Fatalf("after other leaves: recovering %+v with the log %+v, want it to wait for the pinned ones and to give no status",
-						v.Recovery, v.Provinces[own].Log)
+				if v.Recovery == nil {
+					t.Fatal("after the wrong leaves: the recovery has ended, want it to wait")
+				}
+
+				if want := "3 leaves that the national list pins"; !strings.Contains(v.Recovery.Problem, want) {
+					t.Fatalf("after the wrong leaves: Problem = %q, want it to contain %q",
+						v.Recovery.Problem, want)
+				}
+
+				if v.Provinces[own].HasDiverged {
+					t.Fatal("after the wrong leaves: HasDiverged = true, want false")
+				}
+
+				if v.Provinces[own].Log.Size != 1 {
+					t.Fatalf("after the wrong leaves: log size = %d, want 1", v.Provinces[own].Log.Size)
+				}
+
+				if v.CheckLogComplete(own, now()) == nil {
+					t.Fatal("after the wrong leaves: CheckLogComplete() = nil, want an error")
 				}
 
 				for _, err := range []error{stage(0), stage(1, leaves[1]), stage(2, leaves[2])} {
@@ -110,8 +122,13 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 					t.Fatal(err)
 				}
 
-				if h := d.published().View().Provinces[own].Head; h.Epoch != 2 || h.Log != last.Log {
-					t.Errorf("the next head is of epoch %d with the log %+v, want 2 and %+v", h.Epoch, h.Log, last.Log)
+				h := d.published().View().Provinces[own].Head
+				if h.Epoch != 2 {
+					t.Errorf("epoch of the next head = %d, want 2", h.Epoch)
+				}
+
+				if h.Log != last.Log {
+					t.Errorf("log of the next head = %+v, want %+v", h.Log, last.Log)
 				}
 
 				checkStatus(t, m, own, "third", statuslog.StatusRevoked)
@@ -147,8 +164,20 @@ func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 		d.eventually("a leaf saved as unpublished", func() bool { return logOf(d.leader(), own).Size == 0 })
 		d.newEpoch(own, whole)
 		p := d.leader().View().Provinces[own]
-		if logOf(d.leader(), own) != whole || whole.Size != 1 || p.MissingLog != nil || p.HasDiverged {
-			t.Errorf("state in the new epoch = %+v, want the pinned log %+v", p, whole)
+		if got := logOf(d.leader(), own); got != whole {
+			t.Errorf("log in the new epoch = %+v, want %+v", got, whole)
+		}
+
+		if whole.Size != 1 {
+			t.Errorf("size of the pinned log = %d, want 1", whole.Size)
+		}
+
+		if p.MissingLog != nil {
+			t.Errorf("MissingLog = %+v, want nil", p.MissingLog)
+		}
+
+		if p.HasDiverged {
+			t.Error("HasDiverged = true, want false")
 		}
 	})
 }

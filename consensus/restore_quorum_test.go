@@ -59,8 +59,24 @@ func (w *tcpCluster) logSize(id string) uint64 {
 func TestRecoverFromLostQuorum(t *testing.T) {
 	w, cfg := recovered(t)
 	found, err := repair.Inspect(cfg)
-	if err != nil || found.LastIndex == 0 || found.LastTerm == 0 || len(found.Members) != 3 || !found.Members[0].Voter {
-		t.Fatalf("Inspect() = %+v, %v, want three nodes and a log", found, err)
+	if err != nil {
+		t.Fatalf("Inspect() = %v, want nil", err)
+	}
+
+	if found.LastIndex == 0 {
+		t.Fatal("LastIndex = 0, want more")
+	}
+
+	if found.LastTerm == 0 {
+		t.Fatal("LastTerm = 0, want more")
+	}
+
+	if len(found.Members) != 3 {
+		t.Fatalf("number of members = %d, want 3", len(found.Members))
+	}
+
+	if !found.Members[0].Voter {
+		t.Fatal("Members[0].Voter = false, want true")
 	}
 
 	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true})
@@ -74,8 +90,16 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 
 	w.start("n3")
 	v := w.view("n3")
-	if v.Recovery == nil || !strings.Contains(v.Recovery.Reason, "n1, n2") || !v.Recovery.NoOtherProvince {
-		t.Errorf("Recovery = %+v, want it to name n1, n2", v.Recovery)
+	if v.Recovery == nil {
+		t.Fatal("Recovery is nil")
+	}
+
+	if want := "n1, n2"; !strings.Contains(v.Recovery.Reason, want) {
+		t.Errorf("Recovery.Reason = %q, want it to contain %q", v.Recovery.Reason, want)
+	}
+
+	if !v.Recovery.NoOtherProvince {
+		t.Error("Recovery.NoOtherProvince = false, want true")
 	}
 
 	w.until("n3 is settled", func() bool { return w.view("n3").Recovery == nil })
@@ -196,8 +220,12 @@ func TestInterruptedRecovery(t *testing.T) {
 			return consensustest.NoFault
 		})
 
-		if _, err := repair.Recover(w.ctx, cfg, how); !errors.Is(err, consensustest.ErrInjected) || !moved {
-			t.Fatalf("Recover() = %v, want it cut off between the moves", err)
+		if _, err := repair.Recover(w.ctx, cfg, how); !errors.Is(err, consensustest.ErrInjected) {
+			t.Fatalf("Recover() = %v, want ErrInjected", err)
+		}
+
+		if !moved {
+			t.Fatal("Recover() failed before the first rename, want it interrupted between the two")
 		}
 
 		if _, err := os.Stat(cfg.Dir); !errors.Is(err, fs.ErrNotExist) {

@@ -234,9 +234,12 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		d.checkEqual()
 		m := d.published()
 		p := m.View().Provinces[consensustest.LocalProvince]
-		if p.Log.Size != 7 || len(p.IgnoredLeaves) > 0 {
-			t.Errorf("log after settling has %d leaves, not counting %v; want 7 that all count",
-				p.Log.Size, p.IgnoredLeaves)
+		if p.Log.Size != 7 {
+			t.Errorf("after the recovery: log size = %d, want 7", p.Log.Size)
+		}
+
+		if len(p.IgnoredLeaves) > 0 {
+			t.Errorf("after the recovery: IgnoredLeaves = %v, want none", p.IgnoredLeaves)
 		}
 
 		leaves, err := m.Leaves(consensustest.LocalProvince, 0, 6, 1<<30)
@@ -254,14 +257,33 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		tx := m.ReadTx()
 		entries, err := tx.Events(consensustest.LocalProvince, "", statuslog.KindCredential, s)
 		tx.Close()
-		if err != nil || len(entries) != 1 || entries[0].Ref.Position != 6 || before.Position != 1 {
-			t.Errorf("the event that stood at %d unpublished = %+v, %v; want it once, at position 6",
-				before.Position, entries, err)
+		if err != nil {
+			t.Fatalf("unpublished event: Events() = %v, want nil", err)
+		}
+
+		if len(entries) != 1 {
+			t.Fatalf("unpublished event: number of entries = %d, want 1", len(entries))
+		}
+
+		if entries[0].Ref.Position != 6 {
+			t.Errorf("unpublished event: position after the recovery = %d, want 6", entries[0].Ref.Position)
+		}
+
+		if before.Position != 1 {
+			t.Errorf("unpublished event: position before the recovery = %d, want 1", before.Position)
 		}
 
 		again, err := m.AppendEventsOnce(t.Context(), consensustest.Labour, "key", events)
-		if err != nil || again.Position != 6 || again.Digest != before.Digest {
-			t.Errorf("AppendEventsOnce(repeated) = %+v, %v, want the receipt of the batch's new position 6", again, err)
+		if err != nil {
+			t.Fatalf("repeated request: AppendEventsOnce() = %v, want nil", err)
+		}
+
+		if again.Position != 6 {
+			t.Errorf("repeated request: Position = %d, want 6", again.Position)
+		}
+
+		if again.Digest != before.Digest {
+			t.Errorf("repeated request: Digest = %v, want %v", again.Digest, before.Digest)
 		}
 
 		d.push(7, "and on")
@@ -295,9 +317,12 @@ func TestNothingLost(t *testing.T) {
 		receipt := consensustest.Must(c.leader().AppendBatch(t.Context(), signed))
 		saved := backupOf(t, c.nodes[0])
 		_, view, err := backup.Inspect(bytes.NewReader(saved), vfs.NewMem(), "inspected", nil)
-		if p := view.Provinces[consensustest.LocalProvince]; err != nil || p.Head.Log.Size >= p.Log.Size {
-			t.Fatalf("the backup's head pins %d of %d leaves, %v; want leaves beyond it",
-				p.Head.Log.Size, p.Log.Size, err)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if p := view.Provinces[consensustest.LocalProvince]; p.Head.Log.Size >= p.Log.Size {
+			t.Fatalf("the backup's head pins %d of %d leaves, want leaves beyond it", p.Head.Log.Size, p.Log.Size)
 		}
 
 		c.stop(c.nodes[0])
@@ -306,8 +331,16 @@ func TestNothingLost(t *testing.T) {
 		world.serve(d)
 		d.awaitRecovery()
 		again, err := d.leader().AppendBatch(t.Context(), signed)
-		if err != nil || again.Position != receipt.Position || again.RecordedAt != receipt.RecordedAt {
-			t.Errorf("receipt after settling = %+v, %v; want the position and time of %+v", again, err, receipt)
+		if err != nil {
+			t.Fatalf("after the recovery: AppendBatch() = %v, want nil", err)
+		}
+
+		if again.Position != receipt.Position {
+			t.Errorf("after the recovery: Position = %v, want %v", again.Position, receipt.Position)
+		}
+
+		if again.RecordedAt != receipt.RecordedAt {
+			t.Errorf("after the recovery: RecordedAt = %v, want %v", again.RecordedAt, receipt.RecordedAt)
 		}
 
 		d.published()
@@ -338,19 +371,35 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		list := d.leader().PublishTrustList(t.Context(), own.NextList(nil).Raw)
 		for what, err := range map[string]error{"AppendBatch": batch, "AppendEvents": events, "PublishList": list} {
 			r, ok := trust.AsRefusal(err)
-			if !ok || r.Code != trust.NotReady || !strings.Contains(r.Detail, "recovering") {
-				t.Errorf("%s while unsettled = %v, want not-ready", what, err)
+			if !ok {
+				t.Fatalf("%s during the recovery: error = %v, want a refusal", what, err)
+			}
+
+			if r.Code != trust.NotReady {
+				t.Errorf("%s during the recovery: Code = %v, want %v", what, r.Code, trust.NotReady)
+			}
+
+			if want := "recovering"; !strings.Contains(r.Detail, want) {
+				t.Errorf("%s during the recovery: Detail = %q, want it to contain %q", what, r.Detail, want)
 			}
 		}
 
 		v := d.follower().View()
 		got := v.Provinces[consensustest.LocalProvince]
-		if got.Head.Sequence != was ||
-			got.Log.Size != 1 ||
-			v.Recovery == nil ||
-			!strings.Contains(v.Recovery.Problem, "waiting for "+string(foreign)) {
-			t.Errorf("while unsettled the head is %d, the log %d, the problem %+v; want head %d, 1 leaf, and that nobody answered",
-				got.Head.Sequence, got.Log.Size, v.Recovery, was)
+		if got.Head.Sequence != was {
+			t.Errorf("during the recovery: head sequence = %v, want %v", got.Head.Sequence, was)
+		}
+
+		if got.Log.Size != 1 {
+			t.Errorf("during the recovery: log size = %d, want 1", got.Log.Size)
+		}
+
+		if v.Recovery == nil {
+			t.Fatal("during the recovery: Recovery is nil")
+		}
+
+		if want := "waiting for " + string(foreign); !strings.Contains(v.Recovery.Problem, want) {
+			t.Errorf("during the recovery: Problem = %q, want it to contain %q", v.Recovery.Problem, want)
 		}
 
 		world.mu.Lock()
@@ -388,9 +437,12 @@ func TestPeerShowsALostHead(t *testing.T) {
 			t.Context(),
 			registry.Update{Province: consensustest.LocalProvince, Head: flipped(lost.Raw)},
 		)
-		if err == nil || m.View().Recovery != nil {
-			t.Errorf("AcceptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else",
-				err, m.View().Recovery)
+		if err == nil {
+			t.Error("AcceptUpdate(a forged local head) = nil, want a refusal")
+		}
+
+		if got := m.View().Recovery; got != nil {
+			t.Errorf("Recovery after a forged head = %+v, want nil", got)
 		}
 
 		err = m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.LocalProvince, Head: lost.Raw})
@@ -481,9 +533,13 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 
 		// Batch 2 had position 1 in both branches. It is appended again at a position that neither
 		// can have used.
-		if got := d.push(3, "third"); got.Position < uint64(now()) || got.LeafIndex != 2 {
-			t.Errorf("batch 3 in the new epoch = position %d of leaf %d, want one far above those of both branches, of leaf 2",
-				got.Position, got.LeafIndex)
+		got := d.push(3, "third")
+		if got.Position < uint64(now()) {
+			t.Errorf("batch 3 in the new epoch: Position = %v, want at least %v", got.Position, uint64(now()))
+		}
+
+		if got.LeafIndex != 2 {
+			t.Errorf("batch 3 in the new epoch: LeafIndex = %d, want 2", got.LeafIndex)
 		}
 
 		d.eventually("a head of epoch 2", func() bool {

@@ -101,9 +101,9 @@ func TestSaveBackupReplacesNothing(t *testing.T) {
 		t.Errorf("after that there is %v, %v, want nothing", names, err)
 	}
 
-	if f, err := disk.Create("saved", vfs.WriteCategoryUnspecified); err != nil || f.Close() != nil {
-		t.Fatal(err)
-	}
+	f, err := disk.Create("saved", vfs.WriteCategoryUnspecified)
+	assertNoError(t, err)
+	assertNoError(t, f.Close())
 
 	if _, _, err := backup.Save(disk, "saved", junk, nil); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("SaveBackup(over a file) = %v, want fs.ErrExist", err)

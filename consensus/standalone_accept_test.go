@@ -96,9 +96,13 @@ func TestContradictionsAreKept(t *testing.T) {
 			w.wantRefusal("a rival national list",
 				r.AcceptNationalLists(t.Context(), [][]byte{rival.Raw}), trust.Equivocation)
 			w.check(r.Close())
-			if v := w.open().View(); v.Provinces[code].Equivocation == nil || !v.IsContested {
-				t.Errorf("after a restart: equivocation %v, contested %t; want both",
-					v.Provinces[code].Equivocation, v.IsContested)
+			v := w.open().View()
+			if v.Provinces[code].Equivocation == nil {
+				t.Error("after a restart: Equivocation is nil")
+			}
+
+			if !v.IsContested {
+				t.Error("after a restart: IsContested = false, want true")
 			}
 		})
 	}

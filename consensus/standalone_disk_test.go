@@ -99,9 +99,16 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	var stop *replica.StopError
 	code := <-exits
 	err := r.Run(t.Context())
-	if code != replica.ExitStorage || !errors.As(err, &stop) || r.View().National != nil {
-		t.Errorf("exit code %d, Run() = %v, national list %v; want %d, a StopError and none",
-			code, err, r.View().National, replica.ExitStorage)
+	if code != replica.ExitStorage {
+		t.Errorf("exit code = %v, want %v", code, replica.ExitStorage)
+	}
+
+	if !errors.As(err, &stop) {
+		t.Errorf("Run() = %v, want a StopError", err)
+	}
+
+	if got := r.View().National; got != nil {
+		t.Errorf("national list = %v, want nil", got)
 	}
 }
 
@@ -136,12 +143,12 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	next := w.revoke("b")
 	wantFull := func() {
 		t.Helper()
-		if err := r.AcceptUpdate(
-			t.Context(),
-			next,
-		); !errors.Is(err, standalone.ErrDiskFull) ||
-			r.Health().DiskProblem == "" {
-			t.Errorf("AcceptUpdate() = %v with health %q, want %v", err, r.Health().DiskProblem, standalone.ErrDiskFull)
+		if err := r.AcceptUpdate(t.Context(), next); !errors.Is(err, standalone.ErrDiskFull) {
+			t.Errorf("AcceptUpdate() = %v, want %v", err, standalone.ErrDiskFull)
+		}
+
+		if r.Health().DiskProblem == "" {
+			t.Error("DiskProblem is empty, want it to report the full disk")
 		}
 
 		wantStatus(t, r, "a", statuslog.StatusRevoked)
@@ -161,9 +168,12 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	w.check(r.AcceptUpdate(t.Context(), next))
 	wantStatus(t, r, "b", statuslog.StatusRevoked)
 	leaves, err := before.Events(code, "", statuslog.KindCredential, consensustest.Revocation("a").Subject)
-	if len(leaves) != 1 || r.Health().DiskProblem != "" {
-		t.Errorf("with room again: an earlier reading has %d events, error %v, health %q; want 1 and no problem",
-			len(leaves), err, r.Health().DiskProblem)
+	if len(leaves) != 1 {
+		t.Errorf("Events() of an earlier transaction = %d events, %v, want 1", len(leaves), err)
+	}
+
+	if got := r.Health().DiskProblem; got != "" {
+		t.Errorf("DiskProblem after space was freed = %q, want %q", got, "")
 	}
 }
 
@@ -180,8 +190,12 @@ func TestWrongFolders(t *testing.T) {
 		change(&cfg)
 		_, openErr := standalone.Open(cfg)
 		_, readErr := standalone.OpenReadOnly(cfg.Dir, cfg)
-		if !errors.Is(openErr, datadir.ErrWrongDir) || !errors.Is(readErr, datadir.ErrWrongDir) {
-			t.Errorf("%s: Open() = %v, OpenReadOnly() = %v; want %v", name, openErr, readErr, datadir.ErrWrongDir)
+		if !errors.Is(openErr, datadir.ErrWrongDir) {
+			t.Errorf("%s: Open() = %v, want ErrWrongDir", name, openErr)
+		}
+
+		if !errors.Is(readErr, datadir.ErrWrongDir) {
+			t.Errorf("%s: OpenReadOnly() = %v, want ErrWrongDir", name, readErr)
 		}
 	}
 
@@ -234,10 +248,16 @@ func TestCorruptFilesOfAMirror(t *testing.T) {
 			_, openErr := standalone.Open(w.cfg)
 			for _, err := range []error{readErr, openErr} {
 				stop := new(replica.StopError)
-				if !errors.As(err, &stop) ||
-					stop.Code != replica.ExitCorruptState ||
-					!strings.Contains(err.Error(), "restart the mirror") {
-					t.Errorf("got %v, want exit code %d and advice for a mirror", err, replica.ExitCorruptState)
+				if !errors.As(err, &stop) {
+					t.Fatalf("error = %v, want a StopError", err)
+				}
+
+				if stop.Code != replica.ExitCorruptState {
+					t.Errorf("exit code = %v, want %v", stop.Code, replica.ExitCorruptState)
+				}
+
+				if want := "restart the mirror"; !strings.Contains(err.Error(), want) {
+					t.Errorf("error = %q, want it to contain %q", err, want)
 				}
 			}
 		})

@@ -144,17 +144,28 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 
 	got, _ := truncatedOf(r)
 	documents := mirrorfile.MarshalTruncatedEvents(got)
-	if len(got) != state.MaxReportedEvents || len(documents) != mirrorfile.MaxTruncatedDocuments {
-		t.Fatalf("TruncatedEvents() has %d events in %d documents; want all but the repeated one, which fill a manifest",
-			len(got), len(documents))
+	if len(got) != state.MaxReportedEvents {
+		t.Fatalf("number of truncated events = %d, want %d", len(got), state.MaxReportedEvents)
+	}
+
+	if len(documents) != mirrorfile.MaxTruncatedDocuments {
+		t.Fatalf("number of documents = %d, want %d", len(documents), mirrorfile.MaxTruncatedDocuments)
 	}
 
 	got, err = mirrorfile.ReadTruncatedEvents(documents[0])
 	w.check(err)
 
 	last := got[len(got)-1]
-	if last.Expires != start+1 || last.Licence == nil || *last.Licence != (trust.Subject{2}) {
-		t.Errorf("the last event of the first document = %+v, want an end with a link", last)
+	if last.Expires != start+1 {
+		t.Errorf("last event of the first document: Expires = %v, want %v", last.Expires, start+1)
+	}
+
+	if last.Licence == nil {
+		t.Fatal("last event of the first document: Licence is nil")
+	}
+
+	if *last.Licence != (trust.Subject{2}) {
+		t.Errorf("last event of the first document: Licence = %v, want %v", *last.Licence, trust.Subject{2})
 	}
 }
 

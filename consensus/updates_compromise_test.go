@@ -70,12 +70,24 @@ func attackersAnchor(l *list.List) {
 func checkPinned(t *testing.T, m *node, last *head.Document) {
 	t.Helper()
 	p := m.View().Provinces[last.Province]
-	if !p.HasUsableList() ||
-		p.Head.Digest != last.Digest ||
-		p.List.Digest != last.TrustList.Digest ||
-		logOf(m, p.Code) != last.Log ||
-		p.Equivocation != nil {
-		t.Fatalf("state of %s = %+v, want that of head %d", p.Code, p, last.Sequence)
+	if !p.HasUsableList() {
+		t.Fatalf("%s: HasUsableList() = false, want true", p.Code)
+	}
+
+	if p.Head.Digest != last.Digest {
+		t.Fatalf("%s: head digest = %v, want %v", p.Code, p.Head.Digest, last.Digest)
+	}
+
+	if p.List.Digest != last.TrustList.Digest {
+		t.Fatalf("%s: trust list digest = %v, want %v", p.Code, p.List.Digest, last.TrustList.Digest)
+	}
+
+	if got := logOf(m, p.Code); got != last.Log {
+		t.Fatalf("%s: log = %+v, want %+v", p.Code, got, last.Log)
+	}
+
+	if p.Equivocation != nil {
+		t.Fatalf("%s: Equivocation = %+v, want nil", p.Code, p.Equivocation)
 	}
 
 	checkStatus(t, m, p.Code, "a", statuslog.StatusSuspended)
@@ -138,8 +150,13 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 
 				c.mustAccept(c.compromised(last))
 				if !seen.honest {
-					if held := c.leader().View().Provinces[foreign]; held.List != nil || held.Head != nil {
-						t.Errorf("state without the pinned head = %+v, want no list and no head", held)
+					held := c.leader().View().Provinces[foreign]
+					if held.List != nil {
+						t.Errorf("without the pinned head: trust list %d is stored, want none", held.List.Number)
+					}
+
+					if held.Head != nil {
+						t.Errorf("without the pinned head: head %d is stored, want none", held.Head.Sequence)
 					}
 
 					wantCode(t, "the forged head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
@@ -164,9 +181,13 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 					List:           first.Raw,
 					FirstLeafIndex: 1,
 				}, true)
-				if held := c.leader().View().Provinces[foreign]; !held.HasUsableList() || held.DroppedEntries != "" {
-					t.Errorf("the list of epoch 2 counts: %v, shrunk: %q, want true and nothing",
-						held.HasUsableList(), held.DroppedEntries)
+				held := c.leader().View().Provinces[foreign]
+				if !held.HasUsableList() {
+					t.Error("in epoch 2: HasUsableList() = false, want true")
+				}
+
+				if held.DroppedEntries != "" {
+					t.Errorf("in epoch 2: DroppedEntries = %q, want none", held.DroppedEntries)
 				}
 
 				checkStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
@@ -283,9 +304,12 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 		world.serve(c)
 		m := c.leader()
 		time.Sleep(5 * time.Second)
-		if v := m.View(); v.Recovery != nil || logOf(m, own) != world.own.Head.Log {
-			t.Errorf("after a restart: recovering %+v with the log %+v, want no recovery and the pinned log",
-				v.Recovery, logOf(m, own))
+		if got := m.View().Recovery; got != nil {
+			t.Errorf("Recovery after a restart = %+v, want nil", got)
+		}
+
+		if got, want := logOf(m, own), world.own.Head.Log; got != want {
+			t.Errorf("log after a restart = %+v, want the pinned log %+v", got, want)
 		}
 	})
 }
@@ -310,8 +334,13 @@ func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 		}, nil).afterRecovery().Head
 		e.eventually("a leaf saved as unpublished", func() bool { return logOf(e.leader(), own).Size == 0 })
 		e.mustAccept(e.compromised(&pin))
-		if got := logOf(e.leader(), own); got != pin.Log || got.Size != 1 {
-			t.Errorf("log after the pin = %+v, want the pinned leaf: %+v", got, pin.Log)
+		got := logOf(e.leader(), own)
+		if got != pin.Log {
+			t.Errorf("log after the pin = %+v, want %+v", got, pin.Log)
+		}
+
+		if got.Size != 1 {
+			t.Errorf("log size after the pin = %d, want 1", got.Size)
 		}
 	})
 }

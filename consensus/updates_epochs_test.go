@@ -76,13 +76,29 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 		}
 
 		receipt, err := m.AppendBatch(t.Context(), signed[2])
-		if err != nil || receipt.Position != 2 || receipt.LeafIndex != 2 {
-			t.Errorf("AppendBatch(again) = %+v, %v, want position 2 of leaf 2", receipt, err)
+		if err != nil {
+			t.Fatalf("repeated batch: AppendBatch() = %v, want nil", err)
+		}
+
+		if receipt.Position != 2 {
+			t.Errorf("repeated batch: Position = %d, want 2", receipt.Position)
+		}
+
+		if receipt.LeafIndex != 2 {
+			t.Errorf("repeated batch: LeafIndex = %d, want 2", receipt.LeafIndex)
 		}
 
 		receipt, err = m.AppendBatch(t.Context(), p.SignBatch(5, consensustest.Revocation("4")))
-		if err != nil || receipt.Position != 4 || receipt.LeafIndex != 4 {
-			t.Errorf("AppendBatch(the next) = %+v, %v, want position 4 of leaf 4", receipt, err)
+		if err != nil {
+			t.Fatalf("next batch: AppendBatch() = %v, want nil", err)
+		}
+
+		if receipt.Position != 4 {
+			t.Errorf("next batch: Position = %d, want 4", receipt.Position)
+		}
+
+		if receipt.LeafIndex != 4 {
+			t.Errorf("next batch: LeafIndex = %d, want 4", receipt.LeafIndex)
 		}
 
 		c.eventually("a head of epoch 2", func() bool {
@@ -90,17 +106,25 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			return h.Epoch == 2 && h.Log.Size == 5
 		})
 
-		if h := m.View().Provinces[own].Head; h.Sequence > 3 || h.Issued < old.Issued {
-			t.Errorf("head of epoch 2 = %d issued %s, want a low number, not before %s",
-				h.Sequence, h.Issued, old.Issued)
+		h := m.View().Provinces[own].Head
+		if h.Sequence > 3 {
+			t.Errorf("head of epoch 2: Sequence = %d, want at most 3", h.Sequence)
+		}
+
+		if h.Issued < old.Issued {
+			t.Errorf("head of epoch 2: Issued = %v, want at least %v", h.Issued, old.Issued)
 		}
 
 		c.newEpoch(own, at[0])
 		c.settle()
 		for _, member := range c.nodes {
-			if log := member.View().Provinces[own].Log; log.Size != 5 || log.NextPosition != 5 {
-				t.Errorf("log of %s after a third epoch = %d leaves up to position %d, want 5 up to 5",
-					member.id, log.Size, log.NextPosition)
+			log := member.View().Provinces[own].Log
+			if log.Size != 5 {
+				t.Errorf("%s in epoch 3: log size = %d, want 5", member.id, log.Size)
+			}
+
+			if log.NextPosition != 5 {
+				t.Errorf("%s in epoch 3: NextPosition = %d, want 5", member.id, log.NextPosition)
 			}
 		}
 
@@ -169,12 +193,13 @@ func TestNewEpochWithADifferentLogStops(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if r, err := m.AppendBatch(
-			t.Context(),
-			p.SignBatch(2, consensustest.Revocation("b")),
-		); err != nil ||
-			r.Position != 1 {
-			t.Errorf("AppendBatch() = %+v, %v, want position 1", r, err)
+		r, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revocation("b")))
+		if err != nil {
+			t.Fatalf("AppendBatch() = %v, want nil", err)
+		}
+
+		if r.Position != 1 {
+			t.Errorf("AppendBatch().Position = %d, want 1", r.Position)
 		}
 
 		c.checkEqual()

@@ -66,8 +66,16 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		c.settle()
 		for _, m := range c.nodes {
 			v := m.View().Provinces[foreign]
-			if v.Equivocation == nil || v.Equivocation.Fork == nil || v.Head.Digest != first.Digest {
-				t.Errorf("evidence on %s = %+v, want the fork under the first head", m.id, v.Equivocation)
+			if v.Equivocation == nil {
+				t.Fatalf("%s: Equivocation is nil", m.id)
+			}
+
+			if v.Equivocation.Fork == nil {
+				t.Errorf("%s: Equivocation.Fork is nil", m.id)
+			}
+
+			if v.Head.Digest != first.Digest {
+				t.Errorf("%s: head digest = %v, want %v", m.id, v.Head.Digest, first.Digest)
 			}
 		}
 
@@ -83,8 +91,16 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		}
 
 		f, err := d.Evidence()
-		if err != nil || len(f.Proofs) != 1 || f.Proofs[0].Kind != evidence.KindLeaves {
-			t.Fatalf("Evidence() = %+v, %v, want the proof of the old epoch", f, err)
+		if err != nil {
+			t.Fatalf("Evidence() = %v, want nil", err)
+		}
+
+		if len(f.Proofs) != 1 {
+			t.Fatalf("number of proofs = %d, want 1", len(f.Proofs))
+		}
+
+		if f.Proofs[0].Kind != evidence.KindLeaves {
+			t.Fatalf("kind of the proof = %v, want %v", f.Proofs[0].Kind, evidence.KindLeaves)
 		}
 
 		read, err := evidence.Read(consensustest.Must(f.Marshal()))
@@ -179,8 +195,13 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 		c.settle()
 		c.checkEqual()
 		for _, m := range c.nodes {
-			if v := m.View().Provinces[foreign]; v.Equivocation == nil || v.Head.Digest != third.Digest {
-				t.Errorf("evidence on %s = %+v, want the proof under the third head", m.id, v.Equivocation)
+			v := m.View().Provinces[foreign]
+			if v.Equivocation == nil {
+				t.Errorf("%s: Equivocation is nil", m.id)
+			}
+
+			if v.Head.Digest != third.Digest {
+				t.Errorf("%s: head digest = %v, want %v", m.id, v.Head.Digest, third.Digest)
 			}
 		}
 

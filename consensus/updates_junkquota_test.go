@@ -105,8 +105,13 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 					t.Errorf("StageLeaves() = %q, want %q", got, test.want)
 				}
 
-				if v := m.View().Provinces[foreign]; v.Log.Size != many || v.StagedLog.Size != 0 {
-					t.Errorf("held %d leaves, staged up to %d; want %d and none", v.Log.Size, v.StagedLog.Size, many)
+				v := m.View().Provinces[foreign]
+				if v.Log.Size != many {
+					t.Errorf("log size = %v, want %v", v.Log.Size, many)
+				}
+
+				if v.StagedLog.Size != 0 {
+					t.Errorf("staged log size = %d, want 0", v.StagedLog.Size)
 				}
 
 				few := stretch(u, p, many, many+10)

@@ -120,9 +120,17 @@ func TestStagedLeavesStay(t *testing.T) {
 			checkEvents(t, next, foreign, consensustest.Revocation(handle), 1)
 		}
 
-		if v := next.View().Provinces[foreign]; v.Log.Size != 26 || v.StagedLog.Size != 0 || len(v.IgnoredLeaves) != 0 {
-			t.Errorf("log of %d leaves, %d staged, %d not counting; want 26, 0, 0",
-				v.Log.Size, v.StagedLog.Size, len(v.IgnoredLeaves))
+		v := next.View().Provinces[foreign]
+		if v.Log.Size != 26 {
+			t.Errorf("log size = %d, want 26", v.Log.Size)
+		}
+
+		if v.StagedLog.Size != 0 {
+			t.Errorf("staged log size = %d, want 0", v.StagedLog.Size)
+		}
+
+		if len(v.IgnoredLeaves) != 0 {
+			t.Errorf("number of ignored leaves = %d, want 0", len(v.IgnoredLeaves))
 		}
 
 		c.checkEqual()
@@ -202,8 +210,12 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				}
 
 				v := m.View().Provinces[foreign]
-				if v.Log.Size != 21 || v.Log.Root != treeOf(p, 21).Root() {
-					t.Errorf("log = %d leaves, root %s; want 21, %s", v.Log.Size, v.Log.Root, treeOf(p, 21).Root())
+				if v.Log.Size != 21 {
+					t.Errorf("log size = %d, want 21", v.Log.Size)
+				}
+
+				if v.Log.Root != treeOf(p, 21).Root() {
+					t.Errorf("log root = %v, want %v", v.Log.Root, treeOf(p, 21).Root())
 				}
 
 				checkEvents(t, m, foreign, consensustest.Revocation("21"), 1)
@@ -222,8 +234,12 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 					return
 				}
 
-				if v.StagedLog.Size != 30 || v.StagedLog.Root != treeOf(p, 30).Root() {
-					t.Errorf("staged = %d leaves, want 30 with their root", v.StagedLog.Size)
+				if v.StagedLog.Size != 30 {
+					t.Errorf("staged log size = %d, want 30", v.StagedLog.Size)
+				}
+
+				if v.StagedLog.Root != treeOf(p, 30).Root() {
+					t.Errorf("staged log root = %v, want %v", v.StagedLog.Root, treeOf(p, 30).Root())
 				}
 
 				if err := m.AcceptUpdate(t.Context(), stretch(u, p, 30, 31)); err != nil {
@@ -286,8 +302,12 @@ func TestStagedLeavesOfADifferentLogAreDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if staged(m).Size != 0 || m.digest(t) == before {
-			t.Errorf("staged = %d leaves after a call without leaves, want none", staged(m).Size)
+		if got := staged(m).Size; got != 0 {
+			t.Errorf("after a call without leaves: staged log size = %d, want 0", got)
+		}
+
+		if m.digest(t) == before {
+			t.Error("after a call without leaves: the database is unchanged")
 		}
 
 		if err := m.AcceptUpdate(t.Context(), u); err != nil {
@@ -355,9 +375,12 @@ func TestSubtreesServed(t *testing.T) {
 			{1, 1},
 		} {
 			s, err := m.Subtree(foreign, 45, 5, 0, tt.max)
-			if err != nil || len(s.Leaves) < tt.want/2 || len(s.Leaves) > tt.want {
-				t.Errorf("Subtree(at most %d bytes) = %d leaves, %v; want about %d",
-					tt.max, len(s.Leaves), err, tt.want)
+			if err != nil {
+				t.Fatalf("Subtree(at most %d bytes) = %v, want nil", tt.max, err)
+			}
+
+			if len(s.Leaves) < tt.want/2 || len(s.Leaves) > tt.want {
+				t.Errorf("Subtree(at most %d bytes) = %d leaves, want about %d", tt.max, len(s.Leaves), tt.want)
 			}
 		}
 	})
@@ -368,8 +391,17 @@ func checkSubtrees(t *testing.T, m *node, code trust.Province, size uint64, root
 	for level := uint(0); 1<<level <= size; level++ {
 		for index := range size >> level {
 			s, err := m.Subtree(code, size, level, index, 1<<20)
-			if err != nil || s == nil || s.Level != level {
-				t.Fatalf("Subtree(%s, %d, level %d, %d) = %+v, %v", code, size, level, index, s, err)
+			if err != nil {
+				t.Fatalf("Subtree(%s, %d, level %d, %d): error = %v, want nil", code, size, level, index, err)
+			}
+
+			if s == nil {
+				t.Fatalf("Subtree(%s, %d, level %d, %d): the subtree is nil", code, size, level, index)
+			}
+
+			if s.Level != level {
+				t.Fatalf("Subtree(%s, %d, level %d, %d): Level = %v, want %v",
+					code, size, level, index, s.Level, level)
 			}
 
 			if _, err := s.Verify(size, root); err != nil {

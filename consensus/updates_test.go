@@ -70,9 +70,16 @@ func TestAcceptUpdate(t *testing.T) {
 
 		checkEvents(t, f, foreign, consensustest.Revocation("b"), 1)
 		v := f.View().Provinces[foreign]
-		if v.Log.Size != 2 || v.Log.Root != p.Tree.Root() || v.Head.Digest != p.Heads[1].Digest {
-			t.Errorf("accepted log %d %s under head %d, want 2 %s under 2",
-				v.Log.Size, v.Log.Root, v.Head.Sequence, p.Tree.Root())
+		if v.Log.Size != 2 {
+			t.Errorf("log size = %d, want 2", v.Log.Size)
+		}
+
+		if v.Log.Root != p.Tree.Root() {
+			t.Errorf("log root = %v, want %v", v.Log.Root, p.Tree.Root())
+		}
+
+		if v.Head.Digest != p.Heads[1].Digest {
+			t.Errorf("head digest = %v, want %v", v.Head.Digest, p.Heads[1].Digest)
 		}
 
 		leaves, err := f.Leaves(foreign, 0, 100, 1<<20)
@@ -293,9 +300,17 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			}
 
 			v := m.View().Provinces[foreign]
-			if v.Head.Sequence != 1 || v.Log.Size != 1 || v.List.Digest != first.Digest {
-				t.Fatalf("after AcceptUpdate(%s): head %d, log %d, list %d; want 1, 1, 1",
-					tc.name, v.Head.Sequence, v.Log.Size, v.List.Number)
+			if v.Head.Sequence != 1 {
+				t.Fatalf("after AcceptUpdate(%s): head sequence = %d, want 1", tc.name, v.Head.Sequence)
+			}
+
+			if v.Log.Size != 1 {
+				t.Fatalf("after AcceptUpdate(%s): log size = %d, want 1", tc.name, v.Log.Size)
+			}
+
+			if v.List.Digest != first.Digest {
+				t.Fatalf("after AcceptUpdate(%s): trust list digest = %v, want %v",
+					tc.name, v.List.Digest, first.Digest)
 			}
 
 			checkEvents(t, m, foreign, consensustest.Revocation("other"), 0)
@@ -364,8 +379,16 @@ func TestEquivocationIsKept(t *testing.T) {
 		c.checkEqual()
 		for _, m := range c.nodes {
 			v := m.View().Provinces[foreign]
-			if v.Equivocation == nil || v.Equivocation.A.Digest != first.Digest || v.Head.Digest != first.Digest {
-				t.Errorf("evidence on %s = %v, want both heads and the first in force", m.id, v.Equivocation)
+			if v.Equivocation == nil {
+				t.Fatalf("%s: Equivocation is nil", m.id)
+			}
+
+			if v.Equivocation.A.Digest != first.Digest {
+				t.Errorf("%s: first head of the proof = %v, want %v", m.id, v.Equivocation.A.Digest, first.Digest)
+			}
+
+			if v.Head.Digest != first.Digest {
+				t.Errorf("%s: head in force = %v, want %v", m.id, v.Head.Digest, first.Digest)
 			}
 		}
 
@@ -394,8 +417,13 @@ func TestEquivocationIsKept(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if v := m.View().Provinces[foreign]; v.Equivocation != nil || v.Head.Epoch != 2 {
-			t.Errorf("after a new epoch: evidence %v, head of epoch %d; want none and 2", v.Equivocation, v.Head.Epoch)
+		v := m.View().Provinces[foreign]
+		if v.Equivocation != nil {
+			t.Errorf("after a new epoch: Equivocation = %v, want nil", v.Equivocation)
+		}
+
+		if v.Head.Epoch != 2 {
+			t.Errorf("after a new epoch: epoch of the head = %d, want 2", v.Head.Epoch)
 		}
 
 		c.checkEqual()

@@ -50,8 +50,16 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	)
 
 	n, err := state.CountSubjectsInDoubt(consensustest.Must(d.StoreView()), p, t.Context().Err)
-	if all != nil || err != nil || n != len(handles)+1 {
-		t.Errorf("CountSubjectsInDoubt() = %d, errors %v, %v; want %d", n, all, err, len(handles)+1)
+	if all != nil {
+		t.Errorf("EachSubject() = %v, want nil", all)
+	}
+
+	if err != nil {
+		t.Errorf("error of CountSubjectsInDoubt() = %v, want nil", err)
+	}
+
+	if n != len(handles)+1 {
+		t.Errorf("CountSubjectsInDoubt() = %d, want %d", n, len(handles)+1)
 	}
 
 	for way, subjects := range found {
@@ -140,8 +148,17 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				defer d.Close()
 
 				s := statuslog.Fold(consensustest.Must(d.Events(foreign, "", linked.Kind, linked.Subject)), now())
-				if s.VoidLinkEntry == nil || *s.VoidLinkEntry.Licence != *linked.Licence || s.VoidExpiryEntry != nil {
-					t.Errorf("after a renewal the state is %+v, want the void link without its end", s)
+				if s.VoidLinkEntry == nil {
+					t.Fatal("after a renewal: VoidLinkEntry is nil")
+				}
+
+				if *s.VoidLinkEntry.Licence != *linked.Licence {
+					t.Errorf("after a renewal: licence of the void link = %v, want %v",
+						*s.VoidLinkEntry.Licence, *linked.Licence)
+				}
+
+				if s.VoidExpiryEntry != nil {
+					t.Errorf("after a renewal: VoidExpiryEntry = %+v, want nil", s.VoidExpiryEntry)
 				}
 			})
 		})

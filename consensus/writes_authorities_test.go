@@ -51,9 +51,16 @@ func TestEventsOfOneAuthority(t *testing.T) {
 				}
 			}
 
-			if err != nil || len(entries) != n || fmt.Sprint(positions) != fmt.Sprint(want) {
-				t.Errorf("Events(%q) = %d events of %v, %v, want %d of %v",
-					authority, len(entries), positions, err, n, want)
+			if err != nil {
+				t.Fatalf("Events(%q): error = %v, want nil", authority, err)
+			}
+
+			if len(entries) != n {
+				t.Errorf("Events(%q): number of events = %d, want %d", authority, len(entries), n)
+			}
+
+			if fmt.Sprint(positions) != fmt.Sprint(want) {
+				t.Errorf("Events(%q): positions = %v, want %v", authority, positions, want)
 			}
 		}
 

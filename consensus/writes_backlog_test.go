@@ -137,8 +137,12 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 		synctest.Wait()
 		passes := func(what string, err error) {
 			t.Helper()
-			if err != nil || ended.Load() > 0 {
-				t.Errorf("%s = %v after %d writes of the flood, want nil after none", what, err, ended.Load())
+			if err != nil {
+				t.Errorf("%s: error = %v, want nil", what, err)
+			}
+
+			if ended.Load() > 0 {
+				t.Errorf("%s: it returned after %d of the waiting writes, want it first", what, ended.Load())
 			}
 		}
 
@@ -154,8 +158,13 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 
 		synctest.Wait()
 		confirmed.Store(2)
-		if r := <-receipt; r.EventCount != 50 || r.LeafIndex > 3 {
-			t.Errorf("another authority's batch got %+v, want it in the first turn", r)
+		r := <-receipt
+		if r.EventCount != 50 {
+			t.Errorf("batch of another authority: EventCount = %d, want 50", r.EventCount)
+		}
+
+		if r.LeafIndex > 3 {
+			t.Errorf("batch of another authority: LeafIndex = %d, want at most 3", r.LeafIndex)
 		}
 
 		flood.Wait()

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -86,8 +87,16 @@ func TestCRLRollback(t *testing.T) {
 		defer d.Close()
 
 		last, err := d.Events(own, statuslog.CRLAuthority, statuslog.KindCRL, ca)
-		if err != nil || len(last) != 1 || last[0].SourceStatusCode != "11" {
-			t.Errorf("Events of kind crl = %v, %v, want only number 11", last, err)
+		if err != nil {
+			t.Fatalf("Events() = %v, want nil", err)
+		}
+
+		if len(last) != 1 {
+			t.Fatalf("number of CRL events = %d, want 1", len(last))
+		}
+
+		if last[0].SourceStatusCode != "11" {
+			t.Errorf("CRL number = %q, want 11", last[0].SourceStatusCode)
 		}
 
 		var subjects []trust.Subject
@@ -102,13 +111,16 @@ func TestCRLRollback(t *testing.T) {
 				return nil
 			},
 		)
-		if err != nil ||
-			len(subjects) != 2 ||
-			subjects[0] != certificate.Subject ||
-			subjects[1] != second.Subject ||
-			events[0] != 2 ||
-			events[1] != 1 {
-			t.Errorf("EachSubject = %v with %v events, %v, want two with 2 and 1", subjects, events, err)
+		if err != nil {
+			t.Fatalf("EachSubject() = %v, want nil", err)
+		}
+
+		if want := []trust.Subject{certificate.Subject, second.Subject}; !slices.Equal(subjects, want) {
+			t.Errorf("subjects = %v, want %v", subjects, want)
+		}
+
+		if want := []int{2, 1}; !slices.Equal(events, want) {
+			t.Errorf("events per subject = %v, want %v", events, want)
 		}
 	})
 }

@@ -29,8 +29,16 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 			c.eventually("the list", func() bool { return m.View().Provinces[own].List.Digest == next.Digest })
 			held := m.View().Provinces[own].List
 			refused := held.LoadAll().RefusedAnchors
-			if held.RefusedCount != 1 || len(refused) != 1 || refused[0].Code != trust.OverClaim {
-				t.Errorf("%s refuses %v, want the anchor that claims too much", m.id, refused)
+			if held.RefusedCount != 1 {
+				t.Errorf("%s: RefusedCount = %d, want 1", m.id, held.RefusedCount)
+			}
+
+			if len(refused) != 1 {
+				t.Fatalf("%s: number of refused anchors = %d, want 1", m.id, len(refused))
+			}
+
+			if refused[0].Code != trust.OverClaim {
+				t.Errorf("%s: refusal code = %v, want %v", m.id, refused[0].Code, trust.OverClaim)
 			}
 		}
 
@@ -80,12 +88,20 @@ func TestNationalListBringsFindings(t *testing.T) {
 
 		for _, m := range c.nodes {
 			held := m.View().Provinces[own].List
-			if held.AcceptedCount != 0 ||
-				held.RefusedCount != before.AcceptedCount ||
-				len(held.LoadAll().Anchors) != 0 ||
-				held.CorruptionErr() != nil {
-				t.Errorf("on %s %d anchors count, want none: the province may not grant their types any more",
-					m.id, held.AcceptedCount)
+			if held.AcceptedCount != 0 {
+				t.Errorf("%s: AcceptedCount = %d, want 0", m.id, held.AcceptedCount)
+			}
+
+			if held.RefusedCount != before.AcceptedCount {
+				t.Errorf("%s: RefusedCount = %v, want %v", m.id, held.RefusedCount, before.AcceptedCount)
+			}
+
+			if got := len(held.LoadAll().Anchors); got != 0 {
+				t.Errorf("%s: number of loaded anchors = %d, want 0", m.id, got)
+			}
+
+			if got := held.CorruptionErr(); got != nil {
+				t.Errorf("%s: CorruptionErr() = %v, want nil", m.id, got)
 			}
 		}
 	})

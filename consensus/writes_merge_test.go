@@ -62,8 +62,17 @@ func TestBatchesAreMerged(t *testing.T) {
 				var wrong *BatchNumberError
 				switch {
 				case number == 2:
-					if !errors.As(err, &wrong) || wrong.Expected != 1 || wrong.Authority != authorityOf(i) {
-						t.Errorf("AppendBatch(writer %d, number 2) = %v, want its own number 1 expected", i, err)
+					if !errors.As(err, &wrong) {
+						t.Errorf("AppendBatch(writer %d, number 2) = %v, want a BatchNumberError", i, err)
+						return
+					}
+
+					if wrong.Expected != 1 {
+						t.Errorf("writer %d: Expected = %d, want 1", i, wrong.Expected)
+					}
+
+					if want := authorityOf(i); wrong.Authority != want {
+						t.Errorf("writer %d: Authority = %s, want %s", i, wrong.Authority, want)
 					}
 				case err != nil:
 					t.Errorf("AppendBatch(writer %d) = %v", i, err)
@@ -83,8 +92,12 @@ func TestBatchesAreMerged(t *testing.T) {
 			positions[r.Position] = true
 		}
 
-		if len(receipts) != writers-writers/8 || len(positions) != len(receipts) {
-			t.Fatalf("%d receipts for %d positions, want %d", len(receipts), len(positions), writers-writers/8)
+		if len(receipts) != writers-writers/8 {
+			t.Fatalf("number of receipts = %d, want %d", len(receipts), writers-writers/8)
+		}
+
+		if len(positions) != len(receipts) {
+			t.Fatalf("number of distinct positions = %d, want %d", len(positions), len(receipts))
 		}
 
 		if len(entries) > writers/2 {
@@ -222,9 +235,16 @@ func TestQueueIsBounded(t *testing.T) {
 		}
 
 		group.Wait()
-		if unknown != batchLanes || late != 10 || atOnce != 40-10-batchLanes {
-			t.Errorf("%d under way, %d gave up waiting, %d turned away; want %d, 10, %d",
-				unknown, late, atOnce, batchLanes, 40-10-batchLanes)
+		if unknown != batchLanes {
+			t.Errorf("writes with an unknown outcome = %v, want %v", unknown, batchLanes)
+		}
+
+		if late != 10 {
+			t.Errorf("writes that timed out in the queue = %d, want 10", late)
+		}
+
+		if atOnce != 40-10-batchLanes {
+			t.Errorf("writes rejected at once = %v, want %v", atOnce, 40-10-batchLanes)
 		}
 
 		for _, o := range c.nodes {

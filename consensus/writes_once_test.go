@@ -88,8 +88,20 @@ func TestAppendOnce(t *testing.T) {
 
 		key := strings.Repeat("k", 64)
 		first, err = f.once(t, key, "a")
-		if err != nil || first.FirstEvent != 0 || first.EventCount != 1 || first.Number != 1 {
-			t.Fatalf("AppendEventsOnce() = %+v, %v, want event 0 of batch 1", first, err)
+		if err != nil {
+			t.Fatalf("AppendEventsOnce() = %v, want nil", err)
+		}
+
+		if first.FirstEvent != 0 {
+			t.Fatalf("FirstEvent = %d, want 0", first.FirstEvent)
+		}
+
+		if first.EventCount != 1 {
+			t.Fatalf("EventCount = %d, want 1", first.EventCount)
+		}
+
+		if first.Number != 1 {
+			t.Fatalf("Number = %d, want 1", first.Number)
 		}
 
 		if e := f.told(t, "a"); len(e) != 1 || e[0].Effective != e[0].Recorded {
@@ -218,8 +230,12 @@ func TestOnceMerged(t *testing.T) {
 			}
 		}
 
-		if len(batches) > writers/4 || uint64(len(batches)) != c.nodes[0].View().Provinces[own].Log.Size {
-			t.Errorf("receipts name %d batches, the log has %d; want few",
+		if len(batches) > writers/4 {
+			t.Errorf("number of batches in the receipts = %d, want at most %d", len(batches), writers/4)
+		}
+
+		if uint64(len(batches)) != c.nodes[0].View().Provinces[own].Log.Size {
+			t.Errorf("the receipts name %d batches, but the log has %d",
 				len(batches), c.nodes[0].View().Provinces[own].Log.Size)
 		}
 
@@ -448,8 +464,12 @@ func TestKeysAreForgotten(t *testing.T) {
 
 		keys := m.rows(t, 'k')
 		queue := m.rows(t, 'o')
-		if keys != 3 || queue != 4 {
-			t.Errorf("%d keys in %d rows of the queue, want 3 in 4", keys, queue)
+		if keys != 3 {
+			t.Errorf("number of keys = %d, want 3", keys)
+		}
+
+		if queue != 4 {
+			t.Errorf("number of queue rows = %d, want 4", queue)
 		}
 
 		repeated, err := m.once(t, "old", "a")

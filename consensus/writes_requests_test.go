@@ -125,8 +125,12 @@ func TestEveryRequestHasARow(t *testing.T) {
 	unseen := map[reflect.Type]bool{}
 	numbers := map[uint8]bool{0: true} // an empty envelope must select no row
 	for _, row := range requestSpecs {
-		if numbers[row.number] || unseen[row.bodyType] {
-			t.Errorf("row %d, %s: the number or the type is taken", row.number, row.bodyType)
+		if numbers[row.number] {
+			t.Errorf("row %d, %s: the number is taken", row.number, row.bodyType)
+		}
+
+		if unseen[row.bodyType] {
+			t.Errorf("row %d, %s: the type is taken", row.number, row.bodyType)
 		}
 
 		numbers[row.number] = true

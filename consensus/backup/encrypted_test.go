@@ -116,8 +116,16 @@ func TestRecordsInABackup(t *testing.T) {
 
 		file := out.Bytes()
 		label, err := Verify(bytes.NewReader(file))
-		if err != nil || label.RecordsMissing != "n2" || bytes.Contains(file, records[:99]) != (keys == nil) {
-			t.Errorf("Verify = %+v, %v, want n2 missing, and readable records only without a key", label, err)
+		if err != nil {
+			t.Fatalf("Verify() = %v, want nil", err)
+		}
+
+		if label.RecordsMissing != "n2" {
+			t.Errorf("RecordsMissing = %q, want n2", label.RecordsMissing)
+		}
+
+		if bytes.Contains(file, records[:99]) != (keys == nil) {
+			t.Errorf("the records are in plain text: %t, want %t", keys != nil, keys == nil)
 		}
 
 		got, err := io.ReadAll(trusttest.Must(OpenRecords(bytes.NewReader(file), keys)))
@@ -125,8 +133,13 @@ func TestRecordsInABackup(t *testing.T) {
 			t.Errorf("OpenRecords gives %d bytes, %v, want %d", len(got), err, len(records))
 		}
 
-		if _, archive, err := Open(bytes.NewReader(file), keys, false); err != nil || s.Restore(archive) != nil {
-			t.Errorf("Open = %v, want an archive that can be restored", err)
+		_, archive, err := Open(bytes.NewReader(file), keys, false)
+		if err != nil {
+			t.Fatalf("Open() = %v, want nil", err)
+		}
+
+		if err := s.Restore(archive); err != nil {
+			t.Errorf("Restore() = %v, want nil", err)
 		}
 
 		changed := bytes.Clone(file)

@@ -312,10 +312,8 @@ func (o RestoreOptions) checkLocalNodeListed(cfg replica.Config, servers []raft.
 // its nodes have the same origin.
 func (o RestoreOptions) checkOmittedVoters(selfID string, oldServers, newServers []raft.Server) error {
 	voters := replica.Voters(oldServers)
-	if omittedIDs := replica.WithoutIDs(
-		voters,
-		replica.ServerIDs(newServers)...); 2*len(omittedIDs) >= len(voters) &&
-		!o.Force {
+	omittedIDs := replica.WithoutIDs(voters, replica.ServerIDs(newServers)...)
+	if 2*len(omittedIDs) >= len(voters) && !o.Force {
 		return fmt.Errorf("%w: --members omits %s, which could form a second cluster; make sure that nobody restores or starts them, and use --force",
 			ErrRestoreRefused, strings.Join(omittedIDs, ", "))
 	}

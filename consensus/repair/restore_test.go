@@ -42,9 +42,16 @@ func TestRestoredMembers(t *testing.T) {
 			continue
 		}
 
-		if err != nil || !slices.Equal(next.Servers, test.want) || !slices.Equal(gone, test.gone) {
-			t.Errorf("%s: replaceMembers() = %v, gone %v, %v; want %v, gone %v",
-				test.name, next.Servers, gone, err, test.want, test.gone)
+		if err != nil {
+			t.Errorf("%s: replaceMembers() = %v, want nil", test.name, err)
+		}
+
+		if !slices.Equal(next.Servers, test.want) {
+			t.Errorf("%s: servers = %v, want %v", test.name, next.Servers, test.want)
+		}
+
+		if !slices.Equal(gone, test.gone) {
+			t.Errorf("%s: removed members = %v, want %v", test.name, gone, test.gone)
 		}
 	}
 }

@@ -81,8 +81,20 @@ func TestReplyRoundTrip(t *testing.T) {
 	wrong := Reply{Outcome: WrongNumber, Detail: "A", GotNumber: 3, ExpectedNumber: 2}.Err()
 	var number *BatchNumberError
 	refusal, ok := trust.AsRefusal(wrong)
-	if !ok || refusal.Code != trust.WrongNumber || !errors.As(wrong, &number) || number.Expected != 2 {
-		t.Errorf("Err() = %v, want a BatchNumberError that expects 2 and a refusal", wrong)
+	if !ok {
+		t.Fatalf("Err() = %v, want a refusal", wrong)
+	}
+
+	if refusal.Code != trust.WrongNumber {
+		t.Errorf("refusal code = %v, want %v", refusal.Code, trust.WrongNumber)
+	}
+
+	if !errors.As(wrong, &number) {
+		t.Fatalf("Err() = %v, want a BatchNumberError", wrong)
+	}
+
+	if number.Expected != 2 {
+		t.Errorf("Expected = %d, want 2", number.Expected)
 	}
 }
 
@@ -104,8 +116,12 @@ func TestCommandTable(t *testing.T) {
 	for i := range commandDefinitions {
 		def := &commandDefinitions[i]
 		body := reflect.New(def.bodyType.Elem()).Interface()
-		if def.kind.definition() != def || definitionOf(body) != def {
-			t.Errorf("command %d, a %T, shares its number or type with another", def.kind, body)
+		if def.kind.definition() != def {
+			t.Errorf("command %d, a %T, shares its number with another", def.kind, body)
+		}
+
+		if definitionOf(body) != def {
+			t.Errorf("command %d, a %T, shares its type with another", def.kind, body)
 		}
 
 		if piece, ok := body.(*CommandFragment); ok {

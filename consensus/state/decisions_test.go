@@ -225,8 +225,12 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 		v, _ := r.read()
 		settings := consensustest.Must(LoadSettings(v))
 		stored := settings.DocumentBy(trust.Digest{}).Number
-		if got != step.want || stored != step.stored {
-			t.Errorf("step %d: outcome %d and document %d, want %d and %d", i, got, stored, step.want, step.stored)
+		if got != step.want {
+			t.Errorf("step %d: outcome = %v, want %v", i, got, step.want)
+		}
+
+		if stored != step.stored {
+			t.Errorf("step %d: number of the stored document = %v, want %v", i, stored, step.stored)
 		}
 	}
 }
@@ -263,8 +267,16 @@ func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 			h.Log.Size = tree.Size()
 			h.Log.Root = tree.Root()
 			got, err := log.prepareExtension(b, &AcceptUpdate{Leaves: pinned}, h, 0)
-			if err != nil || len(got.newLeaves) != len(pinned) || log.stagedTree != nil {
-				t.Errorf("prepareExtension() = %+v, %v, want the head's leaves in place of the staged ones", got, err)
+			if err != nil {
+				t.Fatalf("prepareExtension() = %v, want nil", err)
+			}
+
+			if len(got.newLeaves) != len(pinned) {
+				t.Errorf("number of new leaves = %d, want %d", len(got.newLeaves), len(pinned))
+			}
+
+			if log.stagedTree != nil {
+				t.Error("the staged leaves are kept, want them dropped")
 			}
 		})
 	}

@@ -198,8 +198,16 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 		for i, s := range p.stores {
 			v := consensustest.Must(s.View())
 			d, ok, err := DigestAt(v, index)
-			if err != nil || ok != (index > 0) || d.Index != index {
-				t.Errorf("DigestAt(%d) = %+v, %v, %v, want the digest of that entry", index, d, ok, err)
+			if err != nil {
+				t.Errorf("DigestAt(%d): error = %v, want nil", index, err)
+			}
+
+			if ok != (index > 0) {
+				t.Errorf("DigestAt(%d): found = %t, want %t", index, ok, index > 0)
+			}
+
+			if d.Index != index {
+				t.Errorf("DigestAt(%d): Index = %v, want %v", index, d.Index, index)
 			}
 
 			kept[i] = d

@@ -62,16 +62,26 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		Metadata: &ListMetadata{Facts: *facts},
 	}
 	held := apply(publish, Applied).Provinces[own].List
-	if held.Digest != doc.Digest || held.AcceptedCount != facts.Findings.AcceptedCount || held.AcceptedCount == 0 {
-		t.Errorf("in force is list %s with %d anchors, want %s with %d",
-			held.Digest.Short(), held.AcceptedCount, doc.Digest.Short(), facts.Findings.AcceptedCount)
+	if held.Digest != doc.Digest {
+		t.Errorf("digest of the list in force = %v, want %v", held.Digest, doc.Digest)
+	}
+
+	if held.AcceptedCount != facts.Findings.AcceptedCount {
+		t.Errorf("AcceptedCount = %v, want %v", held.AcceptedCount, facts.Findings.AcceptedCount)
+	}
+
+	if held.AcceptedCount == 0 {
+		t.Error("AcceptedCount = 0, want more")
 	}
 
 	m = load()
 	held = m.View().Provinces[own].List
-	if held.Digest != doc.Digest || held.AcceptedCount != facts.Findings.AcceptedCount {
-		t.Errorf("after a restart list %s with %d anchors is in force, want %s with %d",
-			held.Digest.Short(), held.AcceptedCount, doc.Digest.Short(), facts.Findings.AcceptedCount)
+	if held.Digest != doc.Digest {
+		t.Errorf("after a restart: digest of the list in force = %v, want %v", held.Digest, doc.Digest)
+	}
+
+	if held.AcceptedCount != facts.Findings.AcceptedCount {
+		t.Errorf("after a restart: AcceptedCount = %v, want %v", held.AcceptedCount, facts.Findings.AcceptedCount)
 	}
 
 	next := w.NextNational(func(l *national.List) { l.Operator = "another name" })
@@ -103,10 +113,16 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	change.Findings[0].ListDigest = doc.Digest
 	v := apply(change, Applied)
 	got := v.Provinces[own].List
-	if got.InputDigest != again.Findings.InputDigest || got.AcceptedCount != again.Findings.AcceptedCount ||
-		got.RefusedCount == 0 {
-		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out again",
-			got.AcceptedCount, got.RefusedCount, again.Findings.AcceptedCount, again.Findings.RefusedCount)
+	if got.InputDigest != again.Findings.InputDigest {
+		t.Errorf("with new findings: InputDigest = %v, want %v", got.InputDigest, again.Findings.InputDigest)
+	}
+
+	if got.AcceptedCount != again.Findings.AcceptedCount {
+		t.Errorf("with new findings: AcceptedCount = %v, want %v", got.AcceptedCount, again.Findings.AcceptedCount)
+	}
+
+	if got.RefusedCount == 0 {
+		t.Error("with new findings: RefusedCount = 0, want more")
 	}
 
 	change.PreviousDigest = first.Digest

@@ -97,8 +97,12 @@ func TestRefusedHeartbeats(t *testing.T) {
 			r := withIntervals(t)
 			sign := r.heartbeatCommand(police, later)
 			c.change(sign)
-			if reply := r.try(sign); reply.Code != c.want || len(r.all[0].View().OverdueHeartbeats(r.own())) != 2 {
-				t.Errorf("reply %+v, want %s and no effect", reply, c.want)
+			if reply := r.try(sign); reply.Code != c.want {
+				t.Errorf("reply = %+v, want %s", reply, c.want)
+			}
+
+			if got := len(r.all[0].View().OverdueHeartbeats(r.own())); got != 2 {
+				t.Errorf("%d authorities are overdue, want still 2", got)
 			}
 		})
 	}
@@ -119,8 +123,16 @@ func TestHeartbeatsReachTheHead(t *testing.T) {
 		abroad.LocalHeartbeats = nil
 		got := r.all[0].View().HeartbeatState(&abroad, police)
 		want := r.heartbeat(police)
-		if want.FirstAt != later+10 || want.LatestAt != later+10 || want.Overdue != (at == later+71) {
-			t.Errorf("at home at %s: %+v, want the leader's time of the first heartbeat", at, want)
+		if want.FirstAt != later+10 {
+			t.Errorf("local state at %s: FirstAt = %v, want %v", at, want.FirstAt, later+10)
+		}
+
+		if want.LatestAt != later+10 {
+			t.Errorf("local state at %s: LatestAt = %v, want %v", at, want.LatestAt, later+10)
+		}
+
+		if want.Overdue != (at == later+71) {
+			t.Errorf("local state at %s: Overdue = %t, want %t", at, want.Overdue, at == later+71)
 		}
 
 		if want.Overdue {
@@ -162,9 +174,17 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 		r.apply(r.heartbeatCommand(police, later+1+i))
 	}
 
-	if after := size(); after != before || r.own().Log != log || r.heartbeat(police).LatestAt != later+500 {
-		t.Errorf("after 500 heartbeats: %d bytes of state, log %+v, %+v; want %d bytes, %+v and the last heartbeat",
-			after, r.own().Log, r.heartbeat(police), before, log)
+	after := size()
+	if after != before {
+		t.Errorf("after 500 heartbeats: bytes of state = %v, want %v", after, before)
+	}
+
+	if got := r.own().Log; got != log {
+		t.Errorf("after 500 heartbeats: log = %+v, want %+v", got, log)
+	}
+
+	if got := r.heartbeat(police).LatestAt; got != later+500 {
+		t.Errorf("after 500 heartbeats: LatestAt = %v, want %v", got, later+500)
 	}
 }
 
@@ -225,11 +245,16 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 			c.happen(r)
 			r.checkReload()
 			reply := r.try(replay)
-			if (reply.Code == Conflict) != c.labour ||
-				r.heartbeat(labour).Overdue != c.labour ||
-				r.heartbeat(police).Overdue != c.police {
-				t.Errorf("replay: %+v; police %+v, want overdue %t; labour %+v, want overdue %t",
-					reply, r.heartbeat(police), c.police, r.heartbeat(labour), c.labour)
+			if (reply.Code == Conflict) != c.labour {
+				t.Errorf("replayed heartbeat = %+v, want a conflict: %t", reply, c.labour)
+			}
+
+			if got := r.heartbeat(labour).Overdue; got != c.labour {
+				t.Errorf("Overdue of the labour office = %v, want %v", got, c.labour)
+			}
+
+			if got := r.heartbeat(police).Overdue; got != c.police {
+				t.Errorf("Overdue of the police = %v, want %v", got, c.police)
 			}
 
 			r.apply(r.heartbeatCommand(labour, later+2))

@@ -77,15 +77,33 @@ func TestKeysAreBounded(t *testing.T) {
 		write("A", 1) // key-2 to key-13
 	}
 
-	if used("A", "key-3") || !used("A", "key-4") || rows('k') != 12 || rows('o') != 13 {
-		t.Errorf("of 12 keys of A the second is kept: %v, the third: %v; %d and %d rows; want the last ten, 12 and 13 rows",
-			used("A", "key-3"), used("A", "key-4"), rows('k'), rows('o'))
+	if used("A", "key-3") {
+		t.Error("after 12 keys of A: key-3 is kept, want only the last ten")
+	}
+
+	if !used("A", "key-4") {
+		t.Error("after 12 keys of A: key-4 is gone, want the last ten kept")
+	}
+
+	if got := rows('k'); got != 12 {
+		t.Errorf("after 12 keys of A: number of keys = %d, want 12", got)
+	}
+
+	if got := rows('o'); got != 13 {
+		t.Errorf("after 12 keys of A: number of queue rows = %d, want 13", got)
 	}
 
 	write("A", 8) // key-14 to key-21
-	if used("A", "key-11") || !used("A", "key-12") || rows('k') != 12 {
-		t.Errorf("key 11 is kept: %v, key 12: %v, %d rows; want the last ten of A and two of B",
-			used("A", "key-11"), used("A", "key-12"), rows('k'))
+	if used("A", "key-11") {
+		t.Error("after 20 keys of A: key-11 is kept, want only the last ten")
+	}
+
+	if !used("A", "key-12") {
+		t.Error("after 20 keys of A: key-12 is gone, want the last ten kept")
+	}
+
+	if got := rows('k'); got != 12 {
+		t.Errorf("after 20 keys of A: number of keys = %d, want 12", got)
 	}
 
 	write("A", 11) // one batch above the limit
@@ -99,7 +117,11 @@ func TestKeysAreBounded(t *testing.T) {
 
 	m.now += idempotencyKeyLifetime + 1
 	write("B", 0) // a batch without keys also triggers expiry
-	if rows('k') != 0 || rows('o') != 2 {
-		t.Errorf("%d keys in %d rows a day later, want none in two", rows('k'), rows('o'))
+	if got := rows('k'); got != 0 {
+		t.Errorf("a day later: number of keys = %d, want 0", got)
+	}
+
+	if got := rows('o'); got != 2 {
+		t.Errorf("a day later: number of queue rows = %d, want 2", got)
 	}
 }

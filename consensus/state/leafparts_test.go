@@ -86,8 +86,16 @@ func TestLeavesInParts(t *testing.T) {
 				got = append(got, e)
 				return err
 			})
-			if err != nil || !reflect.DeepEqual(got, []statuslog.Entry{want}) || c.peeks != 1 {
-				t.Fatalf("visibleEvent() = %+v, %v from %d parts, want %+v from one", got, err, c.peeks, want)
+			if err != nil {
+				t.Fatalf("visibleEvent(%v) = %v, want nil", want.Ref, err)
+			}
+
+			if !reflect.DeepEqual(got, []statuslog.Entry{want}) {
+				t.Fatalf("visibleEvent() = %+v, want %+v", got, want)
+			}
+
+			if c.peeks != 1 {
+				t.Fatalf("visibleEvent(%v) read %d parts, want 1", want.Ref, c.peeks)
 			}
 		}
 	}
@@ -130,8 +138,16 @@ func TestPartsKeepExtensions(t *testing.T) {
 
 			last := b.Events[size-1]
 			got, err := Events(v, p, "", last.Kind, last.Subject)
-			if err != nil || len(got) != 1 || got[0].Event != last {
-				t.Errorf("Events(the last of %d) = %+v, %v, want %+v", size, got, err, last)
+			if err != nil {
+				t.Fatalf("Events() = %v, want nil", err)
+			}
+
+			if len(got) != 1 {
+				t.Fatalf("number of events = %d, want 1", len(got))
+			}
+
+			if got[0].Event != last {
+				t.Errorf("last event = %+v, want %+v", got[0].Event, last)
 			}
 		})
 	}
@@ -196,12 +212,21 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := Events(v, p, authority, statuslog.KindCredential, numbered(1))
-			if err != nil ||
-				len(got) != 2 ||
-				statuslog.HistoryLength(got) <= statuslog.MaxHistory ||
-				!statuslog.Fold(got, later).IsFinal {
-				t.Errorf("Events(%q) = %d events, %v, want an overflow that ends with the revocation",
-					authority, len(got), err)
+			if err != nil {
+				t.Fatalf("Events() = %v, want nil", err)
+			}
+
+			if len(got) != 2 {
+				t.Fatalf("Events() = %d events, want an overflow and the last event", len(got))
+			}
+
+			if statuslog.HistoryLength(got) <= statuslog.MaxHistory {
+				t.Errorf("HistoryLength() = %v, want more than %v",
+					statuslog.HistoryLength(got), statuslog.MaxHistory)
+			}
+
+			if !statuslog.Fold(got, later).IsFinal {
+				t.Error("Fold().IsFinal = false, want true")
 			}
 		})
 	}

@@ -106,7 +106,16 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	want(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 20, AcknowledgedBy: "li"}, "")
 	want(&AcknowledgeLoss{Now: start + 22, FinishedAt: start + 20, AcknowledgedBy: "wang"}, "")
 	p.load(1)
-	if l := p.nodes[1].View().LossReport; l.Since != start-100 || l.Finished != start+20 || l.By != "li" {
-		t.Errorf("LossReport = %+v, want both periods, acknowledged by li", l)
+	l := p.nodes[1].View().LossReport
+	if l.Since != start-100 {
+		t.Errorf("LossReport.Since = %v, want %v", l.Since, start-100)
+	}
+
+	if l.Finished != start+20 {
+		t.Errorf("LossReport.Finished = %v, want %v", l.Finished, start+20)
+	}
+
+	if l.By != "li" {
+		t.Errorf("LossReport.By = %q, want li", l.By)
 	}
 }

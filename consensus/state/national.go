@@ -133,8 +133,8 @@ func (m *Machine) acceptNationalLists(b *store.Batch, cmd *AcceptNationalLists) 
 
 		// A list that a rollback has dropped stays dropped. In a compromised epoch, trustList is
 		// the pinned list.
-		if trustList := trustLists[p.code]; trustList != nil &&
-			(p.list != nil || p.nationalEntry.InCompromisedEpoch()) {
+		trustList := trustLists[p.code]
+		if trustList != nil && (p.list != nil || p.nationalEntry.InCompromisedEpoch()) {
 			p.list = trustList
 			trustList.putFacts(b)
 		}

@@ -152,9 +152,13 @@ func (r *replicas) checkEqual(what string) {
 	r.t.Helper()
 	want := r.all[0].digestOfAll()
 	for i, m := range r.all[1:] {
-		if got := m.digestOfAll(); got != want || m.Digest() != r.all[0].Digest() {
-			r.t.Errorf("%s: the state of replica %d is %s, want %s as on the first",
-				what, i+1, got.Short(), want.Short())
+		got := m.digestOfAll()
+		if got != want {
+			r.t.Errorf("%s, replica %d: database digest = %v, want %v", what, i+1, got, want)
+		}
+
+		if m.Digest() != r.all[0].Digest() {
+			r.t.Errorf("%s, replica %d: Digest() = %v, want %v", what, i+1, m.Digest(), r.all[0].Digest())
 		}
 
 		m.reload()

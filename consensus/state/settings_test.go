@@ -42,14 +42,14 @@ func TestPutSettings(t *testing.T) {
 	}
 
 	for signer := range byte(2 * maxSettingsSigners) {
-		if s := put(
-			2+signer,
-			1,
-			3,
-		); s.DocumentBy(trust.Digest{2 + signer}).Number != 1 ||
-			len(s.Documents) > maxSettingsSigners {
-			t.Errorf("after a new signer the state has %+v, want its document among at most %d",
-				s.Documents, maxSettingsSigners)
+		s := put(2+signer, 1, 3)
+		if got := s.DocumentBy(trust.Digest{2 + signer}).Number; got != 1 {
+			t.Errorf("after new signer %d: number of its document = %d, want 1", 2+signer, got)
+		}
+
+		if len(s.Documents) > maxSettingsSigners {
+			t.Errorf("after new signer %d: number of documents = %d, want at most %d",
+				2+signer, len(s.Documents), maxSettingsSigners)
 		}
 	}
 }
@@ -62,8 +62,12 @@ func TestMergeRemovals(t *testing.T) {
 
 	b := []Removal{{Entry: "new", RemovedAt: MaxRemovals}, {Entry: "7", RemovedAt: MaxRemovals}}
 	got := MergeRemovals(a, b)
-	if !slices.Equal(got, append(a[1:], b[0])) || !slices.Equal(got, MergeRemovals(b, a)) {
-		t.Errorf("MergeRemovals() has %d, from %v to %v; want the newest, each entry once, in either order",
+	if !slices.Equal(got, append(a[1:], b[0])) {
+		t.Errorf("MergeRemovals() has %d entries, from %v to %v; want the newest, each once",
 			len(got), got[0], got[len(got)-1])
+	}
+
+	if !slices.Equal(got, MergeRemovals(b, a)) {
+		t.Error("MergeRemovals(a, b) differs from MergeRemovals(b, a)")
 	}
 }

@@ -105,8 +105,16 @@ func TestCallOutcomes(t *testing.T) {
 		for said, says := range map[string]string{"fail": "no luck", "long": "bytes"} {
 			_, err := c.say(t.Context(), said)
 			_, refused := trust.AsRefusal(err)
-			if err == nil || refused || errors.Is(err, ErrNotReached) || !strings.Contains(err.Error(), says) {
-				t.Errorf("say(%s) = %v, want an error with %q whose effect is not known", said, err, says)
+			if err == nil {
+				t.Fatalf("say(%s): no error, want one", said)
+			}
+
+			if refused || errors.Is(err, ErrNotReached) {
+				t.Errorf("say(%s): error = %v, want an unknown outcome", said, err)
+			}
+
+			if !strings.Contains(err.Error(), says) {
+				t.Errorf("say(%s): error = %q, want it to contain %q", said, err, says)
 			}
 		}
 
@@ -330,8 +338,12 @@ func TestRemovedNodeIsNotServed(t *testing.T) {
 	table.RejectRemoved(func(id string) bool { return id == removed })
 	for _, removed = range []string{"b", "a"} {
 		_, err := table.Serve(t.Context(), "a", "count", []byte{0x80})
-		if served != 1 || (err != nil) != (removed == "a") {
-			t.Errorf("after the removal of %s: Serve(a) = %v with %d calls served, want 1", removed, err, served)
+		if served != 1 {
+			t.Errorf("after the removal of %s: number of calls served = %d, want 1", removed, served)
+		}
+
+		if (err != nil) != (removed == "a") {
+			t.Errorf("after the removal of %s: Serve(a) = %v, want an error: %t", removed, err, removed == "a")
 		}
 	}
 }

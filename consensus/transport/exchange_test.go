@@ -29,20 +29,37 @@ func TestExchange(t *testing.T) {
 
 			err := sendInParts(q, func(p *raft.AppendEntriesRequest) (bool, error) {
 				end := last + uint64(len(p.Entries))
-				if p.PrevLogEntry != last ||
-					p.PrevLogTerm != 2*last ||
-					p.LeaderCommitIndex != end ||
-					(end > last && p.Entries[0].Index != last+1) {
-					t.Errorf("%s: the part after %d = %+v", name, last, p)
+				if p.PrevLogEntry != last {
+					t.Errorf("%s, part after %d: PrevLogEntry = %v, want %v", name, last, p.PrevLogEntry, last)
+				}
+
+				if p.PrevLogTerm != 2*last {
+					t.Errorf("%s, part after %d: PrevLogTerm = %v, want %v", name, last, p.PrevLogTerm, 2*last)
+				}
+
+				if p.LeaderCommitIndex != end {
+					t.Errorf("%s, part after %d: LeaderCommitIndex = %v, want %v",
+						name, last, p.LeaderCommitIndex, end)
+				}
+
+				if end > last && p.Entries[0].Index != last+1 {
+					t.Errorf("%s, part after %d: first index = %d, want %d", name, last, p.Entries[0].Index, last+1)
 				}
 
 				last = end
 				time.Sleep(c.delay)
 				return last <= c.accepted, nil
 			})
-			if err != nil || last != c.want || uint64(len(q.Entries)) != c.want {
-				t.Errorf("sendInParts(%s) sent %d and reported %d entries, %v, want %d",
-					name, last, len(q.Entries), err, c.want)
+			if err != nil {
+				t.Errorf("%s: sendInParts() = %v, want nil", name, err)
+			}
+
+			if last != c.want {
+				t.Errorf("%s: number of entries sent = %v, want %v", name, last, c.want)
+			}
+
+			if got := uint64(len(q.Entries)); got != c.want {
+				t.Errorf("%s: number of entries reported = %d, want %d", name, got, c.want)
 			}
 		})
 	}

@@ -80,8 +80,9 @@ func (v *Verifier) acceptUpdate(ctx context.Context, update *parsedUpdate) error
 	}
 
 	// Every node of the cluster may forward the same update. The list is not used again (rule H5).
-	if p := v.cfg.Source.View().Provinces[update.Province]; p != nil && p.Head != nil &&
-		p.Head.Digest == update.head.Digest {
+	province := v.cfg.Source.View().Provinces[update.Province]
+	isHeadStored := province != nil && province.Head != nil && province.Head.Digest == update.head.Digest
+	if isHeadStored {
 		update.List = nil
 	}
 
@@ -415,8 +416,9 @@ func leavesAfter(u registry.Update, tree *statuslog.Tree) [][]byte {
 // different log and stages all but the last chunk of leaves.
 func (v *Verifier) stageExcessLeaves(ctx context.Context, update *parsedUpdate) error {
 	tx := v.cfg.Source.ReadTx()
-	if p := tx.View.Provinces[update.Province]; p != nil && p.StagedLog.Size == 0 &&
-		len(splitBySize(update.Leaves, maxStageBytes)) <= 1 {
+	province := tx.View.Provinces[update.Province]
+	isNothingStaged := province != nil && province.StagedLog.Size == 0
+	if isNothingStaged && len(splitBySize(update.Leaves, maxStageBytes)) <= 1 {
 		tx.Close()
 		return nil
 	}

@@ -110,8 +110,12 @@ func TestFullWindowOpens(t *testing.T) {
 		run(t, func(t *testing.T, f *fixture) {
 			first := f.write(bulk)
 			second := f.write(bulk)
-			if first != nil || !errors.Is(second, state.ErrBusy) {
-				t.Fatalf("two large writes = %v, %v, want nil, busy", first, second)
+			if first != nil {
+				t.Fatalf("first large write = %v, want nil", first)
+			}
+
+			if !errors.Is(second, state.ErrBusy) {
+				t.Fatalf("second large write = %v, want ErrBusy", second)
 			}
 
 			n := 0
@@ -119,17 +123,32 @@ func TestFullWindowOpens(t *testing.T) {
 				n++
 			}
 
-			if err := f.write(batch("other", 0, 1, valid)); n != 15 || err != nil {
-				t.Errorf("%d small revocations passed, then another authority got %v, want 15 (one share) and nil",
-					n, err)
+			if n != 15 {
+				t.Errorf("%d small revocations passed, want 15 (one share)", n)
+			}
+
+			if err := f.write(batch("other", 0, 1, valid)); err != nil {
+				t.Errorf("write(another authority) = %v, want nil", err)
 			}
 
 			open(f)
 			time.Sleep(2 * pollInterval)
 			s := f.Status()
 			err := f.write(bulk)
-			if s.Bytes != 0 || s.DrainTime != 0 || s.RefusedCount != 2 || err != nil {
-				t.Errorf("%s: status %+v, write = %v, want no backlog, 2 refused, nil", name, s, err)
+			if s.Bytes != 0 {
+				t.Errorf("%s: Bytes = %d, want 0", name, s.Bytes)
+			}
+
+			if s.DrainTime != 0 {
+				t.Errorf("%s: DrainTime = %d, want 0", name, s.DrainTime)
+			}
+
+			if s.RefusedCount != 2 {
+				t.Errorf("%s: RefusedCount = %d, want 2", name, s.RefusedCount)
+			}
+
+			if err != nil {
+				t.Errorf("%s: write() = %v, want nil", name, err)
 			}
 		})
 	}
@@ -237,8 +256,16 @@ func TestSlowRaft(t *testing.T) {
 		synctest.Wait()
 		s := f.Status()
 		err := f.write(batch("a", 1, 1, revoked))
-		if s.WaitingCount != 20 || s.RefusedCount != 10 || err != nil {
-			t.Errorf("status %+v, revocation = %v, want 20 waiting, 10 refused, nil", s, err)
+		if s.WaitingCount != 20 {
+			t.Errorf("WaitingCount = %d, want 20", s.WaitingCount)
+		}
+
+		if s.RefusedCount != 10 {
+			t.Errorf("RefusedCount = %d, want 10", s.RefusedCount)
+		}
+
+		if err != nil {
+			t.Errorf("write(a revocation) = %v, want nil", err)
 		}
 	})
 }
@@ -277,13 +304,23 @@ func TestTwiceTheCapacity(t *testing.T) {
 				}
 			}
 
-			if s := f.Status(); s.RefusedCount == 0 || s.DrainTime == 0 {
-				t.Errorf("batches of %d: status %+v, want refusals and an estimate", events, s)
+			s := f.Status()
+			if s.RefusedCount == 0 {
+				t.Errorf("batches of %d: RefusedCount = 0, want more", events)
+			}
+
+			if s.DrainTime == 0 {
+				t.Errorf("batches of %d: DrainTime = 0, want more", events)
 			}
 
 			time.Sleep(10 * time.Second)
-			if s := f.Status(); s.Bytes+s.WaitingCount != 0 || writes-s.RefusedCount < writes/4 {
-				t.Errorf("batches of %d: status %+v, want no backlog and half of the capacity used", events, s)
+			s = f.Status()
+			if s.Bytes+s.WaitingCount != 0 {
+				t.Errorf("batches of %d: status = %+v, want no backlog", events, s)
+			}
+
+			if got := writes - s.RefusedCount; got < writes/4 {
+				t.Errorf("batches of %d: %d writes were accepted, want at least %d", events, got, writes/4)
 			}
 		})
 	}

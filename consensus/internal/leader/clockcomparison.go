@@ -65,10 +65,8 @@ func (r *clockReadings) offsets(selfID string, memberIDs []string, now time.Time
 
 		reading, ok := r.byMemberID[id]
 		elapsed := time.Since(reading.readAt)
-		if jump := now.Round(0).
-			Sub(reading.localTime.Round(0)) -
-			elapsed; ok && elapsed < ClockReadingLifetime &&
-			jump.Abs() < maxClockJump {
+		jump := now.Round(0).Sub(reading.localTime.Round(0)) - elapsed
+		if ok && elapsed < ClockReadingLifetime && jump.Abs() < maxClockJump {
 			offsets[id] = reading.remoteTime.Add(elapsed).Round(0).Sub(now.Round(0))
 		}
 	}

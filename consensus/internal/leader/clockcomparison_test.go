@@ -104,10 +104,13 @@ func TestOnSelf(t *testing.T) {
 		c.q.selfID = "a"
 		c.q.voterCount = 3
 		c.q.tolerance = 30 * time.Second
-		if confirmed, contradicted := c.q.judgeLocalClock(); confirmed != c.confirmed ||
-			contradicted != c.contradicted {
-			t.Errorf("%s: judgeLocalClock() = %v, %v, want %v, %v",
-				name, confirmed, contradicted, c.confirmed, c.contradicted)
+		confirmed, contradicted := c.q.judgeLocalClock()
+		if confirmed != c.confirmed {
+			t.Errorf("%s: confirmed = %v, want %v", name, confirmed, c.confirmed)
+		}
+
+		if contradicted != c.contradicted {
+			t.Errorf("%s: contradicted = %v, want %v", name, contradicted, c.contradicted)
 		}
 	}
 }

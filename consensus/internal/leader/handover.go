@@ -18,8 +18,9 @@ const (
 // It tries the voters in round-robin order, because Raft's own choice could alternate between two
 // nodes that cannot sign.
 func (l *leaderLoop) maybeHandOverLeadership(ctx context.Context, keyServerDowntime time.Duration) {
-	if electionTimeout := l.cfg.ElectionTimeout; keyServerDowntime < handoverDelayFactor*electionTimeout ||
-		time.Since(l.lastHandoverAt) < handoverIntervalFactor*electionTimeout {
+	isOutageShort := keyServerDowntime < handoverDelayFactor*l.cfg.ElectionTimeout
+	isLastHandoverRecent := time.Since(l.lastHandoverAt) < handoverIntervalFactor*l.cfg.ElectionTimeout
+	if isOutageShort || isLastHandoverRecent {
 		return
 	}
 

@@ -329,8 +329,9 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 	server, err := m.replica.Server(id)
 	if err != nil {
 		// If a leader failed between the two steps of a removal, the second one is still to be done.
-		if record, hasRecord := m.memberRecords.Members()[id]; record.Removed ||
-			(!hasRecord && configuredAddress == "") {
+		record, hasRecord := m.memberRecords.Members()[id]
+		isUnknown := !hasRecord && configuredAddress == ""
+		if record.Removed || isUnknown {
 			return err
 		}
 	} else {

@@ -59,9 +59,12 @@ func TestStalledHandshakesAreNotDuplicates(t *testing.T) {
 	p.observeAndDetectDuplicate("n1", old, p.currentSequence())
 	frozen := p.currentSequence()
 	for i := range 3 {
-		if p.observeAndDetectDuplicate("n1", restarted, p.currentSequence()) ||
-			p.observeAndDetectDuplicate("n1", old, frozen) {
-			t.Fatalf("observe() = true after %d stalled handshakes, want false", i)
+		if p.observeAndDetectDuplicate("n1", restarted, p.currentSequence()) {
+			t.Fatalf("after %d stalled handshakes: the restarted process is reported as a duplicate", i)
+		}
+
+		if p.observeAndDetectDuplicate("n1", old, frozen) {
+			t.Fatalf("after %d stalled handshakes: the old process is reported as a duplicate", i)
 		}
 	}
 }

@@ -51,10 +51,8 @@ func (t errorDelayingTransport) AppendEntries(
 // absent.
 func (t errorDelayingTransport) shouldWait(id string, term uint64) bool {
 	node := t.replica.Raft()
-	if _, isAbsent := t.replica.absentMembers.Load(
-		id,
-	); !isAbsent || node == nil ||
-		t.replica.transferTerm.Load() == term {
+	_, isAbsent := t.replica.absentMembers.Load(id)
+	if !isAbsent || node == nil || t.replica.transferTerm.Load() == term {
 		return false
 	}
 

@@ -176,8 +176,9 @@ func (l *Log) checkAgainstState(db *store.Store, hasRun bool, wrappedLog *failSt
 
 	// Raft counts entries towards a snapshot from its own start, so a node that restarts often
 	// would never truncate its log.
-	if keepCount := l.cfg.TrailingLogs; firstIndex > 0 && lastIndex > keepCount &&
-		lastIndex-firstIndex >= keepCount+l.cfg.SnapshotThreshold {
+	keepCount := l.cfg.TrailingLogs
+	isTooLong := firstIndex > 0 && lastIndex > keepCount && lastIndex-firstIndex >= keepCount+l.cfg.SnapshotThreshold
+	if isTooLong {
 		return wrappedLog.DeleteRange(firstIndex, min(appliedIndex, lastIndex-keepCount))
 	}
 

@@ -64,8 +64,13 @@ func TestStartDropsUnconfirmedEntries(t *testing.T) {
 		}
 
 		_, err = l.clearIfInconsistent(c.applied, c.term, 5)
-		if first, last, _ := LogBounds(l); err != nil || first != c.first || last != c.last {
-			t.Errorf("%s: entries %d to %d remain, %v, want %d to %d", name, first, last, err, c.first, c.last)
+		first, last, _ := LogBounds(l)
+		if err != nil {
+			t.Errorf("%s: clearIfInconsistent() = %v, want nil", name, err)
+		}
+
+		if first != c.first || last != c.last {
+			t.Errorf("%s: entries %d to %d remain, want %d to %d", name, first, last, c.first, c.last)
 		}
 	}
 }

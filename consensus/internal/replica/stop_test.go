@@ -23,12 +23,13 @@ func TestStopFor(t *testing.T) {
 		{syscall.EMFILE, ExitFileLimit, remedyFileLimit},
 		{disk.NewCorruptionError("log.db", syscall.ENFILE), ExitFileLimit, remedyFileLimit},
 	} {
-		if got := newDiskStopError(
-			fmt.Errorf("opening: %w", test.err),
-		); got.Code != test.code ||
-			got.Remedy != test.remedy {
-			t.Errorf("newDiskStopError(%v) = %d, %q, want %d, %q",
-				test.err, got.Code, got.Remedy, test.code, test.remedy)
+		got := newDiskStopError(fmt.Errorf("opening: %w", test.err))
+		if got.Code != test.code {
+			t.Errorf("newDiskStopError(%v): Code = %v, want %v", test.err, got.Code, test.code)
+		}
+
+		if got.Remedy != test.remedy {
+			t.Errorf("newDiskStopError(%v): Remedy = %q, want %q", test.err, got.Remedy, test.remedy)
 		}
 	}
 }

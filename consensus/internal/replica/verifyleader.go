@@ -78,8 +78,9 @@ func (r *Replica) hasQuorumSince(minStamp heartbeatStamp) bool {
 	votes := 0
 	for _, id := range voters {
 		value, _ := r.acceptedHeartbeats.Load(id)
-		if stamp, _ := value.(heartbeatStamp); id == r.cfg.NodeID ||
-			(stamp.term == minStamp.term && stamp.verifyLeaderCount >= minStamp.verifyLeaderCount) {
+		stamp, _ := value.(heartbeatStamp)
+		isRecent := stamp.term == minStamp.term && stamp.verifyLeaderCount >= minStamp.verifyLeaderCount
+		if id == r.cfg.NodeID || isRecent {
 			votes++
 		}
 	}

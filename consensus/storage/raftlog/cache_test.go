@@ -39,9 +39,16 @@ func TestCacheAgreesWithFile(t *testing.T) {
 			var got, want raft.Log
 			err := l.GetLog(index, &got)
 			wantErr := l.readEntry(index, &want)
-			if err != wantErr || got.Term != want.Term || !bytes.Equal(got.Data, want.Data) {
-				t.Fatalf("step %d: entry %d has term %d, %v; the file has term %d, %v",
-					term, index, got.Term, err, want.Term, wantErr)
+			if err != wantErr {
+				t.Fatalf("step %d, entry %d: GetLog() = %v, want %v", term, index, err, wantErr)
+			}
+
+			if got.Term != want.Term {
+				t.Fatalf("step %d, entry %d: term = %v, want %v", term, index, got.Term, want.Term)
+			}
+
+			if !bytes.Equal(got.Data, want.Data) {
+				t.Fatalf("step %d, entry %d: the cached data differs from the file", term, index)
 			}
 		}
 	}
@@ -55,8 +62,12 @@ func TestCacheIsBounded(t *testing.T) {
 			r.add([]*raft.Log{{Index: index + 1, Data: data}})
 		}
 
-		if len(r.entries) != want || r.load(2*maxCachedEntries, new(raft.Log)) != (want > 0) {
-			t.Errorf("the cache has %d entries of %d bytes, want the last %d", len(r.entries), size, want)
+		if len(r.entries) != want {
+			t.Errorf("entries of %d bytes: number of cached entries = %d, want %d", size, len(r.entries), want)
+		}
+
+		if r.load(2*maxCachedEntries, new(raft.Log)) != (want > 0) {
+			t.Errorf("entries of %d bytes: the last entry is cached: %t, want %t", size, want == 0, want > 0)
 		}
 	}
 }

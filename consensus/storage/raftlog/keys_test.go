@@ -34,10 +34,20 @@ func TestLargeEntriesAreWrittenOnce(t *testing.T) {
 	}
 
 	// Compact compares the bounds with the file and verifies every entry.
-	if s, err := Compact(
-		path,
-	); err != nil || s.Summary.FirstIndex != 4 || s.Summary.LastIndex != 7 ||
-		s.Summary.RecordCount != 5 {
-		t.Errorf("Compact() = %+v, %v, want entries 4 to 7 and the end record", s, err)
+	s, err := Compact(path)
+	if err != nil {
+		t.Fatalf("Compact() = %v, want nil", err)
+	}
+
+	if s.Summary.FirstIndex != 4 {
+		t.Errorf("FirstIndex = %d, want 4", s.Summary.FirstIndex)
+	}
+
+	if s.Summary.LastIndex != 7 {
+		t.Errorf("LastIndex = %d, want 7", s.Summary.LastIndex)
+	}
+
+	if s.Summary.RecordCount != 5 {
+		t.Errorf("RecordCount, including the end record = %d, want 5", s.Summary.RecordCount)
 	}
 }

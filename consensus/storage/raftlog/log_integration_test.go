@@ -88,11 +88,20 @@ func checkCorrupt(t *testing.T, what, path string, content []byte, high uint64) 
 		err := l.GetLog(index, &got)
 		if err == nil {
 			want := entry(index, got.Term)
-			if !bytes.Equal(got.Data, want.Data) ||
-				got.Index != index ||
-				got.Type != want.Type ||
-				(got.Term != 1 && index < high) {
-				t.Fatalf("GetLog(%d) with %s is not what was stored", index, what)
+			if !bytes.Equal(got.Data, want.Data) {
+				t.Fatalf("GetLog(%d) with %s: the data differs from what was stored", index, what)
+			}
+
+			if got.Index != index {
+				t.Fatalf("GetLog(%d) with %s: Index = %v, want %v", index, what, got.Index, index)
+			}
+
+			if got.Type != want.Type {
+				t.Fatalf("GetLog(%d) with %s: Type = %v, want %v", index, what, got.Type, want.Type)
+			}
+
+			if got.Term != 1 && index < high {
+				t.Fatalf("GetLog(%d) with %s: Term = %d, want 1", index, what, got.Term)
 			}
 		} else if disk.IsCorrupt(err) {
 			refused = true
@@ -158,14 +167,37 @@ func TestCompact(t *testing.T) {
 
 	l.Close()
 	s, err := Compact(path)
-	if err != nil || s.Summary.FirstIndex != 591 || s.Summary.LastIndex != 600 || s.Summary.RecordCount != 11 {
-		t.Errorf("Compact() = %+v, %v, want entries 591 to 600", s, err)
+	if err != nil {
+		t.Fatalf("Compact() = %v, want nil", err)
+	}
+
+	if s.Summary.FirstIndex != 591 {
+		t.Errorf("FirstIndex = %d, want 591", s.Summary.FirstIndex)
+	}
+
+	if s.Summary.LastIndex != 600 {
+		t.Errorf("LastIndex = %d, want 600", s.Summary.LastIndex)
+	}
+
+	if s.Summary.RecordCount != 11 {
+		t.Errorf("RecordCount = %d, want 11", s.Summary.RecordCount)
 	}
 
 	info, err := os.Stat(path)
-	if err != nil || info.Size() != s.BytesAfter || s.BytesAfter*2 > s.BytesBefore || info.Mode().Perm() != 0o600 {
-		t.Errorf("Compact() from %d bytes left %d, %v with mode %v, want less than half of it, for the owner alone",
-			s.BytesBefore, s.BytesAfter, err, info.Mode())
+	if err != nil {
+		t.Fatalf("Stat() = %v, want nil", err)
+	}
+
+	if got := info.Size(); got != s.BytesAfter {
+		t.Errorf("file size = %v, want %v", got, s.BytesAfter)
+	}
+
+	if s.BytesAfter*2 > s.BytesBefore {
+		t.Errorf("Compact() left %d of %d bytes, want at most half", s.BytesAfter, s.BytesBefore)
+	}
+
+	if info.Mode().Perm() != 0o600 {
+		t.Errorf("file mode = %04o, want 0600", info.Mode().Perm())
 	}
 
 	wantEntries(t, open(t, path), 591, 600)

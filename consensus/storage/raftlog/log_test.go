@@ -62,11 +62,19 @@ func wantEntries(t *testing.T, l *Log, low, high uint64) {
 		var got raft.Log
 		if err := l.GetLog(index, &got); err != nil {
 			t.Errorf("GetLog(%d) = %v", index, err)
-		} else if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) ||
-			got.Index != index ||
-			got.Extensions != nil {
-			t.Errorf("GetLog(%d) = entry %d with %d bytes, want %d bytes as stored",
-				index, got.Index, len(got.Data), len(want.Data))
+			continue
+		}
+
+		if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) {
+			t.Errorf("GetLog(%d) = %d bytes that differ from the %d stored", index, len(got.Data), len(want.Data))
+		}
+
+		if got.Index != index {
+			t.Errorf("GetLog(%d).Index = %d, want %d", index, got.Index, index)
+		}
+
+		if got.Extensions != nil {
+			t.Errorf("GetLog(%d).Extensions = %x, want nil", index, got.Extensions)
 		}
 	}
 
@@ -291,8 +299,16 @@ func TestLogOfALaterFormatIsRefused(t *testing.T) {
 	for range 2 { // the first attempt must not replace the record
 		_, err := Open(path)
 		want := "format version is 2, but this program reads only version 1"
-		if err == nil || disk.IsCorrupt(err) || !strings.Contains(err.Error(), want) {
-			t.Errorf("Open() = %v, want %q and no corruption", err, want)
+		if err == nil {
+			t.Fatal("Open() succeeded, want an error")
+		}
+
+		if disk.IsCorrupt(err) {
+			t.Errorf("Open() = %v, want an error other than corruption", err)
+		}
+
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("Open() = %q, want it to contain %q", err, want)
 		}
 	}
 }

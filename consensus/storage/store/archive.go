@@ -67,21 +67,19 @@ func ReadArchiveHeader(r io.Reader) (header ArchiveHeader, err error) {
 		return header, fmt.Errorf("reading the header of an archive: %w", err)
 	}
 
-	if versionOffset := len(
-		archiveMagic,
-	) - 1; string(b[:versionOffset]) == archiveMagic[:versionOffset] ||
-		string(b[:versionOffset]) == crcArchiveMagic[:versionOffset] {
+	versionOffset := len(archiveMagic) - 1
+	prefix := string(b[:versionOffset])
+	if prefix == archiveMagic[:versionOffset] || prefix == crcArchiveMagic[:versionOffset] {
 		if err := trust.CheckVersion("archive", b[versionOffset], archiveMagic[versionOffset]); err != nil {
 			return header, errors.New(err.Error()) // not a refusal of a caller's input
 		}
 	}
 
-	if header.usesCRC = string(
-		b[:len(archiveMagic)],
-	) == crcArchiveMagic; !header.usesCRC &&
-		string(b[:len(archiveMagic)]) != archiveMagic {
+	magic := string(b[:len(archiveMagic)])
+	header.usesCRC = magic == crcArchiveMagic
+	if !header.usesCRC && magic != archiveMagic {
 		return header, fmt.Errorf("reading the header of an archive: invalid magic %q, expected %q",
-			b[:len(archiveMagic)], archiveMagic)
+			magic, archiveMagic)
 	}
 
 	rest := b[len(archiveMagic):]

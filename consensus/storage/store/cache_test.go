@@ -115,7 +115,11 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 			}
 		}
 	})
-	if found != parts/2 || asked > parts/2+5 {
-		t.Errorf("%d parts were found in %d blocks, want %d in as many and an index", found, asked, parts/2)
+	if found != parts/2 {
+		t.Errorf("number of parts found = %v, want %v", found, parts/2)
+	}
+
+	if asked > parts/2+5 {
+		t.Errorf("number of blocks read = %v, want at most %v", asked, parts/2+5)
 	}
 }

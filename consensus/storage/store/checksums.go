@@ -169,11 +169,8 @@ func (s *Store) verifyChecksums(dbNumber uint64) error {
 	for _, f := range record.Files {
 		path := s.cfg.FS.PathJoin(s.dbPath(dbNumber), f.Name)
 		if !slices.Contains(names, f.Name) {
-			if manifests := checksummedFiles(
-				names,
-				false,
-			); !record.Closed && len(manifests) == 1 &&
-				manifests[0] > f.Name {
+			manifests := checksummedFiles(names, false)
+			if !record.Closed && len(manifests) == 1 && manifests[0] > f.Name {
 				continue // Pebble has started a newer manifest
 			}
 

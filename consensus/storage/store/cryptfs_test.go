@@ -172,8 +172,13 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 		path := newest[kind]
 		changed := content(mem, path)
 		plain := content(d.FS(), path)
-		if secret := []byte("a secret key"); bytes.Contains(changed, secret) || !bytes.Contains(plain, secret) {
-			t.Errorf("%s: want a key in its plaintext and none on the disk", path)
+		secret := []byte("a secret key")
+		if bytes.Contains(changed, secret) {
+			t.Errorf("%s: a key is readable on the disk", path)
+		}
+
+		if !bytes.Contains(plain, secret) {
+			t.Errorf("%s: the decrypted file does not contain a key", path)
 		}
 
 		changed[len(changed)/2] ^= 1
@@ -185,10 +190,17 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 			d := cryptfs.Database{BaseFS: mem.CrashClone(vfs.CrashCloneCfg{}), Keys: keys, Name: "test"}
 			must(0, disk.WriteSynced(d.BaseFS, path, bytes.NewReader(bad)))
 			for _, err := range []error{d.Verify("/db"), read(d, rows)} {
-				if err == nil ||
-					!strings.Contains(err.Error(), path) ||
-					pebble.IsCorruptionError(err) == (what == "plain") {
-					t.Errorf("%s %s: %v, want a refusal with its name", what, path, err)
+				if err == nil {
+					t.Fatalf("%s %s: the file was accepted, want an error", what, path)
+				}
+
+				if !strings.Contains(err.Error(), path) {
+					t.Errorf("%s %s: error = %q, want it to name the file", what, path, err)
+				}
+
+				if pebble.IsCorruptionError(err) == (what == "plain") {
+					t.Errorf("%s %s: IsCorruptionError(%v) = %t, want %t",
+						what, path, err, what == "plain", what != "plain")
 				}
 			}
 		}

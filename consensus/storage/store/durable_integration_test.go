@@ -46,8 +46,12 @@ func TestEachStepFails(t *testing.T) {
 		}
 
 		c.enough()
-		if hits < 50 || ended == 0 || ended == hits {
-			t.Errorf("%s: %d operations failed, %d ended the process; want many, and some of each", fault, hits, ended)
+		if hits < 50 {
+			t.Errorf("%s: number of failed operations = %d, want at least 50", fault, hits)
+		}
+
+		if ended == 0 || ended == hits {
+			t.Errorf("%s: %d of %d failures ended the process, want some but not all", fault, ended, hits)
 		}
 	}
 }

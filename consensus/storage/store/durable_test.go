@@ -228,9 +228,17 @@ func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bo
 
 func (c *checker) enough() {
 	c.t.Helper()
-	if c.restored == 0 || c.not == 0 || 10*c.refused > c.restored+c.not {
-		c.t.Errorf("%d states were restored, %d not, %d refused; want both, and few refused",
-			c.restored, c.not, c.refused)
+	if c.restored == 0 {
+		c.t.Error("number of states from after the restore = 0, want more")
+	}
+
+	if c.not == 0 {
+		c.t.Error("number of states from before the restore = 0, want more")
+	}
+
+	if 10*c.refused > c.restored+c.not {
+		c.t.Errorf("%d states were refused, want at most a tenth of the %d that opened",
+			c.refused, c.restored+c.not)
 	}
 }
 

@@ -75,15 +75,29 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 	}
 
 	found, excluded, passed := ask("absent")
-	if found != 0 || excluded+passed != asked || passed > asked/20 {
-		t.Errorf("%d absent subjects: %d found, %d excluded by the filter, %d passed it; want none found and hardly any passed",
-			asked, found, excluded, passed)
+	if found != 0 {
+		t.Errorf("absent subjects: events found = %d, want 0", found)
+	}
+
+	if excluded+passed != asked {
+		t.Errorf("absent subjects: filter lookups = %v, want %v", excluded+passed, asked)
+	}
+
+	if passed > asked/20 {
+		t.Errorf("absent subjects: false positives = %v, want at most %v", passed, asked/20)
 	}
 
 	found, excluded, passed = ask("present")
-	if found != asked || excluded != 0 || passed != asked {
-		t.Errorf("%d present subjects: %d found, %d excluded by the filter, %d passed it; want all found and passed",
-			asked, found, excluded, passed)
+	if found != asked {
+		t.Errorf("present subjects: events found = %v, want %v", found, asked)
+	}
+
+	if excluded != 0 {
+		t.Errorf("present subjects: lookups that the filter excluded = %d, want 0", excluded)
+	}
+
+	if passed != asked {
+		t.Errorf("present subjects: lookups that passed the filter = %v, want %v", passed, asked)
 	}
 }
 

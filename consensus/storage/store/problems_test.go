@@ -66,8 +66,16 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 	}
 
 	got := s.Problems()
-	if got.BackgroundErrors == 0 || !strings.Contains(got.LastError, "no space") || got.LastErrorAt.IsZero() {
-		t.Errorf("Problems() = %+v, want the error", got)
+	if got.BackgroundErrors == 0 {
+		t.Error("BackgroundErrors = 0, want more")
+	}
+
+	if want := "no space"; !strings.Contains(got.LastError, want) {
+		t.Errorf("LastError = %q, want it to contain %q", got.LastError, want)
+	}
+
+	if got.LastErrorAt.IsZero() {
+		t.Error("LastErrorAt is zero")
 	}
 
 	if got := s.Usage(); got.DiskBytes == 0 {

@@ -94,8 +94,12 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 	defer s.Close()
 
 	check(s.compact(t.Context()))
-	if running != want || digest(s) != want {
-		t.Errorf("full after %d writes: the data has changed", writes)
+	if running != want {
+		t.Errorf("full after %d writes: digest before the crash = %v, want %v", writes, running, want)
+	}
+
+	if got := digest(s); got != want {
+		t.Errorf("full after %d writes: digest after the crash = %v, want %v", writes, got, want)
 	}
 
 	return failure != nil

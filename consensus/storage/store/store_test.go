@@ -312,8 +312,16 @@ func TestCrashDuringRestore(t *testing.T) {
 	}
 
 	seen[appliedOf(t, openAt(t, fs.CrashClone(vfs.CrashCloneCfg{})))]++
-	if len(seen) != 2 || seen[3] == 0 || seen[50] == 0 {
-		t.Errorf("applied after crashes = %v, want only 3 and 50, each seen", seen)
+	if len(seen) != 2 {
+		t.Errorf("applied indexes after crashes = %v, want only 3 and 50", seen)
+	}
+
+	if seen[3] == 0 {
+		t.Error("crashes that left the old state = 0, want more")
+	}
+
+	if seen[50] == 0 {
+		t.Error("crashes that left the new state = 0, want more")
 	}
 }
 
