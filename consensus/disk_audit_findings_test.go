@@ -23,11 +23,11 @@ func startClusterWithForeignFindings(
 	changeAnchor func(*list.Anchor),
 ) (_ *cluster, anchorID string) {
 	c := startCluster(t, 1, func(cfg *Config) { cfg.AuditInterval = time.Minute })
-	c.begin()
-	province := c.leader().View().Provinces[own]
+	c.publishInitialLists()
+	province := c.leader().View().Provinces[local]
 	nationalList := c.world.National()
 
-	doc := c.world.Provinces[own].NextList(nil)
+	doc := c.world.Provinces[local].NextList(nil)
 	misread := consensustest.Must(list.Read(doc.Raw))
 	anchor := &misread.Anchors[len(misread.Anchors)-1]
 	changeAnchor(anchor)
@@ -51,7 +51,7 @@ func assertDifferingAnchorsAfterAudit(t *testing.T, m *node, want ...string) {
 		t.Fatalf("the node stopped: %v", err)
 	}
 
-	if got := m.View().Provinces[own].List.DifferingAnchors(); !slices.Equal(got, want) {
+	if got := m.View().Provinces[local].List.DifferingAnchors(); !slices.Equal(got, want) {
 		t.Errorf("DifferingAnchors() = %q, want %q", got, want)
 	}
 }
@@ -63,7 +63,7 @@ func TestDifferentFindingsAreReportedUntilTheNextEvaluation(t *testing.T) {
 	}
 	remedies := map[string]func(*testing.T, *cluster) error{
 		"new trust list": func(t *testing.T, c *cluster) error {
-			return c.leader().PublishTrustList(t.Context(), c.world.Provinces[own].NextList(nil).Raw)
+			return c.leader().PublishTrustList(t.Context(), c.world.Provinces[local].NextList(nil).Raw)
 		},
 		"new grants": func(t *testing.T, c *cluster) error {
 			next := c.world.NextNational(func(l *national.List) {
@@ -127,7 +127,7 @@ func TestFindingsOfALaterVersionAskForAnUpgrade(t *testing.T) {
 func waitForStopError(t *testing.T, c *cluster) *StopError {
 	t.Helper()
 	supervisor := c.nodes[0].replica.Supervisor()
-	c.eventually("the node to stop", func() bool { return supervisor.Failure() != nil })
+	c.waitFor("the node to stop", func() bool { return supervisor.Failure() != nil })
 	stopErr, ok := errors.AsType[*StopError](supervisor.Failure())
 	if !ok {
 		t.Fatalf("the node stopped with %v, want a StopError", supervisor.Failure())

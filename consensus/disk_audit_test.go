@@ -18,26 +18,21 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// ownBatches is how many batches audited appends: enough for stored roots of level 3, not all of
-// them full.
-const ownBatches = 19
+// localBatchCount is the number of batches that startAuditedCluster appends: enough for two
+// complete subtrees at level 3 and a partial one.
+const localBatchCount = 19
 
-// audited starts a cluster that audits itself every minute, with a national list, trust lists of
-// two numbers, a foreign province, a few batches and heads.
-func audited(t *testing.T, n int) *cluster {
+// startAuditedCluster starts a cluster that audits itself every minute. Its state has a national
+// list, two local trust lists, a foreign province, and a few batches and heads.
+func startAuditedCluster(t *testing.T, n int) *cluster {
 	c := startCluster(t, n, func(cfg *Config) { cfg.AuditInterval = time.Minute })
-	c.begin()
-	p := c.world.Provinces[own]
+	c.publishInitialLists()
+	p := c.world.Provinces[local]
 	m := c.leader()
-	for number := range uint64(ownBatches) {
-		_, err := m.AppendBatch(
-			t.Context(),
-			p.SignBatch(
-				number+1,
-				consensustest.Revocation(fmt.Sprint(number)),
-				consensustest.Revocation(fmt.Sprint("b", number)),
-			),
-		)
+	for number := range uint64(localBatchCount) {
+		first := consensustest.Revocation(fmt.Sprint(number))
+		second := consensustest.Revocation(fmt.Sprint("b", number))
+		_, err := m.AppendBatch(t.Context(), p.SignBatch(number+1, first, second))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,19 +46,19 @@ func audited(t *testing.T, n int) *cluster {
 	l := f.NextList(nil)
 	f.Append(now(), f.SignBatch(1, consensustest.Revocation("f")))
 	f.NextHead(now(), nil)
-	if err := m.AcceptUpdate(t.Context(), update(f, l, 0)); err != nil {
+	if err := m.AcceptUpdate(t.Context(), newUpdate(f, l, 0)); err != nil {
 		t.Fatal(err)
 	}
 
 	time.Sleep(10 * time.Second)
-	c.settle()
+	c.waitForReplication()
 	return c
 }
 
 // Every node audits an intact state completely and repeatedly.
 func TestAuditOfASoundState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := audited(t, 3)
+		c := startAuditedCluster(t, 3)
 		time.Sleep(5 * time.Minute)
 		for _, m := range c.nodes {
 			if err := m.replica.Supervisor().Failure(); err != nil {
@@ -72,15 +67,15 @@ func TestAuditOfASoundState(t *testing.T) {
 
 			// a national list by two of its keys and of the chain's, four trust lists, three heads,
 			// the batches
-			const least = 7 + ownBatches + 1
+			const minSignaturesPerPass = 7 + localBatchCount + 1
 			passes := m.healthWatcher.auditor.PassCount()
 			signatures := m.healthWatcher.auditor.SignatureCount()
 			if passes < 3 {
 				t.Errorf("%s: PassCount() = %d, want at least 3", m.id, passes)
 			}
 
-			if signatures < least*passes {
-				t.Errorf("%s: SignatureCount() = %v, want at least %v", m.id, signatures, least*passes)
+			if signatures < minSignaturesPerPass*passes {
+				t.Errorf("%s: SignatureCount() = %v, want at least %v", m.id, signatures, minSignaturesPerPass*passes)
 			}
 		}
 	})
@@ -89,11 +84,11 @@ func TestAuditOfASoundState(t *testing.T) {
 // Signatures from before a new epoch or a key rotation still verify.
 func TestAuditAcrossEpochs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := audited(t, 1)
+		c := startAuditedCluster(t, 1)
 		m := c.nodes[0]
-		p := c.world.Provinces[own]
-		log := m.View().Provinces[own].Log
-		c.newEpoch(own, national.LogState{Size: log.Size, Root: log.Root})
+		p := c.world.Provinces[local]
+		log := m.View().Provinces[local].Log
+		c.startEpoch(local, national.LogState{Size: log.Size, Root: log.Root})
 		next := p.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
@@ -120,17 +115,17 @@ func TestAuditAcrossEpochs(t *testing.T) {
 func TestAuditNoticesAChangedByte(t *testing.T) {
 	subject := consensustest.Revocation("1").Subject
 	for name, test := range map[string]struct {
-		key  func(c *cluster, m *node) []byte
-		at   int // byte from the end; it is flipped. 0: the key is deleted
-		want string
+		key           func(c *cluster, m *node) []byte
+		offsetFromEnd int // of the byte to change, or deleteKey
+		want          string
 	}{
 		"a batch's signature": {
-			func(*cluster, *node) []byte { return store.LeafPartKey(own, 3, 0) },
+			func(*cluster, *node) []byte { return store.LeafPartKey(local, 3, 0) },
 			5,
 			"leaf 3 of the log of 310000: the signature of key",
 		},
 		"a batch's content": {
-			func(*cluster, *node) []byte { return store.LeafPartKey(own, 3, 0) },
+			func(*cluster, *node) []byte { return store.LeafPartKey(local, 3, 0) },
 			120,
 			"leaf 3 of the log of 310000",
 		},
@@ -140,33 +135,33 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 			"leaf 0 of the log of 330000",
 		},
 		"a subtree's root": {
-			func(*cluster, *node) []byte { return store.TreeNodeKey(own, 3, 1) },
+			func(*cluster, *node) []byte { return store.TreeNodeKey(local, 3, 1) },
 			7,
 			"root 1 at level 3 of the log of 310000: hash mismatch: the stored hash is",
 		},
 		"a larger one's": {
-			func(*cluster, *node) []byte { return store.TreeNodeKey(own, 4, 0) },
+			func(*cluster, *node) []byte { return store.TreeNodeKey(local, 4, 0) },
 			32,
 			"root 0 at level 4 of the log of 310000",
 		},
 		"leaf metadata": {
-			func(*cluster, *node) []byte { return store.LeafMetadataKey(own, 2) },
+			func(*cluster, *node) []byte { return store.LeafMetadataKey(local, 2) },
 			3,
 			"leaf 2 of the log of 310000",
 		},
 		"an event": {func(*cluster, *node) []byte {
-			return store.EventKey(own, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
-		}, 0, "leaf 1 of the log of 310000: stored event 0"},
+			return store.EventKey(local, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
+		}, deleteKey, "leaf 1 of the log of 310000: stored event 0"},
 		"the first national list": {
 			func(*cluster, *node) []byte { return store.NationalListKey(1) },
 			300,
 			"national list",
 		},
 		"the trust list in force": {func(c *cluster, m *node) []byte {
-			return store.TrustListKey(own, m.View().Provinces[own].List.Digest)
+			return store.TrustListKey(local, m.View().Provinces[local].List.Digest)
 		}, 40, "trust list"},
 		"what was found out about a trust list": {
-			func(*cluster, *node) []byte { return store.ListFactsKey(own) },
+			func(*cluster, *node) []byte { return store.ListFactsKey(local) },
 			1,
 			"the findings of trust list",
 		},
@@ -178,35 +173,38 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := audited(t, 1)
+				c := startAuditedCluster(t, 1)
 				m := c.nodes[0]
-				flip(t, m, test.key(c, m), test.at)
-				c.eventually("the end of the node", func() bool { return m.replica.Supervisor().Failure() != nil })
-				var stop *StopError
-				var fault *audit.VerificationError
+				corruptStoredValue(t, m, test.key(c, m), test.offsetFromEnd)
+				c.waitFor("the node to stop", func() bool { return m.replica.Supervisor().Failure() != nil })
+				var stopErr *StopError
+				var verifyErr *audit.VerificationError
 				err := m.replica.Supervisor().Failure()
-				if !errors.As(err, &stop) {
+				if !errors.As(err, &stopErr) {
 					t.Fatalf("Failure() = %v, want a StopError", err)
 				}
 
-				if stop.Code != ExitCorruptState {
-					t.Fatalf("exit code = %d (%v), want %d", stop.Code, err, ExitCorruptState)
+				if stopErr.Code != ExitCorruptState {
+					t.Fatalf("exit code = %d (%v), want %d", stopErr.Code, err, ExitCorruptState)
 				}
 
-				if !errors.As(err, &fault) {
+				if !errors.As(err, &verifyErr) {
 					t.Fatalf("Failure() = %v, want a VerificationError", err)
 				}
 
-				if !strings.Contains(fault.Error(), test.want) {
-					t.Errorf("the fault is %q, want %q in it", fault, test.want)
+				if !strings.Contains(verifyErr.Error(), test.want) {
+					t.Errorf("the fault is %q, want %q in it", verifyErr, test.want)
 				}
 			})
 		})
 	}
 }
 
-// flip changes one byte of a stored value, counted from its end.
-func flip(t *testing.T, m *node, key []byte, at int) {
+// deleteKey is the offset at which corruptStoredValue deletes the key instead.
+const deleteKey = 0
+
+// corruptStoredValue changes one byte of a stored value, counted from its end.
+func corruptStoredValue(t *testing.T, m *node, key []byte, offsetFromEnd int) {
 	t.Helper()
 	v, err := m.replica.Store().View()
 	if err != nil {
@@ -215,15 +213,15 @@ func flip(t *testing.T, m *node, key []byte, at int) {
 	defer v.Close()
 
 	value, err := v.Load(key)
-	if err != nil || len(value) < at {
-		t.Fatalf("the value of %q = %d bytes, %v, want at least %d", key, len(value), err, at)
+	if err != nil || len(value) < offsetFromEnd {
+		t.Fatalf("the value of %q = %d bytes, %v, want at least %d", key, len(value), err, offsetFromEnd)
 	}
 
 	b := m.replica.Store().NewBatch()
 	b.Delete(key)
-	if at > 0 {
+	if offsetFromEnd > 0 {
 		changed := bytes.Clone(value)
-		changed[len(changed)-at] ^= 1
+		changed[len(changed)-offsetFromEnd] ^= 1
 		b.Set(key, changed)
 	}
 
@@ -235,18 +233,19 @@ func flip(t *testing.T, m *node, key []byte, at int) {
 // A missing subtree root is a fault too, because proofs need it.
 func TestAuditNoticesAMissingRoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := audited(t, 1)
+		c := startAuditedCluster(t, 1)
 		m := c.nodes[0]
 		b := m.replica.Store().NewBatch()
-		b.Delete(store.TreeNodeKey(own, 3, 0))
+		b.Delete(store.TreeNodeKey(local, 3, 0))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
 
-		c.eventually("the end of the node", func() bool { return m.replica.Supervisor().Failure() != nil })
-		var fault *audit.VerificationError
+		c.waitFor("the node to stop", func() bool { return m.replica.Supervisor().Failure() != nil })
+		var verifyErr *audit.VerificationError
 		err := m.replica.Supervisor().Failure()
-		if !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 at level 3 of the log of 310000") {
+		want := "root 0 at level 3 of the log of 310000"
+		if !errors.As(err, &verifyErr) || !strings.Contains(verifyErr.Error(), want) {
 			t.Errorf("the node stopped for %v, want a fault that names the root", err)
 		}
 	})
@@ -261,9 +260,9 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 			cfg.AuditRate = rate
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		m := c.nodes[0]
-		p := c.world.Provinces[own]
+		p := c.world.Provinces[local]
 		const batches = 400
 		for number := range uint64(batches) {
 			_, err := m.AppendBatch(t.Context(), p.SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))))
@@ -272,31 +271,31 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 			}
 		}
 
-		c.eventually("some of the audit", func() bool { return m.healthWatcher.auditor.SignatureCount() > 250 })
+		c.waitFor("some of the audit", func() bool { return m.healthWatcher.auditor.SignatureCount() > 250 })
 		c.stop(m)
 		c.start(m)
 		c.leader()
-		c.eventually("the rest of the audit", func() bool { return m.healthWatcher.auditor.PassCount() > 0 })
+		c.waitFor("the rest of the audit", func() bool { return m.healthWatcher.auditor.PassCount() > 0 })
 		if got := m.healthWatcher.auditor.SignatureCount(); got > batches-100 {
 			t.Errorf("after a restart the pass verified %d signatures, want only the rest of %d", got, batches)
 		}
 	})
 }
 
-// A recovery leaves other provinces' logs to the background audit.
+// An audit of one province's log, which a recovery runs, ignores corruption in other logs.
 func TestAuditOfOneLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := audited(t, 1)
+		c := startAuditedCluster(t, 1)
 		m := c.nodes[0]
-		flip(t, m, store.LeafPartKey(consensustest.ForeignProvince, 0, 0), 5)
+		corruptStoredValue(t, m, store.LeafPartKey(consensustest.ForeignProvince, 0, 0), 5)
 
 		auditor := audit.New(audit.Config{OpenView: m.replica.Store().View, Pin: m.cfg.Pin, SignatureRate: 1000})
-		if err := auditor.AuditOnce(t.Context(), own, nil); err != nil {
-			t.Errorf("Check(the local province) = %v, want nil", err)
+		if err := auditor.AuditOnce(t.Context(), local, nil); err != nil {
+			t.Errorf("AuditOnce(the local province) = %v, want nil", err)
 		}
 
 		if err := auditor.AuditOnce(t.Context(), consensustest.ForeignProvince, nil); err == nil {
-			t.Error("Check(the corrupt province) = nil, want a fault")
+			t.Error("AuditOnce(the corrupt province) = nil, want a fault")
 		}
 	})
 }
@@ -305,22 +304,23 @@ func TestAuditOfOneLog(t *testing.T) {
 // list would fail.
 func TestAuditDoesNotReadOldLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := audited(t, 1).nodes[0]
-		flip(t, m, store.TrustListKey(own, m.View().Provinces[own].List.Previous), 40)
-		if err := runAudit(t, m, own); err != nil {
+		m := startAuditedCluster(t, 1).nodes[0]
+		corruptStoredValue(t, m, store.TrustListKey(local, m.View().Provinces[local].List.Previous), 40)
+		if err := runAudit(t, m, local); err != nil {
 			t.Errorf("AuditOnce() = %v, want nil", err)
 		}
 	})
 }
 
+// To verify a batch whose key is no longer listed, the audit reads the earlier trust list.
 func TestAuditFindsADroppedKeyInAnOldList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := audited(t, 1)
+		c := startAuditedCluster(t, 1)
 		m := c.nodes[0]
 		p := c.world.Provinces[foreign]
 		shrunkList := p.NextList(func(l *list.List) { l.Anchors = []list.Anchor{} })
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), update(p, shrunkList, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, shrunkList, 1)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -328,7 +328,7 @@ func TestAuditFindsADroppedKeyInAnOldList(t *testing.T) {
 			t.Fatalf("AuditOnce() = %v, want nil", err)
 		}
 
-		flip(t, m, store.TrustListKey(foreign, shrunkList.Previous), 40)
+		corruptStoredValue(t, m, store.TrustListKey(foreign, shrunkList.Previous), 40)
 		err := runAudit(t, m, foreign)
 		if _, ok := errors.AsType[*audit.VerificationError](err); !ok {
 			t.Errorf("AuditOnce() with the key in a corrupt list = %v, want a VerificationError", err)

@@ -19,27 +19,27 @@ import (
 func TestCorruptionUnderARunningNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const batches = 60
-		a := newAiling()
+		faults := newDiskFaults()
 		c := startCluster(t, 1, func(cfg *Config) {
-			a.edit(cfg)
+			faults.configure(cfg)
 			cfg.AuditRate = -1
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		for number := range uint64(batches) {
-			c.push(number+1, fmt.Sprint(number))
+			c.revoke(number+1, fmt.Sprint(number))
 		}
 
-		c.published()
+		c.waitForPublication()
 		c.stop(m) // reopening flushes the memtable to a table
 		c.start(m)
 		c.leader()
 		tables := 0
-		for _, path := range filesIn(t, m.fs, "data/state") {
+		for _, path := range listFilesRecursively(t, m.fs, "data/state") {
 			if strings.HasSuffix(path, ".sst") {
 				tables++
-				scratch(t, m.fs, path)
+				corruptFileInPlace(t, m.fs, path)
 			}
 		}
 
@@ -47,11 +47,11 @@ func TestCorruptionUnderARunningNode(t *testing.T) {
 			t.Fatal("there is no table to corrupt")
 		}
 
-		d := m.ReadTx()
+		tx := m.ReadTx()
 		failed := 0
 		for number := range uint64(batches) {
 			e := consensustest.Revocation(fmt.Sprint(number))
-			got, err := d.Events(own, "", e.Kind, e.Subject)
+			got, err := tx.Events(local, "", e.Kind, e.Subject)
 			switch {
 			case err != nil:
 				failed++
@@ -60,19 +60,19 @@ func TestCorruptionUnderARunningNode(t *testing.T) {
 			}
 		}
 
-		d.Close()
+		tx.Close()
 		if failed == 0 {
 			t.Error("no reading failed: the test shows nothing")
 		}
 
-		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		var stopped *StopError
+		c.waitFor("the process to exit", func() bool { return faults.exitCode(m.id) != 0 })
+		var stopErr *StopError
 		err := m.replica.Supervisor().Failure()
-		if got := a.exit(m.id); got != ExitCorruptState {
+		if got := faults.exitCode(m.id); got != ExitCorruptState {
 			t.Errorf("exit code = %v, want %v", got, ExitCorruptState)
 		}
 
-		if !errors.As(err, &stopped) {
+		if !errors.As(err, &stopErr) {
 			t.Fatalf("Failure() = %v, want a StopError", err)
 		}
 
@@ -82,10 +82,10 @@ func TestCorruptionUnderARunningNode(t *testing.T) {
 	})
 }
 
-// scratch corrupts an open file in place.
-func scratch(t *testing.T, fs vfs.FS, path string) {
+// corruptFileInPlace corrupts an open file in place.
+func corruptFileInPlace(t *testing.T, fs vfs.FS, path string) {
 	t.Helper()
-	content := readAll(t, fs, path)
+	content := readFile(t, fs, path)
 	f, err := fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		t.Fatal(err)

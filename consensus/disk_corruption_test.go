@@ -28,16 +28,16 @@ type stoppedNode struct {
 	applied uint64
 }
 
-// leaveBehind runs a node twice, so that it has tables, a Pebble log and a truncated Raft log. If
+// runAndStopNode runs a node twice, so that it has tables, a Pebble log and a truncated Raft log. If
 // crashed is set, the node is not closed.
-func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
+func runAndStopNode(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	m := c.leader()
 	const first = 2
 	for number := range uint64(first) {
-		c.push(number+1, fmt.Sprint(number))
+		c.revoke(number+1, fmt.Sprint(number))
 	}
 
-	c.published()
+	c.waitForPublication()
 	if err := m.replica.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
@@ -45,33 +45,33 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	c.stop(m)
 	c.start(m)
 	c.leader()
-	c.push(first+1, "second")
-	c.published()
+	c.revoke(first+1, "second")
+	c.waitForPublication()
 	if err := m.replica.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 
-	c.push(first+2, "third")
-	c.published()
-	m.stop() // nothing is proposed any more
-	<-m.ran
-	m.ran <- nil
+	c.revoke(first+2, "third")
+	c.waitForPublication()
+	m.cancelRun() // nothing is proposed any more
+	<-m.runErr
+	m.runErr <- nil
 	synctest.Wait()
-	left := &stoppedNode{digest: m.digest(t), applied: m.View().AppliedIndex}
+	stopped := &stoppedNode{digest: m.stateDigest(t), applied: m.View().AppliedIndex}
 	if !crashed {
 		c.stop(m)
 	}
 
-	left.fs = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
-	left.logs = copyLogs(m.logs)
+	stopped.fs = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+	stopped.logs = copyLogs(m.logs)
 	c.stop(m) // or it would audit its state in every second that the test waits
-	return left
+	return stopped
 }
 
-// filesIn lists the files below a directory.
-func filesIn(t *testing.T, fs vfs.FS, dir string) []string {
+// listFilesRecursively lists the files below a directory.
+func listFilesRecursively(t *testing.T, fs vfs.FS, dir string) []string {
 	var files []string
-	for _, name := range must(t, fs.List, dir) {
+	for _, name := range mustList(t, fs.List, dir) {
 		path := fs.PathJoin(dir, name)
 		info, err := fs.Stat(path)
 		if err != nil {
@@ -79,7 +79,7 @@ func filesIn(t *testing.T, fs vfs.FS, dir string) []string {
 		}
 
 		if info.IsDir() {
-			files = append(files, filesIn(t, fs, path)...)
+			files = append(files, listFilesRecursively(t, fs, path)...)
 		} else {
 			files = append(files, path)
 		}
@@ -88,7 +88,7 @@ func filesIn(t *testing.T, fs vfs.FS, dir string) []string {
 	return files
 }
 
-func readAll(t *testing.T, fs vfs.FS, path string) []byte {
+func readFile(t *testing.T, fs vfs.FS, path string) []byte {
 	t.Helper()
 	f, err := fs.Open(path)
 	if err != nil {
@@ -145,17 +145,17 @@ func TestCorruptFiles(t *testing.T) {
 					cfg.AuditInterval = time.Second
 				})
 
-				c.begin()
-				left := leaveBehind(t, c, crashed)
+				c.publishInitialLists()
+				stopped := runAndStopNode(t, c, crashed)
 				outcomes := map[string]int{}
-				for _, path := range filesIn(t, left.fs, "data") {
-					switch name := left.fs.PathBase(path); {
+				for _, path := range listFilesRecursively(t, stopped.fs, "data") {
+					switch name := stopped.fs.PathBase(path); {
 					case name == "LOCK", name == "canary", name == "reserve":
 						continue // they are empty
 					}
 
-					for what, content := range corruptVariants(readAll(t, left.fs, path)) {
-						outcome := c.startWithCorruptFile(left, path, what, content)
+					for what, content := range corruptVariants(readFile(t, stopped.fs, path)) {
+						outcome := c.startWithCorruptFile(stopped, path, what, content)
 						outcomes[outcome]++
 						if testing.Verbose() {
 							t.Log(path, what, outcome)
@@ -174,18 +174,18 @@ func TestCorruptFiles(t *testing.T) {
 }
 
 // startWithCorruptFile starts a node with one corrupt file.
-func (c *cluster) startWithCorruptFile(left *stoppedNode, path, what string, content []byte) string {
+func (c *cluster) startWithCorruptFile(stopped *stoppedNode, path, what string, content []byte) string {
 	t := c.t
-	fs := left.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+	fs := stopped.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	if content == nil {
 		if err := fs.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-	} else if err := overwrite(fs, path, content); err != nil {
+	} else if err := overwriteFile(fs, path, content); err != nil {
 		t.Fatal(err)
 	}
 
-	m := &node{id: "n1", members: c.nodes[0].members, fs: fs, logs: copyLogs(left.logs)}
+	m := &node{id: "n1", members: c.nodes[0].members, fs: fs, logs: copyLogs(stopped.logs)}
 	_, m.transport = raft.NewInmemTransport(m.address())
 	cfg := c.config(m)
 	cfg.AuditRate = -1
@@ -193,8 +193,8 @@ func (c *cluster) startWithCorruptFile(left *stoppedNode, path, what string, con
 	cfg.Exit = func(code int) { exit.CompareAndSwap(0, int32(code)) }
 	r, err := Open(cfg)
 	if err != nil {
-		var stopped *StopError
-		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != ExitCorruptState) {
+		var stopErr *StopError
+		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopErr) || stopErr.Code != ExitCorruptState) {
 			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, ExitCorruptState)
 		}
 
@@ -216,7 +216,7 @@ func (c *cluster) startWithCorruptFile(left *stoppedNode, path, what string, con
 	defer r.Close()
 
 	deadline := time.Now().Add(time.Minute)
-	for m.View().AppliedIndex < left.applied && exit.Load() == 0 && time.Now().Before(deadline) {
+	for m.View().AppliedIndex < stopped.applied && exit.Load() == 0 && time.Now().Before(deadline) {
 		time.Sleep(20 * time.Millisecond)
 	}
 
@@ -239,15 +239,15 @@ func (c *cluster) startWithCorruptFile(left *stoppedNode, path, what string, con
 		return "stopped" // the block is only read after the start; see TestCorruptBlock in package store
 	case err != nil:
 		t.Errorf("with %s %s reading gave %v, and the process did not end", path, what, err)
-	case digest.String() != left.digest:
+	case digest.String() != stopped.digest:
 		t.Errorf("with %s %s the state is %s at %d, want %s at %d or a refusal",
-			path, what, digest, m.View().AppliedIndex, left.digest, left.applied)
+			path, what, digest, m.View().AppliedIndex, stopped.digest, stopped.applied)
 	}
 
 	return "unaffected"
 }
 
-func overwrite(fs vfs.FS, path string, content []byte) error {
+func overwriteFile(fs vfs.FS, path string, content []byte) error {
 	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err

@@ -32,11 +32,11 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 	}
 
 	met := map[string]state.Incarnation{"n2": {7}}
-	begin := func(id *datadir.Identity) {
+	markBegun := func(id *datadir.Identity) {
 		id.Begun = true
 		id.Met = met
 	}
-	if err := first.UpdateIdentity(begin); err != nil {
+	if err := first.UpdateIdentity(markBegun); err != nil {
 		t.Fatal(err)
 	}
 
@@ -44,13 +44,13 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 		"Claim": datadir.Claim,
 		"Load":  datadir.Load,
 	} {
-		again, err := open(disk, "data", want)
+		reopened, err := open(disk, "data", want)
 		if err != nil {
 			t.Fatalf("%s(the same node) = %v", name, err)
 		}
 
-		got := again.Identity()
-		held := first.Identity()
+		got := reopened.Identity()
+		original := first.Identity()
 		if !got.Begun {
 			t.Errorf("%s(): Begun = false, want true", name)
 		}
@@ -59,8 +59,8 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 			t.Errorf("%s(): Incarnation is zero", name)
 		}
 
-		if got.Incarnation != held.Incarnation {
-			t.Errorf("%s(): Incarnation = %v, want %v", name, got.Incarnation, held.Incarnation)
+		if got.Incarnation != original.Incarnation {
+			t.Errorf("%s(): Incarnation = %v, want %v", name, got.Incarnation, original.Incarnation)
 		}
 
 		if got.Met["n2"] != met["n2"] {
@@ -84,18 +84,18 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 
 // No new directory is created after an interrupted restore or recovery.
 func TestNoNewDirectoryAfterInterruptedRestore(t *testing.T) {
-	for _, made := range []string{datadir.RestoringSuffix, datadir.RecoveringSuffix} {
+	for _, suffix := range []string{datadir.RestoringSuffix, datadir.RecoveringSuffix} {
 		disk := vfs.NewMem()
-		if err := disk.MkdirAll("data"+made, 0o700); err != nil {
+		if err := disk.MkdirAll("data"+suffix, 0o700); err != nil {
 			t.Fatal(err)
 		}
 
 		if _, err := datadir.Claim(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrongDir) {
-			t.Errorf("Claim(beside data%s) = %v, want ErrWrongDir", made, err)
+			t.Errorf("Claim(beside data%s) = %v, want ErrWrongDir", suffix, err)
 		}
 
 		if _, err := datadir.Load(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrongDir) {
-			t.Errorf("Load(beside data%s) = %v, want ErrWrongDir", made, err)
+			t.Errorf("Load(beside data%s) = %v, want ErrWrongDir", suffix, err)
 		}
 	}
 }

@@ -12,48 +12,48 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// An injector fails one durable step of a node's file system, Raft log or snapshots. It ignores
+// A faultInjector fails one durable step of a node's file system, Raft log or snapshots. It ignores
 // steps after the simulated exit, when the files have been copied.
-type injector struct {
-	mu    sync.Mutex
-	steps map[string]int // count by kind
-	kind  string         // of the step that fails; empty: none
-	at    int            // which of its kind, from 1
-	fault consensustest.Fault
-	hit   string // the step that failed
-	ended bool
-	watch func() // called before each step; may be nil
+type faultInjector struct {
+	mu         sync.Mutex
+	stepCounts map[string]int // count by kind
+	kind       string         // of the step that fails; empty: none
+	occurrence int            // which of its kind, from 1
+	fault      consensustest.Fault
+	failedStep string // the step that failed
+	exited     bool
+	beforeStep func() // called before each step; may be nil
 }
 
-// next returns the fault for a step. The caller holds mu.
-func (i *injector) next(kind string) consensustest.Fault {
-	if i.ended {
+// nextFault returns the fault for a step. The caller holds mu.
+func (i *faultInjector) nextFault(kind string) consensustest.Fault {
+	if i.exited {
 		return consensustest.NoFault
 	}
 
-	if i.watch != nil {
-		i.watch()
+	if i.beforeStep != nil {
+		i.beforeStep()
 	}
 
-	if i.steps == nil {
-		i.steps = map[string]int{}
+	if i.stepCounts == nil {
+		i.stepCounts = map[string]int{}
 	}
 
-	i.steps[kind]++
-	if kind != i.kind || i.steps[kind] != i.at {
+	i.stepCounts[kind]++
+	if kind != i.kind || i.stepCounts[kind] != i.occurrence {
 		return consensustest.NoFault
 	}
 
-	i.hit = kind
+	i.failedStep = kind
 	return i.fault
 }
 
-// do performs a step on the Raft log, one at a time.
-func (i *injector) do(kind string, step func() error) error {
+// runStep performs a step on the Raft log, one at a time.
+func (i *faultInjector) runStep(kind string, step func() error) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	fault := i.next(kind)
+	fault := i.nextFault(kind)
 	if fault == consensustest.FailBefore {
 		return fmt.Errorf("%s: %w", kind, consensustest.ErrInjected)
 	}
@@ -66,53 +66,53 @@ func (i *injector) do(kind string, step func() error) error {
 	return err
 }
 
-var numbers_ = regexp.MustCompile(`\d+`)
+var digitsPattern = regexp.MustCompile(`\d+`)
 
-// inDatabase are the files of package store, whose tests fail their steps one by one.
-var inDatabase = regexp.MustCompile(`^data/state(/|$)`)
+// databasePathPattern matches the files of package store, which has its own fault injection tests.
+var databasePathPattern = regexp.MustCompile(`^data/state(/|$)`)
 
-// files wraps a file system. Steps inside the databases never fail here.
-func (i *injector) files(fs vfs.FS) vfs.FS {
+// wrapFS wraps a file system. Steps inside the databases never fail here.
+func (i *faultInjector) wrapFS(fs vfs.FS) vfs.FS {
 	return consensustest.NewFaultyFS(fs, func(op consensustest.Op) consensustest.Fault {
 		i.mu.Lock()
 		defer i.mu.Unlock()
 
-		if inDatabase.MatchString(op.Path) || i.ended {
-			if i.watch != nil && !i.ended {
-				i.watch()
+		if databasePathPattern.MatchString(op.Path) || i.exited {
+			if i.beforeStep != nil && !i.exited {
+				i.beforeStep()
 			}
 
 			return consensustest.NoFault
 		}
 
-		return i.next(op.Kind + " " + numbers_.ReplaceAllString(op.Path, "N"))
+		return i.nextFault(op.Kind + " " + digitsPattern.ReplaceAllString(op.Path, "N"))
 	})
 }
 
-// stepLogs is a Raft log whose steps fail.
-type stepLogs struct {
+// faultyLogStore is a Raft log whose steps fail.
+type faultyLogStore struct {
 	replica.LogStore
-	i *injector
+	injector *faultInjector
 }
 
-func (l stepLogs) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
+func (l faultyLogStore) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
-func (l stepLogs) StoreLogs(e []*raft.Log) error {
-	return l.i.do("store logs", func() error { return l.LogStore.StoreLogs(e) })
+func (l faultyLogStore) StoreLogs(e []*raft.Log) error {
+	return l.injector.runStep("store logs", func() error { return l.LogStore.StoreLogs(e) })
 }
 
-func (l stepLogs) DeleteRange(low, high uint64) error {
-	return l.i.do("truncate log", func() error { return l.LogStore.DeleteRange(low, high) })
+func (l faultyLogStore) DeleteRange(low, high uint64) error {
+	return l.injector.runStep("truncate log", func() error { return l.LogStore.DeleteRange(low, high) })
 }
 
-func (l stepLogs) Set(key, value []byte) error {
-	return l.i.do("set "+string(key), func() error { return l.LogStore.Set(key, value) })
+func (l faultyLogStore) Set(key, value []byte) error {
+	return l.injector.runStep("set "+string(key), func() error { return l.LogStore.Set(key, value) })
 }
 
-func (l stepLogs) SetUint64(key []byte, value uint64) error {
-	if had, err := l.LogStore.GetUint64(key); err == nil && had == value {
+func (l faultyLogStore) SetUint64(key []byte, value uint64) error {
+	if stored, err := l.LogStore.GetUint64(key); err == nil && stored == value {
 		return nil // Raft writes its term again when it starts
 	}
 
-	return l.i.do("set "+string(key), func() error { return l.LogStore.SetUint64(key, value) })
+	return l.injector.runStep("set "+string(key), func() error { return l.LogStore.SetUint64(key, value) })
 }

@@ -19,47 +19,47 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// A frail is a node that exits when a step of its Raft log fails.
-type frail struct {
-	w    *network
-	i    injector
-	node *node
-	code atomic.Int64
-	fs   *vfs.MemFS
-	logs *raft.InmemStore
+// A failingMember is a node that exits when a step of its Raft log fails.
+type failingMember struct {
+	network  *partitionNetwork
+	injector faultInjector
+	node     *node
+	exitCode atomic.Int64
+	fs       *vfs.MemFS
+	logs     *raft.InmemStore
 }
 
 // exit is Config.Exit. It disconnects the node and copies its files, so later work of its
 // goroutines has no effect. Raft would panic if it could not write its term.
-func (f *frail) exit(code int) {
-	f.i.mu.Lock()
-	defer f.i.mu.Unlock()
+func (f *failingMember) exit(code int) {
+	f.injector.mu.Lock()
+	defer f.injector.mu.Unlock()
 
-	if f.i.ended {
+	if f.injector.exited {
 		return
 	}
 
-	f.i.ended = true
-	f.code.Store(int64(code))
-	f.w.mu.Lock()
-	delete(f.w.nodes, f.node.id)
-	f.w.mu.Unlock()
-	f.w.c.disconnect(f.node)
+	f.injector.exited = true
+	f.exitCode.Store(int64(code))
+	f.network.mu.Lock()
+	delete(f.network.nodes, f.node.id)
+	f.network.mu.Unlock()
+	f.network.cluster.disconnect(f.node)
 	f.fs = f.node.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(1, 1))})
 	f.logs = copyLogs(f.node.logs)
-	if strings.HasPrefix(f.i.hit, "set ") {
+	if strings.HasPrefix(f.injector.failedStep, "set ") {
 		runtime.Goexit()
 	}
 }
 
-// fail makes the next step of a kind fail.
-func (f *frail) fail(kind string, fault consensustest.Fault) {
-	f.i.mu.Lock()
-	defer f.i.mu.Unlock()
+// failNextStep makes the next step of a kind fail.
+func (f *failingMember) failNextStep(kind string, fault consensustest.Fault) {
+	f.injector.mu.Lock()
+	defer f.injector.mu.Unlock()
 
-	f.i.kind = kind
-	f.i.at = f.i.steps[kind] + 1
-	f.i.fault = fault
+	f.injector.kind = kind
+	f.injector.occurrence = f.injector.stepCounts[kind] + 1
+	f.injector.fault = fault
 }
 
 // A write to one member's Raft log or vote fails under load, with or without effect. The member
@@ -73,24 +73,24 @@ func TestRaftLogOfAMemberFails(t *testing.T) {
 		"set LastVoteCand",
 	} {
 		for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
-			for _, leading := range []bool{true, false} {
-				if leading && strings.HasPrefix(kind, "set ") {
+			for _, isLeader := range []bool{true, false} {
+				if isLeader && strings.HasPrefix(kind, "set ") {
 					continue // a leader does not rewrite its term or vote
 				}
 
-				t.Run(fmt.Sprintf("%s %s, leading=%v", kind, fault, leading), func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) { failMember(t, kind, fault, leading) })
+				t.Run(fmt.Sprintf("%s %s, leading=%v", kind, fault, isLeader), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { assertClusterSurvivesLogFailure(t, kind, fault, isLeader) })
 				})
 			}
 		}
 	}
 }
 
-func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bool) {
-	f := &frail{}
-	f.w = startNetwork(t, 3, func(cfg *Config) {
-		if cfg.NodeID == "n1" && f.code.Load() == 0 {
-			cfg.LogStore = stepLogs{cfg.LogStore, &f.i}
+func assertClusterSurvivesLogFailure(t *testing.T, kind string, fault consensustest.Fault, isLeader bool) {
+	f := &failingMember{}
+	f.network = startPartitionableCluster(t, 3, func(cfg *Config) {
+		if cfg.NodeID == "n1" && f.exitCode.Load() == 0 {
+			cfg.LogStore = faultyLogStore{cfg.LogStore, &f.injector}
 			cfg.Exit = f.exit
 		}
 
@@ -102,47 +102,47 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 		}
 	})
 
-	c := f.w.c
+	c := f.network.cluster
 	f.node = c.nodes[0]
-	c.begin()
-	lead := c.nodes[1]
-	if leading {
-		lead = f.node
+	c.publishInitialLists()
+	wantLeader := c.nodes[1]
+	if isLeader {
+		wantLeader = f.node
 	}
 
-	c.eventually("the leader", func() bool {
-		_, _, self := lead.Leader()
+	c.waitFor("the leader", func() bool {
+		_, _, self := wantLeader.Leader()
 		if !self {
-			_ = c.leader().Cluster().TransferLeader(t.Context(), lead.id)
+			_ = c.leader().Cluster().TransferLeader(t.Context(), wantLeader.id)
 		}
 
 		return self
 	})
 
-	l := f.w.work()
+	load := f.network.startWorkload()
 	time.Sleep(2 * time.Second)
-	f.fail(kind, fault)
-	c.eventually("the end of the process", func() bool {
-		if strings.HasPrefix(kind, "set ") && f.code.Load() == 0 { // sooner or later it votes for one of the others
+	f.failNextStep(kind, fault)
+	c.waitFor("the process to exit", func() bool {
+		if strings.HasPrefix(kind, "set ") && f.exitCode.Load() == 0 { // sooner or later it votes for one of the others
 			next := c.nodes[1+rand.IntN(2)]
-			_ = c.leading(nil).Cluster().TransferLeader(t.Context(), next.id)
+			_ = c.waitForLeaderExcept(nil).Cluster().TransferLeader(t.Context(), next.id)
 		}
 
-		return f.code.Load() != 0
+		return f.exitCode.Load() != 0
 	})
 
-	if got := f.code.Load(); got != ExitStorage {
+	if got := f.exitCode.Load(); got != ExitStorage {
 		t.Errorf("exit code %d, want %d", got, ExitStorage)
 	}
 
-	before := l.acked.Load()
-	c.eventually("writes without the node", func() bool { return l.acked.Load() > before+3 })
+	before := load.acked.Load()
+	c.waitFor("writes without the node", func() bool { return load.acked.Load() > before+3 })
 	c.stop(f.node)
 	f.node.fs = f.fs
 	f.node.logs = f.logs
 	c.start(f.node)
-	f.w.add(f.node)
-	l.read(f.node)
-	l.none.Add(1) // nobody need be refused here
-	l.healed()
+	f.network.addNode(f.node)
+	load.startReader(f.node)
+	load.refusedReads.Add(1) // this test does not require a refused read
+	load.healAndAssertConsistent()
 }

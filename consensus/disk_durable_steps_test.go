@@ -20,99 +20,99 @@ import (
 
 // A node's reactions to a failed durable step.
 const (
-	refuses = "Open returns an error"
-	ends    = "the process ends with exit code 74"
-	goesOn  = "all is done in spite of it"
+	reactionOpenFails = "Open returns an error"
+	reactionExit      = "the process ends with exit code 74"
+	reactionContinue  = "all is done in spite of it"
 )
 
-// follows returns the expected reaction when the n-th step of a kind fails.
-func follows(kind string, n int) string {
+// expectedReaction returns the expected reaction when the n-th step of a kind fails.
+func expectedReaction(kind string, n int) string {
 	switch {
 	case strings.HasPrefix(kind, "set "), kind == "store logs", kind == "truncate log":
-		return ends // the content of the disk is unknown, and Raft would continue
+		return reactionExit // the content of the disk is unknown, and Raft would continue
 	case strings.Contains(kind, "canary"), strings.Contains(kind, "audit.json"):
-		return goesOn
+		return reactionContinue
 	case kind == "sync data/" && n > 5: // the first five are Open's
-		return goesOn // of the audit's progress
+		return reactionContinue // of the audit's progress
 	}
 
-	return refuses
+	return reactionOpenFails
 }
 
-func runWith(t *testing.T, i *injector) (l *diskRun) {
+func runNodeWithFaults(t *testing.T, i *faultInjector) (run *diskRun) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		l = newDiskRun(i)
-		l.live(t.Context(), runBatches)
+		run = newDiskRun(i)
+		run.runNode(t.Context(), batchesPerRun)
 		time.Sleep(time.Minute)
 	})
 
-	return l
+	return run
 }
 
 // Each kind of durable step fails, early and late, with and without effect. After a restart the
 // node leads and has every acknowledged write.
 func TestEachStepOfANodeFails(t *testing.T) {
-	whole := &injector{}
-	runWith(t, whole)
+	faultless := &faultInjector{}
+	runNodeWithFaults(t, faultless)
 	for _, kind := range []string{
 		"store logs", "set CurrentTerm", "set LastVoteTerm", "set LastVoteCand", "truncate log",
 		"rename data/identity.json", "rename data/audit.json", "sync data/audit.json.new", "sync data/next-canary",
 	} {
-		if whole.steps[kind] == 0 {
+		if faultless.stepCounts[kind] == 0 {
 			t.Errorf("a whole run has no step %q: the test shows nothing of it", kind)
 		}
 	}
 
-	for kind, times := range whole.steps {
+	for kind, times := range faultless.stepCounts {
 		for n := 1; n <= times; n++ {
-			if !tier.Long && (n == 3 || (n == 2 && follows(kind, n) != ends)) {
+			if !tier.Long && (n == 3 || (n == 2 && expectedReaction(kind, n) != reactionExit)) {
 				n = times // or near the end, since runs differ in length
 			}
 
 			for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
-				failOneStep(t, kind, n, fault, n < times)
+				assertRecoversFromFailedStep(t, kind, n, fault, n < times)
 			}
 		}
 	}
 }
 
-func failOneStep(t *testing.T, kind string, n int, fault consensustest.Fault, must bool) {
+func assertRecoversFromFailedStep(t *testing.T, kind string, n int, fault consensustest.Fault, mustBeReached bool) {
 	t.Helper()
 	what := fmt.Sprintf("%s, number %d, %s", kind, n, fault)
-	l := runWith(t, &injector{kind: kind, at: n, fault: fault})
-	if l.i.hit == "" {
-		if must {
+	run := runNodeWithFaults(t, &faultInjector{kind: kind, occurrence: n, fault: fault})
+	if run.injector.failedStep == "" {
+		if mustBeReached {
 			t.Errorf("%s: it was not reached", what)
 		}
 
 		return
 	}
 
-	got := goesOn
+	got := reactionContinue
 	switch {
-	case l.code != 0:
-		got = fmt.Sprint("the process ends with exit code ", l.code)
-	case !l.opened.Load():
-		got = refuses
-	case l.left.acked != runBatches:
-		got = fmt.Sprint("it stops after batch ", l.left.acked)
+	case run.exitCode != 0:
+		got = fmt.Sprint("the process ends with exit code ", run.exitCode)
+	case !run.opened.Load():
+		got = reactionOpenFails
+	case run.image.acked != batchesPerRun:
+		got = fmt.Sprint("it stops after batch ", run.image.acked)
 	}
 
-	if want := follows(kind, n); got != want {
+	if want := expectedReaction(kind, n); got != want {
 		t.Errorf("%s: %s, want: %s", what, got, want)
 	}
 
-	l.left.check(t, what, l.world)
+	run.image.assertRecovers(t, what, run.world)
 }
 
 // A reserve that cannot be created does not stop the node, and a partial one is recreated.
 func TestReserveThatCannotBeHeld(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "node")
-	cfg := onDisk(t, consensustest.NewWorld(), dir)
+	cfg := newDiskConfig(t, consensustest.NewWorld(), dir)
 	cfg.ReserveBytes = 1 << 20
 	reserve := filepath.Join(dir, disk.ReserveFile)
-	for what, place := range map[string]func() error{
+	for what, createReserve := range map[string]func() error{
 		"half made": func() error { return os.WriteFile(reserve, make([]byte, 1000), 0o600) },
 		"not to move": func() error {
 			return errors.Join(os.RemoveAll(reserve), os.MkdirAll(filepath.Join(reserve, "x"), 0o700))
@@ -128,7 +128,7 @@ func TestReserveThatCannotBeHeld(t *testing.T) {
 		}
 
 		if err = errors.Join(err, os.RemoveAll(reserve)); err == nil {
-			err = place()
+			err = createReserve()
 		}
 
 		if err != nil {
@@ -141,18 +141,18 @@ func TestReserveThatCannotBeHeld(t *testing.T) {
 		}
 
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-		waitLeader(t, ctx, r)
-		held := func() bool {
+		waitForLeadership(t, ctx, r)
+		isReserveComplete := func() bool {
 			info, err := os.Stat(reserve)
 			return err == nil && info.Size() == cfg.ReserveBytes && info.Mode().IsRegular()
 		}
 
-		for what == "half made" && !held() && ctx.Err() == nil {
+		for what == "half made" && !isReserveComplete() && ctx.Err() == nil {
 			time.Sleep(time.Millisecond)
 		}
 
-		if want := what == "half made"; held() != want {
-			t.Errorf("a reserve that was %s is held: %v, want %v", what, held(), want)
+		if want := what == "half made"; isReserveComplete() != want {
+			t.Errorf("a reserve that was %s is held: %v, want %v", what, isReserveComplete(), want)
 		}
 
 		cancel()

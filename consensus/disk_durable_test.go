@@ -22,8 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// remains are the files of an exited node and the writes that it had acknowledged.
-type remains struct {
+// A crashImage holds the files of an exited node and the writes that it had acknowledged.
+type crashImage struct {
 	fs    []*vfs.MemFS // crash variants: only synced data, and all data
 	logs  *raft.InmemStore
 	acked uint64
@@ -33,45 +33,45 @@ type remains struct {
 // A diskRun is one run of a node that bootstraps, appends batches, signs heads and truncates its
 // log while one step fails.
 type diskRun struct {
-	world *consensustest.World
-	i     *injector
-	fs    *vfs.MemFS
-	logs  *raft.InmemStore
+	world    *consensustest.World
+	injector *faultInjector
+	fs       *vfs.MemFS
+	logs     *raft.InmemStore
 
-	mu     sync.Mutex
-	acked  uint64
-	heads  []*head.Document
-	left   *remains // set when the process exits
-	code   int      // the exit code
-	opened atomic.Bool
+	mu       sync.Mutex
+	acked    uint64
+	heads    []*head.Document
+	image    *crashImage // set when the process exits
+	exitCode int         // the exit code
+	opened   atomic.Bool
 }
 
-func newDiskRun(i *injector) *diskRun {
-	return &diskRun{world: consensustest.NewWorld(), i: i, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()}
+func newDiskRun(i *faultInjector) *diskRun {
+	return &diskRun{world: consensustest.NewWorld(), injector: i, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()}
 }
 
-func (l *diskRun) config() Config {
-	p := l.world.Provinces[own]
-	c := cluster{world: l.world}
+func (run *diskRun) config() Config {
+	p := run.world.Provinces[local]
+	c := cluster{world: run.world}
 	_, transport := raft.NewInmemTransport("n1")
 	cfg := c.config(&node{id: "n1", members: []Member{{ID: "n1", Address: "n1"}}, transport: transport})
-	cfg.FS = l.i.files(l.fs)
-	cfg.LogStore = stepLogs{l.logs, l.i}
+	cfg.FS = run.injector.wrapFS(run.fs)
+	cfg.LogStore = faultyLogStore{run.logs, run.injector}
 	cfg.OperatorKey = p.OperatorKey()
 	cfg.SnapshotThreshold = 8
 	cfg.SnapshotInterval = time.Second
 	cfg.TrailingLogs = 4
 	cfg.AuditInterval = time.Second
 	cfg.Exit = func(code int) {
-		l.i.mu.Lock()
-		defer l.i.mu.Unlock()
+		run.injector.mu.Lock()
+		defer run.injector.mu.Unlock()
 
-		if l.left == nil {
-			l.code = code
+		if run.image == nil {
+			run.exitCode = code
 		}
 
-		l.end()
-		if strings.HasPrefix(l.i.hit, "set ") && l.opened.Load() {
+		run.simulateExit()
+		if strings.HasPrefix(run.injector.failedStep, "set ") && run.opened.Load() {
 			runtime.Goexit() // Raft would panic
 		}
 	}
@@ -79,14 +79,14 @@ func (l *diskRun) config() Config {
 	return cfg
 }
 
-// remains copies the current files. The caller holds the injector's lock.
-func (l *diskRun) remains(percents ...int) *remains {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// captureImage copies the current files. The caller holds the injector's lock.
+func (run *diskRun) captureImage(percents ...int) *crashImage {
+	run.mu.Lock()
+	defer run.mu.Unlock()
 
-	r := &remains{logs: copyLogs(l.logs), acked: l.acked, heads: slices.Clone(l.heads)}
+	r := &crashImage{logs: copyLogs(run.logs), acked: run.acked, heads: slices.Clone(run.heads)}
 	for _, percent := range percents {
-		r.fs = append(r.fs, l.fs.CrashClone(vfs.CrashCloneCfg{
+		r.fs = append(r.fs, run.fs.CrashClone(vfs.CrashCloneCfg{
 			UnsyncedDataPercent: percent,
 			RNG:                 rand.New(rand.NewPCG(1, 1)),
 		}))
@@ -95,44 +95,44 @@ func (l *diskRun) remains(percents ...int) *remains {
 	return r
 }
 
-func (l *diskRun) end() {
-	if l.left == nil {
-		l.left = l.remains(0, 100)
-		l.i.ended = true
+func (run *diskRun) simulateExit() {
+	if run.image == nil {
+		run.image = run.captureImage(0, 100)
+		run.injector.exited = true
 	}
 }
 
-// live runs the node until it exits or is killed at the end, and returns its remains.
-func (l *diskRun) live(ctx context.Context, batches uint64) *remains {
-	r, err := Open(l.config())
+// runNode runs the node until it exits or is killed at the end, and returns its crash image.
+func (run *diskRun) runNode(ctx context.Context, batches uint64) *crashImage {
+	r, err := Open(run.config())
 	if err == nil {
-		l.opened.Store(true)
-		ran := make(chan error, 1)
+		run.opened.Store(true)
+		runErr := make(chan error, 1)
 		running, stop := context.WithCancel(ctx)
-		go func() { ran <- r.Run(running) }()
-		l.work(ctx, r, batches)
+		go func() { runErr <- r.Run(running) }()
+		run.writeBatches(ctx, r, batches)
 		synctest.Wait() // a node that stopped is about to end the process
-		l.i.mu.Lock()
-		l.end()
-		l.i.mu.Unlock()
+		run.injector.mu.Lock()
+		run.simulateExit()
+		run.injector.mu.Unlock()
 		stop()
-		<-ran
+		<-runErr
 		r.Close()
 	}
 
-	l.i.mu.Lock()
-	defer l.i.mu.Unlock()
+	run.injector.mu.Lock()
+	defer run.injector.mu.Unlock()
 
-	l.end()
-	return l.left
+	run.simulateExit()
+	return run.image
 }
 
-// work writes until it is finished or the node stops. It retries unacknowledged writes.
-func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
-	p := l.world.Provinces[own]
+// writeBatches writes until it is finished or the node stops. It retries unacknowledged writes.
+func (run *diskRun) writeBatches(ctx context.Context, r *Registry, batches uint64) {
+	p := run.world.Provinces[local]
 	list := p.NextList(nil).Raw
 	steps := []func(context.Context) error{
-		func(ctx context.Context) error { return r.AcceptNationalLists(ctx, l.world.RawNationalLists()) },
+		func(ctx context.Context) error { return r.AcceptNationalLists(ctx, run.world.RawNationalLists()) },
 		func(ctx context.Context) error { return r.PublishTrustList(ctx, list) },
 	}
 	for number := uint64(1); number <= batches; number++ {
@@ -140,7 +140,7 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 		steps = append(steps, func(ctx context.Context) error {
 			_, err := r.AppendBatch(ctx, signed)
 			if err == nil {
-				l.acknowledged(number)
+				run.recordAck(number)
 			}
 
 			return err
@@ -149,10 +149,10 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 
 	for _, step := range steps {
 		for tries := 0; ; tries++ {
-			within, cancel := context.WithTimeout(ctx, 5*time.Second)
-			err := step(within)
+			attemptCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
+			err := step(attemptCtx)
 			cancel()
-			l.see(r)
+			run.recordHead(r)
 			if r.replica.Supervisor().CheckRunning() != nil || tries == 5 {
 				return
 			}
@@ -166,55 +166,55 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 	}
 
 	time.Sleep(3 * time.Second)
-	l.see(r)
+	run.recordHead(r)
 }
 
-func (l *diskRun) acknowledged(number uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.left == nil {
-		l.acked = number
+func (run *diskRun) recordAck(number uint64) {
+	run.mu.Lock()
+	defer run.mu.Unlock()
+	if run.image == nil {
+		run.acked = number
 	}
 }
 
-// see notes the local head that the node shows.
-func (l *diskRun) see(r *Registry) {
-	d := r.ReadTx()
-	defer d.Close()
+// recordHead notes the local head that the node shows.
+func (run *diskRun) recordHead(r *Registry) {
+	tx := r.ReadTx()
+	defer tx.Close()
 
-	p := d.View.Provinces[own]
+	p := tx.View.Provinces[local]
 	if p == nil || p.Head == nil {
 		return
 	}
 
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	run.mu.Lock()
+	defer run.mu.Unlock()
 
-	if n := len(l.heads); n == 0 || l.heads[n-1].Digest != p.Head.Digest {
-		l.heads = append(l.heads, p.Head)
+	if n := len(run.heads); n == 0 || run.heads[n-1].Digest != p.Head.Digest {
+		run.heads = append(run.heads, p.Head)
 	}
 }
 
-// check restarts the node from its remains, and checks that it has all acknowledged writes and
-// makes progress.
-func (rem *remains) check(t *testing.T, what string, world *consensustest.World) {
-	for i, fs := range rem.fs {
+// assertRecovers restarts the node from the image, and checks that it has all acknowledged writes
+// and makes progress.
+func (image *crashImage) assertRecovers(t *testing.T, what string, world *consensustest.World) {
+	for i, fs := range image.fs {
 		synctest.Test(t, func(t *testing.T) {
 			what := fmt.Sprintf("%s, crash %d", what, i)
 			time.Sleep(10 * time.Minute) // past what the node had written by its clock
-			l := &diskRun{world: world, i: &injector{}, fs: fs, logs: copyLogs(rem.logs)}
-			r, err := Open(l.config())
+			run := &diskRun{world: world, injector: &faultInjector{}, fs: fs, logs: copyLogs(image.logs)}
+			r, err := Open(run.config())
 			if err != nil {
 				t.Fatalf("%s: Open() = %v", what, err)
 			}
 
-			l.opened.Store(true)
-			ran := make(chan error, 1)
+			run.opened.Store(true)
+			runErr := make(chan error, 1)
 			ctx, stop := context.WithCancel(t.Context())
-			go func() { ran <- r.Run(ctx) }()
+			go func() { runErr <- r.Run(ctx) }()
 			defer func() {
 				stop()
-				<-ran
+				<-runErr
 				if err := r.Close(); err != nil {
 					t.Errorf("%s: Close() = %v", what, err)
 				}
@@ -222,12 +222,12 @@ func (rem *remains) check(t *testing.T, what string, world *consensustest.World)
 				time.Sleep(time.Minute)
 			}()
 
-			rem.checkOpened(t, what, l, r)
+			image.assertNothingLost(t, what, run, r)
 		})
 	}
 }
 
-func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Registry) {
+func (image *crashImage) assertNothingLost(t *testing.T, what string, run *diskRun, r *Registry) {
 	deadline := time.Now().Add(time.Minute)
 	for !r.leader.Proposer.IsReady() {
 		if time.Now().After(deadline) {
@@ -237,94 +237,95 @@ func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Regist
 		time.Sleep(20 * time.Millisecond)
 	}
 
-	d := r.ReadTx()
-	p := d.View.Provinces[own]
-	d.Close()
+	tx := r.ReadTx()
+	p := tx.View.Provinces[local]
+	tx.Close()
 	size := uint64(0)
 	if p != nil {
 		size = p.Log.Size
 	}
 
-	if size < rem.acked || size > rem.acked+1 {
+	if size < image.acked || size > image.acked+1 {
 		t.Fatalf("%s: the log has %d leaves, want the %d that were acknowledged, and perhaps one more",
-			what, size, rem.acked)
+			what, size, image.acked)
 	}
 
-	if n := len(rem.heads); n > 0 && (p == nil || p.Head == nil || p.Head.Sequence < rem.heads[n-1].Sequence) {
-		t.Fatalf("%s: head %d was shown and is not held", what, rem.heads[n-1].Sequence)
+	if n := len(image.heads); n > 0 && (p == nil || p.Head == nil || p.Head.Sequence < image.heads[n-1].Sequence) {
+		t.Fatalf("%s: head %d was shown and is not held", what, image.heads[n-1].Sequence)
 	}
 
-	if rem.acked == 0 {
+	if image.acked == 0 {
 		return // nothing was promised
 	}
 
-	signed := l.world.Provinces[own].SignBatch(size+1, consensustest.Revocation("later"))
+	signed := run.world.Provinces[local].SignBatch(size+1, consensustest.Revocation("later"))
 	receipt, err := r.AppendBatch(t.Context(), signed)
 	if err != nil || receipt.Position != size {
 		t.Fatalf("%s: AppendBatch() = %+v, %v, want position %d", what, receipt, err, size)
 	}
 
 	time.Sleep(2 * time.Second)
-	l.see(r)
-	if n := len(l.heads); n == 0 || l.heads[n-1].Log.Size != size+1 {
+	run.recordHead(r)
+	if n := len(run.heads); n == 0 || run.heads[n-1].Log.Size != size+1 {
 		t.Fatalf("%s: no head over the new batch was signed", what)
 	}
 
-	for _, a := range append(rem.heads, l.heads...) {
-		for _, b := range l.heads {
-			if why, yes := head.Contradicts(a, b); yes {
+	for _, a := range append(image.heads, run.heads...) {
+		for _, b := range run.heads {
+			if why, contradicts := head.Contradicts(a, b); contradicts {
 				t.Fatalf("%s: two heads contradict each other: %s", what, why)
 			}
 		}
 	}
 
-	checkEventsOf(t, what, r, own, size)
+	assertBatchesReadable(t, what, r, local, size)
 }
 
-// checkEventsOf: the event of every batch is found.
-func checkEventsOf(t *testing.T, what string, r *Registry, p trust.Province, batches uint64) {
-	d := r.ReadTx()
-	defer d.Close()
+// assertBatchesReadable checks that the event of every batch can be read.
+func assertBatchesReadable(t *testing.T, what string, r *Registry, p trust.Province, batches uint64) {
+	tx := r.ReadTx()
+	defer tx.Close()
 	for number := uint64(1); number <= batches; number++ {
 		e := consensustest.Revocation(fmt.Sprint(number))
-		if got, err := d.Events(p, "", e.Kind, e.Subject); err != nil || len(got) != 1 {
+		if got, err := tx.Events(p, "", e.Kind, e.Subject); err != nil || len(got) != 1 {
 			t.Fatalf("%s: Events(of batch %d) = %d, %v, want one", what, number, len(got), err)
 		}
 	}
 }
 
-// runBatches are enough for two snapshots.
-const runBatches = 10
+// batchesPerRun is large enough to cause two snapshots.
+const batchesPerRun = 10
 
-// The power fails at many points of a run, including inside Pebble's own steps.
+// A node recovers all acknowledged writes after a power loss at many points of a run, including
+// inside Pebble's own steps.
 func TestCrashAtManyMoments(t *testing.T) {
-	every := 4
+	stride := 4
 	if tier.Long {
-		every = 1
+		stride = 1
 	}
 
-	var all []*remains
+	var images []*crashImage
 	var world *consensustest.World
 	synctest.Test(t, func(t *testing.T) {
-		i := &injector{}
-		l := newDiskRun(i)
+		injector := &faultInjector{}
+		run := newDiskRun(injector)
 		n := 0
-		i.watch = func() {
+		injector.beforeStep = func() {
 			n++
-			if n%every == 0 {
-				all = append(all, l.remains(0, 100))
+			if n%stride == 0 {
+				images = append(images, run.captureImage(0, 100))
 			}
 		}
 
-		l.live(t.Context(), runBatches)
-		world = l.world
+		run.runNode(t.Context(), batchesPerRun)
+		world = run.world
 		time.Sleep(time.Minute)
 	})
 
 	acked := map[uint64]bool{}
-	for n, rem := range all {
-		acked[rem.acked] = true
-		rem.check(t, fmt.Sprintf("moment %d of %d", n+1, len(all)), world)
+	for n, image := range images {
+		acked[image.acked] = true
+		image.assertRecovers(t, fmt.Sprintf("moment %d of %d", n+1, len(images)), world)
 	}
 
 	if len(acked) < 5 {
@@ -332,7 +333,7 @@ func TestCrashAtManyMoments(t *testing.T) {
 	}
 }
 
-// TestDirectoryOutlivesACrash: once Open is done, the directory itself is on the disk.
+// The data directory is durable as soon as Open returns.
 func TestDirectoryOutlivesACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

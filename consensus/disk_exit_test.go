@@ -10,7 +10,7 @@ import (
 
 // A disk failure after Close, for example in a late handshake, does not exit the process.
 func TestClosedNodeEndsNoProcess(t *testing.T) {
-	cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
+	cfg := newDiskConfig(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 	cfg.Exit = func(code int) { t.Errorf("the process was ended with code %d, want no end", code) }
 	r, err := Open(cfg)
 	if err != nil {

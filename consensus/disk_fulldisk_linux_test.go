@@ -25,13 +25,13 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-const fullDiskDir = "HUTONG_TEST_FULL_DISK" // makes the test binary run the node
+const fullDiskDirEnv = "HUTONG_TEST_FULL_DISK" // makes the test binary run the node
 
-// A process on a disk of 80 MiB appends until the disk is full. It ends with its own code and the
-// remedy; once the reserve is freed it opens again and has each batch that was acknowledged.
+// A process appends until its disk of 80 MiB is full. It exits with ExitDiskFull and logs the
+// remedy. Once the reserve is freed, the node opens again and has every acknowledged batch.
 func TestFullDiskOfARealProcess(t *testing.T) {
-	if dir := os.Getenv(fullDiskDir); dir != "" {
-		fillDisk(dir)
+	if dir := os.Getenv(fullDiskDirEnv); dir != "" {
+		appendUntilDiskFull(dir)
 		return
 	}
 
@@ -51,7 +51,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	defer cancel()
 
 	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestFullDiskOfARealProcess$")
-	child.Env = append(os.Environ(), fullDiskDir+"="+dir)
+	child.Env = append(os.Environ(), fullDiskDirEnv+"="+dir)
 	var out, log bytes.Buffer
 	child.Stdout = &out
 	child.Stderr = &log
@@ -66,7 +66,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	}
 
 	acknowledged := uint64(0)
-	cfg := onDisk(t, consensustest.NewWorld(), dir)
+	cfg := newDiskConfig(t, consensustest.NewWorld(), dir)
 	for lines := bufio.NewScanner(&out); lines.Scan(); {
 		if pin, ok := strings.CutPrefix(lines.Text(), "pin "); ok {
 			if cfg.Pin, err = trust.ParseDigest(pin); err != nil {
@@ -93,30 +93,31 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	}
 	defer r.Close()
 
-	waitLeader(t, ctx, r)
+	waitForLeadership(t, ctx, r)
 	if err := r.replica.Raft().Barrier(10 * time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
 
-	d := r.ReadTx()
-	defer d.Close()
+	tx := r.ReadTx()
+	defer tx.Close()
 
-	if got := d.View.Provinces[own].Log.Size; got < acknowledged || got > acknowledged+1 {
+	if got := tx.View.Provinces[local].Log.Size; got < acknowledged || got > acknowledged+1 {
 		t.Errorf("the log holds %d batches, %d were acknowledged", got, acknowledged)
 	}
 }
 
 const fullDiskReserve = 16 << 20
 
-// fillDisk is the process: it prints the number of each batch that was acknowledged, and never returns.
-func fillDisk(dir string) {
+// appendUntilDiskFull runs in the child process. It prints the number of each acknowledged batch,
+// and never returns.
+func appendUntilDiskFull(dir string) {
 	die := func(err error) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 
 	w := consensustest.NewWorld()
-	cfg, err := alone(w, dir)
+	cfg, err := newSingleNodeConfig(w, dir)
 	if err != nil {
 		die(err)
 	}
@@ -132,7 +133,7 @@ func fillDisk(dir string) {
 
 	ctx := context.Background()
 
-	// the parent ends this in time
+	// The parent process enforces a timeout.
 	err = r.AcceptNationalLists(ctx, w.RawNationalLists())
 	for errors.Is(err, ErrNoLeader) {
 		err = r.AcceptNationalLists(ctx, w.RawNationalLists())
@@ -142,7 +143,7 @@ func fillDisk(dir string) {
 		die(err)
 	}
 
-	if err := r.PublishTrustList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
+	if err := r.PublishTrustList(ctx, w.Provinces[local].NextList(nil).Raw); err != nil {
 		die(err)
 	}
 
@@ -152,7 +153,7 @@ func fillDisk(dir string) {
 			events[i] = consensustest.Revocation(fmt.Sprint(number, i))
 		}
 
-		if _, err := r.AppendBatch(ctx, w.Provinces[own].SignBatch(number, events...)); err != nil {
+		if _, err := r.AppendBatch(ctx, w.Provinces[local].SignBatch(number, events...)); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			time.Sleep(30 * time.Second) // the node ends the process
 			die(errors.New("the process lives on"))

@@ -18,25 +18,25 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// ailing injects disk faults into nodes and records their exit codes.
-type ailing struct {
-	mu    sync.Mutex
-	hung  map[string]chan struct{} // by node: syncs of the canary wait for it
-	full  map[string]bool          // by node: writes to the Raft log fail
-	exits map[string]int
+// diskFaults injects disk faults into nodes and records their exit codes.
+type diskFaults struct {
+	mu        sync.Mutex
+	hung      map[string]chan struct{} // by node: syncs of the canary wait for it
+	full      map[string]bool          // by node: writes to the Raft log fail
+	exitCodes map[string]int
 }
 
-func newAiling() *ailing {
-	return &ailing{hung: map[string]chan struct{}{}, full: map[string]bool{}, exits: map[string]int{}}
+func newDiskFaults() *diskFaults {
+	return &diskFaults{hung: map[string]chan struct{}{}, full: map[string]bool{}, exitCodes: map[string]int{}}
 }
 
-func (a *ailing) edit(cfg *Config) {
+func (faults *diskFaults) configure(cfg *Config) {
 	id := cfg.NodeID
 	cfg.FS = errorfs.Wrap(cfg.FS, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpFileSync && strings.HasSuffix(op.Path, "canary") {
-			a.mu.Lock()
-			hung := a.hung[id]
-			a.mu.Unlock()
+			faults.mu.Lock()
+			hung := faults.hung[id]
+			faults.mu.Unlock()
 			if hung != nil {
 				<-hung
 			}
@@ -45,36 +45,36 @@ func (a *ailing) edit(cfg *Config) {
 		return nil
 	}))
 
-	cfg.LogStore = fullLogs{cfg.LogStore, func() bool {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		return a.full[id]
+	cfg.LogStore = fullDiskLogStore{cfg.LogStore, func() bool {
+		faults.mu.Lock()
+		defer faults.mu.Unlock()
+		return faults.full[id]
 	}}
 
 	cfg.Exit = func(code int) {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		if _, twice := a.exits[id]; !twice {
-			a.exits[id] = code
+		faults.mu.Lock()
+		defer faults.mu.Unlock()
+		if _, hasExited := faults.exitCodes[id]; !hasExited {
+			faults.exitCodes[id] = code
 		}
 	}
 }
 
-func (a *ailing) exit(id string) int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.exits[id]
+func (faults *diskFaults) exitCode(id string) int {
+	faults.mu.Lock()
+	defer faults.mu.Unlock()
+	return faults.exitCodes[id]
 }
 
-// fullLogs is a Raft log on a disk that may be full.
-type fullLogs struct {
+// fullDiskLogStore is a Raft log on a disk that may be full.
+type fullDiskLogStore struct {
 	replica.LogStore
-	full func() bool
+	isFull func() bool
 }
 
 // StoreLogs implements raft.LogStore.
-func (f fullLogs) StoreLogs(l []*raft.Log) error {
-	if f.full() {
+func (f fullDiskLogStore) StoreLogs(l []*raft.Log) error {
+	if f.isFull() {
 		return fmt.Errorf("write log.db: %w", syscall.ENOSPC)
 	}
 
@@ -87,8 +87,8 @@ func TestHungDisk(t *testing.T) {
 	for _, leading := range []bool{true, false} {
 		t.Run(fmt.Sprintf("leading=%v", leading), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				a := newAiling()
-				c := startCluster(t, 3, a.edit)
+				faults := newDiskFaults()
+				c := startCluster(t, 3, faults.configure)
 				m := c.leader()
 				if !leading {
 					m = c.follower()
@@ -97,17 +97,17 @@ func TestHungDisk(t *testing.T) {
 				release := make(chan struct{})
 				defer close(release)
 
-				a.mu.Lock()
-				a.hung[m.id] = release
-				a.mu.Unlock()
-				begin := time.Now()
-				c.eventually("doubt", func() bool { return m.Health().DiskProblem != "" })
-				c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-				if got := a.exit(m.id); got != ExitDiskHung {
+				faults.mu.Lock()
+				faults.hung[m.id] = release
+				faults.mu.Unlock()
+				start := time.Now()
+				c.waitFor("a disk problem", func() bool { return m.Health().DiskProblem != "" })
+				c.waitFor("the process to exit", func() bool { return faults.exitCode(m.id) != 0 })
+				if got := faults.exitCode(m.id); got != ExitDiskHung {
 					t.Errorf("exit code %d, want %d", got, ExitDiskHung)
 				}
 
-				if took := time.Since(begin); took > 10*time.Second {
+				if took := time.Since(start); took > 10*time.Second {
 					t.Errorf("the process ended after %s, want 10 s at most", took)
 				}
 
@@ -130,14 +130,14 @@ func TestHungDisk(t *testing.T) {
 // A full disk exits the process before the write is acknowledged, and the cluster continues.
 func TestFullRaftLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newAiling()
-		c := startCluster(t, 3, a.edit)
-		c.begin()
+		faults := newDiskFaults()
+		c := startCluster(t, 3, faults.configure)
+		c.publishInitialLists()
 		m := c.leader()
-		a.mu.Lock()
-		a.full[m.id] = true
-		a.mu.Unlock()
-		signed := c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a"))
+		faults.mu.Lock()
+		faults.full[m.id] = true
+		faults.mu.Unlock()
+		signed := c.world.Provinces[local].SignBatch(1, consensustest.Revocation("a"))
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 
@@ -146,8 +146,8 @@ func TestFullRaftLog(t *testing.T) {
 			t.Errorf("AppendBatch() on a full disk = %+v, %v, want an error that promises nothing", receipt, err)
 		}
 
-		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != ExitDiskFull {
+		c.waitFor("the process to exit", func() bool { return faults.exitCode(m.id) != 0 })
+		if got := faults.exitCode(m.id); got != ExitDiskFull {
 			t.Fatalf("exit code %d, want %d", got, ExitDiskFull)
 		}
 

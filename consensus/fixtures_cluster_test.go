@@ -27,30 +27,31 @@ type node struct {
 	logs      *raft.InmemStore
 	transport *raft.InmemTransport
 
-	stop         context.CancelFunc
-	ran          chan error
+	cancelRun    context.CancelFunc
+	runErr       chan error
 	disconnected bool
 	members      []Member
 }
 
 type cluster struct {
-	t     *testing.T
-	world *consensustest.World
-	nodes []*node
-	edit  func(*Config)
-	ways  sync.Map // id → *Registry of each reachable node; nodes read it concurrently
+	t         *testing.T
+	world     *consensustest.World
+	nodes     []*node
+	configure func(*Config)
+	reachable sync.Map // id → *Registry of each reachable node; nodes read it concurrently
 
 	mu    sync.Mutex
 	heads map[string]*head.Document // every signed head that any node ever showed
 }
 
-// startCluster starts n nodes in the bubble of the test, on file systems in memory.
-func startCluster(t *testing.T, n int, edit func(*Config)) *cluster {
-	return startClusterIn(t, consensustest.NewWorld(), n, edit)
+// startCluster starts n nodes on in-memory file systems. It must run in a synctest bubble. If
+// configure is not nil, it adjusts the configuration each time a node starts.
+func startCluster(t *testing.T, n int, configure func(*Config)) *cluster {
+	return startClusterIn(t, consensustest.NewWorld(), n, configure)
 }
 
-func startClusterIn(t *testing.T, w *consensustest.World, n int, edit func(*Config)) *cluster {
-	c := &cluster{t: t, world: w, edit: edit, heads: map[string]*head.Document{}}
+func startClusterIn(t *testing.T, w *consensustest.World, n int, configure func(*Config)) *cluster {
+	c := &cluster{t: t, world: w, configure: configure, heads: map[string]*head.Document{}}
 	var members []Member
 	for i := range n {
 		id := fmt.Sprint("n", i+1)
@@ -79,27 +80,27 @@ func startClusterIn(t *testing.T, w *consensustest.World, n int, edit func(*Conf
 }
 
 func (c *cluster) config(m *node) Config {
-	own := c.world.Provinces[consensustest.LocalProvince]
+	province := c.world.Provinces[local]
 	cfg := Config{
 		Dir:           "data",
 		NodeID:        m.id,
 		Members:       m.members,
 		Bootstrap:     true,
-		LocalProvince: consensustest.LocalProvince,
+		LocalProvince: local,
 		Pin:           c.world.NationalLists[0].Digest,
-		HeadKeys:      []*sm2sig.PrivateKey{own.HeadKey()},
-		OperatorKey:   own.OperatorKey(),
+		HeadKeys:      []*sm2sig.PrivateKey{province.HeadKey()},
+		OperatorKey:   province.OperatorKey(),
 		Authorize:     func(string, string) error { return nil },
 		Logger:        slog.New(slog.DiscardHandler),
 		FS:            m.fs,
 		Transport:     m.transport,
-		Link:          link{c, m.id},
+		Link:          memoryLink{c, m.id},
 		LogStore:      m.logs,
 		StorageKeys:   storageKeys(),
 		Exit:          func(int) { panic("the node ended the process") },
 	}
-	if c.edit != nil {
-		c.edit(&cfg)
+	if c.configure != nil {
+		c.configure(&cfg)
 	}
 
 	return cfg
@@ -125,20 +126,20 @@ func (c *cluster) start(m *node) {
 
 	m.Registry = r
 	if !m.disconnected {
-		c.ways.Store(m.id, r)
+		c.reachable.Store(m.id, r)
 	}
 
-	m.run()
-	c.join(m)
+	m.startRun()
+	c.reconnect(m)
 }
 
-// run calls Run until m.stop is called.
-func (m *node) run() {
+// startRun runs the registry in the background until m.cancelRun is called.
+func (m *node) startRun() {
 	ctx, cancel := context.WithCancel(context.Background())
-	m.stop = cancel
-	m.ran = make(chan error, 1)
+	m.cancelRun = cancel
+	m.runErr = make(chan error, 1)
 	r := m.Registry
-	go func() { m.ran <- r.Run(ctx) }()
+	go func() { m.runErr <- r.Run(ctx) }()
 }
 
 // address returns where the others find the node.
@@ -158,8 +159,8 @@ func (c *cluster) stop(m *node) {
 		return
 	}
 
-	m.stop()
-	<-m.ran
+	m.cancelRun()
+	<-m.runErr
 	if err := m.Close(); err != nil {
 		c.t.Errorf("Close(%s) = %v, want no error", m.id, err)
 	}
@@ -168,17 +169,17 @@ func (c *cluster) stop(m *node) {
 	c.disconnect(m)
 }
 
-// join connects a node with all that are not cut off.
-func (c *cluster) join(m *node) {
+// reconnect connects a node to all running nodes that are not disconnected.
+func (c *cluster) reconnect(m *node) {
 	m.disconnected = false
 	if m.Registry != nil {
-		c.ways.Store(m.id, m.Registry)
+		c.reachable.Store(m.id, m.Registry)
 	}
 
-	for _, o := range c.nodes {
-		if o != m && o.Registry != nil && !o.disconnected {
-			m.transport.Connect(o.transport.LocalAddr(), o.transport)
-			o.transport.Connect(m.transport.LocalAddr(), m.transport)
+	for _, other := range c.nodes {
+		if other != m && other.Registry != nil && !other.disconnected {
+			m.transport.Connect(other.transport.LocalAddr(), other.transport)
+			other.transport.Connect(m.transport.LocalAddr(), m.transport)
 		}
 	}
 }
@@ -186,36 +187,36 @@ func (c *cluster) join(m *node) {
 // disconnect takes a node off the network.
 func (c *cluster) disconnect(m *node) {
 	m.disconnected = true
-	c.ways.Delete(m.id)
+	c.reachable.Delete(m.id)
 	m.transport.DisconnectAll()
-	for _, o := range c.nodes {
-		if o != m && o.transport != nil {
-			o.transport.Disconnect(m.transport.LocalAddr())
+	for _, other := range c.nodes {
+		if other != m && other.transport != nil {
+			other.transport.Disconnect(m.transport.LocalAddr())
 		}
 	}
 }
 
-// A link delivers one node's calls in memory.
-type link struct {
+// A memoryLink delivers one node's calls in memory.
+type memoryLink struct {
 	c    *cluster
 	from string
 }
 
 // Call implements transport.Link.
-func (l link) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
-	_, out := l.c.ways.Load(l.from)
-	if r, ok := l.c.ways.Load(to); ok && out {
+func (l memoryLink) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
+	_, isConnected := l.c.reachable.Load(l.from)
+	if r, ok := l.c.reachable.Load(to); ok && isConnected {
 		return r.(*Registry).replica.Endpoint().Handlers().Serve(ctx, l.from, kind, request)
 	}
 
-	return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)
+	return nil, fmt.Errorf("%w: there is no route to %s", transport.ErrNotReached, to)
 }
 
 // leader waits until exactly one connected node leads and returns it.
 func (c *cluster) leader() *node {
 	c.t.Helper()
 	var found *node
-	c.eventually("one leader", func() bool {
+	c.waitFor("one leader", func() bool {
 		n := 0
 		for _, m := range c.nodes {
 			if m.Registry == nil || m.disconnected {
@@ -247,8 +248,8 @@ func (c *cluster) follower() *node {
 	return nil
 }
 
-// eventually waits on the bubble's clock, for two minutes at most.
-func (c *cluster) eventually(what string, ok func() bool) {
+// waitFor polls ok, and fails the test after two minutes of fake time.
+func (c *cluster) waitFor(what string, ok func() bool) {
 	c.t.Helper()
 	deadline := time.Now().Add(2 * time.Minute)
 	for !ok() {
@@ -260,10 +261,10 @@ func (c *cluster) eventually(what string, ok func() bool) {
 	}
 }
 
-// settle waits until all running, connected nodes have applied the same entry.
-func (c *cluster) settle() {
+// waitForReplication waits until all running, connected nodes have applied the same entry.
+func (c *cluster) waitForReplication() {
 	c.t.Helper()
-	c.eventually("equal nodes", func() bool {
+	c.waitFor("equal nodes", func() bool {
 		synctest.Wait()
 		seen := map[uint64]bool{}
 		for _, m := range c.nodes {
@@ -276,8 +277,8 @@ func (c *cluster) settle() {
 	})
 }
 
-// digest returns a hash over all keys and values of a node's database.
-func (m *node) digest(t *testing.T) string {
+// stateDigest returns a hash over all keys and values of a node's database.
+func (m *node) stateDigest(t *testing.T) string {
 	t.Helper()
 	v, err := m.replica.Store().View()
 	if err != nil {
@@ -293,17 +294,18 @@ func (m *node) digest(t *testing.T) string {
 	return d.String()
 }
 
-// checkEqual fails the test when the nodes' databases differ.
-func (c *cluster) checkEqual() {
+// assertStatesEqual waits for replication, and checks that all connected nodes have identical
+// databases.
+func (c *cluster) assertStatesEqual() {
 	c.t.Helper()
-	c.settle()
+	c.waitForReplication()
 	want := ""
 	for _, m := range c.nodes {
 		if m.Registry == nil || m.disconnected {
 			continue
 		}
 
-		got := m.digest(c.t)
+		got := m.stateDigest(c.t)
 		if want == "" {
 			want = got
 		} else if got != want {
@@ -312,14 +314,14 @@ func (c *cluster) checkEqual() {
 	}
 }
 
-// watch collects the heads that a node shows, until it is closed.
-func (c *cluster) watch(m *node) {
+// recordHeads collects the heads that a node shows, until it is closed.
+func (c *cluster) recordHeads(m *node) {
 	r := m.Registry
 	go func() {
 		for {
 			changed := r.Changed()
-			d := r.ReadTx()
-			for _, p := range d.View.Provinces {
+			tx := r.ReadTx()
+			for _, p := range tx.View.Provinces {
 				if p.IsLocal && p.Head != nil {
 					c.mu.Lock()
 					c.heads[p.Head.Digest.String()] = p.Head
@@ -327,7 +329,7 @@ func (c *cluster) watch(m *node) {
 				}
 			}
 
-			d.Close()
+			tx.Close()
 			select {
 			case <-changed:
 			case <-r.replica.Supervisor().ContextUntilClosed().Done():
@@ -337,15 +339,16 @@ func (c *cluster) watch(m *node) {
 	}()
 }
 
-// checkHeads fails the test when any two heads that were ever signed contradict each other.
-func (c *cluster) checkHeads() int {
+// assertHeadsConsistent checks that no two recorded heads contradict each other, and returns their
+// number.
+func (c *cluster) assertHeadsConsistent() int {
 	c.t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	for _, a := range c.heads {
 		for _, b := range c.heads {
-			if why, yes := head.Contradicts(a, b); yes {
+			if why, contradicts := head.Contradicts(a, b); contradicts {
 				c.t.Fatalf("two heads of %s contradict each other: %s", a.Province, why)
 			}
 		}
@@ -354,15 +357,15 @@ func (c *cluster) checkHeads() int {
 	return len(c.heads)
 }
 
-// begin accepts the national list and publishes the local trust list, through any node.
-func (c *cluster) begin() {
+// publishInitialLists accepts the national lists and publishes the first local trust list.
+func (c *cluster) publishInitialLists() {
 	c.t.Helper()
 	m := c.leader()
 	if err := m.AcceptNationalLists(c.t.Context(), c.world.RawNationalLists()); err != nil {
 		c.t.Fatal(err)
 	}
 
-	if err := m.PublishTrustList(c.t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {
+	if err := m.PublishTrustList(c.t.Context(), c.world.Provinces[local].NextList(nil).Raw); err != nil {
 		c.t.Fatal(err)
 	}
 }

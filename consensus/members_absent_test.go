@@ -14,30 +14,31 @@ import (
 func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		absent := c.follower()
 		for number := uint64(1); number <= 4; number++ {
 			c.disconnect(absent)
-			c.push(number, fmt.Sprint(number))
-			away := time.Duration(30+3*number) * time.Second // ends at different points of that sleep
-			time.Sleep(away)
-			c.join(absent)
+			c.revoke(number, fmt.Sprint(number))
+			absence := time.Duration(30+3*number) * time.Second // ends at different points of that sleep
+			time.Sleep(absence)
+			c.reconnect(absent)
 			time.Sleep(2 * absent.cfg.HeartbeatTimeout)
-			if got := absent.View().Provinces[own].Log.Size; got != number {
+			if got := absent.View().Provinces[local].Log.Size; got != number {
 				t.Errorf("two heartbeat timeouts after an absence of %s, the log has %d leaves, want %d",
-					away, got, number)
+					absence, got, number)
 			}
 
-			c.settle()
+			c.waitForReplication()
 		}
 	})
 }
 
-// A member that is not absent causes no heartbeats.
+// The first contact with an absent member triggers a heartbeat at once. The second does not,
+// because the member is no longer absent.
 func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		leader := c.leader().replica
 		absent := c.follower()
 		failed := make(chan raft.Observation, 1)
@@ -49,7 +50,7 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 		c.disconnect(absent)
 		<-failed
 		time.Sleep(10 * time.Millisecond) // Raft's pause after the first failure
-		c.join(absent)
+		c.reconnect(absent)
 		for _, want := range []bool{true, false} {
 			time.Sleep(time.Microsecond)
 			leader.RecordContact(absent.id)
@@ -61,12 +62,12 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 	})
 }
 
-// The heartbeats that Met asks for find no majority here. That must neither block the handshake nor
-// stop the node.
+// The heartbeats that RecordContact triggers on a partitioned leader do not reach a majority. That
+// must neither block the handshake nor stop the node.
 func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		leader := c.leader()
 		member := c.follower()
 		c.disconnect(leader)
@@ -91,11 +92,11 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		leader := c.leader()
 		absent := c.follower()
 		c.disconnect(absent)
-		c.push(1, "before")
+		c.revoke(1, "before")
 		time.Sleep(time.Minute)
 		for range 4 {
 			if err := leader.replica.TransferLeadership(t.Context(), absent.id); err == nil {
@@ -103,7 +104,7 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 			}
 		}
 
-		c.eventually("the leader to accept writes", func() bool { return leader.replica.Barrier(t.Context()) == nil })
-		c.push(2, "after")
+		c.waitFor("the leader to accept writes", func() bool { return leader.replica.Barrier(t.Context()) == nil })
+		c.revoke(2, "after")
 	})
 }

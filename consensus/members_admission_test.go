@@ -36,19 +36,19 @@ type tcpCluster struct {
 	configs map[string]Config
 
 	runningNodes
-	ended map[string]chan error // under mu
+	runErrs map[string]chan error // under mu
 }
 
 func newTCPCluster(t *testing.T, ids ...string) *tcpCluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	w := &tcpCluster{
+	c := &tcpCluster{
 		t:            t,
 		ctx:          ctx,
 		world:        consensustest.NewWorld(),
 		configs:      map[string]Config{},
 		runningNodes: runningNodes{nodes: registriesByID{}},
-		ended:        map[string]chan error{},
+		runErrs:      map[string]chan error{},
 	}
 	var members []Member
 	for _, id := range ids {
@@ -56,172 +56,172 @@ func newTCPCluster(t *testing.T, ids ...string) *tcpCluster {
 	}
 
 	for _, m := range members {
-		w.configure(m, members)
+		c.configure(m, members)
 	}
 
 	t.Cleanup(func() {
-		for id := range w.configs {
-			w.stop(id)
+		for id := range c.configs {
+			c.stop(id)
 		}
 
 		cancel()
 	})
 
-	return w
+	return c
 }
 
-func (w *tcpCluster) configure(m Member, members []Member) {
-	cfg := onDisk(w.t, w.world, filepath.Join(w.t.TempDir(), "node"))
+func (c *tcpCluster) configure(m Member, members []Member) {
+	cfg := newDiskConfig(c.t, c.world, filepath.Join(c.t.TempDir(), "node"))
 	cfg.NodeID = m.ID
 	cfg.BindAddr = m.Address
 	cfg.Members = members
-	cfg.OperatorKey = w.world.Provinces[own].OperatorKey()
+	cfg.OperatorKey = c.world.Provinces[local].OperatorKey()
 	cfg.HeartbeatTimeout = 150 * time.Millisecond
 	cfg.MembershipCheckInterval = 50 * time.Millisecond
 	cfg.ClusterNonce = trust.Digest{5}
-	w.configs[m.ID] = cfg
+	c.configs[m.ID] = cfg
 }
 
-func (w *tcpCluster) start(ids ...string) {
-	w.t.Helper()
+func (c *tcpCluster) start(ids ...string) {
+	c.t.Helper()
 	for _, id := range ids {
 		var r *Registry
 		var err error
 
 		// The previous instance closes its files only after other nodes have stopped reading from it.
-		w.until("the files are closed", func() bool {
-			r, err = Open(w.configs[id])
+		c.waitFor("the files are closed", func() bool {
+			r, err = Open(c.configs[id])
 			return err == nil || !strings.Contains(err.Error(), "lock held by current process")
 		})
 		if err != nil {
-			w.t.Fatal(err)
+			c.t.Fatal(err)
 		}
 
-		ended := make(chan error, 1)
-		go func() { ended <- r.Run(w.ctx) }()
-		w.mu.Lock()
-		w.nodes[id] = r
-		w.ended[id] = ended
-		w.mu.Unlock()
+		runErr := make(chan error, 1)
+		go func() { runErr <- r.Run(c.ctx) }()
+		c.mu.Lock()
+		c.nodes[id] = r
+		c.runErrs[id] = runErr
+		c.mu.Unlock()
 	}
 }
 
-func (w *tcpCluster) stop(id string) {
-	w.t.Helper()
-	r := w.take(id)
+func (c *tcpCluster) stop(id string) {
+	c.t.Helper()
+	r := c.remove(id)
 	if r == nil {
 		return
 	}
 
 	if err := r.Close(); err != nil && !errors.Is(err, ErrClosed) {
-		w.t.Errorf("Close(%s) = %v", id, err)
+		c.t.Errorf("Close(%s) = %v", id, err)
 	}
 }
 
-func (w *tcpCluster) leader() *Registry {
-	w.t.Helper()
-	w.mu.Lock()
-	nodes := maps.Clone(w.nodes)
-	w.mu.Unlock()
-	return nodes[leaderOf(w.t, w.ctx, nodes)]
+func (c *tcpCluster) leader() *Registry {
+	c.t.Helper()
+	c.mu.Lock()
+	nodes := maps.Clone(c.nodes)
+	c.mu.Unlock()
+	return nodes[waitForLeaderID(c.t, c.ctx, nodes)]
 }
 
-func (w *tcpCluster) until(what string, done func() bool) {
-	w.t.Helper()
+func (c *tcpCluster) waitFor(what string, done func() bool) {
+	c.t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 
 	for !done() {
 		select {
 		case <-tick.C:
-		case <-w.ctx.Done():
-			w.t.Fatalf("waiting for: %s", what)
+		case <-c.ctx.Done():
+			c.t.Fatalf("waiting for: %s", what)
 		}
 	}
 }
 
-// begin publishes the first lists.
-func (w *tcpCluster) begin() {
-	w.t.Helper()
-	w.until("the national list is accepted", func() bool {
-		return w.leader().AcceptNationalLists(w.ctx, w.world.RawNationalLists()) == nil
+// publishInitialLists publishes the first lists.
+func (c *tcpCluster) publishInitialLists() {
+	c.t.Helper()
+	c.waitFor("the national list is accepted", func() bool {
+		return c.leader().AcceptNationalLists(c.ctx, c.world.RawNationalLists()) == nil
 	})
 
-	list := w.world.Provinces[own].NextList(nil).Raw
-	w.until("the trust list is published", func() bool { return w.leader().PublishTrustList(w.ctx, list) == nil })
+	list := c.world.Provinces[local].NextList(nil).Raw
+	c.waitFor("the trust list is published", func() bool { return c.leader().PublishTrustList(c.ctx, list) == nil })
 }
 
-// append appends a batch.
-func (w *tcpCluster) append(number uint64, event statuslog.Event) {
-	w.t.Helper()
-	batch := w.world.Provinces[own].SignBatch(number, event)
-	err := insist(w.ctx, func() error {
-		_, err := w.leader().AppendBatch(w.ctx, batch)
+// appendBatch appends a batch of one event, and retries until the outcome is known.
+func (c *tcpCluster) appendBatch(number uint64, event statuslog.Event) {
+	c.t.Helper()
+	batch := c.world.Provinces[local].SignBatch(number, event)
+	err := retryWrite(c.ctx, func() error {
+		_, err := c.leader().AppendBatch(c.ctx, batch)
 		return err
 	})
 	if err != nil {
-		w.t.Errorf("AppendBatch(%d) = %v", number, err)
+		c.t.Errorf("AppendBatch(%d) = %v", number, err)
 	}
 }
 
-// wantStop waits until a node has stopped itself, with a code.
-func (w *tcpCluster) wantStop(id string, code int) {
-	w.t.Helper()
+// waitForExit waits until a node stops itself, checks its exit code, and closes it.
+func (c *tcpCluster) waitForExit(id string, code int) {
+	c.t.Helper()
 	select {
-	case err := <-w.ended[id]:
+	case err := <-c.runErrs[id]:
 		var stop *StopError
 		if !errors.As(err, &stop) || stop.Code != code {
-			w.t.Errorf("%s ended with %v, want exit code %d", id, err, code)
+			c.t.Errorf("%s ended with %v, want exit code %d", id, err, code)
 		}
-	case <-w.ctx.Done():
-		w.t.Errorf("%s runs on, want it to stop with exit code %d", id, code)
+	case <-c.ctx.Done():
+		c.t.Errorf("%s runs on, want it to stop with exit code %d", id, code)
 	}
 
-	w.stop(id)
+	c.stop(id)
 }
 
-// wantApart waits until a node stays apart for the given reason.
-func (w *tcpCluster) wantApart(id, why string) {
-	w.t.Helper()
-	w.until(id+" stays apart", func() bool {
+// waitForIsolation waits until a running node reports that it is isolated for the given reason.
+func (c *tcpCluster) waitForIsolation(id, reason string) {
+	c.t.Helper()
+	c.waitFor(id+" is isolated", func() bool {
 		select {
-		case err := <-w.ended[id]:
-			w.t.Fatalf("%s ended with %v, want it to run on", id, err)
+		case err := <-c.runErrs[id]:
+			c.t.Fatalf("%s ended with %v, want it to run on", id, err)
 		default:
 		}
 
-		return strings.Contains(w.nodes[id].Health().IsolationReason, why)
+		return strings.Contains(c.nodes[id].Health().IsolationReason, reason)
 	})
 }
 
-func (w *tcpCluster) wipe(id string) {
-	w.t.Helper()
+func (c *tcpCluster) wipeDataDir(id string) {
+	c.t.Helper()
 
 	// a last test write may come in between
-	w.until("the directory is gone", func() bool { return os.RemoveAll(w.configs[id].Dir) == nil })
+	c.waitFor("the directory is gone", func() bool { return os.RemoveAll(c.configs[id].Dir) == nil })
 }
 
 // No node participates before all founders have met. An absent founder could not distinguish the
 // original directories from later ones.
 func TestFoundingNodesMeetFirst(t *testing.T) {
-	w := newTCPCluster(t, "n1", "n2", "n3")
-	w.start("n1", "n2")
-	w.until("n1 and n2 have met", func() bool {
-		return len(identity(w.nodes["n1"]).Met) == 1 && len(identity(w.nodes["n2"]).Met) == 1
+	c := newTCPCluster(t, "n1", "n2", "n3")
+	c.start("n1", "n2")
+	c.waitFor("n1 and n2 have met", func() bool {
+		return len(loadIdentity(c.nodes["n1"]).Met) == 1 && len(loadIdentity(c.nodes["n2"]).Met) == 1
 	})
 
 	for _, id := range []string{"n1", "n2"} {
-		if identity(w.nodes[id]).Admitted {
+		if loadIdentity(c.nodes[id]).Admitted {
 			t.Errorf("%s takes part before n3 has noted it", id)
 		}
 	}
 
-	w.start("n3")
-	w.begin()
-	w.until("all directories are registered", func() bool {
-		held := records(w.leader()).Registrations()
-		for id, r := range w.nodes {
-			if held[id].Incarnation != identity(r).Incarnation {
+	c.start("n3")
+	c.publishInitialLists()
+	c.waitFor("all directories are registered", func() bool {
+		registrations := memberRecords(c.leader()).Registrations()
+		for id, r := range c.nodes {
+			if registrations[id].Incarnation != loadIdentity(r).Incarnation {
 				return false
 			}
 		}
@@ -234,127 +234,127 @@ func TestFoundingNodesMeetFirst(t *testing.T) {
 // registered its directory.
 func TestWipedFoundingNodeIsRefused(t *testing.T) {
 	for _, test := range []struct {
-		name string
-		roll time.Duration
+		name          string
+		checkInterval time.Duration
 	}{{"registered", 50 * time.Millisecond}, {"only noted", time.Hour}} {
 		t.Run(test.name, func(t *testing.T) {
-			w := newTCPCluster(t, "n1", "n2", "n3")
-			for id, cfg := range w.configs {
-				cfg.MembershipCheckInterval = test.roll
-				w.configs[id] = cfg
+			c := newTCPCluster(t, "n1", "n2", "n3")
+			for id, cfg := range c.configs {
+				cfg.MembershipCheckInterval = test.checkInterval
+				c.configs[id] = cfg
 			}
 
-			w.start("n1", "n2", "n3")
-			w.begin()
-			if test.roll < time.Hour {
-				w.until("n3 is registered", func() bool { return registered(w.nodes["n1"], "n3") })
+			c.start("n1", "n2", "n3")
+			c.publishInitialLists()
+			if test.checkInterval < time.Hour {
+				c.waitFor("n3 is registered", func() bool { return isRegistered(c.nodes["n1"], "n3") })
 			}
 
-			w.stop("n3")
-			w.wipe("n3")
-			w.start("n3")
-			w.wantStop("n3", ExitWiped)
-			w.start("n3") // a restart does not help
-			w.wantStop("n3", ExitWiped)
+			c.stop("n3")
+			c.wipeDataDir("n3")
+			c.start("n3")
+			c.waitForExit("n3", ExitWiped)
+			c.start("n3") // a restart does not help
+			c.waitForExit("n3", ExitWiped)
 
-			w.stop("n2")
-			w.wipe("n3") // a single survivor cannot stop it, but does not accept it either
-			w.start("n3")
-			w.wantApart("n3", "n1 says")
-			w.start("n2")
-			w.wantStop("n3", ExitWiped)
-			w.append(1, consensustest.Revocation("a"))
+			c.stop("n2")
+			c.wipeDataDir("n3") // a single survivor cannot stop it, but does not accept it either
+			c.start("n3")
+			c.waitForIsolation("n3", "n1 says")
+			c.start("n2")
+			c.waitForExit("n3", ExitWiped)
+			c.appendBatch(1, consensustest.Revocation("a"))
 		})
 	}
 }
 
 // A wiped node has no vote and no leader while the nodes that know it are unreachable.
 func TestWipedNodeAloneDoesNotParticipate(t *testing.T) {
-	w := newTCPCluster(t, "n1", "n2")
-	w.start("n1", "n2")
-	w.begin()
-	w.stop("n1")
-	w.stop("n2")
-	w.wipe("n2")
-	w.start("n2")
-	w.until("n2 stands for election", func() bool { return w.nodes["n2"].replica.Raft().State() == raft.Candidate })
-	if id, _, _ := w.nodes["n2"].Leader(); id != "" {
+	c := newTCPCluster(t, "n1", "n2")
+	c.start("n1", "n2")
+	c.publishInitialLists()
+	c.stop("n1")
+	c.stop("n2")
+	c.wipeDataDir("n2")
+	c.start("n2")
+	c.waitFor("n2 stands for election", func() bool { return c.nodes["n2"].replica.Raft().State() == raft.Candidate })
+	if id, _, _ := c.nodes["n2"].Leader(); id != "" {
 		t.Errorf("a wiped node that is alone has leader %q, want none", id)
 	}
 
-	if identity(w.nodes["n2"]).Admitted {
+	if loadIdentity(c.nodes["n2"]).Admitted {
 		t.Error("a wiped node that is alone was admitted")
 	}
 
-	w.start("n1")
-	w.wantApart("n2", "n1 says") // one of two is no majority
+	c.start("n1")
+	c.waitForIsolation("n2", "n1 says") // one of two is no majority
 }
 
 // A joining node is registered before it participates, and is rejected after a wipe. A removed node
 // stops, also after a restart.
 func TestJoinedNodeWipedAndRemoved(t *testing.T) {
-	w := newTCPCluster(t, "n1", "n2", "n3")
-	w.start("n1", "n2", "n3")
-	w.begin()
+	c := newTCPCluster(t, "n1", "n2", "n3")
+	c.start("n1", "n2", "n3")
+	c.publishInitialLists()
 	m := Member{ID: "n4", Address: freeports.Address()}
-	w.configure(m, append([]Member{m}, w.configs["n1"].Members...))
-	cfg := w.configs["n4"]
+	c.configure(m, append([]Member{m}, c.configs["n1"].Members...))
+	cfg := c.configs["n4"]
 	cfg.Bootstrap = false
-	w.configs["n4"] = cfg
-	w.start("n4") // it waits, because it has not joined
-	ctx := w.ctx
-	w.until("a token is made", func() bool {
-		return w.leader().Cluster().AddJoinToken(ctx, trust.Digest{1}, w.leader().cfg.Now().Add(time.Hour)) == nil
+	c.configs["n4"] = cfg
+	c.start("n4") // it waits, because it has not joined
+	ctx := c.ctx
+	c.waitFor("a token is made", func() bool {
+		return c.leader().Cluster().AddJoinToken(ctx, trust.Digest{1}, c.leader().cfg.Now().Add(time.Hour)) == nil
 	})
 
-	joins := JoiningMember{ID: m.ID, Address: m.Address}
-	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(ctx, trust.Digest{1}, joins) == nil })
-	w.until("n4 is registered and caught up", func() bool { return w.nodes["n4"].HasCaughtUp() })
-	got := records(w.leader()).Registrations()["n4"].Incarnation
-	want := identity(w.nodes["n4"]).Incarnation
+	request := JoiningMember{ID: m.ID, Address: m.Address}
+	c.waitFor("n4 is let in", func() bool { return c.leader().Cluster().Join(ctx, trust.Digest{1}, request) == nil })
+	c.waitFor("n4 is registered and caught up", func() bool { return c.nodes["n4"].HasCaughtUp() })
+	got := memberRecords(c.leader()).Registrations()["n4"].Incarnation
+	want := loadIdentity(c.nodes["n4"]).Incarnation
 	if got != want {
 		t.Errorf("n4 is registered with %x, want %x", got, want)
 	}
 
-	w.stop("n4")
-	kept := w.configs["n4"].Dir + ".kept"
-	if err := os.Rename(w.configs["n4"].Dir, kept); err != nil {
+	c.stop("n4")
+	savedDir := c.configs["n4"].Dir + ".kept"
+	if err := os.Rename(c.configs["n4"].Dir, savedDir); err != nil {
 		t.Fatal(err)
 	}
 
-	w.start("n4")
-	w.wantStop("n4", ExitWiped)
-	w.wipe("n4")
-	if err := os.Rename(kept, w.configs["n4"].Dir); err != nil {
+	c.start("n4")
+	c.waitForExit("n4", ExitWiped)
+	c.wipeDataDir("n4")
+	if err := os.Rename(savedDir, c.configs["n4"].Dir); err != nil {
 		t.Fatal(err)
 	}
 
-	w.start("n4") // it continues with its own data
-	w.until("n4 has a leader", func() bool {
-		id, _, _ := w.nodes["n4"].Leader()
+	c.start("n4") // it continues with its own data
+	c.waitFor("n4 has a leader", func() bool {
+		id, _, _ := c.nodes["n4"].Leader()
 		return id != ""
 	})
 
-	w.until("n4 is removed", func() bool {
-		err := w.leader().Cluster().Remove(ctx, "n4", true)
+	c.waitFor("n4 is removed", func() bool {
+		err := c.leader().Cluster().Remove(ctx, "n4", withForce)
 		return err == nil || strings.HasPrefix(err.Error(), "unknown-member") // the previous response was lost
 	})
 
-	w.wantStop("n4", ExitRemoved)
-	w.start("n4")
-	w.wantStop("n4", ExitRemoved)
-	w.append(1, consensustest.Revocation("a"))
+	c.waitForExit("n4", ExitRemoved)
+	c.start("n4")
+	c.waitForExit("n4", ExitRemoved)
+	c.appendBatch(1, consensustest.Revocation("a"))
 }
 
 // A copy of a data directory at another address stops, and the original continues.
 func TestCopiedDirectoryStops(t *testing.T) {
-	w := newTCPCluster(t, "n1", "n2", "n3")
-	w.start("n1", "n2", "n3")
-	w.begin()
-	w.stop("n3")
-	copied := w.configs["n3"]
+	c := newTCPCluster(t, "n1", "n2", "n3")
+	c.start("n1", "n2", "n3")
+	c.publishInitialLists()
+	c.stop("n3")
+	copied := c.configs["n3"]
 	copied.Dir += ".copy"
-	if err := os.CopyFS(copied.Dir, os.DirFS(w.configs["n3"].Dir)); err != nil {
+	if err := os.CopyFS(copied.Dir, os.DirFS(c.configs["n3"].Dir)); err != nil {
 		t.Fatal(err)
 	}
 
@@ -362,7 +362,7 @@ func TestCopiedDirectoryStops(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	w.start("n3")
+	c.start("n3")
 	m := Member{ID: "n3", Address: freeports.Address()}
 	copied.BindAddr = m.Address
 	copied.Members = []Member{copied.Members[0], copied.Members[1], m}
@@ -372,27 +372,27 @@ func TestCopiedDirectoryStops(t *testing.T) {
 	}
 	defer r.Close()
 
-	err = r.Run(w.ctx)
+	err = r.Run(c.ctx)
 	var stop *StopError
 	if !errors.As(err, &stop) || stop.Code != ExitDuplicate {
 		t.Errorf("the copy ended with %v, want exit code %d", err, ExitDuplicate)
 	}
 
-	w.until("n3 has a leader", func() bool {
-		id, _, _ := w.nodes["n3"].Leader()
+	c.waitFor("n3 has a leader", func() bool {
+		id, _, _ := c.nodes["n3"].Leader()
 		return id != ""
 	})
 }
 
 // If a copy claims the original's address, as with one name for two machines, both stop.
 func TestDuplicatesAtOneAddressStop(t *testing.T) {
-	w := newTCPCluster(t, "n1", "n2", "n3")
-	w.start("n1", "n2", "n3")
-	w.begin()
-	w.stop("n3")
-	copied := w.configs["n3"]
+	c := newTCPCluster(t, "n1", "n2", "n3")
+	c.start("n1", "n2", "n3")
+	c.publishInitialLists()
+	c.stop("n3")
+	copied := c.configs["n3"]
 	copied.Dir += ".copy"
-	if err := os.CopyFS(copied.Dir, os.DirFS(w.configs["n3"].Dir)); err != nil {
+	if err := os.CopyFS(copied.Dir, os.DirFS(c.configs["n3"].Dir)); err != nil {
 		t.Fatal(err)
 	}
 
@@ -402,25 +402,25 @@ func TestDuplicatesAtOneAddressStop(t *testing.T) {
 
 	m := Member{ID: "n3", Address: freeports.Address()}
 	copied.BindAddr = m.Address
-	w.start("n3")
+	c.start("n3")
 	r, err := Open(copied)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.Close()
 
-	err = r.Run(w.ctx)
+	err = r.Run(c.ctx)
 	var stop *StopError
 	if !errors.As(err, &stop) || stop.Code != ExitDuplicate {
 		t.Errorf("the copy ended with %v, want exit code %d", err, ExitDuplicate)
 	}
 
-	w.wantStop("n3", ExitDuplicate)
+	c.waitForExit("n3", ExitDuplicate)
 	_ = r.Close() // like the end of its process; until then its Raft may still dial the others
-	w.append(1, consensustest.Revocation("a"))
-	w.start("n3") // a single new process is accepted
-	w.until("n3 has a leader", func() bool {
-		id, _, _ := w.nodes["n3"].Leader()
+	c.appendBatch(1, consensustest.Revocation("a"))
+	c.start("n3") // a single new process is accepted
+	c.waitFor("n3 has a leader", func() bool {
+		id, _, _ := c.nodes["n3"].Leader()
 		return id != ""
 	})
 }
@@ -428,22 +428,22 @@ func TestDuplicatesAtOneAddressStop(t *testing.T) {
 // The port opens before Raft starts. Calls must be rejected until then, because their handlers use
 // Raft.
 func TestNoCallsBeforeRaftRuns(t *testing.T) {
-	w := newTCPCluster(t, "n1", "n2")
-	w.start("n1", "n2")
-	one := w.nodes["n1"]
-	two := w.nodes["n2"]
-	w.until("both take part", func() bool { return one.network.IsParticipating() && two.network.IsParticipating() })
-	w.stop("n1")
+	c := newTCPCluster(t, "n1", "n2")
+	c.start("n1", "n2")
+	one := c.nodes["n1"]
+	two := c.nodes["n2"]
+	c.waitFor("both take part", func() bool { return one.network.IsParticipating() && two.network.IsParticipating() })
+	c.stop("n1")
 	starting := consensustest.Must(newRegistry(one.cfg))
 	consensustest.Must(starting.network.Listen())
 	_, err := two.network.Connect("n1", time.Minute)
 	starting.Close()
-	w.start("n1")
+	c.start("n1")
 	if err == nil || !strings.Contains(err.Error(), "is still starting") {
 		t.Errorf("Connect(a node that does not run Raft yet) = %v, want that it is still starting", err)
 	}
 
-	w.until("calls are welcome", func() bool {
+	c.waitFor("calls are welcome", func() bool {
 		conn, err := two.network.Connect("n1", time.Minute)
 		if err == nil {
 			conn.Close()
@@ -453,36 +453,36 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	})
 }
 
-// identity returns the identity on the node's disk.
-func identity(r *Registry) datadir.Identity {
+// loadIdentity returns the identity on the node's disk.
+func loadIdentity(r *Registry) datadir.Identity {
 	return consensustest.Must(datadir.Load(r.cfg.FileSystem(), r.cfg.Dir, r.cfg.Identity())).Identity()
 }
 
 // A data directory is registered only if its node confirms it. Otherwise one member could lock out
 // another.
 func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
-	w := newTCPCluster(t, "n1", "n2", "n3")
-	w.start("n1", "n2", "n3")
-	w.begin()
-	leader := w.leader()
-	liar := w.nodes["n1"]
+	c := newTCPCluster(t, "n1", "n2", "n3")
+	c.start("n1", "n2", "n3")
+	c.publishInitialLists()
+	leader := c.leader()
+	liar := c.nodes["n1"]
 	if liar == leader {
-		liar = w.nodes["n2"]
+		liar = c.nodes["n2"]
 	}
 
-	for id, r := range w.nodes {
+	for id, r := range c.nodes {
 		if r == leader || r == liar {
 			continue
 		}
 
 		wrong := members.RegisterDataDirRequest{ID: id, Incarnation: state.Incarnation{1}}
-		_, err := forwardOnce(w.ctx, liar.replica.Endpoint(), leader.cfg.NodeID, wrong)
-		if codeOf(err) != trust.Contradiction {
+		_, err := forwardOnce(c.ctx, liar.replica.Endpoint(), leader.cfg.NodeID, wrong)
+		if refusalCode(err) != trust.Contradiction {
 			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
 		}
 
-		err = insist(w.ctx, func() error {
-			return liar.write(w.ctx, members.RegisterDataDirRequest{ID: id, Incarnation: identity(r).Incarnation})
+		err = retryWrite(c.ctx, func() error {
+			return liar.write(c.ctx, members.RegisterDataDirRequest{ID: id, Incarnation: loadIdentity(r).Incarnation})
 		})
 		if err != nil {
 			t.Errorf("the leader was told of the directory of %s: %v, want no error", id, err)
@@ -493,12 +493,12 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 // A node with a later protocol, whose hello has other fields, gets a rejection that it can decode
 // and log. The listener logs it too.
 func TestNewerNodeIsRejected(t *testing.T) {
-	w := newTCPCluster(t, "n1", "n2")
-	log := newMessages()
-	cfg := w.configs["n1"]
+	c := newTCPCluster(t, "n1", "n2")
+	log := newLogRecorder()
+	cfg := c.configs["n1"]
 	cfg.Logger = slog.New(log)
-	w.configs["n1"] = cfg
-	w.start("n1")
+	c.configs["n1"] = cfg
+	c.start("n1")
 	conn := consensustest.Must(net.Dial("tcp", cfg.BindAddr))
 	defer conn.Close()
 
@@ -532,7 +532,7 @@ func TestNewerNodeIsRejected(t *testing.T) {
 	}
 
 	n := log.count("a node was rejected")
-	met := identity(w.nodes["n1"]).Met
+	met := loadIdentity(c.nodes["n1"]).Met
 	if n != 1 {
 		t.Errorf("number of logged rejections = %d, want 1", n)
 	}

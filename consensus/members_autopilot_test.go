@@ -8,38 +8,45 @@ import (
 	"time"
 )
 
+// Values for the readOnly parameter of joinNode.
+const (
+	asVoter    = false
+	asReadOnly = true
+)
+
 // joinNode adds a node and starts it.
 func (c *cluster) joinNode(id string, token byte, readOnly bool) *node {
 	c.t.Helper()
-	m, joins := c.newcomer(id)
-	joins.ReadOnly = readOnly
-	if err := c.leader().Cluster().Join(c.t.Context(), c.token(c.leader(), token, time.Hour), joins); err != nil {
+	m, request := c.newJoiningNode(id)
+	request.ReadOnly = readOnly
+	digest := c.addJoinToken(c.leader(), token, time.Hour)
+	if err := c.leader().Cluster().Join(c.t.Context(), digest, request); err != nil {
 		c.t.Fatal(err)
 	}
 
-	c.joining(m)
+	c.startJoiningNode(m)
 	return m
 }
 
-func (c *cluster) votes(id string) bool {
-	s, _ := c.leader().member(c.t, id)
+func (c *cluster) isVoter(id string) bool {
+	s, _ := c.leader().memberInfo(c.t, id)
 	return s.Voter
 }
 
 // A stable new node is promoted automatically. Read-only and demoted nodes need an operator.
 func TestAutopilotPromotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, founded)
-		c.begin()
-		c.joinNode("n4", 1, false)
-		if c.votes("n4") {
+		c := startCluster(t, 3, allowMemberChanges)
+		c.publishInitialLists()
+		c.joinNode("n4", 1, asVoter)
+		if c.isVoter("n4") {
 			t.Error("n4 has a vote at once, want it to wait until it is stable")
 		}
 
-		c.eventually("n4 has a vote", func() bool { return c.votes("n4") })
-		c.joinNode("n5", 2, true)
+		c.waitFor("n4 has a vote", func() bool { return c.isVoter("n4") })
+		c.joinNode("n5", 2, asReadOnly)
 		time.Sleep(2 * time.Minute)
-		s, _ := c.follower().member(t, "n5")
+		s, _ := c.follower().memberInfo(t, "n5")
 		if s.Voter {
 			t.Error("n5 after two minutes: Voter = true, want false")
 		}
@@ -57,26 +64,26 @@ func TestAutopilotPromotes(t *testing.T) {
 		}
 
 		leader := c.leader()
-		if err := leader.Cluster().Demote(t.Context(), "n4", false); err != nil {
+		if err := leader.Cluster().Demote(t.Context(), "n4", noForce); err != nil {
 			t.Fatal(err)
 		}
 
 		time.Sleep(2 * time.Minute)
-		if c.votes("n4") {
+		if c.isVoter("n4") {
 			t.Error("n4 has a vote again by itself, want none after Demote")
 		}
 
 		for _, id := range []string{"n4", "n5"} {
-			if err := c.leader().Cluster().Promote(t.Context(), id, false); err != nil {
+			if err := c.leader().Cluster().Promote(t.Context(), id, noForce); err != nil {
 				t.Errorf("Promote(%s) = %v, want nil", id, err)
 			}
 
-			if !c.votes(id) {
+			if !c.isVoter(id) {
 				t.Errorf("%s is not a voter after Promote()", id)
 			}
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
@@ -85,28 +92,28 @@ func TestAutopilotPromotes(t *testing.T) {
 func TestHealthyAfterASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
-			founded(cfg)
+			allowMemberChanges(cfg)
 			cfg.TrailingLogs = 1
 		})
 
 		behind := c.follower()
-		c.settle()
+		c.waitForReplication()
 		c.disconnect(behind)
-		before := c.leader()
-		c.stop(before) // for a new term
-		c.start(before)
+		oldLeader := c.leader()
+		c.stop(oldLeader) // for a new term
+		c.start(oldLeader)
 		leader := c.leader()
 		for i := range byte(5) {
-			c.token(leader, i+1, time.Hour)
+			c.addJoinToken(leader, i+1, time.Hour)
 		}
 
 		if err := leader.replica.Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 
-		c.join(behind)
-		c.eventually("the node to be healthy after its snapshot", func() bool {
-			s, _ := c.leader().member(t, behind.id)
+		c.reconnect(behind)
+		c.waitFor("the node to be healthy after its snapshot", func() bool {
+			s, _ := c.leader().memberInfo(t, behind.id)
 			return behind.replica.Store().RestoreCount() > 0 && s.Health != nil && s.Health.Healthy
 		})
 	})
@@ -116,16 +123,16 @@ func TestHealthyAfterASnapshot(t *testing.T) {
 // leadership.
 func TestAutopilotWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, founded)
-		c.begin()
-		m := c.joinNode("n4", 1, false)
+		c := startCluster(t, 3, allowMemberChanges)
+		c.publishInitialLists()
+		m := c.joinNode("n4", 1, asVoter)
 		c.disconnect(m)
 		dead := c.follower()
 		c.disconnect(dead)
 		time.Sleep(10 * time.Minute)
 		leader := c.leader()
 		for _, id := range []string{m.id, dead.id} {
-			s, ok := leader.member(t, id)
+			s, ok := leader.memberInfo(t, id)
 			if !ok {
 				t.Fatalf("%s after ten minutes away: it is no longer a member", id)
 			}
@@ -139,7 +146,7 @@ func TestAutopilotWatches(t *testing.T) {
 			}
 		}
 
-		if c.votes("n4") {
+		if c.isVoter("n4") {
 			t.Error("n4, which is away, has a vote")
 		}
 
@@ -147,9 +154,9 @@ func TestAutopilotWatches(t *testing.T) {
 			t.Errorf("failure tolerance with one of three gone = %d, want 0", got)
 		}
 
-		c.join(m)
-		c.join(dead)
-		c.eventually("all are healthy and n4 has a vote", func() bool {
+		c.reconnect(m)
+		c.reconnect(dead)
+		c.waitFor("all are healthy and n4 has a vote", func() bool {
 			for _, s := range c.leader().Cluster().Members(t.Context()) {
 				if s.Health == nil || !s.Health.Healthy || !s.Voter {
 					return false
@@ -164,11 +171,11 @@ func TestAutopilotWatches(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c.eventually("another leader watches", func() bool {
+		c.waitFor("another leader watches", func() bool {
 			return c.leader() != old && c.leader().cluster.AutopilotState() != nil
 		})
 
-		c.eventually("the old one does not", func() bool { return old.cluster.AutopilotState() == nil })
+		c.waitFor("the old one does not", func() bool { return old.cluster.AutopilotState() == nil })
 	})
 }
 
@@ -176,18 +183,19 @@ func TestAutopilotWatches(t *testing.T) {
 // node. A node that returns after a long absence must therefore stay healthy before it is promoted.
 func TestHealthIsDatedFromItsLastChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, founded)
-		c.begin()
-		newNode := c.joinNode("n4", 1, false)
+		c := startCluster(t, 3, allowMemberChanges)
+		c.publishInitialLists()
+		newNode := c.joinNode("n4", 1, asVoter)
 		c.disconnect(newNode)
 		time.Sleep(65 * time.Second) // halfway between two of autopilot's rounds of promotion
 
-		checkHealthChange := func(id string, wantHealthy bool) {
+		const healthy, unhealthy = true, false
+		assertHealthChangeIsDated := func(id string, wantHealthy bool) {
 			t.Helper()
 			changedAt := time.Now()
 			var health *NodeHealth
-			c.eventually("the health of "+id+" changes", func() bool {
-				member, _ := c.leader().member(t, id)
+			c.waitFor("the health of "+id+" changes", func() bool {
+				member, _ := c.leader().memberInfo(t, id)
 				health = member.Health
 				return health != nil && health.Healthy == wantHealthy
 			})
@@ -198,16 +206,16 @@ func TestHealthIsDatedFromItsLastChange(t *testing.T) {
 		}
 
 		rejoinedAt := time.Now()
-		c.join(newNode)
-		checkHealthChange(newNode.id, true)
-		c.eventually("n4 is promoted", func() bool { return c.votes(newNode.id) })
+		c.reconnect(newNode)
+		assertHealthChangeIsDated(newNode.id, healthy)
+		c.waitFor("n4 is promoted", func() bool { return c.isVoter(newNode.id) })
 		if got, want := time.Since(rejoinedAt), 10*time.Second; got < want {
 			t.Errorf("n4 was promoted %v after its return, want at least %v of fake time", got, want)
 		}
 
 		follower := c.follower()
 		c.disconnect(follower)
-		checkHealthChange(follower.id, false)
+		assertHealthChangeIsDated(follower.id, unhealthy)
 	})
 }
 
@@ -215,14 +223,14 @@ func TestHealthIsDatedFromItsLastChange(t *testing.T) {
 func TestAutopilotOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) {
-			founded(cfg)
+			allowMemberChanges(cfg)
 			cfg.Autopilot.Disabled = true
 		})
 
-		c.begin()
-		c.joinNode("n2", 1, false)
+		c.publishInitialLists()
+		c.joinNode("n2", 1, asVoter)
 		time.Sleep(2 * time.Minute)
-		s, _ := c.leader().member(t, "n2")
+		s, _ := c.leader().memberInfo(t, "n2")
 		if s.Voter {
 			t.Error("n2 with autopilot off: Voter = true, want false")
 		}

@@ -16,9 +16,9 @@ func TestInterruptedBootstrap(t *testing.T) {
 				}
 			})
 
-			c.begin()
-			c.push(1, "a")
-			c.checkEqual()
+			c.publishInitialLists()
+			c.revoke(1, "a")
+			c.assertStatesEqual()
 		})
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// A liar completes the handshake and sends an arbitrary result.
-type liar struct {
+// A lyingMember completes the handshake and sends an arbitrary result.
+type lyingMember struct {
 	id     string
 	answer atomic.Pointer[handshakeResult]
 }
@@ -39,11 +39,11 @@ const (
 	answerNoted     = 7
 )
 
-// nonceOf is the position of the nonce in the dialer's hello.
-const nonceOf = 9
+// helloNonceIndex is the position of the nonce in the dialer's hello.
+const helloNonceIndex = 9
 
 // serve accepts handshakes until the test ends.
-func (l *liar) serve(t *testing.T, address string) {
+func (l *lyingMember) serve(t *testing.T, address string) {
 	t.Helper()
 	port, err := net.Listen("tcp", address)
 	if err != nil {
@@ -68,7 +68,7 @@ func (l *liar) serve(t *testing.T, address string) {
 				}
 
 				nonce := [16]byte{9}
-				ours := []any{l.id, state.Incarnation{9}, nonce, theirs[nonceOf], nonce}
+				ours := []any{l.id, state.Incarnation{9}, nonce, theirs[helloNonceIndex], nonce}
 				if sendFrame(conn, ours) != nil || readFrame(conn, &confirmation) != nil {
 					return
 				}
@@ -101,19 +101,19 @@ func readFrame(r io.Reader, v any) error {
 	return transport.Unmarshal(body, v)
 }
 
-// One member cannot stop another by excluding it. If that member is the only reachable one, the
-// node stays apart and reports the objection until another accepts it.
+// One member cannot stop a node by excluding it. If that member is the only reachable one, the node
+// isolates itself and reports the objection until another member accepts it.
 func TestOneMemberStopsNoNode(t *testing.T) {
-	for _, says := range []uint8{answerRemoved, answerDuplicate, answerElsewhere, answerWiped} {
-		w := newTCPCluster(t, "n1", "n2", "n3")
-		l := &liar{id: "n3"}
-		l.answer.Store(&handshakeResult{Answer: answerNoted})
-		l.serve(t, w.configs["n3"].BindAddr)
+	for _, answer := range []uint8{answerRemoved, answerDuplicate, answerElsewhere, answerWiped} {
+		c := newTCPCluster(t, "n1", "n2", "n3")
+		liar := &lyingMember{id: "n3"}
+		liar.answer.Store(&handshakeResult{Answer: answerNoted})
+		liar.serve(t, c.configs["n3"].BindAddr)
 
 		// n1 and n2 have already noted the third founder.
 		noted := state.Incarnation{9}
 		for _, id := range []string{"n1", "n2"} {
-			err := consensustest.Must(replica.ClaimDataDir(w.configs[id])).UpdateIdentity(func(own *datadir.Identity) {
+			err := consensustest.Must(replica.ClaimDataDir(c.configs[id])).UpdateIdentity(func(own *datadir.Identity) {
 				own.Met = map[string]state.Incarnation{"n3": noted}
 			})
 			if err != nil {
@@ -121,30 +121,30 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 			}
 		}
 
-		w.start("n1", "n2")
-		w.begin()
-		l.answer.Store(&handshakeResult{Answer: says, Text: "you must go"})
+		c.start("n1", "n2")
+		c.publishInitialLists()
+		liar.answer.Store(&handshakeResult{Answer: answer, Text: "you must go"})
 		for _, id := range []string{"n1", "n2"} {
-			w.until(id+" was told to go", func() bool {
-				return strings.Contains(w.nodes[id].Health().ExclusionReasons, "n3 says: you must go")
+			c.waitFor(id+" was told to go", func() bool {
+				return strings.Contains(c.nodes[id].Health().ExclusionReasons, "n3 says: you must go")
 			})
 		}
 
-		w.append(1, consensustest.Revocation("a"))
-		w.stop("n2")
-		w.wantApart("n1", "n3 says: you must go")
-		w.start("n2")
-		w.until("n1 takes part again", func() bool { return w.nodes["n1"].Health().IsolationReason == "" })
-		w.append(2, consensustest.Revocation("b"))
+		c.appendBatch(1, consensustest.Revocation("a"))
+		c.stop("n2")
+		c.waitForIsolation("n1", "n3 says: you must go")
+		c.start("n2")
+		c.waitFor("n1 takes part again", func() bool { return c.nodes["n1"].Health().IsolationReason == "" })
+		c.appendBatch(2, consensustest.Revocation("b"))
 		for _, id := range []string{"n1", "n2"} {
 			select {
-			case err := <-w.ended[id]:
+			case err := <-c.runErrs[id]:
 				t.Errorf("%s ended with %v on the word of one member", id, err)
 			default:
 			}
 		}
 
-		w.stop("n1")
-		w.stop("n2")
+		c.stop("n1")
+		c.stop("n2")
 	}
 }

@@ -21,11 +21,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-const newerFormat = "format version is 4, but this program reads only version 3; install a newer release"
+const newerFormatMessage = "format version is 4, but this program reads only version 3; install a newer release"
 
 // A data directory of a later format is rejected with one line before anything is opened.
 func TestNewerDataDirectoryIsRejected(t *testing.T) {
-	cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
+	cfg := newDiskConfig(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 	consensustest.Must(replica.ClaimDataDir(cfg))
 	err := os.WriteFile(filepath.Join(cfg.Dir, "identity.json"), []byte(`{"unknown":1,"format":4}`), 0o600)
 	if err != nil {
@@ -41,7 +41,7 @@ func TestNewerDataDirectoryIsRejected(t *testing.T) {
 		t.Errorf("Open(format 4) = %q, want a single line", err)
 	}
 
-	if want := newerFormat; !strings.Contains(err.Error(), want) {
+	if want := newerFormatMessage; !strings.Contains(err.Error(), want) {
 		t.Errorf("Open(format 4) = %q, want it to contain %q", err, want)
 	}
 
@@ -53,8 +53,8 @@ func TestNewerDataDirectoryIsRejected(t *testing.T) {
 func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		m := c.published()
+		c.publishInitialLists()
+		m := c.waitForPublication()
 		cfg := c.config(m)
 		cfg.FS = vfs.NewMem()
 		cfg.LogStore = raft.NewInmemStore()
@@ -64,7 +64,7 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, err = repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{Force: true})
+		_, err = repair.Restore(cfg, bytes.NewReader(takeBackup(t, m)), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, datadir.ErrUnsupportedFormat) {
 			t.Errorf("Restore(over format 4) = %v, want ErrFormat", err)
 		}
@@ -80,10 +80,10 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 func TestNewerBackupIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditRate = -1 })
-		c.begin()
-		m := c.published()
+		c.publishInitialLists()
+		m := c.waitForPublication()
 		b := m.replica.Store().NewBatch()
-		b.Delete(store.ListFactsKey(own))
+		b.Delete(store.ListFactsKey(local))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
@@ -91,26 +91,26 @@ func TestNewerBackupIsRejected(t *testing.T) {
 		cfg := c.config(m)
 		cfg.FS = vfs.NewMem()
 		cfg.LogStore = raft.NewInmemStore()
-		_, err := repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{})
+		_, err := repair.Restore(cfg, bytes.NewReader(takeBackup(t, m)), repair.RestoreOptions{})
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "the version of hutong that wrote it") {
 			t.Errorf("Restore() = %v, want ErrInvalid and a remedy", err)
 		}
 
-		newer := backupOf(t, m)
+		newer := takeBackup(t, m)
 		newer[15] = 4
 		_, err = repair.Restore(cfg, bytes.NewReader(newer), repair.RestoreOptions{})
-		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), newerFormat) {
+		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), newerFormatMessage) {
 			t.Errorf("Restore(format 4) = %v, want ErrInvalid, the format and a remedy", err)
 		}
 
-		older := backupOf(t, m)
+		older := takeBackup(t, m)
 		older[15] = 2
 		_, err = repair.Restore(cfg, bytes.NewReader(older), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "2 is from a release candidate") {
 			t.Errorf("Restore(format 2) = %v, want ErrInvalid and the release that wrote it", err)
 		}
 
-		if left := names(t, cfg.FS); len(left) > 0 {
+		if left := listRootDir(t, cfg.FS); len(left) > 0 {
 			t.Errorf("Restore() left %v, want nothing", left)
 		}
 	})
@@ -121,29 +121,32 @@ func TestNewerBackupIsRejected(t *testing.T) {
 func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "first")
-		world := &others{}
-		world.hold(t, c.published())
+		c.publishInitialLists()
+		c.revoke(1, "first")
+		peers := &fakePeers{}
+		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 
-		d := startClusterIn(t, c.world, 3, func(cfg *Config) { cfg.Federation = world })
-		m := d.leader()
+		empty := startClusterIn(t, c.world, 3, func(cfg *Config) { cfg.Federation = peers })
+		m := empty.leader()
 		if err := m.AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 			t.Fatal(err)
 		}
 
-		world.serve(d)
-		_ = m.AcceptUpdate(t.Context(), registry.Update{Province: own, Head: world.own.Head.Raw}) // starts the recovery
-		d.eventually("the local log", func() bool { return logOf(m, own) == world.own.Head.Log })
-		d.awaitRecovery()
-		receipt := d.push(2, "second")
+		peers.connectTo(empty)
+
+		// The unknown local head starts the recovery.
+		_ = m.AcceptUpdate(t.Context(), registry.Update{Province: local, Head: peers.published.Head.Raw})
+		empty.waitFor("the local log", func() bool { return logState(m, local) == peers.published.Head.Log })
+		empty.waitForRecovery()
+		receipt := empty.revoke(2, "second")
 		if receipt.Position != 1 {
 			t.Errorf("position of the next batch = %d, want 1", receipt.Position)
 		}
 
-		if got := d.published().View().Provinces[own].Head.Sequence; got <= world.own.Head.Sequence {
-			t.Errorf("sequence of the next head = %v, want more than %v", got, world.own.Head.Sequence)
+		nextHead := empty.waitForPublication().View().Provinces[local].Head
+		if got := nextHead.Sequence; got <= peers.published.Head.Sequence {
+			t.Errorf("sequence of the next head = %v, want more than %v", got, peers.published.Head.Sequence)
 		}
 	})
 }

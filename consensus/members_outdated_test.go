@@ -15,32 +15,32 @@ import (
 func TestOutdatedNodeWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const next = national.NewestFormatVersion + 1
-		reads := map[string]int{"n1": next, "n2": next, "n3": next - 1}
-		c := startCluster(t, 3, func(cfg *Config) { cfg.MaxFormatVersion = reads[cfg.NodeID] })
-		c.begin()
+		maxFormatVersions := map[string]int{"n1": next, "n2": next, "n3": next - 1}
+		c := startCluster(t, 3, func(cfg *Config) { cfg.MaxFormatVersion = maxFormatVersions[cfg.NodeID] })
+		c.publishInitialLists()
 		old := c.nodes[2]
 		raise := c.world.NextNational(func(l *national.List) { l.Policy.FormatVersion = next })
 		if err := c.leader().AcceptNationalLists(t.Context(), [][]byte{raise.Raw}); err != nil && c.leader() != old {
 			t.Fatal(err)
 		}
 
-		c.eventually("the list on the old node", func() bool { return old.View().UnsupportedFormatVersion() == next })
-		at := old.View().AppliedIndex
-		err := old.PublishTrustList(t.Context(), c.world.Provinces[own].NextList(nil).Raw)
-		if codeOf(err) != trust.NotReady {
+		c.waitFor("the list on the old node", func() bool { return old.View().UnsupportedFormatVersion() == next })
+		stalledIndex := old.View().AppliedIndex
+		err := old.PublishTrustList(t.Context(), c.world.Provinces[local].NextList(nil).Raw)
+		if refusalCode(err) != trust.NotReady {
 			t.Errorf("PublishTrustList() on an outdated node = %v, want %s", err, trust.NotReady)
 		}
 
-		c.eventually("a leader that takes writes", func() bool { return c.leader() != old })
+		c.waitFor("a leader that takes writes", func() bool { return c.leader() != old })
 		newer := c.leader()
-		if err := newer.PublishTrustList(t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {
+		if err := newer.PublishTrustList(t.Context(), c.world.Provinces[local].NextList(nil).Raw); err != nil {
 			t.Fatalf("PublishTrustList() beside an outdated node = %v", err)
 		}
 
 		time.Sleep(time.Minute)
-		if got := old.View().AppliedIndex; got != at {
+		if got := old.View().AppliedIndex; got != stalledIndex {
 			t.Errorf("the outdated node stands at entry %d, want %d: the backup does not list the rules for more",
-				got, at)
+				got, stalledIndex)
 		}
 
 		age := old.View().NationalAge(consensustest.StartTime)
@@ -53,9 +53,9 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		}
 
 		c.stop(old)
-		reads["n3"] = next
+		maxFormatVersions["n3"] = next
 		c.start(old)
-		c.settle()
-		c.checkEqual()
+		c.waitForReplication()
+		c.assertStatesEqual()
 	})
 }

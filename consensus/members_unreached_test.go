@@ -15,7 +15,7 @@ import (
 
 // An isolated node reports each unreachable member with its address and the error.
 func TestUnreachableMembersAreNamed(t *testing.T) {
-	cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
+	cfg := newDiskConfig(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 	cfg.Members = []Member{
 		{ID: "n1", Address: freeports.Address()},
 		{ID: "n2", Address: freeports.Address()},
@@ -32,22 +32,22 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 
-	limit := time.After(time.Minute)
+	timeout := time.After(time.Minute)
 	for named := false; !named; {
 		select {
 		case <-tick.C:
-		case <-limit:
+		case <-timeout:
 			t.Fatalf("after a minute UnreachableMembers() = %+v, want n2 and n3 with address and reason",
 				r.network.UnreachableMembers())
 		}
 
-		silent := r.network.UnreachableMembers()
-		named = len(silent) == 2
+		unreachable := r.network.UnreachableMembers()
+		named = len(unreachable) == 2
 		for i, m := range cfg.Members[1:] {
 			named = named &&
-				strings.HasPrefix(silent[i].Description, m.ID+" at "+m.Address+": ") &&
-				strings.Contains(silent[i].Description, "refused") &&
-				silent[i].Remedy == members.RemedyNodesDown
+				strings.HasPrefix(unreachable[i].Description, m.ID+" at "+m.Address+": ") &&
+				strings.Contains(unreachable[i].Description, "refused") &&
+				unreachable[i].Remedy == members.RemedyNodesDown
 		}
 	}
 
@@ -70,7 +70,7 @@ func TestRunningNodeIsNotMissing(t *testing.T) {
 	}
 	var nodes []*Registry
 	for _, m := range members[:2] {
-		cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
+		cfg := newDiskConfig(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 		cfg.NodeID = m.ID
 		cfg.BindAddr = m.Address
 		cfg.Members = members
@@ -86,7 +86,7 @@ func TestRunningNodeIsNotMissing(t *testing.T) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 
-	limit := time.After(time.Minute)
+	timeout := time.After(time.Minute)
 	for {
 		missing := nodes[0].UnhealthyMembers(t.Context())
 		if len(missing) == 1 && missing[0].ID == "n3" {
@@ -95,7 +95,7 @@ func TestRunningNodeIsNotMissing(t *testing.T) {
 
 		select {
 		case <-tick.C:
-		case <-limit:
+		case <-timeout:
 			t.Fatalf("after a minute UnhealthyMembers() = %+v, want n3 alone", missing)
 		}
 	}

@@ -21,12 +21,16 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const nextVersion = state.MaxClusterVersion + 1
+// Values for Config.MaxClusterVersion.
+const (
+	thisBuild   = 0 // the default
+	nextVersion = state.MaxClusterVersion + 1
+)
 
-func wantVersion(t *testing.T, c *cluster, want uint64) {
+func assertClusterVersion(t *testing.T, c *cluster, want uint64) {
 	t.Helper()
-	c.settle()
-	c.checkEqual()
+	c.waitForReplication()
+	c.assertStatesEqual()
 	for _, m := range c.nodes {
 		if v, err := m.Cluster().Versions(t.Context()); err != nil || v.InForce != want {
 			t.Fatalf("%s: Versions() = %+v, %v, want %d in force", m.id, v, err, want)
@@ -34,75 +38,74 @@ func wantVersion(t *testing.T, c *cluster, want uint64) {
 	}
 }
 
-func wantNewer(t *testing.T, err error) {
+func assertUpgradeRequired(t *testing.T, err error) {
 	t.Helper()
 	if stop, ok := errors.AsType[*StopError](err); !ok || stop.Code != ExitUpgradeRequired {
 		t.Fatalf("got %v, want exit code %d", err, ExitUpgradeRequired)
 	}
 }
 
-// The clocks jump a day at a time. The nodes lead in turn.
+// A cluster with mixed builds keeps working for a week, whichever node leads. The upgrade can be
+// finalized only when all nodes run the new build. An old build then rejects the cluster's data.
 func TestUpgradeInterruptedForAWeek(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		supports := map[string]uint64{}
+		maxVersion := map[string]uint64{}
 		var days atomic.Int64
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.MaxClusterVersion = supports[cfg.NodeID]
+			cfg.MaxClusterVersion = maxVersion[cfg.NodeID]
 			cfg.Clock = func() time.Time { return time.Now().AddDate(0, 0, int(days.Load())) }
 		})
 
-		c.begin()
-		install := func(m *node, version uint64) {
+		c.publishInitialLists()
+		restartWithMaxVersion := func(m *node, version uint64) {
 			c.stop(m)
-			supports[m.id] = version
+			maxVersion[m.id] = version
 			c.start(m)
-			wantVersion(t, c, 1)
+			assertClusterVersion(t, c, 1)
 		}
 
-		install(c.nodes[0], nextVersion)
+		restartWithMaxVersion(c.nodes[0], nextVersion)
 		for day := range uint64(7) {
 			days.Add(1)
 			time.Sleep(20 * time.Second)
 			m := c.nodes[day%3]
-			c.eventually("the leader of the day", func() bool {
+			c.waitFor("the leader of the day", func() bool {
 				_ = m.Cluster().TransferLeader(ctx, m.id)
 				return c.leader() == m
 			})
 
-			_, err := m.AppendBatch(
-				ctx,
-				c.world.Provinces[own].SignBatch(day+1, consensustest.Revocation(fmt.Sprint(day))),
-			)
+			batch := c.world.Provinces[local].SignBatch(day+1, consensustest.Revocation(fmt.Sprint(day)))
+			_, err := m.AppendBatch(ctx, batch)
 			if err != nil {
 				t.Fatalf("day %d: %v", day, err)
 			}
 
-			wantCode(t, "FinalizeUpgrade() beside old nodes", m.Cluster().FinalizeUpgrade(ctx), trust.Behind)
-			wantVersion(t, c, 1)
+			assertRefused(t, "FinalizeUpgrade() beside old nodes", m.Cluster().FinalizeUpgrade(ctx), trust.Behind)
+			assertClusterVersion(t, c, 1)
 		}
 
-		install(c.nodes[0], 0)
+		restartWithMaxVersion(c.nodes[0], thisBuild)
 		for _, m := range c.nodes {
-			install(m, nextVersion)
+			restartWithMaxVersion(m, nextVersion)
 		}
 
 		down := c.follower()
 		c.stop(down)
-		wantCode(t, "FinalizeUpgrade() with a node down", c.leader().Cluster().FinalizeUpgrade(ctx), trust.Behind)
-		install(down, nextVersion)
+		assertRefused(t, "FinalizeUpgrade() with a node down", c.leader().Cluster().FinalizeUpgrade(ctx), trust.Behind)
+		restartWithMaxVersion(down, nextVersion)
 		for range 2 {
 			if err := c.follower().Cluster().FinalizeUpgrade(ctx); err != nil {
 				t.Fatal(err)
 			}
 
-			wantVersion(t, c, nextVersion)
+			assertClusterVersion(t, c, nextVersion)
 		}
 
 		old := c.config(down)
-		old.MaxClusterVersion = 0
+		old.MaxClusterVersion = thisBuild
 		old.FS = vfs.NewMem()
-		_, err := repair.Restore(old, bytes.NewReader(backupOf(t, down)), repair.RestoreOptions{})
+		_, err := repair.Restore(old, bytes.NewReader(takeBackup(t, down)), repair.RestoreOptions{})
 		if !errors.Is(err, state.ErrNeedsNewerRelease) {
 			t.Errorf("Restore() by an old build = %v, want %v", err, state.ErrNeedsNewerRelease)
 		}
@@ -116,19 +119,19 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 		}
 
 		_, err = Open(old)
-		wantNewer(t, err)
+		assertUpgradeRequired(t, err)
 	})
 }
 
-// An old build meets a newer version if it joins later, or is installed between the leader's poll
-// and the commit.
+// An old build stops when it receives a newer cluster version, by log or by snapshot. That happens
+// if it joins later, or is installed between the leader's poll and the commit.
 func TestOldBuildInANewerCluster(t *testing.T) {
 	for _, snapshot := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			supports := uint64(nextVersion)
-			c := startCluster(t, 3, func(cfg *Config) { cfg.MaxClusterVersion = supports })
-			c.begin()
-			c.settle()
+			maxVersion := uint64(nextVersion)
+			c := startCluster(t, 3, func(cfg *Config) { cfg.MaxClusterVersion = maxVersion })
+			c.publishInitialLists()
+			c.waitForReplication()
 			old := c.follower()
 			leader := c.leader()
 			c.stop(old)
@@ -146,21 +149,21 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 				}
 			}
 
-			supports = 0
+			maxVersion = thisBuild
 			c.start(old)
-			c.eventually("the old build to stop", func() bool { return old.replica.Supervisor().Failure() != nil })
+			c.waitFor("the old build to stop", func() bool { return old.replica.Supervisor().Failure() != nil })
 			failure := old.replica.Supervisor().Failure()
-			wantNewer(t, failure)
+			assertUpgradeRequired(t, failure)
 			if strings.Contains(failure.Error(), "restored state") != snapshot {
 				t.Errorf("with snapshot %v it stopped for: %v", snapshot, failure)
 			}
 
 			c.stop(old)
 			_, err := Open(c.config(old))
-			wantNewer(t, err)
-			supports = nextVersion
+			assertUpgradeRequired(t, err)
+			maxVersion = nextVersion
 			c.start(old)
-			wantVersion(t, c, nextVersion)
+			assertClusterVersion(t, c, nextVersion)
 		})
 	}
 }

@@ -8,19 +8,19 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// A restarted node reports CaughtUp only after it has applied the entries that it missed.
+// A restarted node reports HasCaughtUp only after it has applied the entries that it missed.
 func TestCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		for _, m := range c.nodes {
-			c.eventually(m.id+" to have caught up", m.HasCaughtUp)
+			c.waitFor(m.id+" to have caught up", m.HasCaughtUp)
 		}
 
 		m := c.follower()
 		c.stop(m)
-		receipt, err := c.leader().
-			AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("1")))
+		batch := c.world.Provinces[local].SignBatch(1, consensustest.Revocation("1"))
+		receipt, err := c.leader().AppendBatch(t.Context(), batch)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -29,13 +29,13 @@ func TestCaughtUp(t *testing.T) {
 		c.disconnect(m)
 		time.Sleep(time.Minute)
 		if m.HasCaughtUp() {
-			t.Errorf("CaughtUp() = true without a leader, with %d applied", m.View().AppliedIndex)
+			t.Errorf("HasCaughtUp() = true without a leader, with %d applied", m.View().AppliedIndex)
 		}
 
-		c.join(m)
-		c.eventually("it to have caught up", m.HasCaughtUp)
+		c.reconnect(m)
+		c.waitFor("it to have caught up", m.HasCaughtUp)
 		if got := m.View().AppliedIndex; got < receipt.RaftIndex {
-			t.Errorf("CaughtUp() = true with %d applied, want at least %d", got, receipt.RaftIndex)
+			t.Errorf("HasCaughtUp() = true with %d applied, want at least %d", got, receipt.RaftIndex)
 		}
 	})
 }

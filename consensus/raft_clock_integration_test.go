@@ -24,10 +24,10 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 			cfg.PeerClockOffset = func() (time.Duration, bool) { return time.Duration(behind.Load()), known.Load() }
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
-		sequence := func() uint64 {
-			if h := m.View().Provinces[own].Head; h != nil {
+		headSequence := func() uint64 {
+			if h := m.View().Provinces[local].Head; h != nil {
 				return h.Sequence
 			}
 
@@ -35,9 +35,9 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 		}
 
 		for _, test := range []struct {
-			behind time.Duration
-			known  bool
-			signs  bool
+			behind      time.Duration
+			known       bool
+			wantSigning bool
 		}{
 			{0, false, true}, {time.Hour, false, true}, {30 * time.Second, true, true}, {-30 * time.Second, true, true},
 			{31 * time.Second, true, false}, {-31 * time.Second, true, false}, {0, true, true},
@@ -45,33 +45,36 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 			behind.Store(int64(test.behind))
 			known.Store(test.known)
 			time.Sleep(5 * time.Second)
-			before := sequence()
+			before := headSequence()
 			time.Sleep(2 * time.Minute)
-			if got := sequence() > before; got != test.signs {
+			if got := headSequence() > before; got != test.wantSigning {
 				t.Errorf("clock off by %s (known %v): heads were signed: %v, want %v",
-					test.behind, test.known, got, test.signs)
+					test.behind, test.known, got, test.wantSigning)
 			}
 
-			if doubt := m.Health().ClockProblem; (doubt == "") != test.signs {
-				t.Errorf("clock off by %s (known %v): Health().Clock = %q", test.behind, test.known, doubt)
+			if problem := m.Health().ClockProblem; (problem == "") != test.wantSigning {
+				t.Errorf("clock off by %s (known %v): Health().Clock = %q", test.behind, test.known, problem)
 			}
 
 			_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
 				consensustest.Revocation("o" + test.behind.String() + "x"),
 			})
-			want := trust.RefusalCode("")
-			if (test.signs && err != nil) || (!test.signs && codeOf(err) != trust.NotReady) {
-				t.Errorf("clock off by %s: AppendEvents() = %v, want %q", test.behind, err, want)
+			if test.wantSigning && err != nil {
+				t.Errorf("clock off by %s: AppendEvents() = %v, want nil", test.behind, err)
 			}
 
-			if !test.signs && !strings.Contains(err.Error(), "will not sign anything") {
+			if !test.wantSigning && refusalCode(err) != trust.NotReady {
+				t.Fatalf("clock off by %s: AppendEvents() = %v, want %s", test.behind, err, trust.NotReady)
+			}
+
+			if !test.wantSigning && !strings.Contains(err.Error(), "will not sign anything") {
 				t.Errorf("AppendEvents() = %v, want why", err)
 			}
 		}
 
 		behind.Store(int64(time.Hour))
 		known.Store(true)
-		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
+		_, err := m.AppendBatch(t.Context(), c.world.Provinces[local].SignBatch(1, consensustest.Revocation("a")))
 		if err != nil {
 			t.Errorf("AppendBatch() of what an authority signed = %v", err)
 		}
@@ -81,26 +84,24 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 // A leader with a wrong clock steps down before it logs a time, whether the clock was wrong at the
 // election or jumped later. No other node doubts its own clock.
 func TestLeaderWithAWrongClock(t *testing.T) {
-	for _, off := range []time.Duration{10 * time.Minute, 8 * time.Hour, -time.Hour} {
-		t.Run(off.String(), func(t *testing.T) {
+	for _, offset := range []time.Duration{10 * time.Minute, 8 * time.Hour, -time.Hour} {
+		t.Run(offset.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				all := ownClocks{}
-				c := startCluster(t, 3, all.set)
-				c.begin()
-				c.push(1, "before")
-				led := c.leader()
-				all[led.cfg.NodeID].jump(off)
+				clocks := nodeClocks{}
+				c := startCluster(t, 3, clocks.configure)
+				c.publishInitialLists()
+				c.revoke(1, "before")
+				oldLeader := c.leader()
+				clocks[oldLeader.cfg.NodeID].jump(offset)
 				follower := c.follower() // its clock must be right, because a node rejects future times
-				_, err := follower.AppendBatch(
-					t.Context(),
-					c.world.Provinces[own].SignBatch(2, consensustest.Revocation("after the jump")),
-				)
+				batch := c.world.Provinces[local].SignBatch(2, consensustest.Revocation("after the jump"))
+				_, err := follower.AppendBatch(t.Context(), batch)
 				if err != nil {
 					t.Fatal(err)
 				}
 
-				if next := c.leader(); next == led {
-					t.Errorf("%s still leads with a clock that is %s off", led.cfg.NodeID, off)
+				if next := c.leader(); next == oldLeader {
+					t.Errorf("%s still leads with a clock that is %s off", oldLeader.cfg.NodeID, offset)
 				}
 
 				time.Sleep(time.Minute)

@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// ownClocks gives each node of a cluster a clock of its own.
-type ownClocks map[string]*jumpingClock
+// nodeClocks gives each node of a cluster a clock of its own.
+type nodeClocks map[string]*jumpingClock
 
-func (c ownClocks) set(cfg *Config) {
+func (c nodeClocks) configure(cfg *Config) {
 	if c[cfg.NodeID] == nil {
 		c[cfg.NodeID] = new(jumpingClock)
 	}
@@ -28,36 +28,36 @@ func (c ownClocks) set(cfg *Config) {
 // If all clocks differ, nothing is written until they agree or the other provinces decide.
 func TestNobodyKnowsTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var known atomic.Bool
-		all := ownClocks{}
+		var hasPeerOffset atomic.Bool
+		clocks := nodeClocks{}
 		c := startCluster(t, 3, func(cfg *Config) {
-			all.set(cfg)
-			clock := all[cfg.NodeID]
+			clocks.configure(cfg)
+			clock := clocks[cfg.NodeID]
 			cfg.PeerClockOffset = func() (time.Duration, bool) {
-				return -time.Duration(clock.ahead.Load()), known.Load()
+				return -time.Duration(clock.ahead.Load()), hasPeerOffset.Load()
 			}
 		})
 
-		c.begin()
-		c.push(1, "before")
-		led := c.leader()
+		c.publishInitialLists()
+		c.revoke(1, "before")
+		leaderNode := c.leader()
 		ahead := time.Hour
 		for _, m := range c.nodes {
-			if m != led {
-				all[m.cfg.NodeID].jump(ahead)
+			if m != leaderNode {
+				clocks[m.cfg.NodeID].jump(ahead)
 				ahead *= 2
 			}
 		}
 
 		time.Sleep(2 * leader.ClockReadingLifetime)
-		batch := c.world.Provinces[own].SignBatch(2, consensustest.Revocation("x"))
-		_, err := led.AppendBatch(t.Context(), batch)
-		if codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "this cluster's clocks differ") {
+		batch := c.world.Provinces[local].SignBatch(2, consensustest.Revocation("x"))
+		_, err := leaderNode.AppendBatch(t.Context(), batch)
+		if refusalCode(err) != trust.NotReady || !strings.Contains(err.Error(), "this cluster's clocks differ") {
 			t.Errorf("AppendBatch with three clocks of three times = %v, want a refusal that says so", err)
 		}
 
-		known.Store(true)
-		if _, err := led.AppendBatch(t.Context(), batch); err != nil {
+		hasPeerOffset.Store(true)
+		if _, err := leaderNode.AppendBatch(t.Context(), batch); err != nil {
 			t.Errorf("AppendBatch once the other provinces have told the time = %v", err)
 		}
 	})
@@ -67,10 +67,10 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 func TestFutureTimeIsReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock) // all nodes have the same: nobody contradicts it
-		c := startCluster(t, 3, clock.set)
-		c.begin()
+		c := startCluster(t, 3, clock.configure)
+		c.publishInitialLists()
 		clock.jump(8 * time.Hour)
-		c.push(1, "in a time to come")
+		c.revoke(1, "in a time to come")
 		clock.jump(-8 * time.Hour)
 		time.Sleep(2 * time.Minute)
 		for _, m := range c.nodes {
@@ -81,13 +81,13 @@ func TestFutureTimeIsReset(t *testing.T) {
 	})
 }
 
-// Machines that start one after the other with the same wrong time, such as the local one, do not
-// confirm each other's.
+// Two nodes have the same clock error one after the other, for example from a wrong time zone. The
+// old reading of the first clock must not confirm the second.
 func TestTwoWrongClocksInTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := ownClocks{}
-		c := startCluster(t, 3, all.set)
-		c.begin()
+		clocks := nodeClocks{}
+		c := startCluster(t, 3, clocks.configure)
+		c.publishInitialLists()
 		m := c.leader()
 		var other *node
 		for _, n := range c.nodes {
@@ -96,12 +96,12 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 			}
 		}
 
-		all[other.cfg.NodeID].jump(8 * time.Hour)
+		clocks[other.cfg.NodeID].jump(8 * time.Hour)
 		time.Sleep(leader.ClockReadingLifetime)
-		c.push(1, "while a follower is wrong")
-		all[other.cfg.NodeID].jump(-8 * time.Hour)
-		all[m.cfg.NodeID].jump(8 * time.Hour)
-		c.push(2, "while the leader is wrong")
+		c.revoke(1, "while a follower is wrong")
+		clocks[other.cfg.NodeID].jump(-8 * time.Hour)
+		clocks[m.cfg.NodeID].jump(8 * time.Hour)
+		c.revoke(2, "while the leader is wrong")
 		if newest := c.leader().View().LatestCommandTime; newest > now() {
 			t.Errorf("the latest time is %s, now is %s", newest, now())
 		}
@@ -113,14 +113,14 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 func TestTimeOfAClockThatWasMoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		synctest.Wait()
 		before := m.View()
-		for _, off := range []trust.Time{-3600, 120} {
-			_, err := m.leader.Proposer.Commit(t.Context(), &state.ResetTime{Now: now() + off})
+		for _, offset := range []trust.Time{-3600, 120} {
+			_, err := m.leader.Proposer.Commit(t.Context(), &state.ResetTime{Now: now() + offset})
 			if !errors.Is(err, ErrNoLeader) {
-				t.Errorf("a command with a time %d s off = %v, want %v", off, err, ErrNoLeader)
+				t.Errorf("a command with a time %d s off = %v, want %v", offset, err, ErrNoLeader)
 			}
 		}
 
@@ -140,19 +140,19 @@ func TestTimeOfAClockThatWasMoved(t *testing.T) {
 func TestNewEpochDropsFutureTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)
-		c := startCluster(t, 3, clock.set)
-		c.begin()
-		accepted := logOf(c.leader(), own)
+		c := startCluster(t, 3, clock.configure)
+		c.publishInitialLists()
+		accepted := logState(c.leader(), local)
 		clock.jump(8 * time.Hour)
-		c.push(1, "while ahead")
+		c.revoke(1, "while ahead")
 		time.Sleep(5 * time.Second)
 		clock.jump(-8 * time.Hour)
 		time.Sleep(2 * time.Minute)
-		c.newEpoch(own, accepted)
-		c.publishIn(2)
-		c.push(2, "afterwards")
+		c.startEpoch(local, accepted)
+		c.publishFirstListOfEpoch(2)
+		c.revoke(2, "afterwards")
 		time.Sleep(5 * time.Second)
-		h := c.leader().View().Provinces[own].Head
+		h := c.leader().View().Provinces[local].Head
 		if h.Epoch != 2 {
 			t.Errorf("epoch of the head = %d, want 2", h.Epoch)
 		}
@@ -171,11 +171,11 @@ func TestNewEpochDropsFutureTimes(t *testing.T) {
 // partition. The other nodes never doubt theirs.
 func TestFollowerWithAWrongClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := ownClocks{}
-		c := startCluster(t, 3, all.set)
-		c.begin()
+		clocks := nodeClocks{}
+		c := startCluster(t, 3, clocks.configure)
+		c.publishInitialLists()
 		m := c.follower()
-		check := func(when string, after time.Duration, wrong *node) {
+		assertClockInDoubtOnlyOn := func(when string, after time.Duration, wrong *node) {
 			t.Helper()
 			time.Sleep(after)
 			for _, n := range c.nodes {
@@ -186,16 +186,16 @@ func TestFollowerWithAWrongClock(t *testing.T) {
 			}
 		}
 
-		all[m.id].jump(8 * time.Hour)
-		check("after the jump", time.Second, m)
+		clocks[m.id].jump(8 * time.Hour)
+		assertClockInDoubtOnlyOn("after the jump", time.Second, m)
 		c.stop(m)
 		c.start(m)
-		check("after a restart", time.Second, m)
+		assertClockInDoubtOnlyOn("after a restart", time.Second, m)
 		c.disconnect(m)
-		check("in a network partition", time.Minute, m)
-		c.join(m)
-		all[m.id].jump(-8 * time.Hour)
-		check("after the correction", 5*time.Second, nil)
+		assertClockInDoubtOnlyOn("in a network partition", time.Minute, m)
+		c.reconnect(m)
+		clocks[m.id].jump(-8 * time.Hour)
+		assertClockInDoubtOnlyOn("after the correction", 5*time.Second, nil)
 	})
 }
 
@@ -204,13 +204,13 @@ func TestFollowerWithAWrongClock(t *testing.T) {
 func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)
-		var behind atomic.Int64
+		var peerOffset atomic.Int64
 		c := startCluster(t, 3, func(cfg *Config) {
-			clock.set(cfg)
-			cfg.PeerClockOffset = func() (time.Duration, bool) { return time.Duration(behind.Load()), true }
+			clock.configure(cfg)
+			cfg.PeerClockOffset = func() (time.Duration, bool) { return time.Duration(peerOffset.Load()), true }
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		c.world.Admit("510000")
 		c.world.NextNational(nil)
 		if err := c.leader().AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
@@ -221,13 +221,13 @@ func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
 		clock.jump(-8 * time.Hour)
 		c.stop(c.leader()) // a new leader looks at the time at once
 		time.Sleep(10 * time.Second)
-		behind.Store(int64(8 * time.Hour))
+		peerOffset.Store(int64(8 * time.Hour))
 		time.Sleep(time.Minute)
 		if newest := c.leader().View().LatestCommandTime; newest < before {
 			t.Errorf("the newest time is %s, want still %s", newest, before)
 		}
 
-		behind.Store(0) // the other provinces confirm the clock after all
+		peerOffset.Store(0) // the other provinces confirm the clock after all
 		time.Sleep(time.Minute)
 		if newest := c.leader().View().LatestCommandTime; newest >= before {
 			t.Errorf("the newest time is %s, want a reset", newest)

@@ -16,7 +16,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
@@ -26,9 +25,9 @@ func TestCrashWhileInstalling(t *testing.T) {
 	outcomes := map[string]int{}
 
 	// The stride is small enough to reach writes after the switch.
-	for stop, whole := 1, false; !whole; stop += 1 + min(stop, 20)/10 {
+	for crashAt, completed := 1, false; !completed; crashAt += 1 + min(crashAt, 20)/10 {
 		synctest.Test(t, func(t *testing.T) {
-			crash := &crashing{t: t, at: stop}
+			crash := &installCrasher{t: t, atWrite: crashAt}
 			c := startCluster(t, 3, func(cfg *Config) {
 				cfg.SnapshotThreshold = 10
 				cfg.SnapshotInterval = time.Second
@@ -36,32 +35,25 @@ func TestCrashWhileInstalling(t *testing.T) {
 				cfg.FS = errorfs.Wrap(cfg.FS, errorfs.InjectorFunc(crash.inject))
 			})
 
-			c.begin()
+			c.publishInitialLists()
 			m := c.follower()
-			c.settle()
+			c.waitForReplication()
 			c.disconnect(m)
 
-			// or the old state would be the empty one until the log is replayed
+			// Without a sync, the old state would be empty until the log is replayed.
 			if err := m.replica.Store().Sync(); err != nil {
 				t.Fatal(err)
 			}
 
 			for number := range uint64(30) {
-				_, err := c.leader().AppendBatch(
-					t.Context(),
-					c.world.Provinces[own].SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))),
-				)
-				if err != nil {
-					t.Fatal(err)
-				}
-
+				c.revoke(number+1, fmt.Sprint(number))
 				time.Sleep(200 * time.Millisecond)
 			}
 
 			crash.snapshots = m.replica.Snapshots()
 			crash.node.Store(m)
-			c.join(m)
-			c.eventually("the end of the installation", func() bool { return m.replica.Store().RestoreCount() > 0 })
+			c.reconnect(m)
+			c.waitFor("the end of the installation", func() bool { return m.replica.Store().RestoreCount() > 0 })
 			crash.node.Store(nil)
 			c.disconnect(m)
 			c.stop(m)
@@ -71,10 +63,10 @@ func TestCrashWhileInstalling(t *testing.T) {
 			}
 
 			c.start(m)
-			before := m.View().Provinces[own].Log.Size
+			before := m.View().Provinces[local].Log.Size
 			outcomes[fmt.Sprintf("crashed=%v new=%v", crash.fs != nil, before >= 28)]++
-			c.checkEqual()
-			whole = crash.fs == nil // it makes fewer changes than that
+			c.assertStatesEqual()
+			completed = crash.fs == nil // the installation needed fewer writes
 		})
 	}
 
@@ -83,21 +75,22 @@ func TestCrashWhileInstalling(t *testing.T) {
 	}
 }
 
-// crashing copies the files and the log of a node before its at-th change of a file.
-type crashing struct {
-	t    *testing.T
-	node atomic.Pointer[node] // nil: none
-	at   int
+// An installCrasher copies the files and the Raft log of a node just before write number atWrite of
+// a snapshot installation.
+type installCrasher struct {
+	t       *testing.T
+	node    atomic.Pointer[node] // nil: none
+	atWrite int
 
 	snapshots *replica.SnapshotStore // of node; the other nodes read it while that one stops
 
-	mu   sync.Mutex
-	seen int
-	fs   *vfs.MemFS
-	logs *raft.InmemStore
+	mu         sync.Mutex
+	writeCount int
+	fs         *vfs.MemFS
+	logs       *raft.InmemStore
 }
 
-func (c *crashing) inject(op errorfs.Op) error {
+func (c *installCrasher) inject(op errorfs.Op) error {
 	m := c.node.Load()
 	if m == nil || op.Kind.ReadOrWrite() != errorfs.OpIsWrite || strings.HasSuffix(op.Path, "canary") {
 		return nil
@@ -110,10 +103,13 @@ func (c *crashing) inject(op errorfs.Op) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.seen++
-	if c.seen == c.at {
+	c.writeCount++
+	if c.writeCount == c.atWrite {
 		c.logs = copyLogs(m.logs)
-		c.fs = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(uint64(c.at), 1))})
+		c.fs = m.fs.CrashClone(vfs.CrashCloneCfg{
+			UnsyncedDataPercent: 50,
+			RNG:                 rand.New(rand.NewPCG(uint64(c.atWrite), 1)),
+		})
 	}
 
 	return nil

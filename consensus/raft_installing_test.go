@@ -13,10 +13,10 @@ import (
 func TestInstalling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
-		c.push(1, "first")
-		c.published()
+		c.revoke(1, "first")
+		c.waitForPublication()
 		meta, stream, err := m.replica.Snapshots().Open("state")
 		if err != nil {
 			t.Fatal(err)
@@ -28,43 +28,43 @@ func TestInstalling(t *testing.T) {
 		}
 
 		stream.Close()
-		want := m.digest(t)
-		files := len(must(t, m.fs.List, "data/state"))
-		create := func() raft.SnapshotSink {
-			s, err := m.replica.Snapshots().Create(
+		want := m.stateDigest(t)
+		files := len(mustList(t, m.fs.List, "data/state"))
+		createSink := func() raft.SnapshotSink {
+			sink, err := m.replica.Snapshots().Create(
 				1, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil,
 			)
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			return s
+			return sink
 		}
 
 		for at := 0; at < len(archive); at += 1 + len(archive)/60 {
-			for _, spoil := range []bool{true, false} {
+			for _, flipBit := range []bool{true, false} {
 				bad := append([]byte(nil), archive...)
-				if spoil {
+				if flipBit {
 					bad[at] ^= 4
 				} else {
 					bad = bad[:at]
 				}
 
-				s := create()
-				if _, err := s.Write(bad); err != nil || (spoil && at%2 == 0) {
-					s.Cancel()
-				} else if err := s.Close(); err == nil && at > 0 {
-					t.Errorf("Close() with byte %d spoilt=%v = nil, want an error", at, spoil)
+				sink := createSink()
+				if _, err := sink.Write(bad); err != nil || (flipBit && at%2 == 0) {
+					sink.Cancel()
+				} else if err := sink.Close(); err == nil && at > 0 {
+					t.Errorf("Close() with byte %d flipBit=%v = nil, want an error", at, flipBit)
 				}
 
 				if m.Health().IncomingSnapshot != nil {
-					t.Errorf("after byte %d spoilt=%v a snapshot is still on its way", at, spoil)
+					t.Errorf("after byte %d flipBit=%v a snapshot is still on its way", at, flipBit)
 				}
 			}
 		}
 
-		got := m.digest(t)
-		n := len(must(t, m.fs.List, "data/state"))
+		got := m.stateDigest(t)
+		n := len(mustList(t, m.fs.List, "data/state"))
 		if got != want {
 			t.Errorf("after corrupt snapshots: state digest = %v, want %v", got, want)
 		}
@@ -73,46 +73,46 @@ func TestInstalling(t *testing.T) {
 			t.Errorf("after corrupt snapshots: number of files = %v, want %v", n, files)
 		}
 
-		s := create()
-		if _, err := s.Write(archive[:len(archive)/2]); err != nil {
+		sink := createSink()
+		if _, err := sink.Write(archive[:len(archive)/2]); err != nil {
 			t.Fatal(err)
 		}
 
 		synctest.Wait() // the header is read
-		now := m.Health().IncomingSnapshot
-		if now == nil {
+		progress := m.Health().IncomingSnapshot
+		if progress == nil {
 			t.Fatal("halfway: IncomingSnapshot is nil")
 		}
 
-		if now.Phase != "receiving" {
-			t.Errorf("halfway: Phase = %q, want receiving", now.Phase)
+		if progress.Phase != "receiving" {
+			t.Errorf("halfway: Phase = %q, want receiving", progress.Phase)
 		}
 
-		if now.ReceivedBytes != uint64(len(archive)/2) {
-			t.Errorf("halfway: ReceivedBytes = %d, want %d", now.ReceivedBytes, uint64(len(archive)/2))
+		if progress.ReceivedBytes != uint64(len(archive)/2) {
+			t.Errorf("halfway: ReceivedBytes = %d, want %d", progress.ReceivedBytes, uint64(len(archive)/2))
 		}
 
-		if now.ExpectedBytes != uint64(len(archive)) {
-			t.Errorf("halfway: ExpectedBytes = %d, want %d", now.ExpectedBytes, uint64(len(archive)))
+		if progress.ExpectedBytes != uint64(len(archive)) {
+			t.Errorf("halfway: ExpectedBytes = %d, want %d", progress.ExpectedBytes, uint64(len(archive)))
 		}
 
-		if now.Index != meta.Index {
-			t.Errorf("halfway: Index = %v, want %v", now.Index, meta.Index)
+		if progress.Index != meta.Index {
+			t.Errorf("halfway: Index = %v, want %v", progress.Index, meta.Index)
 		}
 
-		if _, err := s.Write(archive[len(archive)/2:]); err != nil {
+		if _, err := sink.Write(archive[len(archive)/2:]); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := s.Close(); err != nil {
+		if err := sink.Close(); err != nil {
 			t.Fatal(err)
 		}
 
-		if now := m.Health().IncomingSnapshot; now.Phase != "installing" {
-			t.Errorf("phase of a whole snapshot = %q, want %q", now.Phase, "installing")
+		if progress := m.Health().IncomingSnapshot; progress.Phase != "installing" {
+			t.Errorf("phase of a whole snapshot = %q, want %q", progress.Phase, "installing")
 		}
 
-		if got := m.digest(t); got != want {
+		if got := m.stateDigest(t); got != want {
 			t.Errorf("the state before the snapshot is installed = %s, want %s", got, want)
 		}
 	})

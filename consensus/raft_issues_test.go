@@ -21,8 +21,8 @@ import (
 func TestRaft697DivergentTail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { cfg.MaxLogBytes = 8 << 10 })
-		c.begin()
-		c.settle()
+		c.publishInitialLists()
+		c.waitForReplication()
 		old := c.leader()
 		c.disconnect(old)
 		before, _ := old.logs.LastIndex()
@@ -38,7 +38,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 			t.Fatalf("the tail of the deposed leader has %d entries, want about %d", n, replica.MaxWritesInFlight)
 		}
 
-		p := c.world.Provinces[own]
+		p := c.world.Provinces[local]
 		next := c.leader()
 		for number := uint64(1); ; number++ {
 			_, err := next.AppendBatch(t.Context(), p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number))))
@@ -51,8 +51,8 @@ func TestRaft697DivergentTail(t *testing.T) {
 			}
 		}
 
-		c.join(old)
-		c.checkEqual()
+		c.reconnect(old)
+		c.assertStatesEqual()
 		if n, _ := old.replica.Snapshots().Stats(); n != 1 {
 			t.Errorf("the deposed leader installed %d snapshots, want 1", n)
 		}
@@ -69,32 +69,32 @@ func TestRaft697DivergentTail(t *testing.T) {
 			t.Log(err) // a refusal is an entry too
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 		if n, _ := old.replica.Snapshots().Stats(); n != 1 {
 			t.Errorf("snapshots after an additional entry = %d, want 1", n)
 		}
 
 		c.stop(old)
 		c.start(old)
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
-// A fastPath is a transport in memory that, like Raft's TCP transport, accepts a handler for
+// A fastPathTransport is a transport in memory that, like Raft's TCP transport, accepts a handler for
 // heartbeats.
-type fastPath struct {
+type fastPathTransport struct {
 	*raft.InmemTransport
 	handler func(raft.RPC) // nil: heartbeats queue for the main loop
 }
 
-func (f *fastPath) SetHeartbeatHandler(handler func(raft.RPC)) { f.handler = handler }
+func (f *fastPathTransport) SetHeartbeatHandler(handler func(raft.RPC)) { f.handler = handler }
 
 // hashicorp/raft#695: a paused leader wakes up to its successor's heartbeat while a write is under
 // way. If the heartbeat changes the term beside the main loop, the write gets the index and term of
 // an entry of the successor, and replaces an acknowledged revocation.
 func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var path fastPath
+		var path fastPathTransport
 		c := startCluster(t, 3, func(cfg *Config) {
 			if cfg.NodeID == "n1" { // its lease outlasts the election of a successor, as if its process were paused
 				path.InmemTransport = cfg.Transport.(*raft.InmemTransport)
@@ -104,17 +104,17 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 			}
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		paused := c.nodes[0]
 		if err := c.leader().Cluster().TransferLeader(t.Context(), paused.id); err != nil {
 			t.Fatal(err)
 		}
 
-		c.eventually("n1 to lead", func() bool { return paused.leader.Proposer.IsReady() })
-		c.published()
-		c.settle()
+		c.waitFor("n1 to lead", func() bool { return paused.leader.Proposer.IsReady() })
+		c.waitForPublication()
+		c.waitForReplication()
 		c.disconnect(paused)
-		c.push(1, "acknowledged")
+		c.revoke(1, "acknowledged")
 		successor := c.leader()
 		if !paused.replica.IsLeader() {
 			t.Fatal("the old leader has stepped down by itself: the situation is not the one of the issue")
@@ -137,7 +137,7 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 
 		write := &state.AppendBatches{
 			Now:     now(),
-			Batches: [][]byte{c.world.Provinces[own].SignBatch(1, consensustest.Revocation("under way"))},
+			Batches: [][]byte{c.world.Provinces[local].SignBatch(1, consensustest.Revocation("under way"))},
 		}
 		if _, err := paused.leader.Proposer.Propose(ctx, write); err == nil {
 			t.Fatal("Propose() at a deposed leader = nil, want an error")
@@ -153,21 +153,21 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 			t.Fatalf("two different entries %d have the term %d, so Raft takes one for the other", index, ours.Term)
 		}
 
-		c.join(paused)
-		c.checkEqual()
-		checkEvents(t, paused, own, consensustest.Revocation("acknowledged"), 1)
-		checkEvents(t, paused, own, consensustest.Revocation("under way"), 0)
+		c.reconnect(paused)
+		c.assertStatesEqual()
+		assertEventCount(t, paused, local, consensustest.Revocation("acknowledged"), 1)
+		assertEventCount(t, paused, local, consensustest.Revocation("under way"), 0)
 	})
 }
 
-// hungLogs is a Raft log whose writes block.
-type hungLogs struct {
+// hangingLogStore is a Raft log whose writes block.
+type hangingLogStore struct {
 	replica.LogStore
 	hang    *atomic.Bool
 	release chan struct{}
 }
 
-func (l hungLogs) StoreLogs(e []*raft.Log) error {
+func (l hangingLogStore) StoreLogs(e []*raft.Log) error {
 	if l.hang.Load() {
 		<-l.release
 		return errors.New("the disk hung")
@@ -181,7 +181,7 @@ func (l hungLogs) StoreLogs(e []*raft.Log) error {
 // writes, and the others continue.
 func TestRaft503HungLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newAiling()
+		faults := newDiskFaults()
 		var hang [3]atomic.Bool
 		release := make(chan struct{})
 		defer func() {
@@ -191,35 +191,35 @@ func TestRaft503HungLeader(t *testing.T) {
 
 		n := 0
 		c := startCluster(t, 3, func(cfg *Config) {
-			a.edit(cfg)
-			cfg.LogStore = hungLogs{cfg.LogStore, &hang[n%3], release}
+			faults.configure(cfg)
+			cfg.LogStore = hangingLogStore{cfg.LogStore, &hang[n%3], release}
 			n++
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		for i := range c.nodes {
 			hang[i].Store(c.nodes[i] == m)
 		}
 
-		a.mu.Lock()
-		a.hung[m.id] = release
-		a.mu.Unlock()
-		signed := c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a"))
+		faults.mu.Lock()
+		faults.hung[m.id] = release
+		faults.mu.Unlock()
+		signed := c.world.Provinces[local].SignBatch(1, consensustest.Revocation("a"))
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		if receipt, err := m.AppendBatch(ctx, signed); err == nil {
 			t.Errorf("AppendBatch() on a hung disk = %+v, want an error", receipt)
 		}
 
 		cancel()
-		if a.exit(m.id) == 0 {
+		if faults.exitCode(m.id) == 0 {
 			if _, _, self := m.Leader(); !self {
 				t.Error("the leader lost its place by itself: the situation is not the one of the issue")
 			}
 		}
 
-		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != ExitDiskHung {
+		c.waitFor("the process to exit", func() bool { return faults.exitCode(m.id) != 0 })
+		if got := faults.exitCode(m.id); got != ExitDiskHung {
 			t.Errorf("exit code %d, want %d", got, ExitDiskHung)
 		}
 

@@ -27,25 +27,27 @@ func (k gatedKey) Sign(message []byte) ([]byte, error) {
 	return k.key.SignRaw(message)
 }
 
-func gated(key *sm2sig.PrivateKey, gate func() error) *sm2sig.PrivateKey {
+func newGatedKey(key *sm2sig.PrivateKey, gate func() error) *sm2sig.PrivateKey {
 	return sm2sig.NewRemote(key.Public(), gatedKey{key: key, gate: gate})
 }
 
-func (c *cluster) awaitHead(p trust.Province, sequence uint64) {
+func (c *cluster) waitForHead(p trust.Province, sequence uint64) {
 	c.t.Helper()
-	c.eventually("a head of "+string(p), func() bool {
+	c.waitFor("a head of "+string(p), func() bool {
 		p := c.leader().View().Provinces[p]
 		return p != nil && p.Head != nil && p.Head.Sequence >= sequence
 	})
 }
 
+// Leadership moves to the only node that can reach its key server. If no node can, handovers are
+// rate-limited.
 func TestLeadershipFindsAKeyServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var works sync.Map
+		var hasKeyServer sync.Map
 		c := startCluster(t, 3, func(cfg *Config) {
 			id := cfg.NodeID
-			cfg.HeadKeys[0] = gated(cfg.HeadKeys[0], func() error {
-				if _, ok := works.Load(id); !ok {
+			cfg.HeadKeys[0] = newGatedKey(cfg.HeadKeys[0], func() error {
+				if _, ok := hasKeyServer.Load(id); !ok {
 					return sm2sig.ErrUnavailable
 				}
 
@@ -53,7 +55,7 @@ func TestLeadershipFindsAKeyServer(t *testing.T) {
 			})
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		time.Sleep(5 * time.Minute) // in the bubble
 		if term := c.leader().replica.Raft().CurrentTerm(); term > 25 {
 			t.Errorf("term %d after five minutes without any key server, want about three a minute", term)
@@ -61,13 +63,13 @@ func TestLeadershipFindsAKeyServer(t *testing.T) {
 
 		var sequence uint64
 		for _, i := range []int{2, 1, 0} { // against the direction of the handovers
-			works.Clear()
-			works.Store(c.nodes[i].id, true)
-			c.eventually("the node with a key server leads", func() bool { return c.leader() == c.nodes[i] })
-			c.awaitHead(own, sequence+1)
-			sequence = c.leader().View().Provinces[own].Head.Sequence
+			hasKeyServer.Clear()
+			hasKeyServer.Store(c.nodes[i].id, true)
+			c.waitFor("the node with a key server leads", func() bool { return c.leader() == c.nodes[i] })
+			c.waitForHead(local, sequence+1)
+			sequence = c.leader().View().Provinces[local].Head.Sequence
 		}
 
-		c.checkHeads()
+		c.assertHeadsConsistent()
 	})
 }

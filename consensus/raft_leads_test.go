@@ -14,33 +14,33 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 )
 
-// messages notes the messages that were logged.
-type messages struct {
+// A logRecorder is a slog.Handler that records the messages.
+type logRecorder struct {
 	slog.Handler
-	mu   sync.Mutex
-	seen []string
+	mu       sync.Mutex
+	messages []string
 }
 
-func newMessages() *messages { return &messages{Handler: slog.DiscardHandler} }
+func newLogRecorder() *logRecorder { return &logRecorder{Handler: slog.DiscardHandler} }
 
 // Enabled implements slog.Handler.
-func (m *messages) Enabled(context.Context, slog.Level) bool { return true }
+func (m *logRecorder) Enabled(context.Context, slog.Level) bool { return true }
 
 // Handle implements slog.Handler.
-func (m *messages) Handle(_ context.Context, r slog.Record) error {
+func (m *logRecorder) Handle(_ context.Context, r slog.Record) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	m.seen = append(m.seen, r.Message)
+	m.messages = append(m.messages, r.Message)
 	return nil
 }
 
-func (m *messages) count(text string) int {
+func (m *logRecorder) count(text string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	n := 0
-	for _, s := range m.seen {
+	for _, s := range m.messages {
 		if strings.Contains(s, text) {
 			n++
 		}
@@ -51,14 +51,14 @@ func (m *messages) count(text string) int {
 
 // A leader whose barrier fails retries every second, because no election would prompt it.
 func TestLeaderTriesAgain(t *testing.T) {
-	for _, tries := range []int{1, 3} {
-		t.Run(fmt.Sprintf("%d failures", tries), func(t *testing.T) {
+	for _, failures := range []int{1, 3} {
+		t.Run(fmt.Sprintf("%d failures", failures), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				log := newMessages()
+				log := newLogRecorder()
 				c := startCluster(t, 1, func(cfg *Config) { cfg.Logger = slog.New(log) })
 				m := c.nodes[0]
-				m.stop() // before the first election
-				<-m.ran
+				m.cancelRun() // before the first election
+				<-m.runErr
 				var allowed atomic.Bool
 				m.leader.Barrier = func(ctx context.Context) error {
 					if !allowed.Load() { // as if Raft's queue were full
@@ -68,24 +68,24 @@ func TestLeaderTriesAgain(t *testing.T) {
 					return m.replica.Barrier(ctx)
 				}
 
-				m.run()
-				c.eventually("failures to lead",
-					func() bool { return log.count("the leader loop ended early") == tries })
+				m.startRun()
+				c.waitFor("failures to lead",
+					func() bool { return log.count("the leader loop ended early") == failures })
 				if m.leader.Proposer.IsReady() {
 					t.Error("the leader settled without a barrier")
 				}
 
 				allowed.Store(true)
-				begin := time.Now()
-				c.eventually("a leader that leads", func() bool { return m.leader.Proposer.IsReady() })
-				if took := time.Since(begin); took > leader.RetryInterval+100*time.Millisecond {
+				start := time.Now()
+				c.waitFor("the leader to be ready", func() bool { return m.leader.Proposer.IsReady() })
+				if took := time.Since(start); took > leader.RetryInterval+100*time.Millisecond {
 					t.Errorf("it led %s after it could, want within %s", took, leader.RetryInterval)
 				}
 
-				c.begin()
-				c.eventually("a head", func() bool { return m.View().Provinces[own].Head != nil })
-				if got := log.count("the leader loop ended early"); got != tries {
-					t.Errorf("it failed to lead %d times, want %d", got, tries)
+				c.publishInitialLists()
+				c.waitFor("a head", func() bool { return m.View().Provinces[local].Head != nil })
+				if got := log.count("the leader loop ended early"); got != failures {
+					t.Errorf("it failed to lead %d times, want %d", got, failures)
 				}
 			})
 		})
@@ -98,20 +98,20 @@ func TestLeadsAfter(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		first := c.leader()
 		for _, m := range c.nodes {
-			begin := time.Now()
+			start := time.Now()
 			if got := m.replica.IsLeaderAfter(t.Context(), leader.RetryInterval); got != (m == first) {
-				t.Errorf("leadsAfter() on %s = %v, want %v", m.id, got, m == first)
+				t.Errorf("IsLeaderAfter() on %s = %v, want %v", m.id, got, m == first)
 			}
 
-			if took := time.Since(begin); took != leader.RetryInterval {
-				t.Errorf("leadsAfter() took %s, want %s", took, leader.RetryInterval)
+			if took := time.Since(start); took != leader.RetryInterval {
+				t.Errorf("IsLeaderAfter() took %s, want %s", took, leader.RetryInterval)
 			}
 		}
 
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if first.replica.IsLeaderAfter(ctx, time.Hour) {
-			t.Error("leadsAfter(a context that ended) = true")
+			t.Error("IsLeaderAfter(a context that ended) = true")
 		}
 
 		waited := make(chan bool)
@@ -120,7 +120,7 @@ func TestLeadsAfter(t *testing.T) {
 		synctest.Wait()
 		c.stop(first)
 		if <-waited {
-			t.Error("leadsAfter() on a node that was closed = true")
+			t.Error("IsLeaderAfter() on a node that was closed = true")
 		}
 	})
 }

@@ -18,8 +18,8 @@ import (
 func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
-		p := c.world.Provinces[own]
+		c.publishInitialLists()
+		p := c.world.Provinces[local]
 		for number := uint64(1); number <= 30; number++ {
 			writer := c.nodes[number%3]
 			reader := c.nodes[(number+1)%3]
@@ -32,7 +32,7 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 				t.Fatalf("Linearize() on %s = %v", reader.id, err)
 			}
 
-			if got := reader.View().Provinces[own].Log.Size; got < number {
+			if got := reader.View().Provinces[local].Log.Size; got < number {
 				t.Fatalf("%s shows %d batches after Linearize(), %d were acknowledged", reader.id, got, number)
 			}
 
@@ -49,9 +49,9 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 func TestLinearizeOnADeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		old := c.leader()
-		p := c.world.Provinces[own]
+		p := c.world.Provinces[local]
 		if err := old.Linearize(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -72,21 +72,21 @@ func TestLinearizeOnADeposedLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c.join(old)
-		c.eventually("a way to the new leader", func() bool { return old.Linearize(t.Context()) == nil })
-		if got := old.View().Provinces[own].Log.Size; got != 1 {
+		c.reconnect(old)
+		c.waitFor("a way to the new leader", func() bool { return old.Linearize(t.Context()) == nil })
+		if got := old.View().Provinces[local].Log.Size; got != 1 {
 			t.Errorf("the node that came back shows %d batches after Linearize(), want 1", got)
 		}
 	})
 }
 
-// lateResponses delays each response until the gate opens, if there is one.
-type lateResponses struct {
+// delayedResponseTransport delays each response until the gate opens, if there is one.
+type delayedResponseTransport struct {
 	*raft.InmemTransport
 	gate *atomic.Pointer[chan struct{}]
 }
 
-func (l lateResponses) AppendEntries(
+func (l delayedResponseTransport) AppendEntries(
 	id raft.ServerID,
 	to raft.ServerAddress,
 	q *raft.AppendEntriesRequest,
@@ -106,10 +106,10 @@ func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var gate atomic.Pointer[chan struct{}]
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.Transport = lateResponses{cfg.Transport.(*raft.InmemTransport), &gate}
+			cfg.Transport = delayedResponseTransport{cfg.Transport.(*raft.InmemTransport), &gate}
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		old := c.leader()
 		if err := old.Linearize(t.Context()); err != nil {
 			t.Fatal(err)
@@ -127,7 +127,7 @@ func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
 			t.Errorf("Linearize() = %v although no voter has heard from the node since, want ErrNoLeader", err)
 		}
 
-		c.join(old)
+		c.reconnect(old)
 	})
 }
 
@@ -156,9 +156,9 @@ func TestLinearizeWaitsForNoEmptyEntry(t *testing.T) {
 func TestWaitApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
-		receipt, err := c.leader().
-			AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
+		c.publishInitialLists()
+		batch := c.world.Provinces[local].SignBatch(1, consensustest.Revocation("a"))
+		receipt, err := c.leader().AppendBatch(t.Context(), batch)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -168,7 +168,7 @@ func TestWaitApplied(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if got := f.View().Provinces[own].Log.Size; got != 1 {
+		if got := f.View().Provinces[local].Log.Size; got != 1 {
 			t.Errorf("after WaitApplied(%d) the follower shows %d batches, want 1", receipt.RaftIndex, got)
 		}
 

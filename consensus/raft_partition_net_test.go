@@ -15,97 +15,97 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// A network carries Raft traffic and calls. Each direction of each link can be blocked.
-type network struct {
-	c *cluster
+// A partitionNetwork carries Raft traffic and calls. Each direction of each link can be blocked.
+type partitionNetwork struct {
+	cluster *cluster
 
-	mu    sync.Mutex
-	nodes map[string]*Registry
-	cut   map[[2]string]bool // from, to
+	mu      sync.Mutex
+	nodes   map[string]*Registry
+	blocked map[[2]string]bool // from, to
 }
 
-// startNetwork starts a cluster of n nodes whose links can be cut.
-func startNetwork(t *testing.T, n int, edit func(*Config)) *network {
-	w := &network{nodes: map[string]*Registry{}, cut: map[[2]string]bool{}}
-	w.c = startCluster(t, n, func(cfg *Config) {
-		founded(cfg)
-		cfg.Link = line{w, cfg.NodeID}
-		if edit != nil {
-			edit(cfg)
+// startPartitionableCluster starts a cluster of n nodes whose links can be cut.
+func startPartitionableCluster(t *testing.T, n int, configure func(*Config)) *partitionNetwork {
+	network := &partitionNetwork{nodes: map[string]*Registry{}, blocked: map[[2]string]bool{}}
+	network.cluster = startCluster(t, n, func(cfg *Config) {
+		allowMemberChanges(cfg)
+		cfg.Link = partitionLink{network, cfg.NodeID}
+		if configure != nil {
+			configure(cfg)
 		}
 	})
 
-	for _, m := range w.c.nodes {
-		w.add(m)
+	for _, m := range network.cluster.nodes {
+		network.addNode(m)
 	}
 
-	return w
+	return network
 }
 
-// add lets a node that was started be reached.
-func (w *network) add(m *node) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// addNode makes a started node reachable and records its heads.
+func (network *partitionNetwork) addNode(m *node) {
+	network.mu.Lock()
+	defer network.mu.Unlock()
 
-	w.nodes[m.id] = m.Registry
-	w.c.watch(m)
+	network.nodes[m.id] = m.Registry
+	network.cluster.recordHeads(m)
 }
 
-// line carries one node's calls.
-type line struct {
-	w    *network
-	from string
+// partitionLink carries one node's calls.
+type partitionLink struct {
+	network *partitionNetwork
+	from    string
 }
 
 // Call implements transport.Link. A delivered request is executed even if its response is lost.
-func (l line) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
-	r, there := l.w.way(l.from, to)
-	if !there {
-		return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)
+func (l partitionLink) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
+	r, reachable := l.network.route(l.from, to)
+	if !reachable {
+		return nil, fmt.Errorf("%w: there is no route to %s", transport.ErrNotReached, to)
 	}
 
 	answer, err := r.replica.Endpoint().Handlers().Serve(ctx, l.from, kind, request)
-	if _, back := l.w.way(to, l.from); !back {
+	if _, back := l.network.route(to, l.from); !back {
 		return nil, errors.New("no way back from " + to)
 	}
 
 	return answer, err
 }
 
-func (w *network) way(from, to string) (*Registry, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (network *partitionNetwork) route(from, to string) (*Registry, bool) {
+	network.mu.Lock()
+	defer network.mu.Unlock()
 
-	r := w.nodes[to]
-	return r, r != nil && !w.cut[[2]string{from, to}]
+	r := network.nodes[to]
+	return r, r != nil && !network.blocked[[2]string{from, to}]
 }
 
 // block drops the requests of from to to. Its responses still arrive.
-func (w *network) block(from, to *node) {
-	w.mu.Lock()
-	w.cut[[2]string{from.id, to.id}] = true
-	w.mu.Unlock()
+func (network *partitionNetwork) block(from, to *node) {
+	network.mu.Lock()
+	network.blocked[[2]string{from.id, to.id}] = true
+	network.mu.Unlock()
 	from.transport.Disconnect(to.transport.LocalAddr())
 }
 
 // isolate blocks all links of a node.
-func (w *network) isolate(m *node) {
-	for _, o := range w.c.nodes {
+func (network *partitionNetwork) isolate(m *node) {
+	for _, o := range network.cluster.nodes {
 		if o != m && o.Registry != nil {
-			w.block(m, o)
-			w.block(o, m)
+			network.block(m, o)
+			network.block(o, m)
 		}
 	}
 }
 
 // heal removes all blocks.
-func (w *network) heal() {
-	w.mu.Lock()
-	clear(w.cut)
-	w.mu.Unlock()
-	for _, m := range w.c.nodes {
+func (network *partitionNetwork) heal() {
+	network.mu.Lock()
+	clear(network.blocked)
+	network.mu.Unlock()
+	for _, m := range network.cluster.nodes {
 		if m.Registry != nil {
-			w.c.join(m)
+			network.cluster.reconnect(m)
 		}
 	}
 }
@@ -113,71 +113,72 @@ func (w *network) heal() {
 // A workload writes batches through the nodes in turn and reads concurrently. Every linearizable
 // read must show all batches that were acknowledged before it began.
 type workload struct {
-	w     *network
-	ctx   context.Context
-	stop  context.CancelFunc
-	ended sync.WaitGroup
+	network *partitionNetwork
+	ctx     context.Context
+	stop    context.CancelFunc
+	workers sync.WaitGroup
 
-	acked       atomic.Uint64 // batches
-	reads, none atomic.Int64  // linearizable reads, and those that were refused
+	acked               atomic.Uint64 // batches
+	reads, refusedReads atomic.Int64  // linearizable reads, and those that were refused
 
-	mu    sync.Mutex
-	stale []string
+	mu         sync.Mutex
+	staleReads []string
 }
 
-func (w *network) work() *workload {
-	l := &workload{w: w}
+func (network *partitionNetwork) startWorkload() *workload {
+	l := &workload{network: network}
 	l.ctx, l.stop = context.WithCancel(context.Background())
-	w.c.t.Cleanup(func() {
+	network.cluster.t.Cleanup(func() {
 		l.stop()
-		l.ended.Wait()
+		l.workers.Wait()
 	})
 
-	l.ended.Go(l.write)
-	for _, m := range w.c.nodes {
-		l.read(m)
+	l.workers.Go(l.writeBatches)
+	for _, m := range network.cluster.nodes {
+		l.startReader(m)
 	}
 
 	return l
 }
 
-// end waits for the last write and the last reads.
-func (l *workload) end() {
-	l.w.c.t.Helper()
+// stopAndVerify stops the workload. It checks that no read was stale and that there was enough
+// activity.
+func (l *workload) stopAndVerify() {
+	l.network.cluster.t.Helper()
 	l.stop()
-	l.ended.Wait()
-	for _, s := range l.stale {
-		l.w.c.t.Error(s)
+	l.workers.Wait()
+	for _, s := range l.staleReads {
+		l.network.cluster.t.Error(s)
 	}
 
 	if got := l.acked.Load(); got < 10 {
-		l.w.c.t.Errorf("too little activity: acknowledged batches = %d, want at least 10", got)
+		l.network.cluster.t.Errorf("too little activity: acknowledged batches = %d, want at least 10", got)
 	}
 
 	if got := l.reads.Load(); got < 100 {
-		l.w.c.t.Errorf("too little activity: successful reads = %d, want at least 100", got)
+		l.network.cluster.t.Errorf("too little activity: successful reads = %d, want at least 100", got)
 	}
 
-	if l.none.Load() == 0 {
-		l.w.c.t.Error("too little activity: refused reads = 0, want more")
+	if l.refusedReads.Load() == 0 {
+		l.network.cluster.t.Error("too little activity: refused reads = 0, want more")
 	}
 }
 
-// write retries a batch through another node while its outcome is unknown.
-func (l *workload) write() {
-	p := l.w.c.world.Provinces[own]
+// writeBatches retries a batch through another node while its outcome is unknown.
+func (l *workload) writeBatches() {
+	p := l.network.cluster.world.Provinces[local]
 	turn := uint64(0)
 	for number := uint64(1); l.ctx.Err() == nil; number++ {
 		signed := p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number)))
 		for l.ctx.Err() == nil {
 			turn++
-			r, there := l.w.way("", fmt.Sprint("n", turn%8))
-			if !there {
+			r, reachable := l.network.route("", fmt.Sprint("n", turn%8))
+			if !reachable {
 				continue
 			}
 
-			within, cancel := context.WithTimeout(l.ctx, time.Second)
-			_, err := r.AppendBatch(within, signed)
+			attemptCtx, cancel := context.WithTimeout(l.ctx, time.Second)
+			_, err := r.AppendBatch(attemptCtx, signed)
 			cancel()
 			if err == nil {
 				l.acked.Store(number)
@@ -191,24 +192,24 @@ func (l *workload) write() {
 	}
 }
 
-// read reads on a node until the workload ends or the node is closed.
-func (l *workload) read(m *node) {
+// startReader reads on a node until the workload ends or the node is closed.
+func (l *workload) startReader(m *node) {
 	r := m.Registry
 	id := m.id
-	l.ended.Go(func() {
+	l.workers.Go(func() {
 		for l.ctx.Err() == nil && r.replica.Supervisor().CheckRunning() == nil {
-			low := l.acked.Load()
-			within, done := context.WithTimeout(l.ctx, time.Second)
-			err := r.Linearize(within)
+			ackedBefore := l.acked.Load()
+			attemptCtx, done := context.WithTimeout(l.ctx, time.Second)
+			err := r.Linearize(attemptCtx)
 			done()
 			if err != nil {
-				l.none.Add(1)
-			} else if size := sizeOf(r); size < low {
+				l.refusedReads.Add(1)
+			} else if size := localLogSize(r); size < ackedBefore {
 				l.mu.Lock()
-				l.stale = append(
-					l.stale,
+				l.staleReads = append(
+					l.staleReads,
 					fmt.Sprintf("%s shows %d batches after Linearize(), %d had been acknowledged before",
-						id, size, low),
+						id, size, ackedBefore),
 				)
 				l.mu.Unlock()
 			} else {
@@ -220,10 +221,10 @@ func (l *workload) read(m *node) {
 	})
 }
 
-// drop stops a node permanently.
-func (w *network) drop(m *node) {
-	w.mu.Lock()
-	delete(w.nodes, m.id)
-	w.mu.Unlock()
-	w.c.stop(m)
+// removeNode stops a node permanently.
+func (network *partitionNetwork) removeNode(m *node) {
+	network.mu.Lock()
+	delete(network.nodes, m.id)
+	network.mu.Unlock()
+	network.cluster.stop(m)
 }

@@ -17,18 +17,18 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// healed heals the network and ends the workload. It checks that all nodes have the same bytes and
-// members, that no acknowledged write is lost, and that no heads conflict.
-func (l *workload) healed() {
-	c := l.w.c
+// healAndAssertConsistent heals the network and ends the workload. It checks that all nodes have
+// the same bytes and members, that no acknowledged write is lost, and that no heads conflict.
+func (l *workload) healAndAssertConsistent() {
+	c := l.network.cluster
 	c.t.Helper()
-	l.w.heal()
+	l.network.heal()
 	before := l.acked.Load()
-	c.eventually("writes after healing", func() bool { return l.acked.Load() > before+3 })
-	l.end()
-	c.published()
-	c.checkEqual()
-	if c.checkHeads() < 5 {
+	c.waitFor("writes after healing", func() bool { return l.acked.Load() > before+3 })
+	l.stopAndVerify()
+	c.waitForPublication()
+	c.assertStatesEqual()
+	if c.assertHeadsConsistent() < 5 {
 		c.t.Errorf("%d heads were signed: too few to show anything", len(c.heads))
 	}
 
@@ -39,11 +39,11 @@ func (l *workload) healed() {
 			continue
 		}
 
-		if got := sizeOf(m.Registry); got < acked || got > acked+1 {
+		if got := localLogSize(m.Registry); got < acked || got > acked+1 {
 			c.t.Errorf("%s has %d batches, want the %d that were acknowledged, and perhaps one more", m.id, got, acked)
 		}
 
-		checkEventsOf(c.t, m.id, m.Registry, own, acked)
+		assertBatchesReadable(c.t, m.id, m.Registry, local, acked)
 		got := fmt.Sprint(m.replica.Raft().GetConfiguration().Configuration().Servers)
 		if want == "" {
 			want = got
@@ -55,7 +55,8 @@ func (l *workload) healed() {
 	}
 }
 
-// TestOneWayPartitions: links fail one way, some at a time, while all nodes write and read.
+// The cluster stays consistent while random links fail in one direction and all nodes write and
+// read.
 func TestOneWayPartitions(t *testing.T) {
 	seeds := uint64(3)
 	if tier.Long {
@@ -65,28 +66,28 @@ func TestOneWayPartitions(t *testing.T) {
 	for seed := range seeds {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
-			w := startNetwork(t, 3, func(cfg *Config) {
+			network := startPartitionableCluster(t, 3, func(cfg *Config) {
 				cfg.SnapshotThreshold = 64
 				cfg.SnapshotInterval = time.Second
 				cfg.TrailingLogs = 2 * replica.MaxWritesInFlight
 			})
 
-			w.c.begin()
-			l := w.work()
+			network.cluster.publishInitialLists()
+			load := network.startWorkload()
 			for range 8 {
 				for range 1 + rng.IntN(3) {
 					from := rng.IntN(3)
-					w.block(w.c.nodes[from], w.c.nodes[(from+1+rng.IntN(2))%3])
+					network.block(network.cluster.nodes[from], network.cluster.nodes[(from+1+rng.IntN(2))%3])
 				}
 
 				time.Sleep(time.Duration(rng.IntN(4000)) * time.Millisecond)
 				if rng.IntN(2) == 0 {
-					w.heal()
+					network.heal()
 					time.Sleep(time.Duration(rng.IntN(2000)) * time.Millisecond)
 				}
 			}
 
-			l.healed()
+			load.healAndAssertConsistent()
 		})
 	}
 }
@@ -94,54 +95,54 @@ func TestOneWayPartitions(t *testing.T) {
 // A partitioned leader with a long lease keeps leading for seconds while the others elect a
 // successor and write, like a paused process. No node may return a stale read.
 func TestMinorityLeaderGivesNoStaleRead(t *testing.T) {
-	for _, way := range []string{"both ways", "it is not heard", "it does not hear"} {
+	for _, direction := range []string{"both ways", "it is not heard", "it does not hear"} {
 		synctest.Test(t, func(t *testing.T) {
-			w := startNetwork(t, 3, func(cfg *Config) {
+			network := startPartitionableCluster(t, 3, func(cfg *Config) {
 				if cfg.NodeID == "n1" {
 					cfg.HeartbeatTimeout = 5 * time.Second // its lease is half of that, theirs half a second
 				}
 			})
 
-			w.c.begin()
-			l := w.work()
-			both := 0
+			network.cluster.publishInitialLists()
+			load := network.startWorkload()
+			twoLeaderSamples := 0
 			for range 4 {
 				time.Sleep(2 * time.Second)
-				old := w.c.nodes[0]
-				w.c.eventually("n1 to lead", func() bool {
+				old := network.cluster.nodes[0]
+				network.cluster.waitFor("n1 to lead", func() bool {
 					_, _, self := old.Leader()
 					if !self {
-						_ = w.c.leader().Cluster().TransferLeader(t.Context(), old.id) // again, where it was too early
+						_ = network.cluster.leader().Cluster().TransferLeader(t.Context(), old.id) // retried
 					}
 
 					return self
 				})
 
-				for _, o := range w.c.nodes[1:] {
-					if way != "it does not hear" {
-						w.block(old, o)
+				for _, o := range network.cluster.nodes[1:] {
+					if direction != "it does not hear" {
+						network.block(old, o)
 					}
 
-					if way != "it is not heard" {
-						w.block(o, old)
+					if direction != "it is not heard" {
+						network.block(o, old)
 					}
 				}
 
 				for range 80 {
 					time.Sleep(100 * time.Millisecond)
-					if _, _, self := old.Leader(); self && w.c.nodeLeading(old) != nil {
-						both++
+					if _, _, self := old.Leader(); self && network.cluster.leaderExcept(old) != nil {
+						twoLeaderSamples++
 					}
 				}
 
-				w.heal()
+				network.heal()
 			}
 
-			if way == "both ways" && both == 0 { // one that hears steps down at once
-				t.Errorf("%s: there were never two leaders: the test shows nothing", way)
+			if direction == "both ways" && twoLeaderSamples == 0 { // one that hears steps down at once
+				t.Errorf("%s: there were never two leaders: the test shows nothing", direction)
 			}
 
-			l.healed()
+			load.healAndAssertConsistent()
 		})
 	}
 }
@@ -150,109 +151,113 @@ func TestMinorityLeaderGivesNoStaleRead(t *testing.T) {
 // change.
 func TestMembersChangeInPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startNetwork(t, 3, nil)
-		c := w.c
-		c.begin()
-		l := w.work()
+		network := startPartitionableCluster(t, 3, nil)
+		c := network.cluster
+		c.publishInitialLists()
+		load := network.startWorkload()
 		time.Sleep(time.Second)
 
 		// While one node is down, another joins and is promoted, and the first is removed.
-		away := c.follower()
-		w.isolate(away)
-		n4 := l.joins("n4", 1, away)
-		c.change("Promote(n4)", away, func(ctx context.Context, leader *node) bool {
-			return leader.Cluster().Promote(ctx, "n4", false) == nil
+		isolated := c.follower()
+		network.isolate(isolated)
+		n4 := load.joinNodeWithout("n4", 1, isolated)
+		c.retryOnLeaderExcept("Promote(n4)", isolated, func(ctx context.Context, leader *node) bool {
+			return leader.Cluster().Promote(ctx, "n4", noForce) == nil
 		})
 
-		w.block(c.leading(away), n4)
+		network.block(c.waitForLeaderExcept(isolated), n4)
 		time.Sleep(3 * time.Second)
-		w.heal()
-		w.isolate(away)
-		c.change("Remove(the one that is away)", away, func(ctx context.Context, leader *node) bool {
-			err := leader.Cluster().Remove(ctx, away.id, false)
-			_, there := leader.member(t, away.id) // an unknown outcome, and then nobody to remove
-			return err == nil || !there
+		network.heal()
+		network.isolate(isolated)
+		c.retryOnLeaderExcept("Remove(the one that is away)", isolated, func(ctx context.Context, leader *node) bool {
+			err := leader.Cluster().Remove(ctx, isolated.id, noForce)
+			_, isMember := leader.memberInfo(t, isolated.id) // an unknown outcome, and then nobody to remove
+			return err == nil || !isMember
 		})
 
 		// It comes back and must not disturb anybody.
-		w.heal()
-		term := c.leading(away).replica.Raft().CurrentTerm()
+		network.heal()
+		term := c.waitForLeaderExcept(isolated).replica.Raft().CurrentTerm()
 		time.Sleep(10 * time.Second)
-		if now := c.leading(away).replica.Raft().CurrentTerm(); now != term {
+		if now := c.waitForLeaderExcept(isolated).replica.Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d when a removed node came back", term, now)
 		}
 
-		w.drop(away)
+		network.removeNode(isolated)
 
 		// A leader is cut off with a change of its own; the others make another one.
 		old := c.leader()
 		other := c.follower()
-		w.isolate(old)
-		own := old.replica.Raft().DemoteVoter(raft.ServerID(other.id), 0, 0)
-		n5 := l.joins("n5", 2, old)
-		w.heal()
-		if err := own.Error(); err == nil {
+		network.isolate(old)
+		demotion := old.replica.Raft().DemoteVoter(raft.ServerID(other.id), 0, 0)
+		n5 := load.joinNodeWithout("n5", 2, old)
+		network.heal()
+		if err := demotion.Error(); err == nil {
 			t.Error("a leader that was cut off changed the members")
 		}
 
-		c.eventually("n5 to be a member for all", func() bool {
-			_, ok := old.member(t, "n5")
+		c.waitFor("n5 to be a member for all", func() bool {
+			_, ok := old.memberInfo(t, "n5")
 			return ok && n5.View().AppliedIndex > 0
 		})
 
-		l.healed()
-		if s, ok := old.member(t, other.id); !ok || !s.Voter {
+		load.healAndAssertConsistent()
+		if s, ok := old.memberInfo(t, other.id); !ok || !s.Voter {
 			t.Errorf("%s = %+v, want a vote: nobody agreed to take it", other.id, s)
 		}
 	})
 }
 
-// joins lets a node join, while another one is cut off, and starts it.
-func (l *workload) joins(id string, b byte, without *node) *node {
-	w := l.w
-	c := l.w.c
+// joinNodeWithout adds and starts a node while the node without is partitioned from the rest.
+func (l *workload) joinNodeWithout(id string, b byte, without *node) *node {
+	network := l.network
+	c := l.network.cluster
 	c.t.Helper()
-	m, joins := c.newcomer(id)
-	c.change("AddJoinToken", without, func(ctx context.Context, leader *node) bool {
+	m, joins := c.newJoiningNode(id)
+	c.retryOnLeaderExcept("AddJoinToken", without, func(ctx context.Context, leader *node) bool {
 		return leader.Cluster().AddJoinToken(ctx, trust.Digest{b}, now().Add(time.Hour)) == nil
 	})
 
-	c.change("Join("+id+")", without, func(ctx context.Context, leader *node) bool {
+	c.retryOnLeaderExcept("Join("+id+")", without, func(ctx context.Context, leader *node) bool {
 		return leader.Cluster().Join(ctx, trust.Digest{b}, joins) == nil
 	})
 
-	c.joining(m)
-	w.block(m, without)
-	w.block(without, m)
-	w.add(m)
-	l.read(m)
-	c.eventually(id+" to catch up", func() bool { return sizeOf(m.Registry) >= l.acked.Load() && l.acked.Load() > 0 })
+	c.startJoiningNode(m)
+	network.block(m, without)
+	network.block(without, m)
+	network.addNode(m)
+	l.startReader(m)
+	c.waitFor(id+" to catch up", func() bool {
+		return localLogSize(m.Registry) >= l.acked.Load() && l.acked.Load() > 0
+	})
+
 	return m
 }
 
-// change runs do on the leader among the nodes other than m, and retries after an unknown outcome.
-func (c *cluster) change(what string, m *node, do func(ctx context.Context, leader *node) bool) {
+// retryOnLeaderExcept runs do on the leader among the nodes other than m, and retries after an
+// unknown outcome.
+func (c *cluster) retryOnLeaderExcept(what string, m *node, do func(ctx context.Context, leader *node) bool) {
 	c.t.Helper()
-	c.eventually(what, func() bool {
+	c.waitFor(what, func() bool {
 		ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
 		defer cancel()
-		return do(ctx, c.leading(m))
+		return do(ctx, c.waitForLeaderExcept(m))
 	})
 }
 
-// leading waits for a leader among the nodes other than m.
-func (c *cluster) leading(m *node) (leader *node) {
+// waitForLeaderExcept waits for a leader among the nodes other than m.
+func (c *cluster) waitForLeaderExcept(m *node) (leader *node) {
 	c.t.Helper()
-	c.eventually("a leader", func() bool {
-		leader = c.nodeLeading(m)
+	c.waitFor("a leader", func() bool {
+		leader = c.leaderExcept(m)
 		return leader != nil
 	})
 
 	return leader
 }
 
-// nodeLeading returns the leader among the nodes other than m that run, or nil.
-func (c *cluster) nodeLeading(m *node) *node {
+// leaderExcept returns the leader among the nodes other than m that run, or nil.
+func (c *cluster) leaderExcept(m *node) *node {
 	for _, o := range c.nodes {
 		if o == m || o.Registry == nil {
 			continue

@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// slowSnapshots is a transport on which a snapshot needs 10 s.
-type slowSnapshots struct{ *raft.InmemTransport }
+// slowSnapshotTransport is a transport on which a snapshot needs 10 s.
+type slowSnapshotTransport struct{ *raft.InmemTransport }
 
-func (s slowSnapshots) InstallSnapshot(
+func (s slowSnapshotTransport) InstallSnapshot(
 	id raft.ServerID,
 	to raft.ServerAddress,
 	q *raft.InstallSnapshotRequest,
@@ -28,7 +28,7 @@ func (s slowSnapshots) InstallSnapshot(
 	return s.InmemTransport.InstallSnapshot(id, to, q, r, data)
 }
 
-func (m *node) logBytes() (n int) {
+func (m *node) raftLogBytes() (n int) {
 	for index, last, _ := replica.LogBounds(m.logs); index <= last; index++ {
 		var l raft.Log
 		_ = m.logs.GetLog(index, &l) // a missing entry has no bytes
@@ -38,48 +38,48 @@ func (m *node) logBytes() (n int) {
 	return n
 }
 
-// The log is renewed several times during the transfer. One snapshot suffices, and the log is small
-// again afterwards.
+// While a slow snapshot is in transit, the Raft log grows to several times its limit. One snapshot
+// is enough for the follower, and the log shrinks again afterwards.
 func TestSnapshotUnderLoad(t *testing.T) {
 	const limit = 8 << 10
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.MaxLogBytes = limit
-			cfg.Transport = slowSnapshots{cfg.Transport.(*raft.InmemTransport)}
+			cfg.Transport = slowSnapshotTransport{cfg.Transport.(*raft.InmemTransport)}
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		time.Sleep(time.Minute) // the lists exceed the limit, so a follower may need a snapshot already
-		c.settle()
+		c.waitForReplication()
 
 		// until its pin has expired, the leader would keep the entries that the next snapshot is to
 		// replace
 		time.Sleep(2 * time.Minute)
-		c.settle()
+		c.waitForReplication()
 		behind := c.follower()
 		largest := 0
-		earlier, _ := behind.replica.Snapshots().Stats()
+		snapshotsBefore, _ := behind.replica.Snapshots().Stats()
 		c.disconnect(behind)
 		for number := uint64(1); number <= 200; number++ {
 			if number == 30 {
-				c.join(behind)
+				c.reconnect(behind)
 			}
 
-			c.push(number, fmt.Sprint(number))
+			c.revoke(number, fmt.Sprint(number))
 			time.Sleep(200 * time.Millisecond)
 			if number > 180 {
 				time.Sleep(4 * time.Second) // the pin expires although entries continue
 			}
 
-			largest = max(largest, c.leader().logBytes())
+			largest = max(largest, c.leader().raftLogBytes())
 		}
 
 		n, _ := behind.replica.Snapshots().Stats()
-		if n-earlier != 1 {
-			t.Errorf("number of installed snapshots = %d, want 1", n-earlier)
+		if n-snapshotsBefore != 1 {
+			t.Errorf("number of installed snapshots = %d, want 1", n-snapshotsBefore)
 		}
 
-		if got := behind.View().Provinces[own].Log.Size; got != 200 {
+		if got := behind.View().Provinces[local].Log.Size; got != 200 {
 			t.Errorf("log size on the follower = %d, want 200", got)
 		}
 
@@ -88,11 +88,11 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		}
 
 		for _, m := range c.nodes {
-			if n := m.logBytes(); n > limit || n < limit/2 {
+			if n := m.raftLogBytes(); n > limit || n < limit/2 {
 				t.Errorf("the log of %s has %d bytes, want nearly %d", m.id, n, limit)
 			}
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }

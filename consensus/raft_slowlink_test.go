@@ -21,30 +21,30 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// lines carry Raft's traffic in memory over the real transport. All connections of a node share one
-// link of limited bandwidth.
-type lines struct {
+// A slowNetwork carries Raft's traffic in memory over the real transport. All connections of a node
+// share one link of limited bandwidth.
+type slowNetwork struct {
 	rate int // bytes a second
 
 	mu    sync.Mutex
-	ports map[raft.ServerAddress]*linePort
+	ports map[raft.ServerAddress]*slowPort
 }
 
-type linePort struct {
-	lines   *lines
+type slowPort struct {
+	network *slowNetwork
 	address raft.ServerAddress
-	up      chan struct{} // held by the sender
+	uplink  chan struct{} // held by the sender
 	arrived chan net.Conn
 	closed  chan struct{}
 	once    sync.Once
 }
 
-// open returns the transport of a node, and ends the one that it had.
-func (l *lines) open(at string) raft.Transport {
-	p := &linePort{
-		lines:   l,
+// newTransport returns a transport for the node at the given address, replacing any earlier one.
+func (l *slowNetwork) newTransport(at string) raft.Transport {
+	p := &slowPort{
+		network: l,
 		address: raft.ServerAddress(at),
-		up:      make(chan struct{}, 1),
+		uplink:  make(chan struct{}, 1),
 		arrived: make(chan net.Conn),
 		closed:  make(chan struct{}),
 	}
@@ -54,7 +54,7 @@ func (l *lines) open(at string) raft.Transport {
 	return transport.NewRaftTransport(transport.NewPort(p), nil, slog.New(slog.DiscardHandler))
 }
 
-func (p *linePort) Accept() (net.Conn, error) {
+func (p *slowPort) Accept() (net.Conn, error) {
 	select {
 	case conn := <-p.arrived:
 		return conn, nil
@@ -63,25 +63,25 @@ func (p *linePort) Accept() (net.Conn, error) {
 	}
 }
 
-func (p *linePort) Close() error {
+func (p *slowPort) Close() error {
 	p.once.Do(func() { close(p.closed) })
 	return nil
 }
 
-func (p *linePort) Addr() net.Addr { return &net.UnixAddr{Name: string(p.address)} }
+func (p *slowPort) Addr() net.Addr { return &net.UnixAddr{Name: string(p.address)} }
 
-func (p *linePort) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, error) {
-	p.lines.mu.Lock()
-	far := p.lines.ports[to]
-	p.lines.mu.Unlock()
+func (p *slowPort) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, error) {
+	p.network.mu.Lock()
+	far := p.network.ports[to]
+	p.network.mu.Unlock()
 	if far == nil {
 		return nil, errors.New("nobody is at " + string(to))
 	}
 
 	a, b := net.Pipe()
 	select {
-	case far.arrived <- &lineConn{b, far, p}:
-		return &lineConn{a, p, far}, nil
+	case far.arrived <- &slowConn{b, far, p}:
+		return &slowConn{a, p, far}, nil
 	case <-far.closed:
 		return nil, errors.New("nobody listens at " + string(to))
 	case <-ctx.Done():
@@ -89,28 +89,28 @@ func (p *linePort) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, e
 	}
 }
 
-// lineConn is one end of a connection. It ends with either node.
-type lineConn struct {
+// slowConn is one end of a connection. It ends with either node.
+type slowConn struct {
 	net.Conn
-	near, far *linePort
+	near, far *slowPort
 }
 
-// packet is how much a connection sends before another has its turn.
-const packet = 16 << 10
+// packetBytes is how much a connection sends before another has its turn.
+const packetBytes = 16 << 10
 
-func (c *lineConn) Write(b []byte) (sent int, err error) {
+func (c *slowConn) Write(b []byte) (sent int, err error) {
 	for err == nil && sent < len(b) {
-		piece := b[sent:min(len(b), sent+packet)]
+		piece := b[sent:min(len(b), sent+packetBytes)]
 		select {
-		case c.near.up <- struct{}{}:
+		case c.near.uplink <- struct{}{}:
 		case <-c.near.closed:
 			return sent, net.ErrClosed
 		case <-c.far.closed:
 			return sent, net.ErrClosed
 		}
 
-		time.Sleep(time.Duration(len(piece)) * time.Second / time.Duration(c.near.lines.rate))
-		<-c.near.up
+		time.Sleep(time.Duration(len(piece)) * time.Second / time.Duration(c.near.network.rate))
+		<-c.near.uplink
 		var n int
 		n, err = c.Conn.Write(piece)
 		sent += n
@@ -119,7 +119,7 @@ func (c *lineConn) Write(b []byte) (sent int, err error) {
 	return sent, err
 }
 
-func (c *lineConn) Read(b []byte) (int, error) {
+func (c *slowConn) Read(b []byte) (int, error) {
 	stop := make(chan struct{})
 	defer close(stop)
 
@@ -137,15 +137,15 @@ func (c *lineConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// startOverLines starts three nodes with links of 10 Mbit/s.
-func startOverLines(t *testing.T) *cluster {
-	l := &lines{rate: 10_000_000 / 8, ports: map[raft.ServerAddress]*linePort{}}
-	return startCluster(t, 3, func(cfg *Config) { cfg.Transport = l.open(cfg.NodeID) })
+// startClusterOverSlowLinks starts three nodes with links of 10 Mbit/s.
+func startClusterOverSlowLinks(t *testing.T) *cluster {
+	l := &slowNetwork{rate: 10_000_000 / 8, ports: map[raft.ServerAddress]*slowPort{}}
+	return startCluster(t, 3, func(cfg *Config) { cfg.Transport = l.newTransport(cfg.NodeID) })
 }
 
-// revoking appends revocations until stop is called, which returns their number and the longest
+// startRevoking appends revocations until stop is called, which returns their number and the longest
 // latency.
-func (c *cluster) revoking() (stop func() (int, time.Duration)) {
+func (c *cluster) startRevoking() (stop func() (int, time.Duration)) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	done := make(chan struct{})
 	n := 0
@@ -154,7 +154,7 @@ func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 		defer close(done)
 		for ctx.Err() == nil {
 			start := time.Now()
-			signed := c.world.Provinces[own].SignBatch(uint64(n+1), consensustest.Revocation(fmt.Sprint("r", n)))
+			signed := c.world.Provinces[local].SignBatch(uint64(n+1), consensustest.Revocation(fmt.Sprint("r", n)))
 			if _, err := c.nodes[0].AppendBatch(context.WithoutCancel(ctx), signed); err != nil {
 				c.t.Errorf("revocation %d over a slow line = %v", n+1, err)
 				return
@@ -177,11 +177,11 @@ func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 // one request timeout.
 func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startOverLines(t)
-		c.begin()
-		c.settle()
-		away := c.follower()
-		c.stop(away)
+		c := startClusterOverSlowLinks(t)
+		c.publishInitialLists()
+		c.waitForReplication()
+		lagging := c.follower()
+		c.stop(lagging)
 		leader := c.leader()
 		const (
 			entries = 24
@@ -197,23 +197,23 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 			}
 		}
 
-		behind := leader.View().AppliedIndex
+		targetIndex := leader.View().AppliedIndex
 		term := leader.replica.Raft().CurrentTerm()
 		start := time.Now()
-		c.start(away)
-		if err := away.WaitApplied(t.Context(), behind); err != nil {
+		c.start(lagging)
+		if err := lagging.WaitApplied(t.Context(), targetIndex); err != nil {
 			t.Fatal(err)
 		}
 
 		took := time.Since(start)
-		line := time.Duration(entries*size) * time.Second / (10_000_000 / 8)
-		if took > 2*line {
+		transferTime := time.Duration(entries*size) * time.Second / (10_000_000 / 8)
+		if took > 2*transferTime {
 			t.Errorf("catching up with %d MiB over 10 Mbit/s took %s, want at most %s, twice what the link needs",
-				entries*size>>20, took, 2*line)
+				entries*size>>20, took, 2*transferTime)
 		}
 
-		if now := leader.replica.Raft().CurrentTerm(); now != term {
-			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
+		if got := leader.replica.Raft().CurrentTerm(); got != term {
+			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, got)
 		}
 	})
 }
@@ -221,12 +221,12 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 // The largest command crosses slow links while revocations continue.
 func TestLargestCommandOverSlowLinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startOverLines(t)
-		c.begin()
-		c.settle()
+		c := startClusterOverSlowLinks(t)
+		c.publishInitialLists()
+		c.waitForReplication()
 		leader := c.leader()
 		term := leader.replica.Raft().CurrentTerm()
-		stop := c.revoking()
+		stop := c.startRevoking()
 		large := &state.RecordEquivocation{Province: foreign, HeadA: make([]byte, state.MaxCommandBytes-100)}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
@@ -245,10 +245,10 @@ func TestLargestCommandOverSlowLinks(t *testing.T) {
 			t.Errorf("longest latency of a revocation = %v, want at most %v", longest, 3*time.Second)
 		}
 
-		if now := leader.replica.Raft().CurrentTerm(); now != term {
-			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
+		if got := leader.replica.Raft().CurrentTerm(); got != term {
+			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, got)
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }

@@ -30,12 +30,12 @@ type splitCluster struct {
 	*cluster
 	reasons map[string]trust.RefusalCode // by node; absent: it accepts the list
 
-	mu    sync.Mutex
-	shown map[string]*head.Document // own heads that any node showed to other provinces
+	mu             sync.Mutex
+	publishedHeads map[string]*head.Document // own heads that any node showed to other provinces
 }
 
-func startSplit(t *testing.T, nodes int, reasons map[string]trust.RefusalCode) *splitCluster {
-	s := &splitCluster{reasons: reasons, shown: map[string]*head.Document{}}
+func startSplitCluster(t *testing.T, nodes int, reasons map[string]trust.RefusalCode) *splitCluster {
+	s := &splitCluster{reasons: reasons, publishedHeads: map[string]*head.Document{}}
 	s.cluster = startCluster(t, nodes, func(cfg *Config) {
 		reason := reasons[cfg.NodeID]
 		cfg.CommandFilter = func(command any) error {
@@ -49,27 +49,27 @@ func startSplit(t *testing.T, nodes int, reasons map[string]trust.RefusalCode) *
 	})
 
 	for _, n := range s.nodes {
-		s.watchShown(n.Registry)
+		s.recordPublishedHeads(n.Registry)
 	}
 
-	s.begin()
-	s.settle()
-	s.eventually("a head that may leave the cluster", func() bool { return s.lastShown() > 0 })
+	s.publishInitialLists()
+	s.waitForReplication()
+	s.waitFor("a head that may leave the cluster", func() bool { return s.lastPublishedSequence() > 0 })
 	return s
 }
 
-func (s *splitCluster) watchShown(r *Registry) {
+func (s *splitCluster) recordPublishedHeads(r *Registry) {
 	go func() {
 		for {
 			changed := r.Changed()
-			d := r.ReadTx()
-			if p := d.PublishedView().Provinces[own]; p != nil && p.Head != nil {
+			tx := r.ReadTx()
+			if p := tx.PublishedView().Provinces[local]; p != nil && p.Head != nil {
 				s.mu.Lock()
-				s.shown[p.Head.Digest.String()] = p.Head
+				s.publishedHeads[p.Head.Digest.String()] = p.Head
 				s.mu.Unlock()
 			}
 
-			d.Close()
+			tx.Close()
 			select {
 			case <-changed:
 			case <-r.replica.Supervisor().ContextUntilClosed().Done():
@@ -79,16 +79,16 @@ func (s *splitCluster) watchShown(r *Registry) {
 	}()
 }
 
-// lastShown returns the highest sequence that any node showed, and fails the test when two heads
-// contradict each other.
-func (s *splitCluster) lastShown() (last uint64) {
+// lastPublishedSequence returns the highest sequence that any node showed, and fails the test when
+// two heads contradict each other.
+func (s *splitCluster) lastPublishedSequence() (last uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	for _, a := range s.shown {
+	for _, a := range s.publishedHeads {
 		last = max(last, a.Sequence)
-		for _, b := range s.shown {
-			if why, yes := head.Contradicts(a, b); yes {
+		for _, b := range s.publishedHeads {
+			if why, contradicts := head.Contradicts(a, b); contradicts {
 				s.t.Fatalf("the province contradicted itself: %s", why)
 			}
 		}
@@ -97,10 +97,10 @@ func (s *splitCluster) lastShown() (last uint64) {
 	return last
 }
 
-// part publishes the second list. The leader may reject it or stop meanwhile.
-func (s *splitCluster) part() {
+// publishDisputedList publishes the second list. The leader may reject it or stop meanwhile.
+func (s *splitCluster) publishDisputedList() {
 	s.t.Helper()
-	second := s.world.Provinces[own].NextList(nil)
+	second := s.world.Provinces[local].NextList(nil)
 	if err := s.leader().PublishTrustList(s.t.Context(), second.Raw); err != nil && !errors.Is(err, ErrStopped) {
 		if _, refused := trust.AsRefusal(err); !refused {
 			s.t.Fatalf("PublishTrustList() = %v, want the leader's own decision", err)
@@ -108,14 +108,14 @@ func (s *splitCluster) part() {
 	}
 }
 
-func (s *splitCluster) append(number uint64) error {
-	signed := s.world.Provinces[own].SignBatch(number, consensustest.Revocation(fmt.Sprint("split ", number)))
+func (s *splitCluster) tryRevoke(number uint64) error {
+	signed := s.world.Provinces[local].SignBatch(number, consensustest.Revocation(fmt.Sprint("split ", number)))
 	_, err := s.leader().AppendBatch(s.t.Context(), signed)
 	return err
 }
 
-// stopped returns the nodes that stopped because they diverged.
-func (s *splitCluster) stopped() (ids []string) {
+// divergedNodeIDs returns the nodes that stopped because they diverged.
+func (s *splitCluster) divergedNodeIDs() (ids []string) {
 	for _, n := range s.nodes {
 		if n.Registry == nil {
 			continue
@@ -155,16 +155,16 @@ func TestMinorityStops(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := startSplit(t, c.nodes, c.reasons)
+				s := startSplitCluster(t, c.nodes, c.reasons)
 				began := time.Now()
-				s.part()
-				s.eventually("the minority to stop", func() bool { return len(s.stopped()) == len(c.reasons) })
+				s.publishDisputedList()
+				s.waitFor("the minority to stop", func() bool { return len(s.divergedNodeIDs()) == len(c.reasons) })
 				if took := time.Since(began); took > time.Minute {
 					t.Errorf("the minority stopped after %s, want within a minute", took)
 				}
 
 				for _, n := range s.nodes {
-					if _, parted := c.reasons[n.id]; !parted {
+					if _, diverges := c.reasons[n.id]; !diverges {
 						continue
 					}
 
@@ -177,18 +177,19 @@ func TestMinorityStops(t *testing.T) {
 					}
 				}
 
-				before := s.lastShown()
-				if err := s.append(1); err != nil {
+				before := s.lastPublishedSequence()
+				if err := s.tryRevoke(1); err != nil {
 					t.Errorf("AppendBatch() on the majority = %v", err)
 				}
 
-				s.eventually("the next head", func() bool { return s.lastShown() > before })
+				s.waitFor("the next head", func() bool { return s.lastPublishedSequence() > before })
 			})
 		})
 	}
 }
 
-// Without a majority no node stops, writes, publishes or judges, even after restarts.
+// If nodes apply a command differently and no result has a majority, no node stops. The cluster
+// refuses writes and publishes no heads, even after a restart.
 func TestNoMajority(t *testing.T) {
 	const (
 		a = trust.Malformed
@@ -205,15 +206,15 @@ func TestNoMajority(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := startSplit(t, c.nodes, c.reasons)
-				before := s.lastShown()
-				s.part()
-				split := func() bool {
+				s := startSplitCluster(t, c.nodes, c.reasons)
+				before := s.lastPublishedSequence()
+				s.publishDisputedList()
+				allNodesReportSplit := func() bool {
 					return !slices.ContainsFunc(s.nodes, func(n *node) bool { return n.View().SplitReason == "" })
 				}
 
-				s.eventually("every node to know of the split", split)
-				if ids := s.stopped(); len(ids) > 0 {
+				s.waitFor("every node to know of the split", allNodesReportSplit)
+				if ids := s.divergedNodeIDs(); len(ids) > 0 {
 					t.Errorf("%v stopped, want that nobody does without a majority", ids)
 				}
 
@@ -221,17 +222,17 @@ func TestNoMajority(t *testing.T) {
 					t.Errorf("the split is told as %q, want the entry and the command", text)
 				}
 
-				if refusal, _ := trust.AsRefusal(s.append(1)); refusal == nil || refusal.Code != trust.NotReady {
+				if refusal, _ := trust.AsRefusal(s.tryRevoke(1)); refusal == nil || refusal.Code != trust.NotReady {
 					t.Errorf("AppendBatch() in a split cluster = %v, want %s", refusal, trust.NotReady)
 				}
 
 				n := s.nodes[1]
 				s.stop(n)
 				s.start(n)
-				s.watchShown(n.Registry)
-				s.eventually("the restarted node to know of the split", split)
+				s.recordPublishedHeads(n.Registry)
+				s.waitFor("the restarted node to know of the split", allNodesReportSplit)
 				time.Sleep(10 * time.Minute) // heads would be due again and again
-				if last := s.lastShown(); last != before {
+				if last := s.lastPublishedSequence(); last != before {
 					t.Errorf("head %d left a cluster whose nodes disagree, the last one before was %d", last, before)
 				}
 			})
@@ -242,51 +243,51 @@ func TestNoMajority(t *testing.T) {
 // A diverged node copies the majority's state and participates again, even if the others no longer
 // have the digest of its last entry.
 func TestResync(t *testing.T) {
-	for name, forgotten := range map[string]bool{"at once": false, "days later": true} {
+	for name, digestsPruned := range map[string]bool{"at once": false, "days later": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := startSplit(t, 3, map[string]trust.RefusalCode{"n1": trust.Malformed})
-				s.part()
-				s.eventually("the minority to stop", func() bool { return len(s.stopped()) == 1 })
+				s := startSplitCluster(t, 3, map[string]trust.RefusalCode{"n1": trust.Malformed})
+				s.publishDisputedList()
+				s.waitFor("the minority to stop", func() bool { return len(s.divergedNodeIDs()) == 1 })
 				n := s.nodes[0]
-				stood := n.replica.StateSource().View().AppliedIndex
+				stoppedIndex := n.replica.StateSource().View().AppliedIndex
 				s.stop(n)
 				for _, other := range s.nodes[1:] {
-					if !forgotten {
+					if !digestsPruned {
 						break
 					}
 
 					b := other.replica.Store().NewBulkBatch()
-					b.DeleteRange(store.EntryDigestKey(0), store.EntryDigestKey(stood+1))
+					b.DeleteRange(store.EntryDigestKey(0), store.EntryDigestKey(stoppedIndex+1))
 					if err := b.Commit(); err != nil {
 						t.Fatal(err)
 					}
 				}
 
-				if err := s.append(1); err != nil {
+				if err := s.tryRevoke(1); err != nil {
 					t.Fatal(err)
 				}
 
-				s.settle()
+				s.waitForReplication()
 				delete(s.reasons, n.id) // the right version is installed
 				_, n.transport = raft.NewInmemTransport(n.address())
-				s.ways.Store(n.id, &Registry{replica: replica.New(Config{})}) // it calls but does not serve
-				done, err := repair.Resync(t.Context(), s.config(n), "", nil)
+				s.reachable.Store(n.id, &Registry{replica: replica.New(Config{})}) // it calls but does not serve
+				result, err := repair.Resync(t.Context(), s.config(n), "", nil)
 				if err != nil {
 					t.Fatalf("Resync() = %v, want nil", err)
 				}
 
-				if done.From == "" {
+				if result.From == "" {
 					t.Fatal("Resync().From is empty, want the ID of another node")
 				}
 
-				if done.Entry <= stood {
-					t.Fatalf("Resync().Entry = %v, want more than %v", done.Entry, stood)
+				if result.Entry <= stoppedIndex {
+					t.Fatalf("Resync().Entry = %v, want more than %v", result.Entry, stoppedIndex)
 				}
 
 				s.start(n)
-				s.settle()
-				got := n.View().Provinces[own]
+				s.waitForReplication()
+				got := n.View().Provinces[local]
 				if got.List.Number != 2 {
 					t.Errorf("after the resync: trust list number = %d, want 2", got.List.Number)
 				}
@@ -295,7 +296,7 @@ func TestResync(t *testing.T) {
 					t.Errorf("after the resync: log size = %d, want 1", got.Log.Size)
 				}
 
-				s.checkEqual()
+				s.assertStatesEqual()
 			})
 		})
 	}

@@ -25,13 +25,13 @@ type runningNodes struct {
 	nodes registriesByID // the writer may read it without mu
 }
 
-func (b *runningNodes) put(id string, r *Registry) {
+func (b *runningNodes) add(id string, r *Registry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.nodes[id] = r
 }
 
-func (b *runningNodes) take(id string) *Registry {
+func (b *runningNodes) remove(id string) *Registry {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -40,9 +40,9 @@ func (b *runningNodes) take(id string) *Registry {
 	return r
 }
 
-// insist retries an idempotent write until its outcome is known, because a busy machine can cause
+// retryWrite retries an idempotent write until its outcome is known, because a busy machine can cause
 // elections at any time.
-func insist(ctx context.Context, do func() error) error {
+func retryWrite(ctx context.Context, do func() error) error {
 	for {
 		err := do()
 		if !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrNoLeader) && !errors.Is(err, ErrBusy) {
@@ -61,7 +61,7 @@ func insist(ctx context.Context, do func() error) error {
 // restart.
 func TestThreeNodesOverTCP(t *testing.T) {
 	w := consensustest.NewWorld()
-	configs, started := threeOverTCP(t, w)
+	configs, started := openThreeTCPNodes(t, w)
 	nodes := started.nodes
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -72,14 +72,14 @@ func TestThreeNodesOverTCP(t *testing.T) {
 		run(r)
 	}
 
-	leader := leaderOf(t, ctx, nodes)
+	leader := waitForLeaderID(t, ctx, nodes)
 	acceptLists := func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) }
-	if err := insist(ctx, acceptLists); err != nil {
+	if err := retryWrite(ctx, acceptLists); err != nil {
 		t.Fatal(err)
 	}
 
-	list := w.Provinces[own].NextList(nil).Raw
-	if err := insist(ctx, func() error { return nodes[leader].PublishTrustList(ctx, list) }); err != nil {
+	list := w.Provinces[local].NextList(nil).Raw
+	if err := retryWrite(ctx, func() error { return nodes[leader].PublishTrustList(ctx, list) }); err != nil {
 		t.Fatal(err)
 	}
 
@@ -89,12 +89,12 @@ func TestThreeNodesOverTCP(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			started.take(leader)
+			started.remove(leader)
 		}
 
 		for id, r := range nodes { // any node
-			batch := w.Provinces[own].SignBatch(number+1, consensustest.Revocation(string('a'+rune(number))))
-			err := insist(ctx, func() error {
+			batch := w.Provinces[local].SignBatch(number+1, consensustest.Revocation(string('a'+rune(number))))
+			err := retryWrite(ctx, func() error {
 				_, err := r.AppendBatch(ctx, batch)
 				return err
 			})
@@ -111,19 +111,19 @@ func TestThreeNodesOverTCP(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	started.put(leader, r)
+	started.add(leader, r)
 	run(r)
-	newest := nodes[leaderOf(t, ctx, nodes)].ReadTx()
+	newest := nodes[waitForLeaderID(t, ctx, nodes)].ReadTx()
 	defer newest.Close()
 
 	if err := r.WaitApplied(ctx, newest.View.AppliedIndex); err != nil {
 		t.Fatal(err)
 	}
 
-	d := r.ReadTx()
-	defer d.Close()
+	tx := r.ReadTx()
+	defer tx.Close()
 
-	if got := d.View.Provinces[own].Log.Size; got != 6 {
+	if got := tx.View.Provinces[local].Log.Size; got != 6 {
 		t.Errorf("log size on the node that came back = %d, want 6", got)
 	}
 
@@ -136,7 +136,7 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	running.Wait()
 }
 
-func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *runningNodes) {
+func openThreeTCPNodes(t testing.TB, w *consensustest.World) (map[string]Config, *runningNodes) {
 	t.Helper()
 	configs := map[string]Config{}
 	started := &runningNodes{nodes: registriesByID{}}
@@ -146,11 +146,11 @@ func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *run
 	}
 
 	for _, m := range members {
-		cfg := onDisk(t, w, filepath.Join(t.TempDir(), "node"))
+		cfg := newDiskConfig(t, w, filepath.Join(t.TempDir(), "node"))
 		cfg.NodeID = m.ID
 		cfg.BindAddr = m.Address
 		cfg.Members = members
-		cfg.OperatorKey = w.Provinces[own].OperatorKey()
+		cfg.OperatorKey = w.Provinces[local].OperatorKey()
 		cfg.HeartbeatTimeout = 150 * time.Millisecond
 		configs[m.ID] = cfg
 		r, err := Open(cfg)
@@ -158,13 +158,13 @@ func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *run
 			t.Fatal(err)
 		}
 
-		started.put(m.ID, r)
+		started.add(m.ID, r)
 	}
 
 	return configs, started
 }
 
-func leaderOf(t testing.TB, ctx context.Context, nodes registriesByID) string {
+func waitForLeaderID(t testing.TB, ctx context.Context, nodes registriesByID) string {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -184,7 +184,7 @@ func leaderOf(t testing.TB, ctx context.Context, nodes registriesByID) string {
 	}
 }
 
-// Three nodes with TLS elect a leader, write, and accept the old leader again.
+// Three nodes with mutual TLS elect a leader and replicate a write.
 func TestThreeNodesOverTLS(t *testing.T) {
 	w := consensustest.NewWorld()
 	ca := consensustest.NewCA()
@@ -200,34 +200,34 @@ func TestThreeNodesOverTLS(t *testing.T) {
 
 	var running sync.WaitGroup
 	for _, m := range members {
-		cfg := onDisk(t, w, filepath.Join(t.TempDir(), "node"))
+		cfg := newDiskConfig(t, w, filepath.Join(t.TempDir(), "node"))
 		cfg.NodeID = m.ID
 		cfg.BindAddr = m.Address
 		cfg.Members = members
 		cfg.HeartbeatTimeout = 150 * time.Millisecond
-		cfg.TLS = ca.Issue(transport.NodeURI(own, m.ID), nil)
+		cfg.TLS = ca.Issue(transport.NodeURI(local, m.ID), nil)
 		cfg.ClusterNonce = trust.Digest{5}
 		r, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		started.put(m.ID, r)
+		started.add(m.ID, r)
 	}
 
 	for _, r := range nodes {
 		running.Go(func() { r.Run(ctx) })
 	}
 
-	leader := leaderOf(t, ctx, nodes)
+	leader := waitForLeaderID(t, ctx, nodes)
 	acceptLists := func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) }
-	if err := insist(ctx, acceptLists); err != nil {
+	if err := retryWrite(ctx, acceptLists); err != nil {
 		t.Fatal(err)
 	}
 
-	d := nodes[leader].ReadTx()
-	applied := d.View.AppliedIndex
-	d.Close()
+	tx := nodes[leader].ReadTx()
+	applied := tx.View.AppliedIndex
+	tx.Close()
 	for id, r := range nodes {
 		if err := r.WaitApplied(ctx, applied); err != nil {
 			t.Errorf("%s did not get what was written: %v", id, err)

@@ -11,7 +11,7 @@ import (
 
 // Without certificates a cluster stays on one machine.
 func TestPlainTrafficStaysOnOneMachine(t *testing.T) {
-	cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
+	cfg := newDiskConfig(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 	cfg.Members = append(cfg.Members, Member{ID: "n2", Address: "192.0.2.1:7101"})
 	_, err := Open(cfg)
 	if err == nil {

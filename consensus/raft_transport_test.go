@@ -19,20 +19,20 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// A muteNetwork has peers that read, but never respond or connect. It is its own listener.
-type muteNetwork struct {
-	cut    bool        // the peers do not even accept connections
-	raft   atomic.Bool // Raft has dialed; a membership check allows less time
-	closed chan struct{}
-	close  sync.Once
+// A silentNetwork has peers that read, but never respond or connect. It is its own listener.
+type silentNetwork struct {
+	dialHangs  bool        // the peers do not even accept connections
+	raftDialed atomic.Bool // Raft has dialed; a membership check allows less time
+	closed     chan struct{}
+	closeOnce  sync.Once
 }
 
-func (n *muteNetwork) Dial(ctx context.Context, _ string) (net.Conn, error) {
+func (n *silentNetwork) Dial(ctx context.Context, _ string) (net.Conn, error) {
 	if deadline, _ := ctx.Deadline(); time.Until(deadline) == transport.StepTimeout {
-		n.raft.Store(true)
+		n.raftDialed.Store(true)
 	}
 
-	if n.cut {
+	if n.dialHangs {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
@@ -42,38 +42,42 @@ func (n *muteNetwork) Dial(ctx context.Context, _ string) (net.Conn, error) {
 	return near, nil
 }
 
-func (n *muteNetwork) Listen(string) (net.Listener, error) { return n, nil }
+func (n *silentNetwork) Listen(string) (net.Listener, error) { return n, nil }
 
-func (n *muteNetwork) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
+func (n *silentNetwork) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
 
-func (n *muteNetwork) Accept() (net.Conn, error) {
+func (n *silentNetwork) Accept() (net.Conn, error) {
 	<-n.closed
 	return nil, net.ErrClosed
 }
 
-func (n *muteNetwork) Close() error {
-	n.close.Do(func() { close(n.closed) })
+func (n *silentNetwork) Close() error {
+	n.closeOnce.Do(func() { close(n.closed) })
 	return nil
 }
 
 // Close does not wait for a node that is frozen or cut off, however far Raft's connection to it has
 // got.
 func TestCloseDoesNotWaitForPeers(t *testing.T) {
-	t.Run("connecting", func(t *testing.T) { synctest.Test(t, closeBesideMutePeer(true, false)) })
-	t.Run("TLS handshake", func(t *testing.T) { synctest.Test(t, closeBesideMutePeer(false, true)) })
-	t.Run("connected", func(t *testing.T) { synctest.Test(t, closeBesideMutePeer(false, false)) })
+	t.Run("connecting", func(t *testing.T) { synctest.Test(t, assertCloseIsPrompt(silentPeer{dialHangs: true})) })
+	t.Run("TLS handshake", func(t *testing.T) { synctest.Test(t, assertCloseIsPrompt(silentPeer{usesTLS: true})) })
+	t.Run("connected", func(t *testing.T) { synctest.Test(t, assertCloseIsPrompt(silentPeer{})) })
 }
 
-func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
+// A silentPeer selects the stage at which the connection to a peer hangs.
+type silentPeer struct{ dialHangs, usesTLS bool }
+
+// assertCloseIsPrompt returns a test that closes a node while Raft is waiting for peer.
+func assertCloseIsPrompt(peer silentPeer) func(*testing.T) {
 	return func(t *testing.T) {
-		mute := &muteNetwork{cut: cut, closed: make(chan struct{})}
-		cfg := onDisk(t, consensustest.NewWorld(), "data")
+		network := &silentNetwork{dialHangs: peer.dialHangs, closed: make(chan struct{})}
+		cfg := newDiskConfig(t, consensustest.NewWorld(), "data")
 		cfg.FS = vfs.NewMem()
 		cfg.LogStore = raft.NewInmemStore()
-		cfg.Network = mute
-		cfg.BindAddr = mute.Addr().String()
+		cfg.Network = network
+		cfg.BindAddr = network.Addr().String()
 		cfg.Members = []Member{{ID: cfg.NodeID, Address: cfg.BindAddr}, {ID: "mute", Address: "127.0.0.1:2"}}
-		if tls {
+		if peer.usesTLS {
 			cfg.TLS = consensustest.NewCA().Issue(transport.NodeURI(cfg.LocalProvince, cfg.NodeID), nil)
 		}
 
@@ -90,16 +94,16 @@ func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
 
 		r := consensustest.Must(Open(cfg))
 		time.Sleep(time.Minute)
-		if !mute.raft.Load() {
+		if !network.raftDialed.Load() {
 			t.Error("the other node was not asked for its vote")
 		}
 
-		begin := time.Now()
+		start := time.Now()
 		if err := r.Close(); err != nil {
 			t.Errorf("Close() = %v", err)
 		}
 
-		if took := time.Since(begin); took >= transport.StepTimeout/2 {
+		if took := time.Since(start); took >= transport.StepTimeout/2 {
 			t.Errorf("Close() waited %s for an answer", took)
 		}
 

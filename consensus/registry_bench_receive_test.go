@@ -23,9 +23,9 @@ func BenchmarkReceive(b *testing.B) {
 		batches = 200
 		events  = 1000
 	)
-	alone := func(b *testing.B) (*consensustest.World, *Registry, context.Context) {
+	openNode := func(b *testing.B) (*consensustest.World, *Registry, context.Context) {
 		w := consensustest.NewWorld()
-		r := oneOnDisk(b, w)
+		r := openSingleNodeOnDisk(b, w)
 		ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 		b.Cleanup(cancel)
 		if err := r.AcceptNationalLists(ctx, w.RawNationalLists()); err != nil {
@@ -35,7 +35,7 @@ func BenchmarkReceive(b *testing.B) {
 		return w, r, ctx
 	}
 
-	signed := func(p *consensustest.Province) (all [][]byte) {
+	signBatches := func(p *consensustest.Province) (all [][]byte) {
 		for number := range uint64(batches) {
 			var e []statuslog.Event
 			for i := range events {
@@ -51,9 +51,9 @@ func BenchmarkReceive(b *testing.B) {
 	b.Run("own", func(b *testing.B) {
 		for b.Loop() {
 			b.StopTimer()
-			w, r, ctx := alone(b)
-			p := w.Provinces[own]
-			if err := r.PublishTrustList(ctx, p.NextList(manyAuthorities).Raw); err != nil {
+			w, r, ctx := openNode(b)
+			p := w.Provinces[local]
+			if err := r.PublishTrustList(ctx, p.NextList(addWriterAuthorities).Raw); err != nil {
 				b.Fatal(err)
 			}
 
@@ -65,23 +65,23 @@ func BenchmarkReceive(b *testing.B) {
 				}
 
 				batch := statuslog.Batch{
-					Province:  own,
-					Authority: authorityOf(int(number % 8)),
+					Province:  local,
+					Authority: writerAuthority(int(number % 8)),
 					Number:    number/8 + 1,
 					Time:      consensustest.StartTime,
 					Events:    e,
 				}
 				all[number%8] = append(
 					all[number%8],
-					consensustest.Must(batch.Sign(consensustest.Key(writerKey(int(number%8))))),
+					consensustest.Must(batch.Sign(consensustest.Key(writerKeyName(int(number%8))))),
 				)
 			}
 
 			b.StartTimer()
 			var group errgroup.Group
-			for _, mine := range all {
+			for _, writerBatches := range all {
 				group.Go(func() error {
-					for _, signed := range mine {
+					for _, signed := range writerBatches {
 						if _, err := r.AppendBatch(ctx, signed); err != nil {
 							return err
 						}
@@ -106,24 +106,24 @@ func BenchmarkReceive(b *testing.B) {
 	b.Run("foreign", func(b *testing.B) {
 		for b.Loop() {
 			b.StopTimer()
-			w, r, ctx := alone(b)
+			w, r, ctx := openNode(b)
 			p := w.Provinces[foreign]
 			l := p.NextList(nil)
-			for _, batch := range signed(p) {
+			for _, batch := range signBatches(p) {
 				p.Append(consensustest.StartTime, batch)
 			}
 
 			p.NextHead(consensustest.StartTime, nil)
-			u := update(p, l, 0)
+			u := newUpdate(p, l, 0)
 			b.StartTimer()
-			const run = 100 // leaves, as many as the federation delivers at a time
-			for from := 0; from < len(p.Leaves); from += run {
+			const leavesPerUpdate = 100 // leaves, as many as the federation delivers at a time
+			for from := 0; from < len(p.Leaves); from += leavesPerUpdate {
 				piece := registry.Update{
 					Province:       foreign,
 					Head:           u.Head,
 					List:           u.List,
 					FirstLeafIndex: uint64(from),
-					Leaves:         p.Leaves[from:min(from+run, len(p.Leaves))],
+					Leaves:         p.Leaves[from:min(from+leavesPerUpdate, len(p.Leaves))],
 				}
 				if err := r.StageLeaves(ctx, piece); err != nil {
 					b.Fatal(err)
@@ -145,10 +145,10 @@ func BenchmarkReceive(b *testing.B) {
 	})
 }
 
-// oneOnDisk opens a single-node cluster in a temporary directory.
-func oneOnDisk(b *testing.B, w *consensustest.World) *Registry {
+// openSingleNodeOnDisk opens a single-node cluster in a temporary directory.
+func openSingleNodeOnDisk(b *testing.B, w *consensustest.World) *Registry {
 	b.Helper()
-	cfg := onDisk(b, w, filepath.Join(b.TempDir(), "node"))
+	cfg := newDiskConfig(b, w, filepath.Join(b.TempDir(), "node"))
 	cfg.HeartbeatTimeout = 150 * time.Millisecond
 	r, err := Open(cfg)
 	if err != nil {
@@ -159,6 +159,6 @@ func oneOnDisk(b *testing.B, w *consensustest.World) *Registry {
 	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
 	defer cancel()
 
-	leaderOf(b, ctx, registriesByID{cfg.NodeID: r})
+	waitForLeaderID(b, ctx, registriesByID{cfg.NodeID: r})
 	return r
 }

@@ -20,17 +20,17 @@ func BenchmarkAppend(b *testing.B) {
 	for _, size := range []int{1, 1000} {
 		b.Run(fmt.Sprintf("events=%d", size), func(b *testing.B) {
 			w := consensustest.NewWorld()
-			_, started := threeOverTCP(b, w)
+			_, started := openThreeTCPNodes(b, w)
 			nodes := started.nodes
 			ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 			defer cancel()
 
-			m := nodes[leaderOf(b, ctx, nodes)]
+			m := nodes[waitForLeaderID(b, ctx, nodes)]
 			if err := m.AcceptNationalLists(ctx, w.RawNationalLists()); err != nil {
 				b.Fatal(err)
 			}
 
-			if err := m.PublishTrustList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
+			if err := m.PublishTrustList(ctx, w.Provinces[local].NextList(nil).Raw); err != nil {
 				b.Fatal(err)
 			}
 
@@ -43,7 +43,7 @@ func BenchmarkAppend(b *testing.B) {
 					events[i] = consensustest.Revocation(fmt.Sprintf("%d %d", number, i))
 				}
 
-				signed := w.Provinces[own].SignBatch(number, events...)
+				signed := w.Provinces[local].SignBatch(number, events...)
 				b.StartTimer()
 				if _, err := m.AppendBatch(ctx, signed); err != nil {
 					b.Fatal(err)
@@ -62,15 +62,15 @@ func BenchmarkAppend(b *testing.B) {
 // BenchmarkAbsentSubject looks up a subject without events, as nearly every check of a credential does.
 func BenchmarkAbsentSubject(b *testing.B) {
 	w := consensustest.NewWorld()
-	_, started := threeOverTCP(b, w)
+	_, started := openThreeTCPNodes(b, w)
 	nodes := started.nodes
 	ctx := b.Context()
-	m := nodes[leaderOf(b, ctx, nodes)]
+	m := nodes[waitForLeaderID(b, ctx, nodes)]
 	if err := m.AcceptNationalLists(ctx, w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 
-	if err := m.PublishTrustList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
+	if err := m.PublishTrustList(ctx, w.Provinces[local].NextList(nil).Raw); err != nil {
 		b.Fatal(err)
 	}
 
@@ -80,18 +80,18 @@ func BenchmarkAbsentSubject(b *testing.B) {
 			events[i] = consensustest.Revocation(fmt.Sprintf("%d %d", number, i))
 		}
 
-		if _, err := m.AppendBatch(ctx, w.Provinces[own].SignBatch(number+1, events...)); err != nil {
+		if _, err := m.AppendBatch(ctx, w.Provinces[local].SignBatch(number+1, events...)); err != nil {
 			b.Fatal(err)
 		}
 	}
 
 	for b.Loop() {
-		d := m.ReadTx()
-		if e, err := d.Events(own, "", statuslog.KindCredential, trust.Subject{1}); err != nil || len(e) != 0 {
+		tx := m.ReadTx()
+		if e, err := tx.Events(local, "", statuslog.KindCredential, trust.Subject{1}); err != nil || len(e) != 0 {
 			b.Fatal(e, err)
 		}
 
-		d.Close()
+		tx.Close()
 	}
 
 	b.StopTimer()
@@ -104,18 +104,18 @@ func BenchmarkAbsentSubject(b *testing.B) {
 // head is signed, and until a majority has confirmed it for publication.
 func BenchmarkPublish(b *testing.B) {
 	w := consensustest.NewWorld()
-	_, started := threeOverTCP(b, w)
+	_, started := openThreeTCPNodes(b, w)
 	nodes := started.nodes
 	for _, r := range nodes {
 		go r.Run(b.Context())
 	}
 
-	m := nodes[leaderOf(b, b.Context(), nodes)]
+	m := nodes[waitForLeaderID(b, b.Context(), nodes)]
 	if err := m.AcceptNationalLists(b.Context(), w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 
-	if err := m.PublishTrustList(b.Context(), w.Provinces[own].NextList(nil).Raw); err != nil {
+	if err := m.PublishTrustList(b.Context(), w.Provinces[local].NextList(nil).Raw); err != nil {
 		b.Fatal(err)
 	}
 
@@ -124,27 +124,27 @@ func BenchmarkPublish(b *testing.B) {
 	for b.Loop() {
 		number++
 		time.Sleep(2 * leader.MaxHeadSpacing) // idle: else the distance between heads is measured
-		batch := w.Provinces[own].SignBatch(number, consensustest.Revocation(fmt.Sprint(number)))
+		batch := w.Provinces[local].SignBatch(number, consensustest.Revocation(fmt.Sprint(number)))
 		began := time.Now()
 		if _, err := m.AppendBatch(b.Context(), batch); err != nil {
 			b.Fatal(err)
 		}
 
-		has := func(v *registry.View) bool {
-			h := v.Provinces[own].Head
+		headCoversBatch := func(v *registry.View) bool {
+			h := v.Provinces[local].Head
 			return h != nil && h.Log.Size >= number
 		}
 
 		for first := true; ; {
 			changed := m.Changed()
-			d := m.ReadTx()
-			if first && has(d.View) {
+			tx := m.ReadTx()
+			if first && headCoversBatch(tx.View) {
 				signed += time.Since(began)
 				first = false
 			}
 
-			done := has(d.PublishedView())
-			d.Close()
+			done := headCoversBatch(tx.PublishedView())
+			tx.Close()
 			if done {
 				published += time.Since(began)
 				break

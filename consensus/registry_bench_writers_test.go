@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -19,15 +18,15 @@ import (
 // authorities, and by the operator for one authority.
 func BenchmarkSingles(b *testing.B) {
 	b.Run("authorities", func(b *testing.B) {
-		singles(b, func(ctx context.Context, m *Registry, w, n int) error {
+		benchmarkConcurrentWriters(b, func(ctx context.Context, m *Registry, w, n int) error {
 			batch := statuslog.Batch{
-				Province:  own,
-				Authority: authorityOf(w),
+				Province:  local,
+				Authority: writerAuthority(w),
 				Number:    uint64(n + 1),
 				Time:      consensustest.StartTime,
 				Events:    []statuslog.Event{consensustest.Revocation(fmt.Sprint(w, n))},
 			}
-			signed, err := batch.Sign(consensustest.Key(writerKey(w)))
+			signed, err := batch.Sign(consensustest.Key(writerKeyName(w)))
 			if err != nil {
 				return err
 			}
@@ -38,7 +37,7 @@ func BenchmarkSingles(b *testing.B) {
 	})
 
 	b.Run("operator", func(b *testing.B) {
-		singles(b, func(ctx context.Context, m *Registry, w, n int) error {
+		benchmarkConcurrentWriters(b, func(ctx context.Context, m *Registry, w, n int) error {
 			_, err := m.AppendEvents(ctx, consensustest.Labour, []statuslog.Event{
 				consensustest.Revocation(fmt.Sprint(w, n)),
 			})
@@ -47,28 +46,28 @@ func BenchmarkSingles(b *testing.B) {
 	})
 }
 
-func singles(b *testing.B, write func(ctx context.Context, m *Registry, writer, n int) error) {
+func benchmarkConcurrentWriters(b *testing.B, write func(ctx context.Context, m *Registry, writer, n int) error) {
 	w := consensustest.NewWorld()
-	_, started := threeOverTCP(b, w)
+	_, started := openThreeTCPNodes(b, w)
 	nodes := started.nodes
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer cancel()
 
-	m := nodes[leaderOf(b, ctx, nodes)]
+	m := nodes[waitForLeaderID(b, ctx, nodes)]
 	if err := m.AcceptNationalLists(ctx, w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 
-	if err := m.PublishTrustList(ctx, w.Provinces[trust.Province(own)].NextList(manyAuthorities).Raw); err != nil {
+	if err := m.PublishTrustList(ctx, w.Provinces[local].NextList(addWriterAuthorities).Raw); err != nil {
 		b.Fatal(err)
 	}
 
 	var group sync.WaitGroup
-	failed := make(chan error, writers)
+	failed := make(chan error, writerCount)
 	b.ResetTimer()
-	for i := range writers {
+	for i := range writerCount {
 		group.Go(func() {
-			for n := range b.N/writers + 1 {
+			for n := range b.N/writerCount + 1 {
 				if err := write(ctx, m, i, n); err != nil && !errors.Is(err, context.Canceled) {
 					failed <- err
 					return
@@ -78,7 +77,7 @@ func singles(b *testing.B, write func(ctx context.Context, m *Registry, writer, 
 	}
 
 	group.Wait()
-	b.ReportMetric(float64(writers*(b.N/writers+1))/b.Elapsed().Seconds(), "singles/s")
+	b.ReportMetric(float64(writerCount*(b.N/writerCount+1))/b.Elapsed().Seconds(), "singles/s")
 	b.StopTimer()
 	for _, r := range nodes {
 		r.Close()

@@ -11,15 +11,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
-
-	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
 // After a power loss that keeps none, some or all unsynced data, the node replays to the state of
 // the others.
 func TestCrashReplaysToTheSameState(t *testing.T) {
 	for _, percent := range []int{0, 30, 60, 100} {
-		for stop := uint64(1); stop <= 40; stop += 6 {
+		for crashAfter := uint64(1); crashAfter <= 40; crashAfter += 6 {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 3, func(cfg *Config) {
 					cfg.SnapshotThreshold = 10
@@ -27,24 +25,17 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 					cfg.TrailingLogs = 10
 				})
 
-				c.begin()
+				c.publishInitialLists()
 				m := c.follower()
 				var clone *vfs.MemFS
 				var logs *raft.InmemStore
 				for number := uint64(1); number <= 40; number++ {
-					_, err := c.leader().AppendBatch(
-						t.Context(),
-						c.world.Provinces[own].SignBatch(number, consensustest.Revocation(fmt.Sprint(number))),
-					)
-					if err != nil {
-						t.Fatal(err)
-					}
-
-					if number == stop {
+					c.revoke(number, fmt.Sprint(number))
+					if number == crashAfter {
 						synctest.Wait() // so that state and log are those of one moment
 						clone = m.fs.CrashClone(vfs.CrashCloneCfg{
 							UnsyncedDataPercent: percent,
-							RNG:                 rand.New(rand.NewPCG(stop, uint64(percent))),
+							RNG:                 rand.New(rand.NewPCG(crashAfter, uint64(percent))),
 						})
 						logs = copyLogs(m.logs)
 						c.disconnect(m)
@@ -59,7 +50,7 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 				m.fs = clone
 				m.logs = logs
 				c.start(m)
-				c.checkEqual()
+				c.assertStatesEqual()
 			})
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // A node on a real disk exports every metric, and the page lists exactly those.
 func TestMetrics(t *testing.T) {
 	w := consensustest.NewWorld()
-	cfg := onDisk(t, w, t.TempDir()+"/node")
+	cfg := newDiskConfig(t, w, t.TempDir()+"/node")
 	cfg.ReserveBytes = 1 << 20
 	r, err := Open(cfg)
 	if err != nil {
@@ -23,16 +23,17 @@ func TestMetrics(t *testing.T) {
 	}
 	defer r.Close()
 
-	waitLeader(t, t.Context(), r)
+	waitForLeadership(t, t.Context(), r)
 	if err := r.AcceptNationalLists(t.Context(), w.RawNationalLists()); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := r.PublishTrustList(t.Context(), w.Provinces[own].NextList(nil).Raw); err != nil {
+	if err := r.PublishTrustList(t.Context(), w.Provinces[local].NextList(nil).Raw); err != nil {
 		t.Fatal(err)
 	}
 
-	if _, err := r.AppendBatch(t.Context(), w.Provinces[own].SignBatch(1, consensustest.Revocation("a"))); err != nil {
+	batch := w.Provinces[local].SignBatch(1, consensustest.Revocation("a"))
+	if _, err := r.AppendBatch(t.Context(), batch); err != nil {
 		t.Fatal(err)
 	}
 
@@ -63,14 +64,14 @@ func TestMetrics(t *testing.T) {
 	}
 
 	for name, want := range map[string]float64{
-		"hutong_raft_leader":                      1,
-		"hutong_list_number " + string(own):       1,
-		"hutong_log_size " + string(own):          1,
-		"hutong_raft_last_contact_seconds":        0,
-		"hutong_state_write_stalled":              0,
-		"hutong_state_background_errors_total":    0,
-		"hutong_equivocation " + string(own):      0,
-		"hutong_province_admitted " + string(own): 1,
+		"hutong_raft_leader":                        1,
+		"hutong_list_number " + string(local):       1,
+		"hutong_log_size " + string(local):          1,
+		"hutong_raft_last_contact_seconds":          0,
+		"hutong_state_write_stalled":                0,
+		"hutong_state_background_errors_total":      0,
+		"hutong_equivocation " + string(local):      0,
+		"hutong_province_admitted " + string(local): 1,
 	} {
 		if got, ok := values[name]; !ok || got != want {
 			t.Errorf("%s = %v, %v, want %v", name, got, ok, want)
@@ -79,7 +80,7 @@ func TestMetrics(t *testing.T) {
 
 	for _, name := range []string{
 		"raft_term", "raft_commit_index", "raft_applied_index", "raft_log_file_bytes", "state_disk_bytes",
-		"disk_free_bytes", "anchors " + string(own),
+		"disk_free_bytes", "anchors " + string(local),
 	} {
 		if values["hutong_"+name] <= 0 {
 			t.Errorf("hutong_%s = %v, want more than 0", name, values["hutong_"+name])
@@ -95,11 +96,11 @@ func TestMetrics(t *testing.T) {
 		t.Errorf("hutong_raft_snapshot_age_seconds = %v, want 0 to 60", age)
 	}
 
-	checkMetricsPage(t)
+	assertMetricsDocumented(t)
 }
 
-// checkMetricsPage compares docs/reference/metrics.md with health/metrics.go.
-func checkMetricsPage(t *testing.T) {
+// assertMetricsDocumented compares docs/reference/metrics.md with metrics.go.
+func assertMetricsDocumented(t *testing.T) {
 	code, err := os.ReadFile("metrics.go")
 	if err != nil {
 		t.Fatal(err)
@@ -110,25 +111,25 @@ func checkMetricsPage(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	var named []string
+	var metricNames []string
 	for _, m := range regexp.MustCompile(`\t\{\s*"([a-z0-9_]+)"`).FindAllStringSubmatch(string(code), -1) {
-		named = append(named, "hutong_"+m[1])
+		metricNames = append(metricNames, "hutong_"+m[1])
 		if !strings.Contains(string(page), "`hutong_"+m[1]+"`") {
 			t.Errorf("docs/reference/metrics.md does not list hutong_%s", m[1])
 		}
 	}
 
-	if len(named) < 20 {
-		t.Fatalf("found %d metrics in metrics.go: the test looks for the wrong thing", len(named))
+	if len(metricNames) < 20 {
+		t.Fatalf("found %d metrics in metrics.go: the test looks for the wrong thing", len(metricNames))
 	}
 
-	elsewhere := regexp.MustCompile(
+	otherPackagesPattern := regexp.MustCompile(
 		`^hutong_(federation_.*|relay_.*|mirrors?_.*|clock_offset_seconds|subject_keys_missing|runs_out_timestamp_seconds|use_records_.*|services_.*|objections|change_warnings|verdicts_total|` +
 			// of the federation and of the node
 			`verdict_seconds|auditlog_.*|key_server_.*|sharing_.*|http_.*|publication_seconds|statuses_in_doubt|standing_problems|crl_.*|backup_due_timestamp_seconds|disk_size_bytes|stderr_.*)$`,
 	)
 	for _, m := range regexp.MustCompile("`(hutong_[a-z0-9_]+)`").FindAllStringSubmatch(string(page), -1) {
-		if !elsewhere.MatchString(m[1]) && !slices.Contains(named, m[1]) {
+		if !otherPackagesPattern.MatchString(m[1]) && !slices.Contains(metricNames, m[1]) {
 			t.Errorf("docs/reference/metrics.md lists %s, which metrics.go does not have", m[1])
 		}
 	}

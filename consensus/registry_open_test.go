@@ -23,10 +23,11 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// onDisk returns the configuration of the only node of a cluster, on a real disk and a real port.
-func onDisk(t testing.TB, w *consensustest.World, dir string) Config {
+// newDiskConfig returns the configuration of the only node of a cluster, on a real disk and a real
+// port.
+func newDiskConfig(t testing.TB, w *consensustest.World, dir string) Config {
 	t.Helper()
-	cfg, err := alone(w, dir)
+	cfg, err := newSingleNodeConfig(w, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +35,7 @@ func onDisk(t testing.TB, w *consensustest.World, dir string) Config {
 	return cfg
 }
 
-func alone(w *consensustest.World, dir string) (Config, error) {
+func newSingleNodeConfig(w *consensustest.World, dir string) (Config, error) {
 	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return Config{}, err
@@ -49,7 +50,7 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 		Members:          []Member{{ID: "n1", Address: address}},
 		Bootstrap:        true,
 		StorageKeys:      storageKeys(),
-		LocalProvince:    own,
+		LocalProvince:    local,
 		Pin:              w.NationalLists[0].Digest,
 		Logger:           slog.New(slog.DiscardHandler),
 		Clock:            func() time.Time { return consensustest.StartTime.Std().Add(time.Since(begin)) },
@@ -63,8 +64,8 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 func TestRealDiskAndPort(t *testing.T) {
 	w := consensustest.NewWorld()
 	dir := filepath.Join(t.TempDir(), "node")
-	cfg := onDisk(t, w, dir)
-	signed := w.Provinces[own].SignBatch(1, consensustest.Revocation("a"))
+	cfg := newDiskConfig(t, w, dir)
+	signed := w.Provinces[local].SignBatch(1, consensustest.Revocation("a"))
 	var first Receipt
 	for round := range 3 {
 		r, err := Open(cfg)
@@ -73,13 +74,13 @@ func TestRealDiskAndPort(t *testing.T) {
 		}
 
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-		waitLeader(t, ctx, r)
+		waitForLeadership(t, ctx, r)
 		if round == 0 {
 			if err := r.AcceptNationalLists(ctx, w.RawNationalLists()); err != nil {
 				t.Fatal(err)
 			}
 
-			if err := r.PublishTrustList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
+			if err := r.PublishTrustList(ctx, w.Provinces[local].NextList(nil).Raw); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -114,11 +115,11 @@ func TestRealDiskAndPort(t *testing.T) {
 		}
 	}
 
-	checkPrivateFiles(t, dir)
+	assertFilesPrivate(t, dir)
 }
 
-// checkPrivateFiles checks that only the owner can access the directory and its content.
-func checkPrivateFiles(t *testing.T, dir string) {
+// assertFilesPrivate checks that only the owner can access the directory and its content.
+func assertFilesPrivate(t *testing.T, dir string) {
 	t.Helper()
 	files := 0
 	err := filepath.Walk(dir, func(path string, info os.FileInfo, err error) error {
@@ -138,7 +139,7 @@ func checkPrivateFiles(t *testing.T, dir string) {
 	}
 }
 
-func waitLeader(t *testing.T, ctx context.Context, r *Registry) {
+func waitForLeadership(t *testing.T, ctx context.Context, r *Registry) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -156,10 +157,12 @@ func waitLeader(t *testing.T, ctx context.Context, r *Registry) {
 	}
 }
 
+// Open rejects a directory or port that is in use, a directory that does not belong to the node,
+// and an empty configuration.
 func TestOpenRefuses(t *testing.T) {
 	w := consensustest.NewWorld()
 	dir := filepath.Join(t.TempDir(), "node")
-	good := onDisk(t, w, dir)
+	good := newDiskConfig(t, w, dir)
 	r, err := Open(good)
 	if err != nil {
 		t.Fatal(err)
@@ -169,7 +172,7 @@ func TestOpenRefuses(t *testing.T) {
 		t.Errorf("Open(a directory in use) = %v, want an error that says so", err)
 	}
 
-	taken := onDisk(t, w, filepath.Join(t.TempDir(), "other"))
+	taken := newDiskConfig(t, w, filepath.Join(t.TempDir(), "other"))
 	taken.BindAddr = good.BindAddr
 	taken.Members = good.Members
 	if _, err := Open(taken); err == nil || !strings.Contains(err.Error(), good.BindAddr) {
@@ -245,26 +248,26 @@ func TestNoBootstrapNoLeader(t *testing.T) {
 func TestUnknownCommandStopsTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		before := m.View().AppliedIndex
 		command := consensustest.Must(state.EncodeCommand(&state.PrepareHead{Now: now()}))
 		command[1]++ // the version
 		_, err := m.replica.Apply(t.Context(), command)
 		if !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
-			t.Errorf("proposeEntry(newer command) = %v, want ErrUnknownOutcome and ErrStopped", err)
+			t.Errorf("Apply(newer command) = %v, want ErrUnknownOutcome and ErrStopped", err)
 		}
 
-		if err := <-m.ran; !errors.Is(err, state.ErrUnknownCommand) {
+		if err := <-m.runErr; !errors.Is(err, state.ErrUnknownCommand) {
 			t.Errorf("Run() = %v, want ErrUnknownCommand", err)
 		}
 
-		m.ran <- nil
+		m.runErr <- nil
 		if got := m.View().AppliedIndex; got > before+4 {
 			t.Errorf("applied after the node stopped = %d, want what it was (%d)", got, before)
 		}
 
-		_, err = m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
+		_, err = m.AppendBatch(t.Context(), c.world.Provinces[local].SignBatch(1, consensustest.Revocation("a")))
 		if !errors.Is(err, ErrStopped) {
 			t.Errorf("AppendBatch() on a stopped node = %v, want ErrStopped", err)
 		}
@@ -276,11 +279,11 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 func TestStateBehindTheLogIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.TrailingLogs = 1 })
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
-		c.settle()
-		behind := m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
-		p := c.world.Provinces[own]
+		c.waitForReplication()
+		outdatedFS := m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+		p := c.world.Provinces[local]
 		for number := range uint64(10) {
 			_, err := m.AppendBatch(t.Context(), p.SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))))
 			if err != nil {
@@ -293,26 +296,26 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 		}
 
 		c.stop(m)
-		now := m.fs
-		m.fs = behind
+		currentFS := m.fs
+		m.fs = outdatedFS
 		_, m.transport = raft.NewInmemTransport(m.address())
-		var stopped *StopError
+		var stopErr *StopError
 		_, err := Open(c.config(m))
-		if !errors.As(err, &stopped) {
+		if !errors.As(err, &stopErr) {
 			t.Fatalf("Open(a state older than the log) = %v, want a StopError", err)
 		}
 
-		if stopped.Code != ExitCorruptState {
-			t.Errorf("exit code = %v, want %v", stopped.Code, ExitCorruptState)
+		if stopErr.Code != ExitCorruptState {
+			t.Errorf("exit code = %v, want %v", stopErr.Code, ExitCorruptState)
 		}
 
 		if want := "new id"; !strings.Contains(err.Error(), want) {
 			t.Errorf("Open(a state older than the log) = %q, want it to contain %q", err, want)
 		}
 
-		m.fs = now
+		m.fs = currentFS
 		c.start(m)
-		if got := m.View().Provinces[own].Log.Size; got != 10 {
+		if got := m.View().Provinces[local].Log.Size; got != 10 {
 			t.Errorf("log size after the start = %d, want 10", got)
 		}
 	})
@@ -347,17 +350,17 @@ func FuzzCommand(f *testing.F) {
 			return
 		}
 
-		again, err := state.EncodeCommand(body)
+		encoded, err := state.EncodeCommand(body)
 		if err != nil {
 			t.Fatalf("Encode(Decode(%x)) = %v", b, err)
 		}
 
-		back, err := state.DecodeCommand(again)
+		decoded, err := state.DecodeCommand(encoded)
 		if err != nil {
-			t.Fatalf("DecodeCommand(%x) = %v, want nil", again, err)
+			t.Fatalf("DecodeCommand(%x) = %v, want nil", encoded, err)
 		}
 
-		if !bytes.Equal(consensustest.Must(state.EncodeCommand(back)), again) {
+		if !bytes.Equal(consensustest.Must(state.EncodeCommand(decoded)), encoded) {
 			t.Errorf("DecodeCommand(EncodeCommand(x)) differs for %x", b)
 		}
 	})

@@ -21,18 +21,18 @@ import (
 // acceptNational proposes the next list, a known one, a rival, or one whose predecessor is missing.
 func (d *driver) acceptNational(t *rapid.T) {
 	c := &state.AcceptNationalLists{
-		Now:       d.tick(t, 0),
+		Now:       d.advanceClock(t, 0),
 		Pin:       d.world.NationalLists[0].Digest,
 		Envelopes: d.world.RawNationalLists(),
 	}
 	if d.view().National == nil {
 		if rapid.IntRange(0, 3).Draw(t, "pin") == 0 {
 			c.Pin = trust.Digest{1}
-			d.propose(c, refused)
+			d.propose(c, wantRefused)
 			return
 		}
 
-		d.propose(c, applied)
+		d.propose(c, wantApplied)
 		return
 	}
 
@@ -40,14 +40,14 @@ func (d *driver) acceptNational(t *rapid.T) {
 	case "next":
 		d.world.NextNational(func(*national.List) {})
 	case "epoch":
-		d.nextEpoch(t)
+		d.startNextEpoch(t)
 	case "rival":
 		if len(d.world.NationalLists) < 2 || d.view().National.Digest != d.world.National().Digest {
 			return
 		}
 
 		c.Envelopes = [][]byte{d.world.ConflictingNational(func(l *national.List) { l.NextUpdate++ }).Raw}
-		d.propose(c, refused)
+		d.propose(c, wantRefused)
 		if !d.view().IsContested {
 			t.Fatalf("a rival of national list %d was not noticed", d.view().National.Sequence)
 		}
@@ -57,22 +57,22 @@ func (d *driver) acceptNational(t *rapid.T) {
 		d.world.NextNational(func(*national.List) {})
 		d.world.NextNational(func(*national.List) {})
 		c.Envelopes = d.world.RawNationalLists()[len(d.world.NationalLists)-1:]
-		d.propose(c, refused)
+		d.propose(c, wantRefused)
 		return
 	case "again":
 	}
 
 	c.Envelopes = d.world.RawNationalLists()
-	d.propose(c, applied)
+	d.propose(c, wantApplied)
 	if v := d.view(); v.National.Digest != d.world.National().Digest {
 		t.Fatalf("national list %d in force, want %d", v.National.Sequence, len(d.world.NationalLists))
 	}
 }
 
-// nextEpoch gives a province a new epoch over a log state that it has, or over an empty one.
-func (d *driver) nextEpoch(t *rapid.T) {
-	code := rapid.SampledFrom([]trust.Province{own, own, foreign}).Draw(t, "province")
-	leaves := d.now_.leaves[code]
+// startNextEpoch gives a province a new epoch over a log state that it has, or over an empty one.
+func (d *driver) startNextEpoch(t *rapid.T) {
+	code := rapid.SampledFrom([]trust.Province{local, local, foreign}).Draw(t, "province")
+	leaves := d.observed.leaves[code]
 	if code == foreign {
 		leaves = d.world.Provinces[foreign].Leaves
 		if rapid.Bool().Draw(t, "another log") {
@@ -82,7 +82,7 @@ func (d *driver) nextEpoch(t *rapid.T) {
 		leaves = leaves[:rapid.IntRange(0, len(leaves)).Draw(t, "size")]
 	}
 
-	at := national.LogState{Size: uint64(len(leaves)), Root: rootOf(leaves)}
+	at := national.LogState{Size: uint64(len(leaves)), Root: merkleRoot(leaves)}
 	d.world.NextNational(func(l *national.List) {
 		for i := range l.Provinces {
 			if l.Provinces[i].Code == code {
@@ -125,49 +125,49 @@ func (d *driver) publishList(t *rapid.T) {
 		return
 	}
 
-	p := d.world.Provinces[own]
+	p := d.world.Provinces[local]
 	q := d.view().Provinces[p.Code]
-	if q.Log.Size != uint64(len(d.now_.leaves[p.Code])) {
-		t.Fatal("belief and view differ")
+	if q.Log.Size != uint64(len(d.observed.leaves[p.Code])) {
+		t.Fatal("the observed leaves and the view differ")
 	}
 
-	c := &state.PublishTrustList{Now: d.tick(t, 0), Basis: d.basis(p.Code)}
+	c := &state.PublishTrustList{Now: d.advanceClock(t, 0), Basis: d.basis(p.Code)}
 	kind := rapid.SampledFrom([]string{"next", "next", "next", "old", "foreign", "basis", "size"}).Draw(t, "list")
-	want := applied
+	want := wantApplied
 	var l *list.Document
 	switch {
 	case kind == "old" && len(p.Lists) > 0:
 		l = p.Lists[rapid.IntRange(0, len(p.Lists)-1).Draw(t, "which")]
-		want = either
+		want = wantAny
 	case kind == "foreign":
 		l = d.nextList(t, d.world.Provinces[foreign], 0)
-		want = refused
+		want = wantRefused
 	default:
 		l = d.nextList(t, p, q.Log.Size)
 		if entry, _ := d.view().National.Province(p.Code); l.Epoch != entry.Epoch || d.view().Recovery != nil {
-			want = refused
+			want = wantRefused
 		}
 	}
 
 	switch kind {
 	case "basis":
 		c.Basis.NationalDigest = trust.Digest{5}
-		want = want.orMoved()
+		want = want.withStaleBasis()
 	case "size":
 		c.Basis.LogSize++
-		want = want.orMoved()
+		want = want.withStaleBasis()
 	}
 
 	c.Raw = l.Raw
-	if reply := d.propose(c, want); reply.Outcome == state.Applied && want == applied {
+	if reply := d.propose(c, want); reply.Outcome == state.Applied && want == wantApplied {
 		if got := d.view().Provinces[p.Code].List; got == nil || got.Digest != l.Digest {
 			t.Fatalf("list %d of %s was published and is not in force", l.Number, p.Code)
 		}
 	}
 }
 
-// someBatch signs a valid or invalid batch of an authority or the operator.
-func (d *driver) someBatch(t *rapid.T, p *consensustest.Province, last map[string]uint64) []byte {
+// signRandomBatch signs a valid or invalid batch of an authority or the operator.
+func (d *driver) signRandomBatch(t *rapid.T, p *consensustest.Province, last map[string]uint64) []byte {
 	b := statuslog.Batch{Province: p.Code, Authority: consensustest.Police, Time: consensustest.StartTime}
 	key := p.StatusKey()
 	switch rapid.SampledFrom([]string{
@@ -207,25 +207,25 @@ func (d *driver) someBatch(t *rapid.T, p *consensustest.Province, last map[strin
 
 // appendBatches predicts positions and outcome from the list and the log alone.
 func (d *driver) appendBatches(t *rapid.T) {
-	p := d.world.Provinces[own]
-	c := &state.AppendBatches{Now: d.tick(t, 0)}
-	q := d.view().Provinces[own]
-	ready := q != nil && q.List != nil && d.view().Recovery == nil && !d.diverged()
-	f := d.folds[own]
+	p := d.world.Provinces[local]
+	c := &state.AppendBatches{Now: d.advanceClock(t, 0)}
+	q := d.view().Provinces[local]
+	ready := q != nil && q.List != nil && d.view().Recovery == nil && !d.hasDiverged()
+	f := d.derived[local]
 	if f.last == nil {
-		f, _ = fold(d.known, nil, nil)
+		f, _ = deriveState(d.signatures, nil, nil)
 	}
 
-	size := uint64(len(d.now_.leaves[own]))
+	size := uint64(len(d.observed.leaves[local]))
 	next := uint64(0)
 	if q != nil {
 		next = q.Log.NextPosition
 	}
 
 	var positions []uint64
-	want := applied
+	want := wantApplied
 	if !ready {
-		want = refused
+		want = wantRefused
 	}
 
 	for range rapid.IntRange(1, 4).Draw(t, "batches") {
@@ -234,28 +234,28 @@ func (d *driver) appendBatches(t *rapid.T) {
 		case kind == 0 && len(d.batches) > 0:
 			signed = rapid.SampledFrom(d.batches).Draw(t, "again")
 		case kind == 1 && rapid.Bool().Draw(t, "foreign"):
-			signed = d.someBatch(t, d.world.Provinces[foreign], nil)
+			signed = d.signRandomBatch(t, d.world.Provinces[foreign], nil)
 		default:
-			signed = d.someBatch(t, p, f.last)
+			signed = d.signRandomBatch(t, p, f.last)
 		}
 
 		c.Batches = append(c.Batches, signed)
 		d.batches = append(d.batches, signed)
-		if want != applied {
+		if want != wantApplied {
 			continue
 		}
 
 		s := consensustest.Must(statuslog.ReadBatch(signed))
-		if held, ok := f.position[s.Digest]; ok {
-			positions = append(positions, held)
+		if position, ok := f.position[s.Digest]; ok {
+			positions = append(positions, position)
 			continue
 		}
 
 		switch {
-		case s.Province != own || listed(&q.List.LoadAll().List, s, next) == nil:
-			want = refused
+		case s.Province != local || listedKey(&q.List.LoadAll().List, s, next) == nil:
+			want = wantRefused
 		case s.Number != f.last[s.Authority]+1:
-			want = wrongNumber
+			want = wantWrongNumber
 		default:
 			positions = append(positions, next)
 			f.position[s.Digest] = next
@@ -275,41 +275,41 @@ func (d *driver) appendBatches(t *rapid.T) {
 		t.Fatalf("receipts name the positions %d, want %d", got, positions)
 	}
 
-	if ready && uint64(len(d.now_.leaves[own])) != size {
-		t.Fatalf("the local log has %d leaves, want %d", len(d.now_.leaves[own]), size)
+	if ready && uint64(len(d.observed.leaves[local])) != size {
+		t.Fatalf("the local log has %d leaves, want %d", len(d.observed.leaves[local]), size)
 	}
 }
 
-// diverged reports whether the coordinator named another log than the local one.
-func (d *driver) diverged() bool {
-	entry, ok := d.view().National.Province(own)
-	q := d.view().Provinces[own]
+// hasDiverged reports whether the coordinator named another log than the local one.
+func (d *driver) hasDiverged() bool {
+	entry, ok := d.view().National.Province(local)
+	q := d.view().Provinces[local]
 	if !ok || entry.LogState == nil {
 		return false
 	}
 
 	size := entry.LogState.Size
-	return size > q.Log.Size || rootOf(d.now_.leaves[own][:size]) != entry.LogState.Root
+	return size > q.Log.Size || merkleRoot(d.observed.leaves[local][:size]) != entry.LogState.Root
 }
 
 func (d *driver) prepareHead(t *rapid.T) {
-	want := refused
+	want := wantRefused
 	if v := d.view(); v.National != nil && v.Recovery == nil {
-		q := v.Provinces[own]
-		entry, _ := v.National.Province(own)
-		if q.List != nil && q.List.Epoch == entry.Epoch && d.pending(own) == nil && !d.diverged() {
-			want = applied
+		q := v.Provinces[local]
+		entry, _ := v.National.Province(local)
+		if q.List != nil && q.List.Epoch == entry.Epoch && d.pendingHead(local) == nil && !d.hasDiverged() {
+			want = wantApplied
 		}
 	}
 
-	d.propose(&state.PrepareHead{Now: d.tick(t, 0)}, want)
-	if want == applied && d.pending(own) == nil {
+	d.propose(&state.PrepareHead{Now: d.advanceClock(t, 0)}, want)
+	if want == wantApplied && d.pendingHead(local) == nil {
 		t.Fatal("a head was prepared and none is still waiting to be signed")
 	}
 }
 
-func (d *driver) pending(code trust.Province) []byte {
-	v, err := d.a.core.Store().View()
+func (d *driver) pendingHead(code trust.Province) []byte {
+	v, err := d.reference.core.Store().View()
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -329,40 +329,40 @@ func (d *driver) signHead(t *rapid.T) {
 		return
 	}
 
-	p := d.world.Provinces[own]
-	payload := d.pending(own)
+	p := d.world.Provinces[local]
+	payload := d.pendingHead(local)
 	if payload == nil {
 		return
 	}
 
 	raw := consensustest.Must(head.SignPayload(payload, p.HeadKey()))
-	want := applied
+	want := wantApplied
 	if d.view().Recovery != nil {
-		want = refused
+		want = wantRefused
 	}
 
-	basis := d.basis(own)
+	basis := d.basis(local)
 	switch rapid.IntRange(0, 7).Draw(t, "what") {
 	case 0:
 		h := consensustest.Must(head.Read(raw)).Head
 		h.Issued++
 		raw = consensustest.Must(h.Sign(p.HeadKey()))
-		want = refused
+		want = wantRefused
 	case 1:
 		basis.NationalDigest = trust.Digest{3}
-		if want == applied {
-			want = moved
+		if want == wantApplied {
+			want = wantStale
 		}
 	}
 
 	d.propose(&state.SignHead{Basis: basis, Raw: raw}, want)
-	if want == applied {
-		h := d.view().Provinces[own].Head
+	if want == wantApplied {
+		h := d.view().Provinces[local].Head
 		if h == nil || !bytes.Equal(h.Raw, raw) {
-			t.Fatalf("the head of %s was signed and is not the last one", own)
+			t.Fatalf("the head of %s was signed and is not the last one", local)
 		}
 
-		agree(t, d.signed[own], h)
-		d.signed[own] = append(d.signed[own], h)
+		assertNoConflictingHead(t, d.signed[local], h)
+		d.signed[local] = append(d.signed[local], h)
 	}
 }

@@ -17,30 +17,33 @@ type tokenModel struct {
 	user    *state.Member
 }
 
-const week = 7 * 24 * 3600
+const secondsPerWeek = 7 * 24 * 3600
 
 func (d *driver) addToken(t *rapid.T) {
-	now := d.tick(t, 0)
+	now := d.advanceClock(t, 0)
 	c := &state.AddJoinToken{Now: now, TokenDigest: trust.Digest{byte(rapid.IntRange(1, 4).Draw(t, "token"))}}
 	c.ExpiresAt = now + trust.Time(rapid.IntRange(-50, 600).Draw(t, "expires"))
-	d.forgetTokens(now)
-	d.propose(c, applied)
+	d.pruneExpiredTokens(now)
+	d.propose(c, wantApplied)
 	if d.tokens[c.TokenDigest] == nil {
 		d.tokens[c.TokenDigest] = &tokenModel{expires: c.ExpiresAt}
 	}
 }
 
-// forgetTokens: adding one forgets those that expired long ago.
-func (d *driver) forgetTokens(now trust.Time) {
+// pruneExpiredTokens drops the tokens that expired more than a week ago, as AddJoinToken does.
+func (d *driver) pruneExpiredTokens(now trust.Time) {
 	for id, m := range d.tokens {
-		if m.expires+week < now {
+		if m.expires+secondsPerWeek < now {
 			delete(d.tokens, id)
 		}
 	}
 }
 
-func (d *driver) enroll(t *rapid.T) {
-	c := &state.EnrollMember{Now: d.tick(t, 0), TokenDigest: trust.Digest{byte(rapid.IntRange(1, 5).Draw(t, "token"))}}
+func (d *driver) enrollMember(t *rapid.T) {
+	c := &state.EnrollMember{
+		Now:         d.advanceClock(t, 0),
+		TokenDigest: trust.Digest{byte(rapid.IntRange(1, 5).Draw(t, "token"))},
+	}
 	n := rapid.IntRange(1, 8).Draw(t, "member")
 	c.Member = state.Member{
 		ID:      fmt.Sprint("n", n),
@@ -54,8 +57,8 @@ func (d *driver) enroll(t *rapid.T) {
 
 	if rapid.IntRange(0, 2).Draw(t, "fresh") == 0 { // a token of its own, as it should be
 		c.TokenDigest = trust.Digest{1, byte(len(d.members))}
-		d.forgetTokens(c.Now)
-		d.propose(&state.AddJoinToken{Now: c.Now, TokenDigest: c.TokenDigest, ExpiresAt: c.Now + 10}, applied)
+		d.pruneExpiredTokens(c.Now)
+		d.propose(&state.AddJoinToken{Now: c.Now, TokenDigest: c.TokenDigest, ExpiresAt: c.Now + 10}, wantApplied)
 		if d.tokens[c.TokenDigest] == nil {
 			d.tokens[c.TokenDigest] = &tokenModel{expires: c.Now + 10}
 		}
@@ -77,26 +80,26 @@ func (d *driver) enroll(t *rapid.T) {
 			(!o.Removed && (o.Address == c.Member.Address || o.Peer == c.Member.Peer || o.P2P == c.Member.P2P))
 	}
 
-	want := applied
+	want := wantApplied
 	switch {
 	case m == nil:
-		want = refused
+		want = wantRefused
 	case m.user != nil:
 		if *m.user != c.Member || d.members[c.Member.ID] != c.Member {
-			want = refused
+			want = wantRefused
 		}
 	case m.expires < c.Now || known || clash:
-		want = refused
+		want = wantRefused
 	default:
 		m.user = &c.Member
 		d.members[c.Member.ID] = c.Member
 	}
 
 	d.propose(c, want)
-	d.checkMembers(t)
+	d.assertMembersMatchModel(t)
 }
 
-func (d *driver) retire(t *rapid.T) {
+func (d *driver) removeMember(t *rapid.T) {
 	id := fmt.Sprint("n", rapid.IntRange(1, 20).Draw(t, "member"))
 	m, known := d.members[id]
 	if !known {
@@ -105,12 +108,12 @@ func (d *driver) retire(t *rapid.T) {
 
 	m.Removed = true
 	d.members[id] = m
-	d.propose(&state.RemoveMember{Now: d.tick(t, 0), ID: id}, applied)
-	d.checkMembers(t)
+	d.propose(&state.RemoveMember{Now: d.advanceClock(t, 0), ID: id}, wantApplied)
+	d.assertMembersMatchModel(t)
 }
 
-func (d *driver) checkMembers(t *rapid.T) {
-	v, err := d.a.core.Store().View()
+func (d *driver) assertMembersMatchModel(t *rapid.T) {
+	v, err := d.reference.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,19 +18,19 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A belief is a replica's state at one entry, read through its public methods.
-type belief struct {
+// An observedState is a replica's state at one entry, read through its public methods.
+type observedState struct {
 	view   *registry.View
 	leaves map[trust.Province][][]byte
 }
 
-func beliefOf(t *rapid.T, r *bareReplica) belief {
-	d := r.ReadTx()
-	defer d.Close()
+func observeState(t *rapid.T, r *bareReplica) observedState {
+	tx := r.ReadTx()
+	defer tx.Close()
 
-	b := belief{d.View, map[trust.Province][][]byte{}}
-	for _, code := range d.View.ProvinceCodes() {
-		p := d.View.Provinces[code]
+	b := observedState{tx.View, map[trust.Province][][]byte{}}
+	for _, code := range tx.View.ProvinceCodes() {
+		p := tx.View.Provinces[code]
 		leaves, err := r.Leaves(code, 0, p.Log.Size, 1<<30)
 		if err != nil || uint64(len(leaves)) != p.Log.Size {
 			t.Fatalf("Leaves(%s) = %d leaves, %v, want %d", code, len(leaves), err, p.Log.Size)
@@ -42,8 +42,8 @@ func beliefOf(t *rapid.T, r *bareReplica) belief {
 	return b
 }
 
-// checkStep checks that a command rolled nothing back.
-func checkStep(t *rapid.T, before, after belief) {
+// assertMonotonic checks that a command rolled nothing back.
+func assertMonotonic(t *rapid.T, before, after observedState) {
 	a := before.view
 	b := after.view
 	if b.LatestCommandTime < a.LatestCommandTime {
@@ -66,13 +66,13 @@ func checkStep(t *rapid.T, before, after belief) {
 			t.Fatalf("%s vanished", code)
 		}
 
-		checkNoRollback(t, p, q)
-		fresh := p.Entry.Epoch != q.Entry.Epoch
-		if !fresh && p.Equivocation != nil && q.Equivocation == nil {
+		assertNoRollback(t, p, q)
+		isNewEpoch := p.Entry.Epoch != q.Entry.Epoch
+		if !isNewEpoch && p.Equivocation != nil && q.Equivocation == nil {
 			t.Fatalf("the proof against %s vanished within epoch %d", code, q.Entry.Epoch)
 		}
 
-		if fresh {
+		if isNewEpoch {
 			continue // the coordinator chose the log
 		}
 
@@ -100,7 +100,7 @@ func checkStep(t *rapid.T, before, after belief) {
 	}
 }
 
-func checkNoRollback(t *rapid.T, p, q *registry.Province) {
+func assertNoRollback(t *rapid.T, p, q *registry.Province) {
 	if l := p.List; l != nil {
 		m := q.List
 		if m == nil {
@@ -134,10 +134,10 @@ func checkNoRollback(t *rapid.T, p, q *registry.Province) {
 	}
 }
 
-// signatures caches verifications, which take 80 µs each.
-type signatures map[string]bool
+// signatureCache caches verifications, which take 80 µs each.
+type signatureCache map[string]bool
 
-func (s signatures) good(b *statuslog.SignedBatch, key *sm2sig.PublicKey) bool {
+func (s signatureCache) isValid(b *statuslog.SignedBatch, key *sm2sig.PublicKey) bool {
 	id := fmt.Sprint(b.Digest, key.ID())
 	ok, known := s[id]
 	if !known {
@@ -148,9 +148,9 @@ func (s signatures) good(b *statuslog.SignedBatch, key *sm2sig.PublicKey) bool {
 	return ok
 }
 
-// listed returns the key that l assigns to the signer of b at a position. It reimplements the rule
+// listedKey returns the key that l assigns to the signer of b at a position. It reimplements the rule
 // independently.
-func listed(l *list.List, b *statuslog.SignedBatch, position uint64) *sm2sig.PublicKey {
+func listedKey(l *list.List, b *statuslog.SignedBatch, position uint64) *sm2sig.PublicKey {
 	var candidates []list.StatusKey
 	for _, a := range l.Anchors {
 		switch {
@@ -171,8 +171,8 @@ func listed(l *list.List, b *statuslog.SignedBatch, position uint64) *sm2sig.Pub
 	return nil
 }
 
-// folded is the state derived from a list and leaves alone.
-type folded struct {
+// derivedState is the state derived from a list and leaves alone.
+type derivedState struct {
 	counts   []bool
 	last     map[string]uint64          // by authority: number of the last batch that counts
 	position map[trust.Digest]uint64    // of each signed batch
@@ -180,8 +180,8 @@ type folded struct {
 	subjects map[trust.Subject]statuslog.Kind
 }
 
-func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error) {
-	f = folded{
+func deriveState(known signatureCache, l *list.List, leaves [][]byte) (f derivedState, err error) {
+	f = derivedState{
 		last:     map[string]uint64{},
 		position: map[trust.Digest]uint64{},
 		events:   map[trust.Subject][]string{},
@@ -202,8 +202,8 @@ func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error)
 		f.position[s.Digest] = position
 		counts := false
 		if l != nil && s.Province == l.Province {
-			key := listed(l, s, position)
-			counts = key != nil && known.good(s, key) && s.Number > f.last[s.Authority]
+			key := listedKey(l, s, position)
+			counts = key != nil && known.isValid(s, key) && s.Number > f.last[s.Authority]
 		}
 
 		f.counts = append(f.counts, counts)
@@ -225,8 +225,15 @@ func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error)
 	return f, nil
 }
 
-// checkLog independently checks a log's positions, times and root, and each subject's events.
-func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province, leaves [][]byte) folded {
+// assertLogConsistent independently checks a log's positions, times and root, and each subject's
+// events.
+func assertLogConsistent(
+	t *rapid.T,
+	known signatureCache,
+	r *bareReplica,
+	p *registry.Province,
+	leaves [][]byte,
+) derivedState {
 	recorded := trust.Time(0)
 	end := uint64(0)
 	for i, raw := range leaves {
@@ -254,7 +261,7 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 		}
 	}
 
-	if got := rootOf(leaves); got != p.Log.Root {
+	if got := merkleRoot(leaves); got != p.Log.Root {
 		t.Fatalf("the leaves of %s have the root %s, the log says %s", p.Code, got.Short(), p.Log.Root.Short())
 	}
 
@@ -262,7 +269,7 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 	if h != nil &&
 		h.Epoch == p.Entry.Epoch &&
 		h.Log.Size <= uint64(len(leaves)) &&
-		rootOf(leaves[:h.Log.Size]) != h.Log.Root {
+		merkleRoot(leaves[:h.Log.Size]) != h.Log.Root {
 		t.Fatalf("head %d of %s does not pin the log that is held", h.Sequence, p.Code)
 	}
 
@@ -271,7 +278,7 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 		l = &p.List.LoadAll().List
 	}
 
-	f, err := fold(known, l, leaves)
+	f, err := deriveState(known, l, leaves)
 	if err != nil {
 		t.Fatalf("reading the log of %s: %v", p.Code, err)
 	}
@@ -282,16 +289,16 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 
 	for i, counts := range f.counts {
 		position := consensustest.Must(statuslog.ReadLeaf(leaves[i])).Position
-		if not := p.IgnoredLeaves.Contains(position); not == counts {
-			t.Fatalf("leaf %d of %s counts: %v, want %v", i, p.Code, !not, counts)
+		if isIgnored := p.IgnoredLeaves.Contains(position); isIgnored == counts {
+			t.Fatalf("leaf %d of %s counts: %v, want %v", i, p.Code, !isIgnored, counts)
 		}
 	}
 
-	d := r.ReadTx()
-	defer d.Close()
+	tx := r.ReadTx()
+	defer tx.Close()
 
 	for subject, kind := range f.subjects {
-		entries, err := d.Events(p.Code, "", kind, subject)
+		entries, err := tx.Events(p.Code, "", kind, subject)
 		var got []string
 		for _, e := range entries {
 			if e.Void { // it does not count
@@ -312,8 +319,8 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 	return f
 }
 
-// rootOf is RFC 6962's tree hash, with SM3, as its section 2.1 defines it.
-func rootOf(leaves [][]byte) trust.Digest {
+// merkleRoot is RFC 6962's tree hash, with SM3, as its section 2.1 defines it.
+func merkleRoot(leaves [][]byte) trust.Digest {
 	switch n := len(leaves); n {
 	case 0:
 		return sm3.Sum()
@@ -325,14 +332,14 @@ func rootOf(leaves [][]byte) trust.Digest {
 			k *= 2
 		}
 
-		left := rootOf(leaves[:k])
-		right := rootOf(leaves[k:])
+		left := merkleRoot(leaves[:k])
+		right := merkleRoot(leaves[k:])
 		return sm3.Sum([]byte{1}, left[:], right[:])
 	}
 }
 
-// agree fails if two signed heads of the local province conflict.
-func agree(t *rapid.T, heads []*head.Document, h *head.Document) {
+// assertNoConflictingHead fails if two signed heads of the local province conflict.
+func assertNoConflictingHead(t *rapid.T, heads []*head.Document, h *head.Document) {
 	for _, g := range heads {
 		if g.Epoch != h.Epoch || g.Digest == h.Digest {
 			continue

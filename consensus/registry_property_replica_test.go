@@ -35,7 +35,7 @@ func openReplica(t *rapid.T, fs *vfs.MemFS) *bareReplica {
 	r := replica.New(Config{
 		Dir:             "data",
 		FS:              fs,
-		LocalProvince:   own,
+		LocalProvince:   local,
 		Logger:          slog.New(slog.DiscardHandler),
 		ElectionTimeout: time.Second,
 		Clock:           time.Now,
@@ -48,20 +48,20 @@ func openReplica(t *rapid.T, fs *vfs.MemFS) *bareReplica {
 	return &bareReplica{t, fs, r, r.StateSource()}
 }
 
-// reopened closes the replica and opens its directory again.
-func (r *bareReplica) reopened() *bareReplica {
-	r.shut()
+// reopen closes the replica and opens its directory again.
+func (r *bareReplica) reopen() *bareReplica {
+	r.close()
 	return openReplica(r.t, r.fs)
 }
 
-// crashed reopens the replica after a power loss.
-func (r *bareReplica) crashed(percent int, seed uint64) *bareReplica {
+// crashAndReopen reopens the replica after a power loss.
+func (r *bareReplica) crashAndReopen(percent int, seed uint64) *bareReplica {
 	clone := r.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(seed, 1))})
-	r.shut()
+	r.close()
 	return openReplica(r.t, clone)
 }
 
-func (r *bareReplica) shut() {
+func (r *bareReplica) close() {
 	if err := r.core.Close(nil); err != nil {
 		r.t.Fatalf("closing a replica: %v", err)
 	}
@@ -85,8 +85,8 @@ func (r *bareReplica) apply(logs []*raft.Log) map[uint64]state.Reply {
 	return replies
 }
 
-// archive returns a snapshot of the state.
-func (r *bareReplica) archive() []byte {
+// takeSnapshot returns a snapshot of the state.
+func (r *bareReplica) takeSnapshot() []byte {
 	c, err := r.core.Store().Checkpoint()
 	if err != nil {
 		r.t.Fatalf("making a snapshot: %v", err)
@@ -120,7 +120,7 @@ func (r *bareReplica) restore(archive []byte) {
 	}
 }
 
-func (r *bareReplica) applied() uint64 { return r.core.StateSource().View().AppliedIndex }
+func (r *bareReplica) appliedIndex() uint64 { return r.core.StateSource().View().AppliedIndex }
 
 func (r *bareReplica) stateDigest() trust.Digest {
 	v, err := r.core.Store().View()
@@ -137,26 +137,26 @@ func (r *bareReplica) stateDigest() trust.Digest {
 	return d
 }
 
-// checkSame fails if two replicas of one log differ in their bytes or views.
-func checkSame(t *rapid.T, what string, a, b *bareReplica) {
-	if a.applied() != b.applied() {
-		t.Fatalf("%s: one replica is at entry %d, the other at %d", what, a.applied(), b.applied())
+// assertReplicasEqual fails if two replicas of one log differ in their bytes or views.
+func assertReplicasEqual(t *rapid.T, what string, a, b *bareReplica) {
+	if a.appliedIndex() != b.appliedIndex() {
+		t.Fatalf("%s: one replica is at entry %d, the other at %d", what, a.appliedIndex(), b.appliedIndex())
 	}
 
 	if x, y := a.stateDigest(), b.stateDigest(); x != y {
-		t.Fatalf("%s: the same log gave the states %s and %s at entry %d", what, x.Short(), y.Short(), a.applied())
+		t.Fatalf("%s: the same log gave the states %s and %s at entry %d", what, x.Short(), y.Short(), a.appliedIndex())
 	}
 
 	x, y := a.ReadTx(), b.ReadTx()
 	defer x.Close()
 	defer y.Close()
 
-	if why := differ(x.View, y.View); why != "" {
+	if why := describeDifference(x.View, y.View); why != "" {
 		t.Fatalf("%s: replicas with equal databases believe different things: %s", what, why)
 	}
 }
 
-func differ(a, b *registry.View) string {
+func describeDifference(a, b *registry.View) string {
 	switch {
 	case (a.National == nil) != (b.National == nil) || (a.National != nil && a.National.Digest != b.National.Digest):
 		return "national list"
@@ -165,7 +165,7 @@ func differ(a, b *registry.View) string {
 		a.AppliedIndex != b.AppliedIndex:
 		return "contested, newest or applied"
 	case !reflect.DeepEqual(a.Recovery, b.Recovery):
-		return "unsettled"
+		return "recovery"
 	case !reflect.DeepEqual(a.ProvinceCodes(), b.ProvinceCodes()):
 		return "provinces"
 	}

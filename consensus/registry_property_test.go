@@ -27,56 +27,56 @@ import (
 type prediction int
 
 const (
-	either      prediction = iota // no expectation
-	applied                       // it takes effect
-	refused                       // a check fails
-	moved                         // it was verified against another state
-	wrongNumber                   // of a batch
+	wantAny         prediction = iota // no expectation
+	wantApplied                       // it takes effect
+	wantRefused                       // a check fails
+	wantStale                         // it was verified against another state
+	wantWrongNumber                   // of a batch
 )
 
-// orMoved adjusts a prediction for a command that was verified against another state.
-func (p prediction) orMoved() prediction {
-	if p == applied {
-		return moved
+// withStaleBasis adjusts a prediction for a command that was verified against another state.
+func (p prediction) withStaleBasis() prediction {
+	if p == wantApplied {
+		return wantStale
 	}
 
-	return either // it depends on the order of the checks
+	return wantAny // it depends on the order of the checks
 }
 
-func (p prediction) fits(o state.Outcome) bool {
+func (p prediction) matches(o state.Outcome) bool {
 	switch p {
-	case applied:
+	case wantApplied:
 		return o == state.Applied
-	case refused:
+	case wantRefused:
 		return o == state.Refused
-	case moved:
+	case wantStale:
 		return o == state.Stale
-	case wrongNumber:
+	case wantWrongNumber:
 		return o == state.WrongNumber
 	}
 
 	return true
 }
 
-// A driver generates valid and invalid commands and compares their outcomes with a small model.
-// Replica a applies each entry alone. Replica b applies batches with repetitions, restarts, power
-// losses and snapshots.
+// A driver generates valid and invalid commands and compares their outcomes with a small model. The
+// reference replica applies one entry at a time. The follower applies batches with repetitions,
+// restarts, power losses and snapshots.
 type driver struct {
-	t     *rapid.T
-	world *consensustest.World
-	clock trust.Time
-	index uint64
-	log   []*raft.Log
-	seen  map[string]int // commands, by kind and outcome
+	t             *rapid.T
+	world         *consensustest.World
+	clock         trust.Time
+	index         uint64
+	log           []*raft.Log
+	outcomeCounts map[string]int // commands, by kind and outcome
 
-	a, b    *bareReplica
-	given   int // entries of log that b was given
-	replies map[uint64]string
+	reference, follower *bareReplica
+	deliveredCount      int // entries of log that follower has received
+	replies             map[uint64]string
 
-	now_   belief // of a
-	newest trust.Time
-	known  signatures
-	folds  map[trust.Province]folded
+	observed   observedState // of reference
+	newest     trust.Time
+	signatures signatureCache
+	derived    map[trust.Province]derivedState
 
 	batches       [][]byte
 	signed        map[trust.Province][]*head.Document
@@ -88,37 +88,37 @@ type driver struct {
 	members       map[string]state.Member
 }
 
-func newDriver(t *rapid.T, seen map[string]int) *driver {
+func newDriver(t *rapid.T, outcomeCounts map[string]int) *driver {
 	d := &driver{
-		t:       t,
-		world:   consensustest.NewWorld(),
-		clock:   consensustest.StartTime,
-		seen:    seen,
-		a:       openReplica(t, vfs.NewMem()),
-		b:       openReplica(t, vfs.NewCrashableMem()),
-		replies: map[uint64]string{},
-		known:   signatures{},
-		folds:   map[trust.Province]folded{},
-		signed:  map[trust.Province][]*head.Document{},
-		tokens:  map[trust.Digest]*tokenModel{},
-		members: map[string]state.Member{},
+		t:             t,
+		world:         consensustest.NewWorld(),
+		clock:         consensustest.StartTime,
+		outcomeCounts: outcomeCounts,
+		reference:     openReplica(t, vfs.NewMem()),
+		follower:      openReplica(t, vfs.NewCrashableMem()),
+		replies:       map[uint64]string{},
+		signatures:    signatureCache{},
+		derived:       map[trust.Province]derivedState{},
+		signed:        map[trust.Province][]*head.Document{},
+		tokens:        map[trust.Digest]*tokenModel{},
+		members:       map[string]state.Member{},
 	}
-	d.now_ = beliefOf(t, d.a)
+	d.observed = observeState(t, d.reference)
 	return d
 }
 
-func (d *driver) view() *registry.View { return d.now_.view }
+func (d *driver) view() *registry.View { return d.observed.view }
 
 func (d *driver) basis(code trust.Province) state.VerificationBasis {
 	v := d.view()
 	return state.VerificationBasis{NationalDigest: v.National.Digest, LogSize: v.Provinces[code].Log.Size}
 }
 
-// tick lets some time pass, at least so many seconds, and now and then more than a week.
-func (d *driver) tick(t *rapid.T, least int) trust.Time {
-	d.clock += trust.Time(max(least, rapid.IntRange(0, 20).Draw(t, "seconds")))
+// advanceClock advances the clock by at least minSeconds, and occasionally by more than a week.
+func (d *driver) advanceClock(t *rapid.T, minSeconds int) trust.Time {
+	d.clock += trust.Time(max(minSeconds, rapid.IntRange(0, 20).Draw(t, "seconds")))
 	if rapid.IntRange(0, 200).Draw(t, "pause") == 0 {
-		d.clock += week + 1
+		d.clock += secondsPerWeek + 1
 	}
 
 	return d.clock
@@ -126,9 +126,9 @@ func (d *driver) tick(t *rapid.T, least int) trust.Time {
 
 // propose applies the command and checks the invariants.
 func (d *driver) propose(body any, want prediction) state.Reply {
-	if reply, decided := d.complete(body); decided {
-		d.seen[fmt.Sprintf("%T %v", body, reply.Outcome == state.Applied)]++
-		if !want.fits(reply.Outcome) {
+	if reply, decided := d.evaluateAsLeader(body); decided {
+		d.outcomeCounts[fmt.Sprintf("%T %v", body, reply.Outcome == state.Applied)]++
+		if !want.matches(reply.Outcome) {
 			d.t.Fatalf("a %T: the leader answers %d (%s %s), want %v",
 				body, reply.Outcome, reply.Code, reply.Detail, want)
 		}
@@ -144,15 +144,15 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 
 	l := &raft.Log{Index: d.index, Term: 1 + d.index/50, Type: raft.LogCommand, Data: data}
 	d.log = append(d.log, l)
-	settled := d.view().Recovery == nil
-	reply, ok := d.a.apply([]*raft.Log{l})[d.index]
+	wasNotRecovering := d.view().Recovery == nil
+	reply, ok := d.reference.apply([]*raft.Log{l})[d.index]
 	if !ok || reply.Index != d.index {
 		d.t.Fatalf("entry %d, a %T, got the reply %+v", d.index, body, reply)
 	}
 
 	d.replies[d.index] = string(reply.Encode())
-	d.seen[fmt.Sprintf("%T %v", body, reply.Outcome == state.Applied)]++
-	if !want.fits(reply.Outcome) {
+	d.outcomeCounts[fmt.Sprintf("%T %v", body, reply.Outcome == state.Applied)]++
+	if !want.matches(reply.Outcome) {
 		d.t.Fatalf("entry %d, %T: outcome %d (%s %s), want %v",
 			d.index, body, reply.Outcome, reply.Code, reply.Detail, want)
 	}
@@ -161,20 +161,20 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 		d.newest = max(d.newest, d.clock)
 	}
 
-	d.look()
+	d.assertInvariants()
 
 	// uses of the join tokens may be lost, so the start of a recovery ends them all
-	if settled && d.view().Recovery != nil {
+	if wasNotRecovering && d.view().Recovery != nil {
 		clear(d.tokens)
 	}
 
 	return reply
 }
 
-// complete evaluates the lists in a command like a leader. It returns the reply if that already
+// evaluateAsLeader evaluates the lists in a command like a leader. It returns the reply if that already
 // decides the outcome.
-func (d *driver) complete(body any) (reply state.Reply, decided bool) {
-	tx := d.a.core.StateSource().ReadTx()
+func (d *driver) evaluateAsLeader(body any) (reply state.Reply, decided bool) {
+	tx := d.reference.core.StateSource().ReadTx()
 	defer tx.Close()
 
 	var err error
@@ -185,20 +185,20 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 			docs = append(docs, consensustest.Must(national.Read(raw)))
 		}
 
-		var news any
-		news, err = d.verifier(c.Pin).VerifyNationalLists(context.Background(), tx, docs)
-		if err == nil && news == nil {
+		var command any
+		command, err = d.verifier(c.Pin).VerifyNationalLists(context.Background(), tx, docs)
+		if err == nil && command == nil {
 			return reply, true
 		}
 
 		if err == nil {
-			*c = *news.(*state.AcceptNationalLists)
+			*c = *command.(*state.AcceptNationalLists)
 		}
 	case *state.PublishTrustList:
-		c.VerifiedIndexes, c.Metadata, err = d.newList(tx, c.Raw)
+		c.VerifiedIndexes, c.Metadata, err = d.evaluateList(tx, c.Raw)
 		c.Raw = consensustest.Must(list.CompressEnvelope(c.Raw))
 	case *state.AcceptUpdate:
-		c.VerifiedIndexes, c.Metadata, err = d.newList(tx, c.List)
+		c.VerifiedIndexes, c.Metadata, err = d.evaluateList(tx, c.List)
 		c.List = consensustest.Must(list.CompressEnvelope(c.List))
 	}
 
@@ -214,8 +214,8 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 	return reply, true
 }
 
-// newList returns a leader's findings about a trust list.
-func (d *driver) newList(tx *ReadTx, raw []byte) (verified []uint64, n *state.ListMetadata, err error) {
+// evaluateList returns a leader's findings about a trust list.
+func (d *driver) evaluateList(tx *ReadTx, raw []byte) (verified []uint64, n *state.ListMetadata, err error) {
 	doc := consensustest.Must(list.Read(raw))
 	p := tx.View.Provinces[doc.Province]
 	if err := doc.CheckSigned(p.Entry); err != nil {
@@ -230,10 +230,11 @@ func (d *driver) newList(tx *ReadTx, raw []byte) (verified []uint64, n *state.Li
 	return verified, n, err
 }
 
-// look compares the state of a with its previous state and its logs.
-func (d *driver) look() {
-	after := beliefOf(d.t, d.a)
-	checkStep(d.t, d.now_, after)
+// assertInvariants compares the state of the reference replica with its previous state and its
+// logs.
+func (d *driver) assertInvariants() {
+	after := observeState(d.t, d.reference)
+	assertMonotonic(d.t, d.observed, after)
 	if after.view.LatestCommandTime != d.newest {
 		d.t.Fatalf("newest time %s, want %s", after.view.LatestCommandTime, d.newest)
 	}
@@ -241,29 +242,29 @@ func (d *driver) look() {
 	for _, code := range after.view.ProvinceCodes() {
 		before := d.view().Provinces[code]
 		if p := after.view.Provinces[code]; p != before {
-			d.folds[code] = checkLog(d.t, d.known, d.a, p, after.leaves[code])
+			d.derived[code] = assertLogConsistent(d.t, d.signatures, d.reference, p, after.leaves[code])
 		}
 	}
 
-	d.now_ = after
+	d.observed = after
 }
 
-// follow gives b its missing entries in random batches, some twice.
-func (d *driver) follow(t *rapid.T) {
-	for d.given < len(d.log) && rapid.IntRange(0, 5).Draw(t, "more") > 0 {
-		d.give(rapid.IntRange(1, 8).Draw(t, "entries"), rapid.IntRange(0, 3).Draw(t, "again"))
+// catchUpFollower delivers missing entries to the follower in random batches, some of them twice.
+func (d *driver) catchUpFollower(t *rapid.T) {
+	for d.deliveredCount < len(d.log) && rapid.IntRange(0, 5).Draw(t, "more") > 0 {
+		d.deliverEntries(rapid.IntRange(1, 8).Draw(t, "entries"), rapid.IntRange(0, 3).Draw(t, "again"))
 	}
 
-	if d.given == len(d.log) {
-		checkSame(t, "following", d.a, d.b)
+	if d.deliveredCount == len(d.log) {
+		assertReplicasEqual(t, "following", d.reference, d.follower)
 	}
 }
 
-func (d *driver) give(n, again int) {
-	from := max(0, d.given-again)
-	to := min(len(d.log), d.given+n)
-	before := d.b.applied()
-	for index, reply := range d.b.apply(d.log[from:to]) {
+func (d *driver) deliverEntries(n, repeatCount int) {
+	from := max(0, d.deliveredCount-repeatCount)
+	to := min(len(d.log), d.deliveredCount+n)
+	before := d.follower.appliedIndex()
+	for index, reply := range d.follower.apply(d.log[from:to]) {
 		if index <= before {
 			d.t.Fatalf("entry %d was applied twice", index)
 		}
@@ -273,10 +274,10 @@ func (d *driver) give(n, again int) {
 		}
 	}
 
-	d.given = max(d.given, to)
+	d.deliveredCount = max(d.deliveredCount, to)
 }
 
-func (d *driver) configuration(t *rapid.T) {
+func (d *driver) changeConfiguration(t *rapid.T) {
 	d.index++
 	var c raft.Configuration
 	for i := range rapid.IntRange(1, 3).Draw(t, "servers") {
@@ -285,27 +286,27 @@ func (d *driver) configuration(t *rapid.T) {
 
 	l := &raft.Log{Index: d.index, Term: 1 + d.index/50, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}
 	d.log = append(d.log, l)
-	d.a.apply([]*raft.Log{l})
-	d.look()
+	d.reference.apply([]*raft.Log{l})
+	d.assertInvariants()
 }
 
-// disturb restarts or crashes a replica, or installs a snapshot.
-func (d *driver) disturb(t *rapid.T) {
+// restartOrRestoreReplica restarts or crashes a replica, or installs a snapshot.
+func (d *driver) restartOrRestoreReplica(t *rapid.T) {
 	switch rapid.SampledFrom([]string{"restart a", "restart b", "power", "snapshot"}).Draw(t, "what") {
 	case "restart a":
-		d.a = d.a.reopened()
+		d.reference = d.reference.reopen()
 	case "restart b":
-		d.b = d.b.reopened()
+		d.follower = d.follower.reopen()
 	case "power":
-		d.b = d.b.crashed(rapid.SampledFrom([]int{0, 100}).Draw(t, "kept"), uint64(d.index))
-		d.given = 0
-		for d.given < len(d.log) && d.log[d.given].Index <= d.b.applied() {
-			d.given++
+		d.follower = d.follower.crashAndReopen(rapid.SampledFrom([]int{0, 100}).Draw(t, "kept"), uint64(d.index))
+		d.deliveredCount = 0
+		for d.deliveredCount < len(d.log) && d.log[d.deliveredCount].Index <= d.follower.appliedIndex() {
+			d.deliveredCount++
 		}
 	case "snapshot":
-		d.b.restore(d.a.archive())
-		d.given = len(d.log)
-		checkSame(t, "a snapshot", d.a, d.b)
+		d.follower.restore(d.reference.takeSnapshot())
+		d.deliveredCount = len(d.log)
+		assertReplicasEqual(t, "a snapshot", d.reference, d.follower)
 	}
 }
 
@@ -321,27 +322,27 @@ func TestRandomCommands(t *testing.T) {
 		}
 	}
 
-	seen := map[string]int{}
+	outcomeCounts := map[string]int{}
 	total := 0
 	rapid.Check(t, func(t *rapid.T) {
-		d := newDriver(t, seen)
+		d := newDriver(t, outcomeCounts)
 		defer func() {
-			d.a.shut()
-			d.b.shut()
+			d.reference.close()
+			d.follower.close()
 		}()
 
 		if rapid.IntRange(0, 9).Draw(t, "empty") > 0 {
-			d.start(t)
+			d.publishInitialLists(t)
 		}
 
 		t.Repeat(d.actions())
-		for d.given < len(d.log) {
-			d.give(rapid.IntRange(1, 20).Draw(t, "entries"), 0)
+		for d.deliveredCount < len(d.log) {
+			d.deliverEntries(rapid.IntRange(1, 20).Draw(t, "entries"), 0)
 		}
 
-		checkSame(t, "the end", d.a, d.b)
-		d.b = d.b.reopened()
-		checkSame(t, "a restart", d.a, d.b)
+		assertReplicasEqual(t, "the end", d.reference, d.follower)
+		d.follower = d.follower.reopen()
+		assertReplicasEqual(t, "a restart", d.reference, d.follower)
 		total += len(d.log)
 	})
 
@@ -355,12 +356,12 @@ func TestRandomCommands(t *testing.T) {
 		&state.StartRecovery{}, &state.FinishRecovery{}, &state.AddJoinToken{}, &state.EnrollMember{},
 		&state.RemoveMember{},
 	} {
-		if seen[fmt.Sprintf("%T true", body)] == 0 {
+		if outcomeCounts[fmt.Sprintf("%T true", body)] == 0 {
 			t.Errorf("of %d commands no %T was applied: the test shows nothing of it", total, body)
 		}
 	}
 
-	t.Logf("%d commands: %v", total, seen)
+	t.Logf("%d commands: %v", total, outcomeCounts)
 }
 
 // actions returns the possible steps by name.
@@ -373,47 +374,47 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 		"prepare":        d.prepareHead,
 		"sign":           d.signHead,
 		"sign again":     d.signHead,
-		"foreign":        d.foreignGrows,
+		"foreign":        d.growForeignLog,
 		"update":         d.acceptUpdate,
 		"another update": d.acceptUpdate,
 		"stage":          d.stageLeaves,
 		"equivocation":   d.recordEquivocation,
-		"unsettle":       d.unsettle,
-		"take back":      d.takeBack,
-		"settle":         d.settleCluster,
-		"settle again":   d.settleCluster,
+		"unsettle":       d.startRecovery,
+		"take back":      d.acceptLostHead,
+		"settle":         d.finishRecovery,
+		"settle again":   d.finishRecovery,
 		"third batches":  d.appendBatches,
 		"token":          d.addToken,
-		"enroll":         d.enroll,
-		"retire":         d.retire,
-		"configuration":  d.configuration,
-		"follow":         d.follow,
-		"disturb":        d.disturb,
+		"enroll":         d.enrollMember,
+		"retire":         d.removeMember,
+		"configuration":  d.changeConfiguration,
+		"follow":         d.catchUpFollower,
+		"disturb":        d.restartOrRestoreReplica,
 	}
 }
 
-// start prepares a state in which most commands have an effect.
-func (d *driver) start(t *rapid.T) {
+// publishInitialLists prepares a state in which most commands have an effect.
+func (d *driver) publishInitialLists(t *rapid.T) {
 	d.propose(
 		&state.AcceptNationalLists{
-			Now:       d.tick(t, 0),
+			Now:       d.advanceClock(t, 0),
 			Pin:       d.world.NationalLists[0].Digest,
 			Envelopes: d.world.RawNationalLists(),
 		},
-		applied,
+		wantApplied,
 	)
 	d.propose(&state.PublishTrustList{
-		Now:   d.tick(t, 0),
-		Basis: d.basis(own),
-		Raw:   d.world.Provinces[own].NextList(nil).Raw,
-	}, applied)
+		Now:   d.advanceClock(t, 0),
+		Basis: d.basis(local),
+		Raw:   d.world.Provinces[local].NextList(nil).Raw,
+	}, wantApplied)
 }
 
 func (d *driver) verifier(pin trust.Digest) *accept.Verifier {
 	return accept.New(accept.Config{
-		LocalProvince: own,
+		LocalProvince: local,
 		Pin:           pin,
 		Now:           func() trust.Time { return d.clock },
-		Source:        d.a.core.StateSource(),
+		Source:        d.reference.core.StateSource(),
 	})
 }

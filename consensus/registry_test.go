@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	own     = consensustest.LocalProvince
+	local   = consensustest.LocalProvince
 	foreign = consensustest.ForeignProvince
 )
 
@@ -23,18 +23,18 @@ const (
 func TestSingleNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		event := consensustest.Revocation("a")
-		receipt, err := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, event))
+		receipt, err := m.AppendBatch(t.Context(), c.world.Provinces[local].SignBatch(1, event))
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		d := m.ReadTx()
-		defer d.Close()
+		tx := m.ReadTx()
+		defer tx.Close()
 
-		entries, err := d.Events(own, "", statuslog.KindCredential, event.Subject)
+		entries, err := tx.Events(local, "", statuslog.KindCredential, event.Subject)
 		if err != nil {
 			t.Fatalf("Events() = %v, want nil", err)
 		}
@@ -51,24 +51,24 @@ func TestSingleNode(t *testing.T) {
 			t.Errorf("recording time of the event = %v, want %v", entries[0].Recorded, receipt.RecordedAt)
 		}
 
-		c.eventually("a head over the batch", func() bool {
-			h := m.View().Provinces[own].Head
+		c.waitFor("a head over the batch", func() bool {
+			h := m.View().Provinces[local].Head
 			return h != nil && h.Log.Size == 1
 		})
 
-		h := m.View().Provinces[own].Head
-		if h.TrustList.Digest != c.world.Provinces[own].Lists[0].Digest {
-			t.Errorf("the head pins list %s, want %s", h.TrustList.Digest, c.world.Provinces[own].Lists[0].Digest)
+		h := m.View().Provinces[local].Head
+		if h.TrustList.Digest != c.world.Provinces[local].Lists[0].Digest {
+			t.Errorf("the head pins list %s, want %s", h.TrustList.Digest, c.world.Provinces[local].Lists[0].Digest)
 		}
 
-		entry, _ := c.world.National().Province(own)
+		entry, _ := c.world.National().Province(local)
 		if err := h.CheckSigned(entry); err != nil {
 			t.Errorf("CheckSigned(head) = %v, want no error", err)
 		}
 
 		sequence := h.Sequence
 		time.Sleep(5 * time.Minute)
-		if got := m.View().Provinces[own].Head.Sequence - sequence; got < 9 || got > 11 {
+		if got := m.View().Provinces[local].Head.Sequence - sequence; got < 9 || got > 11 {
 			t.Errorf("heads in 5 quiet minutes = %d, want 10", got)
 		}
 	})
@@ -78,20 +78,20 @@ func TestSingleNode(t *testing.T) {
 func TestWritesThroughAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
-		f := c.follower()
+		c.publishInitialLists()
+		follower := c.follower()
 		event := consensustest.Revocation("a")
-		signed := c.world.Provinces[own].SignBatch(1, event)
-		receipt, err := f.AppendBatch(t.Context(), signed)
+		signed := c.world.Provinces[local].SignBatch(1, event)
+		receipt, err := follower.AppendBatch(t.Context(), signed)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		if got := f.View().AppliedIndex; got < receipt.RaftIndex {
+		if got := follower.View().AppliedIndex; got < receipt.RaftIndex {
 			t.Errorf("applied on the follower = %d, want at least %d, its own write", got, receipt.RaftIndex)
 		}
 
-		operated, err := f.AppendEvents(
+		operatorReceipt, err := follower.AppendEvents(
 			t.Context(),
 			consensustest.Labour,
 			[]statuslog.Event{consensustest.Revocation("b")},
@@ -100,12 +100,12 @@ func TestWritesThroughAFollower(t *testing.T) {
 			t.Fatalf("AppendEvents() = %v, want nil", err)
 		}
 
-		if operated.Number != 1 {
-			t.Errorf("AppendEvents().Number = %d, want 1", operated.Number)
+		if operatorReceipt.Number != 1 {
+			t.Errorf("AppendEvents().Number = %d, want 1", operatorReceipt.Number)
 		}
 
-		if operated.Position != 1 {
-			t.Errorf("AppendEvents().Position = %d, want 1", operated.Position)
+		if operatorReceipt.Position != 1 {
+			t.Errorf("AppendEvents().Position = %d, want 1", operatorReceipt.Position)
 		}
 
 		again, err := c.leader().AppendBatch(t.Context(), signed)
@@ -125,7 +125,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 			t.Errorf("repeated batch: Number = %d, want 1", again.Number)
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
@@ -135,17 +135,17 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		for _, m := range c.nodes {
-			c.watch(m)
+			c.recordHeads(m)
 		}
 
-		c.begin()
+		c.publishInitialLists()
 		number := uint64(0)
 		for round := range 6 {
 			old := c.leader()
 			for range 3 {
 				number++
 				event := consensustest.Revocation(fmt.Sprint("s", number))
-				_, err := c.follower().AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(number, event))
+				_, err := c.follower().AppendBatch(t.Context(), c.world.Provinces[local].SignBatch(number, event))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -157,7 +157,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 
 			c.disconnect(old)
 			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-			_, err := old.AppendBatch(ctx, c.world.Provinces[own].SignBatch(number+1, consensustest.Revocation("x")))
+			_, err := old.AppendBatch(ctx, c.world.Provinces[local].SignBatch(number+1, consensustest.Revocation("x")))
 			cancel()
 			if !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrNoLeader) {
 				t.Errorf("AppendBatch() on a cut-off leader = %v, want ErrUnknownOutcome or ErrNoLeader", err)
@@ -165,29 +165,27 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 
 			next := c.leader()
 			number++
-			_, err = next.AppendBatch(
-				t.Context(),
-				c.world.Provinces[own].SignBatch(number, consensustest.Revocation(fmt.Sprint("s", number))),
-			)
+			batch := c.world.Provinces[local].SignBatch(number, consensustest.Revocation(fmt.Sprint("s", number)))
+			_, err = next.AppendBatch(t.Context(), batch)
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			before := next.View().Provinces[own].Head.Sequence
+			before := next.View().Provinces[local].Head.Sequence
 			time.Sleep(time.Minute)
-			if got := next.View().Provinces[own].Head.Sequence; got <= before {
+			if got := next.View().Provinces[local].Head.Sequence; got <= before {
 				t.Errorf("head after a failover = %d, want above %d", got, before)
 			}
 
-			c.join(old)
-			c.settle()
+			c.reconnect(old)
+			c.waitForReplication()
 		}
 
-		if n := c.checkHeads(); n < 20 {
+		if n := c.assertHeadsConsistent(); n < 20 {
 			t.Errorf("%d heads were signed, want at least 20 for the comparison to mean something", n)
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
@@ -195,17 +193,18 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 func TestNoLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
-		f := c.follower()
+		c.publishInitialLists()
+		follower := c.follower()
 		for _, m := range c.nodes {
-			if m != f {
+			if m != follower {
 				c.stop(m)
 			}
 		}
 
 		time.Sleep(10 * time.Second)
 		start := time.Now()
-		_, err := f.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
+		batch := c.world.Provinces[local].SignBatch(1, consensustest.Revocation("a"))
+		_, err := follower.AppendBatch(t.Context(), batch)
 		if !errors.Is(err, ErrNoLeader) {
 			t.Errorf("AppendBatch() = %v, want ErrNoLeader", err)
 		}
@@ -214,10 +213,10 @@ func TestNoLeader(t *testing.T) {
 			t.Errorf("AppendBatch() took %s without a leader, want at most 5 s", took)
 		}
 
-		d := f.ReadTx()
-		defer d.Close()
+		tx := follower.ReadTx()
+		defer tx.Close()
 
-		if _, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revocation("a").Subject); err != nil {
+		if _, err := tx.Events(local, "", statuslog.KindCredential, consensustest.Revocation("a").Subject); err != nil {
 			t.Errorf("Events() without a leader = %v, want an answer", err)
 		}
 	})
@@ -232,7 +231,7 @@ func TestRestart(t *testing.T) {
 			cfg.TrailingLogs = 5
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		for number := range uint64(60) {
 			if number%20 == 10 {
 				m := c.nodes[number/20]
@@ -250,18 +249,16 @@ func TestRestart(t *testing.T) {
 				}
 			}
 
-			_, err := c.leader().AppendBatch(
-				t.Context(),
-				c.world.Provinces[own].SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))),
-			)
+			batch := c.world.Provinces[local].SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number)))
+			_, err := c.leader().AppendBatch(t.Context(), batch)
 			if err != nil {
 				t.Fatalf("batch %d: %v", number+1, err)
 			}
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 		for _, m := range c.nodes {
-			if got := m.View().Provinces[own].Log.Size; got != 60 {
+			if got := m.View().Provinces[local].Log.Size; got != 60 {
 				t.Errorf("log size on %s = %d, want 60", m.id, got)
 			}
 		}
@@ -278,46 +275,39 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 			cfg.TrailingLogs = 2
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		m := c.follower()
-		c.settle()
+		c.waitForReplication()
 		c.disconnect(m)
-		kept := m.ReadTx()
+		oldTx := m.ReadTx()
 		for number := range uint64(40) {
-			_, err := c.leader().AppendBatch(
-				t.Context(),
-				c.world.Provinces[own].SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))),
-			)
-			if err != nil {
-				t.Fatal(err)
-			}
-
+			c.revoke(number+1, fmt.Sprint(number))
 			time.Sleep(200 * time.Millisecond)
 		}
 
-		c.join(m)
-		c.checkEqual()
+		c.reconnect(m)
+		c.assertStatesEqual()
 		if m.replica.Store().RestoreCount() == 0 {
 			t.Errorf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 
-		n, err := kept.Events(own, "", statuslog.KindCredential, consensustest.Revocation("3").Subject)
+		n, err := oldTx.Events(local, "", statuslog.KindCredential, consensustest.Revocation("3").Subject)
 		if err != nil || len(n) != 0 {
 			t.Errorf("Events() of a read transaction from before = %v, %v, want none", n, err)
 		}
 
-		kept.Close()
-		d := m.ReadTx()
-		defer d.Close()
+		oldTx.Close()
+		tx := m.ReadTx()
+		defer tx.Close()
 
-		n, err = d.Events(own, "", statuslog.KindCredential, consensustest.Revocation("3").Subject)
+		n, err = tx.Events(local, "", statuslog.KindCredential, consensustest.Revocation("3").Subject)
 		if err != nil || len(n) != 1 {
 			t.Errorf("Events() after the restore = %v, %v, want one", n, err)
 		}
 	})
 }
 
-// copyLogs returns a Raft log and votes of their own, equal to those given.
+// copyLogs returns an independent copy of a Raft log, with its term and vote.
 func copyLogs(from *raft.InmemStore) *raft.InmemStore {
 	to := raft.NewInmemStore()
 	first, _ := from.FirstIndex()

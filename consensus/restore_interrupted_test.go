@@ -18,39 +18,39 @@ import (
 func TestInterruptedRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "a")
-		c.published()
-		saved := backupOf(t, c.nodes[0])
+		c.publishInitialLists()
+		c.revoke(1, "a")
+		c.waitForPublication()
+		saved := takeBackup(t, c.nodes[0])
 		m := c.nodes[0]
 		c.stop(m)
 		cfg := c.config(m)
-		moves := 0
+		renames := 0
 		cfg.FS = consensustest.NewFaultyFS(m.fs, func(op consensustest.Op) consensustest.Fault {
 			if op.Kind == "rename" && (op.Path == "data.before-restore" || op.Path == "data") {
-				moves++
+				renames++
 			}
 
-			if moves == 2 {
+			if renames == 2 {
 				return consensustest.FailBefore // and so does everything that follows
 			}
 
 			return consensustest.NoFault
 		})
 
-		fresh := func() { cfg.LogStore = raft.NewInmemStore() }
-		fresh()
+		resetLogStore := func() { cfg.LogStore = raft.NewInmemStore() }
+		resetLogStore()
 		_, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, consensustest.ErrInjected) {
 			t.Fatalf("Restore() = %v, want ErrInjected", err)
 		}
 
-		if moves != 2 {
-			t.Fatalf("number of renames = %d, want 2", moves)
+		if renames != 2 {
+			t.Fatalf("number of renames = %d, want 2", renames)
 		}
 
 		cfg.FS = m.fs
-		fresh()
+		resetLogStore()
 		if r, err := Open(cfg); !errors.Is(err, ErrWrongDir) {
 			if err == nil {
 				r.Close()
@@ -59,7 +59,7 @@ func TestInterruptedRestore(t *testing.T) {
 			t.Fatalf("Open() after a restore that was cut off = %v, want ErrWrongDir", err)
 		}
 
-		fresh()
+		resetLogStore()
 		if _, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true}); err != nil {
 			t.Fatal(err)
 		}
@@ -68,7 +68,7 @@ func TestInterruptedRestore(t *testing.T) {
 		m.logs = cfg.LogStore.(*raft.InmemStore)
 		c.start(m)
 		c.leader()
-		if got := m.View().Provinces[own].Log.Size; got != 1 {
+		if got := m.View().Provinces[local].Log.Size; got != 1 {
 			t.Errorf("log size after the second restore = %d, want 1", got)
 		}
 	})

@@ -24,28 +24,30 @@ import (
 func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		p.NextList(nil)
 		h := p.NextHead(now(), func(h *head.Head) { h.NationalList.Sequence = 99 })
-		heard := []HeadReport{{Province: foreign, Heads: [][]byte{h.Raw}}}
+		reports := []HeadReport{{Province: foreign, Heads: [][]byte{h.Raw}}}
 		v := c.leader().View()
-		if got := leader.NewerNationalSequence(v, heard); got != 0 {
-			t.Errorf("laterNational = %d on the word of one province, want 0", got)
+		if got := leader.NewerNationalSequence(v, reports); got != 0 {
+			t.Errorf("NewerNationalSequence() = %d on the word of one province, want 0", got)
 		}
 
 		recovering := *v
 		recovering.Recovery = new(registry.Recovery)
-		found := c.leader().leader.Recoverer.Evaluate(&recovering, heard)
-		if !strings.HasPrefix(found.Problem, "waiting for 330000") {
+		result := c.leader().leader.Recoverer.Evaluate(&recovering, reports)
+		if !strings.HasPrefix(result.Problem, "waiting for 330000") {
 			t.Errorf("Evaluate() = %+v, want to wait until the list arrives or an operator gives the province up",
-				found)
+				result)
 		}
 
-		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
-		got := leader.NewerNationalSequence(v, append(heard, HeadReport{Province: foreign, Heads: [][]byte{ours.Raw}}))
+		signed := consensustest.Must(localHeadNamingNationalList(c, 98).Sign(c.world.Provinces[local].HeadKey()))
+		ours := consensustest.Must(head.Read(signed))
+		localHeadReport := HeadReport{Province: foreign, Heads: [][]byte{ours.Raw}}
+		got := leader.NewerNationalSequence(v, append(reports, localHeadReport))
 		if got != 98 {
-			t.Errorf("laterNational = %d where a head of this cluster names 98, want that", got)
+			t.Errorf("NewerNationalSequence() = %d where a head of this cluster names 98, want that", got)
 		}
 	})
 }
@@ -54,61 +56,61 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		lost := ownHead(c, 1)
+		c.publishInitialLists()
+		lost := localHeadNamingNationalList(c, 1)
 		lost.Sequence = 9
-		heard := []HeadReport{{Province: foreign, Heads: [][]byte{consensustest.Must(lost.Sign(trusttest.NewKey()))}}}
+		reports := []HeadReport{{Province: foreign, Heads: [][]byte{consensustest.Must(lost.Sign(trusttest.NewKey()))}}}
 		recovering := *c.leader().View()
-		for _, without := range [][]trust.Province{nil, {foreign}} {
-			recovering.Recovery = &registry.Recovery{SkippedProvinces: without}
-			found := c.leader().leader.Recoverer.Evaluate(&recovering, heard)
-			if got, want := strings.Contains(found.Problem, "no longer listed"), without == nil; got != want {
-				t.Errorf("Evaluate() without %v = %+v, want to wait for the key: %v", without, found, want)
+		for _, skipped := range [][]trust.Province{nil, {foreign}} {
+			recovering.Recovery = &registry.Recovery{SkippedProvinces: skipped}
+			result := c.leader().leader.Recoverer.Evaluate(&recovering, reports)
+			if got, want := strings.Contains(result.Problem, "no longer listed"), skipped == nil; got != want {
+				t.Errorf("Evaluate() without %v = %+v, want to wait for the key: %v", skipped, result, want)
 			}
 		}
 	})
 }
 
-// The peers remove the leaves that a new epoch truncates. A restored cluster would call their
-// credentials valid without a word.
+// Peers delete the leaves that a new epoch truncates, so a restored cluster would silently treat
+// their credentials as valid. The recovery reports the loss and waits until an operator accepts it.
 func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		v := *c.leader().View()
-		p := *v.Provinces[own]
+		p := *v.Provinces[local]
 		entry := *p.Entry
 		entry.Epoch++
 		entry.LogState = &national.LogState{Size: 1}
 		p.Entry = &entry
 		v.Provinces = maps.Clone(v.Provinces)
-		v.Provinces[own] = &p
+		v.Provinces[local] = &p
 		for _, row := range []struct {
 			leaves  uint64
-			without []trust.Province
+			skipped []trust.Province
 			want    bool
 		}{
 			{2, []trust.Province{foreign}, true},
 			{1, []trust.Province{foreign}, false},
-			{2, []trust.Province{foreign, own}, false},
+			{2, []trust.Province{foreign, local}, false},
 		} {
-			old := ownHead(c, 1)
+			old := localHeadNamingNationalList(c, 1)
 			old.Log.Size = row.leaves
 			old.Log.Root = trust.Digest{1}
-			heard := []HeadReport{{
+			reports := []HeadReport{{
 				Province: foreign,
 				Heads:    [][]byte{consensustest.Must(old.Sign(trusttest.NewKey()))},
 			}}
-			v.Recovery = &registry.Recovery{SkippedProvinces: row.without}
-			found := c.leader().leader.Recoverer.Evaluate(&v, heard)
-			if strings.Contains(found.Problem, "has truncated published leaves") != row.want {
+			v.Recovery = &registry.Recovery{SkippedProvinces: row.skipped}
+			result := c.leader().leader.Recoverer.Evaluate(&v, reports)
+			if strings.Contains(result.Problem, "has truncated published leaves") != row.want {
 				t.Errorf("Evaluate() of a head with %d leaves, without %v = %+v, want to wait: %v",
-					row.leaves, row.without, found, row.want)
+					row.leaves, row.skipped, result, row.want)
 			}
 		}
 
-		wantCode(t, "GiveUp(own) outside a recovery",
-			c.leader().Cluster().GiveUpOnProvince(t.Context(), own), state.Conflict)
+		assertRefused(t, "GiveUp(own) outside a recovery",
+			c.leader().Cluster().GiveUpOnProvince(t.Context(), local), state.Conflict)
 	})
 }
 
@@ -116,8 +118,8 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		publish := func(change func(*national.List)) {
+		c.publishInitialLists()
+		publishNationalList := func(change func(*national.List)) {
 			time.Sleep(time.Second)
 			c.world.NextNational(change)
 			if err := c.leader().AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
@@ -148,22 +150,22 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 			c.world.Admit(code)
 		}
 
-		publish(nil)
-		publish(suspend(gone))
-		c.push(1, "first")
-		saved := backupOf(t, c.published())
+		publishNationalList(nil)
+		publishNationalList(suspend(gone))
+		c.revoke(1, "first")
+		saved := takeBackup(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 
-		c = c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
-			cfg.Federation = answering{foreign, second}
+		c = c.startFromBackup(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+			cfg.Federation = respondingProvinces{foreign, second}
 		})
 
-		publish(suspend(late))
+		publishNationalList(suspend(late))
 		for _, step := range []struct {
 			awaited string
 			giveUp  trust.Province
 		}{{"waiting for 350000, 370000:", down}, {"waiting for 370000:", late}} {
-			c.eventually(step.awaited, func() bool {
+			c.waitFor(step.awaited, func() bool {
 				u := c.leader().View().Recovery
 				return u != nil && strings.HasPrefix(u.Problem, step.awaited)
 			})
@@ -173,37 +175,37 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 			}
 		}
 
-		c.awaitRecovery()
-		wantCode(t, "GiveUp() after the recovery",
+		c.waitForRecovery()
+		assertRefused(t, "GiveUp() after the recovery",
 			c.leader().Cluster().GiveUpOnProvince(t.Context(), second), state.Conflict)
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
-// A follower that is cut off from its cluster may be missing the head that its province confirmed, so its
-// answer does not end a recovery.
+// A follower that is cut off from its cluster may be missing the head that its province confirmed,
+// so its answer does not end a recovery.
 func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		v := *c.published().View()
+		c.publishInitialLists()
+		v := *c.waitForPublication().View()
 		v.Recovery = &registry.Recovery{}
 		s := leader.NewRecoverer(Config{Clock: time.Now}, nil, nil)
-		heard := []HeadReport{{Province: foreign, IsLagging: true}}
-		if got := s.Evaluate(&v, heard).Problem; !strings.HasPrefix(got, "waiting for "+string(foreign)) {
+		reports := []HeadReport{{Province: foreign, IsLagging: true}}
+		if got := s.Evaluate(&v, reports).Problem; !strings.HasPrefix(got, "waiting for "+string(foreign)) {
 			t.Errorf("Evaluate(a lagging peer) = %q, want a wait for its province", got)
 		}
 
-		if got := s.Evaluate(&v, append([]HeadReport{{Province: foreign}}, heard...)).Problem; got != "" {
+		if got := s.Evaluate(&v, append([]HeadReport{{Province: foreign}}, reports...)).Problem; got != "" {
 			t.Errorf("Evaluate(a current and a lagging peer) = %q, want no obstacle", got)
 		}
 	})
 }
 
-// answering is the provinces that respond, without any head that the cluster is missing.
-type answering []trust.Province
+// respondingProvinces is a Federation whose provinces respond, but report no heads.
+type respondingProvinces []trust.Province
 
-func (a answering) QueryHeads(context.Context, bool) (all []HeadReport) {
+func (a respondingProvinces) QueryHeads(context.Context, bool) (all []HeadReport) {
 	for _, code := range a {
 		all = append(all, HeadReport{Province: code})
 	}
@@ -211,9 +213,9 @@ func (a answering) QueryHeads(context.Context, bool) (all []HeadReport) {
 	return all
 }
 
-// ownHead is the cluster's last head as if it had named another national list.
-func ownHead(c *cluster, national uint64) *head.Head {
-	h := c.published().View().Provinces[own].Head.Head
+// localHeadNamingNationalList is the cluster's last head as if it had named another national list.
+func localHeadNamingNationalList(c *cluster, national uint64) *head.Head {
+	h := c.waitForPublication().View().Provinces[local].Head.Head
 	h.NationalList.Sequence = national
 	return &h
 }

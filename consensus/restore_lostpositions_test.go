@@ -27,91 +27,91 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 1, nil)
-				c.begin()
+				c.publishInitialLists()
 				var saved []byte
-				var stands national.LogState // the coordinator will name it, so the cluster must have it
-				growOwn(c, func(m *node) {
-					saved = backupOf(t, m)
-					stands = logOf(m, own)
+				var backupLog national.LogState // the coordinator will name it, so the cluster must have it
+				publishFiveBatches(c, func(m *node) {
+					saved = takeBackup(t, m)
+					backupLog = logState(m, local)
 				})
 
-				c.push(6, "lost")
+				c.revoke(6, "lost")
 				if test.epochs > 1 {
-					c.newEpoch(own, firstLeaves(c.published(), 5))
-					c.publishIn(2)
+					c.startEpoch(local, logStateAtSize(c.waitForPublication(), 5))
+					c.publishFirstListOfEpoch(2)
 				}
 
-				given := c.push(7, "lost, too").Position
-				world := &others{without: true}
-				world.hold(t, c.published())
+				lastLostPosition := c.revoke(7, "lost, too").Position
+				peers := &fakePeers{withholdLeaves: true}
+				peers.copyPublishedData(t, c.waitForPublication())
 				c.stop(c.nodes[0])
 
-				d := c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
-					cfg.Federation = world
+				restored := c.startFromBackup(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+					cfg.Federation = peers
 				})
 
-				world.serve(d)
-				m := d.leader()
+				peers.connectTo(restored)
+				m := restored.leader()
 				if err := m.AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 					t.Fatal(err)
 				}
 
-				d.eventually("that it says what helps", func() bool {
-					u := m.View().Recovery
-					return u != nil && strings.Contains(u.Problem, "new epoch")
+				restored.waitFor("the advice to start a new epoch", func() bool {
+					recovery := m.View().Recovery
+					return recovery != nil && strings.Contains(recovery.Problem, "new epoch")
 				})
 
 				time.Sleep(time.Minute)
-				for _, n := range d.nodes {
+				for _, n := range restored.nodes {
 					v := n.View()
 					if v.Recovery == nil {
 						t.Fatalf("%s after a minute: the recovery has ended, want it to wait", n.id)
 					}
 
-					if v.Provinces[own].Head.Log != stands {
+					if v.Provinces[local].Head.Log != backupLog {
 						t.Fatalf("%s after a minute: log of the head = %+v, want %+v",
-							n.id, v.Provinces[own].Head.Log, stands)
+							n.id, v.Provinces[local].Head.Log, backupLog)
 					}
 				}
 
-				d.newEpoch(own, stands)
-				d.eventually("that it names the loss", func() bool {
-					u := m.View().Recovery
-					return u != nil && strings.Contains(u.Problem, "has truncated published leaves")
+				restored.startEpoch(local, backupLog)
+				restored.waitFor("a report of the loss", func() bool {
+					recovery := m.View().Recovery
+					return recovery != nil && strings.Contains(recovery.Problem, "has truncated published leaves")
 				})
 
-				if err := m.Cluster().GiveUpOnProvince(t.Context(), own); err != nil {
+				if err := m.Cluster().GiveUpOnProvince(t.Context(), local); err != nil {
 					t.Fatal(err)
 				}
 
-				d.awaitRecovery()
-				d.publishIn(test.epochs + 1)
-				if receipt := d.push(5, "afterwards"); receipt.Position <= given {
+				restored.waitForRecovery()
+				restored.publishFirstListOfEpoch(test.epochs + 1)
+				if receipt := restored.revoke(5, "afterwards"); receipt.Position <= lastLostPosition {
 					t.Errorf("AppendBatch() after leaves up to position %d were lost = position %d, want one above",
-						given, receipt.Position)
+						lastLostPosition, receipt.Position)
 				}
 
-				d.published()
-				d.checkEqual()
+				restored.waitForPublication()
+				restored.assertStatesEqual()
 			})
 		})
 	}
 }
 
-// firstLeaves is the state of a node's own log when it had size leaves.
-func firstLeaves(m *node, size uint64) national.LogState {
+// logStateAtSize is the state of a node's own log when it had size leaves.
+func logStateAtSize(m *node, size uint64) national.LogState {
 	tree := statuslog.NewTree()
-	for _, leaf := range consensustest.Must(m.Leaves(own, 0, size, 1<<20)) {
+	for _, leaf := range consensustest.Must(m.Leaves(local, 0, size, 1<<20)) {
 		tree.Append(leaf)
 	}
 
 	return national.LogState{Size: size, Root: tree.Root()}
 }
 
-// publishIn publishes the first trust list of an epoch.
-func (c *cluster) publishIn(epoch uint64) {
+// publishFirstListOfEpoch publishes the first trust list of an epoch.
+func (c *cluster) publishFirstListOfEpoch(epoch uint64) {
 	c.t.Helper()
-	l := c.world.Provinces[own].NextList(func(l *list.List) {
+	l := c.world.Provinces[local].NextList(func(l *list.List) {
 		l.Epoch = epoch
 		l.Number = 1
 		l.Previous = trust.Digest{}
@@ -127,29 +127,32 @@ func (c *cluster) publishIn(epoch uint64) {
 func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		var before, between []byte
-		growOwn(c, func(m *node) { before = backupOf(t, m) })
-		between = backupOf(t, c.published())
-		c.push(6, "in the first epoch")
-		c.newEpoch(own, logOf(c.published(), own))
-		c.publishIn(2)
-		c.push(7, "in the second")
-		world := &others{}
-		world.hold(t, c.published())
+		publishFiveBatches(c, func(m *node) { before = takeBackup(t, m) })
+		between = takeBackup(t, c.waitForPublication())
+		c.revoke(6, "in the first epoch")
+		c.startEpoch(local, logState(c.waitForPublication(), local))
+		c.publishFirstListOfEpoch(2)
+		c.revoke(7, "in the second")
+		peers := &fakePeers{}
+		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 
 		for name, saved := range map[string][]byte{"four leaves": before, "five leaves": between} {
-			d := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = world })
-			world.serve(d)
-			m := d.leader()
+			restored := c.startFromBackup(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+				cfg.Federation = peers
+			})
+
+			peers.connectTo(restored)
+			m := restored.leader()
 			if err := m.AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 				t.Fatal(err)
 			}
 
-			d.awaitRecovery()
-			d.published()
-			v := m.View().Provinces[own]
+			restored.waitForRecovery()
+			restored.waitForPublication()
+			v := m.View().Provinces[local]
 			if v.HasDiverged {
 				t.Errorf("restored from %s: HasDiverged = true, want false", name)
 			}
@@ -162,12 +165,12 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 				t.Errorf("restored from %s: IgnoredLeaves = %v, want none", name, v.IgnoredLeaves)
 			}
 
-			if r := d.push(8, "afterwards"); r.LeafIndex != 7 {
+			if r := restored.revoke(8, "afterwards"); r.LeafIndex != 7 {
 				t.Errorf("restored from %s: AppendBatch() = %+v, want leaf 7", name, r)
 			}
 
-			d.stop(d.nodes[0])
-			world.to = nil
+			restored.stop(restored.nodes[0])
+			peers.registries = nil
 		}
 	})
 }

@@ -17,60 +17,56 @@ import (
 // The coordinator pins the whole published log, and the cluster is restored from an older backup.
 // It takes exactly the pinned leaves, without a head, and only then signs again.
 func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
-	for name, test := range map[string]struct{ stolen, ended bool }{
+	for name, test := range map[string]struct{ keysStolen, recoveryEnded bool }{
 		"a new epoch": {},
-		"stolen keys": {stolen: true},
-		"a new epoch after the recovery has ended": {ended: true},
+		"stolen keys": {keysStolen: true},
+		"a new epoch after the recovery has ended": {recoveryEnded: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 1, nil)
-				c.begin()
-				p := c.world.Provinces[own]
-				c.push(1, "in the backup")
-				saved := backupOf(t, c.published())
-				c.push(2, "second")
-				c.push(3, "third")
-				last := c.published().View().Provinces[own].Head
-				leaves := consensustest.Must(c.leader().Leaves(own, 0, 3, 1<<20))
+				c.publishInitialLists()
+				p := c.world.Provinces[local]
+				c.revoke(1, "in the backup")
+				saved := takeBackup(t, c.waitForPublication())
+				c.revoke(2, "second")
+				c.revoke(3, "third")
+				lastHead := c.waitForPublication().View().Provinces[local].Head
+				leaves := consensustest.Must(c.leader().Leaves(local, 0, 3, 1<<20))
 				c.stop(c.nodes[0])
 
-				d := c.restored(
-					3,
-					saved,
-					repair.RestoreOptions{Force: true, NoOtherProvince: test.ended},
-					func(cfg *Config) {
-						cfg.HeadKeys = append(cfg.HeadKeys, consensustest.Key("new head"))
-						cfg.Federation = &others{}
-						if !test.ended {
-							cfg.Federation = &others{silent: true}
-						}
-					},
-				)
+				options := repair.RestoreOptions{Force: true, NoOtherProvince: test.recoveryEnded}
+				restored := c.startFromBackup(3, saved, options, func(cfg *Config) {
+					cfg.HeadKeys = append(cfg.HeadKeys, consensustest.Key("new head"))
+					cfg.Federation = &fakePeers{}
+					if !test.recoveryEnded {
+						cfg.Federation = &fakePeers{silent: true}
+					}
+				})
 
-				m := d.leader()
-				stage := func(from uint64, leaves ...[]byte) error {
-					return d.follower().StageLeaves(t.Context(), registry.Update{
-						Province:       own,
+				m := restored.leader()
+				stageLeaves := func(from uint64, leaves ...[]byte) error {
+					return restored.follower().StageLeaves(t.Context(), registry.Update{
+						Province:       local,
 						FirstLeafIndex: from,
 						Leaves:         leaves,
 					})
 				}
 
-				wantCode(t, "leaves that nothing pins", stage(1, leaves[1]), trust.Malformed)
-				if test.ended {
-					d.awaitRecovery()
+				assertRefused(t, "leaves that nothing pins", stageLeaves(1, leaves[1]), trust.Malformed)
+				if test.recoveryEnded {
+					restored.waitForRecovery()
 				}
 
-				var first *list.Document
-				if test.stolen {
-					d.mustAccept(d.compromised(last))
-					n, l := d.afterCompromise(p.Lists[0])
-					d.mustAccept(n)
-					first = l
+				var firstList *list.Document
+				if test.keysStolen {
+					restored.mustAcceptNationalLists(restored.signCompromiseNotice(lastHead))
+					n, l := restored.signEpochWithNewKeys(p.Lists[0])
+					restored.mustAcceptNationalLists(n)
+					firstList = l
 				} else {
-					d.newEpoch(own, last.Log)
-					first = p.NextList(func(l *list.List) {
+					restored.startEpoch(local, lastHead.Log)
+					firstList = p.NextList(func(l *list.List) {
 						l.Epoch = 2
 						l.Number = 1
 						l.Previous = trust.Digest{}
@@ -83,7 +79,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 
 				other := consensustest.Must(statuslog.ReadLeaf(leaves[2]))
 				other.RawBatch = p.SignBatch(3, consensustest.Revocation("not pinned"))
-				if err := stage(1, leaves[1], other.Marshal()); err != nil {
+				if err := stageLeaves(1, leaves[1], other.Marshal()); err != nil {
 					t.Fatal(err)
 				}
 
@@ -98,48 +94,48 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 						v.Recovery.Problem, want)
 				}
 
-				if v.Provinces[own].HasDiverged {
+				if v.Provinces[local].HasDiverged {
 					t.Fatal("after the wrong leaves: HasDiverged = true, want false")
 				}
 
-				if v.Provinces[own].Log.Size != 1 {
-					t.Fatalf("after the wrong leaves: log size = %d, want 1", v.Provinces[own].Log.Size)
+				if v.Provinces[local].Log.Size != 1 {
+					t.Fatalf("after the wrong leaves: log size = %d, want 1", v.Provinces[local].Log.Size)
 				}
 
-				if v.CheckLogComplete(own, now()) == nil {
+				if v.CheckLogComplete(local, now()) == nil {
 					t.Fatal("after the wrong leaves: CheckLogComplete() = nil, want an error")
 				}
 
-				for _, err := range []error{stage(0), stage(1, leaves[1]), stage(2, leaves[2])} {
+				for _, err := range []error{stageLeaves(0), stageLeaves(1, leaves[1]), stageLeaves(2, leaves[2])} {
 					if err != nil {
 						t.Fatal(err)
 					}
 				}
 
-				d.awaitRecovery()
-				d.stop(d.follower())
-				if err := m.PublishTrustList(t.Context(), first.Raw); err != nil {
+				restored.waitForRecovery()
+				restored.stop(restored.follower())
+				if err := m.PublishTrustList(t.Context(), firstList.Raw); err != nil {
 					t.Fatal(err)
 				}
 
-				h := d.published().View().Provinces[own].Head
+				h := restored.waitForPublication().View().Provinces[local].Head
 				if h.Epoch != 2 {
 					t.Errorf("epoch of the next head = %d, want 2", h.Epoch)
 				}
 
-				if h.Log != last.Log {
-					t.Errorf("log of the next head = %+v, want %+v", h.Log, last.Log)
+				if h.Log != lastHead.Log {
+					t.Errorf("log of the next head = %+v, want %+v", h.Log, lastHead.Log)
 				}
 
-				checkStatus(t, m, own, "third", statuslog.StatusRevoked)
-				d.push(4, "afterwards")
-				for _, n := range d.nodes {
+				assertStatus(t, m, local, "third", statuslog.StatusRevoked)
+				restored.revoke(4, "afterwards")
+				for _, n := range restored.nodes {
 					if n.Registry == nil {
-						d.start(n)
+						restored.start(n)
 					}
 				}
 
-				d.checkEqual()
+				restored.assertStatesEqual()
 			})
 		})
 	}
@@ -150,26 +146,27 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		saved := unpublishedBackup(c, c.world.Provinces[own].SignBatch(1, consensustest.Revocation("x")))
+		c.publishInitialLists()
+		saved := takeBackupWithUnpublishedBatch(c, c.world.Provinces[local].SignBatch(1, consensustest.Revocation("x")))
 		c.stop(c.nodes[0])
-		whole := c.restored(1, saved, repair.RestoreOptions{
-			Force:           true,
-			NoOtherProvince: true,
-		}, nil).afterRecovery().Head.Log
-		d := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
-			cfg.Federation = &others{silent: true}
+		withoutPeers := repair.RestoreOptions{Force: true, NoOtherProvince: true}
+		fullLog := c.startFromBackup(1, saved, withoutPeers, nil).waitForRecoveredProvince().Head.Log
+		restored := c.startFromBackup(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+			cfg.Federation = &fakePeers{silent: true}
 		})
 
-		d.eventually("a leaf saved as unpublished", func() bool { return logOf(d.leader(), own).Size == 0 })
-		d.newEpoch(own, whole)
-		p := d.leader().View().Provinces[own]
-		if got := logOf(d.leader(), own); got != whole {
-			t.Errorf("log in the new epoch = %+v, want %+v", got, whole)
+		restored.waitFor("a leaf saved as unpublished", func() bool {
+			return logState(restored.leader(), local).Size == 0
+		})
+
+		restored.startEpoch(local, fullLog)
+		p := restored.leader().View().Provinces[local]
+		if got := logState(restored.leader(), local); got != fullLog {
+			t.Errorf("log in the new epoch = %+v, want %+v", got, fullLog)
 		}
 
-		if whole.Size != 1 {
-			t.Errorf("size of the pinned log = %d, want 1", whole.Size)
+		if fullLog.Size != 1 {
+			t.Errorf("size of the pinned log = %d, want 1", fullLog.Size)
 		}
 
 		if p.MissingLog != nil {

@@ -21,33 +21,33 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// recovered stops all nodes of a cluster of three and returns the configuration of n3, the one that
-// is left.
-func recovered(t *testing.T) (*tcpCluster, Config) {
+// newStoppedClusterWithThreeBatches runs three nodes, appends three batches and stops the nodes. It
+// also returns the configuration of n3, which the tests treat as the survivor.
+func newStoppedClusterWithThreeBatches(t *testing.T) (*tcpCluster, Config) {
 	t.Helper()
-	w := newTCPCluster(t, "n1", "n2", "n3")
-	w.start("n1", "n2", "n3")
-	w.begin()
+	c := newTCPCluster(t, "n1", "n2", "n3")
+	c.start("n1", "n2", "n3")
+	c.publishInitialLists()
 	for number := range uint64(3) {
-		w.append(number+1, consensustest.Revocation(string('a'+rune(number))))
+		c.appendBatch(number+1, consensustest.Revocation(string('a'+rune(number))))
 	}
 
-	w.until("n3 holds all batches", func() bool { return w.logSize("n3") == 3 })
+	c.waitFor("n3 holds all batches", func() bool { return c.logSize("n3") == 3 })
 	for _, id := range []string{"n1", "n2", "n3"} {
-		w.stop(id)
+		c.stop(id)
 	}
 
-	return w, w.configs["n3"]
+	return c, c.configs["n3"]
 }
 
-func (w *tcpCluster) view(id string) *registry.View {
-	d := w.nodes[id].ReadTx()
-	defer d.Close()
-	return d.View
+func (c *tcpCluster) view(id string) *registry.View {
+	tx := c.nodes[id].ReadTx()
+	defer tx.Close()
+	return tx.View
 }
 
-func (w *tcpCluster) logSize(id string) uint64 {
-	if p := w.view(id).Provinces[own]; p != nil {
+func (c *tcpCluster) logSize(id string) uint64 {
+	if p := c.view(id).Provinces[local]; p != nil {
 		return p.Log.Size
 	}
 
@@ -57,7 +57,7 @@ func (w *tcpCluster) logSize(id string) uint64 {
 // The last of three nodes becomes a recovering cluster of one, keeps its data and accepts new
 // nodes. The lost nodes learn that they were removed.
 func TestRecoverFromLostQuorum(t *testing.T) {
-	w, cfg := recovered(t)
+	c, cfg := newStoppedClusterWithThreeBatches(t)
 	found, err := repair.Inspect(cfg)
 	if err != nil {
 		t.Fatalf("Inspect() = %v, want nil", err)
@@ -79,7 +79,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		t.Fatal("Members[0].Voter = false, want true")
 	}
 
-	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true})
+	_, err = repair.Recover(c.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true})
 	if err != nil {
 		t.Fatalf("Recover() = %v", err)
 	}
@@ -88,8 +88,8 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		t.Errorf("the directory from before is not kept: %v", err)
 	}
 
-	w.start("n3")
-	v := w.view("n3")
+	c.start("n3")
+	v := c.view("n3")
 	if v.Recovery == nil {
 		t.Fatal("Recovery is nil")
 	}
@@ -102,41 +102,41 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		t.Error("Recovery.NoOtherProvince = false, want true")
 	}
 
-	w.until("n3 is settled", func() bool { return w.view("n3").Recovery == nil })
-	if got := w.logSize("n3"); got != 3 {
+	c.waitFor("n3 has recovered", func() bool { return c.view("n3").Recovery == nil })
+	if got := c.logSize("n3"); got != 3 {
 		t.Errorf("log size after the recovery = %d, want 3", got)
 	}
 
-	w.append(4, consensustest.Revocation("d"))
-	w.start("n1")
-	w.wantApart("n1", "n1 was removed") // by one of the three that it knows
-	w.stop("n1")
+	c.appendBatch(4, consensustest.Revocation("d"))
+	c.start("n1")
+	c.waitForIsolation("n1", "n1 was removed") // by one of the three that it knows
+	c.stop("n1")
 
 	m := Member{ID: "n4", Address: freeports.Address()}
-	w.configure(m, append([]Member{m}, cfg.Members...))
-	joining := w.configs["n4"]
+	c.configure(m, append([]Member{m}, cfg.Members...))
+	joining := c.configs["n4"]
 	joining.Bootstrap = false
-	w.configs["n4"] = joining
-	w.until("a token is made", func() bool {
-		return w.leader().Cluster().AddJoinToken(w.ctx, trust.Digest{1}, w.leader().cfg.Now().Add(time.Hour)) == nil
+	c.configs["n4"] = joining
+	c.waitFor("a token is made", func() bool {
+		return c.leader().Cluster().AddJoinToken(c.ctx, trust.Digest{1}, c.leader().cfg.Now().Add(time.Hour)) == nil
 	})
 
-	joins := JoiningMember{ID: m.ID, Address: m.Address}
-	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(w.ctx, trust.Digest{1}, joins) == nil })
-	w.start("n4")
-	w.until("n4 holds all batches", func() bool { return w.nodes["n4"].HasCaughtUp() && w.logSize("n4") == 4 })
-	w.until("n4 has a vote", func() bool { return w.leader().Cluster().Promote(w.ctx, "n4", false) == nil })
+	request := JoiningMember{ID: m.ID, Address: m.Address}
+	c.waitFor("n4 is let in", func() bool { return c.leader().Cluster().Join(c.ctx, trust.Digest{1}, request) == nil })
+	c.start("n4")
+	c.waitFor("n4 holds all batches", func() bool { return c.nodes["n4"].HasCaughtUp() && c.logSize("n4") == 4 })
+	c.waitFor("n4 has a vote", func() bool { return c.leader().Cluster().Promote(c.ctx, "n4", noForce) == nil })
 }
 
 // A rejected recovery leaves the directory unchanged.
 func TestRecoverRefuses(t *testing.T) {
-	w, cfg := recovered(t)
+	c, cfg := newStoppedClusterWithThreeBatches(t)
 	for _, test := range []struct {
-		name   string
-		giveUp []string
-		change func(*Config)
-		want   error
-		says   string
+		name     string
+		lostIDs  []string
+		change   func(*Config)
+		want     error
+		wantText string
 	}{
 		{"nobody given up", nil, nil, repair.ErrRecoverRefused, "n1,n2"},
 		{"one not given up", []string{"n1"}, nil, repair.ErrRecoverRefused, "n2 must also be declared lost"},
@@ -163,14 +163,14 @@ func TestRecoverRefuses(t *testing.T) {
 			test.change(&changed)
 		}
 
-		_, err := repair.Recover(w.ctx, changed, repair.RecoverOptions{LostIDs: test.giveUp})
-		if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.says) {
-			t.Errorf("Recover(%s) = %v, want %v with %q", test.name, err, test.want, test.says)
+		_, err := repair.Recover(c.ctx, changed, repair.RecoverOptions{LostIDs: test.lostIDs})
+		if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.wantText) {
+			t.Errorf("Recover(%s) = %v, want %v with %q", test.name, err, test.want, test.wantText)
 		}
 	}
 
-	w.start("n3")
-	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}})
+	c.start("n3")
+	_, err := repair.Recover(c.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}})
 	if !errors.Is(err, repair.ErrRecoverRefused) || !strings.Contains(err.Error(), "running") {
 		t.Errorf("Recover(a running node) = %v, want ErrRecoverRefused", err)
 	}
@@ -179,35 +179,35 @@ func TestRecoverRefuses(t *testing.T) {
 		t.Errorf("Inspect(a running node) = %v, want ErrRecoverRefused", err)
 	}
 
-	w.stop("n3")
+	c.stop("n3")
 	if err := os.Mkdir(cfg.Dir+".before-recover", 0o700); err != nil {
 		t.Fatal(err)
 	}
 
-	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}})
+	_, err = repair.Recover(c.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}})
 	if !errors.Is(err, repair.ErrRecoverRefused) {
 		t.Errorf("Recover() over an earlier one = %v, want ErrRecoverRefused", err)
 	}
 
-	beside, err := os.ReadDir(cfg.Dir + "/..")
+	siblings, err := os.ReadDir(cfg.Dir + "/..")
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if slices.ContainsFunc(beside, func(e os.DirEntry) bool { return strings.HasSuffix(e.Name(), ".recovering") }) {
-		t.Errorf("a copy was left behind: %v", beside)
+	if slices.ContainsFunc(siblings, func(e os.DirEntry) bool { return strings.HasSuffix(e.Name(), ".recovering") }) {
+		t.Errorf("a copy was left behind: %v", siblings)
 	}
 
-	w.start("n1", "n2", "n3")
-	w.leader()
+	c.start("n1", "n2", "n3")
+	c.leader()
 }
 
 // A crash between the two renames of a recovery leaves no data directory. The node must not
 // bootstrap a rival cluster. Repeating the recovery works, even after an attempted start.
 func TestInterruptedRecovery(t *testing.T) {
-	w, cfg := recovered(t)
-	how := repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true}
-	cut := func() {
+	c, cfg := newStoppedClusterWithThreeBatches(t)
+	options := repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true}
+	interruptRecovery := func() {
 		t.Helper()
 		cfg := cfg
 		moved := false
@@ -220,7 +220,7 @@ func TestInterruptedRecovery(t *testing.T) {
 			return consensustest.NoFault
 		})
 
-		if _, err := repair.Recover(w.ctx, cfg, how); !errors.Is(err, consensustest.ErrInjected) {
+		if _, err := repair.Recover(c.ctx, cfg, options); !errors.Is(err, consensustest.ErrInjected) {
 			t.Fatalf("Recover() = %v, want ErrInjected", err)
 		}
 
@@ -233,13 +233,13 @@ func TestInterruptedRecovery(t *testing.T) {
 		}
 	}
 
-	cut()
+	interruptRecovery()
 	_, err := repair.Inspect(cfg)
 	if !errors.Is(err, ErrWrongDir) || !strings.Contains(err.Error(), "interrupted; run it again") {
 		t.Errorf("Inspect() after a recovery that was cut off = %v, want ErrWrongDir and a remedy", err)
 	}
 
-	cut() // again: the first cut is undone
+	interruptRecovery() // again: the first cut is undone
 	alone := cfg
 	alone.Members = []Member{{ID: cfg.NodeID, Address: cfg.MemberAddress(cfg.NodeID)}}
 	alone.Bootstrap = true
@@ -251,24 +251,24 @@ func TestInterruptedRecovery(t *testing.T) {
 		t.Fatalf("Open() after a recovery that was cut off = %v, want ErrWrongDir", err)
 	}
 
-	if _, err := repair.Recover(w.ctx, cfg, how); err != nil {
+	if _, err := repair.Recover(c.ctx, cfg, options); err != nil {
 		t.Fatalf("Recover() again = %v", err)
 	}
 
-	w.start("n3")
-	w.until("n3 is settled", func() bool { return w.view("n3").Recovery == nil })
-	if got := w.logSize("n3"); got != 3 {
+	c.start("n3")
+	c.waitFor("n3 has recovered", func() bool { return c.view("n3").Recovery == nil })
+	if got := c.logSize("n3"); got != 3 {
 		t.Errorf("log size after the second recovery = %d, want 3", got)
 	}
 }
 
 // A state that does not verify is not recovered.
 func TestRecoverAuditsTheCopy(t *testing.T) {
-	w, cfg := recovered(t)
-	spoil(t, cfg)
-	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true})
+	c, cfg := newStoppedClusterWithThreeBatches(t)
+	corruptStoredBatch(t, cfg)
+	_, err := repair.Recover(c.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true})
 	if err == nil || !strings.Contains(err.Error(), "state verification failed") {
-		t.Errorf("Recover(a spoilt state) = %v, want that it does not verify", err)
+		t.Errorf("Recover(a corrupt state) = %v, want that it does not verify", err)
 	}
 
 	if _, err := os.Stat(cfg.Dir + ".before-recover"); err == nil {
@@ -276,8 +276,8 @@ func TestRecoverAuditsTheCopy(t *testing.T) {
 	}
 }
 
-// spoil changes a byte of a signed batch in the state of a stopped node.
-func spoil(t *testing.T, cfg Config) {
+// corruptStoredBatch changes a byte of a signed batch in the state of a stopped node.
+func corruptStoredBatch(t *testing.T, cfg Config) {
 	t.Helper()
 	s, err := store.Open(store.Config{
 		Dir:     filepath.Join(cfg.Dir, "state"),
@@ -289,7 +289,7 @@ func spoil(t *testing.T, cfg Config) {
 	}
 
 	b := s.NewBatch()
-	key := store.LeafPartKey(own, 1, 0)
+	key := store.LeafPartKey(local, 1, 0)
 	raw, err := b.Load(key)
 	if err != nil || len(raw) == 0 {
 		t.Fatalf("leaf 1 = %x, %v", raw, err)
@@ -302,12 +302,12 @@ func spoil(t *testing.T, cfg Config) {
 		t.Fatal(err)
 	}
 
-	made, err := s.Checkpoint() // syncs
+	checkpoint, err := s.Checkpoint() // syncs
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if err := errors.Join(made.Remove(), s.Close()); err != nil {
+	if err := errors.Join(checkpoint.Remove(), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -25,73 +25,78 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// restored starts n nodes that are restored from a backup of c.
-func (c *cluster) restored(n int, saved []byte, how repair.RestoreOptions, edit func(*Config)) *cluster {
+// startFromBackup starts n nodes that are restored from a backup of c.
+func (c *cluster) startFromBackup(
+	n int,
+	saved []byte,
+	options repair.RestoreOptions,
+	configure func(*Config),
+) *cluster {
 	c.t.Helper()
-	d := &cluster{t: c.t, world: c.world, edit: edit, heads: map[string]*head.Document{}}
+	restored := &cluster{t: c.t, world: c.world, configure: configure, heads: map[string]*head.Document{}}
 	var members []Member
 	for i := range n {
 		id := fmt.Sprint("n", i+1)
 		members = append(members, Member{ID: id, Address: id})
-		d.nodes = append(d.nodes, &node{id: id, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()})
+		restored.nodes = append(restored.nodes, &node{id: id, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()})
 	}
 
-	for _, m := range d.nodes {
+	for _, m := range restored.nodes {
 		m.members = members
-		how.Members = d.config(m).Members // a cluster of another size than the one that made the backup
-		if _, err := repair.Restore(d.config(m), bytes.NewReader(saved), how); err != nil {
+		options.Members = restored.config(m).Members // a cluster of another size than the one that made the backup
+		if _, err := repair.Restore(restored.config(m), bytes.NewReader(saved), options); err != nil {
 			c.t.Fatal(err)
 		}
 	}
 
-	for _, m := range d.nodes {
-		d.start(m)
+	for _, m := range restored.nodes {
+		restored.start(m)
 	}
 
 	c.t.Cleanup(func() {
-		for _, m := range d.nodes {
-			d.stop(m)
+		for _, m := range restored.nodes {
+			restored.stop(m)
 		}
 
 		time.Sleep(time.Minute)
 	})
 
-	return d
+	return restored
 }
 
-// others fakes the other provinces. They have a cluster's publications up to some point and respond
-// like federation peers.
-type others struct {
-	mu      sync.Mutex
-	silent  bool
-	without bool // of leaves
-	heads   [][]byte
-	own     *registry.Province // as published
-	list    []byte
-	leaves  [][]byte
-	to      []*Registry // their leader receives the missing data
+// fakePeers simulates the other provinces. They have a cluster's publications up to some point and
+// respond like federation peers.
+type fakePeers struct {
+	mu             sync.Mutex
+	silent         bool
+	withholdLeaves bool // of leaves
+	heads          [][]byte
+	published      *registry.Province // as published
+	list           []byte
+	leaves         [][]byte
+	registries     []*Registry // their leader receives the missing data
 }
 
-// serve connects the others to a cluster.
-func (o *others) serve(c *cluster) {
+// connectTo makes the peers serve the nodes of c.
+func (o *fakePeers) connectTo(c *cluster) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, m := range c.nodes {
-		o.to = append(o.to, m.Registry)
+		o.registries = append(o.registries, m.Registry)
 	}
 }
 
-// hold copies a node's publications to the others.
-func (o *others) hold(t *testing.T, m *node) {
+// copyPublishedData gives the peers the head, trust list and leaves that m has published.
+func (o *fakePeers) copyPublishedData(t *testing.T, m *node) {
 	t.Helper()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	p := m.View().Provinces[consensustest.LocalProvince]
-	o.own = p
+	p := m.View().Provinces[local]
+	o.published = p
 	o.list = p.List.ReadRaw()
 	var err error
-	if o.leaves, err = m.Leaves(consensustest.LocalProvince, 0, p.Head.Log.Size, 1<<30); err != nil {
+	if o.leaves, err = m.Leaves(local, 0, p.Head.Log.Size, 1<<30); err != nil {
 		t.Fatal(err)
 	}
 
@@ -99,7 +104,7 @@ func (o *others) hold(t *testing.T, m *node) {
 }
 
 // QueryHeads implements Federation.
-func (o *others) QueryHeads(context.Context, bool) []HeadReport {
+func (o *fakePeers) QueryHeads(context.Context, bool) []HeadReport {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -108,57 +113,58 @@ func (o *others) QueryHeads(context.Context, bool) []HeadReport {
 	}
 
 	t := HeadReport{Province: consensustest.ForeignProvince}
-	for _, r := range o.to {
+	for _, r := range o.registries {
 		if _, _, self := r.Leader(); !self {
 			continue
 		}
 
-		d := r.ReadTx()
-		held := d.View.Provinces[consensustest.LocalProvince]
-		d.Close()
+		tx := r.ReadTx()
+		stored := tx.View.Provinces[local]
+		tx.Close()
 		for _, raw := range o.heads {
 			h := consensustest.Must(head.Read(raw))
-			if h.Province == consensustest.LocalProvince && held != nil && held.Head != nil && !later(h, held.Head) {
+			if h.Province == local && stored != nil && stored.Head != nil && !isNewerOrConflicting(h, stored.Head) {
 				continue
 			}
 
 			t.Heads = append(t.Heads, raw)
 		}
 
-		if o.own != nil && !o.without && held != nil && (held.Head == nil || later(o.own.Head, held.Head)) {
-			u := registry.Update{Province: consensustest.LocalProvince, Head: o.own.Head.Raw, List: o.list}
-			go o.bring(r, u)
+		canDeliver := o.published != nil && !o.withholdLeaves && stored != nil
+		if canDeliver && (stored.Head == nil || isNewerOrConflicting(o.published.Head, stored.Head)) {
+			u := registry.Update{Province: local, Head: o.published.Head.Raw, List: o.list}
+			go o.deliverMissingLeaves(r, u)
 		}
 	}
 
 	return []HeadReport{t}
 }
 
-// later reports whether a is newer than b, or a different head with the same number.
-func later(a, b *head.Document) bool {
+// isNewerOrConflicting reports whether a is newer than b, or a different head with the same number.
+func isNewerOrConflicting(a, b *head.Document) bool {
 	return a.Digest != b.Digest && (a.Epoch > b.Epoch || (a.Epoch == b.Epoch && a.Sequence >= b.Sequence))
 }
 
-// bring gives a leader the missing part of its log.
-func (o *others) bring(r *Registry, u registry.Update) {
-	d := r.ReadTx()
-	held := d.View.Provinces[consensustest.LocalProvince]
-	d.Close()
-	if held == nil {
+// deliverMissingLeaves gives a leader the missing part of its log.
+func (o *fakePeers) deliverMissingLeaves(r *Registry, u registry.Update) {
+	tx := r.ReadTx()
+	stored := tx.View.Provinces[local]
+	tx.Close()
+	if stored == nil {
 		return
 	}
 
 	o.mu.Lock()
-	u.FirstLeafIndex = min(held.Log.Size, o.own.Head.Log.Size)
-	u.Leaves = o.leaves[u.FirstLeafIndex:o.own.Head.Log.Size]
+	u.FirstLeafIndex = min(stored.Log.Size, o.published.Head.Log.Size)
+	u.Leaves = o.leaves[u.FirstLeafIndex:o.published.Head.Log.Size]
 	o.mu.Unlock()
 	_ = r.AcceptUpdate(context.Background(), u) // a rejected update is delivered again
 }
 
-// awaitRecovery waits until no node is recovering.
-func (c *cluster) awaitRecovery() {
+// waitForRecovery waits until no node is recovering.
+func (c *cluster) waitForRecovery() {
 	c.t.Helper()
-	c.eventually("a settled cluster", func() bool {
+	c.waitFor("the recovery to finish", func() bool {
 		for _, m := range c.nodes {
 			if v := m.View(); v.Recovery != nil || v.AppliedIndex == 0 {
 				return false
@@ -169,24 +175,23 @@ func (c *cluster) awaitRecovery() {
 	})
 }
 
-// published waits until the last head pins the whole log.
-func (c *cluster) published() *node {
+// waitForPublication waits until the last head pins the whole local log, and returns the leader.
+func (c *cluster) waitForPublication() *node {
 	c.t.Helper()
 	m := c.leader()
-	c.eventually("a head over the whole log", func() bool {
-		p := m.View().Provinces[consensustest.LocalProvince]
-		return p.Head != nil && p.Head.Epoch == p.Entry.Epoch && p.Head.Log == logOf(m, consensustest.LocalProvince)
+	c.waitFor("a head over the whole log", func() bool {
+		p := m.View().Provinces[local]
+		return p.Head != nil && p.Head.Epoch == p.Entry.Epoch && p.Head.Log == logState(m, local)
 	})
 
 	return m
 }
 
-func (c *cluster) push(number uint64, handle string) Receipt {
+// revoke revokes the credential handle through the leader, in a batch with the given number.
+func (c *cluster) revoke(number uint64, handle string) Receipt {
 	c.t.Helper()
-	receipt, err := c.leader().AppendBatch(
-		c.t.Context(),
-		c.world.Provinces[consensustest.LocalProvince].SignBatch(number, consensustest.Revocation(handle)),
-	)
+	batch := c.world.Provinces[local].SignBatch(number, consensustest.Revocation(handle))
+	receipt, err := c.leader().AppendBatch(c.t.Context(), batch)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -199,41 +204,44 @@ func (c *cluster) push(number uint64, handle string) Receipt {
 func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "first")
-		c.watch(c.published())
-		saved := backupOf(t, c.nodes[0])
+		c.publishInitialLists()
+		c.revoke(1, "first")
+		c.recordHeads(c.waitForPublication())
+		saved := takeBackup(t, c.nodes[0])
 
 		// One copy continues and publishes. The other has no keys and accepts events that are never
 		// published.
 		for n := range uint64(5) {
-			c.push(n+2, fmt.Sprint("published ", n))
+			c.revoke(n+2, fmt.Sprint("published ", n))
 		}
 
-		world := &others{}
-		world.hold(t, c.published())
+		peers := &fakePeers{}
+		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
-		mute := c.restored(1, saved, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) {
+		keyless := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) {
 			cfg.HeadKeys = nil
 		})
 
-		mute.awaitRecovery()
+		keyless.waitForRecovery()
 		events := []statuslog.Event{consensustest.Revocation("never published")}
-		before, err := mute.leader().AppendEventsOnce(t.Context(), consensustest.Labour, "key", events)
+		before, err := keyless.leader().AppendEventsOnce(t.Context(), consensustest.Labour, "key", events)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		later := backupOf(t, mute.nodes[0])
-		mute.stop(mute.nodes[0])
+		laterBackup := takeBackup(t, keyless.nodes[0])
+		keyless.stop(keyless.nodes[0])
 
-		d := c.restored(3, later, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = world })
-		world.serve(d)
-		d.watch(d.nodes[0])
-		d.awaitRecovery()
-		d.checkEqual()
-		m := d.published()
-		p := m.View().Provinces[consensustest.LocalProvince]
+		restored := c.startFromBackup(3, laterBackup, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+			cfg.Federation = peers
+		})
+
+		peers.connectTo(restored)
+		restored.recordHeads(restored.nodes[0])
+		restored.waitForRecovery()
+		restored.assertStatesEqual()
+		m := restored.waitForPublication()
+		p := m.View().Provinces[local]
 		if p.Log.Size != 7 {
 			t.Errorf("after the recovery: log size = %d, want 7", p.Log.Size)
 		}
@@ -242,20 +250,20 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 			t.Errorf("after the recovery: IgnoredLeaves = %v, want none", p.IgnoredLeaves)
 		}
 
-		leaves, err := m.Leaves(consensustest.LocalProvince, 0, 6, 1<<30)
+		leaves, err := m.Leaves(local, 0, 6, 1<<30)
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		for i, leaf := range leaves {
-			if !bytes.Equal(leaf, world.leaves[i]) {
-				t.Errorf("leaf %d after settling is another one than was published", i)
+			if !bytes.Equal(leaf, peers.leaves[i]) {
+				t.Errorf("leaf %d differs from the published one after the recovery", i)
 			}
 		}
 
 		s := consensustest.Revocation("never published").Subject
 		tx := m.ReadTx()
-		entries, err := tx.Events(consensustest.LocalProvince, "", statuslog.KindCredential, s)
+		entries, err := tx.Events(local, "", statuslog.KindCredential, s)
 		tx.Close()
 		if err != nil {
 			t.Fatalf("unpublished event: Events() = %v, want nil", err)
@@ -286,51 +294,48 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 			t.Errorf("repeated request: Digest = %v, want %v", again.Digest, before.Digest)
 		}
 
-		d.push(7, "and on")
-		d.published()
-		lost := world.own.Head
-		d.mu.Lock()
-		d.heads[lost.Digest.String()] = lost
-		maps.Copy(d.heads, c.heads)
-		d.mu.Unlock()
-		d.checkHeads()
-		d.settle()
-		if got := d.nodes[0].View().Provinces[consensustest.LocalProvince].Head.Sequence; got <= lost.Sequence {
+		restored.revoke(7, "and on")
+		restored.waitForPublication()
+		lost := peers.published.Head
+		restored.mu.Lock()
+		restored.heads[lost.Digest.String()] = lost
+		maps.Copy(restored.heads, c.heads)
+		restored.mu.Unlock()
+		restored.assertHeadsConsistent()
+		restored.waitForReplication()
+		if got := restored.nodes[0].View().Provinces[local].Head.Sequence; got <= lost.Sequence {
 			t.Errorf("the head goes on at %d, want above %d", got, lost.Sequence)
 		}
 	})
 }
 
-// If no peer has more, every batch keeps its position and time.
+// If no peer has more than the backup, every batch keeps its position and time after a restore.
 func TestNothingLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "first")
-		world := &others{}
-		world.hold(t, c.published())
-		c.push(2, "second")
-		signed := c.world.Provinces[consensustest.LocalProvince].SignBatch(
-			3,
-			consensustest.Revocation("in no head yet"),
-		)
+		c.publishInitialLists()
+		c.revoke(1, "first")
+		peers := &fakePeers{}
+		peers.copyPublishedData(t, c.waitForPublication())
+		c.revoke(2, "second")
+		signed := c.world.Provinces[local].SignBatch(3, consensustest.Revocation("in no head yet"))
 		receipt := consensustest.Must(c.leader().AppendBatch(t.Context(), signed))
-		saved := backupOf(t, c.nodes[0])
+		saved := takeBackup(t, c.nodes[0])
 		_, view, err := backup.Inspect(bytes.NewReader(saved), vfs.NewMem(), "inspected", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		if p := view.Provinces[consensustest.LocalProvince]; p.Head.Log.Size >= p.Log.Size {
+		if p := view.Provinces[local]; p.Head.Log.Size >= p.Log.Size {
 			t.Fatalf("the backup's head pins %d of %d leaves, want leaves beyond it", p.Head.Log.Size, p.Log.Size)
 		}
 
 		c.stop(c.nodes[0])
 
-		d := c.restored(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = world })
-		world.serve(d)
-		d.awaitRecovery()
-		again, err := d.leader().AppendBatch(t.Context(), signed)
+		restored := c.startFromBackup(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = peers })
+		peers.connectTo(restored)
+		restored.waitForRecovery()
+		again, err := restored.leader().AppendBatch(t.Context(), signed)
 		if err != nil {
 			t.Fatalf("after the recovery: AppendBatch() = %v, want nil", err)
 		}
@@ -343,7 +348,7 @@ func TestNothingLost(t *testing.T) {
 			t.Errorf("after the recovery: RecordedAt = %v, want %v", again.RecordedAt, receipt.RecordedAt)
 		}
 
-		d.published()
+		restored.waitForPublication()
 	})
 }
 
@@ -352,24 +357,32 @@ func TestNothingLost(t *testing.T) {
 func TestRecoveringClusterRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "first")
-		m := c.published()
-		saved := backupOf(t, m)
-		was := m.View().Provinces[consensustest.LocalProvince].Head.Sequence
+		c.publishInitialLists()
+		c.revoke(1, "first")
+		m := c.waitForPublication()
+		saved := takeBackup(t, m)
+		sequenceBefore := m.View().Provinces[local].Head.Sequence
 		c.stop(c.nodes[0])
-		world := &others{silent: true}
-		d := c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = world })
-		world.serve(d)
-		d.leader()
+		peers := &fakePeers{silent: true}
+		restored := c.startFromBackup(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+			cfg.Federation = peers
+		})
+
+		peers.connectTo(restored)
+		restored.leader()
 		time.Sleep(2 * time.Minute)
-		own := c.world.Provinces[consensustest.LocalProvince]
-		_, batch := d.follower().AppendBatch(t.Context(), own.SignBatch(2, consensustest.Revocation("refused")))
-		_, events := d.leader().AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
+		province := c.world.Provinces[local]
+		batch := province.SignBatch(2, consensustest.Revocation("refused"))
+		_, batchErr := restored.follower().AppendBatch(t.Context(), batch)
+		_, eventsErr := restored.leader().AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
 			consensustest.Revocation("refused"),
 		})
-		list := d.leader().PublishTrustList(t.Context(), own.NextList(nil).Raw)
-		for what, err := range map[string]error{"AppendBatch": batch, "AppendEvents": events, "PublishList": list} {
+		listErr := restored.leader().PublishTrustList(t.Context(), province.NextList(nil).Raw)
+		for what, err := range map[string]error{
+			"AppendBatch":  batchErr,
+			"AppendEvents": eventsErr,
+			"PublishList":  listErr,
+		} {
 			r, ok := trust.AsRefusal(err)
 			if !ok {
 				t.Fatalf("%s during the recovery: error = %v, want a refusal", what, err)
@@ -384,10 +397,10 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 			}
 		}
 
-		v := d.follower().View()
-		got := v.Provinces[consensustest.LocalProvince]
-		if got.Head.Sequence != was {
-			t.Errorf("during the recovery: head sequence = %v, want %v", got.Head.Sequence, was)
+		v := restored.follower().View()
+		got := v.Provinces[local]
+		if got.Head.Sequence != sequenceBefore {
+			t.Errorf("during the recovery: head sequence = %v, want %v", got.Head.Sequence, sequenceBefore)
 		}
 
 		if got.Log.Size != 1 {
@@ -402,13 +415,13 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 			t.Errorf("during the recovery: Problem = %q, want it to contain %q", v.Recovery.Problem, want)
 		}
 
-		world.mu.Lock()
-		world.silent = false
-		world.mu.Unlock()
-		d.awaitRecovery()
-		d.push(2, "taken")
-		d.published()
-		d.checkEqual()
+		peers.mu.Lock()
+		peers.silent = false
+		peers.mu.Unlock()
+		restored.waitForRecovery()
+		restored.revoke(2, "taken")
+		restored.waitForPublication()
+		restored.assertStatesEqual()
 	})
 }
 
@@ -417,26 +430,24 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 func TestPeerShowsALostHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "first")
-		saved := backupOf(t, c.published())
-		c.push(2, "second")
-		world := &others{}
-		world.hold(t, c.published())
-		lost := world.own.Head
+		c.publishInitialLists()
+		c.revoke(1, "first")
+		saved := takeBackup(t, c.waitForPublication())
+		c.revoke(2, "second")
+		peers := &fakePeers{}
+		peers.copyPublishedData(t, c.waitForPublication())
+		lost := peers.published.Head
 		c.stop(c.nodes[0])
 
-		d := c.restored(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, func(cfg *Config) {
+		options := repair.RestoreOptions{Force: true, NoOtherProvince: true}
+		restored := c.startFromBackup(3, saved, options, func(cfg *Config) {
 			cfg.HeadKeys = nil
 			cfg.Federation = nil
 		})
 
-		d.awaitRecovery()
-		m := d.leader()
-		err := m.AcceptUpdate(
-			t.Context(),
-			registry.Update{Province: consensustest.LocalProvince, Head: flipped(lost.Raw)},
-		)
+		restored.waitForRecovery()
+		m := restored.leader()
+		err := m.AcceptUpdate(t.Context(), registry.Update{Province: local, Head: withCorruptSignature(lost.Raw)})
 		if err == nil {
 			t.Error("AcceptUpdate(a forged local head) = nil, want a refusal")
 		}
@@ -445,35 +456,35 @@ func TestPeerShowsALostHead(t *testing.T) {
 			t.Errorf("Recovery after a forged head = %+v, want nil", got)
 		}
 
-		err = m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.LocalProvince, Head: lost.Raw})
+		err = m.AcceptUpdate(t.Context(), registry.Update{Province: local, Head: lost.Raw})
 		if err == nil {
 			t.Error("AcceptUpdate(a bare own head) = nil, want a refusal")
 		}
 
-		d.settle()
-		for _, n := range d.nodes {
+		restored.waitForReplication()
+		for _, n := range restored.nodes {
 			if u := n.View().Recovery; u == nil || !strings.Contains(u.Reason, fmt.Sprint("head ", lost.Sequence)) {
-				t.Errorf("unsettled on %s = %+v, want because of head %d", n.id, u, lost.Sequence)
+				t.Errorf("Recovery on %s = %+v, want because of head %d", n.id, u, lost.Sequence)
 			}
 		}
 
 		// Another copy signed other heads under the same numbers.
-		e := c.restored(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
-		e.awaitRecovery()
-		e.push(2, "something else")
-		e.eventually("as many heads", func() bool {
-			return e.leader().View().Provinces[consensustest.LocalProvince].Head.Sequence >= lost.Sequence
+		forked := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
+		forked.waitForRecovery()
+		forked.revoke(2, "something else")
+		forked.waitFor("as many heads", func() bool {
+			return forked.leader().View().Provinces[local].Head.Sequence >= lost.Sequence
 		})
 
-		e.nodes[0].cfg.Federation = nil
-		_ = e.leader().AcceptUpdate(t.Context(), registry.Update{Province: consensustest.LocalProvince, Head: lost.Raw})
-		if e.leader().View().Recovery == nil {
-			t.Fatal("a head that contradicts the local one leaves the cluster settled, want it unsettled")
+		forked.nodes[0].cfg.Federation = nil
+		_ = forked.leader().AcceptUpdate(t.Context(), registry.Update{Province: local, Head: lost.Raw})
+		if forked.leader().View().Recovery == nil {
+			t.Fatal("a head that contradicts the local one did not start a recovery")
 		}
 	})
 }
 
-func flipped(raw []byte) []byte {
+func withCorruptSignature(raw []byte) []byte {
 	bad := bytes.Clone(raw)
 	bad[bytes.Index(bad, []byte(`"sig":"`))+20] ^= 1
 	return bad
@@ -483,29 +494,32 @@ func flipped(raw []byte) []byte {
 func TestConflictNeedsAnEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "first")
-		firstLog := logOf(c.published(), consensustest.LocalProvince)
-		saved := backupOf(t, c.nodes[0])
-		c.push(2, "second")
-		world := &others{}
-		world.hold(t, c.published())
+		c.publishInitialLists()
+		c.revoke(1, "first")
+		firstLog := logState(c.waitForPublication(), local)
+		saved := takeBackup(t, c.nodes[0])
+		c.revoke(2, "second")
+		peers := &fakePeers{}
+		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
-		e := c.restored(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
-		e.awaitRecovery()
-		e.push(2, "something else")
-		e.eventually("a contradiction", func() bool {
-			_, yes := head.Contradicts(e.leader().View().Provinces[consensustest.LocalProvince].Head, world.own.Head)
-			return yes
+		forked := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
+		forked.waitForRecovery()
+		forked.revoke(2, "something else")
+		forked.waitFor("a contradiction", func() bool {
+			_, contradicts := head.Contradicts(forked.leader().View().Provinces[local].Head, peers.published.Head)
+			return contradicts
 		})
 
-		later := backupOf(t, e.published())
-		e.stop(e.nodes[0])
+		forkedBackup := takeBackup(t, forked.waitForPublication())
+		forked.stop(forked.nodes[0])
 
-		d := c.restored(1, later, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = world })
-		world.serve(d)
-		m := d.leader()
-		d.eventually("that it is stuck", func() bool {
+		restored := c.startFromBackup(1, forkedBackup, repair.RestoreOptions{}, func(cfg *Config) {
+			cfg.Federation = peers
+		})
+
+		peers.connectTo(restored)
+		m := restored.leader()
+		restored.waitFor("a request for a new epoch", func() bool {
 			u := m.View().Recovery
 			return u != nil && u.NeedsNewEpoch
 		})
@@ -519,10 +533,10 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 			t.Fatal("after a minute the conflict is settled, want it to stay")
 		}
 
-		d.newEpoch(consensustest.LocalProvince, firstLog)
-		d.awaitRecovery()
-		own := c.world.Provinces[consensustest.LocalProvince]
-		err := m.PublishTrustList(t.Context(), own.NextList(func(l *list.List) {
+		restored.startEpoch(local, firstLog)
+		restored.waitForRecovery()
+		province := c.world.Provinces[local]
+		err := m.PublishTrustList(t.Context(), province.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
 			l.Previous = trust.Digest{}
@@ -533,7 +547,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 
 		// Batch 2 had position 1 in both branches. It is appended again at a position that neither
 		// can have used.
-		got := d.push(3, "third")
+		got := restored.revoke(3, "third")
 		if got.Position < uint64(now()) {
 			t.Errorf("batch 3 in the new epoch: Position = %v, want at least %v", got.Position, uint64(now()))
 		}
@@ -542,34 +556,34 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 			t.Errorf("batch 3 in the new epoch: LeafIndex = %d, want 2", got.LeafIndex)
 		}
 
-		d.eventually("a head of epoch 2", func() bool {
-			h := m.View().Provinces[consensustest.LocalProvince].Head
+		restored.waitFor("a head of epoch 2", func() bool {
+			h := m.View().Provinces[local].Head
 			return h.Epoch == 2 && h.Log.Size == 3
 		})
 	})
 }
 
-// TestRecoverySetsMinimumHeads: a foreign head that a witness shows, and that could not be fetched,
-// is a minimum head from then on.
+// If a peer reports a foreign head during a recovery, the cluster rejects lower heads from then on,
+// even if it could not fetch the reported one.
 func TestRecoverySetsMinimumHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "first")
-		saved := backupOf(t, c.published())
+		c.publishInitialLists()
+		c.revoke(1, "first")
+		saved := takeBackup(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 		foreign := c.world.Provinces[consensustest.ForeignProvince]
 		l := foreign.NextList(nil)
 		foreign.NextHead(now(), nil)
-		low := update(foreign, l, 0)
+		low := newUpdate(foreign, l, 0)
 		time.Sleep(time.Minute)
 		foreign.NextHead(now(), nil)
-		high := update(foreign, l, 0)
-		world := &others{heads: [][]byte{high.Head}}
-		d := c.restored(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = world })
-		world.serve(d)
-		d.awaitRecovery()
-		m := d.leader()
+		high := newUpdate(foreign, l, 0)
+		peers := &fakePeers{heads: [][]byte{high.Head}}
+		restored := c.startFromBackup(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = peers })
+		peers.connectTo(restored)
+		restored.waitForRecovery()
+		m := restored.leader()
 		var refusal *trust.Refusal
 		if err := m.AcceptUpdate(t.Context(), low); !errors.As(err, &refusal) || refusal.Code != trust.Rollback {
 			t.Errorf("AcceptUpdate(below the minimum head) = %v, want rollback", err)

@@ -20,9 +20,9 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 	var saved []byte
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "a")
-		saved = backupOf(t, c.published())
+		c.publishInitialLists()
+		c.revoke(1, "a")
+		saved = takeBackup(t, c.waitForPublication())
 	})
 
 	write := func(w io.Writer) (int64, error) {
@@ -30,70 +30,70 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 		return int64(n), err
 	}
 
-	kept := 0
-	failed := 0
+	presentCount := 0
+	absentCount := 0
 	for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
 		for k := 1; ; k++ {
 			disk := vfs.NewCrashableMem()
-			hit := consensustest.Op{}
+			failedOp := consensustest.Op{}
 			faulty := consensustest.NewFaultyFS(disk, func(op consensustest.Op) consensustest.Fault {
 				if op.Sequence != k {
 					return consensustest.NoFault
 				}
 
-				hit = op
+				failedOp = op
 				return fault
 			})
 
 			label, n, err := backup.Save(faulty, "saved", write, nil)
 			if err == nil && (n != int64(len(saved)) || label.Index == 0) {
-				t.Errorf("SaveBackup() = %+v, %d, want the label and %d bytes", label, n, len(saved))
+				t.Errorf("Save() = %+v, %d, want the label and %d bytes", label, n, len(saved))
 			}
 
-			for _, left := range []*vfs.MemFS{
+			for _, image := range []*vfs.MemFS{
 				disk,
 				disk.CrashClone(vfs.CrashCloneCfg{}),
 				disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}),
 			} {
-				_, e := verifyFile(left, "saved")
-				there := !errors.Is(e, fs.ErrNotExist)
-				if (there && e != nil) || (!there && err == nil) {
-					t.Errorf("%s %s: SaveBackup() = %v, and the file: %v, want none or a whole one, and one where nothing was wrong",
-						hit, fault, err, e)
+				_, verifyErr := verifyBackupFile(image, "saved")
+				exists := !errors.Is(verifyErr, fs.ErrNotExist)
+				if (exists && verifyErr != nil) || (!exists && err == nil) {
+					t.Errorf("%s %s: Save() = %v, and the file: %v, want none or a whole one, and one where nothing was wrong",
+						failedOp, fault, err, verifyErr)
 				}
 
-				if there {
-					kept++
+				if exists {
+					presentCount++
 				} else {
-					failed++
+					absentCount++
 				}
 			}
 
-			if hit.Sequence == 0 {
+			if failedOp.Sequence == 0 {
 				break
 			}
 
 			if err == nil {
-				t.Errorf("%s %s: SaveBackup() = no error", hit, fault)
+				t.Errorf("%s %s: Save() = no error", failedOp, fault)
 			}
 		}
 	}
 
-	if kept == 0 || failed == 0 {
-		t.Errorf("%d files were there and %d were not, want both", kept, failed)
+	if presentCount == 0 || absentCount == 0 {
+		t.Errorf("%d files were there and %d were not, want both", presentCount, absentCount)
 	}
 }
 
 // Save replaces neither an existing nor a concurrently created file, and does not keep invalid content.
 func TestSaveBackupReplacesNothing(t *testing.T) {
 	disk := vfs.NewMem()
-	junk := func(w io.Writer) (int64, error) {
+	writeJunk := func(w io.Writer) (int64, error) {
 		n, err := fmt.Fprint(w, "no backup")
 		return int64(n), err
 	}
 
-	if _, _, err := backup.Save(disk, "saved", junk, nil); !errors.Is(err, backup.ErrInvalid) {
-		t.Errorf("SaveBackup(no backup) = %v, want ErrNotBackup", err)
+	if _, _, err := backup.Save(disk, "saved", writeJunk, nil); !errors.Is(err, backup.ErrInvalid) {
+		t.Errorf("Save(no backup) = %v, want ErrInvalid", err)
 	}
 
 	names, err := disk.List("")
@@ -105,12 +105,12 @@ func TestSaveBackupReplacesNothing(t *testing.T) {
 	assertNoError(t, err)
 	assertNoError(t, f.Close())
 
-	if _, _, err := backup.Save(disk, "saved", junk, nil); !errors.Is(err, fs.ErrExist) {
-		t.Errorf("SaveBackup(over a file) = %v, want fs.ErrExist", err)
+	if _, _, err := backup.Save(disk, "saved", writeJunk, nil); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("Save(over a file) = %v, want fs.ErrExist", err)
 	}
 }
 
-func verifyFile(disk vfs.FS, path string) (backup.Label, error) {
+func verifyBackupFile(disk vfs.FS, path string) (backup.Label, error) {
 	f, err := disk.Open(path)
 	if err != nil {
 		return backup.Label{}, err

@@ -28,17 +28,17 @@ import (
 func TestEachStepOfARestoreFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "a")
-		c.published()
+		c.publishInitialLists()
+		c.revoke(1, "a")
+		c.waitForPublication()
 		m := c.nodes[0]
-		saved := backupOf(t, m)
-		c.push(2, "b")
+		saved := takeBackup(t, m)
+		c.revoke(2, "b")
 		c.stop(m)
-		seen := map[string]int{}
+		stateCounts := map[string]int{}
 		for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
-			for k, hit := 1, "begin"; hit != ""; k++ {
-				hit = ""
+			for k, failedStep := 1, "begin"; failedStep != ""; k++ {
+				failedStep = ""
 				old := m.fs.CrashClone(vfs.CrashCloneCfg{})
 				cfg := c.config(m)
 				n := 0
@@ -52,51 +52,51 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 						return consensustest.NoFault
 					}
 
-					hit = fmt.Sprint(op, " ", fault)
+					failedStep = fmt.Sprint(op, " ", fault)
 					return fault
 				})
 
 				err := restoreBackup(cfg, saved)
-				if hit == "" && err != nil {
+				if failedStep == "" && err != nil {
 					t.Errorf("Restore() = %v", err)
 				}
 
 				for _, percent := range []int{0, 100} {
-					left := old.CrashClone(vfs.CrashCloneCfg{
+					crashedFS := old.CrashClone(vfs.CrashCloneCfg{
 						UnsyncedDataPercent: percent,
 						RNG:                 rand.New(rand.NewPCG(1, 1)),
 					})
-					what := stateLeft(t, hit, c, m, left)
-					seen[what]++
+					what := classifyState(t, failedStep, c, m, crashedFS)
+					stateCounts[what]++
 					if err == nil && what != "restored" {
-						t.Errorf("%s: Restore() = no error, and after a crash the state is %s", hit, what)
+						t.Errorf("%s: Restore() = no error, and after a crash the state is %s", failedStep, what)
 					}
 
 					if what != "refused" && !tier.Long {
 						continue // the others are much alike
 					}
 
-					cfg.FS = left
+					cfg.FS = crashedFS
 
 					// After a restore that took effect, another is refused, because it would delete
 					// the node's last own data.
 					err := restoreBackup(cfg, saved)
 					if err != nil &&
 						(what != "restored" || !strings.Contains(err.Error(), "has already been restored")) {
-						t.Errorf("%s, %s: Restore() again = %v", hit, what, err)
+						t.Errorf("%s, %s: Restore() again = %v", failedStep, what, err)
 						continue
 					}
 
-					if what := stateLeft(t, hit, c, m, left); what != "restored" {
-						t.Errorf("%s: after Restore() again the state is %s", hit, what)
+					if what := classifyState(t, failedStep, c, m, crashedFS); what != "restored" {
+						t.Errorf("%s: after Restore() again the state is %s", failedStep, what)
 					}
 				}
 			}
 		}
 
 		for _, what := range []string{"old", "restored", "refused"} {
-			if seen[what] == 0 {
-				t.Errorf("the states left were %v, want some that are %s", seen, what)
+			if stateCounts[what] == 0 {
+				t.Errorf("the states left were %v, want some that are %s", stateCounts, what)
 			}
 		}
 
@@ -110,8 +110,8 @@ func restoreBackup(cfg Config, saved []byte) error {
 	return err
 }
 
-// stateLeft says which state a node would find.
-func stateLeft(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) string {
+// classifyState says which state a node would find.
+func classifyState(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) string {
 	t.Helper()
 	cfg := c.config(m)
 	cfg.FS = disk
@@ -148,12 +148,12 @@ func stateLeft(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) 
 		return "broken"
 	}
 
-	switch size := v.Provinces[own].Log.Size; {
+	switch size := v.Provinces[local].Log.Size; {
 	case size == 2 && v.Recovery == nil:
 		return "old"
 	case size == 1 && v.Recovery != nil:
 		return "restored"
 	}
 
-	return fmt.Sprintf("half of each: %d batches, unsettled: %v", v.Provinces[own].Log.Size, v.Recovery)
+	return fmt.Sprintf("half of each: %d batches, recovery: %v", v.Provinces[local].Log.Size, v.Recovery)
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 )
 
-// The first restore is still reading its file when the second one starts. The third comes just
-// after it.
+// A second restore is refused while the first is still reading its file. A third is refused after
+// the first has finished, because it would delete the original directory.
 func TestTwoRestoresAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		m := c.published()
-		saved := backupOf(t, m)
+		c.publishInitialLists()
+		m := c.waitForPublication()
+		saved := takeBackup(t, m)
 		c.stop(m)
 		file, feed := io.Pipe()
 		first := make(chan error)
@@ -56,12 +56,12 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 func TestRestoreRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		c.push(1, "first")
-		m := c.published()
-		saved := backupOf(t, m)
-		c.push(2, "second")
-		c.published()
+		c.publishInitialLists()
+		c.revoke(1, "first")
+		m := c.waitForPublication()
+		saved := takeBackup(t, m)
+		c.revoke(2, "second")
+		c.waitForPublication()
 		c.stop(m)
 		config := func(change func(*Config)) Config {
 			cfg := c.config(m)
@@ -69,16 +69,16 @@ func TestRestoreRefuses(t *testing.T) {
 			return cfg
 		}
 
-		there := names(t, m.fs)
-		cut := saved[:len(saved)-1]
-		flip := bytes.Clone(saved)
-		flip[len(flip)/2] ^= 1
+		filesBefore := listRootDir(t, m.fs)
+		truncated := saved[:len(saved)-1]
+		corrupt := bytes.Clone(saved)
+		corrupt[len(corrupt)/2] ^= 1
 		for _, test := range []struct {
-			name   string
-			saved  []byte
-			how    repair.RestoreOptions
-			change func(*Config)
-			want   error
+			name    string
+			saved   []byte
+			options repair.RestoreOptions
+			change  func(*Config)
+			want    error
 		}{
 			{
 				"another province",
@@ -103,8 +103,8 @@ func TestRestoreRefuses(t *testing.T) {
 				c.Members = []Member{{ID: "n9", Address: "n9"}}
 			}, repair.ErrRestoreRefused},
 			{"below what is there", saved, repair.RestoreOptions{}, func(*Config) {}, repair.ErrRestoreRefused},
-			{"cut short", cut, repair.RestoreOptions{Force: true}, func(*Config) {}, backup.ErrInvalid},
-			{"a flipped bit", flip, repair.RestoreOptions{Force: true}, func(*Config) {}, backup.ErrInvalid},
+			{"cut short", truncated, repair.RestoreOptions{Force: true}, func(*Config) {}, backup.ErrInvalid},
+			{"a flipped bit", corrupt, repair.RestoreOptions{Force: true}, func(*Config) {}, backup.ErrInvalid},
 			{"nothing", nil, repair.RestoreOptions{Force: true}, func(*Config) {}, backup.ErrInvalid},
 			{"no identity", saved, repair.RestoreOptions{}, func(c *Config) { c.Dir = "strange" }, ErrWrongDir},
 		} {
@@ -113,21 +113,21 @@ func TestRestoreRefuses(t *testing.T) {
 					t.Fatal(err)
 				}
 
-				there = names(t, m.fs)
+				filesBefore = listRootDir(t, m.fs)
 			}
 
-			_, err := repair.Restore(config(test.change), bytes.NewReader(test.saved), test.how)
+			_, err := repair.Restore(config(test.change), bytes.NewReader(test.saved), test.options)
 			if !errors.Is(err, test.want) {
 				t.Errorf("%s: Restore() = %v, want %v", test.name, err, test.want)
 			}
 
-			if got := names(t, m.fs); !slices.Equal(got, there) {
-				t.Errorf("%s: after a refusal there are %q, want %q", test.name, got, there)
+			if got := listRootDir(t, m.fs); !slices.Equal(got, filesBefore) {
+				t.Errorf("%s: after a refusal there are %q, want %q", test.name, got, filesBefore)
 			}
 		}
 
 		c.start(m)
-		if got := m.View().Provinces[consensustest.LocalProvince].Log.Size; got != 2 {
+		if got := m.View().Provinces[local].Log.Size; got != 2 {
 			t.Errorf("after the refusals the log has %d leaves, want 2", got)
 		}
 
@@ -142,22 +142,22 @@ func TestRestoreRefuses(t *testing.T) {
 			t.Fatalf("Restore(forced) = %v, want no error", err)
 		}
 
-		if got := names(t, m.fs); !slices.Contains(got, "data.before-restore") {
+		if got := listRootDir(t, m.fs); !slices.Contains(got, "data.before-restore") {
 			t.Errorf("after a forced restore there are %q, want the state from before among them", got)
 		}
 
 		c.start(m)
-		c.awaitRecovery()
-		if got := c.push(2, "second again"); got.Position != 1 {
+		c.waitForRecovery()
+		if got := c.revoke(2, "second again"); got.Position != 1 {
 			t.Errorf("position after a forced restore = %d, want 1", got.Position)
 		}
 	})
 }
 
-// names lists the root of a file system.
-func names(t *testing.T, fs vfs.FS) []string {
+// listRootDir lists the root of a file system.
+func listRootDir(t *testing.T, fs vfs.FS) []string {
 	t.Helper()
-	all := must(t, fs.List, "")
+	all := mustList(t, fs.List, "")
 	slices.Sort(all)
 	return all
 }

@@ -16,12 +16,12 @@ import (
 )
 
 func TestALyingUpstreamChangesNothing(t *testing.T) {
-	w := newWorld(t)
+	f := newMirrorFixture(t)
 	ctx := t.Context()
-	r := w.open()
-	old := w.revoke()
-	w.check(r.AcceptUpdate(ctx, w.revoke("a")))
-	next := w.revoke("b")
+	r := f.openMirror()
+	old := f.nextUpdateRevoking()
+	f.assertNoError(r.AcceptUpdate(ctx, f.nextUpdateRevoking("a")))
+	next := f.nextUpdateRevoking("b")
 
 	changed := next
 	short := next
@@ -29,75 +29,80 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 	changed.Leaves = [][]byte{next.Leaves[0], slices.Clone(next.Leaves[1])}
 	changed.Leaves[1][len(changed.Leaves[1])-1] ^= 1
 	short.Leaves = next.Leaves[:1]
-	forged.Head = must(w.p.Heads[2].Sign(consensustest.Key("stranger")))
-	w.wantRefusal("an older head", r.AcceptUpdate(ctx, old), trust.Rollback)
-	w.wantRefusal("a changed byte", r.AcceptUpdate(ctx, changed), trust.RootMismatch)
-	w.wantRefusal("a missing leaf", r.AcceptUpdate(ctx, short), trust.RootMismatch)
+	forged.Head = must(f.province.Heads[2].Sign(consensustest.Key("stranger")))
+	f.assertRefused("an older head", r.AcceptUpdate(ctx, old), trust.Rollback)
+	f.assertRefused("a changed byte", r.AcceptUpdate(ctx, changed), trust.RootMismatch)
+	f.assertRefused("a missing leaf", r.AcceptUpdate(ctx, short), trust.RootMismatch)
 	if err := r.AcceptUpdate(ctx, forged); err == nil {
 		t.Error("a stranger's head is accepted")
 	}
 
-	wantStatus(t, r, "a", statuslog.StatusRevoked)
-	wantStatus(t, r, "b", 0)
+	assertStatus(t, r, "a", statuslog.StatusRevoked)
+	assertStatus(t, r, "b", noStatus)
 
-	w.check(r.StageLeaves(ctx, next))
-	wantStatus(t, r, "b", 0)
-	w.check(r.AcceptUpdate(ctx, registry.Update{Province: code, Head: next.Head, FirstLeafIndex: 2}))
-	wantStatus(t, r, "b", statuslog.StatusRevoked)
-	if got := r.View().Age(code, start); got.Freshness != registry.Fresh {
+	f.assertNoError(r.StageLeaves(ctx, next))
+	assertStatus(t, r, "b", noStatus)
+	f.assertNoError(r.AcceptUpdate(ctx, registry.Update{Province: provinceCode, Head: next.Head, FirstLeafIndex: 2}))
+	assertStatus(t, r, "b", statuslog.StatusRevoked)
+	if got := r.View().Age(provinceCode, startTime); got.Freshness != registry.Fresh {
 		t.Errorf("Age() = %+v, want fresh", got)
 	}
 }
 
+// A mirror accepts a new trust list in one call, even if recounting the leaves takes several
+// rounds.
 func TestMirrorFinishesALongCount(t *testing.T) {
 	defer func(n uint64) { state.MaxLeavesPerCount = n }(state.MaxLeavesPerCount)
 	state.MaxLeavesPerCount = 1
 
-	w := newWorld(t)
-	r := w.open()
-	w.revoke("a")
-	w.check(r.AcceptUpdate(t.Context(), w.revoke("b")))
+	f := newMirrorFixture(t)
+	r := f.openMirror()
+	f.nextUpdateRevoking("a")
+	f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("b")))
 
-	next := w.p.NextList(nil)
-	u := w.revoke("c")
+	next := f.province.NextList(nil)
+	u := f.nextUpdateRevoking("c")
 	u.List = next.Raw
-	w.check(r.AcceptUpdate(t.Context(), u))
-	wantStatus(t, r, "c", statuslog.StatusRevoked)
+	f.assertNoError(r.AcceptUpdate(t.Context(), u))
+	assertStatus(t, r, "c", statuslog.StatusRevoked)
 }
 
 func TestADifferentFederationIsRefused(t *testing.T) {
-	w := newWorld(t)
-	w.cfg.Pin[0] ^= 1
-	r := must(standalone.Open(w.cfg))
+	f := newMirrorFixture(t)
+	f.cfg.Pin[0] ^= 1
+	r := must(standalone.Open(f.cfg))
 	defer r.Close()
 
-	w.wantRefusal("its national list", r.AcceptNationalLists(t.Context(), w.RawNationalLists()), trust.NotPinned)
-	w.wantRefusal("its head", r.AcceptUpdate(t.Context(), w.revoke()), trust.NotReady)
+	f.assertRefused("its national list", r.AcceptNationalLists(t.Context(), f.RawNationalLists()), trust.NotPinned)
+	f.assertRefused("its head", r.AcceptUpdate(t.Context(), f.nextUpdateRevoking()), trust.NotReady)
 }
 
+// A mirror remembers contradictory heads and national lists across a restart.
 func TestContradictionsAreKept(t *testing.T) {
-	for name, present := range map[string]func(w *world, r *standalone.Registry, a, b []byte){
-		"a second head": func(w *world, r *standalone.Registry, _, b []byte) {
-			w.wantRefusal("it",
-				r.AcceptUpdate(w.t.Context(), registry.Update{Province: code, Head: b}), trust.Equivocation)
+	for name, present := range map[string]func(f *mirrorFixture, r *standalone.Registry, a, b []byte){
+		"a second head": func(f *mirrorFixture, r *standalone.Registry, _, b []byte) {
+			f.assertRefused("it",
+				r.AcceptUpdate(f.t.Context(), registry.Update{Province: provinceCode, Head: b}), trust.Equivocation)
 		},
-		"a proof": func(w *world, r *standalone.Registry, a, b []byte) {
-			w.check(r.AcceptProof(w.t.Context(), evidence.Proof{Kind: evidence.KindHeads, Province: code, A: a, B: b}))
+		"a proof": func(f *mirrorFixture, r *standalone.Registry, a, b []byte) {
+			proof := evidence.Proof{Kind: evidence.KindHeads, Province: provinceCode, A: a, B: b}
+			f.assertNoError(r.AcceptProof(f.t.Context(), proof))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.NextNational(nil)
-			r := w.open()
-			first := w.revoke("a")
-			w.check(r.AcceptUpdate(t.Context(), first))
-			present(w, r, first.Head, w.p.ResetLog().NextHead(start, func(h *head.Head) { h.Sequence = 1 }).Raw)
-			rival := w.ConflictingNational(func(l *national.List) { l.NextUpdate++ })
-			w.wantRefusal("a rival national list",
+			f := newMirrorFixture(t)
+			f.NextNational(nil)
+			r := f.openMirror()
+			first := f.nextUpdateRevoking("a")
+			f.assertNoError(r.AcceptUpdate(t.Context(), first))
+			second := f.province.ResetLog().NextHead(startTime, func(h *head.Head) { h.Sequence = 1 })
+			present(f, r, first.Head, second.Raw)
+			rival := f.ConflictingNational(func(l *national.List) { l.NextUpdate++ })
+			f.assertRefused("a rival national list",
 				r.AcceptNationalLists(t.Context(), [][]byte{rival.Raw}), trust.Equivocation)
-			w.check(r.Close())
-			v := w.open().View()
-			if v.Provinces[code].Equivocation == nil {
+			f.assertNoError(r.Close())
+			v := f.openMirror().View()
+			if v.Provinces[provinceCode].Equivocation == nil {
 				t.Error("after a restart: Equivocation is nil")
 			}
 
@@ -109,43 +114,46 @@ func TestContradictionsAreKept(t *testing.T) {
 }
 
 func TestNothingIsAcceptedUnderAnUnknownFormat(t *testing.T) {
-	w := newWorld(t)
-	w.NextNational(func(l *national.List) { l.Policy.FormatVersion = national.NewestFormatVersion + 1 })
-	r := w.open()
-	w.wantRefusal("a head", r.AcceptUpdate(t.Context(), w.revoke("a")), trust.NotReady)
-	w.wantRefusal("the log", r.View().CheckLogComplete(code, start), trust.NotReady)
+	f := newMirrorFixture(t)
+	f.NextNational(func(l *national.List) { l.Policy.FormatVersion = national.NewestFormatVersion + 1 })
+	r := f.openMirror()
+	f.assertRefused("a head", r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")), trust.NotReady)
+	f.assertRefused("the log", r.View().CheckLogComplete(provinceCode, startTime), trust.NotReady)
 }
 
+// A wrong clock does not affect the time that a mirror stores, so the mirror works again as soon as
+// its clock is corrected.
 func TestAWrongClockLeavesNoTrace(t *testing.T) {
-	w := newWorld(t)
-	w.ahead.Store(day)
-	r := w.open()
-	w.check(r.AcceptUpdate(t.Context(), w.revoke("a")))
-	if got := r.View().LatestCommandTime; got != start {
-		t.Errorf("with a clock that is a day ahead, Newest = %s, want %s", got, start)
+	f := newMirrorFixture(t)
+	f.clockOffset.Store(day)
+	r := f.openMirror()
+	f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")))
+	if got := r.View().LatestCommandTime; got != startTime {
+		t.Errorf("with a clock that is a day ahead, Newest = %s, want %s", got, startTime)
 	}
 
-	w.ahead.Store(-day)
-	next := w.revoke("b")
-	w.wantRefusal("a head, with a clock that is a day behind", r.AcceptUpdate(t.Context(), next), trust.FromFuture)
-	w.check(r.Close())
-	r = w.open()
-	if got := r.View().LatestCommandTime; got != start {
-		t.Errorf("with a clock that is a day behind, Newest = %s, want %s, which shows the error", got, start)
+	f.clockOffset.Store(-day)
+	next := f.nextUpdateRevoking("b")
+	f.assertRefused("a head, with a clock that is a day behind", r.AcceptUpdate(t.Context(), next), trust.FromFuture)
+	f.assertNoError(r.Close())
+	r = f.openMirror()
+	if got := r.View().LatestCommandTime; got != startTime {
+		t.Errorf("with a clock that is a day behind, Newest = %s, want %s, which shows the error", got, startTime)
 	}
 
-	w.ahead.Store(0)
-	w.check(r.AcceptUpdate(t.Context(), next))
-	wantStatus(t, r, "b", statuslog.StatusRevoked)
+	f.clockOffset.Store(0)
+	f.assertNoError(r.AcceptUpdate(t.Context(), next))
+	assertStatus(t, r, "b", statuslog.StatusRevoked)
 }
 
 // A head may be dated a little ahead. That must not move the time of all verdicts.
 func TestOneProvinceCannotAdvanceTheTime(t *testing.T) {
-	w := newWorld(t)
-	r := w.open()
-	h := w.p.NextHead(start+trust.Time(w.National().Policy.Skew), nil)
-	w.check(r.AcceptUpdate(t.Context(), registry.Update{Province: code, Head: h.Raw, List: w.p.Lists[0].Raw}))
-	if got := r.View().LatestCommandTime; got != start {
-		t.Errorf("LatestCommandTime = %s, want %s", got, start)
+	f := newMirrorFixture(t)
+	r := f.openMirror()
+	h := f.province.NextHead(startTime+trust.Time(f.National().Policy.Skew), nil)
+	update := registry.Update{Province: provinceCode, Head: h.Raw, List: f.province.Lists[0].Raw}
+	f.assertNoError(r.AcceptUpdate(t.Context(), update))
+	if got := r.View().LatestCommandTime; got != startTime {
+		t.Errorf("LatestCommandTime = %s, want %s", got, startTime)
 	}
 }

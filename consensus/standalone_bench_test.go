@@ -15,41 +15,41 @@ import (
 // million. After each update a reader opens the folder, amid flushes and compactions, and must find
 // the last event.
 func BenchmarkAccept(b *testing.B) {
-	w := newWorld(b)
-	w.cfg.FS = nil
-	w.cfg.Dir = b.TempDir()
-	r := w.open()
-	w.check(r.AcceptUpdate(b.Context(), w.revoke()))
+	f := newMirrorFixture(b)
+	f.cfg.FS = nil
+	f.cfg.Dir = b.TempDir()
+	r := f.openMirror()
+	f.assertNoError(r.AcceptUpdate(b.Context(), f.nextUpdateRevoking()))
 	events := make([]statuslog.Event, statuslog.MaxEvents)
 	n := 0
 	slowest := time.Duration(0)
 	for b.Loop() {
 		b.StopTimer()
-		from := w.p.Tree.Size()
-		for w.p.Leaves = nil; len(w.p.Leaves) < 16; {
+		from := f.province.Tree.Size()
+		for f.province.Leaves = nil; len(f.province.Leaves) < 16; {
 			for i := range events {
 				n++
 				events[i] = consensustest.Revocation(fmt.Sprint(n))
 			}
 
-			w.p.Append(start, w.p.SignBatch(w.p.Tree.Size()+1, events...))
+			f.province.Append(startTime, f.province.SignBatch(f.province.Tree.Size()+1, events...))
 		}
 
 		u := registry.Update{
-			Province:       code,
-			Head:           w.p.NextHead(start, nil).Raw,
+			Province:       provinceCode,
+			Head:           f.province.NextHead(startTime, nil).Raw,
 			FirstLeafIndex: from,
-			Leaves:         w.p.Leaves,
+			Leaves:         f.province.Leaves,
 		}
 		b.StartTimer()
-		w.check(r.AcceptUpdate(b.Context(), u))
+		f.assertNoError(r.AcceptUpdate(b.Context(), u))
 
 		b.StopTimer()
 		begun := time.Now()
-		reader := must(standalone.OpenReadOnly(w.cfg.Dir, standalone.Config{}))
-		wantStatus(b, reader, fmt.Sprint(n), statuslog.StatusRevoked)
+		reader := must(standalone.OpenReadOnly(f.cfg.Dir, standalone.Config{}))
+		assertStatus(b, reader, fmt.Sprint(n), statuslog.StatusRevoked)
 		slowest = max(slowest, time.Since(begun))
-		w.check(reader.Close())
+		f.assertNoError(reader.Close())
 		b.StartTimer()
 	}
 

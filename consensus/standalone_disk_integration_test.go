@@ -23,13 +23,13 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 		"encrypted": must(atrest.NewKeys(consensustest.Key("storage"))),
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.cfg.FS = nil
-			w.cfg.Dir = t.TempDir()
-			w.cfg.StorageKeys = keys
-			r := w.open()
-			w.check(r.AcceptUpdate(t.Context(), w.revoke("0")))
-			first := must(standalone.OpenReadOnly(w.cfg.Dir, standalone.Config{StorageKeys: keys}))
+			f := newMirrorFixture(t)
+			f.cfg.FS = nil
+			f.cfg.Dir = t.TempDir()
+			f.cfg.StorageKeys = keys
+			r := f.openMirror()
+			f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("0")))
+			first := must(standalone.OpenReadOnly(f.cfg.Dir, standalone.Config{StorageKeys: keys}))
 			defer first.Close()
 
 			var accepted atomic.Int64
@@ -39,30 +39,30 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 				readers.Go(func() {
 					for n := int64(0); n < last && !t.Failed(); runtime.Gosched() {
 						n = accepted.Load()
-						reader, err := standalone.OpenReadOnly(w.cfg.Dir, w.cfg)
+						reader, err := standalone.OpenReadOnly(f.cfg.Dir, f.cfg)
 						if err != nil {
 							t.Error(err)
 							return
 						}
 
-						wantStatus(t, reader, fmt.Sprint(n), statuslog.StatusRevoked)
+						assertStatus(t, reader, fmt.Sprint(n), statuslog.StatusRevoked)
 						reader.Close()
 					}
 				})
 			}
 
 			for n := int64(1); n <= last; n++ {
-				w.check(r.AcceptUpdate(t.Context(), w.revoke(fmt.Sprint(n))))
+				f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking(fmt.Sprint(n))))
 				accepted.Store(n)
 				if n%4 == 0 {
-					w.check(r.Close())
-					r = w.open()
+					f.assertNoError(r.Close())
+					r = f.openMirror()
 				}
 			}
 
 			readers.Wait()
-			wantStatus(t, first, "0", statuslog.StatusRevoked)
-			wantStatus(t, first, "1", 0)
+			assertStatus(t, first, "0", statuslog.StatusRevoked)
+			assertStatus(t, first, "1", noStatus)
 		})
 	}
 }

@@ -21,65 +21,65 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The power fails before each operation on the disk. What a reader had seen by then is still there.
+// The power fails before each sync. Everything that was visible to readers by then survives.
 func TestPowerLossUnlearnsNothing(t *testing.T) {
-	w := newWorld(t)
+	f := newMirrorFixture(t)
 	type crash struct {
-		disk *vfs.MemFS
-		seen uint64 // leaves
+		disk          *vfs.MemFS
+		visibleLeaves uint64 // leaves
 	}
 	var crashes []crash
 	var running atomic.Pointer[standalone.Registry]
-	note := func() {
+	recordCrash := func() {
 		c := crash{}
 		if r := running.Load(); r != nil {
-			c.seen = r.View().Provinces[code].Log.Size
+			c.visibleLeaves = r.View().Provinces[provinceCode].Log.Size
 		}
 
-		c.disk = w.disk.CrashClone(vfs.CrashCloneCfg{})
+		c.disk = f.disk.CrashClone(vfs.CrashCloneCfg{})
 		crashes = append(crashes, c)
 	}
 
 	var mu sync.Mutex
-	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(op consensustest.Op) consensustest.Fault {
+	f.cfg.FS = consensustest.NewFaultyFS(f.disk, func(op consensustest.Op) consensustest.Fault {
 		mu.Lock()
 		defer mu.Unlock()
 
 		if op.Kind == "sync" {
-			note()
+			recordCrash()
 		}
 
 		return consensustest.NoFault
 	})
 
-	r := w.open()
+	r := f.openMirror()
 	running.Store(r)
-	old := w.revoke()
+	old := f.nextUpdateRevoking()
 	for i := range 3 {
-		w.check(r.AcceptUpdate(t.Context(), w.revoke(fmt.Sprint(i))))
+		f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking(fmt.Sprint(i))))
 	}
 
 	mu.Lock()
-	note()
+	recordCrash()
 	all := crashes
 	running.Store(nil)
 	mu.Unlock()
 	for _, c := range all {
-		w.cfg.FS = c.disk
-		r := w.open()
-		if c.seen > 0 {
-			wantStatus(t, r, fmt.Sprint(c.seen-1), statuslog.StatusRevoked)
-			w.wantRefusal("an older head", r.AcceptUpdate(t.Context(), old), trust.Rollback)
+		f.cfg.FS = c.disk
+		r := f.openMirror()
+		if c.visibleLeaves > 0 {
+			assertStatus(t, r, fmt.Sprint(c.visibleLeaves-1), statuslog.StatusRevoked)
+			f.assertRefused("an older head", r.AcceptUpdate(t.Context(), old), trust.Rollback)
 		}
 
-		w.check(r.Close())
+		f.assertNoError(r.Close())
 	}
 }
 
 func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
-	w := newWorld(t)
+	f := newMirrorFixture(t)
 	var broken atomic.Bool
-	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(consensustest.Op) consensustest.Fault {
+	f.cfg.FS = consensustest.NewFaultyFS(f.disk, func(consensustest.Op) consensustest.Fault {
 		if broken.Load() {
 			return consensustest.FailBefore
 		}
@@ -88,22 +88,22 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	})
 
 	exits := make(chan int, 8)
-	w.cfg.Exit = func(code int) { exits <- code }
-	r := must(standalone.Open(w.cfg)) // never closed, like the database of a process that exits
-	w.check(r.AcceptNationalLists(t.Context(), w.RawNationalLists()))
+	f.cfg.Exit = func(code int) { exits <- code }
+	r := must(standalone.Open(f.cfg)) // never closed, like the database of a process that exits
+	f.assertNoError(r.AcceptNationalLists(t.Context(), f.RawNationalLists()))
 	broken.Store(true)
-	if err := r.AcceptUpdate(t.Context(), w.revoke("a")); err == nil {
+	if err := r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")); err == nil {
 		t.Error("AcceptUpdate() succeeded without a sync")
 	}
 
-	var stop *replica.StopError
+	var stopErr *replica.StopError
 	code := <-exits
 	err := r.Run(t.Context())
 	if code != replica.ExitStorage {
 		t.Errorf("exit code = %v, want %v", code, replica.ExitStorage)
 	}
 
-	if !errors.As(err, &stop) {
+	if !errors.As(err, &stopErr) {
 		t.Errorf("Run() = %v, want a StopError", err)
 	}
 
@@ -112,14 +112,14 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	}
 }
 
-// A tightFS reports the free space that the test sets, and accepts no change if that is zero.
-type tightFS struct {
+// A limitedSpaceFS reports the free space that the test sets, and accepts no change if that is zero.
+type limitedSpaceFS struct {
 	vfs.FS
 	free *atomic.Uint64
 }
 
-func tight(disk vfs.FS, free *atomic.Uint64) tightFS {
-	return tightFS{consensustest.NewFaultyFS(disk, func(consensustest.Op) consensustest.Fault {
+func newLimitedSpaceFS(disk vfs.FS, free *atomic.Uint64) limitedSpaceFS {
+	return limitedSpaceFS{consensustest.NewFaultyFS(disk, func(consensustest.Op) consensustest.Fault {
 		if free.Load() == 0 {
 			return consensustest.FailBefore
 		}
@@ -128,20 +128,20 @@ func tight(disk vfs.FS, free *atomic.Uint64) tightFS {
 	}), free}
 }
 
-func (fs tightFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
+func (fs limitedSpaceFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: fs.free.Load()}, nil
 }
 
 func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
-	const leastRoom = 32 << 20
-	w := newWorld(t)
+	const minFreeBytes = 32 << 20
+	f := newMirrorFixture(t)
 	var free atomic.Uint64
-	free.Store(2 * leastRoom)
-	w.cfg.FS = tight(w.disk, &free)
-	r := w.open()
-	w.check(r.AcceptUpdate(t.Context(), w.revoke("a")))
-	next := w.revoke("b")
-	wantFull := func() {
+	free.Store(2 * minFreeBytes)
+	f.cfg.FS = newLimitedSpaceFS(f.disk, &free)
+	r := f.openMirror()
+	f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")))
+	next := f.nextUpdateRevoking("b")
+	assertOnlyWritesFail := func() {
 		t.Helper()
 		if err := r.AcceptUpdate(t.Context(), next); !errors.Is(err, standalone.ErrDiskFull) {
 			t.Errorf("AcceptUpdate() = %v, want %v", err, standalone.ErrDiskFull)
@@ -151,42 +151,43 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 			t.Error("DiskProblem is empty, want it to report the full disk")
 		}
 
-		wantStatus(t, r, "a", statuslog.StatusRevoked)
+		assertStatus(t, r, "a", statuslog.StatusRevoked)
 	}
 
-	free.Store(leastRoom - 1)
-	wantFull()
-	w.check(r.Close())
+	free.Store(minFreeBytes - 1)
+	assertOnlyWritesFail()
+	f.assertNoError(r.Close())
 
 	free.Store(0)
-	r = w.open()
-	wantFull()
-	before := r.ReadTx()
-	defer before.Close()
+	r = f.openMirror()
+	assertOnlyWritesFail()
+	oldTx := r.ReadTx()
+	defer oldTx.Close()
 
-	free.Store(2 * leastRoom)
-	w.check(r.AcceptUpdate(t.Context(), next))
-	wantStatus(t, r, "b", statuslog.StatusRevoked)
-	leaves, err := before.Events(code, "", statuslog.KindCredential, consensustest.Revocation("a").Subject)
-	if len(leaves) != 1 {
-		t.Errorf("Events() of an earlier transaction = %d events, %v, want 1", len(leaves), err)
+	free.Store(2 * minFreeBytes)
+	f.assertNoError(r.AcceptUpdate(t.Context(), next))
+	assertStatus(t, r, "b", statuslog.StatusRevoked)
+	events, err := oldTx.Events(provinceCode, "", statuslog.KindCredential, consensustest.Revocation("a").Subject)
+	if len(events) != 1 {
+		t.Errorf("Events() of an earlier transaction = %d events, %v, want 1", len(events), err)
 	}
 
 	if got := r.Health().DiskProblem; got != "" {
-		t.Errorf("DiskProblem after space was freed = %q, want %q", got, "")
+		t.Errorf("DiskProblem after space was freed = %q, want none", got)
 	}
 }
 
 func TestWrongFolders(t *testing.T) {
-	w := newWorld(t)
-	w.check(w.open().Close())
-	must(datadir.Claim(w.disk, "/node", datadir.Identity{Province: code, Node: "n1", Pin: w.cfg.Pin, Version: 1}))
+	f := newMirrorFixture(t)
+	f.assertNoError(f.openMirror().Close())
+	nodeIdentity := datadir.Identity{Province: provinceCode, Node: "n1", Pin: f.cfg.Pin, Version: 1}
+	must(datadir.Claim(f.disk, "/node", nodeIdentity))
 	for name, change := range map[string]func(*standalone.Config){
 		"another pin":   func(c *standalone.Config) { c.Pin[0] ^= 1 },
 		"a node's":      func(c *standalone.Config) { c.Dir = "/node" },
 		"a part of one": func(c *standalone.Config) { c.Dir = "/mirror/registry" },
 	} {
-		cfg := w.cfg
+		cfg := f.cfg
 		change(&cfg)
 		_, openErr := standalone.Open(cfg)
 		_, readErr := standalone.OpenReadOnly(cfg.Dir, cfg)
@@ -199,53 +200,53 @@ func TestWrongFolders(t *testing.T) {
 		}
 	}
 
-	if _, err := standalone.OpenReadOnly("/nothing", w.cfg); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := standalone.OpenReadOnly("/nothing", f.cfg); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("OpenReadOnly() of no folder = %v, want %v", err, fs.ErrNotExist)
 	}
 
-	w.open()
-	if _, err := standalone.Open(w.cfg); err == nil {
+	f.openMirror()
+	if _, err := standalone.Open(f.cfg); err == nil {
 		t.Error("two mirrors open one folder")
 	}
 }
 
 func TestMistypedPinIsCorrected(t *testing.T) {
-	w := newWorld(t)
-	mistyped := w.cfg
+	f := newMirrorFixture(t)
+	mistyped := f.cfg
 	mistyped.Pin[0] ^= 1
 	r := must(standalone.Open(mistyped))
-	w.wantRefusal("the national lists under a mistyped pin",
-		r.AcceptNationalLists(t.Context(), w.RawNationalLists()), trust.NotPinned)
-	if _, err := standalone.Open(w.cfg); !errors.Is(err, datadir.ErrWrongDir) {
+	f.assertRefused("the national lists under a mistyped pin",
+		r.AcceptNationalLists(t.Context(), f.RawNationalLists()), trust.NotPinned)
+	if _, err := standalone.Open(f.cfg); !errors.Is(err, datadir.ErrWrongDir) {
 		t.Errorf("Open() beside the running mirror = %v, want %v", err, datadir.ErrWrongDir)
 	}
 
-	w.check(r.Close())
-	w.check(w.open().Close())
-	w.check(must(standalone.OpenReadOnly(w.cfg.Dir, w.cfg)).Close())
+	f.assertNoError(r.Close())
+	f.assertNoError(f.openMirror().Close())
+	f.assertNoError(must(standalone.OpenReadOnly(f.cfg.Dir, f.cfg)).Close())
 }
 
 func TestCorruptFilesOfAMirror(t *testing.T) {
 	for _, pattern := range []string{"CURRENT", "CHECKSUMS", "*/MANIFEST-*", "*/*.log", "*/*.sst"} {
 		t.Run(pattern, func(t *testing.T) {
-			w := newWorld(t)
-			w.cfg.FS = nil
-			w.cfg.Dir = t.TempDir()
-			w.cfg.Exit = func(int) {}
+			f := newMirrorFixture(t)
+			f.cfg.FS = nil
+			f.cfg.Dir = t.TempDir()
+			f.cfg.Exit = func(int) {}
 			for _, handle := range []string{"in a table", "in the log"} {
-				r := w.open()
-				w.check(r.AcceptUpdate(t.Context(), w.revoke(handle)))
-				w.check(r.Close())
+				r := f.openMirror()
+				f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking(handle)))
+				f.assertNoError(r.Close())
 			}
 
-			for _, path := range must(filepath.Glob(filepath.Join(w.cfg.Dir, "registry", "state", pattern))) {
+			for _, path := range must(filepath.Glob(filepath.Join(f.cfg.Dir, "registry", "state", pattern))) {
 				raw := must(os.ReadFile(path))
 				raw[len(raw)/8] ^= 1
-				w.check(os.WriteFile(path, raw, 0o600))
+				f.assertNoError(os.WriteFile(path, raw, 0o600))
 			}
 
-			_, readErr := standalone.OpenReadOnly(w.cfg.Dir, w.cfg)
-			_, openErr := standalone.Open(w.cfg)
+			_, readErr := standalone.OpenReadOnly(f.cfg.Dir, f.cfg)
+			_, openErr := standalone.Open(f.cfg)
 			for _, err := range []error{readErr, openErr} {
 				stop := new(replica.StopError)
 				if !errors.As(err, &stop) {
@@ -265,20 +266,20 @@ func TestCorruptFilesOfAMirror(t *testing.T) {
 }
 
 func TestReadChangesNothing(t *testing.T) {
-	w := newWorld(t)
-	r := w.open()
-	w.check(r.AcceptUpdate(t.Context(), w.revoke("a")))
-	w.check(r.Close())
-	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(op consensustest.Op) consensustest.Fault {
+	f := newMirrorFixture(t)
+	r := f.openMirror()
+	f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")))
+	f.assertNoError(r.Close())
+	f.cfg.FS = consensustest.NewFaultyFS(f.disk, func(op consensustest.Op) consensustest.Fault {
 		t.Errorf("OpenReadOnly() causes %s", op)
 		return consensustest.FailBefore
 	})
 
-	r = must(standalone.OpenReadOnly(w.cfg.Dir, w.cfg))
-	wantStatus(t, r, "a", statuslog.StatusRevoked)
-	if err := r.AcceptUpdate(t.Context(), w.revoke("b")); !errors.Is(err, standalone.ErrReadOnly) {
+	r = must(standalone.OpenReadOnly(f.cfg.Dir, f.cfg))
+	assertStatus(t, r, "a", statuslog.StatusRevoked)
+	if err := r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("b")); !errors.Is(err, standalone.ErrReadOnly) {
 		t.Errorf("AcceptUpdate() = %v, want %v", err, standalone.ErrReadOnly)
 	}
 
-	w.check(r.Close())
+	f.assertNoError(r.Close())
 }

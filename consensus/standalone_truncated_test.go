@@ -18,79 +18,80 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-func truncatedOf(r *standalone.Registry) ([]statuslog.Entry, state.TruncatedEventsVersion) {
-	d := r.ReadTx()
-	defer d.Close()
-	return must(d.TruncatedEvents(code, math.MaxUint64)), must(d.TruncatedEventsVersion(code))
+func truncatedEventsOf(r *standalone.Registry) ([]statuslog.Entry, state.TruncatedEventsVersion) {
+	tx := r.ReadTx()
+	defer tx.Close()
+	return must(tx.TruncatedEvents(provinceCode, math.MaxUint64)), must(tx.TruncatedEventsVersion(provinceCode))
 }
 
-func invented(handle string) statuslog.Entry {
-	return statuslog.Entry{Authority: consensustest.Police, Recorded: start, Event: consensustest.Revocation(handle)}
+func newRevocationEntry(handle string) statuslog.Entry {
+	return statuslog.Entry{
+		Authority: consensustest.Police,
+		Recorded:  startTime,
+		Event:     consensustest.Revocation(handle),
+	}
 }
 
+// A mirror that starts after a new epoch imports the truncated events, and then gives the same
+// statuses as one that saw them. An honest report replaces an invented one.
 func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
-	w := newWorld(t)
+	f := newMirrorFixture(t)
 	ctx := t.Context()
-	witness := w.open()
-	w.check(witness.AcceptUpdate(ctx, w.revoke("again", "lost")))
-	w.p.ResetLog()
-	w.nextEntry(func(e *national.Province) {
+	witness := f.openMirror()
+	f.assertNoError(witness.AcceptUpdate(ctx, f.nextUpdateRevoking("again", "lost")))
+	f.province.ResetLog()
+	f.changeNationalEntry(func(e *national.Province) {
 		e.Epoch = 2
-		e.LogState = &national.LogState{Root: w.p.Tree.Root()}
+		e.LogState = &national.LogState{Root: f.province.Tree.Root()}
 	})
 
-	w.p.NextList(func(l *list.List) {
+	f.province.NextList(func(l *list.List) {
 		l.Epoch = 2
 		l.Number = 1
 		l.Previous = trust.Digest{}
 	})
 
-	next := w.revoke("again")
-	w.check(witness.AcceptNationalLists(ctx, w.RawNationalLists()))
-	w.check(witness.AcceptUpdate(ctx, next))
-	honest, _ := truncatedOf(witness)
+	next := f.nextUpdateRevoking("again")
+	f.assertNoError(witness.AcceptNationalLists(ctx, f.RawNationalLists()))
+	f.assertNoError(witness.AcceptUpdate(ctx, next))
+	honest, _ := truncatedEventsOf(witness)
 
-	w.cfg.FS = vfs.NewMem()
-	late := w.open()
-	w.check(late.ImportTruncatedEvents(ctx, code, honest))
-	w.check(late.AcceptUpdate(ctx, next))
-	w.check(late.Close())
-	late = w.open()
+	f.cfg.FS = vfs.NewMem()
+	late := f.openMirror()
+	f.assertNoError(late.ImportTruncatedEvents(ctx, provinceCode, honest))
+	f.assertNoError(late.AcceptUpdate(ctx, next))
+	f.assertNoError(late.Close())
+	late = f.openMirror()
 
 	for name, r := range map[string]*standalone.Registry{"witness": witness, "late": late} {
 		t.Run(name, func(t *testing.T) {
-			wantStatus(t, r, "lost", statuslog.StatusInDoubt)
-			wantStatus(t, r, "again", statuslog.StatusRevoked)
+			assertStatus(t, r, "lost", statuslog.StatusInDoubt)
+			assertStatus(t, r, "again", statuslog.StatusRevoked)
 
-			_, before := truncatedOf(r)
-			harmless := invented("innocent") // another upstream names the same position
+			_, before := truncatedEventsOf(r)
+			harmless := newRevocationEntry("innocent") // another upstream names the same position
 			harmless.Status = statuslog.StatusValid
 			harmless.Expires = statuslog.NoExpiry - 1
-			w.check(
-				r.ImportTruncatedEvents(
-					ctx,
-					code,
-					[]statuslog.Entry{invented("again"), invented("innocent"), harmless},
-				),
-			)
-			wantStatus(t, r, "again", statuslog.StatusRevoked)
-			wantStatus(t, r, "innocent", statuslog.StatusInDoubt)
-			if _, after := truncatedOf(r); after == before {
+			report := []statuslog.Entry{newRevocationEntry("again"), newRevocationEntry("innocent"), harmless}
+			f.assertNoError(r.ImportTruncatedEvents(ctx, provinceCode, report))
+			assertStatus(t, r, "again", statuslog.StatusRevoked)
+			assertStatus(t, r, "innocent", statuslog.StatusInDoubt)
+			if _, after := truncatedEventsOf(r); after == before {
 				t.Error("TruncatedVersion() is unchanged after another report")
 			}
 
 			if r == witness {
-				wantStatus(t, r, "lost", statuslog.StatusInDoubt)
+				assertStatus(t, r, "lost", statuslog.StatusInDoubt)
 			}
 
-			w.check(r.ImportTruncatedEvents(ctx, code, honest))
-			wantStatus(t, r, "innocent", 0)
-			if got, _ := truncatedOf(r); !slices.Equal(got, honest) {
+			f.assertNoError(r.ImportTruncatedEvents(ctx, provinceCode, honest))
+			assertStatus(t, r, "innocent", noStatus)
+			if got, _ := truncatedEventsOf(r); !slices.Equal(got, honest) {
 				t.Errorf("TruncatedEvents() = %+v, want %+v", got, honest)
 			}
 
 			applied := r.View().AppliedIndex
-			w.check(r.ImportTruncatedEvents(ctx, code, honest))
+			f.assertNoError(r.ImportTruncatedEvents(ctx, provinceCode, honest))
 			if r.View().AppliedIndex != applied {
 				t.Error("an unchanged report is written again")
 			}
@@ -98,51 +99,53 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	}
 }
 
+// A report of truncated events that exceeds the limit is refused, never shortened. Events that the
+// log contains again do not count towards the limit.
 func TestLongReportsAreWholeOrRefused(t *testing.T) {
-	w := newWorld(t)
+	f := newMirrorFixture(t)
 	ctx := t.Context()
-	r := w.open()
-	w.check(r.AcceptUpdate(ctx, w.revoke("lost", "lost too")))
-	w.p.ResetLog()
-	w.nextEntry(func(e *national.Province) {
+	r := f.openMirror()
+	f.assertNoError(r.AcceptUpdate(ctx, f.nextUpdateRevoking("lost", "lost too")))
+	f.province.ResetLog()
+	f.changeNationalEntry(func(e *national.Province) {
 		e.Epoch = 2
-		e.LogState = &national.LogState{Root: w.p.Tree.Root()}
+		e.LogState = &national.LogState{Root: f.province.Tree.Root()}
 	})
 
-	w.p.NextList(func(l *list.List) {
+	f.province.NextList(func(l *list.List) {
 		l.Epoch = 2
 		l.Number = 1
 		l.Previous = trust.Digest{}
 	})
 
-	w.check(r.AcceptNationalLists(ctx, w.RawNationalLists()))
-	w.check(r.AcceptUpdate(ctx, w.revoke()))
-	ends := make([]statuslog.Entry, state.MaxReportedEvents-1)
-	for i := range ends {
-		ends[i] = statuslog.Entry{
+	f.assertNoError(r.AcceptNationalLists(ctx, f.RawNationalLists()))
+	f.assertNoError(r.AcceptUpdate(ctx, f.nextUpdateRevoking()))
+	expiries := make([]statuslog.Entry, state.MaxReportedEvents-1)
+	for i := range expiries {
+		expiries[i] = statuslog.Entry{
 			Authority: consensustest.Police,
-			Recorded:  start,
+			Recorded:  startTime,
 			Ref:       statuslog.EventRef{Position: uint64(i)},
 			Event: statuslog.Event{
 				Kind:      statuslog.KindAffirmation,
 				Subject:   trust.Subject{31: 1},
 				Status:    statuslog.StatusValid,
-				Effective: start,
-				Expires:   start + 1,
+				Effective: startTime,
+				Expires:   startTime + 1,
 				Licence:   &trust.Subject{2},
 			},
 		}
 	}
 
-	w.check(r.ImportTruncatedEvents(ctx, code, ends))
-	before := r.View().Provinces[code].Log.Size
-	w.check(r.AcceptUpdate(ctx, w.revoke("lost")))
+	f.assertNoError(r.ImportTruncatedEvents(ctx, provinceCode, expiries))
+	before := r.View().Provinces[provinceCode].Log.Size
+	f.assertNoError(r.AcceptUpdate(ctx, f.nextUpdateRevoking("lost")))
 	tx := r.ReadTx()
-	_, err := tx.TruncatedEvents(code, before)
+	_, err := tx.TruncatedEvents(provinceCode, before)
 	tx.Close()
-	w.wantRefusal("one event too many for a head that is missing the repetition", err, trust.TooLarge)
+	f.assertRefused("one event too many for a head that is missing the repetition", err, trust.TooLarge)
 
-	got, _ := truncatedOf(r)
+	got, _ := truncatedEventsOf(r)
 	documents := mirrorfile.MarshalTruncatedEvents(got)
 	if len(got) != state.MaxReportedEvents {
 		t.Fatalf("number of truncated events = %d, want %d", len(got), state.MaxReportedEvents)
@@ -153,11 +156,11 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	}
 
 	got, err = mirrorfile.ReadTruncatedEvents(documents[0])
-	w.check(err)
+	f.assertNoError(err)
 
 	last := got[len(got)-1]
-	if last.Expires != start+1 {
-		t.Errorf("last event of the first document: Expires = %v, want %v", last.Expires, start+1)
+	if last.Expires != startTime+1 {
+		t.Errorf("last event of the first document: Expires = %v, want %v", last.Expires, startTime+1)
 	}
 
 	if last.Licence == nil {
@@ -170,8 +173,8 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 }
 
 func TestMalformedTruncatedEvents(t *testing.T) {
-	w := newWorld(t)
-	r := w.open()
+	f := newMirrorFixture(t)
+	r := f.openMirror()
 	for name, change := range map[string]func(*statuslog.Entry){
 		"valid, and no end": func(e *statuslog.Entry) { e.Status = statuslog.StatusValid },
 		"an unknown status": func(e *statuslog.Entry) { e.Status = 200 },
@@ -181,13 +184,15 @@ func TestMalformedTruncatedEvents(t *testing.T) {
 		"no UTF-8":          func(e *statuslog.Entry) { e.Authority = "\xff" },
 		"the year 300,000":  func(e *statuslog.Entry) { e.Effective = 1 << 43 },
 	} {
-		e := invented("a")
+		e := newRevocationEntry("a")
 		change(&e)
-		w.wantRefusal(name, r.ImportTruncatedEvents(t.Context(), code, []statuslog.Entry{e}), trust.Malformed)
+		f.assertRefused(name, r.ImportTruncatedEvents(t.Context(), provinceCode, []statuslog.Entry{e}), trust.Malformed)
 	}
 
-	w.wantRefusal("too many",
-		r.ImportTruncatedEvents(t.Context(), code, make([]statuslog.Entry, state.MaxReportedEvents+1)), trust.TooLarge)
-	w.wantRefusal("another province",
-		r.ImportTruncatedEvents(t.Context(), "110000", []statuslog.Entry{invented("a")}), trust.UnknownProvince)
+	f.assertRefused("too many",
+		r.ImportTruncatedEvents(t.Context(), provinceCode, make([]statuslog.Entry, state.MaxReportedEvents+1)),
+		trust.TooLarge)
+	f.assertRefused("another province",
+		r.ImportTruncatedEvents(t.Context(), "110000", []statuslog.Entry{newRevocationEntry("a")}),
+		trust.UnknownProvince)
 }

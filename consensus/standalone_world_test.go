@@ -17,90 +17,96 @@ import (
 )
 
 const (
-	code  = consensustest.LocalProvince
-	start = consensustest.StartTime
-	day   = 86400
+	provinceCode = consensustest.LocalProvince
+	startTime    = consensustest.StartTime
+	day          = 86400
 )
 
 func must[T any](v T, err error) T { return consensustest.Must(v, err) }
 
-// A world is one province with a trust list, and the configuration of a mirror in memory.
-type world struct {
+// A mirrorFixture is one province with a trust list, and the configuration of a mirror in memory.
+type mirrorFixture struct {
 	*consensustest.World
-	t     testing.TB
-	p     *consensustest.Province
-	cfg   standalone.Config
-	disk  *vfs.MemFS
-	ahead atomic.Int64 // seconds by which the mirror's clock is ahead
+	t           testing.TB
+	province    *consensustest.Province
+	cfg         standalone.Config
+	disk        *vfs.MemFS
+	clockOffset atomic.Int64 // seconds by which the mirror's clock is ahead
 }
 
-func newWorld(t testing.TB) *world {
-	w := &world{World: consensustest.NewWorld(), t: t, disk: vfs.NewCrashableMem()}
-	w.p = w.Provinces[code]
-	w.p.NextList(nil)
-	w.cfg = standalone.Config{
+func newMirrorFixture(t testing.TB) *mirrorFixture {
+	f := &mirrorFixture{World: consensustest.NewWorld(), t: t, disk: vfs.NewCrashableMem()}
+	f.province = f.Provinces[provinceCode]
+	f.province.NextList(nil)
+	f.cfg = standalone.Config{
 		Dir:   "/mirror",
-		Pin:   w.NationalLists[0].Digest,
-		FS:    w.disk,
-		Clock: func() time.Time { return (start + trust.Time(w.ahead.Load())).Std() },
+		Pin:   f.NationalLists[0].Digest,
+		FS:    f.disk,
+		Clock: func() time.Time { return (startTime + trust.Time(f.clockOffset.Load())).Std() },
 		Exit:  func(code int) { t.Errorf("the mirror exits with %d", code) },
 	}
-	return w
+	return f
 }
 
-// open opens the mirror and gives it the national lists.
-func (w *world) open() *standalone.Registry {
-	w.t.Helper()
-	r, err := standalone.Open(w.cfg)
-	w.check(err)
-	w.t.Cleanup(func() { r.Close() })
-	w.check(r.AcceptNationalLists(w.t.Context(), w.RawNationalLists()))
+// openMirror opens the mirror and gives it the national lists.
+func (f *mirrorFixture) openMirror() *standalone.Registry {
+	f.t.Helper()
+	r, err := standalone.Open(f.cfg)
+	f.assertNoError(err)
+	f.t.Cleanup(func() { r.Close() })
+	f.assertNoError(r.AcceptNationalLists(f.t.Context(), f.RawNationalLists()))
 	return r
 }
 
-func (w *world) check(err error) {
-	w.t.Helper()
+func (f *mirrorFixture) assertNoError(err error) {
+	f.t.Helper()
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 }
 
-func (w *world) wantRefusal(what string, err error, want trust.RefusalCode) {
-	w.t.Helper()
+func (f *mirrorFixture) assertRefused(what string, err error, want trust.RefusalCode) {
+	f.t.Helper()
 	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != want {
-		w.t.Errorf("%s: %v, want %s", what, err, want)
+		f.t.Errorf("%s: %v, want %s", what, err, want)
 	}
 }
 
-// revoke logs one batch for each handle and returns the update with the next head and the whole log.
-func (w *world) revoke(handles ...string) registry.Update {
+// nextUpdateRevoking logs one batch for each handle and returns the update with the next head and
+// the whole log.
+func (f *mirrorFixture) nextUpdateRevoking(handles ...string) registry.Update {
 	for _, handle := range handles {
-		w.p.Append(start, w.p.SignBatch(uint64(len(w.p.Leaves)+1), consensustest.Revocation(handle)))
+		batch := f.province.SignBatch(uint64(len(f.province.Leaves)+1), consensustest.Revocation(handle))
+		f.province.Append(startTime, batch)
 	}
 
 	return registry.Update{
-		Province: code,
-		Head:     w.p.NextHead(start, nil).Raw,
-		List:     w.p.Lists[len(w.p.Lists)-1].Raw,
-		Leaves:   slices.Clone(w.p.Leaves),
+		Province: provinceCode,
+		Head:     f.province.NextHead(startTime, nil).Raw,
+		List:     f.province.Lists[len(f.province.Lists)-1].Raw,
+		Leaves:   slices.Clone(f.province.Leaves),
 	}
 }
 
-// nextEntry signs a national list with a changed entry of the province.
-func (w *world) nextEntry(change func(*national.Province)) {
-	w.NextNational(func(l *national.List) {
-		change(&l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == code })])
+// changeNationalEntry signs a national list with a changed entry of the province.
+func (f *mirrorFixture) changeNationalEntry(change func(*national.Province)) {
+	f.NextNational(func(l *national.List) {
+		i := slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == provinceCode })
+		change(&l.Provinces[i])
 	})
 }
 
-// status returns the status of a credential, which is zero without an event.
-func status(t testing.TB, r *standalone.Registry, handle string) statuslog.Status {
-	t.Helper()
-	d := r.ReadTx()
-	defer d.Close()
+// noStatus is the status of a credential without events.
+const noStatus statuslog.Status = 0
 
-	entries, err := d.Events(
-		code,
+// statusOf returns the status of a credential, which is zero without an event.
+func statusOf(t testing.TB, r *standalone.Registry, handle string) statuslog.Status {
+	t.Helper()
+	tx := r.ReadTx()
+	defer tx.Close()
+
+	entries, err := tx.Events(
+		provinceCode,
 		consensustest.Police,
 		statuslog.KindCredential,
 		consensustest.Revocation(handle).Subject,
@@ -109,12 +115,12 @@ func status(t testing.TB, r *standalone.Registry, handle string) statuslog.Statu
 		t.Fatal(err)
 	}
 
-	return statuslog.Fold(entries, start).Status
+	return statuslog.Fold(entries, startTime).Status
 }
 
-func wantStatus(t testing.TB, r *standalone.Registry, handle string, want statuslog.Status) {
+func assertStatus(t testing.TB, r *standalone.Registry, handle string, want statuslog.Status) {
 	t.Helper()
-	if got := status(t, r, handle); got != want {
+	if got := statusOf(t, r, handle); got != want {
 		t.Errorf("status(%q) = %v, want %v", handle, got, want)
 	}
 }

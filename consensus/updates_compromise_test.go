@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// nextEntry signs the next national list with a changed entry.
-func (c *cluster) nextEntry(code trust.Province, change func(*national.Province)) *national.Document {
+// signNationalListChanging signs the next national list with a changed entry.
+func (c *cluster) signNationalListChanging(code trust.Province, change func(*national.Province)) *national.Document {
 	return c.world.NextNational(func(l *national.List) {
 		change(&l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == code })])
 	})
@@ -31,17 +31,19 @@ func setStatus(e *national.Province, status national.Status) {
 	e.Since++
 }
 
-func (c *cluster) compromised(last *head.Document) *national.Document {
-	return c.nextEntry(last.Province, func(e *national.Province) {
+// signCompromiseNotice signs a national list that suspends a province as compromised and pins last
+// as its last genuine head.
+func (c *cluster) signCompromiseNotice(last *head.Document) *national.Document {
+	return c.signNationalListChanging(last.Province, func(e *national.Province) {
 		setStatus(e, national.Suspended)
 		e.Compromised = new(last.CompromiseEntry())
 	})
 }
 
-// afterCompromise signs the national list that begins epoch 2 under new keys, and a first trust
+// signEpochWithNewKeys signs the national list that begins epoch 2 under new keys, and a first trust
 // list with the anchors of pinned.
-func (c *cluster) afterCompromise(pinned *list.Document) (*national.Document, *list.Document) {
-	n := c.nextEntry(pinned.Province, func(e *national.Province) {
+func (c *cluster) signEpochWithNewKeys(pinned *list.Document) (*national.Document, *list.Document) {
+	n := c.signNationalListChanging(pinned.Province, func(e *national.Province) {
 		setStatus(e, national.Admitted)
 		e.Epoch = 2
 		e.LogState = &e.Compromised.Log
@@ -58,16 +60,16 @@ func (c *cluster) afterCompromise(pinned *list.Document) (*national.Document, *l
 	return n, consensustest.Must(list.Read(consensustest.Must(l.Sign(consensustest.Key("new list")))))
 }
 
-func attackersAnchor(l *list.List) {
+func addAttackerAnchor(l *list.List) {
 	a := l.Anchors[len(l.Anchors)-1]
 	a.ID = "thief"
 	a.StatusKeys = []list.StatusKey{{Key: consensustest.Key("thief").Public()}}
 	l.Anchors = append(l.Anchors, a)
 }
 
-// checkPinned checks that a node has the pinned head and list, and that the suspension of "a" is
+// assertAtPinnedHead checks that a node has the pinned head and list, and that the suspension of "a" is
 // not lifted.
-func checkPinned(t *testing.T, m *node, last *head.Document) {
+func assertAtPinnedHead(t *testing.T, m *node, last *head.Document) {
 	t.Helper()
 	p := m.View().Provinces[last.Province]
 	if !p.HasUsableList() {
@@ -82,7 +84,7 @@ func checkPinned(t *testing.T, m *node, last *head.Document) {
 		t.Fatalf("%s: trust list digest = %v, want %v", p.Code, p.List.Digest, last.TrustList.Digest)
 	}
 
-	if got := logOf(m, p.Code); got != last.Log {
+	if got := logState(m, p.Code); got != last.Log {
 		t.Fatalf("%s: log = %+v, want %+v", p.Code, got, last.Log)
 	}
 
@@ -90,15 +92,15 @@ func checkPinned(t *testing.T, m *node, last *head.Document) {
 		t.Fatalf("%s: Equivocation = %+v, want nil", p.Code, p.Equivocation)
 	}
 
-	checkStatus(t, m, p.Code, "a", statuslog.StatusSuspended)
+	assertStatus(t, m, p.Code, "a", statuslog.StatusSuspended)
 }
 
-func checkStatus(t *testing.T, m *node, p trust.Province, handle string, want statuslog.Status) {
+func assertStatus(t *testing.T, m *node, p trust.Province, handle string, want statuslog.Status) {
 	t.Helper()
-	d := m.ReadTx()
-	defer d.Close()
+	tx := m.ReadTx()
+	defer tx.Close()
 
-	entries, err := d.Events(
+	entries, err := tx.Events(
 		p,
 		consensustest.Police,
 		statuslog.KindCredential,
@@ -109,8 +111,10 @@ func checkStatus(t *testing.T, m *node, p trust.Province, handle string, want st
 	}
 }
 
+// When a foreign province is marked as compromised, the cluster returns to the pinned head,
+// whichever heads it had accepted. The province continues from there in a new epoch.
 func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
-	for name, seen := range map[string]struct{ honest, thief bool }{
+	for name, seen := range map[string]struct{ honest, attacker bool }{
 		"accepted both":                     {true, true},
 		"accepted only the attacker's head": {false, true},
 		"stopped at the pinned head":        {true, false},
@@ -119,80 +123,84 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 1, nil)
-				c.begin()
+				c.publishInitialLists()
 				p := c.world.Provinces[foreign]
-				accept := func(u registry.Update, wanted bool) {
+				mustAcceptUpdate := func(u registry.Update) {
 					t.Helper()
-					if !wanted {
-						return
-					}
-
 					if err := c.leader().AcceptUpdate(t.Context(), u); err != nil {
 						t.Fatal(err)
 					}
 				}
 
 				pinned := p.NextList(nil)
-				p.Append(now(), p.SignBatch(1, suspended("a")))
+				p.Append(now(), p.SignBatch(1, newSuspension("a")))
 				last := p.NextHead(now(), nil)
-				honest := update(p, pinned, 0)
-				accept(honest, seen.honest)
-				p.Append(now(), p.SignBatch(2, lifted("a"), suspended("later"), lifted("later")))
-				forged := p.NextList(attackersAnchor)
+				honest := newUpdate(p, pinned, 0)
+				if seen.honest {
+					mustAcceptUpdate(honest)
+				}
+
+				forgedBatch := p.SignBatch(2, newReinstatement("a"), newSuspension("later"), newReinstatement("later"))
+				p.Append(now(), forgedBatch)
+				forged := p.NextList(addAttackerAnchor)
 				p.NextHead(now(), nil)
-				thief := update(p, forged, 0)
-				accept(thief, seen.thief)
-				if seen.thief { // the attacker also equivocates, which stops the acceptance of heads
+				attacker := newUpdate(p, forged, 0)
+				if seen.attacker {
+					mustAcceptUpdate(attacker)
+
+					// The attacker also equivocates, which stops the acceptance of heads.
 					p.NextHead(now()+1, func(h *head.Head) { h.Sequence-- })
-					wantCode(t, "a second head 2",
-						c.leader().AcceptUpdate(t.Context(), update(p, nil, 0)), trust.Equivocation)
+					assertRefused(t, "a second head 2",
+						c.leader().AcceptUpdate(t.Context(), newUpdate(p, nil, 0)), trust.Equivocation)
 				}
 
-				c.mustAccept(c.compromised(last))
+				c.mustAcceptNationalLists(c.signCompromiseNotice(last))
 				if !seen.honest {
-					held := c.leader().View().Provinces[foreign]
-					if held.List != nil {
-						t.Errorf("without the pinned head: trust list %d is stored, want none", held.List.Number)
+					stored := c.leader().View().Provinces[foreign]
+					if stored.List != nil {
+						t.Errorf("without the pinned head: trust list %d is stored, want none", stored.List.Number)
 					}
 
-					if held.Head != nil {
-						t.Errorf("without the pinned head: head %d is stored, want none", held.Head.Sequence)
+					if stored.Head != nil {
+						t.Errorf("without the pinned head: head %d is stored, want none", stored.Head.Sequence)
 					}
 
-					wantCode(t, "the forged head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
-					accept(honest, true)
+					assertRefused(t, "the forged head",
+						c.leader().AcceptUpdate(t.Context(), attacker), trust.WrongSuccession)
+					mustAcceptUpdate(honest)
 				}
 
-				checkPinned(t, c.leader(), last)
-				wantCode(t, "the forged head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
-				c.mustAccept(c.world.NextNational(nil))
+				assertAtPinnedHead(t, c.leader(), last)
+				assertRefused(t, "the forged head",
+					c.leader().AcceptUpdate(t.Context(), attacker), trust.WrongSuccession)
+				c.mustAcceptNationalLists(c.world.NextNational(nil))
 				c.stop(c.nodes[0])
 				c.start(c.nodes[0])
-				checkPinned(t, c.leader(), last)
+				assertAtPinnedHead(t, c.leader(), last)
 
-				n, first := c.afterCompromise(pinned)
-				c.mustAccept(n)
+				n, first := c.signEpochWithNewKeys(pinned)
+				c.mustAcceptNationalLists(n)
 				h := last.Head
 				h.Epoch = 2
 				h.TrustList.Digest = first.Digest
-				accept(registry.Update{
+				mustAcceptUpdate(registry.Update{
 					Province:       foreign,
 					Head:           consensustest.Must(h.Sign(consensustest.Key("new head"))),
 					List:           first.Raw,
 					FirstLeafIndex: 1,
-				}, true)
-				held := c.leader().View().Provinces[foreign]
-				if !held.HasUsableList() {
+				})
+				stored := c.leader().View().Provinces[foreign]
+				if !stored.HasUsableList() {
 					t.Error("in epoch 2: HasUsableList() = false, want true")
 				}
 
-				if held.DroppedEntries != "" {
-					t.Errorf("in epoch 2: DroppedEntries = %q, want none", held.DroppedEntries)
+				if stored.DroppedEntries != "" {
+					t.Errorf("in epoch 2: DroppedEntries = %q, want none", stored.DroppedEntries)
 				}
 
-				checkStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
-				if seen.thief { // the suspension may be honest, and the lift the attacker's
-					checkStatus(t, c.leader(), foreign, "later", statuslog.StatusInDoubt)
+				assertStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
+				if seen.attacker { // the suspension may be honest, and the lift the attacker's
+					assertStatus(t, c.leader(), foreign, "later", statuslog.StatusInDoubt)
 				}
 			})
 		})
@@ -206,36 +214,34 @@ func TestCompromiseRollsBackTheLocalProvince(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				clock := new(jumpingClock)
-				c := startCluster(t, 3, clock.set)
-				c.begin()
-				p := c.world.Provinces[own]
+				c := startCluster(t, 3, clock.configure)
+				c.publishInitialLists()
+				p := c.world.Provinces[local]
 				m := c.leader()
-				consensustest.Must(m.AppendBatch(t.Context(), p.SignBatch(1, suspended("a"))))
-				last := c.published().View().Provinces[own].Head
+				consensustest.Must(m.AppendBatch(t.Context(), p.SignBatch(1, newSuspension("a"))))
+				last := c.waitForPublication().View().Provinces[local].Head
 				clock.jump(time.Hour) // of the heads within an hour, a cluster remembers the last
-				consensustest.Must(m.AppendBatch(
-					t.Context(),
-					p.SignBatch(2, lifted("a"), suspended("later"), lifted("later")),
-				))
-				consensustest.Must(m.PublishTrustListWithIndex(t.Context(), p.NextList(attackersAnchor).Raw))
-				c.published()
+				batch := p.SignBatch(2, newReinstatement("a"), newSuspension("later"), newReinstatement("later"))
+				consensustest.Must(m.AppendBatch(t.Context(), batch))
+				consensustest.Must(m.PublishTrustListWithIndex(t.Context(), p.NextList(addAttackerAnchor).Raw))
+				c.waitForPublication()
 
-				marked := c.compromised(last)
+				notice := c.signCompromiseNotice(last)
 				if !atOnce {
-					c.mustAccept(marked)
-					_, err := m.AppendBatch(t.Context(), p.SignBatch(2, lifted("a")))
-					wantCode(t, "a batch in the compromised epoch", err, trust.NotReady)
-					wantCode(t, "the attacker's list again",
+					c.mustAcceptNationalLists(notice)
+					_, err := m.AppendBatch(t.Context(), p.SignBatch(2, newReinstatement("a")))
+					assertRefused(t, "a batch in the compromised epoch", err, trust.NotReady)
+					assertRefused(t, "the attacker's list again",
 						m.PublishTrustList(t.Context(), p.Lists[1].Raw), trust.NotReady)
 					time.Sleep(time.Minute)
-					checkPinned(t, m, last)
+					assertAtPinnedHead(t, m, last)
 				}
 
-				n, first := c.afterCompromise(p.Lists[0])
-				c.mustAccept(marked, n)
-				c.settle()
+				n, first := c.signEpochWithNewKeys(p.Lists[0])
+				c.mustAcceptNationalLists(notice, n)
+				c.waitForReplication()
 
-				// it loads a state without a list, which the others reached by dropping one
+				// The restarted follower loads a state without a list. The others have dropped theirs.
 				for _, follower := range c.nodes {
 					if follower != m {
 						c.stop(follower)
@@ -244,41 +250,47 @@ func TestCompromiseRollsBackTheLocalProvince(t *testing.T) {
 					}
 				}
 
-				c.mustAccept(c.world.NextNational(nil))
-				c.checkEqual()
+				c.mustAcceptNationalLists(c.world.NextNational(nil))
+				c.assertStatesEqual()
 				consensustest.Must(m.PublishTrustListWithIndex(t.Context(), first.Raw))
-				checkStatus(t, m, own, "a", statuslog.StatusSuspended)
-				checkStatus(t, m, own, "later", statuslog.StatusInDoubt)
-				if receipt := c.push(2, "b"); receipt.Position != 2 {
-					t.Errorf("position of the next batch = %d, want 2: the attacker's is not used again", receipt.Position)
+				assertStatus(t, m, local, "a", statuslog.StatusSuspended)
+				assertStatus(t, m, local, "later", statuslog.StatusInDoubt)
+				if receipt := c.revoke(2, "b"); receipt.Position != 2 {
+					t.Errorf("position of the next batch = %d, want 2: the attacker's is not used again",
+						receipt.Position)
 				}
 
 				c.stop(c.nodes[2])
 				c.start(c.nodes[2])
-				c.settle()
-				c.checkEqual()
+				c.waitForReplication()
+				c.assertStatesEqual()
 			})
 		})
 	}
 }
 
+// A suspended province can still append batches. A withdrawn one can neither append nor publish.
 func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		p := c.world.Provinces[own]
+		c.publishInitialLists()
+		p := c.world.Provinces[local]
 		m := c.leader()
-		last := c.published().View().Provinces[own].Head.CompromiseEntry().Head
-		c.mustAccept(c.nextEntry(own, func(e *national.Province) { setStatus(e, national.Suspended) }))
-		c.push(1, "counts after a readmission")
-		c.mustAccept(c.nextEntry(own, func(e *national.Province) {
+		last := c.waitForPublication().View().Provinces[local].Head.CompromiseEntry().Head
+		c.mustAcceptNationalLists(c.signNationalListChanging(local, func(e *national.Province) {
+			setStatus(e, national.Suspended)
+		}))
+
+		c.revoke(1, "counts after a readmission")
+		c.mustAcceptNationalLists(c.signNationalListChanging(local, func(e *national.Province) {
 			setStatus(e, national.Withdrawn)
 			e.LastHead = &last
 		}))
 
 		_, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revocation("b")))
-		wantCode(t, "AppendBatch()", err, trust.WrongSuccession)
-		wantCode(t, "PublishTrustList()", m.PublishTrustList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
+		assertRefused(t, "AppendBatch()", err, trust.WrongSuccession)
+		assertRefused(t, "PublishTrustList()",
+			m.PublishTrustList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
 	})
 }
 
@@ -286,29 +298,29 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 // shows no loss.
 func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		world := &others{without: true}
-		c := startCluster(t, 1, func(cfg *Config) { cfg.Federation = world })
-		c.begin()
-		c.push(1, "first")
-		first := c.published().View().Provinces[own].Head
-		c.eventually("a head without news", func() bool {
-			return c.leader().View().Provinces[own].Head.Sequence > first.Sequence
+		peers := &fakePeers{withholdLeaves: true}
+		c := startCluster(t, 1, func(cfg *Config) { cfg.Federation = peers })
+		c.publishInitialLists()
+		c.revoke(1, "first")
+		first := c.waitForPublication().View().Provinces[local].Head
+		c.waitFor("the next periodic head", func() bool {
+			return c.leader().View().Provinces[local].Head.Sequence > first.Sequence
 		})
 
-		world.hold(t, c.leader())
-		c.push(2, "the attacker's")
-		c.published()
-		c.mustAccept(c.compromised(world.own.Head))
+		peers.copyPublishedData(t, c.leader())
+		c.revoke(2, "the attacker's")
+		c.waitForPublication()
+		c.mustAcceptNationalLists(c.signCompromiseNotice(peers.published.Head))
 		c.stop(c.nodes[0])
 		c.start(c.nodes[0])
-		world.serve(c)
+		peers.connectTo(c)
 		m := c.leader()
 		time.Sleep(5 * time.Second)
 		if got := m.View().Recovery; got != nil {
 			t.Errorf("Recovery after a restart = %+v, want nil", got)
 		}
 
-		if got, want := logOf(m, own), world.own.Head.Log; got != want {
+		if got, want := logState(m, local), peers.published.Head.Log; got != want {
 			t.Errorf("log after a restart = %+v, want the pinned log %+v", got, want)
 		}
 	})
@@ -319,22 +331,23 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		batch := c.world.Provinces[own].SignBatch(1, consensustest.Revocation("x"))
-		saved := unpublishedBackup(c, batch)
-		e := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+		c.publishInitialLists()
+		batch := c.world.Provinces[local].SignBatch(1, consensustest.Revocation("x"))
+		saved := takeBackupWithUnpublishedBatch(c, batch)
+		restored := c.startFromBackup(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
 			cfg.HeadKeys = nil
-			cfg.Federation = &others{silent: true}
+			cfg.Federation = &fakePeers{silent: true}
 		})
 
 		c.stop(c.nodes[0])
-		pin := *c.restored(1, saved, repair.RestoreOptions{
-			Force:           true,
-			NoOtherProvince: true,
-		}, nil).afterRecovery().Head
-		e.eventually("a leaf saved as unpublished", func() bool { return logOf(e.leader(), own).Size == 0 })
-		e.mustAccept(e.compromised(&pin))
-		got := logOf(e.leader(), own)
+		withoutPeers := repair.RestoreOptions{Force: true, NoOtherProvince: true}
+		pin := *c.startFromBackup(1, saved, withoutPeers, nil).waitForRecoveredProvince().Head
+		restored.waitFor("a leaf saved as unpublished", func() bool {
+			return logState(restored.leader(), local).Size == 0
+		})
+
+		restored.mustAcceptNationalLists(restored.signCompromiseNotice(&pin))
+		got := logState(restored.leader(), local)
 		if got != pin.Log {
 			t.Errorf("log after the pin = %+v, want %+v", got, pin.Log)
 		}
@@ -345,10 +358,10 @@ func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 	})
 }
 
-// afterRecovery returns the local province once it has published again.
-func (c *cluster) afterRecovery() *registry.Province {
-	c.awaitRecovery()
-	return c.published().View().Provinces[own]
+// waitForRecoveredProvince returns the local province once it has published again.
+func (c *cluster) waitForRecoveredProvince() *registry.Province {
+	c.waitForRecovery()
+	return c.waitForPublication().View().Provinces[local]
 }
 
 // A peer presents the pinned head of the local province, which the cluster does not remember. The
@@ -356,26 +369,23 @@ func (c *cluster) afterRecovery() *registry.Province {
 func TestRecoveryBesideAPinnedHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
-		nextHead := func() *head.Document {
-			last := c.published().View().Provinces[own].Head
-			c.eventually("a head without news", func() bool {
-				return c.leader().View().Provinces[own].Head.Sequence > last.Sequence
+		c.publishInitialLists()
+		waitForNextHead := func() *head.Document {
+			last := c.waitForPublication().View().Provinces[local].Head
+			c.waitFor("the next periodic head", func() bool {
+				return c.leader().View().Provinces[local].Head.Sequence > last.Sequence
 			})
 
-			return c.leader().View().Provinces[own].Head
+			return c.leader().View().Provinces[local].Head
 		}
 
-		pin := nextHead()
-		nextHead()
-		c.mustAccept(c.compromised(pin))
+		pin := waitForNextHead()
+		waitForNextHead()
+		c.mustAcceptNationalLists(c.signCompromiseNotice(pin))
 		v := *c.leader().View()
 		v.Recovery = &registry.Recovery{}
-		found := leader.NewRecoverer(
-			Config{Clock: time.Now},
-			c.leader().replica.StateSource(),
-			nil,
-		).Evaluate(&v, []HeadReport{{Province: foreign, Heads: [][]byte{pin.Raw}}})
+		recoverer := leader.NewRecoverer(Config{Clock: time.Now}, c.leader().replica.StateSource(), nil)
+		found := recoverer.Evaluate(&v, []HeadReport{{Province: foreign, Heads: [][]byte{pin.Raw}}})
 		if found.Problem != "" {
 			t.Errorf("Evaluate(the pinned head) = %q, want no obstacle", found.Problem)
 		}

@@ -14,8 +14,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// newEpoch accepts a national list in which a province has the next epoch and a log state.
-func (c *cluster) newEpoch(code trust.Province, state national.LogState) {
+// startEpoch accepts a national list that starts the next epoch of a province from the given log
+// state.
+func (c *cluster) startEpoch(code trust.Province, state national.LogState) {
 	c.t.Helper()
 	c.world.NextNational(func(l *national.List) {
 		for i := range l.Provinces {
@@ -36,13 +37,13 @@ func (c *cluster) newEpoch(code trust.Province, state national.LogState) {
 func TestNewEpochTruncatesTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
-		p := c.world.Provinces[own]
+		c.publishInitialLists()
+		p := c.world.Provinces[local]
 		m := c.leader()
-		var at [4]national.LogState
+		var logStates [4]national.LogState
 		var signed [4][]byte
 		for number := range uint64(4) {
-			at[number] = logOf(m, own)
+			logStates[number] = logState(m, local)
 			signed[number] = p.SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number)))
 			if _, err := m.AppendBatch(t.Context(), signed[number]); err != nil {
 				t.Fatal(err)
@@ -51,8 +52,8 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 
-		c.newEpoch(own, at[2])
-		leaves, err := m.Leaves(own, 0, 10, 1<<20)
+		c.startEpoch(local, logStates[2])
+		leaves, err := m.Leaves(local, 0, 10, 1<<20)
 		if err != nil || len(leaves) != 4 {
 			t.Fatalf("log after a new epoch = %d leaves, %v, want 4", len(leaves), err)
 		}
@@ -63,9 +64,9 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			}
 		}
 
-		checkEvents(t, m, own, consensustest.Revocation("1"), 1)
-		checkEvents(t, m, own, consensustest.Revocation("2"), 1)
-		old := m.View().Provinces[own].Head
+		assertEventCount(t, m, local, consensustest.Revocation("1"), 1)
+		assertEventCount(t, m, local, consensustest.Revocation("2"), 1)
+		old := m.View().Provinces[local].Head
 		err = m.PublishTrustList(t.Context(), p.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
@@ -101,12 +102,12 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			t.Errorf("next batch: LeafIndex = %d, want 4", receipt.LeafIndex)
 		}
 
-		c.eventually("a head of epoch 2", func() bool {
-			h := m.View().Provinces[own].Head
+		c.waitFor("a head of epoch 2", func() bool {
+			h := m.View().Provinces[local].Head
 			return h.Epoch == 2 && h.Log.Size == 5
 		})
 
-		h := m.View().Provinces[own].Head
+		h := m.View().Provinces[local].Head
 		if h.Sequence > 3 {
 			t.Errorf("head of epoch 2: Sequence = %d, want at most 3", h.Sequence)
 		}
@@ -115,10 +116,10 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			t.Errorf("head of epoch 2: Issued = %v, want at least %v", h.Issued, old.Issued)
 		}
 
-		c.newEpoch(own, at[0])
-		c.settle()
+		c.startEpoch(local, logStates[0])
+		c.waitForReplication()
 		for _, member := range c.nodes {
-			log := member.View().Provinces[own].Log
+			log := member.View().Provinces[local].Log
 			if log.Size != 5 {
 				t.Errorf("%s in epoch 3: log size = %d, want 5", member.id, log.Size)
 			}
@@ -128,13 +129,13 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			}
 		}
 
-		checkEvents(t, m, own, consensustest.Revocation("4"), 1)
+		assertEventCount(t, m, local, consensustest.Revocation("4"), 1)
 
 		// A restarted node reads the same.
 		c.stop(c.nodes[2])
 		c.start(c.nodes[2])
-		c.settle()
-		c.checkEqual()
+		c.waitForReplication()
+		c.assertStatesEqual()
 	})
 }
 
@@ -142,15 +143,15 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 func TestNewEpochWithADifferentLogStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
-		p := c.world.Provinces[own]
+		c.publishInitialLists()
+		p := c.world.Provinces[local]
 		m := c.leader()
 		if _, err := m.AppendBatch(t.Context(), p.SignBatch(1, consensustest.Revocation("a"))); err != nil {
 			t.Fatal(err)
 		}
 
-		before := logOf(c.published(), own)
-		c.newEpoch(own, national.LogState{Size: 1, Root: trust.Digest{9}})
+		before := logState(c.waitForPublication(), local)
+		c.startEpoch(local, national.LogState{Size: 1, Root: trust.Digest{9}})
 		err := m.PublishTrustList(t.Context(), p.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
@@ -161,26 +162,26 @@ func TestNewEpochWithADifferentLogStops(t *testing.T) {
 		}
 
 		secondBatch := p.SignBatch(2, consensustest.Revocation("b"))
-		if _, err := m.AppendBatch(t.Context(), secondBatch); codeOf(err) != trust.NotReady {
+		if _, err := m.AppendBatch(t.Context(), secondBatch); refusalCode(err) != trust.NotReady {
 			t.Errorf("AppendBatch() = %v, want %s", err, trust.NotReady)
 		}
 
 		time.Sleep(time.Minute)
-		if h := m.View().Provinces[own].Head; h.Epoch != 1 {
+		if h := m.View().Provinces[local].Head; h.Epoch != 1 {
 			t.Errorf("a head of epoch %d was signed, want none", h.Epoch)
 		}
 
-		if got := logOf(m, own); got != before {
+		if got := logState(m, local); got != before {
 			t.Errorf("log = %+v, want it kept as %+v", got, before)
 		}
 
-		if !m.View().Provinces[own].HasDiverged {
+		if !m.View().Provinces[local].HasDiverged {
 			t.Error("Diverged of the local province = false, want true: operators have to see it")
 		}
 
 		// Another epoch that names the actual log resolves it.
-		c.newEpoch(own, before)
-		if m.View().Provinces[own].HasDiverged {
+		c.startEpoch(local, before)
+		if m.View().Provinces[local].HasDiverged {
 			t.Error("Diverged after an epoch that names the local log = true, want false")
 		}
 
@@ -202,7 +203,7 @@ func TestNewEpochWithADifferentLogStops(t *testing.T) {
 			t.Errorf("AppendBatch().Position = %d, want 1", r.Position)
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
@@ -210,22 +211,22 @@ func TestNewEpochWithADifferentLogStops(t *testing.T) {
 func TestNewEpochDropsAForeignLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		m := c.follower()
 		l := p.NextList(nil)
 		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 
 		time.Sleep(time.Second)
 		other := p.ResetLog()
 		other.Append(now(), other.SignBatch(1, consensustest.Revocation("b")))
-		c.newEpoch(foreign, national.LogState{Size: 1, Root: other.Tree.Root()})
-		c.settle()
-		if got := logOf(m, foreign); got.Size != 0 {
+		c.startEpoch(foreign, national.LogState{Size: 1, Root: other.Tree.Root()})
+		c.waitForReplication()
+		if got := logState(m, foreign); got.Size != 0 {
 			t.Errorf("log of a province whose log is another one = %d leaves, want 0", got.Size)
 		}
 
@@ -240,17 +241,17 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 		})
 
 		other.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), update(other, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(other, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, consensustest.Revocation("a"), 0)
-		checkEvents(t, m, foreign, consensustest.Revocation("b"), 1)
-		c.checkEqual()
+		assertEventCount(t, m, foreign, consensustest.Revocation("a"), 0)
+		assertEventCount(t, m, foreign, consensustest.Revocation("b"), 1)
+		c.assertStatesEqual()
 	})
 }
 
-func logOf(m *node, p trust.Province) national.LogState {
+func logState(m *node, p trust.Province) national.LogState {
 	l := m.View().Provinces[p].Log
 	return national.LogState{Size: l.Size, Root: l.Root}
 }

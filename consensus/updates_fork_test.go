@@ -18,17 +18,17 @@ import (
 func TestForkIsKeptAndExported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		first := p.NextHead(now(), nil)
 		m := c.follower()
-		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 
-		mine := p.Leaves
+		originalLeaves := p.Leaves
 		time.Sleep(time.Second)
 		p.ResetLog()
 		p.Append(now(), p.SignBatch(1, consensustest.Revocation("b")))
@@ -39,14 +39,15 @@ func TestForkIsKeptAndExported(t *testing.T) {
 			Province: foreign,
 			A:        first.Raw,
 			B:        second.Raw,
-			Fork:     statuslogtest.Fork(t, mine, p.Leaves),
+			Fork:     statuslogtest.Fork(t, originalLeaves, p.Leaves),
 		}
 
-		moved := proof
+		invalidProof := proof
 		fork := *proof.Fork
 		fork.Index = 1
-		moved.Fork = &fork
-		if got := codeOf(m.AcceptProof(t.Context(), moved)); got != trust.Malformed && got != trust.RootMismatch {
+		invalidProof.Fork = &fork
+		got := refusalCode(m.AcceptProof(t.Context(), invalidProof))
+		if got != trust.Malformed && got != trust.RootMismatch {
 			t.Errorf("AcceptProof(a fork that proves nothing) = %q, want a refusal of the fork", got)
 		}
 
@@ -60,10 +61,10 @@ func TestForkIsKeptAndExported(t *testing.T) {
 			}
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 		c.stop(c.nodes[2])
 		c.start(c.nodes[2])
-		c.settle()
+		c.waitForReplication()
 		for _, m := range c.nodes {
 			v := m.View().Provinces[foreign]
 			if v.Equivocation == nil {
@@ -79,18 +80,18 @@ func TestForkIsKeptAndExported(t *testing.T) {
 			}
 		}
 
-		list1 := c.world.National()
-		state := national.LogState{Size: 1, Root: statuslogtest.NewSide(t, mine).Log.Root}
-		c.newEpoch(foreign, state)
-		c.settle()
-		d := m.ReadTx()
-		defer d.Close()
+		firstNationalList := c.world.National()
+		state := national.LogState{Size: 1, Root: statuslogtest.NewSide(t, originalLeaves).Log.Root}
+		c.startEpoch(foreign, state)
+		c.waitForReplication()
+		tx := m.ReadTx()
+		defer tx.Close()
 
-		if d.View.Provinces[foreign].Equivocation != nil {
+		if tx.View.Provinces[foreign].Equivocation != nil {
 			t.Error("the province counts as contradicting itself in its new epoch")
 		}
 
-		f, err := d.Evidence()
+		f, err := tx.Evidence()
 		if err != nil {
 			t.Fatalf("Evidence() = %v, want nil", err)
 		}
@@ -108,7 +109,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if why, err := read.Proofs[0].Verify(list1); err != nil || why == "" {
+		if why, err := read.Proofs[0].Verify(firstNationalList); err != nil || why == "" {
 			t.Errorf("Verify(the exported proof) = %q, %v, want it to hold under the national list alone", why, err)
 		}
 	})
@@ -119,24 +120,24 @@ func TestForkIsKeptAndExported(t *testing.T) {
 func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		first := p.NextHead(now(), nil)
-		double := first.Head
-		double.Issued++
-		second := consensustest.Must(double.Sign(p.HeadKey()))
+		conflicting := first.Head
+		conflicting.Issued++
+		second := consensustest.Must(conflicting.Sign(p.HeadKey()))
 		time.Sleep(time.Second)
 		third := p.NextHead(now(), nil)
 		proof := evidence.Proof{Kind: evidence.KindHeads, Province: foreign, A: first.Raw, B: second}
 
 		m := c.follower()
-		if got := codeOf(m.AcceptProof(t.Context(), proof)); got != trust.Incomplete {
+		if got := refusalCode(m.AcceptProof(t.Context(), proof)); got != trust.Incomplete {
 			t.Errorf("AcceptProof() with no head = %q, want %q", got, trust.Incomplete)
 		}
 
-		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -144,9 +145,9 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 			t.Fatalf("held is head %s, want the third", got.Short())
 		}
 
-		stranger := consensustest.Must(double.Sign(c.world.Provinces[own].HeadKey()))
-		otherEpoch := func(change func(*head.Head)) []byte {
-			h := double
+		stranger := consensustest.Must(conflicting.Sign(c.world.Provinces[local].HeadKey()))
+		signInNextEpoch := func(change func(*head.Head)) []byte {
+			h := conflicting
 			h.Epoch++
 			change(&h)
 			return consensustest.Must(h.Sign(p.HeadKey()))
@@ -167,11 +168,11 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 			"another epoch": {evidence.Proof{
 				Kind:     evidence.KindHeads,
 				Province: foreign,
-				A:        otherEpoch(func(*head.Head) {}),
-				B:        otherEpoch(func(h *head.Head) { h.Issued++ }),
+				A:        signInNextEpoch(func(*head.Head) {}),
+				B:        signInNextEpoch(func(h *head.Head) { h.Issued++ }),
 			}, trust.WrongEpoch},
 			"the local province": {
-				evidence.Proof{Kind: evidence.KindHeads, Province: own, A: first.Raw, B: second},
+				evidence.Proof{Kind: evidence.KindHeads, Province: local, A: first.Raw, B: second},
 				trust.ForeignProvince,
 			},
 			"national lists": {
@@ -179,7 +180,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 				trust.UnknownProvince,
 			},
 		} {
-			if got := codeOf(m.AcceptProof(t.Context(), test.proof)); got != test.want {
+			if got := refusalCode(m.AcceptProof(t.Context(), test.proof)); got != test.want {
 				t.Errorf("AcceptProof(%s) = %q, want %q", name, got, test.want)
 			}
 		}
@@ -192,8 +193,8 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c.settle()
-		c.checkEqual()
+		c.waitForReplication()
+		c.assertStatesEqual()
 		for _, m := range c.nodes {
 			v := m.View().Provinces[foreign]
 			if v.Equivocation == nil {
@@ -207,7 +208,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
-		if got := codeOf(m.AcceptUpdate(t.Context(), update(p, nil, 1))); got != trust.Equivocation {
+		if got := refusalCode(m.AcceptUpdate(t.Context(), newUpdate(p, nil, 1))); got != trust.Equivocation {
 			t.Errorf("AcceptUpdate(an additional head) = %q, want %q", got, trust.Equivocation)
 		}
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func (c *cluster) accept(lists ...*national.Document) error {
+func (c *cluster) acceptNationalLists(lists ...*national.Document) error {
 	var raws [][]byte
 	for _, d := range lists {
 		raws = append(raws, d.Raw)
@@ -20,23 +20,29 @@ func (c *cluster) accept(lists ...*national.Document) error {
 	return c.leader().AcceptNationalLists(c.t.Context(), raws)
 }
 
-func (c *cluster) mustAccept(lists ...*national.Document) {
+func (c *cluster) mustAcceptNationalLists(lists ...*national.Document) {
 	c.t.Helper()
-	if err := c.accept(lists...); err != nil {
+	if err := c.acceptNationalLists(lists...); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// checkForks also verifies each proof as a third party would.
-func (c *cluster) checkForks(when string, proofs int, contested bool) {
-	c.t.Helper()
-	d := c.leader().ReadTx()
-	defer d.Close()
+// A forkState is what a cluster knows about forks of the national list.
+type forkState struct {
+	proofs    int
+	contested bool
+}
 
-	file := consensustest.Must(d.Evidence())
-	if len(file.Proofs) != proofs || d.View.IsContested != contested {
-		c.t.Errorf("%s: %d proofs, contested %v, want %d and %v",
-			when, len(file.Proofs), d.View.IsContested, proofs, contested)
+// assertForkState checks the leader's evidence, and verifies each proof as a third party would.
+func (c *cluster) assertForkState(when string, want forkState) {
+	c.t.Helper()
+	tx := c.leader().ReadTx()
+	defer tx.Close()
+
+	file := consensustest.Must(tx.Evidence())
+	got := forkState{proofs: len(file.Proofs), contested: tx.View.IsContested}
+	if got != want {
+		c.t.Errorf("%s: fork state = %+v, want %+v", when, got, want)
 	}
 
 	for _, proof := range file.Proofs {
@@ -46,44 +52,51 @@ func (c *cluster) checkForks(when string, proofs int, contested bool) {
 	}
 }
 
+// A validly signed rival of any national list is stored as a proof. The national list stays
+// contested until the keys that signed the rivals no longer meet the threshold.
 func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		w := c.world
-		branch := func(of *national.Document, name string) *national.Document {
+		signRivalAfter := func(of *national.Document, name string) *national.Document {
 			return w.SignSuccessor(of, func(l *national.List) { l.Operator = name })
 		}
 
 		for range 3 {
-			c.mustAccept(w.NextNational(nil))
+			c.mustAcceptNationalLists(w.NextNational(nil))
 		}
 
-		two := branch(w.NationalLists[0], "other")
-		half := consensustest.Must(national.Read(consensustest.Must(two.List.Sign(w.NationalKeys[0]))))
-		wantCode(t, "a rival with one signature of two", c.accept(half), trust.ThresholdMissed)
-		c.checkForks("after a partly signed list", 0, false)
+		rivalOfSecond := signRivalAfter(w.NationalLists[0], "other")
+		rawPartlySigned := consensustest.Must(rivalOfSecond.List.Sign(w.NationalKeys[0]))
+		partlySigned := consensustest.Must(national.Read(rawPartlySigned))
+		assertRefused(t, "a rival with one signature of two",
+			c.acceptNationalLists(partlySigned), trust.ThresholdMissed)
+		c.assertForkState("after a partly signed list", forkState{proofs: 0, contested: false})
 
-		wantCode(t, "a rival of an earlier list", c.accept(two), trust.Equivocation)
-		wantCode(t, "a second rival of that list", c.accept(branch(w.NationalLists[0], "third")), trust.Equivocation)
-		c.checkForks("after two rivals of list 2", 1, true)
-		wantCode(t, "the next number of another branch",
-			c.accept(branch(branch(w.NationalLists[2], "other"), "longer")), trust.Equivocation)
-		c.mustAccept(w.NextNational(nil))
-		c.checkForks("after a later list under the same keys", 2, true)
+		assertRefused(t, "a rival of an earlier list", c.acceptNationalLists(rivalOfSecond), trust.Equivocation)
+		assertRefused(t, "a second rival of that list",
+			c.acceptNationalLists(signRivalAfter(w.NationalLists[0], "third")), trust.Equivocation)
+		c.assertForkState("after two rivals of list 2", forkState{proofs: 1, contested: true})
+		assertRefused(t, "the next number of another branch",
+			c.acceptNationalLists(signRivalAfter(signRivalAfter(w.NationalLists[2], "other"), "longer")),
+			trust.Equivocation)
+		c.mustAcceptNationalLists(w.NextNational(nil))
+		c.assertForkState("after a later list under the same keys", forkState{proofs: 2, contested: true})
 
 		// The coordinator drops one of the two keys that signed the rivals.
 		l := w.SignSuccessor(w.National(), func(l *national.List) { l.Keys = l.Keys[1:] }).List
-		c.mustAccept(consensustest.Must(national.Read(consensustest.Must(l.Sign(w.NationalKeys...)))))
+		c.mustAcceptNationalLists(consensustest.Must(national.Read(consensustest.Must(l.Sign(w.NationalKeys...)))))
 		c.stop(c.nodes[0])
 		c.start(c.nodes[0])
-		c.checkForks("after the rotation and a restart", 2, false)
-		wantCode(t, "a rival under retired keys", c.accept(branch(w.NationalLists[1], "retired")), trust.Equivocation)
-		c.checkForks("after a rival under retired keys", 3, false)
-		again := consensustest.Must(branch(w.NationalLists[0], "again").List.Sign(w.NationalKeys[1:]...))
-		wantCode(t, "a rival under the remaining keys",
-			c.accept(consensustest.Must(national.Read(again))), trust.Equivocation)
-		c.checkForks("after a rival under the remaining keys", 4, true)
+		c.assertForkState("after the rotation and a restart", forkState{proofs: 2, contested: false})
+		assertRefused(t, "a rival under retired keys",
+			c.acceptNationalLists(signRivalAfter(w.NationalLists[1], "retired")), trust.Equivocation)
+		c.assertForkState("after a rival under retired keys", forkState{proofs: 3, contested: false})
+		again := consensustest.Must(signRivalAfter(w.NationalLists[0], "again").List.Sign(w.NationalKeys[1:]...))
+		assertRefused(t, "a rival under the remaining keys",
+			c.acceptNationalLists(consensustest.Must(national.Read(again))), trust.Equivocation)
+		c.assertForkState("after a rival under the remaining keys", forkState{proofs: 4, contested: true})
 	})
 }
 
@@ -92,14 +105,14 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 func TestSignaturesAreCheckedBeforeKeyProofs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		l := c.world.SignSuccessor(c.world.National(), nil).List
 		l.Keys[2].Proof = l.Keys[1].Proof
 		payload := consensustest.Must(strictjson.Marshal(&l))
 		format := dsse.Format{PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
 		for want, signers := range map[trust.RefusalCode]int{trust.ThresholdMissed: 1, trust.BadSignature: 2} {
 			raw := consensustest.Must(format.Sign(payload, c.world.NationalKeys[:signers]...))
-			wantCode(t, "a list with a false key proof",
+			assertRefused(t, "a list with a false key proof",
 				c.leader().AcceptNationalLists(t.Context(), [][]byte{raw}), want)
 		}
 	})

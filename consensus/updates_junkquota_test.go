@@ -15,15 +15,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// An attacker with the head key can fill a log with unsigned or repeated leaves, so a quota limits them.
-// Leaves that an authority signed are accepted even if they no longer have an effect.
+// An attacker with the head key can fill a log with unsigned or repeated leaves, so a quota limits
+// them. Leaves that an authority signed are accepted even if they no longer have an effect.
 func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
-	kept := accept.UnauthenticatedQuotaBytes
+	originalQuota := accept.UnauthenticatedQuotaBytes
 	accept.UnauthenticatedQuotaBytes = 20 << 10
-	defer func() { accept.UnauthenticatedQuotaBytes = kept }()
+	defer func() { accept.UnauthenticatedQuotaBytes = originalQuota }()
 
-	const many = 200 // leaves, of about 300 bytes
-	batch := func(p *consensustest.Province, key string, i int) []byte {
+	const leafCount = 200 // leaves, of about 300 bytes
+	signBatch := func(p *consensustest.Province, key string, i int) []byte {
 		b := statuslog.Batch{
 			Province:  p.Code,
 			Authority: consensustest.Police,
@@ -40,60 +40,60 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 	}
 
 	for _, test := range []struct {
-		name string
-		next func(p *consensustest.Province, i int) []byte
-		want trust.RefusalCode
+		name      string
+		nextBatch func(p *consensustest.Province, i int) []byte
+		want      trust.RefusalCode
 	}{
 		{
 			"leaves of the attacker's own key",
-			func(p *consensustest.Province, i int) []byte { return batch(p, "thief", i) },
+			func(p *consensustest.Province, i int) []byte { return signBatch(p, "thief", i) },
 			trust.UnauthenticatedLeaves,
 		},
 		{"a signature that does not verify", func(p *consensustest.Province, i int) []byte {
-			signed := batch(p, "", i)
+			signed := signBatch(p, "", i)
 			signed[len(signed)-1] ^= 1
 			return signed
 		}, trust.UnauthenticatedLeaves},
 		{"batches that the log has, again and again", func(p *consensustest.Province, i int) []byte {
-			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[i%many])).RawBatch
+			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[i%leafCount])).RawBatch
 		}, trust.UnauthenticatedLeaves},
 		{"one new batch, again and again", func(p *consensustest.Province, i int) []byte {
 			if i == 0 {
-				return batch(p, "", many)
+				return signBatch(p, "", leafCount)
 			}
 
-			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[many])).RawBatch
+			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[leafCount])).RawBatch
 		}, trust.UnauthenticatedLeaves},
 		{
 			"batches of a key whose time has ended",
-			func(p *consensustest.Province, i int) []byte { return batch(p, "", many+i) },
+			func(p *consensustest.Province, i int) []byte { return signBatch(p, "", leafCount+i) },
 			"",
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 1, nil)
-				c.begin()
+				c.publishInitialLists()
 				p := c.world.Provinces[foreign]
-				l := p.NextList(func(l *list.List) { l.Anchors[1].StatusKeys[0].Until = new(uint64(many)) })
-				for i := range many {
-					p.Append(now(), batch(p, "", i))
+				l := p.NextList(func(l *list.List) { l.Anchors[1].StatusKeys[0].Until = new(uint64(leafCount)) })
+				for i := range leafCount {
+					p.Append(now(), signBatch(p, "", i))
 				}
 
 				p.NextHead(now(), nil)
 				m := c.leader()
-				if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+				if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 					t.Fatal(err)
 				}
 
 				time.Sleep(time.Second)
-				for i := range many {
-					p.Append(now(), test.next(p, i))
+				for i := range leafCount {
+					p.Append(now(), test.nextBatch(p, i))
 				}
 
 				p.NextHead(now(), nil)
-				u := update(p, nil, many)
-				if got := codeOf(m.AcceptUpdate(t.Context(), u)); got != test.want {
+				u := newUpdate(p, nil, leafCount)
+				if got := refusalCode(m.AcceptUpdate(t.Context(), u)); got != test.want {
 					t.Errorf("AcceptUpdate() = %q, want %q", got, test.want)
 				}
 
@@ -101,20 +101,20 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 					return
 				}
 
-				if got := codeOf(m.StageLeaves(t.Context(), u)); got != test.want {
+				if got := refusalCode(m.StageLeaves(t.Context(), u)); got != test.want {
 					t.Errorf("StageLeaves() = %q, want %q", got, test.want)
 				}
 
 				v := m.View().Provinces[foreign]
-				if v.Log.Size != many {
-					t.Errorf("log size = %v, want %v", v.Log.Size, many)
+				if v.Log.Size != leafCount {
+					t.Errorf("log size = %v, want %v", v.Log.Size, leafCount)
 				}
 
 				if v.StagedLog.Size != 0 {
 					t.Errorf("staged log size = %d, want 0", v.StagedLog.Size)
 				}
 
-				few := stretch(u, p, many, many+10)
+				few := withLeafRange(u, p, leafCount, leafCount+10)
 				if err := m.StageLeaves(t.Context(), few); err != nil {
 					t.Errorf("StageLeaves(a few) = %v, want them taken", err)
 				}

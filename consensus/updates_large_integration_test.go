@@ -39,9 +39,9 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 			}
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
-		late := consensustest.Key("late")
+		lateKey := consensustest.Key("late")
 		l := p.NextList(nil)
 		for number := range uint64(leaves) {
 			batch := statuslog.Batch{
@@ -51,23 +51,23 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 				Time:      now(),
 				Events:    []statuslog.Event{consensustest.Revocation(fmt.Sprint(number))},
 			}
-			p.Append(now(), consensustest.Must(batch.Sign(late)))
+			p.Append(now(), consensustest.Must(batch.Sign(lateKey)))
 		}
 
 		p.NextHead(now(), nil)
 		m := c.leader()
-		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 
 		time.Sleep(time.Second)
 		l = p.NextList(func(l *list.List) {
 			a := &l.Anchors[1]
-			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: late.Public()})
+			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: lateKey.Public()})
 		})
 
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), update(p, l, leaves)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, leaves)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -80,7 +80,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 		}
 
 		for _, number := range []int{0, state.MaxVerifiedLeaves - 1, state.MaxVerifiedLeaves, leaves - 1} {
-			checkEvents(t, m, foreign, consensustest.Revocation(fmt.Sprint(number)), 1)
+			assertEventCount(t, m, foreign, consensustest.Revocation(fmt.Sprint(number)), 1)
 		}
 	})
 }
@@ -90,7 +90,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 func TestLargeLogIsStaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		for number := range uint64(20) {
@@ -106,7 +106,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 
 		p.NextHead(now(), nil)
 		m := c.leader()
-		u := update(p, l, 0)
+		u := newUpdate(p, l, 0)
 
 		// Stage the start of a log that is never completed.
 		wrong := statuslog.Leaf{
@@ -120,7 +120,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, consensustest.Revocation("wrong"), 0)
+		assertEventCount(t, m, foreign, consensustest.Revocation("wrong"), 0)
 		if err := m.AcceptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
@@ -129,8 +129,8 @@ func TestLargeLogIsStaged(t *testing.T) {
 			t.Errorf("log size = %d, want 20", got)
 		}
 
-		checkEvents(t, m, foreign, consensustest.Revocation("19 2499"), 1)
-		checkEvents(t, m, foreign, consensustest.Revocation("wrong"), 0)
-		c.checkEqual()
+		assertEventCount(t, m, foreign, consensustest.Revocation("19 2499"), 1)
+		assertEventCount(t, m, foreign, consensustest.Revocation("wrong"), 0)
+		c.assertStatesEqual()
 	})
 }

@@ -17,9 +17,9 @@ import (
 func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
-		late := consensustest.Key("late")
+		lateKey := consensustest.Key("late")
 		l := p.NextList(nil)
 		event := consensustest.Revocation("a")
 		batch := statuslog.Batch{
@@ -29,14 +29,14 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 			Time:      now(),
 			Events:    []statuslog.Event{event},
 		}
-		p.Append(now(), consensustest.Must(batch.Sign(late)))
+		p.Append(now(), consensustest.Must(batch.Sign(lateKey)))
 		p.NextHead(now(), nil)
 		m := c.follower()
-		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, event, 0)
+		assertEventCount(t, m, foreign, event, 0)
 		got := m.View().Provinces[foreign].IgnoredLeaves
 		want := (registry.IgnoredLeaves{{Reason: string(statuslog.NoKey)}})
 		if !slices.Equal(got, want) {
@@ -46,34 +46,34 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 		time.Sleep(time.Second)
 		l = p.NextList(func(l *list.List) {
 			a := &l.Anchors[1]
-			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: late.Public()})
+			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: lateKey.Public()})
 		})
 
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), update(p, l, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 1)); err != nil {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, event, 1)
+		assertEventCount(t, m, foreign, event, 1)
 		time.Sleep(time.Second)
 		l = p.NextList(func(l *list.List) {
 			keys := append([]list.StatusKey{}, l.Anchors[1].StatusKeys...)
-			keys[1] = list.StatusKey{Key: late.Public(), From: 5} // its span no longer holds position 0
+			keys[1] = list.StatusKey{Key: lateKey.Public(), From: 5} // its span no longer holds position 0
 			l.Anchors[1].StatusKeys = keys
 		})
 
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), update(p, l, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 1)); err != nil {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, event, 0)
-		c.checkEqual()
+		assertEventCount(t, m, foreign, event, 0)
+		c.assertStatesEqual()
 		for _, m := range c.nodes { // memory follows from the database alone
 			c.stop(m)
 			c.start(m)
 		}
 
-		checkEvents(t, c.nodes[0], foreign, event, 0)
+		assertEventCount(t, c.nodes[0], foreign, event, 0)
 	})
 }

@@ -48,10 +48,10 @@ type model struct {
 
 // A modelState is the content of a database and its successor for each delivery.
 type modelState struct {
-	held map[string][]byte
-	view *registry.View
-	key  string
-	next []string // by delivery
+	contents map[string][]byte
+	view     *registry.View
+	key      string
+	next     []string // by delivery
 }
 
 func newModel(t *testing.T) *model {
@@ -59,91 +59,92 @@ func newModel(t *testing.T) *model {
 	clock := consensustest.StartTime + 1000
 	m := &model{t: t, lists: map[trust.Digest]bool{}, roots: map[trust.Digest]bool{statuslog.EmptyRoot(): true}}
 	m.verifier = accept.New(accept.Config{
-		LocalProvince: own,
+		LocalProvince: local,
 		Pin:           w.NationalLists[0].Digest,
 		Now:           func() trust.Time { return clock },
-		Source:        replica.New(Config{LocalProvince: own}).StateSource(),
+		Source:        replica.New(Config{LocalProvince: local}).StateSource(),
 	})
 	p := w.Provinces[foreign]
-	update := func(name string, h []byte, l *list.Document, size uint64, honest bool) {
+	const honest, hostile = true, false
+	addUpdate := func(name string, h []byte, l *list.Document, size uint64, isHonest bool) {
 		m.deliveries = append(m.deliveries, delivery{
 			name:   name,
-			honest: honest,
+			honest: isHonest,
 			head:   consensustest.Must(head.Read(h)),
 			list:   l,
 			update: registry.Update{Province: foreign, Head: h, List: l.Raw, Leaves: p.Leaves[:size]},
 		})
 	}
 
-	publish := func(change func(*list.List)) *list.Document {
+	publishList := func(change func(*list.List)) *list.Document {
 		l := p.NextList(change)
 		m.lists[l.Digest] = true
 		return l
 	}
 
-	one := publish(nil)
+	one := publishList(nil)
 	p.Append(consensustest.StartTime+1, p.SignBatch(1, consensustest.Revocation("a")))
 	m.roots[p.Tree.Root()] = true
 	first := p.NextHead(consensustest.StartTime+10, nil)
-	stands := first.Log
-	two := publish(func(l *list.List) { l.Issued++ })
+	firstLog := first.Log
+	two := publishList(func(l *list.List) { l.Issued++ })
 	p.Append(consensustest.StartTime+20, p.SignBatch(2, consensustest.Revocation("b")))
 	m.roots[p.Tree.Root()] = true
 	second := p.NextHead(consensustest.StartTime+20, nil)
-	update("head 1", first.Raw, one, 1, true)
-	update("head 2", second.Raw, two, 2, true)
+	addUpdate("head 1", first.Raw, one, 1, honest)
+	addUpdate("head 2", second.Raw, two, 2, honest)
 
 	sign := func(h head.Head, change func(*head.Head)) []byte {
 		change(&h)
 		return consensustest.Must(h.Sign(p.HeadKey()))
 	}
 
-	update("head 4", sign(second.Head, func(h *head.Head) {
+	addUpdate("head 4", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 4
 		h.Issued += 2
-	}), two, 2, true)
+	}), two, 2, honest)
 
 	// Attacks by an attacker with the head key and by any peer.
-	update("another head 2", sign(second.Head, func(h *head.Head) { h.Issued++ }), two, 2, false)
-	update("head 3 with the list before", sign(second.Head, func(h *head.Head) {
+	addUpdate("another head 2", sign(second.Head, func(h *head.Head) { h.Issued++ }), two, 2, hostile)
+	addUpdate("head 3 with the list before", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3
 		h.TrustList = first.TrustList
 		h.Issued++
-	}), one, 2, false)
+	}), one, 2, hostile)
 
-	update("head 3 with the log before", sign(second.Head, func(h *head.Head) {
+	addUpdate("head 3 with the log before", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3
 		h.Log = first.Log
 		h.Issued++
-	}), two, 1, false)
+	}), two, 1, hostile)
 
-	update("a head far ahead", sign(second.Head, func(h *head.Head) { h.Sequence = 1 << 40 }), two, 2, false)
-	update("a head of the next year", sign(second.Head, func(h *head.Head) {
+	addUpdate("a head far ahead", sign(second.Head, func(h *head.Head) { h.Sequence = 1 << 40 }), two, 2, hostile)
+	addUpdate("a head of the next year", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3
 		h.Issued += 31_536_000
-	}), two, 2, false)
+	}), two, 2, hostile)
 
-	update("a head of an epoch to come", sign(second.Head, func(h *head.Head) { h.Epoch = 3 }), two, 2, false)
-	update("head 3 with a list of its own", sign(second.Head, func(h *head.Head) {
+	addUpdate("a head of an epoch to come", sign(second.Head, func(h *head.Head) { h.Epoch = 3 }), two, 2, hostile)
+	addUpdate("head 3 with a list of its own", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3
-		h.TrustList = forged(p, two)
-	}), two, 2, false)
+		h.TrustList = unpublishedListRef(two)
+	}), two, 2, hostile)
 
-	update("head 2 with another list", second.Raw, one, 2, false)
-	update("head 2 without its last leaf", second.Raw, two, 1, false)
+	addUpdate("head 2 with another list", second.Raw, one, 2, hostile)
+	addUpdate("head 2 without its last leaf", second.Raw, two, 1, hostile)
 	stranger := second.Head
-	update("a stranger's head", consensustest.Must(stranger.Sign(consensustest.Key("stranger"))), two, 2, false)
+	addUpdate("a stranger's head", consensustest.Must(stranger.Sign(consensustest.Key("stranger"))), two, 2, hostile)
 	unlisted := two.List
 	unlisted.Number = 3
 	unlisted.Anchors = nil
 	emptied := consensustest.Must(list.Read(consensustest.Must(unlisted.Sign(p.HeadKey()))))
-	update("a list under the head key", sign(second.Head, func(h *head.Head) {
+	addUpdate("a list under the head key", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3
 		h.TrustList = head.ListRef{Number: 3, Digest: emptied.Digest}
-	}), emptied, 2, false)
+	}), emptied, 2, hostile)
 
-	lists := func(name string, honest bool, docs ...*national.Document) {
-		m.deliveries = append(m.deliveries, delivery{name: name, honest: honest, national: docs})
+	addNationalLists := func(name string, isHonest bool, docs ...*national.Document) {
+		m.deliveries = append(m.deliveries, delivery{name: name, honest: isHonest, national: docs})
 	}
 
 	w.NextNational(func(l *national.List) { l.Operator = "two" })
@@ -152,20 +153,20 @@ func newModel(t *testing.T) *model {
 		for i := range l.Provinces {
 			if l.Provinces[i].Code == foreign {
 				l.Provinces[i].Epoch = 2
-				l.Provinces[i].LogState = &stands
+				l.Provinces[i].LogState = &firstLog
 			}
 		}
 	})
 
 	unsigned := w.NationalLists[1].List
 	unsigned.Operator = "unsigned"
-	poor := consensustest.Must(national.Read(consensustest.Must(unsigned.Sign(consensustest.Key("national 0")))))
-	lists("national 1", true, w.NationalLists[0])
-	lists("national 2", true, w.NationalLists[1])
-	lists("national 3", true, w.NationalLists[2])
-	lists("the whole chain", true, w.NationalLists...)
-	lists("a rival of national 2", false, rival)
-	lists("national 2 under one key", false, poor)
+	underSigned := consensustest.Must(national.Read(consensustest.Must(unsigned.Sign(consensustest.Key("national 0")))))
+	addNationalLists("national 1", honest, w.NationalLists[0])
+	addNationalLists("national 2", honest, w.NationalLists[1])
+	addNationalLists("national 3", honest, w.NationalLists[2])
+	addNationalLists("the whole chain", honest, w.NationalLists...)
+	addNationalLists("a rival of national 2", hostile, rival)
+	addNationalLists("national 2 under one key", hostile, underSigned)
 
 	// Epoch 2 continues after the first leaf. The second leaf is appended again.
 	again := p.SignBatch(2, consensustest.Revocation("b"))
@@ -179,24 +180,24 @@ func newModel(t *testing.T) *model {
 	}
 
 	m.roots[p.Tree.Root()] = true
-	three := publish(func(l *list.List) {
+	three := publishList(func(l *list.List) {
 		l.Epoch = 2
 		l.Number = 1
 		l.Previous = trust.Digest{}
 	})
 
 	third := p.NextHead(consensustest.StartTime+40, nil)
-	update("head 1 of epoch 2", third.Raw, three, 2, true)
+	addUpdate("head 1 of epoch 2", third.Raw, three, 2, honest)
 	return m
 }
 
-// forged names an unpublished list under the number of a published one.
-func forged(_ *consensustest.Province, l *list.Document) head.ListRef {
+// unpublishedListRef names an unpublished list under the number of a published one.
+func unpublishedListRef(l *list.Document) head.ListRef {
 	return head.ListRef{Number: l.Number + 1, Digest: trust.Digest{0xf0}}
 }
 
-// open creates an in-memory database with the given content and loads the state.
-func (m *model) open(held map[string][]byte) (*store.Store, *state.Machine) {
+// loadState creates an in-memory database with the given content and loads the state.
+func (m *model) loadState(contents map[string][]byte) (*store.Store, *state.Machine) {
 	m.t.Helper()
 	s, err := store.Open(store.Config{Dir: "model", FS: vfs.NewMem(), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -204,7 +205,7 @@ func (m *model) open(held map[string][]byte) (*store.Store, *state.Machine) {
 	}
 
 	b := s.NewBatch()
-	for key, value := range held {
+	for key, value := range contents {
 		b.Set([]byte(key), value)
 	}
 
@@ -218,7 +219,7 @@ func (m *model) open(held map[string][]byte) (*store.Store, *state.Machine) {
 	}
 	defer v.Close()
 
-	machine, err := state.Load(own, v)
+	machine, err := state.Load(local, v)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -226,14 +227,14 @@ func (m *model) open(held map[string][]byte) (*store.Store, *state.Machine) {
 	return s, machine
 }
 
-// step applies every delivery to a state and returns the new successors.
-func (m *model) step(
+// exploreSuccessors applies every delivery to a state and returns the new successors.
+func (m *model) exploreSuccessors(
 	from *modelState,
 	states map[string]*modelState,
 	refused map[trust.RefusalCode]int,
 ) (found []*modelState) {
 	m.t.Helper()
-	s, machine := m.open(from.held)
+	s, machine := m.loadState(from.contents)
 	defer s.Close()
 
 	v, err := s.View()
@@ -243,13 +244,13 @@ func (m *model) step(
 	defer v.Close()
 
 	from.view = machine.View()
-	if got := summary(from.view); got != from.key {
+	if got := stateKey(from.view); got != from.key {
 		m.t.Fatalf("the state in memory was %s, the one read back is %s", from.key, got)
 	}
 
-	d := state.NewReadTx(from.view, v)
+	tx := state.NewReadTx(from.view, v)
 	for _, what := range m.deliveries {
-		body, err := m.verify(d, what)
+		body, err := m.verify(tx, what)
 		to := from
 		if err == nil && body != nil {
 			if to, err = m.apply(from, body); states[to.key] == nil {
@@ -259,7 +260,7 @@ func (m *model) step(
 		}
 
 		from.next = append(from.next, to.key)
-		switch code := codeOf(err); code {
+		switch code := refusalCode(err); code {
 		case "":
 		case "error":
 			m.t.Fatalf("%s in state %s: %v, want a result or a refusal", what.name, from.key, err)
@@ -267,7 +268,7 @@ func (m *model) step(
 			refused[code]++
 		}
 
-		m.check(from, to, what, err)
+		m.assertInvariants(from, to, what, err)
 	}
 
 	return found
@@ -276,7 +277,7 @@ func (m *model) step(
 // apply applies a command and returns the next state and the sender's error.
 func (m *model) apply(from *modelState, body any) (*modelState, error) {
 	m.t.Helper()
-	s, machine := m.open(from.held)
+	s, machine := m.loadState(from.contents)
 	defer s.Close()
 
 	command, err := state.EncodeCommand(body)
@@ -294,8 +295,8 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 		m.t.Fatal(err)
 	}
 
-	to := &modelState{view: machine.View(), held: map[string][]byte{}}
-	to.key = summary(to.view)
+	to := &modelState{view: machine.View(), contents: map[string][]byte{}}
+	to.key = stateKey(to.view)
 	v, err := s.View()
 	if err != nil {
 		m.t.Fatal(err)
@@ -303,7 +304,7 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 	defer v.Close()
 
 	err = v.Scan([]byte{0}, []byte{0xff}, func(key, value []byte) error {
-		to.held[string(key)] = append([]byte(nil), value...)
+		to.contents[string(key)] = append([]byte(nil), value...)
 		return nil
 	})
 	if err != nil {
@@ -322,8 +323,8 @@ func (m *model) verify(d *ReadTx, what delivery) (any, error) {
 	return m.verifier.VerifyUpdate(m.t.Context(), d, what.update, what.head, what.list)
 }
 
-// summary returns everything about a state that affects later steps.
-func summary(v *registry.View) string {
+// stateKey returns everything about a state that affects later steps.
+func stateKey(v *registry.View) string {
 	if v.National == nil {
 		return "nothing"
 	}
@@ -347,8 +348,8 @@ func summary(v *registry.View) string {
 	return text
 }
 
-// check checks the guarantees of acceptance for one step.
-func (m *model) check(from, to *modelState, d delivery, err error) {
+// assertInvariants checks the guarantees of acceptance for one step.
+func (m *model) assertInvariants(from, to *modelState, d delivery, err error) {
 	m.t.Helper()
 	fail := func(format string, args ...any) {
 		m.t.Errorf("%s\n  from %s\n  to   %s: %s", d.name, from.key, to.key, fmt.Sprintf(format, args...))
@@ -366,29 +367,31 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 			fail("the national list fell, or was replaced under its number")
 		}
 
-		was := a.Provinces[foreign]
-		is := b.Provinces[foreign]
-		if was.Head != nil &&
-			(is.Head == nil ||
-				is.Head.Epoch < was.Head.Epoch ||
-				(is.Head.Epoch == was.Head.Epoch && is.Head.Sequence < was.Head.Sequence)) {
+		before := a.Provinces[foreign]
+		after := b.Provinces[foreign]
+		if before.Head != nil &&
+			(after.Head == nil ||
+				after.Head.Epoch < before.Head.Epoch ||
+				(after.Head.Epoch == before.Head.Epoch && after.Head.Sequence < before.Head.Sequence)) {
 			fail("the head was rolled back")
 		}
 
-		same := is.Entry.Epoch == was.Entry.Epoch
-		if same && (is.Log.Size < was.Log.Size || is.Log.NextPosition < was.Log.NextPosition) {
+		sameEpoch := after.Entry.Epoch == before.Entry.Epoch
+		if sameEpoch && (after.Log.Size < before.Log.Size || after.Log.NextPosition < before.Log.NextPosition) {
 			fail("the log shrank within an epoch")
 		}
 
-		if same && was.List != nil && is.List.Epoch == was.List.Epoch && is.List.Number < was.List.Number {
+		sameListEpoch := sameEpoch && before.List != nil && after.List.Epoch == before.List.Epoch
+		if sameListEpoch && after.List.Number < before.List.Number {
 			fail("the trust list was rolled back")
 		}
 
-		if was.Equivocation != nil && same && (is.Equivocation == nil || is.Head.Digest != was.Head.Digest) {
+		mustKeepProof := before.Equivocation != nil && sameEpoch
+		if mustKeepProof && (after.Equivocation == nil || after.Head.Digest != before.Head.Digest) {
 			fail("a contradiction was forgotten, or a head accepted after it")
 		}
 
-		if err != nil && is.Head != was.Head && is.Head.Digest != was.Head.Digest {
+		if err != nil && after.Head != before.Head && after.Head.Digest != before.Head.Digest {
 			fail("what was refused (%v) changed the head", err)
 		}
 	}
@@ -424,7 +427,7 @@ func TestModelOfAcceptance(t *testing.T) {
 	queue := []*modelState{start}
 	refused := map[trust.RefusalCode]int{}
 	for len(queue) > 0 && !t.Failed() {
-		queue = append(queue[1:], m.step(queue[0], states, refused)...)
+		queue = append(queue[1:], m.exploreSuccessors(queue[0], states, refused)...)
 		if len(states) > 2000 {
 			t.Fatalf("%d states and no end", len(states))
 		}
@@ -444,27 +447,27 @@ func TestModelOfAcceptance(t *testing.T) {
 		}
 	}
 
-	ends := map[string]bool{}
+	finalStates := map[string]bool{}
 	for _, from := range states {
-		at := from
+		current := from
 		for range 2 { // documents with missing prerequisites are delivered again, as in an exchange
 			for i, d := range m.deliveries {
 				if d.honest {
-					at = states[at.next[i]]
+					current = states[current.next[i]]
 				}
 			}
 		}
 
-		if n := at.view.National; n.Sequence == 2 && n.Operator == "rival" {
+		if n := current.view.National; n.Sequence == 2 && n.Operator == "rival" {
 			continue // a cluster that accepted the rival first needs a new pin
 		}
 
 		// only a change of keys ends a contest
-		ends[strings.Replace(at.key, "contested true", "contested false", 1)] = true
+		finalStates[strings.Replace(current.key, "contested true", "contested false", 1)] = true
 	}
 
-	if len(ends) != 1 {
-		t.Errorf("honest deliveries end in %d states, want one: %v", len(ends), ends)
+	if len(finalStates) != 1 {
+		t.Errorf("honest deliveries end in %d states, want one: %v", len(finalStates), finalStates)
 	}
 
 	t.Logf("%d states, %d deliveries, refusals %v", len(states), len(states)*len(m.deliveries), refused)

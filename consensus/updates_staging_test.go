@@ -13,25 +13,25 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// grow appends n batches of one event to p's log.
-func grow(p *consensustest.Province, n int) {
+// appendRevocations appends n batches of one event to p's log.
+func appendRevocations(p *consensustest.Province, n int) {
 	for range n {
 		number := uint64(len(p.Leaves) + 1)
 		p.Append(now(), p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number))))
 	}
 }
 
-// stretch is an update's leaves [from, to).
-func stretch(u registry.Update, p *consensustest.Province, from, to int) registry.Update {
+// withLeafRange returns u with the leaves [from, to) of p.
+func withLeafRange(u registry.Update, p *consensustest.Province, from, to int) registry.Update {
 	u.FirstLeafIndex = uint64(from)
 	u.Leaves = p.Leaves[from:to]
 	return u
 }
 
-func staged(m *node) registry.LogInfo { return m.View().Provinces[foreign].StagedLog }
+func stagedLog(m *node) registry.LogInfo { return m.View().Provinces[foreign].StagedLog }
 
-// treeOf returns the tree of a log's first n leaves.
-func treeOf(p *consensustest.Province, n int) *statuslog.Tree {
+// treeOfFirstLeaves returns the tree of a log's first n leaves.
+func treeOfFirstLeaves(p *consensustest.Province, n int) *statuslog.Tree {
 	t := statuslog.NewTree()
 	for _, l := range p.Leaves[:n] {
 		t.Append(l)
@@ -45,47 +45,47 @@ func treeOf(p *consensustest.Province, n int) *statuslog.Tree {
 func TestStagedLeavesStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		first := p.NextList(nil)
-		grow(p, 20)
+		appendRevocations(p, 20)
 		p.NextHead(now(), nil)
 		m := c.leader()
-		u := update(p, first, 0)
-		if err := m.StageLeaves(t.Context(), stretch(u, p, 0, 9)); err != nil {
+		u := newUpdate(p, first, 0)
+		if err := m.StageLeaves(t.Context(), withLeafRange(u, p, 0, 9)); err != nil {
 			t.Fatal(err)
 		}
 
 		// A second node of the cluster has fetched part of it, too.
-		if err := c.follower().StageLeaves(t.Context(), stretch(u, p, 5, 13)); err != nil {
+		if err := c.follower().StageLeaves(t.Context(), withLeafRange(u, p, 5, 13)); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := c.follower().StageLeaves(t.Context(), stretch(u, p, 2, 7)); err != nil {
+		if err := c.follower().StageLeaves(t.Context(), withLeafRange(u, p, 2, 7)); err != nil {
 			t.Fatal(err)
 		}
 
-		if got := codeOf(m.StageLeaves(t.Context(), stretch(u, p, 14, 16))); got != trust.Incomplete {
+		if got := refusalCode(m.StageLeaves(t.Context(), withLeafRange(u, p, 14, 16))); got != trust.Incomplete {
 			t.Errorf("StageLeaves(beyond a gap) = %q, want %q", got, trust.Incomplete)
 		}
 
-		wrong := stretch(u, p, 12, 14)
+		wrong := withLeafRange(u, p, 12, 14)
 		wrong.Leaves = [][]byte{p.Leaves[13], p.Leaves[12]}
-		if got := codeOf(m.StageLeaves(t.Context(), wrong)); got != trust.RootMismatch {
+		if got := refusalCode(m.StageLeaves(t.Context(), wrong)); got != trust.RootMismatch {
 			t.Errorf("StageLeaves(another leaf than the one staged) = %q, want %q", got, trust.RootMismatch)
 		}
 
-		c.settle()
-		want := registry.LogInfo{Size: 13, Root: treeOf(p, 13).Root()}
-		if got := staged(m); got != want {
+		c.waitForReplication()
+		want := registry.LogInfo{Size: 13, Root: treeOfFirstLeaves(p, 13).Root()}
+		if got := stagedLog(m); got != want {
 			t.Fatalf("staged = %d leaves, root %s; want %d, %s", got.Size, got.Root, want.Size, want.Root)
 		}
 
 		c.stop(m) // the leader stops
 		next := c.leader()
 		c.start(m)
-		c.settle()
-		if got := staged(m); got != want {
+		c.waitForReplication()
+		if got := stagedLog(m); got != want {
 			t.Errorf("staged after a restart = %+v, want %+v", got, want)
 		}
 
@@ -105,19 +105,19 @@ func TestStagedLeavesStay(t *testing.T) {
 			Events:    []statuslog.Event{consensustest.Revocation("late")},
 		}
 		p.Append(now(), consensustest.Must(late.Sign(consensustest.Key("late"))))
-		grow(p, 5)
+		appendRevocations(p, 5)
 		p.NextHead(now(), nil)
-		u = update(p, second, 0)
-		if err := next.StageLeaves(t.Context(), stretch(u, p, 13, 18)); err != nil {
+		u = newUpdate(p, second, 0)
+		if err := next.StageLeaves(t.Context(), withLeafRange(u, p, 13, 18)); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := next.AcceptUpdate(t.Context(), stretch(u, p, 18, 26)); err != nil {
+		if err := next.AcceptUpdate(t.Context(), withLeafRange(u, p, 18, 26)); err != nil {
 			t.Fatal(err)
 		}
 
 		for _, handle := range []string{"1", "10", "14", "20", "late", "26"} {
-			checkEvents(t, next, foreign, consensustest.Revocation(handle), 1)
+			assertEventCount(t, next, foreign, consensustest.Revocation(handle), 1)
 		}
 
 		v := next.View().Provinces[foreign]
@@ -133,7 +133,7 @@ func TestStagedLeavesStay(t *testing.T) {
 			t.Errorf("number of ignored leaves = %d, want 0", len(v.IgnoredLeaves))
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
@@ -142,7 +142,7 @@ func TestStagedLeavesStay(t *testing.T) {
 func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		first := p.NextList(nil)
 		batch := statuslog.Batch{
@@ -155,7 +155,7 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 		p.Append(now(), consensustest.Must(batch.Sign(consensustest.Key("late"))))
 		p.NextHead(now(), nil)
 		m := c.leader()
-		if err := m.StageLeaves(t.Context(), update(p, first, 0)); err != nil {
+		if err := m.StageLeaves(t.Context(), newUpdate(p, first, 0)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -168,11 +168,11 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 		})
 
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), update(p, second, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, second, 1)); err != nil {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, consensustest.Revocation("a"), 1)
+		assertEventCount(t, m, foreign, consensustest.Revocation("a"), 1)
 	})
 }
 
@@ -182,10 +182,10 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 1, nil)
-				c.begin()
+				c.publishInitialLists()
 				p := c.world.Provinces[foreign]
 				l := p.NextList(nil)
-				grow(p, 21)
+				appendRevocations(p, 21)
 				time.Sleep(time.Minute)
 				lower := p.NextHead(now(), nil)
 				issued := now()
@@ -196,8 +196,8 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 
 				p.NextHead(now(), nil)
 				m := c.leader()
-				u := update(p, l, 0)
-				if err := m.StageLeaves(t.Context(), stretch(u, p, 0, 30)); err != nil {
+				u := newUpdate(p, l, 0)
+				if err := m.StageLeaves(t.Context(), withLeafRange(u, p, 0, 30)); err != nil {
 					t.Fatal(err)
 				}
 
@@ -214,19 +214,20 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 					t.Errorf("log size = %d, want 21", v.Log.Size)
 				}
 
-				if v.Log.Root != treeOf(p, 21).Root() {
-					t.Errorf("log root = %v, want %v", v.Log.Root, treeOf(p, 21).Root())
+				if v.Log.Root != treeOfFirstLeaves(p, 21).Root() {
+					t.Errorf("log root = %v, want %v", v.Log.Root, treeOfFirstLeaves(p, 21).Root())
 				}
 
-				checkEvents(t, m, foreign, consensustest.Revocation("21"), 1)
-				checkEvents(t, m, foreign, consensustest.Revocation("22"), 0)
+				assertEventCount(t, m, foreign, consensustest.Revocation("21"), 1)
+				assertEventCount(t, m, foreign, consensustest.Revocation("22"), 0)
 				if recorded < 0 {
 					if v.StagedLog.Size != 0 {
 						t.Errorf("staged = %d leaves, want none: they are older than the head that is missing them",
 							v.StagedLog.Size)
 					}
 
-					if got := codeOf(m.AcceptUpdate(t.Context(), stretch(u, p, 21, 31))); got != trust.Rollback {
+					got := refusalCode(m.AcceptUpdate(t.Context(), withLeafRange(u, p, 21, 31)))
+					if got != trust.Rollback {
 						t.Errorf("AcceptUpdate(leaves older than the head that was missing them) = %q, want %q",
 							got, trust.Rollback)
 					}
@@ -238,16 +239,16 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 					t.Errorf("staged log size = %d, want 30", v.StagedLog.Size)
 				}
 
-				if v.StagedLog.Root != treeOf(p, 30).Root() {
-					t.Errorf("staged log root = %v, want %v", v.StagedLog.Root, treeOf(p, 30).Root())
+				if v.StagedLog.Root != treeOfFirstLeaves(p, 30).Root() {
+					t.Errorf("staged log root = %v, want %v", v.StagedLog.Root, treeOfFirstLeaves(p, 30).Root())
 				}
 
-				if err := m.AcceptUpdate(t.Context(), stretch(u, p, 30, 31)); err != nil {
+				if err := m.AcceptUpdate(t.Context(), withLeafRange(u, p, 30, 31)); err != nil {
 					t.Fatal(err)
 				}
 
-				checkEvents(t, m, foreign, consensustest.Revocation("31"), 1)
-				c.checkEqual()
+				assertEventCount(t, m, foreign, consensustest.Revocation("31"), 1)
+				c.assertStatesEqual()
 			})
 		})
 	}
@@ -257,13 +258,13 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 func TestStagedLeavesOfADifferentLogAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		grow(p, 20)
+		appendRevocations(p, 20)
 		p.NextHead(now(), nil)
 		m := c.leader()
-		u := update(p, l, 0)
+		u := newUpdate(p, l, 0)
 		other := u
 		other.Leaves = nil
 		for i := range 12 {
@@ -285,28 +286,28 @@ func TestStagedLeavesOfADifferentLogAreDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, consensustest.Revocation("20"), 1)
-		checkEvents(t, m, foreign, consensustest.Revocation("other 3"), 0)
+		assertEventCount(t, m, foreign, consensustest.Revocation("20"), 1)
+		assertEventCount(t, m, foreign, consensustest.Revocation("other 3"), 0)
 
 		// Without leaves, all is dropped.
 		time.Sleep(time.Minute)
-		grow(p, 3)
+		appendRevocations(p, 3)
 		p.NextHead(now(), nil)
-		u = update(p, nil, 20)
-		if err := m.StageLeaves(t.Context(), stretch(u, p, 20, 22)); err != nil {
+		u = newUpdate(p, nil, 20)
+		if err := m.StageLeaves(t.Context(), withLeafRange(u, p, 20, 22)); err != nil {
 			t.Fatal(err)
 		}
 
-		before := m.digest(t)
-		if err := m.StageLeaves(t.Context(), stretch(u, p, 20, 20)); err != nil {
+		before := m.stateDigest(t)
+		if err := m.StageLeaves(t.Context(), withLeafRange(u, p, 20, 20)); err != nil {
 			t.Fatal(err)
 		}
 
-		if got := staged(m).Size; got != 0 {
+		if got := stagedLog(m).Size; got != 0 {
 			t.Errorf("after a call without leaves: staged log size = %d, want 0", got)
 		}
 
-		if m.digest(t) == before {
+		if m.stateDigest(t) == before {
 			t.Error("after a call without leaves: the database is unchanged")
 		}
 
@@ -321,14 +322,14 @@ func TestStagedLeavesOfADifferentLogAreDeleted(t *testing.T) {
 func TestSubtreesServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		grow(p, 45)
+		appendRevocations(p, 45)
 		p.NextHead(now(), nil)
-		u := update(p, l, 0)
-		if err := m.StageLeaves(t.Context(), stretch(u, p, 0, 19)); err != nil {
+		u := newUpdate(p, l, 0)
+		if err := m.StageLeaves(t.Context(), withLeafRange(u, p, 0, 19)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -336,21 +337,19 @@ func TestSubtreesServed(t *testing.T) {
 			t.Errorf("Subtree of staged leaves = %v, %v; want none", s, err)
 		}
 
-		if err := m.AcceptUpdate(t.Context(), stretch(u, p, 19, 45)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), withLeafRange(u, p, 19, 45)); err != nil {
 			t.Fatal(err)
 		}
 
 		for i := range 21 {
-			_, err := m.AppendBatch(
-				t.Context(),
-				c.world.Provinces[own].SignBatch(uint64(i+1), consensustest.Revocation(fmt.Sprint(i))),
-			)
+			batch := c.world.Provinces[local].SignBatch(uint64(i+1), consensustest.Revocation(fmt.Sprint(i)))
+			_, err := m.AppendBatch(t.Context(), batch)
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		for code, size := range map[trust.Province]uint64{foreign: 45, own: 21} {
+		for code, size := range map[trust.Province]uint64{foreign: 45, local: 21} {
 			leaves, err := m.Leaves(code, 0, size, 1<<20)
 			if err != nil || uint64(len(leaves)) != size {
 				t.Fatalf("Leaves(%s) = %d, %v; want %d", code, len(leaves), err, size)
@@ -359,7 +358,7 @@ func TestSubtreesServed(t *testing.T) {
 			tree := statuslog.NewTree()
 			for at := uint64(1); at <= size; at++ {
 				tree.Append(leaves[at-1])
-				checkSubtrees(t, m, code, at, tree.Root())
+				assertSubtreesVerify(t, m, code, at, tree.Root())
 			}
 
 			if s, err := m.Subtree(code, size+1, 0, 0, 1<<20); s != nil || err != nil {
@@ -386,7 +385,7 @@ func TestSubtreesServed(t *testing.T) {
 	})
 }
 
-func checkSubtrees(t *testing.T, m *node, code trust.Province, size uint64, root trust.Digest) {
+func assertSubtreesVerify(t *testing.T, m *node, code trust.Province, size uint64, root trust.Digest) {
 	t.Helper()
 	for level := uint(0); 1<<level <= size; level++ {
 		for index := range size >> level {

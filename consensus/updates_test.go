@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// codeOf returns the refusal's code, "" for nil and "error" for other errors.
-func codeOf(err error) trust.RefusalCode {
+// refusalCode returns the refusal's code, "" for nil and "error" for other errors.
+func refusalCode(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
 	}
@@ -33,8 +33,9 @@ func codeOf(err error) trust.RefusalCode {
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
-// update returns the update that the federation would deliver for p's last head.
-func update(p *consensustest.Province, l *list.Document, from uint64) registry.Update {
+// newUpdate returns the update that the federation would deliver for p's last head, with the leaves
+// starting at index from. The trust list l may be nil.
+func newUpdate(p *consensustest.Province, l *list.Document, from uint64) registry.Update {
 	h := p.Heads[len(p.Heads)-1]
 	u := registry.Update{Province: p.Code, Head: h.Raw, FirstLeafIndex: from, Leaves: p.Leaves[from:h.Log.Size]}
 	if l != nil {
@@ -44,32 +45,33 @@ func update(p *consensustest.Province, l *list.Document, from uint64) registry.U
 	return u
 }
 
+// A follower accepts two consecutive updates of a foreign province and serves their content.
 func TestAcceptUpdate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		event := consensustest.Revocation("a")
 		p.Append(now(), p.SignBatch(1, event))
 		p.NextHead(now(), nil)
-		f := c.follower()
+		follower := c.follower()
 		for range 2 { // the repetition has no effect
-			if err := f.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			if err := follower.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		checkEvents(t, f, foreign, event, 1)
+		assertEventCount(t, follower, foreign, event, 1)
 		time.Sleep(time.Second)
 		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
-		if err := f.AcceptUpdate(t.Context(), update(p, nil, 1)); err != nil {
+		if err := follower.AcceptUpdate(t.Context(), newUpdate(p, nil, 1)); err != nil {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, f, foreign, consensustest.Revocation("b"), 1)
-		v := f.View().Provinces[foreign]
+		assertEventCount(t, follower, foreign, consensustest.Revocation("b"), 1)
+		v := follower.View().Provinces[foreign]
 		if v.Log.Size != 2 {
 			t.Errorf("log size = %d, want 2", v.Log.Size)
 		}
@@ -82,26 +84,28 @@ func TestAcceptUpdate(t *testing.T) {
 			t.Errorf("head digest = %v, want %v", v.Head.Digest, p.Heads[1].Digest)
 		}
 
-		leaves, err := f.Leaves(foreign, 0, 100, 1<<20)
+		leaves, err := follower.Leaves(foreign, 0, 100, 1<<20)
 		if err != nil || fmt.Sprint(leaves) != fmt.Sprint(p.Leaves) {
 			t.Errorf("Leaves() = %d leaves, %v, want those of the province", len(leaves), err)
 		}
 
-		raw, err := f.ListEnvelope(foreign, l.Digest)
+		raw, err := follower.ListEnvelope(foreign, l.Digest)
 		if err != nil || string(raw) != string(l.Raw) {
 			t.Errorf("ListEnvelope() = %d bytes, %v, want the list as carried", len(raw), err)
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
-func checkEvents(t *testing.T, m *node, p trust.Province, e statuslog.Event, want int) {
+// assertEventCount checks how many events that are not void the log of p has about the subject of
+// e.
+func assertEventCount(t *testing.T, m *node, p trust.Province, e statuslog.Event, want int) {
 	t.Helper()
-	d := m.ReadTx()
-	defer d.Close()
+	tx := m.ReadTx()
+	defer tx.Close()
 
-	got, err := d.Events(p, "", e.Kind, e.Subject)
+	got, err := tx.Events(p, "", e.Kind, e.Subject)
 	got = slices.DeleteFunc(slices.Clone(got), func(e statuslog.Entry) bool { return e.Void })
 	if err != nil || len(got) != want {
 		t.Errorf("Events(%s) on %s = %d events, %v, want %d", p, m.id, len(got), err, want)
@@ -114,9 +118,9 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 	stranger := consensustest.Key("stranger")
 	resign := func(h head.Head, k *sm2sig.PrivateKey) []byte { return consensustest.Must(h.Sign(k)) }
 	cases := []struct {
-		name string
-		want trust.RefusalCode
-		make func(c *cluster, p *consensustest.Province, good registry.Update) registry.Update
+		name   string
+		want   trust.RefusalCode
+		tamper func(c *cluster, p *consensustest.Province, good registry.Update) registry.Update
 	}{
 		{"no head", trust.Malformed, func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
 			u.Head = nil
@@ -134,7 +138,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			"own province",
 			trust.ForeignProvince,
 			func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
-				u.Province = own
+				u.Province = local
 				return u
 			},
 		},
@@ -264,27 +268,27 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			"leaf older than the head that was missing it",
 			trust.Rollback,
 			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-				return withLeaf(p, u, p.Heads[0].Issued-1)
+				return withLeafRecordedAt(p, u, p.Heads[0].Issued-1)
 			},
 		},
 		{
 			"leaf younger than its head",
 			trust.FromFuture,
 			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-				return withLeaf(p, u, p.Heads[1].Issued+1)
+				return withLeafRecordedAt(p, u, p.Heads[1].Issued+1)
 			},
 		},
 	}
 
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		first := p.NextList(nil)
 		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
 		m := c.leader()
-		if err := m.AcceptUpdate(t.Context(), update(p, first, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, first, 0)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -292,10 +296,10 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 		second := p.NextList(nil)
 		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
-		good := update(p, second, 1)
+		good := newUpdate(p, second, 1)
 		for _, tc := range cases {
-			err := m.AcceptUpdate(t.Context(), tc.make(c, p, good))
-			if got := codeOf(err); got != tc.want {
+			err := m.AcceptUpdate(t.Context(), tc.tamper(c, p, good))
+			if got := refusalCode(err); got != tc.want {
 				t.Errorf("AcceptUpdate(%s) = %v, want %s", tc.name, err, tc.want)
 			}
 
@@ -313,14 +317,14 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 					tc.name, v.List.Digest, first.Digest)
 			}
 
-			checkEvents(t, m, foreign, consensustest.Revocation("other"), 0)
+			assertEventCount(t, m, foreign, consensustest.Revocation("other"), 0)
 		}
 
 		if err := m.AcceptUpdate(t.Context(), good); err != nil {
 			t.Fatal(err)
 		}
 
-		got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{
+		got := refusalCode(m.AcceptUpdate(t.Context(), registry.Update{
 			Province: foreign,
 			Head:     p.Heads[0].Raw,
 			List:     first.Raw,
@@ -331,8 +335,9 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 	})
 }
 
-// withLeaf gives the update's one leaf another time, and the head that pins it.
-func withLeaf(p *consensustest.Province, u registry.Update, recorded trust.Time) registry.Update {
+// withLeafRecordedAt changes the time of the update's only leaf, and signs a head that pins the
+// changed leaf.
+func withLeafRecordedAt(p *consensustest.Province, u registry.Update, recorded trust.Time) registry.Update {
 	leaf := statuslog.Leaf{
 		Position: 1,
 		Recorded: recorded,
@@ -352,12 +357,12 @@ func withLeaf(p *consensustest.Province, u registry.Update, recorded trust.Time)
 func TestEquivocationIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		first := p.NextHead(now(), nil)
 		m := c.follower()
-		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -365,18 +370,18 @@ func TestEquivocationIsKept(t *testing.T) {
 		other.Issued++
 		time.Sleep(2 * time.Second)
 		raw := consensustest.Must(other.Sign(p.HeadKey()))
-		got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{Province: foreign, Head: raw}))
+		got := refusalCode(m.AcceptUpdate(t.Context(), registry.Update{Province: foreign, Head: raw}))
 		if got != trust.Equivocation {
 			t.Errorf("AcceptUpdate(another head 1) = %q, want %q", got, trust.Equivocation)
 		}
 
 		p.NextHead(now(), nil)
-		if got := codeOf(m.AcceptUpdate(t.Context(), update(p, nil, 0))); got != trust.Equivocation {
+		if got := refusalCode(m.AcceptUpdate(t.Context(), newUpdate(p, nil, 0))); got != trust.Equivocation {
 			t.Errorf("AcceptUpdate(head 2 of a province that contradicted itself) = %q, want %q",
 				got, trust.Equivocation)
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 		for _, m := range c.nodes {
 			v := m.View().Provinces[foreign]
 			if v.Equivocation == nil {
@@ -413,7 +418,7 @@ func TestEquivocationIsKept(t *testing.T) {
 		})
 
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), update(p, next, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, next, 0)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -426,7 +431,7 @@ func TestEquivocationIsKept(t *testing.T) {
 			t.Errorf("after a new epoch: epoch of the head = %d, want 2", v.Head.Epoch)
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
@@ -434,21 +439,21 @@ func TestWritesAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		m := c.follower()
-		p := c.world.Provinces[own]
+		p := c.world.Provinces[local]
 		good := p.SignBatch(1, consensustest.Revocation("a"))
-		if _, err := m.AppendBatch(t.Context(), good); codeOf(err) != trust.NotReady {
+		if _, err := m.AppendBatch(t.Context(), good); refusalCode(err) != trust.NotReady {
 			t.Errorf("AppendBatch() before a national list = %v, want %s", err, trust.NotReady)
 		}
 
-		foreignList := c.world.NextNational(func(l *national.List) {})
-		if err := m.AcceptNationalLists(t.Context(), [][]byte{foreignList.Raw}); codeOf(err) != trust.NotPinned {
+		unpinnedList := c.world.NextNational(func(l *national.List) {})
+		if err := m.AcceptNationalLists(t.Context(), [][]byte{unpinnedList.Raw}); refusalCode(err) != trust.NotPinned {
 			t.Errorf("AcceptNationalLists(not the pinned one) = %v, want %s", err, trust.NotPinned)
 		}
 
-		c.begin()
-		batch := func(by *sm2sig.PrivateKey, change func(*statuslog.Batch)) []byte {
+		c.publishInitialLists()
+		signBatch := func(by *sm2sig.PrivateKey, change func(*statuslog.Batch)) []byte {
 			b := statuslog.Batch{
-				Province:  own,
+				Province:  local,
 				Authority: consensustest.Police,
 				Number:    1,
 				Time:      now(),
@@ -467,19 +472,19 @@ func TestWritesAreRefused(t *testing.T) {
 			"nonsense":    {[]byte("x"), trust.Malformed},
 			"bit flipped": {flipped, trust.BadSignature},
 			"unlisted key": {
-				batch(consensustest.Key("stranger"), func(*statuslog.Batch) {}),
+				signBatch(consensustest.Key("stranger"), func(*statuslog.Batch) {}),
 				trust.UnknownKey,
 			},
 			"operator for police": {
-				batch(p.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }),
+				signBatch(p.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }),
 				trust.UnknownKey,
 			},
 			"police for labour": {
-				batch(p.StatusKey(), func(b *statuslog.Batch) { b.Authority = consensustest.Labour }),
+				signBatch(p.StatusKey(), func(b *statuslog.Batch) { b.Authority = consensustest.Labour }),
 				trust.UnknownKey,
 			},
 			"unknown authority": {
-				batch(p.StatusKey(), func(b *statuslog.Batch) { b.Authority = "11310000MB0000000X" }),
+				signBatch(p.StatusKey(), func(b *statuslog.Batch) { b.Authority = "11310000MB0000000X" }),
 				trust.UnknownAuthority,
 			},
 			"another province": {
@@ -487,38 +492,38 @@ func TestWritesAreRefused(t *testing.T) {
 				trust.ForeignProvince,
 			},
 			"from the future": {
-				batch(p.StatusKey(), func(b *statuslog.Batch) { b.Time = now() + 3600 }),
+				signBatch(p.StatusKey(), func(b *statuslog.Batch) { b.Time = now() + 3600 }),
 				trust.FromFuture,
 			},
 			"number 2 first": {
-				batch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 2 }),
+				signBatch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 2 }),
 				trust.WrongNumber,
 			},
 			"corrects what is none": {
-				batch(p.StatusKey(), func(b *statuslog.Batch) {
+				signBatch(p.StatusKey(), func(b *statuslog.Batch) {
 					b.Events[0].Corrects = &statuslog.EventRef{Position: 9}
 				}),
 				trust.Malformed,
 			},
 		} {
-			if _, err := m.AppendBatch(t.Context(), tc.signed); codeOf(err) != tc.want {
+			if _, err := m.AppendBatch(t.Context(), tc.signed); refusalCode(err) != tc.want {
 				t.Errorf("AppendBatch(%s) = %v, want %s", name, err, tc.want)
 			}
 		}
 
-		var number *BatchNumberError
-		_, err := m.AppendBatch(t.Context(), batch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 7 }))
-		if !errors.As(err, &number) || number.Expected != 1 {
+		var numberErr *BatchNumberError
+		_, err := m.AppendBatch(t.Context(), signBatch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 7 }))
+		if !errors.As(err, &numberErr) || numberErr.Expected != 1 {
 			t.Errorf("AppendBatch(number 7) = %v, want a BatchNumberError that expects 1", err)
 		}
 
 		_, err = m.AppendEvents(t.Context(), consensustest.Police, []statuslog.Event{consensustest.Revocation("a")})
-		if codeOf(err) != trust.UnknownKey {
+		if refusalCode(err) != trust.UnknownKey {
 			t.Errorf("AppendEvents(an authority that signs itself) = %v, want %s", err, trust.UnknownKey)
 		}
 
 		err = m.PublishTrustList(t.Context(), c.world.Provinces[foreign].NextList(nil).Raw)
-		if codeOf(err) != trust.ForeignProvince {
+		if refusalCode(err) != trust.ForeignProvince {
 			t.Errorf("PublishTrustList(of another province) = %v, want %s", err, trust.ForeignProvince)
 		}
 
@@ -531,15 +536,15 @@ func TestWritesAreRefused(t *testing.T) {
 		l.Previous = p.Lists[0].Digest
 		l.Anchors = l.Anchors[:1]
 		err = m.PublishTrustList(t.Context(), consensustest.Must(l.Sign(p.ListKey())))
-		if codeOf(err) != trust.WrongSuccession {
+		if refusalCode(err) != trust.WrongSuccession {
 			t.Errorf("PublishTrustList(without an anchor that was there) = %v, want %s", err, trust.WrongSuccession)
 		}
 
-		if got := m.View().Provinces[own].Log.Size; got != 0 {
+		if got := m.View().Provinces[local].Log.Size; got != 0 {
 			t.Errorf("log size after refusals only = %d, want 0", got)
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
@@ -547,14 +552,14 @@ func TestWritesAreRefused(t *testing.T) {
 func TestOlderListIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
-		p := c.world.Provinces[own]
+		p := c.world.Provinces[local]
 		if err := m.PublishTrustList(t.Context(), p.NextList(nil).Raw); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := m.PublishTrustList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
+		if err := m.PublishTrustList(t.Context(), p.Lists[0].Raw); refusalCode(err) != trust.Rollback {
 			t.Errorf("PublishTrustList(the list before) = %v, want %s", err, trust.Rollback)
 		}
 
@@ -562,7 +567,7 @@ func TestOlderListIsRefused(t *testing.T) {
 		for range 2 {
 			l := p.NextList(nil)
 			p.NextHead(now(), nil)
-			if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
 
@@ -572,11 +577,11 @@ func TestOlderListIsRefused(t *testing.T) {
 		p.NextHead(now(), func(h *head.Head) { h.TrustList = p.Heads[0].TrustList })
 
 		// it contradicts the head before
-		if err := m.AcceptUpdate(t.Context(), update(p, p.Lists[0], 0)); codeOf(err) != trust.Equivocation {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, p.Lists[0], 0)); refusalCode(err) != trust.Equivocation {
 			t.Errorf("AcceptUpdate(a new head that pins the list before) = %v, want %s", err, trust.Equivocation)
 		}
 
-		for _, code := range []trust.Province{own, foreign} {
+		for _, code := range []trust.Province{local, foreign} {
 			if got := m.View().Provinces[code].List.Number; got != 2 {
 				t.Errorf("the list of %s has the number %d, want 2", code, got)
 			}

@@ -15,43 +15,39 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// checkDoubts checks that every way to read the foreign log finds exactly these credentials in
+// assertInDoubt checks that every way to read the foreign log finds exactly these credentials in
 // doubt. CountSubjectsInDoubt also finds one void link.
-func checkDoubts(t *testing.T, m *node, handles ...string) {
+func assertInDoubt(t *testing.T, m *node, handles ...string) {
 	t.Helper()
-	d := m.ReadTx()
-	defer d.Close()
+	tx := m.ReadTx()
+	defer tx.Close()
 
-	p := d.View.Provinces[foreign]
+	p := tx.View.Provinces[foreign]
 	found := map[string][]trust.Subject{"Events": nil, "Subjects": nil}
-	note := func(way string, entries []statuslog.Entry) {
+	recordIfInDoubt := func(method string, entries []statuslog.Entry) {
 		if statuslog.Fold(entries, now()).Status == statuslog.StatusInDoubt {
-			found[way] = append(found[way], entries[0].Subject)
+			found[method] = append(found[method], entries[0].Subject)
 		}
 	}
 
 	for _, handle := range handles {
-		note(
-			"Events",
-			consensustest.Must(
-				d.Events(foreign, "", statuslog.KindCredential, consensustest.Revocation(handle).Subject),
-			),
-		)
+		subject := consensustest.Revocation(handle).Subject
+		recordIfInDoubt("Events", consensustest.Must(tx.Events(foreign, "", statuslog.KindCredential, subject)))
 	}
 
-	all := d.EachSubject(
+	scanErr := tx.EachSubject(
 		foreign,
 		statuslog.KindCredential,
 		trust.Subject{},
 		func(_ trust.Subject, entries []statuslog.Entry) error {
-			note("Subjects", entries)
+			recordIfInDoubt("Subjects", entries)
 			return nil
 		},
 	)
 
-	n, err := state.CountSubjectsInDoubt(consensustest.Must(d.StoreView()), p, t.Context().Err)
-	if all != nil {
-		t.Errorf("EachSubject() = %v, want nil", all)
+	n, err := state.CountSubjectsInDoubt(consensustest.Must(tx.StoreView()), p, t.Context().Err)
+	if scanErr != nil {
+		t.Errorf("EachSubject() = %v, want nil", scanErr)
 	}
 
 	if err != nil {
@@ -62,13 +58,13 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 		t.Errorf("CountSubjectsInDoubt() = %d, want %d", n, len(handles)+1)
 	}
 
-	for way, subjects := range found {
-		lacks := func(handle string) bool {
+	for method, subjects := range found {
+		isMissing := func(handle string) bool {
 			return !slices.Contains(subjects, consensustest.Revocation(handle).Subject)
 		}
 
-		if len(subjects) != len(handles) || slices.ContainsFunc(handles, lacks) {
-			t.Errorf("%s finds %d credentials in doubt, want %q", way, len(subjects), handles)
+		if len(subjects) != len(handles) || slices.ContainsFunc(handles, isMissing) {
+			t.Errorf("%s finds %d credentials in doubt, want %q", method, len(subjects), handles)
 		}
 	}
 }
@@ -80,29 +76,29 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 1, nil)
-				c.begin()
+				c.publishInitialLists()
 				p := c.world.Provinces[foreign]
-				ago := now() - 3*dayLong
-				accept := func(l *list.Document) {
+				recordedAt := now() - 3*secondsPerDay
+				acceptNextHead := func(l *list.Document) {
 					t.Helper()
 					p.NextHead(now(), nil)
-					if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+					if err := c.leader().AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 						t.Fatal(err)
 					}
 				}
 
-				affirmed := lifted("linked")
+				affirmed := newReinstatement("linked")
 				affirmed.Kind = statuslog.KindAffirmation
 				kept := p.SignBatch(1, consensustest.Revocation("kept"), affirmed)
 				again := p.SignBatch(2, consensustest.Revocation("again"))
-				p.Append(ago, kept)
-				p.Append(ago, again)
+				p.Append(recordedAt, kept)
+				p.Append(recordedAt, again)
 				p.Append(
-					ago,
+					recordedAt,
 					p.SignBatch(
 						3,
-						suspended("lifted"),
-						suspended("disowned"),
+						newSuspension("lifted"),
+						newSuspension("disowned"),
 						consensustest.Revocation("lost"),
 						consensustest.Revocation("overruled"),
 					),
@@ -114,40 +110,40 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				linked.Effective = renewed.Effective - 2
 				linked.Expires = renewed.Effective - 1
 				linked.Licence = &trust.Subject{1}
-				p.Append(ago, p.SignBatch(4, lifted("lifted"), overruled, linked, renewed))
-				accept(p.NextList(nil))
+				p.Append(recordedAt, p.SignBatch(4, newReinstatement("lifted"), overruled, linked, renewed))
+				acceptNextHead(p.NextList(nil))
 
 				p.ResetLog()
 				if forked {
-					ago++
+					recordedAt++
 				}
 
-				p.Append(ago, kept)
-				c.newEpoch(foreign, national.LogState{Size: 1, Root: p.Tree.Root()})
+				p.Append(recordedAt, kept)
+				c.startEpoch(foreign, national.LogState{Size: 1, Root: p.Tree.Root()})
 				if got := c.leader().View().Age(foreign, now()); got.Freshness != registry.Unavailable {
 					t.Errorf("under the old head the truncated log is %s, want unavailable", got.Freshness)
 				}
 
 				time.Sleep(time.Second)
-				p.Append(ago+1, again)
-				p.Append(ago+1, p.SignBatch(3, lifted("disowned")))
-				p.Append(ago+1, p.SignBatch(4, consensustest.Revocation("last")))
-				accept(p.NextList(func(l *list.List) {
+				p.Append(recordedAt+1, again)
+				p.Append(recordedAt+1, p.SignBatch(3, newReinstatement("disowned")))
+				p.Append(recordedAt+1, p.SignBatch(4, consensustest.Revocation("last")))
+				acceptNextHead(p.NextList(func(l *list.List) {
 					l.Epoch = 2
 					l.Number = 1
 					l.Previous = trust.Digest{}
 				}))
 
-				checkDoubts(t, c.leader(), "lost", "overruled")
+				assertInDoubt(t, c.leader(), "lost", "overruled")
 
 				c.stop(c.nodes[0])
 				c.start(c.nodes[0])
-				c.settle()
-				checkDoubts(t, c.leader(), "lost", "overruled")
-				d := c.leader().ReadTx()
-				defer d.Close()
+				c.waitForReplication()
+				assertInDoubt(t, c.leader(), "lost", "overruled")
+				tx := c.leader().ReadTx()
+				defer tx.Close()
 
-				s := statuslog.Fold(consensustest.Must(d.Events(foreign, "", linked.Kind, linked.Subject)), now())
+				s := statuslog.Fold(consensustest.Must(tx.Events(foreign, "", linked.Kind, linked.Subject)), now())
 				if s.VoidLinkEntry == nil {
 					t.Fatal("after a renewal: VoidLinkEntry is nil")
 				}

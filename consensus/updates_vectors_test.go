@@ -52,14 +52,14 @@ func (r *vectorReader) SubjectKey(digest trust.Digest) *statuslog.SubjectKey { r
 
 func (r *vectorReader) now() trust.Time { return trust.Time(r.clock.Load()) }
 
-func (r *vectorReader) check(err error) {
+func (r *vectorReader) assertNoError(err error) {
 	r.t.Helper()
 	if err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *vectorReader) inForce() *national.Document {
+func (r *vectorReader) nationalList() *national.Document {
 	n := r.View().National
 	if n == nil {
 		r.t.Fatal("the vector needs a national list")
@@ -78,7 +78,7 @@ func runVector(t *testing.T, v *vector.Vector) {
 	r := &vectorReader{t: t, keys: map[trust.Digest]*statuslog.SubjectKey{}}
 	for _, secret := range v.SubjectKeys {
 		key, err := statuslog.ReadSubjectKey(secret)
-		r.check(err)
+		r.assertNoError(err)
 		r.keys[key.Digest()] = key
 	}
 
@@ -90,13 +90,13 @@ func runVector(t *testing.T, v *vector.Vector) {
 		Clock: func() time.Time { return r.now().Std() },
 		Exit:  func(code int) { t.Errorf("the mirror exits with %d", code) },
 	})
-	r.check(err)
+	r.assertNoError(err)
 	defer r.Close()
 
 	for i, in := range v.Inputs {
 		r.clock.Store(int64(cmp.Or(in.Clock, v.Clock)))
 		got := vector.Accepted
-		err := r.offer(&in)
+		err := r.acceptInput(&in)
 		if refusal, ok := trust.AsRefusal(err); ok {
 			got = string(refusal.Code)
 		} else if err != nil {
@@ -111,12 +111,12 @@ func runVector(t *testing.T, v *vector.Vector) {
 	}
 
 	r.clock.Store(int64(v.Clock))
-	if got, want := r.answer(v.Query), (vectorAnswer{v.Result, v.Reason, v.Since}); got != want {
+	if got, want := r.answerQuery(v.Query), (vectorAnswer{v.Result, v.Reason, v.Since}); got != want {
 		t.Errorf("answer = %+v, want %+v", got, want)
 	}
 }
 
-func (r *vectorReader) offer(in *vector.Input) error {
+func (r *vectorReader) acceptInput(in *vector.Input) error {
 	ctx := r.t.Context()
 	switch {
 	case in.NationalList != nil:
@@ -138,7 +138,7 @@ func (r *vectorReader) offer(in *vector.Input) error {
 	for _, proof := range file.Proofs {
 		// A registry learns of a fork of the national list from the rival list itself.
 		if proof.Kind == evidence.KindNationalLists && r.View().National != nil {
-			_, err = proof.Verify(r.inForce())
+			_, err = proof.Verify(r.nationalList())
 		} else {
 			err = r.AcceptProof(ctx, proof)
 		}
@@ -151,23 +151,23 @@ func (r *vectorReader) offer(in *vector.Input) error {
 	return nil
 }
 
-func (r *vectorReader) answer(q vector.Query) vectorAnswer {
+func (r *vectorReader) answerQuery(q vector.Query) vectorAnswer {
 	tx := r.ReadTx()
 	defer tx.Close()
 
 	switch {
 	case q.Status != nil:
-		return r.status(tx, q.Status, q.ValidAt)
+		return r.queryStatus(tx, q.Status, q.ValidAt)
 	case q.Anchor != nil:
-		return r.anchor(tx.View.Provinces[q.Anchor.Province], q.Anchor.ID)
+		return r.queryAnchor(tx.View.Provinces[q.Anchor.Province], q.Anchor.ID)
 	case q.Receipt != nil:
-		return r.receipt(q.Receipt)
+		return r.queryReceipt(q.Receipt)
 	}
 
-	return r.verdict(tx, q)
+	return r.queryVerdict(tx, q)
 }
 
-func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.Time) vectorAnswer {
+func (r *vectorReader) queryStatus(tx *state.ReadTx, q *vector.Status, validAt trust.Time) vectorAnswer {
 	unavailable := vectorAnswer{Result: vector.Unavailable, Reason: vector.Unavailable}
 	log, err := tx.Log(r.t.Context(), q.Province, r.now())
 	if _, refused := trust.AsRefusal(err); refused {
@@ -175,7 +175,7 @@ func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.
 		return unavailable
 	}
 
-	r.check(err)
+	r.assertNoError(err)
 	subjects := []trust.Subject{q.Subject}
 	missing := 0
 	if q.Handle != "" {
@@ -189,9 +189,9 @@ func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.
 	}
 
 	entries, err := log.Events(q.Authority, q.Kind, subjects...)
-	r.check(err)
+	r.assertNoError(err)
 	s, err := log.State(entries, cmp.Or(validAt, log.Now))
-	r.check(err)
+	r.assertNoError(err)
 	if s.Status == 0 {
 		return vectorAnswer{Result: vector.None, Reason: string(log.Standing)}
 	}
@@ -199,7 +199,7 @@ func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.
 	return vectorAnswer{s.Status.String(), string(log.Standing), s.Since}
 }
 
-func (r *vectorReader) anchor(p *registry.Province, id string) vectorAnswer {
+func (r *vectorReader) queryAnchor(p *registry.Province, id string) vectorAnswer {
 	if p.HasUsableList() {
 		e := p.List.LoadAll()
 		if slices.ContainsFunc(e.Anchors, func(a *list.AcceptedAnchor) bool { return a.ID == id }) {
@@ -216,13 +216,13 @@ func (r *vectorReader) anchor(p *registry.Province, id string) vectorAnswer {
 	return vectorAnswer{Result: vector.Unavailable}
 }
 
-func (r *vectorReader) receipt(envelope []byte) vectorAnswer {
-	f := receipt.Check(envelope, &r.inForce().List, budget.New(verdict.MaxWork, nil))
+func (r *vectorReader) queryReceipt(envelope []byte) vectorAnswer {
+	f := receipt.Check(envelope, &r.nationalList().List, budget.New(verdict.MaxWork, nil))
 	r.t.Log(f.Detail)
 	return vectorAnswer{Result: string(f.Outcome)}
 }
 
-func (r *vectorReader) verdict(tx *state.ReadTx, q vector.Query) vectorAnswer {
+func (r *vectorReader) queryVerdict(tx *state.ReadTx, q vector.Query) vectorAnswer {
 	in := verdict.Input{
 		Request:     verdict.Request{ValidAt: q.ValidAt, AcceptStale: q.AcceptStale},
 		Now:         r.now(),

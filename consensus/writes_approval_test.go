@@ -21,37 +21,32 @@ var officers = map[string]state.Officer{
 	"robot": {Name: "robot", IsMachine: true},
 }
 
-// An office writes through a follower of a cluster that allows three changes a day without a second
-// officer.
-type office struct {
+// An approvalFixture writes through a follower of a cluster that allows three changes a day without
+// a second officer.
+type approvalFixture struct {
 	*testing.T
 	*Registry
 }
 
-func withOffice(t *testing.T, test func(office)) {
+func runWithAllowanceOfThree(t *testing.T, test func(approvalFixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(16*time.Hour - time.Minute) // a minute before midnight in Beijing
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.OfficerOf = func(token string) state.Officer { return officers[token] }
 		})
 
-		c.begin()
-		o := office{t, c.follower().Registry}
-		o.want(
-			"publishing the rule",
-			o.PublishTrustList(
-				t.Context(),
-				c.world.Provinces[own].NextList(func(l *list.List) { l.ApprovalAbove = 3 }).Raw,
-			),
-			"",
-		)
-		test(o)
-		c.settle()
-		c.checkEqual()
+		c.publishInitialLists()
+		f := approvalFixture{t, c.follower().Registry}
+		trustList := c.world.Provinces[local].NextList(func(l *list.List) { l.ApprovalAbove = 3 })
+		f.assertAccepted("publishing the rule", f.PublishTrustList(t.Context(), trustList.Raw))
+		test(f)
+		c.waitForReplication()
+		c.assertStatesEqual()
 	})
 }
 
-func changes(status statuslog.Status, subjects ...byte) (events []statuslog.Event) {
+// statusEvents returns one credential event with the given status for each subject.
+func statusEvents(status statuslog.Status, subjects ...byte) (events []statuslog.Event) {
 	for _, s := range subjects {
 		events = append(events, statuslog.Event{
 			Kind:    statuslog.KindCredential,
@@ -63,31 +58,47 @@ func changes(status statuslog.Status, subjects ...byte) (events []statuslog.Even
 	return events
 }
 
-func (o office) want(what string, err error, code trust.RefusalCode) {
-	o.Helper()
-	if (code == "" && err != nil) || (code != "" && codeOf(err) != code) {
-		o.Fatalf("%s = %v, want %q", what, err, code)
+func (f approvalFixture) assertAccepted(what string, err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatalf("%s = %v, want nil", what, err)
 	}
 }
 
-func (o office) append(key string, events []statuslog.Event) error {
-	_, err := o.AppendEventsOnce(o.Context(), consensustest.Labour, key, events)
+func (f approvalFixture) assertRefused(what string, err error, code trust.RefusalCode) {
+	f.Helper()
+	if refusalCode(err) != code {
+		f.Fatalf("%s = %v, want %q", what, err, code)
+	}
+}
+
+func (f approvalFixture) appendEvents(events []statuslog.Event) error {
+	return f.appendWithKey("", events)
+}
+
+func (f approvalFixture) appendWithKey(key string, events []statuslog.Event) error {
+	_, err := f.AppendEventsOnce(f.Context(), consensustest.Labour, key, events)
 	return err
 }
 
-func (o office) propose(events []statuslog.Event) trust.Digest {
+func (f approvalFixture) proposeAsLi(events []statuslog.Event) trust.Digest {
 	q := &state.OpenProposal{
 		Authority:      consensustest.Labour,
 		Officer:        officers["li"],
 		IdempotencyKey: "key",
 		Events:         events,
 	}
-	o.want("proposing", o.OpenProposal(WithAccessToken(o.Context(), "li"), q), "")
+	f.assertAccepted("proposing", f.OpenProposal(WithAccessToken(f.Context(), "li"), q))
 	return q.ID()
 }
 
-func (o office) approve(id trust.Digest, token, claimed string) error {
-	return o.DecideProposal(WithAccessToken(o.Context(), token), &state.DecideProposal{
+func (f approvalFixture) approveAs(id trust.Digest, officer string) error {
+	return f.approveClaiming(id, officer, officer)
+}
+
+// approveClaiming approves a proposal with one officer's token in the name of the officer claimed.
+func (f approvalFixture) approveClaiming(id trust.Digest, token, claimed string) error {
+	return f.DecideProposal(WithAccessToken(f.Context(), token), &state.DecideProposal{
 		Authority: consensustest.Labour,
 		Officer:   officers[claimed],
 		ID:        id,
@@ -95,111 +106,118 @@ func (o office) approve(id trust.Digest, token, claimed string) error {
 	})
 }
 
-func (o office) wantStage(id trust.Digest, want state.ProposalStatus) {
-	o.Helper()
-	d := o.ReadTx()
-	defer d.Close()
+func (f approvalFixture) assertProposalStatus(id trust.Digest, want state.ProposalStatus) {
+	f.Helper()
+	tx := f.ReadTx()
+	defer tx.Close()
 
-	if p, _, err := state.LoadProposal(d.StoreReader(), consensustest.Labour, id); err != nil || p.Status != want {
-		o.Fatalf("LoadProposal() = %+v, %v, want %s", p, err, want)
+	if p, _, err := state.LoadProposal(tx.StoreReader(), consensustest.Labour, id); err != nil || p.Status != want {
+		f.Fatalf("LoadProposal() = %+v, %v, want %s", p, err, want)
 	}
 }
 
+// Revocations and changes to certificates always need a second officer. Suspensions and
+// reinstatements need one only beyond the daily allowance, which restarts at midnight.
 func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
-	withOffice(t, func(o office) {
-		certificate := changes(statuslog.StatusSuspended, 1)
+	runWithAllowanceOfThree(t, func(f approvalFixture) {
+		certificate := statusEvents(statuslog.StatusSuspended, 1)
 		certificate[0].Kind = statuslog.KindCertificate
-		o.want("suspending a certificate", o.append("", certificate), state.ApprovalRequired)
-		o.want("revoking", o.append("", changes(statuslog.StatusRevoked, 1)), state.ApprovalRequired)
-		many := changes(statuslog.StatusSuspended, 1, 2, 3, 4)
-		issuances := changes(statuslog.StatusValid, 1, 2, 3, 4)
+		f.assertRefused("suspending a certificate", f.appendEvents(certificate), state.ApprovalRequired)
+		f.assertRefused("revoking", f.appendEvents(statusEvents(statuslog.StatusRevoked, 1)), state.ApprovalRequired)
+		suspensions := statusEvents(statuslog.StatusSuspended, 1, 2, 3, 4)
+		issuances := statusEvents(statuslog.StatusValid, 1, 2, 3, 4)
 		for i := range issuances {
 			issuances[i].Kind = statuslog.KindIssuance
 		}
 
-		o.want("four issuances, which change no status", o.append("", issuances), "")
-		o.want("four suspensions", o.append("", many), state.ApprovalRequired)
+		f.assertAccepted("four issuances, which change no status", f.appendEvents(issuances))
+		f.assertRefused("four suspensions", f.appendEvents(suspensions), state.ApprovalRequired)
 		for range 2 {
-			o.want("two of them", o.append("repeated", many[:2]), "")
+			f.assertAccepted("two of them", f.appendWithKey("repeated", suspensions[:2]))
 		}
 
-		o.want("the other two", o.append("", many[2:]), state.ApprovalRequired)
-		o.want("one lifting", o.append("", changes(statuslog.StatusValid, 1)), "")
-		o.want("another lifting", o.append("", changes(statuslog.StatusValid, 2)), state.ApprovalRequired)
+		f.assertRefused("the other two", f.appendEvents(suspensions[2:]), state.ApprovalRequired)
+		f.assertAccepted("one lifting", f.appendEvents(statusEvents(statuslog.StatusValid, 1)))
+		f.assertRefused("another lifting",
+			f.appendEvents(statusEvents(statuslog.StatusValid, 2)), state.ApprovalRequired)
 
-		id := o.propose(many)
-		o.want("approving", o.approve(id, "wang", "wang"), "")
-		o.want("four approved suspensions", o.append(id.String(), many), "")
-		o.wantStage(id, state.ProposalRecorded)
+		id := f.proposeAsLi(suspensions)
+		f.assertAccepted("approving", f.approveAs(id, "wang"))
+		f.assertAccepted("four approved suspensions", f.appendWithKey(id.String(), suspensions))
+		f.assertProposalStatus(id, state.ProposalRecorded)
 		time.Sleep(time.Minute)
-		o.want("three liftings on the next day", o.append("", changes(statuslog.StatusValid, 1, 2, 3)), "")
+		f.assertAccepted("three liftings on the next day", f.appendEvents(statusEvents(statuslog.StatusValid, 1, 2, 3)))
 	})
 }
 
 func TestOnePersonIsNotASecondOfficer(t *testing.T) {
-	withOffice(t, func(o office) {
-		events := changes(statuslog.StatusRevoked, 1)
-		id := o.propose(events)
-		o.want("approving under another name", o.approve(id, "alias", "alias"), state.SameOfficer)
-		o.want("approving as a program", o.approve(id, "robot", "robot"), state.SameOfficer)
-		o.want("approving at a node that names another owner", o.approve(id, "li", "wang"), trust.BadToken)
-		o.want("appending before the approval", o.append(id.String(), events), state.Conflict)
-		o.want("approving", o.approve(id, "wang", "wang"), "")
-		o.want("appending other events", o.append(id.String(), changes(statuslog.StatusRevoked, 1, 2)), trust.KeyReused)
-		o.want("appending", o.append(id.String(), events), "")
+	runWithAllowanceOfThree(t, func(f approvalFixture) {
+		events := statusEvents(statuslog.StatusRevoked, 1)
+		id := f.proposeAsLi(events)
+		f.assertRefused("approving under another name", f.approveAs(id, "alias"), state.SameOfficer)
+		f.assertRefused("approving as a program", f.approveAs(id, "robot"), state.SameOfficer)
+		f.assertRefused("approving at a node that names another owner",
+			f.approveClaiming(id, "li", "wang"), trust.BadToken)
+		f.assertRefused("appending before the approval", f.appendWithKey(id.String(), events), state.Conflict)
+		f.assertAccepted("approving", f.approveAs(id, "wang"))
+		f.assertRefused("appending other events",
+			f.appendWithKey(id.String(), statusEvents(statuslog.StatusRevoked, 1, 2)), trust.KeyReused)
+		f.assertAccepted("appending", f.appendWithKey(id.String(), events))
 	})
 }
 
 func TestApprovalIsRefusedAfterItsSubjectChanged(t *testing.T) {
-	withOffice(t, func(o office) {
-		events := changes(statuslog.StatusValid, 1, 2)
-		id := o.propose(events)
-		o.want("approving", o.approve(id, "wang", "wang"), "")
-		o.want("suspending just before the append", o.append("", changes(statuslog.StatusSuspended, 2)), "")
-		o.want("appending", o.append(id.String(), events), state.Conflict)
-		o.wantStage(id, state.ProposalOutdated)
-		o.want("approving again", o.approve(id, "wang", "wang"), state.Conflict)
+	runWithAllowanceOfThree(t, func(f approvalFixture) {
+		events := statusEvents(statuslog.StatusValid, 1, 2)
+		id := f.proposeAsLi(events)
+		f.assertAccepted("approving", f.approveAs(id, "wang"))
+		f.assertAccepted("suspending just before the append",
+			f.appendEvents(statusEvents(statuslog.StatusSuspended, 2)))
+		f.assertRefused("appending", f.appendWithKey(id.String(), events), state.Conflict)
+		f.assertProposalStatus(id, state.ProposalOutdated)
+		f.assertRefused("approving again", f.approveAs(id, "wang"), state.Conflict)
 
-		o.propose(events)
-		o.want("suspending another credential", o.append("", changes(statuslog.StatusSuspended, 3)), "")
-		o.want("approving the new proposal", o.approve(id, "wang", "wang"), "")
-		o.want("appending it", o.append(id.String(), events), "")
+		f.proposeAsLi(events)
+		f.assertAccepted("suspending another credential", f.appendEvents(statusEvents(statuslog.StatusSuspended, 3)))
+		f.assertAccepted("approving the new proposal", f.approveAs(id, "wang"))
+		f.assertAccepted("appending it", f.appendWithKey(id.String(), events))
 	})
 }
 
 func TestOnlyAProgramsNumberedBatchSkipsApproval(t *testing.T) {
-	withOffice(t, func(o office) {
+	runWithAllowanceOfThree(t, func(f approvalFixture) {
 		appendAs := func(token string, number uint64, events []statuslog.Event) error {
-			_, err := o.AppendEventsNumbered(WithAccessToken(o.Context(), token), consensustest.Labour, number, events)
+			_, err := f.AppendEventsNumbered(WithAccessToken(f.Context(), token), consensustest.Labour, number, events)
 			return err
 		}
-		revocations := changes(statuslog.StatusRevoked, 1, 2, 3, 4)
-		o.want("revoking without a connector's code", appendAs("robot", 1, revocations), state.ApprovalRequired)
+		revocations := statusEvents(statuslog.StatusRevoked, 1, 2, 3, 4)
+		f.assertRefused("revoking without a connector's code",
+			appendAs("robot", 1, revocations), state.ApprovalRequired)
 
 		for i := range revocations {
 			revocations[i].SourceStatusCode = statement.ConnectorCodePrefix
 		}
 
-		o.want("revoking as a person", appendAs("li", 1, revocations), state.ApprovalRequired)
-		o.want("revoking without a number", appendAs("robot", 0, revocations), state.ApprovalRequired)
-		o.want("revoking ahead of the log", appendAs("robot", 2, revocations), state.ApprovalRequired)
-		o.want("revoking as a connector", appendAs("robot", 1, revocations), "")
-		o.want("replacing the final statuses", appendAs("robot", 2, revocations), state.ApprovalRequired)
-		o.want("using the whole allowance", o.append("", changes(statuslog.StatusSuspended, 5, 6, 7)), "")
+		f.assertRefused("revoking as a person", appendAs("li", 1, revocations), state.ApprovalRequired)
+		f.assertRefused("revoking without a number", appendAs("robot", 0, revocations), state.ApprovalRequired)
+		f.assertRefused("revoking ahead of the log", appendAs("robot", 2, revocations), state.ApprovalRequired)
+		f.assertAccepted("revoking as a connector", appendAs("robot", 1, revocations))
+		f.assertRefused("replacing the final statuses", appendAs("robot", 2, revocations), state.ApprovalRequired)
+		f.assertAccepted("using the whole allowance", f.appendEvents(statusEvents(statuslog.StatusSuspended, 5, 6, 7)))
 	})
 }
 
 func TestFollowerForwardsAProgramsExemptProposal(t *testing.T) {
-	withOffice(t, func(o office) {
+	runWithAllowanceOfThree(t, func(f approvalFixture) {
 		propose := func(key string) error {
-			return o.OpenProposal(WithAccessToken(o.Context(), "robot"), &state.OpenProposal{
+			return f.OpenProposal(WithAccessToken(f.Context(), "robot"), &state.OpenProposal{
 				Authority:      consensustest.Labour,
 				Officer:        state.Officer{Name: "robot"},
 				IdempotencyKey: key,
-				Events:         changes(statuslog.StatusRevoked, 1),
+				Events:         statusEvents(statuslog.StatusRevoked, 1),
 			})
 		}
-		o.want("passing a program off as a person", propose("key"), trust.BadToken)
-		o.want("proposing with a connector's key", propose(statement.ConnectorProposalPrefix+"1"), "")
+		f.assertRefused("passing a program off as a person", propose("key"), trust.BadToken)
+		f.assertAccepted("proposing with a connector's key", propose(statement.ConnectorProposalPrefix+"1"))
 	})
 }

@@ -15,35 +15,35 @@ import (
 func TestEventsOfOneAuthority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
-		p := c.world.Provinces[own]
+		p := c.world.Provinces[local]
 		event := consensustest.Revocation("a")
-		about := make([]statuslog.Event, statuslog.MaxEvents)
-		for i := range about {
-			about[i] = event
-			about[i].Effective -= trust.Time(i) // two of one time would contradict each other
+		fullBatch := make([]statuslog.Event, statuslog.MaxEvents)
+		for i := range fullBatch {
+			fullBatch[i] = event
+			fullBatch[i].Effective -= trust.Time(i) // two of one time would contradict each other
 		}
 
-		push := func(number uint64) {
+		appendPoliceBatch := func(number uint64) {
 			t.Helper()
-			if _, err := m.AppendBatch(t.Context(), p.SignBatch(number, about...)); err != nil {
+			if _, err := m.AppendBatch(t.Context(), p.SignBatch(number, fullBatch...)); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		push(1)
+		appendPoliceBatch(1)
 		if _, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{event}); err != nil {
 			t.Fatal(err)
 		}
 
-		push(2)
-		check := func(authority string, want []uint64, n int) {
+		appendPoliceBatch(2)
+		assertPositionsAndCount := func(authority string, want []uint64, n int) {
 			t.Helper()
-			d := m.ReadTx()
-			defer d.Close()
+			tx := m.ReadTx()
+			defer tx.Close()
 
-			entries, err := d.Events(own, authority, event.Kind, event.Subject)
+			entries, err := tx.Events(local, authority, event.Kind, event.Subject)
 			var positions []uint64
 			for _, e := range entries {
 				if len(positions) == 0 || positions[len(positions)-1] != e.Ref.Position {
@@ -64,14 +64,14 @@ func TestEventsOfOneAuthority(t *testing.T) {
 			}
 		}
 
-		check(consensustest.Police, []uint64{0, 2}, 2) // an overflow and the last event
-		check(consensustest.Labour, []uint64{1}, 1)
-		check("", []uint64{0, 1, 2}, 3)
+		assertPositionsAndCount(consensustest.Police, []uint64{0, 2}, 2) // an overflow and the last event
+		assertPositionsAndCount(consensustest.Labour, []uint64{1}, 1)
+		assertPositionsAndCount("", []uint64{0, 1, 2}, 3)
 		for number := range uint64(15) {
-			push(3 + number)
+			appendPoliceBatch(3 + number)
 		}
 
-		check(consensustest.Labour, []uint64{1}, 1)
-		check(consensustest.Police, []uint64{0, 17}, 2)
+		assertPositionsAndCount(consensustest.Labour, []uint64{1}, 1)
+		assertPositionsAndCount(consensustest.Police, []uint64{0, 17}, 2)
 	})
 }

@@ -30,29 +30,29 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			}
 		})
 
-		c.begin()
-		c.settle()
+		c.publishInitialLists()
+		c.waitForReplication()
 		liar := c.follower()
 		target := c.leader()
-		p := c.world.Provinces[own]
+		p := c.world.Provinces[local]
 		forged := slices.Clone(p.SignBatch(1, consensustest.Revocation("a")))
 		forged[len(forged)-1] ^= 1
-		foreignHead := c.world.Provinces[foreign]
-		forgedList := foreignHead.NextList(nil).Raw
-		events := revokedNow("b")
+		foreignProvince := c.world.Provinces[foreign]
+		forgedList := foreignProvince.NextList(nil).Raw
+		events := immediateRevocation("b")
 		heartbeat := statuslog.Heartbeat{Authority: consensustest.Police}
-		signAs := leader.EventsRequest{Authority: consensustest.Labour, Events: events}
+		eventsRequest := leader.EventsRequest{Authority: consensustest.Labour, Events: events}
 		removal := members.RemoveRequest{ID: target.id, Force: true}
 		for _, test := range []struct {
-			name  string
-			q     any
-			token string
-			want  trust.RefusalCode
+			name    string
+			request any
+			token   string
+			want    trust.RefusalCode
 		}{
-			{"events for the operator to sign, without a token", signAs, "", trust.BadToken},
+			{"events for the operator to sign, without a token", eventsRequest, "", trust.BadToken},
 			{
 				"events of one authority with the token of another",
-				signAs,
+				eventsRequest,
 				"token of " + consensustest.Police,
 				trust.BadToken,
 			},
@@ -103,41 +103,41 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 				WithAccessToken(t.Context(), test.token),
 				liar.replica.Endpoint(),
 				target.id,
-				test.q,
+				test.request,
 			)
 			if err == nil {
 				err = reply.Err()
 			}
 
-			if codeOf(err) != test.want {
+			if refusalCode(err) != test.want {
 				t.Errorf("the leader was handed %s: %+v, %v, want %s", test.name, reply, err, test.want)
 			}
 		}
 
-		numberOf := func(q any) uint8 { return consensustest.Must(specFor(q)).number }
+		specNumber := func(request any) uint8 { return consensustest.Must(specFor(request)).number }
 		rawHeartbeat := consensustest.Must(transport.Marshal(heartbeat))
 		command := consensustest.Must(state.EncodeCommand(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
 		for name, e := range map[string]forwardRequest{
 			"an issuer heartbeat disguised as a join": {
-				SpecNumber: numberOf(members.JoinRequest{}),
+				SpecNumber: specNumber(members.JoinRequest{}),
 				Body:       rawHeartbeat,
 			},
 			"an issuer heartbeat disguised as a registration": {
-				SpecNumber: numberOf(members.RegisterDataDirRequest{}),
+				SpecNumber: specNumber(members.RegisterDataDirRequest{}),
 				Body:       rawHeartbeat,
 			},
-			"a ready-made command": {SpecNumber: numberOf(accept.BatchRequest{}), Body: command},
+			"a ready-made command": {SpecNumber: specNumber(accept.BatchRequest{}), Body: command},
 			"an unknown request":   {SpecNumber: 99, Body: rawHeartbeat},
 			"nothing at all":       {},
 		} {
 			raw := consensustest.Must(transport.Marshal(e))
 			_, err := target.replica.Endpoint().Handlers().Serve(t.Context(), liar.id, callForward, raw)
-			if codeOf(err) != trust.Malformed {
+			if refusalCode(err) != trust.Malformed {
 				t.Errorf("the leader was handed %s: %v, want %s", name, err, trust.Malformed)
 			}
 		}
 
-		if got := sizeOf(target.Registry); got != 0 {
+		if got := localLogSize(target.Registry); got != 0 {
 			t.Errorf("the log has %d batches, want none", got)
 		}
 
@@ -158,18 +158,18 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 func TestRemovedFoundingNodeIsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
-		gone := c.follower()
-		if err := c.leader().Cluster().Remove(t.Context(), gone.id, false); err != nil {
+		c.publishInitialLists()
+		removed := c.follower()
+		if err := c.leader().Cluster().Remove(t.Context(), removed.id, noForce); err != nil {
 			t.Fatal(err)
 		}
 
-		if _, ids := c.leader().Cluster().OtherMembers(); len(ids) != 1 || ids[0] == gone.id {
+		if _, ids := c.leader().Cluster().OtherMembers(); len(ids) != 1 || ids[0] == removed.id {
 			t.Errorf("OtherMembers() = %v, want the one remaining follower", ids)
 		}
 
-		want := state.Member{ID: gone.id, Address: gone.id, Removed: true}
-		if all := records(c.leader().Registry).Members(); all[gone.id] != want {
+		want := state.Member{ID: removed.id, Address: removed.id, Removed: true}
+		if all := memberRecords(c.leader().Registry).Members(); all[removed.id] != want {
 			t.Errorf("Members() = %+v, want %+v", all, want)
 		}
 	})

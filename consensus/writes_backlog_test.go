@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Writes through a follower get busy while the other provinces are behind, and late confirmations
-// space the heads.
+// Large writes through a follower fail with ErrBusy while the other provinces are behind. Late
+// confirmations increase the interval between heads.
 func TestBacklogLimitsWriters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var confirmed atomic.Uint64
@@ -26,28 +26,28 @@ func TestBacklogLimitsWriters(t *testing.T) {
 			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 500 }
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		var events []statuslog.Event
 		for i := range 50 {
 			events = append(events, consensustest.Revocation(fmt.Sprint(i)))
 		}
 
 		m := c.follower()
-		operated := func(n int, want error) {
+		assertAppendReturns := func(n int, want error) {
 			t.Helper()
 			if _, err := m.AppendEvents(t.Context(), consensustest.Labour, events[:n]); !errors.Is(err, want) {
 				t.Fatalf("AppendEvents(%d events) = %v, want %v", n, err, want)
 			}
 		}
 
-		signed := c.world.Provinces[own].SignBatch(1, events...)
-		operated(50, nil)
-		operated(50, ErrBusy)
+		signed := c.world.Provinces[local].SignBatch(1, events...)
+		assertAppendReturns(50, nil)
+		assertAppendReturns(50, ErrBusy)
 		if _, err := m.AppendBatch(t.Context(), signed); !errors.Is(err, ErrBusy) {
 			t.Fatalf("AppendBatch = %v, want ErrBusy", err)
 		}
 
-		operated(1, nil)
+		assertAppendReturns(1, nil)
 		confirmed.Store(2)
 		if r, err := m.AppendBatch(t.Context(), signed); err != nil || r.LeafIndex != 2 {
 			t.Fatalf("AppendBatch after the confirmation = leaf %d, %v, want leaf 2", r.LeafIndex, err)
@@ -55,7 +55,7 @@ func TestBacklogLimitsWriters(t *testing.T) {
 
 		for _, want := range []uint64{2, 3} {
 			time.Sleep(1200 * time.Millisecond)
-			if got := m.View().Provinces[own].Head.Log.Size; got != want {
+			if got := m.View().Provinces[local].Head.Log.Size; got != want {
 				t.Errorf("the head pins %d leaves, want %d", got, want)
 			}
 		}
@@ -69,9 +69,9 @@ func TestConfirmationReachesTheLimiter(t *testing.T) {
 			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 1 }
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
-		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("one")))
+		_, err := m.AppendBatch(t.Context(), c.world.Provinces[local].SignBatch(1, consensustest.Revocation("one")))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -85,13 +85,13 @@ func TestConfirmationReachesTheLimiter(t *testing.T) {
 	})
 }
 
-// A narrowLink has as many connections for forwarded requests as a transport.CallPort.
-type narrowLink struct {
+// A connLimitedLink has as many connections for forwarded requests as a transport.CallPort.
+type connLimitedLink struct {
 	transport.Link
 	conns *semaphore.Weighted
 }
 
-func (l narrowLink) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
+func (l connLimitedLink) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	if kind == callForward {
 		if err := l.conns.Acquire(ctx, 1); err != nil {
 			return nil, err
@@ -110,10 +110,10 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 		var confirmed atomic.Uint64
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 500 }
-			cfg.Link = narrowLink{cfg.Link, semaphore.NewWeighted(transport.MaxConnsPerKind)}
+			cfg.Link = connLimitedLink{cfg.Link, semaphore.NewWeighted(transport.MaxConnsPerKind)}
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		var events []statuslog.Event
 		for i := range 50 {
 			events = append(events, consensustest.Revocation(fmt.Sprint(i)))
@@ -135,7 +135,7 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 		}
 
 		synctest.Wait()
-		passes := func(what string, err error) {
+		assertOvertookWaitingWrites := func(what string, err error) {
 			t.Helper()
 			if err != nil {
 				t.Errorf("%s: error = %v, want nil", what, err)
@@ -146,13 +146,14 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 			}
 		}
 
-		passes("a trust list", m.PublishTrustList(t.Context(), c.world.Provinces[own].NextList(nil).Raw))
+		trustList := c.world.Provinces[local].NextList(nil)
+		assertOvertookWaitingWrites("a trust list", m.PublishTrustList(t.Context(), trustList.Raw))
 		_, err := m.AppendEvents(t.Context(), consensustest.Labour, events[:1])
-		passes("a small revocation", err)
+		assertOvertookWaitingWrites("a small revocation", err)
 
 		receipt := make(chan Receipt)
 		go func() {
-			r, _ := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, events...))
+			r, _ := m.AppendBatch(t.Context(), c.world.Provinces[local].SignBatch(1, events...))
 			receipt <- r
 		}()
 

@@ -17,13 +17,14 @@ func countThreeLeavesPerCall(t *testing.T) {
 	t.Cleanup(func() { state.MaxLeavesPerCount = before })
 }
 
-// During a long count the leader is lost, revocations arrive, and somebody replays an old list.
+// A new trust list takes effect only when all leaves have been recounted. The count finishes
+// despite a restart of the leader, new revocations and a replayed old list.
 func TestLongCountOfLocalLog(t *testing.T) {
 	countThreeLeavesPerCall(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
-		p := c.world.Provinces[own]
+		c.publishInitialLists()
+		p := c.world.Provinces[local]
 		old := p.NextList(nil)
 		consensustest.Must(c.leader().PublishTrustListWithIndex(t.Context(), old.Raw))
 
@@ -39,43 +40,44 @@ func TestLongCountOfLocalLog(t *testing.T) {
 		}
 
 		next := p.NextList(nil)
-		wantCounting := func() {
+		assertCountInProgress := func() {
 			t.Helper()
 			if err := c.follower().PublishTrustList(t.Context(), next.Raw); !errors.Is(err, ErrCountInProgress) {
 				t.Fatalf("PublishTrustList() = %v, want %v", err, ErrCountInProgress)
 			}
 
-			if got := c.leader().View().Provinces[own].List.Number; got != old.Number {
+			if got := c.leader().View().Provinces[local].List.Number; got != old.Number {
 				t.Fatalf("list %d is in force during the count, want %d", got, old.Number)
 			}
 		}
 
-		wantCounting()
-		lost := c.leader()
-		c.stop(lost)
-		c.start(lost)
+		assertCountInProgress()
+		oldLeader := c.leader()
+		c.stop(oldLeader)
+		c.start(oldLeader)
 
 		// Until then, a new leader verifies a request twice, and the count would end a request earlier.
-		c.eventually("the leader to catch up", func() bool { return c.leader().leader.Proposer.IsReady() })
+		c.waitFor("the leader to catch up", func() bool { return c.leader().leader.Proposer.IsReady() })
 
 		for range 4 {
 			revoke()
-			wantCounting()
-			if err := c.leader().PublishTrustList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
+			assertCountInProgress()
+			if err := c.leader().PublishTrustList(t.Context(), p.Lists[0].Raw); refusalCode(err) != trust.Rollback {
 				t.Fatalf("PublishTrustList(an old list) = %v, want %s", err, trust.Rollback)
 			}
 		}
 
 		consensustest.Must(c.follower().PublishTrustListWithIndex(t.Context(), next.Raw))
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
+// A foreign trust list is accepted in one call, even if recounting the leaves takes several rounds.
 func TestLongCountOfForeignLog(t *testing.T) {
 	countThreeLeavesPerCall(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		for number := range uint64(10) {
 			p.Append(now(), p.SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))))
@@ -84,11 +86,11 @@ func TestLongCountOfForeignLog(t *testing.T) {
 		for i := range trust.Time(2) {
 			l := p.NextList(nil)
 			p.NextHead(now()+i, nil)
-			if err := c.follower().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			if err := c.follower().AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }

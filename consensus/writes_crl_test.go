@@ -16,18 +16,18 @@ import (
 func TestCRLRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		now := trust.TimeOf(time.Now())
 		ca := trust.Subject{0xca}
-		crl := func(number, content string, made trust.Time) statuslog.Event {
+		newCRLEvent := func(number, content string, issuedAt trust.Time) statuslog.Event {
 			return statuslog.Event{
 				Kind:             statuslog.KindCRL,
 				Subject:          ca,
 				Status:           statuslog.StatusValid,
 				SourceStatusCode: number,
 				Reason:           content,
-				Effective:        made,
+				Effective:        issuedAt,
 				Expires:          now + 1000,
 			}
 		}
@@ -49,18 +49,18 @@ func TestCRLRollback(t *testing.T) {
 			events []statuslog.Event
 			want   trust.RefusalCode
 		}{
-			{"the first", []statuslog.Event{certificate, lifted, second, crl("9", "a", now-100)}, ""},
-			{"the same again", []statuslog.Event{crl("9", "a", now-100)}, ""},
-			{"the next", []statuslog.Event{crl("10", "b", now-50)}, ""},
-			{"a lower number", []statuslog.Event{crl("9", "a", now-100)}, trust.Rollback},
-			{"an earlier time", []statuslog.Event{crl("11", "c", now-51)}, trust.Rollback},
-			{"another list with the number", []statuslog.Event{crl("10", "c", now-50)}, trust.Equivocation},
+			{"the first", []statuslog.Event{certificate, lifted, second, newCRLEvent("9", "a", now-100)}, ""},
+			{"the same again", []statuslog.Event{newCRLEvent("9", "a", now-100)}, ""},
+			{"the next", []statuslog.Event{newCRLEvent("10", "b", now-50)}, ""},
+			{"a lower number", []statuslog.Event{newCRLEvent("9", "a", now-100)}, trust.Rollback},
+			{"an earlier time", []statuslog.Event{newCRLEvent("11", "c", now-51)}, trust.Rollback},
+			{"another list with the number", []statuslog.Event{newCRLEvent("10", "c", now-50)}, trust.Equivocation},
 			{
 				"two that go back within one batch",
-				[]statuslog.Event{crl("12", "d", now-40), crl("11", "c", now-41)},
+				[]statuslog.Event{newCRLEvent("12", "d", now-40), newCRLEvent("11", "c", now-41)},
 				trust.Rollback,
 			},
-			{"the one after that", []statuslog.Event{crl("11", "c", now-50)}, ""},
+			{"the one after that", []statuslog.Event{newCRLEvent("11", "c", now-50)}, ""},
 		} {
 			_, err := m.AppendEvents(t.Context(), statuslog.CRLAuthority, step.events)
 			if step.want == "" {
@@ -73,20 +73,20 @@ func TestCRLRollback(t *testing.T) {
 			}
 		}
 
-		_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{crl("99", "z", now)})
+		_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{newCRLEvent("99", "z", now)})
 		if err == nil {
 			t.Error("AppendEvents accepts a crl event of an authority")
 		}
 
-		c.eventually("a head over the batches", func() bool {
-			h := m.View().Provinces[own].Head
+		c.waitFor("a head over the batches", func() bool {
+			h := m.View().Provinces[local].Head
 			return h != nil && h.Log.Size == number
 		})
 
-		d := m.ReadTx()
-		defer d.Close()
+		tx := m.ReadTx()
+		defer tx.Close()
 
-		last, err := d.Events(own, statuslog.CRLAuthority, statuslog.KindCRL, ca)
+		last, err := tx.Events(local, statuslog.CRLAuthority, statuslog.KindCRL, ca)
 		if err != nil {
 			t.Fatalf("Events() = %v, want nil", err)
 		}
@@ -101,8 +101,8 @@ func TestCRLRollback(t *testing.T) {
 
 		var subjects []trust.Subject
 		var events []int
-		err = d.EachSubject(
-			own,
+		err = tx.EachSubject(
+			local,
 			statuslog.KindCertificate,
 			trust.Subject{},
 			func(s trust.Subject, entries []statuslog.Entry) error {

@@ -14,7 +14,7 @@ func TestDisputes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := consensustest.NewWorld()
 		c := startClusterIn(t, w, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.follower()
 		p := c.world.Provinces[foreign]
 		e := statuslog.DisputeEvent(trust.Subject{1}, true)
@@ -34,19 +34,19 @@ func TestDisputes(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 
 		c.stop(m)
 		c.start(m)
-		c.settle()
-		c.checkEqual()
-		d := m.ReadTx()
-		defer d.Close()
+		c.waitForReplication()
+		c.assertStatesEqual()
+		tx := m.ReadTx()
+		defer tx.Close()
 
-		for _, code := range []trust.Province{own, foreign} {
-			entries, err := d.Events(code, statuslog.DisputeAuthority, statuslog.KindDispute, e.Subject)
+		for _, code := range []trust.Province{local, foreign} {
+			entries, err := tx.Events(code, statuslog.DisputeAuthority, statuslog.KindDispute, e.Subject)
 			if got := statuslog.DisputedSince(entries, now()); got != e.Effective {
 				t.Errorf("DisputedSince(%s) = %s, %v, want %s", code, got, err, e.Effective)
 			}

@@ -9,11 +9,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// The revocations under a subject key must not vanish with it.
+// A subject key that a trust list drops is reported as missing, so that the revocations under that
+// key do not silently disappear.
 func TestDroppedSubjectKeyIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		first := trust.Digest{1}
 		second := trust.Digest{2}
@@ -29,12 +30,12 @@ func TestDroppedSubjectKeyIsMissing(t *testing.T) {
 			})
 
 			p.NextHead(now(), nil)
-			if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			if err := c.leader().AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
 
-			held := c.leader().View().Provinces[foreign]
-			if _, missing := held.Subjects(nil, "x"); missing > len(held.List.SubjectKeyDigests()) != step.dropped {
+			stored := c.leader().View().Provinces[foreign]
+			if _, missing := stored.Subjects(nil, "x"); missing > len(stored.List.SubjectKeyDigests()) != step.dropped {
 				t.Errorf("list %d: %d keys are missing, want the dropped one among them: %t",
 					l.Number, missing, step.dropped)
 			}

@@ -14,10 +14,10 @@ import (
 func TestLeaderEvaluatesLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		f := c.follower()
-		c.eventually("the first list", func() bool { return holdsList(f) })
-		next := c.world.Provinces[own].NextList(func(l *list.List) {
+		c.waitFor("the first list", func() bool { return hasTrustList(f) })
+		next := c.world.Provinces[local].NextList(func(l *list.List) {
 			l.Anchors[1].CredentialTypes = []string{"another"}
 		})
 
@@ -26,11 +26,11 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 		}
 
 		for _, m := range c.nodes {
-			c.eventually("the list", func() bool { return m.View().Provinces[own].List.Digest == next.Digest })
-			held := m.View().Provinces[own].List
-			refused := held.LoadAll().RefusedAnchors
-			if held.RefusedCount != 1 {
-				t.Errorf("%s: RefusedCount = %d, want 1", m.id, held.RefusedCount)
+			c.waitFor("the list", func() bool { return m.View().Provinces[local].List.Digest == next.Digest })
+			stored := m.View().Provinces[local].List
+			refused := stored.LoadAll().RefusedAnchors
+			if stored.RefusedCount != 1 {
+				t.Errorf("%s: RefusedCount = %d, want 1", m.id, stored.RefusedCount)
 			}
 
 			if len(refused) != 1 {
@@ -46,7 +46,7 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 		stranger.Number++
 		stranger.Previous = next.Digest
 		err := f.PublishTrustList(t.Context(), consensustest.Must(stranger.Sign(consensustest.Key("a stranger"))))
-		if codeOf(err) != trust.ThresholdMissed {
+		if refusalCode(err) != trust.ThresholdMissed {
 			t.Errorf("PublishTrustList(a list that nobody listed signed) = %v, want %s", err, trust.ThresholdMissed)
 		}
 	})
@@ -57,11 +57,11 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 func TestNationalListBringsFindings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.follower()
-		c.eventually("the first list", func() bool { return holdsList(m) })
-		before := m.View().Provinces[own].List
-		accept := func(change func(*national.List)) {
+		c.waitFor("the first list", func() bool { return hasTrustList(m) })
+		before := m.View().Provinces[local].List
+		acceptNationalList := func(change func(*national.List)) {
 			t.Helper()
 			next := c.world.NextNational(change)
 			if err := m.AcceptNationalLists(t.Context(), [][]byte{next.Raw}); err != nil {
@@ -69,45 +69,45 @@ func TestNationalListBringsFindings(t *testing.T) {
 			}
 
 			for _, m := range c.nodes {
-				c.eventually("the national list", func() bool { return m.View().National.Digest == next.Digest })
+				c.waitFor("the national list", func() bool { return m.View().National.Digest == next.Digest })
 			}
 		}
 
-		accept(func(l *national.List) { l.Operator = "another name" })
-		if m.View().Provinces[own].List != before {
+		acceptNationalList(func(l *national.List) { l.Operator = "another name" })
+		if m.View().Provinces[local].List != before {
 			t.Error("the trust list was evaluated again, though nothing changed that it rests on")
 		}
 
-		accept(func(l *national.List) {
+		acceptNationalList(func(l *national.List) {
 			for i := range l.Provinces {
-				if l.Provinces[i].Code == own {
+				if l.Provinces[i].Code == local {
 					l.Provinces[i].Types = []string{"other"}
 				}
 			}
 		})
 
 		for _, m := range c.nodes {
-			held := m.View().Provinces[own].List
-			if held.AcceptedCount != 0 {
-				t.Errorf("%s: AcceptedCount = %d, want 0", m.id, held.AcceptedCount)
+			stored := m.View().Provinces[local].List
+			if stored.AcceptedCount != 0 {
+				t.Errorf("%s: AcceptedCount = %d, want 0", m.id, stored.AcceptedCount)
 			}
 
-			if held.RefusedCount != before.AcceptedCount {
-				t.Errorf("%s: RefusedCount = %v, want %v", m.id, held.RefusedCount, before.AcceptedCount)
+			if stored.RefusedCount != before.AcceptedCount {
+				t.Errorf("%s: RefusedCount = %v, want %v", m.id, stored.RefusedCount, before.AcceptedCount)
 			}
 
-			if got := len(held.LoadAll().Anchors); got != 0 {
+			if got := len(stored.LoadAll().Anchors); got != 0 {
 				t.Errorf("%s: number of loaded anchors = %d, want 0", m.id, got)
 			}
 
-			if got := held.CorruptionErr(); got != nil {
+			if got := stored.CorruptionErr(); got != nil {
 				t.Errorf("%s: CorruptionErr() = %v, want nil", m.id, got)
 			}
 		}
 	})
 }
 
-func holdsList(m *node) bool {
-	p := m.View().Provinces[own]
+func hasTrustList(m *node) bool {
+	p := m.View().Provinces[local]
 	return p != nil && p.List != nil
 }

@@ -35,14 +35,14 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 
 func FuzzForwarded(f *testing.F) {
 	for _, s := range sampleRequests {
-		row := consensustest.Must(specFor(s.q))
+		row := consensustest.Must(specFor(s.request))
 		f.Add(consensustest.Must(transport.Marshal(forwardRequest{
 			SpecNumber: row.number,
-			Body:       consensustest.Must(transport.Marshal(s.q)),
+			Body:       consensustest.Must(transport.Marshal(s.request)),
 		})))
 	}
 
-	closed := closedRegistry(Config{})
+	closed := newClosedRegistry(Config{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		reply, err := closed.replica.Endpoint().Handlers().Serve(context.Background(), "n2", callForward, b)
 		if (reply == nil) == (err == nil) {

@@ -17,51 +17,57 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 5
 		c := startCluster(t, 3, nil)
-		c.begin()
-		o := office{t, c.follower().Registry}
-		province := c.world.Provinces[own]
-		o.want("publishing the interval", o.PublishTrustList(t.Context(), province.NextList(func(l *list.List) {
+		c.publishInitialLists()
+		f := approvalFixture{t, c.follower().Registry}
+		province := c.world.Provinces[local]
+		trustList := province.NextList(func(l *list.List) {
 			for i := range l.Anchors {
 				if l.Anchors[i].Authority == consensustest.Police {
 					l.Anchors[i].StatusCoverage.Interval = interval
 				}
 			}
-		}).Raw), "")
+		})
 
-		c.settle()
-		sign := func() {
+		f.assertAccepted("publishing the interval", f.PublishTrustList(t.Context(), trustList.Raw))
+		c.waitForReplication()
+		sendHeartbeat := func() {
 			s := statuslog.Heartbeat{
 				Version:    1,
-				Province:   own,
+				Province:   local,
 				Authority:  consensustest.Police,
 				Source:     "main",
-				Generation: o.View().Provinces[own].LocalHeartbeats[0].Generation,
+				Generation: f.View().Provinces[local].LocalHeartbeats[0].Generation,
 				Time:       trust.TimeOf(time.Now()),
 			}
-			o.want("an issuer heartbeat",
-				o.RecordSignedHeartbeat(t.Context(), consensustest.Must(s.Sign(province.Authorities[0].StatusKey))), "")
+			f.assertAccepted("an issuer heartbeat",
+				f.RecordSignedHeartbeat(t.Context(), consensustest.Must(s.Sign(province.Authorities[0].StatusKey))))
 		}
 
-		start := o.View().Provinces[own].Head.Sequence
-		wantAfter := func(wait time.Duration, heads uint64, overdue bool) {
+		firstSequence := f.View().Provinces[local].Head.Sequence
+		const onTime, overdue = false, true
+		assertHeadsAfter := func(wait time.Duration, wantHeads uint64, wantOverdue bool) {
 			t.Helper()
 			time.Sleep(wait)
-			h := o.View().Provinces[own].Head
-			if got := !h.HeartbeatRuns[0].IsOnTime; got != overdue || h.Sequence != start+heads {
-				t.Fatalf("%d heads, overdue %t; want %d, overdue %t", h.Sequence-start, got, heads, overdue)
+			h := f.View().Provinces[local].Head
+			if got := h.Sequence - firstSequence; got != wantHeads {
+				t.Fatalf("number of new heads = %d, want %d", got, wantHeads)
+			}
+
+			if got := !h.HeartbeatRuns[0].IsOnTime; got != wantOverdue {
+				t.Fatalf("overdue = %t, want %t", got, wantOverdue)
 			}
 		}
 
 		for range 6 {
-			sign()
-			wantAfter(2*time.Second, 1, false)
+			sendHeartbeat()
+			assertHeadsAfter(2*time.Second, 1, onTime)
 		}
 
-		wantAfter(interval*time.Second, 2, true)
-		wantAfter(10*time.Second, 2, true)
-		sign()
-		wantAfter(time.Second, 3, false)
-		c.settle()
-		c.checkEqual()
+		assertHeadsAfter(interval*time.Second, 2, overdue)
+		assertHeadsAfter(10*time.Second, 2, overdue)
+		sendHeartbeat()
+		assertHeadsAfter(time.Second, 3, onTime)
+		c.waitForReplication()
+		c.assertStatesEqual()
 	})
 }

@@ -23,7 +23,7 @@ func (slowProposer) VerifyAndCommit(context.Context, func(*state.ReadTx) (any, e
 }
 
 func TestOneLargeListAtATime(t *testing.T) {
-	l := &list.List{Version: list.FormatVersion, Province: own, Epoch: 1, Number: 1, Issued: 1, NextUpdate: 2}
+	l := &list.List{Version: list.FormatVersion, Province: local, Epoch: 1, Number: 1, Issued: 1, NextUpdate: 2}
 	small := consensustest.Must(l.Draft())
 	envelope := consensustest.Must(list.ParseEnvelope(small.Raw))
 	envelope.Payload = append(envelope.Payload, bytes.Repeat([]byte{' '}, 4<<20)...)
@@ -42,7 +42,7 @@ func TestOneLargeListAtATime(t *testing.T) {
 			return err
 		}
 
-		release := holdListTurn(t, source)
+		release := blockLargeListEvaluation(t, source)
 		if err := publish(large); !errors.Is(err, state.ErrBusy) {
 			t.Errorf("publishing a second large list = %v, want %v", err, state.ErrBusy)
 		}

@@ -19,16 +19,16 @@ import (
 func TestDroppedListKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
-		if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := c.leader().AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 
-		is := func(m *node, want registry.Freshness, part registry.EvidencePart) {
+		assertFreshness := func(m *node, want registry.Freshness, part registry.EvidencePart) {
 			t.Helper()
 			if err := m.Linearize(t.Context()); err != nil { // a restarted node vouches for nothing before that
 				t.Fatal(err)
@@ -44,14 +44,14 @@ func TestDroppedListKeys(t *testing.T) {
 			}
 		}
 
-		is(c.leader(), registry.Fresh, registry.PartNone)
+		assertFreshness(c.leader(), registry.Fresh, registry.PartNone)
 
-		other := consensustest.Key("the next list key")
+		nextKey := consensustest.Key("the next list key")
 		c.world.NextNational(func(n *national.List) {
 			for i := range n.Provinces {
 				if n.Provinces[i].Code == foreign {
 					n.Provinces[i].ListKeys = []national.Key{
-						consensustest.Must(national.NewKey(other, national.RoleList, foreign)),
+						consensustest.Must(national.NewKey(nextKey, national.RoleList, foreign)),
 					}
 				}
 			}
@@ -61,41 +61,41 @@ func TestDroppedListKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c.settle()
+		c.waitForReplication()
 		m := c.follower()
-		is(m, registry.Unavailable, registry.PartListKeys)
+		assertFreshness(m, registry.Unavailable, registry.PartListKeys)
 		c.stop(m)
 		c.start(m)
-		c.settle()
-		is(m, registry.Unavailable, registry.PartListKeys)
+		c.waitForReplication()
+		assertFreshness(m, registry.Unavailable, registry.PartListKeys)
 
 		// Its heads are still accepted, so nothing is missing when it returns.
 		time.Sleep(time.Second)
 		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
-		if err := c.leader().AcceptUpdate(t.Context(), update(p, nil, 1)); err != nil {
+		if err := c.leader().AcceptUpdate(t.Context(), newUpdate(p, nil, 1)); err != nil {
 			t.Fatal(err)
 		}
 
-		is(c.leader(), registry.Unavailable, registry.PartListKeys)
+		assertFreshness(c.leader(), registry.Unavailable, registry.PartListKeys)
 
 		time.Sleep(time.Second)
 		next := p.NextList(nil)
-		next = consensustest.Must(list.Read(consensustest.Must(next.List.Sign(other))))
+		next = consensustest.Must(list.Read(consensustest.Must(next.List.Sign(nextKey))))
 		p.Lists[len(p.Lists)-1] = next
 		p.NextHead(now(), nil)
-		if err := c.leader().AcceptUpdate(t.Context(), update(p, next, 2)); err != nil {
+		if err := c.leader().AcceptUpdate(t.Context(), newUpdate(p, next, 2)); err != nil {
 			t.Fatal(err)
 		}
 
-		is(c.leader(), registry.Fresh, registry.PartNone)
-		c.checkEqual()
+		assertFreshness(c.leader(), registry.Fresh, registry.PartNone)
+		c.assertStatesEqual()
 
 		p.NextList(nil) // by the old key
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
-		wantCode(t, "a list by the old key",
-			c.leader().AcceptUpdate(t.Context(), update(p, p.Lists[len(p.Lists)-1], 2)), trust.ThresholdMissed)
+		assertRefused(t, "a list by the old key",
+			c.leader().AcceptUpdate(t.Context(), newUpdate(p, p.Lists[len(p.Lists)-1], 2)), trust.ThresholdMissed)
 	})
 }
 
@@ -105,11 +105,11 @@ func TestDroppedListKeys(t *testing.T) {
 func TestCompleteCopyFixesAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		second := map[trust.Province]*sm2sig.PrivateKey{
-			own:     consensustest.Key("own second"),
+		secondKeys := map[trust.Province]*sm2sig.PrivateKey{
+			local:   consensustest.Key("own second"),
 			foreign: consensustest.Key("foreign second"),
 		}
-		signedBy := func(code trust.Province, keys ...*sm2sig.PrivateKey) {
+		setListKeys := func(code trust.Province, keys ...*sm2sig.PrivateKey) {
 			c.world.NextNational(func(n *national.List) {
 				p := &n.Provinces[slices.IndexFunc(n.Provinces, func(p national.Province) bool {
 					return p.Code == code
@@ -123,43 +123,43 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 		}
 
 		complete := map[trust.Province]*list.Document{}
-		for code, key := range second {
+		for code, key := range secondKeys {
 			p := c.world.Provinces[code]
-			signedBy(code, p.ListKey(), key)
+			setListKeys(code, p.ListKey(), key)
 			complete[code] = consensustest.Must(
 				list.Read(consensustest.Must(p.NextList(nil).List.Sign(p.ListKey(), key))),
 			)
 		}
 
 		m := c.leader()
-		accept := func() {
+		acceptNationalLists := func() {
 			t.Helper()
 			if err := m.AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		accept()
+		acceptNationalLists()
 		p := c.world.Provinces[foreign]
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), update(p, p.Lists[0], 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, p.Lists[0], 0)); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := m.PublishTrustList(t.Context(), c.world.Provinces[own].Lists[0].Raw); err != nil {
+		if err := m.PublishTrustList(t.Context(), c.world.Provinces[local].Lists[0].Raw); err != nil {
 			t.Fatal(err)
 		}
 
-		for code, key := range second {
-			signedBy(code, key)
+		for code, key := range secondKeys {
+			setListKeys(code, key)
 		}
 
-		accept()
-		disowned := func(want bool) {
+		acceptNationalLists()
+		assertListKeysRevoked := func(want bool) {
 			t.Helper()
-			c.settle()
+			c.waitForReplication()
 			for _, m := range c.nodes {
-				for code := range second {
+				for code := range secondKeys {
 					if got := m.View().Provinces[code].ListKeysRevoked; got != want {
 						t.Errorf("ListKeysRevoked = %v of %s on %s, want %v", got, code, m.cfg.NodeID, want)
 					}
@@ -167,23 +167,23 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 			}
 		}
 
-		disowned(true)
+		assertListKeysRevoked(true)
 
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), update(p, complete[foreign], 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdate(p, complete[foreign], 0)); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := m.PublishTrustList(t.Context(), complete[own].Raw); err != nil {
+		if err := m.PublishTrustList(t.Context(), complete[local].Raw); err != nil {
 			t.Fatal(err)
 		}
 
-		disowned(false)
+		assertListKeysRevoked(false)
 		f := c.follower()
 		c.stop(f)
 		c.start(f)
-		disowned(false)
-		c.checkEqual()
+		assertListKeysRevoked(false)
+		c.assertStatesEqual()
 	})
 }

@@ -11,21 +11,20 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// singleOf returns a writer's batch of one event.
-func singleOf(writer int, number uint64) []byte {
+// signWriterBatch returns a writer's batch of one event.
+func signWriterBatch(writer int, number uint64) []byte {
 	b := statuslog.Batch{
-		Province:  own,
-		Authority: authorityOf(writer),
+		Province:  local,
+		Authority: writerAuthority(writer),
 		Number:    number,
 		Time:      consensustest.StartTime,
 		Events:    []statuslog.Event{consensustest.Revocation(fmt.Sprint(writer, " ", number))},
 	}
-	return consensustest.Must(b.Sign(consensustest.Key(writerKey(writer))))
+	return consensustest.Must(b.Sign(consensustest.Key(writerKeyName(writer))))
 }
 
 // Concurrent batches share entries. Each has its own receipt, a rejected one does not affect the
@@ -33,50 +32,50 @@ func singleOf(writer int, number uint64) []byte {
 func TestBatchesAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
-		p := c.world.Provinces[own]
-		if err := m.PublishTrustList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
+		p := c.world.Provinces[local]
+		if err := m.PublishTrustList(t.Context(), p.NextList(addWriterAuthorities).Raw); err != nil {
 			t.Fatal(err)
 		}
 
-		c.settle()
+		c.waitForReplication()
 		var mu sync.Mutex
 		receipts := map[int]Receipt{}
 		sent := map[int][]byte{}
 		entries := map[uint64]bool{}
 		nodes := c.nodes
 		var group sync.WaitGroup
-		for i := range writers {
+		for i := range writerCount {
 			group.Go(func() {
 				number := uint64(1)
 				if i%8 == 7 {
 					number = 2 // the wrong number
 				}
 
-				signed := singleOf(i, number)
+				signed := signWriterBatch(i, number)
 				receipt, err := nodes[i%3].AppendBatch(t.Context(), signed)
 				mu.Lock()
 				defer mu.Unlock()
 
-				var wrong *BatchNumberError
+				var numberErr *BatchNumberError
 				switch {
 				case number == 2:
-					if !errors.As(err, &wrong) {
+					if !errors.As(err, &numberErr) {
 						t.Errorf("AppendBatch(writer %d, number 2) = %v, want a BatchNumberError", i, err)
 						return
 					}
 
-					if wrong.Expected != 1 {
-						t.Errorf("writer %d: Expected = %d, want 1", i, wrong.Expected)
+					if numberErr.Expected != 1 {
+						t.Errorf("writer %d: Expected = %d, want 1", i, numberErr.Expected)
 					}
 
-					if want := authorityOf(i); wrong.Authority != want {
-						t.Errorf("writer %d: Authority = %s, want %s", i, wrong.Authority, want)
+					if want := writerAuthority(i); numberErr.Authority != want {
+						t.Errorf("writer %d: Authority = %s, want %s", i, numberErr.Authority, want)
 					}
 				case err != nil:
 					t.Errorf("AppendBatch(writer %d) = %v", i, err)
-				case receipt.Authority != authorityOf(i) || receipt.Number != 1:
+				case receipt.Authority != writerAuthority(i) || receipt.Number != 1:
 					t.Errorf("AppendBatch(writer %d) = %+v, want its own receipt", i, receipt)
 				default:
 					receipts[i] = receipt
@@ -92,15 +91,15 @@ func TestBatchesAreMerged(t *testing.T) {
 			positions[r.Position] = true
 		}
 
-		if len(receipts) != writers-writers/8 {
-			t.Fatalf("number of receipts = %d, want %d", len(receipts), writers-writers/8)
+		if len(receipts) != writerCount-writerCount/8 {
+			t.Fatalf("number of receipts = %d, want %d", len(receipts), writerCount-writerCount/8)
 		}
 
 		if len(positions) != len(receipts) {
 			t.Fatalf("number of distinct positions = %d, want %d", len(positions), len(receipts))
 		}
 
-		if len(entries) > writers/2 {
+		if len(entries) > writerCount/2 {
 			t.Errorf("%d batches went into %d entries, want them gathered", len(receipts), len(entries))
 		}
 
@@ -110,8 +109,8 @@ func TestBatchesAreMerged(t *testing.T) {
 			t.Errorf("AppendBatch(repeated) = %+v, %v, want %+v", again, err, receipts[0])
 		}
 
-		c.settle()
-		c.checkEqual()
+		c.waitForReplication()
+		c.assertStatesEqual()
 	})
 }
 
@@ -119,12 +118,12 @@ func TestBatchesAreMerged(t *testing.T) {
 func TestOperatorEventsAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		var mu sync.Mutex
 		batches := map[uint64]int{}
 		var group sync.WaitGroup
-		for i := range writers {
+		for i := range writerCount {
 			group.Go(func() {
 				e := consensustest.Revocation(fmt.Sprint("operated ", i))
 				if i == 40 {
@@ -136,7 +135,7 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 				defer mu.Unlock()
 
 				if i == 40 {
-					if codeOf(err) == "" {
+					if refusalCode(err) == "" {
 						t.Errorf("AppendEvents(an event in the future) = %+v, want a refusal", receipt)
 					}
 
@@ -152,20 +151,20 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 		}
 
 		group.Wait()
-		if got := m.View().Provinces[own].Log.Size; got != uint64(len(batches)) {
+		if got := m.View().Provinces[local].Log.Size; got != uint64(len(batches)) {
 			t.Errorf("the log holds %d batches, receipts name %d", got, len(batches))
 		}
 
-		d := m.ReadTx()
-		defer d.Close()
+		tx := m.ReadTx()
+		defer tx.Close()
 
-		for i := range writers {
+		for i := range writerCount {
 			want := 1
 			if i == 40 {
 				want = 0
 			}
 
-			entries, err := d.Events(own, "",
+			entries, err := tx.Events(local, "",
 				statuslog.KindCredential, consensustest.Revocation(fmt.Sprint("operated ", i)).Subject)
 			if err != nil || len(entries) != want {
 				t.Errorf("events of writer %d = %d, %v, want %d", i, len(entries), err, want)
@@ -189,14 +188,14 @@ func TestQueueIsBounded(t *testing.T) {
 			cfg.MaxQueuedWrites = 10
 		})
 
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
-		p := c.world.Provinces[own]
-		if err := m.PublishTrustList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
+		p := c.world.Provinces[local]
+		if err := m.PublishTrustList(t.Context(), p.NextList(addWriterAuthorities).Raw); err != nil {
 			t.Fatal(err)
 		}
 
-		c.settle()
+		c.waitForReplication()
 		const batchLanes = 2        // entries of batches in flight
 		for _, o := range c.nodes { // nothing commits from here on
 			if o != m {
@@ -209,23 +208,23 @@ func TestQueueIsBounded(t *testing.T) {
 
 		var mu sync.Mutex
 		unknown := 0
-		late := 0
-		atOnce := 0
-		begin := time.Now()
+		timedOut := 0
+		rejected := 0
+		start := time.Now()
 		var group sync.WaitGroup
 		for i := range 40 {
 			group.Go(func() {
-				_, err := m.AppendBatch(ctx, singleOf(i, 1))
+				_, err := m.AppendBatch(ctx, signWriterBatch(i, 1))
 				mu.Lock()
 				defer mu.Unlock()
 
 				switch {
 				case errors.Is(err, ErrUnknownOutcome):
 					unknown++
-				case errors.Is(err, ErrBusy) && time.Since(begin) < time.Second:
-					atOnce++
+				case errors.Is(err, ErrBusy) && time.Since(start) < time.Second:
+					rejected++
 				case errors.Is(err, ErrBusy):
-					late++
+					timedOut++
 				default:
 					t.Errorf("AppendBatch(writer %d) = %v, want busy or unknown", i, err)
 				}
@@ -239,40 +238,40 @@ func TestQueueIsBounded(t *testing.T) {
 			t.Errorf("writes with an unknown outcome = %v, want %v", unknown, batchLanes)
 		}
 
-		if late != 10 {
-			t.Errorf("writes that timed out in the queue = %d, want 10", late)
+		if timedOut != 10 {
+			t.Errorf("writes that timed out in the queue = %d, want 10", timedOut)
 		}
 
-		if atOnce != 40-10-batchLanes {
-			t.Errorf("writes rejected at once = %v, want %v", atOnce, 40-10-batchLanes)
+		if rejected != 40-10-batchLanes {
+			t.Errorf("writes rejected at once = %v, want %v", rejected, 40-10-batchLanes)
 		}
 
 		for _, o := range c.nodes {
-			c.join(o)
+			c.reconnect(o)
 		}
 
-		c.settle()
-		if got := m.View().Provinces[trust.Province(own)].Log.Size; got > batchLanes {
+		c.waitForReplication()
+		if got := m.View().Provinces[local].Log.Size; got > batchLanes {
 			t.Errorf("the log holds %d batches, want those at most that were under way", got)
 		}
 	})
 }
 
-const writers = 64
+const writerCount = 64
 
-// authorityOf names the authority of a writer.
-func authorityOf(i int) string { return fmt.Sprintf("11310000MB00%05dX", i) }
+// writerAuthority names the authority of a writer.
+func writerAuthority(i int) string { return fmt.Sprintf("11310000MB00%05dX", i) }
 
-func writerKey(i int) string { return fmt.Sprint("writer ", i) }
+func writerKeyName(i int) string { return fmt.Sprint("writer ", i) }
 
-// manyAuthorities gives each writer an authority with a status key of its own.
-func manyAuthorities(l *list.List) {
+// addWriterAuthorities gives each writer an authority with a status key of its own.
+func addWriterAuthorities(l *list.List) {
 	police := l.Anchors[1]
-	for i := range writers {
+	for i := range writerCount {
 		a := police
 		a.ID = fmt.Sprintf("writer-%02d", i)
-		a.Authority = authorityOf(i)
-		a.StatusKeys = []list.StatusKey{{Key: consensustest.Key(writerKey(i)).Public()}}
+		a.Authority = writerAuthority(i)
+		a.StatusKeys = []list.StatusKey{{Key: consensustest.Key(writerKeyName(i)).Public()}}
 		l.Anchors = append(l.Anchors, a)
 	}
 

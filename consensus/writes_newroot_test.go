@@ -28,8 +28,8 @@ import (
 // longEvaluation exceeds the timeouts of all peers, and the tolerance for jumps of the clock.
 const longEvaluation = 2 * time.Minute
 
-// holdListTurn makes each evaluation of a large list last until release is called.
-func holdListTurn(t *testing.T, source *state.ViewSource) (release func()) {
+// blockLargeListEvaluation makes each evaluation of a large list last until release is called.
+func blockLargeListEvaluation(t *testing.T, source *state.ViewSource) (release func()) {
 	return consensustest.Must(source.ListTurns.Await(t.Context(), list.MaxBytes))
 }
 
@@ -63,8 +63,9 @@ func assertNationalList(t *testing.T, view *registry.View, want *national.Docume
 	}
 }
 
-// offerFromAllPeers has 33 peers call offer at once, and checks that each of them times out.
-func offerFromAllPeers(t *testing.T, offer func(context.Context) error) {
+// assertConcurrentOffersTimeOut has 33 peers call offer at once, and checks that each of them times
+// out.
+func assertConcurrentOffersTimeOut(t *testing.T, offer func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 
@@ -99,7 +100,7 @@ func (p *countingProposer) VerifyAndCommit(
 func TestNewRootIsEvaluatedOnceAndOutlastsItsCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		assertNoError(t, m.AcceptUpdate(t.Context(), newLargeListUpdate(t, c.world)))
 
@@ -108,8 +109,8 @@ func TestNewRootIsEvaluatedOnceAndOutlastsItsCallers(t *testing.T) {
 		defer verifier.Close()
 
 		next := c.world.NextNational(addUnrelatedRoot)
-		time.AfterFunc(longEvaluation, holdListTurn(t, m.ViewSource))
-		offerFromAllPeers(t, func(ctx context.Context) error {
+		time.AfterFunc(longEvaluation, blockLargeListEvaluation(t, m.ViewSource))
+		assertConcurrentOffersTimeOut(t, func(ctx context.Context) error {
 			_, err := verifier.AcceptNationalLists(ctx, accept.NationalListsRequest{Chain: [][]byte{next.Raw}})
 			return err
 		})
@@ -131,16 +132,19 @@ func TestMirrorFinishesEvaluationsWithoutTheirCallers(t *testing.T) {
 
 		assertNoError(t, mirror.AcceptNationalLists(t.Context(), w.RawNationalLists()))
 		largeUpdate := newLargeListUpdate(t, w)
-		time.AfterFunc(longEvaluation, holdListTurn(t, mirror.ViewSource))
-		offerFromAllPeers(t, func(ctx context.Context) error { return mirror.AcceptUpdate(ctx, largeUpdate) })
+		time.AfterFunc(longEvaluation, blockLargeListEvaluation(t, mirror.ViewSource))
+		assertConcurrentOffersTimeOut(t, func(ctx context.Context) error {
+			return mirror.AcceptUpdate(ctx, largeUpdate)
+		})
+
 		time.Sleep(longEvaluation)
 		if mirror.View().Provinces[foreign].List == nil {
 			t.Fatal("the trust list was not accepted")
 		}
 
 		next := w.NextNational(addUnrelatedRoot)
-		time.AfterFunc(longEvaluation, holdListTurn(t, mirror.ViewSource))
-		offerFromAllPeers(t, func(ctx context.Context) error {
+		time.AfterFunc(longEvaluation, blockLargeListEvaluation(t, mirror.ViewSource))
+		assertConcurrentOffersTimeOut(t, func(ctx context.Context) error {
 			return mirror.AcceptNationalLists(ctx, [][]byte{next.Raw})
 		})
 
@@ -152,18 +156,18 @@ func TestMirrorFinishesEvaluationsWithoutTheirCallers(t *testing.T) {
 func TestEvaluationNeedsSignaturesAndEndsAtShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		assertNoError(t, m.AcceptUpdate(t.Context(), newLargeListUpdate(t, c.world)))
 		previous := c.world.National()
 		next := c.world.NextNational(addUnrelatedRoot)
-		holdListTurn(t, m.ViewSource) // an evaluation would never end
+		blockLargeListEvaluation(t, m.ViewSource) // an evaluation would never end
 
 		ctx, cancel := context.WithTimeout(t.Context(), longEvaluation)
 		defer cancel()
 
 		forged := consensustest.Must(next.List.Sign(consensustest.Key("a stranger")))
-		if err := m.AcceptNationalLists(ctx, [][]byte{forged}); codeOf(err) != trust.ThresholdMissed {
+		if err := m.AcceptNationalLists(ctx, [][]byte{forged}); refusalCode(err) != trust.ThresholdMissed {
 			t.Fatalf("AcceptNationalLists(a forged list) = %v, want %s", err, trust.ThresholdMissed)
 		}
 
@@ -177,7 +181,7 @@ func TestEvaluationNeedsSignaturesAndEndsAtShutdown(t *testing.T) {
 
 		c.start(m)
 		assertNationalList(t, c.leader().View(), previous)
-		assertFindingsAreCurrent(t, m.View(), own)
+		assertFindingsAreCurrent(t, m.View(), local)
 	})
 }
 
@@ -194,7 +198,7 @@ func assertFindingsAreCurrent(t *testing.T, view *registry.View, code trust.Prov
 func TestFindingsFollowTheRoots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		root := c.world.Root.Certificate
 		removeRoot := func(l *national.List) { l.Roots = l.Roots[1:] }
@@ -213,7 +217,7 @@ func TestFindingsFollowTheRoots(t *testing.T) {
 
 		for _, change := range []func(*national.List){addUnrelatedRoot, removeRoot, restoreRoot, revokeRoot} {
 			assertNoError(t, m.AcceptNationalLists(t.Context(), [][]byte{c.world.NextNational(change).Raw}))
-			assertFindingsAreCurrent(t, m.View(), own)
+			assertFindingsAreCurrent(t, m.View(), local)
 		}
 	})
 }
@@ -229,7 +233,7 @@ func (c slowContext) Done() <-chan struct{} {
 func TestUpdateGetsItsTimeAfterItsEvaluation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		p := c.world.Provinces[foreign]
 		listDoc := p.NextList(nil)
@@ -237,7 +241,8 @@ func TestUpdateGetsItsTimeAfterItsEvaluation(t *testing.T) {
 		tx := m.ReadTx()
 		defer tx.Close()
 
-		command, err := m.verifier.VerifyUpdate(slowContext{t.Context()}, tx, update(p, listDoc, 0), headDoc, listDoc)
+		update := newUpdate(p, listDoc, 0)
+		command, err := m.verifier.VerifyUpdate(slowContext{t.Context()}, tx, update, headDoc, listDoc)
 		assertNoError(t, err)
 		if got := state.CommandTime(command); got != now() {
 			t.Errorf("the command has the time %s, want %s", got, now())

@@ -21,21 +21,22 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// once has the operator sign a revocation of name under a key, through a node.
-func (m *node) once(t *testing.T, key, name string) (Receipt, error) {
+// revokeWithKey has the operator sign a revocation of name under a key, through a node.
+func (m *node) revokeWithKey(t *testing.T, key, name string) (Receipt, error) {
 	t.Helper()
-	return m.AppendEventsOnce(t.Context(), consensustest.Labour, key, revokedNow(name))
+	return m.AppendEventsOnce(t.Context(), consensustest.Labour, key, immediateRevocation(name))
 }
 
-// revokedNow is a revocation that takes effect when it is signed.
-func revokedNow(name string) []statuslog.Event {
+// immediateRevocation is a revocation that takes effect when it is signed.
+func immediateRevocation(name string) []statuslog.Event {
 	e := consensustest.Revocation(name)
 	e.Effective = 0
 	return []statuslog.Event{e}
 }
 
-// checkOnce fails the test unless a receipt is the one that was given before, apart from the index.
-func checkOnce(t *testing.T, what string, got Receipt, err error, want Receipt) {
+// assertSameReceipt fails the test unless a receipt is the one that was given before, apart from
+// the index.
+func assertSameReceipt(t *testing.T, what string, got Receipt, err error, want Receipt) {
 	t.Helper()
 	if err != nil {
 		t.Fatalf("%s: AppendEventsOnce(repeated) = %v, want the receipt %+v", what, err, want)
@@ -51,13 +52,13 @@ func checkOnce(t *testing.T, what string, got Receipt, err error, want Receipt) 
 	}
 }
 
-// told returns a node's entries for a subject.
-func (m *node) told(t *testing.T, name string) []statuslog.Entry {
+// eventsAbout returns a node's entries for a subject.
+func (m *node) eventsAbout(t *testing.T, name string) []statuslog.Entry {
 	t.Helper()
-	d := m.ReadTx()
-	defer d.Close()
+	tx := m.ReadTx()
+	defer tx.Close()
 
-	entries, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revocation(name).Subject)
+	entries, err := tx.Events(local, "", statuslog.KindCredential, consensustest.Revocation(name).Subject)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,24 +71,24 @@ func (m *node) told(t *testing.T, name string) []statuslog.Entry {
 func TestAppendOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
-		f := c.follower()
-		first, err := f.once(t, "key 1 is no key", "a")
-		if codeOf(err) != trust.Malformed {
+		c.publishInitialLists()
+		follower := c.follower()
+		first, err := follower.revokeWithKey(t, "key 1 is no key", "a")
+		if refusalCode(err) != trust.Malformed {
 			t.Errorf("AppendEventsOnce(a key with blanks) = %+v, %v, want %s", first, err, trust.Malformed)
 		}
 
-		if _, err := f.once(t, strings.Repeat("k", 65), "a"); codeOf(err) != trust.Malformed {
+		if _, err := follower.revokeWithKey(t, strings.Repeat("k", 65), "a"); refusalCode(err) != trust.Malformed {
 			t.Errorf("AppendEventsOnce(a key of 65 bytes) = %v, want %s", err, trust.Malformed)
 		}
 
-		_, err = f.AppendEventsOnce(t.Context(), consensustest.Labour, "empty", nil)
-		if codeOf(err) != trust.Malformed {
+		_, err = follower.AppendEventsOnce(t.Context(), consensustest.Labour, "empty", nil)
+		if refusalCode(err) != trust.Malformed {
 			t.Errorf("AppendEventsOnce(no events) = %v, want %s", err, trust.Malformed)
 		}
 
 		key := strings.Repeat("k", 64)
-		first, err = f.once(t, key, "a")
+		first, err = follower.revokeWithKey(t, key, "a")
 		if err != nil {
 			t.Fatalf("AppendEventsOnce() = %v, want nil", err)
 		}
@@ -104,34 +105,34 @@ func TestAppendOnce(t *testing.T) {
 			t.Fatalf("Number = %d, want 1", first.Number)
 		}
 
-		if e := f.told(t, "a"); len(e) != 1 || e[0].Effective != e[0].Recorded {
-			t.Errorf("events = %+v, want one that speaks from when it was signed", e)
+		if e := follower.eventsAbout(t, "a"); len(e) != 1 || e[0].Effective != e[0].Recorded {
+			t.Errorf("events = %+v, want one that takes effect when it was signed", e)
 		}
 
 		for _, m := range c.nodes {
 			time.Sleep(3 * time.Second)
-			again, err := m.once(t, key, "a")
-			checkOnce(t, m.id, again, err, first)
-			if got, err := m.once(t, key, "b"); codeOf(err) != trust.KeyReused {
+			again, err := m.revokeWithKey(t, key, "a")
+			assertSameReceipt(t, m.id, again, err, first)
+			if got, err := m.revokeWithKey(t, key, "b"); refusalCode(err) != trust.KeyReused {
 				t.Errorf("AppendEventsOnce(other events) on %s = %+v, %v, want %s", m.id, got, err, trust.KeyReused)
 			}
 		}
 
-		late := revokedNow("b")
+		late := immediateRevocation("b")
 		late[0].Effective = now() + 3600
-		_, err = f.AppendEventsOnce(t.Context(), consensustest.Labour, "late", late)
-		if codeOf(err) != trust.FromFuture {
+		_, err = follower.AppendEventsOnce(t.Context(), consensustest.Labour, "late", late)
+		if refusalCode(err) != trust.FromFuture {
 			t.Errorf("AppendEventsOnce(from the future) = %v, want %s", err, trust.FromFuture)
 		}
 
-		if second, err := f.once(t, "late", "b"); err != nil || second.Number != 2 {
+		if second, err := follower.revokeWithKey(t, "late", "b"); err != nil || second.Number != 2 {
 			t.Errorf("AppendEventsOnce(the key of what was refused) = %+v, %v, want batch 2", second, err)
 		}
 
 		// A leader that did not know of the key when it signed learns it from the state.
 		leader := c.leader()
 		batch := statuslog.Batch{
-			Province:  own,
+			Province:  local,
 			Authority: consensustest.Labour,
 			Number:    3,
 			Time:      now(),
@@ -145,14 +146,14 @@ func TestAppendOnce(t *testing.T) {
 		}
 		reply, err := leader.leader.Proposer.Propose(t.Context(), command)
 		if err != nil || reply.Outcome != state.Stale {
-			t.Errorf("proposing under a used key = %+v, %v, want it answered as moved", reply, err)
+			t.Errorf("proposing under a used key = %+v, %v, want a stale outcome", reply, err)
 		}
 
-		if got := f.View().Provinces[own].Log.Size; got != 2 {
+		if got := follower.View().Provinces[local].Log.Size; got != 2 {
 			t.Errorf("log size = %d, want 2", got)
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
@@ -161,18 +162,18 @@ func TestAppendOnce(t *testing.T) {
 func TestOnceMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		receipts := map[string]Receipt{}
 		batches := map[uint64]bool{}
 		reused := 0
 		var mu sync.Mutex
 		var group sync.WaitGroup
-		for i := range writers {
+		for i := range writerCount {
 			group.Go(func() {
 				name := fmt.Sprint("w", i/2) // each request twice
-				events := append(revokedNow(name), revokedNow(name+" too")...)
+				events := append(immediateRevocation(name), immediateRevocation(name+" too")...)
 				if i == 7 {
-					events = revokedNow("other") // under the key of another's
+					events = immediateRevocation("other") // under the key of another's
 				}
 
 				r, err := c.nodes[i%3].AppendEventsOnce(
@@ -184,7 +185,7 @@ func TestOnceMerged(t *testing.T) {
 				mu.Lock()
 				defer mu.Unlock()
 
-				if codeOf(err) == trust.KeyReused && i/2 == 3 {
+				if refusalCode(err) == trust.KeyReused && i/2 == 3 {
 					reused++
 					return
 				}
@@ -213,12 +214,12 @@ func TestOnceMerged(t *testing.T) {
 		}
 
 		for name, r := range receipts {
-			if name == "w3" && len(c.nodes[0].told(t, "other")) == 1 {
+			if name == "w3" && len(c.nodes[0].eventsAbout(t, "other")) == 1 {
 				continue // the other request was first
 			}
 
 			for i, subject := range []string{name, name + " too"} {
-				e := c.nodes[0].told(t, subject)
+				e := c.nodes[0].eventsAbout(t, subject)
 				if len(e) != 1 ||
 					e[0].Ref != (statuslog.EventRef{Position: r.Position, Index: r.FirstEvent + uint32(i)}) {
 					t.Errorf("events of %s = %+v, want one at %d/%d", subject, e, r.Position, r.FirstEvent+uint32(i))
@@ -230,29 +231,29 @@ func TestOnceMerged(t *testing.T) {
 			}
 		}
 
-		if len(batches) > writers/4 {
-			t.Errorf("number of batches in the receipts = %d, want at most %d", len(batches), writers/4)
+		if len(batches) > writerCount/4 {
+			t.Errorf("number of batches in the receipts = %d, want at most %d", len(batches), writerCount/4)
 		}
 
-		if uint64(len(batches)) != c.nodes[0].View().Provinces[own].Log.Size {
+		if uint64(len(batches)) != c.nodes[0].View().Provinces[local].Log.Size {
 			t.Errorf("the receipts name %d batches, but the log has %d",
-				len(batches), c.nodes[0].View().Provinces[own].Log.Size)
+				len(batches), c.nodes[0].View().Provinces[local].Log.Size)
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
-// A lossy link delivers the request and loses the response.
-type lossy struct {
+// A lossyLink delivers requests, but drops a number of responses.
+type lossyLink struct {
 	transport.Link
-	lose *int
+	responsesToDrop *int
 }
 
-func (l *lossy) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
+func (l *lossyLink) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	answer, err := l.Link.Call(ctx, to, kind, request)
-	if *l.lose > 0 && err == nil {
-		*l.lose--
+	if *l.responsesToDrop > 0 && err == nil {
+		*l.responsesToDrop--
 		return nil, errors.New("the answer was lost")
 	}
 
@@ -262,24 +263,24 @@ func (l *lossy) Call(ctx context.Context, to, kind string, request []byte) ([]by
 // After a lost response the node retries only if there is a key, and the events take effect once.
 func TestOnceAfterALostResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		lose := 0
-		c := startCluster(t, 3, func(cfg *Config) { cfg.Link = &lossy{cfg.Link, &lose} })
-		c.begin()
-		f := c.follower()
-		c.settle()
-		lose = 2
-		r, err := f.once(t, "lost", "a")
-		if err != nil || lose != 0 {
+		responsesToDrop := 0
+		c := startCluster(t, 3, func(cfg *Config) { cfg.Link = &lossyLink{cfg.Link, &responsesToDrop} })
+		c.publishInitialLists()
+		follower := c.follower()
+		c.waitForReplication()
+		responsesToDrop = 2
+		r, err := follower.revokeWithKey(t, "lost", "a")
+		if err != nil || responsesToDrop != 0 {
 			t.Fatalf("AppendEventsOnce() = %+v, %v with %d answers still to lose, want a receipt after two",
-				r, err, lose)
+				r, err, responsesToDrop)
 		}
 
-		if n := len(f.told(t, "a")); n != 1 {
+		if n := len(follower.eventsAbout(t, "a")); n != 1 {
 			t.Errorf("%d events, want 1", n)
 		}
 
-		lose = 1
-		if _, err := f.once(t, "", "b"); !errors.Is(err, ErrUnknownOutcome) {
+		responsesToDrop = 1
+		if _, err := follower.revokeWithKey(t, "", "b"); !errors.Is(err, ErrUnknownOutcome) {
 			t.Errorf("AppendEventsOnce(no key) = %v, want ErrUnknownOutcome", err)
 		}
 	})
@@ -290,12 +291,12 @@ func TestOnceAfterALostResponse(t *testing.T) {
 func TestOnceAcrossLeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		for round := range 6 {
 			name := fmt.Sprint("round ", round)
 			key := fmt.Sprint("round-", round)
 			old := c.leader()
-			c.settle()
+			c.waitForReplication()
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			var group sync.WaitGroup
 			if round%2 == 0 {
@@ -303,7 +304,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			}
 
 			group.Go(func() {
-				_, err := old.AppendEventsOnce(ctx, consensustest.Labour, key, revokedNow(name))
+				_, err := old.AppendEventsOnce(ctx, consensustest.Labour, key, immediateRevocation(name))
 				if round%2 == 0 && err == nil {
 					t.Errorf("AppendEventsOnce() on a leader that is cut off = nil, want an error")
 				}
@@ -313,21 +314,21 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			cancel()
 			c.disconnect(old)
 			next := c.leader()
-			first, err := next.once(t, key, name)
+			first, err := next.revokeWithKey(t, key, name)
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			c.join(old)
-			c.settle()
-			again, err := old.once(t, key, name)
-			checkOnce(t, name, again, err, first)
-			if n := len(old.told(t, name)); n != 1 {
+			c.reconnect(old)
+			c.waitForReplication()
+			again, err := old.revokeWithKey(t, key, name)
+			assertSameReceipt(t, name, again, err, first)
+			if n := len(old.eventsAbout(t, name)); n != 1 {
 				t.Errorf("%s: %d events, want 1", name, n)
 			}
 		}
 
-		c.checkEqual()
+		c.assertStatesEqual()
 	})
 }
 
@@ -340,35 +341,28 @@ func TestOnceSurvives(t *testing.T) {
 			cfg.TrailingLogs = 2
 		})
 
-		c.begin()
-		away := c.follower()
-		c.settle()
-		c.disconnect(away)
-		first, err := c.leader().once(t, "kept", "a")
+		c.publishInitialLists()
+		lagging := c.follower()
+		c.waitForReplication()
+		c.disconnect(lagging)
+		first, err := c.leader().revokeWithKey(t, "kept", "a")
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		for n := range uint64(30) {
-			_, err := c.leader().AppendBatch(
-				t.Context(),
-				c.world.Provinces[own].SignBatch(n+1, consensustest.Revocation(fmt.Sprint(n))),
-			)
-			if err != nil {
-				t.Fatal(err)
-			}
-
+			c.revoke(n+1, fmt.Sprint(n))
 			time.Sleep(200 * time.Millisecond)
 		}
 
-		c.join(away)
-		c.settle()
-		if away.replica.Store().RestoreCount() == 0 {
+		c.reconnect(lagging)
+		c.waitForReplication()
+		if lagging.replica.Store().RestoreCount() == 0 {
 			t.Fatalf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 
-		again, err := away.once(t, "kept", "a")
-		checkOnce(t, "after a snapshot", again, err, first)
+		again, err := lagging.revokeWithKey(t, "kept", "a")
+		assertSameReceipt(t, "after a snapshot", again, err, first)
 		for _, m := range c.nodes {
 			c.stop(m)
 		}
@@ -377,21 +371,21 @@ func TestOnceSurvives(t *testing.T) {
 			c.start(m)
 		}
 
-		again, err = c.leader().once(t, "kept", "a")
-		checkOnce(t, "after a restart of all", again, err, first)
-		c.checkEqual()
+		again, err = c.leader().revokeWithKey(t, "kept", "a")
+		assertSameReceipt(t, "after a restart of all", again, err, first)
+		c.assertStatesEqual()
 	})
 
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
-		first, err := m.once(t, "kept", "a")
+		first, err := m.revokeWithKey(t, "kept", "a")
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		saved := backupOf(t, m)
+		saved := takeBackup(t, m)
 		c.stop(m)
 		m.logs = raft.NewInmemStore()
 		_, err = repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{
@@ -403,18 +397,24 @@ func TestOnceSurvives(t *testing.T) {
 		}
 
 		c.start(m)
-		c.awaitRecovery()
-		again, err := m.once(t, "kept", "a")
+		c.waitForRecovery()
+		again, err := m.revokeWithKey(t, "kept", "a")
 		first.RaftIndex = 0 // the Raft log began again
-		checkOnce(t, "after a restore", again, err, first)
-		if n := len(m.told(t, "a")); n != 1 {
+		assertSameReceipt(t, "after a restore", again, err, first)
+		if n := len(m.eventsAbout(t, "a")); n != 1 {
 			t.Errorf("%d events after a restore, want 1", n)
 		}
 	})
 }
 
-// rows counts what a node keeps in a table.
-func (m *node) rows(t *testing.T, table byte) int {
+// The key prefixes of the tables for idempotency keys; see package store.
+const (
+	keyTable   = 'k'
+	queueTable = 'o'
+)
+
+// countRows counts what a node keeps in a table.
+func (m *node) countRows(t *testing.T, table byte) int {
 	t.Helper()
 	v, err := m.replica.Store().View()
 	if err != nil {
@@ -438,9 +438,9 @@ func (m *node) rows(t *testing.T, table byte) int {
 func TestKeysAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
-		first, err := m.once(t, "old", "a")
+		first, err := m.revokeWithKey(t, "old", "a")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -449,21 +449,21 @@ func TestKeysAreForgotten(t *testing.T) {
 		time.Sleep(24*time.Hour - time.Minute)
 		c.start(m)
 		c.leader()
-		again, err := m.once(t, "old", "a")
-		checkOnce(t, "within a day", again, err, first)
+		again, err := m.revokeWithKey(t, "old", "a")
+		assertSameReceipt(t, "within a day", again, err, first)
 		time.Sleep(2 * time.Minute)
-		if got := m.rows(t, 'k'); got != 1 {
+		if got := m.countRows(t, keyTable); got != 1 {
 			t.Errorf("%d keys are kept, want 1: only a write forgets", got)
 		}
 
 		for i := range 3 {
-			if _, err := m.once(t, fmt.Sprint("new-", i), fmt.Sprint("b", i)); err != nil {
+			if _, err := m.revokeWithKey(t, fmt.Sprint("new-", i), fmt.Sprint("b", i)); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		keys := m.rows(t, 'k')
-		queue := m.rows(t, 'o')
+		keys := m.countRows(t, keyTable)
+		queue := m.countRows(t, queueTable)
 		if keys != 3 {
 			t.Errorf("number of keys = %d, want 3", keys)
 		}
@@ -472,7 +472,7 @@ func TestKeysAreForgotten(t *testing.T) {
 			t.Errorf("number of queue rows = %d, want 4", queue)
 		}
 
-		repeated, err := m.once(t, "old", "a")
+		repeated, err := m.revokeWithKey(t, "old", "a")
 		if err != nil || repeated.Position == first.Position {
 			t.Errorf("AppendEventsOnce(a forgotten key) = %+v, %v, want another receipt than %+v", repeated, err, first)
 		}
@@ -483,22 +483,22 @@ func TestKeysAreForgotten(t *testing.T) {
 func TestOperatorBatchFromOutside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
-		c.begin()
+		c.publishInitialLists()
 		m := c.leader()
 		b := statuslog.Batch{
-			Province:  own,
+			Province:  local,
 			Authority: consensustest.Labour,
 			Number:    1,
 			Time:      now(),
 			Operator:  true,
 			Events:    []statuslog.Event{consensustest.Revocation("a")},
 		}
-		signed := consensustest.Must(b.Sign(c.world.Provinces[own].OperatorKey()))
-		if r, err := m.AppendBatch(t.Context(), signed); codeOf(err) != trust.UnknownKey {
+		signed := consensustest.Must(b.Sign(c.world.Provinces[local].OperatorKey()))
+		if r, err := m.AppendBatch(t.Context(), signed); refusalCode(err) != trust.UnknownKey {
 			t.Errorf("AppendBatch(signed by the operator) = %+v, %v, want %s", r, err, trust.UnknownKey)
 		}
 
-		if got := m.View().Provinces[own].Log.Size; got != 0 {
+		if got := m.View().Provinces[local].Log.Size; got != 0 {
 			t.Errorf("log size = %d, want 0", got)
 		}
 	})

@@ -57,7 +57,7 @@ func officerOfToken(token string) state.Officer {
 // sampleRequests states a second time, independently of the table, which tokens each request
 // accepts and whether it is sent again.
 var sampleRequests = []struct {
-	q          any
+	request    any
 	tokens     []string
 	idempotent bool
 }{
@@ -96,9 +96,9 @@ var sampleRequests = []struct {
 	{commitIndexRequest{}, allTokens, true},
 }
 
-// closedRegistry returns a node that authorizes requests and then answers ErrNoLeader, so that no
+// newClosedRegistry returns a node that authorizes requests and then answers ErrNoLeader, so that no
 // handler runs.
-func closedRegistry(cfg Config) *Registry {
+func newClosedRegistry(cfg Config) *Registry {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	core := replica.New(cfg)
 	core.Supervisor().Drain(time.Second)
@@ -108,8 +108,8 @@ func closedRegistry(cfg Config) *Registry {
 }
 
 // forwardOnce sends q as a member would, but without its checks and retries.
-func forwardOnce(ctx context.Context, link transport.Link, to string, q any) (state.Reply, error) {
-	return forwardToLeader(ctx, link, to, consensustest.Must(specFor(q)), q)
+func forwardOnce(ctx context.Context, link transport.Link, to string, request any) (state.Reply, error) {
+	return forwardToLeader(ctx, link, to, consensustest.Must(specFor(request)), request)
 }
 
 // A directLink delivers every call to one node.
@@ -119,8 +119,8 @@ func (l directLink) Call(ctx context.Context, _, kind string, request []byte) ([
 	return l.to.replica.Endpoint().Handlers().Serve(ctx, "n2", kind, request)
 }
 
-// A request is the struct that an exported method of the verifier, the manager or the operator
-// takes after its context.
+// Every request type has exactly one row in requestSpecs. A request is the struct that an exported
+// method of the verifier, the manager or the event signer takes after its context.
 func TestEveryRequestHasARow(t *testing.T) {
 	unseen := map[reflect.Type]bool{}
 	numbers := map[uint8]bool{0: true} // an empty envelope must select no row
@@ -156,24 +156,25 @@ func TestEveryRequestHasARow(t *testing.T) {
 		t.Errorf("found no handler of %s: the test looks in the wrong place", body)
 	}
 
-	_, err := closedRegistry(Config{}).submit(t.Context(), &state.ResetTime{})
+	_, err := newClosedRegistry(Config{}).submit(t.Context(), &state.ResetTime{})
 	if err == nil || !strings.Contains(err.Error(), "unknown request type") {
 		t.Errorf("submit(a command without a row) = %v, want an error about the unknown type", err)
 	}
 }
 
+// The leader accepts each forwarded request only with the tokens that sampleRequests lists for it.
 func TestEveryRowChecksItsSender(t *testing.T) {
 	cfg := Config{
 		Dir:           "data",
 		FS:            vfs.NewMem(),
 		NodeID:        "n1",
-		LocalProvince: own,
+		LocalProvince: local,
 		Pin:           trust.Digest{1},
 		BindAddr:      "127.0.0.1:0",
 	}
-	withoutTokens := closedRegistry(cfg)
+	withoutTokens := newClosedRegistry(cfg)
 	permitTestTokens(&cfg)
-	r := closedRegistry(cfg)
+	r := newClosedRegistry(cfg)
 	r.network = members.OpenNetwork(r.replica, members.NetworkConfig{
 		Config:  r.cfg,
 		DataDir: consensustest.Must(replica.ClaimDataDir(r.cfg)),
@@ -183,11 +184,11 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 
 	withoutTokens.network = r.network
 
-	accepts := func(r *Registry, token string, q any) bool {
-		_, err := forwardOnce(WithAccessToken(t.Context(), token), directLink{r}, "n1", q)
+	isAuthorized := func(r *Registry, token string, request any) bool {
+		_, err := forwardOnce(WithAccessToken(t.Context(), token), directLink{r}, "n1", request)
 		_, refused := trust.AsRefusal(err)
 		if !refused && !errors.Is(err, ErrNoLeader) {
-			t.Fatalf("forwarding %T%+[1]v = %v, want a refusal or ErrNoLeader", q, err)
+			t.Fatalf("forwarding %T%+[1]v = %v, want a refusal or ErrNoLeader", request, err)
 		}
 
 		return !refused
@@ -195,21 +196,22 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 
 	tested := map[uint8]bool{}
 	for _, s := range sampleRequests {
-		row := consensustest.Must(specFor(s.q))
+		row := consensustest.Must(specFor(s.request))
 		tested[row.number] = true
 		for _, token := range allTokens {
-			if got, want := accepts(r, token, s.q), slices.Contains(s.tokens, token); got != want {
-				t.Errorf("%T%+[1]v with the token %q: accepted = %v, want %v", s.q, token, got, want)
+			if got, want := isAuthorized(r, token, s.request), slices.Contains(s.tokens, token); got != want {
+				t.Errorf("%T%+[1]v with the token %q: accepted = %v, want %v", s.request, token, got, want)
 			}
 
-			if got, want := accepts(withoutTokens, token, s.q), slices.Contains(s.tokens, noToken); got != want {
+			want := slices.Contains(s.tokens, noToken)
+			if got := isAuthorized(withoutTokens, token, s.request); got != want {
 				t.Errorf("%T%+[1]v with the token %q, on a leader without tokens: accepted = %v, want %v",
-					s.q, token, got, want)
+					s.request, token, got, want)
 			}
 		}
 
-		if got := row.isIdempotent(s.q); got != s.idempotent {
-			t.Errorf("%T%+[1]v: idempotent = %v, want %v", s.q, got, s.idempotent)
+		if got := row.isIdempotent(s.request); got != s.idempotent {
+			t.Errorf("%T%+[1]v: idempotent = %v, want %v", s.request, got, s.idempotent)
 		}
 	}
 

@@ -15,44 +15,45 @@ import (
 func TestListThatEmptiesItselfIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		c.begin()
+		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
-		accept := func(change func(*list.List)) string {
+		acceptListAndReadDropped := func(change func(*list.List)) string {
 			t.Helper()
 			time.Sleep(time.Second)
 			l := p.NextList(change)
 			p.NextHead(now(), nil)
-			if err := c.follower().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			if err := c.follower().AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
 
-			c.checkEqual()
+			c.assertStatesEqual()
 			return c.leader().View().Provinces[foreign].DroppedEntries
 		}
 
-		if got := accept(nil); got != "" {
-			t.Errorf("Shrunk after the first list = %q, want nothing", got)
+		if got := acceptListAndReadDropped(nil); got != "" {
+			t.Errorf("DroppedEntries after the first list = %q, want nothing", got)
 		}
 
-		whole := p.Lists[0].Anchors
-		if got := accept(func(l *list.List) { l.Anchors = nil }); !strings.Contains(got, "anchor labour was removed") {
-			t.Errorf("Shrunk after an empty list = %q, want the first anchor that vanished", got)
+		allAnchors := p.Lists[0].Anchors
+		dropped := acceptListAndReadDropped(func(l *list.List) { l.Anchors = nil })
+		if !strings.Contains(dropped, "anchor labour was removed") {
+			t.Errorf("DroppedEntries after an empty list = %q, want the first anchor that vanished", dropped)
 		}
 
-		got := accept(func(l *list.List) { l.Anchors = whole[1:] })
+		got := acceptListAndReadDropped(func(l *list.List) { l.Anchors = allAnchors[1:] })
 		if !strings.Contains(got, "trust list 3 against 1") {
-			t.Errorf("Shrunk after half of it is back = %q, want list 3 compared with list 1", got)
+			t.Errorf("DroppedEntries after half of it is back = %q, want list 3 compared with list 1", got)
 		}
 
 		c.stop(c.nodes[0])
 		c.start(c.nodes[0])
-		if got := accept(func(l *list.List) { l.Anchors = whole }); got != "" {
-			t.Errorf("Shrunk after all is back = %q, want nothing", got)
+		if got := acceptListAndReadDropped(func(l *list.List) { l.Anchors = allAnchors }); got != "" {
+			t.Errorf("DroppedEntries after all is back = %q, want nothing", got)
 		}
 
-		own := c.world.Provinces[own]
-		empty := own.NextList(func(l *list.List) { l.Anchors = nil })
-		if got := codeOf(c.leader().PublishTrustList(t.Context(), empty.Raw)); got != trust.WrongSuccession {
+		localProvince := c.world.Provinces[local]
+		empty := localProvince.NextList(func(l *list.List) { l.Anchors = nil })
+		if got := refusalCode(c.leader().PublishTrustList(t.Context(), empty.Raw)); got != trust.WrongSuccession {
 			t.Errorf("PublishTrustList(own list without anchors) = %q, want %q", got, trust.WrongSuccession)
 		}
 	})

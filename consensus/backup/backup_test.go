@@ -24,13 +24,13 @@ func FuzzReadLabel(f *testing.F) {
 			return
 		}
 
-		again, err := l.encode()
+		encoded, err := l.encode()
 		if err != nil {
-			t.Fatalf("bytes() of what was read = %v, want no error", err)
+			t.Fatalf("encode() of what was read = %v, want no error", err)
 		}
 
-		if back, err := ReadLabel(io.MultiReader(bytes.NewReader(again))); err != nil || back != l {
-			t.Errorf("ReadLabel(what was read and written) = %+v, %v; want %+v", back, err, l)
+		if decoded, err := ReadLabel(io.MultiReader(bytes.NewReader(encoded))); err != nil || decoded != l {
+			t.Errorf("ReadLabel(what was read and written) = %+v, %v; want %+v", decoded, err, l)
 		}
 	})
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// An encrypted backup can be restored, unless it was modified, truncated or replaced by a plain
+// one.
 func TestEncryptedBackup(t *testing.T) {
 	keys := trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(rand.Reader))))
 	log := slog.New(slog.DiscardHandler)
@@ -98,6 +100,8 @@ func TestSaveReportsItsVerification(t *testing.T) {
 	}
 }
 
+// Usage records in a backup can be read back, are encrypted if there is a key, and are checked for
+// corruption.
 func TestRecordsInABackup(t *testing.T) {
 	records := bytes.Repeat([]byte("a record. "), 20_000)
 	log := slog.New(slog.DiscardHandler)

@@ -31,12 +31,12 @@ func BenchmarkSnapshots(b *testing.B) {
 			for _, s := range steps {
 				b.Run("step="+s.name, func(b *testing.B) {
 					if s.prepare != nil {
-						check(b, s.prepare())
+						assertNoError(b, s.prepare())
 					}
 
 					before := cpuTime()
 					for b.Loop() {
-						check(b, s.run())
+						assertNoError(b, s.run())
 					}
 
 					b.ReportMetric(float64(b.N)*size/1e6/(cpuTime()-before).Seconds(), "MB/cpu-s")
@@ -74,13 +74,13 @@ func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size 
 	fillRandom(t, cfg, mib)
 	if cipher != "plain" {
 		cfg.Keys = trusttest.Must(atrest.NewKeys(trusttest.NewKey()))
-		check(t, cfg.CryptDatabase().Encrypt(cfg.Dir, true))
+		assertNoError(t, cfg.CryptDatabase().Encrypt(cfg.Dir, true))
 	}
 
 	open := func(name string) *store.Store {
 		cfg.Dir = filepath.Join(dir, name)
 		s := trusttest.Must(store.Open(cfg))
-		t.Cleanup(func() { check(t, s.Close()) })
+		t.Cleanup(func() { assertNoError(t, s.Close()) })
 		return s
 	}
 
@@ -126,7 +126,7 @@ func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size 
 // fillRandom creates a plain state, because Fill does not encrypt.
 func fillRandom(t testing.TB, cfg store.Config, mib uint32) {
 	s := trusttest.Must(store.Open(cfg))
-	check(t, cmp.Or(s.IngestSorted("random", func(put func(key, value []byte)) {
+	assertNoError(t, cmp.Or(s.IngestSorted("random", func(put func(key, value []byte)) {
 		value := make([]byte, 1<<10)
 		for i := range mib << 10 {
 			rand.Read(value)
@@ -141,7 +141,7 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-func check(t testing.TB, err error) {
+func assertNoError(t testing.TB, err error) {
 	if err != nil {
 		t.Helper()
 		t.Fatal(err)

@@ -14,18 +14,18 @@ import (
 
 // The backup or the operator defines the members of a restored cluster, never the configuration.
 func TestRestoredMembers(t *testing.T) {
-	held := raft.Configuration{Servers: []raft.Server{
+	backedUp := raft.Configuration{Servers: []raft.Server{
 		{ID: "n1", Address: "a:1"}, {ID: "n2", Address: "b:1"}, {ID: "n3", Address: "c:1", Suffrage: raft.Nonvoter},
 	}}
 	for _, test := range []struct {
-		name  string
-		given []replica.Member
-		want  []raft.Server
-		gone  []string
+		name    string
+		given   []replica.Member
+		want    []raft.Server
+		removed []string
 	}{
-		{"one is gone", []replica.Member{{ID: "n1"}, {ID: "n2"}}, held.Servers[:2], []string{"n3"}},
+		{"one is gone", []replica.Member{{ID: "n1"}, {ID: "n2"}}, backedUp.Servers[:2], []string{"n3"}},
 		{"one has moved", []replica.Member{{ID: "n1", Address: "d:1"}, {ID: "n2"}, {ID: "n3"}},
-			[]raft.Server{{ID: "n1", Address: "d:1"}, held.Servers[1], held.Servers[2]}, nil},
+			[]raft.Server{{ID: "n1", Address: "d:1"}, backedUp.Servers[1], backedUp.Servers[2]}, nil},
 		{"all are new", []replica.Member{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}},
 			[]raft.Server{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}}, []string{"n1", "n2", "n3"}},
 		{"nobody knows where", []replica.Member{{ID: "n1"}, {ID: "n4"}}, nil, nil},
@@ -33,7 +33,7 @@ func TestRestoredMembers(t *testing.T) {
 		{"one twice", []replica.Member{{ID: "n1"}, {ID: "n1", Address: "d:1"}}, nil, nil},
 		{"nobody with a vote", []replica.Member{{ID: "n3"}}, nil, nil},
 	} {
-		next, gone, err := replaceMembers(held, test.given)
+		next, removed, err := replaceMembers(backedUp, test.given)
 		if test.want == nil {
 			if !errors.Is(err, ErrRestoreRefused) {
 				t.Errorf("%s: replaceMembers() = %v, want ErrRestoreRefused", test.name, err)
@@ -50,8 +50,8 @@ func TestRestoredMembers(t *testing.T) {
 			t.Errorf("%s: servers = %v, want %v", test.name, next.Servers, test.want)
 		}
 
-		if !slices.Equal(gone, test.gone) {
-			t.Errorf("%s: removed members = %v, want %v", test.name, gone, test.gone)
+		if !slices.Equal(removed, test.removed) {
+			t.Errorf("%s: removed members = %v, want %v", test.name, removed, test.removed)
 		}
 	}
 }

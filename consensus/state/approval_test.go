@@ -15,7 +15,7 @@ const farAhead = later + 2*minExpiryNotice
 func licenceEvent(status statuslog.Status, effectiveAt, expiresAt trust.Time) statuslog.Event {
 	return statuslog.Event{
 		Kind:      statuslog.KindCredential,
-		Subject:   numbered(1),
+		Subject:   numberedSubject(1),
 		Status:    status,
 		Effective: effectiveAt,
 		Expires:   expiresAt,
@@ -30,10 +30,10 @@ func TestExemptionFromApproval(t *testing.T) {
 	const (
 		exempt   = "outside the allowance"
 		counted  = "within the allowance"
-		approved = "needs approval"
+		approval = "needs approval"
 	)
 	type entries = []statuslog.Entry
-	pin := *statement.PinEvent(numbered(1), statuslog.State{})
+	pin := *statement.PinEvent(numberedSubject(1), statuslog.State{})
 	suspension := licenceEvent(statuslog.StatusSuspended, later-2, 0)
 	reinstatement := licenceEvent(statuslog.StatusValid, later-1, 0)
 	revocation := licenceEvent(statuslog.StatusRevoked, later-1, 0)
@@ -62,19 +62,19 @@ func TestExemptionFromApproval(t *testing.T) {
 		"a pin":                           {nil, pin, 1, counted},
 		"a first state from now":          {nil, reinstatement, 1, counted},
 		"a first date from now":           {nil, dateFromNow, 1, counted},
-		"the same with several keys":      {nil, dateFromNow, 2, approved},
-		"a renewal":                       {entries{{Event: listingUntil(later - 1)}}, dateFromNow, 1, approved},
-		"a date after permanent":          {entries{{Event: listingUntil(statuslog.NoExpiry)}}, listing, 1, approved},
-		"a date that lifts a suspension":  {entries{{Event: suspension}}, dateFromNow, 1, approved},
-		"a date of a revoked licence":     {entries{{Event: revocation}}, listing, 1, approved},
-		"a date after a void date":        {entries{{Event: listingUntil(later), Void: true}}, listing, 1, approved},
-		"a date after a void suspension":  {entries{{Event: suspension, Void: true}}, dateFromNow, 1, approved},
-		"a listing that corrects another": {reinstated, correction, 1, approved},
+		"the same with several keys":      {nil, dateFromNow, 2, approval},
+		"a renewal":                       {entries{{Event: listingUntil(later - 1)}}, dateFromNow, 1, approval},
+		"a date after permanent":          {entries{{Event: listingUntil(statuslog.NoExpiry)}}, listing, 1, approval},
+		"a date that lifts a suspension":  {entries{{Event: suspension}}, dateFromNow, 1, approval},
+		"a date of a revoked licence":     {entries{{Event: revocation}}, listing, 1, approval},
+		"a date after a void date":        {entries{{Event: listingUntil(later), Void: true}}, listing, 1, approval},
+		"a date after a void suspension":  {entries{{Event: suspension, Void: true}}, dateFromNow, 1, approval},
+		"a listing that corrects another": {reinstated, correction, 1, approval},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := counted
 			if NeedsApproval(c.event, c.history, c.keyCount) {
-				got = approved
+				got = approval
 			} else if IsExemptFromAllowance(c.event, c.history, later) {
 				got = exempt
 			}
@@ -87,27 +87,35 @@ func TestExemptionFromApproval(t *testing.T) {
 }
 
 func TestListingsLeaveTheAllowanceToSuspensions(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	r.publish(func(l *list.List) { l.ApprovalAbove = 1 }, later)
-	batch := func(number uint64, events ...statuslog.Event) any {
+	r := newReplicaWithOneBatch(t)
+	r.publishList(func(l *list.List) { l.ApprovalAbove = 1 }, later)
+	appendCommand := func(number uint64, events ...statuslog.Event) any {
 		signed := r.world.Provinces[consensustest.LocalProvince].SignBatch(number, events...)
 		return &AppendEvents{Now: later, SignedBatch: signed, Parts: []BatchPart{{EventCount: uint32(len(events))}}}
 	}
-	about := func(n uint64, e statuslog.Event) statuslog.Event {
-		e.Subject = numbered(n)
+	withSubject := func(n uint64, e statuslog.Event) statuslog.Event {
+		e.Subject = numberedSubject(n)
 		return e
 	}
 
 	listing := listingUntil(farAhead)
 	suspension := licenceEvent(statuslog.StatusSuspended, consensustest.StartTime, 0)
 	renewal := licenceEvent(statuslog.StatusValid, consensustest.StartTime, farAhead+1)
-	r.run([]commandStep{
-		{"a date and its renewal in one batch", batch(2, listing, renewal), ApprovalRequired},
-		{"three listings", batch(2, about(1, listing), about(2, listing), about(3, listing)), ""},
-		{"a renewal", batch(3, renewal), ApprovalRequired},
-		{"a suspension", batch(3, about(1, suspension)), ""},
-		{"a suspension beyond the allowance", batch(4, about(2, suspension)), ApprovalRequired},
-		{"an imminent expiry beyond the allowance", batch(4, about(4, listingUntil(later))), ApprovalRequired},
-		{"a listing beyond the allowance", batch(4, about(4, listing)), ""},
+	r.assertOutcomes([]commandStep{
+		{"a date and its renewal in one batch", appendCommand(2, listing, renewal), ApprovalRequired},
+		{
+			"three listings",
+			appendCommand(2, withSubject(1, listing), withSubject(2, listing), withSubject(3, listing)),
+			"",
+		},
+		{"a renewal", appendCommand(3, renewal), ApprovalRequired},
+		{"a suspension", appendCommand(3, withSubject(1, suspension)), ""},
+		{"a suspension beyond the allowance", appendCommand(4, withSubject(2, suspension)), ApprovalRequired},
+		{
+			"an imminent expiry beyond the allowance",
+			appendCommand(4, withSubject(4, listingUntil(later))),
+			ApprovalRequired,
+		},
+		{"a listing beyond the allowance", appendCommand(4, withSubject(4, listing)), ""},
 	})
 }

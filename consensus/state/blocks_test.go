@@ -15,12 +15,12 @@ func TestBlocksReadLikeThePayload(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			payload := make([]byte, size)
 			rand.Read(payload[:blockSize+5])
-			kept := newCompressedBlocks(payload)
+			blocks := newCompressedBlocks(payload)
 			for _, from := range []int{0, blockSize - 1, blockSize, size - 1, size, size + 1} {
 				for _, length := range []int{1, 2, blockSize, size} {
 					got := make([]byte, length)
 					want := payload[min(from, size):min(from+length, size)]
-					n, err := kept.ReadAt(got, int64(from))
+					n, err := blocks.ReadAt(got, int64(from))
 					if !bytes.Equal(got[:n], want) || (err == io.EOF) != (n < length) {
 						t.Errorf("ReadAt(%d bytes, %d) of %d = %d, %v, want %d bytes of the payload",
 							length, from, size, n, err, len(want))

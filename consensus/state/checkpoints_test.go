@@ -20,12 +20,12 @@ import (
 // A countedLog is a province's log that takes any leaf and any list, as a foreign log may.
 type countedLog struct {
 	*province
-	t       *testing.T
-	b       *store.Batch
-	world   *consensustest.World
-	batch   statuslog.SignedBatch // the content of every leaf; only the metadata varies
-	doc     *list.Document        // in force
-	reading *readCounter
+	t      *testing.T
+	b      *store.Batch
+	world  *consensustest.World
+	batch  statuslog.SignedBatch // the content of every leaf; only the metadata varies
+	doc    *list.Document        // in force
+	reader *readCounter
 }
 
 // A readCounter counts the values that are read.
@@ -52,26 +52,26 @@ func newCountedLog(t *testing.T) *countedLog {
 	checkpointInterval = 8
 	MaxLeavesPerCount = 200
 
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	p := r.world.Provinces[consensustest.LocalProvince]
 	l := &countedLog{province: r.all[0].provinces[p.Code], t: t, b: r.all[0].store.NewBatch(), world: r.world}
 	t.Cleanup(l.b.Discard)
 
 	l.batch = *consensustest.Must(statuslog.ReadBatch(p.SignBatch(2, consensustest.Revocation("any"))))
 	l.doc = p.Lists[0]
-	l.reading = &readCounter{Reader: l.b}
+	l.reader = &readCounter{Reader: l.b}
 	return l
 }
 
-func (l *countedLog) must(err error) {
+func (l *countedLog) assertNoError(err error) {
 	l.t.Helper()
 	if err != nil {
 		l.t.Fatal(err)
 	}
 }
 
-// grow appends n leaves of the first authority.
-func (l *countedLog) grow(n int) {
+// appendLeaves appends n leaves of the first authority.
+func (l *countedLog) appendLeaves(n int) {
 	for range n {
 		l.batch.Number++
 		consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later, true))
@@ -88,7 +88,7 @@ func (l *countedLog) nextList(change func(*list.List, *list.Anchor)) *list.Docum
 	})
 }
 
-func (l *countedLog) held() *registry.Province {
+func (l *countedLog) provinceView() *registry.Province {
 	p := &registry.Province{Code: l.code, List: l.list.Indexed, IgnoredLeaves: l.log.counting.ignoredLeaves}
 	p.Log.Size = l.log.tree.Size()
 	return p
@@ -99,20 +99,20 @@ func (l *countedLog) factsOf(d *list.Document) *ListFacts {
 	return EvaluateList(d, entry, l.world.National().Roots)
 }
 
-func (l *countedLog) publish(d *list.Document, verified []uint64) {
+func (l *countedLog) publishList(d *list.Document, verified []uint64) {
 	n := &ListMetadata{Facts: *l.factsOf(d)}
-	n.LeafCount = consensustest.Must(CountLeaves(l.reading, l.held(), &n.Facts, verified))
-	l.must(l.log.setVerified(l.b, verified))
-	l.must(l.setList(l.b, d.Compressed(), n, nil))
+	n.LeafCount = consensustest.Must(CountLeaves(l.reader, l.provinceView(), &n.Facts, verified))
+	l.assertNoError(l.log.setVerified(l.b, verified))
+	l.assertNoError(l.setList(l.b, d.Compressed(), n, nil))
 	l.doc = d
 }
 
-// check compares the leaf count with a full scan.
-func (l *countedLog) check(what string) {
+// assertCountMatchesFullScan compares the leaf count with a full scan.
+func (l *countedLog) assertCountMatchesFullScan(what string) {
 	l.t.Helper()
 	full := countingState{facts: l.log.counting.facts}
 	state := l.log.state()
-	l.must(full.addStoredLeaves(l.b, l.log.db(), 0, state.Size))
+	l.assertNoError(full.addStoredLeaves(l.b, l.log.db(), 0, state.Size))
 
 	got := l.log.counting.toRecord(state.Size, state.Root)
 	want := full.toRecord(state.Size, state.Root)
@@ -125,8 +125,9 @@ func spareKey(n int) list.StatusKey {
 	return list.StatusKey{Key: consensustest.Key(fmt.Sprint("spare status key ", n)).Public()}
 }
 
-// appendRandom appends a leaf of any signer. It may skip positions, as the first after a restore does.
-func (l *countedLog) appendRandom(random *rand.Rand) {
+// appendRandomLeaf appends a leaf of any signer. It may skip positions, as the first after a
+// restore does.
+func (l *countedLog) appendRandomLeaf(random *rand.Rand) {
 	s := l.batch
 	s.Number = l.log.tree.Size() + random.Uint64N(3)
 	switch random.IntN(20) {
@@ -179,71 +180,75 @@ func TestResumedCountEqualsFullScan(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		for step := range 50 {
 			for range 8 + random.IntN(20) {
-				l.appendRandom(random)
+				l.appendRandomLeaf(random)
 			}
 
 			size := l.log.tree.Size()
 			switch random.IntN(7) {
 			case 0: // a new epoch
-				l.must(l.log.truncate(l.b, random.Uint64N(size)))
+				l.assertNoError(l.log.truncate(l.b, random.Uint64N(size)))
 			case 1: // a rollback to an earlier list
 				lists := l.world.Provinces[l.code].Lists
 				pinned := lists[random.IntN(len(lists))]
-				l.must(l.setList(l.b, pinned.Raw, &ListMetadata{Facts: *l.factsOf(pinned)}, nil))
+				l.assertNoError(l.setList(l.b, pinned.Raw, &ListMetadata{Facts: *l.factsOf(pinned)}, nil))
 			case 2: // a restart with a corrupt checkpoint
 				all := consensustest.Must(l.log.db().listCheckpoints(l.b))
 				l.b.Set(all[random.IntN(len(all))].key, []byte("corrupt"))
-				l.must(l.log.loadCountingState(l.b))
+				l.assertNoError(l.log.loadCountingState(l.b))
 			default:
-				l.publish(l.randomList(random), []uint64{random.Uint64N(size)})
+				l.publishList(l.randomList(random), []uint64{random.Uint64N(size)})
 			}
 
-			l.check(fmt.Sprintf("seed %d, step %d", seed, step))
+			l.assertCountMatchesFullScan(fmt.Sprintf("seed %d, step %d", seed, step))
 		}
 	}
 }
 
+// Thanks to checkpoints, routine list changes and restarts read only a small part of a long log.
 func TestRoutineCountsReadFewValues(t *testing.T) {
 	l := newCountedLog(t)
-	few := func(what string, run func()) {
+	assertFewReads := func(what string, run func()) {
 		t.Helper()
-		l.reading.values = 0
+		l.reader.values = 0
 		run()
-		l.check(what)
-		if l.reading.values > 250 {
+		l.assertCountMatchesFullScan(what)
+		if l.reader.values > 250 {
 			t.Errorf("%s read %d values for %d leaves, must have at most 250",
-				what, l.reading.values, l.log.tree.Size())
+				what, l.reader.values, l.log.tree.Size())
 		}
 	}
 
-	publish := func(what string, change func(*list.List, *list.Anchor)) {
+	assertPublishReadsFew := func(what string, change func(*list.List, *list.Anchor)) {
 		t.Helper()
 		d := l.nextList(change)
-		few(
-			what,
-			func() {
-				l.publish(d, consensustest.Must(NewlyVerifiableLeaves(l.reading, l.held(), &d.List, &BadLeafCache{})))
-			},
-		)
+		assertFewReads(what, func() {
+			verified := consensustest.Must(NewlyVerifiableLeaves(l.reader, l.provinceView(), &d.List, &BadLeafCache{}))
+			l.publishList(d, verified)
+		})
 	}
 
-	restart := func() { l.must(l.log.loadCountingState(l.reading)) }
+	restart := func() { l.assertNoError(l.log.loadCountingState(l.reader)) }
 
-	l.grow(2000)
-	few("the search for late keys after a rollback", func() {
-		p := l.held()
+	l.appendLeaves(2000)
+	assertFewReads("the search for late keys after a rollback", func() {
+		p := l.provinceView()
 		p.List = nil
-		consensustest.Must(NewlyVerifiableLeaves(l.reading, p, &l.doc.List, &BadLeafCache{}))
+		consensustest.Must(NewlyVerifiableLeaves(l.reader, p, &l.doc.List, &BadLeafCache{}))
 	})
 
-	l.publish(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(1000)) }), nil)
-	publish("a renewal after a theft", func(*list.List, *list.Anchor) {})
-	publish("a new key", func(_ *list.List, a *list.Anchor) { a.StatusKeys = append(a.StatusKeys, spareKey(0)) })
+	l.publishList(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(1000)) }), nil)
+	assertPublishReadsFew("a renewal after a theft", func(*list.List, *list.Anchor) {})
+	assertPublishReadsFew("a new key", func(_ *list.List, a *list.Anchor) {
+		a.StatusKeys = append(a.StatusKeys, spareKey(0))
+	})
 
 	l.batch.KeyID = spareKey(0).Key.ID()
-	l.grow(1000)
-	publish("a recent theft", func(_ *list.List, a *list.Anchor) { a.StatusKeys[1].Until = new(uint64(2980)) })
-	few("a restart", restart)
+	l.appendLeaves(1000)
+	assertPublishReadsFew("a recent theft", func(_ *list.List, a *list.Anchor) {
+		a.StatusKeys[1].Until = new(uint64(2980))
+	})
+
+	assertFewReads("a restart", restart)
 
 	all := consensustest.Must(l.log.db().listCheckpoints(l.b))
 	if limit := 2 * bits.Len64(l.log.tree.Size()/checkpointInterval); len(all) > limit {
@@ -252,70 +257,71 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 
 	// A log that was counted at once has older checkpoints too.
 	l.b.DeleteRange(store.CountCheckpointRange(l.code))
-	l.must(l.log.recount(l.b))
+	l.assertNoError(l.log.recount(l.b))
 	l.b.DeleteRange(l.log.db().metadataKey(0), l.log.db().metadataKey(2800)) // reading them now fails
-	l.must(l.log.truncate(l.b, 2950))
+	l.assertNoError(l.log.truncate(l.b, 2950))
 }
 
 func TestLongCountContinuesWhileTheLogGrows(t *testing.T) {
 	l := newCountedLog(t)
-	l.grow(3 * int(MaxLeavesPerCount))
+	l.appendLeaves(3 * int(MaxLeavesPerCount))
 	d := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(3)) })
 	n := &ListMetadata{Facts: *l.factsOf(d)}
 
 	var progress CountProgress
 	for call := range 3 {
-		_, err := progress.Count(l.b, l.held(), &n.Facts, nil)
+		_, err := progress.Count(l.b, l.provinceView(), &n.Facts, nil)
 		if !errors.Is(err, ErrCountInProgress) {
 			t.Fatalf("call %d of Count = %v, want %v", call, err, ErrCountInProgress)
 		}
 
-		l.grow(50)
+		l.appendLeaves(50)
 	}
 
-	n.LeafCount = consensustest.Must(progress.Count(l.b, l.held(), &n.Facts, nil))
-	l.grow(50)
-	l.must(l.setList(l.b, d.Raw, n, nil))
-	l.check("after four calls")
+	n.LeafCount = consensustest.Must(progress.Count(l.b, l.provinceView(), &n.Facts, nil))
+	l.appendLeaves(50)
+	l.assertNoError(l.setList(l.b, d.Raw, n, nil))
+	l.assertCountMatchesFullScan("after four calls")
 }
 
-// A theft may begin at the last leaf of a checkpoint, which random positions rarely hit.
+// The count is correct wherever a key's span ends. That includes the last leaf of a checkpoint,
+// which random positions rarely hit.
 func TestSpanClosesAtEveryPosition(t *testing.T) {
 	l := newCountedLog(t)
-	l.grow(3 * int(checkpointInterval))
+	l.appendLeaves(3 * int(checkpointInterval))
 
 	for until := l.log.nextPosition(); until > 0; until-- {
-		l.publish(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(until) }), nil)
-		l.check(fmt.Sprint("closed at ", until))
+		l.publishList(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(until) }), nil)
+		l.assertCountMatchesFullScan(fmt.Sprint("closed at ", until))
 	}
 }
 
 func TestCheckpointOfADifferentLogIsIgnored(t *testing.T) {
 	l := newCountedLog(t)
-	l.grow(2 * int(checkpointInterval))
+	l.appendLeaves(2 * int(checkpointInterval))
 	newest := consensustest.Must(l.log.db().listCheckpoints(l.b))[0]
 	stale := consensustest.Must(l.b.Load(newest.key))
 
 	// The last leaf that it covers is replaced by one that does not count.
-	l.must(l.log.truncate(l.b, newest.size-1))
+	l.assertNoError(l.log.truncate(l.b, newest.size-1))
 	consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later+1, false))
 	l.b.Set(newest.key, stale)
 
-	l.must(l.log.loadCountingState(l.b))
-	l.check("after a restart")
+	l.assertNoError(l.log.loadCountingState(l.b))
+	l.assertCountMatchesFullScan("after a restart")
 }
 
 func TestReopenedSpanHasItsLeavesVerified(t *testing.T) {
 	l := newCountedLog(t)
-	l.grow(1)
+	l.appendLeaves(1)
 	position := l.log.nextPosition()
-	l.publish(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = &position }), nil)
+	l.publishList(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = &position }), nil)
 
 	want := []uint64{l.log.tree.Size()}
 	consensustest.Must(l.log.append(l.b, &l.batch, position, later, false))
 
 	reopened := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = nil })
-	got, err := NewlyVerifiableLeaves(l.b, l.held(), &reopened.List, &BadLeafCache{})
+	got, err := NewlyVerifiableLeaves(l.b, l.provinceView(), &reopened.List, &BadLeafCache{})
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("NewlyVerifiableLeaves() = %v, %v, want %v", got, err, want)
 	}

@@ -112,7 +112,7 @@ func FuzzReply(f *testing.F) {
 // Every row of the table has its own number and type, and its command can be applied to an empty
 // registry.
 func TestCommandTable(t *testing.T) {
-	p := newPair(t)
+	p := newMachinePair(t)
 	for i := range commandDefinitions {
 		def := &commandDefinitions[i]
 		body := reflect.New(def.bodyType.Elem()).Interface()
@@ -128,7 +128,7 @@ func TestCommandTable(t *testing.T) {
 			piece.Count = 2
 		}
 
-		if !p.apply(body) {
+		if !p.applyAndCompare(body) {
 			t.Errorf("two machines disagree about a %T", body)
 		}
 	}

@@ -13,7 +13,8 @@ import (
 // the leaves that arrived since. A restarted node, which reads all leaves, gets the same result.
 func TestNewListIsCountedBeforehand(t *testing.T) {
 	const code = consensustest.LocalProvince
-	r := newReplicas(t, 2, 7) // the root of eight leaves is stored
+	const replicaCount, extraBatches = 2, 7 // the root of eight leaves is stored
+	r := newReplicas(t, replicaCount, extraBatches)
 	m := r.all[0]
 	p := r.world.Provinces[code]
 	doc := p.NextList(func(l *list.List) {
@@ -26,17 +27,17 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 
 	national := r.world.National()
 	entry, _ := national.Province(code)
-	held := m.View().Provinces[code]
-	news := &ListMetadata{Facts: *EvaluateList(doc, entry, national.Roots), PreviousDigest: held.List.Digest}
+	stored := m.View().Provinces[code]
+	listMetadata := &ListMetadata{Facts: *EvaluateList(doc, entry, national.Roots), PreviousDigest: stored.List.Digest}
 	v := consensustest.Must(m.store.View())
 	defer v.Close()
 
-	news.LeafCount = consensustest.Must(CountLeaves(v, held, &news.Facts, nil))
+	listMetadata.LeafCount = consensustest.Must(CountLeaves(v, stored, &listMetadata.Facts, nil))
 	basis := r.basis()
-	basis.LogSize = held.Log.Size
+	basis.LogSize = stored.Log.Size
 
-	other := *news
-	counted := *news.LeafCount
+	other := *listMetadata
+	counted := *listMetadata.LeafCount
 	counted.Root = trust.Digest{1}
 	other.LeafCount = &counted
 	staleCommand := &PublishTrustList{Now: later, Basis: basis, Raw: doc.Raw, Metadata: &other}
@@ -44,15 +45,13 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 		t.Errorf("a list that was counted under another log = %+v, want %v", reply, Stale)
 	}
 
-	r.apply(
-		&AppendBatches{
-			Now:     later,
-			Batches: [][]byte{p.SignBatch(held.Log.Size+1, consensustest.Revocation("meanwhile"))},
-		},
-	)
+	r.apply(&AppendBatches{
+		Now:     later,
+		Batches: [][]byte{p.SignBatch(stored.Log.Size+1, consensustest.Revocation("meanwhile"))},
+	})
 	metadata := map[string][]byte{}
 	first := store.LeafMetadataKey(code, 0)
-	last := store.LeafMetadataKey(code, held.Log.Size)
+	last := store.LeafMetadataKey(code, stored.Log.Size)
 	err := v.Scan(first, last, func(key, value []byte) error {
 		metadata[string(key)] = append([]byte(nil), value...)
 		return nil
@@ -67,10 +66,10 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r.apply(&PublishTrustList{Now: later, Basis: basis, Raw: doc.Compressed(), Metadata: news})
-	not := m.View().Provinces[code].IgnoredLeaves
-	if len(not) != int(held.Log.Size)-4+1 || not[0].Position != 4 {
-		t.Errorf("%v do not count, want those from position 4 to the new one", not)
+	r.apply(&PublishTrustList{Now: later, Basis: basis, Raw: doc.Compressed(), Metadata: listMetadata})
+	ignored := m.View().Provinces[code].IgnoredLeaves
+	if len(ignored) != int(stored.Log.Size)-4+1 || ignored[0].Position != 4 {
+		t.Errorf("%v do not count, want those from position 4 to the new one", ignored)
 	}
 
 	b = m.store.NewBulkBatch()
@@ -85,6 +84,6 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	m.reload()
 	r.issueHead(later + 1)
 	if m.Digest() != r.all[1].Digest() {
-		t.Error("a node that has started counts otherwise than one that has not")
+		t.Error("the restarted replica has a different digest")
 	}
 }

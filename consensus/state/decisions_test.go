@@ -20,7 +20,7 @@ type commandStep struct {
 	refusal trust.RefusalCode
 }
 
-func (r *replicas) run(steps []commandStep) {
+func (r *replicas) assertOutcomes(steps []commandStep) {
 	r.t.Helper()
 	for _, s := range steps {
 		want := Refused
@@ -34,16 +34,16 @@ func (r *replicas) run(steps []commandStep) {
 	}
 }
 
-// A leader proposes few of these commands, but apply must not rely on that.
+// Apply refuses invalid commands by itself, although a leader would propose few of them.
 func TestApplyChecksCommands(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.LocalProvince]
+	r := newReplicaWithOneBatch(t)
+	local := r.world.Provinces[consensustest.LocalProvince]
 	foreign := r.world.Provinces[consensustest.ForeignProvince]
 	foreignList := foreign.NextList(nil)
 	foreignHead := foreign.NextHead(later, nil).Raw
 	events := []statuslog.Event{consensustest.Revocation("a")}
-	divided := func(parts ...BatchPart) any {
-		return &AppendEvents{Now: later, SignedBatch: own.SignBatch(2, events...), Parts: parts}
+	appendInParts := func(parts ...BatchPart) any {
+		return &AppendEvents{Now: later, SignedBatch: local.SignBatch(2, events...), Parts: parts}
 	}
 	proposal := func(officer, key string) any {
 		return &OpenProposal{Now: later, Officer: Officer{Name: officer}, IdempotencyKey: key, Events: events}
@@ -52,31 +52,35 @@ func TestApplyChecksCommands(t *testing.T) {
 		return &EnrollMember{Now: later, TokenDigest: trust.Digest{token}, Member: Member{ID: id, Address: address}}
 	}
 	otherEpoch := &ListMetadata{Facts: ListFacts{Summary: *foreignList.Summary()}}
-	otherEpoch.Facts.Summary.Province = own.Code
+	otherEpoch.Facts.Summary.Province = local.Code
 	otherEpoch.Facts.Summary.Epoch = 2
 
-	r.run([]commandStep{
+	r.assertOutcomes([]commandStep{
 		{"too many batches", &AppendBatches{Batches: make([][]byte, MaxBatchesPerCommand+1)}, trust.TooLarge},
-		{"empty request", divided(BatchPart{}, BatchPart{EventCount: 1}), trust.Malformed},
-		{"requests exceed the batch", divided(BatchPart{EventCount: 2}), trust.Malformed},
+		{"empty request", appendInParts(BatchPart{}, BatchPart{EventCount: 1}), trust.Malformed},
+		{"requests exceed the batch", appendInParts(BatchPart{EventCount: 2}), trust.Malformed},
 		{
 			"one key for two requests",
-			divided(BatchPart{IdempotencyKey: "k", EventCount: 1}, BatchPart{IdempotencyKey: "k", EventCount: 1}),
+			appendInParts(BatchPart{IdempotencyKey: "k", EventCount: 1}, BatchPart{IdempotencyKey: "k", EventCount: 1}),
 			trust.Malformed,
 		},
 		{"list of another epoch", &PublishTrustList{Basis: r.basis(), Metadata: otherEpoch}, trust.WrongEpoch},
-		{"own leaves from outside", &StageLeaves{Province: own.Code}, trust.ForeignProvince},
+		{"own leaves from outside", &StageLeaves{Province: local.Code}, trust.ForeignProvince},
 		{"proof before any head", &RecordProof{Basis: r.basis(), Province: foreign.Code}, trust.Incomplete},
 		{
 			"head without its list",
 			&AcceptUpdate{Now: later, Basis: r.basis(), Province: foreign.Code, Head: foreignHead},
 			trust.Incomplete,
 		},
-		{"mark within the log", &MarkLeavesVerified{Province: own.Code, VerifiedIndexes: []uint64{0}}, ""},
-		{"mark beyond the log", &MarkLeavesVerified{Province: own.Code, VerifiedIndexes: []uint64{1}}, trust.Malformed},
+		{"mark within the log", &MarkLeavesVerified{Province: local.Code, VerifiedIndexes: []uint64{0}}, ""},
+		{
+			"mark beyond the log",
+			&MarkLeavesVerified{Province: local.Code, VerifiedIndexes: []uint64{1}},
+			trust.Malformed,
+		},
 		{
 			"too many marks",
-			&MarkLeavesVerified{Province: own.Code, VerifiedIndexes: make([]uint64, MaxVerifiedLeaves+1)},
+			&MarkLeavesVerified{Province: local.Code, VerifiedIndexes: make([]uint64, MaxVerifiedLeaves+1)},
 			trust.Malformed,
 		},
 		{"too many counters", &IncrementCounters{Keys: make([]TTLKey, maxCountersPerCommand+1)}, trust.Malformed},
@@ -123,7 +127,7 @@ func TestFirstNationalListMustBePinned(t *testing.T) {
 }
 
 func TestListThatWasComparedWithAnotherIsStale(t *testing.T) {
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	next := r.world.Provinces[consensustest.LocalProvince].NextList(nil)
 	entry, _ := r.world.National().Province(consensustest.LocalProvince)
 	facts := &ListMetadata{Facts: *EvaluateList(next, entry, r.world.National().Roots), PreviousDigest: trust.Digest{1}}
@@ -135,10 +139,10 @@ func TestListThatWasComparedWithAnotherIsStale(t *testing.T) {
 }
 
 func TestLogExtends(t *testing.T) {
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	earlier := r.own().Log
-	r.revoke(numbered(1))
-	v, p := r.read()
+	r.revoke(numberedSubject(1))
+	v, p := r.openView()
 
 	type log = registry.LogInfo
 	for _, test := range []struct {
@@ -162,12 +166,12 @@ func TestLogExtends(t *testing.T) {
 }
 
 func TestChangedAffirmationNeedsApproval(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	r.publish(func(l *list.List) { l.ApprovalAbove = 100 }, later)
+	r := newReplicaWithOneBatch(t)
+	r.publishList(func(l *list.List) { l.ApprovalAbove = 100 }, later)
 	affirm := func(number uint64, end trust.Time, licence *trust.Subject) any {
 		signed := r.world.Provinces[consensustest.LocalProvince].SignBatch(number, statuslog.Event{
 			Kind:      statuslog.KindAffirmation,
-			Subject:   numbered(1),
+			Subject:   numberedSubject(1),
 			Status:    statuslog.StatusValid,
 			Effective: consensustest.StartTime,
 			Expires:   end,
@@ -176,7 +180,7 @@ func TestChangedAffirmationNeedsApproval(t *testing.T) {
 		return &AppendEvents{Now: later, SignedBatch: signed, Parts: []BatchPart{{EventCount: 1}}}
 	}
 
-	r.run([]commandStep{
+	r.assertOutcomes([]commandStep{
 		{"first", affirm(2, later, &trust.Subject{1}), ""},
 		{"unchanged", affirm(3, later, &trust.Subject{1}), ""},
 		{"licence left out", affirm(4, later, nil), ""},
@@ -201,14 +205,16 @@ func TestVoidFinalStatusNeedsApproval(t *testing.T) {
 	}
 }
 
+// A fragmented command takes effect with its last fragment. Fragments that are out of order or
+// belong to an abandoned command are stale.
 func TestLastPieceAppliesTheCommand(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	split := func(number uint64) []*CommandFragment {
+	r := newReplicaWithOneBatch(t)
+	fragmentsOfSettings := func(number uint64) []*CommandFragment {
 		document := SettingsDocument{Number: number, Raw: make([]byte, FragmentBytes)}
 		return SplitCommand(consensustest.Must(EncodeCommand(&PutSettings{Document: document})))
 	}
-	first := split(1)
-	second := split(2)
+	first := fragmentsOfSettings(1)
+	second := fragmentsOfSettings(2)
 
 	for i, step := range []struct {
 		piece  *CommandFragment
@@ -222,7 +228,7 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 		{second[1], Applied, 2},
 	} {
 		got := r.try(step.piece).Outcome
-		v, _ := r.read()
+		v, _ := r.openView()
 		settings := consensustest.Must(LoadSettings(v))
 		stored := settings.DocumentBy(trust.Digest{}).Number
 		if got != step.want {
@@ -236,10 +242,10 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 }
 
 func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.LocalProvince]
+	r := newReplicaWithOneBatch(t)
+	local := r.world.Provinces[consensustest.LocalProvince]
 	leaf := func(position uint64, handle string) []byte {
-		signed := own.SignBatch(position+1, consensustest.Revocation(handle))
+		signed := local.SignBatch(position+1, consensustest.Revocation(handle))
 		l := statuslog.Leaf{Position: position, Recorded: later, RawBatch: signed}
 		return l.Marshal()
 	}
@@ -283,11 +289,11 @@ func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 }
 
 func TestHeadWithinTheStagedLeaves(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.LocalProvince]
+	r := newReplicaWithOneBatch(t)
+	local := r.world.Provinces[consensustest.LocalProvince]
 	var staged [][]byte
 	for position := range uint64(2) {
-		signed := own.SignBatch(position+1, consensustest.Revocation("a"))
+		signed := local.SignBatch(position+1, consensustest.Revocation("a"))
 		l := statuslog.Leaf{Position: position, Recorded: later, RawBatch: signed}
 		staged = append(staged, l.Marshal())
 	}
@@ -324,7 +330,7 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 
 // Rule H7 of docs/spec.md.
 func TestHeadNeedsTheListThatItPins(t *testing.T) {
-	p := newReplicas(t, 1, 0).all[0].provinces[consensustest.LocalProvince]
+	p := newReplicaWithOneBatch(t).all[0].provinces[consensustest.LocalProvince]
 	for _, c := range []struct {
 		name   string
 		pinned trust.Digest
@@ -345,7 +351,7 @@ func TestHeadNeedsTheListThatItPins(t *testing.T) {
 }
 
 func TestClusterVersionIsNeverLowered(t *testing.T) {
-	m := newReplicas(t, 1, 0).all[0]
+	m := newReplicaWithOneBatch(t).all[0]
 	b := m.store.NewBatch()
 	defer b.Discard()
 

@@ -22,7 +22,7 @@ import (
 // node. A new field fails this test until it is in the summary or has a documented exemption.
 func TestSummaryHasEveryField(t *testing.T) {
 	digest := trust.Digest{7}
-	longer := func() *statuslog.Tree {
+	newOneLeafTree := func() *statuslog.Tree {
 		tree := statuslog.NewTree()
 		tree.Append([]byte{1})
 		return tree
@@ -32,7 +32,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"code":                func(p *province) { p.code = "330000" },
 		"nationalEntry":       func(p *province) { p.nationalEntry = &national.Province{} },
 		"epoch":               func(p *province) { p.epoch++ },
-		"tree":                func(p *province) { p.log.tree = longer() },
+		"tree":                func(p *province) { p.log.tree = newOneLeafTree() },
 		"end":                 func(p *province) { p.log.end.RecordedAt++ },
 		"stagedTree":          func(p *province) { p.log.stagedTree.Append([]byte{2}) },
 		"stagedEnd":           func(p *province) { p.log.stagedEnd.Position++ },
@@ -55,7 +55,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"counting":      func(p *province) { p.log.counting.ignoredDigest = Digest{7} },
 	}
 
-	other := map[string]string{
+	exemptions := map[string]string{
 		"log":                  "its fields are listed here",
 		"province":             "the log's copy of the code",
 		"isLocal":              "it follows from the entry",
@@ -73,13 +73,13 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"findingsDigest":       "remembers the sum of what was found out about the list",
 		"eventsDigest":         "goes into the digest of one entry",
 	}
-	before := func() *province {
+	newBaseline := func() *province {
 		p := newProvince("310000")
-		p.log.stagedTree = longer()
+		p.log.stagedTree = newOneLeafTree()
 		return p
 	}
 
-	plain := before().appendSummary(nil).sum()
+	baselineDigest := newBaseline().appendSummary(nil).sum()
 	var fields []reflect.StructField
 	for _, part := range []any{province{}, statusLog{}, countingState{}} {
 		fields = append(fields, reflect.VisibleFields(reflect.TypeOf(part))...)
@@ -89,34 +89,34 @@ func TestSummaryHasEveryField(t *testing.T) {
 		t.Run(f.Name, func(t *testing.T) {
 			change := changes[f.Name]
 			if change == nil {
-				if other[f.Name] == "" {
+				if exemptions[f.Name] == "" {
 					t.Errorf("the summary of a province has no %s: add it there, or the reason why not here", f.Name)
 				}
 
 				return
 			}
 
-			p := before()
+			p := newBaseline()
 			change(p)
-			if p.appendSummary(nil).sum() == plain {
+			if p.appendSummary(nil).sum() == baselineDigest {
 				t.Errorf("the summary of a province is the same with another %s", f.Name)
 			}
 		})
 	}
 }
 
-// A pair of machines applies the same commands; the second may decide otherwise.
-type pair struct {
-	reply  Reply // to the last entry
-	t      *testing.T
-	stores [2]*store.Store
-	nodes  [2]*Machine
-	index  uint64
+// A machinePair is two machines that apply the same commands. A test can make the second diverge.
+type machinePair struct {
+	lastReply Reply // to the last entry
+	t         *testing.T
+	stores    [2]*store.Store
+	machines  [2]*Machine
+	index     uint64
 }
 
-func newPair(t *testing.T) *pair {
-	p := &pair{t: t}
-	for i := range p.nodes {
+func newMachinePair(t *testing.T) *machinePair {
+	p := &machinePair{t: t}
+	for i := range p.machines {
 		s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
@@ -124,28 +124,28 @@ func newPair(t *testing.T) *pair {
 
 		t.Cleanup(func() { s.Close() })
 		p.stores[i] = s
-		p.load(i)
+		p.reload(i)
 	}
 
 	return p
 }
 
-func (p *pair) load(i int) {
+func (p *machinePair) reload(i int) {
 	p.t.Helper()
 	v := consensustest.Must(p.stores[i].View())
 	defer v.Close()
 
-	p.nodes[i] = consensustest.Must(Load(consensustest.LocalProvince, v))
+	p.machines[i] = consensustest.Must(Load(consensustest.LocalProvince, v))
 }
 
-// apply applies a command on both and reports whether their digests are equal.
-func (p *pair) apply(body any) (same bool) {
+// applyAndCompare applies a command on both and reports whether their digests are equal.
+func (p *machinePair) applyAndCompare(body any) (same bool) {
 	p.t.Helper()
 	p.index++
-	for i, m := range p.nodes {
+	for i, m := range p.machines {
 		b := p.stores[i].NewBatch()
 		var err error
-		if p.reply, err = m.Apply(b, p.index, 1, consensustest.Must(EncodeCommand(body))); err != nil {
+		if p.lastReply, err = m.Apply(b, p.index, 1, consensustest.Must(EncodeCommand(body))); err != nil {
 			p.t.Fatal(err)
 		}
 
@@ -154,22 +154,25 @@ func (p *pair) apply(body any) (same bool) {
 		}
 	}
 
-	return p.nodes[0].Digest() == p.nodes[1].Digest()
+	return p.machines[0].Digest() == p.machines[1].Digest()
 }
 
 // Digests diverge at the first entry with different outcomes, identify that entry, and stay
 // different after restarts.
 func TestDigestTellsDecisionsApart(t *testing.T) {
 	w := consensustest.NewWorld()
-	p := newPair(t)
+	p := newMachinePair(t)
 	basis := VerificationBasis{NationalDigest: w.NationalLists[0].Digest}
-	if !p.apply(
-		&AcceptNationalLists{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()},
-	) {
+	acceptLists := &AcceptNationalLists{
+		Now:       consensustest.StartTime,
+		Pin:       basis.NationalDigest,
+		Envelopes: w.RawNationalLists(),
+	}
+	if !p.applyAndCompare(acceptLists) {
 		t.Fatal("two nodes decided alike and have different digests")
 	}
 
-	p.nodes[1].SetCommandFilter(func(command any) error {
+	p.machines[1].SetCommandFilter(func(command any) error {
 		if _, publishes := command.(*PublishTrustList); publishes {
 			return trust.Refuse(trust.Malformed, "a character that this build does not know")
 		}
@@ -177,24 +180,25 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 		return nil
 	})
 
-	if p.apply(&PublishTrustList{
+	publish := &PublishTrustList{
 		Now:   consensustest.StartTime,
 		Basis: basis,
 		Raw:   w.Provinces[consensustest.LocalProvince].NextList(nil).Raw,
-	}) {
+	}
+	if p.applyAndCompare(publish) {
 		t.Fatal("one node took a trust list that the other refused, and their digests are equal")
 	}
 
 	for range 3 {
-		p.load(0)
-		p.load(1)
-		if p.apply(&GiveUp{Province: consensustest.ForeignProvince}) {
+		p.reload(0)
+		p.reload(1)
+		if p.applyAndCompare(&GiveUp{Province: consensustest.ForeignProvince}) {
 			t.Error("the digests of two nodes that differ became equal")
 		}
 	}
 
 	for index := range p.index + 1 {
-		var kept [2]EntryDigest
+		var digests [2]EntryDigest
 		for i, s := range p.stores {
 			v := consensustest.Must(s.View())
 			d, ok, err := DigestAt(v, index)
@@ -210,11 +214,11 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 				t.Errorf("DigestAt(%d): Index = %v, want %v", index, d.Index, index)
 			}
 
-			kept[i] = d
+			digests[i] = d
 			v.Close()
 		}
 
-		if same := kept[0] == kept[1]; same != (index < 2) {
+		if same := digests[0] == digests[1]; same != (index < 2) {
 			t.Errorf("the digests of entry %d are equal: %v, want that until entry 1", index, same)
 		}
 	}
@@ -222,21 +226,22 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 
 // A write to a table that the digest does not cover is an error.
 func TestDigestCoversTables(t *testing.T) {
-	p := newPair(t)
+	p := newMachinePair(t)
 	b := p.stores[0].NewBatch()
 	defer b.Discard()
 
 	b.Set([]byte("X a new table"), nil)
-	if err := p.nodes[0].ApplyNonCommand(b, 1, 1, nil); err == nil || !strings.Contains(err.Error(), "does not cover") {
+	err := p.machines[0].ApplyNonCommand(b, 1, 1, nil)
+	if err == nil || !strings.Contains(err.Error(), "does not cover") {
 		t.Errorf("after an entry that wrote to a table that is not covered: %v, want an error", err)
 	}
 }
 
-// TestMinimumHeadSurvivesRestart: a minimum head enters the digest with the entry that sets it.
+// A minimum head enters the digest with the entry that sets it.
 // Otherwise a restarted node would disagree with the others.
 func TestMinimumHeadSurvivesRestart(t *testing.T) {
 	w := consensustest.NewWorld()
-	p := newPair(t)
+	p := newMachinePair(t)
 	for i, s := range p.stores {
 		b := s.NewBatch()
 		if err := MarkRecovering(b, &registry.View{}, consensustest.StartTime, "restored", false); err != nil {
@@ -247,26 +252,26 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		p.load(i)
+		p.reload(i)
 	}
 
 	basis := VerificationBasis{NationalDigest: w.NationalLists[0].Digest}
 	foreign := w.Provinces[consensustest.ForeignProvince]
 	foreign.NextList(nil)
-	p.apply(
+	p.applyAndCompare(
 		&AcceptNationalLists{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()},
 	)
-	p.apply(&FinishRecovery{
+	p.applyAndCompare(&FinishRecovery{
 		Now:          consensustest.StartTime,
 		Basis:        basis,
 		HighestHeads: [][]byte{foreign.NextHead(consensustest.StartTime, nil).Raw},
 	})
-	if p.nodes[0].provinces[foreign.Code].minHead == nil {
+	if p.machines[0].provinces[foreign.Code].minHead == nil {
 		t.Fatal("recovery has set no minimum head")
 	}
 
-	p.load(1)
-	if !p.apply(&ResetTime{Now: consensustest.StartTime}) {
+	p.reload(1)
+	if !p.applyAndCompare(&ResetTime{Now: consensustest.StartTime}) {
 		t.Error("the restarted node has a different digest")
 	}
 }

@@ -25,14 +25,14 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	own := consensustest.LocalProvince
 	w := consensustest.NewWorld()
 	index := uint64(0)
-	load := func() *Machine {
+	loadMachine := func() *Machine {
 		v := consensustest.Must(s.View())
 		defer v.Close()
 		return consensustest.Must(Load(own, v))
 	}
 
-	m := load()
-	apply := func(body any, want Outcome) *registry.View {
+	m := loadMachine()
+	applyExpecting := func(body any, want Outcome) *registry.View {
 		t.Helper()
 		index++
 		b := s.NewBatch()
@@ -51,7 +51,8 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	unsigned := func(d *national.Document) [][]byte { return [][]byte{consensustest.Must(d.List.Sign())} }
 
 	first := w.National()
-	apply(&AcceptNationalLists{Now: consensustest.StartTime, Pin: first.Digest, Envelopes: unsigned(first)}, Applied)
+	acceptFirst := &AcceptNationalLists{Now: consensustest.StartTime, Pin: first.Digest, Envelopes: unsigned(first)}
+	applyExpecting(acceptFirst, Applied)
 	doc := w.Provinces[own].NextList(nil)
 	entry, _ := first.Province(own)
 	facts := EvaluateList(doc, entry, first.Roots)
@@ -61,35 +62,35 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		Raw:      []byte("this is no list"),
 		Metadata: &ListMetadata{Facts: *facts},
 	}
-	held := apply(publish, Applied).Provinces[own].List
-	if held.Digest != doc.Digest {
-		t.Errorf("digest of the list in force = %v, want %v", held.Digest, doc.Digest)
+	stored := applyExpecting(publish, Applied).Provinces[own].List
+	if stored.Digest != doc.Digest {
+		t.Errorf("digest of the list in force = %v, want %v", stored.Digest, doc.Digest)
 	}
 
-	if held.AcceptedCount != facts.Findings.AcceptedCount {
-		t.Errorf("AcceptedCount = %v, want %v", held.AcceptedCount, facts.Findings.AcceptedCount)
+	if stored.AcceptedCount != facts.Findings.AcceptedCount {
+		t.Errorf("AcceptedCount = %v, want %v", stored.AcceptedCount, facts.Findings.AcceptedCount)
 	}
 
-	if held.AcceptedCount == 0 {
+	if stored.AcceptedCount == 0 {
 		t.Error("AcceptedCount = 0, want more")
 	}
 
-	m = load()
-	held = m.View().Provinces[own].List
-	if held.Digest != doc.Digest {
-		t.Errorf("after a restart: digest of the list in force = %v, want %v", held.Digest, doc.Digest)
+	m = loadMachine()
+	stored = m.View().Provinces[own].List
+	if stored.Digest != doc.Digest {
+		t.Errorf("after a restart: digest of the list in force = %v, want %v", stored.Digest, doc.Digest)
 	}
 
-	if held.AcceptedCount != facts.Findings.AcceptedCount {
-		t.Errorf("after a restart: AcceptedCount = %v, want %v", held.AcceptedCount, facts.Findings.AcceptedCount)
+	if stored.AcceptedCount != facts.Findings.AcceptedCount {
+		t.Errorf("after a restart: AcceptedCount = %v, want %v", stored.AcceptedCount, facts.Findings.AcceptedCount)
 	}
 
 	next := w.NextNational(func(l *national.List) { l.Operator = "another name" })
-	after := apply(
+	after := applyExpecting(
 		&AcceptNationalLists{Now: consensustest.StartTime, Envelopes: unsigned(next), PreviousDigest: first.Digest},
 		Applied,
 	)
-	if after.Provinces[own].List != held {
+	if after.Provinces[own].List != stored {
 		t.Error("a national list that changes nothing of what was found out about a trust list replaced it")
 	}
 
@@ -102,23 +103,23 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	})
 
 	change := &AcceptNationalLists{Now: consensustest.StartTime, Envelopes: unsigned(last), PreviousDigest: next.Digest}
-	if v := apply(change, Stale); v.National.Digest != next.Digest {
+	if v := applyExpecting(change, Stale); v.National.Digest != next.Digest {
 		t.Error("a national list that changes what is known of a trust list was accepted without the new findings")
 	}
 
 	entry, _ = last.Province(own)
-	again := EvaluateList(doc, entry, last.Roots)
-	change.Findings = []UpdatedFindings{{Province: own, ListDigest: trust.Digest{1}, Findings: again.Findings}}
-	apply(change, Stale)
+	newFacts := EvaluateList(doc, entry, last.Roots)
+	change.Findings = []UpdatedFindings{{Province: own, ListDigest: trust.Digest{1}, Findings: newFacts.Findings}}
+	applyExpecting(change, Stale)
 	change.Findings[0].ListDigest = doc.Digest
-	v := apply(change, Applied)
+	v := applyExpecting(change, Applied)
 	got := v.Provinces[own].List
-	if got.InputDigest != again.Findings.InputDigest {
-		t.Errorf("with new findings: InputDigest = %v, want %v", got.InputDigest, again.Findings.InputDigest)
+	if got.InputDigest != newFacts.Findings.InputDigest {
+		t.Errorf("with new findings: InputDigest = %v, want %v", got.InputDigest, newFacts.Findings.InputDigest)
 	}
 
-	if got.AcceptedCount != again.Findings.AcceptedCount {
-		t.Errorf("with new findings: AcceptedCount = %v, want %v", got.AcceptedCount, again.Findings.AcceptedCount)
+	if got.AcceptedCount != newFacts.Findings.AcceptedCount {
+		t.Errorf("with new findings: AcceptedCount = %v, want %v", got.AcceptedCount, newFacts.Findings.AcceptedCount)
 	}
 
 	if got.RefusedCount == 0 {
@@ -126,5 +127,5 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	}
 
 	change.PreviousDigest = first.Digest
-	apply(change, Stale)
+	applyExpecting(change, Stale)
 }

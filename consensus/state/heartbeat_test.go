@@ -18,16 +18,17 @@ const (
 	labour = consensustest.Labour
 )
 
-// withIntervals returns two replicas on which the police have two batches, and both authorities
-// have a heartbeat interval of a minute.
-func withIntervals(t *testing.T) *replicas {
-	r := newReplicas(t, 2, 1)
-	r.setInterval(60)
+// newReplicasWithMinuteHeartbeats returns two replicas on which the police have two batches, and
+// both authorities have a heartbeat interval of a minute.
+func newReplicasWithMinuteHeartbeats(t *testing.T) *replicas {
+	const replicaCount, extraBatches = 2, 1
+	r := newReplicas(t, replicaCount, extraBatches)
+	r.setHeartbeatInterval(60)
 	return r
 }
 
-func (r *replicas) setInterval(interval uint32) {
-	r.publish(func(l *list.List) {
+func (r *replicas) setHeartbeatInterval(interval uint32) {
+	r.publishList(func(l *list.List) {
 		for i := range l.Anchors {
 			l.Anchors[i].StatusCoverage.Interval = interval
 		}
@@ -38,7 +39,7 @@ func (r *replicas) own() *registry.Province {
 	return r.all[0].View().Provinces[consensustest.LocalProvince]
 }
 
-func (r *replicas) heartbeat(authority string) registry.HeartbeatState {
+func (r *replicas) heartbeatState(authority string) registry.HeartbeatState {
 	return r.all[0].View().HeartbeatState(r.own(), authority)
 }
 
@@ -66,14 +67,14 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 	return c
 }
 
-// checkReload checks that a restart changes nothing.
-func (r *replicas) checkReload() {
+// assertHeartbeatsSurviveRestart checks that a restart changes nothing.
+func (r *replicas) assertHeartbeatsSurviveRestart() {
 	r.t.Helper()
-	r.checkEqual("after issuer heartbeats")
+	r.assertEqualAndReload("after issuer heartbeats")
 	got := r.all[1].View().Provinces[consensustest.LocalProvince].LocalHeartbeats
 	want := r.own().LocalHeartbeats
 	if !reflect.DeepEqual(got, want) {
-		r.t.Errorf("signs after a restart = %+v, want %+v", got, want)
+		r.t.Errorf("heartbeats after a restart = %+v, want %+v", got, want)
 	}
 }
 
@@ -94,10 +95,10 @@ func TestRefusedHeartbeats(t *testing.T) {
 		"another generation": {func(c *RecordHeartbeat) { c.Heartbeat.Generation-- }, Conflict},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := withIntervals(t)
-			sign := r.heartbeatCommand(police, later)
-			c.change(sign)
-			if reply := r.try(sign); reply.Code != c.want {
+			r := newReplicasWithMinuteHeartbeats(t)
+			command := r.heartbeatCommand(police, later)
+			c.change(command)
+			if reply := r.try(command); reply.Code != c.want {
 				t.Errorf("reply = %+v, want %s", reply, c.want)
 			}
 
@@ -108,21 +109,22 @@ func TestRefusedHeartbeats(t *testing.T) {
 	}
 }
 
+// Another province derives the same heartbeat state from a head as the local province has.
 func TestHeartbeatsReachTheHead(t *testing.T) {
-	r := withIntervals(t)
+	r := newReplicasWithMinuteHeartbeats(t)
 	ahead := r.heartbeatCommand(police, later+10)
 	older := r.heartbeatCommand(police, later+5)
 	ahead.Heartbeat.Time = later + 70
 	older.Now = later + 20
 	r.apply(ahead)
 	r.apply(older)
-	r.checkReload()
+	r.assertHeartbeatsSurviveRestart()
 	for _, at := range []trust.Time{later + 70, later + 71} {
 		r.issueHead(at)
-		abroad := *r.own()
-		abroad.LocalHeartbeats = nil
-		got := r.all[0].View().HeartbeatState(&abroad, police)
-		want := r.heartbeat(police)
+		remoteView := *r.own()
+		remoteView.LocalHeartbeats = nil
+		got := r.all[0].View().HeartbeatState(&remoteView, police)
+		want := r.heartbeatState(police)
 		if want.FirstAt != later+10 {
 			t.Errorf("local state at %s: FirstAt = %v, want %v", at, want.FirstAt, later+10)
 		}
@@ -146,9 +148,9 @@ func TestHeartbeatsReachTheHead(t *testing.T) {
 }
 
 func TestHeartbeatsTakeNoRoom(t *testing.T) {
-	r := withIntervals(t)
-	size := func() (bytes int) {
-		v, _ := r.read()
+	r := newReplicasWithMinuteHeartbeats(t)
+	stateBytes := func() (bytes int) {
+		v, _ := r.openView()
 		for table := range byte(255) {
 			if table == 'a' { // the ring of digests, which every entry writes to
 				continue
@@ -168,13 +170,13 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 
 	r.apply(r.heartbeatCommand(police, later))
 	r.issueHead(later)
-	before := size()
+	before := stateBytes()
 	log := r.own().Log
 	for i := range trust.Time(500) {
 		r.apply(r.heartbeatCommand(police, later+1+i))
 	}
 
-	after := size()
+	after := stateBytes()
 	if after != before {
 		t.Errorf("after 500 heartbeats: bytes of state = %v, want %v", after, before)
 	}
@@ -183,15 +185,17 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 		t.Errorf("after 500 heartbeats: log = %+v, want %+v", got, log)
 	}
 
-	if got := r.heartbeat(police).LatestAt; got != later+500 {
+	if got := r.heartbeatState(police).LatestAt; got != later+500 {
 		t.Errorf("after 500 heartbeats: LatestAt = %v, want %v", got, later+500)
 	}
 }
 
+// When an authority's changes may have been lost, its earlier heartbeats no longer count and cannot
+// be replayed. It is overdue until each of its sources sends a new heartbeat.
 func TestLostChangesEndTheGeneration(t *testing.T) {
 	closeKey := func(until uint64) func(*replicas) {
 		return func(r *replicas) {
-			r.publish(func(l *list.List) {
+			r.publishList(func(l *list.List) {
 				for i := range l.Anchors {
 					if a := &l.Anchors[i]; a.Authority == police {
 						a.StatusKeys = []list.StatusKey{{Key: a.StatusKeys[0].Key, Until: &until}}
@@ -202,16 +206,16 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		happen         func(*replicas)
+		change         func(*replicas)
 		police, labour bool // whether its heartbeats stop counting
 	}{
-		"another list":                   {func(r *replicas) { r.setInterval(90) }, false, false},
+		"another list":                   {func(r *replicas) { r.setHeartbeatInterval(90) }, false, false},
 		"a key closed after its batches": {closeKey(2), false, false},
 		"a key closed between them":      {closeKey(1), true, false},
 		"an interval made again": {func(r *replicas) {
-			r.setInterval(0)
+			r.setHeartbeatInterval(0)
 			r.issueHead(later + 1)
-			r.setInterval(60)
+			r.setHeartbeatInterval(60)
 		}, true, true},
 		"a restore": {func(r *replicas) {
 			for _, m := range r.all {
@@ -237,42 +241,43 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 		}, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := withIntervals(t)
+			r := newReplicasWithMinuteHeartbeats(t)
 			replay := r.heartbeatCommand(labour, later)
 			r.apply(replay)
 			r.apply(r.heartbeatCommand(police, later))
 			r.apply(r.sourceCommand("drugs", "", later))
-			c.happen(r)
-			r.checkReload()
+			c.change(r)
+			r.assertHeartbeatsSurviveRestart()
 			reply := r.try(replay)
 			if (reply.Code == Conflict) != c.labour {
 				t.Errorf("replayed heartbeat = %+v, want a conflict: %t", reply, c.labour)
 			}
 
-			if got := r.heartbeat(labour).Overdue; got != c.labour {
+			if got := r.heartbeatState(labour).Overdue; got != c.labour {
 				t.Errorf("Overdue of the labour office = %v, want %v", got, c.labour)
 			}
 
-			if got := r.heartbeat(police).Overdue; got != c.police {
+			if got := r.heartbeatState(police).Overdue; got != c.police {
 				t.Errorf("Overdue of the police = %v, want %v", got, c.police)
 			}
 
 			r.apply(r.heartbeatCommand(labour, later+2))
-			if r.heartbeat(labour).Overdue != c.labour {
-				t.Errorf("after a heartbeat of one of two sources: %+v, want overdue %t", r.heartbeat(labour), c.labour)
+			if r.heartbeatState(labour).Overdue != c.labour {
+				t.Errorf("after a heartbeat of one of two sources: %+v, want overdue %t",
+					r.heartbeatState(labour), c.labour)
 			}
 
 			r.apply(r.sourceCommand("drugs", "", later+2))
-			if r.heartbeat(labour).Overdue {
-				t.Errorf("after a heartbeat in the current generation: %+v", r.heartbeat(labour))
+			if r.heartbeatState(labour).Overdue {
+				t.Errorf("after a heartbeat in the current generation: %+v", r.heartbeatState(labour))
 			}
 		})
 	}
 }
 
 func TestClosedKeySignsNoHeartbeat(t *testing.T) {
-	r := withIntervals(t)
-	r.publish(func(l *list.List) {
+	r := newReplicasWithMinuteHeartbeats(t)
+	r.publishList(func(l *list.List) {
 		for i := range l.Anchors {
 			if a := &l.Anchors[i]; a.Authority == police {
 				a.StatusKeys = []list.StatusKey{{Key: a.StatusKeys[0].Key, Until: new(uint64(1))}}
@@ -285,8 +290,10 @@ func TestClosedKeySignsNoHeartbeat(t *testing.T) {
 	}
 }
 
+// An open proposal of a program keeps the authority's heartbeat time from advancing. An open
+// proposal of a person does not.
 func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
-	r := withIntervals(t)
+	r := newReplicasWithMinuteHeartbeats(t)
 	propose := func(by Officer, at trust.Time) (reject func()) {
 		c := &OpenProposal{
 			Now:       at,
@@ -300,32 +307,33 @@ func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
 		}
 	}
 
-	signAt := func(at, want trust.Time) {
+	sendHeartbeatAndAssertLatest := func(at, want trust.Time) {
 		t.Helper()
 		r.apply(r.heartbeatCommand(labour, at))
-		if r.heartbeat(labour).LatestAt != want {
-			t.Errorf("after a heartbeat of %s, the latest is %s, want %s", at, r.heartbeat(labour).LatestAt, want)
+		if r.heartbeatState(labour).LatestAt != want {
+			t.Errorf("after a heartbeat of %s, the latest is %s, want %s", at, r.heartbeatState(labour).LatestAt, want)
 		}
 	}
 
 	reject := propose(Officer{Name: "first load", IsMachine: true}, later)
-	signAt(later+1, 0)
+	sendHeartbeatAndAssertLatest(later+1, 0)
 	reject()
 	propose(Officer{Name: "a person"}, later+1)
-	signAt(later+2, later+2)
+	sendHeartbeatAndAssertLatest(later+2, later+2)
 	reject = propose(Officer{Name: "connector", IsMachine: true}, later+3)
-	signAt(later+4, later+3)
+	sendHeartbeatAndAssertLatest(later+4, later+3)
 	reject()
-	signAt(later+5, later+5)
+	sendHeartbeatAndAssertLatest(later+5, later+5)
 }
 
+// ResetTime discards heartbeats that are dated in the future.
 func TestResetTimeForgetsFutureSigns(t *testing.T) {
-	r := withIntervals(t)
+	r := newReplicasWithMinuteHeartbeats(t)
 	r.apply(r.heartbeatCommand(labour, later))
-	r.apply(r.heartbeatCommand(labour, later+dayLong))
+	r.apply(r.heartbeatCommand(labour, later+secondsPerDay))
 	r.apply(&ResetTime{Now: later + 1})
-	r.checkReload()
-	if got := r.heartbeat(labour); !got.Overdue || got.FirstAt != later {
+	r.assertHeartbeatsSurviveRestart()
+	if got := r.heartbeatState(labour); !got.Overdue || got.FirstAt != later {
 		t.Errorf("after the reset: %+v, want overdue, with the first heartbeat kept", got)
 	}
 }
@@ -338,8 +346,9 @@ func (r *replicas) sourceCommand(source string, action statuslog.SourceAction, a
 	return c
 }
 
+// An authority's latest heartbeat is that of its least recent source.
 func TestOldestSourceCounts(t *testing.T) {
-	r := withIntervals(t)
+	r := newReplicasWithMinuteHeartbeats(t)
 	for i, step := range []struct {
 		source        string
 		action        statuslog.SourceAction
@@ -356,14 +365,14 @@ func TestOldestSourceCounts(t *testing.T) {
 		{"food", statuslog.RetireSource, later + 3, 0},
 	} {
 		r.apply(r.sourceCommand(step.source, step.action, later+trust.Time(i)))
-		if got := r.heartbeat(labour); got.FirstAt != step.first || got.LatestAt != step.latest {
+		if got := r.heartbeatState(labour); got.FirstAt != step.first || got.LatestAt != step.latest {
 			t.Errorf("after step %d: %+v, want %+v", i, got, step)
 		}
 	}
 }
 
 func TestRefusedChangesOfSources(t *testing.T) {
-	r := withIntervals(t)
+	r := newReplicasWithMinuteHeartbeats(t)
 	for i := range statuslog.MaxSources {
 		r.apply(r.sourceCommand(fmt.Sprint("table-", i), "", later+1))
 	}
@@ -378,11 +387,13 @@ func TestRefusedChangesOfSources(t *testing.T) {
 		t.Errorf("a retirement from before the last heartbeat: %+v, want %s", reply, Conflict)
 	}
 
-	r.checkReload()
+	r.assertHeartbeatsSurviveRestart()
 }
 
+// Once a newer instance has announced a source, heartbeats of older instances are refused until the
+// source is retired.
 func TestReplacedSenderIsRefused(t *testing.T) {
-	r := withIntervals(t)
+	r := newReplicasWithMinuteHeartbeats(t)
 	for i, step := range []struct {
 		instance uint64
 		action   statuslog.SourceAction
@@ -402,10 +413,10 @@ func TestReplacedSenderIsRefused(t *testing.T) {
 		c := r.sourceCommand("food", step.action, later+trust.Time(i))
 		c.Heartbeat.Instance = step.instance
 		reply := r.try(c)
-		if got := r.heartbeat(labour).LatestAt; reply.Code != step.code || got != step.latest {
+		if got := r.heartbeatState(labour).LatestAt; reply.Code != step.code || got != step.latest {
 			t.Errorf("step %d = %+v with the latest time %s, want %+v", i, reply, got, step)
 		}
 	}
 
-	r.checkReload()
+	r.assertHeartbeatsSurviveRestart()
 }

@@ -12,6 +12,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// The key prefixes of the tables for idempotency keys; see package store.
+const (
+	keyTable   = 'k'
+	queueTable = 'o'
+)
+
 // An authority above the limit loses its oldest keys, batch by batch. Other authorities keep
 // theirs. The bound is independent of batch sizes.
 func TestKeysAreBounded(t *testing.T) {
@@ -21,8 +27,8 @@ func TestKeysAreBounded(t *testing.T) {
 	}
 	defer s.Close()
 
-	m := idempotencyKeyRetention{maxKeys: 10, now: 1000}
-	used := func(authority, key string) (found bool) {
+	retention := idempotencyKeyRetention{maxKeys: 10, now: 1000}
+	hasKey := func(authority, key string) (found bool) {
 		t.Helper()
 		b := s.NewBatch()
 		defer b.Discard()
@@ -36,7 +42,7 @@ func TestKeysAreBounded(t *testing.T) {
 		return found
 	}
 
-	rows := func(table byte) (n int) {
+	countRows := func(table byte) (n int) {
 		t.Helper()
 		b := s.NewBatch()
 		defer b.Discard()
@@ -53,7 +59,7 @@ func TestKeysAreBounded(t *testing.T) {
 	}
 
 	next := 0
-	write := func(authority string, keys int) {
+	writeBatchWithKeys := func(authority string, keys int) {
 		t.Helper()
 		parts := make([]BatchPart, keys)
 		for i := range parts {
@@ -63,7 +69,7 @@ func TestKeysAreBounded(t *testing.T) {
 
 		b := s.NewBatch()
 		signed := &statuslog.SignedBatch{Batch: statuslog.Batch{Authority: authority}, Digest: trust.Digest{byte(next)}}
-		if _, err := m.recordKeys(b, signed, parts); err != nil {
+		if _, err := retention.recordKeys(b, signed, parts); err != nil {
 			t.Fatal(err)
 		}
 
@@ -72,56 +78,56 @@ func TestKeysAreBounded(t *testing.T) {
 		}
 	}
 
-	write("B", 2) // key-0, key-1
+	writeBatchWithKeys("B", 2) // key-0, key-1
 	for range 12 {
-		write("A", 1) // key-2 to key-13
+		writeBatchWithKeys("A", 1) // key-2 to key-13
 	}
 
-	if used("A", "key-3") {
+	if hasKey("A", "key-3") {
 		t.Error("after 12 keys of A: key-3 is kept, want only the last ten")
 	}
 
-	if !used("A", "key-4") {
+	if !hasKey("A", "key-4") {
 		t.Error("after 12 keys of A: key-4 is gone, want the last ten kept")
 	}
 
-	if got := rows('k'); got != 12 {
+	if got := countRows(keyTable); got != 12 {
 		t.Errorf("after 12 keys of A: number of keys = %d, want 12", got)
 	}
 
-	if got := rows('o'); got != 13 {
+	if got := countRows(queueTable); got != 13 {
 		t.Errorf("after 12 keys of A: number of queue rows = %d, want 13", got)
 	}
 
-	write("A", 8) // key-14 to key-21
-	if used("A", "key-11") {
+	writeBatchWithKeys("A", 8) // key-14 to key-21
+	if hasKey("A", "key-11") {
 		t.Error("after 20 keys of A: key-11 is kept, want only the last ten")
 	}
 
-	if !used("A", "key-12") {
+	if !hasKey("A", "key-12") {
 		t.Error("after 20 keys of A: key-12 is gone, want the last ten kept")
 	}
 
-	if got := rows('k'); got != 12 {
+	if got := countRows(keyTable); got != 12 {
 		t.Errorf("after 20 keys of A: number of keys = %d, want 12", got)
 	}
 
-	write("A", 11) // one batch above the limit
-	if rows('k') != 2 {
-		t.Errorf("%d keys are kept, want B's two: a batch is forgotten as a whole", rows('k'))
+	writeBatchWithKeys("A", 11) // one batch above the limit
+	if countRows(keyTable) != 2 {
+		t.Errorf("%d keys are kept, want B's two: a batch is forgotten as a whole", countRows(keyTable))
 	}
 
-	if !used("B", "key-0") || !used("B", "key-1") {
+	if !hasKey("B", "key-0") || !hasKey("B", "key-1") {
 		t.Errorf("keys of B are gone, want them kept")
 	}
 
-	m.now += idempotencyKeyLifetime + 1
-	write("B", 0) // a batch without keys also triggers expiry
-	if got := rows('k'); got != 0 {
+	retention.now += idempotencyKeyLifetime + 1
+	writeBatchWithKeys("B", 0) // a batch without keys also triggers expiry
+	if got := countRows(keyTable); got != 0 {
 		t.Errorf("a day later: number of keys = %d, want 0", got)
 	}
 
-	if got := rows('o'); got != 2 {
+	if got := countRows(queueTable); got != 2 {
 		t.Errorf("a day later: number of queue rows = %d, want 2", got)
 	}
 }

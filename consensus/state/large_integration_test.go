@@ -16,25 +16,26 @@ import (
 // Another province controls how much is staged and when it becomes useless. One command deletes at
 // most as much as the largest leaf contains.
 func TestStagedLeavesAreDroppedInParts(t *testing.T) {
-	const large = 4 // leaves with the maximum number of events
+	const largeLeafCount = 4 // leaves with the maximum number of events
 	for name, c := range map[string]struct {
 		// true: a head causes the drop; false: it is requested
-		accepts bool
+		byHead bool
 		// seconds between the staged leaves and the head, which pins the first of them; at 0 it
 		// pins another leaf
 		issued trust.Time
 	}{
 		"asked for":         {},
-		"of another log":    {accepts: true},
-		"older than a head": {accepts: true, issued: 1},
+		"of another log":    {byHead: true},
+		"older than a head": {byHead: true, issued: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newReplicas(t, 2, 0)
+			const replicaCount, extraBatches = 2, 0
+			r := newReplicas(t, replicaCount, extraBatches)
 			p := r.world.Provinces[consensustest.ForeignProvince]
 			doc := p.NextList(nil)
 			first := p.SignBatch(1, consensustest.Revocation("first"))
 			p.Append(consensustest.StartTime, first)
-			for number := range uint64(large) {
+			for number := range uint64(largeLeafCount) {
 				var events []statuslog.Event
 				for i := range statuslog.MaxEvents {
 					events = append(events, consensustest.Revocation(fmt.Sprint(number, " ", i)))
@@ -43,7 +44,7 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 				p.Append(consensustest.StartTime, p.SignBatch(number+2, events...))
 			}
 
-			most := 0 // bytes written for the largest leaf
+			maxBytes := 0 // bytes written for the largest leaf
 			for i, leaf := range p.Leaves {
 				r.apply(&StageLeaves{
 					Now:        later,
@@ -52,11 +53,11 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 					FirstIndex: uint64(i),
 					Leaves:     [][]byte{leaf},
 				})
-				most = max(most, r.last)
+				maxBytes = max(maxBytes, r.lastWriteBytes)
 			}
 
 			var command any = &StageLeaves{Now: later, Province: p.Code, ListDigest: doc.Digest}
-			if c.accepts {
+			if c.byHead {
 				if c.issued == 0 {
 					first = p.SignBatch(1, consensustest.Revocation("other"))
 				}
@@ -83,22 +84,22 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 			commands := 0
 			for done := false; !done; commands++ {
 				reply := r.try(command)
-				if r.last > most {
-					t.Errorf("command %d writes %d bytes, want at most %d", commands, r.last, most)
+				if r.lastWriteBytes > maxBytes {
+					t.Errorf("command %d writes %d bytes, want at most %d", commands, r.lastWriteBytes, maxBytes)
 				}
 
 				r.all[1].reload() // the remainder must be on disk
 				done = r.all[0].provinces[p.Code].log.stagedTree == nil
-				if want := map[bool]Outcome{true: Applied, false: Stale}[done || !c.accepts]; reply.Outcome != want {
+				if want := map[bool]Outcome{true: Applied, false: Stale}[done || !c.byHead]; reply.Outcome != want {
 					t.Fatalf("command %d = %+v, want outcome %d", commands, reply, want)
 				}
 			}
 
-			if commands < large {
-				t.Errorf("%d leaves went with %d commands", large, commands)
+			if commands < largeLeafCount {
+				t.Errorf("%d leaves went with %d commands", largeLeafCount, commands)
 			}
 
-			r.checkEqual("afterwards")
+			r.assertEqualAndReload("afterwards")
 		})
 	}
 }
@@ -107,14 +108,15 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 // checkpoint.
 func TestRestartCountsFewLeaves(t *testing.T) {
 	const code = consensustest.LocalProvince
-	r := newReplicas(t, 2, 2)
+	const replicaCount, extraBatches = 2, 2
+	r := newReplicas(t, replicaCount, extraBatches)
 	m := r.all[0]
 	p := r.world.Provinces[code]
-	for held := m.View().Provinces[code].Log.Size; held < checkpointInterval+100; {
+	for size := m.View().Provinces[code].Log.Size; size < checkpointInterval+100; {
 		var batches [][]byte
 		for range MaxBatchesPerCommand {
-			held++
-			batches = append(batches, p.SignBatch(held, consensustest.Revocation(fmt.Sprint(held))))
+			size++
+			batches = append(batches, p.SignBatch(size, consensustest.Revocation(fmt.Sprint(size))))
 		}
 
 		r.apply(&AppendBatches{Now: later, Batches: batches})
@@ -122,9 +124,9 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 
 	key := store.CountCheckpointKey(code, checkpointInterval)
 	v := consensustest.Must(m.store.View())
-	kept := consensustest.Must(v.Load(key))
+	checkpoint := consensustest.Must(v.Load(key))
 	v.Close()
-	change := func(f func(b *store.Batch)) {
+	editDatabase := func(f func(b *store.Batch)) {
 		b := m.store.NewBulkBatch()
 		f(b)
 		if err := b.Commit(); err != nil {
@@ -132,17 +134,17 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 		}
 	}
 
-	damaged := bytes.Clone(kept)
-	damaged[len(damaged)/2]++
-	change(func(b *store.Batch) { b.Set(key, damaged) })
+	corrupt := bytes.Clone(checkpoint)
+	corrupt[len(corrupt)/2]++
+	editDatabase(func(b *store.Batch) { b.Set(key, corrupt) })
 	m.reload()
 	r.issueHead(later + 1)
 	if m.Digest() != r.all[1].Digest() {
-		t.Error("a node that started with a corrupt count counts otherwise than one that did not start")
+		t.Error("a replica that restarted with a corrupt checkpoint has a different digest")
 	}
 
-	change(func(b *store.Batch) {
-		b.Set(key, kept)
+	editDatabase(func(b *store.Batch) {
+		b.Set(key, checkpoint)
 		// reading them now fails
 		b.DeleteRange(store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, checkpointInterval))
 	})
@@ -150,6 +152,6 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 	m.reload()
 	r.issueHead(later + 2)
 	if m.Digest() != r.all[1].Digest() {
-		t.Error("a node that started with what was kept counts otherwise than one that did not start")
+		t.Error("a replica that restarted with a valid checkpoint has a different digest")
 	}
 }

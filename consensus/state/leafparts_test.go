@@ -16,14 +16,14 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// numbered returns a subject that starts with 24 zeros.
-func numbered(n uint64) (s trust.Subject) {
+// numberedSubject returns a subject that starts with 24 zeros.
+func numberedSubject(n uint64) (s trust.Subject) {
 	binary.BigEndian.PutUint64(s[24:], n)
 	return s
 }
 
-// twins have the same key. A search of about 2²⁴ hashes found them.
-var twins = [2]trust.Subject{numbered(0x873ce8a35af2), numbered(0xb066ad3f6ca5)}
+// collidingSubjects have the same key. A search of about 2²⁴ hashes found them.
+var collidingSubjects = [2]trust.Subject{numberedSubject(0x873ce8a35af2), numberedSubject(0xb066ad3f6ca5)}
 
 // revoke appends a batch whose events have different lengths, and returns it.
 func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
@@ -44,41 +44,41 @@ func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
 	return consensustest.Must(statuslog.ReadBatch(signed))
 }
 
-func (r *replicas) read() (*store.View, *registry.Province) {
+func (r *replicas) openView() (*store.View, *registry.Province) {
 	v := consensustest.Must(r.all[0].store.View())
 	r.t.Cleanup(func() { v.Close() })
 	return v, r.all[0].View().Provinces[consensustest.LocalProvince]
 }
 
-type peekCounter struct {
+type partReadCounter struct {
 	store.Reader
-	peeks int
+	reads int
 }
 
-func (c *peekCounter) WithValue(key []byte, f func([]byte) error) error {
-	c.peeks++
+func (c *partReadCounter) WithValue(key []byte, f func([]byte) error) error {
+	c.reads++
 	return c.Reader.WithValue(key, f)
 }
 
 // Thousands of subjects share their first 24 bytes. Each lookup is exact and reads one part, and
 // each leaf comes back unchanged.
 func TestLeavesInParts(t *testing.T) {
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	var all []trust.Subject
 	for _, size := range []int{1, eventsPerPart - 1, eventsPerPart, eventsPerPart + 1, statuslog.MaxEvents} {
 		for range size {
-			all = append(all, numbered(uint64(len(all)+1)))
+			all = append(all, numberedSubject(uint64(len(all)+1)))
 		}
 
 		s := r.revoke(all[len(all)-size:]...)
-		v, p := r.read()
+		v, p := r.openView()
 		leaf := statuslog.Leaf{Position: p.Log.NextPosition - 1, Recorded: later, RawBatch: s.Raw}
 		if got, err := RawLeaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
-			t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
+			t.Errorf("RawLeaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 		}
 
 		for _, want := range s.Entries(leaf.Position, later) {
-			c := &peekCounter{Reader: v}
+			c := &partReadCounter{Reader: v}
 			var got []statuslog.Entry
 			lower, upper := store.AuthorityEventRange(p.Code, uint8(want.Kind), want.Subject, want.Authority)
 			err := c.Scan(lower, upper, func(key, _ []byte) error {
@@ -94,19 +94,20 @@ func TestLeavesInParts(t *testing.T) {
 				t.Fatalf("visibleEvent() = %+v, want %+v", got, want)
 			}
 
-			if c.peeks != 1 {
-				t.Fatalf("visibleEvent(%v) read %d parts, want 1", want.Ref, c.peeks)
+			if c.reads != 1 {
+				t.Fatalf("visibleEvent(%v) read %d parts, want 1", want.Ref, c.reads)
 			}
 		}
 	}
 
-	v, p := r.read()
+	v, p := r.openView()
 	var got []trust.Subject
 	err := EachSubject(v, p, statuslog.KindCredential, all[100], func(s trust.Subject, _ []statuslog.Entry) error {
 		got = append(got, s)
 		return nil
 	})
-	if want := append(all[100:], consensustest.Revocation("stays").Subject); err != nil || !slices.Equal(got, want) {
+	want := append(all[100:], consensustest.Revocation("stays").Subject) // the subject of the initial batch
+	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("EachSubject() = %d subjects, %v, want %d in order", len(got), err, len(want))
 	}
 }
@@ -115,12 +116,12 @@ func TestLeavesInParts(t *testing.T) {
 func TestPartsKeepExtensions(t *testing.T) {
 	for _, size := range []int{1, eventsPerPart, eventsPerPart + 1} {
 		t.Run(fmt.Sprintf("%d events", size), func(t *testing.T) {
-			r := newReplicas(t, 1, 0)
-			own := r.world.Provinces[consensustest.LocalProvince]
+			r := newReplicaWithOneBatch(t)
+			local := r.world.Provinces[consensustest.LocalProvince]
 			b := statuslog.Batch{
-				Province:   own.Code,
+				Province:   local.Code,
 				Authority:  consensustest.Police,
-				Number:     r.all[0].View().Provinces[own.Code].Log.NextPosition + 1,
+				Number:     r.all[0].View().Provinces[local.Code].Log.NextPosition + 1,
 				Time:       r.world.Now(),
 				Extensions: trust.Extensions{"x": bytes.Repeat([]byte{7}, trust.MaxExtensionValueBytes)},
 			}
@@ -128,12 +129,12 @@ func TestPartsKeepExtensions(t *testing.T) {
 				b.Events = append(b.Events, consensustest.Revocation(fmt.Sprint(size, "-", i)))
 			}
 
-			signed := consensustest.Must(b.Sign(own.Authorities[0].StatusKey))
+			signed := consensustest.Must(b.Sign(local.Authorities[0].StatusKey))
 			r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
-			v, p := r.read()
+			v, p := r.openView()
 			leaf := statuslog.Leaf{Position: p.Log.NextPosition - 1, Recorded: later, RawBatch: signed}
 			if got, err := RawLeaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
-				t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
+				t.Errorf("RawLeaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 			}
 
 			last := b.Events[size-1]
@@ -155,15 +156,15 @@ func TestPartsKeepExtensions(t *testing.T) {
 
 func TestSubjectsWithOneKey(t *testing.T) {
 	const kind = statuslog.KindCredential
-	if !bytes.Equal(store.EventPrefix("", 1, twins[0]), store.EventPrefix("", 1, twins[1])) {
+	if !bytes.Equal(store.EventPrefix("", 1, collidingSubjects[0]), store.EventPrefix("", 1, collidingSubjects[1])) {
 		t.Fatal("the twins have different keys")
 	}
 
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	var want [2][]statuslog.Entry
 	for step, revoked := range []int{1, 0, 1} {
-		want[revoked] = append(want[revoked], r.revoke(twins[revoked]).Entries(uint64(step+1), later)...)
-		v, p := r.read()
+		want[revoked] = append(want[revoked], r.revoke(collidingSubjects[revoked]).Entries(uint64(step+1), later)...)
+		v, p := r.openView()
 		scanned := map[trust.Subject][]statuslog.Entry{}
 		err := EachSubject(v, p, kind, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
 			scanned[s] = slices.Clone(entries)
@@ -173,7 +174,7 @@ func TestSubjectsWithOneKey(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		for i, s := range twins {
+		for i, s := range collidingSubjects {
 			for name, got := range map[string][]statuslog.Entry{
 				"one authority":   consensustest.Must(Events(v, p, consensustest.Police, kind, s)),
 				"all authorities": consensustest.Must(Events(v, p, "", kind, s)),
@@ -190,28 +191,28 @@ func TestSubjectsWithOneKey(t *testing.T) {
 // A lookup reads only the start and the end of a long history. The missing part in its middle
 // would be an error.
 func TestLongHistoryIsNotRead(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, statuslog.MaxHistory)...)
-	v, p := r.read()
-	got, err := Events(v, p, "", statuslog.KindCredential, numbered(1))
+	r := newReplicaWithOneBatch(t)
+	r.revoke(slices.Repeat([]trust.Subject{numberedSubject(1)}, statuslog.MaxHistory)...)
+	v, p := r.openView()
+	got, err := Events(v, p, "", statuslog.KindCredential, numberedSubject(1))
 	if err != nil || len(got) != statuslog.MaxHistory {
 		t.Fatalf("Events() = %d events, %v, want %d", len(got), err, statuslog.MaxHistory)
 	}
 
-	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 3*eventsPerPart)...)
+	r.revoke(slices.Repeat([]trust.Subject{numberedSubject(1)}, 3*eventsPerPart)...)
 	b := r.all[0].store.NewBatch()
 	b.Delete(store.LeafPartKey(consensustest.LocalProvince, p.Log.NextPosition, 1))
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
 
-	v, p = r.read()
+	v, p = r.openView()
 	for name, authority := range map[string]string{
 		"all authorities": "",
 		"one authority":   consensustest.Police,
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := Events(v, p, authority, statuslog.KindCredential, numbered(1))
+			got, err := Events(v, p, authority, statuslog.KindCredential, numberedSubject(1))
 			if err != nil {
 				t.Fatalf("Events() = %v, want nil", err)
 			}
@@ -236,12 +237,12 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 func TestMissingPartIsAnError(t *testing.T) {
 	var subjects []trust.Subject
 	for i := range uint64(3 * eventsPerPart) {
-		subjects = append(subjects, numbered(i+1))
+		subjects = append(subjects, numberedSubject(i+1))
 	}
 
 	for n := range uint8(3) {
 		t.Run(fmt.Sprintf("part %d", n), func(t *testing.T) {
-			r := newReplicas(t, 1, 0)
+			r := newReplicaWithOneBatch(t)
 			r.revoke(subjects...)
 			b := r.all[0].store.NewBatch()
 			b.Delete(store.LeafPartKey(consensustest.LocalProvince, 1, n))
@@ -249,10 +250,10 @@ func TestMissingPartIsAnError(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			v, p := r.read()
-			_, lookUp := Events(v, p, "", statuslog.KindCredential, subjects[n*eventsPerPart])
-			if _, err := RawLeaf(v, p.Code, 1); err == nil || lookUp == nil {
-				t.Errorf("without part %d: RawLeaf() = %v, Events() = %v, want errors", n, err, lookUp)
+			v, p := r.openView()
+			_, lookupErr := Events(v, p, "", statuslog.KindCredential, subjects[n*eventsPerPart])
+			if _, err := RawLeaf(v, p.Code, 1); err == nil || lookupErr == nil {
+				t.Errorf("without part %d: RawLeaf() = %v, Events() = %v, want errors", n, err, lookupErr)
 			}
 		})
 	}
@@ -284,14 +285,15 @@ func FuzzReadPart(f *testing.F) {
 func TestMissingLeafMetadataIsAnError(t *testing.T) {
 	for index := range uint64(2) {
 		t.Run(fmt.Sprintf("leaf %d", index), func(t *testing.T) {
-			r := newReplicas(t, 1, 2)
+			const replicaCount, extraBatches = 1, 2
+			r := newReplicas(t, replicaCount, extraBatches)
 			b := r.all[0].store.NewBatch()
 			b.Delete(store.LeafMetadataKey(consensustest.LocalProvince, index))
 			if err := b.Commit(); err != nil {
 				t.Fatal(err)
 			}
 
-			v, p := r.read()
+			v, p := r.openView()
 			if EachLeaf(v, p.Code, 0, p.Log.Size, func([]byte) error { return nil }) == nil {
 				t.Errorf("EachLeaf() without the metadata of leaf %d succeeds, want an error", index)
 			}

@@ -19,11 +19,12 @@ import (
 // A new table or TTL namespace fails this test until consensus/DESIGN.md says what a restore does
 // to it.
 func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
-	read := func(path string) string { return string(trusttest.Must(os.ReadFile(path))) }
-	_, section, _ := strings.Cut(read("../DESIGN.md"), "\n## What a restore does to each table\n")
+	readFile := func(path string) string { return string(trusttest.Must(os.ReadFile(path))) }
+	_, section, _ := strings.Cut(readFile("../DESIGN.md"), "\n## What a restore does to each table\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	kinds := regexp.MustCompile(`(?m)^\t(table\w+) += '`).FindAllStringSubmatch(read("../storage/store/keys.go"), -1)
-	_, spaces, _ := strings.Cut(read("ttlvalues.go"), "const (\n\tNamespaceCounters")
+	keysSource := readFile("../storage/store/keys.go")
+	kinds := regexp.MustCompile(`(?m)^\t(table\w+) += '`).FindAllStringSubmatch(keysSource, -1)
+	_, spaces, _ := strings.Cut(readFile("ttlvalues.go"), "const (\n\tNamespaceCounters")
 	spaces, _, _ = strings.Cut("\tNamespaceCounters"+spaces, "numTTLNamespaces")
 	kinds = append(kinds, regexp.MustCompile(`(?m)^\t(\w+)`).FindAllStringSubmatch(spaces, -1)...)
 	if len(kinds) < 30 {
@@ -37,13 +38,15 @@ func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 	}
 }
 
+// A recovery invalidates open proposals, earlier one-time codes and join tokens. Its loss report
+// also covers an earlier loss that nobody has acknowledged.
 func TestRecoveryVoidsAndReports(t *testing.T) {
 	const start = consensustest.StartTime
 	w := consensustest.NewWorld()
-	p := newPair(t)
+	p := newMachinePair(t)
 	basis := VerificationBasis{NationalDigest: w.NationalLists[0].Digest}
 	proposal := &OpenProposal{Now: start, Authority: "A", Officer: Officer{Name: "li"}, Events: []statuslog.Event{{}}}
-	recoverAt := func(since, now trust.Time) {
+	restoreAndRecover := func(since, now trust.Time) {
 		for i, s := range p.stores {
 			b := s.NewBatch()
 			b.Set(store.JoinTokenKey(sm3.Sum(nil)), encode(1))
@@ -56,25 +59,25 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			p.load(i)
+			p.reload(i)
 		}
 
-		p.apply(&FinishRecovery{Now: now, Basis: basis})
-		p.load(1)
+		p.applyAndCompare(&FinishRecovery{Now: now, Basis: basis})
+		p.reload(1)
 	}
 
-	want := func(command any, code trust.RefusalCode) {
+	assertReplyCode := func(command any, code trust.RefusalCode) {
 		t.Helper()
-		p.apply(command)
-		if got := p.reply.Code; got != code {
+		p.applyAndCompare(command)
+		if got := p.lastReply.Code; got != code {
 			t.Errorf("%T %+[1]v: got %q, want %q", command, got, code)
 		}
 	}
 
-	p.apply(&AcceptNationalLists{Now: start, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
-	recoverAt(start-100, start+10)
+	p.applyAndCompare(&AcceptNationalLists{Now: start, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
+	restoreAndRecover(start-100, start+10)
 
-	want(&DecideProposal{
+	assertReplyCode(&DecideProposal{
 		Now:       start + 11,
 		Authority: "A",
 		Officer:   Officer{Name: "wang"},
@@ -82,12 +85,12 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 		Status:    ProposalApproved,
 	}, Conflict)
 	for space := NamespaceSpentCodes; space < numTTLNamespaces; space++ {
-		want(&ClaimTTLKey{
+		assertReplyCode(&ClaimTTLKey{
 			Now:   start + 11,
 			Key:   TTLKey{Space: space, ExpiresAt: start + 10 + StandardTTL},
 			Value: []byte{1},
 		}, Conflict)
-		want(&ClaimTTLKey{
+		assertReplyCode(&ClaimTTLKey{
 			Now:   start + 11,
 			Key:   TTLKey{Space: space, ExpiresAt: start + 11 + StandardTTL},
 			Value: []byte{1},
@@ -101,12 +104,12 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 		t.Error("a join token from before the restore is kept")
 	}
 
-	recoverAt(start-50, start+20) // before anybody has read the first report
-	want(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 10, AcknowledgedBy: "li"}, Conflict)
-	want(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 20, AcknowledgedBy: "li"}, "")
-	want(&AcknowledgeLoss{Now: start + 22, FinishedAt: start + 20, AcknowledgedBy: "wang"}, "")
-	p.load(1)
-	l := p.nodes[1].View().LossReport
+	restoreAndRecover(start-50, start+20) // before anybody has read the first report
+	assertReplyCode(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 10, AcknowledgedBy: "li"}, Conflict)
+	assertReplyCode(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 20, AcknowledgedBy: "li"}, "")
+	assertReplyCode(&AcknowledgeLoss{Now: start + 22, FinishedAt: start + 20, AcknowledgedBy: "wang"}, "")
+	p.reload(1)
+	l := p.machines[1].View().LossReport
 	if l.Since != start-100 {
 		t.Errorf("LossReport.Since = %v, want %v", l.Since, start-100)
 	}

@@ -30,37 +30,44 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 		}
 	}
 
-	decide := func(n int, stage ProposalStatus, now trust.Time) error {
+	decide := func(n int, status ProposalStatus, now trust.Time) error {
 		return decideProposal(nil, b, &DecideProposal{
 			Now:       now,
 			Authority: "A",
 			Officer:   Officer{Name: "wang"},
 			ID:        proposal(n).ID(),
-			Status:    stage,
+			Status:    status,
 		})
 	}
 
-	want := func(what string, err error, code trust.RefusalCode) {
+	assertRefused := func(what string, err error, code trust.RefusalCode) {
 		t.Helper()
 		if reply, fatal := ReplyFromRefusal(err); fatal != nil || reply.Code != code {
 			t.Fatalf("%s = %v, want %q", what, err, code)
 		}
 	}
 
-	for n := range MaxProposals {
-		want("opening", storeProposal(b, proposal(n), trust.Digest{}), "")
+	assertAccepted := func(what string, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatalf("%s = %v, want nil", what, err)
+		}
 	}
 
-	want("opening one too many", storeProposal(b, proposal(MaxProposals), trust.Digest{}), trust.TooLarge)
-	want("recording without approval", decide(0, ProposalRecorded, 1), Conflict)
-	want("approving too late", decide(0, ProposalApproved, 2+pendingProposalLifetime), Conflict)
-	want("approving", decide(1, ProposalApproved, 1), "")
-	want("rejecting after approval", decide(1, ProposalRejected, 1), Conflict)
-	want("resuming", decide(1, ProposalApproved, 2), "")
-	want("resuming when the key may be gone", decide(1, ProposalApproved, idempotencyKeyLifetime), Conflict)
-	want("rejecting", decide(2, ProposalRejected, 1), "")
-	want("approving after rejection", decide(2, ProposalApproved, 1), Conflict)
-	want("opening in its place", storeProposal(b, proposal(MaxProposals), trust.Digest{}), "")
+	for n := range MaxProposals {
+		assertAccepted("opening", storeProposal(b, proposal(n), trust.Digest{}))
+	}
+
+	assertRefused("opening one too many", storeProposal(b, proposal(MaxProposals), trust.Digest{}), trust.TooLarge)
+	assertRefused("recording without approval", decide(0, ProposalRecorded, 1), Conflict)
+	assertRefused("approving too late", decide(0, ProposalApproved, 2+pendingProposalLifetime), Conflict)
+	assertAccepted("approving", decide(1, ProposalApproved, 1))
+	assertRefused("rejecting after approval", decide(1, ProposalRejected, 1), Conflict)
+	assertAccepted("resuming", decide(1, ProposalApproved, 2))
+	assertRefused("resuming when the key may be gone", decide(1, ProposalApproved, idempotencyKeyLifetime), Conflict)
+	assertAccepted("rejecting", decide(2, ProposalRejected, 1))
+	assertRefused("approving after rejection", decide(2, ProposalApproved, 1), Conflict)
+	assertAccepted("opening in its place", storeProposal(b, proposal(MaxProposals), trust.Digest{}))
 	if p, _, err := LoadProposal(b, "A", proposal(2).ID()); p != nil || err != nil {
 		t.Errorf("LoadProposal(the rejected one) = %v, %v, want it evicted", p, err)
 	}

@@ -26,47 +26,50 @@ func inNextEpoch(h *head.Head) { h.Epoch++ }
 
 func issuedLater(h *head.Head) { h.Issued++ }
 
-// The cluster has lost its head 2. It had appended that head's last batch again, and one further.
+// The cluster has batches 2 and 3, but has lost the head that pins batch 2. After the recovery each
+// batch is in the log exactly once.
 func TestRecoveryAppendsOnlyWhatTheLostHeadIsMissing(t *testing.T) {
 	const now = later + 10
-	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.LocalProvince]
-	published := own.SignBatch(2, consensustest.Revocation("published"))
-	unpublished := own.SignBatch(3, consensustest.Revocation("unpublished"))
+	r := newReplicaWithOneBatch(t)
+	local := r.world.Provinces[consensustest.LocalProvince]
+	published := local.SignBatch(2, consensustest.Revocation("published"))
+	unpublished := local.SignBatch(3, consensustest.Revocation("unpublished"))
 	r.apply(&AppendBatches{Now: later + 1, Batches: [][]byte{published, unpublished}})
 
-	v, _ := r.read()
-	leaves := [][]byte{consensustest.Must(RawLeaf(v, own.Code, 0)), consensustest.Must(RawLeaf(v, own.Code, 1))}
+	v, _ := r.openView()
+	leaves := [][]byte{consensustest.Must(RawLeaf(v, local.Code, 0)), consensustest.Must(RawLeaf(v, local.Code, 1))}
 	tree := statuslog.NewTree()
 	for _, leaf := range leaves {
 		tree.Append(leaf)
 	}
 
 	pinLeaves := func(h *head.Head) { h.Log = national.LogState{Size: tree.Size(), Root: tree.Root()} }
-	lost := r.signHead(own.Code, 2, pinLeaves)
-	start := func(raw []byte) any { return &StartRecovery{Now: now, Basis: r.basis(), Head: raw} }
-	finish := func(raw []byte) any { return &FinishRecovery{Now: now, Basis: r.basis(), HighestHeads: [][]byte{raw}} }
+	lost := r.signHead(local.Code, 2, pinLeaves)
+	startCommand := func(raw []byte) any { return &StartRecovery{Now: now, Basis: r.basis(), Head: raw} }
+	finishCommand := func(raw []byte) any {
+		return &FinishRecovery{Now: now, Basis: r.basis(), HighestHeads: [][]byte{raw}}
+	}
 	accept := &AcceptUpdate{
 		Now:        now,
 		Basis:      r.basis(),
-		Province:   own.Code,
+		Province:   local.Code,
 		Head:       lost,
 		FirstIndex: 1,
 		Leaves:     leaves[1:],
 	}
 	accept.Basis.LogSize = 1
 
-	r.run([]commandStep{
-		{"a head of another epoch", start(r.signHead(own.Code, 2, inNextEpoch)), trust.WrongEpoch},
-		{"the lost head", start(lost), ""},
-		{"finishing without it", finish(lost), trust.NotReady},
+	r.assertOutcomes([]commandStep{
+		{"a head of another epoch", startCommand(r.signHead(local.Code, 2, inNextEpoch)), trust.WrongEpoch},
+		{"the lost head", startCommand(lost), ""},
+		{"finishing without it", finishCommand(lost), trust.NotReady},
 		{"taking it back", accept, ""},
-		{"finishing with a rival of it", finish(r.signHead(own.Code, 2, nil)), trust.NotReady},
-		{"finishing", finish(lost), ""},
+		{"finishing with a rival of it", finishCommand(r.signHead(local.Code, 2, nil)), trust.NotReady},
+		{"finishing", finishCommand(lost), ""},
 	})
 
 	var numbers []uint64
-	v, p := r.read()
+	v, p := r.openView()
 	err := EachLeaf(v, p.Code, 0, p.Log.Size, func(raw []byte) error {
 		_, batch, err := parseLeaf(raw)
 		if err != nil {
@@ -81,19 +84,20 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadIsMissing(t *testing.T) {
 	}
 }
 
-// The lost leaves may differ from those that the backup had not published.
+// A restored cluster refuses to stage lost leaves while its log still has unpublished ones, because
+// the two may differ.
 func TestRestoredClusterFirstMovesItsUnpublishedLeaves(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.LocalProvince]
-	r.apply(&AppendBatches{Now: later, Batches: [][]byte{own.SignBatch(2, consensustest.Revocation("unpublished"))}})
-	r.restore()
+	r := newReplicaWithOneBatch(t)
+	local := r.world.Provinces[consensustest.LocalProvince]
+	r.apply(&AppendBatches{Now: later, Batches: [][]byte{local.SignBatch(2, consensustest.Revocation("unpublished"))}})
+	r.markRestored()
 
-	stage := &StageLeaves{Now: later, Province: own.Code, FirstIndex: 2}
-	r.run([]commandStep{{"own leaves", stage, trust.NotReady}})
+	stage := &StageLeaves{Now: later, Province: local.Code, FirstIndex: 2}
+	r.assertOutcomes([]commandStep{{"own leaves", stage, trust.NotReady}})
 }
 
-// restore marks the first replica as restored from a backup.
-func (r *replicas) restore() {
+// markRestored marks the first replica as restored from a backup.
+func (r *replicas) markRestored() {
 	r.t.Helper()
 	b := r.all[0].store.NewBatch()
 	if err := MarkRecovering(b, r.all[0].View(), later, "restored", false); err != nil {
@@ -109,10 +113,10 @@ func (r *replicas) restore() {
 
 func TestRecoverySetsMinimumHeads(t *testing.T) {
 	const now = later + 10
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	code := consensustest.ForeignProvince
 	r.world.Provinces[code].NextList(nil)
-	r.restore()
+	r.markRestored()
 
 	highest := r.signHead(code, 5, nil)
 	presented := [][]byte{highest, r.signHead(code, 3, nil), r.signHead(code, 9, inNextEpoch)}
@@ -120,7 +124,7 @@ func TestRecoverySetsMinimumHeads(t *testing.T) {
 
 	// A head that passes the minimum is refused later, because its trust list is not attached.
 	accept := func(raw []byte) any { return &AcceptUpdate{Now: now, Basis: r.basis(), Province: code, Head: raw} }
-	r.run([]commandStep{
+	r.assertOutcomes([]commandStep{
 		{"a lower head", accept(r.signHead(code, 4, nil)), trust.Rollback},
 		{"a rival of the minimum", accept(r.signHead(code, 5, issuedLater)), trust.Equivocation},
 		{"the minimum", accept(highest), trust.Incomplete},
@@ -130,9 +134,9 @@ func TestRecoverySetsMinimumHeads(t *testing.T) {
 
 // Rule E3 of docs/spec.md.
 func TestProofMustConcernTheProvinceAndItsEpoch(t *testing.T) {
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	r.world.Provinces[consensustest.ForeignProvince].NextList(nil)
-	record := func(signer trust.Province, epochsAhead uint64) any {
+	equivocationCommand := func(signer trust.Province, epochsAhead uint64) any {
 		sign := func(after trust.Time) []byte {
 			return r.signHead(signer, 1, func(h *head.Head) {
 				h.Epoch += epochsAhead
@@ -148,15 +152,15 @@ func TestProofMustConcernTheProvinceAndItsEpoch(t *testing.T) {
 		}
 	}
 
-	r.run([]commandStep{
-		{"heads of another province", record(consensustest.LocalProvince, 0), trust.Malformed},
-		{"heads of another epoch", record(consensustest.ForeignProvince, 1), trust.WrongEpoch},
-		{"its heads", record(consensustest.ForeignProvince, 0), ""},
+	r.assertOutcomes([]commandStep{
+		{"heads of another province", equivocationCommand(consensustest.LocalProvince, 0), trust.Malformed},
+		{"heads of another epoch", equivocationCommand(consensustest.ForeignProvince, 1), trust.WrongEpoch},
+		{"its heads", equivocationCommand(consensustest.ForeignProvince, 0), ""},
 	})
 }
 
 func TestMayPrepareHead(t *testing.T) {
-	held := newReplicas(t, 1, 0).all[0].provinces[consensustest.LocalProvince]
+	stored := newReplicaWithOneBatch(t).all[0].provinces[consensustest.LocalProvince]
 	compromise := func(p *province) {
 		p.nationalEntry.Compromised = new(national.Compromise)
 		p.nationalEntry.Compromised.Head.Epoch = p.nationalEntry.Epoch
@@ -174,7 +178,7 @@ func TestMayPrepareHead(t *testing.T) {
 		{"a trust list of an earlier epoch", func(p *province) { p.nationalEntry.Epoch++ }, trust.NotReady},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			p := &province{code: held.code, nationalEntry: new(*held.nationalEntry), list: held.list}
+			p := &province{code: stored.code, nationalEntry: new(*stored.nationalEntry), list: stored.list}
 			test.change(p)
 			if reply, err := ReplyFromRefusal(p.checkCanPrepareHead()); err != nil || reply.Code != test.want {
 				t.Errorf("checkCanPrepareHead() = %q, %v, want %q", reply.Code, err, test.want)
@@ -184,26 +188,26 @@ func TestMayPrepareHead(t *testing.T) {
 }
 
 func TestRecoveryWaitsForThePinnedLog(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	r.restore()
+	r := newReplicaWithOneBatch(t)
+	r.markRestored()
 	p := r.all[0].provinces[consensustest.LocalProvince]
 	p.log.diverged = true
 	finish := &FinishRecovery{Now: later, Basis: r.basis()}
-	pin := func(log national.LogState) {
+	pinLog := func(log national.LogState) {
 		p.nationalEntry = new(*p.nationalEntry)
 		p.nationalEntry.Compromised = &national.Compromise{Log: log}
 		p.nationalEntry.Compromised.Head.Epoch = p.nationalEntry.Epoch
 	}
 
-	pin(national.LogState{Size: p.head.Log.Size + 1, Root: trust.Digest{1}})
-	r.run([]commandStep{{"a pinned leaf is missing", finish, trust.NotReady}})
+	pinLog(national.LogState{Size: p.head.Log.Size + 1, Root: trust.Digest{1}})
+	r.assertOutcomes([]commandStep{{"a pinned leaf is missing", finish, trust.NotReady}})
 
-	pin(p.head.Log)
-	r.run([]commandStep{{"the log has all pinned leaves", finish, ""}})
+	pinLog(p.head.Log)
+	r.assertOutcomes([]commandStep{{"the log has all pinned leaves", finish, ""}})
 }
 
 func TestNodeThatIsLeftAloneVotes(t *testing.T) {
-	b := newReplicas(t, 1, 0).all[0].store.NewBatch()
+	b := newReplicaWithOneBatch(t).all[0].store.NewBatch()
 	defer b.Discard()
 
 	for _, id := range []string{"gone", "left"} {

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	dayLong = trust.Time(24 * 3600)
-	later   = consensustest.StartTime + 2*dayLong
+	secondsPerDay = trust.Time(24 * 3600)
+	later         = consensustest.StartTime + 2*secondsPerDay // the time of the head that newReplicas signs
 )
 
 // A replica applies the same commands as the others.
@@ -36,18 +36,21 @@ func (r *replica) reload() {
 	r.Machine = consensustest.Must(Load(consensustest.LocalProvince, v))
 }
 
-func (r *replica) digestOfAll() trust.Digest {
+func (r *replica) databaseDigest() trust.Digest {
 	v := consensustest.Must(r.store.View())
 	defer v.Close()
 	return consensustest.Must(v.Digest())
 }
 
+// replicas is a group of state machines that apply the same commands. The recorder in
+// .ci/testdata/record/state uses this fixture too, and must compile with the last release's
+// version.
 type replicas struct {
-	t     *testing.T
-	world *consensustest.World
-	all   []*replica
-	index uint64
-	last  int // bytes that the first replica wrote for the last command
+	t              *testing.T
+	world          *consensustest.World
+	all            []*replica
+	index          uint64
+	lastWriteBytes int // bytes that the first replica wrote for the last command
 }
 
 // newReplicas starts n machines with a published log: batches that suspend and reinstate in turn,
@@ -67,14 +70,12 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 	}
 
 	p := r.world.Provinces[consensustest.LocalProvince]
-	r.apply(
-		&AcceptNationalLists{
-			Now:       consensustest.StartTime,
-			Pin:       r.basis().NationalDigest,
-			Envelopes: r.world.RawNationalLists(),
-		},
-	)
-	r.publish(nil, consensustest.StartTime)
+	r.apply(&AcceptNationalLists{
+		Now:       consensustest.StartTime,
+		Pin:       r.basis().NationalDigest,
+		Envelopes: r.world.RawNationalLists(),
+	})
+	r.publishList(nil, consensustest.StartTime)
 	for i := range batches {
 		e := consensustest.Revocation(fmt.Sprint("lifted ", i/2))
 		e.Status = []statuslog.Status{statuslog.StatusSuspended, statuslog.StatusValid}[i%2]
@@ -90,21 +91,24 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 	return r
 }
 
+// newReplicaWithOneBatch starts one machine whose published log has a single revocation.
+func newReplicaWithOneBatch(t *testing.T) *replicas { return newReplicas(t, 1, 0) }
+
 func (r *replicas) basis() VerificationBasis {
 	return VerificationBasis{NationalDigest: r.world.NationalLists[0].Digest}
 }
 
-func (r *replicas) publish(change func(*list.List), now trust.Time) {
+func (r *replicas) publishList(change func(*list.List), now trust.Time) {
 	r.t.Helper()
-	held := r.all[0].View().Provinces[consensustest.LocalProvince]
+	stored := r.all[0].View().Provinces[consensustest.LocalProvince]
 	basis := r.basis()
 	national := r.world.National()
-	basis.LogSize = held.Log.Size
+	basis.LogSize = stored.Log.Size
 	doc := r.world.Provinces[consensustest.LocalProvince].NextList(change)
 	entry, _ := national.Province(consensustest.LocalProvince)
 	facts := &ListMetadata{Facts: *EvaluateList(doc, entry, national.Roots)}
-	if held.List != nil {
-		facts.PreviousDigest = held.List.Digest
+	if stored.List != nil {
+		facts.PreviousDigest = stored.List.Digest
 	}
 
 	r.apply(&PublishTrustList{Now: now, Basis: basis, Raw: doc.Raw, Metadata: facts})
@@ -126,6 +130,7 @@ func (r *replicas) apply(body any) {
 	}
 }
 
+// try applies a command on all replicas and returns the reply, which may be a refusal.
 func (r *replicas) try(body any) (reply Reply) {
 	r.t.Helper()
 	r.index++
@@ -137,7 +142,7 @@ func (r *replicas) try(body any) (reply Reply) {
 		}
 
 		if i == 0 {
-			r.last = b.SizeBytes()
+			r.lastWriteBytes = b.SizeBytes()
 		}
 
 		if err := b.Commit(); err != nil {
@@ -148,11 +153,11 @@ func (r *replicas) try(body any) (reply Reply) {
 	return reply
 }
 
-func (r *replicas) checkEqual(what string) {
+func (r *replicas) assertEqualAndReload(what string) {
 	r.t.Helper()
-	want := r.all[0].digestOfAll()
+	want := r.all[0].databaseDigest()
 	for i, m := range r.all[1:] {
-		got := m.digestOfAll()
+		got := m.databaseDigest()
 		if got != want {
 			r.t.Errorf("%s, replica %d: database digest = %v, want %v", what, i+1, got, want)
 		}

@@ -10,7 +10,7 @@ import (
 
 // After a new epoch or a restore, the positions of leaves exceed their indexes.
 func TestTruncatedEventsOmitRepetitionsAfterAGap(t *testing.T) {
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	m := r.all[0]
 	log := &m.provinces[consensustest.LocalProvince].log
 	signed := r.world.Provinces[log.province].SignBatch(2, consensustest.Revocation("repeated"))

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// Only a higher number replaces a signer's settings document, and the number of signers is bounded.
 func TestPutSettings(t *testing.T) {
 	db := consensustest.Must(store.Open(store.Config{
 		FS:      vfs.NewMem(),
@@ -25,7 +26,7 @@ func TestPutSettings(t *testing.T) {
 	b := db.NewBatch()
 	defer b.Discard()
 
-	put := func(signer byte, number uint64, digest byte) Settings {
+	putDocument := func(signer byte, number uint64, digest byte) Settings {
 		d := SettingsDocument{Signer: trust.Digest{signer}, Number: number, Digest: trust.Digest{digest}}
 		if err := putSettings(nil, b, &PutSettings{Document: d}); err != nil {
 			t.Fatal(err)
@@ -34,15 +35,15 @@ func TestPutSettings(t *testing.T) {
 		return consensustest.Must(LoadSettings(b))
 	}
 
-	put(1, 5, 1)
+	putDocument(1, 5, 1)
 	for _, number := range []uint64{4, 5} {
-		if s := put(1, number, 2); s.DocumentBy(trust.Digest{1}).Digest != (trust.Digest{1}) {
+		if s := putDocument(1, number, 2); s.DocumentBy(trust.Digest{1}).Digest != (trust.Digest{1}) {
 			t.Errorf("document %d has replaced document 5", number)
 		}
 	}
 
 	for signer := range byte(2 * maxSettingsSigners) {
-		s := put(2+signer, 1, 3)
+		s := putDocument(2+signer, 1, 3)
 		if got := s.DocumentBy(trust.Digest{2 + signer}).Number; got != 1 {
 			t.Errorf("after new signer %d: number of its document = %d, want 1", 2+signer, got)
 		}

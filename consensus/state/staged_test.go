@@ -7,9 +7,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A province may publish any number of bad leaves and trust lists.
+// A bad signature is not verified again for each new trust list, because a province may publish any
+// number of bad leaves and lists.
 func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	p := r.world.Provinces[consensustest.ForeignProvince]
 	doc := p.NextList(nil)
 	for number := range uint64(3) {
@@ -34,9 +35,9 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 		v := consensustest.Must(r.all[0].store.View())
 		defer v.Close()
 
-		now := consensustest.Must(NewlyVerifiableLeaves(v, r.all[0].View().Provinces[p.Code], &doc.List, &bad))
-		if len(now) > 0 {
-			t.Errorf("leaves %v verify, want none", now)
+		verifiable := consensustest.Must(NewlyVerifiableLeaves(v, r.all[0].View().Provinces[p.Code], &doc.List, &bad))
+		if len(verifiable) > 0 {
+			t.Errorf("leaves %v verify, want none", verifiable)
 		}
 	}
 
@@ -47,7 +48,7 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 
 // The signatures of staged leaves were verified under the keys of one trust list.
 func TestLeavesStagedUnderADifferentListAreStale(t *testing.T) {
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	p := r.world.Provinces[consensustest.ForeignProvince]
 	doc := p.NextList(nil)
 	p.Append(consensustest.StartTime, p.SignBatch(1, consensustest.Revocation("a")))

@@ -13,16 +13,16 @@ import (
 
 // Rule L10 of docs/spec.md: the events of a stolen key become void when its span is closed.
 func TestEventsOfAClosedKey(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.LocalProvince]
-	request := func(number uint64, key string, events ...statuslog.Event) any {
+	r := newReplicaWithOneBatch(t)
+	local := r.world.Provinces[consensustest.LocalProvince]
+	appendCommand := func(number uint64, key string, events ...statuslog.Event) any {
 		part := BatchPart{IdempotencyKey: key, EventCount: uint32(len(events))}
-		return &AppendEvents{Now: later, SignedBatch: own.SignBatch(number, events...), Parts: []BatchPart{part}}
+		return &AppendEvents{Now: later, SignedBatch: local.SignBatch(number, events...), Parts: []BatchPart{part}}
 	}
 	event := func(kind statuslog.Kind, n uint64, status statuslog.Status, end trust.Time) statuslog.Event {
 		return statuslog.Event{
 			Kind:      kind,
-			Subject:   numbered(n),
+			Subject:   numberedSubject(n),
 			Status:    status,
 			Effective: consensustest.StartTime,
 			Expires:   end,
@@ -31,23 +31,23 @@ func TestEventsOfAClosedKey(t *testing.T) {
 	valid := func(n uint64) statuslog.Event { return event(statuslog.KindCredential, n, statuslog.StatusValid, 0) }
 	affirmed := event(statuslog.KindAffirmation, 4, statuslog.StatusValid, later)
 
-	r.apply(request(2, "stolen",
+	r.apply(appendCommand(2, "stolen",
 		event(statuslog.KindCredential, 1, statuslog.StatusRevoked, 0),
 		event(statuslog.KindCredential, 2, statuslog.StatusSuspended, 0),
 		valid(3),
 		affirmed))
 
 	next := consensustest.Key("next status key")
-	r.publish(func(l *list.List) {
+	r.publishList(func(l *list.List) {
 		l.ApprovalAbove = 100
 		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.Authority == police })]
 		closed := list.StatusKey{Key: a.StatusKeys[0].Key, Until: new(uint64(1))}
 		a.StatusKeys = []list.StatusKey{closed, {Key: next.Public(), From: 1}}
 	}, later)
-	own.Authorities[0].StatusKey = next
+	local.Authorities[0].StatusKey = next
 
 	// The plain valid is not void, and a file without an affirmation has no state to doubt.
-	v, p := r.read()
+	v, p := r.openView()
 	if got, err := CountSubjectsInDoubt(v, p, func() error { return nil }); err != nil || got != 2 {
 		t.Errorf("CountSubjectsInDoubt() = %d, %v, want 2", got, err)
 	}
@@ -57,10 +57,10 @@ func TestEventsOfAClosedKey(t *testing.T) {
 		t.Errorf("LoadPriorResult(the key of a void batch) = %+v, %v, want none", got, err)
 	}
 
-	r.run([]commandStep{
-		{"valid after a void revocation", request(2, "", valid(1)), ApprovalRequired},
-		{"an affirmation after a void end", request(2, "", affirmed), ApprovalRequired},
-		{"valid after a void suspension", request(2, "", valid(2)), ""},
+	r.assertOutcomes([]commandStep{
+		{"valid after a void revocation", appendCommand(2, "", valid(1)), ApprovalRequired},
+		{"an affirmation after a void end", appendCommand(2, "", affirmed), ApprovalRequired},
+		{"valid after a void suspension", appendCommand(2, "", valid(2)), ""},
 	})
 }
 
@@ -71,7 +71,7 @@ func TestOnlySignedLeavesStayVoidAfterATruncation(t *testing.T) {
 			l := newCountedLog(t)
 			from := l.log.tree.Size()
 			consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later, verified))
-			l.must(saveTruncatedEvents(l.b, &l.log, from))
+			l.assertNoError(saveTruncatedEvents(l.b, &l.log, from))
 
 			e := l.batch.Events[0]
 			got, err := loadTruncatedEntries(l.b, l.code, l.batch.Authority, e.Kind, e.Subject)
@@ -85,7 +85,7 @@ func TestOnlySignedLeavesStayVoidAfterATruncation(t *testing.T) {
 // Rule L10 of docs/spec.md: a truncated revocation stays visible although the log has no event about
 // its subject.
 func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
-	r := newReplicas(t, 1, 0)
+	r := newReplicaWithOneBatch(t)
 	revoked := func(n byte) statuslog.Event {
 		return statuslog.Event{
 			Kind:      statuslog.KindFile,
@@ -98,8 +98,8 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{batch}})
 	r.issueHead(later + 1)
 
-	_, held := r.read()
-	p := *held
+	_, stored := r.openView()
+	p := *stored
 	b := r.all[0].store.NewBatch()
 	defer b.Discard()
 
@@ -112,12 +112,12 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 	for from, want := range map[byte][]byte{0: {1, 2, 3, 4, 5}, 3: {3, 4, 5}, 5: {5}, 6: nil} {
 		t.Run(fmt.Sprintf("from subject %d", from), func(t *testing.T) {
 			var got []byte
-			note := func(s trust.Subject, _ []statuslog.Entry) error {
+			collect := func(s trust.Subject, _ []statuslog.Entry) error {
 				got = append(got, s[0])
 				return nil
 			}
 
-			err := EachSubject(b, &p, statuslog.KindFile, trust.Subject{from}, note)
+			err := EachSubject(b, &p, statuslog.KindFile, trust.Subject{from}, collect)
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("EachSubject(from %d) = %v, %v, want %v", from, got, err, want)
 			}
@@ -134,8 +134,8 @@ func TestOneEventStandsForTheRestOfATruncatedHistory(t *testing.T) {
 
 	from := l.log.tree.Size()
 	l.batch = *consensustest.Must(statuslog.ReadBatch(l.world.Provinces[l.code].SignBatch(2, events...)))
-	l.grow(1)
-	l.must(saveTruncatedEvents(l.b, &l.log, from))
+	l.appendLeaves(1)
+	l.assertNoError(saveTruncatedEvents(l.b, &l.log, from))
 	if got, want := l.log.truncatedEventCount, uint64(statuslog.MaxHistory+1); got != want {
 		t.Errorf("saveTruncatedEvents(%d revocations of one subject) kept %d, want %d", len(events), got, want)
 	}

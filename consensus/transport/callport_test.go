@@ -16,41 +16,44 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// word is the payload of the test calls.
-type word struct {
+// textMessage is the payload of the test calls.
+type textMessage struct {
 	_    struct{} `cbor:",toarray"`
 	Text string
 }
 
-// callers are two call ports in a bubble: n1 calls n2 over connections in memory.
-type callers struct {
-	table        HandlerTable
-	caller, port *CallPort
-	dialled      atomic.Int32
-	down         atomic.Bool
-	timePerByte  atomic.Int64 // in nanoseconds, in each direction
+// A portPair is two call ports in a synctest bubble: n1 calls n2 over in-memory connections.
+type portPair struct {
+	table          HandlerTable
+	caller, server *CallPort
+	dialCount      atomic.Int32
+	down           atomic.Bool
+	timePerByte    atomic.Int64 // in nanoseconds, in each direction
 }
 
-func newCallers(t *testing.T, answer func(ctx context.Context, from string, q word) (word, error)) *callers {
-	c := &callers{}
+func newPortPair(
+	t *testing.T,
+	answer func(ctx context.Context, from string, q textMessage) (textMessage, error),
+) *portPair {
+	c := &portPair{}
 	log := slog.New(slog.DiscardHandler)
 	Handle(&c.table, "say", answer)
 	Handle(&c.table, "other", answer)
-	c.port = NewCallPort(&c.table, nil, log)
+	c.server = NewCallPort(&c.table, nil, log)
 	c.caller = NewCallPort(&c.table, func(id string, _ time.Duration) (net.Conn, error) {
 		if id != "n2" || c.down.Load() {
 			return nil, errors.New("nobody is there")
 		}
 
-		c.dialled.Add(1)
+		c.dialCount.Add(1)
 		near, far := net.Pipe()
-		go c.port.ServeConn(slowConn{far, &c.timePerByte}, "n1")
+		go c.server.ServeConn(slowConn{far, &c.timePerByte}, "n1")
 		return slowConn{near, &c.timePerByte}, nil
 	}, log)
 
 	t.Cleanup(func() {
 		c.caller.Close(time.Second)
-		c.port.Close(time.Second)
+		c.server.Close(time.Second)
 	})
 
 	return c
@@ -67,8 +70,8 @@ func (c slowConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-func (c *callers) say(ctx context.Context, text string) (string, error) {
-	a, err := Invoke[word](ctx, c.caller, "n2", "say", word{Text: text})
+func (c *portPair) call(ctx context.Context, text string) (string, error) {
+	a, err := Invoke[textMessage](ctx, c.caller, "n2", "say", textMessage{Text: text})
 	return a.Text, err
 }
 
@@ -76,66 +79,67 @@ func (c *callers) say(ctx context.Context, text string) (string, error) {
 // unknown outcome.
 func TestCallOutcomes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCallers(t, func(_ context.Context, from string, q word) (word, error) {
+		c := newPortPair(t, func(_ context.Context, from string, q textMessage) (textMessage, error) {
 			switch q.Text {
 			case "refuse":
-				return word{}, trust.Refuse(trust.KeyReused, "as asked for 拒绝")
+				return textMessage{}, trust.Refuse(trust.KeyReused, "as asked for 拒绝")
 			case "fail":
-				return word{}, errors.New("no luck")
+				return textMessage{}, errors.New("no luck")
 			case "long":
-				return word{Text: strings.Repeat("x", maxResponseBytes)}, nil
+				return textMessage{Text: strings.Repeat("x", maxResponseBytes)}, nil
 			}
 
-			return word{Text: from + " said " + q.Text}, nil
+			return textMessage{Text: from + " said " + q.Text}, nil
 		})
 
 		large := strings.Repeat("y", maxResponseBytes-100)
-		for _, said := range []string{"hello", "", large} {
-			if got, err := c.say(t.Context(), said); err != nil || got != "n1 said "+said {
-				t.Errorf("say(%.20q) = %.40q, %v, want it answered", said, got, err)
+		for _, text := range []string{"hello", "", large} {
+			if got, err := c.call(t.Context(), text); err != nil || got != "n1 said "+text {
+				t.Errorf("call(%.20q) = %.40q, %v, want it answered", text, got, err)
 			}
 		}
 
-		_, err := c.say(t.Context(), "refuse")
+		_, err := c.call(t.Context(), "refuse")
 		refusal, _ := trust.AsRefusal(err)
 		if refusal == nil || *refusal != (trust.Refusal{Code: trust.KeyReused, Detail: "as asked for 拒绝"}) {
-			t.Errorf("say(refuse) = %v, want the refusal itself", err)
+			t.Errorf("call(refuse) = %v, want the refusal itself", err)
 		}
 
-		for said, says := range map[string]string{"fail": "no luck", "long": "bytes"} {
-			_, err := c.say(t.Context(), said)
+		for text, wantText := range map[string]string{"fail": "no luck", "long": "bytes"} {
+			_, err := c.call(t.Context(), text)
 			_, refused := trust.AsRefusal(err)
 			if err == nil {
-				t.Fatalf("say(%s): no error, want one", said)
+				t.Fatalf("call(%s): no error, want one", text)
 			}
 
 			if refused || errors.Is(err, ErrNotReached) {
-				t.Errorf("say(%s): error = %v, want an unknown outcome", said, err)
+				t.Errorf("call(%s): error = %v, want an unknown outcome", text, err)
 			}
 
-			if !strings.Contains(err.Error(), says) {
-				t.Errorf("say(%s): error = %q, want it to contain %q", said, err, says)
+			if !strings.Contains(err.Error(), wantText) {
+				t.Errorf("call(%s): error = %q, want it to contain %q", text, err, wantText)
 			}
 		}
 
-		if n := c.dialled.Load(); n != 1 {
+		if n := c.dialCount.Load(); n != 1 {
 			t.Errorf("%d connections for calls in turn, want 1", n)
 		}
 
-		if _, err := c.say(t.Context(), strings.Repeat("z", MaxRequestBytes)); codeOf(err) != trust.TooLarge {
-			t.Errorf("say(more than the largest request) = %v, want %s", err, trust.TooLarge)
+		if _, err := c.call(t.Context(), strings.Repeat("z", MaxRequestBytes)); refusalCode(err) != trust.TooLarge {
+			t.Errorf("call(more than the largest request) = %v, want %s", err, trust.TooLarge)
 		}
 
-		if _, err := Invoke[word](t.Context(), c.caller, "n7", "say", word{}); !errors.Is(err, ErrNotReached) {
+		_, err = Invoke[textMessage](t.Context(), c.caller, "n7", "say", textMessage{})
+		if !errors.Is(err, ErrNotReached) {
 			t.Errorf("calling a node that is not there = %v, want ErrNotReached", err)
 		}
 
-		if _, err := c.table.Serve(t.Context(), "n1", "unknown", nil); codeOf(err) != trust.Malformed {
-			t.Errorf("Answer(a kind that there is not) = %v, want %s", err, trust.Malformed)
+		if _, err := c.table.Serve(t.Context(), "n1", "unknown", nil); refusalCode(err) != trust.Malformed {
+			t.Errorf("Serve(a kind that there is not) = %v, want %s", err, trust.Malformed)
 		}
 
-		if _, err := c.table.Serve(t.Context(), "n1", "say", []byte{0x81}); codeOf(err) != trust.Malformed {
-			t.Errorf("Answer(half a request) = %v, want %s", err, trust.Malformed)
+		if _, err := c.table.Serve(t.Context(), "n1", "say", []byte{0x81}); refusalCode(err) != trust.Malformed {
+			t.Errorf("Serve(half a request) = %v, want %s", err, trust.Malformed)
 		}
 	})
 }
@@ -144,18 +148,18 @@ func TestCallOutcomes(t *testing.T) {
 func TestCallEndsWithItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := make(chan time.Time, 2)
-		c := newCallers(t, func(ctx context.Context, _ string, _ word) (word, error) {
+		c := newPortPair(t, func(ctx context.Context, _ string, _ textMessage) (textMessage, error) {
 			<-ctx.Done()
 			ended <- time.Now()
-			return word{}, ctx.Err()
+			return textMessage{}, ctx.Err()
 		})
 
 		start := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 
-		if _, err := c.say(ctx, "wait"); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("say() = %v, want the caller's deadline", err)
+		if _, err := c.call(ctx, "wait"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("call() = %v, want the caller's deadline", err)
 		}
 
 		if worked := (<-ended).Sub(start); worked != 3*time.Second {
@@ -163,8 +167,8 @@ func TestCallEndsWithItsCaller(t *testing.T) {
 		}
 
 		start = time.Now()
-		if _, err := c.say(t.Context(), "wait"); err == nil || time.Since(start) != callTimeout {
-			t.Errorf("say() without a deadline = %v after %s, want an error after %s",
+		if _, err := c.call(t.Context(), "wait"); err == nil || time.Since(start) != callTimeout {
+			t.Errorf("call() without a deadline = %v after %s, want an error after %s",
 				err, time.Since(start), callTimeout)
 		}
 
@@ -174,16 +178,16 @@ func TestCallEndsWithItsCaller(t *testing.T) {
 
 func TestCallOnASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCallers(t, func(_ context.Context, _ string, q word) (word, error) { return q, nil })
+		c := newPortPair(t, func(_ context.Context, _ string, q textMessage) (textMessage, error) { return q, nil })
 		text := strings.Repeat("x", 2<<20)
 		c.timePerByte.Store(int64(8 * time.Second / 100_000)) // 100 kbit/s
-		if got, err := c.say(t.Context(), text); err != nil || got != text {
-			t.Errorf("say(2 MiB) at 100 kbit/s = %d bytes, %v, want all of them", len(got), err)
+		if got, err := c.call(t.Context(), text); err != nil || got != text {
+			t.Errorf("call(2 MiB) at 100 kbit/s = %d bytes, %v, want all of them", len(got), err)
 		}
 
 		c.timePerByte.Store(int64(8 * time.Second / 10_000))
-		if _, err := c.say(t.Context(), text); err == nil {
-			t.Error("say(2 MiB) at 10 kbit/s succeeded, want an error")
+		if _, err := c.call(t.Context(), text); err == nil {
+			t.Error("call(2 MiB) at 10 kbit/s succeeded, want an error")
 		}
 
 		time.Sleep(5 * time.Minute) // for the last write
@@ -192,19 +196,19 @@ func TestCallOnASlowLink(t *testing.T) {
 
 func TestWaitWhileProcessing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCallers(t, func(_ context.Context, _ string, q word) (word, error) {
+		c := newPortPair(t, func(_ context.Context, _ string, q textMessage) (textMessage, error) {
 			time.Sleep(10 * callTimeout)
 			return q, nil
 		})
 
 		ctx := WaitWhileProcessing(t.Context())
-		if got, err := c.say(ctx, "list"); err != nil || got != "list" {
-			t.Errorf("say() to a member that works for long = %q, %v, want its response", got, err)
+		if got, err := c.call(ctx, "list"); err != nil || got != "list" {
+			t.Errorf("call() to a member that works for long = %q, %v, want its response", got, err)
 		}
 
 		time.AfterFunc(callTimeout, func() { c.timePerByte.Store(int64(time.Minute)) })
-		if _, err := c.say(ctx, "list"); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("say() to a member that falls silent = %v, want a timeout", err)
+		if _, err := c.call(ctx, "list"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("call() to a member that falls silent = %v, want a timeout", err)
 		}
 
 		time.Sleep(24 * time.Hour) // for the last write
@@ -215,12 +219,12 @@ func TestWaitWhileProcessing(t *testing.T) {
 func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
-		var most, now atomic.Int32
-		c := newCallers(t, func(_ context.Context, _ string, q word) (word, error) {
+		var peak, active atomic.Int32
+		c := newPortPair(t, func(_ context.Context, _ string, q textMessage) (textMessage, error) {
 			if q.Text == "wait" {
-				most.Store(max(most.Load(), now.Add(1)))
+				peak.Store(max(peak.Load(), active.Add(1)))
 				<-release
-				now.Add(-1)
+				active.Add(-1)
 			}
 
 			return q, nil
@@ -229,28 +233,29 @@ func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 		var waiting sync.WaitGroup
 		for range 3 * MaxConnsPerKind {
 			waiting.Go(func() {
-				if _, err := c.say(t.Context(), "wait"); err != nil {
-					t.Errorf("say(wait) = %v", err)
+				if _, err := c.call(t.Context(), "wait"); err != nil {
+					t.Errorf("call(wait) = %v", err)
 				}
 			})
 		}
 
 		synctest.Wait()
-		if a, err := Invoke[word](t.Context(), c.caller, "n2", "other", word{Text: "x"}); err != nil || a.Text != "x" {
+		a, err := Invoke[textMessage](t.Context(), c.caller, "n2", "other", textMessage{Text: "x"})
+		if err != nil || a.Text != "x" {
 			t.Errorf("a call of another kind = %q, %v, want its answer", a.Text, err)
 		}
 
 		close(release)
 		waiting.Wait()
-		if most.Load() != MaxConnsPerKind {
-			t.Errorf("%d calls at a time, want %d", most.Load(), MaxConnsPerKind)
+		if peak.Load() != MaxConnsPerKind {
+			t.Errorf("%d calls at a time, want %d", peak.Load(), MaxConnsPerKind)
 		}
 
 		time.Sleep(idleTimeout + time.Second)
-		c.port.mu.Lock()
-		defer c.port.mu.Unlock()
+		c.server.mu.Lock()
+		defer c.server.mu.Unlock()
 
-		if !c.port.quotasByMember["n1"].conns.TryAcquire(maxCallerConns) {
+		if !c.server.quotasByMember["n1"].conns.TryAcquire(maxCallerConns) {
 			t.Error("connections are open after a minute without a call, want none")
 		}
 	})
@@ -259,12 +264,12 @@ func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 // A member can take up a bounded part of this node's memory and connections, whatever it sends.
 func TestHostileCallerIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCallers(t, func(_ context.Context, _ string, q word) (word, error) { return q, nil })
+		c := newPortPair(t, func(_ context.Context, _ string, q textMessage) (textMessage, error) { return q, nil })
 		var open []net.Conn
 		dial := func() (net.Conn, error) {
 			near, far := net.Pipe()
 			open = append(open, near)
-			return near, c.port.ServeConn(far, "n3")
+			return near, c.server.ServeConn(far, "n3")
 		}
 
 		head := "POST /say HTTP/1.1\r\nHost: x\r\nContent-Length: "
@@ -303,7 +308,7 @@ func TestHostileCallerIsBounded(t *testing.T) {
 			t.Errorf("connection %d of one member was taken, want at most %d", maxCallerConns+1, maxCallerConns)
 		}
 
-		if _, err := c.say(t.Context(), "x"); err != nil {
+		if _, err := c.call(t.Context(), "x"); err != nil {
 			t.Errorf("another member's call = %v, want its answer", err)
 		}
 
@@ -313,8 +318,8 @@ func TestHostileCallerIsBounded(t *testing.T) {
 	})
 }
 
-// codeOf returns the code of a refusal, "error" for another error, and nothing for nil.
-func codeOf(err error) trust.RefusalCode {
+// refusalCode returns the code of a refusal, "error" for another error, and nothing for nil.
+func refusalCode(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
 	}

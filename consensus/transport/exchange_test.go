@@ -8,6 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// sendInParts splits a request into consecutive parts. It continues past the first part only for a
+// lagging follower, and stops after a slow or rejected part.
 func TestExchange(t *testing.T) {
 	data := make([]byte, maxAppendBytes/2)
 	for name, c := range map[string]struct {

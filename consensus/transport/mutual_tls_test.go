@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	own     = consensustest.LocalProvince
+	local   = consensustest.LocalProvince
 	foreign = consensustest.ForeignProvince
 )
 
-// end opens one end of the traffic of a node, and closes it with the test.
-func end(t testing.TB, c Credentials, members *[]raft.Server) *mutualTLSLayer {
+// listenTLS opens a node's TLS layer on a loopback port, and closes it when the test ends.
+func listenTLS(t testing.TB, c Credentials, members *[]raft.Server) *mutualTLSLayer {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -34,14 +34,14 @@ func end(t testing.TB, c Credentials, members *[]raft.Server) *mutualTLSLayer {
 	t.Cleanup(func() { l.Close() })
 	return &mutualTLSLayer{
 		Listener:      l,
-		localProvince: own,
+		localProvince: local,
 		credentials:   c,
 		members:       func() []raft.Server { return *members },
 	}
 }
 
-// talk sends a byte and its echo, and returns the errors of both ends.
-func talk(t testing.TB, from, to *mutualTLSLayer) (dialled, accepted error) {
+// exchangeByte sends a byte and its echo, and returns the errors of both ends.
+func exchangeByte(t testing.TB, from, to *mutualTLSLayer) (dialErr, acceptErr error) {
 	t.Helper()
 	done := make(chan error, 1)
 	go func() {
@@ -77,50 +77,50 @@ func talk(t testing.TB, from, to *mutualTLSLayer) (dialled, accepted error) {
 func TestMutualRefuses(t *testing.T) {
 	ca := consensustest.NewCA()
 	other := consensustest.NewCA()
-	named := func(uris ...*url.URL) func(*x509.Certificate) {
+	withURIs := func(uris ...*url.URL) func(*x509.Certificate) {
 		return func(c *x509.Certificate) { c.URIs = uris }
 	}
 
 	for _, test := range []struct {
-		name string
-		bad  *consensustest.Credentials
-		says string
+		name     string
+		bad      *consensustest.Credentials
+		wantText string
 	}{
 		{"another cluster's certificate", func() *consensustest.Credentials {
-			s := other.Issue(NodeURI(own, "n2"), nil)
+			s := other.Issue(NodeURI(local, "n2"), nil)
 			s.TrustOnly(ca)
 			return s
 		}(), "unknown authority"},
 		{
 			"an expired certificate",
-			ca.Issue(NodeURI(own, "n2"), func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }),
+			ca.Issue(NodeURI(local, "n2"), func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }),
 			"expired",
 		},
 		{
 			"a certificate that is not yet good",
-			ca.Issue(NodeURI(own, "n2"), func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Minute) }),
+			ca.Issue(NodeURI(local, "n2"), func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Minute) }),
 			"not yet valid",
 		},
-		{"the certificate of no member", ca.Issue(NodeURI(own, "n7"), nil), "n7"},
+		{"the certificate of no member", ca.Issue(NodeURI(local, "n7"), nil), "n7"},
 		{
 			"another province's certificate",
-			ca.Issue(NodeURI(own, "n2"), named(NodeURI(foreign, "n2"))),
+			ca.Issue(NodeURI(local, "n2"), withURIs(NodeURI(foreign, "n2"))),
 			string(foreign),
 		},
-		{"a certificate without a name", ca.Issue(NodeURI(own, "n2"), named()), "0 names"},
+		{"a certificate without a name", ca.Issue(NodeURI(local, "n2"), withURIs()), "0 names"},
 		{
 			"a certificate with two names",
-			ca.Issue(NodeURI(own, "n2"), named(NodeURI(own, "n2"), NodeURI(own, "n1"))),
+			ca.Issue(NodeURI(local, "n2"), withURIs(NodeURI(local, "n2"), NodeURI(local, "n1"))),
 			"2 names",
 		},
 		{
 			"a certificate with a name of another kind",
-			ca.Issue(NodeURI(own, "n2"), named(&url.URL{Scheme: "https", Host: string(own), Path: "/n2"})),
+			ca.Issue(NodeURI(local, "n2"), withURIs(&url.URL{Scheme: "https", Host: string(local), Path: "/n2"})),
 			"https",
 		},
 		{
 			"a certificate for another use",
-			ca.Issue(NodeURI(own, "n2"), func(c *x509.Certificate) {
+			ca.Issue(NodeURI(local, "n2"), func(c *x509.Certificate) {
 				c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageEmailProtection}
 			}),
 			"incompatible key usage",
@@ -128,23 +128,24 @@ func TestMutualRefuses(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var members []raft.Server
-			good := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members)
-			bad := end(t, test.bad, &members)
+			good := listenTLS(t, ca.Issue(NodeURI(local, "n1"), nil), &members)
+			bad := listenTLS(t, test.bad, &members)
 			members = []raft.Server{
 				{ID: "n1", Address: raft.ServerAddress(good.Listener.Addr().String())},
 				{ID: "n2", Address: raft.ServerAddress(bad.Listener.Addr().String())},
 			}
-			err, _ := talk(t, good, bad)
-			if !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), test.says) {
-				t.Errorf("Dial(a node with %s) = %v, want ErrWrongPeer with %q", test.name, err, test.says)
+			err, _ := exchangeByte(t, good, bad)
+			if !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), test.wantText) {
+				t.Errorf("Dial(a node with %s) = %v, want ErrWrongPeer with %q", test.name, err, test.wantText)
 			}
 
-			dialled, accepted := talk(t, bad, good)
-			if !errors.Is(accepted, ErrWrongPeer) || !strings.Contains(accepted.Error(), test.says) {
-				t.Errorf("reading from a node with %s = %v, want ErrWrongPeer with %q", test.name, accepted, test.says)
+			dialErr, acceptErr := exchangeByte(t, bad, good)
+			if !errors.Is(acceptErr, ErrWrongPeer) || !strings.Contains(acceptErr.Error(), test.wantText) {
+				t.Errorf("reading from a node with %s = %v, want ErrWrongPeer with %q",
+					test.name, acceptErr, test.wantText)
 			}
 
-			if dialled == nil {
+			if dialErr == nil {
 				t.Errorf("a node with %s had an answer", test.name)
 			}
 		})
@@ -155,18 +156,23 @@ func TestMutualRefuses(t *testing.T) {
 func TestMutualRefusesADifferentMember(t *testing.T) {
 	ca := consensustest.NewCA()
 	var members []raft.Server
-	n1 := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members)
-	n2 := end(t, ca.Issue(NodeURI(own, "n2"), nil), &members)
-	n3 := end(t, ca.Issue(NodeURI(own, "n3"), nil), &members)
-	at := func(m *mutualTLSLayer) raft.ServerAddress { return raft.ServerAddress(m.Listener.Addr().String()) }
-	members = []raft.Server{{ID: "n1", Address: at(n1)}, {ID: "n2", Address: at(n2)}, {ID: "n3", Address: at(n3)}}
-	if dialled, accepted := talk(t, n1, n2); dialled != nil || accepted != nil {
-		t.Errorf("talk(n1, n2) = %v, %v, want no error", dialled, accepted)
+	n1 := listenTLS(t, ca.Issue(NodeURI(local, "n1"), nil), &members)
+	n2 := listenTLS(t, ca.Issue(NodeURI(local, "n2"), nil), &members)
+	n3 := listenTLS(t, ca.Issue(NodeURI(local, "n3"), nil), &members)
+	addressOf := func(m *mutualTLSLayer) raft.ServerAddress { return raft.ServerAddress(m.Listener.Addr().String()) }
+	members = []raft.Server{
+		{ID: "n1", Address: addressOf(n1)},
+		{ID: "n2", Address: addressOf(n2)},
+		{ID: "n3", Address: addressOf(n3)},
+	}
+	if dialErr, acceptErr := exchangeByte(t, n1, n2); dialErr != nil || acceptErr != nil {
+		t.Errorf("exchangeByte(n1, n2) = %v, %v, want no error", dialErr, acceptErr)
 	}
 
-	members[1].Address = at(n3)
-	members[2].Address = at(n2)
-	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), "expected n3") {
+	members[1].Address = addressOf(n3)
+	members[2].Address = addressOf(n2)
+	err, _ := exchangeByte(t, n1, n2)
+	if !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), "expected n3") {
 		t.Errorf("Dial(the address of n3, where n2 is) = %v, want ErrWrongPeer that names n3", err)
 	}
 
@@ -175,9 +181,10 @@ func TestMutualRefusesADifferentMember(t *testing.T) {
 	}
 
 	members = members[:2] // n2, with a good certificate, was removed
-	members[1] = raft.Server{ID: "n3", Address: at(n3)}
-	if _, accepted := talk(t, n2, n1); !errors.Is(accepted, ErrWrongPeer) || !strings.Contains(accepted.Error(), "n2") {
-		t.Errorf("reading from a removed member = %v, want ErrWrongPeer that names it", accepted)
+	members[1] = raft.Server{ID: "n3", Address: addressOf(n3)}
+	_, acceptErr := exchangeByte(t, n2, n1)
+	if !errors.Is(acceptErr, ErrWrongPeer) || !strings.Contains(acceptErr.Error(), "n2") {
+		t.Errorf("reading from a removed member = %v, want ErrWrongPeer that names it", acceptErr)
 	}
 }
 
@@ -186,8 +193,8 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 	ca := consensustest.NewCA()
 	var mu sync.Mutex
 	var members []raft.Server
-	n1 := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members)
-	n2 := end(t, ca.Issue(NodeURI(own, "n2"), nil), &members)
+	n1 := listenTLS(t, ca.Issue(NodeURI(local, "n1"), nil), &members)
+	n2 := listenTLS(t, ca.Issue(NodeURI(local, "n2"), nil), &members)
 	members = []raft.Server{{ID: "n1", Address: raft.ServerAddress(n1.Listener.Addr().String())}, {ID: "n2"}}
 	n1.members = func() []raft.Server {
 		mu.Lock()
@@ -195,12 +202,12 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 		return slices.Clone(members)
 	}
 
-	heard := make(chan error)
+	readErrs := make(chan error)
 	go func() {
 		c, err := n1.Accept()
 		for err == nil {
 			_, err = io.ReadFull(c, make([]byte, 1))
-			heard <- err
+			readErrs <- err
 		}
 	}()
 
@@ -210,22 +217,22 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 	}
 	defer c.Close()
 
-	say := func() error {
+	sendByte := func() error {
 		if _, err := c.Write([]byte{7}); err != nil {
 			t.Fatal(err)
 		}
 
-		return <-heard
+		return <-readErrs
 	}
 
-	if err := say(); err != nil {
+	if err := sendByte(); err != nil {
 		t.Errorf("reading from a member = %v, want no error", err)
 	}
 
 	mu.Lock()
 	members = members[:1]
 	mu.Unlock()
-	if err := say(); !errors.Is(err, ErrWrongPeer) {
+	if err := sendByte(); !errors.Is(err, ErrWrongPeer) {
 		t.Errorf("reading from a node that was removed = %v, want ErrWrongPeer", err)
 	}
 }
@@ -234,7 +241,7 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 func TestMutualRefusesPlainClients(t *testing.T) {
 	ca := consensustest.NewCA()
 	var members []raft.Server
-	n1 := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members)
+	n1 := listenTLS(t, ca.Issue(NodeURI(local, "n1"), nil), &members)
 	members = []raft.Server{{ID: "n1", Address: raft.ServerAddress(n1.Listener.Addr().String())}}
 	address := n1.Listener.Addr().String()
 	for name, dial := range map[string]func() (net.Conn, error){
@@ -279,21 +286,21 @@ func TestMutualTakesUpNewCertificates(t *testing.T) {
 	ca := consensustest.NewCA()
 	next := consensustest.NewCA()
 	var members []raft.Server
-	first := ca.Issue(NodeURI(own, "n1"), nil)
-	second := ca.Issue(NodeURI(own, "n2"), nil)
-	n1 := end(t, first, &members)
-	n2 := end(t, second, &members)
+	first := ca.Issue(NodeURI(local, "n1"), nil)
+	second := ca.Issue(NodeURI(local, "n2"), nil)
+	n1 := listenTLS(t, first, &members)
+	n2 := listenTLS(t, second, &members)
 	members = []raft.Server{
 		{ID: "n1", Address: raft.ServerAddress(n1.Listener.Addr().String())},
 		{ID: "n2", Address: raft.ServerAddress(n2.Listener.Addr().String())},
 	}
-	second.UseCertificateOf(next.Issue(NodeURI(own, "n2"), nil))
-	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) {
+	second.UseCertificateOf(next.Issue(NodeURI(local, "n2"), nil))
+	if err, _ := exchangeByte(t, n1, n2); !errors.Is(err, ErrWrongPeer) {
 		t.Errorf("Dial(a node under a new CA) = %v, want ErrWrongPeer", err)
 	}
 
 	first.Trust(next)
-	if err, accepted := talk(t, n1, n2); err != nil || accepted != nil {
-		t.Errorf("talk() with both CAs believed = %v, %v, want no error", err, accepted)
+	if err, acceptErr := exchangeByte(t, n1, n2); err != nil || acceptErr != nil {
+		t.Errorf("exchangeByte() with both CAs believed = %v, %v, want no error", err, acceptErr)
 	}
 }

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	own     trust.Province = "330000"
+	local   trust.Province = "330000"
 	foreign trust.Province = "310000"
 )
 
 // The quota refills at quotaRefillRate.
 func TestUnauthenticatedQuota(t *testing.T) {
-	var b unauthenticatedQuota
-	if err := b.charge(foreign, UnauthenticatedQuotaBytes, 1000); err != nil {
+	var quota unauthenticatedQuota
+	if err := quota.charge(foreign, UnauthenticatedQuotaBytes, 1000); err != nil {
 		t.Fatal(err)
 	}
 
@@ -27,18 +27,18 @@ func TestUnauthenticatedQuota(t *testing.T) {
 		want  trust.RefusalCode
 	}{
 		{foreign, 1, 1000, trust.UnauthenticatedLeaves},
-		{own, 1, 1000, ""},
+		{local, 1, 1000, ""},
 		{foreign, 10*quotaRefillRate + 1, 1010, trust.UnauthenticatedLeaves},
 		{foreign, 10 * quotaRefillRate, 1010, ""},
 		{foreign, 1, 1009, trust.UnauthenticatedLeaves}, // a clock that went back
 	} {
-		if got := codeOf(b.charge(test.code, test.bytes, test.at)); got != test.want {
-			t.Errorf("take(%s, %d) at %d = %q, want %q", test.code, test.bytes, test.at, got, test.want)
+		if got := refusalCode(quota.charge(test.code, test.bytes, test.at)); got != test.want {
+			t.Errorf("charge(%s, %d) at %d = %q, want %q", test.code, test.bytes, test.at, got, test.want)
 		}
 	}
 }
 
-func codeOf(err error) trust.RefusalCode {
+func refusalCode(err error) trust.RefusalCode {
 	if refusal, ok := trust.AsRefusal(err); ok {
 		return refusal.Code
 	}

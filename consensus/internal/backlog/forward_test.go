@@ -11,11 +11,11 @@ import (
 // A small revocation passes the writes of others, but not an earlier batch of its authority.
 func TestForwardLimiterKeepsAnAuthoritysOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := NewForwardLimiter()
-		var leaves []func()
+		limiter := NewForwardLimiter()
+		var releases []func()
 		for range sharedSlotCount {
-			leave, _ := r.Acquire(t.Context(), Write{authority: "police"})
-			leaves = append(leaves, leave)
+			release, _ := limiter.Acquire(t.Context(), Write{authority: "police"})
+			releases = append(releases, release)
 		}
 
 		entered := make(chan uint64, 3)
@@ -25,7 +25,7 @@ func TestForwardLimiterKeepsAnAuthoritysOrder(t *testing.T) {
 			{authority: "court", batchNumber: 9, isSmall: true, hasRevocation: true},
 		} {
 			go func() {
-				if _, err := r.Acquire(t.Context(), w); err != nil {
+				if _, err := limiter.Acquire(t.Context(), w); err != nil {
 					t.Errorf("Acquire(%+v) = %v", w, err)
 				}
 
@@ -35,8 +35,8 @@ func TestForwardLimiterKeepsAnAuthoritysOrder(t *testing.T) {
 			synctest.Wait()
 		}
 
-		for _, leave := range leaves[:2] {
-			leave()
+		for _, release := range releases[:2] {
+			release()
 			synctest.Wait()
 		}
 

@@ -16,21 +16,21 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A fixture is a limiter before a log that 32 provinces confirm on demand.
+// A fixture is a limiter in front of a log. The test decides when its 32 provinces confirm leaves.
 type fixture struct {
 	*Limiter
-	mu    sync.Mutex
-	p     Progress
-	polls int
-	log   []Write
+	mu       sync.Mutex
+	progress Progress
+	polls    int
+	log      []Write
 }
 
-func run(t *testing.T, test func(*testing.T, *fixture)) {
+func runWithLimiter(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{p: Progress{ProvinceCount: 32}}
+		f := &fixture{progress: Progress{ProvinceCount: 32}}
 		f.Limiter = New(func() (p Progress) {
-			f.locked(func() {
-				p = f.p
+			f.withLock(func() {
+				p = f.progress
 				f.polls++
 			})
 
@@ -41,7 +41,7 @@ func run(t *testing.T, test func(*testing.T, *fixture)) {
 	})
 }
 
-func (f *fixture) locked(fn func()) {
+func (f *fixture) withLock(fn func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fn()
@@ -49,7 +49,7 @@ func (f *fixture) locked(fn func()) {
 
 func (f *fixture) write(w Write) error {
 	_, err := f.Do(context.Background(), w, func(context.Context) (r state.Reply, _ error) {
-		f.locked(func() {
+		f.withLock(func() {
 			r.Receipts = []state.Receipt{{LeafIndex: uint64(len(f.log))}}
 			f.log = append(f.log, w)
 		})
@@ -60,7 +60,7 @@ func (f *fixture) write(w Write) error {
 	return err
 }
 
-func batch(authority string, number uint64, events int, status statuslog.Status) Write {
+func newWrite(authority string, number uint64, events int, status statuslog.Status) Write {
 	w := NewUnsignedWrite(authority, slices.Repeat([]statuslog.Event{{Status: status}}, events))
 	w.batchNumber = number
 	return w
@@ -71,17 +71,19 @@ const (
 	valid   = statuslog.StatusValid
 )
 
-var bulk = batch("bulk", 0, 4096, revoked)
+var bulkWrite = newWrite("bulk", 0, 4096, revoked)
 
+// Waiting writes are admitted by priority: small revocations, large revocations, then the rest. An
+// authority's earlier batch still precedes its revocation.
 func TestOrder(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
+	runWithLimiter(t, func(t *testing.T, f *fixture) {
 		writes := []Write{
-			bulk,
-			batch("a", 1, 4096, valid),
-			batch("b", 1, 4096, revoked),
-			batch("c", 1, 4096, valid),
-			batch("c", 2, 1, revoked),
-			batch("d", 1, 1, revoked),
+			bulkWrite,
+			newWrite("a", 1, 4096, valid),
+			newWrite("b", 1, 4096, revoked),
+			newWrite("c", 1, 4096, valid),
+			newWrite("c", 2, 1, revoked),
+			newWrite("d", 1, 1, revoked),
 		}
 		for _, w := range writes {
 			go f.write(w)
@@ -89,27 +91,30 @@ func TestOrder(t *testing.T) {
 		}
 
 		for range writes { // a new epoch empties the window without widening it
-			f.locked(func() { f.p.Epoch++ })
+			f.withLock(func() { f.progress.Epoch++ })
 			time.Sleep(2 * pollInterval)
 			synctest.Wait()
 		}
 
-		if want := []Write{bulk, writes[5], writes[3], writes[4], writes[2], writes[1]}; !slices.Equal(f.log, want) {
+		want := []Write{bulkWrite, writes[5], writes[3], writes[4], writes[2], writes[1]}
+		if !slices.Equal(f.log, want) {
 			t.Errorf("log = %v, want %v", f.log, want)
 		}
 	})
 }
 
+// A full window admits large writes again after a confirmation, a disconnection, a new epoch or a
+// timeout.
 func TestFullWindowOpens(t *testing.T) {
-	for name, open := range map[string]func(*fixture){
-		"confirmed":    func(f *fixture) { f.locked(func() { f.p.ConfirmedLogSize = uint64(len(f.log)) }) },
-		"disconnected": func(f *fixture) { f.locked(func() { f.p.ProvinceCount = 0 }) },
-		"new epoch":    func(f *fixture) { f.locked(func() { f.p.Epoch++ }) },
+	for name, openWindow := range map[string]func(*fixture){
+		"confirmed":    func(f *fixture) { f.withLock(func() { f.progress.ConfirmedLogSize = uint64(len(f.log)) }) },
+		"disconnected": func(f *fixture) { f.withLock(func() { f.progress.ProvinceCount = 0 }) },
+		"new epoch":    func(f *fixture) { f.withLock(func() { f.progress.Epoch++ }) },
 		"expired":      func(*fixture) { time.Sleep(unconfirmedTTL) },
 	} {
-		run(t, func(t *testing.T, f *fixture) {
-			first := f.write(bulk)
-			second := f.write(bulk)
+		runWithLimiter(t, func(t *testing.T, f *fixture) {
+			first := f.write(bulkWrite)
+			second := f.write(bulkWrite)
 			if first != nil {
 				t.Fatalf("first large write = %v, want nil", first)
 			}
@@ -119,7 +124,7 @@ func TestFullWindowOpens(t *testing.T) {
 			}
 
 			n := 0
-			for n < 1000 && f.write(batch("flood", 0, 1, revoked)) == nil {
+			for n < 1000 && f.write(newWrite("flood", 0, 1, revoked)) == nil {
 				n++
 			}
 
@@ -127,20 +132,20 @@ func TestFullWindowOpens(t *testing.T) {
 				t.Errorf("%d small revocations passed, want 15 (one share)", n)
 			}
 
-			if err := f.write(batch("other", 0, 1, valid)); err != nil {
+			if err := f.write(newWrite("other", 0, 1, valid)); err != nil {
 				t.Errorf("write(another authority) = %v, want nil", err)
 			}
 
-			open(f)
+			openWindow(f)
 			time.Sleep(2 * pollInterval)
 			s := f.Status()
-			err := f.write(bulk)
+			err := f.write(bulkWrite)
 			if s.Bytes != 0 {
 				t.Errorf("%s: Bytes = %d, want 0", name, s.Bytes)
 			}
 
 			if s.DrainTime != 0 {
-				t.Errorf("%s: DrainTime = %d, want 0", name, s.DrainTime)
+				t.Errorf("%s: DrainTime = %v, want 0", name, s.DrainTime)
 			}
 
 			if s.RefusedCount != 2 {
@@ -154,11 +159,15 @@ func TestFullWindowOpens(t *testing.T) {
 	}
 }
 
+// Neither an already confirmed write nor a failed write adds to the backlog.
 func TestOnlyNewLeavesCount(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
-		f.p.ConfirmedLogSize = 1
-		f.write(bulk) // as if repeated
-		f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) { return state.Reply{}, state.ErrNoLeader })
+	runWithLimiter(t, func(t *testing.T, f *fixture) {
+		f.progress.ConfirmedLogSize = 1
+		f.write(bulkWrite) // as if repeated
+		f.Do(t.Context(), bulkWrite, func(context.Context) (state.Reply, error) {
+			return state.Reply{}, state.ErrNoLeader
+		})
+
 		time.Sleep(time.Second)
 		if s := f.Status(); s != (Status{LimitBytes: totalBacklogBytes / 32}) {
 			t.Errorf("status = %+v, want no backlog and the least limit", s)
@@ -168,12 +177,12 @@ func TestOnlyNewLeavesCount(t *testing.T) {
 
 // The limiter is quiet while it has nothing to learn, and still times a confirmation.
 func TestQuietUntilConfirmed(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
+	runWithLimiter(t, func(t *testing.T, f *fixture) {
 		const quiet = 2*idlePollInterval + pollInterval/5 // ends right after a poll
-		f.write(bulk)
+		f.write(bulkWrite)
 		time.Sleep(quiet)
-		f.locked(func() {
-			f.p.ConfirmedLogSize = 1
+		f.withLock(func() {
+			f.progress.ConfirmedLogSize = 1
 			if f.polls != 3 {
 				t.Errorf("%d polls in %v, want one for the write and two more", f.polls, quiet)
 			}
@@ -189,9 +198,9 @@ func TestQuietUntilConfirmed(t *testing.T) {
 
 // Confirmations neither postpone the poll nor keep it going.
 func TestPollRate(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
-		expect := func(when string, least, most int) {
-			f.locked(func() {
+	runWithLimiter(t, func(t *testing.T, f *fixture) {
+		assertNewPollsBetween := func(when string, least, most int) {
+			f.withLock(func() {
 				if f.polls < least || f.polls > most {
 					t.Errorf("%d polls %s, want %d to %d", f.polls, when, least, most)
 				}
@@ -200,26 +209,27 @@ func TestPollRate(t *testing.T) {
 			})
 		}
 
-		f.write(bulk)
+		f.write(bulkWrite)
 		for range 1000 {
 			f.NotifyProgress()
 			time.Sleep(time.Millisecond)
 		}
 
-		expect("in a second of confirmations", 19, 22)
+		assertNewPollsBetween("in a second of confirmations", 19, 22)
 		time.Sleep(3 * idlePollInterval)
-		expect("in three seconds without", 2, 5)
+		assertNewPollsBetween("in three seconds without", 2, 5)
 		time.Sleep(unconfirmedTTL)
-		expect("until the expiry", 1, 30)
+		assertNewPollsBetween("until the expiry", 1, 30)
 		time.Sleep(time.Minute)
-		expect("without a backlog", 0, 0)
+		assertNewPollsBetween("without a backlog", 0, 0)
 	})
 }
 
+// A confirmation that arrives before its write has returned is noticed at the next poll.
 func TestConfirmationBeforeTheReceipt(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
-		f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) {
-			f.locked(func() { f.p.ConfirmedLogSize = 1 })
+	runWithLimiter(t, func(t *testing.T, f *fixture) {
+		f.Do(t.Context(), bulkWrite, func(context.Context) (state.Reply, error) {
+			f.withLock(func() { f.progress.ConfirmedLogSize = 1 })
 			f.NotifyProgress()
 			return state.Reply{Receipts: []state.Receipt{{}}}, nil
 		})
@@ -231,23 +241,24 @@ func TestConfirmationBeforeTheReceipt(t *testing.T) {
 	})
 }
 
-// No confirmation announces that the other provinces are gone.
+// A waiting write proceeds at the next poll after all provinces disconnect, without a notification.
 func TestWaitingWriteNoticesDisconnection(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
-		f.write(bulk)
+	runWithLimiter(t, func(t *testing.T, f *fixture) {
+		f.write(bulkWrite)
 		start := time.Now()
-		time.AfterFunc(pollInterval/2, func() { f.locked(func() { f.p.ProvinceCount = 0 }) })
-		if err := f.write(bulk); err != nil || time.Since(start) != pollInterval {
+		time.AfterFunc(pollInterval/2, func() { f.withLock(func() { f.progress.ProvinceCount = 0 }) })
+		if err := f.write(bulkWrite); err != nil || time.Since(start) != pollInterval {
 			t.Errorf("write = %v after %v of fake time, want nil after %v", err, time.Since(start), pollInterval)
 		}
 	})
 }
 
+// While Raft is stalled, large writes queue up or are refused, but a small revocation passes.
 func TestSlowRaft(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
-		f.p.ProvinceCount = 0
+	runWithLimiter(t, func(t *testing.T, f *fixture) {
+		f.progress.ProvinceCount = 0
 		for range 50 {
-			go f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) {
+			go f.Do(t.Context(), bulkWrite, func(context.Context) (state.Reply, error) {
 				<-t.Context().Done()
 				return state.Reply{}, nil
 			})
@@ -255,7 +266,7 @@ func TestSlowRaft(t *testing.T) {
 
 		synctest.Wait()
 		s := f.Status()
-		err := f.write(batch("a", 1, 1, revoked))
+		err := f.write(newWrite("a", 1, 1, revoked))
 		if s.WaitingCount != 20 {
 			t.Errorf("WaitingCount = %d, want 20", s.WaitingCount)
 		}
@@ -270,19 +281,19 @@ func TestSlowRaft(t *testing.T) {
 	})
 }
 
-// Writers offer twice what the receivers accept, in fake time. The receivers accept one head after
-// the other.
+// When writers offer twice what the other provinces can accept, the limiter refuses writes and
+// keeps the backlog less than ten seconds old.
 func TestTwiceTheCapacity(t *testing.T) {
 	for _, events := range []int{1, 32, 4096} {
-		run(t, func(t *testing.T, f *fixture) {
+		runWithLimiter(t, func(t *testing.T, f *fixture) {
 			const (
 				perWrite = 50 * time.Millisecond
 				writes   = 2400
 			)
 			go func() {
 				for done, size := 0, 0; t.Context().Err() == nil; done = size {
-					f.locked(func() {
-						f.p.ConfirmedLogSize = uint64(done)
+					f.withLock(func() {
+						f.progress.ConfirmedLogSize = uint64(done)
 						size = len(f.log)
 					})
 
@@ -294,7 +305,7 @@ func TestTwiceTheCapacity(t *testing.T) {
 				}
 			}()
 
-			w := batch("", 0, events, revoked)
+			w := newWrite("", 0, events, revoked)
 			for i := range writes {
 				w.authority = fmt.Sprint(i % 4)
 				go f.write(w)
@@ -326,24 +337,25 @@ func TestTwiceTheCapacity(t *testing.T) {
 	}
 }
 
-// One authority keeps the queue full, and the window takes one large write each second.
+// An authority that keeps the queue full does not starve another. The window admits one large write
+// per second.
 func TestGreedyAuthority(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		greedy, other Write
 		attempts      int
 	}{
-		{"large revocations", bulk, batch("a", 1, 9, revoked), 1},
-		{"small revocations", batch("bulk", 0, 1, revoked), batch("a", 1, 9, revoked), 1},
+		{"large revocations", bulkWrite, newWrite("a", 1, 9, revoked), 1},
+		{"small revocations", newWrite("bulk", 0, 1, revoked), newWrite("a", 1, 9, revoked), 1},
 		{
 			"a revocation among other changes",
-			bulk,
+			bulkWrite,
 			NewUnsignedWrite("a", append(make([]statuslog.Event, 99), statuslog.Event{Status: revoked})),
 			1,
 		},
-		{"another change", bulk, batch("a", 1, 9, valid), 5},
+		{"another change", bulkWrite, newWrite("a", 1, 9, valid), 5},
 	} {
-		run(t, func(t *testing.T, f *fixture) {
+		runWithLimiter(t, func(t *testing.T, f *fixture) {
 			done := make(chan error, 1)
 			go func() {
 				time.Sleep(time.Second / 2)
@@ -361,7 +373,7 @@ func TestGreedyAuthority(t *testing.T) {
 				}
 
 				time.Sleep(time.Second)
-				f.locked(func() { f.p.Epoch++ })
+				f.withLock(func() { f.progress.Epoch++ })
 			}
 
 			if err := <-done; err != nil {
@@ -375,22 +387,22 @@ func TestGreedyAuthority(t *testing.T) {
 
 func TestWriteCountsOnce(t *testing.T) {
 	for name, c := range map[string]struct {
-		firsts  []uint32
-		hangsUp bool
-		want    int
+		firstEvents []uint32
+		cancels     bool
+		want        int
 	}{
 		"repeated":         {[]uint32{0, 0, 0}, false, 1},
 		"in a shared leaf": {[]uint32{0, 9}, false, 2},
 		"writer hangs up":  {[]uint32{0}, true, 1},
 	} {
-		run(t, func(t *testing.T, f *fixture) {
-			w := batch("a", 0, 9, revoked)
+		runWithLimiter(t, func(t *testing.T, f *fixture) {
+			w := newWrite("a", 0, 9, revoked)
 			request, cancel := context.WithCancel(t.Context())
 			defer cancel()
 
-			for _, first := range c.firsts {
+			for _, first := range c.firstEvents {
 				f.Do(request, w, func(ctx context.Context) (state.Reply, error) {
-					if c.hangsUp {
+					if c.cancels {
 						cancel()
 					}
 
@@ -410,11 +422,11 @@ func TestWriteCountsOnce(t *testing.T) {
 }
 
 func TestLimitReturnsAfterLateConfirmation(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
+	runWithLimiter(t, func(t *testing.T, f *fixture) {
 		before := f.Status()
-		f.write(bulk)
+		f.write(bulkWrite)
 		time.Sleep(2 * targetDelay)
-		f.locked(func() { f.p.ConfirmedLogSize = 1 })
+		f.withLock(func() { f.progress.ConfirmedLogSize = 1 })
 		time.Sleep(2 * targetDelay)
 		if s := f.Status(); s != before {
 			t.Errorf("status = %+v, want %+v as before", s, before)

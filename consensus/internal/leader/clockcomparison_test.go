@@ -13,12 +13,12 @@ func TestWhoseClockIsUsed(t *testing.T) {
 	const m = time.Minute
 	type ahead = map[string]time.Duration
 	for _, c := range []struct {
-		name   string
-		ahead  ahead
-		voters int
-		behind time.Duration
-		known  bool
-		want   string
+		name          string
+		ahead         ahead
+		voters        int
+		peerOffset    time.Duration
+		hasPeerOffset bool
+		want          string
 	}{
 		{"all agree", ahead{"a": 0, "b": 30 * time.Second, "c": -30 * time.Second}, 3, 0, false, "a"},
 		{"one follower is wrong", ahead{"a": 0, "b": 10 * m, "c": 0}, 3, 0, false, "a"},
@@ -36,16 +36,16 @@ func TestWhoseClockIsUsed(t *testing.T) {
 		{"a node alone, contradicted", ahead{"a": 0}, 1, 31 * time.Second, true, ""},
 		{"a node alone, confirmed", ahead{"a": 0}, 1, 30 * time.Second, true, "a"},
 	} {
-		q := clockComparison{
+		comparison := clockComparison{
 			selfID:        "a",
 			offsets:       c.ahead,
 			voterCount:    c.voters,
 			tolerance:     30 * time.Second,
-			peerOffset:    c.behind,
-			hasPeerOffset: c.known,
+			peerOffset:    c.peerOffset,
+			hasPeerOffset: c.hasPeerOffset,
 		}
-		if got := q.trustedVoterID(); got != c.want {
-			t.Errorf("%s: answer() = %q, want %q", c.name, got, c.want)
+		if got := comparison.trustedVoterID(); got != c.want {
+			t.Errorf("%s: trustedVoterID() = %q, want %q", c.name, got, c.want)
 		}
 	}
 }
@@ -53,31 +53,35 @@ func TestWhoseClockIsUsed(t *testing.T) {
 // A reading expires after a while, and when this node's clock jumps.
 func TestOffsets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var k clockReadings
-		asked := time.Now()
+		var readings clockReadings
+		askedAt := time.Now()
 		time.Sleep(2 * time.Second)
-		k.record("b", asked.Add(time.Second+time.Hour), time.Now(), asked, time.Now()) // an hour ahead of this one
+
+		// The clock of b is an hour ahead.
+		readings.record("b", askedAt.Add(time.Second+time.Hour), time.Now(), askedAt, time.Now())
 		time.Sleep(ClockReadingLifetime / 2)
-		if got := k.offsets("a", []string{"a", "b", "c"}, time.Now()); got["b"] != time.Hour || len(got) != 2 {
+		if got := readings.offsets("a", []string{"a", "b", "c"}, time.Now()); got["b"] != time.Hour || len(got) != 2 {
 			t.Errorf("offsets = %v, want 0 of a and an hour of b", got)
 		}
 
-		if got := k.offsets("a", []string{"a", "b"}, time.Now().Add(time.Hour)); len(got) != 1 {
+		if got := readings.offsets("a", []string{"a", "b"}, time.Now().Add(time.Hour)); len(got) != 1 {
 			t.Errorf("offsets after this clock was put forward = %v, want that of a alone", got)
 		}
 
 		time.Sleep(ClockReadingLifetime)
-		if got := k.offsets("a", []string{"a", "b"}, time.Now()); len(got) != 1 {
+		if got := readings.offsets("a", []string{"a", "b"}, time.Now()); len(got) != 1 {
 			t.Errorf("offsets after %s more = %v, want that of a alone", ClockReadingLifetime, got)
 		}
 	})
 }
 
+// Node a decides from the offsets of other voters and provinces whether its clock is confirmed,
+// contradicted, or neither.
 func TestOnSelf(t *testing.T) {
 	type offsets = map[string]time.Duration
 	const h = time.Hour
 	for name, c := range map[string]struct {
-		q                       clockComparison
+		comparison              clockComparison
 		confirmed, contradicted bool
 	}{
 		"one liar":           {clockComparison{offsets: offsets{"a": 0, "b": h, "c": 0}}, true, false},
@@ -101,10 +105,10 @@ func TestOnSelf(t *testing.T) {
 		"no samples after a jump": {clockComparison{offsets: offsets{"a": 0}, hasPeerOffset: true}, false, false},
 		"a non-voter":             {clockComparison{offsets: offsets{"b": h, "c": h}}, false, true},
 	} {
-		c.q.selfID = "a"
-		c.q.voterCount = 3
-		c.q.tolerance = 30 * time.Second
-		confirmed, contradicted := c.q.judgeLocalClock()
+		c.comparison.selfID = "a"
+		c.comparison.voterCount = 3
+		c.comparison.tolerance = 30 * time.Second
+		confirmed, contradicted := c.comparison.judgeLocalClock()
 		if confirmed != c.confirmed {
 			t.Errorf("%s: confirmed = %v, want %v", name, confirmed, c.confirmed)
 		}

@@ -12,18 +12,21 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
+// The first update after a pause is released at once. Later ones are released in groups, at an
+// interval that grows with the time that an acceptance takes.
 func TestUpdateBatcher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c updateBatcher
+		const canceled = -1 // in place of a release time
+		var batcher updateBatcher
 		start := time.Now()
-		went := make(chan time.Duration, 10)
-		arrive := func(n int, ctx context.Context) {
+		releaseTimes := make(chan time.Duration, 10)
+		startWaiters := func(n int, ctx context.Context) {
 			for range n {
 				go func() {
-					if c.waitForRelease(ctx) == nil {
-						went <- time.Since(start)
+					if batcher.waitForRelease(ctx) == nil {
+						releaseTimes <- time.Since(start)
 					} else {
-						went <- -1
+						releaseTimes <- canceled
 					}
 				}()
 			}
@@ -31,51 +34,51 @@ func TestUpdateBatcher(t *testing.T) {
 			synctest.Wait()
 		}
 
-		expect := func(at time.Duration, n int) {
+		assertReleasedAt := func(at time.Duration, n int) {
 			t.Helper()
 			for range n {
-				if got := <-went; got != at {
-					t.Errorf("one went after %v, want %v", got, at)
+				if got := <-releaseTimes; got != at {
+					t.Errorf("a waiter was released after %v, want %v", got, at)
 				}
 			}
 
-			if len(went) > 0 {
-				t.Errorf("%d more went than the %d after %v", len(went), n, at)
+			if len(releaseTimes) > 0 {
+				t.Errorf("%d more were released than the %d after %v", len(releaseTimes), n, at)
 			}
 		}
 
-		arrive(1, t.Context())
-		expect(0, 1) // immediately after a pause
+		startWaiters(1, t.Context())
+		assertReleasedAt(0, 1) // immediately after a pause
 		time.Sleep(minGroupInterval / 4)
-		arrive(2, t.Context())
+		startWaiters(2, t.Context())
 		time.Sleep(minGroupInterval / 4)
-		arrive(1, t.Context())
-		expect(minGroupInterval, 3)
-		arrive(1, t.Context())
-		expect(2*minGroupInterval, 1)
+		startWaiters(1, t.Context())
+		assertReleasedAt(minGroupInterval, 3)
+		startWaiters(1, t.Context())
+		assertReleasedAt(2*minGroupInterval, 1)
 		time.Sleep(2 * minGroupInterval)
-		arrive(1, t.Context())
-		expect(4*minGroupInterval, 1)
+		startWaiters(1, t.Context())
+		assertReleasedAt(4*minGroupInterval, 1)
 
 		cancellable, cancel := context.WithCancel(t.Context())
-		arrive(1, cancellable)
+		startWaiters(1, cancellable)
 		cancel()
-		expect(-1, 1)
-		if err := c.waitForRelease(cancellable); !errors.Is(err, state.ErrBusy) {
+		assertReleasedAt(canceled, 1)
+		if err := batcher.waitForRelease(cancellable); !errors.Is(err, state.ErrBusy) {
 			t.Errorf("wait with an ended context = %v, want ErrBusy", err)
 		}
 
 		time.Sleep(2 * minGroupInterval)
-		arrive(1, t.Context())
-		expect(6*minGroupInterval, 1)
+		startWaiters(1, t.Context())
+		assertReleasedAt(6*minGroupInterval, 1)
 
-		c.recordDuration(time.Now().Add(-3 * minGroupInterval)) // slow acceptances make larger groups
-		arrive(1, t.Context())
+		batcher.recordDuration(time.Now().Add(-3 * minGroupInterval)) // slow acceptances make larger groups
+		startWaiters(1, t.Context())
 		time.Sleep(2 * minGroupInterval)
-		arrive(1, t.Context())
-		expect(9*minGroupInterval, 2)
-		c.recordDuration(time.Now().Add(-time.Hour))
-		arrive(1, t.Context())
-		expect(9*minGroupInterval+maxGroupInterval, 1)
+		startWaiters(1, t.Context())
+		assertReleasedAt(9*minGroupInterval, 2)
+		batcher.recordDuration(time.Now().Add(-time.Hour))
+		startWaiters(1, t.Context())
+		assertReleasedAt(9*minGroupInterval+maxGroupInterval, 1)
 	})
 }

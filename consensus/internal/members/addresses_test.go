@@ -22,7 +22,7 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 		b = "10.0.0.2:7101"
 		c = "10.0.0.3:7101"
 	)
-	type start struct{ configured, agreed, want string }
+	type start struct{ configured, committed, want string }
 	for name, starts := range map[string][]start{
 		"nothing changes":                            {{a, a, a}, {a, a, a}},
 		"the configuration names a new address":      {{a, a, a}, {b, a, b}, {b, a, b}},
@@ -39,7 +39,7 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 		for i, s := range starts {
 			var book addressBook
 			book.load(dir, slog.New(slog.DiscardHandler))
-			server := raft.Server{ID: "n1", Address: raft.ServerAddress(s.agreed)}
+			server := raft.Server{ID: "n1", Address: raft.ServerAddress(s.committed)}
 			moved, err := book.detectAddressChanges(
 				dir,
 				[]raft.Server{{ID: "n1", Address: raft.ServerAddress(s.configured)}},
@@ -67,13 +67,13 @@ func TestWhereAMemberIsMet(t *testing.T) {
 	)
 	book := addressBook{contents: storedAddresses{Moved: map[string]addressChange{"n1": {From: from, To: to}}}}
 	server := raft.Server{ID: "n1", Address: from}
-	for i, step := range []struct{ met, want raft.ServerAddress }{{"", to}, {from, from}, {other, from}, {to, to}} {
-		book.recordSeenAddress("n1", step.met)
+	for i, step := range []struct{ seenAt, want raft.ServerAddress }{{"", to}, {from, from}, {other, from}, {to, to}} {
+		book.recordSeenAddress("n1", step.seenAt)
 		if got := book.resolve(server); got != step.want {
-			t.Errorf("step %d: met at %q, n1 is looked for at %s, want %s", i, step.met, got, step.want)
+			t.Errorf("step %d: met at %q, n1 is looked for at %s, want %s", i, step.seenAt, got, step.want)
 		}
 
-		if got, want := book.wasSeenAt("n1", to), step.met == to; got != want {
+		if got, want := book.wasSeenAt("n1", to), step.seenAt == to; got != want {
 			t.Errorf("step %d: wasSeenAt(n1, %s) = %v, want %v", i, to, got, want)
 		}
 	}
@@ -89,23 +89,23 @@ func TestWhereAMemberIsMet(t *testing.T) {
 func TestStoppedNodeKnowsWhoMoved(t *testing.T) {
 	const from, to = "10.0.0.1:7101", "10.0.0.2:7101"
 	dir := consensustest.Must(datadir.Claim(vfs.NewMem(), "data", datadir.Identity{}))
-	member := func(at raft.ServerAddress) []raft.Server { return []raft.Server{{ID: "n2", Address: at}} }
-	open := func(configured raft.ServerAddress) *Network {
+	serversAt := func(at raft.ServerAddress) []raft.Server { return []raft.Server{{ID: "n2", Address: at}} }
+	openNetwork := func(configured raft.ServerAddress) *Network {
 		cfg := replica.Config{
 			NodeID:  "n1",
 			Members: []replica.Member{{ID: "n2", Address: string(configured)}},
 			Logger:  slog.New(slog.DiscardHandler),
 		}
-		return OpenNetwork(replica.New(cfg), NetworkConfig{Config: cfg, OfflineServers: member(from), DataDir: dir})
+		return OpenNetwork(replica.New(cfg), NetworkConfig{Config: cfg, OfflineServers: serversAt(from), DataDir: dir})
 	}
 
 	for _, configured := range []raft.ServerAddress{from, to} {
-		if err := open(configured).ApplyConfiguredAddresses(); err != nil {
+		if err := openNetwork(configured).ApplyConfiguredAddresses(); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	if got := open(to).Servers(); len(got) != 1 || got[0].Address != to {
+	if got := openNetwork(to).Servers(); len(got) != 1 || got[0].Address != to {
 		t.Errorf("Servers() = %v, want n2 at %s", got, to)
 	}
 }

@@ -12,33 +12,38 @@ import (
 // including itself, accepts it.
 func TestCountVotes(t *testing.T) {
 	const (
-		yes       = statusAccepted
-		no        = statusRemoved
-		twin      = statusDuplicate
+		accepted  = statusAccepted
+		removed   = statusRemoved
+		duplicate = statusDuplicate
 		elsewhere = statusWrongAddress
-		later     = statusRetryLater
+		retry     = statusRetryLater
 		silent    = 99
 	)
 	for _, test := range []struct {
-		name    string
-		answers []handshakeStatus // of n2, n3, …; this node is n1
-		stop    int
-		apart   bool
+		name     string
+		answers  []handshakeStatus // of n2, n3, …; this node is n1
+		exitCode int
+		isolated bool
 	}{
 		{"alone", nil, 0, false},
 		{"nobody is there", []handshakeStatus{silent, silent}, 0, false},
-		{"one of two excludes", []handshakeStatus{no}, 0, true},
-		{"one of three excludes, one welcomes", []handshakeStatus{no, yes}, 0, false},
-		{"one of three excludes, one is away", []handshakeStatus{no, silent}, 0, true},
-		{"one of three excludes, one does not know", []handshakeStatus{no, later}, 0, true},
-		{"two of three exclude", []handshakeStatus{no, no}, replica.ExitRemoved, false},
-		{"two of three see a twin, for two reasons", []handshakeStatus{twin, elsewhere}, replica.ExitDuplicate, false},
-		{"two of three exclude, for different reasons", []handshakeStatus{no, twin}, 0, true},
-		{"one of five excludes", []handshakeStatus{no, yes, yes, yes}, 0, false},
-		{"one of five excludes, two are away", []handshakeStatus{no, silent, silent, yes}, 0, true},
-		{"two of five exclude", []handshakeStatus{no, no, yes, yes}, 0, false},
-		{"three of five exclude", []handshakeStatus{no, no, no, yes}, replica.ExitRemoved, false},
-		{"two of four exclude", []handshakeStatus{no, no, yes}, 0, true},
+		{"one of two excludes", []handshakeStatus{removed}, 0, true},
+		{"one of three excludes, one welcomes", []handshakeStatus{removed, accepted}, 0, false},
+		{"one of three excludes, one is away", []handshakeStatus{removed, silent}, 0, true},
+		{"one of three excludes, one does not know", []handshakeStatus{removed, retry}, 0, true},
+		{"two of three exclude", []handshakeStatus{removed, removed}, replica.ExitRemoved, false},
+		{
+			"two of three see a twin, for two reasons",
+			[]handshakeStatus{duplicate, elsewhere},
+			replica.ExitDuplicate,
+			false,
+		},
+		{"two of three exclude, for different reasons", []handshakeStatus{removed, duplicate}, 0, true},
+		{"one of five excludes", []handshakeStatus{removed, accepted, accepted, accepted}, 0, false},
+		{"one of five excludes, two are away", []handshakeStatus{removed, silent, silent, accepted}, 0, true},
+		{"two of five exclude", []handshakeStatus{removed, removed, accepted, accepted}, 0, false},
+		{"three of five exclude", []handshakeStatus{removed, removed, removed, accepted}, replica.ExitRemoved, false},
+		{"two of four exclude", []handshakeStatus{removed, removed, accepted}, 0, true},
 	} {
 		voters := []string{"n1"}
 		answers := map[string]handshakeResult{}
@@ -50,14 +55,17 @@ func TestCountVotes(t *testing.T) {
 			}
 		}
 
-		if stop, apart := countExclusionVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
-			t.Errorf("%s: countExclusionVotes() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
+		exitCode, isolated := countExclusionVotes("n1", voters, answers)
+		if exitCode != test.exitCode || isolated != test.isolated {
+			t.Errorf("%s: countExclusionVotes() = %d, %v, want %d, %v",
+				test.name, exitCode, isolated, test.exitCode, test.isolated)
 		}
 
-		answers["n9"] = handshakeResult{Status: no} // non-voters are ignored
-		if stop, apart := countExclusionVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
+		answers["n9"] = handshakeResult{Status: removed} // non-voters are ignored
+		exitCode, isolated = countExclusionVotes("n1", voters, answers)
+		if exitCode != test.exitCode || isolated != test.isolated {
 			t.Errorf("%s, and a node without a vote excludes: countExclusionVotes() = %d, %v, want %d, %v",
-				test.name, stop, apart, test.stop, test.apart)
+				test.name, exitCode, isolated, test.exitCode, test.isolated)
 		}
 	}
 }

@@ -21,14 +21,14 @@ func TestSilentClientsAreBounded(t *testing.T) {
 	port := consensustest.Must(transport.Listen(transport.Config{BindAddr: address}))
 	defer port.Close()
 
-	g := streamLayer{port, &Network{}}
+	layer := streamLayer{port, &Network{}}
 	connect := func(from string) net.Conn {
 		t.Helper()
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 		conn := consensustest.Must(d.Dial("tcp", address))
 		t.Cleanup(func() { conn.Close() })
-		came := consensustest.Must(g.Accept())
-		t.Cleanup(func() { came.Close() })
+		accepted := consensustest.Must(layer.Accept())
+		t.Cleanup(func() { accepted.Close() })
 		return conn
 	}
 
@@ -38,7 +38,7 @@ func TestSilentClientsAreBounded(t *testing.T) {
 		strangers = append(strangers, connect("127.0.0.2"))
 	}
 
-	if open := len(g.network.pendingConns.conns); open != maxPendingConnsPerIP+1 {
+	if open := len(layer.network.pendingConns.conns); open != maxPendingConnsPerIP+1 {
 		t.Errorf("connections that wait for a greeting = %d, want %d", open, maxPendingConnsPerIP+1)
 	}
 
@@ -56,21 +56,21 @@ func TestSilentClientsAreBounded(t *testing.T) {
 
 // The total is bounded too. Authenticated and closed connections free their slots.
 func TestPendingConnsAreBounded(t *testing.T) {
-	var u pendingConns
+	var pending pendingConns
 	conns := make([]*net.TCPConn, maxPendingConns)
 	for i := range conns {
 		conns[i] = &net.TCPConn{}
-		if out := u.insert(pendingConn{conns[i], string(rune('a' + i%8))}); out != nil {
+		if evicted := pending.insert(pendingConn{conns[i], string(rune('a' + i%8))}); evicted != nil {
 			t.Fatalf("connection %d of %d took another one's place", i, maxPendingConns)
 		}
 	}
 
-	if out := u.insert(pendingConn{&net.TCPConn{}, "z"}); out != conns[0] {
-		t.Errorf("one more took the place of %v, want that of the first", out)
+	if evicted := pending.insert(pendingConn{&net.TCPConn{}, "z"}); evicted != conns[0] {
+		t.Errorf("one more took the place of %v, want that of the first", evicted)
 	}
 
-	u.remove(conns[5])
-	if out := u.insert(pendingConn{&net.TCPConn{}, "z"}); out != nil {
-		t.Errorf("after one had greeted the next took the place of %v, want a free one", out)
+	pending.remove(conns[5])
+	if evicted := pending.insert(pendingConn{&net.TCPConn{}, "z"}); evicted != nil {
+		t.Errorf("after one had greeted the next took the place of %v, want a free one", evicted)
 	}
 }

@@ -24,14 +24,14 @@ func TestProcesses(t *testing.T) {
 		{"in turn", []processID{a, b, a, b}, 3},
 		{"one of two restarts again and again", []processID{a, b, a, c, a, c}, 5},
 	} {
-		var p processTracker
+		var tracker processTracker
 		got := -1
 		for i, run := range test.seen {
-			if p.observeAndDetectDuplicate("n1", run, p.currentSequence()) && got < 0 {
+			if tracker.observeAndDetectDuplicate("n1", run, tracker.currentSequence()) && got < 0 {
 				got = i
 			}
 
-			if p.observeAndDetectDuplicate("n2", processID{9}, p.currentSequence()) {
+			if tracker.observeAndDetectDuplicate("n2", processID{9}, tracker.currentSequence()) {
 				t.Errorf("%s: n2, which runs once, is one of two", test.name)
 			}
 		}
@@ -41,29 +41,29 @@ func TestProcesses(t *testing.T) {
 		}
 	}
 
-	var p processTracker
+	var tracker processTracker
 	for i := range 1000 {
-		p.observeAndDetectDuplicate("n1", processID{byte(i), byte(i >> 8)}, p.currentSequence())
+		tracker.observeAndDetectDuplicate("n1", processID{byte(i), byte(i >> 8)}, tracker.currentSequence())
 	}
 
-	if got := len(p.runsByNodeID["n1"]); got > maxRunsPerNode {
+	if got := len(tracker.runsByNodeID["n1"]); got > maxRunsPerNode {
 		t.Errorf("remembers %d runs, want at most %d", got, maxRunsPerNode)
 	}
 }
 
 // A node that was frozen while another restarted completes its handshakes with both runs in any order.
 func TestStalledHandshakesAreNotDuplicates(t *testing.T) {
-	var p processTracker
+	var tracker processTracker
 	old := processID{1}
 	restarted := processID{2}
-	p.observeAndDetectDuplicate("n1", old, p.currentSequence())
-	frozen := p.currentSequence()
+	tracker.observeAndDetectDuplicate("n1", old, tracker.currentSequence())
+	frozen := tracker.currentSequence()
 	for i := range 3 {
-		if p.observeAndDetectDuplicate("n1", restarted, p.currentSequence()) {
+		if tracker.observeAndDetectDuplicate("n1", restarted, tracker.currentSequence()) {
 			t.Fatalf("after %d stalled handshakes: the restarted process is reported as a duplicate", i)
 		}
 
-		if p.observeAndDetectDuplicate("n1", old, frozen) {
+		if tracker.observeAndDetectDuplicate("n1", old, frozen) {
 			t.Fatalf("after %d stalled handshakes: the old process is reported as a duplicate", i)
 		}
 	}

@@ -22,9 +22,9 @@ func TestRemedyFitsTheReason(t *testing.T) {
 	n2 := transport.NodeURI(consensustest.LocalProvince, "n2")
 	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
 	for _, test := range []struct {
-		name        string
-		own, theirs *consensustest.Credentials
-		want        string
+		name          string
+		local, remote *consensustest.Credentials
+		want          string
 	}{
 		{"the other's certificate ended", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyExpiredCertificate},
 		{"the local certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpiredCertificate},
@@ -34,18 +34,19 @@ func TestRemedyFitsTheReason(t *testing.T) {
 			{ID: "n1", Address: raft.ServerAddress(freeports.Address())},
 			{ID: "n2", Address: raft.ServerAddress(freeports.Address())},
 		}
-		err := talk(t, members, test.own, test.theirs)
-		n := &Network{cfg: NetworkConfig{Config: replica.Config{TLS: test.own}}}
+		err := dialAsNonMember(t, members, test.local, test.remote)
+		n := &Network{cfg: NetworkConfig{Config: replica.Config{TLS: test.local}}}
 		if got := remedyFor(err, n.isCertificateExpired()); got != test.want {
 			t.Errorf("%s: remedyFor(%v) = %q, want %q", test.name, err, got, test.want)
 		}
 	}
 }
 
-// talk connects the first member to the second, which does not know it, and returns the dialer's error.
-func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials) error {
+// dialAsNonMember connects the first member to the second, which does not know it, and returns the
+// dialer's error.
+func dialAsNonMember(t *testing.T, members []raft.Server, local, remote transport.Credentials) error {
 	t.Helper()
-	open := func(self int, c transport.Credentials, known []raft.Server) *transport.Port {
+	listen := func(self int, c transport.Credentials, known []raft.Server) *transport.Port {
 		at := string(members[self].Address)
 		port := consensustest.Must(transport.Listen(transport.Config{
 			BindAddr:      at,
@@ -58,8 +59,8 @@ func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials
 		return port
 	}
 
-	near := open(0, own, members)
-	far := open(1, theirs, members[1:])
+	near := listen(0, local, members)
+	far := listen(1, remote, members[1:])
 	go func() {
 		if conn, err := far.Accept(); err == nil {
 			_, _ = conn.Read(make([]byte, 1))

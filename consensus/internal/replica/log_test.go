@@ -27,6 +27,7 @@ func TestFoundingAgainNeedsAnUntouchedLog(t *testing.T) {
 	}
 }
 
+// The commit index in a request never exceeds the index of the request's last entry.
 func TestCommitIndexIsBounded(t *testing.T) {
 	_, from := raft.NewInmemTransport("")
 	address, to := raft.NewInmemTransport("")

@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 )
 
-// Eight times the limit passes through a real file, with restarts. Entries remain while the state
-// cannot be synced.
+// The log file stays small while eight times its limit is written, with restarts. No entry is
+// deleted while the state cannot be synced.
 func TestLogFileStaysSmall(t *testing.T) {
 	const (
 		limit   = 3 << 19
@@ -37,7 +37,7 @@ func TestLogFileStaysSmall(t *testing.T) {
 		durableIndex: func() uint64 { return durable },
 		pins:         new(logPinSet),
 	}
-	write := func() error {
+	appendEntries := func() error {
 		var logs []*raft.Log
 		for range entries / retentionSteps {
 			last++
@@ -59,7 +59,7 @@ func TestLogFileStaysSmall(t *testing.T) {
 			}
 		}
 
-		if err := write(); err != nil {
+		if err := appendEntries(); err != nil {
 			t.Fatal(err)
 		}
 
@@ -74,12 +74,14 @@ func TestLogFileStaysSmall(t *testing.T) {
 
 	before, _ := log.FirstIndex()
 	r.syncState = func() error { return io.ErrShortWrite }
-	err = write()
+	err = appendEntries()
 	if first, _ := log.FirstIndex(); err == nil || first != before {
 		t.Errorf("after a failed sync: first entry %d, %v, want %d and an error", first, err, before)
 	}
 }
 
+// A snapshot transfer keeps the entries that its receiver will need from being deleted, unless the
+// transfer fails or the receiver stalls or falls too far behind.
 func TestPins(t *testing.T) {
 	const (
 		snapshot = 100

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// TestStopFor: each reason to stop has an exit code and a remedy of its own.
+// Each reason to stop has an exit code and a remedy of its own.
 func TestStopFor(t *testing.T) {
 	for _, test := range []struct {
 		err    error

@@ -19,8 +19,9 @@ type fault struct {
 	err          error         // nil: the operation hangs
 }
 
-// watch runs a canary for up to a minute of fake time and returns why it gave up, and when.
-func watch(t *testing.T, f fault) (at time.Duration, doubt string, err error) {
+// runCanaryWithFault runs a canary for up to a minute of fake time and returns why it gave up, and
+// when.
+func runCanaryWithFault(t *testing.T, f fault) (elapsed time.Duration, warning string, err error) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
@@ -45,23 +46,25 @@ func watch(t *testing.T, f fault) (at time.Duration, doubt string, err error) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 
-		time.AfterFunc(f.after+4500*time.Millisecond, func() { doubt = c.Warning() })
+		time.AfterFunc(f.after+4500*time.Millisecond, func() { warning = c.Warning() })
 		err = c.Run(ctx)
-		at = time.Since(start)
+		elapsed = time.Since(start)
 		close(release)
 		synctest.Wait()
 		time.Sleep(time.Minute)
 	})
 
-	return at, doubt, err
+	return elapsed, warning, err
 }
 
+// For each kind of disk fault, the canary gives the expected warning and error at the expected
+// time.
 func TestCanary(t *testing.T) {
 	for name, test := range map[string]struct {
 		fault
-		want       error
-		from, till time.Duration
-		doubt      string
+		want                   error
+		minElapsed, maxElapsed time.Duration
+		warning                string
 	}{
 		"a good disk": {fault{after: time.Hour}, nil, time.Minute, time.Minute, ""},
 		"hangs": {
@@ -109,17 +112,18 @@ func TestCanary(t *testing.T) {
 		"hangs from the start": {fault{}, ErrHung, 5 * time.Second, 7 * time.Second, "in progress for"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			at, doubt, err := watch(t, test.fault)
+			elapsed, warning, err := runCanaryWithFault(t, test.fault)
 			if !errors.Is(err, test.want) || (test.want == nil) != (err == nil) {
 				t.Errorf("Run() = %v, want %v", err, test.want)
 			}
 
-			if at < test.from || at > test.till {
-				t.Errorf("Run() gave up after %s, want between %s and %s", at, test.from, test.till)
+			if elapsed < test.minElapsed || elapsed > test.maxElapsed {
+				t.Errorf("Run() gave up after %s, want between %s and %s", elapsed, test.minElapsed, test.maxElapsed)
 			}
 
-			if !strings.Contains(doubt, test.doubt) || ((doubt == "") != (test.doubt == "") && test.want != ErrFull) {
-				t.Errorf("Doubt() shortly before = %q, want %q in it", doubt, test.doubt)
+			isPresenceWrong := (warning == "") != (test.warning == "") && test.want != ErrFull
+			if !strings.Contains(warning, test.warning) || isPresenceWrong {
+				t.Errorf("Warning() shortly before = %q, want %q in it", warning, test.warning)
 			}
 		})
 	}

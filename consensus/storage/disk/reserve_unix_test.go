@@ -13,7 +13,7 @@ import (
 func TestReserve(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, ReserveFile)
-	held := func(what string, want int64) {
+	assertReserveSize := func(what string, want int64) {
 		t.Helper()
 		info, err := os.Stat(path)
 		if want == 0 {
@@ -45,7 +45,7 @@ func TestReserve(t *testing.T) {
 			t.Errorf("EnsureReserve(%d) = %d, %v, want %d", step.size, got, err, step.want)
 		}
 
-		held("EnsureReserve", step.want)
+		assertReserveSize("EnsureReserve", step.want)
 	}
 
 	for _, want := range []int64{1 << 20, 0} {
@@ -53,7 +53,7 @@ func TestReserve(t *testing.T) {
 			t.Errorf("FreeReserve() = %d, %v, want %d", got, err, want)
 		}
 
-		held("FreeReserve", 0)
+		assertReserveSize("FreeReserve", 0)
 	}
 
 	// A crash during creation leaves an empty file.

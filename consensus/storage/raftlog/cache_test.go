@@ -26,9 +26,9 @@ func TestCacheAgreesWithFile(t *testing.T) {
 		case 1:
 			err = l.DeleteRange(1, near)
 		case 2: // overwrites entries or leaves a gap
-			fill(t, l, near+2, near+3, term)
+			storeEntries(t, l, near+2, near+3, term)
 		default:
-			fill(t, l, last+1, last+3, term)
+			storeEntries(t, l, last+1, last+3, term)
 		}
 
 		if err != nil {

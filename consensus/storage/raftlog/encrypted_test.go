@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The forged entries have valid checksums.
+// An encrypted log rejects a copied or unencrypted entry, although the entry's checksum is valid.
 func TestEncryptedRefusesForgedEntries(t *testing.T) {
 	file := trusttest.Must(Open(filepath.Join(t.TempDir(), "log.db")))
 	defer file.Close()
@@ -31,8 +31,8 @@ func TestEncryptedRefusesForgedEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, verified := l.Verify()
-		for _, err := range []error{verified, l.Encrypt(false)} {
+		_, verifyErr := l.Verify()
+		for _, err := range []error{verifyErr, l.Encrypt(false)} {
 			if !errors.Is(err, want) || !strings.Contains(err.Error(), "entry 2") {
 				t.Errorf("got %v, want %v for entry 2", err, want)
 			}

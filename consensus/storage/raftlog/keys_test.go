@@ -12,7 +12,7 @@ import (
 func TestLargeEntriesAreWrittenOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	data := bytes.Repeat([]byte{7}, 200<<10)
-	l := open(t, path)
+	l := mustOpen(t, path)
 	const entries = 10
 	for index := range uint64(entries) {
 		if err := l.StoreLog(&raft.Log{Index: index + 1, Term: 1, Data: data}); err != nil {

@@ -21,8 +21,8 @@ import (
 // The test flips bits in many bytes of a small file, including all of bbolt's structures, and
 // truncates it at many sizes.
 func TestCorruptLog(t *testing.T) {
-	path, content := sample(t, 5)
-	const high = 6
+	path, content := createSampleLog(t, 5)
+	const lastIndex = 6
 	refused := 0
 	tried := 0
 	random := rand.New(rand.NewPCG(7, 7))
@@ -35,7 +35,7 @@ func TestCorruptLog(t *testing.T) {
 		bad := bytes.Clone(content)
 		bad[at] ^= 1 << random.IntN(8)
 		tried++
-		if checkCorrupt(t, fmt.Sprintf("a bit flipped in byte %d", at), path, bad, high) {
+		if assertRefusedOrIntact(t, fmt.Sprintf("a bit flipped in byte %d", at), path, bad, lastIndex) {
 			refused++
 		}
 	}
@@ -45,15 +45,16 @@ func TestCorruptLog(t *testing.T) {
 	}
 
 	for size := 1; size < len(content); size += 4093 {
-		if !checkCorrupt(t, fmt.Sprintf("%d of %d bytes", size, len(content)), path, content[:size], high) &&
-			size < len(content)/2 {
+		what := fmt.Sprintf("%d of %d bytes", size, len(content))
+		if !assertRefusedOrIntact(t, what, path, content[:size], lastIndex) && size < len(content)/2 {
 			t.Errorf("a file cut to %d of %d bytes was taken", size, len(content))
 		}
 	}
 }
 
-// checkCorrupt requires that a corrupt file is rejected by name or returns only correct data.
-func checkCorrupt(t *testing.T, what, path string, content []byte, high uint64) (refused bool) {
+// assertRefusedOrIntact checks that a corrupt file is either rejected by name or returns only
+// correct data. It reports whether the corruption was detected.
+func assertRefusedOrIntact(t *testing.T, what, path string, content []byte, lastIndex uint64) (refused bool) {
 	t.Helper()
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
@@ -69,8 +70,8 @@ func checkCorrupt(t *testing.T, what, path string, content []byte, high uint64) 
 	}
 	defer l.Close()
 
-	if last, err := l.LastIndex(); last != high || err != nil {
-		t.Errorf("LastIndex() with %s = %d, %v, want %d or a refusal", what, last, err, high)
+	if last, err := l.LastIndex(); last != lastIndex || err != nil {
+		t.Errorf("LastIndex() with %s = %d, %v, want %d or a refusal", what, last, err, lastIndex)
 	}
 
 	for key, want := range map[string]string{
@@ -83,11 +84,11 @@ func checkCorrupt(t *testing.T, what, path string, content []byte, high uint64) 
 		}
 	}
 
-	for index := uint64(1); index <= high; index++ {
+	for index := uint64(1); index <= lastIndex; index++ {
 		var got raft.Log
 		err := l.GetLog(index, &got)
 		if err == nil {
-			want := entry(index, got.Term)
+			want := newEntry(index, got.Term)
 			if !bytes.Equal(got.Data, want.Data) {
 				t.Fatalf("GetLog(%d) with %s: the data differs from what was stored", index, what)
 			}
@@ -100,7 +101,7 @@ func checkCorrupt(t *testing.T, what, path string, content []byte, high uint64) 
 				t.Fatalf("GetLog(%d) with %s: Type = %v, want %v", index, what, got.Type, want.Type)
 			}
 
-			if got.Term != 1 && index < high {
+			if got.Term != 1 && index < lastIndex {
 				t.Fatalf("GetLog(%d) with %s: Term = %d, want 1", index, what, got.Term)
 			}
 		} else if disk.IsCorrupt(err) {
@@ -117,8 +118,8 @@ func checkCorrupt(t *testing.T, what, path string, content []byte, high uint64) 
 // Compact keeps every record, frees space and survives a crash at each step.
 func TestCompact(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
-	l := open(t, path)
-	fill(t, l, 1, 300, 1)
+	l := mustOpen(t, path)
+	storeEntries(t, l, 1, 300, 1)
 	if err := l.DeleteRange(1, 290); err != nil {
 		t.Fatal(err)
 	}
@@ -147,8 +148,8 @@ func TestCompact(t *testing.T) {
 			t.Fatalf("Compact(cut off before %s) = %v, want that", at, err)
 		}
 
-		l := open(t, path)
-		wantEntries(t, l, 291, 300)
+		l := mustOpen(t, path)
+		assertEntryRange(t, l, 291, 300)
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -159,8 +160,8 @@ func TestCompact(t *testing.T) {
 	}
 
 	beforeCompactStep = func(string) error { return nil }
-	l = open(t, path)
-	fill(t, l, 301, 600, 1)
+	l = mustOpen(t, path)
+	storeEntries(t, l, 301, 600, 1)
 	if err := l.DeleteRange(1, 590); err != nil {
 		t.Fatal(err)
 	}
@@ -200,5 +201,5 @@ func TestCompact(t *testing.T) {
 		t.Errorf("file mode = %04o, want 0600", info.Mode().Perm())
 	}
 
-	wantEntries(t, open(t, path), 591, 600)
+	assertEntryRange(t, mustOpen(t, path), 591, 600)
 }

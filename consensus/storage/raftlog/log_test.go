@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-func open(t testing.TB, path string) *Log {
+func mustOpen(t testing.TB, path string) *Log {
 	t.Helper()
 	l, err := Open(path)
 	if err != nil {
@@ -27,17 +27,17 @@ func open(t testing.TB, path string) *Log {
 	return l
 }
 
-// fill stores entries, some of them of several pages.
-func fill(t testing.TB, l *Log, low, high, term uint64) {
+// storeEntries stores entries, some of them of several pages.
+func storeEntries(t testing.TB, l *Log, low, high, term uint64) {
 	t.Helper()
 	for index := low; index <= high; index++ {
-		if err := l.StoreLogs([]*raft.Log{entry(index, term)}); err != nil {
+		if err := l.StoreLogs([]*raft.Log{newEntry(index, term)}); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func entry(index, term uint64) *raft.Log {
+func newEntry(index, term uint64) *raft.Log {
 	return &raft.Log{
 		Index: index,
 		Term:  term,
@@ -46,7 +46,7 @@ func entry(index, term uint64) *raft.Log {
 	}
 }
 
-func wantEntries(t *testing.T, l *Log, low, high uint64) {
+func assertEntryRange(t *testing.T, l *Log, low, high uint64) {
 	t.Helper()
 	first, err := l.FirstIndex()
 	if err != nil || first != low {
@@ -65,7 +65,7 @@ func wantEntries(t *testing.T, l *Log, low, high uint64) {
 			continue
 		}
 
-		if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) {
+		if want := newEntry(index, got.Term); !bytes.Equal(got.Data, want.Data) {
 			t.Errorf("GetLog(%d) = %d bytes that differ from the %d stored", index, len(got.Data), len(want.Data))
 		}
 
@@ -89,8 +89,8 @@ func wantEntries(t *testing.T, l *Log, low, high uint64) {
 // Appends, truncations at either end and votes survive reopening.
 func TestLogSurvivesReopening(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
-	l := open(t, path)
-	wantEntries(t, l, 0, 0)
+	l := mustOpen(t, path)
+	assertEntryRange(t, l, 0, 0)
 	if _, err := l.GetUint64([]byte("CurrentTerm")); err == nil || err.Error() != "not found" {
 		t.Errorf("GetUint64(a term never set) = %v, want what Raft takes for nothing", err)
 	}
@@ -101,13 +101,13 @@ func TestLogSurvivesReopening(t *testing.T) {
 		low, high uint64
 	}{
 		{"thirty entries", func(l *Log) error {
-			fill(t, l, 1, 30, 1)
+			storeEntries(t, l, 1, 30, 1)
 			return nil
 		}, 1, 30},
 		{"cut at the beginning", func(l *Log) error { return l.DeleteRange(1, 9) }, 10, 30},
 		{"cut at the end", func(l *Log) error { return l.DeleteRange(21, 30) }, 10, 20},
 		{"others in their place", func(l *Log) error {
-			fill(t, l, 21, 25, 2)
+			storeEntries(t, l, 21, 25, 2)
 			return nil
 		}, 10, 25},
 		{"term and vote", func(l *Log) error {
@@ -115,7 +115,7 @@ func TestLogSurvivesReopening(t *testing.T) {
 		}, 10, 25},
 		{"emptied", func(l *Log) error { return l.DeleteRange(1, 25) }, 0, 0},
 		{"after a hole", func(l *Log) error {
-			fill(t, l, 1000, 1010, 3)
+			storeEntries(t, l, 1000, 1010, 3)
 			return nil
 		}, 1000, 1010},
 	}
@@ -125,13 +125,13 @@ func TestLogSurvivesReopening(t *testing.T) {
 			t.Fatalf("%s: %v", step.name, err)
 		}
 
-		wantEntries(t, l, step.low, step.high)
+		assertEntryRange(t, l, step.low, step.high)
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
 
-		l = open(t, path)
-		wantEntries(t, l, step.low, step.high)
+		l = mustOpen(t, path)
+		assertEntryRange(t, l, step.low, step.high)
 	}
 
 	if term, err := l.GetUint64([]byte("CurrentTerm")); err != nil || term != 7 {
@@ -150,8 +150,8 @@ func TestLogSurvivesReopening(t *testing.T) {
 // Open completes a tail removal that was interrupted between its two transactions.
 func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
-	l := open(t, path)
-	fill(t, l, 1, 20, 1)
+	l := mustOpen(t, path)
+	storeEntries(t, l, 1, 20, 1)
 	if err := l.setEndBefore(11); err != nil {
 		t.Fatal(err)
 	}
@@ -160,8 +160,8 @@ func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l = open(t, path)
-	wantEntries(t, l, 1, 10)
+	l = mustOpen(t, path)
+	assertEntryRange(t, l, 1, 10)
 	if last, _ := catchCorruptionValue(l, l.bolt.LastIndex); last != endRecordKey {
 		t.Fatalf("the record of the last entry is gone")
 	}
@@ -172,12 +172,12 @@ func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 	}
 }
 
-// sample returns a log file of the given entries, closed.
-func sample(t testing.TB, high uint64) (path string, content []byte) {
+// createSampleLog returns a log file of the given entries, closed.
+func createSampleLog(t testing.TB, high uint64) (path string, content []byte) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "log.db")
-	l := open(t, path)
-	fill(t, l, 1, high, 1)
+	l := mustOpen(t, path)
+	storeEntries(t, l, 1, high, 1)
 	err := errors.Join(
 		l.SetUint64([]byte("CurrentTerm"), 3),
 		l.SetUint64([]byte("LastVoteTerm"), 3),
@@ -187,7 +187,7 @@ func sample(t testing.TB, high uint64) (path string, content []byte) {
 		t.Fatal(err)
 	}
 
-	fill(t, l, high+1, high+1, 3)
+	storeEntries(t, l, high+1, high+1, 3)
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -203,12 +203,12 @@ func sample(t testing.TB, high uint64) (path string, content []byte) {
 // A file written by plain raft-boltdb has no checksums and is rejected.
 func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
-	l := open(t, path)
+	l := mustOpen(t, path)
 	if err := l.bolt.DeleteRange(endRecordKey, endRecordKey); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := l.bolt.StoreLog(entry(1, 1)); err != nil {
+	if err := l.bolt.StoreLog(newEntry(1, 1)); err != nil {
 		t.Fatal(err)
 	}
 
@@ -225,7 +225,7 @@ func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 // key hides the end record.
 func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
 	end := binary.BigEndian.AppendUint64(nil, endRecordKey)
-	for name, damage := range map[string]func(*bbolt.Tx) error{
+	for name, corrupt := range map[string]func(*bbolt.Tx) error{
 		"no buckets": func(tx *bbolt.Tx) error {
 			return errors.Join(tx.DeleteBucket([]byte("conf")), tx.DeleteBucket([]byte("logs")))
 		},
@@ -234,13 +234,13 @@ func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
 			return errors.Join(b.Put(append(end, 0), bytes.Clone(b.Get(end))), b.Delete(end))
 		},
 	} {
-		path, _ := sample(t, 1)
+		path, _ := createSampleLog(t, 1)
 		db, err := bbolt.Open(path, 0o600, boltOptions())
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		if err := errors.Join(db.Update(damage), db.Close()); err != nil {
+		if err := errors.Join(db.Update(corrupt), db.Close()); err != nil {
 			t.Fatal(err)
 		}
 
@@ -262,18 +262,18 @@ func TestLogWithoutTransactionsIsNew(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	open(t, path)
+	mustOpen(t, path)
 }
 
 // A crash may come after the empty record of term and vote, and before the end record.
 func TestLogWithoutTermAndEntriesIsNew(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
-	l := open(t, path)
+	l := mustOpen(t, path)
 	if err := errors.Join(l.bolt.DeleteRange(endRecordKey, endRecordKey), l.Close()); err != nil {
 		t.Fatal(err)
 	}
 
-	l = open(t, path)
+	l = mustOpen(t, path)
 	err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 1), l.bolt.DeleteRange(endRecordKey, endRecordKey), l.Close())
 	if err != nil {
 		t.Fatal(err)
@@ -286,7 +286,7 @@ func TestLogWithoutTermAndEntriesIsNew(t *testing.T) {
 
 func TestLogOfALaterFormatIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
-	l := open(t, path)
+	l := mustOpen(t, path)
 	record := []byte{formatVersion + 1}
 	err := errors.Join(
 		l.bolt.Set(stableKey, binary.BigEndian.AppendUint32(record, crc32.Checksum(record, castagnoli))),
@@ -315,7 +315,7 @@ func TestLogOfALaterFormatIsRefused(t *testing.T) {
 
 // Compact finds a corrupt entry before copying and leaves the file unchanged.
 func TestCompactRefusesCorruption(t *testing.T) {
-	path, content := sample(t, 12)
+	path, content := createSampleLog(t, 12)
 	bad := bytes.Clone(content)
 	at := bytes.LastIndex(bad, bytes.Repeat([]byte{5}, 2000)) // inside of the data of entry 5
 	bad[at+100] ^= 1

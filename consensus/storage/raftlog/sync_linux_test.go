@@ -15,14 +15,14 @@ import (
 // the sync fail and expects that error. The same write succeeds in a log that does not sync, which
 // shows that nothing else fails.
 func TestEveryWriteIsSynced(t *testing.T) {
-	unsynced := func(path string) (*Log, error) { return openLog(path, false) }
+	openUnsynced := func(path string) (*Log, error) { return openLog(path, false) }
 	for name, write := range map[string]func(*Log) error{
-		"StoreLogs":   func(l *Log) error { return l.StoreLogs([]*raft.Log{entry(7, 1)}) },
+		"StoreLogs":   func(l *Log) error { return l.StoreLogs([]*raft.Log{newEntry(7, 1)}) },
 		"DeleteRange": func(l *Log) error { return l.DeleteRange(5, 5) },
 		"Set":         func(l *Log) error { return l.Set([]byte("LastVoteCand"), []byte("n2")) },
 		"SetUint64":   func(l *Log) error { return l.SetUint64([]byte("CurrentTerm"), 2) },
 	} {
-		for want, open := range map[error]func(string) (*Log, error){syscall.EINVAL: Open, nil: unsynced} {
+		for want, open := range map[error]func(string) (*Log, error){syscall.EINVAL: Open, nil: openUnsynced} {
 			path := filepath.Join(t.TempDir(), "log.db")
 			l, err := open(path)
 			if err != nil {
@@ -32,7 +32,7 @@ func TestEveryWriteIsSynced(t *testing.T) {
 
 			// Free pages spare bbolt from growing the file, which would fail too.
 			err = errors.Join(
-				l.StoreLogs([]*raft.Log{entry(5, 1), entry(6, 1), {Index: 7, Data: make([]byte, 256<<10)}}),
+				l.StoreLogs([]*raft.Log{newEntry(5, 1), newEntry(6, 1), {Index: 7, Data: make([]byte, 256<<10)}}),
 				l.DeleteRange(7, 7),
 			)
 			if err != nil {

@@ -11,8 +11,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// minShard is the room, in bytes, that a shard of the cache needs for eight filters or a national list.
-const minShard = 3 << 20
+// minShardBytes is the room, in bytes, that a shard of the cache needs for eight filters or a
+// national list.
+const minShardBytes = 3 << 20
 
 // Pebble derives the number of shards from the number of cores, and does not cache a block that is
 // larger than a shard.
@@ -29,9 +30,9 @@ func TestCacheHasItsShards(t *testing.T) {
 			shards := int64(reflect.ValueOf(cache).Elem().FieldByName("shards").Len())
 
 			// Pebble takes the memtables out of the cache
-			if room := (cache.MaxSize() - 2*memTableSize) / shards; room < minShard {
+			if room := (cache.MaxSize() - 2*memTableSize) / shards; room < minShardBytes {
 				t.Errorf("on %d cores with a limit of %d bytes: %d shards of %d bytes, want at least %d bytes",
-					cores, memory, shards, room, minShard)
+					cores, memory, shards, room, minShardBytes)
 			}
 
 			cache.Unref()
@@ -44,7 +45,7 @@ func TestCacheHasItsShards(t *testing.T) {
 func TestDatabaseHasItsOptions(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(2 << 30))
 
-	o := reflect.ValueOf(dbOf(openAt(t, vfs.NewMem()).db)).Elem().FieldByName("opts").Elem()
+	o := reflect.ValueOf(dbOf(openStore(t, vfs.NewMem()).db)).Elem().FieldByName("opts").Elem()
 	if got, want := o.FieldByName("Cache").Elem().FieldByName("maxSize").Int(), int64(512<<20); got != want {
 		t.Errorf("the cache has %d bytes, want %d", got, want)
 	}
@@ -60,17 +61,17 @@ func TestDatabaseHasItsOptions(t *testing.T) {
 	}
 }
 
-// blocksRead returns how many blocks f asks the cache for, and how many of them were not there.
-func blocksRead(s *Store, f func()) (asked, missed int64) {
+// countBlockReads returns how many blocks f asks the cache for, and how many of them were not there.
+func countBlockReads(s *Store, f func()) (requested, missed int64) {
 	before := dbOf(s.db).Metrics().BlockCache
 	f()
 	after := dbOf(s.db).Metrics().BlockCache
 	return after.Hits + after.Misses - before.Hits - before.Misses, after.Misses - before.Misses
 }
 
-// settled moves all data to the last level and returns a view. Pebble has then stopped reading
+// compactAndView moves all data to the last level and returns a view. Pebble has then stopped reading
 // tables in the background.
-func settled(t *testing.T, s *Store) *View {
+func compactAndView(t *testing.T, s *Store) *View {
 	t.Helper()
 	if err := s.compact(t.Context()); err != nil {
 		t.Fatal(err)
@@ -91,7 +92,7 @@ func settled(t *testing.T, s *Store) *View {
 
 func TestPeekReadsOneDataBlock(t *testing.T) {
 	const parts = 100
-	s := openAt(t, vfs.NewMem())
+	s := openStore(t, vfs.NewMem())
 	b := s.NewBatch()
 	for position := range uint64(parts) {
 		b.Set(LeafPartKey("310000", position, 0), make([]byte, 4000)) // fills a block
@@ -101,9 +102,9 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	v := settled(t, s)
+	v := compactAndView(t, s)
 	found := 0
-	asked, _ := blocksRead(s, func() {
+	requested, _ := countBlockReads(s, func() {
 		// downwards, or Pebble would step instead of seeking
 		for position := uint64(parts - 1); position < parts; position -= 2 {
 			err := v.WithValue(LeafPartKey("310000", position, 0), func([]byte) error {
@@ -119,7 +120,7 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 		t.Errorf("number of parts found = %v, want %v", found, parts/2)
 	}
 
-	if asked > parts/2+5 {
-		t.Errorf("number of blocks read = %v, want at most %v", asked, parts/2+5)
+	if requested > parts/2+5 {
+		t.Errorf("number of blocks read = %v, want at most %v", requested, parts/2+5)
 	}
 }

@@ -18,7 +18,7 @@ import (
 // the file name.
 func TestCorruptBlock(t *testing.T) {
 	fs := vfs.NewMem()
-	s := openAt(t, fs)
+	s := openStore(t, fs)
 	random := rand.New(rand.NewPCG(1, 1))
 	b := s.NewBatch()
 	for i := range uint64(2000) {
@@ -71,7 +71,7 @@ func TestCorruptBlock(t *testing.T) {
 	}
 
 	f.Close()
-	told := make(chan error, 100)
+	reported := make(chan error, 100)
 	s, err = Open(Config{
 		FS:      fs,
 		Dir:     "state",
@@ -79,7 +79,7 @@ func TestCorruptBlock(t *testing.T) {
 		Logger:  slog.New(slog.DiscardHandler),
 		OnCorruption: func(err error) {
 			select {
-			case told <- err:
+			case reported <- err:
 			default:
 			}
 		},
@@ -118,7 +118,7 @@ func TestCorruptBlock(t *testing.T) {
 		t.Errorf("Scan() = %v, want a corrupt file", err)
 	}
 
-	if err := <-told; !strings.Contains(err.Error(), table) {
+	if err := <-reported; !strings.Contains(err.Error(), table) {
 		t.Errorf("OnCorruption was called with %v, want the name %s", err, table)
 	}
 }

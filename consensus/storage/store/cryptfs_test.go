@@ -31,23 +31,23 @@ func must[T any](v T, err error) T {
 }
 
 var (
-	keys  = must(atrest.NewKeys(must(sm2sig.Generate(crand.Reader))))
-	value = must(io.ReadAll(io.LimitReader(crand.Reader, 9000)))
+	storageKeys = must(atrest.NewKeys(must(sm2sig.Generate(crand.Reader))))
+	rowValue    = must(io.ReadAll(io.LimitReader(crand.Reader, 9000)))
 )
 
-const rows = 8
+const rowCount = 8
 
-func key(i int) []byte { return fmt.Appendf(nil, "a secret key %d", i) }
+func rowKey(i int) []byte { return fmt.Appendf(nil, "a secret key %d", i) }
 
-type quiet struct{ pebble.Logger }
+type quietLogger struct{ pebble.Logger }
 
-func (quiet) Infof(string, ...any)  {}
-func (quiet) Errorf(string, ...any) {}
+func (quietLogger) Infof(string, ...any)  {}
+func (quietLogger) Errorf(string, ...any) {}
 
-func open(d cryptfs.Database) (*pebble.DB, error) {
+func openDatabase(d cryptfs.Database) (*pebble.DB, error) {
 	return pebble.Open("/db", &pebble.Options{
 		FS:                          d.FS(),
-		Logger:                      quiet{pebble.DefaultLogger},
+		Logger:                      quietLogger{pebble.DefaultLogger},
 		FormatMajorVersion:          pebble.FormatTableFormatV6,
 		DisableAutomaticCompactions: true,
 		DisableTableStats:           true,
@@ -55,11 +55,11 @@ func open(d cryptfs.Database) (*pebble.DB, error) {
 	})
 }
 
-// fill leaves rows in two tables and in a log. It reports how many are durable.
-func fill(d cryptfs.Database, durable func(int)) {
-	db := must(open(d))
-	for i := range rows {
-		must(0, db.Set(key(i), value, pebble.Sync))
+// writeRows leaves rows in two tables and in a log. It reports how many are durable.
+func writeRows(d cryptfs.Database, durable func(int)) {
+	db := must(openDatabase(d))
+	for i := range rowCount {
+		must(0, db.Set(rowKey(i), rowValue, pebble.Sync))
 		durable(i + 1)
 		if i%3 == 2 {
 			must(0, db.Flush())
@@ -69,25 +69,25 @@ func fill(d cryptfs.Database, durable func(int)) {
 	must(0, db.Close())
 }
 
-func read(d cryptfs.Database, n int) error {
+func verifyRows(d cryptfs.Database, n int) error {
 	if err := d.CheckKeys("/db"); err != nil {
 		return err
 	}
 
-	db, err := open(d)
+	db, err := openDatabase(d)
 	if err != nil {
 		return err
 	}
 	defer db.Close()
 
 	for i := range n {
-		got, closer, err := db.Get(key(i))
+		got, closer, err := db.Get(rowKey(i))
 		if err != nil {
 			return err
 		}
 		defer closer.Close()
 
-		if !bytes.Equal(got, value) {
+		if !bytes.Equal(got, rowValue) {
 			return fmt.Errorf("row %d differs", i)
 		}
 	}
@@ -95,8 +95,9 @@ func read(d cryptfs.Database, n int) error {
 	return nil
 }
 
-// crashing calls f before each write, with disks that have lost all or half of the unsynced data.
-func crashing(mem *vfs.MemFS, f func(crash func() cryptfs.Database)) cryptfs.Database {
+// withHookBeforeEachWrite calls f before each write, with disks that have lost all or half of the
+// unsynced data.
+func withHookBeforeEachWrite(mem *vfs.MemFS, f func(crash func() cryptfs.Database)) cryptfs.Database {
 	return cryptfs.Database{
 		BaseFS: errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			for _, percent := range []int{0, 50} {
@@ -106,24 +107,24 @@ func crashing(mem *vfs.MemFS, f func(crash func() cryptfs.Database)) cryptfs.Dat
 							UnsyncedDataPercent: percent,
 							RNG:                 rand.New(rand.NewPCG(rand.Uint64(), 0)),
 						})
-						return cryptfs.Database{BaseFS: clone, Keys: keys, Name: "test"}
+						return cryptfs.Database{BaseFS: clone, Keys: storageKeys, Name: "test"}
 					})
 				}
 			}
 
 			return nil
 		})),
-		Keys: keys,
+		Keys: storageKeys,
 		Name: "test",
 	}
 }
 
 func TestACrashLosesNoSyncedWrite(t *testing.T) {
 	var durable, crashes atomic.Int64
-	fill(crashing(vfs.NewCrashableMem(), func(crash func() cryptfs.Database) {
+	writeRows(withHookBeforeEachWrite(vfs.NewCrashableMem(), func(crash func() cryptfs.Database) {
 		if n := int(durable.Load()); n > 0 {
 			crashes.Add(1)
-			if err := read(crash(), n); err != nil {
+			if err := verifyRows(crash(), n); err != nil {
 				t.Errorf("after a crash with %d durable rows: %v", n, err)
 			}
 		}
@@ -136,33 +137,34 @@ func TestACrashLosesNoSyncedWrite(t *testing.T) {
 
 func TestEncryptResumesAfterACrash(t *testing.T) {
 	mem := vfs.NewCrashableMem()
-	fill(cryptfs.Database{BaseFS: mem}, func(int) {})
-	d := cryptfs.Database{BaseFS: mem, Keys: keys, Name: "test"}
-	for _, err := range []error{read(d, rows), d.Encrypt("/db", false)} {
+	writeRows(cryptfs.Database{BaseFS: mem}, func(int) {})
+	d := cryptfs.Database{BaseFS: mem, Keys: storageKeys, Name: "test"}
+	for _, err := range []error{verifyRows(d, rowCount), d.Encrypt("/db", false)} {
 		if !errors.Is(err, atrest.ErrNotEncrypted) || disk.IsCorrupt(err) {
 			t.Errorf("plain files: %v, want ErrNotEncrypted and no corruption", err)
 		}
 	}
 
-	must(0, crashing(mem, func(crash func() cryptfs.Database) {
+	must(0, withHookBeforeEachWrite(mem, func(crash func() cryptfs.Database) {
 		d := crash()
-		if err := errors.Join(d.Encrypt("/db", true), d.Verify("/db"), read(d, rows)); err != nil {
+		if err := errors.Join(d.Encrypt("/db", true), d.Verify("/db"), verifyRows(d, rowCount)); err != nil {
 			t.Error(err)
 		}
 	}).Encrypt("/db", true))
 
-	if err := read(cryptfs.Database{BaseFS: mem}, rows); !errors.Is(err, atrest.ErrMissingKey) || disk.IsCorrupt(err) {
+	err := verifyRows(cryptfs.Database{BaseFS: mem}, rowCount)
+	if !errors.Is(err, atrest.ErrMissingKey) || disk.IsCorrupt(err) {
 		t.Errorf("without keys: %v, want ErrMissingKey and no corruption", err)
 	}
 
-	must(0, read(d, rows))
+	must(0, verifyRows(d, rowCount))
 }
 
 func TestTamperingIsRefusedByName(t *testing.T) {
 	mem := vfs.NewCrashableMem()
-	d := cryptfs.Database{BaseFS: mem, Keys: keys, Name: "test"}
-	fill(d, func(int) {})
-	content := func(fs vfs.FS, path string) []byte { return must(io.ReadAll(must(fs.Open(path)))) }
+	d := cryptfs.Database{BaseFS: mem, Keys: storageKeys, Name: "test"}
+	writeRows(d, func(int) {})
+	readFile := func(fs vfs.FS, path string) []byte { return must(io.ReadAll(must(fs.Open(path)))) }
 	newest := map[string]string{}
 	for _, name := range slices.Sorted(slices.Values(must(mem.List("/db")))) {
 		newest[strings.Trim(name, "0123456789")] = "/db/" + name
@@ -170,8 +172,8 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 
 	for _, kind := range []string{".sst", ".log", "MANIFEST-"} {
 		path := newest[kind]
-		changed := content(mem, path)
-		plain := content(d.FS(), path)
+		changed := readFile(mem, path)
+		plain := readFile(d.FS(), path)
 		secret := []byte("a secret key")
 		if bytes.Contains(changed, secret) {
 			t.Errorf("%s: a key is readable on the disk", path)
@@ -185,11 +187,11 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 		for what, bad := range map[string][]byte{
 			"changed": changed,
 			"plain":   plain,
-			"renamed": keys.Encrypt(plain, "test/000099.sst"),
+			"renamed": storageKeys.Encrypt(plain, "test/000099.sst"),
 		} {
-			d := cryptfs.Database{BaseFS: mem.CrashClone(vfs.CrashCloneCfg{}), Keys: keys, Name: "test"}
+			d := cryptfs.Database{BaseFS: mem.CrashClone(vfs.CrashCloneCfg{}), Keys: storageKeys, Name: "test"}
 			must(0, disk.WriteSynced(d.BaseFS, path, bytes.NewReader(bad)))
-			for _, err := range []error{d.Verify("/db"), read(d, rows)} {
+			for _, err := range []error{d.Verify("/db"), verifyRows(d, rowCount)} {
 				if err == nil {
 					t.Fatalf("%s %s: the file was accepted, want an error", what, path)
 				}

@@ -12,46 +12,46 @@ import (
 // Each disk operation fails once, with and without taking effect. After a crash the store has all
 // durable entries and no partial ones.
 func TestEachStepFails(t *testing.T) {
-	archive := runArchiveBytes(t)
+	archive := newSampleArchive(t)
 	for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
-		c := &checker{t: t}
-		hits := 0
-		ended := 0
+		checker := &crashChecker{t: t}
+		failureCount := 0
+		exitCount := 0
 		for k := 1; ; k++ {
-			l := newDiskRun(archive, func(l *diskRun, op consensustest.Op) consensustest.Fault {
-				l.mu.Lock()
-				defer l.mu.Unlock()
+			run := newDiskRun(archive, func(run *diskRun, op consensustest.Op) consensustest.Fault {
+				run.mu.Lock()
+				defer run.mu.Unlock()
 
 				if op.Sequence != k {
 					return consensustest.NoFault
 				}
 
-				l.op = op
+				run.op = op
 				return fault
 			})
 
-			clones := l.run()
-			if l.op.Sequence == 0 {
+			clones := run.runUntilExit()
+			if run.op.Sequence == 0 {
 				break // the run has fewer than k operations
 			}
 
-			hits++
+			failureCount++
 			select {
-			case <-l.dead:
-				ended++
+			case <-run.exited:
+				exitCount++
 			default:
 			}
 
-			c.check(fmt.Sprintf("%s %s", l.op, fault), clones, l.promised)
+			checker.assertRecoverable(fmt.Sprintf("%s %s", run.op, fault), clones, run.durableIndex)
 		}
 
-		c.enough()
-		if hits < 50 {
-			t.Errorf("%s: number of failed operations = %d, want at least 50", fault, hits)
+		checker.assertAllOutcomesSeen()
+		if failureCount < 50 {
+			t.Errorf("%s: number of failed operations = %d, want at least 50", fault, failureCount)
 		}
 
-		if ended == 0 || ended == hits {
-			t.Errorf("%s: %d of %d failures ended the process, want some but not all", fault, ended, hits)
+		if exitCount == 0 || exitCount == failureCount {
+			t.Errorf("%s: %d of %d failures ended the process, want some but not all", fault, exitCount, failureCount)
 		}
 	}
 }

@@ -17,41 +17,44 @@ import (
 
 // The entries of a run: before the archive, in the archive, and after it.
 const (
-	runFirst   = 8
-	runSecond  = 14
-	runArchive = 40
-	runLast    = 46
+	firstSnapshotIndex = 8
+	indexBeforeRestore = 14
+	archiveIndex       = 40
+	finalIndex         = 46
 )
 
-// fromArchive is a key that only the archive contains.
-var fromArchive = MetaKey("from")
+// archiveMarkerKey is a key that only the archive contains.
+var archiveMarkerKey = MetaKey("from")
 
-// A diskRun is one run on a file system that fails once. Entries up to promised must survive every
+// A diskRun is one run on a file system that fails once. Entries up to durableIndex must survive every
 // crash.
 type diskRun struct {
 	fs      *vfs.MemFS
 	faulty  *consensustest.FaultyFS
 	archive []byte
 
-	mu       sync.Mutex
-	promised uint64 // the entry below which Raft may have truncated its log
-	op       consensustest.Op
-	clones   []*vfs.MemFS // taken when the process exited
-	dead     chan struct{}
+	mu           sync.Mutex
+	durableIndex uint64 // the entry below which Raft may have truncated its log
+	op           consensustest.Op
+	clones       []*vfs.MemFS // taken when the process exited
+	exited       chan struct{}
 }
 
-func newDiskRun(archive []byte, ask func(*diskRun, consensustest.Op) consensustest.Fault) *diskRun {
-	l := &diskRun{fs: vfs.NewCrashableMem(), archive: archive, dead: make(chan struct{})}
-	l.faulty = consensustest.NewFaultyFS(l.fs, func(op consensustest.Op) consensustest.Fault { return ask(l, op) })
-	return l
+func newDiskRun(archive []byte, chooseFault func(*diskRun, consensustest.Op) consensustest.Fault) *diskRun {
+	run := &diskRun{fs: vfs.NewCrashableMem(), archive: archive, exited: make(chan struct{})}
+	run.faulty = consensustest.NewFaultyFS(run.fs, func(op consensustest.Op) consensustest.Fault {
+		return chooseFault(run, op)
+	})
+
+	return run
 }
 
-// crash returns three possible disk states: the synced data, all data, and a random mix. The mix
+// crashClones returns three possible disk states: the synced data, all data, and a random mix. The mix
 // may reorder directory entries, which journaling file systems do not, so Pebble may reject it.
-func (l *diskRun) crash(seed int) []*vfs.MemFS {
+func (run *diskRun) crashClones(seed int) []*vfs.MemFS {
 	var clones []*vfs.MemFS
 	for _, percent := range []int{0, 100, 50} {
-		clones = append(clones, l.fs.CrashClone(vfs.CrashCloneCfg{
+		clones = append(clones, run.fs.CrashClone(vfs.CrashCloneCfg{
 			UnsyncedDataPercent: percent,
 			RNG:                 newRNG(seed + percent),
 		}))
@@ -60,54 +63,54 @@ func (l *diskRun) crash(seed int) []*vfs.MemFS {
 	return clones
 }
 
-// fatal is Config.OnFatal. It simulates a process exit, after which writes are ignored.
-func (l *diskRun) fatal(error) {
-	l.mu.Lock()
-	if l.clones == nil {
-		l.clones = l.crash(l.op.Sequence)
-		close(l.dead)
+// simulateExit is Config.OnFatal. It simulates a process exit, after which writes are ignored.
+func (run *diskRun) simulateExit(error) {
+	run.mu.Lock()
+	if run.clones == nil {
+		run.clones = run.crashClones(run.op.Sequence)
+		close(run.exited)
 	}
 
-	l.mu.Unlock()
+	run.mu.Unlock()
 	runtime.Goexit()
 }
 
-func (l *diskRun) promise(index uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.promised = max(l.promised, index)
+func (run *diskRun) markDurable(index uint64) {
+	run.mu.Lock()
+	defer run.mu.Unlock()
+	run.durableIndex = max(run.durableIndex, index)
 }
 
-// live uses the store like a node: it commits, takes snapshots, restores one and stops. Like Raft,
-// it ignores non-fatal errors.
-func (l *diskRun) live() {
+// runWorkload uses the store like a node: it commits, takes snapshots, restores one and stops. Like
+// Raft, it ignores non-fatal errors.
+func (run *diskRun) runWorkload() {
 	s, err := Open(Config{
-		FS:      l.faulty,
+		FS:      run.faulty,
 		Dir:     "state",
 		Cluster: trust.Digest{7},
 		Logger:  slog.New(slog.DiscardHandler),
-		OnFatal: l.fatal,
+		OnFatal: run.simulateExit,
 	})
 	if err != nil {
 		return
 	}
 	defer s.Close()
 
-	l.commit(s, 1, runFirst)
-	l.snapshot(s)
-	l.commit(s, runFirst+1, runSecond)
-	next := uint64(runSecond + 1)
-	if s.Restore(bytes.NewReader(l.archive)) == nil {
-		l.promise(runArchive)
-		next = runArchive + 1
+	run.commit(s, 1, firstSnapshotIndex)
+	run.takeSnapshot(s)
+	run.commit(s, firstSnapshotIndex+1, indexBeforeRestore)
+	next := uint64(indexBeforeRestore + 1)
+	if s.Restore(bytes.NewReader(run.archive)) == nil {
+		run.markDurable(archiveIndex)
+		next = archiveIndex + 1
 	}
 
-	l.commit(s, next, next+2)
-	l.snapshot(s)
-	l.commit(s, next+3, next+runLast-runArchive-1)
+	run.commit(s, next, next+2)
+	run.takeSnapshot(s)
+	run.commit(s, next+3, next+finalIndex-archiveIndex-1)
 }
 
-func (l *diskRun) snapshot(s *Store) {
+func (run *diskRun) takeSnapshot(s *Store) {
 	c, err := s.Checkpoint()
 	if err != nil {
 		return
@@ -115,62 +118,63 @@ func (l *diskRun) snapshot(s *Store) {
 
 	index := c.Header().Index
 	if _, err := c.WriteTo(io.Discard); err == nil {
-		l.promise(index)
+		run.markDurable(index)
 	}
 
 	c.Remove()
 }
 
-func (l *diskRun) commit(s *Store, from, to uint64) {
+func (run *diskRun) commit(s *Store, from, to uint64) {
 	for index := from; index <= to; index++ {
 		b := s.NewBatch()
 		b.Set(NationalListKey(index), fmt.Appendf(nil, "v%d", index))
 		b.SetLastApplied(index, 1)
 		if err := b.Commit(); err != nil {
-			l.fatal(err) // as consensus does: it applies nothing more
+			run.simulateExit(err) // as consensus does: it applies nothing more
 		}
 	}
 }
 
-// run calls live until it returns or fails fatally, and returns the possible disk states.
-func (l *diskRun) run() []*vfs.MemFS {
+// runUntilExit calls runWorkload until it returns or fails fatally, and returns the possible disk
+// states.
+func (run *diskRun) runUntilExit() []*vfs.MemFS {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		l.live()
+		run.runWorkload()
 	}()
 
 	select {
 	case <-ended:
-	case <-l.dead:
+	case <-run.exited:
 	}
 
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	run.mu.Lock()
+	defer run.mu.Unlock()
 
-	if l.clones == nil {
-		l.clones = l.crash(l.op.Sequence)
+	if run.clones == nil {
+		run.clones = run.crashClones(run.op.Sequence)
 	}
 
-	return l.clones
+	return run.clones
 }
 
-// check opens each disk state; only the random mix may occasionally fail. Each must contain exactly
-// the entries up to its index, which must be at least promised.
-func (c *checker) check(what string, clones []*vfs.MemFS, promised uint64) {
+// assertRecoverable opens each disk state; only the random mix may occasionally fail. Each must
+// contain exactly the entries up to its index, which must be at least durableIndex.
+func (c *crashChecker) assertRecoverable(what string, clones []*vfs.MemFS, durableIndex uint64) {
 	c.t.Helper()
 	for i, fs := range clones {
-		c.checkOne(fmt.Sprintf("%s, crash %d", what, i), fs, promised, i == 2)
+		c.assertCloneRecoverable(fmt.Sprintf("%s, crash %d", what, i), fs, durableIndex, i == 2)
 	}
 }
 
-// checker counts the outcomes.
-type checker struct {
-	t                      *testing.T
-	restored, not, refused int
+// crashChecker counts the outcomes.
+type crashChecker struct {
+	t                              *testing.T
+	restored, notRestored, refused int
 }
 
-func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bool) {
+func (c *crashChecker) assertCloneRecoverable(what string, fs vfs.FS, durableIndex uint64, mayRefuse bool) {
 	t := c.t
 	t.Helper()
 	s, err := Open(Config{FS: fs, Dir: "state", Cluster: trust.Digest{7}, Logger: slog.New(slog.DiscardHandler)})
@@ -185,9 +189,9 @@ func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bo
 
 	defer s.Close()
 
-	index := appliedOf(t, s)
-	if index < promised {
-		t.Fatalf("%s: the state stands at entry %d, want at least %d, which was promised", what, index, promised)
+	index := appliedIndex(t, s)
+	if index < durableIndex {
+		t.Fatalf("%s: the state stands at entry %d, want at least %d, which was promised", what, index, durableIndex)
 	}
 
 	v, err := s.View()
@@ -196,7 +200,7 @@ func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bo
 	}
 	defer v.Close()
 
-	mark, err := v.Load(fromArchive)
+	mark, err := v.Load(archiveMarkerKey)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,84 +219,84 @@ func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bo
 	}
 
 	restored := mark != nil
-	if (restored && index < runArchive) || (!restored && index > runSecond+runLast-runArchive) {
+	if (restored && index < archiveIndex) || (!restored && index > indexBeforeRestore+finalIndex-archiveIndex) {
 		t.Fatalf("%s: the state stands at entry %d, restored=%v: half of a restore is seen", what, index, restored)
 	}
 
 	if restored {
 		c.restored++
 	} else {
-		c.not++
+		c.notRestored++
 	}
 }
 
-func (c *checker) enough() {
+func (c *crashChecker) assertAllOutcomesSeen() {
 	c.t.Helper()
 	if c.restored == 0 {
 		c.t.Error("number of states from after the restore = 0, want more")
 	}
 
-	if c.not == 0 {
+	if c.notRestored == 0 {
 		c.t.Error("number of states from before the restore = 0, want more")
 	}
 
-	if 10*c.refused > c.restored+c.not {
+	if 10*c.refused > c.restored+c.notRestored {
 		c.t.Errorf("%d states were refused, want at most a tenth of the %d that opened",
-			c.refused, c.restored+c.not)
+			c.refused, c.restored+c.notRestored)
 	}
 }
 
-func runArchiveBytes(t *testing.T) []byte {
+func newSampleArchive(t *testing.T) []byte {
 	t.Helper()
-	from := openAt(t, vfs.NewMem())
-	for index := uint64(1); index <= runArchive; index++ {
+	from := openStore(t, vfs.NewMem())
+	for index := uint64(1); index <= archiveIndex; index++ {
 		b := from.NewBatch()
 		b.Set(NationalListKey(index), fmt.Appendf(nil, "v%d", index))
-		b.Set(fromArchive, []byte{1})
+		b.Set(archiveMarkerKey, []byte{1})
 		b.SetLastApplied(index, 1)
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	return archiveOf(t, from)
+	return takeArchive(t, from)
 }
 
-// The power fails before each disk operation.
+// The store keeps all durable entries if the power fails before any one disk operation.
 func TestCrashAtEachStep(t *testing.T) {
 	type moment struct {
-		op       consensustest.Op
-		promised uint64
-		clones   []*vfs.MemFS
+		op           consensustest.Op
+		durableIndex uint64
+		clones       []*vfs.MemFS
 	}
 	var moments []moment
-	l := newDiskRun(runArchiveBytes(t), func(l *diskRun, op consensustest.Op) consensustest.Fault {
-		l.mu.Lock()
-		defer l.mu.Unlock()
+	run := newDiskRun(newSampleArchive(t), func(run *diskRun, op consensustest.Op) consensustest.Fault {
+		run.mu.Lock()
+		defer run.mu.Unlock()
 
-		l.op = op
-		moments = append(moments, moment{op, l.promised, l.crash(op.Sequence)})
+		run.op = op
+		moments = append(moments, moment{op, run.durableIndex, run.crashClones(op.Sequence)})
 		return consensustest.NoFault
 	})
 
-	l.run()
-	c := &checker{t: t}
+	run.runUntilExit()
+	c := &crashChecker{t: t}
 	for _, m := range moments {
-		c.check(fmt.Sprintf("power lost before %s", m.op), m.clones, m.promised)
+		c.assertRecoverable(fmt.Sprintf("power lost before %s", m.op), m.clones, m.durableIndex)
 	}
 
-	c.enough()
+	c.assertAllOutcomesSeen()
 }
 
 // If CURRENT and the databases do not match, Open reports the loss instead of starting empty.
 func TestLostDatabaseIsNotRecreated(t *testing.T) {
-	for what, damage := range map[string]func(fs vfs.FS) error{
+	for what, corrupt := range map[string]func(fs vfs.FS) error{
 		"database lost": func(fs vfs.FS) error { return fs.RemoveAll("state/000002") },
 		"CURRENT lost":  func(fs vfs.FS) error { return fs.Remove("state/CURRENT") },
 	} {
 		fs := vfs.NewMem()
-		s := openAt(t, fs)
-		if err := s.Restore(bytes.NewReader(runArchiveBytes(t))); err != nil {
+		s := openStore(t, fs)
+		if err := s.Restore(bytes.NewReader(newSampleArchive(t))); err != nil {
 			t.Fatal(err)
 		}
 
@@ -300,12 +304,12 @@ func TestLostDatabaseIsNotRecreated(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := damage(fs); err != nil {
+		if err := corrupt(fs); err != nil {
 			t.Fatal(err)
 		}
 
 		if s, err := Open(s.cfg); err == nil {
-			index := appliedOf(t, s)
+			index := appliedIndex(t, s)
 			s.Close()
 			t.Errorf("%s: Open() gave a state at entry %d, want an error", what, index)
 		}

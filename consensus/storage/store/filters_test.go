@@ -17,7 +17,7 @@ import (
 func TestAbsentSubjectsReadNoData(t *testing.T) {
 	const (
 		subjects = 20_000
-		asked    = 2_000
+		lookups  = 2_000
 	)
 	s, err := Open(Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -49,12 +49,12 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 	}
 	defer v.Close()
 
-	// ask looks subjects up and returns the number of events found, filter exclusions and filter
-	// passes.
-	ask := func(kind string) (found int, excluded, passed int64) {
+	// lookUpSubjects looks subjects up and returns the number of events found, filter exclusions
+	// and filter passes.
+	lookUpSubjects := func(kind string) (found int, excluded, passed int64) {
 		t.Helper()
 		before := db.Metrics().Filter
-		for i := range asked {
+		for i := range lookups {
 			err := v.ScanPrefix(EventPrefix("310000", 1, subject(kind, i)), func(_, _ []byte) error {
 				found++
 				return nil
@@ -74,30 +74,30 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 		}
 	}
 
-	found, excluded, passed := ask("absent")
+	found, excluded, passed := lookUpSubjects("absent")
 	if found != 0 {
 		t.Errorf("absent subjects: events found = %d, want 0", found)
 	}
 
-	if excluded+passed != asked {
-		t.Errorf("absent subjects: filter lookups = %v, want %v", excluded+passed, asked)
+	if excluded+passed != lookups {
+		t.Errorf("absent subjects: filter lookups = %v, want %v", excluded+passed, lookups)
 	}
 
-	if passed > asked/20 {
-		t.Errorf("absent subjects: false positives = %v, want at most %v", passed, asked/20)
+	if passed > lookups/20 {
+		t.Errorf("absent subjects: false positives = %v, want at most %v", passed, lookups/20)
 	}
 
-	found, excluded, passed = ask("present")
-	if found != asked {
-		t.Errorf("present subjects: events found = %v, want %v", found, asked)
+	found, excluded, passed = lookUpSubjects("present")
+	if found != lookups {
+		t.Errorf("present subjects: events found = %v, want %v", found, lookups)
 	}
 
 	if excluded != 0 {
 		t.Errorf("present subjects: lookups that the filter excluded = %d, want 0", excluded)
 	}
 
-	if passed != asked {
-		t.Errorf("present subjects: lookups that passed the filter = %v, want %v", passed, asked)
+	if passed != lookups {
+		t.Errorf("present subjects: lookups that passed the filter = %v, want %v", passed, lookups)
 	}
 }
 
@@ -105,7 +105,7 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 	const subjects = 3000
 	subject := func(i int) trust.Subject { return trust.Subject(sm3.Sum(fmt.Append(nil, i))) }
-	s := openAt(t, vfs.NewMem())
+	s := openStore(t, vfs.NewMem())
 	s.db.filterCapacity = 1000
 
 	// Subject i has i%3 events of the police, in different tables, and as many of another authority.
@@ -130,7 +130,7 @@ func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 	}
 	defer v.Close()
 
-	count := func(prefix []byte) (found int) {
+	countKeys := func(prefix []byte) (found int) {
 		err := v.scanWithPool(prefix, false, func(_, _ []byte) error {
 			found++
 			return nil
@@ -145,9 +145,9 @@ func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 	before := dbOf(s.db).Metrics().Filter
 	for i := range subjects {
 		got := [3]int{
-			count(EventPrefix("310000", 1, subject(i))),
-			count(AuthorityPrefix("310000", 1, subject(i), "police")),
-			count(LeafPartKey("310000", uint64(i), 0)),
+			countKeys(EventPrefix("310000", 1, subject(i))),
+			countKeys(AuthorityPrefix("310000", 1, subject(i), "police")),
+			countKeys(LeafPartKey("310000", uint64(i), 0)),
 		}
 		if want := [3]int{i % 3 * 2, i % 3, min(i%3, 1)}; got != want {
 			t.Fatalf("events, events of the police and parts of subject %d = %v, want %v", i, got, want)

@@ -12,12 +12,12 @@ import (
 
 // Concurrent and aborted scans share a view's iterators, and Close releases them all.
 func TestIteratorsAreSharedAndClosed(t *testing.T) {
-	s := openAt(t, vfs.NewMem())
+	s := openStore(t, vfs.NewMem())
 	subjects := make([]trust.Subject, 50)
 	for i := range subjects {
 		subjects[i] = trust.Subject{byte(i + 1)}
 		if i%2 == 0 {
-			write(t, s, uint64(i+1), EventKey("310000", 1, subjects[i], "police", uint64(i), 0))
+			commitEntry(t, s, uint64(i+1), EventKey("310000", 1, subjects[i], "police", uint64(i), 0))
 		}
 	}
 
@@ -26,8 +26,8 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	write(t, s, 99, EventKey("310000", 1, subjects[1], "police", 1, 0)) // which the view must not show
-	scan := func(i int) {
+	commitEntry(t, s, 99, EventKey("310000", 1, subjects[1], "police", 1, 0)) // which the view must not show
+	assertScanOfSubject := func(i int) {
 		n := 0
 		err := v.ScanPrefix(EventPrefix("310000", 1, subjects[i]), func(key, _ []byte) error {
 			if position, _, err := EventPosition(key); err != nil || position != uint64(i) {
@@ -42,9 +42,9 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 		}
 	}
 
-	stop := errors.New("enough")
-	err = v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return stop })
-	if !errors.Is(err, stop) {
+	errStop := errors.New("enough")
+	err = v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return errStop })
+	if !errors.Is(err, errStop) {
 		t.Errorf("ScanPrefix = %v, want what the callback returned", err)
 	}
 
@@ -52,7 +52,7 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 	for range 3 * maxIdleIterators {
 		group.Go(func() {
 			for i := range subjects {
-				scan(i)
+				assertScanOfSubject(i)
 			}
 		})
 	}
@@ -60,23 +60,25 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 	group.Wait()
 
 	// Nested scans take all slots, and then iterators that are not kept.
-	var nest func(depth int) error
-	nest = func(depth int) error {
-		scan(2)
+	var scanNested func(depth int) error
+	scanNested = func(depth int) error {
+		assertScanOfSubject(2)
 		if depth == 0 {
-			return stop
+			return errStop
 		}
 
-		return v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return nest(depth - 1) })
+		return v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error {
+			return scanNested(depth - 1)
+		})
 	}
 
-	if err := nest(maxIdleIterators + 2); !errors.Is(err, stop) {
+	if err := scanNested(maxIdleIterators + 2); !errors.Is(err, errStop) {
 		t.Errorf("nested scans = %v, want what the innermost returned", err)
 	}
 
-	scan(0)
-	if err := v.WithValue(LeafPartKey("310000", 0, 0), func([]byte) error { return stop }); err != nil {
-		t.Errorf("Peek(an absent part) = %v, want nil", err)
+	assertScanOfSubject(0)
+	if err := v.WithValue(LeafPartKey("310000", 0, 0), func([]byte) error { return errStop }); err != nil {
+		t.Errorf("WithValue(an absent part) = %v, want nil", err)
 	}
 
 	if err := v.Close(); err != nil {
@@ -84,7 +86,7 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 	}
 
 	if err := v.WithValue(LeafPartKey("310000", 0, 0), nil); !errors.Is(err, ErrClosed) {
-		t.Errorf("Peek after Close = %v, want ErrClosed", err)
+		t.Errorf("WithValue after Close = %v, want ErrClosed", err)
 	}
 
 	// Pebble refuses to close while an iterator is open.

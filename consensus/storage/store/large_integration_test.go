@@ -18,7 +18,7 @@ import (
 // Pebble v2.1.7 charges its memtables to the cache (DB.newMemTable). A cache that is smaller than
 // they are keeps no block.
 func TestSmallCacheStillCaches(t *testing.T) {
-	cfg := openAt(t, vfs.NewMem()).cfg
+	cfg := openStore(t, vfs.NewMem()).cfg
 	cfg.FS = vfs.NewMem()
 	cfg.CacheBytes = 8 << 20
 	s, err := Open(cfg)
@@ -35,8 +35,8 @@ func TestSmallCacheStillCaches(t *testing.T) {
 		}
 	}
 
-	v := settled(t, s)
-	_, missed := blocksRead(s, func() {
+	v := compactAndView(t, s)
+	_, missed := countBlockReads(s, func() {
 		for i := range uint64(1000) {
 			if _, err := v.Load(LeafPartKey("310000", i%10*100, 0)); err != nil {
 				t.Fatal(err)
@@ -51,8 +51,8 @@ func TestSmallCacheStillCaches(t *testing.T) {
 // One filter for this many keys would be larger than a shard, and every lookup would read it again.
 func TestFiltersStayInTheCache(t *testing.T) {
 	const (
-		events = 1_800_000
-		asked  = 1000
+		events  = 1_800_000
+		lookups = 1000
 	)
 	s := openWithSmallShards(t)
 	subject := func(n uint64) (s trust.Subject) {
@@ -69,10 +69,10 @@ func TestFiltersStayInTheCache(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	v := settled(t, s)
-	ask := func() {
-		for i := range uint64(asked) {
-			n := i*(2*events/asked) + i%2
+	v := compactAndView(t, s)
+	lookUpKeys := func() {
+		for i := range uint64(lookups) {
+			n := i*(2*events/lookups) + i%2
 			found := uint64(0)
 			err := v.ScanPrefix(EventPrefix("310000", 1, subject(n)), func(_, _ []byte) error {
 				found++
@@ -84,16 +84,16 @@ func TestFiltersStayInTheCache(t *testing.T) {
 		}
 	}
 
-	ask()
-	if _, missed := blocksRead(s, ask); missed > asked/100 {
-		t.Errorf("repeating %d lookups missed the cache %d times, want hardly ever", asked, missed)
+	lookUpKeys()
+	if _, missed := countBlockReads(s, lookUpKeys); missed > lookups/100 {
+		t.Errorf("repeating %d lookups missed the cache %d times, want hardly ever", lookups, missed)
 	}
 }
 
 // A value that is larger than a shard is never cached. The keys before it must not be read with it.
 func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 	s := openWithSmallShards(t)
-	large := make([]byte, 2*minShard)
+	large := make([]byte, 2*minShardBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
 	tables := []byte{tableList, tableListFacts}
 	b := s.NewBatch()
@@ -106,9 +106,9 @@ func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	v := settled(t, s)
+	v := compactAndView(t, s)
 	for _, table := range tables {
-		ask := func() {
+		lookUpKeys := func() {
 			for i := range byte(99) {
 				if got, err := v.Load([]byte{table - 1, i % 3}); err != nil || (got != nil) != (i%3 == 1) {
 					t.Fatalf("Load(key %d before table %c) = %v, %v", i%3, table, got, err)
@@ -116,8 +116,8 @@ func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 			}
 		}
 
-		ask()
-		if _, missed := blocksRead(s, ask); missed > 10 {
+		lookUpKeys()
+		if _, missed := countBlockReads(s, lookUpKeys); missed > 10 {
 			t.Errorf("repeating 99 reads before table %c missed the cache %d times, want hardly ever", table, missed)
 		}
 	}
@@ -125,8 +125,8 @@ func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 
 // A snapshot of 200,000 events is sent and received in constant memory.
 func TestArchiveInConstantMemory(t *testing.T) {
-	from := openAt(t, DiskFS, t.TempDir())
-	to := openAt(t, DiskFS, t.TempDir())
+	from := openStore(t, DiskFS, t.TempDir())
+	to := openStore(t, DiskFS, t.TempDir())
 	value := bytes.Repeat([]byte("x"), 120)
 	random := rand.New(rand.NewPCG(1, 1))
 	for index := uint64(1); index <= 200; index++ {
@@ -161,7 +161,7 @@ func TestArchiveInConstantMemory(t *testing.T) {
 	var before runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	in := &peak{r: archive, from: before.HeapAlloc}
+	in := &heapSamplingReader{r: archive, baseline: before.HeapAlloc}
 	if err := to.Restore(in); err != nil {
 		t.Fatal(err)
 	}
@@ -170,31 +170,31 @@ func TestArchiveInConstantMemory(t *testing.T) {
 		t.Fatalf("the archive has %d bytes: the test shows nothing", size)
 	}
 
-	if most := uint64(16 << 20); in.most > most {
-		t.Errorf("restoring %d bytes took %d of memory, want %d at most", c.Header().Size, in.most, most)
+	if limit := uint64(16 << 20); in.peakBytes > limit {
+		t.Errorf("restoring %d bytes took %d of memory, want %d at most", c.Header().Size, in.peakBytes, limit)
 	}
 
-	if got, want := appliedOf(t, to), uint64(200); got != want {
+	if got, want := appliedIndex(t, to), uint64(200); got != want {
 		t.Errorf("applied after the restore = %d, want %d", got, want)
 	}
 }
 
-// peak records the maximum live heap above from while r is read.
-type peak struct {
-	r          interface{ Read([]byte) (int, error) }
-	from, most uint64
-	read, next int
+// heapSamplingReader records the maximum live heap above baseline while r is read.
+type heapSamplingReader struct {
+	r                   interface{ Read([]byte) (int, error) }
+	baseline, peakBytes uint64
+	read, nextSampleAt  int
 }
 
-func (p *peak) Read(b []byte) (int, error) {
+func (p *heapSamplingReader) Read(b []byte) (int, error) {
 	n, err := p.r.Read(b)
-	if p.read += n; p.read >= p.next {
-		p.next = p.read + 4<<20
+	if p.read += n; p.read >= p.nextSampleAt {
+		p.nextSampleAt = p.read + 4<<20
 		var now runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&now)
-		if now.HeapAlloc > p.from {
-			p.most = max(p.most, now.HeapAlloc-p.from)
+		if now.HeapAlloc > p.baseline {
+			p.peakBytes = max(p.peakBytes, now.HeapAlloc-p.baseline)
 		}
 	}
 
@@ -206,5 +206,5 @@ func (p *peak) Read(b []byte) (int, error) {
 func openWithSmallShards(t *testing.T) *Store {
 	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(12))
-	return openAt(t, vfs.NewMem())
+	return openStore(t, vfs.NewMem())
 }

@@ -17,16 +17,16 @@ import (
 // One compaction fails, and writes stall. The test takes 35 s, because Pebble's clock for that
 // ignores fake time.
 func TestWritesResumeAfterAFailedCompaction(t *testing.T) {
-	fs := &failingCompaction{FS: vfs.NewMem()}
+	fs := &failingCompactionFS{FS: vfs.NewMem()}
 	db, err := pebbledb.Open("db", &pebble.Options{FS: fs, L0CompactionThreshold: 1, L0StopWritesThreshold: 2}, 0)
-	check(t, err)
-	overwrite(t, db, 1)
-	check(t, db.Compact(t.Context(), []byte("a"), []byte("z"), false))
+	assertNoError(t, err)
+	flushOverlappingTables(t, db, 1)
+	assertNoError(t, db.Compact(t.Context(), []byte("a"), []byte("z"), false))
 	fs.fail.Store(true)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		overwrite(t, db, 6)
+		flushOverlappingTables(t, db, 6)
 	}()
 
 	select {
@@ -39,16 +39,16 @@ func TestWritesResumeAfterAFailedCompaction(t *testing.T) {
 		t.Error("no compaction has failed")
 	}
 
-	check(t, db.Close())
+	assertNoError(t, db.Close())
 }
 
-// A failingCompaction fails the next table that a compaction creates, once fail is set.
-type failingCompaction struct {
+// A failingCompactionFS fails the next table that a compaction creates, once fail is set.
+type failingCompactionFS struct {
 	vfs.FS
 	fail atomic.Bool
 }
 
-func (f *failingCompaction) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+func (f *failingCompactionFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if category == "pebble-compaction" && f.fail.CompareAndSwap(true, false) {
 		return nil, syscall.EIO
 	}

@@ -13,32 +13,32 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
 )
 
-func check(t *testing.T, err error) {
+func assertNoError(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// overwrite writes the same key and flushes it, n times. Each table overlaps the others.
-func overwrite(t *testing.T, db *pebble.DB, n int) {
+// flushOverlappingTables writes the same key and flushes it, n times. Each table overlaps the others.
+func flushOverlappingTables(t *testing.T, db *pebble.DB, n int) {
 	t.Helper()
 	for i := range n {
-		check(t, db.Set([]byte("key"), fmt.Append(nil, i), pebble.NoSync))
-		check(t, db.Flush())
+		assertNoError(t, db.Set([]byte("key"), fmt.Append(nil, i), pebble.NoSync))
+		assertNoError(t, db.Flush())
 	}
 }
 
-// overdue returns a closed database that needs a compaction, with the key's last value in the
-// write-ahead log.
-func overdue(t *testing.T) consensustest.CompactionBlockingFS {
+// newFSWithCompactionDue returns a closed database that needs a compaction, with the key's last
+// value in the write-ahead log.
+func newFSWithCompactionDue(t *testing.T) consensustest.CompactionBlockingFS {
 	t.Helper()
 	fs := consensustest.BlockCompactions(vfs.NewMem())
 	db, err := pebble.Open("db", &pebble.Options{FS: fs, DisableAutomaticCompactions: true})
-	check(t, err)
-	overwrite(t, db, 6)
-	check(t, db.Set([]byte("key"), []byte("last"), pebble.Sync))
-	check(t, db.Close())
+	assertNoError(t, err)
+	flushOverlappingTables(t, db, 6)
+	assertNoError(t, db.Set([]byte("key"), []byte("last"), pebble.Sync))
+	assertNoError(t, db.Close())
 	return fs
 }
 
@@ -54,7 +54,7 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 		{"Open", func(dir string, o *pebble.Options) (*pebble.DB, error) { return pebbledb.Open(dir, o, 0) }, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			fs := overdue(t)
+			fs := newFSWithCompactionDue(t)
 			opened := make(chan error, 1)
 			var db *pebble.DB
 			go func() {
@@ -69,8 +69,8 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 			}
 
 			close(fs.Unblock)
-			check(t, <-opened)
-			check(t, db.Close())
+			assertNoError(t, <-opened)
+			assertNoError(t, db.Close())
 		})
 	}
 }
@@ -78,9 +78,9 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 // The compaction that was held back needs no write to start, and later ones follow it.
 func TestCompactionsRunAfterOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := overdue(t)
+		fs := newFSWithCompactionDue(t)
 		db, err := pebbledb.Open("db", &pebble.Options{FS: fs}, 0)
-		check(t, err)
+		assertNoError(t, err)
 		defer db.Close()
 
 		synctest.Wait()
@@ -96,7 +96,7 @@ func TestCompactionsRunAfterOpen(t *testing.T) {
 
 		close(fs.Unblock)
 		for _, writes := range []int{0, 6} {
-			overwrite(t, db, writes)
+			flushOverlappingTables(t, db, writes)
 			synctest.Wait()
 			if n := db.Metrics().Levels[0].TablesCount; n >= 4 {
 				t.Errorf("after %d more flushes, level 0 has %d tables, want fewer than 4", writes, n)
@@ -107,9 +107,9 @@ func TestCompactionsRunAfterOpen(t *testing.T) {
 
 func TestCompactionsStartAfterTheDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := overdue(t)
+		fs := newFSWithCompactionDue(t)
 		db, err := pebbledb.Open("db", &pebble.Options{FS: fs}, 3*time.Second)
-		check(t, err)
+		assertNoError(t, err)
 		defer db.Close()
 		defer close(fs.Unblock)
 
@@ -125,9 +125,9 @@ func TestCompactionsStartAfterTheDelay(t *testing.T) {
 // Close does not wait for the delay, and the end of the delay does not touch the closed database.
 func TestCloseDuringTheDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db, err := pebbledb.Open("db", &pebble.Options{FS: overdue(t)}, time.Second)
-		check(t, err)
-		check(t, db.Close())
+		db, err := pebbledb.Open("db", &pebble.Options{FS: newFSWithCompactionDue(t)}, time.Second)
+		assertNoError(t, err)
+		assertNoError(t, db.Close())
 		time.Sleep(2 * time.Second)
 	})
 }
@@ -136,8 +136,8 @@ func TestCloseDuringTheDelay(t *testing.T) {
 func TestOptionsAreUnchanged(t *testing.T) {
 	o := &pebble.Options{FS: vfs.NewMem()}
 	db, err := pebbledb.Open("db", o, 0)
-	check(t, err)
-	check(t, db.Close())
+	assertNoError(t, err)
+	assertNoError(t, db.Close())
 	if o.Experimental.CompactionScheduler != nil {
 		t.Error("Open() left its scheduler in the options")
 	}

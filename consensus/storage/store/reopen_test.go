@@ -20,7 +20,7 @@ import (
 func TestCrashWhileOpeningAgain(t *testing.T) {
 	const entries = 20
 	fs := vfs.NewCrashableMem()
-	s := openAt(t, fs)
+	s := openStore(t, fs)
 	for index := uint64(1); index <= entries; index++ {
 		b := s.NewBatch()
 		b.Set(NationalListKey(index), fmt.Appendf(nil, "v%d", index))
@@ -74,7 +74,7 @@ func TestCrashWhileOpeningAgain(t *testing.T) {
 			continue
 		}
 
-		if got := appliedOf(t, s); got != entries {
+		if got := appliedIndex(t, s); got != entries {
 			t.Errorf("after a crash at change %d: entry %d, want %d", i/2, got, entries)
 		}
 
@@ -90,14 +90,14 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 		for index := uint64(1); index <= 6; index++ {
 			fs := consensustest.BlockCompactions(mem)
 			release := time.AfterFunc(time.Second, func() { close(fs.Unblock) }) // when all goroutines are blocked
-			s := openAt(t, fs)
+			s := openStore(t, fs)
 			if !release.Stop() {
 				t.Fatalf("start %d waited for a compaction", index)
 			}
 
 			running += dbOf(s.db).Metrics().Compact.NumInProgress
 			close(fs.Unblock)
-			write(t, s, index, NationalListKey(1))
+			commitEntry(t, s, index, NationalListKey(1))
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -123,7 +123,7 @@ func TestCompactionDelay(t *testing.T) {
 		defer s.Close()
 
 		for index := uint64(1); index <= 4; index++ {
-			write(t, s, index, NationalListKey(1))
+			commitEntry(t, s, index, NationalListKey(1))
 			if err := dbOf(s.db).Flush(); err != nil {
 				t.Fatal(err)
 			}

@@ -19,7 +19,7 @@ import (
 // intact before and after a crash.
 func TestDiskFillsWhileTablesAreRewritten(t *testing.T) {
 	failed := int64(0)
-	for fillDuringRewrite(t, failed) {
+	for rewriteWithWriteLimit(t, failed) {
 		failed++
 	}
 
@@ -28,9 +28,10 @@ func TestDiskFillsWhileTablesAreRewritten(t *testing.T) {
 	}
 }
 
-// fillDuringRewrite allows a number of writes to tables, and reports whether the rewrite needed more.
-func fillDuringRewrite(t *testing.T, writes int64) bool {
-	check := func(err error) {
+// rewriteWithWriteLimit allows a number of writes to tables, and reports whether the rewrite needed
+// more.
+func rewriteWithWriteLimit(t *testing.T, writes int64) bool {
+	assertNoError := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatalf("full after %d writes: %v", writes, err)
@@ -39,27 +40,27 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 
 	digest := func(s *Store) trust.Digest {
 		v, err := s.View()
-		check(err)
+		assertNoError(err)
 		defer v.Close()
 
 		d, err := v.Digest()
-		check(err)
+		assertNoError(err)
 		return d
 	}
 
-	var left atomic.Int64
-	var told atomic.Bool
-	left.Store(1 << 40)
+	var writesLeft atomic.Int64
+	var reported atomic.Bool
+	writesLeft.Store(1 << 40)
 	mem := vfs.NewCrashableMem()
 	cfg := Config{
 		Dir:               "state",
 		Logger:            slog.New(slog.DiscardHandler),
-		OnBackgroundError: func(err error) { told.Store(errors.Is(err, syscall.ENOSPC)) },
+		OnBackgroundError: func(err error) { reported.Store(errors.Is(err, syscall.ENOSPC)) },
 	}
 	cfg.FS = errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpFileWrite) &&
 			strings.HasSuffix(op.Path, ".sst") &&
-			left.Add(-1) < 0 {
+			writesLeft.Add(-1) < 0 {
 			return &errnoError{syscall.ENOSPC}
 		}
 
@@ -67,35 +68,35 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 	}))
 
 	s, err := Open(cfg)
-	check(err)
+	assertNoError(err)
 	for round := range uint64(2) { // the second tables overlap the first
-		check(s.compact(t.Context()))
+		assertNoError(s.compact(t.Context()))
 		b := s.NewBatch()
 		for i := range uint64(100) {
 			b.Set(LeafPartKey("310000", 2*i+round, 0), []byte("part"))
 			b.SetUnindexed(EventKey("310000", 1, trust.Subject{byte(i)}, "police", 2*i+round, 0))
 		}
 
-		check(errors.Join(b.Commit(), dbOf(s.db).Flush(), s.Sync()))
+		assertNoError(errors.Join(b.Commit(), dbOf(s.db).Flush(), s.Sync()))
 	}
 
 	want := digest(s)
-	left.Store(writes)
+	writesLeft.Store(writes)
 	failure := s.compact(t.Context())
 	cfg.FS = mem.CrashClone(vfs.CrashCloneCfg{})
-	running := digest(s)
-	check(s.Close())
-	if failure != nil && !told.Load() {
+	beforeCrash := digest(s)
+	assertNoError(s.Close())
+	if failure != nil && !reported.Load() {
 		t.Errorf("full after %d writes: Background was not told of %v", writes, failure)
 	}
 
 	s, err = Open(cfg)
-	check(err)
+	assertNoError(err)
 	defer s.Close()
 
-	check(s.compact(t.Context()))
-	if running != want {
-		t.Errorf("full after %d writes: digest before the crash = %v, want %v", writes, running, want)
+	assertNoError(s.compact(t.Context()))
+	if beforeCrash != want {
+		t.Errorf("full after %d writes: digest before the crash = %v, want %v", writes, beforeCrash, want)
 	}
 
 	if got := digest(s); got != want {

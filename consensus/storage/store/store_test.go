@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-func openAt(t *testing.T, fs vfs.FS, dir ...string) *Store {
+func openStore(t *testing.T, fs vfs.FS, dir ...string) *Store {
 	t.Helper()
 	s, err := Open(Config{
 		FS:      fs,
@@ -28,7 +28,7 @@ func openAt(t *testing.T, fs vfs.FS, dir ...string) *Store {
 	return s
 }
 
-func write(t *testing.T, s *Store, index uint64, keys ...[]byte) {
+func commitEntry(t *testing.T, s *Store, index uint64, keys ...[]byte) {
 	t.Helper()
 	b := s.NewBatch()
 	for _, k := range keys {
@@ -57,7 +57,7 @@ func digestOf(t *testing.T, s *Store) trust.Digest {
 	return d
 }
 
-func appliedOf(t *testing.T, s *Store) uint64 {
+func appliedIndex(t *testing.T, s *Store) uint64 {
 	t.Helper()
 	index, _, err := s.LastApplied()
 	if err != nil {
@@ -69,7 +69,7 @@ func appliedOf(t *testing.T, s *Store) uint64 {
 
 // A scan finds a subject's events in log order and none of the adjacent subjects.
 func TestScanPrefixFindsOneSubject(t *testing.T) {
-	s := openAt(t, vfs.NewMem())
+	s := openStore(t, vfs.NewMem())
 	subjects := []trust.Subject{{1}, {1, 0xff}, {0xff}}
 	for i := range subjects[2][1:] {
 		subjects[2][i+1] = 0xff
@@ -85,7 +85,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 	}
 
 	for i := len(keys) - 1; i >= 0; i-- {
-		write(t, s, uint64(len(keys)-i), keys[i])
+		commitEntry(t, s, uint64(len(keys)-i), keys[i])
 		if i%7 == 0 { // several tables on disk, so that filters are read
 			if err := dbOf(s.db).Flush(); err != nil {
 				t.Fatal(err)
@@ -146,11 +146,11 @@ func TestImmediateSuccessorIsTheNextPrefix(t *testing.T) {
 // A crash keeps or loses a batch together with its applied index.
 func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 	for percent := 0; percent <= 100; percent += 20 {
-		for stop := 1; stop <= 25; stop += 3 {
+		for crashAfter := 1; crashAfter <= 25; crashAfter += 3 {
 			fs := vfs.NewCrashableMem()
-			s := openAt(t, fs)
-			for i := 1; i <= stop; i++ {
-				write(t, s, uint64(i), MetaKey("n"), NationalListKey(uint64(i)))
+			s := openStore(t, fs)
+			for i := 1; i <= crashAfter; i++ {
+				commitEntry(t, s, uint64(i), MetaKey("n"), NationalListKey(uint64(i)))
 				if i == 10 {
 					c, err := s.Checkpoint()
 					if err != nil {
@@ -163,10 +163,10 @@ func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 				}
 			}
 
-			crashed := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: newRNG(stop)})
-			again := openAt(t, crashed)
-			index := appliedOf(t, again)
-			if stop >= 10 && index < 10 {
+			crashed := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: newRNG(crashAfter)})
+			again := openStore(t, crashed)
+			index := appliedIndex(t, again)
+			if crashAfter >= 10 && index < 10 {
 				t.Fatalf("applied after a crash at %d%% = %d, want at least 10, which was synced", percent, index)
 			}
 
@@ -191,25 +191,25 @@ func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 }
 
 func TestArchiveRoundTrip(t *testing.T) {
-	from := openAt(t, vfs.NewMem())
-	to := openAt(t, vfs.NewMem())
+	from := openStore(t, vfs.NewMem())
+	to := openStore(t, vfs.NewMem())
 	for i := range uint64(200) {
-		write(t, from, i+1, NationalListKey(i), EventKey("310000", 1, trust.Subject{byte(i)}, "police", i, 0))
+		commitEntry(t, from, i+1, NationalListKey(i), EventKey("310000", 1, trust.Subject{byte(i)}, "police", i, 0))
 	}
 
-	write(t, to, 5, MetaKey("gone"))
+	commitEntry(t, to, 5, MetaKey("gone"))
 	before, err := to.View()
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	archive := archiveOf(t, from)
-	write(t, from, 201, MetaKey("later"))
+	archive := takeArchive(t, from)
+	commitEntry(t, from, 201, MetaKey("later"))
 	if err := to.Restore(bytes.NewReader(archive)); err != nil {
 		t.Fatal(err)
 	}
 
-	if got := appliedOf(t, to); got != 200 {
+	if got := appliedIndex(t, to); got != 200 {
 		t.Errorf("applied after a restore = %d, want 200", got)
 	}
 
@@ -223,8 +223,8 @@ func TestArchiveRoundTrip(t *testing.T) {
 		t.Errorf("files after a restore = %v, %v, want CURRENT, CHECKSUMS and one database", names, err)
 	}
 
-	again := openAt(t, vfs.NewMem())
-	if err := again.Restore(bytes.NewReader(archiveOf(t, to))); err != nil {
+	again := openStore(t, vfs.NewMem())
+	if err := again.Restore(bytes.NewReader(takeArchive(t, to))); err != nil {
 		t.Fatal(err)
 	}
 
@@ -235,15 +235,15 @@ func TestArchiveRoundTrip(t *testing.T) {
 
 // Restore rejects truncated, modified and foreign archives and leaves the state unchanged.
 func TestRestoreRefuses(t *testing.T) {
-	from := openAt(t, vfs.NewMem())
-	to := openAt(t, vfs.NewMem())
+	from := openStore(t, vfs.NewMem())
+	to := openStore(t, vfs.NewMem())
 	for i := range uint64(20) {
-		write(t, from, i+1, NationalListKey(i))
+		commitEntry(t, from, i+1, NationalListKey(i))
 	}
 
-	write(t, to, 3, MetaKey("kept"))
+	commitEntry(t, to, 3, MetaKey("kept"))
 	want := digestOf(t, to)
-	archive := archiveOf(t, from)
+	archive := takeArchive(t, from)
 	cases := map[string][]byte{"nothing": nil, "more": append(bytes.Clone(archive), 0)}
 	for i := 0; i < len(archive); i += 1 + len(archive)/40 {
 		flipped := bytes.Clone(archive)
@@ -276,15 +276,15 @@ func TestRestoreRefuses(t *testing.T) {
 
 // An interrupted restore leaves the old or the new state.
 func TestCrashDuringRestore(t *testing.T) {
-	from := openAt(t, vfs.NewMem())
+	from := openStore(t, vfs.NewMem())
 	for i := range uint64(50) {
-		write(t, from, i+1, NationalListKey(i))
+		commitEntry(t, from, i+1, NationalListKey(i))
 	}
 
-	archive := archiveOf(t, from)
+	archive := takeArchive(t, from)
 	fs := vfs.NewCrashableMem()
-	to := openAt(t, fs)
-	write(t, to, 3, MetaKey("old"))
+	to := openStore(t, fs)
+	commitEntry(t, to, 3, MetaKey("old"))
 	if c, err := to.Checkpoint(); err != nil {
 		t.Fatal(err)
 	} else if err := c.Remove(); err != nil {
@@ -298,7 +298,7 @@ func TestCrashDuringRestore(t *testing.T) {
 			left: cut,
 			crash: func() {
 				clone := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: newRNG(cut)})
-				seen[appliedOf(t, openAt(t, clone))]++
+				seen[appliedIndex(t, openStore(t, clone))]++
 			},
 		}
 
@@ -311,7 +311,7 @@ func TestCrashDuringRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	seen[appliedOf(t, openAt(t, fs.CrashClone(vfs.CrashCloneCfg{})))]++
+	seen[appliedIndex(t, openStore(t, fs.CrashClone(vfs.CrashCloneCfg{})))]++
 	if len(seen) != 2 {
 		t.Errorf("applied indexes after crashes = %v, want only 3 and 50", seen)
 	}
@@ -325,7 +325,7 @@ func TestCrashDuringRestore(t *testing.T) {
 	}
 }
 
-func archiveOf(t *testing.T, s *Store) []byte {
+func takeArchive(t *testing.T, s *Store) []byte {
 	t.Helper()
 	c, err := s.Checkpoint()
 	if err != nil {
@@ -368,23 +368,23 @@ func FuzzRestore(f *testing.F) {
 	f.Add(archive.Bytes()[:archiveHeaderSize])
 	f.Add([]byte(archiveMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s := openAt(t, vfs.NewMem())
+		s := openStore(t, vfs.NewMem())
 		if err := s.Restore(bytes.NewReader(b)); err == nil && !bytes.Equal(b, archive.Bytes()) {
 			t.Errorf("Restore(%d other bytes) = nil, want an error", len(b))
 		}
 
-		if appliedOf(t, s) != 0 {
-			t.Errorf("applied after Restore(%d bytes) = %d, want 0", len(b), appliedOf(t, s))
+		if appliedIndex(t, s) != 0 {
+			t.Errorf("applied after Restore(%d bytes) = %d, want 0", len(b), appliedIndex(t, s))
 		}
 	})
 }
 
 // A scan finds one authority's events in log order, regardless of other authorities.
 func TestScanPrefixOfOneAuthority(t *testing.T) {
-	s := openAt(t, vfs.NewMem())
+	s := openStore(t, vfs.NewMem())
 	subject := trust.Subject{7}
 	for i := range uint64(30) {
-		write(t, s, i+1, EventKey("310000", 1, subject, []string{"police", "harbour", "labour"}[i%3], i, 0))
+		commitEntry(t, s, i+1, EventKey("310000", 1, subject, []string{"police", "harbour", "labour"}[i%3], i, 0))
 	}
 
 	v, err := s.View()

@@ -10,8 +10,8 @@ import (
 
 func TestUnindexedKeysKeepTheirOrderWithDeletions(t *testing.T) {
 	key := func(n byte) []byte { return EventKey("310000", 1, trust.Subject{n}, "A", 1<<(8*n), 0) }
-	s := openAt(t, vfs.NewMem())
-	want := openAt(t, vfs.NewMem())
+	s := openStore(t, vfs.NewMem())
+	want := openStore(t, vfs.NewMem())
 	unindexed := s.NewBatch()
 	plain := want.NewBatch()
 	for b, set := range map[*Batch]func([]byte){
@@ -39,7 +39,7 @@ func TestUnindexedKeysKeepTheirOrderWithDeletions(t *testing.T) {
 // Replicas group entries into batches differently. They would disagree if a command missed the
 // events of an earlier entry.
 func TestABatchReadsItsUnindexedKeys(t *testing.T) {
-	b := openAt(t, vfs.NewMem()).NewBatch()
+	b := openStore(t, vfs.NewMem()).NewBatch()
 	defer b.Discard()
 
 	lower, upper := AuthorityEventRange("310000", 1, trust.Subject{1}, "A")

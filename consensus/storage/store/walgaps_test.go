@@ -16,9 +16,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// An intruder needs no key to delete the checksums and to cut a flush off the manifest.
+// An attacker needs no key to delete the checksums and remove a flush from the manifest. Open
+// detects the resulting gap in the entries.
 func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
-	check := func(errs ...error) {
+	assertNoErrors := func(errs ...error) {
 		t.Helper()
 		if err := errors.Join(errs...); err != nil {
 			t.Fatal(err)
@@ -38,14 +39,14 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 		slices.Max(checksummedFiles(trusttest.Must(fs.List(s.dbPath(firstDBNumber))), false)),
 	)
 	short := trusttest.Must(ReadFile(fs, manifest, 1<<20))
-	write(t, s, 1, MetaKey("revocation"))
-	check(dbOf(s.db).Flush())
-	write(t, s, 3, MetaKey("later"))
-	write(t, s, 4, MetaKey("last"))
-	check(s.Close(), fs.Remove("state/"+checksumFile))
+	commitEntry(t, s, 1, MetaKey("revocation"))
+	assertNoErrors(dbOf(s.db).Flush())
+	commitEntry(t, s, 3, MetaKey("later"))
+	commitEntry(t, s, 4, MetaKey("last"))
+	assertNoErrors(s.Close(), fs.Remove("state/"+checksumFile))
 	whole := trusttest.Must(ReadFile(fs, manifest, 1<<20))
 
-	check(disk.WriteSynced(fs, manifest, bytes.NewReader(short)))
+	assertNoErrors(disk.WriteSynced(fs, manifest, bytes.NewReader(short)))
 	_, err := Open(cfg)
 	if !disk.IsCorrupt(err) ||
 		!strings.Contains(err.Error(),
@@ -53,11 +54,11 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 		t.Fatalf("Open with a shortened manifest = %v, want a gap", err)
 	}
 
-	check(disk.WriteSynced(fs, manifest, bytes.NewReader(whole)))
+	assertNoErrors(disk.WriteSynced(fs, manifest, bytes.NewReader(whole)))
 	s = trusttest.Must(Open(cfg))
 	defer s.Close()
 
-	if got := appliedOf(t, s); got != 4 {
+	if got := appliedIndex(t, s); got != 4 {
 		t.Errorf("applied index with the whole manifest = %d, want 4", got)
 	}
 }

@@ -2,15 +2,16 @@ package freeports
 
 import "testing"
 
+// Allocate returns free ports, and never the same port twice.
 func TestTake(t *testing.T) {
 	seen := map[int]bool{}
 	for range 3 { // each more than a block
-		given, err := Allocate(blockSize + 5)
-		if err != nil || len(given) != blockSize+5 {
-			t.Fatalf("Allocate(%d) = %v, %v", blockSize+5, given, err)
+		ports, err := Allocate(blockSize + 5)
+		if err != nil || len(ports) != blockSize+5 {
+			t.Fatalf("Allocate(%d) = %v, %v", blockSize+5, ports, err)
 		}
 
-		for _, port := range given {
+		for _, port := range ports {
 			if seen[port] {
 				t.Errorf("port %d was given twice", port)
 			}
