@@ -107,9 +107,9 @@ func findProfile(c *cobra.Command) (result foundProfile, err error) {
 		[]string{"province", "status", "doctor", "assess", "backup", "cluster", "audit"},
 		topCommand,
 	)
-	if dirFlag := c.Flags().
-		Lookup("dir"); isOperatorCommand && dirFlag != nil && dirFlag.Changed &&
-		province.IsKeyDir(dirFlag.Value.String()) {
+	dirFlag := c.Flags().Lookup("dir")
+	isDirSpecified := dirFlag != nil && dirFlag.Changed
+	if isOperatorCommand && isDirSpecified && province.IsKeyDir(dirFlag.Value.String()) {
 		result.Profile, result.path, err = profile.Find(dirFlag.Value.String())
 		return result, err
 	}

@@ -140,10 +140,8 @@ func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 	dir := DirFlag(c, "the province's key directory, from which to read the storage keys")
 	c.MarkFlagsMutuallyExclusive("config", "dir")
 	return func() (*atrest.Keys, error) {
-		if keyFiles, _ := config.StorageKey.ListFiles(
-			filepath.Join(*dir, "keys"),
-		); *configPath == "" &&
-			keyFiles != nil {
+		keyFiles, _ := config.StorageKey.ListFiles(filepath.Join(*dir, "keys"))
+		if *configPath == "" && keyFiles != nil {
 			protector, err := ReadProtector(c)
 			if err != nil {
 				return nil, err

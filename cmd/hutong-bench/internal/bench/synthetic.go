@@ -89,8 +89,8 @@ func (l *syntheticLog) verify(d *document) error {
 	defer tx.Close()
 
 	v := verdict.Judge(tx.View, syntheticTx{tx, l}, must(qrcode.Decode(d.text)), verdict.Input{Now: now()})
-	if isRevoked := l.revokedCodes[d]; v.HasFinding(verdict.CredentialRevoked) != isRevoked ||
-		(v.Result == verdict.Valid) == isRevoked {
+	isRevoked := l.revokedCodes[d]
+	if v.HasFinding(verdict.CredentialRevoked) != isRevoked || (v.Result == verdict.Valid) == isRevoked {
 		return fmt.Errorf("%w: verdict is %s %v, expected revoked = %v", errWrongResult, v.Result, v.Reasons, isRevoked)
 	}
 

@@ -74,8 +74,8 @@ func (h *history) checkFinalLog(final finalLog) (violations []error) {
 	for position, b := range final.batches {
 		writes := map[handle]bool{}
 		for _, eventHandle := range b.handles {
-			if earlierPosition, isDuplicate := positionsByHandle[eventHandle]; isDuplicate &&
-				eventHandle != (handle{}) {
+			earlierPosition, isDuplicate := positionsByHandle[eventHandle]
+			if isDuplicate && eventHandle != (handle{}) {
 				violations = append(
 					violations,
 					fmt.Errorf("event %x counted twice: at positions %d and %d",

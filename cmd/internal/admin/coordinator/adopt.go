@@ -36,10 +36,8 @@ func (c *Coordinator) checkSignedSuccessor(doc *national.Document) error {
 		return doc.CheckFollows(c.LastPublished())
 	}
 
-	if progress, err := draftQuorum(
-		c.Draft,
-	).CountSignatures(signingHeader(doc)); err != nil || !progress.Complete ||
-		doc.Sequence != 1 {
+	progress, err := draftQuorum(c.Draft).CountSignatures(signingHeader(doc))
+	if err != nil || !progress.Complete || doc.Sequence != 1 {
 		return trust.Refuse(trust.NotPinned,
 			"national list %d with digest %s is not the first list of this coordinator; ask another node",
 			doc.Sequence, doc.Digest.Short())

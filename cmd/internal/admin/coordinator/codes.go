@@ -29,11 +29,8 @@ func (c *Coordinator) GrantCodePrefix(
 	}
 
 	draftList := national.List{Provinces: c.Draft.Provinces, OutsideCodes: c.Draft.OutsideCodes}
-	if overlappingProvinces := draftList.MembersWithOverlappingStart(
-		province,
-		grant.Start,
-	); len(overlappingProvinces) > 0 && grant.Start != "" &&
-		!allowOverlap {
+	overlappingProvinces := draftList.MembersWithOverlappingStart(province, grant.Start)
+	if len(overlappingProvinces) > 0 && grant.Start != "" && !allowOverlap {
 		return trust.Refuse(trust.OverClaim,
 			"the prefix overlaps a prefix of %s, whose codes could then be sent to %s; if both really use it, add --shared",
 			overlappingProvinces[0], province)
@@ -101,14 +98,8 @@ func (c *Coordinator) RemoveOutsideCode(id string, now trust.Time) error {
 	}
 
 	draft := c.Draft
-	if draft.OutsideCodes = withoutOutsideCode(
-		draft.OutsideCodes,
-		id,
-	); len(
-		draft.OutsideCodes,
-	) == len(
-		c.Draft.OutsideCodes,
-	) {
+	draft.OutsideCodes = withoutOutsideCode(draft.OutsideCodes, id)
+	if len(draft.OutsideCodes) == len(c.Draft.OutsideCodes) {
 		return fmt.Errorf("the draft has no code with id %.32q", id)
 	}
 

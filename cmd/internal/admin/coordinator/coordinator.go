@@ -97,10 +97,8 @@ func Create(dir string, protector keyfile.Protector, opts Options, now trust.Tim
 		opts.Threshold = 2
 	}
 
-	if keyCount := opts.NewKeyCount + len(
-		opts.ExternalKeys,
-	); opts.NewKeyCount < 0 || opts.Threshold < 1 || opts.Threshold > keyCount ||
-		keyCount > 9 {
+	keyCount := opts.NewKeyCount + len(opts.ExternalKeys)
+	if opts.NewKeyCount < 0 || opts.Threshold < 1 || opts.Threshold > keyCount || keyCount > 9 {
 		return nil, fmt.Errorf("creating a coordinator: invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
 			opts.Threshold, keyCount)
 	}

@@ -89,10 +89,8 @@ func (c *Coordinator) CheckHeadWithDraftKeys(province trust.Province, h *head.Do
 // While a head key is being replaced, nodes still have heads that the old key signed.
 func (c *Coordinator) CheckHead(province trust.Province, h *head.Document) error {
 	err := c.CheckHeadWithDraftKeys(province, h)
-	if publishedEntry := c.publishedEntry(
-		province,
-	); err != nil && publishedEntry != nil &&
-		h.CheckSigned(publishedEntry) == nil {
+	publishedEntry := c.publishedEntry(province)
+	if err != nil && publishedEntry != nil && h.CheckSigned(publishedEntry) == nil {
 		return nil
 	}
 

@@ -67,10 +67,8 @@ func (c *Coordinator) RotateKeys(
 		draft.Threshold = rotation.Threshold
 	}
 
-	if keyCount := len(
-		draft.Keys,
-	) + rotation.NewKeyCount; rotation.NewKeyCount < 0 || keyCount > 9 || draft.Threshold < 1 ||
-		draft.Threshold > keyCount {
+	keyCount := len(draft.Keys) + rotation.NewKeyCount
+	if rotation.NewKeyCount < 0 || keyCount > 9 || draft.Threshold < 1 || draft.Threshold > keyCount {
 		return nil, trust.Refuse(trust.Contradiction,
 			"invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
 			draft.Threshold, keyCount)

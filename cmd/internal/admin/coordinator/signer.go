@@ -82,11 +82,8 @@ func checkDistinctKeys(keys []national.Key) error {
 
 // KeyFiles returns the files of national keys in dir, which belongs to a signer or a coordinator.
 func KeyFiles(dir string) (files []string) {
-	if path := filepath.Join(
-		dir,
-		signerKeyFile,
-	); keydir.Exists(path) &&
-		keydir.Exists(filepath.Join(dir, signerRequestFile)) {
+	path := filepath.Join(dir, signerKeyFile)
+	if keydir.Exists(path) && keydir.Exists(filepath.Join(dir, signerRequestFile)) {
 		files = append(files, path)
 	}
 

@@ -41,8 +41,8 @@ func (l *TrustList) RestoreFrom(doc *list.Document, now trust.Time) error {
 
 // checkNoRestoreNeeded rejects a key directory whose last list does not count, or is missing.
 func (l *TrustList) checkNoRestoreNeeded() error {
-	if pinnedDigest := l.PinnedListDigest(); !pinnedDigest.IsZero() &&
-		(l.LastPublished() == nil || l.LastPublished().Digest != pinnedDigest) {
+	pinnedDigest := l.PinnedListDigest()
+	if !pinnedDigest.IsZero() && (l.LastPublished() == nil || l.LastPublished().Digest != pinnedDigest) {
 		return trust.Refuse(trust.WrongSuccession,
 			"the province was compromised, and its next list must continue trust list %s; run `hutong province discard --restore`",
 			pinnedDigest.Short())

@@ -78,10 +78,8 @@ func (t TLCPManager) IssuePair(spec CertPairSpec, protector keyfile.Protector, n
 func (t TLCPManager) checkKeyOwner(name string, request tlcpcert.Request) error {
 	knownCerts, err := t.knownCertificates()
 	for _, c := range knownCerts {
-		if owner := tlcpnodes.CommonNameOf(
-			c,
-		); owner != name &&
-			(request.SignKey.Equal(c.SM2Key()) || request.EncryptKey.Equal(c.SM2Key())) {
+		owner := tlcpnodes.CommonNameOf(c)
+		if owner != name && (request.SignKey.Equal(c.SM2Key()) || request.EncryptKey.Equal(c.SM2Key())) {
 			return fmt.Errorf("a key in the request already belongs to the certificate pair of %q", owner)
 		}
 	}

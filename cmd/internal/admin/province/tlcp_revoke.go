@@ -88,10 +88,8 @@ func (t TLCPManager) nodePairs() iter.Seq2[string, *tlcp.Peer] {
 	return func(yield func(string, *tlcp.Peer) bool) {
 		for _, m := range t.province.nodeMachines() {
 			for _, connection := range t.province.TLCPConnections {
-				if pair, err := tlcpcert.ReadPair(
-					t.province.path(m.filePath(connection.CertificateFile())),
-				); err == nil &&
-					!yield(m.id, pair) {
+				pair, err := tlcpcert.ReadPair(t.province.path(m.filePath(connection.CertificateFile())))
+				if err == nil && !yield(m.id, pair) {
 					return
 				}
 			}

@@ -90,11 +90,8 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 		}
 
 		claimedID, _ := credential.FieldValue(claims.Fields, fields.Identifier)
-		if licenceID = cmp.Or(
-			licenceID,
-			claimedID,
-		); claimedID != "" &&
-			identifier.Canonical(licenceID) != identifier.Canonical(claimedID) {
+		licenceID = cmp.Or(licenceID, claimedID)
+		if claimedID != "" && identifier.Canonical(licenceID) != identifier.Canonical(claimedID) {
 			return errors.New("--identifier does not match the claim 证照标识")
 		}
 

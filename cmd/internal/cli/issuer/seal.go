@@ -35,8 +35,8 @@ func newSealCommand() *cobra.Command {
 				return errors.New("specify one action: lost, suspend, reinstate or end")
 			}
 
-			if event.Status = sealStatusByAction[args[0]]; event.Corrects != nil &&
-				event.Status != statuslog.StatusValid {
+			event.Status = sealStatusByAction[args[0]]
+			if event.Corrects != nil && event.Status != statuslog.StatusValid {
 				return errors.New("--corrects can be used only with reinstate")
 			}
 

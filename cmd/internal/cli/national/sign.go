@@ -288,8 +288,8 @@ func (ls *listSigner) signInCoordinatorDir(coord *coordinator.Coordinator, file 
 // sendMissingLists sends the node the published lists that it is missing, because a node accepts
 // signatures only for the list that follows its current list.
 func (ls *listSigner) sendMissingLists(coord *coordinator.Coordinator) (err error) {
-	if lastList := coord.LastPublished(); lastList != nil && ls.probeNode() &&
-		(ls.listInForce == nil || ls.listInForce.Sequence < lastList.Sequence) {
+	lastList := coord.LastPublished()
+	if lastList != nil && ls.probeNode() && (ls.listInForce == nil || ls.listInForce.Sequence < lastList.Sequence) {
 		if _, ls.nodeErr = ls.sendList(ls.firstNode(), lastList); ls.nodeErr == nil {
 			ls.listInForce = lastList
 		}

@@ -133,10 +133,8 @@ func newTypeRemoveAction(ws *workspace) action {
 				return fmt.Errorf("the draft has no credential type %.40q", args[0])
 			}
 
-			if publishedType, isPublished := coord.LastPublished().
-				TypeCatalogue().
-				Find(credentialType.Code); isPublished &&
-				!*force {
+			publishedType, isPublished := coord.LastPublished().TypeCatalogue().Find(credentialType.Code)
+			if isPublished && !*force {
 				if err := checkTypeRemovable(c.Context(), ws.nodeAddresses, publishedType); err != nil {
 					return err
 				}

@@ -22,8 +22,8 @@ import (
 
 // printPublishReminder prints the last lines of a command that has changed the draft.
 func printPublishReminder(w i18n.Printer, p *province.Province) {
-	if pendingList, progress := p.TrustList.PendingList(); pendingList != nil && !progress.Complete &&
-		!p.TrustList.MatchesDraft(pendingList) {
+	pendingList, progress := p.TrustList.PendingList()
+	if pendingList != nil && !progress.Complete && !p.TrustList.MatchesDraft(pendingList) {
 		cli.PrintIndented(w, 0,
 			"Trust list %d, which is being signed, does not include this change. Publishing will replace that list, and its signers must sign again.",
 			pendingList.Number)

@@ -57,8 +57,8 @@ func (r *publishRun) sendSettings() error {
 // may be signed by keys that appear only in the newer national list.
 func (r *publishRun) sendNationalList(nationalList *national.Document) error {
 	// A new cluster accepts the national list from its bundle.
-	if clusterList := r.nodes.mostUpToDate().state.National; clusterList == nil ||
-		clusterList.Sequence >= nationalList.Sequence {
+	clusterList := r.nodes.mostUpToDate().state.National
+	if clusterList == nil || clusterList.Sequence >= nationalList.Sequence {
 		return nil
 	}
 
@@ -122,8 +122,8 @@ func (r *publishRun) publishToFile() error {
 		TrustList:    r.signedDocs.list,
 		Settings:     r.signedDocs.settings,
 	}
-	if pendingList, _ := r.province.TrustList.PendingList(); r.province.TrustList.MatchesDraft(pendingList) &&
-		!r.settingsOnly {
+	pendingList, _ := r.province.TrustList.PendingList()
+	if r.province.TrustList.MatchesDraft(pendingList) && !r.settingsOnly {
 		publication.PendingList = pendingList
 		if err := r.province.TrustList.MarkPendingSent(); err != nil {
 			return err

@@ -185,8 +185,8 @@ func RecordFileSignature(keyFile string, signedList []byte, isDiscarded Discarde
 	}
 	defer history.unlock()
 
-	if listInForce := history.listInForce; listInForce != nil &&
-		(doc.Sequence <= listInForce.Sequence || doc.Contradicts(listInForce)) {
+	listInForce := history.listInForce
+	if listInForce != nil && (doc.Sequence <= listInForce.Sequence || doc.Contradicts(listInForce)) {
 		return trust.Refuse(trust.Equivocation,
 			"this list does not follow national list %d, which this key has seen in force; the coordinator must run `hutong national show` with a node",
 			listInForce.Sequence)
