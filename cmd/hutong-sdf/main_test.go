@@ -36,23 +36,29 @@ func TestMain(m *testing.M) {
 }
 
 var (
-	pin         = []byte("11111111")
-	secret      = []byte("sixteen  bytes !")
-	unavailable = sm2sig.ErrUnavailable
+	pin            = []byte("11111111")
+	secret         = []byte("sixteen  bytes !")
+	errUnavailable = sm2sig.ErrUnavailable
 )
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
 func errOf[T any](_ T, err error) error { return err }
 
-// A rig is a key server on the device of testdata/double.c.
-type rig struct {
+// A deviceServer is a key server on the device of testdata/double.c.
+type deviceServer struct {
 	*keyservertest.KeyServer
 	t      *testing.T
 	device string
 }
 
-func start(t *testing.T, short bool) rig {
+// The values of sdf.Settings.ShortDecrypt.
+const (
+	standardDecrypt = false
+	shortDecrypt    = true
+)
+
+func startDeviceServer(t *testing.T, isShortDecrypt bool) deviceServer {
 	tier.RequireTool(t, "gcc")
 	tier.RequireTool(t, "/usr/include/openssl/evp.h")
 	device := t.TempDir()
@@ -64,10 +70,10 @@ func start(t *testing.T, short bool) rig {
 		MasterIndex:    1,
 		Sessions:       3,
 		TimeoutSeconds: 5,
-		ShortDecrypt:   short,
+		ShortDecrypt:   isShortDecrypt,
 	}
 	gcc := exec.Command("gcc", "-shared", "-fPIC", "-o", s.Library, "testdata/double.c", "-lcrypto")
-	if short {
+	if isShortDecrypt {
 		gcc.Args = append(gcc.Args, "-DSHORT_DECRYPT")
 	}
 
@@ -79,23 +85,28 @@ func start(t *testing.T, short bool) rig {
 		t.Fatal(err)
 	}
 
-	return rig{
+	return deviceServer{
 		keyservertest.Serve(t, keyserver.Config{Dir: dir, Passphrase: pin, DeviceIndexes: []uint32{1, 2, 3}}),
 		t,
 		device,
 	}
 }
 
-func (r rig) want(what string, got, want error) {
+func (r deviceServer) assertErrorIs(what string, got, want error) {
 	r.t.Helper()
 	if !errors.Is(got, want) {
 		r.t.Errorf("%s = %v, want %v", what, got, want)
 	}
 }
 
-// during runs f with a fault of the double, and then waits until the device answers again.
-func (r rig) during(fault string, f func()) {
-	r.want(fault, os.WriteFile(filepath.Join(r.device, fault), nil, 0o600), nil)
+func (r deviceServer) assertOK(what string, err error) {
+	r.t.Helper()
+	r.assertErrorIs(what, err, nil)
+}
+
+// withFault runs f with a fault of the double, and then waits until the device answers again.
+func (r deviceServer) withFault(fault string, f func()) {
+	r.assertOK(fault, os.WriteFile(filepath.Join(r.device, fault), nil, 0o600))
 	f()
 	os.Remove(filepath.Join(r.device, fault))
 	os.Remove(filepath.Join(r.device, "out"))
@@ -107,39 +118,47 @@ func (r rig) during(fault string, f func()) {
 }
 
 func TestSecretInTheDevice(t *testing.T) {
-	r := start(t, false)
+	r := startDeviceServer(t, standardDecrypt)
 	key, file := r.GenerateKey(keyclient.RoleClusterSecret)
 	elsewhere := must(r.StartClone(t, keyclient.NodeRoles).Client.OpenKey(file))
 	a := must(key.DeriveKey("hutong/v1/a"))
-	if a != must(elsewhere.DeriveKey("hutong/v1/a")) || a == must(key.DeriveKey("hutong/v1/b")) {
-		t.Error("a derived key must depend on the purpose and not on the key server")
+	if a != must(elsewhere.DeriveKey("hutong/v1/a")) {
+		t.Error("a clone of the key server derives a different key")
+	}
+
+	if a == must(key.DeriveKey("hutong/v1/b")) {
+		t.Error("two purposes have the same derived key")
 	}
 }
 
 func TestKeysInTheDevice(t *testing.T) {
-	for _, short := range []bool{false, true} {
-		r := start(t, short)
+	for _, isShortDecrypt := range []bool{standardDecrypt, shortDecrypt} {
+		r := startDeviceServer(t, isShortDecrypt)
 		head, _ := r.GenerateKey(keyclient.RoleHead)
 		encryption, _ := r.GenerateKey(keyclient.RoleEncryption)
 		wrapped := must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
 		imported := must(r.Client.OpenKey(must(r.Client.Import(keyclient.RoleHead, "", trusttest.NewKey()))))
 		r.Restart()
-		r.want("a key at the master index or a used one",
+		r.assertErrorIs("a key at the master index or a used one",
 			errOf(r.Client.Generate(keyclient.RoleEncryption, "")), keyclient.ErrRefused)
-		r.want("a head", keyservertest.SignHead(head, "310000", 1, 1, 0), nil)
-		r.want("a rival", keyservertest.SignHead(head, "310000", 1, 1, 1), keyclient.ErrRefused)
-		r.want("an imported key", keyservertest.SignHead(imported, "310000", 1, 2, 0), nil)
+		r.assertOK("a head", keyservertest.SignHead(head, "310000", 1, 1, 0))
+		r.assertErrorIs("a rival", keyservertest.SignHead(head, "310000", 1, 1, 1), keyclient.ErrRefused)
+		r.assertOK("an imported key", keyservertest.SignHead(imported, "310000", 1, 2, 0))
 
 		ciphertext := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2))
 		node := r.StartClone(t, keyclient.NodeRoles).Client
-		if !bytes.Equal(must(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), secret) ||
-			!bytes.Equal(must(node.Unwrap(wrapped)), secret) {
-			t.Error("the device returned another secret")
+		if !bytes.Equal(must(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), secret) {
+			t.Error("Decrypt() returned a different secret")
+		}
+
+		if !bytes.Equal(must(node.Unwrap(wrapped)), secret) {
+			t.Error("Unwrap() returned a different secret")
 		}
 
 		for _, at := range []int{100, 10} { // C2, then C1
 			ciphertext[at] ^= 1
-			r.want("a changed ciphertext", errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), sm2sig.ErrDecryption)
+			r.assertErrorIs("a changed ciphertext",
+				errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), sm2sig.ErrDecryption)
 		}
 
 		if got := must(r.Client.Report()).Device; got != "Hutong double 1" {
@@ -149,7 +168,7 @@ func TestKeysInTheDevice(t *testing.T) {
 }
 
 func TestFaultsOfTheDevice(t *testing.T) {
-	r := start(t, false)
+	r := startDeviceServer(t, standardDecrypt)
 	head, file := r.GenerateKey(keyclient.RoleHead)
 	encryption, _ := r.GenerateKey(keyclient.RoleEncryption)
 	ciphertext := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2))
@@ -163,60 +182,62 @@ func TestFaultsOfTheDevice(t *testing.T) {
 		"hang":   "timeout",
 	} {
 		number++
-		r.during(fault, func() {
+		r.withFault(fault, func() {
 			err := keyservertest.SignHead(head, "310000", 1, number, 0)
-			if !errors.Is(err, unavailable) || !strings.Contains(err.Error(), reason) {
+			if !errors.Is(err, errUnavailable) || !strings.Contains(err.Error(), reason) {
 				t.Errorf("%s = %v, want unavailable with %q", fault, err, reason)
 			}
 		})
 
-		r.want("the same number after "+fault, keyservertest.SignHead(head, "310000", 1, number, 1), nil)
+		r.assertOK("the same number after "+fault, keyservertest.SignHead(head, "310000", 1, number, 1))
 	}
 
 	for _, fault := range []string{"pull", "other"} {
-		r.during(fault, func() {
-			r.want("Decrypt", errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), unavailable)
-			r.want("Unwrap", errOf(r.Client.Unwrap(wrapped)), unavailable)
-			r.want("Check", r.Client.CheckKey(file), unavailable)
+		r.withFault(fault, func() {
+			r.assertErrorIs("Decrypt", errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), errUnavailable)
+			r.assertErrorIs("Unwrap", errOf(r.Client.Unwrap(wrapped)), errUnavailable)
+			r.assertErrorIs("Check", r.Client.CheckKey(file), errUnavailable)
 		})
 
-		r.want("Decrypt after "+fault, errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), nil)
+		r.assertOK("Decrypt after "+fault, errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)))
 	}
 
 	r.Restart()
 	clone := t.TempDir()
-	r.want("Clone", keyserver.Clone(r.Dir, clone), nil)
-	r.during("new-pin", func() {
+	r.assertOK("Clone", keyserver.Clone(r.Dir, clone))
+	r.withFault("new-pin", func() {
 		for range 5 {
-			r.want("a wrong PIN", r.Client.CheckKey(file), unavailable)
+			r.assertErrorIs("a wrong PIN", r.Client.CheckKey(file), errUnavailable)
 		}
 
 		if attempts := len(must(os.ReadFile(filepath.Join(r.device, "new-pin")))); attempts != 1 {
 			t.Errorf("the key server tried a wrong PIN %d times, want 1", attempts)
 		}
 
-		r.want("a wrong PIN at the start",
+		r.assertErrorIs("a wrong PIN at the start",
 			errOf(keyserver.Open(keyserver.Config{Dir: clone, Passphrase: pin})), sdf.ErrPINRefused)
 	})
 }
 
+// The fake device reports each signing call on a FIFO, and then waits for a file lock. Three calls
+// must be inside the device at the same time.
 func TestHeadsAreSignedSideBySide(t *testing.T) {
-	r := start(t, false)
+	r := startDeviceServer(t, standardDecrypt)
 	head, _ := r.GenerateKey(keyclient.RoleHead)
 	gate := must(os.Open(r.device))
 	fifo := filepath.Join(r.device, "meet")
-	r.want("closing the gate",
-		errors.Join(syscall.Flock(int(gate.Fd()), syscall.LOCK_EX), syscall.Mkfifo(fifo, 0o600)), nil)
+	r.assertOK("closing the gate",
+		errors.Join(syscall.Flock(int(gate.Fd()), syscall.LOCK_EX), syscall.Mkfifo(fifo, 0o600)))
 	arrivals := must(os.OpenFile(fifo, os.O_RDWR, 0))
 	defer arrivals.Close()
 
 	var group sync.WaitGroup
 	for _, province := range []trust.Province{"110000", "310000", "440000"} {
-		group.Go(func() { r.want("a head", keyservertest.SignHead(head, province, 1, 1, 0), nil) })
+		group.Go(func() { r.assertOK("a head", keyservertest.SignHead(head, province, 1, 1, 0)) })
 	}
 
 	arrivals.SetDeadline(time.Now().Add(time.Minute))
-	r.want("three signatures inside the device", errOf(io.ReadFull(arrivals, make([]byte, 3))), nil)
+	r.assertOK("three signatures inside the device", errOf(io.ReadFull(arrivals, make([]byte, 3))))
 	gate.Close()
 	group.Wait()
 }

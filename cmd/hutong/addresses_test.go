@@ -14,8 +14,9 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
-// expire DIR writes bundles with certificates that expired a minute ago.
-func expire(ts *testscript.TestScript, _ bool, args []string) {
+// expireCertificates is the script command expire DIR. It writes bundles with certificates that
+// expired a minute ago.
+func expireCertificates(ts *testscript.TestScript, _ bool, args []string) {
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)
 	protector := keyfile.WithPassphrase(ts.Getenv("HUTONG_PASSPHRASE"))
@@ -26,11 +27,11 @@ func expire(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 }
 
-// renumber DIR FROM TO NODE… writes into all bundles that the cluster traffic of some nodes has
-// moved from one base port to another.
-func renumber(ts *testscript.TestScript, _ bool, args []string) {
-	from := number(ts, args[1])
-	to := number(ts, args[2])
+// moveClusterPorts is the script command renumber DIR FROM TO NODE…. It writes into all bundles
+// that the cluster traffic of some nodes has moved from one base port to another.
+func moveClusterPorts(ts *testscript.TestScript, _ bool, args []string) {
+	from := parseInt(ts, args[1])
+	to := parseInt(ts, args[2])
 	protector := keyfile.WithPassphrase(ts.Getenv("HUTONG_PASSPHRASE"))
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)

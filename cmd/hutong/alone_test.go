@@ -20,25 +20,26 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// strangersFiles is the script command strangers-files. It writes files whose signers nobody lists.
-func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
+// writeStrangersFiles is the script command strangers-files. It writes files whose signers nobody
+// lists.
+func writeStrangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	const controls = "a\u009b2J\u202eb\nVALID"
-	t := fatal{ts}
+	t := scriptT{ts}
 	a := ofdtest.NewAuthority(t, "")
-	signedBy := func(h ofdtest.Identity) []byte {
+	pdfSignedBy := func(h ofdtest.Identity) []byte {
 		value := ofdtest.Value{Signer: h, Time: ofdtest.NotBefore}
 		return pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
 	}
 
 	licence := a.Specimen(t, "持证主体", "示例甲")
-	letter := signedBy(a.Signer)
-	rsaLetter := signedBy(ofdtest.NewRSA(t, "RSA", 2048))
+	letter := pdfSignedBy(a.Signer)
+	rsaLetter := pdfSignedBy(ofdtest.NewRSA(t, "RSA", 2048))
 	signedAgain := pdftest.Document()
 	for _, signer := range []ofdtest.Identity{a.Signer, a.Maker} {
 		signedAgain = pdftest.Seal(t, signedAgain, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}})
 	}
 
-	weakLetter := signedBy(ofdtest.NewRSA(t, "Weak", 1024))
+	weakLetter := pdfSignedBy(ofdtest.NewRSA(t, "Weak", 1024))
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
 	copiedSeal := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Maker, Seal: seal}}
 	hostile := certs.Template{CommonName: "\x1b" + controls, NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter}
@@ -60,8 +61,8 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		"longer.pdf":       slices.Concat(letter, []byte("more")),
 		"rewritten.pdf":    pdftest.Rewrite(letter),
 		"unsigned.pdf":     pdftest.Document().Data,
-		"forged.pdf":       signedBy(ofdtest.Identity{Certificate: a.Signer.Certificate, Key: a.Maker.Key}),
-		"hostile.pdf":      signedBy(a.Issue(t, hostile)),
+		"forged.pdf":       pdfSignedBy(ofdtest.Identity{Certificate: a.Signer.Certificate, Key: a.Maker.Key}),
+		"hostile.pdf":      pdfSignedBy(a.Issue(t, hostile)),
 	} {
 		ts.Check(os.WriteFile(ts.MkAbs(name), content, 0o600))
 	}
@@ -72,9 +73,9 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 func BenchmarkWithoutNode(b *testing.B) {
 	program := tier.HutongBinary(b)
 	b.Setenv(cli.NodeVariable, "")
-	milliseconds := func(b *testing.B, want int, args ...string) float64 {
+	cpuMillisOf := func(b *testing.B, want int, args ...string) float64 {
 		c := exec.Command(program, args...)
-		if got := exitOf(c.Run()); got != want {
+		if got := exitCodeOf(c.Run()); got != want {
 			b.Fatalf("%v: exit code %d, want %d", args, got, want)
 		}
 
@@ -96,8 +97,8 @@ func BenchmarkWithoutNode(b *testing.B) {
 			b.Run(kind+"/"+language, func(b *testing.B) {
 				var verify, version []float64
 				for b.Loop() {
-					verify = append(verify, milliseconds(b, cli.ExitIndeterminate, "verify", file, "--lang", language))
-					version = append(version, milliseconds(b, cli.ExitOK, "version", "--lang", language))
+					verify = append(verify, cpuMillisOf(b, cli.ExitIndeterminate, "verify", file, "--lang", language))
+					version = append(version, cpuMillisOf(b, cli.ExitOK, "version", "--lang", language))
 				}
 
 				slices.Sort(verify)

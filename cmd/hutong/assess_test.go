@@ -30,11 +30,11 @@ func TestAssessmentRecipe(t *testing.T) {
 	}
 
 	script := string(trusttest.Must(os.ReadFile("testdata/assess.txtar")))
-	base := freeBase(t.Fatalf, 3)
+	base := freeBasePort(t.Fatalf, 3)
 	for i, block := range pageBlock.FindAllStringSubmatch(string(trusttest.Must(os.ReadFile(assessmentPage))), -1) {
 		commands := regexp.MustCompile(`(?m)^(hutong|sed) `).ReplaceAllString(block[2], "exec $0")
 		if block[1] == "text" {
-			commands = "stdout '" + strings.ReplaceAll(patternOf(block[2]).String(), "\n", `\n`) + "'\n"
+			commands = "stdout '" + strings.ReplaceAll(outputPattern(block[2]).String(), "\n", `\n`) + "'\n"
 		}
 
 		script = strings.ReplaceAll(script, fmt.Sprintf("\nstep %d\n", i+1), "\n"+commands)
@@ -43,31 +43,22 @@ func TestAssessmentRecipe(t *testing.T) {
 	script = strings.ReplaceAll(script, "before-start",
 		"exec "+readUnit(t, "../../deploy/hutong-verify.conf")["Service.ExecStartPre"][0])
 	changes := []string{
-		"export ",
-		"env ",
-		"--roles all",
-		"--roles all &\neventually 0 hutong keys report --socket keyserver.sock",
-		"--host 10.31.0.1,10.31.0.2,10.31.0.3",
-		fmt.Sprint("--base-port ", base),
-		"/etc/hutong-release",
-		"release",
-		"/usr/bin/hutong",
-		"program",
-		"/usr/local/libexec/hutong-verifier",
-		"hutong",
-		"exec hutong assess",
-		"code 1 hutong assess --config sh1/node.yaml",
-		"exec hutong keys passphrase",
-		"stdin $WORK/credentials/keyserver-passphrase\nexec hutong keys passphrase",
-		"PORTS",
-		fmt.Sprintf("port %d or port %d", base+1, base+1001),
-		"SIGN.SH",
-		trusttest.Must(filepath.Abs("../../deploy/release/sign.sh")),
+		"export ", "env ",
+		"--roles all", "--roles all &\neventually 0 hutong keys report --socket keyserver.sock",
+		"--host 10.31.0.1,10.31.0.2,10.31.0.3", fmt.Sprint("--base-port ", base),
+		"/etc/hutong-release", "release",
+		"/usr/bin/hutong", "program",
+		"/usr/local/libexec/hutong-verifier", "hutong",
+		"exec hutong assess", "code 1 hutong assess --config sh1/node.yaml",
+		"exec hutong keys passphrase", "stdin $WORK/credentials/keyserver-passphrase\nexec hutong keys passphrase",
+		"PORTS", fmt.Sprintf("port %d or port %d", base+1, base+1001),
+		"SIGN.SH", trusttest.Must(filepath.Abs("../../deploy/release/sign.sh")),
 	}
 	file := filepath.Join(t.TempDir(), "assess.txtar")
 	if err := os.WriteFile(file, []byte(strings.NewReplacer(changes...).Replace(script)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	testscript.RunT(atOnce{t}, testscript.Params{Files: []string{file}, Cmds: scriptCommands(), Setup: english})
+	params := testscript.Params{Files: []string{file}, Cmds: scriptCommands(), Setup: setUpMinimalScript}
+	testscript.RunT(sequentialT{t}, params)
 }

@@ -25,23 +25,23 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// An outside plays the CA, the sealing systems and the spreadsheet program for
+// An outsideWorld plays the CA, the sealing systems and the spreadsheet program for
 // docs/operate/authorities.md.
-type outside struct {
+type outsideWorld struct {
 	ts         *testscript.TestScript
 	ca, bureau ofdtest.Identity
-	crls       int64      // how many the CA has issued
-	revoked    trust.Time // when it revoked the bureau's certificate
+	crlCount   int64      // how many the CA has issued
+	revokedAt  trust.Time // when it revoked the bureau's certificate
 }
 
 // run is the script command outside (files | consent SHEET | crl REASON).
-func (o *outside) run(ts *testscript.TestScript, _ bool, args []string) {
+func (o *outsideWorld) run(ts *testscript.TestScript, _ bool, args []string) {
 	o.ts = ts
 	switch args[0] {
 	case "files":
 		o.writeFiles()
 	case "consent":
-		o.consent(args[1])
+		o.giveConsent(args[1])
 	case "crl":
 		o.writeCRL(args[1])
 	default:
@@ -49,14 +49,14 @@ func (o *outside) run(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-func (o *outside) write(name string, data []byte) {
+func (o *outsideWorld) writeFile(name string, data []byte) {
 	path := o.ts.MkAbs(name)
 	o.ts.Check(os.MkdirAll(filepath.Dir(path), 0o700))
 	o.ts.Check(os.WriteFile(path, data, 0o600))
 }
 
 // writeFiles writes the certificates, the tables, and files that were sealed a month ago.
-func (o *outside) writeFiles() {
+func (o *outsideWorld) writeFiles() {
 	const (
 		licenceType = "11100000000013338W011"
 
@@ -68,8 +68,8 @@ func (o *outside) writeFiles() {
 		tenants     = 130 // more than the anchors that a verdict tries
 	)
 
-	t := fatal{o.ts}
-	sealed := trust.TimeOf(time.Now()) - 30*trusttest.Day
+	t := scriptT{o.ts}
+	sealedAt := trust.TimeOf(time.Now()) - 30*trusttest.Day
 	code := func(authority int) string {
 		return string(trusttest.Must(identifier.MakeUSCC("11", "310000", fmt.Sprint(70_000_000+authority))))
 	}
@@ -79,26 +79,26 @@ func (o *outside) writeFiles() {
 	}
 
 	certify := func(by ofdtest.Identity, template certs.Template) ofdtest.Identity {
-		template.NotBefore = sealed - trusttest.Day
-		template.NotAfter = sealed + 365*trusttest.Day
+		template.NotBefore = sealedAt - trusttest.Day
+		template.NotAfter = sealedAt + 365*trusttest.Day
 		return by.Issue(t, template)
 	}
 
-	signerOf := func(authority int, file string) ofdtest.Identity {
+	newSigner := func(authority int, file string) ofdtest.Identity {
 		h := certify(o.ca, certs.Template{CommonName: file, OrganizationCode: code(authority)})
 		o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs(file), h.Certificate.Raw))
 		return h
 	}
 
 	writeOFD := func(name string, by ofdtest.Identity, id string) {
-		value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: sealed}
+		value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: sealedAt}
 		document := ofdtest.Document("证照标识", id, "证照类型代码", licenceType)
-		o.write(name, document.Sign(t, ofdtest.SignOptions{Value: value}).Zip(t))
+		o.writeFile(name, document.Sign(t, ofdtest.SignOptions{Value: value}).Zip(t))
 	}
 
 	writePDF := func(name string, by ofdtest.Identity) {
-		signing := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: by, Time: sealed}}
-		o.write(name, pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{name}}), signing).Data)
+		signing := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: by, Time: sealedAt}}
+		o.writeFile(name, pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{name}}), signing).Data)
 	}
 
 	root := ofdtest.NewRootCA(t, "Test ROOTCA")
@@ -106,7 +106,7 @@ func (o *outside) writeFiles() {
 	o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs("state-root.pem"), root.Certificate.Raw))
 	o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs("licensed-ca.pem"), o.ca.Certificate.Raw))
 
-	food := signerOf(dissolved, "food.pem")
+	food := newSigner(dissolved, "food.pem")
 	table := "identifier,status\n"
 	for i, status := range []string{"valid", "revoked", "superseded"} {
 		licence := id(dissolved, fmt.Sprint(i+1))
@@ -114,10 +114,10 @@ func (o *outside) writeFiles() {
 		table += licence + "," + status + "\n"
 	}
 
-	o.write("food.csv", []byte(table))
-	writeOFD("renewed.ofd", signerOf(successor, "market.pem"), id(successor, "1"))
+	o.writeFile("food.csv", []byte(table))
+	writeOFD("renewed.ofd", newSigner(successor, "market.pem"), id(successor, "1"))
 
-	o.bureau = signerOf(bureau, "bureau.pem")
+	o.bureau = newSigner(bureau, "bureau.pem")
 	writeOFD("archive/licence.ofd", o.bureau, id(bureau, "1"))
 	writeOFD("forged.ofd", o.bureau, id(bureau, "2"))
 	writePDF("archive/permit.pdf", o.bureau)
@@ -132,8 +132,8 @@ func (o *outside) writeFiles() {
 	writeOFD("numbered.ofd", platform, "L-1")
 }
 
-// consent fills in the issuers' rows of a spreadsheet.
-func (o *outside) consent(sheet string) {
+// giveConsent fills in the issuers' rows of a spreadsheet.
+func (o *outsideWorld) giveConsent(sheet string) {
 	text := strings.TrimPrefix(o.ts.ReadFile(sheet), "\ufeff")
 	rows := trusttest.Must(csv.NewReader(strings.NewReader(text)).ReadAll())
 	column := func(name string) int { return slices.Index(rows[0], name) }
@@ -148,26 +148,26 @@ func (o *outside) consent(sheet string) {
 
 	var saved bytes.Buffer
 	o.ts.Check(csv.NewWriter(&saved).WriteAll(rows))
-	o.write(sheet, saved.Bytes())
+	o.writeFile(sheet, saved.Bytes())
 }
 
 // writeCRL writes ca.crl, which lists the bureau's certificate. The first one dates the revocation
 // after all that is in the log.
-func (o *outside) writeCRL(reason string) {
-	o.crls++
+func (o *outsideWorld) writeCRL(reason string) {
+	o.crlCount++
 	issued := trust.TimeOf(time.Now()) + 1
-	if o.revoked.IsZero() {
-		o.revoked = issued
+	if o.revokedAt.IsZero() {
+		o.revokedAt = issued
 	}
 
-	entry := certs.RevokedEntry{SerialDER: o.bureau.Certificate.SerialDER, RevokedAt: o.revoked}
+	entry := certs.RevokedEntry{SerialDER: o.bureau.Certificate.SerialDER, RevokedAt: o.revokedAt}
 	o.ts.Check(entry.Reason.UnmarshalText([]byte(reason)))
 
 	template := certs.CRLTemplate{
-		Number:     big.NewInt(o.crls),
+		Number:     big.NewInt(o.crlCount),
 		ThisUpdate: issued,
 		NextUpdate: issued + trusttest.Day,
 		Entries:    []certs.RevokedEntry{entry},
 	}
-	o.write("ca.crl", trusttest.Must(certs.MakeCRL(template, o.ca.Certificate, o.ca.Key)))
+	o.writeFile("ca.crl", trusttest.Must(certs.MakeCRL(template, o.ca.Certificate, o.ca.Key)))
 }

@@ -31,9 +31,15 @@ func TestBatchAborted(t *testing.T) {
 	c.SetOut(&out)
 	c.SetErr(&out)
 	err := c.ExecuteContext(t.Context())
-	if cli.ExitCode(err) != cli.ExitCouldNotRun ||
-		!strings.Contains(cli.ErrorMessage(err), "line 2 and all later lines") ||
-		strings.Count(out.String(), "\n") != 1 {
-		t.Errorf("verify --batch = %v and\n%s\nwant only line 1, and that the batch was cut off at line 2", err, &out)
+	if cli.ExitCode(err) != cli.ExitCouldNotRun {
+		t.Errorf("verify --batch: exit code = %d (%v), want %d", cli.ExitCode(err), err, cli.ExitCouldNotRun)
+	}
+
+	if !strings.Contains(cli.ErrorMessage(err), "line 2 and all later lines") {
+		t.Errorf("verify --batch: error = %v, want it to say that the batch was cut off at line 2", err)
+	}
+
+	if strings.Count(out.String(), "\n") != 1 {
+		t.Errorf("verify --batch: output = %q, want only line 1", out.String())
 	}
 }

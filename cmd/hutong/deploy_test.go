@@ -102,7 +102,7 @@ func TestUnit(t *testing.T) {
 		t.Errorf("WantedBy = %q, want multi-user.target", got)
 	}
 
-	seconds := func(key string) time.Duration {
+	readDuration := func(key string) time.Duration {
 		values := append(unit["Service."+key], "")
 		d, err := time.ParseDuration(values[0] + "s")
 		if err != nil {
@@ -114,14 +114,14 @@ func TestUnit(t *testing.T) {
 
 	// The node first asks for more time when it starts to open. A watchdog check must fit into a
 	// third of the interval.
-	for key, least := range map[string]time.Duration{
+	for key, minimum := range map[string]time.Duration{
 		"TimeoutStartSec": 30 * time.Second,
 		"TimeoutStopSec":  40 * time.Second,
 		"WatchdogSec":     30 * time.Second,
 		"RestartSec":      time.Second,
 	} {
-		if got := seconds(key); got < least {
-			t.Errorf("%s of the unit = %s, want at least %s", key, got, least)
+		if got := readDuration(key); got < minimum {
+			t.Errorf("%s of the unit = %s, want at least %s", key, got, minimum)
 		}
 	}
 
@@ -146,11 +146,11 @@ func TestUnitStarts(t *testing.T) {
 		t.Fatalf("ExecStart = %q, want /usr/bin/hutong with /etc/hutong/node.yaml", start[0])
 	}
 
-	mustRun(t, append(args[1:], "--help"))
+	assertHutongSucceeds(t, append(args[1:], "--help"))
 }
 
-// mustRun fails the test unless the program succeeds with args.
-func mustRun(t *testing.T, args []string) {
+// assertHutongSucceeds fails the test unless the program succeeds with args.
+func assertHutongSucceeds(t *testing.T, args []string) {
 	t.Helper()
 	var out, errs strings.Builder
 	if code := cli.Run(newRootCommand(), args, strings.NewReader(""), &out, &errs); code != 0 {
@@ -158,7 +158,7 @@ func mustRun(t *testing.T, args []string) {
 	}
 }
 
-type compose struct {
+type composeConfig struct {
 	Services map[string]struct {
 		Image       string   `yaml:"image"`
 		User        string   `yaml:"user"`
@@ -182,15 +182,16 @@ type compose struct {
 	Volumes map[string]any `yaml:"volumes"`
 }
 
-// TestCompose: three provinces of three nodes; Raft's networks have no way out and no node of
-// another province; data in volumes, keys read-only, no published port, and no privilege.
+// The Compose file has three provinces of three nodes, and a mirror. Each province's Raft network
+// is internal. Data is in volumes, keys are read-only, and no container is privileged or publishes
+// a port.
 func TestCompose(t *testing.T) {
 	data, err := os.ReadFile(composeFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	var c compose
+	var c composeConfig
 	if err := yaml.Unmarshal(data, &c); err != nil {
 		t.Fatal(err)
 	}
@@ -199,14 +200,28 @@ func TestCompose(t *testing.T) {
 	nodes := map[string]int{}
 	addresses := map[string]string{}
 	for name, s := range c.Services {
-		if s.User != "${HUTONG_USER}" ||
-			s.Image != "${HUTONG_IMAGE}" ||
-			!s.ReadOnly ||
-			s.Privileged ||
-			!slices.Equal(s.CapDrop, []string{"ALL"}) ||
-			!slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
-			t.Errorf("%s: user %q, image %q, read_only %v, privileged %v, cap_drop %q, security_opt %q, want no privilege",
-				name, s.User, s.Image, s.ReadOnly, s.Privileged, s.CapDrop, s.SecurityOpt)
+		if s.User != "${HUTONG_USER}" {
+			t.Errorf("%s: User = %q, want ${HUTONG_USER}", name, s.User)
+		}
+
+		if s.Image != "${HUTONG_IMAGE}" {
+			t.Errorf("%s: Image = %q, want ${HUTONG_IMAGE}", name, s.Image)
+		}
+
+		if !s.ReadOnly {
+			t.Errorf("%s: ReadOnly = false, want true", name)
+		}
+
+		if s.Privileged {
+			t.Errorf("%s: Privileged = true, want false", name)
+		}
+
+		if !slices.Equal(s.CapDrop, []string{"ALL"}) {
+			t.Errorf("%s: CapDrop = %v, want [ALL]", name, s.CapDrop)
+		}
+
+		if !slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
+			t.Errorf("%s: SecurityOpt = %v, want [no-new-privileges:true]", name, s.SecurityOpt)
 		}
 
 		province, _, _ := strings.Cut(name, "-")
@@ -227,8 +242,12 @@ func TestCompose(t *testing.T) {
 			t.Errorf("%s: the network %s has a way out", name, province)
 		}
 
-		if len(s.Networks) != len(networks) || s.Ports != nil {
-			t.Errorf("%s: networks %v and ports %q, want %v and none", name, s.Networks, s.Ports, networks)
+		if len(s.Networks) != len(networks) {
+			t.Errorf("%s: networks = %v, want %v", name, s.Networks, networks)
+		}
+
+		if s.Ports != nil {
+			t.Errorf("%s: Ports = %v, want nil", name, s.Ports)
 		}
 
 		for _, network := range networks {
@@ -252,7 +271,7 @@ func TestCompose(t *testing.T) {
 			t.Fatalf("%s: health check %q, want the image's own program without a shell", name, check)
 		}
 
-		mustRun(t, append(check[2:], "--help"))
+		assertHutongSucceeds(t, append(check[2:], "--help"))
 	}
 
 	if want := map[string]int{"shanghai": 3, "zhejiang": 3, "guangdong": 3, "mirror": 1}; !maps.Equal(nodes, want) {
@@ -264,7 +283,7 @@ func TestCompose(t *testing.T) {
 	}
 }
 
-// TestImage: the image is empty but for the program, and does not run as root.
+// The image contains only the program, and does not run as root.
 func TestImage(t *testing.T) {
 	data, err := os.ReadFile("../../deploy/Dockerfile")
 	if err != nil {
@@ -288,8 +307,8 @@ func TestImage(t *testing.T) {
 }
 
 func TestWrongPINIsNotRepeated(t *testing.T) {
-	final := readUnit(t, "../../deploy/hutong-keys.service")["Service.RestartPreventExitStatus"]
-	if code := cli.ExitCode(sdf.ErrPINRefused); !slices.Contains(final, strconv.Itoa(code)) {
-		t.Errorf("exit code %d, want one of %v, after which systemd does not restart", code, final)
+	noRestartCodes := readUnit(t, "../../deploy/hutong-keys.service")["Service.RestartPreventExitStatus"]
+	if code := cli.ExitCode(sdf.ErrPINRefused); !slices.Contains(noRestartCodes, strconv.Itoa(code)) {
+		t.Errorf("exit code %d, want one of %v, after which systemd does not restart", code, noRestartCodes)
 	}
 }

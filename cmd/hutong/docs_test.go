@@ -21,9 +21,9 @@ const (
 	filesPage    = "../../docs/issue/files.md"
 )
 
-// commandsOn returns the commands in a text that begin with a prefix, once for each person who
+// findCommands returns the commands in a text that begin with a prefix, once for each person who
 // types them.
-func commandsOn(text, prefix string) (all []string) {
+func findCommands(text, prefix string) (all []string) {
 	for line := range strings.Lines(text) {
 		if command, people, _ := strings.Cut(strings.TrimSpace(line), " # "); strings.HasPrefix(command, prefix) {
 			all = append(
@@ -41,24 +41,26 @@ func TestJourneysAreShort(t *testing.T) {
 	day := string(trusttest.Must(os.ReadFile(firstDayPage)))
 	install, _, _ := strings.Cut(string(trusttest.Must(os.ReadFile(installPage))), "\n## Changing a setting")
 	for _, journey := range []struct {
-		role            string
-		lines           []string
-		commands, flags int
+		role                  string
+		lines                 []string
+		maxCommands, maxFlags int
 	}{
-		{"coordinator", commandsOn(day, "hutong national "), 10, 1},
-		{"operator", commandsOn(install, "hutong "), 11, 3},
-		{"authority", append(commandsOn(day, "hutong use 11"), commandsOn(day, "hutong issuer ")...), 4, 2},
+		{"coordinator", findCommands(day, "hutong national "), 10, 1},
+		{"operator", findCommands(install, "hutong "), 11, 3},
+		{"authority", append(findCommands(day, "hutong use 11"), findCommands(day, "hutong issuer ")...), 4, 2},
 	} {
 		text := strings.Join(journey.lines, "\n")
-		if len(journey.lines) == 0 ||
-			len(journey.lines) > journey.commands ||
-			strings.Count(text, " --") > journey.flags {
-			t.Errorf("the %s may type %d commands with %d flags, and types\n%s",
-				journey.role, journey.commands, journey.flags, text)
+		if len(journey.lines) == 0 || len(journey.lines) > journey.maxCommands {
+			t.Errorf("%s: %d commands, want 1 to %d:\n%s", journey.role, len(journey.lines), journey.maxCommands, text)
+		}
+
+		if strings.Count(text, " --") > journey.maxFlags {
+			t.Errorf("%s: %d flags, want at most %d:\n%s",
+				journey.role, strings.Count(text, " --"), journey.maxFlags, text)
 		}
 
 		for _, line := range journey.lines {
-			if !slices.Contains(commandsOn(day, "hutong "), line) {
+			if !slices.Contains(findCommands(day, "hutong "), line) {
 				t.Errorf("no test runs %q, because the first day is missing it", line)
 			}
 		}
@@ -69,11 +71,11 @@ func TestPilotIsShort(t *testing.T) {
 	page := string(trusttest.Must(os.ReadFile(pilotPage)))
 	page, _, _ = strings.Cut(page, "\n## What to measure")
 	setUp, database, _ := strings.Cut(page, "\n## Connect an authority's database")
-	if got := append(commandsOn(setUp, "hutong "), commandsOn(setUp, "cd ")...); len(got) == 0 || len(got) > 5 {
+	if got := append(findCommands(setUp, "hutong "), findCommands(setUp, "cd ")...); len(got) == 0 || len(got) > 5 {
 		t.Errorf("a verdict and a revocation take the commands %q, want 1 to 5", got)
 	}
 
-	if got := commandsOn(database, "hutong "); len(got) == 0 || len(got) > 3 {
+	if got := findCommands(database, "hutong "); len(got) == 0 || len(got) > 3 {
 		t.Errorf("connecting a database takes the commands %q, want 1 to 3", got)
 	}
 }

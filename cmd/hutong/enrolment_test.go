@@ -38,7 +38,7 @@ import (
 //   - replaced.crl revokes cas/old.cer without a reason, and compromised.crl reports a compromise;
 //   - ca.crl is the CA's own CRL.
 func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
-	t := fatal{ts}
+	t := scriptT{ts}
 	now := trust.TimeOf(time.Now())
 	daysAgo := func(days trust.Time) trust.Time { return now - days*trusttest.Day }
 	expiresAt := now + 300*trusttest.Day

@@ -21,9 +21,9 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 	p := w.Provinces[consensustest.ForeignProvince]
 	p.NextList(nil)
 	first := p.NextHead(consensustest.StartTime+1, nil)
-	other := first.Head
-	other.Issued++
-	write := func(name string, raw []byte) string {
+	rival := first.Head
+	rival.Issued++
+	writeFile := func(name string, raw []byte) string {
 		path := filepath.Join(t.TempDir(), name)
 		if err := os.WriteFile(path, raw, 0o600); err != nil {
 			t.Fatal(err)
@@ -32,36 +32,36 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 		return path
 	}
 
-	file := func(b []byte) string {
+	writeProof := func(b []byte) string {
 		f := &proof.File{
 			Version: 1,
 			Proofs:  []proof.Proof{{Kind: proof.KindHeads, Province: p.Code, A: first.Raw, B: b}},
 		}
-		return write("evidence.json", consensustest.Must(f.Marshal()))
+		return writeFile("evidence.json", consensustest.Must(f.Marshal()))
 	}
 
-	sign := func(h head.Head) []byte { return consensustest.Must(h.Sign(p.HeadKey())) }
-	list := write("national.json", w.National().Raw)
+	signHead := func(h head.Head) []byte { return consensustest.Must(h.Sign(p.HeadKey())) }
+	listFile := writeFile("national.json", w.National().Raw)
 	for _, test := range []struct {
 		name string
 		args []string
 		code int
 		want string
 	}{
-		{"proof", []string{file(sign(other))}, 0, "PROVED, 330000: two heads 1:"},
-		{"pinned", []string{file(sign(other)), "--pin", w.National().Digest.String()}, 0, "PROVED"},
-		{"no proof", []string{file(first.Raw)}, 1, "NOT PROVED, 330000: malformed: "},
+		{"proof", []string{writeProof(signHead(rival))}, 0, "PROVED, 330000: two heads 1:"},
+		{"pinned", []string{writeProof(signHead(rival)), "--pin", w.National().Digest.String()}, 0, "PROVED"},
+		{"no proof", []string{writeProof(first.Raw)}, 1, "NOT PROVED, 330000: malformed: "},
 		{
 			"forged",
-			[]string{file(consensustest.Must(other.Sign(consensustest.Key("thief"))))},
+			[]string{writeProof(consensustest.Must(rival.Sign(consensustest.Key("thief"))))},
 			1,
 			"NOT PROVED, 330000: unknown-key: ",
 		},
-		{"another list than pinned", []string{file(sign(other)), "--pin", strings.Repeat("00", 32)}, 1, ""},
+		{"another list than pinned", []string{writeProof(signHead(rival)), "--pin", strings.Repeat("00", 32)}, 1, ""},
 		{"no file", []string{"nothing.json"}, 3, ""},
 	} {
 		var out, errs bytes.Buffer
-		args := append([]string{"evidence", "--national-list", list}, test.args...)
+		args := append([]string{"evidence", "--national-list", listFile}, test.args...)
 		got := clitest.Run(operate.EvidenceCommand(), args, strings.NewReader(""), &out, &errs)
 		if got != test.code || !strings.Contains(out.String(), test.want) {
 			t.Errorf("%s: exit code %d with %q and %q, want %d with %q",
@@ -72,13 +72,18 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 	var out, errs bytes.Buffer
 	clitest.Run(
 		operate.EvidenceCommand(),
-		[]string{"evidence", "--national-list", list, file(sign(other)), "-o", "json"},
+		[]string{"evidence", "--national-list", listFile, writeProof(signHead(rival)), "-o", "json"},
 		strings.NewReader(""),
 		&out,
 		&errs,
 	)
-	var said struct{ Proofs []struct{ Proved bool } }
-	if err := json.Unmarshal(out.Bytes(), &said); err != nil || len(said.Proofs) != 1 || !said.Proofs[0].Proved {
-		t.Errorf("-o json = %q, %v, want one proof that holds", out.String(), err)
+	var output struct{ Proofs []struct{ Proved bool } }
+	err := json.Unmarshal(out.Bytes(), &output)
+	if err != nil {
+		t.Fatalf("-o json: %v", err)
+	}
+
+	if len(output.Proofs) != 1 || !output.Proofs[0].Proved {
+		t.Errorf("-o json: output = %q, want one valid proof", out.String())
 	}
 }

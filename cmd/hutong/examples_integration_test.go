@@ -13,16 +13,12 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// addresses replaces those in an example by free ones of this machine.
-var addresses = strings.NewReplacer(
-	"http://127.0.0.1:8101",
-	"$SH_API",
-	"http://127.0.0.1:8301",
-	"$ZJ_API",
-	"127.0.0.1:8200",
-	"$STORE",
-	"add 10.31.0.4",
-	"add 127.0.0.1",
+// exampleAddresses replaces the addresses in an example with free ones on this machine.
+var exampleAddresses = strings.NewReplacer(
+	"http://127.0.0.1:8101", "$SH_API",
+	"http://127.0.0.1:8301", "$ZJ_API",
+	"127.0.0.1:8200", "$STORE",
+	"add 10.31.0.4", "add 127.0.0.1",
 )
 
 // TestExamples runs the examples against real nodes. In a story, "example NAME" stands for a shell
@@ -36,7 +32,7 @@ func TestExamples(t *testing.T) {
 		script := exampleLine.ReplaceAllStringFunc(story, func(text string) string {
 			m := exampleLine.FindStringSubmatch(text)
 			prefix := m[1]
-			line := addresses.Replace(examples[m[2]]) + m[3]
+			line := exampleAddresses.Replace(examples[m[2]]) + m[3]
 			switch prefix {
 			case "":
 				prefix = "exec "
@@ -60,13 +56,13 @@ func TestExamples(t *testing.T) {
 		Cmds:                scriptCommands(),
 		Setup: func(env *testscript.Env) error {
 			for _, name := range []string{"SH", "ZJ"} {
-				base := freeBase(env.T().(testing.TB).Fatalf, 4)
+				base := freeBasePort(env.T().(testing.TB).Fatalf, 4)
 				env.Setenv(name, strconv.Itoa(base))
 				env.Setenv(name+"_API", fmt.Sprint("http://127.0.0.1:", base+1001))
 			}
 
-			env.Setenv("STORE", fmt.Sprint("127.0.0.1:", freeBase(env.T().(testing.TB).Fatalf, 1)+1))
-			return setup(env)
+			env.Setenv("STORE", fmt.Sprint("127.0.0.1:", freeBasePort(env.T().(testing.TB).Fatalf, 1)+1))
+			return setUpScript(env)
 		},
 	})
 }

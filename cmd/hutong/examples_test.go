@@ -111,12 +111,13 @@ func readStories(t *testing.T) map[string]string {
 	return stories
 }
 
+// Every example in the help is run by a script in testdata/examples, unless onlyParsed exempts it.
 func TestEveryExampleIsInAStory(t *testing.T) {
 	examples := examplesByName()
-	told := map[string]bool{}
+	isInStory := map[string]bool{}
 	for file, story := range readStories(t) {
 		for _, m := range exampleLine.FindAllStringSubmatch(story, -1) {
-			told[m[2]] = true
+			isInStory[m[2]] = true
 			if examples[m[2]] == "" {
 				t.Errorf("%s: there is no example %q; it needs a number if the command has several", file, m[2])
 			}
@@ -124,7 +125,7 @@ func TestEveryExampleIsInAStory(t *testing.T) {
 	}
 
 	for name := range examples {
-		if told[name] == (onlyParsed[name] != "") {
+		if isInStory[name] == (onlyParsed[name] != "") {
 			t.Errorf("want %q either in a story in testdata/examples or in onlyParsed", "example "+name)
 		}
 	}

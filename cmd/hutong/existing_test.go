@@ -11,13 +11,13 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
 )
 
-// existing is the script command existing N. It writes what a province with N authorities has:
+// writeExistingPKI is the script command existing N. It writes what a province with N authorities has:
 // root.pem, cas/ca.pem, and licences/ with one licence of each. The first authority has the code
 // $OFFICE, and its licence old.ofd has the identifier $ID. renewed.pem certifies its key again and
 // has sealed new.ofd. A company has sealed licences/forged.ofd in its name.
-func existing(ts *testscript.TestScript, _ bool, args []string) {
-	t := fatal{ts}
-	p := pkitest.New(t, ts.MkAbs("pki"), pkitest.Options{AuthorityCount: number(ts, args[0])})
+func writeExistingPKI(ts *testscript.TestScript, _ bool, args []string) {
+	t := scriptT{ts}
+	p := pkitest.New(t, ts.MkAbs("pki"), pkitest.Options{AuthorityCount: parseInt(ts, args[0])})
 	p.WriteLicences(ts.MkAbs("licences"), 1)
 	office := p.Authorities[0]
 	renewed := p.Issue(pkitest.Profile{

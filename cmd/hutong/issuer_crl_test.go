@@ -32,11 +32,11 @@ func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	now := trust.TimeOf(time.Now())
 	t := certs.CRLTemplate{
-		Number:     big.NewInt(int64(number(ts, args[2]))),
+		Number:     big.NewInt(int64(parseInt(ts, args[2]))),
 		ThisUpdate: now,
 		NextUpdate: now.Add(24 * time.Hour),
 	}
-	spoil := ""
+	defect := ""
 	for _, arg := range args[3:] {
 		name, value, given := strings.Cut(arg, "=")
 		switch {
@@ -47,7 +47,7 @@ func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 				{Id: []int{2, 5, 29, 28}, Critical: true, Value: []byte{0x30, 3, 0x84, 1, 0xff}},
 			}
 		case !given:
-			spoil = name
+			defect = name
 		case name == "made" || name == "next":
 			d, err := time.ParseDuration(value)
 			ts.Check(err)
@@ -63,7 +63,7 @@ func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 
 	der, err := certs.MakeCRL(t, ca[0], key)
 	ts.Check(err)
-	switch spoil {
+	switch defect {
 	case "cut":
 		der = der[:len(der)-5]
 	case "bad":

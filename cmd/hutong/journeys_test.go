@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/text/encoding/simplifiedchinese"
 
+	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
@@ -39,42 +40,48 @@ func TestJourneys(t *testing.T) {
 	tier.RequireTool(t, "openssl")
 	t.Run("default", func(t *testing.T) {
 		t.Parallel()
-		j := newJourney(t, map[bool]int{false: 200, true: 4}[testing.Short()])
-		j.install = func(p *person) {
+		authorityCount := 200
+		if testing.Short() {
+			authorityCount = 4
+		}
+
+		j := newJourney(t, authorityCount)
+		j.onInstall = func(p *person) {
 			path := filepath.Join(p.dir, config.NodeFile)
 			j.must(os.WriteFile(path, asOnWindows(string(trusttest.Must(os.ReadFile(path)))), 0o600))
 		}
 
-		j.firstDay()
-		j.seeOverdue()
-		j.routine("workstation", "")
+		j.playFirstDay()
+		j.waitForOverdueMetric()
+		j.playRoutineWork("workstation", "")
 
 		// All disks are lost, so only the key directory knows of the removal.
-		j.restore("*", func(string) {})
-		j.maintain()
+		j.wipeAndRestore(dataDirAndCopies, func(string) {})
+		j.playMaintenance()
 	})
 
 	t.Run("gm", func(t *testing.T) {
 		t.Parallel()
-		j := newJourney(t, 4)
+		const authorityCount = 4
+		j := newJourney(t, authorityCount)
 		keyServer := keyservertest.Start(t)
 		j.flags["hutong province init"] = "--tlcp --signed-configuration"
 		j.flags["hutong use laptop.profile"] = "--login laptop.pem"
 		workstation := j.person("workstation")
 		workstation.env = append(workstation.env, keyfile.KeyServerEnvVar+"="+keyServer.Socket)
-		j.arrive = func(p *person) {
-			if slices.Contains(j.cluster(), p.name) {
+		j.onNewPerson = func(p *person) {
+			if slices.Contains(j.clusterMachines(), p.name) {
 				p.env = append(p.env, keyfile.KeyServerEnvVar+"="+keyServer.StartClone(t, keyclient.NodeRoles).Socket)
 			}
 		}
 
-		j.firstDay()
-		j.line("laptop", "hutong keys request --name laptop --out laptop.pem", "")
-		j.routine("laptop", "--certificate laptop.pem")
+		j.playFirstDay()
+		j.runLine("laptop", "hutong keys request --name laptop --out laptop.pem", anyOutput)
+		j.playRoutineWork("laptop", "--certificate laptop.pem")
 
 		// The key directory has not heard of the removal, so only the nodes' own copies know of it.
-		j.restore("", func(string) { j.checkToken(refused) })
-		j.maintain()
+		j.wipeAndRestore(dataDirOnly, func(string) { j.assertHallToken(tokenRefused) })
+		j.playMaintenance()
 	})
 }
 
@@ -98,8 +105,8 @@ func newJourney(t *testing.T, authorities int) *journey {
 		CRLPartitionCount: 4,
 		LDAPAddress:       "ldap://" + j.directory.Address,
 	})
-	j.put("coordinator", "root.pem", trusttest.Must(os.ReadFile(j.pki.Root.CertificateFile)))
-	j.put("workstation", "cas/ca.pem", trusttest.Must(os.ReadFile(j.pki.CA.CertificateFile)))
+	j.writeFile("coordinator", "root.pem", trusttest.Must(os.ReadFile(j.pki.Root.CertificateFile)))
+	j.writeFile("workstation", "cas/ca.pem", trusttest.Must(os.ReadFile(j.pki.CA.CertificateFile)))
 	for partition := range j.pki.CRLPartitionCount {
 		j.must(j.directory.PutCRL(j.pki.DN(partition), j.pki.CRL(partition)))
 	}
@@ -109,12 +116,12 @@ func newJourney(t *testing.T, authorities int) *journey {
 	for i, a := range j.pki.Authorities {
 		sql := &statements[i%2]
 		fmt.Fprintf(sql, "CREATE TABLE %s (id int PRIMARY KEY, zzbs varchar(128), zt varchar(8), gxsj %s);",
-			tableOf(i), [...]string{"timestamptz", "datetime"}[i%2])
+			tableName(i), [...]string{"timestamptz", "datetime"}[i%2])
 		for n, status := range []string{"正常", "正常", "吊销"} {
 			id := j.pki.Identifier(pkitest.Licence{Signer: a, Serial: n + 1})
 			fmt.Fprintf(sql, "INSERT INTO %s VALUES (%d, '%s', '%s', now() - INTERVAL '30' DAY);",
-				tableOf(i), n+1, id, status)
-			j.newest[licenceOf(a, n+1)] = j.path("workstation", licenceOf(a, n+1))
+				tableName(i), n+1, id, status)
+			j.sharedFiles[licenceFile(a, n+1)] = j.path("workstation", licenceFile(a, n+1))
 		}
 	}
 
@@ -125,12 +132,12 @@ func newJourney(t *testing.T, authorities int) *journey {
 	return j
 }
 
-func licenceOf(a *pkitest.Party, serial int) string {
+func licenceFile(a *pkitest.Party, serial int) string {
 	return fmt.Sprintf("licences/%s-%d.ofd", a.Code, serial)
 }
 
-// tableOf returns an authority's table. The first two have the page's, each in its own database.
-func tableOf(authority int) string {
+// tableName returns an authority's table. The first two have the page's, each in its own database.
+func tableName(authority int) string {
 	if authority < 2 {
 		return "licences"
 	}
@@ -142,33 +149,33 @@ func asOnWindows(text string) []byte {
 	return []byte("\ufeff" + strings.ReplaceAll(text, "\n", "\r\n"))
 }
 
-// awaitNodes stands for the time between two provinces' admissions.
-func (s *stage) awaitNodes(string) {
-	s.line("workstation", "hutong status", "  national list 1, …\n")
+// waitForNodes stands for the time between two provinces' admissions.
+func (s *stage) waitForNodes(string) {
+	s.runLine("workstation", "hutong status", "  national list 1, …\n")
 }
 
-func (j *journey) firstDay() {
+func (j *journey) playFirstDay() {
 	n := len(j.pki.Authorities)
-	page := strings.NewReplacer(" 202", fmt.Sprint(" ", n+2), " 600",
-		fmt.Sprint(" ", 3*n)).Replace(string(trusttest.Must(os.ReadFile(firstDayPage))))
+	counts := strings.NewReplacer(" 202", fmt.Sprint(" ", n+2), " 600", fmt.Sprint(" ", 3*n))
+	page := counts.Replace(string(trusttest.Must(os.ReadFile(firstDayPage))))
 	query := regexp.MustCompile("`(SELECT .*) licences`").FindStringSubmatch(page)[1]
-	prepare := func(who string, i int) {
-		j.put(who, "database.url", []byte(j.databases[i%2].Address))
-		j.put(who, "licences.sql", asOnWindows(query+" "+tableOf(i)+"\n"))
+	writeConnectorFiles := func(who string, i int) {
+		j.writeFile(who, "database.url", []byte(j.databases[i%2].Address))
+		j.writeFile(who, "licences.sql", asOnWindows(query+" "+tableName(i)+"\n"))
 	}
 
-	prepare("police", 0)
+	writeConnectorFiles("police", 0)
 	j.steps = map[string]func(string){
-		"running": j.awaitNodes,
+		"running": j.waitForNodes,
 		"excel":   j.editInExcel,
 		"others": func(string) {
 			for i, a := range j.pki.Authorities[1:] {
-				prepare(a.Code, i+1)
-				j.line(a.Code, "hutong use "+a.Code+".profile", "")
-				j.line(a.Code, "hutong issuer sync database.url licences.sql --once", "")
+				writeConnectorFiles(a.Code, i+1)
+				j.runLine(a.Code, "hutong use "+a.Code+".profile", anyOutput)
+				j.runLine(a.Code, "hutong issuer sync database.url licences.sql --once", anyOutput)
 			}
 
-			j.verifyAll()
+			j.assertAllVerdicts()
 		},
 		"sql": func(statement string) { j.must(j.databases[0].Exec(j.Context(), statement)) },
 		"crl": func(string) {
@@ -178,7 +185,7 @@ func (j *journey) firstDay() {
 	}
 
 	j.play("", page)
-	j.verifyAtMirror()
+	j.assertValidAtMirror()
 }
 
 // editInExcel shortens the first authority's interval, and saves the file as Chinese Excel does: in
@@ -195,7 +202,7 @@ func (j *journey) editInExcel(string) {
 	w := csv.NewWriter(simplifiedchinese.GB18030.NewEncoder().Writer(&saved))
 	w.UseCRLF = true
 	j.must(w.WriteAll(rows))
-	j.put("workstation", "anchors.csv", saved.Bytes())
+	j.writeFile("workstation", "anchors.csv", saved.Bytes())
 }
 
 func readRows(path string) [][]string {
@@ -204,43 +211,44 @@ func readRows(path string) [][]string {
 	)
 }
 
-// verifyAll checks the verdict on every licence in the other province.
-func (j *journey) verifyAll() {
+// assertAllVerdicts checks the verdict on every licence in the other province.
+func (j *journey) assertAllVerdicts() {
 	for n, want := range []string{"VALID", "VALID", "INVALID"} {
 		command := "hutong verify"
 		for _, a := range j.pki.Authorities {
-			command += " " + licenceOf(a, n+1)
+			command += " " + licenceFile(a, n+1)
 		}
 
-		out := j.expect(j.person("Zhejiang"), command, n/2, "")
+		out := j.runAndExpect(j.person("Zhejiang"), command, n/2, anyOutput)
 		if strings.Count("\n"+out, "\n"+want+" ") != len(j.pki.Authorities) {
 			j.Fatalf("want licence %d of every authority to be %s:\n%s", n+1, want, out)
 		}
 	}
 }
 
-// at returns the flags with which a clerk reaches a node or the mirror of Shanghai.
-func (j *journey) at(address string) string {
-	j.put("workstation", "trusted.pem",
+// nodeFlags returns the flags with which a clerk reaches a node or the mirror of Shanghai.
+func (j *journey) nodeFlags(address string) string {
+	j.writeFile("workstation", "trusted.pem",
 		[]byte(trusttest.Must(profile.Read(j.path("workstation", profile.FileName))).CA))
 	return " --cacert trusted.pem --node " + j.addresses.Replace(address)
 }
 
 const mirrorAddress = "https://10.31.5.1:8100"
 
-func (j *journey) verifyAtMirror() {
-	j.expect(j.person("clerk"), "hutong verify "+licenceOf(j.pki.Authorities[1], 1)+j.at(mirrorAddress), 0, "VALID\n")
+func (j *journey) assertValidAtMirror() {
+	command := "hutong verify " + licenceFile(j.pki.Authorities[1], 1) + j.nodeFlags(mirrorAddress)
+	j.runAndExpect(j.person("clerk"), command, cli.ExitOK, "VALID\n")
 }
 
-// seeOverdue checks the metric on which the alert about a stopped connector rests.
-func (j *journey) seeOverdue() {
+// waitForOverdueMetric checks the metric on which the alert about a stopped connector rests.
+func (j *journey) waitForOverdueMetric() {
 	ca := x509.NewCertPool()
 	ca.AppendCertsFromPEM(trusttest.Must(os.ReadFile(j.path("workstation", "https-ca.pem"))))
 	client := http.Client{
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca}, DisableKeepAlives: true},
 	}
 	overdue := regexp.MustCompile(`(?m)^hutong_authority_heartbeat_overdue.* 1$`)
-	if !within(3*time.Minute, func() bool {
+	if !waitFor(3*time.Minute, func() bool {
 		response := trusttest.Must(client.Get(j.addresses.Replace("https://10.31.0.1:8100/metrics")))
 		defer response.Body.Close()
 		return len(overdue.FindAll(trusttest.Must(io.ReadAll(response.Body)), -1)) == 1
@@ -249,80 +257,86 @@ func (j *journey) seeOverdue() {
 	}
 }
 
-// routine plays the routine work up to the loss of all data. operator saves the backup and then
+// playRoutineWork plays the routine work up to the loss of all data. operator saves the backup and then
 // takes the hall's token away.
-func (j *journey) routine(operator, laptopFlags string) {
-	j.steps["yaml"] = func(text string) { j.put("workstation", "settings.yaml", asOnWindows(text)) }
-	j.play("workstation", section(j.T, installPage, "Changing a setting"))
-	j.play("workstation", section(j.T, routinePage, "Monthly tasks"))
-	j.play("workstation", section(j.T, routinePage, "Usage records"))
+func (j *journey) playRoutineWork(operator, laptopFlags string) {
+	j.steps["yaml"] = func(text string) { j.writeFile("workstation", "settings.yaml", asOnWindows(text)) }
+	j.play("workstation", readSection(j.T, installPage, "Changing a setting"))
+	j.play("workstation", readSection(j.T, routinePage, "Monthly tasks"))
+	j.play("workstation", readSection(j.T, routinePage, "Usage records"))
 
 	lost := j.person("machine 3")
 	j.must(lost.job.Process.Kill())
 	<-lost.job.ended
 	delete(j.people, lost.name)
-	j.line("workstation", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"),
+	j.runLine("workstation", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"),
 		"310000-3  voter  …unhealthy…\n")
-	j.play("workstation", section(j.T, routinePage, "Troubleshooting"))
-	j.play("workstation", section(j.T, nodesPage, "Replacing a node after data loss"))
-	if !within(3*time.Minute, func() bool {
+	j.play("workstation", readSection(j.T, routinePage, "Troubleshooting"))
+	j.play("workstation", readSection(j.T, nodesPage, "Replacing a node after data loss"))
+	if !waitFor(3*time.Minute, func() bool {
 		out, _ := j.run(j.person("workstation"), "hutong status members")
 		return regexp.MustCompile(`310000-4  (voter|leader) `).MatchString(out)
 	}) {
 		j.Fatal("the new node gets no vote")
 	}
 
-	j.play("workstation", section(j.T, routinePage, "Tokens"))
-	j.checkToken(accepted)
-	j.line("workstation", "hutong province access add laptop --operator "+laptopFlags, "")
-	j.play("workstation", section(j.T, routinePage, "Using an offline workstation"))
-	j.play(operator, section(j.T, backupPage, "Daily backups"))
-	j.play(operator, section(j.T, routinePage, "Revoking a token"))
-	j.checkToken(refused)
+	j.play("workstation", readSection(j.T, routinePage, "Tokens"))
+	j.assertHallToken(tokenAccepted)
+	j.runLine("workstation", "hutong province access add laptop --operator "+laptopFlags, anyOutput)
+	j.play("workstation", readSection(j.T, routinePage, "Using an offline workstation"))
+	j.play(operator, readSection(j.T, backupPage, "Daily backups"))
+	j.play(operator, readSection(j.T, routinePage, "Revoking a token"))
+	j.assertHallToken(tokenRefused)
 }
 
 // The answers to the hall's query. It has no right to an answer, which a node says only to a token
 // that it accepts.
 const (
-	accepted = "right-needed: "
-	refused  = "(401 unauthorized)"
+	tokenAccepted = "right-needed: "
+	tokenRefused  = "(401 unauthorized)"
 )
 
-// checkToken asks with the hall's token at every node and at the mirror.
-func (j *journey) checkToken(want string) {
+// assertHallToken asks with the hall's token at every node and at the mirror.
+func (j *journey) assertHallToken(want string) {
 	j.Helper()
 	hall := trusttest.Must(profile.Read(j.path("workstation", "hall.profile")))
-	j.put("hall", "hall.token", []byte(hall.Token))
+	j.writeFile("hall", "hall.token", []byte(hall.Token))
 	for _, address := range append(hall.Nodes, mirrorAddress) {
 		query := "hutong query status --token-file hall.token " +
 			j.pki.Identifier(pkitest.Licence{Signer: j.pki.Authorities[1], Serial: 1})
-		if out, _ := j.run(j.person("hall"), query+j.at(address)); !strings.Contains(out, want) {
+		if out, _ := j.run(j.person("hall"), query+j.nodeFlags(address)); !strings.Contains(out, want) {
 			j.Fatalf("%s answers the hall's token with\n%swant %q", address, out, want)
 		}
 	}
 }
 
-// restore deletes every node's data directory, and what matches it with a suffix, and plays the
-// restore.
-func (j *journey) restore(suffix string, restored func(string)) {
-	for _, name := range j.cluster() {
+// The glob suffixes that select what wipeAndRestore deletes.
+const (
+	dataDirOnly      = ""
+	dataDirAndCopies = "*"
+)
+
+// wipeAndRestore deletes the paths that match each node's data directory followed by suffix, and
+// then plays the restore.
+func (j *journey) wipeAndRestore(suffix string, restored func(string)) {
+	for _, name := range j.clusterMachines() {
 		p := j.person(name)
-		j.stop(p)
+		j.stopJob(p)
 		for _, path := range trusttest.Must(filepath.Glob(p.data + suffix)) {
 			j.must(os.RemoveAll(path))
 		}
 	}
 
 	j.steps["restored"] = restored
-	j.play("workstation", section(j.T, backupPage, "All data is lost"))
-	j.checkToken(refused)
-	j.line("workstation", "hutong use ./hutong.profile", "")
-	j.expect(j.person("workstation"), "hutong verify "+licenceOf(j.pki.Authorities[0], 1), 1,
+	j.play("workstation", readSection(j.T, backupPage, "All data is lost"))
+	j.assertHallToken(tokenRefused)
+	j.runLine("workstation", "hutong use ./hutong.profile", anyOutput)
+	j.runAndExpect(j.person("workstation"), "hutong verify "+licenceFile(j.pki.Authorities[0], 1), cli.ExitRefused,
 		"  credential-revoked: …\n")
 }
 
-// maintain plays the work that is due with a new release, and every two years.
-func (j *journey) maintain() {
-	j.play("workstation", section(j.T, nodesPage, "Upgrades"))
-	j.play("workstation", section(j.T, nodesPage, "Certificates"))
+// playMaintenance plays the work that is due with a new release, and every two years.
+func (j *journey) playMaintenance() {
+	j.play("workstation", readSection(j.T, nodesPage, "Upgrades"))
+	j.play("workstation", readSection(j.T, nodesPage, "Certificates"))
 }

@@ -30,7 +30,7 @@ func TestScriptsWithAKeyServer(t *testing.T) {
 		Files: files,
 		Cmds:  scriptCommands(),
 		Setup: func(env *testscript.Env) error {
-			err := setup(env)
+			err := setUpScript(env)
 			env.Setenv(keyfile.PassphraseEnvVar, "")
 			env.Setenv(keyfile.KeyServerEnvVar, keyservertest.Start(env.T().(testing.TB)).Socket)
 			return err
@@ -38,11 +38,12 @@ func TestScriptsWithAKeyServer(t *testing.T) {
 	})
 }
 
+// The program accepts the key server unit's command line, and a key server process can be
+// restarted.
 func TestKeyServerProcess(t *testing.T) {
-	mustRun(
-		t,
-		append(strings.Fields(readUnit(t, "../../deploy/hutong-keys.service")["Service.ExecStart"][0])[1:], "--help"),
-	)
+	execStart := readUnit(t, "../../deploy/hutong-keys.service")["Service.ExecStart"][0]
+	assertHutongSucceeds(t, append(strings.Fields(execStart)[1:], "--help"))
+
 	dir := t.TempDir()
 	passphrase := []byte(keyservertest.Passphrase)
 	if err := keyserver.Create(dir, passphrase); err != nil {

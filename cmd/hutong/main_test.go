@@ -52,14 +52,14 @@ func TestScripts(t *testing.T) {
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Cmds:                scriptCommands(),
-		Setup:               setup,
+		Setup:               setUpScript,
 	})
 }
 
 // testKey is the key of a script's testing.TB in its values.
 type testKey struct{}
 
-func setup(env *testscript.Env) error {
+func setUpScript(env *testscript.Env) error {
 	env.Setenv("HUTONG_PASSPHRASE", "a passphrase of the tests")
 	env.Setenv("POLICE", "11310000002420084Y")
 	env.Setenv("LICENCE", "11100000000013338W011")
@@ -67,22 +67,22 @@ func setup(env *testscript.Env) error {
 	examples, err := filepath.Abs("../../docs/examples")
 	env.Setenv("EXAMPLES", examples)
 	env.Setenv("PKI", filepath.Join(examples, "../../cmd/hutong/testdata/pki.sh"))
-	return errors.Join(err, english(env))
+	return errors.Join(err, setUpMinimalScript(env))
 }
 
-// atOnce runs a script in the slot of its test, which is parallel already. As a parallel subtest, a
-// long script would be queued behind all others and then run alone.
-type atOnce struct{ *testing.T }
+// sequentialT runs a script in the slot of its test, which is parallel already. As a parallel
+// subtest, a long script would be queued behind all others and then run alone.
+type sequentialT struct{ *testing.T }
 
-func (atOnce) Parallel()     {}
-func (atOnce) Verbose() bool { return testing.Verbose() }
+func (sequentialT) Parallel()     {}
+func (sequentialT) Verbose() bool { return testing.Verbose() }
 
-func (t atOnce) Run(name string, f func(testscript.T)) {
-	t.T.Run(name, func(t *testing.T) { f(atOnce{t}) })
+func (t sequentialT) Run(name string, f func(testscript.T)) {
+	t.T.Run(name, func(t *testing.T) { f(sequentialT{t}) })
 }
 
-// english is the part of the setup that every script needs.
-func english(env *testscript.Env) error {
+// setUpMinimalScript is the part of the setup that every script needs.
+func setUpMinimalScript(env *testscript.Env) error {
 	env.Values[testKey{}] = env.T()
 	env.Setenv("HUTONG_LANG", "en")
 	env.Setenv("XDG_CONFIG_HOME", filepath.Join(env.WorkDir, ".config")) // for `hutong use`
@@ -100,7 +100,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		// $NAME_RAFT to that of its cluster traffic. With $NAME_LESS as its base port a fourth node
 		// has the ports of the third.
 		"base": func(ts *testscript.TestScript, _ bool, args []string) {
-			base := freeBase(ts.Fatalf, 3)
+			base := freeBasePort(ts.Fatalf, 3)
 			ts.Setenv(args[0], strconv.Itoa(base))
 			ts.Setenv(args[0]+"_API", fmt.Sprintf("http://127.0.0.1:%d", base+1001))
 			ts.Setenv(args[0]+"_P2P", strconv.Itoa(base+101))
@@ -116,7 +116,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		},
 		// code N PROGRAM ARG…: runs it and wants exit code N.
 		"code": func(ts *testscript.TestScript, _ bool, args []string) {
-			want := number(ts, args[0])
+			want := parseInt(ts, args[0])
 			got := execChecked(ts, args[1:])
 			if got != want {
 				ts.Fatalf("%v: exit code %d, want %d\n%s%s",
@@ -125,9 +125,9 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		},
 		// eventually N PROGRAM ARG…: retries until the exit code is N.
 		"eventually": func(ts *testscript.TestScript, _ bool, args []string) {
-			want := number(ts, args[0])
+			want := parseInt(ts, args[0])
 			got := -1
-			met := within(3*time.Minute, func() bool {
+			met := waitFor(3*time.Minute, func() bool {
 				got = execChecked(ts, args[1:])
 				return got == want
 			})
@@ -139,7 +139,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		// shows REGEXP PROGRAM ARG…: retries until the program succeeds and its output matches.
 		"shows": func(ts *testscript.TestScript, _ bool, args []string) {
 			wanted := regexp.MustCompile("(?m)" + args[0])
-			met := within(time.Minute, func() bool {
+			met := waitFor(time.Minute, func() bool {
 				return execChecked(ts, args[1:]) == 0 && wanted.MatchString(ts.ReadFile("stdout"))
 			})
 			if !met {
@@ -150,23 +150,23 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		// unpack DIR NAME…
 		"unpack": unpack,
 		// last-settings DIR
-		"last-settings": lastSettings,
+		"last-settings": signLastSettings,
 		// expire DIR, renumber DIR FROM TO NODE…
-		"expire":   expire,
-		"renumber": renumber,
+		"expire":   expireCertificates,
+		"renumber": moveClusterPorts,
 		// stops CONFIG DATADIR
-		"stops": stops,
+		"stops": assertStopsCleanly,
 		// existing N
-		"existing": existing,
+		"existing": writeExistingPKI,
 		// enrolment-files
 		"enrolment-files": writeEnrolmentFiles,
 		// seal OUT PROVINCE SIGNER MAKER IDENTIFIER
 		"seal":       sealDocument,
 		"specimen":   sealSpecimen,
-		"sealed-pdf": sealedPDF,
-		"bare-ofd":   bareOFD,
+		"sealed-pdf": writeSealedPDF,
+		"bare-ofd":   writeBareOFD,
 		// strangers-files
-		"strangers-files": strangersFiles,
+		"strangers-files": writeStrangersFiles,
 		// crl OUT DIR NUMBER ARG…
 		"crl": makeCRL,
 		// setenv NAME: sets $NAME to what the last command printed.
@@ -184,7 +184,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			ts.Setenv(args[0], found[1])
 		},
 		// picture FILE TEXTFILE…: draws the codes side by side, or a blank image.
-		"picture": picture,
+		"picture": writePicture,
 		// digest LIST: sets $DIGEST to that of a national list.
 		"digest": func(ts *testscript.TestScript, _ bool, args []string) {
 			d, err := national.Read([]byte(ts.ReadFile(args[0])))
@@ -193,7 +193,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		},
 		// head FILE N OUT: writes the first N bytes of a file to another.
 		"head": func(ts *testscript.TestScript, _ bool, args []string) {
-			ts.Check(os.WriteFile(ts.MkAbs(args[2]), []byte(ts.ReadFile(args[0])[:number(ts, args[1])]), 0o600))
+			ts.Check(os.WriteFile(ts.MkAbs(args[2]), []byte(ts.ReadFile(args[0])[:parseInt(ts, args[1])]), 0o600))
 		},
 		// join OUT FILE…: writes files one after the other, each on a line of its own.
 		"join": func(ts *testscript.TestScript, _ bool, args []string) {
@@ -224,7 +224,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 	}
 }
 
-func picture(ts *testscript.TestScript, _ bool, args []string) {
+func writePicture(ts *testscript.TestScript, _ bool, args []string) {
 	desk := image.NewGray(image.Rect(0, 0, 1600, 800))
 	draw.Draw(desk, desk.Bounds(), image.White, image.Point{}, draw.Src)
 	for i, name := range args[1:] {
@@ -240,7 +240,7 @@ func picture(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), b.Bytes(), 0o600))
 }
 
-func number(ts *testscript.TestScript, s string) int {
+func parseInt(ts *testscript.TestScript, s string) int {
 	n, err := strconv.Atoi(s)
 	ts.Check(err)
 	return n
@@ -252,7 +252,7 @@ var formattingError = regexp.MustCompile(`.*%!\w?\(.*`)
 // execChecked runs a command and returns its exit code. It fails the script if the output has a
 // formatting error.
 func execChecked(ts *testscript.TestScript, command []string) int {
-	code := exitOf(ts.Exec(command[0], command[1:]...))
+	code := exitCodeOf(ts.Exec(command[0], command[1:]...))
 	if line := formattingError.FindString(ts.ReadFile("stdout") + ts.ReadFile("stderr")); line != "" {
 		ts.Fatalf("%v prints a formatting error: %s", command, line)
 	}
@@ -260,7 +260,7 @@ func execChecked(ts *testscript.TestScript, command []string) int {
 	return code
 }
 
-func exitOf(err error) int {
+func exitCodeOf(err error) int {
 	var exit *exec.ExitError
 	switch {
 	case err == nil:
@@ -272,13 +272,13 @@ func exitOf(err error) int {
 	return -1
 }
 
-// within polls until met returns true or limit has elapsed. The pause grows, because most polls
+// waitFor polls until met returns true or limit has elapsed. The pause grows, because most polls
 // start a process, which costs about 50 ms of CPU time: at a fixed short pause, the scripts that
 // wait would take the cores from the nodes that they wait for.
 //
 // HUTONG_SCRIPT_WAIT shortens the limit, so that the author of a script need not wait minutes for a
 // failure.
-func within(limit time.Duration, met func() bool) bool {
+func waitFor(limit time.Duration, met func() bool) bool {
 	if d, err := time.ParseDuration(os.Getenv("HUTONG_SCRIPT_WAIT")); err == nil {
 		limit = min(limit, d)
 	}

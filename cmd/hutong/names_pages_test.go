@@ -24,7 +24,7 @@ import (
 func TestPagesNameWhatExists(t *testing.T) {
 	known, pages := readNames(t)
 	for name, page := range pages {
-		for _, fault := range known.faults(page) {
+		for _, fault := range known.findUnknownNames(page) {
 			t.Errorf("%s: %s", name, fault)
 		}
 	}
@@ -46,14 +46,14 @@ func TestPagesNameWhatExists(t *testing.T) {
 		"`credential-misplaced`": 1,
 		"`hutong_nothing_total`": 1,
 	} {
-		if got := known.faults(text); len(got) != want {
-			t.Errorf("faults(%q) = %q, want %d", text, got, want)
+		if got := known.findUnknownNames(text); len(got) != want {
+			t.Errorf("findUnknownNames(%q) = %q, want %d", text, got, want)
 		}
 	}
 }
 
-// names has what the product defines. Comments and tests define nothing.
-type names struct {
+// knownNames has what the product defines. Comments and tests define nothing.
+type knownNames struct {
 	// Go's identifiers and short strings, the names in its tags, file names, and the words of other
 	// source files
 	words map[string]bool
@@ -78,8 +78,8 @@ var (
 		`\.(go|js|json|md|pem|yaml|yml|txt|csv|log|tar|token|secret|profile|url|sql|sh|py|xml|html|backup|ofd|pdf|passphrase|csr|sock)$`)
 )
 
-func readNames(t *testing.T) (known names, pages map[string]string) {
-	known = names{words: map[string]bool{}}
+func readNames(t *testing.T) (known knownNames, pages map[string]string) {
+	known = knownNames{words: map[string]bool{}}
 	pages = map[string]string{}
 	for _, c := range allCommands(newRootCommand()) {
 		c.InitDefaultHelpFlag()
@@ -118,7 +118,7 @@ func readNames(t *testing.T) (known names, pages map[string]string) {
 	return known, pages
 }
 
-func (n *names) addWords(text string) {
+func (n *knownNames) addWords(text string) {
 	for _, word := range sourceWord.FindAllString(text, -1) {
 		n.words[word] = true
 	}
@@ -126,7 +126,7 @@ func (n *names) addWords(text string) {
 
 // addAPI adds the routes of an OpenAPI document, which also has those that the code puts together
 // from constants.
-func (n *names) addAPI(t *testing.T, text []byte) {
+func (n *knownNames) addAPI(t *testing.T, text []byte) {
 	var api struct{ Paths map[string]map[string]any }
 	if err := json.Unmarshal(text, &api); err != nil {
 		t.Fatal(err)
@@ -140,7 +140,7 @@ func (n *names) addAPI(t *testing.T, text []byte) {
 }
 
 // addGo adds a Go file. With hasFlags, a string may also be the name of a flag.
-func (n *names) addGo(text []byte, hasFlags bool) {
+func (n *knownNames) addGo(text []byte, hasFlags bool) {
 	var s scanner.Scanner
 	s.Init(token.NewFileSet().AddFile("", -1, len(text)), text, nil, 0)
 	for _, kind, literal := s.Scan(); kind != token.EOF; _, kind, literal = s.Scan() {
@@ -160,8 +160,8 @@ func (n *names) addGo(text []byte, hasFlags bool) {
 // the federation's counters.
 const metricPrefix = "hutong_federation_"
 
-// faults describes the names in a page that the product is missing.
-func (n *names) faults(page string) (faults []string) {
+// findUnknownNames describes the names in a page that the product does not define.
+func (n *knownNames) findUnknownNames(page string) (faults []string) {
 	for _, m := range routeName.FindAllStringSubmatch(strings.ReplaceAll(page, domainPrefix, ""), -1) {
 		if !slices.ContainsFunc(n.routes, func(route string) bool { return servesRoute(route, m[1], m[2]) }) {
 			faults = append(faults, "there is no route "+m[0])

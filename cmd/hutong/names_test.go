@@ -31,12 +31,12 @@ func TestTextsNameWhatExists(t *testing.T) {
 			return err
 		case entry.IsDir() && path != "." && (entry.Name()[0] == '.' || slices.Contains(exemptDirs, entry.Name())):
 			return fs.SkipDir
-		case !entry.Type().IsRegular() || !readByUsers(path):
+		case !entry.Type().IsRegular() || !isReadByUsers(path):
 			return nil
 		}
 
 		text, err := fs.ReadFile(repository, path)
-		mentions += eachWrongName(root, string(text), func(line int, fault string) {
+		mentions += reportWrongNames(root, string(text), func(line int, fault string) {
 			t.Errorf("%s:%d: %s", path, line, fault)
 		})
 
@@ -49,7 +49,7 @@ func TestTextsNameWhatExists(t *testing.T) {
 
 var exemptDirs = []string{"decisions", "testdata", "node_modules"}
 
-func readByUsers(path string) bool {
+func isReadByUsers(path string) bool {
 	top, _, _ := strings.Cut(path, "/")
 	switch extension := filepath.Ext(path); {
 	case strings.HasSuffix(path, "_test.go"), strings.HasPrefix(filepath.Base(path), "CHANGELOG"):
@@ -71,9 +71,9 @@ var (
 	flagWord     = regexp.MustCompile(`^[\[(]?--([a-z][a-z0-9-]*)`)
 )
 
-// eachWrongName reports the command lines in text that name no command or flag of root, and returns
+// reportWrongNames reports the command lines in text that name no command or flag of root, and returns
 // the number of all.
-func eachWrongName(root *cobra.Command, text string, report func(line int, fault string)) (mentions int) {
+func reportWrongNames(root *cobra.Command, text string, report func(line int, fault string)) (mentions int) {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		for _, at := range mention.FindAllStringIndex(line, -1) {
@@ -99,7 +99,8 @@ func eachWrongName(root *cobra.Command, text string, report func(line int, fault
 			}
 
 			mentions++
-			fault := wrongName(root, words, strings.HasSuffix(before, "`") || strings.TrimLeft(before, " \t$") == "")
+			isCode := strings.HasSuffix(before, "`") || strings.TrimLeft(before, " \t$") == ""
+			fault := findWrongName(root, words, isCode)
 			if fault != "" {
 				report(i+1, fault)
 			}
@@ -117,9 +118,9 @@ func subcommand(c *cobra.Command, name string) *cobra.Command {
 	return nil
 }
 
-// wrongName describes the first of words that c is missing, or returns "". Unless they are code, a
+// findWrongName describes the first of words that c is missing, or returns "". Unless they are code, a
 // sentence may continue after the command.
-func wrongName(c *cobra.Command, words []string, code bool) string {
+func findWrongName(c *cobra.Command, words []string, code bool) string {
 	if words[0] == "help" || words[0] == "completion" { // cobra adds them when it runs
 		return ""
 	}
@@ -176,7 +177,7 @@ func TestWrongNamesAreFound(t *testing.T) {
 		"ExecStart=/usr/bin/hutong node run --mend x":    "1: hutong node run has no flag --mend",
 	} {
 		got := ""
-		eachWrongName(newRootCommand(), text, func(line int, fault string) { got += fmt.Sprint(line, ": ", fault) })
+		reportWrongNames(newRootCommand(), text, func(line int, fault string) { got += fmt.Sprint(line, ": ", fault) })
 		if got != want {
 			t.Errorf("in %q: found %q, want %q", text, got, want)
 		}

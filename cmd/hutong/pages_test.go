@@ -40,7 +40,7 @@ func TestPages(t *testing.T) {
 
 	t.Run("README", func(t *testing.T) {
 		t.Parallel()
-		playPage(t, withSetup(section(t, "../../README.md", "Verifying a credential")), english)
+		playPage(t, expandSetup(readSection(t, "../../README.md", "Verifying a credential")), setUpMinimalScript)
 	})
 
 	for _, file := range files {
@@ -51,13 +51,13 @@ func TestPages(t *testing.T) {
 
 		t.Run(filepath.Base(filepath.Dir(file))+"/"+filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
-			playPage(t, withSetup(page), withExistingRoot)
+			playPage(t, expandSetup(page), setUpWithExistingRoot)
 		})
 	}
 }
 
-// section returns the part of a page under a heading.
-func section(t *testing.T, page, heading string) string {
+// readSection returns the part of a page under a heading.
+func readSection(t *testing.T, page, heading string) string {
 	t.Helper()
 	_, text, found := strings.Cut(string(trusttest.Must(os.ReadFile(page))), "\n## "+heading)
 	text, _, _ = strings.Cut(text, "\n## ")
@@ -73,22 +73,19 @@ var (
 	hiddenLine = regexp.MustCompile(`(?m)^<!-- test: (.*) -->$`)
 )
 
-// withSetup expands the comments by which a page gets into the situation that it describes: a file
+// expandSetup expands the comments by which a page gets into the situation that it describes: a file
 // of testdata/pages/setup, or one command.
-func withSetup(page string) string {
+func expandSetup(page string) string {
 	page = setupNote.ReplaceAllStringFunc(page, func(note string) string {
-		return withSetup(
-			string(
-				trusttest.Must(os.ReadFile("testdata/pages/setup/" + setupNote.FindStringSubmatch(note)[1] + ".txt")),
-			),
-		)
+		file := "testdata/pages/setup/" + setupNote.FindStringSubmatch(note)[1] + ".txt"
+		return expandSetup(string(trusttest.Must(os.ReadFile(file))))
 	})
 
 	return hiddenLine.ReplaceAllString(page, "```sh\n$1\n```")
 }
 
-// withExistingRoot puts root.pem into the working directory, as the state would publish it.
-func withExistingRoot(env *testscript.Env) error {
+// setUpWithExistingRoot puts root.pem into the working directory, as the state would publish it.
+func setUpWithExistingRoot(env *testscript.Env) error {
 	now := trust.TimeOf(time.Now())
 	root := trusttest.Must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: "ROOTCA",
@@ -97,12 +94,12 @@ func withExistingRoot(env *testscript.Env) error {
 		NotBefore:  now.Add(-time.Hour),
 		NotAfter:   now.Add(certs.MaxValidity / 2),
 	}, trusttest.Must(sm2sig.Generate(rand.Reader))))
-	return errors.Join(keydir.WriteCertificate(filepath.Join(env.WorkDir, "root.pem"), root), english(env))
+	return errors.Join(keydir.WriteCertificate(filepath.Join(env.WorkDir, "root.pem"), root), setUpMinimalScript(env))
 }
 
 // playPage runs the commands of a page on free ports, and compares their output with the page's.
 func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
-	script, shown, err := scriptOf(onFreePorts(t, page))
+	script, shown, err := pageToScript(withFreePorts(t, page))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,36 +114,36 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 	}
 
 	commands := scriptCommands()
-	commands["outside"] = new(outside).run
-	var again []string // the last command, if it only reads from a node
+	commands["outside"] = new(outsideWorld).run
+	var retryArgs []string // the last command, if it only reads from a node
 	eventually := commands["eventually"]
 	code := commands["code"]
 	commands["eventually"] = func(ts *testscript.TestScript, neg bool, args []string) {
-		again = args
+		retryArgs = args
 		eventually(ts, neg, args)
 	}
 
 	commands["code"] = func(ts *testscript.TestScript, neg bool, args []string) {
-		again = nil
+		retryArgs = nil
 		code(ts, neg, args)
 	}
 
 	commands["shows"] = func(ts *testscript.TestScript, neg bool, args []string) {
-		want := shown[number(ts, args[0])]
+		want := shown[parseInt(ts, args[0])]
 		printed := func() string { return ts.ReadFile("stdout") + ts.ReadFile("stderr") }
-		met := within(3*time.Minute, func() bool {
-			if matches(want, printed()) || again == nil {
+		met := waitFor(3*time.Minute, func() bool {
+			if matchesOutput(want, printed()) || retryArgs == nil {
 				return true
 			}
 
-			eventually(ts, neg, again)
+			eventually(ts, neg, retryArgs)
 			return false
 		})
-		if got := printed(); !met || !matches(want, got) {
+		if got := printed(); !met || !matchesOutput(want, got) {
 			ts.Fatalf("the page shows\n%s\nthe command printed\n%s", want, got)
 		}
 
-		pattern := patternOf(want)
+		pattern := outputPattern(want)
 		for i, value := range pattern.FindStringSubmatch(printed()) {
 			if name := pattern.SubexpNames()[i]; name != "" {
 				ts.Setenv(name, value)
@@ -154,7 +151,7 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 		}
 	}
 
-	testscript.RunT(atOnce{t}, testscript.Params{
+	testscript.RunT(sequentialT{t}, testscript.Params{
 		Files:               []string{file},
 		RequireExplicitExec: true,
 		Cmds:                commands,
@@ -163,23 +160,24 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 }
 
 var (
-	pageBlock  = regexp.MustCompile("(?ms)^```([\\w ./-]*)\n(.*?)^```$|^<!-- then: (\\w+) -->$")
-	exitNote   = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
-	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
-	background = regexp.MustCompile(`^(hutong .*) &$`)
-	readOnly   = regexp.MustCompile(
+	pageBlock         = regexp.MustCompile("(?ms)^```([\\w ./-]*)\n(.*?)^```$|^<!-- then: (\\w+) -->$")
+	exitNote          = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
+	redirectedCommand = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
+	background        = regexp.MustCompile(`^(hutong .*) &$`)
+	readOnlyCommand   = regexp.MustCompile(
 		`^hutong (verify|status|doctor|national (types --node|status|show)|issuer uses)( |$)`)
-	onFiles    = regexp.MustCompile(`^(cat|cd|cp|cp -r|mkdir|mv|rm)( (\.\./)*[\w.][\w./-]*)+$`)
-	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
-	variable   = regexp.MustCompile(`\$[A-Z_]+`)
-	pagePort   = regexp.MustCompile(`\b(7[13579]00|8[13579]0[1-3])\b`)
-	captured   = regexp.MustCompile(`^export (\w+)=\$\((hutong .*)\)$`)
+	fileCommand     = regexp.MustCompile(`^(cat|cd|cp|cp -r|mkdir|mv|rm)( (\.\./)*[\w.][\w./-]*)+$`)
+	assignment      = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
+	variable        = regexp.MustCompile(`\$[A-Z_]+`)
+	pagePort        = regexp.MustCompile(`\b(7[13579]00|8[13579]0[1-3])\b`)
+	capturedCommand = regexp.MustCompile(`^export (\w+)=\$\((hutong .*)\)$`)
 )
 
-// scriptOf turns the page's sh blocks into a test script, and returns the text blocks that show their
-// output. A command in a form that it does not know is an error, so that no such block goes untested. A
-// block with a file name after its language becomes that file. Other blocks only illustrate.
-func scriptOf(page string) (script string, shown []string, err error) {
+// pageToScript turns the page's sh blocks into a test script, and returns the text blocks that show
+// their output. A command in a form that it does not know is an error, so that no such block goes
+// untested. A block with a file name after its language becomes that file. Other blocks only
+// illustrate.
+func pageToScript(page string) (script string, shown []string, err error) {
 	var b, files strings.Builder
 	var jobs []bool // of the background: whether each still runs
 	for _, block := range pageBlock.FindAllStringSubmatch(page, -1) {
@@ -191,7 +189,7 @@ func scriptOf(page string) (script string, shown []string, err error) {
 			shown = append(shown, text)
 		case "sh":
 			for line := range strings.Lines(text) {
-				if err := scriptLine(&b, strings.TrimSpace(line), &jobs); err != nil {
+				if err := writeScriptLine(&b, strings.TrimSpace(line), &jobs); err != nil {
 					return "", nil, err
 				}
 			}
@@ -212,10 +210,10 @@ func scriptOf(page string) (script string, shown []string, err error) {
 	return b.String() + "wait\n" + files.String(), shown, nil
 }
 
-// private is the line after which > writes files that only their owner can read.
-const private = "umask 077"
+// umaskLine is the line after which > writes files that only their owner can read.
+const umaskLine = "umask 077"
 
-func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
+func writeScriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 	code := "0"
 	if m := exitNote.FindStringSubmatch(line); m != nil {
 		line = m[1]
@@ -227,7 +225,7 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 		return nil
 	}
 
-	if m := captured.FindStringSubmatch(line); m != nil {
+	if m := capturedCommand.FindStringSubmatch(line); m != nil {
 		fmt.Fprintf(b, "exec %s\nsetenv %s\n", m[2], m[1])
 		return nil
 	}
@@ -246,16 +244,16 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 		}
 	}
 
-	if m := intoFile.FindStringSubmatch(line); m != nil {
+	if m := redirectedCommand.FindStringSubmatch(line); m != nil {
 		fmt.Fprintf(b, "exec %s\ncp stdout %s\n", m[1], m[2])
-		if strings.Contains(b.String(), "# "+private) {
+		if strings.Contains(b.String(), "# "+umaskLine) {
 			fmt.Fprintf(b, "chmod 600 %s\n", m[2])
 		}
 
 		return nil
 	}
 
-	if line == private {
+	if line == umaskLine {
 		fmt.Fprintf(b, "# %s\n", line)
 		return nil
 	}
@@ -275,18 +273,18 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 		return nil
 	}
 
-	if dir, found := strings.CutPrefix(line, "cd "); found && onFiles.MatchString(line) {
+	if dir, found := strings.CutPrefix(line, "cd "); found && fileCommand.MatchString(line) {
 		fmt.Fprintf(b, "cd %s\n", dir)
 		return nil
 	}
 
 	plain := variable.ReplaceAllString(line, "")
-	if !onFiles.MatchString(line) &&
+	if !fileCommand.MatchString(line) &&
 		(!strings.HasPrefix(line, "hutong ") || strings.ContainsAny(plain, "$&|;<>\"\\`")) {
 		return fmt.Errorf("the page has the command %q, which this test cannot run", line)
 	}
 
-	if readOnly.MatchString(line) {
+	if readOnlyCommand.MatchString(line) {
 		// Changes from another province take a moment to arrive.
 		fmt.Fprintf(b, "eventually %s %s\n", code, line)
 		return nil
@@ -296,15 +294,15 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 	return nil
 }
 
-// matches reports whether the lines that the page shows are those printed. In a line, … stands for
-// anything; alone on a line, for any number of lines. A command may print more after the last line
-// shown, and before the first.
-func matches(shown, printed string) bool { return patternOf(shown).MatchString(printed) }
+// matchesOutput reports whether the lines that the page shows are those printed. In a line, …
+// stands for anything; alone on a line, for any number of lines. A command may print more after the
+// last line shown, and before the first.
+func matchesOutput(shown, printed string) bool { return outputPattern(shown).MatchString(printed) }
 
 // shownVariable matches a quoted $NAME, which stands for a digest or key id that later commands use.
 var shownVariable = regexp.MustCompile(`\\\$([A-Z_]+)`)
 
-func patternOf(shown string) *regexp.Regexp {
+func outputPattern(shown string) *regexp.Regexp {
 	var pattern strings.Builder
 	pattern.WriteString(`(?m)^`)
 	for line := range strings.Lines(shown) {
@@ -324,37 +322,46 @@ func patternOf(shown string) *regexp.Regexp {
 	return regexp.MustCompile(pattern.String())
 }
 
-// onFreePorts replaces the page's ports by free ones.
-func onFreePorts(t *testing.T, text string) string {
+// withFreePorts replaces the page's ports by free ones.
+func withFreePorts(t *testing.T, text string) string {
 	t.Helper()
 	bases := map[int]int{} // by the page's base port
 	return pagePort.ReplaceAllStringFunc(text, func(digits string) string {
 		port, _ := strconv.Atoi(digits)
 		base := 7000 + port%1000/100*100
 		if bases[base] == 0 {
-			bases[base] = freeBase(t.Fatalf, 3)
+			bases[base] = freeBasePort(t.Fatalf, 3)
 		}
 
 		return strconv.Itoa(port - base + bases[base])
 	})
 }
 
+// This tests the helpers of TestPages, which turn a page into a script and compare its output.
 func TestPageIsRead(t *testing.T) {
 	page := "x\n```sh\nexport A='b c'\nhutong verify f --node u # exit code 1\n```\n```text\nINVALID …\n…\n  8 status\n```\n"
-	script, shown, err := scriptOf(page)
+	script, shown, err := pageToScript(page)
 	want := "env 'A=b c'\neventually 1 hutong verify f --node u\nshows 0\nwait\n"
-	if err != nil || script != want || len(shown) != 1 {
-		t.Errorf("scriptOf() = %q, %q, %v, want %q", script, shown, err, want)
+	if err != nil {
+		t.Fatalf("pageToScript(): %v", err)
+	}
+
+	if script != want {
+		t.Errorf("pageToScript(): script = %q, want %q", script, want)
+	}
+
+	if len(shown) != 1 {
+		t.Fatalf("pageToScript(): len(shown) = %v, want 1", len(shown))
 	}
 
 	for _, bad := range []string{"```sh\nrm -rf x\n```\n", "```sh\nhutong a | b\n```\n"} {
-		if _, _, err := scriptOf(bad); err == nil {
-			t.Errorf("scriptOf(%q) = nil, want an error", bad)
+		if _, _, err := pageToScript(bad); err == nil {
+			t.Errorf("pageToScript(%q) = nil, want an error", bad)
 		}
 	}
 
-	if !matches(shown[0], "INVALID 无效\n  a\n  b\n  8 status\nmore\n") {
-		t.Error("matches() = false for what the page shows")
+	if !matchesOutput(shown[0], "INVALID 无效\n  a\n  b\n  8 status\nmore\n") {
+		t.Error("matchesOutput() = false for what the page shows")
 	}
 
 	for _, printed := range []string{
@@ -363,12 +370,12 @@ func TestPageIsRead(t *testing.T) {
 		"INVALID 无效\n  8 status failed\n",
 		"",
 	} {
-		if matches(shown[0], printed) {
-			t.Errorf("matches(%q, %q) = true, want false", shown[0], printed)
+		if matchesOutput(shown[0], printed) {
+			t.Errorf("matchesOutput(%q, %q) = true, want false", shown[0], printed)
 		}
 	}
 
-	if within(time.Millisecond, func() bool { return false }) {
-		t.Error("within() = true for what never happens")
+	if waitFor(time.Millisecond, func() bool { return false }) {
+		t.Error("waitFor() = true for what never happens")
 	}
 }

@@ -35,11 +35,11 @@ func TestPDFPage(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
 	for name, content := range pdfSamples(t) {
-		s.put("workstation", name, content)
+		s.writeFile("workstation", name, content)
 	}
 
 	s.steps = map[string]func(string){
-		"running": s.awaitNodes,
+		"running": s.waitForNodes,
 		"consent": func(string) {
 			s.editRows("anchors.csv", func(cell func(string) *string) {
 				*cell("consent") = "yes"
@@ -63,7 +63,7 @@ func TestPDFPage(t *testing.T) {
 		},
 	}
 
-	s.play("", section(t, firstDayPage, "1. "))
+	s.play("", readSection(t, firstDayPage, "1. "))
 	s.play("workstation", string(trusttest.Must(os.ReadFile(filesPage))))
 }
 
@@ -79,7 +79,7 @@ func pdfSamples(t *testing.T) map[string][]byte {
 		return by.Issue(t, template)
 	}
 
-	signed := func(line string, s pdftest.SignatureSpec) []byte {
+	signedPDF := func(line string, s pdftest.SignatureSpec) []byte {
 		s.Value.Time = now - trusttest.Day
 		return pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{line}}), s).Data
 	}
@@ -105,7 +105,7 @@ func pdfSamples(t *testing.T) map[string][]byte {
 	ca := issue(root, certs.Template{CommonName: "Test Licensed CA", IsCA: true})
 	bureau := issue(ca, certs.Template{CommonName: "示例第1局", OrganizationCode: bureauCode})
 	maker := issue(ownCA, certs.Template{CommonName: "示例制章系统"})
-	office := func(code string) ofdtest.Identity {
+	newOffice := func(code string) ofdtest.Identity {
 		return issue(ownCA, certs.Template{
 			CommonName:   "110000ZJ000001",
 			Organization: code + "国家知识产权局",
@@ -123,13 +123,13 @@ func pdfSamples(t *testing.T) map[string][]byte {
 	return map[string][]byte{
 		"root.pem":   pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate.Raw}),
 		"cas/ca.cer": ca.Certificate.Raw,
-		"licences/permit.pdf": signed("permit", sealedBy(bureau, issue(ca, certs.Template{
+		"licences/permit.pdf": signedPDF("permit", sealedBy(bureau, issue(ca, certs.Template{
 			CommonName: "示例电子印章系统",
 		}))),
 		"central/university/transcript.pdf": transcript.Data,
-		"central/patents/2026.pdf":          signed("patent", sealedBy(office(officeCode), maker)),
-		"central/patents/2023.pdf":          signed("patent of 2023", sealedBy(office(companyCode), maker)),
-		"central/copyright/software.pdf": signed("copyright",
+		"central/patents/2026.pdf":          signedPDF("patent", sealedBy(newOffice(officeCode), maker)),
+		"central/patents/2023.pdf":          signedPDF("patent of 2023", sealedBy(newOffice(companyCode), maker)),
+		"central/copyright/software.pdf": signedPDF("copyright",
 			pdftest.SignatureSpec{Value: ofdtest.Value{Signer: centre}}),
 	}
 }
@@ -144,5 +144,5 @@ func (s *stage) editRows(file string, edit func(cell func(column string) *string
 
 	var saved bytes.Buffer
 	s.must(csv.NewWriter(&saved).WriteAll(rows))
-	s.put("workstation", file, saved.Bytes())
+	s.writeFile("workstation", file, saved.Bytes())
 }

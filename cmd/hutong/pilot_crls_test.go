@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
@@ -37,7 +38,7 @@ type closedNetworkCA struct {
 func (ca *closedNetworkCA) serve(response []byte) { ca.response.Store(&response) }
 
 func (p *pilotTest) startClosedNetworkCA(pki *pkitest.PKI, licence pkitest.Licence) *closedNetworkCA {
-	p.put("clerk", "other-licence.ofd", pki.Seal(licence).Zip(p.T))
+	p.writeFile("clerk", "other-licence.ofd", pki.Seal(licence).Zip(p.T))
 	ca := &closedNetworkCA{pki: pki, signer: licence.Signer, licenceFile: p.path("clerk", "other-licence.ofd")}
 	ca.identifier = pki.Identifier(licence)
 	ca.serve(pki.CRL(0))
@@ -54,29 +55,31 @@ func (p *pilotTest) startClosedNetworkCA(pki *pkitest.PKI, licence pkitest.Licen
 
 // checkWithoutRoute checks both choices of an operator whose node cannot reach the CA.
 func (p *pilotTest) checkWithoutRoute() {
-	p.awaitVerdict(p.ca.licenceFile, 0, "  crl-not-checked: …\n")
+	p.waitForVerdict(p.ca.licenceFile, cli.ExitOK, "  crl-not-checked: …\n")
 	p.assertDoctorWarnsAboutCRLs(true)
 
 	// With the addresses, the node does not fall back to skipping the check.
-	p.line("workstation", "hutong province set crls", "")
-	p.line("workstation", "hutong province publish", "")
-	p.expect(p.person("workstation"), "hutong cluster fetch-crls", 3, "…connection refused\n")
-	p.awaitVerdict(p.ca.licenceFile, 2, "  crl-unavailable: …\n")
+	p.runLine("workstation", "hutong province set crls", anyOutput)
+	p.runLine("workstation", "hutong province publish", anyOutput)
+	p.runAndExpect(p.person("workstation"), "hutong cluster fetch-crls", cli.ExitCouldNotRun,
+		"…connection refused\n")
+	p.waitForVerdict(p.ca.licenceFile, cli.ExitIndeterminate, "  crl-unavailable: …\n")
 
-	p.line("workstation", "hutong province set crls --off", "Anchors whose CRL addresses were dropped: 4\n")
-	p.line("workstation", "hutong province publish", "")
-	p.awaitVerdict(p.ca.licenceFile, 0, "  crl-not-checked: …\n")
+	p.runLine("workstation", "hutong province set crls --off", "Anchors whose CRL addresses were dropped: 4\n")
+	p.runLine("workstation", "hutong province publish", anyOutput)
+	p.waitForVerdict(p.ca.licenceFile, cli.ExitOK, "  crl-not-checked: …\n")
 }
 
 // configureProxy adds the page's settings and the password to the key directory.
 func (p *pilotTest) configureProxy(settings string) {
 	settings = strings.Replace(settings, "proxy.example:3128", p.ca.proxy.Address, 1)
 	oldSettings := trusttest.Must(os.ReadFile(p.path("workstation", "settings.yaml")))
-	p.put("workstation", "settings.yaml", append(oldSettings, settings...))
-	p.expect(p.person("workstation"), "hutong province pack", 3, "…the password is missing…\n")
+	p.writeFile("workstation", "settings.yaml", append(oldSettings, settings...))
+	p.runAndExpect(p.person("workstation"), "hutong province pack", cli.ExitCouldNotRun,
+		"…the password is missing…\n")
 
-	p.put("workstation", config.CRLProxySecretFile, asOnWindows(proxyPassword+"\n"))
-	p.stop(p.person("machine 1")) // the stage starts the node again after installing the bundle
+	p.writeFile("workstation", config.CRLProxySecretFile, asOnWindows(proxyPassword+"\n"))
+	p.stopJob(p.person("machine 1")) // the stage starts the node again after installing the bundle
 }
 
 // checkCRLsThroughProxy checks that an error page keeps the last good CRL, and that the CA's
@@ -85,15 +88,16 @@ func (p *pilotTest) checkCRLsThroughProxy() {
 	p.assertDoctorWarnsAboutCRLs(false)
 
 	p.ca.serve([]byte("<html>Access denied</html>"))
-	p.expect(p.person("workstation"), "hutong cluster fetch-crls", 3, "…the proxy returned a web page…\n")
-	verdict := p.expect(p.person("clerk"), "hutong verify "+p.ca.licenceFile, 0, "VALID\n")
+	p.runAndExpect(p.person("workstation"), "hutong cluster fetch-crls", cli.ExitCouldNotRun,
+		"…the proxy returned a web page…\n")
+	verdict := p.runAndExpect(p.person("clerk"), "hutong verify "+p.ca.licenceFile, cli.ExitOK, "VALID\n")
 	if strings.Contains(verdict, "crl-") {
 		p.Errorf("the verdict does not use the last good CRL:\n%s", verdict)
 	}
 
 	p.ca.serve(p.ca.pki.CRL(0, p.ca.signer))
-	p.line("workstation", "hutong cluster fetch-crls", "")
-	p.awaitVerdict(p.ca.licenceFile, 1, "  signer-revoked: …\n")
+	p.runLine("workstation", "hutong cluster fetch-crls", anyOutput)
+	p.waitForVerdict(p.ca.licenceFile, cli.ExitRefused, "  signer-revoked: …\n")
 	p.assertProxyPasswordIsSecret()
 }
 

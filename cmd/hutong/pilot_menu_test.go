@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
@@ -36,7 +37,8 @@ func TestPilotMenuKeepsAnswers(t *testing.T) {
 		}
 
 		signature := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: unknownCA.Issue(t, template), Time: now}}
-		s.put("workstation", fmt.Sprintf("samples/%d.pdf", number), pdftest.Seal(t, pdftest.Document(), signature).Data)
+		sample := pdftest.Seal(t, pdftest.Document(), signature)
+		s.writeFile("workstation", fmt.Sprintf("samples/%d.pdf", number), sample.Data)
 		numbers = append(numbers, strconv.Itoa(number))
 	}
 
@@ -54,7 +56,7 @@ func TestPilotMenuKeepsAnswers(t *testing.T) {
 		strings.Join(numbers[:47], " "),
 		"",
 	}
-	out := s.expect(s.person("workstation"), "hutong pilot 310000 samples", 0, "")
+	out := s.runAndExpect(s.person("workstation"), "hutong pilot 310000 samples", cli.ExitOK, anyOutput)
 	out = strings.Join(strings.Fields(out), " ")
 	for _, want := range []string{
 		"national list: 63 of 64 Which signers",

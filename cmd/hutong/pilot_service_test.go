@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -18,11 +19,11 @@ import (
 func (p *pilotTest) runConnectorService() {
 	authority := p.person("authority")
 	p.waitForServiceStatus(p.startConnectorUnit("lost-state"), "up to date")
-	p.stop(authority)
+	p.stopJob(authority)
 
 	systemd := p.startConnectorUnit("state")
 	confirmCommand := p.waitForServiceStatus(systemd, "WAITING FOR CONFIRMATION: .*`(.*)`")[1]
-	p.expect(authority, confirmCommand, 0, "")
+	p.runAndExpect(authority, confirmCommand, cli.ExitOK, anyOutput)
 	p.waitForServiceStatus(systemd, "up to date")
 }
 
@@ -38,7 +39,7 @@ func (p *pilotTest) startConnectorUnit(stateDir string) net.PacketConn {
 	p.Cleanup(func() { systemd.Close() })
 
 	replacer := strings.NewReplacer("/usr/bin/", "", "/var/lib/hutong-sync", stateDir, "$OPTIONS", "")
-	p.start(p.person("authority"), replacer.Replace(unit["Service.ExecStart"][0]), "NOTIFY_SOCKET="+socket)
+	p.startJob(p.person("authority"), replacer.Replace(unit["Service.ExecStart"][0]), "NOTIFY_SOCKET="+socket)
 	return systemd
 }
 

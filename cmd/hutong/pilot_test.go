@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
@@ -58,23 +59,23 @@ func TestPilotPage(t *testing.T) {
 	p.steps = map[string]func(string){
 		"browsers": func(string) { p.affirmAndRevoke() },
 		"service":  func(string) { p.runConnectorService() },
-		"table":    func(string) { p.awaitVerdict(p.licenceFile, 0, "VALID\n") },
+		"table":    func(string) { p.waitForVerdict(p.licenceFile, cli.ExitOK, "VALID\n") },
 		"sql": func(statement string) {
 			p.must(p.database.Exec(t.Context(), statement))
-			p.awaitVerdict(p.licenceFile, 1, "  credential-revoked: …\n")
+			p.waitForVerdict(p.licenceFile, cli.ExitRefused, "  credential-revoked: …\n")
 		},
 		"unreachable": func(string) { p.checkWithoutRoute() },
 		"yaml":        p.configureProxy,
 		"crls":        func(string) { p.checkCRLsThroughProxy() },
 		"restart": func(string) {
-			p.stop(p.person("machine 1"))
+			p.stopJob(p.person("machine 1"))
 			p.startService(p.person("machine 1"))
-			p.awaitVerdict(p.permitFile, 1, "  credential-revoked: …\n")
+			p.waitForVerdict(p.permitFile, cli.ExitRefused, "  credential-revoked: …\n")
 		},
 		"request": func(string) {
 			p.play("Zhejiang", "```sh\nhutong province init 330000 --host 10.33.0.1 --allow 10.33.0.0/16\n```")
 		},
-		"joined": func(string) { p.checkGrownFederation() },
+		"joined": func(string) { p.assertFederationHasGrown() },
 	}
 
 	// On the stage, a machine's directory stands for /etc/hutong, so the node cannot share the operator's.
@@ -94,16 +95,16 @@ func newPilotTest(t *testing.T, query string) *pilotTest {
 	signature := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: health.Identity, Time: signedAt}}
 	secondSignature := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: secondKey.Identity, Time: signedAt}}
 	permit := pdftest.Seal(t, pdftest.Seal(t, pdftest.Document(), signature), secondSignature)
-	p.put("workstation", "root.pem", trusttest.Must(os.ReadFile(pki.Root.CertificateFile)))
-	p.put("workstation", "samples/ca.cer", pki.CA.Certificate.Raw)
-	p.put("workstation", "samples/licence.ofd", pki.Seal(licence).Zip(t))
-	p.put("workstation", "samples/permit.pdf", permit.Data)
-	p.licenceFile = p.newest["samples/licence.ofd"]
-	p.permitFile = p.newest["samples/permit.pdf"]
+	p.writeFile("workstation", "root.pem", trusttest.Must(os.ReadFile(pki.Root.CertificateFile)))
+	p.writeFile("workstation", "samples/ca.cer", pki.CA.Certificate.Raw)
+	p.writeFile("workstation", "samples/licence.ofd", pki.Seal(licence).Zip(t))
+	p.writeFile("workstation", "samples/permit.pdf", permit.Data)
+	p.licenceFile = p.sharedFiles["samples/licence.ofd"]
+	p.permitFile = p.sharedFiles["samples/permit.pdf"]
 	p.healthCode = pki.CreditCode("11", 1)
 
-	p.put("authority", "database.url", []byte(p.database.Address))
-	p.put("authority", "licences.sql", []byte(query))
+	p.writeFile("authority", "database.url", []byte(p.database.Address))
+	p.writeFile("authority", "licences.sql", []byte(query))
 	p.must(p.database.Exec(t.Context(), fmt.Sprintf(
 		"CREATE TABLE licences (id int, zzbs text, zt text, jzrq text, gxsj timestamptz);"+
 			"INSERT INTO licences VALUES (1, '%s', '正常', '长期', now() - INTERVAL '30' DAY);"+
@@ -112,25 +113,26 @@ func newPilotTest(t *testing.T, query string) *pilotTest {
 	return p
 }
 
-func (p *pilotTest) awaitVerdict(file string, exitCode int, shown string) {
+func (p *pilotTest) waitForVerdict(file string, exitCode int, shown string) {
 	p.Helper()
-	p.expect(p.person("clerk"), "hutong verify "+file, exitCode, shown)
+	p.runAndExpect(p.person("clerk"), "hutong verify "+file, exitCode, shown)
 }
 
 // affirmAndRevoke follows the page's steps for the clerk, the officer and the operator, each in a browser.
 func (p *pilotTest) affirmAndRevoke() {
-	p.line("clerk", "hutong use clerk.profile", "")
-	p.awaitVerdict(p.licenceFile, 2, "  status-not-reported: …\n") // the police have not connected their database
+	p.runLine("clerk", "hutong use clerk.profile", anyOutput)
+	// The police have not connected their database.
+	p.waitForVerdict(p.licenceFile, cli.ExitIndeterminate, "  status-not-reported: …\n")
 
 	console := p.addresses.Replace("https://10.31.0.1:8100/console/")
 	clerk := browsertest.Open(p.T, console)
-	checkPermit := func(result string) {
+	assertClerkSees := func(result string) {
 		clerk.Navigate(console)
 		clerk.Upload("#files", p.permitFile)
 		clerk.WaitText(".verdict .word", result)
 	}
 
-	if path := p.newest[p.healthCode+".profile"]; path != "" {
+	if path := p.sharedFiles[p.healthCode+".profile"]; path != "" {
 		p.Errorf("an authority that works only in the browser has the connector's profile %s", path)
 	}
 
@@ -144,39 +146,39 @@ func (p *pilotTest) affirmAndRevoke() {
 		officer.Eval(`document.querySelector("#confirm").click(); document.querySelector("button.final").click()`, nil)
 	}
 
-	checkPermit("无法判定")
-	officer.Upload("#signin-file", p.newest[p.healthCode+"-officer.profile"])
+	assertClerkSees("无法判定")
+	officer.Upload("#signin-file", p.sharedFiles[p.healthCode+"-officer.profile"])
 	openPermit()
 	officer.Press("确认签发")
 	officer.Fill(".date", "长期")
 	confirm()
-	p.awaitVerdict(p.permitFile, 0, "VALID\n")
-	checkPermit("有效")
+	p.waitForVerdict(p.permitFile, cli.ExitOK, "VALID\n")
+	assertClerkSees("有效")
 
 	officer.Navigate(console + "issue.html")
 	openPermit()
 	officer.Press("吊销、注销或撤销")
 	confirm()
 	officer.WaitText("h1", "已吊销")
-	checkPermit("无效")
+	assertClerkSees("无效")
 
 	operator := browsertest.Open(p.T, console+"operate.html")
 	operator.Upload("#signin-file", p.path("workstation", "hutong.profile"))
 	operator.WaitText("main", "试点期间可不处理") // the page agrees with doctor about PostgreSQL
 }
 
-// checkGrownFederation checks that the pilot has three voters, and that a second province learns of
+// assertFederationHasGrown checks that the pilot has three voters, and that a second province learns of
 // a revocation from the time when there was only one node.
-func (p *pilotTest) checkGrownFederation() {
-	p.newest["national.json"] = p.path("workstation", "national/national.json")
-	p.line("Zhejiang", "hutong province join national.json", "")
-	p.line("machine Z", "hutong node install node-1.tar", "")
-	p.line("Zhejiang", "hutong province publish", "")
-	p.line("Zhejiang", "hutong use ./hutong.profile", "")
-	p.expect(p.person("Zhejiang"), "hutong verify "+p.permitFile, 1, "  credential-revoked: …\n")
+func (p *pilotTest) assertFederationHasGrown() {
+	p.sharedFiles["national.json"] = p.path("workstation", "national/national.json")
+	p.runLine("Zhejiang", "hutong province join national.json", anyOutput)
+	p.runLine("machine Z", "hutong node install node-1.tar", anyOutput)
+	p.runLine("Zhejiang", "hutong province publish", anyOutput)
+	p.runLine("Zhejiang", "hutong use ./hutong.profile", anyOutput)
+	p.runAndExpect(p.person("Zhejiang"), "hutong verify "+p.permitFile, cli.ExitRefused, "  credential-revoked: …\n")
 
 	voter := regexp.MustCompile(`(?m)^310000-\d +(voter|leader) `)
-	if !within(3*time.Minute, func() bool {
+	if !waitFor(3*time.Minute, func() bool {
 		out, _ := p.run(p.person("workstation"), "hutong status members")
 		return len(voter.FindAllString(out, -1)) == 3
 	}) {
@@ -196,7 +198,7 @@ func BenchmarkPilot(b *testing.B) {
 	}
 
 	pilot := fmt.Sprintf("hutong pilot 310000 %s --root %s --host 127.0.0.1 --allow 127.0.0.0/8 --enrol proposed --base-port %d",
-		samples, pki.Root.CertificateFile, freeBase(b.Fatalf, 1)+1)
+		samples, pki.Root.CertificateFile, freeBasePort(b.Fatalf, 1)+1)
 	for _, c := range []struct{ name, script string }{
 		{"demo", "hutong demo " + samples},
 		{"pilot", pilot},

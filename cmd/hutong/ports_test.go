@@ -9,22 +9,22 @@ import (
 	"sync"
 )
 
-// given are the ports that freeBase has given out in this run.
-var given = struct {
+// reservedPorts are the ports that freeBasePort has given out in this run.
+var reservedPorts = struct {
 	sync.Mutex
 	ports map[int]bool
 }{ports: map[int]bool{}}
 
-// freeBase returns a base port, below the ephemeral range, with free ports for n nodes.
-func freeBase(fatal func(string, ...any), n int) int {
-	given.Lock()
-	defer given.Unlock()
+// freeBasePort returns a base port, below the ephemeral range, with free ports for n nodes.
+func freeBasePort(fatal func(string, ...any), n int) int {
+	reservedPorts.Lock()
+	defer reservedPorts.Unlock()
 
 	for range 1000 {
 		base := 10_000 + rand.IntN(8_900) // from 20,000 on they are those of freeports
-		if ports := portsOf(base, n); allFree(ports) {
+		if ports := portsOf(base, n); areAllFree(ports) {
 			for _, port := range ports {
-				given.ports[port] = true
+				reservedPorts.ports[port] = true
 			}
 
 			return base
@@ -45,10 +45,10 @@ func portsOf(base, n int) (ports []int) {
 	return ports
 }
 
-// allFree reports whether the ports are unused. The caller locks given.
-func allFree(ports []int) bool {
+// areAllFree reports whether the ports are unused. The caller locks reservedPorts.
+func areAllFree(ports []int) bool {
 	for _, port := range ports {
-		if given.ports[port] {
+		if reservedPorts.ports[port] {
 			return false
 		}
 

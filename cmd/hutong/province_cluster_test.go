@@ -41,6 +41,15 @@ const (
 	slowRequestCount = 9 // see fakeCluster.hasSlowDisk
 )
 
+// exitStepRemains is the exit code of a command that has done its part, but needs another step.
+const exitStepRemains = cli.ExitIndeterminate
+
+// The number of officers who must sign a trust list.
+const (
+	oneOfficer  = 1
+	twoOfficers = 2
+)
+
 // A fakeCluster is two nodes that share their lists and removals, and check lists as nodes do. Each
 // has its own settings. The key directory sh is in the current directory.
 type fakeCluster struct {
@@ -53,11 +62,11 @@ type fakeCluster struct {
 	lists     []*list.Document
 	removals  []api.Removal
 	nodes     [2]struct {
-		settings *settings.SignedDocument
-		down     bool
-		restart  []string
+		settings        *settings.SignedDocument
+		down            bool
+		needsRestartFor []string
 	}
-	restored trust.Time
+	restoredAt trust.Time
 	// With a slow disk, the first request for the state after new settings hangs, and the restore is
 	// cleared only after a few more requests.
 	hasSlowDisk  bool
@@ -67,9 +76,9 @@ type fakeCluster struct {
 	locksOut     bool           // the nodes refuse all settings with api.CodeLocksOut
 }
 
-// newCluster founds a province with two list keys, lists the authority police, and gives the
+// newFakeCluster founds a province with two list keys, lists the authority police, and gives the
 // environment an operator's token.
-func newCluster(t *testing.T, threshold int) *fakeCluster {
+func newFakeCluster(t *testing.T, threshold int) *fakeCluster {
 	t.Chdir(t.TempDir())
 	protector := keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 	t.Setenv(keyfile.PassphraseEnvVar, string(protector.Passphrase))
@@ -92,7 +101,7 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 		protector,
 		cli.Now(),
 	))
-	trusttest.Must(p.ImportNationalList(f.nextNational()))
+	trusttest.Must(p.ImportNationalList(f.publishNationalList()))
 	trusttest.Must(authority.Create("police", protector, p.Code, policeCode, "上海市公安局", "police"))
 	for i := range f.nodes {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -104,28 +113,35 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 	}
 
 	t.Setenv(cli.NodeVariable, strings.Join(f.urls, ","))
-	f.run(0, "anchor import --dir sh police/issuer.json --type "+licence, "a heartbeat every 15m",
+	f.mustRun("anchor import --dir sh police/issuer.json --type "+licence, "a heartbeat every 15m",
 		"hutong province publish")
-	token, _, _ := strings.Cut(f.run(0, "access add --dir sh li --operator --out -"), "\n")
+	token, _, _ := strings.Cut(f.mustRun("access add --dir sh li --operator --out -"), "\n")
 	t.Setenv(cli.TokenVariable, token)
 	return f
 }
 
-// nextNational puts the next national list in force.
-func (f *fakeCluster) nextNational() []byte {
+// publishNationalList puts the next national list in force.
+func (f *fakeCluster) publishNationalList() []byte {
 	raw := trusttest.Must(f.coordinator.SignNationalList(30))
-	f.change(func() { f.nationals = append(f.nationals, trusttest.Must(national.Read(raw))) })
+	f.withLock(func() { f.nationals = append(f.nationals, trusttest.Must(national.Read(raw))) })
 	return raw
 }
 
-func (f *fakeCluster) change(fn func()) {
+func (f *fakeCluster) withLock(fn func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fn()
 }
 
-// run runs a command of province, checks its exit code and output, and returns standard output.
-func (f *fakeCluster) run(exit int, line string, want ...string) string {
+// mustRun is runWantExit for a command that must succeed.
+func (f *fakeCluster) mustRun(line string, want ...string) string {
+	f.t.Helper()
+	return f.runWantExit(cli.ExitOK, line, want...)
+}
+
+// runWantExit runs a subcommand of `hutong province`, checks its exit code and that it prints each
+// text in want, and returns its standard output.
+func (f *fakeCluster) runWantExit(exit int, line string, want ...string) string {
 	f.t.Helper()
 	var out, errs bytes.Buffer
 	args := strings.Fields("province " + line)
@@ -138,13 +154,13 @@ func (f *fakeCluster) run(exit int, line string, want ...string) string {
 	return out.String()
 }
 
-// inForce checks the number of the list in force and the status of police in it.
-func (f *fakeCluster) inForce(number uint64, status list.Status) {
+// assertListAndPoliceStatus checks the number of the list in force and the status of police in it.
+func (f *fakeCluster) assertListAndPoliceStatus(number uint64, status list.Status) {
 	f.t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	d := f.list()
+	d := f.listInForce()
 	if d == nil {
 		f.t.Fatal("no list is in force")
 	}
@@ -156,26 +172,26 @@ func (f *fakeCluster) inForce(number uint64, status list.Status) {
 	}
 }
 
-// police returns its anchor in the list in force.
-func (f *fakeCluster) police() (a list.Anchor) {
-	f.change(func() {
-		all := f.list().Anchors
+// policeAnchor returns the anchor of police in the list in force.
+func (f *fakeCluster) policeAnchor() (a list.Anchor) {
+	f.withLock(func() {
+		all := f.listInForce().Anchors
 		a = all[slices.IndexFunc(all, func(a list.Anchor) bool { return a.ID == "police" })]
 	})
 
 	return a
 }
 
-// admits reports whether node i has an entry with a name.
-func (f *fakeCluster) admits(i int, name string) (has bool) {
-	f.change(func() {
-		has = slices.ContainsFunc(f.entries(i), func(e access.Principal) bool { return e.Name == name })
+// nodeAdmits reports whether node i has an entry with a name.
+func (f *fakeCluster) nodeAdmits(i int, name string) (has bool) {
+	f.withLock(func() {
+		has = slices.ContainsFunc(f.accessEntries(i), func(e access.Principal) bool { return e.Name == name })
 	})
 
 	return has
 }
 
-func (f *fakeCluster) list() *list.Document {
+func (f *fakeCluster) listInForce() *list.Document {
 	if len(f.lists) == 0 {
 		return nil
 	}
@@ -183,22 +199,22 @@ func (f *fakeCluster) list() *list.Document {
 	return f.lists[len(f.lists)-1]
 }
 
-func (f *fakeCluster) signed(i int) *settings.SignedDocument {
+func (f *fakeCluster) nodeSettings(i int) *settings.SignedDocument {
 	return cmp.Or(f.nodes[i].settings, new(settings.SignedDocument))
 }
 
-func (f *fakeCluster) entries(i int) []access.Principal {
-	return settings.RemainingEntries(f.signed(i).Access, f.removals)
+func (f *fakeCluster) accessEntries(i int) []access.Principal {
+	return settings.RemainingEntries(f.nodeSettings(i).Access, f.removals)
 }
 
-func (f *fakeCluster) state(i int) api.SettingsState {
-	s := f.signed(i)
-	stamp := api.SettingsStamp{Number: s.Number, Digest: s.Digest, Restart: f.nodes[i].restart}
-	if removed := len(s.Access) - len(f.entries(i)); removed > 0 {
+func (f *fakeCluster) settingsState(i int) api.SettingsState {
+	s := f.nodeSettings(i)
+	stamp := api.SettingsStamp{Number: s.Number, Digest: s.Digest, Restart: f.nodes[i].needsRestartFor}
+	if removed := len(s.Access) - len(f.accessEntries(i)); removed > 0 {
 		stamp.Removals = sm3.Sum([]byte{byte(removed)})
 	}
 
-	return api.SettingsState{InForce: stamp, Replicated: true, Restored: f.restored, Peers: f.mirrors}
+	return api.SettingsState{InForce: stamp, Replicated: true, Restored: f.restoredAt, Peers: f.mirrors}
 }
 
 // countSlowRequest counts a request for a node's state, and reports whether it hangs.
@@ -212,7 +228,7 @@ func (f *fakeCluster) countSlowRequest() (hangs bool) {
 
 	f.slowRequests--
 	if f.slowRequests == 0 {
-		f.restored = 0
+		f.restoredAt = 0
 	}
 
 	return f.slowRequests == slowRequestCount-1
@@ -247,7 +263,7 @@ func (f *fakeCluster) serve(i int, w http.ResponseWriter, r *http.Request) {
 func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	newest := f.nationals[len(f.nationals)-1]
 	digest := sm3.Sum([]byte(access.BearerToken(r.Header.Get("Authorization")))).String()
-	operator := slices.ContainsFunc(f.entries(i), func(e access.Principal) bool {
+	operator := slices.ContainsFunc(f.accessEntries(i), func(e access.Principal) bool {
 		return e.IsOperator() && e.Digest == digest
 	})
 
@@ -255,12 +271,12 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	case f.nodes[i].down:
 		return http.StatusInternalServerError, "internal"
 	case route == "GET /v1/node":
-		d := cmp.Or(f.list(), new(list.Document))
+		d := cmp.Or(f.listInForce(), new(list.Document))
 		return http.StatusOK, api.NodeState{
 			Kind:     api.KindNode,
 			Node:     strconv.Itoa(i),
 			Province: "310000",
-			Settings: new(f.state(i)),
+			Settings: new(f.settingsState(i)),
 			Keys:     f.keys,
 			National: &api.NationalState{Sequence: newest.Sequence, NextUpdate: newest.NextUpdate},
 			Provinces: []api.ProvinceState{{
@@ -275,10 +291,11 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	case route == "GET /v1/national-list":
 		return http.StatusOK, f.nationals[trusttest.Must(strconv.Atoi(r.FormValue("sequence")))-1].Raw
 	case route == "GET /v1/trust-lists/310000":
-		return http.StatusOK, f.list().Raw
+		return http.StatusOK, f.listInForce().Raw
 	case route == "POST /v1/trust-lists":
 		d := trusttest.Must(list.Read(body))
-		if refusal, is := trust.AsRefusal(cmp.Or(d.CheckSigned(&newest.Provinces[0]), d.CheckFollows(f.list()))); is {
+		err := cmp.Or(d.CheckSigned(&newest.Provinces[0]), d.CheckFollows(f.listInForce()))
+		if refusal, ok := trust.AsRefusal(err); ok {
 			return http.StatusConflict, string(refusal.Code)
 		}
 
@@ -288,7 +305,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 		return http.StatusConflict, string(api.CodeLocksOut)
 	case route == "POST /v1/settings":
 		s := trusttest.Must(settings.Read(body))
-		if s.Number <= f.signed(i).Number {
+		if s.Number <= f.nodeSettings(i).Number {
 			return http.StatusConflict, "rollback"
 		}
 
@@ -296,16 +313,16 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 		if f.hasSlowDisk {
 			f.slowRequests = slowRequestCount
 		} else {
-			f.restored = 0
+			f.restoredAt = 0
 		}
 
-		return http.StatusOK, f.state(i)
+		return http.StatusOK, f.settingsState(i)
 	case !operator:
 		return http.StatusUnauthorized, "unauthorized"
 	case route == "GET /v1/settings":
 		return http.StatusOK, api.Settings{
-			State:    f.state(i),
-			Envelope: f.signed(i).Raw,
+			State:    f.settingsState(i),
+			Envelope: f.nodeSettings(i).Raw,
 			Removals: append([]api.Removal{}, f.removals...),
 		}
 	}
@@ -313,7 +330,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	var request api.RemovalRequest
 	var removed []api.Removal
 	_ = json.Unmarshal(body, &request)
-	for _, e := range f.signed(i).Access {
+	for _, e := range f.nodeSettings(i).Access {
 		if e.Name == request.NameOrDigest {
 			removed = append(removed, api.Removal{Entry: e.EntryID(), Name: e.Name, By: "li", At: cli.Now()})
 		}
@@ -324,5 +341,5 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	}
 
 	f.removals = append(f.removals, removed...)
-	return http.StatusOK, api.RemovalResponse{Removals: removed, State: f.state(i)}
+	return http.StatusOK, api.RemovalResponse{Removals: removed, State: f.settingsState(i)}
 }

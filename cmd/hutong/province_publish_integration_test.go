@@ -13,67 +13,68 @@ import (
 )
 
 func TestPublishFailsWhileANodeDiffers(t *testing.T) {
-	f := newCluster(t, 1)
-	f.change(func() { f.nodes[1].down = true })
-	f.run(3, publish, f.urls[1]+" did not confirm")
-	f.inForce(1, list.Granted)
-	f.change(func() {
+	f := newFakeCluster(t, oneOfficer)
+	f.withLock(func() { f.nodes[1].down = true })
+	f.runWantExit(cli.ExitCouldNotRun, publish, f.urls[1]+" did not confirm")
+	f.assertListAndPoliceStatus(1, list.Granted)
+	f.withLock(func() {
 		f.nodes[1].down = false
-		f.nodes[0].restart = []string{"records"}
+		f.nodes[0].needsRestartFor = []string{"records"}
 	})
 
-	f.run(2, publish, "needs a restart to apply records")
-	if !f.admits(1, "li") {
+	f.runWantExit(exitStepRemains, publish, "needs a restart to apply records")
+	if !f.nodeAdmits(1, "li") {
 		t.Error("the node that came back is missing the settings")
 	}
 
-	f.inForce(1, list.Granted)
+	f.assertListAndPoliceStatus(1, list.Granted)
 }
 
 func TestPublishFailsWhileAMirrorDiffers(t *testing.T) {
-	f := newCluster(t, 1)
-	f.change(func() {
+	f := newFakeCluster(t, oneOfficer)
+	f.withLock(func() {
 		f.mirrors = []api.SettingsPeer{{Name: "pudong", Mirror: true, LastContact: cli.Now(), Following: true}}
 	})
 
-	f.run(0, publish, "with its next report")
-	f.change(func() { f.mirrors[0].Following = false })
-	f.run(2, publish, "mirror pudong still has outdated access entries")
+	f.mustRun(publish, "with its next report")
+	f.withLock(func() { f.mirrors[0].Following = false })
+	f.runWantExit(exitStepRemains, publish, "mirror pudong still has outdated access entries")
 }
 
 func TestPublishNamesStaleBundles(t *testing.T) {
-	f := newCluster(t, 1)
-	write := func(settings string) {
+	f := newFakeCluster(t, oneOfficer)
+	writeSettings := func(settings string) {
 		if err := os.WriteFile("sh/settings.yaml", []byte(settings), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	f.run(0, "node add --dir sh pudong https://10.31.5.1:8100 --mirror")
-	f.run(0, publish)
-	write("api: {allow: [10.31.0.0/16]}\n")
-	f.run(0, publish)
-	f.run(0, "pack --dir sh")
-	write("api: {allow: [10.32.0.0/16]}\nnodes: {all: {log: {level: debug}}}\n")
-	f.run(2, publish, "node.yaml of node-1;", "hutong province pack", "hutong node install")
-	f.run(0, "show --dir sh", "node.yaml of node-1")
-	f.run(0, "pack --dir sh")
-	f.run(0, publish)
+	f.mustRun("node add --dir sh pudong https://10.31.5.1:8100 --mirror")
+	f.mustRun(publish)
+	writeSettings("api: {allow: [10.31.0.0/16]}\n")
+	f.mustRun(publish)
+	f.mustRun("pack --dir sh")
+	writeSettings("api: {allow: [10.32.0.0/16]}\nnodes: {all: {log: {level: debug}}}\n")
+	f.runWantExit(exitStepRemains, publish, "node.yaml of node-1;", "hutong province pack", "hutong node install")
+	f.mustRun("show --dir sh", "node.yaml of node-1")
+	f.mustRun("pack --dir sh")
+	f.mustRun(publish)
 }
 
 func TestPublishAsksForThePassphraseFirst(t *testing.T) {
-	f := newCluster(t, 1)
+	f := newFakeCluster(t, oneOfficer)
 	passphrase := os.Getenv(keyfile.PassphraseEnvVar)
 	for range 2 { // with the settings, and the list alone
 		t.Setenv(keyfile.PassphraseEnvVar, "")
-		f.run(3, "publish --dir sh", keyfile.PassphraseEnvVar)
+		f.runWantExit(cli.ExitCouldNotRun, "publish --dir sh", keyfile.PassphraseEnvVar)
 		t.Setenv(keyfile.PassphraseEnvVar, passphrase)
-		f.run(0, publish)
+		f.mustRun(publish)
 	}
 }
 
 func TestUnknownTypeAdvisesJoin(t *testing.T) {
-	newCluster(t, 1).run(3, "anchor import --dir sh police/issuer.json --type 机动车驾驶证", "no credential type is named",
+	newFakeCluster(t, oneOfficer).runWantExit(cli.ExitCouldNotRun, "anchor import --dir sh police/issuer.json --type 机动车驾驶证",
+		"no credential type is named",
 		"`hutong province join`")
 }
 
@@ -83,35 +84,35 @@ func TestPublishAfterAnUnsentFirstFile(t *testing.T) {
 
 	for name, remedy := range map[string][]string{"send": {"publish 1.json"}, "drop": {discard, discard}} {
 		t.Run(name, func(t *testing.T) {
-			f := newCluster(t, 1)
-			f.run(2, publish+" --out 1.json")
-			f.run(2, publish+" --out 2.json")
-			f.run(1, "publish 2.json --dir sh", "send the first file", "--never-published")
-			f.run(1, publish, "send the first file", "--never-published")
+			f := newFakeCluster(t, oneOfficer)
+			f.runWantExit(exitStepRemains, publish+" --out 1.json")
+			f.runWantExit(exitStepRemains, publish+" --out 2.json")
+			f.runWantExit(cli.ExitRefused, "publish 2.json --dir sh", "send the first file", "--never-published")
+			f.runWantExit(cli.ExitRefused, publish, "send the first file", "--never-published")
 
 			for _, command := range remedy {
-				f.run(0, command)
+				f.mustRun(command)
 			}
 
-			f.run(0, publish, "In force")
+			f.mustRun(publish, "In force")
 		})
 	}
 }
 
 func TestPublishOfAFileComparesTheDraft(t *testing.T) {
-	for _, change := range []string{withdraw, addWang} {
+	for _, change := range []string{withdrawPolice, addAccessForWang} {
 		t.Run(change, func(t *testing.T) {
-			f := newCluster(t, 1)
-			f.run(2, publish+" --out 1.json")
-			f.run(0, "publish 1.json --dir sh")
-			f.run(0, change)
-			f.run(2, "publish 1.json --dir sh", "the draft has changes that are not in the file")
+			f := newFakeCluster(t, oneOfficer)
+			f.runWantExit(exitStepRemains, publish+" --out 1.json")
+			f.mustRun("publish 1.json --dir sh")
+			f.mustRun(change)
+			f.runWantExit(exitStepRemains, "publish 1.json --dir sh", "the draft has changes that are not in the file")
 		})
 	}
 }
 
 func TestDraftCommandsSayWhatToType(t *testing.T) {
-	f := newCluster(t, 1)
+	f := newFakeCluster(t, oneOfficer)
 	for line, want := range map[string]string{
 		"set colour":                                       "valid settings: second-officer",
 		"set counter --type " + licence:                    "requires --field",
@@ -122,36 +123,36 @@ func TestDraftCommandsSayWhatToType(t *testing.T) {
 		"anchor change police --grant --name x":            "use separate commands",
 		"anchor import police/issuer.json --renews police": "applies only to a certificate",
 	} {
-		f.run(3, line+" --dir sh", want)
+		f.runWantExit(cli.ExitCouldNotRun, line+" --dir sh", want)
 	}
 
-	f.run(0, "anchor import --dir sh police/issuer.json", "status key")
-	f.run(0, "set --dir sh counter --field 准驾车型 --type "+licence, "hutong province publish")
-	f.run(0, "show --dir sh --offline", "a verdict includes 准驾车型")
-	f.run(0, addWang)
-	f.run(3, "access add --dir sh wang --holders", "choose another name")
+	f.mustRun("anchor import --dir sh police/issuer.json", "status key")
+	f.mustRun("set --dir sh counter --field 准驾车型 --type "+licence, "hutong province publish")
+	f.mustRun("show --dir sh --offline", "a verdict includes 准驾车型")
+	f.mustRun(addAccessForWang)
+	f.runWantExit(cli.ExitCouldNotRun, "access add --dir sh wang --holders", "choose another name")
 }
 
 func TestPublishWithTwoOfficers(t *testing.T) {
-	f := newCluster(t, 2)
-	f.run(2, publish+first, "1 of 2 signatures")
-	f.run(2, publish+first, "has already signed")
-	f.run(0, publish+second)
+	f := newFakeCluster(t, twoOfficers)
+	f.runWantExit(exitStepRemains, publish+withFirstKey, "1 of 2 signatures")
+	f.runWantExit(exitStepRemains, publish+withFirstKey, "has already signed")
+	f.mustRun(publish + withSecondKey)
 
 	// Access needs no officer, and does not wait for the list that is being signed.
-	f.run(0, addWang, "wang.profile")
-	f.run(0, publish, `+ access for "wang"`, "In force: trust list 1")
-	f.run(2, publish+first)
-	f.run(0, "access add --dir sh zhao --holders")
-	f.run(2, publish+first)
-	if !f.admits(1, "zhao") {
+	f.mustRun(addAccessForWang, "wang.profile")
+	f.mustRun(publish, `+ access for "wang"`, "In force: trust list 1")
+	f.runWantExit(exitStepRemains, publish+withFirstKey)
+	f.mustRun("access add --dir sh zhao --holders")
+	f.runWantExit(exitStepRemains, publish+withFirstKey)
+	if !f.nodeAdmits(1, "zhao") {
 		t.Error("access waits for the second officer")
 	}
 
 	// The second officer must not complete a list that is missing the withdrawal.
-	f.run(0, withdraw, "does not include this change")
-	f.run(2, publish+second, "this replaces trust list 2", "1 of 2 signatures")
-	f.inForce(1, list.Granted)
-	f.run(0, publish+first, "key compromised since")
-	f.inForce(2, list.Withdrawn)
+	f.mustRun(withdrawPolice, "does not include this change")
+	f.runWantExit(exitStepRemains, publish+withSecondKey, "this replaces trust list 2", "1 of 2 signatures")
+	f.assertListAndPoliceStatus(1, list.Granted)
+	f.mustRun(publish+withFirstKey, "key compromised since")
+	f.assertListAndPoliceStatus(2, list.Withdrawn)
 }

@@ -25,9 +25,9 @@ import (
 
 // These tests are here because cli/province links Pebble, and so has no untagged test program.
 
-// foundKeyDirectory changes to a directory with the key directory sh of an admitted province, whose
+// createKeyDirectory changes to a directory with the key directory sh of an admitted province, whose
 // lists need two signatures, and the request of the authority police.
-func foundKeyDirectory(t *testing.T) {
+func createKeyDirectory(t *testing.T) {
 	t.Chdir(t.TempDir())
 	protector := keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 	t.Setenv(keyfile.PassphraseEnvVar, string(protector.Passphrase))
@@ -49,8 +49,9 @@ func foundKeyDirectory(t *testing.T) {
 	trusttest.Must(authority.Create("police", protector, p.Code, "11310000002420084Y", "上海市公安局", "police"))
 }
 
-// checkProvince runs a command of province on the directory sh, and checks its exit code and output.
-func checkProvince(t *testing.T, line string, exit int, want string) {
+// assertProvinceCommand runs a command of province on the directory sh, and checks its exit code
+// and output.
+func assertProvinceCommand(t *testing.T, line string, exit int, want string) {
 	t.Helper()
 	var out strings.Builder
 	args := strings.Fields("province " + line + " --dir sh")
@@ -63,7 +64,7 @@ func checkProvince(t *testing.T, line string, exit int, want string) {
 }
 
 func TestProvinceRefusesContradictoryArguments(t *testing.T) {
-	foundKeyDirectory(t)
+	createKeyDirectory(t)
 	const theft = " --compromised-since 2026-01-01"
 	for _, test := range []struct{ line, want string }{
 		{"access add li --authority 1", "is not a valid 统一社会信用代码"},
@@ -101,12 +102,12 @@ func TestProvinceRefusesContradictoryArguments(t *testing.T) {
 		{"set complete --type=", "requires --type"},
 		{"set open --type x,y", "takes only one --type"},
 	} {
-		checkProvince(t, test.line, cli.ExitCouldNotRun, test.want)
+		assertProvinceCommand(t, test.line, cli.ExitCouldNotRun, test.want)
 	}
 }
 
 func TestProvinceWithoutANetwork(t *testing.T) {
-	foundKeyDirectory(t)
+	createKeyDirectory(t)
 	const ofType = " --type 11100000000013338W011"
 	for _, step := range []struct {
 		line string
@@ -133,7 +134,7 @@ func TestProvinceWithoutANetwork(t *testing.T) {
 		{"discard", 0, "discarded"},
 		{"discard --draft", 0, "reset to the last published list"},
 	} {
-		checkProvince(t, step.line, step.exit, step.want)
+		assertProvinceCommand(t, step.line, step.exit, step.want)
 	}
 }
 
@@ -159,16 +160,18 @@ func serveNodeState(t *testing.T, state api.NodeState, trustList []byte) string 
 	return server.URL
 }
 
+// Each case runs a command against a node whose state differs from the published one in at most one
+// respect.
 func TestProvinceComparesWithTheNodes(t *testing.T) {
-	foundKeyDirectory(t)
+	createKeyDirectory(t)
 	t.Setenv(cli.TokenVariable, "unknown")
-	checkProvince(t, "publish --yes --out file", 2, "wrote file")
+	assertProvinceCommand(t, "publish --yes --out file", 2, "wrote file")
 	published := trusttest.Must(province.ReadPublication("file"))
 
 	type state = api.NodeState
 	unchanged := func(*state) {}
-	emptied := func(s *state) { s.Provinces[0].TrustListDigest = trust.Digest{} }
-	otherSettings := func(s *state) { s.Settings.InForce.Digest = trust.Digest{1} }
+	withoutTrustList := func(s *state) { s.Provinces[0].TrustListDigest = trust.Digest{} }
+	withOtherSettings := func(s *state) { s.Settings.InForce.Digest = trust.Digest{1} }
 	withPeer := func(p api.SettingsPeer) func(*state) {
 		return func(s *state) { s.Settings.Peers = []api.SettingsPeer{p} }
 	}
@@ -182,8 +185,8 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 		want   string
 	}{
 		{send, unchanged, 0, "In force: trust list 1"},
-		{send, emptied, 1, "has lost its data"},
-		{send, otherSettings, 1, "older than what the nodes have"},
+		{send, withoutTrustList, 1, "has lost its data"},
+		{send, withOtherSettings, 1, "older than what the nodes have"},
 		{send, func(s *state) { s.Province = "320000" }, 1, "this node belongs to 320000"},
 		{send, func(s *state) { s.Kind = api.KindMirror }, 3, "this server is a mirror"},
 		{send, func(s *state) { s.Settings.Replicated = false }, 2, "has not replicated"},
@@ -196,19 +199,19 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 		{send, withPeer(api.SettingsPeer{Mirror: true, LastContact: now, Following: true}), 0, "next report"},
 		{send, func(s *state) { s.Provinces[0].TrustListDigest = trust.Digest{1} }, 1, "has digest"},
 		{"show", unchanged, 0, "The draft is in force"},
-		{"show", emptied, 0, "does not have the newest documents"},
-		{"try police/issuer.json", emptied, 3, "the key directory last published 1"},
+		{"show", withoutTrustList, 0, "does not have the newest documents"},
+		{"try police/issuer.json", withoutTrustList, 3, "the key directory last published 1"},
 		{"node remove 310000-1", unchanged, 1, "refused"},
 		{"access list", unchanged, 0, "in force"},
-		{"access list", otherSettings, 0, "not confirmed by the nodes"},
+		{"access list", withOtherSettings, 0, "not confirmed by the nodes"},
 		{"access remove li", unchanged, 1, "did not confirm"},
 		{"discard --never-published", unchanged, 1, "is in force on the nodes"},
 		{"discard --restore", unchanged, 0, "nothing was changed"},
-		{"discard --restore", otherSettings, 1, "remaining operator token"},
-		{"publish --yes --wait 0", emptied, 1, "has lost its data"},
-		{"publish --yes --wait 0", otherSettings, 1, "which this key directory did not publish"},
+		{"discard --restore", withOtherSettings, 1, "remaining operator token"},
+		{"publish --yes --wait 0", withoutTrustList, 1, "has lost its data"},
+		{"publish --yes --wait 0", withOtherSettings, 1, "which this key directory did not publish"},
 		{"publish --yes --wait 0", unchanged, 1, "sending trust list 2"}, // a renewal
-		{"publish --yes --wait 0 --overwrite-settings", otherSettings, 1, "may be lost"},
+		{"publish --yes --wait 0 --overwrite-settings", withOtherSettings, 1, "may be lost"},
 	} {
 		s := state{
 			Kind:     api.KindNode,
@@ -225,7 +228,8 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 			}},
 		}
 		test.change(&s)
-		checkProvince(t, test.line+" --node "+serveNodeState(t, s, published.TrustList.Raw), test.exit, test.want)
+		nodeURL := serveNodeState(t, s, published.TrustList.Raw)
+		assertProvinceCommand(t, test.line+" --node "+nodeURL, test.exit, test.want)
 	}
 }
 
@@ -255,7 +259,7 @@ func serveMembers(t *testing.T, members []api.ClusterNode, sent *atomic.Value) s
 }
 
 func TestProvinceSendsOnlyMissingChanges(t *testing.T) {
-	foundKeyDirectory(t)
+	createKeyDirectory(t)
 	t.Setenv(cli.TokenVariable, "token")
 
 	type members = []api.ClusterNode
@@ -280,7 +284,7 @@ func TestProvinceSendsOnlyMissingChanges(t *testing.T) {
 	} {
 		var sent atomic.Value
 		sent.Store("")
-		checkProvince(t, step.line+" --node "+serveMembers(t, step.members, &sent), step.exit, step.want)
+		assertProvinceCommand(t, step.line+" --node "+serveMembers(t, step.members, &sent), step.exit, step.want)
 		if got := sent.Load(); got != step.sent {
 			t.Errorf("province %s sent %q, want %q", step.line, got, step.sent)
 		}

@@ -28,7 +28,7 @@ func TestConformanceRoots(t *testing.T) {
 		Cmds:                scriptCommands(),
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("REAL", pki)
-			return setup(env)
+			return setUpScript(env)
 		},
 	})
 }

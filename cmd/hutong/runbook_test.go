@@ -13,9 +13,9 @@ import (
 // noProfile is a value of XDG_CONFIG_HOME that hides the profile of the person who runs the tests.
 var noProfile = filepath.Join(os.TempDir(), "hutong-no-profile-"+rand.Text())
 
-// foundIn returns the first group of each match in a file of the repository. It fails the test if
-// nothing matches.
-func foundIn(t *testing.T, path, pattern string) (found []string) {
+// mustFindInFile returns the first group of each match in a file of the repository. It fails the
+// test if nothing matches.
+func mustFindInFile(t *testing.T, path, pattern string) (found []string) {
 	t.Helper()
 	text, err := os.ReadFile("../../" + path)
 	for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(text, -1) {
@@ -30,12 +30,12 @@ func foundIn(t *testing.T, path, pattern string) (found []string) {
 }
 
 func TestRunbookCoversAlertsAndExitCodes(t *testing.T) {
-	for _, alert := range foundIn(t, "deploy/prometheus/rules.yml", `alert: (\w+)`) {
-		foundIn(t, "docs/operate/runbook.md", "(`"+alert+"`)")
+	for _, alert := range mustFindInFile(t, "deploy/prometheus/rules.yml", `alert: (\w+)`) {
+		mustFindInFile(t, "docs/operate/runbook.md", "(`"+alert+"`)")
 	}
 
-	for _, code := range foundIn(t, "consensus/internal/replica/stop.go", `Exit\w+ += (\d+)`) {
-		foundIn(t, "docs/operate/runbook.md", `(\| exit code `+code+` \|)`)
+	for _, code := range mustFindInFile(t, "consensus/internal/replica/stop.go", `Exit\w+ += (\d+)`) {
+		mustFindInFile(t, "docs/operate/runbook.md", `(\| exit code `+code+` \|)`)
 	}
 }
 
@@ -44,7 +44,7 @@ func TestRunbookCoversAlertsAndExitCodes(t *testing.T) {
 func TestRunbookCommandsParse(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", noProfile)
 	t.Setenv("HUTONG_NODE", "http://127.0.0.1:1")
-	for _, line := range foundIn(t, "docs/operate/runbook.md", "(?:`|-- )hutong ([^`\n]+)") {
+	for _, line := range mustFindInFile(t, "docs/operate/runbook.md", "(?:`|-- )hutong ([^`\n]+)") {
 		if err := parseCommandLine(line); err != nil {
 			t.Errorf("hutong %s: %v", line, err)
 		}

@@ -21,21 +21,21 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// fatal is ofdtest.T for a script.
-type fatal struct{ ts *testscript.TestScript }
+// scriptT is ofdtest.T for a script.
+type scriptT struct{ ts *testscript.TestScript }
 
-func (fatal) Helper() {}
+func (scriptT) Helper() {}
 
-func (f fatal) Fatal(args ...any) { f.ts.Fatalf("%v", args) }
+func (f scriptT) Fatal(args ...any) { f.ts.Fatalf("%v", args) }
 
 // sealDocument is the script command seal OUT PROVINCE SIGNER MAKER IDENTIFIER [NAME VALUE]…. It
 // writes an OFD with that 证照标识 and those fields, which SIGNER seals with a seal from MAKER.
 // Both are anchor ids and key directories. The key directory PROVINCE has their certificates.
 func sealDocument(ts *testscript.TestScript, _ bool, args []string) {
-	signing, metadata := sealingOf(ts, args, ofdbuild.Picture{})
+	signing, metadata := parseSealArgs(ts, args, ofdbuild.Picture{})
 	ts.Check(os.WriteFile(
 		ts.MkAbs(args[0]),
-		ofdtest.Document(metadata...).Sign(fatal{ts}, signing).Zip(fatal{ts}),
+		ofdtest.Document(metadata...).Sign(scriptT{ts}, signing).Zip(scriptT{ts}),
 		0o600,
 	))
 }
@@ -45,9 +45,9 @@ func sealDocument(ts *testscript.TestScript, _ bool, args []string) {
 func sealSpecimen(ts *testscript.TestScript, _ bool, args []string) {
 	picture, err := specimen.Seal("上海市公安局")
 	ts.Check(err)
-	signing, metadata := sealingOf(ts, args, picture)
+	signing, metadata := parseSealArgs(ts, args, picture)
 	signing.Stamps = []string{specimen.StampAnnot}
-	t := fatal{ts}
+	t := scriptT{ts}
 	files := ofdtest.Files(specimen.Document(metadata...)).WithSecondPage().Sign(t, signing)
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), files.Zip(t), 0o600))
 	ts.Check(
@@ -55,17 +55,17 @@ func sealSpecimen(ts *testscript.TestScript, _ bool, args []string) {
 	)
 }
 
-// sealingOf reads the arguments of seal.
-func sealingOf(
+// parseSealArgs reads the arguments of seal.
+func parseSealArgs(
 	ts *testscript.TestScript,
 	args []string,
 	picture ofdbuild.Picture,
 ) (_ ofdtest.SignOptions, metadata []string) {
-	protector := protectorOf(ts)
+	protector := newScriptProtector(ts)
 	defer protector.Close()
 
-	signer := holderOf(ts, protector, args[1], args[2])
-	maker := holderOf(ts, protector, args[1], args[3])
+	signer := loadIdentity(ts, protector, args[1], args[2])
+	maker := loadIdentity(ts, protector, args[1], args[3])
 	now := trust.TimeOf(time.Now())
 	seal := ofdtest.Seal{
 		Version:   4,
@@ -76,11 +76,11 @@ func sealingOf(
 		NotAfter:  now.Add(time.Hour),
 		Picture:   picture,
 	}
-	value := ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(fatal{ts}), Time: now}
+	value := ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(scriptT{ts}), Time: now}
 	return ofdtest.SignOptions{Value: value}, append([]string{"ZZBS", args[4], "有效期截止日期", "长期"}, args[5:]...)
 }
 
-func protectorOf(ts *testscript.TestScript) keyfile.Protector {
+func newScriptProtector(ts *testscript.TestScript) keyfile.Protector {
 	protector := keyfile.WithPassphrase(ts.Getenv(keyfile.PassphraseEnvVar))
 
 	// only wrapped files need it
@@ -88,8 +88,8 @@ func protectorOf(ts *testscript.TestScript) keyfile.Protector {
 	return protector
 }
 
-// holderOf returns the key in the key directory id, with its certificate from that of the province.
-func holderOf(ts *testscript.TestScript, protector keyfile.Protector, province, id string) ofdtest.Identity {
+// loadIdentity returns the key in the key directory id, with its certificate from that of the province.
+func loadIdentity(ts *testscript.TestScript, protector keyfile.Protector, province, id string) ofdtest.Identity {
 	a, err := authority.Load(ts.MkAbs(id), protector)
 	ts.Check(err)
 	key, err := a.OpenCredentialKey()
@@ -99,16 +99,17 @@ func holderOf(ts *testscript.TestScript, protector keyfile.Protector, province, 
 	return ofdtest.Identity{Certificate: listed[0], Key: key}
 }
 
-// bareOFD is the script command bare-ofd OUT PROVINCE SIGNER [-tags] [NAME VALUE]…. It writes an OFD
-// without an identifier that SIGNER signs. The fields are metadata, or custom tags with -tags.
-func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
-	protector := protectorOf(ts)
-	t := fatal{ts}
+// writeBareOFD is the script command bare-ofd OUT PROVINCE SIGNER [-tags] [NAME VALUE]…. It writes
+// an OFD without an identifier that SIGNER signs. The fields are metadata, or custom tags with
+// -tags.
+func writeBareOFD(ts *testscript.TestScript, _ bool, args []string) {
+	protector := newScriptProtector(ts)
+	t := scriptT{ts}
 	defer protector.Close()
 
 	value := ofdtest.Value{
 		Form:   ofdtest.FormMessage,
-		Signer: holderOf(ts, protector, args[1], args[2]),
+		Signer: loadIdentity(ts, protector, args[1], args[2]),
 		Time:   trust.TimeOf(time.Now()),
 	}
 
@@ -122,30 +123,31 @@ func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), document.Sign(t, ofdtest.SignOptions{Value: value}).Zip(t), 0o600))
 }
 
-// sealedPDF is the script command sealed-pdf OUT PROVINCE SIGNER [TWICE | OTHER COPY]. It writes a PDF
-// that SIGNER signs, and sets RANGE to the digest of its range and WHOLE to that of the file. TWICE
-// gets the file with a second signature, and COPY the same range under the signature of OTHER.
-func sealedPDF(ts *testscript.TestScript, _ bool, args []string) {
-	protector := protectorOf(ts)
-	t := fatal{ts}
+// writeSealedPDF is the script command sealed-pdf OUT PROVINCE SIGNER [TWICE | OTHER COPY]. It
+// writes a PDF that SIGNER signs, and sets RANGE to the digest of its range and WHOLE to that of
+// the file. TWICE gets the file with a second signature, and COPY the same range under the
+// signature of OTHER.
+func writeSealedPDF(ts *testscript.TestScript, _ bool, args []string) {
+	protector := newScriptProtector(ts)
+	t := scriptT{ts}
 	defer protector.Close()
 
-	by := func(id string) pdftest.SignatureSpec {
-		value := ofdtest.Value{Signer: holderOf(ts, protector, args[1], id), Time: trust.TimeOf(time.Now())}
+	signatureBy := func(id string) pdftest.SignatureSpec {
+		value := ofdtest.Value{Signer: loadIdentity(ts, protector, args[1], id), Time: trust.TimeOf(time.Now())}
 		return pdftest.SignatureSpec{Value: value, Placement: pdfbuild.Signature{ReservedBytes: 2048}}
 	}
 
-	f := pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{args[0]}}), by(args[2]))
+	f := pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{args[0]}}), signatureBy(args[2]))
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), f.Data, 0o600))
 	from, to := pdftest.ContentsRange(f.Data)
 	ts.Setenv("RANGE", trust.Digest(sm3.Sum(f.Data[:from], f.Data[to:])).String())
 	ts.Setenv("WHOLE", trust.Digest(sm3.Sum(f.Data)).String())
 	switch len(args) {
 	case 4:
-		ts.Check(os.WriteFile(ts.MkAbs(args[3]), pdftest.Seal(t, f, by(args[2])).Data, 0o600))
+		ts.Check(os.WriteFile(ts.MkAbs(args[3]), pdftest.Seal(t, f, signatureBy(args[2])).Data, 0o600))
 	case 5:
 		ts.Check(os.WriteFile(ts.MkAbs(args[4]), pdftest.ReplaceSignature(f.Data, func(signed []byte) []byte {
-			return by(args[3]).Make(t, signed)
+			return signatureBy(args[3]).Make(t, signed)
 		}), 0o600))
 	}
 }

@@ -24,9 +24,9 @@ func TestDeployScripts(t *testing.T) {
 	}
 
 	for _, test := range []struct {
-		args []string
-		code int
-		says string
+		args       []string
+		code       int
+		wantOutput string
 	}{
 		{[]string{"test.sh"}, 0, `NO DOCKER ENGINE: the Compose federation was not tested`},
 		{[]string{"up.sh", filepath.Join(dir, "made")}, 1, `cannot connect to a Docker engine`},
@@ -37,8 +37,8 @@ func TestDeployScripts(t *testing.T) {
 			append([]string{filepath.Join("../../deploy/compose", test.args[0])}, test.args[1:]...)...)
 		c.Env = append(os.Environ(), "PATH="+dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 		out, err := c.CombinedOutput()
-		if code := exitOf(err); code != test.code || !regexp.MustCompile(test.says).Match(out) {
-			t.Errorf("%q = %d and\n%s\nwant %d and %q", test.args, code, out, test.code, test.says)
+		if code := exitCodeOf(err); code != test.code || !regexp.MustCompile(test.wantOutput).Match(out) {
+			t.Errorf("%q = %d and\n%s\nwant %d and %q", test.args, code, out, test.code, test.wantOutput)
 		}
 	}
 

@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -34,17 +35,17 @@ import (
 // machine's directory stands for /etc/hutong.
 type stage struct {
 	*testing.T
-	dir       string
-	addresses *strings.Replacer
-	people    map[string]*person
-	newest    map[string]string // the path of each file that can be carried, by the name that commands use
-	bundles   string            // the passphrase of bundles that was printed last
+	dir              string
+	addresses        *strings.Replacer
+	people           map[string]*person
+	sharedFiles      map[string]string // the path of each file that can be carried, by the name that commands use
+	bundlePassphrase string            // the passphrase of bundles that was printed last
 
-	steps   map[string]func(text string) // for <!-- then: NAME -->, and "sql" for a block of SQL
-	flags   map[string]string            // more flags for the commands that begin with a key
-	answers []string                     // typed in turn at the prompt "> "
-	arrive  func(*person)                // prepares a new person; may be nil
-	install func(*person)                // runs before a machine's first start; may be nil
+	steps       map[string]func(text string) // for <!-- then: NAME -->, and "sql" for a block of SQL
+	flags       map[string]string            // more flags for the commands that begin with a key
+	answers     []string                     // typed in turn at the prompt "> "
+	onNewPerson func(*person)                // prepares a new person; may be nil
+	onInstall   func(*person)                // runs before a machine's first start; may be nil
 }
 
 type person struct {
@@ -59,11 +60,11 @@ func (p *person) isMachine() bool { return p.name == "mirror" || strings.HasPref
 
 func newStage(t *testing.T) *stage {
 	s := &stage{
-		T:      t,
-		dir:    t.TempDir(),
-		people: map[string]*person{},
-		newest: map[string]string{},
-		steps:  map[string]func(string){},
+		T:           t,
+		dir:         t.TempDir(),
+		people:      map[string]*person{},
+		sharedFiles: map[string]string{},
+		steps:       map[string]func(string){},
 	}
 
 	// Only a loaded machine needs longer than the default.
@@ -108,8 +109,8 @@ func (s *stage) person(name string) *person {
 				config.TuningVariable + "=diskLimit=2m", // other tests share the disk
 			},
 		}
-		if s.arrive != nil {
-			s.arrive(s.people[name])
+		if s.onNewPerson != nil {
+			s.onNewPerson(s.people[name])
 		}
 	}
 
@@ -118,17 +119,17 @@ func (s *stage) person(name string) *person {
 
 func (s *stage) path(who, name string) string { return filepath.Join(s.person(who).dir, name) }
 
-// put writes a file into somebody's directory. Others can get it from there.
-func (s *stage) put(who, name string, content []byte) {
+// writeFile writes a file into somebody's directory. Others can get it from there.
+func (s *stage) writeFile(who, name string, content []byte) {
 	path := s.path(who, name)
 	s.must(os.MkdirAll(filepath.Dir(path), 0o700))
 	s.must(os.WriteFile(path, content, 0o600))
-	s.newest[name] = path
+	s.sharedFiles[name] = path
 }
 
-// offer notes the files that p's last command has written. A request and a signer's key travel
+// shareNewFiles notes the files that p's last command has written. A request and a signer's key travel
 // under their owner's name.
-func (s *stage) offer(p *person) {
+func (s *stage) shareNewFiles(p *person) {
 	for _, path := range slices.Concat(
 		trusttest.Must(filepath.Glob(p.dir+"/*.*")),
 		trusttest.Must(filepath.Glob(p.dir+"/profiles/*")),
@@ -140,19 +141,19 @@ func (s *stage) offer(p *person) {
 				name = strings.ToLower(p.name) + ".json"
 			}
 
-			s.newest[name] = path
+			s.sharedFiles[name] = path
 		}
 	}
 }
 
-func (s *stage) carry(p *person, name string) {
-	for path := range s.newest {
+func (s *stage) copyFileTo(p *person, name string) {
+	for path := range s.sharedFiles {
 		if filepath.Dir(path) == name && name != "." { // a folder comes with its files
-			s.carry(p, path)
+			s.copyFileTo(p, path)
 		}
 	}
 
-	from := s.newest[name]
+	from := s.sharedFiles[name]
 	to := filepath.Join(p.dir, name)
 	if from != "" && from != to {
 		content := trusttest.Must(os.ReadFile(from))
@@ -179,7 +180,7 @@ func (s *stage) play(who, text string) {
 					shown = blocks[i+1][2]
 				}
 
-				s.line(who, line, shown)
+				s.runLine(who, line, shown)
 			}
 		default:
 			step := s.steps[cmp.Or(block[3], language)]
@@ -192,17 +193,20 @@ func (s *stage) play(who, text string) {
 	}
 }
 
+// anyOutput is the expected output of a command whose output is not checked.
+const anyOutput = ""
+
 var lineComment = regexp.MustCompile(`^(.*?)(?: # (.*?)(?:; exit code (\d))?)?$`)
 
-// line runs one line of a page, for each person that it names.
-func (s *stage) line(who, line, shown string) {
+// runLine runs one line of a page, for each person that it names.
+func (s *stage) runLine(who, line, shown string) {
 	s.Helper()
 	m := lineComment.FindStringSubmatch(line)
 	command := m[1]
 	names := strings.Split(cmp.Or(m[2], who), ", ")
 	code, _ := strconv.Atoi(m[3])
 	if m[2] == "each machine" {
-		names = s.cluster()
+		names = s.clusterMachines()
 	}
 
 	for start, flags := range s.flags {
@@ -214,27 +218,27 @@ func (s *stage) line(who, line, shown string) {
 	for _, name := range names {
 		switch p := s.person(name); {
 		case command == "kill %1" || command == "systemctl stop hutong":
-			s.stop(p)
+			s.stopJob(p)
 		case strings.HasPrefix(command, "cd "):
 			p.dir = filepath.Join(p.dir, strings.TrimPrefix(command, "cd "))
-			s.offer(p)
+			s.shareNewFiles(p)
 		case command == "systemctl start hutong":
 			s.startService(p)
 		case !strings.HasPrefix(command, "hutong ") ||
 			strings.ContainsAny(strings.TrimSuffix(command, " &"), "$&|;<>'\"\\`"):
 			s.Fatalf("the page has the command %q, which this test cannot run", command)
 		case strings.HasSuffix(command, " &"):
-			s.start(p, strings.TrimSuffix(command, " &"))
+			s.startJob(p, strings.TrimSuffix(command, " &"))
 		case strings.HasPrefix(command, "hutong node install "):
 			s.installBundle(p, command)
 		default:
-			s.expect(p, command, code, shown)
+			s.runAndExpect(p, command, code, shown)
 		}
 	}
 }
 
-// cluster returns the machines of Shanghai's nodes.
-func (s *stage) cluster() (names []string) {
+// clusterMachines returns the machines of Shanghai's nodes.
+func (s *stage) clusterMachines() (names []string) {
 	for n := range 9 {
 		if name := fmt.Sprint("machine ", n); s.people[name] != nil {
 			names = append(names, name)
@@ -246,15 +250,15 @@ func (s *stage) cluster() (names []string) {
 
 var printedPassphrase = regexp.MustCompile(`(?m)^passphrase for .*:\n  (\S+)$`)
 
-// expect runs a command and checks its exit code and output. It repeats one that only reads,
-// because news take a moment to arrive.
-func (s *stage) expect(p *person, command string, code int, shown string) (out string) {
+// runAndExpect runs a command and checks its exit code and output. It repeats one that only reads,
+// because changes take a moment to arrive.
+func (s *stage) runAndExpect(p *person, command string, code int, shown string) (out string) {
 	s.Helper()
 	var got int
-	met := func() bool { return got == code && matches(shown, out) }
-	within(3*time.Minute, func() bool {
+	met := func() bool { return got == code && matchesOutput(shown, out) }
+	waitFor(3*time.Minute, func() bool {
 		out, got = s.run(p, command)
-		return met() || !readOnly.MatchString(command+" ")
+		return met() || !readOnlyCommand.MatchString(command+" ")
 	})
 
 	s.Logf("%s$ %s\n%.3000s", p.name, command, out)
@@ -263,20 +267,20 @@ func (s *stage) expect(p *person, command string, code int, shown string) (out s
 	}
 
 	if m := printedPassphrase.FindStringSubmatch(out); m != nil {
-		s.bundles = m[1]
+		s.bundlePassphrase = m[1]
 	}
 
 	if !p.isMachine() {
-		s.offer(p)
+		s.shareNewFiles(p)
 	}
 
 	return out
 }
 
-func (s *stage) command(p *person, command string) *exec.Cmd {
+func (s *stage) newCommand(p *person, command string) *exec.Cmd {
 	args := strings.Fields(command)
 	for _, arg := range args {
-		s.carry(p, arg)
+		s.copyFileTo(p, arg)
 	}
 
 	c := exec.Command(args[0], args[1:]...)
@@ -295,12 +299,12 @@ func (s *stage) run(p *person, command string) (string, int) {
 	terminal := trusttest.Must(os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0))
 	defer terminal.Close()
 
-	c := s.command(p, command)
+	c := s.newCommand(p, command)
 	out := &screen{keyboard: keyboard, passphrase: p.passphrase, answers: &s.answers}
 	c.Stdin = terminal
 	c.Stdout = out
 	c.Stderr = out
-	code := exitOf(c.Run())
+	code := exitCodeOf(c.Run())
 	if line := formattingError.FindString(out.String()); line != "" {
 		s.Errorf("%s prints a formatting error: %s", command, line)
 	}
@@ -349,7 +353,7 @@ func (s *screen) String() string {
 	return string(s.text)
 }
 
-var installed = regexp.MustCompile("(?s)its data is in (\\S+).*start or restart it with `(\\S+=\\S+)? ?hutong node run")
+var installOutput = regexp.MustCompile("(?s)its data is in (\\S+).*start or restart it with `(\\S+=\\S+)? ?hutong node run")
 
 // installBundle runs `node install`, and then does what it leaves to the package: it keeps the
 // passphrase and the pin, and starts the service.
@@ -360,16 +364,17 @@ func (s *stage) installBundle(p *person, command string) {
 		command = strings.TrimSuffix(command, "/data") + p.dir + "-disk"
 	}
 
-	p.passphrase = s.bundles
-	m := installed.FindStringSubmatch(s.expect(p, command+" --dir .", 0, "start or restart it with …\n"))
+	p.passphrase = s.bundlePassphrase
+	out := s.runAndExpect(p, command+" --dir .", cli.ExitOK, "start or restart it with …\n")
+	m := installOutput.FindStringSubmatch(out)
 	p.data = m[1]
 	p.env = append(p.env, keyfile.PassphraseEnvVar+"="+p.passphrase)
 	if m[2] != "" {
 		p.env = append(p.env, m[2])
 	}
 
-	if s.install != nil {
-		s.install(p)
+	if s.onInstall != nil {
+		s.onInstall(p)
 	}
 
 	s.startService(p)
@@ -381,8 +386,8 @@ type job struct {
 	ended chan struct{}
 }
 
-func (s *stage) start(p *person, command string, env ...string) {
-	j := &job{s.command(p, command), make(chan struct{})}
+func (s *stage) startJob(p *person, command string, env ...string) {
+	j := &job{s.newCommand(p, command), make(chan struct{})}
 	log := new(screen)
 	j.Env = append(j.Env, env...)
 	j.Stdout = log
@@ -411,7 +416,7 @@ func (s *stage) startService(p *person) {
 	systemd := trusttest.Must(net.ListenPacket("unixgram", socket))
 	defer systemd.Close()
 
-	s.start(p, "hutong node run", "NOTIFY_SOCKET="+socket)
+	s.startJob(p, "hutong node run", "NOTIFY_SOCKET="+socket)
 	go func(j *job) {
 		<-j.ended
 		systemd.Close()
@@ -425,8 +430,8 @@ func (s *stage) startService(p *person) {
 	}
 }
 
-// stop ends p's job, if one runs, and wants a clean exit.
-func (s *stage) stop(p *person) {
+// stopJob ends p's job, if one runs, and wants a clean exit.
+func (s *stage) stopJob(p *person) {
 	s.Helper()
 	if j := p.job; j != nil {
 		p.job = nil

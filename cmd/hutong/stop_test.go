@@ -19,30 +19,30 @@ const (
 	firstMoments = 3 * time.Millisecond
 )
 
-// stops repeatedly starts a node with an empty data directory and sends SIGTERM after a growing
-// delay, alternately once and repeatedly. The node must exit with 0. The signal may kill it only
-// before it has written or logged anything.
-func stops(ts *testscript.TestScript, _ bool, args []string) {
+// assertStopsCleanly repeatedly starts a node with an empty data directory and sends SIGTERM after
+// a growing delay, alternately once and repeatedly. The node must exit with 0. The signal may kill
+// it only before it has written or logged anything.
+func assertStopsCleanly(ts *testscript.TestScript, _ bool, args []string) {
 	config := ts.MkAbs(args[0])
 	data := ts.MkAbs(args[1])
-	inOrder := 0
-	for i := 0; i < stopMoments || inOrder < stopMoments/2; i++ {
+	cleanExits := 0
+	for i := 0; i < stopMoments || cleanExits < stopMoments/2; i++ {
 		if i == 5*stopMoments {
-			ts.Fatalf("%d of %d starts came far enough to end in order: the test shows nothing", inOrder, i)
+			ts.Fatalf("%d of %d starts came far enough to end in order: the test shows nothing", cleanExits, i)
 		}
 
 		ts.Check(os.RemoveAll(data))
-		after := firstMoments * time.Duration(i+i*i/3)
-		said, exit := stopAfter(ts, config, after, i%2 == 1)
-		_, untouched := os.Stat(data)
+		delay := firstMoments * time.Duration(i+i*i/3)
+		output, exit := stopAfter(ts, config, delay, i%2 == 1)
+		_, statErr := os.Stat(data)
 		switch status := exit.Sys().(syscall.WaitStatus); {
 		case exit.Success():
-			inOrder++
+			cleanExits++
 		case !status.Signaled() || status.Signal() != syscall.SIGTERM:
-			ts.Fatalf("SIGTERM %s after the start: %s, want exit code 0\n%s", after, exit, said)
-		case len(said) > 0 || untouched == nil:
+			ts.Fatalf("SIGTERM %s after the start: %s, want exit code 0\n%s", delay, exit, output)
+		case len(output) > 0 || statErr == nil:
 			ts.Fatalf("SIGTERM %s after the start: %s although the node had begun, want exit code 0\n%s",
-				after, exit, said)
+				delay, exit, output)
 		}
 	}
 }
@@ -50,9 +50,9 @@ func stops(ts *testscript.TestScript, _ bool, args []string) {
 func stopAfter(
 	ts *testscript.TestScript,
 	config string,
-	after time.Duration,
-	often bool,
-) (said []byte, exit *os.ProcessState) {
+	delay time.Duration,
+	repeatSignal bool,
+) (output []byte, exit *os.ProcessState) {
 	var log bytes.Buffer
 	path, err := exec.LookPath("hutong")
 	ts.Check(err)
@@ -67,10 +67,10 @@ func stopAfter(
 		close(ended)
 	}()
 
-	late := time.AfterFunc(time.Minute, func() { _ = c.Process.Kill() })
-	defer late.Stop()
+	killTimer := time.AfterFunc(time.Minute, func() { _ = c.Process.Kill() })
+	defer killTimer.Stop()
 
-	next := time.NewTimer(after)
+	next := time.NewTimer(delay)
 	defer next.Stop()
 
 	for {
@@ -79,7 +79,7 @@ func stopAfter(
 			return log.Bytes(), c.ProcessState
 		case <-next.C:
 			_ = c.Process.Signal(syscall.SIGTERM) // it may be gone already
-			if often {
+			if repeatSignal {
 				next.Reset(time.Millisecond)
 			}
 		}

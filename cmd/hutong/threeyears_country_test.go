@@ -69,8 +69,8 @@ type simProvince struct {
 	requests []string
 }
 
-// foundCountry sets up two provinces with 12 authorities each, and starts their nodes.
-func foundCountry(t *testing.T) *simCountry {
+// startCountry sets up two provinces with 12 authorities each, and starts their nodes.
+func startCountry(t *testing.T) *simCountry {
 	c := &simCountry{t: t, dir: t.TempDir(), network: memnet.New(), doneByKind: map[string]int{}}
 	t.Chdir(c.dir)
 	t.Setenv("HUTONG_PASSPHRASE", "a passphrase of the tests")
@@ -101,7 +101,7 @@ func foundCountry(t *testing.T) *simCountry {
 
 	c.run("national", "hutong national sign --yes")
 	for _, p := range c.provinces {
-		c.foundProvince(p)
+		c.startProvince(p)
 	}
 
 	c.waitForExchange()
@@ -109,7 +109,7 @@ func foundCountry(t *testing.T) *simCountry {
 	return c
 }
 
-func (c *simCountry) foundProvince(p *simProvince) {
+func (c *simCountry) startProvince(p *simProvince) {
 	c.run(p.code, "hutong province join ../national/national.json")
 	c.enrol(p, &c.maker, p.platformCode, "--id maker --role sealMaker")
 	for range 12 {

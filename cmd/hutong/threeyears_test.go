@@ -25,7 +25,7 @@ import (
 // The test replaces the default HTTP transport and changes directory, so it cannot be parallel.
 func TestThreeYears(t *testing.T) {
 	nodetest.RunInBubble(t, func(t *testing.T, _ context.Context) {
-		c := foundCountry(t)
+		c := startCountry(t)
 		for c.week = 1; c.week <= 3*52; c.week++ {
 			c.jumpToWeek()
 			switch c.week {
@@ -49,9 +49,9 @@ func TestThreeYears(t *testing.T) {
 				continue
 			}
 
-			c.coordinatorVisits()
+			c.doCoordinatorTasks()
 			for _, p := range c.provinces {
-				c.operatorVisits(p)
+				c.doOperatorTasks(p)
 			}
 
 			c.waitForExchange()
@@ -111,8 +111,8 @@ func (c *simCountry) presentLicences() (turnedAway []simLicence) {
 	return turnedAway
 }
 
-// coordinatorVisits does the coordinator's own tasks. Those about a member are its operator's.
-func (c *simCountry) coordinatorVisits() {
+// doCoordinatorTasks does the coordinator's own tasks. Those about a member are its operator's.
+func (c *simCountry) doCoordinatorTasks() {
 	shanghai := c.provinces[0]
 	for _, task := range trusttest.Must(shanghai.client.Country(c.t.Context())).Due {
 		if len(task.Members) == 0 {
@@ -123,8 +123,8 @@ func (c *simCountry) coordinatorVisits() {
 	}
 }
 
-// operatorVisits reads the letters, and then does what each task says.
-func (c *simCountry) operatorVisits(p *simProvince) {
+// doOperatorTasks reads the letters, and then does what each task says.
+func (c *simCountry) doOperatorTasks(p *simProvince) {
 	for _, command := range p.requests {
 		c.runAsOperator(p, command+"\nhutong province publish")
 	}

@@ -67,7 +67,7 @@ func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, 
 	protector := keyfile.WithPassphrase(ts.Getenv(keyfile.PassphraseEnvVar))
 	if b.Mirror {
 		mirror = b.Name
-		protector = protectorOf(ts)
+		protector = newScriptProtector(ts)
 		defer protector.Close()
 	}
 
@@ -82,13 +82,13 @@ func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, 
 	}
 }
 
-// lastSettings signs the draft of a key directory's settings with the highest number, as the attacker
-// of its config key would.
-func lastSettings(ts *testscript.TestScript, _ bool, args []string) {
+// signLastSettings signs the draft of a key directory's settings with the highest number, as the
+// attacker of its config key would.
+func signLastSettings(ts *testscript.TestScript, _ bool, args []string) {
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)
 	draft, err := p.DraftSettings()
 	ts.Check(err)
-	_, err = p.SignSettings(draft, strictjson.MaxInteger-1, protectorOf(ts), trust.TimeOf(time.Now()))
+	_, err = p.SignSettings(draft, strictjson.MaxInteger-1, newScriptProtector(ts), trust.TimeOf(time.Now()))
 	ts.Check(err)
 }

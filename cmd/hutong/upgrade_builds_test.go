@@ -159,7 +159,7 @@ func buildLater(t *testing.T) (program string) {
 		t, sourceRoot, "go", "build", "-overlay="+overlay, "-ldflags=-s -w "+setVersion, "-o", program,
 		"./cmd/hutong",
 	)
-	checkVersion(t, program, version)
+	assertVersion(t, program, version)
 	return program
 }
 
@@ -190,11 +190,11 @@ func buildOld(t *testing.T) string {
 	runIn(t, sourceRoot, "git", "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), commit)
 	runIn(t, dir, "tar", "-xf", "source.tar")
 	runIn(t, filepath.Join(dir, "source"), "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")
-	checkVersion(t, program, version)
+	assertVersion(t, program, version)
 	return program
 }
 
-func checkVersion(t *testing.T, program, want string) {
+func assertVersion(t *testing.T, program, want string) {
 	t.Helper()
 	got := runIn(t, ".", program, "version", "-o", "json")
 	if !strings.Contains(got, fmt.Sprintf(`"version":%q`, want)) {

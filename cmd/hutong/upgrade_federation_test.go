@@ -44,15 +44,15 @@ type upgrade struct {
 	servers          []*localnet.Node         // all of those
 	logOffsets       map[*localnet.Node]int64 // the size of each server's log at its last restart
 
-	finalized     bool      // Shanghai has the later release's cluster version
-	credentials   []*issued // those that compareReaders verifies
-	tableRows     []string  // of the connector's table
-	proposalStage string    // expected of the proposal that writeProvinceData opens
-	usageCount    int       // the verifications by recordUsage
-	notReadCount  uint64    // the unreadable inputs that recordUsage has sent
+	finalized     bool                // Shanghai has the later release's cluster version
+	credentials   []*issuedCredential // those that compareReaders verifies
+	tableRows     []string            // of the connector's table
+	proposalStage string              // expected of the proposal that writeProvinceData opens
+	usageCount    int                 // the verifications by recordUsage
+	notReadCount  uint64              // the unreadable inputs that recordUsage has sent
 }
 
-func foundUpgrade(t *testing.T) *upgrade {
+func startOldFederation(t *testing.T) *upgrade {
 	u := &upgrade{
 		t:          t,
 		dir:        t.TempDir(),
@@ -69,43 +69,43 @@ func foundUpgrade(t *testing.T) *upgrade {
 		}
 	})
 
-	old := func(line string) string {
+	runOld := func(line string) string {
 		t.Helper()
 		return u.runLine(u.old, line)
 	}
 
-	old("national init 国家政务服务平台 --dir national --keys 1 --threshold 1")
-	old("province init 310000 --dir shanghai --plain-http --nodes 3 --base-port " + strconv.Itoa(freeBase(t.Fatalf, 3)))
-	old("province init 330000 --dir zhejiang --plain-http --nodes 1 --base-port " + strconv.Itoa(freeBase(t.Fatalf, 1)))
-	u.write("shanghai/settings.yaml", fmt.Sprintf("nodes: {all: {api: {drain: %v}}}\n", drain))
-	old("national admit shanghai/request.json --dir national")
-	old("national admit zhejiang/request.json --dir national")
-	old("national sign --dir national --offline --yes")
-	old("province join national/national.json --dir shanghai")
-	old("province join national/national.json --dir zhejiang")
+	runOld("national init 国家政务服务平台 --dir national --keys 1 --threshold 1")
+	runOld("province init 310000 --dir shanghai --plain-http --nodes 3 --base-port " + strconv.Itoa(freeBasePort(t.Fatalf, 3)))
+	runOld("province init 330000 --dir zhejiang --plain-http --nodes 1 --base-port " + strconv.Itoa(freeBasePort(t.Fatalf, 1)))
+	u.writeFile("shanghai/settings.yaml", fmt.Sprintf("nodes: {all: {api: {drain: %v}}}\n", drain))
+	runOld("national admit shanghai/request.json --dir national")
+	runOld("national admit zhejiang/request.json --dir national")
+	runOld("national sign --dir national --offline --yes")
+	runOld("province join national/national.json --dir shanghai")
+	runOld("province join national/national.json --dir zhejiang")
 	for _, a := range []struct{ id, code, province, dir, signer string }{
 		{"police", "11310000002420084Y", "310000", "shanghai", "self"},
 		{"welfare", "11310000002420164J", "310000", "shanghai", "operator"},
 		{"traffic", trusttest.AuthorityCode("330000", 1), "330000", "zhejiang", "self"},
 	} {
-		old(fmt.Sprintf("issuer init --dir %s --id %[1]s --name %[1]s --authority %s --province %s",
+		runOld(fmt.Sprintf("issuer init --dir %s --id %[1]s --name %[1]s --authority %s --province %s",
 			a.id, a.code, a.province))
-		old(fmt.Sprintf("province anchor import %s/issuer.json --dir %s --signer %s --type %s --interval 0",
+		runOld(fmt.Sprintf("province anchor import %s/issuer.json --dir %s --signer %s --type %s --interval 0",
 			a.id, a.dir, a.signer, upgradeLicence))
-		u.write(
+		u.writeFile(
 			a.id+".token",
-			old(fmt.Sprintf("province access add %s --dir %s --authority %s --out -", a.id, a.dir, a.code)),
+			runOld(fmt.Sprintf("province access add %s --dir %s --authority %s --out -", a.id, a.dir, a.code)),
 		)
 	}
 
-	u.write("operator.token", old("province access add li --dir shanghai --operator --out -"))
+	u.writeFile("operator.token", runOld("province access add li --dir shanghai --operator --out -"))
 
 	// start installs and starts a bundle. packed is empty for a node, and otherwise the mirror's name.
 	start := func(dir, bundle, packed string) *localnet.Node {
 		name := dir + "-" + bundle
-		passphrase := old(fmt.Sprintf("province pack %s --dir %s --show-passphrase", packed, dir))
-		u.write(name+".passphrase", passphrase)
-		old(fmt.Sprintf("node install %s/%s.tar --dir %s --passphrase-file %[3]s.passphrase", dir, bundle, name))
+		passphrase := runOld(fmt.Sprintf("province pack %s --dir %s --show-passphrase", packed, dir))
+		u.writeFile(name+".passphrase", passphrase)
+		runOld(fmt.Sprintf("node install %s/%s.tar --dir %s --passphrase-file %[3]s.passphrase", dir, bundle, name))
 		n := &localnet.Node{Binary: u.old, ConfigFile: filepath.Join(u.dir, name, config.NodeFile)}
 		n.Env = []string{keyfile.PassphraseEnvVar + "=" + strings.TrimSpace(passphrase)}
 		u.must(n.Load())
@@ -123,16 +123,16 @@ func foundUpgrade(t *testing.T) *upgrade {
 
 	u.zhejiang = start("zhejiang", "node-1", "")
 	for _, n := range u.servers {
-		old("status --wait 3m --node " + n.URL())
+		runOld("status --wait 3m --node " + n.URL())
 	}
 
-	old("province node add pudong http://" + freeports.Address() + " --dir shanghai --mirror --subject-keys")
-	old("province publish --dir shanghai --yes")
-	old("province publish --dir zhejiang --yes")
+	runOld("province node add pudong http://" + freeports.Address() + " --dir shanghai --mirror --subject-keys")
+	runOld("province publish --dir shanghai --yes")
+	runOld("province publish --dir zhejiang --yes")
 	u.mirror = start("shanghai", "pudong", "pudong")
-	u.awaitLists()
+	u.waitForLists()
 	for _, n := range u.servers {
-		u.eventually("readiness", n.CheckReady)
+		u.waitFor("readiness", n.CheckReady)
 	}
 
 	return u
@@ -143,7 +143,7 @@ func (u *upgrade) restart(n *localnet.Node, program string) {
 	u.t.Helper()
 	u.must(n.Stop())
 	u.start(n, program)
-	u.eventually("readiness", n.CheckReady)
+	u.waitFor("readiness", n.CheckReady)
 }
 
 func (u *upgrade) start(n *localnet.Node, program string) {
@@ -153,15 +153,15 @@ func (u *upgrade) start(n *localnet.Node, program string) {
 	u.must(n.Start())
 }
 
-// lead makes n the leader of Shanghai.
-func (u *upgrade) lead(n *localnet.Node) {
+// makeLeader makes n the leader of Shanghai.
+func (u *upgrade) makeLeader(n *localnet.Node) {
 	u.t.Helper()
-	u.eventually(n.Name+" to lead", func(ctx context.Context) error {
+	u.waitFor(n.Name+" to lead", func(ctx context.Context) error {
 		if leader, err := u.shanghai.Leader(ctx); err != nil || leader == n {
 			return err
 		}
 
-		_, err := u.try(
+		_, err := u.tryRun(
 			ctx, u.old, "cluster", "transfer-leader", n.Name, "--node", n.URL(),
 			"--token-file", "operator.token",
 		)
@@ -169,7 +169,7 @@ func (u *upgrade) lead(n *localnet.Node) {
 	})
 }
 
-func (u *upgrade) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+func (u *upgrade) newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = u.dir
 	cmd.Env = append(os.Environ(), "HUTONG_LANG=en", "XDG_CONFIG_HOME="+noProfile,
@@ -177,11 +177,11 @@ func (u *upgrade) command(ctx context.Context, program string, args ...string) *
 	return cmd
 }
 
-// try returns the standard output, also with an error. The error wraps an *exec.ExitError if the
+// tryRun returns the standard output, also with an error. The error wraps an *exec.ExitError if the
 // program has run.
-func (u *upgrade) try(ctx context.Context, program string, args ...string) (string, error) {
+func (u *upgrade) tryRun(ctx context.Context, program string, args ...string) (string, error) {
 	var stderr strings.Builder
-	cmd := u.command(ctx, program, args...)
+	cmd := u.newCommand(ctx, program, args...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -191,10 +191,10 @@ func (u *upgrade) try(ctx context.Context, program string, args ...string) (stri
 	return string(out), err
 }
 
-// run is try for a command that must succeed at once.
+// run is tryRun for a command that must succeed at once.
 func (u *upgrade) run(program string, args ...string) string {
 	u.t.Helper()
-	out, err := u.try(u.t.Context(), program, args...)
+	out, err := u.tryRun(u.t.Context(), program, args...)
 	u.must(err)
 	return out
 }
@@ -205,7 +205,7 @@ func (u *upgrade) runLine(program, line string) string {
 	return u.run(program, strings.Fields(line)...)
 }
 
-func (u *upgrade) eventually(what string, try func(context.Context) error) {
+func (u *upgrade) waitFor(what string, try func(context.Context) error) {
 	u.t.Helper()
 	u.must(localnet.Retry(u.t.Context(), what, 2*time.Minute, try, u.servers...))
 }
@@ -217,12 +217,12 @@ func (u *upgrade) must(err error) {
 	}
 }
 
-func (u *upgrade) write(name, text string) {
+func (u *upgrade) writeFile(name, text string) {
 	u.must(os.WriteFile(filepath.Join(u.dir, name), []byte(text), 0o600))
 }
 
-// read returns the last of the files that match a pattern.
-func (u *upgrade) read(pattern string) []byte {
+// readFile returns the last of the files that match a pattern.
+func (u *upgrade) readFile(pattern string) []byte {
 	u.t.Helper()
 	files := trusttest.Must(filepath.Glob(filepath.Join(u.dir, pattern)))
 	if len(files) == 0 {
@@ -232,6 +232,6 @@ func (u *upgrade) read(pattern string) []byte {
 	return trusttest.Must(os.ReadFile(files[len(files)-1]))
 }
 
-func (u *upgrade) token(name string) string {
-	return strings.TrimSpace(string(u.read(name + ".token")))
+func (u *upgrade) readToken(name string) string {
+	return strings.TrimSpace(string(u.readFile(name + ".token")))
 }

@@ -43,22 +43,22 @@ type backend struct {
 // Shanghai. A quarter of the questions go to Zhejiang and the mirror.
 type upgradeLoad struct {
 	*upgrade
-	backends []*backend
-	welfare  *authority.Authority
-	valid    []string // of both provinces
-	began    time.Time
-	stop     func()
+	backends  []*backend
+	welfare   *authority.Authority
+	valid     []string // of both provinces
+	startedAt time.Time
+	stop      func()
 
-	mu      sync.Mutex
-	revoked []verdict.Request // with the index of the receipt
-	asked   int
-	wrong   int
-	refused []string
+	mu         sync.Mutex
+	revoked    []verdict.Request // with the index of the receipt
+	queryCount int
+	wrongCount int
+	refused    []string
 }
 
 func startUpgradeLoad(u *upgrade) *upgradeLoad {
 	ctx := u.t.Context()
-	token := u.token("welfare")
+	token := u.readToken("welfare")
 	open := func(id string) *authority.Authority {
 		return trusttest.Must(authority.Load(filepath.Join(u.dir, id), keyfile.WithPassphrase(upgradePassphrase)))
 	}
@@ -71,7 +71,7 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 
 	running, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
-	l.began = time.Now()
+	l.startedAt = time.Now()
 	l.stop = func() {
 		cancel()
 		group.Wait()
@@ -102,8 +102,8 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 	var next atomic.Int64
 	for range 32 {
 		group.Go(func() {
-			for delay.Sleep(running, time.Until(l.began.Add(time.Duration(next.Add(1))*time.Millisecond))) == nil {
-				l.ask(ctx)
+			for delay.Sleep(running, time.Until(l.startedAt.Add(time.Duration(next.Add(1))*time.Millisecond))) == nil {
+				l.verifyOne(ctx)
 			}
 		})
 	}
@@ -117,8 +117,8 @@ func issueNow(a *authority.Authority) (text, handle string) {
 	return trusttest.Must(text, err), hex.EncodeToString(claims.Handle[:])
 }
 
-// pick returns a ready backend or, if none is ready, the one that was ready last.
-func (l *upgradeLoad) pick() (best *backend) {
+// pickBackend returns a ready backend or, if none is ready, the one that was ready last.
+func (l *upgradeLoad) pickBackend() (best *backend) {
 	for _, i := range rand.Perm(len(l.backends)) {
 		b := l.backends[i]
 		if b.failures.Load() < probeFailures {
@@ -138,7 +138,7 @@ func (l *upgradeLoad) revokeOne(ctx context.Context, token string) error {
 	text, handle := issueNow(l.welfare)
 	in := api.Events{Authority: l.welfare.Authority, Events: []api.Event{{Handle: handle, Status: "revoked"}}}
 	return localnet.Retry(ctx, "a receipt", 30*time.Second, func(ctx context.Context) error {
-		receipt, err := l.pick().PushEventsOnce(ctx, token, handle, in)
+		receipt, err := l.pickBackend().PushEventsOnce(ctx, token, handle, in)
 		if err == nil {
 			l.mu.Lock()
 			defer l.mu.Unlock()
@@ -149,10 +149,10 @@ func (l *upgradeLoad) revokeOne(ctx context.Context, token string) error {
 	})
 }
 
-func (l *upgradeLoad) ask(ctx context.Context) {
+func (l *upgradeLoad) verifyOne(ctx context.Context) {
 	in := verdict.Request{Credential: l.valid[rand.N(len(l.valid))]}
 	want := verdict.Valid
-	to := l.pick().Client
+	to := l.pickBackend().Client
 	l.mu.Lock()
 	switch n := rand.N(8); {
 	case n == 0:
@@ -169,36 +169,44 @@ func (l *upgradeLoad) ask(ctx context.Context) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.asked++
+	l.queryCount++
 	switch {
 	case err != nil:
 		l.refused = append(l.refused, err.Error())
 	case v.Result == verdict.Indeterminate:
 		l.refused = append(l.refused, fmt.Sprint(to.BaseURL(), v.Reasons))
 	case v.Result != want:
-		l.wrong++
+		l.wrongCount++
 	}
 }
 
 func (l *upgradeLoad) stopAndAssertNothingLost() {
 	l.stop()
-	seconds := time.Since(l.began).Seconds()
+	seconds := time.Since(l.startedAt).Seconds()
 	l.t.Logf("%d queries in %.1f s (%.0f a second), %d revocations: %d wrong, %d refused %q",
-		l.asked, seconds, float64(l.asked)/seconds, len(l.revoked), l.wrong, len(l.refused),
+		l.queryCount, seconds, float64(l.queryCount)/seconds, len(l.revoked), l.wrongCount, len(l.refused),
 		l.refused[:min(3, len(l.refused))])
-	if l.wrong > 0 || len(l.refused) > 0 || l.asked == 0 {
-		l.t.Error("want verdicts, and none that is wrong or refused")
+	if l.wrongCount > 0 {
+		l.t.Errorf("%d verdicts were wrong, want 0", l.wrongCount)
+	}
+
+	if len(l.refused) > 0 {
+		l.t.Errorf("%d queries were refused, want 0", len(l.refused))
+	}
+
+	if l.queryCount == 0 {
+		l.t.Error("the load sent no queries")
 	}
 
 	for _, n := range l.servers {
-		l.eventually("all revocations", func(ctx context.Context) error { return haveRevoked(ctx, n, l.revoked) })
+		l.waitFor("all revocations", func(ctx context.Context) error { return checkAllRevoked(ctx, n, l.revoked) })
 	}
 }
 
 func (l *upgradeLoad) assertLeadersOfBothReleasesSigned() {
 	signed := map[bool]int{} // batches by whether they have the addition
 	for page := (api.AuthorityBatchPage{More: true}); page.More; {
-		page = trusttest.Must(l.pick().AuthorityBatches(l.t.Context(), l.token("welfare"), page.Next))
+		page = trusttest.Must(l.pickBackend().AuthorityBatches(l.t.Context(), l.readToken("welfare"), page.Next))
 		for _, b := range page.Batches {
 			signed[bytes.Contains(b.Signed, []byte(addition))]++
 		}

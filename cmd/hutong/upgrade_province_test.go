@@ -60,7 +60,7 @@ func (u *upgrade) writeProvinceData() {
 	u.writeCRL("ca.crl", u.readCertificate("shanghai/certificates/stolen.pem"))
 	u.runLine(u.old, "issuer import ca.crl --token-file stolen.token"+node)
 
-	u.write("used.txt", u.runLine(u.old, "issuer issue "+upgradeLicence+" --dir health"))
+	u.writeFile("used.txt", u.runLine(u.old, "issuer issue "+upgradeLicence+" --dir health"))
 	u.recordUsage(u.old)
 	u.runLine(u.old, "backup save old.backup --token-file operator.token"+node)
 }
@@ -72,16 +72,16 @@ func (u *upgrade) enrol(program, id, code, importFlags string) {
 	u.runLine(program, fmt.Sprintf("province anchor import %s/issuer.json --dir shanghai --signer operator --type %s --format HT1 --format PDF %s",
 		id, upgradeLicence, importFlags))
 	token := u.runLine(program, fmt.Sprintf("province access add %s --dir shanghai --authority %s --out -", id, code))
-	u.write(id+".token", token)
+	u.writeFile(id+".token", token)
 }
 
 func (u *upgrade) publishTrustList(program string) {
 	u.runLine(program, "province publish --dir shanghai --yes")
-	u.awaitLists()
+	u.waitForLists()
 }
 
 func (u *upgrade) readCertificate(name string) *certs.Certificate {
-	return trusttest.Must(certs.ParsePEM(u.read(name)))[0]
+	return trusttest.Must(certs.ParsePEM(u.readFile(name)))[0]
 }
 
 // sealPDF writes a PDF that an authority has signed, and includes it in all later comparisons.
@@ -96,8 +96,8 @@ func (u *upgrade) sealPDF(id, file string, want verdict.Result) {
 		Placement: pdfbuild.Signature{ReservedBytes: 2048},
 	})
 
-	u.write(file, string(pdf.Data))
-	u.credentials = append(u.credentials, &issued{file: file, want: want})
+	u.writeFile(file, string(pdf.Data))
+	u.credentials = append(u.credentials, &issuedCredential{file: file, want: want})
 }
 
 // writeCRL writes a CRL in which Shanghai's CA reports a stolen key.
@@ -115,7 +115,7 @@ func (u *upgrade) writeCRL(file string, stolen *certs.Certificate) {
 			Reason:    certs.KeyCompromise,
 		}},
 	}
-	u.write(file, string(trusttest.Must(certs.MakeCRL(template, u.readCertificate("shanghai/ca.pem"), caKey))))
+	u.writeFile(file, string(trusttest.Must(certs.MakeCRL(template, u.readCertificate("shanghai/ca.pem"), caKey))))
 }
 
 // addLicence adds a sealed file to the table of the authority market.
@@ -124,14 +124,14 @@ func (u *upgrade) addLicence(status string, want verdict.Result) {
 	file := fmt.Sprintf("licence-%d.pdf", number)
 	u.sealPDF("market", file, want)
 	u.tableRows = append(u.tableRows, fmt.Sprintf("%d,%s,%s,2099-12-31\n", number, file, status))
-	u.write("table.csv", "licence,file,status,expires\n"+strings.Join(u.tableRows, ""))
+	u.writeFile("table.csv", "licence,file,status,expires\n"+strings.Join(u.tableRows, ""))
 }
 
 // runConnector compares the table once, and returns the number of batches that the connector sent.
 func (u *upgrade) runConnector(program string) (batchCount int) {
 	node := u.shanghai.Nodes[0]
 	countBatches := func() int {
-		return len(trusttest.Must(node.Client.AuthorityBatches(u.t.Context(), u.token("market"), "")).Batches)
+		return len(trusttest.Must(node.Client.AuthorityBatches(u.t.Context(), u.readToken("market"), "")).Batches)
 	}
 
 	before := countBatches()
@@ -162,7 +162,7 @@ func (u *upgrade) recordUsage(program string) {
 		u.usageCount++
 	}
 
-	u.eventually("the usage records", func(context.Context) error {
+	u.waitFor("the usage records", func(context.Context) error {
 		var page struct{ Uses []json.RawMessage }
 		output := u.runLine(program, "issuer uses used.txt -o json --token-file health.token --node "+node.URL())
 		u.must(json.Unmarshal([]byte(output), &page))
@@ -176,7 +176,7 @@ func (u *upgrade) recordUsage(program string) {
 	// Only this request is unreadable, so the load does not hide a counter that was reset.
 	u.post(node, "/v1/verify", []byte("not a credential"))
 	u.notReadCount++
-	u.eventually("the counters", func(context.Context) error {
+	u.waitFor("the counters", func(context.Context) error {
 		if got := u.readCounters(node).NotRead; got != u.notReadCount {
 			return fmt.Errorf("%d unreadable inputs are counted, want %d", got, u.notReadCount)
 		}
@@ -188,7 +188,7 @@ func (u *upgrade) recordUsage(program string) {
 func (u *upgrade) readCounters(node *localnet.Node) (total api.ResultCounts) {
 	url := node.URL() + "/v1/cluster/reports"
 	request := trusttest.Must(http.NewRequestWithContext(u.t.Context(), http.MethodGet, url, nil))
-	request.Header.Set("Authorization", "Bearer "+u.token("operator"))
+	request.Header.Set("Authorization", "Bearer "+u.readToken("operator"))
 	response := trusttest.Must(node.HTTP.Do(request))
 	defer response.Body.Close()
 
@@ -204,7 +204,7 @@ func (u *upgrade) readCounters(node *localnet.Node) (total api.ResultCounts) {
 // assertProposalAndRejectedAnchorKept checks the data of writeProvinceData that no verdict shows.
 func (u *upgrade) assertProposalAndRejectedAnchorKept() {
 	for _, n := range u.shanghai.Nodes {
-		proposals := trusttest.Must(n.Client.Proposals(u.t.Context(), u.token("health")))
+		proposals := trusttest.Must(n.Client.Proposals(u.t.Context(), u.readToken("health")))
 		if len(proposals) != 1 || proposals[0].Stage != u.proposalStage {
 			u.t.Errorf("%s has the proposals %+v, want one that is %s", n.Name, proposals, u.proposalStage)
 		}
@@ -221,7 +221,7 @@ func (u *upgrade) assertProposalAndRejectedAnchorKept() {
 // waitForAudits waits until each of Shanghai's servers has audited its data since its last start.
 func (u *upgrade) waitForAudits() {
 	for _, n := range append(slices.Clone(u.shanghai.Nodes), u.mirror) {
-		u.eventually("the audit of "+n.Name, func(context.Context) error {
+		u.waitFor("the audit of "+n.Name, func(context.Context) error {
 			log := trusttest.Must(os.ReadFile(n.ConfigFile + ".log"))
 			if !bytes.Contains(log[u.logOffsets[n]:], []byte("state audit completed")) {
 				return fmt.Errorf("%s has not completed an audit", n.Name)
@@ -250,7 +250,7 @@ func (u *upgrade) assertOldReleaseReadsMirrorFiles() {
 			continue // the status of a file needs subject keys, which a directory does not carry
 		}
 
-		output, _ := u.try(u.t.Context(), u.old, "verify", c.file, "--registry", "inner", "-o", "json")
+		output, _ := u.tryRun(u.t.Context(), u.old, "verify", c.file, "--registry", "inner", "-o", "json")
 		if !strings.Contains(output, fmt.Sprintf(`"result":%q`, c.want)) {
 			u.t.Errorf("the verdict on %s from the mirror files is %s, want %s", c.file, output, c.want)
 		}
@@ -280,7 +280,7 @@ func (u *upgrade) restoreOldBackup(program string) {
 	}
 
 	for _, n := range nodes {
-		u.eventually("readiness", n.CheckReady)
+		u.waitFor("readiness", n.CheckReady)
 	}
 
 	u.proposalStage = "expired" // a decision on the proposal may have been lost

@@ -23,11 +23,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// An issued is a credential that every reader judges in every later comparison.
-type issued struct {
-	file  string
-	want  verdict.Result
-	first string // the findings of the first verdict, which all others must repeat
+// An issuedCredential is a credential that every reader judges in every later comparison.
+type issuedCredential struct {
+	file          string
+	want          verdict.Result
+	firstFindings string // the findings of the first verdict, which all others must repeat
 }
 
 // compareReaders lets writer publish new lists, and both releases issue and revoke. When all
@@ -52,22 +52,22 @@ func (u *upgrade) compareReaders(when, writer string) {
 		)
 	}
 
-	nationalList, trustList := u.awaitLists()
+	nationalList, trustList := u.waitForLists()
 	if writer == u.later { // the old commands may keep the extensions of the list before
-		u.checkSigned("the national list", nationalList, true)
-		u.checkSigned("the trust list", trustList, true)
+		u.assertSignedAddition("the national list", nationalList, true)
+		u.assertSignedAddition("the trust list", trustList, true)
 	}
 
 	for _, n := range u.servers {
-		u.eventually("the revocations", func(ctx context.Context) error { return haveRevoked(ctx, n, revoked) })
+		u.waitFor("the revocations", func(ctx context.Context) error { return checkAllRevoked(ctx, n, revoked) })
 	}
 
 	// The head that carried the revocations to Zhejiang is new, and every reader must have it or a
 	// later one.
 	newHead := u.headAt(u.zhejiang)
-	u.checkSigned("the head", newHead.Raw, u.finalized)
+	u.assertSignedAddition("the head", newHead.Raw, u.finalized)
 	for _, n := range u.servers {
-		u.eventually("the head", func(context.Context) error {
+		u.waitFor("the head", func(context.Context) error {
 			if got := u.headAt(n).Sequence; got < newHead.Sequence {
 				return fmt.Errorf("%s has head %d, want %d", n.Name, got, newHead.Sequence)
 			}
@@ -84,9 +84,9 @@ func (u *upgrade) compareReaders(when, writer string) {
 	}
 
 	for _, n := range u.servers {
-		u.checkResponses(n)
+		u.assertAdditionInResponses(n)
 		for _, program := range []string{u.old, u.newer} {
-			out, err := u.try(
+			out, err := u.tryRun(
 				u.t.Context(),
 				program,
 				slices.Concat([]string{"verify", "-o", "json", "--node", n.URL()}, files)...,
@@ -102,8 +102,8 @@ func (u *upgrade) compareReaders(when, writer string) {
 
 	for _, n := range []*localnet.Node{nodes[0], nodes[2]} { // they differ during an upgrade
 		var signed api.SignedVerdict
-		u.must(json.Unmarshal(u.post(n, "/v1/verify/receipt", u.read(files[0])), &signed))
-		u.checkReceipt(n, []byte(signed.Envelope))
+		u.must(json.Unmarshal(u.post(n, "/v1/verify/receipt", u.readFile(files[0])), &signed))
+		u.assertReceiptVerifies(n, []byte(signed.Envelope))
 		for _, program := range []string{u.old, u.newer} {
 			for _, line := range []string{
 				"status members --token-file operator.token",
@@ -112,7 +112,7 @@ func (u *upgrade) compareReaders(when, writer string) {
 				"issuer show --dir police --token-file police.token",
 				"verify --batch " + files[0],
 			} {
-				_, err := u.try(u.t.Context(), program, append(strings.Fields(line), "--node", n.URL())...)
+				_, err := u.tryRun(u.t.Context(), program, append(strings.Fields(line), "--node", n.URL())...)
 				if err != nil {
 					u.t.Error(err)
 				}
@@ -123,9 +123,9 @@ func (u *upgrade) compareReaders(when, writer string) {
 	}
 }
 
-func (u *upgrade) issue(program, authority string) *issued {
-	c := &issued{file: fmt.Sprintf("%s-%d.txt", authority, len(u.credentials)), want: verdict.Valid}
-	u.write(c.file, u.run(program, "issuer", "issue", upgradeLicence, "--dir", authority))
+func (u *upgrade) issue(program, authority string) *issuedCredential {
+	c := &issuedCredential{file: fmt.Sprintf("%s-%d.txt", authority, len(u.credentials)), want: verdict.Valid}
+	u.writeFile(c.file, u.run(program, "issuer", "issue", upgradeLicence, "--dir", authority))
 	u.credentials = append(u.credentials, c)
 	return c
 }
@@ -138,26 +138,26 @@ func (u *upgrade) revoke(program, authority string, n *localnet.Node) verdict.Re
 		"--token-file", authority+".token",
 	)
 	c.want = verdict.Invalid
-	u.checkAddition("the batch of "+c.file, u.read(authority+"/batches/*"), program == u.later)
-	u.checkReceipt(n, u.read(authority+"/receipts/*"))
-	return verdict.Request{Credential: strings.TrimSpace(string(u.read(c.file)))}
+	u.assertAddition("the batch of "+c.file, u.readFile(authority+"/batches/*"), program == u.later)
+	u.assertReceiptVerifies(n, u.readFile(authority+"/receipts/*"))
+	return verdict.Request{Credential: strings.TrimSpace(string(u.readFile(c.file)))}
 }
 
-// checkReceipt has both releases confirm a receipt that n signed.
-func (u *upgrade) checkReceipt(n *localnet.Node, envelope []byte) {
-	u.checkSigned("a receipt of "+n.Name, envelope, n.Binary == u.later)
-	u.write("receipt.json", string(envelope))
+// assertReceiptVerifies has both releases confirm a receipt that n signed.
+func (u *upgrade) assertReceiptVerifies(n *localnet.Node, envelope []byte) {
+	u.assertSignedAddition("a receipt of "+n.Name, envelope, n.Binary == u.later)
+	u.writeFile("receipt.json", string(envelope))
 	u.run(u.old, "verify", "receipt", "receipt.json", "--node", n.URL())
 	u.run(u.newer, "verify", "receipt", "receipt.json", "--node", n.URL())
 }
 
-// awaitLists waits until all servers have the last published lists, and returns the national list
+// waitForLists waits until all servers have the last published lists, and returns the national list
 // and Shanghai's trust list.
-func (u *upgrade) awaitLists() (nationalList, trustList []byte) {
-	await := func(path, files string) []byte {
-		want := u.read(files)
+func (u *upgrade) waitForLists() (nationalList, trustList []byte) {
+	waitForList := func(path, files string) []byte {
+		want := u.readFile(files)
 		for _, n := range u.servers {
-			u.eventually(path+" at "+n.Name, func(ctx context.Context) error {
+			u.waitFor(path+" at "+n.Name, func(ctx context.Context) error {
 				got, err := n.Client.FetchRaw(ctx, path)
 				if err == nil && !bytes.Equal(u.payload(got), u.payload(want)) {
 					err = errors.New("it has another list")
@@ -170,9 +170,9 @@ func (u *upgrade) awaitLists() (nationalList, trustList []byte) {
 		return want
 	}
 
-	await("/v1/trust-lists/330000", "zhejiang/published/*.json")
-	return await("/v1/national-list", "national/national.json"),
-		await("/v1/trust-lists/310000", "shanghai/published/*.json")
+	waitForList("/v1/trust-lists/330000", "zhejiang/published/*.json")
+	return waitForList("/v1/national-list", "national/national.json"),
+		waitForList("/v1/trust-lists/310000", "shanghai/published/*.json")
 }
 
 // headAt returns the head of Shanghai that n has.
@@ -203,32 +203,40 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document) {
 			findings += " " + string(r.Code)
 		}
 
-		if c.first == "" {
-			c.first = findings
+		if c.firstFindings == "" {
+			c.firstFindings = findings
 		}
 
-		if v.Result != c.want || findings != c.first {
-			u.t.Errorf("%s on %s: %s, want %s; the first verdict was %s", reader, c.file, findings, c.want, c.first)
-		} else if e := v.Evidence; v.Issuer.Province == since.Province &&
-			(e.Head.Sequence < since.Sequence ||
-				e.TrustList.Version != since.TrustList.Number ||
-				e.NationalList != since.NationalList.Sequence) {
+		if v.Result != c.want || findings != c.firstFindings {
+			u.t.Errorf("%s on %s: %s, want %s; the first verdict was %s",
+				reader, c.file, findings, c.want, c.firstFindings)
+			continue
+		}
+
+		if v.Issuer.Province != since.Province {
+			continue
+		}
+
+		e := v.Evidence
+		usesOtherLists := e.TrustList.Version != since.TrustList.Number || e.NationalList != since.NationalList.Sequence
+		if e.Head.Sequence < since.Sequence || usesOtherLists {
 			u.t.Errorf("%s on %s used head %d, trust list %d and national list %d, want those of %+v", reader, c.file,
 				e.Head.Sequence, e.TrustList.Version, e.NationalList, since.Head)
 		}
 	}
 }
 
-// checkResponses checks n's responses of each shape: verdicts, a stream, an object, an array and a
-// problem.
-func (u *upgrade) checkResponses(n *localnet.Node) {
-	code := u.read(u.credentials[0].file)
+// assertAdditionInResponses checks n's responses of each shape: verdicts, a stream, an object, an
+// array and a problem.
+func (u *upgrade) assertAdditionInResponses(n *localnet.Node) {
+	code := u.readFile(u.credentials[0].file)
 	for _, path := range []string{"/v1/verify", "/v1/verify/batch", "/v1/no-such-route"} {
-		u.checkAddition(path+" of "+n.Name, u.post(n, path, code), n.Binary == u.later)
+		u.assertAddition(path+" of "+n.Name, u.post(n, path, code), n.Binary == u.later)
 	}
 
 	for _, path := range []string{"/v1/node", "/v1/heads"} {
-		u.checkAddition(path+" of "+n.Name, trusttest.Must(n.Client.FetchRaw(u.t.Context(), path)), n.Binary == u.later)
+		body := trusttest.Must(n.Client.FetchRaw(u.t.Context(), path))
+		u.assertAddition(path+" of "+n.Name, body, n.Binary == u.later)
 	}
 }
 
@@ -246,20 +254,20 @@ func (u *upgrade) payload(envelope []byte) []byte {
 	return e.Payload
 }
 
-func (u *upgrade) checkSigned(what string, envelope []byte, want bool) {
+func (u *upgrade) assertSignedAddition(what string, envelope []byte, want bool) {
 	u.t.Helper()
-	u.checkAddition(what, u.payload(envelope), want)
+	u.assertAddition(what, u.payload(envelope), want)
 }
 
-func (u *upgrade) checkAddition(what string, data []byte, want bool) {
+func (u *upgrade) assertAddition(what string, data []byte, want bool) {
 	u.t.Helper()
 	if got := bytes.Contains(data, []byte(addition)); got != want {
 		u.t.Errorf("%s has the addition: %v, want %v", what, got, want)
 	}
 }
 
-// haveRevoked returns an error unless n calls all credentials invalid.
-func haveRevoked(ctx context.Context, n *localnet.Node, credentials []verdict.Request) error {
+// checkAllRevoked returns an error unless n calls all credentials invalid.
+func checkAllRevoked(ctx context.Context, n *localnet.Node, credentials []verdict.Request) error {
 	for i, in := range credentials {
 		v, err := n.Client.Verify(ctx, verdict.Request{Credential: in.Credential})
 		if err != nil || v.Result != verdict.Invalid {

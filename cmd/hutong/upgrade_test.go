@@ -24,7 +24,7 @@ import (
 // with data. A second province keeps that release throughout. After each step, the commands of two
 // releases must get the same verdicts from all servers.
 func TestRollingUpgrade(t *testing.T) {
-	u := foundUpgrade(t)
+	u := startOldFederation(t)
 	u.writeProvinceData()
 	u.compareReaders("before the upgrade", u.old)
 
@@ -62,7 +62,7 @@ func (u *upgrade) switchNodesUnderLoad(program string) {
 	for i, n := range u.shanghai.Nodes {
 		u.restart(n, program)
 		if i == 0 {
-			u.lead(n)
+			u.makeLeader(n)
 			u.compareReaders(filepath.Base(program)+" leads two nodes of the other release", program)
 		}
 	}
@@ -77,21 +77,21 @@ func upgradeToLaterRelease(t *testing.T, u *upgrade) {
 	nodes := u.shanghai.Nodes
 	first := nodes[0]
 	finalize := func(ctx context.Context) error {
-		_, err := u.try(
+		_, err := u.tryRun(
 			ctx, u.later, "cluster", "upgrade", "--finalize", "--node", first.URL(),
 			"--token-file", "operator.token",
 		)
 		return err
 	}
 
-	longToken := func(ctx context.Context) error {
-		_, err := first.Client.NewJoinToken(ctx, u.token("operator"), 2*time.Hour)
+	requestLongToken := func(ctx context.Context) error {
+		_, err := first.Client.NewJoinToken(ctx, u.readToken("operator"), 2*time.Hour)
 		return err
 	}
 
-	refused := func(code string, try func(context.Context) error) {
+	waitForRefusal := func(code string, try func(context.Context) error) {
 		t.Helper()
-		u.eventually("the refusal "+code, func(ctx context.Context) error {
+		u.waitFor("the refusal "+code, func(ctx context.Context) error {
 			if err := try(ctx); err == nil {
 				return localnet.Permanent(errors.New("success, want " + code))
 			} else if !strings.Contains(err.Error(), code) {
@@ -102,12 +102,12 @@ func upgradeToLaterRelease(t *testing.T, u *upgrade) {
 		})
 	}
 
-	inForce := func() uint64 {
-		return trusttest.Must(first.Client.Upgrade(t.Context(), u.token("operator"), false)).InForce
+	clusterVersion := func() uint64 {
+		return trusttest.Must(first.Client.Upgrade(t.Context(), u.readToken("operator"), false)).InForce
 	}
 
-	u.eventually("the old release's version", finalize)
-	before := inForce()
+	u.waitFor("the old release's version", finalize)
+	before := clusterVersion()
 
 	load := startUpgradeLoad(u)
 	defer load.stop()
@@ -115,24 +115,24 @@ func upgradeToLaterRelease(t *testing.T, u *upgrade) {
 	for _, program := range []string{u.later, u.old, u.later} {
 		for i, n := range nodes {
 			u.restart(n, program)
-			u.eventually("a command under the old rule", longToken)
+			u.waitFor("a command under the old rule", requestLongToken)
 			if i < len(nodes)-1 {
-				refused("behind", finalize)
+				waitForRefusal("behind", finalize)
 			}
 
-			if got := inForce(); got != before {
+			if got := clusterVersion(); got != before {
 				t.Fatalf("a restart changed the cluster version from %d to %d", before, got)
 			}
 
 			if n == first {
-				u.lead(n)
+				u.makeLeader(n)
 				u.compareReaders(filepath.Base(program)+" leads two nodes of the other release", program)
 			}
 		}
 	}
 
-	u.eventually("the later release's version", finalize)
-	refused("bad-token", longToken)
+	u.waitFor("the later release's version", finalize)
+	waitForRefusal("bad-token", requestLongToken)
 	u.finalized = true
 	u.compareReaders("after finalizing", u.later)
 	load.stopAndAssertNothingLost()
@@ -140,7 +140,7 @@ func upgradeToLaterRelease(t *testing.T, u *upgrade) {
 
 	u.must(first.Stop())
 	files := fingerprints(t, first.DataDir())
-	old := u.command(t.Context(), u.old, "node", "run", "--config", first.ConfigFile)
+	old := u.newCommand(t.Context(), u.old, "node", "run", "--config", first.ConfigFile)
 	old.Env = append(old.Env, first.Env...)
 	out, err := old.CombinedOutput()
 	if old.ProcessState.ExitCode() != consensus.ExitUpgradeRequired {
@@ -153,8 +153,8 @@ func upgradeToLaterRelease(t *testing.T, u *upgrade) {
 
 	u.must(first.Start())
 	for _, n := range u.servers {
-		u.eventually("readiness", n.CheckReady)
-		u.eventually("all revocations", func(ctx context.Context) error { return haveRevoked(ctx, n, load.revoked) })
+		u.waitFor("readiness", n.CheckReady)
+		u.waitFor("all revocations", func(ctx context.Context) error { return checkAllRevoked(ctx, n, load.revoked) })
 	}
 }
 

@@ -26,14 +26,14 @@ import (
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
-// A spy signs everything and keeps the last message.
-type spy struct {
+// A recordingSigner signs everything and keeps the last message.
+type recordingSigner struct {
 	sm2sig.Remote
 	key  *sm2sig.PrivateKey
 	last []byte
 }
 
-func (s *spy) Sign(message []byte) ([]byte, error) {
+func (s *recordingSigner) Sign(message []byte) ([]byte, error) {
 	s.last = slices.Clone(message)
 	return s.key.SignRaw(message)
 }
@@ -43,25 +43,27 @@ type sample struct {
 	message       []byte
 }
 
-// samples returns what the formats' own encoders pass to a key, with the roles that may sign it.
-func samples() (all []sample) {
+// sampleMessages returns what the formats' own encoders pass to a key, with the roles that may sign it.
+func sampleMessages() (all []sample) {
 	w := trusttest.NewWorld(trusttest.Config{})
 	p := w.Admit("310000")
 	now := w.Now()
 	w.NextNational(nil)
 	a := p.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"11100000000013338W011"}})
-	s := &spy{key: p.OperatorKey()}
+	s := &recordingSigner{key: p.OperatorKey()}
 	key := sm2sig.NewRemote(s.key.Public(), s)
-	add := func(roles, series string, _ any) { all = append(all, sample{roles, series, s.last}) }
-	envelope := func(payloadType, payload string) any { return must(key.Sign(dsse.PAE(payloadType, []byte(payload)))) }
+	addLastSigned := func(roles, series string, _ any) { all = append(all, sample{roles, series, s.last}) }
+	signEnvelope := func(payloadType, payload string) any {
+		return must(key.Sign(dsse.PAE(payloadType, []byte(payload))))
+	}
 
 	l := p.NextList(nil).List
-	add("national", "national", must(w.National().Sign(key)))
-	add("list", "list/310000", must(l.Sign(key)))
-	add("head", "head/310000", must(p.NextHead(now, nil).Sign(key)))
-	add("national", "", must(national.NewKey(key, national.RoleNational, "")))
-	add("list", "", must(national.NewKey(key, national.RoleList, "310000")))
-	add("head", "", must(national.NewKey(key, national.RoleHead, "310000")))
+	addLastSigned("national", "national", must(w.National().Sign(key)))
+	addLastSigned("list", "list/310000", must(l.Sign(key)))
+	addLastSigned("head", "head/310000", must(p.NextHead(now, nil).Sign(key)))
+	addLastSigned("national", "", must(national.NewKey(key, national.RoleNational, "")))
+	addLastSigned("list", "", must(national.NewKey(key, national.RoleList, "310000")))
+	addLastSigned("head", "", must(national.NewKey(key, national.RoleHead, "310000")))
 	for payloadType, roles := range map[string]string{
 		receipt.PayloadType:                       "head",
 		"application/vnd.hutong.feed+json":        "head",
@@ -74,21 +76,22 @@ func samples() (all []sample) {
 		national.PayloadType:                      "",
 		"text/plain":                              "",
 	} {
-		add(roles, "", envelope(payloadType, "{ }"))
+		addLastSigned(roles, "", signEnvelope(payloadType, "{ }"))
 	}
 
-	add(
+	addLastSigned(
 		"audit",
 		"audit/310000/a",
-		envelope("application/vnd.hutong.audit-signature+json",
+		signEnvelope("application/vnd.hutong.audit-signature+json",
 			`{"log":"310000/a","number":1,"chain":"`+strings.Repeat("1", 64)+`"}`),
 	)
-	add("login", "", must(key.Sign([]byte("\"@method\": GET\n\"@signature-params\": (\"@method\")"))))
+	addLastSigned("login", "", must(key.Sign([]byte("\"@method\": GET\n\"@signature-params\": (\"@method\")"))))
 
 	c := a.Claims()
-	add("operator status", "", must(a.DraftBatch(1, trusttest.Event(c.Handle, statuslog.StatusRevoked)).Sign(key)))
+	batch := a.DraftBatch(1, trusttest.Event(c.Handle, statuslog.StatusRevoked))
+	addLastSigned("operator status", "", must(batch.Sign(key)))
 	l.EncryptionKey = key.Public()
-	add(
+	addLastSigned(
 		"operator",
 		"",
 		must(query.NewCipher("440000", key).EncryptAnswer(&query.Answer{Outcome: query.NotFound}, &query.Message{
@@ -102,8 +105,8 @@ func samples() (all []sample) {
 		NotAfter:   now + 1,
 		IsCA:       true,
 	}, key))
-	add("root ca login", "", certificate)
-	add(
+	addLastSigned("root ca login", "", certificate)
+	addLastSigned(
 		"root ca",
 		"",
 		must(certs.MakeCRL(
@@ -112,9 +115,9 @@ func samples() (all []sample) {
 			key,
 		)),
 	)
-	add("tlcp-sign", "", must(key.Sign(make([]byte, 32))))
-	add("tlcp-sign credential", "", must(certs.MakeCSR(rand.Reader, "a", key)))
-	add(
+	addLastSigned("tlcp-sign", "", must(key.Sign(make([]byte, 32))))
+	addLastSigned("tlcp-sign credential", "", must(certs.MakeCSR(rand.Reader, "a", key)))
+	addLastSigned(
 		"tlcp-sign",
 		"",
 		must(
@@ -125,19 +128,19 @@ func samples() (all []sample) {
 		),
 	)
 
-	add("credential", "", must(qrcode.Encode(c, key, nil)))
+	addLastSigned("credential", "", must(qrcode.Encode(c, key, nil)))
 	seal := must(ofdbuild.Sign(
 		ofdbuild.SealInfo{Version: 4, CreatedAt: now, NotBefore: now, NotAfter: now}.DER(),
 		key,
 		certificate,
 	))
-	add("credential", "", seal)
-	add("credential", "", must(ofdbuild.Document().Seal(seal, key, certificate, now)))
+	addLastSigned("credential", "", seal)
+	addLastSigned("credential", "", must(ofdbuild.Document().Seal(seal, key, certificate, now)))
 	return all
 }
 
 func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
-	for _, s := range samples() {
+	for _, s := range sampleMessages() {
 		for _, role := range keyclient.AllRoles {
 			got, err := policy.CheckSign(role, s.message)
 			if want := slices.Contains(strings.Fields(s.roles), string(role)); (err == nil) != want {
@@ -161,7 +164,7 @@ func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
 
 // No message that a verifier could take for a head gets past the high-water marks.
 func FuzzSign(f *testing.F) {
-	for _, s := range samples() {
+	for _, s := range sampleMessages() {
 		f.Add(s.message)
 	}
 

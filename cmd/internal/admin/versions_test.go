@@ -36,14 +36,14 @@ func errOf[T any](_ T, err error) error { return err }
 // all others.
 func TestLaterVersionsAreRefused(t *testing.T) {
 	text := []byte(`{"unknown":1,"formatVersion":4}`)
-	enveloped := func(payloadType string) []byte { return trusttest.Must(dsse.New(payloadType, text).Marshal()) }
+	inEnvelope := func(payloadType string) []byte { return trusttest.Must(dsse.New(payloadType, text).Marshal()) }
 	encode := func(v any) []byte {
 		return trusttest.Must(trusttest.Must(cbor.CoreDetEncOptions().EncMode()).Marshal(v))
 	}
 
 	array := encode([]any{4, "unknown"})
 	sum := sm3.Sum(array)
-	summed := slices.Concat(array, sum[:])
+	withChecksum := slices.Concat(array, sum[:])
 	batch := encode(cbor.Tag{
 		Number: 18,
 		Content: []any{
@@ -59,26 +59,26 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, _, ofProvince := province.ReadRequest(enveloped(province.RequestType))
-	_, _, ofAuthority := authority.ReadRequest(enveloped(authority.RequestType))
+	_, _, provinceErr := province.ReadRequest(inEnvelope(province.RequestType))
+	_, _, authorityErr := authority.ReadRequest(inEnvelope(authority.RequestType))
 	for name, err := range map[string]error{
-		"national list": errOf(national.Read(enveloped(national.PayloadType))),
-		"trust list":    errOf(list.Read(enveloped(list.PayloadType))),
-		"head":          errOf(head.Read(enveloped(head.PayloadType))),
+		"national list": errOf(national.Read(inEnvelope(national.PayloadType))),
+		"trust list":    errOf(list.Read(inEnvelope(list.PayloadType))),
+		"head":          errOf(head.Read(inEnvelope(head.PayloadType))),
 		"status batch":  errOf(statuslog.ReadBatch(batch)),
 		"evidence":      errOf(evidence.Read(text)),
-		"pointer":       errOf(mirrorfile.ReadPointer(summed)),
-		"delta":         errOf(mirrorfile.ReadManifest(summed)),
-		"settings":      errOf(settings.Read(enveloped(settings.PayloadType))),
-		"bundle":        errOf(bundle.ReadManifest(enveloped(bundle.PayloadType))),
+		"pointer":       errOf(mirrorfile.ReadPointer(withChecksum)),
+		"delta":         errOf(mirrorfile.ReadManifest(withChecksum)),
+		"settings":      errOf(settings.Read(inEnvelope(settings.PayloadType))),
+		"bundle":        errOf(bundle.ReadManifest(inEnvelope(bundle.PayloadType))),
 		"publication":   errOf(province.ReadPublication(file)),
 		"key directory": errOf(province.Load(dir)),
 		"wrapped key": errOf(keyclient.ParseWrappedKey(pem.EncodeToMemory(&pem.Block{
 			Type:  "HUTONG WRAPPED KEY",
 			Bytes: []byte{4},
 		}))),
-		"request of a province":   ofProvince,
-		"request of an authority": ofAuthority,
+		"request of a province":   provinceErr,
+		"request of an authority": authorityErr,
 	} {
 		want := regexp.MustCompile("version is 4, but this program reads only version [13]; install a newer release$")
 		if !want.MatchString(fmt.Sprint(err)) || !strings.Contains(err.Error(), string(trust.UnsupportedVersion)) {

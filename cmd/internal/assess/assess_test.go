@@ -36,7 +36,7 @@ func resultsOf(run func(*collector, pendingCheck)) (all []Result) {
 	return all
 }
 
-func expect(t *testing.T, name string, run func(*collector, pendingCheck), want ...Result) {
+func assertResults(t *testing.T, name string, run func(*collector, pendingCheck), want ...Result) {
 	t.Helper()
 	if got := resultsOf(run); !slices.Equal(got, want) {
 		t.Errorf("%s = %v, want %v", name, got, want)
@@ -53,7 +53,7 @@ func TestPlainNode(t *testing.T) {
 
 	cfg := trusttest.Must(config.LoadAndVerify(f.Nodes()[0].ConfigFile))
 	r := trusttest.Must(Collect(t.Context(), cfg, Options{}))
-	find := func(id string) Check {
+	findCheck := func(id string) Check {
 		return r.Checks[slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == id })]
 	}
 
@@ -66,8 +66,17 @@ func TestPlainNode(t *testing.T) {
 		"device/keys":             "",
 		"login/certificates-only": "",
 	} {
-		if c := find(id); !c.HighRisk || !strings.Contains(c.Detail, detail) || !strings.Contains(c.Remedy, "hutong ") {
-			t.Errorf("got %+v, want a high risk with %q and a command", c, detail)
+		c := findCheck(id)
+		if !c.HighRisk {
+			t.Errorf("%s: HighRisk = false, want true", id)
+		}
+
+		if !strings.Contains(c.Detail, detail) {
+			t.Errorf("%s: Detail = %q, want it to contain %q", id, c.Detail, detail)
+		}
+
+		if !strings.Contains(c.Remedy, "hutong ") {
+			t.Errorf("%s: Remedy = %q, want it to contain %q", id, c.Remedy, "hutong ")
 		}
 	}
 
@@ -78,7 +87,7 @@ func TestPlainNode(t *testing.T) {
 		"capture/suites":    NotChecked,
 		"lists/national":    Observed,
 	} {
-		if c := find(id); c.Result != want || c.HighRisk {
+		if c := findCheck(id); c.Result != want || c.HighRisk {
 			t.Errorf("got %+v, want %s", c, want)
 		}
 	}
@@ -98,24 +107,25 @@ func TestPlainNode(t *testing.T) {
 
 	cfg.NationalPin = r.Configuration.String()
 	r = trusttest.Must(Collect(t.Context(), cfg, Options{}))
-	if find("lists/national").Result != Gap {
-		t.Errorf("with another pin: got %+v, want a gap", find("lists/national"))
+	if findCheck("lists/national").Result != Gap {
+		t.Errorf("with another pin: got %+v, want a gap", findCheck("lists/national"))
 	}
 }
 
-// The settings claim TLCP with client certificates, and the port does something else.
+// The settings claim TLCP with client certificates, but the port does something else. The results
+// are those of the TLCP probes, and then of the checks that TLS and plain HTTP are rejected.
 func TestProbesDistrustSettings(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	subject := tlcpcert.Subject{Name: "node"}
 	pair := ca.Issue(t, subject)
 	l := listener{tlcp: &pair, requiresClientCert: true}
-	probe := func(name string, start func(*httptest.Server), want ...Result) {
+	assertProbeResults := func(name string, start func(*httptest.Server), want ...Result) {
 		s := httptest.NewUnstartedServer(nil)
 		l.address = s.Listener.Addr().String()
 		start(s)
 		defer s.Close()
 
-		expect(t, name, func(c *collector, p pendingCheck) {
+		assertResults(t, name, func(c *collector, p pendingCheck) {
 			c.protector.Passphrase = []byte(tlcpcerttest.Passphrase)
 			c.probeTLCP(t.Context(), l)
 			l.checkRejectsProtocol(t.Context(), p, sendTLSClientHello)
@@ -123,7 +133,7 @@ func TestProbesDistrustSettings(t *testing.T) {
 		}, want...)
 	}
 
-	with := func(identity func() *tlcp.Identity) func(*httptest.Server) {
+	startTLCP := func(identity func() *tlcp.Identity) func(*httptest.Server) {
 		return func(s *httptest.Server) {
 			s.Listener = tlcp.NewListener(s.Listener, &tlcp.Config{Identity: identity})
 			s.Start()
@@ -132,12 +142,12 @@ func TestProbesDistrustSettings(t *testing.T) {
 
 	var owner collector
 	owner.protector.Passphrase = []byte(tlcpcerttest.Passphrase)
-	probe("anonymous clients",
-		with(trusttest.Must(owner.clientConfigFor(l)).Identity), Observed, Gap, Observed, Observed)
+	assertProbeResults("anonymous clients",
+		startTLCP(trusttest.Must(owner.clientConfigFor(l)).Identity), Observed, Gap, Observed, Observed)
 	l.requiresClientCert = false
-	probe("another pair", with(ca.Open(t, subject).Identity), Gap, Observed, Observed)
-	probe("TLS", (*httptest.Server).StartTLS, Gap, Gap, Gap)
-	probe("a filter", func(s *httptest.Server) {
+	assertProbeResults("another pair", startTLCP(ca.Open(t, subject).Identity), Gap, Observed, Observed)
+	assertProbeResults("TLS", (*httptest.Server).StartTLS, Gap, Gap, Gap)
+	assertProbeResults("a filter", func(s *httptest.Server) {
 		s.Config.ConnState = func(c net.Conn, _ http.ConnState) { c.Close() }
 		s.Start()
 	}, NotChecked, NotChecked, NotChecked)
@@ -145,14 +155,14 @@ func TestProbesDistrustSettings(t *testing.T) {
 
 func TestVerifierMustAcceptAndRefuse(t *testing.T) {
 	for name, err := range map[string]error{"accepts all": nil, "refuses all": errors.ErrUnsupported} {
-		expect(t, name, func(_ *collector, p pendingCheck) {
+		assertResults(t, name, func(_ *collector, p pendingCheck) {
 			p.checkTamperDetection("", []byte{0}, 0, func([]byte) error { return err })
 		}, Gap)
 	}
 }
 
 func TestJudgeCapture(t *testing.T) {
-	group := func(p capture.Protocol, suite string, own int) capture.ConnectionGroup {
+	newGroup := func(p capture.Protocol, suite string, own int) capture.ConnectionGroup {
 		return capture.ConnectionGroup{
 			ConnectionKind: capture.ConnectionKind{Protocol: p, Suite: suite},
 			Connections:    1,
@@ -160,30 +170,30 @@ func TestJudgeCapture(t *testing.T) {
 		}
 	}
 
-	of := func(g ...capture.ConnectionGroup) func(*collector, pendingCheck) {
+	judgeCapture := func(g ...capture.ConnectionGroup) func(*collector, pendingCheck) {
 		return func(c *collector, p pendingCheck) { c.recordCaptureResult(p, g) }
 	}
 
-	good := group(capture.TLCP, "0xe053", 1)
-	expect(t, "empty", of(), NotChecked)
-	expect(t, "of another node", of(group(capture.TLCP, "0xe053", 0)), NotChecked)
-	expect(t, "with a refusal", of(good, group(capture.Refused, "", 0)), Observed)
-	expect(t, "begun late", of(good, group(capture.Unknown, "", 0)), Observed, NotChecked)
-	expect(t, "with RSA", of(good, group(capture.TLCP, "0xe019", 1)), Gap)
-	expect(t, "with plaintext", of(good, group(capture.Other, "", 0)), Gap)
+	good := newGroup(capture.TLCP, "0xe053", 1)
+	assertResults(t, "empty", judgeCapture(), NotChecked)
+	assertResults(t, "of another node", judgeCapture(newGroup(capture.TLCP, "0xe053", 0)), NotChecked)
+	assertResults(t, "with a refusal", judgeCapture(good, newGroup(capture.Refused, "", 0)), Observed)
+	assertResults(t, "begun late", judgeCapture(good, newGroup(capture.Unknown, "", 0)), Observed, NotChecked)
+	assertResults(t, "with RSA", judgeCapture(good, newGroup(capture.TLCP, "0xe019", 1)), Gap)
+	assertResults(t, "with plaintext", judgeCapture(good, newGroup(capture.Other, "", 0)), Gap)
 }
 
 func TestJudgeDevice(t *testing.T) {
-	with := func(k Key) func(*collector, pendingCheck) {
+	judgeDeviceWith := func(k Key) func(*collector, pendingCheck) {
 		return func(_ *collector, p pendingCheck) {
 			recordDeviceResult(p, "device", []Key{{File: "a", Role: keyclient.RoleHead, Made: 1, Index: 2}, k})
 		}
 	}
 
-	expect(t, "a secret", with(Key{File: "b", Role: keyclient.RoleSecret}), Observed)
-	expect(t, "an imported key", with(Key{File: "b", Role: keyclient.RoleAudit, Made: 1}), Gap)
-	expect(t, "a passphrase", with(Key{File: "b"}), Gap)
-	expect(t, "an unregistered key", with(Key{File: "b", Role: keyclient.RoleAudit}), NotChecked)
+	assertResults(t, "a secret", judgeDeviceWith(Key{File: "b", Role: keyclient.RoleSecret}), Observed)
+	assertResults(t, "an imported key", judgeDeviceWith(Key{File: "b", Role: keyclient.RoleAudit, Made: 1}), Gap)
+	assertResults(t, "a passphrase", judgeDeviceWith(Key{File: "b"}), Gap)
+	assertResults(t, "an unregistered key", judgeDeviceWith(Key{File: "b", Role: keyclient.RoleAudit}), NotChecked)
 }
 
 // The report lists the 3 general and the 41 scored items of level 3, as the manual says.

@@ -68,11 +68,11 @@ func TestExitCodes(t *testing.T) {
 		{fs.ErrNotExist, 3, "not exist"},
 	} {
 		if got := ExitCode(test.err); got != test.want {
-			t.Errorf("exitCode(%v) = %d, want %d", test.err, got, test.want)
+			t.Errorf("ExitCode(%v) = %d, want %d", test.err, got, test.want)
 		}
 
 		if got := ErrorMessage(test.err); !strings.Contains(got, test.text) || (test.text == "") != (got == "") {
-			t.Errorf("message(%v) = %q, want %q in it", test.err, got, test.text)
+			t.Errorf("ErrorMessage(%v) = %q, want %q in it", test.err, got, test.text)
 		}
 	}
 }

@@ -34,8 +34,8 @@ func (p *typist) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// terminal returns both ends of a new terminal.
-func terminal(t *testing.T) (keyboard, program *os.File) {
+// openTerminal returns both ends of a new terminal.
+func openTerminal(t *testing.T) (keyboard, program *os.File) {
 	t.Helper()
 	open := func(path string) *os.File {
 		f, err := os.OpenFile(path, os.O_RDWR|unix.O_NOCTTY, 0)
@@ -76,23 +76,26 @@ func TestPassphraseIsAsked(t *testing.T) {
 		{"of new keys, mistyped", []string{long, "two"}, true, ""},
 		{"nothing", []string{""}, false, ""},
 	} {
-		keyboard, program := terminal(t)
+		keyboard, program := openTerminal(t)
 		p := &typist{keyboard, c.typed}
 		root := Root()
 		root.SetContext(t.Context())
 		root.SetIn(program)
 		root.SetErr(p)
 		got, err := ReadPassphrase(root, c.isNew)
-		if string(got) != c.want || (err == nil) != (c.want != "") || len(p.lines) > 0 {
-			t.Errorf("%s: readPassphrase = %q, %v with %d lines not asked for, want %q",
-				c.name, got, err, len(p.lines), c.want)
+		if string(got) != c.want || (err == nil) != (c.want != "") {
+			t.Errorf("%s: ReadPassphrase() = %q, %v, want %q", c.name, got, err, c.want)
+		}
+
+		if len(p.lines) > 0 {
+			t.Errorf("%s: the lines %q were not asked for", c.name, p.lines)
 		}
 	}
 }
 
 func TestNodePromptsUntilInterrupted(t *testing.T) {
 	t.Setenv("HUTONG_PASSPHRASE", "")
-	keyboard, program := terminal(t)
+	keyboard, program := openTerminal(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	root := Root()
 	root.SetContext(ctx)
@@ -100,7 +103,7 @@ func TestNodePromptsUntilInterrupted(t *testing.T) {
 	root.SetErr(&typist{keyboard, []string{"one"}})
 	var cfg config.Config
 	if err := ReadNodePassphrase(root, &cfg); err != nil || string(cfg.Keys.Passphrase) != "one" {
-		t.Errorf("nodeProtector = %q, %v", cfg.Keys.Passphrase, err)
+		t.Errorf("ReadNodePassphrase() = %q, %v, want one", cfg.Keys.Passphrase, err)
 	}
 
 	interrupt()

@@ -51,7 +51,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	root := trusttest.NewWorld(trusttest.Config{}).Root
 	key := trusttest.NewKey().Public()
 	p.NationalList.Roots = append(p.NationalList.Roots, root.Certificate)
-	add := func(id string, n int, role list.Role, c *certs.Certificate) *list.Anchor {
+	addAnchor := func(id string, n int, role list.Role, c *certs.Certificate) *list.Anchor {
 		a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", n), c)
 		a.Roles = []list.Role{role}
 		a.CredentialTypes = nil
@@ -66,7 +66,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 
 	cas := []*trusttest.CA{root.NewSubordinate("上海市数字证书认证中心"), root.NewSubordinate("北京数字认证")}
 	for i := range 200 {
-		a := add(
+		a := addAnchor(
 			fmt.Sprintf("a-%03d", i),
 			i,
 			list.RoleIssuer,
@@ -77,10 +77,10 @@ func TestFirstListFitsAScreen(t *testing.T) {
 		a.StatusCoverage.Interval = 600
 	}
 
-	add("ca-1", 900, list.RoleCA, cas[0].Certificate)
-	add("ca-2", 900, list.RoleCA, cas[1].Certificate)
-	add("maker", 900, list.RoleSealMaker, cas[0].Certify(certs.Template{CommonName: "上海市电子印章系统"}, key))
-	add("stamper",
+	addAnchor("ca-1", 900, list.RoleCA, cas[0].Certificate)
+	addAnchor("ca-2", 900, list.RoleCA, cas[1].Certificate)
+	addAnchor("maker", 900, list.RoleSealMaker, cas[0].Certify(certs.Template{CommonName: "上海市电子印章系统"}, key))
+	addAnchor("stamper",
 		900, list.RoleTimestamp,
 		cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.Timestamping}}, key))
 

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func sampleRoot() *cobra.Command {
+func newSampleRoot() *cobra.Command {
 	nothing := func([]string) error { return nil }
 	c := SetAction(Command("send FILE", cobra.ExactArgs(1), ""), nothing)
 	for _, name := range []string{"reason", "left", "right", "user", "group"} {
@@ -53,18 +53,18 @@ func TestUsageErrors(t *testing.T) {
 		"mail send x --reason r --left l --right r": "--left, --right cannot be used together; specify only one of them",
 		"mail send x --reason r --left l --user u":  "--user, --group must be used together; add --group",
 	} {
-		run := func(language string) (code int, message string) {
+		runInLanguage := func(language string) (code int, message string) {
 			var errs strings.Builder
 			args := append([]string{"--lang=" + language}, strings.Fields(line)...)
-			code = Run(sampleRoot(), args, nil, io.Discard, &errs)
+			code = Run(newSampleRoot(), args, nil, io.Discard, &errs)
 			return code, strings.TrimPrefix(strings.TrimSpace(errs.String()), "hutong: ")
 		}
 
-		if code, got := run("en"); got != want || (code == ExitCouldNotRun) != (want != "") {
+		if code, got := runInLanguage("en"); got != want || (code == ExitCouldNotRun) != (want != "") {
 			t.Errorf("hutong %s = %d, %q, want %q", line, code, got, want)
 		}
 
-		if _, got := run("zh"); want != "" && (got == "" || strings.Contains(got, want)) {
+		if _, got := runInLanguage("zh"); want != "" && (got == "" || strings.Contains(got, want)) {
 			t.Errorf("hutong --lang=zh %s printed %q, want only Chinese", line, got)
 		}
 	}
@@ -82,7 +82,7 @@ func TestMessageHasNoWordsOfLibraries(t *testing.T) {
 	} {
 		got := ErrorMessage(fmt.Errorf("reading: %w", err))
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") {
-			t.Errorf("Message(%v) = %q, want %q in it", err, got, want)
+			t.Errorf("ErrorMessage(%v) = %q, want %q in it, and no quoted input", err, got, want)
 		}
 	}
 }

@@ -23,12 +23,12 @@ func TestColumns(t *testing.T) {
 		"𠀀":       2,
 	} {
 		if got := DisplayWidth(s); got != want {
-			t.Errorf("columns(%q) = %d, want %d", s, got, want)
+			t.Errorf("DisplayWidth(%q) = %d, want %d", s, got, want)
 		}
 	}
 
 	if got := padRight("上海", 6); got != "上海  " {
-		t.Errorf("pad(上海, 6) = %q, want two spaces", got)
+		t.Errorf("padRight(上海, 6) = %q, want two spaces", got)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestWrap(t *testing.T) {
 	} {
 		got := strings.Join(wrapText(test.text, test.width), "|")
 		if got != test.want {
-			t.Errorf("wrap(%q, %d) = %q, want %q", test.text, test.width, got, test.want)
+			t.Errorf("wrapText(%q, %d) = %q, want %q", test.text, test.width, got, test.want)
 		}
 	}
 }

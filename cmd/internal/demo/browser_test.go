@@ -24,8 +24,8 @@ import (
 
 func TestMain(m *testing.M) { browsertest.Main(m) }
 
-// serving runs the demo until the test ends, and returns its last line.
-func serving(t *testing.T) (c ConsoleLine) {
+// startDemo runs the demo until the test ends, and returns its last line.
+func startDemo(t *testing.T) (c ConsoleLine) {
 	browsertest.Require(t)
 	lines, out := io.Pipe()
 	ctx, stop := context.WithCancel(t.Context())
@@ -56,7 +56,7 @@ func serving(t *testing.T) (c ConsoleLine) {
 
 // TestFirstMinute does what the demo tells a newcomer to do.
 func TestFirstMinute(t *testing.T) {
-	c := serving(t)
+	c := startDemo(t)
 	phone := browsertest.Open(t, c.Phone)
 	phone.WaitText("#text", appCodePattern.Start)
 	phone.Audit("demo-phone")
@@ -91,8 +91,8 @@ func TestFirstMinute(t *testing.T) {
 	phone.Audit("demo-phone-unanswered")
 }
 
-// follow follows a link of the phone's page, in the same tab.
-func follow(p *browsertest.Page, phone, link string) {
+// followLink follows a link of the phone's page, in the same tab.
+func followLink(p *browsertest.Page, phone, link string) {
 	p.Navigate(phone)
 	p.Eval(`document.querySelectorAll("a").forEach((a) => a.removeAttribute("target"))`, nil)
 	p.Press(link)
@@ -114,7 +114,7 @@ func checkRevoking(p *browsertest.Page, c ConsoleLine) {
 			p.WaitText(".node", text("浙江", "Zhejiang"))
 		}
 
-		follow(p, c.Phone+"?lang="+language, text("吊销一份证照", "Revoke a licence"))
+		followLink(p, c.Phone+"?lang="+language, text("吊销一份证照", "Revoke a licence"))
 		p.WaitText(".viewer", holderName)
 		p.Audit("demo-authority-" + language)
 		checkInZhejiang()
@@ -136,11 +136,11 @@ func checkRevoking(p *browsertest.Page, c ConsoleLine) {
 }
 
 func checkOtherRoles(p *browsertest.Page, c ConsoleLine) {
-	follow(p, c.Phone, "运维人员的页面")
+	followLink(p, c.Phone, "运维人员的页面")
 	p.WaitText("nav [aria-current=page]", "运行")
 	p.WaitText("#main", "广东")
 
-	follow(p, c.Phone, "协调方的页面")
+	followLink(p, c.Phone, "协调方的页面")
 	p.WaitText(".tabs", "证照类型")
 	p.WaitText("#main", "浙江")
 }
@@ -174,7 +174,7 @@ func checkWhoMayEnter(t *testing.T, c ConsoleLine) {
 
 // checkLicence shows the driving licence. The README and the manual have the pictures of these states.
 func checkLicence(t *testing.T, counter *browsertest.Page, c ConsoleLine, state, wantLabels string) {
-	drop(counter, c, filepath.Join(c.Documents, drivingLicenceFile))
+	uploadAtCounter(counter, c, filepath.Join(c.Documents, drivingLicenceFile))
 	counter.WaitText(".at-once", vehicleClassField)
 	if strings.Contains(counter.Text("#result"), holderName) {
 		t.Error("the name is shown before F2")
@@ -204,7 +204,7 @@ func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c ConsoleLin
 		t.Fatal(err)
 	}
 
-	drop(counter, c, file)
+	uploadAtCounter(counter, c, file)
 	counter.Wait(`document.querySelector(".verdict.ok")`)
 
 	old := phone.Text("#text")
@@ -219,7 +219,7 @@ func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c ConsoleLin
 	counter.Wait(`document.querySelector(".verdict.ok")`)
 }
 
-func drop(counter *browsertest.Page, c ConsoleLine, file string) {
+func uploadAtCounter(counter *browsertest.Page, c ConsoleLine, file string) {
 	counter.Navigate(c.URL)
 	counter.WaitText(".account", "hall")
 	counter.Upload("#files", file)
@@ -230,25 +230,25 @@ func drop(counter *browsertest.Page, c ConsoleLine, file string) {
 func checkSamples(t *testing.T, counter *browsertest.Page, c ConsoleLine) {
 	for _, s := range samples {
 		file := filepath.Join(t.TempDir(), s.File)
-		status, content := get(t, c.Phone+"samples/"+s.File)
+		status, content := httpGet(t, c.Phone+"samples/"+s.File)
 		if err := os.WriteFile(file, content, 0o600); err != nil || status != http.StatusOK {
 			t.Fatalf("saving %s: status %d, %v", s.File, status, err)
 		}
 
-		drop(counter, c, file)
+		uploadAtCounter(counter, c, file)
 		counter.Wait(fmt.Sprintf(`document.querySelector(".verdict.%s")`,
 			map[bool]string{true: "ok", false: "no"}[s.Valid]))
 	}
 
 	root := "http://" + must(url.Parse(c.Phone)).Host
 	for _, hidden := range []string{root + "/", root + "/config", c.Phone + "samples/..%2frequester.token"} {
-		if status, _ := get(t, hidden); status != http.StatusNotFound {
+		if status, _ := httpGet(t, hidden); status != http.StatusNotFound {
 			t.Errorf("GET %s = %d, want 404", strings.TrimPrefix(hidden, root), status)
 		}
 	}
 }
 
-func get(t *testing.T, url string) (status int, body []byte) {
+func httpGet(t *testing.T, url string) (status int, body []byte) {
 	response := must(http.DefaultClient.Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil))))
 	defer response.Body.Close()
 	return response.StatusCode, must(io.ReadAll(response.Body))
@@ -261,7 +261,7 @@ func checkConsent(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine)
 		{"拒绝", "refused", "持证人未同意"},
 		{"同意", "agreed", "已收到加注件"},
 	} {
-		drop(counter, c, filepath.Join(c.Documents, drivingLicenceFile))
+		uploadAtCounter(counter, c, filepath.Join(c.Documents, drivingLicenceFile))
 		counter.Wait(`document.querySelector(".verdict.ok")`)
 		counter.Press("调取加注件")
 		for _, text := range []string{serviceHallName, drivingLicenceTitle, "政务服务事项办理"} {

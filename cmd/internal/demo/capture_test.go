@@ -30,9 +30,9 @@ var suites = map[string]string{"0xe053": "ECC_SM4_GCM_SM3", "0xe013": "ECC_SM4_C
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
-// isolated reports whether the test has a network namespace of its own. If not, it repeats the test
-// in one.
-func isolated(t *testing.T) bool {
+// ensureNetworkNamespace reports whether the test has its own network namespace. If not, it first
+// reruns the test in a new one.
+func ensureNetworkNamespace(t *testing.T) bool {
 	const variable = "HUTONG_TEST_ISOLATED"
 	if os.Getenv(variable) != "" {
 		return true
@@ -50,8 +50,8 @@ func isolated(t *testing.T) bool {
 	return false
 }
 
-// capture writes all packets on loopback during action to file.
-func capture(t *testing.T, file string, action func()) {
+// capturePackets writes all packets on loopback during action to file.
+func capturePackets(t *testing.T, file string, action func()) {
 	out := must(os.Create(file))
 	defer out.Close()
 
@@ -73,7 +73,7 @@ func capture(t *testing.T, file string, action func()) {
 	socket := must(net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: markerPort}))
 	defer socket.Close()
 
-	mark := func(text string) {
+	sendMarker := func(text string) {
 		err := localnet.Retry(t.Context(), text, localnet.Timeout, func(context.Context) error {
 			must(socket.WriteTo([]byte(text), socket.LocalAddr()))
 			if !bytes.Contains(must(os.ReadFile(file)), []byte(text)) {
@@ -87,9 +87,9 @@ func capture(t *testing.T, file string, action func()) {
 		}
 	}
 
-	mark("the start of the capture")
+	sendMarker("the start of the capture")
 	action()
-	mark("the end of the capture")
+	sendMarker("the end of the capture")
 }
 
 // A stream is a TCP connection that has carried data.
@@ -100,7 +100,7 @@ type stream struct {
 	suite    string          // of the ServerHello
 }
 
-func tshark(file, filter string, fields ...string) string {
+func runTshark(file, filter string, fields ...string) string {
 	args := []string{
 		"-n", "-r", file, "-d", "tcp.port==1-65535,tls", "-o", "tcp.reassemble_out_of_order:TRUE", "-Y", filter,
 		"-T", "fields",
@@ -114,12 +114,13 @@ func tshark(file, filter string, fields ...string) string {
 
 // readStreams returns the streams by tshark's numbers.
 func readStreams(t *testing.T, file string) map[string]*stream {
-	if other := tshark(file, fmt.Sprintf("!tcp && !(udp.dstport == %d)", markerPort), "frame.protocols"); other != "" {
+	filter := fmt.Sprintf("!tcp && !(udp.dstport == %d)", markerPort)
+	if other := runTshark(file, filter, "frame.protocols"); other != "" {
 		t.Errorf("packets other than TCP:\n%s", other)
 	}
 
 	all := map[string]*stream{}
-	packets := tshark(
+	packets := runTshark(
 		file,
 		"tcp.len > 0",
 		"tcp.stream",

@@ -38,51 +38,52 @@ var (
 	keepCaptures = flag.String("capture.keep", "", "directory in which to leave gm.pcapng and plain.pcapng")
 )
 
-// TestNothingInClear checks docs/demo.md. It needs Linux, tshark, unshare and ip.
+// With the GM option, no secret appears unencrypted in the demo's files or traffic, as docs/demo.md
+// says. The test needs Linux, tshark, unshare and ip.
 func TestNothingInClear(t *testing.T) {
 	tier.RequireTool(t, "tshark")
 	tier.RequireTool(t, "ip")
-	if !isolated(t) {
+	if !ensureNetworkNamespace(t) {
 		return
 	}
 
 	t.Run("gm", func(t *testing.T) {
-		r := record(t, true)
-		r.checkConnections(t)
-		held, others := r.addKeys(t)
-		if held == 0 || others != nil {
-			t.Errorf("%d key files are held, and these are not: %v", held, others)
+		r := recordDemo(t, Options{GM: true})
+		r.assertOnlyTLCP(t)
+		wrappedCount, unwrappedFiles := r.addKeysToSearch(t)
+		if wrappedCount == 0 || unwrappedFiles != nil {
+			t.Errorf("%d key files are wrapped, and these are not: %v", wrappedCount, unwrappedFiles)
 		}
 
 		for place, found := range r.secrets.InDir(t, r.dir) {
 			t.Errorf("%s contains %.60q", place, found)
 		}
 
-		if found := r.inStreams(); found != nil {
+		if found := r.secretsInTraffic(); found != nil {
 			t.Errorf("the traffic contains %.60q", found)
 		}
 
-		t.Logf("searched for the contents of %d held key files", held)
+		t.Logf("searched for the contents of %d wrapped key files", wrappedCount)
 	})
 
 	t.Run("plain", func(t *testing.T) { // the control
-		r := record(t, false)
+		r := recordDemo(t, Options{})
 		for number, s := range r.streams {
 			if s.checkTLCP() == nil {
 				t.Errorf("stream %s passes for TLCP", number)
 			}
 		}
 
-		if _, others := r.addKeys(t); others == nil {
+		if _, unwrappedFiles := r.addKeysToSearch(t); unwrappedFiles == nil {
 			t.Error("the search misses the keys outside a key server")
 		}
 
 		onDisk := slices.Concat(slices.Collect(maps.Values(r.secrets.InDir(t, r.dir)))...)
-		wantFound(t, "files", onDisk, licencestore.NodeTokenFile)
-		wantFound(
+		assertFound(t, "files", onDisk, licencestore.NodeTokenFile)
+		assertFound(
 			t,
 			"traffic",
-			r.inStreams(),
+			r.secretsInTraffic(),
 			holderName,
 			holderNumber,
 			queryPurpose,
@@ -95,7 +96,7 @@ func TestNothingInClear(t *testing.T) {
 	})
 }
 
-func wantFound(t *testing.T, place string, found []string, want ...string) {
+func assertFound(t *testing.T, place string, found []string, want ...string) {
 	t.Logf("found in the %s: %q", place, slices.Compact(slices.Sorted(slices.Values(found))))
 	for _, name := range want {
 		if !slices.Contains(found, name) {
@@ -112,15 +113,16 @@ type recording struct {
 	secrets *search.Search
 }
 
-func record(t *testing.T, gm bool) *recording {
+func recordDemo(t *testing.T, o Options) *recording {
 	var out bytes.Buffer
-	o := Options{Binary: tier.HutongBinary(t), GM: gm, Out: i18n.EN.NewPrinter(&out)}
+	o.Binary = tier.HutongBinary(t)
+	o.Out = i18n.EN.NewPrinter(&out)
 
 	// too long for a socket
 	r := &recording{story: newStory(o), dir: must(os.MkdirTemp(t.TempDir(), strings.Repeat("x", 100)))}
 	file := filepath.Join(cmp.Or(*keepCaptures, t.TempDir()), filepath.Base(t.Name())+".pcapng")
 	t.Setenv("TMPDIR", r.dir) // so that the search includes forgotten temporary files
-	capture(t, file, func() {
+	capturePackets(t, file, func() {
 		if err := r.run(t.Context(), r.dir, o); err != nil {
 			t.Fatalf("%v\n%s", err, &out)
 		}
@@ -150,7 +152,7 @@ func record(t *testing.T, gm bool) *recording {
 	return r
 }
 
-func (r *recording) inStreams() (found []string) {
+func (r *recording) secretsInTraffic() (found []string) {
 	for _, s := range r.streams {
 		for _, data := range s.sent {
 			found = append(found, r.secrets.InBytes(data)...)
@@ -160,8 +162,8 @@ func (r *recording) inStreams() (found []string) {
 	return found
 }
 
-// checkConnections requires TLCP of each stream, and a suite on each kind of connection.
-func (r *recording) checkConnections(t *testing.T) {
+// assertOnlyTLCP requires TLCP of each stream, and a suite on each kind of connection.
+func (r *recording) assertOnlyTLCP(t *testing.T) {
 	connections := map[string]string{r.scenario.storeAddress: "store"}
 	for _, n := range r.Nodes() {
 		c := &n.Config
@@ -202,19 +204,19 @@ func (r *recording) checkConnections(t *testing.T) {
 	}
 }
 
-// addKeys adds the content of each held file and each token file to the search. It lists the key
-// files that are not held.
-func (r *recording) addKeys(t *testing.T) (held int, others []string) {
+// addKeysToSearch adds the content of each wrapped file and each token file to the search. It lists
+// the key files that are not wrapped.
+func (r *recording) addKeysToSearch(t *testing.T) (wrappedCount int, unwrappedFiles []string) {
 	masters := r.addMasterKeys(t)
 	add := func(path string, data []byte) {
 		switch {
 		case keyclient.IsWrappedKey(data):
-			held++
+			wrappedCount++
 			r.secrets.Add(path, r.unwrap(t, must(keyclient.ParseWrappedKey(data)), masters))
 		case filepath.Ext(path) == ".token":
 			r.secrets.Add(filepath.Base(path), bytes.TrimSpace(data))
 		case keyfile.ProtectionOf(data) == keyfile.ByPassphrase, bytes.Contains(data, []byte("PRIVATE KEY-----")):
-			others = append(others, path)
+			unwrappedFiles = append(unwrappedFiles, path)
 		}
 	}
 
@@ -236,7 +238,7 @@ func (r *recording) addKeys(t *testing.T) (held int, others []string) {
 		t.Fatal(err)
 	}
 
-	return held, others
+	return wrappedCount, unwrappedFiles
 }
 
 // addMasterKeys opens each keyserver.json with the passphrase, because no key server exports a key.
@@ -270,7 +272,7 @@ func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
 	return ciphers
 }
 
-// unwrap returns the secret in a held file. It also adds the secret that a storage key derives.
+// unwrap returns the secret in a wrapped file. It also adds the secret that a storage key derives.
 func (r *recording) unwrap(t *testing.T, f *keyclient.WrappedKey, masters []*sm4.Cipher) []byte {
 	for _, master := range masters {
 		var content struct{ Secret []byte }
@@ -279,7 +281,7 @@ func (r *recording) unwrap(t *testing.T, f *keyclient.WrappedKey, masters []*sm4
 		}
 
 		if f.PublicKey == nil {
-			return bare(t, content.Secret[keyclient.SaltSize:])
+			return decodeSecret(t, content.Secret[keyclient.SaltSize:])
 		}
 
 		key := must(sm2sig.FromScalar(content.Secret))
@@ -297,8 +299,8 @@ func (r *recording) unwrap(t *testing.T, f *keyclient.WrappedKey, masters []*sm4
 	return nil
 }
 
-// bare removes the encoding from a wrapped secret.
-func bare(t *testing.T, secret []byte) []byte {
+// decodeSecret removes the encoding from a wrapped secret.
+func decodeSecret(t *testing.T, secret []byte) []byte {
 	switch key, _ := x509.ParsePKCS8PrivateKey(secret); key := key.(type) {
 	case ed25519.PrivateKey:
 		return key.Seed()

@@ -100,7 +100,7 @@ func TestWrong(t *testing.T) {
 		{StepLine{Verdict: "indeterminate", Reason: "expired", Expected: "invalid", ExpectedReason: "expired"}, true},
 	} {
 		if got := c.line.isUnexpected(); got != c.want {
-			t.Errorf("wrong(%+v) = %v, want %v", c.line, got, c.want)
+			t.Errorf("isUnexpected(%+v) = %v, want %v", c.line, got, c.want)
 		}
 	}
 }

@@ -191,8 +191,17 @@ func TestOwnFiles(t *testing.T) {
 	for _, f := range files {
 		t.Run(f.name, func(t *testing.T) {
 			line := lines[f.name]
-			if v := line.Verdict; v == nil || v.Result != f.want || (f.reason != "" && !v.HasCode(f.reason)) {
-				t.Errorf("got %s, want %s %s", must(json.Marshal(line)), f.want, f.reason)
+			v := line.Verdict
+			if v == nil {
+				t.Fatalf("got %s, want a verdict", must(json.Marshal(line)))
+			}
+
+			if v.Result != f.want {
+				t.Errorf("result = %s with %+v, want %s", v.Result, v.Reasons, f.want)
+			}
+
+			if f.reason != "" && !v.HasCode(f.reason) {
+				t.Errorf("reasons = %+v, want %s", v.Reasons, f.reason)
 			}
 		})
 	}
@@ -200,7 +209,7 @@ func TestOwnFiles(t *testing.T) {
 	// Nodes fetch CRLs on a timer, and only from the addresses in their trust list.
 	t.Run("the trust list has no CRL address", func(t *testing.T) {
 		base, _, _ := strings.Cut(lines[""].URL, "?")
-		_, body := get(t, base+"counter/v1/trust-lists/440000")
+		_, body := httpGet(t, base+"counter/v1/trust-lists/440000")
 		for _, anchor := range must(list.Read(body)).Anchors {
 			if len(anchor.CRLs) > 0 {
 				t.Errorf("anchor %s has the CRL addresses %v", anchor.ID, anchor.CRLs)
@@ -269,7 +278,7 @@ func TestRevokingOwnFiles(t *testing.T) {
 			p.WaitText("body", text("文件载明或演示假定", "or assumed by the demo"))
 			p.Press(text("打印回执", "Print a receipt"))
 			p.Wait(`document.querySelector(".receipt")`)
-			checkPrintedReceipt(t, p, text("本演示不核实", "This demo trusts"))
+			assertPrintedReceipt(t, p, text("本演示不核实", "This demo trusts"))
 
 			p.Press(text("回到签发机关", "Back to the authority"))
 			revokeOpenFile(p, language, "pdf")
@@ -302,8 +311,8 @@ func revokeOpenFile(p *browsertest.Page, language i18n.Language, format string) 
 	p.Audit(fmt.Sprintf("own-%s-rejected-%s", format, language))
 }
 
-// checkPrintedReceipt prints the open page, and reads the printout with Poppler.
-func checkPrintedReceipt(t *testing.T, p *browsertest.Page, want string) {
+// assertPrintedReceipt prints the open page, and reads the printout with Poppler.
+func assertPrintedReceipt(t *testing.T, p *browsertest.Page, want string) {
 	tier.RequireTool(t, "pdftotext")
 	cmd := exec.CommandContext(t.Context(), "pdftotext", "-", "-")
 	cmd.Stdin = bytes.NewReader(browsertest.RunChromedp(p, chromedp.PrintToPDF(chromedp.PDFPreferCSSPageSize())))

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func put(t *testing.T, path, text string, mode os.FileMode) string {
+func writeFile(t *testing.T, path, text string, mode os.FileMode) string {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), mode); err != nil {
 		t.Fatal(err)
@@ -36,7 +36,7 @@ func TestRoundTrip(t *testing.T) {
 		Region:   "310100",
 		Discover: []string{"sh.example"},
 	}
-	path := put(t, filepath.Join(dir, FileName), "old", 0o666)
+	path := writeFile(t, filepath.Join(dir, FileName), "old", 0o666)
 	if err := Write(path, want); err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestRoundTrip(t *testing.T) {
 		t.Errorf("mode %v, want 0600", mode)
 	}
 
-	put(t, path, "\ufeff"+strings.ReplaceAll(string(trusttest.Must(os.ReadFile(path))), "\n", "\r\n"), 0o666)
+	writeFile(t, path, "\ufeff"+strings.ReplaceAll(string(trusttest.Must(os.ReadFile(path))), "\n", "\r\n"), 0o666)
 	want.Login = filepath.Join(dir, "me.pem")
 	if got, err := Read(path); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("Read() = %+v, %v, want %+v", got, err, want)
@@ -69,7 +69,7 @@ func TestReadRejects(t *testing.T) {
 		`{"name":"a","nodes":["http://a"],"region":"31"}`,
 		`{"name":"a","nodes":["http://a"]} x`,
 	} {
-		_, err := Read(put(t, filepath.Join(t.TempDir(), FileName), text, 0o600))
+		_, err := Read(writeFile(t, filepath.Join(t.TempDir(), FileName), text, 0o600))
 		if err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("Read(%s) = %v, want an error without the token", text, err)
 		}
@@ -89,7 +89,7 @@ func TestOwns(t *testing.T) {
 		"https://a:1/other":         false,
 	} {
 		if got := p.HasAddresses(addresses); got != want {
-			t.Errorf("Owns(%q) = %v, want %v", addresses, got, want)
+			t.Errorf("HasAddresses(%q) = %v, want %v", addresses, got, want)
 		}
 	}
 }
@@ -108,9 +108,14 @@ func TestFindRefusesWhatOthersCouldWrite(t *testing.T) {
 
 	path := filepath.Join(dir, FileName)
 	for mode, usable := range map[os.FileMode]bool{0o600: true, 0o644: true, 0o664: false, 0o606: false} {
-		put(t, path, `{"name":"here","nodes":["http://h"]}`, mode)
-		if p, _, err := Find(dir); (err == nil) != usable || (p != nil) != usable || (usable && p.Name != "here") {
-			t.Errorf("mode %v: Find() = %+v, %v, want usable = %v", mode, p, err, usable)
+		writeFile(t, path, `{"name":"here","nodes":["http://h"]}`, mode)
+		p, _, err := Find(dir)
+		if (err == nil) != usable || (p != nil) != usable {
+			t.Fatalf("mode %v: Find() = %+v, %v, want usable = %v", mode, p, err, usable)
+		}
+
+		if usable && p.Name != "here" {
+			t.Errorf("mode %v: Name = %q, want here", mode, p.Name)
 		}
 	}
 

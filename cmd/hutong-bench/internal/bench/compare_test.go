@@ -12,9 +12,10 @@ import (
 	"time"
 )
 
+// The two builds take turns to go first. A figure that is zero or missing in a round has no ratio.
 func TestRunRounds(t *testing.T) {
 	var order string
-	side := func(name string, rounds ...figures) benchmarkRunner {
+	newFakeRunner := func(name string, rounds ...figures) benchmarkRunner {
 		return func(context.Context, []string) (f figures, _ error) {
 			order += name
 			f = rounds[0]
@@ -24,10 +25,11 @@ func TestRunRounds(t *testing.T) {
 	}
 
 	pairs, err := runRounds(t.Context(), "verify", [2]benchmarkRunner{
-		side("o",
+		newFakeRunner("o",
 			figures{"a": 10, "zero": 1, "rare": 1}, figures{"a": 20, "zero": 0, "rare": 1},
 			figures{"a": 40, "zero": 1, "rare": 1}),
-		side("t", figures{"a": 30, "zero": 1, "rare": 1}, figures{"a": 10, "zero": 1}, figures{"a": 80, "zero": 1}),
+		newFakeRunner("t",
+			figures{"a": 30, "zero": 1, "rare": 1}, figures{"a": 10, "zero": 1}, figures{"a": 80, "zero": 1}),
 	}, CompareOptions{Rounds: 3, Progress: func(string) {}})
 	if err != nil || order != "ottoot" {
 		t.Fatalf("runRounds() ran %s, %v, want ottoot", order, err)
@@ -35,8 +37,16 @@ func TestRunRounds(t *testing.T) {
 
 	got := *pairs["a"].Ratio
 	want := (RatioSummary{2, 0.5, 3})
-	if got != want || pairs["zero"].Ratio != nil || pairs["rare"].Ratio != nil {
-		t.Errorf("ratios = %v, %v, %v, want %v, nil, nil", got, pairs["zero"].Ratio, pairs["rare"].Ratio, want)
+	if got != want {
+		t.Errorf("ratio of a = %v, want %v", got, want)
+	}
+
+	if pairs["zero"].Ratio != nil {
+		t.Errorf("pairs[zero].Ratio = %v, want nil", pairs["zero"].Ratio)
+	}
+
+	if pairs["rare"].Ratio != nil {
+		t.Errorf("pairs[rare].Ratio = %v, want nil", pairs["rare"].Ratio)
 	}
 }
 

@@ -15,11 +15,11 @@ import (
 func TestMetric(t *testing.T) {
 	text := "# TYPE a counter\na{direction=\"sent\"} 1.5e+06\na{direction=\"received\"} 2\n"
 	if got, err := parseMetric(text, `a{direction="sent"}`); got != 1.5e6 || err != nil {
-		t.Errorf("metric(sent) = %v, %v; want 1.5e6", got, err)
+		t.Errorf("parseMetric(sent) = %v, %v; want 1.5e6", got, err)
 	}
 
 	if _, err := parseMetric(text, "a"); err == nil {
-		t.Error("metric(a name without its labels) = nil, want an error")
+		t.Error("parseMetric(a name without its labels) = nil, want an error")
 	}
 }
 

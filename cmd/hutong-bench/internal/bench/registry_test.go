@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func signers(n int) []*trusttest.Authority {
+func newSigners(n int) []*trusttest.Authority {
 	p := trusttest.NewWorld(trusttest.Config{}).Admit(sample.Code)
 	for _, g := range newGrants("issuer-", n) {
 		p.AddAuthority(g)
@@ -32,9 +32,9 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 	for _, c := range []struct{ signers, total, size, batches, last int }{
 		{1, 10, 4, 3, 2}, {3, 10, 4, 3, 2}, {2, 8, 4, 2, 4}, {2, 1, 1000, 1, 1}, {2, 0, 4, 0, 0},
 	} {
-		all := new(writer).preparePushes(signers(c.signers), c.total, c.size)
+		all := new(writer).preparePushes(newSigners(c.signers), c.total, c.size)
 		if len(all) != c.batches {
-			t.Errorf("plan(%+v) made %d batches, want %d", c, len(all), c.batches)
+			t.Errorf("preparePushes(%+v) made %d batches, want %d", c, len(all), c.batches)
 			continue
 		}
 
@@ -43,7 +43,7 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 		for _, p := range all {
 			numbers[p.authority]++
 			if p.batchNumber != numbers[p.authority] || p.firstHandle != next {
-				t.Errorf("plan(%+v): batch %d begins at %d, want %d and %d",
+				t.Errorf("preparePushes(%+v): batch %d begins at %d, want %d and %d",
 					c, p.batchNumber, p.firstHandle, numbers[p.authority], next)
 			}
 
@@ -51,13 +51,13 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 		}
 
 		if next != uint64(c.total) || (c.batches > 0 && all[c.batches-1].eventCount != c.last) {
-			t.Errorf("plan(%+v) holds %d events", c, next)
+			t.Errorf("preparePushes(%+v) holds %d events", c, next)
 		}
 	}
 }
 
 func TestSignedPushesAreReadableBatches(t *testing.T) {
-	by := signers(1)
+	by := newSigners(1)
 	all := new(writer).preparePushes(by, 5, 3)
 	seen := map[trust.Subject]bool{}
 	for _, p := range all {
@@ -66,11 +66,20 @@ func TestSignedPushesAreReadableBatches(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if !s.Verify(by[0].StatusKey.Public()) ||
-			s.Number != p.batchNumber ||
-			s.Digest != p.digest ||
-			len(s.Events) != p.eventCount {
-			t.Errorf("batch %d reads as %+v", p.batchNumber, s.Batch)
+		if !s.Verify(by[0].StatusKey.Public()) {
+			t.Errorf("batch %d: the signature does not verify", p.batchNumber)
+		}
+
+		if s.Number != p.batchNumber {
+			t.Errorf("batch %d: Number = %v, want %v", p.batchNumber, s.Number, p.batchNumber)
+		}
+
+		if s.Digest != p.digest {
+			t.Errorf("batch %d: Digest = %v, want %v", p.batchNumber, s.Digest, p.digest)
+		}
+
+		if len(s.Events) != p.eventCount {
+			t.Errorf("batch %d: len(Events) = %v, want %v", p.batchNumber, len(s.Events), p.eventCount)
 		}
 
 		for i, e := range s.Events {
@@ -100,7 +109,7 @@ func TestReceiptsAreChecked(t *testing.T) {
 		Digest:    trust.Digest{1},
 	}
 	if err := p.checkReceipt(good); err != nil {
-		t.Errorf("check(the batch's receipt) = %v, want nil", err)
+		t.Errorf("checkReceipt(the batch's receipt) = %v, want nil", err)
 	}
 
 	for name, change := range map[string]func(*api.Receipt){
@@ -113,7 +122,7 @@ func TestReceiptsAreChecked(t *testing.T) {
 		bad := good
 		change(&bad)
 		if err := p.checkReceipt(bad); !errors.Is(err, errWrongResult) {
-			t.Errorf("check(a receipt with another %s) = %v, want %v", name, err, errWrongResult)
+			t.Errorf("checkReceipt(a receipt with another %s) = %v, want %v", name, err, errWrongResult)
 		}
 	}
 }
@@ -132,8 +141,8 @@ func TestRetryable(t *testing.T) {
 
 func TestSamplePositions(t *testing.T) {
 	var w writer
-	where := map[trust.Subject]statuslog.EventRef{}
-	for i, p := range w.preparePushes(signers(2), 10, 4) {
+	refsBySubject := map[trust.Subject]statuslog.EventRef{}
+	for i, p := range w.preparePushes(newSigners(2), 10, 4) {
 		p.position = uint64(100 + i)
 		w.recordPush(p)
 		w.recordPush(&push{
@@ -142,12 +151,12 @@ func TestSamplePositions(t *testing.T) {
 			position:   uint64(200 + i/2),
 		})
 		for j, e := range newRevocations(p.firstHandle, p.eventCount) {
-			where[e.Subject] = statuslog.EventRef{Position: p.position, Index: uint32(j)}
+			refsBySubject[e.Subject] = statuslog.EventRef{Position: p.position, Index: uint32(j)}
 		}
 	}
 
 	for _, e := range w.sampleExpectations() {
-		want, known := where[e.subject]
+		want, known := refsBySubject[e.subject]
 		if !known || e.ref != want {
 			t.Fatalf("the sample has %+v, want %+v", e.ref, want)
 		}

@@ -25,8 +25,8 @@ func TestMedian(t *testing.T) {
 	}
 }
 
-// profiled provides the fixture of the benchmarks below, which exist for profiling.
-func profiled(b *testing.B, use func(*fixture)) {
+// withBenchmarkFixture provides the fixture of the benchmarks below, which exist for profiling.
+func withBenchmarkFixture(b *testing.B, use func(*fixture)) {
 	err := withFixture(b.Context(), fixtureIssuers, func(s *fixture) error {
 		use(s)
 		return nil
@@ -36,7 +36,7 @@ func profiled(b *testing.B, use func(*fixture)) {
 	}
 }
 
-func repeat(b *testing.B, name string, l *workload) {
+func benchmarkWorkload(b *testing.B, name string, l *workload) {
 	b.Run(name, func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
@@ -48,33 +48,33 @@ func repeat(b *testing.B, name string, l *workload) {
 }
 
 func BenchmarkFormats(b *testing.B) {
-	profiled(b, func(s *fixture) {
+	withBenchmarkFixture(b, func(s *fixture) {
 		all := must(s.grantFormats(b.Context())).makeDocuments(Formats)
 		for _, format := range Formats {
-			repeat(b, format+"/raw", newRawWorkload(all[format]))
-			repeat(b, format+"/verdict", newPerCoreWorkload(all[format], s.verifyDocument))
+			benchmarkWorkload(b, format+"/raw", newRawWorkload(all[format]))
+			benchmarkWorkload(b, format+"/verdict", newPerCoreWorkload(all[format], s.verifyDocument))
 		}
 	})
 }
 
 func BenchmarkLicences(b *testing.B) {
-	profiled(b, func(s *fixture) {
+	withBenchmarkFixture(b, func(s *fixture) {
 		seals := must(s.grantFormats(b.Context()))
 		for _, mix := range licenceMixes {
 			all := seals.makeLicences(mix)
-			repeat(b, string(mix)+"/raw", newRawWorkload(all))
-			repeat(b, string(mix)+"/verdict", newPerCoreWorkload(all, s.verifyDocument))
+			benchmarkWorkload(b, string(mix)+"/raw", newRawWorkload(all))
+			benchmarkWorkload(b, string(mix)+"/verdict", newPerCoreWorkload(all, s.verifyDocument))
 		}
 	})
 }
 
 func BenchmarkVerdict(b *testing.B) {
-	profiled(b, func(s *fixture) {
-		repeat(b, "raw", newPerCoreWorkload(s.signatures(), (*signature).verifyWithLibrary))
-		repeat(b, "signature", newPerCoreWorkload(s.signatures(), (*signature).verify))
-		repeat(b, "process", newPerCoreWorkload(s.validCodes, s.verifyCode))
+	withBenchmarkFixture(b, func(s *fixture) {
+		benchmarkWorkload(b, "raw", newPerCoreWorkload(s.signatures(), (*signature).verifyWithLibrary))
+		benchmarkWorkload(b, "signature", newPerCoreWorkload(s.signatures(), (*signature).verify))
+		benchmarkWorkload(b, "process", newPerCoreWorkload(s.validCodes, s.verifyCode))
 		err := s.withServer(func(h *server) error {
-			repeat(b, "http", h.newSingleWorkload(s.validCodes))
+			benchmarkWorkload(b, "http", h.newSingleWorkload(s.validCodes))
 			return nil
 		})
 		if err != nil {

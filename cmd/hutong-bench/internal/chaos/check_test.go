@@ -17,12 +17,12 @@ const (
 	operated = "authority that is signed for"
 )
 
-// sample returns a correct history. Batch 1 is sent twice. Writes 2 and 7 are operated and share a
-// batch. Batch 3 and write 4 have unknown outcomes, and only batch 3 took effect. Batch 5 has a
-// wrong number. Batch 6 did not happen. Write 8 has two events and its own batch.
-func sample() (*history, finalLog) {
+// newCorrectHistory returns a correct history. Batch 1 is sent twice. Writes 2 and 7 are operated
+// and share a batch. Batch 3 and write 4 have unknown outcomes, and only batch 3 took effect. Batch
+// 5 has a wrong number. Batch 6 did not happen. Write 8 has two events and its own batch.
+func newCorrectHistory() (*history, finalLog) {
 	h := newHistory()
-	r := func(number, position, index uint64) receipt {
+	newReceipt := func(number, position, index uint64) receipt {
 		return receipt{number: number, position: position, raftIndex: index, digest: trust.Digest{1, byte(position)}}
 	}
 
@@ -37,7 +37,7 @@ func sample() (*history, finalLog) {
 			handle:      handle{1},
 			batchNumber: 1,
 			outcome:     outcomeDone,
-			receipt:     r(1, 0, 10),
+			receipt:     newReceipt(1, 0, 10),
 		},
 		{
 			client:     1,
@@ -48,7 +48,7 @@ func sample() (*history, finalLog) {
 			authority:  operated,
 			handle:     handle{2},
 			outcome:    outcomeDone,
-			receipt:    r(1, 1, 11),
+			receipt:    newReceipt(1, 1, 11),
 		},
 		{client: 0, node: 0, boot: 1, calledAt: 5, returnedAt: 6, authority: self, handle: handle{3}, batchNumber: 2},
 		{client: 1, node: 0, boot: 1, calledAt: 7, returnedAt: 8, authority: operated, handle: handle{4}},
@@ -85,7 +85,7 @@ func sample() (*history, finalLog) {
 			handle:      handle{1},
 			batchNumber: 1,
 			outcome:     outcomeDone,
-			receipt:     r(1, 0, 13),
+			receipt:     newReceipt(1, 0, 13),
 		},
 		{
 			client:            3,
@@ -97,7 +97,7 @@ func sample() (*history, finalLog) {
 			handle:            handle{7},
 			additionalHandles: []handle{{7, 1}},
 			outcome:           outcomeDone,
-			receipt:           r(1, 1, 11),
+			receipt:           newReceipt(1, 1, 11),
 		},
 		{
 			client:            3,
@@ -109,7 +109,7 @@ func sample() (*history, finalLog) {
 			handle:            handle{8},
 			additionalHandles: []handle{{8, 1}},
 			outcome:           outcomeDone,
-			receipt:           r(2, 3, 14),
+			receipt:           newReceipt(2, 3, 14),
 		},
 	}
 	h.reads = []read{
@@ -121,7 +121,7 @@ func sample() (*history, finalLog) {
 			handle:       handle{1},
 			appliedIndex: 10,
 			logSize:      1,
-			root:         root(1),
+			root:         rootAt(1),
 			isPresent:    true,
 			eventCount:   1,
 		},
@@ -133,12 +133,21 @@ func sample() (*history, finalLog) {
 			handle:       handle{2},
 			appliedIndex: 11,
 			logSize:      2,
-			root:         root(2),
+			root:         rootAt(2),
 			isPresent:    true,
 			position:     1,
 			eventCount:   1,
 		},
-		{node: 2, boot: 1, calledAt: 5, returnedAt: 6, handle: handle{2}, appliedIndex: 10, logSize: 1, root: root(1)},
+		{
+			node:         2,
+			boot:         1,
+			calledAt:     5,
+			returnedAt:   6,
+			handle:       handle{2},
+			appliedIndex: 10,
+			logSize:      1,
+			root:         rootAt(1),
+		},
 		{
 			node:         2,
 			boot:         1,
@@ -147,7 +156,7 @@ func sample() (*history, finalLog) {
 			handle:       handle{4},
 			appliedIndex: 13,
 			logSize:      3,
-			root:         root(3),
+			root:         rootAt(3),
 		},
 		{
 			node:           2,
@@ -157,7 +166,7 @@ func sample() (*history, finalLog) {
 			handle:         handle{1},
 			isLinearizable: true,
 			logSize:        3,
-			root:           root(3),
+			root:           rootAt(3),
 			isPresent:      true,
 			eventCount:     1,
 		},
@@ -169,29 +178,29 @@ func sample() (*history, finalLog) {
 			handle:         handle{8, 1},
 			isLinearizable: true,
 			logSize:        4,
-			root:           root(4),
+			root:           rootAt(4),
 			isPresent:      true,
 			position:       3,
 			eventCount:     1,
 		},
 	}
 	e := finalLog{
-		roots: []trust.Digest{root(0), root(1), root(2), root(3), root(4)},
+		roots: []trust.Digest{rootAt(0), rootAt(1), rootAt(2), rootAt(3), rootAt(4)},
 		batches: []batch{
-			{authority: self, number: 1, digest: r(1, 0, 0).digest, handles: []handle{{1}}},
+			{authority: self, number: 1, digest: newReceipt(1, 0, 0).digest, handles: []handle{{1}}},
 			{
 				authority:        operated,
 				number:           1,
 				isOperatorSigned: true,
-				digest:           r(1, 1, 0).digest,
+				digest:           newReceipt(1, 1, 0).digest,
 				handles:          []handle{{7}, {7, 1}, {2}},
 			},
-			{authority: self, number: 2, digest: r(2, 2, 0).digest, handles: []handle{{3}}},
+			{authority: self, number: 2, digest: newReceipt(2, 2, 0).digest, handles: []handle{{3}}},
 			{
 				authority:        operated,
 				number:           2,
 				isOperatorSigned: true,
-				digest:           r(2, 3, 0).digest,
+				digest:           newReceipt(2, 3, 0).digest,
 				handles:          []handle{{8}, {8, 1}},
 			},
 		},
@@ -199,33 +208,33 @@ func sample() (*history, finalLog) {
 	return h, e
 }
 
-func root(n byte) trust.Digest { return trust.Digest{0xa0 + n} }
+func rootAt(n byte) trust.Digest { return trust.Digest{0xa0 + n} }
 
-// findings runs the checks as Run does.
-func findings(h *history, e finalLog) []error {
+// findViolations runs the checks as Run does.
+func findViolations(h *history, e finalLog) []error {
 	e.indexHandles()
 	return h.check(e)
 }
 
-// grow appends a batch to the log.
-func (l *finalLog) grow(b batch) {
+// appendBatch appends a batch to the log.
+func (l *finalLog) appendBatch(b batch) {
 	l.batches = append(l.batches, b)
-	l.roots = append(l.roots, root(byte(len(l.roots))))
+	l.roots = append(l.roots, rootAt(byte(len(l.roots))))
 }
 
 func TestCheckPasses(t *testing.T) {
-	h, e := sample()
-	if wrong := findings(h, e); len(wrong) > 0 {
-		t.Errorf("check(a good history) = %v, want nothing", wrong)
+	h, e := newCorrectHistory()
+	if violations := findViolations(h, e); len(violations) > 0 {
+		t.Errorf("check(a good history) = %v, want nothing", violations)
 	}
 }
 
 // Each violation is detected in a history that is otherwise correct.
 func TestCheckFinds(t *testing.T) {
 	for _, c := range []struct {
-		name  string
-		spoil func(h *history, e *finalLog)
-		want  string
+		name    string
+		corrupt func(h *history, e *finalLog)
+		want    string
 	}{
 		{
 			"an acknowledged batch is lost",
@@ -249,16 +258,16 @@ func TestCheckFinds(t *testing.T) {
 			"position 2 contains number 3",
 		},
 		{"a failed write took effect", func(h *history, e *finalLog) {
-			e.grow(batch{authority: self, number: 3, handles: []handle{{6}}})
+			e.appendBatch(batch{authority: self, number: 3, handles: []handle{{6}}})
 		}, "although the outcome was nothing"},
 		{"a rejected write took effect", func(h *history, e *finalLog) {
-			e.grow(batch{authority: self, number: 3, handles: []handle{{5}}})
+			e.appendBatch(batch{authority: self, number: 3, handles: []handle{{5}}})
 		}, "although the outcome was wrong-number"},
 		{"a batch counted twice", func(h *history, e *finalLog) {
-			e.grow(batch{authority: self, number: 3, digest: trust.Digest{9}, handles: []handle{{3}}})
+			e.appendBatch(batch{authority: self, number: 3, digest: trust.Digest{9}, handles: []handle{{3}}})
 		}, "counted twice"},
 		{"a batch that no client sent", func(h *history, e *finalLog) {
-			e.grow(batch{authority: self, number: 3, handles: []handle{{}}})
+			e.appendBatch(batch{authority: self, number: 3, handles: []handle{{}}})
 		}, "which no client sent"},
 		{
 			"an event of a write is missing in the shared batch",
@@ -354,7 +363,7 @@ func TestCheckFinds(t *testing.T) {
 		}, "linearizable read"},
 		{"a linearizable read is older than another node's answer", func(h *history, e *finalLog) {
 			h.reads[4].logSize = 2
-			h.reads[4].root = root(2)
+			h.reads[4].root = rootAt(2)
 			h.writes[2].outcome = outcomeUnknown
 			h.reads[3].returnedAt = 14
 			h.reads[3].calledAt = 13
@@ -383,13 +392,13 @@ func TestCheckFinds(t *testing.T) {
 				handle:       handle{4},
 				appliedIndex: 10,
 				logSize:      1,
-				root:         root(1),
+				root:         rootAt(1),
 			})
 			h.writes[1].node = 0
 			h.writes[7].node = 0
 		}, "without a restart"},
 		{"a node forgets what it acknowledged", func(h *history, e *finalLog) {
-			forgetfulRead := read{node: 0, boot: 1, calledAt: 3, returnedAt: 5, handle: handle{4}, root: root(0)}
+			forgetfulRead := read{node: 0, boot: 1, calledAt: 3, returnedAt: 5, handle: handle{4}, root: rootAt(0)}
 			h.reads = append(h.reads, forgetfulRead)
 		}, "acknowledged position 0"},
 		{
@@ -399,9 +408,9 @@ func TestCheckFinds(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			h, e := sample()
-			c.spoil(h, &e)
-			if got := fmt.Sprint(findings(h, e)); !strings.Contains(got, c.want) {
+			h, e := newCorrectHistory()
+			c.corrupt(h, &e)
+			if got := fmt.Sprint(findViolations(h, e)); !strings.Contains(got, c.want) {
 				t.Errorf("check = %s, want a finding with %q", got, c.want)
 			}
 		})
@@ -410,7 +419,7 @@ func TestCheckFinds(t *testing.T) {
 
 // A killed process may show a shorter log after its restart.
 func TestRestartedNodeMayShowLess(t *testing.T) {
-	h, e := sample()
+	h, e := newCorrectHistory()
 	h.reads = append(h.reads, read{
 		node:         1,
 		boot:         2,
@@ -419,16 +428,16 @@ func TestRestartedNodeMayShowLess(t *testing.T) {
 		handle:       handle{4},
 		appliedIndex: 10,
 		logSize:      1,
-		root:         root(1),
+		root:         rootAt(1),
 	})
-	if wrong := findings(h, e); len(wrong) > 0 {
-		t.Errorf("check = %v, want nothing", wrong)
+	if violations := findViolations(h, e); len(violations) > 0 {
+		t.Errorf("check = %v, want nothing", violations)
 	}
 }
 
 // A write with an unknown outcome may take effect after its return, but not before its call.
 func TestUnknownOutcomeMayTakeEffectLate(t *testing.T) {
-	h, e := sample()
+	h, e := newCorrectHistory()
 	for i, at := range map[int]time.Duration{1: 30, 7: 30, 8: 60} {
 		h.writes[i].calledAt = at
 		h.writes[i].returnedAt = at + 1
@@ -439,13 +448,13 @@ func TestUnknownOutcomeMayTakeEffectLate(t *testing.T) {
 	h.reads = nil
 	h.writes[4].calledAt = 40
 	h.writes[4].returnedAt = 41
-	if wrong := findings(h, e); len(wrong) > 0 {
-		t.Errorf("check(effect after the call) = %v, want nothing", wrong)
+	if violations := findViolations(h, e); len(violations) > 0 {
+		t.Errorf("check(effect after the call) = %v, want nothing", violations)
 	}
 
 	h.writes[2].calledAt = 50
 	h.writes[2].returnedAt = 51
-	if wrong := findings(h, e); len(wrong) == 0 {
+	if violations := findViolations(h, e); len(violations) == 0 {
 		t.Error("check(effect before the call) = nothing, want a finding: a refusal had counted it")
 	}
 }
@@ -471,13 +480,13 @@ func TestCheckCoverage(t *testing.T) {
 		r := good
 		c.change(&r)
 		if err := r.checkCoverage(Options{MinFaults: 8, Duration: time.Second}); (err == nil) != c.want {
-			t.Errorf("%s: proves = %v, want void %v", c.name, err, !c.want)
+			t.Errorf("%s: checkCoverage() = %v, want an error: %v", c.name, err, !c.want)
 		}
 	}
 
 	for _, o := range []Options{{NetworkFaults: true}, {FullDisk: true}, {Liar: true}, {ClockJumpBinary: "node"}} {
 		if err := good.checkCoverage(o); err == nil {
-			t.Errorf("proves(%+v) of a run without such a fault = nil, want void", o)
+			t.Errorf("checkCoverage(%+v) of a run without such a fault = nil, want an error", o)
 		}
 	}
 
@@ -490,31 +499,31 @@ func TestCheckCoverage(t *testing.T) {
 		{minOperations, minOperations - 1, false},
 	} {
 		if err := checkLoad(c.before, c.after); (err == nil) != c.want {
-			t.Errorf("loaded(%d, %d) = %v, want void %v", c.before, c.after, err, !c.want)
+			t.Errorf("checkLoad(%d, %d) = %v, want an error: %v", c.before, c.after, err, !c.want)
 		}
 	}
 }
 
 // After a restore, the writes in the backup must be unchanged, and later writes must not reappear.
 func TestAfterARestore(t *testing.T) {
-	h, e := sample()
+	h, e := newCorrectHistory()
 	e.indexHandles()
 	next := h.afterRestore(e, savedBackup{logSize: 2})
 	left := finalLog{batches: e.batches[:2], roots: e.roots[:3]}
-	if wrong := findings(next, left); len(wrong) > 0 {
-		t.Errorf("check(what the backup holds) = %v, want nothing", wrong)
+	if violations := findViolations(next, left); len(violations) > 0 {
+		t.Errorf("check(what the backup holds) = %v, want nothing", violations)
 	}
 
 	if n := next.countAcknowledged(next.now()); n != 0 {
 		t.Errorf("acknowledged() = %d, want none yet", n)
 	}
 
-	if wrong := findings(next, e); len(wrong) == 0 {
+	if violations := findViolations(next, e); len(violations) == 0 {
 		t.Error("check(a batch that came after the backup) = nothing, want a finding")
 	}
 
 	left.batches[1].recordedAt++
-	if wrong := findings(next, left); len(wrong) == 0 {
+	if violations := findViolations(next, left); len(violations) == 0 {
 		t.Error("check(another time than before the restore) = nothing, want a finding")
 	}
 }

@@ -23,9 +23,9 @@ import (
 )
 
 var (
-	long = flag.Duration("chaos.long", 0, "run for this long, one seed after the other (with -timeout 0)")
-	seed = flag.Uint64("chaos.seed", 1, "the first seed")
-	cuts = flag.Bool("chaos.cuts", os.Getenv("CI") != "",
+	long             = flag.Duration("chaos.long", 0, "run for this long, one seed after the other (with -timeout 0)")
+	seed             = flag.Uint64("chaos.seed", 1, "the first seed")
+	requireAllFaults = flag.Bool("chaos.cuts", os.Getenv("CI") != "",
 		"fail where the network cannot be cut or a disk not be filled or slowed, instead of skipping those faults")
 )
 
@@ -97,9 +97,9 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 		o.DenseFaults = false
 	}
 
-	o.NetworkFaults = may(t, "CUT THE NETWORK", tryLab)
-	o.FullDisk = may(t, "FILL A DISK", tryMount)
-	slowDisks := may(t, "SLOW A DISK", tryTrace)
+	o.NetworkFaults = isFaultSupported(t, "CUT THE NETWORK", tryLab)
+	o.FullDisk = isFaultSupported(t, "FILL A DISK", tryMount)
+	slowDisks := isFaultSupported(t, "SLOW A DISK", tryTrace)
 	start := time.Now()
 	for runs := 0; (*long > 0 && time.Since(start) < *long) || (*long == 0 && runs < shortRuns); runs++ {
 		dir, err := os.MkdirTemp("", "hutong-chaos-")
@@ -136,11 +136,12 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 	return total, o.NetworkFaults && o.FullDisk && slowDisks
 }
 
-// may reports whether this machine supports a kind of fault, and logs the reason if it does not.
-func may(t *testing.T, what string, try func(*testing.T) error) bool {
+// isFaultSupported reports whether this machine supports a kind of fault, and logs the reason if it
+// does not.
+func isFaultSupported(t *testing.T, what string, try func(*testing.T) error) bool {
 	t.Helper()
 	err := try(t)
-	if err != nil && *cuts {
+	if err != nil && *requireAllFaults {
 		t.Fatal(err)
 	}
 

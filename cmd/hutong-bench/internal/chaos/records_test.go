@@ -31,11 +31,20 @@ import (
 
 var outage = flag.Duration("chaos.outage", 3*time.Second, "how long TestRecords stops PostgreSQL")
 
+// The arguments of assertRecords and requestVerdicts.
+const (
+	allowGaps  = true
+	forbidGaps = false
+
+	recordsMayBeLost   = true
+	recordsMustSurvive = false
+)
+
 // A check is one verdict on a credential of its own.
 type check struct {
-	handle string
-	at     trust.Time
-	risky  bool // a gap may stand for its record
+	handle    string
+	at        trust.Time
+	mayBeLost bool // a gap may stand for its record
 }
 
 type recordsTrial struct {
@@ -87,50 +96,50 @@ func TestRecords(t *testing.T) {
 
 			r.operator, err = r.Nodes()[0].AddOperator("operator")
 			r.must(errors.Join(err, r.Start(), r.PublishNational(t.Context()), r.PublishAll(t.Context())))
-			r.play()
+			r.injectFaultsAndCheck()
 		})
 	}
 }
 
-func (r *recordsTrial) play() {
+func (r *recordsTrial) injectFaultsAndCheck() {
 	ctx := r.t.Context()
 	database := r.database
 	for i := range clusterSize {
-		r.replace(i)
+		r.replaceNode(i)
 	}
 
-	r.compare(database == nil)
+	r.assertRecords(database == nil)
 	if database != nil {
 		database.Stop()
 		for start := time.Now(); time.Since(start) < *outage; {
-			r.verify(r.Nodes()[len(r.checks)%clusterSize], false)
+			r.requestVerdicts(r.Nodes()[len(r.checks)%clusterSize], recordsMustSurvive)
 			r.must(delay.Sleep(ctx, time.Second)) // the pace of the load
 		}
 
 		r.must(database.Start(ctx))
-		r.compare(false)
+		r.assertRecords(forbidGaps)
 	}
 
 	for i, n := range append(r.Nodes(), r.Nodes()[0]) {
-		r.retry("the database", r.moved)
-		r.verify(n, true)
+		r.waitFor("the database", r.checkMovedToDatabase)
+		r.requestVerdicts(n, recordsMayBeLost)
 		r.must(n.Kill())
 		if i > 0 {
 			r.must(os.RemoveAll(filepath.Join(n.DataDir(), "records")))
 		}
 
 		r.must(n.Start())
-		r.compare(true)
+		r.assertRecords(allowGaps)
 	}
 
 	if database != nil { // it alone has the records
-		r.retry("the database", r.moved)
+		r.waitFor("the database", r.checkMovedToDatabase)
 		r.must(localnet.Parallel(r.Nodes(), (*localnet.Node).Kill))
 		for _, n := range r.Nodes() {
 			r.must(errors.Join(os.RemoveAll(filepath.Join(n.DataDir(), "records")), n.Start()))
 		}
 
-		r.compare(true)
+		r.assertRecords(allowGaps)
 	}
 
 	r.t.Logf("%d verdicts", len(r.checks))
@@ -143,12 +152,12 @@ func (r *recordsTrial) must(err error) {
 	}
 }
 
-func (r *recordsTrial) retry(what string, try func(context.Context) error) {
+func (r *recordsTrial) waitFor(what string, try func(context.Context) error) {
 	r.t.Helper()
 	r.must(localnet.Retry(r.t.Context(), what, time.Minute, try, r.Nodes()...))
 }
 
-func (r *recordsTrial) moved(ctx context.Context) error {
+func (r *recordsTrial) checkMovedToDatabase(ctx context.Context) error {
 	for _, n := range r.Nodes() {
 		if s, err := n.Client.UsageRecordsState(ctx, r.operator); err != nil || (s.Database && s.Bytes > 0) {
 			return fmt.Errorf("%s: %+v, %v", n.Name, s, err)
@@ -158,9 +167,9 @@ func (r *recordsTrial) moved(ctx context.Context) error {
 	return nil
 }
 
-func (r *recordsTrial) verify(n *localnet.Node, risky bool) {
+func (r *recordsTrial) requestVerdicts(n *localnet.Node, mayBeLost bool) {
 	issuer := r.Provinces[localProvince].Authorities[0]
-	r.retry("a ready node", n.CheckReady)
+	r.waitFor("a ready node", n.CheckReady)
 	for range 5 {
 		claims := issuer.Claims()
 		v, err := n.Client.Verify(r.t.Context(), verdict.Request{Credential: issuer.Encode(claims)})
@@ -168,13 +177,13 @@ func (r *recordsTrial) verify(n *localnet.Node, risky bool) {
 		r.checks = append(r.checks, check{
 			hex.EncodeToString(claims.Handle[:]),
 			v.EvaluatedAt,
-			risky || r.database == nil,
+			mayBeLost || r.database == nil,
 		})
 	}
 }
 
-// replace adds a node with an empty disk, and removes node i right after its last verdicts.
-func (r *recordsTrial) replace(i int) {
+// replaceNode adds a node with an empty disk, and removes node i right after its last verdicts.
+func (r *recordsTrial) replaceNode(i int) {
 	old := r.Nodes()[i]
 	other := r.Nodes()[(i+1)%clusterSize]
 	ports, err := freeports.Allocate(3)
@@ -205,12 +214,12 @@ func (r *recordsTrial) replace(i int) {
 	}
 
 	var token api.JoinToken
-	r.retry("a join token", func(ctx context.Context) (err error) {
+	r.waitFor("a join token", func(ctx context.Context) (err error) {
 		token, err = other.Client.NewJoinToken(ctx, r.operator, time.Hour)
 		return err
 	})
 
-	r.retry("the join", func(ctx context.Context) error {
+	r.waitFor("the join", func(ctx context.Context) error {
 		_, err := other.Client.Join(ctx, token.Token, api.Join{ID: self.ID, Address: self.Address})
 		return err
 	})
@@ -219,8 +228,8 @@ func (r *recordsTrial) replace(i int) {
 	r.Clusters[0].Nodes[i] = n
 	defer old.Kill()
 
-	change := func(what string, n *localnet.Node) {
-		r.retry(what, func(context.Context) error {
+	changeMember := func(what string, n *localnet.Node) {
+		r.waitFor(what, func(context.Context) error {
 			return other.Client.ChangeMember(r.t.Context(), r.operator, what, api.MemberChange{
 				ID:          n.Config.Node,
 				LoseRecords: r.database == nil,
@@ -228,33 +237,41 @@ func (r *recordsTrial) replace(i int) {
 		})
 	}
 
-	change("promote", n)
-	r.verify(old, false)
-	change("remove", old)
+	changeMember("promote", n)
+	r.requestVerdicts(old, recordsMustSurvive)
+	changeMember("remove", old)
 }
 
-// compare looks up every check. It waits only for stores that are starting, and for the first write
-// of a record.
-func (r *recordsTrial) compare(gapsAllowed bool) {
+// assertRecords looks up every check. It waits only for stores that are starting, and for the first
+// write of a record.
+func (r *recordsTrial) assertRecords(gapsAllowed bool) {
 	r.t.Helper()
 	for i, c := range r.checks {
 		var uses api.UsagePage
-		r.retry("the record "+c.handle, func(ctx context.Context) (err error) {
+		r.waitFor("the record "+c.handle, func(ctx context.Context) (err error) {
 			uses, err = r.Nodes()[i%clusterSize].Client.UsageRecords(
 				ctx,
 				r.Provinces[localProvince].Authorities[0].Token,
 				api.UsageRequest{Handle: c.handle},
 			)
-			if err == nil && (len(uses.Missing) > 0 || (len(uses.Uses) == 0 && !c.risky)) {
+			if err == nil && (len(uses.Missing) > 0 || (len(uses.Uses) == 0 && !c.mayBeLost)) {
 				err = fmt.Errorf("the answer is %+v", uses)
 			}
 
 			return err
 		})
 
-		named := slices.ContainsFunc(uses.Gaps, func(g api.UsageGap) bool { return g.From <= c.at && c.at <= g.Until })
-		if len(uses.Uses) > 1 || (len(uses.Uses) == 0 && !named) || (len(uses.Gaps) > 0 && !gapsAllowed) {
-			r.t.Fatalf("check %d, %+v: the answer is %+v", i, c, uses)
+		inGap := slices.ContainsFunc(uses.Gaps, func(g api.UsageGap) bool { return g.From <= c.at && c.at <= g.Until })
+		if len(uses.Uses) > 1 {
+			r.t.Fatalf("check %d, %+v: records = %+v, want at most one", i, c, uses.Uses)
+		}
+
+		if len(uses.Uses) == 0 && !inGap {
+			r.t.Fatalf("check %d, %+v: no record, and none of the gaps %+v covers it", i, c, uses.Gaps)
+		}
+
+		if len(uses.Gaps) > 0 && !gapsAllowed {
+			r.t.Fatalf("check %d, %+v: gaps = %+v, want none", i, c, uses.Gaps)
 		}
 	}
 }

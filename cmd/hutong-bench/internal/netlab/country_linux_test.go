@@ -34,17 +34,17 @@ var labProtector = keyfile.WithPassphrase(strings.TrimPrefix(passphrase, "HUTONG
 // A machine is a node or a mirror on its own host.
 type machine struct {
 	*localnet.Node
-	host        int
-	url, region string
-	only        *client.Client // asks this machine and no other
+	host         int
+	url, region  string
+	directClient *client.Client // asks this machine and no other
 }
 
 // A country is two provinces and sixteen mirrors. Each province has one authority.
 type country struct {
-	*bed
+	*testBed
 	nodes, mirrors []*machine // of 上海
 	issuers        []issuer
-	gate           func() filestest.GateCounts // stops the gate
+	stopGate       func() filestest.GateCounts
 }
 
 // An issuer is an authority with a client of all nodes of its province.
@@ -55,7 +55,7 @@ type issuer struct {
 }
 
 func newCountry(t *testing.T) *country {
-	c := &country{bed: newBed(t, clientHost+mirrors)}
+	c := &country{testBed: newTestBed(t, clientHost+mirrors)}
 	provinces := []struct {
 		code  string
 		hosts []int
@@ -84,7 +84,7 @@ func newCountry(t *testing.T) *country {
 // run runs a command on the clients' host.
 func (c *country) run(format string, args ...any) string {
 	c.t.Helper()
-	return c.on(clientHost, strings.Fields(fmt.Sprintf(format, args...))...)
+	return c.runOnHost(clientHost, strings.Fields(fmt.Sprintf(format, args...))...)
 }
 
 // startProvince starts the nodes of a province, and publishes its lists.
@@ -95,27 +95,27 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 	c.run("province anchor import --interval 0 --dir %[1]s %[1]s-issuer/issuer.json --type %s", code, licence)
 	token := c.run("province access add police --out - --dir %s --authority %s", code, uscc)
 	for i, host := range hosts {
-		file := c.install(code, i+1)
+		file := c.installBundle(code, i+1)
 		url := fmt.Sprintf("http://%s:8100", IP(host))
 		nodes = append(nodes, &machine{
-			Node: c.startNode(host, file),
-			host: host,
-			url:  url,
-			only: c.client(url, client.Config{}),
+			Node:         c.startNode(host, file),
+			host:         host,
+			url:          url,
+			directClient: c.newClient(url, client.Config{}),
 		})
 	}
 
-	c.eventually("a leader of "+code, func(context.Context) error {
-		_, err := c.try(
+	c.waitFor("a leader of "+code, func(context.Context) error {
+		_, err := c.tryOnHost(
 			clientHost, "national", "sign", "--dir", "national", "national/national.json",
 			"--node", nodes[0].url,
 		)
 		return err
 	})
 
-	c.run("province publish --yes --dir %s --node %s", code, addresses(nodes))
+	c.run("province publish --yes --dir %s --node %s", code, joinAddresses(nodes))
 	a := trusttest.Must(authority.Load(filepath.Join(c.dir, code+"-issuer"), labProtector))
-	c.issuers = append(c.issuers, issuer{a, c.client(addresses(nodes), client.Config{}), token})
+	c.issuers = append(c.issuers, issuer{a, c.newClient(joinAddresses(nodes), client.Config{}), token})
 	return nodes
 }
 
@@ -151,7 +151,7 @@ func (c *country) startMirrors() {
 		}
 
 		m.Node = &localnet.Node{Name: filepath.Base(name), ConfigFile: name, Binary: c.binary, Args: args}
-		m.only = c.client(m.url, client.Config{})
+		m.directClient = c.newClient(m.url, client.Config{})
 		c.mirrors = append(c.mirrors, m)
 		c.start(m)
 		c.t.Cleanup(func() {
@@ -177,15 +177,15 @@ func (c *country) startGate(from, to string) {
 	ctx, stop := context.WithCancel(c.t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- gate.Run(ctx, 100*time.Millisecond) }()
-	c.gate = func() filestest.GateCounts {
+	c.stopGate = func() filestest.GateCounts {
 		stop()
 		c.must(<-ended)
 		return gate.Counts()
 	}
 }
 
-// client returns a client on the clients' host.
-func (c *country) client(addresses string, cfg client.Config) *client.Client {
+// newClient returns a client on the clients' host.
+func (c *country) newClient(addresses string, cfg client.Config) *client.Client {
 	if cfg.HTTP == nil {
 		cfg.HTTP = c.httpClient()
 	}
@@ -195,8 +195,8 @@ func (c *country) client(addresses string, cfg client.Config) *client.Client {
 	return cl
 }
 
-// addresses joins the addresses of machines for client.New.
-func addresses(machines []*machine) string {
+// joinAddresses joins the addresses of machines for client.New.
+func joinAddresses(machines []*machine) string {
 	var all []string
 	for _, m := range machines {
 		if m.region != "" {
@@ -209,7 +209,7 @@ func addresses(machines []*machine) string {
 	return strings.Join(all, ",")
 }
 
-func (c *country) all() []*machine { return slices.Concat(c.nodes, c.mirrors) }
+func (c *country) allMachines() []*machine { return slices.Concat(c.nodes, c.mirrors) }
 
 func (c *country) start(machines ...*machine) {
 	for _, m := range machines {
@@ -223,10 +223,10 @@ func (c *country) kill(machines ...*machine) {
 	}
 }
 
-func (c *country) leader() (leader *machine) {
-	c.eventually("a leader", func(ctx context.Context) error {
+func (c *country) waitForLeader() (leader *machine) {
+	c.waitFor("a leader", func(ctx context.Context) error {
 		for _, leader = range c.nodes {
-			if state, err := leader.only.Node(ctx); err == nil && state.Leading {
+			if state, err := leader.directClient.Node(ctx); err == nil && state.Leading {
 				return nil
 			}
 		}
@@ -237,9 +237,9 @@ func (c *country) leader() (leader *machine) {
 	return leader
 }
 
-func (c *country) eventually(what string, try func(context.Context) error) {
+func (c *country) waitFor(what string, try func(context.Context) error) {
 	c.t.Helper()
-	c.must(localnet.Retry(c.t.Context(), what, limit, try))
+	c.must(localnet.Retry(c.t.Context(), what, waitTimeout, try))
 }
 
 func (c *country) must(err error) {

@@ -18,14 +18,14 @@ import (
 )
 
 var (
-	away = flag.Duration("federation.away", 2*time.Second, "how long a province is cut off from all others")
+	isolationTime = flag.Duration("federation.away", 2*time.Second, "how long a province is cut off from all others")
 )
 
 var codes = []trust.Province{"310000", "330000", "440000", "510000"}
 
 // A site is a single-node province on its own host.
 type site struct {
-	*bed
+	*testBed
 	number int
 	code   trust.Province
 	url    string
@@ -35,15 +35,15 @@ type site struct {
 
 const licence = "11100000000013338W011"
 
-// hutong runs a command on the site's host and returns its standard output.
-func (s *site) hutong(args ...string) string {
+// runHutong runs a command on the site's host and returns its standard output.
+func (s *site) runHutong(args ...string) string {
 	s.t.Helper()
-	return s.on(s.number, args...)
+	return s.runOnHost(s.number, args...)
 }
 
 // state returns the state of the site's node.
 func (s *site) state() (*api.NodeState, error) {
-	text, err := s.try(s.number, "status", "--node", s.url, "-o", "json")
+	text, err := s.tryOnHost(s.number, "status", "--node", s.url, "-o", "json")
 	if err != nil {
 		return nil, err
 	}
@@ -58,15 +58,15 @@ func (s *site) state() (*api.NodeState, error) {
 	return out.Nodes[0].State, nil
 }
 
-// event pushes a status change, which adds one leaf to the province's log.
-func (s *site) event() {
+// pushEvent pushes a status change, which adds one leaf to the province's log.
+func (s *site) pushEvent() {
 	s.t.Helper()
 	verb := "suspend"
 	if s.events%2 == 1 {
 		verb = "reinstate"
 	}
 
-	s.hutong(
+	s.runHutong(
 		"issuer", verb, "--dir", s.path("issuer"), "--node", s.url, s.path("code.txt"),
 		"--token-file", s.path("token"),
 	)
@@ -98,8 +98,8 @@ type federation struct {
 	sites []*site
 }
 
-// has reports whether the site at has all events of the site of.
-func (f *federation) has(at, of *site) bool {
+// hasEventsOf reports whether the site at has all events of the site of.
+func (f *federation) hasEventsOf(at, of *site) bool {
 	state, err := at.state()
 	if err != nil {
 		return false
@@ -114,8 +114,8 @@ func (f *federation) has(at, of *site) bool {
 	return false
 }
 
-// within waits for a condition.
-func (f *federation) within(what string, condition func() bool) {
+// waitFor waits for a condition.
+func (f *federation) waitFor(what string, condition func() bool) {
 	f.t.Helper()
 	began := time.Now()
 	for !condition() {
@@ -125,13 +125,13 @@ func (f *federation) within(what string, condition func() bool) {
 			}
 		}
 
-		if time.Since(began) > limit {
+		if time.Since(began) > waitTimeout {
 			for _, s := range f.sites {
 				text, err := s.summary()
 				f.t.Logf("%s: %s %v", s.code, text, err)
 			}
 
-			f.t.Fatalf("%s: not within %s", what, limit)
+			f.t.Fatalf("%s: not within %s", what, waitTimeout)
 		}
 
 		time.Sleep(100 * time.Millisecond)
@@ -140,10 +140,10 @@ func (f *federation) within(what string, condition func() bool) {
 	f.t.Logf("%s: after %s", what, time.Since(began).Round(100*time.Millisecond))
 }
 
-// converge waits until all sites have all events and the same summary.
-func (f *federation) converge(when string) {
+// waitForConvergence waits until all sites have all events and the same summary.
+func (f *federation) waitForConvergence(when string) {
 	f.t.Helper()
-	f.within("all agree "+when, func() bool {
+	f.waitFor("all agree "+when, func() bool {
 		first, err := f.sites[0].summary()
 		if err != nil {
 			return false
@@ -156,7 +156,7 @@ func (f *federation) converge(when string) {
 		}
 
 		for _, of := range f.sites {
-			if !f.has(f.sites[0], of) {
+			if !f.hasEventsOf(f.sites[0], of) {
 				return false
 			}
 		}
@@ -165,36 +165,36 @@ func (f *federation) converge(when string) {
 	})
 }
 
-func (f *federation) eventEverywhere() {
+func (f *federation) pushEventEverywhere() {
 	f.t.Helper()
 	for _, s := range f.sites {
-		s.event()
+		s.pushEvent()
 	}
 }
 
 // All provinces converge after a partial network partition, after slow, lossy and one-way links,
 // and after a province was isolated.
 func TestFederationOnBadNetworks(t *testing.T) {
-	f := build(t)
+	f := startFederation(t)
 	a := f.sites[0]
 	b := f.sites[1]
 	d := f.sites[3]
-	f.eventEverywhere()
-	f.converge("on a good network")
+	f.pushEventEverywhere()
+	f.waitForConvergence("on a good network")
 
 	f.lab.SetBothDirections(1, 2, Link{Cut: true})
-	a.event()
-	b.event()
-	f.within("A and B, cut from each other, have each other's events", func() bool {
-		return f.has(a, b) && f.has(b, a)
+	a.pushEvent()
+	b.pushEvent()
+	f.waitFor("A and B, cut from each other, have each other's events", func() bool {
+		return f.hasEventsOf(a, b) && f.hasEventsOf(b, a)
 	})
 
 	f.lab.SetBothDirections(1, 2, Link{})
-	f.converge("after the cut between A and B")
+	f.waitForConvergence("after the cut between A and B")
 
 	f.lab.SetAllLinks(Link{Delay: 100 * time.Millisecond, Loss: 0.05}) // 200 ms round trip
-	f.eventEverywhere()
-	f.converge("with 200 ms round trip and 5 % of packets lost")
+	f.pushEventEverywhere()
+	f.waitForConvergence("with 200 ms round trip and 5 % of packets lost")
 
 	f.lab.SetAllLinks(Link{})
 	for i := 2; i <= len(f.sites); i++ {
@@ -202,70 +202,72 @@ func TestFederationOnBadNetworks(t *testing.T) {
 	}
 
 	f.lab.SetLink(2, 4, Link{Cut: true}) // B cannot send to D, D can send to B
-	f.eventEverywhere()
-	f.converge("with one-sided links")
+	f.pushEventEverywhere()
+	f.waitForConvergence("with one-sided links")
 
 	f.lab.SetAllLinks(Link{})
 	for i := 1; i <= 3; i++ {
 		f.lab.SetBothDirections(i, 4, Link{Cut: true})
 	}
 
-	f.eventEverywhere()
-	f.within("A and B have each other's events while D is away", func() bool { return f.has(a, b) && f.has(b, a) })
-	time.Sleep(*away) // real time, in which nothing may reach D
-	if f.has(d, a) {
+	f.pushEventEverywhere()
+	f.waitFor("A and B have each other's events while D is away", func() bool {
+		return f.hasEventsOf(a, b) && f.hasEventsOf(b, a)
+	})
+	time.Sleep(*isolationTime) // real time, in which nothing may reach D
+	if f.hasEventsOf(d, a) {
 		t.Error("D, away from everybody, holds A's last event: the cut does not cut")
 	}
 
 	f.lab.SetAllLinks(Link{})
-	f.converge("after D came back")
+	f.waitForConvergence("after D came back")
 }
 
-// build starts four provinces with one authority each.
-func build(t *testing.T) *federation {
-	b := newBed(t, len(codes))
+// startFederation starts four provinces with one authority each.
+func startFederation(t *testing.T) *federation {
+	b := newTestBed(t, len(codes))
 	f := &federation{t: t, lab: b.lab}
 	for i, code := range codes {
-		s := &site{bed: b, number: i + 1, code: code, url: fmt.Sprintf("http://10.77.0.%d:8100", i+1)}
+		s := &site{testBed: b, number: i + 1, code: code, url: fmt.Sprintf("http://10.77.0.%d:8100", i+1)}
 		f.sites = append(f.sites, s)
 	}
 
 	one := f.sites[0]
-	one.hutong("national", "init", "--dir", "national", "netlab")
+	one.runHutong("national", "init", "--dir", "national", "netlab")
 	for _, s := range f.sites {
-		s.hutong(
+		s.runHutong(
 			"province", "init", "--dir", string(s.code), string(s.code), "--plain-http",
 			"--allow", "10.77.0.0/24", "--host", fmt.Sprintf("10.77.0.%d", s.number),
 		)
-		s.hutong("national", "admit", "--dir", "national", string(s.code)+"/request.json")
+		s.runHutong("national", "admit", "--dir", "national", string(s.code)+"/request.json")
 	}
 
 	for _, key := range []string{"1", "2"} {
-		one.hutong("national", "sign", "--dir", "national", "--key", "national/keys/national-"+key+".pem", "--yes")
+		one.runHutong("national", "sign", "--dir", "national", "--key", "national/keys/national-"+key+".pem", "--yes")
 	}
 
 	for _, s := range f.sites {
-		s.launch()
+		s.installAndStart()
 	}
 
 	for _, s := range f.sites {
-		s.hutong("status", "--node", s.url, "--wait", "30s")
-		one.hutong("national", "sign", "--dir", "national", "national/national.json", "--node", s.url)
-		s.establish()
+		s.runHutong("status", "--node", s.url, "--wait", "30s")
+		one.runHutong("national", "sign", "--dir", "national", "national/national.json", "--node", s.url)
+		s.enrolAuthority()
 	}
 
 	return f
 }
 
-// launch installs the node and starts it.
-func (s *site) launch() {
+// installAndStart installs the node and starts it.
+func (s *site) installAndStart() {
 	s.t.Helper()
-	s.hutong("province", "join", "--dir", string(s.code), "national/national.json")
-	s.node = s.startNode(s.number, s.install(string(s.code), 1))
+	s.runHutong("province", "join", "--dir", string(s.code), "national/national.json")
+	s.node = s.startNode(s.number, s.installBundle(string(s.code), 1))
 }
 
-// establish gives the site an authority and a credential.
-func (s *site) establish() {
+// enrolAuthority gives the site an authority and a credential.
+func (s *site) enrolAuthority() {
 	s.t.Helper()
 	uscc, err := identifier.MakeUSCC("11", string(s.code), "00000001")
 	if err != nil {
@@ -273,19 +275,19 @@ func (s *site) establish() {
 	}
 
 	dir := string(s.code)
-	s.hutong(
+	s.runHutong(
 		"issuer", "init", "--dir", s.path("issuer"), "--authority", string(uscc), "--name", "机构",
 		"--province", dir, "--id", "police",
 	)
-	s.hutong(
+	s.runHutong(
 		"province", "anchor", "import", "--interval", "0", "--dir", dir, s.path("issuer")+"/issuer.json",
 		"--type", licence,
 	)
-	token := s.hutong("province", "access", "add", "police", "--dir", dir, "--authority", string(uscc), "--out", "-")
-	s.hutong("province", "publish", "--yes", "--dir", dir, "--node", s.url)
+	token := s.runHutong("province", "access", "add", "police", "--dir", dir, "--authority", string(uscc), "--out", "-")
+	s.runHutong("province", "publish", "--yes", "--dir", dir, "--node", s.url)
 	for file, text := range map[string]string{
 		"token":    token,
-		"code.txt": s.hutong("issuer", "issue", "--dir", s.path("issuer"), licence),
+		"code.txt": s.runHutong("issuer", "issue", "--dir", s.path("issuer"), licence),
 	} {
 		if err := os.WriteFile(filepath.Join(s.dir, s.path(file)), []byte(text+"\n"), 0o600); err != nil {
 			s.t.Fatal(err)

@@ -19,11 +19,11 @@ import (
 
 const passphrase = "HUTONG_PASSPHRASE=netlab-passphrase"
 
-// limit bounds each wait.
-const limit = 2 * time.Minute
+// waitTimeout bounds each wait.
+const waitTimeout = 2 * time.Minute
 
-// A bed runs hutong's commands and nodes on the hosts of a lab, all in one directory.
-type bed struct {
+// A testBed runs hutong's commands and nodes on the hosts of a lab, all in one directory.
+type testBed struct {
 	t      *testing.T
 	lab    *Lab
 	dir    string
@@ -31,7 +31,7 @@ type bed struct {
 	token  string // passed to commands if set
 }
 
-func newBed(t *testing.T, hosts int) *bed {
+func newTestBed(t *testing.T, hosts int) *testBed {
 	t.Helper()
 	lab, err := New(hosts)
 	if errors.Is(err, ErrUnavailable) {
@@ -48,11 +48,11 @@ func newBed(t *testing.T, hosts int) *bed {
 		}
 	})
 
-	return &bed{t: t, lab: lab, dir: t.TempDir(), binary: tier.HutongBinary(t)}
+	return &testBed{t: t, lab: lab, dir: t.TempDir(), binary: tier.HutongBinary(t)}
 }
 
-// try runs a command on a host and returns its standard output.
-func (b *bed) try(host int, args ...string) (string, error) {
+// tryOnHost runs a command on a host and returns its standard output.
+func (b *testBed) tryOnHost(host int, args ...string) (string, error) {
 	cmd := exec.Command(b.binary, args...)
 	cmd.Dir = b.dir
 	cmd.Env = append(os.Environ(), passphrase, "HUTONG_TOKEN="+b.token)
@@ -66,10 +66,10 @@ func (b *bed) try(host int, args ...string) (string, error) {
 	return strings.TrimSpace(stdout.String()), nil
 }
 
-// on is like try, but the command must succeed.
-func (b *bed) on(host int, args ...string) string {
+// runOnHost is like tryOnHost, but the command must succeed.
+func (b *testBed) runOnHost(host int, args ...string) string {
 	b.t.Helper()
-	out, err := b.try(host, args...)
+	out, err := b.tryOnHost(host, args...)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func (b *bed) on(host int, args ...string) string {
 }
 
 // startNode starts a node on a host. It is killed at the end of the test.
-func (b *bed) startNode(host int, configFile string) *localnet.Node {
+func (b *testBed) startNode(host int, configFile string) *localnet.Node {
 	b.t.Helper()
 	n := &localnet.Node{Name: configFile, ConfigFile: configFile, Binary: b.binary, Env: []string{passphrase}}
 	if err := b.lab.Host(host).Do(n.Start); err != nil {
@@ -94,17 +94,17 @@ func (b *bed) startNode(host int, configFile string) *localnet.Node {
 	return n
 }
 
-// install unpacks the bundle of node i of the province in a key directory, and returns the path of
-// its configuration. The node opens its keys with a passphrase file beside its directory.
-func (b *bed) install(province string, i int) string {
+// installBundle unpacks the bundle of node i of the province in a key directory, and returns the
+// path of its configuration. The node opens its keys with a passphrase file beside its directory.
+func (b *testBed) installBundle(province string, i int) string {
 	b.t.Helper()
 	name := fmt.Sprint("node-", i)
 	dir := filepath.Join(b.dir, province)
 	secret := filepath.Join(dir, "passphrase")
-	b.on(1, "province", "pack", "--dir", province, name, "--node-passphrase-file", secret)
+	b.runOnHost(1, "province", "pack", "--dir", province, name, "--node-passphrase-file", secret)
 	packed, err := bundle.Open(filepath.Join(dir, name+".tar"))
 	if err == nil {
-		text := b.on(1, "province", "pack", "--dir", province, "--show-passphrase")
+		text := b.runOnHost(1, "province", "pack", "--dir", province, "--show-passphrase")
 		err = errors.Join(packed.Unpack(filepath.Join(dir, name)), os.WriteFile(secret, []byte(text), 0o600))
 	}
 

@@ -30,82 +30,95 @@ func TestSixteenMirrors(t *testing.T) {
 	d := newDrill(c)
 	m := c.mirrors
 	behindGate := c.mirrors[mirrors-1]
-	d.settle()
+	d.waitForAllToCatchUp()
 	stop := d.startClients(m[0], m[3], m[6], behindGate)
 
-	d.phase("all is well", d.revoke)
-	d.settle()
+	d.runPhase("all is well", d.revokeNext)
+	d.waitForAllToCatchUp()
 	for _, near := range []*machine{m[0], m[3], m[6], behindGate} {
-		if d.served(near) == 0 {
+		if d.verdictCount(near) == 0 {
 			t.Errorf("%s gave no verdict, although it is nearest to a client", near.Name)
 		}
 	}
 
-	down := []*machine{c.leader(), m[0], m[5], m[mirrors-2]}
-	d.phase("the leader, the head and the middle of a chain, and the gate's sender are killed", func() {
+	down := []*machine{c.waitForLeader(), m[0], m[5], m[mirrors-2]}
+	d.runPhase("the leader, the head and the middle of a chain, and the gate's sender are killed", func() {
 		c.kill(down...)
-		d.revoke()
+		d.revokeNext()
 	})
 
 	c.start(down...)
-	d.settle()
+	d.waitForAllToCatchUp()
 
-	d.phase("the nearest mirrors swallow all packets", func() {
+	d.runPhase("the nearest mirrors swallow all packets", func() {
 		for _, near := range []*machine{m[0], m[3], m[6]} {
 			c.lab.SetBothDirections(clientHost, near.host, Link{Cut: true})
 		}
 
-		d.revoke()
+		d.revokeNext()
 	})
 
 	c.lab.SetAllLinks(Link{})
-	d.settle()
+	d.waitForAllToCatchUp()
 
 	last := m[9]
 	others := slices.Concat(m[:9], m[10:])
-	d.phase("one mirror is left", func() {
+	d.runPhase("one mirror is left", func() {
 		c.kill(others...)
 		c.kill(c.nodes...)
 	})
 
 	c.start(others...)
-	d.settle() // without any node
-	d.phase("only mirrors are left that restarted while they were cut off", func() { c.kill(last) })
+	d.waitForAllToCatchUp() // without any node
+	d.runPhase("only mirrors are left that restarted while they were cut off", func() { c.kill(last) })
 	c.start(last)
 	c.start(c.nodes...)
 
-	d.phase("the nodes are back", d.revoke)
-	d.settle()
+	d.runPhase("the nodes are back", d.revokeNext)
+	d.waitForAllToCatchUp()
 	stop()
 
-	if g := c.gate(); g.Lost == 0 || g.Repeated == 0 || g.Delayed == 0 || g.Truncated == 0 {
-		t.Errorf("the gate counts %+v, want each kind of fault", g)
+	g := c.stopGate()
+	if g.Lost == 0 {
+		t.Error("gate: Lost = 0, want more")
 	}
 
-	findNoKeys(c)
+	if g.Repeated == 0 {
+		t.Error("gate: Repeated = 0, want more")
+	}
+
+	if g.Delayed == 0 {
+		t.Error("gate: Delayed = 0, want more")
+	}
+
+	if g.Truncated == 0 {
+		t.Error("gate: Truncated = 0, want more")
+	}
+
+	assertMirrorsHaveNoKeys(c)
 }
 
-// How far the revocation of a paper has come.
+// How far the revocation of a credential has come.
 const (
 	inForce  = iota
 	revoking // either verdict is right: a mirror may be behind
 	known    // every machine has shown it; none may forget it
 )
 
-type paper struct {
+type trackedCredential struct {
 	text   string
 	handle []byte
 	by     issuer
 	stage  atomic.Int32
 }
 
-// A drill revokes papers, and judges what the clients are told.
+// A drill revokes credentials, and judges what the clients are told.
 type drill struct {
 	*country
-	papers  []*paper
-	next    int // the first paper that is in force
-	calls   []*atomic.Int64
-	answers sync.Map // *atomic.Int64 by host and port
+	credentials []*trackedCredential
+	next        int // the first credential that is in force
+	calls       []*atomic.Int64
+	answers     sync.Map // *atomic.Int64 by host and port
 }
 
 func newDrill(c *country) *drill {
@@ -119,17 +132,17 @@ func newDrill(c *country) *drill {
 				ExpiresAt: now.Add(24 * time.Hour),
 			})
 			c.must(err)
-			d.papers = append(d.papers, &paper{text: text, handle: handle[:], by: by})
+			d.credentials = append(d.credentials, &trackedCredential{text: text, handle: handle[:], by: by})
 		}
 	}
 
 	return d
 }
 
-// revoke revokes one paper of each province.
-func (d *drill) revoke() {
+// revokeNext revokes one credential of each province.
+func (d *drill) revokeNext() {
 	for range d.issuers {
-		p := d.papers[d.next]
+		p := d.credentials[d.next]
 		now := trust.TimeOf(time.Now())
 		d.next++
 		p.stage.Store(revoking)
@@ -139,7 +152,7 @@ func (d *drill) revoke() {
 			Status:    statuslog.StatusRevoked,
 			Effective: now,
 		}
-		d.eventually("a revocation", func(ctx context.Context) error {
+		d.waitFor("a revocation", func(ctx context.Context) error {
 			_, err := p.by.Push([]statuslog.Event{event}, now, func(signed []byte) error {
 				_, err := p.by.nodes.PushBatch(ctx, p.by.token, signed)
 				return authority.ToSendError(err)
@@ -150,19 +163,20 @@ func (d *drill) revoke() {
 	}
 }
 
-// settle waits until each running machine by itself gives the latest verdict on every paper.
-func (d *drill) settle() {
+// waitForAllToCatchUp waits until each running machine by itself gives the latest verdict on every
+// credential.
+func (d *drill) waitForAllToCatchUp() {
 	d.t.Helper()
 	began := time.Now()
-	for _, m := range d.all() {
-		for i, p := range d.papers {
+	for _, m := range d.allMachines() {
+		for i, p := range d.credentials {
 			if !m.IsRunning() {
 				break
 			}
 
-			d.eventually(fmt.Sprintf("%s to catch up with paper %d", m.Name, i), func(ctx context.Context) error {
-				v, err := m.only.Verify(ctx, verdict.Request{Credential: p.text})
-				if err == nil && ((i < d.next && !revoked(v)) || (i >= d.next && v.Result != verdict.Valid)) {
+			d.waitFor(fmt.Sprintf("%s to catch up with credential %d", m.Name, i), func(ctx context.Context) error {
+				v, err := m.directClient.Verify(ctx, verdict.Request{Credential: p.text})
+				if err == nil && ((i < d.next && !isRevoked(v)) || (i >= d.next && v.Result != verdict.Valid)) {
 					err = fmt.Errorf("%s %v", v.Result, v.Reasons)
 				}
 
@@ -171,25 +185,26 @@ func (d *drill) settle() {
 		}
 	}
 
-	for _, p := range d.papers[:d.next] {
+	for _, p := range d.credentials[:d.next] {
 		p.stage.Store(known)
 	}
 
 	d.t.Logf("all agree after %s", time.Since(began).Round(100*time.Millisecond))
 }
 
-func revoked(v *verdict.Verdict) bool {
+func isRevoked(v *verdict.Verdict) bool {
 	return v.Result == verdict.Invalid && v.Reasons[0].Code == "credential-revoked"
 }
 
-// phase injects a fault, and waits until each client has asked about every paper several times since.
-func (d *drill) phase(name string, fault func()) {
+// runPhase injects a fault, and waits until each client has asked about every credential several
+// times since.
+func (d *drill) runPhase(name string, fault func()) {
 	d.t.Helper()
 	d.t.Log(name)
 	fault()
 	for _, calls := range d.calls {
-		want := calls.Load() + int64(10*len(d.papers))
-		d.eventually("the calls of a client", func(context.Context) error {
+		want := calls.Load() + int64(10*len(d.credentials))
+		d.waitFor("the calls of a client", func(context.Context) error {
 			if got := calls.Load(); got < want && !d.t.Failed() {
 				return fmt.Errorf("%d of %d", got, want)
 			}
@@ -208,13 +223,14 @@ func (d *drill) startClients(near ...*machine) (stop func()) {
 	ctx, cancel := context.WithCancel(d.t.Context())
 	var group sync.WaitGroup
 	for _, m := range near {
-		counting := &http.Client{Transport: counter{d.httpClient().Transport, d}}
-		c := d.client(addresses(d.all()), client.Config{HTTP: counting, Region: m.region})
+		counting := &http.Client{Transport: countingTransport{d.httpClient().Transport, d}}
+		c := d.newClient(joinAddresses(d.allMachines()), client.Config{HTTP: counting, Region: m.region})
 		calls := new(atomic.Int64)
 		d.calls = append(d.calls, calls)
 		group.Go(func() {
 			for ctx.Err() == nil {
-				if err := ask(ctx, c, d.papers[calls.Load()%int64(len(d.papers))]); err != nil && ctx.Err() == nil {
+				next := d.credentials[calls.Load()%int64(len(d.credentials))]
+				if err := checkVerdict(ctx, c, next); err != nil && ctx.Err() == nil {
 					d.t.Errorf("the client near %s, call %d: %v", m.Name, calls.Load(), err)
 					return
 				}
@@ -235,16 +251,16 @@ func (d *drill) startClients(near ...*machine) (stop func()) {
 	return stop
 }
 
-// ask makes one call. It returns an error if the call fails or the answer is wrong.
-func ask(ctx context.Context, c *client.Client, p *paper) error {
+// checkVerdict makes one call. It returns an error if the call fails or the answer is wrong.
+func checkVerdict(ctx context.Context, c *client.Client, p *trackedCredential) error {
 	before := p.stage.Load()
 	v, err := c.Verify(ctx, verdict.Request{Credential: p.text})
 	after := p.stage.Load()
-	if err != nil || (v.Result == verdict.Valid && before != known) || (revoked(v) && after != inForce) {
+	if err != nil || (v.Result == verdict.Valid && before != known) || (isRevoked(v) && after != inForce) {
 		return err
 	}
 
-	return fmt.Errorf("a paper in stage %d to %d is %s %v", before, after, v.Result, v.Reasons)
+	return fmt.Errorf("a credential in stage %d to %d is %s %v", before, after, v.Result, v.Reasons)
 }
 
 func (c *country) httpClient() *http.Client {
@@ -254,31 +270,31 @@ func (c *country) httpClient() *http.Client {
 	return &http.Client{Transport: transport}
 }
 
-// A counter counts the verdicts that each address gives.
-type counter struct {
+// A countingTransport counts the verdicts that each address gives.
+type countingTransport struct {
 	http.RoundTripper
 	d *drill
 }
 
-func (c counter) RoundTrip(r *http.Request) (*http.Response, error) {
+func (c countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := c.RoundTripper.RoundTrip(r)
 	if err == nil && r.Method == http.MethodPost && response.StatusCode == http.StatusOK {
-		c.d.count("http://" + r.URL.Host).Add(1)
+		c.d.counterFor("http://" + r.URL.Host).Add(1)
 	}
 
 	return response, err
 }
 
-func (d *drill) count(url string) *atomic.Int64 {
+func (d *drill) counterFor(url string) *atomic.Int64 {
 	n, _ := d.answers.LoadOrStore(url, new(atomic.Int64))
 	return n.(*atomic.Int64)
 }
 
-func (d *drill) served(m *machine) int64 { return d.count(m.url).Load() }
+func (d *drill) verdictCount(m *machine) int64 { return d.counterFor(m.url).Load() }
 
-// findNoKeys searches the disk and the memory of mirrors for every SM2 key of the country. The same
-// search must find a node's keys.
-func findNoKeys(c *country) {
+// assertMirrorsHaveNoKeys searches the disk and the memory of mirrors for every SM2 key of the
+// country. The same search must find a node's keys.
+func assertMirrorsHaveNoKeys(c *country) {
 	var keys search.Search
 	for _, file := range trusttest.Must(filepath.Glob(filepath.Join(c.dir, "*", "keys", "*.pem"))) {
 		key, err := keyfile.LoadSM2(file, labProtector)

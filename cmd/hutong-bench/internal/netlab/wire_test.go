@@ -22,7 +22,7 @@ func TestWire(t *testing.T) {
 
 		defer w.close()
 
-		at := func(end int) string {
+		receivedAt := func(end int) string {
 			mu.Lock()
 			defer mu.Unlock()
 			return string(arrived[end])
@@ -39,14 +39,14 @@ func TestWire(t *testing.T) {
 		}
 
 		synctest.Wait()
-		if got := at(1); got != "\x00\x01\x02\x03\x04" || len(at(2)) != 0 {
-			t.Errorf("at once end 1 has %q and end 2 %q, want what 3 sent, and nothing", got, at(2))
+		if got := receivedAt(1); got != "\x00\x01\x02\x03\x04" || len(receivedAt(2)) != 0 {
+			t.Errorf("at once end 1 has %q and end 2 %q, want what 3 sent, and nothing", got, receivedAt(2))
 		}
 
 		time.Sleep(201 * time.Millisecond)
 		synctest.Wait()
-		if got := at(2); got != "\x00\x01\x02\x03\x04" || len(at(3)) != 0 {
-			t.Errorf("after 200 ms end 2 has %q and end 3 %q, want what 1 sent, and nothing", got, at(3))
+		if got := receivedAt(2); got != "\x00\x01\x02\x03\x04" || len(receivedAt(3)) != 0 {
+			t.Errorf("after 200 ms end 2 has %q and end 3 %q, want what 1 sent, and nothing", got, receivedAt(3))
 		}
 	})
 }

@@ -51,7 +51,7 @@ func TestResults(t *testing.T) {
 	} {
 		c.trackedCredential.home = &c.from
 		if got := fmt.Sprint(slices.Compact(c.allowedResults(20, 5))); got != c.want {
-			t.Errorf("results(%s) = %s, want %s", name, got, c.want)
+			t.Errorf("allowedResults(%s) = %s, want %s", name, got, c.want)
 		}
 	}
 }
@@ -59,11 +59,12 @@ func TestResults(t *testing.T) {
 func TestWorking(t *testing.T) {
 	for today, mark := range "www..wwwww..wwwww..wwwww.........wwwww..w" {
 		if got := isWorkingDay(today); got != (mark == 'w') {
-			t.Errorf("working(%d) = %t", today, got)
+			t.Errorf("isWorkingDay(%d) = %t", today, got)
 		}
 	}
 }
 
+// Over a year of daily samples, only steady growth counts as a leak.
 func TestGrowth(t *testing.T) {
 	for name, c := range map[string]struct {
 		goroutines func(today int) int
@@ -148,9 +149,17 @@ func TestUsageSeesALeak(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := openFiles(); files[openSSTables] != 1 || got[openSSTables] != 0 ||
-		got[openOthers] != files[openOthers]+1 {
-		t.Errorf("openFiles() = %v, and %v after deleting the table; want it to count among the others", files, got)
+	got := openFiles()
+	if files[openSSTables] != 1 {
+		t.Errorf("open tables = %d, want 1", files[openSSTables])
+	}
+
+	if got[openSSTables] != 0 {
+		t.Errorf("open tables after the deletion = %d, want 0", got[openSSTables])
+	}
+
+	if got[openOthers] != files[openOthers]+1 {
+		t.Errorf("other open files after the deletion = %d, want %d", got[openOthers], files[openOthers]+1)
 	}
 
 	if got := liveHeap(); got[heapOthers]-heap[heapOthers] < 8<<20 {

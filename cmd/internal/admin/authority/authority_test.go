@@ -30,7 +30,7 @@ var (
 	now       = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
 )
 
-func create(t *testing.T) (*authority.Authority, string) {
+func newAuthority(t *testing.T) (*authority.Authority, string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "police")
 	a, err := authority.Create(dir, protector, shanghai, police, "上海市公安局", "310000-police-1")
@@ -42,7 +42,7 @@ func create(t *testing.T) (*authority.Authority, string) {
 }
 
 func TestIssue(t *testing.T) {
-	a, _ := create(t)
+	a, _ := newAuthority(t)
 	claims := authority.Claims{
 		Type:      licence,
 		IssuedAt:  now,
@@ -67,27 +67,56 @@ func TestIssue(t *testing.T) {
 		t.Error("the credential verifies under the status key")
 	}
 
-	if !bytes.Equal(c.Handle, handle[:]) ||
-		c.Province != shanghai ||
-		c.Anchor != a.ID ||
-		c.Authority != police ||
-		c.Type != licence ||
-		c.IssuedAt != now ||
-		c.ExpiresAt != now+3600 ||
-		len(c.Fields) != 1 {
-		t.Errorf("Decode(Issue(%+v)) = %+v, want the same claims", claims, c)
+	if !bytes.Equal(c.Handle, handle[:]) {
+		t.Errorf("decoded credential: Handle = %v, want %v", c.Handle, handle[:])
 	}
 
-	again, other, err := a.Issue(claims)
-	if err != nil || again == text || other == handle {
-		t.Errorf("Issue() twice gave the same handle (error %v)", err)
+	if c.Province != shanghai {
+		t.Errorf("decoded credential: Province = %v, want %v", c.Province, shanghai)
+	}
+
+	if c.Anchor != a.ID {
+		t.Errorf("decoded credential: Anchor = %v, want %v", c.Anchor, a.ID)
+	}
+
+	if c.Authority != police {
+		t.Errorf("decoded credential: Authority = %v, want %v", c.Authority, police)
+	}
+
+	if c.Type != licence {
+		t.Errorf("decoded credential: Type = %v, want %v", c.Type, licence)
+	}
+
+	if c.IssuedAt != now {
+		t.Errorf("decoded credential: IssuedAt = %v, want %v", c.IssuedAt, now)
+	}
+
+	if c.ExpiresAt != now+3600 {
+		t.Errorf("decoded credential: ExpiresAt = %v, want %v", c.ExpiresAt, now+3600)
+	}
+
+	if len(c.Fields) != 1 {
+		t.Errorf("decoded credential: len(Fields) = %v, want 1", len(c.Fields))
+	}
+
+	again, secondHandle, err := a.Issue(claims)
+	if err != nil {
+		t.Fatalf("second Issue(): %v", err)
+	}
+
+	if again == text {
+		t.Error("second Issue(): same text as the first")
+	}
+
+	if secondHandle == handle {
+		t.Error("second Issue(): same handle as the first")
 	}
 
 	claims.IsPresentation = true
 	claims.Handle = handle
-	text, shown, err := a.Issue(claims)
-	if err != nil || shown != handle {
-		t.Errorf("Issue(presentation) = handle %x, %v, want the credential's %x", shown, err, handle)
+	text, presentedHandle, err := a.Issue(claims)
+	if err != nil || presentedHandle != handle {
+		t.Errorf("Issue(presentation) = handle %x, %v, want the credential's %x", presentedHandle, err, handle)
 	}
 
 	if c, err := qrcode.Decode(text); err != nil || !c.IsPresentation {
@@ -96,7 +125,7 @@ func TestIssue(t *testing.T) {
 }
 
 func TestIssueOfExpired(t *testing.T) {
-	a, _ := create(t)
+	a, _ := newAuthority(t)
 	text, _, err := a.Issue(authority.Claims{Type: licence, IssuedAt: now - 7200, ExpiresAt: now - 3600})
 	if err != nil {
 		t.Fatalf("Issue(expired) = %v, want a credential: a demonstration needs one", err)
@@ -108,7 +137,7 @@ func TestIssueOfExpired(t *testing.T) {
 }
 
 func TestCreateRefuses(t *testing.T) {
-	_, dir := create(t)
+	_, dir := newAuthority(t)
 	fresh := filepath.Join(t.TempDir(), "x")
 	for _, test := range []struct {
 		name, dir, authority, id string
@@ -132,18 +161,14 @@ func TestCreateRefuses(t *testing.T) {
 }
 
 func TestKeysAreGuarded(t *testing.T) {
-	_, dir := create(t)
-	wrong, err := authority.Load(dir, keyfile.WithPassphrase("another"))
+	_, dir := newAuthority(t)
+	withWrongPassphrase, err := authority.Load(dir, keyfile.WithPassphrase("another"))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if _, _, err := wrong.Issue(
-		authority.Claims{Type: licence, IssuedAt: now},
-	); !errors.Is(
-		err,
-		sm2sig.ErrWrongPassphrase,
-	) {
+	_, _, err = withWrongPassphrase.Issue(authority.Claims{Type: licence, IssuedAt: now})
+	if !errors.Is(err, sm2sig.ErrWrongPassphrase) {
 		t.Errorf("Issue with a wrong passphrase = %v, want ErrWrongPassphrase", err)
 	}
 
@@ -163,7 +188,7 @@ func TestKeysAreGuarded(t *testing.T) {
 }
 
 func TestRequestIsSigned(t *testing.T) {
-	_, dir := create(t)
+	_, dir := newAuthority(t)
 	raw, err := os.ReadFile(filepath.Join(dir, authority.RequestFile))
 	if err != nil {
 		t.Fatal(err)
@@ -182,7 +207,7 @@ func TestRequestIsSigned(t *testing.T) {
 	}
 }
 
-func revocation(handle byte, at trust.Time) []statuslog.Event {
+func newRevocation(handle byte, at trust.Time) []statuslog.Event {
 	h := [16]byte{handle}
 	return []statuslog.Event{{
 		Kind:      statuslog.KindCredential,
@@ -192,29 +217,29 @@ func revocation(handle byte, at trust.Time) []statuslog.Event {
 	}}
 }
 
-// cluster is a fake that accepts batches in order and accepts repetitions.
-type cluster struct {
-	t     *testing.T
-	a     *authority.Authority
-	taken [][]byte
-	fault error // replaces the next response
-	lost  bool  // with fault: the batch is accepted anyway
+// fakeCluster is a fake that accepts batches in order and accepts repetitions.
+type fakeCluster struct {
+	t                 *testing.T
+	a                 *authority.Authority
+	accepted          [][]byte
+	nextErr           error // replaces the next response
+	acceptsDespiteErr bool  // with nextErr: the batch is accepted anyway
 }
 
-func (c *cluster) send(signed []byte) error {
-	if fault := c.fault; fault != nil {
-		c.fault = nil
-		if c.lost {
-			c.take(signed)
+func (c *fakeCluster) send(signed []byte) error {
+	if nextErr := c.nextErr; nextErr != nil {
+		c.nextErr = nil
+		if c.acceptsDespiteErr {
+			c.accept(signed)
 		}
 
-		return fault
+		return nextErr
 	}
 
-	return c.take(signed)
+	return c.accept(signed)
 }
 
-func (c *cluster) take(signed []byte) error {
+func (c *fakeCluster) accept(signed []byte) error {
 	batch, err := statuslog.ReadBatch(signed)
 	if err != nil {
 		c.t.Fatalf("ReadBatch(what was sent) = %v", err)
@@ -224,24 +249,25 @@ func (c *cluster) take(signed []byte) error {
 		c.t.Fatal("the batch does not verify under the status key")
 	}
 
-	if n := int(batch.Number); n >= 1 && n <= len(c.taken) && bytes.Equal(c.taken[n-1], signed) {
+	if n := int(batch.Number); n >= 1 && n <= len(c.accepted) && bytes.Equal(c.accepted[n-1], signed) {
 		return nil
 	}
 
-	if want := uint64(len(c.taken) + 1); batch.Number != want {
+	if want := uint64(len(c.accepted) + 1); batch.Number != want {
 		return &authority.BatchNumberError{ExpectedNumber: want}
 	}
 
-	c.taken = append(c.taken, signed)
+	c.accepted = append(c.accepted, signed)
 	return nil
 }
 
 func TestPush(t *testing.T) {
-	a, dir := create(t)
-	c := &cluster{t: t, a: a}
+	a, dir := newAuthority(t)
+	c := &fakeCluster{t: t, a: a}
 	for want := uint64(1); want <= 3; want++ {
-		if done, err := a.Push(revocation(byte(want), now), now, c.send); err != nil || done.BatchNumber != want {
-			t.Fatalf("Push %d = %+v, %v, want number %d", want, done, err, want)
+		result, err := a.Push(newRevocation(byte(want), now), now, c.send)
+		if err != nil || result.BatchNumber != want {
+			t.Fatalf("Push %d = %+v, %v, want number %d", want, result, err, want)
 		}
 	}
 
@@ -251,35 +277,35 @@ func TestPush(t *testing.T) {
 	}
 
 	if last, err := again.LastBatchNumber(); last != 3 || err != nil {
-		t.Errorf("Last() after a new start = %d, %v, want 3", last, err)
+		t.Errorf("LastBatchNumber() after a restart = %d, %v, want 3", last, err)
 	}
 
 	kept, err := os.ReadFile(filepath.Join(dir, "batches/000002.cose"))
-	if err != nil || !bytes.Equal(kept, c.taken[1]) {
+	if err != nil || !bytes.Equal(kept, c.accepted[1]) {
 		t.Errorf("batches/000002.cose is not what was sent (%v)", err)
 	}
 }
 
 func TestPushFollowsTheExpectedNumber(t *testing.T) {
-	a, _ := create(t)
-	c := &cluster{t: t, a: a, taken: make([][]byte, 4)} // a copy of the key directory sent four
-	done, err := a.Push(revocation(1, now), now, c.send)
-	if err != nil || done.BatchNumber != 5 {
-		t.Errorf("Push = %+v, %v, want number 5", done, err)
+	a, _ := newAuthority(t)
+	c := &fakeCluster{t: t, a: a, accepted: make([][]byte, 4)} // a copy of the key directory sent four
+	result, err := a.Push(newRevocation(1, now), now, c.send)
+	if err != nil || result.BatchNumber != 5 {
+		t.Errorf("Push = %+v, %v, want number 5", result, err)
 	}
 
-	always := func([]byte) error { return &authority.BatchNumberError{ExpectedNumber: 9} }
+	rejectNumber := func([]byte) error { return &authority.BatchNumberError{ExpectedNumber: 9} }
 	var expected *authority.BatchNumberError
-	if _, err := a.Push(revocation(2, now), now, always); !errors.As(err, &expected) {
-		t.Errorf("Push to a cluster that always wants another number = %v, want an BatchNumberError after one try", err)
+	if _, err := a.Push(newRevocation(2, now), now, rejectNumber); !errors.As(err, &expected) {
+		t.Errorf("Push to a cluster that always wants another number = %v, want a BatchNumberError after one try", err)
 	}
 }
 
 func TestPushAfterUnknownOutcome(t *testing.T) {
-	for _, lost := range []bool{false, true} {
-		a, dir := create(t)
-		c := &cluster{t: t, a: a, fault: errors.New("connection reset"), lost: lost}
-		if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
+	for _, acceptsDespiteErr := range []bool{false, true} {
+		a, dir := newAuthority(t)
+		c := &fakeCluster{t: t, a: a, nextErr: errors.New("connection reset"), acceptsDespiteErr: acceptsDespiteErr}
+		if _, err := a.Push(newRevocation(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
 		}
 
@@ -289,42 +315,62 @@ func TestPushAfterUnknownOutcome(t *testing.T) {
 		}
 
 		c.a = a
-		done, err := a.Push(revocation(2, now), now, c.send)
-		if err != nil || done.ResentBatchNumber != 1 || done.BatchNumber != 2 || len(c.taken) != 2 {
-			t.Errorf("next Push (first one taken: %v) = %+v, %v with %d taken, want batch 1 again, then 2",
-				lost, done, err, len(c.taken))
+		result, err := a.Push(newRevocation(2, now), now, c.send)
+		if err != nil {
+			t.Fatalf("next Push (first accepted: %t): %v", acceptsDespiteErr, err)
+		}
+
+		if result.ResentBatchNumber != 1 {
+			t.Errorf("next Push (first accepted: %t): ResentBatchNumber = %v, want 1",
+				acceptsDespiteErr, result.ResentBatchNumber)
+		}
+
+		if result.BatchNumber != 2 {
+			t.Errorf("next Push (first accepted: %t): BatchNumber = %v, want 2", acceptsDespiteErr, result.BatchNumber)
+		}
+
+		if len(c.accepted) != 2 {
+			t.Errorf("next Push (first accepted: %t): len(c.accepted) = %v, want 2", acceptsDespiteErr, len(c.accepted))
 		}
 	}
 }
 
 func TestPushRefused(t *testing.T) {
-	a, _ := create(t)
-	c := &cluster{t: t, a: a, fault: trust.Refuse(trust.UnknownKey, "no status key")}
-	if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
+	a, _ := newAuthority(t)
+	c := &fakeCluster{t: t, a: a, nextErr: trust.Refuse(trust.UnknownKey, "no status key")}
+	if _, err := a.Push(newRevocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push of a refused batch = nil, want the refusal")
 	}
 
-	done, err := a.Push(revocation(1, now), now, c.send)
-	if err != nil || done.ResentBatchNumber != 0 || done.BatchNumber != 1 {
-		t.Errorf("Push after a refusal = %+v, %v, want number 1 and nothing sent again", done, err)
+	result, err := a.Push(newRevocation(1, now), now, c.send)
+	if err != nil {
+		t.Fatalf("Push after a refusal: %v", err)
+	}
+
+	if result.ResentBatchNumber != 0 {
+		t.Errorf("Push after a refusal: ResentBatchNumber = %v, want 0", result.ResentBatchNumber)
+	}
+
+	if result.BatchNumber != 1 {
+		t.Errorf("Push after a refusal: BatchNumber = %v, want 1", result.BatchNumber)
 	}
 }
 
 func TestPushRenumbersOutbox(t *testing.T) {
-	a, _ := create(t)
-	c := &cluster{t: t, a: a, fault: errors.New("timeout")}
-	if _, err := a.Push(revocation(7, now), now, c.send); err == nil {
+	a, _ := newAuthority(t)
+	c := &fakeCluster{t: t, a: a, nextErr: errors.New("timeout")}
+	if _, err := a.Push(newRevocation(7, now), now, c.send); err == nil {
 		t.Fatal("Push into a timeout = nil, want its error")
 	}
 
-	c.taken = make([][]byte, 1) // number 1 went to another batch meanwhile
-	done, err := a.Push(revocation(8, now), now, c.send)
-	if err != nil || len(c.taken) != 3 {
-		t.Fatalf("Push = %+v, %v with %d taken, want both statements taken", done, err, len(c.taken))
+	c.accepted = make([][]byte, 1) // number 1 went to another batch meanwhile
+	result, err := a.Push(newRevocation(8, now), now, c.send)
+	if err != nil || len(c.accepted) != 3 {
+		t.Fatalf("Push = %+v, %v with %d accepted, want both statements taken", result, err, len(c.accepted))
 	}
 
-	first, err := statuslog.ReadBatch(c.taken[1])
-	if err != nil || first.Events[0].Subject != revocation(7, now)[0].Subject {
+	first, err := statuslog.ReadBatch(c.accepted[1])
+	if err != nil || first.Events[0].Subject != newRevocation(7, now)[0].Subject {
 		t.Errorf("batch 2 = %+v, %v, want the event that had lost its number", first, err)
 	}
 }

@@ -13,35 +13,35 @@ import (
 // A request with an unknown outcome survives a restart with its key and is resent first. A rejected
 // request is not resent.
 func TestPushEvents(t *testing.T) {
-	a, dir := create(t)
-	lost := errors.New("the connection broke")
-	refused := trust.Refuse(trust.FromFuture, "no")
-	type sent struct {
+	a, dir := newAuthority(t)
+	connectionErr := errors.New("the connection broke")
+	refusalErr := trust.Refuse(trust.FromFuture, "no")
+	type request struct {
 		key    string
 		status string
 	}
-	var all []sent
+	var requests []request
 	var outcomes []error
-	ask := func(a *authority.Authority, status string) (bool, error) {
+	pushStatus := func(a *authority.Authority, status string) (bool, error) {
 		return a.PushEvents([]api.Event{{Handle: "ab", Status: status}}, func(key string, in api.Events) error {
 			if in.Authority != a.Authority || len(in.Events) != 1 {
 				t.Errorf("sent %+v, want one event of %s", in, a.Authority)
 			}
 
-			all = append(all, sent{key, in.Events[0].Status})
+			requests = append(requests, request{key, in.Events[0].Status})
 			err := outcomes[0]
 			outcomes = outcomes[1:]
 			return err
 		})
 	}
 
-	outcomes = []error{nil, lost}
-	if resent, err := ask(a, "suspended"); resent || err != nil {
-		t.Fatalf("Ask() = %v, %v, want it done", resent, err)
+	outcomes = []error{nil, connectionErr}
+	if resent, err := pushStatus(a, "suspended"); resent || err != nil {
+		t.Fatalf("PushEvents() = %v, %v, want it done", resent, err)
 	}
 
-	if _, err := ask(a, "revoked"); !errors.Is(err, lost) {
-		t.Fatalf("Ask() = %v, want the unknown outcome", err)
+	if _, err := pushStatus(a, "revoked"); !errors.Is(err, connectionErr) {
+		t.Fatalf("PushEvents() = %v, want the unknown outcome", err)
 	}
 
 	loaded, err := authority.Load(dir, protector)
@@ -49,51 +49,74 @@ func TestPushEvents(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	outcomes = []error{lost, nil, nil, refused, nil}
-	if resent, err := ask(loaded, "valid"); !resent || !errors.Is(err, lost) {
-		t.Errorf("Ask() while the first is still unknown = %v, %v, want it sent again and nothing else", resent, err)
+	outcomes = []error{connectionErr, nil, nil, refusalErr, nil}
+	if resent, err := pushStatus(loaded, "valid"); !resent || !errors.Is(err, connectionErr) {
+		t.Errorf("PushEvents() while the first is still unknown = %v, %v, want it sent again and nothing else", resent, err)
 	}
 
-	if resent, err := ask(loaded, "valid"); !resent || err != nil {
-		t.Errorf("Ask() = %v, %v, want both sent", resent, err)
+	if resent, err := pushStatus(loaded, "valid"); !resent || err != nil {
+		t.Errorf("PushEvents() = %v, %v, want both sent", resent, err)
 	}
 
-	if _, err := ask(loaded, "valid"); !reflect.DeepEqual(err, refused) {
-		t.Errorf("Ask() = %v, want the refusal", err)
+	if _, err := pushStatus(loaded, "valid"); !reflect.DeepEqual(err, refusalErr) {
+		t.Errorf("PushEvents() = %v, want the refusal", err)
 	}
 
-	if resent, err := ask(loaded, "valid"); resent || err != nil {
-		t.Errorf("Ask() after a refusal = %v, %v, want it sent alone", resent, err)
+	if resent, err := pushStatus(loaded, "valid"); resent || err != nil {
+		t.Errorf("PushEvents() after a refusal = %v, %v, want it sent alone", resent, err)
 	}
 
-	if len(all) != 7 ||
-		all[1].key != all[2].key ||
-		all[1] != all[3] ||
-		all[4].key == all[1].key ||
-		all[5].key == all[4].key ||
-		all[0].key == all[1].key {
-		t.Errorf("sent %+v, want the second three times under one key and every other under its own", all)
+	if len(requests) != 7 {
+		t.Fatalf("sent %+v, want 7 requests", requests)
 	}
 
-	outcomes = []error{lost, trust.Refuse("unauthorized", "another token"), nil}
-	if _, err := ask(loaded, "lapsed"); !errors.Is(err, lost) {
-		t.Fatalf("Ask() = %v, want the unknown outcome", err)
+	if requests[1].key != requests[2].key || requests[1] != requests[3] {
+		t.Errorf("sent %+v, want the second request three times with one key", requests)
+	}
+
+	if requests[4].key == requests[1].key || requests[5].key == requests[4].key || requests[0].key == requests[1].key {
+		t.Errorf("sent %+v, want a new key for each new request", requests)
+	}
+
+	outcomes = []error{connectionErr, trust.Refuse("unauthorized", "another token"), nil}
+	if _, err := pushStatus(loaded, "lapsed"); !errors.Is(err, connectionErr) {
+		t.Fatalf("PushEvents() = %v, want the unknown outcome", err)
 	}
 
 	for _, want := range []error{outcomes[0], nil} {
-		if resent, err := ask(loaded, "lapsed"); !resent || !errors.Is(err, want) || all[len(all)-1] != all[7] {
-			t.Errorf("Ask() with an unknown outcome before = %v, %v, want %v and the first request again",
-				resent, err, want)
+		resent, err := pushStatus(loaded, "lapsed")
+		if !resent {
+			t.Error("PushEvents() after an unknown outcome: resent = false, want true")
+		}
+
+		if !errors.Is(err, want) {
+			t.Errorf("PushEvents() after an unknown outcome: err = %v, want %v", err, want)
+		}
+
+		if requests[len(requests)-1] != requests[7] {
+			t.Errorf("PushEvents() after an unknown outcome: sent %+v, want %+v again", requests[len(requests)-1], requests[7])
 		}
 	}
 
-	outcomes = []error{lost, nil}
-	if _, err := ask(loaded, "valid"); !errors.Is(err, lost) {
-		t.Fatalf("Ask() = %v, want the unknown outcome", err)
+	outcomes = []error{connectionErr, nil}
+	if _, err := pushStatus(loaded, "valid"); !errors.Is(err, connectionErr) {
+		t.Fatalf("PushEvents() = %v, want the unknown outcome", err)
 	}
 
-	resent, err := ask(loaded, "valid")
-	if !resent || err != nil || len(outcomes) != 0 || all[len(all)-1] != all[len(all)-2] {
-		t.Errorf("Ask(the very same) = %v, %v after %+v, want the same sent again and nothing else", resent, err, all)
+	resent, err := pushStatus(loaded, "valid")
+	if err != nil {
+		t.Fatalf("PushEvents(the same event): %v", err)
+	}
+
+	if !resent {
+		t.Error("PushEvents(the same event): resent = false, want true")
+	}
+
+	if len(outcomes) != 0 {
+		t.Errorf("PushEvents(the same event): %d requests fewer than expected", len(outcomes))
+	}
+
+	if requests[len(requests)-1] != requests[len(requests)-2] {
+		t.Errorf("PushEvents(the same event): sent %+v, want the last request repeated", requests)
 	}
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-var errLine = errors.New("the connection broke")
+var errConnection = errors.New("the connection broke")
 
 // An eventLog counts each key once, and rejects the reason "rejected".
 type eventLog struct {
 	authority.LoggedBatches
-	receipts map[string]api.Receipt
-	got      []api.Event
-	broken   bool // responses are lost
+	receipts       map[string]api.Receipt
+	got            []api.Event
+	losesResponses bool // responses are lost
 }
 
 func (l *eventLog) ReadBatchDigests() (authority.LoggedBatches, error) { return l.LoggedBatches, nil }
@@ -31,24 +31,26 @@ func (l *eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 	}
 
 	if _, repeated := l.receipts[key]; !repeated {
-		r := api.Receipt{Digest: sm3.Sum([]byte(key)), Recorded: keptFrom + 100}
+		r := api.Receipt{Digest: sm3.Sum([]byte(key)), Recorded: firstArchivedAt + 100}
 		l.receipts[key] = r
 		l.LoggedBatches[r.Digest] = true
 		l.got = append(l.got, in.Events...)
 	}
 
-	if l.broken {
-		return api.Receipt{}, errLine
+	if l.losesResponses {
+		return api.Receipt{}, errConnection
 	}
 
 	return l.receipts[key], nil
 }
 
-const keptFrom trust.Time = 1_800_000_000
+const firstArchivedAt trust.Time = 1_800_000_000
 
+// Archived events that are missing from the log are resent once each, with their original times,
+// followed by the outbox. A rejected event and a correction are reported instead.
 func TestResendEvents(t *testing.T) {
-	a, _ := create(t)
-	log := &eventLog{receipts: map[string]api.Receipt{}, broken: true}
+	a, _ := newAuthority(t)
+	log := &eventLog{receipts: map[string]api.Receipt{}, losesResponses: true}
 	log.LoggedBatches = authority.LoggedBatches{sm3.Sum([]byte("logged")): true}
 	for i, e := range []api.Event{
 		{Reason: "logged"},
@@ -59,24 +61,33 @@ func TestResendEvents(t *testing.T) {
 	} {
 		err := a.ArchiveEvents([]api.Event{e}, api.Receipt{
 			Digest:   sm3.Sum([]byte(e.Reason)),
-			Recorded: keptFrom + trust.Time(i),
+			Recorded: firstArchivedAt + trust.Time(i),
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	waiting := []api.Event{{Reason: "outbox", Effective: new(keptFrom + 9)}}
-	if _, err := a.PushEvents(waiting, func(string, api.Events) error { return errLine }); !errors.Is(err, errLine) {
+	waiting := []api.Event{{Reason: "outbox", Effective: new(firstArchivedAt + 9)}}
+	failToSend := func(string, api.Events) error { return errConnection }
+	if _, err := a.PushEvents(waiting, failToSend); !errors.Is(err, errConnection) {
 		t.Fatal(err)
 	}
 
-	if sent, err := a.ResendEvents(log); sent != 0 || !errors.Is(err, errLine) || len(log.got) != 1 {
-		t.Errorf("ResendEvents(broken line) = %d, %v after %d events, want it to stop at the first",
-			sent, err, len(log.got))
+	sent, err := a.ResendEvents(log)
+	if sent != 0 {
+		t.Errorf("ResendEvents() over a broken connection: sent = %v, want 0", sent)
 	}
 
-	log.broken = false
+	if !errors.Is(err, errConnection) {
+		t.Errorf("ResendEvents() over a broken connection: err = %v, want %v", err, errConnection)
+	}
+
+	if len(log.got) != 1 {
+		t.Errorf("ResendEvents() over a broken connection: len(log.got) = %v, want 1", len(log.got))
+	}
+
+	log.losesResponses = false
 	for _, want := range []int{3, 0} {
 		sent, err := a.ResendEvents(log)
 		if sent != want || strings.Count(fmt.Sprint(err), ".json was not resent") != 2 {
@@ -86,7 +97,7 @@ func TestResendEvents(t *testing.T) {
 
 	var got []string
 	for _, e := range log.got {
-		got = append(got, fmt.Sprint(e.Reason, " ", int64(*e.Effective-keptFrom)))
+		got = append(got, fmt.Sprint(e.Reason, " ", int64(*e.Effective-firstArchivedAt)))
 	}
 
 	if want := []string{"first 1", "second 4", "outbox 9"}; !slices.Equal(got, want) {

@@ -15,33 +15,33 @@ import (
 
 func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
-	own := w.Admit("310000")
-	before := w.NextNational(nil).List
+	shanghai := w.Admit("310000")
+	nationalList := w.NextNational(nil).List
 	stranger := trusttest.NewWorld(trusttest.Config{})
 	stranger.Admit("330000")
-	a := &Authority{Request: Request{Province: own.Code, Authority: "A"}, dir: t.TempDir()}
+	a := &Authority{Request: Request{Province: shanghai.Code, Authority: "A"}, dir: t.TempDir()}
 	if err := os.Mkdir(filepath.Join(a.dir, "receipts"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 
 	batch := []byte("batch")
 	statement := receipt.Batch{
-		Province:  own.Code,
+		Province:  shanghai.Code,
 		Authority: "A",
 		Number:    1,
 		Digest:    sm3.Sum(batch),
 		Position:  3,
 		Recorded:  1000,
 	}
-	signed := string(trusttest.Must(statement.Sign(&before, []*sm2sig.PrivateKey{own.HeadKey()})))
+	signed := string(trusttest.Must(statement.Sign(&nationalList, []*sm2sig.PrivateKey{shanghai.HeadKey()})))
 	r := api.Receipt{Number: 1, Digest: statement.Digest, Position: 3, Recorded: 1000, Envelope: signed}
 	unsigned := r
-	moved := r
+	wrongPosition := r
 	unsigned.Envelope = ""
-	moved.Position = 4
+	wrongPosition.Position = 4
 	for want, err := range map[trust.RefusalCode]error{
-		trust.Incomplete:     a.SaveReceipt(&unsigned, batch, &before),
-		trust.DigestMismatch: a.SaveReceipt(&r, []byte("another"), &before),
+		trust.Incomplete:     a.SaveReceipt(&unsigned, batch, &nationalList),
+		trust.DigestMismatch: a.SaveReceipt(&r, []byte("another"), &nationalList),
 		trust.UnknownKey:     a.SaveReceipt(&r, batch, &stranger.NextNational(nil).List),
 	} {
 		if got, refused := trust.AsRefusal(err); !refused || got.Code != want {
@@ -49,16 +49,16 @@ func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 		}
 	}
 
-	if a.SaveReceipt(&moved, batch, &before) == nil {
+	if a.SaveReceipt(&wrongPosition, batch, &nationalList) == nil {
 		t.Error("SaveReceipt() accepts a statement about another position")
 	}
 
-	kept := func() int { return len(trusttest.Must(filepath.Glob(filepath.Join(a.dir, "receipts", "*")))) }
-	if n := kept(); n != 0 {
+	countReceipts := func() int { return len(trusttest.Must(filepath.Glob(filepath.Join(a.dir, "receipts", "*")))) }
+	if n := countReceipts(); n != 0 {
 		t.Errorf("%d refused receipts were kept", n)
 	}
 
-	if err := a.SaveReceipt(&r, batch, &before); err != nil || kept() != 1 {
-		t.Errorf("SaveReceipt() = %v with %d files, want one", err, kept())
+	if err := a.SaveReceipt(&r, batch, &nationalList); err != nil || countReceipts() != 1 {
+		t.Errorf("SaveReceipt() = %v with %d files, want one", err, countReceipts())
 	}
 }

@@ -30,83 +30,95 @@ func TestWrongSender(t *testing.T) {
 		{421, api.CodeNodeOnly},
 		{429, "too-many-requests"},
 	} {
-		a, _ := create(t)
-		answer := authority.ToSendError(
+		a, _ := newAuthority(t)
+		responseErr := authority.ToSendError(
 			&client.ProblemError{Problem: api.Problem{Status: test.status, Code: test.code}},
 		)
-		c := &cluster{t: t, a: a, fault: errors.New("connection reset")}
-		if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
+		c := &fakeCluster{t: t, a: a, nextErr: errors.New("connection reset")}
+		if _, err := a.Push(newRevocation(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
 		}
 
-		c.fault = answer
-		if _, err := a.Push(revocation(2, now), now, c.send); !errors.Is(err, answer) {
+		c.nextErr = responseErr
+		if _, err := a.Push(newRevocation(2, now), now, c.send); !errors.Is(err, responseErr) {
 			t.Errorf("Push answered with %s = %v, want that answer", test.code, err)
 		}
 
-		if done, err := a.Push(
-			revocation(3, now),
-			now,
-			c.send,
-		); err != nil || done.ResentBatchNumber != 1 ||
-			len(c.taken) != 2 {
-			t.Errorf("Push after %s = %+v, %v with %d taken, want batch 1 sent again, then 2",
-				test.code, done, err, len(c.taken))
+		result, err := a.Push(newRevocation(3, now), now, c.send)
+		if err != nil {
+			t.Fatalf("Push after %s: %v", test.code, err)
+		}
+
+		if result.ResentBatchNumber != 1 {
+			t.Errorf("Push after %s: ResentBatchNumber = %v, want 1", test.code, result.ResentBatchNumber)
+		}
+
+		if len(c.accepted) != 2 {
+			t.Errorf("Push after %s: len(c.accepted) = %v, want 2", test.code, len(c.accepted))
 		}
 	}
 }
 
 // A batch that is rejected for its content is saved to a file and not resent.
 func TestRefusedStatementIsKept(t *testing.T) {
-	a, dir := create(t)
-	c := &cluster{t: t, a: a, fault: errors.New("connection reset")}
-	if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
+	a, dir := newAuthority(t)
+	c := &fakeCluster{t: t, a: a, nextErr: errors.New("connection reset")}
+	if _, err := a.Push(newRevocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push over a broken connection = nil, want its error")
 	}
 
-	lies, err := os.ReadFile(filepath.Join(dir, "outbox", "batch.cose"))
+	outboxBatch, err := os.ReadFile(filepath.Join(dir, "outbox", "batch.cose"))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	c.fault = authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: 422, Code: "from-future"}})
-	_, err = a.Push(revocation(2, now), now, c.send)
+	c.nextErr = authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: 422, Code: "from-future"}})
+	_, err = a.Push(newRevocation(2, now), now, c.send)
 	if err == nil || !strings.Contains(err.Error(), "refused-000001.cose") {
 		t.Errorf("Push of a batch from the future = %v, want an error that names the file", err)
 	}
 
 	kept, err := os.ReadFile(filepath.Join(dir, "outbox", "refused-000001.cose"))
-	if err != nil || !bytes.Equal(kept, lies) {
+	if err != nil || !bytes.Equal(kept, outboxBatch) {
 		t.Errorf("the refused batch: %v, want it as it was", err)
 	}
 
-	if done, err := a.Push(
-		revocation(3, now),
-		now,
-		c.send,
-	); err != nil || done.ResentBatchNumber != 0 ||
-		len(c.taken) != 1 {
-		t.Errorf("Push afterwards = %+v, %v with %d taken, want it alone", done, err, len(c.taken))
+	result, err := a.Push(newRevocation(3, now), now, c.send)
+	if err != nil {
+		t.Fatalf("Push after the refusal: %v", err)
+	}
+
+	if result.ResentBatchNumber != 0 {
+		t.Errorf("Push after the refusal: ResentBatchNumber = %v, want 0", result.ResentBatchNumber)
+	}
+
+	if len(c.accepted) != 1 {
+		t.Errorf("Push after the refusal: len(c.accepted) = %v, want 1", len(c.accepted))
 	}
 }
 
+// A batch whose first attempt is refused for a wrong token does not stay in the outbox.
 func TestWrongSenderOfSomethingNew(t *testing.T) {
-	a, _ := create(t)
-	c := &cluster{
-		t:     t,
-		a:     a,
-		fault: authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}),
+	a, _ := newAuthority(t)
+	c := &fakeCluster{
+		t:       t,
+		a:       a,
+		nextErr: authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}),
 	}
-	if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
+	if _, err := a.Push(newRevocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push with a wrong token = nil, want the refusal")
 	}
 
-	if done, err := a.Push(
-		revocation(1, now),
-		now,
-		c.send,
-	); err != nil || done.ResentBatchNumber != 0 ||
-		len(c.taken) != 1 {
-		t.Errorf("Push with the right token = %+v, %v with %d taken, want it sent once", done, err, len(c.taken))
+	result, err := a.Push(newRevocation(1, now), now, c.send)
+	if err != nil {
+		t.Fatalf("Push with the right token: %v", err)
+	}
+
+	if result.ResentBatchNumber != 0 {
+		t.Errorf("Push with the right token: ResentBatchNumber = %v, want 0", result.ResentBatchNumber)
+	}
+
+	if len(c.accepted) != 1 {
+		t.Errorf("Push with the right token: len(c.accepted) = %v, want 1", len(c.accepted))
 	}
 }

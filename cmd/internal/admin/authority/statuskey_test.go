@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// sendPresent is send for a cluster in which all but the current key are closed.
-func (c *cluster) sendPresent(signed []byte) error {
+// sendIfCurrentKey is send for a cluster in which all but the current key are closed.
+func (c *fakeCluster) sendIfCurrentKey(signed []byte) error {
 	if batch, err := statuslog.ReadBatch(signed); err != nil || batch.KeyID != c.a.StatusKey.ID() {
 		return trust.Refuse(trust.UnknownKey, "the key has ended (%v)", err)
 	}
@@ -22,9 +22,9 @@ func (c *cluster) sendPresent(signed []byte) error {
 
 // A batch in the outbox is signed again with the new key. It waits until that key can be decrypted.
 func TestNewStatusKeySignsOutbox(t *testing.T) {
-	old, dir := create(t)
-	c := &cluster{t: t, a: old, fault: errors.New("timeout")}
-	if _, err := old.Push(revocation(1, now), now, c.send); err == nil {
+	old, dir := newAuthority(t)
+	c := &fakeCluster{t: t, a: old, nextErr: errors.New("timeout")}
+	if _, err := old.Push(newRevocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push into a timeout = nil, want its error")
 	}
 
@@ -33,22 +33,39 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if a.StatusKey.Equal(old.StatusKey) || !a.CredentialKey.Equal(old.CredentialKey) {
-		t.Error("RotateStatusKey: want another status key and the same credential key")
+	if a.StatusKey.Equal(old.StatusKey) {
+		t.Error("RotateStatusKey(): the status key is unchanged")
+	}
+
+	if !a.CredentialKey.Equal(old.CredentialKey) {
+		t.Error("RotateStatusKey(): the credential key has changed")
 	}
 
 	c.a = a
-	wrong, err := authority.Load(dir, keyfile.WithPassphrase("another"))
+	withWrongPassphrase, err := authority.Load(dir, keyfile.WithPassphrase("another"))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if _, err := wrong.Push(revocation(2, now), now, c.sendPresent); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
+	_, err = withWrongPassphrase.Push(newRevocation(2, now), now, c.sendIfCurrentKey)
+	if !errors.Is(err, sm2sig.ErrWrongPassphrase) {
 		t.Errorf("Push with a wrong passphrase = %v, want ErrWrongPassphrase", err)
 	}
 
-	done, err := a.Push(revocation(2, now), now, c.sendPresent)
-	if err != nil || done.ResentBatchNumber != 1 || done.BatchNumber != 2 || len(c.taken) != 2 {
-		t.Errorf("Push = %+v, %v with %d taken, want batch 1 under the new key, then 2", done, err, len(c.taken))
+	result, err := a.Push(newRevocation(2, now), now, c.sendIfCurrentKey)
+	if err != nil {
+		t.Fatalf("Push with the new key: %v", err)
+	}
+
+	if result.ResentBatchNumber != 1 {
+		t.Errorf("Push with the new key: ResentBatchNumber = %v, want 1", result.ResentBatchNumber)
+	}
+
+	if result.BatchNumber != 2 {
+		t.Errorf("Push with the new key: BatchNumber = %v, want 2", result.BatchNumber)
+	}
+
+	if len(c.accepted) != 2 {
+		t.Errorf("Push with the new key: len(c.accepted) = %v, want 2", len(c.accepted))
 	}
 }

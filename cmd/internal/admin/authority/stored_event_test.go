@@ -10,7 +10,7 @@ import (
 
 // The key directory stores the API's sourceStatusCode under the name sourceCode.
 func TestStoredEventsKeepTheirEncoding(t *testing.T) {
-	a, dir := create(t)
+	a, dir := newAuthority(t)
 	const stored = `{"key":"k","events":{"authority":"a","events":[{"status":"revoked","sourceCode":"07"}]}}`
 	if err := os.WriteFile(filepath.Join(dir, "outbox", "events.json"), []byte(stored), 0o600); err != nil {
 		t.Fatal(err)
@@ -21,14 +21,22 @@ func TestStoredEventsKeepTheirEncoding(t *testing.T) {
 		sent = append(sent, in.Events...)
 		return nil
 	})
-	if err != nil || len(sent) != 1 || sent[0].SourceStatusCode != "07" {
-		t.Errorf("PushEvents() = %v and sent %+v, want one event with the source status code 07", err, sent)
+	if err != nil {
+		t.Fatalf("PushEvents(): %v", err)
+	}
+
+	if len(sent) != 1 {
+		t.Fatalf("PushEvents(): len(sent) = %v, want 1", len(sent))
+	}
+
+	if sent[0].SourceStatusCode != "07" {
+		t.Errorf("PushEvents(): sent[0].SourceStatusCode = %q, want 07", sent[0].SourceStatusCode)
 	}
 }
 
 // An affirmation without a date says that the date is unknown, so a retry must not make it permanent.
 func TestUndatedAffirmationStaysUndated(t *testing.T) {
-	a, dir := create(t)
+	a, dir := newAuthority(t)
 	const stored = `{"key":"k","events":{"authority":"a","events":[{"kind":"affirmation","status":"valid"}]}}`
 	if err := os.WriteFile(filepath.Join(dir, "outbox", "events.json"), []byte(stored), 0o600); err != nil {
 		t.Fatal(err)
@@ -39,7 +47,15 @@ func TestUndatedAffirmationStaysUndated(t *testing.T) {
 		sent = append(sent, body.Events...)
 		return nil
 	})
-	if err != nil || len(sent) != 1 || !sent[0].Expires.IsZero() {
-		t.Errorf("PushEvents() = %v and sent %+v, want one affirmation without a date", err, sent)
+	if err != nil {
+		t.Fatalf("PushEvents(): %v", err)
+	}
+
+	if len(sent) != 1 {
+		t.Fatalf("PushEvents(): len(sent) = %v, want 1", len(sent))
+	}
+
+	if !sent[0].Expires.IsZero() {
+		t.Errorf("PushEvents(): Expires = %v, want no date", sent[0].Expires)
 	}
 }

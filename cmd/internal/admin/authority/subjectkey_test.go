@@ -7,7 +7,7 @@ import (
 )
 
 func TestBindSubjectKeys(t *testing.T) {
-	a, _ := create(t)
+	a, _ := newAuthority(t)
 	for _, step := range []struct {
 		name    string
 		listed  []trust.Digest

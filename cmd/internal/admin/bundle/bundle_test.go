@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func signed(keys ...*sm2sig.PrivateKey) *Bundle {
+func newSignedBundle(keys ...*sm2sig.PrivateKey) *Bundle {
 	b := &Bundle{
 		Manifest: Manifest{Province: "310000", Name: "node-1"},
 		Files:    map[string][]byte{"node.yaml": []byte("a"), "peer.pem": []byte("b")},
@@ -29,27 +29,39 @@ func newKey() *sm2sig.PrivateKey { return trusttest.Must(sm2sig.Generate(nil)) }
 func TestRoundTrip(t *testing.T) {
 	key := newKey()
 	earlier := newKey()
-	b := signed(key, earlier)
+	b := newSignedBundle(key, earlier)
 	got, err := Read(trusttest.Must(b.MarshalTar()))
-	if err != nil || !maps.EqualFunc(got.Files, b.Files, bytes.Equal) || got.Name != b.Name {
-		t.Fatalf("Read(Tar()) = %+v, %v, want %+v", got, err, b)
+	if err != nil {
+		t.Fatalf("Read(MarshalTar()): %v", err)
 	}
 
-	if !got.IsSignedBy(earlier.Public().ID()) || got.IsSignedBy(newKey().Public().ID()) {
-		t.Errorf("SignedBy() does not tell the signers %v from another key", got.Keys)
+	if !maps.EqualFunc(got.Files, b.Files, bytes.Equal) {
+		t.Fatalf("Read(MarshalTar()): Files = %q, want %q", got.Files, b.Files)
+	}
+
+	if got.Name != b.Name {
+		t.Fatalf("Read(MarshalTar()): got.Name = %v, want %v", got.Name, b.Name)
+	}
+
+	if !got.IsSignedBy(earlier.Public().ID()) {
+		t.Error("IsSignedBy(the second signer) = false, want true")
+	}
+
+	if got.IsSignedBy(newKey().Public().ID()) {
+		t.Error("IsSignedBy(an unrelated key) = true, want false")
 	}
 }
 
 func TestReadRefuses(t *testing.T) {
 	key := newKey()
-	changed := func(change func(*Bundle)) []byte {
-		b := signed(key)
+	tarWithChange := func(change func(*Bundle)) []byte {
+		b := newSignedBundle(key)
 		change(b)
 		return trusttest.Must(b.MarshalTar())
 	}
 
-	whole := changed(func(*Bundle) {})
-	after := func(h tar.Header) []byte { // an entry before the signed ones
+	whole := tarWithChange(func(*Bundle) {})
+	tarWithFirstEntry := func(h tar.Header) []byte { // an entry before the signed ones
 		var out bytes.Buffer
 		w := tar.NewWriter(&out)
 		trusttest.Must(0, w.WriteHeader(&h))
@@ -57,8 +69,8 @@ func TestReadRefuses(t *testing.T) {
 		return append(out.Bytes(), whole...)
 	}
 
-	named := func(name string) []byte {
-		return changed(func(b *Bundle) {
+	tarWithSignedName := func(name string) []byte {
+		return tarWithChange(func(b *Bundle) {
 			b.Files[name] = nil
 			trusttest.Must(0, b.Sign(key))
 		})
@@ -68,15 +80,15 @@ func TestReadRefuses(t *testing.T) {
 		"nothing":            nil,
 		"no archive":         bytes.Repeat([]byte("x"), 2000),
 		"half":               whole[:len(whole)/2],
-		"a changed file":     changed(func(b *Bundle) { b.Files["node.yaml"] = []byte("c") }),
-		"a missing file":     changed(func(b *Bundle) { delete(b.Files, "peer.pem") }),
-		"an additional file": changed(func(b *Bundle) { b.Files["https.pem"] = nil }),
-		"no manifest":        changed(func(b *Bundle) { delete(b.Files, ManifestFile) }),
-		"a repeated file":    after(tar.Header{Name: "node.yaml"}),
-		"a link":             after(tar.Header{Name: "link", Typeflag: tar.TypeSymlink, Linkname: "/etc"}),
-		"a signed path":      named("../node.yaml"),
-		"a signed root path": named("/etc/passwd"),
-		"a signer that did not sign": changed(func(b *Bundle) {
+		"a changed file":     tarWithChange(func(b *Bundle) { b.Files["node.yaml"] = []byte("c") }),
+		"a missing file":     tarWithChange(func(b *Bundle) { delete(b.Files, "peer.pem") }),
+		"an additional file": tarWithChange(func(b *Bundle) { b.Files["https.pem"] = nil }),
+		"no manifest":        tarWithChange(func(b *Bundle) { delete(b.Files, ManifestFile) }),
+		"a repeated file":    tarWithFirstEntry(tar.Header{Name: "node.yaml"}),
+		"a link":             tarWithFirstEntry(tar.Header{Name: "link", Typeflag: tar.TypeSymlink, Linkname: "/etc"}),
+		"a signed path":      tarWithSignedName("../node.yaml"),
+		"a signed root path": tarWithSignedName("/etc/passwd"),
+		"a signer that did not sign": tarWithChange(func(b *Bundle) {
 			b.Keys = append(b.Keys, newKey().Public())
 			b.Files[ManifestFile] = trusttest.Must(keydir.SignRequest(PayloadType, b.Manifest, key))
 		}),
@@ -87,18 +99,20 @@ func TestReadRefuses(t *testing.T) {
 	}
 }
 
+// The binding ties a bundle's first signer to the passphrase, so a forger cannot sign the bundle
+// again.
 func TestBinding(t *testing.T) {
 	key := newKey()
 	forger := newKey()
 	protector := keyfile.WithPassphrase("genuine")
 	genuine := trusttest.Must(NewMirrorEncrypter(protector).CreateBinding(key.Public()))
-	b := signed(key)
+	b := newSignedBundle(key)
 	b.Binding = genuine
 	if b.CheckBinding(protector) != nil {
 		t.Errorf("CheckBinding() = %v for the genuine bundle", b.CheckBinding(protector))
 	}
 
-	b = signed(forger, key)
+	b = newSignedBundle(forger, key)
 	for name, binding := range map[string]string{
 		"no binding":          "",
 		"the genuine binding": genuine,
@@ -120,7 +134,7 @@ func isMalformed(err error) bool {
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add(trusttest.Must(signed(newKey()).MarshalTar()))
+	f.Add(trusttest.Must(newSignedBundle(newKey()).MarshalTar()))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		if b, err := Read(raw); (err == nil && len(b.Files) != len(b.Digests)+1) || (err != nil && !isMalformed(err)) {
 			t.Errorf("Read() = %+v, %v", b, err)

@@ -26,8 +26,8 @@ var (
 	otherKey  = trusttest.NewKey()
 )
 
-// packed returns a bundle of node-1 with serial 5 after change. The default signer is configKey.
-func packed(t *testing.T, change func(*Bundle), signers ...*sm2sig.PrivateKey) *Bundle {
+// newBundle returns a bundle of node-1 with serial 5 after change. The default signer is configKey.
+func newBundle(t *testing.T, change func(*Bundle), signers ...*sm2sig.PrivateKey) *Bundle {
 	t.Helper()
 	text := "province: \"310000\"\nnode: a\ncluster: {members: [{id: a, address: 127.0.0.1:7100}]}\n" +
 		"settingsKey: " + string(trusttest.Must(configKey.Public().MarshalText())) + "\nnationalPin: " +
@@ -58,14 +58,14 @@ func packed(t *testing.T, change func(*Bundle), signers ...*sm2sig.PrivateKey) *
 	return b
 }
 
-func installedAt(t *testing.T) Target {
+func newInstalledTarget(t *testing.T) Target {
 	t.Helper()
 	at := Target{Dir: filepath.Join(t.TempDir(), "node"), CheckConfig: (*config.Config).CheckSignature}
-	trusttest.Must(packed(t, nil).Install(at))
+	trusttest.Must(newBundle(t, nil).Install(at))
 	return at
 }
 
-func filesOf(dir string) map[string]string {
+func readTree(dir string) map[string]string {
 	all := map[string]string{}
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
 		content, _ := os.ReadFile(path)
@@ -76,7 +76,7 @@ func filesOf(dir string) map[string]string {
 	return all
 }
 
-func put(t *testing.T, text string, path ...string) {
+func writeFile(t *testing.T, text string, path ...string) {
 	t.Helper()
 	file := filepath.Join(path...)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
@@ -84,8 +84,10 @@ func put(t *testing.T, text string, path ...string) {
 	}
 }
 
+// The target has node-1 of 310000 installed, with serial 5 and national list 2, signed by
+// configKey. Each key of the table is the expected error text.
 func TestRefusedInstallationChangesNothing(t *testing.T) {
-	other := func(b *Bundle) {
+	asNode2 := func(b *Bundle) {
 		b.Name = "node-2"
 		b.Node = "b"
 	}
@@ -94,73 +96,77 @@ func TestRefusedInstallationChangesNothing(t *testing.T) {
 		bundle *Bundle
 		target func(*Target)
 	}{
-		"for node-2, but":     {bundle: packed(t, other)},
-		"for province 330000": {bundle: packed(t, func(b *Bundle) { b.Province = "330000" })},
-		"for cluster":         {bundle: packed(t, func(b *Bundle) { b.Cluster[0]++ })},
-		"national list 1, but": {bundle: packed(t, func(b *Bundle) {
+		"for node-2, but":     {bundle: newBundle(t, asNode2)},
+		"for province 330000": {bundle: newBundle(t, func(b *Bundle) { b.Province = "330000" })},
+		"for cluster":         {bundle: newBundle(t, func(b *Bundle) { b.Cluster[0]++ })},
+		"national list 1, but": {bundle: newBundle(t, func(b *Bundle) {
 			b.NationalList = 1
 			b.Serial = 6
 		})},
-		"serial 4":                 {bundle: packed(t, func(b *Bundle) { b.Serial = 4 })},
-		"is signed by key":         {bundle: packed(t, nil, otherKey)},
-		"replaces config key":      {bundle: packed(t, nil, otherKey, configKey)},
-		"config key is":            {packed(t, nil), func(at *Target) { at.PinnedKeyID = otherKey.Public().ID() }},
-		"still contains data":      {packed(t, other), func(at *Target) { at.AllowReplaceNode = true }},
-		"the node's data is in":    {packed(t, nil), func(at *Target) { at.DataHome = t.TempDir() }},
-		"contains unrelated files": {packed(t, nil), func(at *Target) { at.DataHome = at.Dir }},
-		"no such passphrase": {packed(t, func(b *Bundle) { b.Serial++ }), func(at *Target) {
+		"serial 4":                 {bundle: newBundle(t, func(b *Bundle) { b.Serial = 4 })},
+		"is signed by key":         {bundle: newBundle(t, nil, otherKey)},
+		"replaces config key":      {bundle: newBundle(t, nil, otherKey, configKey)},
+		"config key is":            {newBundle(t, nil), func(at *Target) { at.PinnedKeyID = otherKey.Public().ID() }},
+		"still contains data":      {newBundle(t, asNode2), func(at *Target) { at.AllowReplaceNode = true }},
+		"the node's data is in":    {newBundle(t, nil), func(at *Target) { at.DataHome = t.TempDir() }},
+		"contains unrelated files": {newBundle(t, nil), func(at *Target) { at.DataHome = at.Dir }},
+		"no such passphrase": {newBundle(t, func(b *Bundle) { b.Serial++ }), func(at *Target) {
 			at.CheckConfig = func(*config.Config) error { return errors.New("no such passphrase") }
 		}},
 	} {
-		at := installedAt(t)
-		put(t, "state", at.Dir, "data", "file")
+		at := newInstalledTarget(t)
+		writeFile(t, "state", at.Dir, "data", "file")
 		if c.target != nil {
 			c.target(&at)
 		}
 
-		before := filesOf(at.Dir)
+		before := readTree(at.Dir)
 		if _, err := c.bundle.Install(at); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Install() = %v, want %q", err, want)
 		}
 
-		if after := filesOf(at.Dir); !maps.Equal(before, after) {
+		if after := readTree(at.Dir); !maps.Equal(before, after) {
 			t.Errorf("%s: the directory became %q", want, after)
 		}
 	}
 }
 
 func TestAnotherClusterKeepsTheSubjectKeys(t *testing.T) {
-	at := installedAt(t)
-	trusttest.Must(packed(t, func(b *Bundle) { b.Files["subject-1.pem"] = []byte("old") }).Install(at))
+	at := newInstalledTarget(t)
+	trusttest.Must(newBundle(t, func(b *Bundle) { b.Files["subject-1.pem"] = []byte("old") }).Install(at))
 
 	at.AllowReplaceNode = true
-	rebuilt := packed(t, func(b *Bundle) {
+	rebuilt := newBundle(t, func(b *Bundle) {
 		b.Cluster[0]++
 		b.Files["subject-1.pem"] = []byte("new")
 	})
 
-	done := trusttest.Must(rebuilt.Install(at))
-	if got := filesOf(at.Dir)[filepath.Join(done.KeptIn, "subject-1.pem")]; got != "old" {
+	result := trusttest.Must(rebuilt.Install(at))
+	if got := readTree(at.Dir)[filepath.Join(result.KeptIn, "subject-1.pem")]; got != "old" {
 		t.Errorf("the copy of subject-1.pem = %q, want the old key", got)
 	}
 }
 
 func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
-	at := installedAt(t)
-	put(t, "edited\r\n", at.Dir, config.NodeFile)
-	put(t, "mine", at.Dir, "sync.token")
-	next := packed(t, func(b *Bundle) {
+	at := newInstalledTarget(t)
+	writeFile(t, "edited\r\n", at.Dir, config.NodeFile)
+	writeFile(t, "mine", at.Dir, "sync.token")
+	next := newBundle(t, func(b *Bundle) {
 		delete(b.Files, "head-1.pem")
 		b.Serial = 6
 		b.Files["head-2.pem"] = []byte("two")
 	})
 
-	done := trusttest.Must(next.Install(at))
-	if !slices.Equal(done.Removed, []string{"head-1.pem"}) || !slices.Equal(done.Edited, []string{config.NodeFile}) {
-		t.Errorf("Install() = %+v, want head-1.pem removed and node.yaml edited", done)
+	result := trusttest.Must(next.Install(at))
+	if !slices.Equal(result.Removed, []string{"head-1.pem"}) {
+		t.Errorf("result.Removed = %v, want [head-1.pem]", result.Removed)
 	}
 
-	files := filesOf(at.Dir)
+	if !slices.Equal(result.Edited, []string{config.NodeFile}) {
+		t.Errorf("result.Edited = %v, want %v", result.Edited, []string{config.NodeFile})
+	}
+
+	files := readTree(at.Dir)
 	for path, want := range map[string]string{
 		"head-1.pem":          "",
 		"head-2.pem":          "two",
@@ -174,14 +180,14 @@ func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 	}
 
 	trusttest.Must(next.Install(at))
-	if !maps.Equal(files, filesOf(at.Dir)) {
+	if !maps.Equal(files, readTree(at.Dir)) {
 		t.Error("a repetition changed the directory")
 	}
 }
 
 func TestInterruptedInstallationIsRepeated(t *testing.T) {
-	at := installedAt(t)
-	next := packed(t, func(b *Bundle) {
+	at := newInstalledTarget(t)
+	next := newBundle(t, func(b *Bundle) {
 		b.Serial = 6
 		b.Files["head-1.pem"] = []byte("new")
 		b.Files["peer.pem"] = []byte("new")
@@ -189,7 +195,7 @@ func TestInterruptedInstallationIsRepeated(t *testing.T) {
 
 	broken := at
 
-	// its rename, the last but one, fails
+	// Removing the staged peer.pem makes the second to last rename fail.
 	broken.CheckConfig = func(cfg *config.Config) error { return os.Remove(cfg.Path("peer.pem")) }
 	if _, err := next.Install(broken); err == nil {
 		t.Fatal("Install() succeeded without a staged file")
@@ -200,52 +206,53 @@ func TestInterruptedInstallationIsRepeated(t *testing.T) {
 		t.Errorf("Load() of a mixture = %v, want a refusal", err)
 	}
 
-	if done := trusttest.Must(next.Install(at)); done.Edited != nil {
-		t.Errorf("Edited = %q, want none", done.Edited)
+	if result := trusttest.Must(next.Install(at)); result.Edited != nil {
+		t.Errorf("Edited = %q, want none", result.Edited)
 	}
 
 	trusttest.Must(config.Load(file))
 }
 
 func TestDataHomeIsRemembered(t *testing.T) {
-	at := installedAt(t)
+	at := newInstalledTarget(t)
 	disk := t.TempDir()
-	put(t, "", disk, "lost+found", "file")
+	writeFile(t, "", disk, "lost+found", "file")
 	for _, at.DataHome = range []string{disk, ""} {
-		done := trusttest.Must(packed(t, nil).Install(at))
+		result := trusttest.Must(newBundle(t, nil).Install(at))
 		cfg := trusttest.Must(config.Load(filepath.Join(at.Dir, config.NodeFile)))
-		if want := filepath.Join(disk, "data"); done.DataDir != want || cfg.DataDir != want {
-			t.Errorf("data directories = %s and %s, want %s", done.DataDir, cfg.DataDir, want)
+		if want := filepath.Join(disk, "data"); result.DataDir != want || cfg.DataDir != want {
+			t.Errorf("data directories = %s and %s, want %s", result.DataDir, cfg.DataDir, want)
 		}
 	}
 }
 
+// The flags allow a new config key and a different cluster, but never an older bundle.
 func TestDeliberateChanges(t *testing.T) {
-	at := installedAt(t)
+	at := newInstalledTarget(t)
 	at.AllowNewConfigKey = true
 	at.AllowReplaceNode = true
-	trusttest.Must(packed(t, func(b *Bundle) { b.Serial = 6 }, otherKey, configKey).Install(at))
-	if _, err := packed(t, nil).Install(at); err == nil {
+	trusttest.Must(newBundle(t, func(b *Bundle) { b.Serial = 6 }, otherKey, configKey).Install(at))
+	if _, err := newBundle(t, nil).Install(at); err == nil {
 		t.Error("the flags admitted an older bundle of the earlier key")
 	}
 
-	trusttest.Must(packed(t, func(b *Bundle) {
+	trusttest.Must(newBundle(t, func(b *Bundle) {
 		b.Cluster[0] = 2
 		b.Serial = 1
 	}).Install(at))
 }
 
 func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
-	at := installedAt(t)
-	done := trusttest.Must(packed(t, func(b *Bundle) {
+	at := newInstalledTarget(t)
+	result := trusttest.Must(newBundle(t, func(b *Bundle) {
 		b.Files[config.NodeFile] = trusttest.Must(signedfile.Sign(
 			b.Files[config.NodeFile],
 			signedfile.Statement{Subject: "node/a", Serial: 5},
 			configKey,
 		))
 	}).Install(at))
-	if want := configKey.Public().ID().String() + ":5:node/a"; done.Pin != want {
-		t.Errorf("Pin = %q, want %q", done.Pin, want)
+	if want := configKey.Public().ID().String() + ":5:node/a"; result.Pin != want {
+		t.Errorf("Pin = %q, want %q", result.Pin, want)
 	}
 
 	cfg := trusttest.Must(config.LoadAndVerify(filepath.Join(at.Dir, config.NodeFile)))
@@ -253,9 +260,13 @@ func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	done = trusttest.Must(packed(t, func(b *Bundle) { b.Serial++ }).Install(at))
-	if done.Pin != "" || keydir.Exists(cfg.SerialsFile()) {
-		t.Errorf("an unsigned bundle left the pin %q or the serials", done.Pin)
+	result = trusttest.Must(newBundle(t, func(b *Bundle) { b.Serial++ }).Install(at))
+	if result.Pin != "" {
+		t.Errorf("after an unsigned bundle: Pin = %q, want none", result.Pin)
+	}
+
+	if keydir.Exists(cfg.SerialsFile()) {
+		t.Error("after an unsigned bundle: the serials file still exists")
 	}
 }
 
@@ -266,25 +277,29 @@ func TestLinksAreNotFollowed(t *testing.T) {
 		"head-1.pem":        "secret",
 		ManifestFile:        "secret",
 	} {
-		at := installedAt(t)
+		at := newInstalledTarget(t)
 		outside := t.TempDir()
-		put(t, "/secret", outside, "secret")
+		writeFile(t, "/secret", outside, "secret")
 		_ = os.Remove(filepath.Join(at.Dir, name))
 		if runtime.GOOS == "windows" || os.Symlink(filepath.Join(outside, target), filepath.Join(at.Dir, name)) != nil {
 			t.Skip("no links here")
 		}
 
-		before := filesOf(outside)
-		_, err := packed(t, nil).Install(at)
-		if err == nil || !strings.Contains(err.Error(), "link") || !maps.Equal(before, filesOf(outside)) {
-			t.Errorf("Install() with a linked %s = %v, want a refusal that changes nothing outside", name, err)
+		before := readTree(outside)
+		_, err := newBundle(t, nil).Install(at)
+		if err == nil || !strings.Contains(err.Error(), "link") {
+			t.Errorf("Install() with a linked %s: got %v, want an error about the link", name, err)
+		}
+
+		if !maps.Equal(before, readTree(outside)) {
+			t.Errorf("Install() with a linked %s: files outside the directory have changed", name)
 		}
 	}
 }
 
 func TestLostFileStopsTheNode(t *testing.T) {
-	at := installedAt(t)
-	b := packed(t, func(b *Bundle) { b.Files["storage-1.pem"] = []byte("key") })
+	at := newInstalledTarget(t)
+	b := newBundle(t, func(b *Bundle) { b.Files["storage-1.pem"] = []byte("key") })
 	trusttest.Must(b.Install(at))
 	trusttest.Must(0, os.Remove(filepath.Join(at.Dir, "storage-1.pem")))
 	file := filepath.Join(at.Dir, config.NodeFile)

@@ -22,12 +22,12 @@ func TestManifestWithoutKeyServer(t *testing.T) {
 	cfg := &config.Config{Federation: config.Federation{Listen: "0.0.0.0:7200"}}
 	err := trusttest.Must(ReadKubernetesManifest([]byte(manifest))).checkNodeResources(b, cfg)
 	if err == nil || !strings.Contains(err.Error(), config.KeyServerSocket) {
-		t.Errorf("check() = %v, want a refusal that names the socket", err)
+		t.Errorf("checkNodeResources() = %v, want a refusal that names the socket", err)
 	}
 
 	mounted := strings.Replace(manifest, "mountPath: /run/hutong,", "mountPath: /run/hutong-keys/,", 1)
 	if err := trusttest.Must(ReadKubernetesManifest([]byte(mounted))).checkNodeResources(b, cfg); err != nil {
-		t.Errorf("check() with a volume for the socket = %v", err)
+		t.Errorf("checkNodeResources() with a volume for the socket = %v", err)
 	}
 }
 

@@ -43,8 +43,12 @@ func TestReadTypes(t *testing.T) {
 		header + "T1,证,部,perhaps\nT2,,部,\n": "row 3",
 	} {
 		got, err := coordinator.ReadCredentialTypes([]byte(file), nil)
-		if got != nil || err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("ReadCredentialTypes(%q) = %v, %v, want an error with %q", file, got, err, want)
+		if got != nil {
+			t.Errorf("ReadCredentialTypes(%q): got %v, want no types", file, got)
+		}
+
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("ReadCredentialTypes(%q): got %v, want an error with %q", file, err, want)
 		}
 	}
 }

@@ -25,7 +25,7 @@ var (
 	now       = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
 )
 
-func create(t *testing.T) (*coordinator.Coordinator, string) {
+func newCoordinator(t *testing.T) (*coordinator.Coordinator, string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "national")
 	c, err := coordinator.Create(dir, protector, coordinator.Options{OperatorName: "国家政务服务平台"}, now)
@@ -36,14 +36,14 @@ func create(t *testing.T) (*coordinator.Coordinator, string) {
 	return c, dir
 }
 
-// request creates a province and returns its request.
-func request(t *testing.T, code trust.Province) []byte {
+// newProvinceRequest creates a province and returns its request.
+func newProvinceRequest(t *testing.T, code trust.Province) []byte {
 	t.Helper()
-	_, raw := provinceFolder(t, code)
+	_, raw := newProvinceDir(t, code)
 	return raw
 }
 
-func provinceFolder(t *testing.T, code trust.Province) (dir string, request []byte) {
+func newProvinceDir(t *testing.T, code trust.Province) (dir string, request []byte) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), string(code))
 	nodes, err := province.LayOutNodes([]string{"127.0.0.1"}, 7100, 3)
@@ -73,8 +73,8 @@ func admit(t *testing.T, c *coordinator.Coordinator, request []byte, types ...st
 	return a
 }
 
-// sign signs with the first n keys.
-func sign(t *testing.T, c *coordinator.Coordinator, n int, at trust.Time) *signing.Progress {
+// signWithFirstKeys signs with the first n keys.
+func signWithFirstKeys(t *testing.T, c *coordinator.Coordinator, n int, at trust.Time) *signing.Progress {
 	t.Helper()
 	var s *signing.Progress
 	for i := range n {
@@ -87,7 +87,7 @@ func sign(t *testing.T, c *coordinator.Coordinator, n int, at trust.Time) *signi
 	return s
 }
 
-func codeOf(err error) trust.RefusalCode {
+func refusalCode(err error) trust.RefusalCode {
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}
@@ -96,9 +96,9 @@ func codeOf(err error) trust.RefusalCode {
 }
 
 func TestFirstList(t *testing.T) {
-	c, dir := create(t)
-	a := admit(t, c, request(t, "330000"))
-	admit(t, c, request(t, "310000"), "11100000000013338W*")
+	c, dir := newCoordinator(t)
+	a := admit(t, c, newProvinceRequest(t, "330000"))
+	admit(t, c, newProvinceRequest(t, "310000"), "11100000000013338W*")
 	if a.WasInDraft || a.Entry.NameZH != "浙江省" {
 		t.Errorf("Admit() = %+v, want a new entry of 浙江省", a)
 	}
@@ -114,18 +114,38 @@ func TestFirstList(t *testing.T) {
 		t.Errorf("Preview().Changes = %q, want a line that 310000 joins", preview.Changes)
 	}
 
-	s := sign(t, c, 1, now)
-	if s.Signatures != 1 || s.Threshold != 2 || s.Complete {
-		t.Errorf("Sign(key 1) = %+v, want 1 of 2", s)
+	s := signWithFirstKeys(t, c, 1, now)
+	if s.Signatures != 1 {
+		t.Errorf("Sign(key 1): Signatures = %v, want 1", s.Signatures)
 	}
 
-	if _, err := c.ListToPublish(); codeOf(err) != trust.ThresholdMissed {
+	if s.Threshold != 2 {
+		t.Errorf("Sign(key 1): Threshold = %v, want 2", s.Threshold)
+	}
+
+	if s.Complete {
+		t.Error("Sign(key 1): Complete = true, want false")
+	}
+
+	if _, err := c.ListToPublish(); refusalCode(err) != trust.ThresholdMissed {
 		t.Errorf("ListToPublish with 1 of 2 signatures = %v, want %s", err, trust.ThresholdMissed)
 	}
 
 	again, err := c.Sign(c.KeyFile(0), protector, now+5, signing.DefaultLifetimeDays)
-	if err != nil || again.Signatures != 1 || !again.Again || again.Digest != s.Digest {
-		t.Errorf("Sign(key 1) again = %+v, %v, want still 1 of 2", again, err)
+	if err != nil {
+		t.Fatalf("Sign(key 1) again: %v", err)
+	}
+
+	if again.Signatures != 1 {
+		t.Errorf("Sign(key 1) again: again.Signatures = %v, want 1", again.Signatures)
+	}
+
+	if !again.Again {
+		t.Error("Sign(key 1) again: again.Again = false, want true")
+	}
+
+	if again.Digest != s.Digest {
+		t.Errorf("Sign(key 1) again: again.Digest = %v, want %v", again.Digest, s.Digest)
 	}
 
 	c, err = coordinator.Load(dir) // another person, another day
@@ -157,17 +177,24 @@ func TestFirstList(t *testing.T) {
 
 	zhejiang, _ := d.Province("330000")
 	shanghai, ok := d.Province("310000")
-	if !ok || shanghai.MayGrantType("other") || !shanghai.MayGrantType("11100000000013338W011") ||
-		!zhejiang.MayGrantType("other") {
-		t.Errorf("types of 310000 %q and 330000 %q, want those that were admitted", shanghai.Types, zhejiang.Types)
+	if !ok {
+		t.Fatal("the list does not have 310000")
+	}
+
+	if shanghai.MayGrantType("other") || !shanghai.MayGrantType("11100000000013338W011") {
+		t.Errorf("types of 310000 = %q, want only the admitted pattern", shanghai.Types)
+	}
+
+	if !zhejiang.MayGrantType("other") {
+		t.Errorf("types of 330000 = %q, want all types", zhejiang.Types)
 	}
 }
 
 func TestSuccession(t *testing.T) {
-	c, dir := create(t)
-	admit(t, c, request(t, "310000"))
-	sign(t, c, 2, now)
-	_, err := c.Admit(request(t, "330000"), coordinator.AdmissionTerms{}, protector, now)
+	c, dir := newCoordinator(t)
+	admit(t, c, newProvinceRequest(t, "310000"))
+	signWithFirstKeys(t, c, 2, now)
+	_, err := c.Admit(newProvinceRequest(t, "330000"), coordinator.AdmissionTerms{}, protector, now)
 	if !errors.Is(err, signing.ErrPending) {
 		t.Errorf("Admit while a list is being signed = %v, want ErrPending", err)
 	}
@@ -186,8 +213,8 @@ func TestSuccession(t *testing.T) {
 	}
 
 	// The clock of the second machine is behind: issued must not fall.
-	admit(t, c, request(t, "330000"))
-	if s := sign(t, c, 2, now-100); s.Number != 2 {
+	admit(t, c, newProvinceRequest(t, "330000"))
+	if s := signWithFirstKeys(t, c, 2, now-100); s.Number != 2 {
 		t.Errorf("Sign() = %+v, want number 2", s)
 	}
 
@@ -210,44 +237,62 @@ func TestSuccession(t *testing.T) {
 	}
 
 	chain, err := c.ListChain(1, trusttest.Must(c.ListToPublish()))
-	if err != nil ||
-		len(chain) != 2 ||
-		string(chain[0]) != string(first.Raw) ||
-		string(chain[1]) != string(second.Raw) {
-		t.Errorf("Chain(1) = %d lists, %v, want both as published", len(chain), err)
+	if err != nil {
+		t.Fatalf("ListChain(1): %v", err)
+	}
+
+	if len(chain) != 2 {
+		t.Fatalf("ListChain(1): len(chain) = %v, want 2", len(chain))
+	}
+
+	if string(chain[0]) != string(first.Raw) {
+		t.Error("ListChain(1): list 1 differs from the published one")
+	}
+
+	if string(chain[1]) != string(second.Raw) {
+		t.Error("ListChain(1): list 2 differs from the published one")
 	}
 }
 
+// A province can be withdrawn only after its suspension is published, and cannot be readmitted.
 func TestChange(t *testing.T) {
-	c, _ := create(t)
-	admit(t, c, request(t, "310000"))
-	sign(t, c, 2, now)
+	c, _ := newCoordinator(t)
+	admit(t, c, newProvinceRequest(t, "310000"))
+	signWithFirstKeys(t, c, 2, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
 	_, err := c.ChangeStatus("330000", coordinator.StatusChange{Status: national.Suspended}, now)
-	if codeOf(err) != trust.UnknownProvince {
-		t.Errorf("Change(no member) = %v, want %s", err, trust.UnknownProvince)
+	if refusalCode(err) != trust.UnknownProvince {
+		t.Errorf("ChangeStatus(no member) = %v, want %s", err, trust.UnknownProvince)
 	}
 
 	if _, err := c.ChangeStatus("310000", coordinator.StatusChange{Status: national.Withdrawn}, now); err == nil {
-		t.Error("Change(withdrawn without a last head) = nil, want an error")
+		t.Error("ChangeStatus(withdrawn without a last head) = nil, want an error")
 	}
 
 	// All within the second in which it was admitted.
 	e, err := c.ChangeStatus("310000", coordinator.StatusChange{Status: national.Suspended, Reason: "审查"}, now)
-	if err != nil || e.Since != now+1 || len(e.History) != 1 {
-		t.Fatalf("Change(suspended) = %+v, %v, want since one second later and one ended status", e, err)
+	if err != nil {
+		t.Fatalf("ChangeStatus(suspended): %v", err)
+	}
+
+	if e.Since != now+1 {
+		t.Fatalf("ChangeStatus(suspended): Since = %v, want %v", e.Since, now+1)
+	}
+
+	if len(e.History) != 1 {
+		t.Fatalf("ChangeStatus(suspended): len(History) = %v, want 1", len(e.History))
 	}
 
 	head := &national.HeadRef{Epoch: 1, Sequence: 7, Digest: trust.Digest{1}}
 	withdrawal := coordinator.StatusChange{Status: national.Withdrawn, Reason: "合并", LastHead: head}
-	if _, err := c.ChangeStatus("310000", withdrawal, now+1); codeOf(err) != trust.NotReady {
-		t.Errorf("Change(withdrawn before the suspension is published) = %v, want %s", err, trust.NotReady)
+	if _, err := c.ChangeStatus("310000", withdrawal, now+1); refusalCode(err) != trust.NotReady {
+		t.Errorf("ChangeStatus(withdrawn before the suspension is published) = %v, want %s", err, trust.NotReady)
 	}
 
-	sign(t, c, 2, now+1)
+	signWithFirstKeys(t, c, 2, now+1)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -256,7 +301,7 @@ func TestChange(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	sign(t, c, 2, now+1)
+	signWithFirstKeys(t, c, 2, now+1)
 	d, err := c.ListToPublish()
 	if err != nil {
 		t.Fatal(err)
@@ -264,8 +309,16 @@ func TestChange(t *testing.T) {
 
 	p, _ := d.Province("310000")
 	status, _, _ := p.StatusAt(now + 1)
-	if status != national.Suspended || p.Status != national.Withdrawn || *p.LastHead != *head {
-		t.Errorf("entry = %+v, want suspended, then withdrawn with its last head", p)
+	if status != national.Suspended {
+		t.Errorf("StatusAt(now+1) = %s, want suspended", status)
+	}
+
+	if p.Status != national.Withdrawn {
+		t.Errorf("Status = %v, want %v", p.Status, national.Withdrawn)
+	}
+
+	if *p.LastHead != *head {
+		t.Errorf("*LastHead = %v, want %v", *p.LastHead, *head)
 	}
 
 	if err := c.MarkPublished(); err != nil {
@@ -273,25 +326,31 @@ func TestChange(t *testing.T) {
 	}
 
 	_, err = c.ChangeStatus("310000", coordinator.StatusChange{Status: national.Admitted}, now+9)
-	if codeOf(err) != trust.WrongSuccession {
-		t.Errorf("Change(admitted after a withdrawal) = %v, want %s", err, trust.WrongSuccession)
+	if refusalCode(err) != trust.WrongSuccession {
+		t.Errorf("ChangeStatus(admitted after a withdrawal) = %v, want %s", err, trust.WrongSuccession)
 	}
 }
 
 func TestAdmitAgainKeepsThePast(t *testing.T) {
-	c, _ := create(t)
-	raw := request(t, "310000")
+	c, _ := newCoordinator(t)
+	raw := newProvinceRequest(t, "310000")
 	first := admit(t, c, raw, "a*")
 	sameKey := admit(t, c, raw)
-	if !sameKey.WasInDraft ||
-		string(sameKey.Entry.CACertificate) != string(first.Entry.CACertificate) ||
-		sameKey.Entry.Types[0] != "a*" {
-		t.Errorf("Admit(same request) = %+v, want the certificate and the types that were there", sameKey)
+	if !sameKey.WasInDraft {
+		t.Error("Admit(same request): sameKey.WasInDraft = false, want true")
 	}
 
-	replacement := request(t, "310000")
+	if string(sameKey.Entry.CACertificate) != string(first.Entry.CACertificate) {
+		t.Error("Admit(same request): the CA certificate has changed")
+	}
+
+	if sameKey.Entry.Types[0] != "a*" {
+		t.Errorf("Admit(same request): sameKey.Entry.Types[0] = %q, want a*", sameKey.Entry.Types[0])
+	}
+
+	replacement := newProvinceRequest(t, "310000")
 	_, admitErr := c.Admit(replacement, coordinator.AdmissionTerms{}, protector, now)
-	if codeOf(admitErr) != trust.WrongSuccession {
+	if refusalCode(admitErr) != trust.WrongSuccession {
 		t.Errorf("Admit(keys that share none) = %v, want %s", admitErr, trust.WrongSuccession)
 	}
 
@@ -300,15 +359,18 @@ func TestAdmitAgainKeepsThePast(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if string(other.Entry.CACertificate) == string(first.Entry.CACertificate) ||
-		other.Entry.Since != first.Entry.Since {
-		t.Errorf("Admit(other keys) = %+v, want a new certificate and the same since", other)
+	if string(other.Entry.CACertificate) == string(first.Entry.CACertificate) {
+		t.Error("Admit(other keys): the CA certificate is unchanged")
+	}
+
+	if other.Entry.Since != first.Entry.Since {
+		t.Errorf("Admit(other keys): other.Entry.Since = %v, want %v", other.Entry.Since, first.Entry.Since)
 	}
 }
 
 func TestAdmitRefuses(t *testing.T) {
-	c, _ := create(t)
-	raw := request(t, "310000")
+	c, _ := newCoordinator(t)
+	raw := newProvinceRequest(t, "310000")
 	forged := []byte(strings.Replace(string(raw), `"sig":"ME`, `"sig":"MF`, 1))
 	for _, test := range []struct {
 		name string
@@ -319,7 +381,7 @@ func TestAdmitRefuses(t *testing.T) {
 		{"no envelope", []byte(`{"code":"310000"}`), trust.Malformed},
 		{"too much", make([]byte, keydir.MaxRequestBytes+1), trust.TooLarge},
 	} {
-		if _, err := c.Admit(test.raw, coordinator.AdmissionTerms{}, protector, now); codeOf(err) != test.want {
+		if _, err := c.Admit(test.raw, coordinator.AdmissionTerms{}, protector, now); refusalCode(err) != test.want {
 			t.Errorf("Admit(%s) = %v, want %s", test.name, err, test.want)
 		}
 	}
@@ -330,9 +392,9 @@ func TestAdmitRefuses(t *testing.T) {
 }
 
 func TestSignRefuses(t *testing.T) {
-	c, dir := create(t)
-	admit(t, c, request(t, "310000"))
-	if _, err := c.Sign(filepath.Join(dir, "keys/root.pem"), protector, now, 30); codeOf(err) != trust.UnknownKey {
+	c, dir := newCoordinator(t)
+	admit(t, c, newProvinceRequest(t, "310000"))
+	if _, err := c.Sign(filepath.Join(dir, "keys/root.pem"), protector, now, 30); refusalCode(err) != trust.UnknownKey {
 		t.Errorf("Sign(root key) = %v, want %s", err, trust.UnknownKey)
 	}
 
@@ -354,7 +416,7 @@ func TestSignRefuses(t *testing.T) {
 	}
 
 	if s, err := c.PendingProgress(); s != nil || !errors.Is(err, signing.ErrNothingPending) {
-		t.Errorf("Pending() after refusals = %+v, %v, want none", s, err)
+		t.Errorf("PendingProgress() after refusals = %+v, %v, want none", s, err)
 	}
 
 	_, err := coordinator.Create(dir, protector, coordinator.Options{OperatorName: "x"}, now)

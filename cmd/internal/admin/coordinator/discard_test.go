@@ -19,8 +19,8 @@ import (
 
 // A pending.json that was already published is not pending.
 func TestPublishedInterrupted(t *testing.T) {
-	c, dir := create(t)
-	sign(t, c, 2, now)
+	c, dir := newCoordinator(t)
+	signWithFirstKeys(t, c, 2, now)
 	pending := filepath.Join(dir, "pending.json")
 	raw, err := os.ReadFile(pending)
 	if err != nil {
@@ -47,15 +47,15 @@ func TestPublishedInterrupted(t *testing.T) {
 		t.Errorf("ListToPublish() = %v, want list 1 as published", err)
 	}
 
-	if s := sign(t, c, 2, now+1); s.Number != 2 || !s.Complete {
+	if s := signWithFirstKeys(t, c, 2, now+1); s.Number != 2 || !s.Complete {
 		t.Errorf("Sign() = %+v, want list 2 complete", s)
 	}
 }
 
 // After Discard, national.json is the published list or does not exist.
 func TestDiscardResetsNewestFile(t *testing.T) {
-	c, _ := create(t)
-	sign(t, c, 2, now)
+	c, _ := newCoordinator(t)
+	signWithFirstKeys(t, c, 2, now)
 	if err := c.Discard(true); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestDiscardResetsNewestFile(t *testing.T) {
 		t.Errorf("newest list after the first was dropped: %v, want none", err)
 	}
 
-	sign(t, c, 2, now)
+	signWithFirstKeys(t, c, 2, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestDiscardResetsNewestFile(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	sign(t, c, 2, now+1)
+	signWithFirstKeys(t, c, 2, now+1)
 	if err := c.Discard(true); err != nil {
 		t.Fatal(err)
 	}
@@ -86,15 +86,15 @@ func TestDiscardResetsNewestFile(t *testing.T) {
 
 // A reverted change leaves no trace in the next list.
 func TestDiscardDraft(t *testing.T) {
-	c, dir := create(t)
-	admit(t, c, request(t, "310000"))
-	admit(t, c, request(t, "330000"))
-	sign(t, c, 2, now)
+	c, dir := newCoordinator(t)
+	admit(t, c, newProvinceRequest(t, "310000"))
+	admit(t, c, newProvinceRequest(t, "330000"))
+	signWithFirstKeys(t, c, 2, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
-	mistakes := func() {
+	makeUnwantedChanges := func() {
 		t.Helper()
 		for _, code := range []trust.Province{"310000", "330000"} {
 			_, err := c.ChangeStatus(code, coordinator.StatusChange{Status: national.Suspended, Reason: "误"}, now+1)
@@ -107,10 +107,10 @@ func TestDiscardDraft(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		admit(t, c, request(t, "440000"))
+		admit(t, c, newProvinceRequest(t, "440000"))
 	}
 
-	changes := func() []string {
+	previewChanges := func() []string {
 		t.Helper()
 		p, err := c.Preview(now, signing.DefaultLifetimeDays)
 		if err != nil {
@@ -122,21 +122,33 @@ func TestDiscardDraft(t *testing.T) {
 		})
 	}
 
-	mistakes()
+	makeUnwantedChanges()
 	e, err := c.DiscardProvinceChanges("310000", now+2)
-	if err != nil || e.Status != national.Admitted || e.Epoch != 1 || len(e.History) > 0 {
-		t.Errorf("DiscardProvinceChanges(310000) = %+v, %v, want the entry as published", e, err)
+	if err != nil {
+		t.Fatalf("DiscardProvinceChanges(310000): %v", err)
+	}
+
+	if e.Status != national.Admitted {
+		t.Errorf("DiscardProvinceChanges(310000): Status = %v, want %v", e.Status, national.Admitted)
+	}
+
+	if e.Epoch != 1 {
+		t.Errorf("DiscardProvinceChanges(310000): Epoch = %v, want 1", e.Epoch)
+	}
+
+	if len(e.History) > 0 {
+		t.Errorf("DiscardProvinceChanges(310000): History = %v, want none", e.History)
 	}
 
 	if e, err := c.DiscardProvinceChanges("440000", now+2); err != nil || e != nil {
 		t.Errorf("DiscardProvinceChanges(440000) = %+v, %v, want none: it was never published", e, err)
 	}
 
-	if _, err := c.DiscardProvinceChanges("440000", now+2); codeOf(err) != trust.UnknownProvince {
+	if _, err := c.DiscardProvinceChanges("440000", now+2); refusalCode(err) != trust.UnknownProvince {
 		t.Errorf("DiscardProvinceChanges(440000) again = %v, want %s", err, trust.UnknownProvince)
 	}
 
-	got := changes()
+	got := previewChanges()
 	if len(got) == 0 || slices.ContainsFunc(got, func(s string) bool { return !strings.HasPrefix(s, "330000 ") }) {
 		t.Errorf("changes = %q, want those of 330000 alone", got)
 	}
@@ -145,7 +157,7 @@ func TestDiscardDraft(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	mistakes()
+	makeUnwantedChanges()
 	if _, err := c.RotateKeys(coordinator.KeyRotation{Threshold: 3}, protector, now+2); err != nil {
 		t.Fatal(err)
 	}
@@ -159,21 +171,29 @@ func TestDiscardDraft(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := changes(); len(got) > 0 {
+	if got := previewChanges(); len(got) > 0 {
 		t.Errorf("changes after DiscardDraft() = %q, want none", got)
 	}
 
-	sign(t, c, 1, now+3)
+	signWithFirstKeys(t, c, 1, now+3)
 	if err := c.DiscardDraft(now + 3); !errors.Is(err, signing.ErrPending) {
 		t.Errorf("DiscardDraft() while a list is signed = %v, want ErrPending", err)
 	}
 }
 
 func TestDiscardDraftBeforeTheFirstList(t *testing.T) {
-	c, _ := create(t)
-	admit(t, c, request(t, "310000"))
-	if err := c.DiscardDraft(now); err != nil || len(c.Draft.Provinces) > 0 || len(c.Draft.Keys) != 3 {
-		t.Errorf("DiscardDraft() = %v, with %d provinces and %d keys; want none and the 3 keys",
-			err, len(c.Draft.Provinces), len(c.Draft.Keys))
+	c, _ := newCoordinator(t)
+	admit(t, c, newProvinceRequest(t, "310000"))
+	err := c.DiscardDraft(now)
+	if err != nil {
+		t.Fatalf("DiscardDraft(): %v", err)
+	}
+
+	if len(c.Draft.Provinces) > 0 {
+		t.Errorf("DiscardDraft(): Draft.Provinces = %v, want none", c.Draft.Provinces)
+	}
+
+	if len(c.Draft.Keys) != 3 {
+		t.Errorf("DiscardDraft(): len(Draft.Keys) = %v, want 3", len(c.Draft.Keys))
 	}
 }

@@ -10,13 +10,13 @@ import (
 
 // The preview names the provinces that are behind, and the version never decreases.
 func TestRaiseFormat(t *testing.T) {
-	c, _ := create(t)
-	sign(t, c, 2, now)
+	c, _ := newCoordinator(t)
+	signWithFirstKeys(t, c, 2, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := c.RaiseFormatVersion(1, nil, now); codeOf(err) != trust.Rollback {
+	if err := c.RaiseFormatVersion(1, nil, now); refusalCode(err) != trust.Rollback {
 		t.Errorf("RaiseFormatVersion(1) = %v, want %s", err, trust.Rollback)
 	}
 
@@ -29,13 +29,13 @@ func TestRaiseFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	said := strings.Join(trusttest.English(p.Changes), "\n")
-	if !strings.Contains(said, "policy format version") ||
-		!strings.Contains(said, "330000: NOT ALL OF ITS NODES AND MIRRORS CAN READ format version 2") {
-		t.Errorf("Preview() shows %q, want the new version and who does not read it", said)
+	changes := strings.Join(trusttest.English(p.Changes), "\n")
+	if !strings.Contains(changes, "policy format version") ||
+		!strings.Contains(changes, "330000: NOT ALL OF ITS NODES AND MIRRORS CAN READ format version 2") {
+		t.Errorf("Preview() shows %q, want the new version and who does not read it", changes)
 	}
 
-	if s := sign(t, c, 2, now+1); !s.Complete {
+	if s := signWithFirstKeys(t, c, 2, now+1); !s.Complete {
 		t.Errorf("Sign() = %+v, want a complete list", s)
 	}
 }

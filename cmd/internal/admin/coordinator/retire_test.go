@@ -18,29 +18,31 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// A published head key that a province drops in the normal way stays listed as retired for a week.
+// An unpublished or compromised key does not.
 func TestRetiredHeadKeys(t *testing.T) {
-	c, _ := create(t)
-	dir, _ := provinceFolder(t, "310000")
+	c, _ := newCoordinator(t)
+	dir, _ := newProvinceDir(t, "310000")
 	p := trusttest.Must(province.Load(dir))
-	change := func(k province.KeyChange) []byte {
+	requestKeyChange := func(k province.KeyChange) []byte {
 		k.Role = national.RoleHead
 		return trusttest.Must(os.ReadFile(trusttest.Must(p.ChangeKeys(k, protector)).RequestFile))
 	}
 
 	publish := func(at trust.Time) []national.RetiredKey {
 		t.Helper()
-		sign(t, c, 2, at)
+		signWithFirstKeys(t, c, 2, at)
 		if err := c.MarkPublished(); err != nil || c.HasDraftChanges() {
-			t.Fatalf("Published() = %v, Changed() = %t, want nil and false", err, c.HasDraftChanges())
+			t.Fatalf("MarkPublished() = %v, HasDraftChanges() = %t, want nil and false", err, c.HasDraftChanges())
 		}
 
 		return c.LastPublished().Provinces[0].RetiredHeadKeys
 	}
 
-	both := change(province.KeyChange{AddKey: true})
+	both := requestKeyChange(province.KeyChange{AddKey: true})
 	old := admit(t, c, both).Entry.HeadKeys[0].Key
-	onlyNew := change(province.KeyChange{DropKeyPrefix: old.ID().String()})
-	wantNone := func(what string, terms coordinator.AdmissionTerms) {
+	onlyNew := requestKeyChange(province.KeyChange{DropKeyPrefix: old.ID().String()})
+	assertRetiresNoKey := func(what string, terms coordinator.AdmissionTerms) {
 		t.Helper()
 		a := trusttest.Must(c.Admit(onlyNew, terms, protector, now))
 		if a.Entry.RetiredHeadKeys != nil || len(a.RetiredKeyIDs) > 0 {
@@ -50,12 +52,12 @@ func TestRetiredHeadKeys(t *testing.T) {
 		admit(t, c, both)
 	}
 
-	wantNone("a key that was never published", coordinator.AdmissionTerms{})
+	assertRetiresNoKey("a key that was never published", coordinator.AdmissionTerms{})
 	publish(now)
-	wantNone("replacing", coordinator.AdmissionTerms{ReplaceAllKeys: true})
-	wantNone("stolen", coordinator.AdmissionTerms{StolenKeyPrefixes: []string{old.ID().Short()}})
+	assertRetiresNoKey("replacing", coordinator.AdmissionTerms{ReplaceAllKeys: true})
+	assertRetiresNoKey("stolen", coordinator.AdmissionTerms{StolenKeyPrefixes: []string{old.ID().Short()}})
 	admit(t, c, onlyNew)
-	wantNone("replacing, after an admission without it", coordinator.AdmissionTerms{ReplaceAllKeys: true})
+	assertRetiresNoKey("replacing, after an admission without it", coordinator.AdmissionTerms{ReplaceAllKeys: true})
 	admit(t, c, onlyNew)
 	if a := admit(t, c, onlyNew); len(a.RetiredKeyIDs) != 1 {
 		t.Errorf("a repeated Admit() names %v as retired, want the old key", a.RetiredKeyIDs)
@@ -71,8 +73,17 @@ func TestRetiredHeadKeys(t *testing.T) {
 	const week = 7 * 24 * time.Hour
 	issued := now.Add(2 * week)
 	for _, at := range []trust.Time{issued, issued.Add(week)} {
-		if got := publish(at); len(got) != 1 || !got[0].Key.Equal(old) || got[0].Until != issued.Add(week) {
-			t.Fatalf("the list of %s retires %v, want the old key until %s", at, got, issued.Add(week))
+		got := publish(at)
+		if len(got) != 1 {
+			t.Fatalf("list of %s: retired keys = %v, want one", at, got)
+		}
+
+		if !got[0].Key.Equal(old) {
+			t.Fatalf("list of %s: retired key = %v, want %v", at, got[0].Key.ID(), old.ID())
+		}
+
+		if got[0].Until != issued.Add(week) {
+			t.Fatalf("list of %s: got[0].Until = %v, want %v", at, got[0].Until, issued.Add(week))
 		}
 	}
 
@@ -100,14 +111,19 @@ func TestRetiredHeadKeys(t *testing.T) {
 		NationalList: head.NationalRef{Sequence: last.Sequence, Digest: last.Digest},
 	}
 	key := trusttest.Must(keyfile.LoadSM2(filepath.Join(dir, "keys/head-2.pem"), protector))
-	m := coordinator.EmergencySuspension{
+	emergency := coordinator.EmergencySuspension{
 		Province: "310000",
 		Reason:   "theft",
 		LastHead: trusttest.Must(head.Read(trusttest.Must(h.Sign(key)))),
 	}
-	d := trusttest.Must(m.NextList(last, at, signing.DefaultLifetimeDays))
-	if got := d.Provinces[0].RetiredHeadKeys; got != nil || !m.Matches(&draft.Draft{Document: d, Predecessor: last}) {
-		t.Errorf("the emergency retires %v or is not recognized, want no key", got)
+	d := trusttest.Must(emergency.NextList(last, at, signing.DefaultLifetimeDays))
+	got := d.Provinces[0].RetiredHeadKeys
+	if got != nil {
+		t.Errorf("the emergency list retires %v, want no key", got)
+	}
+
+	if !emergency.Matches(&draft.Draft{Document: d, Predecessor: last}) {
+		t.Error("Matches(the emergency list) = false, want true")
 	}
 
 	raw := d.Raw
@@ -116,12 +132,13 @@ func TestRetiredHeadKeys(t *testing.T) {
 	}
 
 	if dropped, err := c.AdoptList(trusttest.Must(national.Read(raw))); err != nil || len(dropped) > 0 {
-		t.Fatalf("Follow() = %v, %v, want no dropped change", dropped, err)
+		t.Fatalf("AdoptList() = %v, %v, want no dropped change", dropped, err)
 	}
 
-	trusttest.Must(c.Admit(change(province.KeyChange{AddKey: true}), coordinator.AdmissionTerms{}, protector, at))
+	withThirdKey := requestKeyChange(province.KeyChange{AddKey: true})
+	trusttest.Must(c.Admit(withThirdKey, coordinator.AdmissionTerms{}, protector, at))
 	a = trusttest.Must(c.Admit(
-		change(province.KeyChange{DropKeyPrefix: key.Public().ID().String()}),
+		requestKeyChange(province.KeyChange{DropKeyPrefix: key.Public().ID().String()}),
 		coordinator.AdmissionTerms{},
 		protector,
 		at,

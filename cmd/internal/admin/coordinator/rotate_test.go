@@ -15,8 +15,8 @@ import (
 
 // A list that changes the keys must meet both thresholds. Nodes then accept it.
 func TestRotatedKeysNeedBothThresholds(t *testing.T) {
-	c, dir := create(t)
-	sign(t, c, 2, now)
+	c, dir := newCoordinator(t)
+	signWithFirstKeys(t, c, 2, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -27,19 +27,31 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 	}
 
 	drop := []string{first.Keys[0].Key.ID().String(), first.Keys[1].Key.ID().String()[:8]}
-	done, err := c.RotateKeys(coordinator.KeyRotation{NewKeyCount: 1, DropKeyPrefixes: drop}, protector, now)
-	if err != nil || len(done.Keys) != 2 || done.Threshold != 2 || len(done.Dropped) != 2 {
-		t.Fatalf("Rotate() = %+v, %v, want 2 of 2 keys", done, err)
+	result, err := c.RotateKeys(coordinator.KeyRotation{NewKeyCount: 1, DropKeyPrefixes: drop}, protector, now)
+	if err != nil {
+		t.Fatalf("RotateKeys(): %v", err)
+	}
+
+	if len(result.Keys) != 2 {
+		t.Fatalf("RotateKeys(): len(Keys) = %v, want 2", len(result.Keys))
+	}
+
+	if result.Threshold != 2 {
+		t.Fatalf("RotateKeys(): Threshold = %v, want 2", result.Threshold)
+	}
+
+	if len(result.Dropped) != 2 {
+		t.Fatalf("RotateKeys(): len(Dropped) = %v, want 2", len(result.Dropped))
 	}
 
 	steps := []struct {
-		file           string
-		signed, before int
-		complete       bool
-		refusedToLeave trust.RefusalCode
+		file                 string
+		byNewKeys, byOldKeys int
+		complete             bool
+		wantRefusal          trust.RefusalCode
 	}{
 		{filepath.Join(dir, "keys/national-3.pem"), 1, 1, false, trust.ThresholdMissed},
-		{done.Added[0], 2, 1, false, trust.ThresholdMissed},
+		{result.Added[0], 2, 1, false, trust.ThresholdMissed},
 		{filepath.Join(dir, "keys/national-1.pem"), 2, 2, true, ""},
 	}
 	for _, step := range steps {
@@ -48,17 +60,24 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if s.Signatures != step.signed ||
-			s.Before != step.before ||
-			s.BeforeThreshold != 2 ||
-			s.Complete != step.complete {
-			t.Errorf("after %s: %d of its own keys, %d of %d before, complete %v; want %d, %d of 2, %v",
-				filepath.Base(step.file), s.Signatures, s.Before, s.BeforeThreshold, s.Complete, step.signed,
-				step.before, step.complete)
+		if s.Signatures != step.byNewKeys {
+			t.Errorf("Sign(%s): Signatures = %v, want %v", filepath.Base(step.file), s.Signatures, step.byNewKeys)
 		}
 
-		if _, err := c.ListToPublish(); codeOf(err) != step.refusedToLeave {
-			t.Errorf("ListToPublish() after %s = %v, want %q", filepath.Base(step.file), err, step.refusedToLeave)
+		if s.Before != step.byOldKeys {
+			t.Errorf("Sign(%s): Before = %v, want %v", filepath.Base(step.file), s.Before, step.byOldKeys)
+		}
+
+		if s.BeforeThreshold != 2 {
+			t.Errorf("Sign(%s): BeforeThreshold = %v, want 2", filepath.Base(step.file), s.BeforeThreshold)
+		}
+
+		if s.Complete != step.complete {
+			t.Errorf("Sign(%s): Complete = %v, want %v", filepath.Base(step.file), s.Complete, step.complete)
+		}
+
+		if _, err := c.ListToPublish(); refusalCode(err) != step.wantRefusal {
+			t.Errorf("ListToPublish() after %s = %v, want %q", filepath.Base(step.file), err, step.wantRefusal)
 		}
 	}
 
@@ -74,41 +93,50 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 
 // Repeated calls before publication start only one epoch.
 func TestNewEpoch(t *testing.T) {
-	c, _ := create(t)
-	admit(t, c, request(t, "310000"))
-	sign(t, c, 2, now)
+	c, _ := newCoordinator(t)
+	admit(t, c, newProvinceRequest(t, "310000"))
+	signWithFirstKeys(t, c, 2, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
 	empty := national.LogState{Root: statuslog.EmptyRoot()}
-	stands := national.LogState{Size: 7, Root: trust.Digest{7}}
-	for _, state := range []national.LogState{empty, stands} {
+	sevenLeaves := national.LogState{Size: 7, Root: trust.Digest{7}}
+	for _, state := range []national.LogState{empty, sevenLeaves} {
 		e, err := c.StartEpoch("310000", state, now+1)
-		if err != nil || e.Epoch != 2 || *e.LogState != state {
-			t.Fatalf("StartEpoch() = %+v, %v, want epoch 2 with the state named last", e, err)
+		if err != nil {
+			t.Fatalf("StartEpoch(): %v", err)
+		}
+
+		if e.Epoch != 2 {
+			t.Fatalf("StartEpoch(): Epoch = %v, want 2", e.Epoch)
+		}
+
+		if *e.LogState != state {
+			t.Fatalf("StartEpoch(): *LogState = %v, want %v", *e.LogState, state)
 		}
 	}
 
-	sign(t, c, 2, now+1)
+	signWithFirstKeys(t, c, 2, now+1)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
-	if e, err := c.StartEpoch("310000", stands, now+2); err != nil || e.Epoch != 3 {
+	if e, err := c.StartEpoch("310000", sevenLeaves, now+2); err != nil || e.Epoch != 3 {
 		t.Errorf("StartEpoch() after publishing = %+v, %v, want epoch 3", e, err)
 	}
 
 	_, err := c.StartEpoch("310000", national.LogState{Size: 1, Root: statuslog.EmptyRoot()}, now+2)
-	if codeOf(err) != trust.Contradiction {
+	if refusalCode(err) != trust.Contradiction {
 		t.Errorf("StartEpoch(a state that no log has) = %v, want %s", err, trust.Contradiction)
 	}
 }
 
-// TestCheckHeadWhileAKeyIsReplaced: nodes hold heads of the key that the draft no longer has.
+// While a head key is being replaced, nodes still hold heads signed by the key that the draft
+// drops.
 func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
-	c, _ := create(t)
-	signedBy := func(dir string) *head.Document {
+	c, _ := newCoordinator(t)
+	newHeadSignedBy := func(dir string) *head.Document {
 		t.Helper()
 		key, err := keyfile.LoadSM2(filepath.Join(dir, "keys/head-1.pem"), protector)
 		if err != nil {
@@ -138,19 +166,19 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 		return d
 	}
 
-	stolen, first := provinceFolder(t, "310000")
+	stolen, first := newProvinceDir(t, "310000")
 	admit(t, c, first)
-	sign(t, c, 2, now)
+	signWithFirstKeys(t, c, 2, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
-	replacement, second := provinceFolder(t, "310000")
+	replacement, second := newProvinceDir(t, "310000")
 	if _, err := c.Admit(second, coordinator.AdmissionTerms{ReplaceAllKeys: true}, protector, now); err != nil {
 		t.Fatal(err)
 	}
 
-	outsider, _ := provinceFolder(t, "310000")
+	outsider, _ := newProvinceDir(t, "310000")
 	for _, test := range []struct {
 		name, dir string
 		want      trust.RefusalCode
@@ -159,8 +187,8 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 		{"the draft's key", replacement, ""},
 		{"another key", outsider, trust.UnknownKey},
 	} {
-		err := c.CheckHead("310000", signedBy(test.dir))
-		if codeOf(err) != test.want || (err == nil) != (test.want == "") {
+		err := c.CheckHead("310000", newHeadSignedBy(test.dir))
+		if refusalCode(err) != test.want || (err == nil) != (test.want == "") {
 			t.Errorf("CheckHead(signed by %s) = %v, want %q", test.name, err, test.want)
 		}
 	}

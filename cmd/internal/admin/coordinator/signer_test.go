@@ -11,11 +11,8 @@ import (
 )
 
 func FuzzReadSigner(f *testing.F) {
-	raw := trusttest.Must(
-		os.ReadFile(
-			trusttest.Must(coordinator.CreateSigner(f.TempDir(), keyfile.WithPassphrase("a passphrase"))).Request,
-		),
-	)
+	signer := trusttest.Must(coordinator.CreateSigner(f.TempDir(), keyfile.WithPassphrase("a passphrase")))
+	raw := trusttest.Must(os.ReadFile(signer.Request))
 	f.Add(raw)
 	f.Add([]byte(`{"key":null,"proof":""}`))
 	f.Add([]byte(`{}`))

@@ -34,7 +34,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	first := w.Authorities[0]
 	second := w.Authorities[1]
 	expired := w.Issue(pkitest.Profile{Name: first.Name, Code: first.Code, NotAfter: time.Now().AddDate(0, -6, 0)})
-	w.seal("old", pkitest.Licence{Signer: expired})
+	w.writeLicence("old", pkitest.Licence{Signer: expired})
 	os.Remove(filepath.Join(w.samples, "ca.cer"))
 	_, rows := w.discover()
 	if slices.ContainsFunc(rows, func(r *enrol.Row) bool {
@@ -43,30 +43,21 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 		t.Error("without the CA a row has consent, or does not name the CA")
 	}
 
-	w.put(
-		"chain.p7b",
-		must(
-			exec.Command(
-				"openssl",
-				"crl2pkcs7",
-				"-nocrl",
-				"-certfile",
-				w.Root.CertificateFile,
-				"-certfile",
-				w.CA.CertificateFile,
-				"-outform",
-				"DER",
-			).Output(),
-		),
-	)
+	toPKCS7 := exec.Command("openssl", "crl2pkcs7", "-nocrl", "-outform", "DER",
+		"-certfile", w.Root.CertificateFile, "-certfile", w.CA.CertificateFile)
+	w.writeSample("chain.p7b", must(toPKCS7.Output()))
 
 	_, rows = w.discover()
 	sheet := enrol.EncodeSheet(rows, i18n.EN)
-	if bytes.Contains(sheet, []byte(pkitest.HolderName)) || bytes.Contains(sheet, []byte("1.2.156.3005")) {
-		t.Error("the spreadsheet has a holder's name or an identifier")
+	if bytes.Contains(sheet, []byte(pkitest.HolderName)) {
+		t.Error("the spreadsheet has a holder's name")
 	}
 
-	_, plan, err := w.load(rows)
+	if bytes.Contains(sheet, []byte("1.2.156.3005")) {
+		t.Error("the spreadsheet has a licence identifier")
+	}
+
+	_, plan, err := w.importViaSheet(rows)
 	if err != nil || len(w.p.TrustList.Draft.Anchors) != 5 {
 		t.Fatalf("import = %d anchors, %v, want the CA, the maker and three signers",
 			len(w.p.TrustList.Draft.Anchors), err)
@@ -74,14 +65,32 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 
 	listed := must(w.p.TrustList.AnchorSummaries(now()))
 	a := listed[slices.IndexFunc(listed, func(a province.AnchorSummary) bool { return a.Authority == second.Code })]
-	if a.Since != second.Certificate.NotBefore ||
-		a.Signer != list.SignerOperator ||
-		a.Coverage.Interval != province.DefaultHeartbeatInterval ||
-		!slices.Equal(a.CRLs, []string{w.DistributionPoint(1)}) ||
-		!slices.Equal(a.Types, []string{pkitest.DefaultType}) ||
-		a.Name != second.Name ||
-		a.Stage != province.StageNew {
-		t.Errorf("anchor = %+v, want the terms that its certificate and licence imply", a)
+	if a.Since != second.Certificate.NotBefore {
+		t.Errorf("anchor: Since = %v, want %v", a.Since, second.Certificate.NotBefore)
+	}
+
+	if a.Signer != list.SignerOperator {
+		t.Errorf("anchor: Signer = %v, want %v", a.Signer, list.SignerOperator)
+	}
+
+	if a.Coverage.Interval != province.DefaultHeartbeatInterval {
+		t.Errorf("anchor: Coverage.Interval = %v, want %v", a.Coverage.Interval, province.DefaultHeartbeatInterval)
+	}
+
+	if !slices.Equal(a.CRLs, []string{w.DistributionPoint(1)}) {
+		t.Errorf("anchor: CRLs = %v, want %v", a.CRLs, []string{w.DistributionPoint(1)})
+	}
+
+	if !slices.Equal(a.Types, []string{pkitest.DefaultType}) {
+		t.Errorf("anchor: Types = %v, want %v", a.Types, []string{pkitest.DefaultType})
+	}
+
+	if a.Name != second.Name {
+		t.Errorf("anchor: Name = %v, want %v", a.Name, second.Name)
+	}
+
+	if a.Stage != province.StageNew {
+		t.Errorf("anchor: Stage = %v, want %v", a.Stage, province.StageNew)
 	}
 
 	if slices.ContainsFunc(listed, func(a province.AnchorSummary) bool { return a.NeedsRenewal || a.Problem != "" }) {
@@ -102,28 +111,59 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	who, err := must(access.OpenTokens(w.p.AccessFilePath())).Principal(must(profile.Read(file)).Token)
+	principal, err := must(access.OpenTokens(w.p.AccessFilePath())).Principal(must(profile.Read(file)).Token)
 	mode := must(os.Stat(file)).Mode()
 	files := len(must(os.ReadDir(dir)))
-	if err != nil || who.Authority != first.Code || mode != 0o600 || files != 2 {
-		t.Errorf("token = %+v, %v, mode %v, one of %d files, want the authority's, 0600, one of 2",
-			who, err, mode, files)
+	if err != nil {
+		t.Fatalf("profile: %v", err)
 	}
 
-	w.seal("new type", pkitest.Licence{Signer: second, Type: otherType})
+	if principal.Authority != first.Code {
+		t.Errorf("profile: Authority = %v, want %v", principal.Authority, first.Code)
+	}
+
+	if mode != 0o600 {
+		t.Errorf("profile: mode = %v, want 0600", mode)
+	}
+
+	if files != 2 {
+		t.Errorf("profile: files = %v, want 2", files)
+	}
+
+	w.writeLicence("new type", pkitest.Licence{Signer: second, Type: otherType})
 	_, rows = w.discover()
-	_, plan, err = w.load(rows)
+	_, plan, err = w.importViaSheet(rows)
 	var gains []string
 	for i, r := range plan.Results {
 		gains = append(gains, r.AddedGrants...)
-		if r.IsNew || len(r.Warnings) > 0 || !rows[i].IsListed {
-			t.Errorf("second import of %s: new %v, warnings %v, want a listed anchor", r.Anchor.ID, r.IsNew, r.Warnings)
+		if r.IsNew {
+			t.Errorf("second import of %s: IsNew = true, want false", r.Anchor.ID)
+		}
+
+		if len(r.Warnings) > 0 {
+			t.Errorf("second import of %s: Warnings = %v, want none", r.Anchor.ID, r.Warnings)
+		}
+
+		if !rows[i].IsListed {
+			t.Errorf("second import of %s: rows[i].IsListed = false, want true", r.Anchor.ID)
 		}
 	}
 
-	lacking := must(w.p.AuthoritiesWithoutToken(plan))
-	if err != nil || len(plan.Results) != 5 || !slices.Equal(gains, []string{otherType}) || lacking != nil {
-		t.Errorf("second import = %v, gains %v, tokens for %v, want only the new type", err, gains, lacking)
+	withoutToken := must(w.p.AuthoritiesWithoutToken(plan))
+	if err != nil {
+		t.Fatalf("second import: %v", err)
+	}
+
+	if len(plan.Results) != 5 {
+		t.Errorf("second import: len(plan.Results) = %v, want 5", len(plan.Results))
+	}
+
+	if !slices.Equal(gains, []string{otherType}) {
+		t.Errorf("second import: gains = %v, want %v", gains, []string{otherType})
+	}
+
+	if withoutToken != nil {
+		t.Errorf("second import: authorities without a token = %v, want none", withoutToken)
 	}
 }
 
@@ -131,7 +171,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	w := newWorld(t)
 	victim := w.Authorities[0]
 	fakeCA := pkitest.New(t, t.TempDir(), pkitest.Options{AuthorityCount: 1}) // the same names and codes
-	w.put("fake.pem",
+	w.writeSample("fake.pem",
 		slices.Concat(must(os.ReadFile(fakeCA.CA.CertificateFile)), must(os.ReadFile(fakeCA.Root.CertificateFile))))
 	fake := fakeCA.Authorities[0]
 	company := w.Issue(pkitest.Profile{Name: victim.Name + " " + victim.Code, Code: w.CreditCode("91", 0)})
@@ -140,12 +180,13 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	stamper := w.Issue(pkitest.Profile{Name: "时间戳", Extensions: []string{"extendedKeyUsage=critical,timeStamping"}})
 	plainStamper := w.Issue(pkitest.Profile{Name: "无用途的时间戳"})
 	ownMaker := w.Issue(pkitest.Profile{Name: "伪造者的制章系统", NotAfter: time.Now().AddDate(0, -18, 0)})
-	w.seal("1", pkitest.Licence{Signer: fake})
-	w.seal("2", pkitest.Licence{Signer: company, Authority: victim.Code, SealMaker: ownMaker, Timestamper: stamper})
-	w.seal("3", pkitest.Licence{Signer: company, Timestamper: plainStamper})
-	w.seal("4", pkitest.Licence{Signer: person, Authority: victim.Code})
-	w.seal("5", pkitest.Licence{Signer: named, Authority: victim.Code})
-	w.seal("6", pkitest.Licence{Signer: w.Authorities[1], Authority: victim.Code, Type: otherType})
+	w.writeLicence("1", pkitest.Licence{Signer: fake})
+	w.writeLicence("2",
+		pkitest.Licence{Signer: company, Authority: victim.Code, SealMaker: ownMaker, Timestamper: stamper})
+	w.writeLicence("3", pkitest.Licence{Signer: company, Timestamper: plainStamper})
+	w.writeLicence("4", pkitest.Licence{Signer: person, Authority: victim.Code})
+	w.writeLicence("5", pkitest.Licence{Signer: named, Authority: victim.Code})
+	w.writeLicence("6", pkitest.Licence{Signer: w.Authorities[1], Authority: victim.Code, Type: otherType})
 
 	// Each of these would add a type to the victim's row.
 	genuine := w.Seal(pkitest.Licence{Signer: victim})
@@ -154,14 +195,15 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	byCompany := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: company.Identity}}
 	impostor := *victim
 	impostor.Key = company.Key
-	w.put("altered.ofd", altered.Zip(t))
-	w.put("altered and signed again.ofd", altered.Sign(t, byCompany).Zip(t))
-	w.put("uncovered.ofd", ofdtest.Document("证照类型代码", otherType).Sign(t, ofdtest.SignOptions{
+	w.writeSample("altered.ofd", altered.Zip(t))
+	w.writeSample("altered and signed again.ofd", altered.Sign(t, byCompany).Zip(t))
+	w.writeSample("uncovered.ofd", ofdtest.Document("证照类型代码", otherType).Sign(t, ofdtest.SignOptions{
 		Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: victim.Identity, Time: now()},
 		ShouldCover: func(name string) bool { return name != "OFD.xml" },
 	}).Zip(t))
-	w.seal("another key", pkitest.Licence{Signer: &impostor, Type: otherType})
-	w.seal("too early", pkitest.Licence{Signer: victim, Type: otherType, SealedAt: time.Now().AddDate(-3, 0, 0)})
+	w.writeLicence("another key", pkitest.Licence{Signer: &impostor, Type: otherType})
+	w.writeLicence("too early",
+		pkitest.Licence{Signer: victim, Type: otherType, SealedAt: time.Now().AddDate(-3, 0, 0)})
 
 	survey, rows := w.discover()
 	if survey.LicenceCount != 8 {
@@ -169,8 +211,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		party      *pkitest.Party
-		code, says string
+		party            *pkitest.Party
+		code, wantRemark string
 	}{
 		{fake, "", "no chain"},
 		{fakeCA.CA, "", "no chain"},
@@ -185,33 +227,43 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		{stamper, "", "anybody can add"},
 		{plainStamper, "", "anybody can add"},
 	} {
-		if r := w.rowOf(rows, c.party, c.code); r.HasConsent || !strings.Contains(remarks(r), c.says) {
-			t.Errorf("row of %s: consent %v, remarks %q, want none and %q",
-				c.party.Name, r.HasConsent, remarks(r), c.says)
+		r := w.findRowOfAuthority(rows, c.party, c.code)
+		if r.HasConsent {
+			t.Errorf("row of %s: HasConsent = true, want false", c.party.Name)
+		}
+
+		if !strings.Contains(remarks(r), c.wantRemark) {
+			t.Errorf("row of %s: remarks(r) = %q, want it to contain %q", c.party.Name, remarks(r), c.wantRemark)
 		}
 	}
 
-	_, _, err := w.load(rows)
-	if err != nil || len(w.p.TrustList.Draft.Anchors) != 4 ||
-		slices.ContainsFunc(w.p.TrustList.Draft.Anchors, func(a list.Anchor) bool { return a.IssuesType(otherType) }) {
-		t.Fatalf("import = %d anchors, %v, want the four genuine ones without the other type",
-			len(w.p.TrustList.Draft.Anchors), err)
+	_, _, err := w.importViaSheet(rows)
+	if err != nil {
+		t.Fatalf("import: %v", err)
+	}
+
+	if len(w.p.TrustList.Draft.Anchors) != 4 {
+		t.Fatalf("import: %d anchors, want the four genuine ones", len(w.p.TrustList.Draft.Anchors))
+	}
+
+	if slices.ContainsFunc(w.p.TrustList.Draft.Anchors, func(a list.Anchor) bool { return a.IssuesType(otherType) }) {
+		t.Fatalf("import: an anchor may issue the forged type %s", otherType)
 	}
 
 	for _, r := range rows { // a careless person
 		r.HasConsent = true
 	}
 
-	read, _, err := w.load(rows)
+	read, _, err := w.importViaSheet(rows)
 	if err == nil || len(w.p.TrustList.Draft.Anchors) != 4 {
 		t.Errorf("import of every row = %v with %d anchors, want an error and no change",
 			err, len(w.p.TrustList.Draft.Anchors))
 	}
 
 	for _, r := range []*enrol.Row{
-		w.rowOf(read, fake, ""),
-		w.rowOf(read, fakeCA.Root, ""),
-		w.rowOf(read, company, victim.Code),
+		w.findRow(read, fake),
+		w.findRow(read, fakeCA.Root),
+		w.findRowOfAuthority(read, company, victim.Code),
 	} {
 		if r.Err == nil {
 			t.Errorf("row %d of %s has no fault", r.Number, r.Name)
@@ -224,7 +276,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 func TestConformanceDiscover(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
 	survey := must(enrol.SurveyFiles(t.Context(), []string{dir}, ignoreProgress))
-	rows := must(survey.ProposeRows(admitted(t, ofdtest.NewRootCA(t, "root").Certificate), enrol.WithoutLog, now()))
+	p := newAdmittedProvince(t, ofdtest.NewRootCA(t, "root").Certificate)
+	rows := must(survey.ProposeRows(p, enrol.WithoutLog, now()))
 	tax := must(
 		certs.ParseFile(must(os.ReadFile(filepath.Join(dir, "certs", "taxtest-ca2-signer-030000003265.pem")))),
 	)[0]
@@ -260,16 +313,24 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 		file = pdftest.Seal(t, file, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: by, Time: now()}})
 	}
 
-	w.put("transcript.pdf", file.Data)
+	w.writeSample("transcript.pdf", file.Data)
 	_, rows := w.discover()
-	a := w.rowOf(rows, first, "")
-	b := w.rowOf(rows, second, "")
+	a := w.findRow(rows, first)
+	b := w.findRow(rows, second)
 	if !a.IssuesOnlyBareFiles() || !b.IssuesOnlyBareFiles() {
 		t.Errorf("rows = %+v and %+v, want two signers of files", a, b)
 	}
 
-	if b.HasConsent || !strings.Contains(remarks(b), "second key") || strings.Contains(remarks(a), "second key") {
-		t.Errorf("rows = %+v and %+v, want only the second marked as an additional signer, without consent", a, b)
+	if b.HasConsent {
+		t.Error("the second signer has consent")
+	}
+
+	if !strings.Contains(remarks(b), "second key") {
+		t.Errorf("remarks on the second signer = %q, want it marked as a second key", remarks(b))
+	}
+
+	if strings.Contains(remarks(a), "second key") {
+		t.Errorf("remarks on the first signer = %q, want no mention of a second key", remarks(a))
 	}
 }
 
@@ -279,19 +340,33 @@ func TestDiscoverPDF(t *testing.T) {
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
 		Value: ofdtest.Value{Signer: office.Identity, Time: now()},
 	}).Data
-	w.put("issued.pdf", file)
-	w.put("saved.pdf", pdftest.Rewrite(file))
-	w.put("altered.pdf", pdftest.Alter(file))
+	w.writeSample("issued.pdf", file)
+	w.writeSample("saved.pdf", pdftest.Rewrite(file))
+	w.writeSample("altered.pdf", pdftest.Alter(file))
 	s, rows := w.discover()
-	r := w.rowOf(rows, office, "")
-	if r.HasConsent ||
-		r.SampleCount != 1 ||
-		!r.IssuesOnlyBareFiles() ||
-		len(r.Types) > 0 ||
-		len(r.Remarks) != 1 ||
-		len(s.SkipGroups) != 2 {
-		t.Fatalf("row = %+v, %d reasons to skip, want one sample, no type, and one remark in place of consent",
-			r, len(s.SkipGroups))
+	r := w.findRow(rows, office)
+	if r.HasConsent {
+		t.Fatal("HasConsent = true, want false")
+	}
+
+	if r.SampleCount != 1 {
+		t.Fatalf("SampleCount = %v, want 1", r.SampleCount)
+	}
+
+	if !r.IssuesOnlyBareFiles() {
+		t.Fatal("IssuesOnlyBareFiles() = false, want true")
+	}
+
+	if len(r.Types) > 0 {
+		t.Fatalf("Types = %v, want none", r.Types)
+	}
+
+	if len(r.Remarks) != 1 {
+		t.Fatalf("len(Remarks) = %v, want 1", len(r.Remarks))
+	}
+
+	if len(s.SkipGroups) != 2 {
+		t.Fatalf("len(SkipGroups) = %v, want 2", len(s.SkipGroups))
 	}
 
 	if r.HeartbeatInterval == 0 {
@@ -299,7 +374,7 @@ func TestDiscoverPDF(t *testing.T) {
 	}
 
 	r.HasConsent = true
-	_, _, err := w.load(rows)
+	_, _, err := w.importViaSheet(rows)
 	if err != nil ||
 		!slices.ContainsFunc(w.p.TrustList.Draft.Anchors, func(a list.Anchor) bool { return a.AllowsFormat("PDF") }) {
 		t.Errorf("import = %v, want an anchor for PDF", err)

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-func (w *world) chain(x *pkitest.Party) []byte {
+func (w *world) chainPEM(x *pkitest.Party) []byte {
 	return slices.Concat(must(os.ReadFile(w.CA.CertificateFile)), must(os.ReadFile(x.CertificateFile)))
 }
 
@@ -26,8 +26,8 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 	other := w.Authorities[1].Code
 	for name, c := range map[string]struct {
 		pkitest.Profile
-		role list.Role
-		says string
+		role    list.Role
+		wantErr string
 	}{
 		"another authority": {pkitest.Profile{Code: other}, list.RoleIssuer, "names the authority " + other},
 		"its organization code": {
@@ -62,20 +62,37 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		},
 	} {
 		c.Name += "示例"
-		file := w.chain(w.Issue(c.Profile))
-		i := province.AnchorSpec{ID: "x", Name: "示例", Authority: own}
-		i.Roles = []list.Role{c.role}
-		i.Types = []string{pkitest.DefaultType}
-		i.Formats = []string{"OFD"}
-		_, err := w.p.TrustList.ImportAnchor(file, i, now())
-		if err == nil || !strings.Contains(err.Error(), c.says) || len(w.p.TrustList.Draft.Anchors) > 0 {
-			t.Errorf("ImportAnchor(%s) = %v, want an error with %q and no change", name, err, c.says)
+		file := w.chainPEM(w.Issue(c.Profile))
+		spec := province.AnchorSpec{ID: "x", Name: "示例", Authority: own}
+		spec.Roles = []list.Role{c.role}
+		spec.Types = []string{pkitest.DefaultType}
+		spec.Formats = []string{"OFD"}
+		_, err := w.p.TrustList.ImportAnchor(file, spec, now())
+		if err == nil || !strings.Contains(err.Error(), c.wantErr) {
+			t.Errorf("ImportAnchor(%s): got %v, want an error with %q", name, err, c.wantErr)
 		}
 
-		i.Force = true
-		results, err := w.p.TrustList.ImportAnchor(file, i, now())
-		if err != nil || len(results) != 2 || len(results[0].Warnings) == 0 || !results[1].Anchor.HasRole(list.RoleCA) {
-			t.Errorf("ImportAnchor(%s, forced) = %v, want a warning, and the CA as a second anchor", name, err)
+		if len(w.p.TrustList.Draft.Anchors) > 0 {
+			t.Errorf("ImportAnchor(%s): the draft has %d anchors, want none", name, len(w.p.TrustList.Draft.Anchors))
+		}
+
+		spec.Force = true
+		results, err := w.p.TrustList.ImportAnchor(file, spec, now())
+		if err != nil {
+			t.Fatalf("ImportAnchor(%s, forced): %v", name, err)
+		}
+
+		if len(results) != 2 {
+			t.Fatalf("ImportAnchor(%s, forced): len(results) = %v, want 2", name, len(results))
+		}
+
+		if len(results[0].Warnings) == 0 {
+			t.Errorf("ImportAnchor(%s, forced): results[0].Warnings is empty", name)
+		}
+
+		if !results[1].Anchor.HasRole(list.RoleCA) {
+			t.Errorf("ImportAnchor(%s, forced): the second anchor has the roles %v, want CA",
+				name, results[1].Anchor.Roles)
 		}
 
 		if err := w.p.TrustList.DiscardAnchorChanges("", now()); err != nil {
@@ -87,45 +104,62 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 func TestRenew(t *testing.T) {
 	w := newWorld(t)
 	code := w.CreditCode("11", 7)
-	ending := w.Issue(pkitest.Profile{Name: "示例", Code: code, NotAfter: time.Now().AddDate(0, 0, 5)})
-	w.seal("ending", pkitest.Licence{Signer: ending})
+	expiring := w.Issue(pkitest.Profile{Name: "示例", Code: code, NotAfter: time.Now().AddDate(0, 0, 5)})
+	w.writeLicence("ending", pkitest.Licence{Signer: expiring})
 	_, rows := w.discover()
-	_, _, err := w.load(rows)
-	id := w.rowOf(must(rows, err), ending, "").ID
-	find := func(id string) province.AnchorSummary {
+	_, _, err := w.importViaSheet(rows)
+	id := w.findRow(must(rows, err), expiring).ID
+	findAnchor := func(id string) province.AnchorSummary {
 		all := must(w.p.TrustList.AnchorSummaries(now()))
 		return all[slices.IndexFunc(all, func(a province.AnchorSummary) bool { return a.ID == id })]
 	}
-	if !find(id).NeedsRenewal {
+	if !findAnchor(id).NeedsRenewal {
 		t.Error("a certificate with five days left needs no renewal")
 	}
 
 	for name, x := range map[string]*pkitest.Party{
-		"the same":            ending,
+		"the same":            expiring,
 		"another authority's": w.Authorities[0],
 		"a stranger's":        w.SealMaker,
 	} {
-		if _, err := w.p.TrustList.RenewAnchor(id, w.chain(x), false, now()); err == nil {
+		if _, err := w.p.TrustList.RenewAnchor(id, w.chainPEM(x), false, now()); err == nil {
 			t.Errorf("RenewAnchor(%s certificate) succeeds", name)
 		}
 	}
 
 	next := w.Issue(pkitest.Profile{Name: "示例", Code: code, NotBefore: time.Now(), Partition: 1})
-	results := must(w.p.TrustList.RenewAnchor(id, w.chain(next), false, now()+60))
-	old := find(id)
-	renewed := find(results[0].Anchor.ID)
-	if old.NeedsRenewal ||
-		old.Status != list.Granted ||
-		renewed.Coverage != old.Coverage ||
-		renewed.Signer != old.Signer ||
-		!slices.Equal(renewed.Types, old.Types) ||
-		!slices.Equal(renewed.CRLs, []string{w.DistributionPoint(1)}) ||
-		renewed.Since != next.Certificate.NotBefore {
-		t.Errorf("RenewAnchor = %+v after %+v, want the same terms with the new certificate's start and partition",
-			renewed, old)
+	results := must(w.p.TrustList.RenewAnchor(id, w.chainPEM(next), false, now()+60))
+	old := findAnchor(id)
+	renewed := findAnchor(results[0].Anchor.ID)
+	if old.NeedsRenewal {
+		t.Error("old.NeedsRenewal = true, want false")
 	}
 
-	if again := must(w.p.TrustList.RenewAnchor(id, w.chain(next), false, now())); again[0].ChangesDraft() {
+	if old.Status != list.Granted {
+		t.Errorf("old.Status = %v, want %v", old.Status, list.Granted)
+	}
+
+	if renewed.Coverage != old.Coverage {
+		t.Errorf("renewed.Coverage = %v, want %v", renewed.Coverage, old.Coverage)
+	}
+
+	if renewed.Signer != old.Signer {
+		t.Errorf("renewed.Signer = %v, want %v", renewed.Signer, old.Signer)
+	}
+
+	if !slices.Equal(renewed.Types, old.Types) {
+		t.Errorf("renewed.Types = %v, want %v", renewed.Types, old.Types)
+	}
+
+	if !slices.Equal(renewed.CRLs, []string{w.DistributionPoint(1)}) {
+		t.Errorf("renewed.CRLs = %v, want %v", renewed.CRLs, []string{w.DistributionPoint(1)})
+	}
+
+	if renewed.Since != next.Certificate.NotBefore {
+		t.Errorf("renewed.Since = %v, want %v", renewed.Since, next.Certificate.NotBefore)
+	}
+
+	if again := must(w.p.TrustList.RenewAnchor(id, w.chainPEM(next), false, now())); again[0].ChangesDraft() {
 		t.Error("a second RenewAnchor changes the draft")
 	}
 
@@ -136,8 +170,8 @@ func TestRenew(t *testing.T) {
 			now(),
 		),
 	)
-	stolen := w.Issue(pkitest.Profile{Name: "示例", Code: code, KeyOf: ending})
-	_, err = w.p.TrustList.RenewAnchor(renewed.ID, w.chain(stolen), false, now())
+	stolen := w.Issue(pkitest.Profile{Name: "示例", Code: code, KeyOf: expiring})
+	_, err = w.p.TrustList.RenewAnchor(renewed.ID, w.chainPEM(stolen), false, now())
 	if err == nil || !strings.Contains(err.Error(), "compromised") {
 		t.Errorf("RenewAnchor(a compromised key) = %v, want a refusal", err)
 	}
@@ -146,28 +180,41 @@ func TestRenew(t *testing.T) {
 func TestOpenSSLIssuesACRL(t *testing.T) {
 	w := newWorld(t)
 	crl, err := certs.ParseCRL(w.CRL(1, w.Authorities[1]))
-	if err != nil ||
-		crl.EntryCount != 1 ||
-		!crl.Scope.Covers(w.Authorities[1].Certificate, w.Authorities[1].Certificate.CRLPoints()) ||
-		crl.Scope.Covers(w.Authorities[0].Certificate, w.Authorities[0].Certificate.CRLPoints()) {
-		t.Errorf("CRL = %+v, %v, want one entry, and only its partition covered", crl, err)
+	if err != nil {
+		t.Fatalf("ParseCRL(): %v", err)
+	}
+
+	if crl.EntryCount != 1 {
+		t.Errorf("ParseCRL(): crl.EntryCount = %v, want 1", crl.EntryCount)
+	}
+
+	if !crl.Scope.Covers(w.Authorities[1].Certificate, w.Authorities[1].Certificate.CRLPoints()) {
+		t.Errorf("ParseCRL(): scope %+v does not cover its own partition", crl.Scope)
+	}
+
+	if crl.Scope.Covers(w.Authorities[0].Certificate, w.Authorities[0].Certificate.CRLPoints()) {
+		t.Errorf("ParseCRL(): scope %+v covers the other partition", crl.Scope)
 	}
 }
 
 func TestPositiveCoverageOfNewAuthorities(t *testing.T) {
 	w := newWorld(t)
 	police := w.Issue(pkitest.Profile{Name: "示例", Code: w.CreditCode("11", 7)})
-	w.seal("card", pkitest.Licence{Signer: police, Type: "11100000000013127D001"})
+	w.writeLicence("card", pkitest.Licence{Signer: police, Type: "11100000000013127D001"})
 	_, rows := w.discover()
 	first, second := w.Authorities[0], w.Authorities[1]
-	if !w.rowOf(rows, first, "").PositiveCoverage || w.rowOf(rows, police, "").PositiveCoverage {
-		t.Fatal("positive coverage is not proposed for licences, or is proposed for identity cards")
+	if !w.findRow(rows, first).PositiveCoverage {
+		t.Fatal("positive coverage is not proposed for licences")
+	}
+
+	if w.findRow(rows, police).PositiveCoverage {
+		t.Fatal("positive coverage is proposed for identity cards")
 	}
 
 	// The operator knows that the second authority has no connector.
-	w.rowOf(rows, second, "").HeartbeatInterval = 0
+	w.findRow(rows, second).HeartbeatInterval = 0
 	startsAt := now()
-	if _, _, err := w.load(rows); err != nil {
+	if _, _, err := w.importViaSheet(rows); err != nil {
 		t.Fatal(err)
 	}
 
@@ -183,11 +230,11 @@ func TestPositiveCoverageOfNewAuthorities(t *testing.T) {
 
 	// A new certificate inherits the authority's setting, whatever its row says.
 	next := w.Issue(pkitest.Profile{Name: first.Name, Code: first.Code})
-	w.seal("next", pkitest.Licence{Signer: next})
+	w.writeLicence("next", pkitest.Licence{Signer: next})
 	_, rows = w.discover()
-	w.rowOf(rows, next, "").PositiveCoverage = false
-	w.rowOf(rows, next, "").HasConsent = true
-	if _, _, err := w.load(rows); err != nil {
+	w.findRow(rows, next).PositiveCoverage = false
+	w.findRow(rows, next).HasConsent = true
+	if _, _, err := w.importViaSheet(rows); err != nil {
 		t.Fatal(err)
 	}
 

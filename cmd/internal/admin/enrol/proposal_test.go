@@ -17,9 +17,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// certify returns a party with the terms of the first authority, for certificates that a
+// issueCertificate returns a party with the terms of the first authority, for certificates that a
 // pkitest.Profile cannot describe.
-func (w *world) certify(by *pkitest.Party, template certs.Template) *pkitest.Party {
+func (w *world) issueCertificate(by *pkitest.Party, template certs.Template) *pkitest.Party {
 	first := w.Authorities[0]
 	template.NotBefore = first.Certificate.NotBefore
 	template.NotAfter = first.Certificate.NotAfter
@@ -41,70 +41,82 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		"http://a_b.example/ca.crl",
 	}
 	mixed := slices.Concat(unusable, usable)
-	signer := func(by *pkitest.Party, addresses []string) *pkitest.Party {
-		return w.certify(by, certs.Template{CommonName: "示例局", OrganizationCode: code, CRLAddresses: addresses})
+	newSigner := func(by *pkitest.Party, addresses []string) *pkitest.Party {
+		template := certs.Template{CommonName: "示例局", OrganizationCode: code, CRLAddresses: addresses}
+		return w.issueCertificate(by, template)
 	}
 
-	check := func(what string, listed []string, said string) {
+	assertListsOnlyUsable := func(what string, listed []string, warnings string) {
 		t.Helper()
 		if !slices.Equal(listed, usable) ||
-			slices.ContainsFunc(unusable, func(address string) bool { return !strings.Contains(said, address) }) {
+			slices.ContainsFunc(unusable, func(address string) bool { return !strings.Contains(warnings, address) }) {
 			t.Errorf("%s lists %q and says %s, want %q and a warning about each other address",
-				what, listed, said, usable)
+				what, listed, warnings, usable)
 		}
 	}
 
-	x := signer(w.CA, mixed)
-	without := signer(w.CA, unusable)
-	w.seal("mixed", pkitest.Licence{Signer: x})
-	w.seal("without", pkitest.Licence{Signer: without})
+	party := newSigner(w.CA, mixed)
+	without := newSigner(w.CA, unusable)
+	w.writeLicence("mixed", pkitest.Licence{Signer: party})
+	w.writeLicence("without", pkitest.Licence{Signer: without})
 	_, rows := w.discover()
-	r := w.rowOf(rows, x, "")
-	doubted := w.rowOf(rows, without, "")
-	check("discover", r.CRLAddresses, remarks(r))
-	if !r.HasConsent || doubted.HasConsent || !strings.Contains(remarks(doubted), "no usable CRL address") {
-		t.Errorf("consent = %v, and %v without any usable address (%s), want true and false",
-			r.HasConsent, doubted.HasConsent, remarks(doubted))
+	r := w.findRow(rows, party)
+	unusableRow := w.findRow(rows, without)
+	assertListsOnlyUsable("discover", r.CRLAddresses, remarks(r))
+	if !r.HasConsent {
+		t.Error("the row with usable addresses has no consent")
 	}
 
-	doubted.HasConsent = true
-	doubted.CRLAddresses = []string{"htp://crl.example/ca.crl"}
-	if _, _, err := w.load(rows); err == nil {
+	if unusableRow.HasConsent {
+		t.Error("the row without a usable address has consent")
+	}
+
+	if !strings.Contains(remarks(unusableRow), "no usable CRL address") {
+		t.Errorf("remarks = %q, want a warning that no address is usable", remarks(unusableRow))
+	}
+
+	unusableRow.HasConsent = true
+	unusableRow.CRLAddresses = []string{"htp://crl.example/ca.crl"}
+	if _, _, err := w.importViaSheet(rows); err == nil {
 		t.Error("an import accepts or omits an address that a person mistyped")
 	}
 
-	doubted.CRLAddresses = nil
-	if _, _, err := w.load(rows); err != nil {
+	unusableRow.CRLAddresses = nil
+	if _, _, err := w.importViaSheet(rows); err != nil {
 		t.Fatal(err)
 	}
 
-	renewed := must(w.p.TrustList.RenewAnchor(doubted.ID, signer(w.CA, mixed).Certificate.Raw, false, now()))[0]
-	check("RenewAnchor", renewed.Anchor.CRLs, fmt.Sprint(renewed.Notes))
+	renewed := must(w.p.TrustList.RenewAnchor(unusableRow.ID, newSigner(w.CA, mixed).Certificate.Raw, false, now()))[0]
+	assertListsOnlyUsable("RenewAnchor", renewed.Anchor.CRLs, fmt.Sprint(renewed.Notes))
 
-	ca := w.certify(w.CA, certs.Template{CommonName: "示例下级CA", IsCA: true, CRLAddresses: mixed})
+	ca := w.issueCertificate(w.CA, certs.Template{CommonName: "示例下级CA", IsCA: true, CRLAddresses: mixed})
 	var chain []byte
-	for _, party := range []*pkitest.Party{signer(ca, mixed), ca} {
+	for _, party := range []*pkitest.Party{newSigner(ca, mixed), ca} {
 		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: party.Certificate.Raw})...)
 	}
 
-	i := province.AnchorSpec{
+	spec := province.AnchorSpec{
 		ID:          "x",
 		Name:        "示例局",
 		Authority:   code,
 		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
 	}
-	results := must(w.p.TrustList.ImportAnchor(chain, i, now()))
-	check("ImportAnchor", results[0].Anchor.CRLs, fmt.Sprint(results[0].Notes))
-	check("ImportAnchor, for the CA,", results[1].Anchor.CRLs, fmt.Sprint(results[1].Notes))
+	results := must(w.p.TrustList.ImportAnchor(chain, spec, now()))
+	assertListsOnlyUsable("ImportAnchor", results[0].Anchor.CRLs, fmt.Sprint(results[0].Notes))
+	assertListsOnlyUsable("ImportAnchor, for the CA,", results[1].Anchor.CRLs, fmt.Sprint(results[1].Notes))
 
 	var many []string
 	for n := range list.MaxCRLs + 1 {
 		many = append(many, fmt.Sprintf("http://crl%d.example/ca.crl", n))
 	}
 
-	cut := must(w.p.TrustList.RenewAnchor("x", signer(w.CA, many).Certificate.Raw, false, now()))[0]
-	if len(cut.Anchor.CRLs) != list.MaxCRLs || !strings.Contains(fmt.Sprint(cut.Notes), many[list.MaxCRLs]) {
-		t.Errorf("RenewAnchor lists %q and says %s, want a warning about the last address", cut.Anchor.CRLs, cut.Notes)
+	truncated := must(w.p.TrustList.RenewAnchor("x", newSigner(w.CA, many).Certificate.Raw, false, now()))[0]
+	if len(truncated.Anchor.CRLs) != list.MaxCRLs {
+		t.Errorf("RenewAnchor(): len(truncated.Anchor.CRLs) = %v, want %v", len(truncated.Anchor.CRLs), list.MaxCRLs)
+	}
+
+	if !strings.Contains(fmt.Sprint(truncated.Notes), many[list.MaxCRLs]) {
+		t.Errorf("RenewAnchor(): Notes = %s, want a warning about the last address", truncated.Notes)
 	}
 }
 
@@ -112,9 +124,9 @@ func TestDiscoverRequiresWhatIsMissingFromACertificate(t *testing.T) {
 	w := newWorld(t)
 	code := w.CreditCode("11", 7)
 	for _, c := range []struct {
-		template   certs.Template
-		name, says string
-		imports    bool
+		template         certs.Template
+		name, wantRemark string
+		wantImported     bool
 	}{
 		{
 			certs.Template{CommonName: "CN", Organization: code + "示例专利局"},
@@ -125,20 +137,27 @@ func TestDiscoverRequiresWhatIsMissingFromACertificate(t *testing.T) {
 		{certs.Template{CommonName: "110000ZJ000001", OrganizationCode: code}, "", "`name` is empty", false},
 		{certs.Template{CommonName: "示例中心"}, "示例中心", "`authority` is empty", false},
 	} {
-		x := w.certify(w.CA, c.template)
-		w.put(
+		party := w.issueCertificate(w.CA, c.template)
+		w.writeSample(
 			"sample.pdf",
 			pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
-				Value: ofdtest.Value{Signer: x.Identity, Time: now()},
+				Value: ofdtest.Value{Signer: party.Identity, Time: now()},
 			}).Data,
 		)
 		_, rows := w.discover()
-		r := w.rowOf(rows, x, "")
+		r := w.findRow(rows, party)
 		r.HasConsent = true
-		_, _, err := w.load(rows)
-		if r.Name != c.name || !strings.Contains(remarks(r), c.says) || (err == nil) != c.imports {
-			t.Errorf("row of %s: name %q, remarks %q, import %v, want %q, %q and success %v",
-				x.Name, r.Name, remarks(r), err, c.name, c.says, c.imports)
+		_, _, err := w.importViaSheet(rows)
+		if r.Name != c.name {
+			t.Errorf("row of %s: Name = %v, want %v", party.Name, r.Name, c.name)
+		}
+
+		if !strings.Contains(remarks(r), c.wantRemark) {
+			t.Errorf("row of %s: remarks(r) = %q, want it to contain %q", party.Name, remarks(r), c.wantRemark)
+		}
+
+		if (err == nil) != c.wantImported {
+			t.Errorf("row of %s: import = %v, want success: %t", party.Name, err, c.wantImported)
 		}
 	}
 }

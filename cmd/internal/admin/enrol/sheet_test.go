@@ -48,7 +48,7 @@ func sampleRow(t ofdtest.T) *Row {
 	}
 }
 
-func cellsOf(t *testing.T, file []byte) [][]string {
+func parseCSV(t *testing.T, file []byte) [][]string {
 	t.Helper()
 	records, err := csv.NewReader(bytes.NewReader(bytes.TrimPrefix(file, []byte(byteOrderMark)))).ReadAll()
 	if err != nil {
@@ -58,7 +58,7 @@ func cellsOf(t *testing.T, file []byte) [][]string {
 	return records
 }
 
-func save(records [][]string, comma rune) []byte {
+func saveAsCSV(records [][]string, comma rune) []byte {
 	var file bytes.Buffer
 	w := csv.NewWriter(&file)
 	w.Comma = comma
@@ -75,8 +75,8 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 		t.Errorf("EncodeSheet = %.300q, want a byte order mark, Chinese names and a protected code", written)
 	}
 
-	cells := cellsOf(t, written)
-	encoded := func(file []byte, err error) []byte {
+	cells := parseCSV(t, written)
+	mustEncode := func(file []byte, err error) []byte {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,27 +91,36 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 	}
 	slices.Reverse(reordered[0])
 	slices.Reverse(reordered[1])
-	dated := func(text string) []byte {
+	withDate := func(text string) []byte {
 		return bytes.Replace(written, []byte("2025-01-01 08:00:00"), []byte(text), 1)
 	}
 
 	for name, file := range map[string][]byte{
 		"as written":             written,
 		"in English":             EncodeSheet([]*Row{want}, i18n.EN),
-		"semicolons":             save(cells, ';'),
-		"reordered and extended": save(reordered, ','),
-		"GB 18030":               encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(save(cells, ','))),
-		"GB 18030 with a mark":   encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(written)),
-		"Unicode text": encoded(
-			unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(save(cells, '\t')),
+		"semicolons":             saveAsCSV(cells, ';'),
+		"reordered and extended": saveAsCSV(reordered, ','),
+		"GB 18030":               mustEncode(simplifiedchinese.GB18030.NewEncoder().Bytes(saveAsCSV(cells, ','))),
+		"GB 18030 with a mark":   mustEncode(simplifiedchinese.GB18030.NewEncoder().Bytes(written)),
+		"Unicode text": mustEncode(
+			unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(saveAsCSV(cells, '\t')),
 		),
-		"a short date":   dated("2025/1/1 8:00"),
-		"a Chinese date": dated("2025年1月1日 8:00"),
-		"RFC 3339":       dated("2025-01-01T00:00:00Z"),
+		"a short date":   withDate("2025/1/1 8:00"),
+		"a Chinese date": withDate("2025年1月1日 8:00"),
+		"RFC 3339":       withDate("2025-01-01T00:00:00Z"),
 	} {
 		rows, declined, err := ReadSheet(file)
-		if err != nil || len(rows) != 1 || declined != 0 || rows[0].Err != nil {
-			t.Errorf("ReadSheet(%s) = %v, %d declined, %v, want the one row", name, rows, declined, err)
+		if err != nil || len(rows) != 1 {
+			t.Errorf("ReadSheet(%s) = %v, %v, want one row", name, rows, err)
+			continue
+		}
+
+		if declined != 0 {
+			t.Errorf("ReadSheet(%s): %d rows declined, want 0", name, declined)
+		}
+
+		if rows[0].Err != nil {
+			t.Errorf("ReadSheet(%s): row error: %v", name, rows[0].Err)
 			continue
 		}
 
@@ -127,9 +136,9 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 }
 
 func TestCorruptCellsAreReportedByRow(t *testing.T) {
-	cells := cellsOf(t, EncodeSheet([]*Row{sampleRow(t)}, i18n.EN))
+	cells := parseCSV(t, EncodeSheet([]*Row{sampleRow(t)}, i18n.EN))
 	cells[1][slices.Index(cells[0], "remarks")] = "two\nlines"
-	for _, c := range []struct{ column, cell, says string }{
+	for _, c := range []struct{ column, cell, wantErr string }{
 		{"authority", "1.131E+17", "rounded"},
 		{"authority", "113100000000000000", "rounded"},
 		{"types", "1.131E+20", "rounded"},
@@ -145,20 +154,33 @@ func TestCorruptCellsAreReportedByRow(t *testing.T) {
 	} {
 		bad := slices.Clone(cells[1])
 		bad[slices.Index(cells[0], c.column)] = c.cell
-		rows, _, err := ReadSheet(save([][]string{cells[0], cells[1], bad}, ','))
-		if err != nil ||
-			len(rows) != 2 ||
-			rows[0].Err != nil ||
-			rows[1].Number != 3 ||
-			rows[1].Name == "" ||
-			rows[1].Err == nil ||
-			!strings.Contains(rows[1].Err.Error(), c.says) {
-			t.Errorf("ReadSheet(%s = %.20s) = %+v, %v, want a fault with %q in row 3",
-				c.column, c.cell, rows, err, c.says)
+		rows, _, err := ReadSheet(saveAsCSV([][]string{cells[0], cells[1], bad}, ','))
+		if err != nil {
+			t.Fatalf("ReadSheet(%s = %.20s): %v", c.column, c.cell, err)
+		}
+
+		if len(rows) != 2 {
+			t.Fatalf("ReadSheet(%s = %.20s): len(rows) = %v, want 2", c.column, c.cell, len(rows))
+		}
+
+		if rows[0].Err != nil {
+			t.Errorf("ReadSheet(%s = %.20s): rows[0].Err = %v, want nil", c.column, c.cell, rows[0].Err)
+		}
+
+		if rows[1].Number != 3 {
+			t.Errorf("ReadSheet(%s = %.20s): rows[1].Number = %v, want 3", c.column, c.cell, rows[1].Number)
+		}
+
+		if rows[1].Name == "" {
+			t.Errorf("ReadSheet(%s = %.20s): rows[1].Name is empty", c.column, c.cell)
+		}
+
+		if rows[1].Err == nil || !strings.Contains(rows[1].Err.Error(), c.wantErr) {
+			t.Errorf("ReadSheet(%s = %.20s): rows[1].Err = %v, want %q", c.column, c.cell, rows[1].Err, c.wantErr)
 		}
 	}
 
-	for file, says := range map[string]string{
+	for file, wantErr := range map[string]string{
 		"PK\x03\x04…":      "Save As",
 		"\xd0\xcf\x11\xe0": "Save As",
 		"\x81":             "GB 18030",
@@ -166,8 +188,8 @@ func TestCorruptCellsAreReportedByRow(t *testing.T) {
 		"consent,name\n":   "once: authority",
 		strings.Join(cells[0], ",") + ",同意\n": "once: consent",
 	} {
-		if _, _, err := ReadSheet([]byte(file)); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("ReadSheet(%.20q) = %v, want an error with %q", file, err, says)
+		if _, _, err := ReadSheet([]byte(file)); err == nil || !strings.Contains(err.Error(), wantErr) {
+			t.Errorf("ReadSheet(%.20q) = %v, want an error with %q", file, err, wantErr)
 		}
 	}
 }
@@ -176,7 +198,7 @@ func TestNamesAreNotFormulas(t *testing.T) {
 	r := sampleRow(t)
 	for _, r.Name = range []string{"=cmd|'/c calc'!A1", "+1", "-1", "@SUM(1)", "'a", "1131E12"} {
 		file := EncodeSheet([]*Row{r}, i18n.EN)
-		cells := cellsOf(t, file)
+		cells := parseCSV(t, file)
 		rows, _, _ := ReadSheet(file)
 		if cell := cells[1][slices.Index(cells[0], "name")]; cell != textPrefix+r.Name || rows[0].Name != r.Name {
 			t.Errorf("the name %q is written as %q and read as %q, want a mark only in the file",

@@ -38,7 +38,7 @@ var bureauCode = trusttest.AuthorityCode("310000", 1)
 
 func newRenewalWorld(t *testing.T, certifiedCode string) *renewalWorld {
 	w := &renewalWorld{root: ofdtest.NewRootCA(t, "Root"), certifiedCode: certifiedCode}
-	w.world = &world{t: t, samples: t.TempDir(), p: admitted(t, w.root.Certificate)}
+	w.world = &world{t: t, samples: t.TempDir(), p: newAdmittedProvince(t, w.root.Certificate)}
 	w.ca = w.listNewCA()
 	template := certs.Template{CommonName: "制章系统", NotBefore: daysFromNow(-300), NotAfter: daysFromNow(30)}
 	w.maker = w.ca.Issue(t, template)
@@ -102,7 +102,7 @@ func (w *renewalWorld) recertify(old ofdtest.Identity, template certs.Template) 
 }
 
 func (w *renewalWorld) putCertificate(signer ofdtest.Identity) {
-	w.put(signer.Certificate.SerialText+".cer", signer.Certificate.Raw)
+	w.writeSample(signer.Certificate.SerialText+".cer", signer.Certificate.Raw)
 }
 
 func (w *renewalWorld) putSignedFile(signers ...ofdtest.Identity) {
@@ -111,7 +111,7 @@ func (w *renewalWorld) putSignedFile(signers ...ofdtest.Identity) {
 		file = pdftest.Seal(w.t, file, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Time: now()}})
 	}
 
-	w.put(signers[0].Certificate.SerialText+".pdf", file.Data)
+	w.writeSample(signers[0].Certificate.SerialText+".pdf", file.Data)
 }
 
 func (w *renewalWorld) changeTerms(id string, change province.AnchorTermsChange) {
@@ -132,7 +132,7 @@ func (w *renewalWorld) reportCertificate(signer ofdtest.Identity, status statusl
 // importRows imports the rows that have consent, and returns the new anchors.
 func (w *renewalWorld) importRows(rows []*enrol.Row) (anchors []list.Anchor) {
 	w.t.Helper()
-	_, plan, err := w.load(rows)
+	_, plan, err := w.importViaSheet(rows)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -211,7 +211,7 @@ func TestListedCertificateLeftInFolderCreatesNoToken(t *testing.T) {
 	w.putSignedFile(w.bureau)
 	listNewTokens := func() []string {
 		_, rows := w.discover()
-		_, plan, err := w.load(rows)
+		_, plan, err := w.importViaSheet(rows)
 		return must(w.p.AuthoritiesWithoutToken(must(plan, err)))
 	}
 
@@ -359,16 +359,16 @@ func TestStrangersCertificatesAreNotEnrolled(t *testing.T) {
 func TestSecondSealDoesNotReviveWithdrawnAuthority(t *testing.T) {
 	w := newWorld(t)
 	_, rows := w.discover()
-	if _, _, err := w.load(rows); err != nil {
+	if _, _, err := w.importViaSheet(rows); err != nil {
 		t.Fatal(err)
 	}
 
 	code := w.Authorities[0].Code
 	must(w.p.TrustList.ChangeAuthorityStatus(code, province.AnchorStatusChange{Status: list.Withdrawn}, now()))
 	second := w.Issue(pkitest.Profile{Name: "审批专用章", Code: code})
-	w.seal("second", pkitest.Licence{Signer: second})
+	w.writeLicence("second", pkitest.Licence{Signer: second})
 	_, rows = w.discover()
-	assertEqual(t, "consent", w.rowOf(rows, second, "").HasConsent, false)
+	assertEqual(t, "consent", w.findRow(rows, second).HasConsent, false)
 }
 
 func TestNewAnchorKeepsStatusTermsOfItsAuthority(t *testing.T) {
@@ -428,12 +428,12 @@ func TestImportChecksRenewalsAgain(t *testing.T) {
 	row := rows[slices.IndexFunc(rows, func(r *enrol.Row) bool { return r.Renews == "bureau" })]
 
 	row.Formats = []string{"PDF"}
-	_, _, err := w.load(rows)
+	_, _, err := w.importViaSheet(rows)
 	assertContains(t, fmt.Sprint(err), "the terms in the row differ")
 
 	row.Formats = nil
 	w.changeStatus("bureau", list.Withdrawn)
-	_, _, err = w.load(rows)
+	_, _, err = w.importViaSheet(rows)
 	assertContains(t, fmt.Sprint(err), "the anchor is withdrawn")
 }
 

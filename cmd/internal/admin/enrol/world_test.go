@@ -34,8 +34,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// admitted returns a province in a federation under root.
-func admitted(t *testing.T, root *certs.Certificate) *province.Province {
+// newAdmittedProvince returns a province in a federation under root.
+func newAdmittedProvince(t *testing.T, root *certs.Certificate) *province.Province {
 	dir := t.TempDir()
 	c := must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{
 		OperatorName: "协调方",
@@ -81,35 +81,37 @@ func newWorld(t *testing.T) *world {
 			pkitest.Options{AuthorityCount: 2, CRLPartitionCount: 2, LDAPAddress: "ldap://ca.example"},
 		),
 	}
-	w.p = admitted(t, w.Root.Certificate)
+	w.p = newAdmittedProvince(t, w.Root.Certificate)
 	w.WriteLicences(w.samples, 1)
-	w.put("ca.cer", w.CA.Certificate.Raw)
+	w.writeSample("ca.cer", w.CA.Certificate.Raw)
 	return w
 }
 
-func (w *world) put(name string, file []byte) {
+func (w *world) writeSample(name string, file []byte) {
 	if err := os.WriteFile(filepath.Join(w.samples, name), file, 0o600); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *world) seal(name string, l pkitest.Licence) { w.put(name+".ofd", w.Seal(l).Zip(w.t)) }
+func (w *world) writeLicence(name string, l pkitest.Licence) {
+	w.writeSample(name+".ofd", w.Seal(l).Zip(w.t))
+}
 
 func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
 	s := must(enrol.SurveyFiles(w.t.Context(), []string{w.samples}, ignoreProgress))
 	return s, must(s.ProposeRows(w.p, w.readReports, now()))
 }
 
-// load passes rows through a spreadsheet and imports it. It returns the rows that were read, and
-// the error of saving.
-func (w *world) load(rows []*enrol.Row) ([]*enrol.Row, *province.ImportPlan, error) {
+// importViaSheet passes rows through a spreadsheet and imports it. It returns the rows that were
+// read, and the error of saving.
+func (w *world) importViaSheet(rows []*enrol.Row) ([]*enrol.Row, *province.ImportPlan, error) {
 	read, _, err := enrol.ReadSheet(enrol.EncodeSheet(rows, i18n.ZH))
 	plan := must(enrol.PlanImport(w.p.TrustList, must(read, err), now()))
 	return read, plan, plan.Save(now())
 }
 
-// rowOf returns the row of a party whose authority is code, or any if code is "".
-func (w *world) rowOf(rows []*enrol.Row, x *pkitest.Party, code string) *enrol.Row {
+// findRowOfAuthority returns the row of a party whose authority is code, or any if code is "".
+func (w *world) findRowOfAuthority(rows []*enrol.Row, x *pkitest.Party, code string) *enrol.Row {
 	w.t.Helper()
 	for _, r := range rows {
 		if r.Certificate.Digest() == x.Certificate.Digest() && (code == "" || r.Authority == code) {
@@ -119,6 +121,11 @@ func (w *world) rowOf(rows []*enrol.Row, x *pkitest.Party, code string) *enrol.R
 
 	w.t.Fatalf("no row for %s %s", x.Name, code)
 	return nil
+}
+
+func (w *world) findRow(rows []*enrol.Row, x *pkitest.Party) *enrol.Row {
+	w.t.Helper()
+	return w.findRowOfAuthority(rows, x, "")
 }
 
 func remarks(r *enrol.Row) string {

@@ -10,8 +10,8 @@ import (
 
 func TestAnEarlyGrantGetsACertificateInForce(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
-	request, _ := w.issuer("police")
+	w.joinFederation()
+	request, _ := w.newIssuerRequest("police")
 	since := now.Add(-8 * 365 * 24 * time.Hour)
 	a, err := w.province.TrustList.AddAnchor(
 		request,
@@ -24,7 +24,12 @@ func TestAnEarlyGrantGetsACertificateInForce(t *testing.T) {
 	}
 
 	c, err := certs.Parse(a.Certificate)
-	if err != nil || !c.InForce(since) || !c.InForce(now.Add(4*365*24*time.Hour)) {
-		t.Errorf("certificate = %+v, %v, want one from the grant until years from now", c, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if !c.InForce(since) || !c.InForce(now.Add(4*365*24*time.Hour)) {
+		t.Errorf("the certificate is valid from %s to %s, want from the grant until years from now",
+			c.NotBefore, c.NotAfter)
 	}
 }

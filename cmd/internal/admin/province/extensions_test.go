@@ -15,7 +15,7 @@ import (
 // A later release published a list with extensions. The list that this one builds after it keeps them.
 func TestExtensionsAreKept(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
+	w.joinFederation()
 	l := trusttest.Must(w.province.TrustList.NextList(now, signing.DefaultLifetimeDays)).List
 	l.Extensions = trust.Extensions{"x": {1}}
 	raw := trusttest.Must(l.Sign(trusttest.Must(keyfile.LoadSM2(w.province.ListKeyFile(0), protector))))

@@ -31,14 +31,11 @@ import (
 
 // TestCertificatesByGmSSLsRules checks every SM2 certificate that a founding leaves behind.
 func TestCertificatesByGmSSLsRules(t *testing.T) {
-	w := newWorld(
-		t,
-		province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))},
-		licence,
-	)
-	w.join()
+	nodes := trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))
+	w := newWorld(t, province.Options{NodeAddresses: nodes}, licence)
+	w.joinFederation()
 	trusttest.Must(0, w.province.SetTLCP(province.ConnectionKinds(), []string{"front.example"}, protector, now.Std()))
-	w.install()
+	w.installBundles()
 	trusttest.Must(login.CreateCertificate(filepath.Join(w.dir, "wang.pem"), "王芳", 365, protector))
 	const longName = "上海市浦东新区城市管理行政执法局陆家嘴金融贸易区执法大队"
 	trusttest.Must(coordinator.Create(filepath.Join(w.dir, "long"), protector, coordinator.Options{
@@ -52,7 +49,8 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 	)
 
 	files := map[string][]*certs.Certificate{}
-	for _, a := range list.Evaluate(w.sign(1, now), w.province.NationalEntry(), w.province.NationalList.Roots).Anchors {
+	trustList := w.publishTrustList(now)
+	for _, a := range list.Evaluate(trustList, w.province.NationalEntry(), w.province.NationalList.Roots).Anchors {
 		files["anchor "+a.ID] = a.Path
 	}
 
@@ -89,7 +87,7 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 		size := 0
 		for i, c := range all {
 			size += len(c.Raw)
-			if err := gmsslRules(c.Raw, i == 1 && !c.IsCA); err != nil {
+			if err := checkGmSSLRules(c.Raw, i == 1 && !c.IsCA); err != nil {
 				t.Errorf("certificate %d of %s: %v", i+1, name, err)
 			}
 
@@ -116,18 +114,18 @@ func TestGmSSLsRulesRefuse(t *testing.T) {
 		NotAfter:              now.Std().AddDate(0, 0, 3654),
 		BasicConstraintsValid: true,
 	}
-	err := gmsslRules(trusttest.Must(x509.CreateCertificate(rand.Reader, c, c, public, key)), false)
+	err := checkGmSSLRules(trusttest.Must(x509.CreateCertificate(rand.Reader, c, c, public, key)), false)
 	for _, want := range []string{"SM2", "empty sequence", "3,653 days", "66 bytes", "key usage"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("gmsslRules() = %v, want an error with %q", err, want)
+			t.Errorf("checkGmSSLRules() = %v, want an error with %q", err, want)
 		}
 	}
 }
 
-// gmsslRules stands in for GmSSL, which Debian does not have. It applies the rules of
+// checkGmSSLRules stands in for GmSSL, which Debian does not have. It applies the rules of
 // x509_cert_check in GmSSL 3.1 with encoding/asn1 alone. encrypts says that the certificate is the
 // second of a pair.
-func gmsslRules(der []byte, encrypts bool) error {
+func checkGmSSLRules(der []byte, encrypts bool) error {
 	var c struct {
 		TBS struct {
 			Version    int `asn1:"explicit,tag:0"`
@@ -144,23 +142,23 @@ func gmsslRules(der []byte, encrypts bool) error {
 		return err
 	}
 
-	var broken []error
-	rule := func(holds bool, format string, args ...any) {
+	var violations []error
+	require := func(holds bool, format string, args ...any) {
 		if !holds {
-			broken = append(broken, fmt.Errorf(format, args...))
+			violations = append(violations, fmt.Errorf(format, args...))
 		}
 	}
 
 	tbs := c.TBS
-	rule(tbs.Version == 2 && tbs.Algorithm.Algorithm.String() == "1.2.156.10197.1.501",
+	require(tbs.Version == 2 && tbs.Algorithm.Algorithm.String() == "1.2.156.10197.1.501",
 		"not version 3 with SM2 and SM3")
-	rule(tbs.Validity.Until.Sub(tbs.Validity.From) <= 3653*24*time.Hour, "valid for more than 3,653 days")
-	rule(len(tbs.Issuer) > 0 && len(tbs.Subject) > 0, "a name is empty")
+	require(tbs.Validity.Until.Sub(tbs.Validity.From) <= 3653*24*time.Hour, "valid for more than 3,653 days")
+	require(len(tbs.Issuer) > 0 && len(tbs.Subject) > 0, "a name is empty")
 	limits := map[string]int{"2.5.4.6": 2, "2.5.4.10": 64, "2.5.4.11": 64, "2.5.4.3": 64} // bytes of C, O, OU and CN
 	for _, a := range slices.Concat(slices.Concat(tbs.Issuer, tbs.Subject)...) {
 		text, _ := a.Value.(string)
-		rule(text != "" && utf8.ValidString(text) && len(text) <= limits[a.Type.String()], "attribute %s has %d bytes",
-			a.Type, len(text))
+		isValid := text != "" && utf8.ValidString(text) && len(text) <= limits[a.Type.String()]
+		require(isValid, "attribute %s has %d bytes", a.Type, len(text))
 	}
 
 	var constraints struct {
@@ -172,19 +170,19 @@ func gmsslRules(der []byte, encrypts bool) error {
 		switch e.Id.String() {
 		case "2.5.29.19":
 			_, err := asn1.Unmarshal(e.Value, &constraints)
-			rule(err == nil && len(e.Value) > 2, "basicConstraints is an empty sequence")
+			require(err == nil && len(e.Value) > 2, "basicConstraints is an empty sequence")
 		case "2.5.29.15":
 			_, err := asn1.Unmarshal(e.Value, &usage)
-			rule(err == nil, "keyUsage is malformed")
+			require(err == nil, "keyUsage is malformed")
 		case "2.5.29.37":
 			var purposes []asn1.ObjectIdentifier
 			_, err := asn1.Unmarshal(e.Value, &purposes)
-			rule(err == nil && !slices.ContainsFunc(purposes, func(p asn1.ObjectIdentifier) bool {
+			require(err == nil && !slices.ContainsFunc(purposes, func(p asn1.ObjectIdentifier) bool {
 				return p.String() != "1.3.6.1.5.5.7.3.1" && p.String() != "1.3.6.1.5.5.7.3.2"
 			}), "purposes %v, want only serverAuth and clientAuth", purposes)
 		case "2.5.29.17":
 		default:
-			rule(!e.Critical, "extension %s is critical", e.Id)
+			require(!e.Critical, "extension %s is critical", e.Id)
 		}
 	}
 
@@ -195,15 +193,16 @@ func gmsslRules(der []byte, encrypts bool) error {
 		certificates = 5
 		crls         = 6
 	)
-	has := func(bit int) bool { return usage.At(bit) == 1 }
+	hasUsage := func(bit int) bool { return usage.At(bit) == 1 }
 	if constraints.CA {
-		rule(has(certificates) && !has(signature) && !has(commitment), "the key usage does not fit a CA")
-		rule(constraints.PathLen == 0 || tbs.Issuer.String() == tbs.Subject.String(),
+		fitsCA := hasUsage(certificates) && !hasUsage(signature) && !hasUsage(commitment)
+		require(fitsCA, "the key usage does not fit a CA")
+		require(constraints.PathLen == 0 || tbs.Issuer.String() == tbs.Subject.String(),
 			"an intermediate CA needs the path length 0")
 	} else {
-		rule(!has(certificates) && !has(crls) && ((encrypts && has(encipherment)) || (!encrypts && has(signature))),
-			"the key usage does not fit its place")
+		fitsPlace := (encrypts && hasUsage(encipherment)) || (!encrypts && hasUsage(signature))
+		require(!hasUsage(certificates) && !hasUsage(crls) && fitsPlace, "the key usage does not fit its place")
 	}
 
-	return errors.Join(broken...)
+	return errors.Join(violations...)
 }

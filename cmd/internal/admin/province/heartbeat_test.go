@@ -12,19 +12,21 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// The start of an authority's coverage moves forward to its first heartbeat. The change is stored
+// only when the list is signed.
 func TestRaiseCoverageStarts(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
-	w.join()
-	request, _ := w.issuer("police")
+	w.joinFederation()
+	request, _ := w.newIssuerRequest("police")
 	grant := province.AnchorGrant{Types: []string{licence}, StatusCoverage: list.CoverageLog, HeartbeatInterval: 900}
 	trustList := w.province.TrustList
 	if _, err := trustList.AddAnchor(request, grant, protector, now); err != nil {
 		t.Fatal(err)
 	}
 
-	published := w.sign(1, now)
+	published := w.publishTrustList(now)
 	police := slices.IndexFunc(published.Anchors, func(a list.Anchor) bool { return a.ID == "police" })
-	raise := func(firstAt, want trust.Time) {
+	raiseAndAssertStart := func(firstAt, want trust.Time) {
 		t.Helper()
 		first := api.FirstHeartbeat{Authority: published.Anchors[police].Authority, Time: firstAt}
 		trustList.RaiseCoverageStarts([]api.FirstHeartbeat{first}, now+100)
@@ -33,7 +35,7 @@ func TestRaiseCoverageStarts(t *testing.T) {
 		}
 	}
 
-	wantStored := func(want trust.Time) {
+	assertStoredStart := func(want trust.Time) {
 		t.Helper()
 		stored := trusttest.Must(province.Load(w.province.Dir())).TrustList.Draft
 		if got := stored.Anchors[police].StatusCoverage.Since; got != want {
@@ -41,13 +43,13 @@ func TestRaiseCoverageStarts(t *testing.T) {
 		}
 	}
 
-	raise(now-1, now)
-	raise(now+101, now) // in the future
-	raise(now+50, now+50)
-	wantStored(now)
+	raiseAndAssertStart(now-1, now)
+	raiseAndAssertStart(now+101, now) // in the future
+	raiseAndAssertStart(now+50, now+50)
+	assertStoredStart(now)
 
 	next := trusttest.Must(trustList.ListToSign(now+100, signing.DefaultLifetimeDays))
 	trusttest.Must(trustList.SignWith(next, nil))
-	wantStored(now + 50)
-	raise(now+60, now+50) // the next officer must find the same list
+	assertStoredStart(now + 50)
+	raiseAndAssertStart(now+60, now+50) // the next officer must find the same list
 }

@@ -17,14 +17,14 @@ func TestImportWhileKeysChange(t *testing.T) {
 	for _, role := range []national.Role{national.RoleList, national.RoleHead} {
 		t.Run(string(role), func(t *testing.T) {
 			w := newWorld(t, province.Options{})
-			w.join()
+			w.joinFederation()
 			old := w.province.Request.HeadKeys[0].Key.ID()
 			if role == national.RoleList {
 				old = w.province.Request.ListKeys[0].Key.ID()
 			}
 
-			w.change(province.KeyChange{Role: role, AddKey: true})
-			w.change(province.KeyChange{Role: role, DropKeyPrefix: old.String()})
+			w.changeKeys(province.KeyChange{Role: role, AddKey: true})
+			w.changeKeys(province.KeyChange{Role: role, DropKeyPrefix: old.String()})
 			p, err := province.Load(w.province.Dir())
 			if err != nil {
 				t.Fatalf("Load after the key of the national list was dropped = %v, want no error", err)
@@ -32,18 +32,17 @@ func TestImportWhileKeysChange(t *testing.T) {
 
 			w.province = p
 			if _, err := p.ImportNationalList(p.NationalList.Raw); err != nil {
-				t.Errorf("Nodes with the list of before the change = %v, want no error", err)
+				t.Errorf("ImportNationalList with the list from before the change = %v, want no error", err)
 			}
 		})
 	}
 }
 
-// TestRotatePeerAfterKeysChanged: the keys that the request names sign it, however many there are
-// by now.
+// The request for a peer rotation is signed by all keys that it names, including added ones.
 func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.change(province.KeyChange{Role: national.RoleList, AddKey: true})
-	w.change(province.KeyChange{Role: national.RoleHead, AddKey: true})
+	w.changeKeys(province.KeyChange{Role: national.RoleList, AddKey: true})
+	w.changeKeys(province.KeyChange{Role: national.RoleHead, AddKey: true})
 
 	// A key that cannot be opened: nothing changes, and the next attempt goes through.
 	key := w.province.ListKeyFile(1)
@@ -64,12 +63,12 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	named := slices.ContainsFunc(w.province.Request.Peers, func(p national.Peer) bool {
+	namesNewPeer := slices.ContainsFunc(w.province.Request.Peers, func(p national.Peer) bool {
 		return p.ID == r.Node.NextPeer
 	})
-	if r.RequestDigest != w.province.RequestDigest || !named {
+	if r.RequestDigest != w.province.RequestDigest || !namesNewPeer {
 		t.Errorf("StartPeerRotation = request %s that names the new peer: %t, want %s and true",
-			r.RequestDigest, named, w.province.RequestDigest)
+			r.RequestDigest, namesNewPeer, w.province.RequestDigest)
 	}
 
 	// With an offline key, the request stays unchanged.
@@ -82,7 +81,7 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	}
 }
 
-func (w *world) change(c province.KeyChange) {
+func (w *world) changeKeys(c province.KeyChange) {
 	w.t.Helper()
 	if _, err := w.province.ChangeKeys(c, protector); err != nil {
 		w.t.Fatal(err)

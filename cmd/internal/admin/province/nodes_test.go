@@ -23,18 +23,24 @@ import (
 // All bundles have the same pin and its list, whichever national list is the newest.
 func TestOnePin(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
+	w.joinFederation()
 	first := w.province.NationalList
 	w.admit("a*")
-	w.join()
+	w.joinFederation()
 	w.addNode("")
 	for _, name := range []string{"node-1", "node-4"} {
-		cfg := w.installed(name)
+		cfg := w.installedConfig(name)
 		b := trusttest.Must(bundle.Open(w.province.BundleFile(name)))
-		if cfg.NationalPinDigest() != first.Digest || !bytes.Equal(b.Files[config.NationalFile], first.Raw) ||
-			b.NationalList != 2 {
-			t.Errorf("%s pins %s and names list %d, want the first list %s and the number 2",
-				name, cfg.NationalPinDigest().Short(), b.NationalList, first.Digest.Short())
+		if cfg.NationalPinDigest() != first.Digest {
+			t.Errorf("%s: cfg.NationalPinDigest() = %v, want %v", name, cfg.NationalPinDigest(), first.Digest)
+		}
+
+		if !bytes.Equal(b.Files[config.NationalFile], first.Raw) {
+			t.Errorf("%s: the bundle does not contain the first national list", name)
+		}
+
+		if b.NationalList != 2 {
+			t.Errorf("%s: NationalList = %v, want 2", name, b.NationalList)
 		}
 	}
 }
@@ -43,31 +49,28 @@ func TestOnePin(t *testing.T) {
 // only by RepinNationalList.
 func TestRepin(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	instead := func(types string) []byte {
+	replacePendingList := func(types string) []byte {
 		trusttest.Must(0, w.coordinator.Discard(true))
 		w.admit(types)
-		return w.signed()
+		return w.signNationalList()
 	}
 
-	trusttest.Must(w.province.ImportNationalList(w.signed()))
-	if d := trusttest.Must(
-		w.province.ImportNationalList(instead("a*")),
-	); w.installed("node-1").
-		NationalPinDigest() !=
-		d.Digest {
+	trusttest.Must(w.province.ImportNationalList(w.signNationalList()))
+	imported := trusttest.Must(w.province.ImportNationalList(replacePendingList("a*")))
+	if w.installedConfig("node-1").NationalPinDigest() != imported.Digest {
 		t.Error("the first bundles pin the dropped list")
 	}
 
-	list := instead("b*")
-	if _, err := w.province.ImportNationalList(list); codeOf(err) != trust.NotPinned {
+	list := replacePendingList("b*")
+	if _, err := w.province.ImportNationalList(list); refusalCode(err) != trust.NotPinned {
 		t.Errorf("ImportNationalList(a list in place of the pinned one) = %v, want %s", err, trust.NotPinned)
 	}
 
 	d := trusttest.Must(w.province.RepinNationalList(list))
 	trusttest.Must(0, w.coordinator.MarkPublished())
 	w.admit("c*")
-	trusttest.Must(w.province.RepinNationalList(w.signed())) // a later list changes no pin
-	if got := w.installed("node-2").NationalPinDigest(); got != d.Digest {
+	trusttest.Must(w.province.RepinNationalList(w.signNationalList())) // a later list changes no pin
+	if got := w.installedConfig("node-2").NationalPinDigest(); got != d.Digest {
 		t.Errorf("pin = %s, want %s", got.Short(), d.Digest.Short())
 	}
 }
@@ -80,63 +83,70 @@ func (w *world) addNode(host string) province.Node {
 // once the first has joined.
 func TestAddedNodeIsFoundAgain(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
-	for host, again := range map[string]bool{"127.0.0.1": false, "10.0.0.9": true} {
+	w.joinFederation()
+	for host, wantFound := range map[string]bool{"127.0.0.1": false, "10.0.0.9": true} {
 		if _, found, err := w.province.FindAddedNode(host, 0); found || err != nil {
-			t.Errorf("Added(%s) at first = %v, %v, want no node", host, found, err)
+			t.Errorf("FindAddedNode(%s) at first = %v, %v, want no node", host, found, err)
 		}
 
 		added := w.addNode(host)
 		if n, found, _ := w.province.FindAddedNode(host, 0); !found || n.ID != added.ID {
-			t.Errorf("Added(%s) before it joined = %s, %v, want %s", host, n.ID, found, added.ID)
+			t.Errorf("FindAddedNode(%s) before it joined = %s, %v, want %s", host, n.ID, found, added.ID)
 		}
 
 		trusttest.Must(0, w.province.MarkJoined(added.ID))
-		if _, found, _ := w.province.FindAddedNode(host, 0); found != again {
-			t.Errorf("Added(%s) after it joined = %v, want %v", host, found, again)
+		if _, found, _ := w.province.FindAddedNode(host, 0); found != wantFound {
+			t.Errorf("FindAddedNode(%s) after it joined = %v, want %v", host, found, wantFound)
 		}
 	}
 
 	if _, _, err := w.province.FindAddedNode("310000-1", 0); err == nil {
-		t.Error("Added(a founding node) = nil, want an error")
+		t.Error("FindAddedNode(a founding node) = nil, want an error")
 	}
 }
 
 // No later list, request or configuration names a removed node.
 func TestRemoveNode(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	configs := w.join()
+	configs := w.joinFederation()
 	p := w.province
-	gone := p.State.Nodes[1]
-	if _, err := p.RemoveNode(gone.ID, keyfile.WithPassphrase("another")); err == nil || p.State.Nodes[1].Gone {
+	removed := p.State.Nodes[1]
+	if _, err := p.RemoveNode(removed.ID, keyfile.WithPassphrase("another")); err == nil || p.State.Nodes[1].Gone {
 		t.Errorf("RemoveNode() with a wrong passphrase = %v, the node gone: %v; want an error and no change",
 			err, p.State.Nodes[1].Gone)
 	}
 
-	request, err := p.RemoveNode(gone.ID, protector)
+	request, err := p.RemoveNode(removed.ID, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	names := func(peers []national.Peer) bool {
-		return slices.ContainsFunc(peers, func(n national.Peer) bool { return n.ID == gone.Peer })
+	hasRemovedPeer := func(peers []national.Peer) bool {
+		return slices.ContainsFunc(peers, func(n national.Peer) bool { return n.ID == removed.Peer })
 	}
-	if request != p.RequestDigest || names(p.Request.Peers) || len(p.Request.Peers) != 2 {
-		t.Errorf("the new request %s names %v, want %s and the two that are left",
-			request.Short(), p.Request.Peers, p.RequestDigest.Short())
+	if request != p.RequestDigest {
+		t.Errorf("RemoveNode() = request %s, want %s", request.Short(), p.RequestDigest.Short())
 	}
 
-	if l := w.sign(1, now); names(l.Peers) || len(l.Peers) != 2 {
+	if hasRemovedPeer(p.Request.Peers) || len(p.Request.Peers) != 2 {
+		t.Errorf("the new request names %v, want the two remaining nodes", p.Request.Peers)
+	}
+
+	if l := w.publishTrustList(now); hasRemovedPeer(l.Peers) || len(l.Peers) != 2 {
 		t.Errorf("the next trust list names %v, want the two that are left", l.Peers)
 	}
 
-	if _, err := p.StartPeerRotation(gone.ID, protector); err == nil {
+	if _, err := p.StartPeerRotation(removed.ID, protector); err == nil {
 		t.Error("StartPeerRotation() of the node that is gone = nil, want an error")
 	}
 
-	written := w.install()
-	if !slices.Equal(written, []string{configs[0], configs[2]}) || keydir.Exists(p.BundleFile("node-2")) {
-		t.Errorf("Pack() wrote %q, want no bundle for the node that is gone", written)
+	written := w.installBundles()
+	if !slices.Equal(written, []string{configs[0], configs[2]}) {
+		t.Errorf("WriteBundles() wrote %q, want the bundles of nodes 1 and 3", written)
+	}
+
+	if keydir.Exists(p.BundleFile("node-2")) {
+		t.Error("the bundle of the removed node still exists")
 	}
 
 	cfg, err := config.Load(configs[2])
@@ -144,16 +154,16 @@ func TestRemoveNode(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if slices.ContainsFunc(cfg.Cluster.Members, func(m config.Member) bool { return m.ID == gone.ID }) {
+	if slices.ContainsFunc(cfg.Cluster.Members, func(m config.Member) bool { return m.ID == removed.ID }) {
 		t.Errorf("members of %s = %v, want none that is gone", cfg.Node, cfg.Cluster.Members)
 	}
 
 	// Its addresses are free, its id is not.
-	if _, err := p.AddNode(gone.Addresses, protector); err != nil {
+	if _, err := p.AddNode(removed.Addresses, protector); err != nil {
 		t.Errorf("AddNode() at the addresses of the node that is gone = %v, want nil", err)
 	}
 
-	if added := p.State.Nodes[3]; added.ID == gone.ID {
+	if added := p.State.Nodes[3]; added.ID == removed.ID {
 		t.Errorf("the node that was added has the id %s of the one that is gone", added.ID)
 	}
 
@@ -174,11 +184,11 @@ func TestRemoveNode(t *testing.T) {
 // After every join, removal and move, all current configurations have the same members.
 func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	files := w.join()
+	files := w.joinFederation()
 	p := w.province
-	same := func(when string, want ...string) {
+	assertMembers := func(when string, want ...string) {
 		t.Helper()
-		w.install()
+		w.installBundles()
 		for _, file := range files {
 			cfg, err := config.Load(file)
 			if err != nil {
@@ -200,43 +210,50 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	two := "310000-2 127.0.0.1:7102"
 	three := "310000-3 127.0.0.1:7103"
 	four := "310000-4 127.0.0.1:7104"
-	same("at first", one, two, three)
+	assertMembers("at first", one, two, three)
 	w.addNode("")
 	files = append(files, w.configFile("node-4"))
-	same("after one was added", one, two, three, four)
+	assertMembers("after one was added", one, two, three, four)
 	if _, err := p.RemoveNode("310000-2", protector); err != nil {
 		t.Fatal(err)
 	}
 
 	files = slices.Delete(files, 1, 2)
-	same("after one was removed", one, three, four)
+	assertMembers("after one was removed", one, three, four)
 	_, _, err := p.MoveNode("310000-1", province.Addresses{Host: "10.9.0.1", Listen: "192.168.0.1"}, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	same("after one moved", "310000-1 192.168.0.1:7101", three, four)
+	assertMembers("after one moved", "310000-1 192.168.0.1:7101", three, four)
 	cfg, err := config.Load(files[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if cfg.LocalMember().Address != "192.168.0.1:7101" ||
-		cfg.Federation.Listen != "192.168.0.1:7201" ||
-		cfg.API.Listen != "192.168.0.1:8101" ||
-		!cfg.Cluster.Bootstrap {
-		t.Errorf("the node that moved listens on %s, %s and %s, want 192.168.0.1 and its ports",
-			cfg.LocalMember().Address, cfg.Federation.Listen, cfg.API.Listen)
+	if cfg.LocalMember().Address != "192.168.0.1:7101" {
+		t.Errorf("moved node: cfg.LocalMember().Address = %q, want 192.168.0.1:7101", cfg.LocalMember().Address)
 	}
 
-	own := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.FileName)))
-	if !slices.Equal(own.Nodes, p.NodeURLs()) || own.Nodes[0] != "https://10.9.0.1:8101" {
-		t.Errorf("the operator's profile names %q, want %q", own.Nodes, p.NodeURLs())
+	if cfg.Federation.Listen != "192.168.0.1:7201" {
+		t.Errorf("moved node: cfg.Federation.Listen = %q, want 192.168.0.1:7201", cfg.Federation.Listen)
 	}
 
-	err = trusttest.Must(keydir.ParseFile(cfg.API.TLS.CertificateFile, clustertls.ParseCertificates))[0].VerifyHostname(
-		"10.9.0.1")
-	if err != nil {
+	if cfg.API.Listen != "192.168.0.1:8101" {
+		t.Errorf("moved node: cfg.API.Listen = %q, want 192.168.0.1:8101", cfg.API.Listen)
+	}
+
+	if !cfg.Cluster.Bootstrap {
+		t.Error("moved node: cfg.Cluster.Bootstrap = false, want true")
+	}
+
+	operatorProfile := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.FileName)))
+	if !slices.Equal(operatorProfile.Nodes, p.NodeURLs()) || operatorProfile.Nodes[0] != "https://10.9.0.1:8101" {
+		t.Errorf("the operator's profile names %q, want %q", operatorProfile.Nodes, p.NodeURLs())
+	}
+
+	certificate := trusttest.Must(keydir.ParseFile(cfg.API.TLS.CertificateFile, clustertls.ParseCertificates))[0]
+	if err := certificate.VerifyHostname("10.9.0.1"); err != nil {
 		t.Errorf("the HTTPS certificate of the node that moved: %v", err)
 	}
 
@@ -246,7 +263,7 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 		}
 
 		if _, err := province.LayOutNodes([]string{host}, 7100, 1); err == nil {
-			t.Errorf("Layout(%s) = nil, want an error", host)
+			t.Errorf("LayOutNodes(%s) = nil, want an error", host)
 		}
 	}
 }
@@ -260,7 +277,7 @@ func TestAllowListFollowsNodes(t *testing.T) {
 		0,
 	))
 	w := newWorld(t, province.Options{NodeAddresses: nodes, AllowedRanges: []string{"10.9.0.0/16"}})
-	w.join()
+	w.joinFederation()
 	p := w.province
 	if n := w.addNode("10.44.0.5"); n.MemberAddress() != "10.44.0.5:7100" {
 		t.Errorf("the new node is at %s, want the same port as on the other machines", n.MemberAddress())
@@ -300,11 +317,9 @@ func TestListenAndAdvertisedAddresses(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(
-				t,
-				province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))},
-			)
-			w.join()
+			nodes := trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))
+			w := newWorld(t, province.Options{NodeAddresses: nodes})
+			w.joinFederation()
 			if _, _, err := w.province.MoveNode("310000-1", test.addresses, protector); err != nil {
 				t.Fatal(err)
 			}

@@ -23,13 +23,13 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func (w *world) bundle(name string) *bundle.Bundle {
+func (w *world) openBundle(name string) *bundle.Bundle {
 	return trusttest.Must(bundle.Open(w.province.BundleFile(name)))
 }
 
-func (w *world) wantFiles(name, want string) {
+func (w *world) assertBundleFiles(name, want string) {
 	w.t.Helper()
-	b := w.bundle(name)
+	b := w.openBundle(name)
 	if got := strings.Join(slices.Sorted(maps.Keys(b.Files)), " "); got != want {
 		w.t.Errorf("%s has %s, want %s", name, got, want)
 	}
@@ -43,25 +43,25 @@ func (w *world) wantFiles(name, want string) {
 
 func TestContentOfABundle(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.write(
+	w.writeFile(
 		province.SettingsFile,
 		"\ufeffnodes:\r\n  all: {log: {level: warn}}\r\n  310000-2:\r\n    log: {level: debug}\r\n  typo: {}\r\n"+
 			"stores:\r\n- {dialect: adapter, address: 'https://store.example'}\r\n",
 	)
-	trusttest.Must(w.province.ImportNationalList(w.signed()))
+	trusttest.Must(w.province.ImportNationalList(w.signNationalList()))
 	_, err := w.province.WriteBundles(protector, time.Now(), nil)
 	if err == nil || !strings.Contains(err.Error(), "store-1.token") {
-		t.Errorf("Pack() without the store's token = %v, want its file named", err)
+		t.Errorf("WriteBundles() without the store's token = %v, want its file named", err)
 	}
 
 	const token = "the-token-of-the-store"
-	w.write("store-1.token", token)
+	w.writeFile("store-1.token", token)
 	if _, err := w.province.WriteBundles(keyfile.WithPassphrase("wrong"), time.Now(), nil); err == nil {
-		t.Error("Pack() accepts a wrong passphrase")
+		t.Error("WriteBundles() accepts a wrong passphrase")
 	}
 
-	cfg := w.installed("node-1")
-	w.wantFiles(
+	cfg := w.installedConfig("node-1")
+	w.assertBundleFiles(
 		"node-1",
 		"audit-1.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem head-1.pem https-key.pem https.pem manifest.json "+
 			"national.json node.yaml operator-1.pem peer.pem secret-1.pem settings.json storage-1.pem store-1.token subject-1.pem",
@@ -71,7 +71,7 @@ func TestContentOfABundle(t *testing.T) {
 		t.Errorf("the store's token = %q, %v, want %q", got, err, token)
 	}
 
-	if second := w.installed("node-2"); cfg.Log.Level != "warn" || second.Log.Level != "debug" {
+	if second := w.installedConfig("node-2"); cfg.Log.Level != "warn" || second.Log.Level != "debug" {
 		t.Errorf("log levels = %s and %s, want that of all nodes and that of the second",
 			cfg.Log.Level, second.Log.Level)
 	}
@@ -88,9 +88,9 @@ func TestContentOfABundle(t *testing.T) {
 
 func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	w := newWorld(t, province.Options{SignedConfiguration: true})
-	w.join()
+	w.joinFederation()
 	p := w.province
-	before := w.bundle("node-1")
+	before := w.openBundle("node-1")
 	for _, kind := range []province.KeyKind{
 		province.SubjectKey,
 		province.EncryptionKey,
@@ -113,16 +113,19 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	}
 
 	trusttest.Must(0, os.Remove(filepath.Join(p.Dir(), "keys/secret-1.pem"))) // destroyed
-	cfg := w.installed("node-1")
-	after := w.bundle("node-1")
-	w.wantFiles(
+	cfg := w.installedConfig("node-1")
+	after := w.openBundle("node-1")
+	w.assertBundleFiles(
 		"node-1",
 		"audit-2.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem encryption-2.pem head-1.pem https-key.pem https.pem "+
 			"manifest.json national.json node.yaml operator-1.pem peer.pem secret-2.pem settings.json storage-1.pem storage-2.pem subject-1.pem subject-2.pem",
 	)
-	if after.Serial <= before.Serial || !bytes.Equal(after.Files["head-1.pem"], before.Files["head-1.pem"]) {
-		t.Errorf("serial %d after %d, want a higher one and the same file for an unchanged key",
-			after.Serial, before.Serial)
+	if after.Serial <= before.Serial {
+		t.Errorf("after.Serial = %v, want more than %v", after.Serial, before.Serial)
+	}
+
+	if !bytes.Equal(after.Files["head-1.pem"], before.Files["head-1.pem"]) {
+		t.Error("head-1.pem has changed, although its key was not rotated")
 	}
 
 	if !after.Keys[0].Equal(p.ConfigPublicKey()) || !after.IsSignedBy(before.Keys[0].ID()) {
@@ -130,48 +133,69 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	}
 
 	written := trusttest.Must(p.WriteBundles(protector, time.Now(), func(name string) bool { return name == "node-1" }))
-	if len(written) != 1 || written[0].Changed || written[0].HasNewPassphrase {
-		t.Fatalf("Pack(node-1) = %+v, want that bundle alone, unchanged", written)
+	if len(written) != 1 {
+		t.Fatalf("WriteBundles(node-1): len(written) = %v, want 1", len(written))
 	}
 
-	trusttest.Must(0, w.bundle("node-1").Unpack(cfg.Dir))
-	cfg = w.installed("node-1")
+	if written[0].Changed {
+		t.Fatal("WriteBundles(node-1): written[0].Changed = true, want false")
+	}
+
+	if written[0].HasNewPassphrase {
+		t.Fatal("WriteBundles(node-1): written[0].HasNewPassphrase = true, want false")
+	}
+
+	trusttest.Must(0, w.openBundle("node-1").Unpack(cfg.Dir))
+	cfg = w.installedConfig("node-1")
 	cfg.SourceFile.Pin = written[0].Pin
-	if opened, err := node.Check(cfg); !opened || err != nil || cfg.CheckSignature() != nil {
-		t.Errorf("Check() = %v, %v, and CheckSignature() = %v, want opened keys and a valid signature",
-			opened, err, cfg.CheckSignature())
+	opened, err := node.Check(cfg)
+	if err != nil {
+		t.Fatalf("node.Check(): %v", err)
+	}
+
+	if !opened {
+		t.Error("node.Check(): opened = false, want true")
+	}
+
+	if err := cfg.CheckSignature(); err != nil {
+		t.Errorf("CheckSignature() = %v, want nil", err)
 	}
 }
 
 func TestBundleOfAMirror(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
+	w.joinFederation()
 	p := w.province
-	who := access.Principal{Name: "pudong", Address: "https://10.31.5.1:8100/"}
+	principal := access.Principal{Name: "pudong", Address: "https://10.31.5.1:8100/"}
 	for _, name := range []string{"node-1", "310000-4", "all", "../x"} {
 		if _, err := p.PutMirror(access.Principal{Name: name}, protector); err == nil {
 			t.Errorf("PutMirror(%s) = nil, want an error", name)
 		}
 	}
 
-	trusttest.Must(p.PutMirror(who, protector))
-	cfg := w.installed("pudong")
-	member := w.installed("node-1")
-	w.wantFiles("pudong",
+	trusttest.Must(p.PutMirror(principal, protector))
+	cfg := w.installedConfig("pudong")
+	member := w.installedConfig("node-1")
+	w.assertBundleFiles("pudong",
 		"audit-1.pem https-key.pem https.pem manifest.json mirror.token national.json node.yaml settings.json storage-1.pem upstream-ca.pem")
-	if !slices.Equal(cfg.Mirror.Home, p.NodeURLs()) ||
-		!strings.HasPrefix(cfg.Mirror.Home[0], "https://") ||
-		cfg.API.Region != "310000" {
-		t.Errorf("the mirror has the home %q and the region %q, want the nodes by HTTPS and the province",
-			cfg.Mirror.Home, cfg.API.Region)
+	if !slices.Equal(cfg.Mirror.Home, p.NodeURLs()) {
+		t.Fatalf("cfg.Mirror.Home = %v, want %v", cfg.Mirror.Home, p.NodeURLs())
+	}
+
+	if !strings.HasPrefix(cfg.Mirror.Home[0], "https://") {
+		t.Errorf("Mirror.Home = %q, want HTTPS", cfg.Mirror.Home)
+	}
+
+	if cfg.API.Region != "310000" {
+		t.Errorf("cfg.API.Region = %q, want 310000", cfg.API.Region)
 	}
 
 	if err := mirror.CheckConfig(cfg); err != nil {
 		t.Errorf("Check() = %v", err)
 	}
 
-	own := keyfile.Protector{Passphrase: cfg.Keys.Passphrase}
-	if _, err := keyfile.LoadSM2(member.Keys.HeadFiles[0], own); err == nil {
+	mirrorProtector := keyfile.Protector{Passphrase: cfg.Keys.Passphrase}
+	if _, err := keyfile.LoadSM2(member.Keys.HeadFiles[0], mirrorProtector); err == nil {
 		t.Error("the mirror's passphrase opens a key of the nodes")
 	}
 
@@ -185,56 +209,72 @@ func TestBundleOfAMirror(t *testing.T) {
 	} {
 		leaf := trusttest.Must(keydir.ParseFile(file, clustertls.ParseCertificates))[0]
 		_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
-		if (err == nil) != want ||
-			(len(leaf.URIs) > 0) != want ||
-			slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth) != want {
-			t.Errorf("%s under the cluster's CA = %v, with the names %v; want it to pass for a member: %v",
-				file, err, leaf.URIs, want)
+		if (err == nil) != want {
+			t.Errorf("%s: Verify(cluster CA) = %v, want success: %t", file, err, want)
+		}
+
+		if (len(leaf.URIs) > 0) != want {
+			t.Errorf("%s: URIs = %v, want any: %t", file, leaf.URIs, want)
+		}
+
+		if slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth) != want {
+			t.Errorf("%s: ExtKeyUsage = %v, want clientAuth: %t", file, leaf.ExtKeyUsage, want)
 		}
 	}
 
-	token := func() string {
-		cfg := w.installed("pudong")
-		return string(
-			trusttest.Must(keyfile.LoadSecret(
-				cfg.Mirror.TokenFile,
-				keyfile.Protector{Passphrase: cfg.Keys.Passphrase},
-			)),
-		)
+	readToken := func() string {
+		cfg := w.installedConfig("pudong")
+		bundleProtector := keyfile.Protector{Passphrase: cfg.Keys.Passphrase}
+		return string(trusttest.Must(keyfile.LoadSecret(cfg.Mirror.TokenFile, bundleProtector)))
 	}
 
-	first := token()
-	who.SubjectKeys = true
-	if got := trusttest.Must(p.PutMirror(who, protector)); !got.SubjectKeys || token() != first {
-		t.Errorf("PutMirror() again = %+v, want the change and the same token", got)
+	first := readToken()
+	principal.SubjectKeys = true
+	got := trusttest.Must(p.PutMirror(principal, protector))
+	if !got.SubjectKeys {
+		t.Error("second PutMirror(): got.SubjectKeys = false, want true")
+	}
+
+	if readToken() != first {
+		t.Error("second PutMirror(): the token has changed")
 	}
 
 	trusttest.Must(0, p.RemoveMirror("pudong"))
 	err := p.RemoveMirror("pudong")
-	if err != nil || keydir.Exists(p.BundleFile("pudong")) || len(trusttest.Must(p.Mirrors())) > 0 {
-		t.Errorf("RemoveMirror() again = %v, want no error, no bundle and no entry", err)
+	if err != nil {
+		t.Fatalf("second RemoveMirror(): %v", err)
 	}
 
-	trusttest.Must(p.PutMirror(who, protector))
-	if token() == first || w.bundle("pudong").Files["storage-1.pem"] != nil {
-		t.Error("a mirror that is admitted again has the token or the storage key of the removed one")
+	if keydir.Exists(p.BundleFile("pudong")) {
+		t.Error("second RemoveMirror(): the bundle still exists")
+	}
+
+	if len(trusttest.Must(p.Mirrors())) > 0 {
+		t.Error("second RemoveMirror(): the mirror is still listed")
+	}
+
+	trusttest.Must(p.PutMirror(principal, protector))
+	if readToken() == first {
+		t.Error("the readmitted mirror has the token of the removed one")
+	}
+
+	if w.openBundle("pudong").Files["storage-1.pem"] != nil {
+		t.Error("the readmitted mirror has the storage key of the removed one")
 	}
 }
 
 func TestKubernetes(t *testing.T) {
 	hosts := []string{"10.31.0.1", "10.31.0.2", "10.31.0.3"}
-	w := newWorld(
-		t,
-		province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes(hosts, province.DefaultBasePort, 0))},
-	)
-	w.join()
+	nodes := trusttest.Must(province.LayOutNodes(hosts, province.DefaultBasePort, 0))
+	w := newWorld(t, province.Options{NodeAddresses: nodes})
+	w.joinFederation()
 	manifest := string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml")))
 	p := w.province
-	secrets := func(manifest string) (err error) {
-		w.write("hutong.yaml", manifest)
+	writeSecrets := func(manifest string) (err error) {
+		w.writeFile("hutong.yaml", manifest)
 		err = p.SetPlacement(province.Placement{Kubernetes: filepath.Join(p.Dir(), "hutong.yaml")}, nil)
 		if err == nil {
-			w.install()
+			w.installBundles()
 			_, err = p.WriteKubernetesSecrets()
 		}
 
@@ -250,18 +290,18 @@ func TestKubernetes(t *testing.T) {
 		{"mountPath: /run/hutong,", "mountPath: /run/hut,", "no volume for /run/hutong/passphrase"},
 		{"kind: StatefulSet", "kind: Deployment", "0 StatefulSets"},
 	} {
-		err := secrets(strings.Replace(manifest, c.from, c.to, 1))
+		err := writeSecrets(strings.Replace(manifest, c.from, c.to, 1))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("a manifest with %q: %v, want %q", c.to, err, c.want)
 		}
 	}
 
-	if err := secrets(manifest); err != nil {
+	if err := writeSecrets(manifest); err != nil {
 		t.Fatal(err)
 	}
 
 	w.province = trusttest.Must(province.Load(p.Dir()))
-	cfg := w.installed("node-2")
+	cfg := w.installedConfig("node-2")
 	if cfg.API.Listen != "0.0.0.0:8100" || !strings.HasPrefix(cfg.LocalMember().Address, "hutong-1.") {
 		t.Errorf("the second node is at %s and listens on %s, want its pod and port 8100",
 			cfg.LocalMember().Address, cfg.API.Listen)
@@ -318,7 +358,7 @@ func TestCertificateNamesKubernetesService(t *testing.T) {
 	}
 
 	w := newWorld(t, province.Options{})
-	w.join()
+	w.joinFederation()
 	p := w.province
 	if err := p.SetPlacement(province.Placement{Kubernetes: manifest}, nil); err != nil {
 		t.Fatal(err)

@@ -30,9 +30,9 @@ func TestNodesCanBeLoaded(t *testing.T) {
 	}
 
 	w := newWorld(t, province.Options{NodeAddresses: nodes})
-	written := w.join()
+	written := w.joinFederation()
 	if len(written) != 3 {
-		t.Fatalf("Nodes() wrote %q, want three files", written)
+		t.Fatalf("WriteBundles() wrote %q, want three files", written)
 	}
 
 	for i, path := range written {
@@ -42,10 +42,17 @@ func TestNodesCanBeLoaded(t *testing.T) {
 			continue
 		}
 
-		if c.ProvinceCode() != shanghai ||
-			c.NationalPinDigest() != w.province.NationalList.Digest ||
-			c.LocalMember().ID != w.province.State.Nodes[i].ID {
-			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
+		if c.ProvinceCode() != shanghai {
+			t.Errorf("%s: ProvinceCode() = %v, want %v", path, c.ProvinceCode(), shanghai)
+		}
+
+		if c.NationalPinDigest() != w.province.NationalList.Digest {
+			t.Errorf("%s: NationalPinDigest() = %v, want %v",
+				path, c.NationalPinDigest(), w.province.NationalList.Digest)
+		}
+
+		if c.LocalMember().ID != w.province.State.Nodes[i].ID {
+			t.Errorf("%s: LocalMember().ID = %v, want %v", path, c.LocalMember().ID, w.province.State.Nodes[i].ID)
 		}
 
 		c.Keys.Passphrase = []byte(trusttest.Must(w.province.BundlePassphrase("", protector)))
@@ -53,13 +60,24 @@ func TestNodesCanBeLoaded(t *testing.T) {
 			t.Errorf("Check(%s) = %v, %v, want opened keys", path, opened, err)
 		}
 
-		if c.API.TLS == nil ||
-			c.Keys.AuditFile == "" ||
-			len(c.Keys.StorageFiles) != 1 ||
-			len(c.Keys.EncryptionFiles) != 1 ||
-			w.province.TrustList.Draft.EncryptionKey == nil {
-			t.Errorf("%s has HTTPS %v and the keys %+v, want HTTPS and audit, storage and encryption keys",
-				path, c.API.TLS, c.Keys)
+		if c.API.TLS == nil {
+			t.Errorf("%s: API.TLS is nil", path)
+		}
+
+		if c.Keys.AuditFile == "" {
+			t.Errorf("%s: Keys.AuditFile is empty", path)
+		}
+
+		if len(c.Keys.StorageFiles) != 1 {
+			t.Errorf("%s: len(Keys.StorageFiles) = %v, want 1", path, len(c.Keys.StorageFiles))
+		}
+
+		if len(c.Keys.EncryptionFiles) != 1 {
+			t.Errorf("%s: len(Keys.EncryptionFiles) = %v, want 1", path, len(c.Keys.EncryptionFiles))
+		}
+
+		if w.province.TrustList.Draft.EncryptionKey == nil {
+			t.Errorf("%s: the draft has no encryption key", path)
 		}
 
 		if lines := strings.Count(string(c.SourceFile.Text), "\n"); lines > 12 {
@@ -69,37 +87,53 @@ func TestNodesCanBeLoaded(t *testing.T) {
 
 	c, _ := config.Load(written[1])
 	got := c.Cluster.Members[1]
-	if got.Address != "node2.sh.example:7100" ||
-		c.Federation.Listen != "0.0.0.0:7200" ||
-		w.province.State.Nodes[1].Multiaddr() != "/dns/node2.sh.example/tcp/7200" ||
-		c.API.Listen != "0.0.0.0:8100" {
-		t.Errorf("second member = %+v with API %s, want ports 7100, 7200 and 8100 on all addresses", got, c.API.Listen)
+	if got.Address != "node2.sh.example:7100" {
+		t.Errorf("second node: got.Address = %q, want node2.sh.example:7100", got.Address)
+	}
+
+	if c.Federation.Listen != "0.0.0.0:7200" {
+		t.Errorf("second node: Federation.Listen = %q, want 0.0.0.0:7200", c.Federation.Listen)
+	}
+
+	if w.province.State.Nodes[1].Multiaddr() != "/dns/node2.sh.example/tcp/7200" {
+		t.Errorf("second node: Multiaddr() = %s, want its DNS name and port 7200",
+			w.province.State.Nodes[1].Multiaddr())
+	}
+
+	if c.API.Listen != "0.0.0.0:8100" {
+		t.Errorf("second node: API.Listen = %q, want 0.0.0.0:8100", c.API.Listen)
 	}
 
 	got = c.Cluster.Members[2]
-	if got.Address != "[2001:db8::3]:7100" || w.province.State.Nodes[2].Multiaddr() != "/ip6/2001:db8::3/tcp/7200" {
-		t.Errorf("third member = %+v, want an IPv6 address in brackets", got)
+	if got.Address != "[2001:db8::3]:7100" {
+		t.Errorf("third node: got.Address = %q, want [2001:db8::3]:7100", got.Address)
 	}
 
-	if written := w.install(); len(written) > 0 {
-		t.Errorf("Pack() without a change wrote %q", written)
+	if w.province.State.Nodes[2].Multiaddr() != "/ip6/2001:db8::3/tcp/7200" {
+		t.Errorf("third node: Multiaddr() = %s, want its IPv6 address and port 7200",
+			w.province.State.Nodes[2].Multiaddr())
+	}
+
+	if written := w.installBundles(); len(written) > 0 {
+		t.Errorf("WriteBundles() without a change wrote %q", written)
 	}
 
 	w.admit("a*")
-	w.join()
+	w.joinFederation()
 	if w.province.NationalList.Sequence != 2 {
 		t.Errorf("national list %d, want the newer one", w.province.NationalList.Sequence)
 	}
 }
 
+// ImportNationalList refuses a list that is unsigned, or does not have the province's keys and CA.
 func TestNodesRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
+	w.joinFederation()
 	other := newWorld(t, province.Options{})
-	other.join()
-	withCA := func(der []byte) []byte {
+	other.joinFederation()
+	listWithCA := func(der []byte) []byte {
 		w.coordinator.Draft.Provinces[0].CACertificate = der
-		raw := w.signed()
+		raw := w.signNationalList()
 		if err := w.coordinator.Discard(true); err != nil {
 			t.Fatal(err)
 		}
@@ -119,8 +153,8 @@ func TestNodesRefuses(t *testing.T) {
 	}{
 		{"a list without signatures", unsigned, string(trust.ThresholdMissed)},
 		{"another country's list", other.province.NationalList.Raw, "do not match those in"},
-		{"another province's certificate", withCA(other.province.NationalEntry().CACertificate), "is for key"},
-		{"no certificate", withCA([]byte("x")), "reading the CA certificate"},
+		{"another province's certificate", listWithCA(other.province.NationalEntry().CACertificate), "is for key"},
+		{"no certificate", listWithCA([]byte("x")), "reading the CA certificate"},
 	} {
 		p, err := province.Load(w.province.Dir())
 		if err != nil {
@@ -128,15 +162,17 @@ func TestNodesRefuses(t *testing.T) {
 		}
 
 		if _, err := p.ImportNationalList(test.national); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("Nodes(%s) = %v, want an error with %q", test.name, err, test.want)
+			t.Errorf("ImportNationalList(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
 	}
 }
 
+// An added anchor is accepted with its grant and keys once two of three officers have signed the
+// list.
 func TestAnAnchorThatCounts(t *testing.T) {
 	w := newWorld(t, province.Options{ListKeyCount: 3, ListThreshold: 2}, licence)
-	w.join()
-	raw, a := w.issuer("310000-police-1")
+	w.joinFederation()
+	raw, a := w.newIssuerRequest("310000-police-1")
 	_, err := w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err != nil {
 		t.Fatal(err)
@@ -155,19 +191,27 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	}
 
 	if s, err := w.province.TrustList.Sign(w.province.ListKeyFile(2), protector, now, 7); err != nil || s.Complete {
-		t.Fatalf("ListSign(key 3) = %+v, %v, want 1 of 2", s, err)
+		t.Fatalf("Sign(key 3) = %+v, %v, want 1 of 2", s, err)
 	}
 
 	s, err := w.province.TrustList.Sign(w.province.ListKeyFile(2), protector, now, 7)
-	if err != nil || s.Signatures != 1 || !s.Again {
-		t.Errorf("ListSign(key 3) again = %+v, %v, want still 1 of 2", s, err)
+	if err != nil {
+		t.Fatalf("Sign(key 3) again: %v", err)
 	}
 
-	if _, err := w.province.TrustList.ListToPublish(); codeOf(err) != trust.ThresholdMissed {
+	if s.Signatures != 1 {
+		t.Errorf("Sign(key 3) again: Signatures = %v, want 1", s.Signatures)
+	}
+
+	if !s.Again {
+		t.Error("Sign(key 3) again: Again = false, want true")
+	}
+
+	if _, err := w.province.TrustList.ListToPublish(); refusalCode(err) != trust.ThresholdMissed {
 		t.Errorf("ListToPublish with 1 of 2 = %v, want %s", err, trust.ThresholdMissed)
 	}
 
-	d := w.sign(1, now)
+	d := w.publishTrustList(now)
 	if err := d.CheckSigned(w.province.NationalEntry()); err != nil {
 		t.Errorf("CheckSigned() = %v", err)
 	}
@@ -182,31 +226,53 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	}
 
 	issuer := e.Anchors[1]
-	if len(issuer.Path) != 3 ||
-		!issuer.IssuesType(licence) ||
-		!issuer.AllowsFormat("HT1") ||
-		issuer.Certificate.OrganizationCode() != police {
-		t.Errorf("anchor = %+v, want a path over the CA to the root and the grant", issuer.Anchor)
+	if len(issuer.Path) != 3 {
+		t.Errorf("len(issuer.Path) = %v, want 3", len(issuer.Path))
 	}
 
-	if issuer.Certificate.KeyID() != a.CredentialKey.ID() || issuer.StatusKeys[0].Key.ID() != a.StatusKey.ID() {
-		t.Error("the anchor has other keys than the request")
+	if !issuer.IssuesType(licence) {
+		t.Error("issuer.IssuesType(licence) = false, want true")
 	}
 
-	if ca := e.Anchors[0]; len(ca.Subjects) != 0 || ca.IssuesType(licence) || ca.Covers(issuer.Certificate) {
-		t.Errorf("the CA's anchor = %+v, want one that speaks for nobody", ca.Anchor)
+	if !issuer.AllowsFormat("HT1") {
+		t.Error("issuer.AllowsFormat(HT1) = false, want true")
+	}
+
+	if issuer.Certificate.OrganizationCode() != police {
+		t.Errorf("issuer.Certificate.OrganizationCode() = %v, want %v", issuer.Certificate.OrganizationCode(), police)
+	}
+
+	if issuer.Certificate.KeyID() != a.CredentialKey.ID() {
+		t.Error("the anchor's credential key differs from the request's")
+	}
+
+	if issuer.StatusKeys[0].Key.ID() != a.StatusKey.ID() {
+		t.Error("the anchor's status key differs from the request's")
+	}
+
+	ca := e.Anchors[0]
+	if len(ca.Subjects) != 0 {
+		t.Errorf("ca.Subjects = %v, want none", ca.Subjects)
+	}
+
+	if ca.IssuesType(licence) {
+		t.Error("ca.IssuesType(licence) = true, want false")
+	}
+
+	if ca.Covers(issuer.Certificate) {
+		t.Error("ca.Covers(issuer.Certificate) = true, want false")
 	}
 }
 
 func TestAnchorAddWarnsEarly(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
-	raw, _ := w.issuer("police")
+	raw, _ := w.newIssuerRequest("police")
 	_, err := w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if !errors.Is(err, province.ErrNoNationalList) {
-		t.Errorf("AnchorAdd without a national list = %v, want ErrNoNationalList", err)
+		t.Errorf("AddAnchor without a national list = %v, want ErrNoNationalList", err)
 	}
 
-	w.join()
+	w.joinFederation()
 	for _, test := range []struct {
 		name  string
 		grant province.AnchorGrant
@@ -224,7 +290,7 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 	} {
 		_, err := w.province.TrustList.AddAnchor(raw, test.grant, protector, now)
 		if err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("AnchorAdd(%s) = %v, want an error with %q", test.name, err, test.want)
+			t.Errorf("AddAnchor(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
 	}
 
@@ -239,26 +305,32 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		now,
 	)
 	if err != nil {
-		t.Fatalf("AnchorAdd(forced) = %v", err)
+		t.Fatalf("AddAnchor(forced) = %v", err)
 	}
 
 	preview, err := w.province.TrustList.Preview(now, 7)
-	if err != nil ||
-		len(preview.Warnings) != 1 ||
-		!strings.Contains(preview.Warnings[0].String(), ": "+string(trust.OverClaim)+": ") {
-		t.Errorf("Preview(forced) = %+v, %v, want the anchor among the refused", preview, err)
+	if err != nil {
+		t.Fatalf("Preview(forced): %v", err)
+	}
+
+	if len(preview.Warnings) != 1 {
+		t.Fatalf("Preview(forced): len(preview.Warnings) = %v, want 1", len(preview.Warnings))
+	}
+
+	if !strings.Contains(preview.Warnings[0].String(), ": "+string(trust.OverClaim)+": ") {
+		t.Errorf("Preview(forced): warning = %q, want %s", preview.Warnings[0].String(), trust.OverClaim)
 	}
 
 	_, err = w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err == nil || !strings.Contains(err.Error(), "a different id") {
-		t.Errorf("AnchorAdd(same id) = %v, want an error with the remedy", err)
+		t.Errorf("AddAnchor(same id) = %v, want an error with the remedy", err)
 	}
 }
 
 func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
-	raw, _ := w.issuer("police")
+	w.joinFederation()
+	raw, _ := w.newIssuerRequest("police")
 	_, err := w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err != nil {
 		t.Fatal(err)
@@ -271,7 +343,7 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	shared.StatusKeys = nil
 	*draft = append(*draft, shared)
 	if got := w.province.TrustList.Draft.AnchorsSharingKey(&own); !slices.Equal(got, []string{"shared"}) {
-		t.Errorf("SameKey(police) = %q, want only shared", got)
+		t.Errorf("AnchorsSharingKey(police) = %q, want only shared", got)
 	}
 
 	theft := province.AnchorStatusChange{Status: list.Withdrawn, Reason: "stolen", CompromisedSince: now}
@@ -290,8 +362,8 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 
 func TestAnchorChangeKeepsThePast(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
-	raw, _ := w.issuer("police")
+	w.joinFederation()
+	raw, _ := w.newIssuerRequest("police")
 	_, err := w.province.TrustList.AddAnchor(
 		raw,
 		province.AnchorGrant{Types: []string{licence}, GrantedSince: now - 1000},
@@ -302,15 +374,15 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	first := w.sign(1, now)
+	first := w.publishTrustList(now)
 	_, err = w.province.TrustList.ChangeAnchorStatus("nobody", province.AnchorStatusChange{Status: list.Withdrawn}, now)
 	if err == nil || !strings.Contains(err.Error(), "police") {
-		t.Errorf("AnchorStatusChange(nobody) = %v, want an error that names the ids there are", err)
+		t.Errorf("ChangeAnchorStatus(nobody) = %v, want an error that names the ids there are", err)
 	}
 
 	_, err = w.province.TrustList.ChangeAnchorStatus("police", province.AnchorStatusChange{Status: list.Granted}, now)
 	if err == nil {
-		t.Error("AnchorStatusChange(granted → granted) = nil, want an error")
+		t.Error("ChangeAnchorStatus(granted → granted) = nil, want an error")
 	}
 
 	_, err = w.province.TrustList.ChangeAnchorStatus("police", province.AnchorStatusChange{
@@ -318,7 +390,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		EffectiveAt: now - 1000,
 	}, now)
 	if err == nil {
-		t.Error("AnchorStatusChange(since the grant itself) = nil, want an error")
+		t.Error("ChangeAnchorStatus(since the grant itself) = nil, want an error")
 	}
 
 	for _, c := range []province.AnchorStatusChange{
@@ -337,7 +409,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		t.Errorf("Preview() = %+v, %v, want the withdrawal with its reason", preview, err)
 	}
 
-	second := w.sign(1, now)
+	second := w.publishTrustList(now)
 	err = errors.Join(second.CheckFollows(first), second.CheckKeepsHistory(first))
 	if err != nil || second.Number != 2 {
 		t.Errorf("list %d after list 1 = %v, want a list 2 that follows and keeps", second.Number, err)
@@ -366,17 +438,17 @@ func TestListLifecycle(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	_, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now, 7)
 	if !errors.Is(err, province.ErrNoNationalList) {
-		t.Errorf("ListSign without a national list = %v, want ErrNoNationalList", err)
+		t.Errorf("Sign without a national list = %v, want ErrNoNationalList", err)
 	}
 
-	w.join()
+	w.joinFederation()
 	if _, err := w.province.TrustList.ListToPublish(); !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("ListToPublish of nothing = %v, want ErrNothingPending", err)
 	}
 
 	_, err = w.province.TrustList.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector, now, 7)
-	if codeOf(err) != trust.UnknownKey {
-		t.Errorf("ListSign(head key) = %v, want %s", err, trust.UnknownKey)
+	if refusalCode(err) != trust.UnknownKey {
+		t.Errorf("Sign(head key) = %v, want %s", err, trust.UnknownKey)
 	}
 
 	if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now, 7); err != nil {
@@ -388,11 +460,16 @@ func TestListLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if s, err := p.TrustList.PendingProgress(); err != nil || s == nil || !s.Complete {
-		t.Errorf("Pending() after a new start = %+v, %v, want a complete list", s, err)
+	s, err := p.TrustList.PendingProgress()
+	if err != nil {
+		t.Fatalf("PendingProgress() after a restart: %v", err)
 	}
 
-	raw, _ := w.issuer("police")
+	if s == nil || !s.Complete {
+		t.Errorf("PendingProgress() after a restart: got %+v, want a complete list", s)
+	}
+
+	raw, _ := w.newIssuerRequest("police")
 	_, err = p.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err != nil || p.TrustList.MatchesDraft(p.TrustList.NewestSignedList()) {
 		t.Errorf("AddAnchor while a list is being signed = %v, want a draft that differs from that list", err)
@@ -413,8 +490,8 @@ func TestListLifecycle(t *testing.T) {
 
 func TestOperatorSigns(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
-	raw, a := w.issuer("police")
+	w.joinFederation()
+	raw, a := w.newIssuerRequest("police")
 	anchor, err := w.province.TrustList.AddAnchor(
 		raw,
 		province.AnchorGrant{
@@ -425,11 +502,20 @@ func TestOperatorSigns(t *testing.T) {
 		protector,
 		now,
 	)
-	if err != nil || len(anchor.StatusKeys) != 0 || anchor.StatusCoverage.Kind != list.CoverageNone {
-		t.Fatalf("AnchorAdd(operator) = %+v, %v, want no status key and no coverage", anchor, err)
+	if err != nil {
+		t.Fatalf("AddAnchor(operator): %v", err)
 	}
 
-	d := w.sign(1, now)
+	if len(anchor.StatusKeys) != 0 {
+		t.Fatalf("AddAnchor(operator): anchor.StatusKeys = %v, want none", anchor.StatusKeys)
+	}
+
+	if anchor.StatusCoverage.Kind != list.CoverageNone {
+		t.Fatalf("AddAnchor(operator): anchor.StatusCoverage.Kind = %v, want %v",
+			anchor.StatusCoverage.Kind, list.CoverageNone)
+	}
+
+	d := w.publishTrustList(now)
 	operator := d.OperatorStatusKeys[0].Key.ID()
 	counter := statuslog.NewCounter(&d.List)
 	err = counter.CheckSigner(statuslog.LeafMeta{
@@ -443,7 +529,7 @@ func TestOperatorSigns(t *testing.T) {
 	}
 
 	err = counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: a.StatusKey.ID(), Authority: police})
-	if codeOf(err) != trust.UnknownKey {
+	if refusalCode(err) != trust.UnknownKey {
 		t.Errorf("CheckSigner(the authority's own) = %v, want %s", err, trust.UnknownKey)
 	}
 }
@@ -471,11 +557,11 @@ func TestCreateRefuses(t *testing.T) {
 	}
 
 	if _, err := province.LayOutNodes([]string{"a", "b"}, 7100, 3); err == nil {
-		t.Error("Layout(2 hosts, 3 nodes) = nil, want an error")
+		t.Error("LayOutNodes(2 hosts, 3 nodes) = nil, want an error")
 	}
 
 	if _, err := province.LayOutNodes([]string{"a"}, 65000, 3); err == nil {
-		t.Error("Layout(base 65000) = nil, want an error")
+		t.Error("LayOutNodes(base 65000) = nil, want an error")
 	}
 }
 
@@ -487,13 +573,24 @@ func TestRequestNeedsEveryProof(t *testing.T) {
 	}
 
 	r, digest, err := province.ReadRequest(raw)
-	if err != nil || digest != w.province.RequestDigest || len(r.ListKeys) != 2 {
-		t.Fatalf("ReadRequest(own) = %+v, %v", r, err)
+	if err != nil {
+		t.Fatalf("ReadRequest(): %v", err)
 	}
 
-	if !r.ListKeys[0].HasValidProof(national.RoleList, shanghai) ||
-		r.ListKeys[0].HasValidProof(national.RoleHead, shanghai) {
-		t.Error("a list key's proof is for another role")
+	if digest != w.province.RequestDigest {
+		t.Fatalf("ReadRequest(): digest = %v, want %v", digest, w.province.RequestDigest)
+	}
+
+	if len(r.ListKeys) != 2 {
+		t.Fatalf("ReadRequest(): len(ListKeys) = %v, want 2", len(r.ListKeys))
+	}
+
+	if !r.ListKeys[0].HasValidProof(national.RoleList, shanghai) {
+		t.Error("the list key's proof is invalid")
+	}
+
+	if r.ListKeys[0].HasValidProof(national.RoleHead, shanghai) {
+		t.Error("the list key's proof is also valid for a head key")
 	}
 }
 
@@ -507,12 +604,12 @@ func TestNodesHaveCertificates(t *testing.T) {
 
 	w := newWorld(t, province.Options{NodeAddresses: layout})
 	ids := map[string]bool{}
-	w.join()
+	w.joinFederation()
 	for i, name := range []string{"node-1", "node-2"} {
-		cfg := w.installed(name)
+		cfg := w.installedConfig(name)
 		ids[cfg.Cluster.ID] = true
 		open := func() (*clustertls.Reloader, error) {
-			w.install()
+			w.installBundles()
 			return clustertls.Open(clustertls.Config{
 				Province:        shanghai,
 				NodeID:          cfg.Node,
@@ -535,7 +632,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 		}
 
 		if early, err := open(); err != nil || early.CheckValidity() == nil {
-			t.Errorf("Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so",
+			t.Errorf("Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and CheckValidity() to say so",
 				err)
 		}
 

@@ -16,19 +16,14 @@ import (
 func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 	const year = 365 * 86400
 	w := newWorld(t, province.Options{}, licence)
-	w.join()
+	w.joinFederation()
 	request := trusttest.Must(os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile)))
 	first := w.admit().Entry.CACertificate
 
 	for range 2 { // the second time nothing is due
 		c := trusttest.Must(coordinator.Load(filepath.Join(w.dir, "national")))
-		renewed := trusttest.Must(
-			certs.Parse(
-				trusttest.Must(
-					c.Admit(request, coordinator.AdmissionTerms{}, protector, now+5*year),
-				).Entry.CACertificate,
-			),
-		)
+		admission := trusttest.Must(c.Admit(request, coordinator.AdmissionTerms{}, protector, now+5*year))
+		renewed := trusttest.Must(certs.Parse(admission.Entry.CACertificate))
 		if len(c.Draft.Roots) != 2 {
 			t.Fatalf("the draft has %d roots, want the old certificate and the new", len(c.Draft.Roots))
 		}
@@ -55,14 +50,14 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 	}
 }
 
-// A publication of other changes leaves a list alone until it is due. The next one may come a
-// month and a holiday later.
+// A trust list is renewed only when it is due. It must become due early enough for an operator who
+// publishes once a month, even with a holiday in between.
 func TestPublishingMonthlySuffices(t *testing.T) {
 	const day = 86400
 	const longestGap = (31 + 9) * day
 
 	d := &list.Document{List: list.List{Issued: now, NextUpdate: now + signing.DefaultLifetimeDays*day}}
 	if !province.IsDueForRenewal(d, d.NextUpdate-longestGap) {
-		t.Error("Due(40 days before the expiry) = false, want true")
+		t.Error("IsDueForRenewal(40 days before the expiry) = false, want true")
 	}
 }

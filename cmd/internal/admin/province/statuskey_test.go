@@ -14,14 +14,14 @@ import (
 // A status key is listed only once, and only with the anchor's credential key.
 func TestAddStatusKeyRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
-	listed, _ := w.issuer("police")
+	w.joinFederation()
+	listed, _ := w.newIssuerRequest("police")
 	_, err := w.province.TrustList.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	unlisted, _ := w.issuer("police-2")
+	unlisted, _ := w.newIssuerRequest("police-2")
 	outsider := filepath.Join(w.dir, "outsider")
 	if _, err := authority.Create(outsider, protector, shanghai, police, "上海市公安局", "police"); err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 		{"no such anchor", unlisted, trust.UnknownAuthority},
 		{"another credential key", other, trust.UnknownKey},
 	} {
-		if _, err := w.province.TrustList.AddStatusKey(test.request, "", now); codeOf(err) != test.want {
+		if _, err := w.province.TrustList.AddStatusKey(test.request, "", now); refusalCode(err) != test.want {
 			t.Errorf("%s: AddStatusKey = %v, want %s", test.name, err, test.want)
 		}
 	}
@@ -57,8 +57,8 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 // The next list has the old key closed, and new nodes sign with the new key.
 func TestOperatorKeyIsReplaced(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.join()
-	before := w.sign(1, now)
+	w.joinFederation()
+	before := w.publishTrustList(now)
 	k, err := w.province.RotateKey(province.OperatorKey, "", protector, now)
 	if err != nil {
 		t.Fatal(err)
@@ -69,28 +69,29 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	after := w.sign(1, now+1)
+	after := w.publishTrustList(now + 1)
 	if err := after.CheckKeepsHistory(before); err != nil {
 		t.Errorf("CheckKeepsHistory = %v, want no error", err)
 	}
 
 	got := after.OperatorStatusKeys
-	if len(got) != 2 ||
-		covers(got[0], 7) ||
-		!covers(got[0], 6) ||
-		!holds(got[1], &province.StatusKey{StatusKey: &list.StatusKey{Key: k.Public}}) {
-		t.Errorf("operatorStatusKeys = %+v, want the old one until 7 and the new one", got)
+	if len(got) != 2 {
+		t.Fatalf("OperatorStatusKeys = %+v, want the old key and the new one", got)
 	}
 
-	if got, want := filepath.Base(w.installed("node-1").Keys.OperatorFile), "operator-2.pem"; got != want {
+	if coversPosition(got[0], 7) || !coversPosition(got[0], 6) {
+		t.Errorf("old key = %+v, want it closed at position 7", got[0])
+	}
+
+	if !got[1].Key.Equal(k.Public) || !coversPosition(got[1], 7) {
+		t.Errorf("second key = %+v, want the new key, valid at position 7", got[1])
+	}
+
+	if got, want := filepath.Base(w.installedConfig("node-1").Keys.OperatorFile), "operator-2.pem"; got != want {
 		t.Errorf("the operator key of node 1 = %s, want %s", got, want)
 	}
 }
 
-func holds(listed list.StatusKey, k *province.StatusKey) bool {
-	return listed.Key.Equal(k.Key) && covers(listed, 7)
-}
-
-func covers(k list.StatusKey, position uint64) bool {
+func coversPosition(k list.StatusKey, position uint64) bool {
 	return k.From <= position && (k.Until == nil || position < *k.Until)
 }

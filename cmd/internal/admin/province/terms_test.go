@@ -17,8 +17,8 @@ import (
 // statuses are lost.
 func TestAnchorTerms(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence, "other")
-	w.join()
-	raw, _ := w.issuer("police")
+	w.joinFederation()
+	raw, _ := w.newIssuerRequest("police")
 	_, err := w.province.TrustList.AddAnchor(
 		raw,
 		province.AnchorGrant{Types: []string{licence}, StatusSigner: list.SignerOperator},
@@ -29,22 +29,29 @@ func TestAnchorTerms(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	w.sign(1, now)
+	w.publishTrustList(now)
 	_, changes, err := w.province.TrustList.ChangeAnchorTerms("police", province.AnchorTermsChange{
 		AddTypes:       []string{"other"},
 		DropTypes:      []string{licence},
 		StatusCoverage: list.CoverageNone,
 	}, now+1)
-	if err != nil || len(changes) != 3 || !slices.ContainsFunc(trusttest.English(changes), func(s string) bool {
+	if err != nil {
+		t.Fatalf("ChangeAnchorTerms(): %v", err)
+	}
+
+	if len(changes) != 3 {
+		t.Errorf("ChangeAnchorTerms(): len(changes) = %v, want 3", len(changes))
+	}
+
+	if !slices.ContainsFunc(trusttest.English(changes), func(s string) bool {
 		return strings.Contains(s, "− type "+licence+": such credentials that it has already issued")
 	}) {
-		t.Errorf("AnchorTermsChange = %q, %v, want three changes, one of them with what becomes of issued credentials",
-			changes, err)
+		t.Errorf("ChangeAnchorTerms(): changes = %q, want a warning about issued credentials", changes)
 	}
 
 	_, _, err = w.province.TrustList.ChangeAnchorTerms("police",
 		province.AnchorTermsChange{StatusSigner: list.SignerSelf}, now+1)
-	if codeOf(err) != trust.WrongSuccession {
+	if refusalCode(err) != trust.WrongSuccession {
 		t.Errorf("AnchorTermsChange(signer self) = %v, want %s", err, trust.WrongSuccession)
 	}
 
@@ -71,8 +78,8 @@ func TestAnchorTerms(t *testing.T) {
 // The preview warns of each authority whose name starts with another province's name.
 func TestBorrowedNames(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
-	w.join()
-	raw, _ := w.issuer("police")
+	w.joinFederation()
+	raw, _ := w.newIssuerRequest("police")
 	_, err := w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err != nil {
 		t.Fatal(err)
@@ -109,14 +116,14 @@ func TestBorrowedNames(t *testing.T) {
 // A change of positive coverage applies to all anchors of the authority, so discarding it must too.
 func TestDiscardRestoresPositiveCoverageOfAuthority(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
-	w.join()
+	w.joinFederation()
 	trustList := w.province.TrustList
 	for _, id := range []string{"police", "police-renewed"} {
-		request, _ := w.issuer(id)
+		request, _ := w.newIssuerRequest(id)
 		trusttest.Must(trustList.AddAnchor(request, province.AnchorGrant{Types: []string{licence}}, protector, now))
 	}
 
-	w.sign(1, now)
+	w.publishTrustList(now)
 	_, changes, err := trustList.ChangeAnchorTerms("police",
 		province.AnchorTermsChange{PositiveCoverage: new(true)}, now+1)
 	if err != nil || len(changes) != 2 {

@@ -17,11 +17,9 @@ import (
 )
 
 func TestPairsFollowTheNodes(t *testing.T) {
-	w := newWorld(
-		t,
-		province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))},
-	)
-	w.join()
+	nodes := trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))
+	w := newWorld(t, province.Options{NodeAddresses: nodes})
+	w.joinFederation()
 	c := w.province
 	err := c.SetTLCP([]province.ConnectionKind{province.APIConnection}, nil, keyfile.WithPassphrase("wrong"), now.Std())
 	if err == nil {
@@ -29,16 +27,16 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	}
 
 	trusttest.Must(0, c.SetTLCP(province.ConnectionKinds(), []string{"front.example"}, protector, now.Std()))
-	w.write(province.FederationConnection.CAFile(), trusttest.Must(c.ServerCA()))
+	w.writeFile(province.FederationConnection.CAFile(), trusttest.Must(c.ServerCA()))
 	trusttest.Must(0, c.SetTLCP(province.ConnectionKinds(), nil, protector, now.Std()))
 
 	w.addNode("")
-	w.install()
+	w.installBundles()
 	if _, _, err := c.MoveNode("310000-2", province.Addresses{Host: "10.0.0.9"}, protector); err != nil {
 		t.Fatal(err)
 	}
 
-	cfg := w.installed("node-2")
+	cfg := w.installedConfig("node-2")
 	if filepath.Base(cfg.Federation.TLCP.CA) != province.FederationConnection.CAFile() ||
 		cfg.API.Console.Listen != "10.0.0.9:8202" {
 		t.Errorf("the new node has %+v and %+v, want the first one's CA and its own address",
@@ -57,17 +55,29 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	}
 
 	outside := trusttest.Must(os.ReadFile(tlcpcerttest.New(t).Issue(t, tlcpcert.Subject{Name: "outside"}).Certificate))
-	w.write("nodes/node-2/tlcp-api.pem", string(outside))
+	w.writeFile("nodes/node-2/tlcp-api.pem", string(outside))
 	before := trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate))
 	trusttest.Must(0, c.RenewCertificates(protector, now.Std()))
-	w.install()
-	if !bytes.Equal(trusttest.Must(os.ReadFile(cfg.API.TLCP.Certificate)), outside) ||
-		bytes.Equal(trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate)), before) {
-		t.Error("Renew() must replace all but the pair of the outside CA")
+	w.installBundles()
+	if !bytes.Equal(trusttest.Must(os.ReadFile(cfg.API.TLCP.Certificate)), outside) {
+		t.Error("RenewCertificates() replaced the pair of the outside CA")
+	}
+
+	if bytes.Equal(trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate)), before) {
+		t.Error("RenewCertificates() did not replace the cluster's pair")
 	}
 
 	trusttest.Must(0, c.SetTLCP([]province.ConnectionKind{province.APIConnection}, nil, protector, now.Std()))
-	if cfg = w.installed("node-2"); cfg.Cluster.TLS == nil || cfg.Federation.TLCP != nil || cfg.API.TLCP == nil {
-		t.Errorf("the configuration is %+v, want TLCP for HTTP alone", cfg)
+	cfg = w.installedConfig("node-2")
+	if cfg.Cluster.TLS == nil {
+		t.Error("TLCP for the API only: cfg.Cluster.TLS is nil")
+	}
+
+	if cfg.Federation.TLCP != nil {
+		t.Errorf("TLCP for the API only: cfg.Federation.TLCP = %v, want nil", cfg.Federation.TLCP)
+	}
+
+	if cfg.API.TLCP == nil {
+		t.Error("TLCP for the API only: cfg.API.TLCP is nil")
 	}
 }

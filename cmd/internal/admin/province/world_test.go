@@ -80,10 +80,10 @@ func (w *world) admit(types ...string) *coordinator.AdmissionResult {
 	return a
 }
 
-// join signs, publishes and imports the national list.
-func (w *world) join() []string {
+// joinFederation signs, publishes and imports the national list.
+func (w *world) joinFederation() []string {
 	w.t.Helper()
-	written := w.take()
+	written := w.importNationalList()
 	if err := w.coordinator.MarkPublished(); err != nil {
 		w.t.Fatal(err)
 	}
@@ -91,18 +91,18 @@ func (w *world) join() []string {
 	return written
 }
 
-// take signs and imports the national list, and returns the result of install.
-func (w *world) take() []string {
+// importNationalList signs and imports the national list, and returns the result of installBundles.
+func (w *world) importNationalList() []string {
 	w.t.Helper()
-	if _, err := w.province.ImportNationalList(w.signed()); err != nil {
+	if _, err := w.province.ImportNationalList(w.signNationalList()); err != nil {
 		w.t.Fatal(err)
 	}
 
-	return w.install()
+	return w.installBundles()
 }
 
-// install writes the bundles that are due, unpacks them, and returns their configuration files.
-func (w *world) install() (files []string) {
+// installBundles writes the bundles that are due, unpacks them, and returns their configuration files.
+func (w *world) installBundles() (files []string) {
 	w.t.Helper()
 	written, err := w.province.WriteBundles(protector, time.Now(), nil)
 	if err != nil {
@@ -125,10 +125,11 @@ func (w *world) configFile(name string) string {
 	return filepath.Join(w.dir, "installed", name, config.NodeFile)
 }
 
-// installed returns the configuration of a node or mirror after install, with its passphrase.
-func (w *world) installed(name string) *config.Config {
+// installedConfig installs the bundles that are due, and returns the configuration of a node or
+// mirror, with its passphrase.
+func (w *world) installedConfig(name string) *config.Config {
 	w.t.Helper()
-	w.install()
+	w.installBundles()
 	cfg, err := config.Load(w.configFile(name))
 	if err != nil {
 		w.t.Fatal(err)
@@ -140,16 +141,16 @@ func (w *world) installed(name string) *config.Config {
 	return cfg
 }
 
-// write writes a file into the key directory.
-func (w *world) write(name, text string) {
+// writeFile writes a file into the key directory.
+func (w *world) writeFile(name, text string) {
 	w.t.Helper()
 	if err := os.WriteFile(filepath.Join(w.province.Dir(), name), []byte(text), 0o600); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// signed returns the next national list with all signatures.
-func (w *world) signed() []byte {
+// signNationalList returns the next national list with all signatures.
+func (w *world) signNationalList() []byte {
 	w.t.Helper()
 	for i := range 2 {
 		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), protector, now, 30); err != nil {
@@ -165,7 +166,7 @@ func (w *world) signed() []byte {
 	return d.Raw
 }
 
-func (w *world) issuer(id string) ([]byte, *authority.Authority) {
+func (w *world) newIssuerRequest(id string) ([]byte, *authority.Authority) {
 	w.t.Helper()
 	dir := filepath.Join(w.dir, id)
 	a, err := authority.Create(dir, protector, shanghai, police, "上海市公安局", id)
@@ -181,14 +182,12 @@ func (w *world) issuer(id string) ([]byte, *authority.Authority) {
 	return raw, a
 }
 
-// sign signs the list with the first n keys and returns it.
-func (w *world) sign(n int, at trust.Time) *list.Document {
+// publishTrustList signs the trust list with the first key, marks it as published and returns it.
+func (w *world) publishTrustList(at trust.Time) *list.Document {
 	w.t.Helper()
-	for i := range n {
-		_, err := w.province.TrustList.Sign(w.province.ListKeyFile(i), protector, at, signing.DefaultLifetimeDays)
-		if err != nil {
-			w.t.Fatal(err)
-		}
+	_, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, at, signing.DefaultLifetimeDays)
+	if err != nil {
+		w.t.Fatal(err)
 	}
 
 	d, err := w.province.TrustList.ListToPublish()
@@ -203,7 +202,7 @@ func (w *world) sign(n int, at trust.Time) *list.Document {
 	return d
 }
 
-func codeOf(err error) trust.RefusalCode {
+func refusalCode(err error) trust.RefusalCode {
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}

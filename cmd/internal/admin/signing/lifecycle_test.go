@@ -26,12 +26,12 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// unsigned returns a minimal list, whose payload is its epoch and number.
-func unsigned(epoch, number int) []byte {
+// unsignedList returns a minimal list, whose payload is its epoch and number.
+func unsignedList(epoch, number int) []byte {
 	return must(dsse.New("text/plain", fmt.Appendf(nil, "%d %d", epoch, number)).Marshal())
 }
 
-func read(raw []byte) (*signing.Header, error) {
+func parseHeader(raw []byte) (*signing.Header, error) {
 	e, err := dsse.Parse(raw, keydir.MaxFileBytes)
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func read(raw []byte) (*signing.Header, error) {
 	return h, err
 }
 
-func load(t *testing.T, files map[string][]byte, q signing.Quorum) *signing.Lifecycle[signing.Header] {
+func loadLifecycle(t *testing.T, files map[string][]byte, q signing.Quorum) *signing.Lifecycle[signing.Header] {
 	dir := t.TempDir()
 	err := keydir.Create(dir, "published")
 	for name, data := range files {
@@ -54,24 +54,24 @@ func load(t *testing.T, files map[string][]byte, q signing.Quorum) *signing.Life
 	}
 
 	return must(signing.Load(dir, signing.ListKind[signing.Header]{
-		Parse:     read,
+		Parse:     parseHeader,
 		Header:    func(h *signing.Header) signing.Header { return *h },
-		BuildNext: func(trust.Time, int) (*signing.Header, error) { return read(unsigned(1, 1)) },
+		BuildNext: func(trust.Time, int) (*signing.Header, error) { return parseHeader(unsignedList(1, 1)) },
 		Quorum:    func(*signing.Header) (signing.Quorum, error) { return q, nil },
 	}))
 }
 
 // Epochs are ordered by number, other files are ignored, and a published list is not pending.
 func TestLoad(t *testing.T) {
-	l := load(t, map[string][]byte{
-		"published/9-000007.json":       unsigned(9, 7),
-		"published/10-000001.json":      unsigned(10, 1),
-		"published/10-000002.json":      unsigned(10, 2),
+	l := loadLifecycle(t, map[string][]byte{
+		"published/9-000007.json":       unsignedList(9, 7),
+		"published/10-000001.json":      unsignedList(10, 1),
+		"published/10-000002.json":      unsignedList(10, 2),
 		"published/11-000001.json.void": []byte("not a list"),
-		"pending.json":                  unsigned(10, 2),
+		"pending.json":                  unsignedList(10, 2),
 	}, signing.Quorum{})
 	if got := l.LastPublished(); got.Epoch != 10 || got.Number != 2 {
-		t.Errorf("Last() = list %d of epoch %d, want 2 of 10", got.Number, got.Epoch)
+		t.Errorf("LastPublished() = list %d of epoch %d, want 2 of 10", got.Number, got.Epoch)
 	}
 
 	if err := l.CheckEditable(); err != nil {
@@ -85,28 +85,51 @@ func TestMerge(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key.pem")
 	first := must(keydir.CreateKeyFile(file, keyclient.RoleList, protector))
 	second := must(sm2sig.Generate(nil))
-	l := load(t, nil, signing.Quorum{Keys: []national.Key{{Key: first.Public()}, {Key: second.Public()}}, Threshold: 2})
+	quorum := signing.Quorum{Keys: []national.Key{{Key: first.Public()}, {Key: second.Public()}}, Threshold: 2}
+	l := loadLifecycle(t, nil, quorum)
 	must(l.Sign(file, protector, 0, signing.DefaultLifetimeDays))
 
-	copyBy := func(signer, label *sm2sig.PrivateKey) []byte {
-		e := must(dsse.Parse(must(signing.AddSignature(unsigned(1, 1), signer)), keydir.MaxFileBytes))
-		e.Signatures[0].KeyID = label.Public().ID().String()
+	signedCopy := func(signer, claimedSigner *sm2sig.PrivateKey) []byte {
+		e := must(dsse.Parse(must(signing.AddSignature(unsignedList(1, 1), signer)), keydir.MaxFileBytes))
+		e.Signatures[0].KeyID = claimedSigner.Public().ID().String()
 		return must(e.Marshal())
 	}
 
 	outsider := must(sm2sig.Generate(nil))
 	for name, raw := range map[string][]byte{
-		"repeated":    copyBy(first, first),
-		"unlisted":    copyBy(outsider, outsider),
-		"forged":      copyBy(outsider, second),
-		"mislabelled": copyBy(second, outsider),
+		"repeated":    signedCopy(first, first),
+		"unlisted":    signedCopy(outsider, outsider),
+		"forged":      signedCopy(outsider, second),
+		"mislabelled": signedCopy(second, outsider),
 	} {
-		if p, err := l.MergeSignatures(raw); err != nil || !p.Again || p.Signatures != 1 || p.Complete {
-			t.Errorf("Merge(%s) = %+v, %v, want no change", name, p, err)
+		p, err := l.MergeSignatures(raw)
+		if err != nil {
+			t.Fatalf("MergeSignatures(%s): %v", name, err)
+		}
+
+		if !p.Again {
+			t.Errorf("MergeSignatures(%s): Again = false, want true", name)
+		}
+
+		if p.Signatures != 1 {
+			t.Errorf("MergeSignatures(%s): Signatures = %v, want 1", name, p.Signatures)
+		}
+
+		if p.Complete {
+			t.Errorf("MergeSignatures(%s): Complete = true, want false", name)
 		}
 	}
 
-	if p, err := l.MergeSignatures(copyBy(second, second)); err != nil || p.Again || !p.Complete {
-		t.Errorf("Merge(valid) = %+v, %v, want a complete list", p, err)
+	p, err := l.MergeSignatures(signedCopy(second, second))
+	if err != nil {
+		t.Fatalf("MergeSignatures(valid): %v", err)
+	}
+
+	if p.Again {
+		t.Error("MergeSignatures(valid): Again = true, want false")
+	}
+
+	if !p.Complete {
+		t.Error("MergeSignatures(valid): Complete = false, want true")
 	}
 }

@@ -19,7 +19,7 @@ const (
 	data    = "1.5|0|443|50000|0x0018|70||||||\n"
 )
 
-func read(text string) (*Summary, error) {
+func summarizePackets(text string) (*Summary, error) {
 	return summarize(
 		strings.NewReader(strings.NewReplacer("|", "\t", "\n", "\t966\t966\n").Replace(text)),
 		[]trust.Digest{sm3.Sum([]byte("a"))},
@@ -27,28 +27,24 @@ func read(text string) (*Summary, error) {
 }
 
 func TestSummarize(t *testing.T) {
+	tlsHello := strings.NewReplacer("0x0101", "0x0303", "61,", "").Replace(hello)
 	for text, want := range map[string]string{
 		syn:                                "[]",
 		syn + data + hello + verify + data: "[{{443 tlcp 0x0101 0xe053} 1 1 1 [1.1 1.2]}]",
-		strings.NewReplacer(
-			"0x0101",
-			"0x0303",
-			"61,",
-			"",
-		).Replace(hello): "[{{443 tls 0x0303 0xe053} 1 0 0 [1.1 1.2]}]",
-		syn + request + alert:        "[{{443 refused  } 1 0 0 []}]",
-		syn + request + data + alert: "[{{443 other  } 1 0 0 []}]",
-		syn + request:                "[{{443 unknown  } 1 0 0 []}]",
-		request + data:               "[{{0 unknown  } 1 0 0 []}]",
+		tlsHello:                           "[{{443 tls 0x0303 0xe053} 1 0 0 [1.1 1.2]}]",
+		syn + request + alert:              "[{{443 refused  } 1 0 0 []}]",
+		syn + request + data + alert:       "[{{443 other  } 1 0 0 []}]",
+		syn + request:                      "[{{443 unknown  } 1 0 0 []}]",
+		request + data:                     "[{{0 unknown  } 1 0 0 []}]",
 	} {
-		if s, err := read(text); err != nil || fmt.Sprint(s.Groups) != want {
+		if s, err := summarizePackets(text); err != nil || fmt.Sprint(s.Groups) != want {
 			t.Errorf("summarize(%q) = %v, %v, want %s", text, s, err, want)
 		}
 	}
 }
 
 func TestShortenedPacketIsRefused(t *testing.T) {
-	if s, err := read(syn + strings.TrimSpace(data) + "|136|96"); !errors.Is(err, errTruncatedPackets) {
+	if s, err := summarizePackets(syn + strings.TrimSpace(data) + "|136|96"); !errors.Is(err, errTruncatedPackets) {
 		t.Errorf("summarize = %v, %v, want %v", s, err, errTruncatedPackets)
 	}
 }
@@ -56,16 +52,23 @@ func TestShortenedPacketIsRefused(t *testing.T) {
 func FuzzSummarize(f *testing.F) {
 	f.Add(syn + request + hello + verify + alert)
 	f.Fuzz(func(t *testing.T, text string) {
-		s, err := read(text)
+		s, err := summarizePackets(text)
 		if err != nil {
 			return
 		}
 
 		for _, g := range s.Groups {
-			if max(g.Own, g.Mutual) > g.Connections ||
-				g.Connections > s.Packets ||
-				(g.Protocol == TLCP && g.Version != "0x0101") {
-				t.Errorf("summarize(%q) has %+v", text, g)
+			if max(g.Own, g.Mutual) > g.Connections {
+				t.Errorf("summarize(%q): max(Own, Mutual) = %v, want at most %v",
+					text, max(g.Own, g.Mutual), g.Connections)
+			}
+
+			if g.Connections > s.Packets {
+				t.Errorf("summarize(%q): Connections = %v, want at most %v", text, g.Connections, s.Packets)
+			}
+
+			if g.Protocol == TLCP && g.Version != "0x0101" {
+				t.Errorf("summarize(%q): TLCP version = %s, want 0x0101", text, g.Version)
 			}
 		}
 	})

@@ -16,6 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// Under positive coverage, affirm and reinstate say that the licence must also be listed by a row
+// of the authority's table.
 func TestPositiveCoverageNeedsARow(t *testing.T) {
 	const licenceType = "11100000000013338W011"
 	province := trusttest.NewWorld(trusttest.Config{}).Admit("310000")
@@ -44,9 +46,9 @@ func TestPositiveCoverageNeedsARow(t *testing.T) {
 	}
 	receipt := api.Receipt{Province: "310000", State: &api.AuthorityStatus{Status: statuslog.StatusValid}}
 	d := newWorkstation(t)
-	d.listed.Authority = a.Code
-	d.listed.Operated = true
-	d.listed.Anchors = []list.Anchor{anchor}
+	d.authority.Authority = a.Code
+	d.authority.Operated = true
+	d.authority.Anchors = []list.Anchor{anchor}
 	d.responses = map[string]any{
 		"/v1/credentials/status": status,
 		"/v1/status-previews":    []api.EventPreview{{Logged: true}},
@@ -56,11 +58,11 @@ func TestPositiveCoverageNeedsARow(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	d.run("affirm licence.ofd", cli.ExitIndeterminate, "the licence is not listed")
-	d.run("reinstate "+id, 0, "also needs a row")
+	d.runAndExpect("affirm licence.ofd", cli.ExitIndeterminate, "the licence is not listed")
+	d.runAndExpect("reinstate "+id, cli.ExitOK, "also needs a row")
 
 	d.mu.Lock()
 	status.Unlisted = false
 	d.mu.Unlock()
-	d.run("affirm licence.ofd", 0, "already affirmed")
+	d.runAndExpect("affirm licence.ofd", cli.ExitOK, "already affirmed")
 }

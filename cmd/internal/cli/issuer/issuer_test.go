@@ -24,25 +24,25 @@ import (
 )
 
 const (
-	police  = "11310000002420084Y"
-	seals   = "11310000002420164J"
-	licence = "1.2.156.3005.2.11100000000013338W011.11310000002420084Y.8.002.6"
-	handle  = "000102030405060708090a0b0c0d0e0f"
+	police         = "11310000002420084Y"
+	otherAuthority = "11310000002420164J"
+	licence        = "1.2.156.3005.2.11100000000013338W011.11310000002420084Y.8.002.6"
+	handle         = "000102030405060708090a0b0c0d0e0f"
 )
 
 // A workstation is a current directory and a remembered profile. Its node names the token's
 // authority and rejects all other requests.
 type workstation struct {
 	*testing.T
-	mu       sync.Mutex
-	listed   api.AuthorityProfile
-	rejected []string // paths
+	mu        sync.Mutex
+	authority api.AuthorityProfile
+	rejected  []string // paths
 
 	responses map[string]any // by path; these requests are not rejected
 }
 
 func newWorkstation(t *testing.T) *workstation {
-	d := &workstation{T: t, listed: api.AuthorityProfile{Province: "310000", Authority: police, Name: "上海市公安局"}}
+	d := &workstation{T: t, authority: api.AuthorityProfile{Province: "310000", Authority: police, Name: "上海市公安局"}}
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -60,7 +60,7 @@ func newWorkstation(t *testing.T) *workstation {
 		}
 
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(d.listed)
+		_ = json.NewEncoder(w).Encode(d.authority)
 	}))
 
 	t.Cleanup(node.Close)
@@ -80,8 +80,8 @@ func newWorkstation(t *testing.T) *workstation {
 	return d
 }
 
-// run runs `hutong issuer` and checks its exit code and a part of what it prints.
-func (d *workstation) run(line string, code int, want string) {
+// runAndExpect runs `hutong issuer` and checks its exit code and a part of what it prints.
+func (d *workstation) runAndExpect(line string, code int, want string) {
 	d.Helper()
 	var out strings.Builder
 	got := clitest.Run(Command(), strings.Fields("issuer "+line), strings.NewReader(""), &out, &out)
@@ -90,7 +90,7 @@ func (d *workstation) run(line string, code int, want string) {
 	}
 }
 
-func (d *workstation) write(name, text string) {
+func (d *workstation) writeFile(name, text string) {
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		d.Fatal(err)
 	}
@@ -98,24 +98,32 @@ func (d *workstation) write(name, text string) {
 
 func TestInitBesideTheProfile(t *testing.T) {
 	d := newWorkstation(t)
-	d.run("init --authority "+seals, cli.ExitCouldNotRun, "the token belongs to authority "+police)
-	d.run("init", cli.ExitOK, "上海市公安局 ("+police+")")
+	d.runAndExpect("init --authority "+otherAuthority, cli.ExitCouldNotRun, "the token belongs to authority "+police)
+	d.runAndExpect("init", cli.ExitOK, "上海市公安局 ("+police+")")
 	first, _ := authority.Load(".", keyfile.Protector{})
 	for _, lost := range []string{authority.CSRFile, authority.RequestFile} { // the second is an interrupted init
 		_ = os.Remove(lost)
-		d.run("init", cli.ExitOK, "issuer.csr")
+		d.runAndExpect("init", cli.ExitOK, "issuer.csr")
 		a, err := authority.Load(".", keyfile.Protector{})
-		if err != nil || !a.CredentialKey.Equal(first.CredentialKey) || !keydir.Exists(lost) {
-			t.Fatalf("init without %s: %v; want that file again, and the same key", lost, err)
+		if err != nil {
+			t.Fatalf("init without %s: %v", lost, err)
+		}
+
+		if !a.CredentialKey.Equal(first.CredentialKey) {
+			t.Fatalf("init without %s: the credential key has changed", lost)
+		}
+
+		if !keydir.Exists(lost) {
+			t.Fatalf("init without %s: the file was not written again", lost)
 		}
 	}
 
-	d.run("init --name other", cli.ExitCouldNotRun, "already contains the keys")
-	d.run("issue 11100000000013338W011 --claim 姓名=张三", cli.ExitOK, "HT1:")
+	d.runAndExpect("init --name other", cli.ExitCouldNotRun, "already contains the keys")
+	d.runAndExpect("issue 11100000000013338W011 --claim 姓名=张三", cli.ExitOK, "HT1:")
 	d.responses = map[string]any{"/v1/refusals": api.Refusals{}}
-	d.run("show", cli.ExitOK, "The authority signs its own statuses")
+	d.runAndExpect("show", cli.ExitOK, "The authority signs its own statuses")
 
-	d.listed.Authority = seals
+	d.authority.Authority = otherAuthority
 	for _, line := range []string{
 		"revoke --handle " + handle,
 		"sync events.csv",
@@ -123,7 +131,8 @@ func TestInitBesideTheProfile(t *testing.T) {
 		"resend",
 		"issue 11100000000013338W011 --register",
 	} {
-		d.run(line, cli.ExitRefused, "belongs to authority "+police+" in 310000, but the token belongs to "+seals)
+		d.runAndExpect(line, cli.ExitRefused,
+			"belongs to authority "+police+" in 310000, but the token belongs to "+otherAuthority)
 	}
 
 	if len(d.rejected) > 0 || first.HasUnconfirmedChanges() {
@@ -132,20 +141,20 @@ func TestInitBesideTheProfile(t *testing.T) {
 	}
 
 	t.Setenv(cli.TokenVariable, "token")
-	d.run("revoke --node http://127.0.0.1:1 --handle "+handle, cli.ExitCouldNotRun, "for authority "+police)
-	d.run("show --node http://127.0.0.1:1", cli.ExitCouldNotRun, "run `hutong issuer resend`")
+	d.runAndExpect("revoke --node http://127.0.0.1:1 --handle "+handle, cli.ExitCouldNotRun, "for authority "+police)
+	d.runAndExpect("show --node http://127.0.0.1:1", cli.ExitCouldNotRun, "run `hutong issuer resend`")
 }
 
 func TestARequestAloneIsNotAKeyDirectory(t *testing.T) {
 	d := newWorkstation(t)
-	d.write(authority.RequestFile, "{}")
-	d.run("revoke --handle "+handle, cli.ExitCouldNotRun, "the cluster does not sign for authority "+police)
+	d.writeFile(authority.RequestFile, "{}")
+	d.runAndExpect("revoke --handle "+handle, cli.ExitCouldNotRun, "the cluster does not sign for authority "+police)
 }
 
 func TestArgumentNamesTheCredential(t *testing.T) {
 	d := newWorkstation(t)
-	d.write(licence+".txt", "HT1:FILE")
-	d.write("LOCAL:11100000000013338W011:"+police+":2", "HT1:FILE")
+	d.writeFile(licence+".txt", "HT1:FILE")
+	d.writeFile("LOCAL:11100000000013338W011:"+police+":2", "HT1:FILE")
 	for argument, want := range map[string]credentialSelector{
 		licence:          {identifier: licence},
 		"verbatim:A1":    {identifier: "verbatim:A1"},
@@ -158,14 +167,14 @@ func TestArgumentNamesTheCredential(t *testing.T) {
 		var got credentialSelector
 		err := got.parseArgument(new(cobra.Command), []string{argument})
 		if got != want || (err != nil) != (want == credentialSelector{}) {
-			t.Errorf("read(%s) = %+v, %v, want %+v", argument, got, err, want)
+			t.Errorf("parseArgument(%s) = %+v, %v, want %+v", argument, got, err, want)
 		}
 	}
 }
 
 func TestEachSourceHasItsState(t *testing.T) {
 	d := newWorkstation(t)
-	d.listed.Operated = true
+	d.authority.Operated = true
 	for name, text := range map[string]string{
 		"a.url":       "postgres://u:SECRET@127.0.0.1/a",
 		"renewed.url": "postgres://u:NEW@127.0.0.1/a",
@@ -174,43 +183,43 @@ func TestEachSourceHasItsState(t *testing.T) {
 		"b.sql":       "SELECT 2",
 		"a.csv":       "handle,status\n",
 	} {
-		d.write(name, text)
+		d.writeFile(name, text)
 	}
 
 	// the node then rejects the connector's first request
 	const (
-		first = "new state directory"
-		again = "\nstate directory"
+		createsState = "new state directory"
+		reusesState  = "\nstate directory"
 	)
 	for _, args := range []string{
 		"a.url a.sql", "b.url a.sql", "a.url b.sql", "a.url --query 1", "a.url --query 2", "a.csv --whole",
 	} {
-		d.run("sync "+args, cli.ExitCouldNotRun, first)
-		d.run("sync "+args, cli.ExitCouldNotRun, again)
+		d.runAndExpect("sync "+args, cli.ExitCouldNotRun, createsState)
+		d.runAndExpect("sync "+args, cli.ExitCouldNotRun, reusesState)
 	}
 
-	d.run("sync renewed.url a.sql", cli.ExitCouldNotRun, again)
-	d.listed.Authority = seals
-	d.run("sync a.url a.sql", cli.ExitCouldNotRun, first)
-	d.run("sync a.url", cli.ExitCouldNotRun, "specify a database and a query")
-	d.run("sync a.csv", cli.ExitCouldNotRun, "pass --whole")
-	d.run("sync - --state s", cli.ExitCouldNotRun, "pass --whole")
-	d.run("sync - --whole", cli.ExitCouldNotRun, "--state")
+	d.runAndExpect("sync renewed.url a.sql", cli.ExitCouldNotRun, reusesState)
+	d.authority.Authority = otherAuthority
+	d.runAndExpect("sync a.url a.sql", cli.ExitCouldNotRun, createsState)
+	d.runAndExpect("sync a.url", cli.ExitCouldNotRun, "specify a database and a query")
+	d.runAndExpect("sync a.csv", cli.ExitCouldNotRun, "pass --whole")
+	d.runAndExpect("sync - --state s", cli.ExitCouldNotRun, "pass --whole")
+	d.runAndExpect("sync - --whole", cli.ExitCouldNotRun, "--state")
 
 	all, _ := filepath.Glob("b.sql*" + stateDirSuffix)
-	d.write(filepath.Join(all[0], "held"), "1-abc\n")
-	d.run("confirm 1-abd", cli.ExitCouldNotRun, "--state")
-	d.run("confirm 1-abc", cli.ExitOK, all[0])
+	d.writeFile(filepath.Join(all[0], "held"), "1-abc\n")
+	d.runAndExpect("confirm 1-abd", cli.ExitCouldNotRun, "--state")
+	d.runAndExpect("confirm 1-abc", cli.ExitOK, all[0])
 }
 
 func TestImportTellsCRLsFromSeals(t *testing.T) {
 	d := newWorkstation(t)
-	d.listed.Operated = true
-	d.write("ended.csv", "sealCode,sealName,revocationTime,invalidType\n31010100000001,章,2020-11-20 17:00:00,1\n")
-	d.write("other.csv", "a,b\n1,2\n")
-	d.write("cut.crl", "\x30\x82\x01\x00")
-	d.run("import other.csv", cli.ExitRefused, "not a CSV file with a status column, a CRL or a list of seals")
-	d.run("import cut.crl", cli.ExitRefused, "CRL: ")
-	d.run("import ended.csv ended.csv", cli.ExitCouldNotRun, "must be imported on its own")
-	d.run("import ended.csv", cli.ExitCouldNotRun, "role sealMaker")
+	d.authority.Operated = true
+	d.writeFile("ended.csv", "sealCode,sealName,revocationTime,invalidType\n31010100000001,章,2020-11-20 17:00:00,1\n")
+	d.writeFile("other.csv", "a,b\n1,2\n")
+	d.writeFile("cut.crl", "\x30\x82\x01\x00")
+	d.runAndExpect("import other.csv", cli.ExitRefused, "not a CSV file with a status column, a CRL or a list of seals")
+	d.runAndExpect("import cut.crl", cli.ExitRefused, "CRL: ")
+	d.runAndExpect("import ended.csv ended.csv", cli.ExitCouldNotRun, "must be imported on its own")
+	d.runAndExpect("import ended.csv", cli.ExitCouldNotRun, "role sealMaker")
 }

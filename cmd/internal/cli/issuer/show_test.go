@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// The rows that show --disown prints leave the expiry date empty, and the command asks for it.
 func TestDisownDeclaresNothingPermanent(t *testing.T) {
 	doubt := api.Change{
 		Province:     "310000",
@@ -23,6 +24,6 @@ func TestDisownDeclaresNothingPermanent(t *testing.T) {
 	}
 	d := newWorkstation(t)
 	d.responses = map[string]any{"/v1/feed/310000": api.ChangePage{Province: "310000", Changes: []api.Change{doubt}}}
-	d.run("show --disown", 0, "Z,\n")
-	d.run("show --disown", 0, "Rows that need a date in the column \"expires\": 1.")
+	d.runAndExpect("show --disown", 0, "Z,\n")
+	d.runAndExpect("show --disown", 0, "Rows that need a date in the column \"expires\": 1.")
 }

@@ -53,8 +53,16 @@ func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 
 	var out strings.Builder
 	code := clitest.Run(c, []string{"affirm"}, strings.NewReader(""), &out, &out)
-	if code != cli.ExitCouldNotRun || !errors.Is(err, io.ErrUnexpectedEOF) || batches != 2 {
-		t.Errorf("run = %d, %v after %d batches, want it to stop at the second", code, err, batches)
+	if code != cli.ExitCouldNotRun {
+		t.Errorf("exit code = %d, want %d", code, cli.ExitCouldNotRun)
+	}
+
+	if !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("err = %v, want %v", err, io.ErrUnexpectedEOF)
+	}
+
+	if batches != 2 {
+		t.Errorf("batches = %v, want 2", batches)
 	}
 
 	for text, want := range map[string]int{

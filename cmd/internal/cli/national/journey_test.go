@@ -36,7 +36,7 @@ type fakeNode struct {
 	drafts [][]byte
 }
 
-func (n *fakeNode) with(change func()) {
+func (n *fakeNode) withLock(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	change()
@@ -62,26 +62,26 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		reply(api.NodeState{
 			Provinces: []api.ProvinceState{},
 			National: &api.NationalState{
-				Sequence:   n.last().Sequence,
-				Digest:     n.last().Digest,
-				NextUpdate: n.last().NextUpdate,
+				Sequence:   n.lastList().Sequence,
+				Digest:     n.lastList().Digest,
+				NextUpdate: n.lastList().NextUpdate,
 			},
 		})
 	case route == "GET /v1/national-list":
-		d := n.last()
+		d := n.lastList()
 		if number, err := strconv.Atoi(r.URL.Query().Get("sequence")); err == nil {
 			d = n.lists[number-1]
 		}
 
 		_, _ = w.Write(d.Raw)
 	case route == "GET /v1/country":
-		said := api.Sentence{EN: "well", ZH: "正常"}
+		sentence := api.Sentence{EN: "well", ZH: "正常"}
 		reply(api.Country{
 			Now:      cli.Now(),
 			Province: "310000",
 			Level:    api.LevelUnknown,
-			Headline: said,
-			Summary:  said,
+			Headline: sentence,
+			Summary:  sentence,
 			Due:      []api.DueAction{},
 			Members:  []api.Member{},
 		})
@@ -90,12 +90,12 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (n *fakeNode) last() *national.Document { return n.lists[len(n.lists)-1] }
+func (n *fakeNode) lastList() *national.Document { return n.lists[len(n.lists)-1] }
 
 func (n *fakeNode) serveDrafts(w http.ResponseWriter, r *http.Request, posted []byte) {
 	n.drafts = append(n.drafts, posted)
 	waiting := []api.NationalDraft{}
-	for _, d := range draft.Collect(n.last(), n.drafts) {
+	for _, d := range draft.Collect(n.lastList(), n.drafts) {
 		if strings.HasSuffix(r.URL.Path, d.Digest.String()) {
 			_, _ = w.Write(d.Raw)
 			return
@@ -116,7 +116,7 @@ func (n *fakeNode) serveDrafts(w http.ResponseWriter, r *http.Request, posted []
 		}
 	}
 
-	_ = json.NewEncoder(w).Encode(api.NationalDrafts{InForce: n.last().Sequence, Drafts: waiting})
+	_ = json.NewEncoder(w).Encode(api.NationalDrafts{InForce: n.lastList().Sequence, Drafts: waiting})
 }
 
 // A country has the directories of three signers and the coordinator, who has admitted 310000 and
@@ -127,7 +127,7 @@ type country struct {
 	node fakeNode
 }
 
-func found(t *testing.T) *country {
+func newCountry(t *testing.T) *country {
 	c := &country{T: t, dir: t.TempDir()}
 	t.Setenv(keyfile.PassphraseEnvVar, "a passphrase of the test")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
@@ -136,8 +136,8 @@ func found(t *testing.T) *country {
 	server := httptest.NewTLSServer(&c.node)
 	t.Cleanup(server.Close)
 	for _, name := range []string{"wang", "li", "zhao"} {
-		c.run(0, name, "signer")
-		c.carry(name+"/signer.json", "centre/"+name+".json")
+		c.runAs(name, "signer")
+		c.copyFile(name+"/signer.json", "centre/"+name+".json")
 	}
 
 	root := trusttest.Must(certs.CreateSelfSigned(rand.Reader, certs.Template{
@@ -148,16 +148,16 @@ func found(t *testing.T) *country {
 		NotAfter:   cli.Now() + 86400,
 	}, newKey()))
 	trusttest.Must(0, keydir.WriteCertificate(filepath.Join(c.dir, "centre/root.pem"), root))
-	c.request("310000", &national.API{URLs: []string{server.URL}, CAs: [][]byte{server.Certificate().Raw}})
-	c.request("330000", nil)
-	c.run(0, "centre", "init 国家政务服务平台 --root root.pem wang.json li.json zhao.json")
-	c.run(0, "centre", "admit 310000.json")
+	c.writeRequest("310000", &national.API{URLs: []string{server.URL}, CAs: [][]byte{server.Certificate().Raw}})
+	c.writeRequest("330000", nil)
+	c.runAs("centre", "init 国家政务服务平台 --root root.pem wang.json li.json zhao.json")
+	c.runAs("centre", "admit 310000.json")
 	return c
 }
 
 func newKey() *sm2sig.PrivateKey { return trusttest.Must(sm2sig.Generate(rand.Reader)) }
 
-func (c *country) request(code trust.Province, at *national.API) {
+func (c *country) writeRequest(code trust.Province, at *national.API) {
 	list := newKey()
 	head := newKey()
 	ca := newKey()
@@ -178,8 +178,9 @@ func (c *country) request(code trust.Province, at *national.API) {
 	trusttest.Must(0, os.WriteFile(filepath.Join(c.dir, "centre", string(code)+".json"), raw, 0o600))
 }
 
-// run runs a subcommand of `hutong national` in a person's directory, and returns what it printed.
-func (c *country) run(exit int, who, line string) string {
+// runWantExit runs a subcommand of `hutong national` in a person's directory, and returns what it
+// printed.
+func (c *country) runWantExit(exit int, who, line string) string {
 	c.Helper()
 	trusttest.Must(0, os.MkdirAll(filepath.Join(c.dir, who), 0o700))
 	c.Chdir(filepath.Join(c.dir, who))
@@ -193,31 +194,35 @@ func (c *country) run(exit int, who, line string) string {
 	return out.String()
 }
 
-func (c *country) carry(from, to string) {
-	trusttest.Must(0, os.MkdirAll(filepath.Dir(filepath.Join(c.dir, to)), 0o700))
-	trusttest.Must(
-		0,
-		os.WriteFile(filepath.Join(c.dir, to), trusttest.Must(os.ReadFile(filepath.Join(c.dir, from))), 0o600),
-	)
+// runAs is runWantExit for a command that must succeed.
+func (c *country) runAs(who, line string) {
+	c.Helper()
+	c.runWantExit(cli.ExitOK, who, line)
 }
 
-func (c *country) list(file string) *national.Document {
+func (c *country) copyFile(from, to string) {
+	trusttest.Must(0, os.MkdirAll(filepath.Dir(filepath.Join(c.dir, to)), 0o700))
+	content := trusttest.Must(os.ReadFile(filepath.Join(c.dir, from)))
+	trusttest.Must(0, os.WriteFile(filepath.Join(c.dir, to), content, 0o600))
+}
+
+func (c *country) readList(file string) *national.Document {
 	return trusttest.Must(keydir.ParseFile(filepath.Join(c.dir, file), national.Read))
 }
 
-// signAsFile has Wang and Li sign the coordinator's file while the node is down.
-func (c *country) signAsFile() {
-	c.node.with(func() { c.node.down = true })
-	c.carry("centre/national.json", "wang/national.json")
-	c.run(0, "wang", "sign national.json")
-	c.carry("wang/national.json", "li/national.json")
-	c.run(0, "li", "sign national.json")
+// signOfflineByWangAndLi has Wang and Li sign the coordinator's file while the node is down.
+func (c *country) signOfflineByWangAndLi() {
+	c.node.withLock(func() { c.node.down = true })
+	c.copyFile("centre/national.json", "wang/national.json")
+	c.runAs("wang", "sign national.json")
+	c.copyFile("wang/national.json", "li/national.json")
+	c.runAs("li", "sign national.json")
 }
 
-func (c *country) wantInForce(number uint64, members int) {
+func (c *country) assertListAndMemberCount(number uint64, members int) {
 	c.Helper()
-	c.node.with(func() {
-		if d := c.node.last(); d.Sequence != number || len(d.Provinces) != members {
+	c.node.withLock(func() {
+		if d := c.node.lastList(); d.Sequence != number || len(d.Provinces) != members {
 			c.Errorf("the node has list %d with %d members, want list %d with %d",
 				d.Sequence, len(d.Provinces), number, members)
 		}
@@ -227,98 +232,119 @@ func (c *country) wantInForce(number uint64, members int) {
 // The province delivers list 1. Nobody returns it to the coordinator, and nobody names a node or
 // its CA.
 func TestCoordinatorsJourney(t *testing.T) {
-	c := found(t)
-	c.signAsFile()
-	c.node.with(func() {
+	c := newCountry(t)
+	c.signOfflineByWangAndLi()
+	c.node.withLock(func() {
 		c.node.down = false
-		c.node.lists = []*national.Document{c.list("li/national.json")}
+		c.node.lists = []*national.Document{c.readList("li/national.json")}
 	})
 
-	c.run(0, "centre", "admit 330000.json")
-	c.carry("centre/national.json", "wang/national.json")
-	c.run(0, "wang", "sign national.json")
-	c.run(cli.ExitRefused, "centre", "set policy --skew 7s") // the signature at the node has frozen the list
-	c.run(0, "li", "sign")
-	c.wantInForce(2, 2)
-	if d := c.list("li/national.json"); d.Sequence != 2 || d.CheckPinned(d.Digest) != nil || d.HasTrialRoot() {
-		t.Errorf("the last signer has list %d, want the complete list 2 on the existing root", d.Sequence)
+	c.runAs("centre", "admit 330000.json")
+	c.copyFile("centre/national.json", "wang/national.json")
+	c.runAs("wang", "sign national.json")
+	c.runWantExit(cli.ExitRefused, "centre", "set policy --skew 7s") // the signature at the node has frozen the list
+	c.runAs("li", "sign")
+	c.assertListAndMemberCount(2, 2)
+	d := c.readList("li/national.json")
+	if d.Sequence != 2 {
+		t.Errorf("the last signer's list: Sequence = %v, want 2", d.Sequence)
 	}
 
-	c.run(0, "centre", "set policy --skew 7s")
-	c.run(0, "wang", "member 330000 suspend --reason theft")
-	c.run(0, "li", "sign")
-	out := c.run(cli.ExitRefused, "centre", "sign ../li/national.json")
+	if err := d.CheckPinned(d.Digest); err != nil {
+		t.Errorf("the last signer's list: CheckPinned() = %v, want nil", err)
+	}
+
+	if d.HasTrialRoot() {
+		t.Error("the last signer's list: HasTrialRoot() = true, want false")
+	}
+
+	c.runAs("centre", "set policy --skew 7s")
+	c.runAs("wang", "member 330000 suspend --reason theft")
+	c.runAs("li", "sign")
+	out := c.runWantExit(cli.ExitRefused, "centre", "sign ../li/national.json")
 	if !strings.Contains(out, "is missing some of the draft's changes") {
 		t.Errorf("sign(a list without the draft's change) prints %q, want it to say so", out)
 	}
 
-	d := c.list("centre/national.json")
-	if d.Sequence != 4 || d.Policy.Skew != 7 || d.Provinces[1].Status != national.Suspended {
-		t.Errorf("the coordinator offers list %d, want list 4 with the suspension and the skew", d.Sequence)
+	d = c.readList("centre/national.json")
+	if d.Sequence != 4 {
+		t.Errorf("the coordinator's list: Sequence = %v, want 4", d.Sequence)
+	}
+
+	if d.Policy.Skew != 7 {
+		t.Errorf("the coordinator's list: Policy.Skew = %v, want 7", d.Policy.Skew)
+	}
+
+	if d.Provinces[1].Status != national.Suspended {
+		t.Errorf("the coordinator's list: Provinces[1].Status = %v, want %v", d.Provinces[1].Status, national.Suspended)
 	}
 }
 
 // The coordinator changes the draft without knowing that list 1 is complete.
 func TestOfflineWorkMakesNoRival(t *testing.T) {
-	c := found(t)
-	c.signAsFile()
-	c.run(0, "centre", "admit 330000.json")
-	c.carry("centre/national.json", "zhao/national.json")
-	c.run(0, "zhao", "sign national.json")
-	c.run(cli.ExitRefused, "wang", "sign ../zhao/national.json")
+	c := newCountry(t)
+	c.signOfflineByWangAndLi()
+	c.runAs("centre", "admit 330000.json")
+	c.copyFile("centre/national.json", "zhao/national.json")
+	c.runAs("zhao", "sign national.json")
+	c.runWantExit(cli.ExitRefused, "wang", "sign ../zhao/national.json")
 
-	c.carry("li/national.json", "centre/national.json")
-	c.run(0, "centre", "show")
-	if d := c.list("centre/national.json"); d.Previous != c.list("li/national.json").Digest || len(d.Provinces) != 2 {
-		t.Fatalf("the coordinator offers list %d with %d members, want the successor of the returned list with 2",
-			d.Sequence, len(d.Provinces))
+	c.copyFile("li/national.json", "centre/national.json")
+	c.runAs("centre", "show")
+	d := c.readList("centre/national.json")
+	if d.Previous != c.readList("li/national.json").Digest {
+		t.Fatalf("the coordinator's list: list %d does not follow the returned list", d.Sequence)
 	}
 
-	c.run(cli.ExitRefused, "centre", "sign ../zhao/national.json")
+	if len(d.Provinces) != 2 {
+		t.Fatalf("the coordinator's list: len(Provinces) = %v, want 2", len(d.Provinces))
+	}
+
+	c.runWantExit(cli.ExitRefused, "centre", "sign ../zhao/national.json")
 
 	// Wang signs list 2 offline. The node comes up without a list, and Li's signature joins Wang's
 	// there.
-	c.carry("centre/national.json", "wang/national.json")
-	c.run(0, "wang", "sign national.json")
-	c.node.with(func() { c.node.down = false })
-	c.run(0, "li", "sign national.json")
-	c.wantInForce(1, 1)
-	c.run(0, "li", "sign ../wang/national.json")
-	c.wantInForce(2, 2)
+	c.copyFile("centre/national.json", "wang/national.json")
+	c.runAs("wang", "sign national.json")
+	c.node.withLock(func() { c.node.down = false })
+	c.runAs("li", "sign national.json")
+	c.assertListAndMemberCount(1, 1)
+	c.runAs("li", "sign ../wang/national.json")
+	c.assertListAndMemberCount(2, 2)
 }
 
 func TestDiscardedListStaysOut(t *testing.T) {
-	c := found(t)
-	c.signAsFile()
-	c.run(0, "centre", "sign ../li/national.json")
-	c.run(cli.ExitRefused, "centre", "discard")
-	c.run(0, "centre", "discard --never-published")
-	c.run(cli.ExitRefused, "centre", "sign ../li/national.json")
-	c.run(cli.ExitRefused, "wang", "sign ../centre/national.json")
-	c.run(0, "wang", "sign ../centre/national.json --discarded")
-	c.run(cli.ExitRefused, "centre", "admit 330000.json")
+	c := newCountry(t)
+	c.signOfflineByWangAndLi()
+	c.runAs("centre", "sign ../li/national.json")
+	c.runWantExit(cli.ExitRefused, "centre", "discard")
+	c.runAs("centre", "discard --never-published")
+	c.runWantExit(cli.ExitRefused, "centre", "sign ../li/national.json")
+	c.runWantExit(cli.ExitRefused, "wang", "sign ../centre/national.json")
+	c.runAs("wang", "sign ../centre/national.json --discarded")
+	c.runWantExit(cli.ExitRefused, "centre", "admit 330000.json")
 }
 
-// With one of two keys, no signer's memory prevents two lists, so a list leaves the directory only
-// when it is frozen.
+// With a threshold of one of two keys, the signers' histories cannot prevent two rival lists. The
+// coordinator therefore offers a list only after freezing it.
 func TestMinorityFreezesFirst(t *testing.T) {
-	c := found(t)
-	c.run(0, "few", "init x --threshold 1 ../centre/wang.json ../centre/li.json")
-	c.run(0, "few", "admit ../centre/310000.json")
+	c := newCountry(t)
+	c.runAs("few", "init x --threshold 1 ../centre/wang.json ../centre/li.json")
+	c.runAs("few", "admit ../centre/310000.json")
 	if keydir.Exists("national.json") {
 		t.Error("a list is offered before it is frozen")
 	}
 
-	c.run(0, "few", "sign")
-	if !c.list("few/national.json").HasTrialRoot() {
+	c.runAs("few", "sign")
+	if !c.readList("few/national.json").HasTrialRoot() {
 		t.Error("HasTrialRoot() = false for a root of the coordinator's own")
 	}
 
-	c.run(cli.ExitRefused, "few", "admit ../centre/330000.json")
+	c.runWantExit(cli.ExitRefused, "few", "admit ../centre/330000.json")
 }
 
 func TestActionsRefuseForeignFlags(t *testing.T) {
-	c := found(t)
+	c := newCountry(t)
 	for _, line := range []string{
 		"root --force",
 		"root drop",
@@ -328,12 +354,12 @@ func TestActionsRefuseForeignFlags(t *testing.T) {
 		"set code 310000 --app x",
 		"member 310000 end --reason x",
 	} {
-		c.run(cli.ExitCouldNotRun, "centre", line)
+		c.runWantExit(cli.ExitCouldNotRun, "centre", line)
 	}
 
-	c.run(0, "centre", "set code 310000 --start https://s.sh.gov.cn/ --kind live")
-	c.run(0, "centre", "set code yibao --name 医保码 --no-start --length 28 --alphabet digits --kind live --app 平台")
-	c.run(0, "centre", "set code 310000 --start https://s.sh.gov.cn/ --remove")
+	c.runAs("centre", "set code 310000 --start https://s.sh.gov.cn/ --kind live")
+	c.runAs("centre", "set code yibao --name 医保码 --no-start --length 28 --alphabet digits --kind live --app 平台")
+	c.runAs("centre", "set code 310000 --start https://s.sh.gov.cn/ --remove")
 	d := trusttest.Must(coordinator.Load(".")).Draft
 	if len(d.OutsideCodes) != 1 || len(d.Provinces[0].CodeStarts) != 0 {
 		t.Errorf("the draft has %v and %v, want the ministry's code alone", d.OutsideCodes, d.Provinces[0].CodeStarts)

@@ -21,7 +21,7 @@ func TestLastHeadIsAgreed(t *testing.T) {
 	w := consensustest.NewWorld()
 	p := w.Provinces[consensustest.ForeignProvince]
 	p.NextList(nil)
-	at := func(h *head.Document) string {
+	serveHead := func(h *head.Document) string {
 		answers := map[string]any{
 			"/v1/node": api.NodeState{
 				Province: consensustest.LocalProvince,
@@ -42,13 +42,13 @@ func TestLastHeadIsAgreed(t *testing.T) {
 	earlier := p.NextHead(consensustest.StartTime, nil)
 	last := p.NextHead(consensustest.StartTime+1, nil)
 	f := &coordinator.Coordinator{Draft: coordinator.Draft{Provinces: w.National().Provinces}}
-	got, err := fetchLastHead(t.Context(), f, []string{at(last), at(last)}, p.Code)
+	got, err := fetchLastHead(t.Context(), f, []string{serveHead(last), serveHead(last)}, p.Code)
 	if want := (national.HeadRef{Epoch: 1, Sequence: 2, Digest: last.Digest}); err != nil || *got != want {
-		t.Errorf("lastHead(two that agree) = %v, %v, want %v", got, err, want)
+		t.Errorf("fetchLastHead(two that agree) = %v, %v, want %v", got, err, want)
 	}
 
-	_, err = fetchLastHead(t.Context(), f, []string{at(last), at(earlier)}, p.Code)
+	_, err = fetchLastHead(t.Context(), f, []string{serveHead(last), serveHead(earlier)}, p.Code)
 	if refusal, _ := trust.AsRefusal(err); refusal == nil || refusal.Code != trust.Contradiction {
-		t.Errorf("lastHead(two that differ) = %v, want %s", err, trust.Contradiction)
+		t.Errorf("fetchLastHead(two that differ) = %v, want %s", err, trust.Contradiction)
 	}
 }

@@ -12,12 +12,12 @@ import (
 
 // The last signer of list 2 learns whether it exists outside the node's cluster.
 func TestAwaitSpread(t *testing.T) {
-	own := api.Member{Province: "310000", Local: true, Issued: 1, NationalList: 2}
+	local := api.Member{Province: "310000", Local: true, Issued: 1, NationalList: 2}
 	behind := api.Member{Province: "330000", Issued: 1, NationalList: 1}
-	has := behind
+	upToDate := behind
 	rival := behind
 	suspended := behind
-	has.NationalList = 2
+	upToDate.NationalList = 2
 	suspended.Standing = registry.StandingSuspended
 	rival.NationalList = 2
 	rival.Holds = registry.ListRival
@@ -26,7 +26,7 @@ func TestAwaitSpread(t *testing.T) {
 		err   error
 		want  propagationStatus
 	}{
-		"it gets the list":     {later: has, want: propagationStatus{AlsoAt: "330000"}},
+		"it gets the list":     {later: upToDate, want: propagationStatus{AlsoAt: "330000"}},
 		"it is down":           {later: behind, want: propagationStatus{OnlyHere: true}},
 		"it has a rival":       {later: rival, want: propagationStatus{OnlyHere: true}},
 		"it is not admitted":   {later: suspended},
@@ -36,10 +36,10 @@ func TestAwaitSpread(t *testing.T) {
 			start := time.Now()
 			got := awaitPropagation(t.Context(), func() (api.Country, error) {
 				if time.Since(start) < time.Second {
-					return api.Country{Members: []api.Member{own, behind}}, nil
+					return api.Country{Members: []api.Member{local, behind}}, nil
 				}
 
-				return api.Country{Members: []api.Member{own, test.later}}, test.err
+				return api.Country{Members: []api.Member{local, test.later}}, test.err
 			}, 2)
 			if got != test.want {
 				t.Errorf("%s: awaitPropagation() = %+v, want %+v", name, got, test.want)

@@ -38,8 +38,16 @@ func TestIncompleteBackupIsWrittenAndReported(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "first.backup")
 		code := clitest.Run(BackupCommand(), []string{"backup", "save", "--node", node.URL, file}, os.Stdin, &out, &out)
 		node.Close()
-		if code != want || !keydir.Exists(file) || !strings.Contains(out.String(), missing) {
-			t.Errorf("without %q: exit code %d with %q, want %d and the file", missing, code, out.String(), want)
+		if code != want {
+			t.Errorf("without %q: exit code = %d, want %d:\n%s", missing, code, want, &out)
+		}
+
+		if !keydir.Exists(file) {
+			t.Errorf("without %q: the backup file was not written", missing)
+		}
+
+		if !strings.Contains(out.String(), missing) {
+			t.Errorf("without %q: output = %q, want it to contain %q", missing, out.String(), missing)
 		}
 	}
 }

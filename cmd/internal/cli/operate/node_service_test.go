@@ -65,8 +65,16 @@ func TestServiceSetUp(t *testing.T) {
 		}
 
 		err := s.setUp(&c.out, c.keys, c.start)
-		if err != nil || !slices.Equal(ran, c.ran) || c.out.Started != (c.systemd && c.start) {
-			t.Errorf("%s: setUp() = %v, started %t after %q, want %q", name, err, c.out.Started, ran, c.ran)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+
+		if !slices.Equal(ran, c.ran) {
+			t.Errorf("%s: ran %q, want %q", name, ran, c.ran)
+		}
+
+		if c.out.Started != (c.systemd && c.start) {
+			t.Errorf("%s: Started = %t, want %t", name, c.out.Started, c.systemd && c.start)
 		}
 
 		_, got, _ := strings.Cut(filepath.ToSlash(string(trusttest.Must(os.ReadFile(s.dropInPath)))), "\n")

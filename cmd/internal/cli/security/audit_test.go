@@ -43,9 +43,12 @@ func TestAuditFilter(t *testing.T) {
 		subject(key.Subject("1.3")): false,
 	} {
 		about := []string{item}
-		if f.matches(&auditlog.Entry{Who: "a", About: about}) != want ||
-			f.matches(&auditlog.Entry{Who: "b", About: about}) {
-			t.Errorf("selects(%s): want %t for a, and false for b", item, want)
+		if f.matches(&auditlog.Entry{Who: "a", About: about}) != want {
+			t.Errorf("matches(%s): got %t, want %t", item, !want, want)
+		}
+
+		if f.matches(&auditlog.Entry{Who: "b", About: about}) {
+			t.Errorf("matches(%s): an entry of a different principal matches", item)
 		}
 	}
 }

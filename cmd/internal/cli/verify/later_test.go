@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// The command reads the responses of a later release, and never shows an unknown result as valid.
 func TestLaterNode(t *testing.T) {
 	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
@@ -60,11 +61,16 @@ func TestLaterNode(t *testing.T) {
 				&out,
 				&out,
 			)
-			if exit != c.exit ||
-				!strings.Contains(strings.ToUpper(out.String()), strings.ToUpper(c.shown)) ||
-				(c.exit != cli.ExitOK && strings.Contains(out.String(), "VALID")) {
-				t.Errorf("verify %.9s with %v: exit code %d, want %d and %s:\n%s",
-					args[0], c.values, exit, c.exit, c.shown, &out)
+			if exit != c.exit {
+				t.Errorf("verify %.9s with %v: exit code = %d, want %d:\n%s", args[0], c.values, exit, c.exit, &out)
+			}
+
+			if !strings.Contains(strings.ToUpper(out.String()), strings.ToUpper(c.shown)) {
+				t.Errorf("verify %.9s with %v: the output is missing %s:\n%s", args[0], c.values, c.shown, &out)
+			}
+
+			if c.exit != cli.ExitOK && strings.Contains(out.String(), "VALID") {
+				t.Errorf("verify %.9s with %v: the output says VALID:\n%s", args[0], c.values, &out)
 			}
 		}
 

@@ -20,8 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// echoNode starts a server that answers with its name and the token that it got.
-func echoNode(t *testing.T, name string, start func(*httptest.Server)) *httptest.Server {
+// startEchoNode starts a server that answers with its name and the token that it got.
+func startEchoNode(t *testing.T, name string, start func(*httptest.Server)) *httptest.Server {
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, name+" got "+r.Header.Get("Authorization"))
 	}))
@@ -32,9 +32,9 @@ func echoNode(t *testing.T, name string, start func(*httptest.Server)) *httptest
 	return s
 }
 
-// run runs a command line, which may begin with a variable, and returns all output. `hutong backup`
-// prints the response of an echoNode.
-func run(t *testing.T, line string) string {
+// runHutong runs a command line, which may begin with a variable, and returns all output. `hutong
+// backup` prints the response of a node from startEchoNode.
+func runHutong(t *testing.T, line string) string {
 	args := strings.Fields(line)
 	if name, value, ok := strings.Cut(args[0], "="); ok {
 		t.Setenv(name, value)
@@ -67,10 +67,10 @@ func TestProfiles(t *testing.T) {
 		t.Setenv(name, "")
 	}
 
-	own := echoNode(t, "own", (*httptest.Server).StartTLS)
-	other := echoNode(t, "other", (*httptest.Server).StartTLS)
-	plain := echoNode(t, "plain", (*httptest.Server).Start)
-	gone := echoNode(t, "gone", (*httptest.Server).Start)
+	own := startEchoNode(t, "own", (*httptest.Server).StartTLS)
+	other := startEchoNode(t, "other", (*httptest.Server).StartTLS)
+	plain := startEchoNode(t, "plain", (*httptest.Server).Start)
+	gone := startEchoNode(t, "gone", (*httptest.Server).Start)
 	gone.Close()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: own.Certificate().Raw}) // that of all test servers
 	police := &profile.Profile{Name: "police", Nodes: []string{own.URL}, CA: string(ca), Token: "secret-1"}
@@ -91,21 +91,14 @@ func TestProfiles(t *testing.T) {
 		}
 	}
 
-	places := strings.NewReplacer(
-		"OWN_AS_HTTP",
-		"http://"+own.Listener.Addr().String(),
-		"OWN_BY_NAME",
-		strings.Replace(own.URL, "127.0.0.1", "localhost", 1),
-		"PLAIN_AS_HTTPS",
-		"https://"+plain.Listener.Addr().String(),
-		"OWN",
-		own.URL,
-		"OTHER",
-		other.URL,
-		"PLAIN",
-		plain.URL,
-		"GONE",
-		gone.URL,
+	placeholders := strings.NewReplacer(
+		"OWN_AS_HTTP", "http://"+own.Listener.Addr().String(),
+		"OWN_BY_NAME", strings.Replace(own.URL, "127.0.0.1", "localhost", 1),
+		"PLAIN_AS_HTTPS", "https://"+plain.Listener.Addr().String(),
+		"OWN", own.URL,
+		"OTHER", other.URL,
+		"PLAIN", plain.URL,
+		"GONE", gone.URL,
 	)
 	for _, step := range [][2]string{
 		{"use", "no profile is in effect"},
@@ -171,8 +164,8 @@ func TestProfiles(t *testing.T) {
 			continue
 		}
 
-		got := run(t, places.Replace(step[0]))
-		want := places.Replace(step[1])
+		got := runHutong(t, placeholders.Replace(step[0]))
+		want := placeholders.Replace(step[1])
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") != strings.Contains(want, "secret") {
 			t.Errorf("hutong %s printed %q, want %q in it, and no other token", step[0], got, want)
 		}

@@ -39,8 +39,16 @@ func TestThePhotoIsNotPrinted(t *testing.T) {
 		var out bytes.Buffer
 		args := []string{"verify", format, "--node", node.URL, "-"}
 		exit := clitest.Run(Command(), args, strings.NewReader("https://app.example/1"), &out, &out)
-		if exit != cli.ExitOK || !strings.Contains(out.String(), "某路") || strings.Contains(out.String(), "iVBOR") {
-			t.Errorf("verify %s: exit code %d, want 0 and the fields without the photo:\n%s", format, exit, &out)
+		if exit != cli.ExitOK {
+			t.Errorf("verify %s: exit code = %d, want 0:\n%s", format, exit, &out)
+		}
+
+		if !strings.Contains(out.String(), "某路") {
+			t.Errorf("verify %s: the output is missing the address:\n%s", format, &out)
+		}
+
+		if strings.Contains(out.String(), "iVBOR") {
+			t.Errorf("verify %s: the output contains the photo:\n%s", format, &out)
 		}
 	}
 }

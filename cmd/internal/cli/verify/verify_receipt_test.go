@@ -31,7 +31,7 @@ func TestVerifyReceipt(t *testing.T) {
 	}
 
 	url := f.Nodes()[0].Client.BaseURL()
-	ask := func(want int) (signed api.SignedVerdict) {
+	requestReceipt := func(want int) (signed api.SignedVerdict) {
 		response := trusttest.Must(http.Post(url+"/v1/verify/receipt", "text/plain",
 			strings.NewReader("no credential")))
 		defer response.Body.Close()
@@ -43,13 +43,13 @@ func TestVerifyReceipt(t *testing.T) {
 		return signed
 	}
 
-	source := []string{"--node", url}
-	check := func(input []byte, wantCode int, wantText string) {
+	sourceFlags := []string{"--node", url}
+	assertVerifyReceipt := func(input []byte, wantCode int, wantText string) {
 		t.Helper()
 		var out bytes.Buffer
 		code := clitest.Run(
 			Command(),
-			append([]string{"verify", "receipt", "-"}, source...),
+			append([]string{"verify", "receipt", "-"}, sourceFlags...),
 			bytes.NewReader(input),
 			&out,
 			&out,
@@ -59,15 +59,15 @@ func TestVerifyReceipt(t *testing.T) {
 		}
 	}
 
-	signed := ask(http.StatusOK)
+	signed := requestReceipt(http.StatusOK)
 	genuine := []byte(signed.Envelope)
 	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
 	envelope.Payload = bytes.Replace(envelope.Payload, []byte("not-read"), []byte("valid"), 1)
 	altered := trusttest.Must(envelope.Marshal())
-	check(genuine, cli.ExitOK, "NOT READ")
-	check(signed.PNG, cli.ExitOK, "node-1 of 310000")
-	check(altered, cli.ExitRefused, "bad-signature")
-	check(genuine[:100], cli.ExitNotRead, "RECEIPT NOT READ")
+	assertVerifyReceipt(genuine, cli.ExitOK, "NOT READ")
+	assertVerifyReceipt(signed.PNG, cli.ExitOK, "node-1 of 310000")
+	assertVerifyReceipt(altered, cli.ExitRefused, "bad-signature")
+	assertVerifyReceipt(genuine[:100], cli.ExitNotRead, "RECEIPT NOT READ")
 
 	dir := t.TempDir()
 	err := errors.Join(
@@ -91,13 +91,13 @@ func TestVerifyReceipt(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	check(genuine, cli.ExitIndeterminate, "unknown-key")
-	check(altered, cli.ExitIndeterminate, "unknown-key")
-	ask(http.StatusServiceUnavailable)
+	assertVerifyReceipt(genuine, cli.ExitIndeterminate, "unknown-key")
+	assertVerifyReceipt(altered, cli.ExitIndeterminate, "unknown-key")
+	requestReceipt(http.StatusServiceUnavailable)
 
-	source = []string{"--registry", dir, "--national", f.NationalLists[0].Digest.String()}
-	check(genuine, cli.ExitOK, "RECEIPT CONFIRMED")
-	check(altered, cli.ExitRefused, "bad-signature")
+	sourceFlags = []string{"--registry", dir, "--national", f.NationalLists[0].Digest.String()}
+	assertVerifyReceipt(genuine, cli.ExitOK, "RECEIPT CONFIRMED")
+	assertVerifyReceipt(altered, cli.ExitRefused, "bad-signature")
 
 	// A list that is past its next update may be missing a theft.
 	f.NextNational(func(l *national.List) {
@@ -116,7 +116,7 @@ func TestVerifyReceipt(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	check(genuine, cli.ExitCouldNotRun, "may not be the newest")
-	source = []string{"--node", url}
-	check(genuine, cli.ExitCouldNotRun, "may not be the newest")
+	assertVerifyReceipt(genuine, cli.ExitCouldNotRun, "may not be the newest")
+	sourceFlags = []string{"--node", url}
+	assertVerifyReceipt(genuine, cli.ExitCouldNotRun, "may not be the newest")
 }

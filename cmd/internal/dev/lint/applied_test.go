@@ -55,85 +55,85 @@ var deterministic = []string{
 }
 
 const (
-	tables  = "it uses the toolchain's Unicode tables, which grow; use trust/encoding/characters, or compare bytes"
-	clock   = "nodes apply at different times; the command carries its own"
-	zone    = "the time zone is the machine's; use trust.Time"
-	order   = "equal elements come in an order that changes with the toolchain; use slices.SortStableFunc"
-	parsing = "the accepted input changes with the toolchain and its settings (GODEBUG)"
-	ranged  = "map order is random; sort the keys (slices.Sorted(maps.Keys(m)))"
+	whyUnicodeTables = "it uses the toolchain's Unicode tables, which grow; use trust/encoding/characters, or compare bytes"
+	whyClock         = "nodes apply at different times; the command carries its own"
+	whyTimeZone      = "the time zone is the machine's; use trust.Time"
+	whyUnstableSort  = "equal elements come in an order that changes with the toolchain; use slices.SortStableFunc"
+	whyParsing       = "the accepted input changes with the toolchain and its settings (GODEBUG)"
+	whyMapOrder      = "map order is random; sort the keys (slices.Sorted(maps.Keys(m)))"
 )
 
 // forbidden maps the packages, functions and variables that apply must not use to the reason and
 // the alternative.
 var forbidden = map[string]string{
-	"unicode":                         tables,
-	"golang.org/x/text/unicode/norm":  tables,
-	"golang.org/x/text/cases":         tables,
-	"golang.org/x/text/width":         tables,
-	"strings.ToLower":                 tables,
-	"strings.ToUpper":                 tables,
-	"strings.ToTitle":                 tables,
-	"strings.Title":                   tables,
-	"strings.EqualFold":               tables,
-	"strings.Fields":                  tables,
-	"strings.TrimSpace":               tables,
-	"strings.FieldsSeq":               tables,
-	"bytes.ToLower":                   tables,
-	"bytes.ToUpper":                   tables,
-	"bytes.ToTitle":                   tables,
-	"bytes.Title":                     tables,
-	"bytes.EqualFold":                 tables,
-	"bytes.Fields":                    tables,
-	"bytes.TrimSpace":                 tables,
-	"bytes.FieldsSeq":                 tables,
-	"strconv.IsPrint":                 tables,
-	"strconv.IsGraphic":               tables,
-	"strconv.Quote":                   tables,
-	"strconv.QuoteRune":               tables,
-	"strconv.AppendQuote":             tables,
-	"strconv.QuoteToGraphic":          tables,
-	"time.Now":                        clock,
-	"time.Since":                      clock,
-	"time.Until":                      clock,
-	"time.After":                      clock,
-	"time.Sleep":                      clock,
-	"time.NewTimer":                   clock,
-	"time.Tick":                       clock,
-	"time.Local":                      zone,
-	"time.LoadLocation":               zone,
-	"(time.Time).Local":               zone,
-	"(time.Time).In":                  zone,
-	"(time.Time).Zone":                zone,
-	"time.Parse":                      parsing + "; use trust.ParseTime",
-	"time.ParseInLocation":            parsing + "; use trust.ParseTime",
-	"time.ParseDuration":              parsing,
-	"slices.SortFunc":                 order,
-	"sort.Slice":                      order,
-	"sort.Sort":                       order,
-	"net/url":                         parsing + "; use trust/encoding/characters",
-	"net/netip":                       parsing + "; use trust/encoding/characters",
-	"net":                             parsing + "; use trust/encoding/characters",
-	"net/mail":                        parsing,
-	"mime":                            parsing,
-	"encoding/json":                   parsing + "; use trust/encoding/strictjson",
-	"encoding/json/v2":                parsing + "; use trust/encoding/strictjson",
-	"encoding/xml":                    parsing,
-	"regexp":                          parsing,
-	"text/template":                   parsing,
-	"crypto/x509":                     parsing + "; use trust/crypto/certs",
-	"github.com/emmansun/gmsm/smx509": parsing + "; use trust/crypto/certs",
-	"encoding/asn1.Unmarshal":         parsing + "; use cryptobyte",
+	"unicode":                         whyUnicodeTables,
+	"golang.org/x/text/unicode/norm":  whyUnicodeTables,
+	"golang.org/x/text/cases":         whyUnicodeTables,
+	"golang.org/x/text/width":         whyUnicodeTables,
+	"strings.ToLower":                 whyUnicodeTables,
+	"strings.ToUpper":                 whyUnicodeTables,
+	"strings.ToTitle":                 whyUnicodeTables,
+	"strings.Title":                   whyUnicodeTables,
+	"strings.EqualFold":               whyUnicodeTables,
+	"strings.Fields":                  whyUnicodeTables,
+	"strings.TrimSpace":               whyUnicodeTables,
+	"strings.FieldsSeq":               whyUnicodeTables,
+	"bytes.ToLower":                   whyUnicodeTables,
+	"bytes.ToUpper":                   whyUnicodeTables,
+	"bytes.ToTitle":                   whyUnicodeTables,
+	"bytes.Title":                     whyUnicodeTables,
+	"bytes.EqualFold":                 whyUnicodeTables,
+	"bytes.Fields":                    whyUnicodeTables,
+	"bytes.TrimSpace":                 whyUnicodeTables,
+	"bytes.FieldsSeq":                 whyUnicodeTables,
+	"strconv.IsPrint":                 whyUnicodeTables,
+	"strconv.IsGraphic":               whyUnicodeTables,
+	"strconv.Quote":                   whyUnicodeTables,
+	"strconv.QuoteRune":               whyUnicodeTables,
+	"strconv.AppendQuote":             whyUnicodeTables,
+	"strconv.QuoteToGraphic":          whyUnicodeTables,
+	"time.Now":                        whyClock,
+	"time.Since":                      whyClock,
+	"time.Until":                      whyClock,
+	"time.After":                      whyClock,
+	"time.Sleep":                      whyClock,
+	"time.NewTimer":                   whyClock,
+	"time.Tick":                       whyClock,
+	"time.Local":                      whyTimeZone,
+	"time.LoadLocation":               whyTimeZone,
+	"(time.Time).Local":               whyTimeZone,
+	"(time.Time).In":                  whyTimeZone,
+	"(time.Time).Zone":                whyTimeZone,
+	"time.Parse":                      whyParsing + "; use trust.ParseTime",
+	"time.ParseInLocation":            whyParsing + "; use trust.ParseTime",
+	"time.ParseDuration":              whyParsing,
+	"slices.SortFunc":                 whyUnstableSort,
+	"sort.Slice":                      whyUnstableSort,
+	"sort.Sort":                       whyUnstableSort,
+	"net/url":                         whyParsing + "; use trust/encoding/characters",
+	"net/netip":                       whyParsing + "; use trust/encoding/characters",
+	"net":                             whyParsing + "; use trust/encoding/characters",
+	"net/mail":                        whyParsing,
+	"mime":                            whyParsing,
+	"encoding/json":                   whyParsing + "; use trust/encoding/strictjson",
+	"encoding/json/v2":                whyParsing + "; use trust/encoding/strictjson",
+	"encoding/xml":                    whyParsing,
+	"regexp":                          whyParsing,
+	"text/template":                   whyParsing,
+	"crypto/x509":                     whyParsing + "; use trust/crypto/certs",
+	"github.com/emmansun/gmsm/smx509": whyParsing + "; use trust/crypto/certs",
+	"encoding/asn1.Unmarshal":         whyParsing + "; use cryptobyte",
 	"os":                              "the environment, the disk and the process are this node's alone",
 	"runtime":                         "it depends on the machine",
 	"hash/maphash":                    "it is seeded again in each process",
 	"math/rand":                       "random values differ between nodes",
 	"math/rand/v2":                    "random values differ between nodes",
 	"crypto/rand":                     "random values differ between nodes",
-	"maps.Keys":                       ranged,
-	"maps.Values":                     ranged,
-	"maps.All":                        ranged,
-	"(reflect.Value).MapRange":        ranged,
-	"(reflect.Value).MapKeys":         ranged,
+	"maps.Keys":                       whyMapOrder,
+	"maps.Values":                     whyMapOrder,
+	"maps.All":                        whyMapOrder,
+	"(reflect.Value).MapRange":        whyMapOrder,
+	"(reflect.Value).MapKeys":         whyMapOrder,
 }
 
 // harmless maps exempt functions to the reason why their results are deterministic.
@@ -160,28 +160,24 @@ var harmless = map[string]string{
 func TestApplyRestsOnStateAndCommand(t *testing.T) {
 	t.Chdir(repository)
 
-	// the database and its files
-	r := loadReach(
-		t,
-		"./consensus/state",
-		"consensus/storage/store",
-		"consensus/storage/cryptfs",
-		"trust/crypto/sm4/atrest",
-	)
-	r.start(t, "consensus/state.Load")
-	r.start(t, "(*consensus/state.Machine).Apply")
+	// Calls into the database and its files are not followed.
+	storagePackages := []string{"consensus/storage/store", "consensus/storage/cryptfs", "trust/crypto/sm4/atrest"}
+	r := loadCallGraph(t, "./consensus/state", storagePackages...)
+	r.addRoot(t, "consensus/state.Load")
+	r.addRoot(t, "(*consensus/state.Machine).Apply")
 	sorted := map[ast.Node]bool{} // what slices.Sorted is called with
 	r.walk(func(in types.Object, n ast.Node) {
-		fault := func(what, why string) {
-			if harmless[short(in)] == "" {
-				t.Errorf("%s: %s: %s\n\tit is reached from apply: %s", r.files.Position(n.Pos()), what, why, r.path(in))
+		reportViolation := func(what, why string) {
+			if harmless[shortName(in)] == "" {
+				t.Errorf("%s: %s: %s\n\tit is reached from apply: %s",
+					r.files.Position(n.Pos()), what, why, r.pathTo(in))
 			}
 		}
 
 		switch n := n.(type) {
 		case *ast.CallExpr:
 			f, ok := n.Fun.(*ast.SelectorExpr)
-			if ok && r.info.Uses[f.Sel] != nil && short(r.info.Uses[f.Sel]) == "slices.Sorted" {
+			if ok && r.info.Uses[f.Sel] != nil && shortName(r.info.Uses[f.Sel]) == "slices.Sorted" {
 				if inner, ok := n.Args[0].(*ast.CallExpr); ok {
 					ast.Inspect(inner.Fun, func(n ast.Node) bool {
 						sorted[n] = true
@@ -191,19 +187,19 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 			}
 		case *ast.RangeStmt:
 			if _, ok := r.info.Types[n.X].Type.Underlying().(*types.Map); ok {
-				fault("a loop over a map", ranged)
+				reportViolation("a loop over a map", whyMapOrder)
 			}
 		case *ast.GoStmt, *ast.SelectStmt:
-			fault("goroutines", "which is first is chance")
+			reportViolation("goroutines", "which is first is chance")
 		case *ast.BinaryExpr:
 			b, ok := r.info.Types[n].Type.Underlying().(*types.Basic)
 			if ok && b.Info()&(types.IsFloat|types.IsComplex) != 0 && n.Op != token.EQL {
-				fault("a fraction", "processors round differently; count in whole numbers")
+				reportViolation("a fraction", "processors round differently; count in whole numbers")
 			}
 		case *ast.Ident:
 			if used := r.info.Uses[n]; !sorted[n] {
 				if why := whyForbidden(used, r.packages); why != "" {
-					fault(short(used), why)
+					reportViolation(shortName(used), why)
 				}
 			}
 		}
@@ -223,8 +219,8 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 		"(*consensus/state.Machine).acceptUpdate",
 	} {
 		found := false
-		for o := range r.from {
-			found = found || short(o) == name
+		for o := range r.reachedFrom {
+			found = found || shortName(o) == name
 		}
 
 		if !found {
@@ -245,10 +241,10 @@ func whyForbidden(used types.Object, own map[string]*types.Package) string {
 		return "" // a type or a constant decides nothing
 	}
 
-	return why(short(used), used.Pkg().Path())
+	return whyNameForbidden(shortName(used), used.Pkg().Path())
 }
 
-func why(name, path string) string {
+func whyNameForbidden(name, path string) string {
 	if why := forbidden[name]; why != "" {
 		return why
 	}

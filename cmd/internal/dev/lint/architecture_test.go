@@ -15,7 +15,7 @@ import (
 
 func TestArchitecture(t *testing.T) {
 	t.Chdir(repository)
-	program := loadReach(t, "./cmd/hutong")
+	program := loadCallGraph(t, "./cmd/hutong")
 	t.Run("the store hides Pebble's types", func(t *testing.T) { // see consensus/storage/store/opaque.go
 		store := program.packages[module+"/consensus/storage/store"]
 		if store == nil {
@@ -39,7 +39,7 @@ func TestArchitecture(t *testing.T) {
 		}
 	})
 
-	t.Run("every group has its sentence and is on the map", func(t *testing.T) { checkGroups(t, program) })
+	t.Run("every group has its sentence and is on the map", func(t *testing.T) { assertGroupsDocumented(t, program) })
 	page, err := os.ReadFile("docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)
@@ -48,13 +48,13 @@ func TestArchitecture(t *testing.T) {
 	for _, title := range []string{"Life of a revocation", "Life of a verification"} {
 		_, section, _ := strings.Cut(string(page), "\n## "+title+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
-		t.Run(title, func(t *testing.T) { checkJourney(t, program, section) })
+		t.Run(title, func(t *testing.T) { assertCallTreeMatchesCode(t, program, section) })
 	}
 }
 
-// checkGroups checks the groups of the program: the directories of the two top levels that have
-// packages below them.
-func checkGroups(t *testing.T, program *reach) {
+// assertGroupsDocumented checks the groups of the program: the directories of the two top levels
+// that have packages below them.
+func assertGroupsDocumented(t *testing.T, program *callGraph) {
 	page, err := os.ReadFile("docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)
@@ -92,9 +92,9 @@ func checkGroups(t *testing.T, program *reach) {
 // journeyStep matches a list item such as "  - [`Type.method`](../package/file.go)".
 var journeyStep = regexp.MustCompile("(?m)^( *)- \\[`([\\w.]+)`\\]\\(\\.\\.(/.+?\\.go)\\)")
 
-// checkJourney checks that each function is declared in the linked file, and that its parent in the
-// list calls it.
-func checkJourney(t *testing.T, program *reach, section string) {
+// assertCallTreeMatchesCode checks that each function is declared in the linked file, and that its
+// parent in the list calls it.
+func assertCallTreeMatchesCode(t *testing.T, program *callGraph, section string) {
 	steps := journeyStep.FindAllStringSubmatch(section, -1)
 	if items := strings.Count(section, "- ["); len(steps) < 5 || len(steps) != items {
 		t.Fatalf("recognized %d of %d steps, want all and at least 5", len(steps), items)
@@ -106,13 +106,13 @@ func checkJourney(t *testing.T, program *reach, section string) {
 		depth := len(step[1]) / 2
 		name := step[2]
 		file := step[3]
-		f := program.declared(file, name)
+		f := program.findDeclaration(file, name)
 		if f == nil {
 			t.Fatalf("%s does not declare %s", file, name)
 		}
 
 		if depth > 0 && !program.calls(parents[depth-1], f, 3) {
-			t.Errorf("%s does not call %s, directly or through two other functions", short(parents[depth-1]), short(f))
+			t.Errorf("%s does not call %s, directly or through two other functions", shortName(parents[depth-1]), shortName(f))
 		}
 
 		parents = append(parents[:depth], f)
@@ -122,11 +122,11 @@ func checkJourney(t *testing.T, program *reach, section string) {
 	t.Logf("%d functions in %d files", len(steps), len(files))
 }
 
-// declared returns the function or method with this name in file, or nil.
-func (r *reach) declared(file, name string) types.Object {
+// findDeclaration returns the function or method with this name in file, or nil.
+func (r *callGraph) findDeclaration(file, name string) types.Object {
 	for o := range r.bodies {
 		if strings.HasSuffix(r.files.Position(o.Pos()).Filename, file) &&
-			strings.HasSuffix(strings.ReplaceAll(short(o), ")", ""), "."+name) {
+			strings.HasSuffix(strings.ReplaceAll(shortName(o), ")", ""), "."+name) {
 			return o
 		}
 	}
@@ -135,8 +135,8 @@ func (r *reach) declared(file, name string) types.Object {
 }
 
 // calls reports whether a chain of at most n references leads from one function to another.
-func (r *reach) calls(from, to types.Object, n int) bool {
-	r.from = map[types.Object]types.Object{}
+func (r *callGraph) calls(from, to types.Object, n int) bool {
+	r.reachedFrom = map[types.Object]types.Object{}
 	r.queue = []types.Object{from}
 	for range n {
 		callers := r.queue
@@ -144,7 +144,7 @@ func (r *reach) calls(from, to types.Object, n int) bool {
 		for _, caller := range callers {
 			for node := range ast.Preorder(r.bodies[caller]) {
 				if id, ok := node.(*ast.Ident); ok && r.info.Uses[id] != nil {
-					r.use(r.info.Uses[id], caller)
+					r.addUse(r.info.Uses[id], caller)
 				}
 			}
 		}

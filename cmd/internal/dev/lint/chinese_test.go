@@ -145,10 +145,10 @@ func translationFaults(en, zh string) (faults []string) {
 // codeIn returns the text that a translation must preserve: code spans, and blocks that name a
 // language, without comments.
 func codeIn(section string) []string {
-	code := codeSpan.FindAllString(unwrapped(codeBlock.ReplaceAllString(section, "")), -1)
+	code := codeSpan.FindAllString(collapseSpaces(codeBlock.ReplaceAllString(section, "")), -1)
 	for _, m := range codeBlock.FindAllStringSubmatch(section, -1) {
 		if m[1] != "" {
-			code = append(code, unwrapped(codeComment.ReplaceAllString(m[2], "")))
+			code = append(code, collapseSpaces(codeComment.ReplaceAllString(m[2], "")))
 		}
 	}
 
@@ -156,7 +156,7 @@ func codeIn(section string) []string {
 }
 
 func stampOf(en string) string {
-	return fmt.Sprintf("<!-- en %08x -->\n", crc32.ChecksumIEEE([]byte(unwrapped(en))))
+	return fmt.Sprintf("<!-- en %08x -->\n", crc32.ChecksumIEEE([]byte(collapseSpaces(en))))
 }
 
-func unwrapped(text string) string { return strings.Join(strings.Fields(text), " ") }
+func collapseSpaces(text string) string { return strings.Join(strings.Fields(text), " ") }

@@ -12,7 +12,7 @@ import (
 // first error, but every argument is evaluated.
 func TestNoOrOverErrors(t *testing.T) {
 	t.Chdir(repository)
-	r := loadReach(t, "./...")
+	r := loadCallGraph(t, "./...")
 	errorType := types.Universe.Lookup("error").Type().Underlying().(*types.Interface)
 	for expression, result := range r.info.Types {
 		call, ok := expression.(*ast.CallExpr)

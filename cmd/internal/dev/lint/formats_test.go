@@ -19,7 +19,7 @@ import (
 // through closures, and does not know that a Printer turns a trust.Time into a string.
 func TestMessagesRender(t *testing.T) {
 	t.Chdir(repository)
-	r := loadReach(t, "./...")
+	r := loadCallGraph(t, "./...")
 	rendered := 0
 	for expression := range r.info.Types {
 		call, ok := expression.(*ast.CallExpr)

@@ -105,7 +105,7 @@ var purePackages = []string{"bytes", "cmp", "fmt", "iter", "math", "slices", "st
 func TestImportsRunOneWay(t *testing.T) {
 	t.Chdir(repository)
 	eachGoFile(t, func(path string) {
-		if err := checkFile(t, path); err != nil {
+		if err := checkImports(t, path); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -144,7 +144,7 @@ func eachGoFile(t *testing.T, visit func(path string)) {
 	}
 }
 
-func checkFile(t *testing.T, path string) error {
+func checkImports(t *testing.T, path string) error {
 	parsed, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
 	if err != nil {
 		return err
@@ -205,12 +205,12 @@ func checkLibrary(t *testing.T, path, dir, name string) {
 			continue
 		}
 
-		open := false
+		isAllowed := false
 		for _, owner := range owners {
-			open = open || dir == owner || strings.HasPrefix(dir, owner+"/")
+			isAllowed = isAllowed || dir == owner || strings.HasPrefix(dir, owner+"/")
 		}
 
-		if !open {
+		if !isAllowed {
 			t.Errorf("%s imports %s: only %v may", path, name, owners)
 		}
 	}

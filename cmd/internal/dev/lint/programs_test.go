@@ -16,7 +16,7 @@ import (
 func TestEveryTestHasOneTier(t *testing.T) {
 	t.Chdir(repository)
 	tiers := []string{"integration", "e2e", "release"}
-	declares := regexp.MustCompile(`(?m)^func (Test|Fuzz)\w*\(\w+ \*testing\.[TF]\)`)
+	testDeclaration := regexp.MustCompile(`(?m)^func (Test|Fuzz)\w*\(\w+ \*testing\.[TF]\)`)
 	tagged := 0
 	eachGoFile(t, func(path string) {
 		source, err := os.ReadFile(path)
@@ -25,7 +25,7 @@ func TestEveryTestHasOneTier(t *testing.T) {
 		}
 
 		first, _, _ := strings.Cut(string(source), "\n")
-		if !constraint.IsGoBuild(first) || !declares.Match(source) {
+		if !constraint.IsGoBuild(first) || !testDeclaration.Match(source) {
 			return
 		}
 
@@ -35,12 +35,12 @@ func TestEveryTestHasOneTier(t *testing.T) {
 			t.Fatalf("%s: %v", path, err)
 		}
 
-		builds := func(tier string) bool {
+		buildsInTier := func(tier string) bool {
 			return condition.Eval(func(tag string) bool { return tag == tier || tag == "linux" || tag == "unix" })
 		}
 
-		runs := slices.DeleteFunc(slices.Clone(tiers), func(tier string) bool { return !builds(tier) })
-		if !builds("") && len(runs) != 1 {
+		runs := slices.DeleteFunc(slices.Clone(tiers), func(tier string) bool { return !buildsInTier(tier) })
+		if !buildsInTier("") && len(runs) != 1 {
 			t.Errorf("%s: %q puts its tests into the tiers %q, want one of %q", path, first, runs, tiers)
 		}
 	})

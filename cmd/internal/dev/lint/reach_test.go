@@ -17,27 +17,28 @@ import (
 	"testing"
 )
 
-// A reach is the code reachable from some functions of this module. It overestimates: an interface call
-// reaches all methods of that name, and a type reaches the methods that libraries call implicitly.
-type reach struct {
-	files    *token.FileSet
-	packages map[string]*types.Package // of this module, by path
-	info     *types.Info
-	bodies   map[types.Object]ast.Node
-	methods  map[string][]*types.Func // of this module, by name
-	from     map[types.Object]types.Object
-	queue    []types.Object
+// A callGraph is the code reachable from some functions of this module. It overestimates: an
+// interface call reaches all methods of that name, and a type reaches the methods that libraries
+// call implicitly.
+type callGraph struct {
+	files       *token.FileSet
+	packages    map[string]*types.Package // of this module, by path
+	info        *types.Info
+	bodies      map[types.Object]ast.Node
+	methods     map[string][]*types.Func // of this module, by name
+	reachedFrom map[types.Object]types.Object
+	queue       []types.Object
 }
 
-// called lists the methods that fmt and the JSON and CBOR codecs call implicitly.
-var called = []string{
+// implicitMethods lists the methods that fmt and the JSON and CBOR codecs call implicitly.
+var implicitMethods = []string{
 	"UnmarshalText", "MarshalText", "UnmarshalJSON", "MarshalJSON", "UnmarshalCBOR", "MarshalCBOR", "IsZero",
 	"String", "Error",
 }
 
-// loadReach loads a package and its imports. It does not follow calls into other modules or into
+// loadCallGraph loads a package and its imports. It does not follow calls into other modules or into
 // the packages in beyond.
-func loadReach(t *testing.T, root string, beyond ...string) *reach {
+func loadCallGraph(t *testing.T, root string, beyond ...string) *callGraph {
 	t.Helper()
 	const form = "{{.ImportPath}}\t{{.Export}}\t{{.Dir}}\t{{join .GoFiles \",\"}}"
 	list := exec.Command("go", "list", "-export", "-deps", "-f", form, root)
@@ -48,12 +49,12 @@ func loadReach(t *testing.T, root string, beyond ...string) *reach {
 	}
 
 	exports := map[string]string{}
-	r := &reach{
-		files:    token.NewFileSet(),
-		packages: map[string]*types.Package{},
-		bodies:   map[types.Object]ast.Node{},
-		methods:  map[string][]*types.Func{},
-		from:     map[types.Object]types.Object{},
+	r := &callGraph{
+		files:       token.NewFileSet(),
+		packages:    map[string]*types.Package{},
+		bodies:      map[types.Object]ast.Node{},
+		methods:     map[string][]*types.Func{},
+		reachedFrom: map[types.Object]types.Object{},
 		info: &types.Info{
 			Uses:  map[*ast.Ident]types.Object{},
 			Defs:  map[*ast.Ident]types.Object{},
@@ -111,7 +112,7 @@ type importerFunc func(path string) (*types.Package, error)
 
 func (f importerFunc) Import(path string) (*types.Package, error) { return f(path) }
 
-func (r *reach) addFile(file *ast.File) {
+func (r *callGraph) addFile(file *ast.File) {
 	for _, d := range file.Decls {
 		switch d := d.(type) {
 		case *ast.FuncDecl:
@@ -133,7 +134,7 @@ func (r *reach) addFile(file *ast.File) {
 }
 
 // add records that by uses o, a function or variable of this module.
-func (r *reach) add(o, by types.Object) {
+func (r *callGraph) add(o, by types.Object) {
 	if f, ok := o.(*types.Func); ok {
 		o = f.Origin()
 	}
@@ -142,17 +143,17 @@ func (r *reach) add(o, by types.Object) {
 		return
 	}
 
-	if _, known := r.from[o]; !known {
-		r.from[o] = by
+	if _, known := r.reachedFrom[o]; !known {
+		r.reachedFrom[o] = by
 		r.queue = append(r.queue, o)
 	}
 }
 
-// start adds the function or method with this name, such as (*consensus/state.Machine).Apply.
-func (r *reach) start(t *testing.T, name string) {
+// addRoot adds the function or method with this name, such as (*consensus/state.Machine).Apply.
+func (r *callGraph) addRoot(t *testing.T, name string) {
 	t.Helper()
 	for o := range r.bodies {
-		if f, ok := o.(*types.Func); ok && short(f) == name {
+		if f, ok := o.(*types.Func); ok && shortName(f) == name {
 			r.add(f, nil)
 			return
 		}
@@ -162,7 +163,7 @@ func (r *reach) start(t *testing.T, name string) {
 }
 
 // walk calls visit for each syntax node of the reachable code.
-func (r *reach) walk(visit func(in types.Object, n ast.Node)) {
+func (r *callGraph) walk(visit func(in types.Object, n ast.Node)) {
 	for len(r.queue) > 0 {
 		o := r.queue[0]
 		r.queue = r.queue[1:]
@@ -173,7 +174,7 @@ func (r *reach) walk(visit func(in types.Object, n ast.Node)) {
 
 			visit(o, n)
 			if id, ok := n.(*ast.Ident); ok && r.info.Uses[id] != nil {
-				r.use(r.info.Uses[id], o)
+				r.addUse(r.info.Uses[id], o)
 			}
 
 			return true
@@ -181,7 +182,7 @@ func (r *reach) walk(visit func(in types.Object, n ast.Node)) {
 	}
 }
 
-func (r *reach) use(used, by types.Object) {
+func (r *callGraph) addUse(used, by types.Object) {
 	r.add(used, by)
 	switch used := used.(type) {
 	case *types.Func:
@@ -191,7 +192,7 @@ func (r *reach) use(used, by types.Object) {
 			}
 		}
 	case *types.TypeName:
-		for _, name := range called {
+		for _, name := range implicitMethods {
 			for _, m := range r.methods[name] {
 				receiver := m.Signature().Recv().Type()
 				if pointer, ok := receiver.(*types.Pointer); ok {
@@ -206,19 +207,19 @@ func (r *reach) use(used, by types.Object) {
 	}
 }
 
-// path returns the chain of references that leads to o.
-func (r *reach) path(o types.Object) string {
-	steps := []string{short(o)}
-	for o = r.from[o]; o != nil; o = r.from[o] {
-		steps = append(steps, short(o))
+// pathTo returns the chain of references that leads to o.
+func (r *callGraph) pathTo(o types.Object) string {
+	steps := []string{shortName(o)}
+	for o = r.reachedFrom[o]; o != nil; o = r.reachedFrom[o] {
+		steps = append(steps, shortName(o))
 	}
 
 	slices.Reverse(steps)
 	return strings.Join(steps, " → ")
 }
 
-// short names an object without this module's path.
-func short(o types.Object) string {
+// shortName names an object without this module's path.
+func shortName(o types.Object) string {
 	name := o.Name()
 	if f, ok := o.(*types.Func); ok {
 		name = f.Origin().FullName()
@@ -229,11 +230,11 @@ func short(o types.Object) string {
 	return strings.ReplaceAll(name, module+"/", "")
 }
 
-// declares reports whether the loaded packages declare name, in the form that short returns. A rule
+// declares reports whether the loaded packages declare name, in the form that shortName returns. A rule
 // that refers to a function by name uses it to notice when the function is renamed.
-func (r *reach) declares(name string) bool {
+func (r *callGraph) declares(name string) bool {
 	for _, o := range r.info.Defs {
-		if o != nil && strings.HasSuffix(name, o.Name()) && short(o) == name {
+		if o != nil && strings.HasSuffix(name, o.Name()) && shortName(o) == name {
 			return true
 		}
 	}

@@ -126,7 +126,7 @@ func TestStableFindsChangesToRequiredResponseMembers(t *testing.T) {
 		{"RefusedAnchor", `"required": [`, `"required": ["added",`, "RefusedAnchor.added is now required"},
 		{"Verdict", `"result",`, ``, "Verdict.result may now be missing"},
 	} {
-		tree := edited{os.DirFS("."), openAPIFile, `"` + test.schema + `": {`, test.old, test.new}
+		tree := editedFS{os.DirFS("."), openAPIFile, `"` + test.schema + `": {`, test.old, test.new}
 		got := compareResponses(original, trusttest.Must(tree.ReadFile(openAPIFile)))
 		if len(got) != 1 || !strings.HasPrefix(got[0], test.want) {
 			t.Errorf("compareResponses() = %q, want only %q", got, test.want)

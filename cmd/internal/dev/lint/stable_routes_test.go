@@ -40,7 +40,7 @@ type schema struct {
 	Required              []string
 }
 
-func (r *release) routes() {
+func (r *release) collectRoutes() {
 	var d openAPI
 	if err := json.Unmarshal(r.read(openAPIFile), &d); err != nil {
 		r.t.Fatal(err)
@@ -50,14 +50,14 @@ func (r *release) routes() {
 		method, at, _ := strings.Cut(route, " ")
 		op := d.Paths[at][strings.ToLower(method)]
 		if op == nil {
-			r.add("route %s is missing", route)
+			r.addFact("route %s is missing", route)
 			continue
 		}
 
 		var required []string
 		for _, p := range op.Parameters {
 			if !isProvisional("Request", p.Name) {
-				r.add("route %s takes %s in the %s", route, p.Name, p.In)
+				r.addFact("route %s takes %s in the %s", route, p.Name, p.In)
 			}
 
 			if p.Required {
@@ -65,35 +65,35 @@ func (r *release) routes() {
 			}
 		}
 
-		r.add("route %s requires the parameters %v", route, slices.Sorted(slices.Values(required)))
+		r.addFact("route %s requires the parameters %v", route, slices.Sorted(slices.Values(required)))
 		if op.Security == nil ||
 			slices.ContainsFunc(op.Security, func(way map[string]any) bool { return len(way) == 0 }) {
-			r.add("route %s works without a token", route)
+			r.addFact("route %s works without a token", route)
 		}
 
 		for kind, c := range op.RequestBody.Content {
-			r.add("route %s accepts %s: %s", route, kind, r.schema(&d, "request", c.Schema))
+			r.addFact("route %s accepts %s: %s", route, kind, r.collectSchema(&d, "request", c.Schema))
 		}
 
 		for _, status := range []string{"200", "default"} {
 			for kind, c := range op.Responses[status].Content {
-				r.add("route %s responds %s with %s: %s",
-					route, status, kind, r.schema(&d, "response", cmp.Or(c.Line, c.Schema)))
+				r.addFact("route %s responds %s with %s: %s",
+					route, status, kind, r.collectSchema(&d, "response", cmp.Or(c.Line, c.Schema)))
 			}
 		}
 	}
 }
 
-// schema returns the type of s, and adds the members of the types that it names. side is request or
-// response.
-func (r *release) schema(d *openAPI, side string, s *schema) string {
+// collectSchema returns the type of s, and adds the members of the types that it names. side is
+// request or response.
+func (r *release) collectSchema(d *openAPI, side string, s *schema) string {
 	switch {
 	case s.Items != nil:
-		return "list of " + r.schema(d, side, s.Items)
+		return "list of " + r.collectSchema(d, side, s.Items)
 	case s.OneOf != nil:
 		var all []string
 		for _, one := range s.OneOf {
-			all = append(all, r.schema(d, side, one))
+			all = append(all, r.collectSchema(d, side, one))
 		}
 
 		return strings.Join(all, " or ")
@@ -103,7 +103,7 @@ func (r *release) schema(d *openAPI, side string, s *schema) string {
 
 	name := path.Base(s.Ref)
 	s = d.Components.Schemas[name]
-	if !r.first(side + " " + name) {
+	if !r.markVisited(side + " " + name) {
 		return name
 	}
 
@@ -112,14 +112,14 @@ func (r *release) schema(d *openAPI, side string, s *schema) string {
 			continue
 		}
 
-		r.add("%s %s.%s is %s", side, name, member, r.schema(d, side, p))
+		r.addFact("%s %s.%s is %s", side, name, member, r.collectSchema(d, side, p))
 		if side == "response" && slices.Contains(s.Required, member) {
-			r.add("response %s.%s is always present", name, member)
+			r.addFact("response %s.%s is always present", name, member)
 		}
 	}
 
 	if side == "request" {
-		r.add("request %s requires %v", name, slices.Sorted(slices.Values(s.Required)))
+		r.addFact("request %s requires %v", name, slices.Sorted(slices.Values(s.Required)))
 	}
 
 	return name

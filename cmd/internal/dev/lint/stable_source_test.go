@@ -35,8 +35,8 @@ type declaration struct {
 	file *ast.File
 }
 
-// describe returns the sorted facts about some parts of a tree.
-func describe(t *testing.T, tree fs.FS, parts ...func(*release)) []string {
+// collectFacts returns the sorted facts about some parts of a tree.
+func collectFacts(t *testing.T, tree fs.FS, parts ...func(*release)) []string {
 	r := &release{t: t, tree: tree, packages: map[string]map[string]declaration{}, visited: map[string]bool{}}
 	for _, part := range parts {
 		part(r)
@@ -46,12 +46,12 @@ func describe(t *testing.T, tree fs.FS, parts ...func(*release)) []string {
 	return slices.Compact(r.facts)
 }
 
-func (r *release) add(format string, args ...any) {
+func (r *release) addFact(format string, args ...any) {
 	r.facts = append(r.facts, fmt.Sprintf(format, args...))
 }
 
-// first reports whether key has not been visited before.
-func (r *release) first(key string) bool {
+// markVisited records a visit to key, and reports whether it is the first.
+func (r *release) markVisited(key string) bool {
 	seen := r.visited[key]
 	r.visited[key] = true
 	return !seen
@@ -171,9 +171,9 @@ func tagOf(f *ast.Field) reflect.StructTag {
 	return reflect.StructTag(strings.Trim(f.Tag.Value, "`"))
 }
 
-func (r *release) codes() {
+func (r *release) collectCodes() {
 	for value := range maps.Values(r.constants("trust/verdict", "Result")) {
-		r.add("result %s", value)
+		r.addFact("result %s", value)
 	}
 
 	outcomes := r.constants("trust/verdict", "Outcome")
@@ -184,21 +184,21 @@ func (r *release) codes() {
 
 		for n := range ast.Preorder(d.node) {
 			if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "defineCode" {
-				r.add("reason %s has the outcome %s",
+				r.addFact("reason %s has the outcome %s",
 					types.ExprString(call.Args[0]), outcomes[types.ExprString(call.Args[1])])
 			}
 		}
 	}
 
 	for _, name := range []string{"ExitOK", "ExitRefused", "ExitIndeterminate", "ExitCouldNotRun", "ExitNotRead"} {
-		r.add("exit code %s is %s", types.ExprString(r.value("cmd/internal/cli."+name)), name)
+		r.addFact("exit code %s is %s", types.ExprString(r.value("cmd/internal/cli."+name)), name)
 	}
 }
 
-func (r *release) formats() {
+func (r *release) collectFormats() {
 	for format, name := range stableFormats {
 		d := r.find(name)
-		r.encoding("format "+format, d, d.node.(*ast.TypeSpec).Name)
+		r.collectEncoding("format "+format, d, d.node.(*ast.TypeSpec).Name)
 	}
 
 	for _, name := range []string{
@@ -209,52 +209,52 @@ func (r *release) formats() {
 		"verdict/receipt.",
 		"verdict/receipt.Batch",
 	} {
-		r.add("payload type %s", types.ExprString(r.value("trust/"+name+"PayloadType")))
+		r.addFact("payload type %s", types.ExprString(r.value("trust/"+name+"PayloadType")))
 	}
 }
 
-func (r *release) protocols() {
+func (r *release) collectProtocols() {
 	for name, messages := range stableProtocols {
 		id := strings.Trim(types.ExprString(r.value("federation/wire." + name).(*ast.CompositeLit).Elts[0]), `"`)
 		for message := range strings.FieldsSeq(messages) {
 			d := r.find("federation/wire." + message)
-			r.encoding("protocol "+id+" "+message, d, d.node.(*ast.TypeSpec).Name)
+			r.collectEncoding("protocol "+id+" "+message, d, d.node.(*ast.TypeSpec).Name)
 		}
 	}
 }
 
-// encoding adds how the value at a path is encoded, if its Go type is x.
-func (r *release) encoding(at string, in declaration, x ast.Expr) {
+// collectEncoding adds how the value at a path is encoded, if its Go type is x.
+func (r *release) collectEncoding(at string, in declaration, x ast.Expr) {
 	switch x := x.(type) {
 	case *ast.StarExpr:
-		r.encoding(at, in, x.X)
+		r.collectEncoding(at, in, x.X)
 		return
 	case *ast.ArrayType:
 		if types.ExprString(x.Elt) != "byte" {
-			r.encoding(at+"[]", in, x.Elt)
+			r.collectEncoding(at+"[]", in, x.Elt)
 			return
 		}
 	case *ast.StructType:
-		r.add("%s has %d members", at, r.members(at, in, x))
+		r.addFact("%s has %d members", at, r.collectMembers(at, in, x))
 		return
 	}
 
 	switch d, spec := r.resolve(in, x); {
 	case spec == nil:
-		r.add("%s is %s", at, types.ExprString(x))
+		r.addFact("%s is %s", at, types.ExprString(x))
 	case r.declarations(d.dir)[spec.Name.Name+".MarshalText"].node != nil:
-		r.add("%s is %s", at, spec.Name.Name)
+		r.addFact("%s is %s", at, spec.Name.Name)
 	default:
-		r.encoding(at, d, spec.Type)
+		r.collectEncoding(at, d, spec.Type)
 	}
 }
 
-// members adds the members of a JSON object, CBOR map or CBOR array, and returns their number.
-func (r *release) members(at string, in declaration, form *ast.StructType) (count int) {
+// collectMembers adds the members of a JSON object, CBOR map or CBOR array, and returns their number.
+func (r *release) collectMembers(at string, in declaration, form *ast.StructType) (count int) {
 	for _, f := range form.Fields.List {
 		name, options, _ := strings.Cut(tagOf(f).Get("json")+tagOf(f).Get("cbor"), ",")
 		if d, spec := r.resolve(in, f.Type); f.Names == nil && spec != nil {
-			count += r.members(at, d, spec.Type.(*ast.StructType))
+			count += r.collectMembers(at, d, spec.Type.(*ast.StructType))
 		}
 
 		for _, field := range f.Names {
@@ -271,7 +271,7 @@ func (r *release) members(at string, in declaration, form *ast.StructType) (coun
 				member += "?"
 			}
 
-			r.encoding(at+"."+member, in, f.Type)
+			r.collectEncoding(at+"."+member, in, f.Type)
 			count++
 		}
 	}
@@ -279,9 +279,9 @@ func (r *release) members(at string, in declaration, form *ast.StructType) (coun
 	return count
 }
 
-func (r *release) vectors() {
+func (r *release) collectVectors() {
 	names, _ := fs.Glob(r.tree, "docs/vectors/core/*") // the pattern is well-formed
 	for _, name := range names {
-		r.add("vector %s has the SM3 %s", path.Base(name), sm3.Sum(r.read(name)))
+		r.addFact("vector %s has the SM3 %s", path.Base(name), sm3.Sum(r.read(name)))
 	}
 }

@@ -68,8 +68,8 @@ func isProvisional(owner, member string) bool {
 	return slices.Contains(provisional, strings.ToLower(owner+"."+member))
 }
 
-// broken returns the promised facts that are missing from the sorted facts.
-func broken(promised, facts []string) []string {
+// brokenPromises returns the promised facts that are missing from the sorted facts.
+func brokenPromises(promised, facts []string) []string {
 	return slices.DeleteFunc(slices.Clone(promised), func(line string) bool {
 		_, found := slices.BinarySearch(facts, line)
 		return found
@@ -79,21 +79,22 @@ func broken(promised, facts []string) []string {
 // TestStable checks that the source keeps every promise of the release.
 func TestStable(t *testing.T) {
 	t.Chdir(repository)
-	facts := describe(
+	facts := collectFacts(
 		t,
 		os.DirFS("."),
-		(*release).routes,
-		(*release).codes,
-		(*release).formats,
-		(*release).protocols,
-		(*release).vectors,
+		(*release).collectRoutes,
+		(*release).collectCodes,
+		(*release).collectFormats,
+		(*release).collectProtocols,
+		(*release).collectVectors,
 	)
 	text, err := os.ReadFile(stableFile)
 	if len(text) == 0 && !*update {
 		t.Fatalf("%s promises nothing: %v", stableFile, err)
 	}
 
-	for _, line := range broken(strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }), facts) {
+	promised := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
+	for _, line := range brokenPromises(promised, facts) {
 		t.Errorf("no longer true, but promised through 1.x: %s", line)
 	}
 
@@ -106,14 +107,14 @@ func TestStable(t *testing.T) {
 	}
 }
 
-// An edited file system has one replacement in one file: that of the first occurrence of old after
-// the text after.
-type edited struct {
+// An editedFS replaces one text in the file at path: the first occurrence of old that follows the
+// text after.
+type editedFS struct {
 	fs.FS
 	path, after, old, new string
 }
 
-func (e edited) ReadFile(path string) ([]byte, error) {
+func (e editedFS) ReadFile(path string) ([]byte, error) {
 	text, err := fs.ReadFile(e.FS, path)
 	if err != nil || path != e.path {
 		return text, err
@@ -130,80 +131,80 @@ func TestStableFindsBreaks(t *testing.T) {
 		added   = `"properties": {"added": {"type": "string"},`
 	)
 	source := os.DirFS(".")
-	routes := (*release).routes
+	routes := (*release).collectRoutes
 	vectors := fstest.MapFS{"docs/vectors/core/a.json": {Data: []byte("valid")}}
 	for _, c := range []struct {
 		name   string
 		part   func(*release)
-		edit   edited
+		edit   editedFS
 		breaks bool
 	}{
 		{
 			"a route is gone",
 			routes,
-			edited{source, openAPIFile, "", `"/v1/verify/batch":`, `"/v1/verify/lines":`},
+			editedFS{source, openAPIFile, "", `"/v1/verify/batch":`, `"/v1/verify/lines":`},
 			true,
 		},
-		{"a new response member", routes, edited{source, openAPIFile, `"Verdict": {`, members, added}, false},
+		{"a new response member", routes, editedFS{source, openAPIFile, `"Verdict": {`, members, added}, false},
 		{
 			"a response member is renamed",
 			routes,
-			edited{source, openAPIFile, `"Verdict": {`, `"statusSince"`, `"since"`},
+			editedFS{source, openAPIFile, `"Verdict": {`, `"statusSince"`, `"since"`},
 			true,
 		},
 		{
 			"a response member becomes optional",
 			routes,
-			edited{source, openAPIFile, `"Verdict": {`, `"result",`, ``},
+			editedFS{source, openAPIFile, `"Verdict": {`, `"result",`, ``},
 			true,
 		},
 		{
 			"a member has another type",
 			routes,
-			edited{source, openAPIFile, `"LogVersion": {`, `"integer"`, `"string"`},
+			editedFS{source, openAPIFile, `"LogVersion": {`, `"integer"`, `"string"`},
 			true,
 		},
-		{"a new optional request member", routes, edited{source, openAPIFile, `"Events": {`, members, added}, false},
+		{"a new optional request member", routes, editedFS{source, openAPIFile, `"Events": {`, members, added}, false},
 		{
 			"a new required request member",
 			routes,
-			edited{source, openAPIFile, `"Events": {`, `"required": [`, `"required": ["number",`},
+			editedFS{source, openAPIFile, `"Events": {`, `"required": [`, `"required": ["number",`},
 			true,
 		},
 		{
 			"a new reason",
-			(*release).codes,
-			edited{source, "trust/verdict/codes.go", "", "var (", `var (_ = defineCode("new", Failed)`},
+			(*release).collectCodes,
+			editedFS{source, "trust/verdict/codes.go", "", "var (", `var (_ = defineCode("new", Failed)`},
 			false,
 		},
 		{
 			"a reason has another outcome",
-			(*release).codes,
-			edited{source, "trust/verdict/codes_signature.go", "defineCode(", "Failed", "Unknown"},
+			(*release).collectCodes,
+			editedFS{source, "trust/verdict/codes_signature.go", "defineCode(", "Failed", "Unknown"},
 			true,
 		},
 		{
 			"a result is renamed",
-			(*release).codes,
-			edited{source, "trust/verdict/verdict.go", "", `"indeterminate"`, `"open"`},
+			(*release).collectCodes,
+			editedFS{source, "trust/verdict/verdict.go", "", `"indeterminate"`, `"open"`},
 			true,
 		},
 		{
 			"another exit code",
-			(*release).codes,
-			edited{source, "cmd/internal/cli/exit.go", "ExitNotRead", "4", "5"},
+			(*release).collectCodes,
+			editedFS{source, "cmd/internal/cli/exit.go", "ExitNotRead", "4", "5"},
 			true,
 		},
 		{
 			"a new optional member of a head",
-			(*release).formats,
-			edited{source, "trust/registry/head/types.go", "type Head struct", "{", "{A int `json:\"a,omitzero\"`"},
+			(*release).collectFormats,
+			editedFS{source, "trust/registry/head/types.go", "type Head struct", "{", "{A int `json:\"a,omitzero\"`"},
 			true,
 		},
 		{
 			"a new key in an event",
-			(*release).formats,
-			edited{
+			(*release).collectFormats,
+			editedFS{
 				source,
 				"trust/status/statuslog/payload.go",
 				"type wireEvent",
@@ -214,26 +215,26 @@ func TestStableFindsBreaks(t *testing.T) {
 		},
 		{
 			"another protocol id",
-			(*release).protocols,
-			edited{source, "federation/wire/protocol.go", "", "/hutong/log/2", "/hutong/log/3"},
+			(*release).collectProtocols,
+			editedFS{source, "federation/wire/protocol.go", "", "/hutong/log/2", "/hutong/log/3"},
 			true,
 		},
 		{
 			"a new element in a message",
-			(*release).protocols,
-			edited{source, "federation/wire/documents.go", "type ListRequest", "}\n", "A int}\n"},
+			(*release).collectProtocols,
+			editedFS{source, "federation/wire/documents.go", "type ListRequest", "}\n", "A int}\n"},
 			true,
 		},
 		{
 			"a vector changes",
-			(*release).vectors,
-			edited{vectors, "docs/vectors/core/a.json", "", "valid", "invalid"},
+			(*release).collectVectors,
+			editedFS{vectors, "docs/vectors/core/a.json", "", "valid", "invalid"},
 			true,
 		},
 	} {
-		before := describe(t, c.edit.FS, c.part)
-		after := describe(t, c.edit, c.part)
-		if got := broken(before, after); slices.Equal(before, after) || (len(got) > 0) != c.breaks {
+		before := collectFacts(t, c.edit.FS, c.part)
+		after := collectFacts(t, c.edit, c.part)
+		if got := brokenPromises(before, after); slices.Equal(before, after) || (len(got) > 0) != c.breaks {
 			t.Errorf("%s: %d facts become %d and break %q, want a change with breaks = %v",
 				c.name, len(before), len(after), got, c.breaks)
 		}

@@ -25,7 +25,7 @@ var rawReaders = map[string][]string{
 // complete.
 func TestOneSourceOfStatus(t *testing.T) {
 	t.Chdir(repository)
-	r := loadReach(t, "./cmd/hutong")
+	r := loadCallGraph(t, "./cmd/hutong")
 	used := map[string]bool{}
 	for name, o := range r.info.Uses {
 		f, ok := o.(*types.Func)
@@ -35,11 +35,11 @@ func TestOneSourceOfStatus(t *testing.T) {
 
 		at := r.files.Position(name.Pos())
 		file := filepath.Base(filepath.Dir(at.Filename)) + "/" + filepath.Base(at.Filename)
-		if allowed, raw := rawReaders[short(f)]; raw && !slices.Contains(allowed, file) {
-			t.Errorf("%s calls %s; open a registry.Log instead", at, short(f))
+		if allowed, raw := rawReaders[shortName(f)]; raw && !slices.Contains(allowed, file) {
+			t.Errorf("%s calls %s; open a registry.Log instead", at, shortName(f))
 		}
 
-		used[short(f)] = true
+		used[shortName(f)] = true
 	}
 
 	for name, allowed := range rawReaders {

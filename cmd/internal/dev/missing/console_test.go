@@ -36,7 +36,7 @@ func TestConsoleHasBothLanguages(t *testing.T) {
 			continue
 		}
 
-		for _, text := range oneLanguage(string(source)) {
+		for _, text := range findMonolingualTexts(string(source)) {
 			t.Errorf("%s: one language only: %s", name, text)
 		}
 	}
@@ -49,13 +49,13 @@ func TestConsoleHasBothLanguages(t *testing.T) {
 		`button("Sign in")`,
 		`<p>节点</p>`,
 	} {
-		if len(oneLanguage(bad)) == 0 {
-			t.Errorf("oneLanguage(%s) finds nothing", bad)
+		if len(findMonolingualTexts(bad)) == 0 {
+			t.Errorf("findMonolingualTexts(%s) finds nothing", bad)
 		}
 	}
 }
 
-func oneLanguage(source string) (texts []string) {
+func findMonolingualTexts(source string) (texts []string) {
 	if strings.HasPrefix(source, "<") {
 		for _, e := range element.FindAllString(source, -1) {
 			if !strings.Contains(e, "data-en=") && !strings.HasPrefix(e, "<noscript") {
@@ -67,7 +67,7 @@ func oneLanguage(source string) (texts []string) {
 	}
 
 	for _, at := range pairCall.FindAllStringIndex(source, -1) {
-		args := arguments(source[at[1]:])
+		args := splitArguments(source[at[1]:])
 		if len(args) == 1 && strings.HasPrefix(args[0], "...") {
 			continue
 		}
@@ -80,8 +80,8 @@ func oneLanguage(source string) (texts []string) {
 	return append(texts, bareText.FindAllString(source, -1)...)
 }
 
-// arguments splits the JavaScript that follows an opening parenthesis at its outermost commas.
-func arguments(source string) (args []string) {
+// splitArguments splits the JavaScript that follows an opening parenthesis at its outermost commas.
+func splitArguments(source string) (args []string) {
 	depth := 0
 	from := 0
 	quote := rune(0)

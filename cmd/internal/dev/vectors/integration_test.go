@@ -21,7 +21,7 @@ func expectations(v *vector.Vector) string {
 }
 
 func TestDefinitionsAndFilesCorrespond(t *testing.T) {
-	left := files(t)
+	left := readVectorFiles(t)
 	for _, d := range definitions() {
 		v, path := d.build()
 		if file := left[path]; file == nil {

@@ -10,7 +10,7 @@ import (
 
 const docs = "../../../../docs"
 
-func files(t *testing.T) map[string]*vector.Vector {
+func readVectorFiles(t *testing.T) map[string]*vector.Vector {
 	t.Helper()
 	all, err := vector.ReadAll(os.DirFS(docs + "/vectors"))
 	if err != nil {
@@ -37,7 +37,7 @@ func TestEveryRulePassesAndRefuses(t *testing.T) {
 		rules[m[1]] = map[bool]int{}
 	}
 
-	for path, v := range files(t) {
+	for path, v := range readVectorFiles(t) {
 		if rules[v.Rule] == nil {
 			t.Errorf("%s: the specification has no rule %s", path, v.Rule)
 			continue

@@ -35,6 +35,8 @@ type node struct {
 	drafts [][]byte
 }
 
+func nodeWithChain(chain ...*national.Document) node { return node{chain: chain} }
+
 func (n node) FetchList(number uint64) (*national.Document, error) {
 	if number == 0 {
 		number = uint64(len(n.chain))
@@ -48,12 +50,12 @@ func (n node) FetchDrafts() ([][]byte, error) { return n.drafts, nil }
 // A country has three signers, of whom two must sign.
 type country struct {
 	*trusttest.World
-	t       *testing.T
-	files   []string
-	first   *national.Document
-	abandon bool
-	lost    []string
-	sent    [][]byte // every signature that has left a machine
+	t            *testing.T
+	keyFiles     []string
+	first        *national.Document
+	allowAbandon bool
+	lostKeys     []string
+	sent         [][]byte // every signature that has left a machine
 }
 
 func newCountry(t *testing.T) *country {
@@ -61,8 +63,8 @@ func newCountry(t *testing.T) *country {
 	c.Admit("310000")
 	c.first = c.NextNational(nil)
 	for i, key := range c.NationalKeys {
-		c.files = append(c.files, filepath.Join(t.TempDir(), fmt.Sprint(i, ".pem")))
-		if err := keyfile.SaveSM2(c.files[i], keyclient.RoleNational, key, protector); err != nil {
+		c.keyFiles = append(c.keyFiles, filepath.Join(t.TempDir(), fmt.Sprint(i, ".pem")))
+		if err := keyfile.SaveSM2(c.keyFiles[i], keyclient.RoleNational, key, protector); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -70,27 +72,27 @@ func newCountry(t *testing.T) *country {
 	return c
 }
 
-// list returns a successor of before, issued at now + second. It has two valid signatures, which
-// the signer must not rely on.
-func (c *country) list(before *national.Document, second int) *national.Document {
+// newSuccessor returns a successor of before, issued at now + second. It has two valid signatures,
+// which the signer must not rely on.
+func (c *country) newSuccessor(before *national.Document, second int) *national.Document {
 	return c.SignSuccessor(before, func(l *national.List) {
 		l.Issued = now + trust.Time(second)
 		l.Operator = fmt.Sprint("list ", second)
 	})
 }
 
-func (c *country) honest() node { return node{[]*national.Document{c.first}, c.sent} }
-func (c *country) silent() node { return node{chain: []*national.Document{c.first}} }
+func (c *country) honestNode() node       { return node{[]*national.Document{c.first}, c.sent} }
+func (c *country) nodeHidingDrafts() node { return nodeWithChain(c.first) }
 
 func (c *country) sign(who int, n node, d *national.Document) error {
-	s, err := signer.Open(c.files[who], protector, n, now)
+	s, err := signer.Open(c.keyFiles[who], protector, n, now)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
 
-	s.AllowAbandon = c.abandon
-	s.LostKeyPrefixes = c.lost
+	s.AllowAbandon = c.allowAbandon
+	s.LostKeyPrefixes = c.lostKeys
 	plan, err := s.PlanSigning(d)
 	if err != nil {
 		return err
@@ -103,50 +105,61 @@ func (c *country) sign(who int, n node, d *national.Document) error {
 	return nil
 }
 
-func (c *country) want(code trust.RefusalCode, err error) {
+func (c *country) assertRefused(code trust.RefusalCode, err error) {
 	c.t.Helper()
-	if r, refused := trust.AsRefusal(err); (code == "" && err != nil) || (code != "" && (!refused || r.Code != code)) {
+	if r, refused := trust.AsRefusal(err); !refused || r.Code != code {
 		c.t.Fatalf("got %v, want the refusal %q", err, code)
 	}
 }
 
-// complete returns the second lists that anybody could complete from the sent signatures.
-func (c *country) complete() []*draft.Draft {
+func (c *country) assertOK(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// completeLists returns the second lists that anybody could complete from the sent signatures.
+func (c *country) completeLists() []*draft.Draft {
 	return slices.DeleteFunc(draft.Collect(c.first, c.sent), func(d *draft.Draft) bool {
 		return d.SignaturesNeeded() > 0 || d.Sequence != 2
 	})
 }
 
+// A signer who has signed one of two rival lists refuses the other, so only one gets two
+// signatures.
 func TestNodeShowsTwoDrafts(t *testing.T) {
 	c := newCountry(t)
-	a := c.list(c.first, 1)
-	b := c.list(c.first, 2)
-	c.want("", c.sign(wang, c.silent(), a))
-	c.want("", c.sign(li, c.silent(), b))
-	c.want("", c.sign(zhao, c.silent(), a))
+	a := c.newSuccessor(c.first, 1)
+	b := c.newSuccessor(c.first, 2)
+	c.assertOK(c.sign(wang, c.nodeHidingDrafts(), a))
+	c.assertOK(c.sign(li, c.nodeHidingDrafts(), b))
+	c.assertOK(c.sign(zhao, c.nodeHidingDrafts(), a))
 	for who, other := range map[int]*national.Document{wang: b, li: a, zhao: b} {
-		c.want(trust.Equivocation, c.sign(who, c.silent(), other))
-		c.want(trust.Equivocation, c.sign(who, c.honest(), other))
+		c.assertRefused(trust.Equivocation, c.sign(who, c.nodeHidingDrafts(), other))
+		c.assertRefused(trust.Equivocation, c.sign(who, c.honestNode(), other))
 	}
 
-	if got := c.complete(); len(got) != 1 || got[0].Digest != a.Digest {
+	if got := c.completeLists(); len(got) != 1 || got[0].Digest != a.Digest {
 		t.Errorf("%d lists are complete, want the first one", len(got))
 	}
 }
 
+// All three signers have signed different lists. A signer may abandon a list only on request, and
+// only if the node's drafts prove that the list can no longer be completed.
 func TestDefeatedListFreesItsSigner(t *testing.T) {
 	c := newCountry(t)
 	for who := range 3 {
-		c.want("", c.sign(who, c.silent(), c.list(c.first, who)))
+		c.assertOK(c.sign(who, c.nodeHidingDrafts(), c.newSuccessor(c.first, who)))
 	}
 
-	latest := c.list(c.first, zhao)
-	c.want(trust.Equivocation, c.sign(wang, c.honest(), latest))
-	c.abandon = true
-	c.want(trust.Equivocation, c.sign(li, c.honest(), latest)) // Wang might have completed Li's list
-	c.want(trust.Equivocation, c.sign(wang, c.silent(), latest))
-	c.want("", c.sign(wang, c.honest(), latest))
-	if got := c.complete(); len(got) != 1 || got[0].Digest != latest.Digest {
+	latest := c.newSuccessor(c.first, zhao)
+	c.assertRefused(trust.Equivocation, c.sign(wang, c.honestNode(), latest))
+	c.allowAbandon = true
+	c.assertRefused(trust.Equivocation, c.sign(li, c.honestNode(), latest)) // Wang might have completed Li's list
+	c.assertRefused(trust.Equivocation, c.sign(wang, c.nodeHidingDrafts(), latest))
+	c.assertOK(c.sign(wang, c.honestNode(), latest))
+	if got := c.completeLists(); len(got) != 1 || got[0].Digest != latest.Digest {
 		t.Errorf("%d lists are complete, want the latest one", len(got))
 	}
 }
@@ -157,15 +170,19 @@ func TestNoOrderCompletesTwoLists(t *testing.T) {
 	for seed := range uint64(12) {
 		c := newCountry(t)
 		r := rand.New(rand.NewPCG(seed, 0))
-		lists := []*national.Document{c.list(c.first, 0), c.list(c.first, 1), c.list(c.first, 2), c.list(c.first, 3)}
-		c.abandon = true
+		var lists []*national.Document
+		for second := range 4 {
+			lists = append(lists, c.newSuccessor(c.first, second))
+		}
+
+		c.allowAbandon = true
 		for range 14 {
-			n := c.honest()
+			n := c.honestNode()
 			n.drafts = slices.DeleteFunc(slices.Clone(n.drafts), func([]byte) bool { return r.IntN(4) == 0 })
 			_ = c.sign(r.IntN(3), n, lists[r.IntN(len(lists))])
 		}
 
-		got := len(c.complete())
+		got := len(c.completeLists())
 		completed += got
 		if got > 1 {
 			t.Errorf("seed %d: %d lists with the number 2 are complete", seed, got)
@@ -177,111 +194,117 @@ func TestNoOrderCompletesTwoLists(t *testing.T) {
 	}
 }
 
+// A signer refuses a node whose lists are older than those already seen, contradict them, or have
+// too few signatures.
 func TestNodeShowsADifferentChain(t *testing.T) {
 	c := newCountry(t)
-	second := c.list(c.first, 1)
-	rival := c.list(c.first, 2)
-	third := c.list(second, 3)
-	c.want("", c.sign(zhao, node{chain: []*national.Document{c.first, second}}, third))
+	second := c.newSuccessor(c.first, 1)
+	rival := c.newSuccessor(c.first, 2)
+	third := c.newSuccessor(second, 3)
+	c.assertOK(c.sign(zhao, nodeWithChain(c.first, second), third))
 
-	c.want(trust.Rollback, c.sign(zhao, c.silent(), rival))
-	c.want(trust.Equivocation, c.sign(zhao, node{chain: []*national.Document{c.first, rival}}, c.list(rival, 4)))
-	c.want(trust.Equivocation, c.sign(zhao, node{chain: []*national.Document{c.first, rival, c.list(rival, 4)}}, third))
-	short := trusttest.Must(national.Read(trusttest.Must(third.Sign(c.NationalKeys[wang]))))
-	c.want(
+	c.assertRefused(trust.Rollback, c.sign(zhao, c.nodeHidingDrafts(), rival))
+	c.assertRefused(trust.Equivocation, c.sign(zhao, nodeWithChain(c.first, rival), c.newSuccessor(rival, 4)))
+	c.assertRefused(trust.Equivocation, c.sign(zhao, nodeWithChain(c.first, rival, c.newSuccessor(rival, 4)), third))
+	underSigned := trusttest.Must(national.Read(trusttest.Must(third.Sign(c.NationalKeys[wang]))))
+	c.assertRefused(
 		trust.ThresholdMissed,
-		c.sign(zhao, node{chain: []*national.Document{c.first, second, short}}, c.list(third, 5)),
+		c.sign(zhao, nodeWithChain(c.first, second, underSigned), c.newSuccessor(third, 5)),
 	)
-	c.want(trust.ThresholdMissed, c.sign(li, node{chain: []*national.Document{short}}, c.list(third, 5)))
+	c.assertRefused(trust.ThresholdMissed, c.sign(li, nodeWithChain(underSigned), c.newSuccessor(third, 5)))
 }
 
-// Wang and Li have signed rivals, and Zhao's key is lost. Only the signer of the earlier one may move.
+// Wang and Li have signed rival lists. Once Zhao's key is declared lost, the signer of the earlier
+// list may abandon it and sign the later one, but not vice versa.
 func TestLostKeyHelpsToDefeat(t *testing.T) {
 	c := newCountry(t)
-	a := c.list(c.first, 1)
-	b := c.list(c.first, 2)
-	c.want("", errors.Join(c.sign(wang, c.silent(), a), c.sign(li, c.silent(), b)))
-	c.abandon = true
-	c.want(trust.Equivocation, c.sign(wang, c.honest(), b))
-	c.lost = []string{c.NationalKeys[zhao].Public().ID().Short()}
-	c.want(trust.Equivocation, c.sign(li, c.honest(), a))
-	c.want("", c.sign(wang, c.honest(), b))
+	a := c.newSuccessor(c.first, 1)
+	b := c.newSuccessor(c.first, 2)
+	c.assertOK(errors.Join(c.sign(wang, c.nodeHidingDrafts(), a), c.sign(li, c.nodeHidingDrafts(), b)))
+	c.allowAbandon = true
+	c.assertRefused(trust.Equivocation, c.sign(wang, c.honestNode(), b))
+	c.lostKeys = []string{c.NationalKeys[zhao].Public().ID().Short()}
+	c.assertRefused(trust.Equivocation, c.sign(li, c.honestNode(), a))
+	c.assertOK(c.sign(wang, c.honestNode(), b))
 }
 
 // Wang has signed the lists 2 and 3 as files, and has never used a node. A node shows him list 1 as
 // the one in force.
 func TestNodeShowsAnOldList(t *testing.T) {
 	c := newCountry(t)
-	second := c.list(c.first, 1)
-	rival := c.list(c.first, 2)
-	c.want("", signer.RecordFileSignature(c.files[wang], second.Raw, nil))
-	c.want(trust.Equivocation, c.sign(wang, c.silent(), rival))
-	c.want("", signer.RecordFileSignature(c.files[wang], c.list(second, 3).Raw, nil))
-	c.want(trust.Rollback, c.sign(wang, c.silent(), rival))
-	c.want(trust.Rollback, signer.RecordFileSignature(c.files[wang], rival.Raw, nil))
+	second := c.newSuccessor(c.first, 1)
+	rival := c.newSuccessor(c.first, 2)
+	c.assertOK(signer.RecordFileSignature(c.keyFiles[wang], second.Raw, nil))
+	c.assertRefused(trust.Equivocation, c.sign(wang, c.nodeHidingDrafts(), rival))
+	c.assertOK(signer.RecordFileSignature(c.keyFiles[wang], c.newSuccessor(second, 3).Raw, nil))
+	c.assertRefused(trust.Rollback, c.sign(wang, c.nodeHidingDrafts(), rival))
+	c.assertRefused(trust.Rollback, signer.RecordFileSignature(c.keyFiles[wang], rival.Raw, nil))
 }
 
 func TestPlanRefuses(t *testing.T) {
 	c := newCountry(t)
-	c.want(trust.FromFuture, c.sign(wang, c.silent(), c.list(c.first, 3600)))
-	c.want(trust.Incomplete, c.sign(wang, c.silent(), c.list(c.list(c.first, 1), 2)))
-	half := c.SignSuccessor(c.first, func(l *national.List) { l.Threshold = 1 })
-	c.want(trust.Contradiction, c.sign(wang, node{chain: []*national.Document{c.first, half}}, c.list(half, 1)))
-	two := c.SignSuccessor(c.first, func(l *national.List) { l.Keys = l.Keys[:2] })
-	c.want(trust.UnknownKey, c.sign(zhao, node{chain: []*national.Document{c.first, two}}, c.list(two, 1)))
+	c.assertRefused(trust.FromFuture, c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, 3600)))
+	c.assertRefused(trust.Incomplete, c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.newSuccessor(c.first, 1), 2)))
+	thresholdOne := c.SignSuccessor(c.first, func(l *national.List) { l.Threshold = 1 })
+	c.assertRefused(trust.Contradiction,
+		c.sign(wang, nodeWithChain(c.first, thresholdOne), c.newSuccessor(thresholdOne, 1)))
+	withoutZhao := c.SignSuccessor(c.first, func(l *national.List) { l.Keys = l.Keys[:2] })
+	c.assertRefused(trust.UnknownKey, c.sign(zhao, nodeWithChain(c.first, withoutZhao), c.newSuccessor(withoutZhao, 1)))
 }
 
+// A key that has signed a list as a file refuses a rival list from a node, and vice versa, unless
+// the file was discarded.
 func TestFilesAndNodesShareOneMemory(t *testing.T) {
 	c := newCountry(t)
-	a := c.list(c.first, 1)
-	b := c.list(c.first, 2)
-	c.want("", signer.RecordFileSignature(c.files[wang], b.Raw, nil))
-	c.want(trust.Equivocation, signer.RecordFileSignature(c.files[wang], a.Raw, nil))
-	c.want("", signer.RecordFileSignature(c.files[wang], a.Raw, func(d trust.Digest) bool { return d == b.Digest }))
-	c.want(trust.Equivocation, c.sign(wang, c.silent(), b))
+	a := c.newSuccessor(c.first, 1)
+	b := c.newSuccessor(c.first, 2)
+	c.assertOK(signer.RecordFileSignature(c.keyFiles[wang], b.Raw, nil))
+	c.assertRefused(trust.Equivocation, signer.RecordFileSignature(c.keyFiles[wang], a.Raw, nil))
+	c.assertOK(signer.RecordFileSignature(c.keyFiles[wang], a.Raw, func(d trust.Digest) bool { return d == b.Digest }))
+	c.assertRefused(trust.Equivocation, c.sign(wang, c.nodeHidingDrafts(), b))
 
-	c.want("", c.sign(li, c.silent(), b))
-	c.want(trust.Equivocation, signer.RecordFileSignature(c.files[li], a.Raw, nil))
-	c.want("", signer.RecordFileSignature(c.files[li], b.Raw, nil))
-	c.want(trust.Equivocation, c.sign(li, c.silent(), a))
+	c.assertOK(c.sign(li, c.nodeHidingDrafts(), b))
+	c.assertRefused(trust.Equivocation, signer.RecordFileSignature(c.keyFiles[li], a.Raw, nil))
+	c.assertOK(signer.RecordFileSignature(c.keyFiles[li], b.Raw, nil))
+	c.assertRefused(trust.Equivocation, c.sign(li, c.nodeHidingDrafts(), a))
 
 	link := filepath.Join(t.TempDir(), "link.pem")
-	c.want("", os.Symlink(c.files[li], link))
-	c.want(trust.Equivocation, signer.RecordFileSignature(link, a.Raw, nil))
+	c.assertOK(os.Symlink(c.keyFiles[li], link))
+	c.assertRefused(trust.Equivocation, signer.RecordFileSignature(link, a.Raw, nil))
 
-	s := trusttest.Must(signer.Open(c.files[wang], protector, c.honest(), now))
+	s := trusttest.Must(signer.Open(c.keyFiles[wang], protector, c.honestNode(), now))
 	defer s.Close()
 
 	s.ForgetDiscardedFiles(func(d trust.Digest) bool { return d == a.Digest })
 	_, err := s.PlanSigning(b)
-	c.want("", err)
+	c.assertOK(err)
 }
 
-// Without its memory a key still refuses what the node shows that it has signed. A corrupt memory
-// stops it.
+// A key whose signing history is corrupt signs nothing. If the history is missing, the key still
+// refuses a rival of a list on which the node shows its signature.
 func TestLostMemory(t *testing.T) {
 	c := newCountry(t)
-	c.want("", c.sign(wang, c.silent(), c.list(c.first, 1)))
-	file := strings.TrimSuffix(c.files[wang], "pem") + "memory/memory.json"
-	c.want("", os.Truncate(file, 10))
-	if err := c.sign(wang, c.silent(), c.list(c.first, 2)); err == nil {
+	c.assertOK(c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, 1)))
+	file := strings.TrimSuffix(c.keyFiles[wang], "pem") + "memory/memory.json"
+	c.assertOK(os.Truncate(file, 10))
+	if err := c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, 2)); err == nil {
 		t.Error("a key with a corrupt memory has signed")
 	}
 
-	c.want("", os.Remove(file))
-	c.want(trust.Equivocation, c.sign(wang, c.honest(), c.list(c.first, 2)))
+	c.assertOK(os.Remove(file))
+	c.assertRefused(trust.Equivocation, c.sign(wang, c.honestNode(), c.newSuccessor(c.first, 2)))
 }
 
 func TestChoose(t *testing.T) {
 	c := newCountry(t)
 	choose := func(who int) (*national.Document, error) {
-		s := trusttest.Must(signer.Open(c.files[who], protector, c.honest(), now))
+		s := trusttest.Must(signer.Open(c.keyFiles[who], protector, c.honestNode(), now))
 		defer s.Close()
 		return s.ChooseList("")
 	}
 
 	if _, err := choose(zhao); !errors.Is(err, signer.ErrNoListWaiting) {
-		t.Errorf("Choose() = %v, want ErrNoListWaiting", err)
+		t.Errorf("ChooseList() = %v, want ErrNoListWaiting", err)
 	}
 
 	emergency := c.SignSuccessor(c.first, func(l *national.List) {
@@ -291,14 +314,14 @@ func TestChoose(t *testing.T) {
 		p.Since = now
 	})
 
-	c.want("", c.sign(wang, c.silent(), c.list(c.first, 5)))
-	c.want("", c.sign(zhao, c.silent(), c.list(c.first, 6)))
+	c.assertOK(c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, 5)))
+	c.assertOK(c.sign(zhao, c.nodeHidingDrafts(), c.newSuccessor(c.first, 6)))
 	if _, err := choose(li); !errors.Is(err, signer.ErrSeveralListsWaiting) {
-		t.Errorf("Choose() = %v, want ErrSeveralListsWaiting", err)
+		t.Errorf("ChooseList() = %v, want ErrSeveralListsWaiting", err)
 	}
 
-	c.want("", c.sign(li, c.silent(), emergency))
+	c.assertOK(c.sign(li, c.nodeHidingDrafts(), emergency))
 	if got, err := choose(zhao); err != nil || got.Digest != emergency.Digest {
-		t.Errorf("Choose() = another list, %v, want the emergency", err)
+		t.Errorf("ChooseList() = another list, %v, want the emergency", err)
 	}
 }

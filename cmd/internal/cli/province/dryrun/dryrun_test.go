@@ -42,10 +42,10 @@ func newWorld(t *testing.T) *world {
 	w.home = w.Admit("310000")
 	w.other = w.Admit("330000")
 	w.home.CA = w.Root.NewSubordinate("CA")
-	w.home.NewAnchors = append(w.home.NewAnchors, w.anchor("ca", list.RoleCA, w.home.CA.Certificate))
+	w.home.NewAnchors = append(w.home.NewAnchors, w.newAnchor("ca", list.RoleCA, w.home.CA.Certificate))
 	for _, id := range []string{"police", "trade"} {
 		code, _ := w.home.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{licence}}).Issue()
-		w.sample(id+"/1.txt", code)
+		w.writeSample(id+"/1.txt", code)
 	}
 
 	w.NextNational(nil)
@@ -53,7 +53,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) anchor(id string, role list.Role, c *certs.Certificate) list.Anchor {
+func (w *world) newAnchor(id string, role list.Role, c *certs.Certificate) list.Anchor {
 	a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", 77), c)
 	a.Roles = []list.Role{role}
 	a.CredentialTypes = nil
@@ -65,7 +65,7 @@ func (w *world) anchor(id string, role list.Role, c *certs.Certificate) list.Anc
 	return a
 }
 
-func (w *world) sample(name, content string) {
+func (w *world) writeSample(name, content string) {
 	path := filepath.Join(w.dir, name)
 	_ = os.MkdirAll(filepath.Dir(path), 0o700)
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
@@ -73,8 +73,8 @@ func (w *world) sample(name, content string) {
 	}
 }
 
-// try runs the samples against an unsigned draft, long after every list has expired.
-func (w *world) try(change func(*list.List)) *dryrun.Report {
+// dryRunDraft runs the samples against an unsigned draft, long after every list has expired.
+func (w *world) dryRunDraft(change func(*list.List)) *dryrun.Report {
 	w.t.Helper()
 	draft := w.home.DraftList()
 	change(draft)
@@ -98,7 +98,9 @@ func (w *world) try(change func(*list.List)) *dryrun.Report {
 	return r
 }
 
-func (w *world) want(r *dryrun.Report, groups ...string) {
+// assertGroups compares each group of a report, in the form "change outcome [findings] anchor count
+// example".
+func (w *world) assertGroups(r *dryrun.Report, groups ...string) {
 	w.t.Helper()
 	var got []string
 	for _, g := range r.Groups {
@@ -119,39 +121,46 @@ func (w *world) want(r *dryrun.Report, groups ...string) {
 	}
 }
 
-func find(l *list.List, id string) *list.Anchor {
+func findAnchor(l *list.List, id string) *list.Anchor {
 	return &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == id })]
 }
 
+// The report groups the samples by how the draft changes their verdict, with regressions first.
 func TestWorstFirst(t *testing.T) {
 	w := newWorld(t)
 	police := w.home.Authorities[0]
 	code, _ := police.Issue()
-	w.sample("police/2.png", string(trusttest.Must(qrcode.RenderPNG(code))))
-	w.sample("forged.txt", trusttest.Must(qrcode.Encode(police.Claims(), trusttest.NewKey(), nil)))
+	w.writeSample("police/2.png", string(trusttest.Must(qrcode.RenderPNG(code))))
+	w.writeSample("forged.txt", trusttest.Must(qrcode.Encode(police.Claims(), trusttest.NewKey(), nil)))
 	code, _ = w.home.AddAuthority(trusttest.AuthorityConfig{ID: "new", Types: []string{licence}}).Issue()
-	w.sample("new.txt", code)
+	w.writeSample("new.txt", code)
 	w.home.AddAuthority(trusttest.AuthorityConfig{ID: "untried", Types: []string{licence}})
 	code, _ = w.other.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{licence}}).Issue()
-	w.sample("zhejiang.txt", code)
-	w.sample("notes.md", "# Notes")
+	w.writeSample("zhejiang.txt", code)
+	w.writeSample("notes.md", "# Notes")
 
-	r := w.try(func(l *list.List) {
-		find(l, "police").CredentialTypes = []string{"other"}
-		find(l, "trade").StatusCoverage.Interval = 60
+	r := w.dryRunDraft(func(l *list.List) {
+		findAnchor(l, "police").CredentialTypes = []string{"other"}
+		findAnchor(l, "trade").StatusCoverage.Interval = 60
 	})
 
-	w.want(r,
+	w.assertGroups(r,
 		"stops-passing indeterminate [type-not-granted] police 2 police/1.txt",
 		"starts-passing passes [issuer-not-enrolled] new 1 new.txt",
 		"still-not-passing fails [issuer-impersonated]  1 forged.txt",
 		"still-passes passes [] trade 1 trade/1.txt",
 		"not-judged other-province []  1 zhejiang.txt",
 		"not-judged unread [not-a-qr-payload]  1 notes.md")
-	if !r.HasRegressions() ||
-		!slices.Equal(r.UntriedAnchors, []string{"untried"}) ||
-		!strings.Contains(fmt.Sprint(r.Groups[0].Correct), licence) {
-		t.Errorf("Run() = %+v, want harm, one untried anchor, and the type to add", r)
+	if !r.HasRegressions() {
+		t.Error("HasRegressions() = false, want true")
+	}
+
+	if !slices.Equal(r.UntriedAnchors, []string{"untried"}) {
+		t.Errorf("UntriedAnchors = %v, want [untried]", r.UntriedAnchors)
+	}
+
+	if !strings.Contains(fmt.Sprint(r.Groups[0].Correct), licence) {
+		t.Errorf("correction = %v, want the type to add", r.Groups[0].Correct)
 	}
 }
 
@@ -165,15 +174,24 @@ func TestWithoutAListInForce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			w.inForce = inForce(w)
-			r := w.try(func(l *list.List) { find(l, "trade").Since = w.Now() })
-			w.want(r,
+			r := w.dryRunDraft(func(l *list.List) { findAnchor(l, "trade").Since = w.Now() })
+			w.assertGroups(r,
 				"starts-passing passes [trust-list-unavailable] police 1 police/1.txt",
 				"still-not-passing indeterminate [anchor-not-yet-granted] trade 1 trade/1.txt")
-			if r.InForce != nil ||
-				r.HasRegressions() ||
-				len(r.UntriedAnchors) > 0 ||
-				!strings.Contains(fmt.Sprint(r.Groups[1].Correct), "2025-12-31") {
-				t.Errorf("Run() = %+v, want no list in force, no harm, the CA tried, and the date to correct", r)
+			if r.InForce != nil {
+				t.Errorf("InForce = %v, want nil", r.InForce)
+			}
+
+			if r.HasRegressions() {
+				t.Error("HasRegressions() = true, want false")
+			}
+
+			if len(r.UntriedAnchors) > 0 {
+				t.Errorf("UntriedAnchors = %v, want none", r.UntriedAnchors)
+			}
+
+			if !strings.Contains(fmt.Sprint(r.Groups[1].Correct), "2025-12-31") {
+				t.Errorf("correction = %v, want the date 2025-12-31", r.Groups[1].Correct)
 			}
 		})
 	}
@@ -181,15 +199,22 @@ func TestWithoutAListInForce(t *testing.T) {
 
 func TestRejectedAnchor(t *testing.T) {
 	w := newWorld(t)
-	r := w.try(func(l *list.List) {
+	r := w.dryRunDraft(func(l *list.List) {
 		l.Anchors = append(
 			l.Anchors,
-			w.anchor("stray", list.RoleSealMaker, ofdtest.NewAuthority(t, "").Maker.Certificate),
+			w.newAnchor("stray", list.RoleSealMaker, ofdtest.NewAuthority(t, "").Maker.Certificate),
 		)
 	})
-	if len(r.RejectedAnchors) != 1 || r.RejectedAnchors[0].Code != trust.NotChained || !r.HasRegressions() ||
-		len(r.UntriedAnchors) > 0 {
-		t.Errorf("Run() = %+v, want one rejected anchor", r)
+	if len(r.RejectedAnchors) != 1 || r.RejectedAnchors[0].Code != trust.NotChained {
+		t.Errorf("RejectedAnchors = %+v, want one with %s", r.RejectedAnchors, trust.NotChained)
+	}
+
+	if !r.HasRegressions() {
+		t.Error("HasRegressions() = false, want true")
+	}
+
+	if len(r.UntriedAnchors) > 0 {
+		t.Errorf("UntriedAnchors = %v, want none", r.UntriedAnchors)
 	}
 }
 
@@ -219,7 +244,7 @@ func TestSealedLicence(t *testing.T) {
 		Signers:   [][]byte{signer.Certificate.Raw},
 	}
 	id := trusttest.Must(identifier.NewLicence(licence, authority, number, 1)).Text()
-	w.sample(
+	w.writeSample(
 		"licence.ofd",
 		string(ofdtest.Document("ZZBS", id, "持证主体", holder).Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{
 			Form:   ofdtest.FormV4,
@@ -229,35 +254,31 @@ func TestSealedLicence(t *testing.T) {
 			Stamp:  &ofdtest.Stamp{Signer: stamper, Time: at},
 		}}).Zip(t)),
 	)
-	issuer := w.anchor("signer", list.RoleIssuer, signer.Certificate)
+	issuer := w.newAnchor("signer", list.RoleIssuer, signer.Certificate)
 	issuer.CredentialTypes = []string{licence}
 	issuer.Formats = []string{ofd.Format}
 	helpers := []list.Anchor{
-		w.anchor("maker", list.RoleSealMaker, maker.Certificate),
-		w.anchor("stamper", list.RoleTimestamp, stamper.Certificate),
-		w.anchor("other-maker", list.RoleSealMaker, issue("other").Certificate),
+		w.newAnchor("maker", list.RoleSealMaker, maker.Certificate),
+		w.newAnchor("stamper", list.RoleTimestamp, stamper.Certificate),
+		w.newAnchor("other-maker", list.RoleSealMaker, issue("other").Certificate),
 	}
 	unchanged := []string{"still-passes passes [] police 1 police/1.txt", "still-passes passes [] trade 1 trade/1.txt"}
 
-	r := w.try(func(l *list.List) {
+	r := w.dryRunDraft(func(l *list.List) {
 		l.Anchors = append(l.Anchors, issuer)
 		l.SubjectKeyDigest = trust.Digest{}
 	})
 
-	w.want(
-		r,
-		append([]string{
-			"still-not-passing indeterminate [seal-undecided subject-key-missing] signer 1 licence.ofd",
-		}, unchanged...)...,
-	)
+	const undecided = "still-not-passing indeterminate [seal-undecided subject-key-missing] signer 1 licence.ofd"
+	w.assertGroups(r, append([]string{undecided}, unchanged...)...)
 	text := string(trusttest.Must(strictjson.Marshal(r)))
 
-	r = w.try(func(l *list.List) {
+	r = w.dryRunDraft(func(l *list.List) {
 		l.Anchors = append(append(l.Anchors, issuer), helpers...)
 		l.SubjectKeyDigest = trust.Digest{1}
 	})
 
-	w.want(r, append([]string{"starts-passing passes [issuer-not-enrolled] signer 1 licence.ofd"}, unchanged...)...)
+	w.assertGroups(r, append([]string{"starts-passing passes [issuer-not-enrolled] signer 1 licence.ofd"}, unchanged...)...)
 	if !slices.Equal(r.UntriedAnchors, []string{"other-maker"}) {
 		t.Errorf("Untried = %q, want only the other seal maker", r.UntriedAnchors)
 	}
@@ -276,9 +297,9 @@ func TestSealedPDF(t *testing.T) {
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
 		Value: ofdtest.Value{Signer: ofdtest.Identity{Certificate: police.Certificate, Key: police.Key}, Time: w.Now()},
 	}).Data
-	w.sample("issued.pdf", string(file))
-	w.sample("saved.pdf", string(pdftest.Rewrite(file)))
-	w.want(w.try(func(l *list.List) { find(l, "police").Formats = []string{"HT1", "PDF"} }),
+	w.writeSample("issued.pdf", string(file))
+	w.writeSample("saved.pdf", string(pdftest.Rewrite(file)))
+	w.assertGroups(w.dryRunDraft(func(l *list.List) { findAnchor(l, "police").Formats = []string{"HT1", "PDF"} }),
 		"starts-passing passes [format-not-granted] police 1 issued.pdf",
 		"still-not-passing indeterminate [file-rewritten]  1 saved.pdf",
 		"still-passes passes [] police 1 police/1.txt",
