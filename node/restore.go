@@ -64,16 +64,12 @@ func Restore(
 		StorageKeys:   registryCfg.StorageKeys,
 	}
 	oldRecordsDir := filepath.Join(cfg.DataDir+datadir.BeforeRestoreSuffix, records.DirName)
-	if err := store.MoveDir(
-		store.DiskFS,
-		oldRecordsDir,
-		recordsCfg.Dir,
-	); err != nil &&
-		!errors.Is(err, fs.ErrNotExist) {
+	moveErr := store.MoveDir(store.DiskFS, oldRecordsDir, recordsCfg.Dir)
+	if moveErr != nil && !errors.Is(moveErr, fs.ErrNotExist) {
 		// The error is only logged: the cluster is restored, and a second restore would delete the
 		// records.
 		log.Warn("cannot move the usage records into the restored data directory; move them before starting the node",
-			"records", oldRecordsDir, "error", err)
+			"records", oldRecordsDir, "error", moveErr)
 		return label, nil
 	}
 

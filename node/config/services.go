@@ -119,10 +119,8 @@ func (s *Services) check(errs *validationErrors) {
 
 	for i, permission := range s.Rights {
 		key := fmt.Sprintf("services.rights[%d]", i)
-		if _, err := trust.ParseProvince(
-			permission.Province,
-		); err != nil &&
-			(permission.Province != "*" || permission.Authority != "*") {
+		isForEveryone := permission.Province == "*" && permission.Authority == "*"
+		if _, err := trust.ParseProvince(permission.Province); err != nil && !isForEveryone {
 			errs.add(key+".province", "invalid value %.20q, must be a code in quotes, such as \"310000\"",
 				permission.Province)
 		}

@@ -83,8 +83,8 @@ func ParseShared(text []byte) (*SharedSettings, error) {
 	}
 
 	if u, err := url.Parse(f.Records.Postgres); err == nil {
-		if _, hasPassword := u.User.Password(); hasPassword || u.Query().Has("password") ||
-			u.Query().Has("sslpassword") {
+		_, hasPassword := u.User.Password()
+		if hasPassword || u.Query().Has("password") || u.Query().Has("sslpassword") {
 			errs.add("records.postgres",
 				"published settings are not secret; remove the password, and add passfile=FILE to read it from a file on each node")
 		}

@@ -76,8 +76,8 @@ func (c *Config) toFile() *configFile {
 		}
 	}
 
-	if console := c.API.Console; console != nil &&
-		section.recordOptions(ConsoleConnection, console.TLCP, console.RequireClientCertificate) {
+	console := c.API.Console
+	if console != nil && section.recordOptions(ConsoleConnection, console.TLCP, console.RequireClientCertificate) {
 		section.Console = console.Listen
 	}
 

@@ -160,8 +160,11 @@ func (w *clockWatch) majorityFutureTime(
 		if w.futureHeadTimes[province] > now {
 			netVotesAgainst++
 			latestIssuedAt = max(latestIssuedAt, w.futureHeadTimes[province])
-		} else if h := view.Provinces[province].Head; h != nil &&
-			min(now, view.LatestCommandTime) <= h.Issued.Add(maxHeadAge) {
+			continue
+		}
+
+		h := view.Provinces[province].Head
+		if h != nil && min(now, view.LatestCommandTime) <= h.Issued.Add(maxHeadAge) {
 			netVotesAgainst--
 		}
 	}

@@ -30,8 +30,9 @@ func (m *Manager) IsLeaving() bool {
 // records or does not respond, HandOver instead refuses with trust.HoldsRecords, unless acceptLoss
 // is set. After any failure it tells the member to resume.
 func (m *Manager) HandOver(ctx context.Context, nodeID string, acceptLoss bool, removeMember func() error) error {
-	if otherIDs := m.otherNodeIDs(); len(otherIDs) == 0 ||
-		(nodeID != m.cfg.NodeID && !slices.Contains(otherIDs, nodeID)) {
+	otherIDs := m.otherNodeIDs()
+	isUnknownNode := nodeID != m.cfg.NodeID && !slices.Contains(otherIDs, nodeID)
+	if len(otherIDs) == 0 || isUnknownNode {
 		// removeMember refuses the last node and unknown nodes. A node that never started has no
 		// records.
 		return removeMember()

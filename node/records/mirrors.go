@@ -39,10 +39,9 @@ func (m *Manager) ReceiveFromMirror(name string, records []wire.UsageRecord) (in
 	accepted := make([]wire.UsageRecord, 0, len(records))
 	for _, record := range records {
 		_, isListed := national.Province(record.HomeProvince)
-		if _, isQuery := queries.RecordedQueryOf(
-			&record,
-		); isQuery || !isListed ||
-			record.Requester+record.Matter+record.Case+record.Purpose != "" {
+		_, isQuery := queries.RecordedQueryOf(&record)
+		hasRequestDetails := record.Requester+record.Matter+record.Case+record.Purpose != ""
+		if isQuery || !isListed || hasRequestDetails {
 			continue
 		}
 

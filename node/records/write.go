@@ -277,10 +277,9 @@ func (m *Manager) ingest(
 	}
 
 	// The sender now deletes its copies. If this store is lost next, the members' gap must cover them.
-	if localSummary := m.currentSummary(); slices.ContainsFunc(
-		toWrite,
-		func(u wire.UsageRecord) bool { return u.Time < localSummary.earliestRecordTime(u.HomeProvince) },
-	) {
+	localSummary := m.currentSummary()
+	predatesSummary := func(u wire.UsageRecord) bool { return u.Time < localSummary.earliestRecordTime(u.HomeProvince) }
+	if slices.ContainsFunc(toWrite, predatesSummary) {
 		m.announceSummary(ctx)
 	}
 

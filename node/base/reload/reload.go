@@ -75,9 +75,9 @@ func (t *Throttle) Start() { t.lastCheckedAt.Store(new(time.Now())) }
 // Do calls check if the last check ended at least a MinCheckInterval ago. Checks never overlap, so
 // check may use a FileWatcher without a lock.
 func (t *Throttle) Do(check func()) {
-	if lastCheckedAt := t.lastCheckedAt.Load(); lastCheckedAt != nil &&
-		time.Since(*lastCheckedAt) >= MinCheckInterval &&
-		t.lastCheckedAt.CompareAndSwap(lastCheckedAt, nil) {
+	lastCheckedAt := t.lastCheckedAt.Load()
+	isDue := lastCheckedAt != nil && time.Since(*lastCheckedAt) >= MinCheckInterval
+	if isDue && t.lastCheckedAt.CompareAndSwap(lastCheckedAt, nil) {
 		defer t.Start()
 		check()
 	}

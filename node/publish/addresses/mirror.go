@@ -74,18 +74,16 @@ func (m *mirrorService) refreshList(ctx context.Context) bool {
 	var newestList api.AddressList
 	for _, source := range m.sources {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-		if list, err := source.Addresses(
-			ctx,
-		); err == nil && m.hasValidExpiry(&list) &&
-			list.Expires > newestList.Expires {
+		list, err := source.Addresses(ctx)
+		if err == nil && m.hasValidExpiry(&list) && list.Expires > newestList.Expires {
 			newestList = api.AddressList{Expires: list.Expires, Addresses: list.Addresses}
 		}
 
 		cancel()
 	}
 
-	if currentList := m.currentList.Load(); newestList.Expires.IsZero() ||
-		(m.hasValidExpiry(currentList) && newestList.Expires < currentList.Expires) {
+	currentList := m.currentList.Load()
+	if newestList.Expires.IsZero() || (m.hasValidExpiry(currentList) && newestList.Expires < currentList.Expires) {
 		return len(m.sources) == 0
 	}
 

@@ -119,11 +119,13 @@ func (s *Service) reconcile() error {
 	var comparison settingsComparison
 	prev := s.lastComparison.Load()
 	err := s.host.PublishedRegistry.ReadStore(func(r store.Reader) (err error) {
-		if comparison.clusterWriteCount, err = state.SettingsWriteCount(
-			r,
-		); err != nil ||
-			(prev != nil && comparison.clusterWriteCount == prev.clusterWriteCount) {
+		comparison.clusterWriteCount, err = state.SettingsWriteCount(r)
+		if err != nil {
 			return err
+		}
+
+		if prev != nil && comparison.clusterWriteCount == prev.clusterWriteCount {
+			return nil
 		}
 
 		comparison.clusterSettings, err = state.LoadSettings(r)
@@ -195,8 +197,8 @@ func (s *Service) proposeUnreplicated(ctx context.Context) error {
 
 	comparison := s.lastComparison.Load()
 	command := comparison.unreplicatedSettings
-	if backupTime := comparison.clusterSettings.RestoredBackupTime; s.localStore.HasLocalCopyOlderThan(backupTime) ||
-		int64(backupTime) == s.acknowledgedBackupTime.Load() {
+	backupTime := comparison.clusterSettings.RestoredBackupTime
+	if s.localStore.HasLocalCopyOlderThan(backupTime) || int64(backupTime) == s.acknowledgedBackupTime.Load() {
 		command.ReconciledBackupTime = backupTime
 	}
 

@@ -145,8 +145,8 @@ func (s *Service) runMaintenance(ctx context.Context) error {
 			counts.add(side, "open", isOpen(r.state()))
 			counts.add(side, "overdue", s.isOverdue(r))
 			counts.add(side, "flag-pending", r.FlagPending)
-			if id := r.Filing.Claim.Identifier; side == sideHome &&
-				(r.FlagPending || marksCredentialDisputed(r.state())) {
+			if side == sideHome && (r.FlagPending || marksCredentialDisputed(r.state())) {
+				id := r.Filing.Claim.Identifier
 				recordsByCredential[id] = append(recordsByCredential[id], r)
 			}
 		}

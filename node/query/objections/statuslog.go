@@ -25,18 +25,17 @@ var errNoSubjectKey = trust.Refuse(trust.NotReady,
 // credentialSubjects returns the subjects of a credential, starting with the subject to use for its
 // first event.
 func (s *Service) credentialSubjects(credentialID string) ([]trust.Subject, error) {
-	if localProvince := s.cfg.Registry.View().Provinces[s.cfg.LocalProvince]; localProvince != nil &&
-		localProvince.List != nil {
-		if subjects, missingKeys := localProvince.Subjects(
-			s.cfg.SubjectKeys,
-			credentialID,
-		); missingKeys == 0 &&
-			len(subjects) > 0 {
-			return subjects, nil
-		}
+	localProvince := s.cfg.Registry.View().Provinces[s.cfg.LocalProvince]
+	if localProvince == nil || localProvince.List == nil {
+		return nil, errNoSubjectKey
 	}
 
-	return nil, errNoSubjectKey
+	subjects, missingKeys := localProvince.Subjects(s.cfg.SubjectKeys, credentialID)
+	if missingKeys != 0 || len(subjects) == 0 {
+		return nil, errNoSubjectKey
+	}
+
+	return subjects, nil
 }
 
 // syncDisputeFlag brings the status log into line with the objections to one credential. A

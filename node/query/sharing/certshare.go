@@ -147,8 +147,9 @@ func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.An
 			return nil, err
 		}
 
-		if _, notInForce := dialect.NotInForceCodes[answer.Status]; notInForce ||
-			(licenceNumber != "" && answer.Fields[dialect.FieldNumber] != licenceNumber) {
+		_, notInForce := dialect.NotInForceCodes[answer.Status]
+		hasDifferentNumber := licenceNumber != "" && answer.Fields[dialect.FieldNumber] != licenceNumber
+		if notInForce || hasDifferentNumber {
 			continue
 		}
 

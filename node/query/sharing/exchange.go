@@ -66,8 +66,8 @@ func (e *exchange) readRequest(hasFile bool) error {
 	}
 
 	isAuthenticated := e.parseAndAuthenticate(body, dialect.CharsetOf(e.request.Header))
-	if clientCharset := e.cfg.Settings.ClientCharsets[e.client.Name]; clientCharset != "" &&
-		!strings.EqualFold(clientCharset, e.reader.Charset) {
+	clientCharset := e.cfg.Settings.ClientCharsets[e.client.Name]
+	if clientCharset != "" && !strings.EqualFold(clientCharset, e.reader.Charset) {
 		isAuthenticated = e.parseAndAuthenticate(body, clientCharset)
 	}
 
@@ -155,8 +155,8 @@ func (e *exchange) authenticateToken(token string) bool {
 
 // takeMember removes a member from the data and returns it.
 func (e *exchange) takeMember(name string) any {
-	if misspelling, ok := misspellings[name]; ok && e.unreadMembers[name] == nil &&
-		e.unreadMembers[misspelling] != nil {
+	misspelling, ok := misspellings[name]
+	if ok && e.unreadMembers[name] == nil && e.unreadMembers[misspelling] != nil {
 		e.reader.RecordOddityIf("misspelt-member", true)
 		name = misspelling
 	}

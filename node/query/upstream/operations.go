@@ -171,9 +171,9 @@ func useStoredSpelling(claimedFields, storedFields map[string]string) query.Matc
 	match := query.Same
 	changed := false
 	for _, field := range []string{dialect.FieldHolderName, dialect.FieldHolderNumber} {
-		if storedValue := storedFields[field]; claimedFields[field] != "" && storedValue != "" &&
-			storedValue != claimedFields[field] &&
-			!names.IsMasked(storedValue) {
+		storedValue := storedFields[field]
+		isSpeltDifferently := claimedFields[field] != "" && storedValue != "" && storedValue != claimedFields[field]
+		if isSpeltDifferently && !names.IsMasked(storedValue) {
 			match = match.And(dialect.CompareField(field, claimedFields[field], storedValue))
 			changed = true
 			claimedFields[field] = storedValue

@@ -295,11 +295,8 @@ func (s *Store) removeChunk(ctx context.Context, r *RemoveRequest, startKey []by
 			}
 
 			var u wire.UsageRecord
-			if u, parseErr = parseRow(
-				key,
-				value,
-			); parseErr == nil &&
-				r.Filter(Bucket{kind, row.DayOf(u.Time), r.SenderOf(&u)}) {
+			u, parseErr = parseRow(key, value)
+			if parseErr == nil && r.Filter(Bucket{kind, row.DayOf(u.Time), r.SenderOf(&u)}) {
 				chunk = append(chunk, u)
 			}
 

@@ -107,10 +107,8 @@ func (c *Call) auditBody(v any) {
 
 // BodyReadError reports an error from reading a body as the client's fault. It returns nil for nil.
 func BodyReadError(err error) error {
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](
-		err,
-	); tooLarge || err == nil ||
-		errors.Is(err, login.ErrBodyMismatch) {
+	_, tooLarge := errors.AsType[*http.MaxBytesError](err)
+	if tooLarge || err == nil || errors.Is(err, login.ErrBodyMismatch) {
 		return err
 	}
 

@@ -144,10 +144,9 @@ func MatchLicence(
 		NumberType: cmp.Or(holder.NumberType, fieldHolder.NumberType),
 	}
 	// Clients copy the joined list of holders from a file's metadata.
-	if joinedHolders := HolderFromFields(
-		storedFields,
-	); len(holders) > 1 &&
-		(holder.Name == joinedHolders.Name || holder.Number == joinedHolders.Number) {
+	joinedHolders := HolderFromFields(storedFields)
+	statesJoinedHolders := holder.Name == joinedHolders.Name || holder.Number == joinedHolders.Number
+	if len(holders) > 1 && statesJoinedHolders {
 		holders = append(slices.Clip(holders), joinedHolders)
 	}
 

@@ -100,10 +100,8 @@ func (d *Device) Sign(index uint32, public *sm2sig.PublicKey, message []byte) ([
 	var signature []byte
 	e := public.MessageDigest(message)
 	err := d.withSession(index, func(s *session) (err error) {
-		if signature, err = s.call(
-			newRequest(OpSign, index, e[:]),
-		); err == nil &&
-			!public.VerifyRaw(message, signature) {
+		signature, err = s.call(newRequest(OpSign, index, e[:]))
+		if err == nil && !public.VerifyRaw(message, signature) {
 			return errKeyMismatch
 		}
 
