@@ -23,7 +23,7 @@ import (
 func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		check := func(err error) {
+		assertNoError := func(err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
@@ -35,19 +35,19 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 			{Province: "330000"},
 		}})
 		nodes := f.Clusters[0].Nodes
-		check(f.Clusters[1].Nodes[0].Stop()) // no other province can relay the key
-		check(nodes[2].Stop())
+		assertNoError(f.Clusters[1].Nodes[0].Stop()) // no other province can relay the key
+		assertNoError(nodes[2].Stop())
 		cfg, err := config.Load(nodes[2].ConfigFile)
-		check(err)
+		assertNoError(err)
 		cfg.Keys.SubjectFiles = []string{filepath.Join(t.TempDir(), "subject.pem")}
 		key, err := keyfile.CreateSubjectKey(cfg.Keys.SubjectFiles[0], nodetest.Protector)
-		check(err)
+		assertNoError(err)
 		holder, err := node.OpenWithEnvironment(
 			node.Environment{Network: nodes[2].Host, KeyRounds: 1},
 			cfg,
 			slog.New(slog.DiscardHandler),
 		)
-		check(err)
+		assertNoError(err)
 		running, stop := context.WithCancel(ctx) // it may win an election, and must then do a leader's work
 		ended := make(chan error, 1)
 		go func() { ended <- holder.Run(running) }()
@@ -57,28 +57,28 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		}()
 
 		member, err := config.Load(nodes[0].ConfigFile)
-		check(err)
-		request := func(from string) ([]byte, error) {
+		assertNoError(err)
+		requestKeyAs := func(from string) ([]byte, error) {
 			return transport.Invoke[[]byte](ctx, holder.LinkFrom(from), cfg.Node, "subject-key", key.Digest())
 		}
 
-		if got, err := request(member.Node); err != nil || len(got) != 0 {
+		if got, err := requestKeyAs(member.Node); err != nil || len(got) != 0 {
 			t.Errorf("request for an unlisted key = %d bytes, %v, want none", len(got), err)
 		}
 
 		next := f.Provinces["310000"].DraftList()
 		next.SubjectKeyDigest = key.Digest()
-		check(f.Publish(ctx, next))
-		check(nodetest.WaitUntil(ctx, "a member has stored the key", func() (bool, error) {
+		assertNoError(f.Publish(ctx, next))
+		assertNoError(nodetest.WaitUntil(ctx, "a member has stored the key", func() (bool, error) {
 			_, err := os.Stat(filepath.Join(member.DataDir, "subject-keys", key.Digest().String()+".pem"))
 			return err == nil, nil
 		}))
 
-		if got, err := request(member.Node); err != nil || !bytes.Equal(got, key.Bytes()) {
+		if got, err := requestKeyAs(member.Node); err != nil || !bytes.Equal(got, key.Bytes()) {
 			t.Errorf("request of a member = %d bytes, %v, want the key", len(got), err)
 		}
 
-		_, err = request("removed")
+		_, err = requestKeyAs("removed")
 		if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.UnknownMember {
 			t.Errorf("request of a non-member = %v, want %s", err, trust.UnknownMember)
 		}

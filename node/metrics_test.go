@@ -24,17 +24,17 @@ func TestMetricsAreDocumented(t *testing.T) {
 		t.Fatal("found no metric in federation/metrics.go: the test looks for the wrong thing")
 	}
 
-	uses, err := os.ReadFile("records/metrics.go")
+	recordsCode, err := os.ReadFile("records/metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	ofUses := regexp.MustCompile(`"(hutong_use_[a-z_]+)"`).FindAllStringSubmatch(string(uses), -1)
-	if len(ofUses) == 0 {
+	recordsNames := regexp.MustCompile(`"(hutong_use_[a-z_]+)"`).FindAllStringSubmatch(string(recordsCode), -1)
+	if len(recordsNames) == 0 {
 		t.Fatal("found no metric in records/metrics.go: the test looks for the wrong thing")
 	}
 
-	for _, name := range append(ofUses, []string{"", "hutong_clock_offset_seconds"}) {
+	for _, name := range append(recordsNames, []string{"", "hutong_clock_offset_seconds"}) {
 		if !strings.Contains(string(page), "`"+name[1]+"`") {
 			t.Errorf("docs/reference/metrics.md does not list %s", name[1])
 		}

@@ -21,7 +21,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", NodeCount: 3}}}
 	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
 		token := trusttest.Must(f.Nodes()[0].AddOperator("operator"))
-		check := func(err error) {
+		assertNoError := func(err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
@@ -30,7 +30,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 
 		stopping := f.Nodes()[0]
 		other := f.Nodes()[1]
-		check(stopping.Stop())
+		assertNoError(stopping.Stop())
 		cfg := trusttest.Must(config.Load(stopping.ConfigFile))
 		cfg.Keys.Passphrase = stopping.Config.Keys.Passphrase
 		n := trusttest.Must(node.OpenWithEnvironment(
@@ -42,7 +42,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 		thawed := make(chan struct{})
 		defer close(thawed)
 
-		check(n.AddFeature(feature.Feature{
+		assertNoError(n.AddFeature(feature.Feature{
 			Run: func(context.Context) error {
 				<-thawed
 				return nil
@@ -59,7 +59,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 
 		ended := make(chan error, 1)
 		go func() { ended <- n.Run(running) }()
-		check(nodetest.WaitUntil(ctx, "the node leads", func() (bool, error) {
+		assertNoError(nodetest.WaitUntil(ctx, "the node leads", func() (bool, error) {
 			return other.Client.ChangeMember(ctx, token, "transfer-leader", api.MemberChange{ID: cfg.Node}) == nil &&
 				n.Leads(), nil
 		}))
@@ -80,7 +80,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 			t.Fatal("Run() has not returned after ten seconds")
 		}
 
-		check(stopping.Start()) // the data directory is free
-		check(nodetest.WaitReady(ctx, stopping))
+		assertNoError(stopping.Start()) // the data directory is free
+		assertNoError(nodetest.WaitReady(ctx, stopping))
 	})
 }

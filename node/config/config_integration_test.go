@@ -9,7 +9,7 @@ import (
 
 // The example and a generated configuration are rejected wherever they are truncated.
 func TestCutOffFile(t *testing.T) {
-	cfg, err := Parse([]byte(good(t)))
+	cfg, err := Parse([]byte(exampleNodeYAML(t)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestCutOffFile(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, text := range []string{good(t), string(generated)} {
+	for _, text := range []string{exampleNodeYAML(t), string(generated)} {
 		for end := range strings.LastIndex(text, cfg.NationalPin) + len(cfg.NationalPin) {
 			if line := text[strings.LastIndex(text[:end], "\n")+1 : end]; strings.Contains(line, "# ") {
 				continue // all cuts within one comment are alike

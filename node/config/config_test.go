@@ -35,12 +35,12 @@ func TestExamplesLoad(t *testing.T) {
 		}
 
 		if cfg.LocalMember().ID != cfg.Node {
-			t.Errorf("Load(%s).Self() = %q, want %q", file, cfg.LocalMember().ID, cfg.Node)
+			t.Errorf("Load(%s).LocalMember().ID = %q, want %q", file, cfg.LocalMember().ID, cfg.Node)
 		}
 	}
 }
 
-func good(t *testing.T) string {
+func exampleNodeYAML(t *testing.T) string {
 	text, err := os.ReadFile("../../configs/node.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func good(t *testing.T) string {
 }
 
 func TestRefusals(t *testing.T) {
-	text := good(t)
+	text := exampleNodeYAML(t)
 	for _, c := range []struct{ name, old, new, want string }{
 		{"unknown key", "\nlog:", "\nlug:", "lug"},
 		{"unknown nested key", "level: info", "levell: info", "levell"},
@@ -130,8 +130,10 @@ func TestHosts(t *testing.T) {
 
 func TestAllProblemsAtOnce(t *testing.T) {
 	text := strings.NewReplacer(
-		`"310000"`, `"3"`, "level: info", "level: loud", "node: shanghai-1 ", "node: x ",
-	).Replace(good(t))
+		`"310000"`, `"3"`,
+		"level: info", "level: loud",
+		"node: shanghai-1 ", "node: x ",
+	).Replace(exampleNodeYAML(t))
 	_, err := Parse([]byte(text))
 	if err == nil {
 		t.Fatal("Parse = nil")
@@ -146,7 +148,7 @@ func TestAllProblemsAtOnce(t *testing.T) {
 
 func TestDefaults(t *testing.T) {
 	cfg, err := Parse(
-		[]byte(strings.NewReplacer("  listen: 10.31", "  # listen: ", "  level: info", "").Replace(good(t))),
+		[]byte(strings.NewReplacer("  listen: 10.31", "  # listen: ", "  level: info", "").Replace(exampleNodeYAML(t))),
 	)
 	if err != nil {
 		t.Fatal(err)
@@ -160,9 +162,13 @@ func TestDefaults(t *testing.T) {
 		t.Errorf("defaults = %s, want %s", got, want)
 	}
 
-	cfg, err = Parse([]byte(strings.Replace(good(t), `.1:7100"}`, `.1:7100", joined: true}`, 1)))
-	if err != nil || cfg.Cluster.Bootstrap {
-		t.Errorf("Parse(a joined member) = %v, want no bootstrap", err)
+	cfg, err = Parse([]byte(strings.Replace(exampleNodeYAML(t), `.1:7100"}`, `.1:7100", joined: true}`, 1)))
+	if err != nil {
+		t.Fatalf("Parse(a joined member): %v", err)
+	}
+
+	if cfg.Cluster.Bootstrap {
+		t.Error("Parse(a joined member): cfg.Cluster.Bootstrap = true, want false")
 	}
 
 	if got := defaultDataDir(InstallDir); got != InstallDataDir {
@@ -177,16 +183,25 @@ func TestTuning(t *testing.T) {
 	}
 	t.Setenv(TuningVariable, tuned.FormatTuning())
 	cfg, err := Load("../../configs/single.yaml")
-	if err != nil ||
-		cfg.Cluster.RaftHeartbeat != tuned.Cluster.RaftHeartbeat ||
-		cfg.Disk.ReserveBytes() != 0 ||
-		cfg.Disk.AuditCPUShare != 0.00001 {
-		t.Fatalf("Load() with %q = %+v, %v", tuned.FormatTuning(), cfg, err)
+	if err != nil {
+		t.Fatalf("Load() with %q: %v", tuned.FormatTuning(), err)
+	}
+
+	if cfg.Cluster.RaftHeartbeat != tuned.Cluster.RaftHeartbeat {
+		t.Fatalf("Load() with %q: cfg.Cluster.RaftHeartbeat = %v, want %v", tuned.FormatTuning(), cfg.Cluster.RaftHeartbeat, tuned.Cluster.RaftHeartbeat)
+	}
+
+	if got := cfg.Disk.ReserveBytes(); got != 0 {
+		t.Fatalf("Load() with %q: cfg.Disk.ReserveBytes() = %v, want 0", tuned.FormatTuning(), got)
+	}
+
+	if cfg.Disk.AuditCPUShare != 0.00001 {
+		t.Fatalf("Load() with %q: cfg.Disk.AuditCPUShare = %v, want 0.00001", tuned.FormatTuning(), cfg.Disk.AuditCPUShare)
 	}
 
 	for _, bad := range []string{"pulse=1s", "heartbeat", "heartbeat=1", "heartbeat=-1s"} {
 		if err := cfg.ApplyTuning(bad); err == nil {
-			t.Errorf("Tune(%q) = nil, want an error", bad)
+			t.Errorf("ApplyTuning(%q) = nil, want an error", bad)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TestCRLProxyIsValidated(t *testing.T) {
 		"http://hutong:hunter2%@proxy.example:3128":  "must be a URL",
 		"http://hutong:1#hunter2@proxy.example:3128": "must be a URL",
 	} {
-		_, err := Parse(fmt.Appendf(nil, "crls: {proxy: %q}\n%s", proxy, good(t)))
+		_, err := Parse(fmt.Appendf(nil, "crls: {proxy: %q}\n%s", proxy, exampleNodeYAML(t)))
 		if !strings.Contains(fmt.Sprint(err), wantErr) {
 			t.Errorf("crls.proxy %s: error = %v, want %s", proxy, err, wantErr)
 		}

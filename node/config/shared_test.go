@@ -41,13 +41,15 @@ func TestSharedSettingsAreChecked(t *testing.T) {
 	}
 }
 
+// TestShared checks that the example settings survive rendering, get the node's file paths when
+// they are applied, and give way to the defaults when empty settings are applied.
 func TestShared(t *testing.T) {
 	shared := trusttest.Must(ParseShared(trusttest.Must(os.ReadFile("../../configs/settings.yaml"))))
 	text := trusttest.Must(shared.Render())
-	own := trusttest.Must(loadWith(t, strings.Replace(good(t), "# tlcp:", "tlcp: {signMessages: [stores]}", 1),
-		"store-library-ca.pem", OIDCSecretFile))
-	cfg := *own
-	again := *own
+	nodeYAML := strings.Replace(exampleNodeYAML(t), "# tlcp:", "tlcp: {signMessages: [stores]}", 1)
+	local := trusttest.Must(loadWithEmptyFiles(t, nodeYAML, "store-library-ca.pem", OIDCSecretFile))
+	cfg := *local
+	again := *local
 	applyErr := errors.Join(
 		cfg.ApplySharedSettings(shared),
 		again.ApplySharedSettings(trusttest.Must(ParseShared(text))),
@@ -56,22 +58,31 @@ func TestShared(t *testing.T) {
 		t.Fatal(applyErr)
 	}
 
-	if differ := cfg.SharedSettings().Differences(again.SharedSettings()); len(differ) > 0 {
-		t.Errorf("Render() loses %q:\n%s", differ, text)
+	if differences := cfg.SharedSettings().Differences(again.SharedSettings()); len(differences) > 0 {
+		t.Errorf("Render() loses %q:\n%s", differences, text)
 	}
 
-	differ := own.SharedSettings().Differences(cfg.SharedSettings())
-	if !slices.Contains(differ, "stores") || slices.Contains(differ, "records.keep") {
-		t.Errorf("Differences() = %q, want stores and no default", differ)
+	differences := local.SharedSettings().Differences(cfg.SharedSettings())
+	if !slices.Contains(differences, "stores") || slices.Contains(differences, "records.keep") {
+		t.Errorf("Differences() = %q, want stores and no default", differences)
 	}
 
 	housing := cfg.Stores[0]
 	library := cfg.Stores[1]
-	if *housing.TLCP != (TLCP{CA: cfg.Path(TLCPCAFile), SignMessages: true}) ||
-		library.CAFile != cfg.Path("store-library-ca.pem") ||
-		library.TokenFile != cfg.Path("store-library.token") ||
-		cfg.API.OIDC.ClientSecretFile != cfg.Path(OIDCSecretFile) {
-		t.Errorf("after Apply the files are %+v, %+v and %+v", housing.TLCP, library, cfg.API.OIDC)
+	if *housing.TLCP != (TLCP{CA: cfg.Path(TLCPCAFile), SignMessages: true}) {
+		t.Errorf("housing.TLCP = %+v, want the node's CA file and SignMessages", housing.TLCP)
+	}
+
+	if want := cfg.Path("store-library-ca.pem"); library.CAFile != want {
+		t.Errorf("library.CAFile = %v, want %v", library.CAFile, want)
+	}
+
+	if want := cfg.Path("store-library.token"); library.TokenFile != want {
+		t.Errorf("library.TokenFile = %v, want %v", library.TokenFile, want)
+	}
+
+	if want := cfg.Path(OIDCSecretFile); cfg.API.OIDC.ClientSecretFile != want {
+		t.Errorf("cfg.API.OIDC.ClientSecretFile = %v, want %v", cfg.API.OIDC.ClientSecretFile, want)
 	}
 
 	if shared.Stores[0].TokenFile+shared.API.OIDC.ClientSecretFile != "" {
@@ -79,8 +90,8 @@ func TestShared(t *testing.T) {
 	}
 
 	err := cfg.ApplySharedSettings(trusttest.Must(ParseShared(nil)))
-	if err != nil || len(cfg.SharedSettings().Differences(own.SharedSettings())) > 0 {
+	if err != nil || len(cfg.SharedSettings().Differences(local.SharedSettings())) > 0 {
 		t.Errorf("Apply(nothing) = %v and leaves %q, want the defaults",
-			err, cfg.SharedSettings().Differences(own.SharedSettings()))
+			err, cfg.SharedSettings().Differences(local.SharedSettings()))
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// TestClockEvidence checks when a mirror doubts its clock, given the times of signed heads and the
+// clocks of its upstreams.
 func TestClockEvidence(t *testing.T) {
 	const day = 24 * time.Hour
 	world := trusttest.NewWorld(trusttest.Config{})
@@ -21,65 +23,73 @@ func TestClockEvidence(t *testing.T) {
 		world.Admit(code)
 	}
 
-	held := registry.View{
+	stored := registry.View{
 		National:          world.NextNational(nil),
 		LatestCommandTime: world.Now(),
 		Provinces:         map[trust.Province]*registry.Province{},
 	}
 	for code, p := range world.Provinces {
 		p.NextList(nil)
-		held.Provinces[code] = &registry.Province{Code: code, Head: p.NextHead(held.LatestCommandTime, nil)}
+		stored.Provinces[code] = &registry.Province{Code: code, Head: p.NextHead(stored.LatestCommandTime, nil)}
 	}
 
-	view := registry.NewView(held)
-	signed := view.LatestCommandTime.Std()
+	view := registry.NewView(stored)
+	signedAt := view.LatestCommandTime.Std()
 	for name, c := range map[string]struct {
-		own      time.Duration   // the mirror's clock, after the held heads
-		upstream []time.Duration // the same of each upstream
-		future   int             // provinces whose heads of a day later were refused
-		arrived  bool
-		want     string
+		localOffset     time.Duration   // the mirror's clock, relative to the stored heads
+		upstreamOffsets []time.Duration // each upstream's clock, likewise
+		futureHeadCount int             // provinces whose heads of a day later were refused
+		headJustArrived bool
+		want            string
 	}{
-		"all agree":                     {upstream: []time.Duration{time.Second}, arrived: true},
-		"cut off for a day":             {own: day},
-		"an upstream that is cut off":   {own: day, upstream: []time.Duration{day}, arrived: true},
-		"set back":                      {own: -day, want: "is behind"},
-		"slow, with old data":           {future: 2, want: "is behind"},
-		"one province's clock is fast":  {future: 1},
-		"the same while cut off":        {own: day / 2, future: 1},
-		"one of two upstreams is wrong": {upstream: []time.Duration{day, time.Second}},
-		"corrected after it was slow":   {own: day, future: 3},
-		"slow, by the upstream":         {upstream: []time.Duration{day}, want: "its upstream"},
-		"fast, by the upstream":         {own: day, upstream: []time.Duration{time.Second}, want: "its upstream"},
-		"the heads refute the upstream": {upstream: []time.Duration{-day}},
-		"fast behind a gate":            {own: day, arrived: true, want: "the clock is ahead"},
-		"fast, and the upstream is wrong": {
-			own:      day,
-			upstream: []time.Duration{-day},
-			arrived:  true,
-			want:     "the clock is ahead",
+		"all agree":         {upstreamOffsets: []time.Duration{time.Second}, headJustArrived: true},
+		"cut off for a day": {localOffset: day},
+		"an upstream that is cut off": {
+			localOffset:     day,
+			upstreamOffsets: []time.Duration{day},
+			headJustArrived: true,
 		},
-		"a slow gate": {own: 10 * time.Minute, arrived: true},
+		"set back":                      {localOffset: -day, want: "is behind"},
+		"slow, with old data":           {futureHeadCount: 2, want: "is behind"},
+		"one province's clock is fast":  {futureHeadCount: 1},
+		"the same while cut off":        {localOffset: day / 2, futureHeadCount: 1},
+		"one of two upstreams is wrong": {upstreamOffsets: []time.Duration{day, time.Second}},
+		"corrected after it was slow":   {localOffset: day, futureHeadCount: 3},
+		"slow, by the upstream":         {upstreamOffsets: []time.Duration{day}, want: "its upstream"},
+		"fast, by the upstream": {
+			localOffset:     day,
+			upstreamOffsets: []time.Duration{time.Second},
+			want:            "its upstream",
+		},
+		"the heads refute the upstream": {upstreamOffsets: []time.Duration{-day}},
+		"fast behind a gate":            {localOffset: day, headJustArrived: true, want: "the clock is ahead"},
+		"fast, and the upstream is wrong": {
+			localOffset:     day,
+			upstreamOffsets: []time.Duration{-day},
+			headJustArrived: true,
+			want:            "the clock is ahead",
+		},
+		"a slow gate": {localOffset: 10 * time.Minute, headJustArrived: true},
 	} {
-		now := signed.Add(c.own)
+		now := signedAt.Add(c.localOffset)
 		status := files.Status{}
 		status.Upstreams = []files.UpstreamStatus{{Name: "a directory", LastContactAt: now}}
-		for _, theirs := range c.upstream {
-			status.Upstreams = append(
-				status.Upstreams,
-				files.UpstreamStatus{RemoteTime: signed.Add(theirs), ObservedAt: now},
-			)
+		for _, offset := range c.upstreamOffsets {
+			status.Upstreams = append(status.Upstreams, files.UpstreamStatus{
+				RemoteTime: signedAt.Add(offset),
+				ObservedAt: now,
+			})
 		}
 
 		w := newClockWatch(func() time.Time { return now }, func() *registry.View { return view }, func() files.Status {
 			return status
 		})
 
-		for _, code := range codes[:c.future] {
+		for _, code := range codes[:c.futureHeadCount] {
 			w.futureHeadTimes[code] = view.LatestCommandTime.Add(day)
 		}
 
-		if c.arrived {
+		if c.headJustArrived {
 			w.lastHeadArrivedAt = time.Now()
 		}
 

@@ -21,17 +21,25 @@ func TestActivity(t *testing.T) {
 		}
 	}
 
-	front := w.NewServerWith(t, apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost()))
-	read := func(t *testing.T, token, query string) (page api.Activity) {
-		apitest.ReadJSON(t, front.Send(apitest.Request{Path: "/v1/authority/activity" + query, Token: token}), &page)
+	server := w.NewServerWith(t, apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost()))
+	readActivity := func(t *testing.T, token, query string) (page api.Activity) {
+		apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/authority/activity" + query, Token: token}), &page)
 		return page
 	}
 
 	t.Run("pages, newest first", func(t *testing.T) {
-		first := read(t, w.OperatedIssuerToken, "")
-		second := read(t, w.OperatedIssuerToken, fmt.Sprint("?before=", first.Next))
-		if len(first.Changes) != 20 || len(second.Changes) != 2 || second.Next != 0 {
-			t.Fatalf("pages = %+v and %+v, want 20 changes and the last 2", first, second)
+		first := readActivity(t, w.OperatedIssuerToken, "")
+		second := readActivity(t, w.OperatedIssuerToken, fmt.Sprint("?before=", first.Next))
+		if len(first.Changes) != 20 {
+			t.Fatalf("len(first.Changes) = %d, want 20", len(first.Changes))
+		}
+
+		if len(second.Changes) != 2 {
+			t.Fatalf("len(second.Changes) = %d, want 2", len(second.Changes))
+		}
+
+		if second.Next != 0 {
+			t.Fatalf("second.Next = %v, want 0", second.Next)
 		}
 
 		for i, change := range append(first.Changes, second.Changes...) {
@@ -49,7 +57,7 @@ func TestActivity(t *testing.T) {
 	})
 
 	t.Run("hidden from other authorities", func(t *testing.T) {
-		if page := read(t, w.SigningIssuerToken, ""); len(page.Changes) > 0 {
+		if page := readActivity(t, w.SigningIssuerToken, ""); len(page.Changes) > 0 {
 			t.Errorf("activity = %+v, want none", page)
 		}
 	})

@@ -21,14 +21,14 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A polledReader calls waiting when a request begins to wait.
-type polledReader struct {
+// A waitHookReader calls onWait when a request begins to wait.
+type waitHookReader struct {
 	route.RegistryReader
-	waiting func()
+	onWait func()
 }
 
-func (r polledReader) Changed() <-chan struct{} {
-	defer r.waiting()
+func (r waitHookReader) Changed() <-chan struct{} {
+	defer r.onWait()
 	return r.RegistryReader.Changed()
 }
 
@@ -36,20 +36,20 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	w := apitest.Open(t)
 	tokens := access.NewTokens(nil) // those of the world are shared
 	tokens.Set(access.SettingsInfo{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
-	f := w.NewServerWith(t, func(c *apitest.Config) {
+	server := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
 		c.Tokens = tokens
-		c.RegistryReader = polledReader{c.RegistryReader, func() { tokens.Set(access.SettingsInfo{}, nil) }}
+		c.RegistryReader = waitHookReader{c.RegistryReader, func() { tokens.Set(access.SettingsInfo{}, nil) }}
 	})
 
 	page := api.ChangePage{More: true}
 	for page.More {
 		path := "/v1/feed/310000?after=" + page.Next
 		page = api.ChangePage{}
-		apitest.ReadJSON(t, f.Send(apitest.Request{Path: path, Token: w.SigningIssuerToken}), &page)
+		apitest.ReadJSON(t, server.Send(apitest.Request{Path: path, Token: w.SigningIssuerToken}), &page)
 	}
 
-	got := f.Send(apitest.Request{Path: "/v1/feed/310000?wait=1&after=" + page.Next, Token: w.SigningIssuerToken})
+	got := server.Send(apitest.Request{Path: "/v1/feed/310000?wait=1&after=" + page.Next, Token: w.SigningIssuerToken})
 	if got.Code != http.StatusUnauthorized {
 		t.Errorf("status %d after the token was removed during the wait, want 401", got.Code)
 	}
@@ -67,35 +67,45 @@ func TestFeedWaitsForAChange(t *testing.T) {
 		}
 	}
 
-	f := w.NewServerWith(t, func(c *apitest.Config) {
+	server := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
-		c.RegistryReader = polledReader{c.RegistryReader, sync.OnceFunc(func() { writer.Go(revoke) })}
+		c.RegistryReader = waitHookReader{c.RegistryReader, sync.OnceFunc(func() { writer.Go(revoke) })}
 	})
 
-	get := func(query string) (p api.ChangePage) {
-		apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/feed/310000?" + query, Token: w.SigningIssuerToken}), &p)
+	readFeed := func(query string) (p api.ChangePage) {
+		request := apitest.Request{Path: "/v1/feed/310000?" + query, Token: w.SigningIssuerToken}
+		apitest.ReadJSON(t, server.Send(request), &p)
 		return p
 	}
 
-	page := get("")
+	page := readFeed("")
 	for page.More {
-		page = get("after=" + page.Next)
+		page = readFeed("after=" + page.Next)
 	}
 
-	page = get("wait=30&after=" + page.Next)
-	c := page.Changes
-	if len(c) != 1 ||
-		c[0].Subject != apitest.RevocationEvents(handle)[0].Subject ||
-		c[0].Status != statuslog.StatusRevoked ||
-		page.Reset != "" {
-		t.Errorf("page %+v, want only the revocation", page)
+	page = readFeed("wait=30&after=" + page.Next)
+	changes := page.Changes
+	if len(changes) != 1 {
+		t.Fatalf("len(changes) = %d, want 1", len(changes))
 	}
 
-	if err := f.Shutdown(t.Context()); err != nil {
+	if want := apitest.RevocationEvents(handle)[0].Subject; changes[0].Subject != want {
+		t.Errorf("Subject = %v, want %v", changes[0].Subject, want)
+	}
+
+	if changes[0].Status != statuslog.StatusRevoked {
+		t.Errorf("changes[0].Status = %v, want %v", changes[0].Status, statuslog.StatusRevoked)
+	}
+
+	if page.Reset != "" {
+		t.Errorf("page.Reset = %q, want none", page.Reset)
+	}
+
+	if err := server.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
-	if end := get("wait=30&after=" + page.Next); len(end.Changes) != 0 || end.Next != page.Next {
+	if end := readFeed("wait=30&after=" + page.Next); len(end.Changes) != 0 || end.Next != page.Next {
 		t.Errorf("page during a shutdown %+v, want an empty one", end)
 	}
 }
@@ -116,14 +126,14 @@ func TestEmptyPollsAreNotAudited(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f := w.NewServerWith(t, func(c *apitest.Config) {
+	server := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
 		c.AuditLog = audit
 	})
 
 	var page api.AuthorityBatchPage
 	for range 3 {
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Path:  "/v1/authority/batches?after=" + page.Next,
 			Token: w.OperatedIssuerToken,
 		}), &page)
@@ -140,7 +150,7 @@ func (busyLeader) Linearize(context.Context) error { return consensus.ErrBusy }
 
 func TestFeedRejections(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServerWith(t, func(c *apitest.Config) {
+	server := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
 		c.Consistency = busyLeader{c.Consistency}
 	})
@@ -156,24 +166,25 @@ func TestFeedRejections(t *testing.T) {
 		// A node that may be behind must not reset a reader.
 		"310000?after=1.0.99999999.1.0000000000000001": http.StatusServiceUnavailable,
 	} {
-		if got := f.Send(apitest.Request{Path: "/v1/feed/" + path, Token: w.SigningIssuerToken}); got.Code != want {
+		got := server.Send(apitest.Request{Path: "/v1/feed/" + path, Token: w.SigningIssuerToken})
+		if got.Code != want {
 			t.Errorf("%s: status %d %s, want %d", path, got.Code, got.Body, want)
 		}
 
-		apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/feed/" + path}).Result(), http.StatusUnauthorized,
+		apitest.WantProblem(t, server.Send(apitest.Request{Path: "/v1/feed/" + path}).Result(), http.StatusUnauthorized,
 			"unauthorized")
 	}
 }
 
 func TestFeedNamesPositiveAuthoritiesOncePerTrustList(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServerWith(t, apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost()))
+	server := w.NewServerWith(t, apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost()))
 	cursor := ""
-	wantPositive := func(want map[string]trust.Time) {
+	assertNextPagePositive := func(want map[string]trust.Time) {
 		t.Helper()
 		var page api.ChangePage
 		request := apitest.Request{Path: "/v1/feed/310000?after=" + cursor, Token: w.SigningIssuerToken}
-		apitest.ReadJSON(t, f.Send(request), &page)
+		apitest.ReadJSON(t, server.Send(request), &page)
 		if !reflect.DeepEqual(page.Positive, want) {
 			t.Errorf("positive = %#v, want %#v", page.Positive, want)
 		}
@@ -181,7 +192,7 @@ func TestFeedNamesPositiveAuthoritiesOncePerTrustList(t *testing.T) {
 		cursor = page.Next
 	}
 
-	publish := func(since trust.Time) {
+	publishPositiveSince := func(since trust.Time) {
 		last := w.Registry.View().Provinces[sample.Code].List
 		raw := w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
 			for i := range l.Anchors {
@@ -194,11 +205,11 @@ func TestFeedNamesPositiveAuthoritiesOncePerTrustList(t *testing.T) {
 	}
 
 	const since trust.Time = 2_000_000_000
-	wantPositive(nil)
-	publish(since)
-	wantPositive(map[string]trust.Time{w.OperatedIssuer.Code: since})
-	wantPositive(nil)
-	publish(0)
-	wantPositive(map[string]trust.Time{})
-	wantPositive(nil)
+	assertNextPagePositive(nil)
+	publishPositiveSince(since)
+	assertNextPagePositive(map[string]trust.Time{w.OperatedIssuer.Code: since})
+	assertNextPagePositive(nil)
+	publishPositiveSince(0)
+	assertNextPagePositive(map[string]trust.Time{})
+	assertNextPagePositive(nil)
 }

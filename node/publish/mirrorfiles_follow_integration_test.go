@@ -12,19 +12,20 @@ import (
 )
 
 func TestADownloadResumesFromAnotherSource(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.grow(w.a, 16) // with the first leaf: one subtree of 16 leaves in four runs, and one leaf
-		m := w.site()
-		link := new(tap)
-		f := m.follower(link)
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		// with the first leaf: one subtree of 16 leaves in four runs, and one leaf
+		w.appendLargeBatches(w.provinceA, 16)
+		mirror := w.newMirror()
+		link := new(spySource)
+		f := mirror.newFollower(link)
 		runs := 0
-		link.set(w.origin.publisher, func(_ context.Context, name string, raw []byte) ([]byte, error) {
-			if strings.HasPrefix(name, string(w.a.Code)+"-2-") {
+		link.resetTo(w.origin.publisher, func(_ context.Context, name string, raw []byte) ([]byte, error) {
+			if strings.HasPrefix(name, string(w.provinceA.Code)+"-2-") {
 				runs++
 				if runs > 2 {
 					got := f.Status().Progress
-					if runs == 3 &&
-						!slices.Contains(got, files.Progress{Province: w.a.Code, FetchedLeaves: 8, TotalLeaves: 17}) {
+					want := files.Progress{Province: w.provinceA.Code, FetchedLeaves: 8, TotalLeaves: 17}
+					if runs == 3 && !slices.Contains(got, want) {
 						t.Errorf("Progress = %v, want 8 of 17 leaves", got)
 					}
 
@@ -35,28 +36,51 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 			return raw, nil
 		})
 
-		if err := f.SyncOnce(
-			t.Context(),
-		); err == nil || !m.has(w.b)() ||
-			m.View().Provinces[w.a.Code].StagedLog.Size != 8 {
-			t.Fatalf("SyncOnce() = %v with %+v staged; want an error, 8 leaves, and the other province",
-				err, m.View().Provinces[w.a.Code].StagedLog)
+		if err := f.SyncOnce(t.Context()); err == nil {
+			t.Fatal("SyncOnce() = nil, want an error")
+		}
+
+		if !mirror.hasNewestHeads(w.provinceB) {
+			t.Fatal("the mirror is missing the head of the intact province")
+		}
+
+		if got := mirror.View().Provinces[w.provinceA.Code].StagedLog.Size; got != 8 {
+			t.Fatalf("StagedLog.Size = %d, want 8", got)
 		}
 
 		s := f.Status()
-		if !s.IsInitialLoadDone || !s.SyncedAt.IsZero() || len(s.ProvinceErrors) != 1 ||
-			!strings.Contains(s.ProvinceErrors[w.a.Code], "corrupt") {
-			t.Errorf("Status() = %+v, want one corrupt province", s)
+		if !s.IsInitialLoadDone {
+			t.Error("IsInitialLoadDone = false, want true")
+		}
+
+		if !s.SyncedAt.IsZero() {
+			t.Errorf("SyncedAt = %v, want zero", s.SyncedAt)
+		}
+
+		if len(s.ProvinceErrors) != 1 {
+			t.Fatalf("len(ProvinceErrors) = %d, want 1", len(s.ProvinceErrors))
+		}
+
+		if !strings.Contains(s.ProvinceErrors[w.provinceA.Code], "corrupt") {
+			t.Errorf("ProvinceErrors = %v, want province A corrupt", s.ProvinceErrors)
 		}
 
 		w.origin.restartPublisher()
-		w.check(m.once(link.set(w.origin.publisher, nil)))
-		if !m.has(w.a)() || link.count(".log") != 4 || link.count(".doc") != 1 {
-			t.Errorf("the second attempt fetched %v, want one list, the roots and the three missing runs", link.fetched)
+		w.assertNoError(mirror.syncOnce(link.resetTo(w.origin.publisher, nil)))
+		if !mirror.hasNewestHeads(w.provinceA) {
+			t.Error("second attempt: the mirror is missing the newest head")
 		}
 
-		w.check(m.once(link.set(w.origin.publisher, nil)))
-		if got := link.count(".log") + link.count(".doc"); got != 0 {
+		if link.countFetched(".log") != 4 {
+			t.Errorf("second attempt: fetched %v, want 4 log files: the roots and the three missing runs", link.fetched)
+		}
+
+		if link.countFetched(".doc") != 1 {
+			t.Errorf("second attempt: fetched %v, want one document", link.fetched)
+		}
+
+		w.assertNoError(mirror.syncOnce(link.resetTo(w.origin.publisher, nil)))
+		if got := link.countFetched(".log") + link.countFetched(".doc"); got != 0 {
 			t.Errorf("a restart fetched %v, want no part", link.fetched)
 		}
 	})

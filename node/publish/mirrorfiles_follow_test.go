@@ -16,100 +16,119 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// Revocations and lists travel from the origin through a city's mirror to a county's mirror.
 func TestChangesPassAlongAChain(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		city := w.site()
-		county := w.site()
-		link := new(tap)
-		f := city.follow(w.origin.publisher)
-		county.follow(link.set(city.publisher, nil))
-		w.await("the base", 10*time.Second, county.has(w.a, w.b))
-		pass(time.Second)
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		city := w.newMirror()
+		county := w.newMirror()
+		link := new(spySource)
+		f := city.startFollowing(w.origin.publisher)
+		county.startFollowing(link.resetTo(city.publisher, nil))
+		county.waitForNewestHeads("the base", 10*time.Second, w.provinceA, w.provinceB)
+		advanceClock(time.Second)
 
-		link.set(city.publisher, nil)
+		link.resetTo(city.publisher, nil)
 		for _, handle := range []string{"a", "b", "c"} {
-			w.revoke(w.a, handle)
-			w.await("a revocation", time.Second, county.has(w.a))
-			county.wantStatus(w.a, handle, statuslog.StatusRevoked)
+			w.revoke(w.provinceA, handle)
+			county.waitForNewestHeads("a revocation", time.Second, w.provinceA)
+			county.assertStatus(w.provinceA, handle, statuslog.StatusRevoked)
 		}
 
-		if got := link.count(""); got != link.count(".delta") {
+		if got := link.countFetched(""); got != link.countFetched(".delta") {
 			t.Errorf("three revocations took %v, want only deltas", link.fetched)
 		}
 
-		w.nextEntry(w.a, func(*national.Province) {})
-		w.a.NextList(nil)
-		w.revoke(w.a)
-		w.await("a trust list", time.Second, county.has(w.a))
+		w.publishNationalEntry(w.provinceA, func(*national.Province) {})
+		w.provinceA.NextList(nil)
+		w.publishHead(w.provinceA)
+		county.waitForNewestHeads("a trust list", time.Second, w.provinceA)
 		s := f.Status()
-		if county.View().National.Sequence != 2 ||
-			!s.IsInitialLoadDone ||
-			s.SyncedAt.IsZero() ||
-			s.Error != "" ||
-			s.Upstreams[0].RemoteTime.IsZero() ||
-			!s.Upstreams[0].RemoteTime.Equal(s.Upstreams[0].ObservedAt) {
-			t.Errorf("national list %d, Status() = %+v; want 2, and all well", county.View().National.Sequence, s)
+		if got := county.View().National.Sequence; got != 2 {
+			t.Errorf("county.View().National.Sequence = %v, want 2", got)
+		}
+
+		if !s.IsInitialLoadDone {
+			t.Error("IsInitialLoadDone = false, want true")
+		}
+
+		if s.SyncedAt.IsZero() {
+			t.Error("SyncedAt is not set")
+		}
+
+		if s.Error != "" {
+			t.Errorf("Error = %q, want none", s.Error)
+		}
+
+		if s.Upstreams[0].RemoteTime.IsZero() {
+			t.Error("Upstreams[0].RemoteTime is not set")
+		}
+
+		if !s.Upstreams[0].RemoteTime.Equal(s.Upstreams[0].ObservedAt) {
+			t.Errorf("RemoteTime = %v, want %v", s.Upstreams[0].RemoteTime, s.Upstreams[0].ObservedAt)
 		}
 	})
 }
 
 func TestHeadsThatPinNothingNewShareADelta(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		m := w.site()
-		link := new(tap).set(w.origin.publisher, nil)
-		m.follow(link)
-		w.await("the base", 5*time.Second, m.has(w.a, w.b))
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		mirror := w.newMirror()
+		link := newSpySource(w.origin.publisher, nil)
+		mirror.startFollowing(link)
+		mirror.waitForNewestHeads("the base", 5*time.Second, w.provinceA, w.provinceB)
 		for range 10 {
-			w.revoke(w.a)
-			w.revoke(w.b)
-			pass(time.Second)
+			w.publishHead(w.provinceA)
+			w.publishHead(w.provinceB)
+			advanceClock(time.Second)
 		}
 
-		w.await("the last heads", 3*time.Second, m.has(w.a, w.b))
-		if got := link.count(".delta"); got > 5 {
+		mirror.waitForNewestHeads("the last heads", 3*time.Second, w.provinceA, w.provinceB)
+		if got := link.countFetched(".delta"); got > 5 {
 			t.Errorf("20 heads in 10 s took %d deltas, want at most 5", got)
 		}
 	})
 }
 
+// TestOnceRightAfterAChangeHasIt checks that SyncOnce fetches a revocation that the publisher has
+// only just received.
 func TestOnceRightAfterAChangeHasIt(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		m := w.site()
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		mirror := w.newMirror()
 		for _, handle := range []string{"a", "b", "c"} {
-			w.revoke(w.a, handle)
-			w.check(m.follower(w.origin.publisher).SyncOnce(t.Context()))
-			m.wantStatus(w.a, handle, statuslog.StatusRevoked)
+			w.revoke(w.provinceA, handle)
+			w.assertNoError(mirror.newFollower(w.origin.publisher).SyncOnce(t.Context()))
+			mirror.assertStatus(w.provinceA, handle, statuslog.StatusRevoked)
 		}
 	})
 }
 
 func TestRequestsForThePointerCauseNoDelta(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		base := func() uint64 {
-			return must(
-				mirrorfile.ReadPointer(must(w.origin.publisher.Fetch(t.Context(), mirrorfile.PointerName))),
-			).BaseNumber
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		currentBaseNumber := func() uint64 {
+			pointer := must(w.origin.publisher.Fetch(t.Context(), mirrorfile.PointerName))
+			return must(mirrorfile.ReadPointer(pointer)).BaseNumber
 		}
 
-		first := base()
+		first := currentBaseNumber()
 		for range 10 { // about one second
-			w.revoke(w.a) // a head that pins nothing new
-			if got := base(); got != first {
+			w.publishHead(w.provinceA) // a head that pins nothing new
+			if got := currentBaseNumber(); got != first {
 				t.Fatalf("the pointer names base %d, want still %d", got, first)
 			}
 		}
 	})
 }
 
+// A mirror catches up whatever the size of its log. The three mirrors sync at intervals of one,
+// three and five revocations.
 func TestEverySizeContinuesEveryOther(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		sites := []*site{w.site(), w.site(), w.site()}
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		mirrors := []*testMirror{w.newMirror(), w.newMirror(), w.newMirror()}
 		for i := range 18 {
-			w.revoke(w.a, string(rune('a'+i)))
-			for n, m := range sites {
+			w.revoke(w.provinceA, string(rune('a'+i)))
+			for n, mirror := range mirrors {
 				if i%(2*n+1) == 0 {
-					w.check(m.once(w.origin.publisher))
-					m.wantStatus(w.a, string(rune('a'+i)), statuslog.StatusRevoked)
+					w.assertNoError(mirror.syncOnce(w.origin.publisher))
+					mirror.assertStatus(w.provinceA, string(rune('a'+i)), statuslog.StatusRevoked)
 				}
 			}
 		}
@@ -118,11 +137,11 @@ func TestEverySizeContinuesEveryOther(t *testing.T) {
 
 // The subtrees of a base may arrive after deltas whose own subtrees never will.
 func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withTwoProvinces(t, func(t *testing.T, w *world) {
 		dir := new(memoryDir)
-		m := w.site()
-		dir.put(w, true)
-		link := new(tap).set(dir, func(_ context.Context, name string, raw []byte) ([]byte, error) {
+		mirror := w.newMirror()
+		dir.copyNewestBase(w)
+		link := newSpySource(dir, func(_ context.Context, name string, raw []byte) ([]byte, error) {
 			if strings.HasSuffix(name, ".log") {
 				return nil, files.ErrMissing
 			}
@@ -130,158 +149,173 @@ func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 			return raw, nil
 		})
 
-		m.follow(link)
+		mirror.startFollowing(link)
 		for _, change := range []func(){
-			func() { w.revoke(w.a, "a") },
-			func() { w.revoke(w.a, "b") },
-			func() { w.grow(w.a, 1) },
-			func() { w.revoke(w.a, "c") },
+			func() { w.revoke(w.provinceA, "a") },
+			func() { w.revoke(w.provinceA, "b") },
+			func() { w.appendLargeBatches(w.provinceA, 1) },
+			func() { w.revoke(w.provinceA, "c") },
 		} {
 			change()
-			dir.put(w, false)
+			dir.copyNewestDelta(w)
 		}
 
-		pass(time.Second)
-		link.set(dir, nil)
-		w.await("all deltas", 3*time.Second, m.has(w.a, w.b))
+		advanceClock(time.Second)
+		link.resetTo(dir, nil)
+		mirror.waitForNewestHeads("all deltas", 3*time.Second, w.provinceA, w.provinceB)
 	})
 }
 
+// TestAGapEndsWithTheNextBase checks that a mirror which has missed a delta applies no later one,
+// and catches up with the next base.
 func TestAGapEndsWithTheNextBase(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withTwoProvinces(t, func(t *testing.T, w *world) {
 		dir := new(memoryDir)
-		m := w.site()
-		dir.put(w, true)
-		m.follow(dir)
-		w.revoke(w.a, "lost")
-		pass(time.Second)
-		w.revoke(w.a, "later")
-		dir.put(w, false)
-		pass(time.Minute)
-		m.wantStatus(w.a, "later", 0)
-		dir.put(w, true)
-		w.await("the next base", time.Second, m.has(w.a))
-		m.wantStatus(w.a, "lost", statuslog.StatusRevoked)
+		mirror := w.newMirror()
+		dir.copyNewestBase(w)
+		mirror.startFollowing(dir)
+		w.revoke(w.provinceA, "lost")
+		advanceClock(time.Second)
+		w.revoke(w.provinceA, "later")
+		dir.copyNewestDelta(w)
+		advanceClock(time.Minute)
+		mirror.assertStatus(w.provinceA, "later", noStatus)
+		dir.copyNewestBase(w)
+		mirror.waitForNewestHeads("the next base", time.Second, w.provinceA)
+		mirror.assertStatus(w.provinceA, "lost", statuslog.StatusRevoked)
 
 		w.origin.restartPublisher()
-		w.revoke(w.a, "another series")
-		dir.put(w, true)
-		w.await("the base of another series", time.Second, m.has(w.a))
+		w.revoke(w.provinceA, "another series")
+		dir.copyNewestBase(w)
+		mirror.waitForNewestHeads("the base of another series", time.Second, w.provinceA)
 	})
 }
 
+// TestTheLogGrowsWhileAway checks that a mirror catches up after an hour or a month offline, after
+// an interrupted download, and from an empty state.
 func TestTheLogGrowsWhileAway(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		month := w.site()
-		hour := w.site()
-		present := w.site()
-		interrupted := w.site()
-		w.check(month.once(w.origin.publisher))
-		w.check(interrupted.AcceptNationalLists(t.Context(), w.RawNationalLists()))
-		w.check(interrupted.StageLeaves(t.Context(), w.a.sign()))
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		monthBehind := w.newMirror()
+		hourBehind := w.newMirror()
+		present := w.newMirror()
+		interrupted := w.newMirror()
+		w.assertNoError(monthBehind.syncOnce(w.origin.publisher))
+		w.assertNoError(interrupted.AcceptNationalLists(t.Context(), w.RawNationalLists()))
+		w.assertNoError(interrupted.StageLeaves(t.Context(), w.provinceA.signUpdate()))
 		for _, handle := range []string{"x", "y", "z"} {
 			lifted := consensustest.Revocation(handle)
 			lifted.Status = statuslog.StatusValid
-			w.a.log(lifted)
+			w.provinceA.appendBatch(lifted)
 		}
 
-		w.revoke(w.a)
-		w.skipped.Add(29 * day)
-		w.revoke(w.a, "kept")
-		w.check(hour.once(w.origin.publisher))
-		present.follow(w.origin.publisher)
+		w.publishHead(w.provinceA)
+		w.clockOffset.Add(29 * day)
+		w.revoke(w.provinceA, "kept")
+		w.assertNoError(hourBehind.syncOnce(w.origin.publisher))
+		present.startFollowing(w.origin.publisher)
 		for _, handle := range []string{"a", "b", "c"} {
-			w.revoke(w.a, handle)
-			w.skipped.Add(3600)
-			w.await("a revocation", 2*time.Second, present.has(w.a))
+			w.revoke(w.provinceA, handle)
+			w.clockOffset.Add(3600)
+			present.waitForNewestHeads("a revocation", 2*time.Second, w.provinceA)
 		}
 
-		w.revoke(w.a, "last")
-		for name, m := range map[string]*site{
-			"a month":                 month,
-			"an hour":                 hour,
+		w.revoke(w.provinceA, "last")
+		for name, mirror := range map[string]*testMirror{
+			"a month":                 monthBehind,
+			"an hour":                 hourBehind,
 			"an interrupted download": interrupted,
-			"nothing":                 w.site(),
+			"nothing":                 w.newMirror(),
 		} {
-			if err := m.once(w.origin.publisher); err != nil || !m.has(w.a)() {
+			if err := mirror.syncOnce(w.origin.publisher); err != nil || !mirror.hasNewestHeads(w.provinceA) {
 				t.Errorf("after %s: SyncOnce() = %v, want the newest head", name, err)
 			}
 
 			for _, handle := range []string{"first", "kept", "b", "last"} {
-				m.wantStatus(w.a, handle, statuslog.StatusRevoked)
+				mirror.assertStatus(w.provinceA, handle, statuslog.StatusRevoked)
 			}
 		}
 	})
 }
 
+// TestANewEpochWhileAway checks that a mirror which was offline while a province reset its log
+// learns of the truncated revocations, and holds their credentials in doubt.
 func TestANewEpochWhileAway(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		away := w.site()
-		w.check(away.once(w.origin.publisher))
-		w.revoke(w.a, "again", "lost")
-		w.skipped.Add(29 * day)
-		w.a.ResetLog()
-		w.a.position = 0
-		w.nextEntry(w.a, func(e *national.Province) {
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		away := w.newMirror()
+		w.assertNoError(away.syncOnce(w.origin.publisher))
+		w.revoke(w.provinceA, "again", "lost")
+		w.clockOffset.Add(29 * day)
+		w.provinceA.ResetLog()
+		w.provinceA.position = 0
+		w.publishNationalEntry(w.provinceA, func(e *national.Province) {
 			e.Epoch = 2
-			e.LogState = &national.LogState{Root: w.a.Tree.Root()}
+			e.LogState = &national.LogState{Root: w.provinceA.Tree.Root()}
 		})
 
-		w.a.NextList(func(l *list.List) {
+		w.provinceA.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
 			l.Previous = trust.Digest{}
 		})
 
-		w.revoke(w.a, "again")
+		w.revoke(w.provinceA, "again")
 
-		withoutTruncated := new(tap).set(
+		withoutTruncated := newSpySource(
 			w.origin.publisher,
 			func(_ context.Context, _ string, raw []byte) ([]byte, error) {
-				if m, err := mirrorfile.ReadManifest(raw); err == nil {
-					m.Provinces[0].TruncatedDocuments[0][0]++
-					return m.Marshal(), nil
+				if manifest, err := mirrorfile.ReadManifest(raw); err == nil {
+					manifest.Provinces[0].TruncatedDocuments[0][0]++
+					return manifest.Marshal(), nil
 				}
 
 				return raw, nil
 			},
 		)
 
-		if err := away.once(withoutTruncated); err == nil || away.has(w.a)() {
-			t.Errorf("SyncOnce() = %v without the truncated events, want an error and no head", err)
+		err := away.syncOnce(withoutTruncated)
+		if err == nil {
+			t.Error("SyncOnce() without the truncated events succeeded, want an error")
 		}
 
-		behind := w.site()
-		w.check(away.once(w.origin.publisher))
-		w.check(behind.once(away.publisher))
-		for _, m := range []*site{away, behind} {
-			m.wantStatus(w.a, "again", statuslog.StatusRevoked)
-			m.wantStatus(w.a, "lost", statuslog.StatusInDoubt)
+		if away.hasNewestHeads(w.provinceA) {
+			t.Error("SyncOnce() without the truncated events: the mirror adopted the newest head")
+		}
+
+		behind := w.newMirror()
+		w.assertNoError(away.syncOnce(w.origin.publisher))
+		w.assertNoError(behind.syncOnce(away.publisher))
+		for _, mirror := range []*testMirror{away, behind} {
+			mirror.assertStatus(w.provinceA, "again", statuslog.StatusRevoked)
+			mirror.assertStatus(w.provinceA, "lost", statuslog.StatusInDoubt)
 		}
 
 		// A source that omits the events does not end the doubt while another has reported them, or
 		// has yet to answer.
-		omitting := new(
-			tap,
-		).set(w.origin.publisher, forging(func(p *mirrorfile.Province) { p.TruncatedDocuments = nil }))
-		witness := new(tap).set(new(memoryDir), nil)
-		away.follow(witness, omitting)
+		omitTruncated := forgeManifests(func(p *mirrorfile.Province) { p.TruncatedDocuments = nil })
+		omitting := newSpySource(w.origin.publisher, omitTruncated)
+		witness := newSpySource(new(memoryDir), nil)
+		away.startFollowing(witness, omitting)
 		for _, answer := range []files.Source{new(memoryDir), w.origin.publisher} {
-			witness.set(answer, nil)
-			w.revoke(w.a, fmt.Sprint(w.a.position))
-			pass(5 * time.Second)
-			away.wantStatus(w.a, "lost", statuslog.StatusInDoubt)
+			witness.resetTo(answer, nil)
+			w.revoke(w.provinceA, fmt.Sprint(w.provinceA.position))
+			advanceClock(5 * time.Second)
+			away.assertStatus(w.provinceA, "lost", statuslog.StatusInDoubt)
 		}
 
 		// A report may omit what its log restates, so it replaces the earlier one only with the
 		// leaves of that log.
-		withoutLeaves := new(tap).set(omitting, flipping(".log"))
-		if err := behind.once(withoutLeaves); err == nil || behind.has(w.a)() {
-			t.Errorf("SyncOnce() = %v without the leaves, want an error and no new head", err)
+		withoutLeaves := newSpySource(omitting, flipBitInFiles(".log"))
+		err = behind.syncOnce(withoutLeaves)
+		if err == nil {
+			t.Error("SyncOnce() without the leaves succeeded, want an error")
 		}
 
-		behind.wantStatus(w.a, "lost", statuslog.StatusInDoubt)
-		w.check(behind.once(omitting))
-		behind.wantStatus(w.a, "lost", 0)
+		if behind.hasNewestHeads(w.provinceA) {
+			t.Error("SyncOnce() without the leaves: the mirror adopted the newest head")
+		}
+
+		behind.assertStatus(w.provinceA, "lost", statuslog.StatusInDoubt)
+		w.assertNoError(behind.syncOnce(omitting))
+		behind.assertStatus(w.provinceA, "lost", noStatus)
 	})
 }

@@ -35,20 +35,20 @@ func TestEveryFaultOfAGateHeals(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBorder(t)
-				b.start(b.writer(0).Run)
-				g, stop := b.gate(c.gate)
-				b.start(b.follower(files.NewDirectory(b.in)).Run)
+				f := newGateFixture(t)
+				f.runInBackground(f.newOuterWriter(defaultResendRate).Run)
+				g, stop := f.startGate(c.gate)
+				f.runInBackground(f.newInnerFollower(files.NewDirectory(f.innerDir)).Run)
 				for i := range 20 {
 					if i == 10 {
-						b.province.NextList(nil)
+						f.province.NextList(nil)
 					}
 
-					b.revoke(1 + i%3)
+					f.appendRevocations(1 + i%3)
 					time.Sleep(2 * time.Second)
 				}
 
-				b.agree(c.within)
+				f.waitForInnerToCatchUp(c.within)
 				stop()
 				if n := g.Counts(); c.gate.LossRate > 0 && min(n.Lost, n.Repeated, n.Delayed, n.Truncated) == 0 {
 					t.Errorf("the gate made the faults %+v, want each", n)

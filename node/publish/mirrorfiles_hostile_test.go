@@ -17,25 +17,25 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-type change = func(ctx context.Context, name string, raw []byte) ([]byte, error)
+type tamperFunc = func(ctx context.Context, name string, raw []byte) ([]byte, error)
 
-// forging edits the entries of every base and delta, and gives the file a right checksum.
-func forging(edit func(*mirrorfile.Province)) change {
+// forgeManifests edits the entries of every base and delta, and gives the file a right checksum.
+func forgeManifests(edit func(*mirrorfile.Province)) tamperFunc {
 	return func(_ context.Context, _ string, raw []byte) ([]byte, error) {
-		m, err := mirrorfile.ReadManifest(raw)
+		manifest, err := mirrorfile.ReadManifest(raw)
 		if err != nil {
 			return raw, nil
 		}
 
-		for i := range m.Provinces {
-			edit(&m.Provinces[i])
+		for i := range manifest.Provinces {
+			edit(&manifest.Provinces[i])
 		}
 
-		return m.Marshal(), nil
+		return manifest.Marshal(), nil
 	}
 }
 
-func flipping(suffix string) change {
+func flipBitInFiles(suffix string) tamperFunc {
 	return func(_ context.Context, name string, raw []byte) ([]byte, error) {
 		if strings.HasSuffix(name, suffix) {
 			raw[len(raw)/2] ^= 1
@@ -45,49 +45,53 @@ func flipping(suffix string) change {
 	}
 }
 
+// TestAChangedDeltaIsMadeUpFor checks that a mirror gets a revocation although its upstream tampers
+// with the deltas.
 func TestAChangedDeltaIsMadeUpFor(t *testing.T) {
-	for name, lie := range map[string]change{
-		"one byte": flipping(".delta"),
-		"one byte of a leaf, with a new checksum": forging(func(p *mirrorfile.Province) {
+	for name, tamper := range map[string]tamperFunc{
+		"one byte": flipBitInFiles(".delta"),
+		"one byte of a leaf, with a new checksum": forgeManifests(func(p *mirrorfile.Province) {
 			for _, leaf := range p.Leaves {
 				leaf[len(leaf)/2] ^= 1
 			}
 		}),
-		"no leaves, but it says all": forging(func(p *mirrorfile.Province) {
+		"no leaves, but it says all": forgeManifests(func(p *mirrorfile.Province) {
 			p.FirstNewLeaf += uint64(len(p.Leaves))
 			p.Leaves = nil
 		}),
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, func(t *testing.T, w *world) {
-				m := w.site()
-				m.follow(new(tap).set(w.origin.publisher, lie))
-				w.await("the base", 5*time.Second, m.has(w.a, w.b))
-				w.revoke(w.a, "a")
-				w.await("the revocation", time.Second, m.has(w.a))
-				m.wantStatus(w.a, "a", statuslog.StatusRevoked)
+			withTwoProvinces(t, func(t *testing.T, w *world) {
+				mirror := w.newMirror()
+				mirror.startFollowing(newSpySource(w.origin.publisher, tamper))
+				mirror.waitForNewestHeads("the base", 5*time.Second, w.provinceA, w.provinceB)
+				w.revoke(w.provinceA, "a")
+				mirror.waitForNewestHeads("the revocation", time.Second, w.provinceA)
+				mirror.assertStatus(w.provinceA, "a", statuslog.StatusRevoked)
 			})
 		})
 	}
 }
 
+// A mirror adopts no head from an upstream that forges or withholds files, and catches up once an
+// honest upstream has the data.
 func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 	for name, test := range map[string]struct {
-		lie  change
-		want string // in its error
+		tamper tamperFunc
+		want   string // in its error
 	}{
-		"a changed subtree":  {flipping(".log"), "corrupt"},
-		"a changed document": {flipping(".doc"), "corrupt"},
+		"a changed subtree":  {flipBitInFiles(".log"), "corrupt"},
+		"a changed document": {flipBitInFiles(".doc"), "corrupt"},
 		"a forged head": {
-			forging(func(p *mirrorfile.Province) { p.Head[len(p.Head)-1] ^= 1 }),
+			forgeManifests(func(p *mirrorfile.Province) { p.Head[len(p.Head)-1] ^= 1 }),
 			string(trust.BadSignature),
 		},
 		"another edge": {
-			forging(func(p *mirrorfile.Province) { p.Edge[0][0] ^= 1 }),
+			forgeManifests(func(p *mirrorfile.Province) { p.Edge[0][0] ^= 1 }),
 			string(trust.RootMismatch),
 		},
 		"invented truncated events": {
-			forging(func(p *mirrorfile.Province) { p.TruncatedDocuments = mirrorfile.Digests{p.TrustList} }),
+			forgeManifests(func(p *mirrorfile.Province) { p.TruncatedDocuments = mirrorfile.Digests{p.TrustList} }),
 			"first epoch",
 		},
 		"dead": {
@@ -103,21 +107,25 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, func(t *testing.T, w *world) {
-				m := w.site()
-				bad := (&tap{name: "bad"}).set(w.origin.publisher, test.lie)
-				good := (&tap{name: "good"}).set(new(memoryDir), nil)
-				f := m.follow(bad, good)
-				pass(time.Second)
+			withTwoProvinces(t, func(t *testing.T, w *world) {
+				mirror := w.newMirror()
+				bad := (&spySource{name: "bad"}).resetTo(w.origin.publisher, test.tamper)
+				good := (&spySource{name: "good"}).resetTo(new(memoryDir), nil)
+				f := mirror.startFollowing(bad, good)
+				advanceClock(time.Second)
 				got := f.Status().Upstreams[0].Error
-				if !strings.Contains(got, test.want) || m.has(w.a)() || m.has(w.b)() {
-					t.Errorf("error %q, want %q and no head", got, test.want)
+				if !strings.Contains(got, test.want) {
+					t.Errorf("the upstream's error = %q, want %q in it", got, test.want)
 				}
 
-				good.set(w.origin.publisher, nil)
-				w.await("the other upstream", 10*time.Second, m.has(w.a, w.b))
-				w.revoke(w.a, "a")
-				w.await("a revocation", time.Second, m.has(w.a))
+				if mirror.hasNewestHeads(w.provinceA) || mirror.hasNewestHeads(w.provinceB) {
+					t.Error("the mirror adopted a head from the bad upstream")
+				}
+
+				good.resetTo(w.origin.publisher, nil)
+				mirror.waitForNewestHeads("the other upstream", 10*time.Second, w.provinceA, w.provinceB)
+				w.revoke(w.provinceA, "a")
+				mirror.waitForNewestHeads("a revocation", time.Second, w.provinceA)
 				if s := f.Status(); len(s.ProvinceErrors) > 0 || !s.IsInitialLoadDone {
 					t.Errorf("Status() = %+v, want no refused province", s)
 				}
@@ -128,46 +136,46 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 
 // The liar names proofs that never come, for as many provinces as may fetch at a time.
 func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withTwoProvinces(t, func(t *testing.T, w *world) {
 		codes := []trust.Province{"510000", "520000", "530000"}
 		for _, code := range codes {
 			w.Admit(code)
 		}
 
 		w.NextNational(nil)
-		w.check(w.origin.AcceptNationalLists(t.Context(), w.RawNationalLists()))
+		w.assertNoError(w.origin.AcceptNationalLists(t.Context(), w.RawNationalLists()))
 		for _, code := range codes {
 			p := &province{w: w, Province: w.Provinces[code]}
 			p.NextList(nil)
-			w.revoke(p)
+			w.publishHead(p)
 		}
 
-		never := trust.Digest{1}
-		liar := &stalling{
-			name: mirrorfile.DocumentName(never),
-			Source: new(tap).set(w.origin.publisher, forging(func(p *mirrorfile.Province) {
+		missingProof := trust.Digest{1}
+		liar := &stallingSource{
+			name: mirrorfile.DocumentName(missingProof),
+			Source: newSpySource(w.origin.publisher, forgeManifests(func(p *mirrorfile.Province) {
 				if slices.Contains(codes, p.Code) {
-					p.EquivocationProof = mirrorfile.Digests{never}
+					p.EquivocationProof = mirrorfile.Digests{missingProof}
 				}
 			})),
 		}
 
-		m := w.site()
-		m.follow(liar, w.origin.publisher)
-		pass(5 * time.Minute)
-		w.a.NextList(nil)
-		w.revoke(w.a, "a")
-		w.await("a new trust list", 3*time.Second, m.has(w.a))
+		mirror := w.newMirror()
+		mirror.startFollowing(liar, w.origin.publisher)
+		advanceClock(5 * time.Minute)
+		w.provinceA.NextList(nil)
+		w.revoke(w.provinceA, "a")
+		mirror.waitForNewestHeads("a new trust list", 3*time.Second, w.provinceA)
 	})
 }
 
-// A stalling source never answers for one name.
-type stalling struct {
+// A stallingSource never responds to requests for one file.
+type stallingSource struct {
 	files.Source
 	name string
 }
 
-func (s *stalling) Fetch(ctx context.Context, name string) ([]byte, error) {
+func (s *stallingSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 	if name == s.name {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -177,113 +185,141 @@ func (s *stalling) Fetch(ctx context.Context, name string) ([]byte, error) {
 }
 
 func TestOldDataChangesNothing(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withTwoProvinces(t, func(t *testing.T, w *world) {
 		old := new(memoryDir)
-		m := w.site()
-		old.put(w, true)
-		pass(2 * time.Minute)
-		w.nextEntry(w.a, func(*national.Province) {})
-		w.revoke(w.a, "a")
-		w.check(m.once(w.origin.publisher))
-		w.check(m.once(old))
-		m.wantStatus(w.a, "a", statuslog.StatusRevoked)
+		mirror := w.newMirror()
+		old.copyNewestBase(w)
+		advanceClock(2 * time.Minute)
+		w.publishNationalEntry(w.provinceA, func(*national.Province) {})
+		w.revoke(w.provinceA, "a")
+		w.assertNoError(mirror.syncOnce(w.origin.publisher))
+		w.assertNoError(mirror.syncOnce(old))
+		mirror.assertStatus(w.provinceA, "a", statuslog.StatusRevoked)
 
-		f := m.follow(old, w.origin.publisher)
-		pass(time.Second)
-		w.revoke(w.a, "b")
-		w.await("a revocation", time.Second, m.has(w.a))
-		if s := f.Status(); !s.Upstreams[0].IsStale || s.Upstreams[1].IsStale ||
-			s.BestSource != w.origin.publisher.String() {
-			t.Errorf("Status() = %+v, want the first upstream stale and the second in use", s)
+		f := mirror.startFollowing(old, w.origin.publisher)
+		advanceClock(time.Second)
+		w.revoke(w.provinceA, "b")
+		mirror.waitForNewestHeads("a revocation", time.Second, w.provinceA)
+		s := f.Status()
+		if !s.Upstreams[0].IsStale {
+			t.Error("Upstreams[0].IsStale = false, want true")
+		}
+
+		if s.Upstreams[1].IsStale {
+			t.Error("Upstreams[1].IsStale = true, want false")
+		}
+
+		if want := w.origin.publisher.String(); s.BestSource != want {
+			t.Errorf("BestSource = %v, want %v", s.BestSource, want)
 		}
 	})
 }
 
 func TestADifferentFederationIsRefused(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withTwoProvinces(t, func(t *testing.T, w *world) {
 		other := &world{World: trusttest.NewWorld(trusttest.Config{Time: consensustest.StartTime}), t: t}
-		other.a = &province{w: other, Province: other.Admit(w.a.Code)}
-		other.a.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"1"}})
+		other.provinceA = &province{w: other, Province: other.Admit(w.provinceA.Code)}
+		other.provinceA.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"1"}})
 		other.NextNational(nil)
-		other.a.NextList(nil)
-		other.origin = other.site()
-		w.check(other.origin.AcceptNationalLists(t.Context(), other.RawNationalLists()))
-		other.revoke(other.a)
+		other.provinceA.NextList(nil)
+		other.origin = other.newMirror()
+		w.assertNoError(other.origin.AcceptNationalLists(t.Context(), other.RawNationalLists()))
+		other.publishHead(other.provinceA)
 
-		m := w.site()
-		err := m.once(other.origin.publisher)
-		if err == nil || !strings.Contains(err.Error(), "a different federation") || m.View().National != nil {
-			t.Errorf("SyncOnce() = %v, want that it names another federation", err)
+		mirror := w.newMirror()
+		err := mirror.syncOnce(other.origin.publisher)
+		if err == nil {
+			t.Fatal("SyncOnce() succeeded, want an error")
 		}
 
-		w.check(m.once(w.origin.publisher))
-		if err := m.once(other.origin.publisher); err == nil || !m.has(w.a, w.b)() || m.View().IsContested {
-			t.Errorf("SyncOnce() = %v with data, want an error and no change", err)
+		if !strings.Contains(err.Error(), "a different federation") {
+			t.Errorf("SyncOnce(): error = %q, want a different federation in it", err)
+		}
+
+		if mirror.View().National != nil {
+			t.Error("SyncOnce(): the mirror adopted the national list of a different federation")
+		}
+
+		w.assertNoError(mirror.syncOnce(w.origin.publisher))
+		err = mirror.syncOnce(other.origin.publisher)
+		if err == nil {
+			t.Error("SyncOnce() with data succeeded, want an error")
+		}
+
+		if !mirror.hasNewestHeads(w.provinceA, w.provinceB) {
+			t.Error("SyncOnce() with data: the mirror has lost its heads")
+		}
+
+		if mirror.View().IsContested {
+			t.Error("SyncOnce() with data: mirror.View().IsContested = true, want false")
 		}
 	})
 }
 
+// A mirror that sees two conflicting histories of a province keeps the first, and passes a proof of
+// the conflict to its followers.
 func TestForksAreProvedAndPassedOn(t *testing.T) {
 	for name, fork := range map[string]func(w *world, p *province){
 		"two heads with one number": func(_ *world, p *province) { p.Heads = p.Heads[:1] },
 		"two logs":                  func(*world, *province) {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, func(t *testing.T, w *world) {
-				twin := w.site()
-				m := w.site()
-				w.check(twin.once(w.origin.publisher))
-				other := *w.a.Province
-				tree := w.a.Tree.Clone()
-				w.revoke(w.a, "a", "b", "c", "d")
-				w.check(m.once(w.origin.publisher))
+			withTwoProvinces(t, func(t *testing.T, w *world) {
+				twin := w.newMirror()
+				mirror := w.newMirror()
+				w.assertNoError(twin.syncOnce(w.origin.publisher))
+				other := *w.provinceA.Province
+				tree := w.provinceA.Tree.Clone()
+				w.revoke(w.provinceA, "a", "b", "c", "d")
+				w.assertNoError(mirror.syncOnce(w.origin.publisher))
 
 				other.Tree = tree
 				other.Leaves = slices.Clone(other.Leaves)
-				other.Heads = slices.Clone(w.a.Heads)
+				other.Heads = slices.Clone(w.provinceA.Heads)
 				p := &province{w: w, Province: &other, position: 1}
 				fork(w, p)
 				for _, handle := range []string{"a", "b", "x", "d", "e"} {
-					p.log(consensustest.Revocation(handle))
+					p.appendBatch(consensustest.Revocation(handle))
 				}
 
-				w.check(twin.AcceptUpdate(t.Context(), p.sign()))
-				refusal, _ := trust.AsRefusal(m.once(twin.publisher))
+				w.assertNoError(twin.AcceptUpdate(t.Context(), p.signUpdate()))
+				refusal, _ := trust.AsRefusal(mirror.syncOnce(twin.publisher))
 				if refusal == nil || refusal.Code != trust.Equivocation {
 					t.Errorf("SyncOnce() = %v, want %s", refusal, trust.Equivocation)
 				}
 
-				behind := w.site()
-				w.check(behind.once(m.publisher))
-				if v := behind.View(); v.Provinces[w.a.Code].Equivocation == nil || !behind.has(w.a, w.b)() {
-					t.Error("a follower of the witness is missing the proof or the first head")
+				behind := w.newMirror()
+				w.assertNoError(behind.syncOnce(mirror.publisher))
+				v := behind.View()
+				if v.Provinces[w.provinceA.Code].Equivocation == nil {
+					t.Error("a follower of the witness is missing the proof")
 				}
 
-				behind.wantStatus(w.a, "x", 0)
+				if !behind.hasNewestHeads(w.provinceA, w.provinceB) {
+					t.Error("a follower of the witness is missing the first head")
+				}
+
+				behind.assertStatus(w.provinceA, "x", noStatus)
 			})
 		})
 	}
 }
 
 func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		twin := w.site()
-		m := w.site()
-		behind := w.site()
-		w.nextEntry(w.a, func(*national.Province) {})
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		twin := w.newMirror()
+		mirror := w.newMirror()
+		behind := w.newMirror()
+		w.publishNationalEntry(w.provinceA, func(*national.Province) {})
 		rival := w.ConflictingNational(func(l *national.List) { l.NextUpdate++ })
-		w.check(
-			twin.AcceptNationalLists(
-				t.Context(),
-				[][]byte{w.NationalLists[0].Raw, rival.Raw, w.SignSuccessor(rival, nil).Raw},
-			),
-		)
-		w.check(m.once(w.origin.publisher))
-		if err := m.once(twin.publisher); err == nil {
+		rivalChain := [][]byte{w.NationalLists[0].Raw, rival.Raw, w.SignSuccessor(rival, nil).Raw}
+		w.assertNoError(twin.AcceptNationalLists(t.Context(), rivalChain))
+		w.assertNoError(mirror.syncOnce(w.origin.publisher))
+		if err := mirror.syncOnce(twin.publisher); err == nil {
 			t.Error("SyncOnce() = nil for another chain")
 		}
 
-		w.check(behind.once(m.publisher))
+		w.assertNoError(behind.syncOnce(mirror.publisher))
 		if v := behind.View(); !v.IsContested || v.National.Digest != w.National().Digest {
 			t.Errorf("contested %t with list %s, want true with %s",
 				v.IsContested, v.National.Digest, w.National().Digest)
@@ -292,53 +328,52 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 }
 
 func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withTwoProvinces(t, func(t *testing.T, w *world) {
 		dir := new(memoryDir)
-		m := w.site()
-		dir.put(w, true)
+		mirror := w.newMirror()
+		dir.copyNewestBase(w)
 		pointer := must(mirrorfile.ReadPointer(must(dir.Fetch(t.Context(), mirrorfile.PointerName))))
-		base := must(
-			mirrorfile.ReadManifest(
-				must(dir.Fetch(t.Context(), mirrorfile.BaseName(pointer.Series, pointer.BaseNumber))),
-			),
-		)
+		baseName := mirrorfile.BaseName(pointer.Series, pointer.BaseNumber)
+		base := must(mirrorfile.ReadManifest(must(dir.Fetch(t.Context(), baseName))))
 		base.Number = 1 << 50
 		pointer.BaseNumber = 1 << 50
 		dir.files.Store(base.FileName(), base.Marshal())
 		dir.files.Store(mirrorfile.PointerName, pointer.Marshal())
-		m.follow(dir)
-		w.revoke(w.a, "a")
-		dir.put(w, true)
-		w.await("the honest base", 5*time.Second, m.has(w.a))
+		mirror.startFollowing(dir)
+		w.revoke(w.provinceA, "a")
+		dir.copyNewestBase(w)
+		mirror.waitForNewestHeads("the honest base", 5*time.Second, w.provinceA)
 	})
 }
 
 func TestAHeadFromTheFutureIsTriedAgain(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		m := w.site()
-		w.skipped.Store(day)
-		w.revoke(w.a, "a")
-		w.skipped.Store(0)
-		f := m.follow(w.origin.publisher)
-		w.await("the refusal", 5*time.Second, func() bool {
-			return strings.Contains(f.Status().ProvinceErrors[w.a.Code], string(trust.FromFuture))
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		mirror := w.newMirror()
+		w.clockOffset.Store(day)
+		w.revoke(w.provinceA, "a")
+		w.clockOffset.Store(0)
+		f := mirror.startFollowing(w.origin.publisher)
+		w.waitFor("the refusal", 5*time.Second, func() bool {
+			return strings.Contains(f.Status().ProvinceErrors[w.provinceA.Code], string(trust.FromFuture))
 		})
 
-		w.await("the other province", time.Second, m.has(w.b))
-		w.skipped.Store(day)
-		w.await("the head", 3*time.Second, m.has(w.a))
+		mirror.waitForNewestHeads("the other province", time.Second, w.provinceB)
+		w.clockOffset.Store(day)
+		mirror.waitForNewestHeads("the head", 3*time.Second, w.provinceA)
 	})
 }
 
+// Published files other than the pointer never change. Documents and subtrees are the same at every
+// publisher, while bases and deltas belong to one publisher.
 func TestANameKeepsItsContent(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withTwoProvinces(t, func(t *testing.T, w *world) {
 		dir := new(memoryDir)
-		dir.put(w, true)
-		w.revoke(w.a, "a", "b")
-		dir.put(w, false)
-		w.revoke(w.a, "c")
-		m := w.site()
-		w.check(m.once(w.origin.publisher))
+		dir.copyNewestBase(w)
+		w.revoke(w.provinceA, "a", "b")
+		dir.copyNewestDelta(w)
+		w.revoke(w.provinceA, "c")
+		mirror := w.newMirror()
+		w.assertNoError(mirror.syncOnce(w.origin.publisher))
 		for name, want := range dir.files.Range {
 			n := must(mirrorfile.ParseName(name.(string)))
 			got, err := w.origin.publisher.Fetch(t.Context(), n.String())
@@ -346,7 +381,7 @@ func TestANameKeepsItsContent(t *testing.T) {
 				t.Errorf("%s has changed: %v", n, err)
 			}
 
-			switch got, err := m.publisher.Fetch(t.Context(), n.String()); n.Kind {
+			switch got, err := mirror.publisher.Fetch(t.Context(), n.String()); n.Kind {
 			case mirrorfile.KindBase, mirrorfile.KindDelta:
 				if !errors.Is(err, files.ErrMissing) {
 					t.Errorf("another publisher has %s: %v", n, err)

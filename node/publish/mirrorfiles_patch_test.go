@@ -47,13 +47,13 @@ type patchResponder func(base, target *dsse.Envelope) (int, []byte)
 // assertListArrives publishes a list and a revocation, and checks that a mirror gets both with
 // wantDocuments downloads of the whole list. respond may be nil.
 func assertListArrives(t *testing.T, respond patchResponder, wantDocuments int32) {
-	inWorld(t, func(t *testing.T, w *world) {
-		mirror := w.site()
-		w.check(mirror.once(w.origin.publisher))
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		mirror := w.newMirror()
+		w.assertNoError(mirror.syncOnce(w.origin.publisher))
 
-		base := must(list.ParseEnvelope(w.a.Lists[0].Raw))
-		target := must(list.ParseEnvelope(w.a.NextList(nil).Raw))
-		w.revoke(w.a, "second")
+		base := must(list.ParseEnvelope(w.provinceA.Lists[0].Raw))
+		target := must(list.ParseEnvelope(w.provinceA.NextList(nil).Raw))
+		w.revoke(w.provinceA, "second")
 
 		proxy := &patchProxy{publisher: w.origin.publisher}
 		if respond != nil {
@@ -64,10 +64,10 @@ func assertListArrives(t *testing.T, respond patchResponder, wantDocuments int32
 			}
 		}
 
-		mirror.follow(files.NewHTTPSource("http://node.example", &http.Client{Transport: proxy}, ""))
-		w.await("the new list", time.Minute, mirror.has(w.a))
-		mirror.wantStatus(w.a, "first", statuslog.StatusRevoked)
-		mirror.wantStatus(w.a, "second", statuslog.StatusRevoked)
+		mirror.startFollowing(files.NewHTTPSource("http://node.example", &http.Client{Transport: proxy}, ""))
+		mirror.waitForNewestHeads("the new list", time.Minute, w.provinceA)
+		mirror.assertStatus(w.provinceA, "first", statuslog.StatusRevoked)
+		mirror.assertStatus(w.provinceA, "second", statuslog.StatusRevoked)
 		if got := proxy.documentCount.Load(); got != wantDocuments {
 			t.Errorf("the mirror fetched %d documents, want %d", got, wantDocuments)
 		}
@@ -102,17 +102,17 @@ func TestMirrorFallsBackToTheWholeList(t *testing.T) {
 }
 
 func TestPublisherServesOnlyPatchesToPublishedLists(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		oldDigest := w.a.Lists[0].Digest
-		newDigest := w.a.NextList(nil).Digest
-		w.revoke(w.a)
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		oldDigest := w.provinceA.Lists[0].Digest
+		newDigest := w.provinceA.NextList(nil).Digest
+		w.publishHead(w.provinceA)
 
 		for name, wantErr := range map[string]error{
-			mirrorfile.PatchName(w.a.Code, oldDigest, newDigest):       nil,
-			mirrorfile.PatchName(w.a.Code, trust.Digest{}, newDigest):  nil,
-			mirrorfile.PatchName(w.a.Code, trust.Digest{1}, newDigest): files.ErrMissing,
-			mirrorfile.PatchName(w.a.Code, newDigest, oldDigest):       files.ErrMissing,
-			mirrorfile.PatchName(w.b.Code, oldDigest, newDigest):       files.ErrMissing,
+			mirrorfile.PatchName(w.provinceA.Code, oldDigest, newDigest):       nil,
+			mirrorfile.PatchName(w.provinceA.Code, trust.Digest{}, newDigest):  nil,
+			mirrorfile.PatchName(w.provinceA.Code, trust.Digest{1}, newDigest): files.ErrMissing,
+			mirrorfile.PatchName(w.provinceA.Code, newDigest, oldDigest):       files.ErrMissing,
+			mirrorfile.PatchName(w.provinceB.Code, oldDigest, newDigest):       files.ErrMissing,
 		} {
 			if _, err := w.origin.publisher.Fetch(t.Context(), name); !errors.Is(err, wantErr) {
 				t.Errorf("Fetch(%s) = %v, want %v", name, err, wantErr)

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
-func serve(t *testing.T, w *apitest.World, followers *[]string) *apitest.TestServer {
+func startFileServer(t *testing.T, w *apitest.World, followers *[]string) *apitest.TestServer {
 	service := mirrorfiles.Feature()
 	host := w.NewFeatureHost()
 	host.Config.API.Followers = followers
@@ -45,7 +45,7 @@ func TestWhoMayRead(t *testing.T) {
 		{&[]string{"192.0.2.0/24"}, "192.0.2.1", "", http.StatusOK},
 		{&[]string{}, "127.0.0.1", "", http.StatusUnauthorized},
 	} {
-		f := serve(t, w, test.followers)
+		f := startFileServer(t, w, test.followers)
 		for name, want := range map[string]int{mirrorfile.PointerName: http.StatusOK, "other": http.StatusNotFound} {
 			r := httptest.NewRequest(http.MethodGet, files.URLPath+name, nil)
 			out := httptest.NewRecorder()
@@ -68,7 +68,7 @@ func TestWhoMayRead(t *testing.T) {
 }
 
 func TestAnUnknownProxyOpensNothing(t *testing.T) {
-	f := serve(t, apitest.Open(t), nil)
+	f := startFileServer(t, apitest.Open(t), nil)
 	trusted := access.TrustedProxies{netip.MustParsePrefix("10.0.0.1/32")}
 	for _, test := range []struct {
 		from, header, value string
@@ -94,9 +94,9 @@ func TestAnUnknownProxyOpensNothing(t *testing.T) {
 
 func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 	w := apitest.Open(t)
-	open := serve(t, w, &[]string{"0.0.0.0/0"})
-	closed := serve(t, w, &[]string{})
-	get := func(f *apitest.TestServer, name string, status int, cache string) []byte {
+	open := startFileServer(t, w, &[]string{"0.0.0.0/0"})
+	closed := startFileServer(t, w, &[]string{})
+	getAndAssertCaching := func(f *apitest.TestServer, name string, status int, cache string) []byte {
 		t.Helper()
 		out := f.Send(apitest.Request{Path: files.URLPath + name, Token: w.SigningIssuerToken})
 		if got := out.Header().Get("Cache-Control"); out.Code != status || got != cache {
@@ -106,12 +106,14 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 		return out.Body.Bytes()
 	}
 
-	p := must(mirrorfile.ReadPointer(get(closed, mirrorfile.PointerName, http.StatusOK, "private, no-store")))
-	get(closed, mirrorfile.BaseName(p.Series, p.BaseNumber), http.StatusOK, "private, max-age=31536000, immutable")
-	get(open, mirrorfile.BaseName(p.Series, p.BaseNumber), http.StatusNotFound, "no-store")
-	p = must(mirrorfile.ReadPointer(get(open, mirrorfile.PointerName, http.StatusOK, "no-store")))
-	get(open, mirrorfile.BaseName(p.Series, p.BaseNumber), http.StatusOK, "max-age=31536000, immutable")
-	get(open, mirrorfile.DeltaName(p.Series, p.BaseNumber+1000), http.StatusNotFound, "no-store")
+	rawPointer := getAndAssertCaching(closed, mirrorfile.PointerName, http.StatusOK, "private, no-store")
+	p := must(mirrorfile.ReadPointer(rawPointer))
+	getAndAssertCaching(closed, mirrorfile.BaseName(p.Series, p.BaseNumber),
+		http.StatusOK, "private, max-age=31536000, immutable")
+	getAndAssertCaching(open, mirrorfile.BaseName(p.Series, p.BaseNumber), http.StatusNotFound, "no-store")
+	p = must(mirrorfile.ReadPointer(getAndAssertCaching(open, mirrorfile.PointerName, http.StatusOK, "no-store")))
+	getAndAssertCaching(open, mirrorfile.BaseName(p.Series, p.BaseNumber), http.StatusOK, "max-age=31536000, immutable")
+	getAndAssertCaching(open, mirrorfile.DeltaName(p.Series, p.BaseNumber+1000), http.StatusNotFound, "no-store")
 
 	// A shutdown ends the wait. The province may sign a head meanwhile.
 	open.Shared.SignalShutdown()
@@ -127,7 +129,7 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 
 func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 	w := apitest.Open(t)
-	server := httptest.NewTLSServer(serve(t, w, nil))
+	server := httptest.NewTLSServer(startFileServer(t, w, nil))
 	defer server.Close()
 
 	pin := w.Registry.View().National.Digest
@@ -143,8 +145,16 @@ func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if p := m.View().Provinces[sample.Code]; p.Head == nil || !p.HasUsableList() ||
-		f.Status().Upstreams[0].RemoteTime.IsZero() {
-		t.Errorf("head %v, Status() = %+v; want the node's head, list and clock", p.Head, f.Status())
+	p := m.View().Provinces[sample.Code]
+	if p.Head == nil {
+		t.Fatal("the mirror has no head")
+	}
+
+	if !p.HasUsableList() {
+		t.Error("HasUsableList() = false, want true")
+	}
+
+	if f.Status().Upstreams[0].RemoteTime.IsZero() {
+		t.Error("Status().Upstreams[0].RemoteTime is not set")
 	}
 }

@@ -31,15 +31,15 @@ func must[T any](v T, err error) T { return consensustest.Must(v, err) }
 // they have signed.
 type world struct {
 	*consensustest.World
-	t      *testing.T
-	a, b   *province
-	origin *site
+	t                    *testing.T
+	provinceA, provinceB *province
+	origin               *testMirror
 
-	skipped atomic.Int64 // seconds by which all clocks are ahead of the bubble
+	clockOffset atomic.Int64 // seconds by which all clocks are ahead of the bubble
 }
 
 func (w *world) clock() time.Time {
-	return time.Now().Add(time.Duration(w.skipped.Load()) * time.Second)
+	return time.Now().Add(time.Duration(w.clockOffset.Load()) * time.Second)
 }
 
 func (w *world) now() trust.Time { return trust.TimeOf(w.clock()) }
@@ -50,14 +50,14 @@ type province struct {
 	position uint64
 }
 
-func inWorld(t *testing.T, test func(*testing.T, *world)) {
+func withTwoProvinces(t *testing.T, test func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{World: consensustest.NewWorld(), t: t}
-		w.a = &province{w: w, Province: w.Provinces[consensustest.LocalProvince]}
-		w.b = &province{w: w, Province: w.Provinces[consensustest.ForeignProvince]}
-		w.origin = w.site()
-		w.check(w.origin.AcceptNationalLists(t.Context(), w.RawNationalLists()))
-		for _, p := range []*province{w.a, w.b} {
+		w.provinceA = &province{w: w, Province: w.Provinces[consensustest.LocalProvince]}
+		w.provinceB = &province{w: w, Province: w.Provinces[consensustest.ForeignProvince]}
+		w.origin = w.newMirror()
+		w.assertNoError(w.origin.AcceptNationalLists(t.Context(), w.RawNationalLists()))
+		for _, p := range []*province{w.provinceA, w.provinceB} {
 			p.NextList(nil)
 			w.revoke(p, "first")
 		}
@@ -66,15 +66,15 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 	})
 }
 
-func (w *world) check(err error) {
+func (w *world) assertNoError(err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// run runs f until stop is called or the test ends.
-func (w *world) run(f func(context.Context) error) (stop func()) {
+// runInBackground runs f until stop is called or the test ends.
+func (w *world) runInBackground(f func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var group sync.WaitGroup
 	group.Go(func() {
@@ -92,8 +92,8 @@ func (w *world) run(f func(context.Context) error) (stop func()) {
 	return stop
 }
 
-// await waits for a condition for at most limit, in the bubble's time.
-func (w *world) await(what string, limit time.Duration, condition func() bool) {
+// waitFor waits for a condition for at most limit, in the bubble's time.
+func (w *world) waitFor(what string, limit time.Duration, condition func() bool) {
 	w.t.Helper()
 	deadline := time.After(limit)
 	for synctest.Wait(); !condition(); synctest.Wait() {
@@ -105,14 +105,14 @@ func (w *world) await(what string, limit time.Duration, condition func() bool) {
 	}
 }
 
-// pass lets time pass in the bubble.
-func pass(d time.Duration) {
+// advanceClock lets time pass in the bubble.
+func advanceClock(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
-// log appends a batch of the police.
-func (p *province) log(events ...statuslog.Event) {
+// appendBatch appends a batch of the police.
+func (p *province) appendBatch(events ...statuslog.Event) {
 	leaf := statuslog.Leaf{Position: p.position, Recorded: p.w.now(), RawBatch: p.SignBatch(p.position+1, events...)}
 	raw := leaf.Marshal()
 	p.position++
@@ -120,8 +120,8 @@ func (p *province) log(events ...statuslog.Event) {
 	p.Tree.Append(raw)
 }
 
-// sign returns the update with the next head and the whole log.
-func (p *province) sign() registry.Update {
+// signUpdate returns the update with the next head and the whole log.
+func (p *province) signUpdate() registry.Update {
 	h := p.NextHead(p.w.now(), nil)
 	return registry.Update{
 		Province: p.Code,
@@ -131,18 +131,24 @@ func (p *province) sign() registry.Update {
 	}
 }
 
+// publishHead gives origin the next head of p.
+func (w *world) publishHead(p *province) {
+	w.t.Helper()
+	w.assertNoError(w.origin.AcceptUpdate(w.t.Context(), p.signUpdate()))
+}
+
 // revoke logs one batch for each handle, and gives origin the next head.
 func (w *world) revoke(p *province, handles ...string) {
 	w.t.Helper()
 	for _, handle := range handles {
-		p.log(consensustest.Revocation(handle))
+		p.appendBatch(consensustest.Revocation(handle))
 	}
 
-	w.check(w.origin.AcceptUpdate(w.t.Context(), p.sign()))
+	w.publishHead(p)
 }
 
-// grow logs batches of about 370 KB each, and gives origin the next head.
-func (w *world) grow(p *province, batches int) {
+// appendLargeBatches logs batches of about 370 KB each, and gives origin the next head.
+func (w *world) appendLargeBatches(p *province, batches int) {
 	w.t.Helper()
 	for range batches {
 		events := make([]statuslog.Event, 1000)
@@ -152,49 +158,50 @@ func (w *world) grow(p *province, batches int) {
 			events[i].SourceStatusCode = strings.Repeat("s", statuslog.MaxSourceStatusCodeBytes)
 		}
 
-		p.log(events...)
+		p.appendBatch(events...)
 	}
 
-	w.revoke(p)
+	w.publishHead(p)
 }
 
-// nextEntry gives origin a national list with a changed entry.
-func (w *world) nextEntry(p *province, change func(*national.Province)) {
+// publishNationalEntry gives origin a national list with a changed entry.
+func (w *world) publishNationalEntry(p *province, change func(*national.Province)) {
 	w.NextNational(func(l *national.List) {
 		change(&l.Provinces[slices.IndexFunc(l.Provinces, func(e national.Province) bool { return e.Code == p.Code })])
 	})
 
-	w.check(w.origin.AcceptNationalLists(w.t.Context(), w.RawNationalLists()))
+	w.assertNoError(w.origin.AcceptNationalLists(w.t.Context(), w.RawNationalLists()))
 }
 
-// A site is a registry with its publisher.
-type site struct {
+// A testMirror is a registry with its publisher.
+type testMirror struct {
 	*standalone.Registry
 	w         *world
 	publisher *files.Publisher
 }
 
-func (w *world) site() *site {
+func (w *world) newMirror() *testMirror {
 	r := must(standalone.Open(standalone.Config{
 		Dir:   "/mirror",
 		Pin:   w.NationalLists[0].Digest,
 		FS:    consensustest.MemFS(),
 		Clock: w.clock,
 	}))
-	w.t.Cleanup(func() { w.check(r.Close()) })
-	s := &site{Registry: r, w: w}
+	w.t.Cleanup(func() { w.assertNoError(r.Close()) })
+	s := &testMirror{Registry: r, w: w}
 	s.restartPublisher()
 	return s
 }
 
-func (s *site) restartPublisher() {
-	s.publisher = files.NewPublisher(
-		files.PublisherConfig{Registry: mirrorfiles.NewStore(s.ViewSource), Clock: s.w.clock},
-	)
-	s.w.run(s.publisher.Run)
+func (s *testMirror) restartPublisher() {
+	s.publisher = files.NewPublisher(files.PublisherConfig{
+		Registry: mirrorfiles.NewStore(s.ViewSource),
+		Clock:    s.w.clock,
+	})
+	s.w.runInBackground(s.publisher.Run)
 }
 
-func (s *site) follower(sources ...files.Source) *files.Follower {
+func (s *testMirror) newFollower(sources ...files.Source) *files.Follower {
 	return must(files.NewFollower(files.FollowerConfig{
 		Sources:              sources,
 		Registry:             s.Registry,
@@ -203,34 +210,41 @@ func (s *site) follower(sources ...files.Source) *files.Follower {
 	}))
 }
 
-func (s *site) follow(sources ...files.Source) *files.Follower {
-	f := s.follower(sources...)
-	s.w.run(f.Run)
+func (s *testMirror) startFollowing(sources ...files.Source) *files.Follower {
+	f := s.newFollower(sources...)
+	s.w.runInBackground(f.Run)
 	return f
 }
 
-// once follows a source once, after its publisher has also published the heads that pin nothing new.
-func (s *site) once(source files.Source) error {
-	pass(3 * time.Second)
-	return s.follower(source).SyncOnce(s.w.t.Context())
+// syncOnce follows a source once, after its publisher has also published the heads that pin nothing
+// new.
+func (s *testMirror) syncOnce(source files.Source) error {
+	advanceClock(3 * time.Second)
+	return s.newFollower(source).SyncOnce(s.w.t.Context())
 }
 
-// has returns the condition that s has the newest head of each province.
-func (s *site) has(provinces ...*province) func() bool {
-	return func() bool {
-		return !slices.ContainsFunc(provinces, func(p *province) bool {
-			held := s.View().Provinces[p.Code]
-			return held == nil || held.Head == nil || held.Head.Digest != p.Heads[len(p.Heads)-1].Digest
-		})
-	}
+// hasNewestHeads reports whether s has the newest head of each of the provinces.
+func (s *testMirror) hasNewestHeads(provinces ...*province) bool {
+	return !slices.ContainsFunc(provinces, func(p *province) bool {
+		stored := s.View().Provinces[p.Code]
+		return stored == nil || stored.Head == nil || stored.Head.Digest != p.Heads[len(p.Heads)-1].Digest
+	})
 }
 
-func (s *site) wantStatus(p *province, handle string, want statuslog.Status) {
+func (s *testMirror) waitForNewestHeads(what string, limit time.Duration, provinces ...*province) {
 	s.w.t.Helper()
-	d := s.ReadTx()
-	defer d.Close()
+	s.w.waitFor(what, limit, func() bool { return s.hasNewestHeads(provinces...) })
+}
 
-	entries := must(d.Events(
+// noStatus is the status of a credential without events.
+const noStatus statuslog.Status = 0
+
+func (s *testMirror) assertStatus(p *province, handle string, want statuslog.Status) {
+	s.w.t.Helper()
+	tx := s.ReadTx()
+	defer tx.Close()
+
+	entries := must(tx.Events(
 		p.Code,
 		consensustest.Police,
 		statuslog.KindCredential,
@@ -241,35 +255,41 @@ func (s *site) wantStatus(p *province, handle string, want statuslog.Status) {
 	}
 }
 
-// A tap is a source that records what is fetched, and may change it.
-type tap struct {
+// A spySource is a source that records what is fetched, and may change it.
+type spySource struct {
 	name string
 
 	mu      sync.Mutex
 	from    files.Source
-	change  func(ctx context.Context, name string, raw []byte) ([]byte, error) // may be nil
+	tamper  tamperFunc // may be nil
 	fetched []string
 }
 
-func (t *tap) String() string { return t.name }
+// newSpySource returns a source that serves the files of from. tamper may be nil.
+func newSpySource(from files.Source, tamper tamperFunc) *spySource {
+	return &spySource{from: from, tamper: tamper}
+}
 
-func (t *tap) set(from files.Source, change func(ctx context.Context, name string, raw []byte) ([]byte, error)) *tap {
+func (t *spySource) String() string { return t.name }
+
+// resetTo replaces the source and the tampering, and forgets what was fetched.
+func (t *spySource) resetTo(from files.Source, change tamperFunc) *spySource {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	t.from = from
-	t.change = change
+	t.tamper = change
 	t.fetched = nil
 	return t
 }
 
-func (t *tap) Fetch(ctx context.Context, name string) ([]byte, error) {
+func (t *spySource) Fetch(ctx context.Context, name string) ([]byte, error) {
 	t.mu.Lock()
 	from := t.from
 	t.mu.Unlock()
 	raw, err := from.Fetch(ctx, name)
 	t.mu.Lock()
-	change := t.change
+	change := t.tamper
 	t.mu.Unlock()
 	if err == nil && change != nil {
 		raw, err = change(ctx, name, slices.Clone(raw))
@@ -285,8 +305,8 @@ func (t *tap) Fetch(ctx context.Context, name string) ([]byte, error) {
 	return raw, err
 }
 
-// count returns how many files with a suffix were delivered since set.
-func (t *tap) count(suffix string) (n int) {
+// countFetched returns how many files with a suffix were delivered since resetTo.
+func (t *spySource) countFetched(suffix string) (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -315,21 +335,26 @@ func (s *memoryDir) Fetch(_ context.Context, name string) ([]byte, error) {
 	return nil, files.ErrMissing
 }
 
-// put copies the publisher's newest delta, or its newest base and the pointer, with their parts.
-func (s *memoryDir) put(w *world, base bool) {
-	pass(3 * time.Second)
+func (s *memoryDir) copyNewestBase(w *world) { s.copyNewest(w, mirrorfile.KindBase) }
+
+func (s *memoryDir) copyNewestDelta(w *world) { s.copyNewest(w, mirrorfile.KindDelta) }
+
+// copyNewest copies the publisher's newest delta, or its newest base and the pointer, with their
+// parts.
+func (s *memoryDir) copyNewest(w *world, kind mirrorfile.Kind) {
+	advanceClock(3 * time.Second)
 	ctx := w.t.Context()
 	from := w.origin.publisher
 	pointer := must(from.Fetch(ctx, mirrorfile.PointerName))
 	p := must(mirrorfile.ReadPointer(pointer))
 	name := mirrorfile.DeltaName(p.Series, p.BaseNumber)
-	if base {
+	if kind == mirrorfile.KindBase {
 		name = mirrorfile.BaseName(p.Series, p.BaseNumber)
 		defer s.files.Store(mirrorfile.PointerName, pointer)
 	}
 
 	raw := must(from.Fetch(ctx, name))
-	w.check(s.walker.WalkParts(
+	w.assertNoError(s.walker.WalkParts(
 		ctx,
 		from,
 		must(mirrorfile.ReadManifest(raw)),

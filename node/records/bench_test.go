@@ -9,12 +9,12 @@ import (
 
 // BenchmarkJudged measures the cost of a record to its verdict.
 func BenchmarkJudged(b *testing.B) {
-	k := &Manager{metrics: newMetrics(), pendingRecords: make([]wire.UsageRecord, 0, maxPendingRecords)}
-	v := judged(sh, one, verdict.Valid)
+	m := &Manager{metrics: newMetrics(), pendingRecords: make([]wire.UsageRecord, 0, maxPendingRecords)}
+	v := newVerdict(shanghai, subjectA, verdict.Valid)
 	for b.Loop() {
-		k.RecordVerdict(v, "")
-		if len(k.pendingRecords) == maxPendingRecords {
-			k.pendingRecords = k.pendingRecords[:0]
+		m.RecordVerdict(v, "")
+		if len(m.pendingRecords) == maxPendingRecords {
+			m.pendingRecords = m.pendingRecords[:0]
 		}
 	}
 }

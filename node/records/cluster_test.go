@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -26,27 +27,27 @@ import (
 
 // A testCluster connects Managers through their real calls.
 type testCluster struct {
-	t      *testing.T
-	own    trust.Province
-	change func(*Config)
-	to     Deliverer
+	t         *testing.T
+	province  trust.Province
+	configure func(*Config)
+	deliverer Deliverer
 
-	mu      sync.Mutex
-	members []string
-	running map[string]*testManager
-	disks   map[string]*vfs.MemFS
-	cut     map[string]bool
+	mu       sync.Mutex
+	members  []string
+	running  map[string]*testManager
+	disks    map[string]*vfs.MemFS
+	isolated map[string]bool
 }
 
-func startCluster(t *testing.T, own trust.Province, to Deliverer, change func(*Config)) *testCluster {
+func startCluster(t *testing.T, province trust.Province, to Deliverer, configure func(*Config)) *testCluster {
 	c := &testCluster{
-		t:       t,
-		own:     own,
-		to:      to,
-		change:  change,
-		running: map[string]*testManager{},
-		disks:   map[string]*vfs.MemFS{},
-		cut:     map[string]bool{},
+		t:         t,
+		province:  province,
+		deliverer: to,
+		configure: configure,
+		running:   map[string]*testManager{},
+		disks:     map[string]*vfs.MemFS{},
+		isolated:  map[string]bool{},
 	}
 	c.members = []string{"a", "b", "c"}
 	for _, id := range c.members {
@@ -56,100 +57,104 @@ func startCluster(t *testing.T, own trust.Province, to Deliverer, change func(*C
 	return c
 }
 
-func (c *testCluster) locked(f func()) {
+func (c *testCluster) withLock(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f()
 }
 
-func (c *testCluster) at(id string) (d *testManager) {
-	c.locked(func() { d = c.running[id] })
-	return d
+func (c *testCluster) node(id string) (manager *testManager) {
+	c.withLock(func() { manager = c.running[id] })
+	return manager
 }
 
 func (c *testCluster) join(id string) {
-	c.locked(func() { c.members = append(c.members, id) })
+	c.withLock(func() { c.members = append(c.members, id) })
 	c.start(id)
 }
 
 func (c *testCluster) start(id string) {
 	c.disks[id] = cmp.Or(c.disks[id], vfs.NewCrashableMem())
-	d := open(c.t, c.own, func(cfg *Config) {
+	manager := openManager(c.t, c.province, func(cfg *Config) {
 		cfg.NodeID = id
 		cfg.FS = c.disks[id]
-		cfg.Members = member{c, id}
-		c.change(cfg)
+		cfg.Members = memberLink{c, id}
+		c.configure(cfg)
 	})
 
-	c.locked(func() { c.running[id] = d })
-	d.run(c.to)
+	c.withLock(func() { c.running[id] = manager })
+	manager.startWithDeliverer(c.deliverer)
 }
 
 // kill keeps only what the node has synced.
 func (c *testCluster) kill(id string) {
-	d := c.at(id)
-	c.locked(func() { delete(c.running, id) })
+	manager := c.node(id)
+	c.withLock(func() { delete(c.running, id) })
 	c.disks[id] = c.disks[id].CrashClone(vfs.CrashCloneCfg{})
-	d.close()
+	manager.close()
 }
 
 func (c *testCluster) stop(id string) {
-	c.at(id).close()
-	c.locked(func() { delete(c.running, id) })
+	c.node(id).close()
+	c.withLock(func() { delete(c.running, id) })
 }
 
-func (c *testCluster) wipe(id string) {
+func (c *testCluster) killAndWipeDisk(id string) {
 	c.kill(id)
 	delete(c.disks, id)
 }
 
-func (c *testCluster) isolate(id string, cut bool) { c.locked(func() { c.cut[id] = cut }) }
+func (c *testCluster) isolate(id string) { c.withLock(func() { c.isolated[id] = true }) }
 
-// remove lets the node by remove a member.
-func (c *testCluster) remove(by, id string, lose bool) error {
+func (c *testCluster) reconnect(id string) { c.withLock(func() { c.isolated[id] = false }) }
+
+const keepRecords, loseRecords = false, true
+
+// removeMember removes the member id through the node via.
+func (c *testCluster) removeMember(id, via string, acceptLoss bool) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
 
-	err := c.at(by).HandOver(ctx, id, lose, func() error {
-		c.locked(func() { c.members = slices.DeleteFunc(c.members, func(m string) bool { return m == id }) })
+	err := c.node(via).HandOver(ctx, id, acceptLoss, func() error {
+		c.withLock(func() { c.members = slices.DeleteFunc(c.members, func(m string) bool { return m == id }) })
 		return nil
 	})
-	if err == nil && c.at(id) != nil {
-		c.wipe(id)
+	if err == nil && c.node(id) != nil {
+		c.killAndWipeDisk(id)
 	}
 
 	return err
 }
 
-type member struct {
+type memberLink struct {
 	*testCluster
 	id string
 }
 
-func (m member) OtherMembers() (ids []string) {
-	m.locked(func() { ids = slices.DeleteFunc(slices.Clone(m.members), func(id string) bool { return id == m.id }) })
+func (m memberLink) OtherMembers() (ids []string) {
+	m.withLock(func() { ids = slices.DeleteFunc(slices.Clone(m.members), func(id string) bool { return id == m.id }) })
 	return ids
 }
 
-func (m member) IsRemoved(id string) (gone bool) {
-	m.locked(func() { gone = !slices.Contains(m.members, id) })
+func (m memberLink) IsRemoved(id string) (gone bool) {
+	m.withLock(func() { gone = !slices.Contains(m.members, id) })
 	return gone
 }
 
-func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
-	var d *testManager
-	m.locked(func() {
-		if !m.cut[m.id] && !m.cut[to] {
-			d = m.running[to]
+func (m memberLink) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
+	var manager *testManager
+	m.withLock(func() {
+		if !m.isolated[m.id] && !m.isolated[to] {
+			manager = m.running[to]
 		}
 	})
 
-	if d == nil {
+	if manager == nil {
 		return nil, transport.ErrNotReached
 	}
 
 	table := feature.CallTable(
-		[]feature.Feature{{Calls: CallHandlers(func() *Manager { return d.Manager })}},
+		[]feature.Feature{{Calls: CallHandlers(func() *Manager { return manager.Manager })}},
 		func(string) error {
 			return nil
 		},
@@ -158,10 +163,10 @@ func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]by
 	return table.Serve(ctx, m.id, kind, request)
 }
 
-func present() trust.Time { return trust.TimeOf(time.Now()) }
+func currentTime() trust.Time { return trust.TimeOf(time.Now()) }
 
-// wantAll checks that an answer has n records and no gap.
-func wantAll(t *testing.T, a FindResult, n int) {
+// assertCompleteResult checks that an answer has n records and no gap.
+func assertCompleteResult(t *testing.T, a FindResult, n int) {
 	t.Helper()
 	if len(a.Records) != n || len(a.Gaps)+len(a.MissingStores) != 0 {
 		t.Errorf("%d records, gaps %v, missing %v, want %d and nothing else",
@@ -170,180 +175,207 @@ func wantAll(t *testing.T, a FindResult, n int) {
 }
 
 func TestQueryAsksAllMembers(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := startCluster(t, sh, nil, asIs)
-		then := present() - 9*aDay
-		a := c.at("a")
-		b := c.at("b")
-		a.receive(told(zj, one, 1, then))
-		c.at("c").receive(told(zj, one, 1, then)) // its sender had no response
-		b.RecordVerdict(judged(sh, one, verdict.Valid), "")
-		later(time.Minute)
-		wantAll(t, b.find(one), 2)
-		if len(b.ask(sh, one, 9)) != 1 {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, shanghai, nil, defaultConfig)
+		recordedAt := currentTime() - 9*oneDay
+		a := c.node("a")
+		b := c.node("b")
+		a.mustReceive(newRecord(zhejiang, subjectA, 1, recordedAt))
+		c.node("c").mustReceive(newRecord(zhejiang, subjectA, 1, recordedAt)) // its sender had no response
+		b.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		advanceClock(time.Minute)
+		assertCompleteResult(t, b.mustFind(subjectA), 2)
+		if len(b.localRecords(shanghai, subjectA, 9)) != 1 {
 			t.Error("a node has another's record")
 		}
 
-		c.isolate("a", true)
-		got := b.find(one)
-		if !slices.Equal(got.MissingStores, []string{"a"}) ||
-			!got.names(zj, then, gapUnavailable) ||
-			got.names(zj, then-1, "") {
-			t.Errorf("the answer is %+v, want a missing, and a gap from its oldest record on", got)
+		c.isolate("a")
+		got := b.mustFind(subjectA)
+		if !slices.Equal(got.MissingStores, []string{"a"}) {
+			t.Errorf("MissingStores = %v, want %v", got.MissingStores, []string{"a"})
 		}
 
-		c.isolate("a", false)
-		wantAll(t, b.find(one), 2)
+		assertGap(t, got, zhejiang, recordedAt, gapUnavailable)
+		assertNoGap(t, got, zhejiang, recordedAt-1)
+
+		c.reconnect("a")
+		assertCompleteResult(t, b.mustFind(subjectA), 2)
 	})
 }
 
 // The node loses its disk right after it has acknowledged a late record. The other provinces learn
 // of its last verdicts.
 func TestLostDisk(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		lists := new(founding)
-		abroad := open(t, zj, asIs)
-		c := startCluster(t, sh, &provinces{at: map[trust.Province]*testManager{zj: abroad}}, func(c *Config) {
+	synctest.Test(t, func(t *testing.T) {
+		lists := new(switchableRegistry)
+		abroad := openManager(t, zhejiang, defaultConfig)
+		network := &fakeNetwork{managers: map[trust.Province]*testManager{zhejiang: abroad}}
+		c := startCluster(t, shanghai, network, func(c *Config) {
 			c.Registry = lists
 		})
 
-		lists.Store(true)
-		later(time.Hour)
-		now := present()
-		c.at("a").receive(told(zj, one, 1, now-9*aDay))
-		c.at("a").RecordVerdict(judged(zj, two, verdict.Valid), "")
-		c.wipe("a")
+		lists.admitProvinces()
+		advanceClock(time.Hour)
+		now := currentTime()
+		c.node("a").mustReceive(newRecord(zhejiang, subjectA, 1, now-9*oneDay))
+		c.node("a").RecordVerdict(newVerdict(zhejiang, subjectB, verdict.Valid), "")
+		c.killAndWipeDisk("a")
 		c.start("a")
 		for range 2 { // at once, and when the gap is written
-			got := c.at("a").find(one)
-			if len(got.MissingStores) != 0 || !got.names(zj, now-9*aDay, gapLost) || got.names(zj, now-10*aDay, "") {
-				t.Errorf("the answer is %+v, want a gap from the lost record on", got)
+			got := c.node("a").mustFind(subjectA)
+			if len(got.MissingStores) != 0 {
+				t.Errorf("MissingStores = %+v, want none", got.MissingStores)
 			}
 
-			later(time.Minute)
+			assertGap(t, got, zhejiang, now-9*oneDay, gapLost)
+			assertNoGap(t, got, zhejiang, now-10*oneDay)
+
+			advanceClock(time.Minute)
 		}
 
-		got := trusttest.Must(abroad.Find(t.Context(), about(zj, two, 9)))
-		if !got.names(sh, now, gapLost) || got.names(sh, now-600, "") {
-			t.Errorf("the other province has the gaps %v, want the last moments", got.Gaps)
-		}
+		got := trusttest.Must(abroad.Find(t.Context(), newUsageQuery(zhejiang, subjectB, 9)))
+		assertGap(t, got, shanghai, now, gapLost)
+		assertNoGap(t, got, shanghai, now-600)
 	})
 }
 
-// founding lists two provinces once the clusters run.
-type founding struct{ atomic.Bool }
+// A switchableRegistry has no lists until admitProvinces is called, like that of a new cluster.
+type switchableRegistry struct{ hasLists atomic.Bool }
 
-func (f *founding) View() *registry.View {
-	if f.Load() {
-		return twoProvinces{}.View()
+func (f *switchableRegistry) admitProvinces() { f.hasLists.Store(true) }
+
+func (f *switchableRegistry) View() *registry.View {
+	if f.hasLists.Load() {
+		return twoProvinceRegistry{}.View()
 	}
 
-	return noLists{}.View()
+	return emptyRegistry{}.View()
 }
 
-func wantHoldsRecords(t *testing.T, err error, remedy string) {
+func assertHoldsRecordsRefusal(t *testing.T, err error, remedy string) {
 	t.Helper()
 	r, ok := errors.AsType[*trust.Refusal](err)
-	if !ok || r.Code != trust.HoldsRecords || !strings.Contains(err.Error(), remedy) {
-		t.Errorf("removal = %v, want %s and %q", err, trust.HoldsRecords, remedy)
+	if !ok || r.Code != trust.HoldsRecords {
+		t.Fatalf("removal: error = %v, want %s", err, trust.HoldsRecords)
+	}
+
+	if !strings.Contains(err.Error(), remedy) {
+		t.Errorf("removal: error = %q, want %q in it", err, remedy)
 	}
 }
 
+// TestRemovalSaysWhatItLoses checks that a member with records is removed only if the operator
+// accepts their loss, and that the loss leaves a gap.
 func TestRemovalSaysWhatItLoses(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		lists := new(founding)
-		abroad := open(t, zj, asIs)
-		to := &provinces{at: map[trust.Province]*testManager{zj: abroad}, err: errors.New("out of reach")}
-		c := startCluster(t, sh, to, func(c *Config) { c.Registry = lists })
-		lists.Store(true)
+	synctest.Test(t, func(t *testing.T) {
+		lists := new(switchableRegistry)
+		abroad := openManager(t, zhejiang, defaultConfig)
+		network := newBrokenNetwork(abroad)
+		c := startCluster(t, shanghai, network, func(c *Config) { c.Registry = lists })
+		lists.admitProvinces()
 		c.join("d")
-		later(time.Minute)
+		advanceClock(time.Minute)
 
-		c.at("b").RecordVerdict(judged(zj, two, verdict.Valid), "")
-		wantHoldsRecords(t, c.remove("a", "b", false), "another province")
-		to.fail(nil)
-		trusttest.Must(0, c.remove("a", "b", false))
-		later(time.Minute)
-		wantAll(t, c.at("a").find(one), 0)
+		c.node("b").RecordVerdict(newVerdict(zhejiang, subjectB, verdict.Valid), "")
+		assertHoldsRecordsRefusal(t, c.removeMember("b", "a", keepRecords), "another province")
+		network.repair()
+		trusttest.Must(0, c.removeMember("b", "a", keepRecords))
+		advanceClock(time.Minute)
+		assertCompleteResult(t, c.node("a").mustFind(subjectA), 0)
 
-		then := present()
-		c.at("c").RecordVerdict(judged(sh, one, verdict.Valid), "")
-		for _, by := range []string{"a", "c"} {
-			wantHoldsRecords(t, c.remove(by, "c", false), "move them to PostgreSQL")
-			if c.at("c").IsLeaving() {
+		recordedAt := currentTime()
+		c.node("c").RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		for _, via := range []string{"a", "c"} {
+			assertHoldsRecordsRefusal(t, c.removeMember("c", via, keepRecords), "move them to PostgreSQL")
+			if c.node("c").IsLeaving() {
 				t.Error("the node refuses verdicts although it stays")
 			}
 		}
 
-		later(time.Hour)
-		trusttest.Must(0, c.remove("c", "c", true))
-		later(time.Minute)
-		got := c.at("d").find(one)
-		if len(got.MissingStores) != 0 || !got.names(sh, then, gapLost) || got.names(sh, present(), "") {
-			t.Errorf("the answer is %+v, want a gap that has ended", got)
+		advanceClock(time.Hour)
+		trusttest.Must(0, c.removeMember("c", "c", loseRecords))
+		advanceClock(time.Minute)
+		got := c.node("d").mustFind(subjectA)
+		if len(got.MissingStores) != 0 {
+			t.Errorf("MissingStores = %+v, want none", got.MissingStores)
 		}
 
-		wantAll(t, trusttest.Must(abroad.Find(t.Context(), about(zj, two, 9))), 1)
+		assertGap(t, got, shanghai, recordedAt, gapLost)
+		assertNoGap(t, got, shanghai, currentTime())
+
+		assertCompleteResult(t, trusttest.Must(abroad.Find(t.Context(), newUsageQuery(zhejiang, subjectB, 9))), 1)
 
 		c.stop("d")
-		wantHoldsRecords(t, c.remove("a", "d", false), "start that node")
-		trusttest.Must(0, c.remove("a", "d", true))
+		assertHoldsRecordsRefusal(t, c.removeMember("d", "a", keepRecords), "start that node")
+		trusttest.Must(0, c.removeMember("d", "a", loseRecords))
 	})
 }
 
-// The members believe that the node takes nothing until its handover expires, so it must not.
+// A node that is cut off during its handover must refuse records until the handover expires,
+// because the other members assume that it does.
 func TestCutOffAfterTheHandover(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := startCluster(t, sh, nil, asIs)
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, shanghai, nil, defaultConfig)
 		refusal := errors.New("no quorum")
-		err := c.at("a").HandOver(t.Context(), "c", false, func() error {
-			c.isolate("c", true)
+		err := c.node("a").HandOver(t.Context(), "c", false, func() error {
+			c.isolate("c")
 			return refusal
 		})
 
-		ask := func() error {
-			_, err := c.at("c").StoreQueryRecords([]wire.UsageRecord{told(zj, one, 1, present())})
+		storeQueryRecord := func() error {
+			_, err := c.node("c").StoreQueryRecords([]wire.UsageRecord{newRecord(zhejiang, subjectA, 1, currentTime())})
 			return err
 		}
-		if !errors.Is(err, refusal) || !c.at("c").IsLeaving() || !errors.Is(ask(), wire.ErrBusy) {
-			t.Errorf("HandOver = %v, want the refusal, and a node that takes no records", err)
+		if !errors.Is(err, refusal) {
+			t.Errorf("after a failed HandOver: error = %v, want %v", err, refusal)
 		}
 
-		later(leaveTimeout)
-		if err := ask(); err != nil || !c.at("a").find(one).names(zj, present(), gapUnavailable) {
-			t.Errorf("Asked = %v, want a node that goes on, and a gap for it", err)
+		if !c.node("c").IsLeaving() {
+			t.Error("after a failed HandOver: IsLeaving() = false, want true")
 		}
+
+		if got := storeQueryRecord(); !errors.Is(got, wire.ErrBusy) {
+			t.Errorf("after a failed HandOver: storeQueryRecord() = %v, want %v", got, wire.ErrBusy)
+		}
+
+		advanceClock(leaveTimeout)
+		if err := storeQueryRecord(); err != nil {
+			t.Errorf("StoreQueryRecords() after the handover expired = %v, want nil", err)
+		}
+
+		assertGap(t, c.node("a").mustFind(subjectA), zhejiang, currentTime(), gapUnavailable)
 	})
 }
 
 func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := startCluster(t, sh, nil, asIs)
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, shanghai, nil, defaultConfig)
 		many := make([]wire.UsageRecord, wire.MaxUsageRecords+1)
 		for i := range many {
-			many[i] = told(zj, two, 0, present()-trust.Time(i))
+			many[i] = newRecord(zhejiang, subjectB, 0, currentTime()-trust.Time(i))
 		}
 
-		trusttest.Must(c.at("b").StoreQueryRecords(many))
+		trusttest.Must(c.node("b").StoreQueryRecords(many))
 		for i, id := range c.members {
-			trusttest.Must(c.at(id).StoreQueryRecords([]wire.UsageRecord{told(zj, one, byte(i), present())}))
-			c.at(id).receive(told(gd, one, 9, present()))
+			record := newRecord(zhejiang, subjectA, byte(i), currentTime())
+			trusttest.Must(c.node(id).StoreQueryRecords([]wire.UsageRecord{record}))
+			c.node(id).mustReceive(newRecord(guangdong, subjectA, 9, currentTime()))
 		}
 
 		c.stop("c")
 		var file bytes.Buffer
-		part := c.at("a").Backup(t.Context())
+		part := c.node("a").Backup(t.Context())
 		if err := part.Write(&file); err != nil || part.MissingNodeIDs != "c" {
 			t.Fatalf("the backup is missing %q, %v, want c", part.MissingNodeIDs, err)
 		}
 
-		cfg := Config{Dir: "records", LocalProvince: sh, Logger: discard, FS: vfs.NewMem()}
+		cfg := Config{Dir: "records", LocalProvince: shanghai, Logger: discardLogger, FS: vfs.NewMem()}
 		for range 2 {
 			trusttest.Must(0, Restore(cfg, bytes.NewReader(file.Bytes())))
 		}
 
-		restored := open(t, sh, func(c *Config) {
-			listed(c)
+		restored := openManager(t, shanghai, func(c *Config) {
+			withTwoProvinces(c)
 			c.FS = cfg.FS
 		})
 
@@ -352,55 +384,77 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 			rows += usage.Rows
 		}
 
-		got := restored.find(one)
-		if len(got.Records) != 2 || rows != int64(2+len(many)) || !got.names(gd, present(), gapLost) {
-			t.Errorf("%d rows and the answer %+v, want the queries of a and b once, and a gap for the rest", rows, got)
+		got := restored.mustFind(subjectA)
+		if len(got.Records) != 2 {
+			t.Errorf("len(Records) = %d, want 2", len(got.Records))
 		}
+
+		if want := int64(2 + len(many)); rows != want {
+			t.Errorf("rows = %v, want %v", rows, want)
+		}
+
+		assertGap(t, got, guangdong, currentTime(), gapLost)
 	})
 }
 
 // A restored cluster has lists from its start, and no records.
 func TestAllDisksLost(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := startCluster(t, sh, nil, listed)
-		later(time.Minute)
-		if a := c.at("a").find(one); !a.names(zj, present()-170*aDay, gapLost) || a.names(zj, present(), "") {
-			t.Errorf("gaps = %v, want all the time before the start", a.Gaps)
-		}
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, shanghai, nil, withTwoProvinces)
+		advanceClock(time.Minute)
+		a := c.node("a").mustFind(subjectA)
+		assertGap(t, a, zhejiang, currentTime()-170*oneDay, gapLost)
+		assertNoGap(t, a, zhejiang, currentTime())
 	})
 }
 
+// TestFloodOfGaps checks that many gap reports from one province are merged, so that they take
+// little space.
 func TestFloodOfGaps(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		d := open(t, sh, asIs)
+	synctest.Test(t, func(t *testing.T) {
+		manager := openManager(t, shanghai, defaultConfig)
 		for i := range trust.Time(1000) {
-			at := present() - 1 - i%10*aDay - 10*i
-			d.receive(encodeGap(zj, sh, period{at, at}, fmt.Sprint("cause-", int(i))))
+			at := currentTime() - 1 - i%10*oneDay - 10*i
+			manager.mustReceive(encodeGap(zhejiang, shanghai, period{at, at}, fmt.Sprint("cause-", int(i))))
 		}
 
-		stored := trusttest.Must(d.findLocal(t.Context(), about(sh, one, 1))).Gaps
-		if a := d.find(one); len(stored) != 10*(maxExactGaps+1) || len(a.Gaps) != 1 || a.Gaps[0].Province != zj {
-			t.Errorf("%d gaps are stored and %v shown, want few, and one of the sender", len(stored), a.Gaps)
+		stored := trusttest.Must(manager.findLocal(t.Context(), newUsageQuery(shanghai, subjectA, 1))).Gaps
+		a := manager.mustFind(subjectA)
+		if len(stored) != 10*(maxExactGaps+1) {
+			t.Errorf("len(stored) = %v, want %v", len(stored), 10*(maxExactGaps+1))
+		}
+
+		if len(a.Gaps) != 1 {
+			t.Fatalf("len(Gaps) = %d, want 1", len(a.Gaps))
+		}
+
+		if a.Gaps[0].Province != zhejiang {
+			t.Errorf("Gaps[0].Province = %v, want %v", a.Gaps[0].Province, zhejiang)
 		}
 	})
 }
 
+// Undelivered records beyond the size limit are dropped, and their home province gets a gap
+// instead.
 func TestOutgoingIsBounded(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		home := open(t, sh, asIs)
-		abroad := open(t, zj, func(c *Config) { c.MaxBytes = 4 << 10 })
-		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
-		then := present()
-		abroad.run(to)
+	synctest.Test(t, func(t *testing.T) {
+		home := openManager(t, shanghai, defaultConfig)
+		abroad := openManager(t, zhejiang, func(c *Config) { c.MaxBytes = 4 << 10 })
+		network := newBrokenNetwork(home)
+		recordedAt := currentTime()
+		abroad.startWithDeliverer(network)
 		for range 500 {
-			abroad.RecordVerdict(judged(sh, one, verdict.Valid), "")
+			abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
 		}
 
-		later(3 * cleanupInterval)
-		to.fail(nil)
-		later(time.Minute)
-		if a := home.find(one); len(a.Records) != 0 || !a.names(zj, then, gapNotDelivered) {
-			t.Errorf("%d records and gaps %v, want only a gap", len(a.Records), a.Gaps)
+		advanceClock(3 * cleanupInterval)
+		network.repair()
+		advanceClock(time.Minute)
+		a := home.mustFind(subjectA)
+		if len(a.Records) != 0 {
+			t.Errorf("Records = %+v, want none", a.Records)
 		}
+
+		assertGap(t, a, zhejiang, recordedAt, gapNotDelivered)
 	})
 }

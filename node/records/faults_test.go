@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -23,27 +24,27 @@ import (
 
 // Written and acknowledged records survive a power loss.
 func TestCrash(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewCrashableMem()
-		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		d.run(&provinces{})
-		d.RecordVerdict(judged(sh, one, verdict.Valid), "")
-		later(2 * flushInterval)
-		kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 9, trust.TimeOf(time.Now()))})
+		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
+		m.startWithDeliverer(&fakeNetwork{})
+		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		advanceClock(2 * flushInterval)
+		kept, err := m.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 9, currentTime())})
 		if kept != 1 || err != nil {
-			t.Fatalf("Take = %d, %v", kept, err)
+			t.Fatalf("Receive = %d, %v", kept, err)
 		}
 
 		crashed := fs.CrashClone(vfs.CrashCloneCfg{})
-		again := open(t, sh, func(cfg *Config) { cfg.FS = crashed })
-		if got := again.ask(sh, one, 10); len(got) != 2 {
+		again := openManager(t, shanghai, func(cfg *Config) { cfg.FS = crashed })
+		if got := again.localRecords(shanghai, subjectA, 10); len(got) != 2 {
 			t.Errorf("%d records after a loss of power, want 2", len(got))
 		}
 	})
 }
 
-// A disk that fails costs records, which are counted, and nothing else. Not in a bubble: Pebble
-// leaves goroutines behind when it gives up.
+// A failing disk loses records, which are counted, and has no other effect. The test uses real
+// time, because Pebble leaves goroutines behind when it gives up.
 func TestFailingDisk(t *testing.T) {
 	var failing atomic.Bool
 	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -54,23 +55,24 @@ func TestFailingDisk(t *testing.T) {
 		return nil
 	}))
 
-	d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
+	m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
 	failing.Store(true)
 	for range 3 {
-		d.RecordVerdict(judged(sh, one, verdict.Valid), "")
-		d.flush(false)
+		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		m.flush(flushUnlessIdle)
 	}
 
-	if got := d.counted("hutong_use_records_lost_total", lostDiskError); got != 3 {
+	if got := m.metricValue("hutong_use_records_lost_total", lostDiskError); got != 3 {
 		t.Errorf("%v records are lost for the disk, want 3", got)
 	}
 
-	if kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))}); err == nil {
-		t.Errorf("Take on a disk that fails = %d, nil: it would count as kept", kept)
+	batch := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, currentTime())}
+	if kept, err := m.Receive(t.Context(), batch); err == nil {
+		t.Errorf("Receive on a disk that fails = %d, nil: it would count as kept", kept)
 	}
 
-	if _, err := d.Held(t.Context(), about(sh, one, 1)); err == nil {
-		t.Error("Held of a broken store = no error")
+	if _, err := m.findLocalRecords(t.Context(), newUsageQuery(shanghai, subjectA, 1)); err == nil {
+		t.Error("findLocalRecords of a broken store = no error")
 	}
 }
 
@@ -80,86 +82,88 @@ type smallDisk struct {
 	free *uint64
 }
 
-func (d smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	return vfs.DiskUsage{AvailBytes: *d.free}, nil
+func (m smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: *m.free}, nil
 }
 
 // On a nearly full disk the store is not opened, written or deleted.
 func TestFullDisk(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		free := uint64(minFree)
 		fs := smallDisk{vfs.NewMem(), &free}
 		now := trust.TimeOf(time.Now())
-		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 1, now)}); kept != 1 || err != nil {
-			t.Fatalf("Take = %d, %v, want 1", kept, err)
+		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
+		batch := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, now)}
+		if kept, err := m.Receive(t.Context(), batch); kept != 1 || err != nil {
+			t.Fatalf("Receive = %d, %v, want 1", kept, err)
 		}
 
 		free--
-		if kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 2, now)}); err == nil {
-			t.Errorf("Take on a full disk = %d, nil: it would count as kept", kept)
+		if kept, err := m.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 2, now)}); err == nil {
+			t.Errorf("Receive on a full disk = %d, nil: it would count as kept", kept)
 		}
 
-		if got := d.ask(sh, one, 10); len(got) != 1 {
+		if got := m.localRecords(shanghai, subjectA, 10); len(got) != 1 {
 			t.Errorf("%d records are shown on a full disk, want 1", len(got))
 		}
 
-		d.close()
-		full := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if kept, err := full.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 3, now)}); err == nil {
-			t.Errorf("Take of a store that was not opened = %d, nil", kept)
+		m.close()
+		full := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
+		laterBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, 3, now)}
+		if kept, err := full.Receive(t.Context(), laterBatch); err == nil {
+			t.Errorf("Receive of a store that was not opened = %d, nil", kept)
 		}
 
 		full.close()
 		free++
-		again := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if got := again.ask(sh, one, 10); len(got) != 1 {
+		again := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
+		if got := again.localRecords(shanghai, subjectA, 10); len(got) != 1 {
 			t.Errorf("%d records once there is room again, want 1", len(got))
 		}
 
-		if a := again.find(one); !a.names(sh, now, "") {
+		if a := again.mustFind(subjectA); !a.hasGap(shanghai, now, anyCause) {
 			t.Errorf("gaps = %v, want the run without a store", a.Gaps)
 		}
 	})
 }
 
 func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		free := uint64(2 * minFree)
-		d := open(t, sh, func(cfg *Config) { cfg.FS = smallDisk{vfs.NewMem(), &free} })
-		uses := []wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))}
+		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = smallDisk{vfs.NewMem(), &free} })
+		uses := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, currentTime())}
 		free = 0
-		if _, err := d.StoreQueryRecords(uses); err != nil {
-			t.Errorf("Asked within the second = %v, want no new examination", err)
+		if _, err := m.StoreQueryRecords(uses); err != nil {
+			t.Errorf("StoreQueryRecords within the second = %v, want no new examination", err)
 		}
 
-		later(time.Second)
-		if _, err := d.StoreQueryRecords(uses); !errors.Is(err, local.ErrNoSpace) {
-			t.Errorf("Asked a second later = %v, want %v", err, local.ErrNoSpace)
+		advanceClock(time.Second)
+		if _, err := m.StoreQueryRecords(uses); !errors.Is(err, local.ErrNoSpace) {
+			t.Errorf("StoreQueryRecords a second later = %v, want %v", err, local.ErrNoSpace)
 		}
 	})
 }
 
 // The write queue is bounded.
 func TestMoreThanTheDiskTakes(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		d := open(t, sh, asIs)
-		v := judged(sh, one, verdict.Valid)
+	synctest.Test(t, func(t *testing.T) {
+		m := openManager(t, shanghai, defaultConfig)
+		v := newVerdict(shanghai, subjectA, verdict.Valid)
 		for range maxPendingRecords + 5 {
-			d.RecordVerdict(v, "")
+			m.RecordVerdict(v, "")
 		}
 
-		if got := len(d.pendingRecords); got != maxPendingRecords {
+		if got := len(m.pendingRecords); got != maxPendingRecords {
 			t.Errorf("%d records wait, want %d", got, maxPendingRecords)
 		}
 
-		d.pendingRecords = d.pendingRecords[:1] // writing them all takes its time
-		d.flush(false)
-		if got := d.counted("hutong_use_records_lost_total", lostQueueFull); got != 5 {
+		m.pendingRecords = m.pendingRecords[:1] // writing them all takes its time
+		m.flush(flushUnlessIdle)
+		if got := m.metricValue("hutong_use_records_lost_total", lostQueueFull); got != 5 {
 			t.Errorf("%v records are lost for the queue, want 5", got)
 		}
 
-		if a := d.find(two); !a.names(sh, v.EvaluatedAt, gapNotWritten) {
+		if a := m.mustFind(subjectB); !a.hasGap(shanghai, v.EvaluatedAt, gapNotWritten) {
 			t.Errorf("gaps = %v, want the lost records' second", a.Gaps)
 		}
 	})
@@ -168,21 +172,21 @@ func TestMoreThanTheDiskTakes(t *testing.T) {
 // A corrupt store is moved aside, and one with a system error is left alone. The node starts in
 // both cases.
 func TestCorruptStore(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
-		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		firstBatch := []wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))}
-		if _, err := d.Receive(t.Context(), firstBatch); err != nil {
+		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
+		firstBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, currentTime())}
+		if _, err := m.Receive(t.Context(), firstBatch); err != nil {
 			t.Fatal(err)
 		}
 
-		locked := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		kept, err := locked.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 2, trust.TimeOf(time.Now()))})
+		locked := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
+		kept, err := locked.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 2, currentTime())})
 		if err == nil {
-			t.Errorf("Take of a store that another one holds = %d, nil, want an error", kept)
+			t.Errorf("Receive of a store that another one holds = %d, nil, want an error", kept)
 		}
 
-		d.close()
+		m.close()
 		names, err := fs.List("records")
 		if err != nil {
 			t.Fatal(err)
@@ -196,10 +200,10 @@ func TestCorruptStore(t *testing.T) {
 			}
 		}
 
-		recreated := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		kept, err = recreated.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 3, trust.TimeOf(time.Now()))})
+		recreated := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
+		kept, err = recreated.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 3, currentTime())})
 		if kept != 1 || err != nil {
-			t.Errorf("Take of a recreated store = %d, %v\n%s", kept, err, recreated.log)
+			t.Errorf("Receive of a recreated store = %d, %v\n%s", kept, err, recreated.log)
 		}
 
 		if _, err := fs.Stat("records.damaged"); err != nil {
@@ -209,15 +213,15 @@ func TestCorruptStore(t *testing.T) {
 		// It expires with its newest record.
 		now := trust.TimeOf(time.Now())
 		for _, c := range []struct {
-			at    trust.Time
-			there bool
+			at         trust.Time
+			wantExists bool
 		}{{now.Add(recreated.cfg.VerdictRetention) - 1, true}, {now.Add(recreated.cfg.VerdictRetention), false}} {
 			if err := recreated.store.ExpireCorruptCopy(c.at.Add(-recreated.cfg.VerdictRetention)); err != nil {
 				t.Fatal(err)
 			}
 
-			if _, err := fs.Stat("records.damaged"); (err == nil) != c.there {
-				t.Errorf("the corrupt store after %v: %v, want it there: %t", c.at.Sub(now), err, c.there)
+			if _, err := fs.Stat("records.damaged"); (err == nil) != c.wantExists {
+				t.Errorf("the corrupt store after %v: %v, want it there: %t", c.at.Sub(now), err, c.wantExists)
 			}
 		}
 	})
@@ -225,33 +229,33 @@ func TestCorruptStore(t *testing.T) {
 
 // Old records expire automatically.
 func TestRetention(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		later(200 * 24 * time.Hour)
-		d := open(t, sh, asIs)
+	synctest.Test(t, func(t *testing.T) {
+		advanceClock(200 * 24 * time.Hour)
+		m := openManager(t, shanghai, defaultConfig)
 		now := trust.TimeOf(time.Now())
-		old := told(zj, one, 1, d.Since())
-		recent := told(zj, one, 2, now)
-		if _, err := d.Receive(t.Context(), []wire.UsageRecord{old, recent}); err != nil {
+		old := newRecord(zhejiang, subjectA, 1, m.verdictsSince())
+		recent := newRecord(zhejiang, subjectA, 2, now)
+		if _, err := m.Receive(t.Context(), []wire.UsageRecord{old, recent}); err != nil {
 			t.Fatal(err)
 		}
 
-		later(time.Minute)
-		if got := d.ask(sh, one, 10); len(got) != 1 || got[0].ID[0] != 2 {
+		advanceClock(time.Minute)
+		if got := m.localRecords(shanghai, subjectA, 10); len(got) != 1 || got[0].ID[0] != 2 {
 			t.Errorf("records %v, want the recent one alone: the other is past its time", got)
 		}
 
-		d.cfg.Clock = func() time.Time { return time.Now().Add(24 * time.Hour) }
-		d.cleanup()
-		if usage := d.store.Stats(); len(usage) != 1 || len(d.find(one).Gaps) != 0 {
-			t.Errorf("usage %v, gaps %v, want one day and no gap", usage, d.find(one).Gaps)
+		m.cfg.Clock = func() time.Time { return time.Now().Add(24 * time.Hour) }
+		m.mustCleanUp()
+		if usage := m.store.Stats(); len(usage) != 1 || len(m.mustFind(subjectA).Gaps) != 0 {
+			t.Errorf("usage %v, gaps %v, want one day and no gap", usage, m.mustFind(subjectA).Gaps)
 		}
 
-		d.cfg.VerdictRetention *= 2
-		if !d.find(one).names(zj, old.Time, gapLost) {
+		m.cfg.VerdictRetention *= 2
+		if !m.mustFind(subjectA).hasGap(zhejiang, old.Time, gapLost) {
 			t.Error("with a longer retention, no gap names the expired record")
 		}
 
-		if got := d.counted("hutong_use_records_lost_total", lostTooOld); got != 0 {
+		if got := m.metricValue("hutong_use_records_lost_total", lostTooOld); got != 0 {
 			t.Errorf("%v records count as lost, want none: they had reached their age at home", got)
 		}
 	})
@@ -259,55 +263,56 @@ func TestRetention(t *testing.T) {
 
 // A province that floods the store loses only its own records, oldest first.
 func TestFlood(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		later(200 * 24 * time.Hour)
-		d := open(t, sh, asIs)
+	synctest.Test(t, func(t *testing.T) {
+		advanceClock(200 * 24 * time.Hour)
+		m := openManager(t, shanghai, defaultConfig)
 		now := trust.TimeOf(time.Now())
-		if _, err := d.Receive(t.Context(), []wire.UsageRecord{told(gd, one, 1, now-100*aDay)}); err != nil {
+		oldBatch := []wire.UsageRecord{newRecord(guangdong, subjectA, 1, now-100*oneDay)}
+		if _, err := m.Receive(t.Context(), oldBatch); err != nil {
 			t.Fatal(err)
 		}
 
 		for day := range trust.Time(10) {
 			flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 			for i := range flood {
-				flood[i] = told(
-					zj,
+				flood[i] = newRecord(
+					zhejiang,
 					trust.Subject{byte(i), byte(i >> 8), byte(day), byte(i * 7), byte(i * 13), 1},
 					byte(i),
-					now-day*aDay,
+					now-day*oneDay,
 				)
 			}
 
-			if _, err := d.Receive(t.Context(), flood); err != nil {
+			if _, err := m.Receive(t.Context(), flood); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		bytes := func() int64 {
-			d.cleanup()
-			d.flush(true)
-			return d.State().Bytes
+		bytesAfterCleanup := func() int64 {
+			m.mustCleanUp()
+			m.flush(flushAlways)
+			return m.State().Bytes
 		}
 
-		d.cfg.MaxBytes = bytes() * 11 / 20
-		if after := bytes(); after > d.cfg.MaxBytes || after == 0 {
-			t.Errorf("%d bytes are left, want some and at most %d", after, d.cfg.MaxBytes)
+		m.cfg.MaxBytes = bytesAfterCleanup() * 11 / 20
+		if after := bytesAfterCleanup(); after > m.cfg.MaxBytes || after == 0 {
+			t.Errorf("%d bytes are left, want some and at most %d", after, m.cfg.MaxBytes)
 		}
 
-		if room := d.State().CapacityDays; room < 3 || room > 6 {
+		if room := m.State().CapacityDays; room < 3 || room > 6 {
 			t.Errorf("CapacityDays = %d, want about half of ten", room)
 		}
 
-		if got := d.ask(sh, one, 10); len(got) != 1 {
+		if got := m.localRecords(shanghai, subjectA, 10); len(got) != 1 {
 			t.Errorf("%d records of another province are left, want its one", len(got))
 		}
 
-		a := d.find(one)
-		if !a.names(zj, now-9*aDay, gapEvicted) || a.names(gd, now-9*aDay, "") || a.names(zj, now, "") {
-			t.Errorf("gaps = %v, want the flood's oldest days", a.Gaps)
-		}
+		a := m.mustFind(subjectA)
+		assertGap(t, a, zhejiang, now-9*oneDay, gapEvicted)
+		assertNoGap(t, a, guangdong, now-9*oneDay)
+		assertNoGap(t, a, zhejiang, now)
 
-		if d.counted("hutong_use_records_lost_total", lostOverSizeLimit) == 0 {
+		if m.metricValue("hutong_use_records_lost_total", lostOverSizeLimit) == 0 {
 			t.Error("no record counts as lost")
 		}
 	})
@@ -315,102 +320,105 @@ func TestFlood(t *testing.T) {
 
 // A province's bulk verifications do not stop its queries, which have a quota of their own.
 func TestQueriesHaveTheirOwnQuota(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
+	synctest.Test(t, func(t *testing.T) {
+		m := openManager(t, shanghai, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
 		now := trust.TimeOf(time.Now())
-		use := told(zj, one, 1, now)
-		flood := slices.Repeat([]wire.UsageRecord{use}, int(d.cfg.MaxBytes/provinceQuotaDivisor/estimateSize(&use))+1)
-		if _, err := d.Receive(t.Context(), flood); err != nil {
+		use := newRecord(zhejiang, subjectA, 1, now)
+		flood := slices.Repeat([]wire.UsageRecord{use}, int(m.cfg.MaxBytes/provinceQuotaDivisor/estimateSize(&use))+1)
+		if _, err := m.Receive(t.Context(), flood); err != nil {
 			t.Fatal(err)
 		}
 
-		if _, err := d.Receive(t.Context(), flood); !errors.Is(err, wire.ErrBusy) {
+		if _, err := m.Receive(t.Context(), flood); !errors.Is(err, wire.ErrBusy) {
 			t.Fatalf("Receive beyond the quota = %v, want %v", err, wire.ErrBusy)
 		}
 
-		if kept, err := d.StoreQueryRecords(flood); kept != len(flood) || err != nil {
-			t.Errorf("Asked after a flood of verdicts = %d, %v, want %d", kept, err, len(flood))
+		if kept, err := m.StoreQueryRecords(flood); kept != len(flood) || err != nil {
+			t.Errorf("StoreQueryRecords after a flood of verdicts = %d, %v, want %d", kept, err, len(flood))
 		}
 
-		if _, err := d.StoreQueryRecords(flood); !errors.Is(err, wire.ErrBusy) {
-			t.Errorf("Asked beyond the quota = %v, want %v", err, wire.ErrBusy)
+		if _, err := m.StoreQueryRecords(flood); !errors.Is(err, wire.ErrBusy) {
+			t.Errorf("StoreQueryRecords beyond the quota = %v, want %v", err, wire.ErrBusy)
 		}
 
-		if err := d.Cleanup(t.Context()); err != nil {
+		if err := m.Cleanup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 
-		if _, err := d.StoreQueryRecords(flood); err != nil {
-			t.Errorf("Asked after a cleanup = %v", err)
+		if _, err := m.StoreQueryRecords(flood); err != nil {
+			t.Errorf("StoreQueryRecords after a cleanup = %v", err)
 		}
 	})
 }
 
 // A province that exceeds its quota waits for the next cleanup and delays no other.
 func TestFloodBetweenCleanups(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
+	synctest.Test(t, func(t *testing.T) {
+		m := openManager(t, shanghai, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
 		now := trust.TimeOf(time.Now())
 		flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 		for i := range flood {
-			flood[i] = told(zj, trust.Subject{byte(i), byte(i >> 8)}, byte(i), now)
+			flood[i] = newRecord(zhejiang, trust.Subject{byte(i), byte(i >> 8)}, byte(i), now)
 		}
 
 		var err error
 		var taken int64
-		for err == nil && taken <= d.cfg.MaxBytes {
-			if _, err = d.Receive(t.Context(), flood); err == nil {
+		for err == nil && taken <= m.cfg.MaxBytes {
+			if _, err = m.Receive(t.Context(), flood); err == nil {
 				taken += int64(len(flood)) * estimateSize(&flood[0])
 			}
 		}
 
 		if !errors.Is(err, wire.ErrBusy) || taken == 0 {
-			t.Errorf("Take after %d bytes of a flood = %v, want %v", taken, err, wire.ErrBusy)
+			t.Errorf("Receive after %d bytes of a flood = %v, want %v", taken, err, wire.ErrBusy)
 		}
 
-		if kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(gd, one, 1, now)}); kept != 1 || err != nil {
-			t.Errorf("Take of another province's record = %d, %v, want 1", kept, err)
+		otherBatch := []wire.UsageRecord{newRecord(guangdong, subjectA, 1, now)}
+		if kept, err := m.Receive(t.Context(), otherBatch); kept != 1 || err != nil {
+			t.Errorf("Receive of another province's record = %d, %v, want 1", kept, err)
 		}
 
-		if err := d.Cleanup(t.Context()); err != nil {
+		if err := m.Cleanup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 
-		if kept, err := d.Receive(t.Context(), flood); kept != len(flood) || err != nil {
-			t.Errorf("Take after the tidying = %d, %v, want %d", kept, err, len(flood))
+		if kept, err := m.Receive(t.Context(), flood); kept != len(flood) || err != nil {
+			t.Errorf("Receive after the tidying = %d, %v, want %d", kept, err, len(flood))
 		}
 	})
 }
 
-// Records with an invented authority hide no others in silence. A query stops when it is canceled.
+// If records with an invented authority use up a search's row limit, the result has a gap. A search
+// also stops when its context is cancelled.
 func TestInventedAuthority(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		d := open(t, sh, asIs)
-		later(time.Minute)
+	synctest.Test(t, func(t *testing.T) {
+		m := openManager(t, shanghai, defaultConfig)
+		advanceClock(time.Minute)
 		now := trust.TimeOf(time.Now())
 		flood := make([]wire.UsageRecord, row.MaxScannedRows)
 		for i := range flood {
-			flood[i] = told(zj, one, 0, now)
+			flood[i] = newRecord(zhejiang, subjectA, 0, now)
 			binary.BigEndian.PutUint32(flood[i].ID[:], uint32(i))
 			flood[i].Authority = welfare
 		}
 
-		for _, uses := range [][]wire.UsageRecord{flood, {told(zj, one, 1, now-1), told(gd, one, 2, now-1)}} {
-			if _, err := d.Receive(t.Context(), uses); err != nil {
+		genuine := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, now-1), newRecord(guangdong, subjectA, 2, now-1)}
+		for _, uses := range [][]wire.UsageRecord{flood, genuine} {
+			if _, err := m.Receive(t.Context(), uses); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		q := about(sh, one, 10)
+		q := newUsageQuery(shanghai, subjectA, 10)
 		q.Authority = police
-		if a, err := d.Find(t.Context(), q); err != nil || !a.names(gd, now-1, gapUnavailable) {
+		if a, err := m.Find(t.Context(), q); err != nil || !a.hasGap(guangdong, now-1, gapUnavailable) {
 			t.Errorf("Find = %v, %v, want a gap", a, err)
 		}
 
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := d.Held(ctx, q); !errors.Is(err, context.Canceled) {
-			t.Errorf("Held for nobody = %v, want %v", err, context.Canceled)
+		if _, err := m.findLocalRecords(ctx, q); !errors.Is(err, context.Canceled) {
+			t.Errorf("findLocalRecords for nobody = %v, want %v", err, context.Canceled)
 		}
 	})
 }
@@ -425,7 +433,7 @@ func TestRemove(t *testing.T) {
 	}
 
 	for range 2 { // the second time there is nothing to remove
-		local.RemoveStore(fs, "data/records", discard)
+		local.RemoveStore(fs, "data/records", discardLogger)
 		if left, err := fs.List("data"); err != nil || !slices.Equal(left, []string{"state"}) {
 			t.Errorf("Remove leaves %v, %v, want the state alone", left, err)
 		}
@@ -435,28 +443,29 @@ func TestRemove(t *testing.T) {
 // A province sends records of verdicts until the home has evicted some, to erase the record of its
 // query.
 func TestFloodErasesNoQuery(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		later(200 * 24 * time.Hour)
-		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 256 << 10 })
+	synctest.Test(t, func(t *testing.T) {
+		advanceClock(200 * 24 * time.Hour)
+		m := openManager(t, shanghai, func(cfg *Config) { cfg.MaxBytes = 256 << 10 })
 		now := trust.TimeOf(time.Now())
-		if kept, err := d.StoreQueryRecords([]wire.UsageRecord{told(zj, one, 1, now-aDay)}); kept != 1 || err != nil {
+		queryBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, now-oneDay)}
+		if kept, err := m.StoreQueryRecords(queryBatch); kept != 1 || err != nil {
 			t.Fatal(kept, err)
 		}
 
-		for round := 0; d.counted("hutong_use_records_lost_total", lostOverSizeLimit) == 0; round++ {
+		for round := 0; m.metricValue("hutong_use_records_lost_total", lostOverSizeLimit) == 0; round++ {
 			flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 			for i := range flood {
-				flood[i] = told(zj, two, 0, now)
+				flood[i] = newRecord(zhejiang, subjectB, 0, now)
 				_, _ = rand.Read(flood[i].Subject[:])
 			}
 
-			_, err := d.Receive(t.Context(), flood)
-			if err := errors.Join(err, d.Cleanup(t.Context())); err != nil || round > 100 {
+			_, err := m.Receive(t.Context(), flood)
+			if err := errors.Join(err, m.Cleanup(t.Context())); err != nil || round > 100 {
 				t.Fatalf("round %d of the flood: %v", round, err)
 			}
 		}
 
-		if len(d.ask(sh, one, 10)) == 0 {
+		if len(m.localRecords(shanghai, subjectA, 10)) == 0 {
 			t.Error("the record of yesterday's query is gone")
 		}
 	})

@@ -29,23 +29,23 @@ import (
 )
 
 const (
-	sh trust.Province = "310000"
-	zj trust.Province = "330000"
-	gd trust.Province = "440000"
+	shanghai  trust.Province = "310000"
+	zhejiang  trust.Province = "330000"
+	guangdong trust.Province = "440000"
 
-	aDay    = trust.Time(86400)
+	oneDay  = trust.Time(86400)
 	minFree = 256 << 20
 
 	police  = "11310000002420084Y"
 	welfare = "11310000002420164J"
 )
 
-var discard = slog.New(slog.DiscardHandler)
+var discardLogger = slog.New(slog.DiscardHandler)
 
-// noLists is a registry without lists.
-type noLists struct{}
+// emptyRegistry is a registry without lists.
+type emptyRegistry struct{}
 
-func (noLists) View() *registry.View { return &registry.View{} }
+func (emptyRegistry) View() *registry.View { return &registry.View{} }
 
 // A testManager is one node's Manager on fake time, in memory by default.
 type testManager struct {
@@ -55,64 +55,64 @@ type testManager struct {
 	stop func()
 }
 
-func open(t *testing.T, own trust.Province, change func(*Config)) *testManager {
+func openManager(t *testing.T, province trust.Province, change func(*Config)) *testManager {
 	t.Helper()
-	d := &testManager{t: t, log: new(bytes.Buffer), stop: func() {}}
+	m := &testManager{t: t, log: new(bytes.Buffer), stop: func() {}}
 	cfg := Config{
 		Dir:              "records",
-		LocalProvince:    own,
+		LocalProvince:    province,
 		VerdictRetention: 180 * 24 * time.Hour,
 		QueryRetention:   1096 * 24 * time.Hour,
 		MaxBytes:         1 << 30,
 		SendInterval:     10 * time.Second,
-		Registry:         noLists{},
-		Logger:           slog.New(slog.NewTextHandler(d.log, nil)),
+		Registry:         emptyRegistry{},
+		Logger:           slog.New(slog.NewTextHandler(m.log, nil)),
 		FS:               vfs.NewMem(),
 	}
 	change(&cfg)
-	d.Manager = Open(cfg)
-	t.Cleanup(d.close)
-	return d
+	m.Manager = Open(cfg)
+	t.Cleanup(m.close)
+	return m
 }
 
-func asIs(*Config) {}
+func defaultConfig(*Config) {}
 
-// run has the manager work until close.
-func (d *testManager) run(to Deliverer) {
+// startWithDeliverer runs the manager in the background until close is called.
+func (m *testManager) startWithDeliverer(to Deliverer) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
-	go func() { ended <- d.Run(ctx, to) }()
-	d.stop = func() {
+	go func() { ended <- m.Run(ctx, to) }()
+	m.stop = func() {
 		cancel()
 		if err := <-ended; err != nil {
-			d.t.Errorf("Run = %v", err)
+			m.t.Errorf("Run = %v", err)
 		}
 
-		d.stop = func() {}
+		m.stop = func() {}
 	}
 }
 
-func (d *testManager) close() {
-	d.stop()
-	if err := d.Close(); err != nil {
-		d.t.Errorf("Close = %v", err)
+func (m *testManager) close() {
+	m.stop()
+	if err := m.Close(); err != nil {
+		m.t.Errorf("Close = %v", err)
 	}
 }
 
-// counted returns a counter's value by its one label, or a gauge's.
-func (d *testManager) counted(name, label string) float64 {
-	d.t.Helper()
+// metricValue returns a counter's value by its one label, or a gauge's.
+func (m *testManager) metricValue(name, label string) float64 {
+	m.t.Helper()
 	all := prometheus.NewRegistry()
-	all.MustRegister(d.Manager)
+	all.MustRegister(m.Manager)
 	families, err := all.Gather()
 	if err != nil {
-		d.t.Fatal(err)
+		m.t.Fatal(err)
 	}
 
 	for _, f := range families {
-		for _, m := range f.GetMetric() {
-			if f.GetName() == name && (label == "" || m.GetLabel()[0].GetValue() == label) {
-				return m.GetCounter().GetValue() + m.GetGauge().GetValue()
+		for _, metric := range f.GetMetric() {
+			if f.GetName() == name && (label == "" || metric.GetLabel()[0].GetValue() == label) {
+				return metric.GetCounter().GetValue() + metric.GetGauge().GetValue()
 			}
 		}
 	}
@@ -120,13 +120,13 @@ func (d *testManager) counted(name, label string) float64 {
 	return 0
 }
 
-// files reports whether a table or a log on the disk holds some bytes.
-func (d *testManager) files(holding []byte) bool {
-	d.t.Helper()
-	fs := d.cfg.FS
-	names, err := fs.List(d.cfg.Dir)
+// diskContains reports whether any of Pebble's tables or logs contains needle.
+func (m *testManager) diskContains(needle []byte) bool {
+	m.t.Helper()
+	fs := m.cfg.FS
+	names, err := fs.List(m.cfg.Dir)
 	if err != nil {
-		d.t.Fatal(err)
+		m.t.Fatal(err)
 	}
 
 	for _, name := range names {
@@ -134,19 +134,19 @@ func (d *testManager) files(holding []byte) bool {
 			continue
 		}
 
-		f, err := fs.Open(fs.PathJoin(d.cfg.Dir, name))
+		f, err := fs.Open(fs.PathJoin(m.cfg.Dir, name))
 		if errors.Is(err, os.ErrNotExist) {
 			continue // Pebble removes obsolete files in the background
 		} else if err != nil {
-			d.t.Fatal(err)
+			m.t.Fatal(err)
 		}
 
 		text, err := io.ReadAll(f)
 		if err = errors.Join(err, f.Close()); err != nil {
-			d.t.Fatal(err)
+			m.t.Fatal(err)
 		}
 
-		if bytes.Contains(text, holding) {
+		if bytes.Contains(text, needle) {
 			return true
 		}
 	}
@@ -154,38 +154,38 @@ func (d *testManager) files(holding []byte) bool {
 	return false
 }
 
-// ask returns what the node holds about a subject of a province, at most limit records.
-func (d *testManager) ask(home trust.Province, subject trust.Subject, limit uint64) []wire.UsageRecord {
-	d.t.Helper()
-	held, err := d.Held(d.t.Context(), about(home, subject, limit))
+// localRecords returns what the node holds about a subject of a province, at most limit records.
+func (m *testManager) localRecords(home trust.Province, subject trust.Subject, limit uint64) []wire.UsageRecord {
+	m.t.Helper()
+	found, err := m.findLocalRecords(m.t.Context(), newUsageQuery(home, subject, limit))
 	if err != nil {
-		d.t.Fatal(err)
+		m.t.Fatal(err)
 	}
 
-	return held
+	return found
 }
 
-// Held returns this node's own records.
-func (d *testManager) Held(ctx context.Context, q wire.UsageQuery) ([]wire.UsageRecord, error) {
-	found, err := d.findLocal(ctx, q)
+// findLocalRecords returns this node's own records.
+func (m *testManager) findLocalRecords(ctx context.Context, q wire.UsageQuery) ([]wire.UsageRecord, error) {
+	found, err := m.findLocal(ctx, q)
 	return found.Records, err
 }
 
-func (d *testManager) Since() trust.Time { return d.retentionStart(row.KindVerdict) }
+func (m *testManager) verdictsSince() trust.Time { return m.retentionStart(row.KindVerdict) }
 
-// find returns the cluster's answer about a credential of sh.
-func (d *testManager) find(subject trust.Subject) FindResult {
-	d.t.Helper()
-	a, err := d.Find(d.t.Context(), about(sh, subject, wire.MaxUsageRecords))
+// mustFind returns the cluster's answer about a credential of shanghai.
+func (m *testManager) mustFind(subject trust.Subject) FindResult {
+	m.t.Helper()
+	a, err := m.Find(m.t.Context(), newUsageQuery(shanghai, subject, wire.MaxUsageRecords))
 	if err != nil {
-		d.t.Fatal(err)
+		m.t.Fatal(err)
 	}
 
 	return a
 }
 
-// names reports whether a gap covers a province's check at a time. An empty cause matches any.
-func (r FindResult) names(verifier trust.Province, at trust.Time, cause string) bool {
+// hasGap reports whether a gap covers a province's check at a time. An empty cause matches any.
+func (r FindResult) hasGap(verifier trust.Province, at trust.Time, cause string) bool {
 	return slices.ContainsFunc(r.Gaps, func(g api.UsageGap) bool {
 		return g.From <= at &&
 			at <= g.Until &&
@@ -194,24 +194,43 @@ func (r FindResult) names(verifier trust.Province, at trust.Time, cause string) 
 	})
 }
 
-func (d *testManager) receive(uses ...wire.UsageRecord) {
-	d.t.Helper()
-	if kept, err := d.Receive(d.t.Context(), uses); kept != len(uses) || err != nil {
-		d.t.Fatalf("Receive = %d, %v, want %d", kept, err, len(uses))
+const anyCause = ""
+
+func assertGap(t *testing.T, r FindResult, verifier trust.Province, at trust.Time, cause string) {
+	t.Helper()
+	if !r.hasGap(verifier, at, cause) {
+		t.Errorf("Gaps = %v, want one for %s at %s (cause: %s)", r.Gaps, verifier, at, cmp.Or(cause, "any"))
 	}
 }
 
-func (d *testManager) cleanup() {
-	d.t.Helper()
-	if err := d.Cleanup(d.t.Context()); err != nil {
-		d.t.Fatal(err)
+func assertNoGap(t *testing.T, r FindResult, verifier trust.Province, at trust.Time) {
+	t.Helper()
+	if r.hasGap(verifier, at, anyCause) {
+		t.Errorf("Gaps = %v, want none for %s at %s", r.Gaps, verifier, at)
 	}
 }
 
-// outgoing returns the records that wait for delivery.
-func (d *testManager) outgoing() (uses []wire.UsageRecord) {
-	for q := range trusttest.Must(d.store.OldestByQueue()) {
-		trusttest.Must(0, d.store.ScanBatches(q, func(b local.Batch) bool {
+// These are the values of the argument of Manager.flush.
+const flushAlways, flushUnlessIdle = true, false
+
+func (m *testManager) mustReceive(uses ...wire.UsageRecord) {
+	m.t.Helper()
+	if kept, err := m.Receive(m.t.Context(), uses); kept != len(uses) || err != nil {
+		m.t.Fatalf("Receive = %d, %v, want %d", kept, err, len(uses))
+	}
+}
+
+func (m *testManager) mustCleanUp() {
+	m.t.Helper()
+	if err := m.Cleanup(m.t.Context()); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// undeliveredRecords returns the records that wait for delivery.
+func (m *testManager) undeliveredRecords() (uses []wire.UsageRecord) {
+	for q := range trusttest.Must(m.store.OldestByQueue()) {
+		trusttest.Must(0, m.store.ScanBatches(q, func(b local.Batch) bool {
 			uses = append(uses, b.Records...)
 			return true
 		}))
@@ -220,7 +239,7 @@ func (d *testManager) outgoing() (uses []wire.UsageRecord) {
 	return uses
 }
 
-func about(home trust.Province, subject trust.Subject, limit uint64) wire.UsageQuery {
+func newUsageQuery(home trust.Province, subject trust.Subject, limit uint64) wire.UsageQuery {
 	return wire.UsageQuery{
 		HomeProvince: home,
 		Subjects:     []trust.Subject{subject},
@@ -229,8 +248,8 @@ func about(home trust.Province, subject trust.Subject, limit uint64) wire.UsageQ
 	}
 }
 
-// judged is a verdict about a credential of a province.
-func judged(home trust.Province, subject trust.Subject, result verdict.Result) *verdict.Verdict {
+// newVerdict returns a verdict on a credential that home issued.
+func newVerdict(home trust.Province, subject trust.Subject, result verdict.Result) *verdict.Verdict {
 	v := &verdict.Verdict{
 		Result:      result,
 		Issuer:      &verdict.Issuer{Province: home, Authority: police},
@@ -244,27 +263,35 @@ func judged(home trust.Province, subject trust.Subject, result verdict.Result) *
 	return v
 }
 
-// told is a record of another province.
-func told(verifier trust.Province, subject trust.Subject, id byte, at trust.Time) wire.UsageRecord {
+// newRecord returns a record that verifier has checked a credential of shanghai.
+func newRecord(verifier trust.Province, subject trust.Subject, id byte, at trust.Time) wire.UsageRecord {
 	return wire.UsageRecord{
 		ID:               [16]byte{id},
 		Time:             at,
 		VerifierProvince: verifier,
-		HomeProvince:     sh,
+		HomeProvince:     shanghai,
 		Authority:        police,
 		Subject:          subject,
 		Result:           wire.UsageValid,
 	}
 }
 
-// provinces delivers records like the federation. err simulates an unreachable province.
-type provinces struct {
-	mu  sync.Mutex
-	at  map[trust.Province]*testManager
-	err error
+// fakeNetwork delivers records like the federation. err simulates an unreachable province.
+type fakeNetwork struct {
+	mu       sync.Mutex
+	managers map[trust.Province]*testManager
+	err      error
 }
 
-func (p *provinces) SendUsageRecords(ctx context.Context, home trust.Province, uses []wire.UsageRecord) (int, error) {
+// newBrokenNetwork returns a network that delivers nothing to home until repair is called.
+func newBrokenNetwork(home *testManager) *fakeNetwork {
+	return &fakeNetwork{
+		managers: map[trust.Province]*testManager{home.cfg.LocalProvince: home},
+		err:      errors.New("out of reach"),
+	}
+}
+
+func (p *fakeNetwork) SendUsageRecords(ctx context.Context, home trust.Province, uses []wire.UsageRecord) (int, error) {
 	p.mu.Lock()
 	err := p.err
 	p.mu.Unlock()
@@ -272,23 +299,17 @@ func (p *provinces) SendUsageRecords(ctx context.Context, home trust.Province, u
 		return 0, err
 	}
 
-	return p.at[home].Receive(ctx, uses)
+	return p.managers[home].Receive(ctx, uses)
 }
 
-func (p *provinces) fail(err error) {
+func (p *fakeNetwork) repair() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.err = err
+	p.err = nil
 }
 
-// bubble runs test on fake time; a goroutine left over fails it.
-func bubble(t *testing.T, test func(t *testing.T)) {
-	t.Helper()
-	synctest.Test(t, test)
-}
-
-// later lets d of fake time pass.
-func later(d time.Duration) {
+// advanceClock lets d of fake time pass.
+func advanceClock(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }

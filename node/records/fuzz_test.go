@@ -40,9 +40,12 @@ func FuzzUsesRequest(f *testing.F) {
 			return
 		}
 
-		if limit < 1 || limit > wire.MaxUsageRecords ||
-			before.Compare(wire.UsagePositionAfter(max(in.Until, 1_800_000_000))) > 0 {
-			t.Errorf("page = %x, %d, want a place up to now and 1 to %d records", before, limit, wire.MaxUsageRecords)
+		if limit < 1 || limit > wire.MaxUsageRecords {
+			t.Errorf("limit = %d, want 1 to %d", limit, wire.MaxUsageRecords)
+		}
+
+		if before.Compare(wire.UsagePositionAfter(max(in.Until, 1_800_000_000))) > 0 {
+			t.Errorf("position = %x, want none after now or until", before)
 		}
 	})
 }

@@ -5,98 +5,105 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// TestSenderKeepsLessThanTheHome checks that a record which expires before it can be delivered
+// leaves a gap in its home province.
 func TestSenderKeepsLessThanTheHome(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		home := open(t, sh, asIs)
-		abroad := open(t, zj, func(c *Config) { c.VerdictRetention = 5 * time.Minute })
-		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
-		then := present()
-		abroad.run(to)
-		abroad.RecordVerdict(judged(sh, one, verdict.Valid), "")
-		later(3 * cleanupInterval)
-		to.fail(nil)
-		later(time.Minute)
+	synctest.Test(t, func(t *testing.T) {
+		home := openManager(t, shanghai, defaultConfig)
+		abroad := openManager(t, zhejiang, func(c *Config) { c.VerdictRetention = 5 * time.Minute })
+		network := newBrokenNetwork(home)
+		recordedAt := currentTime()
+		abroad.startWithDeliverer(network)
+		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		advanceClock(3 * cleanupInterval)
+		network.repair()
+		advanceClock(time.Minute)
 		seconds, lost := abroad.Backlog()
-		if seconds != 0 || lost != 1 || !home.find(one).names(zj, then, gapNotDelivered) {
-			t.Errorf("Backlog() = %d s, %d lost, answer %+v, want 0, 1 and a gap", seconds, lost, home.find(one))
+		if seconds != 0 {
+			t.Errorf("Backlog(): seconds = %v, want 0", seconds)
 		}
+
+		if lost != 1 {
+			t.Errorf("Backlog(): lost = %v, want 1", lost)
+		}
+
+		assertGap(t, home.mustFind(subjectA), zhejiang, recordedAt, gapNotDelivered)
 	})
 }
 
 func TestDoubtedClockDeletesNothing(t *testing.T) {
-	d := open(t, sh, asIs)
-	d.receive(told(zj, one, 1, present()))
-	d.cfg.Clock = func() time.Time { return time.Now().AddDate(1, 0, 0) }
-	d.cfg.ClockInDoubt = func() bool { return true }
-	d.cleanup()
-	if _, err := d.Receive(
-		t.Context(),
-		[]wire.UsageRecord{told(zj, one, 2, present())},
-	); !errors.Is(
-		err,
-		wire.ErrBusy,
-	) {
+	m := openManager(t, shanghai, defaultConfig)
+	m.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
+	m.cfg.Clock = func() time.Time { return time.Now().AddDate(1, 0, 0) }
+	m.cfg.ClockInDoubt = func() bool { return true }
+	m.mustCleanUp()
+	_, err := m.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 2, currentTime())})
+	if !errors.Is(err, wire.ErrBusy) {
 		t.Errorf("Receive = %v, want %v", err, wire.ErrBusy)
 	}
 
-	d.cfg.Clock = time.Now
-	wantAll(t, d.find(one), 1)
+	m.cfg.Clock = time.Now
+	assertCompleteResult(t, m.mustFind(subjectA), 1)
 }
 
+// TestDiskIsSetBack checks that a node which restarts from an old copy of its disk leaves a gap for
+// the records that it has lost.
 func TestDiskIsSetBack(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := startCluster(t, sh, nil, asIs)
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, shanghai, nil, defaultConfig)
 		c.stop("c")
 		old := c.disks["c"].CrashClone(vfs.CrashCloneCfg{})
 		c.start("c")
-		later(time.Minute)
-		c.isolate("c", true)
-		later(time.Minute)
-		trusttest.Must(c.at("c").StoreQueryRecords([]wire.UsageRecord{told(zj, one, 1, present())}))
+		advanceClock(time.Minute)
+		c.isolate("c")
+		advanceClock(time.Minute)
+		record := newRecord(zhejiang, subjectA, 1, currentTime())
+		trusttest.Must(c.node("c").StoreQueryRecords([]wire.UsageRecord{record}))
 		c.kill("c")
 		c.disks["c"] = old
-		c.isolate("c", false)
+		c.reconnect("c")
 		c.start("c")
-		later(time.Minute)
-		if a := c.at("a").find(one); !a.names(zj, present()-60, gapLost) {
+		advanceClock(time.Minute)
+		if a := c.node("a").mustFind(subjectA); !a.hasGap(zhejiang, currentTime()-60, gapLost) {
 			t.Errorf("gaps = %v, want the query's time", a.Gaps)
 		}
 	})
 }
 
 func TestMirrorNamesOnlyItsOwnGaps(t *testing.T) {
-	d := open(t, sh, asIs)
-	then := present() - aDay
-	d.cfg.Registry = twoProvinces{}
-	trusttest.Must(d.ReceiveFromMirror("pudong", d.newGapRecords(sh, sh, period{then, then}, gapLost)))
-	if a := d.find(one); !a.names(sh, then, "") || a.names(zj, then, "") {
-		t.Errorf("gaps = %v, want one of the mirror's province", a.Gaps)
-	}
+	m := openManager(t, shanghai, defaultConfig)
+	recordedAt := currentTime() - oneDay
+	m.cfg.Registry = twoProvinceRegistry{}
+	gapRecords := m.newGapRecords(shanghai, shanghai, period{recordedAt, recordedAt}, gapLost)
+	trusttest.Must(m.ReceiveFromMirror("pudong", gapRecords))
+	a := m.mustFind(subjectA)
+	assertGap(t, a, shanghai, recordedAt, anyCause)
+	assertNoGap(t, a, zhejiang, recordedAt)
 }
 
-// A corrupt block of Pebble costs the store, and leaves a gap. Not in a bubble: a failed store is
-// never closed.
+// A corrupt Pebble block loses the store and leaves a gap. The test uses real time, because a
+// failed store is never closed.
 func TestCorruptBlock(t *testing.T) {
 	fs := vfs.NewCrashableMem()
-	now := present()
-	d := open(t, sh, func(c *Config) {
+	now := currentTime()
+	m := openManager(t, shanghai, func(c *Config) {
 		c.FS = fs
-		c.Logger = discard
+		c.Logger = discardLogger
 	})
 
-	d.receive(told(zj, one, 2, now))
-	d.close()
-	open(t, sh, func(c *Config) { c.FS = fs }).close() // turns the write-ahead log into a table
+	m.mustReceive(newRecord(zhejiang, subjectA, 2, now))
+	m.close()
+	openManager(t, shanghai, func(c *Config) { c.FS = fs }).close() // turns the write-ahead log into a table
 	for _, name := range trusttest.Must(fs.List("records")) {
 		if strings.HasSuffix(name, ".sst") {
 			f := trusttest.Must(fs.OpenReadWrite("records/"+name, vfs.WriteCategoryUnspecified))
@@ -105,18 +112,25 @@ func TestCorruptBlock(t *testing.T) {
 		}
 	}
 
-	open(t, sh, func(c *Config) {
-		listed(c)
+	openManager(t, shanghai, func(c *Config) {
+		withTwoProvinces(c)
 		c.FS = fs
-		c.Logger = discard
-	}).find(one)
+		c.Logger = discardLogger
+	}).mustFind(subjectA)
 
-	again := open(t, sh, func(c *Config) {
-		listed(c)
+	again := openManager(t, shanghai, func(c *Config) {
+		withTwoProvinces(c)
 		c.FS = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	})
 
-	if a := again.find(one); len(a.Records) != 0 || len(a.MissingStores) != 0 || !a.names(zj, now, gapLost) {
-		t.Errorf("after a restart the answer is %+v, want a gap", a)
+	a := again.mustFind(subjectA)
+	if len(a.Records) != 0 {
+		t.Errorf("after a restart: Records = %+v, want none", a.Records)
 	}
+
+	if len(a.MissingStores) != 0 {
+		t.Errorf("after a restart: MissingStores = %+v, want none", a.MissingStores)
+	}
+
+	assertGap(t, a, zhejiang, now, gapLost)
 }

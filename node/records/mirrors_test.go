@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
@@ -15,30 +16,30 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// twoProvinces is a registry that lists sh and zj.
-type twoProvinces struct{}
+// twoProvinceRegistry is a registry that lists shanghai and zhejiang.
+type twoProvinceRegistry struct{}
 
 var listOfTwo = func() *national.Document {
 	w := trusttest.NewWorld(trusttest.Config{})
-	w.Admit(sh)
-	w.Admit(zj)
+	w.Admit(shanghai)
+	w.Admit(zhejiang)
 	return w.NextNational(func(*national.List) {})
 }()
 
-func (twoProvinces) View() *registry.View { return &registry.View{National: listOfTwo} }
+func (twoProvinceRegistry) View() *registry.View { return &registry.View{National: listOfTwo} }
 
-func listed(c *Config) { c.Registry = twoProvinces{} }
+func withTwoProvinces(c *Config) { c.Registry = twoProvinceRegistry{} }
 
 // lossyLink delivers a mirror's records to a node, and loses the first answers.
 type lossyLink struct {
-	node *testManager
-	lose int
+	node            *testManager
+	responsesToLose int
 }
 
 func (l *lossyLink) SendUsageRecords(_ context.Context, _ trust.Province, uses []wire.UsageRecord) (int, error) {
 	kept, err := l.node.ReceiveFromMirror("hangzhou", uses)
-	l.lose--
-	if l.lose >= 0 {
+	l.responsesToLose--
+	if l.responsesToLose >= 0 {
 		return 0, errors.New("the answer is lost")
 	}
 
@@ -46,43 +47,57 @@ func (l *lossyLink) SendUsageRecords(_ context.Context, _ trust.Province, uses [
 }
 
 func TestMirrorRecordReachesHolderOnce(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		subject := trust.Subject{1}
-		home := open(t, sh, listed)
-		node := open(t, zj, listed)
-		mirror := open(t, "", listed)
-		node.run(&provinces{at: map[trust.Province]*testManager{sh: home}})
-		mirror.run(&lossyLink{node, 100})
-		mirror.RecordVerdict(judged(sh, subject, verdict.Invalid), welfare)
-		later(35 * time.Second)
+		home := openManager(t, shanghai, withTwoProvinces)
+		node := openManager(t, zhejiang, withTwoProvinces)
+		mirror := openManager(t, "", withTwoProvinces)
+		node.startWithDeliverer(&fakeNetwork{managers: map[trust.Province]*testManager{shanghai: home}})
+		mirror.startWithDeliverer(&lossyLink{node: node, responsesToLose: 100})
+		mirror.RecordVerdict(newVerdict(shanghai, subject, verdict.Invalid), welfare)
+		advanceClock(35 * time.Second)
 		if seconds, lost := mirror.Backlog(); seconds != 35 || lost != 0 {
 			t.Errorf("Backlog() = %d s, %d lost, want 35, 0", seconds, lost)
 		}
 
 		mirror.close()
-		restarted := open(t, "", func(c *Config) { c.FS = mirror.cfg.FS })
-		restarted.run(&lossyLink{node, 0})
-		later(time.Minute)
+		restarted := openManager(t, "", func(c *Config) { c.FS = mirror.cfg.FS })
+		restarted.startWithDeliverer(&lossyLink{node: node, responsesToLose: 0})
+		advanceClock(time.Minute)
 
-		if got := restarted.counted("hutong_use_records_total", eventDelivered); got != 1 {
+		if got := restarted.metricValue("hutong_use_records_total", eventDelivered); got != 1 {
 			t.Errorf("the restarted mirror handed over %v records, want 1", got)
 		}
 
-		held := home.ask(sh, subject, 10)
-		if len(held) != 1 {
-			t.Fatalf("the holder's province has %+v, want one record", held)
+		stored := home.localRecords(shanghai, subject, 10)
+		if len(stored) != 1 {
+			t.Fatalf("the holder's province has %+v, want one record", stored)
 		}
 
-		u := recordToAPI(&held[0])
-		if u.Province != zj || u.Mirror != "hangzhou" || len(u.Reasons) != 1 || u.Result != verdict.Invalid {
-			t.Errorf("the holder sees %+v, want an invalid verdict of zj's mirror hangzhou with one reason", u)
+		u := recordToAPI(&stored[0])
+		if u.Province != zhejiang {
+			t.Errorf("Province = %v, want %v", u.Province, zhejiang)
+		}
+
+		if u.Mirror != "hangzhou" {
+			t.Errorf("Mirror = %q, want hangzhou", u.Mirror)
+		}
+
+		if len(u.Reasons) != 1 {
+			t.Errorf("len(Reasons) = %d, want 1", len(u.Reasons))
+		}
+
+		if u.Result != verdict.Invalid {
+			t.Errorf("Result = %v, want %v", u.Result, verdict.Invalid)
 		}
 	})
 }
 
+// A node drops records with details that a mirror cannot know, and a mirror can neither overwrite a
+// record nor pose as a different sender.
 func TestMirrorForgesNothing(t *testing.T) {
 	now := trust.TimeOf(time.Now())
-	node := open(t, sh, listed)
+	node := openManager(t, shanghai, withTwoProvinces)
 	for name, change := range map[string]func(*wire.UsageRecord){
 		"a query": func(u *wire.UsageRecord) {
 			u.Reasons = []string{"query", "1", "copy", "answered", "law"}
@@ -90,18 +105,18 @@ func TestMirrorForgesNothing(t *testing.T) {
 		"an office":           func(u *wire.UsageRecord) { u.Requester = welfare },
 		"a matter":            func(u *wire.UsageRecord) { u.Matter = "x" },
 		"a purpose":           func(u *wire.UsageRecord) { u.Purpose = "x" },
-		"an unknown province": func(u *wire.UsageRecord) { u.HomeProvince = gd },
+		"an unknown province": func(u *wire.UsageRecord) { u.HomeProvince = guangdong },
 	} {
-		u := told(sh, trust.Subject{1}, 1, now)
+		u := newRecord(shanghai, trust.Subject{1}, 1, now)
 		change(&u)
 		if kept, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{u}); kept != 0 || err != nil {
 			t.Errorf("%s: ReceiveFromMirror = %d, %v, want 0, nil", name, kept, err)
 		}
 	}
 
-	genuine := told(sh, trust.Subject{2}, 1, now)
+	genuine := newRecord(shanghai, trust.Subject{2}, 1, now)
 	forged := genuine
-	forged.VerifierProvince = zj
+	forged.VerifierProvince = zhejiang
 	forged.Reasons = []string{mirrorReasonMarker, "hangzhou"}
 	_, err := node.Receive(t.Context(), []wire.UsageRecord{genuine})
 	if _, err2 := node.ReceiveFromMirror("pudong", []wire.UsageRecord{forged}); err != nil || err2 != nil {
@@ -109,26 +124,34 @@ func TestMirrorForgesNothing(t *testing.T) {
 	}
 
 	seen := map[string]trust.Province{}
-	for _, u := range node.ask(sh, genuine.Subject, 10) {
+	for _, u := range node.localRecords(shanghai, genuine.Subject, 10) {
 		seen[recordToAPI(&u).Mirror] = u.VerifierProvince
 	}
 
-	if len(seen) != 2 || seen[""] != sh || seen["pudong"] != sh {
-		t.Errorf("verifiers by mirror = %v, want sh's own record and one of its mirror pudong", seen)
+	if len(seen) != 2 {
+		t.Fatalf("verifiers by mirror = %v, want two", seen)
+	}
+
+	if seen[""] != shanghai {
+		t.Errorf("the genuine record's verifier = %s, want %s", seen[""], shanghai)
+	}
+
+	if seen["pudong"] != shanghai {
+		t.Errorf("the mirror's verifier = %s, want %s", seen["pudong"], shanghai)
 	}
 }
 
 func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	now := trust.TimeOf(time.Now())
 	subject := trust.Subject{1}
-	node := open(t, sh, func(c *Config) {
-		listed(c)
+	node := openManager(t, shanghai, func(c *Config) {
+		withTwoProvinces(c)
 		c.MaxBytes = 64 << 10
 	})
 
 	flood := make([]wire.UsageRecord, wire.MaxUsageRecords*4)
 	for i := range flood {
-		flood[i] = told(sh, trust.Subject{}, 0, now)
+		flood[i] = newRecord(shanghai, trust.Subject{}, 0, now)
 		_, _ = rand.Read(flood[i].Subject[:])
 		_, _ = rand.Read(flood[i].ID[:])
 	}
@@ -141,16 +164,16 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 		t.Errorf("beyond its quota: ReceiveFromMirror = %v, want ErrBusy", err)
 	}
 
-	_, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{told(sh, subject, 1, now-aDay)})
-	_, err2 := node.Receive(t.Context(), []wire.UsageRecord{told(sh, subject, 2, now-aDay)})
+	_, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{newRecord(shanghai, subject, 1, now-oneDay)})
+	_, err2 := node.Receive(t.Context(), []wire.UsageRecord{newRecord(shanghai, subject, 2, now-oneDay)})
 	if err := errors.Join(err, err2, node.Cleanup(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 
-	others := node.ask(sh, subject, 10)
-	own := node.ask(sh, flood[0].Subject, 10)
-	if len(others) != 2 || len(own) != 0 {
+	others := node.localRecords(shanghai, subject, 10)
+	flooded := node.localRecords(shanghai, flood[0].Subject, 10)
+	if len(others) != 2 || len(flooded) != 0 {
 		t.Errorf("after the cleanup: %d older records of others and %d of the flood, want 2 and 0",
-			len(others), len(own))
+			len(others), len(flooded))
 	}
 }

@@ -21,78 +21,90 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func withDatabase(t *testing.T, server *servers.Database) suite {
-	s := suite{server: server}
-	s.testManager = open(t, sh, func(c *Config) {
-		c.Database = trusttest.Must(postgres.New(server.Address, [][16]byte{secret}))
+func newPostgresFixture(t *testing.T, server *servers.Database) storeFixture {
+	s := storeFixture{server: server}
+	s.testManager = openManager(t, shanghai, func(c *Config) {
+		c.Database = trusttest.Must(postgres.New(server.Address, [][16]byte{clusterSecret}))
 	})
 
-	s.sql(`DROP TABLE IF EXISTS hutong_records, hutong_records_schema, hutong_records_writers`)
+	s.execSQL(`DROP TABLE IF EXISTS hutong_records, hutong_records_schema, hutong_records_writers`)
 	return s
 }
 
 func TestPostgreSQL(t *testing.T) {
 	server := servers.StartForTest(t, servers.StartPostgreSQL)
-	for _, tests := range []map[string]func(*testing.T, suite){forBothStores, forPostgreSQL} {
+	for _, tests := range []map[string]func(*testing.T, storeFixture){commonStoreTests, postgresTests} {
 		for name, test := range tests {
-			t.Run(name, func(t *testing.T) { test(t, withDatabase(t, server)) })
+			t.Run(name, func(t *testing.T) { test(t, newPostgresFixture(t, server)) })
 		}
 	}
 }
 
-// refusing checks that records wait while the database refuses them, and then arrive.
-func refusing(fault, remedy, message string) func(*testing.T, suite) {
-	return func(t *testing.T, s suite) {
-		s.receive(told(zj, one, 1, present()))
-		s.settled().receive(told(zj, one, 2, present()-9*aDay))
+// newRefusedWriteTest checks that records wait while the database refuses them, and then arrive.
+func newRefusedWriteTest(fault, remedy, message string) func(*testing.T, storeFixture) {
+	return func(t *testing.T, s storeFixture) {
+		s.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
+		s.moveToFinalStore().mustReceive(newRecord(zhejiang, subjectA, 2, currentTime()-9*oneDay))
 		reconnect := func() {
 			s.cfg.Database.Close()
-			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
+			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
 		}
 
-		s.sql(fault)
+		s.execSQL(fault)
 		reconnect()
 		if err := s.moveToDatabase(t.Context()); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("writing = %v, want %q", err, message)
 		}
 
-		if a := s.find(one); len(a.Records) != 2 && (len(a.Records) != 1 || !a.names(zj, present(), gapUnavailable)) {
+		a := s.mustFind(subjectA)
+		if len(a.Records) != 2 && (len(a.Records) != 1 || !a.hasGap(zhejiang, currentTime(), gapUnavailable)) {
 			t.Errorf("the answer is %+v, want a record or a gap for each of two", a)
 		}
 
-		s.sql(remedy)
+		s.execSQL(remedy)
 		reconnect()
-		wantAll(t, s.settled().find(one), 2)
+		assertCompleteResult(t, s.moveToFinalStore().mustFind(subjectA), 2)
 	}
 }
 
-var forPostgreSQL = map[string]func(*testing.T, suite){
-	"read-only": refusing(`ALTER DATABASE postgres SET default_transaction_read_only = on`,
+var postgresTests = map[string]func(*testing.T, storeFixture){
+	"read-only": newRefusedWriteTest(`ALTER DATABASE postgres SET default_transaction_read_only = on`,
 		`BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT`, "read-only"),
-	"newer schema": refusing(`UPDATE hutong_records_schema SET version = 2`,
+	"newer schema": newRefusedWriteTest(`UPDATE hutong_records_schema SET version = 2`,
 		`UPDATE hutong_records_schema SET version = 1`, "version is 2, but this program reads only version 1"),
 	// A trigger stands in for the full disk, in the middle of the transaction.
-	"full": refusing(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
+	"full": newRefusedWriteTest(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
 		CREATE TRIGGER refuse AFTER INSERT ON hutong_records FOR EACH ROW EXECUTE FUNCTION refuse()`,
 		`DROP FUNCTION refuse CASCADE`, "53100"),
-	"a new record waits until the database is reached": func(t *testing.T, s suite) {
-		s.receive(told(zj, one, 1, present()))
-		s.flush(true)
+	"a new record waits until the database is reached": func(t *testing.T, s storeFixture) {
+		s.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
+		s.flush(flushAlways)
 		if s.State().DaysToMove != 1 {
 			t.Errorf("before the first move the state is %+v, want one day to move", s.State())
 		}
 	},
-	"existing days move, and leave the node": func(t *testing.T, s suite) {
+	"existing days move, and leave the node": func(t *testing.T, s storeFixture) {
 		subject := trust.Subject([]byte("the subject of one credential..."))
-		s.receive(told(zj, subject, 1, present()-9*aDay), told(zj, subject, 2, present()-aDay))
+		s.mustReceive(
+			newRecord(zhejiang, subject, 1, currentTime()-9*oneDay),
+			newRecord(zhejiang, subject, 2, currentTime()-oneDay),
+		)
 		before := s.State()
-		s.settled().cleanup()
-		s.flush(false)
-		if before.DaysToMove != 2 || s.State().DaysToMove != 0 || len(s.ask(sh, subject, 9)) != 0 {
-			t.Errorf("from %+v to %+v, want two days moved", before, s.State())
+		s.moveToFinalStore().mustCleanUp()
+		s.flush(flushUnlessIdle)
+		if before.DaysToMove != 2 {
+			t.Errorf("before.DaysToMove = %v, want 2", before.DaysToMove)
 		}
 
-		wantAll(t, s.find(subject), 2)
+		if got := s.State().DaysToMove; got != 0 {
+			t.Errorf("State().DaysToMove = %v, want 0", got)
+		}
+
+		if got := s.localRecords(shanghai, subject, 9); len(got) != 0 {
+			t.Errorf("%d records are left on the node, want none", len(got))
+		}
+
+		assertCompleteResult(t, s.mustFind(subject), 2)
 		if s.Backup(t.Context()) != nil {
 			t.Error("a backup has records although the database has them")
 		}
@@ -101,70 +113,84 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		defer database.Close()
 
 		s.cfg.Database = nil
-		s.flush(true)
-		if a := s.find(subject); len(a.MissingStores) != 1 || !a.names(zj, present()-9*aDay, gapUnavailable) {
-			t.Errorf("without the setting the answer is %+v, want the database missing", a)
+		s.flush(flushAlways)
+		a := s.mustFind(subject)
+		if len(a.MissingStores) != 1 {
+			t.Errorf("without the setting: len(MissingStores) = %d, want 1", len(a.MissingStores))
 		}
+
+		assertGap(t, a, zhejiang, currentTime()-9*oneDay, gapUnavailable)
 	},
-	"restored from a backup": func(t *testing.T, s suite) {
-		kept := present() - 2*aDay
-		lost := present() - 9*aDay
-		s.receive(told(zj, one, 1, kept))
-		s.settled().sql(
+	"restored from a backup": func(t *testing.T, s storeFixture) {
+		kept := currentTime() - 2*oneDay
+		lost := currentTime() - 9*oneDay
+		s.mustReceive(newRecord(zhejiang, subjectA, 1, kept))
+		s.moveToFinalStore().execSQL(
 			`CREATE TABLE backup AS TABLE hutong_records; CREATE TABLE writers AS TABLE hutong_records_writers`)
-		s.receive(told(zj, one, 2, lost))
-		s.settled().sql(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
+		s.mustReceive(newRecord(zhejiang, subjectA, 2, lost))
+		s.moveToFinalStore().execSQL(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
 			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
-		late := []wire.UsageRecord{told(zj, one, 3, present())}
-		err := s.writeBatchToDatabase(t.Context(), row.KindVerdict.PartitionOf(row.DayOf(present())), late)
+		late := []wire.UsageRecord{newRecord(zhejiang, subjectA, 3, currentTime())}
+		err := s.writeBatchToDatabase(t.Context(), row.KindVerdict.PartitionOf(row.DayOf(currentTime())), late)
 		if !errors.Is(err, postgres.ErrWritesLost) {
 			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrWritesLost)
 		}
 
-		s.receive(late...)
-		a := s.settled().find(one)
-		if len(a.Records) != 2 || len(a.Gaps) != 1 || !a.names(zj, lost, gapLost) || a.names(zj, kept, "") {
-			t.Errorf("the answer is %+v, want two records and a gap for the lost one", a)
+		s.mustReceive(late...)
+		a := s.moveToFinalStore().mustFind(subjectA)
+		if len(a.Records) != 2 {
+			t.Errorf("len(Records) = %d, want 2", len(a.Records))
 		}
+
+		if len(a.Gaps) != 1 {
+			t.Errorf("len(Gaps) = %d, want 1", len(a.Gaps))
+		}
+
+		assertGap(t, a, zhejiang, lost, gapLost)
+		assertNoGap(t, a, zhejiang, kept)
 	},
-	"all nodes are replaced": func(t *testing.T, s suite) {
-		s.settled() // creates the tables
-		c := startCluster(t, sh, nil, func(c *Config) {
-			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
+	"all nodes are replaced": func(t *testing.T, s storeFixture) {
+		s.moveToFinalStore() // creates the tables
+		c := startCluster(t, shanghai, nil, func(c *Config) {
+			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
 		})
 
-		repeated := told(zj, one, 1, present())
+		repeated := newRecord(zhejiang, subjectA, 1, currentTime())
 		for _, id := range []string{"a", "b", "c"} {
 			c.join(id + "2")
-			c.at(id).RecordVerdict(judged(sh, one, verdict.Valid), "")
-			c.at(id).receive(repeated)
+			c.node(id).RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+			c.node(id).mustReceive(repeated)
 
 			// each call waits two seconds for the database
-			for start := time.Now(); c.remove(id+"2", id, false) != nil; {
+			for start := time.Now(); c.removeMember(id, id+"2", keepRecords) != nil; {
 				if time.Since(start) > time.Minute {
-					t.Fatalf("%s still has records: %+v", id, c.at(id).State())
+					t.Fatalf("%s still has records: %+v", id, c.node(id).State())
 				}
 			}
 		}
 
-		wantAll(t, c.at("c2").find(one), 4)
+		assertCompleteResult(t, c.node("c2").mustFind(subjectA), 4)
 	},
-	"the database hangs": func(t *testing.T, s suite) {
-		s.receive(told(zj, one, 1, present()))
-		s.settled().run(nil)
+	"the database hangs": func(t *testing.T, s storeFixture) {
+		s.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
+		s.moveToFinalStore().startWithDeliverer(nil)
 		resume := trusttest.Must(s.server.Pause(t.Context()))
 		defer resume()
 
-		s.receive(told(zj, one, 2, present()))
+		s.mustReceive(newRecord(zhejiang, subjectA, 2, currentTime()))
 		wake(s.maintenanceWakeCh)
-		if a := s.find(
-			one,
-		); len(a.Records) != 1 || len(a.MissingStores) != 1 ||
-			!a.names(zj, present()-aDay, gapUnavailable) {
-			t.Errorf("the answer is %+v, want the spooled record, and the database missing", a)
+		a := s.mustFind(subjectA)
+		if len(a.Records) != 1 {
+			t.Errorf("len(Records) = %d, want 1", len(a.Records))
 		}
 
-		s.RecordVerdict(judged(sh, one, verdict.Valid), "")
+		if len(a.MissingStores) != 1 {
+			t.Errorf("len(MissingStores) = %d, want 1", len(a.MissingStores))
+		}
+
+		assertGap(t, a, zhejiang, currentTime()-oneDay, gapUnavailable)
+
+		s.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
 		closed := make(chan error, 1)
 		go func() { closed <- s.Close() }()
 		select {
@@ -175,81 +201,101 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		}
 
 		resume()
-		s.testManager = open(t, sh, func(c *Config) {
+		s.testManager = openManager(t, shanghai, func(c *Config) {
 			c.FS = s.cfg.FS
-			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
+			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
 		})
 
-		wantAll(t, s.settled().find(one), 3)
+		assertCompleteResult(t, s.moveToFinalStore().mustFind(subjectA), 3)
 	},
-	"the administrator reads and alters": func(t *testing.T, s suite) {
+	"the administrator reads and alters": func(t *testing.T, s storeFixture) {
 		subject := trust.Subject([]byte("the subject of one credential..."))
-		then := present() - aDay
-		revoked := told(zj, subject, 2, then)
+		then := currentTime() - oneDay
+		revoked := newRecord(zhejiang, subject, 2, then)
 		revoked.Requester = welfare
 		revoked.Reasons = []string{"credential-revoked"}
-		s.receive(told(zj, subject, 1, present()), revoked)
+		s.mustReceive(newRecord(zhejiang, subject, 1, currentTime()), revoked)
 		var tags, lengths int
 		var all []byte
-		err := s.settled().server.DB.QueryRow(
-			`SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || ciphertext, '') FROM hutong_records`).Scan(&tags, &lengths, &all)
-		if err != nil || tags != 2 || lengths != 1 || regexp.MustCompile("subject|revoked|310000|330000").Match(all) {
-			t.Errorf("%d tags, %d lengths, %q, %v, want 2, 1 and nothing readable", tags, lengths, all, err)
+		const statement = `SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || ciphertext, '') FROM hutong_records`
+		err := s.moveToFinalStore().server.DB.QueryRow(statement).Scan(&tags, &lengths, &all)
+		if err != nil {
+			t.Fatal(err)
 		}
 
-		s.sql(`UPDATE hutong_records SET ciphertext = ciphertext || 'x'`)
-		if a := s.find(subject); len(a.Records) != 0 || !a.names(zj, then, "") {
-			t.Errorf("with altered rows the answer is %+v, want gaps", a)
+		if tags != 2 {
+			t.Errorf("tags = %v, want 2", tags)
 		}
+
+		if lengths != 1 {
+			t.Errorf("lengths = %v, want 1", lengths)
+		}
+
+		if regexp.MustCompile("subject|revoked|310000|330000").Match(all) {
+			t.Errorf("the rows contain readable text: %q", all)
+		}
+
+		s.execSQL(`UPDATE hutong_records SET ciphertext = ciphertext || 'x'`)
+		a := s.mustFind(subject)
+		if len(a.Records) != 0 {
+			t.Errorf("with altered rows: Records = %+v, want none", a.Records)
+		}
+
+		assertGap(t, a, zhejiang, then, anyCause)
 	},
-	"a day begins during a backup": func(t *testing.T, s suite) {
+	"a day begins during a backup": func(t *testing.T, s storeFixture) {
 		trusttest.Must(0, s.moveToDatabase(t.Context()))
 		backup := trusttest.Must(s.server.DB.Begin())
 		defer backup.Rollback()
 
 		trusttest.Must(backup.Exec(`LOCK TABLE hutong_records IN ACCESS SHARE MODE`))
-		s.receive(told(zj, one, 1, present()))
-		wantAll(t, s.settled().find(one), 1)
+		s.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
+		assertCompleteResult(t, s.moveToFinalStore().mustFind(subjectA), 1)
 	},
-	"the order of rows hides their subjects": func(t *testing.T, s suite) {
+	"the order of rows hides their subjects": func(t *testing.T, s storeFixture) {
 		uses := make([]wire.UsageRecord, 2000)
 		for i := range uses {
-			uses[i] = told(zj, trust.Subject{1, byte(i >> 8), byte(i)}, 1, present())
+			uses[i] = newRecord(zhejiang, trust.Subject{1, byte(i >> 8), byte(i)}, 1, currentTime())
 			if i < len(uses)/2 { // the lower subjects have longer rows
 				uses[i].Case = strings.Repeat("x", wire.MaxUsageTextBytes)
 			}
 		}
 
-		s.receive(uses...)
+		s.mustReceive(uses...)
 		var correlation float64
-		err := s.settled().server.DB.QueryRow(
-			`SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`).Scan(&correlation)
-		wantAll(t, s.find(uses[0].Subject), 1)
+		const statement = `SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`
+		err := s.moveToFinalStore().server.DB.QueryRow(statement).Scan(&correlation)
+		assertCompleteResult(t, s.mustFind(uses[0].Subject), 1)
 		if err != nil || math.Abs(correlation) > 0.3 {
 			t.Errorf("place and subject correlate by %.2f, %v", correlation, err)
 		}
 	},
-	"a backlog moves in groups": func(t *testing.T, s suite) {
+	"a backlog moves in groups": func(t *testing.T, s storeFixture) {
 		uses := make([]wire.UsageRecord, 70_000)
 		for i := range uses {
-			uses[i] = told(zj, trust.Subject{1, byte(i >> 16), byte(i >> 8), byte(i)}, 1, present()-aDay)
+			subject := trust.Subject{1, byte(i >> 16), byte(i >> 8), byte(i)}
+			uses[i] = newRecord(zhejiang, subject, 1, currentTime()-oneDay)
 		}
 
-		s.receive(uses...)
+		s.mustReceive(uses...)
 		var rows int
-		err := s.settled().server.DB.QueryRow(`SELECT count(*) FROM hutong_records`).Scan(&rows)
+		err := s.moveToFinalStore().server.DB.QueryRow(`SELECT count(*) FROM hutong_records`).Scan(&rows)
 		if err != nil || rows != len(uses) {
 			t.Errorf("%d rows, %v, want %d", rows, err, len(uses))
 		}
 	},
-	"the passfile appears later": func(t *testing.T, s suite) {
+	"the passfile appears later": func(t *testing.T, s storeFixture) {
 		file := filepath.Join(t.TempDir(), "pgpass")
 		address := strings.Replace(s.server.Address, ":"+servers.DatabasePassword, "", 1) + "?passfile=" + file
-		store := trusttest.Must(postgres.New(address, [][16]byte{secret}))
+		store := trusttest.Must(postgres.New(address, [][16]byte{clusterSecret}))
 		defer store.Close()
 
-		if postgres.CheckAddress(address) == nil || store.EnsureSchema(t.Context()) == nil {
-			t.Error("no error without the file")
+		if postgres.CheckAddress(address) == nil {
+			t.Error("without the file: CheckAddress() = nil, want an error")
+		}
+
+		if store.EnsureSchema(t.Context()) == nil {
+			t.Error("without the file: EnsureSchema() = nil, want an error")
 		}
 
 		err := errors.Join(
@@ -261,16 +307,16 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 			t.Error(err)
 		}
 	},
-	"errors have no password": func(t *testing.T, _ suite) {
+	"errors have no password": func(t *testing.T, _ storeFixture) {
 		_, err := postgres.New("postgres://hutong:un@127.0.0.1/escaped@127.0.0.1/records", nil)
 		if !errors.Is(err, postgres.ErrInvalidAddress) {
 			t.Errorf("New = %v, want %v", err, postgres.ErrInvalidAddress)
 		}
 	},
-	"the secret changes": func(t *testing.T, s suite) {
-		s.receive(told(zj, one, 1, present()))
-		s.settled()
-		for i, secrets := range [][][16]byte{{{2}}, {secret, {2}}, {{2}}} {
+	"the secret changes": func(t *testing.T, s storeFixture) {
+		s.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
+		s.moveToFinalStore()
+		for i, secrets := range [][][16]byte{{{2}}, {clusterSecret, {2}}, {{2}}} {
 			s.cfg.Database.Close()
 			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, secrets))
 			if err := s.moveToDatabase(t.Context()); errors.Is(err, postgres.ErrNoMatchingSecret) != (i == 0) {
@@ -278,6 +324,6 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 			}
 		}
 
-		wantAll(t, s.find(one), 1)
+		assertCompleteResult(t, s.mustFind(subjectA), 1)
 	},
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
@@ -14,51 +15,81 @@ import (
 )
 
 var (
-	one = trust.Subject{1}
-	two = trust.Subject{2}
+	subjectA = trust.Subject{1}
+	subjectB = trust.Subject{2}
 )
 
 func TestAVerdictLeavesARecord(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		d := open(t, sh, asIs)
-		d.run(&provinces{})
-		d.RecordVerdict(judged(sh, one, verdict.Invalid), welfare)
-		d.RecordVerdict(judged(sh, two, verdict.Valid), "")
-		d.RecordVerdict(&verdict.Verdict{Result: verdict.Invalid, Subject: one}, "") // no proven issuer
+	synctest.Test(t, func(t *testing.T) {
+		m := openManager(t, shanghai, defaultConfig)
+		m.startWithDeliverer(&fakeNetwork{})
+		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Invalid), welfare)
+		m.RecordVerdict(newVerdict(shanghai, subjectB, verdict.Valid), "")
+		m.RecordVerdict(&verdict.Verdict{Result: verdict.Invalid, Subject: subjectA}, "") // no proven issuer
 
 		// it has no subject
-		d.RecordVerdict(&verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: sh}}, "")
+		m.RecordVerdict(&verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: shanghai}}, "")
 		now := trust.TimeOf(time.Now())
-		later(2 * flushInterval)
+		advanceClock(2 * flushInterval)
 
-		got := d.ask(sh, one, 10)
+		got := m.localRecords(shanghai, subjectA, 10)
 		if len(got) != 1 {
 			t.Fatalf("%d records, want 1", len(got))
 		}
 
 		u := got[0]
-		if u.Time != now ||
-			u.VerifierProvince != sh ||
-			u.Requester != welfare ||
-			u.HomeProvince != sh ||
-			u.Authority != police ||
-			u.Result != wire.UsageInvalid ||
-			!slices.Equal(u.Reasons, []string{"credential-revoked"}) ||
-			u.ID == [16]byte{} {
-			t.Errorf("record %+v", u)
+		if u.Time != now {
+			t.Errorf("Time = %v, want %v", u.Time, now)
 		}
 
-		if got := d.ask(sh, two, 10); len(got) != 1 || got[0].Requester != "" || got[0].Result != wire.UsageValid {
-			t.Errorf("records %+v, want one of a valid credential that nobody named asked about", got)
+		if u.VerifierProvince != shanghai {
+			t.Errorf("VerifierProvince = %v, want %v", u.VerifierProvince, shanghai)
 		}
 
-		if got := d.ask(zj, one, 10); len(got) != 0 {
+		if u.Requester != welfare {
+			t.Errorf("Requester = %v, want %v", u.Requester, welfare)
+		}
+
+		if u.HomeProvince != shanghai {
+			t.Errorf("HomeProvince = %v, want %v", u.HomeProvince, shanghai)
+		}
+
+		if u.Authority != police {
+			t.Errorf("Authority = %v, want %v", u.Authority, police)
+		}
+
+		if u.Result != wire.UsageInvalid {
+			t.Errorf("Result = %v, want %v", u.Result, wire.UsageInvalid)
+		}
+
+		if !slices.Equal(u.Reasons, []string{"credential-revoked"}) {
+			t.Errorf("Reasons = %q, want only credential-revoked", u.Reasons)
+		}
+
+		if u.ID == [16]byte{} {
+			t.Error("ID is not set")
+		}
+
+		got = m.localRecords(shanghai, subjectB, 10)
+		if len(got) != 1 {
+			t.Fatalf("second subject: len(got) = %d, want 1", len(got))
+		}
+
+		if got[0].Requester != "" {
+			t.Errorf("second subject: got[0].Requester = %q, want none", got[0].Requester)
+		}
+
+		if got[0].Result != wire.UsageValid {
+			t.Errorf("second subject: got[0].Result = %v, want %v", got[0].Result, wire.UsageValid)
+		}
+
+		if got := m.localRecords(zhejiang, subjectA, 10); len(got) != 0 {
 			t.Errorf("records of another province's credential: %+v, want none", got)
 		}
 
-		q := about(sh, one, 10)
+		q := newUsageQuery(shanghai, subjectA, 10)
 		q.Authority = welfare
-		if got, err := d.Held(t.Context(), q); len(got) != 0 || err != nil {
+		if got, err := m.findLocalRecords(t.Context(), q); len(got) != 0 || err != nil {
 			t.Errorf("records of another authority's credential: %+v, %v, want none", got, err)
 		}
 	})
@@ -66,66 +97,70 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 
 // Queued records survive a clean restart.
 func TestStoppingLosesNothing(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		d := open(t, sh, asIs)
-		d.run(&provinces{})
-		d.RecordVerdict(judged(sh, one, verdict.Valid), "")
-		d.close()
-		if _, err := d.Receive(
-			t.Context(),
-			[]wire.UsageRecord{told(zj, one, 1, d.Since()+1)},
-		); !errors.Is(
-			err,
-			errClosed,
-		) {
-			t.Errorf("Take after Close = %v, want %v", err, errClosed)
+	synctest.Test(t, func(t *testing.T) {
+		m := openManager(t, shanghai, defaultConfig)
+		m.startWithDeliverer(&fakeNetwork{})
+		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		m.close()
+		_, err := m.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, m.verdictsSince()+1)})
+		if !errors.Is(err, errClosed) {
+			t.Errorf("Receive after Close = %v, want %v", err, errClosed)
 		}
 
-		again := open(t, sh, func(cfg *Config) { cfg.FS = d.cfg.FS })
-		if got := again.ask(sh, one, 10); len(got) != 1 {
+		again := openManager(t, shanghai, func(cfg *Config) { cfg.FS = m.cfg.FS })
+		if got := again.localRecords(shanghai, subjectA, 10); len(got) != 1 {
 			t.Errorf("%d records after a restart, want 1", len(got))
 		}
 	})
 }
 
 func TestDelivery(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		home := open(t, sh, asIs)
-		abroad := open(t, zj, asIs)
-		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
-		abroad.run(to)
+	synctest.Test(t, func(t *testing.T) {
+		home := openManager(t, shanghai, defaultConfig)
+		abroad := openManager(t, zhejiang, defaultConfig)
+		network := newBrokenNetwork(home)
+		abroad.startWithDeliverer(network)
 		const many = wire.MaxUsageRecords + 10
 		for range many {
-			abroad.RecordVerdict(judged(sh, one, verdict.Valid), welfare)
+			abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), welfare)
 		}
 
-		later(time.Minute)
-		if got := home.ask(sh, one, 10); len(got) != 0 {
+		advanceClock(time.Minute)
+		if got := home.localRecords(shanghai, subjectA, 10); len(got) != 0 {
 			t.Errorf("%d records at home, want none yet", len(got))
 		}
 
-		if got := abroad.counted("hutong_use_records_waiting_seconds", string(sh)); got != 60 {
+		if got := abroad.metricValue("hutong_use_records_waiting_seconds", string(shanghai)); got != 60 {
 			t.Errorf("the oldest record waits for %v s, want 60", got)
 		}
 
-		to.fail(nil)
-		later(20 * time.Second)
-		if got := home.counted("hutong_use_records_total", eventReceived); got != many {
+		network.repair()
+		advanceClock(20 * time.Second)
+		if got := home.metricValue("hutong_use_records_total", eventReceived); got != many {
 			t.Errorf("%v records came home, want %d", got, many)
 		}
 
-		if got := home.ask(sh, one, 1); len(got) != 1 || got[0].VerifierProvince != zj || got[0].Requester != welfare {
-			t.Errorf("record %+v, want one of %s", got, zj)
+		got := home.localRecords(shanghai, subjectA, 1)
+		if len(got) != 1 {
+			t.Fatalf("len(got) = %d, want 1", len(got))
+		}
+
+		if got[0].VerifierProvince != zhejiang {
+			t.Errorf("got[0].VerifierProvince = %v, want %v", got[0].VerifierProvince, zhejiang)
+		}
+
+		if got[0].Requester != welfare {
+			t.Errorf("got[0].Requester = %v, want %v", got[0].Requester, welfare)
 		}
 
 		// The province that judged keeps nothing of another's credentials.
-		left := abroad.outgoing()
+		left := abroad.undeliveredRecords()
 		shares := abroad.store.Stats()
 		if len(left)+len(shares) != 0 {
 			t.Errorf("%d records and %d shares are left", len(left), len(shares))
 		}
 
-		if got := abroad.counted("hutong_use_records_waiting_seconds", string(sh)); got != 0 {
+		if got := abroad.metricValue("hutong_use_records_waiting_seconds", string(shanghai)); got != 0 {
 			t.Errorf("a record waits for %v s, want none", got)
 		}
 	})
@@ -133,43 +168,51 @@ func TestDelivery(t *testing.T) {
 
 // The next cleanup removes delivered records from the files on disk.
 func TestNothingStaysAbroad(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var subject trust.Subject
 		_, _ = rand.Read(subject[:])
-		home := open(t, sh, asIs)
-		abroad := open(t, zj, asIs)
-		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
-		abroad.run(to)
-		abroad.RecordVerdict(judged(sh, subject, verdict.Valid), "")
-		later(2 * flushInterval)
-		if !abroad.files(subject[:]) {
+		home := openManager(t, shanghai, defaultConfig)
+		abroad := openManager(t, zhejiang, defaultConfig)
+		network := newBrokenNetwork(home)
+		abroad.startWithDeliverer(network)
+		abroad.RecordVerdict(newVerdict(shanghai, subject, verdict.Valid), "")
+		advanceClock(2 * flushInterval)
+		if !abroad.diskContains(subject[:]) {
 			t.Fatal("the record is in no file before it is handed over: the test looks for the wrong thing")
 		}
 
-		to.fail(nil)
-		later(20 * time.Second)
-		later(cleanupInterval)
-		later(time.Second) // files that are no longer needed are removed in the background
-		if len(home.ask(sh, subject, 1)) != 1 || abroad.files(subject[:]) {
-			t.Error("the record is not at home alone")
+		network.repair()
+		advanceClock(20 * time.Second)
+		advanceClock(cleanupInterval)
+		advanceClock(time.Second) // files that are no longer needed are removed in the background
+		if got := home.localRecords(shanghai, subject, 1); len(got) != 1 {
+			t.Errorf("%d records at home, want 1", len(got))
+		}
+
+		if abroad.diskContains(subject[:]) {
+			t.Error("the subject is still on the verifier's disk")
 		}
 	})
 }
 
 // A malformed record does not block others.
 func TestOddRecord(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		home := open(t, sh, asIs)
-		abroad := open(t, zj, asIs)
-		abroad.run(&provinces{at: map[trust.Province]*testManager{sh: home}})
-		odd := judged(sh, one, verdict.Valid)
+	synctest.Test(t, func(t *testing.T) {
+		home := openManager(t, shanghai, defaultConfig)
+		abroad := openManager(t, zhejiang, defaultConfig)
+		abroad.startWithDeliverer(&fakeNetwork{managers: map[trust.Province]*testManager{shanghai: home}})
+		odd := newVerdict(shanghai, subjectA, verdict.Valid)
 		odd.Issuer.Authority = strings.Repeat("x", 1000)
 		abroad.RecordVerdict(odd, "")
-		abroad.RecordVerdict(judged(sh, one, verdict.Valid), "")
-		later(20 * time.Second)
-		got := home.ask(sh, one, 10)
-		if len(got) != 1 || abroad.counted("hutong_use_records_lost_total", lostRefused) != 1 {
-			t.Errorf("%d records at home, want the good one, and the other counted as lost", len(got))
+		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		advanceClock(20 * time.Second)
+		got := home.localRecords(shanghai, subjectA, 10)
+		if len(got) != 1 {
+			t.Errorf("%d records at home, want only the good one", len(got))
+		}
+
+		if lost := abroad.metricValue("hutong_use_records_lost_total", lostRefused); lost != 1 {
+			t.Errorf("%v records count as refused, want 1", lost)
 		}
 	})
 }
@@ -178,7 +221,7 @@ func TestOddRecord(t *testing.T) {
 func TestCodesFit(t *testing.T) {
 	for _, reason := range verdict.AllReasons() {
 		code := reason.Code
-		u := told(zj, one, 1, 1)
+		u := newRecord(zhejiang, subjectA, 1, 1)
 		u.Reasons = []string{string(code)}
 		if err := u.Validate(); err != nil {
 			t.Errorf("%s: %v", code, err)
@@ -188,18 +231,18 @@ func TestCodesFit(t *testing.T) {
 
 // No record, and no line of the log, has more of a credential than its subject.
 func TestNothingElseIsWritten(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		d := open(t, zj, asIs)
-		to := &provinces{err: errors.New("out of reach")}
-		d.run(to)
-		v := judged(sh, one, verdict.Invalid)
+	synctest.Test(t, func(t *testing.T) {
+		m := openManager(t, zhejiang, defaultConfig)
+		network := &fakeNetwork{err: errors.New("out of reach")}
+		m.startWithDeliverer(network)
+		v := newVerdict(shanghai, subjectA, verdict.Invalid)
 		v.Credential = &verdict.Credential{
 			Digest: trust.Digest{0xee},
 			Fields: []verdict.Claim{{Name: "姓名", Value: "张三"}},
 		}
-		d.RecordVerdict(v, "")
-		later(time.Minute)
-		uses := d.outgoing()
+		m.RecordVerdict(v, "")
+		advanceClock(time.Minute)
+		uses := m.undeliveredRecords()
 		if len(uses) != 1 {
 			t.Fatalf("%d records wait, want 1", len(uses))
 		}
@@ -207,23 +250,32 @@ func TestNothingElseIsWritten(t *testing.T) {
 		uses[0].ID = [16]byte{}
 		want := wire.UsageRecord{
 			Time:             v.EvaluatedAt,
-			VerifierProvince: zj,
-			HomeProvince:     sh,
+			VerifierProvince: zhejiang,
+			HomeProvince:     shanghai,
 			Authority:        police,
-			Subject:          one,
+			Subject:          subjectA,
 			Result:           wire.UsageInvalid,
 			Reasons:          []string{"credential-revoked"},
 		}
 		got := uses[0]
-		if !slices.Equal(got.Reasons, want.Reasons) ||
-			got.Position() != want.Position() ||
-			got.Subject != want.Subject ||
-			got.Requester != "" {
-			t.Errorf("record %+v, want %+v", got, want)
+		if !slices.Equal(got.Reasons, want.Reasons) {
+			t.Errorf("Reasons = %v, want %v", got.Reasons, want.Reasons)
 		}
 
-		if strings.Contains(d.log.String(), one.String()) {
-			t.Errorf("the log names the subject: %s", d.log)
+		if want := want.Position(); got.Position() != want {
+			t.Errorf("Position() = %v, want %v", got.Position(), want)
+		}
+
+		if got.Subject != want.Subject {
+			t.Errorf("Subject = %v, want %v", got.Subject, want.Subject)
+		}
+
+		if got.Requester != "" {
+			t.Errorf("Requester = %q, want none", got.Requester)
+		}
+
+		if strings.Contains(m.log.String(), subjectA.String()) {
+			t.Errorf("the log names the subject: %s", m.log)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
@@ -20,18 +21,18 @@ func unlistedVerdict(authority string) *verdict.Verdict {
 		Result:         verdict.Indeterminate,
 		Reasons:        []verdict.Reason{verdict.IssuerInDoubt.Reason(), verdict.IssuerNotEnrolled.Reason()},
 		Claimed:        &verdict.ClaimedIssuer{Name: "text from the file", Authority: "text from the file"},
-		ApparentIssuer: &verdict.ApparentIssuer{Province: sh, Authority: authority},
+		ApparentIssuer: &verdict.ApparentIssuer{Province: shanghai, Authority: authority},
 		EvaluatedAt:    trust.TimeOf(time.Now()),
 	}
 }
 
 func TestRefusalRecordNamesOnlyTheAuthority(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		abroad := open(t, zj, asIs)
+	synctest.Test(t, func(t *testing.T) {
+		abroad := openManager(t, zhejiang, defaultConfig)
 		abroad.RecordVerdict(unlistedVerdict(police), welfare)
-		abroad.flush(false)
+		abroad.flush(flushUnlessIdle)
 
-		got := abroad.outgoing()
+		got := abroad.undeliveredRecords()
 		if len(got) != 1 {
 			t.Fatalf("got %d records, want 1", len(got))
 		}
@@ -39,8 +40,8 @@ func TestRefusalRecordNamesOnlyTheAuthority(t *testing.T) {
 		want := wire.UsageRecord{
 			ID:               got[0].ID,
 			Time:             abroad.now(),
-			VerifierProvince: zj,
-			HomeProvince:     sh,
+			VerifierProvince: zhejiang,
+			HomeProvince:     shanghai,
 			Authority:        police,
 			Subject:          refusalSubject,
 			Result:           wire.UsageIndeterminate,
@@ -53,8 +54,8 @@ func TestRefusalRecordNamesOnlyTheAuthority(t *testing.T) {
 }
 
 func TestFloodOfForgeriesIsCapped(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		abroad := open(t, zj, asIs)
+	synctest.Test(t, func(t *testing.T) {
+		abroad := openManager(t, zhejiang, defaultConfig)
 		for authority := range 50 {
 			forgery := unlistedVerdict(fmt.Sprint(authority))
 			for range 2000 {
@@ -63,15 +64,15 @@ func TestFloodOfForgeriesIsCapped(t *testing.T) {
 		}
 
 		abroad.RecordVerdict(unlistedVerdict(welfare), "")
-		abroad.flush(false)
+		abroad.flush(flushUnlessIdle)
 		for authority := range 10_000 {
 			abroad.RecordVerdict(unlistedVerdict(fmt.Sprint(authority)), "")
 		}
 
-		abroad.RecordVerdict(judged(sh, one, verdict.Valid), "")
-		abroad.flush(false)
+		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		abroad.flush(flushUnlessIdle)
 
-		records := abroad.outgoing()
+		records := abroad.undeliveredRecords()
 		if len(records) != maxRefusalsPerDay+1 {
 			t.Errorf("got %d records, want %d refusals and one genuine record", len(records), maxRefusalsPerDay)
 		}
@@ -93,22 +94,22 @@ type fixedRegistry struct{ view *registry.View }
 
 func (r fixedRegistry) View() *registry.View { return r.view }
 
-func listPolice(cfg *Config) {
+func withPoliceListed(cfg *Config) {
 	world := trusttest.NewWorld(trusttest.Config{})
-	province := world.Admit(sh)
+	province := world.Admit(shanghai)
 	province.AddAuthority(trusttest.AuthorityConfig{ID: "police", Code: police, Types: []string{"licence"}})
-	entry, _ := world.NextNational(nil).Province(sh)
+	entry, _ := world.NextNational(nil).Province(shanghai)
 	evaluated := list.Evaluate(province.NextList(nil), entry, []*certs.Certificate{world.Root.Certificate})
-	provinces := map[trust.Province]*registry.Province{sh: {List: evaluated.ToIndexed()}}
+	provinces := map[trust.Province]*registry.Province{shanghai: {List: evaluated.ToIndexed()}}
 	cfg.Registry = fixedRegistry{&registry.View{Provinces: provinces}}
 }
 
 func TestHomeProvinceCountsRefusals(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		home := open(t, sh, listPolice)
+	synctest.Test(t, func(t *testing.T) {
+		home := openManager(t, shanghai, withPoliceListed)
 		var records []wire.UsageRecord
 		addRecord := func(authority string, daysAgo trust.Time, result wire.UsageResult, reasons ...string) {
-			record := told(zj, refusalSubject, byte(len(records)), home.now()-daysAgo*aDay)
+			record := newRecord(zhejiang, refusalSubject, byte(len(records)), home.now()-daysAgo*oneDay)
 			record.Authority = authority
 			record.Result = result
 			record.Reasons = reasons
@@ -123,21 +124,21 @@ func TestHomeProvinceCountsRefusals(t *testing.T) {
 		addRecord(police, 0, wire.UsageIndeterminate, "made-up")
 		addRecord(police, 0, wire.UsageIndeterminate, "signer-unconfirmed", "enrolment-incomplete")
 		addRecord(police, 0, wire.UsageInvalid, "credential-revoked", "enrolment-incomplete")
-		home.receive(records...)
-		home.receive(records...) // the acknowledgement was lost
+		home.mustReceive(records...)
+		home.mustReceive(records...) // the acknowledgement was lost
 		assertRefusalCounts(t, home, [][2]uint64{{2, 4}})
-		if rows := home.ask(sh, refusalSubject, 10); len(rows) > 0 {
+		if rows := home.localRecords(shanghai, refusalSubject, 10); len(rows) > 0 {
 			t.Errorf("%d refusal records were stored as rows, want none", len(rows))
 		}
 
 		home.close()
 		time.Sleep(24 * time.Hour)
-		restarted := open(t, sh, func(cfg *Config) { *cfg = home.cfg })
+		restarted := openManager(t, shanghai, func(cfg *Config) { *cfg = home.cfg })
 		assertRefusalCounts(t, restarted, [][2]uint64{{1, 3}})
 
 		restarted.close()
 		time.Sleep(29 * 24 * time.Hour)
-		assertRefusalCounts(t, open(t, sh, func(cfg *Config) { *cfg = home.cfg }), nil)
+		assertRefusalCounts(t, openManager(t, shanghai, func(cfg *Config) { *cfg = home.cfg }), nil)
 	})
 }
 

@@ -28,24 +28,24 @@ func TestMain(m *testing.M) { apitest.Main(m) }
 
 // A fakeRecords records its calls and returns preset results.
 type fakeRecords struct {
-	mu      sync.Mutex
-	judged  []string // result, requester and subject of each verdict
-	asked   []wire.UsageQuery
-	found   []wire.UsageRecord
-	missing []string
+	mu       sync.Mutex
+	verdicts []string // result, requester and subject of each verdict
+	queries  []wire.UsageQuery
+	found    []wire.UsageRecord
+	missing  []string
 }
 
 func (n *fakeRecords) RecordVerdict(v *verdict.Verdict, requester string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.judged = append(n.judged, fmt.Sprintf("%s %q %s", v.Result, requester, v.Subject))
+	n.verdicts = append(n.verdicts, fmt.Sprintf("%s %q %s", v.Result, requester, v.Subject))
 }
 
 func (n *fakeRecords) Find(_ context.Context, q wire.UsageQuery) (records.FindResult, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	n.asked = append(n.asked, q)
+	n.queries = append(n.queries, q)
 	return records.FindResult{
 		Records:       n.found,
 		MissingStores: n.missing,
@@ -56,22 +56,22 @@ func (n *fakeRecords) Find(_ context.Context, q wire.UsageQuery) (records.FindRe
 
 func (*fakeRecords) State() api.RecordsState { return api.RecordsState{} }
 
-// with makes a server write and read the given records.
-func with(notes *fakeRecords) func(*apitest.Config) {
+// withRecords makes a server write and read the given records.
+func withRecords(fake *fakeRecords) func(*apitest.Config) {
 	return func(c *apitest.Config) {
-		c.VerifyConfig.UsageRecorder = notes
-		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return records.Routes(f.Shared, notes) }
+		c.VerifyConfig.UsageRecorder = fake
+		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return records.Routes(f.Shared, fake) }
 	}
 }
 
-const askUses = "/v1/credentials/uses"
+const usesPath = "/v1/credentials/uses"
 
 // TestVerdictsLeaveRecords checks that a record names the authority of the token and that a wrong
 // token is ignored.
 func TestVerdictsLeaveRecords(t *testing.T) {
 	w := apitest.Open(t)
-	notes := &fakeRecords{}
-	f := w.NewServerWith(t, with(notes))
+	fake := &fakeRecords{}
+	f := w.NewServerWith(t, withRecords(fake))
 	text, handle := apitest.Issue(t, w.SigningIssuer)
 	for _, token := range []string{"", w.OperatedIssuerToken, "ht_unknown"} {
 		var v verdict.Verdict
@@ -92,8 +92,8 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 		fmt.Sprintf("valid %q %s", w.OperatedIssuer.Code, subject),
 		fmt.Sprintf("valid %q %s", "", subject),
 	}
-	if !slices.Equal(notes.judged, want) {
-		t.Errorf("noted %q, want %q", notes.judged, want)
+	if !slices.Equal(fake.verdicts, want) {
+		t.Errorf("noted %q, want %q", fake.verdicts, want)
 	}
 
 	// Responses omit the subject, which would make uses linkable.
@@ -107,24 +107,24 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 // can name, and others none.
 func TestUsesAccess(t *testing.T) {
 	w := apitest.Open(t)
-	notes := &fakeRecords{}
+	fake := &fakeRecords{}
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	own := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
+	issuerToken := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
 	platform := apitest.Must[string](t)(access.AddHolderPlatformToken(path, "platform"))
 	tokens := apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 	f := w.NewServerWith(t, func(cfg *apitest.Config) {
-		with(notes)(cfg)
+		withRecords(fake)(cfg)
 		cfg.Tokens = tokens
 	})
 
 	handle := trusttest.Handle{1, 2, 3}
 	byHandle := `{"handle":"` + hex.EncodeToString(handle[:]) + `"}`
 	bySubject := `{"subject":"` + statuslog.HandleSubject(handle[:]).String() + `"}`
-	ask := func(token, body string) *http.Response {
+	postUses := func(token, body string) *http.Response {
 		return f.Send(apitest.Request{
 			Method:      http.MethodPost,
-			Path:        askUses,
+			Path:        usesPath,
 			Token:       token,
 			ContentType: "application/json",
 			Body:        body,
@@ -137,35 +137,41 @@ func TestUsesAccess(t *testing.T) {
 		status           int
 		code             string
 	}{
-		{"the issuer", own, byHandle, w.SigningIssuer.Code, 200, ""},
-		{"the issuer, by subject", own, bySubject, w.SigningIssuer.Code, 200, ""},
+		{"the issuer", issuerToken, byHandle, w.SigningIssuer.Code, 200, ""},
+		{"the issuer, by subject", issuerToken, bySubject, w.SigningIssuer.Code, 200, ""},
 		{"the platform", platform, byHandle, "", 200, ""},
 		{"the platform, by subject", platform, bySubject, "", 400, "malformed"},
 		{"an operator", operator, byHandle, "", 403, "forbidden"},
 		{"nobody", "", byHandle, "", 401, "unauthorized"},
 		{"a stranger", "ht_x", byHandle, "", 401, "unauthorized"},
 	} {
-		notes.asked = nil
-		resp := ask(c.token, c.body)
+		fake.queries = nil
+		resp := postUses(c.token, c.body)
 		if c.status != http.StatusOK {
 			apitest.WantProblem(t, resp, c.status, c.code)
-			if len(notes.asked) > 0 {
+			if len(fake.queries) > 0 {
 				t.Errorf("%s: the records were asked all the same", c.who)
 			}
 
 			continue
 		}
 
-		if resp.StatusCode != http.StatusOK || len(notes.asked) != 1 {
-			t.Errorf("%s: status %d after %d queries, want 200 after one", c.who, resp.StatusCode, len(notes.asked))
+		if resp.StatusCode != http.StatusOK || len(fake.queries) != 1 {
+			t.Errorf("%s: status %d after %d queries, want 200 after one", c.who, resp.StatusCode, len(fake.queries))
 			continue
 		}
 
-		q := notes.asked[0]
-		if q.Authority != c.issuer ||
-			q.HomeProvince != sample.Code ||
-			!slices.Equal(q.Subjects, []trust.Subject{statuslog.HandleSubject(handle[:])}) {
-			t.Errorf("%s: asked %+v", c.who, q)
+		q := fake.queries[0]
+		if q.Authority != c.issuer {
+			t.Errorf("%s: Authority = %v, want %v", c.who, q.Authority, c.issuer)
+		}
+
+		if q.HomeProvince != sample.Code {
+			t.Errorf("%s: HomeProvince = %v, want %v", c.who, q.HomeProvince, sample.Code)
+		}
+
+		if want := statuslog.HandleSubject(handle[:]); !slices.Equal(q.Subjects, []trust.Subject{want}) {
+			t.Errorf("%s: Subjects = %v, want only %v", c.who, q.Subjects, want)
 		}
 	}
 
@@ -195,7 +201,7 @@ func TestUsesAccess(t *testing.T) {
 // TestUsesResponse checks the fields of a record, paging, and missing nodes.
 func TestUsesResponse(t *testing.T) {
 	w := apitest.Open(t)
-	notes := &fakeRecords{
+	fake := &fakeRecords{
 		missing: []string{"node-2"},
 		found: []wire.UsageRecord{{
 			ID:               [16]byte{7},
@@ -209,10 +215,10 @@ func TestUsesResponse(t *testing.T) {
 			Reasons:          []string{"credential-revoked", "of-a-later-version"},
 		}},
 	}
-	f := w.NewServerWith(t, with(notes))
+	f := w.NewServerWith(t, withRecords(fake))
 	out := f.Send(apitest.Request{
 		Method:      http.MethodPost,
-		Path:        askUses,
+		Path:        usesPath,
 		Token:       w.SigningIssuerToken,
 		ContentType: "application/json",
 		Body:        `{"subject":"` + strings.Repeat("09", 32) + `","limit":1}`,
@@ -232,7 +238,7 @@ func TestUsesResponse(t *testing.T) {
 // TestUsesBadRequests checks that errors do not repeat the request.
 func TestUsesBadRequests(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServerWith(t, with(&fakeRecords{}))
+	f := w.NewServerWith(t, withRecords(&fakeRecords{}))
 	for body, status := range map[string]int{
 		`{}`:                  400,
 		`{"handle":"secret"}`: 400,
@@ -247,7 +253,7 @@ func TestUsesBadRequests(t *testing.T) {
 	} {
 		out := f.Send(apitest.Request{
 			Method:      http.MethodPost,
-			Path:        askUses,
+			Path:        usesPath,
 			Token:       w.SigningIssuerToken,
 			ContentType: "application/json",
 			Body:        body,
@@ -258,7 +264,7 @@ func TestUsesBadRequests(t *testing.T) {
 		}
 	}
 
-	out := w.NewServer(t).Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.SigningIssuerToken})
+	out := w.NewServer(t).Send(apitest.Request{Method: http.MethodPost, Path: usesPath, Token: w.SigningIssuerToken})
 	if out.Code != http.StatusNotFound {
 		t.Errorf("without records = %d, want 404", out.Code)
 	}

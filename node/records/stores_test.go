@@ -15,23 +15,23 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A suite drives one Manager by hand.
-type suite struct {
+// A storeFixture has one Manager whose background work the test triggers itself.
+type storeFixture struct {
 	*testManager
 	server *servers.Database // nil for the embedded store
 }
 
-var secret = [16]byte{1}
+var clusterSecret = [16]byte{1}
 
-func (s suite) sql(statements string) {
+func (s storeFixture) execSQL(statements string) {
 	s.t.Helper()
 	if err := s.server.Exec(s.t.Context(), statements); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-// settled puts all records into their final store, and nowhere else.
-func (s suite) settled() suite {
+// moveToFinalStore puts all records into their final store, and nowhere else.
+func (s storeFixture) moveToFinalStore() storeFixture {
 	s.t.Helper()
 	if s.server != nil {
 		if err := s.moveToDatabase(s.t.Context()); err != nil || len(s.store.Stats()) > 0 {
@@ -42,44 +42,47 @@ func (s suite) settled() suite {
 	return s
 }
 
-var forBothStores = map[string]func(*testing.T, suite){
-	"every field survives": func(t *testing.T, s suite) {
-		u := told(zj, trust.Subject(bytes.Repeat([]byte{0xff}, 32)), 7, present()-aDay)
+var commonStoreTests = map[string]func(*testing.T, storeFixture){
+	"every field survives": func(t *testing.T, s storeFixture) {
+		u := newRecord(zhejiang, trust.Subject(bytes.Repeat([]byte{0xff}, 32)), 7, currentTime()-oneDay)
 		u.Requester = welfare
 		u.Matter = "住宿登记"
 		u.Case = strings.Repeat("x", wire.MaxUsageTextBytes)
 		u.Reasons = []string{"query", "1", "copy", "answered", "law"}
 		u.Purpose = strings.Repeat("𠮷", query.MaxPurposeChars)
 		trusttest.Must(s.StoreQueryRecords([]wire.UsageRecord{u}))
-		if got := s.settled().find(u.Subject).Records; !reflect.DeepEqual(got, []wire.UsageRecord{u}) {
+		if got := s.moveToFinalStore().mustFind(u.Subject).Records; !reflect.DeepEqual(got, []wire.UsageRecord{u}) {
 			t.Errorf("Find = %+v, want %+v", got, u)
 		}
 
-		q := about(sh, u.Subject, 9)
+		q := newUsageQuery(shanghai, u.Subject, 9)
 		q.Authority = welfare
-		for _, q := range []wire.UsageQuery{q, about(gd, u.Subject, 9), about(sh, one, 9)} {
-			wantAll(t, trusttest.Must(s.Find(t.Context(), q)), 0)
+		for _, q := range []wire.UsageQuery{
+			q,
+			newUsageQuery(guangdong, u.Subject, 9),
+			newUsageQuery(shanghai, subjectA, 9),
+		} {
+			assertCompleteResult(t, trusttest.Must(s.Find(t.Context(), q)), 0)
 		}
 	},
-	"pages have each record once": func(t *testing.T, s suite) {
-		now := present()
+	"pages have each record once": func(t *testing.T, s storeFixture) {
+		now := currentTime()
 		var all, got []wire.UsageRecord
 		for i := range 60 {
-			all = append(
-				all,
-				told([]trust.Province{zj, gd, "820000"}[i%3], one, byte(60-i), now-trust.Time(i/4)*3*aDay),
-			)
+			verifier := []trust.Province{zhejiang, guangdong, "820000"}[i%3]
+			all = append(all, newRecord(verifier, subjectA, byte(60-i), now-trust.Time(i/4)*3*oneDay))
 		}
 
-		s.receive(all[:42]...)
-		s.settled().receive(all[20:]...) // some come twice, and some a month late
+		s.mustReceive(all[:42]...)
+		s.moveToFinalStore().mustReceive(all[20:]...) // some come twice, and some a month late
 		for _, settle := range []bool{false, true} {
 			got = nil
 			if settle {
-				s.settled()
+				s.moveToFinalStore()
 			}
 
-			for q, more := about(sh, one, 7), true; more; q.EndPosition = got[len(got)-1].Position() {
+			q := newUsageQuery(shanghai, subjectA, 7)
+			for more := true; more; q.EndPosition = got[len(got)-1].Position() {
 				page := trusttest.Must(s.Find(t.Context(), q)).Records
 				got = append(got, page...)
 				more = len(page) == 7
@@ -90,59 +93,82 @@ var forBothStores = map[string]func(*testing.T, suite){
 			}
 		}
 
-		q := about(sh, one, 100)
-		q.StartTime = now - 9*aDay
-		q.EndPosition = wire.UsagePositionAfter(now - 3*aDay)
-		wantAll(t, trusttest.Must(s.Find(t.Context(), q)), 12)
+		q := newUsageQuery(shanghai, subjectA, 100)
+		q.StartTime = now - 9*oneDay
+		q.EndPosition = wire.UsagePositionAfter(now - 3*oneDay)
+		assertCompleteResult(t, trusttest.Must(s.Find(t.Context(), q)), 12)
 	},
-	"times are bounded": func(t *testing.T, s suite) {
-		now := present()
+	"times are bounded": func(t *testing.T, s storeFixture) {
+		now := currentTime()
 		kept, err := s.Receive(t.Context(), []wire.UsageRecord{
-			told(zj, one, 1, s.Since()-1),
-			told(zj, one, 2, now+365*aDay),
-			told(zj, one, 3, now),
+			newRecord(zhejiang, subjectA, 1, s.verdictsSince()-1),
+			newRecord(zhejiang, subjectA, 2, now+365*oneDay),
+			newRecord(zhejiang, subjectA, 3, now),
 		})
-		a := s.settled().find(one)
-		if kept != 1 || len(a.Records) != 1 || !a.names(zj, now, gapMisdated) || a.names(gd, now, "") {
-			t.Errorf("Receive = %d, %v, answer %+v, want the third record and a gap of its sender", kept, err, a)
+		a := s.moveToFinalStore().mustFind(subjectA)
+		if kept != 1 {
+			t.Errorf("Receive() = %d, %v, want 1", kept, err)
 		}
+
+		if len(a.Records) != 1 {
+			t.Errorf("len(Records) = %d, want 1", len(a.Records))
+		}
+
+		assertGap(t, a, zhejiang, now, gapMisdated)
+		assertNoGap(t, a, guangdong, now)
 	},
-	"queries outlive verdicts": func(t *testing.T, s suite) {
-		now := present()
+	"queries outlive verdicts": func(t *testing.T, s storeFixture) {
+		now := currentTime()
 		for id, age := range []trust.Time{1090, 1130} {
-			s.cfg.Clock = func() time.Time { return time.Now().Add(-time.Duration(age*aDay) * time.Second) }
-			trusttest.Must(s.StoreQueryRecords([]wire.UsageRecord{told(zj, one, byte(id), now-age*aDay)}))
-			s.receive(told(gd, one, 9, now-age*aDay))
+			s.cfg.Clock = func() time.Time { return time.Now().Add(-time.Duration(age*oneDay) * time.Second) }
+			record := newRecord(zhejiang, subjectA, byte(id), now-age*oneDay)
+			trusttest.Must(s.StoreQueryRecords([]wire.UsageRecord{record}))
+			s.mustReceive(newRecord(guangdong, subjectA, 9, now-age*oneDay))
 		}
 
 		s.cfg.Clock = time.Now
-		s.settled().cleanup()
-		a := s.find(one)
-		if len(a.Records) != 1 || a.Records[0].VerifierProvince != zj || len(a.Gaps) != 0 ||
-			a.QueriesSince > now-1090*aDay {
-			t.Errorf("the answer is %+v, want only the query of less than three years ago", a)
+		s.moveToFinalStore().mustCleanUp()
+		a := s.mustFind(subjectA)
+		if len(a.Records) != 1 {
+			t.Fatalf("len(Records) = %d, want 1", len(a.Records))
+		}
+
+		if a.Records[0].VerifierProvince != zhejiang {
+			t.Errorf("Records[0].VerifierProvince = %v, want %v", a.Records[0].VerifierProvince, zhejiang)
+		}
+
+		if len(a.Gaps) != 0 {
+			t.Errorf("Gaps = %+v, want none", a.Gaps)
+		}
+
+		if a.QueriesSince > now-1090*oneDay {
+			t.Errorf("QueriesSince = %v, want at most %v", a.QueriesSince, now-1090*oneDay)
 		}
 
 		s.cfg.VerdictRetention = 1200 * 24 * time.Hour
-		if a := s.find(one); len(a.Records) != 1 {
+		if a := s.mustFind(subjectA); len(a.Records) != 1 {
 			t.Errorf("with a longer retention the answer is %+v, want the others deleted", a)
 		}
 	},
-	"old days are deleted": func(t *testing.T, s suite) {
-		then := present() - 100*aDay // its whole partition is older than 90 days
-		s.receive(told(zj, one, 1, then), told(zj, one, 2, present()))
-		s.settled().cfg.VerdictRetention /= 2
-		s.cleanup()
-		wantAll(t, s.find(one), 1)
+	"old days are deleted": func(t *testing.T, s storeFixture) {
+		then := currentTime() - 100*oneDay // its whole partition is older than 90 days
+		s.mustReceive(newRecord(zhejiang, subjectA, 1, then), newRecord(zhejiang, subjectA, 2, currentTime()))
+		s.moveToFinalStore().cfg.VerdictRetention /= 2
+		s.mustCleanUp()
+		assertCompleteResult(t, s.mustFind(subjectA), 1)
 		s.cfg.VerdictRetention *= 2
-		if a := s.find(one); len(a.Records) != 1 || !a.names(zj, then, "") {
-			t.Errorf("with the old retention, the answer is %+v, want one record and a gap", a)
+		a := s.mustFind(subjectA)
+		if len(a.Records) != 1 {
+			t.Errorf("with the old retention: len(Records) = %d, want 1", len(a.Records))
 		}
+
+		assertGap(t, a, zhejiang, then, anyCause)
 	},
 }
 
+// TestEmbeddedStore runs the tests that both stores must pass against the Pebble store.
 func TestEmbeddedStore(t *testing.T) {
-	for name, test := range forBothStores {
-		t.Run(name, func(t *testing.T) { test(t, suite{testManager: open(t, sh, asIs)}) })
+	for name, test := range commonStoreTests {
+		t.Run(name, func(t *testing.T) { test(t, storeFixture{testManager: openManager(t, shanghai, defaultConfig)}) })
 	}
 }

@@ -23,14 +23,14 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var thisMachine = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}
+var loopbackSubject = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}
 
 // Without the key server, open connections and the watchdog's probe still work. New connections
 // work when it is back.
 func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	keyServer := keyservertest.Start(t)
-	pair := ca.Issue(t, thisMachine)
+	pair := ca.Issue(t, loopbackSubject)
 	for path, role := range map[string]keyclient.Role{
 		pair.SignKey:    keyclient.RoleTLCPSign,
 		pair.EncryptKey: keyclient.RoleTLCPEncrypt,
@@ -48,7 +48,7 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	// the key server must recognize this form too
 	pair.OneClientCertificate = true
 	pair.SignMessages = true
-	held := trusttest.Must(tlcpcert.Open(tlcpcert.Config{
+	certificates := trusttest.Must(tlcpcert.Open(tlcpcert.Config{
 		Paths: pair,
 		LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
 			return keyServer.Client.OpenKey(trusttest.Must(os.ReadFile(path)))
@@ -65,19 +65,19 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 		}),
 	}
 
-	go server.Serve(tlcp.NewListener(l, held.ServerConfig(false)))
+	go server.Serve(tlcp.NewListener(l, certificates.ServerConfig(false)))
 	defer server.Close()
 
-	c := trusttest.Must(connect.NewTLCPClient("https://"+l.Addr().String(), held.ClientConfig()))
-	works := func(when string) {
+	c := trusttest.Must(connect.NewTLCPClient("https://"+l.Addr().String(), certificates.ClientConfig()))
+	assertRequestSucceeds := func(when string) {
 		if name, err := c.FetchRaw(t.Context(), "/"); !strings.Contains(string(name), "CN=node") {
 			t.Errorf("%s: the handler sees %q, %v", when, name, err)
 		}
 	}
 
-	works("with the key server")
+	assertRequestSucceeds("with the key server")
 	keyServer.Stop()
-	works("on the open connection")
+	assertRequestSucceeds("on the open connection")
 	c.Close()
 	_, err := c.FetchRaw(t.Context(), "/")
 	if !errors.Is(err, tlcp.ErrHandshake) || !strings.Contains(err.Error(), "internal_error") {
@@ -89,7 +89,7 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	}
 
 	keyServer.Restart()
-	works("after the key server's restart")
+	assertRequestSucceeds("after the key server's restart")
 
 	hung := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	defer hung.Close()

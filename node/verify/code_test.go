@@ -29,21 +29,21 @@ func (s *countingSender) Ask(context.Context, query.Query) query.Answer {
 
 // viewWithCodes returns the view of w as if its province served these patterns.
 func viewWithCodes(w *apitest.World, patterns ...pattern.Pattern) *registry.View {
-	held := w.Registry.View()
-	doc := trusttest.Must(national.Read(held.National.Raw))
+	current := w.Registry.View()
+	doc := trusttest.Must(national.Read(current.National.Raw))
 	entry, _ := doc.Province(sample.Code)
 	for _, p := range patterns {
 		entry.CodeStarts = append(entry.CodeStarts, pattern.Grant{Start: p.Start, Kind: p.Kind})
 	}
 
 	raw := w.TrustList(1, trust.Digest{}, func(l *list.List) { l.Codes = patterns })
-	own := *held.Provinces[sample.Code]
-	own.Entry = entry
-	own.List = list.Evaluate(trusttest.Must(list.Read(raw)), entry, doc.Roots).ToIndexed()
+	local := *current.Provinces[sample.Code]
+	local.Entry = entry
+	local.List = list.Evaluate(trusttest.Must(list.Read(raw)), entry, doc.Roots).ToIndexed()
 	return registry.NewView(registry.View{
 		LocalProvince: sample.Code,
 		National:      doc,
-		Provinces:     map[trust.Province]*registry.Province{sample.Code: &own},
+		Provinces:     map[trust.Province]*registry.Province{sample.Code: &local},
 	})
 }
 
@@ -55,18 +55,18 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 		live    = "904417260538"
 		printed = "90441726053812"
 	)
-	shape := func(id, start, code string, a pattern.Alphabet, kind pattern.Kind) pattern.Pattern {
+	newPattern := func(id, start, code string, a pattern.Alphabet, kind pattern.Kind) pattern.Pattern {
 		n := len(code)
 		return pattern.Pattern{ID: id, Name: id, Start: start, MinLength: n, MaxLength: n, Alphabet: a, Kind: kind}
 	}
 
 	w := apitest.Open(t)
 	view := viewWithCodes(w,
-		shape("app", start, address, pattern.Hex, pattern.Live),
-		shape("number", "", live, pattern.Digits, pattern.Live),
-		shape("paper", "", printed, pattern.Digits, pattern.Printed))
+		newPattern("app", start, address, pattern.Hex, pattern.Live),
+		newPattern("number", "", live, pattern.Digits, pattern.Live),
+		newPattern("paper", "", printed, pattern.Digits, pattern.Printed))
 	sender := new(countingSender)
-	f := w.NewServerWith(t, func(c *apitest.Config) {
+	server := w.NewServerWith(t, func(c *apitest.Config) {
 		c.RegistryReader = apitest.FixedView{View: view}
 		c.VerifyConfig.QuerySender = sender
 	})
@@ -87,7 +87,7 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 		sender.sent = 0
 		c.in.Province = string(sample.Code)
 		c.in.Purpose = "办理业务"
-		_, err := f.VerifyHandler.JudgeForRequester(
+		_, err := server.VerifyHandler.JudgeForRequester(
 			httptest.NewRequest(http.MethodPost, "/", nil),
 			nil,
 			w.SigningIssuer.Code,

@@ -19,9 +19,9 @@ import (
 // another file waits.
 func TestCodesPassFiles(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	for range verify.MaxFiles {
-		if err := (*f.VerifyHandler.Parts().Files).Acquire(t.Context(), netip.Prefix{}); err != nil {
+		if err := (*server.VerifyHandler.Parts().Files).Acquire(t.Context(), netip.Prefix{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -29,7 +29,7 @@ func TestCodesPassFiles(t *testing.T) {
 	file := string(costly.OFD(t, 1, 100))
 	waiting := make(chan *httptest.ResponseRecorder, 1)
 	go func() {
-		waiting <- f.Send(apitest.Request{
+		waiting <- server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath,
 			ContentType: formats.OFDType,
@@ -39,7 +39,7 @@ func TestCodesPassFiles(t *testing.T) {
 
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	var v verdict.Verdict
-	apitest.ReadJSON(t, f.Send(apitest.Request{
+	apitest.ReadJSON(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.VerifyPath,
 		ContentType: formats.TextType,
@@ -55,17 +55,17 @@ func TestCodesPassFiles(t *testing.T) {
 	default:
 	}
 
-	(*f.VerifyHandler.Parts().Files).Release()
+	(*server.VerifyHandler.Parts().Files).Release()
 	apitest.ReadJSON(t, <-waiting, &v)
 }
 
 // TestCostlyFile checks that a costly file gets the reason too-costly and that work stops when the
 // client disconnects.
 func TestCostlyFile(t *testing.T) {
-	f := apitest.Open(t).NewServer(t)
+	server := apitest.Open(t).NewServer(t)
 	file := string(costly.ProgressiveJPEG(4096, 3072, 256))
 	var v verdict.Verdict
-	apitest.ReadJSON(t, f.Send(apitest.Request{
+	apitest.ReadJSON(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.VerifyPath,
 		ContentType: "image/jpeg",
@@ -78,7 +78,7 @@ func TestCostlyFile(t *testing.T) {
 	ctx, hangUp := context.WithCancel(t.Context())
 	hangUp()
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, apitest.VerifyPath, strings.NewReader(""))
-	got, err := f.VerifyHandler.JudgeForRequester(r, nil, "",
+	got, err := server.VerifyHandler.JudgeForRequester(r, nil, "",
 		verdict.Request{Credential: string(costly.OFD(t, 1, 100))}, nil)
 	if err == nil && !got.HasFinding(verdict.TooCostly) {
 		t.Errorf("a file of somebody who has gone is %s %v", got.Result, got.Reasons)

@@ -25,25 +25,31 @@ import (
 // TestVerifyImage checks that an image of a code gets the same verdict as its text.
 func TestVerifyImage(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
-	drawn := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
+	codePNG := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
 	for _, c := range []struct {
 		name, kind, body string
 		result           verdict.Result
 		want             verdict.Finding // empty matches any code
 	}{
-		{"a code", photo.PNG, drawn, verdict.Valid, verdict.PartJudged},
-		{"a code under a kind that differs in case", "Image/PNG", drawn, verdict.Valid, ""},
+		{"a code", photo.PNG, codePNG, verdict.Valid, verdict.PartJudged},
+		{"a code under a kind that differs in case", "Image/PNG", codePNG, verdict.Valid, ""},
 		{"text that is called a picture", photo.PNG, good, verdict.Valid, ""},
-		{"PNG that is called JPEG", photo.JPEG, drawn, verdict.Valid, ""},
+		{"PNG that is called JPEG", photo.JPEG, codePNG, verdict.Valid, ""},
 		{"a picture of another kind", "image/gif", "GIF89a", verdict.NotRead, verdict.UnsupportedImage},
 		{"a PDF", "application/pdf", "%PDF-1.7\n", verdict.NotRead, verdict.Malformed},
-		{"a picture in base64", apitest.TextType, base64.StdEncoding.EncodeToString([]byte(drawn)), verdict.Valid, ""},
+		{
+			"a picture in base64",
+			apitest.TextType,
+			base64.StdEncoding.EncodeToString([]byte(codePNG)),
+			verdict.Valid,
+			"",
+		},
 		{
 			"a picture in base64 in JSON",
 			route.JSONMediaType,
-			apitest.VerifyBody(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(drawn))}),
+			apitest.VerifyBody(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(codePNG))}),
 			verdict.Valid,
 			"",
 		},
@@ -51,12 +57,12 @@ func TestVerifyImage(t *testing.T) {
 			"the answer of a sharing interface",
 			route.JSONMediaType,
 			`{"head":{"status":"0"},"data":{"contentType":"base64","content":"` +
-				base64.StdEncoding.EncodeToString([]byte(drawn)) + `"}}`,
+				base64.StdEncoding.EncodeToString([]byte(codePNG)) + `"}}`,
 			verdict.Valid,
 			"",
 		},
-		{"cut off", photo.PNG, drawn[:len(drawn)/2], verdict.NotRead, verdict.Malformed},
-		{"only its beginning", photo.PNG, drawn[:8], verdict.NotRead, verdict.Malformed},
+		{"cut off", photo.PNG, codePNG[:len(codePNG)/2], verdict.NotRead, verdict.Malformed},
+		{"only its beginning", photo.PNG, codePNG[:8], verdict.NotRead, verdict.Malformed},
 		{
 			"too large",
 			photo.JPEG,
@@ -64,10 +70,10 @@ func TestVerifyImage(t *testing.T) {
 			verdict.NotRead,
 			verdict.TooLarge,
 		},
-		{"no code", photo.PNG, blank(t), verdict.NotRead, verdict.NoQRCode},
+		{"no code", photo.PNG, blankPNG(t), verdict.NotRead, verdict.NoQRCode},
 	} {
 		var v verdict.Verdict
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath,
 			ContentType: c.kind,
@@ -79,8 +85,8 @@ func TestVerifyImage(t *testing.T) {
 	}
 }
 
-// blank returns an empty image.
-func blank(t *testing.T) string {
+// blankPNG returns an empty image.
+func blankPNG(t *testing.T) string {
 	t.Helper()
 	var b bytes.Buffer
 	if err := png.Encode(&b, image.NewGray(image.Rect(0, 0, 64, 64))); err != nil {
@@ -90,10 +96,10 @@ func blank(t *testing.T) string {
 	return b.String()
 }
 
-// part is one part of a form.
-type part struct{ name, file, value, encoding string }
+// formPart is one part of a form.
+type formPart struct{ name, file, value, encoding string }
 
-func form(t *testing.T, parts ...part) (kind, body string) {
+func encodeForm(t *testing.T, parts ...formPart) (kind, body string) {
 	t.Helper()
 	var b bytes.Buffer
 	w := multipart.NewWriter(&b)
@@ -125,113 +131,106 @@ func form(t *testing.T, parts ...part) (kind, body string) {
 // nothing else.
 func TestVerifyForm(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
-	drawn := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
-	credential := part{name: "credential", value: good}
+	codePNG := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
+	credential := formPart{name: "credential", value: good}
 	for _, c := range []struct {
-		name  string
-		parts []part
-		want  verdict.Result
-		has   verdict.Finding
+		name        string
+		parts       []formPart
+		want        verdict.Result
+		wantFinding verdict.Finding
 	}{
-		{"text", []part{credential}, verdict.Valid, ""},
-		{"text with a line's end", []part{{name: "credential", value: good + "\r\n"}}, verdict.Valid, ""},
-		{"a picture", []part{{name: "credential", file: "code.png", value: drawn}}, verdict.Valid, ""},
+		{"text", []formPart{credential}, verdict.Valid, ""},
+		{"text with a line's end", []formPart{{name: "credential", value: good + "\r\n"}}, verdict.Valid, ""},
+		{"a picture", []formPart{{name: "credential", file: "code.png", value: codePNG}}, verdict.Valid, ""},
 		{
 			"a file without a signature",
-			[]part{{name: "credential", file: "a.ofd", value: string(ofdtest.Document().Zip(t))}},
+			[]formPart{{name: "credential", file: "a.ofd", value: string(ofdtest.Document().Zip(t))}},
 			verdict.NotRead,
 			verdict.Unsigned,
 		},
 		{
 			"a large credential",
-			[]part{{name: "credential", value: strings.Repeat("P", api.MaxFileBytes+1)}},
+			[]formPart{{name: "credential", value: strings.Repeat("P", api.MaxFileBytes+1)}},
 			verdict.NotRead,
 			verdict.TooLarge,
 		},
 		{
 			"before it was issued",
-			[]part{{name: "validAt", value: "2020-01-01T00:00:00Z"}, credential},
+			[]formPart{{name: "validAt", value: "2020-01-01T00:00:00Z"}, credential},
 			verdict.Invalid,
 			verdict.NotYetValid,
 		},
 	} {
-		kind, body := form(t, c.parts...)
+		kind, body := encodeForm(t, c.parts...)
 		var v verdict.Verdict
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath,
 			ContentType: kind,
 			Body:        body,
 		}), &v)
-		if v.Result != c.want || (c.has != "" && !v.HasFinding(c.has)) {
-			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.want, c.has)
+		if v.Result != c.want || (c.wantFinding != "" && !v.HasFinding(c.wantFinding)) {
+			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.want, c.wantFinding)
 		}
 	}
 
-	many := make([]part, verify.MaxFormParts)
+	many := make([]formPart, verify.MaxFormParts)
 	for i := range many {
-		many[i] = part{name: "clerk"}
+		many[i] = formPart{name: "clerk"}
 	}
 
 	for _, c := range []struct {
 		name  string
-		parts []part
+		parts []formPart
 		code  string
 	}{
-		{"no credential", []part{{name: "clerk", value: "n"}}, "malformed"},
-		{"two credentials", []part{credential, credential}, "malformed"},
+		{"no credential", []formPart{{name: "clerk", value: "n"}}, "malformed"},
+		{"two credentials", []formPart{credential, credential}, "malformed"},
 		{
 			"a parameter twice",
-			[]part{credential, {name: "clerk", value: "n"}, {name: "clerk", value: "n"}},
+			[]formPart{credential, {name: "clerk", value: "n"}, {name: "clerk", value: "n"}},
 			"malformed",
 		},
-		{"an unknown part", []part{credential, {name: "nonsense", value: "n"}}, "malformed"},
-		{"a part without a name", []part{credential, {value: "n"}}, "malformed"},
+		{"an unknown part", []formPart{credential, {name: "nonsense", value: "n"}}, "malformed"},
+		{"a part without a name", []formPart{credential, {value: "n"}}, "malformed"},
 		{
 			"a long parameter",
-			[]part{credential, {name: "clerk", value: strings.Repeat("n", verify.MaxFormValue+1)}},
+			[]formPart{credential, {name: "clerk", value: strings.Repeat("n", verify.MaxFormValue+1)}},
 			"too-large",
 		},
 		{"too many parts", append(many, credential), "malformed"},
-		{"base64", []part{{name: "credential", value: good, encoding: "base64"}}, "malformed"},
+		{"base64", []formPart{{name: "credential", value: good, encoding: "base64"}}, "malformed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			kind, body := form(t, c.parts...)
+			kind, body := encodeForm(t, c.parts...)
 			status := http.StatusBadRequest
 			if c.code == "too-large" {
 				status = http.StatusRequestEntityTooLarge
 			}
 
-			apitest.WantProblem(
-				t,
-				f.Send(apitest.Request{
-					Method:      http.MethodPost,
-					Path:        apitest.VerifyPath,
-					ContentType: kind,
-					Body:        body,
-				}).Result(),
-				status,
-				c.code,
-			)
+			request := apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: body}
+			apitest.WantProblem(t, server.Send(request).Result(), status, c.code)
 		})
 	}
 
-	kind, body := form(t, credential)
+	kind, body := encodeForm(t, credential)
 	for _, r := range []apitest.Request{
 		{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: body[:len(body)-8]},
 		{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: verify.FormType, Body: body},
 		{Method: http.MethodPost, Path: apitest.VerifyPath + "?clerk=n", ContentType: kind, Body: body},
 	} {
-		apitest.WantProblem(t, f.Send(r).Result(), http.StatusBadRequest, "malformed")
+		apitest.WantProblem(t, server.Send(r).Result(), http.StatusBadRequest, "malformed")
 	}
 }
 
 func TestMisnamedFileInForm(t *testing.T) {
-	f := apitest.Open(t).NewServer(t)
-	kind, body := form(t, part{name: "file", file: "x.ofd", value: strings.Repeat("P", verify.MaxFormValue+1)})
-	got := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: body})
+	server := apitest.Open(t).NewServer(t)
+	content := strings.Repeat("P", verify.MaxFormValue+1)
+	kind, body := encodeForm(t, formPart{name: "file", file: "x.ofd", value: content})
+	request := apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: body}
+	got := server.Send(request)
 
 	problem := apitest.WantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
 	if !strings.Contains(problem.Detail, "must be named credential") {

@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// frameOf returns a JPEG file that shows codes side by side.
-func frameOf(t *testing.T, texts ...string) string {
+// jpegWithCodes returns a JPEG file that shows codes side by side.
+func jpegWithCodes(t *testing.T, texts ...string) string {
 	frame := image.NewGray(image.Rect(0, 0, 1400, 788))
 	right := 0
 	draw.Draw(frame, frame.Rect, image.White, image.Point{}, draw.Src)
@@ -37,23 +37,24 @@ func frameOf(t *testing.T, texts ...string) string {
 	return file.String()
 }
 
+// TestFrame checks that the node reports whether a camera frame shows no code, one or several.
 func TestFrame(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	one, _ := apitest.Issue(t, w.SigningIssuer)
 	other, _ := apitest.Issue(t, w.SigningIssuer)
-	empty := frameOf(t)
+	empty := jpegWithCodes(t)
 	for _, c := range []struct {
 		name, body string
 		status     int
 		codes      string
 	}{
 		{"empty", empty, http.StatusOK, "none"},
-		{"a credential", frameOf(t, one), http.StatusOK, "one"},
-		{"two credentials", frameOf(t, one, other), http.StatusOK, "several"},
+		{"a credential", jpegWithCodes(t, one), http.StatusOK, "one"},
+		{"two credentials", jpegWithCodes(t, one, other), http.StatusOK, "several"},
 		{
 			"maybe a province's own code",
-			frameOf(t, "https://app.example/1", "https://shop.example/pay"),
+			jpegWithCodes(t, "https://app.example/1", "https://shop.example/pay"),
 			http.StatusOK,
 			"one",
 		},
@@ -62,7 +63,7 @@ func TestFrame(t *testing.T) {
 		{"too large", empty + strings.Repeat(" ", formats.MaxFrameBytes), http.StatusRequestEntityTooLarge, ""},
 		{"after the refusals", empty, http.StatusOK, "none"},
 	} {
-		response := f.Send(apitest.Request{
+		response := server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/verify/frame",
 			ContentType: "image/jpeg",

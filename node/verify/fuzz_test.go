@@ -46,7 +46,8 @@ func FuzzReadVerify(f *testing.F) {
 				t.Errorf("parseVerifyRequest = %+v with %v, want nothing with an error", in, err)
 			}
 
-			if p, log := route.ProblemOf(err); log || (p.Status != 400 && p.Status != 413 && p.Status != 415) {
+			p, shouldLog := route.ProblemOf(err)
+			if shouldLog || (p.Status != 400 && p.Status != 413 && p.Status != 415) {
 				t.Errorf("parseVerifyRequest = %v, want a refusal as malformed, too large or of the media type, got status %d",
 					err, p.Status)
 			}
@@ -84,8 +85,17 @@ func FuzzReadLine(f *testing.F) {
 	f.Fuzz(func(t *testing.T, line []byte) {
 		in, id, err := parseLine(line, verdict.Request{As: "a"})
 		if err != nil {
-			if p, log := route.ProblemOf(err); log || p.Status != 400 || in != (verdict.Request{}) {
-				t.Errorf("parseLine(%q) = %+v, %v", line, in, err)
+			p, shouldLog := route.ProblemOf(err)
+			if shouldLog {
+				t.Errorf("parseLine(%q): error %v would be logged", line, err)
+			}
+
+			if p.Status != 400 {
+				t.Errorf("parseLine(%q): Status = %v, want 400", line, p.Status)
+			}
+
+			if in != (verdict.Request{}) {
+				t.Errorf("parseLine(%q): got %+v with an error, want an empty request", line, in)
 			}
 		}
 

@@ -16,7 +16,7 @@ import (
 
 // TestVerifyOFD checks that an OFD file is judged in full and that other files are rejected.
 func TestVerifyOFD(t *testing.T) {
-	f := apitest.Open(t).NewServer(t)
+	server := apitest.Open(t).NewServer(t)
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
 	signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal}}
@@ -41,7 +41,7 @@ func TestVerifyOFD(t *testing.T) {
 		{"unsigned", string(ofdtest.Document().Zip(t)), verdict.Unsigned},
 	} {
 		var v verdict.Verdict
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath,
 			ContentType: formats.OFDType,

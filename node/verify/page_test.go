@@ -17,10 +17,10 @@ import (
 // real pages.
 func TestPage(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	code, _ := apitest.Issue(t, w.SigningIssuer)
 	unlisted := string(ofdtest.NewAuthority(t, "").Specimen(t, "持证主体", "示例甲").Zip(t))
-	post := func(path, body string) apitest.Request {
+	newPost := func(path, body string) apitest.Request {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath + path,
@@ -31,13 +31,23 @@ func TestPage(t *testing.T) {
 
 	for body, want := range map[string]bool{code: true, unlisted: false, "no credential": false} {
 		var shown disclosure.Rendering
-		response := f.Send(post("/pages/1", body))
+		response := server.Send(newPost("/pages/1", body))
 		apitest.ReadJSON(t, response, &shown)
 		v := shown.Verdict
-		if v.HasDisclosure() != want || (want && v.Credential.Fields == nil) || shown.Pages != nil ||
-			shown.PageCount != 0 {
-			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none",
-				body, v.HasDisclosure(), shown.PageCount, want)
+		if got := v.HasDisclosure(); got != want {
+			t.Fatalf("%.4q: HasDisclosure() = %v, want %v", body, got, want)
+		}
+
+		if want && v.Credential.Fields == nil {
+			t.Errorf("%.4q: the fields are missing", body)
+		}
+
+		if shown.Pages != nil {
+			t.Errorf("%.4q: got %d pages, want nil", body, len(shown.Pages))
+		}
+
+		if shown.PageCount != 0 {
+			t.Errorf("%.4q: shown.PageCount = %v, want 0", body, shown.PageCount)
 		}
 
 		if got := response.Header().Get("Cache-Control"); got != "no-store" {
@@ -45,18 +55,19 @@ func TestPage(t *testing.T) {
 		}
 	}
 
-	if got := f.Send(post("?disclose=true", code)).Header().Get("Cache-Control"); got != "no-store" {
+	if got := server.Send(newPost("?disclose=true", code)).Header().Get("Cache-Control"); got != "no-store" {
 		t.Errorf("disclose: Cache-Control = %q, want no-store", got)
 	}
 
 	for _, number := range []string{"0", "-1", "65536", "x", "1?receipt=1", "1?receipt="} {
-		apitest.WantProblem(t, f.Send(post("/pages/"+number, code)).Result(), http.StatusBadRequest, "malformed")
+		response := server.Send(newPost("/pages/"+number, code))
+		apitest.WantProblem(t, response.Result(), http.StatusBadRequest, "malformed")
 	}
 }
 
 func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	code, _ := apitest.Issue(t, w.SigningIssuer)
 	for _, r := range []struct {
 		query string
@@ -67,9 +78,9 @@ func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 		{"?receipt=false", []*sm2sig.PrivateKey{w.HeadKey()}, false},
 		{"?receipt=true", nil, false},
 	} {
-		*f.VerifyHandler.Parts().Keys = r.keys
+		*server.VerifyHandler.Parts().Keys = r.keys
 		var shown disclosure.Rendering
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath + "/pages/1" + r.query,
 			ContentType: apitest.TextType,
@@ -82,8 +93,16 @@ func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 
 		if r.want {
 			d, err := receipt.Read(shown.Receipt.PNG, nil)
-			if err != nil || d.Result != verdict.Valid || d.Credential != shown.Verdict.Credential.Digest {
-				t.Errorf("the receipt is %+v, %v, want that of the verdict", d, err)
+			if err != nil {
+				t.Fatalf("receipt: %v", err)
+			}
+
+			if d.Result != verdict.Valid {
+				t.Errorf("receipt: Result = %v, want %v", d.Result, verdict.Valid)
+			}
+
+			if d.Credential != shown.Verdict.Credential.Digest {
+				t.Errorf("receipt: Credential = %v, want %v", d.Credential, shown.Verdict.Credential.Digest)
 			}
 		}
 	}

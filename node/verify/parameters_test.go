@@ -103,9 +103,16 @@ func TestRequirementsOnEveryRoute(t *testing.T) {
 			Body:        good,
 		}).Body.Bytes()
 		err := json.Unmarshal(body, &got)
-		if err != nil || got.Verdict.Result != verdict.Indeterminate ||
-			!got.Verdict.HasFinding(verdict.RequirementNotMet) {
-			t.Errorf("%s = %s, %v, want indeterminate for requirement-not-met", path, body, err)
+		if err != nil {
+			t.Fatalf("%s: %v in %s", path, err, body)
+		}
+
+		if got.Verdict.Result != verdict.Indeterminate {
+			t.Errorf("%s: Verdict.Result = %v, want %v", path, got.Verdict.Result, verdict.Indeterminate)
+		}
+
+		if !got.Verdict.HasFinding(verdict.RequirementNotMet) {
+			t.Errorf("%s: Reasons = %v, want %s", path, got.Verdict.Reasons, verdict.RequirementNotMet)
 		}
 	}
 
@@ -142,7 +149,8 @@ func TestLocalTime(t *testing.T) {
 	f := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	object := `{"credential":"` + good + `","validAt":"` + local + `"}`
-	formKind, formBody := form(t, part{name: "credential", value: good}, part{name: "validAt", value: local})
+	formKind, formBody := encodeForm(t,
+		formPart{name: "credential", value: good}, formPart{name: "validAt", value: local})
 
 	for name, r := range map[string]apitest.Request{
 		"JSON":             {Path: apitest.VerifyPath, ContentType: route.JSONMediaType, Body: object},
@@ -150,8 +158,8 @@ func TestLocalTime(t *testing.T) {
 		"query":            {Path: apitest.VerifyPath + "?validAt=" + url.QueryEscape(local), Body: good},
 		"unescaped query":  {Path: apitest.VerifyPath + "?validAt=" + local, Body: good},
 		"query of pages":   {Path: apitest.VerifyPath + "/pages/1?validAt=" + local, Body: good},
-		"query of a batch": {Path: verifyLines + "?validAt=" + local, Body: good},
-		"line of a batch":  {Path: verifyLines, Body: object},
+		"query of a batch": {Path: batchPath + "?validAt=" + local, Body: good},
+		"line of a batch":  {Path: batchPath, Body: object},
 	} {
 		r.Method = http.MethodPost
 		if got := f.Send(r).Body.String(); !strings.Contains(got, want) {
@@ -175,9 +183,12 @@ func TestABlankHolderIsRefused(t *testing.T) {
 		for _, in := range []verdict.Request{{HolderName: &blank}, {HolderName: new("张三"), HolderNumber: &blank}} {
 			for _, path := range []string{"", "/batch", "/pages/1", "/receipt"} {
 				path = apitest.VerifyPath + path + "?" + api.VerifyURLQuery(in)
-				got := f.Send(
-					apitest.Request{Method: http.MethodPost, Path: path, ContentType: apitest.TextType, Body: good},
-				)
+				got := f.Send(apitest.Request{
+					Method:      http.MethodPost,
+					Path:        path,
+					ContentType: apitest.TextType,
+					Body:        good,
+				})
 				if got.Code != http.StatusBadRequest || !strings.Contains(got.Body.String(), "is blank") {
 					t.Errorf("%s = %d %s, want 400 for a blank value", path, got.Code, got.Body)
 				}

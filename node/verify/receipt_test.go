@@ -18,14 +18,14 @@ import (
 )
 
 func TestReceiptsQueueWithFiles(t *testing.T) {
-	f := apitest.Open(t).NewServer(t)
+	server := apitest.Open(t).NewServer(t)
 	queue := limit.NewFairQueue(0)
-	*f.VerifyHandler.Parts().Files = queue
-	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
+	*server.VerifyHandler.Parts().Files = queue
+	*server.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
 	from := limit.AddressGroup("192.0.2.1:1") // of httptest.NewRequest
 	status := make(chan int, 1)
 	go func() {
-		status <- f.Send(apitest.Request{
+		status <- server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/verify/receipt",
 			ContentType: "text/plain",
@@ -41,24 +41,25 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 
 	queue.Release()
 	<-status
-	now, cancel := context.WithCancel(t.Context())
+	cancelledCtx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if queue.Acquire(now, from) != nil || queue.Acquire(now, from) == nil {
-		t.Error("want exactly one free slot afterwards")
+	if err := queue.Acquire(cancelledCtx, from); err != nil {
+		t.Errorf("Acquire() = %v, want a free slot", err)
+	}
+
+	if queue.Acquire(cancelledCtx, from) == nil {
+		t.Error("a second slot is free, want exactly one")
 	}
 }
 
 func TestAReceiptIsNotACredential(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
-	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	server := w.NewServer(t)
+	*server.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
 	post := func(path, kind, body string, out any) {
 		t.Helper()
-		apitest.ReadJSON(
-			t,
-			f.Send(apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Body: body}),
-			out,
-		)
+		request := apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Body: body}
+		apitest.ReadJSON(t, server.Send(request), out)
 	}
 
 	var signed api.SignedVerdict
@@ -86,56 +87,56 @@ func TestAReceiptIsNotACredential(t *testing.T) {
 func TestAnOutdatedNationalListConfirmsNoReceipt(t *testing.T) {
 	w := apitest.Open(t)
 	now := time.Now()
-	f := w.NewServerWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return now } })
-	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	server := w.NewServerWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return now } })
+	*server.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
 	var signed api.SignedVerdict
-	apitest.ReadJSON(t, f.Send(apitest.Request{
+	apitest.ReadJSON(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/verify/receipt",
 		ContentType: "text/plain",
 		Body:        "HT1:",
 	}), &signed)
-	for late, want := range []int{http.StatusOK, http.StatusServiceUnavailable} {
-		now = w.Registry.View().National.NextUpdate.Std().Add(time.Duration(late) * time.Second)
-		got := f.Send(apitest.Request{
+	for secondsLate, want := range []int{http.StatusOK, http.StatusServiceUnavailable} {
+		now = w.Registry.View().National.NextUpdate.Std().Add(time.Duration(secondsLate) * time.Second)
+		got := server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/receipts/check",
 			ContentType: "application/json",
 			Body:        signed.Envelope,
 		})
 		if got.Code != want {
-			t.Errorf("%d s after nextUpdate: status %d, want %d: %.40s", late, got.Code, want, got.Body)
+			t.Errorf("%d s after nextUpdate: status %d, want %d: %.40s", secondsLate, got.Code, want, got.Body)
 		}
 	}
 }
 
-// A watchedResponse calls onWrite where a slow client would block the handler.
-type watchedResponse struct {
+// A writeHookRecorder calls onWrite where a slow client would block the handler.
+type writeHookRecorder struct {
 	*httptest.ResponseRecorder
 	onWrite func()
 }
 
-func (w watchedResponse) Write(b []byte) (int, error) {
+func (w writeHookRecorder) Write(b []byte) (int, error) {
 	w.onWrite()
 	return w.ResponseRecorder.Write(b)
 }
 
 func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
-	f := apitest.Open(t).NewServer(t)
+	server := apitest.Open(t).NewServer(t)
 	queue := limit.NewFairQueue(1)
-	*f.VerifyHandler.Parts().Files = queue
-	now, cancel := context.WithCancel(t.Context())
+	*server.VerifyHandler.Parts().Files = queue
+	cancelledCtx, cancel := context.WithCancel(t.Context())
 	cancel()
-	frame := frameOf(t)
+	frame := jpegWithCodes(t)
 	for _, path := range []string{"/v1/receipts/check", "/v1/verify/pages/1", "/v1/verify/frame"} {
 		free := false
-		response := watchedResponse{httptest.NewRecorder(), func() {
-			if free = queue.Acquire(now, limit.AddressGroup("192.0.2.2:1")) == nil; free {
+		response := writeHookRecorder{httptest.NewRecorder(), func() {
+			if free = queue.Acquire(cancelledCtx, limit.AddressGroup("192.0.2.2:1")) == nil; free {
 				queue.Release()
 			}
 		}}
 
-		f.ServeHTTP(response, httptest.NewRequest(http.MethodPost, path, strings.NewReader(frame)))
+		server.ServeHTTP(response, httptest.NewRequest(http.MethodPost, path, strings.NewReader(frame)))
 		if !free || response.Code != http.StatusOK {
 			t.Errorf("%s: status %d, and free = %v while it is sent, want 200 and true", path, response.Code, free)
 		}

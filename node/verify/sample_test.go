@@ -12,6 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// TestProvince checks that the sample province can issue and revoke credentials, and accepts its
+// next national list.
 func TestProvince(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -31,18 +33,18 @@ func TestProvince(t *testing.T) {
 		}
 	})
 
-	for _, is := range p.Issuers {
-		text, handle := is.Issue()
-		if got := judge(t, p, text); got.Result != verdict.Valid {
-			t.Errorf("a fresh credential of %s is %s %v, want valid", is.ID, got.Result, got.Reasons)
+	for _, issuer := range p.Issuers {
+		text, handle := issuer.Issue()
+		if got := verifyCode(t, p, text); got.Result != verdict.Valid {
+			t.Errorf("a fresh credential of %s is %s %v, want valid", issuer.ID, got.Result, got.Reasons)
 		}
 
-		if _, err := p.SetStatus(ctx, is, statuslog.StatusRevoked, handle); err != nil {
+		if _, err := p.SetStatus(ctx, issuer, statuslog.StatusRevoked, handle); err != nil {
 			t.Fatal(err)
 		}
 
-		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.HasFinding(verdict.CredentialRevoked) {
-			t.Errorf("a revoked credential of %s is %s %v, want invalid", is.ID, got.Result, got.Reasons)
+		if got := verifyCode(t, p, text); got.Result != verdict.Invalid || !got.HasFinding(verdict.CredentialRevoked) {
+			t.Errorf("a revoked credential of %s is %s %v, want invalid", issuer.ID, got.Result, got.Reasons)
 		}
 	}
 
@@ -56,7 +58,7 @@ func TestProvince(t *testing.T) {
 	}
 }
 
-func judge(t *testing.T, p *sample.Province, text string) *verdict.Verdict {
+func verifyCode(t *testing.T, p *sample.Province, text string) *verdict.Verdict {
 	t.Helper()
 	c, err := qrcode.Decode(text)
 	if err != nil {
@@ -85,25 +87,25 @@ func TestCertificateRevoked(t *testing.T) {
 		}
 	})
 
-	is := p.Issuers[0]
-	text, _ := is.Issue()
+	issuer := p.Issuers[0]
+	text, _ := issuer.Issue()
 	before := p.Registry.ReadTx()
 	defer before.Close()
 
 	for range 2 { // looked up, then cached
-		if got := judge(t, p, text); got.Result != verdict.Valid {
+		if got := verifyCode(t, p, text); got.Result != verdict.Valid {
 			t.Fatalf("a fresh credential is %s %v, want valid", got.Result, got.Reasons)
 		}
 	}
 
 	var subject trust.Subject
 	for _, a := range before.View.Provinces[sample.Code].List.LoadAll().Anchors {
-		if a.ID == is.ID {
+		if a.ID == issuer.ID {
 			subject = statuslog.CertificateSubject(a.Certificate.Issuer(), a.Certificate.SerialDER)
 		}
 	}
 
-	signed := is.SignBatch(1, statuslog.Event{
+	signed := issuer.SignBatch(1, statuslog.Event{
 		Kind:      statuslog.KindCertificate,
 		Subject:   subject,
 		Status:    statuslog.StatusRevoked,
@@ -114,7 +116,7 @@ func TestCertificateRevoked(t *testing.T) {
 	}
 
 	for range 2 {
-		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.HasFinding(verdict.CertificateRevoked) {
+		if got := verifyCode(t, p, text); got.Result != verdict.Invalid || !got.HasFinding(verdict.CertificateRevoked) {
 			t.Errorf("with its issuer's certificate revoked it is %s %v, want invalid", got.Result, got.Reasons)
 		}
 	}

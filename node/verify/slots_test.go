@@ -12,9 +12,12 @@ import (
 	"github.com/hutong-project/hutong/node/verify"
 )
 
-// from returns a new connection to the server of s from the address 10.0.0.host.
-func (s *stream) from(host int) *stream {
-	return &stream{head: streamHead, conn: memnet.DialUnbuffered(s.listener, net.IPv4(10, 0, 0, byte(host)))}
+// newStreamFromHost returns a new connection to the server of s from the address 10.0.0.host.
+func (s *batchStream) newStreamFromHost(host int) *batchStream {
+	return &batchStream{
+		requestHeader: batchRequestHeader,
+		conn:          memnet.DialUnbuffered(s.listener, net.IPv4(10, 0, 0, byte(host))),
+	}
 }
 
 // TestSlowBatchesYield fills all slots with slow batches from different addresses. Another client
@@ -32,19 +35,20 @@ func TestSlowBatchesYield(t *testing.T) {
 		{"waits for an index", "?index=9007199254740991", 64, time.Second, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			streaming(t, admitAll, func(t *testing.T, s *stream) {
+			withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
 				var clients sync.WaitGroup
 				defer clients.Wait()
 
-				startSlow := func(host int) net.Conn {
-					slow := s.from(host)
+				startSlowBatch := func(host int) net.Conn {
+					slow := s.newStreamFromHost(host)
 					if c.reads {
 						clients.Go(func() { _, _ = io.Copy(io.Discard, slow.conn) })
 					}
 
 					clients.Go(func() {
-						_, _ = io.WriteString(slow.conn, strings.Replace(streamHead, "batch", "batch"+c.query, 1))
-						for slow.say(strings.Repeat("a\n", c.lines)) == nil {
+						header := strings.Replace(batchRequestHeader, "batch", "batch"+c.query, 1)
+						_, _ = io.WriteString(slow.conn, header)
+						for slow.sendChunk(strings.Repeat("a\n", c.lines)) == nil {
 							time.Sleep(c.pause)
 						}
 					})
@@ -54,23 +58,23 @@ func TestSlowBatchesYield(t *testing.T) {
 				}
 
 				for host := range verify.MaxBatches {
-					defer startSlow(host).Close()
+					defer startSlowBatch(host).Close()
 				}
 
-				honest := s.from(255)
+				honest := s.newStreamFromHost(255)
 				defer honest.conn.Close()
 
-				honest.begin(t, "a\n")
-				honest.expect(t, 1, `"result":"not-read"`)
+				honest.startBatch(t, "a\n")
+				honest.assertResponseLine(t, 1, `"result":"not-read"`)
 				for i := range 2 * verify.MaxBatches {
-					defer startSlow(verify.MaxBatches + i).Close()
+					defer startSlowBatch(verify.MaxBatches + i).Close()
 
-					if err := honest.say("a\na\n"); err != nil {
+					if err := honest.sendChunk("a\na\n"); err != nil {
 						t.Fatal(err)
 					}
 
-					honest.expect(t, 2*i+2, `"result":"not-read"`)
-					honest.expect(t, 2*i+3, `"result":"not-read"`)
+					honest.assertResponseLine(t, 2*i+2, `"result":"not-read"`)
+					honest.assertResponseLine(t, 2*i+3, `"result":"not-read"`)
 				}
 			})
 		})

@@ -22,46 +22,52 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A stream is a batch in flight on an unbuffered connection in a synctest bubble.
-type stream struct {
+// A batchStream is a batch in flight on an unbuffered connection in a synctest bubble.
+type batchStream struct {
 	*apitest.TestServer
-	token    string
-	tokens   *access.Tokens
-	head     string // of the request that begin sends
-	listener net.Listener
-	dial     func() net.Conn // another connection to the server
-	conn     net.Conn
-	answer   *bufio.Reader // of the body, after begin
-	ended    chan error
+	token         string
+	tokens        *access.Tokens
+	requestHeader string // of the request that startBatch sends
+	listener      net.Listener
+	dial          func() net.Conn // another connection to the server
+	conn          net.Conn
+	responses     *bufio.Reader // of the body, after startBatch
+	ended         chan error
 }
 
-// streaming runs f in a bubble against a server with an empty registry, so that lines are cheap.
-func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(t *testing.T, s *stream)) {
+// withBatchStream runs test in a bubble against a server with an empty registry, so that lines are
+// cheap.
+func withBatchStream(
+	t *testing.T,
+	newFilter func(testing.TB) *access.AddressFilter,
+	test func(*testing.T, *batchStream),
+) {
 	w := apitest.Open(t)
 	tokens := access.NewTokens(nil) // those of the world are shared
 	tokens.Set(access.SettingsInfo{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
 	synctest.Test(t, func(t *testing.T) {
-		front := w.NewServerWith(t, func(c *apitest.Config) {
+		server := w.NewServerWith(t, func(c *apitest.Config) {
 			c.RegistryReader = apitest.FixedView{View: registry.NewView(registry.View{})}
-			c.AddressFilter = g(t)
-			c.Consistency = never{}
+			c.AddressFilter = newFilter(t)
+			c.Consistency = neverCaughtUp{}
 			c.Tokens = tokens
 		})
 
-		*front.VerifyHandler.Parts().Cores = make(chan struct{}, 1) // a batch that kept its core would block all others
+		// a batch that kept its core would block all others
+		*server.VerifyHandler.Parts().Cores = make(chan struct{}, 1)
 		l := trusttest.Must(memnet.New().Listen("127.0.0.1:0"))
-		s := &stream{
-			TestServer: front,
-			token:      w.SigningIssuerToken,
-			tokens:     tokens,
-			head:       streamHead,
-			listener:   l,
-			ended:      make(chan error, 1),
+		s := &batchStream{
+			TestServer:    server,
+			token:         w.SigningIssuerToken,
+			tokens:        tokens,
+			requestHeader: batchRequestHeader,
+			listener:      l,
+			ended:         make(chan error, 1),
 		}
 		go func() { s.ended <- s.Serve(l) }()
 		s.dial = func() net.Conn { return memnet.DialUnbuffered(l, net.IPv4(127, 0, 0, 1)) }
 		s.conn = s.dial()
-		f(t, s)
+		test(t, s)
 		_ = s.conn.Close()
 		if err := errors.Join(s.Shutdown(t.Context()), <-s.ended); err != nil {
 			t.Errorf("ending the server: %v", err)
@@ -74,22 +80,22 @@ func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(
 	})
 }
 
-const streamHead = "POST /v1/verify/batch HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n"
+const batchRequestHeader = "POST /v1/verify/batch HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n"
 
-// say sends one piece of the body.
-func (s *stream) say(text string) error {
+// sendChunk sends one piece of the body.
+func (s *batchStream) sendChunk(text string) error {
 	_, err := fmt.Fprintf(s.conn, "%x\r\n%s\r\n", len(text), text)
 	return err
 }
 
-// begin sends the first piece and reads the response header.
-func (s *stream) begin(t *testing.T, text string) {
+// startBatch sends the first piece and reads the response header.
+func (s *batchStream) startBatch(t *testing.T, text string) {
 	t.Helper()
-	if _, err := io.WriteString(s.conn, s.head); err != nil {
+	if _, err := io.WriteString(s.conn, s.requestHeader); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := s.say(text); err != nil {
+	if err := s.sendChunk(text); err != nil {
 		t.Fatal(err)
 	}
 
@@ -98,15 +104,23 @@ func (s *stream) begin(t *testing.T, text string) {
 		t.Fatalf("the answer begins with %v, %v", resp, err)
 	}
 
-	s.answer = bufio.NewReader(resp.Body)
+	s.responses = bufio.NewReader(resp.Body)
 }
 
-// expect reads one response line and checks its number and content.
-func (s *stream) expect(t *testing.T, line int, word string) {
+// assertResponseLine reads one response line and checks its number and content.
+func (s *batchStream) assertResponseLine(t *testing.T, line int, want string) {
 	t.Helper()
-	text, err := s.answer.ReadString('\n')
-	if err != nil || !strings.HasPrefix(text, fmt.Sprintf(`{"line":%d,`, line)) || !strings.Contains(text, word) {
-		t.Fatalf("the answer to line %d is %.200q, %v, want %s", line, text, err, word)
+	text, err := s.responses.ReadString('\n')
+	if err != nil {
+		t.Fatalf("line %d: %v", line, err)
+	}
+
+	if !strings.HasPrefix(text, fmt.Sprintf(`{"line":%d,`, line)) {
+		t.Fatalf("line %d: response = %.200q, want that line number", line, text)
+	}
+
+	if !strings.Contains(text, want) {
+		t.Fatalf("line %d: response = %.200q, want %s in it", line, text, want)
 	}
 }
 
@@ -114,18 +128,18 @@ func admitAll(t testing.TB) *access.AddressFilter { return apitest.AllowAll(t) }
 
 // TestLongBatch checks that a slow batch has no overall time limit while slots are free.
 func TestLongBatch(t *testing.T) {
-	streaming(t, admitAll, func(t *testing.T, s *stream) {
-		s.begin(t, "a\n")
-		s.expect(t, 1, `"result":"not-read"`)
+	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+		s.startBatch(t, "a\n")
+		s.assertResponseLine(t, 1, `"result":"not-read"`)
 		for i := range 500 {
 			time.Sleep(20 * time.Second)
-			begun := time.Now()
-			if err := s.say("a\n"); err != nil {
+			startedAt := time.Now()
+			if err := s.sendChunk("a\n"); err != nil {
 				t.Fatal(err)
 			}
 
-			s.expect(t, i+2, `"result":"not-read"`)
-			if waited := time.Since(begun); waited > 0 {
+			s.assertResponseLine(t, i+2, `"result":"not-read"`)
+			if waited := time.Since(startedAt); waited > 0 {
 				t.Fatalf("an answer came after %s, want at once", waited)
 			}
 		}
@@ -134,7 +148,7 @@ func TestLongBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if rest, err := io.ReadAll(s.answer); len(rest) > 0 || err != nil {
+		if rest, err := io.ReadAll(s.responses); len(rest) > 0 || err != nil {
 			t.Errorf("after the last answer came %q, %v", rest, err)
 		}
 	})
@@ -148,10 +162,10 @@ func TestSlowLines(t *testing.T) {
 		within      time.Duration
 	}{{"byte by byte", "x", route.ReadTimeout}, {"nothing", "", route.WriteTimeout}} {
 		t.Run(c.name, func(t *testing.T) {
-			streaming(t, admitAll, func(t *testing.T, s *stream) {
-				s.begin(t, "a\n"+c.piece)
-				s.expect(t, 1, `"result":"not-read"`)
-				begun := time.Now()
+			withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+				s.startBatch(t, "a\n"+c.piece)
+				s.assertResponseLine(t, 1, `"result":"not-read"`)
+				startedAt := time.Now()
 				stop := make(chan struct{})
 				stopped := make(chan struct{})
 				go func() {
@@ -163,14 +177,14 @@ func TestSlowLines(t *testing.T) {
 							return
 						}
 
-						if s.say(c.piece) != nil {
+						if s.sendChunk(c.piece) != nil {
 							return
 						}
 					}
 				}()
 
-				s.expect(t, 2, "the body was truncated or paused for too long")
-				if took := time.Since(begun); took < c.within-2*time.Second || took > c.within+2*time.Second {
+				s.assertResponseLine(t, 2, "the body was truncated or paused for too long")
+				if took := time.Since(startedAt); took < c.within-2*time.Second || took > c.within+2*time.Second {
 					t.Errorf("it ended after %s, want about %s", took, c.within)
 				}
 
@@ -185,19 +199,20 @@ func TestSlowLines(t *testing.T) {
 // TestNeverReads checks that the server stops reading from a client that reads no responses, and
 // disconnects it after 30 seconds.
 func TestNeverReads(t *testing.T) {
-	streaming(t, admitAll, func(t *testing.T, s *stream) {
-		if _, err := io.WriteString(s.conn, streamHead); err != nil {
+	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+		if _, err := io.WriteString(s.conn, batchRequestHeader); err != nil {
 			t.Fatal(err)
 		}
 
-		begun := time.Now()
+		startedAt := time.Now()
 		sent := 0
 		piece := strings.Repeat("a\n", 1000)
-		for s.say(piece) == nil {
+		for s.sendChunk(piece) == nil {
 			sent += len(piece)
 		}
 
-		if took := time.Since(begun); took < route.WriteTimeout-time.Second || took > route.WriteTimeout+2*time.Second {
+		took := time.Since(startedAt)
+		if took < route.WriteTimeout-time.Second || took > route.WriteTimeout+2*time.Second {
 			t.Errorf("the connection ended after %s, want %s", took, route.WriteTimeout)
 		}
 
@@ -210,29 +225,30 @@ func TestNeverReads(t *testing.T) {
 // TestStopDuringBatch checks that a stopping node responds to the lines it has read, reports the
 // shutdown, and does not wait.
 func TestStopDuringBatch(t *testing.T) {
-	streaming(t, admitAll, func(t *testing.T, s *stream) {
-		s.begin(t, "a\nb\nc")
-		s.expect(t, 1, `"result":"not-read"`)
-		s.expect(t, 2, `"result":"not-read"`)
+	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+		s.startBatch(t, "a\nb\nc")
+		s.assertResponseLine(t, 1, `"result":"not-read"`)
+		s.assertResponseLine(t, 2, `"result":"not-read"`)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 
-		down := make(chan error, 1)
-		go func() { down <- s.Shutdown(ctx) }()
-		s.expect(t, 3, `"code":"stopping"`)
-		_, _ = io.Copy(io.Discard, s.answer)
+		shutdownErr := make(chan error, 1)
+		go func() { shutdownErr <- s.Shutdown(ctx) }()
+		s.assertResponseLine(t, 3, `"code":"stopping"`)
+		_, _ = io.Copy(io.Discard, s.responses)
 		_ = s.conn.Close()
-		if err := <-down; err != nil {
+		if err := <-shutdownErr; err != nil {
 			t.Errorf("Shutdown = %v, want that it need not wait", err)
 		}
 	})
 
-	streaming(t, admitAll, func(t *testing.T, s *stream) { // a client that does not read must not delay it either
-		if _, err := io.WriteString(s.conn, streamHead); err != nil {
+	// a client that does not read must not delay it either
+	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+		if _, err := io.WriteString(s.conn, batchRequestHeader); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := s.say("a\n"); err != nil {
+		if err := s.sendChunk("a\n"); err != nil {
 			t.Fatal(err)
 		}
 
@@ -247,16 +263,16 @@ func TestStopDuringBatch(t *testing.T) {
 }
 
 func TestBatchEndsWithItsToken(t *testing.T) {
-	streaming(t, admitAll, func(t *testing.T, s *stream) {
-		s.head = strings.Replace(streamHead, "Host:", "Authorization: Bearer "+s.token+"\r\nHost:", 1)
-		s.begin(t, "a\n")
-		s.expect(t, 1, `"result":"not-read"`)
+	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+		s.requestHeader = strings.Replace(batchRequestHeader, "Host:", "Authorization: Bearer "+s.token+"\r\nHost:", 1)
+		s.startBatch(t, "a\n")
+		s.assertResponseLine(t, 1, `"result":"not-read"`)
 		s.tokens.Set(access.SettingsInfo{}, nil)
-		if err := s.say("b\n"); err != nil {
+		if err := s.sendChunk("b\n"); err != nil {
 			t.Fatal(err)
 		}
 
-		s.expect(t, 2, `"status":401`)
+		s.assertResponseLine(t, 2, `"status":401`)
 	})
 }
 
@@ -267,11 +283,11 @@ func TestBatchRate(t *testing.T) {
 		return apitest.AddressFilter(t, []string{"127.0.0.0/8"}, 10, 40)
 	}
 
-	streaming(t, limited, func(t *testing.T, s *stream) {
-		begun := time.Now()
-		s.begin(t, strings.Repeat("a\n", 220))
+	withBatchStream(t, limited, func(t *testing.T, s *batchStream) {
+		startedAt := time.Now()
+		s.startBatch(t, strings.Repeat("a\n", 220))
 		for i := range 220 {
-			s.expect(t, i+1, `"result":"not-read"`)
+			s.assertResponseLine(t, i+1, `"result":"not-read"`)
 			if i == 150 {
 				r, err := http.NewRequestWithContext(
 					t.Context(),
@@ -290,7 +306,7 @@ func TestBatchRate(t *testing.T) {
 			}
 		}
 
-		if took := time.Since(begun); took < 19*time.Second || took > 22*time.Second {
+		if took := time.Since(startedAt); took < 19*time.Second || took > 22*time.Second {
 			t.Errorf("220 credentials at 10 a second after 20 at once took %s, want about 20 s", took)
 		}
 	})
@@ -299,21 +315,21 @@ func TestBatchRate(t *testing.T) {
 // TestBatchEviction checks that a new address evicts the oldest batch of the address with the most
 // slots, which ends with busy.
 func TestBatchEviction(t *testing.T) {
-	streaming(t, admitAll, func(t *testing.T, s *stream) {
+	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
 		*s.VerifyHandler.Parts().Batches = limit.NewSlots(2, 2)
-		s.begin(t, "a\n")
-		s.expect(t, 1, `"result":"not-read"`)
+		s.startBatch(t, "a\n")
+		s.assertResponseLine(t, 1, `"result":"not-read"`)
 		same := (*s.VerifyHandler.Parts().Batches).Acquire("127.0.0.1:2", func() {
 			t.Error("the later batch of the address was ended, want the longest")
 		})
 
 		other := (*s.VerifyHandler.Parts().Batches).Acquire("192.0.2.9:1", func() {})
 		if same == nil || other == nil {
-			t.Fatalf("enter() = %v for the same address, %v for another one, want a place for both", same, other)
+			t.Fatalf("Acquire() = %v for the same address, %v for another one, want a place for both", same, other)
 		}
 
-		s.expect(t, 2, `"code":"busy"`)
-		if rest, err := io.ReadAll(s.answer); len(rest) > 0 {
+		s.assertResponseLine(t, 2, `"code":"busy"`)
+		if rest, err := io.ReadAll(s.responses); len(rest) > 0 {
 			t.Errorf("after the last answer came %q, %v", rest, err)
 		}
 
@@ -326,6 +342,6 @@ func TestBatchEviction(t *testing.T) {
 func TestManyBatches(t *testing.T) {
 	f := apitest.Open(t).NewServer(t)
 	*f.VerifyHandler.Parts().Batches = limit.NewSlots(0, 0)
-	apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: "a"}).Result(),
+	apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: batchPath, Body: "a"}).Result(),
 		http.StatusServiceUnavailable, "busy")
 }

@@ -19,37 +19,37 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// never is a Consistency that never catches up.
-type never struct{}
+// neverCaughtUp is a Consistency that never catches up.
+type neverCaughtUp struct{}
 
 // Linearize implements Consistency.
-func (n never) Linearize(ctx context.Context) error { return n.WaitApplied(ctx, 0) }
+func (n neverCaughtUp) Linearize(ctx context.Context) error { return n.WaitApplied(ctx, 0) }
 
 // WaitApplied implements Consistency.
-func (never) WaitApplied(ctx context.Context, _ uint64) error {
+func (neverCaughtUp) WaitApplied(ctx context.Context, _ uint64) error {
 	<-ctx.Done()
 	return consensus.ErrBusy
 }
 
 // TestBatchWaitsAlone checks that a batch waiting for consistency does not delay other batches.
 func TestBatchWaitsAlone(t *testing.T) {
-	for _, wish := range []string{"index=9007199254740991", "consistency=linearizable"} {
-		t.Run(wish, func(t *testing.T) {
-			streaming(t, admitAll, func(t *testing.T, s *stream) {
-				begun := time.Now()
+	for _, parameter := range []string{"index=9007199254740991", "consistency=linearizable"} {
+		t.Run(parameter, func(t *testing.T) {
+			withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+				startedAt := time.Now()
 				waiting := s.dial()
 				defer waiting.Close()
 
-				head := strings.Replace(streamHead, "batch", "batch?"+wish, 1)
+				head := strings.Replace(batchRequestHeader, "batch", "batch?"+parameter, 1)
 				if _, err := io.WriteString(waiting, head+"2\r\na\n\r\n"); err != nil {
 					t.Fatal(err)
 				}
 
 				synctest.Wait()
-				s.begin(t, "a\n")
-				s.expect(t, 1, `"result":"not-read"`)
-				if took := time.Since(begun); took > 0 {
-					t.Errorf("beside a batch with %s another one was answered after %s, want at once", wish, took)
+				s.startBatch(t, "a\n")
+				s.assertResponseLine(t, 1, `"result":"not-read"`)
+				if took := time.Since(startedAt); took > 0 {
+					t.Errorf("beside a batch with %s another one was answered after %s, want at once", parameter, took)
 				}
 
 				resp, err := http.ReadResponse(bufio.NewReader(waiting), nil)
@@ -58,10 +58,17 @@ func TestBatchWaitsAlone(t *testing.T) {
 				}
 
 				line, err := bufio.NewReader(resp.Body).ReadString('\n')
-				took := time.Since(begun)
-				if err != nil || !strings.Contains(line, `"code":"busy"`) || took != route.CatchUpTimeout {
-					t.Errorf("the batch with %s got %q, %v after %s, want busy after %s",
-						wish, line, err, took, route.CatchUpTimeout)
+				took := time.Since(startedAt)
+				if err != nil {
+					t.Fatal(err)
+				}
+
+				if !strings.Contains(line, `"code":"busy"`) {
+					t.Errorf("line = %q, want %q in it", line, `"code":"busy"`)
+				}
+
+				if took != route.CatchUpTimeout {
+					t.Errorf("took = %v, want %v", took, route.CatchUpTimeout)
 				}
 			})
 		})
@@ -72,9 +79,9 @@ func TestBatchWaitsAlone(t *testing.T) {
 func TestFilesWaitAlone(t *testing.T) {
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
-		f := w.NewServerWith(t, func(c *apitest.Config) {
+		server := w.NewServerWith(t, func(c *apitest.Config) {
 			c.RegistryReader = apitest.FixedView{View: registry.NewView(registry.View{})}
-			c.Consistency = never{}
+			c.Consistency = neverCaughtUp{}
 		})
 
 		file := apitest.Request{
@@ -85,19 +92,19 @@ func TestFilesWaitAlone(t *testing.T) {
 		}
 		waiting := file
 		waiting.Path += "?index=9007199254740991"
-		begun := time.Now()
+		startedAt := time.Now()
 		var all sync.WaitGroup
 		for range verify.MaxFiles {
 			all.Go(func() {
-				if got := f.Send(waiting); got.Code != http.StatusServiceUnavailable {
-					t.Errorf("a file whose wish is not granted got %d, want 503", got.Code)
+				if got := server.Send(waiting); got.Code != http.StatusServiceUnavailable {
+					t.Errorf("a file whose index is never reached got %d, want 503", got.Code)
 				}
 			})
 		}
 
 		synctest.Wait()
-		got := f.Send(file)
-		took := time.Since(begun)
+		got := server.Send(file)
+		took := time.Since(startedAt)
 		if got.Code != http.StatusOK || took > 0 {
 			t.Errorf("beside files that wait another one got %d after %s, want 200 at once", got.Code, took)
 		}

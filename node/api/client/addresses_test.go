@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var loopback = []string{"127.0.0.1"}
+var loopbackOnly = []string{"127.0.0.1"}
 
 func TestNewRefuses(t *testing.T) {
 	for addresses, cfg := range map[string]Config{
@@ -32,7 +32,7 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-var fenceCases = map[string]bool{
+var allowlistCases = map[string]bool{
 	"https://zj.example":                true,
 	"https://m1.zj.example:8101/hutong": true,
 	"https://10.33.1.2:1":               true,
@@ -53,53 +53,64 @@ var fenceCases = map[string]bool{
 	"mirror:https://zj.example":         false,
 }
 
+// FuzzFence checks that a URL which the allowlist accepts leads to an allowed host over HTTPS.
 func FuzzFence(f *testing.F) {
-	fence := trusttest.Must(parseAllowlist([]string{"ZJ.example", "10.33.0.0/16", "fd00::1"}))
-	for base, want := range fenceCases {
+	allowed := trusttest.Must(parseAllowlist([]string{"ZJ.example", "10.33.0.0/16", "fd00::1"}))
+	for base, want := range allowlistCases {
 		f.Add(base)
-		if fence.allows("https", base) != want {
+		if allowed.allows("https", base) != want {
 			f.Errorf("allows(%q) = %v", base, !want)
 		}
 	}
 
 	f.Fuzz(func(t *testing.T, base string) {
 		u, err := url.Parse(base + "/v1/verify")
-		if err != nil || !fence.allows("https", base) {
+		if err != nil || !allowed.allows("https", base) {
 			return
 		}
 
 		ip, _ := netip.ParseAddr(u.Hostname())
 		if u.Scheme != "https" ||
 			(!strings.HasSuffix("."+u.Hostname(), ".zj.example") &&
-				!fence.ranges[0].Contains(ip) &&
-				!fence.ranges[1].Contains(ip)) {
+				!allowed.ranges[0].Contains(ip) &&
+				!allowed.ranges[1].Contains(ip)) {
 			t.Errorf("allows(%q), which leads to %s", base, u)
 		}
 	})
 }
 
+// TestDiscovery checks that the client uses the addresses that its seed lists, prefers the one in
+// its region, sends tokens only to nodes, and forgets the addresses when the list expires.
 func TestDiscovery(t *testing.T) {
 	seed := newNode(t)
 	node := newNode(t)
 	mirror := newMirror(t)
-	seed.with(func() { seed.list.Self.Region = "330000" })
-	seed.names(time.Hour, api.Address{URL: node.URL, Region: "330000"}, api.Address{
+	seed.withLock(func() { seed.list.Self.Region = "330000" })
+	seed.withAddressList(time.Hour, api.Address{URL: node.URL, Region: "330000"}, api.Address{
 		URL:    mirror.URL,
 		Mirror: true,
 		Region: "330100",
 	})
-	c := open(t, Config{DiscoveryAllowlist: loopback, Region: "330100"}, seed)
-	verifies(t, c, verdict.Valid)
-	if mirror.contacts() != 1 || node.contacts() != 0 {
+	c := newClient(t, Config{DiscoveryAllowlist: loopbackOnly, Region: "330100"}, seed)
+	assertVerifyResult(t, c, verdict.Valid)
+	if mirror.requestCount() != 1 || node.requestCount() != 0 {
 		t.Errorf("the first call made %d requests to the near mirror and %d to the far node, want 1 and 0",
-			mirror.contacts(), node.contacts())
+			mirror.requestCount(), node.requestCount())
 	}
 
 	c.Close()
 	seed.kill()
 	_, err := c.VerifyAs(t.Context(), "token", verdict.Request{})
-	if err != nil || node.called() != 1 || mirror.tokens != 0 {
-		t.Errorf("VerifyAs() without the seed = %v, want the verdict of the discovered node", err)
+	if err != nil {
+		t.Fatalf("VerifyAs() without the seed: %v", err)
+	}
+
+	if got := node.callCount(); got != 1 {
+		t.Errorf("VerifyAs() without the seed: node.callCount() = %v, want 1", got)
+	}
+
+	if mirror.tokenCount != 0 {
+		t.Errorf("VerifyAs() without the seed: mirror.tokenCount = %v, want 0", mirror.tokenCount)
 	}
 
 	c.pool.mu.Lock()
@@ -110,41 +121,43 @@ func TestDiscovery(t *testing.T) {
 	}
 }
 
+// TestStrangerGetsNothing checks that the client never contacts an address that it has no reason to
+// trust, even if all its other addresses fail.
 func TestStrangerGetsNothing(t *testing.T) {
 	stranger := newNode(t)
 	outside := api.Address{URL: strings.Replace(stranger.URL, "127.0.0.1", "localhost", 1), Region: "330100"}
 	inside := api.Address{URL: stranger.URL, Region: "330100"}
-	redirects := func(w http.ResponseWriter, r *http.Request) {
+	redirectToStranger := func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, stranger.URL, http.StatusTemporaryRedirect)
 	}
 
 	for name, c := range map[string]*Client{
-		"outside the fence": open(
+		"outside the fence": newClient(
 			t,
-			Config{DiscoveryAllowlist: loopback},
-			newNode(t).names(time.Hour, outside).does(resets),
+			Config{DiscoveryAllowlist: loopbackOnly},
+			newNode(t).withAddressList(time.Hour, outside).withHandler(resetConnection),
 		),
-		"no discovery": open(
+		"no discovery": newClient(
 			t,
 			Config{},
-			newNode(t).names(time.Hour, inside).does(resets),
-			newNode(t).does(resets),
+			newNode(t).withAddressList(time.Hour, inside).withHandler(resetConnection),
+			newNode(t).withHandler(resetConnection),
 		),
-		"an expired list": open(
+		"an expired list": newClient(
 			t,
-			Config{DiscoveryAllowlist: loopback},
-			newNode(t).names(-time.Hour, inside).does(resets),
+			Config{DiscoveryAllowlist: loopbackOnly},
+			newNode(t).withAddressList(-time.Hour, inside).withHandler(resetConnection),
 		),
-		"a redirect": open(t, Config{HTTP: &http.Client{}}, newNode(t).does(redirects)),
-		"named by a discovered mirror": open(t, Config{DiscoveryAllowlist: loopback},
-			newMirror(t).names(time.Hour, api.Address{
-				URL: newNode(t).names(time.Hour, inside).does(resets).URL,
-			}).does(resets)),
+		"a redirect": newClient(t, Config{HTTP: &http.Client{}}, newNode(t).withHandler(redirectToStranger)),
+		"named by a discovered mirror": newClient(t, Config{DiscoveryAllowlist: loopbackOnly},
+			newMirror(t).withAddressList(time.Hour, api.Address{
+				URL: newNode(t).withAddressList(time.Hour, inside).withHandler(resetConnection).URL,
+			}).withHandler(resetConnection)),
 	} {
 		for _, token := range []string{"", "token", ""} {
-			if _, err := c.VerifyAs(t.Context(), token, verdict.Request{}); err == nil || stranger.contacts() != 0 {
+			if _, err := c.VerifyAs(t.Context(), token, verdict.Request{}); err == nil || stranger.requestCount() != 0 {
 				t.Fatalf("%s: VerifyAs() = %v with %d requests to the stranger, want an error and none",
-					name, err, stranger.contacts())
+					name, err, stranger.requestCount())
 			}
 		}
 	}
@@ -152,43 +165,47 @@ func TestStrangerGetsNothing(t *testing.T) {
 
 func TestLyingMirrorGetsNoToken(t *testing.T) {
 	accomplice := newNode(t)
-	liar := newNode(t).names(time.Hour, api.Address{URL: accomplice.URL}) // it calls itself and its accomplice nodes
-	honest := newMirror(t).names(time.Hour, api.Address{URL: accomplice.URL})
-	listed := newNode(t).names(time.Hour, api.Address{URL: accomplice.URL, Mirror: true}).does(refuses(503, "busy"))
+	// The liar is a mirror that claims that it and its accomplice are nodes.
+	liar := newNode(t).withAddressList(time.Hour, api.Address{URL: accomplice.URL})
+	honest := newMirror(t).withAddressList(time.Hour, api.Address{URL: accomplice.URL})
+	listed := newNode(t).withAddressList(time.Hour, api.Address{URL: accomplice.URL, Mirror: true})
+	listed.withHandler(refuseWith(503, "busy"))
 	for _, seed := range []string{MirrorPrefix + liar.URL, honest.URL, listed.URL} {
-		c := openAt(t, Config{DiscoveryAllowlist: loopback}, seed)
-		settle(t, c)
+		c := newClientForURLs(t, Config{DiscoveryAllowlist: loopbackOnly}, seed)
+		waitForProbes(t, c)
 		if _, err := c.Query(t.Context(), "token", api.Query{}); !errors.Is(err, ErrNoNode) && !IsBusy(err) {
-			t.Errorf("Ask(by %s) = %v, want no node", seed, err)
+			t.Errorf("Query(by %s) = %v, want no node", seed, err)
 		}
 	}
 
-	if n := liar.called() + honest.called() + accomplice.called(); n != 0 {
+	if n := liar.callCount() + honest.callCount() + accomplice.callCount(); n != 0 {
 		t.Errorf("mirrors got %d queries", n)
 	}
 }
 
+// A client with a single address sends tokens to it, unless the address has the mirror prefix.
 func TestOnlyAddressGetsNoTokenIfItIsMarked(t *testing.T) {
 	mirror := newMirror(t)
-	marked := openAt(t, Config{}, MirrorPrefix+mirror.URL)
-	if _, err := marked.PushBatch(t.Context(), "token", nil); !errors.Is(err, ErrNoNode) || mirror.contacts() != 0 {
-		t.Errorf("PushBatch() = %v with %d requests, want ErrNoNode and none", err, mirror.contacts())
+	marked := newClientForURLs(t, Config{}, MirrorPrefix+mirror.URL)
+	if _, err := marked.PushBatch(t.Context(), "token", nil); !errors.Is(err, ErrNoNode) || mirror.requestCount() != 0 {
+		t.Errorf("PushBatch() = %v with %d requests, want ErrNoNode and none", err, mirror.requestCount())
 	}
 
-	verifies(t, marked, verdict.Valid)
-	if _, err := open(t, Config{}, mirror).VerifyAs(t.Context(), "token", verdict.Request{}); err != nil {
+	assertVerifyResult(t, marked, verdict.Valid)
+	if _, err := newClient(t, Config{}, mirror).VerifyAs(t.Context(), "token", verdict.Request{}); err != nil {
 		t.Errorf("VerifyAs(without the mark) = %v, want a verdict", err)
 	}
 }
 
 func TestMirrorDoesNotReplaceTheListOfANode(t *testing.T) {
 	withdrawn := newMirror(t)
-	replaying := newMirror(t).names(time.Hour, api.Address{URL: withdrawn.URL})
+	replaying := newMirror(t).withAddressList(time.Hour, api.Address{URL: withdrawn.URL})
 	for _, slow := range []int{0, 1} {
-		sites := []*site{replaying.with(func() { replaying.delay = 0 }), newNode(t).names(time.Hour)}
-		sites[slow].with(func() { sites[slow].delay = hasty })
-		c := open(t, Config{DiscoveryAllowlist: loopback}, sites...)
-		settle(t, c)
+		replaying.withLock(func() { replaying.probeDelay = 0 })
+		servers := []*fakeServer{replaying, newNode(t).withAddressList(time.Hour)}
+		servers[slow].withLock(func() { servers[slow].probeDelay = shortDelay })
+		c := newClient(t, Config{DiscoveryAllowlist: loopbackOnly}, servers...)
+		waitForProbes(t, c)
 		if findEndpoint(c.pool.endpoints, withdrawn.URL) != nil {
 			t.Error("the client keeps an address that only a mirror's old list names")
 		}

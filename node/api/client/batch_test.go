@@ -25,7 +25,7 @@ func (f fakeNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
-func answers(lines int) string {
+func responseLines(lines int) string {
 	var all strings.Builder
 	for n := range lines {
 		fmt.Fprintf(&all, `{"line":%d,"verdict":{}}`+"\n", n+1)
@@ -46,6 +46,8 @@ func verifyBatch(t *testing.T, node fakeNode, lines io.Reader) (string, error) {
 	return string(all), err
 }
 
+// TestBatchInParts checks that a large batch is split into several requests, that a part refused
+// with 429 is retried, and that the line numbers continue across the parts.
 func TestBatchInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests := 0
@@ -57,11 +59,18 @@ func TestBatchInParts(t *testing.T) {
 				return
 			}
 
-			fmt.Fprint(w, answers(lines))
+			fmt.Fprint(w, responseLines(lines))
 		}, strings.NewReader(strings.Repeat(strings.Repeat("x", 999)+"\n", 1200)+"\nlast"))
-		if err != nil || got != answers(1202) || requests < 4 {
-			t.Errorf("VerifyBatch() = %d bytes in %d requests, %v, want 1202 numbered lines in at least 4",
-				len(got), requests, err)
+		if err != nil {
+			t.Fatalf("VerifyBatch(): %v", err)
+		}
+
+		if got != responseLines(1202) {
+			t.Errorf("VerifyBatch(): got %d bytes, want 1202 numbered lines", len(got))
+		}
+
+		if requests < 4 {
+			t.Errorf("VerifyBatch(): requests = %v, want at least 4", requests)
 		}
 	})
 }
@@ -78,18 +87,26 @@ func TestBatchAborted(t *testing.T) {
 	} {
 		got, err := verifyBatch(
 			t,
-			func(w http.ResponseWriter, _ int) { fmt.Fprint(w, answers(2)+end) },
+			func(w http.ResponseWriter, _ int) { fmt.Fprint(w, responseLines(2)+end) },
 			strings.NewReader("a\nb\nc\n"),
 		)
-		_, explained := errors.AsType[*ProblemError](err)
-		if got != answers(2) || err == nil || explained != (name == "by the node") {
-			t.Errorf("%s: VerifyBatch() = %q, %v, want two responses and an error", name, got, err)
+		_, isProblem := errors.AsType[*ProblemError](err)
+		if got != responseLines(2) {
+			t.Errorf("%s: VerifyBatch() = %q, want two responses", name, got)
+		}
+
+		if err == nil {
+			t.Errorf("%s: VerifyBatch() succeeded, want an error", name)
+		}
+
+		if want := name == "by the node"; isProblem != want {
+			t.Errorf("%s: error %v is a ProblemError: %t, want %t", name, err, isProblem, want)
 		}
 	}
 
 	broken := io.MultiReader(strings.NewReader("a\nb\nhalf"), iotest.ErrReader(io.ErrClosedPipe))
-	got, err := verifyBatch(t, func(w http.ResponseWriter, lines int) { fmt.Fprint(w, answers(lines)) }, broken)
-	if got != answers(2) || !errors.Is(err, io.ErrClosedPipe) {
+	got, err := verifyBatch(t, func(w http.ResponseWriter, lines int) { fmt.Fprint(w, responseLines(lines)) }, broken)
+	if got != responseLines(2) || !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("VerifyBatch(a broken input) = %q, %v, want two responses and its error", got, err)
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
+// RetryWhileBusy retries a busy node a bounded number of times, and never retries after an unknown
+// outcome.
 func TestWhileBusy(t *testing.T) {
 	for _, c := range []struct {
-		code                  string
-		failures, least, most int
+		code                         string
+		failures, minCalls, maxCalls int
 	}{{"busy", 2, 3, 3}, {"busy", 1000, 200, 301}, {"unknown-outcome", 2, 1, 1}} {
 		synctest.Test(t, func(t *testing.T) {
 			calls := 0
@@ -22,8 +24,12 @@ func TestWhileBusy(t *testing.T) {
 
 				return calls, nil
 			})
-			if got < c.least || got > c.most || (err == nil) != (got > c.failures) {
-				t.Errorf("RetryWhileBusy(%+v) = %d calls, %v", c, got, err)
+			if got < c.minCalls || got > c.maxCalls {
+				t.Errorf("RetryWhileBusy(%+v): %d calls, want %d to %d", c, got, c.minCalls, c.maxCalls)
+			}
+
+			if wantOK := got > c.failures; (err == nil) != wantOK {
+				t.Errorf("RetryWhileBusy(%+v): error = %v, want success: %t", c, err, wantOK)
 			}
 		})
 	}

@@ -18,9 +18,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// classes says where each call goes, as docs/formats/addresses.md does. A new call needs a decision
-// here.
-var classes = map[string]string{
+// callsByClass says where each call goes, as docs/formats/addresses.md does. A new call needs a
+// decision here.
+var callsByClass = map[string]string{
 	"any address, repeated": "Verify VerifyBatch CheckReceipt Status StatusAt",
 	"any node, repeated": "VerifyAs VerifyBatchAs ShowPage LookupStatus UsageRecords AuthorityBatches SubjectKeys Proposals HeldChanges CRLs AuthorityProfile Preview Consents " +
 		"Refusals Page List Find History FileHistory DraftAffirmation LookupRanges SignerReports CountryChanges CredentialTypes ListedAuthorities ListedTypes Settings " + // reads
@@ -54,11 +54,10 @@ func exportedCalls() (names []string) {
 	return names
 }
 
-// invoke makes the call of this name with plausible arguments.
-func invoke(ctx context.Context, c *Client, name string) {
-	f := reflect.ValueOf(
-		map[string]any{"AuditCheckpoint": AuditCheckpoint, "ConsoleSignInCode": ConsoleSignInCode}[name],
-	)
+// invokeByName makes the call of this name with plausible arguments.
+func invokeByName(ctx context.Context, c *Client, name string) {
+	functions := map[string]any{"AuditCheckpoint": AuditCheckpoint, "ConsoleSignInCode": ConsoleSignInCode}
+	f := reflect.ValueOf(functions[name])
 	for _, receiver := range []any{c, Feed{Client: c, Token: "token"}, ObjectionClient{Client: c, Token: "token"}} {
 		if m := reflect.ValueOf(receiver).MethodByName(name); m.IsValid() {
 			f = m
@@ -94,43 +93,43 @@ func invoke(ctx context.Context, c *Client, name string) {
 // TestEveryCallIsClassified observes where each call goes: after a response was lost, and after a
 // refusal without effect.
 func TestEveryCallIsClassified(t *testing.T) {
-	mirror := newSite(t, api.Responder{Mirror: true, Fresh: true, Region: "330100"})
-	first := newSite(t, api.Responder{Fresh: true, Region: "330101"})
-	second := newSite(t, api.Responder{Fresh: true, Region: "330200"})
-	mirror.does(resets)
-	second.does(resets)
-	reaches := func(name string) (toMirror, toSecond bool) {
-		c := openAt(t, Config{Region: "330100"}, MirrorPrefix+mirror.URL, first.URL, second.URL)
+	mirror := newFakeServer(t, api.Responder{Mirror: true, Fresh: true, Region: "330100"})
+	first := newFakeServer(t, api.Responder{Fresh: true, Region: "330101"})
+	second := newFakeServer(t, api.Responder{Fresh: true, Region: "330200"})
+	mirror.withHandler(resetConnection)
+	second.withHandler(resetConnection)
+	observeCall := func(name string) (toMirror, toSecond bool) {
+		c := newClientForURLs(t, Config{Region: "330100"}, MirrorPrefix+mirror.URL, first.URL, second.URL)
 		defer c.Close()
 
-		m := mirror.called()
-		f := first.contacts()
-		s := second.called()
-		invoke(t.Context(), c, name)
-		if first.contacts() == f {
+		m := mirror.callCount()
+		f := first.requestCount()
+		s := second.callCount()
+		invokeByName(t.Context(), c, name)
+		if first.requestCount() == f {
 			t.Errorf("%s sent nothing", name)
 		}
 
-		return mirror.called() > m, second.called() > s
+		return mirror.callCount() > m, second.callCount() > s
 	}
 
 	for _, name := range exportedCalls() {
-		first.does(resets)
-		toMirror, repeated := reaches(name)
-		first.does(refuses(503, "no-leader"))
-		_, moved := reaches(name)
+		first.withHandler(resetConnection)
+		toMirror, repeated := observeCall(name)
+		first.withHandler(refuseWith(503, "no-leader"))
+		_, moved := observeCall(name)
 		class := map[[3]bool]string{
 			{true, true, true}:    "any address, repeated",
 			{false, true, true}:   "any node, repeated",
 			{false, false, true}:  "any node, only if unsent",
 			{false, false, false}: "the first node",
 		}[[3]bool{toMirror, repeated, moved}]
-		if !slices.Contains(strings.Fields(classes[class]), name) {
-			t.Errorf("%s behaves as %q, and classes does not list it there", name, class)
+		if !slices.Contains(strings.Fields(callsByClass[class]), name) {
+			t.Errorf("%s behaves as %q, and callsByClass does not list it there", name, class)
 		}
 	}
 
-	if mirror.tokens != 0 {
-		t.Errorf("the mirror got %d tokens", mirror.tokens)
+	if mirror.tokenCount != 0 {
+		t.Errorf("the mirror got %d tokens", mirror.tokenCount)
 	}
 }

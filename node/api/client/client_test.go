@@ -46,11 +46,11 @@ func TestClient(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 
-	p, c, tokens := serve(t, ctx)
-	own := p.Issuers[0]
+	p, c, tokens := startProvince(t, ctx)
+	signingIssuer := p.Issuers[0]
 	operated := p.Issuers[1]
 
-	good, handle := own.Issue()
+	good, handle := signingIssuer.Issue()
 	v, err := c.Verify(ctx, verdict.Request{Credential: good})
 	if err != nil || v.Result != verdict.Valid {
 		t.Fatalf("Verify = %+v, %v, want valid", v, err)
@@ -74,25 +74,42 @@ func TestClient(t *testing.T) {
 		}
 	}
 
-	if len(got) != 2 ||
-		got[0].Verdict.Result != verdict.Valid ||
-		got[1].Line != 2 ||
-		got[1].ID != "-1.5" ||
-		got[1].Error == nil {
-		t.Errorf("VerifyBatch = %+v, want a valid line and a malformed one", got)
+	if len(got) != 2 {
+		t.Fatalf("VerifyBatch(): len(got) = %d, want 2", len(got))
 	}
 
-	signed := own.SignBatch(1, trusttest.Event(handle, statuslog.StatusRevoked))
+	if got[0].Verdict.Result != verdict.Valid {
+		t.Errorf("VerifyBatch(): got[0].Verdict.Result = %v, want %v", got[0].Verdict.Result, verdict.Valid)
+	}
+
+	if got[1].Line != 2 {
+		t.Errorf("VerifyBatch(): got[1].Line = %v, want 2", got[1].Line)
+	}
+
+	if got[1].ID != "-1.5" {
+		t.Errorf("VerifyBatch(): got[1].ID = %q, want -1.5", got[1].ID)
+	}
+
+	if got[1].Error == nil {
+		t.Error("VerifyBatch(): got[1].Error is nil")
+	}
+
+	signed := signingIssuer.SignBatch(1, trusttest.Event(handle, statuslog.StatusRevoked))
 	receipt, err := c.PushBatch(ctx, tokens[0], signed)
-	if err != nil || receipt.Number != 1 || receipt.Authority != own.Code {
-		t.Errorf("PushBatch = %+v, %v, want the receipt of batch 1", receipt, err)
+	if err != nil {
+		t.Fatalf("PushBatch(): %v", err)
 	}
 
-	if v, err = c.Verify(
-		ctx,
-		verdict.Request{Credential: good},
-	); err != nil ||
-		!v.HasFinding(verdict.CredentialRevoked) {
+	if receipt.Number != 1 {
+		t.Errorf("PushBatch(): receipt.Number = %v, want 1", receipt.Number)
+	}
+
+	if receipt.Authority != signingIssuer.Code {
+		t.Errorf("PushBatch(): receipt.Authority = %v, want %v", receipt.Authority, signingIssuer.Code)
+	}
+
+	v, err = c.Verify(ctx, verdict.Request{Credential: good})
+	if err != nil || !v.HasFinding(verdict.CredentialRevoked) {
 		t.Errorf("Verify(revoked) = %+v, %v, want the reason", v, err)
 	}
 
@@ -149,23 +166,44 @@ func TestClient(t *testing.T) {
 	}
 
 	state, err := c.Node(ctx)
-	if err != nil ||
-		state.National == nil ||
-		state.National.Sequence != 2 ||
-		len(state.Provinces) != 1 ||
-		state.Provinces[0].TrustList != 2 {
-		t.Errorf("Node = %+v, %v, want both new lists", state, err)
+	if err != nil {
+		t.Fatalf("Node(): %v", err)
 	}
 
-	if ready, text, err := c.Ready(ctx); err != nil || !ready || !strings.Contains(text, "[+] leader ok") {
-		t.Errorf("Ready = %v %q, %v, want ready", ready, text, err)
+	if state.National == nil {
+		t.Fatal("Node(): state.National is nil")
 	}
 
-	refusals(t, ctx, c, tokens, signed)
+	if state.National.Sequence != 2 {
+		t.Errorf("Node(): state.National.Sequence = %v, want 2", state.National.Sequence)
+	}
+
+	if len(state.Provinces) != 1 {
+		t.Fatalf("Node(): len(state.Provinces) = %d, want 1", len(state.Provinces))
+	}
+
+	if state.Provinces[0].TrustList != 2 {
+		t.Errorf("Node(): state.Provinces[0].TrustList = %v, want 2", state.Provinces[0].TrustList)
+	}
+
+	ready, text, err := c.Ready(ctx)
+	if err != nil {
+		t.Fatalf("Ready(): %v", err)
+	}
+
+	if !ready {
+		t.Error("Ready(): ready = false, want true")
+	}
+
+	if !strings.Contains(text, "[+] leader ok") {
+		t.Errorf("Ready(): text = %q, want [+] leader ok in it", text)
+	}
+
+	assertRefusalsAreProblems(t, ctx, c, tokens, signed)
 }
 
-// refusals checks that a rejection is returned as a *ProblemError with its code.
-func refusals(t *testing.T, ctx context.Context, c *client.Client, tokens [2]string, signed []byte) {
+// assertRefusalsAreProblems checks that a rejection is returned as a *ProblemError with its code.
+func assertRefusalsAreProblems(t *testing.T, ctx context.Context, c *client.Client, tokens [2]string, signed []byte) {
 	t.Helper()
 	_, foreign := c.PushBatch(ctx, tokens[1], signed)
 	_, unknown := c.PushBatch(ctx, "ht_x", signed)
@@ -184,8 +222,13 @@ func refusals(t *testing.T, ctx context.Context, c *client.Client, tokens [2]str
 		{route, 404, "not-found"},
 	} {
 		var p *client.ProblemError
-		if !errors.As(r.err, &p) || p.Status != r.status || p.Code != r.code {
-			t.Errorf("error %v, want a problem %d %s", r.err, r.status, r.code)
+		if !errors.As(r.err, &p) {
+			t.Errorf("error = %v, want a problem %d %s", r.err, r.status, r.code)
+			continue
+		}
+
+		if p.Status != r.status || p.Code != r.code {
+			t.Errorf("problem = %d %s, want %d %s", p.Status, p.Code, r.status, r.code)
 			continue
 		}
 
@@ -195,7 +238,8 @@ func refusals(t *testing.T, ctx context.Context, c *client.Client, tokens [2]str
 	}
 }
 
-func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client, [2]string) {
+// startProvince serves a sample province, and returns a client and the tokens of its two issuers.
+func startProvince(t *testing.T, ctx context.Context) (*sample.Province, *client.Client, [2]string) {
 	t.Helper()
 	dir := t.TempDir()
 	p, err := sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), IssuerCount: 2})
@@ -224,10 +268,10 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 
 	server := httptest.NewServer(apitest.SimulateLaterRelease(apitest.NewAPIServer(p, tokens), nil))
 	t.Cleanup(server.Close)
-	return p, connect(t, server.URL), issued
+	return p, newClient(t, server.URL), issued
 }
 
-func connect(t *testing.T, base string) *client.Client {
+func newClient(t *testing.T, base string) *client.Client {
 	t.Helper()
 	c, err := client.New(base, client.Config{})
 	if err != nil {
@@ -248,9 +292,9 @@ func TestForeignServers(t *testing.T) {
 		{"a page", "<html>hello</html>", 200},
 		{"an empty answer", "", 200},
 		{"an object of something else", `{"result":"valid"}`, 200},
-		{"a verdict with two results", verdictWith(`,"result":"valid"`), 200},
-		{"a result in another letter case", strings.Replace(verdictWith(""), "result", "Result", 1), 200},
-		{"a verdict twice", verdictWith("") + verdictWith(""), 200},
+		{"a verdict with two results", validVerdictWithMembers(`,"result":"valid"`), 200},
+		{"a result in another letter case", strings.Replace(validVerdictWithMembers(""), "result", "Result", 1), 200},
+		{"a verdict twice", validVerdictWithMembers("") + validVerdictWithMembers(""), 200},
 		{"an error page", "<html>not found</html>", 404},
 		{"an error of something else", `{"error":"no"}`, 500},
 		{"no content", "", 204},
@@ -262,9 +306,9 @@ func TestForeignServers(t *testing.T) {
 			}))
 
 			t.Cleanup(server.Close)
-			v, err := connect(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
+			v, err := newClient(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
 			if !errors.Is(err, client.ErrUnexpectedResponse) {
-				t.Errorf("Verify = %+v, %v, want ErrAnswer", v, err)
+				t.Errorf("Verify = %+v, %v, want ErrUnexpectedResponse", v, err)
 			}
 
 			if err != nil && v != nil && v.Result == verdict.Valid {
@@ -274,7 +318,7 @@ func TestForeignServers(t *testing.T) {
 	}
 }
 
-func verdictWith(more string) string {
+func validVerdictWithMembers(more string) string {
 	return `{"result":"valid","reasons":[],"checks":[],"evaluatedAt":"2026-01-01T00:00:00Z","validAt":"2026-01-01T00:00:00Z","evidence":{}` +
 		more + `}`
 }
@@ -282,15 +326,21 @@ func verdictWith(more string) string {
 // TestReadsAVerdict checks that the verdict corrupted by TestForeignServers parses when intact.
 func TestReadsAVerdict(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = w.Write([]byte(verdictWith("")))
+		_, _ = w.Write([]byte(validVerdictWithMembers("")))
 	}))
 
 	t.Cleanup(server.Close)
-	v, err := connect(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
-	if err != nil ||
-		v.Result != verdict.Valid ||
-		v.ValidAt != trust.TimeOf(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)) {
-		t.Errorf("Verify = %+v, %v, want the verdict", v, err)
+	v, err := newClient(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
+	if err != nil {
+		t.Fatalf("Verify(): %v", err)
+	}
+
+	if v.Result != verdict.Valid {
+		t.Errorf("Verify(): Result = %v, want %v", v.Result, verdict.Valid)
+	}
+
+	if want := trust.TimeOf(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)); v.ValidAt != want {
+		t.Errorf("Verify(): ValidAt = %v, want %v", v.ValidAt, want)
 	}
 }
 
@@ -308,9 +358,17 @@ func TestUnknownStatus(t *testing.T) {
 		apitest.SimulateLaterRelease(node, map[string]any{"status": "probation", "standing": "resting"}),
 	)
 	t.Cleanup(server.Close)
-	got, err := connect(t, server.URL).Status(t.Context(), sample.Code, "")
-	if err != nil || got.Standing != "resting" || got.Statuses[0].Status != statuslog.StatusUnknown {
-		t.Errorf("Status = %+v, %v, want the standing as sent, and the status unknown", got, err)
+	got, err := newClient(t, server.URL).Status(t.Context(), sample.Code, "")
+	if err != nil {
+		t.Fatalf("Status(): %v", err)
+	}
+
+	if got.Standing != "resting" {
+		t.Errorf("Status(): Standing = %q, want resting", got.Standing)
+	}
+
+	if got.Statuses[0].Status != statuslog.StatusUnknown {
+		t.Errorf("Status(): Statuses[0].Status = %v, want %v", got.Statuses[0].Status, statuslog.StatusUnknown)
 	}
 
 	if s, err := statuslog.ParseStatus(statuslog.StatusUnknown.String()); err == nil {
@@ -322,7 +380,7 @@ func TestUnknownStatus(t *testing.T) {
 func TestUnreachable(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	server.Close()
-	if _, err := connect(t, server.URL).Node(t.Context()); err == nil {
+	if _, err := newClient(t, server.URL).Node(t.Context()); err == nil {
 		t.Error("Node of nobody = nil, want an error")
 	}
 
@@ -332,7 +390,7 @@ func TestUnreachable(t *testing.T) {
 	t.Cleanup(func() { close(release) })
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := connect(t, hanging.URL).Node(ctx); !errors.Is(err, context.Canceled) {
+	if _, err := newClient(t, hanging.URL).Node(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("Node with an ended context = %v, want context.Canceled", err)
 	}
 }

@@ -27,14 +27,14 @@ func TestConfig(t *testing.T) {
 	defer server.Close()
 
 	root := trusttest.NewWorld(trusttest.Config{}).Root
-	signer := func(p trust.Province) *api.RequestSigner {
+	newSigner := func(p trust.Province) *api.RequestSigner {
 		return &api.RequestSigner{Certificate: root.Certificate, Key: root.Key, Audience: p}
 	}
 
-	c := trusttest.Must(client.New(server.URL, client.Config{HTTP: server.Client(), Signer: signer("310000")}))
+	c := trusttest.Must(client.New(server.URL, client.Config{HTTP: server.Client(), Signer: newSigner("310000")}))
 	for want, ctx := range map[string]context.Context{
 		"310000": t.Context(),
-		"330000": client.WithSigner(t.Context(), signer("330000")),
+		"330000": client.WithSigner(t.Context(), newSigner("330000")),
 	} {
 		if got, err := client.AuditCheckpoint(ctx, c, client.ByCertificate); err != nil || string(got) != want {
 			t.Errorf("the request is signed for %q, %v, want %s", got, err, want)

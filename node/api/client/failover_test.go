@@ -18,28 +18,28 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-const hasty = 20 * time.Millisecond
+const shortDelay = 20 * time.Millisecond
 
 func TestVerifyFailsOver(t *testing.T) {
-	failures := map[string]func(*site){
-		"refused":    (*site).kill,
-		"black hole": func(s *site) { s.with(func() { s.hung = true }) },
+	failures := map[string]func(*fakeServer){
+		"refused":    (*fakeServer).kill,
+		"black hole": func(s *fakeServer) { s.withLock(func() { s.isHung = true }) },
 	}
 	for name, h := range map[string]http.HandlerFunc{
-		"reset":              resets,
-		"not ready":          refuses(503, "not-ready"),
-		"busy":               refuses(503, "busy"),
-		"node only":          refuses(421, "node-only"),
-		"not allowed":        refuses(403, "forbidden"),
+		"reset":              resetConnection,
+		"not ready":          refuseWith(503, "not-ready"),
+		"busy":               refuseWith(503, "busy"),
+		"node only":          refuseWith(421, "node-only"),
+		"not allowed":        refuseWith(403, "forbidden"),
 		"a gateway's page":   http.NotFound,
-		"a gateway's JSON":   says(200, "{}"),
-		"null":               says(200, "null"),
-		"a gateway's error":  says(404, "{}"),
-		"a gateway's result": says(200, `{"result":"fail"}`),
-		"stale":              judges(verdict.Indeterminate, verdict.StaleHead),
-		"no subject key":     judges(verdict.Indeterminate, verdict.SubjectKeyMissing),
+		"a gateway's JSON":   respondWith(200, "{}"),
+		"null":               respondWith(200, "null"),
+		"a gateway's error":  respondWith(404, "{}"),
+		"a gateway's result": respondWith(200, `{"result":"fail"}`),
+		"stale":              respondVerdict(verdict.Indeterminate, verdict.StaleHead),
+		"no subject key":     respondVerdict(verdict.Indeterminate, verdict.SubjectKeyMissing),
 	} {
-		failures[name] = func(s *site) { s.does(h) }
+		failures[name] = func(s *fakeServer) { s.withHandler(h) }
 	}
 
 	for name, fail := range failures {
@@ -48,12 +48,12 @@ func TestVerifyFailsOver(t *testing.T) {
 				a := newMirror(t)
 				b := newMirror(t)
 				good := newMirror(t)
-				cfg := Config{ProbeTimeout: 5 * hasty}
-				running := near(t, cfg, a, b, good)
+				cfg := Config{ProbeTimeout: 5 * shortDelay}
+				running := newClientNearFirst(t, cfg, a, b, good)
 				fail(a)
 				fail(b)
-				verifies(t, running, verdict.Valid)
-				verifies(t, open(t, cfg, a, b, good), verdict.Valid)
+				assertVerifyResult(t, running, verdict.Valid)
+				assertVerifyResult(t, newClient(t, cfg, a, b, good), verdict.Valid)
 			})
 		})
 	}
@@ -61,7 +61,7 @@ func TestVerifyFailsOver(t *testing.T) {
 
 func TestCallThatHangsGetsHalfOfTheTime(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		c := near(t, Config{}, newNode(t).does(hangs), newNode(t))
+		c := newClientNearFirst(t, Config{}, newNode(t).withHandler(hangForever), newNode(t))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 
@@ -75,83 +75,92 @@ func TestSlowCallIsNotRepeated(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		slow := newNode(t)
 		other := newNode(t)
-		slow.does(func(w http.ResponseWriter, r *http.Request) {
+		slow.withHandler(func(w http.ResponseWriter, r *http.Request) {
 			// until the client has probed twice
-			for before := slow.contacts(); slow.contacts() < before+2 && r.Context().Err() == nil; {
-				<-time.After(hasty)
+			for before := slow.requestCount(); slow.requestCount() < before+2 && r.Context().Err() == nil; {
+				<-time.After(shortDelay)
 			}
 
-			judges(verdict.Valid)(w, r)
+			respondVerdict(verdict.Valid)(w, r)
 		})
 
-		verifies(t, near(t, Config{ProbeTimeout: 400 * time.Millisecond}, slow, other), verdict.Valid)
-		if other.called() != 0 {
+		c := newClientNearFirst(t, Config{ProbeTimeout: 400 * time.Millisecond}, slow, other)
+		assertVerifyResult(t, c, verdict.Valid)
+		if other.callCount() != 0 {
 			t.Error("a call to a slow node went to another one too")
 		}
 	})
 }
 
+// TestFinalAnswers checks that the client does not fail over after a response that no other address
+// could improve.
 func TestFinalAnswers(t *testing.T) {
 	for name, h := range map[string]http.HandlerFunc{
-		"invalid":    judges(verdict.Invalid, verdict.StaleHead),
-		"undecided":  judges(verdict.Indeterminate, verdict.IssuerNotEnrolled),
-		"a fork":     judges(verdict.Indeterminate, verdict.StaleHead, verdict.ProvinceEquivocating),
-		"malformed":  refuses(400, "malformed"),
-		"rate limit": refuses(429, "too-many-requests"),
+		"invalid":    respondVerdict(verdict.Invalid, verdict.StaleHead),
+		"undecided":  respondVerdict(verdict.Indeterminate, verdict.IssuerNotEnrolled),
+		"a fork":     respondVerdict(verdict.Indeterminate, verdict.StaleHead, verdict.ProvinceEquivocating),
+		"malformed":  refuseWith(400, "malformed"),
+		"rate limit": refuseWith(429, "too-many-requests"),
 	} {
 		other := newNode(t)
-		v, _ := near(t, Config{}, newNode(t).does(h), other).Verify(t.Context(), verdict.Request{})
-		if v.Result == verdict.Valid || other.called() > 0 {
-			t.Errorf("%s: the client asked on for a better answer", name)
+		v, _ := newClientNearFirst(t, Config{}, newNode(t).withHandler(h), other).Verify(t.Context(), verdict.Request{})
+		if v.Result == verdict.Valid {
+			t.Errorf("%s: Verify() = valid, want the first node's response", name)
+		}
+
+		if got := other.callCount(); got > 0 {
+			t.Errorf("%s: other.callCount() = %v, want 0", name, got)
 		}
 	}
 }
 
+// TestStaleEverywhere checks that after a stale verdict the client skips the other mirrors, tries
+// two nodes, and then returns the stale verdict.
 func TestStaleEverywhere(t *testing.T) {
-	sites := []*site{newMirror(t), newMirror(t), newNode(t), newNode(t), newNode(t)}
-	for _, s := range sites {
-		s.does(judges(verdict.Indeterminate, verdict.StaleHead))
+	servers := []*fakeServer{newMirror(t), newMirror(t), newNode(t), newNode(t), newNode(t)}
+	for _, s := range servers {
+		s.withHandler(respondVerdict(verdict.Indeterminate, verdict.StaleHead))
 	}
 
-	verifies(t, near(t, Config{}, sites...), verdict.Indeterminate)
-	mirror := sites[1].called()
-	nodes := sites[2].called() + sites[3].called() + sites[4].called()
+	assertVerifyResult(t, newClientNearFirst(t, Config{}, servers...), verdict.Indeterminate)
+	mirror := servers[1].callCount()
+	nodes := servers[2].callCount() + servers[3].callCount() + servers[4].callCount()
 	if mirror != 0 || nodes != 2 {
 		t.Errorf("the client went on to %d mirrors and %d nodes, want two nodes", mirror, nodes)
 	}
 
-	sites[1].kill()
-	verifies(t, near(t, Config{}, sites[:2]...), verdict.Indeterminate)
+	servers[1].kill()
+	assertVerifyResult(t, newClientNearFirst(t, Config{}, servers[:2]...), verdict.Indeterminate)
 }
 
 func TestRefusalDoesNotEndTheWaitForASlowAddress(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		slow := newNode(t)
-		slow.with(func() { slow.delay = 900 * time.Millisecond })
-		verifies(
-			t,
-			open(t, Config{ProbeTimeout: 300 * time.Millisecond}, newMirror(t).does(refuses(503, "not-ready")), slow),
-			verdict.Valid,
-		)
+		slow.withLock(func() { slow.probeDelay = 900 * time.Millisecond })
+		notReady := newMirror(t).withHandler(refuseWith(503, "not-ready"))
+		c := newClient(t, Config{ProbeTimeout: 300 * time.Millisecond}, notReady, slow)
+		assertVerifyResult(t, c, verdict.Valid)
 	})
 }
 
 func TestPrefersNearAndFresh(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		in := func(region string, fresh bool) *site { return newSite(t, api.Responder{Region: region, Fresh: fresh}) }
-		far := in("330200", true)
-		city := in("330100", true)
-		cutOff := in("330106", false)
-		verifies(t, open(t, Config{Region: "330106"}, far, cutOff, city), verdict.Valid)
-		if city.called() != 1 {
+		newSiteIn := func(region string, fresh bool) *fakeServer {
+			return newFakeServer(t, api.Responder{Region: region, Fresh: fresh})
+		}
+		far := newSiteIn("330200", true)
+		city := newSiteIn("330100", true)
+		cutOff := newSiteIn("330106", false)
+		assertVerifyResult(t, newClient(t, Config{Region: "330106"}, far, cutOff, city), verdict.Valid)
+		if city.callCount() != 1 {
 			t.Error("the fresh address in the caller's city was not chosen")
 		}
 
-		far.with(func() { far.delay = 500 * time.Millisecond })
-		c := open(t, Config{DiscoveryAllowlist: loopback}, far, city)
-		settle(t, c)
-		verifies(t, c, verdict.Valid)
-		if city.called() != 2 {
+		far.withLock(func() { far.probeDelay = 500 * time.Millisecond })
+		c := newClient(t, Config{DiscoveryAllowlist: loopbackOnly}, far, city)
+		waitForProbes(t, c)
+		assertVerifyResult(t, c, verdict.Valid)
+		if city.callCount() != 2 {
 			t.Error("the address with the shorter round trip was not chosen")
 		}
 	})
@@ -159,116 +168,123 @@ func TestPrefersNearAndFresh(t *testing.T) {
 
 func TestRecoveredAddressIsUsedAgain(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		own := newMirror(t)
+		nearest := newMirror(t)
 		other := newNode(t)
-		c := near(t, Config{ProbeTimeout: 10 * hasty}, own, other)
-		own.with(func() { own.hung = true })
-		eventually(t, c, func() bool { return other.called() > 0 })
-		own.with(func() {
-			own.hung = false
-			own.calls = nil
+		c := newClientNearFirst(t, Config{ProbeTimeout: 10 * shortDelay}, nearest, other)
+		nearest.withLock(func() { nearest.isHung = true })
+		verifyUntil(t, c, func() bool { return other.callCount() > 0 })
+		nearest.withLock(func() {
+			nearest.isHung = false
+			nearest.callBodies = nil
 		})
 
-		eventually(t, c, func() bool { return own.called() > 0 })
+		verifyUntil(t, c, func() bool { return nearest.callCount() > 0 })
 	})
 }
 
+// The client leaves a mirror as soon as one of its verdicts is marked as not fresh, and returns
+// after a later probe. The mirror answers valid and the node invalid, so the result shows which one
+// was used.
 func TestFreshnessComesWithTheVerdict(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		mirror := newMirror(t)
-		node := newNode(t).does(judges(verdict.Invalid))
-		running := open(t, Config{ProbeTimeout: time.Second}, mirror, node)
-		verifies(t, running, verdict.Valid)
+		node := newNode(t).withHandler(respondVerdict(verdict.Invalid))
+		running := newClient(t, Config{ProbeTimeout: time.Second}, mirror, node)
+		assertVerifyResult(t, running, verdict.Valid)
 		time.Sleep(time.Hour)
-		verifies(t, running, verdict.Valid)
-		mirror.does(says(200, notFresh(verdict.Valid)))
-		verifies(t, open(t, Config{}, mirror, node), verdict.Invalid)
-		verifies(t, running, verdict.Invalid)
-		verifies(t, running, verdict.Invalid)
-		if mirror.contacts() != 4 || node.contacts() != 3 {
+		assertVerifyResult(t, running, verdict.Valid)
+		mirror.withHandler(respondWith(200, notFreshVerdict(verdict.Valid)))
+		assertVerifyResult(t, newClient(t, Config{}, mirror, node), verdict.Invalid)
+		assertVerifyResult(t, running, verdict.Invalid)
+		assertVerifyResult(t, running, verdict.Invalid)
+		if mirror.requestCount() != 4 || node.requestCount() != 3 {
 			t.Errorf("%d requests to the mirror and %d to the node, want 4 and 3: no probe, and no call to an address that is not fresh",
-				mirror.contacts(), node.contacts())
+				mirror.requestCount(), node.requestCount())
 		}
 
-		mirror.does(judges(verdict.Valid))
+		mirror.withHandler(respondVerdict(verdict.Valid))
 		time.Sleep(time.Minute)
-		verifies(t, running, verdict.Invalid) // starts the probe
+		assertVerifyResult(t, running, verdict.Invalid) // starts the probe
 		time.Sleep(time.Second)
-		verifies(t, running, verdict.Valid)
+		assertVerifyResult(t, running, verdict.Valid)
 	})
 }
 
+// If servers that are not fresh disagree, the client prefers invalid to valid, and valid to
+// indeterminate.
 func TestBestResponseIfNoneIsFresh(t *testing.T) {
-	valid := says(200, notFresh(verdict.Valid))
-	invalid := says(200, notFresh(verdict.Invalid))
+	valid := respondWith(200, notFreshVerdict(verdict.Valid))
+	invalid := respondWith(200, notFreshVerdict(verdict.Invalid))
 	for name, c := range map[string]struct {
-		sites []http.HandlerFunc
-		want  verdict.Result
+		servers []http.HandlerFunc
+		want    verdict.Result
 	}{
 		"one knows of a revocation": {[]http.HandlerFunc{valid, invalid, valid}, verdict.Invalid},
-		"a fresh one lags":          {[]http.HandlerFunc{invalid, valid, judges(verdict.Valid)}, verdict.Invalid},
+		"a fresh one lags": {
+			[]http.HandlerFunc{invalid, valid, respondVerdict(verdict.Valid)},
+			verdict.Invalid,
+		},
 		"the others cannot decide": {
-			[]http.HandlerFunc{valid, resets, judges(verdict.Indeterminate, verdict.SubjectKeyMissing)},
+			[]http.HandlerFunc{
+				valid,
+				resetConnection,
+				respondVerdict(verdict.Indeterminate, verdict.SubjectKeyMissing),
+			},
 			verdict.Valid,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			verifies(
-				t,
-				open(
-					t,
-					Config{},
-					newNode(t).does(c.sites[0]),
-					newNode(t).does(c.sites[1]),
-					newNode(t).does(c.sites[2]),
-				),
-				c.want,
-			)
+			var nodes []*fakeServer
+			for _, handler := range c.servers {
+				nodes = append(nodes, newNode(t).withHandler(handler))
+			}
+
+			assertVerifyResult(t, newClient(t, Config{}, nodes...), c.want)
 		})
 	}
 }
 
 // While a whole province is cut off, a verification must not go to every mirror.
 func TestAddressThatIsKnownNotToBeFreshIsNotAskedNext(t *testing.T) {
-	a := newMirror(t).does(says(200, notFresh(verdict.Valid)))
-	b := newMirror(t).does(says(200, notFresh(verdict.Valid)))
-	c := open(t, Config{}, a, b)
-	verifies(t, c, verdict.Valid)
-	verifies(t, c, verdict.Valid)
-	if a.called() != 2 || b.called() != 1 {
-		t.Errorf("two verifications made %d and %d calls, want 2 and 1", a.called(), b.called())
+	a := newMirror(t).withHandler(respondWith(200, notFreshVerdict(verdict.Valid)))
+	b := newMirror(t).withHandler(respondWith(200, notFreshVerdict(verdict.Valid)))
+	c := newClient(t, Config{}, a, b)
+	assertVerifyResult(t, c, verdict.Valid)
+	assertVerifyResult(t, c, verdict.Valid)
+	if a.callCount() != 2 || b.callCount() != 1 {
+		t.Errorf("two verifications made %d and %d calls, want 2 and 1", a.callCount(), b.callCount())
 	}
 }
 
 func TestCloseEndsTheProbes(t *testing.T) {
-	hole := newNode(t)
-	c := open(t, Config{Region: "330100"}, newSite(t, api.Responder{Region: "330100", Fresh: true}), hole.with(func() {
-		hole.hung = true
-	}))
+	hungNode := newNode(t)
+	hungNode.withLock(func() { hungNode.isHung = true })
+	nearNode := newFakeServer(t, api.Responder{Region: "330100", Fresh: true})
+	c := newClient(t, Config{Region: "330100"}, nearNode, hungNode)
 
-	verifies(t, c, verdict.Valid)
-	running := func() int {
+	assertVerifyResult(t, c, verdict.Valid)
+	countRunningProbes := func() int {
 		c.pool.mu.Lock()
 		defer c.pool.mu.Unlock()
 		return len(c.pool.probeCancels)
 	}
 
-	before := running()
+	before := countRunningProbes()
 	c.Close()
-	if before == 0 || running() != 0 {
-		t.Errorf("%d probes ran before Close and %d after it, want some and none", before, running())
+	if before == 0 || countRunningProbes() != 0 {
+		t.Errorf("%d probes ran before Close and %d after it, want some and none", before, countRunningProbes())
 	}
 }
 
 func TestNoCallFailsWhileOneIsLeft(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		var sites []*site
+		var servers []*fakeServer
 		for range 16 {
-			sites = append(sites, newMirror(t))
+			servers = append(servers, newMirror(t))
 		}
 
-		c := near(t, Config{ProbeTimeout: 10 * hasty}, sites...)
-		for i, s := range sites[:15] {
+		c := newClientNearFirst(t, Config{ProbeTimeout: 10 * shortDelay}, servers...)
+		for i, s := range servers[:15] {
 			var callers sync.WaitGroup
 			for range 8 {
 				callers.Go(func() {
@@ -279,7 +295,7 @@ func TestNoCallFailsWhileOneIsLeft(t *testing.T) {
 			}
 
 			if i%7 == 0 {
-				s.with(func() { s.hung = true })
+				s.withLock(func() { s.isHung = true })
 			} else {
 				s.kill()
 			}
@@ -289,35 +305,37 @@ func TestNoCallFailsWhileOneIsLeft(t *testing.T) {
 	})
 }
 
+// TestLiveCodeIsSpentOnce checks that a single-use code goes to a second node only if the first
+// node cannot have used it.
 func TestLiveCodeIsSpentOnce(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		for name, c := range map[string]struct {
-			fail   func(*site)
-			second int
+			fail            func(*fakeServer)
+			wantSecondCalls int
 		}{
-			"refused":         {(*site).kill, 1},
-			"no leader":       {func(s *site) { s.does(refuses(503, "no-leader")) }, 1},
-			"no audit log":    {func(s *site) { s.does(refuses(503, "audit-unavailable")) }, 1},
-			"unknown outcome": {func(s *site) { s.does(refuses(503, "unknown-outcome")) }, 0},
-			"reset":           {func(s *site) { s.does(resets) }, 0},
-			"silent after it": {func(s *site) {
-				s.does(func(w http.ResponseWriter, r *http.Request) {
-					s.with(func() { s.hung = true })
-					hangs(w, r)
+			"refused":         {(*fakeServer).kill, 1},
+			"no leader":       {func(s *fakeServer) { s.withHandler(refuseWith(503, "no-leader")) }, 1},
+			"no audit log":    {func(s *fakeServer) { s.withHandler(refuseWith(503, "audit-unavailable")) }, 1},
+			"unknown outcome": {func(s *fakeServer) { s.withHandler(refuseWith(503, "unknown-outcome")) }, 0},
+			"reset":           {func(s *fakeServer) { s.withHandler(resetConnection) }, 0},
+			"silent after it": {func(s *fakeServer) {
+				s.withHandler(func(w http.ResponseWriter, r *http.Request) {
+					s.withLock(func() { s.isHung = true })
+					hangForever(w, r)
 				})
 			}, 0},
 		} {
 			first := newNode(t)
 			second := newNode(t)
-			client := near(t, Config{}, first, second)
+			client := newClientNearFirst(t, Config{}, first, second)
 			client.Close() // a connection that has just died would leave the outcome unknown
 			c.fail(first)
 			ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 			_, err := client.VerifyAs(ctx, "token", verdict.Request{Credential: "code", Purpose: "p"})
 			cancel()
-			if second.called() != c.second || (err == nil) != (c.second == 1) {
+			if second.callCount() != c.wantSecondCalls || (err == nil) != (c.wantSecondCalls == 1) {
 				t.Errorf("%s: VerifyAs() = %v with %d calls of the second node, want %d",
-					name, err, second.called(), c.second)
+					name, err, second.callCount(), c.wantSecondCalls)
 			}
 		}
 	})
@@ -326,32 +344,32 @@ func TestLiveCodeIsSpentOnce(t *testing.T) {
 // A refusal would tell the caller that nothing was logged, although the first node may have logged it.
 func TestRefusalDoesNotHideAnUnknownOutcome(t *testing.T) {
 	for status, code := range map[int]string{409: "wrong-number", 503: "busy", 401: "unauthorized"} {
-		second := newNode(t).does(refuses(status, code))
-		_, err := near(
-			t,
-			Config{},
-			newNode(t).does(resets),
-			second,
-		).PushNumberedEvents(t.Context(), "token", api.Events{Number: 1})
-		if err == nil || errors.As(err, new(*ProblemError)) || second.called() != 1 {
-			t.Errorf("PushNumbered(a reset, then %s) = %v, want the reset", code, err)
+		second := newNode(t).withHandler(refuseWith(status, code))
+		c := newClientNearFirst(t, Config{}, newNode(t).withHandler(resetConnection), second)
+		_, err := c.PushNumberedEvents(t.Context(), "token", api.Events{Number: 1})
+		if err == nil || errors.As(err, new(*ProblemError)) {
+			t.Errorf("a reset, then %s: PushNumberedEvents() = %v, want the reset", code, err)
+		}
+
+		if got := second.callCount(); got != 1 {
+			t.Errorf("a reset, then %s: second.callCount() = %v, want 1", code, got)
 		}
 	}
 }
 
 func TestBatchFailsOver(t *testing.T) {
-	// The site answers each line with its text as the id. It is missing data for "old", is not fresh for
-	// "late", and dies at "fatal".
-	batchSite := func(weak bool) *site {
-		return newMirror(t).does(func(w http.ResponseWriter, r *http.Request) {
+	// The mirror answers each line with its text as the ID. A faulty mirror is missing data for
+	// "old", is not fresh for "late", and resets the connection at "fatal".
+	newBatchMirror := func(isFaulty bool) *fakeServer {
+		return newMirror(t).withHandler(func(w http.ResponseWriter, r *http.Request) {
 			for n, text := range strings.Fields(string(trusttest.Must(io.ReadAll(r.Body)))) {
 				v := verdictJSON(verdict.Valid)
-				if weak && text == "old" {
+				if isFaulty && text == "old" {
 					v = verdictJSON(verdict.Indeterminate, verdict.StaleHead)
-				} else if weak && text == "late" {
-					v = []byte(notFresh(verdict.Valid))
-				} else if weak && text == "fatal" {
-					resets(w, r)
+				} else if isFaulty && text == "late" {
+					v = []byte(notFreshVerdict(verdict.Valid))
+				} else if isFaulty && text == "fatal" {
+					resetConnection(w, r)
 				}
 
 				fmt.Fprintf(w, `{"line":%d,"id":%q,"verdict":%s}`+"\n", n+1, text, bytes.TrimSpace(v))
@@ -359,28 +377,30 @@ func TestBatchFailsOver(t *testing.T) {
 		})
 	}
 
-	good := batchSite(false)
+	const healthy, faulty = false, true
+	good := newBatchMirror(healthy)
 	texts := []string{"a", "old", "b", "late", "fatal", "c"}
 	want := ""
 	for n, text := range texts {
-		want += fmt.Sprintf(
-			`{"line":%d,"id":%q,"verdict":%s}`+"\n",
-			n+1,
-			text,
-			bytes.TrimSpace(verdictJSON(verdict.Valid)),
-		)
+		valid := bytes.TrimSpace(verdictJSON(verdict.Valid))
+		want += fmt.Sprintf(`{"line":%d,"id":%q,"verdict":%s}`+"\n", n+1, text, valid)
 	}
 
-	stream := trusttest.Must(near(t, Config{}, batchSite(true), good).VerifyBatch(
-		t.Context(),
-		verdict.Request{},
-		strings.NewReader(strings.Join(texts, "\n")+"\n"),
-	))
+	c := newClientNearFirst(t, Config{}, newBatchMirror(faulty), good)
+	lines := strings.NewReader(strings.Join(texts, "\n") + "\n")
+	stream := trusttest.Must(c.VerifyBatch(t.Context(), verdict.Request{}, lines))
 	defer stream.Close()
 
 	got, err := io.ReadAll(stream)
-	if err != nil || string(got) != want || !slices.Equal(good.calls, []string{"old\nlate\nfatal\nc\n"}) {
-		t.Errorf("VerifyBatch() = %s, %v after sending on %q, want six valid lines and only the open ones sent on",
-			got, err, good.calls)
+	if err != nil {
+		t.Fatalf("VerifyBatch(): %v", err)
+	}
+
+	if string(got) != want {
+		t.Errorf("VerifyBatch(): got %s, want %s", got, want)
+	}
+
+	if !slices.Equal(good.callBodies, []string{"old\nlate\nfatal\nc\n"}) {
+		t.Errorf("VerifyBatch(): the second mirror got %q, want only the undecided lines", good.callBodies)
 	}
 }

@@ -20,25 +20,26 @@ import (
 // and runs them against a node and a mirror's folder.
 func TestProgramsOfThePage(t *testing.T) {
 	root := trusttest.Must(filepath.Abs("../../.."))
-	read := func(name string) string { return string(trusttest.Must(os.ReadFile(filepath.Join(root, name)))) }
-	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("docs/integrate/clients.md"), -1)
+	readRepoFile := func(name string) string { return string(trusttest.Must(os.ReadFile(filepath.Join(root, name)))) }
+	page := readRepoFile("docs/integrate/clients.md")
+	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page, -1)
 	if len(programs) != 2 {
 		t.Fatalf("the page has %d programs, want 2", len(programs))
 	}
 
-	// The requirements spare a download. The replacements are left out, because they do not reach
-	// an importer: it has those of the page.
+	// Copying the requirements avoids downloads. The replace directives of a library do not apply
+	// to its importers, so the module gets only those that the page gives.
 	const library = "github.com/hutong-project/hutong"
-	mod := regexp.MustCompile(`(?m)^(module|replace|tool) .*`).ReplaceAllString(read("go.mod"), "")
-	for _, r := range regexp.MustCompile(
-		`-replace (\S+)=\.\./hutong(/\S+)`).FindAllStringSubmatch(read("docs/integrate/clients.md"), -1) {
+	mod := regexp.MustCompile(`(?m)^(module|replace|tool) .*`).ReplaceAllString(readRepoFile("go.mod"), "")
+	replaceFlag := regexp.MustCompile(`-replace (\S+)=\.\./hutong(/\S+)`)
+	for _, r := range replaceFlag.FindAllStringSubmatch(page, -1) {
 		mod += "\nreplace " + r[1] + " => " + strconv.Quote(root+r[2])
 	}
 
 	files := map[string]string{
 		"go.mod": "module example.com/counter\n" + mod + "\nrequire " + library + " v0.0.0\nreplace " +
 			library + " => " + strconv.Quote(root) + "\n",
-		"go.sum":          read("go.sum"),
+		"go.sum":          readRepoFile("go.sum"),
 		"online/main.go":  programs[0][1],
 		"offline/main.go": programs[1][1],
 	}

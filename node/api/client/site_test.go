@@ -31,22 +31,25 @@ func inFakeTime(t *testing.T, test func(*testing.T)) {
 	synctest.Test(t, test)
 }
 
-// A site is a node or mirror. It misbehaves on demand.
-type site struct {
+// A fakeServer is a node or mirror. It misbehaves on demand.
+type fakeServer struct {
 	*httptest.Server
 
-	mu     sync.Mutex
-	list   api.AddressList
-	handle http.HandlerFunc // of calls
-	hung   bool             // probes hang too
-	delay  time.Duration    // of probes
-	calls  []string         // their bodies
-	probes int
-	tokens int
+	mu         sync.Mutex
+	list       api.AddressList
+	handle     http.HandlerFunc // of calls
+	isHung     bool             // probes hang too
+	probeDelay time.Duration    // of probes
+	callBodies []string
+	probeCount int
+	tokenCount int
 }
 
-func newSite(t *testing.T, self api.Responder) *site {
-	s := &site{list: api.AddressList{Self: self, Addresses: []api.Address{}}, handle: judges(verdict.Valid)}
+func newFakeServer(t *testing.T, self api.Responder) *fakeServer {
+	s := &fakeServer{
+		list:   api.AddressList{Self: self, Addresses: []api.Address{}},
+		handle: respondVerdict(verdict.Valid),
+	}
 	if network == nil {
 		s.Server = httptest.NewServer(s)
 	} else {
@@ -58,45 +61,47 @@ func newSite(t *testing.T, self api.Responder) *site {
 	return s
 }
 
-func newNode(t *testing.T) *site   { return newSite(t, api.Responder{Fresh: true}) }
-func newMirror(t *testing.T) *site { return newSite(t, api.Responder{Fresh: true, Mirror: true}) }
+func newNode(t *testing.T) *fakeServer { return newFakeServer(t, api.Responder{Fresh: true}) }
+func newMirror(t *testing.T) *fakeServer {
+	return newFakeServer(t, api.Responder{Fresh: true, Mirror: true})
+}
 
-func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *fakeServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	s.mu.Lock()
 	handle := s.handle
 	list := s.list
-	delay := s.delay
+	delay := s.probeDelay
 	if r.Header.Get("Authorization") != "" {
-		s.tokens++
+		s.tokenCount++
 	}
 
 	if r.URL.Path == "/v1/addresses" {
-		s.probes++
+		s.probeCount++
 		handle = func(w http.ResponseWriter, _ *http.Request) {
 			<-time.After(delay) // the distance
 			_, _ = w.Write(trusttest.Must(strictjson.Marshal(list)))
 		}
 	} else {
-		s.calls = append(s.calls, string(body))
+		s.callBodies = append(s.callBodies, string(body))
 	}
 
-	if s.hung {
-		handle = hangs
+	if s.isHung {
+		handle = hangForever
 	}
 
 	s.mu.Unlock()
 	handle(w, r)
 }
 
-func (s *site) kill() {
+func (s *fakeServer) kill() {
 	_ = s.Listener.Close()
 	s.CloseClientConnections()
 	s.Close()
 }
 
-func (s *site) with(change func()) *site {
+func (s *fakeServer) withLock(change func()) *fakeServer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -104,43 +109,45 @@ func (s *site) with(change func()) *site {
 	return s
 }
 
-func (s *site) does(h http.HandlerFunc) *site { return s.with(func() { s.handle = h }) }
+func (s *fakeServer) withHandler(h http.HandlerFunc) *fakeServer {
+	return s.withLock(func() { s.handle = h })
+}
 
-func (s *site) called() (n int) {
-	s.with(func() { n = len(s.calls) })
+func (s *fakeServer) callCount() (n int) {
+	s.withLock(func() { n = len(s.callBodies) })
 	return n
 }
 
-func (s *site) contacts() (n int) {
-	s.with(func() { n = len(s.calls) + s.probes })
+func (s *fakeServer) requestCount() (n int) {
+	s.withLock(func() { n = len(s.callBodies) + s.probeCount })
 	return n
 }
 
-// names sets the site's address list.
-func (s *site) names(lifetime time.Duration, all ...api.Address) *site {
-	return s.with(func() {
+// withAddressList sets the server's address list.
+func (s *fakeServer) withAddressList(lifetime time.Duration, all ...api.Address) *fakeServer {
+	return s.withLock(func() {
 		s.list.Expires = trust.TimeOf(time.Now().Add(lifetime))
 		s.list.Addresses = append([]api.Address{}, all...)
 	})
 }
 
-func hangs(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+func hangForever(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 
-// resets ends the connection in the middle of a response.
-func resets(w http.ResponseWriter, _ *http.Request) {
+// resetConnection ends the connection in the middle of a response.
+func resetConnection(w http.ResponseWriter, _ *http.Request) {
 	_, _ = io.WriteString(w, `{"result":"val`)
 	_ = http.NewResponseController(w).Flush()
 	panic(http.ErrAbortHandler)
 }
 
-func says(status int, body string) http.HandlerFunc {
+func respondWith(status int, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, body)
 	}
 }
 
-func refuses(status int, code string) http.HandlerFunc {
+func refuseWith(status int, code string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		fmt.Fprintf(w, `{"type":"about:blank","title":"x","status":%d,"code":%q}`, status, code)
@@ -162,30 +169,30 @@ func verdictJSON(result verdict.Result, findings ...verdict.Finding) []byte {
 	return trusttest.Must(strictjson.Marshal(v))
 }
 
-func judges(result verdict.Result, findings ...verdict.Finding) http.HandlerFunc {
+func respondVerdict(result verdict.Result, findings ...verdict.Finding) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(verdictJSON(result, findings...)) }
 }
 
-// notFresh returns a verdict in the words of an address that is cut off.
-func notFresh(result verdict.Result) string {
+// notFreshVerdict returns the JSON of a verdict from a server that is cut off from its sources.
+func notFreshVerdict(result verdict.Result) string {
 	return strings.TrimSuffix(strings.TrimSpace(string(verdictJSON(result))), "}") + `,"notFresh":true}`
 }
 
-// unhurried is a ProbeTimeout that no test uses up, so that a slow machine changes no choice.
-const unhurried = time.Minute
+// longProbeTimeout is a ProbeTimeout that no test uses up, so that a slow machine changes no choice.
+const longProbeTimeout = time.Minute
 
-func open(t *testing.T, cfg Config, sites ...*site) *Client {
+func newClient(t *testing.T, cfg Config, servers ...*fakeServer) *Client {
 	var all []string
-	for _, s := range sites {
+	for _, s := range servers {
 		all = append(all, s.URL)
 	}
 
-	return openAt(t, cfg, all...)
+	return newClientForURLs(t, cfg, all...)
 }
 
-func openAt(t *testing.T, cfg Config, addresses ...string) *Client {
+func newClientForURLs(t *testing.T, cfg Config, addresses ...string) *Client {
 	if cfg.ProbeTimeout == 0 {
-		cfg.ProbeTimeout = unhurried
+		cfg.ProbeTimeout = longProbeTimeout
 	}
 
 	if network != nil {
@@ -197,41 +204,42 @@ func openAt(t *testing.T, cfg Config, addresses ...string) *Client {
 	return c
 }
 
-// near returns a client that prefers the first site, and knows them all.
-func near(t *testing.T, cfg Config, sites ...*site) *Client {
+// newClientNearFirst returns a client that prefers the first server, and has probed them all.
+func newClientNearFirst(t *testing.T, cfg Config, servers ...*fakeServer) *Client {
 	cfg.Region = "330100"
-	sites[0].with(func() { sites[0].list.Self.Region = cfg.Region })
-	c := open(t, cfg, sites...)
-	settle(t, c)
+	servers[0].withLock(func() { servers[0].list.Self.Region = cfg.Region })
+	c := newClient(t, cfg, servers...)
+	waitForProbes(t, c)
 	return c
 }
 
-// settle returns once every address has been probed.
-func settle(t *testing.T, c *Client) {
-	b := c.pool
-	b.mu.Lock()
-	defer b.mu.Unlock()
+// waitForProbes returns once every address has been probed.
+func waitForProbes(t *testing.T, c *Client) {
+	pool := c.pool
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
 
 	all := &endpointSelection{target: anyNode}
-	for b.startDueProbes(all, time.Now()); len(b.probeCancels) > 0; b.startDueProbes(all, time.Now()) {
-		if err := b.waitForProbe(t.Context(), time.Second); err != nil {
+	for pool.startDueProbes(all, time.Now()); len(pool.probeCancels) > 0; pool.startDueProbes(all, time.Now()) {
+		if err := pool.waitForProbe(t.Context(), time.Second); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func verifies(t *testing.T, c *Client, want verdict.Result) {
+func assertVerifyResult(t *testing.T, c *Client, want verdict.Result) {
 	t.Helper()
 	if v, err := c.Verify(t.Context(), verdict.Request{Credential: "HT1:X"}); err != nil || v.Result != want {
 		t.Fatalf("Verify() = %s, %v, want %s", v.Result, err, want)
 	}
 }
 
-// eventually verifies until done. It needs fake time.
-func eventually(t *testing.T, c *Client, done func() bool) {
+// verifyUntil repeats a verification, which must be valid, until done returns true. It needs fake
+// time.
+func verifyUntil(t *testing.T, c *Client, done func() bool) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); !done(); time.Sleep(hasty) {
-		verifies(t, c, verdict.Valid)
+	for end := time.Now().Add(time.Minute); !done(); time.Sleep(shortDelay) {
+		assertVerifyResult(t, c, verdict.Valid)
 		if time.Now().After(end) {
 			t.Fatal("the client never changed its address")
 		}

@@ -18,38 +18,46 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func fileOf(size int) verdict.Request {
+func fileRequestOfSize(size int) verdict.Request {
 	return verdict.Request{Credential: "%PDF-" + strings.Repeat("x", size-5)}
 }
 
-func openWith(t *testing.T, dial memnet.DialFunc, addresses string) *Client {
+func newClientWithDialer(t *testing.T, dial memnet.DialFunc, addresses string) *Client {
 	c := trusttest.Must(New(addresses, Config{HTTP: &http.Client{Transport: &http.Transport{DialContext: dial}}}))
 	t.Cleanup(c.Close)
 	return c
 }
 
-// The first node answers no probe in time, as on a line that the upload fills.
+// The first node answers no probe in time, as happens when the upload saturates the network link.
 func TestMovingUploadIsNotAbandoned(t *testing.T) {
 	for name, c := range map[string]struct {
-		kbits  int
-		answer time.Duration // after the last byte
+		kbits         int
+		responseDelay time.Duration // after the last byte
 	}{"a slow line": {1000, 0}, "buffers that drain slowly": {1_000_000, 45 * time.Second}} {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
 				first := newNode(t)
 				second := newNode(t)
-				first.does(func(w http.ResponseWriter, r *http.Request) {
-					time.Sleep(c.answer)
-					judges(verdict.Valid)(w, r)
+				first.withHandler(func(w http.ResponseWriter, r *http.Request) {
+					time.Sleep(c.responseDelay)
+					respondVerdict(verdict.Valid)(w, r)
 				})
 
-				client := openWith(t, memnet.Throttle(network.DialContext, c.kbits), first.URL+","+second.URL)
-				settle(t, client)
-				first.with(func() { first.delay = 3 * time.Second })
-				v, err := client.Verify(t.Context(), fileOf(api.MaxFileBytes))
-				if err != nil || v.Result != verdict.Valid || second.called() > 0 {
-					t.Errorf("Verify() = %s, %v with %d calls of the second node, want valid from the first",
-						v.Result, err, second.called())
+				dial := memnet.Throttle(network.DialContext, c.kbits)
+				client := newClientWithDialer(t, dial, first.URL+","+second.URL)
+				waitForProbes(t, client)
+				first.withLock(func() { first.probeDelay = 3 * time.Second })
+				v, err := client.Verify(t.Context(), fileRequestOfSize(api.MaxFileBytes))
+				if err != nil {
+					t.Fatalf("Verify(): %v", err)
+				}
+
+				if v.Result != verdict.Valid {
+					t.Errorf("Verify(): Result = %v, want %v", v.Result, verdict.Valid)
+				}
+
+				if got := second.callCount(); got > 0 {
+					t.Errorf("Verify(): second.callCount() = %v, want 0", got)
 				}
 
 				time.Sleep(time.Minute) // the last probe ends
@@ -58,16 +66,16 @@ func TestMovingUploadIsNotAbandoned(t *testing.T) {
 	}
 }
 
-// A deadLine takes some bytes, and then blocks until it is closed.
-type deadLine struct {
+// A stallingConn takes some bytes, and then blocks until it is closed.
+type stallingConn struct {
 	net.Conn
-	left   int
-	closed context.Context
-	close  func()
+	bytesLeft int
+	closed    context.Context
+	close     func()
 }
 
-func (c *deadLine) Write(b []byte) (int, error) {
-	if c.left -= len(b); c.left < 0 {
+func (c *stallingConn) Write(b []byte) (int, error) {
+	if c.bytesLeft -= len(b); c.bytesLeft < 0 {
 		<-c.closed.Done()
 		return 0, net.ErrClosed
 	}
@@ -75,7 +83,7 @@ func (c *deadLine) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-func (c *deadLine) Close() error {
+func (c *stallingConn) Close() error {
 	c.close()
 	return c.Conn.Close()
 }
@@ -90,51 +98,57 @@ func TestStalledUpload(t *testing.T) {
 				return conn, err
 			}
 
-			line := &deadLine{Conn: conn, left: 512 << 10}
-			line.closed, line.close = context.WithCancel(context.Background())
-			return line, nil
+			stalling := &stallingConn{Conn: conn, bytesLeft: 512 << 10}
+			stalling.closed, stalling.close = context.WithCancel(context.Background())
+			return stalling, nil
 		}
 
 		for name, address := range map[string]string{
 			"no byte moves":  dead.URL,
-			"the node's 408": newNode(t).does(refuses(408, api.CodeUploadStalled)).URL,
-			"a proxy's 408":  newNode(t).does(says(408, "<html>")).URL,
+			"the node's 408": newNode(t).withHandler(refuseWith(408, api.CodeUploadStalled)).URL,
+			"a proxy's 408":  newNode(t).withHandler(respondWith(408, "<html>")).URL,
 		} {
-			v, err := openWith(t, dial, address).Verify(t.Context(), fileOf(1<<20))
+			v, err := newClientWithDialer(t, dial, address).Verify(t.Context(), fileRequestOfSize(1<<20))
 			if !errors.Is(err, api.ErrUploadStalled) || v.Result != "" {
 				t.Errorf("%s: Verify() = %q, %v, want %v", name, v.Result, err, api.ErrUploadStalled)
 			}
 		}
 
-		_, err := openWith(t, dial, newNode(t).does(hangs).URL).Verify(t.Context(), fileOf(1<<20))
+		hanging := newNode(t).withHandler(hangForever)
+		_, err := newClientWithDialer(t, dial, hanging.URL).Verify(t.Context(), fileRequestOfSize(1<<20))
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Verify() without a response = %v, want %v", err, context.DeadlineExceeded)
 		}
 
-		c := openWith(t, dial, dead.URL+","+good.URL)
-		settle(t, c)
-		before := dead.called()
-		if v, err := c.Verify(t.Context(), fileOf(1<<20)); err != nil || v.Result != verdict.Valid {
+		c := newClientWithDialer(t, dial, dead.URL+","+good.URL)
+		waitForProbes(t, c)
+		before := dead.callCount()
+		if v, err := c.Verify(t.Context(), fileRequestOfSize(1<<20)); err != nil || v.Result != verdict.Valid {
 			t.Errorf("Verify() with a second address = %q, %v, want valid", v.Result, err)
 		}
 
 		time.Sleep(time.Second)
-		if dead.called() != before+1 {
-			t.Errorf("the first address got %d uploads, want 1", dead.called()-before)
+		if dead.callCount() != before+1 {
+			t.Errorf("the first address got %d uploads, want 1", dead.callCount()-before)
 		}
 	})
 }
 
 func TestFileOverTheLimitIsNotSent(t *testing.T) {
 	node := newNode(t)
-	_, err := open(t, Config{}, node).Verify(t.Context(), fileOf(api.MaxFileBytes+1))
-	if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.TooLarge || node.contacts() > 0 {
-		t.Errorf("Verify() = %v after %d requests, want too-large and none", err, node.contacts())
+	_, err := newClient(t, Config{}, node).Verify(t.Context(), fileRequestOfSize(api.MaxFileBytes+1))
+	r, ok := trust.AsRefusal(err)
+	if !ok || r.Code != trust.TooLarge {
+		t.Errorf("Verify(): error = %v, want too-large", err)
+	}
+
+	if got := node.requestCount(); got > 0 {
+		t.Errorf("Verify(): node.requestCount() = %v, want 0", got)
 	}
 }
 
-// sendsSlowly responds with stepCount steps, and pauses before each.
-func sendsSlowly(stepCount int, pause time.Duration) http.HandlerFunc {
+// respondSlowly responds with stepCount steps, and pauses before each.
+func respondSlowly(stepCount int, pause time.Duration) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		for range stepCount {
 			select {
@@ -153,19 +167,28 @@ func TestDownloadIsTimedByItsProgress(t *testing.T) {
 	const stepCount = 20
 
 	inFakeTime(t, func(t *testing.T) {
-		slow := newNode(t).does(sendsSlowly(stepCount, 5*time.Second))
+		slow := newNode(t).withHandler(respondSlowly(stepCount, 5*time.Second))
 		spare := newNode(t)
 		for _, addresses := range []string{slow.URL, slow.URL + "," + spare.URL} {
-			c := openWith(t, network.DialContext, addresses)
-			settle(t, c)
+			c := newClientWithDialer(t, network.DialContext, addresses)
+			waitForProbes(t, c)
 			raw, err := c.FetchRaw(t.Context(), "/v1/trust-lists/310000")
-			if err != nil || len(raw) != stepCount*progress.Step || spare.called() > 0 {
-				t.Errorf("FetchRaw() from %s = %d bytes, %v, want all from the first", addresses, len(raw), err)
+			if err != nil {
+				t.Fatalf("FetchRaw() from %s: %v", addresses, err)
+			}
+
+			if len(raw) != stepCount*progress.Step {
+				t.Errorf("FetchRaw() from %s: len(raw) = %v, want %v", addresses, len(raw), stepCount*progress.Step)
+			}
+
+			if got := spare.callCount(); got > 0 {
+				t.Errorf("FetchRaw() from %s: spare.callCount() = %v, want 0", addresses, got)
 			}
 		}
 
-		trickling := newNode(t).does(sendsSlowly(stepCount, defaultTimeout+time.Second))
-		_, err := openWith(t, network.DialContext, trickling.URL).FetchRaw(t.Context(), "/v1/trust-lists/310000")
+		trickling := newNode(t).withHandler(respondSlowly(stepCount, defaultTimeout+time.Second))
+		c := newClientWithDialer(t, network.DialContext, trickling.URL)
+		_, err := c.FetchRaw(t.Context(), "/v1/trust-lists/310000")
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("FetchRaw() from a node that trickles = %v, want %v", err, context.DeadlineExceeded)
 		}
@@ -184,9 +207,11 @@ func TestStreamsEndWhenTheNodeFreezes(t *testing.T) {
 		},
 	} {
 		inFakeTime(t, func(t *testing.T) {
-			node := newNode(t).does(hangs)
-			freeze := time.AfterFunc(10*defaultTimeout, func() { node.with(func() { node.delay = time.Hour }) })
-			err := call(t.Context(), openWith(t, network.DialContext, node.URL))
+			node := newNode(t).withHandler(hangForever)
+			freeze := time.AfterFunc(10*defaultTimeout, func() {
+				node.withLock(func() { node.probeDelay = time.Hour })
+			})
+			err := call(t.Context(), newClientWithDialer(t, network.DialContext, node.URL))
 			if freeze.Stop() {
 				t.Errorf("%s() = %v while the node was still responding to probes", name, err)
 			} else if !errors.Is(err, context.DeadlineExceeded) {
@@ -200,23 +225,31 @@ func TestStreamsEndWhenTheNodeFreezes(t *testing.T) {
 
 func TestPublishWaitsWhileTheNodeResponds(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		working := newNode(t).does(func(w http.ResponseWriter, r *http.Request) {
+		working := newNode(t).withHandler(func(w http.ResponseWriter, r *http.Request) {
 			time.Sleep(10 * defaultTimeout)
-			says(200, `{"digest":"`+trust.Digest{1}.String()+`","number":7,"index":9}`)(w, r)
+			respondWith(200, `{"digest":"`+trust.Digest{1}.String()+`","number":7,"index":9}`)(w, r)
 		})
 		spare := newNode(t)
 		for _, addresses := range []string{working.URL, working.URL + "," + spare.URL} {
-			c := openWith(t, network.DialContext, addresses)
-			settle(t, c)
+			c := newClientWithDialer(t, network.DialContext, addresses)
+			waitForProbes(t, c)
 			accepted, err := c.PublishTrustList(t.Context(), []byte("{}"))
-			if err != nil || accepted.Number != 7 || spare.called() > 0 {
-				t.Errorf("PublishTrustList() to %s = %+v, %v, want the first node's response", addresses, accepted, err)
+			if err != nil {
+				t.Fatalf("PublishTrustList() to %s: %v", addresses, err)
+			}
+
+			if accepted.Number != 7 {
+				t.Errorf("PublishTrustList() to %s: accepted.Number = %v, want 7", addresses, accepted.Number)
+			}
+
+			if got := spare.callCount(); got > 0 {
+				t.Errorf("PublishTrustList() to %s: spare.callCount() = %v, want 0", addresses, got)
 			}
 		}
 
-		frozen := newNode(t).does(hangs)
-		time.AfterFunc(time.Minute, func() { frozen.with(func() { frozen.delay = time.Hour }) })
-		_, err := openWith(t, network.DialContext, frozen.URL).PublishTrustList(t.Context(), []byte("{}"))
+		frozen := newNode(t).withHandler(hangForever)
+		time.AfterFunc(time.Minute, func() { frozen.withLock(func() { frozen.probeDelay = time.Hour }) })
+		_, err := newClientWithDialer(t, network.DialContext, frozen.URL).PublishTrustList(t.Context(), []byte("{}"))
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("PublishTrustList() to a node that freezes = %v, want %v", err, context.DeadlineExceeded)
 		}

@@ -11,7 +11,7 @@ import (
 // Accepted content replaces the file and keeps its permissions. Rejected content changes nothing.
 func TestReplace(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
-	short := func(path string) error {
+	rejectLongFile := func(path string) error {
 		data, err := os.ReadFile(path)
 		if err == nil && len(data) > 3 {
 			err = errors.New("too long")
@@ -22,10 +22,10 @@ func TestReplace(t *testing.T) {
 
 	for _, step := range []struct {
 		data, want string
-		good       bool
+		wantOK     bool
 	}{{"longer", "", false}, {"abc", "abc", true}, {"longer", "abc", false}, {"de", "de", true}} {
-		if err := Replace(path, []byte(step.data), short); (err == nil) != step.good {
-			t.Errorf("Replace(%q) = %v, want good: %v", step.data, err, step.good)
+		if err := Replace(path, []byte(step.data), rejectLongFile); (err == nil) != step.wantOK {
+			t.Errorf("Replace(%q) = %v, want good: %v", step.data, err, step.wantOK)
 		}
 
 		if got, _ := os.ReadFile(path); string(got) != step.want {

@@ -20,7 +20,7 @@ func TestContentIsSyncedBeforeTheRename(t *testing.T) {
 
 	path := filepath.Join(t.TempDir(), "file")
 	err = Write(path, func(f *os.File) error { return syscall.Dup3(int(null.Fd()), int(f.Fd()), syscall.O_CLOEXEC) })
-	if _, missing := os.Stat(path); !errors.Is(err, syscall.EINVAL) || !errors.Is(missing, fs.ErrNotExist) {
-		t.Errorf("Write() = %v, and then Stat() = %v, want EINVAL and no file", err, missing)
+	if _, statErr := os.Stat(path); !errors.Is(err, syscall.EINVAL) || !errors.Is(statErr, fs.ErrNotExist) {
+		t.Errorf("Write() = %v, and then Stat() = %v, want EINVAL and no file", err, statErr)
 	}
 }

@@ -13,16 +13,17 @@ var properNames = strings.Fields(`Raft Linux Unix Windows Go OpenID Connect Nois
 	deb rpm sudo chmod rm dmesg smartctl iostat tcpdump tshark openssl icacls`)
 
 var (
-	// literal matches what a reader types or looks for: quotations, verbs, our commands, and the
+	// literalPattern matches what a reader types or looks for: quotations, verbs, our commands, and the
 	// field that starts a message.
-	literal = regexp.MustCompile("`[^`]*`" + `|“[^”]*”|"[^"]*"|%[-+#0-9.\[\]]*[a-zA-Z]|hutong( [a-z-]+)*|^[A-Za-z]+：`)
-	latin   = regexp.MustCompile(`[A-Za-z0-9_./$:=+\[\]-]+`)
+	literalPattern = regexp.MustCompile("`[^`]*`" + `|“[^”]*”|"[^"]*"|%[-+#0-9.\[\]]*[a-zA-Z]|hutong( [a-z-]+)*|^[A-Za-z]+：`)
+	latinPattern   = regexp.MustCompile(`[A-Za-z0-9_./$:=+\[\]-]+`)
 	// plainWord excludes acronyms such as SM2 and TLCP, flags, files and settings.
 	plainWord = regexp.MustCompile(`^[A-Za-z][a-z]+$`)
 )
 
-func englishIn(zh string) []string {
-	return slices.DeleteFunc(latin.FindAllString(literal.ReplaceAllString(zh, " "), -1), func(w string) bool {
+func englishWordsIn(zh string) []string {
+	words := latinPattern.FindAllString(literalPattern.ReplaceAllString(zh, " "), -1)
+	return slices.DeleteFunc(words, func(w string) bool {
 		return !plainWord.MatchString(w) || slices.Contains(properNames, w)
 	})
 }
@@ -30,14 +31,14 @@ func englishIn(zh string) []string {
 func TestChineseHasNoEnglish(t *testing.T) {
 	entries, _ := Entries()
 	for _, e := range entries {
-		if english := englishIn(e.ZH); e.EN != e.ZH && len(english) > 0 {
+		if english := englishWordsIn(e.ZH); e.EN != e.ZH && len(english) > 0 {
 			t.Errorf("%s: translate %q, or put a field or a value in “”: %s", e.Location, english, e.ZH)
 		}
 	}
 
-	got := englishIn("用 --dir 和 SM2 核对 id，应为“ofd”（Raft crash）")
+	got := englishWordsIn("用 --dir 和 SM2 核对 id，应为“ofd”（Raft crash）")
 	if !slices.Equal(got, []string{"id", "crash"}) {
-		t.Errorf("englishIn() = %q, want id and crash", got)
+		t.Errorf("englishWordsIn() = %q, want id and crash", got)
 	}
 }
 

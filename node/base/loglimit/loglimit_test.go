@@ -11,6 +11,8 @@ import (
 	"time"
 )
 
+// TestHandler checks that a repeated warning is suppressed and counted, that other records pass,
+// and that the handler's memory is bounded.
 func TestHandler(t *testing.T) {
 	var out bytes.Buffer
 	h := New(slog.NewTextHandler(&out, nil)).WithAttrs([]slog.Attr{slog.String("part", "consensus")})
@@ -26,22 +28,17 @@ func TestHandler(t *testing.T) {
 	// An hour in which a node is down: two warnings a second about it, each with its own error and
 	// pause.
 	for i := range 7200 {
-		log(
-			slog.LevelWarn,
-			time.Duration(i)*time.Second/2,
-			"no answer",
-			"peer",
-			"310000-2",
-			"backoff",
-			time.Duration(i),
-			"error",
-			fmt.Errorf("port %d", i),
-		)
+		log(slog.LevelWarn, time.Duration(i)*time.Second/2, "no answer",
+			"peer", "310000-2", "backoff", time.Duration(i), "error", fmt.Errorf("port %d", i))
 	}
 
 	lines := strings.Count(out.String(), "\n")
-	if lines < 2 || lines > 8 || !strings.Contains(out.String(), "omitted=119") {
-		t.Errorf("an hour of one warning: %d lines, want 2 to 8 with how many were left out:\n%s", lines, out.String())
+	if lines < 2 || lines > 8 {
+		t.Errorf("an hour of one warning: %d lines, want 2 to 8:\n%s", lines, &out)
+	}
+
+	if !strings.Contains(out.String(), "omitted=119") {
+		t.Errorf("an hour of one warning: out = %q, want omitted=119 in it", out.String())
 	}
 
 	for _, c := range []struct {

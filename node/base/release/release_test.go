@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	abc  = "66c7f0f462eeedd9d1f2d46bdc10e4e24167c4875cf2f7a2297da02b8f4ba8e0" // SM3("abc")
-	both = abc + " *a.deb\n" + abc + " *b.rpm\n"
+	digestOfABC = "66c7f0f462eeedd9d1f2d46bdc10e4e24167c4875cf2f7a2297da02b8f4ba8e0" // SM3("abc")
+	twoFileSums = digestOfABC + " *a.deb\n" + digestOfABC + " *b.rpm\n"
 )
 
-// signed returns a directory with a.deb, and the key that signed sums.
-func signed(t *testing.T, sums string) (fstest.MapFS, *sm2sig.PublicKey) {
+// newSignedRelease returns a directory with a.deb, and the key that signed sums.
+func newSignedRelease(t *testing.T, sums string) (fstest.MapFS, *sm2sig.PublicKey) {
 	t.Helper()
 	key, err := sm2sig.Generate(rand.Reader)
 	if err != nil {
@@ -39,7 +39,7 @@ func signed(t *testing.T, sums string) (fstest.MapFS, *sm2sig.PublicKey) {
 }
 
 func TestEveryChangedByteIsRefused(t *testing.T) {
-	dir, key := signed(t, both)
+	dir, key := newSignedRelease(t, twoFileSums)
 	if names, err := Verify(dir, key); !slices.Equal(names, []string{"a.deb"}) {
 		t.Fatalf("Verify = %q, %v, want a.deb", names, err)
 	}
@@ -58,21 +58,21 @@ func TestEveryChangedByteIsRefused(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	foreign, _ := signed(t, both)
+	foreign, _ := newSignedRelease(t, twoFileSums)
 	for name, c := range map[string]struct {
 		sums    string
 		changes fstest.MapFS // a nil file is removed
 		want    trust.RefusalCode
 	}{
-		"another key":     {both, foreign, trust.BadSignature},
-		"an added file":   {both, fstest.MapFS{"c.deb": {}}, trust.DigestMismatch},
-		"a pipe":          {both, fstest.MapFS{"b.rpm": {Mode: fs.ModeNamedPipe}}, trust.Malformed},
-		"no file":         {both, fstest.MapFS{"a.deb": nil}, trust.Incomplete},
-		"a repeated name": {both + both, nil, trust.Malformed},
-		"a path":          {abc + " *../a.deb\n", nil, trust.Malformed},
-		"too many lines":  {strings.Repeat(both, 1000), nil, trust.TooLarge},
+		"another key":     {twoFileSums, foreign, trust.BadSignature},
+		"an added file":   {twoFileSums, fstest.MapFS{"c.deb": {}}, trust.DigestMismatch},
+		"a pipe":          {twoFileSums, fstest.MapFS{"b.rpm": {Mode: fs.ModeNamedPipe}}, trust.Malformed},
+		"no file":         {twoFileSums, fstest.MapFS{"a.deb": nil}, trust.Incomplete},
+		"a repeated name": {twoFileSums + twoFileSums, nil, trust.Malformed},
+		"a path":          {digestOfABC + " *../a.deb\n", nil, trust.Malformed},
+		"too many lines":  {strings.Repeat(twoFileSums, 1000), nil, trust.TooLarge},
 	} {
-		dir, key := signed(t, c.sums)
+		dir, key := newSignedRelease(t, c.sums)
 		maps.Copy(dir, c.changes)
 		maps.DeleteFunc(dir, func(_ string, f *fstest.MapFile) bool { return f == nil })
 		_, err := Verify(dir, key)
@@ -83,7 +83,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func FuzzParseSums(f *testing.F) {
-	f.Add(both)
+	f.Add(twoFileSums)
 	f.Fuzz(func(t *testing.T, text string) {
 		sums, _ := parseSums(text)
 		for name, sum := range sums {

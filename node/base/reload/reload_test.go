@@ -45,27 +45,27 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 
 func TestThrottleAdmitsOneCheckPerInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p Throttle
-		expect := func(when string, want bool) {
+		var throttle Throttle
+		assertCheckRuns := func(when string, want bool) {
 			got := false
-			p.Do(func() { got = true })
+			throttle.Do(func() { got = true })
 			if got != want {
 				t.Errorf("%s: checked = %v, want %v", when, got, want)
 			}
 		}
 
-		expect("before Start", false)
-		p.Start()
+		assertCheckRuns("before Start", false)
+		throttle.Start()
 		time.Sleep(MinCheckInterval - 1) // fake time
-		expect("within the interval", false)
+		assertCheckRuns("within the interval", false)
 		time.Sleep(time.Nanosecond)
-		p.Do(func() {
+		throttle.Do(func() {
 			time.Sleep(2 * MinCheckInterval)
-			expect("during a slow check", false)
+			assertCheckRuns("during a slow check", false)
 		})
 
-		expect("right after a slow check", false)
+		assertCheckRuns("right after a slow check", false)
 		time.Sleep(MinCheckInterval)
-		expect("after the interval", true)
+		assertCheckRuns("after the interval", true)
 	})
 }

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// connectWith calls Connect in the given environment.
-func connectWith(t *testing.T, env map[string]string) (*Notifier, error) {
+// connectWithEnv calls Connect in the given environment.
+func connectWithEnv(t *testing.T, env map[string]string) (*Notifier, error) {
 	for _, name := range []string{"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"} {
 		t.Setenv(name, env[name])
 	}
@@ -24,14 +24,14 @@ func connectWith(t *testing.T, env map[string]string) (*Notifier, error) {
 	return Connect(slog.New(slog.DiscardHandler))
 }
 
-// A manager is a service manager's end of the socket.
-type manager struct {
+// A fakeSystemd is a service manager's end of the socket.
+type fakeSystemd struct {
 	t    *testing.T
 	conn *net.UnixConn
 	env  map[string]string
 }
 
-func newManager(t *testing.T, name string) *manager {
+func newFakeSystemdAt(t *testing.T, name string) *fakeSystemd {
 	t.Helper()
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: name, Net: "unixgram"})
 	if err != nil {
@@ -39,11 +39,11 @@ func newManager(t *testing.T, name string) *manager {
 	}
 
 	t.Cleanup(func() { conn.Close() })
-	return &manager{t, conn, map[string]string{"NOTIFY_SOCKET": name}}
+	return &fakeSystemd{t, conn, map[string]string{"NOTIFY_SOCKET": name}}
 }
 
-// inFolder returns a manager on a socket in a folder whose path is short enough for one.
-func inFolder(t *testing.T) *manager {
+// newFakeSystemd listens in a temporary directory whose path is short enough for a Unix socket.
+func newFakeSystemd(t *testing.T) *fakeSystemd {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "notify")
 	if err != nil {
@@ -51,57 +51,57 @@ func inFolder(t *testing.T) *manager {
 	}
 
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	return newManager(t, filepath.Join(dir, "s"))
+	return newFakeSystemdAt(t, filepath.Join(dir, "s"))
 }
 
-func (m *manager) connect() *Notifier {
-	m.t.Helper()
-	s, err := connectWith(m.t, m.env)
+func (systemd *fakeSystemd) connectNotifier() *Notifier {
+	systemd.t.Helper()
+	notifier, err := connectWithEnv(systemd.t, systemd.env)
 	if err != nil {
-		m.t.Fatalf("Connect(%v) = %v, want nil", m.env, err)
+		systemd.t.Fatalf("Connect(%v) = %v, want nil", systemd.env, err)
 	}
 
-	if s == nil {
-		m.t.Fatalf("Connect(%v) = nil, want a service", m.env)
+	if notifier == nil {
+		systemd.t.Fatalf("Connect(%v) = nil, want a service", systemd.env)
 	}
 
-	m.want("STATUS=starting")
-	return s
+	systemd.assertNextMessage("STATUS=starting")
+	return notifier
 }
 
-// next returns the next datagram, or "" after the timeout.
-func (m *manager) next(within time.Duration) string {
-	m.t.Helper()
-	if err := m.conn.SetReadDeadline(time.Now().Add(within)); err != nil {
-		m.t.Fatal(err)
+// nextMessage returns the next datagram, or "" after the timeout.
+func (systemd *fakeSystemd) nextMessage(within time.Duration) string {
+	systemd.t.Helper()
+	if err := systemd.conn.SetReadDeadline(time.Now().Add(within)); err != nil {
+		systemd.t.Fatal(err)
 	}
 
 	data := make([]byte, 4096)
-	n, err := m.conn.Read(data)
+	n, err := systemd.conn.Read(data)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return ""
 	}
 
 	if err != nil {
-		m.t.Fatal(err)
+		systemd.t.Fatal(err)
 	}
 
 	return string(data[:n])
 }
 
-func (m *manager) want(text string) {
-	m.t.Helper()
-	if got := m.next(10 * time.Second); got != text {
-		m.t.Errorf("the manager heard %q, want %q", got, text)
+func (systemd *fakeSystemd) assertNextMessage(text string) {
+	systemd.t.Helper()
+	if got := systemd.nextMessage(10 * time.Second); got != text {
+		systemd.t.Errorf("the manager heard %q, want %q", got, text)
 	}
 }
 
-// serve runs NotifyServing until the test ends or stop is called.
-func serve(t *testing.T, s *Notifier, alive func(context.Context) error) (stop func()) {
+// startNotifyServing runs NotifyServing until the test ends or stop is called.
+func startNotifyServing(t *testing.T, notifier *Notifier, alive func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
-		s.NotifyServing(ctx, alive)
+		notifier.NotifyServing(ctx, alive)
 		close(done)
 	}()
 
@@ -118,34 +118,35 @@ func serve(t *testing.T, s *Notifier, alive func(context.Context) error) (stop f
 	return stop
 }
 
-func well(context.Context) error { return nil }
+func alwaysHealthy(context.Context) error { return nil }
 
+// TestLife checks the messages that systemd receives from start-up to shutdown.
 func TestLife(t *testing.T) {
 	for _, kind := range []string{"path", "abstract"} {
 		t.Run(kind, func(t *testing.T) {
-			var m *manager
+			var systemd *fakeSystemd
 			if kind == "path" {
-				m = inFolder(t)
+				systemd = newFakeSystemd(t)
 			} else {
-				m = newManager(t, fmt.Sprintf("@hutong-notify-%d-%d", os.Getpid(), time.Now().UnixNano()))
+				systemd = newFakeSystemdAt(t, fmt.Sprintf("@hutong-notify-%d-%d", os.Getpid(), time.Now().UnixNano()))
 			}
 
-			m.env["WATCHDOG_USEC"] = "60000"
-			m.env["WATCHDOG_PID"] = fmt.Sprint(os.Getpid())
-			s := m.connect()
-			opened := s.NotifyStarting()
-			m.want("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=30000000")
+			systemd.env["WATCHDOG_USEC"] = "60000"
+			systemd.env["WATCHDOG_PID"] = fmt.Sprint(os.Getpid())
+			notifier := systemd.connectNotifier()
+			opened := notifier.NotifyStarting()
+			systemd.assertNextMessage("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=30000000")
 			opened()
-			stop := serve(t, s, well)
-			m.want("READY=1\nSTATUS=serving\nWATCHDOG=1")
-			m.want("WATCHDOG=1")
-			m.want("WATCHDOG=1")
+			stop := startNotifyServing(t, notifier, alwaysHealthy)
+			systemd.assertNextMessage("READY=1\nSTATUS=serving\nWATCHDOG=1")
+			systemd.assertNextMessage("WATCHDOG=1")
+			systemd.assertNextMessage("WATCHDOG=1")
 			stop()
-			for m.next(time.Millisecond) != "" { // what was sent before stop
+			for systemd.nextMessage(time.Millisecond) != "" { // what was sent before stop
 			}
 
-			s.NotifyStopping(20 * time.Second)
-			m.want("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=20000000\nWATCHDOG=1")
+			notifier.NotifyStopping(20 * time.Second)
+			systemd.assertNextMessage("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=20000000\nWATCHDOG=1")
 		})
 	}
 }
@@ -153,64 +154,64 @@ func TestLife(t *testing.T) {
 // TestReadyAfterCheck: a node that does not answer is not ready, and one that stops answering is
 // not kept alive.
 func TestReadyAfterCheck(t *testing.T) {
-	m := inFolder(t)
-	m.env["WATCHDOG_USEC"] = "90000"
-	s := m.connect()
-	asked := make(chan struct{})
-	answers := make(chan error)
-	serve(t, s, func(ctx context.Context) error {
+	systemd := newFakeSystemd(t)
+	systemd.env["WATCHDOG_USEC"] = "90000"
+	notifier := systemd.connectNotifier()
+	checkStarted := make(chan struct{})
+	checkResults := make(chan error)
+	startNotifyServing(t, notifier, func(ctx context.Context) error {
 		select {
-		case asked <- struct{}{}:
+		case checkStarted <- struct{}{}:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 
 		select {
-		case err := <-answers:
+		case err := <-checkResults:
 			return err
 		case <-t.Context().Done():
 			return t.Context().Err()
 		}
 	})
 
-	sick := errors.New("no answer")
-	answer := func(err error) {
+	errUnhealthy := errors.New("no answer")
+	finishCheck := func(err error) {
 		t.Helper()
-		<-asked
-		answers <- err
+		<-checkStarted
+		checkResults <- err
 	}
 
-	silent := func(when string) {
+	assertSilentAndFailCheck := func(when string) {
 		t.Helper()
-		<-asked // the previous check's datagram has been sent
-		if got := m.next(time.Millisecond); got != "" {
+		<-checkStarted // the previous check's datagram has been sent
+		if got := systemd.nextMessage(time.Millisecond); got != "" {
 			t.Errorf("%s the manager heard %q, want nothing", when, got)
 		}
 
-		answers <- sick
+		checkResults <- errUnhealthy
 	}
 
-	answer(sick)
-	silent("after a check that failed")
-	silent("after a second check that failed")
-	answer(nil)
-	m.want("READY=1\nSTATUS=serving\nWATCHDOG=1")
-	answer(sick)
-	silent("after the serving node failed a check")
-	silent("after it failed another one")
-	answer(nil)
-	m.want("WATCHDOG=1")
+	finishCheck(errUnhealthy)
+	assertSilentAndFailCheck("after a check that failed")
+	assertSilentAndFailCheck("after a second check that failed")
+	finishCheck(nil)
+	systemd.assertNextMessage("READY=1\nSTATUS=serving\nWATCHDOG=1")
+	finishCheck(errUnhealthy)
+	assertSilentAndFailCheck("after the serving node failed a check")
+	assertSilentAndFailCheck("after it failed another one")
+	finishCheck(nil)
+	systemd.assertNextMessage("WATCHDOG=1")
 }
 
 // No watchdog message is sent while a check hangs.
 func TestHungCheck(t *testing.T) {
-	m := inFolder(t)
-	m.env["WATCHDOG_USEC"] = "30000"
-	s := m.connect()
+	systemd := newFakeSystemd(t)
+	systemd.env["WATCHDOG_USEC"] = "30000"
+	notifier := systemd.connectNotifier()
 	hang := make(chan struct{})
 	hung := make(chan struct{})
 	calls := 0
-	serve(t, s, func(context.Context) error {
+	startNotifyServing(t, notifier, func(context.Context) error {
 		calls++
 		if calls == 2 {
 			close(hung)
@@ -220,28 +221,28 @@ func TestHungCheck(t *testing.T) {
 		return nil
 	})
 
-	t.Cleanup(func() { close(hang) }) // before serve's own, which waits
-	m.want("READY=1\nSTATUS=serving\nWATCHDOG=1")
+	t.Cleanup(func() { close(hang) }) // before the cleanup of startNotifyServing, which waits
+	systemd.assertNextMessage("READY=1\nSTATUS=serving\nWATCHDOG=1")
 	<-hung
-	if got := m.next(200 * time.Millisecond); got != "" {
+	if got := systemd.nextMessage(200 * time.Millisecond); got != "" {
 		t.Errorf("while the check hangs the manager heard %q, want nothing", got)
 	}
 }
 
 func TestStartingAsksAgainUpToItsLimit(t *testing.T) {
-	m := inFolder(t)
-	s := m.connect()
+	systemd := newFakeSystemd(t)
+	notifier := systemd.connectNotifier()
 	synctest.Test(t, func(*testing.T) {
-		defer s.extendStartTimeout(time.Second, time.Minute, 2500*time.Millisecond)()
+		defer notifier.extendStartTimeout(time.Second, time.Minute, 2500*time.Millisecond)()
 		time.Sleep(5 * time.Second)
 	})
 
 	for range 3 {
-		m.want("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=60000000")
+		systemd.assertNextMessage("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=60000000")
 	}
 
-	s.notifyOrLog("END")
-	m.want("END")
+	notifier.notifyOrLog("END")
+	systemd.assertNextMessage("END")
 }
 
 // TestUnwatched: without a watchdog, or with one for another process, READY=1 is all there is.
@@ -251,14 +252,14 @@ func TestUnwatched(t *testing.T) {
 		"a watchdog for another one": {"WATCHDOG_USEC": "30000", "WATCHDOG_PID": fmt.Sprint(os.Getpid() + 1)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := inFolder(t)
+			systemd := newFakeSystemd(t)
 			for k, v := range env {
-				m.env[k] = v
+				systemd.env[k] = v
 			}
 
-			m.connect().NotifyServing(t.Context(), well) // returns by itself
-			m.want("READY=1\nSTATUS=serving\nWATCHDOG=1")
-			if got := m.next(time.Millisecond); got != "" {
+			systemd.connectNotifier().NotifyServing(t.Context(), alwaysHealthy) // returns by itself
+			systemd.assertNextMessage("READY=1\nSTATUS=serving\nWATCHDOG=1")
+			if got := systemd.nextMessage(time.Millisecond); got != "" {
 				t.Errorf("then the manager heard %q, want nothing", got)
 			}
 		})
@@ -266,54 +267,62 @@ func TestUnwatched(t *testing.T) {
 }
 
 func TestNobodyListens(t *testing.T) {
-	s, err := connectWith(t, nil)
-	if s != nil || err != nil {
-		t.Fatalf("Connect(no NOTIFY_SOCKET) = %v, %v, want nil, nil", s, err)
+	notifier, err := connectWithEnv(t, nil)
+	if notifier != nil || err != nil {
+		t.Fatalf("Connect(no NOTIFY_SOCKET) = %v, %v, want nil, nil", notifier, err)
 	}
 
-	s.NotifyStarting()()
-	s.NotifyServing(t.Context(), func(context.Context) error {
+	notifier.NotifyStarting()()
+	notifier.NotifyServing(t.Context(), func(context.Context) error {
 		t.Error("a check nobody asked for")
 		return nil
 	})
 
-	s.NotifyStopping(time.Second)
+	notifier.NotifyStopping(time.Second)
 }
 
 func TestConnectRefuses(t *testing.T) {
-	m := inFolder(t)
+	systemd := newFakeSystemd(t)
 	for _, test := range []struct {
-		socket, usec, says string
+		socket, usec, wantErr string
 	}{
 		{"relative/socket", "", "NOTIFY_SOCKET"},
 		{"vsock:2:1234", "", "NOTIFY_SOCKET"},
-		{m.env["NOTIFY_SOCKET"] + "-gone", "", "NOTIFY_SOCKET"},
-		{m.env["NOTIFY_SOCKET"], "0", "WATCHDOG_USEC"},
-		{m.env["NOTIFY_SOCKET"], "-5", "WATCHDOG_USEC"},
-		{m.env["NOTIFY_SOCKET"], "30s", "WATCHDOG_USEC"},
+		{systemd.env["NOTIFY_SOCKET"] + "-gone", "", "NOTIFY_SOCKET"},
+		{systemd.env["NOTIFY_SOCKET"], "0", "WATCHDOG_USEC"},
+		{systemd.env["NOTIFY_SOCKET"], "-5", "WATCHDOG_USEC"},
+		{systemd.env["NOTIFY_SOCKET"], "30s", "WATCHDOG_USEC"},
 	} {
 		env := map[string]string{"NOTIFY_SOCKET": test.socket, "WATCHDOG_USEC": test.usec}
-		s, err := connectWith(t, env)
-		if s != nil || err == nil || !strings.Contains(err.Error(), test.says) {
-			t.Errorf("Connect(%v) = %v, %v, want nil and an error about %s", env, s, err, test.says)
+		notifier, err := connectWithEnv(t, env)
+		if notifier != nil {
+			t.Errorf("Connect(%v): notifier = %v, want nil", env, notifier)
+		}
+
+		if err == nil {
+			t.Fatalf("Connect(%v) succeeded, want an error", env)
+		}
+
+		if !strings.Contains(err.Error(), test.wantErr) {
+			t.Errorf("Connect(%v): error = %q, want %q in it", env, err, test.wantErr)
 		}
 	}
 }
 
-// TestDeafManager: a manager that does not read neither stops the node nor holds it up for long.
+// A service manager that has closed its socket neither stops nor blocks the node.
 func TestDeafManager(t *testing.T) {
-	m := inFolder(t)
-	s := m.connect()
-	m.conn.Close()
-	s.NotifyServing(t.Context(), well)
-	s.NotifyStopping(time.Second)
+	systemd := newFakeSystemd(t)
+	notifier := systemd.connectNotifier()
+	systemd.conn.Close()
+	notifier.NotifyServing(t.Context(), alwaysHealthy)
+	notifier.NotifyStopping(time.Second)
 }
 
 func TestFullSocketDoesNotBlock(t *testing.T) {
-	s := inFolder(t).connect()
+	notifier := newFakeSystemd(t).connectNotifier()
 	var err error
 	for err == nil {
-		err = s.notify("WATCHDOG=1")
+		err = notifier.notify("WATCHDOG=1")
 	}
 
 	if runtime.GOOS == "linux" && !errors.Is(err, errBlocked) { // other systems fail the write

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-var tables = map[string]struct{ text, want string }{
+var readerCases = map[string]struct{ text, want string }{
 	"tabs":                 {"a\tb\n1,5\t 2 \n\t\n", "2:1,5|2"},
 	"semicolons":           {"a;b\r\n\r\n1;2", "3:1|2"},
 	"UTF-16":               {"\xff\xfea\x00\n\x00\x0a\x54", "2:吊"},
@@ -44,7 +44,7 @@ func describeRows(text string) (rows []string) {
 }
 
 func TestReader(t *testing.T) {
-	for name, table := range tables {
+	for name, table := range readerCases {
 		t.Run(name, func(t *testing.T) {
 			if got := strings.Join(describeRows(table.text), " "); got != table.want {
 				t.Errorf("rows of %q = %q, want %q", table.text, got, table.want)

@@ -47,24 +47,24 @@ const (
 	pudong   = "pudong"
 )
 
-// A city is a province of one node with a licence store, and its admitted mirror.
-type city struct {
+// A mirrorFixture is a province of one node with a licence store, and its admitted mirror.
+type mirrorFixture struct {
 	*nodetest.Federation
-	ctx          context.Context
-	node, mirror *nodetest.Node
-	token, logs  string // of the mirror
-	id           string // of the holder's licence
-	file         []byte
+	ctx                 context.Context
+	node, mirror        *nodetest.Node
+	mirrorToken, logDir string // of the mirror
+	licenceID           string // of the holder's licence
+	file                []byte
 }
 
-func check(t *testing.T, errs ...error) {
+func assertNoError(t *testing.T, errs ...error) {
 	t.Helper()
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func startCity(t *testing.T, ctx context.Context) *city {
+func startNodeAndMirror(t *testing.T, ctx context.Context) *mirrorFixture {
 	f := nodetest.StartReady(t, ctx, nodetest.Plan{
 		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{{
@@ -75,15 +75,16 @@ func startCity(t *testing.T, ctx context.Context) *city {
 			Configure:    func(c *config.Config) { c.Services.OpenTypes = []string{nodetest.LicenceType} },
 		}},
 	})
-	c := &city{Federation: f, ctx: ctx, node: f.Nodes()[0], logs: t.TempDir()}
+	c := &mirrorFixture{Federation: f, ctx: ctx, node: f.Nodes()[0], logDir: t.TempDir()}
 	var err error
-	c.id, c.file, err = f.Stores[province].Issue(holder, number)
-	check(t, err)
+	c.licenceID, c.file, err = f.Stores[province].Issue(holder, number)
+	assertNoError(t, err)
 
-	c.token = trusttest.Must(c.node.AddToken(access.Principal{Role: access.RoleMirror, Name: pudong, Region: "310115"}))
+	principal := access.Principal{Role: access.RoleMirror, Name: pudong, Region: "310115"}
+	c.mirrorToken = trusttest.Must(c.node.AddToken(principal))
 	tokenFile := filepath.Join(t.TempDir(), "token")
-	log := trusttest.Must(os.Create(filepath.Join(c.logs, "log")))
-	check(t, keyfile.WriteNew(tokenFile, []byte(c.token+"\n")))
+	log := trusttest.Must(os.Create(filepath.Join(c.logDir, "log")))
+	assertNoError(t, keyfile.WriteNew(tokenFile, []byte(c.mirrorToken+"\n")))
 	c.mirror, err = f.StartMirror(pudong, func(m *nodetest.Node) {
 		m.Config.Mirror.Home = []string{"http://127.0.0.1:1", c.node.URL()}
 		m.Config.Mirror.TokenFile = tokenFile
@@ -92,40 +93,41 @@ func startCity(t *testing.T, ctx context.Context) *city {
 		m.Logger = slog.New(slog.NewJSONHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}, c.node.URL())
 
-	check(t, err)
-	t.Cleanup(func() { check(t, c.mirror.Stop(), log.Close()) })
-	check(t, nodetest.WaitReady(ctx, c.mirror))
+	assertNoError(t, err)
+	t.Cleanup(func() { assertNoError(t, c.mirror.Stop(), log.Close()) })
+	assertNoError(t, nodetest.WaitReady(ctx, c.mirror))
 	return c
 }
 
-func wantProblem(t *testing.T, what string, err error, code string) {
+func assertProblem(t *testing.T, what string, err error, code string) {
 	t.Helper()
 	if p, ok := errors.AsType[*client.ProblemError](err); !ok || p.Code != code {
 		t.Errorf("%s: %v, want the problem %s", what, err, code)
 	}
 }
 
-// The steps share one city, and the later ones change it.
+// The steps share one node and one mirror. Their order matters, because the later steps change
+// both.
 func TestMirrorAndItsHome(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		c := startCity(t, ctx)
-		c.tokenOpensNothing(t)
-		c.relay(t)
-		c.lag(t)
-		c.subjectKeys(t)
-		c.disconnected(t)
-		c.removed(t)
+		c := startNodeAndMirror(t, ctx)
+		c.assertMirrorTokenOpensNoOtherRoute(t)
+		c.assertRelaysWithoutStoring(t)
+		c.assertNodeReportsMirrorHealth(t)
+		c.assertSubjectKeysFollowGrant(t)
+		c.assertRecordsSurviveNodeOutage(t)
+		c.assertRemovalDeletesSubjectKeys(t)
 	})
 }
 
-func (c *city) tokenOpensNothing(t *testing.T) {
+func (c *mirrorFixture) assertMirrorTokenOpensNoOtherRoute(t *testing.T) {
 	for _, rt := range node.Routes() {
 		method, path, _ := strings.Cut(rt.Pattern, " ")
 		allowed := (rt.RequiredToken == "mirror" && method == http.MethodPost) ||
 			strings.HasPrefix(path, files.URLPath) ||
 			rt.Pattern == "GET /v1/settings"
-		// the last two check later
+			// The last two routes check the token in their handlers.
 		if allowed ||
 			rt.RequiredToken == "" ||
 			rt.RequiredToken == "session" ||
@@ -140,7 +142,7 @@ func (c *city) tokenOpensNothing(t *testing.T) {
 			c.node.URL()+strings.NewReplacer("{", "", "}", "").Replace(path),
 			nil,
 		))
-		r.Header.Set("Authorization", "Bearer "+c.token)
+		r.Header.Set("Authorization", "Bearer "+c.mirrorToken)
 		resp := trusttest.Must(c.HTTP.Do(r))
 		_ = resp.Body.Close()
 		if resp.StatusCode != http.StatusForbidden && resp.StatusCode != http.StatusNotFound {
@@ -148,37 +150,49 @@ func (c *city) tokenOpensNothing(t *testing.T) {
 		}
 	}
 
-	_, err := c.node.Client.LookupStatus(c.ctx, c.token, api.StatusRequest{Province: province, Identifier: c.id})
-	wantProblem(t, "a lookup by identifier", err, "forbidden")
+	lookup := api.StatusRequest{Province: province, Identifier: c.licenceID}
+	_, err := c.node.Client.LookupStatus(c.ctx, c.mirrorToken, lookup)
+	assertProblem(t, "a lookup by identifier", err, "forbidden")
 }
 
-func (c *city) query() api.Query {
-	return api.Query{Operation: query.OpStatus, Province: province, Identifier: c.id, Purpose: purpose}
+func (c *mirrorFixture) newStatusQuery() api.Query {
+	return api.Query{Operation: query.OpStatus, Province: province, Identifier: c.licenceID, Purpose: purpose}
 }
 
-func (c *city) liveCode() verdict.Request {
+func (c *mirrorFixture) newLiveCodeRequest() verdict.Request {
 	return verdict.Request{
-		Credential: trusttest.Must(c.Stores[province].NewLiveCode(nodetest.CodePatterns(province)[0], c.id)),
+		Credential: trusttest.Must(c.Stores[province].NewLiveCode(nodetest.CodePatterns(province)[0], c.licenceID)),
 		Purpose:    purpose,
 	}
 }
 
-func (c *city) relay(t *testing.T) {
+func (c *mirrorFixture) assertRelaysWithoutStoring(t *testing.T) {
 	office := c.Requesters[province]
 	file := filepath.Join(t.TempDir(), "hall.pem")
 	certificate := trusttest.Must(login.CreateCertificate(file, "hall", 1, nodetest.Protector))
-	check(t, c.node.Enrol(access.Principal{Name: "hall", Role: access.RoleRequester, Office: office.Code}, certificate))
+	requester := access.Principal{Name: "hall", Role: access.RoleRequester, Office: office.Code}
+	assertNoError(t, c.node.Enrol(requester, certificate))
 	signing := client.WithSigner(c.ctx, trusttest.Must(login.LoadSigner(file, province, nodetest.Protector)))
-	secrets := []string{holder, purpose, c.id, office.Token}
+	secrets := []string{holder, purpose, c.licenceID, office.Token}
 	for _, token := range []string{office.Token, client.ByCertificate} {
-		if a, err := c.mirror.Client.Query(signing, token, c.query()); err != nil || a.Outcome != query.Answered {
+		a, err := c.mirror.Client.Query(signing, token, c.newStatusQuery())
+		if err != nil || a.Outcome != query.Answered {
 			t.Errorf("Ask = %+v, %v, want an answer", a, err)
 		}
 
-		code := c.liveCode()
+		code := c.newLiveCodeRequest()
 		secrets = append(secrets, code.Credential)
-		if v, err := c.mirror.Client.Verify(c.ctx, code); err != nil || v.Result == verdict.Valid || v.Home != nil {
-			t.Errorf("a live code without a credential = %+v, %v, want it unsent", v, err)
+		v, err := c.mirror.Client.Verify(c.ctx, code)
+		if err != nil {
+			t.Fatalf("Verify(a live code without a token): %v", err)
+		}
+
+		if v.Result == verdict.Valid {
+			t.Error("Verify(a live code without a token) = valid, want a different result")
+		}
+
+		if v.Home != nil {
+			t.Errorf("Verify(a live code without a token).Home = %+v, want nil", v.Home)
 		}
 
 		if v, err := c.mirror.Client.VerifyAs(signing, token, code); err != nil || v.Result != verdict.Valid {
@@ -186,24 +200,24 @@ func (c *city) relay(t *testing.T) {
 		}
 	}
 
-	for token, code := range map[string]string{"ht_wrong": "unauthorized", c.token: "forbidden"} {
-		_, err := c.mirror.Client.Query(c.ctx, token, c.query())
-		wantProblem(t, "a query", err, code)
-		_, err = c.mirror.Client.VerifyAs(c.ctx, token, c.liveCode())
-		wantProblem(t, "a live code", err, code)
+	for token, code := range map[string]string{"ht_wrong": "unauthorized", c.mirrorToken: "forbidden"} {
+		_, err := c.mirror.Client.Query(c.ctx, token, c.newStatusQuery())
+		assertProblem(t, "a query", err, code)
+		_, err = c.mirror.Client.VerifyAs(c.ctx, token, c.newLiveCodeRequest())
+		assertProblem(t, "a live code", err, code)
 	}
 
-	c.likeTheCheckPage(t)
+	c.assertLiveCodeWorksInSession(t)
 
-	for _, dir := range []string{c.mirror.DataDir(), c.logs} {
+	for _, dir := range []string{c.mirror.DataDir(), c.logDir} {
 		if found := search.ForTexts(secrets...).InDir(t, dir); len(found) > 0 {
 			t.Errorf("the mirror has stored %v", found)
 		}
 	}
 }
 
-// likeTheCheckPage signs in at the mirror, and sends a live code in that session.
-func (c *city) likeTheCheckPage(t *testing.T) {
+// assertLiveCodeWorksInSession signs in at the mirror, and sends a live code in that session.
+func (c *mirrorFixture) assertLiveCodeWorksInSession(t *testing.T) {
 	browser := &http.Client{Transport: c.HTTP.Transport, Jar: trusttest.Must(cookiejar.New(nil))}
 	send := func(method, path, header, value string, in, out any) {
 		body := strings.NewReader(string(trusttest.Must(json.Marshal(in))))
@@ -227,15 +241,19 @@ func (c *city) likeTheCheckPage(t *testing.T) {
 		t.Fatal("nobody is signed in")
 	}
 
-	send("POST", "/v1/verify/receipt", api.SessionHeader, state.User.ID, c.liveCode(), &signed)
-	if signed.Verdict.Result != verdict.Valid || signed.Envelope == "" {
-		t.Errorf("a live code in a session = %+v, want valid with the node's receipt", signed.Verdict)
+	send("POST", "/v1/verify/receipt", api.SessionHeader, state.User.ID, c.newLiveCodeRequest(), &signed)
+	if signed.Verdict.Result != verdict.Valid {
+		t.Errorf("a live code in a session: signed.Verdict.Result = %v, want %v", signed.Verdict.Result, verdict.Valid)
+	}
+
+	if signed.Envelope == "" {
+		t.Error("a live code in a session: signed.Envelope is empty")
 	}
 }
 
-func (c *city) lag(t *testing.T) {
+func (c *mirrorFixture) assertNodeReportsMirrorHealth(t *testing.T) {
 	trusttest.Must(c.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "xuhui", Region: "310104"}))
-	check(t, nodetest.WaitUntil(c.ctx, "one mirror is current and one never heard of", func() (bool, error) {
+	assertNoError(t, nodetest.WaitUntil(c.ctx, "one mirror is current and one never heard of", func() (bool, error) {
 		state, err := c.node.Client.Node(c.ctx)
 		m := state.Mirrors
 		return len(m) == 2 &&
@@ -256,14 +274,16 @@ func (c *city) lag(t *testing.T) {
 	}
 }
 
-// awaitKeys waits until the mirror has subject keys or has none, by its verdict on the holder's
-// file and by its disk.
-func (c *city) awaitKeys(t *testing.T, held bool) {
+const keysPresent, keysAbsent = true, false
+
+// waitForSubjectKeys waits until the mirror has subject keys or has none, by its verdict on the
+// holder's file and by its disk.
+func (c *mirrorFixture) waitForSubjectKeys(t *testing.T, wantKeys bool) {
 	t.Helper()
-	check(t, nodetest.WaitUntil(c.ctx, "the subject keys follow the operator's choice", func() (bool, error) {
+	assertNoError(t, nodetest.WaitUntil(c.ctx, "the subject keys follow the operator's choice", func() (bool, error) {
 		v, err := c.mirror.Client.Verify(c.ctx, verdict.Request{Credential: string(c.file)})
 		stored, _ := os.ReadDir(filepath.Join(c.mirror.DataDir(), subjectkeys.DirName))
-		if err != nil || held {
+		if err != nil || wantKeys {
 			return v.Result == verdict.Valid && len(stored) == 1 && strings.HasSuffix(stored[0].Name(), ".pem"), err
 		}
 
@@ -271,15 +291,15 @@ func (c *city) awaitKeys(t *testing.T, held bool) {
 	}))
 }
 
-func (c *city) subjectKeys(t *testing.T) {
-	c.awaitKeys(t, false)
-	for _, held := range []bool{true, false, true} {
+func (c *mirrorFixture) assertSubjectKeysFollowGrant(t *testing.T) {
+	c.waitForSubjectKeys(t, keysAbsent)
+	for _, wantKeys := range []bool{true, false, true} {
 		trusttest.Must(access.UpdateMirror(c.node.Settings.DraftFile, pudong, func(p *access.Principal) {
-			p.SubjectKeys = held
+			p.SubjectKeys = wantKeys
 		}))
 
-		check(t, c.node.PublishSettings())
-		c.awaitKeys(t, held)
+		assertNoError(t, c.node.PublishSettings())
+		c.waitForSubjectKeys(t, wantKeys)
 	}
 
 	dir := filepath.Join(c.mirror.DataDir(), subjectkeys.DirName)
@@ -289,51 +309,63 @@ func (c *city) subjectKeys(t *testing.T) {
 		func() (keyfile.Protector, error) { return keyfile.WithPassphrase("wrong"), nil },
 	)
 	right := subjectkeys.NewReader(dir, func() (keyfile.Protector, error) { return nodetest.Protector, nil })
-	if wrong.SubjectKey(digest) != nil || wrong.Err() == nil || right.SubjectKey(digest) == nil {
-		t.Errorf("reading the stored key: %v with a wrong passphrase and %v with the right one, want only the second to work",
-			wrong.Err(), right.Err())
+	if wrong.SubjectKey(digest) != nil {
+		t.Error("the stored key can be read with a wrong passphrase")
+	}
+
+	if wrong.Err() == nil {
+		t.Error("Err() = nil with a wrong passphrase, want an error")
+	}
+
+	if right.SubjectKey(digest) == nil {
+		t.Errorf("reading the stored key with the right passphrase: %v", right.Err())
 	}
 }
 
-func (c *city) disconnected(t *testing.T) {
+func (c *mirrorFixture) assertRecordsSurviveNodeOutage(t *testing.T) {
 	police := c.Provinces[province].Authorities[0]
 	claims := police.Claims()
-	code := c.liveCode()
-	check(t, c.node.Stop())
+	code := c.newLiveCodeRequest()
+	assertNoError(t, c.node.Stop())
 	trusttest.Must(c.mirror.Client.Verify(c.ctx, verdict.Request{Credential: police.Encode(claims)}))
-	check(t, c.mirror.Stop(), c.mirror.Start())
+	assertNoError(t, c.mirror.Stop(), c.mirror.Start())
 	c.mirror.Client.Close()
-	c.awaitKeys(t, true)
+	c.waitForSubjectKeys(t, keysPresent)
 	_, err := c.mirror.Client.VerifyAs(c.ctx, c.Requesters[province].Token, code)
-	wantProblem(t, "a live code without a link", err, api.CodeHomeUnreachable)
+	assertProblem(t, "a live code without a link", err, api.CodeHomeUnreachable)
 
-	check(t, c.node.Start())
+	assertNoError(t, c.node.Start())
 	var uses api.UsagePage
-	check(t, nodetest.WaitUntil(c.ctx, "the record arrives", func() (done bool, err error) {
+	assertNoError(t, nodetest.WaitUntil(c.ctx, "the record arrives", func() (done bool, err error) {
 		uses, err = c.node.Client.UsageRecords(c.ctx, police.Token, api.UsageRequest{
 			Handle: hex.EncodeToString(claims.Handle[:]),
 		})
 		return len(uses.Uses) > 0, err
 	}))
 
-	if len(uses.Uses) != 1 || uses.Uses[0].Mirror != pudong || uses.Uses[0].Province != province {
-		t.Errorf("the authority sees %+v, want one record from the mirror", uses.Uses)
+	if len(uses.Uses) != 1 {
+		t.Fatalf("len(uses.Uses) = %d, want 1", len(uses.Uses))
+	}
+
+	if uses.Uses[0].Mirror != pudong {
+		t.Errorf("uses.Uses[0].Mirror = %v, want %v", uses.Uses[0].Mirror, pudong)
+	}
+
+	if uses.Uses[0].Province != province {
+		t.Errorf("uses.Uses[0].Province = %v, want %v", uses.Uses[0].Province, province)
 	}
 }
 
-func (c *city) removed(t *testing.T) {
-	check(t, c.node.RemoveAccess(pudong))
-	c.awaitKeys(t, false)
+func (c *mirrorFixture) assertRemovalDeletesSubjectKeys(t *testing.T) {
+	assertNoError(t, c.node.RemoveAccess(pudong))
+	c.waitForSubjectKeys(t, keysAbsent)
 }
 
 func TestEveryNodeShowsAReport(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.StartReady(
-			t,
-			ctx,
-			nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: province, NodeCount: 2}}},
-		)
+		plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: province, NodeCount: 2}}}
+		f := nodetest.StartReady(t, ctx, plan)
 		token := trusttest.Must(f.Nodes()[0].AddToken(access.Principal{
 			Role:   access.RoleMirror,
 			Name:   pudong,
@@ -355,7 +387,7 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 			t.Fatalf("the report = %d %s, want 200", resp.StatusCode, trusttest.Must(io.ReadAll(resp.Body)))
 		}
 
-		check(
+		assertNoError(
 			t,
 			nodetest.WaitUntil(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
 				state, err := f.Nodes()[1].Client.Node(ctx)

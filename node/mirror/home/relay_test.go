@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	query       = `{"purpose":"居住证"}`
+	queryBody   = `{"purpose":"居住证"}`
 	mirrorToken = "ht_mirror"
 )
 
@@ -46,13 +46,13 @@ func startNode(t *testing.T, handle http.HandlerFunc) *fakeNode {
 	return n
 }
 
-func answering(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") }
+func respondEmptyJSON(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") }
 
-func hangingUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+func dropConnection(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-// front serves the routes of a link that tries the nodes in order. The test fails if the mirror
-// logs anything.
-func front(t *testing.T, nodes ...*fakeNode) http.Handler {
+// newMirrorHandler serves the routes of a link that tries the nodes in order. The test fails if the
+// mirror logs anything.
+func newMirrorHandler(t *testing.T, nodes ...*fakeNode) http.Handler {
 	var log bytes.Buffer
 	t.Cleanup(func() {
 		if log.Len() > 0 {
@@ -87,7 +87,7 @@ func send(h http.Handler, method, url string, header ...string) *httptest.Respon
 	r := httptest.NewRequest(method, url, nil)
 	w := httptest.NewRecorder()
 	if method == http.MethodPost {
-		r = httptest.NewRequest(method, url, strings.NewReader(query))
+		r = httptest.NewRequest(method, url, strings.NewReader(queryBody))
 	}
 
 	for i := 0; i < len(header); i += 2 {
@@ -98,11 +98,11 @@ func send(h http.Handler, method, url string, header ...string) *httptest.Respon
 	return w
 }
 
-func ask(h http.Handler) *httptest.ResponseRecorder {
+func sendQuery(h http.Handler) *httptest.ResponseRecorder {
 	return send(h, http.MethodPost, "https://mirror/v1/queries", "Authorization", "Bearer ht_office")
 }
 
-func want(t *testing.T, what string, w *httptest.ResponseRecorder, status int, text string) {
+func assertResponse(t *testing.T, what string, w *httptest.ResponseRecorder, status int, text string) {
 	t.Helper()
 	if w.Code != status || !strings.Contains(w.Body.String(), text) {
 		t.Errorf("%s = %d %s, want %d with %s", what, w.Code, w.Body, status, text)
@@ -128,20 +128,13 @@ func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 		_, _ = io.Copy(w, r.Body)
 	})
 
-	w := send(
-		front(t, node),
-		http.MethodPost,
-		"https://mirror/v1/queries",
-		api.SessionHeader,
-		"user",
-		"Cookie",
-		"other=1; __Host-hutong-session-320000=ticket",
-		"X-Forwarded-For",
-		"127.0.0.1",
-		"X-Forwarded-Proto",
-		"https",
+	w := send(newMirrorHandler(t, node), http.MethodPost, "https://mirror/v1/queries",
+		api.SessionHeader, "user",
+		"Cookie", "other=1; __Host-hutong-session-320000=ticket",
+		"X-Forwarded-For", "127.0.0.1",
+		"X-Forwarded-Proto", "https",
 	)
-	want(t, "the node's answer", w, http.StatusForbidden, query)
+	assertResponse(t, "the node's answer", w, http.StatusForbidden, queryBody)
 }
 
 func TestRelayOfAFileOnASlowLink(t *testing.T) {
@@ -161,15 +154,15 @@ func TestRelayOfAFileOnASlowLink(t *testing.T) {
 			bytes.NewReader(make([]byte, 8<<20)))
 		w := httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer ht_office")
-		front(t, &fakeNode{Server: node}).ServeHTTP(w, r)
-		want(t, "a file that takes a minute", w, http.StatusOK, fmt.Sprint(8<<20))
+		newMirrorHandler(t, &fakeNode{Server: node}).ServeHTTP(w, r)
+		assertResponse(t, "a file that takes a minute", w, http.StatusOK, fmt.Sprint(8<<20))
 		time.Sleep(time.Second) // the link's last pause
 	})
 }
 
 func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
 	const cookie = "hutong-session-320000=; Path=/; Max-Age=0; HttpOnly; %sSameSite=Strict"
-	h := front(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) {
+	h := newMirrorHandler(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Set-Cookie", fmt.Sprintf(cookie, ""))
 	}))
 
@@ -182,55 +175,65 @@ func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
 }
 
 func TestWhatNeverReachesANode(t *testing.T) {
-	node := startNode(t, answering)
-	h := front(t, node)
+	node := startNode(t, respondEmptyJSON)
+	h := newMirrorHandler(t, node)
 	token := []string{"Authorization", "Bearer ht_office"}
-	want(t, "no credential", send(h, "POST", "https://mirror/v1/queries"), 401, "unauthorized")
-	want(t, "an anonymous receipt", send(h, "POST", "https://mirror/v1/verify/receipt"), 421, api.CodeNodeOnly)
-	want(t, "a TLCP certificate",
+	assertResponse(t, "no credential", send(h, "POST", "https://mirror/v1/queries"), 401, "unauthorized")
+	assertResponse(t, "an anonymous receipt",
+		send(h, "POST", "https://mirror/v1/verify/receipt"), 421, api.CodeNodeOnly)
+	assertResponse(t, "a TLCP certificate",
 		send(h, "POST", "https://mirror/v1/queries", api.LoginHeader, "tlcp"), 421, api.CodeNodeOnly)
-	want(t, "a sign-in in clear", send(h, "POST", "http://mirror/v1/session", token...), 403, "insecure")
-	want(t, "a sign-in from another site", send(h, "POST", "https://mirror/v1/session", "Sec-Fetch-Site", "cross-site"),
+	assertResponse(t, "a sign-in in clear", send(h, "POST", "http://mirror/v1/session", token...), 403, "insecure")
+	assertResponse(t, "a sign-in from another site",
+		send(h, "POST", "https://mirror/v1/session", "Sec-Fetch-Site", "cross-site"),
 		403, "cross-origin")
-	want(t, "another mirror's query",
+	assertResponse(t, "another mirror's query",
 		send(h, "POST", "https://mirror/v1/queries", append(token, access.RelayHeader, "10.0.0.1")...), 421,
 		api.CodeNodeOnly)
-	want(t, "a write", send(h, "POST", "https://mirror/v1/status-batches", token...), 404, "not-found")
-	want(t, "no session", send(h, "GET", "https://mirror/v1/session"), 200, `"secure":true`)
-	want(t, "no home", ask(front(t)), 421, api.CodeNodeOnly)
+	assertResponse(t, "a write", send(h, "POST", "https://mirror/v1/status-batches", token...), 404, "not-found")
+	assertResponse(t, "no session", send(h, "GET", "https://mirror/v1/session"), 200, `"secure":true`)
+	assertResponse(t, "no home", sendQuery(newMirrorHandler(t)), 421, api.CodeNodeOnly)
 	if n := node.calls.Load(); n != 0 {
 		t.Errorf("the node got %d requests, want none", n)
 	}
 }
 
 func TestFailoverRepeatsNoQuery(t *testing.T) {
-	down := startNode(t, answering)
-	mute := startNode(t, hangingUp)
-	well := startNode(t, answering)
+	down := startNode(t, respondEmptyJSON)
+	dropping := startNode(t, dropConnection)
+	healthy := startNode(t, respondEmptyJSON)
 	down.Close()
-	want(t, "all down", ask(front(t, down)), 503, api.CodeHomeUnreachable)
-	want(t, "one down", ask(front(t, down, well)), 200, "{}")
+	assertResponse(t, "all down", sendQuery(newMirrorHandler(t, down)), 503, api.CodeHomeUnreachable)
+	assertResponse(t, "one down", sendQuery(newMirrorHandler(t, down, healthy)), 200, "{}")
 
-	h := front(t, mute, well)
-	want(t, "no answer", ask(h), 504, api.CodeHomeUnanswered)
-	m := mute.calls.Load()
-	w := well.calls.Load()
-	if m != 1 || w != 1 {
-		t.Errorf("the nodes got %d and %d requests, want 1 and only the earlier one", m, w)
+	h := newMirrorHandler(t, dropping, healthy)
+	assertResponse(t, "no answer", sendQuery(h), 504, api.CodeHomeUnanswered)
+	droppingCalls := dropping.calls.Load()
+	healthyCalls := healthy.calls.Load()
+	if droppingCalls != 1 || healthyCalls != 1 {
+		t.Errorf("the nodes got %d and %d requests, want 1 and only the earlier one", droppingCalls, healthyCalls)
 	}
 
-	want(t, "the next query", ask(h), 200, "{}")
-	want(t, "a GET", send(front(t, mute, well), "GET", "https://mirror/v1/session/challenge"), 200, "{}")
+	assertResponse(t, "the next query", sendQuery(h), 200, "{}")
+	assertResponse(t, "a GET",
+		send(newMirrorHandler(t, dropping, healthy), "GET", "https://mirror/v1/session/challenge"), 200, "{}")
 }
 
 func TestRelayFollowsNoRedirect(t *testing.T) {
-	stranger := startNode(t, answering)
-	w := ask(front(t, startNode(t, http.RedirectHandler(stranger.URL, http.StatusTemporaryRedirect).ServeHTTP)))
-	if stranger.calls.Load() != 0 || w.Header().Get("Location") != "" {
-		t.Errorf("the redirect was followed or passed on: %v", w.Header())
+	stranger := startNode(t, respondEmptyJSON)
+	redirecting := startNode(t, http.RedirectHandler(stranger.URL, http.StatusTemporaryRedirect).ServeHTTP)
+	w := sendQuery(newMirrorHandler(t, redirecting))
+	if got := stranger.calls.Load(); got != 0 {
+		t.Errorf("stranger.calls = %v, want 0", got)
+	}
+
+	if got := w.Header().Get("Location"); got != "" {
+		t.Errorf("Header().Get(Location) = %q, want none", got)
 	}
 }
 
+// TestLaterHomeNode checks that a mirror understands the responses of a node that runs a later
+// release.
 func TestLaterHomeNode(t *testing.T) {
 	n := startNode(t, apitest.SimulateLaterRelease(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", route.JSONMediaType)
@@ -270,7 +273,7 @@ func TestSlowResponseOfANode(t *testing.T) {
 
 		link := &http.Transport{DialContext: network.DialContext}
 		node.Client().Transport = link
-		handler := front(t, &fakeNode{Server: node})
+		handler := newMirrorHandler(t, &fakeNode{Server: node})
 		relayed := send(handler, "POST", "https://mirror/v1/queries", "Authorization", "Bearer ht_office")
 		if got := relayed.Body.Len(); got != stepCount*progress.Step {
 			t.Errorf("the mirror relayed %d bytes, want %d", got, stepCount*progress.Step)

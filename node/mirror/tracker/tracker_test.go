@@ -24,35 +24,31 @@ import (
 
 func TestLag(t *testing.T) {
 	const now = 1000
-	head := func(epoch, sequence uint64, issued trust.Time) []api.MirrorHead {
+	newHeads := func(epoch, sequence uint64, issued trust.Time) []api.MirrorHead {
 		return []api.MirrorHead{{Province: "310000", Epoch: epoch, Sequence: sequence, Issued: issued}}
 	}
 
 	for name, c := range map[string]struct {
-		theirs  []api.MirrorHead
-		seconds int64
-		lacking int
+		mirrorHeads []api.MirrorHead
+		seconds     int64
+		missing     int
 	}{
-		"the same":              {head(2, 9, 998), 0, 0},
-		"ahead":                 {head(2, 10, 999), 0, 0},
-		"a later epoch":         {head(3, 1, 999), 0, 0},
-		"is missing the newest": {head(2, 8, 938), 2, 0},
-		"is missing two":        {head(2, 7, 878), 122, 0},
-		"an earlier epoch":      {head(1, 50, 500), 500, 0},
+		"the same":              {newHeads(2, 9, 998), 0, 0},
+		"ahead":                 {newHeads(2, 10, 999), 0, 0},
+		"a later epoch":         {newHeads(3, 1, 999), 0, 0},
+		"is missing the newest": {newHeads(2, 8, 938), 2, 0},
+		"is missing two":        {newHeads(2, 7, 878), 122, 0},
+		"an earlier epoch":      {newHeads(1, 50, 500), 500, 0},
 		"nothing":               {nil, 0, 1},
 	} {
-		if seconds, lacking := computeLag(
-			head(2, 9, 998),
-			c.theirs,
-			now,
-		); seconds != c.seconds ||
-			lacking != c.lacking {
-			t.Errorf("%s: lag = %d s, %d missing, want %d, %d", name, seconds, lacking, c.seconds, c.lacking)
+		seconds, missing := computeLag(newHeads(2, 9, 998), c.mirrorHeads, now)
+		if seconds != c.seconds || missing != c.missing {
+			t.Errorf("%s: lag = %d s, %d missing, want %d, %d", name, seconds, missing, c.seconds, c.missing)
 		}
 	}
 }
 
-func config(t *testing.T) Config {
+func newConfig(t *testing.T) Config {
 	return Config{
 		ReportsFile:     filepath.Join(t.TempDir(), "mirrors.json"),
 		SyncInterval:    time.Second,
@@ -63,10 +59,10 @@ func config(t *testing.T) Config {
 	}
 }
 
-func wantHealth(t *testing.T, b *Tracker, want ...api.MirrorHealth) {
+func assertMirrorHealth(t *testing.T, tracker *Tracker, want ...api.MirrorHealth) {
 	t.Helper()
 	var got []api.MirrorHealth
-	for _, m := range b.MirrorStates() {
+	for _, m := range tracker.MirrorStates() {
 		got = append(got, m.Health)
 	}
 
@@ -77,9 +73,9 @@ func wantHealth(t *testing.T, b *Tracker, want ...api.MirrorHealth) {
 
 func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		first := Open(config(t))
-		cfg := config(t)
-		ahead := config(t)
+		first := Open(newConfig(t))
+		cfg := newConfig(t)
+		ahead := newConfig(t)
 		ahead.Now = func() trust.Time { return cfg.Now() + 86400 }
 		wrongClock := Open(ahead)
 		wrongClock.RecordReport("wuxi", new(api.MirrorReport))
@@ -92,28 +88,26 @@ func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
 
 		first.RecordReport("suzhou", new(api.MirrorReport))
 		time.Sleep(2 * time.Second)
-		wantHealth(t, second, api.MirrorCurrent, api.MirrorNeverReported)
+		assertMirrorHealth(t, second, api.MirrorCurrent, api.MirrorNeverReported)
 		time.Sleep(2 * time.Minute)
-		wantHealth(t, second, api.MirrorSilent, api.MirrorNeverReported)
-		wantHealth(t, Open(cfg), api.MirrorSilent, api.MirrorNeverReported)
+		assertMirrorHealth(t, second, api.MirrorSilent, api.MirrorNeverReported)
+		assertMirrorHealth(t, Open(cfg), api.MirrorSilent, api.MirrorNeverReported)
 	})
 }
 
 func TestMetricsOfRulesAndPageExist(t *testing.T) {
-	b := Open(config(t))
+	tracker := Open(newConfig(t))
 	all := prometheus.NewRegistry()
-	b.RecordReport("suzhou", new(api.MirrorReport))
-	all.MustRegister(b)
+	tracker.RecordReport("suzhou", new(api.MirrorReport))
+	all.MustRegister(tracker)
 	var exported []string
 	for _, f := range trusttest.Must(all.Gather()) {
 		exported = append(exported, f.GetName())
 	}
 
 	for _, path := range []string{"deploy/prometheus/rules.yml", "docs/reference/metrics.md"} {
-		named := regexp.MustCompile(`hutong_mirrors_\w+`).FindAllString(
-			string(trusttest.Must(os.ReadFile("../../../"+path))),
-			-1,
-		)
+		text := string(trusttest.Must(os.ReadFile("../../../" + path)))
+		named := regexp.MustCompile(`hutong_mirrors_\w+`).FindAllString(text, -1)
 		slices.Sort(named)
 		if !slices.Equal(slices.Compact(named), exported) {
 			t.Errorf("%s names %v, want %v", path, named, exported)

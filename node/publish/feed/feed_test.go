@@ -15,33 +15,33 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var key = trusttest.Must(sm2sig.Generate(nil))
+var statusKey = trusttest.Must(sm2sig.Generate(nil))
 
-// memory is a log whose leaf at position n was recorded at 1000 + n.
-type memory struct {
+// memoryLog is a log whose leaf at position n was recorded at 1000 + n.
+type memoryLog struct {
 	registry.Province
-	all       []statuslog.Leaf
+	leaves    []statuslog.Leaf
 	truncated []statuslog.Entry
 
-	reported uint64
-	reads    int // calls of leaf
+	reportDigest uint64
+	reads        int // calls of leafAtIndex
 }
 
-func (m *memory) leafAtIndex(index uint64) (*statuslog.Leaf, error) {
+func (m *memoryLog) leafAtIndex(index uint64) (*statuslog.Leaf, error) {
 	m.reads++
-	return &m.all[index], nil
+	return &m.leaves[index], nil
 }
 
-func (m *memory) leafAtPosition(position uint64) (uint64, *statuslog.Leaf, error) {
-	if i := slices.IndexFunc(m.all, func(l statuslog.Leaf) bool { return l.Position == position }); i >= 0 {
-		return uint64(i), &m.all[i], nil
+func (m *memoryLog) leafAtPosition(position uint64) (uint64, *statuslog.Leaf, error) {
+	if i := slices.IndexFunc(m.leaves, func(l statuslog.Leaf) bool { return l.Position == position }); i >= 0 {
+		return uint64(i), &m.leaves[i], nil
 	}
 
 	return 0, nil, nil
 }
 
-func (m *memory) events(of historyKey) (entries []statuslog.Entry, _ error) {
-	for _, l := range m.all {
+func (m *memoryLog) events(of historyKey) (entries []statuslog.Entry, _ error) {
+	for _, l := range m.leaves {
 		for _, e := range trusttest.Must(statuslog.ReadBatch(l.RawBatch)).Entries(l.Position, l.Recorded) {
 			e.Void = m.IgnoredLeaves.Reason(l.Position).VoidsEntries() && e.CanBeVoid()
 			if of == (historyKey{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.IgnoredLeaves.Contains(l.Position)) {
@@ -59,7 +59,7 @@ func (m *memory) events(of historyKey) (entries []statuslog.Entry, _ error) {
 	return entries, nil
 }
 
-func (m *memory) eachTruncatedEvent(skip uint64, f func(*statuslog.Entry) error) error {
+func (m *memoryLog) eachTruncatedEvent(skip uint64, f func(*statuslog.Entry) error) error {
 	for _, e := range m.truncated[min(skip, m.TruncatedEventCount):] {
 		if err := f(&e); err != nil {
 			return err
@@ -69,13 +69,14 @@ func (m *memory) eachTruncatedEvent(skip uint64, f func(*statuslog.Entry) error)
 	return nil
 }
 
-// forged marks a position as one that has never counted.
-func forged(position uint64) registry.IgnoredLeaves {
+// forgedLeafAt marks a position as one that has never counted.
+func forgedLeafAt(position uint64) registry.IgnoredLeaves {
 	return registry.IgnoredLeaves{{Position: position, Reason: string(statuslog.NotVerified)}}
 }
 
-func (m *memory) add(status statuslog.Status, subjects ...byte) {
-	n := uint64(len(m.all))
+// appendBatch appends one leaf that gives each of the subjects the status.
+func (m *memoryLog) appendBatch(status statuslog.Status, subjects ...byte) {
+	n := uint64(len(m.leaves))
 	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: n + 1, Time: 1000}
 	for _, s := range subjects {
 		b.Events = append(b.Events, statuslog.Event{
@@ -86,29 +87,28 @@ func (m *memory) add(status statuslog.Status, subjects ...byte) {
 		})
 	}
 
-	m.all = append(m.all, statuslog.Leaf{
+	m.leaves = append(m.leaves, statuslog.Leaf{
 		Position: n,
 		Recorded: trust.Time(1000 + n),
-		RawBatch: trusttest.Must(b.Sign(key)),
+		RawBatch: trusttest.Must(b.Sign(statusKey)),
 	})
 }
 
-func (m *memory) page(after string, limit int) *api.ChangePage {
-	m.Log.Size = uint64(len(m.all))
-	return trusttest.Must(
-		(&Log{
-			province:               &m.Province,
-			standing:               registry.StandingFresh,
-			truncationReportDigest: m.reported,
-			leaves:                 m,
-		}).Page(after, limit),
-	)
+func (m *memoryLog) readPage(after string, limit int) *api.ChangePage {
+	m.Log.Size = uint64(len(m.leaves))
+	log := &Log{
+		province:               &m.Province,
+		standing:               registry.StandingFresh,
+		truncationReportDigest: m.reportDigest,
+		leaves:                 m,
+	}
+	return trusttest.Must(log.Page(after, limit))
 }
 
-func newMemory(leaves byte) *memory {
-	m := &memory{Province: registry.Province{Code: "310000", Entry: &national.Province{Epoch: 1}}}
+func newLogWithRevocations(leaves byte) *memoryLog {
+	m := &memoryLog{Province: registry.Province{Code: "310000", Entry: &national.Province{Epoch: 1}}}
 	for i := range leaves {
-		m.add(statuslog.StatusRevoked, i+1)
+		m.appendBatch(statuslog.StatusRevoked, i+1)
 	}
 
 	return m
@@ -120,19 +120,19 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 		suspended = statuslog.StatusSuspended
 		revoked   = statuslog.StatusRevoked
 	)
-	m := newMemory(0)
-	start := m.page("", 1).Next
-	m.add(suspended, 1, 2, 3)
-	m.add(revoked, 2)
-	m.add(revoked, 1)
-	m.add(valid, 1, 2)
-	m.IgnoredLeaves = forged(1)
+	m := newLogWithRevocations(0)
+	start := m.readPage("", 1).Next
+	m.appendBatch(suspended, 1, 2, 3)
+	m.appendBatch(revoked, 2)
+	m.appendBatch(revoked, 1)
+	m.appendBatch(valid, 1, 2)
+	m.IgnoredLeaves = forgedLeafAt(1)
 	want := []statuslog.Status{suspended, suspended, suspended, revoked, revoked, valid}
 	for limit := 1; limit <= len(want)+1; limit++ {
 		var got []statuslog.Status
 		p := &api.ChangePage{Next: start, More: true}
 		for p.More {
-			if p = m.page(p.Next, limit); p.Reset != "" || len(p.Changes) > limit {
+			if p = m.readPage(p.Next, limit); p.Reset != "" || len(p.Changes) > limit {
 				t.Fatalf("limit %d: page %+v", limit, p)
 			}
 
@@ -141,14 +141,25 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 			}
 		}
 
-		if end := m.page(p.Next, limit); !slices.Equal(got, want) || len(end.Changes) > 0 || end.Next != p.Next {
-			t.Errorf("limit %d: %v and then %+v, want %v and then nothing", limit, got, end, want)
+		end := m.readPage(p.Next, limit)
+		if !slices.Equal(got, want) {
+			t.Errorf("limit %d: statuses = %v, want %v", limit, got, want)
+		}
+
+		if len(end.Changes) > 0 {
+			t.Errorf("limit %d: end.Changes = %+v, want none", limit, end.Changes)
+		}
+
+		if end.Next != p.Next {
+			t.Errorf("limit %d: end.Next = %v, want %v", limit, end.Next, p.Next)
 		}
 	}
 }
 
+// An expiry date from a truncated event appears as InDoubtAfter, both in its own change and in a
+// later change that states no expiry date.
 func TestVoidExpiryIsInTheRow(t *testing.T) {
-	m := newMemory(0)
+	m := newLogWithRevocations(0)
 	end := statuslog.Event{
 		Kind:      statuslog.KindCredential,
 		Subject:   trust.Subject{1},
@@ -164,19 +175,32 @@ func TestVoidExpiryIsInTheRow(t *testing.T) {
 		Event:     end,
 	}}
 	m.TruncatedEventCount = 1
-	m.add(statuslog.StatusValid, 1)
-	c := m.page("", 10).Changes
-	if len(c) != 2 ||
-		!c[0].Void ||
-		c[0].InDoubtAfter != 600 ||
-		c[1].InDoubtAfter != 600 ||
-		c[1].Status != statuslog.StatusValid {
-		t.Errorf("Page() = %+v, want the void end, and a valid row that keeps it", c)
+	m.appendBatch(statuslog.StatusValid, 1)
+	changes := m.readPage("", 10).Changes
+	if len(changes) != 2 {
+		t.Fatalf("len(changes) = %d, want 2", len(changes))
+	}
+
+	if !changes[0].Void {
+		t.Error("changes[0].Void = false, want true")
+	}
+
+	if changes[0].InDoubtAfter != 600 {
+		t.Errorf("changes[0].InDoubtAfter = %v, want 600", changes[0].InDoubtAfter)
+	}
+
+	if changes[1].InDoubtAfter != 600 {
+		t.Errorf("changes[1].InDoubtAfter = %v, want 600", changes[1].InDoubtAfter)
+	}
+
+	if changes[1].Status != statuslog.StatusValid {
+		t.Errorf("changes[1].Status = %v, want %v", changes[1].Status, statuslog.StatusValid)
 	}
 }
 
+// A truncated event that linked a file to a licence appears in the feed with LinkInDoubt.
 func TestVoidLinkIsInTheRow(t *testing.T) {
-	m := newMemory(0)
+	m := newLogWithRevocations(0)
 	link := statuslog.Event{
 		Kind:      statuslog.KindAffirmation,
 		Subject:   trust.Subject{1},
@@ -184,7 +208,7 @@ func TestVoidLinkIsInTheRow(t *testing.T) {
 		Effective: 500,
 	}
 	affirmed := statuslog.Batch{Province: m.Code, Authority: "A", Number: 1, Time: 800, Events: []statuslog.Event{link}}
-	m.all = []statuslog.Leaf{{Recorded: 800, RawBatch: trusttest.Must(affirmed.Sign(key))}}
+	m.leaves = []statuslog.Leaf{{Recorded: 800, RawBatch: trusttest.Must(affirmed.Sign(statusKey))}}
 
 	link.Licence = &trust.Subject{2}
 	m.truncated = []statuslog.Entry{{
@@ -195,31 +219,41 @@ func TestVoidLinkIsInTheRow(t *testing.T) {
 		Event:     link,
 	}}
 	m.TruncatedEventCount = 1
-	c := slices.DeleteFunc(m.page("", 10).Changes, func(c api.Change) bool { return !c.Void })
-	if len(c) != 1 || !c[0].LinkInDoubt || c[0].InDoubtAfter != 0 {
-		t.Errorf("the void rows = %+v, want one with a link in doubt, and without an end", c)
+	changes := slices.DeleteFunc(m.readPage("", 10).Changes, func(c api.Change) bool { return !c.Void })
+	if len(changes) != 1 {
+		t.Fatalf("len(changes) = %d, want 1", len(changes))
+	}
+
+	if !changes[0].LinkInDoubt {
+		t.Error("changes[0].LinkInDoubt = false, want true")
+	}
+
+	if changes[0].InDoubtAfter != 0 {
+		t.Errorf("changes[0].InDoubtAfter = %v, want 0", changes[0].InDoubtAfter)
 	}
 }
 
 // A reader must fetch the new key before it can match further subjects, so the feed starts again.
 func TestNewSubjectKeyResetsTheFeed(t *testing.T) {
-	m := newMemory(2)
-	next := m.page("", 10).Next
+	m := newLogWithRevocations(2)
+	next := m.readPage("", 10).Next
 	p := trusttest.Must((&Log{province: &m.Province, subjectKeyCount: 1, leaves: m}).Page(next, 10))
 	if p.Reset != api.ResetSubjectKey || len(p.Changes) != 2 {
 		t.Errorf("Page() = reset %q with %d changes, want %q with 2", p.Reset, len(p.Changes), api.ResetSubjectKey)
 	}
 }
 
+// TestDoubtsReachTheTable checks that a reader who applies the feed to a table ends up with each
+// subject of a void revocation in doubt, unless a later event settles it.
 func TestDoubtsReachTheTable(t *testing.T) {
 	const (
 		valid = statuslog.StatusValid
 		doubt = statuslog.StatusInDoubt
 	)
-	m := newMemory(0)
-	m.add(valid, 1)
-	m.add(statuslog.StatusRevoked, 2, 3)
-	m.add(valid, 3, 4)
+	m := newLogWithRevocations(0)
+	m.appendBatch(valid, 1)
+	m.appendBatch(statuslog.StatusRevoked, 2, 3)
+	m.appendBatch(valid, 3, 4)
 	m.IgnoredLeaves = registry.IgnoredLeaves{{Position: 1, Reason: string(statuslog.OutsideSpan)}}
 	for _, subject := range []byte{1, 4, 5, 6} {
 		event := statuslog.Event{
@@ -241,7 +275,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 	for limit := 1; limit < 9; limit++ {
 		var table [7]statuslog.Status
 		for p := (&api.ChangePage{More: true}); p.More; {
-			p = m.page(p.Next, limit)
+			p = m.readPage(p.Next, limit)
 			for _, c := range p.Changes {
 				table[c.Subject[0]] = c.Status
 			}
@@ -254,7 +288,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 }
 
 func TestDisputesHaveTheirOwnRow(t *testing.T) {
-	m := newMemory(1)
+	m := newLogWithRevocations(1)
 	for i, disputed := range []bool{true, true, false} {
 		e := statuslog.DisputeEvent(trust.Subject{1}, disputed)
 		n := uint64(i + 1)
@@ -267,20 +301,30 @@ func TestDisputesHaveTheirOwnRow(t *testing.T) {
 			Time:      1000,
 			Events:    []statuslog.Event{e},
 		}
-		m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: 1000, RawBatch: trusttest.Must(b.Sign(key))})
+		raw := trusttest.Must(b.Sign(statusKey))
+		m.leaves = append(m.leaves, statuslog.Leaf{Position: n, Recorded: 1000, RawBatch: raw})
 	}
 
-	c := m.page("", MaxPageSize).Changes
-	if c[2].Kind != "dispute" ||
-		c[2].Status != statuslog.StatusDisputed ||
-		c[2].Since != 1 ||
-		c[3].Status != statuslog.StatusSettled {
-		t.Errorf("changes %+v, want a dispute since its first mark, then settled", c)
+	changes := m.readPage("", MaxPageSize).Changes
+	if changes[2].Kind != "dispute" {
+		t.Errorf("changes[2].Kind = %q, want dispute", changes[2].Kind)
+	}
+
+	if changes[2].Status != statuslog.StatusDisputed {
+		t.Errorf("changes[2].Status = %v, want %v", changes[2].Status, statuslog.StatusDisputed)
+	}
+
+	if changes[2].Since != 1 {
+		t.Errorf("changes[2].Since = %v, want 1", changes[2].Since)
+	}
+
+	if changes[3].Status != statuslog.StatusSettled {
+		t.Errorf("changes[3].Status = %v, want %v", changes[3].Status, statuslog.StatusSettled)
 	}
 }
 
 func TestIssuancesAreNotChanges(t *testing.T) {
-	m := newMemory(1)
+	m := newLogWithRevocations(1)
 	e := statuslog.Event{
 		Kind:      statuslog.KindIssuance,
 		Subject:   trust.Subject{1},
@@ -288,62 +332,77 @@ func TestIssuancesAreNotChanges(t *testing.T) {
 		Effective: 1,
 	}
 	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: 2, Time: 1000, Events: []statuslog.Event{e}}
-	want := len(m.page("", MaxPageSize).Changes)
-	m.all = append(m.all, statuslog.Leaf{Position: 1, Recorded: 1000, RawBatch: trusttest.Must(b.Sign(key))})
-	if got := len(m.page("", MaxPageSize).Changes); got != want {
+	want := len(m.readPage("", MaxPageSize).Changes)
+	raw := trusttest.Must(b.Sign(statusKey))
+	m.leaves = append(m.leaves, statuslog.Leaf{Position: 1, Recorded: 1000, RawBatch: raw})
+	if got := len(m.readPage("", MaxPageSize).Changes); got != want {
 		t.Errorf("%d changes after an issuance, want %d", got, want)
 	}
 }
 
+// A reader has read three of five leaves. The feed resets it only if what it has read may no longer
+// be right.
 func TestCursorAfterTheLogChanged(t *testing.T) {
 	for _, test := range []struct {
 		name    string
-		change  func(*memory)
+		change  func(*memoryLog)
 		reset   api.Reset
 		changes int
 	}{
-		{"nothing", func(*memory) {}, "", 2},
-		{"a new epoch", func(m *memory) { m.Entry.Epoch++ }, api.ResetEpoch, 5},
-		{"a read leaf stops counting", func(m *memory) { m.IgnoredLeaves = forged(2) }, api.ResetRewritten, 4},
-		{"an unread leaf stops counting", func(m *memory) { m.IgnoredLeaves = forged(3) }, "", 1},
-		{"an upstream reports other truncated events", func(m *memory) { m.reported = 7 }, api.ResetRewritten, 5},
-		{"the pin of a compromised epoch removes an unread leaf", func(m *memory) {
+		{"nothing", func(*memoryLog) {}, "", 2},
+		{"a new epoch", func(m *memoryLog) { m.Entry.Epoch++ }, api.ResetEpoch, 5},
+		{"a read leaf stops counting", func(m *memoryLog) { m.IgnoredLeaves = forgedLeafAt(2) }, api.ResetRewritten, 4},
+		{"an unread leaf stops counting", func(m *memoryLog) { m.IgnoredLeaves = forgedLeafAt(3) }, "", 1},
+		{
+			"an upstream reports other truncated events",
+			func(m *memoryLog) { m.reportDigest = 7 },
+			api.ResetRewritten,
+			5,
+		},
+		{"the pin of a compromised epoch removes an unread leaf", func(m *memoryLog) {
 			m.truncated = trusttest.Must(m.events(historyKey{"A", statuslog.KindCredential, trust.Subject{5}}))
 			m.TruncatedEventCount = 1
-			m.all = m.all[:4]
+			m.leaves = m.leaves[:4]
 			m.truncated[0].Void = true
 		}, api.ResetRewritten, 5},
-		{"a restore loses the leaf", func(m *memory) { m.all = m.all[:2] }, api.ResetRewritten, 2},
-		{"and its position is reused", func(m *memory) {
-			m.all = m.all[:2]
-			m.add(statuslog.StatusValid, 9)
+		{"a restore loses the leaf", func(m *memoryLog) { m.leaves = m.leaves[:2] }, api.ResetRewritten, 2},
+		{"and its position is reused", func(m *memoryLog) {
+			m.leaves = m.leaves[:2]
+			m.appendBatch(statuslog.StatusValid, 9)
 		}, api.ResetRewritten, 3},
 	} {
-		m := newMemory(5)
-		after := m.page("", 3).Next
+		m := newLogWithRevocations(5)
+		after := m.readPage("", 3).Next
 		test.change(m)
-		p := m.page(after, MaxPageSize)
-		if p.Reset != test.reset || len(p.Changes) != test.changes || m.page(p.Next, 1).Reset != "" {
-			t.Errorf("%s: reset %q with %d changes, want %q once with %d",
-				test.name, p.Reset, len(p.Changes), test.reset, test.changes)
+		p := m.readPage(after, MaxPageSize)
+		if p.Reset != test.reset {
+			t.Errorf("%s: Reset = %v, want %v", test.name, p.Reset, test.reset)
+		}
+
+		if len(p.Changes) != test.changes {
+			t.Errorf("%s: len(Changes) = %v, want %v", test.name, len(p.Changes), test.changes)
+		}
+
+		if got := m.readPage(p.Next, 1).Reset; got != "" {
+			t.Errorf("%s: Reset of the next page = %q, want none", test.name, got)
 		}
 	}
 }
 
 func FuzzCursor(f *testing.F) {
-	m := newMemory(3)
-	f.Add(m.page("", 1).Next)
+	m := newLogWithRevocations(3)
+	f.Add(m.readPage("", 1).Next)
 	f.Fuzz(func(t *testing.T, text string) {
-		if _, err := parseCursor(text); err == nil && m.page(m.page(text, 1).Next, 1).Reset != "" {
+		if _, err := parseCursor(text); err == nil && m.readPage(m.readPage(text, 1).Next, 1).Reset != "" {
 			t.Errorf("the page after %q has an unusable cursor", text)
 		}
 	})
 }
 
 func TestOnlyDoubtsSkipsTheLeavesThatCount(t *testing.T) {
-	m := newMemory(100)
-	m.add(statuslog.StatusValid, 41) // settles the leaf at position 40
-	m.Log.Size = uint64(len(m.all))
+	m := newLogWithRevocations(100)
+	m.appendBatch(statuslog.StatusValid, 41) // settles the leaf at position 40
+	m.Log.Size = uint64(len(m.leaves))
 	for _, position := range []uint64{20, 21, 40, 70} {
 		void := registry.IgnoredLeaf{Position: position, Reason: string(statuslog.OutsideSpan)}
 		m.IgnoredLeaves = append(m.IgnoredLeaves, void)

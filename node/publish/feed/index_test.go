@@ -14,15 +14,15 @@ import (
 
 // These two names have the same CRC-32.
 const (
-	rare      = "plumless"
-	colliding = "buckeroo"
+	rareAuthority      = "plumless"
+	collidingAuthority = "buckeroo"
 )
 
-// A sparseLog has a few leaves of the authority rare, and one of colliding at the index 7.
+// A sparseLog has a few leaves of rareAuthority, and one of collidingAuthority at index 7.
 type sparseLog struct {
-	own   []uint64
-	root  trust.Digest
-	reads int
+	rareIndexes []uint64
+	root        trust.Digest
+	reads       int
 }
 
 const sparseSegments, sparseTail = 10, 20
@@ -34,10 +34,10 @@ func (l *sparseLog) segmentRoot(uint64) (trust.Digest, error) { return l.root, n
 func (l *sparseLog) eachAuthority(from, to uint64, f func(uint64, string) error) error {
 	for index := from; index < to; index++ {
 		authority := "other"
-		if slices.Contains(l.own, index) {
-			authority = rare
+		if slices.Contains(l.rareIndexes, index) {
+			authority = rareAuthority
 		} else if index == 7 {
-			authority = colliding
+			authority = collidingAuthority
 		}
 
 		l.reads++
@@ -49,14 +49,14 @@ func (l *sparseLog) eachAuthority(from, to uint64, f func(uint64, string) error)
 	return nil
 }
 
-// checkSearch reads the leaves of rare in pages of two.
-func checkSearch(t *testing.T, when string, x *authorityIndex, log *sparseLog, maxReads int) {
+// assertSearchFindsRareLeaves reads the leaves of rareAuthority in pages of two.
+func assertSearchFindsRareLeaves(t *testing.T, when string, x *authorityIndex, log *sparseLog, maxReads int) {
 	t.Helper()
 
 	var got []uint64
 	for next := uint64(0); next < log.size(); {
 		full := len(got) + 2
-		next = trusttest.Must(x.searchForward(log, rare, next, func(index uint64) error {
+		next = trusttest.Must(x.searchForward(log, rareAuthority, next, func(index uint64) error {
 			if len(got) == full {
 				return errPageFull
 			}
@@ -66,8 +66,8 @@ func checkSearch(t *testing.T, when string, x *authorityIndex, log *sparseLog, m
 		}))
 	}
 
-	if !slices.Equal(got, log.own) || log.reads > maxReads {
-		t.Errorf("%s: search = %v in %d reads, want %v in at most %d", when, got, log.reads, log.own, maxReads)
+	if !slices.Equal(got, log.rareIndexes) || log.reads > maxReads {
+		t.Errorf("%s: search = %v in %d reads, want %v in at most %d", when, got, log.reads, log.rareIndexes, maxReads)
 	}
 
 	log.reads = 0
@@ -75,46 +75,48 @@ func checkSearch(t *testing.T, when string, x *authorityIndex, log *sparseLog, m
 
 func TestSearchSkipsOtherAuthorities(t *testing.T) {
 	const (
-		few = sparseTail + 12
-		all = sparseSegments*leavesPerSegment + few
+		fewReads      = sparseTail + 12
+		fullScanReads = sparseSegments*leavesPerSegment + fewReads
 	)
 	log := &sparseLog{
-		own: []uint64{0, 1, 2, leavesPerSegment - 1, leavesPerSegment, sparseSegments*leavesPerSegment + 3},
+		rareIndexes: []uint64{0, 1, 2, leavesPerSegment - 1, leavesPerSegment, sparseSegments*leavesPerSegment + 3},
 	}
 	x := &authorityIndex{dir: t.TempDir(), logger: slog.New(slog.DiscardHandler)}
-	start := func() {
+	buildIndex := func() {
 		for segment := range uint64(sparseSegments) {
 			x.ensureSegmentFile(log, segment)
 		}
 	}
 
-	start()
+	buildIndex()
 	log.reads = 0
-	start()
-	checkSearch(t, "after a restart", x, log, few)
+	buildIndex()
+	assertSearchFindsRareLeaves(t, "after a restart", x, log, fewReads)
 
 	file := trusttest.Must(os.ReadFile(x.segmentPath(1)))
 	file[0]++
-	for _, damaged := range [][]byte{file, file[:100]} {
-		if err := os.WriteFile(x.segmentPath(1), damaged, 0o600); err != nil {
+	for _, corrupt := range [][]byte{file, file[:100]} {
+		if err := os.WriteFile(x.segmentPath(1), corrupt, 0o600); err != nil {
 			t.Fatal(err)
 		}
 
-		checkSearch(t, "with a corrupt file", x, log, leavesPerSegment+few)
+		assertSearchFindsRareLeaves(t, "with a corrupt file", x, log, leavesPerSegment+fewReads)
 	}
 
-	log.own = []uint64{3, 5 * leavesPerSegment}
+	log.rareIndexes = []uint64{3, 5 * leavesPerSegment}
 	log.root[0]++
-	checkSearch(t, "after a truncation", x, log, all)
-	checkSearch(t, "once more", x, log, few)
+	assertSearchFindsRareLeaves(t, "after a truncation", x, log, fullScanReads)
+	assertSearchFindsRareLeaves(t, "once more", x, log, fewReads)
 
 	x.dir = x.segmentPath(0)
-	checkSearch(t, "without a writable directory", x, log, all)
+	assertSearchFindsRareLeaves(t, "without a writable directory", x, log, fullScanReads)
 }
 
 func TestSearchBackward(t *testing.T) {
 	index := &authorityIndex{dir: t.TempDir(), logger: slog.New(slog.DiscardHandler)}
-	log := &sparseLog{own: []uint64{0, 8, leavesPerSegment - 1, leavesPerSegment, sparseSegments*leavesPerSegment + 3}}
+	log := &sparseLog{
+		rareIndexes: []uint64{0, 8, leavesPerSegment - 1, leavesPerSegment, sparseSegments*leavesPerSegment + 3},
+	}
 	for segment := range uint64(sparseSegments) {
 		index.ensureSegmentFile(log, segment)
 	}
@@ -123,7 +125,7 @@ func TestSearchBackward(t *testing.T) {
 	var got []uint64
 	for before := log.size() + 1; before > 0; {
 		pageEnd := len(got) + 2
-		before = trusttest.Must(index.searchBackward(log, rare, before, func(leaf uint64) error {
+		before = trusttest.Must(index.searchBackward(log, rareAuthority, before, func(leaf uint64) error {
 			if len(got) == pageEnd {
 				return errPageFull
 			}
@@ -134,7 +136,7 @@ func TestSearchBackward(t *testing.T) {
 	}
 
 	const maxReads = 2 * sparseTail
-	if !slices.Equal(got, log.own) || log.reads > maxReads {
-		t.Errorf("searchBackward = %v in %d reads, want %v in at most %d", got, log.reads, log.own, maxReads)
+	if !slices.Equal(got, log.rareIndexes) || log.reads > maxReads {
+		t.Errorf("searchBackward = %v in %d reads, want %v in at most %d", got, log.reads, log.rareIndexes, maxReads)
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestALostSealStaysLostInTheFeed(t *testing.T) {
-	m := newMemory(0)
+	m := newLogWithRevocations(0)
 	b := statuslog.Batch{
 		Province:  m.Code,
 		Authority: "A",
@@ -27,8 +27,17 @@ func TestALostSealStaysLostInTheFeed(t *testing.T) {
 			},
 		},
 	}
-	m.all = []statuslog.Leaf{{Recorded: 1000, RawBatch: trusttest.Must(b.Sign(key))}}
-	if c := m.page("", 10).Changes; len(c) != 2 || c[1].Kind != "seal" || c[1].Status != statuslog.StatusRevoked {
-		t.Errorf("changes = %+v, want two about a seal that stays revoked", c)
+	m.leaves = []statuslog.Leaf{{Recorded: 1000, RawBatch: trusttest.Must(b.Sign(statusKey))}}
+	changes := m.readPage("", 10).Changes
+	if len(changes) != 2 {
+		t.Fatalf("len(changes) = %d, want 2", len(changes))
+	}
+
+	if changes[1].Kind != "seal" {
+		t.Errorf("changes[1].Kind = %q, want seal", changes[1].Kind)
+	}
+
+	if changes[1].Status != statuslog.StatusRevoked {
+		t.Errorf("changes[1].Status = %v, want %v", changes[1].Status, statuslog.StatusRevoked)
 	}
 }

@@ -30,9 +30,9 @@ func TestIncompleteCalendar(t *testing.T) {
 func TestUnknownHolidaysReachTheFiler(t *testing.T) {
 	for _, unknown := range []bool{true, false} {
 		w := newWorld(t)
-		configured := map[bool]*province{true: w.away, false: w.home}[unknown]
+		configured := map[bool]*province{true: w.filing, false: w.home}[unknown]
 		configured.cfg.Settings().Holidays = []string{"2027-10-01"}
-		if o := w.file(); o.HolidaysUnknown != unknown {
+		if o := w.fileObjection(); o.HolidaysUnknown != unknown {
 			t.Errorf("HolidaysUnknown = %v, want %v", o.HolidaysUnknown, unknown)
 		}
 	}

@@ -31,41 +31,49 @@ const (
 )
 
 var (
-	hall   = Caller{Filer: trusttest.AuthorityCode(shanghai, 7)}
-	accept = api.Decision{State: api.ObjectionAccepted}
-	uphold = api.Decision{State: api.ObjectionUpheld, Note: "与档案一致"}
+	filingOffice = Caller{Filer: trusttest.AuthorityCode(shanghai, 7)}
+	accept       = api.Decision{State: api.ObjectionAccepted}
+	uphold       = api.Decision{State: api.ObjectionUpheld, Note: "与档案一致"}
 )
+
+func correctTo(successor string) api.Decision {
+	return api.Decision{State: api.ObjectionCorrected, Successor: successor}
+}
+
+func correctAndSupersede(successor string) api.Decision {
+	return api.Decision{State: api.ObjectionCorrected, Successor: successor, Supersede: true}
+}
 
 // A world has a credential of 广东 and a filer in 上海.
 type world struct {
 	testing.TB
-	now        trust.Time
-	view       *registry.View
-	key        *statuslog.SubjectKey
-	police     Caller
-	claim      api.Complaint
-	home, away *province
-	stored     query.Outcome // the store's answer
-	forged     *query.Answer // replaces the home's answer
+	now          trust.Time
+	view         *registry.View
+	key          *statuslog.SubjectKey
+	issuer       Caller
+	complaint    api.Complaint
+	home, filing *province
+	storeOutcome query.Outcome // the store's answer
+	forgedAnswer *query.Answer // replaces the home's answer
 }
 
 // A province runs a Service on the real state machine, without Raft.
 type province struct {
 	*Service
-	w        *world
-	machine  *state.Machine
-	batch    *store.Batch
-	commands []byte
-	log      []statuslog.Entry
-	onAppend func(write func()) error
+	w         *world
+	machine   *state.Machine
+	batch     *store.Batch
+	raftLog   []byte
+	statusLog []statuslog.Entry
+	onAppend  func(write func()) error
 }
 
 func newWorld(t testing.TB) *world {
 	w := &world{
-		TB:     t,
-		now:    1_800_000_000,
-		key:    trusttest.Must(statuslog.NewSubjectKey(rand.Reader)),
-		stored: query.Answered,
+		TB:           t,
+		now:          1_800_000_000,
+		key:          trusttest.Must(statuslog.NewSubjectKey(rand.Reader)),
+		storeOutcome: query.Answered,
 	}
 	nation := trusttest.NewWorld(trusttest.Config{Time: w.now})
 	p := nation.Admit(guangdong)
@@ -84,15 +92,15 @@ func newWorld(t testing.TB) *world {
 			},
 		},
 	})
-	w.police = Caller{code, code}
+	w.issuer = Caller{code, code}
 	w.home = w.newProvince(guangdong)
-	w.away = w.newProvince(shanghai)
-	w.claim = api.Complaint{Identifier: w.version(1), Item: "certificateHolderName", Ground: "姓名应为示例甲"}
+	w.filing = w.newProvince(shanghai)
+	w.complaint = api.Complaint{Identifier: w.licenceVersion(1), Item: "certificateHolderName", Ground: "姓名应为示例甲"}
 	return w
 }
 
-func (w *world) version(n int) string {
-	return trusttest.Must(identifier.NewLicence(cardType, w.police.Issuer, "A1", n)).Text()
+func (w *world) licenceVersion(n int) string {
+	return trusttest.Must(identifier.NewLicence(cardType, w.issuer.Issuer, "A1", n)).Text()
 }
 
 func (w *world) newProvince(code trust.Province) *province {
@@ -118,39 +126,45 @@ func (w *world) newProvince(code trust.Province) *province {
 		SubjectKeys:   p,
 		Logger:        log,
 		Now:           func() trust.Time { return w.now },
-		AskLocal:      func(context.Context, query.Query) query.Answer { return query.Answer{Outcome: w.stored} },
+		AskLocal:      func(context.Context, query.Query) query.Answer { return query.Answer{Outcome: w.storeOutcome} },
 		SendQuery: func(ctx context.Context, q query.Query) query.Answer {
 			q.From = code
-			return *cmp.Or(w.forged, new(w.home.Ask(ctx, q)))
+			return *cmp.Or(w.forgedAnswer, new(w.home.Ask(ctx, q)))
 		},
 	})
 
 	return p
 }
 
-func (w *world) file() api.Objection {
-	return trusttest.Must(w.away.File(w.Context(), hall, "", w.claim))
+func (w *world) fileObjection() api.Objection {
+	return trusttest.Must(w.filing.File(w.Context(), filingOffice, "", w.complaint))
 }
 
 func (w *world) decide(o api.Objection, d api.Decision) error {
-	_, err := w.home.Decide(w.Context(), w.police, o.ID, d)
+	_, err := w.home.Decide(w.Context(), w.issuer, o.ID, d)
 	return err
 }
 
-// want checks a refusal; the empty code means success.
-func (w *world) want(err error, code trust.RefusalCode) {
+func (w *world) assertNoError(err error) {
 	w.Helper()
-	if (code == "" && err != nil) || (code != "" && !hasRefusalCode(err, code)) {
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) assertRefusal(err error, code trust.RefusalCode) {
+	w.Helper()
+	if !hasRefusalCode(err, code) {
 		w.Fatalf("got %v, want %q", err, code)
 	}
 }
 
-// wantLog runs the leader's maintenance and checks the statuses in the log.
-func (w *world) wantLog(want string) {
+// assertLogAfterMaintenance runs the leader's maintenance and checks the statuses in the log.
+func (w *world) assertLogAfterMaintenance(want string) {
 	w.Helper()
-	w.want(w.home.runMaintenance(w.Context()), "")
+	w.assertNoError(w.home.runMaintenance(w.Context()))
 	var got string
-	for _, e := range w.home.log {
+	for _, e := range w.home.statusLog {
 		got += e.Status.String() + ";"
 	}
 
@@ -159,17 +173,17 @@ func (w *world) wantLog(want string) {
 	}
 }
 
-func (p *province) all(who Caller) []api.Objection {
+func (p *province) listObjections(who Caller) []api.Objection {
 	return trusttest.Must(p.List(p.w.Context(), who, trust.Digest{})).Objections
 }
 
-func (p *province) count(side, condition string) float64 {
+func (p *province) objectionGauge(side, condition string) float64 {
 	metrics := prometheus.NewRegistry()
 	metrics.MustRegister(p.countGauge.WithLabelValues(side, condition))
 	return trusttest.Must(metrics.Gather())[0].Metric[0].GetGauge().GetValue()
 }
 
-func (p *province) restart(keys ...[32]byte) {
+func (p *province) restartWithKeys(keys ...[32]byte) {
 	p.cfg.StorageKeys = keys
 	p.onAppend = nil
 	p.Service = New(p.cfg)
@@ -184,7 +198,7 @@ func (p *province) ReadStore(read func(store.Reader) error) error         { retu
 
 func (p *province) PutObjection(_ context.Context, put *state.PutObjection) error {
 	data := trusttest.Must(state.EncodeCommand(put))
-	p.commands = append(p.commands, data...)
+	p.raftLog = append(p.raftLog, data...)
 	var reply state.Reply
 	for range 2 { // a change of leader can repeat a command
 		reply = trusttest.Must(p.machine.Apply(p.batch, p.machine.AppliedIndex()+1, 1, data))
@@ -201,7 +215,7 @@ func (p *province) AppendEventsOnce(
 	write := func() {
 		for _, e := range events {
 			e.Effective = p.w.now
-			p.log = append(p.log, statuslog.Entry{Authority: authority, Event: e})
+			p.statusLog = append(p.statusLog, statuslog.Entry{Authority: authority, Event: e})
 		}
 	}
 
@@ -219,7 +233,7 @@ func (p *province) Events(
 	kind statuslog.Kind,
 	s trust.Subject,
 ) (found []statuslog.Entry, _ error) {
-	for _, e := range p.log {
+	for _, e := range p.statusLog {
 		if e.Authority == authority && e.Kind == kind && e.Subject == s {
 			found = append(found, e)
 		}

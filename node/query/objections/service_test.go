@@ -48,66 +48,66 @@ func TestWorkingDays(t *testing.T) {
 	}
 }
 
+// A credential is marked as disputed when the first objection is accepted, and as settled when the
+// last is closed. The Raft log never contains the text of an objection.
 func TestSeveralObjectionsShareOneFlag(t *testing.T) {
 	w := newWorld(t)
-	first := w.file()
-	second := trusttest.Must(w.home.File(t.Context(), Caller{Filer: HolderPlatformFiler}, "", w.claim))
-	third := w.file()
-	w.want(w.decide(first, uphold), state.Conflict)
-	w.want(w.decide(third, api.Decision{State: api.ObjectionRefused}), trust.Malformed)
-	w.want(w.decide(third, api.Decision{State: api.ObjectionRefused, Note: "重复"}), "")
-	w.want(w.decide(third, accept), state.Conflict)
-	w.wantLog("")
-	w.want(errors.Join(w.decide(first, accept), w.decide(first, accept), w.decide(second, accept)), "")
-	w.wantLog("disputed;")
-	w.want(w.decide(first, uphold), "")
-	w.wantLog("disputed;")
-	w.want(w.decide(second, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2)}), state.Conflict)
-	w.want(
-		w.decide(second, api.Decision{State: api.ObjectionCorrected, Successor: w.version(1), Supersede: true}),
-		trust.Malformed,
-	)
-	w.want(w.decide(second, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2), Supersede: true}), "")
-	w.wantLog("disputed;superseded;settled;")
+	first := w.fileObjection()
+	second := trusttest.Must(w.home.File(t.Context(), Caller{Filer: HolderPlatformFiler}, "", w.complaint))
+	third := w.fileObjection()
+	w.assertRefusal(w.decide(first, uphold), state.Conflict)
+	w.assertRefusal(w.decide(third, api.Decision{State: api.ObjectionRefused}), trust.Malformed)
+	w.assertNoError(w.decide(third, api.Decision{State: api.ObjectionRefused, Note: "重复"}))
+	w.assertRefusal(w.decide(third, accept), state.Conflict)
+	w.assertLogAfterMaintenance("")
+	w.assertNoError(errors.Join(w.decide(first, accept), w.decide(first, accept), w.decide(second, accept)))
+	w.assertLogAfterMaintenance("disputed;")
+	w.assertNoError(w.decide(first, uphold))
+	w.assertLogAfterMaintenance("disputed;")
+	w.assertRefusal(w.decide(second, correctTo(w.licenceVersion(2))), state.Conflict)
+	w.assertRefusal(w.decide(second, correctAndSupersede(w.licenceVersion(1))), trust.Malformed)
+	w.assertNoError(w.decide(second, correctAndSupersede(w.licenceVersion(2))))
+	w.assertLogAfterMaintenance("disputed;superseded;settled;")
 
-	late := w.file()
-	w.want(w.decide(late, accept), "")
-	w.want(
-		w.decide(late, api.Decision{State: api.ObjectionCorrected, Successor: w.version(3), Supersede: true}),
-		state.Conflict,
-	)
-	w.want(w.decide(late, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2)}), "")
-	w.want(w.away.syncAllWithHomes(t.Context()), "")
-	for _, p := range []*province{w.home, w.away} {
+	late := w.fileObjection()
+	w.assertNoError(w.decide(late, accept))
+	w.assertRefusal(w.decide(late, correctAndSupersede(w.licenceVersion(3))), state.Conflict)
+	w.assertNoError(w.decide(late, correctTo(w.licenceVersion(2))))
+	w.assertNoError(w.filing.syncAllWithHomes(t.Context()))
+	for _, p := range []*province{w.home, w.filing} {
 		for _, text := range []string{
-			hall.Filer,
-			w.claim.Identifier,
-			w.claim.Item,
-			w.claim.Ground,
+			filingOffice.Filer,
+			w.complaint.Identifier,
+			w.complaint.Item,
+			w.complaint.Ground,
 			uphold.Note,
-			w.version(2),
+			w.licenceVersion(2),
 		} {
-			if found := bytes.Contains(p.commands, []byte(text)); found != (text == hall.Filer) {
+			if found := bytes.Contains(p.raftLog, []byte(text)); found != (text == filingOffice.Filer) {
 				t.Errorf("%s in the Raft log of %s: %t", text, p.cfg.LocalProvince, found)
 			}
 		}
 	}
 }
 
+// Superseding version 2 of a licence also supersedes version 1, so an objection to version 1 can be
+// closed with the same successor.
 func TestCorrectionFollowsTheVersions(t *testing.T) {
 	w := newWorld(t)
-	w.claim.Identifier = w.version(2)
-	later := w.file()
-	w.want(w.decide(later, accept), "")
-	w.want(w.decide(later, api.Decision{State: api.ObjectionCorrected, Successor: w.version(3), Supersede: true}), "")
-	w.wantLog("superseded;superseded;")
+	w.complaint.Identifier = w.licenceVersion(2)
+	later := w.fileObjection()
+	w.assertNoError(w.decide(later, accept))
+	w.assertNoError(w.decide(later, correctAndSupersede(w.licenceVersion(3))))
+	w.assertLogAfterMaintenance("superseded;superseded;")
 
-	w.claim.Identifier = w.version(1) // superseded without a successor
-	first := w.file()
-	w.want(w.decide(first, accept), "")
-	w.want(w.decide(first, api.Decision{State: api.ObjectionCorrected, Successor: w.version(3)}), "")
+	w.complaint.Identifier = w.licenceVersion(1) // superseded without a successor
+	first := w.fileObjection()
+	w.assertNoError(w.decide(first, accept))
+	w.assertNoError(w.decide(first, correctTo(w.licenceVersion(3))))
 }
 
+// TestFlagSurvivesFailures checks that the dispute flag reaches the status log exactly once, even
+// if its write has an unknown outcome or races with a decision.
 func TestFlagSurvivesFailures(t *testing.T) {
 	for _, row := range []struct {
 		written, decided bool
@@ -120,11 +120,11 @@ func TestFlagSurvivesFailures(t *testing.T) {
 		{true, true, nil, "disputed;settled;"},
 	} {
 		w := newWorld(t)
-		o := w.file()
-		w.want(w.decide(o, accept), "")
+		o := w.fileObjection()
+		w.assertNoError(w.decide(o, accept))
 		w.home.onAppend = func(write func()) error {
 			if row.decided {
-				w.want(w.decide(o, uphold), "")
+				w.assertNoError(w.decide(o, uphold))
 			}
 
 			if row.written {
@@ -134,20 +134,28 @@ func TestFlagSurvivesFailures(t *testing.T) {
 			return row.err
 		}
 
-		if w.home.runMaintenance(t.Context()) == nil || !w.home.all(w.police)[0].FlagPending {
-			t.Errorf("%+v: want an error and a pending flag", row)
+		if w.home.runMaintenance(t.Context()) == nil {
+			t.Errorf("%+v: runMaintenance() = nil, want an error", row)
 		}
 
-		w.home.restart(w.home.cfg.StorageKeys...)
-		w.wantLog(row.want)
-		if w.home.all(w.police)[0].FlagPending {
+		if !w.home.listObjections(w.issuer)[0].FlagPending {
+			t.Errorf("%+v: FlagPending = false, want true", row)
+		}
+
+		w.home.restartWithKeys(w.home.cfg.StorageKeys...)
+		w.assertLogAfterMaintenance(row.want)
+		if w.home.listObjections(w.issuer)[0].FlagPending {
 			t.Errorf("%+v: the flag is still pending", row)
 		}
 	}
 }
 
+// TestDelivery checks the state of an objection after a first delivery that may fail, and after a
+// retry that works.
 func TestDelivery(t *testing.T) {
-	answer := func(body string) *query.Answer { return &query.Answer{Outcome: query.Answered, Body: []byte(body)} }
+	answerWithBody := func(body string) *query.Answer {
+		return &query.Answer{Outcome: query.Answered, Body: []byte(body)}
+	}
 	for name, row := range map[string]struct {
 		stored      query.Outcome
 		forged      *query.Answer
@@ -165,42 +173,58 @@ func TestDelivery(t *testing.T) {
 			api.ObjectionFiled,
 			1,
 		},
-		"no steps": {query.Answered, answer(`{"steps":[]}`), api.ObjectionSending, api.ObjectionFiled, 1},
+		"no steps": {query.Answered, answerWithBody(`{"steps":[]}`), api.ObjectionSending, api.ObjectionFiled, 1},
 		"skipped step": {
 			query.Answered,
-			answer(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`),
+			answerWithBody(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`),
 			api.ObjectionSending,
 			api.ObjectionFiled,
 			1,
 		},
 	} {
 		w := newWorld(t)
-		w.stored = row.stored
-		w.forged = row.forged
-		first := w.file()
-		w.stored = query.Answered
-		w.forged = nil
-		w.want(w.away.syncAllWithHomes(t.Context()), "")
-		then := w.away.all(hall)[0]
-		n := len(w.home.all(w.police))
-		if first.State != row.first || then.State != row.then || n != row.atHome {
-			t.Errorf("%s: %s, then %s, %d at home; want %+v", name, first.State, then.State, n, row)
+		w.storeOutcome = row.stored
+		w.forgedAnswer = row.forged
+		first := w.fileObjection()
+		w.storeOutcome = query.Answered
+		w.forgedAnswer = nil
+		w.assertNoError(w.filing.syncAllWithHomes(t.Context()))
+		then := w.filing.listObjections(filingOffice)[0]
+		n := len(w.home.listObjections(w.issuer))
+		if first.State != row.first {
+			t.Errorf("%s: first.State = %v, want %v", name, first.State, row.first)
+		}
+
+		if then.State != row.then {
+			t.Errorf("%s: then.State = %v, want %v", name, then.State, row.then)
+		}
+
+		if n != row.atHome {
+			t.Errorf("%s: %d objections at home, want %d", name, n, row.atHome)
 		}
 	}
 }
 
 func TestOnlyFilerAndIssuerHaveAccess(t *testing.T) {
 	w := newWorld(t)
-	o := w.file()
+	o := w.fileObjection()
 	for p, callers := range map[*province][]Caller{
-		w.home: {hall, {Filer: HolderPlatformFiler}, {Filer: w.police.Filer}, {"A", "A"}},
-		w.away: {w.police, {Filer: HolderPlatformFiler}},
+		w.home:   {filingOffice, {Filer: HolderPlatformFiler}, {Filer: w.issuer.Filer}, {"A", "A"}},
+		w.filing: {w.issuer, {Filer: HolderPlatformFiler}},
 	} {
 		for _, who := range callers {
-			_, reading := p.Find(t.Context(), who, o.ID)
-			_, deciding := p.Decide(t.Context(), who, o.ID, accept)
-			if !errors.Is(reading, ErrNotFound) || !errors.Is(deciding, ErrNotFound) || len(p.all(who)) > 0 {
-				t.Errorf("%v at %s: %v, %v, want nothing found", who, p.cfg.LocalProvince, reading, deciding)
+			_, findErr := p.Find(t.Context(), who, o.ID)
+			_, decideErr := p.Decide(t.Context(), who, o.ID, accept)
+			if !errors.Is(findErr, ErrNotFound) {
+				t.Errorf("%v at %s: findErr = %v, want %v", who, p.cfg.LocalProvince, findErr, ErrNotFound)
+			}
+
+			if !errors.Is(decideErr, ErrNotFound) {
+				t.Errorf("%v at %s: decideErr = %v, want %v", who, p.cfg.LocalProvince, decideErr, ErrNotFound)
+			}
+
+			if got := p.listObjections(who); len(got) > 0 {
+				t.Errorf("%v at %s: List() = %+v, want none", who, p.cfg.LocalProvince, got)
 			}
 		}
 	}
@@ -208,96 +232,109 @@ func TestOnlyFilerAndIssuerHaveAccess(t *testing.T) {
 
 func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w := newWorld(t)
-	w.away.cfg.Settings().Quota = 2
-	file := func(filer, key, ground string) error {
-		_, err := w.away.File(t.Context(), Caller{Filer: filer}, key, api.Complaint{
-			Identifier: w.claim.Identifier,
+	w.filing.cfg.Settings().Quota = 2
+	fileAs := func(filer, key, ground string) error {
+		_, err := w.filing.File(t.Context(), Caller{Filer: filer}, key, api.Complaint{
+			Identifier: w.complaint.Identifier,
 			Item:       "x",
 			Ground:     ground,
 		})
 		return err
 	}
 
-	w.want(file("A", "1", strings.Repeat("误", 501)), trust.Malformed)
-	w.want(errors.Join(file("A", "1", "x"), file("A", "1", "x")), "")
-	w.want(file("A", "1", "y"), trust.KeyReused)
-	w.want(file("A", "2", "x"), state.QuotaUsed)
-	w.want(file("B", "1", "x"), "")
-	w.want(file("C", "1", "x"), state.QuotaUsed)
-	o := w.home.all(w.police)[0]
-	w.want(
-		errors.Join(
-			w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}),
-			w.away.syncAllWithHomes(t.Context()),
-		),
-		"",
-	)
+	w.assertRefusal(fileAs("A", "1", strings.Repeat("误", 501)), trust.Malformed)
+	w.assertNoError(errors.Join(fileAs("A", "1", "x"), fileAs("A", "1", "x")))
+	w.assertRefusal(fileAs("A", "1", "y"), trust.KeyReused)
+	w.assertRefusal(fileAs("A", "2", "x"), state.QuotaUsed)
+	w.assertNoError(fileAs("B", "1", "x"))
+	w.assertRefusal(fileAs("C", "1", "x"), state.QuotaUsed)
+	o := w.home.listObjections(w.issuer)[0]
+	w.assertNoError(w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}))
+	w.assertNoError(w.filing.syncAllWithHomes(t.Context()))
 	for _, w.now = range []trust.Time{o.Due, o.Due + 1, o.Due + 180*day} {
-		for side, p := range map[string]*province{sideHome: w.home, sideFiling: w.away} {
-			w.want(p.runMaintenance(t.Context()), "")
-			if got := p.count(side, "overdue"); (got == 1) != (w.now > o.Due) {
+		for side, p := range map[string]*province{sideHome: w.home, sideFiling: w.filing} {
+			w.assertNoError(p.runMaintenance(t.Context()))
+			if got := p.objectionGauge(side, "overdue"); (got == 1) != (w.now > o.Due) {
 				t.Errorf("%s: %v overdue at %s, due %s", side, got, w.now, o.Due)
 			}
 		}
 	}
 
-	if left := w.home.all(w.police); len(left) != 1 || !left[0].Overdue {
+	if left := w.home.listObjections(w.issuer); len(left) != 1 || !left[0].Overdue {
 		t.Errorf("after expiry: %+v, want only the open one", left)
 	}
 
-	w.want(file("C", "1", "x"), "")
+	w.assertNoError(fileAs("C", "1", "x"))
 }
 
 func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
 	w := newWorld(t)
-	w.away.cfg.Settings().Quota = 4
-	w.stored = query.NotFound
+	w.filing.cfg.Settings().Quota = 4
+	w.storeOutcome = query.NotFound
 	var last api.Objection
 	for range 5 {
 		w.now++
-		last = w.file()
+		last = w.fileObjection()
 	}
 
-	w.want(w.away.runMaintenance(t.Context()), "")
-	if kept := w.away.all(hall); len(kept) != 2 || kept[0].ID != last.ID || kept[0].State != api.ObjectionRefused {
-		t.Errorf("kept %+v, want the last two refusals", kept)
+	w.assertNoError(w.filing.runMaintenance(t.Context()))
+	kept := w.filing.listObjections(filingOffice)
+	if len(kept) != 2 {
+		t.Fatalf("len(kept) = %d, want 2", len(kept))
 	}
 
-	w.stored = query.NotAllowed // a filer without the right to a status learns nothing, and the authority checks
+	if kept[0].ID != last.ID {
+		t.Errorf("kept[0].ID = %v, want %v", kept[0].ID, last.ID)
+	}
+
+	if kept[0].State != api.ObjectionRefused {
+		t.Errorf("kept[0].State = %v, want %v", kept[0].State, api.ObjectionRefused)
+	}
+
+	w.storeOutcome = query.NotAllowed // a filer without the right to a status learns nothing, and the authority checks
 	for range 2 {
-		if o := w.file(); o.State != api.ObjectionFiled {
+		if o := w.fileObjection(); o.State != api.ObjectionFiled {
 			t.Errorf("the next objection is %s, want filed", o.State)
 		}
 	}
 
-	_, err := w.away.File(t.Context(), hall, "", w.claim)
-	w.want(err, state.QuotaUsed)
+	_, err := w.filing.File(t.Context(), filingOffice, "", w.complaint)
+	w.assertRefusal(err, state.QuotaUsed)
 }
 
+// TestPagesAndKeyRotation checks that objections are unreadable without their storage key, and that
+// maintenance re-encrypts them with a new key.
 func TestPagesAndKeyRotation(t *testing.T) {
 	w := newWorld(t)
-	oldest := w.file()
+	oldest := w.fileObjection()
 	w.now++
 	for range pageSize {
-		w.file()
+		w.fileObjection()
 	}
 
-	w.home.restart([32]byte{2})
-	w.wantLog("")
-	first := trusttest.Must(w.home.List(t.Context(), w.police, trust.Digest{}))
-	w.home.restart([32]byte{1}, [32]byte{2})
-	w.wantLog("")
-	w.home.restart([32]byte{2})
-	rest := trusttest.Must(w.home.List(t.Context(), w.police, first.Next))
-	if first.Unreadable != pageSize || len(rest.Objections) != 1 || rest.Objections[0].ID != oldest.ID {
-		t.Errorf("%d unreadable before the rotation, then %+v; want a full page, then the oldest",
-			first.Unreadable, rest)
+	w.home.restartWithKeys([32]byte{2})
+	w.assertLogAfterMaintenance("")
+	first := trusttest.Must(w.home.List(t.Context(), w.issuer, trust.Digest{}))
+	w.home.restartWithKeys([32]byte{1}, [32]byte{2})
+	w.assertLogAfterMaintenance("")
+	w.home.restartWithKeys([32]byte{2})
+	rest := trusttest.Must(w.home.List(t.Context(), w.issuer, first.Next))
+	if first.Unreadable != pageSize {
+		t.Errorf("first.Unreadable = %v, want %v", first.Unreadable, pageSize)
+	}
+
+	if len(rest.Objections) != 1 {
+		t.Fatalf("len(rest.Objections) = %d, want 1", len(rest.Objections))
+	}
+
+	if rest.Objections[0].ID != oldest.ID {
+		t.Errorf("rest.Objections[0].ID = %v, want %v", rest.Objections[0].ID, oldest.ID)
 	}
 }
 
 func FuzzBodies(f *testing.F) {
 	w := newWorld(f)
-	f.Add(trusttest.Must(strictjson.Marshal(filing{Claim: w.claim})))
+	f.Add(trusttest.Must(strictjson.Marshal(filing{Claim: w.complaint})))
 	f.Add([]byte(`{"steps":[{"state":"filed","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		p, ok := parseProgress(body)
@@ -315,25 +352,25 @@ func FuzzBodies(f *testing.F) {
 func TestMissingTrustListIsTemporary(t *testing.T) {
 	w := newWorld(t)
 	w.view.Provinces[guangdong].List = nil
-	_, err := w.away.File(t.Context(), hall, "", w.claim)
-	w.want(err, trust.NotReady)
+	_, err := w.filing.File(t.Context(), filingOffice, "", w.complaint)
+	w.assertRefusal(err, trust.NotReady)
 }
 
 // The backup has an accepted objection. Its closing is lost, but the settled flag has come back
 // from another province.
 func TestFlagsWaitForAnOfficerAfterARestore(t *testing.T) {
 	w := newWorld(t)
-	o := w.file()
-	w.want(w.decide(o, accept), "")
-	w.wantLog("disputed;")
+	o := w.fileObjection()
+	w.assertNoError(w.decide(o, accept))
+	w.assertLogAfterMaintenance("disputed;")
 	_, err := w.home.AppendEventsOnce(t.Context(), statuslog.DisputeAuthority, "", []statuslog.Event{
-		statuslog.DisputeEvent(w.home.log[0].Subject, false),
+		statuslog.DisputeEvent(w.home.statusLog[0].Subject, false),
 	})
-	w.want(err, "")
+	w.assertNoError(err)
 	w.now += 10
 	w.view.LossReport = &registry.Loss{Finished: w.now}
-	w.wantLog("disputed;settled;")
+	w.assertLogAfterMaintenance("disputed;settled;")
 
-	w.want(w.decide(o, api.Decision{State: api.ObjectionChecking}), "")
-	w.wantLog("disputed;settled;disputed;")
+	w.assertNoError(w.decide(o, api.Decision{State: api.ObjectionChecking}))
+	w.assertLogAfterMaintenance("disputed;settled;disputed;")
 }

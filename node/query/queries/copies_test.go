@@ -20,10 +20,10 @@ func TestBothNodesCheckCopies(t *testing.T) {
 	f.cfg.Settings().Rights = []config.QueryPermission{
 		{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}},
 	}
-	f.restart()
+	f.restartHome()
 	police := ofdtest.Identity{Certificate: f.police.Certificate, Key: f.police.Key}
 	forger := ofdtest.NewAuthority(t, f.police.Code).Signer
-	original := func(by ofdtest.Identity, id string) []byte {
+	sealOriginal := func(by ofdtest.Identity, id string) []byte {
 		seal := ofdtest.Seal{
 			Version:   4,
 			Maker:     police,
@@ -37,25 +37,27 @@ func TestBothNodesCheckCopies(t *testing.T) {
 		)
 	}
 
-	copyOf := func(by ofdtest.Identity, id string) func(query.Query) []byte {
+	copySealedBy := func(by ofdtest.Identity, id string) func(query.Query) []byte {
 		return func(q query.Query) []byte {
 			return trusttest.Must(copies.Make(
-				original(by, id),
+				sealOriginal(by, id),
 				copies.Options{Cause: copies.CauseOf(&q), Now: f.now},
 				copies.Sealer{Key: by.Key},
 			))
 		}
 	}
 
-	asking := f.cfg
-	asking.LocalProvince = shanghai
+	senderCfg := f.cfg
+	senderCfg.LocalProvince = shanghai
 	for name, file := range map[string]func(query.Query) []byte{
-		"good":            copyOf(police, f.id),
-		"forged":          copyOf(forger, f.id),
-		"another licence": copyOf(police, f.other),
-		"another query":   func(query.Query) []byte { return copyOf(police, f.id)(f.query(query.OpCopy)) },
-		"the original":    func(query.Query) []byte { return original(police, f.id) },
-		"nothing":         func(query.Query) []byte { return nil },
+		"good":            copySealedBy(police, f.licenceID),
+		"forged":          copySealedBy(forger, f.licenceID),
+		"another licence": copySealedBy(police, f.otherLicenceID),
+		"another query": func(query.Query) []byte {
+			return copySealedBy(police, f.licenceID)(f.newQuery(query.OpCopy))
+		},
+		"the original": func(query.Query) []byte { return sealOriginal(police, f.licenceID) },
+		"nothing":      func(query.Query) []byte { return nil },
 	} {
 		f.store = func(q query.Query) query.Answer {
 			return query.Answer{Outcome: query.Answered, Format: "pdf", File: file(q)}
@@ -68,11 +70,18 @@ func TestBothNodesCheckCopies(t *testing.T) {
 			format = "ofd"
 		}
 
-		for side, node := range map[string]Answerer{"home": f.home, "sender": NewSender(asking, nil, f.store)} {
-			a := node.Ask(t.Context(), f.query(query.OpCopy))
-			if summary(a) != want || a.Format != format || (a.File != nil) != (name == "good") {
-				t.Errorf("%s, %s: %s with %d bytes of %q, want %s %q",
-					name, side, summary(a), len(a.File), a.Format, want, format)
+		for side, node := range map[string]Answerer{"home": f.home, "sender": NewSender(senderCfg, nil, f.store)} {
+			a := node.Ask(t.Context(), f.newQuery(query.OpCopy))
+			if got := summarize(a); got != want {
+				t.Errorf("%s, %s: answer = %v, want %v", name, side, got, want)
+			}
+
+			if a.Format != format {
+				t.Errorf("%s, %s: Format = %v, want %v", name, side, a.Format, format)
+			}
+
+			if wantFile := name == "good"; (a.File != nil) != wantFile {
+				t.Errorf("%s, %s: got %d bytes, want a file: %t", name, side, len(a.File), wantFile)
 			}
 		}
 	}
@@ -84,7 +93,7 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 		{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}},
 	}
 	synctest.Test(t, func(t *testing.T) {
-		f.restart()
+		f.restartHome()
 		var fetched atomic.Int32
 		f.store = func(query.Query) query.Answer {
 			fetched.Add(1)
@@ -98,7 +107,7 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 
 		var requesters sync.WaitGroup
 		for range 2 * maxConcurrentCopies {
-			requesters.Go(func() { f.home.Ask(t.Context(), f.query(query.OpCopy)) })
+			requesters.Go(func() { f.home.Ask(t.Context(), f.newQuery(query.OpCopy)) })
 		}
 
 		synctest.Wait()
@@ -114,6 +123,8 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 	})
 }
 
+// TestTheNodeNamesTheReceiver checks that the office name for a copy comes from the node's settings
+// or trust list, never from the request.
 func TestTheNodeNamesTheReceiver(t *testing.T) {
 	f := newFixture(t)
 	const (
@@ -130,7 +141,7 @@ func TestTheNodeNamesTheReceiver(t *testing.T) {
 			return query.Answer{Outcome: query.NotFound}
 		}
 
-		q := f.query(query.OpCopy)
+		q := f.newQuery(query.OpCopy)
 		q.Authority = identifier.USCC(code)
 		q.AuthorityName = "chosen by the requester"
 		NewSender(cfg, f.store, nil).Ask(t.Context(), q)

@@ -26,13 +26,13 @@ const (
 	guangdong trust.Province = "440000"
 	shanghai  trust.Province = "310000"
 
-	cardType = "11990000000000001G001"
-	name     = "示例甲"
-	number   = "990000199001010017"
-	purpose  = "示例事项"
+	cardType     = "11990000000000001G001"
+	holderName   = "示例甲"
+	holderNumber = "990000199001010017"
+	purpose      = "示例事项"
 )
 
-var hall = identifier.USCC(trusttest.AuthorityCode(shanghai, 7))
+var requestingOffice = identifier.USCC(trusttest.AuthorityCode(shanghai, 7))
 
 type answerFunc func(query.Query) query.Answer
 
@@ -42,21 +42,21 @@ func (f answerFunc) Ask(_ context.Context, q query.Query) query.Answer { return 
 // Raft.
 type fixture struct {
 	testing.TB
-	cfg              Config
-	home             *Home
-	police           *trusttest.Authority
-	view             *registry.View
-	key              *statuslog.SubjectKey
-	id, other        string
-	now              trust.Time
-	loggedCredential statuslog.Status
-	store            answerFunc
+	cfg                       Config
+	home                      *Home
+	police                    *trusttest.Authority
+	view                      *registry.View
+	key                       *statuslog.SubjectKey
+	licenceID, otherLicenceID string
+	now                       trust.Time
+	loggedStatus              statuslog.Status
+	store                     answerFunc
 
 	mu                  sync.Mutex
 	machine             *state.Machine
 	batch               *store.Batch
-	commands            []byte
-	uses                []wire.UsageRecord
+	raftLog             []byte
+	usageRecords        []wire.UsageRecord
 	raftErr, recordsErr error
 }
 
@@ -84,8 +84,8 @@ func newFixture(t testing.TB) *fixture {
 			},
 		},
 	})
-	f.id = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A1", 1)).Text()
-	f.other = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A2", 1)).Text()
+	f.licenceID = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A1", 1)).Text()
+	f.otherLicenceID = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A2", 1)).Text()
 
 	log := slog.New(slog.DiscardHandler)
 	db := trusttest.Must(store.Open(store.Config{FS: store.DiskFS, Dir: t.TempDir(), Logger: log}))
@@ -94,7 +94,7 @@ func newFixture(t testing.TB) *fixture {
 
 	f.machine = trusttest.Must(state.Load(guangdong, empty))
 	f.batch = db.NewBatch()
-	f.store = f.honest
+	f.store = f.answerHonestly
 	t.Cleanup(func() {
 		f.batch.Discard()
 		db.Close()
@@ -117,7 +117,7 @@ func newFixture(t testing.TB) *fixture {
 		Settings:      func() *config.Services { return services },
 		Stores:        []Store{{DialectClient: answerFunc(func(q query.Query) query.Answer { return f.store(q) })}},
 	}
-	f.restart()
+	f.restartHome()
 	return f
 }
 
@@ -125,11 +125,11 @@ func rightTo(operations ...string) config.QueryPermission {
 	return config.QueryPermission{Province: "*", Authority: "*", Operations: operations}
 }
 
-func (f *fixture) restart() { f.home = NewHome(f.cfg) }
+func (f *fixture) restartHome() { f.home = NewHome(f.cfg) }
 
-// honest is a store that answers more than it was asked.
-func (f *fixture) honest(q query.Query) query.Answer {
-	if q.Identifier != f.id && q.Holder.Number != number {
+// answerHonestly acts as a store with one licence. It returns more data than the query asks for.
+func (f *fixture) answerHonestly(q query.Query) query.Answer {
+	if q.Identifier != f.licenceID && q.Holder.Number != holderNumber {
 		return query.Answer{Outcome: query.NotFound}
 	}
 
@@ -137,8 +137,12 @@ func (f *fixture) honest(q query.Query) query.Answer {
 		Outcome: query.Answered,
 		Status:  active,
 		Match:   query.Same,
-		Found:   []query.SearchResult{{Identifier: f.id}},
-		Fields:  map[string]string{fieldIdentifier: f.id, fieldHolderName: name, fieldHolderNumber: number},
+		Found:   []query.SearchResult{{Identifier: f.licenceID}},
+		Fields: map[string]string{
+			fieldIdentifier:   f.licenceID,
+			fieldHolderName:   holderName,
+			fieldHolderNumber: holderNumber,
+		},
 	}
 	for field, value := range q.Fields {
 		if a.Fields[field] != value {
@@ -149,27 +153,27 @@ func (f *fixture) honest(q query.Query) query.Answer {
 	return a
 }
 
-func (f *fixture) query(op query.Operation) query.Query {
+func (f *fixture) newQuery(op query.Operation) query.Query {
 	return query.Query{
 		ID:         query.NewID(),
 		Time:       f.now,
 		From:       shanghai,
 		Home:       guangdong,
 		Operation:  op,
-		Authority:  hall,
+		Authority:  requestingOffice,
 		Purpose:    purpose,
-		Identifier: f.id,
+		Identifier: f.licenceID,
 		Type:       cardType,
-		Holder:     query.Holder{Name: name, Number: number},
+		Holder:     query.Holder{Name: holderName, Number: holderNumber},
 	}
 }
 
-func (f *fixture) withCode(op query.Operation) query.Query {
-	q := f.query(op)
+func (f *fixture) newQueryWithHolderCode(op query.Operation) query.Query {
+	q := f.newQuery(op)
 	code, _, err := f.home.IssueHolderCode(HolderPermission{
-		Identifier: f.id,
+		Identifier: f.licenceID,
 		Province:   shanghai,
-		Authority:  hall,
+		Authority:  requestingOffice,
 		Purpose:    purpose,
 		Operation:  op,
 	})
@@ -181,21 +185,33 @@ func (f *fixture) withCode(op query.Operation) query.Query {
 	return q
 }
 
-// summary returns the reason, match or outcome of an answer, and its status.
-func summary(a query.Answer) string {
+// summarize returns the reason, match or outcome of an answer, and its status.
+func summarize(a query.Answer) string {
 	return strings.TrimSpace(cmp.Or(a.Reason, outcomeOf(&a)) + " " + a.Status)
 }
 
-// want checks the summary of the answer to q, and that it has no data beyond its operation.
-func (f *fixture) want(q query.Query, want string) query.Answer {
+// assertAnswer checks the summary of the answer to q, and that it has no data beyond its operation.
+func (f *fixture) assertAnswer(q query.Query, want string) query.Answer {
 	f.Helper()
 	a := f.home.Ask(f.Context(), q)
-	if summary(a) != want ||
-		a.ID != q.ID ||
-		a.Check() != nil ||
-		(a.Fields != nil && q.Operation != query.OpInfo) ||
-		(a.Found != nil && q.Operation != query.OpSearch) {
-		f.Errorf("Ask(%s) = %s with %v and %v, want %s", q.Operation, summary(a), a.Fields, a.Found, want)
+	if got := summarize(a); got != want {
+		f.Errorf("Ask(%s): answer = %v, want %v", q.Operation, got, want)
+	}
+
+	if a.ID != q.ID {
+		f.Errorf("Ask(%s): ID = %v, want %v", q.Operation, a.ID, q.ID)
+	}
+
+	if err := a.Check(); err != nil {
+		f.Errorf("Ask(%s): Check() = %v, want nil", q.Operation, err)
+	}
+
+	if a.Fields != nil && q.Operation != query.OpInfo {
+		f.Errorf("Ask(%s): Fields = %v, want none", q.Operation, a.Fields)
+	}
+
+	if a.Found != nil && q.Operation != query.OpSearch {
+		f.Errorf("Ask(%s): Found = %v, want none", q.Operation, a.Found)
 	}
 
 	return a
@@ -212,14 +228,14 @@ func (f *fixture) Events(
 	kind statuslog.Kind,
 	s trust.Subject,
 ) ([]statuslog.Entry, error) {
-	if f.loggedCredential == 0 || s != f.key.Subject(f.id) || (authority != "" && authority != f.police.Code) {
+	if f.loggedStatus == 0 || s != f.key.Subject(f.licenceID) || (authority != "" && authority != f.police.Code) {
 		return nil, nil
 	}
 
 	return []statuslog.Entry{{
 		Authority: f.police.Code,
 		Recorded:  f.now,
-		Event:     statuslog.Event{Kind: kind, Subject: s, Status: f.loggedCredential, Effective: f.now},
+		Event:     statuslog.Event{Kind: kind, Subject: s, Status: f.loggedStatus, Effective: f.now},
 	}}, nil
 }
 
@@ -227,7 +243,7 @@ func (f *fixture) StoreQueryRecords(uses []wire.UsageRecord) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	f.uses = append(f.uses, uses...)
+	f.usageRecords = append(f.usageRecords, uses...)
 	return len(uses), f.recordsErr
 }
 
@@ -248,7 +264,7 @@ func (f *fixture) apply(command any) error {
 	}
 
 	data := trusttest.Must(state.EncodeCommand(command))
-	f.commands = append(f.commands, data...)
+	f.raftLog = append(f.raftLog, data...)
 	reply := trusttest.Must(f.machine.Apply(f.batch, f.machine.AppliedIndex()+1, 1, data))
 	return reply.Err()
 }

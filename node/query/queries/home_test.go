@@ -22,6 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// TestHolderCode checks that a holder code works once, for ten minutes, and only for the query for
+// which it was issued.
 func TestHolderCode(t *testing.T) {
 	for what, c := range map[string]struct {
 		change func(*fixture, *query.Query)
@@ -34,38 +36,38 @@ func TestHolderCode(t *testing.T) {
 			"code-wrong",
 		},
 		"another province":  {func(_ *fixture, q *query.Query) { q.From = "330000" }, "code-wrong"},
-		"another licence":   {func(f *fixture, q *query.Query) { q.Identifier = f.other }, "code-wrong"},
+		"another licence":   {func(f *fixture, q *query.Query) { q.Identifier = f.otherLicenceID }, "code-wrong"},
 		"another operation": {func(_ *fixture, q *query.Query) { q.Operation = query.OpCopy }, "code-wrong"},
 		"extended":          {func(_ *fixture, q *query.Query) { q.HolderCode = "Z" + q.HolderCode[1:] }, "code-wrong"},
 		"600 s old": {func(f *fixture, _ *query.Query) {
 			f.now += 600
-			f.loggedCredential = statuslog.StatusSuspended
+			f.loggedStatus = statuslog.StatusSuspended
 		}, "answered suspended"},
 		"601 s old": {func(f *fixture, _ *query.Query) { f.now += 601 }, "code-expired"},
 		"no leader": {func(f *fixture, _ *query.Query) { f.raftErr = state.ErrNoLeader }, "unavailable"},
 		"no record": {func(f *fixture, _ *query.Query) { f.recordsErr = wire.ErrBusy }, "unavailable"},
 		"from before a restore": {func(f *fixture, _ *query.Query) {
-			// the Raft state does not know, and a query that spends no code never asks it
+			// The restored Raft state does not know whether the code was used.
 			f.view.LossReport = &registry.Loss{Finished: f.now}
 		}, "code-used"},
 		"twice, respelt": {func(f *fixture, q *query.Query) {
-			f.want(*q, "answered active")
-			f.restart()
+			f.assertAnswer(*q, "answered active")
+			f.restartHome()
 			q.HolderCode = " " + strings.ToLower(q.HolderCode)
 		}, "code-used"},
 		"twice at once": {func(f *fixture, q *query.Query) {
 			f.store = func(asked query.Query) query.Answer {
-				f.store = f.honest
-				f.want(*q, "answered active")
-				return f.honest(asked)
+				f.store = f.answerHonestly
+				f.assertAnswer(*q, "answered active")
+				return f.answerHonestly(asked)
 			}
 		}, "code-used"},
 		"twice, with a slow clock after the sweep": {func(f *fixture, q *query.Query) {
 			code := trusttest.Must(f.home.verifyHolderCode(q, query.OpInfo))
-			f.want(*q, "answered active")
+			f.assertAnswer(*q, "answered active")
 			f.now += 700
 			f.view.Provinces[guangdong].Head.Issued = f.now // stale data would answer nothing and spend no code
-			f.home.Ask(f.Context(), f.withCode(query.OpInfo))
+			f.home.Ask(f.Context(), f.newQueryWithHolderCode(query.OpInfo))
 			if trusttest.Must(f.cfg.loadTTLValue(code.spentKey)) != nil {
 				f.Error("the expired note remains")
 			}
@@ -74,15 +76,15 @@ func TestHolderCode(t *testing.T) {
 		}, "code-used"},
 		"after the store failed": {func(f *fixture, q *query.Query) {
 			f.store = func(query.Query) query.Answer { return query.Answer{Outcome: query.TryLater} }
-			f.want(*q, "try-later")
-			f.store = f.honest
+			f.assertAnswer(*q, "try-later")
+			f.store = f.answerHonestly
 		}, "answered active"},
 	} {
 		t.Run(what, func(t *testing.T) {
 			f := newFixture(t)
-			q := f.withCode(query.OpInfo)
+			q := f.newQueryWithHolderCode(query.OpInfo)
 			c.change(f, &q)
-			f.want(q, c.want)
+			f.assertAnswer(q, c.want)
 		})
 	}
 }
@@ -96,60 +98,67 @@ func TestRights(t *testing.T) {
 		{Province: "310000", Authority: "*", Operations: []string{"copy"}},
 		{Province: "310000", Authority: "*", Operations: info, Types: []string{"11990000000000001G002"}},
 	}
-	f.restart()
-	q := f.query(query.OpInfo)
-	f.want(q, "code-needed")
-	f.want(f.query(query.OpSearch), "right-needed")
+	f.restartHome()
+	q := f.newQuery(query.OpInfo)
+	f.assertAnswer(q, "code-needed")
+	f.assertAnswer(f.newQuery(query.OpSearch), "right-needed")
 
 	f.cfg.Settings().Rights = []config.QueryPermission{{
 		Province:   "310000",
-		Authority:  string(hall),
+		Authority:  string(requestingOffice),
 		Operations: []string{"info", "search"},
 	}}
-	f.restart()
+	f.restartHome()
 	q.Wanted = []string{fieldHolderName}
-	if a := f.want(q, "answered active"); len(a.Fields) != 1 || a.Fields[fieldHolderName] != name {
+	if a := f.assertAnswer(q, "answered active"); len(a.Fields) != 1 || a.Fields[fieldHolderName] != holderName {
 		t.Errorf("Fields = %v, want only the name", a.Fields)
 	}
 
-	f.want(f.query(query.OpSearch), "answered")
+	f.assertAnswer(f.newQuery(query.OpSearch), "answered")
 	for i, want := range []RecordedQuery{
 		{q.ID, "info", "not-allowed", legalBasisNone},
 		{q.ID, "info", "answered", legalBasisLaw},
 	} {
-		if got, _ := RecordedQueryOf(&f.uses[i]); got != want || f.uses[i].Subject != f.key.Subject(f.id) {
-			t.Errorf("record %d = %+v, want %+v", i, f.uses[i], want)
+		got, _ := RecordedQueryOf(&f.usageRecords[i])
+		if got != want {
+			t.Errorf("record %d: query = %+v, want %+v", i, got, want)
+		}
+
+		if subject := f.key.Subject(f.licenceID); f.usageRecords[i].Subject != subject {
+			t.Errorf("record %d: Subject = %v, want %v", i, f.usageRecords[i].Subject, subject)
 		}
 	}
 }
 
+// TestStoreAnswersAreChecked checks how the home node combines the status log with a store's
+// answer, which may be incomplete or wrong.
 func TestStoreAnswersAreChecked(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.Settings().MissesPerPerson = 100
-	f.restart()
-	only := func(o query.Outcome) func(*query.Answer) {
+	f.restartHome()
+	replaceWithOutcome := func(o query.Outcome) func(*query.Answer) {
 		return func(a *query.Answer) { *a = query.Answer{Outcome: o} }
 	}
 
 	unchanged := func(*query.Answer) {}
 	for _, c := range []struct {
-		op               query.Operation
-		loggedCredential statuslog.Status
-		change           func(*query.Answer)
-		want             string
+		op           query.Operation
+		loggedStatus statuslog.Status
+		change       func(*query.Answer)
+		want         string
 	}{
 		{query.OpStatus, 0, unchanged, "answered active"},
-		{query.OpStatus, 0, only(query.NotFound), "not-found"},
-		{query.OpStatus, 0, only(query.Answered), "answered unknown"},
-		{query.OpStatus, statuslog.StatusRevoked, only(query.TryLater), "answered revoked"},
+		{query.OpStatus, 0, replaceWithOutcome(query.NotFound), "not-found"},
+		{query.OpStatus, 0, replaceWithOutcome(query.Answered), "answered unknown"},
+		{query.OpStatus, statuslog.StatusRevoked, replaceWithOutcome(query.TryLater), "answered revoked"},
 		{query.OpStatus, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "answered unknown"},
 		{query.OpCompare, statuslog.StatusSuspended, unchanged, "same suspended"},
-		{query.OpCompare, statuslog.StatusRevoked, only(query.NotFound), "cannot-tell revoked"},
-		{query.OpCompare, 0, only(query.Answered), "bad-store-answer"},
+		{query.OpCompare, statuslog.StatusRevoked, replaceWithOutcome(query.NotFound), "cannot-tell revoked"},
+		{query.OpCompare, 0, replaceWithOutcome(query.Answered), "bad-store-answer"},
 		{query.OpInfo, statuslog.StatusRevoked, unchanged, "answered revoked"},
-		{query.OpInfo, 0, func(a *query.Answer) { a.Fields[fieldIdentifier] = f.other }, "bad-store-answer"},
-		{query.OpInfo, 0, only(query.Answered), "bad-store-answer"},
-		{query.OpInfo, 0, only(""), "bad-store-answer"},
+		{query.OpInfo, 0, func(a *query.Answer) { a.Fields[fieldIdentifier] = f.otherLicenceID }, "bad-store-answer"},
+		{query.OpInfo, 0, replaceWithOutcome(query.Answered), "bad-store-answer"},
+		{query.OpInfo, 0, replaceWithOutcome(""), "bad-store-answer"},
 		{query.OpInfo, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "status-unclear"},
 		{query.OpInfo, statuslog.StatusTransferred, unchanged, "status-unclear"},
 		{query.OpInfo, statuslog.StatusTransferred, func(a *query.Answer) { a.Status = revoked }, "answered revoked"},
@@ -166,39 +175,41 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 		{query.OpIdentity, 0, func(a *query.Answer) { a.Fields[fieldHolderName] = "示**" }, "cannot-tell"},
 		{query.OpIdentity, 0, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "1" }, "bad-store-answer"},
 		{query.OpIdentity, statuslog.StatusRevoked, unchanged, "cannot-tell"},
-		{query.OpIdentity, 0, only(query.NotFound), "not-found"},
-		{query.OpIdentity, 0, only(query.TryLater), "try-later"},
+		{query.OpIdentity, 0, replaceWithOutcome(query.NotFound), "not-found"},
+		{query.OpIdentity, 0, replaceWithOutcome(query.TryLater), "try-later"},
 	} {
-		f.loggedCredential = c.loggedCredential
+		f.loggedStatus = c.loggedStatus
 		f.store = func(q query.Query) query.Answer {
-			a := f.honest(q)
+			a := f.answerHonestly(q)
 			c.change(&a)
 			return a
 		}
 
-		q := f.query(c.op)
+		q := f.newQuery(c.op)
 		if isHolderCodeOperation(c.op) {
-			q = f.withCode(c.op)
+			q = f.newQueryWithHolderCode(c.op)
 		}
 
-		f.want(q, c.want)
+		f.assertAnswer(q, c.want)
 	}
 
 	// the head is stale
-	f.store = f.honest
+	f.store = f.answerHonestly
 	f.now += trusttest.Day
-	f.want(f.query(query.OpStatus), "answered unknown")
+	f.assertAnswer(f.newQuery(query.OpStatus), "answered unknown")
 }
 
+// TestTenThousandGuesses checks that all requesters of a province share one limit on wrong guesses
+// about a person.
 func TestTenThousandGuesses(t *testing.T) {
 	f := newFixture(t)
 	f.allowSearch()
 	var answered atomic.Int64
 	var group sync.WaitGroup
 	guess := func(requester int) {
-		q := f.query([]query.Operation{query.OpIdentity, query.OpCompare}[requester%2])
+		q := f.newQuery([]query.Operation{query.OpIdentity, query.OpCompare}[requester%2])
 		q.Authority = identifier.USCC(trusttest.AuthorityCode(shanghai, requester))
-		q.Holder.Name = name + strings.Repeat(" ", requester)
+		q.Holder.Name = holderName + strings.Repeat(" ", requester)
 		for i := range 200 {
 			q.Identifier = ""
 			q.Holder.Number = fmt.Sprintf("E%08d", requester*200+i)
@@ -218,23 +229,25 @@ func TestTenThousandGuesses(t *testing.T) {
 		t.Errorf("%d guesses were answered, want %d", answered.Load(), defaultMissesPerPerson)
 	}
 
-	f.restart()
-	disguised := f.query(query.OpCompare)
-	disguised.Fields = map[string]string{fieldHolderName: "示例乙", "CZZT": name}
-	f.want(disguised, "two-values")
-	q := f.query(query.OpIdentity)
-	f.want(q, "too-many-guesses")
+	f.restartHome()
+	disguised := f.newQuery(query.OpCompare)
+	disguised.Fields = map[string]string{fieldHolderName: "示例乙", "CZZT": holderName}
+	f.assertAnswer(disguised, "two-values")
+	q := f.newQuery(query.OpIdentity)
+	f.assertAnswer(q, "too-many-guesses")
 	q.From = "330000"
 	for range 2 * defaultMissesPerPerson {
-		f.want(q, "same")
+		f.assertAnswer(q, "same")
 	}
 
 	f.now += guessWindowSeconds
-	if a := f.home.Ask(t.Context(), f.query(query.OpCompare)); a.Match != query.Same {
-		t.Errorf("Ask() in the next hour = %s, want same", summary(a))
+	if a := f.home.Ask(t.Context(), f.newQuery(query.OpCompare)); a.Match != query.Same {
+		t.Errorf("Ask() in the next hour = %s, want same", summarize(a))
 	}
 }
 
+// A requester is blocked after three wrong guesses. If misses cannot be counted through Raft, no
+// guess is answered.
 func TestMissesOfOneRequester(t *testing.T) {
 	for raftErr, want := range map[error][2]string{
 		nil:               {"not-found", "too-many-guesses"},
@@ -243,36 +256,46 @@ func TestMissesOfOneRequester(t *testing.T) {
 		f := newFixture(t)
 		f.cfg.Settings().MissesPerRequester = 3
 		f.raftErr = raftErr
-		f.restart()
-		q := f.query(query.OpIdentity)
+		f.restartHome()
+		q := f.newQuery(query.OpIdentity)
 		for _, guess := range []string{"1", "2", "3"} {
 			q.Holder = query.Holder{Name: guess, Number: guess}
-			f.want(q, want[0])
+			f.assertAnswer(q, want[0])
 		}
 
-		f.want(f.query(query.OpIdentity), want[1])
+		f.assertAnswer(f.newQuery(query.OpIdentity), want[1])
 	}
 }
 
+// TestConsent follows two requests for the holder's consent, of which one is granted and one
+// refused.
 func TestConsent(t *testing.T) {
 	f := newFixture(t)
 	ctx := t.Context()
-	q := f.query(query.OpConsent)
-	send := func(r query.ConsentRequest, want string) (s query.ConsentState) {
+	q := f.newQuery(query.OpConsent)
+	assertConsentState := func(r query.ConsentRequest, want string) (s query.ConsentState) {
 		t.Helper()
 		q.Body = trusttest.Must(strictjson.Marshal(r))
-		err := strictjson.Unmarshal(f.want(q, "answered").Body, &s)
-		if err != nil || s.State != want || (len(s.Grants) > 0) != (want == query.ConsentGranted) {
-			t.Fatalf("consent = %+v, %v, want %s", s, err, want)
+		err := strictjson.Unmarshal(f.assertAnswer(q, "answered").Body, &s)
+		if err != nil {
+			t.Fatalf("consent: %v", err)
+		}
+
+		if s.State != want {
+			t.Fatalf("consent: State = %v, want %v", s.State, want)
+		}
+
+		if (len(s.Grants) > 0) != (want == query.ConsentGranted) {
+			t.Fatalf("consent: %d grants in the state %s", len(s.Grants), s.State)
 		}
 
 		return s
 	}
 
-	yes := query.ConsentRequest{ID: send(query.ConsentRequest{}, query.ConsentPending).ID}
-	no := query.ConsentRequest{ID: send(query.ConsentRequest{}, query.ConsentPending).ID}
-	send(yes, query.ConsentPending)
-	for after, want := range map[string]int{"": 2, min(yes.ID, no.ID): 1} {
+	toGrant := query.ConsentRequest{ID: assertConsentState(query.ConsentRequest{}, query.ConsentPending).ID}
+	toRefuse := query.ConsentRequest{ID: assertConsentState(query.ConsentRequest{}, query.ConsentPending).ID}
+	assertConsentState(toGrant, query.ConsentPending)
+	for after, want := range map[string]int{"": 2, min(toGrant.ID, toRefuse.ID): 1} {
 		if all, err := f.home.PendingConsents(ctx, after); len(all) != want || all[0].Purpose != purpose {
 			t.Errorf("PendingConsents(%q) = %v, %v, want %d", after, all, err, want)
 		}
@@ -283,12 +306,12 @@ func TestConsent(t *testing.T) {
 		d  api.ConsentDecision
 		ok bool
 	}{
-		{yes.ID, api.ConsentDecision{Granted: true, CopyDays: maxCopyDays + 1}, false},
-		{yes.ID, api.ConsentDecision{Granted: true, CopyDays: 91}, false},
-		{yes.ID, api.ConsentDecision{Granted: true}, true},
-		{yes.ID, api.ConsentDecision{Granted: true}, true},
-		{no.ID, api.ConsentDecision{}, true},
-		{no.ID, api.ConsentDecision{Granted: true}, false},
+		{toGrant.ID, api.ConsentDecision{Granted: true, CopyDays: maxCopyDays + 1}, false},
+		{toGrant.ID, api.ConsentDecision{Granted: true, CopyDays: 91}, false},
+		{toGrant.ID, api.ConsentDecision{Granted: true}, true},
+		{toGrant.ID, api.ConsentDecision{Granted: true}, true},
+		{toRefuse.ID, api.ConsentDecision{}, true},
+		{toRefuse.ID, api.ConsentDecision{Granted: true}, false},
 		{"x", api.ConsentDecision{}, false},
 	} {
 		if err := f.home.DecideConsent(ctx, c.id, c.d); (err == nil) != c.ok {
@@ -300,22 +323,28 @@ func TestConsent(t *testing.T) {
 		t.Errorf("PendingConsents() = %v, %v, want none", all, err)
 	}
 
-	send(no, query.ConsentRefused)
+	assertConsentState(toRefuse, query.ConsentRefused)
 	for _, want := range []string{"answered active", "code-used"} {
-		info := f.query(query.OpInfo)
-		info.HolderCode = send(yes, query.ConsentGranted).Grants[0].HolderCode
-		f.want(info, want)
+		info := f.newQuery(query.OpInfo)
+		info.HolderCode = assertConsentState(toGrant, query.ConsentGranted).Grants[0].HolderCode
+		f.assertAnswer(info, want)
 	}
 
 	q.From = "330000"
-	f.want(q, "consent-unknown")
+	f.assertAnswer(q, "consent-unknown")
 	f.now += holderCodeLifetime + 1
-	send(yes, query.ConsentExpired)
-	if bytes.Contains(f.commands, []byte(purpose)) || bytes.Contains(f.commands, []byte(f.id)) {
-		t.Error("the commands contain the purpose or the identifier")
+	assertConsentState(toGrant, query.ConsentExpired)
+	if bytes.Contains(f.raftLog, []byte(purpose)) {
+		t.Error("the Raft log contains the purpose")
+	}
+
+	if bytes.Contains(f.raftLog, []byte(f.licenceID)) {
+		t.Error("the Raft log contains the identifier")
 	}
 }
 
+// A query is routed to the province of the issuer in its identifier, and stays local if it has no
+// identifier.
 func TestSenderFindsOneHome(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.LocalProvince = shanghai
@@ -325,13 +354,17 @@ func TestSenderFindsOneHome(t *testing.T) {
 
 	unlisted := trusttest.Must(identifier.NewLicence(cardType, trusttest.AuthorityCode(guangdong, 99), "1", 1)).Text()
 	for id, want := range map[string]string{
-		f.id:     "same active",
-		"":       "own",
-		unlisted: "home-unknown",
-		"1.2":    "bad-identifier",
+		f.licenceID: "same active",
+		"":          "own",
+		unlisted:    "home-unknown",
+		"1.2":       "bad-identifier",
 	} {
-		q := query.Query{Operation: query.OpCompare, Authority: hall, Fields: map[string]string{fieldIdentifier: id}}
-		if got := summary(requester.Ask(t.Context(), q)); got != want {
+		q := query.Query{
+			Operation: query.OpCompare,
+			Authority: requestingOffice,
+			Fields:    map[string]string{fieldIdentifier: id},
+		}
+		if got := summarize(requester.Ask(t.Context(), q)); got != want {
 			t.Errorf("Ask(%q) = %s, want %s", id, got, want)
 		}
 	}
@@ -354,26 +387,34 @@ func TestUnlistedIssuerHasADestination(t *testing.T) {
 	} {
 		cfg := f.cfg
 		cfg.LocalProvince = c.own
-		f.id = trusttest.Must(identifier.NewLicence(cardType, c.issuer, "1", 1)).Text()
-		q := query.Query{Operation: query.OpStatus, Authority: hall, Identifier: f.id}
-		if got := summary(NewSender(cfg, f.home, f.home).Ask(t.Context(), q)); got != c.want {
+		f.licenceID = trusttest.Must(identifier.NewLicence(cardType, c.issuer, "1", 1)).Text()
+		q := query.Query{Operation: query.OpStatus, Authority: requestingOffice, Identifier: f.licenceID}
+		if got := summarize(NewSender(cfg, f.home, f.home).Ask(t.Context(), q)); got != c.want {
 			t.Errorf("Ask(issuer %s) at %s = %s, want %s", c.issuer, c.own, got, c.want)
 		}
 	}
 }
 
-func FuzzCodeAndConsent(z *testing.F) {
-	f := newFixture(z)
-	z.Add(strings.Repeat("A", 32), []byte(`{"id":"`+strings.Repeat("f", 40)+`"}`))
-	z.Add("A=======", []byte(`{"operation":"info"}`))
-	z.Fuzz(func(t *testing.T, code string, body []byte) {
+func FuzzCodeAndConsent(fuzz *testing.F) {
+	f := newFixture(fuzz)
+	fuzz.Add(strings.Repeat("A", 32), []byte(`{"id":"`+strings.Repeat("f", 40)+`"}`))
+	fuzz.Add("A=======", []byte(`{"operation":"info"}`))
+	fuzz.Fuzz(func(t *testing.T, code string, body []byte) {
 		for _, op := range []query.Operation{query.OpInfo, query.OpConsent} {
-			q := f.query(op)
+			q := f.newQuery(op)
 			q.HolderCode = code
 			q.Body = body
 			a := f.home.Ask(t.Context(), q)
-			if a.Check() != nil || a.Fields != nil || bytes.Contains(a.Body, []byte("holderCode")) {
-				t.Errorf("Ask(%s) = %+v, want no data", op, a)
+			if err := a.Check(); err != nil {
+				t.Errorf("Ask(%s): Check() = %v, want nil", op, err)
+			}
+
+			if a.Fields != nil {
+				t.Errorf("Ask(%s): Fields = %v, want nil", op, a.Fields)
+			}
+
+			if bytes.Contains(a.Body, []byte("holderCode")) {
+				t.Errorf("Ask(%s): Body = %s, want no holder code", op, a.Body)
 			}
 		}
 	})
@@ -387,9 +428,9 @@ func TestBothNodesCheckACopy(t *testing.T) {
 		return query.Answer{Outcome: query.Answered, File: []byte("<html>")}
 	}
 
-	q := f.withCode(query.OpCopy)
+	q := f.newQueryWithHolderCode(query.OpCopy)
 	q.Until = f.now + 365*trusttest.Day
-	f.want(q, "bad-copy")
+	f.assertAnswer(q, "bad-copy")
 	if until != f.now+defaultCopyDays*trusttest.Day {
 		t.Errorf("the store was asked for a copy until %s, want the code's 30 days", until)
 	}
@@ -411,10 +452,10 @@ func (f *fixture) makePoliceOverdue() {
 // the one.
 func TestOverduePossibleIssuer(t *testing.T) {
 	f := newFixture(t)
-	f.id = trusttest.Must(identifier.NewLicence(cardType, "440100", "1", 1)).Text()
-	f.want(f.query(query.OpStatus), "answered active")
+	f.licenceID = trusttest.Must(identifier.NewLicence(cardType, "440100", "1", 1)).Text()
+	f.assertAnswer(f.newQuery(query.OpStatus), "answered active")
 	f.makePoliceOverdue()
-	f.want(f.query(query.OpStatus), "answered unknown")
+	f.assertAnswer(f.newQuery(query.OpStatus), "answered unknown")
 }
 
 // The national list may refuse an authority's anchors. Its heartbeat interval stays in the trust
@@ -439,7 +480,7 @@ func TestOverdueRefusedAuthority(t *testing.T) {
 	}
 
 	f.makePoliceOverdue()
-	f.want(f.query(query.OpStatus), "answered unknown")
+	f.assertAnswer(f.newQuery(query.OpStatus), "answered unknown")
 }
 
 // A node that may have missed a revocation gives no status and no field. Old clients take fields
@@ -460,16 +501,27 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 	} {
 		f := newFixture(t)
 		c.change(f)
-		status := f.home.Ask(t.Context(), f.query(query.OpStatus))
-		info := f.home.Ask(t.Context(), f.withCode(query.OpInfo))
-		sealed := f.home.Ask(t.Context(), f.withCode(query.OpCopy))
-		if sealed.Outcome != c.info || sealed.Reason != info.Reason {
-			t.Errorf("%s: copy = %s, want %s", name, summary(sealed), summary(info))
+		status := f.home.Ask(t.Context(), f.newQuery(query.OpStatus))
+		info := f.home.Ask(t.Context(), f.newQueryWithHolderCode(query.OpInfo))
+		copyAnswer := f.home.Ask(t.Context(), f.newQueryWithHolderCode(query.OpCopy))
+		if copyAnswer.Outcome != c.info || copyAnswer.Reason != info.Reason {
+			t.Errorf("%s: copy = %s, want %s", name, summarize(copyAnswer), summarize(info))
 		}
 
-		if status.Outcome != c.status || status.Status == active || info.Outcome != c.info || len(info.Fields) > 0 {
-			t.Errorf("%s: status = %s, info = %s with %d fields, want %s and %s without a status or fields",
-				name, summary(status), summary(info), len(info.Fields), c.status, c.info)
+		if status.Outcome != c.status {
+			t.Errorf("%s: status.Outcome = %v, want %v", name, status.Outcome, c.status)
+		}
+
+		if status.Status == active {
+			t.Errorf("%s: the status is active, want any other", name)
+		}
+
+		if info.Outcome != c.info {
+			t.Errorf("%s: info.Outcome = %v, want %v", name, info.Outcome, c.info)
+		}
+
+		if len(info.Fields) > 0 {
+			t.Errorf("%s: info.Fields = %+v, want none", name, info.Fields)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var inBase64 = base64.StdEncoding.EncodeToString
+var encodeBase64 = base64.StdEncoding.EncodeToString
 
 func blackImages(t testing.TB, width, height int) (asPNG, asJPEG []byte) {
 	var p, j bytes.Buffer
@@ -29,40 +29,40 @@ func blackImages(t testing.TB, width, height int) (asPNG, asJPEG []byte) {
 }
 
 func TestBothEndsCheckThePhoto(t *testing.T) {
-	d := newCodeFixture(t)
-	d.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: []string{query.PhotoField}}}
-	d.restart()
-	requester := d.cfg
+	f := newCodeFixture(t)
+	f.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: []string{query.PhotoField}}}
+	f.restartHome()
+	requester := f.cfg
 	requester.LocalProvince = shanghai
 
 	smallPNG, smallJPEG := blackImages(t, 358, 441)
 	fullPNG, _ := blackImages(t, 1024, 1024)
 	widePNG, wideJPEG := blackImages(t, 1025, 1024)
-	good := inBase64(smallJPEG)
-	padded := func(size int) string {
+	good := encodeBase64(smallJPEG)
+	jpegPaddedTo := func(size int) string {
 		file := make([]byte, size)
 		copy(file, smallJPEG)
-		return inBase64(file)
+		return encodeBase64(file)
 	}
 
 	for what, c := range map[string]struct{ given, want string }{
 		"a JPEG":          {good, good},
-		"the largest PNG": {inBase64(fullPNG), inBase64(fullPNG)},
+		"the largest PNG": {encodeBase64(fullPNG), encodeBase64(fullPNG)},
 		"line breaks":     {good[:76] + "\r\n" + good[76:], good},
-		"32 KiB":          {padded(32 << 10), padded(32 << 10)},
-		"one byte more":   {padded(32<<10 + 1), ""},
-		"300 KB":          {padded(300_000), ""},
-		"2 MB":            {padded(2_000_000), ""},
-		"too wide a PNG":  {inBase64(widePNG), ""},
-		"too wide a JPEG": {inBase64(wideJPEG), ""},
-		"half a PNG":      {inBase64(smallPNG[:len(smallPNG)/2]), ""},
-		"half a JPEG":     {inBase64(smallJPEG[:len(smallJPEG)/2]), ""},
-		"SVG":             {inBase64([]byte("<svg/>")), ""},
+		"32 KiB":          {jpegPaddedTo(32 << 10), jpegPaddedTo(32 << 10)},
+		"one byte more":   {jpegPaddedTo(32<<10 + 1), ""},
+		"300 KB":          {jpegPaddedTo(300_000), ""},
+		"2 MB":            {jpegPaddedTo(2_000_000), ""},
+		"too wide a PNG":  {encodeBase64(widePNG), ""},
+		"too wide a JPEG": {encodeBase64(wideJPEG), ""},
+		"half a PNG":      {encodeBase64(smallPNG[:len(smallPNG)/2]), ""},
+		"half a JPEG":     {encodeBase64(smallJPEG[:len(smallJPEG)/2]), ""},
+		"SVG":             {encodeBase64([]byte("<svg/>")), ""},
 		"an address":      {"https://app.example/photo.jpg", ""},
 	} {
-		l := d.card()
+		l := f.newCard()
 		l.Fields[query.PhotoField] = c.given
-		d.show(l)
+		f.resolveCodesTo(l)
 
 		unchecked := query.DisclosedLicence{Type: l.Type, Authority: l.Authority, Status: active, Fields: l.Fields}
 		body := trusttest.Must(strictjson.Marshal(query.CodeAnswer{Licences: []query.DisclosedLicence{unchecked}}))
@@ -70,12 +70,20 @@ func TestBothEndsCheckThePhoto(t *testing.T) {
 			return query.Answer{Outcome: query.Answered, Body: body}
 		})
 
-		ends := map[string]Answerer{"home": d.home, "requester": NewSender(requester, nil, careless)}
+		ends := map[string]Answerer{"home": f.home, "requester": NewSender(requester, nil, careless)}
 		for end, answerer := range ends {
-			a := answerer.Ask(t.Context(), d.about(liveCode))
+			a := answerer.Ask(t.Context(), f.newCodeQuery(liveCode))
 			shown, err := a.ShownLicences()
-			if err != nil || len(shown) != 1 || shown[0].Status != active {
-				t.Fatalf("%s at the %s: Ask = %s, %v, want one licence in force", what, end, summary(a), err)
+			if err != nil {
+				t.Fatalf("%s at the %s: %v", what, end, err)
+			}
+
+			if len(shown) != 1 {
+				t.Fatalf("%s at the %s: Ask() = %s with %d licences, want 1", what, end, summarize(a), len(shown))
+			}
+
+			if shown[0].Status != active {
+				t.Fatalf("%s at the %s: shown[0].Status = %v, want %v", what, end, shown[0].Status, active)
 			}
 
 			got := shown[0].Fields[query.PhotoField]
@@ -88,17 +96,17 @@ func TestBothEndsCheckThePhoto(t *testing.T) {
 }
 
 func TestThePhotoIsReleasedLikeAField(t *testing.T) {
-	d := newCodeFixture(t)
+	f := newCodeFixture(t)
 	file, _ := blackImages(t, 8, 8)
-	card := d.card()
-	card.Fields[query.PhotoField] = inBase64(file)
-	second := d.local(cardType, d.police.Code)
+	card := f.newCard()
+	card.Fields[query.PhotoField] = encodeBase64(file)
+	second := f.newLocalLicence(cardType, f.police.Code)
 	second.Fields = card.Fields
-	wantPhotos := func(what, answer string, want int) {
+	assertPhotoCount := func(what, answer string, want int) {
 		t.Helper()
-		d.restart()
+		f.restartHome()
 		got := 0
-		for _, l := range d.wantShown(what, d.about(liveCode), answer) {
+		for _, l := range f.assertShown(what, f.newCodeQuery(liveCode), answer) {
 			if l.Fields[query.PhotoField] != "" {
 				got++
 			}
@@ -109,23 +117,23 @@ func TestThePhotoIsReleasedLikeAField(t *testing.T) {
 		}
 	}
 
-	d.show(card)
-	d.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
-	wantPhotos("by default", "answered active:示**", 0)
+	f.resolveCodesTo(card)
+	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
+	assertPhotoCount("by default", "answered active:示**", 0)
 
-	d.kept = []adapter.Licence{card}
-	info := d.home.Ask(t.Context(), d.query(query.OpInfo))
+	f.storedLicences = []adapter.Licence{card}
+	info := f.home.Ask(t.Context(), f.newQuery(query.OpInfo))
 	if len(info.Fields) == 0 || info.Fields[query.PhotoField] != "" {
-		t.Errorf("info = %s with %v, want fields without the photo", summary(info), info.Fields)
+		t.Errorf("info = %s with %v, want fields without the photo", summarize(info), info.Fields)
 	}
 
-	d.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: []string{query.PhotoField}}}
-	d.show(card, second)
-	wantPhotos("two licences", "answered active:示** active:示**", 1)
+	f.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: []string{query.PhotoField}}}
+	f.resolveCodesTo(card, second)
+	assertPhotoCount("two licences", "answered active:示** active:示**", 1)
 
-	d.show(card)
-	d.revoked = d.id
-	wantPhotos("revoked", "answered revoked:示**", 0)
+	f.resolveCodesTo(card)
+	f.revokedName = f.licenceID
+	assertPhotoCount("revoked", "answered revoked:示**", 0)
 }
 
 func FuzzReadPhoto(f *testing.F) {
@@ -133,7 +141,7 @@ func FuzzReadPhoto(f *testing.F) {
 	f.Add(asPNG)
 	f.Add(asJPEG)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		file, ok := decodePhoto(inBase64(data))
+		file, ok := decodePhoto(encodeBase64(data))
 		if !ok {
 			return
 		}

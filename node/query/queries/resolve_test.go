@@ -32,15 +32,15 @@ const (
 type codeFixture struct {
 	*fixture
 	adapter.Adapter
-	resolution adapter.Resolution
-	failure    error
-	kept       []adapter.Licence // by a second store
-	calls      int
-	revoked    string // a name
+	resolution     adapter.Resolution
+	resolveErr     error
+	storedLicences []adapter.Licence // by a second store
+	adapterCalls   int
+	revokedName    string
 }
 
 func newCodeFixture(t *testing.T) *codeFixture {
-	d := &codeFixture{fixture: newFixture(t)}
+	f := &codeFixture{fixture: newFixture(t)}
 	codes := []pattern.Pattern{
 		{
 			ID:        "app",
@@ -61,30 +61,30 @@ func newCodeFixture(t *testing.T) *codeFixture {
 			Kind:      pattern.Printed,
 		},
 	}
-	d.view.Provinces[guangdong].List.LoadAll().Codes = codes
-	entry := &d.view.National.Provinces[0]
+	f.view.Provinces[guangdong].List.LoadAll().Codes = codes
+	entry := &f.view.National.Provinces[0]
 	entry.CodeStarts = []pattern.Grant{
 		{Start: codes[0].Start, Kind: pattern.Live},
 		{Start: codes[1].Start, Kind: pattern.Printed},
 	}
-	d.view.Provinces[guangdong].Entry.Types = []string{"11990000000000001G*"}
-	d.cfg.Registry = d
-	d.cfg.Stores = []Store{{
+	f.view.Provinces[guangdong].Entry.Types = []string{"11990000000000001G*"}
+	f.cfg.Registry = f
+	f.cfg.Stores = []Store{{
 		Settings: config.Store{Patterns: []string{"app", "paper"}, AllIdentifiers: true},
-		Adapter:  d,
+		Adapter:  f,
 	}}
-	d.show(d.card())
-	d.restart()
-	return d
+	f.resolveCodesTo(f.newCard())
+	f.restartHome()
+	return f
 }
 
-func (d *codeFixture) card() adapter.Licence {
+func (f *codeFixture) newCard() adapter.Licence {
 	return adapter.Licence{
-		Identifier: d.id,
-		Authority:  d.police.Code,
+		Identifier: f.licenceID,
+		Authority:  f.police.Code,
 		Type:       cardType,
 		Status:     active,
-		Holders:    []query.Holder{{Name: name, Number: number}},
+		Holders:    []query.Holder{{Name: holderName, Number: holderNumber}},
 		Fields: map[string]string{
 			"certificateName":         "示例证",
 			"certificateNumber":       "粤A123456789",
@@ -94,9 +94,9 @@ func (d *codeFixture) card() adapter.Licence {
 	}
 }
 
-// local returns a licence that has only a local number.
-func (d *codeFixture) local(credentialType, authority string) adapter.Licence {
-	l := d.card()
+// newLocalLicence returns a licence that has only a local number.
+func (f *codeFixture) newLocalLicence(credentialType, authority string) adapter.Licence {
+	l := f.newCard()
 	l.Identifier = ""
 	l.LocalNumber = "L1"
 	l.Type = credentialType
@@ -104,79 +104,96 @@ func (d *codeFixture) local(credentialType, authority string) adapter.Licence {
 	return l
 }
 
-func (d *codeFixture) show(licences ...adapter.Licence) {
-	d.resolution = adapter.Resolution{State: adapter.CodeGood, Licences: licences}
+func (f *codeFixture) resolveCodesTo(licences ...adapter.Licence) {
+	f.resolution = adapter.Resolution{State: adapter.CodeGood, Licences: licences}
 }
 
-func (d *codeFixture) Resolve(context.Context, adapter.ResolveRequest) (adapter.Resolution, error) {
-	d.calls++
-	return d.resolution, d.failure
+func (f *codeFixture) Resolve(context.Context, adapter.ResolveRequest) (adapter.Resolution, error) {
+	f.adapterCalls++
+	return f.resolution, f.resolveErr
 }
 
-func (d *codeFixture) Find(context.Context, adapter.FindRequest) (adapter.FindResponse, error) {
-	d.calls++
-	return adapter.FindResponse{Licences: append([]adapter.Licence{}, d.kept...)}, nil
+func (f *codeFixture) Find(context.Context, adapter.FindRequest) (adapter.FindResponse, error) {
+	f.adapterCalls++
+	return adapter.FindResponse{Licences: append([]adapter.Licence{}, f.storedLicences...)}, nil
 }
 
-func (d *codeFixture) Read(read func(*registry.View, registry.StatusReader)) { read(d.view, d) }
+func (f *codeFixture) Read(read func(*registry.View, registry.StatusReader)) { read(f.view, f) }
 
-func (d *codeFixture) Events(
+func (f *codeFixture) Events(
 	_ trust.Province,
 	_ string,
 	kind statuslog.Kind,
 	s trust.Subject,
 ) ([]statuslog.Entry, error) {
-	if d.revoked == "" || s != d.key.Subject(d.revoked) {
+	if f.revokedName == "" || s != f.key.Subject(f.revokedName) {
 		return nil, nil
 	}
 
-	e := statuslog.Event{Kind: kind, Subject: s, Status: statuslog.StatusRevoked, Effective: d.now}
-	return []statuslog.Entry{{Authority: d.police.Code, Recorded: d.now, Event: e}}, nil
+	e := statuslog.Event{Kind: kind, Subject: s, Status: statuslog.StatusRevoked, Effective: f.now}
+	return []statuslog.Entry{{Authority: f.police.Code, Recorded: f.now, Event: e}}, nil
 }
 
-func (d *codeFixture) about(code string) query.Query {
+func (f *codeFixture) newCodeQuery(code string) query.Query {
 	id := strings.TrimPrefix(strings.Split(code, ".")[0], "https://")
-	q := query.Query{ID: query.NewID(), Time: d.now, From: shanghai, Home: guangdong, Authority: hall, Purpose: purpose}
+	q := query.Query{
+		ID:        query.NewID(),
+		Time:      f.now,
+		From:      shanghai,
+		Home:      guangdong,
+		Authority: requestingOffice,
+		Purpose:   purpose,
+	}
 	return query.CodeRequest{Code: []byte(code), Pattern: id}.ToQuery(q)
 }
 
-// wantShown checks the reason, match or outcome of the answer, and the status and masked name of
+// assertShown checks the reason, match or outcome of the answer, and the status and masked name of
 // each licence.
-func (d *codeFixture) wantShown(what string, q query.Query, want string) []query.DisclosedLicence {
-	d.Helper()
-	a := d.home.Ask(d.Context(), q)
-	got := summary(a)
+func (f *codeFixture) assertShown(what string, q query.Query, want string) []query.DisclosedLicence {
+	f.Helper()
+	a := f.home.Ask(f.Context(), q)
+	got := summarize(a)
 	shown, err := a.ShownLicences()
 	for _, l := range shown {
 		got += " " + l.Status + ":" + l.Holder
 	}
 
 	if got != want || err != nil {
-		d.Errorf("%s: Ask = %s, %v, want %s", what, got, err, want)
+		f.Errorf("%s: Ask = %s, %v, want %s", what, got, err, want)
 	}
 
 	return shown
 }
 
 func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
-	d := newCodeFixture(t)
-	q := d.about(liveCode)
-	a := d.home.Ask(t.Context(), q)
+	f := newCodeFixture(t)
+	q := f.newCodeQuery(liveCode)
+	a := f.home.Ask(t.Context(), q)
 	want := fmt.Sprintf(
 		`{"licences":[{"type":%q,"typeName":"示例证","authority":%q,"authorityName":%q,"status":"active","holder":"示**"}]}`,
-		cardType, d.police.Code, d.view.Provinces[guangdong].List.LoadAll().Anchors[0].Name)
-	if string(a.Body) != want || d.calls != 1 || len(d.commands) != 0 {
-		t.Errorf("Ask = %s %s after %d calls and %d bytes to the Raft state, want %s after one call",
-			summary(a), a.Body, d.calls, len(d.commands), want)
+		cardType, f.police.Code, f.view.Provinces[guangdong].List.LoadAll().Anchors[0].Name)
+	if string(a.Body) != want {
+		t.Errorf("Ask() = %s %s, want %s", summarize(a), a.Body, want)
 	}
 
-	if len(d.uses) != 1 || strings.Join(d.uses[0].Reasons, " ") != "query "+q.ID+" code answered holder-code" {
-		t.Errorf("the usage records = %+v, want one of this query", d.uses)
+	if f.adapterCalls != 1 {
+		t.Errorf("adapterCalls = %v, want 1", f.adapterCalls)
+	}
+
+	if len(f.raftLog) != 0 {
+		t.Errorf("the Raft log has %d bytes, want none", len(f.raftLog))
+	}
+
+	wantReasons := "query " + q.ID + " code answered holder-code"
+	if len(f.usageRecords) != 1 || strings.Join(f.usageRecords[0].Reasons, " ") != wantReasons {
+		t.Errorf("the usage records = %+v, want one of this query", f.usageRecords)
 	}
 }
 
+// TestWhatTheResolverSays checks the answer for each state and error that a store can report for a
+// code. A failed call is not retried.
 func TestWhatTheResolverSays(t *testing.T) {
-	d := newCodeFixture(t)
+	f := newCodeFixture(t)
 	for state, want := range map[adapter.CodeState]string{
 		adapter.CodeExpired: "code-ended",
 		adapter.CodeUsed:    "code-spent",
@@ -184,102 +201,106 @@ func TestWhatTheResolverSays(t *testing.T) {
 		adapter.CodeGood:    "bad-store-answer",
 		"":                  "bad-store-answer",
 	} {
-		d.resolution = adapter.Resolution{State: state}
-		d.wantShown(string(state), d.about(liveCode), want)
+		f.resolution = adapter.Resolution{State: state}
+		f.assertShown(string(state), f.newCodeQuery(liveCode), want)
 	}
 
 	for failure, want := range map[error]string{
 		adapter.ErrBadResponse: "bad-store-answer",
 		errors.New("nothing"):  "store-unavailable",
 	} {
-		d.failure = failure
-		d.calls = 0
-		d.wantShown(failure.Error(), d.about(liveCode), want)
-		if d.calls != 1 {
-			t.Errorf("%v: the resolver got the code %d times", failure, d.calls)
+		f.resolveErr = failure
+		f.adapterCalls = 0
+		f.assertShown(failure.Error(), f.newCodeQuery(liveCode), want)
+		if f.adapterCalls != 1 {
+			t.Errorf("%v: the resolver got the code %d times", failure, f.adapterCalls)
 		}
 	}
 }
 
+// A code reaches the store only if it matches the stated pattern of that province, and the query
+// has a purpose.
 func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
-	d := newCodeFixture(t)
-	noPurpose := d.about(liveCode)
-	asPrinted := query.CodeRequest{Code: []byte(liveCode), Pattern: "paper"}.ToQuery(d.about(liveCode))
+	f := newCodeFixture(t)
+	noPurpose := f.newCodeQuery(liveCode)
+	asPrinted := query.CodeRequest{Code: []byte(liveCode), Pattern: "paper"}.ToQuery(f.newCodeQuery(liveCode))
 	noPurpose.Purpose = ""
-	d.wantShown("a look-alike", d.about("https://app.example.net/Secret01"), "not-its-code")
-	d.wantShown("another pattern", asPrinted, "not-its-code")
-	d.wantShown("no purpose", noPurpose, "purpose-needed")
-	cfg := d.cfg
-	q := d.about(liveCode)
+	f.assertShown("a look-alike", f.newCodeQuery("https://app.example.net/Secret01"), "not-its-code")
+	f.assertShown("another pattern", asPrinted, "not-its-code")
+	f.assertShown("no purpose", noPurpose, "purpose-needed")
+	cfg := f.cfg
+	q := f.newCodeQuery(liveCode)
 	cfg.LocalProvince = shanghai
 	q.Home = "330000"
 	sent := answerFunc(func(query.Query) query.Answer {
-		d.calls++
+		f.adapterCalls++
 		return query.Answer{}
 	})
 
-	if a := NewSender(cfg, sent, sent).Ask(t.Context(), q); a.Reason != "not-its-code" || d.calls != 0 {
-		t.Errorf("Ask(another province) = %s after %d calls, want not-its-code after none", summary(a), d.calls)
+	if a := NewSender(cfg, sent, sent).Ask(t.Context(), q); a.Reason != "not-its-code" || f.adapterCalls != 0 {
+		t.Errorf("Ask(another province) = %s after %d calls, want not-its-code after none", summarize(a), f.adapterCalls)
 	}
 }
 
+// TestNoRevocationEscapesThroughACode checks that a code never shows a revoked licence as active,
+// however the resolver names the licence.
 func TestNoRevocationEscapesThroughACode(t *testing.T) {
-	d := newCodeFixture(t)
-	both := d.card()
+	f := newCodeFixture(t)
+	both := f.newCard()
 	both.LocalNumber = "l1  "
-	d.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{
+	f.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{
 		Pattern:    "app",
 		Fields:     []string{"address"},
 		HolderCode: []string{"info"},
 	}}
-	d.cfg.Stores[0].Settings.LocalNumbers = true
-	d.restart()
-	d.show(both)
-	d.revoked = d.id
-	for _, l := range d.wantShown("a padded number", d.about(liveCode), "answered revoked:示**") {
+	f.cfg.Stores[0].Settings.LocalNumbers = true
+	f.restartHome()
+	f.resolveCodesTo(both)
+	f.revokedName = f.licenceID
+	for _, l := range f.assertShown("a padded number", f.newCodeQuery(liveCode), "answered revoked:示**") {
 		if l.HolderCode != "" || l.Fields != nil {
 			t.Errorf("a revoked licence yields %+v", l)
 		}
 	}
 
-	d.show(d.card())
-	d.wantShown("the local number is omitted", d.about(liveCode), "bad-store-answer")
+	f.resolveCodesTo(f.newCard())
+	f.assertShown("the local number is omitted", f.newCodeQuery(liveCode), "bad-store-answer")
 
-	d.cfg.Stores = []Store{
-		{Settings: config.Store{LocalNumbers: true}, Adapter: d},
-		{Settings: config.Store{Patterns: []string{"app"}}, Adapter: d},
+	f.cfg.Stores = []Store{
+		{Settings: config.Store{LocalNumbers: true}, Adapter: f},
+		{Settings: config.Store{Patterns: []string{"app"}}, Adapter: f},
 	}
-	d.restart()
-	d.kept = []adapter.Licence{both}
-	d.wantShown("another store keeps it", d.about(liveCode), "answered revoked:示**")
+	f.restartHome()
+	f.storedLicences = []adapter.Licence{both}
+	f.assertShown("another store keeps it", f.newCodeQuery(liveCode), "answered revoked:示**")
 }
 
 // verdictOnCode returns the clerk's verdict on the live code.
-func (d *codeFixture) verdictOnCode() *verdict.Verdict {
-	q := d.about(liveCode)
-	a := d.home.Ask(d.Context(), q)
-	return verdict.JudgeHomeAnswer(d.view, verdict.Input{Now: d.now}, verdict.HomeAnswer{Pattern: "app"}, &q, &a)
+func (f *codeFixture) verdictOnCode() *verdict.Verdict {
+	q := f.newCodeQuery(liveCode)
+	a := f.home.Ask(f.Context(), q)
+	return verdict.JudgeHomeAnswer(f.view, verdict.Input{Now: f.now}, verdict.HomeAnswer{Pattern: "app"}, &q, &a)
 }
 
 func TestARecordWithoutItsIdentifier(t *testing.T) {
-	d := newCodeFixture(t)
-	d.show(d.local(cardType, d.police.Code))
-	if v := d.verdictOnCode(); v.Result != verdict.Valid {
+	f := newCodeFixture(t)
+	f.resolveCodesTo(f.newLocalLicence(cardType, f.police.Code))
+	if v := f.verdictOnCode(); v.Result != verdict.Valid {
 		t.Errorf("from a store that reports all identifiers: %s %v, want valid", v.Result, v.Reasons)
 	}
 
-	d.cfg.Stores[0].Settings.AllIdentifiers = false
-	d.revoked = d.id
-	d.restart()
-	if v := d.verdictOnCode(); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.IdentifierNotLinked) {
+	f.cfg.Stores[0].Settings.AllIdentifiers = false
+	f.revokedName = f.licenceID
+	f.restartHome()
+	if v := f.verdictOnCode(); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.IdentifierNotLinked) {
 		t.Errorf("revoked under an identifier that the store omits: %s %v, want %s",
 			v.Result, v.Reasons, verdict.IdentifierNotLinked)
 	}
 }
 
 func TestTheNodeAppliesARecordsDates(t *testing.T) {
-	d := newCodeFixture(t)
-	today := d.now.Std().In(trust.ChinaZone).Format(time.DateOnly)
+	f := newCodeFixture(t)
+	today := f.now.Std().In(trust.ChinaZone).Format(time.DateOnly)
 	for _, c := range [][3]string{
 		{"certificateExpiringDate", "1999-01-01", expired},
 		{"certificateExpiringDate", today + " 00:00:00", active},
@@ -287,41 +308,43 @@ func TestTheNodeAppliesARecordsDates(t *testing.T) {
 		{"certificateExpiringDate", "soon", unknown},
 		{"certificateEffectiveDate", "2999-01-01", notYetValid},
 	} {
-		l := d.card()
+		l := f.newCard()
 		l.Fields[c[0]] = c[1]
-		d.show(l)
-		d.wantShown(c[0]+" "+c[1], d.about(liveCode), "answered "+c[2]+":示**")
+		f.resolveCodesTo(l)
+		f.assertShown(c[0]+" "+c[1], f.newCodeQuery(liveCode), "answered "+c[2]+":示**")
 	}
 }
 
+// TestAHomeSpeaksOnlyForItsOwn checks that both the home node and the requesting node reject a
+// licence whose authority or type does not belong to the home province.
 func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
-	d := newCodeFixture(t)
-	d.cfg.Settings().Rights = []config.QueryPermission{rightTo("status")}
-	d.restart()
-	requester := d.cfg
+	f := newCodeFixture(t)
+	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("status")}
+	f.restartHome()
+	requester := f.cfg
 	requester.LocalProvince = shanghai
 	for _, c := range []struct {
 		credentialType, authority string
-		own                       bool
+		belongsToHome             bool
 	}{
-		{cardType, d.police.Code, true},
+		{cardType, f.police.Code, true},
 		{cardType, trusttest.AuthorityCode(guangdong, 99), true}, // in no trust list, like most
 		{cardType, "440100", true},
 		{cardType, trusttest.AuthorityCode(shanghai, 1), false},
 		{cardType, "310100", false},
 		{cardType, "11990000000000001G", false},
 		{cardType, "", false},
-		{"11100000000013127D001", d.police.Code, false},
+		{"11100000000013127D001", f.police.Code, false},
 	} {
 		want := "answered active:示**"
 		relayed := "answered"
-		if !c.own {
+		if !c.belongsToHome {
 			want = "bad-store-answer"
 			relayed = "home-overreaches"
 		}
 
-		d.show(d.local(c.credentialType, c.authority))
-		d.wantShown(fmt.Sprint(c), d.about(liveCode), want)
+		f.resolveCodesTo(f.newLocalLicence(c.credentialType, c.authority))
+		f.assertShown(fmt.Sprint(c), f.newCodeQuery(liveCode), want)
 		body := trusttest.Must(strictjson.Marshal(query.CodeAnswer{
 			Licences: []query.DisclosedLicence{{Type: c.credentialType, Authority: c.authority, Status: active}},
 		}))
@@ -329,204 +352,231 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 			return query.Answer{Outcome: query.Answered, Body: body}
 		})
 
-		if got := summary(NewSender(requester, nil, dishonest).Ask(t.Context(), d.about(liveCode))); got != relayed {
+		sender := NewSender(requester, nil, dishonest)
+		if got := summarize(sender.Ask(t.Context(), f.newCodeQuery(liveCode))); got != relayed {
 			t.Errorf("%v: the requesting node says %s, want %s", c, got, relayed)
 		}
 	}
 }
 
+// TestACodeOfSomebodyElse checks that a code shows a licence only if it matches the holder, type
+// and identifier that the query states.
 func TestACodeOfSomebodyElse(t *testing.T) {
 	type holders = []query.Holder
-	own := query.Holder{Name: name, Number: number}
+	own := query.Holder{Name: holderName, Number: holderNumber}
 	spouse := query.Holder{Name: "示例乙", Number: "990000199001010025"}
 	for what, c := range map[string]struct {
 		stated query.Holder
 		stored holders
 		want   string
 	}{
-		"the holder":           {own, holders{own}, "same active:示**"},
-		"a co-owner":           {spouse, holders{own, spouse}, "same active:示**、示**"},
-		"halves of two owners": {query.Holder{Name: name, Number: spouse.Number}, holders{own, spouse}, "different"},
-		"another person":       {own, holders{spouse}, "different"},
-		"a masked name":        {query.Holder{Name: name}, holders{{Name: "示**"}}, "cannot-tell"},
-		"two masked names":     {query.Holder{Name: "示**"}, holders{{Name: "示**"}}, "cannot-tell"},
-		"no number in store":   {own, holders{{Name: name}}, "cannot-tell"},
+		"the holder": {own, holders{own}, "same active:示**"},
+		"a co-owner": {spouse, holders{own, spouse}, "same active:示**、示**"},
+		"halves of two owners": {
+			query.Holder{Name: holderName, Number: spouse.Number},
+			holders{own, spouse},
+			"different",
+		},
+		"another person":     {own, holders{spouse}, "different"},
+		"a masked name":      {query.Holder{Name: holderName}, holders{{Name: "示**"}}, "cannot-tell"},
+		"two masked names":   {query.Holder{Name: "示**"}, holders{{Name: "示**"}}, "cannot-tell"},
+		"no number in store": {own, holders{{Name: holderName}}, "cannot-tell"},
 		"no type in store": {
 			query.Holder{Number: "E1234567", NumberType: "414"},
-			holders{{Name: name, Number: "E1234567"}},
+			holders{{Name: holderName, Number: "E1234567"}},
 			"same active:示**",
 		},
-		"no type stated": {own, holders{{Name: name, Number: number, NumberType: "118"}}, "same active:示**"},
+		"no type stated": {
+			own,
+			holders{{Name: holderName, Number: holderNumber, NumberType: "118"}},
+			"same active:示**",
+		},
 		"another kind of paper": {
 			query.Holder{Number: "E1234567", NumberType: "414"},
 			holders{{Number: "E1234567", NumberType: "114"}},
 			"different",
 		},
 	} {
-		d := newCodeFixture(t)
-		l := d.card()
-		q := d.about(liveCode)
+		f := newCodeFixture(t)
+		l := f.newCard()
+		q := f.newCodeQuery(liveCode)
 		l.Holders = c.stored
 		q.Holder = c.stated
-		d.show(l)
-		d.wantShown(what, q, c.want)
+		f.resolveCodesTo(l)
+		f.assertShown(what, q, c.want)
 	}
 
-	d := newCodeFixture(t)
-	q := d.about(liveCode)
+	f := newCodeFixture(t)
+	q := f.newCodeQuery(liveCode)
 	q.Type = "11990000000000001G002"
-	d.wantShown("another type", q, "different")
-	d.wantShown("the code names the licence", d.about(printedCode+"?id="+d.id), "answered active:示**")
-	d.wantShown("the code names another", d.about(printedCode+"?id="+d.other), "bad-store-answer")
+	f.assertShown("another type", q, "different")
+	f.assertShown("the code names the licence", f.newCodeQuery(printedCode+"?id="+f.licenceID), "answered active:示**")
+	f.assertShown("the code names another", f.newCodeQuery(printedCode+"?id="+f.otherLicenceID), "bad-store-answer")
 }
 
+// A code shows a type that is not open to queries only if its pattern's policy names the type. A
+// sensitive type must also be opened by the trust list.
 func TestClosedTypesStayClosed(t *testing.T) {
-	d := newCodeFixture(t)
-	sensitive := d.local(closedType, d.police.Code)
-	typed := d.about(liveCode)
+	f := newCodeFixture(t)
+	sensitive := f.newLocalLicence(closedType, f.police.Code)
+	typed := f.newCodeQuery(liveCode)
 	typed.Type = closedType
-	d.wantShown("asked for", typed, "right-needed")
-	if d.calls != 0 {
+	f.assertShown("asked for", typed, "right-needed")
+	if f.adapterCalls != 0 {
 		t.Error("a refusal has spent the code")
 	}
 
-	d.show(sensitive, d.card())
-	d.wantShown("beside an open one", d.about(liveCode), "answered active:示**")
-	d.show(sensitive)
-	d.wantShown("alone", d.about(liveCode), "right-needed")
-	d.cfg.Settings().Codes = []config.CodeDisclosurePolicy{
+	f.resolveCodesTo(sensitive, f.newCard())
+	f.assertShown("beside an open one", f.newCodeQuery(liveCode), "answered active:示**")
+	f.resolveCodesTo(sensitive)
+	f.assertShown("alone", f.newCodeQuery(liveCode), "right-needed")
+	f.cfg.Settings().Codes = []config.CodeDisclosurePolicy{
 		{Pattern: "app", Types: []string{closedType}, MatchOnly: true},
 	}
-	d.restart()
-	d.wantShown("opened", typed, "same active:")
-	d.wantShown("opened for another pattern", d.about(printedCode), "not-found")
-	d.mark(closedType, true, false)
-	d.wantShown("sensitive", typed, "right-needed")
-	d.wantShown("sensitive, and not asked for", d.about(liveCode), "right-needed")
-	d.mark(closedType, true, true)
-	d.wantShown("sensitive, and opened by the trust list", typed, "same active:")
+	f.restartHome()
+	f.assertShown("opened", typed, "same active:")
+	f.assertShown("opened for another pattern", f.newCodeQuery(printedCode), "not-found")
+	f.setTypeFlags(closedType, typeFlags{sensitive: true})
+	f.assertShown("sensitive", typed, "right-needed")
+	f.assertShown("sensitive, and not asked for", f.newCodeQuery(liveCode), "right-needed")
+	f.setTypeFlags(closedType, typeFlags{sensitive: true, opened: true})
+	f.assertShown("sensitive, and opened by the trust list", typed, "same active:")
 }
 
+// TestReleasesOfACode checks which fields a scanned code discloses by default, under a disclosure
+// policy, and with the right "info".
 func TestReleasesOfACode(t *testing.T) {
-	d := newCodeFixture(t)
-	release := func(code string, disclose bool) query.DisclosedLicence {
+	f := newCodeFixture(t)
+	const withDisclosure, withoutDisclosure = true, false
+	resolveLicence := func(code string, disclose bool) query.DisclosedLicence {
 		t.Helper()
-		q := d.about(code)
+		q := f.newCodeQuery(code)
 		q.Body = bytes.Replace(q.Body, []byte("{"), fmt.Appendf(nil, `{"disclose":%t,`, disclose), 1)
-		d.restart()
-		return append(d.wantShown(code, q, "answered active:示**"), query.DisclosedLicence{})[0]
+		f.restartHome()
+		return append(f.assertShown(code, q, "answered active:示**"), query.DisclosedLicence{})[0]
 	}
 
-	got := fmt.Sprint(release(printedCode, true).Fields)
+	got := fmt.Sprint(resolveLicence(printedCode, withDisclosure).Fields)
 	if got != "map[certificateExpiringDate:2036-01-01 certificateNumber:********789]" {
 		t.Errorf("a printed code releases %s, want the expiry and a masked number", got)
 	}
 
 	for _, id := range []string{"app", "paper"} {
-		d.cfg.Settings().Codes = append(d.cfg.Settings().Codes, config.CodeDisclosurePolicy{
+		f.cfg.Settings().Codes = append(f.cfg.Settings().Codes, config.CodeDisclosurePolicy{
 			Pattern:    id,
 			Fields:     []string{fieldHolderName},
 			HolderCode: []string{"info"},
 		})
 	}
 
-	l := release(liveCode, true)
-	if len(l.Fields) != 1 || l.Fields[fieldHolderName] != name || release(printedCode, false).HolderCode != "" {
-		t.Errorf("the settings release %v, want the name, and no holder's code for a paper", l.Fields)
+	l := resolveLicence(liveCode, withDisclosure)
+	if len(l.Fields) != 1 || l.Fields[fieldHolderName] != holderName {
+		t.Errorf("Fields = %v, want only the holder's name", l.Fields)
 	}
 
-	d.kept = []adapter.Licence{d.card()}
+	if resolveLicence(printedCode, withoutDisclosure).HolderCode != "" {
+		t.Error("a printed code releases a holder code")
+	}
+
+	f.storedLicences = []adapter.Licence{f.newCard()}
 	for _, c := range []struct {
 		op   query.Operation
 		want string
 	}{{query.OpCopy, "code-wrong"}, {query.OpInfo, "answered active"}, {query.OpInfo, "code-used"}} {
-		q := d.query(c.op)
+		q := f.newQuery(c.op)
 		q.Identifier = l.Identifier
 		q.HolderCode = l.HolderCode
-		d.want(q, c.want)
+		f.assertAnswer(q, c.want)
 	}
 
-	d.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
-	if release(liveCode, true).Fields["address"] == "" || release(liveCode, false).Fields["address"] != "" {
-		t.Error("the right info must release all fields if they are asked for, and only then")
+	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
+	if resolveLicence(liveCode, withDisclosure).Fields["address"] == "" {
+		t.Error("with the right to info: the address is missing although disclosure was requested")
+	}
+
+	if resolveLicence(liveCode, withoutDisclosure).Fields["address"] != "" {
+		t.Error("with the right to info: the address is released although disclosure was not requested")
 	}
 }
 
 func TestTenThousandGuessedCodes(t *testing.T) {
-	d := newCodeFixture(t)
-	d.resolution = adapter.Resolution{State: adapter.CodeUnknown}
-	guess := func(i int) query.Query {
-		q := d.about(fmt.Sprint(liveCode, i))
-		q.Holder.Name = name
+	f := newCodeFixture(t)
+	f.resolution = adapter.Resolution{State: adapter.CodeUnknown}
+	newGuess := func(i int) query.Query {
+		q := f.newCodeQuery(fmt.Sprint(liveCode, i))
+		q.Holder.Name = holderName
 		return q
 	}
 
 	for i := range 10_000 {
-		d.home.Ask(t.Context(), guess(i))
+		f.home.Ask(t.Context(), newGuess(i))
 	}
 
-	if d.calls != defaultMissesPerRequester || bytes.Contains(d.commands, []byte("Secret")) {
-		t.Errorf("%d guesses reached the resolver, want %d, and none in the Raft state",
-			d.calls, defaultMissesPerRequester)
+	if f.adapterCalls != defaultMissesPerRequester {
+		t.Errorf("adapterCalls = %v, want %v", f.adapterCalls, defaultMissesPerRequester)
 	}
 
-	d.show(d.card())
-	d.kept = []adapter.Licence{d.card()}
-	q := guess(0)
-	d.wantShown("a right guess", q, "too-many-guesses")
-	d.want(d.query(query.OpStatus), "answered active")
+	if bytes.Contains(f.raftLog, []byte("Secret")) {
+		t.Error("the Raft log contains a guessed code")
+	}
+
+	f.resolveCodesTo(f.newCard())
+	f.storedLicences = []adapter.Licence{f.newCard()}
+	q := newGuess(0)
+	f.assertShown("a right guess", q, "too-many-guesses")
+	f.assertAnswer(f.newQuery(query.OpStatus), "answered active")
 	q.Authority = identifier.USCC(trusttest.AuthorityCode(shanghai, 8))
-	d.wantShown("another office", q, "same active:示**")
+	f.assertShown("another office", q, "same active:示**")
 
 	q = query.CodeRequest{Code: []byte(printedCode), Pattern: "paper"}.ToQuery(q)
-	for q.Holder.Name = "示例乙"; d.calls < defaultMissesPerRequester+2+defaultMissesPerPerson && !t.Failed(); {
-		d.wantShown("a guess at the holder of a paper", q, "different")
+	for q.Holder.Name = "示例乙"; f.adapterCalls < defaultMissesPerRequester+2+defaultMissesPerPerson && !t.Failed(); {
+		f.assertShown("a guess at the holder of a paper", q, "different")
 	}
 
-	d.wantShown("one more", q, "too-many-guesses")
+	f.assertShown("one more", q, "too-many-guesses")
 }
 
 func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
-	d := newCodeFixture(t)
-	resolver := d.cfg.Stores[0]
-	kept := d.card()
+	f := newCodeFixture(t)
+	resolver := f.cfg.Stores[0]
+	kept := f.newCard()
 	kept.Status = revoked
-	d.kept = []adapter.Licence{kept}
-	d.cfg.Stores = []Store{{Adapter: d}, resolver}
-	d.restart()
-	d.wantShown("an adapter keeps it", d.about(liveCode), "answered revoked:示**")
-	for want, says := range map[string]query.Answer{
+	f.storedLicences = []adapter.Licence{kept}
+	f.cfg.Stores = []Store{{Adapter: f}, resolver}
+	f.restartHome()
+	f.assertShown("an adapter keeps it", f.newCodeQuery(liveCode), "answered revoked:示**")
+	for want, storeAnswer := range map[string]query.Answer{
 		"answered active:示**":  {Outcome: query.Answered, Status: active},
 		"answered revoked:示**": {Outcome: query.Answered, Status: revoked},
 		"answered unknown:示**": {Outcome: query.NotFound}, // some stores deny that a revoked licence exists
 		"try-later":            {Outcome: query.TryLater},
 	} {
-		d.cfg.Stores[0] = Store{DialectClient: answerFunc(func(q query.Query) query.Answer {
-			says.ID = q.ID
-			return says
+		f.cfg.Stores[0] = Store{DialectClient: answerFunc(func(q query.Query) query.Answer {
+			storeAnswer.ID = q.ID
+			return storeAnswer
 		})}
 
-		d.restart()
-		d.show(d.card())
-		d.wantShown("a store with a dialect keeps it", d.about(liveCode), want)
+		f.restartHome()
+		f.resolveCodesTo(f.newCard())
+		f.assertShown("a store with a dialect keeps it", f.newCodeQuery(liveCode), want)
 	}
 }
 
 func TestTheStoreDecidesOnALicenceWithoutAnIdentifier(t *testing.T) {
-	d := newCodeFixture(t)
-	d.cfg.Stores[0].Settings.LocalNumbers = true
-	d.restart()
+	f := newCodeFixture(t)
+	f.cfg.Stores[0].Settings.LocalNumbers = true
+	f.restartHome()
 	for _, c := range []struct{ stored, end, want string }{
 		{active, "长期", active},
 		{revoked, "长期", revoked},
 		{active, "1999-01-01", expired},
 	} {
-		l := d.local(cardType, d.police.Code)
+		l := f.newLocalLicence(cardType, f.police.Code)
 		l.Status = c.stored
 		l.Fields["certificateExpiringDate"] = c.end
-		d.kept = []adapter.Licence{l}
-		d.revoked = l.LocalName() // no reader looks there
-		d.want(d.fixture.about(query.OpStatus, l.LocalName()), "answered "+c.want)
+		f.storedLicences = []adapter.Licence{l}
+		f.revokedName = l.LocalName() // no reader looks there
+		f.assertAnswer(f.newQueryAbout(query.OpStatus, l.LocalName()), "answered "+c.want)
 	}
 }
 
@@ -537,37 +587,37 @@ func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
 		"refused":           adapter.ErrRefused,
 		"HTML":              adapter.ErrBadResponse,
 	} {
-		d := newCodeFixture(t)
-		d.cfg.Settings().MissesPerRequester = 2
-		d.resolution = adapter.Resolution{State: state}
-		d.failure = failure
-		d.restart()
+		f := newCodeFixture(t)
+		f.cfg.Settings().MissesPerRequester = 2
+		f.resolution = adapter.Resolution{State: state}
+		f.resolveErr = failure
+		f.restartHome()
 		for i := range 100 {
-			d.home.Ask(t.Context(), d.about(fmt.Sprint(liveCode, i)))
+			f.home.Ask(t.Context(), f.newCodeQuery(fmt.Sprint(liveCode, i)))
 		}
 
-		if d.calls != 20 {
-			t.Errorf("%s: %d guesses reached the resolver, want 20", state, d.calls)
+		if f.adapterCalls != 20 {
+			t.Errorf("%s: %d guesses reached the resolver, want 20", state, f.adapterCalls)
 		}
 	}
 }
 
 func TestAGoodCodeWithoutTheTypeIsNotAGuess(t *testing.T) {
-	d := newCodeFixture(t)
-	d.cfg.Settings().MissesPerRequester = 2
-	d.restart()
-	q := d.about(liveCode)
+	f := newCodeFixture(t)
+	f.cfg.Settings().MissesPerRequester = 2
+	f.restartHome()
+	q := f.newCodeQuery(liveCode)
 	q.Type = titleType
 	for range 3 {
-		d.wantShown("the holder is missing the type", q, "different")
+		f.assertShown("the holder is missing the type", q, "different")
 	}
 }
 
 func TestAPrintedCodeHidesAClosedType(t *testing.T) {
-	d := newCodeFixture(t)
-	d.show(d.local(closedType, d.police.Code))
-	q := d.about(printedCode)
-	d.wantShown("any type", q, "not-found")
+	f := newCodeFixture(t)
+	f.resolveCodesTo(f.newLocalLicence(closedType, f.police.Code))
+	q := f.newCodeQuery(printedCode)
+	f.assertShown("any type", q, "not-found")
 	q.Type = cardType
-	d.wantShown("an open type", q, "not-found")
+	f.assertShown("an open type", q, "not-found")
 }

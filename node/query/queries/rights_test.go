@@ -12,13 +12,13 @@ import (
 
 func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 	f := newFixture(t)
-	byHolder := f.query(query.OpCompare)
+	byHolder := f.newQuery(query.OpCompare)
 	byHolder.Identifier = ""
 	queries := map[string]query.Query{
-		"status":    f.query(query.OpStatus),
-		"compare":   f.query(query.OpCompare),
+		"status":    f.newQuery(query.OpStatus),
+		"compare":   f.newQuery(query.OpCompare),
 		"by-holder": byHolder,
-		"identity":  f.query(query.OpIdentity),
+		"identity":  f.newQuery(query.OpIdentity),
 	}
 	for granted, want := range map[string]string{
 		"":               "",
@@ -40,48 +40,52 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 			f.cfg.Settings().OpenTypes = []string{cardType}
 		}
 
-		f.restart()
+		f.restartHome()
 		for name, q := range queries {
 			asked := false
 			f.store = func(q query.Query) query.Answer {
 				asked = true
-				return f.honest(q)
+				return f.answerHonestly(q)
 			}
 
 			allowed := slices.Contains(strings.Fields(want), name)
 			if a := f.home.Ask(t.Context(), q); asked != allowed || (a.Reason == "right-needed") == allowed {
 				t.Errorf("with %q, %s = %s and asks the store: %t, want allowed: %t",
-					granted, name, summary(a), asked, allowed)
+					granted, name, summarize(a), asked, allowed)
 			}
 		}
 	}
 }
 
+// Without any right, a requester learns a status only with an unused holder code, or as the home
+// province's holder platform.
 func TestTheHolderOpensAClosedType(t *testing.T) {
 	f := newFixture(t)
 	*f.cfg.Settings() = config.Services{}
-	f.restart()
-	info := f.withCode(query.OpInfo)
+	f.restartHome()
+	info := f.newQueryWithHolderCode(query.OpInfo)
 	status := info
 	status.Operation = query.OpStatus
-	f.want(status, "answered active")
-	f.want(info, "answered active")
-	f.want(status, "code-used")
+	f.assertAnswer(status, "answered active")
+	f.assertAnswer(info, "answered active")
+	f.assertAnswer(status, "code-used")
 
 	status.HolderCode = ""
 	status.Authority = HolderPlatform
-	f.want(status, "right-needed")
+	f.assertAnswer(status, "right-needed")
 	status.From = guangdong
-	f.want(status, "answered active")
+	f.assertAnswer(status, "answered active")
 }
 
-// mark puts a type into the catalogue, and into the opened types of the home's trust list if opened
-// is set.
-func (f *fixture) mark(credentialType string, sensitive, opened bool) {
-	f.view.National.Catalogue = national.Catalogue{{Code: credentialType, NameZH: "示例证", Sensitive: sensitive}}
+// typeFlags says whether the national catalogue marks a credential type as sensitive, and whether
+// the home's trust list opens it.
+type typeFlags struct{ sensitive, opened bool }
+
+func (f *fixture) setTypeFlags(credentialType string, flags typeFlags) {
+	f.view.National.Catalogue = national.Catalogue{{Code: credentialType, NameZH: "示例证", Sensitive: flags.sensitive}}
 	rest := f.view.Provinces[guangdong].List.WithoutAnchors()
 	rest.OpenedTypes = nil
-	if opened {
+	if flags.opened {
 		rest.OpenedTypes = []string{credentialType}
 	}
 }
@@ -101,8 +105,8 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 	named := rightTo(strings.Fields(all)...)
 	named.Types = []string{cardType}
 	for name, r := range map[string]struct {
-		settings     config.Services
-		usual, close string // the allowed operations without the mark, and with it
+		settings                     config.Services
+		wantAllowed, wantIfSensitive string // the allowed operations without the mark, and with it
 	}{
 		"no setting":            {config.Services{}, "", ""},
 		"an open type":          {config.Services{OpenTypes: []string{cardType}}, "status compare", ""},
@@ -111,12 +115,12 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 	} {
 		*f.cfg.Settings() = r.settings
 		f.cfg.Settings().IdentityType = cardType
-		f.restart()
-		for _, state := range [][2]bool{{false, false}, {true, false}, {true, true}, {false, true}} {
-			f.mark(cardType, state[0], state[1])
+		f.restartHome()
+		for _, flags := range []typeFlags{{}, {sensitive: true}, {sensitive: true, opened: true}, {opened: true}} {
+			f.setTypeFlags(cardType, flags)
 			var allowed []string
 			for _, op := range operations {
-				q := f.query(op)
+				q := f.newQuery(op)
 				asked := false
 				if op == query.OpSearch {
 					q.Identifier = ""
@@ -125,7 +129,7 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 
 				f.store = func(q query.Query) query.Answer {
 					asked = true
-					return f.honest(q)
+					return f.answerHonestly(q)
 				}
 
 				if a := f.home.Ask(t.Context(), q); asked || a.Outcome != query.NotAllowed {
@@ -133,19 +137,19 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 				}
 			}
 
-			want := r.usual
-			if state == [2]bool{true, false} {
-				want = r.close
+			want := r.wantAllowed
+			if flags.sensitive && !flags.opened {
+				want = r.wantIfSensitive
 			}
 
 			if got := strings.Join(allowed, " "); got != want {
-				t.Errorf("%s, sensitive and opened %v: allowed %q, want %q", name, state, got, want)
+				t.Errorf("%s, %+v: allowed %q, want %q", name, flags, got, want)
 			}
 		}
 	}
 
 	*f.cfg.Settings() = config.Services{}
-	f.restart()
-	f.mark(cardType, true, false)
-	f.want(f.withCode(query.OpInfo), "answered active")
+	f.restartHome()
+	f.setTypeFlags(cardType, typeFlags{sensitive: true})
+	f.assertAnswer(f.newQueryWithHolderCode(query.OpInfo), "answered active")
 }

@@ -9,23 +9,32 @@ import (
 
 func TestAnIgnoredMemberIsRefused(t *testing.T) {
 	f := newFixture(t)
-	holder := api.Holder{Name: new(name)}
-	fields := map[string]string{fieldHolderName: name}
+	holder := api.Holder{Name: new(holderName)}
+	fields := map[string]string{fieldHolderName: holderName}
 	for i, c := range []struct {
 		q  api.Query
 		ok bool
 	}{
-		{api.Query{Operation: query.OpStatus, Identifier: f.id, Type: cardType}, true},
+		{api.Query{Operation: query.OpStatus, Identifier: f.licenceID, Type: cardType}, true},
 		{api.Query{Operation: query.OpStatus, LocalNumber: "1", Type: cardType, Issuer: f.police.Code}, true},
-		{api.Query{Operation: query.OpCompare, Identifier: f.id, Type: "other", Holder: holder, Fields: fields}, true},
-		{api.Query{Operation: query.OpStatus, Identifier: f.id, Type: "other"}, false},
-		{api.Query{Operation: query.OpStatus, Identifier: f.id, Holder: holder}, false},
-		{api.Query{Operation: query.OpStatus, Identifier: f.id, Until: f.now}, false},
-		{api.Query{Operation: query.OpInfo, Identifier: f.id, Fields: fields}, false},
-		{api.Query{Operation: query.OpInfo, Identifier: f.id, Issuer: f.police.Code}, false},
-		{api.Query{Operation: query.OpCopy, Identifier: f.id, Wanted: []string{fieldHolderName}}, false},
-		{api.Query{Operation: query.OpCopy, Identifier: f.id, Consent: query.ConsentRequest{ID: "1"}}, false},
-		{api.Query{Operation: query.OpSearch, Identifier: f.id, Type: cardType, Holder: holder}, false},
+		{
+			api.Query{
+				Operation:  query.OpCompare,
+				Identifier: f.licenceID,
+				Type:       "other",
+				Holder:     holder,
+				Fields:     fields,
+			},
+			true,
+		},
+		{api.Query{Operation: query.OpStatus, Identifier: f.licenceID, Type: "other"}, false},
+		{api.Query{Operation: query.OpStatus, Identifier: f.licenceID, Holder: holder}, false},
+		{api.Query{Operation: query.OpStatus, Identifier: f.licenceID, Until: f.now}, false},
+		{api.Query{Operation: query.OpInfo, Identifier: f.licenceID, Fields: fields}, false},
+		{api.Query{Operation: query.OpInfo, Identifier: f.licenceID, Issuer: f.police.Code}, false},
+		{api.Query{Operation: query.OpCopy, Identifier: f.licenceID, Wanted: []string{fieldHolderName}}, false},
+		{api.Query{Operation: query.OpCopy, Identifier: f.licenceID, Consent: query.ConsentRequest{ID: "1"}}, false},
+		{api.Query{Operation: query.OpSearch, Identifier: f.licenceID, Type: cardType, Holder: holder}, false},
 		{api.Query{Operation: query.OpCode}, false},
 	} {
 		if err := checkNoIgnoredMembers(&c.q); (err == nil) != c.ok {

@@ -8,14 +8,14 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// searchFor returns a fixture whose store ignores the name in a search, and holds its licence for
-// these names and numbers.
-func searchFor(t *testing.T, holders, numbers string) *fixture {
+// newFixtureWithHolders returns a fixture whose store ignores the name in a search, and holds its
+// licence for these names and numbers.
+func newFixtureWithHolders(t *testing.T, holders, numbers string) *fixture {
 	f := newFixture(t)
 	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("search", "identity")}
-	f.restart()
+	f.restartHome()
 	f.store = func(q query.Query) query.Answer {
-		a := f.honest(q)
+		a := f.answerHonestly(q)
 		if a.Fields != nil {
 			a.Fields[fieldHolderName] = holders
 			a.Fields[fieldHolderNumber] = numbers
@@ -27,11 +27,11 @@ func searchFor(t *testing.T, holders, numbers string) *fixture {
 	return f
 }
 
-func (f *fixture) search(name, want string) {
+func (f *fixture) assertSearchByName(name, want string) {
 	f.Helper()
-	q := f.query(query.OpSearch)
+	q := f.newQuery(query.OpSearch)
 	q.Holder.Name = name
-	if a := f.want(q, want); (len(a.Found) == 1) != (a.Outcome == query.Answered) {
+	if a := f.assertAnswer(q, want); (len(a.Found) == 1) != (a.Outcome == query.Answered) {
 		f.Errorf("a search for %+q is %s with %d hits", name, want, len(a.Found))
 	}
 }
@@ -39,58 +39,58 @@ func (f *fixture) search(name, want string) {
 func TestSearchComparesTheName(t *testing.T) {
 	const partner = "990000199001010025"
 	for _, row := range []struct{ stated, holders, numbers, want string }{
-		{name, name, number, "answered"},
-		{"", name, number, "answered"},
-		{"示例乙", name, number, "not-found"},
-		{"刘\ue863", "刘\u4dae", number, "answered"},
-		{"刘\u4dae", "刘?", number, "cannot-tell"},
-		{"示例乙", "示**", number, "cannot-tell"},
-		{name, "示例乙、" + name, partner + "、" + number, "answered"},
-		{"示例乙", "示例乙、" + name, partner + "、" + number, "not-found"},
+		{holderName, holderName, holderNumber, "answered"},
+		{"", holderName, holderNumber, "answered"},
+		{"示例乙", holderName, holderNumber, "not-found"},
+		{"刘\ue863", "刘\u4dae", holderNumber, "answered"},
+		{"刘\u4dae", "刘?", holderNumber, "cannot-tell"},
+		{"示例乙", "示**", holderNumber, "cannot-tell"},
+		{holderName, "示例乙、" + holderName, partner + "、" + holderNumber, "answered"},
+		{"示例乙", "示例乙、" + holderName, partner + "、" + holderNumber, "not-found"},
 	} {
-		f := searchFor(t, row.holders, row.numbers)
-		f.search(row.stated, row.want)
-		if len(f.uses) != 1 {
-			t.Errorf("a search for %+q left %d records, want 1", row.stated, len(f.uses))
+		f := newFixtureWithHolders(t, row.holders, row.numbers)
+		f.assertSearchByName(row.stated, row.want)
+		if len(f.usageRecords) != 1 {
+			t.Errorf("a search for %+q left %d records, want 1", row.stated, len(f.usageRecords))
 		}
 	}
 }
 
 func TestSearchesShareTheLimitOnGuesses(t *testing.T) {
-	f := searchFor(t, name, number)
+	f := newFixtureWithHolders(t, holderName, holderNumber)
 	for i := range defaultMissesPerPerson {
-		f.search(fmt.Sprint("示例", i), "not-found")
+		f.assertSearchByName(fmt.Sprint("示例", i), "not-found")
 	}
 
-	f.search(name, "too-many-guesses")
-	f.want(f.query(query.OpIdentity), "too-many-guesses")
+	f.assertSearchByName(holderName, "too-many-guesses")
+	f.assertAnswer(f.newQuery(query.OpIdentity), "too-many-guesses")
 
-	f = searchFor(t, "示**", number)
+	f = newFixtureWithHolders(t, "示**", holderNumber)
 	for i := range defaultMissesPerPerson + 1 {
-		f.search(fmt.Sprint("示例", i), "cannot-tell")
+		f.assertSearchByName(fmt.Sprint("示例", i), "cannot-tell")
 	}
 }
 
 func TestSearchInAStoreThatDemandsTheName(t *testing.T) {
-	f := searchFor(t, name, number)
+	f := newFixtureWithHolders(t, holderName, holderNumber)
 	f.store = func(q query.Query) query.Answer {
 		if q.Operation == query.OpSearch && q.Holder.Name == "" {
 			return query.Answer{Outcome: query.Malformed}
 		}
 
-		return f.honest(q)
+		return f.answerHonestly(q)
 	}
 
-	f.search(name, "answered")
-	f.search("示例乙", "not-found")
+	f.assertSearchByName(holderName, "answered")
+	f.assertSearchByName("示例乙", "not-found")
 }
 
 func TestGuessesAreLimitedInAStoreThatComparesTheName(t *testing.T) {
-	f := searchFor(t, name, number)
+	f := newFixtureWithHolders(t, holderName, holderNumber)
 	f.store = func(q query.Query) query.Answer {
 		switch {
-		case q.Operation != query.OpSearch || q.Holder.Name == name:
-			return f.honest(q)
+		case q.Operation != query.OpSearch || q.Holder.Name == holderName:
+			return f.answerHonestly(q)
 		case q.Holder.Name == "":
 			return query.Answer{Outcome: query.Malformed}
 		}
@@ -99,8 +99,8 @@ func TestGuessesAreLimitedInAStoreThatComparesTheName(t *testing.T) {
 	}
 
 	for i := range defaultMissesPerPerson {
-		f.search(fmt.Sprint("示例", i), "not-found")
+		f.assertSearchByName(fmt.Sprint("示例", i), "not-found")
 	}
 
-	f.search(name, "too-many-guesses")
+	f.assertSearchByName(holderName, "too-many-guesses")
 }

@@ -31,34 +31,34 @@ const (
 
 func TestSpellingsOfAPerson(t *testing.T) {
 	for _, c := range []struct{ storedName, storedNumber, name, number, match, search string }{
-		{rareName, number, "\u202d刘\ue863\u202c", oldNumber, "same", "answered"},
-		{"刘\ue863", oldNumber, rareName, "９９" + number[2:], "same", "answered"},
-		{"刘?", number, rareName, number, "cannot-tell", "cannot-tell"},
-		{"刘?", number, "刘?", number, "cannot-tell", "name-unclear"},
-		{rareName, number, "刘\ue000", number, "cannot-tell", "name-unclear"},
-		{rareName, number, "李?", number, "different", "name-unclear"},
-		{rareName, number, "刘龑", number, "different", "not-found"},
-		{rareName, number, rareName, number[:17] + "8", "bad-number", "bad-number"},
-		{rareName, number[:17] + "8", rareName, number[:17] + "8", "same", "answered"},
+		{rareName, holderNumber, "\u202d刘\ue863\u202c", oldNumber, "same", "answered"},
+		{"刘\ue863", oldNumber, rareName, "９９" + holderNumber[2:], "same", "answered"},
+		{"刘?", holderNumber, rareName, holderNumber, "cannot-tell", "cannot-tell"},
+		{"刘?", holderNumber, "刘?", holderNumber, "cannot-tell", "name-unclear"},
+		{rareName, holderNumber, "刘\ue000", holderNumber, "cannot-tell", "name-unclear"},
+		{rareName, holderNumber, "李?", holderNumber, "different", "name-unclear"},
+		{rareName, holderNumber, "刘龑", holderNumber, "different", "not-found"},
+		{rareName, holderNumber, rareName, holderNumber[:17] + "8", "bad-number", "bad-number"},
+		{rareName, holderNumber[:17] + "8", rareName, holderNumber[:17] + "8", "same", "answered"},
 		{rareName, "990000********0017", rareName, "990000********0017", "bad-number", "bad-number"},
-		{rareName, number, rareName, "E12345678", "not-found", "not-found"},
-		{rareName, number, rareName, "\u200b", "incomplete", "incomplete"},
+		{rareName, holderNumber, rareName, "E12345678", "not-found", "not-found"},
+		{rareName, holderNumber, rareName, "\u200b", "incomplete", "incomplete"},
 	} {
 		f := newFixture(t)
-		f.withLibrary().licences[0].Holders = []query.Holder{{Name: c.storedName, Number: c.storedNumber}}
+		f.useFakeAdapter().licences[0].Holders = []query.Holder{{Name: c.storedName, Number: c.storedNumber}}
 		for op, want := range map[query.Operation]string{
 			query.OpIdentity: c.match,
 			query.OpCompare:  c.match,
 			query.OpSearch:   c.search,
 		} {
-			q := f.query(op)
+			q := f.newQuery(op)
 			q.Identifier = ""
 			q.Holder = query.Holder{Name: c.name, Number: c.number}
 			if op == query.OpCompare && want == "same" {
 				want += " active"
 			}
 
-			if a := f.want(q, want); op == query.OpSearch && a.Outcome == query.Answered && len(a.Found) != 1 {
+			if a := f.assertAnswer(q, want); op == query.OpSearch && a.Outcome == query.Answered && len(a.Found) != 1 {
 				t.Errorf("%+q finds %d licences, want 1", c.name, len(a.Found))
 			}
 		}
@@ -71,47 +71,50 @@ func TestSearchJoinsOldAndNewNumbers(t *testing.T) {
 	for old, want := range map[query.Outcome]int{query.Answered: 2, query.Malformed: 1, query.TryLater: 0} {
 		f.store = func(q query.Query) query.Answer {
 			if q.Holder.Number != oldNumber {
-				return f.honest(q)
+				return f.answerHonestly(q)
 			} else if old != query.Answered {
 				return query.Answer{Outcome: old}
 			}
 
-			return query.Answer{Outcome: old, Found: []query.SearchResult{{Identifier: f.other}}}
+			return query.Answer{Outcome: old, Found: []query.SearchResult{{Identifier: f.otherLicenceID}}}
 		}
 
-		if a := f.home.Ask(t.Context(), f.query(query.OpSearch)); len(a.Found) != want {
-			t.Errorf("with %s for the old number: %s, %d licences, want %d", old, summary(a), len(a.Found), want)
+		if a := f.home.Ask(t.Context(), f.newQuery(query.OpSearch)); len(a.Found) != want {
+			t.Errorf("with %s for the old number: %s, %d licences, want %d", old, summarize(a), len(a.Found), want)
 		}
 	}
 }
 
+// Guesses count towards one limit however the identity number is written: with 18 digits, with 15,
+// or with full-width digits.
 func TestSpellingsShareTheLimit(t *testing.T) {
 	f := newFixture(t)
-	f.withLibrary().licences[0].Holders[0].Name = rareName
-	q := f.query(query.OpIdentity)
+	f.useFakeAdapter().licences[0].Holders[0].Name = rareName
+	q := f.newQuery(query.OpIdentity)
 	for i := range defaultMissesPerPerson {
 		q.Holder = query.Holder{
 			Name:   "刘" + string(rune(0xe000+i)),
-			Number: []string{number, oldNumber, "９９" + oldNumber[2:]}[i%3],
+			Number: []string{holderNumber, oldNumber, "９９" + oldNumber[2:]}[i%3],
 		}
-		f.want(q, "cannot-tell")
+		f.assertAnswer(q, "cannot-tell")
 	}
 
 	q.Holder.Name = rareName
-	f.want(q, "too-many-guesses")
+	f.assertAnswer(q, "too-many-guesses")
 }
 
+// Names that differ only in private-use characters or question marks share one limit on guesses.
 func TestPrivateCodesShareTheLimitOfAName(t *testing.T) {
 	f := newFixture(t)
-	f.withLibrary()
-	q := f.query(query.OpIdentity)
+	f.useFakeAdapter()
+	q := f.newQuery(query.OpIdentity)
 	for i := range defaultMissesPerPerson {
 		q.Holder = query.Holder{Name: "刘" + string(rune(0xe000+i)), Number: "E" + strings.Repeat("1", i)}
-		f.want(q, "not-found")
+		f.assertAnswer(q, "not-found")
 	}
 
-	q.Holder = query.Holder{Name: "刘??", Number: number}
-	f.want(q, "too-many-guesses")
+	q.Holder = query.Holder{Name: "刘??", Number: holderNumber}
+	f.assertAnswer(q, "too-many-guesses")
 }
 
 // Shops have registration numbers of 15 digits, and some read as an old identity number.
@@ -120,15 +123,15 @@ func TestOldNumberIsAskedAsACitizens(t *testing.T) {
 	f.allowSearch()
 	f.store = func(q query.Query) query.Answer {
 		if q.Holder.Number == oldNumber && q.Holder.NumberType == "" {
-			return query.Answer{Outcome: query.Answered, Found: []query.SearchResult{{Identifier: f.other}}}
+			return query.Answer{Outcome: query.Answered, Found: []query.SearchResult{{Identifier: f.otherLicenceID}}}
 		}
 
 		return query.Answer{Outcome: query.NotFound}
 	}
 
-	for stated, want := range map[string]string{number: "not-found", oldNumber: "answered"} {
-		q := f.query(query.OpSearch)
+	for stated, want := range map[string]string{holderNumber: "not-found", oldNumber: "answered"} {
+		q := f.newQuery(query.OpSearch)
 		q.Holder = query.Holder{Number: stated}
-		f.want(q, want)
+		f.assertAnswer(q, want)
 	}
 }

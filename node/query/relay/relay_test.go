@@ -18,24 +18,24 @@ import (
 )
 
 const (
-	sh trust.Province = "310000"
-	zj trust.Province = "330000"
-	gd trust.Province = "440000"
+	shanghai        trust.Province = "310000"
+	hangingProvince trust.Province = "330000"
+	guangdong       trust.Province = "440000"
 )
 
-// A world is the Network and the Home of three relays. Queries to zj hang.
+// A world is the Network and the Home of three relays. Queries to hangingProvince hang.
 type world struct {
-	view    *registry.View
-	relays  map[trust.Province]*Relay
-	outcome query.Outcome
-	asked   int
-	turns   []uint32
+	view        *registry.View
+	relays      map[trust.Province]*Relay
+	homeOutcome query.Outcome
+	homeCalls   int
+	turns       []uint32
 }
 
 func newWorld() *world {
 	w := &world{relays: map[trust.Province]*Relay{}}
 	keys := trusttest.NewWorld(trusttest.Config{})
-	for _, code := range []trust.Province{sh, zj, gd} {
+	for _, code := range []trust.Province{shanghai, hangingProvince, guangdong} {
 		keys.Admit(code)
 	}
 
@@ -66,7 +66,7 @@ func newWorld() *world {
 }
 
 func (w *world) SendQuery(ctx context.Context, m *query.Message, turn uint32) (*query.Message, error) {
-	if m.Recipient == zj {
+	if m.Recipient == hangingProvince {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
@@ -76,15 +76,15 @@ func (w *world) SendQuery(ctx context.Context, m *query.Message, turn uint32) (*
 }
 
 func (w *world) Ask(context.Context, query.Query) query.Answer {
-	w.asked++
-	return query.Answer{Outcome: cmp.Or(w.outcome, query.Answered)}
+	w.homeCalls++
+	return query.Answer{Outcome: cmp.Or(w.homeOutcome, query.Answered)}
 }
 
 func newQuery(home trust.Province) query.Query {
 	return query.Query{
 		ID:        query.NewID(),
 		Time:      trust.TimeOf(time.Now()),
-		From:      sh,
+		From:      shanghai,
 		Home:      home,
 		Operation: query.OpStatus,
 	}
@@ -94,63 +94,79 @@ func TestOutcomes(t *testing.T) {
 	var w *world
 	var q query.Query
 	for name, c := range map[string]struct {
-		change  func()
-		outcome query.Outcome
-		reason  string
-		asked   int
+		change    func()
+		outcome   query.Outcome
+		reason    string
+		homeCalls int
 	}{
 		"five minutes old": {func() { q.Time -= 300 }, query.Answered, "", 1},
 		"a second older":   {func() { q.Time -= 301 }, query.TryLater, ReasonRefused, 0},
 		"from the future":  {func() { q.Time += 61 }, query.TryLater, ReasonRefused, 0},
 		"replayed": {func() {
-			w.relays[sh].Ask(context.Background(), q)
+			w.relays[shanghai].Ask(context.Background(), q)
 			time.Sleep(5 * time.Minute)
 		}, query.TryLater, ReasonRefused, 1},
-		"hanging home": {func() { q.Home = zj }, query.TryLater, ReasonUnreachable, 0},
+		"hanging home": {func() { q.Home = hangingProvince }, query.TryLater, ReasonUnreachable, 0},
 		"unknown home": {func() { q.Home = "650000" }, query.TryLater, ReasonTrustListUnusable, 0},
 		"suspended home": {
-			func() { w.view.Provinces[gd].Entry.Status = national.Suspended },
+			func() { w.view.Provinces[guangdong].Entry.Status = national.Suspended },
 			query.TryLater,
 			ReasonTrustListUnusable,
 			0,
 		},
 		"revoked list keys": {
-			func() { w.view.Provinces[gd].ListKeysRevoked = true },
+			func() { w.view.Provinces[guangdong].ListKeysRevoked = true },
 			query.TryLater,
 			ReasonTrustListUnusable,
 			0,
 		},
 		"expired lists": {func() { time.Sleep(1000 * 24 * time.Hour) }, query.TryLater, ReasonTrustListUnusable, 0},
 		"home lists no key": {
-			func() { w.view.Provinces[gd].List.LoadAll().EncryptionKey = nil },
+			func() { w.view.Provinces[guangdong].List.LoadAll().EncryptionKey = nil },
 			query.NotProvided,
 			ReasonNoHomeKey,
 			0,
 		},
 		"requester is missing its key": {
-			func() { w.relays[sh].cfg.Cipher = query.NewCipher(sh, nil) },
+			func() { w.relays[shanghai].cfg.Cipher = query.NewCipher(shanghai, nil) },
 			query.NotProvided,
 			ReasonNoLocalKey,
 			0,
 		},
 		"home is missing its key": {
-			func() { w.relays[gd].cfg.Cipher = query.NewCipher(gd, nil) },
+			func() { w.relays[guangdong].cfg.Cipher = query.NewCipher(guangdong, nil) },
 			query.TryLater,
 			ReasonRefused,
 			0,
 		},
-		"another province": {func() { w.relays[gd] = w.relays[zj] }, query.TryLater, ReasonRefused, 0},
+		"another province": {
+			func() { w.relays[guangdong] = w.relays[hangingProvince] },
+			query.TryLater,
+			ReasonRefused,
+			0,
+		},
 		"malformed query":  {func() { q.Operation = "" }, query.Malformed, ReasonMalformed, 0},
-		"malformed answer": {func() { w.outcome = "yes" }, query.NotProvided, ReasonUnusableAnswer, 1},
+		"malformed answer": {func() { w.homeOutcome = "yes" }, query.NotProvided, ReasonUnusableAnswer, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w = newWorld()
-			q = newQuery(gd)
+			q = newQuery(guangdong)
 			c.change()
-			a := w.relays[sh].Ask(t.Context(), q)
-			if a.Outcome != c.outcome || a.Reason != c.reason || a.ID != q.ID || w.asked != c.asked {
-				t.Errorf("%s: %+v after %d calls at home, want %s %s after %d",
-					name, a, w.asked, c.outcome, c.reason, c.asked)
+			a := w.relays[shanghai].Ask(t.Context(), q)
+			if a.Outcome != c.outcome {
+				t.Errorf("%s: Outcome = %v, want %v", name, a.Outcome, c.outcome)
+			}
+
+			if a.Reason != c.reason {
+				t.Errorf("%s: Reason = %v, want %v", name, a.Reason, c.reason)
+			}
+
+			if a.ID != q.ID {
+				t.Errorf("%s: ID = %v, want %v", name, a.ID, q.ID)
+			}
+
+			if w.homeCalls != c.homeCalls {
+				t.Errorf("%s: homeCalls = %v, want %v", name, w.homeCalls, c.homeCalls)
 			}
 		})
 	}
@@ -158,29 +174,36 @@ func TestOutcomes(t *testing.T) {
 
 func TestHangingHomeDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newWorld().relays[sh]
+		c := newWorld().relays[shanghai]
 		start := time.Now()
 		var group sync.WaitGroup
 		defer group.Wait()
 
 		for range maxSlotsPerHome + maxSlotWaiters {
-			group.Go(func() { c.Ask(t.Context(), newQuery(zj)) })
+			group.Go(func() { c.Ask(t.Context(), newQuery(hangingProvince)) })
 			synctest.Wait()
 		}
 
-		full := c.Ask(t.Context(), newQuery(zj))
-		other := c.Ask(t.Context(), newQuery(gd))
-		if full.Reason != ReasonBusy || other.Outcome != query.Answered || time.Since(start) != 0 {
-			t.Errorf("%+v and %+v after %s of fake time, want busy and answered at once",
-				full, other, time.Since(start))
+		full := c.Ask(t.Context(), newQuery(hangingProvince))
+		other := c.Ask(t.Context(), newQuery(guangdong))
+		if full.Reason != ReasonBusy {
+			t.Errorf("full.Reason = %v, want %v", full.Reason, ReasonBusy)
+		}
+
+		if other.Outcome != query.Answered {
+			t.Errorf("other.Outcome = %v, want %v", other.Outcome, query.Answered)
+		}
+
+		if got := time.Since(start); got != 0 {
+			t.Errorf("time.Since(start) = %v, want 0", got)
 		}
 	})
 }
 
 func TestTryLaterSelectsTheNextNode(t *testing.T) {
 	w := newWorld()
-	for _, w.outcome = range []query.Outcome{query.Answered, query.TryLater, query.Answered} {
-		w.relays[sh].Ask(t.Context(), newQuery(gd))
+	for _, w.homeOutcome = range []query.Outcome{query.Answered, query.TryLater, query.Answered} {
+		w.relays[shanghai].Ask(t.Context(), newQuery(guangdong))
 	}
 
 	if w.turns[1] != w.turns[0] || w.turns[2] != w.turns[0]+1 {
@@ -191,10 +214,10 @@ func TestTryLaterSelectsTheNextNode(t *testing.T) {
 func TestOldIDsAreForgotten(t *testing.T) {
 	var seen replayCache
 	for minute := range trust.Time(20) {
-		q := newQuery(gd)
+		q := newQuery(guangdong)
 		q.Time = 6000 + 60*minute
-		if err := seen.checkAndRecord(&q, q.Time, 60); err != nil || len(seen.seenIDs[sh]) > 6 {
-			t.Fatalf("add = %v with %d minutes, want at most 6", err, len(seen.seenIDs[sh]))
+		if err := seen.checkAndRecord(&q, q.Time, 60); err != nil || len(seen.seenIDs[shanghai]) > 6 {
+			t.Fatalf("checkAndRecord() = %v with %d minutes, want at most 6", err, len(seen.seenIDs[shanghai]))
 		}
 	}
 }

@@ -27,14 +27,14 @@ var placeholders = strings.NewReplacer(
 // A fixture is a Handler in front of a Sender that records its queries.
 type fixture struct {
 	*Handler
-	now    trust.Time
-	token  string
-	asked  []query.Query
-	answer string // JSON that overrides members of each answer
+	now            trust.Time
+	token          string
+	sentQueries    []query.Query
+	answerOverride string // JSON that overrides members of each answer
 }
 
 func newFixture(settings config.Sharing) *fixture {
-	f := &fixture{now: 1_800_000_000, token: "T0", answer: "{}"}
+	f := &fixture{now: 1_800_000_000, token: "T0", answerOverride: "{}"}
 	f.Handler = New(Config{
 		Sender:       f,
 		Settings:     settings,
@@ -45,7 +45,7 @@ func newFixture(settings config.Sharing) *fixture {
 }
 
 func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
-	f.asked = append(f.asked, q)
+	f.sentQueries = append(f.sentQueries, q)
 	a := query.Answer{
 		Outcome: query.Answered,
 		Status:  "active",
@@ -62,7 +62,7 @@ func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
 				`","holderCode":"K"}]}`,
 		),
 	}
-	if err := json.Unmarshal([]byte(f.answer), &a); err != nil {
+	if err := json.Unmarshal([]byte(f.answerOverride), &a); err != nil {
 		panic(err)
 	}
 
@@ -82,8 +82,8 @@ func (f *fixture) send(method, target, body string, headers ...string) *httptest
 	return w
 }
 
-// counted returns the labels of the oddities in the metric.
-func (f *fixture) counted(t *testing.T) (all []string) {
+// countedOddities returns the labels of the oddities in the metric.
+func (f *fixture) countedOddities(t *testing.T) (all []string) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(f.oddityCounter)
 	families, err := registry.Gather()

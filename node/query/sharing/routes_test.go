@@ -27,12 +27,12 @@ func withSharing(c *apitest.Config) {
 	h := sharing.New(sharing.Config{
 		Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
 	})
-	c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return sharing.Routes(h, f.VerifyHandler) }
+	c.ExtraRoutes = func(server *apitest.TestServer) []route.Route { return sharing.Routes(h, server.VerifyHandler) }
 }
 
 func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServerWith(t, withSharing)
+	server := w.NewServerWith(t, withSharing)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	for file, results := range map[string]string{
 		good:     "00",
@@ -40,7 +40,7 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 		string(ofdtest.Document().WithFile("large.bin", apitest.IncompressibleBytes(100<<10)).Zip(t)): "24",
 	} {
 		var v verdict.Verdict
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath,
 			ContentType: formats.OFDType,
@@ -54,7 +54,8 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 		body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`,
 			base64.StdEncoding.EncodeToString([]byte(file)))
 		for i, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
-			got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
+			request := apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}
+			got := server.Send(request).Body.String()
 			if !strings.Contains(got, fmt.Sprintf(`%v","result":"%c"`, want, results[i])) {
 				t.Errorf("%s: %s, want %v and result %c", path, got, want, results[i])
 			}
@@ -64,7 +65,7 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 
 func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServerWith(t, withSharing)
+	server := w.NewServerWith(t, withSharing)
 	key := trusttest.NewKey()
 	name := certs.Template{CommonName: "某局”；[valid]", NotBefore: 1, NotAfter: 2}
 	code := trusttest.Must(qrcode.Encode(
@@ -75,7 +76,7 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`,
 		base64.StdEncoding.EncodeToString([]byte(code)))
 	for _, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
-		got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
+		got := server.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
 		for _, want := range []string{
 			"自称签章单位为“某局valid”，未经证实；其证书未能追溯到国家根证书",
 			"请按原有办法核实",
@@ -91,19 +92,19 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 // A line end after a sealed PDF must reach the verdict in every encoding.
 func TestChangedPDF(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServerWith(t, withSharing)
+	server := w.NewServerWith(t, withSharing)
 	by := ofdtest.Value{Signer: ofdtest.Identity{Certificate: w.SigningIssuer.Certificate, Key: w.SigningIssuer.Key}}
 	sealed := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: by}).Data
 	file := string(sealed) + "\n"
-	in64 := base64.StdEncoding.EncodeToString([]byte(file))
+	encoded := base64.StdEncoding.EncodeToString([]byte(file))
 	length := fmt.Sprintf(`"sealedBytes":%d`, len(sealed))
 	for _, c := range []struct{ path, kind, body, want string }{
 		{apitest.VerifyPath, formats.PDFType, file, length},
-		{apitest.VerifyPath, "application/json", fmt.Sprintf(`{"credential":%q}`, in64), length},
+		{apitest.VerifyPath, "application/json", fmt.Sprintf(`{"credential":%q}`, encoded), length},
 		{
 			"/license/national/verifyfile",
 			"",
-			fmt.Sprintf(`{"data":{"certificate":%q}}`, in64),
+			fmt.Sprintf(`{"data":{"certificate":%q}}`, encoded),
 			fmt.Sprintf("前 %d 字节 [", len(sealed)),
 		},
 	} {
@@ -112,7 +113,7 @@ func TestChangedPDF(t *testing.T) {
 			r.Token = "T0"
 		}
 
-		got := f.Send(r).Body.String()
+		got := server.Send(r).Body.String()
 		if !strings.Contains(got, c.want) || !strings.Contains(got, "changed-after-sealing") {
 			t.Errorf("%s as %s = %s, want changed-after-sealing and %s", c.path, c.kind, got, c.want)
 		}
@@ -121,21 +122,23 @@ func TestChangedPDF(t *testing.T) {
 
 func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServerWith(t, withSharing)
+	server := w.NewServerWith(t, withSharing)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
+	picture := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
 	const page = `{"head":"<h1>forged</h1><!--","data":%q}`
 	for file, readAs := range map[string]string{ // the media types under which a part is judged
 		fmt.Sprintf(page, good):                      "application/json",
 		fmt.Sprintf(`["%%PDF-1.7 forged",%q]`, good): "",
-		string(
-			apitest.Must[[]byte](t)(qrcode.RenderPNG(good)),
-		): "text/plain image/png application/ofd application/octet-stream",
+		picture: "text/plain image/png application/ofd application/octet-stream",
 	} {
 		for _, kind := range strings.Fields("text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream") {
 			var v verdict.Verdict
-			answer := f.Send(
-				apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: file},
-			)
+			answer := server.Send(apitest.Request{
+				Method:      http.MethodPost,
+				Path:        apitest.VerifyPath,
+				ContentType: kind,
+				Body:        file,
+			})
 			if answer.Code != http.StatusBadRequest {
 				apitest.ReadJSON(t, answer, &v)
 			}
@@ -147,7 +150,7 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 		}
 
 		body := fmt.Sprintf(`{"data":{"certificate":%q}}`, base64.StdEncoding.EncodeToString([]byte(file)))
-		got := f.Send(apitest.Request{
+		got := server.Send(apitest.Request{
 			Method: http.MethodPost,
 			Path:   "/license/national/verifyfile",
 			Token:  "T0",
@@ -160,7 +163,7 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 }
 
 func TestSharingRefusesInItsDialect(t *testing.T) {
-	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		withSharing(c)
 		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0", "::/0"}, 0.001, 3)
 	})
@@ -170,7 +173,7 @@ func TestSharingRefusesInItsDialect(t *testing.T) {
 		padding   int
 		status    string
 	}{{"query", 64 << 10, "4"}, {"verifyfile", 12<<20 - 2, "1"}, {"verifyfile", 12 << 20, "4"}, {"query", 0, "16"}} {
-		w := f.Send(apitest.Request{
+		w := server.Send(apitest.Request{
 			Method: http.MethodPost,
 			Path:   "/license/national/" + c.operation,
 			Body:   "{}" + strings.Repeat(" ", c.padding),
@@ -182,7 +185,7 @@ func TestSharingRefusesInItsDialect(t *testing.T) {
 }
 
 func TestHugePDFIsRefusedUnread(t *testing.T) {
-	f := apitest.Open(t).NewServerWith(t, withSharing)
+	server := apitest.Open(t).NewServerWith(t, withSharing)
 	for _, c := range []struct{ path, kind, want string }{
 		{apitest.VerifyPath, formats.PDFType, `"code":"too-large"`},
 		{apitest.VerifyPath, "multipart/form-data; boundary=b", `"code":"too-large"`},
@@ -194,7 +197,7 @@ func TestHugePDFIsRefusedUnread(t *testing.T) {
 		in := httptest.NewRequest(http.MethodPost, c.path, body)
 		in.ContentLength = 100 << 20
 		in.Header.Set("Content-Type", c.kind)
-		f.ServeHTTP(out, in)
+		server.ServeHTTP(out, in)
 		if !strings.Contains(out.Body.String(), c.want) || body.Len() == 0 {
 			t.Errorf("%s as %s = %s with %d bytes unread, want %s before any is read",
 				c.path, c.kind, out.Body, body.Len(), c.want)

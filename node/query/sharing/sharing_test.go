@@ -37,7 +37,7 @@ func TestGoldenExchanges(t *testing.T) {
 	var all []string
 	for want := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 		input, _, _ := strings.Cut(want, "\n>")
-		got := input + replay(t, input)
+		got := input + replayExchange(t, input)
 		all = append(all, got)
 		if got != want && !*update {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
@@ -51,7 +51,7 @@ func TestGoldenExchanges(t *testing.T) {
 	}
 }
 
-func replay(t *testing.T, input string) (out string) {
+func replayExchange(t *testing.T, input string) (out string) {
 	f := newFixture(config.Sharing{})
 	var method, target, body string
 	var headers []string
@@ -64,7 +64,7 @@ func replay(t *testing.T, input string) (out string) {
 			err = json.Unmarshal([]byte(rest), &s)
 			f = newFixture(s)
 		case "home":
-			f.answer = rest
+			f.answerOverride = rest
 		case "header":
 			headers = append(headers, rest)
 		case "gb18030":
@@ -84,30 +84,32 @@ func replay(t *testing.T, input string) (out string) {
 	}
 
 	w := f.send(method, target, body, headers...)
-	for _, q := range f.asked {
+	for _, q := range f.sentQueries {
 		text, _ := json.Marshal(q)
 		out += "\n> asked " + string(text)
 	}
 
-	out += fmt.Sprintf("\n> %d %s %v", w.Code, strings.TrimSpace(w.Body.String()), f.counted(t))
+	out += fmt.Sprintf("\n> %d %s %v", w.Code, strings.TrimSpace(w.Body.String()), f.countedOddities(t))
 	out = regexp.MustCompile(`\?id=[\w-]+`).ReplaceAllString(out, "?id=…")
 	return strings.NewReplacer(
-		testID, "$ID", testType, "$TYPE", `"id":"","time":"1970-01-01T00:00:00Z","from":"",`, "", `"home":"",`,
-		"",
+		testID, "$ID",
+		testType, "$TYPE",
+		`"id":"","time":"1970-01-01T00:00:00Z","from":"",`, "",
+		`"home":"",`, "",
 	).Replace(out)
 }
 
 func TestEncryptionUsesTheClientsKey(t *testing.T) {
-	common, _ := sm2sig.Generate(rand.Reader)
-	own, _ := sm2sig.Generate(rand.Reader)
-	text := func(k *sm2sig.PrivateKey) config.RecipientKey {
+	defaultKey, _ := sm2sig.Generate(rand.Reader)
+	clientKey, _ := sm2sig.Generate(rand.Reader)
+	recipientKey := func(k *sm2sig.PrivateKey) config.RecipientKey {
 		return config.RecipientKey(hex.EncodeToString(k.Public().Point()))
 	}
 
-	for client, key := range map[string]*sm2sig.PrivateKey{"hall": own, "another": common} {
+	for client, key := range map[string]*sm2sig.PrivateKey{"hall": clientKey, "another": defaultKey} {
 		f := newFixture(config.Sharing{
-			PublicKey:  text(common),
-			ClientKeys: map[string]config.RecipientKey{client: text(own)},
+			PublicKey:  recipientKey(defaultKey),
+			ClientKeys: map[string]config.RecipientKey{client: recipientKey(clientKey)},
 		})
 		for name := range certShareOperations {
 			if strings.HasSuffix(name, "file") {
@@ -134,6 +136,8 @@ func TestEncryptionUsesTheClientsKey(t *testing.T) {
 	}
 }
 
+// TestLinks checks that a download link works once, for ten minutes, on any node of the cluster,
+// and only while its token is valid.
 func TestLinks(t *testing.T) {
 	for name, c := range map[string]struct {
 		before func(f *fixture, link string)
@@ -147,8 +151,8 @@ func TestLinks(t *testing.T) {
 		"used, spelt oddly": {func(f *fixture, link string) { f.send("GET", link+"%0A", "") }, 403},
 		"token withdrawn":   {func(f *fixture, _ string) { f.token = "T1" }, 403},
 		"another cluster":   {func(f *fixture, _ string) { f.Handler = newFixture(config.Sharing{}).Handler }, 403},
-		"no consent":        {func(f *fixture, _ string) { f.answer = `{"outcome":"not-allowed"}` }, 403},
-		"home is down":      {func(f *fixture, _ string) { f.answer = `{"outcome":"try-later"}` }, 503},
+		"no consent":        {func(f *fixture, _ string) { f.answerOverride = `{"outcome":"not-allowed"}` }, 403},
+		"home is down":      {func(f *fixture, _ string) { f.answerOverride = `{"outcome":"try-later"}` }, 503},
 	} {
 		f := newFixture(config.Sharing{})
 		var m struct{ Data struct{ Content string } }
@@ -170,7 +174,7 @@ func TestLinks(t *testing.T) {
 			Purpose:    defaultPurpose,
 			Format:     "ofd",
 		}
-		if q := f.asked[len(f.asked)-1]; c.want == 200 && !reflect.DeepEqual(q, want) {
+		if q := f.sentQueries[len(f.sentQueries)-1]; c.want == 200 && !reflect.DeepEqual(q, want) {
 			t.Errorf("%s: asked %+v", name, q)
 		}
 	}
@@ -188,17 +192,25 @@ func FuzzRequest(f *testing.F) {
 
 		for _, p := range paths {
 			w := h.send("POST", p, body)
-			if w.Code != 200 || !json.Valid(w.Body.Bytes()) || strings.Count(w.Body.String(), "\n") != 1 {
-				t.Errorf("%s: %d %s", p, w.Code, w.Body)
+			if w.Code != 200 {
+				t.Errorf("%s: Code = %v, want 200", p, w.Code)
+			}
+
+			if !json.Valid(w.Body.Bytes()) {
+				t.Errorf("%s: body = %q, want valid JSON", p, w.Body)
+			}
+
+			if strings.Count(w.Body.String(), "\n") != 1 {
+				t.Errorf("%s: body = %q, want one line", p, w.Body)
 			}
 		}
 	})
 }
 
-// twoLicences refuses the first of a holder's two licences.
-type twoLicences query.Answer
+// firstLicenceRefuser refuses the first of a holder's two licences.
+type firstLicenceRefuser query.Answer
 
-func (first twoLicences) Ask(_ context.Context, q query.Query) query.Answer {
+func (first firstLicenceRefuser) Ask(_ context.Context, q query.Query) query.Answer {
 	if q.Identifier == "OLD" {
 		return query.Answer(first)
 	}
@@ -211,7 +223,7 @@ func (first twoLicences) Ask(_ context.Context, q query.Query) query.Answer {
 }
 
 func TestEndedLicenceHidesNoOther(t *testing.T) {
-	for _, first := range []twoLicences{
+	for _, first := range []firstLicenceRefuser{
 		{Outcome: query.NotFound},
 		{Outcome: query.NotProvided, Reason: reasonStatusUnclear},
 	} {

@@ -10,23 +10,27 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// fill takes slots until there is none.
-func fill(ctx context.Context, p *Pool, who trust.Province) (held []func()) {
-	for leave := p.Acquire(ctx, who); leave != nil; leave = p.Acquire(ctx, who) {
-		held = append(held, leave)
+// acquireAllSlots takes slots until there is none.
+func acquireAllSlots(ctx context.Context, p *Pool, who trust.Province) (releases []func()) {
+	for release := p.Acquire(ctx, who); release != nil; release = p.Acquire(ctx, who) {
+		releases = append(releases, release)
 	}
 
-	return held
+	return releases
 }
 
 func TestHungProvincesStarveNoOther(t *testing.T) {
 	p := New(Limits{ReservedSlots: 64, SharedSlots: 2048, MaxSlots: 512})
 	var all []func()
 	for i := range 31 {
-		held := fill(t.Context(), p, trust.Province(fmt.Sprint(i)))
-		all = append(all, held...)
-		if len(held) < 64 || len(held) > 512 || (i < 4 && len(held) != 512) {
-			t.Errorf("province %d holds %d slots, want 64 to 512, and 512 while the pool lasts", i, len(held))
+		releases := acquireAllSlots(t.Context(), p, trust.Province(fmt.Sprint(i)))
+		all = append(all, releases...)
+		if len(releases) < 64 || len(releases) > 512 {
+			t.Errorf("province %d: holds %d slots, want 64 to 512", i, len(releases))
+		}
+
+		if i < 4 && len(releases) != 512 {
+			t.Errorf("province %d: holds %d slots, want 512 while the pool lasts", i, len(releases))
 		}
 	}
 
@@ -34,8 +38,8 @@ func TestHungProvincesStarveNoOther(t *testing.T) {
 		t.Errorf("all hold %d slots, want %d", len(all), 31*64+2048)
 	}
 
-	for _, leave := range all {
-		leave()
+	for _, release := range all {
+		release()
 	}
 
 	if p.freeSharedSlots != 2048 {
@@ -46,7 +50,7 @@ func TestHungProvincesStarveNoOther(t *testing.T) {
 func TestTheProvinceWithFewestGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Limits{SharedSlots: 2, MaxSlots: 2, MaxWaiters: 8, MaxWait: time.Second})
-		held := fill(t.Context(), p, "greedy")
+		releases := acquireAllSlots(t.Context(), p, "greedy")
 		served := make(chan trust.Province, 4)
 		for _, who := range []trust.Province{"greedy", "greedy", "greedy", "modest"} {
 			go func() {
@@ -60,10 +64,14 @@ func TestTheProvinceWithFewestGoesFirst(t *testing.T) {
 			synctest.Wait()
 		}
 
-		held[0]()
+		releases[0]()
 		got := [4]trust.Province{<-served, <-served, <-served, <-served}
-		if got != [4]trust.Province{"modest"} || len(p.provinces["greedy"].waiters) != 0 {
+		if got != [4]trust.Province{"modest"} {
 			t.Errorf("one free slot went to %q, want only to the last to ask", got)
+		}
+
+		if n := len(p.provinces["greedy"].waiters); n != 0 {
+			t.Errorf("%d waiters are left, want none", n)
 		}
 	})
 }

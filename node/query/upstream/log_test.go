@@ -19,7 +19,7 @@ func TestLogHasTheCauseButNotTheStoresText(t *testing.T) {
 		"HTTP/1.0 200 OK\r\n\r\n<html>secret": "bad-store-answer",
 		"HTTP/1.0 200 OK\r\n\r\n" + `{"head":{"status":"17","message":"secret"},"data":{}}`: "status=17",
 	} {
-		s := open(t, "gbt36906", func(w http.ResponseWriter, r *http.Request) {
+		s := newClientForStore(t, "gbt36906", func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.Copy(io.Discard, r.Body)
 			conn, _, _ := http.NewResponseController(w).Hijack()
 			defer conn.Close()

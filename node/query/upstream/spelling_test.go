@@ -13,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// A byteStore has one licence with this name, and compares bytes.
-type byteStore string
+// A byteComparingStore has one licence with this name, and compares bytes.
+type byteComparingStore string
 
-func (name byteStore) Ask(_ context.Context, q query.Query) query.Answer {
+func (name byteComparingStore) Ask(_ context.Context, q query.Query) query.Answer {
 	if q.Holder.Name == "" || q.Holder.Name == string(name) {
 		return query.Answer{
 			Outcome: query.Answered,
@@ -40,14 +40,14 @@ func TestStoreThatComparesBytes(t *testing.T) {
 		{"刘*", "李伟", "answered different"},
 		{"刘\u4dae", "刘龑", "answered different"},
 	} {
-		s := open(t, "gbt36906", sharing.New(sharing.Config{
-			Sender:       byteStore(c.stored),
+		s := newClientForStore(t, "gbt36906", sharing.New(sharing.Config{
+			Sender:       byteComparingStore(c.stored),
 			Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
 		}).ServeHTTP)
 		q := newQuery(query.OpCompare)
 		q.Holder.Name = c.stated
 		q.Fields[dialect.FieldHolderName] = c.stated
-		if got := summary(s.Ask(t.Context(), q)); got != c.want {
+		if got := summarize(s.Ask(t.Context(), q)); got != c.want {
 			t.Errorf("comparison of %+q with %+q = %q, want %q", c.stated, c.stored, got, c.want)
 		}
 	}
@@ -59,7 +59,7 @@ func TestCharsetOfAStore(t *testing.T) {
 		{"UTF-8", "gbk", "郑伟"},
 		{"", "", ""},
 	} {
-		s := open(t, "certshare", func(w http.ResponseWriter, _ *http.Request) {
+		s := newClientForStore(t, "certshare", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json;charset="+c.header)
 			fmt.Fprint(w, `{"head":{"status":0},"data":{"certData":{"zzbs":"ID","czzt":"`+"\xd6\xa3\xce\xb0"+`"}}}`)
 		})

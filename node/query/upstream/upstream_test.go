@@ -22,7 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-func open(t testing.TB, name string, h http.HandlerFunc) *Client {
+func newClientForStore(t testing.TB, name string, h http.HandlerFunc) *Client {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	cfg := config.Store{
@@ -56,19 +56,15 @@ func newQuery(op query.Operation) query.Query {
 	}
 }
 
-func summary(a query.Answer) string {
-	return strings.Join(
-		strings.Fields(fmt.Sprintln(
-			a.Outcome, a.Reason, a.Match, a.Status, a.Fields["certificateIssuedDate"], string(a.File),
-		)),
-		" ",
-	)
+func summarize(a query.Answer) string {
+	line := fmt.Sprintln(a.Outcome, a.Reason, a.Match, a.Status, a.Fields["certificateIssuedDate"], string(a.File))
+	return strings.Join(strings.Fields(line), " ")
 }
 
-// oneLicence is a store whose only licence has this status.
-type oneLicence string
+// storeWithStatus is a store whose only licence has this status.
+type storeWithStatus string
 
-func (status oneLicence) Ask(_ context.Context, q query.Query) query.Answer {
+func (status storeWithStatus) Ask(_ context.Context, q query.Query) query.Answer {
 	return query.Answer{
 		Outcome: query.Answered,
 		Status:  string(status),
@@ -83,8 +79,8 @@ func TestRoundTrip(t *testing.T) {
 	key, _ := sm2sig.Generate(rand.Reader)
 	for _, name := range []string{"gbt36906", "certshare"} {
 		for status := range dialect.MatchResultsByStatus {
-			s := open(t, name, sharing.New(sharing.Config{
-				Sender:       oneLicence(status),
+			s := newClientForStore(t, name, sharing.New(sharing.Config{
+				Sender:       storeWithStatus(status),
 				Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
 				Settings:     config.Sharing{PublicKey: config.RecipientKey(hex.EncodeToString(key.Public().Point()))},
 			}).ServeHTTP)
@@ -102,7 +98,7 @@ func TestRoundTrip(t *testing.T) {
 
 			for op := range want {
 				a := s.Ask(t.Context(), newQuery(op))
-				if got := summary(a); got != want[op] {
+				if got := summarize(a); got != want[op] {
 					t.Errorf("%s %s: %q, want %q", name, op, got, want[op])
 				}
 
@@ -116,11 +112,11 @@ func TestRoundTrip(t *testing.T) {
 
 func TestOddAndHostileStores(t *testing.T) {
 	const (
-		bad    = "not-provided bad-store-answer"
-		later  = "try-later store-unavailable"
-		denied = "not-provided store-refused"
+		bad      = "not-provided bad-store-answer"
+		tryLater = "try-later store-unavailable"
+		denied   = "not-provided store-refused"
 	)
-	good := func(data string) string { return `{"head":{"status":0},"data":` + data + `}` }
+	successBody := func(data string) string { return `{"head":{"status":0},"data":` + data + `}` }
 	for _, c := range []struct {
 		dialect    string
 		op         query.Operation
@@ -128,46 +124,52 @@ func TestOddAndHostileStores(t *testing.T) {
 		body, want string
 	}{
 		{"gbt36906", query.OpInfo, 200, "<html>", bad},
-		{"gbt36906", query.OpInfo, 200, "", later},
-		{"gbt36906", query.OpInfo, 502, "<html>", later},
+		{"gbt36906", query.OpInfo, 200, "", tryLater},
+		{"gbt36906", query.OpInfo, 502, "<html>", tryLater},
 		{"gbt36906", query.OpInfo, 404, "", denied},
 		{"gbt36906", query.OpInfo, 307, "", denied},
 		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"3"}}`, "not-found"},
-		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"2"}}`, later},
+		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"2"}}`, tryLater},
 		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"未获得授权"}}`, denied},
-		{"gbt36906", query.OpInfo, 200, good(`{"certificateData":{"ZZBS":"OTHER"}}`), bad},
+		{"gbt36906", query.OpInfo, 200, successBody(`{"certificateData":{"ZZBS":"OTHER"}}`), bad},
 		{
 			"gbt36906",
 			query.OpInfo,
 			200,
-			good(`{"certificateData":{"ZZBS":"ID","ZZBFRQ":1801324800000}}`),
+			successBody(`{"certificateData":{"ZZBS":"ID","ZZBFRQ":1801324800000}}`),
 			"answered 2027-01-31",
 		},
 		{"gbt36906", query.OpCompare, 200, `{"data":{"result":"0"}}`, bad},
-		{"gbt36906", query.OpCompare, 200, good(`{}`), bad},
-		{"gbt36906", query.OpCompare, 200, good(`{"result":6}`), "answered different"},
-		{"gbt36906", query.OpCompare, 200, good(`{"result":0}`) + strings.Repeat(" ", maxResponseBytes), bad},
-		{"gbt36906", query.OpSearch, 200, good(`null`), bad},
-		{"gbt36906", query.OpSearch, 200, good(`[]`), "not-found"},
-		{"gbt36906", query.OpSearch, 200, good(`{"ZZBS":"ID"}`), "answered"},
-		{"gbt36906", query.OpCopy, 200, good(`{"certificateIdentifier":"OTHER","content":"AAAA"}`), bad},
-		{"gbt36906", query.OpCopy, 200, good(`{"content":"https://elsewhere.example"}`), bad},
+		{"gbt36906", query.OpCompare, 200, successBody(`{}`), bad},
+		{"gbt36906", query.OpCompare, 200, successBody(`{"result":6}`), "answered different"},
+		{"gbt36906", query.OpCompare, 200, successBody(`{"result":0}`) + strings.Repeat(" ", maxResponseBytes), bad},
+		{"gbt36906", query.OpSearch, 200, successBody(`null`), bad},
+		{"gbt36906", query.OpSearch, 200, successBody(`[]`), "not-found"},
+		{"gbt36906", query.OpSearch, 200, successBody(`{"ZZBS":"ID"}`), "answered"},
+		{"gbt36906", query.OpCopy, 200, successBody(`{"certificateIdentifier":"OTHER","content":"AAAA"}`), bad},
+		{"gbt36906", query.OpCopy, 200, successBody(`{"content":"https://elsewhere.example"}`), bad},
 		{"certshare", query.OpInfo, 200, `{"head":{"status":11}}`, denied},
-		{"certshare", query.OpInfo, 200, good(`{"certData":"04AB"}`), bad},
-		{"certshare", query.OpSearch, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"997"}]}`), bad},
-		{"certshare", query.OpSearch, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77^99"}]}`), "answered"},
-		{"certshare", query.OpSearch, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77"}]}`), bad},
-		{"certshare", query.OpCompare, 200, good(`{"certData":{"zzbs":"ID","xm":"甲"}}`), "answered same active"},
-		{"certshare", query.OpCompare, 200, good(`{"certData":{"zzbs":"ID","xm":"乙"}}`), "answered different active"},
-		{"certshare", query.OpCompare, 200, good(`{"certData":{"zzbs":"ID"}}`), "answered cannot-tell active"},
+		{"certshare", query.OpInfo, 200, successBody(`{"certData":"04AB"}`), bad},
+		{"certshare", query.OpSearch, 200, successBody(`{"certData":[{"zzbs":"ID","czztdm":"997"}]}`), bad},
+		{"certshare", query.OpSearch, 200, successBody(`{"certData":[{"zzbs":"ID","czztdm":"77^99"}]}`), "answered"},
+		{"certshare", query.OpSearch, 200, successBody(`{"certData":[{"zzbs":"ID","czztdm":"77"}]}`), bad},
+		{"certshare", query.OpCompare, 200, successBody(`{"certData":{"zzbs":"ID","xm":"甲"}}`), "answered same active"},
+		{
+			"certshare",
+			query.OpCompare,
+			200,
+			successBody(`{"certData":{"zzbs":"ID","xm":"乙"}}`),
+			"answered different active",
+		},
+		{"certshare", query.OpCompare, 200, successBody(`{"certData":{"zzbs":"ID"}}`), "answered cannot-tell active"},
 	} {
-		s := open(t, c.dialect, func(w http.ResponseWriter, _ *http.Request) {
+		s := newClientForStore(t, c.dialect, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Location", "/elsewhere")
 			w.WriteHeader(c.status)
 			fmt.Fprint(w, c.body)
 		})
 
-		if got := summary(s.Ask(t.Context(), newQuery(c.op))); got != c.want {
+		if got := summarize(s.Ask(t.Context(), newQuery(c.op))); got != c.want {
 			t.Errorf("%s %s, %d %.90s: %q, want %q", c.dialect, c.op, c.status, c.body, got, c.want)
 		}
 	}
@@ -175,7 +177,7 @@ func TestOddAndHostileStores(t *testing.T) {
 
 func TestHangingStore(t *testing.T) {
 	ctx, giveUp := context.WithCancel(t.Context())
-	s := open(t, "gbt36906", func(http.ResponseWriter, *http.Request) {
+	s := newClientForStore(t, "gbt36906", func(http.ResponseWriter, *http.Request) {
 		giveUp()
 		<-t.Context().Done()
 	})

@@ -41,15 +41,15 @@ func TestEveryRouteHasAnAuditClass(t *testing.T) {
 func TestGuardOrder(t *testing.T) {
 	w := apitest.Open(t)
 	for _, c := range []struct {
-		loginFails           bool
-		token, failing, want string
+		loginFails                 bool
+		token, failingMethod, want string
 	}{
 		{true, w.SigningIssuerToken, "", "add/own/401"},
 		{false, "wrong", "", "policy add//401"},
 		{false, w.SigningIssuerToken, "begin", "policy begin/own/ add/own/503"},
 		{false, w.SigningIssuerToken, "", "policy begin/own/ handler commit/own/200"},
 	} {
-		log := &fakeAudit{failing: c.failing}
+		log := &fakeAudit{failingMethod: c.failingMethod}
 		rt := route.Route{
 			Audit: route.AuditChange,
 			Policy: func(c *route.Call) error {
@@ -68,11 +68,8 @@ func TestGuardOrder(t *testing.T) {
 			r = route.WithFailedLogin(r, access.ErrUnknownCertificate, "")
 		}
 
-		route.NewGuard(
-			route.NewShared(route.Config{AuditLog: log}),
-			w.Tokens,
-			slog.Default(),
-		).Handler(rt)(httptest.NewRecorder(), r)
+		guard := route.NewGuard(route.NewShared(route.Config{AuditLog: log}), w.Tokens, slog.Default())
+		guard.Handler(rt)(httptest.NewRecorder(), r)
 		if got := strings.Join(log.calls, " "); got != c.want {
 			t.Errorf("steps %q, want %q", got, c.want)
 		}
@@ -82,9 +79,9 @@ func TestGuardOrder(t *testing.T) {
 // A fakeAudit lists its calls as method/who/outcome.
 type fakeAudit struct {
 	route.AuditLog
-	failing      string // a method
-	mu           sync.Mutex
-	calls, about []string
+	failingMethod string // a method
+	mu            sync.Mutex
+	calls, about  []string
 }
 
 func (a *fakeAudit) record(method string, e auditlog.Entry) error {
@@ -93,7 +90,7 @@ func (a *fakeAudit) record(method string, e auditlog.Entry) error {
 
 	a.calls = append(a.calls, method+"/"+e.Who+"/"+e.Outcome)
 	a.about = e.About
-	if method == a.failing {
+	if method == a.failingMethod {
 		return auditlog.ErrUnavailable
 	}
 
@@ -106,6 +103,8 @@ func (a *fakeAudit) BeginChange(e auditlog.Entry) error { return a.record("begin
 
 func (a *fakeAudit) Commit(e auditlog.Entry) error { return a.record("commit", e) }
 
+// TestRequestsReachTheAuditLog checks the calls that each kind of request makes to the audit log. A
+// call is written as method/caller/outcome.
 func TestRequestsReachTheAuditLog(t *testing.T) {
 	w := apitest.Open(t)
 	log := new(fakeAudit)
@@ -120,40 +119,40 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	text, handle := apitest.Issue(t, w.OperatedIssuer)
 	subject := fmt.Sprintf("subject:%x", [32]byte(statuslog.HandleSubject(handle[:])))
 	disclosed := "disclosed:" + apitest.Judge(f, text).Credential.Digest.String()
-	post := func(path, kind, token, body string) apitest.Request {
+	newPost := func(path, kind, token, body string) apitest.Request {
 		return apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Token: token, Body: body}
 	}
 
-	revoke := post("/v1/status-batches", route.JSONMediaType, w.OperatedIssuerToken,
+	revoke := newPost("/v1/status-batches", route.JSONMediaType, w.OperatedIssuerToken,
 		fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.OperatedIssuer.Code, handle[:]))
-	replay := post("/v1/national-list", route.JSONMediaType, "",
+	replay := newPost("/v1/national-list", route.JSONMediaType, "",
 		f.Send(apitest.Request{Path: "/v1/national-list"}).Body.String())
 	for _, c := range []struct {
 		apitest.Request
-		failing      string
-		status       int
-		calls, about string
+		failingMethod string
+		status        int
+		calls, about  string
 	}{
 		{apitest.Request{Path: "/livez"}, "", 200, "", ""},
 		{revoke, "begin", 503, "begin/operated/ add/operated/503", "problem:audit-unavailable"},
-		{post(apitest.VerifyPath, "text/plain", "", text), "begin", 200, "add//valid", subject},
+		{newPost(apitest.VerifyPath, "text/plain", "", text), "begin", 200, "add//valid", subject},
 		{
-			post(apitest.VerifyPath+"/pages/1", "text/plain", w.SigningIssuerToken, text),
+			newPost(apitest.VerifyPath+"/pages/1", "text/plain", w.SigningIssuerToken, text),
 			"",
 			200,
 			"add/own/valid",
 			disclosed,
 		},
 		{
-			post(apitest.VerifyPath+"/pages/1?receipt=true", "text/plain", w.SigningIssuerToken, text),
+			newPost(apitest.VerifyPath+"/pages/1?receipt=true", "text/plain", w.SigningIssuerToken, text),
 			"",
 			200,
 			"add/own/valid",
 			disclosed,
 		},
-		{post(apitest.VerifyPath+"?disclose=true", "text/plain", "", text), "", 200, "add//valid", disclosed},
+		{newPost(apitest.VerifyPath+"?disclose=true", "text/plain", "", text), "", 200, "add//valid", disclosed},
 		{
-			post(apitest.VerifyPath+"/batch", api.NDJSONMediaType, w.SigningIssuerToken, text+"\n"+text),
+			newPost(apitest.VerifyPath+"/batch", api.NDJSONMediaType, w.SigningIssuerToken, text+"\n"+text),
 			"",
 			200,
 			"add/own/valid add/own/valid",
@@ -169,7 +168,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 			"add/own/200",
 			subject,
 		},
-		{post(revoke.Path, route.JSONMediaType, "wrong", ""), "", 401, "add//401", ""},
+		{newPost(revoke.Path, route.JSONMediaType, "wrong", ""), "", 401, "add//401", ""},
 		{
 			apitest.Request{Path: "/v1/audit/checkpoint", Token: w.SigningIssuerToken},
 			"",
@@ -181,16 +180,27 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		{revoke, "", 200, "begin/operated/ commit/operated/200", subject},
 		{replay, "", 200, "begin// commit//200", "document:" + w.RegistryState().NationalDigest},
 		{replay, "", 200, "begin// add//200", ""},
-		{post(replay.Path, route.JSONMediaType, "", "{}"), "", 400, "begin// add//400", ""},
-		{post("/license/national/query", route.JSONMediaType, "wrong", "{}"), "", 200, "add//200", "sharing:query 1"},
+		{newPost(replay.Path, route.JSONMediaType, "", "{}"), "", 400, "begin// add//400", ""},
+		{
+			newPost("/license/national/query", route.JSONMediaType, "wrong", "{}"),
+			"",
+			200,
+			"add//200",
+			"sharing:query 1",
+		},
 	} {
-		*log = fakeAudit{failing: c.failing}
+		*log = fakeAudit{failingMethod: c.failingMethod}
 		got := f.Send(c.Request)
-		if got.Code != c.status ||
-			strings.Join(log.calls, " ") != c.calls ||
-			(c.about != "" && !slices.Contains(log.about, c.about)) {
-			t.Errorf("%s = %d, %q about %q, want %d, %q about %q",
-				c.Path, got.Code, log.calls, log.about, c.status, c.calls, c.about)
+		if got.Code != c.status {
+			t.Errorf("%s: Code = %v, want %v", c.Path, got.Code, c.status)
+		}
+
+		if calls := strings.Join(log.calls, " "); calls != c.calls {
+			t.Errorf("%s: audit calls = %q, want %q", c.Path, calls, c.calls)
+		}
+
+		if c.about != "" && !slices.Contains(log.about, c.about) {
+			t.Errorf("%s: the entry is about %q, want %q", c.Path, log.about, c.about)
 		}
 	}
 

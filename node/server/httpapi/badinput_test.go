@@ -26,7 +26,7 @@ import (
 // with a reason.
 func TestUnreadable(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	for _, c := range []struct {
 		name, body string
@@ -51,24 +51,34 @@ func TestUnreadable(t *testing.T) {
 				body = string(apitest.Must[[]byte](t)(strictjson.Marshal(verdict.Request{Credential: c.body})))
 			}
 
-			answer := f.Send(
-				apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: form, Body: body},
-			)
+			answer := server.Send(apitest.Request{
+				Method:      http.MethodPost,
+				Path:        apitest.VerifyPath,
+				ContentType: form,
+				Body:        body,
+			})
 			if strings.Contains(answer.Body.String(), apitest.PersonalData) {
 				t.Errorf("%s as %s: the answer repeats the input: %s", c.name, form, answer.Body)
 			}
 
 			var v verdict.Verdict
 			apitest.ReadJSON(t, answer, &v)
-			if v.Result != verdict.NotRead || !v.HasFinding(c.want) ||
-				v.Outcome(verdict.StepStructure) != verdict.Unread {
-				t.Errorf("%s as %s: %s %v, want not-read for %s", c.name, form, v.Result, v.Reasons, c.want)
+			if v.Result != verdict.NotRead {
+				t.Errorf("%s as %s: Result = %v, want %v", c.name, form, v.Result, verdict.NotRead)
+			}
+
+			if !v.HasFinding(c.want) {
+				t.Errorf("%s as %s: Reasons = %v, want %s", c.name, form, v.Reasons, c.want)
+			}
+
+			if got := v.Outcome(verdict.StepStructure); got != verdict.Unread {
+				t.Errorf("%s as %s: Outcome(verdict.StepStructure) = %v, want %v", c.name, form, got, verdict.Unread)
 			}
 		}
 	}
 
-	if f.Log.Len() > 0 {
-		t.Errorf("bad input was logged: %s", f.Log)
+	if server.Log.Len() > 0 {
+		t.Errorf("bad input was logged: %s", server.Log)
 	}
 }
 
@@ -76,7 +86,7 @@ func TestUnreadable(t *testing.T) {
 // changes nothing.
 func TestBadInput(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	good, handle := apitest.Issue(t, w.SigningIssuer)
 	quoted := fmt.Sprintf("%q", good)
 	foreign := w.OperatedIssuer.SignBatch(1, apitest.RevocationEvents(handle)...) // signed with an unlisted key
@@ -86,7 +96,7 @@ func TestBadInput(t *testing.T) {
 	}
 
 	many := strings.TrimSuffix(strings.Repeat(event+",", statuslog.MaxEvents+1), ",")
-	flipped := func(raw []byte) string {
+	corruptSignature := func(raw []byte) string {
 		at := bytes.Index(raw, []byte(`"sig":"`)) + len(`"sig":"`) + 20
 		raw = bytes.Clone(raw)
 		if raw[at] != 'A' { // it stays base64
@@ -106,7 +116,7 @@ func TestBadInput(t *testing.T) {
 		return apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Body: body}
 	}
 
-	pushed := func(token, kind, body string) apitest.Request {
+	postBatch := func(token, kind, body string) apitest.Request {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
@@ -116,7 +126,7 @@ func TestBadInput(t *testing.T) {
 		}
 	}
 
-	handlePath := func(province, handle string) apitest.Request {
+	getStatus := func(province, handle string) apitest.Request {
 		return apitest.Request{Path: "/v1/credentials/status?province=" + province + "&handle=" + handle}
 	}
 
@@ -261,62 +271,62 @@ func TestBadInput(t *testing.T) {
 			"malformed",
 		},
 
-		{"no token", pushed("", api.BatchMediaType, string(foreign)), 401, "unauthorized"},
+		{"no token", postBatch("", api.BatchMediaType, string(foreign)), 401, "unauthorized"},
 		{
 			"an unknown token",
-			pushed("ht_"+apitest.PersonalData, api.BatchMediaType, string(foreign)),
+			postBatch("ht_"+apitest.PersonalData, api.BatchMediaType, string(foreign)),
 			401,
 			"unauthorized",
 		},
 		{
 			"another authority's token, signed batch",
-			pushed(w.SigningIssuerToken, api.BatchMediaType, string(foreign)),
+			postBatch(w.SigningIssuerToken, api.BatchMediaType, string(foreign)),
 			403,
 			"forbidden",
 		},
 		{
 			"another authority's token, events",
-			pushed(w.SigningIssuerToken, route.JSONMediaType, events(event)),
+			postBatch(w.SigningIssuerToken, route.JSONMediaType, events(event)),
 			403,
 			"forbidden",
 		},
 		{
 			"a token without a body's media type",
-			pushed(w.OperatedIssuerToken, "", events(event)),
+			postBatch(w.OperatedIssuerToken, "", events(event)),
 			415,
 			"unsupported-media-type",
 		},
 		{
 			"a batch as text",
-			pushed(w.OperatedIssuerToken, apitest.TextType, string(foreign)),
+			postBatch(w.OperatedIssuerToken, apitest.TextType, string(foreign)),
 			415,
 			"unsupported-media-type",
 		},
 		{
 			"a batch over 1 MiB",
-			pushed(w.OperatedIssuerToken, api.BatchMediaType, strings.Repeat("x", 1<<20+1)),
+			postBatch(w.OperatedIssuerToken, api.BatchMediaType, strings.Repeat("x", 1<<20+1)),
 			413,
 			"too-large",
 		},
 		{
 			"events over 1 MiB",
-			pushed(w.OperatedIssuerToken, route.JSONMediaType, events(strings.Repeat(" ", 1<<20))),
+			postBatch(w.OperatedIssuerToken, route.JSONMediaType, events(strings.Repeat(" ", 1<<20))),
 			413,
 			"too-large",
 		},
-		{"no batch", pushed(w.OperatedIssuerToken, api.BatchMediaType, apitest.PersonalData), 400, "malformed"},
-		{"an empty batch", pushed(w.OperatedIssuerToken, api.BatchMediaType, ""), 400, "malformed"},
+		{"no batch", postBatch(w.OperatedIssuerToken, api.BatchMediaType, apitest.PersonalData), 400, "malformed"},
+		{"an empty batch", postBatch(w.OperatedIssuerToken, api.BatchMediaType, ""), 400, "malformed"},
 		{
 			"a key that nobody lists",
-			pushed(w.OperatedIssuerToken, api.BatchMediaType, string(foreign)),
+			postBatch(w.OperatedIssuerToken, api.BatchMediaType, string(foreign)),
 			403,
 			"unknown-key",
 		},
-		{"no events", pushed(w.OperatedIssuerToken, route.JSONMediaType, events("")), 400, "malformed"},
-		{"4,097 events", pushed(w.OperatedIssuerToken, route.JSONMediaType, events(many)), 400, "malformed"},
+		{"no events", postBatch(w.OperatedIssuerToken, route.JSONMediaType, events("")), 400, "malformed"},
+		{"4,097 events", postBatch(w.OperatedIssuerToken, route.JSONMediaType, events(many)), 400, "malformed"},
 		{
 			"a handle of 15 bytes",
-			pushed(
+			postBatch(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
 				events(`{"handle":"`+strings.Repeat("ab", 15)+`","status":"revoked"}`),
@@ -326,7 +336,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a handle that is an identifier",
-			pushed(
+			postBatch(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
 				events(`{"handle":"`+apitest.PersonalData+`","status":"revoked"}`),
@@ -336,7 +346,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a subject that is an identifier",
-			pushed(
+			postBatch(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
 				events(`{"subject":"`+apitest.PersonalData+`","status":"revoked"}`),
@@ -346,7 +356,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"handle and subject",
-			pushed(
+			postBatch(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
 				events(
@@ -359,13 +369,13 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"neither handle nor subject",
-			pushed(w.OperatedIssuerToken, route.JSONMediaType, events(`{"status":"revoked"}`)),
+			postBatch(w.OperatedIssuerToken, route.JSONMediaType, events(`{"status":"revoked"}`)),
 			400,
 			"malformed",
 		},
 		{
 			"an unknown status",
-			pushed(
+			postBatch(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
 				events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"`+apitest.PersonalData+`"}`),
@@ -375,7 +385,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"an unknown kind",
-			pushed(
+			postBatch(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
 				events(
@@ -387,7 +397,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a province that is none",
-			pushed(
+			postBatch(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
 				events(
@@ -400,7 +410,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"an unknown field of an event",
-			pushed(
+			postBatch(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
 				events(
@@ -412,7 +422,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"an event far in the future",
-			pushed(
+			postBatch(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
 				events(
@@ -424,7 +434,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"events of one that signs itself",
-			pushed(
+			postBatch(
 				w.SigningIssuerToken,
 				route.JSONMediaType,
 				fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.SigningIssuer.Code, event),
@@ -433,11 +443,11 @@ func TestBadInput(t *testing.T) {
 			"unknown-key",
 		},
 
-		{"a handle in the query that is short", handlePath("310000", "ab"), 400, "malformed"},
-		{"an identifier in the query", handlePath("310000", apitest.PersonalData), 400, "malformed"},
-		{"no handle", handlePath("310000", ""), 400, "malformed"},
-		{"an identifier for a province", handlePath(apitest.PersonalData, strings.Repeat("ab", 16)), 400, "malformed"},
-		{"an unknown province", handlePath("990000", strings.Repeat("ab", 16)), 404, "not-found"},
+		{"a handle in the query that is short", getStatus("310000", "ab"), 400, "malformed"},
+		{"an identifier in the query", getStatus("310000", apitest.PersonalData), 400, "malformed"},
+		{"no handle", getStatus("310000", ""), 400, "malformed"},
+		{"an identifier for a province", getStatus(apitest.PersonalData, strings.Repeat("ab", 16)), 400, "malformed"},
+		{"an unknown province", getStatus("990000", strings.Repeat("ab", 16)), 404, "not-found"},
 		{"the list of an unknown province", apitest.Request{Path: "/v1/trust-lists/990000"}, 404, "not-found"},
 		{"the list of no province", apitest.Request{Path: "/v1/trust-lists/" + apitest.PersonalData}, 400, "malformed"},
 		{"a national list that is not held", apitest.Request{Path: "/v1/national-list?sequence=77"}, 404, "not-found"},
@@ -480,7 +490,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"an unsigned national list, before its key proofs",
-			post("/v1/national-list", route.JSONMediaType, unproved(nextNational)),
+			post("/v1/national-list", route.JSONMediaType, unsignedWithBadKeyProof(nextNational)),
 			403,
 			"threshold-missed",
 		},
@@ -531,13 +541,13 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a national list with a flipped signature",
-			post("/v1/national-list", route.JSONMediaType, flipped(nextNational)),
+			post("/v1/national-list", route.JSONMediaType, corruptSignature(nextNational)),
 			403,
 			"threshold-missed",
 		},
 		{
 			"a trust list with a flipped signature",
-			post("/v1/trust-lists", route.JSONMediaType, flipped(nextList)),
+			post("/v1/trust-lists", route.JSONMediaType, corruptSignature(nextList)),
 			403,
 			"threshold-missed",
 		},
@@ -561,15 +571,15 @@ func TestBadInput(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			before := w.RegistryState()
-			f.Log.Reset()
-			answer := f.Send(c.in)
+			server.Log.Reset()
+			answer := server.Send(c.in)
 			if strings.Contains(answer.Body.String(), apitest.PersonalData) {
 				t.Errorf("the answer repeats the input: %s", answer.Body)
 			}
 
 			apitest.WantProblem(t, answer.Result(), c.status, c.code)
-			if f.Log.Len() > 0 {
-				t.Errorf("bad input was logged: %s", f.Log)
+			if server.Log.Len() > 0 {
+				t.Errorf("bad input was logged: %s", server.Log)
 			}
 
 			if after := w.RegistryState(); after != before {
@@ -581,13 +591,13 @@ func TestBadInput(t *testing.T) {
 
 // TestAllow checks that a 405 lists the allowed methods.
 func TestAllow(t *testing.T) {
-	f := apitest.Open(t).NewServer(t)
+	server := apitest.Open(t).NewServer(t)
 	for path, want := range map[string]string{
 		apitest.VerifyPath:  "POST",
 		"/v1/heads":         "GET",
 		"/v1/national-list": "GET, POST",
 	} {
-		answer := f.Send(apitest.Request{Method: http.MethodPut, Path: path})
+		answer := server.Send(apitest.Request{Method: http.MethodPut, Path: path})
 		apitest.WantProblem(t, answer.Result(), http.StatusMethodNotAllowed, "method-not-allowed")
 		if got := answer.Header().Get("Allow"); got != want {
 			t.Errorf("Allow of %s = %q, want %q", path, got, want)
@@ -601,14 +611,14 @@ func currentList(w *apitest.World) *list.Document {
 	return tx.View.Provinces[sample.Code].List.LoadAll().Document
 }
 
-func currentNational(w *apitest.World) uint64 {
+func currentNationalSequence(w *apitest.World) uint64 {
 	tx := w.Registry.ReadTx()
 	defer tx.Close()
 	return tx.View.National.List.Sequence
 }
 
-// unproved returns a national list without signatures and with a false key proof.
-func unproved(raw []byte) string {
+// unsignedWithBadKeyProof returns a national list without signatures and with a false key proof.
+func unsignedWithBadKeyProof(raw []byte) string {
 	l := trusttest.Must(national.Read(raw)).List
 	l.Keys[0].Proof = l.Keys[1].Proof
 	format := dsse.Format{PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}

@@ -21,7 +21,7 @@ import (
 // TestManyConnections checks that 10,000 unused connections from 40 addresses delay neither a new
 // client nor an established one.
 func TestManyConnections(t *testing.T) {
-	many := 10_000
+	connCount := 10_000
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		t.Fatal(err)
@@ -32,18 +32,18 @@ func TestManyConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if room := int(min(files.Max, 1<<20)) - httpapi.MaxConnections - 500; room < many {
-		many = room
-		t.Logf("scaled down to %d connections: this process may open %d files", many, files.Max)
+	if room := int(min(files.Max, 1<<20)) - httpapi.MaxConnections - 500; room < connCount {
+		connCount = room
+		t.Logf("scaled down to %d connections: this process may open %d files", connCount, files.Max)
 	}
 
 	w := apitest.Open(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
-	_, at := serve(t, w, func(c *apitest.Config) { c.MaxConnsPerAddress = 500 })
+	_, address := startServer(t, w, func(c *apitest.Config) { c.MaxConnsPerAddress = 500 })
 	client := &http.Client{Transport: &http.Transport{}, Timeout: 30 * time.Second}
-	ask := func(when string) {
+	assertVerifyWorks := func(when string) {
 		t.Helper()
-		resp, err := client.Post("http://"+at+apitest.VerifyPath, apitest.TextType, strings.NewReader(good))
+		resp, err := client.Post("http://"+address+apitest.VerifyPath, apitest.TextType, strings.NewReader(good))
 		if err != nil {
 			t.Fatalf("%s: %v", when, err)
 		}
@@ -60,7 +60,7 @@ func TestManyConnections(t *testing.T) {
 		}
 	}
 
-	conns := make([]net.Conn, 0, many)
+	conns := make([]net.Conn, 0, connCount)
 	defer func() {
 		for _, c := range conns {
 			_ = c.Close()
@@ -69,29 +69,29 @@ func TestManyConnections(t *testing.T) {
 		client.CloseIdleConnections()
 	}()
 
-	for i := range many {
-		c, err := dialFrom(i%40, at)
+	for i := range connCount {
+		c, err := dialFrom(i%40, address)
 		if err != nil {
 			t.Fatalf("connection %d: %v", i, err)
 		}
 
 		conns = append(conns, c)
 		if i%1000 == 0 {
-			ask(fmt.Sprintf("with %d connections", i))
+			assertVerifyWorks(fmt.Sprintf("with %d connections", i))
 		}
 	}
 
-	ask("with all")
-	gone := 0
+	assertVerifyWorks("with all")
+	closedCount := 0
 
 	// all but the last are closed, in the order in which they came
-	for _, c := range conns[:many-httpapi.MaxConnections] {
-		if closed(c, 10*time.Second) {
-			gone++
+	for _, c := range conns[:connCount-httpapi.MaxConnections] {
+		if isClosedWithin(c, 10*time.Second) {
+			closedCount++
 		}
 	}
 
-	if want := many - httpapi.MaxConnections; gone != want {
-		t.Errorf("%d of the first %d connections are closed, want all", gone, want)
+	if want := connCount - httpapi.MaxConnections; closedCount != want {
+		t.Errorf("%d of the first %d connections are closed, want all", closedCount, want)
 	}
 }

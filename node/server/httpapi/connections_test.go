@@ -18,39 +18,39 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 )
 
-// serve runs a server on a loopback port until the test ends, and returns it with its address.
-func serve(t *testing.T, w *apitest.World, change func(*apitest.Config)) (*apitest.TestServer, string) {
+// startServer runs a server on a loopback port until the test ends, and returns it with its address.
+func startServer(t *testing.T, w *apitest.World, change func(*apitest.Config)) (*apitest.TestServer, string) {
 	t.Helper()
-	f := w.NewServerWith(t, change)
+	server := w.NewServerWith(t, change)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	ended := make(chan error, 1)
-	go func() { ended <- f.Serve(l) }()
+	go func() { ended <- server.Serve(l) }()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
-		if err := errors.Join(f.Shutdown(ctx), <-ended); err != nil {
+		if err := errors.Join(server.Shutdown(ctx), <-ended); err != nil {
 			t.Errorf("ending the server: %v", err)
 		}
 	})
 
-	return f, l.Addr().String()
+	return server, l.Addr().String()
 }
 
-// awaitIdle waits until the server counts n idle connections, which happens after the client has
-// its response.
-func awaitIdle(t *testing.T, f *apitest.TestServer, n int) {
+// waitForIdleConns waits until the server counts n idle connections, which happens after the client
+// has its response.
+func waitForIdleConns(t *testing.T, server *apitest.TestServer, n int) {
 	t.Helper()
-	resting := func() int {
-		return f.Connections().Idle()
+	idleCount := func() int {
+		return server.Connections().Idle()
 	}
 
-	for deadline := time.Now().Add(10 * time.Second); resting() != n; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(10 * time.Second); idleCount() != n; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d connections are idle, want %d", resting(), n)
+			t.Fatalf("%d connections are idle, want %d", idleCount(), n)
 		}
 	}
 }
@@ -61,8 +61,8 @@ func dialFrom(n int, to string) (net.Conn, error) {
 	return d.Dial("tcp", to)
 }
 
-// closed reports whether the server closes an unused connection within d.
-func closed(conn net.Conn, d time.Duration) bool {
+// isClosedWithin reports whether the server closes an unused connection within d.
+func isClosedWithin(conn net.Conn, d time.Duration) bool {
 	_ = conn.SetReadDeadline(time.Now().Add(d))
 	_, err := conn.Read(make([]byte, 1))
 	var timeout net.Error
@@ -72,14 +72,14 @@ func closed(conn net.Conn, d time.Duration) bool {
 // TestConnectionsOfOneAddress checks that an address over its limit evicts only its own idle
 // connections, and is rejected if it has none.
 func TestConnectionsOfOneAddress(t *testing.T) {
-	f, at := serve(t, apitest.Open(t), func(c *apitest.Config) {
+	server, serverAddress := startServer(t, apitest.Open(t), func(c *apitest.Config) {
 		c.MaxConns = 100
 		c.MaxConnsPerAddress = 4
 	})
 
 	dial := func(address int) net.Conn {
 		t.Helper()
-		c, err := dialFrom(address, at)
+		c, err := dialFrom(address, serverAddress)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +103,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 	}
 
 	other := dial(1)
-	awaitIdle(t, f, 1)
+	waitForIdleConns(t, server, 1)
 	var mine []net.Conn
 	for i := range 6 {
 		c := dial(0)
@@ -112,7 +112,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		}
 
 		mine = append(mine, c)
-		awaitIdle(t, f, 1+min(i+1, 4)) // the other's and mine, in the order in which they came
+		waitForIdleConns(t, server, 1+min(i+1, 4)) // the other's and mine, in the order in which they came
 	}
 
 	for i, c := range mine {
@@ -134,7 +134,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		}
 	}
 
-	if !closed(dial(0), 10*time.Second) {
+	if !isClosedWithin(dial(0), 10*time.Second) {
 		t.Errorf("a fifth connection of an address whose four are busy is open, want it closed")
 	}
 
@@ -143,13 +143,13 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 	}
 }
 
-// A caller is a connection from an address that no test machine has.
-type caller struct {
+// A connFromAddress is a connection from an address that no test machine has.
+type connFromAddress struct {
 	net.Conn
 	from string
 }
 
-func (c *caller) RemoteAddr() net.Addr {
+func (c *connFromAddress) RemoteAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.from))
 }
 
@@ -170,7 +170,7 @@ func TestConnectionsOfOneNetwork(t *testing.T) {
 		{"192.0.2.1:2", false},
 		{"[::ffff:192.0.2.2]:1", true},
 	} {
-		conn := &caller{from: test.from}
+		conn := &connFromAddress{from: test.from}
 		if got := c.Admit(conn); got != test.want {
 			t.Errorf("admit(%s) = %t, want %t", test.from, got, test.want)
 		}
@@ -183,26 +183,26 @@ func TestConnectionsOfOneNetwork(t *testing.T) {
 // most connections, and no other.
 func TestSlowRequestsYield(t *testing.T) {
 	c := httpapi.NewConnections(10, 8)
-	come := func(address string) (net.Conn, bool) {
-		here, there := net.Pipe()
+	startRequestFrom := func(address string) (net.Conn, bool) {
+		localEnd, remoteEnd := net.Pipe()
 		t.Cleanup(func() {
-			_ = here.Close()
-			_ = there.Close()
+			_ = localEnd.Close()
+			_ = remoteEnd.Close()
 		})
 
-		conn := &caller{Conn: here, from: address + ":1"}
+		conn := &connFromAddress{Conn: localEnd, from: address + ":1"}
 		if !c.Admit(conn) {
-			return there, false
+			return remoteEnd, false
 		}
 
 		c.Track(conn, http.StateActive)
-		return there, true
+		return remoteEnd, true
 	}
 
-	few, _ := come("192.0.2.2")
+	onlyRequest, _ := startRequestFrom("192.0.2.2")
 	var slow []net.Conn
 	for i := range 9 { // three of one address and six of another
-		conn, _ := come([]string{"192.0.2.1", "192.0.2.3", "192.0.2.3"}[i/3])
+		conn, _ := startRequestFrom([]string{"192.0.2.1", "192.0.2.3", "192.0.2.3"}[i/3])
 		slow = append(slow, conn)
 	}
 
@@ -211,30 +211,34 @@ func TestSlowRequestsYield(t *testing.T) {
 		closed int // index in slow
 		want   bool
 	}{{"192.0.2.9", 3, true}, {"192.0.2.3", 4, false}, {"192.0.2.9", 4, true}} {
-		if _, got := come(test.from); got != test.want {
+		if _, got := startRequestFrom(test.from); got != test.want {
 			t.Errorf("%d: a connection of %s has a place = %t, want %t", i, test.from, got, test.want)
 		}
 
-		if got := closed(slow[test.closed], 0); got != test.want {
+		if got := isClosedWithin(slow[test.closed], 0); got != test.want {
 			t.Errorf("%d: slow request %d was ended = %t, want %t", i, test.closed, got, test.want)
 		}
 	}
 
-	if closed(few, 0) {
+	if isClosedWithin(onlyRequest, 0) {
 		t.Error("the only request of an address was ended")
 	}
 
 	// A connection is idle until its first request.
-	here, there := net.Pipe()
-	defer here.Close()
-	defer there.Close()
+	localEnd, remoteEnd := net.Pipe()
+	defer localEnd.Close()
+	defer remoteEnd.Close()
 
-	if !c.Admit(&caller{Conn: here, from: "192.0.2.4:1"}) {
+	if !c.Admit(&connFromAddress{Conn: localEnd, from: "192.0.2.4:1"}) {
 		t.Error("a connection of a new address has no place")
 	}
 
-	if _, got := come("192.0.2.3"); got || closed(there, 0) {
-		t.Errorf("an address with many has a place = %t, that of one which has just come, want neither", got)
+	if _, admitted := startRequestFrom("192.0.2.3"); admitted {
+		t.Error("an address with many connections was admitted")
+	}
+
+	if isClosedWithin(remoteEnd, 0) {
+		t.Error("the connection that has just arrived was closed")
 	}
 }
 
@@ -273,20 +277,20 @@ func TestOneByteASecond(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				here := dialInBubble(t, w)
-				begun := time.Now()
+				localEnd := dialInBubble(t, w)
+				startedAt := time.Now()
 				sent := make(chan struct{})
 				go func() {
 					defer close(sent)
-					_, err := io.WriteString(here, c.atOnce)
+					_, err := io.WriteString(localEnd, c.atOnce)
 					for i := 0; err == nil && i < len(c.slowly); i++ {
-						_, err = io.WriteString(here, c.slowly[i:i+1])
+						_, err = io.WriteString(localEnd, c.slowly[i:i+1])
 						time.Sleep(time.Second)
 					}
 				}()
 
-				answer, _ := io.ReadAll(here)
-				if took := time.Since(begun); took < 5*time.Second || took > 15*time.Second {
+				answer, _ := io.ReadAll(localEnd)
+				if took := time.Since(startedAt); took < 5*time.Second || took > 15*time.Second {
 					t.Errorf("the connection ended after %s, want about %s", took, route.ReadTimeout)
 				}
 
@@ -295,7 +299,7 @@ func TestOneByteASecond(t *testing.T) {
 					t.Errorf("answer %.60q, want status %q", answer, c.want)
 				}
 
-				_ = here.Close()
+				_ = localEnd.Close()
 				<-sent
 			})
 		})

@@ -21,14 +21,14 @@ import (
 
 // consistencySpy records the consistency that a request demanded and returns err.
 type consistencySpy struct {
-	linearize int
-	index     uint64
-	err       error
+	linearizeCalls int
+	index          uint64
+	err            error
 }
 
 // Linearize implements Consistency.
 func (a *consistencySpy) Linearize(context.Context) error {
-	a.linearize++
+	a.linearizeCalls++
 	return a.err
 }
 
@@ -44,7 +44,7 @@ func TestConsistency(t *testing.T) {
 	w := apitest.Open(t)
 	text, handle := apitest.Issue(t, w.SigningIssuer)
 	status := fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)
-	jsonType := func(more string) apitest.Request {
+	verifyAsJSON := func(more string) apitest.Request {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/verify",
@@ -53,7 +53,7 @@ func TestConsistency(t *testing.T) {
 		}
 	}
 
-	asText := func(query string) apitest.Request {
+	verifyAsText := func(query string) apitest.Request {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/verify" + query,
@@ -63,10 +63,10 @@ func TestConsistency(t *testing.T) {
 	}
 
 	for _, test := range []struct {
-		request   apitest.Request
-		linearize int
-		index     uint64
-		malformed bool
+		request        apitest.Request
+		linearizeCalls int
+		index          uint64
+		malformed      bool
 	}{
 		{apitest.Request{Path: status}, 0, 0, false},
 		{apitest.Request{Path: status + "&consistency=local"}, 0, 0, false},
@@ -76,17 +76,17 @@ func TestConsistency(t *testing.T) {
 		{apitest.Request{Path: status + "&consistency=strong"}, 0, 0, true},
 		{apitest.Request{Path: status + "&index=-1"}, 0, 0, true},
 		{apitest.Request{Path: status + "&index=9007199254740993"}, 0, 0, true},
-		{asText(""), 0, 0, false},
-		{asText("?consistency=linearizable"), 1, 0, false},
-		{asText("?index=7"), 0, 7, false},
-		{asText("?consistency=Linearizable"), 0, 0, true},
-		{jsonType(""), 0, 0, false},
-		{jsonType(`,"consistency":"linearizable"`), 1, 0, false},
-		{jsonType(`,"index":7`), 0, 7, false},
-		{jsonType(`,"consistency":"x"`), 0, 0, true},
+		{verifyAsText(""), 0, 0, false},
+		{verifyAsText("?consistency=linearizable"), 1, 0, false},
+		{verifyAsText("?index=7"), 0, 7, false},
+		{verifyAsText("?consistency=Linearizable"), 0, 0, true},
+		{verifyAsJSON(""), 0, 0, false},
+		{verifyAsJSON(`,"consistency":"linearizable"`), 1, 0, false},
+		{verifyAsJSON(`,"index":7`), 0, 7, false},
+		{verifyAsJSON(`,"consistency":"x"`), 0, 0, true},
 	} {
-		var seen consistencySpy
-		f := w.NewServerWith(t, func(cfg *apitest.Config) { cfg.Consistency = &seen })
+		var spy consistencySpy
+		f := w.NewServerWith(t, func(cfg *apitest.Config) { cfg.Consistency = &spy })
 		got := f.Send(test.request)
 		if test.malformed {
 			apitest.WantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
@@ -94,12 +94,12 @@ func TestConsistency(t *testing.T) {
 			t.Errorf("%s %s = %d %s, want 200", test.request.Path, test.request.Body, got.Code, got.Body)
 		}
 
-		if seen.linearize != test.linearize || seen.index != test.index {
+		if spy.linearizeCalls != test.linearizeCalls || spy.index != test.index {
 			t.Errorf("%s %.0s: asked %d times to linearize and for index %d, want %d and %d",
-				test.request.Path, test.request.Body, seen.linearize, seen.index, test.linearize, test.index)
+				test.request.Path, test.request.Body, spy.linearizeCalls, spy.index, test.linearizeCalls, test.index)
 		}
 
-		if test.linearize > 0 || test.index > 0 {
+		if test.linearizeCalls > 0 || test.index > 0 {
 			f = w.NewServerWith(
 				t,
 				func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} },
@@ -116,50 +116,50 @@ func TestConsistency(t *testing.T) {
 	}
 }
 
-// lagging is a registry that has not caught up since its node was started.
-type lagging struct{ route.RegistryReader }
+// laggingReader is a registry that has not caught up since its node was started.
+type laggingReader struct{ route.RegistryReader }
 
 // HasCaughtUp implements Reader.
-func (lagging) HasCaughtUp() bool { return false }
+func (laggingReader) HasCaughtUp() bool { return false }
 
 // A node that was down during a revocation would report the credential as valid, so it must consult
 // the leader until it has caught up.
 func TestRequestsBeforeCatchingUp(t *testing.T) {
 	w := apitest.Open(t)
 	text, handle := apitest.Issue(t, w.SigningIssuer)
-	for _, ask := range []apitest.Request{
+	for _, request := range []apitest.Request{
 		{Method: http.MethodPost, Path: "/v1/verify", ContentType: "text/plain", Body: text},
 		{Method: http.MethodPost, Path: "/v1/verify/batch", ContentType: "text/plain", Body: text + "\n"},
 		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)},
 	} {
 		var leader consistencySpy
 		f := w.NewServerWith(t, func(c *apitest.Config) {
-			c.RegistryReader = lagging{c.RegistryReader}
+			c.RegistryReader = laggingReader{c.RegistryReader}
 			c.Consistency = &leader
 		})
 
-		if got := f.Send(ask); got.Code != http.StatusOK || leader.linearize != 1 {
+		if got := f.Send(request); got.Code != http.StatusOK || leader.linearizeCalls != 1 {
 			t.Errorf("%s: status %d after asking the leader %d times, want 200 after once",
-				ask.Path, got.Code, leader.linearize)
+				request.Path, got.Code, leader.linearizeCalls)
 		}
 
 		f = w.NewServerWith(t, func(c *apitest.Config) {
-			c.RegistryReader = lagging{c.RegistryReader}
+			c.RegistryReader = laggingReader{c.RegistryReader}
 			c.Consistency = &consistencySpy{err: consensus.ErrNoLeader}
 		})
 
-		got := f.Send(ask)
+		got := f.Send(request)
 		if strings.Contains(got.Body.String(), `"result":"valid"`) ||
 			!strings.Contains(got.Body.String(), "no-leader") {
-			t.Errorf("%s without a leader: %d %s, want no-leader", ask.Path, got.Code, got.Body)
+			t.Errorf("%s without a leader: %d %s, want no-leader", request.Path, got.Code, got.Body)
 		}
 	}
 }
 
-// recovering is a Reader whose cluster may have lost revocations.
-type recovering struct{ *consensus.Registry }
+// recoveringReader is a Reader whose cluster may have lost revocations.
+type recoveringReader struct{ *consensus.Registry }
 
-func (r recovering) ReadTx() *consensus.ReadTx {
+func (r recoveringReader) ReadTx() *consensus.ReadTx {
 	tx := r.Registry.ReadTx()
 	v := *tx.View
 	v.Recovery = &registry.Recovery{StartedAt: v.LatestCommandTime}
@@ -170,7 +170,7 @@ func (r recovering) ReadTx() *consensus.ReadTx {
 func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.NewServerWith(t, func(c *apitest.Config) {
-		c.RegistryReader = recovering{w.Registry}
+		c.RegistryReader = recoveringReader{w.Registry}
 		c.HeadKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route {
 			return new(feed.Service).Feature().Routes(f.Shared)
@@ -210,20 +210,20 @@ func TestBackupCatchesUp(t *testing.T) {
 		{consensus.ErrNoLeader, true, http.StatusOK},
 		{consensus.ErrNoLeader, false, http.StatusServiceUnavailable},
 	} {
-		seen := consistencySpy{err: test.leader}
+		spy := consistencySpy{err: test.leader}
 		f := w.NewServerWith(t, func(cfg *apitest.Config) {
 			cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 			cfg.OperateConfig.Backups = stateBackups{w.Registry}
-			cfg.Consistency = &seen
+			cfg.Consistency = &spy
 			if !test.caughtUp {
-				cfg.RegistryReader = lagging{cfg.RegistryReader}
+				cfg.RegistryReader = laggingReader{cfg.RegistryReader}
 			}
 		})
 
 		got := f.Send(apitest.Request{Path: "/v1/snapshot", Token: operator}).Code
-		if got != test.want || seen.linearize != 1 {
+		if got != test.want || spy.linearizeCalls != 1 {
 			t.Errorf("%+v: status %d after %d calls of Linearize, want %d after one",
-				test, got, seen.linearize, test.want)
+				test, got, spy.linearizeCalls, test.want)
 		}
 	}
 }

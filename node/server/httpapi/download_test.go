@@ -32,7 +32,7 @@ func withDownloadServer(t *testing.T, publisher lists.Publisher, test func(*test
 			c.Lists = publisher
 			c.ExtraRoutes = func(server *apitest.TestServer) []route.Route {
 				server.Shared.ResponseQuota = route.NewBodyQuota(3*documentBytes, 2*documentBytes)
-				document := largeResponse(server)
+				document := largeResponseRoute(server)
 				document.Pattern = "GET /v1/document"
 				document.Handle = func(c *route.Call) error { return c.Write("text/plain", zeros[:documentBytes]) }
 				return []route.Route{document}
@@ -57,7 +57,7 @@ func withDownloadServer(t *testing.T, publisher lists.Publisher, test func(*test
 // isDocumentComplete reads the document with a pause after each step, and reports whether all of it
 // arrived.
 func (s *uploadServer) isDocumentComplete(host byte, pause time.Duration) bool {
-	resp := trusttest.Must(s.line(host, 1_000_000).Get("http://node/v1/document"))
+	resp := trusttest.Must(s.newThrottledClient(host, 1_000_000*kbps).Get("http://node/v1/document"))
 	defer resp.Body.Close()
 
 	for range documentBytes / progress.Step {
@@ -100,8 +100,16 @@ func TestSlowReadersAreLimited(t *testing.T) {
 			t.Error("a response beyond the address's quota got more time, want it cut off")
 		}
 
-		if isComplete[0] == isComplete[1] || !isComplete[3] || !isComplete[4] {
-			t.Errorf("the complete responses of the hosts %v are %v, want one for each host", hosts, isComplete)
+		if isComplete[0] == isComplete[1] {
+			t.Errorf("host 1's first two responses are complete: %v, want exactly one", isComplete[:2])
+		}
+
+		if !isComplete[3] {
+			t.Error("host 2's response is incomplete")
+		}
+
+		if !isComplete[4] {
+			t.Error("host 3's response is incomplete")
 		}
 	})
 }
@@ -132,7 +140,8 @@ func TestPublicationHasNoTimeLimit(t *testing.T) {
 	raw = append(raw, bytes.Repeat([]byte(" "), progress.Step-len(raw))...) // its last byte restarts the timeouts
 	publisher := &slowPublisher{callsLeft: 3}
 	withDownloadServer(t, publisher, func(t *testing.T, s *uploadServer) {
-		resp, err := s.line(1, 1000).Post("http://node/v1/trust-lists", route.JSONMediaType, bytes.NewReader(raw))
+		client := s.newThrottledClient(1, 1000*kbps)
+		resp, err := client.Post("http://node/v1/trust-lists", route.JSONMediaType, bytes.NewReader(raw))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,7 @@ import (
 )
 
 func TestAddresses(t *testing.T) {
-	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		c.AddressFilter = apitest.AddressFilter(t, []string{"10.1.0.0/16", "fd00::/8"}, 0, 0)
 	})
 
@@ -38,7 +38,7 @@ func TestAddresses(t *testing.T) {
 		r.RemoteAddr = c.from
 		r.Header.Set("X-Forwarded-For", "10.1.2.3") // must be ignored
 		answer := httptest.NewRecorder()
-		f.ServeHTTP(answer, r)
+		server.ServeHTTP(answer, r)
 		if answer.Code != c.want {
 			t.Errorf("from %q: status %d, want %d", c.from, answer.Code, c.want)
 		}
@@ -50,38 +50,38 @@ func TestAddresses(t *testing.T) {
 }
 
 func TestRateLimit(t *testing.T) {
-	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0"}, 0.001, 2)
 	})
 
-	from := func(address string) *httptest.ResponseRecorder {
+	getFrom := func(address string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(http.MethodGet, "/livez", nil)
 		r.RemoteAddr = address
 		answer := httptest.NewRecorder()
-		f.ServeHTTP(answer, r)
+		server.ServeHTTP(answer, r)
 		return answer
 	}
 
 	for i := range 2 {
-		if got := from("10.0.0.1:1").Code; got != http.StatusOK {
+		if got := getFrom("10.0.0.1:1").Code; got != http.StatusOK {
 			t.Fatalf("request %d: status %d, want 200", i+1, got)
 		}
 	}
 
-	apitest.WantProblem(t, from("10.0.0.1:2").Result(), http.StatusTooManyRequests, "too-many-requests")
-	if got := from("10.0.0.2:1").Code; got != http.StatusOK {
+	apitest.WantProblem(t, getFrom("10.0.0.1:2").Result(), http.StatusTooManyRequests, "too-many-requests")
+	if got := getFrom("10.0.0.2:1").Code; got != http.StatusOK {
 		t.Errorf("another address: status %d, want 200", got)
 	}
 }
 
 // TestPanic checks that a panic causes a plain 500 and a log line, and that the server keeps running.
 func TestPanic(t *testing.T) {
-	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		c.RegistryReader = apitest.FixedView{PanicValue: "index " + apitest.PersonalData}
 	})
 
 	for range 2 {
-		answer := f.Send(apitest.Request{
+		answer := server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath,
 			ContentType: apitest.TextType,
@@ -93,31 +93,41 @@ func TestPanic(t *testing.T) {
 		}
 	}
 
-	if got := strings.Count(f.Log.String(), "handling a request: panic"); got != 2 {
-		t.Errorf("%d log lines about a panic, want 2: %s", got, f.Log)
+	if got := strings.Count(server.Log.String(), "handling a request: panic"); got != 2 {
+		t.Errorf("%d log lines about a panic, want 2: %s", got, server.Log)
 	}
 
-	if !strings.Contains(f.Log.String(), "POST /v1/verify") || !strings.Contains(f.Log.String(), "guard_test.go") {
-		t.Errorf("the log does not say where: %s", f.Log)
+	log := server.Log.String()
+	if !strings.Contains(log, "POST /v1/verify") || !strings.Contains(log, "guard_test.go") {
+		t.Errorf("the log does not say where: %s", server.Log)
 	}
 }
 
-// writes is a StatusLog and Publisher that always returns err.
-type writes struct{ err error }
+// failingWriter is a StatusLog and Publisher that always returns err.
+type failingWriter struct{ err error }
 
-func (w writes) PublishNationalLists(context.Context, [][]byte) (uint64, error) { return 0, w.err }
+func (w failingWriter) PublishNationalLists(context.Context, [][]byte) (uint64, error) {
+	return 0, w.err
+}
 
-func (w writes) PublishTrustListWithIndex(context.Context, []byte) (uint64, error) { return 0, w.err }
+func (w failingWriter) PublishTrustListWithIndex(context.Context, []byte) (uint64, error) {
+	return 0, w.err
+}
 
-func (w writes) AppendParsedBatch(context.Context, *statuslog.SignedBatch) (consensus.Receipt, error) {
+func (w failingWriter) AppendParsedBatch(context.Context, *statuslog.SignedBatch) (consensus.Receipt, error) {
 	return consensus.Receipt{}, w.err
 }
 
-func (w writes) AppendEventsOnce(context.Context, string, string, []statuslog.Event) (consensus.Receipt, error) {
+func (w failingWriter) AppendEventsOnce(context.Context, string, string, []statuslog.Event) (consensus.Receipt, error) {
 	return consensus.Receipt{}, w.err
 }
 
-func (w writes) AppendEventsNumbered(context.Context, string, uint64, []statuslog.Event) (consensus.Receipt, error) {
+func (w failingWriter) AppendEventsNumbered(
+	context.Context,
+	string,
+	uint64,
+	[]statuslog.Event,
+) (consensus.Receipt, error) {
 	return consensus.Receipt{}, w.err
 }
 
@@ -146,8 +156,8 @@ func TestErrors(t *testing.T) {
 		{trust.Refuse(trust.OverClaim, "no"), 422, "over-claim", 0, false},
 		{errors.New("reading /var/lib/hutong: " + apitest.PersonalData), 500, "internal", 0, true},
 	} {
-		f := w.NewServerWith(t, func(cfg *apitest.Config) { cfg.IssuingConfig.StatusLog = writes{c.err} })
-		answer := f.Send(apitest.Request{
+		server := w.NewServerWith(t, func(cfg *apitest.Config) { cfg.IssuingConfig.StatusLog = failingWriter{c.err} })
+		answer := server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
 			ContentType: route.JSONMediaType,
@@ -163,7 +173,7 @@ func TestErrors(t *testing.T) {
 			t.Errorf("%v: the answer tells what is wrong inside: %s", c.err, answer.Body)
 		}
 
-		if logged := f.Log.Len() > 0; logged != c.logged {
+		if logged := server.Log.Len() > 0; logged != c.logged {
 			t.Errorf("%v: logged %v, want %v", c.err, logged, c.logged)
 		}
 	}
@@ -256,13 +266,13 @@ func dialInBubble(t *testing.T, w *apitest.World) net.Conn {
 	l := trusttest.Must(memnet.New().Listen("127.0.0.1:0"))
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(l) }()
-	here := memnet.DialUnbuffered(l, net.IPv4(127, 0, 0, 1))
+	conn := memnet.DialUnbuffered(l, net.IPv4(127, 0, 0, 1))
 	t.Cleanup(func() {
-		_ = here.Close()
+		_ = conn.Close()
 		if err := errors.Join(s.Shutdown(context.Background()), <-ended); err != nil {
 			t.Errorf("ending the server: %v", err)
 		}
 	})
 
-	return here
+	return conn
 }

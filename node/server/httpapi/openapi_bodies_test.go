@@ -15,8 +15,9 @@ import (
 
 const problemType = "application/problem+json"
 
-// untyped describes a body without a Go type. Generators of clients need a schema for every media type.
-func untyped(kind string) object {
+// untypedContent describes a body without a Go type. Generators of clients need a schema for every
+// media type.
+func untypedContent(kind string) object {
 	binary := object{"type": "string", "format": "binary"}
 	switch kind {
 	case route.JSONMediaType:
@@ -38,7 +39,7 @@ func untyped(kind string) object {
 func contentOf(kinds string, value any, example json.RawMessage) object {
 	content := object{}
 	for kind := range strings.FieldsSeq(kinds) {
-		content[kind] = untyped(kind)
+		content[kind] = untypedContent(kind)
 	}
 
 	if value != nil {
@@ -53,13 +54,13 @@ func contentOf(kinds string, value any, example json.RawMessage) object {
 	return content
 }
 
-// answerOf describes the body of a route's success.
-func answerOf(r route.Route, example json.RawMessage) object {
+// successContent describes the body of a route's success.
+func successContent(r route.Route, example json.RawMessage) object {
 	if r.Response == nil || strings.Contains(cmp.Or(r.ResponseMediaTypes, route.JSONMediaType), route.JSONMediaType) {
 		return contentOf(r.ResponseMediaTypes, r.Response, example)
 	}
 
-	stream := untyped(r.ResponseMediaTypes)
+	stream := untypedContent(r.ResponseMediaTypes)
 	stream["x-itemSchema"] = refTo(r.Response) // OpenAPI 3.2 calls it itemSchema
 	return object{r.ResponseMediaTypes: stream}
 }

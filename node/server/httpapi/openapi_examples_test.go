@@ -33,11 +33,11 @@ type exchange struct {
 // exchanges are by the pattern of the route, and by refusal for a problem.
 type exchanges map[string]exchange
 
-const refusal = "refusal"
+const refusalExample = "refusal"
 
-// record calls the sample province. A GET without parameters needs no row here, if the sample
+// recordExchanges calls the sample province. A GET without parameters needs no row here, if the sample
 // serves it.
-func record(t *testing.T) exchanges {
+func recordExchanges(t *testing.T) exchanges {
 	w := apitest.Open(t)
 	f := w.NewServer(t)
 	recorded := exchanges{}
@@ -54,7 +54,7 @@ func record(t *testing.T) exchanges {
 		got := httptest.NewRecorder()
 		f.ServeHTTP(got, r) // Send would check against the document that is being replaced
 		x.Response = got.Body.Bytes()
-		if got.Code == http.StatusOK || name == refusal {
+		if got.Code == http.StatusOK || name == refusalExample {
 			recorded[name] = x
 		}
 
@@ -90,7 +90,7 @@ func record(t *testing.T) exchanges {
 		}
 	}
 
-	send(refusal, "/v1/credentials/status?province=310000&handle=1", nil)
+	send(refusalExample, "/v1/credentials/status?province=310000&handle=1", nil)
 	for _, r := range node.Routes() {
 		path, isGet := strings.CutPrefix(r.Pattern, "GET ")
 		if isGet &&
@@ -106,22 +106,22 @@ func record(t *testing.T) exchanges {
 	return recorded
 }
 
-// examples returns the kept exchanges. With -openapi it first records those that are missing or no
+// loadExamples returns the kept exchanges. With -openapi it first records those that are missing or no
 // longer fit their types.
-func examples(t *testing.T) exchanges {
-	kept := exchanges{}
-	if err := json.Unmarshal(trusttest.Must(os.ReadFile(examplesFile)), &kept); err != nil {
+func loadExamples(t *testing.T) exchanges {
+	stored := exchanges{}
+	if err := json.Unmarshal(trusttest.Must(os.ReadFile(examplesFile)), &stored); err != nil {
 		t.Fatal(err)
 	}
 
 	if !*writeOpenAPI {
-		return kept
+		return stored
 	}
 
-	described := trusttest.Must(apitest.ParseSpec(openAPI(t, nil)))
-	fresh := record(t)
+	spec := trusttest.Must(apitest.ParseSpec(generateOpenAPI(t, nil)))
+	fresh := recordExchanges(t)
 	for name := range fresh {
-		if x, found := kept[name]; found && x.fits(described, name) == nil {
+		if x, found := stored[name]; found && x.validate(spec, name) == nil {
 			fresh[name] = x
 		}
 	}
@@ -134,8 +134,8 @@ func examples(t *testing.T) exchanges {
 	return fresh
 }
 
-func (x exchange) fits(d *apitest.Spec, name string) error {
-	if name == refusal {
+func (x exchange) validate(d *apitest.Spec, name string) error {
+	if name == refusalExample {
 		return d.ValidateResponse("POST /v1/verify", http.StatusBadRequest, problemType, x.Response)
 	}
 
@@ -151,16 +151,16 @@ func (x exchange) fits(d *apitest.Spec, name string) error {
 // TestOpenAPIExamples checks the kept examples against their schemas, and that the node still
 // answers such requests in that way.
 func TestOpenAPIExamples(t *testing.T) {
-	described := trusttest.Must(apitest.ParseSpec(httpapi.OpenAPI()))
-	kept := examples(t)
-	for name, x := range kept {
-		if err := x.fits(described, name); err != nil {
+	spec := trusttest.Must(apitest.ParseSpec(httpapi.OpenAPI()))
+	stored := loadExamples(t)
+	for name, x := range stored {
+		if err := x.validate(spec, name); err != nil {
 			t.Errorf("the example of %s does not fit: %v; run go generate ./node/server/httpapi", name, err)
 		}
 	}
 
-	for name, x := range record(t) {
-		if err := x.fits(described, name); err != nil || kept[name].Response == nil {
+	for name, x := range recordExchanges(t) {
+		if err := x.validate(spec, name); err != nil || stored[name].Response == nil {
 			t.Errorf("%s has no example, or its answer does not fit (%v); run go generate ./node/server/httpapi",
 				name, err)
 		}

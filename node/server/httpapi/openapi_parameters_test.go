@@ -119,7 +119,7 @@ func queryParameters(t *testing.T, r route.Route, request *jsonschema.Schema) (p
 		switch {
 		case doc != asInVerify:
 			var err error
-			schema, err = jsonschema.ForType(doc.kind, &jsonschema.ForOptions{TypeSchemas: leaves()})
+			schema, err = jsonschema.ForType(doc.kind, &jsonschema.ForOptions{TypeSchemas: leafSchemas()})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -19,27 +19,27 @@ const (
 	repository = "../../../"
 )
 
-// undescribed lists the packages and files whose comments are not written for clients.
-var undescribed = []string{
+// undescribedPaths lists the packages and files whose comments are not written for clients.
+var undescribedPaths = []string{
 	"node/base/expiry",
 	"node/security/auditlog",
 	"node/api/objections.go",
 	"node/api/versions.go",
 }
 
-// A source has what the files of one package say about its types.
-type source struct {
+// A packageSource has what the files of one package say about its types.
+type packageSource struct {
 	comments  map[string]string // by Type or Type.Field
 	constants map[string]string // the values of those that are literals
 }
 
 // readSource parses the package with the given import path. The result is empty if its comments are
 // not written for clients.
-func readSource(t *testing.T, importPath string) *source {
-	s := &source{comments: map[string]string{}, constants: map[string]string{}}
+func readSource(t *testing.T, importPath string) *packageSource {
+	s := &packageSource{comments: map[string]string{}, constants: map[string]string{}}
 	dir := strings.TrimPrefix(importPath, module)
 	forClients := strings.HasPrefix(dir, "node/") || dir == "trust/verdict" || dir == "trust/verdict/receipt"
-	if !forClients || slices.Contains(undescribed, dir) {
+	if !forClients || slices.Contains(undescribedPaths, dir) {
 		return s
 	}
 
@@ -49,7 +49,7 @@ func readSource(t *testing.T, importPath string) *source {
 	}
 
 	for _, name := range names {
-		if strings.HasSuffix(name, "_test.go") || slices.Contains(undescribed, dir+"/"+filepath.Base(name)) {
+		if strings.HasSuffix(name, "_test.go") || slices.Contains(undescribedPaths, dir+"/"+filepath.Base(name)) {
 			continue
 		}
 
@@ -68,7 +68,7 @@ func readSource(t *testing.T, importPath string) *source {
 	return s
 }
 
-func (s *source) add(d *ast.GenDecl) {
+func (s *packageSource) add(d *ast.GenDecl) {
 	for _, spec := range d.Specs {
 		switch spec := spec.(type) {
 		case *ast.TypeSpec:
@@ -84,7 +84,7 @@ func (s *source) add(d *ast.GenDecl) {
 	}
 }
 
-func (s *source) addFields(spec *ast.TypeSpec) {
+func (s *packageSource) addFields(spec *ast.TypeSpec) {
 	form, ok := spec.Type.(*ast.StructType)
 	if !ok {
 		return
@@ -102,11 +102,11 @@ func oneLine(text string) string { return strings.Join(strings.Fields(text), " "
 // A describer turns Go comments into descriptions, which use the names that a client sees.
 type describer struct {
 	schemas map[string]reflect.Type
-	sources map[string]*source // by import path, because two packages may use one name
+	sources map[string]*packageSource // by import path, because two packages may use one name
 }
 
 func newDescriber(t *testing.T, named []reflect.Type) *describer {
-	d := &describer{schemas: map[string]reflect.Type{}, sources: map[string]*source{}}
+	d := &describer{schemas: map[string]reflect.Type{}, sources: map[string]*packageSource{}}
 	for _, x := range named {
 		d.schemas[x.Name()] = x
 		if d.sources[x.PkgPath()] == nil {
@@ -180,7 +180,7 @@ var properNames = strings.Fields(`Beijing China Chinese English Hutong Raft Post
 
 // goNames returns the words of a description that look like Go identifiers: those in mixed case,
 // those capitalized inside a sentence, and the capitalized names of members.
-func goNames(text string, schemas, members map[string]documented) (found []string) {
+func goNames(text string, schemas, members map[string]specElement) (found []string) {
 	mixedCase := regexp.MustCompile(`^[A-Z].*[A-Z]`)
 	midSentence := regexp.MustCompile("[a-z0-9`),;:] \\(?$")
 	qualified := regexp.MustCompile(`\w\.$`) // by the name of a package
@@ -204,7 +204,7 @@ func goNames(text string, schemas, members map[string]documented) (found []strin
 
 func (d document) testNoGoNames(t *testing.T) {
 	schemas := d.Components.Schemas
-	check := func(where, text string, members map[string]documented) {
+	assertNoGoNames := func(where, text string, members map[string]specElement) {
 		if found := goNames(text, schemas, members); found != nil {
 			t.Errorf("%s has the Go names %v; reword its comment, or extend properNames: %s", where, found, text)
 		}
@@ -213,15 +213,15 @@ func (d document) testNoGoNames(t *testing.T) {
 	for name, s := range schemas {
 		// The first word may be a verb that is spelt like a member.
 		_, rest, _ := strings.Cut(s.Description, " ")
-		check(name, rest, s.Properties)
+		assertNoGoNames(name, rest, s.Properties)
 		for member, p := range s.Properties {
-			check(name+"."+member, p.Description, s.Properties)
+			assertNoGoNames(name+"."+member, p.Description, s.Properties)
 		}
 	}
 
 	for pattern, operation := range d.operations() {
 		for _, p := range operation.Parameters {
-			check(pattern+" "+p.Name, p.Description, nil)
+			assertNoGoNames(pattern+" "+p.Name, p.Description, nil)
 		}
 	}
 

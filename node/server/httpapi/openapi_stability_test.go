@@ -19,17 +19,19 @@ const (
 	provisional  = "provisional"
 )
 
-// promises is the text of stable.txt, which TestStable holds the release to.
-type promises string
+// stableList is the text of stable.txt, which TestStable holds the release to.
+type stableList string
 
-func readPromises(t *testing.T) promises {
-	return "\n" + promises(apitest.Must[[]byte](t)(os.ReadFile(repository+"docs/reference/stable.txt")))
+func readStableList(t *testing.T) stableList {
+	return "\n" + stableList(apitest.Must[[]byte](t)(os.ReadFile(repository+"docs/reference/stable.txt")))
 }
 
-// has reports whether a line begins with prefix.
-func (p promises) has(prefix string) bool { return strings.Contains(string(p), "\n"+prefix) }
+// hasLinePrefix reports whether a line begins with prefix.
+func (p stableList) hasLinePrefix(prefix string) bool {
+	return strings.Contains(string(p), "\n"+prefix)
+}
 
-func (p promises) markOperations(paths object) {
+func (p stableList) markOperations(paths object) {
 	for path, methods := range paths {
 		for method, operation := range methods.(object) {
 			p.markOperation(strings.ToUpper(method)+" "+path, operation.(object))
@@ -37,8 +39,8 @@ func (p promises) markOperations(paths object) {
 	}
 }
 
-func (p promises) markOperation(pattern string, operation object) {
-	if !p.has("route " + pattern + " ") {
+func (p stableList) markOperation(pattern string, operation object) {
+	if !p.hasLinePrefix("route " + pattern + " ") {
 		operation[stabilityKey] = provisional
 		return
 	}
@@ -46,17 +48,19 @@ func (p promises) markOperation(pattern string, operation object) {
 	operation[stabilityKey] = stable
 	parameters, _ := operation["parameters"].([]object)
 	for _, parameter := range parameters {
-		if !p.has("route " + pattern + " takes " + parameter["name"].(string) + " ") {
+		if !p.hasLinePrefix("route " + pattern + " takes " + parameter["name"].(string) + " ") {
 			parameter[stabilityKey] = provisional
 		}
 	}
 }
 
-func (p promises) markMembers(schemas map[string]*jsonschema.Schema) {
-	promised := func(prefix string) bool { return p.has("request "+prefix) || p.has("response "+prefix) }
+func (p stableList) markMembers(schemas map[string]*jsonschema.Schema) {
+	isStable := func(prefix string) bool {
+		return p.hasLinePrefix("request "+prefix) || p.hasLinePrefix("response "+prefix)
+	}
 	for name, s := range schemas {
 		for member, property := range s.Properties {
-			if promised(name+".") && !promised(name+"."+member+" ") {
+			if isStable(name+".") && !isStable(name+"."+member+" ") {
 				extra := object{stabilityKey: provisional} // a new map, because members share theirs
 				maps.Copy(extra, property.Extra)
 				property.Extra = extra

@@ -30,8 +30,8 @@ var writeOpenAPI = flag.Bool("openapi", false, "regenerate openapi.json")
 
 const openAPIFile = "openapi.json"
 
-// leaves returns the schemas of the types that encode as text.
-func leaves() map[reflect.Type]*jsonschema.Schema {
+// leafSchemas returns the schemas of the types that encode as text.
+func leafSchemas() map[reflect.Type]*jsonschema.Schema {
 	text := func(pattern, description string) *jsonschema.Schema {
 		return &jsonschema.Schema{Type: "string", Pattern: pattern, Description: description}
 	}
@@ -85,7 +85,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 
 // namedTypes returns the structs that the roots are made of.
 func namedTypes(roots []reflect.Type) (named []reflect.Type) {
-	known := leaves()
+	known := leafSchemas()
 	var walk func(reflect.Type)
 	walk = func(x reflect.Type) {
 		if known[x] != nil {
@@ -116,8 +116,8 @@ func namedTypes(roots []reflect.Type) (named []reflect.Type) {
 	return named
 }
 
-// schemas returns the schema of each named type. References have the form #/$defs/NAME.
-func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
+// buildSchemas returns the schema of each named type. References have the form #/$defs/NAME.
+func buildSchemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 	named := namedTypes(roots)
 	describe := newDescriber(t, named)
 	all := map[string]*jsonschema.Schema{}
@@ -126,7 +126,7 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 			t.Fatalf("two types are called %s", x.Name())
 		}
 
-		others := leaves()
+		others := leafSchemas()
 		for _, y := range named {
 			if y != x {
 				others[y] = &jsonschema.Schema{Ref: "#/$defs/" + y.Name()}
@@ -138,7 +138,7 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 			t.Fatal(err)
 		}
 
-		neverNull(s)
+		removeNullTypes(s)
 		s.Description = describe.ofType(x)
 		for field := range x.Fields() {
 			text := describe.ofField(x, field.Name)
@@ -153,9 +153,9 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 	return all
 }
 
-// neverNull removes null from all types, because absent values are omitted. It also spells out what
-// generators of clients cannot read: a list of types, and the schema true.
-func neverNull(s *jsonschema.Schema) {
+// removeNullTypes removes null from all types, because absent values are omitted. It also spells
+// out what generators of clients cannot read: a list of types, and the schema true.
+func removeNullTypes(s *jsonschema.Schema) {
 	if s == nil {
 		return
 	}
@@ -179,13 +179,13 @@ func neverNull(s *jsonschema.Schema) {
 		s.Types = nil
 	}
 
-	neverNull(s.Items)
+	removeNullTypes(s.Items)
 	if a := s.AdditionalProperties; a != nil && a.Not == nil {
-		neverNull(a)
+		removeNullTypes(a)
 	}
 
 	for _, p := range s.Properties {
-		neverNull(p)
+		removeNullTypes(p)
 	}
 }
 
@@ -203,11 +203,11 @@ func refTo(v any) map[string]any {
 
 type object = map[string]any
 
-// openAPI returns the description of all routes, in OpenAPI 3.1.
-func openAPI(t *testing.T, shown exchanges) []byte {
+// generateOpenAPI returns the description of all routes, in OpenAPI 3.1.
+func generateOpenAPI(t *testing.T, examplesByRoute exchanges) []byte {
 	requests := []reflect.Type{}
 	answers := []reflect.Type{reflect.TypeFor[api.Problem]()}
-	verifyRequest := schemas(t, []reflect.Type{reflect.TypeFor[verdict.Request]()})["Request"]
+	verifyRequest := buildSchemas(t, []reflect.Type{reflect.TypeFor[verdict.Request]()})["Request"]
 	paths := sharingPaths()
 	for _, r := range node.Routes() {
 		if r.Match != nil { // see sharingPaths
@@ -253,15 +253,16 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 			answers = append(answers, reflect.TypeOf(r.Response))
 		}
 
-		if body := contentOf(r.RequestMediaTypes, r.Request, shown[r.Pattern].Request); len(body) > 0 {
+		if body := contentOf(r.RequestMediaTypes, r.Request, examplesByRoute[r.Pattern].Request); len(body) > 0 {
 			operation["requestBody"] = object{"required": true, "content": body}
 		}
 
-		operation["responses"] = responses(r, answerOf(r, shown[r.Pattern].Response))
+		operation["responses"] = responsesOf(r, successContent(r, examplesByRoute[r.Pattern].Response))
 		if r.RequiredToken != "" {
-			operation["security"] = security(r)
+			operation["security"] = securityOf(r)
 			if r.RequiredToken != "session" && r.RequiredToken != "join token" {
-				operation["security"] = append(security(r), object{"signature": []string{}}, object{"tlcp": []string{}})
+				operation["security"] = append(securityOf(r),
+					object{"signature": []string{}}, object{"tlcp": []string{}})
 			}
 
 			operation["description"] = "访问令牌 Access token: " + r.RequiredToken
@@ -274,13 +275,13 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 		paths[path].(object)[strings.ToLower(method)] = operation
 	}
 
-	all := schemas(t, append(requests, answers...))
+	all := buildSchemas(t, append(requests, answers...))
 	allowNewMembers(all, answers)
-	if x, found := shown[refusal]; found {
+	if x, found := examplesByRoute[refusalExample]; found {
 		all["Problem"].Examples = []any{x.Response}
 	}
 
-	promised := readPromises(t)
+	promised := readStableList(t)
 	promised.markOperations(paths)
 	promised.markMembers(all)
 
@@ -343,14 +344,14 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 
 // TestOpenAPI checks that openapi.json matches the routes of a node and their types.
 func TestOpenAPI(t *testing.T) {
-	text := openAPI(t, examples(t))
+	text := generateOpenAPI(t, loadExamples(t))
 	if *writeOpenAPI {
 		if err := os.WriteFile(openAPIFile, text, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	if held, err := os.ReadFile(openAPIFile); err != nil || !bytes.Equal(held, text) {
+	if stored, err := os.ReadFile(openAPIFile); err != nil || !bytes.Equal(stored, text) {
 		t.Errorf("openapi.json is out of date (%v); regenerate it: go test ./node/server/httpapi -run TestOpenAPI -openapi",
 			err)
 	}
@@ -367,22 +368,22 @@ func TestOpenAPI(t *testing.T) {
 
 // A document is what the tests read of openapi.json.
 type document struct {
-	Paths      map[string]map[string]documented
-	Components struct{ Schemas map[string]documented }
+	Paths      map[string]map[string]specElement
+	Components struct{ Schemas map[string]specElement }
 }
 
-// A documented is an operation, a parameter, a schema or a member.
-type documented struct {
+// A specElement is an operation, a parameter, a schema or a member.
+type specElement struct {
 	Name, In, Description string
 	Stability             string `json:"x-stability"`
 	Schema                struct{ Type, Format string }
-	Parameters            []documented
-	Properties            map[string]documented
+	Parameters            []specElement
+	Properties            map[string]specElement
 }
 
 // operations returns the operations by the pattern of their route.
-func (d document) operations() map[string]documented {
-	all := map[string]documented{}
+func (d document) operations() map[string]specElement {
+	all := map[string]specElement{}
 	for path, methods := range d.Paths {
 		for method, operation := range methods {
 			all[strings.ToUpper(method)+" "+path] = operation
@@ -393,14 +394,14 @@ func (d document) operations() map[string]documented {
 }
 
 // parameter returns a parameter of an operation, or zero.
-func (d document) parameter(pattern, name string) documented {
+func (d document) parameter(pattern, name string) specElement {
 	for _, p := range d.operations()[pattern].Parameters {
 		if p.Name == name {
 			return p
 		}
 	}
 
-	return documented{}
+	return specElement{}
 }
 
 // openAPITags groups the routes. A route belongs to the first group that matches its path.
@@ -423,8 +424,8 @@ func tagOf(path string) string {
 	return openAPITags[i].en
 }
 
-// security returns the alternative ways to authorize a route that has a token.
-func security(r route.Route) []object {
+// securityOf returns the alternative ways to authorize a route that has a token.
+func securityOf(r route.Route) []object {
 	token := object{"token": []string{}}
 	session := object{"session": []string{}}
 	switch {
@@ -439,8 +440,8 @@ func security(r route.Route) []object {
 	return []object{token, session}
 }
 
-// responses returns all responses of a route, given the content of a success.
-func responses(r route.Route, content object) object {
+// responsesOf returns all responses of a route, given the content of a success.
+func responsesOf(r route.Route, content object) object {
 	all := object{
 		"default": object{
 			"description": "RFC 9457",

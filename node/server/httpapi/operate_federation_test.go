@@ -15,13 +15,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 )
 
-type onePeer struct{}
+type fakePeers struct{}
 
-func (onePeer) ConnectedPeerCount() int { return 1 }
+func (fakePeers) ConnectedPeerCount() int { return 1 }
 
-func (onePeer) DisagreeingProvinces() (refusing, ahead []trust.Province) { return nil, nil }
+func (fakePeers) DisagreeingProvinces() (refusing, ahead []trust.Province) { return nil, nil }
 
-func (onePeer) Provinces() []operate.ProvinceSyncState {
+func (fakePeers) Provinces() []operate.ProvinceSyncState {
 	return []operate.ProvinceSyncState{{
 		Province:    sample.Code,
 		Source:      "12D3KooWsource",
@@ -38,7 +38,7 @@ func (onePeer) Provinces() []operate.ProvinceSyncState {
 // The state of each province is public. Only operators see the peers.
 func TestFederationTellsOperatorsMore(t *testing.T) {
 	w := apitest.Open(t)
-	secret, err := access.AddOperatorToken(w.Dir+"/access.yaml", "federation test")
+	operatorToken, err := access.AddOperatorToken(w.Dir+"/access.yaml", "federation test")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,39 +48,60 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f := w.NewServerWith(t, func(c *apitest.Config) {
-		c.OperateConfig.Peers = onePeer{}
+	server := w.NewServerWith(t, func(c *apitest.Config) {
+		c.OperateConfig.Peers = fakePeers{}
 		c.Tokens = tokens
 	})
 
 	var state api.FederationState
-	answer := f.Send(apitest.Request{Path: "/v1/federation"})
+	answer := server.Send(apitest.Request{Path: "/v1/federation"})
 	apitest.ReadJSON(t, answer, &state)
 	if len(state.Provinces) == 0 || strings.Contains(answer.Body.String(), "12D3KooW") {
 		t.Fatalf("without a token: %s, want provinces and no peer", answer.Body)
 	}
 
 	p := state.Provinces[0]
-	if p.Standing != registry.StandingFresh ||
-		p.HeadLag != 2 ||
-		p.LogLag != 5 ||
-		p.Refusals["rollback"] != 1 ||
-		p.LastErrorAt != trust.Time(1000) {
-		t.Errorf("province = %+v, want it fresh with its lag, refusals and error", p)
+	if p.Standing != registry.StandingFresh {
+		t.Errorf("Standing = %v, want %v", p.Standing, registry.StandingFresh)
 	}
 
-	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/federation", Token: secret}), &state)
-	if p := state.Provinces[0]; p.Source == "" || len(p.Peers) != 1 || !p.Peers[0].Undialable {
-		t.Errorf("with an operator's token: %+v, want the source and the peers", p)
+	if p.HeadLag != 2 {
+		t.Errorf("HeadLag = %v, want 2", p.HeadLag)
 	}
 
-	apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/federation", Token: w.SigningIssuerToken}).Result(),
+	if p.LogLag != 5 {
+		t.Errorf("LogLag = %v, want 5", p.LogLag)
+	}
+
+	if p.Refusals["rollback"] != 1 {
+		t.Errorf("Refusals[rollback] = %v, want 1", p.Refusals["rollback"])
+	}
+
+	if want := trust.Time(1000); p.LastErrorAt != want {
+		t.Errorf("LastErrorAt = %v, want %v", p.LastErrorAt, want)
+	}
+
+	apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/federation", Token: operatorToken}), &state)
+	p = state.Provinces[0]
+	if p.Source == "" {
+		t.Error("with an operator's token: Source is empty")
+	}
+
+	if len(p.Peers) != 1 {
+		t.Fatalf("with an operator's token: len(Peers) = %d, want 1", len(p.Peers))
+	}
+
+	if !p.Peers[0].Undialable {
+		t.Error("with an operator's token: Peers[0].Undialable = false, want true")
+	}
+
+	apitest.WantProblem(t, server.Send(apitest.Request{Path: "/v1/federation", Token: w.SigningIssuerToken}).Result(),
 		http.StatusForbidden, "forbidden")
-	apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/federation", Token: "none"}).Result(),
+	apitest.WantProblem(t, server.Send(apitest.Request{Path: "/v1/federation", Token: "none"}).Result(),
 		http.StatusUnauthorized, "unauthorized")
 
 	var file evidence.File
-	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/federation/evidence"}), &file)
+	apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/federation/evidence"}), &file)
 	if file.Version != 1 || len(file.Proofs) != 0 {
 		t.Errorf("evidence = %+v, want an empty file", file)
 	}

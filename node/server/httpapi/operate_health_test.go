@@ -14,16 +14,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-type healthy consensus.Health
+type fakeHealth consensus.Health
 
 // Health implements Health.
-func (h healthy) Health() consensus.Health { return consensus.Health(h) }
+func (h fakeHealth) Health() consensus.Health { return consensus.Health(h) }
 
 // ClockInDoubt implements Health.
-func (h healthy) ClockInDoubt() bool { return h.ClockProblem != "" }
+func (h fakeHealth) ClockInDoubt() bool { return h.ClockProblem != "" }
 
 // UnhealthyMembers implements Health.
-func (h healthy) UnhealthyMembers(context.Context) []consensus.NodeHealth {
+func (h fakeHealth) UnhealthyMembers(context.Context) []consensus.NodeHealth {
 	return []consensus.NodeHealth{{ID: "310000-2", StableSince: time.Unix(1_799_999_000, 0)}, {ID: "310000-3"}}
 }
 
@@ -31,34 +31,34 @@ func (h healthy) UnhealthyMembers(context.Context) []consensus.NodeHealth {
 func TestReadyAsksTheNode(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	for _, test := range []struct {
-		health healthy
+		health fakeHealth
 		status int
 		line   string
 	}{
-		{healthy{}, http.StatusOK, "[+] disk ok\n"},
+		{fakeHealth{}, http.StatusOK, "[+] disk ok\n"},
 		{
-			healthy{DiskProblem: "a test write has been in progress for 3s"},
+			fakeHealth{DiskProblem: "a test write has been in progress for 3s"},
 			http.StatusServiceUnavailable,
 			"[-] disk: a test write has been in progress for 3s\n",
 		},
 		{
-			healthy{ClockProblem: "this node's clock is 31s behind"},
+			fakeHealth{ClockProblem: "this node's clock is 31s behind"},
 			http.StatusServiceUnavailable,
 			"[-] clock: this node's clock is 31s behind\n",
 		},
 		{
-			healthy{},
+			fakeHealth{},
 			http.StatusOK,
 			"[!] node 310000-2 of this cluster is down or far behind since 2027-01-15T07:43:20Z\n[!] node 310000-3 of this cluster is down or far behind\n",
 		},
 	} {
-		f := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
+		server := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
 			cfg.RegistryReader = apitest.FixedView{View: registry.NewView(healthyView(now)), LeaderID: "a"}
 			cfg.Clock = func() time.Time { return now.Std() }
 			cfg.OperateConfig.Health = test.health
 		})
 
-		got := f.Send(apitest.Request{Path: "/readyz?verbose"})
+		got := server.Send(apitest.Request{Path: "/readyz?verbose"})
 		if got.Code != test.status || !strings.Contains(got.Body.String(), test.line) {
 			t.Errorf("GET /readyz?verbose with %+v = %d %q, want %d and %q",
 				test.health, got.Code, got.Body, test.status, test.line)
@@ -79,14 +79,14 @@ func TestWarnings(t *testing.T) {
 			{now + 8*3600, "hutong national new-epoch"},
 		} {
 			v := healthyView(now)
-			issued(test.head, "310000")(&v)
-			f := w.NewServerWith(t, func(cfg *apitest.Config) {
+			setHeadsIssuedAt(test.head, "310000")(&v)
+			server := w.NewServerWith(t, func(cfg *apitest.Config) {
 				cfg.RegistryReader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
 				cfg.Clock = now.Std
 			})
 
 			for _, path := range []string{"/readyz?verbose", "/v1/node"} {
-				got := f.Send(apitest.Request{Path: path})
+				got := server.Send(apitest.Request{Path: path})
 				for _, text := range []string{"hutong national new-epoch"} {
 					if got.Code != http.StatusOK || strings.Contains(got.Body.String(), text) != (text == test.want) {
 						t.Errorf("GET %s = %d %s, want 200 with only the warning %q",
@@ -102,12 +102,12 @@ func TestWarnings(t *testing.T) {
 func TestVerdictWithClockInDoubt(t *testing.T) {
 	w := apitest.Open(t)
 	code, _ := apitest.Issue(t, w.OperatedIssuer)
-	f := w.NewServerWith(t, func(cfg *apitest.Config) {
+	server := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Clock = func() time.Time { return time.Now().AddDate(30, 0, 0) }
-		cfg.OperateConfig.Health = healthy{ClockProblem: "ahead"}
+		cfg.OperateConfig.Health = fakeHealth{ClockProblem: "ahead"}
 	})
 
-	got := f.Send(apitest.Request{
+	got := server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/verify",
 		ContentType: "text/plain",

@@ -17,67 +17,73 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// cluster records its calls and returns err.
-type cluster struct {
-	asked   []string
+// fakeMembership records its calls and returns err.
+type fakeMembership struct {
+	calls   []string
 	digest  trust.Digest
 	expires trust.Time
 	err     error
 }
 
-func (c *cluster) note(what ...string) error {
-	c.asked = append(c.asked, strings.Join(what, " "))
+func (c *fakeMembership) recordCall(what ...string) error {
+	c.calls = append(c.calls, strings.Join(what, " "))
 	return c.err
 }
 
-func (c *cluster) Nodes(context.Context) ([]api.ClusterNode, error) {
-	return []api.ClusterNode{{ID: "n1", Voter: true, Leader: true}}, c.note("nodes")
+func (c *fakeMembership) Nodes(context.Context) ([]api.ClusterNode, error) {
+	return []api.ClusterNode{{ID: "n1", Voter: true, Leader: true}}, c.recordCall("nodes")
 }
 
-func (c *cluster) AddJoinToken(_ context.Context, d trust.Digest, expires trust.Time) error {
+func (c *fakeMembership) AddJoinToken(_ context.Context, d trust.Digest, expires trust.Time) error {
 	c.digest = d
 	c.expires = expires
-	return c.note("token")
+	return c.recordCall("token")
 }
 
-func (c *cluster) Join(_ context.Context, d trust.Digest, m consensus.JoiningMember) error {
+func (c *fakeMembership) Join(_ context.Context, d trust.Digest, m consensus.JoiningMember) error {
 	c.digest = d
-	return c.note("join", m.ID, m.Address)
+	return c.recordCall("join", m.ID, m.Address)
 }
 
-func (c *cluster) Promote(_ context.Context, id string, force bool) error {
-	return c.note("promote", id, forced(force))
+func (c *fakeMembership) Promote(_ context.Context, id string, force bool) error {
+	return c.recordCall("promote", id, describeForce(force))
 }
 
-func (c *cluster) Demote(_ context.Context, id string, force bool) error {
-	return c.note("demote", id, forced(force))
+func (c *fakeMembership) Demote(_ context.Context, id string, force bool) error {
+	return c.recordCall("demote", id, describeForce(force))
 }
 
-func (c *cluster) Remove(_ context.Context, id string, force, loseRecords bool) error {
+func (c *fakeMembership) Remove(_ context.Context, id string, force, loseRecords bool) error {
 	if loseRecords {
 		id += " with its records"
 	}
 
-	return c.note("remove", id, forced(force))
+	return c.recordCall("remove", id, describeForce(force))
 }
 
-func (c *cluster) TransferLeader(_ context.Context, id string) error { return c.note("transfer", id) }
+func (c *fakeMembership) TransferLeader(_ context.Context, id string) error {
+	return c.recordCall("transfer", id)
+}
 
-func (c *cluster) Versions(context.Context) (consensus.ClusterVersions, error) {
+func (c *fakeMembership) Versions(context.Context) (consensus.ClusterVersions, error) {
 	return consensus.ClusterVersions{InForce: 1, Nodes: []consensus.NodeVersion{{ID: "n1", Newest: 1}}}, c.err
 }
 
-func (c *cluster) GiveUpOnProvince(context.Context, trust.Province) error { return c.note("give-up") }
-
-func (c *cluster) AcknowledgeLoss(context.Context, trust.Time, string) error { return c.note("loss") }
-
-func (c *cluster) FinalizeUpgrade(context.Context) error { return c.note("finalize") }
-
-func (c *cluster) Move(_ context.Context, id, address string) error {
-	return c.note("move", id, address)
+func (c *fakeMembership) GiveUpOnProvince(context.Context, trust.Province) error {
+	return c.recordCall("give-up")
 }
 
-func forced(force bool) string {
+func (c *fakeMembership) AcknowledgeLoss(context.Context, trust.Time, string) error {
+	return c.recordCall("loss")
+}
+
+func (c *fakeMembership) FinalizeUpgrade(context.Context) error { return c.recordCall("finalize") }
+
+func (c *fakeMembership) Move(_ context.Context, id, address string) error {
+	return c.recordCall("move", id, address)
+}
+
+func describeForce(force bool) string {
 	if force {
 		return "force"
 	}
@@ -91,8 +97,8 @@ func TestMembers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
-	c := &cluster{}
-	f := w.NewServerWith(t, func(cfg *apitest.Config) {
+	c := &fakeMembership{}
+	server := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		cfg.OperateConfig.Membership = c
 	})
@@ -108,8 +114,8 @@ func TestMembers(t *testing.T) {
 	}
 
 	for _, test := range []struct {
-		send apitest.Request
-		asks string
+		request  apitest.Request
+		wantCall string
 	}{
 		{apitest.Request{Path: "/v1/cluster/members", Token: operator}, "nodes"},
 		{post("promote", operator, `{"id":"n2"}`), "promote n2 gently"},
@@ -121,45 +127,46 @@ func TestMembers(t *testing.T) {
 		{post("move", operator, `{"id":"n2","address":"10.0.0.2:7101"}`), "move n2 10.0.0.2:7101"},
 		{post("join-tokens", operator, `{"seconds":60}`), "token"},
 	} {
-		c.asked = nil
-		if got := f.Send(test.send); got.Code != http.StatusOK || !slices.Equal(c.asked, []string{test.asks}) {
+		c.calls = nil
+		got := server.Send(test.request)
+		if got.Code != http.StatusOK || !slices.Equal(c.calls, []string{test.wantCall}) {
 			t.Errorf("%s = %d %s and asks for %q, want 200 and %q",
-				test.send.Path, got.Code, got.Body, c.asked, test.asks)
+				test.request.Path, got.Code, got.Body, c.calls, test.wantCall)
 		}
 
-		c.asked = nil
+		c.calls = nil
 		for token, status := range map[string]int{
 			"":          http.StatusUnauthorized,
 			"ht_nobody": http.StatusUnauthorized,
 			authority:   http.StatusForbidden,
 		} {
-			refused := test.send
+			refused := test.request
 			refused.Token = token
 			code := map[int]string{http.StatusUnauthorized: "unauthorized", http.StatusForbidden: "forbidden"}[status]
-			apitest.WantProblem(t, f.Send(refused).Result(), status, code)
+			apitest.WantProblem(t, server.Send(refused).Result(), status, code)
 		}
 
-		if test.send.Method == http.MethodPost {
+		if test.request.Method == http.MethodPost {
 			for _, body := range []string{
 				"", "{}", `{"id":7}`, `{"id":"n2","more":1}`, `{"seconds":0}`, `{"seconds":86401}`,
 				`{"seconds":-1}`,
 			} {
-				if test.asks == "finalize" && (body == "" || body == "{}") {
+				if test.wantCall == "finalize" && (body == "" || body == "{}") {
 					continue // it has no parameters
 				}
 
-				bad := test.send
+				bad := test.request
 				bad.Body = body
-				apitest.WantProblem(t, f.Send(bad).Result(), http.StatusBadRequest, "malformed")
+				apitest.WantProblem(t, server.Send(bad).Result(), http.StatusBadRequest, "malformed")
 			}
 
-			large := test.send
+			large := test.request
 			large.Body = `{"id":"` + strings.Repeat("n", 4<<10) + `"}` // the routes accept 4 KiB
-			apitest.WantProblem(t, f.Send(large).Result(), http.StatusRequestEntityTooLarge, "too-large")
+			apitest.WantProblem(t, server.Send(large).Result(), http.StatusRequestEntityTooLarge, "too-large")
 		}
 
-		if c.asked != nil {
-			t.Errorf("%s: what was refused asked for %q", test.send.Path, c.asked)
+		if c.calls != nil {
+			t.Errorf("%s: what was refused asked for %q", test.request.Path, c.calls)
 		}
 	}
 
@@ -169,7 +176,7 @@ func TestMembers(t *testing.T) {
 		trust.Behind:        http.StatusConflict,
 	} {
 		c.err = trust.Refuse(code, "because")
-		apitest.WantProblem(t, f.Send(post("remove", operator, `{"id":"n2"}`)).Result(), status, string(code))
+		apitest.WantProblem(t, server.Send(post("remove", operator, `{"id":"n2"}`)).Result(), status, string(code))
 	}
 }
 
@@ -178,54 +185,61 @@ func TestJoin(t *testing.T) {
 	w := apitest.Open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
-	c := &cluster{}
-	f := w.NewServerWith(t, func(cfg *apitest.Config) {
+	c := &fakeMembership{}
+	server := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		cfg.OperateConfig.Membership = c
 	})
 
-	send := apitest.Request{
+	request := apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/cluster/join-tokens",
 		ContentType: "application/json",
 		Token:       operator,
 		Body:        `{"seconds":60}`,
 	}
-	var made api.JoinToken
-	apitest.ReadJSON(t, f.Send(send), &made)
-	if want := sm3.Sum([]byte(made.Token)); c.digest != want || c.expires != made.Expires {
+	var joinToken api.JoinToken
+	apitest.ReadJSON(t, server.Send(request), &joinToken)
+	if want := sm3.Sum([]byte(joinToken.Token)); c.digest != want || c.expires != joinToken.Expires {
 		t.Errorf("the cluster has %s until %s, want the digest of the token, %s, until %s",
-			c.digest, c.expires, want, made.Expires)
+			c.digest, c.expires, want, joinToken.Expires)
 	}
 
-	if left := made.Expires - trust.TimeOf(time.Now()); left < 50 || left > 61 {
+	if left := joinToken.Expires - trust.TimeOf(time.Now()); left < 50 || left > 61 {
 		t.Errorf("the token is good for %d s, want about 60", left)
 	}
 
-	send.Path = "/v1/cluster/join"
-	send.Token = made.Token
-	send.Body = `{"id":"n4","address":"127.0.0.1:1"}`
+	request.Path = "/v1/cluster/join"
+	request.Token = joinToken.Token
+	request.Body = `{"id":"n4","address":"127.0.0.1:1"}`
 	c.digest = trust.Digest{}
-	c.asked = nil
+	c.calls = nil
 	var nodes api.Cluster
-	apitest.ReadJSON(t, f.Send(send), &nodes)
+	apitest.ReadJSON(t, server.Send(request), &nodes)
 	want := "join n4 127.0.0.1:1"
-	if c.digest != sm3.Sum([]byte(made.Token)) || c.asked[0] != want || len(nodes.Nodes) != 1 {
-		t.Errorf("joining asks for %q with %s and answers %+v, want %q, the token's digest and the nodes",
-			c.asked, c.digest, nodes, want)
+	if want := sm3.Sum([]byte(joinToken.Token)); c.digest != want {
+		t.Errorf("joining: digest = %v, want %v", c.digest, want)
+	}
+
+	if c.calls[0] != want {
+		t.Errorf("joining: calls[0] = %v, want %v", c.calls[0], want)
+	}
+
+	if len(nodes.Nodes) != 1 {
+		t.Errorf("joining: len(nodes.Nodes) = %d, want 1", len(nodes.Nodes))
 	}
 
 	c.err = trust.Refuse(trust.BadToken, "used")
-	apitest.WantProblem(t, f.Send(send).Result(), http.StatusForbidden, "bad-token")
+	apitest.WantProblem(t, server.Send(request).Result(), http.StatusForbidden, "bad-token")
 	c.err = trust.Refuse(trust.MemberExists, "there")
-	apitest.WantProblem(t, f.Send(send).Result(), http.StatusConflict, "member-exists")
-	c.asked = nil
-	send.Token = ""
-	apitest.WantProblem(t, f.Send(send).Result(), http.StatusUnauthorized, "unauthorized")
-	send.Token = made.Token
-	send.Body = `{"id":"n4"}`
-	apitest.WantProblem(t, f.Send(send).Result(), http.StatusBadRequest, "malformed")
-	if c.asked != nil {
-		t.Errorf("what was refused asked for %q", c.asked)
+	apitest.WantProblem(t, server.Send(request).Result(), http.StatusConflict, "member-exists")
+	c.calls = nil
+	request.Token = ""
+	apitest.WantProblem(t, server.Send(request).Result(), http.StatusUnauthorized, "unauthorized")
+	request.Token = joinToken.Token
+	request.Body = `{"id":"n4"}`
+	apitest.WantProblem(t, server.Send(request).Result(), http.StatusBadRequest, "malformed")
+	if c.calls != nil {
+		t.Errorf("what was refused asked for %q", c.calls)
 	}
 }

@@ -37,10 +37,10 @@ func TestReady(t *testing.T) {
 			"a",
 			"national-list",
 		},
-		{"national list at its nextUpdate", nextUpdate(now), "a", ""},
-		{"national list stale", nextUpdate(now - 1), "a", ""},
-		{"national list at the end of grace", nextUpdate(now - grace), "a", ""},
-		{"national list past grace", nextUpdate(now - grace - 1), "a", "national-list"},
+		{"national list at its nextUpdate", setNationalNextUpdate(now), "a", ""},
+		{"national list stale", setNationalNextUpdate(now - 1), "a", ""},
+		{"national list at the end of grace", setNationalNextUpdate(now - grace), "a", ""},
+		{"national list past grace", setNationalNextUpdate(now - grace - 1), "a", "national-list"},
 		{"national list contested", func(v *registry.View) { v.IsContested = true }, "a", ""},
 		{
 			"clock behind by the skew",
@@ -54,28 +54,28 @@ func TestReady(t *testing.T) {
 			"a",
 			"clock",
 		},
-		{"one other stale", issued(now-maxAge-1, "330000"), "a", ""},
-		{"both others at maxHeadAge", issued(now-maxAge, "330000", "440000"), "a", ""},
-		{"both others past it", issued(now-maxAge-1, "330000", "440000"), "a", "federation"},
-		{"nothing had of one other", without("330000"), "a", ""},
-		{"nothing had of both others", without("330000", "440000"), "a", "federation"},
-		{"stale trust lists of both others", listsUntil(now-1, "330000", "440000"), "a", ""},
-		{"the local head old", issued(now-maxAge-1, "310000"), "a", ""},
+		{"one other stale", setHeadsIssuedAt(now-maxAge-1, "330000"), "a", ""},
+		{"both others at maxHeadAge", setHeadsIssuedAt(now-maxAge, "330000", "440000"), "a", ""},
+		{"both others past it", setHeadsIssuedAt(now-maxAge-1, "330000", "440000"), "a", "federation"},
+		{"nothing had of one other", removeHeadsAndLists("330000"), "a", ""},
+		{"nothing had of both others", removeHeadsAndLists("330000", "440000"), "a", "federation"},
+		{"stale trust lists of both others", setListsNextUpdate(now-1, "330000", "440000"), "a", ""},
+		{"the local head old", setHeadsIssuedAt(now-maxAge-1, "310000"), "a", ""},
 		{"no others", func(v *registry.View) {
 			delete(v.Provinces, "330000")
 			delete(v.Provinces, "440000")
 		}, "a", ""},
 		{"one withdrawn, the only other one stale", func(v *registry.View) { // which may be down itself
 			v.Provinces["330000"].Entry.Status = national.Withdrawn
-			issued(now-maxAge-1, "440000")(v)
+			setHeadsIssuedAt(now-maxAge-1, "440000")(v)
 		}, "a", ""},
 		{"none admitted", func(v *registry.View) {
-			without("330000", "440000")(v)
+			removeHeadsAndLists("330000", "440000")(v)
 			v.Provinces["330000"].Entry.Status = national.Withdrawn
 			v.Provinces["440000"].Entry.Status = national.Suspended
 		}, "a", ""},
 		{"a local clock in one entry", func(v *registry.View) {
-			issued(now-maxAge-1, "330000", "440000")(v)
+			setHeadsIssuedAt(now-maxAge-1, "330000", "440000")(v)
 			clocks := policy.Clocks
 			clocks.MaxHeadAge++
 			v.Provinces["330000"].Entry.Clocks = &clocks
@@ -84,7 +84,7 @@ func TestReady(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			v := healthyView(now)
 			c.change(&v)
-			f := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
+			server := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
 				cfg.RegistryReader = apitest.FixedView{
 					View:     registry.NewView(v),
 					LeaderID: c.leader,
@@ -100,7 +100,7 @@ func TestReady(t *testing.T) {
 				word = "not ready\n"
 			}
 
-			brief := f.Send(apitest.Request{Path: "/readyz"})
+			brief := server.Send(apitest.Request{Path: "/readyz"})
 			if brief.Code != status || brief.Body.String() != word {
 				t.Errorf("GET /readyz = %d %q, want %d %q", brief.Code, brief.Body, status, word)
 			}
@@ -109,7 +109,7 @@ func TestReady(t *testing.T) {
 				t.Errorf("Retry-After %q with %q", got, word)
 			}
 
-			verbose := f.Send(apitest.Request{Path: "/readyz?verbose"})
+			verbose := server.Send(apitest.Request{Path: "/readyz?verbose"})
 			if verbose.Code != status || !strings.HasSuffix(verbose.Body.String(), word) {
 				t.Errorf("GET /readyz?verbose = %d %q, want %d and %q at its end",
 					verbose.Code, verbose.Body, status, word)
@@ -140,23 +140,23 @@ func TestReady(t *testing.T) {
 func TestSuspendedNodeSaysSo(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	v := healthyView(now)
-	issued(now-3600, "330000", "440000")(&v)
-	own := v.Provinces[v.LocalProvince].Entry
-	own.Status = national.Suspended
-	own.Since = now - 3600
-	own.Reason = "trust list"
-	f := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
+	setHeadsIssuedAt(now-3600, "330000", "440000")(&v)
+	localEntry := v.Provinces[v.LocalProvince].Entry
+	localEntry.Status = national.Suspended
+	localEntry.Since = now - 3600
+	localEntry.Reason = "trust list"
+	server := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.RegistryReader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
 		cfg.Clock = func() time.Time { return now.Std() }
 	})
 
 	const want = "[!] 310000 has been suspended since 2027-01-15T07:00:00Z; " +
 		"the coordinator's reason: trust list\nready\n"
-	if got := f.Send(apitest.Request{Path: "/readyz"}); got.Code != http.StatusOK || got.Body.String() != want {
+	if got := server.Send(apitest.Request{Path: "/readyz"}); got.Code != http.StatusOK || got.Body.String() != want {
 		t.Errorf("GET /readyz = %d %q, want 200 %q", got.Code, got.Body, want)
 	}
 
-	got := f.Send(apitest.Request{Path: "/readyz?verbose"}).Body.String()
+	got := server.Send(apitest.Request{Path: "/readyz?verbose"}).Body.String()
 	if !strings.Contains(got, "province 330000 stale") {
 		t.Errorf("GET /readyz?verbose = %q, want 330000 stale", got)
 	}
@@ -195,11 +195,11 @@ func healthyView(now trust.Time) registry.View {
 	return v
 }
 
-func nextUpdate(at trust.Time) func(*registry.View) {
+func setNationalNextUpdate(at trust.Time) func(*registry.View) {
 	return func(v *registry.View) { v.National.List.NextUpdate = at }
 }
 
-func issued(at trust.Time, codes ...trust.Province) func(*registry.View) {
+func setHeadsIssuedAt(at trust.Time, codes ...trust.Province) func(*registry.View) {
 	return func(v *registry.View) {
 		for _, code := range codes {
 			v.Provinces[code].Head.Head.Issued = at
@@ -207,7 +207,7 @@ func issued(at trust.Time, codes ...trust.Province) func(*registry.View) {
 	}
 }
 
-func without(codes ...trust.Province) func(*registry.View) {
+func removeHeadsAndLists(codes ...trust.Province) func(*registry.View) {
 	return func(v *registry.View) {
 		for _, code := range codes {
 			v.Provinces[code].Head = nil
@@ -216,7 +216,7 @@ func without(codes ...trust.Province) func(*registry.View) {
 	}
 }
 
-func listsUntil(at trust.Time, codes ...trust.Province) func(*registry.View) {
+func setListsNextUpdate(at trust.Time, codes ...trust.Province) func(*registry.View) {
 	return func(v *registry.View) {
 		for _, code := range codes {
 			v.Provinces[code].List.NextUpdate = at

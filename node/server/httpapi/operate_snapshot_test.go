@@ -21,13 +21,13 @@ func TestSnapshot(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
-	f := w.NewServerWith(t, func(c *apitest.Config) {
+	server := w.NewServerWith(t, func(c *apitest.Config) {
 		c.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		c.OperateConfig.Backups = stateBackups{w.Registry}
 	})
 
 	get := apitest.Request{Path: "/v1/snapshot", Token: operator}
-	answer := f.Send(get)
+	answer := server.Send(get)
 	if answer.Code != http.StatusOK {
 		t.Fatalf("status %d %s, want 200", answer.Code, answer.Body)
 	}
@@ -44,10 +44,10 @@ func TestSnapshot(t *testing.T) {
 	} {
 		get.Token = token
 		code := map[int]string{http.StatusUnauthorized: "unauthorized", http.StatusForbidden: "forbidden"}[status]
-		apitest.WantProblem(t, f.Send(get).Result(), status, code)
+		apitest.WantProblem(t, server.Send(get).Result(), status, code)
 	}
 
-	apitest.WantProblem(t, f.Send(apitest.Request{
+	apitest.WantProblem(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/status-batches",
 		ContentType: "application/json",
@@ -57,17 +57,17 @@ func TestSnapshot(t *testing.T) {
 
 	get.Token = operator
 	var slow *apitest.TestServer
-	asked := false
+	backupStarted := false
 	slow = w.NewServerWith(t, func(c *apitest.Config) {
 		c.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		c.OperateConfig.Backups = fakeBackups(func(io.Writer) {
-			asked = true
+			backupStarted = true
 			apitest.WantProblem(t, slow.Send(get).Result(), http.StatusServiceUnavailable, "busy")
 		})
 	})
 
 	slow.Send(get)
-	if !asked {
+	if !backupStarted {
 		t.Error("no backup was written, want one during which another is refused")
 	}
 }

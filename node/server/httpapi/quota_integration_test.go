@@ -21,9 +21,16 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// flood starts n requests from one address that announce one length, send fewer bytes and stall until
-// the test ends. It waits until each has stalled or finished, and returns the number rejected as busy.
-func flood(t *testing.T, f *apitest.TestServer, n int, r apitest.Request, announced, sent int) (busy int) {
+// startStalledUploads starts n requests from one address that announce one length, send fewer bytes
+// and stall until the test ends. It waits until each has stalled or finished, and returns the
+// number rejected as busy.
+func startStalledUploads(
+	t *testing.T,
+	server *apitest.TestServer,
+	n int,
+	r apitest.Request,
+	announced, sent int,
+) (busy int) {
 	t.Helper()
 	end := make(chan struct{})
 	var settled, answered sync.WaitGroup
@@ -31,14 +38,14 @@ func flood(t *testing.T, f *apitest.TestServer, n int, r apitest.Request, announ
 	for range n {
 		settled.Add(1)
 		settle := sync.OnceFunc(settled.Done)
-		in := httptest.NewRequest(http.MethodPost, r.Path, &stalled{left: sent, resting: settle, end: end})
+		in := httptest.NewRequest(http.MethodPost, r.Path, &stallingBody{left: sent, onStall: settle, end: end})
 		in.ContentLength = int64(announced)
 		in.RemoteAddr = "198.51.100.7:1"
 		in.Header.Set("Content-Type", r.ContentType)
 		in.Header.Set("Authorization", "Bearer "+r.Token)
 		answered.Go(func() {
 			out := httptest.NewRecorder()
-			f.ServeHTTP(out, in)
+			server.ServeHTTP(out, in)
 			if out.Code == http.StatusServiceUnavailable {
 				mu.Lock()
 				busy++
@@ -66,31 +73,31 @@ func flood(t *testing.T, f *apitest.TestServer, n int, r apitest.Request, announ
 // against that host.
 func TestFloodOfBodies(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	kinds := []struct {
 		apitest.Request
-		size int
-		in   *route.BodyQuota
+		size  int
+		quota *route.BodyQuota
 	}{
 		{
 			apitest.Request{Path: apitest.VerifyPath, ContentType: formats.OFDType},
 			api.MaxFileBytes,
-			f.Shared.VerifyBodyQuota,
+			server.Shared.VerifyBodyQuota,
 		},
 		{
 			apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType},
 			list.MaxBytes,
-			f.Shared.ListBodyQuota,
+			server.Shared.ListBodyQuota,
 		},
 		{
 			apitest.Request{Path: apitest.BatchesPath, ContentType: api.BatchMediaType, Token: w.SigningIssuerToken},
 			statuslog.MaxBatchBytes,
-			f.Shared.TokenBodyQuota,
+			server.Shared.TokenBodyQuota,
 		},
 	}
-	others := func(t *testing.T) {
+	assertOtherHostsAreServed := func(t *testing.T) {
 		var v verdict.Verdict
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath,
 			ContentType: formats.OFDType,
@@ -98,7 +105,7 @@ func TestFloodOfBodies(t *testing.T) {
 		}), &v)
 		var accepted api.ListAccepted
 		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/trust-lists",
 			ContentType: route.JSONMediaType,
@@ -108,7 +115,7 @@ func TestFloodOfBodies(t *testing.T) {
 		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`,
 			w.OperatedIssuer.Code, handle)
 		var receipt api.Receipt
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
 			ContentType: route.JSONMediaType,
@@ -122,54 +129,58 @@ func TestFloodOfBodies(t *testing.T) {
 			Token:       w.SigningIssuerToken,
 			Body:        string(make([]byte, certs.MaxCRLSize)),
 		}
-		apitest.WantProblem(t, f.Send(huge).Result(), http.StatusBadRequest, "malformed")
+		apitest.WantProblem(t, server.Send(huge).Result(), http.StatusBadRequest, "malformed")
 	}
 
 	t.Run("announced", func(t *testing.T) {
 		for _, k := range kinds {
-			if busy := flood(t, f, 1000, k.Request, k.size, 1); busy > 0 {
+			if busy := startStalledUploads(t, server, 1000, k.Request, k.size, 1); busy > 0 {
 				t.Errorf("%s: %d of 1000 bodies of one byte were refused", k.Path, busy)
 			}
 		}
 
-		others(t)
+		assertOtherHostsAreServed(t)
 	})
 
 	t.Run("sent", func(t *testing.T) {
 		for _, k := range kinds {
-			n := k.in.Limit()/k.size + 1
-			busy := flood(t, f, n, k.Request, k.size, k.size-1)
-			if used, _ := k.in.Usage(); busy == 0 || busy == n || used > k.in.Limit()/4 {
-				t.Errorf("%s: %d of %d bodies were refused, %d bytes are held; want some, and at most a quarter of %d",
-					k.Path, busy, n, used, k.in.Limit())
+			n := k.quota.Limit()/k.size + 1
+			busy := startStalledUploads(t, server, n, k.Request, k.size, k.size-1)
+			used, _ := k.quota.Usage()
+			if busy == 0 || busy == n {
+				t.Errorf("%s: %d of %d bodies were refused, want some but not all", k.Path, busy, n)
+			}
+
+			if used > k.quota.Limit()/4 {
+				t.Errorf("%s: used = %v, want at most %v", k.Path, used, k.quota.Limit()/4)
 			}
 		}
 
-		others(t)
+		assertOtherHostsAreServed(t)
 	})
 
 	for _, k := range kinds {
-		if used, addresses := k.in.Usage(); used != 0 || addresses != 0 {
+		if used, addresses := k.quota.Usage(); used != 0 || addresses != 0 {
 			t.Errorf("%s: %d bytes are held after the answers, of %d addresses", k.Path, used, addresses)
 		}
 	}
 }
 
-// A stalled body delivers some bytes and then blocks until the test ends it.
-type stalled struct {
+// A stallingBody delivers some bytes and then blocks until the test ends it.
+type stallingBody struct {
 	left    int
-	resting func() // called once, when all has been read
+	onStall func() // called once, when all has been read
 	end     <-chan struct{}
 }
 
-func (s *stalled) Read(b []byte) (int, error) {
+func (s *stallingBody) Read(b []byte) (int, error) {
 	if s.left > 0 {
 		n := min(s.left, len(b))
 		s.left -= n
 		return n, nil
 	}
 
-	s.resting()
+	s.onStall()
 	<-s.end
 	return 0, io.ErrUnexpectedEOF
 }

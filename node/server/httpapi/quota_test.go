@@ -27,8 +27,8 @@ func TestOverload(t *testing.T) {
 	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
 	operated := apitest.Must[string](t)(access.AddToken(path, "operated", w.OperatedIssuer.Code))
 	busy := fmt.Errorf("%w: 4096 writes are waiting", consensus.ErrBusy)
-	writer := &registryWriter{writes{busy}, writes{busy}}
-	f := w.NewServerWith(t, func(cfg *apitest.Config) {
+	writer := &registryWriter{failingWriter{busy}, failingWriter{busy}}
+	server := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		cfg.IssuingConfig.StatusLog = writer
 		cfg.Lists = writer
@@ -43,23 +43,23 @@ func TestOverload(t *testing.T) {
 	list := string(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))
 	for _, c := range []struct {
 		in    apitest.Request
-		bound *route.BodyQuota
+		quota *route.BodyQuota
 	}{
 		{
 			apitest.Request{Path: apitest.BatchesPath, ContentType: api.BatchMediaType, Token: authority, Body: signed},
-			f.Shared.TokenBodyQuota,
+			server.Shared.TokenBodyQuota,
 		},
 		{
 			apitest.Request{Path: apitest.BatchesPath, ContentType: route.JSONMediaType, Token: operated, Body: events},
-			f.Shared.TokenBodyQuota,
+			server.Shared.TokenBodyQuota,
 		},
 		{
 			apitest.Request{Path: "/v1/national-list", ContentType: route.JSONMediaType, Body: national},
-			f.Shared.ListBodyQuota,
+			server.Shared.ListBodyQuota,
 		},
 		{
 			apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType, Body: list},
-			f.Shared.ListBodyQuota,
+			server.Shared.ListBodyQuota,
 		},
 		{
 			apitest.Request{
@@ -117,28 +117,28 @@ func TestOverload(t *testing.T) {
 		},
 	} {
 		c.in.Method = http.MethodPost
-		apitest.WantProblem(t, f.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
-		if c.bound == nil {
+		apitest.WantProblem(t, server.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
+		if c.quota == nil {
 			continue
 		}
 
-		if held, _ := c.bound.Usage(); held != 0 {
-			t.Errorf("%s: %d bytes are held after the answer, want none", c.in.Path, held)
+		if usedBytes, _ := c.quota.Usage(); usedBytes != 0 {
+			t.Errorf("%s: %d bytes are held after the answer, want none", c.in.Path, usedBytes)
 		}
 
 		// the real registry is not busy
 		writer.StatusLog = w.Registry
 		writer.Publisher = w.Registry
-		release := fill(t, c.bound, c.bound.Limit()-len(c.in.Body)+1)
+		release := reserveQuota(t, c.quota, c.quota.Limit()-len(c.in.Body)+1)
 		before := w.RegistryState()
-		apitest.WantProblem(t, f.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
+		apitest.WantProblem(t, server.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
 		if after := w.RegistryState(); after != before {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.in.Path, after, before)
 		}
 
 		release()
-		writer.StatusLog = writes{busy}
-		writer.Publisher = writes{busy}
+		writer.StatusLog = failingWriter{busy}
+		writer.Publisher = failingWriter{busy}
 	}
 }
 
@@ -148,8 +148,8 @@ type registryWriter struct {
 	lists.Publisher
 }
 
-// fill claims n bytes of a quota for other addresses.
-func fill(t *testing.T, quota *route.BodyQuota, n int) (release func()) {
+// reserveQuota claims n bytes of a quota for other addresses.
+func reserveQuota(t *testing.T, quota *route.BodyQuota, n int) (release func()) {
 	t.Helper()
 	var claims []*route.Reservation
 	for host := 1; n > 0; host++ {

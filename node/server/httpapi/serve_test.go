@@ -23,16 +23,16 @@ import (
 
 func TestVerifyForms(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	yesterday := trust.TimeOf(time.Now()).Add(-36 * time.Hour)
 	shared := `{"head":{"status":"0","message":null},"data":{"contentType":"base64","content":"` +
 		base64.StdEncoding.EncodeToString([]byte(good)) + `"}}`
 	for _, c := range []struct {
-		name string
-		in   apitest.Request
-		face bool
-		want verdict.Result
+		name      string
+		in        apitest.Request
+		hasFields bool
+		want      verdict.Result
 	}{
 		{
 			"text",
@@ -146,14 +146,14 @@ func TestVerifyForms(t *testing.T) {
 	} {
 		c.in.Method = http.MethodPost
 		var v verdict.Verdict
-		answer := f.Send(c.in)
+		answer := server.Send(c.in)
 		apitest.ReadJSON(t, answer, &v)
 		if v.Result != c.want {
 			t.Errorf("%s: %s %v, want %s", c.name, v.Result, v.Reasons, c.want)
 		}
 
-		if face := v.Credential != nil && len(v.Credential.Fields) > 0; face != c.face {
-			t.Errorf("%s: face claims told: %v, want %v", c.name, face, c.face)
+		if hasFields := v.Credential != nil && len(v.Credential.Fields) > 0; hasFields != c.hasFields {
+			t.Errorf("%s: face claims told: %v, want %v", c.name, hasFields, c.hasFields)
 		}
 
 		if got, want := answer.Header().Get("Content-Length"), fmt.Sprint(answer.Body.Len()); got != want {
@@ -165,9 +165,9 @@ func TestVerifyForms(t *testing.T) {
 // TestBatches sends a signed batch, a repeat, and wrong numbers.
 func TestBatches(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	good, handle := apitest.Issue(t, w.SigningIssuer)
-	push := func(number uint64) apitest.Request {
+	newBatchRequest := func(number uint64) apitest.Request {
 		raw := w.SigningIssuer.SignBatch(number, apitest.RevocationEvents(handle)...)
 		return apitest.Request{
 			Method:      http.MethodPost,
@@ -178,20 +178,33 @@ func TestBatches(t *testing.T) {
 		}
 	}
 
-	n := apitest.WantProblem(t, f.Send(push(1<<40)).Result(), http.StatusConflict, "wrong-number").Expected
-	first := push(n)
+	farAhead := newBatchRequest(1 << 40)
+	n := apitest.WantProblem(t, server.Send(farAhead).Result(), http.StatusConflict, "wrong-number").Expected
+	first := newBatchRequest(n)
 	var receipt, again api.Receipt
-	apitest.ReadJSON(t, f.Send(first), &receipt)
-	if receipt.Province != sample.Code ||
-		receipt.Authority != w.SigningIssuer.Code ||
-		receipt.Number != n ||
-		receipt.Index == 0 ||
-		receipt.Recorded.IsZero() {
-		t.Errorf("receipt %+v, want one of batch %d of %s", receipt, n, w.SigningIssuer.Code)
+	apitest.ReadJSON(t, server.Send(first), &receipt)
+	if receipt.Province != sample.Code {
+		t.Errorf("receipt.Province = %v, want %v", receipt.Province, sample.Code)
+	}
+
+	if receipt.Authority != w.SigningIssuer.Code {
+		t.Errorf("receipt.Authority = %v, want %v", receipt.Authority, w.SigningIssuer.Code)
+	}
+
+	if receipt.Number != n {
+		t.Errorf("receipt.Number = %v, want %v", receipt.Number, n)
+	}
+
+	if receipt.Index == 0 {
+		t.Error("receipt.Index is 0")
+	}
+
+	if receipt.Recorded.IsZero() {
+		t.Error("receipt.Recorded is not set")
 	}
 
 	before := w.RegistryState()
-	apitest.ReadJSON(t, f.Send(first), &again)
+	apitest.ReadJSON(t, server.Send(first), &again)
 	if again.Index < receipt.Index {
 		t.Errorf("index of the same bytes %d, want at least %d", again.Index, receipt.Index)
 	}
@@ -202,7 +215,7 @@ func TestBatches(t *testing.T) {
 	}
 
 	for _, number := range []uint64{n, n + 2} { // n with another signature, and one that leaves n + 1 out
-		p := apitest.WantProblem(t, f.Send(push(number)).Result(), http.StatusConflict, "wrong-number")
+		p := apitest.WantProblem(t, server.Send(newBatchRequest(number)).Result(), http.StatusConflict, "wrong-number")
 		if p.Expected != n+1 {
 			t.Errorf("batch %d: expected %d, want %d", number, p.Expected, n+1)
 		}
@@ -213,7 +226,7 @@ func TestBatches(t *testing.T) {
 	}
 
 	var v verdict.Verdict
-	apitest.ReadJSON(t, f.Send(apitest.Request{
+	apitest.ReadJSON(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.VerifyPath,
 		ContentType: apitest.TextType,
@@ -239,13 +252,13 @@ func TestBatches(t *testing.T) {
 		Token:       w.OperatedIssuerToken,
 		Body:        string(raw),
 	}
-	apitest.WantProblem(t, f.Send(in).Result(), http.StatusForbidden, "unknown-key")
+	apitest.WantProblem(t, server.Send(in).Result(), http.StatusForbidden, "unknown-key")
 }
 
 // TestEvents sends operator-signed events and looks up the status.
 func TestEvents(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
+	server := w.NewServer(t)
 	_, handle := apitest.Issue(t, w.OperatedIssuer)
 	hexHandle := fmt.Sprintf("%x", handle)
 	push := func(event api.Event) api.Receipt {
@@ -255,7 +268,7 @@ func TestEvents(t *testing.T) {
 			Events:    []api.Event{event},
 		}))
 		var receipt api.Receipt
-		apitest.ReadJSON(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
 			ContentType: route.JSONMediaType,
@@ -265,19 +278,25 @@ func TestEvents(t *testing.T) {
 		return receipt
 	}
 
-	status := func() api.CredentialStatus {
+	lookUpStatus := func() api.CredentialStatus {
 		t.Helper()
 		var s api.CredentialStatus
-		apitest.ReadJSON(
-			t,
-			f.Send(apitest.Request{Path: "/v1/credentials/status?province=310000&handle=" + hexHandle}),
-			&s,
-		)
+		path := "/v1/credentials/status?province=310000&handle=" + hexHandle
+		apitest.ReadJSON(t, server.Send(apitest.Request{Path: path}), &s)
 		return s
 	}
 
-	if s := status(); s.Province != sample.Code || len(s.Statuses) != 0 || s.Standing != "fresh" {
-		t.Errorf("status before = %+v, want none", s)
+	s := lookUpStatus()
+	if s.Province != sample.Code {
+		t.Errorf("before any event: Province = %v, want %v", s.Province, sample.Code)
+	}
+
+	if len(s.Statuses) != 0 {
+		t.Errorf("before any event: Statuses = %+v, want none", s.Statuses)
+	}
+
+	if s.Standing != "fresh" {
+		t.Errorf("before any event: Standing = %q, want fresh", s.Standing)
 	}
 
 	first := push(api.Event{Handle: hexHandle, Status: "暂扣", Reason: "查验", SourceStatusCode: "02"})
@@ -288,139 +307,227 @@ func TestEvents(t *testing.T) {
 	}
 
 	third := push(api.Event{Kind: "credential", Handle: hexHandle, Status: "07"})
-	s := status()
+	s = lookUpStatus()
 	if len(s.Statuses) != 1 {
 		t.Fatalf("status = %+v, want one entry", s)
 	}
 
 	got := s.Statuses[0]
-	if got.Authority != w.OperatedIssuer.Code ||
-		got.Status != statuslog.StatusRevoked ||
-		got.StatusZH != "吊销" ||
-		!got.Operator ||
-		got.Position.Position != third.Position {
-		t.Errorf("status = %+v, want 吊销 by the operator at position %d", got, third.Position)
+	if got.Authority != w.OperatedIssuer.Code {
+		t.Errorf("Authority = %v, want %v", got.Authority, w.OperatedIssuer.Code)
+	}
+
+	if got.Status != statuslog.StatusRevoked {
+		t.Errorf("Status = %v, want %v", got.Status, statuslog.StatusRevoked)
+	}
+
+	if got.StatusZH != "吊销" {
+		t.Errorf("StatusZH = %q, want 吊销", got.StatusZH)
+	}
+
+	if !got.Operator {
+		t.Error("Operator = false, want true")
+	}
+
+	if got.Position.Position != third.Position {
+		t.Errorf("Position.Position = %v, want %v", got.Position.Position, third.Position)
 	}
 }
 
 // TestLists publishes new lists and reads them back through every route.
 func TestLists(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.NewServer(t)
-	number := currentNational(w)
+	server := w.NewServer(t)
+	number := currentNationalSequence(w)
 	list := currentList(w).List.Number
-	held := fmt.Sprintf("/v1/national-list?sequence=%d", number)
-	first := f.Send(apitest.Request{Path: "/v1/national-list"})
+	firstListPath := fmt.Sprintf("/v1/national-list?sequence=%d", number)
+	first := server.Send(apitest.Request{Path: "/v1/national-list"})
 	tag := first.Header().Get("ETag")
 	if first.Code != http.StatusOK || tag != `"`+w.RegistryState().NationalDigest+`"` {
 		t.Fatalf("status %d, ETag %s, want 200 and the digest %s", first.Code, tag, w.RegistryState().NationalDigest)
 	}
 
-	got := f.Send(apitest.Request{Path: held})
-	if got.Code != 200 || !bytes.Equal(got.Body.Bytes(), first.Body.Bytes()) {
-		t.Errorf("the first national list = %d, want what is in force", got.Code)
+	got := server.Send(apitest.Request{Path: firstListPath})
+	if got.Code != 200 {
+		t.Errorf("the current national list: Code = %v, want 200", got.Code)
 	}
 
-	notModified := f.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}})
-	if notModified.Code != http.StatusNotModified ||
-		notModified.Body.Len() > 0 ||
-		notModified.Header().Get("ETag") != tag {
-		t.Errorf("If-None-Match = %d with %d bytes, want 304 without", notModified.Code, notModified.Body.Len())
+	if !bytes.Equal(got.Body.Bytes(), first.Body.Bytes()) {
+		t.Error("the current national list: the body differs when it is requested by its number")
+	}
+
+	notModified := server.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}})
+	if notModified.Code != http.StatusNotModified {
+		t.Errorf("notModified.Code = %v, want %v", notModified.Code, http.StatusNotModified)
+	}
+
+	if got := notModified.Body.Len(); got > 0 {
+		t.Errorf("notModified.Body.Len() = %v, want 0", got)
+	}
+
+	if got := notModified.Header().Get("ETag"); got != tag {
+		t.Errorf("notModified.Header().Get(ETag) = %v, want %v", got, tag)
 	}
 
 	next := w.NextNational()
 	var accepted api.ListAccepted
-	apitest.ReadJSON(t, f.Send(apitest.Request{
+	apitest.ReadJSON(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/national-list",
 		ContentType: route.JSONMediaType,
 		Body:        string(next),
 	}), &accepted)
-	if accepted.Number != number+1 || accepted.Index == 0 ||
-		accepted.Digest.String() != w.RegistryState().NationalDigest {
-		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
+	if accepted.Number != number+1 {
+		t.Errorf("national list: accepted.Number = %v, want %v", accepted.Number, number+1)
 	}
 
-	got = f.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}})
-	if got.Code != 200 || !bytes.Equal(got.Body.Bytes(), next) {
-		t.Errorf("with the old tag: status %d, want 200 with the new list", got.Code)
+	if accepted.Index == 0 {
+		t.Error("national list: accepted.Index is 0")
 	}
 
-	got = f.Send(apitest.Request{Path: held})
-	if got.Code != 200 || !bytes.Equal(got.Body.Bytes(), first.Body.Bytes()) {
-		t.Errorf("the first national list = %d, want the old one", got.Code)
+	if want := w.RegistryState().NationalDigest; accepted.Digest.String() != want {
+		t.Errorf("national list: accepted.Digest = %v, want %v", accepted.Digest.String(), want)
+	}
+
+	got = server.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}})
+	if got.Code != 200 {
+		t.Errorf("with the old ETag: Code = %v, want 200", got.Code)
+	}
+
+	if !bytes.Equal(got.Body.Bytes(), next) {
+		t.Error("with the old ETag: the body is not the new list")
+	}
+
+	got = server.Send(apitest.Request{Path: firstListPath})
+	if got.Code != 200 {
+		t.Errorf("the previous national list: Code = %v, want 200", got.Code)
+	}
+
+	if !bytes.Equal(got.Body.Bytes(), first.Body.Bytes()) {
+		t.Error("the previous national list: the body has changed")
 	}
 
 	raw := w.TrustList(list+1, currentList(w).Digest, nil)
-	apitest.ReadJSON(t, f.Send(apitest.Request{
+	apitest.ReadJSON(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/trust-lists",
 		ContentType: route.JSONMediaType,
 		Body:        string(raw),
 	}), &accepted)
-	if accepted.Number != list+1 || accepted.Index == 0 ||
-		accepted.Digest.String() != w.RegistryState().TrustListDigest {
-		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
+	if accepted.Number != list+1 {
+		t.Errorf("trust list: accepted.Number = %v, want %v", accepted.Number, list+1)
 	}
 
-	shown := f.Send(apitest.Request{Path: "/v1/trust-lists/310000"})
-	if shown.Code != http.StatusOK || !bytes.Equal(shown.Body.Bytes(), raw) {
-		t.Errorf("status %d, want the trust list as it was published", shown.Code)
+	if accepted.Index == 0 {
+		t.Error("trust list: accepted.Index is 0")
+	}
+
+	if want := w.RegistryState().TrustListDigest; accepted.Digest.String() != want {
+		t.Errorf("trust list: accepted.Digest = %v, want %v", accepted.Digest.String(), want)
+	}
+
+	shown := server.Send(apitest.Request{Path: "/v1/trust-lists/310000"})
+	if shown.Code != http.StatusOK {
+		t.Errorf("trust list: shown.Code = %v, want %v", shown.Code, http.StatusOK)
+	}
+
+	if !bytes.Equal(shown.Body.Bytes(), raw) {
+		t.Error("trust list: the body differs from the published list")
 	}
 
 	tag = shown.Header().Get("ETag")
-	got = f.Send(apitest.Request{Path: "/v1/trust-lists/310000", Header: http.Header{"If-None-Match": {tag}}})
+	got = server.Send(apitest.Request{Path: "/v1/trust-lists/310000", Header: http.Header{"If-None-Match": {tag}}})
 	if got.Code != http.StatusNotModified {
 		t.Errorf("If-None-Match = %d, want 304", got.Code)
 	}
 
 	var provinces []api.ProvinceState
-	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/trust-lists"}), &provinces)
+	apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/trust-lists"}), &provinces)
 	at := slices.IndexFunc(provinces, func(p api.ProvinceState) bool { return p.Province == sample.Code })
-	if at < 0 ||
-		provinces[at].TrustList != list+1 ||
-		provinces[at].Anchors != 3 ||
-		len(provinces[at].RefusedAnchors) != 0 ||
-		provinces[at].Freshness != "fresh" {
-		t.Errorf("provinces %+v, want 310000 with the new list and three anchors", provinces)
+	if at < 0 {
+		t.Fatalf("provinces = %+v, want %s among them", provinces, sample.Code)
+	}
+
+	if provinces[at].TrustList != list+1 {
+		t.Errorf("provinces[at].TrustList = %v, want %v", provinces[at].TrustList, list+1)
+	}
+
+	if provinces[at].Anchors != 3 {
+		t.Errorf("provinces[at].Anchors = %v, want 3", provinces[at].Anchors)
+	}
+
+	if len(provinces[at].RefusedAnchors) != 0 {
+		t.Errorf("provinces[at].RefusedAnchors = %+v, want none", provinces[at].RefusedAnchors)
+	}
+
+	if provinces[at].Freshness != "fresh" {
+		t.Errorf("provinces[at].Freshness = %q, want fresh", provinces[at].Freshness)
 	}
 }
 
+// TestShow checks the routes that report the node's state, heads, health and metrics.
 func TestShow(t *testing.T) {
 	w := apitest.Open(t)
 	if err := w.WaitForHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
-	f := w.NewServerWith(t, func(c *apitest.Config) {
+	server := w.NewServerWith(t, func(c *apitest.Config) {
 		c.OperateConfig.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = w.Write([]byte("hutong_x 1\n"))
 		})
 	})
 
 	var n api.NodeState
-	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/node"}), &n)
-	if n.Node != "sample" ||
-		n.Province != sample.Code ||
-		n.Leader != "sample" ||
-		!n.Leading ||
-		n.Applied == 0 ||
-		n.National == nil ||
-		len(n.Provinces) != 1 {
-		t.Errorf("node %+v, want the leader of 310000 with a national list and one province", n)
+	apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/node"}), &n)
+	if n.Node != "sample" {
+		t.Errorf("Node = %q, want sample", n.Node)
+	}
+
+	if n.Province != sample.Code {
+		t.Errorf("Province = %v, want %v", n.Province, sample.Code)
+	}
+
+	if n.Leader != "sample" {
+		t.Errorf("Leader = %q, want sample", n.Leader)
+	}
+
+	if !n.Leading {
+		t.Error("Leading = false, want true")
+	}
+
+	if n.Applied == 0 {
+		t.Error("Applied is 0")
+	}
+
+	if n.National == nil {
+		t.Error("National is nil")
+	}
+
+	if len(n.Provinces) != 1 {
+		t.Errorf("len(Provinces) = %d, want 1", len(n.Provinces))
 	}
 
 	var heads []api.HeadState
-	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/heads"}), &heads)
-	if len(heads) != 1 ||
-		heads[0].Province != sample.Code ||
-		heads[0].Freshness != "fresh" ||
-		!strings.Contains(string(heads[0].Envelope), `"payload"`) {
-		t.Errorf("heads %+v, want the local one with its envelope", heads)
+	apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/heads"}), &heads)
+	if len(heads) != 1 {
+		t.Fatalf("len(heads) = %d, want 1", len(heads))
+	}
+
+	if heads[0].Province != sample.Code {
+		t.Errorf("heads[0].Province = %v, want %v", heads[0].Province, sample.Code)
+	}
+
+	if heads[0].Freshness != "fresh" {
+		t.Errorf("heads[0].Freshness = %q, want fresh", heads[0].Freshness)
+	}
+
+	if !strings.Contains(string(heads[0].Envelope), `"payload"`) {
+		t.Errorf("heads[0].Envelope = %q, want %q in it", string(heads[0].Envelope), `"payload"`)
 	}
 
 	for path, want := range map[string]string{"/livez": "ok\n", "/readyz": "ready\n", "/metrics": "hutong_x 1\n"} {
-		if got := f.Send(apitest.Request{Path: path}); got.Code != http.StatusOK || got.Body.String() != want {
+		if got := server.Send(apitest.Request{Path: path}); got.Code != http.StatusOK || got.Body.String() != want {
 			t.Errorf("GET %s = %d %q, want 200 %q", path, got.Code, got.Body, want)
 		}
 	}

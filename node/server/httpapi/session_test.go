@@ -16,10 +16,10 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 )
 
-// recorderProxy contains the address from which front.send sends.
+// recorderProxy contains the address from which TestServer.Send sends.
 var recorderProxy = access.TrustedProxies{netip.MustParsePrefix("192.0.2.1/32")}
 
-func sessionFront(t *testing.T, w *apitest.World, proxies access.TrustedProxies) *apitest.TestServer {
+func newSessionServer(t *testing.T, w *apitest.World, proxies access.TrustedProxies) *apitest.TestServer {
 	return w.NewServerWith(t, func(c *apitest.Config) {
 		c.Sessions = session.New(session.Config{Tokens: w.Tokens, Clock: time.Now})
 		c.Proxies = proxies
@@ -42,7 +42,7 @@ func TestSignInNeedsASecureContext(t *testing.T) {
 		{"https://node.example", "X-Forwarded-Proto", "https, http", recorderProxy, 403},
 		{"https://node.example", "Origin", "https://evil.example", nil, 403},
 	} {
-		got := sessionFront(t, w, c.proxies).Send(apitest.Request{
+		got := newSessionServer(t, w, c.proxies).Send(apitest.Request{
 			Method: "POST",
 			Path:   c.base + "/v1/session",
 			Token:  w.SigningIssuerToken,
@@ -57,21 +57,33 @@ func TestSignInNeedsASecureContext(t *testing.T) {
 func TestSessionCookie(t *testing.T) {
 	const base = "https://node.example/v1/"
 	w := apitest.Open(t)
-	f := sessionFront(t, w, nil)
-	got := f.Send(apitest.Request{Method: "POST", Path: base + "session", Token: w.SigningIssuerToken})
+	server := newSessionServer(t, w, nil)
+	got := server.Send(apitest.Request{Method: "POST", Path: base + "session", Token: w.SigningIssuerToken})
 	var state api.SessionState
 	apitest.ReadJSON(t, got, &state)
 	cookie := got.Result().Cookies()[0]
 	id := state.User.ID
-	if !strings.HasPrefix(cookie.Name, "__Host-") ||
-		!cookie.Secure ||
-		!cookie.HttpOnly ||
-		cookie.SameSite != http.SameSiteStrictMode ||
-		cookie.MaxAge != 0 {
-		t.Errorf("cookie = %v, want __Host-, Secure, HttpOnly, SameSite=Strict and no lifetime", cookie)
+	if !strings.HasPrefix(cookie.Name, "__Host-") {
+		t.Errorf("cookie.Name = %q, want the prefix %q", cookie.Name, "__Host-")
 	}
 
-	shown := got.Body.String() + f.Log.String()
+	if !cookie.Secure {
+		t.Error("cookie.Secure = false, want true")
+	}
+
+	if !cookie.HttpOnly {
+		t.Error("cookie.HttpOnly = false, want true")
+	}
+
+	if cookie.SameSite != http.SameSiteStrictMode {
+		t.Errorf("cookie.SameSite = %v, want %v", cookie.SameSite, http.SameSiteStrictMode)
+	}
+
+	if cookie.MaxAge != 0 {
+		t.Errorf("cookie.MaxAge = %v, want 0", cookie.MaxAge)
+	}
+
+	shown := got.Body.String() + server.Log.String()
 	if strings.Contains(shown, w.SigningIssuerToken) || strings.Contains(shown, cookie.Value) {
 		t.Errorf("the response or the log contains a secret: %s", shown)
 	}
@@ -98,9 +110,12 @@ func TestSessionCookie(t *testing.T) {
 			api.SessionHeader: {c.user},
 			"Sec-Fetch-Site":  {c.site},
 		}
-		got := f.Send(
-			apitest.Request{Method: c.method, Path: base + c.path, ContentType: route.JSONMediaType, Header: header},
-		)
+		got := server.Send(apitest.Request{
+			Method:      c.method,
+			Path:        base + c.path,
+			ContentType: route.JSONMediaType,
+			Header:      header,
+		})
 		if got.Code != c.want {
 			t.Errorf("%s: status %d %s, want %d", c.name, got.Code, got.Body, c.want)
 		}
@@ -108,7 +123,7 @@ func TestSessionCookie(t *testing.T) {
 }
 
 func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
-	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		c.Proxies = recorderProxy
 		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 1e-6, 1)
 	})
@@ -124,7 +139,7 @@ func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
 		{"10.0.0.3, 203.0.113.1", 403},
 		{"unknown", 403},
 	} {
-		got := f.Send(apitest.Request{Path: "/livez", Header: http.Header{"X-Forwarded-For": {c.client}}})
+		got := server.Send(apitest.Request{Path: "/livez", Header: http.Header{"X-Forwarded-For": {c.client}}})
 		if got.Code != c.want {
 			t.Errorf("X-Forwarded-For %s: status %d, want %d", c.client, got.Code, c.want)
 		}

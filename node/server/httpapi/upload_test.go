@@ -26,6 +26,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// kbps is the unit of link speeds: one kilobit per second.
+const kbps = 1
+
 // An uploadServer runs in fake time, and has the sharing interfaces.
 type uploadServer struct {
 	*apitest.TestServer
@@ -42,7 +45,7 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 				Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
 			})
 			c.ExtraRoutes = func(f *apitest.TestServer) []route.Route {
-				return append(sharing.Routes(h, f.VerifyHandler), largeResponse(f))
+				return append(sharing.Routes(h, f.VerifyHandler), largeResponseRoute(f))
 			}
 		})
 
@@ -62,8 +65,8 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 	})
 }
 
-// largeResponse is a route that responds like that of a file's pages.
-func largeResponse(f *apitest.TestServer) route.Route {
+// largeResponseRoute is a route that responds like that of a file's pages.
+func largeResponseRoute(f *apitest.TestServer) route.Route {
 	return route.Route{
 		Pattern:   "GET /v1/large",
 		Policy:    route.Anyone,
@@ -78,9 +81,10 @@ func largeResponse(f *apitest.TestServer) route.Route {
 	}
 }
 
-// download reads that response, one chunk a second, and returns the number of its bytes that arrived.
-func (s *uploadServer) download(host byte) (n int64) {
-	resp := trusttest.Must(s.line(host, 1000).Get("http://node/v1/large"))
+// downloadSlowly reads the large response, one chunk a second, and returns the number of its bytes
+// that arrived.
+func (s *uploadServer) downloadSlowly(host byte) (n int64) {
+	resp := trusttest.Must(s.newThrottledClient(host, 1000*kbps).Get("http://node/v1/large"))
 	defer resp.Body.Close()
 	for {
 		got, err := io.CopyN(io.Discard, resp.Body, progress.Step)
@@ -93,18 +97,19 @@ func (s *uploadServer) download(host byte) (n int64) {
 	}
 }
 
-func (s *uploadServer) dial(host byte) net.Conn {
+func (s *uploadServer) dialFromHost(host byte) net.Conn {
 	return memnet.DialUnbuffered(s.listener, net.IPv4(192, 0, 2, host))
 }
 
-func (s *uploadServer) line(host byte, kbits int) *http.Client {
-	dial := func(context.Context, string, string) (net.Conn, error) { return s.dial(host), nil }
+func (s *uploadServer) newThrottledClient(host byte, kbits int) *http.Client {
+	dial := func(context.Context, string, string) (net.Conn, error) { return s.dialFromHost(host), nil }
 	return &http.Client{Transport: &http.Transport{DialContext: memnet.Throttle(dial, kbits), DisableKeepAlives: true}}
 }
 
-// verify sends a broken ZIP file, and fails unless the node judges it.
-func (s *uploadServer) verify(host byte, kbits, size int) error {
-	c := trusttest.Must(client.New("http://node", client.Config{HTTP: s.line(host, kbits)}))
+// verifyFile sends a broken ZIP file from 192.0.2.host, and returns an error unless the node judges
+// it.
+func (s *uploadServer) verifyFile(host byte, kbits, size int) error {
+	c := trusttest.Must(client.New("http://node", client.Config{HTTP: s.newThrottledClient(host, kbits)}))
 	v, err := c.Verify(context.Background(), verdict.Request{Credential: "PK\x03\x04" + strings.Repeat("x", size-4)})
 	if err == nil && (v.Result != verdict.NotRead || v.HasFinding(verdict.TooLarge)) {
 		return fmt.Errorf("the verdict is %s %v", v.Result, v.Reasons)
@@ -113,9 +118,9 @@ func (s *uploadServer) verify(host byte, kbits, size int) error {
 	return err
 }
 
-// post announces a body, sends its first bytes at once and then a piece every nine seconds. It
+// postSlowly announces a body, sends its first bytes at once and then a piece every nine seconds. It
 // returns the status and the response.
-func (s *uploadServer) post(conn net.Conn, path string, announced, atOnce, piece int) (int, string) {
+func (s *uploadServer) postSlowly(conn net.Conn, path string, announced, atOnce, piece int) (int, string) {
 	defer conn.Close()
 
 	s.senders.Go(func() {
@@ -145,9 +150,9 @@ func TestSlowUploadGetsItsVerdict(t *testing.T) {
 		for _, c := range []struct {
 			host        byte
 			kbits, size int
-		}{{1, 1000, api.MaxFileBytes}, {1, 1000, api.MaxFileBytes}, {2, 64, 1 << 20}} {
+		}{{1, 1000 * kbps, api.MaxFileBytes}, {1, 1000 * kbps, api.MaxFileBytes}, {2, 64 * kbps, 1 << 20}} {
 			all.Go(func() {
-				if err := s.verify(c.host, c.kbits, c.size); err != nil {
+				if err := s.verifyFile(c.host, c.kbits, c.size); err != nil {
 					t.Errorf("verifying %+v: %v", c, err)
 				}
 			})
@@ -160,7 +165,7 @@ func TestSlowUploadGetsItsVerdict(t *testing.T) {
 func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
 		body := `{"head":{"accessToken":"T"},"data":{"certificate":"UEsDBAAA` + strings.Repeat("AAAA", 1<<20) + `"}}`
-		resp := trusttest.Must(s.line(1, 1000).Post("http://node/license/national/verifyfile",
+		resp := trusttest.Must(s.newThrottledClient(1, 1000*kbps).Post("http://node/license/national/verifyfile",
 			route.JSONMediaType, strings.NewReader(body)))
 		defer resp.Body.Close()
 
@@ -180,14 +185,14 @@ func TestStalledUpload(t *testing.T) {
 			"/license/national/verifyfile": `"status":"2","message":"服务超时：上传停滞`,
 		} {
 			for _, piece := range []int{0, progress.Step / 4} {
-				status, got := s.post(s.dial(1), path, 1<<20, 512<<10, piece)
+				status, got := s.postSlowly(s.dialFromHost(1), path, 1<<20, 512<<10, piece)
 				if status != http.StatusRequestTimeout || !strings.Contains(got, want) {
 					t.Errorf("%s in pieces of %d bytes = %d %s, want 408 with %s", path, piece, status, got, want)
 				}
 			}
 		}
 
-		if err := s.verify(1, 16, 1<<20); !errors.Is(err, api.ErrUploadStalled) {
+		if err := s.verifyFile(1, 16*kbps, 1<<20); !errors.Is(err, api.ErrUploadStalled) {
 			t.Errorf("verifying at 16 kbit/s: %v, want %v", err, api.ErrUploadStalled)
 		}
 	})
@@ -204,7 +209,7 @@ func TestSlowSendersYield(t *testing.T) {
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup
 		all.Go(func() {
-			if err := s.verify(100, 64, 1<<20); err != nil {
+			if err := s.verifyFile(100, 64*kbps, 1<<20); err != nil {
 				t.Errorf("an ordinary file on a slow line: %v", err)
 			}
 		})
@@ -213,23 +218,24 @@ func TestSlowSendersYield(t *testing.T) {
 		statuses := make(chan int, senders)
 		for host := range byte(senders) {
 			all.Go(func() {
-				status, _ := s.post(s.dial(host), "/v1/verify", size, size-20*progress.Step, progress.Step)
+				conn := s.dialFromHost(host)
+				status, _ := s.postSlowly(conn, "/v1/verify", size, size-20*progress.Step, progress.Step)
 				statuses <- status
 			})
 
 			synctest.Wait()
 		}
 
-		if err := s.verify(101, 1_000_000, api.MaxFileBytes); !client.IsBusy(err) {
+		if err := s.verifyFile(101, 1_000_000*kbps, api.MaxFileBytes); !client.IsBusy(err) {
 			t.Errorf("the largest file beside new uploads that fill the memory: %v, want busy", err)
 		}
 
-		if err := s.verify(101, 1000, 1000); err != nil {
+		if err := s.verifyFile(101, 1000*kbps, 1000); err != nil {
 			t.Errorf("a small request beside them: %v", err)
 		}
 
 		time.Sleep(route.ReadTimeout)
-		if err := s.verify(101, 1000, api.MaxFileBytes); err != nil {
+		if err := s.verifyFile(101, 1000*kbps, api.MaxFileBytes); err != nil {
 			t.Errorf("the largest file beside slow uploads: %v", err)
 		}
 
@@ -255,22 +261,22 @@ func TestSlowSendersYield(t *testing.T) {
 func TestSlowResponsesArriveAndYield(t *testing.T) {
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup
-		var whole atomic.Int32
+		var completeCount atomic.Int32
 		for host := range byte(10) {
 			all.Go(func() {
-				if s.download(host) == api.MaxFileBytes {
-					whole.Add(1)
+				if s.downloadSlowly(host) == api.MaxFileBytes {
+					completeCount.Add(1)
 				}
 			})
 		}
 
 		time.Sleep(2 * route.ReadTimeout)
-		if err := s.verify(101, 1000, 1<<20); err != nil {
+		if err := s.verifyFile(101, 1000*kbps, 1<<20); err != nil {
 			t.Errorf("a file beside slow responses: %v", err)
 		}
 
 		all.Wait()
-		if n := whole.Load(); n != 9 {
+		if n := completeCount.Load(); n != 9 {
 			t.Errorf("%d responses arrived whole, want all but the one that was evicted", n)
 		}
 	})
@@ -283,7 +289,7 @@ func TestBurstDoesNotEvictOrdinaryUploads(t *testing.T) {
 		var all sync.WaitGroup
 		for host := range byte(5) {
 			all.Go(func() {
-				if err := s.verify(100+host, 512, 1_300_000); err != nil {
+				if err := s.verifyFile(100+host, 512*kbps, 1_300_000); err != nil {
 					t.Errorf("an ordinary file beside the burst: %v", err)
 				}
 			})
@@ -291,11 +297,11 @@ func TestBurstDoesNotEvictOrdinaryUploads(t *testing.T) {
 
 		time.Sleep(route.ReadTimeout + time.Second)
 		for i := range byte(24) {
-			all.Go(func() { s.post(s.dial(1+i/4), "/v1/verify", 8<<20-2, 2<<20+1, 0) })
+			all.Go(func() { s.postSlowly(s.dialFromHost(1+i/4), "/v1/verify", 8<<20-2, 2<<20+1, 0) })
 			synctest.Wait()
 		}
 
-		if err := s.verify(110, 10_000, 1_300_000); err != nil {
+		if err := s.verifyFile(110, 10_000*kbps, 1_300_000); err != nil {
 			t.Errorf("a new file during the burst: %v", err)
 		}
 

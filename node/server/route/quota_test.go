@@ -12,17 +12,17 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 )
 
-// A watched body checks on each read that the quota covers the bytes delivered and the buffer.
-type watched struct {
-	t    *testing.T
-	in   *BodyQuota
-	body *bytes.Reader
-	read int
+// A quotaCheckingBody checks on each read that the quota covers the bytes delivered and the buffer.
+type quotaCheckingBody struct {
+	t     *testing.T
+	quota *BodyQuota
+	body  *bytes.Reader
+	read  int
 }
 
-func (w *watched) Read(b []byte) (int, error) {
-	if w.in.usedBytes < w.read+len(b) {
-		w.t.Errorf("%d bytes are held for %d and room for %d", w.in.usedBytes, w.read, len(b))
+func (w *quotaCheckingBody) Read(b []byte) (int, error) {
+	if w.quota.usedBytes < w.read+len(b) {
+		w.t.Errorf("%d bytes are held for %d and room for %d", w.quota.usedBytes, w.read, len(b))
 	}
 
 	n, err := w.body.Read(b)
@@ -41,27 +41,35 @@ func TestQuotaCoversBody(t *testing.T) {
 		for _, announced := range []bool{true, false} {
 			b := NewBodyQuota(4*limit, limit+limit/2+1) // one body and the half that it outgrew
 			want := bytes.Repeat([]byte("x"), size)
-			r := httptest.NewRequest(http.MethodPost, "/", &watched{t: t, in: b, body: bytes.NewReader(want)})
+			body := &quotaCheckingBody{t: t, quota: b, body: bytes.NewReader(want)}
+			r := httptest.NewRequest(http.MethodPost, "/", body)
 			if announced {
 				r.ContentLength = int64(size)
 			}
 
-			claim := b.NewReservation(r)
-			done := claim.Release
-			got, err := claim.readBody(httptest.NewRecorder(), r, limit)
+			reservation := b.NewReservation(r)
+			done := reservation.Release
+			got, err := reservation.readBody(httptest.NewRecorder(), r, limit)
 			var tooLarge *http.MaxBytesError
 			if size > limit {
 				if !errors.As(err, &tooLarge) || tooLarge.Limit != limit {
 					t.Errorf("reading %d bytes (announced: %t) = %v, want too large", size, announced, err)
 				}
-			} else if err != nil || !bytes.Equal(got, want) || b.usedBytes != cap(got) {
-				t.Errorf("reading %d bytes (announced: %t) = %d, %v, with %d held for %d",
-					size, announced, len(got), err, b.usedBytes, cap(got))
+			} else if err != nil {
+				t.Errorf("reading %d bytes (announced: %t): %v", size, announced, err)
+			} else if !bytes.Equal(got, want) {
+				t.Errorf("reading %d bytes (announced: %t) = %d different bytes", size, announced, len(got))
+			} else if b.usedBytes != cap(got) {
+				t.Errorf("reading %d bytes (announced: %t) reserved %d, want %d", size, announced, b.usedBytes, cap(got))
 			}
 
 			done()
-			if b.usedBytes != 0 || len(b.bytesByAddress) != 0 {
-				t.Errorf("after %d bytes (announced: %t) %d are held", size, announced, b.usedBytes)
+			if b.usedBytes != 0 {
+				t.Errorf("after %d bytes (announced: %t): usedBytes = %v, want 0", size, announced, b.usedBytes)
+			}
+
+			if len(b.bytesByAddress) != 0 {
+				t.Errorf("after %d bytes (announced: %t): bytesByAddress = %+v, want none", size, announced, b.bytesByAddress)
 			}
 		}
 	}
@@ -70,7 +78,7 @@ func TestQuotaCoversBody(t *testing.T) {
 // TestQuotaShares checks the limit per address and the total limit.
 func TestQuotaShares(t *testing.T) {
 	b := NewBodyQuota(10, 4)
-	claims := map[string]*Reservation{}
+	reservations := map[string]*Reservation{}
 	for i, c := range []struct {
 		from string
 		n    int
@@ -79,13 +87,13 @@ func TestQuotaShares(t *testing.T) {
 		{"10.0.0.1:1", 3, nil}, {"10.0.0.1:2", 2, consensus.ErrBusy}, {"10.0.0.1:3", 1, nil}, {"10.0.0.2:1", 4, nil},
 		{"10.0.0.3:1", 3, consensus.ErrBusy}, {"10.0.0.3:2", 2, nil},
 	} {
-		claims[c.from] = b.NewReservation(&http.Request{RemoteAddr: c.from})
-		if err := claims[c.from].Reserve(c.n); !errors.Is(err, c.want) {
+		reservations[c.from] = b.NewReservation(&http.Request{RemoteAddr: c.from})
+		if err := reservations[c.from].Reserve(c.n); !errors.Is(err, c.want) {
 			t.Errorf("claim %d = %v, want %v", i, err, c.want)
 		}
 	}
 
-	for _, c := range claims {
+	for _, c := range reservations {
 		c.Release()
 	}
 

@@ -31,7 +31,7 @@ func BenchmarkSign(b *testing.B) {
 	for _, k := range []struct {
 		name string
 		key  *sm2sig.PrivateKey
-	}{{"process", trusttest.NewKey()}, {"held", keyOfChild(b)}} {
+	}{{"process", trusttest.NewKey()}, {"held", newKeyInChildProcess(b)}} {
 		b.Run("what=receipt/key="+k.name, func(b *testing.B) {
 			for b.Loop() {
 				trusttest.Must(k.key.Sign(message))
@@ -39,7 +39,7 @@ func BenchmarkSign(b *testing.B) {
 		})
 
 		var number uint64 // the key server refuses to sign a sequence number that it has already passed
-		heads := func(provinces ...trust.Province) func(*testing.B) {
+		benchmarkHeads := func(provinces ...trust.Province) func(*testing.B) {
 			return func(b *testing.B) {
 				var group errgroup.Group
 				each := uint64(b.N/len(provinces) + 1)
@@ -61,10 +61,10 @@ func BenchmarkSign(b *testing.B) {
 			}
 		}
 
-		b.Run("what=head/key="+k.name, heads("110000"))
+		b.Run("what=head/key="+k.name, benchmarkHeads("110000"))
 		b.Run(
 			"what=head-of-8-at-once/key="+k.name,
-			heads("310000", "320000", "330000", "340000", "350000", "360000", "370000", "410000"),
+			benchmarkHeads("310000", "320000", "330000", "340000", "350000", "360000", "370000", "410000"),
 		)
 	}
 }
@@ -85,9 +85,10 @@ func BenchmarkSync(b *testing.B) {
 
 const childVariable = "HUTONG_TEST_KEY_SERVER_CHILD"
 
-// keyOfChild returns a head key of a key server in a child process. The child runs BenchmarkSign
-// too: there this function serves until its standard input ends, and then skips the benchmark.
-func keyOfChild(b *testing.B) *sm2sig.PrivateKey {
+// newKeyInChildProcess returns a head key of a key server in a child process. The child runs
+// BenchmarkSign too: there this function serves until its standard input ends, and then skips the
+// benchmark.
+func newKeyInChildProcess(b *testing.B) *sm2sig.PrivateKey {
 	if os.Getenv(childVariable) != "" {
 		fmt.Fprintln(os.Stderr, keyservertest.Start(b).Socket)
 		_, _ = io.Copy(io.Discard, os.Stdin)

@@ -22,46 +22,55 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var refused = keyclient.ErrRefused
+var errRefused = keyclient.ErrRefused
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
 func errOf[T any](_ T, err error) error { return err }
 
-func want(t *testing.T, what string, got, want error) {
+func assertErrorIs(t *testing.T, what string, got, want error) {
 	t.Helper()
 	if !errors.Is(got, want) {
 		t.Errorf("%s = %v, want %v", what, got, want)
 	}
 }
 
+func assertNoError(t *testing.T, what string, err error) {
+	t.Helper()
+	assertErrorIs(t, what, err, nil)
+}
+
+const payloadA, payloadB = 0, 1
+
 var signHead = keyservertest.SignHead
 
+// TestHighWaterMarks checks that the key server never signs two different heads for one province,
+// epoch and sequence number, and never goes back to lower numbers.
 func TestHighWaterMarks(t *testing.T) {
-	h := keyservertest.Start(t)
-	key, file := h.GenerateKey(keyclient.RoleHead)
-	rotated, _ := h.GenerateKey(keyclient.RoleHead)
-	want(t, "first", signHead(key, "310000", 2, 5, 0), nil)
-	h.Restart()
-	want(t, "same payload", signHead(key, "310000", 2, 5, 0), nil)
-	want(t, "same payload, next key", signHead(rotated, "310000", 2, 5, 0), nil)
-	want(t, "other payload", signHead(key, "310000", 2, 5, 1), refused)
-	want(t, "other payload, next key", signHead(rotated, "310000", 2, 5, 1), refused)
-	want(t, "lower number", signHead(key, "310000", 2, 4, 0), keyclient.ErrDoubleSign)
-	want(t, "lower epoch", signHead(key, "310000", 1, 9, 0), refused)
-	want(t, "another province", signHead(key, "440000", 1, 1, 0), nil)
+	server := keyservertest.Start(t)
+	key, file := server.GenerateKey(keyclient.RoleHead)
+	rotated, _ := server.GenerateKey(keyclient.RoleHead)
+	assertNoError(t, "first", signHead(key, "310000", 2, 5, payloadA))
+	server.Restart()
+	assertNoError(t, "same payload", signHead(key, "310000", 2, 5, payloadA))
+	assertNoError(t, "same payload, next key", signHead(rotated, "310000", 2, 5, payloadA))
+	assertErrorIs(t, "other payload", signHead(key, "310000", 2, 5, payloadB), errRefused)
+	assertErrorIs(t, "other payload, next key", signHead(rotated, "310000", 2, 5, payloadB), errRefused)
+	assertErrorIs(t, "lower number", signHead(key, "310000", 2, 4, payloadA), keyclient.ErrDoubleSign)
+	assertErrorIs(t, "lower epoch", signHead(key, "310000", 1, 9, payloadA), errRefused)
+	assertNoError(t, "another province", signHead(key, "440000", 1, 1, payloadA))
 
-	leader := must(h.StartClone(t, keyclient.NodeRoles).Client.OpenKey(file))
-	want(t, "pending head at the next leader", signHead(leader, "310000", 2, 5, 0), nil)
-	want(t, "leading again", signHead(key, "310000", 2, 90, 0), nil)
-	want(t, "new epoch", signHead(key, "310000", 3, 1, 0), nil)
+	leader := must(server.StartClone(t, keyclient.NodeRoles).Client.OpenKey(file))
+	assertNoError(t, "pending head at the next leader", signHead(leader, "310000", 2, 5, payloadA))
+	assertNoError(t, "leading again", signHead(key, "310000", 2, 90, payloadA))
+	assertNoError(t, "new epoch", signHead(key, "310000", 3, 1, payloadA))
 
-	want(t, "poison", signHead(key, "310000", 1<<53-1, 1<<53-1, 0), nil)
-	want(t, "after poison", signHead(key, "310000", 3, 2, 0), refused)
-	must(h.Server.ResetHighWaterMark("head/310000", "test"))
-	h.Restart()
-	want(t, "after reset", signHead(key, "310000", 3, 2, 0), nil)
-	want(t, "the other province after reset", signHead(key, "440000", 1, 1, 1), refused)
+	assertNoError(t, "poison", signHead(key, "310000", 1<<53-1, 1<<53-1, payloadA))
+	assertErrorIs(t, "after poison", signHead(key, "310000", 3, 2, payloadA), errRefused)
+	must(server.Server.ResetHighWaterMark("head/310000", "test"))
+	server.Restart()
+	assertNoError(t, "after reset", signHead(key, "310000", 3, 2, payloadA))
+	assertErrorIs(t, "the other province after reset", signHead(key, "440000", 1, 1, payloadB), errRefused)
 	for series, number := range map[string]uint64{"head/310000": 2, "national": 0} {
 		if m := must(keyclient.HighWaterMarkOf(key, series)); m.Number != number {
 			t.Errorf("HighWaterMarkOf(%s) = %d, want %d", series, m.Number, number)
@@ -85,61 +94,83 @@ func TestHighWaterMarks(t *testing.T) {
 }
 
 func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
-	h := keyservertest.Start(t)
+	server := keyservertest.Start(t)
 	local := trusttest.NewKey()
 	secret := []byte("a name and a number")
-	file := must(h.Client.Import(keyclient.RoleStorage, "a.pem", local))
-	key := must(h.Client.OpenKey(file))
+	file := must(server.Client.Import(keyclient.RoleStorage, "a.pem", local))
+	key := must(server.Client.OpenKey(file))
 	if must(key.DeriveKey("hutong/v1/a")) != must(local.DeriveKey("hutong/v1/a")) {
 		t.Error("an imported key derives another key than before")
 	}
 
-	want(t, "a storage key decrypts",
-		errOf(key.Decrypt(must(key.Public().Encrypt(secret, sm2sig.C1C3C2)), sm2sig.C1C3C2)), refused)
+	assertErrorIs(t, "a storage key decrypts",
+		errOf(key.Decrypt(must(key.Public().Encrypt(secret, sm2sig.C1C3C2)), sm2sig.C1C3C2)), errRefused)
 	for _, order := range []sm2sig.CiphertextOrder{sm2sig.C1C3C2, sm2sig.C1C2C3} {
-		key, _ := h.GenerateKey(keyclient.RoleEncryption)
+		key, _ := server.GenerateKey(keyclient.RoleEncryption)
 		ciphertext := must(key.Public().Encrypt(secret, order))
 		if got := must(key.Decrypt(ciphertext, order)); !bytes.Equal(got, secret) {
 			t.Errorf("Decrypt = %q, want %q", got, secret)
 		}
 
 		ciphertext[70] ^= 1
-		want(t, "changed ciphertext", errOf(key.Decrypt(ciphertext, order)), sm2sig.ErrDecryption)
+		assertErrorIs(t, "changed ciphertext", errOf(key.Decrypt(ciphertext, order)), sm2sig.ErrDecryption)
 	}
 
-	wrapped := must(h.Client.Wrap(keyclient.RoleSecret, "token", secret))
-	if got := must(h.Client.Unwrap(wrapped)); !bytes.Equal(got, secret) {
+	wrapped := must(server.Client.Wrap(keyclient.RoleSecret, "token", secret))
+	if got := must(server.Client.Unwrap(wrapped)); !bytes.Equal(got, secret) {
 		t.Errorf("Unwrap = %q, want %q", got, secret)
 	}
 
-	want(t, "signing", errOf(key.Sign(secret)), refused)
-	if errOf(key.Scalar()) == nil || errOf(key.EncryptPEM(secret)) == nil {
-		t.Error("a remote key was exported")
+	assertErrorIs(t, "signing", errOf(key.Sign(secret)), errRefused)
+	if errOf(key.Scalar()) == nil {
+		t.Error("Scalar() exported a remote key")
 	}
 
-	r := must(h.Client.Report())
+	if errOf(key.EncryptPEM(secret)) == nil {
+		t.Error("EncryptPEM() exported a remote key")
+	}
+
+	r := must(server.Client.Report())
 	k := r.Keys[0]
-	if len(r.Keys) != 4 ||
-		k.Uses != 1 ||
-		k.Failures != 2 ||
-		k.LastUsed == 0 ||
-		!k.Origin.Imported ||
-		k.Origin.By[0] == '-' ||
-		r.UsageLog.Problem != "" {
-		t.Errorf("Report = %+v, want an imported key with 1 use and 2 failures", r)
+	if len(r.Keys) != 4 {
+		t.Errorf("len(Keys) = %d, want 4", len(r.Keys))
 	}
 
-	h.Stop()
+	if k.Uses != 1 {
+		t.Errorf("Uses = %v, want 1", k.Uses)
+	}
+
+	if k.Failures != 2 {
+		t.Errorf("Failures = %v, want 2", k.Failures)
+	}
+
+	if k.LastUsed == 0 {
+		t.Error("LastUsed is 0")
+	}
+
+	if !k.Origin.Imported {
+		t.Error("Origin.Imported = false, want true")
+	}
+
+	if k.Origin.By[0] == '-' {
+		t.Errorf("Origin.By = %q, want a known caller", k.Origin.By)
+	}
+
+	if r.UsageLog.Problem != "" {
+		t.Errorf("UsageLog.Problem = %q, want none", r.UsageLog.Problem)
+	}
+
+	server.Stop()
 	disk := append(
 		must(keyclient.ParseWrappedKey(file)).Ciphertext,
 		must(keyclient.ParseWrappedKey(wrapped)).Ciphertext...)
-	want(t, "walking", filepath.WalkDir(h.Dir, func(path string, d fs.DirEntry, err error) error {
+	assertNoError(t, "walking", filepath.WalkDir(server.Dir, func(path string, d fs.DirEntry, err error) error {
 		if !d.IsDir() {
 			disk = append(disk, must(os.ReadFile(path))...)
 		}
 
 		return err
-	}), nil)
+	}))
 
 	for i, s := range [][]byte{secret, must(local.Scalar()), []byte(keyservertest.Passphrase)} {
 		for _, form := range [][]byte{s, hex.AppendEncode(nil, s), base64.StdEncoding.AppendEncode(nil, s)} {
@@ -150,40 +181,43 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	}
 }
 
+// A key can be used only for the operations of its role, and a node's key server refuses the
+// offline roles.
 func TestRolesAreBound(t *testing.T) {
-	h := keyservertest.Start(t)
-	node := h.StartClone(t, keyclient.NodeRoles)
-	_, list := h.GenerateKey(keyclient.RoleList)
-	key, file := h.GenerateKey(keyclient.RoleOperator)
-	want(t, "a node's key at a node", node.Client.CheckKey(file), nil)
-	want(t, "an offline key at a node", node.Client.CheckKey(list), refused)
+	server := keyservertest.Start(t)
+	node := server.StartClone(t, keyclient.NodeRoles)
+	_, list := server.GenerateKey(keyclient.RoleList)
+	key, file := server.GenerateKey(keyclient.RoleOperator)
+	assertNoError(t, "a node's key at a node", node.Client.CheckKey(file))
+	assertErrorIs(t, "an offline key at a node", node.Client.CheckKey(list), errRefused)
 	if errOf(node.Server.EnrolKey(list)) == nil {
 		t.Error("the master key of a node opened an offline key")
 	}
 
-	want(t, "a new offline key at a node", errOf(node.Client.Generate(keyclient.RoleList, "")), refused)
-	want(t, "another master key", keyservertest.Start(t).Client.CheckKey(file), refused)
-	want(t, "unwrapping a key", errOf(h.Client.Unwrap(file)), refused)
-	want(t, "wrapping as a key", errOf(h.Client.Wrap(keyclient.RoleHead, "", make([]byte, 16))), refused)
+	assertErrorIs(t, "a new offline key at a node", errOf(node.Client.Generate(keyclient.RoleList, "")), errRefused)
+	assertErrorIs(t, "another master key", keyservertest.Start(t).Client.CheckKey(file), errRefused)
+	assertErrorIs(t, "unwrapping a key", errOf(server.Client.Unwrap(file)), errRefused)
+	assertErrorIs(t, "wrapping as a key",
+		errOf(server.Client.Wrap(keyclient.RoleHead, "", make([]byte, 16))), errRefused)
 	for role, result := range map[keyclient.Role]error{
-		keyclient.RoleOperator:      refused,
-		keyclient.RoleHead:          refused,
+		keyclient.RoleOperator:      errRefused,
+		keyclient.RoleHead:          errRefused,
 		keyclient.RoleClusterSecret: nil,
 	} {
 		k, _ := node.GenerateKey(role)
-		want(t, "deriving from a key with the role "+string(role), errOf(k.DeriveKey("hutong/v1/a")), result)
+		assertErrorIs(t, "deriving from a key with the role "+string(role), errOf(k.DeriveKey("hutong/v1/a")), result)
 	}
 
-	want(t, "decrypting",
-		errOf(key.Decrypt(must(key.Public().Encrypt([]byte{1}, sm2sig.C1C3C2)), sm2sig.C1C3C2)), refused)
+	assertErrorIs(t, "decrypting",
+		errOf(key.Decrypt(must(key.Public().Encrypt([]byte{1}, sm2sig.C1C3C2)), sm2sig.C1C3C2)), errRefused)
 
-	_, unseen := h.GenerateKey(keyclient.RoleOperator)
+	_, unseen := server.GenerateKey(keyclient.RoleOperator)
 	f := must(keyclient.ParseWrappedKey(unseen))
 	f.Role = keyclient.RoleHead
-	want(t, "a changed role", node.Client.CheckKey(f.Marshal()), refused)
+	assertErrorIs(t, "a changed role", node.Client.CheckKey(f.Marshal()), errRefused)
 	f.Role = keyclient.RoleSecret
 	f.PublicKey = nil
-	want(t, "a key disguised as a secret", errOf(node.Client.Unwrap(f.Marshal())), refused)
+	assertErrorIs(t, "a key disguised as a secret", errOf(node.Client.Unwrap(f.Marshal())), errRefused)
 
 	node.Stop()
 	allRoles := keyserver.Config{
@@ -197,57 +231,62 @@ func TestRolesAreBound(t *testing.T) {
 }
 
 func TestDestroy(t *testing.T) {
-	h := keyservertest.Start(t)
+	server := keyservertest.Start(t)
 	local := trusttest.NewKey()
-	key := must(h.Client.OpenKey(must(h.Client.Import(keyclient.RoleHead, "", local))))
-	want(t, "a second role", errOf(h.Client.Import(keyclient.RoleList, "", local)), refused)
-	must(h.Server.DestroyKey(key.Public().ID().Short(), "test"))
-	h.Restart()
-	want(t, "signing", signHead(key, "310000", 1, 1, 0), refused)
-	want(t, "importing again", errOf(h.Client.Import(keyclient.RoleHead, "", local)), refused)
-	if k := must(h.Client.Report()).Keys[0]; k.Destroyed == 0 || k.DestroyedBy == "" {
+	key := must(server.Client.OpenKey(must(server.Client.Import(keyclient.RoleHead, "", local))))
+	assertErrorIs(t, "a second role", errOf(server.Client.Import(keyclient.RoleList, "", local)), errRefused)
+	must(server.Server.DestroyKey(key.Public().ID().Short(), "test"))
+	server.Restart()
+	assertErrorIs(t, "signing", signHead(key, "310000", 1, 1, payloadA), errRefused)
+	assertErrorIs(t, "importing again", errOf(server.Client.Import(keyclient.RoleHead, "", local)), errRefused)
+	if k := must(server.Client.Report()).Keys[0]; k.Destroyed == 0 || k.DestroyedBy == "" {
 		t.Errorf("the key inventory has %+v, want a destroyed key", k)
 	}
 }
 
 func TestDirectoryAndSocket(t *testing.T) {
-	h := keyservertest.Start(t)
-	_, file := h.GenerateKey(keyclient.RoleList)
-	cfg := keyserver.Config{Dir: h.Dir, Passphrase: []byte(keyservertest.Passphrase), Roles: keyclient.AllRoles}
-	if errOf(keyserver.Open(cfg)) == nil || errOf(keyserver.Listen(h.Socket)) == nil {
-		t.Error("a second key server took the directory or the socket")
+	server := keyservertest.Start(t)
+	_, file := server.GenerateKey(keyclient.RoleList)
+	cfg := keyserver.Config{Dir: server.Dir, Passphrase: []byte(keyservertest.Passphrase), Roles: keyclient.AllRoles}
+	if errOf(keyserver.Open(cfg)) == nil {
+		t.Error("a second key server opened the directory")
 	}
 
-	if mode := must(os.Stat(h.Socket)).Mode().Perm(); mode != 0o660 {
+	if errOf(keyserver.Listen(server.Socket)) == nil {
+		t.Error("a second key server took the socket")
+	}
+
+	if mode := must(os.Stat(server.Socket)).Mode().Perm(); mode != 0o660 {
 		t.Errorf("socket mode = %o, want 660", mode)
 	}
 
-	want(t, "ChangePassphrase", h.Server.ChangePassphrase([]byte("new")), nil)
-	h.Stop()
-	if keyserver.Create(h.Dir, cfg.Passphrase) == nil {
+	assertNoError(t, "ChangePassphrase", server.Server.ChangePassphrase([]byte("new")))
+	server.Stop()
+	if keyserver.Create(server.Dir, cfg.Passphrase) == nil {
 		t.Error("Create replaced the master keys")
 	}
 
-	want(t, "the old passphrase", errOf(keyserver.Open(cfg)), sm2sig.ErrWrongPassphrase)
+	assertErrorIs(t, "the old passphrase", errOf(keyserver.Open(cfg)), sm2sig.ErrWrongPassphrase)
 	cfg.Passphrase = []byte("new")
-	want(t, "an old key", keyservertest.Serve(t, cfg).Client.CheckKey(file), nil)
+	assertNoError(t, "an old key", keyservertest.Serve(t, cfg).Client.CheckKey(file))
 
-	dead := must(keyserver.Listen(h.Socket)).(*net.UnixListener)
+	dead := must(keyserver.Listen(server.Socket)).(*net.UnixListener)
 	dead.SetUnlinkOnClose(false)
 	dead.Close()
-	must(keyserver.Listen(h.Socket)).Close()
+	must(keyserver.Listen(server.Socket)).Close()
 }
 
+// A cloned key server may start without a usage log the first time, but not after it has served.
 func TestCloneNeedsItsRecordOnceItHasServed(t *testing.T) {
 	cfg := keyserver.Config{Dir: t.TempDir(), Passphrase: []byte(keyservertest.Passphrase)}
-	record := filepath.Join(cfg.Dir, "usage-log")
-	want(t, "Clone", keyserver.Clone(keyservertest.Start(t).Dir, cfg.Dir), nil)
+	usageLogDir := filepath.Join(cfg.Dir, "usage-log")
+	assertNoError(t, "Clone", keyserver.Clone(keyservertest.Start(t).Dir, cfg.Dir))
 	s := must(keyserver.Open(cfg))
-	want(t, "moving only keyserver.json to the node",
-		errors.Join(s.ChangePassphrase(cfg.Passphrase), s.Close(), os.RemoveAll(record)), nil)
+	assertNoError(t, "moving only keyserver.json to the node",
+		errors.Join(s.ChangePassphrase(cfg.Passphrase), s.Close(), os.RemoveAll(usageLogDir)))
 	keyservertest.Serve(t, cfg).Stop()
-	want(t, "deleting", os.RemoveAll(record), nil)
-	want(t, "Open", errOf(keyserver.Open(cfg)), keylog.ErrCorrupt)
+	assertNoError(t, "deleting", os.RemoveAll(usageLogDir))
+	assertErrorIs(t, "Open", errOf(keyserver.Open(cfg)), keylog.ErrCorrupt)
 }
 
 func TestMasterFileOfALaterVersion(t *testing.T) {

@@ -16,22 +16,22 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
-// A flawed adapter changes what a good one finds, or resolves any code to one answer.
-type flawed struct {
+// A faultyAdapter alters the requests to a correct adapter, or resolves every code to one state.
+type faultyAdapter struct {
 	adapter.Adapter
-	request func(*adapter.FindRequest)
-	state   adapter.CodeState
+	changeRequest func(*adapter.FindRequest)
+	state         adapter.CodeState
 }
 
-func (f flawed) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
-	if f.request != nil {
-		f.request(&r)
+func (f faultyAdapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
+	if f.changeRequest != nil {
+		f.changeRequest(&r)
 	}
 
 	return f.Adapter.Find(ctx, r)
 }
 
-func (f flawed) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapter.Resolution, error) {
+func (f faultyAdapter) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapter.Resolution, error) {
 	if f.state != "" {
 		return adapter.Resolution{State: f.state}, nil
 	}
@@ -39,19 +39,21 @@ func (f flawed) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapter.
 	return f.Adapter.Resolve(ctx, r)
 }
 
+// TestAdapterAndItsCheck checks that the store passes the adapter probe, and that the probe names
+// the rules that a faulty adapter breaks. It then checks live codes and copies.
 func TestAdapterAndItsCheck(t *testing.T) {
-	s := create(t)
+	s := newStore(t)
 	defer s.Close()
 
-	must(s.Add(must(sealed("ZZBS", id(1), "持证主体", "示例乙,"+name, "CZZTDM", "2,"+number).Zip())))
-	must(s.Add(original(2, number, "长期")))
-	must(s.Add(original(3, "3", "长期")))
-	server := httptest.NewServer(must(s.Handler(discard)))
+	must(s.Add(must(newSealedOFD("ZZBS", licenceID(1), "持证主体", "示例乙,"+holderName, "CZZTDM", "2,"+holderNumber).Zip())))
+	must(s.Add(newLicenceFile(2, holderNumber, "长期")))
+	must(s.Add(newLicenceFile(3, "3", "长期")))
+	server := httptest.NewServer(must(s.Handler(discardLogger)))
 	defer server.Close()
 
 	node := must(upstream.Open(NodeConfig(s.dir, server.URL, config.AdapterDialect)[0], protector))
 	admin := string(must(os.ReadFile(filepath.Join(s.dir, AdminTokenFile))))
-	use := adapter.Usage{Requester: adapter.Requester{Province: "440000", Authority: issuer.Code}}
+	usage := adapter.Usage{Requester: adapter.Requester{Province: "440000", Authority: issuer.Code}}
 	newCode := func(token string, ids ...string) (IssuedCode, error) {
 		return RequestCode(t.Context(), server.URL, token, CodeRequest{Start: "app:", Identifiers: ids})
 	}
@@ -59,27 +61,34 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	for want, change := range map[string]func(*adapter.Probe){
 		"":      func(*adapter.Probe) {},
 		"token": func(p *adapter.Probe) { p.WrongTokenAdapter = node },
-		"find":  func(p *adapter.Probe) { p.Sample = must(identifier.ParseName(id(9))) },
+		"find":  func(p *adapter.Probe) { p.Sample = must(identifier.ParseName(licenceID(9))) },
 		"absent": func(p *adapter.Probe) {
-			p.Adapter = flawed{Adapter: node, request: func(r *adapter.FindRequest) { r.Identifier = id(1) }}
-		},
-		"holders": func(p *adapter.Probe) {
-			p.Adapter = flawed{
-				Adapter: node,
-				request: func(r *adapter.FindRequest) { r.Holder.Number = strings.TrimSuffix(r.Holder.Number, "X") },
+			p.Adapter = faultyAdapter{
+				Adapter:       node,
+				changeRequest: func(r *adapter.FindRequest) { r.Identifier = licenceID(1) },
 			}
 		},
-		"unknown-code good-code": func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.CodeUsed} },
+		"holders": func(p *adapter.Probe) {
+			p.Adapter = faultyAdapter{
+				Adapter: node,
+				changeRequest: func(r *adapter.FindRequest) {
+					r.Holder.Number = strings.TrimSuffix(r.Holder.Number, "X")
+				},
+			}
+		},
+		"unknown-code good-code": func(p *adapter.Probe) {
+			p.Adapter = faultyAdapter{Adapter: node, state: adapter.CodeUsed}
+		},
 		"good-code used-code": func(p *adapter.Probe) {
-			p.Adapter = flawed{Adapter: node, state: adapter.CodeUnknown}
+			p.Adapter = faultyAdapter{Adapter: node, state: adapter.CodeUnknown}
 		},
 	} {
-		code := must(newCode(admin, id(1), id(2)))
+		code := must(newCode(admin, licenceID(1), licenceID(2)))
 		p := adapter.Probe{
 			Adapter:           node,
 			WrongTokenAdapter: node.WithWrongToken(),
-			Usage:             use,
-			Sample:            must(identifier.ParseName(id(1))),
+			Usage:             usage,
+			Sample:            must(identifier.ParseName(licenceID(1))),
 			PatternID:         "app",
 			Code:              []byte(code.Code),
 		}
@@ -97,23 +106,23 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	}
 
 	for want, c := range map[string][]string{
-		"a different admin.token": {"wrong", id(1)},
-		"no licence with":         {admin, id(9)},
-		"the same holder":         {admin, id(1), id(3)},
+		"a different admin.token": {"wrong", licenceID(1)},
+		"no licence with":         {admin, licenceID(9)},
+		"the same holder":         {admin, licenceID(1), licenceID(3)},
 	} {
 		if _, err := newCode(c[0], c[1:]...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("RequestCode = %v, want %q", err, want)
 		}
 	}
 
-	s.liveCodes.byDigest["old"] = liveCode{[]string{id(1)}, now() - 1}
+	s.liveCodes.byDigest["old"] = liveCode{[]string{licenceID(1)}, now() - 1}
 	if _, state := s.liveCodes.redeem("old"); state != adapter.CodeExpired {
 		t.Errorf("an old code is %s, want expired", state)
 	}
 
 	f, err := node.Copy(t.Context(), adapter.CopyRequest{
-		Usage:      use,
-		Identifier: id(2),
+		Usage:      usage,
+		Identifier: licenceID(2),
 		Format:     "ofd",
 		Cause:      "示例",
 		Until:      now() + 3600,

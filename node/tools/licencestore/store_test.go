@@ -25,9 +25,9 @@ import (
 )
 
 const (
-	kind   = "11100000000013127D001"
-	name   = "示例甲"
-	number = "99000019900101001X"
+	licenceType  = "11100000000013127D001"
+	holderName   = "示例甲"
+	holderNumber = "99000019900101001X"
 )
 
 var (
@@ -35,14 +35,14 @@ var (
 	issuer    = trusttest.NewWorld(trusttest.Config{}).
 			Admit("440000").
 			AddAuthority(trusttest.AuthorityConfig{ID: "police"})
-	discard = slog.New(slog.DiscardHandler)
+	discardLogger = slog.New(slog.DiscardHandler)
 )
 
-func id(serial int) string {
-	return must(identifier.NewLicence(kind, issuer.Code, fmt.Sprint(serial), 1)).Text()
+func licenceID(serial int) string {
+	return must(identifier.NewLicence(licenceType, issuer.Code, fmt.Sprint(serial), 1)).Text()
 }
 
-func sealed(metadata ...string) ofdbuild.Files {
+func newSealedOFD(metadata ...string) ofdbuild.Files {
 	certificate := issuer.Certificate.Raw
 	info := ofdbuild.SealInfo{
 		Version:   4,
@@ -60,16 +60,17 @@ func sealed(metadata ...string) ofdbuild.Files {
 	))
 }
 
-func original(serial int, holder, until string) []byte {
-	return must(
-		sealed(
-			"ZZBS", id(serial), "证照名称", "示例证", "持证主体", name, "CZZTDM", holder, "证照有效期截止日期",
-			until,
-		).Zip(),
-	)
+func newLicenceFile(serial int, holder, until string) []byte {
+	return must(newSealedOFD(
+		"ZZBS", licenceID(serial),
+		"证照名称", "示例证",
+		"持证主体", holderName,
+		"CZZTDM", holder,
+		"证照有效期截止日期", until,
+	).Zip())
 }
 
-func create(t *testing.T) *Store {
+func newStore(t *testing.T) *Store {
 	dir := filepath.Join(t.TempDir(), "store")
 	if err := Create(dir, protector); err != nil {
 		t.Fatal(err)
@@ -79,38 +80,38 @@ func create(t *testing.T) *Store {
 }
 
 func TestOnlySpecimensHaveThePortrait(t *testing.T) {
-	s := create(t)
+	s := newStore(t)
 	defer s.Close()
 
-	for i, holder := range []string{number, "11010519491231002X"} {
-		must(s.Add(original(i+1, holder, "长期")))
-		shown := must(s.resolveLicences([]string{id(i + 1)}))
+	for i, holder := range []string{holderNumber, "11010519491231002X"} {
+		must(s.Add(newLicenceFile(i+1, holder, "长期")))
+		shown := must(s.resolveLicences([]string{licenceID(i + 1)}))
 
 		got := shown.Licences[0].Fields[query.PhotoField] != ""
-		if want := holder == number; got != want {
+		if want := holder == holderNumber; got != want {
 			t.Errorf("holder %s has a photo: %v, want %v", holder, got, want)
 		}
 	}
 }
 
 func TestBothDialects(t *testing.T) {
-	s := create(t)
+	s := newStore(t)
 	defer s.Close()
 
-	must(s.Add(original(1, number, "20991231")))
-	must(s.Add(original(2, "2", "20200101")))
-	must(s.Add(original(4, "110105491231002", "长期")))
-	must(s.Add(original(3, "3", "长期")))
-	must(s.Add(original(7, "990000199001010017", "长期")))
-	must(s.Add(original(5, "990000********001X", "长期")))
+	must(s.Add(newLicenceFile(1, holderNumber, "20991231")))
+	must(s.Add(newLicenceFile(2, "2", "20200101")))
+	must(s.Add(newLicenceFile(4, "110105491231002", "长期")))
+	must(s.Add(newLicenceFile(3, "3", "长期")))
+	must(s.Add(newLicenceFile(7, "990000199001010017", "长期")))
+	must(s.Add(newLicenceFile(5, "990000********001X", "长期")))
 
 	// a shop's registration number
-	must(s.Add(must(sealed("ZZBS", id(6), "CZZTDM", "330106600101234", "CZZTDMLXDM", "099").Zip())))
-	if err := s.db.Set(s.dbKey(tableLicence, id(3)), []byte("corrupt"), nil); err != nil {
+	must(s.Add(must(newSealedOFD("ZZBS", licenceID(6), "CZZTDM", "330106600101234", "CZZTDMLXDM", "099").Zip())))
+	if err := s.db.Set(s.dbKey(tableLicence, licenceID(3)), []byte("corrupt"), nil); err != nil {
 		t.Fatal(err)
 	}
 
-	server := httptest.NewServer(must(s.Handler(discard)))
+	server := httptest.NewServer(must(s.Handler(discardLogger)))
 	defer server.Close()
 
 	type fields = map[string]string
@@ -123,7 +124,7 @@ func TestBothDialects(t *testing.T) {
 			{
 				query.Query{
 					Operation: query.OpSearch,
-					Holder:    query.Holder{Number: strings.ToLower(number), NumberType: "111"},
+					Holder:    query.Holder{Number: strings.ToLower(holderNumber), NumberType: "111"},
 				},
 				"answered",
 			},
@@ -138,7 +139,7 @@ func TestBothDialects(t *testing.T) {
 			{
 				query.Query{
 					Operation:  query.OpCompare,
-					Identifier: id(4),
+					Identifier: licenceID(4),
 					Fields:     fields{"CZZT": "示例 甲", "CZZTDM": "11010519491231002X"},
 				},
 				"same active",
@@ -165,14 +166,14 @@ func TestBothDialects(t *testing.T) {
 				},
 				"not-found",
 			},
-			{query.Query{Operation: query.OpStatus, Identifier: id(1)}, "answered active"},
-			{query.Query{Operation: query.OpStatus, Identifier: id(2)}, "answered expired"},
-			{query.Query{Operation: query.OpStatus, Identifier: id(3)}, "try-later"},
-			{query.Query{Operation: query.OpInfo, Identifier: id(9)}, "not-found"},
+			{query.Query{Operation: query.OpStatus, Identifier: licenceID(1)}, "answered active"},
+			{query.Query{Operation: query.OpStatus, Identifier: licenceID(2)}, "answered expired"},
+			{query.Query{Operation: query.OpStatus, Identifier: licenceID(3)}, "try-later"},
+			{query.Query{Operation: query.OpInfo, Identifier: licenceID(9)}, "not-found"},
 			{
 				query.Query{
 					Operation:  query.OpCompare,
-					Identifier: id(1),
+					Identifier: licenceID(1),
 					Fields:     fields{"certificateExpiringDate": "2099-12-31"},
 				},
 				"same active",
@@ -180,23 +181,23 @@ func TestBothDialects(t *testing.T) {
 			{
 				query.Query{
 					Operation:  query.OpCompare,
-					Identifier: id(1),
+					Identifier: licenceID(1),
 					Fields:     fields{"certificateHolderName": "示例乙"},
 				},
 				"different",
 			},
 			{
-				query.Query{Operation: query.OpCompare, Identifier: id(1), Fields: fields{"colour": "red"}},
+				query.Query{Operation: query.OpCompare, Identifier: licenceID(1), Fields: fields{"colour": "red"}},
 				"cannot-tell",
 			},
-			{query.Query{Operation: query.OpCopy, Identifier: id(1), Format: "ofd"}, "answered"},
-			{query.Query{Operation: query.OpCopy, Identifier: id(1), Format: "pdf"}, "answered"},
+			{query.Query{Operation: query.OpCopy, Identifier: licenceID(1), Format: "ofd"}, "answered"},
+			{query.Query{Operation: query.OpCopy, Identifier: licenceID(1), Format: "pdf"}, "answered"},
 		} {
 			q := c.q
 			q.ID = query.NewID()
 			q.From = "310000"
 			q.Authority = identifier.USCC(issuer.Code)
-			q.Type = kind
+			q.Type = licenceType
 			q.Purpose = "示例事项"
 			a := node.Ask(t.Context(), q)
 			got := strings.TrimSpace(cmp.Or(string(a.Match), string(a.Outcome)) + " " + a.Status)
@@ -212,35 +213,35 @@ func TestBothDialects(t *testing.T) {
 }
 
 func TestTokensAndUploads(t *testing.T) {
-	s := create(t)
+	s := newStore(t)
 	defer s.Close()
 
-	handler := must(s.Handler(discard))
-	query := fmt.Appendf(nil, `{"data":{"certificateIdentifier":%q}}`, id(1))
+	handler := must(s.Handler(discardLogger))
+	query := fmt.Appendf(nil, `{"data":{"certificateIdentifier":%q}}`, licenceID(1))
 	for _, c := range []struct {
 		path, token string
 		body        []byte
 		want        string
 	}{
-		{"/licences", NodeTokenFile, original(1, number, "长期"), "未获得授权"},
-		{"/licences", AdminTokenFile, original(1, number, "长期"), id(1)},
+		{"/licences", NodeTokenFile, newLicenceFile(1, holderNumber, "长期"), "未获得授权"},
+		{"/licences", AdminTokenFile, newLicenceFile(1, holderNumber, "长期"), licenceID(1)},
 		{"/licences", AdminTokenFile, []byte("<html>"), "not a sealed OFD"},
 		{"/licences", AdminTokenFile, make([]byte, MaxFileBytes+1), "exceeds"},
-		{"/licences", AdminTokenFile, must(sealed("持证主体", name).Zip()), "no valid identifier"},
+		{"/licences", AdminTokenFile, must(newSealedOFD("持证主体", holderName).Zip()), "no valid identifier"},
 		{
 			"/licences",
 			AdminTokenFile,
-			must(sealed("ZZBS", id(1), "持证主体", "甲", "CZZT", "乙").Zip()),
+			must(newSealedOFD("ZZBS", licenceID(1), "持证主体", "甲", "CZZT", "乙").Zip()),
 			"conflicting values",
 		},
 		{
 			"/licences",
 			AdminTokenFile,
-			must(sealed("ZZBS", id(1)).WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip()),
+			must(newSealedOFD("ZZBS", licenceID(1)).WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip()),
 			"invalid seal",
 		},
 		{"/license/national/queryinfo", AdminTokenFile, query, "未获得授权"},
-		{"/license/national/queryinfo", NodeTokenFile, query, name},
+		{"/license/national/queryinfo", NodeTokenFile, query, holderName},
 	} {
 		r := httptest.NewRequest("POST", c.path, bytes.NewReader(c.body))
 		w := httptest.NewRecorder()
@@ -254,31 +255,31 @@ func TestTokensAndUploads(t *testing.T) {
 }
 
 func TestChangesSurviveARestart(t *testing.T) {
-	s := create(t)
+	s := newStore(t)
 	for _, file := range [][]byte{
-		original(1, "before", "长期"),
-		original(1, number, "长期"),
-		original(2, number, "长期"),
-		original(3, number, "长期"),
+		newLicenceFile(1, "before", "长期"),
+		newLicenceFile(1, holderNumber, "长期"),
+		newLicenceFile(2, holderNumber, "长期"),
+		newLicenceFile(3, holderNumber, "长期"),
 	} {
 		must(s.Add(file))
 	}
 
-	if err := errors.Join(s.Remove(id(2)), s.Close()); err != nil {
+	if err := errors.Join(s.Remove(licenceID(2)), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 
 	s = must(Open(s.dir, protector))
-	for holder, want := range map[string]int{"before": 0, number: 2} {
-		found := must(s.findLicences(&query.Query{Type: kind, Holder: query.Holder{Number: holder}}))
+	for holder, want := range map[string]int{"before": 0, holderNumber: 2} {
+		found := must(s.findLicences(&query.Query{Type: licenceType, Holder: query.Holder{Number: holder}}))
 		if len(found) != want {
 			t.Errorf("holder %s has %d licences, want %d", holder, len(found), want)
 		}
 	}
 
-	a := (queryHandler{s, discard}).Ask(
+	a := (queryHandler{s, discardLogger}).Ask(
 		t.Context(),
-		query.Query{Operation: query.OpCopy, Identifier: id(1), Purpose: "事"},
+		query.Query{Operation: query.OpCopy, Identifier: licenceID(1), Purpose: "事"},
 	)
 	if a.Outcome != query.NotProvided {
 		t.Errorf("a copy without the issuer's key = %s, want not-provided", a.Outcome)
@@ -295,12 +296,10 @@ func TestChangesSurviveARestart(t *testing.T) {
 }
 
 func FuzzReadLicence(f *testing.F) {
-	f.Add(original(1, number, "长期"))
+	f.Add(newLicenceFile(1, holderNumber, "长期"))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if l, err := parseLicenceFile(
-			file,
-		); err == nil &&
-			l.matchQuery(&query.Query{Fields: l.Fields}) == query.Different {
+		l, err := parseLicenceFile(file)
+		if err == nil && l.matchQuery(&query.Query{Fields: l.Fields}) == query.Different {
 			t.Error("a licence differs from itself")
 		}
 	})

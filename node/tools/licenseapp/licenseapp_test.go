@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	kind        = "11990000000000001G001"
-	localNumber = "440300202000000001"
-	number      = "990000199001010017"
+	licenceType  = "11990000000000001G001"
+	localNumber  = "440300202000000001"
+	holderNumber = "990000199001010017"
 )
 
 var (
-	issuer = trusttest.AuthorityCode("440000", 1)
-	id     = trusttest.Must(identifier.NewLicence(kind, issuer, "A1", 1)).Text()
-	use    = adapter.Usage{Matter: query.Matter{Code: "M1", Name: "示例事项"}, Case: "C1"}
+	issuer    = trusttest.AuthorityCode("440000", 1)
+	licenceID = trusttest.Must(identifier.NewLicence(licenceType, issuer, "A1", 1)).Text()
+	testUsage = adapter.Usage{Matter: query.Matter{Code: "M1", Name: "示例事项"}, Case: "C1"}
 )
 
 // A fakeLibrary is the library as its clients' code describes it, with one shared title. No real
@@ -35,12 +35,12 @@ type fakeLibrary struct {
 	licence       map[string]string
 	token         string
 	logins, total int
-	closed        bool // refuses logins
+	refusesLogins bool // refuses logins
 }
 
-func (s *fakeLibrary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (library *fakeLibrary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	library.mu.Lock()
+	defer library.mu.Unlock()
 
 	var in map[string]any
 	_ = json.NewDecoder(r.Body).Decode(&in)
@@ -52,14 +52,14 @@ func (s *fakeLibrary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	switch path := strings.TrimPrefix(r.URL.Path, "/license-app/v1/"); {
 	case path == "security/login":
-		s.logins++
-		if s.closed || in["password"] != "secret" {
+		library.logins++
+		if library.refusesLogins || in["password"] != "secret" {
 			fail("密码错误")
 		} else {
-			s.token = fmt.Sprint("T", s.logins)
-			out["access_token"] = s.token
+			library.token = fmt.Sprint("T", library.logins)
+			out["access_token"] = library.token
 		}
-	case r.URL.Query().Get("access_token") != s.token:
+	case r.URL.Query().Get("access_token") != library.token:
 		fail("access_token 已过期")
 	case path == "license/get_license":
 		message := map[string]string{
@@ -72,23 +72,23 @@ func (s *fakeLibrary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if message != "" {
 			fail(message)
 		} else {
-			out["data"] = s.licence
+			out["data"] = library.licence
 		}
 	case in["service_item_code"] != "M1" || in["biz_num"] != "C1" || in["operator"] == nil:
 		fail("参数错误")
 	case in["page_index"] == 1.0 &&
-		(in["license_code"] == localNumber || in["identity_number"] == number || in["identity_number"] == "E1"):
-		out["data"] = []any{s.licence}
-		out["total_count"] = max(1, s.total)
+		(in["license_code"] == localNumber || in["identity_number"] == holderNumber || in["identity_number"] == "E1"):
+		out["data"] = []any{library.licence}
+		out["total_count"] = max(1, library.total)
 	default:
-		out["total_count"] = s.total
+		out["total_count"] = library.total
 	}
 
 	_ = json.NewEncoder(w).Encode(out)
 }
 
-func start(t *testing.T) (*fakeLibrary, *Adapter) {
-	s := &fakeLibrary{licence: map[string]string{
+func startLibraryAndAdapter(t *testing.T) (*fakeLibrary, *Adapter) {
+	library := &fakeLibrary{licence: map[string]string{
 		"license_code":         localNumber,
 		"license_item_code":    "100",
 		"license_status":       "ISSUED",
@@ -96,43 +96,45 @@ func start(t *testing.T) (*fakeLibrary, *Adapter) {
 		"name":                 "不动产权证书",
 		"holder_name":          "示例乙,示例甲",
 		"holder_identity_type": "20,10",
-		"holder_identity_num":  "E1," + number,
+		"holder_identity_num":  "E1," + holderNumber,
 		"expiry_date":          "2999-01-01 00:00:00",
-		"data_fields":          `{"ZZBS":"` + id + `","MJ":89.5}`,
+		"data_fields":          `{"ZZBS":"` + licenceID + `","MJ":89.5}`,
 	}}
-	server := httptest.NewServer(s)
+	server := httptest.NewServer(library)
 	t.Cleanup(server.Close)
-	return s, trusttest.Must(New(Config{
+	return library, trusttest.Must(New(Config{
 		Address:     server.URL + "/license-app/v1",
 		Login:       map[string]string{"password": "secret"},
 		Operator:    map[string]string{"account": "a"},
-		Types:       map[string]string{"100": kind},
+		Types:       map[string]string{"100": licenceType},
 		Authorities: map[string]string{"007": issuer},
 		CodeStart:   "gd:",
 	}))
 }
 
-var byNumber = adapter.FindRequest{Usage: use, Type: kind, LocalNumber: localNumber}
+var findByLocalNumber = adapter.FindRequest{Usage: testUsage, Type: licenceType, LocalNumber: localNumber}
 
+// TestRecords changes one member of the library's record at a time, and checks how the adapter
+// converts or rejects it.
 func TestRecords(t *testing.T) {
 	for _, c := range []struct{ member, value, want string }{
-		{"name", "证", id + " active"},
-		{"data_fields", `[{"name":"证照标识","value":"` + id + `"}]`, id + " active"},
+		{"name", "证", licenceID + " active"},
+		{"data_fields", `[{"name":"证照标识","value":"` + licenceID + `"}]`, licenceID + " active"},
 		{"data_fields", ``, " active"},
-		{"data_fields", `{"ZZBS":"` + id, "bad"},
+		{"data_fields", `{"ZZBS":"` + licenceID, "bad"},
 		{"data_fields", `<html>`, "bad"},
 		{"data_fields", `{"ZZBS":"1.2.3"}`, "bad"},
-		{"license_status", "ABOLISHED", id + " revoked"},
-		{"license_status", "NEW", id + " unknown"},
-		{"expiry_date", "2001-01-01 00:00:00", id + " active until 2001-01-01"}, // the node applies the dates
-		{"expiry_date", "soon", id + " active until soon"},
+		{"license_status", "ABOLISHED", licenceID + " revoked"},
+		{"license_status", "NEW", licenceID + " unknown"},
+		{"expiry_date", "2001-01-01 00:00:00", licenceID + " active until 2001-01-01"}, // the node applies the dates
+		{"expiry_date", "soon", licenceID + " active until soon"},
 		{"license_code", "440300202000000002", "bad"},
 		{"issue_org_code", "008", "bad"},
 		{"holder_name", "示例甲", "bad"},
 	} {
-		s, a := start(t)
-		s.licence[c.member] = c.value
-		found, err := a.Find(t.Context(), byNumber)
+		library, a := startLibraryAndAdapter(t)
+		library.licence[c.member] = c.value
+		found, err := a.Find(t.Context(), findByLocalNumber)
 		got := fmt.Sprint(err)
 		if errors.Is(err, adapter.ErrBadResponse) {
 			got = "bad"
@@ -150,28 +152,28 @@ func TestRecords(t *testing.T) {
 }
 
 func TestFindByHolder(t *testing.T) {
-	s, a := start(t)
+	library, a := startLibraryAndAdapter(t)
 	for holder, want := range map[query.Holder]int{
-		{Number: number}:                  1,
+		{Number: holderNumber}:            1,
 		{Number: "E1", NumberType: "20"}:  1,
 		{Number: "E1"}:                    1,
 		{Number: "E1", NumberType: "111"}: 0,
 		{Number: "9"}:                     0,
 	} {
-		found, err := a.Find(t.Context(), adapter.FindRequest{Usage: use, Type: kind, Holder: holder})
+		found, err := a.Find(t.Context(), adapter.FindRequest{Usage: testUsage, Type: licenceType, Holder: holder})
 		if err != nil || len(found.Licences) != want {
 			t.Errorf("Find(%v) = %v, %v, want %d licences", holder, found, err, want)
 		}
 	}
 
-	s.total = 2
-	if _, err := a.Find(t.Context(), byNumber); !errors.Is(err, adapter.ErrBadResponse) {
+	library.total = 2
+	if _, err := a.Find(t.Context(), findByLocalNumber); !errors.Is(err, adapter.ErrBadResponse) {
 		t.Errorf("with a page missing, Find = %v, want ErrBadResponse", err)
 	}
 }
 
 func TestResolve(t *testing.T) {
-	_, a := start(t)
+	_, a := startLibraryAndAdapter(t)
 	for code, want := range map[string]adapter.CodeState{
 		"gd:good":    adapter.CodeGood,
 		"gd:old":     adapter.CodeExpired,
@@ -188,22 +190,22 @@ func TestResolve(t *testing.T) {
 }
 
 func TestOneLoginRenewsTheTokenForAll(t *testing.T) {
-	s, a := start(t)
-	for round, closed := range []bool{false, false, true} {
-		s.token = "ended"
-		s.closed = closed
+	library, a := startLibraryAndAdapter(t)
+	for round, refusesLogins := range []bool{false, false, true} {
+		library.token = "ended"
+		library.refusesLogins = refusesLogins
 		var group sync.WaitGroup
 		for range 16 {
 			group.Go(func() {
-				if _, err := a.Find(t.Context(), byNumber); (err != nil) != closed {
+				if _, err := a.Find(t.Context(), findByLocalNumber); (err != nil) != refusesLogins {
 					t.Errorf("round %d: Find = %v", round, err)
 				}
 			})
 		}
 
 		group.Wait()
-		if s.logins != round+1 {
-			t.Errorf("%d logins after round %d, want one a round", s.logins, round)
+		if library.logins != round+1 {
+			t.Errorf("%d logins after round %d, want one a round", library.logins, round)
 		}
 	}
 }

@@ -13,15 +13,15 @@ import (
 	"time"
 )
 
-// echo responds with the number and length of each line. It counts the lines handled but not yet
-// written.
-type echo struct {
-	admit func(n int) error
-	held  atomic.Int64
-	most  atomic.Int64
+// echoHandler responds with the number and length of each line. It counts the lines handled but not
+// yet written.
+type echoHandler struct {
+	admit       func(n int) error
+	inFlight    atomic.Int64
+	maxInFlight atomic.Int64
 }
 
-func (e *echo) Admit(_ context.Context, n int) error {
+func (e *echoHandler) Admit(_ context.Context, n int) error {
 	if e.admit != nil {
 		return e.admit(n)
 	}
@@ -29,9 +29,9 @@ func (e *echo) Admit(_ context.Context, n int) error {
 	return nil
 }
 
-func (e *echo) Handle(_ context.Context, lines []Line, answers []byte) []byte {
-	if held := e.held.Add(int64(len(lines))); held > e.most.Load() {
-		e.most.Store(held)
+func (e *echoHandler) Handle(_ context.Context, lines []Line, answers []byte) []byte {
+	if inFlight := e.inFlight.Add(int64(len(lines))); inFlight > e.maxInFlight.Load() {
+		e.maxInFlight.Store(inFlight)
 	}
 
 	for _, l := range lines {
@@ -41,10 +41,12 @@ func (e *echo) Handle(_ context.Context, lines []Line, answers []byte) []byte {
 	return answers
 }
 
-func (e *echo) AppendAbortResponse(number uint64, err error, answers []byte) []byte {
+func (e *echoHandler) AppendAbortResponse(number uint64, err error, answers []byte) []byte {
 	return fmt.Appendf(answers, "%d end %v\n", number, err)
 }
 
+// TestAnswer checks how Process splits its input into lines. Each response has the line's number,
+// its length, and whether it is too long.
 func TestAnswer(t *testing.T) {
 	long := strings.Repeat("x", MaxLineBytes)
 	for _, c := range []struct{ name, in, want string }{
@@ -61,8 +63,9 @@ func TestAnswer(t *testing.T) {
 		},
 	} {
 		var out bytes.Buffer
-		if err := Process(t.Context(), strings.NewReader(c.in), &out, &echo{}); err != nil || out.String() != c.want {
-			t.Errorf("%s: Answer = %v, %.200q, want %q", c.name, err, out.String(), c.want)
+		err := Process(t.Context(), strings.NewReader(c.in), &out, &echoHandler{})
+		if err != nil || out.String() != c.want {
+			t.Errorf("%s: Process = %v, %.200q, want %q", c.name, err, out.String(), c.want)
 		}
 	}
 }
@@ -73,22 +76,24 @@ func TestTruncated(t *testing.T) {
 	broken := errors.New("broken")
 	var out bytes.Buffer
 	in := io.MultiReader(strings.NewReader("abc\nab"), errorReader{broken})
-	if err := Process(t.Context(), in, &out, &echo{}); err != nil || out.String() != "1 3 false\n2 end broken\n" {
-		t.Errorf("Answer = %v, %q", err, out.String())
+	err := Process(t.Context(), in, &out, &echoHandler{})
+	if err != nil || out.String() != "1 3 false\n2 end broken\n" {
+		t.Errorf("Process = %v, %q", err, out.String())
 	}
 
 	out.Reset()
 	refused := errors.New("refused")
-	err := Process(t.Context(), strings.NewReader("a\n"), &out, &echo{admit: func(int) error { return refused }})
+	err = Process(t.Context(), strings.NewReader("a\n"), &out, &echoHandler{admit: func(int) error { return refused }})
 	if err != nil || out.String() != "1 end refused\n" {
-		t.Errorf("Answer without leave = %v, %q", err, out.String())
+		t.Errorf("Process without admission = %v, %q", err, out.String())
 	}
 
 	out.Reset()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(broken)
-	if err := Process(ctx, strings.NewReader("a\n"), &out, &echo{}); err != nil || out.String() != "1 end broken\n" {
-		t.Errorf("Answer after its end = %v, %q", err, out.String())
+	err = Process(ctx, strings.NewReader("a\n"), &out, &echoHandler{})
+	if err != nil || out.String() != "1 end broken\n" {
+		t.Errorf("Process after its end = %v, %q", err, out.String())
 	}
 }
 
@@ -96,34 +101,34 @@ type errorReader struct{ err error }
 
 func (r errorReader) Read([]byte) (int, error) { return 0, r.err }
 
-// A million is a stream of many short lines that are made as they are read.
-type million struct{ left int }
+// A lineGenerator is a stream of many short lines that are made as they are read.
+type lineGenerator struct{ linesLeft int }
 
-func (m *million) Read(b []byte) (n int, err error) {
-	for n+2 <= len(b) && m.left > 0 {
+func (m *lineGenerator) Read(b []byte) (n int, err error) {
+	for n+2 <= len(b) && m.linesLeft > 0 {
 		b[n] = 'a'
 		b[n+1] = '\n'
 		n += 2
-		m.left--
+		m.linesLeft--
 	}
 
-	if n == 0 && m.left == 0 {
+	if n == 0 && m.linesLeft == 0 {
 		return 0, io.EOF
 	}
 
 	return n, nil
 }
 
-// A consumer counts the responses and the lines in flight.
-type consumer struct {
-	judge *echo
-	lines int64
-	last  []byte
+// A countingWriter counts the responses and the lines in flight.
+type countingWriter struct {
+	handler *echoHandler
+	lines   int64
+	last    []byte
 }
 
-func (w *consumer) Write(b []byte) (int, error) {
+func (w *countingWriter) Write(b []byte) (int, error) {
 	n := int64(bytes.Count(b, []byte("\n")))
-	w.judge.held.Add(-n)
+	w.handler.inFlight.Add(-n)
 	w.lines += n
 	w.last = append(w.last[:0], b[bytes.LastIndexByte(b[:len(b)-1], '\n')+1:]...)
 	return len(b), nil
@@ -131,16 +136,24 @@ func (w *consumer) Write(b []byte) (int, error) {
 
 // TestMillion checks that a long stream keeps only a few chunks in memory and preserves order.
 func TestMillion(t *testing.T) {
-	const many = 1_000_000
-	judge := &echo{}
-	out := &consumer{judge: judge}
-	err := Process(t.Context(), &million{left: many}, out, judge)
-	if err != nil || out.lines != many || string(out.last) != fmt.Sprintf("%d 1 false\n", many) {
-		t.Errorf("Answer = %v with %d answers, the last %q, want %d", err, out.lines, out.last, many)
+	const lineCount = 1_000_000
+	handler := &echoHandler{}
+	out := &countingWriter{handler: handler}
+	err := Process(t.Context(), &lineGenerator{linesLeft: lineCount}, out, handler)
+	if err != nil {
+		t.Fatalf("Process(): %v", err)
 	}
 
-	if most := judge.most.Load(); most > (maxChunks+1)*MaxChunkLines {
-		t.Errorf("%d lines were held at a time, want at most %d", most, (maxChunks+1)*MaxChunkLines)
+	if out.lines != lineCount {
+		t.Errorf("Process(): out.lines = %v, want %v", out.lines, lineCount)
+	}
+
+	if want := fmt.Sprintf("%d 1 false\n", lineCount); string(out.last) != want {
+		t.Errorf("Process(): last response = %q, want %q", out.last, want)
+	}
+
+	if maxInFlight := handler.maxInFlight.Load(); maxInFlight > (maxChunks+1)*MaxChunkLines {
+		t.Errorf("%d lines were held at a time, want at most %d", maxInFlight, (maxChunks+1)*MaxChunkLines)
 	}
 }
 
@@ -149,18 +162,18 @@ func TestMillion(t *testing.T) {
 func TestBackpressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out, stuck := io.Pipe()
-		in := &million{left: 1 << 30}
+		in := &lineGenerator{linesLeft: 1 << 30}
 		ended := make(chan error, 1)
-		go func() { ended <- Process(t.Context(), in, stuck, &echo{}) }()
+		go func() { ended <- Process(t.Context(), in, stuck, &echoHandler{}) }()
 		synctest.Wait()
-		if read := 1<<30 - in.left; read > maxChunks*MaxChunkLines+readBufferSize {
+		if read := 1<<30 - in.linesLeft; read > maxChunks*MaxChunkLines+readBufferSize {
 			t.Errorf("%d lines were read and none taken", read)
 		}
 
 		gone := errors.New("gone")
 		_ = out.CloseWithError(gone)
 		if err := <-ended; !errors.Is(err, gone) {
-			t.Errorf("Answer = %v, want that of the writer", err)
+			t.Errorf("Process = %v, want that of the writer", err)
 		}
 	})
 }
@@ -168,23 +181,23 @@ func TestBackpressure(t *testing.T) {
 // TestOneByOne checks that a single line gets its response without filling a chunk.
 func TestOneByOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		in, ask := io.Pipe()
-		hear, out := io.Pipe()
+		in, requests := io.Pipe()
+		responses, out := io.Pipe()
 		ended := make(chan error, 1)
-		go func() { ended <- Process(t.Context(), in, out, &echo{}) }()
+		go func() { ended <- Process(t.Context(), in, out, &echoHandler{}) }()
 		answer := make([]byte, 100)
 		for i := range 3 * MaxChunkLines {
 			time.Sleep(time.Minute)
-			_, _ = io.WriteString(ask, "abc\n")
-			n, err := hear.Read(answer)
+			_, _ = io.WriteString(requests, "abc\n")
+			n, err := responses.Read(answer)
 			if want := fmt.Sprintf("%d 3 false\n", i+1); err != nil || string(answer[:n]) != want {
 				t.Fatalf("answer %q, %v, want %q", answer[:n], err, want)
 			}
 		}
 
-		_ = ask.Close()
+		_ = requests.Close()
 		if err := <-ended; err != nil {
-			t.Errorf("Answer = %v", err)
+			t.Errorf("Process = %v", err)
 		}
 	})
 }
@@ -193,9 +206,10 @@ func TestOneByOne(t *testing.T) {
 func FuzzProcess(f *testing.F) {
 	f.Add([]byte("abc\n\r\n\nx"), 3)
 	f.Add([]byte(strings.Repeat("a\n", 200)), 7)
-	f.Fuzz(func(t *testing.T, text []byte, piece int) {
+	f.Fuzz(func(t *testing.T, text []byte, readSize int) {
 		var out bytes.Buffer
-		if err := Process(t.Context(), &pieces{text, max(piece%97, 1)}, &out, &echo{}); err != nil {
+		in := &fragmentingReader{text, max(readSize%97, 1)}
+		if err := Process(t.Context(), in, &out, &echoHandler{}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -213,18 +227,18 @@ func FuzzProcess(f *testing.F) {
 	})
 }
 
-// pieces limits the size of each read.
-type pieces struct {
-	text  []byte
-	piece int
+// fragmentingReader limits the size of each read.
+type fragmentingReader struct {
+	text     []byte
+	readSize int
 }
 
-func (p *pieces) Read(b []byte) (int, error) {
+func (p *fragmentingReader) Read(b []byte) (int, error) {
 	if len(p.text) == 0 {
 		return 0, io.EOF
 	}
 
-	n := copy(b[:min(len(b), p.piece)], p.text)
+	n := copy(b[:min(len(b), p.readSize)], p.text)
 	p.text = p.text[n:]
 	return n, nil
 }

@@ -23,11 +23,11 @@ import (
 )
 
 const (
-	here  trust.Province = "310000"
-	there trust.Province = "330000"
+	localProvince  trust.Province = "310000"
+	remoteProvince trust.Province = "330000"
 )
 
-func key(b byte) *statuslog.SubjectKey {
+func newKey(b byte) *statuslog.SubjectKey {
 	k, err := statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize))
 	if err != nil {
 		panic(err)
@@ -36,28 +36,28 @@ func key(b byte) *statuslog.SubjectKey {
 	return k
 }
 
-// beliefs is a Registry that lists subject keys.
-type beliefs struct {
+// fakeRegistry is a Registry that lists subject keys.
+type fakeRegistry struct {
 	mu      sync.Mutex
 	view    *registry.View
 	changed chan struct{}
 }
 
-func (b *beliefs) View() *registry.View {
+func (b *fakeRegistry) View() *registry.View {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.view
 }
 
-func (b *beliefs) Changed() <-chan struct{} {
+func (b *fakeRegistry) Changed() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.changed
 }
 
-// name makes the list of there name these keys, the present one first.
-func (b *beliefs) name(keys ...*statuslog.SubjectKey) {
-	l := list.List{Province: there}
+// listKeys makes the trust list of remoteProvince name these keys. The first is the current key.
+func (b *fakeRegistry) listKeys(keys ...*statuslog.SubjectKey) {
+	l := list.List{Province: remoteProvince}
 	for i, k := range keys {
 		if i == 0 {
 			l.SubjectKeyDigest = k.Digest()
@@ -66,14 +66,17 @@ func (b *beliefs) name(keys ...*statuslog.SubjectKey) {
 		}
 	}
 
-	p := &registry.Province{Code: there, List: (&list.Evaluated{Document: &list.Document{List: l}}).ToIndexed()}
+	p := &registry.Province{
+		Code: remoteProvince,
+		List: (&list.Evaluated{Document: &list.Document{List: l}}).ToIndexed(),
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	b.view = registry.NewView(registry.View{
-		LocalProvince: here,
+		LocalProvince: localProvince,
 		National:      &national.Document{},
-		Provinces:     map[trust.Province]*registry.Province{there: p, here: {Code: here}},
+		Provinces:     map[trust.Province]*registry.Province{remoteProvince: p, localProvince: {Code: localProvince}},
 	})
 	if b.changed != nil {
 		close(b.changed)
@@ -82,37 +85,37 @@ func (b *beliefs) name(keys ...*statuslog.SubjectKey) {
 	b.changed = make(chan struct{})
 }
 
-// source is the other nodes.
-type source struct {
-	mu    sync.Mutex
-	gives map[trust.Digest]*statuslog.SubjectKey
-	asked int
+// A fakeFetcher plays the other nodes, from which the cache fetches keys.
+type fakeFetcher struct {
+	mu         sync.Mutex
+	keys       map[trust.Digest]*statuslog.SubjectKey
+	fetchCount int
 }
 
-func (s *source) FetchSubjectKey(
+func (fetcher *fakeFetcher) FetchSubjectKey(
 	_ context.Context,
 	code trust.Province,
 	d trust.Digest,
 ) (*statuslog.SubjectKey, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	fetcher.mu.Lock()
+	defer fetcher.mu.Unlock()
 
-	s.asked++
-	if k := s.gives[d]; k != nil && code == there {
+	fetcher.fetchCount++
+	if k := fetcher.keys[d]; k != nil && code == remoteProvince {
 		return k, nil
 	}
 
 	return nil, errors.New("nobody has it")
 }
 
-func (s *source) give(as trust.Digest, k *statuslog.SubjectKey) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.gives[as] = k
+func (fetcher *fakeFetcher) serveKeyAs(as trust.Digest, k *statuslog.SubjectKey) {
+	fetcher.mu.Lock()
+	defer fetcher.mu.Unlock()
+	fetcher.keys[as] = k
 }
 
-// running opens a cache and runs it until the test ends or stop is called.
-func running(t *testing.T, cfg Config, from Fetcher) (k *Cache, stop func()) {
+// startCache opens a cache and runs it until the test ends or stop is called.
+func startCache(t *testing.T, cfg Config, from Fetcher) (k *Cache, stop func()) {
 	t.Helper()
 	k, err := Open(cfg)
 	if err != nil {
@@ -137,71 +140,96 @@ func running(t *testing.T, cfg Config, from Fetcher) (k *Cache, stop func()) {
 	return k, stop
 }
 
-func later(d time.Duration) {
+func advanceClock(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
+// TestCache checks that the cache fetches a listed key, rejects one with the wrong digest, keeps it
+// across a restart, and deletes it when no list names it.
 func TestCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		own := key(1)
-		one := key(2)
-		two := key(3)
-		b := &beliefs{}
-		s := &source{gives: map[trust.Digest]*statuslog.SubjectKey{}}
-		b.name(one)
+		localKey := newKey(1)
+		firstKey := newKey(2)
+		secondKey := newKey(3)
+		b := &fakeRegistry{}
+		fetcher := &fakeFetcher{keys: map[trust.Digest]*statuslog.SubjectKey{}}
+		b.listKeys(firstKey)
 		dir := filepath.Join(t.TempDir(), "subject-keys")
 		cfg := Config{
 			Dir:       dir,
 			Protector: keyfile.WithPassphrase("p"),
-			LocalKeys: []*statuslog.SubjectKey{own},
+			LocalKeys: []*statuslog.SubjectKey{localKey},
 			Registry:  b,
 			Logger:    slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		}
-		k, stop := running(t, cfg, s)
-		later(fetchBackoff - time.Second)
-		if k.SubjectKey(own.Digest()) != own || k.SubjectKey(one.Digest()) != nil || k.MissingCount() != 1 ||
-			s.asked != 1 {
-			t.Errorf("without a source: %d missing after %d queries, want 1 after 1", k.MissingCount(), s.asked)
+		k, stop := startCache(t, cfg, fetcher)
+		advanceClock(fetchBackoff - time.Second)
+		if k.SubjectKey(localKey.Digest()) != localKey {
+			t.Error("without a source: the local key is missing")
 		}
 
-		s.give(one.Digest(), two) // a lie
-		later(fetchBackoff)
-		if k.SubjectKey(one.Digest()) != nil || k.SubjectKey(two.Digest()) != nil {
+		if k.SubjectKey(firstKey.Digest()) != nil {
+			t.Error("without a source: the cache has a key that nobody served")
+		}
+
+		if got := k.MissingCount(); got != 1 {
+			t.Errorf("without a source: MissingCount() = %v, want 1", got)
+		}
+
+		if fetcher.fetchCount != 1 {
+			t.Errorf("without a source: fetcher.fetchCount = %v, want 1", fetcher.fetchCount)
+		}
+
+		fetcher.serveKeyAs(firstKey.Digest(), secondKey) // a lie
+		advanceClock(fetchBackoff)
+		if k.SubjectKey(firstKey.Digest()) != nil || k.SubjectKey(secondKey.Digest()) != nil {
 			t.Error("a key with another SM3 is held")
 		}
 
-		s.give(one.Digest(), one)
-		later(2 * fetchBackoff)
-		if k.SubjectKey(one.Digest()) == nil || k.MissingCount() != 0 {
-			t.Error("a key that can be had is not held")
+		fetcher.serveKeyAs(firstKey.Digest(), firstKey)
+		advanceClock(2 * fetchBackoff)
+		if k.SubjectKey(firstKey.Digest()) == nil {
+			t.Error("once the key is served: the cache does not have it")
 		}
 
-		asked := s.asked
-		later(10 * fetchBackoff)
-		if s.asked != asked {
-			t.Errorf("a key that is held was asked for %d times more", s.asked-asked)
+		if got := k.MissingCount(); got != 0 {
+			t.Errorf("once the key is served: MissingCount() = %v, want 0", got)
+		}
+
+		fetchCount := fetcher.fetchCount
+		advanceClock(10 * fetchBackoff)
+		if fetcher.fetchCount != fetchCount {
+			t.Errorf("a key that is held was asked for %d times more", fetcher.fetchCount-fetchCount)
 		}
 
 		stop()
 
 		// A node that starts again has it, also when nobody answers.
-		k, stop = running(t, cfg, &source{})
-		if got := k.SubjectKey(one.Digest()); got == nil || *got != *one {
-			t.Errorf("after a restart the key is %v, want %v", got, one)
+		k, stop = startCache(t, cfg, &fakeFetcher{})
+		if got := k.SubjectKey(firstKey.Digest()); got == nil || *got != *firstKey {
+			t.Errorf("after a restart the key is %v, want %v", got, firstKey)
 		}
 
-		b.name(two, one)
-		later(3 * time.Second)
-		if k.SubjectKey(one.Digest()) == nil || k.MissingCount() != 1 {
-			t.Error("the earlier key is gone once there is a new one")
+		b.listKeys(secondKey, firstKey)
+		advanceClock(3 * time.Second)
+		if k.SubjectKey(firstKey.Digest()) == nil {
+			t.Error("after a rotation: the earlier key is gone")
 		}
 
-		b.name()
-		later(3 * time.Second)
-		if k.SubjectKey(one.Digest()) != nil || k.SubjectKey(own.Digest()) == nil {
-			t.Error("want the key that no list names forgotten, and the local one kept")
+		if got := k.MissingCount(); got != 1 {
+			t.Errorf("after a rotation: MissingCount() = %v, want 1", got)
+		}
+
+		b.listKeys()
+		advanceClock(3 * time.Second)
+		if k.SubjectKey(firstKey.Digest()) != nil {
+			t.Error("the cache keeps a key that no list names")
+		}
+
+		if k.SubjectKey(localKey.Digest()) == nil {
+			t.Error("the local key is gone")
 		}
 
 		stop()
@@ -209,7 +237,7 @@ func TestCache(t *testing.T) {
 			t.Errorf("files left = %v, %v, want none", left, err)
 		}
 
-		for _, secret := range []*statuslog.SubjectKey{own, one, two} {
+		for _, secret := range []*statuslog.SubjectKey{localKey, firstKey, secondKey} {
 			if strings.Contains(log.String(), hex.EncodeToString(secret.Bytes()[:4])) {
 				t.Errorf("the log holds a key: %s", log.String())
 			}
@@ -219,12 +247,12 @@ func TestCache(t *testing.T) {
 
 // A stored file that does not contain the key of its name is ignored.
 func TestInvalidStoredKeys(t *testing.T) {
-	one := key(2)
-	two := key(3)
+	firstKey := newKey(2)
+	secondKey := newKey(3)
 	protector := keyfile.WithPassphrase("p")
 	dir := t.TempDir()
-	b := &beliefs{}
-	b.name(one, two)
+	b := &fakeRegistry{}
+	b.listKeys(firstKey, secondKey)
 	save := func(name string, k *statuslog.SubjectKey, passphrase string) {
 		t.Helper()
 		if err := keyfile.SaveSubjectKey(filepath.Join(dir, name), k, keyfile.WithPassphrase(passphrase)); err != nil {
@@ -232,9 +260,9 @@ func TestInvalidStoredKeys(t *testing.T) {
 		}
 	}
 
-	save(one.Digest().String()+keyFileExtension, two, "p")
-	save(two.Digest().String()+keyFileExtension, two, "another")
-	save("notes"+keyFileExtension, one, "p")
+	save(firstKey.Digest().String()+keyFileExtension, secondKey, "p")
+	save(secondKey.Digest().String()+keyFileExtension, secondKey, "another")
+	save("notes"+keyFileExtension, firstKey, "p")
 	k, err := Open(Config{Dir: dir, Protector: protector, Registry: b, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -250,66 +278,71 @@ func TestInvalidStoredKeys(t *testing.T) {
 	}
 }
 
-// stalling is a Fetcher that responds only for the province there.
-type stalling struct{ *source }
+// stallingFetcher is a Fetcher that responds only for remoteProvince.
+type stallingFetcher struct{ *fakeFetcher }
 
-func (s stalling) FetchSubjectKey(
+func (fetcher stallingFetcher) FetchSubjectKey(
 	ctx context.Context,
 	code trust.Province,
 	d trust.Digest,
 ) (*statuslog.SubjectKey, error) {
-	if code != there {
+	if code != remoteProvince {
 		<-ctx.Done()
 	}
 
-	return s.source.FetchSubjectKey(ctx, code, d)
+	return fetcher.fakeFetcher.FetchSubjectKey(ctx, code, d)
 }
 
 // A province that never responds does not delay the key of another, even if it lists that key too.
 func TestStallingProvince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow trust.Province = "110000"
-		b := &beliefs{}
-		one := key(1)
-		b.name(one, key(2), key(3), key(4), key(5))
-		stalled := &registry.Province{Code: slow, List: b.view.Provinces[there].List}
-		b.name(one)
+		b := &fakeRegistry{}
+		firstKey := newKey(1)
+		b.listKeys(firstKey, newKey(2), newKey(3), newKey(4), newKey(5))
+		stalled := &registry.Province{Code: slow, List: b.view.Provinces[remoteProvince].List}
+		b.listKeys(firstKey)
 		both := registry.NewView(registry.View{
-			Provinces: map[trust.Province]*registry.Province{slow: stalled, there: b.view.Provinces[there]},
+			Provinces: map[trust.Province]*registry.Province{
+				slow:           stalled,
+				remoteProvince: b.view.Provinces[remoteProvince],
+			},
 		})
 		b.view = registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled}})
-		s := &source{gives: map[trust.Digest]*statuslog.SubjectKey{one.Digest(): one}}
-		k, stop := running(t, Config{
+		fetcher := &fakeFetcher{keys: map[trust.Digest]*statuslog.SubjectKey{firstKey.Digest(): firstKey}}
+		k, stop := startCache(t, Config{
 			Dir:       t.TempDir(),
 			Protector: keyfile.WithPassphrase("p"),
 			Registry:  b,
 			Logger:    slog.New(slog.DiscardHandler),
-		}, stalling{s})
-		later(time.Second)
+		}, stallingFetcher{fetcher})
+		advanceClock(time.Second)
 		b.mu.Lock()
 		b.view = both
 		b.mu.Unlock()
-		later(fetchBackoff / 2)
-		if k.SubjectKey(one.Digest()) == nil {
+		advanceClock(fetchBackoff / 2)
+		if k.SubjectKey(firstKey.Digest()) == nil {
 			t.Error("the key is missing while another province stalls")
 		}
 
-		later(10 * fetchBackoff)
+		advanceClock(10 * fetchBackoff)
 		stop()
-		if s.asked > 6 {
-			t.Errorf("%d requests, want at most one for each of the 6 listings", s.asked)
+		if fetcher.fetchCount > 6 {
+			t.Errorf("%d requests, want at most one for each of the 6 listings", fetcher.fetchCount)
 		}
 	})
 }
 
 func TestWrongPassphraseCostsNoKey(t *testing.T) {
-	one := key(1)
+	firstKey := newKey(1)
 	dir := t.TempDir()
-	open := func(passphrase string) *Cache {
+	openCache := func(passphrase string) *Cache {
 		t.Helper()
-		k, err := Open(
-			Config{Dir: dir, Protector: keyfile.WithPassphrase(passphrase), Logger: slog.New(slog.DiscardHandler)},
-		)
+		k, err := Open(Config{
+			Dir:       dir,
+			Protector: keyfile.WithPassphrase(passphrase),
+			Logger:    slog.New(slog.DiscardHandler),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -318,14 +351,18 @@ func TestWrongPassphraseCostsNoKey(t *testing.T) {
 	}
 
 	for _, passphrase := range []string{"first", "second"} { // the second replaces a file that it cannot read
-		if err := open(passphrase).storeKey(one.Digest(), one); err != nil {
+		if err := openCache(passphrase).storeKey(firstKey.Digest(), firstKey); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	mistaken := open("first")
-	if mistaken.SubjectKey(one.Digest()) != nil || open("second").SubjectKey(one.Digest()) == nil {
-		t.Error("want the key with the right passphrase only, also after a start with a wrong one")
+	mistaken := openCache("first")
+	if mistaken.SubjectKey(firstKey.Digest()) != nil {
+		t.Error("the key can be read with a wrong passphrase")
+	}
+
+	if openCache("second").SubjectKey(firstKey.Digest()) == nil {
+		t.Error("the key is lost after a start with a wrong passphrase")
 	}
 
 	mistaken.DeleteFetched()

@@ -12,10 +12,10 @@ import (
 func TestReader(t *testing.T) {
 	dir := t.TempDir()
 	protector := keyfile.WithPassphrase("p")
-	stored := key(1).Digest()
-	misnamed := key(2).Digest()
+	stored := newKey(1).Digest()
+	misnamed := newKey(2).Digest()
 	for _, name := range []trust.Digest{stored, misnamed} {
-		err := keyfile.SaveSubjectKey(filepath.Join(dir, name.String()+keyFileExtension), key(1), protector)
+		err := keyfile.SaveSubjectKey(filepath.Join(dir, name.String()+keyFileExtension), newKey(1), protector)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +30,7 @@ func TestReader(t *testing.T) {
 		promptErr error
 		want      outcome
 	}{
-		"absent":        {[]trust.Digest{key(3).Digest()}, nil, outcome{}},
+		"absent":        {[]trust.Digest{newKey(3).Digest()}, nil, outcome{}},
 		"twice":         {[]trust.Digest{stored, stored}, nil, outcome{keys: 2, prompts: 1}},
 		"one misnamed":  {[]trust.Digest{misnamed, stored}, nil, outcome{keys: 1, prompts: 1, failed: true}},
 		"no passphrase": {[]trust.Digest{stored}, errors.New("no terminal"), outcome{prompts: 1, failed: true}},

@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-var rejected = []string{
+var malformedJSON = []string{
 	``, `{`, `{"a":1,}`, `{"a":1]`, `{"a"}`, `{"a":}`, `{1:2}`, `[1,]`, `]`, `{}{}`, `{"a":1,"a":1}`, "\"\xff\"",
 	strings.Repeat("[", 20) + strings.Repeat("]", 20),
 }
 
 func TestJSONRejects(t *testing.T) {
-	for _, text := range append(rejected, "["+strings.Repeat("0,", maxValues)+"0]") {
+	for _, text := range append(malformedJSON, "["+strings.Repeat("0,", maxValues)+"0]") {
 		var r Reader
 		if r.JSON([]byte(text)) != nil || r.Err == nil {
 			t.Errorf("accepted %.40q", text)
@@ -24,7 +24,7 @@ func TestJSONRejects(t *testing.T) {
 
 // FuzzJSON checks that accepted text means the same to the standard library.
 func FuzzJSON(f *testing.F) {
-	for _, text := range append(rejected, `{"a":[1.0,"示",null,{},[]]}`) {
+	for _, text := range append(malformedJSON, `{"a":[1.0,"示",null,{},[]]}`) {
 		f.Add([]byte(text))
 	}
 

@@ -15,62 +15,81 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var id = trust.KeyID{1}
+var testKeyID = trust.KeyID{1}
 
-func signed(number uint64) Entry {
-	return Entry{Op: "sign", Key: id, HighWaterMark: &keyclient.HighWaterMark{Series: "national", Number: number}}
+func newSignEntry(number uint64) Entry {
+	return Entry{
+		Op:            "sign",
+		Key:           testKeyID,
+		HighWaterMark: &keyclient.HighWaterMark{Series: "national", Number: number},
+	}
 }
 
-func check(t *testing.T, errs ...error) {
+func assertNoError(t *testing.T, errs ...error) {
 	t.Helper()
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// filled returns a Log that has signed 1 to 10 and retains the files 3 to 5, with three lines each.
-func filled(t *testing.T) *Log {
+// newLogWithTenSignatures returns a Log that has signed 1 to 10 and retains the files 3 to 5, with
+// three lines each.
+func newLogWithTenSignatures(t *testing.T) *Log {
 	l := trusttest.Must(Open(Config{Dir: filepath.Join(t.TempDir(), "record"), MaxFileBytes: 1, MaxFiles: 3}))
 	t.Cleanup(func() { l.file.Close() })
-	check(t, l.Append(Entry{Op: OpCreate, Key: id, Origin: &keyclient.Origin{Made: 1}}))
+	assertNoError(t, l.Append(Entry{Op: OpCreate, Key: testKeyID, Origin: &keyclient.Origin{Made: 1}}))
 	for n := uint64(1); n < 10; n += 2 {
 		if n == 9 {
 			l.cfg.MaxFileBytes = 1 << 20
 		}
 
-		check(t, l.Append(signed(n)), l.Append(signed(n+1)), l.Flush())
+		assertNoError(t, l.Append(newSignEntry(n)), l.Append(newSignEntry(n+1)), l.Flush())
 	}
 
 	return l
 }
 
+// The log aggregates frequent uses into few lines, and keeps its counts and high-water mark after a
+// torn write.
 func TestBoundedAndCrashSafe(t *testing.T) {
-	l := filled(t)
+	l := newLogWithTenSignatures(t)
 	for i := range 1000 {
-		check(t, l.AppendAggregated(Entry{Op: "sign", Key: id, Input: trust.Digest{byte(i)}}))
+		assertNoError(t, l.AppendAggregated(Entry{Op: "sign", Key: testKeyID, Input: trust.Digest{byte(i)}}))
 	}
 
-	check(t, l.Flush(), l.Append(signed(11)))
+	assertNoError(t, l.Flush(), l.Append(newSignEntry(11)))
 	trusttest.Must(l.file.WriteAt([]byte("a torn li"), l.writtenExtent.Size))
 
 	l = trusttest.Must(Open(l.cfg))
 	defer l.Close()
 
-	if err := l.Append(signed(10)); !errors.As(err, new(RefusalError)) {
+	if err := l.Append(newSignEntry(10)); !errors.As(err, new(RefusalError)) {
 		t.Errorf("Append(10) after a crash = %v, want a refusal", err)
 	}
 
-	check(t, l.Append(signed(12)))
+	assertNoError(t, l.Append(newSignEntry(12)))
 	keys, _ := l.Inventory()
 	r := l.Verify()
 	files := len(trusttest.Must(os.ReadDir(l.cfg.Dir)))
-	if r.Problem != "" || r.Lines != 12 || keys[0].Uses != 1012 || files != 4 {
-		t.Errorf("Verify = %+v with %d uses and %d files, want 12 lines, 1012 uses, 4 files", r, keys[0].Uses, files)
+	if r.Problem != "" {
+		t.Errorf("Problem = %q, want none", r.Problem)
+	}
+
+	if r.Lines != 12 {
+		t.Errorf("Lines = %v, want 12", r.Lines)
+	}
+
+	if keys[0].Uses != 1012 {
+		t.Errorf("keys[0].Uses = %v, want 1012", keys[0].Uses)
+	}
+
+	if files != 4 {
+		t.Errorf("files = %v, want 4", files)
 	}
 }
 
 func TestTampering(t *testing.T) {
-	l := filled(t)
+	l := newLogWithTenSignatures(t)
 	for name, change := range map[string]func([][]byte) [][]byte{
 		"changed": func(l [][]byte) [][]byte {
 			l[len(l)/2][80] ^= 1
@@ -85,16 +104,10 @@ func TestTampering(t *testing.T) {
 		for _, file := range []string{fileName(3), fileName(4), fileName(5), extentFile} {
 			path := filepath.Join(l.cfg.Dir, file)
 			before := trusttest.Must(os.ReadFile(path))
-			check(t, os.Remove(path))
+			assertNoError(t, os.Remove(path))
 			if change != nil {
-				check(
-					t,
-					os.WriteFile(
-						path,
-						slices.Concat(change(slices.Collect(bytes.Lines(bytes.Clone(before))))...),
-						0o600,
-					),
-				)
+				lines := change(slices.Collect(bytes.Lines(bytes.Clone(before))))
+				assertNoError(t, os.WriteFile(path, slices.Concat(lines...), 0o600))
 			}
 
 			if file != extentFile && l.Verify().Problem == "" {
@@ -107,7 +120,7 @@ func TestTampering(t *testing.T) {
 				}
 			}
 
-			check(t, os.WriteFile(path, before, 0o600))
+			assertNoError(t, os.WriteFile(path, before, 0o600))
 		}
 	}
 
@@ -116,32 +129,36 @@ func TestTampering(t *testing.T) {
 	}
 }
 
-// A faulty file reports errors although the call took effect.
-type faulty struct {
+// A faultyFile reports errors although the call took effect.
+type faultyFile struct {
 	logFile
-	write, sync error
+	writeErr, syncErr error
 }
 
-func (f *faulty) Sync() error { return cmp.Or(f.logFile.Sync(), f.sync) }
+func (f *faultyFile) Sync() error { return cmp.Or(f.logFile.Sync(), f.syncErr) }
 
-func (f *faulty) WriteAt(data []byte, offset int64) (int, error) {
+func (f *faultyFile) WriteAt(data []byte, offset int64) (int, error) {
 	n, err := f.logFile.WriteAt(data, offset)
-	return n, cmp.Or(err, f.write)
+	return n, cmp.Or(err, f.writeErr)
 }
 
 func TestFailingDisk(t *testing.T) {
-	l := filled(t)
-	disk := &faulty{logFile: l.file, write: syscall.ENOSPC}
+	l := newLogWithTenSignatures(t)
+	disk := &faultyFile{logFile: l.file, writeErr: syscall.ENOSPC}
 	l.file = disk
-	if err := l.Append(signed(1000)); !errors.Is(err, syscall.ENOSPC) {
+	if err := l.Append(newSignEntry(1000)); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Append on a full disk = %v", err)
 	}
 
-	disk.write = nil
-	check(t, l.Append(signed(11)))
-	for _, disk.sync = range []error{syscall.EIO, nil} { // a later sync does not write the lost pages
-		if err := l.Append(signed(12)); !errors.Is(err, ErrWriteFailed) || !errors.Is(l.Flush(), ErrWriteFailed) {
+	disk.writeErr = nil
+	assertNoError(t, l.Append(newSignEntry(11)))
+	for _, disk.syncErr = range []error{syscall.EIO, nil} { // a later sync does not write the lost pages
+		if err := l.Append(newSignEntry(12)); !errors.Is(err, ErrWriteFailed) {
 			t.Errorf("Append without a durable high-water mark = %v, want ErrWriteFailed", err)
+		}
+
+		if err := l.Flush(); !errors.Is(err, ErrWriteFailed) {
+			t.Errorf("Flush after a failed sync = %v, want ErrWriteFailed", err)
 		}
 	}
 }
