@@ -200,11 +200,6 @@ func TestOpenRefuses(t *testing.T) {
 			c.Dir = filepath.Join(t.TempDir(), "open")
 			os.Mkdir(c.Dir, 0o755)
 		},
-		"Raft log lost": func(c *Config) {
-			if err := os.Remove(filepath.Join(c.Dir, "raft", "log.db")); err != nil {
-				t.Fatal(err)
-			}
-		},
 		"corrupt identity": func(c *Config) {
 			c.Dir = filepath.Join(t.TempDir(), "corrupt")
 			os.Mkdir(c.Dir, 0o700)
@@ -213,18 +208,18 @@ func TestOpenRefuses(t *testing.T) {
 	} {
 		cfg := good
 		change(&cfg)
-		if name == "Raft log lost" {
-			defer func() {
-				if _, err := Open(cfg); !errors.Is(err, ErrWrongDir) {
-					t.Errorf("Open(Raft log lost) = %v, want ErrWrongDir", err)
-				}
-			}()
-			continue
-		}
-
 		if _, err := Open(cfg); !errors.Is(err, ErrWrongDir) {
 			t.Errorf("Open(%s) = %v, want ErrWrongDir", name, err)
 		}
+	}
+
+	// This comes last, because the cases above would otherwise be refused for the missing log.
+	if err := os.Remove(filepath.Join(dir, "raft", "log.db")); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := Open(good); !errors.Is(err, ErrWrongDir) {
+		t.Errorf("Open(Raft log lost) = %v, want ErrWrongDir", err)
 	}
 
 	var empty Config
