@@ -178,15 +178,22 @@ func buildOld(t *testing.T) string {
 		t.Fatalf("%s has %q, want one line with a version and a full commit hash", lastRelease, text)
 	}
 
-	version := line[1]
-	commit := line[2]
+	return buildRelease(t, line[1], line[2])
+}
+
+// buildFirstRelease builds 1.0.0, with which every 1.x release must be able to federate.
+func buildFirstRelease(t *testing.T) string {
+	return buildRelease(t, "1.0.0", "5bb295fdef96c52999ef35694ea6239e664997b3")
+}
+
+func buildRelease(t *testing.T, version, commit string) string {
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Fatalf("this clone is missing commit %s of the last release (%v); fetch the whole history, for example with `git fetch --unshallow`",
-			commit, err)
+		t.Fatalf("this clone is missing commit %s of release %s (%v); fetch the whole history, for example with `git fetch --unshallow`",
+			commit, version, err)
 	}
 
 	dir := t.TempDir()
-	program := filepath.Join(dir, "hutong-old")
+	program := filepath.Join(dir, "hutong-"+version)
 	runIn(t, sourceRoot, "git", "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), commit)
 	runIn(t, dir, "tar", "-xf", "source.tar")
 	runIn(t, filepath.Join(dir, "source"), "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")

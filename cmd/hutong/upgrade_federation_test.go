@@ -59,6 +59,7 @@ func startOldFederation(t *testing.T) *upgrade {
 		shanghai:   &localnet.Cluster{Province: "310000"},
 		logOffsets: map[*localnet.Node]int64{},
 	}
+	firstRelease := buildFirstRelease(t)
 	u.old = buildOld(t)
 	u.candidate = buildCandidate(t)
 	u.newer = u.candidate
@@ -101,12 +102,12 @@ func startOldFederation(t *testing.T) *upgrade {
 	u.writeFile("operator.token", runOld("province access add li --dir shanghai --operator --out -"))
 
 	// start installs and starts a bundle. packed is empty for a node, and otherwise the mirror's name.
-	start := func(dir, bundle, packed string) *localnet.Node {
+	start := func(program, dir, bundle, packed string) *localnet.Node {
 		name := dir + "-" + bundle
 		passphrase := runOld(fmt.Sprintf("province pack %s --dir %s --show-passphrase", packed, dir))
 		u.writeFile(name+".passphrase", passphrase)
 		runOld(fmt.Sprintf("node install %s/%s.tar --dir %s --passphrase-file %[3]s.passphrase", dir, bundle, name))
-		n := &localnet.Node{Binary: u.old, ConfigFile: filepath.Join(u.dir, name, config.NodeFile)}
+		n := &localnet.Node{Binary: program, ConfigFile: filepath.Join(u.dir, name, config.NodeFile)}
 		n.Env = []string{keyfile.PassphraseEnvVar + "=" + strings.TrimSpace(passphrase)}
 		u.must(n.Load())
 
@@ -118,10 +119,10 @@ func startOldFederation(t *testing.T) *upgrade {
 	}
 
 	for _, bundle := range []string{"node-1", "node-2", "node-3"} {
-		u.shanghai.Nodes = append(u.shanghai.Nodes, start("shanghai", bundle, ""))
+		u.shanghai.Nodes = append(u.shanghai.Nodes, start(u.old, "shanghai", bundle, ""))
 	}
 
-	u.zhejiang = start("zhejiang", "node-1", "")
+	u.zhejiang = start(firstRelease, "zhejiang", "node-1", "")
 	for _, n := range u.servers {
 		runOld("status --wait 3m --node " + n.URL())
 	}
@@ -129,7 +130,7 @@ func startOldFederation(t *testing.T) *upgrade {
 	runOld("province node add pudong http://" + freeports.Address() + " --dir shanghai --mirror --subject-keys")
 	runOld("province publish --dir shanghai --yes")
 	runOld("province publish --dir zhejiang --yes")
-	u.mirror = start("shanghai", "pudong", "pudong")
+	u.mirror = start(u.old, "shanghai", "pudong", "pudong")
 	u.waitForLists()
 	for _, n := range u.servers {
 		u.waitFor("readiness", n.CheckReady)

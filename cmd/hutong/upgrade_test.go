@@ -21,7 +21,7 @@ import (
 )
 
 // TestRollingUpgrade follows docs/operate/nodes.md in a province that the last release has filled
-// with data. A second province keeps that release throughout. After each step, the commands of two
+// with data. A second province runs 1.0.0 throughout. After each step, the commands of two
 // releases must get the same verdicts from all servers.
 func TestRollingUpgrade(t *testing.T) {
 	u := startOldFederation(t)
