@@ -8,5 +8,5 @@ unset GOROOT GOOS GOARCH
 
 # checked_versions prints the line of vulnerabilities.txt that identifies the versions of all third-party code. Run it in the source tree's root.
 checked_versions() {
-  echo "Versions 版本: $GOTOOLCHAIN; SHA-256 of go.mod and go.sum $(cat go.mod go.sum | sha256sum | cut -d' ' -f1)"
+  echo "Versions 版本: $GOTOOLCHAIN; SHA-256 of go.mod, go.sum and go.work $(cat go.mod go.sum go.work | sha256sum | cut -d' ' -f1)"
 }
