@@ -8,7 +8,8 @@
 //
 // Intact does not mean valid. The package does not use the network, so it knows nothing about
 // revocations or who may issue a credential. Without [Options.Roots], anybody can create an intact
-// file under any name.
+// file under any name. With them, so can any customer of your CAs under their own name, so also
+// compare the signer with the issuer that you expect.
 //
 // The package reads OFD (GB/T 33190) and PDF (ISO 32000) files that carry electronic seals
 // (GB/T 38540, GM/T 0031) or signed messages (GB/T 35275, RFC 5652).
@@ -37,17 +38,33 @@ type Options struct {
 	Now time.Time
 	// Extension is the extension of the file's name, such as "pdf" or ".pdf". Set it if people will
 	// open the file under that name: content that a viewer would take for something else is then
-	// NotRead. With "zip", "eml" or "json", only the sealed file inside the container is checked.
+	// NotRead.
 	Extension string
+	// OpenContainers checks the sealed file inside an archive, e-mail or JSON document, if Extension is
+	// "zip", "eml" or "json". The outcome then says nothing about the rest of the container.
+	OpenContainers bool
 	// Disclose adds the signed fields, which are personal data, to the verdict.
 	Disclose bool
 }
 
-// A Result is what a file shows by itself. Only the Outcome decides; the other fields explain it.
+// declaredKind returns the argument for formats.ReadAs, which opens any container that is declared.
+// Whoever uploads a file chooses its extension, so the extension alone must not do that.
+func (o Options) declaredKind() string {
+	kind := strings.ToLower(strings.TrimPrefix(o.Extension, "."))
+	isContainer := kind == formats.AsZip || kind == formats.AsMail || kind == formats.AsJSON
+	if isContainer && !o.OpenContainers {
+		return ""
+	}
+
+	return kind
+}
+
+// A Result is what a file shows by itself.
 type Result struct {
 	Outcome Outcome
 	// Signers lists the first signer, and then those who may have changed the content afterwards. It is
-	// empty unless their signatures match the whole content. An Intact file has exactly one.
+	// empty unless their signatures match the whole content. An Intact file has exactly one, because
+	// co-signers are omitted if the first signer signed again after them.
 	Signers []Signer
 	// NotChecked lists what could still make the file unacceptable, even if it is Intact.
 	NotChecked []Aspect
@@ -69,7 +86,7 @@ func Check[Bytes ~[]byte | ~string](ctx context.Context, content Bytes, opts Opt
 	}
 
 	input := verdict.Input{
-		Request: verdict.Request{As: strings.TrimPrefix(opts.Extension, "."), Disclose: opts.Disclose},
+		Request: verdict.Request{As: opts.declaredKind(), Disclose: opts.Disclose},
 		Now:     trust.TimeOf(opts.Now),
 		Budget:  budget.New(verdict.MaxWork, ctx.Done()),
 	}

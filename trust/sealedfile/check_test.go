@@ -104,6 +104,37 @@ func TestFileMustMatchItsExtension(t *testing.T) {
 	}
 }
 
+func TestContainerIsOpenedOnlyOnRequest(t *testing.T) {
+	licence := ofdtest.NewAuthority(t, "").Specimen(t).Zip(t)
+	archive := ofdtest.Files{}.WithFile("licence.ofd", licence).Zip(t)
+	if got := trusttest.Must(Check(t.Context(), archive, Options{Extension: "ZIP"})).Outcome; got != NotRead {
+		t.Errorf("Outcome by default = %q, want %q", got, NotRead)
+	}
+
+	result := trusttest.Must(Check(t.Context(), archive, Options{Extension: "ZIP", OpenContainers: true}))
+	if !slices.Contains(result.NotChecked, SurroundingContent) {
+		t.Errorf("NotChecked with OpenContainers = %v, want it to contain %s", result.NotChecked, SurroundingContent)
+	}
+}
+
+func TestIncompleteChecksAreReported(t *testing.T) {
+	authority := ofdtest.NewAuthority(t, "")
+	validAfterSigning := certs.Template{CommonName: "Late", NotBefore: ofdtest.Now, NotAfter: ofdtest.NotAfter}
+	rsaMaker := ofdtest.Identity{Certificate: ofdtest.NewRSA(t, "Maker", 1024).Certificate, Key: authority.Maker.Key}
+	seal := ofdtest.Seal{Version: 4, Maker: rsaMaker, Signers: [][]byte{authority.Signer.Certificate.Raw}}
+	withUncheckableSeal := ofdtest.Value{Form: ofdtest.FormV4, Signer: authority.Signer, Seal: seal.Make(t)}
+
+	for want, file := range map[Aspect][]byte{
+		CertificatePeriod: newSignedPDF(t, authority.Issue(t, validAfterSigning)),
+		SealOwner:         ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: withUncheckableSeal}).Zip(t),
+	} {
+		result := trusttest.Must(Check(t.Context(), file, Options{}))
+		if !slices.Contains(result.NotChecked, want) {
+			t.Errorf("NotChecked = %v, want it to contain %s", result.NotChecked, want)
+		}
+	}
+}
+
 func TestOversizedFileIsNotRead(t *testing.T) {
 	result := trusttest.Must(Check(t.Context(), make([]byte, MaxSize+1), Options{}))
 	if result.Outcome != NotRead {

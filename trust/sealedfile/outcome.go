@@ -21,8 +21,8 @@ const (
 	Altered Outcome = "altered"
 	// Expired means that the only failed check is that of the expiry date in the signed fields.
 	Expired Outcome = "expired"
-	// Invalid means that the file fails a check of its seal, certificate or dates. For example, the
-	// signer used somebody else's seal.
+	// Invalid means that the file fails a check of its seal or dates. For example, the signer is not
+	// among those whom the seal lists.
 	Invalid Outcome = "invalid"
 	// Unconfirmed means that some content is not signed, such as a page that was replaced in a later
 	// revision of a PDF, or that the signature's algorithm is not supported.
@@ -34,6 +34,7 @@ const (
 	// Weak means that the signature matches, but is too weak to rule out a forgery.
 	Weak Outcome = "weak"
 	// Intact means that the first signer's signature covers the whole content, and that no check failed.
+	// A check that could not be completed is in [Result.NotChecked].
 	Intact Outcome = "intact"
 )
 
@@ -84,23 +85,37 @@ const (
 	ExpiryDate     Aspect = "expiry-date"     // no signed field states it; it may be printed on the page
 )
 
+// The aspects that only unusual files have. `hutong verify` prints a warning for each of them.
+const (
+	// SealOwner means that the seal could not be checked, so it may have been copied from another file.
+	SealOwner Aspect = "seal-owner"
+	// OtherSignatures means that a co-signer's signature is missing or could not be checked.
+	OtherSignatures Aspect = "other-signatures"
+	// CertificatePeriod means that the signer's certificate was not in force at the signing time. A node
+	// rejects the file, unless it knows a renewal of that certificate.
+	CertificatePeriod Aspect = "certificate-period"
+	// SurroundingContent means that the sealed file was found inside something else, which is not signed.
+	SurroundingContent Aspect = "surrounding-content"
+)
+
 func uncheckedAspects(v *verdict.Verdict, r *Report) []Aspect {
 	aspects := []Aspect{Revocation, RightToIssue}
 	if r == nil {
 		return append(aspects, SignerIdentity, SealMaker, ExpiryDate)
 	}
 
-	if r.Chain == nil {
-		aspects = append(aspects, SignerIdentity)
+	addIf := func(applies bool, aspect Aspect) {
+		if applies {
+			aspects = append(aspects, aspect)
+		}
 	}
 
-	if v.Claimed != nil && v.Claimed.Seal != "" {
-		aspects = append(aspects, SealMaker)
-	}
-
-	if v.Credential.Expires.IsZero() {
-		aspects = append(aspects, ExpiryDate)
-	}
-
+	addIf(r.Chain == nil, SignerIdentity)
+	addIf(v.Claimed != nil && v.Claimed.Seal != "", SealMaker)
+	addIf(v.Credential.Expires.IsZero() && !v.Credential.Permanent, ExpiryDate)
+	addIf(v.HasSealProblem() && !v.HasFailedSeal(), SealOwner)
+	addIf(v.HasFinding(verdict.OtherSignatureOpen), OtherSignatures)
+	addIf(r.CertificateNotInForce, CertificatePeriod)
+	addIf(v.HasFinding(verdict.PartJudged), SurroundingContent)
 	return aspects
 }

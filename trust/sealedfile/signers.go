@@ -9,7 +9,8 @@ import (
 )
 
 // A Signer identifies a signer's certificate. Anybody can create a certificate with any name, so
-// compare the fingerprint with one that the authority has confirmed, or pass [Roots].
+// compare the fingerprint with one that the authority has confirmed, or pass [Roots] and compare
+// the name.
 type Signer struct {
 	Name string       `json:"signer"` // the name in the certificate, at most 64 printable characters
 	SM3  trust.Digest `json:"sm3"`    // the fingerprint: the digest of the certificate's DER
@@ -18,7 +19,7 @@ type Signer struct {
 // ClaimedSigners returns the certificates that a sealed file's signatures carry, in the order of
 // signing and without duplicates. It verifies no signature, and returns nil for any other credential.
 func ClaimedSigners(file *credential.Credential) []Signer {
-	if file.SealedDocument == nil {
+	if file == nil || file.SealedDocument == nil {
 		return nil
 	}
 

@@ -90,10 +90,11 @@ func (flags *verifyFlags) loadRoots(c *cobra.Command) (*sealedfile.Roots, error)
 func newStandaloneVerifier(roots *sealedfile.Roots) verifyFunc {
 	return func(ctx context.Context, req verdict.Request, page int) (*verificationResult, error) {
 		result, err := sealedfile.Check(ctx, req.Credential, sealedfile.Options{
-			Roots:     roots,
-			Now:       cli.Now().Std(),
-			Extension: req.As,
-			Disclose:  req.Disclose || page > 0,
+			Roots:          roots,
+			Now:            cli.Now().Std(),
+			Extension:      req.As,
+			OpenContainers: true,
+			Disclose:       req.Disclose || page > 0,
 		})
 		if err != nil {
 			return nil, err
