@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// startClusterWithForeignFindings starts a cluster that audits itself every minute, and commits a
+// startClusterWithAlteredFindings starts a cluster that audits itself every minute, and commits a
 // list with findings that this build would not compute. The list is evaluated as if changeAnchor
 // had been applied to its last anchor, whose ID is returned.
-func startClusterWithForeignFindings(
+func startClusterWithAlteredFindings(
 	t *testing.T,
 	findingsVersion uint64,
 	changeAnchor func(*list.Anchor),
@@ -56,6 +56,9 @@ func assertDifferingAnchorsAfterAudit(t *testing.T, m *node, want ...string) {
 	}
 }
 
+// The cluster has stored findings about one anchor that this build would compute differently. The
+// audit reports that anchor without stopping the node, and reports none once the list has been
+// evaluated again.
 func TestDifferentFindingsAreReportedUntilTheNextEvaluation(t *testing.T) {
 	differences := map[string]func(*list.Anchor){
 		"rejected anchor":      func(a *list.Anchor) { a.Subjects = []string{"91310000XX"} },
@@ -77,7 +80,7 @@ func TestDifferentFindingsAreReportedUntilTheNextEvaluation(t *testing.T) {
 		for remedy, applyRemedy := range remedies {
 			t.Run(difference+"/"+remedy, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c, anchorID := startClusterWithForeignFindings(t, list.FindingsVersion, changeAnchor)
+					c, anchorID := startClusterWithAlteredFindings(t, list.FindingsVersion, changeAnchor)
 					c.stop(c.nodes[0])
 					c.start(c.nodes[0])
 					assertDifferingAnchorsAfterAudit(t, c.leader(), anchorID)
@@ -93,6 +96,8 @@ func TestDifferentFindingsAreReportedUntilTheNextEvaluation(t *testing.T) {
 	}
 }
 
+// The stored findings were computed from an anchor with a different ID, role or grant date than the
+// list has. No difference in reading certificates explains that, so the node stops as corrupt.
 func TestFindingsThatNoCertificateExplainsStopTheNode(t *testing.T) {
 	for name, changeAnchor := range map[string]func(*list.Anchor){
 		"ID":    func(a *list.Anchor) { a.ID = "other" },
@@ -101,7 +106,7 @@ func TestFindingsThatNoCertificateExplainsStopTheNode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, _ := startClusterWithForeignFindings(t, list.FindingsVersion, changeAnchor)
+				c, _ := startClusterWithAlteredFindings(t, list.FindingsVersion, changeAnchor)
 				if stopErr := waitForStopError(t, c); stopErr.Code != ExitCorruptState {
 					t.Errorf("exit code = %d (%v), want %d", stopErr.Code, stopErr, ExitCorruptState)
 				}
@@ -112,7 +117,7 @@ func TestFindingsThatNoCertificateExplainsStopTheNode(t *testing.T) {
 
 func TestFindingsOfALaterVersionAskForAnUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, _ := startClusterWithForeignFindings(t, list.FindingsVersion+1, func(*list.Anchor) {})
+		c, _ := startClusterWithAlteredFindings(t, list.FindingsVersion+1, func(*list.Anchor) {})
 		stopErr := waitForStopError(t, c)
 		if stopErr.Code != ExitUpgradeRequired {
 			t.Errorf("exit code = %d, want %d", stopErr.Code, ExitUpgradeRequired)

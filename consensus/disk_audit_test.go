@@ -46,7 +46,7 @@ func startAuditedCluster(t *testing.T, n int) *cluster {
 	l := f.NextList(nil)
 	f.Append(now(), f.SignBatch(1, consensustest.Revocation("f")))
 	f.NextHead(now(), nil)
-	if err := m.AcceptUpdate(t.Context(), newUpdate(f, l, 0)); err != nil {
+	if err := m.AcceptUpdate(t.Context(), newFullUpdate(f, l)); err != nil {
 		t.Fatal(err)
 	}
 
@@ -55,7 +55,7 @@ func startAuditedCluster(t *testing.T, n int) *cluster {
 	return c
 }
 
-// Every node audits an intact state completely and repeatedly.
+// Every node audits an intact state completely and repeatedly. An audit starts every minute.
 func TestAuditOfASoundState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startAuditedCluster(t, 3)
@@ -81,7 +81,8 @@ func TestAuditOfASoundState(t *testing.T) {
 	})
 }
 
-// Signatures from before a new epoch or a key rotation still verify.
+// Signatures from before a new epoch still verify, so the audit, which starts every minute, keeps
+// passing.
 func TestAuditAcrossEpochs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startAuditedCluster(t, 1)
@@ -111,7 +112,8 @@ func TestAuditAcrossEpochs(t *testing.T) {
 	})
 }
 
-// One changed byte in the basis of a verdict stops the node, which names the entry.
+// One changed byte in the basis of a verdict stops the node, which names the entry. The cluster
+// starts with 19 local batches and one foreign batch, and audits itself every minute.
 func TestAuditNoticesAChangedByte(t *testing.T) {
 	subject := consensustest.Revocation("1").Subject
 	for name, test := range map[string]struct {
@@ -120,55 +122,63 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		want          string
 	}{
 		"a batch's signature": {
-			func(*cluster, *node) []byte { return store.LeafPartKey(local, 3, 0) },
-			5,
-			"leaf 3 of the log of 310000: the signature of key",
+			key:           func(*cluster, *node) []byte { return store.LeafPartKey(local, 3, 0) },
+			offsetFromEnd: 5,
+			want:          "leaf 3 of the log of 310000: the signature of key",
 		},
 		"a batch's content": {
-			func(*cluster, *node) []byte { return store.LeafPartKey(local, 3, 0) },
-			120,
-			"leaf 3 of the log of 310000",
+			key:           func(*cluster, *node) []byte { return store.LeafPartKey(local, 3, 0) },
+			offsetFromEnd: 120,
+			want:          "leaf 3 of the log of 310000",
 		},
 		"a foreign batch": {
-			func(*cluster, *node) []byte { return store.LeafPartKey(consensustest.ForeignProvince, 0, 0) },
-			5,
-			"leaf 0 of the log of 330000",
+			key:           func(*cluster, *node) []byte { return store.LeafPartKey(foreign, 0, 0) },
+			offsetFromEnd: 5,
+			want:          "leaf 0 of the log of 330000",
 		},
 		"a subtree's root": {
-			func(*cluster, *node) []byte { return store.TreeNodeKey(local, 3, 1) },
-			7,
-			"root 1 at level 3 of the log of 310000: hash mismatch: the stored hash is",
+			key:           func(*cluster, *node) []byte { return store.TreeNodeKey(local, 3, 1) },
+			offsetFromEnd: 7,
+			want:          "root 1 at level 3 of the log of 310000: hash mismatch: the stored hash is",
 		},
 		"a larger one's": {
-			func(*cluster, *node) []byte { return store.TreeNodeKey(local, 4, 0) },
-			32,
-			"root 0 at level 4 of the log of 310000",
+			key:           func(*cluster, *node) []byte { return store.TreeNodeKey(local, 4, 0) },
+			offsetFromEnd: 32,
+			want:          "root 0 at level 4 of the log of 310000",
 		},
 		"leaf metadata": {
-			func(*cluster, *node) []byte { return store.LeafMetadataKey(local, 2) },
-			3,
-			"leaf 2 of the log of 310000",
+			key:           func(*cluster, *node) []byte { return store.LeafMetadataKey(local, 2) },
+			offsetFromEnd: 3,
+			want:          "leaf 2 of the log of 310000",
 		},
-		"an event": {func(*cluster, *node) []byte {
-			return store.EventKey(local, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
-		}, deleteKey, "leaf 1 of the log of 310000: stored event 0"},
+		"an event": {
+			key: func(*cluster, *node) []byte {
+				return store.EventKey(local, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
+			},
+			offsetFromEnd: deleteKey,
+			want:          "leaf 1 of the log of 310000: stored event 0",
+		},
 		"the first national list": {
-			func(*cluster, *node) []byte { return store.NationalListKey(1) },
-			300,
-			"national list",
+			key:           func(*cluster, *node) []byte { return store.NationalListKey(1) },
+			offsetFromEnd: 300,
+			want:          "national list",
 		},
-		"the trust list in force": {func(c *cluster, m *node) []byte {
-			return store.TrustListKey(local, m.View().Provinces[local].List.Digest)
-		}, 40, "trust list"},
+		"the trust list in force": {
+			key: func(c *cluster, m *node) []byte {
+				return store.TrustListKey(local, m.View().Provinces[local].List.Digest)
+			},
+			offsetFromEnd: 40,
+			want:          "trust list",
+		},
 		"what was found out about a trust list": {
-			func(*cluster, *node) []byte { return store.ListFactsKey(local) },
-			1,
-			"the findings of trust list",
+			key:           func(*cluster, *node) []byte { return store.ListFactsKey(local) },
+			offsetFromEnd: 1,
+			want:          "the findings of trust list",
 		},
 		"a foreign head": {
-			func(*cluster, *node) []byte { return store.HeadKey(consensustest.ForeignProvince) },
-			40,
-			"head",
+			key:           func(*cluster, *node) []byte { return store.HeadKey(consensustest.ForeignProvince) },
+			offsetFromEnd: 40,
+			want:          "head",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -232,11 +242,12 @@ func corruptStoredValue(t *testing.T, m *node, key []byte, offsetFromEnd int) {
 
 // A missing subtree root is a fault too, because proofs need it.
 func TestAuditNoticesAMissingRoot(t *testing.T) {
+	const level, index = 3, 0 // the first eight of the cluster's leaves
 	synctest.Test(t, func(t *testing.T) {
 		c := startAuditedCluster(t, 1)
 		m := c.nodes[0]
 		b := m.replica.Store().NewBatch()
-		b.Delete(store.TreeNodeKey(local, 3, 0))
+		b.Delete(store.TreeNodeKey(local, level, index))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
@@ -251,7 +262,7 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 	})
 }
 
-// The audit resumes after a restart and immediately finds an earlier fault again.
+// After a restart, the audit continues its pass instead of verifying all batches again.
 func TestAuditResumesAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rate := 10 // signatures a second: a pass takes a while
@@ -274,7 +285,7 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 		c.waitFor("some of the audit", func() bool { return m.healthWatcher.auditor.SignatureCount() > 250 })
 		c.stop(m)
 		c.start(m)
-		c.leader()
+		c.leader() // waits for the election
 		c.waitFor("the rest of the audit", func() bool { return m.healthWatcher.auditor.PassCount() > 0 })
 		if got := m.healthWatcher.auditor.SignatureCount(); got > batches-100 {
 			t.Errorf("after a restart the pass verified %d signatures, want only the rest of %d", got, batches)
@@ -284,10 +295,11 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 
 // An audit of one province's log, which a recovery runs, ignores corruption in other logs.
 func TestAuditOfOneLog(t *testing.T) {
+	const offsetFromEnd = 5
 	synctest.Test(t, func(t *testing.T) {
 		c := startAuditedCluster(t, 1)
 		m := c.nodes[0]
-		corruptStoredValue(t, m, store.LeafPartKey(consensustest.ForeignProvince, 0, 0), 5)
+		corruptStoredValue(t, m, store.LeafPartKey(consensustest.ForeignProvince, 0, 0), offsetFromEnd)
 
 		auditor := audit.New(audit.Config{OpenView: m.replica.Store().View, Pin: m.cfg.Pin, SignatureRate: 1000})
 		if err := auditor.AuditOnce(t.Context(), local, nil); err != nil {
@@ -303,24 +315,27 @@ func TestAuditOfOneLog(t *testing.T) {
 // The work of a pass must not grow with the number of old lists. An audit that read the corrupt
 // list would fail.
 func TestAuditDoesNotReadOldLists(t *testing.T) {
+	const offsetFromEnd = 40
 	synctest.Test(t, func(t *testing.T) {
 		m := startAuditedCluster(t, 1).nodes[0]
-		corruptStoredValue(t, m, store.TrustListKey(local, m.View().Provinces[local].List.Previous), 40)
+		corruptStoredValue(t, m, store.TrustListKey(local, m.View().Provinces[local].List.Previous), offsetFromEnd)
 		if err := runAudit(t, m, local); err != nil {
 			t.Errorf("AuditOnce() = %v, want nil", err)
 		}
 	})
 }
 
-// To verify a batch whose key is no longer listed, the audit reads the earlier trust list.
+// To verify a batch whose key is no longer listed, the audit reads the earlier trust list. The
+// cluster starts with one foreign list and one batch signed under it.
 func TestAuditFindsADroppedKeyInAnOldList(t *testing.T) {
+	const offsetFromEnd = 40
 	synctest.Test(t, func(t *testing.T) {
 		c := startAuditedCluster(t, 1)
 		m := c.nodes[0]
 		p := c.world.Provinces[foreign]
 		shrunkList := p.NextList(func(l *list.List) { l.Anchors = []list.Anchor{} })
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, shrunkList, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdateFromLeaf(p, shrunkList, 1)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -328,7 +343,7 @@ func TestAuditFindsADroppedKeyInAnOldList(t *testing.T) {
 			t.Fatalf("AuditOnce() = %v, want nil", err)
 		}
 
-		corruptStoredValue(t, m, store.TrustListKey(foreign, shrunkList.Previous), 40)
+		corruptStoredValue(t, m, store.TrustListKey(foreign, shrunkList.Previous), offsetFromEnd)
 		err := runAudit(t, m, foreign)
 		if _, ok := errors.AsType[*audit.VerificationError](err); !ok {
 			t.Errorf("AuditOnce() with the key in a corrupt list = %v, want a VerificationError", err)

@@ -22,19 +22,19 @@ func TestCorruptionUnderARunningNode(t *testing.T) {
 		faults := newDiskFaults()
 		c := startCluster(t, 1, func(cfg *Config) {
 			faults.configure(cfg)
-			cfg.AuditRate = -1
+			cfg.AuditRate = auditDisabled
 		})
 
 		c.publishInitialLists()
 		m := c.leader()
 		for number := range uint64(batches) {
-			c.revoke(number+1, fmt.Sprint(number))
+			c.revokeInBatch(number+1, fmt.Sprint(number))
 		}
 
 		c.waitForPublication()
 		c.stop(m) // reopening flushes the memtable to a table
 		c.start(m)
-		c.leader()
+		c.leader() // waits for the election
 		tables := 0
 		for _, path := range listFilesRecursively(t, m.fs, "data/state") {
 			if strings.HasSuffix(path, ".sst") {
@@ -51,7 +51,7 @@ func TestCorruptionUnderARunningNode(t *testing.T) {
 		failed := 0
 		for number := range uint64(batches) {
 			e := consensustest.Revocation(fmt.Sprint(number))
-			got, err := tx.Events(local, "", e.Kind, e.Subject)
+			got, err := tx.Events(local, anyAuthority, e.Kind, e.Subject)
 			switch {
 			case err != nil:
 				failed++

@@ -34,7 +34,7 @@ func runAndStopNode(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	m := c.leader()
 	const first = 2
 	for number := range uint64(first) {
-		c.revoke(number+1, fmt.Sprint(number))
+		c.revokeInBatch(number+1, fmt.Sprint(number))
 	}
 
 	c.waitForPublication()
@@ -44,14 +44,14 @@ func runAndStopNode(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 
 	c.stop(m)
 	c.start(m)
-	c.leader()
-	c.revoke(first+1, "second")
+	c.leader() // waits for the election
+	c.revokeInBatch(first+1, "second")
 	c.waitForPublication()
 	if err := m.replica.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 
-	c.revoke(first+2, "third")
+	c.revokeInBatch(first+2, "third")
 	c.waitForPublication()
 	m.cancelRun() // nothing is proposed any more
 	<-m.runErr
@@ -155,7 +155,7 @@ func TestCorruptFiles(t *testing.T) {
 					}
 
 					for what, content := range corruptVariants(readFile(t, stopped.fs, path)) {
-						outcome := c.startWithCorruptFile(stopped, path, what, content)
+						outcome := c.assertCorruptionIsHandled(stopped, path, what, content)
 						outcomes[outcome]++
 						if testing.Verbose() {
 							t.Log(path, what, outcome)
@@ -173,8 +173,9 @@ func TestCorruptFiles(t *testing.T) {
 	}
 }
 
-// startWithCorruptFile starts a node with one corrupt file.
-func (c *cluster) startWithCorruptFile(stopped *stoppedNode, path, what string, content []byte) string {
+// assertCorruptionIsHandled starts a node with one corrupt file, and returns the outcome:
+// "refused", "stopped" or "unaffected".
+func (c *cluster) assertCorruptionIsHandled(stopped *stoppedNode, path, what string, content []byte) string {
 	t := c.t
 	fs := stopped.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	if content == nil {
@@ -188,7 +189,7 @@ func (c *cluster) startWithCorruptFile(stopped *stoppedNode, path, what string, 
 	m := &node{id: "n1", members: c.nodes[0].members, fs: fs, logs: copyLogs(stopped.logs)}
 	_, m.transport = raft.NewInmemTransport(m.address())
 	cfg := c.config(m)
-	cfg.AuditRate = -1
+	cfg.AuditRate = auditDisabled
 	var exit atomic.Int32
 	cfg.Exit = func(code int) { exit.CompareAndSwap(0, int32(code)) }
 	r, err := Open(cfg)

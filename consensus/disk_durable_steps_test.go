@@ -71,7 +71,8 @@ func TestEachStepOfANodeFails(t *testing.T) {
 			}
 
 			for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
-				assertRecoversFromFailedStep(t, kind, n, fault, n < times)
+				mustBeReached := n < times
+				assertRecoversFromFailedStep(t, kind, n, fault, mustBeReached)
 			}
 		}
 	}
@@ -114,7 +115,7 @@ func TestReserveThatCannotBeHeld(t *testing.T) {
 	reserve := filepath.Join(dir, disk.ReserveFile)
 	for what, createReserve := range map[string]func() error{
 		"half made": func() error { return os.WriteFile(reserve, make([]byte, 1000), 0o600) },
-		"not to move": func() error {
+		"blocked by a directory": func() error {
 			return errors.Join(os.RemoveAll(reserve), os.MkdirAll(filepath.Join(reserve, "x"), 0o700))
 		},
 	} {

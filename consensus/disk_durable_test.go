@@ -287,7 +287,7 @@ func assertBatchesReadable(t *testing.T, what string, r *Registry, p trust.Provi
 	defer tx.Close()
 	for number := uint64(1); number <= batches; number++ {
 		e := consensustest.Revocation(fmt.Sprint(number))
-		if got, err := tx.Events(p, "", e.Kind, e.Subject); err != nil || len(got) != 1 {
+		if got, err := tx.Events(p, anyAuthority, e.Kind, e.Subject); err != nil || len(got) != 1 {
 			t.Fatalf("%s: Events(of batch %d) = %d, %v, want one", what, number, len(got), err)
 		}
 	}
@@ -299,6 +299,7 @@ const batchesPerRun = 10
 // A node recovers all acknowledged writes after a power loss at many points of a run, including
 // inside Pebble's own steps.
 func TestCrashAtManyMoments(t *testing.T) {
+	const noUnsyncedData, allUnsyncedData = 0, 100 // the percentage that survives
 	stride := 4
 	if tier.Long {
 		stride = 1
@@ -313,7 +314,7 @@ func TestCrashAtManyMoments(t *testing.T) {
 		injector.beforeStep = func() {
 			n++
 			if n%stride == 0 {
-				images = append(images, run.captureImage(0, 100))
+				images = append(images, run.captureImage(noUnsyncedData, allUnsyncedData))
 			}
 		}
 
@@ -336,7 +337,7 @@ func TestCrashAtManyMoments(t *testing.T) {
 // The data directory is durable as soon as Open returns.
 func TestDirectoryOutlivesACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		for _, name := range []string{"data/identity.json", "data/state/CURRENT"} {
 			if _, err := c.nodes[0].fs.CrashClone(vfs.CrashCloneCfg{}).Stat(name); err != nil {
 				t.Errorf("after a crash %s is gone: %v", name, err)

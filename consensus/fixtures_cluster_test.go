@@ -369,3 +369,6 @@ func (c *cluster) publishInitialLists() {
 		c.t.Fatal(err)
 	}
 }
+
+// defaultConfig leaves the configuration of a test node unchanged.
+func defaultConfig(*Config) {}

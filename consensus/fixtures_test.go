@@ -9,6 +9,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+const (
+	anyAuthority  = ""      // selects the events of all authorities
+	policeAnchor  = 1       // index in the anchors of a test province's trust list
+	ampleBytes    = 1 << 20 // a size limit that the leaves of a test do not reach
+	auditDisabled = -1      // for Config.AuditRate
+)
+
 const secondsPerDay = 24 * 3600
 
 // newSuspension returns a suspension that took effect three days ago.
@@ -41,11 +48,11 @@ func (j *jumpingClock) jump(d time.Duration) { j.ahead.Add(int64(d)) }
 func publishFiveBatches(c *cluster, afterFourth func(*node)) {
 	c.t.Helper()
 	for i, handle := range []string{"a", "b", "c", "d"} {
-		c.revoke(uint64(i+1), handle)
+		c.revokeInBatch(uint64(i+1), handle)
 	}
 
 	afterFourth(c.waitForPublication())
-	c.revoke(5, "e")
+	c.revokeInBatch(5, "e")
 	c.waitForPublication()
 }
 

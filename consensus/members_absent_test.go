@@ -13,12 +13,12 @@ import (
 // alone would sleep for up to 10 s.
 func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		absent := c.follower()
 		for number := uint64(1); number <= 4; number++ {
 			c.disconnect(absent)
-			c.revoke(number, fmt.Sprint(number))
+			c.revokeInBatch(number, fmt.Sprint(number))
 			absence := time.Duration(30+3*number) * time.Second // ends at different points of that sleep
 			time.Sleep(absence)
 			c.reconnect(absent)
@@ -37,7 +37,7 @@ func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 // because the member is no longer absent.
 func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		leader := c.leader().replica
 		absent := c.follower()
@@ -66,7 +66,7 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 // must neither block the handshake nor stop the node.
 func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		leader := c.leader()
 		member := c.follower()
@@ -91,12 +91,12 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 
 func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		leader := c.leader()
 		absent := c.follower()
 		c.disconnect(absent)
-		c.revoke(1, "before")
+		c.revokeInBatch(1, "before")
 		time.Sleep(time.Minute)
 		for range 4 {
 			if err := leader.replica.TransferLeadership(t.Context(), absent.id); err == nil {
@@ -105,6 +105,6 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 		}
 
 		c.waitFor("the leader to accept writes", func() bool { return leader.replica.Barrier(t.Context()) == nil })
-		c.revoke(2, "after")
+		c.revokeInBatch(2, "after")
 	})
 }

@@ -493,6 +493,8 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 // A node with a later protocol, whose hello has other fields, gets a rejection that it can decode
 // and log. The listener logs it too.
 func TestNewerNodeIsRejected(t *testing.T) {
+	const laterProtocol, answerRejected = 4, 2
+	const echoedNonceIndex, listenerNonceIndex = 3, 4 // fields of the reply
 	c := newTCPCluster(t, "n1", "n2")
 	log := newLogRecorder()
 	cfg := c.configs["n1"]
@@ -506,21 +508,22 @@ func TestNewerNodeIsRejected(t *testing.T) {
 
 	nonce := [16]byte{7}
 	hello := []any{
-		4, 2, cfg.ClusterID(), "n2", cfg.MemberAddress("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce,
+		laterProtocol, 2, cfg.ClusterID(), "n2", cfg.MemberAddress("n2"),
+		state.Incarnation{9}, [16]byte{8}, true, false, nonce,
 	}
 	var reply [5]any
 	err := cmp.Or(sendFrame(conn, hello), readFrame(conn, &reply))
-	if err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
+	if err != nil || !bytes.Equal(reply[echoedNonceIndex].([]byte), nonce[:]) {
 		t.Fatalf("reply to the later hello = %v, %v, want the nonce echoed", reply, err)
 	}
 
 	var got handshakeResult
-	if err := cmp.Or(sendFrame(conn, reply[4:]), readFrame(conn, &got)); err != nil {
+	if err := cmp.Or(sendFrame(conn, reply[listenerNonceIndex:]), readFrame(conn, &got)); err != nil {
 		t.Fatal(err)
 	}
 
 	want := (handshakeResult{
-		Answer: 2,
+		Answer: answerRejected,
 		Text:   `"n2" uses cluster protocol 4, but n1 uses 3: install the same version of hutong on all nodes`,
 	})
 	if got != want {

@@ -15,7 +15,7 @@ const (
 )
 
 // joinNode adds a node and starts it.
-func (c *cluster) joinNode(id string, token byte, readOnly bool) *node {
+func (c *cluster) joinNode(id string, token tokenID, readOnly bool) *node {
 	c.t.Helper()
 	m, request := c.newJoiningNode(id)
 	request.ReadOnly = readOnly
@@ -38,13 +38,13 @@ func TestAutopilotPromotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, allowMemberChanges)
 		c.publishInitialLists()
-		c.joinNode("n4", 1, asVoter)
+		c.joinNode("n4", tokenID(1), asVoter)
 		if c.isVoter("n4") {
 			t.Error("n4 has a vote at once, want it to wait until it is stable")
 		}
 
 		c.waitFor("n4 has a vote", func() bool { return c.isVoter("n4") })
-		c.joinNode("n5", 2, asReadOnly)
+		c.joinNode("n5", tokenID(2), asReadOnly)
 		time.Sleep(2 * time.Minute)
 		s, _ := c.follower().memberInfo(t, "n5")
 		if s.Voter {
@@ -104,7 +104,7 @@ func TestHealthyAfterASnapshot(t *testing.T) {
 		c.start(oldLeader)
 		leader := c.leader()
 		for i := range byte(5) {
-			c.addJoinToken(leader, i+1, time.Hour)
+			c.addJoinToken(leader, tokenID(i+1), time.Hour)
 		}
 
 		if err := leader.replica.Raft().Snapshot().Error(); err != nil {
@@ -121,11 +121,11 @@ func TestHealthyAfterASnapshot(t *testing.T) {
 
 // A node that is down is unhealthy and is never promoted or removed. Autopilot moves with the
 // leadership.
-func TestAutopilotWatches(t *testing.T) {
+func TestAutopilotReportsAbsentNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, allowMemberChanges)
 		c.publishInitialLists()
-		m := c.joinNode("n4", 1, asVoter)
+		m := c.joinNode("n4", tokenID(1), asVoter)
 		c.disconnect(m)
 		dead := c.follower()
 		c.disconnect(dead)
@@ -185,7 +185,7 @@ func TestHealthIsDatedFromItsLastChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, allowMemberChanges)
 		c.publishInitialLists()
-		newNode := c.joinNode("n4", 1, asVoter)
+		newNode := c.joinNode("n4", tokenID(1), asVoter)
 		c.disconnect(newNode)
 		time.Sleep(65 * time.Second) // halfway between two of autopilot's rounds of promotion
 
@@ -228,7 +228,7 @@ func TestAutopilotOff(t *testing.T) {
 		})
 
 		c.publishInitialLists()
-		c.joinNode("n2", 1, asVoter)
+		c.joinNode("n2", tokenID(1), asVoter)
 		time.Sleep(2 * time.Minute)
 		s, _ := c.leader().memberInfo(t, "n2")
 		if s.Voter {

@@ -16,6 +16,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// A tokenID distinguishes the join tokens of a test.
+type tokenID = byte
+
 // Values for the force parameter of Promote, Demote and Remove.
 const (
 	noForce   = false
@@ -23,7 +26,7 @@ const (
 )
 
 // addJoinToken creates a join token that is valid for d and returns its digest.
-func (c *cluster) addJoinToken(m *node, b byte, d time.Duration) trust.Digest {
+func (c *cluster) addJoinToken(m *node, b tokenID, d time.Duration) trust.Digest {
 	c.t.Helper()
 	digest := trust.Digest{b}
 	if err := m.Cluster().AddJoinToken(c.t.Context(), digest, now().Add(d)); err != nil {
@@ -85,7 +88,7 @@ func TestJoinPromoteRemove(t *testing.T) {
 		c := startCluster(t, 3, allowMemberChanges)
 		c.publishInitialLists()
 		follower := c.follower()
-		token := c.addJoinToken(follower, 1, time.Hour) // forwarded to the leader
+		token := c.addJoinToken(follower, tokenID(1), time.Hour) // forwarded to the leader
 		m, request := c.newJoiningNode("n4")
 		if err := follower.Cluster().Join(t.Context(), token, request); err != nil {
 			t.Fatalf("Join() = %v", err)
@@ -151,7 +154,7 @@ func TestJoinPromoteRemove(t *testing.T) {
 
 		reusedID := JoiningMember{ID: old.id, Address: "n9:1"}
 		assertRefused(t, "Join(the id of a removed node)",
-			next.Cluster().Join(t.Context(), c.addJoinToken(next, 2, time.Hour), reusedID),
+			next.Cluster().Join(t.Context(), c.addJoinToken(next, tokenID(2), time.Hour), reusedID),
 			trust.MemberExists)
 		for _, s := range next.network.Servers() {
 			if string(s.ID) == old.id {
@@ -173,10 +176,10 @@ func TestJoinRefuses(t *testing.T) {
 		_, n5 := c.newJoiningNode("n5")
 		ctx := t.Context()
 		assertRefused(t, "Join(unknown token)", leader.Cluster().Join(ctx, trust.Digest{77}, n4), trust.BadToken)
-		expiredToken := c.addJoinToken(leader, 1, time.Minute)
+		expiredToken := c.addJoinToken(leader, tokenID(1), time.Minute)
 		time.Sleep(2 * time.Minute)
 		assertRefused(t, "Join(expired token)", leader.Cluster().Join(ctx, expiredToken, n4), trust.BadToken)
-		usedToken := c.addJoinToken(leader, 2, time.Hour)
+		usedToken := c.addJoinToken(leader, tokenID(2), time.Hour)
 		if err := leader.Cluster().Join(ctx, usedToken, n4); err != nil {
 			t.Fatal(err)
 		}
@@ -186,7 +189,7 @@ func TestJoinRefuses(t *testing.T) {
 		moved.Address = "another:1"
 		assertRefused(t, "Join(used token, another address)",
 			leader.Cluster().Join(ctx, usedToken, moved), trust.MemberExists)
-		validToken := c.addJoinToken(leader, 3, time.Hour)
+		validToken := c.addJoinToken(leader, tokenID(3), time.Hour)
 		for name, change := range map[string]func(*JoiningMember){
 			"id of a joined node":     func(m *JoiningMember) { m.ID = "n4" },
 			"id of a founding node":   func(m *JoiningMember) { m.ID = "n2" },
@@ -232,7 +235,8 @@ func TestJoinRefuses(t *testing.T) {
 	})
 }
 
-// A change that leaves no reachable majority needs force. The last voter is never removed.
+// Without force, a change that leaves no reachable majority is refused. The last voter is not
+// removed even with force.
 func TestChangesKeepAMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, allowMemberChanges)
@@ -308,7 +312,7 @@ func TestJoiningNodeMakesNoCluster(t *testing.T) {
 }
 
 // The members and tokens survive a restart and a snapshot.
-func TestDirectorySurvives(t *testing.T) {
+func TestMembersAndTokensSurviveARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) {
 			allowMemberChanges(cfg)
@@ -318,7 +322,7 @@ func TestDirectorySurvives(t *testing.T) {
 		c.publishInitialLists()
 		m := c.leader()
 		_, n4 := c.newJoiningNode("n4")
-		token := c.addJoinToken(m, 1, time.Hour)
+		token := c.addJoinToken(m, tokenID(1), time.Hour)
 		if err := m.Cluster().Join(t.Context(), token, n4); err != nil {
 			t.Fatal(err)
 		}
@@ -329,7 +333,7 @@ func TestDirectorySurvives(t *testing.T) {
 
 		c.stop(m)
 		c.start(m)
-		c.leader()
+		c.leader() // waits for the election
 		all := memberRecords(m.Registry).Members()
 		if want := (state.Member{ID: n4.ID, Address: n4.Address}); len(all) != 1 || all[n4.ID] != want {
 			t.Errorf("Members() after a restart = %+v, want %+v", all, want)

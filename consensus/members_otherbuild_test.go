@@ -52,7 +52,7 @@ func TestNewerDataDirectoryIsRejected(t *testing.T) {
 
 func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.waitForPublication()
 		cfg := c.config(m)
@@ -66,7 +66,7 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 
 		_, err = repair.Restore(cfg, bytes.NewReader(takeBackup(t, m)), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, datadir.ErrUnsupportedFormat) {
-			t.Errorf("Restore(over format 4) = %v, want ErrFormat", err)
+			t.Errorf("Restore(over format 4) = %v, want ErrUnsupportedFormat", err)
 		}
 
 		if _, err := datadir.ReadIdentity(cfg.FS, cfg.Dir); !errors.Is(err, datadir.ErrUnsupportedFormat) {
@@ -78,10 +78,13 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 // Neither a backup of another format nor one with valid digests and an unreadable state may become
 // a data directory.
 func TestNewerBackupIsRejected(t *testing.T) {
+	const formatVersionOffset = 15 // in a backup file; the current version is 3
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditRate = -1 })
+		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditRate = auditDisabled })
 		c.publishInitialLists()
 		m := c.waitForPublication()
+
+		// Make the state unreadable.
 		b := m.replica.Store().NewBatch()
 		b.Delete(store.ListFactsKey(local))
 		if err := b.Commit(); err != nil {
@@ -97,14 +100,14 @@ func TestNewerBackupIsRejected(t *testing.T) {
 		}
 
 		newer := takeBackup(t, m)
-		newer[15] = 4
+		newer[formatVersionOffset] = 4
 		_, err = repair.Restore(cfg, bytes.NewReader(newer), repair.RestoreOptions{})
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), newerFormatMessage) {
 			t.Errorf("Restore(format 4) = %v, want ErrInvalid, the format and a remedy", err)
 		}
 
 		older := takeBackup(t, m)
-		older[15] = 2
+		older[formatVersionOffset] = 2
 		_, err = repair.Restore(cfg, bytes.NewReader(older), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "2 is from a release candidate") {
 			t.Errorf("Restore(format 2) = %v, want ErrInvalid and the release that wrote it", err)
@@ -120,9 +123,9 @@ func TestNewerBackupIsRejected(t *testing.T) {
 // provinces.
 func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
@@ -139,7 +142,7 @@ func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 		_ = m.AcceptUpdate(t.Context(), registry.Update{Province: local, Head: peers.published.Head.Raw})
 		empty.waitFor("the local log", func() bool { return logState(m, local) == peers.published.Head.Log })
 		empty.waitForRecovery()
-		receipt := empty.revoke(2, "second")
+		receipt := empty.revokeInBatch(2, "second")
 		if receipt.Position != 1 {
 			t.Errorf("position of the next batch = %d, want 1", receipt.Position)
 		}

@@ -39,7 +39,7 @@ func TestOutdatedNodeWaits(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		if got := old.View().AppliedIndex; got != stalledIndex {
-			t.Errorf("the outdated node stands at entry %d, want %d: the backup does not list the rules for more",
+			t.Errorf("the outdated node stands at entry %d, want %d: it does not know the rules for later entries",
 				got, stalledIndex)
 		}
 

@@ -11,7 +11,7 @@ import (
 // A restarted node reports HasCaughtUp only after it has applied the entries that it missed.
 func TestCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		for _, m := range c.nodes {
 			c.waitFor(m.id+" to have caught up", m.HasCaughtUp)

@@ -39,8 +39,13 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 			known       bool
 			wantSigning bool
 		}{
-			{0, false, true}, {time.Hour, false, true}, {30 * time.Second, true, true}, {-30 * time.Second, true, true},
-			{31 * time.Second, true, false}, {-31 * time.Second, true, false}, {0, true, true},
+			{wantSigning: true},
+			{behind: time.Hour, wantSigning: true},
+			{behind: 30 * time.Second, known: true, wantSigning: true},
+			{behind: -30 * time.Second, known: true, wantSigning: true},
+			{behind: 31 * time.Second, known: true, wantSigning: false},
+			{behind: -31 * time.Second, known: true, wantSigning: false},
+			{known: true, wantSigning: true},
 		} {
 			behind.Store(int64(test.behind))
 			known.Store(test.known)
@@ -53,7 +58,7 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 			}
 
 			if problem := m.Health().ClockProblem; (problem == "") != test.wantSigning {
-				t.Errorf("clock off by %s (known %v): Health().Clock = %q", test.behind, test.known, problem)
+				t.Errorf("clock off by %s (known %v): Health().ClockProblem = %q", test.behind, test.known, problem)
 			}
 
 			_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
@@ -90,7 +95,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				clocks := nodeClocks{}
 				c := startCluster(t, 3, clocks.configure)
 				c.publishInitialLists()
-				c.revoke(1, "before")
+				c.revokeInBatch(1, "before")
 				oldLeader := c.leader()
 				clocks[oldLeader.cfg.NodeID].jump(offset)
 				follower := c.follower() // its clock must be right, because a node rejects future times

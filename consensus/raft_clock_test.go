@@ -39,7 +39,7 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 		})
 
 		c.publishInitialLists()
-		c.revoke(1, "before")
+		c.revokeInBatch(1, "before")
 		leaderNode := c.leader()
 		ahead := time.Hour
 		for _, m := range c.nodes {
@@ -70,7 +70,7 @@ func TestFutureTimeIsReset(t *testing.T) {
 		c := startCluster(t, 3, clock.configure)
 		c.publishInitialLists()
 		clock.jump(8 * time.Hour)
-		c.revoke(1, "in a time to come")
+		c.revokeInBatch(1, "in a time to come")
 		clock.jump(-8 * time.Hour)
 		time.Sleep(2 * time.Minute)
 		for _, m := range c.nodes {
@@ -98,21 +98,21 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 
 		clocks[other.cfg.NodeID].jump(8 * time.Hour)
 		time.Sleep(leader.ClockReadingLifetime)
-		c.revoke(1, "while a follower is wrong")
+		c.revokeInBatch(1, "while a follower is wrong")
 		clocks[other.cfg.NodeID].jump(-8 * time.Hour)
 		clocks[m.cfg.NodeID].jump(8 * time.Hour)
-		c.revoke(2, "while the leader is wrong")
+		c.revokeInBatch(2, "while the leader is wrong")
 		if newest := c.leader().View().LatestCommandTime; newest > now() {
 			t.Errorf("the latest time is %s, now is %s", newest, now())
 		}
 	})
 }
 
-// A command is rebuilt if the clock was corrected after it was stamped. Nodes would otherwise hide
-// its events until that time.
-func TestTimeOfAClockThatWasMoved(t *testing.T) {
+// A command whose time differs from the leader's clock, as after a correction of that clock, is not
+// committed. It fails with the retryable ErrNoLeader.
+func TestCommandWithAWrongTimeIsNotCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		synctest.Wait()
@@ -144,13 +144,13 @@ func TestNewEpochDropsFutureTimes(t *testing.T) {
 		c.publishInitialLists()
 		accepted := logState(c.leader(), local)
 		clock.jump(8 * time.Hour)
-		c.revoke(1, "while ahead")
+		c.revokeInBatch(1, "while ahead")
 		time.Sleep(5 * time.Second)
 		clock.jump(-8 * time.Hour)
 		time.Sleep(2 * time.Minute)
 		c.startEpoch(local, accepted)
 		c.publishFirstListOfEpoch(2)
-		c.revoke(2, "afterwards")
+		c.revokeInBatch(2, "afterwards")
 		time.Sleep(5 * time.Second)
 		h := c.leader().View().Provinces[local].Head
 		if h.Epoch != 2 {
@@ -175,9 +175,9 @@ func TestFollowerWithAWrongClock(t *testing.T) {
 		c := startCluster(t, 3, clocks.configure)
 		c.publishInitialLists()
 		m := c.follower()
-		assertClockInDoubtOnlyOn := func(when string, after time.Duration, wrong *node) {
+		assertClockInDoubtOnlyOn := func(when string, wait time.Duration, wrong *node) {
 			t.Helper()
-			time.Sleep(after)
+			time.Sleep(wait)
 			for _, n := range c.nodes {
 				if want := n == wrong; n.ClockInDoubt() != want || (n.Health().ClockProblem != "") != want {
 					t.Errorf("%s: %s has ClockInDoubt() = %v (%q), want %v",

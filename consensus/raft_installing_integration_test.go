@@ -46,7 +46,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 			}
 
 			for number := range uint64(30) {
-				c.revoke(number+1, fmt.Sprint(number))
+				c.revokeInBatch(number+1, fmt.Sprint(number))
 				time.Sleep(200 * time.Millisecond)
 			}
 

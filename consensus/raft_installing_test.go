@@ -9,13 +9,13 @@ import (
 )
 
 // An incoming snapshot reports its progress and changes nothing until it is installed. A truncated
-// or corrupt one changes nothing at all.
+// or corrupt one changes nothing at all. The node is sent its own snapshot.
 func TestInstalling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		c.waitForPublication()
 		meta, stream, err := m.replica.Snapshots().Open("state")
 		if err != nil {

@@ -114,7 +114,7 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 		c.waitForPublication()
 		c.waitForReplication()
 		c.disconnect(paused)
-		c.revoke(1, "acknowledged")
+		c.revokeInBatch(1, "acknowledged")
 		successor := c.leader()
 		if !paused.replica.IsLeader() {
 			t.Fatal("the old leader has stepped down by itself: the situation is not the one of the issue")

@@ -46,6 +46,8 @@ func TestLeadershipFindsAKeyServer(t *testing.T) {
 		var hasKeyServer sync.Map
 		c := startCluster(t, 3, func(cfg *Config) {
 			id := cfg.NodeID
+
+			// Signing fails unless the node is in hasKeyServer.
 			cfg.HeadKeys[0] = newGatedKey(cfg.HeadKeys[0], func() error {
 				if _, ok := hasKeyServer.Load(id); !ok {
 					return sm2sig.ErrUnavailable

@@ -93,9 +93,9 @@ func TestLeaderTriesAgain(t *testing.T) {
 }
 
 // IsLeaderAfter returns false on a follower, after cancellation and after Close.
-func TestLeadsAfter(t *testing.T) {
+func TestIsLeaderAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		first := c.leader()
 		for _, m := range c.nodes {
 			start := time.Now()

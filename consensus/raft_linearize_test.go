@@ -17,7 +17,7 @@ import (
 // After Linearize every node shows all writes that any node acknowledged before.
 func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[local]
 		for number := uint64(1); number <= 30; number++ {
@@ -48,7 +48,7 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 // A partitioned leader gives no linearizable read, even before it notices that it was deposed.
 func TestLinearizeOnADeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		old := c.leader()
 		p := c.world.Provinces[local]
@@ -134,7 +134,7 @@ func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
 // Entries that Raft writes for itself are never applied, and nobody waits for them.
 func TestLinearizeWaitsForNoEmptyEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		m := c.leader() // of an empty registry: nothing but Raft's own entries
 		for range 3 {
 			if err := m.replica.Raft().Barrier(time.Second).Error(); err != nil {
@@ -155,7 +155,7 @@ func TestLinearizeWaitsForNoEmptyEntry(t *testing.T) {
 
 func TestWaitApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		batch := c.world.Provinces[local].SignBatch(1, consensustest.Revocation("a"))
 		receipt, err := c.leader().AppendBatch(t.Context(), batch)

@@ -151,7 +151,7 @@ func TestMinorityLeaderGivesNoStaleRead(t *testing.T) {
 // change.
 func TestMembersChangeInPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network := startPartitionableCluster(t, 3, nil)
+		network := startPartitionableCluster(t, 3, defaultConfig)
 		c := network.cluster
 		c.publishInitialLists()
 		load := network.startWorkload()
@@ -160,7 +160,7 @@ func TestMembersChangeInPartitions(t *testing.T) {
 		// While one node is down, another joins and is promoted, and the first is removed.
 		isolated := c.follower()
 		network.isolate(isolated)
-		n4 := load.joinNodeWithout("n4", 1, isolated)
+		n4 := load.joinNodeWithout("n4", tokenID(1), isolated)
 		c.retryOnLeaderExcept("Promote(n4)", isolated, func(ctx context.Context, leader *node) bool {
 			return leader.Cluster().Promote(ctx, "n4", noForce) == nil
 		})
@@ -190,7 +190,7 @@ func TestMembersChangeInPartitions(t *testing.T) {
 		other := c.follower()
 		network.isolate(old)
 		demotion := old.replica.Raft().DemoteVoter(raft.ServerID(other.id), 0, 0)
-		n5 := load.joinNodeWithout("n5", 2, old)
+		n5 := load.joinNodeWithout("n5", tokenID(2), old)
 		network.heal()
 		if err := demotion.Error(); err == nil {
 			t.Error("a leader that was cut off changed the members")
@@ -209,7 +209,7 @@ func TestMembersChangeInPartitions(t *testing.T) {
 }
 
 // joinNodeWithout adds and starts a node while the node without is partitioned from the rest.
-func (l *workload) joinNodeWithout(id string, b byte, without *node) *node {
+func (l *workload) joinNodeWithout(id string, b tokenID, without *node) *node {
 	network := l.network
 	c := l.network.cluster
 	c.t.Helper()

@@ -108,7 +108,7 @@ func (s *splitCluster) publishDisputedList() {
 	}
 }
 
-func (s *splitCluster) tryRevoke(number uint64) error {
+func (s *splitCluster) tryRevokeInBatch(number uint64) error {
 	signed := s.world.Provinces[local].SignBatch(number, consensustest.Revocation(fmt.Sprint("split ", number)))
 	_, err := s.leader().AppendBatch(s.t.Context(), signed)
 	return err
@@ -136,7 +136,8 @@ func (s *splitCluster) divergedNodeIDs() (ids []string) {
 }
 
 // A node that diverges from the majority stops within a minute, names the entry and the command,
-// and cannot restart. The others continue, and the province never contradicts itself.
+// and cannot restart. The others continue, and the province never contradicts itself. The nodes in
+// reasons refuse the disputed trust list with that code, and the others accept it.
 func TestMinorityStops(t *testing.T) {
 	const (
 		a = trust.Malformed
@@ -178,7 +179,7 @@ func TestMinorityStops(t *testing.T) {
 				}
 
 				before := s.lastPublishedSequence()
-				if err := s.tryRevoke(1); err != nil {
+				if err := s.tryRevokeInBatch(1); err != nil {
 					t.Errorf("AppendBatch() on the majority = %v", err)
 				}
 
@@ -189,7 +190,8 @@ func TestMinorityStops(t *testing.T) {
 }
 
 // If nodes apply a command differently and no result has a majority, no node stops. The cluster
-// refuses writes and publishes no heads, even after a restart.
+// refuses writes and publishes no heads, even after a restart. The nodes in reasons refuse the
+// disputed trust list with that code, and the others accept it.
 func TestNoMajority(t *testing.T) {
 	const (
 		a = trust.Malformed
@@ -222,7 +224,8 @@ func TestNoMajority(t *testing.T) {
 					t.Errorf("the split is told as %q, want the entry and the command", text)
 				}
 
-				if refusal, _ := trust.AsRefusal(s.tryRevoke(1)); refusal == nil || refusal.Code != trust.NotReady {
+				refusal, _ := trust.AsRefusal(s.tryRevokeInBatch(1))
+				if refusal == nil || refusal.Code != trust.NotReady {
 					t.Errorf("AppendBatch() in a split cluster = %v, want %s", refusal, trust.NotReady)
 				}
 
@@ -241,7 +244,8 @@ func TestNoMajority(t *testing.T) {
 }
 
 // A diverged node copies the majority's state and participates again, even if the others no longer
-// have the digest of its last entry.
+// have the digest of its last entry. Node n1 diverges by refusing a trust list that the others
+// accept.
 func TestResync(t *testing.T) {
 	for name, digestsPruned := range map[string]bool{"at once": false, "days later": true} {
 		t.Run(name, func(t *testing.T) {
@@ -264,7 +268,7 @@ func TestResync(t *testing.T) {
 					}
 				}
 
-				if err := s.tryRevoke(1); err != nil {
+				if err := s.tryRevokeInBatch(1); err != nil {
 					t.Fatal(err)
 				}
 

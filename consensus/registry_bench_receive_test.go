@@ -114,7 +114,7 @@ func BenchmarkReceive(b *testing.B) {
 			}
 
 			p.NextHead(consensustest.StartTime, nil)
-			u := newUpdate(p, l, 0)
+			u := newFullUpdate(p, l)
 			b.StartTimer()
 			const leavesPerUpdate = 100 // leaves, as many as the federation delivers at a time
 			for from := 0; from < len(p.Leaves); from += leavesPerUpdate {

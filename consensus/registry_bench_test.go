@@ -87,7 +87,8 @@ func BenchmarkAbsentSubject(b *testing.B) {
 
 	for b.Loop() {
 		tx := m.ReadTx()
-		if e, err := tx.Events(local, "", statuslog.KindCredential, trust.Subject{1}); err != nil || len(e) != 0 {
+		e, err := tx.Events(local, anyAuthority, statuslog.KindCredential, trust.Subject{1})
+		if err != nil || len(e) != 0 {
 			b.Fatal(e, err)
 		}
 

@@ -228,7 +228,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// A restart does not bootstrap, and a node that was never bootstrapped waits.
+// A node that was never bootstrapped does not elect itself.
 func TestNoBootstrapNoLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.Bootstrap = false })
@@ -242,7 +242,7 @@ func TestNoBootstrapNoLeader(t *testing.T) {
 // A command of a newer version stops the node, which would otherwise diverge.
 func TestUnknownCommandStopsTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		before := m.View().AppliedIndex
@@ -257,7 +257,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 			t.Errorf("Run() = %v, want ErrUnknownCommand", err)
 		}
 
-		m.runErr <- nil
+		m.runErr <- nil // the cleanup waits for a result too
 		if got := m.View().AppliedIndex; got > before+4 {
 			t.Errorf("applied after the node stopped = %d, want what it was (%d)", got, before)
 		}

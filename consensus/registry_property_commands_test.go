@@ -105,7 +105,7 @@ func (d *driver) nextList(t *rapid.T, p *consensustest.Province, size uint64) *l
 			l.Previous = trust.Digest{}
 		}
 
-		police := &l.Anchors[1]
+		police := &l.Anchors[policeAnchor]
 		police.StatusKeys = slices.Clone(police.StatusKeys)
 		switch last := &police.StatusKeys[len(police.StatusKeys)-1]; {
 		case change == "close" && last.Until == nil && last.From < size:

@@ -298,7 +298,7 @@ func assertLogConsistent(
 	defer tx.Close()
 
 	for subject, kind := range f.subjects {
-		entries, err := tx.Events(p.Code, "", kind, subject)
+		entries, err := tx.Events(p.Code, anyAuthority, kind, subject)
 		var got []string
 		for _, e := range entries {
 			if e.Void { // it does not count

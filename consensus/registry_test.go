@@ -19,10 +19,11 @@ const (
 	foreign = consensustest.ForeignProvince
 )
 
-// One node: lists are published, a batch is recorded, its event is found and a head pins it all.
+// One node: lists are published, a batch is recorded, its event is found and a head pins it all. An
+// idle node then signs a head every 30 seconds.
 func TestSingleNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		event := consensustest.Revocation("a")
@@ -34,7 +35,7 @@ func TestSingleNode(t *testing.T) {
 		tx := m.ReadTx()
 		defer tx.Close()
 
-		entries, err := tx.Events(local, "", statuslog.KindCredential, event.Subject)
+		entries, err := tx.Events(local, anyAuthority, statuslog.KindCredential, event.Subject)
 		if err != nil {
 			t.Fatalf("Events() = %v, want nil", err)
 		}
@@ -77,7 +78,7 @@ func TestSingleNode(t *testing.T) {
 // Writes through a follower are forwarded to the leader and are then visible on the follower.
 func TestWritesThroughAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		follower := c.follower()
 		event := consensustest.Revocation("a")
@@ -133,7 +134,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 // conflict.
 func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		for _, m := range c.nodes {
 			c.recordHeads(m)
 		}
@@ -189,10 +190,10 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 	})
 }
 
-// Without a majority a write returns in time, and its error says whether the outcome is known.
+// Without a majority, a write fails with ErrNoLeader within five seconds, and reads still work.
 func TestNoLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		follower := c.follower()
 		for _, m := range c.nodes {
@@ -216,7 +217,8 @@ func TestNoLeader(t *testing.T) {
 		tx := follower.ReadTx()
 		defer tx.Close()
 
-		if _, err := tx.Events(local, "", statuslog.KindCredential, consensustest.Revocation("a").Subject); err != nil {
+		subject := consensustest.Revocation("a").Subject
+		if _, err := tx.Events(local, anyAuthority, statuslog.KindCredential, subject); err != nil {
 			t.Errorf("Events() without a leader = %v, want an answer", err)
 		}
 	})
@@ -281,7 +283,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		c.disconnect(m)
 		oldTx := m.ReadTx()
 		for number := range uint64(40) {
-			c.revoke(number+1, fmt.Sprint(number))
+			c.revokeInBatch(number+1, fmt.Sprint(number))
 			time.Sleep(200 * time.Millisecond)
 		}
 
@@ -291,7 +293,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 			t.Errorf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 
-		n, err := oldTx.Events(local, "", statuslog.KindCredential, consensustest.Revocation("3").Subject)
+		n, err := oldTx.Events(local, anyAuthority, statuslog.KindCredential, consensustest.Revocation("3").Subject)
 		if err != nil || len(n) != 0 {
 			t.Errorf("Events() of a read transaction from before = %v, %v, want none", n, err)
 		}
@@ -300,7 +302,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		tx := m.ReadTx()
 		defer tx.Close()
 
-		n, err = tx.Events(local, "", statuslog.KindCredential, consensustest.Revocation("3").Subject)
+		n, err = tx.Events(local, anyAuthority, statuslog.KindCredential, consensustest.Revocation("3").Subject)
 		if err != nil || len(n) != 1 {
 			t.Errorf("Events() after the restore = %v, %v, want one", n, err)
 		}

@@ -27,7 +27,7 @@ func takeBackup(t *testing.T, m *node) []byte {
 // A backup during writes is a consistent snapshot, and its label names the entry.
 func TestBackupHoldsTheState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		province := c.world.Provinces[local]
@@ -105,7 +105,7 @@ func mustList(t *testing.T, list func(string) ([]string, error), dir string) []s
 // Every changed, missing or added byte of a backup is detected.
 func TestCorruptBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		file := takeBackup(t, c.leader())
 		assertInvalid := func(what string, bad []byte) {

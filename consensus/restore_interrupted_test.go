@@ -17,9 +17,9 @@ import (
 // bootstrap a rival cluster. Repeating the restore works.
 func TestInterruptedRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "a")
+		c.revokeInBatch(1, "a")
 		c.waitForPublication()
 		saved := takeBackup(t, c.nodes[0])
 		m := c.nodes[0]
@@ -67,7 +67,7 @@ func TestInterruptedRestore(t *testing.T) {
 		m.fs = cfg.FS.(*vfs.MemFS)
 		m.logs = cfg.LogStore.(*raft.InmemStore)
 		c.start(m)
-		c.leader()
+		c.leader() // waits for the election
 		if got := m.View().Provinces[local].Log.Size; got != 1 {
 			t.Errorf("log size after the second restore = %d, want 1", got)
 		}

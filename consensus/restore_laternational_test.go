@@ -23,7 +23,7 @@ import (
 // A province that names a nonexistent national list delays a recovery only as a silent one does.
 func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		p.NextList(nil)
@@ -53,9 +53,10 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 }
 
 // A recovery that ignored the heads of a replaced key would lose their leaves and contradict them.
+// It therefore waits, unless the province that reported such a head is skipped.
 func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		lost := localHeadNamingNationalList(c, 1)
 		lost.Sequence = 9
@@ -73,9 +74,10 @@ func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
 
 // Peers delete the leaves that a new epoch truncates, so a restored cluster would silently treat
 // their credentials as valid. The recovery reports the loss and waits until an operator accepts it.
+// The new epoch keeps one leaf, and the operator accepts the loss by skipping the local province.
 func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		v := *c.leader().View()
 		p := *v.Provinces[local]
@@ -90,9 +92,9 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 			skipped []trust.Province
 			want    bool
 		}{
-			{2, []trust.Province{foreign}, true},
-			{1, []trust.Province{foreign}, false},
-			{2, []trust.Province{foreign, local}, false},
+			{leaves: 2, skipped: []trust.Province{foreign}, want: true},
+			{leaves: 1, skipped: []trust.Province{foreign}, want: false},
+			{leaves: 2, skipped: []trust.Province{foreign, local}, want: false},
 		} {
 			old := localHeadNamingNationalList(c, 1)
 			old.Log.Size = row.leaves
@@ -114,10 +116,12 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 	})
 }
 
-// One confirmation publishes a batch, so a recovery waits for every province that may have given one.
+// One confirmation publishes a batch, so a recovery waits for every province that may have given
+// one. That includes a province that is down and one that was suspended after the backup, but not
+// one that was suspended before it.
 func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		publishNationalList := func(change func(*national.List)) {
 			time.Sleep(time.Second)
@@ -152,7 +156,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 
 		publishNationalList(nil)
 		publishNationalList(suspend(gone))
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		saved := takeBackup(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 
@@ -186,7 +190,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 // so its answer does not end a recovery.
 func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		v := *c.waitForPublication().View()
 		v.Recovery = &registry.Recovery{}

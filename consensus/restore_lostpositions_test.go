@@ -26,22 +26,24 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, 1, nil)
+				c := startCluster(t, 1, defaultConfig)
 				c.publishInitialLists()
 				var saved []byte
 				var backupLog national.LogState // the coordinator will name it, so the cluster must have it
+
+				// The backup is taken after the fourth batch.
 				publishFiveBatches(c, func(m *node) {
 					saved = takeBackup(t, m)
 					backupLog = logState(m, local)
 				})
 
-				c.revoke(6, "lost")
+				c.revokeInBatch(6, "lost")
 				if test.epochs > 1 {
 					c.startEpoch(local, logStateAtSize(c.waitForPublication(), 5))
 					c.publishFirstListOfEpoch(2)
 				}
 
-				lastLostPosition := c.revoke(7, "lost, too").Position
+				lastLostPosition := c.revokeInBatch(7, "lost, too").Position
 				peers := &fakePeers{withholdLeaves: true}
 				peers.copyPublishedData(t, c.waitForPublication())
 				c.stop(c.nodes[0])
@@ -86,7 +88,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 
 				restored.waitForRecovery()
 				restored.publishFirstListOfEpoch(test.epochs + 1)
-				if receipt := restored.revoke(5, "afterwards"); receipt.Position <= lastLostPosition {
+				if receipt := restored.revokeInBatch(5, "afterwards"); receipt.Position <= lastLostPosition {
 					t.Errorf("AppendBatch() after leaves up to position %d were lost = position %d, want one above",
 						lastLostPosition, receipt.Position)
 				}
@@ -101,7 +103,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 // logStateAtSize is the state of a node's own log when it had size leaves.
 func logStateAtSize(m *node, size uint64) national.LogState {
 	tree := statuslog.NewTree()
-	for _, leaf := range consensustest.Must(m.Leaves(local, 0, size, 1<<20)) {
+	for _, leaf := range consensustest.Must(m.Leaves(local, 0, size, ampleBytes)) {
 		tree.Append(leaf)
 	}
 
@@ -126,15 +128,17 @@ func (c *cluster) publishFirstListOfEpoch(epoch uint64) {
 // is shorter.
 func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		var before, between []byte
+
+		// The first backup is taken after the fourth batch.
 		publishFiveBatches(c, func(m *node) { before = takeBackup(t, m) })
 		between = takeBackup(t, c.waitForPublication())
-		c.revoke(6, "in the first epoch")
+		c.revokeInBatch(6, "in the first epoch")
 		c.startEpoch(local, logState(c.waitForPublication(), local))
 		c.publishFirstListOfEpoch(2)
-		c.revoke(7, "in the second")
+		c.revokeInBatch(7, "in the second")
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
@@ -165,7 +169,7 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 				t.Errorf("restored from %s: IgnoredLeaves = %v, want none", name, v.IgnoredLeaves)
 			}
 
-			if r := restored.revoke(8, "afterwards"); r.LeafIndex != 7 {
+			if r := restored.revokeInBatch(8, "afterwards"); r.LeafIndex != 7 {
 				t.Errorf("restored from %s: AppendBatch() = %+v, want leaf 7", name, r)
 			}
 

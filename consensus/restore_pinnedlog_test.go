@@ -24,15 +24,15 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, 1, nil)
+				c := startCluster(t, 1, defaultConfig)
 				c.publishInitialLists()
 				p := c.world.Provinces[local]
-				c.revoke(1, "in the backup")
+				c.revokeInBatch(1, "in the backup")
 				saved := takeBackup(t, c.waitForPublication())
-				c.revoke(2, "second")
-				c.revoke(3, "third")
+				c.revokeInBatch(2, "second")
+				c.revokeInBatch(3, "third")
 				lastHead := c.waitForPublication().View().Provinces[local].Head
-				leaves := consensustest.Must(c.leader().Leaves(local, 0, 3, 1<<20))
+				leaves := consensustest.Must(c.leader().Leaves(local, 0, 3, ampleBytes))
 				c.stop(c.nodes[0])
 
 				options := repair.RestoreOptions{Force: true, NoOtherProvince: test.recoveryEnded}
@@ -106,6 +106,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 					t.Fatal("after the wrong leaves: CheckLogComplete() = nil, want an error")
 				}
 
+				// A call without leaves drops the wrong ones.
 				for _, err := range []error{stageLeaves(0), stageLeaves(1, leaves[1]), stageLeaves(2, leaves[2])} {
 					if err != nil {
 						t.Fatal(err)
@@ -128,7 +129,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				}
 
 				assertStatus(t, m, local, "third", statuslog.StatusRevoked)
-				restored.revoke(4, "afterwards")
+				restored.revokeInBatch(4, "afterwards")
 				for _, n := range restored.nodes {
 					if n.Registry == nil {
 						restored.start(n)
@@ -145,7 +146,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 // The cluster needs no other copy.
 func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		saved := takeBackupWithUnpublishedBatch(c, c.world.Provinces[local].SignBatch(1, consensustest.Revocation("x")))
 		c.stop(c.nodes[0])

@@ -57,6 +57,7 @@ func (c *tcpCluster) logSize(id string) uint64 {
 // The last of three nodes becomes a recovering cluster of one, keeps its data and accepts new
 // nodes. The lost nodes learn that they were removed.
 func TestRecoverFromLostQuorum(t *testing.T) {
+	// cfg is the configuration of the survivor, n3.
 	c, cfg := newStoppedClusterWithThreeBatches(t)
 	found, err := repair.Inspect(cfg)
 	if err != nil {
@@ -130,6 +131,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 
 // A rejected recovery leaves the directory unchanged.
 func TestRecoverRefuses(t *testing.T) {
+	// cfg is the configuration of the survivor, n3.
 	c, cfg := newStoppedClusterWithThreeBatches(t)
 	for _, test := range []struct {
 		name     string
@@ -199,12 +201,13 @@ func TestRecoverRefuses(t *testing.T) {
 	}
 
 	c.start("n1", "n2", "n3")
-	c.leader()
+	c.leader() // waits for the election
 }
 
 // A crash between the two renames of a recovery leaves no data directory. The node must not
 // bootstrap a rival cluster. Repeating the recovery works, even after an attempted start.
 func TestInterruptedRecovery(t *testing.T) {
+	// cfg is the configuration of the survivor, n3.
 	c, cfg := newStoppedClusterWithThreeBatches(t)
 	options := repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true}
 	interruptRecovery := func() {

@@ -187,8 +187,8 @@ func (c *cluster) waitForPublication() *node {
 	return m
 }
 
-// revoke revokes the credential handle through the leader, in a batch with the given number.
-func (c *cluster) revoke(number uint64, handle string) Receipt {
+// revokeInBatch revokes the credential handle through the leader, in a batch with the given number.
+func (c *cluster) revokeInBatch(number uint64, handle string) Receipt {
 	c.t.Helper()
 	batch := c.world.Provinces[local].SignBatch(number, consensustest.Revocation(handle))
 	receipt, err := c.leader().AppendBatch(c.t.Context(), batch)
@@ -203,16 +203,16 @@ func (c *cluster) revoke(number uint64, handle string) Receipt {
 // unpublished leaves after them.
 func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		c.recordHeads(c.waitForPublication())
 		saved := takeBackup(t, c.nodes[0])
 
 		// One copy continues and publishes. The other has no keys and accepts events that are never
 		// published.
 		for n := range uint64(5) {
-			c.revoke(n+2, fmt.Sprint("published ", n))
+			c.revokeInBatch(n+2, fmt.Sprint("published ", n))
 		}
 
 		peers := &fakePeers{}
@@ -263,7 +263,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 
 		s := consensustest.Revocation("never published").Subject
 		tx := m.ReadTx()
-		entries, err := tx.Events(local, "", statuslog.KindCredential, s)
+		entries, err := tx.Events(local, anyAuthority, statuslog.KindCredential, s)
 		tx.Close()
 		if err != nil {
 			t.Fatalf("unpublished event: Events() = %v, want nil", err)
@@ -294,7 +294,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 			t.Errorf("repeated request: Digest = %v, want %v", again.Digest, before.Digest)
 		}
 
-		restored.revoke(7, "and on")
+		restored.revokeInBatch(7, "and on")
 		restored.waitForPublication()
 		lost := peers.published.Head
 		restored.mu.Lock()
@@ -310,14 +310,14 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 }
 
 // If no peer has more than the backup, every batch keeps its position and time after a restore.
-func TestNothingLost(t *testing.T) {
+func TestRestoreKeepsPositionsAndTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
-		c.revoke(2, "second")
+		c.revokeInBatch(2, "second")
 		signed := c.world.Provinces[local].SignBatch(3, consensustest.Revocation("in no head yet"))
 		receipt := consensustest.Must(c.leader().AppendBatch(t.Context(), signed))
 		saved := takeBackup(t, c.nodes[0])
@@ -356,9 +356,9 @@ func TestNothingLost(t *testing.T) {
 // it waits for.
 func TestRecoveringClusterRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		m := c.waitForPublication()
 		saved := takeBackup(t, m)
 		sequenceBefore := m.View().Provinces[local].Head.Sequence
@@ -369,7 +369,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		})
 
 		peers.connectTo(restored)
-		restored.leader()
+		restored.leader() // waits for the election
 		time.Sleep(2 * time.Minute)
 		province := c.world.Provinces[local]
 		batch := province.SignBatch(2, consensustest.Revocation("refused"))
@@ -379,9 +379,9 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		})
 		listErr := restored.leader().PublishTrustList(t.Context(), province.NextList(nil).Raw)
 		for what, err := range map[string]error{
-			"AppendBatch":  batchErr,
-			"AppendEvents": eventsErr,
-			"PublishList":  listErr,
+			"AppendBatch":      batchErr,
+			"AppendEvents":     eventsErr,
+			"PublishTrustList": listErr,
 		} {
 			r, ok := trust.AsRefusal(err)
 			if !ok {
@@ -419,21 +419,21 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		peers.silent = false
 		peers.mu.Unlock()
 		restored.waitForRecovery()
-		restored.revoke(2, "taken")
+		restored.revokeInBatch(2, "taken")
 		restored.waitForPublication()
 		restored.assertStatesEqual()
 	})
 }
 
-// A running cluster learns from a peer that it lost published data, and fetches it. If it has
-// signed conflicting heads meanwhile, it asks for a new epoch.
+// A running cluster starts a recovery when a peer shows it a local head that it has lost, or one
+// that conflicts with its own. A forged head starts none.
 func TestPeerShowsALostHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		saved := takeBackup(t, c.waitForPublication())
-		c.revoke(2, "second")
+		c.revokeInBatch(2, "second")
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
 		lost := peers.published.Head
@@ -471,7 +471,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 		// Another copy signed other heads under the same numbers.
 		forked := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
 		forked.waitForRecovery()
-		forked.revoke(2, "something else")
+		forked.revokeInBatch(2, "something else")
 		forked.waitFor("as many heads", func() bool {
 			return forked.leader().View().Provinces[local].Head.Sequence >= lost.Sequence
 		})
@@ -493,18 +493,18 @@ func withCorruptSignature(raw []byte) []byte {
 // Only a new epoch resolves two contradictory own heads.
 func TestConflictNeedsAnEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		firstLog := logState(c.waitForPublication(), local)
 		saved := takeBackup(t, c.nodes[0])
-		c.revoke(2, "second")
+		c.revokeInBatch(2, "second")
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 		forked := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
 		forked.waitForRecovery()
-		forked.revoke(2, "something else")
+		forked.revokeInBatch(2, "something else")
 		forked.waitFor("a contradiction", func() bool {
 			_, contradicts := head.Contradicts(forked.leader().View().Provinces[local].Head, peers.published.Head)
 			return contradicts
@@ -547,7 +547,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 
 		// Batch 2 had position 1 in both branches. It is appended again at a position that neither
 		// can have used.
-		got := restored.revoke(3, "third")
+		got := restored.revokeInBatch(3, "third")
 		if got.Position < uint64(now()) {
 			t.Errorf("batch 3 in the new epoch: Position = %v, want at least %v", got.Position, uint64(now()))
 		}
@@ -567,18 +567,18 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 // even if it could not fetch the reported one.
 func TestRecoverySetsMinimumHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		saved := takeBackup(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 		foreign := c.world.Provinces[consensustest.ForeignProvince]
 		l := foreign.NextList(nil)
 		foreign.NextHead(now(), nil)
-		low := newUpdate(foreign, l, 0)
+		low := newFullUpdate(foreign, l)
 		time.Sleep(time.Minute)
 		foreign.NextHead(now(), nil)
-		high := newUpdate(foreign, l, 0)
+		high := newFullUpdate(foreign, l)
 		peers := &fakePeers{heads: [][]byte{high.Head}}
 		restored := c.startFromBackup(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = peers })
 		peers.connectTo(restored)

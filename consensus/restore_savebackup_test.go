@@ -19,9 +19,9 @@ import (
 func TestEachStepOfSavingABackupFails(t *testing.T) {
 	var saved []byte
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "a")
+		c.revokeInBatch(1, "a")
 		saved = takeBackup(t, c.waitForPublication())
 	})
 
@@ -84,7 +84,7 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 	}
 }
 
-// Save replaces neither an existing nor a concurrently created file, and does not keep invalid content.
+// Save does not keep invalid content, and does not replace an existing file.
 func TestSaveBackupReplacesNothing(t *testing.T) {
 	disk := vfs.NewMem()
 	writeJunk := func(w io.Writer) (int64, error) {

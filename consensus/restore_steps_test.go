@@ -27,13 +27,13 @@ import (
 // start. Repeating the restore leaves the restored state.
 func TestEachStepOfARestoreFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "a")
+		c.revokeInBatch(1, "a")
 		c.waitForPublication()
 		m := c.nodes[0]
 		saved := takeBackup(t, m)
-		c.revoke(2, "b")
+		c.revokeInBatch(2, "b")
 		c.stop(m)
 		stateCounts := map[string]int{}
 		for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {

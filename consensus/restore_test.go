@@ -20,7 +20,7 @@ import (
 // the first has finished, because it would delete the original directory.
 func TestTwoRestoresAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.waitForPublication()
 		saved := takeBackup(t, m)
@@ -55,12 +55,12 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 // A foreign, corrupt or older backup leaves the directory unchanged.
 func TestRestoreRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		m := c.waitForPublication()
 		saved := takeBackup(t, m)
-		c.revoke(2, "second")
+		c.revokeInBatch(2, "second")
 		c.waitForPublication()
 		c.stop(m)
 		config := func(change func(*Config)) Config {
@@ -148,7 +148,7 @@ func TestRestoreRefuses(t *testing.T) {
 
 		c.start(m)
 		c.waitForRecovery()
-		if got := c.revoke(2, "second again"); got.Position != 1 {
+		if got := c.revokeInBatch(2, "second again"); got.Position != 1 {
 			t.Errorf("position after a forced restore = %d, want 1", got.Position)
 		}
 	})

@@ -15,6 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// A mirror refuses an old head, altered or missing leaves, and a forged signature. Genuine leaves
+// take effect only with their head. Each update has a new head and the whole log.
 func TestALyingUpstreamChangesNothing(t *testing.T) {
 	f := newMirrorFixture(t)
 	ctx := t.Context()
@@ -67,6 +69,8 @@ func TestMirrorFinishesALongCount(t *testing.T) {
 	assertStatus(t, r, "c", statuslog.StatusRevoked)
 }
 
+// A mirror that is pinned to a different national list accepts neither this federation's list nor
+// its heads.
 func TestADifferentFederationIsRefused(t *testing.T) {
 	f := newMirrorFixture(t)
 	f.cfg.Pin[0] ^= 1
@@ -122,14 +126,14 @@ func TestNothingIsAcceptedUnderAnUnknownFormat(t *testing.T) {
 }
 
 // A wrong clock does not affect the time that a mirror stores, so the mirror works again as soon as
-// its clock is corrected.
+// its clock is corrected. All documents are dated startTime.
 func TestAWrongClockLeavesNoTrace(t *testing.T) {
 	f := newMirrorFixture(t)
 	f.clockOffset.Store(day)
 	r := f.openMirror()
 	f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")))
 	if got := r.View().LatestCommandTime; got != startTime {
-		t.Errorf("with a clock that is a day ahead, Newest = %s, want %s", got, startTime)
+		t.Errorf("with a clock that is a day ahead, LatestCommandTime = %s, want %s", got, startTime)
 	}
 
 	f.clockOffset.Store(-day)
@@ -138,7 +142,7 @@ func TestAWrongClockLeavesNoTrace(t *testing.T) {
 	f.assertNoError(r.Close())
 	r = f.openMirror()
 	if got := r.View().LatestCommandTime; got != startTime {
-		t.Errorf("with a clock that is a day behind, Newest = %s, want %s, which shows the error", got, startTime)
+		t.Errorf("with a clock that is a day behind, LatestCommandTime = %s, want %s, which shows the error", got, startTime)
 	}
 
 	f.clockOffset.Store(0)

@@ -132,6 +132,8 @@ func (fs limitedSpaceFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: fs.free.Load()}, nil
 }
 
+// A mirror with too little free space refuses updates but still answers, even after a restart. It
+// accepts updates again once there is space.
 func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	const minFreeBytes = 32 << 20
 	f := newMirrorFixture(t)
@@ -177,7 +179,9 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	}
 }
 
-func TestWrongFolders(t *testing.T) {
+// A mirror does not open a directory that has a different pin, belongs to a node, lies inside a
+// mirror's directory ("/mirror"), or is in use.
+func TestMirrorRefusesWrongDirectories(t *testing.T) {
 	f := newMirrorFixture(t)
 	f.assertNoError(f.openMirror().Close())
 	nodeIdentity := datadir.Identity{Province: provinceCode, Node: "n1", Pin: f.cfg.Pin, Version: 1}
@@ -210,6 +214,8 @@ func TestWrongFolders(t *testing.T) {
 	}
 }
 
+// A mirror that has accepted nothing under a mistyped pin can reuse its directory with the right
+// pin, once it has stopped.
 func TestMistypedPinIsCorrected(t *testing.T) {
 	f := newMirrorFixture(t)
 	mistyped := f.cfg
@@ -226,6 +232,8 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 	f.assertNoError(must(standalone.OpenReadOnly(f.cfg.Dir, f.cfg)).Close())
 }
 
+// One flipped bit in any of these files keeps a mirror from opening, with the exit code and remedy
+// for a corrupt state.
 func TestCorruptFilesOfAMirror(t *testing.T) {
 	for _, pattern := range []string{"CURRENT", "CHECKSUMS", "*/MANIFEST-*", "*/*.log", "*/*.sst"} {
 		t.Run(pattern, func(t *testing.T) {
@@ -265,11 +273,13 @@ func TestCorruptFilesOfAMirror(t *testing.T) {
 	}
 }
 
-func TestReadChangesNothing(t *testing.T) {
+func TestReadOnlyMirrorWritesNothing(t *testing.T) {
 	f := newMirrorFixture(t)
 	r := f.openMirror()
 	f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")))
 	f.assertNoError(r.Close())
+
+	// The callback sees each operation that changes the disk.
 	f.cfg.FS = consensustest.NewFaultyFS(f.disk, func(op consensustest.Op) consensustest.Fault {
 		t.Errorf("OpenReadOnly() causes %s", op)
 		return consensustest.FailBefore

@@ -39,6 +39,8 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	ctx := t.Context()
 	witness := f.openMirror()
 	f.assertNoError(witness.AcceptUpdate(ctx, f.nextUpdateRevoking("again", "lost")))
+
+	// Epoch 2 starts with an empty log, and repeats only one of the two revocations.
 	f.province.ResetLog()
 	f.changeNationalEntry(func(e *national.Province) {
 		e.Epoch = 2
@@ -77,7 +79,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 			assertStatus(t, r, "again", statuslog.StatusRevoked)
 			assertStatus(t, r, "innocent", statuslog.StatusInDoubt)
 			if _, after := truncatedEventsOf(r); after == before {
-				t.Error("TruncatedVersion() is unchanged after another report")
+				t.Error("TruncatedEventsVersion() is unchanged after another report")
 			}
 
 			if r == witness {
@@ -120,6 +122,8 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 
 	f.assertNoError(r.AcceptNationalLists(ctx, f.RawNationalLists()))
 	f.assertNoError(r.AcceptUpdate(ctx, f.nextUpdateRevoking()))
+
+	// Together with the two truncated revocations, these are one event too many.
 	expiries := make([]statuslog.Entry, state.MaxReportedEvents-1)
 	for i := range expiries {
 		expiries[i] = statuslog.Entry{

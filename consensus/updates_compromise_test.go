@@ -115,14 +115,14 @@ func assertStatus(t *testing.T, m *node, p trust.Province, handle string, want s
 // whichever heads it had accepted. The province continues from there in a new epoch.
 func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 	for name, seen := range map[string]struct{ honest, attacker bool }{
-		"accepted both":                     {true, true},
-		"accepted only the attacker's head": {false, true},
-		"stopped at the pinned head":        {true, false},
+		"accepted both":                     {honest: true, attacker: true},
+		"accepted only the attacker's head": {attacker: true},
+		"stopped at the pinned head":        {honest: true},
 		"joins later":                       {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, 1, nil)
+				c := startCluster(t, 1, defaultConfig)
 				c.publishInitialLists()
 				p := c.world.Provinces[foreign]
 				mustAcceptUpdate := func(u registry.Update) {
@@ -135,7 +135,7 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				pinned := p.NextList(nil)
 				p.Append(now(), p.SignBatch(1, newSuspension("a")))
 				last := p.NextHead(now(), nil)
-				honest := newUpdate(p, pinned, 0)
+				honest := newFullUpdate(p, pinned)
 				if seen.honest {
 					mustAcceptUpdate(honest)
 				}
@@ -144,14 +144,14 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				p.Append(now(), forgedBatch)
 				forged := p.NextList(addAttackerAnchor)
 				p.NextHead(now(), nil)
-				attacker := newUpdate(p, forged, 0)
+				attacker := newFullUpdate(p, forged)
 				if seen.attacker {
 					mustAcceptUpdate(attacker)
 
 					// The attacker also equivocates, which stops the acceptance of heads.
 					p.NextHead(now()+1, func(h *head.Head) { h.Sequence-- })
 					assertRefused(t, "a second head 2",
-						c.leader().AcceptUpdate(t.Context(), newUpdate(p, nil, 0)), trust.Equivocation)
+						c.leader().AcceptUpdate(t.Context(), newFullUpdate(p, noList)), trust.Equivocation)
 				}
 
 				c.mustAcceptNationalLists(c.signCompromiseNotice(last))
@@ -255,7 +255,7 @@ func TestCompromiseRollsBackTheLocalProvince(t *testing.T) {
 				consensustest.Must(m.PublishTrustListWithIndex(t.Context(), first.Raw))
 				assertStatus(t, m, local, "a", statuslog.StatusSuspended)
 				assertStatus(t, m, local, "later", statuslog.StatusInDoubt)
-				if receipt := c.revoke(2, "b"); receipt.Position != 2 {
+				if receipt := c.revokeInBatch(2, "b"); receipt.Position != 2 {
 					t.Errorf("position of the next batch = %d, want 2: the attacker's is not used again",
 						receipt.Position)
 				}
@@ -272,7 +272,7 @@ func TestCompromiseRollsBackTheLocalProvince(t *testing.T) {
 // A suspended province can still append batches. A withdrawn one can neither append nor publish.
 func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[local]
 		m := c.leader()
@@ -281,7 +281,7 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 			setStatus(e, national.Suspended)
 		}))
 
-		c.revoke(1, "counts after a readmission")
+		c.revokeInBatch(1, "counts after a readmission")
 		c.mustAcceptNationalLists(c.signNationalListChanging(local, func(e *national.Province) {
 			setStatus(e, national.Withdrawn)
 			e.LastHead = &last
@@ -301,14 +301,14 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 		peers := &fakePeers{withholdLeaves: true}
 		c := startCluster(t, 1, func(cfg *Config) { cfg.Federation = peers })
 		c.publishInitialLists()
-		c.revoke(1, "first")
+		c.revokeInBatch(1, "first")
 		first := c.waitForPublication().View().Provinces[local].Head
 		c.waitFor("the next periodic head", func() bool {
 			return c.leader().View().Provinces[local].Head.Sequence > first.Sequence
 		})
 
 		peers.copyPublishedData(t, c.leader())
-		c.revoke(2, "the attacker's")
+		c.revokeInBatch(2, "the attacker's")
 		c.waitForPublication()
 		c.mustAcceptNationalLists(c.signCompromiseNotice(peers.published.Head))
 		c.stop(c.nodes[0])
@@ -330,7 +330,7 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 // cluster has no other copy.
 func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		batch := c.world.Provinces[local].SignBatch(1, consensustest.Revocation("x"))
 		saved := takeBackupWithUnpublishedBatch(c, batch)
@@ -368,7 +368,7 @@ func (c *cluster) waitForRecoveredProvince() *registry.Province {
 // recovery ends all the same.
 func TestRecoveryBesideAPinnedHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		waitForNextHead := func() *head.Document {
 			last := c.waitForPublication().View().Provinces[local].Head

@@ -36,7 +36,7 @@ func (c *cluster) startEpoch(code trust.Province, state national.LogState) {
 // appended again at their positions, which corrections name, and head numbers restart.
 func TestNewEpochTruncatesTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[local]
 		m := c.leader()
@@ -53,7 +53,7 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 		}
 
 		c.startEpoch(local, logStates[2])
-		leaves, err := m.Leaves(local, 0, 10, 1<<20)
+		leaves, err := m.Leaves(local, 0, 10, ampleBytes)
 		if err != nil || len(leaves) != 4 {
 			t.Fatalf("log after a new epoch = %d leaves, %v, want 4", len(leaves), err)
 		}
@@ -142,7 +142,7 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 // An unknown log state visibly stops appends and heads, and no data is lost.
 func TestNewEpochWithADifferentLogStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[local]
 		m := c.leader()
@@ -176,13 +176,13 @@ func TestNewEpochWithADifferentLogStops(t *testing.T) {
 		}
 
 		if !m.View().Provinces[local].HasDiverged {
-			t.Error("Diverged of the local province = false, want true: operators have to see it")
+			t.Error("HasDiverged of the local province = false, want true: operators have to see it")
 		}
 
 		// Another epoch that names the actual log resolves it.
 		c.startEpoch(local, before)
 		if m.View().Provinces[local].HasDiverged {
-			t.Error("Diverged after an epoch that names the local log = true, want false")
+			t.Error("HasDiverged after an epoch that names the local log = true, want false")
 		}
 
 		err = m.PublishTrustList(t.Context(), p.NextList(func(l *list.List) {
@@ -210,14 +210,14 @@ func TestNewEpochWithADifferentLogStops(t *testing.T) {
 // A foreign log that differs from the named state is fetched again.
 func TestNewEpochDropsAForeignLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		m := c.follower()
 		l := p.NextList(nil)
 		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -241,7 +241,7 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 		})
 
 		other.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), newUpdate(other, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(other, l)); err != nil {
 			t.Fatal(err)
 		}
 

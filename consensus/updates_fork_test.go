@@ -17,14 +17,14 @@ import (
 // can verify the export with the national list alone.
 func TestForkIsKeptAndExported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		first := p.NextHead(now(), nil)
 		m := c.follower()
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -119,7 +119,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 // heads. It is rejected if it concerns the local province or another epoch, or if no head is stored.
 func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
@@ -137,7 +137,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 			t.Errorf("AcceptProof() with no head = %q, want %q", got, trust.Incomplete)
 		}
 
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -208,7 +208,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
-		if got := refusalCode(m.AcceptUpdate(t.Context(), newUpdate(p, nil, 1))); got != trust.Equivocation {
+		if got := refusalCode(m.AcceptUpdate(t.Context(), newUpdateFromLeaf(p, noList, 1))); got != trust.Equivocation {
 			t.Errorf("AcceptUpdate(an additional head) = %q, want %q", got, trust.Equivocation)
 		}
 	})

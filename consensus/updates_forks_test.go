@@ -53,10 +53,11 @@ func (c *cluster) assertForkState(when string, want forkState) {
 }
 
 // A validly signed rival of any national list is stored as a proof. The national list stays
-// contested until the keys that signed the rivals no longer meet the threshold.
+// contested until the keys that signed the rivals no longer meet the threshold. The coordinator has
+// three keys and a threshold of two, and signs with the first two.
 func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		w := c.world
 		signRivalAfter := func(of *national.Document, name string) *national.Document {
@@ -101,10 +102,10 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 }
 
 // Anybody may send a list, and its key proofs can cost a second. The refusal shows which check came
-// first.
+// first. The list has a false key proof and needs two signatures.
 func TestSignaturesAreCheckedBeforeKeyProofs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		l := c.world.SignSuccessor(c.world.National(), nil).List
 		l.Keys[2].Proof = l.Keys[1].Proof

@@ -18,6 +18,7 @@ import (
 // An attacker with the head key can fill a log with unsigned or repeated leaves, so a quota limits
 // them. Leaves that an authority signed are accepted even if they no longer have an effect.
 func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
+	const listedStatusKey = ""
 	originalQuota := accept.UnauthenticatedQuotaBytes
 	accept.UnauthenticatedQuotaBytes = 20 << 10
 	defer func() { accept.UnauthenticatedQuotaBytes = originalQuota }()
@@ -32,7 +33,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 			Events:    []statuslog.Event{consensustest.Revocation(fmt.Sprint("more ", i))},
 		}
 		signer := p.StatusKey()
-		if key != "" {
+		if key != listedStatusKey {
 			signer = consensustest.Key(key)
 		}
 
@@ -50,7 +51,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 			trust.UnauthenticatedLeaves,
 		},
 		{"a signature that does not verify", func(p *consensustest.Province, i int) []byte {
-			signed := signBatch(p, "", i)
+			signed := signBatch(p, listedStatusKey, i)
 			signed[len(signed)-1] ^= 1
 			return signed
 		}, trust.UnauthenticatedLeaves},
@@ -59,30 +60,33 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 		}, trust.UnauthenticatedLeaves},
 		{"one new batch, again and again", func(p *consensustest.Province, i int) []byte {
 			if i == 0 {
-				return signBatch(p, "", leafCount)
+				return signBatch(p, listedStatusKey, leafCount)
 			}
 
 			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[leafCount])).RawBatch
 		}, trust.UnauthenticatedLeaves},
 		{
 			"batches of a key whose time has ended",
-			func(p *consensustest.Province, i int) []byte { return signBatch(p, "", leafCount+i) },
+			func(p *consensustest.Province, i int) []byte { return signBatch(p, listedStatusKey, leafCount+i) },
 			"",
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, 1, nil)
+				c := startCluster(t, 1, defaultConfig)
 				c.publishInitialLists()
 				p := c.world.Provinces[foreign]
-				l := p.NextList(func(l *list.List) { l.Anchors[1].StatusKeys[0].Until = new(uint64(leafCount)) })
+				l := p.NextList(func(l *list.List) {
+					l.Anchors[policeAnchor].StatusKeys[0].Until = new(uint64(leafCount))
+				})
+
 				for i := range leafCount {
-					p.Append(now(), signBatch(p, "", i))
+					p.Append(now(), signBatch(p, listedStatusKey, i))
 				}
 
 				p.NextHead(now(), nil)
 				m := c.leader()
-				if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+				if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 					t.Fatal(err)
 				}
 
@@ -92,7 +96,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 				}
 
 				p.NextHead(now(), nil)
-				u := newUpdate(p, nil, leafCount)
+				u := newUpdateFromLeaf(p, noList, leafCount)
 				if got := refusalCode(m.AcceptUpdate(t.Context(), u)); got != test.want {
 					t.Errorf("AcceptUpdate() = %q, want %q", got, test.want)
 				}

@@ -56,18 +56,18 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 
 		p.NextHead(now(), nil)
 		m := c.leader()
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
 		}
 
 		time.Sleep(time.Second)
 		l = p.NextList(func(l *list.List) {
-			a := &l.Anchors[1]
+			a := &l.Anchors[policeAnchor]
 			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: lateKey.Public()})
 		})
 
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, leaves)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdateFromLeaf(p, l, leaves)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -89,7 +89,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 // is accepted.
 func TestLargeLogIsStaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
@@ -106,7 +106,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 
 		p.NextHead(now(), nil)
 		m := c.leader()
-		u := newUpdate(p, l, 0)
+		u := newFullUpdate(p, l)
 
 		// Stage the start of a log that is never completed.
 		wrong := statuslog.Leaf{

@@ -16,7 +16,7 @@ import (
 // alike.
 func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		lateKey := consensustest.Key("late")
@@ -32,7 +32,7 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 		p.Append(now(), consensustest.Must(batch.Sign(lateKey)))
 		p.NextHead(now(), nil)
 		m := c.follower()
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -45,25 +45,25 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 
 		time.Sleep(time.Second)
 		l = p.NextList(func(l *list.List) {
-			a := &l.Anchors[1]
+			a := &l.Anchors[policeAnchor]
 			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: lateKey.Public()})
 		})
 
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdateFromLeaf(p, l, 1)); err != nil {
 			t.Fatal(err)
 		}
 
 		assertEventCount(t, m, foreign, event, 1)
 		time.Sleep(time.Second)
 		l = p.NextList(func(l *list.List) {
-			keys := append([]list.StatusKey{}, l.Anchors[1].StatusKeys...)
+			keys := append([]list.StatusKey{}, l.Anchors[policeAnchor].StatusKeys...)
 			keys[1] = list.StatusKey{Key: lateKey.Public(), From: 5} // its span no longer holds position 0
-			l.Anchors[1].StatusKeys = keys
+			l.Anchors[policeAnchor].StatusKeys = keys
 		})
 
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdateFromLeaf(p, l, 1)); err != nil {
 			t.Fatal(err)
 		}
 

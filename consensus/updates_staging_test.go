@@ -44,14 +44,14 @@ func treeOfFirstLeaves(p *consensustest.Province, n int) *statuslog.Tree {
 // final head needs only the remaining leaves.
 func TestStagedLeavesStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		first := p.NextList(nil)
 		appendRevocations(p, 20)
 		p.NextHead(now(), nil)
 		m := c.leader()
-		u := newUpdate(p, first, 0)
+		u := newFullUpdate(p, first)
 		if err := m.StageLeaves(t.Context(), withLeafRange(u, p, 0, 9)); err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +91,7 @@ func TestStagedLeavesStay(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		second := p.NextList(func(l *list.List) {
-			a := &l.Anchors[1]
+			a := &l.Anchors[policeAnchor]
 			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{
 				Key: consensustest.Key("late").Public(),
 			})
@@ -107,7 +107,7 @@ func TestStagedLeavesStay(t *testing.T) {
 		p.Append(now(), consensustest.Must(late.Sign(consensustest.Key("late"))))
 		appendRevocations(p, 5)
 		p.NextHead(now(), nil)
-		u = newUpdate(p, second, 0)
+		u = newFullUpdate(p, second)
 		if err := next.StageLeaves(t.Context(), withLeafRange(u, p, 13, 18)); err != nil {
 			t.Fatal(err)
 		}
@@ -141,7 +141,7 @@ func TestStagedLeavesStay(t *testing.T) {
 // with the key.
 func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		first := p.NextList(nil)
@@ -155,20 +155,20 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 		p.Append(now(), consensustest.Must(batch.Sign(consensustest.Key("late"))))
 		p.NextHead(now(), nil)
 		m := c.leader()
-		if err := m.StageLeaves(t.Context(), newUpdate(p, first, 0)); err != nil {
+		if err := m.StageLeaves(t.Context(), newFullUpdate(p, first)); err != nil {
 			t.Fatal(err)
 		}
 
 		time.Sleep(time.Minute)
 		second := p.NextList(func(l *list.List) {
-			a := &l.Anchors[1]
+			a := &l.Anchors[policeAnchor]
 			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{
 				Key: consensustest.Key("late").Public(),
 			})
 		})
 
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, second, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newUpdateFromLeaf(p, second, 1)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -176,12 +176,14 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 	})
 }
 
-// A head may pin a prefix of the staged leaves. The rest stays staged unless it is older than the head.
+// A head may pin a prefix of the staged leaves. The rest stays staged unless it is older than the
+// head. The table gives the seconds between the head over 21 leaves and the recording of the other
+// ten.
 func TestHeadWithinWhatIsStaged(t *testing.T) {
 	for name, recorded := range map[string]trust.Time{"stays": 30, "goes": -5} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, 1, nil)
+				c := startCluster(t, 1, defaultConfig)
 				c.publishInitialLists()
 				p := c.world.Provinces[foreign]
 				l := p.NextList(nil)
@@ -196,7 +198,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 
 				p.NextHead(now(), nil)
 				m := c.leader()
-				u := newUpdate(p, l, 0)
+				u := newFullUpdate(p, l)
 				if err := m.StageLeaves(t.Context(), withLeafRange(u, p, 0, 30)); err != nil {
 					t.Fatal(err)
 				}
@@ -257,14 +259,14 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 // Staged leaves of a false log are deleted completely when the true one arrives.
 func TestStagedLeavesOfADifferentLogAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		appendRevocations(p, 20)
 		p.NextHead(now(), nil)
 		m := c.leader()
-		u := newUpdate(p, l, 0)
+		u := newFullUpdate(p, l)
 		other := u
 		other.Leaves = nil
 		for i := range 12 {
@@ -293,7 +295,7 @@ func TestStagedLeavesOfADifferentLogAreDeleted(t *testing.T) {
 		time.Sleep(time.Minute)
 		appendRevocations(p, 3)
 		p.NextHead(now(), nil)
-		u = newUpdate(p, nil, 20)
+		u = newUpdateFromLeaf(p, noList, 20)
 		if err := m.StageLeaves(t.Context(), withLeafRange(u, p, 20, 22)); err != nil {
 			t.Fatal(err)
 		}
@@ -321,19 +323,19 @@ func TestStagedLeavesOfADifferentLogAreDeleted(t *testing.T) {
 // head could pin.
 func TestSubtreesServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		appendRevocations(p, 45)
 		p.NextHead(now(), nil)
-		u := newUpdate(p, l, 0)
+		u := newFullUpdate(p, l)
 		if err := m.StageLeaves(t.Context(), withLeafRange(u, p, 0, 19)); err != nil {
 			t.Fatal(err)
 		}
 
-		if s, err := m.Subtree(foreign, 16, 2, 0, 1<<20); s != nil || err != nil {
+		if s, err := m.Subtree(foreign, 16, 2, 0, ampleBytes); s != nil || err != nil {
 			t.Errorf("Subtree of staged leaves = %v, %v; want none", s, err)
 		}
 
@@ -350,7 +352,7 @@ func TestSubtreesServed(t *testing.T) {
 		}
 
 		for code, size := range map[trust.Province]uint64{foreign: 45, local: 21} {
-			leaves, err := m.Leaves(code, 0, size, 1<<20)
+			leaves, err := m.Leaves(code, 0, size, ampleBytes)
 			if err != nil || uint64(len(leaves)) != size {
 				t.Fatalf("Leaves(%s) = %d, %v; want %d", code, len(leaves), err, size)
 			}
@@ -361,7 +363,7 @@ func TestSubtreesServed(t *testing.T) {
 				assertSubtreesVerify(t, m, code, at, tree.Root())
 			}
 
-			if s, err := m.Subtree(code, size+1, 0, 0, 1<<20); s != nil || err != nil {
+			if s, err := m.Subtree(code, size+1, 0, 0, ampleBytes); s != nil || err != nil {
 				t.Errorf("Subtree(%s, a longer log) = %v, %v; want none", code, s, err)
 			}
 		}
@@ -389,7 +391,7 @@ func assertSubtreesVerify(t *testing.T, m *node, code trust.Province, size uint6
 	t.Helper()
 	for level := uint(0); 1<<level <= size; level++ {
 		for index := range size >> level {
-			s, err := m.Subtree(code, size, level, index, 1<<20)
+			s, err := m.Subtree(code, size, level, index, ampleBytes)
 			if err != nil {
 				t.Fatalf("Subtree(%s, %d, level %d, %d): error = %v, want nil", code, size, level, index, err)
 			}

@@ -18,6 +18,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// noList stands for the trust list of an update that has none attached.
+var noList *list.Document
+
 // refusalCode returns the refusal's code, "" for nil and "error" for other errors.
 func refusalCode(err error) trust.RefusalCode {
 	if err == nil {
@@ -33,9 +36,9 @@ func refusalCode(err error) trust.RefusalCode {
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
-// newUpdate returns the update that the federation would deliver for p's last head, with the leaves
-// starting at index from. The trust list l may be nil.
-func newUpdate(p *consensustest.Province, l *list.Document, from uint64) registry.Update {
+// newUpdateFromLeaf returns the update that the federation would deliver for p's last head, with
+// the leaves starting at index from. The trust list l may be nil.
+func newUpdateFromLeaf(p *consensustest.Province, l *list.Document, from uint64) registry.Update {
 	h := p.Heads[len(p.Heads)-1]
 	u := registry.Update{Province: p.Code, Head: h.Raw, FirstLeafIndex: from, Leaves: p.Leaves[from:h.Log.Size]}
 	if l != nil {
@@ -48,7 +51,7 @@ func newUpdate(p *consensustest.Province, l *list.Document, from uint64) registr
 // A follower accepts two consecutive updates of a foreign province and serves their content.
 func TestAcceptUpdate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
@@ -57,7 +60,7 @@ func TestAcceptUpdate(t *testing.T) {
 		p.NextHead(now(), nil)
 		follower := c.follower()
 		for range 2 { // the repetition has no effect
-			if err := follower.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+			if err := follower.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -66,7 +69,7 @@ func TestAcceptUpdate(t *testing.T) {
 		time.Sleep(time.Second)
 		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
-		if err := follower.AcceptUpdate(t.Context(), newUpdate(p, nil, 1)); err != nil {
+		if err := follower.AcceptUpdate(t.Context(), newUpdateFromLeaf(p, noList, 1)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -84,7 +87,7 @@ func TestAcceptUpdate(t *testing.T) {
 			t.Errorf("head digest = %v, want %v", v.Head.Digest, p.Heads[1].Digest)
 		}
 
-		leaves, err := follower.Leaves(foreign, 0, 100, 1<<20)
+		leaves, err := follower.Leaves(foreign, 0, 100, ampleBytes)
 		if err != nil || fmt.Sprint(leaves) != fmt.Sprint(p.Leaves) {
 			t.Errorf("Leaves() = %d leaves, %v, want those of the province", len(leaves), err)
 		}
@@ -105,7 +108,7 @@ func assertEventCount(t *testing.T, m *node, p trust.Province, e statuslog.Event
 	tx := m.ReadTx()
 	defer tx.Close()
 
-	got, err := tx.Events(p, "", e.Kind, e.Subject)
+	got, err := tx.Events(p, anyAuthority, e.Kind, e.Subject)
 	got = slices.DeleteFunc(slices.Clone(got), func(e statuslog.Entry) bool { return e.Void })
 	if err != nil || len(got) != want {
 		t.Errorf("Events(%s) on %s = %d events, %v, want %d", p, m.id, len(got), err, want)
@@ -281,14 +284,14 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 	}
 
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		first := p.NextList(nil)
 		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
 		m := c.leader()
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, first, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, first)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -296,7 +299,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 		second := p.NextList(nil)
 		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
-		good := newUpdate(p, second, 1)
+		good := newUpdateFromLeaf(p, second, 1)
 		for _, tc := range cases {
 			err := m.AcceptUpdate(t.Context(), tc.tamper(c, p, good))
 			if got := refusalCode(err); got != tc.want {
@@ -356,13 +359,13 @@ func withLeafRecordedAt(p *consensustest.Province, u registry.Update, recorded t
 // Every node stores two conflicting heads and keeps judging the province by the first.
 func TestEquivocationIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		first := p.NextHead(now(), nil)
 		m := c.follower()
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -376,7 +379,7 @@ func TestEquivocationIsKept(t *testing.T) {
 		}
 
 		p.NextHead(now(), nil)
-		if got := refusalCode(m.AcceptUpdate(t.Context(), newUpdate(p, nil, 0))); got != trust.Equivocation {
+		if got := refusalCode(m.AcceptUpdate(t.Context(), newFullUpdate(p, noList))); got != trust.Equivocation {
 			t.Errorf("AcceptUpdate(head 2 of a province that contradicted itself) = %q, want %q",
 				got, trust.Equivocation)
 		}
@@ -418,7 +421,7 @@ func TestEquivocationIsKept(t *testing.T) {
 		})
 
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, next, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, next)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -435,9 +438,11 @@ func TestEquivocationIsKept(t *testing.T) {
 	})
 }
 
-func TestWritesAreRefused(t *testing.T) {
+// Each invalid batch or list is refused with its own code, and the log stays empty. The police sign
+// their batches with p.StatusKey, and the operator signs for the labour office.
+func TestInvalidWritesAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		m := c.follower()
 		p := c.world.Provinces[local]
 		good := p.SignBatch(1, consensustest.Revocation("a"))
@@ -551,7 +556,7 @@ func TestWritesAreRefused(t *testing.T) {
 // A trust list does not replace a later one, although its signature is good and a new head pins it.
 func TestOlderListIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		p := c.world.Provinces[local]
@@ -567,7 +572,7 @@ func TestOlderListIsRefused(t *testing.T) {
 		for range 2 {
 			l := p.NextList(nil)
 			p.NextHead(now(), nil)
-			if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+			if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 				t.Fatal(err)
 			}
 
@@ -577,7 +582,7 @@ func TestOlderListIsRefused(t *testing.T) {
 		p.NextHead(now(), func(h *head.Head) { h.TrustList = p.Heads[0].TrustList })
 
 		// it contradicts the head before
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, p.Lists[0], 0)); refusalCode(err) != trust.Equivocation {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, p.Lists[0])); refusalCode(err) != trust.Equivocation {
 			t.Errorf("AcceptUpdate(a new head that pins the list before) = %v, want %s", err, trust.Equivocation)
 		}
 
@@ -587,4 +592,9 @@ func TestOlderListIsRefused(t *testing.T) {
 			}
 		}
 	})
+}
+
+// newFullUpdate returns the update for p's last head, with all leaves.
+func newFullUpdate(p *consensustest.Province, l *list.Document) registry.Update {
+	return newUpdateFromLeaf(p, l, 0)
 }

@@ -32,7 +32,8 @@ func assertInDoubt(t *testing.T, m *node, handles ...string) {
 
 	for _, handle := range handles {
 		subject := consensustest.Revocation(handle).Subject
-		recordIfInDoubt("Events", consensustest.Must(tx.Events(foreign, "", statuslog.KindCredential, subject)))
+		entries := consensustest.Must(tx.Events(foreign, anyAuthority, statuslog.KindCredential, subject))
+		recordIfInDoubt("Events", entries)
 	}
 
 	scanErr := tx.EachSubject(
@@ -75,14 +76,14 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 	for name, forked := range map[string]bool{"a shorter log": false, "another log": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, 1, nil)
+				c := startCluster(t, 1, defaultConfig)
 				c.publishInitialLists()
 				p := c.world.Provinces[foreign]
 				recordedAt := now() - 3*secondsPerDay
 				acceptNextHead := func(l *list.Document) {
 					t.Helper()
 					p.NextHead(now(), nil)
-					if err := c.leader().AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+					if err := c.leader().AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -143,7 +144,8 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				tx := c.leader().ReadTx()
 				defer tx.Close()
 
-				s := statuslog.Fold(consensustest.Must(tx.Events(foreign, "", linked.Kind, linked.Subject)), now())
+				entries := consensustest.Must(tx.Events(foreign, anyAuthority, linked.Kind, linked.Subject))
+				s := statuslog.Fold(entries, now())
 				if s.VoidLinkEntry == nil {
 					t.Fatal("after a renewal: VoidLinkEntry is nil")
 				}

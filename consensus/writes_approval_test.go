@@ -45,8 +45,8 @@ func runWithAllowanceOfThree(t *testing.T, test func(approvalFixture)) {
 	})
 }
 
-// statusEvents returns one credential event with the given status for each subject.
-func statusEvents(status statuslog.Status, subjects ...byte) (events []statuslog.Event) {
+// subjectEvents returns one credential event with the given status for each subject.
+func subjectEvents(status statuslog.Status, subjects ...byte) (events []statuslog.Event) {
 	for _, s := range subjects {
 		events = append(events, statuslog.Event{
 			Kind:    statuslog.KindCredential,
@@ -117,15 +117,16 @@ func (f approvalFixture) assertProposalStatus(id trust.Digest, want state.Propos
 }
 
 // Revocations and changes to certificates always need a second officer. Suspensions and
-// reinstatements need one only beyond the daily allowance, which restarts at midnight.
+// reinstatements need one only beyond the daily allowance, which restarts at midnight. The test
+// starts a minute before midnight.
 func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
 	runWithAllowanceOfThree(t, func(f approvalFixture) {
-		certificate := statusEvents(statuslog.StatusSuspended, 1)
+		certificate := subjectEvents(statuslog.StatusSuspended, 1)
 		certificate[0].Kind = statuslog.KindCertificate
 		f.assertRefused("suspending a certificate", f.appendEvents(certificate), state.ApprovalRequired)
-		f.assertRefused("revoking", f.appendEvents(statusEvents(statuslog.StatusRevoked, 1)), state.ApprovalRequired)
-		suspensions := statusEvents(statuslog.StatusSuspended, 1, 2, 3, 4)
-		issuances := statusEvents(statuslog.StatusValid, 1, 2, 3, 4)
+		f.assertRefused("revoking", f.appendEvents(subjectEvents(statuslog.StatusRevoked, 1)), state.ApprovalRequired)
+		suspensions := subjectEvents(statuslog.StatusSuspended, 1, 2, 3, 4)
+		issuances := subjectEvents(statuslog.StatusValid, 1, 2, 3, 4)
 		for i := range issuances {
 			issuances[i].Kind = statuslog.KindIssuance
 		}
@@ -137,22 +138,26 @@ func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
 		}
 
 		f.assertRefused("the other two", f.appendEvents(suspensions[2:]), state.ApprovalRequired)
-		f.assertAccepted("one lifting", f.appendEvents(statusEvents(statuslog.StatusValid, 1)))
+		f.assertAccepted("one lifting", f.appendEvents(subjectEvents(statuslog.StatusValid, 1)))
 		f.assertRefused("another lifting",
-			f.appendEvents(statusEvents(statuslog.StatusValid, 2)), state.ApprovalRequired)
+			f.appendEvents(subjectEvents(statuslog.StatusValid, 2)), state.ApprovalRequired)
 
 		id := f.proposeAsLi(suspensions)
 		f.assertAccepted("approving", f.approveAs(id, "wang"))
 		f.assertAccepted("four approved suspensions", f.appendWithKey(id.String(), suspensions))
 		f.assertProposalStatus(id, state.ProposalRecorded)
 		time.Sleep(time.Minute)
-		f.assertAccepted("three liftings on the next day", f.appendEvents(statusEvents(statuslog.StatusValid, 1, 2, 3)))
+		f.assertAccepted("three liftings on the next day",
+			f.appendEvents(subjectEvents(statuslog.StatusValid, 1, 2, 3)))
 	})
 }
 
+// Li's proposal cannot be approved by "alias", who is the same person, by a program, or with Li's
+// token in Wang's name. Once Wang approves, exactly the proposed events can be appended under the
+// proposal's ID.
 func TestOnePersonIsNotASecondOfficer(t *testing.T) {
 	runWithAllowanceOfThree(t, func(f approvalFixture) {
-		events := statusEvents(statuslog.StatusRevoked, 1)
+		events := subjectEvents(statuslog.StatusRevoked, 1)
 		id := f.proposeAsLi(events)
 		f.assertRefused("approving under another name", f.approveAs(id, "alias"), state.SameOfficer)
 		f.assertRefused("approving as a program", f.approveAs(id, "robot"), state.SameOfficer)
@@ -161,36 +166,40 @@ func TestOnePersonIsNotASecondOfficer(t *testing.T) {
 		f.assertRefused("appending before the approval", f.appendWithKey(id.String(), events), state.Conflict)
 		f.assertAccepted("approving", f.approveAs(id, "wang"))
 		f.assertRefused("appending other events",
-			f.appendWithKey(id.String(), statusEvents(statuslog.StatusRevoked, 1, 2)), trust.KeyReused)
+			f.appendWithKey(id.String(), subjectEvents(statuslog.StatusRevoked, 1, 2)), trust.KeyReused)
 		f.assertAccepted("appending", f.appendWithKey(id.String(), events))
 	})
 }
 
+// An approved proposal becomes outdated if one of its credentials changes before it is appended. It
+// can be proposed again under the same ID, and changes to other credentials do not affect it.
 func TestApprovalIsRefusedAfterItsSubjectChanged(t *testing.T) {
 	runWithAllowanceOfThree(t, func(f approvalFixture) {
-		events := statusEvents(statuslog.StatusValid, 1, 2)
+		events := subjectEvents(statuslog.StatusValid, 1, 2)
 		id := f.proposeAsLi(events)
 		f.assertAccepted("approving", f.approveAs(id, "wang"))
 		f.assertAccepted("suspending just before the append",
-			f.appendEvents(statusEvents(statuslog.StatusSuspended, 2)))
+			f.appendEvents(subjectEvents(statuslog.StatusSuspended, 2)))
 		f.assertRefused("appending", f.appendWithKey(id.String(), events), state.Conflict)
 		f.assertProposalStatus(id, state.ProposalOutdated)
 		f.assertRefused("approving again", f.approveAs(id, "wang"), state.Conflict)
 
 		f.proposeAsLi(events)
-		f.assertAccepted("suspending another credential", f.appendEvents(statusEvents(statuslog.StatusSuspended, 3)))
+		f.assertAccepted("suspending another credential", f.appendEvents(subjectEvents(statuslog.StatusSuspended, 3)))
 		f.assertAccepted("approving the new proposal", f.approveAs(id, "wang"))
 		f.assertAccepted("appending it", f.appendWithKey(id.String(), events))
 	})
 }
 
+// Revocations need no second officer if a program ("robot") sends them with a connector's status
+// code and the next batch number. They do not use the daily allowance.
 func TestOnlyAProgramsNumberedBatchSkipsApproval(t *testing.T) {
 	runWithAllowanceOfThree(t, func(f approvalFixture) {
 		appendAs := func(token string, number uint64, events []statuslog.Event) error {
 			_, err := f.AppendEventsNumbered(WithAccessToken(f.Context(), token), consensustest.Labour, number, events)
 			return err
 		}
-		revocations := statusEvents(statuslog.StatusRevoked, 1, 2, 3, 4)
+		revocations := subjectEvents(statuslog.StatusRevoked, 1, 2, 3, 4)
 		f.assertRefused("revoking without a connector's code",
 			appendAs("robot", 1, revocations), state.ApprovalRequired)
 
@@ -203,10 +212,12 @@ func TestOnlyAProgramsNumberedBatchSkipsApproval(t *testing.T) {
 		f.assertRefused("revoking ahead of the log", appendAs("robot", 2, revocations), state.ApprovalRequired)
 		f.assertAccepted("revoking as a connector", appendAs("robot", 1, revocations))
 		f.assertRefused("replacing the final statuses", appendAs("robot", 2, revocations), state.ApprovalRequired)
-		f.assertAccepted("using the whole allowance", f.appendEvents(statusEvents(statuslog.StatusSuspended, 5, 6, 7)))
+		f.assertAccepted("using the whole allowance", f.appendEvents(subjectEvents(statuslog.StatusSuspended, 5, 6, 7)))
 	})
 }
 
+// A program ("robot") sends a follower a proposal whose officer is not marked as a machine. That is
+// accepted only under a connector's idempotency key.
 func TestFollowerForwardsAProgramsExemptProposal(t *testing.T) {
 	runWithAllowanceOfThree(t, func(f approvalFixture) {
 		propose := func(key string) error {
@@ -214,7 +225,7 @@ func TestFollowerForwardsAProgramsExemptProposal(t *testing.T) {
 				Authority:      consensustest.Labour,
 				Officer:        state.Officer{Name: "robot"},
 				IdempotencyKey: key,
-				Events:         statusEvents(statuslog.StatusRevoked, 1),
+				Events:         subjectEvents(statuslog.StatusRevoked, 1),
 			})
 		}
 		f.assertRefused("passing a program off as a person", propose("key"), trust.BadToken)

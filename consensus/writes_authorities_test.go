@@ -10,11 +10,11 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The events of one authority neither mix with nor crowd out those of another. An implausible
-// number of events is an error.
+// The events of one authority neither mix with nor crowd out those of another. A history that is
+// too long is returned as two entries: an overflow marker and the last event.
 func TestEventsOfOneAuthority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		p := c.world.Provinces[local]
@@ -66,7 +66,7 @@ func TestEventsOfOneAuthority(t *testing.T) {
 
 		assertPositionsAndCount(consensustest.Police, []uint64{0, 2}, 2) // an overflow and the last event
 		assertPositionsAndCount(consensustest.Labour, []uint64{1}, 1)
-		assertPositionsAndCount("", []uint64{0, 1, 2}, 3)
+		assertPositionsAndCount(anyAuthority, []uint64{0, 1, 2}, 3)
 		for number := range uint64(15) {
 			appendPoliceBatch(3 + number)
 		}

@@ -157,7 +157,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 // A removed founder is recorded with its address, so it is not confused with a successor there.
 func TestRemovedFoundingNodeIsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		removed := c.follower()
 		if err := c.leader().Cluster().Remove(t.Context(), removed.id, noForce); err != nil {

@@ -20,10 +20,11 @@ import (
 // Large writes through a follower fail with ErrBusy while the other provinces are behind. Late
 // confirmations increase the interval between heads.
 func TestBacklogLimitsWriters(t *testing.T) {
+	const provinceCount = 500 // so many that one write of 50 events fills the window
 	synctest.Test(t, func(t *testing.T) {
 		var confirmed atomic.Uint64
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 500 }
+			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), provinceCount }
 		})
 
 		c.publishInitialLists()
@@ -62,11 +63,14 @@ func TestBacklogLimitsWriters(t *testing.T) {
 	})
 }
 
+// After NotifyPeerProgress, the backlog limiter notices that another province has confirmed a
+// write.
 func TestConfirmationReachesTheLimiter(t *testing.T) {
+	const provinceCount = 1
 	synctest.Test(t, func(t *testing.T) {
 		var confirmed atomic.Uint64
 		c := startCluster(t, 1, func(cfg *Config) {
-			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 1 }
+			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), provinceCount }
 		})
 
 		c.publishInitialLists()
@@ -106,10 +110,11 @@ func (l connLimitedLink) Call(ctx context.Context, to, kind string, request []by
 // More writers than a follower has connections wait for admission. Other requests to that follower
 // pass before any of them gives up.
 func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
+	const provinceCount = 500 // so many that one write of 50 events fills the window
 	synctest.Test(t, func(t *testing.T) {
 		var confirmed atomic.Uint64
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 500 }
+			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), provinceCount }
 			cfg.Link = connLimitedLink{cfg.Link, semaphore.NewWeighted(transport.MaxConnsPerKind)}
 		})
 

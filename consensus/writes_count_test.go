@@ -22,7 +22,7 @@ func countThreeLeavesPerCall(t *testing.T) {
 func TestLongCountOfLocalLog(t *testing.T) {
 	countThreeLeavesPerCall(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[local]
 		old := p.NextList(nil)
@@ -76,7 +76,7 @@ func TestLongCountOfLocalLog(t *testing.T) {
 func TestLongCountOfForeignLog(t *testing.T) {
 	countThreeLeavesPerCall(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		for number := range uint64(10) {
@@ -86,7 +86,7 @@ func TestLongCountOfForeignLog(t *testing.T) {
 		for i := range trust.Time(2) {
 			l := p.NextList(nil)
 			p.NextHead(now()+i, nil)
-			if err := c.follower().AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+			if err := c.follower().AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 				t.Fatal(err)
 			}
 		}

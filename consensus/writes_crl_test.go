@@ -15,7 +15,7 @@ import (
 // certificates can be listed.
 func TestCRLRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		now := trust.TimeOf(time.Now())

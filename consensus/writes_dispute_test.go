@@ -11,13 +11,14 @@ import (
 
 // Every node shows a dispute that its cluster wrote and one that it accepted, also after a restart.
 func TestDisputes(t *testing.T) {
+	const isDisputed = true
 	synctest.Test(t, func(t *testing.T) {
 		w := consensustest.NewWorld()
-		c := startClusterIn(t, w, 3, nil)
+		c := startClusterIn(t, w, 3, defaultConfig)
 		c.publishInitialLists()
 		m := c.follower()
 		p := c.world.Provinces[foreign]
-		e := statuslog.DisputeEvent(trust.Subject{1}, true)
+		e := statuslog.DisputeEvent(trust.Subject{1}, isDisputed)
 		e.Effective = now()
 		b := statuslog.Batch{
 			Province:  foreign,
@@ -34,7 +35,7 @@ func TestDisputes(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
 		}
 

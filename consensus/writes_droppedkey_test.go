@@ -13,7 +13,7 @@ import (
 // key do not silently disappear.
 func TestDroppedSubjectKeyIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		first := trust.Digest{1}
@@ -22,7 +22,11 @@ func TestDroppedSubjectKeyIsMissing(t *testing.T) {
 			current trust.Digest
 			earlier []trust.Digest
 			dropped bool
-		}{{first, nil, false}, {second, nil, true}, {second, []trust.Digest{first}, false}} {
+		}{
+			{current: first, dropped: false},
+			{current: second, dropped: true},
+			{current: second, earlier: []trust.Digest{first}, dropped: false},
+		} {
 			time.Sleep(time.Second)
 			l := p.NextList(func(l *list.List) {
 				l.SubjectKeyDigest = step.current
@@ -30,11 +34,13 @@ func TestDroppedSubjectKeyIsMissing(t *testing.T) {
 			})
 
 			p.NextHead(now(), nil)
-			if err := c.leader().AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+			if err := c.leader().AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 				t.Fatal(err)
 			}
 
 			stored := c.leader().View().Provinces[foreign]
+
+			// No keys are supplied, so all listed keys are missing, and a dropped key adds to them.
 			if _, missing := stored.Subjects(nil, "x"); missing > len(stored.List.SubjectKeyDigests()) != step.dropped {
 				t.Errorf("list %d: %d keys are missing, want the dropped one among them: %t",
 					l.Number, missing, step.dropped)

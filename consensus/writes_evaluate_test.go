@@ -10,15 +10,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A forwarded list is in force on every node, without the anchors that claim too much.
+// A forwarded list is in force on every node, without the anchors that claim too much. The national
+// list grants the province only the credential types "11*".
 func TestLeaderEvaluatesLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		f := c.follower()
 		c.waitFor("the first list", func() bool { return hasTrustList(f) })
 		next := c.world.Provinces[local].NextList(func(l *list.List) {
-			l.Anchors[1].CredentialTypes = []string{"another"}
+			l.Anchors[policeAnchor].CredentialTypes = []string{"another"}
 		})
 
 		if err := f.PublishTrustList(t.Context(), next.Raw); err != nil {
@@ -56,7 +57,7 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 // command on every node. Other national lists leave them alone.
 func TestNationalListBringsFindings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		m := c.follower()
 		c.waitFor("the first list", func() bool { return hasTrustList(m) })

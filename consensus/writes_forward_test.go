@@ -21,11 +21,11 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 		last  error
 		want  bool
 	}{
-		{notReady, nil, true},
-		{notReady, state.ErrNoLeader, true},
-		{notReady, unknown, false},
-		{wrongNumber, unknown, true},
-		{state.Reply{Index: 7}, unknown, true},
+		{reply: notReady, want: true},
+		{reply: notReady, last: state.ErrNoLeader, want: true},
+		{reply: notReady, last: unknown, want: false},
+		{reply: wrongNumber, last: unknown, want: true},
+		{reply: state.Reply{Index: 7}, last: unknown, want: true},
 	} {
 		if got := isConclusive(test.reply, test.last); got != test.want {
 			t.Errorf("isConclusive(%+v, after %v) = %v, want %v", test.reply, test.last, got, test.want)

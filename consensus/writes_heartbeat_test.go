@@ -16,7 +16,7 @@ import (
 func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 5
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		f := approvalFixture{t, c.follower().Registry}
 		province := c.world.Provinces[local]

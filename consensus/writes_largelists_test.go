@@ -22,6 +22,8 @@ func (slowProposer) VerifyAndCommit(context.Context, func(*state.ReadTx) (any, e
 	return state.Reply{}, nil
 }
 
+// While one large trust list is being evaluated, a second one times out with ErrBusy, but a small
+// one passes.
 func TestOneLargeListAtATime(t *testing.T) {
 	l := &list.List{Version: list.FormatVersion, Province: local, Epoch: 1, Number: 1, Issued: 1, NextUpdate: 2}
 	small := consensustest.Must(l.Draft())

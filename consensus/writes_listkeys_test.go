@@ -18,13 +18,13 @@ import (
 // would reject it. A list signed with a listed key restores the province.
 func TestDroppedListKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
-		if err := c.leader().AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+		if err := c.leader().AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -73,7 +73,7 @@ func TestDroppedListKeys(t *testing.T) {
 		time.Sleep(time.Second)
 		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
-		if err := c.leader().AcceptUpdate(t.Context(), newUpdate(p, nil, 1)); err != nil {
+		if err := c.leader().AcceptUpdate(t.Context(), newUpdateFromLeaf(p, noList, 1)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -84,7 +84,7 @@ func TestDroppedListKeys(t *testing.T) {
 		next = consensustest.Must(list.Read(consensustest.Must(next.List.Sign(nextKey))))
 		p.Lists[len(p.Lists)-1] = next
 		p.NextHead(now(), nil)
-		if err := c.leader().AcceptUpdate(t.Context(), newUpdate(p, next, 2)); err != nil {
+		if err := c.leader().AcceptUpdate(t.Context(), newUpdateFromLeaf(p, next, 2)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -95,7 +95,8 @@ func TestDroppedListKeys(t *testing.T) {
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
 		assertRefused(t, "a list by the old key",
-			c.leader().AcceptUpdate(t.Context(), newUpdate(p, p.Lists[len(p.Lists)-1], 2)), trust.ThresholdMissed)
+			c.leader().AcceptUpdate(t.Context(), newUpdateFromLeaf(p, p.Lists[len(p.Lists)-1], 2)),
+			trust.ThresholdMissed)
 	})
 }
 
@@ -104,7 +105,7 @@ func TestDroppedListKeys(t *testing.T) {
 // when it is republished.
 func TestCompleteCopyFixesAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		secondKeys := map[trust.Province]*sm2sig.PrivateKey{
 			local:   consensustest.Key("own second"),
 			foreign: consensustest.Key("foreign second"),
@@ -142,7 +143,7 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 		acceptNationalLists()
 		p := c.world.Provinces[foreign]
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, p.Lists[0], 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, p.Lists[0])); err != nil {
 			t.Fatal(err)
 		}
 
@@ -171,7 +172,7 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
-		if err := m.AcceptUpdate(t.Context(), newUpdate(p, complete[foreign], 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, complete[foreign])); err != nil {
 			t.Fatal(err)
 		}
 

@@ -31,7 +31,7 @@ func signWriterBatch(writer int, number uint64) []byte {
 // others, and a repeated one gets its old receipt.
 func TestBatchesAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		p := c.world.Provinces[local]
@@ -117,7 +117,7 @@ func TestBatchesAreMerged(t *testing.T) {
 // Concurrent events of one authority are signed together. A rejected one does not affect the others.
 func TestOperatorEventsAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		var mu sync.Mutex
@@ -164,7 +164,7 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 				want = 0
 			}
 
-			entries, err := tx.Events(local, "",
+			entries, err := tx.Events(local, anyAuthority,
 				statuslog.KindCredential, consensustest.Revocation(fmt.Sprint("operated ", i)).Subject)
 			if err != nil || len(entries) != want {
 				t.Errorf("events of writer %d = %d, %v, want %d", i, len(entries), err, want)
@@ -266,7 +266,7 @@ func writerKeyName(i int) string { return fmt.Sprint("writer ", i) }
 
 // addWriterAuthorities gives each writer an authority with a status key of its own.
 func addWriterAuthorities(l *list.List) {
-	police := l.Anchors[1]
+	police := l.Anchors[policeAnchor]
 	for i := range writerCount {
 		a := police
 		a.ID = fmt.Sprintf("writer-%02d", i)

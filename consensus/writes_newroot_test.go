@@ -97,9 +97,12 @@ func (p *countingProposer) VerifyAndCommit(
 	})
 }
 
+// A national list with a new root makes the node evaluate a stored large trust list again. Many
+// callers offer the national list and time out, but they share one evaluation, which finishes
+// without them.
 func TestNewRootIsEvaluatedOnceAndOutlastsItsCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		assertNoError(t, m.AcceptUpdate(t.Context(), newLargeListUpdate(t, c.world)))
@@ -109,6 +112,8 @@ func TestNewRootIsEvaluatedOnceAndOutlastsItsCallers(t *testing.T) {
 		defer verifier.Close()
 
 		next := c.world.NextNational(addUnrelatedRoot)
+
+		// Block evaluations now, and release them after longEvaluation.
 		time.AfterFunc(longEvaluation, blockLargeListEvaluation(t, m.ViewSource))
 		assertConcurrentOffersTimeOut(t, func(ctx context.Context) error {
 			_, err := verifier.AcceptNationalLists(ctx, accept.NationalListsRequest{Chain: [][]byte{next.Raw}})
@@ -123,6 +128,8 @@ func TestNewRootIsEvaluatedOnceAndOutlastsItsCallers(t *testing.T) {
 	})
 }
 
+// A mirror accepts a large trust list, and then a national list with a new root, although each
+// evaluation is blocked until all callers have timed out.
 func TestMirrorFinishesEvaluationsWithoutTheirCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := consensustest.NewWorld()
@@ -153,9 +160,11 @@ func TestMirrorFinishesEvaluationsWithoutTheirCallers(t *testing.T) {
 	})
 }
 
+// A forged national list is refused before any trust list is evaluated. A shutdown cancels the
+// evaluation for a genuine one, and the previous list stays in force.
 func TestEvaluationNeedsSignaturesAndEndsAtShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		assertNoError(t, m.AcceptUpdate(t.Context(), newLargeListUpdate(t, c.world)))
@@ -195,9 +204,11 @@ func assertFindingsAreCurrent(t *testing.T, view *registry.View, code trust.Prov
 	}
 }
 
+// After each change to the national roots, the stored findings about the local trust list equal
+// those of a full evaluation. Its anchors chain to the first root.
 func TestFindingsFollowTheRoots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		root := c.world.Root.Certificate
@@ -230,9 +241,11 @@ func (c slowContext) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
+// A command is dated after the evaluation of its trust list, during which slowContext lets time
+// pass.
 func TestUpdateGetsItsTimeAfterItsEvaluation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		p := c.world.Provinces[foreign]
@@ -241,7 +254,7 @@ func TestUpdateGetsItsTimeAfterItsEvaluation(t *testing.T) {
 		tx := m.ReadTx()
 		defer tx.Close()
 
-		update := newUpdate(p, listDoc, 0)
+		update := newFullUpdate(p, listDoc)
 		command, err := m.verifier.VerifyUpdate(slowContext{t.Context()}, tx, update, headDoc, listDoc)
 		assertNoError(t, err)
 		if got := state.CommandTime(command); got != now() {

@@ -58,7 +58,7 @@ func (m *node) eventsAbout(t *testing.T, name string) []statuslog.Entry {
 	tx := m.ReadTx()
 	defer tx.Close()
 
-	entries, err := tx.Events(local, "", statuslog.KindCredential, consensustest.Revocation(name).Subject)
+	entries, err := tx.Events(local, anyAuthority, statuslog.KindCredential, consensustest.Revocation(name).Subject)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func (m *node) eventsAbout(t *testing.T, name string) []statuslog.Entry {
 // its key are rejected. A rejected request does not consume its key.
 func TestAppendOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		follower := c.follower()
 		first, err := follower.revokeWithKey(t, "key 1 is no key", "a")
@@ -159,9 +159,9 @@ func TestAppendOnce(t *testing.T) {
 
 // Merged requests get receipts for their own events. A duplicate takes effect once, and a reused
 // key with other events is rejected.
-func TestOnceMerged(t *testing.T) {
+func TestMergedRequestsTakeEffectOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		receipts := map[string]Receipt{}
 		batches := map[uint64]bool{}
@@ -290,7 +290,7 @@ func TestOnceAfterALostResponse(t *testing.T) {
 // not the first entry survived.
 func TestOnceAcrossLeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		for round := range 6 {
 			name := fmt.Sprint("round ", round)
@@ -333,7 +333,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 }
 
 // Keys survive restarts, snapshots and a restore.
-func TestOnceSurvives(t *testing.T) {
+func TestIdempotencyKeysSurvive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.SnapshotThreshold = 10
@@ -351,7 +351,7 @@ func TestOnceSurvives(t *testing.T) {
 		}
 
 		for n := range uint64(30) {
-			c.revoke(n+1, fmt.Sprint(n))
+			c.revokeInBatch(n+1, fmt.Sprint(n))
 			time.Sleep(200 * time.Millisecond)
 		}
 
@@ -377,7 +377,7 @@ func TestOnceSurvives(t *testing.T) {
 	})
 
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		first, err := m.revokeWithKey(t, "kept", "a")
@@ -435,9 +435,9 @@ func (m *node) countRows(t *testing.T, table byte) int {
 }
 
 // A key expires after a day, at its authority's next write, and can then be reused.
-func TestKeysAreForgotten(t *testing.T) {
+func TestIdempotencyKeysExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		first, err := m.revokeWithKey(t, "old", "a")
@@ -448,7 +448,7 @@ func TestKeysAreForgotten(t *testing.T) {
 		c.stop(m) // heads of a whole day would take seconds
 		time.Sleep(24*time.Hour - time.Minute)
 		c.start(m)
-		c.leader()
+		c.leader() // waits for the election
 		again, err := m.revokeWithKey(t, "old", "a")
 		assertSameReceipt(t, "within a day", again, err, first)
 		time.Sleep(2 * time.Minute)
@@ -468,6 +468,7 @@ func TestKeysAreForgotten(t *testing.T) {
 			t.Errorf("number of keys = %d, want 3", keys)
 		}
 
+		// The queue has a row for each batch, and one for the authority.
 		if queue != 4 {
 			t.Errorf("number of queue rows = %d, want 4", queue)
 		}
@@ -482,7 +483,7 @@ func TestKeysAreForgotten(t *testing.T) {
 // A batch with a valid operator signature is rejected if a client submits it.
 func TestOperatorBatchFromOutside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, nil)
+		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
 		b := statuslog.Batch{

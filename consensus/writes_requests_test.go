@@ -163,6 +163,7 @@ func TestEveryRequestHasARow(t *testing.T) {
 }
 
 // The leader accepts each forwarded request only with the tokens that sampleRequests lists for it.
+// The registries are closed, so an authorized request ends with ErrNoLeader.
 func TestEveryRowChecksItsSender(t *testing.T) {
 	cfg := Config{
 		Dir:           "data",

@@ -14,7 +14,7 @@ import (
 // list restores them. The local cluster would not publish such a list.
 func TestListThatEmptiesItselfIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
+		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		acceptListAndReadDropped := func(change func(*list.List)) string {
@@ -22,7 +22,7 @@ func TestListThatEmptiesItselfIsShown(t *testing.T) {
 			time.Sleep(time.Second)
 			l := p.NextList(change)
 			p.NextHead(now(), nil)
-			if err := c.follower().AcceptUpdate(t.Context(), newUpdate(p, l, 0)); err != nil {
+			if err := c.follower().AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 				t.Fatal(err)
 			}
 

@@ -118,12 +118,12 @@ func TestSourcesAreInOrder(t *testing.T) {
 
 // A peer is sent the heads that are newer than its summary or conflict with it, and both heads of a
 // known equivocation.
-func TestHeadsBeyond(t *testing.T) {
+func TestHeadsToSend(t *testing.T) {
 	w := newWorld(t, shanghai, zhejiang)
 	reg := w.at[shanghai].reg
-	reg.signHead(newLeaf(0, 10))
+	reg.appendAndSignHead(smallLeafAt(0))
 	first := reg.View().Provinces[shanghai].Head
-	reg.signHead()
+	reg.appendAndSignHead()
 	second := reg.View().Provinces[shanghai].Head
 	summaryOf := func(d *head.Document) wire.Summary {
 		return wire.Summary{
@@ -158,7 +158,8 @@ func TestHeadsBeyond(t *testing.T) {
 		second.MarshalCompact(), first.MarshalCompact())
 }
 
-// If the relay of a validly signed head withholds the national list, other peers are asked.
+// If the relay of a validly signed head withholds the national list, other peers are asked. The
+// relay is Guangdong, whose node is never started.
 func TestNationalListComesFromAnySource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
@@ -169,7 +170,7 @@ func TestNationalListComesFromAnySource(t *testing.T) {
 
 		w.at[shanghai].reg.setLeading(false)
 		w.at[zhejiang].reg.setLeading(false)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		w.addAndLinkHosts()
 		w.at[shanghai].start()
 		w.at[zhejiang].start()

@@ -48,7 +48,7 @@ func TestPeerBudget(t *testing.T) {
 			t.Errorf("rejected over budget = %d, want at least 100", got)
 		}
 
-		w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+		w.at[zhejiang].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(100 * time.Millisecond)
 		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
 		advanceClock(time.Second)
@@ -78,7 +78,7 @@ func TestBudgetOfTrustLists(t *testing.T) {
 				}
 			})
 
-			w.at[guangdong].reg.signHead(newLeaf(uint64(i), 10))
+			w.at[guangdong].reg.appendAndSignHead(smallLeafAt(uint64(i)))
 			advanceClock(200 * time.Millisecond)
 		}
 
@@ -91,7 +91,7 @@ func TestBudgetOfTrustLists(t *testing.T) {
 		}
 
 		w.at[zhejiang].reg.signNextList(func(*list.List) {})
-		w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+		w.at[zhejiang].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
 		advanceClock(2 * time.Minute)

@@ -37,7 +37,7 @@ const (
 // newCatchUpWorld creates Shanghai's log and copies it to all provinces except Zhejiang.
 func newCatchUpWorld(t *testing.T, leaves [][]byte) *catchUpWorld {
 	w := newWorld(t, shanghai, zhejiang, guangdong, sichuan, jiangsu, fujian, hubei)
-	w.at[shanghai].reg.signHead(leaves...)
+	w.at[shanghai].reg.appendAndSignHead(leaves...)
 	truth := w.at[shanghai].stateOf(shanghai)
 	for _, code := range w.provinces {
 		w.at[code].reg.setLeading(false)
@@ -89,12 +89,12 @@ func (w *catchUpWorld) servedLeafCounts() map[trust.Province]int {
 	return served
 }
 
-// A node catches up while peers lie, withhold, reorder, stall and die. Each is blamed and spoils
-// only its own subtrees.
+// Zhejiang catches up with Shanghai's log while peers lie, withhold, reorder, stall and die. The
+// two that send wrong leaves are blamed, and spoil only their own subtrees.
 func TestCatchUpAmongBadPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 30_000
-		w := newCatchUpWorld(t, newLeaves(count, 500))
+		w := newCatchUpWorld(t, newLeavesOfSize(count, 500))
 		var answers atomic.Int32
 		alteredResponse := func(change func(*wire.LogResponse)) func(*wire.LogRequest) wire.Message {
 			return func(q *wire.LogRequest) wire.Message {
@@ -110,7 +110,7 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 		}
 
 		respondWith(w.at[guangdong], wire.LogProtocol, alteredResponse(func(m *wire.LogResponse) {
-			m.Leaves[len(m.Leaves)-1] = newLeaf(1, 999)
+			m.Leaves[len(m.Leaves)-1] = newLeafOfSize(1, 999)
 		}))
 
 		respondWith(w.at[sichuan], wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
@@ -171,10 +171,11 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 	})
 }
 
-// The whole log comes from the province itself, once, even if a relay sent the head.
+// The whole log comes from the province itself, once, even if a relay sent the head. All provinces
+// except Zhejiang start with Shanghai's log.
 func TestCatchUpPrefersTheProvince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newCatchUpWorld(t, newLeaves(20_000, 800))
+		w := newCatchUpWorld(t, newLeavesOfSize(20_000, 800))
 		for _, code := range w.provinces {
 			w.at[code].start()
 		}
@@ -197,9 +198,9 @@ func TestCatchUpResumes(t *testing.T) {
 			first  = 24_000
 			second = 30_000
 		)
-		all := newLeaves(second, 500)
+		all := newLeavesOfSize(second, 500)
 		w := newWorld(t, shanghai, zhejiang)
-		w.at[shanghai].reg.signHead(all[:first]...)
+		w.at[shanghai].reg.appendAndSignHead(all[:first]...)
 		w.at[shanghai].reg.setLeading(false)
 		w.at[zhejiang].reg.setLeading(false)
 		w.at[shanghai].addHost()
@@ -247,7 +248,7 @@ func TestCatchUpResumes(t *testing.T) {
 		mu.Lock()
 		limit = second
 		mu.Unlock()
-		truth.signHead(all[first:]...)
+		truth.appendAndSignHead(all[first:]...)
 		c = late.node.receiveRelayed(w.at[shanghai].id, truth.View().Provinces[shanghai].Head.Raw)
 		<-c.done
 		if c.err != nil {
@@ -267,10 +268,11 @@ func TestCatchUpResumes(t *testing.T) {
 	})
 }
 
-// If a province replaces its log, the staged leaves are dropped and the new log is fetched.
+// If a province replaces its log, the staged leaves are dropped and the new log is fetched. The
+// lagging node is Zhejiang's, and the log is Shanghai's.
 func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newCatchUpWorld(t, newLeaves(9000, 1000))
+		w := newCatchUpWorld(t, newLeavesOfSize(9000, 1000))
 		for _, code := range []trust.Province{shanghai, guangdong, zhejiang} {
 			w.at[code].start()
 		}
@@ -278,7 +280,12 @@ func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 		advanceClock(time.Second)
 		head := w.origin.View().Provinces[shanghai].Head
 		list := w.origin.View().Provinces[shanghai].List
-		other := registry.Update{Province: shanghai, Head: head.Raw, List: list.ReadRaw(), Leaves: newLeaves(100, 50)}
+		other := registry.Update{
+			Province: shanghai,
+			Head:     head.Raw,
+			List:     list.ReadRaw(),
+			Leaves:   newLeavesOfSize(100, 50),
+		}
 		if err := w.lagging.reg.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
@@ -303,18 +310,23 @@ func TestStagedLeavesOfADifferentLogAreDroppedBehindAHead(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
 		advanceClock(time.Second)
-		all := newLeaves(9000, 1000)
-		w.at[shanghai].reg.signHead(all[:10]...)
+		all := newLeavesOfSize(9000, 1000)
+		w.at[shanghai].reg.appendAndSignHead(all[:10]...)
 		advanceClock(time.Second)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		head := w.at[shanghai].stateOf(shanghai).Head
-		other := registry.Update{Province: shanghai, Head: head.Raw, FirstLeafIndex: 10, Leaves: newLeaves(100, 50)}
+		other := registry.Update{
+			Province:       shanghai,
+			Head:           head.Raw,
+			FirstLeafIndex: 10,
+			Leaves:         newLeavesOfSize(100, 50),
+		}
 		if err := w.at[zhejiang].reg.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
 
 		w.at[shanghai].reg.setLeading(false)
-		w.at[shanghai].reg.signHead(all[10:]...)
+		w.at[shanghai].reg.appendAndSignHead(all[10:]...)
 		c := w.at[zhejiang].node.receiveRelayed(w.at[shanghai].id, w.at[shanghai].stateOf(shanghai).Head.Raw)
 		<-c.done
 		if c.err != nil {
@@ -325,15 +337,17 @@ func TestStagedLeavesOfADifferentLogAreDroppedBehindAHead(t *testing.T) {
 	})
 }
 
-// If the first source sends single leaves, other sources take over.
+// If the first source sends single leaves, other sources take over. All provinces except Zhejiang,
+// the lagging one, start with Shanghai's log.
 func TestSourceWithShortResponses(t *testing.T) {
+	const maxBytes = 1 // yields a single leaf
 	synctest.Test(t, func(t *testing.T) {
-		w := newCatchUpWorld(t, newLeaves(5000, 2000))
+		w := newCatchUpWorld(t, newLeavesOfSize(5000, 2000))
 		var requested atomic.Int32
 		w.at[guangdong].serveListsOf(w.origin)
 		respondWith(w.at[guangdong], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 			requested.Add(1)
-			s := must(w.origin.Subtree(shanghai, q.Size, uint(q.Level), q.Index, 1))
+			s := must(w.origin.Subtree(shanghai, q.Size, uint(q.Level), q.Index, maxBytes))
 			return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
 		})
 
@@ -350,10 +364,11 @@ func TestSourceWithShortResponses(t *testing.T) {
 	})
 }
 
-// Progress is visible while a log is fetched, and gone afterwards.
+// Progress is visible while a log is fetched, and gone afterwards. The lagging node is Zhejiang's,
+// and the log is Shanghai's.
 func TestCatchUpIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newCatchUpWorld(t, newLeaves(12_000, 1000))
+		w := newCatchUpWorld(t, newLeavesOfSize(12_000, 1000))
 		release := make(chan struct{})
 		var reached atomic.Bool
 		w.at[shanghai].serveListsOf(w.origin)
@@ -450,10 +465,11 @@ func (c *cluster) gaugeValue(name string, code trust.Province) float64 {
 	return -1
 }
 
-// Staging is retried while the registry has no leader.
+// Staging is retried while the registry has no leader. The lagging node is Zhejiang's, and the log
+// is Shanghai's.
 func TestStagingWaitsForALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newCatchUpWorld(t, newLeaves(9000, 1000))
+		w := newCatchUpWorld(t, newLeavesOfSize(9000, 1000))
 		w.at[shanghai].start()
 		w.lagging.start()
 		advanceClock(time.Second)

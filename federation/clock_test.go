@@ -68,7 +68,8 @@ func TestClockOffsets(t *testing.T) {
 	})
 }
 
-func TestMildMedian(t *testing.T) {
+// With an even number of offsets, the median is the value nearest to zero between the middle two.
+func TestMedianNearestZero(t *testing.T) {
 	for _, test := range []struct {
 		offsets []time.Duration
 		want    time.Duration

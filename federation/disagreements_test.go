@@ -10,13 +10,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A cluster with new keys cannot verify its former heads, so the peer's summary must suffice.
-func TestStandingNamesAPeerThatIsAhead(t *testing.T) {
+// Shanghai reports Zhejiang as ahead for as long as Zhejiang claims a later head of Shanghai than
+// Shanghai has. A cluster with new keys cannot verify its former heads, so the peer's summary must
+// suffice.
+func TestDisagreeingProvincesNamesAPeerThatIsAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
 		advanceClock(time.Second)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 
 		assertAheadAfterClaiming := func(lead uint64, want ...trust.Province) {

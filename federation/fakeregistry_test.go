@@ -513,7 +513,8 @@ func (r *fakeRegistry) honestLogResponse(q *wire.LogRequest) wire.Message {
 	return &wire.LogResponse{}
 }
 
-// signNextList signs and accepts the local province's next trust list; a head follows with signHead.
+// signNextList signs and accepts the local province's next trust list; a head follows with
+// appendAndSignHead.
 func (r *fakeRegistry) signNextList(edit func(*list.List)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -536,8 +537,8 @@ func (r *fakeRegistry) signNextList(edit func(*list.List)) {
 	r.editProvince(r.localProvince, func(p *registry.Province) { p.List = evaluated })
 }
 
-// signHead appends leaves to the local log and signs the next head.
-func (r *fakeRegistry) signHead(leaves ...[]byte) {
+// appendAndSignHead appends leaves to the local log and signs the next head.
+func (r *fakeRegistry) appendAndSignHead(leaves ...[]byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

@@ -30,6 +30,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// oneLeaf is the log size that tests pass to AwaitPublished.
+const oneLeaf = 1
+
 func newListedKey(name string, role national.Role, code trust.Province) national.Key {
 	return must(national.NewKey(keyNamed(name), role, code))
 }
@@ -300,17 +303,17 @@ func (c *cluster) counterValue(name string, labels ...string) int {
 	return int(sum)
 }
 
-// newLeaf returns the bytes of a leaf; the federation does not look into them.
-func newLeaf(position uint64, size int) []byte {
+// newLeafOfSize returns the bytes of a leaf; the federation does not look into them.
+func newLeafOfSize(position uint64, size int) []byte {
 	signed := make([]byte, size)
 	binary.BigEndian.PutUint64(signed, position)
 	return statuslog.Leaf{Position: position, Recorded: trust.TimeOf(time.Now()), RawBatch: signed}.Marshal()
 }
 
-func newLeaves(n, size int) [][]byte {
+func newLeavesOfSize(n, size int) [][]byte {
 	leaves := make([][]byte, n)
 	for i := range leaves {
-		leaves[i] = newLeaf(uint64(i), size+i%7)
+		leaves[i] = newLeafOfSize(uint64(i), size+i%7)
 	}
 
 	return leaves
@@ -332,3 +335,6 @@ func must[T any](v T, err error) T {
 
 	return v
 }
+
+// smallLeafAt returns a leaf with the given position and a batch of ten bytes.
+func smallLeafAt(position uint64) []byte { return newLeafOfSize(position, 10) }

@@ -20,13 +20,13 @@ func TestTwoLogsAreProved(t *testing.T) {
 		w.startAll()
 		advanceClock(time.Second)
 		liar := w.at[shanghai].reg
-		liar.signHead(newLeaf(0, 10), newLeaf(1, 10))
+		liar.appendAndSignHead(smallLeafAt(0), smallLeafAt(1))
 		advanceClock(time.Second)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		first := w.at[zhejiang].stateOf(shanghai).Head
 
 		liar.truncateLog(1)
-		liar.signHead(newLeaf(1, 20), newLeaf(2, 10), newLeaf(3, 10))
+		liar.appendAndSignHead(newLeafOfSize(1, 20), smallLeafAt(2), smallLeafAt(3))
 		advanceClock(time.Minute)
 		stored := w.at[zhejiang].stateOf(shanghai)
 		if stored.Equivocation == nil {
@@ -65,23 +65,23 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 		liar := w.at[shanghai].reg
 		var leaves [][]byte
 		for i := range uint64(size) {
-			leaves = append(leaves, newLeaf(i, 200))
+			leaves = append(leaves, newLeafOfSize(i, 200))
 		}
 
-		liar.signHead(leaves...)
+		liar.appendAndSignHead(leaves...)
 		advanceClock(10 * time.Second)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		first := w.at[zhejiang].stateOf(shanghai).Head
 		liar.truncateLog(at)
 		leaves = nil
 		for i := range uint64(size) {
-			leaves = append(leaves, newLeaf(at+i, 201))
+			leaves = append(leaves, newLeafOfSize(at+i, 201))
 		}
 
 		liar.mu.Lock()
 		liar.servedLeafCount = 0
 		liar.mu.Unlock()
-		liar.signHead(leaves...)
+		liar.appendAndSignHead(leaves...)
 		advanceClock(time.Minute)
 		stored := w.at[zhejiang].stateOf(shanghai)
 		if stored.Equivocation == nil || stored.Equivocation.Fork == nil {
@@ -121,12 +121,12 @@ func TestForkIsPassedOn(t *testing.T) {
 		w.startAll()
 		advanceClock(time.Second)
 		liar := w.at[shanghai].reg
-		liar.signHead(newLeaf(0, 10), newLeaf(1, 10))
+		liar.appendAndSignHead(smallLeafAt(0), smallLeafAt(1))
 		advanceClock(time.Second)
 		w.disconnect(shanghai, zhejiang)
 		w.disconnect(zhejiang, guangdong)
 		w.disconnect(zhejiang, sichuan)
-		liar.signHead(newLeaf(2, 10)) // only Zhejiang misses this head
+		liar.appendAndSignHead(smallLeafAt(2)) // only Zhejiang misses this head
 		advanceClock(time.Minute)
 		w.at[guangdong].assertHasLatestHeadOf(shanghai)
 		w.at[sichuan].assertHasLatestHeadOf(shanghai)
@@ -136,7 +136,7 @@ func TestForkIsPassedOn(t *testing.T) {
 		w.disconnect(shanghai, sichuan)
 		liar.truncateLog(1)
 		must(w.network.LinkPeers(w.at[shanghai].id, w.at[zhejiang].id))
-		liar.signHead(newLeaf(1, 20), newLeaf(2, 20), newLeaf(3, 20))
+		liar.appendAndSignHead(newLeafOfSize(1, 20), newLeafOfSize(2, 20), newLeafOfSize(3, 20))
 		advanceClock(time.Minute)
 		if e := w.at[zhejiang].stateOf(shanghai).Equivocation; e == nil || e.Fork == nil {
 			t.Fatalf("Equivocation at %s = %v, want a fork", zhejiang, e)
@@ -173,10 +173,10 @@ func TestFalseProofsAreRefused(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
 		advanceClock(time.Second)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10), newLeaf(1, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0), smallLeafAt(1))
 		advanceClock(time.Second)
 		firstHead := w.at[shanghai].stateOf(shanghai).Head
-		w.at[shanghai].reg.signHead(newLeaf(2, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(2))
 		advanceClock(time.Second)
 		secondHead := w.at[shanghai].stateOf(shanghai).Head
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
@@ -243,14 +243,14 @@ func TestLyingSourceProvesNothing(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
 		advanceClock(time.Second)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		for code, size := range map[trust.Province]int{shanghai: 30, guangdong: 40} {
 			respondWith(w.at[code], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 				var lies [][]byte
 				for i := range uint64(1) << q.Level {
-					lies = append(lies, newLeaf(q.Index<<q.Level+i, size))
+					lies = append(lies, newLeafOfSize(q.Index<<q.Level+i, size))
 				}
 
 				return &wire.LogResponse{Level: q.Level, Leaves: lies}
@@ -258,7 +258,7 @@ func TestLyingSourceProvesNothing(t *testing.T) {
 		}
 
 		w.disconnect(shanghai, zhejiang)
-		w.at[shanghai].reg.signHead(newLeaf(1, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(1))
 		head := w.at[shanghai].stateOf(shanghai).Head
 		doc := w.at[zhejiang].node.receiveRelayed(w.at[guangdong].id, head.Raw)
 		if doc != nil {

@@ -39,13 +39,15 @@ func (w *world) acceptNational(at trust.Province, chain [][]byte) {
 	}
 }
 
-func (w *world) assertNationalFork(at trust.Province, sequence uint64) {
+func (w *world) assertNationalForkAt(at trust.Province, sequence uint64) {
 	w.t.Helper()
 	if forks := w.at[at].reg.View().Forks; len(forks) == 0 || forks[0].Sequence != sequence {
 		w.t.Errorf("forks at %s = %v, want one at number %d", at, forks, sequence)
 	}
 }
 
+// Two provinces follow branches of the national list that differ from list 3 on, and end at lists 4
+// and 7. Both find the fork.
 func TestForkBelowBothNewestListsIsFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
@@ -54,13 +56,13 @@ func TestForkBelowBothNewestListsIsFound(t *testing.T) {
 		w.acceptNational(zhejiang, other)
 		w.startAll()
 		advanceClock(time.Minute)
-		w.assertNationalFork(shanghai, 3)
-		w.assertNationalFork(zhejiang, 3)
+		w.assertNationalForkAt(shanghai, 3)
+		w.assertNationalForkAt(zhejiang, 3)
 	})
 }
 
 // Both provinces follow the same branch, so Zhejiang can learn of the fork only from Shanghai's
-// summary.
+// summary. The branches differ from list 3 on.
 func TestForkOfTheNationalListIsPassedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
@@ -72,14 +74,15 @@ func TestForkOfTheNationalListIsPassedOn(t *testing.T) {
 
 		w.startAll()
 		advanceClock(time.Minute)
-		w.assertNationalFork(zhejiang, 3)
+		w.assertNationalForkAt(zhejiang, 3)
 		if got := w.at[zhejiang].reg.View().National; got.Digest != w.National().Digest {
 			t.Errorf("list in force = %d (%s), want the honest list 4", got.Sequence, got.Digest.Short())
 		}
 	})
 }
 
-// The peer's summary shows nothing unusual. Its head names a list of another branch.
+// The peer's summary shows nothing unusual. Its head names a list of another branch. Shanghai
+// fetches that branch, and finds that it differs from list 3 on.
 func TestHeadThatNamesADifferentListRevealsTheFork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
@@ -88,6 +91,8 @@ func TestHeadThatNamesADifferentListRevealsTheFork(t *testing.T) {
 		w.acceptNational(zhejiang, honest)
 		w.startAll()
 		advanceClock(time.Minute)
+
+		// Zhejiang serves the other branch from now on, in which other[2] is list 4.
 		reg := w.at[zhejiang].reg
 		reg.mu.Lock()
 		reg.nationalChain = append(reg.nationalChain[:1:1], other...)
@@ -99,6 +104,6 @@ func TestHeadThatNamesADifferentListRevealsTheFork(t *testing.T) {
 
 		candidate := &headCandidate{head: doc, sender: w.at[zhejiang].id}
 		w.at[shanghai].node.exchanger.receiver.checkAndEnqueue(t.Context(), candidate)
-		w.assertNationalFork(shanghai, 3)
+		w.assertNationalForkAt(shanghai, 3)
 	})
 }

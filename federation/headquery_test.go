@@ -10,6 +10,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
+// Values for the connectedOnly parameter of QueryHeads.
+const (
+	connectedPeersOnly = true
+	allPeers           = false
+)
+
 // Peers report the heads that this cluster is missing. During recovery its own head is fetched like a
 // foreign one.
 func TestQueryHeads(t *testing.T) {
@@ -17,7 +23,7 @@ func TestQueryHeads(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
 		advanceClock(time.Second)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		lostHead := w.at[shanghai].stateOf(shanghai).Head
 		var updates []registry.Update
@@ -39,9 +45,9 @@ func TestQueryHeads(t *testing.T) {
 
 		w.at[guangdong].reg.setLeading(false)
 		answered := map[string]bool{}
-		for _, reported := range w.at[shanghai].node.QueryHeads(t.Context(), true) {
+		for _, reported := range w.at[shanghai].node.QueryHeads(t.Context(), connectedPeersOnly) {
 			if want := reported.Province == guangdong; reported.IsLagging != want {
-				t.Errorf("Lagging of %s = %v, want %v", reported.Province, reported.IsLagging, want)
+				t.Errorf("IsLagging of %s = %v, want %v", reported.Province, reported.IsLagging, want)
 			}
 
 			for _, raw := range reported.Heads {
@@ -85,7 +91,7 @@ func TestQueryHeadsEndsInTime(t *testing.T) {
 		defer cancel()
 
 		start := time.Now()
-		if reported := w.at[shanghai].node.QueryHeads(ctx, false); len(reported) != 0 {
+		if reported := w.at[shanghai].node.QueryHeads(ctx, allPeers); len(reported) != 0 {
 			t.Errorf("QueryHeads() of nobody = %d answers, want none", len(reported))
 		}
 

@@ -39,7 +39,7 @@ func TestStreamsAreBounded(t *testing.T) {
 			t.Errorf("streams rejected = %d, want %d", got, wantRejected)
 		}
 
-		w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+		w.at[zhejiang].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
 		advanceClock(wire.HeadProtocol.Timeout)
@@ -147,11 +147,11 @@ func TestWrongAttachmentIsReplaced(t *testing.T) {
 		w.at[shanghai].reg.setLeading(false)
 		w.startAll()
 		advanceClock(time.Second)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10), newLeaf(1, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0), smallLeafAt(1))
 		m := wire.Push{
 			Head:   w.at[shanghai].stateOf(shanghai).Head.Raw,
 			List:   []byte("[]"),
-			Leaves: [][]byte{newLeaf(0, 10), newLeaf(9, 10)},
+			Leaves: [][]byte{smallLeafAt(0), smallLeafAt(9)},
 		}
 		r := w.at[zhejiang].node.exchanger.receiver.receivePush(
 			t.Context(),
@@ -199,7 +199,7 @@ func TestSilentPeerIsHedged(t *testing.T) {
 			silent.id,
 			func(p *transport.PeerState) { p.LastSuccessAt = time.Now().Add(time.Second) },
 		)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(pushHedgeDelay - time.Second)
 		w.at[zhejiang].assertHasNoHeadOf(shanghai)
 		advanceClock(2 * time.Second)
@@ -223,7 +223,7 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 		w.at[shanghai].start()
 		w.at[zhejiang].start()
 		for i := range 300 {
-			hostile.reg.signHead(newLeaf(uint64(i), 10))
+			hostile.reg.appendAndSignHead(smallLeafAt(uint64(i)))
 			n := w.at[shanghai].node
 			caller := transport.Caller{ID: hostile.id, Province: guangdong}
 			n.exchanger.receiver.receivePush(t.Context(), caller, wire.Push{
@@ -265,7 +265,7 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 			return nil
 		}
 
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(5 * time.Second)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		if got := w.at[zhejiang].counterValue("refusals_total"); got != 0 {
@@ -274,6 +274,8 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 	})
 }
 
+// If a peer serves only an older or a newer version of a protocol, the error names both versions
+// and says which side is outdated.
 func TestPeerWithADifferentProtocolVersion(t *testing.T) {
 	for served, want := range map[protocol.ID]string{
 		"/hutong/exchange/2": "only version 2 of this protocol, but this node uses version 3; the peer runs a release candidate",

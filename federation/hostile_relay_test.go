@@ -28,7 +28,7 @@ func relayRows() []hostileRow {
 	// triggerLogFetch makes 310000 ask the peer for a list and two leaves that its next head pins.
 	triggerLogFetch := func(x *attacker, leaves func(q *wire.LogRequest, truth [][]byte) wire.Message) {
 		x.peer.reg.signNextList(func(*list.List) {})
-		x.peer.reg.signHead(newLeaf(2, 10), newLeaf(3, 10))
+		x.peer.reg.appendAndSignHead(smallLeafAt(2), smallLeafAt(3))
 		x.peer.serveListsOf(x.peer.reg)
 		truth := must(x.peer.reg.Leaves(guangdong, 2, 4, 1<<20))
 		respondWith(x.peer, wire.LogProtocol, func(q *wire.LogRequest) wire.Message { return leaves(q, truth) })
@@ -43,7 +43,7 @@ func relayRows() []hostileRow {
 		})(refusedWith(trust.RootMismatch)),
 		newRow("a leaf altered [repository_substitutes_target_file]", func(x *attacker) {
 			triggerLogFetch(x, func(q *wire.LogRequest, truth [][]byte) wire.Message {
-				return responseWith(x, q, truth[0], newLeaf(9, 10))
+				return responseWith(x, q, truth[0], smallLeafAt(9))
 			})
 		})(refusedWith(trust.RootMismatch)),
 		newRow("more leaves than asked for", func(x *attacker) {
@@ -57,7 +57,7 @@ func relayRows() []hostileRow {
 		})("heads_total", "outcome=retry"),
 		newRow("a log that nobody has: the stolen key pins a made-up root", func(x *attacker) {
 			respondWith(x.peer, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-				return responseWith(x, q, newLeaf(2, 10))
+				return responseWith(x, q, smallLeafAt(2))
 			})
 
 			x.pushHead(x.forgeHead(func(h *head.Head) {

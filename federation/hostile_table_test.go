@@ -85,8 +85,9 @@ func editEnvelope(raw []byte, edit func(*dsse.Envelope)) []byte {
 	return must(e.Marshal())
 }
 
-// stateDigest returns a digest of a view, excluding proofs of equivocation and the data of 310000 and 330000.
-func stateDigest(view *registry.View) trust.Digest {
+// thirdPartyStateDigest returns a digest of a view, excluding proofs of equivocation and the data
+// of 310000 and 330000.
+func thirdPartyStateDigest(view *registry.View) trust.Digest {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d %s %v\n", view.National.Sequence, view.National.Digest, view.IsContested)
 	for _, code := range view.ProvinceCodes() {
@@ -130,8 +131,8 @@ func runHostileRow(t *testing.T, row hostileRow) {
 		}
 
 		x.peer.reg.signNextList(func(*list.List) {}) // number 2
-		x.peer.reg.signHead(newLeaf(0, 10))
-		x.peer.reg.signHead(newLeaf(1, 10))
+		x.peer.reg.appendAndSignHead(smallLeafAt(0))
+		x.peer.reg.appendAndSignHead(smallLeafAt(1))
 		x.acceptedHead = x.peer.reg.View().Provinces[guangdong].Head
 		first := registry.Update{
 			Province: guangdong,
@@ -151,18 +152,18 @@ func runHostileRow(t *testing.T, row hostileRow) {
 		w.at[shanghai].start()
 		w.at[zhejiang].start()
 		advanceClock(10 * time.Second)
-		before := stateDigest(w.at[shanghai].reg.View())
+		before := thirdPartyStateDigest(w.at[shanghai].reg.View())
 
 		go row.attack(x)
 		advanceClock(200 * time.Millisecond)
-		w.at[zhejiang].reg.signHead(newLeaf(0, 10))
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[zhejiang].reg.appendAndSignHead(smallLeafAt(0))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		advanceClock(time.Minute)
 
-		if after := stateDigest(w.at[shanghai].reg.View()); after != before {
+		if after := thirdPartyStateDigest(w.at[shanghai].reg.View()); after != before {
 			t.Errorf("digest of the state = %s, want %s as before", after.Short(), before.Short())
 		}
 
@@ -210,8 +211,10 @@ func (r hostileRow) withEvidence() hostileRow {
 	return r
 }
 
-// TestHostileTable runs the rows. Names in brackets are those of the TUF conformance suite with the
-// same meaning.
+// In each row, a peer of Guangdong with a stolen head key attacks Shanghai. Shanghai's state must
+// not change, except for a proof of equivocation, and Shanghai must stay in sync with Zhejiang. An
+// attack that can be detected must be counted in the row's metric. Names in brackets are those of
+// the TUF conformance suite with the same meaning.
 func TestHostileTable(t *testing.T) {
 	for _, rows := range [][]hostileRow{rollbackRows(), signatureRows(), malformedRows(), nationalRows(), relayRows()} {
 		for _, r := range rows {

@@ -115,7 +115,7 @@ func TestUnlistedPeerGetsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		mallory := w.addUnlistedHost("mallory")
 		w.linkAll()
@@ -156,7 +156,7 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
 		for _, code := range w.provinces {
-			w.at[code].reg.signHead(newLeaf(0, 10))
+			w.at[code].reg.appendAndSignHead(smallLeafAt(0))
 		}
 
 		advanceClock(time.Second)
@@ -190,8 +190,8 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 		}
 
 		before := w.at[shanghai].stateOf(guangdong).Head.Sequence
-		w.at[guangdong].reg.signHead(newLeaf(1, 10))
-		w.at[shanghai].reg.signHead(newLeaf(1, 10))
+		w.at[guangdong].reg.appendAndSignHead(smallLeafAt(1))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(1))
 		advanceClock(time.Minute)
 		if got := w.at[shanghai].stateOf(guangdong).Head.Sequence; got != before {
 			t.Errorf("head of a suspended province = %d, want %d: its peers are not heard", got, before)
@@ -226,7 +226,7 @@ func TestLyingSource(t *testing.T) {
 		},
 		"leaves too many": func(liar *cluster, truth *fakeRegistry) {
 			respondWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-				return &wire.LogResponse{Level: q.Level + 1, Leaves: repeatItem(2<<q.Level, newLeaf(0, 10))}
+				return &wire.LogResponse{Level: q.Level + 1, Leaves: repeatItem(2<<q.Level, smallLeafAt(0))}
 			})
 		},
 		"leaves in another order": func(liar *cluster, truth *fakeRegistry) {
@@ -287,7 +287,11 @@ func TestLyingSource(t *testing.T) {
 				w := newWorld(t, shanghai, zhejiang, guangdong)
 				w.at[shanghai].reg.setLeading(false) // does not push: all comes through the liar's exchange
 				w.at[zhejiang].reg.setLeading(false)
-				w.at[shanghai].reg.signHead(newLeaf(0, 100), newLeaf(1, 100), newLeaf(2, 100))
+				w.at[shanghai].reg.appendAndSignHead(
+					newLeafOfSize(0, 100),
+					newLeafOfSize(1, 100),
+					newLeafOfSize(2, 100),
+				)
 				liar := w.at[guangdong]
 				w.addAndLinkHosts()
 				liar.serveListsOf(w.at[shanghai].reg)
@@ -329,10 +333,10 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 		w.at[zhejiang].reg.setLeading(false)
 		var leaves [][]byte
 		for i := range 12 {
-			leaves = append(leaves, newLeaf(uint64(i), 1000<<10))
+			leaves = append(leaves, newLeafOfSize(uint64(i), 1000<<10))
 		}
 
-		w.at[shanghai].reg.signHead(leaves...)
+		w.at[shanghai].reg.appendAndSignHead(leaves...)
 		liar := w.at[guangdong]
 		truth := w.at[shanghai].reg
 		w.addAndLinkHosts()
@@ -341,7 +345,7 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 			m := truth.honestLogResponse(q).(*wire.LogResponse)
 			if q.Index == 0 {
 				m.Leaves = slices.Clone(m.Leaves)
-				m.Leaves[1] = newLeaf(77, 1000<<10)
+				m.Leaves[1] = newLeafOfSize(77, 1000<<10)
 			}
 
 			return m
@@ -472,7 +476,7 @@ func TestHostileStreams(t *testing.T) {
 				w.at[shanghai].start()
 				w.at[zhejiang].start()
 				advanceClock(time.Second)
-				before := stateDigest(w.at[shanghai].reg.View())
+				before := thirdPartyStateDigest(w.at[shanghai].reg.View())
 				start := time.Now()
 				ended := make(chan time.Duration, 1)
 				go func() {
@@ -484,7 +488,7 @@ func TestHostileStreams(t *testing.T) {
 					ended <- time.Since(start)
 				}()
 
-				w.at[shanghai].reg.signHead(newLeaf(0, 10))
+				w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 				advanceClock(100 * time.Millisecond)
 				w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 				if got := <-ended; got > test.within {
@@ -492,7 +496,7 @@ func TestHostileStreams(t *testing.T) {
 				}
 
 				synctest.Wait()
-				if after := stateDigest(w.at[shanghai].reg.View()); after != before {
+				if after := thirdPartyStateDigest(w.at[shanghai].reg.View()); after != before {
 					t.Errorf("digest of the state = %s, want %s as before", after.Short(), before.Short())
 				}
 

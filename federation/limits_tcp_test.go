@@ -71,18 +71,18 @@ func TestMovedPeerIsDialled(t *testing.T) {
 	w.at[shanghai].startTCP(nil)
 	w.at[zhejiang].startTCP(nil)
 	w.publishAddressesTo(shanghai, zhejiang)
-	w.at[shanghai].reg.signHead(newLeaf(0, 10))
+	w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 	w.at[zhejiang].waitForLatestHeadOf(shanghai)
 	oldAddr := w.at[zhejiang].host.Addrs()[0]
 	w.at[zhejiang].close()
 	w.at[zhejiang].reg.setLeading(false) // a follower does not dial
 	w.at[zhejiang].startTCP(nil)
-	w.at[shanghai].reg.signHead(newLeaf(1, 10))
+	w.at[shanghai].reg.appendAndSignHead(smallLeafAt(1))
 	waitFor(t, "a failed push", func() bool {
 		return w.at[shanghai].counterValue("pushes_total", "answer=unanswered") > 0
 	})
 	w.publishAddressesTo(shanghai, zhejiang)
-	w.at[shanghai].reg.signHead(newLeaf(2, 10))
+	w.at[shanghai].reg.appendAndSignHead(smallLeafAt(2))
 	w.at[zhejiang].waitForLatestHeadOf(shanghai)
 	for _, addr := range w.at[shanghai].host.Peerstore().Addrs(w.at[zhejiang].id) {
 		if addr.Equal(oldAddr) {
@@ -127,7 +127,7 @@ func TestFloodOverTCP(t *testing.T) {
 	want := 300 - 24 // the pending handshakes that one unlisted address may have
 	waitFor(t, "the flood's refusals", func() bool { return rejectedCount() >= want })
 	w.publishAddressesTo(shanghai, zhejiang)
-	w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+	w.at[zhejiang].reg.appendAndSignHead(smallLeafAt(0))
 	w.at[shanghai].waitForLatestHeadOf(zhejiang)
 }
 
@@ -153,6 +153,8 @@ func tcpAddr(t *testing.T, c *cluster) string {
 func TestRangesOverTCP(t *testing.T) {
 	w := newWorld(t, shanghai, zhejiang)
 	w.at[shanghai].startTCP(func(cfg *Config) { cfg.AllowedRanges = parsePrefixes("10.0.0.0/8") })
+
+	// This host has Zhejiang's identity, and dials from the loopback address.
 	h := newBareHost(t, string(zhejiang), w.at[shanghai])
 	h.Peerstore().AddAddrs(w.at[shanghai].id, w.at[shanghai].host.Addrs(), peerstore.PermanentAddrTTL)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)

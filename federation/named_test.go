@@ -105,11 +105,11 @@ func TestLocalNodeIsNotAnotherProvince(t *testing.T) {
 		w.at[shanghai].start()
 		sibling.start()
 		advanceClock(time.Second)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 
-		if err := w.at[shanghai].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
+		if err := w.at[shanghai].node.AwaitPublished(ctx, oneLeaf); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished() while no other province answers = %v, want a deadline", err)
 		}
 	})
@@ -132,11 +132,11 @@ func TestUnlistedLocalNodesDoNotConfirm(t *testing.T) {
 		a.start()
 		b.start()
 		advanceClock(time.Second)
-		a.reg.signHead(newLeaf(0, 10))
+		a.reg.appendAndSignHead(smallLeafAt(0))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 
-		if err := a.node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
+		if err := a.node.AwaitPublished(ctx, oneLeaf); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished() while no other province answers = %v, want a deadline", err)
 		}
 

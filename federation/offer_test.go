@@ -42,7 +42,7 @@ func TestFirstListSpreads(t *testing.T) {
 				w := newWorld(t, shanghai, zhejiang)
 				w.publishNationalAt(shanghai, unchanged)
 				w.publishNationalAt(shanghai, unchanged)
-				w.at[shanghai].reg.signHead(newLeaf(0, 10))
+				w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 				w.at[zhejiang].reg.clearAndPinTo(w.NationalLists[pinned-1])
 				w.at[shanghai].exchangeInterval = 24 * time.Hour
 				w.at[zhejiang].exchangeInterval = 24 * time.Hour
@@ -50,7 +50,7 @@ func TestFirstListSpreads(t *testing.T) {
 				advanceClock(time.Hour)
 				w.at[zhejiang].start()
 				w.linkAll()
-				advanceClock(maxOfferBackoff * 6 / 5)
+				advanceClock(maxOfferBackoff * 6 / 5) // long enough for the next offer
 				w.assertNationalSequence(3, zhejiang)
 				w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 			})
@@ -110,7 +110,7 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		w.publishNationalAt(shanghai, suspend(guangdong))
 		advanceClock(time.Second)
@@ -119,8 +119,8 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 		w.disconnect(shanghai, guangdong)
 		w.disconnect(zhejiang, guangdong)
 		w.publishNationalAt(zhejiang, unchanged)
-		w.at[shanghai].reg.signHead(newLeaf(1, 10))
-		w.at[guangdong].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(1))
+		w.at[guangdong].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Hour)
 		w.linkAll()
 		advanceClock(maxOfferBackoff * 6 / 5)
@@ -145,8 +145,9 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 	})
 }
 
-// An attacker keeps the offer's connection open and opens streams on it. It also asks for the same list
-// again and again.
+// An attacker keeps the offer's connection open and opens streams on it. It also asks for the same
+// list again and again. All its streams are rejected, it gets the list once, and it is then
+// disconnected.
 func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, guangdong)

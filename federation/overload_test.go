@@ -19,7 +19,8 @@ import (
 
 // ConfirmedLogSize returns the log size that enough provinces have confirmed, and how many
 // provinces take part. Unreachable provinces and those that have stalled for long are excluded.
-func TestProgress(t *testing.T) {
+// Each step adds one leaf.
+func TestConfirmedLogSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong, sichuan)
 		w.startAll()
@@ -41,15 +42,20 @@ func TestProgress(t *testing.T) {
 			size      uint64
 			provinces int
 		}{
-			{"all confirm", func() {}, 1, 3},
-			{"one stalls", func() { stallProvince(zhejiang) }, 2, 3},
-			{"only one confirms", func() { stallProvince(guangdong) }, 2, 3},
-			{"one is dead", func() { w.disconnect(shanghai, zhejiang) }, 4, 2},
-			{"one has stalled for long", func() { advanceClock(confirmTimeout) }, 5, 1},
-			{"on a follower", func() { home.reg.setLeading(false) }, 0, 0},
+			{name: "all confirm", change: func() {}, size: 1, provinces: 3},
+			{name: "one stalls", change: func() { stallProvince(zhejiang) }, size: 2, provinces: 3},
+			{name: "only one confirms", change: func() { stallProvince(guangdong) }, size: 2, provinces: 3},
+			{name: "one is dead", change: func() { w.disconnect(shanghai, zhejiang) }, size: 4, provinces: 2},
+			{
+				name:      "one has stalled for long",
+				change:    func() { advanceClock(confirmTimeout) },
+				size:      5,
+				provinces: 1,
+			},
+			{name: "on a follower", change: func() { home.reg.setLeading(false) }, size: 0, provinces: 0},
 		} {
 			step.change()
-			home.reg.signHead(newLeaf(leaves, 100))
+			home.reg.appendAndSignHead(newLeafOfSize(leaves, 100))
 			leaves++
 			advanceClock(time.Second)
 			h := home.reg.View().Provinces[shanghai].Head
@@ -80,7 +86,7 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 		}
 
 		home.reg.mu.Unlock()
-		home.reg.signHead(newLeaf(0, 100))
+		home.reg.appendAndSignHead(newLeafOfSize(0, 100))
 		advanceClock(time.Second)
 		if got := confirmedSize.Load(); got != 1 {
 			t.Errorf("ConfirmedLogSize() after a push = %d, want 1", got)
@@ -90,7 +96,7 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 			return wire.ErrBusy
 		})
 
-		home.reg.signHead(newLeaf(1, 100))
+		home.reg.appendAndSignHead(newLeafOfSize(1, 100))
 		advanceClock(4 * DefaultExchangeInterval)
 		if got := confirmedSize.Load(); got != 2 {
 			t.Errorf("ConfirmedLogSize() after exchanges without a push = %d, want 2", got)
@@ -98,7 +104,8 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 	})
 }
 
-// The only source sends half of a large piece, and then closes the stream or hangs.
+// The only source sends half of a large piece, and then closes the stream or hangs. Nothing of that
+// piece is stored, and a second request gets the whole log.
 func TestPieceStopsHalfway(t *testing.T) {
 	for _, hangs := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -130,7 +137,7 @@ func TestPieceStopsHalfway(t *testing.T) {
 				},
 			)
 
-			home.reg.signHead(newLeaves(1024, 500)...)
+			home.reg.appendAndSignHead(newLeavesOfSize(1024, 500)...)
 			advanceClock(100 * time.Millisecond)
 			if p := w.at[zhejiang].stateOf(shanghai); p != nil && p.Log.Size+p.StagedLog.Size > 0 {
 				t.Errorf("after half a piece: %d leaves and %d staged, want no part of it",
@@ -148,7 +155,8 @@ func TestPieceStopsHalfway(t *testing.T) {
 }
 
 // The only other province needs minutes for a head, as after an outage of the link. It must limit
-// the writers, or it never catches up.
+// the writers, or it never catches up. ConfirmedLogSize therefore keeps counting it, although it
+// has confirmed nothing.
 func TestSlowFetchTakesPart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
@@ -162,7 +170,7 @@ func TestSlowFetchTakesPart(t *testing.T) {
 		}
 		slow.mu.Unlock()
 		for i := range uint64(4) {
-			home.reg.signHead(newLeaf(i, 100))
+			home.reg.appendAndSignHead(newLeafOfSize(i, 100))
 			advanceClock(confirmTimeout / 2)
 			h := home.reg.View().Provinces[shanghai].Head
 			if size, n := home.node.ConfirmedLogSize(h.Epoch); size != 0 || n != 1 {

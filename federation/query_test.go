@@ -26,6 +26,7 @@ func newEncryptedQuery(from, home trust.Province) *query.Message {
 // Only the requesting province can deliver its query, refusals reach the requester, and queries do
 // not use the budget of other protocols.
 func TestQueries(t *testing.T) {
+	const firstTurn = 0
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
@@ -41,7 +42,7 @@ func TestQueries(t *testing.T) {
 
 		advanceClock(2 * time.Second)
 		request := newEncryptedQuery(zhejiang, shanghai)
-		if _, err := w.at[guangdong].node.SendQuery(t.Context(), request, 0); err == nil {
+		if _, err := w.at[guangdong].node.SendQuery(t.Context(), request, firstTurn); err == nil {
 			t.Error("SendQuery() by a third province = nil, want an error")
 		}
 
@@ -49,7 +50,7 @@ func TestQueries(t *testing.T) {
 			t.Errorf("the handler received %d queries from a third province, want none", got)
 		}
 
-		_, err := w.at[zhejiang].node.SendQuery(t.Context(), newEncryptedQuery(zhejiang, guangdong), 0)
+		_, err := w.at[zhejiang].node.SendQuery(t.Context(), newEncryptedQuery(zhejiang, guangdong), firstTurn)
 		if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.Expired {
 			t.Errorf("SendQuery = %v, want the home's refusal", err)
 		}

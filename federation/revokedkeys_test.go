@@ -41,7 +41,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 			acceptEverywhere(w.signNextNational(withListKeys(oldKey, newKey)))
 			w.startAll()
 			advanceClock(time.Second)
-			w.at[shanghai].reg.signHead(newLeaf(0, 10))
+			w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 			advanceClock(time.Second)
 			w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 
@@ -54,7 +54,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 			}
 
 			acceptEverywhere(w.signNextNational(withListKeys(newKey)))
-			home.signHead(newLeaf(1, 10))
+			home.appendAndSignHead(smallLeafAt(1))
 			advanceClock(time.Second)
 			w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 			if got := w.at[zhejiang].stateOf(shanghai).ListKeysRevoked; got == hasCompleteCopy {

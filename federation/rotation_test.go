@@ -52,7 +52,7 @@ func TestPeerKeyIsReplaced(t *testing.T) {
 				}
 			})
 
-			w.at[shanghai].reg.signHead()
+			w.at[shanghai].reg.appendAndSignHead()
 			advanceClock(2 * time.Second)
 			w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		}

@@ -59,7 +59,7 @@ func (c *cluster) serveLogSlowly(truth *fakeRegistry) *atomic.Int32 {
 // log. Zhejiang does not have the log, and is not connected to Shanghai.
 func startWithRelays(t *testing.T, leaves [][]byte) *world {
 	w := newWorld(t, shanghai, zhejiang, guangdong, sichuan)
-	w.at[shanghai].reg.signHead(leaves...)
+	w.at[shanghai].reg.appendAndSignHead(leaves...)
 	for _, c := range w.at {
 		c.reg.setLeading(false)
 	}
@@ -78,10 +78,11 @@ func (w *world) relayHeadToZhejiang() *headCandidate {
 	return w.at[zhejiang].node.receiveRelayed(w.at[guangdong].id, w.at[guangdong].stateOf(shanghai).Head.Raw)
 }
 
-// A node that has not yet tried to reach a province asks that province before a relay.
+// A node that has not yet tried to reach a province asks that province before a relay. Zhejiang is
+// not connected to Shanghai, and Guangdong is the relay.
 func TestUntriedProvinceComesBeforeRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startWithRelays(t, newLeaves(1, 10))
+		w := startWithRelays(t, newLeavesOfSize(1, 10))
 		node := w.at[zhejiang].node
 		if got := node.net.FetchSourcesFor(shanghai, w.at[guangdong].id)[0]; got != w.at[shanghai].id {
 			t.Errorf("first source = %s, want the province's own peer", got)
@@ -94,16 +95,18 @@ func TestUntriedProvinceComesBeforeRelay(t *testing.T) {
 	})
 }
 
+// Zhejiang is cut off from Shanghai, and fetches Shanghai's log from a very slow relay, Guangdong.
+// Once Shanghai can push again, Zhejiang catches up at once.
 func TestPushInterruptsTricklingRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startWithRelays(t, newLeaves(16, 100<<10))
+		w := startWithRelays(t, newLeavesOfSize(16, 100<<10))
 		w.at[guangdong].serveLogSlowly(w.at[shanghai].reg)
 		w.relayHeadToZhejiang()
 		advanceClock(time.Minute)
 		w.at[zhejiang].assertHasNoHeadOf(shanghai)
 
 		w.linkAll()
-		w.at[shanghai].reg.signHead(newLeaf(16, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(16))
 		w.at[shanghai].reg.setLeading(true)
 		advanceClock(time.Second)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
@@ -111,9 +114,10 @@ func TestPushInterruptsTricklingRelay(t *testing.T) {
 }
 
 // Pushes of a province that cannot serve its log must not stop a slow relay from finishing.
+// Zhejiang starts cut off from Shanghai, whose log Guangdong and Sichuan have.
 func TestFailingProvinceDoesNotInterruptRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startWithRelays(t, newLeaves(2, 70<<10))
+		w := startWithRelays(t, newLeavesOfSize(2, 70<<10))
 		for _, relay := range []trust.Province{guangdong, sichuan} {
 			w.at[relay].serveLogSlowly(w.at[shanghai].reg)
 		}
@@ -139,10 +143,11 @@ func TestFailingProvinceDoesNotInterruptRelay(t *testing.T) {
 	})
 }
 
-// A response that takes many timeouts is accepted, but the next subtree comes from a different relay.
+// A response that takes many timeouts is accepted, but the next subtree comes from a different
+// relay. Zhejiang is cut off from Shanghai, and asks Guangdong before Sichuan.
 func TestSlowRelayIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startWithRelays(t, newLeaves(7, 100<<10)) // three subtrees
+		w := startWithRelays(t, newLeavesOfSize(7, 100<<10)) // three subtrees
 		requestCount := w.at[guangdong].serveLogSlowly(w.at[shanghai].reg)
 		<-w.relayHeadToZhejiang().done
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
@@ -157,8 +162,9 @@ func TestSlowRelayIsLeft(t *testing.T) {
 	})
 }
 
-// A relay that needs longer than its turn for one response is left. If all relays are that slow, the
-// turns grow until one of them finishes.
+// A relay that needs longer than its turn for one response is left. If all relays are that slow,
+// the turns grow until one of them finishes. Zhejiang is cut off from Shanghai, and asks Guangdong
+// before Sichuan.
 func TestRelayTurnsGrow(t *testing.T) {
 	for name, test := range map[string]struct {
 		slowRelays []trust.Province
@@ -169,7 +175,7 @@ func TestRelayTurnsGrow(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := startWithRelays(t, newLeaves(16, 120<<10)) // one subtree, which trickles for over 9 minutes
+				w := startWithRelays(t, newLeavesOfSize(16, 120<<10)) // one subtree, which trickles for over 9 minutes
 				for _, relay := range test.slowRelays {
 					w.at[relay].serveLogSlowly(w.at[shanghai].reg)
 				}
@@ -200,7 +206,7 @@ func TestTricklingExchangeDelaysNoOtherProvince(t *testing.T) {
 
 		w.at[guangdong].node.net.Serve(wire.ExchangeProtocol, trickle)
 		advanceClock(2 * DefaultExchangeInterval)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(2 * DefaultExchangeInterval)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 	})
@@ -261,8 +267,8 @@ func TestUnlistedConnectionLastsWhileItProgresses(t *testing.T) {
 	})
 }
 
-// setLargeList publishes a list that is too large to attach to a push.
-func (c *cluster) setLargeList(anchorCount int) {
+// signListWithAnchors publishes a list that is too large to attach to a push.
+func (c *cluster) signListWithAnchors(anchorCount int) {
 	c.reg.signNextList(func(l *list.List) {
 		l.Anchors = nil
 		for i := range anchorCount {
@@ -288,6 +294,8 @@ func (s *blockingStore) CompressedList(province trust.Province, digest trust.Dig
 	return s.Store.CompressedList(province, digest)
 }
 
+// Loading Guangdong's lists blocks. Requests for the same patch share one load, a requester's
+// second patch waits for its first, and an unrelated request is still served.
 func TestPatcherSharesWorkAndIsolatesProvinces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reg := newWorld(t, shanghai).at[shanghai].reg
@@ -301,7 +309,7 @@ func TestPatcherSharesWorkAndIsolatesProvinces(t *testing.T) {
 		}{{guangdong, trust.Digest{1}}, {sichuan, trust.Digest{1}}, {guangdong, trust.Digest{2}}} {
 			listRequest := &wire.ListRequest{Province: guangdong, Digest: request.digest}
 			go func() { _, _ = patcher.patchFor(t.Context(), request.requester, listRequest) }()
-			advanceClock(0)
+			advanceClock(0) // until the request blocks
 		}
 
 		if got := store.blockedLoads.Load(); got != 1 {
@@ -341,11 +349,12 @@ func TestPatcherWaitsForMemory(t *testing.T) {
 	})
 }
 
-// The source charges the whole list for a tiny patch.
+// The source charges the whole list for a tiny patch. The list exceeds the 100 KiB that are left of
+// the budget, so the second request fails.
 func TestPatchIsChargedAsWholeList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
-		w.at[shanghai].setLargeList(200)
+		w.at[shanghai].signListWithAnchors(200)
 		w.at[shanghai].reg.setLeading(false)
 		w.at[zhejiang].reg.setLeading(false)
 		w.startAll()

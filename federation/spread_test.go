@@ -31,13 +31,13 @@ func TestPushSpreads(t *testing.T) {
 		w := newWorld(t, fourProvinces...)
 		w.startAll()
 		advanceClock(time.Second)
-		w.at[shanghai].reg.signHead(newLeaf(0, 100), newLeaf(1, 100))
+		w.at[shanghai].reg.appendAndSignHead(newLeafOfSize(0, 100), newLeafOfSize(1, 100))
 		advanceClock(100 * time.Millisecond)
 		for _, at := range []trust.Province{zhejiang, guangdong, sichuan} {
 			w.at[at].assertHasLatestHeadOf(shanghai)
 		}
 
-		w.at[shanghai].reg.signHead(newLeaf(2, 100))
+		w.at[shanghai].reg.appendAndSignHead(newLeafOfSize(2, 100))
 		advanceClock(100 * time.Millisecond)
 		for _, at := range []trust.Province{zhejiang, guangdong, sichuan} {
 			w.at[at].assertHasLatestHeadOf(shanghai)
@@ -59,8 +59,8 @@ func TestExchangeGoesAroundACut(t *testing.T) {
 		w.startAll()
 		advanceClock(time.Second)
 		w.disconnect(shanghai, zhejiang)
-		w.at[shanghai].reg.signHead(newLeaf(0, 100))
-		w.at[zhejiang].reg.signHead(newLeaf(0, 200), newLeaf(1, 200))
+		w.at[shanghai].reg.appendAndSignHead(newLeafOfSize(0, 100))
+		w.at[zhejiang].reg.appendAndSignHead(newLeafOfSize(0, 200), newLeafOfSize(1, 200))
 		advanceClock(time.Second)
 		w.at[guangdong].assertHasLatestHeadOf(shanghai)
 		w.at[guangdong].assertHasLatestHeadOf(zhejiang)
@@ -84,7 +84,7 @@ func TestNewLeaderCatchesUpAtOnce(t *testing.T) {
 
 		advanceClock(time.Second)
 		for i := range 30 {
-			w.at[shanghai].reg.signHead(newLeaf(uint64(i), 1000))
+			w.at[shanghai].reg.appendAndSignHead(newLeafOfSize(uint64(i), 1000))
 			advanceClock(time.Second)
 		}
 
@@ -110,10 +110,10 @@ func TestOnlyTheLeaderPushes(t *testing.T) {
 			t.Error("a node that does not lead answered no exchange")
 		}
 
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(2 * time.Second)
 		w.at[zhejiang].assertHasNoHeadOf(shanghai)
-		w.at[zhejiang].reg.signHead(newLeaf(0, 10))
+		w.at[zhejiang].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
 		got := w.at[shanghai].counterValue("exchanges_total") + w.at[shanghai].counterValue("pushes_total")
@@ -160,7 +160,7 @@ func TestRivalNationalListIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
 		second := w.signNextNational(func(*national.List) {})
-		w.NationalLists = w.NationalLists[:1]
+		w.NationalLists = w.NationalLists[:1] // so that the next list is number 2 again
 		rival := w.signNextNational(func(l *national.List) { l.Operator = "another" })
 		err := errors.Join(
 			w.at[shanghai].reg.AcceptNationalLists(t.Context(), [][]byte{second}),
@@ -197,10 +197,10 @@ func TestLargeLogIsStaged(t *testing.T) {
 		advanceClock(time.Second)
 		var leaves [][]byte
 		for i := range 20 {
-			leaves = append(leaves, newLeaf(uint64(i), 600<<10))
+			leaves = append(leaves, newLeafOfSize(uint64(i), 600<<10))
 		}
 
-		w.at[shanghai].reg.signHead(leaves...)
+		w.at[shanghai].reg.appendAndSignHead(leaves...)
 		advanceClock(time.Second)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		r := w.at[zhejiang].reg
@@ -296,10 +296,10 @@ func TestStuckProvinceDelaysNobody(t *testing.T) {
 		}
 
 		advanceClock(time.Minute)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(200 * time.Millisecond)
 		w.at[sichuan].assertHasLatestHeadOf(shanghai)
-		w.at[shanghai].reg.signHead(newLeaf(1, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(1))
 		advanceClock(200 * time.Millisecond)
 		w.at[sichuan].assertHasLatestHeadOf(shanghai)
 	})
@@ -311,7 +311,7 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		liar := w.at[shanghai]
 		liar.addHost()
-		liar.reg.signHead(newLeaf(0, 10))
+		liar.reg.appendAndSignHead(smallLeafAt(0))
 		original := liar.reg.View().Provinces[shanghai]
 		liar.reg.mu.Lock()
 		h := liar.reg.nextHead()
@@ -324,7 +324,7 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 				Province: shanghai,
 				Head:     raw,
 				List:     original.List.ReadRaw(),
-				Leaves:   [][]byte{newLeaf(0, 10)},
+				Leaves:   [][]byte{smallLeafAt(0)},
 			}
 			if err := w.at[at].reg.AcceptUpdate(t.Context(), update); err != nil {
 				t.Fatal(err)
@@ -355,7 +355,7 @@ func TestLostLocalHeadIsReported(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
 		advanceClock(time.Second)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 		var updates []registry.Update
@@ -385,6 +385,8 @@ func TestLostLocalHeadIsReported(t *testing.T) {
 	})
 }
 
+// AwaitPublished returns once another province has confirmed a log of the given size. Confirmations
+// from an earlier epoch do not count.
 func TestAwaitPublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
@@ -393,13 +395,13 @@ func TestAwaitPublished(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 
-		if err := w.at[shanghai].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
+		if err := w.at[shanghai].node.AwaitPublished(ctx, oneLeaf); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished before any head = %v, want a deadline", err)
 		}
 
 		done := make(chan error)
-		go func() { done <- w.at[shanghai].node.AwaitPublished(t.Context(), 1) }()
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		go func() { done <- w.at[shanghai].node.AwaitPublished(t.Context(), oneLeaf) }()
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		if err := <-done; err != nil {
 			t.Errorf("AwaitPublished after a push = %v, want nil", err)
 		}
@@ -416,18 +418,20 @@ func TestAwaitPublished(t *testing.T) {
 		}
 
 		advanceClock(3 * time.Second)
-		if err := w.at[shanghai].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
+		if err := w.at[shanghai].node.AwaitPublished(ctx, oneLeaf); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished after a new epoch = %v, want a deadline", err)
 		}
 	})
 }
 
+// Zhejiang's status describes a connected province with a head (Shanghai), itself, and an
+// unreachable province (Guangdong).
 func TestStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.startAll()
 		advanceClock(time.Second)
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		w.disconnect(zhejiang, guangdong)
 		w.network.UnlinkPeers(w.at[zhejiang].id, w.at[guangdong].id)
@@ -494,8 +498,8 @@ func TestLargeListIsFetched(t *testing.T) {
 		advanceClock(time.Second)
 		publishAndMeasure := func(anchorCount int) (fetchedBytes int) {
 			before := w.at[zhejiang].counterValue("fetched_bytes_total", "kind=list")
-			w.at[shanghai].setLargeList(anchorCount)
-			w.at[shanghai].reg.signHead()
+			w.at[shanghai].signListWithAnchors(anchorCount)
+			w.at[shanghai].reg.appendAndSignHead()
 			advanceClock(time.Second)
 			w.at[zhejiang].assertHasLatestHeadOf(shanghai)
 			return w.at[zhejiang].counterValue("fetched_bytes_total", "kind=list") - before

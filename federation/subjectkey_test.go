@@ -45,7 +45,7 @@ func TestSubjectKeyIsFetched(t *testing.T) {
 		w.at[guangdong].subjectKeys = fakeKeyStore{listedKey}
 		w.at[shanghai].reg.signNextList(func(l *list.List) { l.SubjectKeyDigest = listedKey.Digest() })
 		w.startAll()
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(2 * time.Second)
 
 		got, err := w.at[zhejiang].node.FetchSubjectKey(t.Context(), shanghai, listedKey.Digest())
@@ -72,7 +72,8 @@ func TestSubjectKeyIsFetched(t *testing.T) {
 	})
 }
 
-// A key with the wrong SM3 is rejected and does not appear in the error. The next peer is asked.
+// A key with the wrong SM3 is rejected and does not appear in the error. A fetch from a silent peer
+// ends within the timeout.
 func TestWrongSubjectKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		listedKey := newSubjectKey(1)
@@ -80,7 +81,7 @@ func TestWrongSubjectKey(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		w.at[shanghai].reg.signNextList(func(l *list.List) { l.SubjectKeyDigest = listedKey.Digest() })
 		w.startAll()
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(2 * time.Second)
 		for _, answer := range [][]byte{wrongKey.Bytes(), make([]byte, 32)} {
 			respondWith(w.at[shanghai], wire.SubjectKeyProtocol, func(*wire.SubjectKeyRequest) wire.Message {
@@ -130,7 +131,7 @@ func TestSubjectKeyOfSuspended(t *testing.T) {
 		w.at[shanghai].subjectKeys = fakeKeyStore{listedKey}
 		w.at[shanghai].reg.signNextList(func(l *list.List) { l.SubjectKeyDigest = listedKey.Digest() })
 		w.startAll()
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(2 * time.Second)
 		requestKey := func() []byte {
 			got, _ := w.at[zhejiang].sendRaw(w.at[shanghai], wire.SubjectKeyProtocol, func(s network.Stream) {

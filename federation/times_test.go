@@ -42,7 +42,7 @@ func TestFortyDaysAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		for _, code := range w.provinces {
-			w.at[code].reg.signHead(newLeaf(0, 100))
+			w.at[code].reg.appendAndSignHead(newLeafOfSize(0, 100))
 		}
 
 		for _, at := range w.provinces {
@@ -72,7 +72,7 @@ func TestFortyDaysAway(t *testing.T) {
 			}
 
 			w.at[zhejiang].reg.signNextList(func(*list.List) {})
-			w.at[zhejiang].reg.signHead(newLeaf(day+1, 1000))
+			w.at[zhejiang].reg.appendAndSignHead(newLeafOfSize(day+1, 1000))
 		}
 
 		r := w.at[shanghai].reg
@@ -109,7 +109,7 @@ func TestFortyDaysAway(t *testing.T) {
 		}
 
 		w.at[guangdong].reg.signNextList(func(*list.List) {})
-		w.at[guangdong].reg.signHead(newLeaf(1, 10))
+		w.at[guangdong].reg.appendAndSignHead(smallLeafAt(1))
 		advanceClock(time.Second)
 		w.at[shanghai].assertHasLatestHeadOf(guangdong)
 		w.at[zhejiang].assertHasLatestHeadOf(guangdong)
@@ -135,7 +135,7 @@ func TestClockAnHourAhead(t *testing.T) {
 		doc := must(head.Read(signHeadAs(h, guangdong)))
 		r.editProvince(guangdong, func(p *registry.Province) { p.Head = doc })
 		r.mu.Unlock()
-		w.at[shanghai].reg.signHead(newLeaf(0, 10))
+		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
 		advanceClock(time.Second)
 		for _, at := range []trust.Province{zhejiang, sichuan} {
 			w.at[at].assertHasLatestHeadOf(shanghai)
@@ -183,7 +183,7 @@ func TestClockAnHourBehind(t *testing.T) {
 		w.startAll()
 		advanceClock(time.Minute)
 		for _, code := range []trust.Province{shanghai, zhejiang, sichuan} {
-			w.at[code].reg.signHead(newLeaf(0, 10))
+			w.at[code].reg.appendAndSignHead(smallLeafAt(0))
 		}
 
 		advanceClock(time.Second)
@@ -221,7 +221,7 @@ func TestRefreshStorm(t *testing.T) {
 		w.startAll()
 		advanceClock(time.Second)
 		for _, code := range provinces {
-			w.at[code].reg.signHead(newLeaf(0, 10))
+			w.at[code].reg.appendAndSignHead(smallLeafAt(0))
 		}
 
 		advanceClock(2 * time.Second)
@@ -240,7 +240,7 @@ func TestRefreshStorm(t *testing.T) {
 				}
 			})
 
-			reg.signHead(newLeaf(1, 10))
+			reg.appendAndSignHead(smallLeafAt(1))
 		}
 
 		advanceClock(10 * time.Second)
@@ -293,8 +293,8 @@ func TestListExpiresAtNight(t *testing.T) {
 
 		signHeadsFor := func(d time.Duration) { // both provinces sign heads as in production
 			for end := time.Now().Add(d); time.Now().Before(end); {
-				w.at[shanghai].reg.signHead(newLeaf(position, 10))
-				w.at[zhejiang].reg.signHead(newLeaf(position, 10))
+				w.at[shanghai].reg.appendAndSignHead(smallLeafAt(position))
+				w.at[zhejiang].reg.appendAndSignHead(smallLeafAt(position))
 				position++
 				time.Sleep(4 * time.Minute)
 			}
@@ -310,14 +310,15 @@ func TestListExpiresAtNight(t *testing.T) {
 		signHeadsFor(time.Hour)
 		assertShanghaiFreshness(registry.Expired, registry.PartTrustList)
 		w.at[shanghai].reg.signNextList(func(*list.List) {})
-		w.at[shanghai].reg.signHead()
+		w.at[shanghai].reg.appendAndSignHead()
 		advanceClock(time.Second)
 		assertShanghaiFreshness(registry.Fresh, registry.PartNone)
 	})
 }
 
-// No province signs a head or exchanges. Only one leads, so no province relays the list. The first
-// peer of one province is silent.
+// A new national list reaches all provinces within two seconds by offers alone. No province signs a
+// head or exchanges. Only one leads, so no province relays the list. The first peer of one province
+// is silent.
 func TestNationalListIsEverywhereAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, identifier.Provinces()...)

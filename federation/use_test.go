@@ -44,8 +44,9 @@ func (f *fakeRecords) count() int {
 	return len(held)
 }
 
-// Records go only to their home province and can be sent again after a failure.
-func TestUsesAreSent(t *testing.T) {
+// Records go only to their home province and can be sent again after a failure. In sampleRecord,
+// Zhejiang has verified a credential of Shanghai.
+func TestUsageRecordsAreSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		home := new(fakeRecords)
 		other := new(fakeRecords)
@@ -91,8 +92,9 @@ func TestUsesAreSent(t *testing.T) {
 	})
 }
 
-// One record with a wrong verifier or home province makes the receiver reject the whole message.
-func TestUsesOfOthersAreRefused(t *testing.T) {
+// One record with a wrong verifier or home province makes the receiver reject the whole message. In
+// sampleRecord, Zhejiang has verified a credential of Shanghai.
+func TestUsageRecordsOfOthersAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		home := new(fakeRecords)
 		w := newWorld(t, shanghai, zhejiang, guangdong)

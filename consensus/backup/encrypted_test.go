@@ -19,9 +19,13 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// refusePlain is a value for the allowPlain parameter of Open.
+const refusePlain = false
+
 // An encrypted backup can be restored, unless it was modified, truncated or replaced by a plain
 // one.
 func TestEncryptedBackup(t *testing.T) {
+	const endMarkBytes = 22
 	keys := trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(rand.Reader))))
 	log := slog.New(slog.DiscardHandler)
 	s := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log, Keys: keys}))
@@ -31,7 +35,7 @@ func TestEncryptedBackup(t *testing.T) {
 	label := trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, nil, log))
 	file := out.Bytes()
 	restore := func(file []byte) error {
-		_, archive, err := Open(bytes.NewReader(file), keys, false)
+		_, archive, err := Open(bytes.NewReader(file), keys, refusePlain)
 		if err != nil {
 			return err
 		}
@@ -43,7 +47,7 @@ func TestEncryptedBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, r, _ := Open(bytes.NewReader(file), keys, false)
+	_, r, _ := Open(bytes.NewReader(file), keys, refusePlain)
 	archive := trusttest.Must(io.ReadAll(r))
 	redated := label
 	plain := label
@@ -56,7 +60,7 @@ func TestEncryptedBackup(t *testing.T) {
 		want error
 	}{
 		"last byte": {changed, atrest.ErrAltered},
-		"no mark":   {file[:len(file)-22], atrest.ErrAltered},
+		"no mark":   {file[:len(file)-endMarkBytes], atrest.ErrAltered},
 		"new label": {
 			slices.Concat(trusttest.Must(redated.encode()), file[len(trusttest.Must(label.encode())):]),
 			atrest.ErrAltered,
@@ -76,10 +80,11 @@ func TestEncryptedBackup(t *testing.T) {
 	trusttest.Must(Unpack(bytes.NewReader(archive), label, store.Config{FS: vfs.NewMem(), Dir: "state"})).Close()
 	archive[len(archive)/2] ^= 1
 	if _, err := store.VerifyArchive(bytes.NewReader(archive)); err == nil {
-		t.Error("store.Verify accepts a changed archive")
+		t.Error("VerifyArchive accepts a changed archive")
 	}
 }
 
+// The last progress report of Save covers the whole file, with and without encryption.
 func TestSaveReportsItsVerification(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	for _, keys := range []*atrest.Keys{nil, trusttest.Must(atrest.NewKeys(trusttest.NewKey()))} {
@@ -137,7 +142,7 @@ func TestRecordsInABackup(t *testing.T) {
 			t.Errorf("OpenRecords gives %d bytes, %v, want %d", len(got), err, len(records))
 		}
 
-		_, archive, err := Open(bytes.NewReader(file), keys, false)
+		_, archive, err := Open(bytes.NewReader(file), keys, refusePlain)
 		if err != nil {
 			t.Fatalf("Open() = %v, want nil", err)
 		}
@@ -149,7 +154,7 @@ func TestRecordsInABackup(t *testing.T) {
 		changed := bytes.Clone(file)
 		changed[len(records)/2] ^= 1
 		for _, bad := range [][]byte{changed, file[:len(records)/2]} {
-			if _, _, err := Open(bytes.NewReader(bad), keys, false); !errors.Is(err, ErrInvalid) {
+			if _, _, err := Open(bytes.NewReader(bad), keys, refusePlain); !errors.Is(err, ErrInvalid) {
 				t.Errorf("Open(%d corrupt bytes) = %v, want ErrInvalid", len(bad), err)
 			}
 		}

@@ -46,10 +46,12 @@ func BenchmarkSnapshots(b *testing.B) {
 	}
 }
 
-// TestSnapshots runs the steps of the benchmark on a small state.
+// Sending, receiving, saving and restoring a small state succeed with each cipher. These are the
+// steps of BenchmarkSnapshots.
 func TestSnapshots(t *testing.T) {
+	const stateMiB = 1
 	for _, cipher := range ciphers {
-		steps, _ := snapshotSteps(t, cipher, 1)
+		steps, _ := snapshotSteps(t, cipher, stateMiB)
 		for _, s := range steps {
 			if err := s.run(); err != nil {
 				t.Fatalf("%s, %s: %v", cipher, s.name, err)
@@ -107,7 +109,7 @@ func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size 
 	})
 
 	restore := withArchive(os.Open, func(f *os.File) error {
-		_, archive, err := Open(f, cfg.Keys, false)
+		_, archive, err := Open(f, cfg.Keys, refusePlain)
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// The backup or the operator defines the members of a restored cluster, never the configuration.
+// replaceMembers replaces the members of a backup with those that the operator gives, and takes
+// missing addresses from the backup. A case that wants no servers must be refused.
 func TestRestoredMembers(t *testing.T) {
 	backedUp := raft.Configuration{Servers: []raft.Server{
 		{ID: "n1", Address: "a:1"}, {ID: "n2", Address: "b:1"}, {ID: "n3", Address: "c:1", Suffrage: raft.Nonvoter},
@@ -23,15 +24,27 @@ func TestRestoredMembers(t *testing.T) {
 		want    []raft.Server
 		removed []string
 	}{
-		{"one is gone", []replica.Member{{ID: "n1"}, {ID: "n2"}}, backedUp.Servers[:2], []string{"n3"}},
-		{"one has moved", []replica.Member{{ID: "n1", Address: "d:1"}, {ID: "n2"}, {ID: "n3"}},
-			[]raft.Server{{ID: "n1", Address: "d:1"}, backedUp.Servers[1], backedUp.Servers[2]}, nil},
-		{"all are new", []replica.Member{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}},
-			[]raft.Server{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}}, []string{"n1", "n2", "n3"}},
-		{"nobody knows where", []replica.Member{{ID: "n1"}, {ID: "n4"}}, nil, nil},
-		{"two at one address", []replica.Member{{ID: "n1"}, {ID: "n4", Address: "a:1"}}, nil, nil},
-		{"one twice", []replica.Member{{ID: "n1"}, {ID: "n1", Address: "d:1"}}, nil, nil},
-		{"nobody with a vote", []replica.Member{{ID: "n3"}}, nil, nil},
+		{
+			name:    "one is gone",
+			given:   []replica.Member{{ID: "n1"}, {ID: "n2"}},
+			want:    backedUp.Servers[:2],
+			removed: []string{"n3"},
+		},
+		{
+			name:  "one has moved",
+			given: []replica.Member{{ID: "n1", Address: "d:1"}, {ID: "n2"}, {ID: "n3"}},
+			want:  []raft.Server{{ID: "n1", Address: "d:1"}, backedUp.Servers[1], backedUp.Servers[2]},
+		},
+		{
+			name:    "all are new",
+			given:   []replica.Member{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}},
+			want:    []raft.Server{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}},
+			removed: []string{"n1", "n2", "n3"},
+		},
+		{name: "nobody knows where", given: []replica.Member{{ID: "n1"}, {ID: "n4"}}, want: nil},
+		{name: "two at one address", given: []replica.Member{{ID: "n1"}, {ID: "n4", Address: "a:1"}}, want: nil},
+		{name: "one twice", given: []replica.Member{{ID: "n1"}, {ID: "n1", Address: "d:1"}}, want: nil},
+		{name: "nobody with a vote", given: []replica.Member{{ID: "n3"}}, want: nil},
 	} {
 		next, removed, err := replaceMembers(backedUp, test.given)
 		if test.want == nil {

@@ -26,7 +26,11 @@ func listingUntil(expiresAt trust.Time) statuslog.Event {
 	return licenceEvent(statuslog.StatusValid, statuslog.MinEffectiveTime, expiresAt)
 }
 
+// Depending on a licence's history, an event is exempt from the daily allowance, counts towards it,
+// or needs a second officer. A listing says that the licence has always been valid, and may give
+// its expiry date. The current time is later.
 func TestExemptionFromApproval(t *testing.T) {
+	const oneKey, twoKeys = 1, 2 // subject keys of the province
 	const (
 		exempt   = "outside the allowance"
 		counted  = "within the allowance"
@@ -34,9 +38,9 @@ func TestExemptionFromApproval(t *testing.T) {
 	)
 	type entries = []statuslog.Entry
 	pin := *statement.PinEvent(numberedSubject(1), statuslog.State{})
-	suspension := licenceEvent(statuslog.StatusSuspended, later-2, 0)
-	reinstatement := licenceEvent(statuslog.StatusValid, later-1, 0)
-	revocation := licenceEvent(statuslog.StatusRevoked, later-1, 0)
+	suspension := licenceEvent(statuslog.StatusSuspended, later-2, noExpiryDate)
+	reinstatement := licenceEvent(statuslog.StatusValid, later-1, noExpiryDate)
+	revocation := licenceEvent(statuslog.StatusRevoked, later-1, noExpiryDate)
 	dateFromNow := licenceEvent(statuslog.StatusValid, later, farAhead)
 	listing := listingUntil(farAhead)
 	correction := listing
@@ -49,27 +53,42 @@ func TestExemptionFromApproval(t *testing.T) {
 		keyCount int
 		want     string
 	}{
-		"a first listing":                 {nil, listing, 1, exempt},
-		"a listing without a date":        {nil, listingUntil(0), 1, exempt},
-		"a permanent listing":             {nil, listingUntil(statuslog.NoExpiry), 1, exempt},
-		"a listing after a pin":           {entries{{Event: pin}}, listingUntil(0), 1, exempt},
-		"a listing with several keys":     {nil, listing, 2, exempt},
-		"the date of a listed licence":    {entries{{Event: listingUntil(0)}}, listing, 1, exempt},
-		"the date of a reinstated one":    {reinstated, listing, 1, exempt},
-		"a date in seven days":            {nil, listingUntil(later + minExpiryNotice), 1, exempt},
-		"a nearer date":                   {nil, listingUntil(later + minExpiryNotice - 1), 1, counted},
-		"a repeated listing":              {entries{{Event: listingUntil(0)}}, listingUntil(0), 1, counted},
-		"a pin":                           {nil, pin, 1, counted},
-		"a first state from now":          {nil, reinstatement, 1, counted},
-		"a first date from now":           {nil, dateFromNow, 1, counted},
-		"the same with several keys":      {nil, dateFromNow, 2, approval},
-		"a renewal":                       {entries{{Event: listingUntil(later - 1)}}, dateFromNow, 1, approval},
-		"a date after permanent":          {entries{{Event: listingUntil(statuslog.NoExpiry)}}, listing, 1, approval},
-		"a date that lifts a suspension":  {entries{{Event: suspension}}, dateFromNow, 1, approval},
-		"a date of a revoked licence":     {entries{{Event: revocation}}, listing, 1, approval},
-		"a date after a void date":        {entries{{Event: listingUntil(later), Void: true}}, listing, 1, approval},
-		"a date after a void suspension":  {entries{{Event: suspension, Void: true}}, dateFromNow, 1, approval},
-		"a listing that corrects another": {reinstated, correction, 1, approval},
+		"a first listing":              {nil, listing, oneKey, exempt},
+		"a listing without a date":     {nil, listingUntil(noExpiryDate), oneKey, exempt},
+		"a permanent listing":          {nil, listingUntil(statuslog.NoExpiry), oneKey, exempt},
+		"a listing after a pin":        {entries{{Event: pin}}, listingUntil(noExpiryDate), oneKey, exempt},
+		"a listing with several keys":  {nil, listing, twoKeys, exempt},
+		"the date of a listed licence": {entries{{Event: listingUntil(noExpiryDate)}}, listing, oneKey, exempt},
+		"the date of a reinstated one": {reinstated, listing, oneKey, exempt},
+		"a date in seven days":         {nil, listingUntil(later + minExpiryNotice), oneKey, exempt},
+		"a nearer date":                {nil, listingUntil(later + minExpiryNotice - 1), oneKey, counted},
+		"a repeated listing": {
+			entries{{Event: listingUntil(noExpiryDate)}},
+			listingUntil(noExpiryDate),
+			oneKey,
+			counted,
+		},
+		"a pin":                      {nil, pin, oneKey, counted},
+		"a first state from now":     {nil, reinstatement, oneKey, counted},
+		"a first date from now":      {nil, dateFromNow, oneKey, counted},
+		"the same with several keys": {nil, dateFromNow, twoKeys, approval},
+		"a renewal":                  {entries{{Event: listingUntil(later - 1)}}, dateFromNow, oneKey, approval},
+		"a date after permanent": {
+			entries{{Event: listingUntil(statuslog.NoExpiry)}},
+			listing,
+			oneKey,
+			approval,
+		},
+		"a date that lifts a suspension": {entries{{Event: suspension}}, dateFromNow, oneKey, approval},
+		"a date of a revoked licence":    {entries{{Event: revocation}}, listing, oneKey, approval},
+		"a date after a void date": {
+			entries{{Event: listingUntil(later), Void: true}},
+			listing,
+			oneKey,
+			approval,
+		},
+		"a date after a void suspension":  {entries{{Event: suspension, Void: true}}, dateFromNow, oneKey, approval},
+		"a listing that corrects another": {reinstated, correction, oneKey, approval},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := counted
@@ -86,6 +105,8 @@ func TestExemptionFromApproval(t *testing.T) {
 	}
 }
 
+// The daily allowance is one change. Listing a new licence with a distant expiry date does not use
+// it, but a suspension or an imminent expiry does. A renewal always needs approval.
 func TestListingsLeaveTheAllowanceToSuspensions(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	r.publishList(func(l *list.List) { l.ApprovalAbove = 1 }, later)
@@ -99,23 +120,23 @@ func TestListingsLeaveTheAllowanceToSuspensions(t *testing.T) {
 	}
 
 	listing := listingUntil(farAhead)
-	suspension := licenceEvent(statuslog.StatusSuspended, consensustest.StartTime, 0)
+	suspension := licenceEvent(statuslog.StatusSuspended, consensustest.StartTime, noExpiryDate)
 	renewal := licenceEvent(statuslog.StatusValid, consensustest.StartTime, farAhead+1)
 	r.assertOutcomes([]commandStep{
 		{"a date and its renewal in one batch", appendCommand(2, listing, renewal), ApprovalRequired},
 		{
 			"three listings",
 			appendCommand(2, withSubject(1, listing), withSubject(2, listing), withSubject(3, listing)),
-			"",
+			notRefused,
 		},
 		{"a renewal", appendCommand(3, renewal), ApprovalRequired},
-		{"a suspension", appendCommand(3, withSubject(1, suspension)), ""},
+		{"a suspension", appendCommand(3, withSubject(1, suspension)), notRefused},
 		{"a suspension beyond the allowance", appendCommand(4, withSubject(2, suspension)), ApprovalRequired},
 		{
 			"an imminent expiry beyond the allowance",
 			appendCommand(4, withSubject(4, listingUntil(later))),
 			ApprovalRequired,
 		},
-		{"a listing beyond the allowance", appendCommand(4, withSubject(4, listing)), ""},
+		{"a listing beyond the allowance", appendCommand(4, withSubject(4, listing)), notRefused},
 	})
 }

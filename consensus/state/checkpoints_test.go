@@ -174,6 +174,8 @@ func (l *countedLog) randomList(random *rand.Rand) *list.Document {
 	})
 }
 
+// Counting decides which leaves are valid under a trust list. After random appends, truncations,
+// list changes and restarts, a count that resumes from checkpoints equals one from the start.
 func TestResumedCountEqualsFullScan(t *testing.T) {
 	for seed := range uint64(20) {
 		l := newCountedLog(t)
@@ -262,6 +264,8 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 	l.assertNoError(l.log.truncate(l.b, 2950))
 }
 
+// Each call of Count handles MaxLeavesPerCount leaves, which is 200 here. A count of 600 leaves
+// finishes in the fourth call, although 50 are appended after each call.
 func TestLongCountContinuesWhileTheLogGrows(t *testing.T) {
 	l := newCountedLog(t)
 	l.appendLeaves(3 * int(MaxLeavesPerCount))
@@ -296,7 +300,9 @@ func TestSpanClosesAtEveryPosition(t *testing.T) {
 	}
 }
 
+// A restart ignores a checkpoint of the leaf count if a leaf that it covers has been replaced.
 func TestCheckpointOfADifferentLogIsIgnored(t *testing.T) {
+	const signatureVerified = false
 	l := newCountedLog(t)
 	l.appendLeaves(2 * int(checkpointInterval))
 	newest := consensustest.Must(l.log.db().listCheckpoints(l.b))[0]
@@ -304,21 +310,24 @@ func TestCheckpointOfADifferentLogIsIgnored(t *testing.T) {
 
 	// The last leaf that it covers is replaced by one that does not count.
 	l.assertNoError(l.log.truncate(l.b, newest.size-1))
-	consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later+1, false))
+	consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later+1, signatureVerified))
 	l.b.Set(newest.key, stale)
 
 	l.assertNoError(l.log.loadCountingState(l.b))
 	l.assertCountMatchesFullScan("after a restart")
 }
 
+// A leaf that arrives after its key's span was closed is stored unverified. A list that reopens the
+// span makes that leaf verifiable.
 func TestReopenedSpanHasItsLeavesVerified(t *testing.T) {
+	const signatureVerified = false
 	l := newCountedLog(t)
 	l.appendLeaves(1)
 	position := l.log.nextPosition()
 	l.publishList(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = &position }), nil)
 
 	want := []uint64{l.log.tree.Size()}
-	consensustest.Must(l.log.append(l.b, &l.batch, position, later, false))
+	consensustest.Must(l.log.append(l.b, &l.batch, position, later, signatureVerified))
 
 	reopened := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = nil })
 	got, err := NewlyVerifiableLeaves(l.b, l.provinceView(), &reopened.List, &BadLeafCache{})

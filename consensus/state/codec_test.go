@@ -15,11 +15,12 @@ func TestCommandBytes(t *testing.T) {
 	got, err := EncodeCommand(&PrepareHead{Now: 946684800})
 	want := "830104811a386d4380"
 	if err != nil || fmt.Sprintf("%x", got) != want {
-		t.Errorf("Encode(PrepareHead) = %x, %v, want %s", got, err, want)
+		t.Errorf("EncodeCommand(PrepareHead) = %x, %v, want %s", got, err, want)
 	}
 }
 
 func TestDecodeRefuses(t *testing.T) {
+	const versionOffset, kindOffset, unassignedKind = 1, 2, 23
 	good, err := EncodeCommand(&PrepareHead{Now: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -27,29 +28,29 @@ func TestDecodeRefuses(t *testing.T) {
 
 	newer := bytes.Clone(good)
 	kind := bytes.Clone(good)
-	newer[1] = 2
-	kind[2] = 23
+	newer[versionOffset] = 2
+	kind[kindOffset] = unassignedKind
 	for name, tc := range map[string]struct {
-		b       []byte
-		unknown bool
+		b           []byte
+		wantUnknown bool
 	}{
-		"nothing":       {nil, false},
-		"cut":           {good[:len(good)-1], false},
-		"longer":        {append(bytes.Clone(good), 0), false},
-		"newer version": {newer, true},
-		"other kind":    {kind, true},
-		"too large":     {make([]byte, MaxCommandBytes+1), false},
+		"nothing":       {wantUnknown: false},
+		"cut":           {b: good[:len(good)-1], wantUnknown: false},
+		"longer":        {b: append(bytes.Clone(good), 0), wantUnknown: false},
+		"newer version": {b: newer, wantUnknown: true},
+		"other kind":    {b: kind, wantUnknown: true},
+		"too large":     {b: make([]byte, MaxCommandBytes+1), wantUnknown: false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			body, err := DecodeCommand(tc.b)
-			if err == nil || errors.Is(err, ErrUnknownCommand) != tc.unknown {
-				t.Errorf("Decode(%s) = %v, %v, want an error, ErrUnknownCommand: %v", name, body, err, tc.unknown)
+			if err == nil || errors.Is(err, ErrUnknownCommand) != tc.wantUnknown {
+				t.Errorf("DecodeCommand(%s) = %v, %v, want an error, ErrUnknownCommand: %v", name, body, err, tc.wantUnknown)
 			}
 		})
 	}
 
 	if _, err := EncodeCommand("text"); err == nil {
-		t.Errorf("Encode(a string) = nil, want an error")
+		t.Errorf("EncodeCommand(a string) = nil, want an error")
 	}
 }
 

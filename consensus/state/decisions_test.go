@@ -13,6 +13,16 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// Names for zero values in arguments and tables.
+const (
+	notRefused    = "" // as a refusal code
+	anyAuthority  = ""
+	noAction      = "" // a plain heartbeat
+	noExpiryDate  = 0
+	noEarlierHead = 0     // as the time of the previous head
+	notSettled    = false // for encodeTruncatedRow
+)
+
 // A commandStep is a command and its refusal. An empty refusal means that it is applied.
 type commandStep struct {
 	name    string
@@ -72,7 +82,7 @@ func TestApplyChecksCommands(t *testing.T) {
 			&AcceptUpdate{Now: later, Basis: r.basis(), Province: foreign.Code, Head: foreignHead},
 			trust.Incomplete,
 		},
-		{"mark within the log", &MarkLeavesVerified{Province: local.Code, VerifiedIndexes: []uint64{0}}, ""},
+		{"mark within the log", &MarkLeavesVerified{Province: local.Code, VerifiedIndexes: []uint64{0}}, notRefused},
 		{
 			"mark beyond the log",
 			&MarkLeavesVerified{Province: local.Code, VerifiedIndexes: []uint64{1}},
@@ -85,26 +95,30 @@ func TestApplyChecksCommands(t *testing.T) {
 		},
 		{"too many counters", &IncrementCounters{Keys: make([]TTLKey, maxCountersPerCommand+1)}, trust.Malformed},
 		{"proposal without an officer", proposal("", "1"), trust.Malformed},
-		{"proposal", proposal("li", "1"), ""},
-		{"same proposal", proposal("li", "1"), ""},
+		{"proposal", proposal("li", "1"), notRefused},
+		{"same proposal", proposal("li", "1"), notRefused},
 		{"rival proposal", proposal("li", "2"), Conflict},
-		{"data directory", &RegisterDataDir{ID: "a", Incarnation: Incarnation{1}}, ""},
+		{"data directory", &RegisterDataDir{ID: "a", Incarnation: Incarnation{1}}, notRefused},
 		{"another data directory", &RegisterDataDir{ID: "a", Incarnation: Incarnation{2}}, trust.MemberExists},
-		{"join token", &AddJoinToken{Now: later, TokenDigest: trust.Digest{1}, ExpiresAt: later + 60}, ""},
-		{"another join token", &AddJoinToken{Now: later, TokenDigest: trust.Digest{2}, ExpiresAt: later + 60}, ""},
-		{"member", enroll(1, "b", "10.0.0.2:7101"), ""},
+		{"join token", &AddJoinToken{Now: later, TokenDigest: trust.Digest{1}, ExpiresAt: later + 60}, notRefused},
+		{
+			"another join token",
+			&AddJoinToken{Now: later, TokenDigest: trust.Digest{2}, ExpiresAt: later + 60},
+			notRefused,
+		},
+		{"member", enroll(1, "b", "10.0.0.2:7101"), notRefused},
 		{"member at the same address", enroll(2, "c", "10.0.0.2:7101"), trust.MemberExists},
-		{"the first moves", &MoveMember{Now: later, ID: "b", Address: "10.0.0.3:7101"}, ""},
-		{"so its address is free", enroll(2, "c", "10.0.0.2:7101"), ""},
-		{"head signed twice", &SignHead{Basis: r.basis(), Raw: r.own().Head.Raw}, ""},
+		{"the first moves", &MoveMember{Now: later, ID: "b", Address: "10.0.0.3:7101"}, notRefused},
+		{"so its address is free", enroll(2, "c", "10.0.0.2:7101"), notRefused},
+		{"head signed twice", &SignHead{Basis: r.basis(), Raw: r.own().Head.Raw}, notRefused},
 		{"no head pending", &SignHead{Basis: r.basis(), Raw: foreignHead}, trust.NotReady},
-		{"a stored head is not lost", &StartRecovery{Basis: r.basis(), Head: r.own().Head.Raw}, ""},
-		{"so heads continue", &PrepareHead{Now: later}, ""},
+		{"a stored head is not lost", &StartRecovery{Basis: r.basis(), Head: r.own().Head.Raw}, notRefused},
+		{"so heads continue", &PrepareHead{Now: later}, notRefused},
 		{"not the pending head", &SignHead{Basis: r.basis(), Raw: foreignHead}, trust.DigestMismatch},
 	})
 }
 
-// Rule N5 of docs/spec.md.
+// Rule N5 of docs/spec.md: a registry without a national list accepts only the pinned one.
 func TestFirstNationalListMustBePinned(t *testing.T) {
 	d := consensustest.NewWorld().National()
 	for _, c := range []struct {
@@ -112,7 +126,7 @@ func TestFirstNationalListMustBePinned(t *testing.T) {
 		pin  trust.Digest
 		want trust.RefusalCode
 	}{
-		{"pinned", d.Digest, ""},
+		{"pinned", d.Digest, notRefused},
 		{"another list is pinned", trust.Digest{1}, trust.NotPinned},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -126,6 +140,8 @@ func TestFirstNationalListMustBePinned(t *testing.T) {
 	}
 }
 
+// A trust list is stale if its PreviousDigest shows that the leader compared it with a list other
+// than the one in force.
 func TestListThatWasComparedWithAnotherIsStale(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	next := r.world.Provinces[consensustest.LocalProvince].NextList(nil)
@@ -165,6 +181,8 @@ func TestLogExtends(t *testing.T) {
 	}
 }
 
+// Repeating an affirmation needs no approval. Changing its expiry date or its licence does, however
+// large the daily allowance is.
 func TestChangedAffirmationNeedsApproval(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	r.publishList(func(l *list.List) { l.ApprovalAbove = 100 }, later)
@@ -181,16 +199,19 @@ func TestChangedAffirmationNeedsApproval(t *testing.T) {
 	}
 
 	r.assertOutcomes([]commandStep{
-		{"first", affirm(2, later, &trust.Subject{1}), ""},
-		{"unchanged", affirm(3, later, &trust.Subject{1}), ""},
-		{"licence left out", affirm(4, later, nil), ""},
+		{"first", affirm(2, later, &trust.Subject{1}), notRefused},
+		{"unchanged", affirm(3, later, &trust.Subject{1}), notRefused},
+		{"licence left out", affirm(4, later, nil), notRefused},
 		{"another end", affirm(5, later+1, nil), ApprovalRequired},
-		{"no end", affirm(5, 0, nil), ApprovalRequired},
+		{"no end", affirm(5, noExpiryDate, nil), ApprovalRequired},
 		{"another licence", affirm(5, later, &trust.Subject{2}), ApprovalRequired},
 	})
 }
 
+// Declaring a credential valid needs approval after a void revocation, but not after a void
+// suspension.
 func TestVoidFinalStatusNeedsApproval(t *testing.T) {
+	const subjectKeyCount = 1
 	valid := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid}
 	for status, want := range map[statuslog.Status]bool{
 		statuslog.StatusRevoked:   true,
@@ -198,7 +219,7 @@ func TestVoidFinalStatusNeedsApproval(t *testing.T) {
 	} {
 		t.Run(status.String(), func(t *testing.T) {
 			history := []statuslog.Entry{{Void: true, Event: statuslog.Event{Kind: valid.Kind, Status: status}}}
-			if got := NeedsApproval(valid, history, 1); got != want {
+			if got := NeedsApproval(valid, history, subjectKeyCount); got != want {
 				t.Errorf("NeedsApproval(valid after a void %v) = %t, want %t", status, got, want)
 			}
 		})
@@ -206,7 +227,7 @@ func TestVoidFinalStatusNeedsApproval(t *testing.T) {
 }
 
 // A fragmented command takes effect with its last fragment. Fragments that are out of order or
-// belong to an abandoned command are stale.
+// belong to an abandoned command are stale. Each of the two commands has two fragments.
 func TestLastPieceAppliesTheCommand(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	fragmentsOfSettings := func(number uint64) []*CommandFragment {
@@ -221,11 +242,11 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 		want   Outcome
 		stored uint64
 	}{
-		{first[1], Stale, 0},
-		{first[0], Applied, 0},
-		{second[0], Applied, 0},
-		{first[1], Stale, 0},
-		{second[1], Applied, 2},
+		{piece: first[1], want: Stale, stored: 0},
+		{piece: first[0], want: Applied, stored: 0},
+		{piece: second[0], want: Applied, stored: 0},
+		{piece: first[1], want: Stale, stored: 0},
+		{piece: second[1], want: Applied, stored: 2},
 	} {
 		got := r.try(step.piece).Outcome
 		v, _ := r.openView()
@@ -241,6 +262,8 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 	}
 }
 
+// If a head pins other leaves than the staged ones, the staged leaves are dropped and all leaves of
+// the update are new.
 func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	local := r.world.Provinces[consensustest.LocalProvince]
@@ -260,7 +283,7 @@ func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 			defer b.Discard()
 
 			log := &newProvince(consensustest.ForeignProvince).log
-			if err := log.stage(b, &StageLeaves{Leaves: staged}, 0, later); err != nil {
+			if err := log.stage(b, &StageLeaves{Leaves: staged}, noEarlierHead, later); err != nil {
 				t.Fatal(err)
 			}
 
@@ -272,7 +295,7 @@ func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 			h := &head.Document{Head: head.Head{Issued: later}}
 			h.Log.Size = tree.Size()
 			h.Log.Root = tree.Root()
-			got, err := log.prepareExtension(b, &AcceptUpdate{Leaves: pinned}, h, 0)
+			got, err := log.prepareExtension(b, &AcceptUpdate{Leaves: pinned}, h, noEarlierHead)
 			if err != nil {
 				t.Fatalf("prepareExtension() = %v, want nil", err)
 			}
@@ -288,6 +311,7 @@ func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 	}
 }
 
+// A head may pin only the first of two staged leaves, but must not be older than that leaf.
 func TestHeadWithinTheStagedLeaves(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	local := r.world.Provinces[consensustest.LocalProvince]
@@ -305,7 +329,7 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 		issued trust.Time
 		want   trust.RefusalCode
 	}{
-		{"issued with the last leaf", later, ""},
+		{"issued with the last leaf", later, notRefused},
 		{"issued before the last leaf", later - 1, trust.FromFuture},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -313,14 +337,14 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 			defer b.Discard()
 
 			log := &newProvince(consensustest.ForeignProvince).log
-			if err := log.stage(b, &StageLeaves{Leaves: staged}, 0, later); err != nil {
+			if err := log.stage(b, &StageLeaves{Leaves: staged}, noEarlierHead, later); err != nil {
 				t.Fatal(err)
 			}
 
 			h := &head.Document{Head: head.Head{Issued: c.issued}}
 			h.Log.Size = tree.Size()
 			h.Log.Root = tree.Root()
-			_, err := log.prepareExtension(b, &AcceptUpdate{}, h, 0)
+			_, err := log.prepareExtension(b, &AcceptUpdate{}, h, noEarlierHead)
 			if reply, fatal := ReplyFromRefusal(err); fatal != nil || reply.Code != c.want {
 				t.Errorf("prepareExtension(a head %d s after its last leaf) = %v, want %q", c.issued-later, err, c.want)
 			}
@@ -328,7 +352,7 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 	}
 }
 
-// Rule H7 of docs/spec.md.
+// Rule H7 of docs/spec.md: a head that comes without a trust list must pin the stored one.
 func TestHeadNeedsTheListThatItPins(t *testing.T) {
 	p := newReplicaWithOneBatch(t).all[0].provinces[consensustest.LocalProvince]
 	for _, c := range []struct {
@@ -336,7 +360,7 @@ func TestHeadNeedsTheListThatItPins(t *testing.T) {
 		pinned trust.Digest
 		want   trust.RefusalCode
 	}{
-		{"the stored list", p.list.Digest, ""},
+		{"the stored list", p.list.Digest, notRefused},
 		{"another list", trust.Digest{1}, trust.Incomplete},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -350,12 +374,18 @@ func TestHeadNeedsTheListThatItPins(t *testing.T) {
 	}
 }
 
+// The cluster version starts at 1 and only rises. A program that supports only a lower version is
+// told to upgrade.
 func TestClusterVersionIsNeverLowered(t *testing.T) {
 	m := newReplicaWithOneBatch(t).all[0]
 	b := m.store.NewBatch()
 	defer b.Discard()
 
-	for _, step := range []struct{ to, want uint64 }{{0, 1}, {3, 3}, {2, 3}} {
+	for _, step := range []struct{ to, want uint64 }{
+		{to: 0, want: 1},
+		{to: 3, want: 3},
+		{to: 2, want: 3},
+	} {
 		consensustest.Must(0, m.raiseClusterVersion(b, &RaiseClusterVersion{Version: step.to}))
 		stored := consensustest.Must(ClusterVersion(b))
 		if got := m.ClusterVersion(); got != step.want || stored != step.want {

@@ -240,11 +240,13 @@ func TestDigestCoversTables(t *testing.T) {
 // A minimum head enters the digest with the entry that sets it.
 // Otherwise a restarted node would disagree with the others.
 func TestMinimumHeadSurvivesRestart(t *testing.T) {
+	const noOtherProvince = false
 	w := consensustest.NewWorld()
 	p := newMachinePair(t)
 	for i, s := range p.stores {
 		b := s.NewBatch()
-		if err := MarkRecovering(b, &registry.View{}, consensustest.StartTime, "restored", false); err != nil {
+		err := MarkRecovering(b, &registry.View{}, consensustest.StartTime, "restored", noOtherProvince)
+		if err != nil {
 			t.Fatal(err)
 		}
 

@@ -14,7 +14,8 @@ import (
 )
 
 // Apply, restart and the next national list never parse a trust list, so they accept garbage with
-// the leader's facts. They also accept unsigned national lists. The audit detects both.
+// the leader's facts. They also accept unsigned national lists. A national list that changes a
+// province's grants is stale unless it brings new findings for the stored trust list.
 func TestApplyingVerifiesNothing(t *testing.T) {
 	s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {

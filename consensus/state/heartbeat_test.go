@@ -78,6 +78,8 @@ func (r *replicas) assertHeartbeatsSurviveRestart() {
 	}
 }
 
+// Each case spoils a valid, signed heartbeat of the police. It is refused, so both authorities,
+// which have never sent a heartbeat, stay overdue.
 func TestRefusedHeartbeats(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*RecordHeartbeat)
@@ -109,7 +111,9 @@ func TestRefusedHeartbeats(t *testing.T) {
 	}
 }
 
-// Another province derives the same heartbeat state from a head as the local province has.
+// Another province derives the same heartbeat state from a head as the local province has. A
+// heartbeat that is dated ahead counts from its arrival at later+10, and an older one changes
+// nothing, so the police are overdue after later+70.
 func TestHeartbeatsReachTheHead(t *testing.T) {
 	r := newReplicasWithMinuteHeartbeats(t)
 	ahead := r.heartbeatCommand(police, later+10)
@@ -191,8 +195,10 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 }
 
 // When an authority's changes may have been lost, its earlier heartbeats no longer count and cannot
-// be replayed. It is overdue until each of its sources sends a new heartbeat.
+// be replayed. It is overdue until each of its sources sends a new heartbeat. The police start with
+// batches at positions 0 and 1. The labour office has the sources "main" and "drugs".
 func TestLostChangesEndTheGeneration(t *testing.T) {
+	const noOtherProvince = true
 	closeKey := func(until uint64) func(*replicas) {
 		return func(r *replicas) {
 			r.publishList(func(l *list.List) {
@@ -209,43 +215,59 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 		change         func(*replicas)
 		police, labour bool // whether its heartbeats stop counting
 	}{
-		"another list":                   {func(r *replicas) { r.setHeartbeatInterval(90) }, false, false},
-		"a key closed after its batches": {closeKey(2), false, false},
-		"a key closed between them":      {closeKey(1), true, false},
-		"an interval made again": {func(r *replicas) {
-			r.setHeartbeatInterval(0)
-			r.issueHead(later + 1)
-			r.setHeartbeatInterval(60)
-		}, true, true},
-		"a restore": {func(r *replicas) {
-			for _, m := range r.all {
-				b := m.store.NewBatch()
-				consensustest.Must(0, MarkRecovering(b, &registry.View{}, later, "restored", true))
-				consensustest.Must(0, b.Commit())
-				m.reload()
-			}
+		"another list": {
+			change: func(r *replicas) { r.setHeartbeatInterval(90) },
+			police: false,
+			labour: false,
+		},
+		"a key closed after its batches": {change: closeKey(2), police: false, labour: false},
+		"a key closed between them":      {change: closeKey(1), police: true, labour: false},
+		"an interval made again": {
+			change: func(r *replicas) {
+				r.setHeartbeatInterval(0)
+				r.issueHead(later + 1)
+				r.setHeartbeatInterval(60)
+			},
+			police: true,
+			labour: true,
+		},
+		"a restore": {
+			change: func(r *replicas) {
+				for _, m := range r.all {
+					b := m.store.NewBatch()
+					consensustest.Must(0, MarkRecovering(b, &registry.View{}, later, "restored", noOtherProvince))
+					consensustest.Must(0, b.Commit())
+					m.reload()
+				}
 
-			r.apply(&FinishRecovery{Now: later + 1, Basis: r.basis()})
-		}, true, true},
-		"a new epoch": {func(r *replicas) {
-			next := r.world.NextNational(func(l *national.List) {
-				l.Provinces[0].Epoch = 2
-				l.Provinces[0].LogState = new(r.own().Head.Log)
-			})
+				r.apply(&FinishRecovery{Now: later + 1, Basis: r.basis()})
+			},
+			police: true,
+			labour: true,
+		},
+		"a new epoch": {
+			change: func(r *replicas) {
+				next := r.world.NextNational(func(l *national.List) {
+					l.Provinces[0].Epoch = 2
+					l.Provinces[0].LogState = new(r.own().Head.Log)
+				})
 
-			r.apply(&AcceptNationalLists{
-				Now:            later + 1,
-				PreviousDigest: r.basis().NationalDigest,
-				Envelopes:      [][]byte{next.Raw},
-			})
-		}, true, true},
+				r.apply(&AcceptNationalLists{
+					Now:            later + 1,
+					PreviousDigest: r.basis().NationalDigest,
+					Envelopes:      [][]byte{next.Raw},
+				})
+			},
+			police: true,
+			labour: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newReplicasWithMinuteHeartbeats(t)
 			replay := r.heartbeatCommand(labour, later)
 			r.apply(replay)
 			r.apply(r.heartbeatCommand(police, later))
-			r.apply(r.sourceCommand("drugs", "", later))
+			r.apply(r.labourHeartbeat("drugs", noAction, later))
 			c.change(r)
 			r.assertHeartbeatsSurviveRestart()
 			reply := r.try(replay)
@@ -267,7 +289,7 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 					r.heartbeatState(labour), c.labour)
 			}
 
-			r.apply(r.sourceCommand("drugs", "", later+2))
+			r.apply(r.labourHeartbeat("drugs", noAction, later+2))
 			if r.heartbeatState(labour).Overdue {
 				t.Errorf("after a heartbeat in the current generation: %+v", r.heartbeatState(labour))
 			}
@@ -275,6 +297,8 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 	}
 }
 
+// The log has two leaves, so a key whose span ends at position 1 is closed. Its heartbeats are
+// refused.
 func TestClosedKeySignsNoHeartbeat(t *testing.T) {
 	r := newReplicasWithMinuteHeartbeats(t)
 	r.publishList(func(l *list.List) {
@@ -292,7 +316,7 @@ func TestClosedKeySignsNoHeartbeat(t *testing.T) {
 
 // An open proposal of a program keeps the authority's heartbeat time from advancing. An open
 // proposal of a person does not.
-func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
+func TestOnlyAProgramsProposalHoldsHeartbeatsBack(t *testing.T) {
 	r := newReplicasWithMinuteHeartbeats(t)
 	propose := func(by Officer, at trust.Time) (reject func()) {
 		c := &OpenProposal{
@@ -327,7 +351,7 @@ func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
 }
 
 // ResetTime discards heartbeats that are dated in the future.
-func TestResetTimeForgetsFutureSigns(t *testing.T) {
+func TestResetTimeForgetsFutureHeartbeats(t *testing.T) {
 	r := newReplicasWithMinuteHeartbeats(t)
 	r.apply(r.heartbeatCommand(labour, later))
 	r.apply(r.heartbeatCommand(labour, later+secondsPerDay))
@@ -338,50 +362,53 @@ func TestResetTimeForgetsFutureSigns(t *testing.T) {
 	}
 }
 
-// sourceCommand returns a heartbeat of a source of the labour office.
-func (r *replicas) sourceCommand(source string, action statuslog.SourceAction, at trust.Time) *RecordHeartbeat {
+// labourHeartbeat returns a heartbeat of a source of the labour office.
+func (r *replicas) labourHeartbeat(source string, action statuslog.SourceAction, at trust.Time) *RecordHeartbeat {
 	c := r.heartbeatCommand(labour, at)
 	c.Heartbeat.Source = source
 	c.Heartbeat.Action = action
 	return c
 }
 
-// An authority's latest heartbeat is that of its least recent source.
+// An authority's latest heartbeat is that of its least recent source. Step i happens at later+i,
+// and is a plain heartbeat unless it has an action.
 func TestOldestSourceCounts(t *testing.T) {
 	r := newReplicasWithMinuteHeartbeats(t)
 	for i, step := range []struct {
-		source        string
-		action        statuslog.SourceAction
-		first, latest trust.Time
+		source                string
+		action                statuslog.SourceAction
+		wantFirst, wantLatest trust.Time
 	}{
-		{"food", "", later, later},
-		{"drugs", statuslog.AnnounceSource, later, 0},
-		{"food", "", later, 0},
-		{"drugs", "", later + 3, later + 2},
-		{"drugs", statuslog.AnnounceSource, later + 3, later + 2},
-		{"food", "", later + 3, later + 3},
-		{"drugs", statuslog.RetireSource, later + 3, later + 5},
-		{"drugs", statuslog.RetireSource, later + 3, later + 5},
-		{"food", statuslog.RetireSource, later + 3, 0},
+		{source: "food", wantFirst: later, wantLatest: later},
+		{source: "drugs", action: statuslog.AnnounceSource, wantFirst: later, wantLatest: 0},
+		{source: "food", wantFirst: later, wantLatest: 0},
+		{source: "drugs", wantFirst: later + 3, wantLatest: later + 2},
+		{source: "drugs", action: statuslog.AnnounceSource, wantFirst: later + 3, wantLatest: later + 2},
+		{source: "food", wantFirst: later + 3, wantLatest: later + 3},
+		{source: "drugs", action: statuslog.RetireSource, wantFirst: later + 3, wantLatest: later + 5},
+		{source: "drugs", action: statuslog.RetireSource, wantFirst: later + 3, wantLatest: later + 5},
+		{source: "food", action: statuslog.RetireSource, wantFirst: later + 3, wantLatest: 0},
 	} {
-		r.apply(r.sourceCommand(step.source, step.action, later+trust.Time(i)))
-		if got := r.heartbeatState(labour); got.FirstAt != step.first || got.LatestAt != step.latest {
+		r.apply(r.labourHeartbeat(step.source, step.action, later+trust.Time(i)))
+		if got := r.heartbeatState(labour); got.FirstAt != step.wantFirst || got.LatestAt != step.wantLatest {
 			t.Errorf("after step %d: %+v, want %+v", i, got, step)
 		}
 	}
 }
 
+// An authority cannot have more than MaxSources heartbeat sources, and a replayed retirement cannot
+// remove one.
 func TestRefusedChangesOfSources(t *testing.T) {
 	r := newReplicasWithMinuteHeartbeats(t)
 	for i := range statuslog.MaxSources {
-		r.apply(r.sourceCommand(fmt.Sprint("table-", i), "", later+1))
+		r.apply(r.labourHeartbeat(fmt.Sprint("table-", i), noAction, later+1))
 	}
 
-	if reply := r.try(r.sourceCommand("further", "", later+1)); reply.Code != trust.TooLarge {
+	if reply := r.try(r.labourHeartbeat("further", noAction, later+1)); reply.Code != trust.TooLarge {
 		t.Errorf("one source too many: %+v, want %s", reply, trust.TooLarge)
 	}
 
-	replayed := r.sourceCommand("table-0", statuslog.RetireSource, later+1)
+	replayed := r.labourHeartbeat("table-0", statuslog.RetireSource, later+1)
 	replayed.Heartbeat.Time = later
 	if reply := r.try(replayed); reply.Code != Conflict {
 		t.Errorf("a retirement from before the last heartbeat: %+v, want %s", reply, Conflict)
@@ -391,29 +418,29 @@ func TestRefusedChangesOfSources(t *testing.T) {
 }
 
 // Once a newer instance has announced a source, heartbeats of older instances are refused until the
-// source is retired.
+// source is retired. Step i happens at later+i, and is a plain heartbeat unless it has an action.
 func TestReplacedSenderIsRefused(t *testing.T) {
 	r := newReplicasWithMinuteHeartbeats(t)
 	for i, step := range []struct {
-		instance uint64
-		action   statuslog.SourceAction
-		code     trust.RefusalCode
-		latest   trust.Time
+		instance   uint64
+		action     statuslog.SourceAction
+		code       trust.RefusalCode
+		wantLatest trust.Time
 	}{
-		{1, "", "", later},
-		{2, statuslog.AnnounceSource, "", later},
-		{1, statuslog.AnnounceSource, "", later},
-		{1, "", Conflict, later},
-		{0, "", Conflict, later},
-		{2, "", "", later + 5},
-		{0, statuslog.RetireSource, "", 0},
-		{0, "", "", later + 7},
-		{3, "", "", later + 8},
+		{instance: 1, wantLatest: later},
+		{instance: 2, action: statuslog.AnnounceSource, wantLatest: later},
+		{instance: 1, action: statuslog.AnnounceSource, wantLatest: later},
+		{instance: 1, code: Conflict, wantLatest: later},
+		{instance: 0, code: Conflict, wantLatest: later},
+		{instance: 2, wantLatest: later + 5},
+		{instance: 0, action: statuslog.RetireSource, wantLatest: 0},
+		{instance: 0, wantLatest: later + 7},
+		{instance: 3, wantLatest: later + 8},
 	} {
-		c := r.sourceCommand("food", step.action, later+trust.Time(i))
+		c := r.labourHeartbeat("food", step.action, later+trust.Time(i))
 		c.Heartbeat.Instance = step.instance
 		reply := r.try(c)
-		if got := r.heartbeatState(labour).LatestAt; reply.Code != step.code || got != step.latest {
+		if got := r.heartbeatState(labour).LatestAt; reply.Code != step.code || got != step.wantLatest {
 			t.Errorf("step %d = %+v with the latest time %s, want %+v", i, reply, got, step)
 		}
 	}

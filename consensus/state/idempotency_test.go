@@ -19,8 +19,9 @@ const (
 )
 
 // An authority above the limit loses its oldest keys, batch by batch. Other authorities keep
-// theirs. The bound is independent of batch sizes.
-func TestKeysAreBounded(t *testing.T) {
+// theirs. The bound is independent of batch sizes. The queue has a row for each batch that is kept,
+// and one for each authority.
+func TestIdempotencyKeysAreBounded(t *testing.T) {
 	s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

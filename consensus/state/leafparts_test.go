@@ -138,7 +138,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 			}
 
 			last := b.Events[size-1]
-			got, err := Events(v, p, "", last.Kind, last.Subject)
+			got, err := Events(v, p, anyAuthority, last.Kind, last.Subject)
 			if err != nil {
 				t.Fatalf("Events() = %v, want nil", err)
 			}
@@ -154,6 +154,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 	}
 }
 
+// Two subjects whose database keys collide keep separate histories, in lookups and in scans.
 func TestSubjectsWithOneKey(t *testing.T) {
 	const kind = statuslog.KindCredential
 	if !bytes.Equal(store.EventPrefix("", 1, collidingSubjects[0]), store.EventPrefix("", 1, collidingSubjects[1])) {
@@ -177,7 +178,7 @@ func TestSubjectsWithOneKey(t *testing.T) {
 		for i, s := range collidingSubjects {
 			for name, got := range map[string][]statuslog.Entry{
 				"one authority":   consensustest.Must(Events(v, p, consensustest.Police, kind, s)),
-				"all authorities": consensustest.Must(Events(v, p, "", kind, s)),
+				"all authorities": consensustest.Must(Events(v, p, anyAuthority, kind, s)),
 				"a scan":          scanned[s],
 			} {
 				if !slices.Equal(got, want[i]) {
@@ -194,7 +195,7 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	r.revoke(slices.Repeat([]trust.Subject{numberedSubject(1)}, statuslog.MaxHistory)...)
 	v, p := r.openView()
-	got, err := Events(v, p, "", statuslog.KindCredential, numberedSubject(1))
+	got, err := Events(v, p, anyAuthority, statuslog.KindCredential, numberedSubject(1))
 	if err != nil || len(got) != statuslog.MaxHistory {
 		t.Fatalf("Events() = %d events, %v, want %d", len(got), err, statuslog.MaxHistory)
 	}
@@ -235,6 +236,7 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 
 // A lost part must not turn a revoked credential into one without events, or yield a shorter leaf.
 func TestMissingPartIsAnError(t *testing.T) {
+	const newLeafIndex = 1
 	var subjects []trust.Subject
 	for i := range uint64(3 * eventsPerPart) {
 		subjects = append(subjects, numberedSubject(i+1))
@@ -245,14 +247,14 @@ func TestMissingPartIsAnError(t *testing.T) {
 			r := newReplicaWithOneBatch(t)
 			r.revoke(subjects...)
 			b := r.all[0].store.NewBatch()
-			b.Delete(store.LeafPartKey(consensustest.LocalProvince, 1, n))
+			b.Delete(store.LeafPartKey(consensustest.LocalProvince, newLeafIndex, n))
 			if err := b.Commit(); err != nil {
 				t.Fatal(err)
 			}
 
 			v, p := r.openView()
-			_, lookupErr := Events(v, p, "", statuslog.KindCredential, subjects[n*eventsPerPart])
-			if _, err := RawLeaf(v, p.Code, 1); err == nil || lookupErr == nil {
+			_, lookupErr := Events(v, p, anyAuthority, statuslog.KindCredential, subjects[n*eventsPerPart])
+			if _, err := RawLeaf(v, p.Code, newLeafIndex); err == nil || lookupErr == nil {
 				t.Errorf("without part %d: RawLeaf() = %v, Events() = %v, want errors", n, err, lookupErr)
 			}
 		})

@@ -41,6 +41,7 @@ func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 // A recovery invalidates open proposals, earlier one-time codes and join tokens. Its loss report
 // also covers an earlier loss that nobody has acknowledged.
 func TestRecoveryVoidsAndReports(t *testing.T) {
+	const noOtherProvince = true
 	const start = consensustest.StartTime
 	w := consensustest.NewWorld()
 	p := newMachinePair(t)
@@ -52,7 +53,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 			b.Set(store.JoinTokenKey(sm3.Sum(nil)), encode(1))
 			err := cmp.Or(
 				storeProposal(b, proposal, trust.Digest{}),
-				MarkRecovering(b, &registry.View{}, since, "restored", true),
+				MarkRecovering(b, &registry.View{}, since, "restored", noOtherProvince),
 				b.Commit(),
 			)
 			if err != nil {
@@ -94,7 +95,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 			Now:   start + 11,
 			Key:   TTLKey{Space: space, ExpiresAt: start + 11 + StandardTTL},
 			Value: []byte{1},
-		}, "")
+		}, notRefused)
 	}
 
 	v := trusttest.Must(p.stores[0].View())
@@ -106,8 +107,8 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 
 	restoreAndRecover(start-50, start+20) // before anybody has read the first report
 	assertReplyCode(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 10, AcknowledgedBy: "li"}, Conflict)
-	assertReplyCode(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 20, AcknowledgedBy: "li"}, "")
-	assertReplyCode(&AcknowledgeLoss{Now: start + 22, FinishedAt: start + 20, AcknowledgedBy: "wang"}, "")
+	assertReplyCode(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 20, AcknowledgedBy: "li"}, notRefused)
+	assertReplyCode(&AcknowledgeLoss{Now: start + 22, FinishedAt: start + 20, AcknowledgedBy: "wang"}, notRefused)
 	p.reload(1)
 	l := p.machines[1].View().LossReport
 	if l.Since != start-100 {

@@ -13,7 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// An authority has at most MaxProposals proposals, and a rejected one makes room for the next. A
+// decision cannot be reversed or made too late.
 func TestProposalsExpireAndAreBounded(t *testing.T) {
+	const openedAt = 1
 	s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +26,7 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	b := s.NewBatch()
 	proposal := func(n int) *OpenProposal {
 		return &OpenProposal{
-			Now:       1,
+			Now:       openedAt,
 			Authority: "A",
 			Officer:   Officer{Name: "li"},
 			Events:    []statuslog.Event{{Subject: trust.Subject{byte(n), byte(n >> 8)}}},
@@ -59,14 +62,14 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	}
 
 	assertRefused("opening one too many", storeProposal(b, proposal(MaxProposals), trust.Digest{}), trust.TooLarge)
-	assertRefused("recording without approval", decide(0, ProposalRecorded, 1), Conflict)
-	assertRefused("approving too late", decide(0, ProposalApproved, 2+pendingProposalLifetime), Conflict)
-	assertAccepted("approving", decide(1, ProposalApproved, 1))
-	assertRefused("rejecting after approval", decide(1, ProposalRejected, 1), Conflict)
-	assertAccepted("resuming", decide(1, ProposalApproved, 2))
+	assertRefused("recording without approval", decide(0, ProposalRecorded, openedAt), Conflict)
+	assertRefused("approving too late", decide(0, ProposalApproved, openedAt+1+pendingProposalLifetime), Conflict)
+	assertAccepted("approving", decide(1, ProposalApproved, openedAt))
+	assertRefused("rejecting after approval", decide(1, ProposalRejected, openedAt), Conflict)
+	assertAccepted("resuming", decide(1, ProposalApproved, openedAt+1))
 	assertRefused("resuming when the key may be gone", decide(1, ProposalApproved, idempotencyKeyLifetime), Conflict)
-	assertAccepted("rejecting", decide(2, ProposalRejected, 1))
-	assertRefused("approving after rejection", decide(2, ProposalApproved, 1), Conflict)
+	assertAccepted("rejecting", decide(2, ProposalRejected, openedAt))
+	assertRefused("approving after rejection", decide(2, ProposalApproved, openedAt), Conflict)
 	assertAccepted("opening in its place", storeProposal(b, proposal(MaxProposals), trust.Digest{}))
 	if p, _, err := LoadProposal(b, "A", proposal(2).ID()); p != nil || err != nil {
 		t.Errorf("LoadProposal(the rejected one) = %v, %v, want it evicted", p, err)

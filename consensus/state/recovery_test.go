@@ -61,11 +61,11 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadIsMissing(t *testing.T) {
 
 	r.assertOutcomes([]commandStep{
 		{"a head of another epoch", startCommand(r.signHead(local.Code, 2, inNextEpoch)), trust.WrongEpoch},
-		{"the lost head", startCommand(lost), ""},
+		{"the lost head", startCommand(lost), notRefused},
 		{"finishing without it", finishCommand(lost), trust.NotReady},
-		{"taking it back", accept, ""},
+		{"taking it back", accept, notRefused},
 		{"finishing with a rival of it", finishCommand(r.signHead(local.Code, 2, nil)), trust.NotReady},
-		{"finishing", finishCommand(lost), ""},
+		{"finishing", finishCommand(lost), notRefused},
 	})
 
 	var numbers []uint64
@@ -111,6 +111,8 @@ func (r *replicas) markRestored() {
 	r.all[0].reload()
 }
 
+// When a recovery finishes, the highest foreign head that peers presented for the current epoch,
+// here number 5, becomes the lowest that the cluster accepts.
 func TestRecoverySetsMinimumHeads(t *testing.T) {
 	const now = later + 10
 	r := newReplicaWithOneBatch(t)
@@ -132,7 +134,8 @@ func TestRecoverySetsMinimumHeads(t *testing.T) {
 	})
 }
 
-// Rule E3 of docs/spec.md.
+// Rule E3 of docs/spec.md: two conflicting heads are a proof against a province only if they are
+// its own, and of its current epoch.
 func TestProofMustConcernTheProvinceAndItsEpoch(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	r.world.Provinces[consensustest.ForeignProvince].NextList(nil)
@@ -155,7 +158,7 @@ func TestProofMustConcernTheProvinceAndItsEpoch(t *testing.T) {
 	r.assertOutcomes([]commandStep{
 		{"heads of another province", equivocationCommand(consensustest.LocalProvince, 0), trust.Malformed},
 		{"heads of another epoch", equivocationCommand(consensustest.ForeignProvince, 1), trust.WrongEpoch},
-		{"its heads", equivocationCommand(consensustest.ForeignProvince, 0), ""},
+		{"its heads", equivocationCommand(consensustest.ForeignProvince, 0), notRefused},
 	})
 }
 
@@ -171,7 +174,7 @@ func TestMayPrepareHead(t *testing.T) {
 		change func(*province)
 		want   trust.RefusalCode
 	}{
-		{"unchanged", func(*province) {}, ""},
+		{"unchanged", func(*province) {}, notRefused},
 		{"withdrawn", func(p *province) { p.nationalEntry.Status = national.Withdrawn }, trust.NotReady},
 		{"compromised", compromise, trust.NotReady},
 		{"no trust list", func(p *province) { p.list = nil }, trust.NotReady},
@@ -187,6 +190,7 @@ func TestMayPrepareHead(t *testing.T) {
 	}
 }
 
+// A recovery cannot finish while the national list pins more leaves than the restored cluster has.
 func TestRecoveryWaitsForThePinnedLog(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	r.markRestored()
@@ -203,9 +207,11 @@ func TestRecoveryWaitsForThePinnedLog(t *testing.T) {
 	r.assertOutcomes([]commandStep{{"a pinned leaf is missing", finish, trust.NotReady}})
 
 	pinLog(p.head.Log)
-	r.assertOutcomes([]commandStep{{"the log has all pinned leaves", finish, ""}})
+	r.assertOutcomes([]commandStep{{"the log has all pinned leaves", finish, notRefused}})
 }
 
+// MarkSoleSurvivor removes the lost members, and makes the survivor a voter even if it was
+// read-only.
 func TestNodeThatIsLeftAloneVotes(t *testing.T) {
 	b := newReplicaWithOneBatch(t).all[0].store.NewBatch()
 	defer b.Discard()

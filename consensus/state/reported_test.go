@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// After a new epoch or a restore, the positions of leaves exceed their indexes.
+// TruncatedEvents omits an event once the given log size includes the leaf that repeats it. That
+// holds after a new epoch or a restore too, when the positions of leaves exceed their indexes.
 func TestTruncatedEventsOmitRepetitionsAfterAGap(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	m := r.all[0]
@@ -17,7 +18,7 @@ func TestTruncatedEventsOmitRepetitionsAfterAGap(t *testing.T) {
 	truncated := consensustest.Must(statuslog.ReadBatch(signed)).Entries(1, consensustest.StartTime)[0]
 
 	b := m.store.NewBatch()
-	b.Set(encodeTruncatedRow(log.province, &truncated, false))
+	b.Set(encodeTruncatedRow(log.province, &truncated, notSettled))
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}

@@ -55,6 +55,8 @@ func TestPutSettings(t *testing.T) {
 	}
 }
 
+// MergeRemovals keeps the newest MaxRemovals entries, each once, whatever the order of its
+// arguments.
 func TestMergeRemovals(t *testing.T) {
 	var a []Removal
 	for i := range MaxRemovals {

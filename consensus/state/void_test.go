@@ -28,12 +28,15 @@ func TestEventsOfAClosedKey(t *testing.T) {
 			Expires:   end,
 		}
 	}
-	valid := func(n uint64) statuslog.Event { return event(statuslog.KindCredential, n, statuslog.StatusValid, 0) }
+	valid := func(n uint64) statuslog.Event {
+		return event(statuslog.KindCredential, n, statuslog.StatusValid, noExpiryDate)
+	}
+
 	affirmed := event(statuslog.KindAffirmation, 4, statuslog.StatusValid, later)
 
 	r.apply(appendCommand(2, "stolen",
-		event(statuslog.KindCredential, 1, statuslog.StatusRevoked, 0),
-		event(statuslog.KindCredential, 2, statuslog.StatusSuspended, 0),
+		event(statuslog.KindCredential, 1, statuslog.StatusRevoked, noExpiryDate),
+		event(statuslog.KindCredential, 2, statuslog.StatusSuspended, noExpiryDate),
 		valid(3),
 		affirmed))
 
@@ -60,7 +63,7 @@ func TestEventsOfAClosedKey(t *testing.T) {
 	r.assertOutcomes([]commandStep{
 		{"valid after a void revocation", appendCommand(2, "", valid(1)), ApprovalRequired},
 		{"an affirmation after a void end", appendCommand(2, "", affirmed), ApprovalRequired},
-		{"valid after a void suspension", appendCommand(2, "", valid(2)), ""},
+		{"valid after a void suspension", appendCommand(2, "", valid(2)), notRefused},
 	})
 }
 
@@ -82,8 +85,9 @@ func TestOnlySignedLeavesStayVoidAfterATruncation(t *testing.T) {
 	}
 }
 
-// Rule L10 of docs/spec.md: a truncated revocation stays visible although the log has no event about
-// its subject.
+// Rule L10 of docs/spec.md: a truncated revocation stays visible although the log has no event
+// about its subject. Subjects 2 and 4 are in the log, and subjects 1, 3, 4 and 5 have truncated
+// events.
 func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	revoked := func(n byte) statuslog.Event {
@@ -105,7 +109,7 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 
 	for _, n := range []byte{1, 3, 4, 5} {
 		e := statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: police, Event: revoked(n)}
-		b.Set(encodeTruncatedRow(p.Code, &e, false))
+		b.Set(encodeTruncatedRow(p.Code, &e, notSettled))
 		p.TruncatedEventCount++
 	}
 
@@ -125,6 +129,7 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 	}
 }
 
+// A truncation keeps MaxHistory events of a subject, and one more in place of all the others.
 func TestOneEventStandsForTheRestOfATruncatedHistory(t *testing.T) {
 	l := newCountedLog(t)
 	events := slices.Repeat([]statuslog.Event{consensustest.Revocation("long")}, statuslog.MaxHistory+3)

@@ -76,7 +76,7 @@ func (c *portPair) call(ctx context.Context, text string) (string, error) {
 }
 
 // The caller can distinguish a response, a refusal with its code, a call without effect, and an
-// unknown outcome.
+// unknown outcome. Node n1 calls n2, which serves the kind "say" with the given handler.
 func TestCallOutcomes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPortPair(t, func(_ context.Context, from string, q textMessage) (textMessage, error) {
@@ -176,6 +176,7 @@ func TestCallEndsWithItsCaller(t *testing.T) {
 	})
 }
 
+// A large call succeeds at 100 kbit/s, although it takes minutes, and fails at 10 kbit/s.
 func TestCallOnASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPortPair(t, func(_ context.Context, _ string, q textMessage) (textMessage, error) { return q, nil })
@@ -194,6 +195,8 @@ func TestCallOnASlowLink(t *testing.T) {
 	})
 }
 
+// With WaitWhileProcessing, a call outlasts callTimeout while the member is working on it, but
+// still times out if the link stalls.
 func TestWaitWhileProcessing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPortPair(t, func(_ context.Context, _ string, q textMessage) (textMessage, error) {
@@ -331,7 +334,9 @@ func refusalCode(err error) trust.RefusalCode {
 	return "error"
 }
 
+// Node a is served after the removal of b, but not after its own removal.
 func TestRemovedNodeIsNotServed(t *testing.T) {
+	const emptyCBORArray = 0x80
 	var table HandlerTable
 	served := 0
 	removed := ""
@@ -342,7 +347,7 @@ func TestRemovedNodeIsNotServed(t *testing.T) {
 
 	table.RejectRemoved(func(id string) bool { return id == removed })
 	for _, removed = range []string{"b", "a"} {
-		_, err := table.Serve(t.Context(), "a", "count", []byte{0x80})
+		_, err := table.Serve(t.Context(), "a", "count", []byte{emptyCBORArray})
 		if served != 1 {
 			t.Errorf("after the removal of %s: number of calls served = %d, want 1", removed, served)
 		}

@@ -9,18 +9,18 @@ import (
 )
 
 // sendInParts splits a request into consecutive parts. It continues past the first part only for a
-// lagging follower, and stops after a slow or rejected part.
-func TestExchange(t *testing.T) {
+// lagging follower, and stops after a slow or rejected part. Two entries fit into a part.
+func TestSendInParts(t *testing.T) {
 	data := make([]byte, maxAppendBytes/2)
 	for name, c := range map[string]struct {
 		entries, accepted, want uint64
 		delay                   time.Duration
 	}{
-		"a heartbeat":        {0, 64, 0, 0},
-		"a current follower": {8, 64, 2, 0},
-		"a lagging follower": {64, 64, 64, 0},
-		"a slow link":        {64, 64, 2, time.Second},
-		"a rejection":        {64, 4, 6, 0},
+		"a heartbeat":        {entries: 0, accepted: 64, want: 0},
+		"a current follower": {entries: 8, accepted: 64, want: 2},
+		"a lagging follower": {entries: 64, accepted: 64, want: 64},
+		"a slow link":        {entries: 64, accepted: 64, want: 2, delay: time.Second},
+		"a rejection":        {entries: 64, accepted: 4, want: 6},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			q := &raft.AppendEntriesRequest{LeaderCommitIndex: 99}

@@ -63,6 +63,7 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 
 // The limits change with the lists while connections are open.
 func TestConnLimiterFollowsTheLists(t *testing.T) {
+	const listedPeersAtAddr = 0
 	now := time.Unix(1e9, 0)
 	counts := rejectionCounts{}
 	limiter := newConnLimiter(counts.record)
@@ -79,13 +80,13 @@ func TestConnLimiterFollowsTheLists(t *testing.T) {
 		return admitted
 	}
 
-	initialLimit, _, _ := limiter.addrLimits(0)
+	initialLimit, _, _ := limiter.addrLimits(listedPeersAtAddr)
 	if got := openConnections(1000); got != initialLimit {
 		t.Errorf("with no peers %d connections of one address came in, want %d", got, initialLimit)
 	}
 
 	limiter.resize(400, nil)
-	largerLimit, _, _ := limiter.addrLimits(0)
+	largerLimit, _, _ := limiter.addrLimits(listedPeersAtAddr)
 	got := openConnections(1000)
 	if got != largerLimit-initialLimit {
 		t.Errorf("with 400 peers: additional connections = %v, want %v", got, largerLimit-initialLimit)
@@ -100,13 +101,15 @@ func TestConnLimiterFollowsTheLists(t *testing.T) {
 	}
 }
 
-// Stalled handshakes cannot lock out listed addresses.
+// Stalled handshakes cannot lock out listed addresses. One unlisted address gets a quarter of the
+// pending handshakes, and all of them together get half.
 func TestFloodLeavesRoom(t *testing.T) {
+	const peerCount = 20
 	now := time.Unix(1e9, 0)
 	counts := rejectionCounts{}
 	limiter := newConnLimiter(counts.record)
 	listed := netip.MustParseAddr("10.0.0.1")
-	limiter.resize(20, map[netip.Addr]int{listed: 1})
+	limiter.resize(peerCount, map[netip.Addr]int{listed: 1})
 	pendingOfOne := 0
 	for range 10_000 {
 		if limiter.acquire(unlistedAddr(0), now) != nil {
@@ -116,7 +119,7 @@ func TestFloodLeavesRoom(t *testing.T) {
 		now = now.Add(10 * time.Millisecond)
 	}
 
-	if want := maxTotalPending(20) / 4; pendingOfOne != want {
+	if want := maxTotalPending(peerCount) / 4; pendingOfOne != want {
 		t.Errorf("one address holds %d handshakes, want %d", pendingOfOne, want)
 	}
 
@@ -127,7 +130,7 @@ func TestFloodLeavesRoom(t *testing.T) {
 		}
 	}
 
-	if want := maxTotalPending(20) / 2; pendingOfAll != want {
+	if want := maxTotalPending(peerCount) / 2; pendingOfAll != want {
 		t.Errorf("all unknown addresses hold %d handshakes, want %d", pendingOfAll, want)
 	}
 
@@ -147,11 +150,12 @@ func TestFloodLeavesRoom(t *testing.T) {
 
 // A flood from a listed address affects only that address.
 func TestFloodFromAListedAddress(t *testing.T) {
+	const peerCount, listedPeersAtAddr = 20, 1
 	now := time.Unix(1e9, 0)
 	limiter := newConnLimiter(rejectionCounts{}.record)
 	bad := netip.MustParseAddr("10.0.0.1")
 	good := netip.MustParseAddr("10.0.0.2")
-	limiter.resize(20, map[netip.Addr]int{bad: 1, good: 1})
+	limiter.resize(peerCount, map[netip.Addr]int{bad: 1, good: 1})
 	pending := 0
 	for range 1000 {
 		if limiter.acquire(bad, now) != nil {
@@ -161,7 +165,7 @@ func TestFloodFromAListedAddress(t *testing.T) {
 		now = now.Add(time.Second)
 	}
 
-	if _, want, _ := limiter.addrLimits(1); pending != want {
+	if _, want, _ := limiter.addrLimits(listedPeersAtAddr); pending != want {
 		t.Errorf("handshakes held from a listed address = %d, want %d", pending, want)
 	}
 
@@ -176,6 +180,7 @@ func TestFloodFromAListedAddress(t *testing.T) {
 
 // New connections that end at once are bounded by their rate, which recovers.
 func TestConnLimiterRate(t *testing.T) {
+	const listedPeersAtAddr = 0
 	now := time.Unix(1e9, 0)
 	counts := rejectionCounts{}
 	limiter := newConnLimiter(counts.record)
@@ -188,7 +193,7 @@ func TestConnLimiterRate(t *testing.T) {
 		}
 	}
 
-	_, _, rate := limiter.addrLimits(0)
+	_, _, rate := limiter.addrLimits(listedPeersAtAddr)
 	if admitted != int(rate.Burst) {
 		t.Errorf("1000 connections at once: admitted = %v, want %v", admitted, int(rate.Burst))
 	}
@@ -236,6 +241,7 @@ func TestConnLimiterForgets(t *testing.T) {
 // In libp2p's resource manager, 25 peers behind one address can open two connections each. The
 // system-wide limit grows with the number of listed peers.
 func TestResourcesFollowTheLists(t *testing.T) {
+	const limitLoopback, usesFD = false, true
 	peerSetOfSize := func(n int) *PeerSet {
 		peers := &PeerSet{Peers: make(map[peer.ID]*Peer)}
 		for i := range n {
@@ -250,7 +256,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 
 	counts := rejectionCounts{}
 	peers := peerSetOfSize(25)
-	r, err := NewResourceLimiter(false, nil, counts.record)
+	r, err := NewResourceLimiter(limitLoopback, nil, counts.record)
 	if err == nil {
 		err = r.Resize(peers)
 	}
@@ -267,7 +273,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 			for range 2 {
 				scope, err := r.OpenConnection(
 					network.DirInbound,
-					true,
+					usesFD,
 					multiaddr.StringCast("/ip4/198.51.100.7/tcp/4242"),
 				)
 				if err != nil {
@@ -299,8 +305,8 @@ func TestResourcesFollowTheLists(t *testing.T) {
 		s.Done()
 	}
 
-	largerLimit := peerSetOfSize(600)
-	if err := r.Resize(largerLimit); err != nil {
+	morePeers := peerSetOfSize(600)
+	if err := r.Resize(morePeers); err != nil {
 		t.Fatal(err)
 	}
 
@@ -323,7 +329,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 	}
 
 	scopes = nil
-	if got := connectEachTwice(largerLimit); got < 600 {
+	if got := connectEachTwice(morePeers); got < 600 {
 		t.Errorf("600 peers behind one address have %d connections at once, want at least one each; refused %v",
 			got, counts)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 )
 
-func TestGate(t *testing.T) {
+func TestGaterAdmitsOnlyListedPeers(t *testing.T) {
 	listed := peer.ID("listed")
 	addr := multiaddr.StringCast("/ip4/10.0.0.2/tcp/1")
 	refused := 0

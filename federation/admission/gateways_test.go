@@ -10,7 +10,9 @@ import (
 	"github.com/multiformats/go-multiaddr"
 )
 
-func TestViaReplacesListedAddresses(t *testing.T) {
+// Apply replaces the addresses whose host and port match, however they are spelled, and leaves the
+// original set unchanged.
+func TestGatewayMapReplacesListedAddresses(t *testing.T) {
 	name := multiaddr.StringCast("/dns/node.example/tcp/7201")
 	listed := &PeerSet{Peers: map[peer.ID]*Peer{"p": {Addrs: []multiaddr.Multiaddr{
 		name, multiaddr.StringCast("/ip6/2001:db8::1/tcp/7201"), multiaddr.StringCast("/ip4/10.0.0.1/tcp/7202"),
@@ -36,7 +38,10 @@ func TestViaReplacesListedAddresses(t *testing.T) {
 	}
 }
 
+// Of 1,000 simultaneous connections through a gateway, only a burst passes the rate limit, and only
+// 32 may be in their handshake.
 func TestGatewayIsBounded(t *testing.T) {
+	const burst = 640
 	counts := rejectionCounts{}
 	now := time.Unix(1e9, 0)
 	l := newConnLimiter(counts.record)
@@ -48,7 +53,7 @@ func TestGatewayIsBounded(t *testing.T) {
 		t.Errorf("pending handshakes = %v, want 32", l.gatewayState.pendingCount)
 	}
 
-	if counts[ReasonAddressRate] != 1000-16*40 {
-		t.Errorf("rejections beyond the burst of 640 = %v, want %v", counts[ReasonAddressRate], 1000-16*40)
+	if counts[ReasonAddressRate] != 1000-burst {
+		t.Errorf("rejections beyond the burst of 640 = %v, want %v", counts[ReasonAddressRate], 1000-burst)
 	}
 }

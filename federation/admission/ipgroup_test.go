@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/federation/ipgroup"
 )
 
-func TestOf(t *testing.T) {
+func TestPrefixOf(t *testing.T) {
 	for _, c := range []struct{ addr, want string }{
 		{"198.51.100.7", "198.51.100.7/32"},
 		{"::ffff:198.51.100.7", "198.51.100.7/32"},

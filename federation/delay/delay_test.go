@@ -25,6 +25,8 @@ func TestSleep(t *testing.T) {
 	})
 }
 
+// Pauses double from the first one up to the maximum of five seconds. Jitter shortens each by less
+// than a quarter.
 func TestBackoffKeepsItsBounds(t *testing.T) {
 	for first, seconds := range map[time.Duration][]time.Duration{time.Second: {1, 2, 4, 5, 5}, time.Minute: {5, 5}} {
 		backoff := NewBackoff(first, 5*time.Second)

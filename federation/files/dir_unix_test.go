@@ -15,6 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
+// Anything but an intact regular file counts as missing, and does not hide an intact copy that was
+// sent again as "again-N-NAME".
 func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 	document := []byte("a signed list")
 	name := mirrorfile.DocumentName(sm3.Sum(document))
@@ -67,7 +69,8 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 	}
 }
 
-// A subtree that has not arrived may need any file within it, and no other.
+// A subtree that has not arrived may need any file within it, and no other. Subtree 1 of level 4
+// covers leaves 16 to 31.
 func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
 	subtreeName := func(province trust.Province, level uint, index uint64) mirrorfile.FileName {
 		n := mirrorfile.FileName{Kind: mirrorfile.KindSubtree, Province: province}

@@ -9,6 +9,8 @@ import (
 	"github.com/hutong-project/hutong/federation/files/filestest"
 )
 
+// The simulated gate moves files between two directories, and loses, repeats, delays and truncates
+// some. Its counts match what arrives. No file is complete after only one round.
 func TestGateMakesTheFaultsThatItCounts(t *testing.T) {
 	const (
 		fileCount = 100

@@ -37,6 +37,8 @@ func (b *endlessBody) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// Fetch gives up on an endless body, which delivers size bytes after each delay, and reads little
+// more than the size limit.
 func TestEndlessResponsesEnd(t *testing.T) {
 	for name, body := range map[string]*endlessBody{
 		"fast":     {size: 1 << 20},
@@ -62,6 +64,8 @@ func TestEndlessResponsesEnd(t *testing.T) {
 	}
 }
 
+// The upstream answers successive requests with the given statuses. Fetch retries after 429,
+// follows no redirect, and names the setting to check after 401.
 func TestStatusesOfAnUpstream(t *testing.T) {
 	name := mirrorfile.DocumentName(trust.Digest{})
 	for _, test := range []struct {

@@ -55,10 +55,26 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 		leaves       uint64 // that its log has beyond the registry's, and that the source withholds
 	}
 	for name, offers := range map[string][]offer{
-		"an empty report follows the large one": {{hostile, 9, 0}, {hostile, 0, 1}, {honest, 3, 0}},
-		"a third report is smaller than both":   {{honest, 3, 0}, {hostile, 7, 0}, {third, 1, 0}},
-		"a third report is empty":               {{hostile, 9, 0}, {honest, 3, 0}, {third, 0, 0}},
-		"two small reports of one source":       {{honest, 5, 0}, {hostile, 4, 0}, {hostile, 4, 1}},
+		"an empty report follows the large one": {
+			{from: hostile, events: 9},
+			{from: hostile, events: 0, leaves: 1},
+			{from: honest, events: 3},
+		},
+		"a third report is smaller than both": {
+			{from: honest, events: 3},
+			{from: hostile, events: 7},
+			{from: third, events: 1},
+		},
+		"a third report is empty": {
+			{from: hostile, events: 9},
+			{from: honest, events: 3},
+			{from: third, events: 0},
+		},
+		"two small reports of one source": {
+			{from: honest, events: 5},
+			{from: hostile, events: 4},
+			{from: hostile, events: 4, leaves: 1},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			stored := new(tenEventRegistry)

@@ -50,6 +50,8 @@ func completesTurn(t *testing.T, u *upstream, waitingOffers ...*provinceOffer) b
 	return err == nil
 }
 
+// A source may finish a slow download of three minutes. It loses its turn if it sends no first byte
+// for 3 seconds, stalls for 11 seconds, or needs ten minutes in total.
 func TestTurnLastsWhileADownloadMakesProgress(t *testing.T) {
 	for name, test := range map[string]struct {
 		source pacedSource
@@ -68,6 +70,8 @@ func TestTurnLastsWhileADownloadMakesProgress(t *testing.T) {
 	}
 }
 
+// A source that needs a minute for a file may keep another source waiting once, but not twice,
+// unless that source is slow too.
 func TestSourceYieldsAfterALongTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slowUpstream := &upstream{source: pacedSource{timePerStep: time.Second, stepCount: 60}}

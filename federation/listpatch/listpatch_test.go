@@ -60,6 +60,8 @@ func assertRoundTrip(t *testing.T, base, payload []byte) (patchBytes int) {
 	return len(raw)
 }
 
+// A patch reproduces the new list, and its size depends on what has changed. Each anchor has 800
+// bytes that do not compress.
 func TestPatchSizeFollowsTheChange(t *testing.T) {
 	var anchors []list.Anchor
 	for i := range 300 {

@@ -16,7 +16,8 @@ type emptyStore struct{}
 
 func (emptyStore) CompressedList(trust.Province, trust.Digest) ([]byte, error) { return nil, nil }
 
-// Both patches are tiny. What counts is the size to which they expand.
+// While a large patch is being applied, another large one waits, but a small one does not. Both
+// patches are tiny; what counts is the size to which they expand.
 func TestOnlyLargePatchesTakeTurns(t *testing.T) {
 	for size, wantErr := range map[int]error{1 << 10: nil, 5 << 20: context.DeadlineExceeded} {
 		target := dsse.New(list.PayloadType, make([]byte, size))
@@ -30,7 +31,7 @@ func TestOnlyLargePatchesTakeTurns(t *testing.T) {
 			defer cancel()
 
 			applier := NewApplier(emptyStore{})
-			applier.largeSem <- struct{}{}
+			applier.largeSem <- struct{}{} // as if a large patch were being applied
 			_, err := applier.Apply(ctx, ID{Target: target.Digest()}, patch, func(*dsse.Envelope) error { return nil })
 			if !errors.Is(err, wantErr) {
 				t.Errorf("Apply() of %d bytes during a large patch = %v, want %v", size, err, wantErr)

@@ -174,7 +174,7 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 	}
 }
 
-func TestMessagesAreChecked(t *testing.T) {
+func TestInvalidMessagesAreRefused(t *testing.T) {
 	big := uint64(1) << 53
 	for name, m := range map[string]Message{
 		"push without a head":      &Push{},
@@ -287,7 +287,7 @@ func TestMessagesAreChecked(t *testing.T) {
 }
 
 // A message has space for the longest valid records.
-func TestLongUsesFit(t *testing.T) {
+func TestLongestUsageRecordsFit(t *testing.T) {
 	long := sampleRecordWith(func(u *UsageRecord) {
 		u.Time = maxInteger
 		u.Requester = strings.Repeat("x", maxAuthorityBytes)
@@ -336,7 +336,7 @@ func TestFrameSizeIsCheckedFirst(t *testing.T) {
 	}
 }
 
-func TestClip(t *testing.T) {
+func TestTruncateText(t *testing.T) {
 	for _, test := range []struct {
 		s    string
 		max  int
@@ -403,7 +403,7 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func TestBadUseQueries(t *testing.T) {
+func TestInvalidUsageQueriesAreRefused(t *testing.T) {
 	for what, q := range map[string]UsageQuery{
 		"query about no subject":    {HomeProvince: "310000", Limit: 1},
 		"query about many subjects": {HomeProvince: "310000", Limit: 1, Subjects: make([]trust.Subject, maxSubjects+1)},

@@ -13,7 +13,8 @@ const (
 	foreign trust.Province = "310000"
 )
 
-// The quota refills at quotaRefillRate.
+// A province uses up its quota at time 1000. The quota refills by quotaRefillRate bytes a second,
+// and other provinces are not affected.
 func TestUnauthenticatedQuota(t *testing.T) {
 	var quota unauthenticatedQuota
 	if err := quota.charge(foreign, UnauthenticatedQuotaBytes, 1000); err != nil {
@@ -26,11 +27,11 @@ func TestUnauthenticatedQuota(t *testing.T) {
 		at    trust.Time
 		want  trust.RefusalCode
 	}{
-		{foreign, 1, 1000, trust.UnauthenticatedLeaves},
-		{local, 1, 1000, ""},
-		{foreign, 10*quotaRefillRate + 1, 1010, trust.UnauthenticatedLeaves},
-		{foreign, 10 * quotaRefillRate, 1010, ""},
-		{foreign, 1, 1009, trust.UnauthenticatedLeaves}, // a clock that went back
+		{code: foreign, bytes: 1, at: 1000, want: trust.UnauthenticatedLeaves},
+		{code: local, bytes: 1, at: 1000, want: ""},
+		{code: foreign, bytes: 10*quotaRefillRate + 1, at: 1010, want: trust.UnauthenticatedLeaves},
+		{code: foreign, bytes: 10 * quotaRefillRate, at: 1010, want: ""},
+		{code: foreign, bytes: 1, at: 1009, want: trust.UnauthenticatedLeaves}, // a clock that went back
 	} {
 		if got := refusalCode(quota.charge(test.code, test.bytes, test.at)); got != test.want {
 			t.Errorf("charge(%s, %d) at %d = %q, want %q", test.code, test.bytes, test.at, got, test.want)

@@ -16,6 +16,17 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// These types name the arguments of newWrite.
+type (
+	batchNumber = uint64
+	eventCount  = int
+)
+
+const (
+	unnumbered    batchNumber = 0
+	provinceCount             = 32
+)
+
 // A fixture is a limiter in front of a log. The test decides when its 32 provinces confirm leaves.
 type fixture struct {
 	*Limiter
@@ -27,7 +38,7 @@ type fixture struct {
 
 func runWithLimiter(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{progress: Progress{ProvinceCount: 32}}
+		f := &fixture{progress: Progress{ProvinceCount: provinceCount}}
 		f.Limiter = New(func() (p Progress) {
 			f.withLock(func() {
 				p = f.progress
@@ -60,7 +71,7 @@ func (f *fixture) write(w Write) error {
 	return err
 }
 
-func newWrite(authority string, number uint64, events int, status statuslog.Status) Write {
+func newWrite(authority string, number batchNumber, events eventCount, status statuslog.Status) Write {
 	w := NewUnsignedWrite(authority, slices.Repeat([]statuslog.Event{{Status: status}}, events))
 	w.batchNumber = number
 	return w
@@ -71,19 +82,20 @@ const (
 	valid   = statuslog.StatusValid
 )
 
-var bulkWrite = newWrite("bulk", 0, 4096, revoked)
+var bulkWrite = newWrite("bulk", unnumbered, eventCount(4096), revoked)
 
 // Waiting writes are admitted by priority: small revocations, large revocations, then the rest. An
-// authority's earlier batch still precedes its revocation.
-func TestOrder(t *testing.T) {
+// authority's earlier batch still precedes its revocation. The first write fills the window, so
+// that large writes wait.
+func TestWaitingWritesAreAdmittedByPriority(t *testing.T) {
 	runWithLimiter(t, func(t *testing.T, f *fixture) {
 		writes := []Write{
 			bulkWrite,
-			newWrite("a", 1, 4096, valid),
-			newWrite("b", 1, 4096, revoked),
-			newWrite("c", 1, 4096, valid),
-			newWrite("c", 2, 1, revoked),
-			newWrite("d", 1, 1, revoked),
+			newWrite("a", batchNumber(1), eventCount(4096), valid),
+			newWrite("b", batchNumber(1), eventCount(4096), revoked),
+			newWrite("c", batchNumber(1), eventCount(4096), valid),
+			newWrite("c", batchNumber(2), eventCount(1), revoked),
+			newWrite("d", batchNumber(1), eventCount(1), revoked),
 		}
 		for _, w := range writes {
 			go f.write(w)
@@ -104,7 +116,7 @@ func TestOrder(t *testing.T) {
 }
 
 // A full window admits large writes again after a confirmation, a disconnection, a new epoch or a
-// timeout.
+// timeout. One bulkWrite fills the window.
 func TestFullWindowOpens(t *testing.T) {
 	for name, openWindow := range map[string]func(*fixture){
 		"confirmed":    func(f *fixture) { f.withLock(func() { f.progress.ConfirmedLogSize = uint64(len(f.log)) }) },
@@ -124,7 +136,7 @@ func TestFullWindowOpens(t *testing.T) {
 			}
 
 			n := 0
-			for n < 1000 && f.write(newWrite("flood", 0, 1, revoked)) == nil {
+			for n < 1000 && f.write(newWrite("flood", unnumbered, eventCount(1), revoked)) == nil {
 				n++
 			}
 
@@ -132,7 +144,7 @@ func TestFullWindowOpens(t *testing.T) {
 				t.Errorf("%d small revocations passed, want 15 (one share)", n)
 			}
 
-			if err := f.write(newWrite("other", 0, 1, valid)); err != nil {
+			if err := f.write(newWrite("other", unnumbered, eventCount(1), valid)); err != nil {
 				t.Errorf("write(another authority) = %v, want nil", err)
 			}
 
@@ -169,7 +181,7 @@ func TestOnlyNewLeavesCount(t *testing.T) {
 		})
 
 		time.Sleep(time.Second)
-		if s := f.Status(); s != (Status{LimitBytes: totalBacklogBytes / 32}) {
+		if s := f.Status(); s != (Status{LimitBytes: totalBacklogBytes / provinceCount}) {
 			t.Errorf("status = %+v, want no backlog and the least limit", s)
 		}
 	})
@@ -196,7 +208,8 @@ func TestQuietUntilConfirmed(t *testing.T) {
 	})
 }
 
-// Confirmations neither postpone the poll nor keep it going.
+// Confirmations neither postpone the poll nor keep it going. The limiter polls 20 times a second
+// while confirmations arrive, once a second while none do, and never without a backlog.
 func TestPollRate(t *testing.T) {
 	runWithLimiter(t, func(t *testing.T, f *fixture) {
 		assertNewPollsBetween := func(when string, least, most int) {
@@ -244,7 +257,7 @@ func TestConfirmationBeforeTheReceipt(t *testing.T) {
 // A waiting write proceeds at the next poll after all provinces disconnect, without a notification.
 func TestWaitingWriteNoticesDisconnection(t *testing.T) {
 	runWithLimiter(t, func(t *testing.T, f *fixture) {
-		f.write(bulkWrite)
+		f.write(bulkWrite) // fills the window
 		start := time.Now()
 		time.AfterFunc(pollInterval/2, func() { f.withLock(func() { f.progress.ProvinceCount = 0 }) })
 		if err := f.write(bulkWrite); err != nil || time.Since(start) != pollInterval {
@@ -253,10 +266,11 @@ func TestWaitingWriteNoticesDisconnection(t *testing.T) {
 	})
 }
 
-// While Raft is stalled, large writes queue up or are refused, but a small revocation passes.
+// While Raft is stalled, large writes queue up or are refused, but a small revocation passes. Of 50
+// large writes, 20 fit into Raft and 20 into the queue.
 func TestSlowRaft(t *testing.T) {
 	runWithLimiter(t, func(t *testing.T, f *fixture) {
-		f.progress.ProvinceCount = 0
+		f.progress.ProvinceCount = 0 // no confirmations are awaited
 		for range 50 {
 			go f.Do(t.Context(), bulkWrite, func(context.Context) (state.Reply, error) {
 				<-t.Context().Done()
@@ -266,7 +280,7 @@ func TestSlowRaft(t *testing.T) {
 
 		synctest.Wait()
 		s := f.Status()
-		err := f.write(newWrite("a", 1, 1, revoked))
+		err := f.write(newWrite("a", batchNumber(1), eventCount(1), revoked))
 		if s.WaitingCount != 20 {
 			t.Errorf("WaitingCount = %d, want 20", s.WaitingCount)
 		}
@@ -305,7 +319,7 @@ func TestTwiceTheCapacity(t *testing.T) {
 				}
 			}()
 
-			w := newWrite("", 0, events, revoked)
+			w := newWrite("", unnumbered, events, revoked)
 			for i := range writes {
 				w.authority = fmt.Sprint(i % 4)
 				go f.write(w)
@@ -345,15 +359,30 @@ func TestGreedyAuthority(t *testing.T) {
 		greedy, other Write
 		attempts      int
 	}{
-		{"large revocations", bulkWrite, newWrite("a", 1, 9, revoked), 1},
-		{"small revocations", newWrite("bulk", 0, 1, revoked), newWrite("a", 1, 9, revoked), 1},
 		{
-			"a revocation among other changes",
-			bulkWrite,
-			NewUnsignedWrite("a", append(make([]statuslog.Event, 99), statuslog.Event{Status: revoked})),
-			1,
+			name:     "large revocations",
+			greedy:   bulkWrite,
+			other:    newWrite("a", batchNumber(1), eventCount(9), revoked),
+			attempts: 1,
 		},
-		{"another change", bulkWrite, newWrite("a", 1, 9, valid), 5},
+		{
+			name:     "small revocations",
+			greedy:   newWrite("bulk", unnumbered, eventCount(1), revoked),
+			other:    newWrite("a", batchNumber(1), eventCount(9), revoked),
+			attempts: 1,
+		},
+		{
+			name:     "a revocation among other changes",
+			greedy:   bulkWrite,
+			other:    NewUnsignedWrite("a", append(make([]statuslog.Event, 99), statuslog.Event{Status: revoked})),
+			attempts: 1,
+		},
+		{
+			name:     "another change",
+			greedy:   bulkWrite,
+			other:    newWrite("a", batchNumber(1), eventCount(9), valid),
+			attempts: 5,
+		},
 	} {
 		runWithLimiter(t, func(t *testing.T, f *fixture) {
 			done := make(chan error, 1)
@@ -373,7 +402,7 @@ func TestGreedyAuthority(t *testing.T) {
 				}
 
 				time.Sleep(time.Second)
-				f.withLock(func() { f.progress.Epoch++ })
+				f.withLock(func() { f.progress.Epoch++ }) // empties the window
 			}
 
 			if err := <-done; err != nil {
@@ -385,18 +414,20 @@ func TestGreedyAuthority(t *testing.T) {
 	}
 }
 
+// A write adds to the backlog once for each distinct receipt, even if its writer cancels. All
+// receipts name the same leaf.
 func TestWriteCountsOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		firstEvents []uint32
 		cancels     bool
 		want        int
 	}{
-		"repeated":         {[]uint32{0, 0, 0}, false, 1},
-		"in a shared leaf": {[]uint32{0, 9}, false, 2},
-		"writer hangs up":  {[]uint32{0}, true, 1},
+		"repeated":         {firstEvents: []uint32{0, 0, 0}, want: 1},
+		"in a shared leaf": {firstEvents: []uint32{0, 9}, want: 2},
+		"writer hangs up":  {firstEvents: []uint32{0}, cancels: true, want: 1},
 	} {
 		runWithLimiter(t, func(t *testing.T, f *fixture) {
-			w := newWrite("a", 0, 9, revoked)
+			w := newWrite("a", unnumbered, eventCount(9), revoked)
 			request, cancel := context.WithCancel(t.Context())
 			defer cancel()
 
@@ -421,6 +452,8 @@ func TestWriteCountsOnce(t *testing.T) {
 	}
 }
 
+// After a confirmation that took twice the target delay, an idle limiter returns to its initial
+// status.
 func TestLimitReturnsAfterLateConfirmation(t *testing.T) {
 	runWithLimiter(t, func(t *testing.T, f *fixture) {
 		before := f.Status()

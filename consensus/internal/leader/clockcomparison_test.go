@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// A single clock never decides the time of a cluster, not even the leader's.
+// A single clock never decides the time of a cluster, not even the leader's. Node a leads. Each
+// case wants the voter whose clock is trusted, or "" for none.
 func TestWhoseClockIsUsed(t *testing.T) {
 	const m = time.Minute
 	type ahead = map[string]time.Duration
@@ -20,21 +21,67 @@ func TestWhoseClockIsUsed(t *testing.T) {
 		hasPeerOffset bool
 		want          string
 	}{
-		{"all agree", ahead{"a": 0, "b": 30 * time.Second, "c": -30 * time.Second}, 3, 0, false, "a"},
-		{"one follower is wrong", ahead{"a": 0, "b": 10 * m, "c": 0}, 3, 0, false, "a"},
-		{"the leader is wrong", ahead{"a": 0, "b": 10 * m, "c": 10 * m}, 3, 0, false, "b"},
-		{"the leader is wrong and one is away", ahead{"a": 0, "b": 10 * m}, 3, 0, false, ""},
-		{"the same, the other provinces know better", ahead{"a": 0, "b": 10 * m}, 3, 10 * m, true, "b"},
-		{"the same, the leader is right", ahead{"a": 0, "b": 10 * m}, 3, 0, true, "a"},
-		{"the same, both are wrong", ahead{"a": 0, "b": 10 * m}, 3, -5 * m, true, ""},
-		{"nobody was heard yet", ahead{"a": 0}, 3, 0, false, ""},
-		{"one is away, the others agree", ahead{"a": 0, "c": time.Second}, 3, 0, false, "a"},
-		{"three clocks, three times", ahead{"a": 0, "b": 10 * m, "c": -10 * m}, 3, 0, false, ""},
-		{"two of four are not a majority", ahead{"a": 0, "b": 0, "c": m, "d": m}, 4, 0, false, ""},
-		{"a majority outweighs the other provinces", ahead{"a": 0, "b": 0, "c": 0}, 3, 10 * m, true, "a"},
-		{"a node alone", ahead{"a": 0}, 1, 0, false, "a"},
-		{"a node alone, contradicted", ahead{"a": 0}, 1, 31 * time.Second, true, ""},
-		{"a node alone, confirmed", ahead{"a": 0}, 1, 30 * time.Second, true, "a"},
+		{
+			name:   "all agree",
+			ahead:  ahead{"a": 0, "b": 30 * time.Second, "c": -30 * time.Second},
+			voters: 3,
+			want:   "a",
+		},
+		{name: "one follower is wrong", ahead: ahead{"a": 0, "b": 10 * m, "c": 0}, voters: 3, want: "a"},
+		{name: "the leader is wrong", ahead: ahead{"a": 0, "b": 10 * m, "c": 10 * m}, voters: 3, want: "b"},
+		{name: "the leader is wrong and one is away", ahead: ahead{"a": 0, "b": 10 * m}, voters: 3, want: ""},
+		{
+			name:          "the same, the other provinces know better",
+			ahead:         ahead{"a": 0, "b": 10 * m},
+			voters:        3,
+			peerOffset:    10 * m,
+			hasPeerOffset: true,
+			want:          "b",
+		},
+		{
+			name:          "the same, the leader is right",
+			ahead:         ahead{"a": 0, "b": 10 * m},
+			voters:        3,
+			hasPeerOffset: true,
+			want:          "a",
+		},
+		{
+			name:          "the same, both are wrong",
+			ahead:         ahead{"a": 0, "b": 10 * m},
+			voters:        3,
+			peerOffset:    -5 * m,
+			hasPeerOffset: true,
+			want:          "",
+		},
+		{name: "nobody was heard yet", ahead: ahead{"a": 0}, voters: 3, want: ""},
+		{name: "one is away, the others agree", ahead: ahead{"a": 0, "c": time.Second}, voters: 3, want: "a"},
+		{name: "three clocks, three times", ahead: ahead{"a": 0, "b": 10 * m, "c": -10 * m}, voters: 3, want: ""},
+		{name: "two of four are not a majority", ahead: ahead{"a": 0, "b": 0, "c": m, "d": m}, voters: 4, want: ""},
+		{
+			name:          "a majority outweighs the other provinces",
+			ahead:         ahead{"a": 0, "b": 0, "c": 0},
+			voters:        3,
+			peerOffset:    10 * m,
+			hasPeerOffset: true,
+			want:          "a",
+		},
+		{name: "a node alone", ahead: ahead{"a": 0}, voters: 1, want: "a"},
+		{
+			name:          "a node alone, contradicted",
+			ahead:         ahead{"a": 0},
+			voters:        1,
+			peerOffset:    31 * time.Second,
+			hasPeerOffset: true,
+			want:          "",
+		},
+		{
+			name:          "a node alone, confirmed",
+			ahead:         ahead{"a": 0},
+			voters:        1,
+			peerOffset:    30 * time.Second,
+			hasPeerOffset: true,
+			want:          "a",
+		},
 	} {
 		comparison := clockComparison{
 			selfID:        "a",
@@ -50,8 +97,8 @@ func TestWhoseClockIsUsed(t *testing.T) {
 	}
 }
 
-// A reading expires after a while, and when this node's clock jumps.
-func TestOffsets(t *testing.T) {
+// A reading expires after a while, and when this node's clock jumps. This node is a.
+func TestClockReadingsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var readings clockReadings
 		askedAt := time.Now()
@@ -77,33 +124,53 @@ func TestOffsets(t *testing.T) {
 
 // Node a decides from the offsets of other voters and provinces whether its clock is confirmed,
 // contradicted, or neither.
-func TestOnSelf(t *testing.T) {
+func TestJudgeLocalClock(t *testing.T) {
 	type offsets = map[string]time.Duration
 	const h = time.Hour
 	for name, c := range map[string]struct {
 		comparison              clockComparison
 		confirmed, contradicted bool
 	}{
-		"one liar":           {clockComparison{offsets: offsets{"a": 0, "b": h, "c": 0}}, true, false},
-		"one liar, one down": {clockComparison{offsets: offsets{"a": 0, "b": h}}, false, false},
-		"one voter and the provinces": {
-			clockComparison{offsets: offsets{"a": 0, "b": h}, peerOffset: h, hasPeerOffset: true},
-			false,
-			true,
+		"one liar": {
+			comparison:   clockComparison{offsets: offsets{"a": 0, "b": h, "c": 0}},
+			confirmed:    true,
+			contradicted: false,
 		},
-		"a majority": {clockComparison{offsets: offsets{"a": 0, "b": -h, "c": -h}}, false, true},
+		"one liar, one down": {
+			comparison:   clockComparison{offsets: offsets{"a": 0, "b": h}},
+			confirmed:    false,
+			contradicted: false,
+		},
+		"one voter and the provinces": {
+			comparison:   clockComparison{offsets: offsets{"a": 0, "b": h}, peerOffset: h, hasPeerOffset: true},
+			confirmed:    false,
+			contradicted: true,
+		},
+		"a majority": {
+			comparison:   clockComparison{offsets: offsets{"a": 0, "b": -h, "c": -h}},
+			confirmed:    false,
+			contradicted: true,
+		},
 		"within skew": {
-			clockComparison{offsets: offsets{"a": 0, "b": time.Minute, "c": time.Minute}},
-			true,
-			false,
+			comparison:   clockComparison{offsets: offsets{"a": 0, "b": time.Minute, "c": time.Minute}},
+			confirmed:    true,
+			contradicted: false,
 		},
 		"the provinces break a tie": {
-			clockComparison{offsets: offsets{"a": 0, "b": h, "c": -h}, hasPeerOffset: true},
-			true,
-			false,
+			comparison:   clockComparison{offsets: offsets{"a": 0, "b": h, "c": -h}, hasPeerOffset: true},
+			confirmed:    true,
+			contradicted: false,
 		},
-		"no samples after a jump": {clockComparison{offsets: offsets{"a": 0}, hasPeerOffset: true}, false, false},
-		"a non-voter":             {clockComparison{offsets: offsets{"b": h, "c": h}}, false, true},
+		"no samples after a jump": {
+			comparison:   clockComparison{offsets: offsets{"a": 0}, hasPeerOffset: true},
+			confirmed:    false,
+			contradicted: false,
+		},
+		"a non-voter": {
+			comparison:   clockComparison{offsets: offsets{"b": h, "c": h}},
+			confirmed:    false,
+			contradicted: true,
+		},
 	} {
 		c.comparison.selfID = "a"
 		c.comparison.voterCount = 3

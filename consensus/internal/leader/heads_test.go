@@ -38,6 +38,8 @@ func issueHead(p *registry.Province) (omittedCount int) {
 	return omittedCount
 }
 
+// Of 10,000 authorities, the first 600 are overdue. Their recovery causes one head every ten
+// seconds. checkHeartbeats returns the time to wait, so 0 means that a head is due.
 func TestHeartbeatsCauseFewHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		signer := newHeadSigner(&Leader{cfg: replica.Config{Clock: time.Now}})
@@ -65,11 +67,13 @@ func TestHeartbeatsCauseFewHeads(t *testing.T) {
 	})
 }
 
+// Every second one of 20,000 authorities is on time, which is more than a head can describe. The
+// omitted ones do not make another head due.
 func TestOmittedHeartbeatsCauseNoHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		signer := newHeadSigner(&Leader{cfg: replica.Config{Clock: time.Now}})
 		p := provinceWithHeartbeats(20_000, func(i int) bool { return i%2 == 0 })
-		if issueHead(p) == 0 {
+		if omittedCount := issueHead(p); omittedCount == 0 {
 			t.Fatal("all runs fit into the head, want some authorities omitted")
 		}
 

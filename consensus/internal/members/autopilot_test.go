@@ -16,11 +16,12 @@ import (
 
 // Only stable non-voters are promoted.
 func TestPromoter(t *testing.T) {
+	const healthy, unhealthy = true, false
 	now := time.Now()
-	server := func(s autopilot.RaftState, healthy bool, since time.Duration) *autopilot.ServerState {
+	server := func(s autopilot.RaftState, isHealthy bool, since time.Duration) *autopilot.ServerState {
 		return &autopilot.ServerState{
 			State:  s,
-			Health: autopilot.ServerHealth{Healthy: healthy, StableSince: now.Add(-since)},
+			Health: autopilot.ServerHealth{Healthy: isHealthy, StableSince: now.Add(-since)},
 		}
 	}
 
@@ -36,10 +37,10 @@ func TestPromoter(t *testing.T) {
 		server *autopilot.ServerState
 		want   bool
 	}{
-		{"stable", server(autopilot.RaftNonVoter, true, time.Minute), true},
-		{"healthy for a moment", server(autopilot.RaftNonVoter, true, time.Second), false},
-		{"unhealthy", server(autopilot.RaftNonVoter, false, time.Minute), false},
-		{"with a vote", server(autopilot.RaftVoter, true, time.Minute), false},
+		{"stable", server(autopilot.RaftNonVoter, healthy, time.Minute), true},
+		{"healthy for a moment", server(autopilot.RaftNonVoter, healthy, time.Second), false},
+		{"unhealthy", server(autopilot.RaftNonVoter, unhealthy, time.Minute), false},
+		{"with a vote", server(autopilot.RaftVoter, healthy, time.Minute), false},
 	} {
 		s := &autopilot.State{Servers: map[raft.ServerID]*autopilot.ServerState{"n2": test.server}}
 		p := promoter{registrations: func() map[string]state.Registration { return nil }}

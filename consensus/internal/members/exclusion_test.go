@@ -10,7 +10,9 @@ import (
 
 // Only a majority of the voters stops a node. An excluded node participates only if a majority,
 // including itself, accepts it.
-func TestCountVotes(t *testing.T) {
+func TestCountExclusionVotes(t *testing.T) {
+	const keepsRunning = 0 // in place of an exit code
+	const isIsolated, notIsolated = true, false
 	const (
 		accepted  = statusAccepted
 		removed   = statusRemoved
@@ -25,25 +27,40 @@ func TestCountVotes(t *testing.T) {
 		exitCode int
 		isolated bool
 	}{
-		{"alone", nil, 0, false},
-		{"nobody is there", []handshakeStatus{silent, silent}, 0, false},
-		{"one of two excludes", []handshakeStatus{removed}, 0, true},
-		{"one of three excludes, one welcomes", []handshakeStatus{removed, accepted}, 0, false},
-		{"one of three excludes, one is away", []handshakeStatus{removed, silent}, 0, true},
-		{"one of three excludes, one does not know", []handshakeStatus{removed, retry}, 0, true},
-		{"two of three exclude", []handshakeStatus{removed, removed}, replica.ExitRemoved, false},
+		{"alone", nil, keepsRunning, notIsolated},
+		{"nobody is there", []handshakeStatus{silent, silent}, keepsRunning, notIsolated},
+		{"one of two excludes", []handshakeStatus{removed}, keepsRunning, isIsolated},
+		{"one of three excludes, one welcomes", []handshakeStatus{removed, accepted}, keepsRunning, notIsolated},
+		{"one of three excludes, one is away", []handshakeStatus{removed, silent}, keepsRunning, isIsolated},
+		{"one of three excludes, one does not know", []handshakeStatus{removed, retry}, keepsRunning, isIsolated},
+		{"two of three exclude", []handshakeStatus{removed, removed}, replica.ExitRemoved, notIsolated},
 		{
 			"two of three see a twin, for two reasons",
 			[]handshakeStatus{duplicate, elsewhere},
 			replica.ExitDuplicate,
-			false,
+			notIsolated,
 		},
-		{"two of three exclude, for different reasons", []handshakeStatus{removed, duplicate}, 0, true},
-		{"one of five excludes", []handshakeStatus{removed, accepted, accepted, accepted}, 0, false},
-		{"one of five excludes, two are away", []handshakeStatus{removed, silent, silent, accepted}, 0, true},
-		{"two of five exclude", []handshakeStatus{removed, removed, accepted, accepted}, 0, false},
-		{"three of five exclude", []handshakeStatus{removed, removed, removed, accepted}, replica.ExitRemoved, false},
-		{"two of four exclude", []handshakeStatus{removed, removed, accepted}, 0, true},
+		{
+			"two of three exclude, for different reasons",
+			[]handshakeStatus{removed, duplicate},
+			keepsRunning,
+			isIsolated,
+		},
+		{"one of five excludes", []handshakeStatus{removed, accepted, accepted, accepted}, keepsRunning, notIsolated},
+		{
+			"one of five excludes, two are away",
+			[]handshakeStatus{removed, silent, silent, accepted},
+			keepsRunning,
+			isIsolated,
+		},
+		{"two of five exclude", []handshakeStatus{removed, removed, accepted, accepted}, keepsRunning, notIsolated},
+		{
+			"three of five exclude",
+			[]handshakeStatus{removed, removed, removed, accepted},
+			replica.ExitRemoved,
+			notIsolated,
+		},
+		{"two of four exclude", []handshakeStatus{removed, removed, accepted}, keepsRunning, isIsolated},
 	} {
 		voters := []string{"n1"}
 		answers := map[string]handshakeResult{}

@@ -5,7 +5,7 @@ package members
 import "testing"
 
 // Duplicate processes are distinguished from restarts.
-func TestProcesses(t *testing.T) {
+func TestDuplicateProcessesAreDetected(t *testing.T) {
 	a := processID{1}
 	b := processID{2}
 	c := processID{3}

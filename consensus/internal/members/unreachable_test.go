@@ -26,9 +26,9 @@ func TestRemedyFitsTheReason(t *testing.T) {
 		local, remote *consensustest.Credentials
 		want          string
 	}{
-		{"the other's certificate ended", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyExpiredCertificate},
-		{"the local certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpiredCertificate},
-		{"left out", ca.Issue(n1, nil), ca.Issue(n2, nil), remedyRefused},
+		{"the other's certificate expired", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyExpiredCertificate},
+		{"the local certificate expired", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpiredCertificate},
+		{"valid certificates, but not a member", ca.Issue(n1, nil), ca.Issue(n2, nil), remedyRefused},
 	} {
 		members := []raft.Server{
 			{ID: "n1", Address: raft.ServerAddress(freeports.Address())},

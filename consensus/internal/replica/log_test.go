@@ -45,14 +45,15 @@ func TestCommitIndexIsBounded(t *testing.T) {
 }
 
 // A crash or a resync can leave a state beside a log that does not lead to it. As a leader, the
-// node would send the entries of that log as if they were committed.
+// node would send the entries of that log as if they were committed. The log has entries 3 to 5 of
+// term 1, and is either kept or emptied.
 func TestStartDropsUnconfirmedEntries(t *testing.T) {
-	for name, c := range map[string]struct{ applied, term, first, last uint64 }{
-		"the state precedes the log": {2, 1, 3, 5},
-		"the log leads to the state": {4, 1, 3, 5},
-		"the log ends at the state":  {5, 1, 3, 5},
-		"another term":               {4, 2, 0, 0},
-		"the log ends too early":     {6, 2, 0, 0},
+	for name, c := range map[string]struct{ applied, term, wantFirst, wantLast uint64 }{
+		"the state precedes the log": {applied: 2, term: 1, wantFirst: 3, wantLast: 5},
+		"the log leads to the state": {applied: 4, term: 1, wantFirst: 3, wantLast: 5},
+		"the log ends at the state":  {applied: 5, term: 1, wantFirst: 3, wantLast: 5},
+		"another term":               {applied: 4, term: 2, wantFirst: 0, wantLast: 0},
+		"the log ends too early":     {applied: 6, term: 2, wantFirst: 0, wantLast: 0},
 	} {
 		l, err := OpenLog(Config{Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
@@ -70,8 +71,8 @@ func TestStartDropsUnconfirmedEntries(t *testing.T) {
 			t.Errorf("%s: clearIfInconsistent() = %v, want nil", name, err)
 		}
 
-		if first != c.first || last != c.last {
-			t.Errorf("%s: entries %d to %d remain, want %d to %d", name, first, last, c.first, c.last)
+		if first != c.wantFirst || last != c.wantLast {
+			t.Errorf("%s: entries %d to %d remain, want %d to %d", name, first, last, c.wantFirst, c.wantLast)
 		}
 	}
 }

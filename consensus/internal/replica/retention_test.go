@@ -81,8 +81,9 @@ func TestLogFileStaysSmall(t *testing.T) {
 }
 
 // A snapshot transfer keeps the entries that its receiver will need from being deleted, unless the
-// transfer fails or the receiver stalls or falls too far behind.
-func TestPins(t *testing.T) {
+// transfer fails or the receiver stalls or falls too far behind. A case sends some of the
+// snapshot's two bytes, lets the log gain bytes, and has the receiver read entries up to an index.
+func TestSnapshotTransferPinsEntries(t *testing.T) {
 	const (
 		snapshot = 100
 		last     = 1000

@@ -10,7 +10,7 @@ import (
 )
 
 // Each reason to stop has an exit code and a remedy of its own.
-func TestStopFor(t *testing.T) {
+func TestNewDiskStopError(t *testing.T) {
 	for _, test := range []struct {
 		err    error
 		code   int

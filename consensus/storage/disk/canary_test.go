@@ -58,7 +58,8 @@ func runCanaryWithFault(t *testing.T, f fault) (elapsed time.Duration, warning s
 }
 
 // For each kind of disk fault, the canary gives the expected warning and error at the expected
-// time.
+// time. It writes every second, has a timeout of five seconds, and runs for at most a minute. A
+// fault without an error is a hang.
 func TestCanary(t *testing.T) {
 	for name, test := range map[string]struct {
 		fault

@@ -10,6 +10,8 @@ import (
 	"testing"
 )
 
+// EnsureReserve creates, resizes or removes the reserve file, and creates none if the disk is too
+// small. FreeReserve deletes the file and returns its size.
 func TestReserve(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, ReserveFile)
@@ -39,7 +41,14 @@ func TestReserve(t *testing.T) {
 
 	for _, step := range []struct {
 		size, want int64
-	}{{1 << 20, 1 << 20}, {1 << 20, 1 << 20}, {2 << 20, 2 << 20}, {0, 0}, {1 << 60, 0}, {1 << 20, 1 << 20}} {
+	}{
+		{size: 1 << 20, want: 1 << 20},
+		{size: 1 << 20, want: 1 << 20},
+		{size: 2 << 20, want: 2 << 20},
+		{size: 0, want: 0},
+		{size: 1 << 60, want: 0},
+		{size: 1 << 20, want: 1 << 20},
+	} {
 		got, err := EnsureReserve(dir, step.size)
 		if err != nil || got != step.want {
 			t.Errorf("EnsureReserve(%d) = %d, %v, want %d", step.size, got, err, step.want)

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 )
 
-func TestCreate(t *testing.T) {
+func TestCreatedFilesAreNewAndPrivate(t *testing.T) {
 	dir, err := osfile.MkdirTemp("osfile-")
 	if err != nil {
 		t.Fatal(err)

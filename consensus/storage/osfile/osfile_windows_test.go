@@ -6,6 +6,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
+// A file is private if its access list allows (A) only the user, the system (SY) and administrators
+// (BA). Denials (D) are harmless, and a file without an access list is open to all.
 func TestIsPrivate(t *testing.T) {
 	const me = "S-1-5-21-1-2-3-1001"
 	user, err := windows.StringToSid(me)

@@ -9,8 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// After random appends and deletions, GetLog, which uses the cache, agrees with readEntry, which
+// reads the file.
 func TestCacheAgreesWithFile(t *testing.T) {
-	l, err := openLog(filepath.Join(t.TempDir(), "log.db"), false)
+	l, err := openLog(filepath.Join(t.TempDir(), "log.db"), withoutSync)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,9 +28,9 @@ func TestCacheAgreesWithFile(t *testing.T) {
 		case 1:
 			err = l.DeleteRange(1, near)
 		case 2: // overwrites entries or leaves a gap
-			storeEntries(t, l, near+2, near+3, term)
+			storeEntryRange(t, l, near+2, near+3, term)
 		default:
-			storeEntries(t, l, last+1, last+3, term)
+			storeEntryRange(t, l, last+1, last+3, term)
 		}
 
 		if err != nil {
@@ -74,7 +76,7 @@ func TestCacheIsBounded(t *testing.T) {
 
 // The decoder writes into the slices of its target, which may be those of a cached entry.
 func TestReusedTargetLeavesCacheIntact(t *testing.T) {
-	l, err := openLog(filepath.Join(t.TempDir(), "log.db"), false)
+	l, err := openLog(filepath.Join(t.TempDir(), "log.db"), withoutSync)
 	if err != nil {
 		t.Fatal(err)
 	}

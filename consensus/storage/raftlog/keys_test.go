@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// Appending a large entry does not make bbolt rewrite earlier ones. The end record, which follows
+// all entries, can be neither overwritten nor deleted.
 func TestLargeEntriesAreWrittenOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	data := bytes.Repeat([]byte{7}, 200<<10)

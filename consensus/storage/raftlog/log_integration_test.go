@@ -18,11 +18,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// The test flips bits in many bytes of a small file, including all of bbolt's structures, and
-// truncates it at many sizes.
+// A corrupt file is either refused or returns only correct data. The test flips bits in many bytes
+// of a small file, including all of bbolt's structures, and truncates it at many sizes.
 func TestCorruptLog(t *testing.T) {
 	path, content := createSampleLog(t, 5)
-	const lastIndex = 6
+	const lastIndex = 6 // the sample has one more entry, of a later term
 	refused := 0
 	tried := 0
 	random := rand.New(rand.NewPCG(7, 7))
@@ -60,7 +60,7 @@ func assertRefusedOrIntact(t *testing.T, what, path string, content []byte, last
 		t.Fatal(err)
 	}
 
-	l, err := openLog(path, false)
+	l, err := openLog(path, withoutSync)
 	if err != nil {
 		if !disk.IsCorrupt(err) || !strings.Contains(err.Error(), path) {
 			t.Errorf("Open(%s) = %v, want a corrupt file with its name", what, err)
@@ -119,7 +119,7 @@ func assertRefusedOrIntact(t *testing.T, what, path string, content []byte, last
 func TestCompact(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := mustOpen(t, path)
-	storeEntries(t, l, 1, 300, 1)
+	storeEntryRange(t, l, 1, 300, inTerm(1))
 	if err := l.DeleteRange(1, 290); err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +161,7 @@ func TestCompact(t *testing.T) {
 
 	beforeCompactStep = func(string) error { return nil }
 	l = mustOpen(t, path)
-	storeEntries(t, l, 301, 600, 1)
+	storeEntryRange(t, l, 301, 600, inTerm(1))
 	if err := l.DeleteRange(1, 590); err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +181,7 @@ func TestCompact(t *testing.T) {
 	}
 
 	if s.Summary.RecordCount != 11 {
-		t.Errorf("RecordCount = %d, want 11", s.Summary.RecordCount)
+		t.Errorf("RecordCount, including the end record = %d, want 11", s.Summary.RecordCount)
 	}
 
 	info, err := os.Stat(path)

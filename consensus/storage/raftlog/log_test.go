@@ -16,6 +16,12 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
+// withoutSync makes openLog skip syncing.
+const withoutSync = false
+
+// inTerm names the Raft term among the arguments of storeEntryRange.
+type inTerm = uint64
+
 func mustOpen(t testing.TB, path string) *Log {
 	t.Helper()
 	l, err := Open(path)
@@ -27,8 +33,8 @@ func mustOpen(t testing.TB, path string) *Log {
 	return l
 }
 
-// storeEntries stores entries, some of them of several pages.
-func storeEntries(t testing.TB, l *Log, low, high, term uint64) {
+// storeEntryRange stores entries, some of them of several pages.
+func storeEntryRange(t testing.TB, l *Log, low, high uint64, term inTerm) {
 	t.Helper()
 	for index := low; index <= high; index++ {
 		if err := l.StoreLogs([]*raft.Log{newEntry(index, term)}); err != nil {
@@ -101,13 +107,13 @@ func TestLogSurvivesReopening(t *testing.T) {
 		low, high uint64
 	}{
 		{"thirty entries", func(l *Log) error {
-			storeEntries(t, l, 1, 30, 1)
+			storeEntryRange(t, l, 1, 30, inTerm(1))
 			return nil
 		}, 1, 30},
 		{"cut at the beginning", func(l *Log) error { return l.DeleteRange(1, 9) }, 10, 30},
 		{"cut at the end", func(l *Log) error { return l.DeleteRange(21, 30) }, 10, 20},
 		{"others in their place", func(l *Log) error {
-			storeEntries(t, l, 21, 25, 2)
+			storeEntryRange(t, l, 21, 25, inTerm(2))
 			return nil
 		}, 10, 25},
 		{"term and vote", func(l *Log) error {
@@ -115,7 +121,7 @@ func TestLogSurvivesReopening(t *testing.T) {
 		}, 10, 25},
 		{"emptied", func(l *Log) error { return l.DeleteRange(1, 25) }, 0, 0},
 		{"after a hole", func(l *Log) error {
-			storeEntries(t, l, 1000, 1010, 3)
+			storeEntryRange(t, l, 1000, 1010, inTerm(3))
 			return nil
 		}, 1000, 1010},
 	}
@@ -151,7 +157,9 @@ func TestLogSurvivesReopening(t *testing.T) {
 func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := mustOpen(t, path)
-	storeEntries(t, l, 1, 20, 1)
+	storeEntryRange(t, l, 1, 20, inTerm(1))
+
+	// Run only the first transaction of removing entries 11 to 20.
 	if err := l.setEndBefore(11); err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +185,7 @@ func createSampleLog(t testing.TB, high uint64) (path string, content []byte) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "log.db")
 	l := mustOpen(t, path)
-	storeEntries(t, l, 1, high, 1)
+	storeEntryRange(t, l, 1, high, inTerm(1))
 	err := errors.Join(
 		l.SetUint64([]byte("CurrentTerm"), 3),
 		l.SetUint64([]byte("LastVoteTerm"), 3),
@@ -187,7 +195,7 @@ func createSampleLog(t testing.TB, high uint64) (path string, content []byte) {
 		t.Fatal(err)
 	}
 
-	storeEntries(t, l, high+1, high+1, 3)
+	storeEntryRange(t, l, high+1, high+1, inTerm(3))
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +258,8 @@ func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
 	}
 }
 
-// A crash may come after bbolt has created the file, and before its first transaction.
+// A crash may come after bbolt has created the file, and before its first transaction. Such a file
+// opens without an error.
 func TestLogWithoutTransactionsIsNew(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	db, err := bbolt.Open(path, 0o600, boltOptions())
@@ -265,7 +274,8 @@ func TestLogWithoutTransactionsIsNew(t *testing.T) {
 	mustOpen(t, path)
 }
 
-// A crash may come after the empty record of term and vote, and before the end record.
+// A crash may come after the empty record of term and vote, and before the end record. Such a file
+// opens, but a missing end record is corruption once a term has been stored.
 func TestLogWithoutTermAndEntriesIsNew(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := mustOpen(t, path)

@@ -15,7 +15,7 @@ import (
 // the sync fail and expects that error. The same write succeeds in a log that does not sync, which
 // shows that nothing else fails.
 func TestEveryWriteIsSynced(t *testing.T) {
-	openUnsynced := func(path string) (*Log, error) { return openLog(path, false) }
+	openUnsynced := func(path string) (*Log, error) { return openLog(path, withoutSync) }
 	for name, write := range map[string]func(*Log) error{
 		"StoreLogs":   func(l *Log) error { return l.StoreLogs([]*raft.Log{newEntry(7, 1)}) },
 		"DeleteRange": func(l *Log) error { return l.DeleteRange(5, 5) },

@@ -19,6 +19,7 @@ const minShardBytes = 3 << 20
 // larger than a shard.
 func TestCacheHasItsShards(t *testing.T) {
 	const gib = 1 << 30
+	const lowMemory = false
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 
@@ -26,7 +27,7 @@ func TestCacheHasItsShards(t *testing.T) {
 		runtime.GOMAXPROCS(cores)
 		for _, memory := range []int64{math.MaxInt64, gib, 5 * gib, 20 * gib} {
 			debug.SetMemoryLimit(memory)
-			cache := pebble.NewCache(defaultCacheSize(false))
+			cache := pebble.NewCache(defaultCacheSize(lowMemory))
 			shards := int64(reflect.ValueOf(cache).Elem().FieldByName("shards").Len())
 
 			// Pebble takes the memtables out of the cache
@@ -41,7 +42,7 @@ func TestCacheHasItsShards(t *testing.T) {
 }
 
 // Tables grow only in a state of several levels, which is too large for a test. So this reads the
-// options of an open database.
+// options of an open database. The cache gets a quarter of the memory limit.
 func TestDatabaseHasItsOptions(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(2 << 30))
 
@@ -90,7 +91,7 @@ func compactAndView(t *testing.T, s *Store) *View {
 	return v
 }
 
-func TestPeekReadsOneDataBlock(t *testing.T) {
+func TestWithValueReadsOneDataBlock(t *testing.T) {
 	const parts = 100
 	s := openStore(t, vfs.NewMem())
 	b := s.NewBatch()

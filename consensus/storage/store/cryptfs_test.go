@@ -119,6 +119,8 @@ func withHookBeforeEachWrite(mem *vfs.MemFS, f func(crash func() cryptfs.Databas
 	}
 }
 
+// An encrypted database crashes before each of its disk writes. Every crash image has all the rows
+// that writeRows had reported as durable by then.
 func TestACrashLosesNoSyncedWrite(t *testing.T) {
 	var durable, crashes atomic.Int64
 	writeRows(withHookBeforeEachWrite(vfs.NewCrashableMem(), func(crash func() cryptfs.Database) {
@@ -135,11 +137,15 @@ func TestACrashLosesNoSyncedWrite(t *testing.T) {
 	}
 }
 
+// A plain database is encrypted only if plain files are explicitly allowed. After a crash before
+// any write of the conversion, a second run completes it. The result cannot be read without the
+// keys.
 func TestEncryptResumesAfterACrash(t *testing.T) {
+	const allowPlain, refusePlain = true, false
 	mem := vfs.NewCrashableMem()
 	writeRows(cryptfs.Database{BaseFS: mem}, func(int) {})
 	d := cryptfs.Database{BaseFS: mem, Keys: storageKeys, Name: "test"}
-	for _, err := range []error{verifyRows(d, rowCount), d.Encrypt("/db", false)} {
+	for _, err := range []error{verifyRows(d, rowCount), d.Encrypt("/db", refusePlain)} {
 		if !errors.Is(err, atrest.ErrNotEncrypted) || disk.IsCorrupt(err) {
 			t.Errorf("plain files: %v, want ErrNotEncrypted and no corruption", err)
 		}
@@ -147,10 +153,10 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 
 	must(0, withHookBeforeEachWrite(mem, func(crash func() cryptfs.Database) {
 		d := crash()
-		if err := errors.Join(d.Encrypt("/db", true), d.Verify("/db"), verifyRows(d, rowCount)); err != nil {
+		if err := errors.Join(d.Encrypt("/db", allowPlain), d.Verify("/db"), verifyRows(d, rowCount)); err != nil {
 			t.Error(err)
 		}
-	}).Encrypt("/db", true))
+	}).Encrypt("/db", allowPlain))
 
 	err := verifyRows(cryptfs.Database{BaseFS: mem}, rowCount)
 	if !errors.Is(err, atrest.ErrMissingKey) || disk.IsCorrupt(err) {
@@ -160,6 +166,8 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 	must(0, verifyRows(d, rowCount))
 }
 
+// The files of an encrypted database do not reveal its row keys, which start with "a secret key". A
+// file that was changed, decrypted or encrypted under a different name is refused with its path.
 func TestTamperingIsRefusedByName(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d := cryptfs.Database{BaseFS: mem, Keys: storageKeys, Name: "test"}

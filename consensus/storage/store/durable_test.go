@@ -296,6 +296,8 @@ func TestLostDatabaseIsNotRecreated(t *testing.T) {
 	} {
 		fs := vfs.NewMem()
 		s := openStore(t, fs)
+
+		// The restore creates database 000002.
 		if err := s.Restore(bytes.NewReader(newSampleArchive(t))); err != nil {
 			t.Fatal(err)
 		}

@@ -31,7 +31,7 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 
 	b := s.NewBatch()
 	for i := range subjects {
-		b.Set(EventKey("310000", 1, subject("present", i), "police", uint64(i), 0), make([]byte, 100))
+		b.Set(EventKey("310000", someKind, subject("present", i), "police", uint64(i), 0), make([]byte, 100))
 	}
 
 	if err := b.Commit(); err != nil {
@@ -55,7 +55,7 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 		t.Helper()
 		before := db.Metrics().Filter
 		for i := range lookups {
-			err := v.ScanPrefix(EventPrefix("310000", 1, subject(kind, i)), func(_, _ []byte) error {
+			err := v.ScanPrefix(EventPrefix("310000", someKind, subject(kind, i)), func(_, _ []byte) error {
 				found++
 				return nil
 			})
@@ -113,8 +113,8 @@ func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 		b := s.NewBatch()
 		for i := range subjects {
 			if position < i%3 {
-				b.Set(EventKey("310000", 1, subject(i), "police", uint64(position), 0), nil)
-				b.Set(EventKey("310000", 1, subject(i), "tax", uint64(position), 0), nil)
+				b.Set(EventKey("310000", someKind, subject(i), "police", uint64(position), 0), nil)
+				b.Set(EventKey("310000", someKind, subject(i), "tax", uint64(position), 0), nil)
 				b.Set(LeafPartKey("310000", uint64(i), 0), []byte("part"))
 			}
 		}
@@ -131,7 +131,8 @@ func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 	defer v.Close()
 
 	countKeys := func(prefix []byte) (found int) {
-		err := v.scanWithPool(prefix, false, func(_, _ []byte) error {
+		const onlyFirst = false
+		err := v.scanWithPool(prefix, onlyFirst, func(_, _ []byte) error {
 			found++
 			return nil
 		})
@@ -145,8 +146,8 @@ func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 	before := dbOf(s.db).Metrics().Filter
 	for i := range subjects {
 		got := [3]int{
-			countKeys(EventPrefix("310000", 1, subject(i))),
-			countKeys(AuthorityPrefix("310000", 1, subject(i), "police")),
+			countKeys(EventPrefix("310000", someKind, subject(i))),
+			countKeys(AuthorityPrefix("310000", someKind, subject(i), "police")),
 			countKeys(LeafPartKey("310000", uint64(i), 0)),
 		}
 		if want := [3]int{i % 3 * 2, i % 3, min(i%3, 1)}; got != want {

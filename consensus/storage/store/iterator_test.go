@@ -17,7 +17,7 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 	for i := range subjects {
 		subjects[i] = trust.Subject{byte(i + 1)}
 		if i%2 == 0 {
-			commitEntry(t, s, uint64(i+1), EventKey("310000", 1, subjects[i], "police", uint64(i), 0))
+			commitEntry(t, s, uint64(i+1), EventKey("310000", someKind, subjects[i], "police", uint64(i), 0))
 		}
 	}
 
@@ -26,10 +26,10 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	commitEntry(t, s, 99, EventKey("310000", 1, subjects[1], "police", 1, 0)) // which the view must not show
+	commitEntry(t, s, 99, EventKey("310000", someKind, subjects[1], "police", 1, 0)) // which the view must not show
 	assertScanOfSubject := func(i int) {
 		n := 0
-		err := v.ScanPrefix(EventPrefix("310000", 1, subjects[i]), func(key, _ []byte) error {
+		err := v.ScanPrefix(EventPrefix("310000", someKind, subjects[i]), func(key, _ []byte) error {
 			if position, _, err := EventPosition(key); err != nil || position != uint64(i) {
 				t.Errorf("subject %d: event at %d, %v", i, position, err)
 			}
@@ -43,7 +43,7 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 	}
 
 	errStop := errors.New("enough")
-	err = v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return errStop })
+	err = v.ScanPrefix(EventPrefix("310000", someKind, subjects[0]), func(_, _ []byte) error { return errStop })
 	if !errors.Is(err, errStop) {
 		t.Errorf("ScanPrefix = %v, want what the callback returned", err)
 	}
@@ -67,7 +67,7 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 			return errStop
 		}
 
-		return v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error {
+		return v.ScanPrefix(EventPrefix("310000", someKind, subjects[0]), func(_, _ []byte) error {
 			return scanNested(depth - 1)
 		})
 	}

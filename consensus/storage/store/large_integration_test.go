@@ -62,7 +62,7 @@ func TestFiltersStayInTheCache(t *testing.T) {
 
 	err := s.IngestSorted("events", func(put func(key, value []byte)) {
 		for n := range uint64(events) {
-			put(EventKey("310000", 1, subject(2*n), "police", n, 0), nil)
+			put(EventKey("310000", someKind, subject(2*n), "police", n, 0), nil)
 		}
 	})
 	if err != nil {
@@ -74,7 +74,7 @@ func TestFiltersStayInTheCache(t *testing.T) {
 		for i := range uint64(lookups) {
 			n := i*(2*events/lookups) + i%2
 			found := uint64(0)
-			err := v.ScanPrefix(EventPrefix("310000", 1, subject(n)), func(_, _ []byte) error {
+			err := v.ScanPrefix(EventPrefix("310000", someKind, subject(n)), func(_, _ []byte) error {
 				found++
 				return nil
 			})
@@ -141,7 +141,7 @@ func TestArchiveInConstantMemory(t *testing.T) {
 				value[j] = byte(random.Uint32())
 			}
 
-			b.Set(EventKey("310000", 1, subject, "police", index, i), value)
+			b.Set(EventKey("310000", someKind, subject, "police", index, i), value)
 		}
 
 		b.SetLastApplied(index, 1)

@@ -18,7 +18,7 @@ import (
 // ignores fake time.
 func TestWritesResumeAfterAFailedCompaction(t *testing.T) {
 	fs := &failingCompactionFS{FS: vfs.NewMem()}
-	db, err := pebbledb.Open("db", &pebble.Options{FS: fs, L0CompactionThreshold: 1, L0StopWritesThreshold: 2}, 0)
+	db, err := pebbledb.Open("db", &pebble.Options{FS: fs, L0CompactionThreshold: 1, L0StopWritesThreshold: 2}, noDelay)
 	assertNoError(t, err)
 	flushOverlappingTables(t, db, 1)
 	assertNoError(t, db.Compact(t.Context(), []byte("a"), []byte("z"), false))

@@ -13,6 +13,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
 )
 
+// noDelay lets compactions start as soon as pebbledb.Open returns.
+const noDelay = 0
+
 func assertNoError(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -42,8 +45,9 @@ func newFSWithCompactionDue(t *testing.T) consensustest.CompactionBlockingFS {
 	return fs
 }
 
-// The first case shows that the test's database makes Pebble wait. If it fails after an upgrade of
-// Pebble, package pebbledb is obsolete.
+// pebble.Open waits for a compaction that is due, and pebbledb.Open does not. The file system
+// blocks compactions until Unblock is closed. If the first case fails after an upgrade of Pebble,
+// package pebbledb is obsolete.
 func TestWhoWaitsForACompaction(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -51,7 +55,9 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 		waits bool
 	}{
 		{"pebble.Open", pebble.Open, true},
-		{"Open", func(dir string, o *pebble.Options) (*pebble.DB, error) { return pebbledb.Open(dir, o, 0) }, false},
+		{"Open", func(dir string, o *pebble.Options) (*pebble.DB, error) {
+			return pebbledb.Open(dir, o, noDelay)
+		}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fs := newFSWithCompactionDue(t)
@@ -75,11 +81,12 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 	}
 }
 
-// The compaction that was held back needs no write to start, and later ones follow it.
+// The compaction that was held back needs no write to start, and later ones follow it. The file
+// system blocks compactions until Unblock is closed, and the key's latest value is "last".
 func TestCompactionsRunAfterOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := newFSWithCompactionDue(t)
-		db, err := pebbledb.Open("db", &pebble.Options{FS: fs}, 0)
+		db, err := pebbledb.Open("db", &pebble.Options{FS: fs}, noDelay)
 		assertNoError(t, err)
 		defer db.Close()
 
@@ -135,7 +142,7 @@ func TestCloseDuringTheDelay(t *testing.T) {
 // A scheduler serves one database, so it must not stay in the caller's options.
 func TestOptionsAreUnchanged(t *testing.T) {
 	o := &pebble.Options{FS: vfs.NewMem()}
-	db, err := pebbledb.Open("db", o, 0)
+	db, err := pebbledb.Open("db", o, noDelay)
 	assertNoError(t, err)
 	assertNoError(t, db.Close())
 	if o.Experimental.CompactionScheduler != nil {
@@ -144,7 +151,7 @@ func TestOptionsAreUnchanged(t *testing.T) {
 }
 
 func TestErrorOfPebbleIsReturned(t *testing.T) {
-	db, err := pebbledb.Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}, 0)
+	db, err := pebbledb.Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}, noDelay)
 	if db != nil || err == nil {
 		t.Errorf("Open(missing database) = %v, %v, want an error", db, err)
 	}

@@ -59,7 +59,7 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 	select {
 	case err := <-causes:
 		if !errors.Is(err, syscall.ENOSPC) {
-			t.Errorf("Background was told %v, want ENOSPC", err)
+			t.Errorf("OnBackgroundError was told %v, want ENOSPC", err)
 		}
 	case <-time.After(time.Minute):
 		t.Fatal("no background error was reported within a minute")

@@ -109,6 +109,8 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 	})
 }
 
+// With a delay of a minute, a compaction that is due has not run after 40 seconds, but has after
+// 80.
 func TestCompactionDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := Open(Config{

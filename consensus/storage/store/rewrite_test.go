@@ -18,19 +18,22 @@ import (
 // The disk fills at each write of a rewrite of tables. The cause is reported, and the data is
 // intact before and after a crash.
 func TestDiskFillsWhileTablesAreRewritten(t *testing.T) {
-	failed := int64(0)
-	for rewriteWithWriteLimit(t, failed) {
-		failed++
+	allowedWrites := int64(0)
+	for ; ; allowedWrites++ {
+		diskFilled := assertRewriteKeepsData(t, allowedWrites)
+		if !diskFilled {
+			break
+		}
 	}
 
-	if failed < 4 {
-		t.Errorf("the rewrite failed at %d writes, want at least 4", failed)
+	if allowedWrites < 4 {
+		t.Errorf("the rewrite failed at %d writes, want at least 4", allowedWrites)
 	}
 }
 
-// rewriteWithWriteLimit allows a number of writes to tables, and reports whether the rewrite needed
+// assertRewriteKeepsData allows a number of writes to tables, and reports whether the rewrite needed
 // more.
-func rewriteWithWriteLimit(t *testing.T, writes int64) bool {
+func assertRewriteKeepsData(t *testing.T, writes int64) bool {
 	assertNoError := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -74,7 +77,7 @@ func rewriteWithWriteLimit(t *testing.T, writes int64) bool {
 		b := s.NewBatch()
 		for i := range uint64(100) {
 			b.Set(LeafPartKey("310000", 2*i+round, 0), []byte("part"))
-			b.SetUnindexed(EventKey("310000", 1, trust.Subject{byte(i)}, "police", 2*i+round, 0))
+			b.SetUnindexed(EventKey("310000", someKind, trust.Subject{byte(i)}, "police", 2*i+round, 0))
 		}
 
 		assertNoError(errors.Join(b.Commit(), dbOf(s.db).Flush(), s.Sync()))

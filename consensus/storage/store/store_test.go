@@ -12,6 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// someKind is the kind of the events in tests. The store does not interpret it.
+const someKind = 1
+
 func openStore(t *testing.T, fs vfs.FS, dir ...string) *Store {
 	t.Helper()
 	s, err := Open(Config{
@@ -79,7 +82,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 	for _, subject := range subjects {
 		for _, p := range []trust.Province{"310000", "320000", "820000"} {
 			for position := range uint64(3) {
-				keys = append(keys, EventKey(p, 1, subject, "police", position<<32, uint32(position)))
+				keys = append(keys, EventKey(p, someKind, subject, "police", position<<32, uint32(position)))
 			}
 		}
 	}
@@ -102,7 +105,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 	for _, subject := range append(subjects, trust.Subject{2}) {
 		for _, p := range []trust.Province{"310000", "320000", "820000", "810000"} {
 			var got []uint64
-			err := v.ScanPrefix(EventPrefix(p, 1, subject), func(key, _ []byte) error {
+			err := v.ScanPrefix(EventPrefix(p, someKind, subject), func(key, _ []byte) error {
 				position, _, err := EventPosition(key)
 				got = append(got, position>>32)
 				return err
@@ -124,7 +127,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 }
 
 func TestImmediateSuccessorIsTheNextPrefix(t *testing.T) {
-	full := EventPrefix("310000", 1, trust.Subject{5})
+	full := EventPrefix("310000", someKind, trust.Subject{5})
 	last := bytes.Repeat([]byte{0xff}, eventPrefixLen)
 	last[0] = tableEvent
 	for _, a := range [][]byte{full, last, []byte("n1"), EventPrefix("820000", 255, trust.Subject{})[:9]} {
@@ -190,11 +193,14 @@ func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 	}
 }
 
+// A restore replaces the state with that of the archive. An open view keeps the old data, whose
+// files are deleted when the view is closed.
 func TestArchiveRoundTrip(t *testing.T) {
 	from := openStore(t, vfs.NewMem())
 	to := openStore(t, vfs.NewMem())
 	for i := range uint64(200) {
-		commitEntry(t, from, i+1, NationalListKey(i), EventKey("310000", 1, trust.Subject{byte(i)}, "police", i, 0))
+		eventKey := EventKey("310000", someKind, trust.Subject{byte(i)}, "police", i, 0)
+		commitEntry(t, from, i+1, NationalListKey(i), eventKey)
 	}
 
 	commitEntry(t, to, 5, MetaKey("gone"))
@@ -384,7 +390,8 @@ func TestScanPrefixOfOneAuthority(t *testing.T) {
 	s := openStore(t, vfs.NewMem())
 	subject := trust.Subject{7}
 	for i := range uint64(30) {
-		commitEntry(t, s, i+1, EventKey("310000", 1, subject, []string{"police", "harbour", "labour"}[i%3], i, 0))
+		eventKey := EventKey("310000", someKind, subject, []string{"police", "harbour", "labour"}[i%3], i, 0)
+		commitEntry(t, s, i+1, eventKey)
 	}
 
 	v, err := s.View()
@@ -395,7 +402,7 @@ func TestScanPrefixOfOneAuthority(t *testing.T) {
 
 	for authority, want := range map[string]string{"harbour": "[1 4 7 10 13 16 19 22 25 28]", "nobody": "[]"} {
 		var got []uint64
-		err := v.ScanPrefix(AuthorityPrefix("310000", 1, subject, authority), func(key, _ []byte) error {
+		err := v.ScanPrefix(AuthorityPrefix("310000", someKind, subject, authority), func(key, _ []byte) error {
 			position, _, err := EventPosition(key)
 			got = append(got, position)
 			return err

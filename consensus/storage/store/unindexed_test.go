@@ -8,8 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// The same sequence of writes and deletions gives the same database with SetUnindexed as with Set.
 func TestUnindexedKeysKeepTheirOrderWithDeletions(t *testing.T) {
-	key := func(n byte) []byte { return EventKey("310000", 1, trust.Subject{n}, "A", 1<<(8*n), 0) }
+	key := func(n byte) []byte { return EventKey("310000", someKind, trust.Subject{n}, "A", 1<<(8*n), 0) }
 	s := openStore(t, vfs.NewMem())
 	want := openStore(t, vfs.NewMem())
 	unindexed := s.NewBatch()
@@ -42,9 +43,9 @@ func TestABatchReadsItsUnindexedKeys(t *testing.T) {
 	b := openStore(t, vfs.NewMem()).NewBatch()
 	defer b.Discard()
 
-	lower, upper := AuthorityEventRange("310000", 1, trust.Subject{1}, "A")
+	lower, upper := AuthorityEventRange("310000", someKind, trust.Subject{1}, "A")
 	for i, scan := range []func(lower, upper []byte, f func(key, value []byte) error) error{b.Scan, b.ScanReverse} {
-		b.SetUnindexed(EventKey("310000", 1, trust.Subject{1}, "A", uint64(i), 0))
+		b.SetUnindexed(EventKey("310000", someKind, trust.Subject{1}, "A", uint64(i), 0))
 		b.Delete(MetaKey("another table"))
 		seen := 0
 		err := scan(lower, upper, func(_, _ []byte) error {

@@ -3,7 +3,7 @@ package freeports
 import "testing"
 
 // Allocate returns free ports, and never the same port twice.
-func TestTake(t *testing.T) {
+func TestAllocate(t *testing.T) {
 	seen := map[int]bool{}
 	for range 3 { // each more than a block
 		ports, err := Allocate(blockSize + 5)
