@@ -131,7 +131,10 @@ func TestSecretInTheDevice(t *testing.T) {
 	}
 }
 
+// After a restart, a key server with a fake SDF device still signs, decrypts and unwraps. It
+// refuses two different heads with the same number, and a changed ciphertext.
 func TestKeysInTheDevice(t *testing.T) {
+	const epoch, payload, rivalPayload = 1, 0, 1
 	for _, isShortDecrypt := range []bool{standardDecrypt, shortDecrypt} {
 		r := startDeviceServer(t, isShortDecrypt)
 		head, _ := r.GenerateKey(keyclient.RoleHead)
@@ -141,9 +144,9 @@ func TestKeysInTheDevice(t *testing.T) {
 		r.Restart()
 		r.assertErrorIs("a key at the master index or a used one",
 			errOf(r.Client.Generate(keyclient.RoleEncryption, "")), keyclient.ErrRefused)
-		r.assertOK("a head", keyservertest.SignHead(head, "310000", 1, 1, 0))
-		r.assertErrorIs("a rival", keyservertest.SignHead(head, "310000", 1, 1, 1), keyclient.ErrRefused)
-		r.assertOK("an imported key", keyservertest.SignHead(imported, "310000", 1, 2, 0))
+		r.assertOK("a head", keyservertest.SignHead(head, "310000", epoch, 1, payload))
+		r.assertErrorIs("a rival", keyservertest.SignHead(head, "310000", epoch, 1, rivalPayload), keyclient.ErrRefused)
+		r.assertOK("an imported key", keyservertest.SignHead(imported, "310000", epoch, 2, payload))
 
 		ciphertext := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2))
 		node := r.StartClone(t, keyclient.NodeRoles).Client
@@ -167,7 +170,11 @@ func TestKeysInTheDevice(t *testing.T) {
 	}
 }
 
+// While the device is pulled out, crashes, garbles its results, has other keys or hangs, the key
+// server reports that it is unavailable, and does not use up a head number. It tries a wrong PIN
+// only once.
 func TestFaultsOfTheDevice(t *testing.T) {
+	const epoch, payload, otherPayload = 1, 0, 1
 	r := startDeviceServer(t, standardDecrypt)
 	head, file := r.GenerateKey(keyclient.RoleHead)
 	encryption, _ := r.GenerateKey(keyclient.RoleEncryption)
@@ -183,13 +190,13 @@ func TestFaultsOfTheDevice(t *testing.T) {
 	} {
 		number++
 		r.withFault(fault, func() {
-			err := keyservertest.SignHead(head, "310000", 1, number, 0)
+			err := keyservertest.SignHead(head, "310000", epoch, number, payload)
 			if !errors.Is(err, errUnavailable) || !strings.Contains(err.Error(), reason) {
 				t.Errorf("%s = %v, want unavailable with %q", fault, err, reason)
 			}
 		})
 
-		r.assertOK("the same number after "+fault, keyservertest.SignHead(head, "310000", 1, number, 1))
+		r.assertOK("the same number after "+fault, keyservertest.SignHead(head, "310000", epoch, number, otherPayload))
 	}
 
 	for _, fault := range []string{"pull", "other"} {
@@ -222,6 +229,7 @@ func TestFaultsOfTheDevice(t *testing.T) {
 // The fake device reports each signing call on a FIFO, and then waits for a file lock. Three calls
 // must be inside the device at the same time.
 func TestHeadsAreSignedSideBySide(t *testing.T) {
+	const epoch, number, payload = 1, 1, 0
 	r := startDeviceServer(t, standardDecrypt)
 	head, _ := r.GenerateKey(keyclient.RoleHead)
 	gate := must(os.Open(r.device))
@@ -233,7 +241,7 @@ func TestHeadsAreSignedSideBySide(t *testing.T) {
 
 	var group sync.WaitGroup
 	for _, province := range []trust.Province{"110000", "310000", "440000"} {
-		group.Go(func() { r.assertOK("a head", keyservertest.SignHead(head, province, 1, 1, 0)) })
+		group.Go(func() { r.assertOK("a head", keyservertest.SignHead(head, province, epoch, number, payload)) })
 	}
 
 	arrivals.SetDeadline(time.Now().Add(time.Minute))

@@ -32,9 +32,10 @@ func TestAssessmentRecipe(t *testing.T) {
 	script := string(trusttest.Must(os.ReadFile("testdata/assess.txtar")))
 	base := freeBasePort(t.Fatalf, 3)
 	for i, block := range pageBlock.FindAllStringSubmatch(string(trusttest.Must(os.ReadFile(assessmentPage))), -1) {
-		commands := regexp.MustCompile(`(?m)^(hutong|sed) `).ReplaceAllString(block[2], "exec $0")
-		if block[1] == "text" {
-			commands = "stdout '" + strings.ReplaceAll(outputPattern(block[2]).String(), "\n", `\n`) + "'\n"
+		language, content := block[1], block[2]
+		commands := regexp.MustCompile(`(?m)^(hutong|sed) `).ReplaceAllString(content, "exec $0")
+		if language == "text" {
+			commands = "stdout '" + strings.ReplaceAll(outputPattern(content).String(), "\n", `\n`) + "'\n"
 		}
 
 		script = strings.ReplaceAll(script, fmt.Sprintf("\nstep %d\n", i+1), "\n"+commands)

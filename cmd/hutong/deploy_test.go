@@ -50,7 +50,7 @@ func readUnit(t *testing.T, path string) map[string][]string {
 }
 
 // The unit sandboxes the node and enables readiness notification and the watchdog.
-func TestUnit(t *testing.T) {
+func TestSystemdUnitSettings(t *testing.T) {
 	unit := readUnit(t, unitFile)
 	for key, want := range map[string]string{
 		"Type":                    "notify",

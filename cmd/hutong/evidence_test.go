@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
 	"github.com/hutong-project/hutong/cmd/internal/cli/operate"
 	"github.com/hutong-project/hutong/consensus/consensustest"
@@ -48,17 +49,22 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 		code int
 		want string
 	}{
-		{"proof", []string{writeProof(signHead(rival))}, 0, "PROVED, 330000: two heads 1:"},
-		{"pinned", []string{writeProof(signHead(rival)), "--pin", w.National().Digest.String()}, 0, "PROVED"},
-		{"no proof", []string{writeProof(first.Raw)}, 1, "NOT PROVED, 330000: malformed: "},
+		{"proof", []string{writeProof(signHead(rival))}, cli.ExitOK, "PROVED, 330000: two heads 1:"},
+		{"pinned", []string{writeProof(signHead(rival)), "--pin", w.National().Digest.String()}, cli.ExitOK, "PROVED"},
+		{"no proof", []string{writeProof(first.Raw)}, cli.ExitRefused, "NOT PROVED, 330000: malformed: "},
 		{
 			"forged",
 			[]string{writeProof(consensustest.Must(rival.Sign(consensustest.Key("thief"))))},
-			1,
+			cli.ExitRefused,
 			"NOT PROVED, 330000: unknown-key: ",
 		},
-		{"another list than pinned", []string{writeProof(signHead(rival)), "--pin", strings.Repeat("00", 32)}, 1, ""},
-		{"no file", []string{"nothing.json"}, 3, ""},
+		{
+			"another list than pinned",
+			[]string{writeProof(signHead(rival)), "--pin", strings.Repeat("00", 32)},
+			cli.ExitRefused,
+			"",
+		},
+		{"no file", []string{"nothing.json"}, cli.ExitCouldNotRun, ""},
 	} {
 		var out, errs bytes.Buffer
 		args := append([]string{"evidence", "--national-list", listFile}, test.args...)

@@ -31,8 +31,8 @@ func TestExamples(t *testing.T) {
 	for file, story := range readStories(t) {
 		script := exampleLine.ReplaceAllStringFunc(story, func(text string) string {
 			m := exampleLine.FindStringSubmatch(text)
-			prefix := m[1]
-			line := exampleAddresses.Replace(examples[m[2]]) + m[3]
+			prefix, name, testFlags := m[1], m[2], m[3]
+			line := exampleAddresses.Replace(examples[name]) + testFlags
 			switch prefix {
 			case "":
 				prefix = "exec "

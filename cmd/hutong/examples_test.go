@@ -68,6 +68,8 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 	}
 }
 
+// Every example in the help is a valid command line. An example may fail on a missing file only if
+// a script in testdata/examples runs it, which is so unless onlyParsed lists it.
 func TestExamplesParse(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", noProfile)
 	t.Setenv("HUTONG_NODE", "http://127.0.0.1:1") // in place of a profile
@@ -117,9 +119,10 @@ func TestEveryExampleIsInAStory(t *testing.T) {
 	isInStory := map[string]bool{}
 	for file, story := range readStories(t) {
 		for _, m := range exampleLine.FindAllStringSubmatch(story, -1) {
-			isInStory[m[2]] = true
-			if examples[m[2]] == "" {
-				t.Errorf("%s: there is no example %q; it needs a number if the command has several", file, m[2])
+			name := m[2]
+			isInStory[name] = true
+			if examples[name] == "" {
+				t.Errorf("%s: there is no example %q; it needs a number if the command has several", file, name)
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // No flag's help has a back quote in either language, because pflag would use the quoted text as
 // the name of the value.
-func TestHelp(t *testing.T) {
+func TestFlagHelpHasNoBackQuotes(t *testing.T) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {

@@ -30,7 +30,8 @@ const (
 	companyCode = "91110000700000036K"
 )
 
-// TestPDFPage plays docs/issue/files.md after step 1 of the first day.
+// TestPDFPage plays docs/issue/files.md after step 1 of the first day. steps implements the page's
+// hidden test steps, such as filling in a spreadsheet.
 func TestPDFPage(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)

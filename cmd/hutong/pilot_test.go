@@ -37,6 +37,8 @@ type pilotTest struct {
 	ca                      *closedNetworkCA
 }
 
+// The commands on the manual's pilot page work. answers are typed at the prompts of `hutong pilot`,
+// and steps implements the page's hidden test steps and its SQL and YAML blocks.
 func TestPilotPage(t *testing.T) {
 	t.Parallel()
 	tier.RequireTool(t, "openssl")

@@ -113,7 +113,7 @@ func newFakeCluster(t *testing.T, threshold int) *fakeCluster {
 	}
 
 	t.Setenv(cli.NodeVariable, strings.Join(f.urls, ","))
-	f.mustRun("anchor import --dir sh police/issuer.json --type "+licence, "a heartbeat every 15m",
+	f.runAndExpect(cli.ExitOK, "anchor import --dir sh police/issuer.json --type "+licence, "a heartbeat every 15m",
 		"hutong province publish")
 	token, _, _ := strings.Cut(f.mustRun("access add --dir sh li --operator --out -"), "\n")
 	t.Setenv(cli.TokenVariable, token)
@@ -133,15 +133,15 @@ func (f *fakeCluster) withLock(fn func()) {
 	fn()
 }
 
-// mustRun is runWantExit for a command that must succeed.
-func (f *fakeCluster) mustRun(line string, want ...string) string {
+// mustRun runs a subcommand of `hutong province` that must succeed, and returns its standard output.
+func (f *fakeCluster) mustRun(line string) string {
 	f.t.Helper()
-	return f.runWantExit(cli.ExitOK, line, want...)
+	return f.runAndExpect(cli.ExitOK, line)
 }
 
-// runWantExit runs a subcommand of `hutong province`, checks its exit code and that it prints each
+// runAndExpect runs a subcommand of `hutong province`, checks its exit code and that it prints each
 // text in want, and returns its standard output.
-func (f *fakeCluster) runWantExit(exit int, line string, want ...string) string {
+func (f *fakeCluster) runAndExpect(exit int, line string, want ...string) string {
 	f.t.Helper()
 	var out, errs bytes.Buffer
 	args := strings.Fields("province " + line)
@@ -154,8 +154,13 @@ func (f *fakeCluster) runWantExit(exit int, line string, want ...string) string 
 	return out.String()
 }
 
-// assertListAndPoliceStatus checks the number of the list in force and the status of police in it.
-func (f *fakeCluster) assertListAndPoliceStatus(number uint64, status list.Status) {
+// A wantList is the expected number of a trust list, and the status of the anchor police in it.
+type wantList struct {
+	number uint64
+	police list.Status
+}
+
+func (f *fakeCluster) assertListInForce(want wantList) {
 	f.t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -166,9 +171,9 @@ func (f *fakeCluster) assertListAndPoliceStatus(number uint64, status list.Statu
 	}
 
 	at := slices.IndexFunc(d.Anchors, func(a list.Anchor) bool { return a.ID == "police" })
-	if d.Number != number || d.Anchors[at].Status != status {
+	if d.Number != want.number || d.Anchors[at].Status != want.police {
 		f.t.Fatalf("in force: list %d with %+v, want list %d in which police is %s",
-			d.Number, d.Anchors[at].Status, number, status)
+			d.Number, d.Anchors[at].Status, want.number, want.police)
 	}
 }
 
@@ -181,6 +186,12 @@ func (f *fakeCluster) policeAnchor() (a list.Anchor) {
 
 	return a
 }
+
+// Indexes into the nodes of a fakeCluster.
+const (
+	firstNode = iota
+	secondNode
+)
 
 // nodeAdmits reports whether node i has an entry with a name.
 func (f *fakeCluster) nodeAdmits(i int, name string) (has bool) {

@@ -12,35 +12,41 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
+// publish does not report success while a node is down or needs a restart. Repeating it delivers
+// the settings, which give access to the operator li, without signing a second list.
 func TestPublishFailsWhileANodeDiffers(t *testing.T) {
 	f := newFakeCluster(t, oneOfficer)
-	f.withLock(func() { f.nodes[1].down = true })
-	f.runWantExit(cli.ExitCouldNotRun, publish, f.urls[1]+" did not confirm")
-	f.assertListAndPoliceStatus(1, list.Granted)
+	f.withLock(func() { f.nodes[secondNode].down = true })
+	f.runAndExpect(cli.ExitCouldNotRun, publish, f.urls[secondNode]+" did not confirm")
+	f.assertListInForce(wantList{number: 1, police: list.Granted})
 	f.withLock(func() {
-		f.nodes[1].down = false
-		f.nodes[0].needsRestartFor = []string{"records"}
+		f.nodes[secondNode].down = false
+		f.nodes[firstNode].needsRestartFor = []string{"records"}
 	})
 
-	f.runWantExit(exitStepRemains, publish, "needs a restart to apply records")
-	if !f.nodeAdmits(1, "li") {
+	f.runAndExpect(exitStepRemains, publish, "needs a restart to apply records")
+	if !f.nodeAdmits(secondNode, "li") {
 		t.Error("the node that came back is missing the settings")
 	}
 
-	f.assertListAndPoliceStatus(1, list.Granted)
+	f.assertListInForce(wantList{number: 1, police: list.Granted})
 }
 
+// A mirror with outdated settings keeps publish from succeeding, unless it follows the settings by
+// itself.
 func TestPublishFailsWhileAMirrorDiffers(t *testing.T) {
 	f := newFakeCluster(t, oneOfficer)
 	f.withLock(func() {
 		f.mirrors = []api.SettingsPeer{{Name: "pudong", Mirror: true, LastContact: cli.Now(), Following: true}}
 	})
 
-	f.mustRun(publish, "with its next report")
+	f.runAndExpect(cli.ExitOK, publish, "with its next report")
 	f.withLock(func() { f.mirrors[0].Following = false })
-	f.runWantExit(exitStepRemains, publish, "mirror pudong still has outdated access entries")
+	f.runAndExpect(exitStepRemains, publish, "mirror pudong still has outdated access entries")
 }
 
+// A shared setting needs only publish. A setting that changes node.yaml leaves a step to do until
+// the bundles are packed again.
 func TestPublishNamesStaleBundles(t *testing.T) {
 	f := newFakeCluster(t, oneOfficer)
 	writeSettings := func(settings string) {
@@ -55,46 +61,50 @@ func TestPublishNamesStaleBundles(t *testing.T) {
 	f.mustRun(publish)
 	f.mustRun("pack --dir sh")
 	writeSettings("api: {allow: [10.32.0.0/16]}\nnodes: {all: {log: {level: debug}}}\n")
-	f.runWantExit(exitStepRemains, publish, "node.yaml of node-1;", "hutong province pack", "hutong node install")
-	f.mustRun("show --dir sh", "node.yaml of node-1")
+	f.runAndExpect(exitStepRemains, publish, "node.yaml of node-1;", "hutong province pack", "hutong node install")
+	f.runAndExpect(cli.ExitOK, "show --dir sh", "node.yaml of node-1")
 	f.mustRun("pack --dir sh")
 	f.mustRun(publish)
 }
 
+// Without a passphrase and without --yes, publish complains about the passphrase.
 func TestPublishAsksForThePassphraseFirst(t *testing.T) {
 	f := newFakeCluster(t, oneOfficer)
 	passphrase := os.Getenv(keyfile.PassphraseEnvVar)
 	for range 2 { // with the settings, and the list alone
 		t.Setenv(keyfile.PassphraseEnvVar, "")
-		f.runWantExit(cli.ExitCouldNotRun, "publish --dir sh", keyfile.PassphraseEnvVar)
+		f.runAndExpect(cli.ExitCouldNotRun, "publish --dir sh", keyfile.PassphraseEnvVar)
 		t.Setenv(keyfile.PassphraseEnvVar, passphrase)
 		f.mustRun(publish)
 	}
 }
 
+// If the key directory's national list has no credential type of a given name, the error advises
+// `province join`, which imports a newer list.
 func TestUnknownTypeAdvisesJoin(t *testing.T) {
-	newFakeCluster(t, oneOfficer).runWantExit(cli.ExitCouldNotRun, "anchor import --dir sh police/issuer.json --type 机动车驾驶证",
+	newFakeCluster(t, oneOfficer).runAndExpect(cli.ExitCouldNotRun, "anchor import --dir sh police/issuer.json --type 机动车驾驶证",
 		"no credential type is named",
 		"`hutong province join`")
 }
 
-// A key directory cannot tell a file that was never sent from one that the cluster has lost.
+// A key directory cannot tell a file that was never sent from one that the cluster has lost. It
+// refuses to go on until the first file is sent, or both files are discarded.
 func TestPublishAfterAnUnsentFirstFile(t *testing.T) {
 	const discard = "discard --dir sh --never-published"
 
 	for name, remedy := range map[string][]string{"send": {"publish 1.json"}, "drop": {discard, discard}} {
 		t.Run(name, func(t *testing.T) {
 			f := newFakeCluster(t, oneOfficer)
-			f.runWantExit(exitStepRemains, publish+" --out 1.json")
-			f.runWantExit(exitStepRemains, publish+" --out 2.json")
-			f.runWantExit(cli.ExitRefused, "publish 2.json --dir sh", "send the first file", "--never-published")
-			f.runWantExit(cli.ExitRefused, publish, "send the first file", "--never-published")
+			f.runAndExpect(exitStepRemains, publish+" --out 1.json")
+			f.runAndExpect(exitStepRemains, publish+" --out 2.json")
+			f.runAndExpect(cli.ExitRefused, "publish 2.json --dir sh", "send the first file", "--never-published")
+			f.runAndExpect(cli.ExitRefused, publish, "send the first file", "--never-published")
 
 			for _, command := range remedy {
 				f.mustRun(command)
 			}
 
-			f.mustRun(publish, "In force")
+			f.runAndExpect(cli.ExitOK, publish, "In force")
 		})
 	}
 }
@@ -103,10 +113,10 @@ func TestPublishOfAFileComparesTheDraft(t *testing.T) {
 	for _, change := range []string{withdrawPolice, addAccessForWang} {
 		t.Run(change, func(t *testing.T) {
 			f := newFakeCluster(t, oneOfficer)
-			f.runWantExit(exitStepRemains, publish+" --out 1.json")
+			f.runAndExpect(exitStepRemains, publish+" --out 1.json")
 			f.mustRun("publish 1.json --dir sh")
 			f.mustRun(change)
-			f.runWantExit(exitStepRemains, "publish 1.json --dir sh", "the draft has changes that are not in the file")
+			f.runAndExpect(exitStepRemains, "publish 1.json --dir sh", "the draft has changes that are not in the file")
 		})
 	}
 }
@@ -123,36 +133,36 @@ func TestDraftCommandsSayWhatToType(t *testing.T) {
 		"anchor change police --grant --name x":            "use separate commands",
 		"anchor import police/issuer.json --renews police": "applies only to a certificate",
 	} {
-		f.runWantExit(cli.ExitCouldNotRun, line+" --dir sh", want)
+		f.runAndExpect(cli.ExitCouldNotRun, line+" --dir sh", want)
 	}
 
-	f.mustRun("anchor import --dir sh police/issuer.json", "status key")
-	f.mustRun("set --dir sh counter --field 准驾车型 --type "+licence, "hutong province publish")
-	f.mustRun("show --dir sh --offline", "a verdict includes 准驾车型")
+	f.runAndExpect(cli.ExitOK, "anchor import --dir sh police/issuer.json", "status key")
+	f.runAndExpect(cli.ExitOK, "set --dir sh counter --field 准驾车型 --type "+licence, "hutong province publish")
+	f.runAndExpect(cli.ExitOK, "show --dir sh --offline", "a verdict includes 准驾车型")
 	f.mustRun(addAccessForWang)
-	f.runWantExit(cli.ExitCouldNotRun, "access add --dir sh wang --holders", "choose another name")
+	f.runAndExpect(cli.ExitCouldNotRun, "access add --dir sh wang --holders", "choose another name")
 }
 
 func TestPublishWithTwoOfficers(t *testing.T) {
 	f := newFakeCluster(t, twoOfficers)
-	f.runWantExit(exitStepRemains, publish+withFirstKey, "1 of 2 signatures")
-	f.runWantExit(exitStepRemains, publish+withFirstKey, "has already signed")
+	f.runAndExpect(exitStepRemains, publish+withFirstKey, "1 of 2 signatures")
+	f.runAndExpect(exitStepRemains, publish+withFirstKey, "has already signed")
 	f.mustRun(publish + withSecondKey)
 
 	// Access needs no officer, and does not wait for the list that is being signed.
-	f.mustRun(addAccessForWang, "wang.profile")
-	f.mustRun(publish, `+ access for "wang"`, "In force: trust list 1")
-	f.runWantExit(exitStepRemains, publish+withFirstKey)
+	f.runAndExpect(cli.ExitOK, addAccessForWang, "wang.profile")
+	f.runAndExpect(cli.ExitOK, publish, `+ access for "wang"`, "In force: trust list 1")
+	f.runAndExpect(exitStepRemains, publish+withFirstKey)
 	f.mustRun("access add --dir sh zhao --holders")
-	f.runWantExit(exitStepRemains, publish+withFirstKey)
-	if !f.nodeAdmits(1, "zhao") {
+	f.runAndExpect(exitStepRemains, publish+withFirstKey)
+	if !f.nodeAdmits(secondNode, "zhao") {
 		t.Error("access waits for the second officer")
 	}
 
 	// The second officer must not complete a list that is missing the withdrawal.
-	f.mustRun(withdrawPolice, "does not include this change")
-	f.runWantExit(exitStepRemains, publish+withSecondKey, "this replaces trust list 2", "1 of 2 signatures")
-	f.assertListAndPoliceStatus(1, list.Granted)
-	f.mustRun(publish+withFirstKey, "key compromised since")
-	f.assertListAndPoliceStatus(2, list.Withdrawn)
+	f.runAndExpect(cli.ExitOK, withdrawPolice, "does not include this change")
+	f.runAndExpect(exitStepRemains, publish+withSecondKey, "this replaces trust list 2", "1 of 2 signatures")
+	f.assertListInForce(wantList{number: 1, police: list.Granted})
+	f.runAndExpect(cli.ExitOK, publish+withFirstKey, "key compromised since")
+	f.assertListInForce(wantList{number: 2, police: list.Withdrawn})
 }

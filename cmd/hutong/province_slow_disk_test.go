@@ -18,5 +18,5 @@ func TestPublishAfterARestoreWaitsForSlowDisks(t *testing.T) {
 		f.hasSlowDisk = true
 	})
 
-	f.mustRun(publish+" --wait 5m", "The cluster was restored", "In force")
+	f.runAndExpect(cli.ExitOK, publish+" --wait 5m", "The cluster was restored", "In force")
 }

@@ -106,6 +106,8 @@ func TestProvinceRefusesContradictoryArguments(t *testing.T) {
 	}
 }
 
+// The steps run in order in one key directory, without any node. Its trust lists need two
+// signatures.
 func TestProvinceWithoutANetwork(t *testing.T) {
 	createKeyDirectory(t)
 	const ofType = " --type 11100000000013338W011"
@@ -114,33 +116,33 @@ func TestProvinceWithoutANetwork(t *testing.T) {
 		exit int
 		want string
 	}{
-		{"anchor import police/issuer.json" + ofType, 0, "is granted"},
-		{"access add li --operator", 0, "wrote li.profile"},
-		{"publish --yes --key sh/keys/list-1.pem --out file", 2, "trust list 1 needs more signatures"},
-		{"publish file --yes --key sh/keys/list-2.pem --out file", 2, "has all its signatures"},
-		{"publish --yes --settings-only --out file", 2, "on a machine that can reach the nodes"},
-		{"anchor change police --withdraw --reason closed", 0, "stays valid for revocations"},
-		{"anchor list", 0, "withdrawn"},
-		{"set complete" + ofType, 0, "is invalid"},
-		{"set counter --field 姓名" + ofType, 0, "a verdict includes 姓名"},
-		{"set counter --off" + ofType, 0, "includes no fields"},
-		{"key list", 0, "open police"},
-		{"try police/issuer.json", 4, "Not judged"},
-		{"show --offline", 0, "the draft has changes"},
-		{"publish file --out file", 2, "the draft has changes that are not in the file"},
-		{"publish --yes --key sh/keys/list-1.pem --out file", 2, "trust list 2 needs more signatures"},
-		{"set second-officer", 0, "does not include this change"},
-		{"publish --yes --key sh/keys/list-2.pem --out file", 2, "this replaces trust list 2"},
-		{"discard", 0, "discarded"},
-		{"discard --draft", 0, "reset to the last published list"},
+		{"anchor import police/issuer.json" + ofType, cli.ExitOK, "is granted"},
+		{"access add li --operator", cli.ExitOK, "wrote li.profile"},
+		{"publish --yes --key sh/keys/list-1.pem --out file", exitStepRemains, "trust list 1 needs more signatures"},
+		{"publish file --yes --key sh/keys/list-2.pem --out file", exitStepRemains, "has all its signatures"},
+		{"publish --yes --settings-only --out file", exitStepRemains, "on a machine that can reach the nodes"},
+		{"anchor change police --withdraw --reason closed", cli.ExitOK, "stays valid for revocations"},
+		{"anchor list", cli.ExitOK, "withdrawn"},
+		{"set complete" + ofType, cli.ExitOK, "is invalid"},
+		{"set counter --field 姓名" + ofType, cli.ExitOK, "a verdict includes 姓名"},
+		{"set counter --off" + ofType, cli.ExitOK, "includes no fields"},
+		{"key list", cli.ExitOK, "open police"},
+		{"try police/issuer.json", cli.ExitNotRead, "Not judged"},
+		{"show --offline", cli.ExitOK, "the draft has changes"},
+		{"publish file --out file", exitStepRemains, "the draft has changes that are not in the file"},
+		{"publish --yes --key sh/keys/list-1.pem --out file", exitStepRemains, "trust list 2 needs more signatures"},
+		{"set second-officer", cli.ExitOK, "does not include this change"},
+		{"publish --yes --key sh/keys/list-2.pem --out file", exitStepRemains, "this replaces trust list 2"},
+		{"discard", cli.ExitOK, "discarded"},
+		{"discard --draft", cli.ExitOK, "reset to the last published list"},
 	} {
 		assertProvinceCommand(t, step.line, step.exit, step.want)
 	}
 }
 
-// serveNodeState returns the address of a node that serves its state and a trust list, and refuses
+// startNodeThatRefusesWrites returns the address of a node that serves its state and a trust list, and refuses
 // everything else.
-func serveNodeState(t *testing.T, state api.NodeState, trustList []byte) string {
+func startNodeThatRefusesWrites(t *testing.T, state api.NodeState, trustList []byte) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch r.URL.Path {
@@ -165,7 +167,7 @@ func serveNodeState(t *testing.T, state api.NodeState, trustList []byte) string 
 func TestProvinceComparesWithTheNodes(t *testing.T) {
 	createKeyDirectory(t)
 	t.Setenv(cli.TokenVariable, "unknown")
-	assertProvinceCommand(t, "publish --yes --out file", 2, "wrote file")
+	assertProvinceCommand(t, "publish --yes --out file", exitStepRemains, "wrote file")
 	published := trusttest.Must(province.ReadPublication("file"))
 
 	type state = api.NodeState
@@ -184,34 +186,39 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 		exit   int
 		want   string
 	}{
-		{send, unchanged, 0, "In force: trust list 1"},
-		{send, withoutTrustList, 1, "has lost its data"},
-		{send, withOtherSettings, 1, "older than what the nodes have"},
-		{send, func(s *state) { s.Province = "320000" }, 1, "this node belongs to 320000"},
-		{send, func(s *state) { s.Kind = api.KindMirror }, 3, "this server is a mirror"},
-		{send, func(s *state) { s.Settings.Replicated = false }, 2, "has not replicated"},
-		{send, func(s *state) { s.Settings.Restored = now }, 2, "with --settings-only"},
-		{send, func(s *state) { s.Settings.InForce.Restart = []string{"records"} }, 2, "needs a restart"},
-		{send, func(s *state) { s.Settings.InForce.Removals = trust.Digest{1} }, 2, "stay removed"},
-		{send, withPeer(api.SettingsPeer{LastContact: now}), 3, "has not confirmed"},
-		{send, withPeer(api.SettingsPeer{Mirror: true}), 0, "has not reported yet"},
-		{send, withPeer(api.SettingsPeer{Mirror: true, LastContact: now}), 2, "still has outdated access entries"},
-		{send, withPeer(api.SettingsPeer{Mirror: true, LastContact: now, Following: true}), 0, "next report"},
-		{send, func(s *state) { s.Provinces[0].TrustListDigest = trust.Digest{1} }, 1, "has digest"},
-		{"show", unchanged, 0, "The draft is in force"},
-		{"show", withoutTrustList, 0, "does not have the newest documents"},
-		{"try police/issuer.json", withoutTrustList, 3, "the key directory last published 1"},
-		{"node remove 310000-1", unchanged, 1, "refused"},
-		{"access list", unchanged, 0, "in force"},
-		{"access list", withOtherSettings, 0, "not confirmed by the nodes"},
-		{"access remove li", unchanged, 1, "did not confirm"},
-		{"discard --never-published", unchanged, 1, "is in force on the nodes"},
-		{"discard --restore", unchanged, 0, "nothing was changed"},
-		{"discard --restore", withOtherSettings, 1, "remaining operator token"},
-		{"publish --yes --wait 0", withoutTrustList, 1, "has lost its data"},
-		{"publish --yes --wait 0", withOtherSettings, 1, "which this key directory did not publish"},
-		{"publish --yes --wait 0", unchanged, 1, "sending trust list 2"}, // a renewal
-		{"publish --yes --wait 0 --overwrite-settings", withOtherSettings, 1, "may be lost"},
+		{send, unchanged, cli.ExitOK, "In force: trust list 1"},
+		{send, withoutTrustList, cli.ExitRefused, "has lost its data"},
+		{send, withOtherSettings, cli.ExitRefused, "older than what the nodes have"},
+		{send, func(s *state) { s.Province = "320000" }, cli.ExitRefused, "this node belongs to 320000"},
+		{send, func(s *state) { s.Kind = api.KindMirror }, cli.ExitCouldNotRun, "this server is a mirror"},
+		{send, func(s *state) { s.Settings.Replicated = false }, exitStepRemains, "has not replicated"},
+		{send, func(s *state) { s.Settings.Restored = now }, exitStepRemains, "with --settings-only"},
+		{send, func(s *state) { s.Settings.InForce.Restart = []string{"records"} }, exitStepRemains, "needs a restart"},
+		{send, func(s *state) { s.Settings.InForce.Removals = trust.Digest{1} }, exitStepRemains, "stay removed"},
+		{send, withPeer(api.SettingsPeer{LastContact: now}), cli.ExitCouldNotRun, "has not confirmed"},
+		{send, withPeer(api.SettingsPeer{Mirror: true}), cli.ExitOK, "has not reported yet"},
+		{
+			send,
+			withPeer(api.SettingsPeer{Mirror: true, LastContact: now}),
+			exitStepRemains,
+			"still has outdated access entries",
+		},
+		{send, withPeer(api.SettingsPeer{Mirror: true, LastContact: now, Following: true}), cli.ExitOK, "next report"},
+		{send, func(s *state) { s.Provinces[0].TrustListDigest = trust.Digest{1} }, cli.ExitRefused, "has digest"},
+		{"show", unchanged, cli.ExitOK, "The draft is in force"},
+		{"show", withoutTrustList, cli.ExitOK, "does not have the newest documents"},
+		{"try police/issuer.json", withoutTrustList, cli.ExitCouldNotRun, "the key directory last published 1"},
+		{"node remove 310000-1", unchanged, cli.ExitRefused, "refused"},
+		{"access list", unchanged, cli.ExitOK, "in force"},
+		{"access list", withOtherSettings, cli.ExitOK, "not confirmed by the nodes"},
+		{"access remove li", unchanged, cli.ExitRefused, "did not confirm"},
+		{"discard --never-published", unchanged, cli.ExitRefused, "is in force on the nodes"},
+		{"discard --restore", unchanged, cli.ExitOK, "nothing was changed"},
+		{"discard --restore", withOtherSettings, cli.ExitRefused, "remaining operator token"},
+		{"publish --yes --wait 0", withoutTrustList, cli.ExitRefused, "has lost its data"},
+		{"publish --yes --wait 0", withOtherSettings, cli.ExitRefused, "which this key directory did not publish"},
+		{"publish --yes --wait 0", unchanged, cli.ExitRefused, "sending trust list 2"}, // a renewal
+		{"publish --yes --wait 0 --overwrite-settings", withOtherSettings, cli.ExitRefused, "may be lost"},
 	} {
 		s := state{
 			Kind:     api.KindNode,
@@ -228,14 +235,14 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 			}},
 		}
 		test.change(&s)
-		nodeURL := serveNodeState(t, s, published.TrustList.Raw)
+		nodeURL := startNodeThatRefusesWrites(t, s, published.TrustList.Raw)
 		assertProvinceCommand(t, test.line+" --node "+nodeURL, test.exit, test.want)
 	}
 }
 
-// serveMembers returns the address of a node that reports members, and accepts every change. sent
+// startNodeThatRecordsChanges returns the address of a node that reports members, and accepts every change. sent
 // has the last part of the path of the last change.
-func serveMembers(t *testing.T, members []api.ClusterNode, sent *atomic.Value) string {
+func startNodeThatRecordsChanges(t *testing.T, members []api.ClusterNode, sent *atomic.Value) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var response any = api.MemberChangeResponse{Done: true}
 		name := path.Base(r.URL.Path)
@@ -258,6 +265,8 @@ func serveMembers(t *testing.T, members []api.ClusterNode, sent *atomic.Value) s
 	return server.URL
 }
 
+// The steps run in order in one key directory, each against a node that reports the given members.
+// sent is the last change that the node must receive, or empty if it must receive none.
 func TestProvinceSendsOnlyMissingChanges(t *testing.T) {
 	createKeyDirectory(t)
 	t.Setenv(cli.TokenVariable, "token")
@@ -272,19 +281,20 @@ func TestProvinceSendsOnlyMissingChanges(t *testing.T) {
 		want    string
 		sent    string
 	}{
-		{"node add 127.0.0.1", members{{ID: leader.ID}}, 2, "no cluster leader responded", ""},
-		{"node add 310000-2 " + added.Address, members{leader}, 0, "node 310000-2", "join"},
-		{"node add 310000-2 " + added.Address, members{leader, added}, 0, "node 310000-2", ""},
-		{"node move 310000-2 " + added.Address, members{leader, added}, 0, "is now at", ""},
-		{"node move 310000-2 " + added.Address, members{leader, {ID: added.ID}}, 0, "is now at", "move"},
-		{"node remove 310000-2", members{{ID: "320000-1", Leader: true}}, 1, "not a node of 310000", ""},
-		{"node remove 310000-2", members{leader, added}, 0, "has been removed", "remove"},
-		{"node remove 310000-2", members{leader}, 0, "has been removed", ""},
-		{"node add 310000-2", members{leader}, 3, "cannot be reused", ""},
+		{"node add 127.0.0.1", members{{ID: leader.ID}}, exitStepRemains, "no cluster leader responded", ""},
+		{"node add 310000-2 " + added.Address, members{leader}, cli.ExitOK, "node 310000-2", "join"},
+		{"node add 310000-2 " + added.Address, members{leader, added}, cli.ExitOK, "node 310000-2", ""},
+		{"node move 310000-2 " + added.Address, members{leader, added}, cli.ExitOK, "is now at", ""},
+		{"node move 310000-2 " + added.Address, members{leader, {ID: added.ID}}, cli.ExitOK, "is now at", "move"},
+		{"node remove 310000-2", members{{ID: "320000-1", Leader: true}}, cli.ExitRefused, "not a node of 310000", ""},
+		{"node remove 310000-2", members{leader, added}, cli.ExitOK, "has been removed", "remove"},
+		{"node remove 310000-2", members{leader}, cli.ExitOK, "has been removed", ""},
+		{"node add 310000-2", members{leader}, cli.ExitCouldNotRun, "cannot be reused", ""},
 	} {
 		var sent atomic.Value
 		sent.Store("")
-		assertProvinceCommand(t, step.line+" --node "+serveMembers(t, step.members, &sent), step.exit, step.want)
+		nodeURL := startNodeThatRecordsChanges(t, step.members, &sent)
+		assertProvinceCommand(t, step.line+" --node "+nodeURL, step.exit, step.want)
 		if got := sent.Load(); got != step.sent {
 			t.Errorf("province %s sent %q, want %q", step.line, got, step.sent)
 		}

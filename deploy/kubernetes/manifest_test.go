@@ -72,6 +72,8 @@ type secret struct {
 	Data     map[string][]byte
 }
 
+// A province is packed for the example manifest. The Secrets equal the bundles and contain no
+// passphrase, the manifests match the Kubernetes schemas and the Compose file, and the pods run.
 func TestKubernetes(t *testing.T) {
 	hutongBinary = tier.HutongBinary(t)
 	deploy := trusttest.Must(filepath.Abs(".."))

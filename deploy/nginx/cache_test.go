@@ -69,8 +69,8 @@ func TestMirrorsShareTheCache(t *testing.T) {
 	fromCache := map[string]int{}
 	document := ""
 	for _, line := range sentFilePattern.FindAllStringSubmatch(log, -1) {
-		name := line[1]
-		if line[2] == "-" {
+		name, upstream := line[1], line[2]
+		if upstream == "-" {
 			fromCache[name[strings.LastIndex(name, "."):]]++
 		} else {
 			fromNode[name]++

@@ -153,6 +153,8 @@ func assertAllLinesValid(t *testing.T, responses io.ReadCloser, lines int) {
 	}
 }
 
+// The API of three nodes works behind nginx, both at the root and under a path. The nodes allow the
+// workstations' addresses, but not the stranger's.
 func TestBehindNginx(t *testing.T) {
 	f := startNodes(t, 3, config.Rate{})
 	ctx := t.Context()

@@ -139,6 +139,8 @@ func sampleMessages() (all []sample) {
 	return all
 }
 
+// Each sample is a real message with the key roles that may sign it and, if it is numbered, the
+// series of its high-water mark. The policy refuses all other roles, and trailing bytes.
 func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
 	for _, s := range sampleMessages() {
 		for _, role := range keyclient.AllRoles {

@@ -43,7 +43,9 @@ func assertResults(t *testing.T, name string, run func(*collector, pendingCheck)
 	}
 }
 
-func TestPlainNode(t *testing.T) {
+// The report on a node without TLCP, storage encryption or a key server lists the high risks with
+// their remedies, and renders as a self-contained page.
+func TestAssessmentOfANodeWithoutGM(t *testing.T) {
 	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
 		UseSockets: true,
 		Dir:        t.TempDir(),
@@ -153,6 +155,8 @@ func TestProbesDistrustSettings(t *testing.T) {
 	}, NotChecked, NotChecked, NotChecked)
 }
 
+// The tamper check reports a gap unless the verifier accepts the original data and refuses changed
+// data.
 func TestVerifierMustAcceptAndRefuse(t *testing.T) {
 	for name, err := range map[string]error{"accepts all": nil, "refuses all": errors.ErrUnsupported} {
 		assertResults(t, name, func(_ *collector, p pendingCheck) {
@@ -161,7 +165,10 @@ func TestVerifierMustAcceptAndRefuse(t *testing.T) {
 	}
 }
 
+// A capture passes if it shows this node using TLCP with an SM suite (0xe053), and no RSA suite or
+// plaintext. The last arguments of assertResults are the expected results, in order.
 func TestJudgeCapture(t *testing.T) {
+	const ownCertificate, noOwnCertificate = 1, 0
 	newGroup := func(p capture.Protocol, suite string, own int) capture.ConnectionGroup {
 		return capture.ConnectionGroup{
 			ConnectionKind: capture.ConnectionKind{Protocol: p, Suite: suite},
@@ -174,15 +181,18 @@ func TestJudgeCapture(t *testing.T) {
 		return func(c *collector, p pendingCheck) { c.recordCaptureResult(p, g) }
 	}
 
-	good := newGroup(capture.TLCP, "0xe053", 1)
+	good := newGroup(capture.TLCP, "0xe053", ownCertificate)
 	assertResults(t, "empty", judgeCapture(), NotChecked)
-	assertResults(t, "of another node", judgeCapture(newGroup(capture.TLCP, "0xe053", 0)), NotChecked)
-	assertResults(t, "with a refusal", judgeCapture(good, newGroup(capture.Refused, "", 0)), Observed)
-	assertResults(t, "begun late", judgeCapture(good, newGroup(capture.Unknown, "", 0)), Observed, NotChecked)
-	assertResults(t, "with RSA", judgeCapture(good, newGroup(capture.TLCP, "0xe019", 1)), Gap)
-	assertResults(t, "with plaintext", judgeCapture(good, newGroup(capture.Other, "", 0)), Gap)
+	assertResults(t, "of another node", judgeCapture(newGroup(capture.TLCP, "0xe053", noOwnCertificate)), NotChecked)
+	assertResults(t, "with a refusal", judgeCapture(good, newGroup(capture.Refused, "", noOwnCertificate)), Observed)
+	assertResults(t, "begun late", judgeCapture(good, newGroup(capture.Unknown, "", noOwnCertificate)),
+		Observed, NotChecked)
+	assertResults(t, "with RSA", judgeCapture(good, newGroup(capture.TLCP, "0xe019", ownCertificate)), Gap)
+	assertResults(t, "with plaintext", judgeCapture(good, newGroup(capture.Other, "", noOwnCertificate)), Gap)
 }
 
+// Each case adds one key to a head key that is inside the device, and checks the result for the
+// device. A key with Made but no Index is known to be outside the device. Secrets are exempt.
 func TestJudgeDevice(t *testing.T) {
 	judgeDeviceWith := func(k Key) func(*collector, pendingCheck) {
 		return func(_ *collector, p pendingCheck) {
@@ -199,10 +209,12 @@ func TestJudgeDevice(t *testing.T) {
 // The report lists the 3 general and the 41 scored items of level 3, as the manual says.
 func TestReportListsTheItems(t *testing.T) {
 	if got, want := len(parseItems()), 3+41; got != want {
-		t.Errorf("len(items()) = %d, want %d", got, want)
+		t.Errorf("len(parseItems()) = %d, want %d", got, want)
 	}
 }
 
+// The assessment report must declare every use of cryptography other than SM, so exactly these
+// packages may import it.
 func TestOtherAlgorithmsAreDeclared(t *testing.T) {
 	declared := strings.Fields(
 		`consensus/internal/members consensus/state consensus/storage/store consensus/transport federation/transport node/server node/security/apitls cmd/internal/assess

@@ -20,6 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// The codes are literal, because scripts rely on them: 0 is success, 1 refused, 2 indeterminate, 3
+// could not run, 4 not read, and 75 a full disk.
 func TestExitCodes(t *testing.T) {
 	problem := func(status int) error {
 		return fmt.Errorf("asking: %w", &client.ProblemError{

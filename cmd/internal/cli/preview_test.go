@@ -102,14 +102,16 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	}
 }
 
-// The signer cannot reach the question without passing every screen.
-func TestInScreens(t *testing.T) {
+// The signer cannot reach the question without passing every screen. A screen shows four of the ten
+// lines, and each Enter shows the next screen.
+func TestPaginateWaitsAfterEachScreen(t *testing.T) {
+	const screenHeight = 6
 	for keys, want := range map[string]int{"": 4, "\n": 8, "\n\n": 10} {
 		var out strings.Builder
 		c := &cobra.Command{}
 		c.SetContext(t.Context())
 		c.SetIn(strings.NewReader(keys))
-		err := paginate(c, i18n.EN.NewPrinter(&out), strings.Repeat("change\n", 10), 6)
+		err := paginate(c, i18n.EN.NewPrinter(&out), strings.Repeat("change\n", 10), screenHeight)
 		if got := strings.Count(out.String(), "change"); got != want || (err == io.EOF) != (want < 10) {
 			t.Errorf("paginate(%q) shows %d lines and returns %v, want %d", keys, got, err, want)
 		}

@@ -15,6 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
+// Without a terminal, progress is a plain line that appears only after ten seconds, and never with
+// JSON output.
 func TestProgressWithoutTerminal(t *testing.T) {
 	for name, test := range map[string]struct {
 		flags string

@@ -31,6 +31,8 @@ func newSampleRoot() *cobra.Command {
 	return Root(Group("mail", "", c), SetAction(Command("version", cobra.NoArgs, ""), nothing))
 }
 
+// Each mistake on the command line has its own message, in both languages. The sample program has
+// the commands `version` and `mail send FILE`.
 func TestUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"--version":              "",

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestColumns(t *testing.T) {
+func TestDisplayWidth(t *testing.T) {
 	for s, want := range map[string]int{
 		"":        0,
 		"abc":     3,

@@ -61,18 +61,19 @@ func TestReportIsInOneLanguage(t *testing.T) {
 }
 
 func TestShortStoryShowsOnlyWrongLines(t *testing.T) {
+	const passed = false
 	var out strings.Builder
 	r := &stepReporter{out: i18n.EN.NewPrinter(&out)}
 	r.printHeading("heading")
 	r.addLine(StepLine{Step: phrase.Word("right"), Verdict: "valid", Expected: "valid"})
 	r.addLine(StepLine{Step: phrase.Word("wrong"), Verdict: "valid", Expected: "invalid"})
-	r.printChapterSummary(phrase.Word("moral"), false)
+	r.printChapterSummary(phrase.Word("moral"), passed)
 	if got, want := i18n.CatalogueKey(out.String()), "✗ wrong valid 0.0 expected invalid ✗ moral"; got != want {
 		t.Errorf("printed %q, want %q", got, want)
 	}
 }
 
-func TestMoralsFit80Columns(t *testing.T) {
+func TestChapterSummariesFit80Columns(t *testing.T) {
 	for _, c := range slices.Concat(newStory(Options{}).chapters(), newStory(Options{GM: true}).chapters()) {
 		for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {
 			if line := language.Sprintf("✓ %s", c.summary); !strings.HasPrefix(padOrTruncate(line, 80), line) {
@@ -82,7 +83,7 @@ func TestMoralsFit80Columns(t *testing.T) {
 	}
 }
 
-func TestWrong(t *testing.T) {
+func TestStepLineIsUnexpected(t *testing.T) {
 	for _, c := range []struct {
 		line StepLine
 		want bool
@@ -119,7 +120,7 @@ func TestReportCountsWhatDiffers(t *testing.T) {
 	}
 
 	if got := s.delayPercentile(1); got != 30 {
-		t.Errorf("percentile(1) = %v, want 30", got)
+		t.Errorf("delayPercentile(1) = %v, want 30", got)
 	}
 
 	dec := json.NewDecoder(&out)

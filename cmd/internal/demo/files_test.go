@@ -171,6 +171,8 @@ func startFilesDemo(t *testing.T, files []sampleFile, flags ...string) *runningD
 	return nil
 }
 
+// The demo gives each of the user's files its expected verdict, without fetching CRLs or changing
+// or keeping any file. The JSON line without a file name has the demo's URL.
 func TestOwnFiles(t *testing.T) {
 	var crlRequests atomic.Int32
 	crlServer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { crlRequests.Add(1) }))

@@ -15,6 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// The server requires a TLCP client certificate. A request succeeds only if the profile names both
+// that server and its CA.
 func TestProfileSelectsTLCP(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

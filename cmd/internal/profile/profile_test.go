@@ -76,7 +76,7 @@ func TestReadRejects(t *testing.T) {
 	}
 }
 
-func TestOwns(t *testing.T) {
+func TestHasAddresses(t *testing.T) {
 	p := &Profile{Nodes: []string{"https://a:1/", "mirror:https://m:1"}}
 	for addresses, want := range map[string]bool{
 		"https://a:1":               true,

@@ -22,7 +22,7 @@ import (
 func TestActivityNamesOfficers(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 3)
+		p := startTwoProvinces(t, ctx, threeNodes)
 		nodes := p.Clusters[0].Nodes
 		addOfficer := func(n *nodetest.Node, principal access.Principal) officer {
 			o := officer{t, n, trusttest.Must(nodes[0].AddToken(principal))}

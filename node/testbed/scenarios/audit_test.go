@@ -32,7 +32,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The key server has a real socket, so the test runs on the real clock.
+// The audit log records sign-ins, queries and administration, even while the key server that signs
+// it is down. It stores no token or readable personal data, and its deletion is detected. The key
+// server has a real socket, so the test runs on the real clock.
 func TestAuditLogWithAKeyServer(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -27,7 +27,7 @@ func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 			}
 		}
 
-		p := startTwoProvinces(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, oneNode)
 		issueAndRevoke := func() string {
 			code, handle := p.police.Issue()
 			_, err := p.homeNode.Client.PushBatch(

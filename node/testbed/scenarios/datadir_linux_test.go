@@ -34,8 +34,8 @@ func mountDisk(t *testing.T, flags uintptr) string {
 	return dir
 }
 
-// A place where a restore would fail is refused from the first check on, and the place that the
-// refusal names works.
+// A mount point, a link or a read-only disk is refused as the data directory, because a restore
+// would fail there. The subdirectory that the refusal suggests works.
 func TestDataOnItsOwnDisk(t *testing.T) {
 	t.Parallel()
 	disk := mountDisk(t, 0)

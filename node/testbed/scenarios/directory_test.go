@@ -27,8 +27,9 @@ import (
 // A revocation is in no backup, and the only other province never answers. A memory stick gives it
 // back to the restored cluster, also after the coordinator has ended the epoch of the stick's head.
 func TestRecoveryTakesItsOwnDataFromADirectory(t *testing.T) {
-	t.Run("the same epoch", func(t *testing.T) { testRecoveryFromDirectory(t, false) })
-	t.Run("a new epoch", func(t *testing.T) { testRecoveryFromDirectory(t, true) })
+	const sameEpoch, newEpoch = false, true
+	t.Run("the same epoch", func(t *testing.T) { testRecoveryFromDirectory(t, sameEpoch) })
+	t.Run("a new epoch", func(t *testing.T) { testRecoveryFromDirectory(t, newEpoch) })
 }
 
 func testRecoveryFromDirectory(t *testing.T, newEpoch bool) {

@@ -48,6 +48,13 @@ type twoProvinces struct {
 	homeProvince        *trusttest.Province
 }
 
+// Sizes of the home cluster.
+const (
+	oneNode    = 1
+	twoNodes   = 2
+	threeNodes = 3
+)
+
 // startTwoProvinces starts both provinces and waits until each holds the other's list.
 func startTwoProvinces(t *testing.T, ctx context.Context, homeNodes int) *twoProvinces {
 	t.Helper()
@@ -108,18 +115,20 @@ func verifyAt(t *testing.T, ctx context.Context, n *nodetest.Node, in verdict.Re
 	return v
 }
 
-// assertVerdict checks a verdict's result and reason. An empty code requires that no reason is decisive.
+const noReasons verdict.Finding = ""
+
+// assertVerdict checks that a verdict has the result and the reason, or no reasons at all.
 func assertVerdict(t *testing.T, what string, v *verdict.Verdict, result verdict.Result, code verdict.Finding) {
 	t.Helper()
 	if v.Result != result {
 		t.Errorf("%s: Verify() = %s, want the result %s", what, describeVerdict(v), result)
 	}
 
-	if code != "" && !v.HasFinding(code) {
+	if code != noReasons && !v.HasFinding(code) {
 		t.Errorf("%s: Verify() = %s, want the reason %s", what, describeVerdict(v), code)
 	}
 
-	if code == "" && len(v.Reasons) > 0 {
+	if code == noReasons && len(v.Reasons) > 0 {
 		t.Errorf("%s: Verify() = %s, want no reasons", what, describeVerdict(v))
 	}
 }
@@ -150,7 +159,7 @@ func waitForVerdict(
 func TestCredentialJudgedElsewhere(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, oneNode)
 		now := trust.TimeOf(time.Now())
 		stranger := *p.police
 		var err error
@@ -363,7 +372,7 @@ func testTamperedCodes(t *testing.T, ctx context.Context, p *twoProvinces) {
 
 	assertVerdict(t, "packed again",
 		verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: qrcodetest.Pack(cose)}),
-		verdict.Valid, "")
+		verdict.Valid, noReasons)
 	for i := range cose {
 		changed := slices.Clone(cose)
 		changed[i] ^= 1 << (i % 8)
@@ -378,7 +387,7 @@ func testTamperedCodes(t *testing.T, ctx context.Context, p *twoProvinces) {
 func TestStatusTravels(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, oneNode)
 		claims := p.police.Claims()
 		text := p.police.Encode(claims)
 		pushStatusTwice := func(status statuslog.Status) api.Receipt {
@@ -433,7 +442,7 @@ func TestStatusTravels(t *testing.T) {
 			Credential: text,
 			ValidAt:    claims.IssuedAt.Add(time.Minute),
 		})
-		assertVerdict(t, "before it was suspended", before, verdict.Valid, "")
+		assertVerdict(t, "before it was suspended", before, verdict.Valid, noReasons)
 
 		status, err := p.otherNode.Client.Status(ctx, home, hex.EncodeToString(claims.Handle[:]))
 		if err != nil {
@@ -492,11 +501,13 @@ func testOperatedAuthority(t *testing.T, ctx context.Context, p *twoProvinces) {
 	}
 }
 
-// Credentials issued after the issuer's withdrawal are invalid. Earlier ones stay valid, with a note.
+// Credentials issued after the issuer's withdrawal are invalid. Earlier ones stay valid, with a
+// note. The same list has an anchor that claims passports, which the province may not grant. Only
+// that anchor is refused.
 func TestIssuerWithdrawn(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, oneNode)
 		older := p.police.Claims()
 		newer := p.police.Claims()
 		newer.IssuedAt = trust.TimeOf(time.Now())
@@ -536,7 +547,7 @@ func TestIssuerWithdrawn(t *testing.T) {
 		hospital := p.hospital.Encode(p.hospital.Claims())
 		assertVerdict(t, "the rest of that list",
 			verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: hospital}),
-			verdict.Valid, "")
+			verdict.Valid, noReasons)
 	})
 }
 
@@ -544,7 +555,7 @@ func TestIssuerWithdrawn(t *testing.T) {
 func TestSubjectsDecide(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, oneNode)
 		key, err := sm2sig.Generate(rand.Reader)
 		if err != nil {
 			t.Fatal(err)

@@ -21,7 +21,7 @@ import (
 func TestProvincesWithTwoPrograms(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, oneNode)
 		restartWithFormatVersion := func(n *nodetest.Node, reads int) {
 			t.Helper()
 			if err := n.Stop(); err != nil {
@@ -65,7 +65,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		waitFor("what the provinces read, at home", reportsVersions(p.homeNode, next, next-1))
 		waitFor("what the provinces read, elsewhere", reportsVersions(p.otherNode, next, next-1))
 
-		// A mirrorToken counts like a node, also for the provinces that never hear from it.
+		// A mirror counts like a node, also for the provinces that never hear from it.
 		mirrorToken := trusttest.Must(p.homeNode.AddToken(access.Principal{
 			Role:   access.RoleMirror,
 			Name:   "pudong",

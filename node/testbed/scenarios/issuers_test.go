@@ -123,6 +123,8 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 	})
 }
 
+// Authority B cannot revoke, look up or issue a licence whose identifier names authority A. It can
+// send an event about an unlisted authority's identifier, but that does not decide the status.
 func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

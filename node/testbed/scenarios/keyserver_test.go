@@ -161,6 +161,9 @@ func waitForKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node
 	}
 }
 
+// While its key server is faulty, a node warns, gives verdicts and accepts batches that an
+// authority has signed, but refuses what it would have to sign itself. It recovers when the key
+// server returns.
 func TestNodeOutlivesItsKeyServer(t *testing.T) {
 	for _, fault := range []string{"wrong", "slow", "absent"} {
 		t.Run(fault, func(t *testing.T) {
@@ -181,7 +184,7 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 			waitForKeyServerWarning(t, ctx, p.homeNode, present)
 			assertVerdict(t, "without a key server",
 				verifyAt(t, ctx, p.homeNode, verdict.Request{Credential: text}),
-				verdict.Valid, "")
+				verdict.Valid, noReasons)
 			trusttest.Must(p.homeNode.Client.PushBatch(
 				ctx,
 				p.police.Token,
@@ -217,6 +220,8 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 	}
 }
 
+// The leader of three nodes loses its key server, and so cannot sign heads. A revocation must still
+// reach the other province, and that node must show a warning.
 func TestLeaderWithoutKeyServerHandsOver(t *testing.T) {
 	for _, tlcp := range []bool{false, true} {
 		t.Run(fmt.Sprint("tlcp=", tlcp), func(t *testing.T) { testHandOver(t, tlcp) })
@@ -286,6 +291,9 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 	waitForVerdict(t, ctx, leader, p.police.Encode(claims), verdict.Invalid, verdict.CredentialRevoked)
 }
 
+// The key server has signed later heads than a restored node knows of, and refuses to sign their
+// numbers again. The doctor advises `keys repair`, and heads are published again once the mark is
+// reset.
 func TestRestoreBelowAHighWaterMark(t *testing.T) {
 	p, keyServers := startWithKeyServers(t, t.Context(), nodetest.ClusterPlan{NodeCount: 1})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

@@ -21,7 +21,7 @@ import (
 func TestWithoutLeader(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 3)
+		p := startTwoProvinces(t, ctx, threeNodes)
 		nodes := p.Clusters[0].Nodes
 		claims := p.police.Claims()
 		operated := p.hospital.Claims()
@@ -52,7 +52,7 @@ func TestWithoutLeader(t *testing.T) {
 		waitForNoLeader(t, ctx, p.homeNode)
 		assertVerdict(t, "without a leader",
 			verifyAt(t, ctx, p.homeNode, verdict.Request{Credential: text}),
-			verdict.Valid, "")
+			verdict.Valid, noReasons)
 		if ready, text, err := p.homeNode.Client.Ready(ctx); ready || err != nil {
 			t.Errorf("Ready() = %v, %q, %v, want not ready", ready, text, err)
 		}
@@ -78,7 +78,7 @@ func TestWithoutLeader(t *testing.T) {
 
 		assertVerdict(t, "elsewhere",
 			verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: text}),
-			verdict.Valid, "")
+			verdict.Valid, noReasons)
 
 		if err := nodes[1].Start(); err != nil {
 			t.Fatal(err)

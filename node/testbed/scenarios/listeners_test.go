@@ -23,6 +23,9 @@ import (
 
 var loopbackSubject = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}
 
+// The API speaks only TLCP, the console also requires a client certificate, and the monitor serves
+// metrics but no console over plain HTTP. Clients from another CA or a forbidden address cannot
+// connect.
 func TestTLCPListeners(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	pair := ca.Issue(t, loopbackSubject)

@@ -18,6 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// A TLCP client certificate signs a user in only if it is enrolled and the request asks for it, and
+// not across origins or through a proxy.
 func TestLoginByTLCP(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

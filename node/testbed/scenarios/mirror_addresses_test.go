@@ -37,6 +37,8 @@ func (w *world) waitForAddresses(n *nodetest.Node, self api.Responder, want ...a
 	}, n))
 }
 
+// A node and its mirror list the node and each mirror that has an address, so a client can fail
+// over to the mirror. A mirror that is cut off keeps serving the list, but not after a day.
 func TestAddressList(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

@@ -110,7 +110,7 @@ func (w *world) sendRequest(n *nodetest.Node, method, path, body string) (int, s
 }
 
 // A mirror of a mirror judges like the node, and refuses what only a node can do.
-func TestChain(t *testing.T) {
+func TestMirrorOfAMirror(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := startSingleNode(t, ctx)
@@ -174,7 +174,7 @@ func TestChain(t *testing.T) {
 
 // A mirror that is cut off answers from its folder, also after a restart, until its data is stale.
 // One without data gives no verdict.
-func TestCutOff(t *testing.T) {
+func TestMirrorWithoutUpstream(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := startSingleNode(t, ctx)
@@ -231,7 +231,7 @@ func TestCutOff(t *testing.T) {
 	})
 }
 
-func TestWrongPin(t *testing.T) {
+func TestMirrorWithWrongPinIsNotReady(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := startSingleNode(t, ctx)
@@ -257,7 +257,7 @@ func TestWrongPin(t *testing.T) {
 
 // A clock that is a day off makes verdicts indeterminate, whether it was wrong from the start or
 // not. Its correction ends that.
-func TestWrongClock(t *testing.T) {
+func TestMirrorWithWrongClock(t *testing.T) {
 	for name, offset := range map[string]time.Duration{"ahead": day, "behind": -day} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

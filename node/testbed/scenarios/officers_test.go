@@ -113,7 +113,7 @@ type officers struct {
 
 // Revocations and renewals need the approval of a second person, whichever nodes the officers use.
 // Of two concurrent decisions or changes, only one succeeds.
-func TestOfficers(t *testing.T) {
+func TestSecondOfficerApproves(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		f := nodetest.StartForTest(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{

@@ -13,7 +13,7 @@ import (
 func TestWaitPublished(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 3)
+		p := startTwoProvinces(t, ctx, threeNodes)
 		nextBatch := func() []byte {
 			return p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))
 		}

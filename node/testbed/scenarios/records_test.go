@@ -28,15 +28,15 @@ import (
 func TestUsesComeHome(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 3)
+		p := startTwoProvinces(t, ctx, threeNodes)
 		claims := p.police.Claims()
 		text := p.police.Encode(claims)
 		assertVerdict(t, "abroad",
 			verifyAt(t, ctx, p.otherNode, verdict.Request{Credential: text}),
-			verdict.Valid, "")
+			verdict.Valid, noReasons)
 		assertVerdict(t, "at home",
 			verifyAt(t, ctx, p.homeNode, verdict.Request{Credential: text}),
-			verdict.Valid, "")
+			verdict.Valid, noReasons)
 
 		query := api.UsageRequest{Handle: hex.EncodeToString(claims.Handle[:])}
 		for _, n := range p.Clusters[0].Nodes {

@@ -97,7 +97,7 @@ func newKey(t *testing.T) *sm2sig.PrivateKey {
 func TestBatchesRefused(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, oneNode)
 		claims := p.police.Claims()
 		event := trusttest.Event(claims.Handle, statuslog.StatusRevoked)
 		text := p.police.Encode(claims)
@@ -263,7 +263,7 @@ func TestBatchesRefused(t *testing.T) {
 func TestListsRefused(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 1)
+		p := startTwoProvinces(t, ctx, oneNode)
 		if err := p.Publish(ctx, p.homeProvince.DraftList()); err != nil { // number 2, so that there is a lower one
 			t.Fatal(err)
 		}

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A head key must not give access to the console.
+// A head key must not give access to the console. Of the session tickets forged with each key, only
+// the one from the cluster secret is accepted.
 func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

@@ -121,15 +121,15 @@ func TestChangedRightAppliesWithoutARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		for _, test := range [][2]string{{"info", "right-needed"}, {"identity", "same"}} {
-			n.Config.Services.Rights[0].Operations = test[:1]
+		for _, test := range []struct{ right, want string }{{"info", "right-needed"}, {"identity", "same"}} {
+			n.Config.Services.Rights[0].Operations = []string{test.right}
 			if err := n.PublishSettings(); err != nil {
 				t.Fatal(err)
 			}
 
 			a := trusttest.Must(n.Client.CheckIdentity(ctx, f.Requesters[home].Token, person))
-			if got := cmp.Or(a.Reason, string(a.Match)); got != test[1] {
-				t.Errorf("with a right to %s: CheckIdentity() = %s, want %s", test[0], got, test[1])
+			if got := cmp.Or(a.Reason, string(a.Match)); got != test.want {
+				t.Errorf("with a right to %s: CheckIdentity() = %s, want %s", test.right, got, test.want)
 			}
 		}
 	})

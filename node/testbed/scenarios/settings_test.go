@@ -35,8 +35,8 @@ type settingsCluster struct {
 	dutyToken, leaverToken string // tokens
 }
 
-// runWithCluster runs test with a cluster that has not started.
-func runWithCluster(t *testing.T, size int, test func(*settingsCluster)) {
+// runWithStoppedCluster runs test with a cluster that has not started.
+func runWithStoppedCluster(t *testing.T, size int, test func(*settingsCluster)) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		f := trusttest.Must(nodetest.New(nodetest.Plan{
@@ -117,8 +117,10 @@ func (m *settingsCluster) signEditedSettings(change func(*settings.Document)) []
 	return trusttest.Must(settings.Sign(d, m.nodes[0].Settings.Key))
 }
 
+// A removal through the API reaches a node that was down, and outlasts settings that still list the
+// token. The name can get a new token. The cluster starts with the operators "duty" and "leaver".
 func TestRemovedTokenIsRefusedEverywhere(t *testing.T) {
-	runWithCluster(t, 3, func(m *settingsCluster) {
+	runWithStoppedCluster(t, threeNodes, func(m *settingsCluster) {
 		m.startAndWaitForSync()
 		m.must(m.nodes[2].Stop())
 		out := trusttest.Must(m.nodes[0].Client.RemoveAccess(m.ctx, m.dutyToken, "leaver"))
@@ -144,7 +146,7 @@ func TestRemovedTokenIsRefusedEverywhere(t *testing.T) {
 }
 
 func TestRemovedCertificateCanBeEnrolledAgain(t *testing.T) {
-	runWithCluster(t, 1, func(m *settingsCluster) {
+	runWithStoppedCluster(t, oneNode, func(m *settingsCluster) {
 		n := m.nodes[0]
 		file := filepath.Join(m.TempDir(), "li.pem")
 		li := access.Principal{Name: "li", Role: access.RoleOperator}
@@ -159,8 +161,10 @@ func TestRemovedCertificateCanBeEnrolledAgain(t *testing.T) {
 	})
 }
 
+// One node of three can add and remove access on its own. The changes survive its restart, and
+// spread once the other nodes start. The cluster starts with the operators "duty" and "leaver".
 func TestSettingsWithoutAQuorum(t *testing.T) {
-	runWithCluster(t, 3, func(m *settingsCluster) {
+	runWithStoppedCluster(t, threeNodes, func(m *settingsCluster) {
 		n := m.nodes[0]
 		m.must(n.Start())
 		m.assertTokenAccepted("without a state", m.leaverToken, n)
@@ -178,7 +182,7 @@ func TestSettingsWithoutAQuorum(t *testing.T) {
 }
 
 func TestRefusedSettings(t *testing.T) {
-	runWithCluster(t, 1, func(m *settingsCluster) {
+	runWithStoppedCluster(t, oneNode, func(m *settingsCluster) {
 		m.startAndWaitForSync()
 		n := m.nodes[0]
 		before := m.settingsAt(m.nodes[0]).InForce
@@ -236,8 +240,10 @@ func TestRefusedSettings(t *testing.T) {
 	})
 }
 
+// An attacker with the settings key removes all access, in a document with the highest possible
+// number. Configuring the node with a new key restores access.
 func TestStolenSettingsKeyIsReplaced(t *testing.T) {
-	runWithCluster(t, 1, func(m *settingsCluster) {
+	runWithStoppedCluster(t, oneNode, func(m *settingsCluster) {
 		m.startAndWaitForSync()
 		n := m.nodes[0]
 		trusttest.Must(n.Client.PublishSettings(m.ctx, m.signEditedSettings(func(d *settings.Document) {
@@ -253,8 +259,10 @@ func TestStolenSettingsKeyIsReplaced(t *testing.T) {
 	})
 }
 
+// machineTokensOnly applies at once on all nodes, whereas records.off is reported as waiting until
+// a node restarts.
 func TestSharedSettingsApplyOrWait(t *testing.T) {
-	runWithCluster(t, 2, func(m *settingsCluster) {
+	runWithStoppedCluster(t, twoNodes, func(m *settingsCluster) {
 		m.startAndWaitForSync()
 		n := m.nodes[0]
 		other := m.nodes[1]
@@ -278,8 +286,10 @@ func TestSharedSettingsApplyOrWait(t *testing.T) {
 	})
 }
 
+// An operator in the office sends settings through a proxy. They are refused if they would block
+// that request, either now or after a restart. The steps run in order.
 func TestSettingsCannotLockOutTheirSender(t *testing.T) {
-	runWithCluster(t, 1, func(m *settingsCluster) {
+	runWithStoppedCluster(t, oneNode, func(m *settingsCluster) {
 		const proxy, office = "192.0.2.1/32", "10.31.0.0/16"
 		n := m.nodes[0]
 		m.must(n.Configure())
@@ -354,7 +364,7 @@ func (m *settingsCluster) removeLeaverAndRestoreBackup(surviving int) {
 // A token that was removed after the backup stays removed if one node still has its local copy of
 // the settings.
 func TestOneCopyHealsARestore(t *testing.T) {
-	runWithCluster(t, 3, func(m *settingsCluster) {
+	runWithStoppedCluster(t, threeNodes, func(m *settingsCluster) {
 		const survivingCopies = 1
 		m.removeLeaverAndRestoreBackup(survivingCopies)
 		m.waitForSettings(m.nodes[2], "the restore is healed", func(s *api.SettingsState) bool {
@@ -364,8 +374,10 @@ func TestOneCopyHealsARestore(t *testing.T) {
 	})
 }
 
+// If no local copy of the settings survives a restore, the node reports that access is as in the
+// backup. Only settings that were signed after the restore clear the report.
 func TestRestoreWithoutACopyIsReported(t *testing.T) {
-	runWithCluster(t, 1, func(m *settingsCluster) {
+	runWithStoppedCluster(t, oneNode, func(m *settingsCluster) {
 		const survivingCopies = 0
 		m.removeLeaverAndRestoreBackup(survivingCopies)
 		n := m.nodes[0]
@@ -386,8 +398,11 @@ func TestRestoreWithoutACopyIsReported(t *testing.T) {
 	})
 }
 
+// A mirror learns of added and removed tokens, and keeps them across a restart without its node.
+// The node warns of a mirror that has missed a change. The cluster starts with the operators "duty"
+// and "leaver".
 func TestMirrorFollowsTheSettings(t *testing.T) {
-	runWithCluster(t, 1, func(m *settingsCluster) {
+	runWithStoppedCluster(t, oneNode, func(m *settingsCluster) {
 		n := m.nodes[0]
 		file := filepath.Join(m.TempDir(), "token")
 		m.must(os.WriteFile(file, []byte(trusttest.Must(n.AddToken(access.Principal{

@@ -25,7 +25,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The officer's key is in a key server, which has a real socket. So the test runs on the real clock.
+// A signed write is accepted at either node, but cannot be replayed, even after a restart, or sent
+// with a different body. Signed reads need no quorum. The officer's key is in a key server, which
+// has a real socket, so the test runs on the real clock.
 func TestSignedRequestsInACluster(t *testing.T) {
 	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, NodeCount: 2})
 	file := filepath.Join(t.TempDir(), "li.pem")

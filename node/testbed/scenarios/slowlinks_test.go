@@ -35,7 +35,7 @@ func slowLinkPlan() nodetest.Plan {
 	return plan
 }
 
-func slowLink(kbits int64) memnet.Link {
+func linkWithKbps(kbits int64) memnet.Link {
 	return memnet.Link{BitsPerSecond: kbits * 1000, Latency: 15 * time.Millisecond}
 }
 
@@ -92,7 +92,7 @@ func TestPublicationOverSlowLink(t *testing.T) {
 	nodetest.Run(t, slowLinkPlan(), func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
 		publisher := f.Nodes()[0]
 		province := f.Provinces[f.Clusters[0].Province]
-		publisher.Host.SetLink(slowLink(100))
+		publisher.Host.SetLink(linkWithKbps(100))
 		publishAndMeasure := func(anchorCount int) (shareOfList float64) {
 			for range anchorCount {
 				id := fmt.Sprintf("bureau-%04d", len(province.Authorities))
@@ -129,22 +129,24 @@ func TestPublicationOverSlowLink(t *testing.T) {
 // Each subtree needs longer than a timeout to cross the link, and none is sent twice.
 func TestCatchUpOverSlowLink(t *testing.T) {
 	t.Parallel()
+	const firstCluster, secondCluster = 0, 1
+	const batchCount = 16
 	nodetest.Run(t, slowLinkPlan(), func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
 		returning := f.Nodes()[2]
 		if err := returning.Stop(); err != nil {
 			t.Fatal(err)
 		}
 
-		logBytes := revokeMany(t, ctx, f, 0, 16) + revokeMany(t, ctx, f, 1, 16)
+		logBytes := revokeMany(t, ctx, f, firstCluster, batchCount) + revokeMany(t, ctx, f, secondCluster, batchCount)
 		time.Sleep(10 * time.Second) // for the heads and their pushes
-		returning.Host.SetLink(slowLink(300))
+		returning.Host.SetLink(linkWithKbps(300))
 		_, receivedBefore := returning.Host.Traffic()
 		if err := returning.Start(); err != nil {
 			t.Fatal(err)
 		}
 
-		waitForLog(t, ctx, f, returning, 0)
-		waitForLog(t, ctx, f, returning, 1)
+		waitForLog(t, ctx, f, returning, firstCluster)
+		waitForLog(t, ctx, f, returning, secondCluster)
 		_, received := returning.Host.Traffic()
 		if got := received - receivedBefore; got < logBytes || got > logBytes*5/4 {
 			t.Errorf("received %d bytes for logs of %d, want 1 to 1.25 times as many", got, logBytes)
@@ -156,16 +158,18 @@ func TestCatchUpOverSlowLink(t *testing.T) {
 // relay in the middle of a subtree as soon as that province pushes a head.
 func TestTricklingRelayIsLeftForTheProvince(t *testing.T) {
 	t.Parallel()
+	const bothSides, sourceSide, farSide = 0, 1, 2
+	const sourceCluster, batchCount = 0, 16
 	nodetest.Run(t, slowLinkPlan(), func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
 		relay := f.Nodes()[1]
 		receiver := f.Nodes()[2]
-		f.Network.Partition(map[*memnet.Host]int{receiver.Host: 2})
-		logBytes := revokeMany(t, ctx, f, 0, 16)
-		waitForLog(t, ctx, f, relay, 0)
+		f.Network.Partition(map[*memnet.Host]int{receiver.Host: farSide})
+		logBytes := revokeMany(t, ctx, f, sourceCluster, batchCount)
+		waitForLog(t, ctx, f, relay, sourceCluster)
 
-		relay.Host.SetLink(slowLink(80))
+		relay.Host.SetLink(linkWithKbps(80))
 		sentBefore, _ := relay.Host.Traffic()
-		f.Network.Partition(map[*memnet.Host]int{relay.Host: 0})
+		f.Network.Partition(map[*memnet.Host]int{relay.Host: bothSides})
 		err := nodetest.WaitUntil(ctx, "the relay is sending the log", func() (bool, error) {
 			sent, _ := relay.Host.Traffic()
 			return sent-sentBefore > logBytes/4, nil
@@ -174,9 +178,9 @@ func TestTricklingRelayIsLeftForTheProvince(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		f.Network.Partition(map[*memnet.Host]int{receiver.Host: 1})
-		revokeMany(t, ctx, f, 0, 1)
-		waitForLog(t, ctx, f, receiver, 0)
+		f.Network.Partition(map[*memnet.Host]int{receiver.Host: sourceSide})
+		revokeMany(t, ctx, f, sourceCluster, 1)
+		waitForLog(t, ctx, f, receiver, sourceCluster)
 		if sent, _ := relay.Host.Traffic(); sent-sentBefore > logBytes/2 {
 			t.Errorf("the relay sent %d bytes of a log of %d, want at most half", sent-sentBefore, logBytes)
 		}

@@ -23,11 +23,13 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestCheckStatistics sends checks to every route that gives verdicts, on all nodes of a cluster.
+// TestCheckStatistics sends checks to every route that gives verdicts, on all nodes of a cluster. A
+// follow-up of an earlier check is not counted. A stopped node's counts are missing from the report
+// until it restarts.
 func TestCheckStatistics(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		p := startTwoProvinces(t, ctx, 3)
+		p := startTwoProvinces(t, ctx, threeNodes)
 		nodes := p.Clusters[0].Nodes
 		operator := officer{t, nodes[0], trusttest.Must(nodes[0].AddOperator("engineer"))}
 		localCode := p.police.Encode(p.police.Claims())
@@ -83,7 +85,7 @@ func TestCheckStatistics(t *testing.T) {
 func TestCheckStatisticsSurviveARestore(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		n := startTwoProvinces(t, ctx, 1).homeNode
+		n := startTwoProvinces(t, ctx, oneNode).homeNode
 		token := trusttest.Must(n.AddOperator("engineer"))
 		var backup bytes.Buffer
 		trusttest.Must(n.Client.Snapshot(ctx, token, &backup))

@@ -50,6 +50,7 @@ func filesContaining(dir, text string) map[string][]byte {
 // disks before, and gone afterwards.
 func TestEncryptingACluster(t *testing.T) {
 	t.Parallel()
+	const allowPlaintext = true
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		const name = "欧阳示例"
 		must := func(err error) {
@@ -111,7 +112,7 @@ func TestEncryptingACluster(t *testing.T) {
 			must(n.Stop())
 			n.Config.Keys.StorageFiles = []string{key}
 			must(n.Configure())
-			trusttest.Must(node.EncryptStorage(trusttest.Must(config.Load(n.ConfigFile)), true))
+			trusttest.Must(node.EncryptStorage(trusttest.Must(config.Load(n.ConfigFile)), allowPlaintext))
 			must(n.Start())
 			verifyAndPropose()
 		}
@@ -172,6 +173,7 @@ func TestEncryptingACluster(t *testing.T) {
 // Without its key server a node writes backups but does not start, and it keeps its data. The key
 // server has a real socket, so the test runs on the real clock.
 func TestStorageOutlivesTheKeyServer(t *testing.T) {
+	const anyText = ""
 	h := keyservertest.Start(t)
 	key := filepath.Join(t.TempDir(), "storage.pem")
 	trusttest.Must(keydir.CreateKeyFile(key, keyclient.RoleStorage, keyfile.Protector{KeyServer: h.Client}))
@@ -188,13 +190,13 @@ func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	var saved bytes.Buffer
 	trusttest.Must(n.Client.Snapshot(t.Context(), token, &saved))
 	trusttest.Must(0, n.Stop())
-	before := filesContaining(n.DataDir(), "")
+	before := filesContaining(n.DataDir(), anyText)
 	err := n.Start()
 	if !errors.Is(err, sm2sig.ErrUnavailable) {
 		t.Fatalf("Start() = %v, want ErrUnavailable", err)
 	}
 
-	if !maps.EqualFunc(before, filesContaining(n.DataDir(), ""), bytes.Equal) {
+	if !maps.EqualFunc(before, filesContaining(n.DataDir(), anyText), bytes.Equal) {
 		t.Fatal("the failed start changed the data directory")
 	}
 

@@ -46,6 +46,9 @@ func (n *localNumberAdapter) Find(ctx context.Context, r adapter.FindRequest) (a
 	return found, err
 }
 
+// Another province asks for a licence by its local number, which the store's adapter maps to the
+// identifier. It gets a copy and sees the revocation, and the usage record is found under both
+// names.
 func TestALocalNumberFromAnotherProvince(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

@@ -20,7 +20,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// The files are PDFs whose certificates have no credit code, so only a name points to the authority.
+// Each of four nodes refuses an intact PDF whose unlisted signer has the name of the police. Only
+// those refusals are counted, and they are a task until the police gets a new anchor. A stopped
+// node causes the task "unknown". The certificates have no credit code, so only a name points to
+// the authority.
 func TestRefusalsBecomeATask(t *testing.T) {
 	t.Parallel()
 	types := []string{"licence"}
@@ -44,7 +47,7 @@ func TestRefusalsBecomeATask(t *testing.T) {
 		province.AddAuthority(trusttest.AuthorityConfig{ID: "police-1", Code: police.Code, Types: types})
 		province.NewAnchors[len(province.NewAnchors)-1].Name = "公安局"
 		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // for the list to reach every node
 
 		intact := signAs("公安局")
 		ambiguous := signAs("示例签发机构") // the name of all other anchors

@@ -13,6 +13,7 @@ import (
 )
 
 // The two builds take turns to go first. A figure that is zero or missing in a round has no ratio.
+// "o" is the other build, "t" is this one, and a ratio is t/o.
 func TestRunRounds(t *testing.T) {
 	var order string
 	newFakeRunner := func(name string, rounds ...figures) benchmarkRunner {
@@ -36,7 +37,7 @@ func TestRunRounds(t *testing.T) {
 	}
 
 	got := *pairs["a"].Ratio
-	want := (RatioSummary{2, 0.5, 3})
+	want := RatioSummary{Median: 2, Lowest: 0.5, Highest: 3}
 	if got != want {
 		t.Errorf("ratio of a = %v, want %v", got, want)
 	}
@@ -65,7 +66,8 @@ func TestParseFigures(t *testing.T) {
 }
 
 // The meter covers the bulk, the compactions and 4 s of the quiet period, whatever a build calls
-// its later stages.
+// its later stages. Here the two bulk stages take 20 s and the compactions (calm_s) 2 s, for a
+// million events.
 func TestBulkMeter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
-func TestMetric(t *testing.T) {
+func TestParseMetricRequiresLabels(t *testing.T) {
 	text := "# TYPE a counter\na{direction=\"sent\"} 1.5e+06\na{direction=\"received\"} 2\n"
 	if got, err := parseMetric(text, `a{direction="sent"}`); got != 1.5e6 || err != nil {
 		t.Errorf("parseMetric(sent) = %v, %v; want 1.5e6", got, err)
@@ -51,6 +51,7 @@ func TestSlowPollsOverlap(t *testing.T) {
 
 // With fewer than 100 samples, the 99th percentile is the maximum.
 func TestPercentilesOfFew(t *testing.T) {
+	const decimals = 0
 	for _, test := range []struct{ n, p50, p99 int }{
 		{1, 1, 1},
 		{2, 1, 2},
@@ -63,7 +64,7 @@ func TestPercentilesOfFew(t *testing.T) {
 			took = append(took, time.Duration(i+1))
 		}
 
-		p50, p99 := latencies(took).percentiles(1, 0)
+		p50, p99 := latencies(took).percentiles(time.Nanosecond, decimals)
 		if int(p50) != test.p50 || int(p99) != test.p99 {
 			t.Errorf("percentiles of 1 to %d = %v, %v; want %d, %d", test.n, p50, p99, test.p50, test.p99)
 		}

@@ -12,7 +12,8 @@ import (
 // The attacker's updates must parse and follow each other, because a rejection would cost the
 // cluster nothing.
 func TestAttackerSignsWhatIsAccepted(t *testing.T) {
-	a := newAttacker(trusttest.NewWorld(trusttest.Config{}), 12)
+	const anchorCount = 12
+	a := newAttacker(trusttest.NewWorld(trusttest.Config{}), anchorCount)
 	for round := range 2 {
 		a.signNextList()
 		a.appendBatches(8)
@@ -21,7 +22,7 @@ func TestAttackerSignsWhatIsAccepted(t *testing.T) {
 			t.Errorf("round %d: the head covers %d batches, want %d", round, size, len(u.Leaves))
 		}
 
-		if l, err := list.Read(u.List); err != nil || len(l.Anchors) != 12 {
+		if l, err := list.Read(u.List); err != nil || len(l.Anchors) != anchorCount {
 			t.Errorf("round %d: list.Read() = %v", round, err)
 		}
 	}

@@ -28,9 +28,15 @@ func newSigners(n int) []*trusttest.Authority {
 	return p.Authorities
 }
 
+// preparePushes splits total events into batches of at most size events, and numbers each signer's
+// batches from 1. last is the size of the last batch.
 func TestPlanNumbersEachSignersBatches(t *testing.T) {
 	for _, c := range []struct{ signers, total, size, batches, last int }{
-		{1, 10, 4, 3, 2}, {3, 10, 4, 3, 2}, {2, 8, 4, 2, 4}, {2, 1, 1000, 1, 1}, {2, 0, 4, 0, 0},
+		{signers: 1, total: 10, size: 4, batches: 3, last: 2},
+		{signers: 3, total: 10, size: 4, batches: 3, last: 2},
+		{signers: 2, total: 8, size: 4, batches: 2, last: 4},
+		{signers: 2, total: 1, size: 1000, batches: 1, last: 1},
+		{signers: 2, total: 0, size: 4, batches: 0, last: 0},
 	} {
 		all := new(writer).preparePushes(newSigners(c.signers), c.total, c.size)
 		if len(all) != c.batches {
@@ -57,8 +63,9 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 }
 
 func TestSignedPushesAreReadableBatches(t *testing.T) {
+	const eventCount, batchSize = 5, 3
 	by := newSigners(1)
-	all := new(writer).preparePushes(by, 5, 3)
+	all := new(writer).preparePushes(by, eventCount, batchSize)
 	seen := map[trust.Subject]bool{}
 	for _, p := range all {
 		s, err := statuslog.ReadBatch(p.signedBatch)
@@ -130,7 +137,7 @@ func TestReceiptsAreChecked(t *testing.T) {
 func TestRetryable(t *testing.T) {
 	for status, want := range map[int]bool{503: true, 409: false, 500: false, 422: false} {
 		if got := isRetryable(&client.ProblemError{Problem: api.Problem{Status: status}}); got != want {
-			t.Errorf("retryable(status %d) = %v, want %v", status, got, want)
+			t.Errorf("isRetryable(status %d) = %v, want %v", status, got, want)
 		}
 	}
 
@@ -139,10 +146,13 @@ func TestRetryable(t *testing.T) {
 	}
 }
 
+// The writer samples each event with its position in the log. It records three signed batches, and
+// three single events of an operated authority, two of which share a position.
 func TestSamplePositions(t *testing.T) {
+	const eventCount, batchSize = 10, 4
 	var w writer
 	refsBySubject := map[trust.Subject]statuslog.EventRef{}
-	for i, p := range w.preparePushes(newSigners(2), 10, 4) {
+	for i, p := range w.preparePushes(newSigners(2), eventCount, batchSize) {
 		p.position = uint64(100 + i)
 		w.recordPush(p)
 		w.recordPush(&push{
@@ -193,10 +203,10 @@ func TestDiskBytes(t *testing.T) {
 	}
 }
 
-func TestRegistryRejectsEvents(t *testing.T) {
+func TestRegistryRejectsEventCountOutOfRange(t *testing.T) {
 	for _, n := range []int{-1, 0, MaxEvents + 1} {
 		if _, err := MeasureRegistry(t.Context(), RegistryOptions{Events: n}); err == nil {
-			t.Errorf("Registry with %d events = nil error", n)
+			t.Errorf("MeasureRegistry with %d events = nil error", n)
 		}
 	}
 }

@@ -17,6 +17,19 @@ const (
 	operated = "authority that is signed for"
 )
 
+// Indexes into the writes of newCorrectHistory.
+const (
+	firstSignedWrite = iota
+	firstSharingWrite
+	unknownAppliedWrite
+	_ // has an unknown outcome and no effect
+	wrongNumberWrite
+	_ // has failed
+	repeatedWrite
+	secondSharingWrite
+	lastWrite
+)
+
 // newCorrectHistory returns a correct history. Batch 1 is sent twice. Writes 2 and 7 are operated
 // and share a batch. Batch 3 and write 4 have unknown outcomes, and only batch 3 took effect. Batch
 // 5 has a wrong number. Batch 6 did not happen. Write 8 has two events and its own batch.
@@ -222,15 +235,17 @@ func (l *finalLog) appendBatch(b batch) {
 	l.roots = append(l.roots, rootAt(byte(len(l.roots))))
 }
 
-func TestCheckPasses(t *testing.T) {
+func TestCorrectHistoryHasNoViolations(t *testing.T) {
 	h, e := newCorrectHistory()
 	if violations := findViolations(h, e); len(violations) > 0 {
-		t.Errorf("check(a good history) = %v, want nothing", violations)
+		t.Errorf("findViolations(a good history) = %v, want nothing", violations)
 	}
 }
 
-// Each violation is detected in a history that is otherwise correct.
-func TestCheckFinds(t *testing.T) {
+// Each violation is detected in a history that is otherwise correct. Its final log has four
+// batches. An authority signed those at positions 0 and 2, and two writes share the one at position
+// 1.
+func TestEachViolationIsFound(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		corrupt func(h *history, e *finalLog)
@@ -280,8 +295,8 @@ func TestCheckFinds(t *testing.T) {
 			"is lost",
 		},
 		{"a write of unknown outcome is there in part", func(h *history, e *finalLog) {
-			h.writes[8].outcome = outcomeUnknown
-			h.writes[8].receipt = receipt{}
+			h.writes[lastWrite].outcome = outcomeUnknown
+			h.writes[lastWrite].receipt = receipt{}
 			e.batches[3].handles = e.batches[3].handles[:1]
 			h.reads = h.reads[:5]
 		}, "but not event 08010000"},
@@ -296,55 +311,60 @@ func TestCheckFinds(t *testing.T) {
 			"which no client sent",
 		},
 		{"an authority's batches are merged", func(h *history, e *finalLog) {
-			h.writes[2].batchNumber = 1
+			h.writes[unknownAppliedWrite].batchNumber = 1
 			e.batches[0].handles = append(e.batches[0].handles, handle{3})
 			e.batches = append(e.batches[:2:2], e.batches[3:]...)
 		}, "in a batch that an authority signed"},
 		{"a write joins a batch that was answered before it began", func(h *history, e *finalLog) {
-			h.writes[7].calledAt = 15
-			h.writes[7].returnedAt = 16
+			h.writes[secondSharingWrite].calledAt = 15
+			h.writes[secondSharingWrite].returnedAt = 16
 		}, "after another one in its batch returned"},
 		{"a batch that an authority signed is shared", func(h *history, e *finalLog) {
-			h.writes[8].batchNumber = 1
-			h.writes[7].batchNumber = 1
+			h.writes[lastWrite].batchNumber = 1
+			h.writes[secondSharingWrite].batchNumber = 1
 		}, "the digest 01010000"},
 		{"the number of the cluster's batches has a gap", func(h *history, e *finalLog) {
-			h.writes[8].receipt.number = 3
+			h.writes[lastWrite].receipt.number = 3
 			e.batches[3].number = 3
 		}, "not linearizable"},
 		{
 			"a repetition gets another receipt",
-			func(h *history, e *finalLog) { h.writes[6].receipt.recordedAt++ },
+			func(h *history, e *finalLog) { h.writes[repeatedWrite].receipt.recordedAt++ },
 			"write 01000000 belongs to",
 		},
 		{
 			"writes in one batch get other receipts",
-			func(h *history, e *finalLog) { h.writes[7].receipt.number++ },
+			func(h *history, e *finalLog) { h.writes[secondSharingWrite].receipt.number++ },
 			"batch 01010000",
 		},
 		{
 			"a position is given twice",
-			func(h *history, e *finalLog) { h.writes[8].receipt.position = 0 },
+			func(h *history, e *finalLog) { h.writes[lastWrite].receipt.position = 0 },
 			"position 0 belongs to",
 		},
 		{"a number is given twice", func(h *history, e *finalLog) {
-			w := h.writes[0]
+			w := h.writes[firstSignedWrite]
 			w.handle = handle{3}
 			w.receipt.position = 2
 			w.receipt.digest = trust.Digest{9}
 			h.writes = append(h.writes, w)
 		}, "number {"},
 		{"the wrong expected number", func(h *history, e *finalLog) {
-			h.writes[4].expectedNumber = 2
-			h.writes[4].calledAt = 15
-			h.writes[4].returnedAt = 16
-			h.writes[2].outcome = outcomeDone
-			h.writes[2].receipt = receipt{number: 2, position: 2, raftIndex: 12, digest: e.batches[2].digest}
+			h.writes[wrongNumberWrite].expectedNumber = 2
+			h.writes[wrongNumberWrite].calledAt = 15
+			h.writes[wrongNumberWrite].returnedAt = 16
+			h.writes[unknownAppliedWrite].outcome = outcomeDone
+			h.writes[unknownAppliedWrite].receipt = receipt{
+				number:    2,
+				position:  2,
+				raftIndex: 12,
+				digest:    e.batches[2].digest,
+			}
 		}, "not linearizable"},
 		{"a later write is ordered before an earlier one", func(h *history, e *finalLog) {
-			h.writes[0].calledAt = 20
-			h.writes[0].returnedAt = 21
-			h.writes[6] = h.writes[7]
+			h.writes[firstSignedWrite].calledAt = 20
+			h.writes[firstSignedWrite].returnedAt = 21
+			h.writes[repeatedWrite] = h.writes[secondSharingWrite]
 			h.reads = h.reads[:4]
 		}, "not linearizable"},
 		{
@@ -364,7 +384,7 @@ func TestCheckFinds(t *testing.T) {
 		{"a linearizable read is older than another node's answer", func(h *history, e *finalLog) {
 			h.reads[4].logSize = 2
 			h.reads[4].root = rootAt(2)
-			h.writes[2].outcome = outcomeUnknown
+			h.writes[unknownAppliedWrite].outcome = outcomeUnknown
 			h.reads[3].returnedAt = 14
 			h.reads[3].calledAt = 13
 		}, "linearizable read"},
@@ -394,8 +414,8 @@ func TestCheckFinds(t *testing.T) {
 				logSize:      1,
 				root:         rootAt(1),
 			})
-			h.writes[1].node = 0
-			h.writes[7].node = 0
+			h.writes[firstSharingWrite].node = 0
+			h.writes[secondSharingWrite].node = 0
 		}, "without a restart"},
 		{"a node forgets what it acknowledged", func(h *history, e *finalLog) {
 			forgetfulRead := read{node: 0, boot: 1, calledAt: 3, returnedAt: 5, handle: handle{4}, root: rootAt(0)}
@@ -411,13 +431,14 @@ func TestCheckFinds(t *testing.T) {
 			h, e := newCorrectHistory()
 			c.corrupt(h, &e)
 			if got := fmt.Sprint(findViolations(h, e)); !strings.Contains(got, c.want) {
-				t.Errorf("check = %s, want a finding with %q", got, c.want)
+				t.Errorf("findViolations = %s, want a finding with %q", got, c.want)
 			}
 		})
 	}
 }
 
-// A killed process may show a shorter log after its restart.
+// A killed process may show a shorter log after its restart. In the correct history, node 1 has
+// already shown two batches during its first boot.
 func TestRestartedNodeMayShowLess(t *testing.T) {
 	h, e := newCorrectHistory()
 	h.reads = append(h.reads, read{
@@ -431,34 +452,37 @@ func TestRestartedNodeMayShowLess(t *testing.T) {
 		root:         rootAt(1),
 	})
 	if violations := findViolations(h, e); len(violations) > 0 {
-		t.Errorf("check = %v, want nothing", violations)
+		t.Errorf("findViolations = %v, want nothing", violations)
 	}
 }
 
-// A write with an unknown outcome may take effect after its return, but not before its call.
+// A write with an unknown outcome may take effect after its return, but not before its call. Here
+// it must take effect after the two sharing writes (at 30), which precede it in the log, and before
+// the refusal of a wrong number (at 40), which counts it.
 func TestUnknownOutcomeMayTakeEffectLate(t *testing.T) {
 	h, e := newCorrectHistory()
-	for i, at := range map[int]time.Duration{1: 30, 7: 30, 8: 60} {
+	for i, at := range map[int]time.Duration{firstSharingWrite: 30, secondSharingWrite: 30, lastWrite: 60} {
 		h.writes[i].calledAt = at
 		h.writes[i].returnedAt = at + 1
 	}
 
-	h.writes[2].returnedAt = 6
-	h.writes[6].outcome = outcomeNoEffect
+	h.writes[unknownAppliedWrite].returnedAt = 6
+	h.writes[repeatedWrite].outcome = outcomeNoEffect
 	h.reads = nil
-	h.writes[4].calledAt = 40
-	h.writes[4].returnedAt = 41
+	h.writes[wrongNumberWrite].calledAt = 40
+	h.writes[wrongNumberWrite].returnedAt = 41
 	if violations := findViolations(h, e); len(violations) > 0 {
-		t.Errorf("check(effect after the call) = %v, want nothing", violations)
+		t.Errorf("findViolations(effect after the call) = %v, want nothing", violations)
 	}
 
-	h.writes[2].calledAt = 50
-	h.writes[2].returnedAt = 51
+	h.writes[unknownAppliedWrite].calledAt = 50
+	h.writes[unknownAppliedWrite].returnedAt = 51
 	if violations := findViolations(h, e); len(violations) == 0 {
-		t.Error("check(effect before the call) = nothing, want a finding: a refusal had counted it")
+		t.Error("findViolations(effect before the call) = nothing, want a finding: a refusal had counted it")
 	}
 }
 
+// A run with too few faults or operations proves nothing, so it is an error.
 func TestCheckCoverage(t *testing.T) {
 	good := Report{
 		FaultsByKind:      map[string]int{"kill": 8},
@@ -511,19 +535,19 @@ func TestAfterARestore(t *testing.T) {
 	next := h.afterRestore(e, savedBackup{logSize: 2})
 	left := finalLog{batches: e.batches[:2], roots: e.roots[:3]}
 	if violations := findViolations(next, left); len(violations) > 0 {
-		t.Errorf("check(what the backup holds) = %v, want nothing", violations)
+		t.Errorf("findViolations(what the backup holds) = %v, want nothing", violations)
 	}
 
 	if n := next.countAcknowledged(next.now()); n != 0 {
-		t.Errorf("acknowledged() = %d, want none yet", n)
+		t.Errorf("countAcknowledged() = %d, want none yet", n)
 	}
 
 	if violations := findViolations(next, e); len(violations) == 0 {
-		t.Error("check(a batch that came after the backup) = nothing, want a finding")
+		t.Error("findViolations(a batch that came after the backup) = nothing, want a finding")
 	}
 
 	left.batches[1].recordedAt++
 	if violations := findViolations(next, left); len(violations) == 0 {
-		t.Error("check(another time than before the restore) = nothing, want a finding")
+		t.Error("findViolations(another time than before the restore) = nothing, want a finding")
 	}
 }

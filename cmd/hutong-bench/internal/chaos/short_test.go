@@ -5,4 +5,4 @@ package chaos
 import "testing"
 
 // TestOneHistory is one short run under faults. See docs/evidence/faults.md.
-func TestOneHistory(t *testing.T) { runSeeds(t, 1) }
+func TestOneHistory(t *testing.T) { runAndCheckHistories(t, 1) }

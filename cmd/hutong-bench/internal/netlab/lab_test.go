@@ -13,7 +13,7 @@ import (
 )
 
 // A cut link blocks data, and the data arrives once the link is restored.
-func TestLab(t *testing.T) {
+func TestCutLinkHoldsDataUntilRestored(t *testing.T) {
 	m, err := New(2)
 	if errors.Is(err, ErrUnavailable) {
 		tier.SkipOrFail(t, "root on Linux: "+err.Error())

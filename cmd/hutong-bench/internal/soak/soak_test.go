@@ -14,7 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-func TestResults(t *testing.T) {
+// The verdicts that the soak test accepts depend on the credential, and on how many days ago its
+// home province was lost.
+func TestAllowedResults(t *testing.T) {
+	const today, now = 20, 5
 	const (
 		good    = statuslog.StatusValid
 		revoked = statuslog.StatusRevoked
@@ -50,13 +53,14 @@ func TestResults(t *testing.T) {
 		},
 	} {
 		c.trackedCredential.home = &c.from
-		if got := fmt.Sprint(slices.Compact(c.allowedResults(20, 5))); got != c.want {
+		if got := fmt.Sprint(slices.Compact(c.allowedResults(today, now))); got != c.want {
 			t.Errorf("allowedResults(%s) = %s, want %s", name, got, c.want)
 		}
 	}
 }
 
-func TestWorking(t *testing.T) {
+// Each character is a day, and "w" marks a working day. The long gap is the festival.
+func TestIsWorkingDay(t *testing.T) {
 	for today, mark := range "www..wwwww..wwwww..wwwww.........wwwww..w" {
 		if got := isWorkingDay(today); got != (mark == 'w') {
 			t.Errorf("isWorkingDay(%d) = %t", today, got)
@@ -88,7 +92,7 @@ func TestGrowth(t *testing.T) {
 	}
 }
 
-// Growth by design passes, and a smaller leak beside it fails.
+// Growth by design passes, and a smaller leak beside it fails. Heap sizes are in KiB.
 func TestGrowthByPart(t *testing.T) {
 	for name, c := range map[string]struct {
 		last  map[string]int // the fourth quarter; the others are zero
@@ -115,7 +119,8 @@ func TestGrowthByPart(t *testing.T) {
 	}
 }
 
-// The status logs only grow, so the state may grow with the number of events, and by no more.
+// The status logs only grow, so the state may grow with the number of events, and by no more. Here
+// it grows by 100 MiB in the last quarter.
 func TestStateGrowsWithTheEvents(t *testing.T) {
 	for events, fails := range map[int]bool{100_000: true, 2_000_000: false} {
 		r := &Report{Done: map[string]int{statusEventsRow: events}}
@@ -131,6 +136,8 @@ func TestStateGrowsWithTheEvents(t *testing.T) {
 	}
 }
 
+// A table file that is deleted but still open counts among the other open files, and retained
+// memory counts towards the other heap.
 func TestUsageSeesALeak(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		tier.SkipOrFail(t, "the /proc of Linux")

@@ -41,6 +41,9 @@ func newAuthority(t *testing.T) (*authority.Authority, string) {
 	return a, dir
 }
 
+// An issued code has the authority's identity and the given claims, and is signed with the
+// credential key. Each credential gets a new handle, but a presentation code keeps the handle of
+// its credential.
 func TestIssue(t *testing.T) {
 	a, _ := newAuthority(t)
 	claims := authority.Claims{
@@ -207,7 +210,7 @@ func TestRequestIsSigned(t *testing.T) {
 	}
 }
 
-func newRevocation(handle byte, at trust.Time) []statuslog.Event {
+func revocationOfHandle(handle byte, at trust.Time) []statuslog.Event {
 	h := [16]byte{handle}
 	return []statuslog.Event{{
 		Kind:      statuslog.KindCredential,
@@ -261,11 +264,11 @@ func (c *fakeCluster) accept(signed []byte) error {
 	return nil
 }
 
-func TestPush(t *testing.T) {
+func TestPushNumbersAndKeepsBatches(t *testing.T) {
 	a, dir := newAuthority(t)
 	c := &fakeCluster{t: t, a: a}
 	for want := uint64(1); want <= 3; want++ {
-		result, err := a.Push(newRevocation(byte(want), now), now, c.send)
+		result, err := a.Push(revocationOfHandle(byte(want), now), now, c.send)
 		if err != nil || result.BatchNumber != want {
 			t.Fatalf("Push %d = %+v, %v, want number %d", want, result, err, want)
 		}
@@ -289,23 +292,25 @@ func TestPush(t *testing.T) {
 func TestPushFollowsTheExpectedNumber(t *testing.T) {
 	a, _ := newAuthority(t)
 	c := &fakeCluster{t: t, a: a, accepted: make([][]byte, 4)} // a copy of the key directory sent four
-	result, err := a.Push(newRevocation(1, now), now, c.send)
+	result, err := a.Push(revocationOfHandle(1, now), now, c.send)
 	if err != nil || result.BatchNumber != 5 {
 		t.Errorf("Push = %+v, %v, want number 5", result, err)
 	}
 
 	rejectNumber := func([]byte) error { return &authority.BatchNumberError{ExpectedNumber: 9} }
 	var expected *authority.BatchNumberError
-	if _, err := a.Push(newRevocation(2, now), now, rejectNumber); !errors.As(err, &expected) {
+	if _, err := a.Push(revocationOfHandle(2, now), now, rejectNumber); !errors.As(err, &expected) {
 		t.Errorf("Push to a cluster that always wants another number = %v, want a BatchNumberError after one try", err)
 	}
 }
 
+// A batch whose outcome is unknown is resent before the next batch. It counts once, whether or not
+// the cluster had accepted it.
 func TestPushAfterUnknownOutcome(t *testing.T) {
 	for _, acceptsDespiteErr := range []bool{false, true} {
 		a, dir := newAuthority(t)
 		c := &fakeCluster{t: t, a: a, nextErr: errors.New("connection reset"), acceptsDespiteErr: acceptsDespiteErr}
-		if _, err := a.Push(newRevocation(1, now), now, c.send); err == nil {
+		if _, err := a.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
 		}
 
@@ -315,7 +320,7 @@ func TestPushAfterUnknownOutcome(t *testing.T) {
 		}
 
 		c.a = a
-		result, err := a.Push(newRevocation(2, now), now, c.send)
+		result, err := a.Push(revocationOfHandle(2, now), now, c.send)
 		if err != nil {
 			t.Fatalf("next Push (first accepted: %t): %v", acceptsDespiteErr, err)
 		}
@@ -335,14 +340,14 @@ func TestPushAfterUnknownOutcome(t *testing.T) {
 	}
 }
 
-func TestPushRefused(t *testing.T) {
+func TestRefusedBatchIsNotResent(t *testing.T) {
 	a, _ := newAuthority(t)
 	c := &fakeCluster{t: t, a: a, nextErr: trust.Refuse(trust.UnknownKey, "no status key")}
-	if _, err := a.Push(newRevocation(1, now), now, c.send); err == nil {
+	if _, err := a.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 		t.Fatal("Push of a refused batch = nil, want the refusal")
 	}
 
-	result, err := a.Push(newRevocation(1, now), now, c.send)
+	result, err := a.Push(revocationOfHandle(1, now), now, c.send)
 	if err != nil {
 		t.Fatalf("Push after a refusal: %v", err)
 	}
@@ -356,21 +361,22 @@ func TestPushRefused(t *testing.T) {
 	}
 }
 
+// An unconfirmed batch whose number has since been taken is resent under the next free number.
 func TestPushRenumbersOutbox(t *testing.T) {
 	a, _ := newAuthority(t)
 	c := &fakeCluster{t: t, a: a, nextErr: errors.New("timeout")}
-	if _, err := a.Push(newRevocation(7, now), now, c.send); err == nil {
+	if _, err := a.Push(revocationOfHandle(7, now), now, c.send); err == nil {
 		t.Fatal("Push into a timeout = nil, want its error")
 	}
 
 	c.accepted = make([][]byte, 1) // number 1 went to another batch meanwhile
-	result, err := a.Push(newRevocation(8, now), now, c.send)
+	result, err := a.Push(revocationOfHandle(8, now), now, c.send)
 	if err != nil || len(c.accepted) != 3 {
 		t.Fatalf("Push = %+v, %v with %d accepted, want both statements taken", result, err, len(c.accepted))
 	}
 
 	first, err := statuslog.ReadBatch(c.accepted[1])
-	if err != nil || first.Events[0].Subject != newRevocation(7, now)[0].Subject {
+	if err != nil || first.Events[0].Subject != revocationOfHandle(7, now)[0].Subject {
 		t.Errorf("batch 2 = %+v, %v, want the event that had lost its number", first, err)
 	}
 }

@@ -20,7 +20,7 @@ func newAuthorityWithThreeBatches(t *testing.T) (*authority.Authority, string, *
 	a, dir := newAuthority(t)
 	c := &fakeCluster{t: t, a: a}
 	for number := byte(1); number <= 3; number++ {
-		if _, err := a.Push(newRevocation(number, now), now, c.send); err != nil {
+		if _, err := a.Push(revocationOfHandle(number, now), now, c.send); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -33,7 +33,7 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 		a, _, c := newAuthorityWithThreeBatches(t)
 		before := append([][]byte{}, c.accepted...)
 		c.accepted = c.accepted[:left:left] // back from a backup
-		result, err := a.Push(newRevocation(4, now), now, c.send)
+		result, err := a.Push(revocationOfHandle(4, now), now, c.send)
 		if err != nil {
 			t.Fatalf("Push with %d of 3 batches left: %v", left, err)
 		}
@@ -55,7 +55,7 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 				left, result.RestoredBatchNumbers, want)
 		}
 
-		again, err := a.Push(newRevocation(5, now), now, c.send)
+		again, err := a.Push(revocationOfHandle(5, now), now, c.send)
 		if err != nil {
 			t.Fatalf("next Push: %v", err)
 		}
@@ -73,9 +73,9 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 // If the connection breaks while lost batches are being restored, the next Push restores the rest.
 func TestRestoringResumes(t *testing.T) {
 	a, _, c := newAuthorityWithThreeBatches(t)
-	c.accepted = c.accepted[:1:1]
+	c.accepted = c.accepted[:1:1] // the cluster loses batches 2 and 3
 	connectionErr := errors.New("connection reset")
-	result, err := a.Push(newRevocation(4, now), now, func(signed []byte) error {
+	result, err := a.Push(revocationOfHandle(4, now), now, func(signed []byte) error {
 		if batch, err := statuslog.ReadBatch(signed); err != nil || (batch.Number == 3 && len(c.accepted) == 2) {
 			return connectionErr
 		}
@@ -86,7 +86,7 @@ func TestRestoringResumes(t *testing.T) {
 		t.Fatalf("Push that broke off at batch 3 = %+v, %v, want 2 restored and the error", result, err)
 	}
 
-	result, err = a.Push(newRevocation(5, now), now, c.send)
+	result, err = a.Push(revocationOfHandle(5, now), now, c.send)
 	if err != nil {
 		t.Fatalf("next Push: %v", err)
 	}
@@ -110,14 +110,14 @@ func TestRestoringResumes(t *testing.T) {
 
 func TestPushNamesMissingCopies(t *testing.T) {
 	a, dir, c := newAuthorityWithThreeBatches(t)
-	c.accepted = c.accepted[:1:1]
+	c.accepted = c.accepted[:1:1] // the cluster loses batches 2 and 3
 	second := filepath.Join(dir, "batches/000002.cose")
 	away := filepath.Join(dir, "away")
 	if err := os.Rename(second, away); err != nil {
 		t.Fatal(err)
 	}
 
-	_, err := a.Push(newRevocation(4, now), now, c.send)
+	_, err := a.Push(revocationOfHandle(4, now), now, c.send)
 	if err == nil ||
 		!strings.Contains(err.Error(), "lost batches 2 to 3") ||
 		!strings.Contains(err.Error(), "no copy of 2;") {
@@ -132,7 +132,7 @@ func TestPushNamesMissingCopies(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	result, err := a.Push(newRevocation(5, now), now, c.send)
+	result, err := a.Push(revocationOfHandle(5, now), now, c.send)
 	if err != nil {
 		t.Fatalf("Push with the copy put back: %v", err)
 	}
@@ -149,14 +149,14 @@ func TestPushNamesMissingCopies(t *testing.T) {
 // Lost batches of a closed key are signed again with the current key.
 func TestLostBatchesOfAClosedKey(t *testing.T) {
 	_, dir, c := newAuthorityWithThreeBatches(t)
-	c.accepted = c.accepted[:1:1]
+	c.accepted = c.accepted[:1:1] // the cluster loses batches 2 and 3
 	a, err := authority.RotateStatusKey(dir, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	c.a = a
-	result, err := a.Push(newRevocation(4, now), now, c.sendIfCurrentKey)
+	result, err := a.Push(revocationOfHandle(4, now), now, c.sendIfCurrentKey)
 	if err != nil {
 		t.Fatalf("Push: %v", err)
 	}
@@ -174,7 +174,7 @@ func TestLostBatchesOfAClosedKey(t *testing.T) {
 	}
 
 	batch, err := statuslog.ReadBatch(c.accepted[1])
-	if err != nil || !reflect.DeepEqual(batch.Events, newRevocation(2, now)) {
+	if err != nil || !reflect.DeepEqual(batch.Events, revocationOfHandle(2, now)) {
 		t.Errorf("batch 2 = %+v, %v, want the events that it had", batch, err)
 	}
 }
@@ -184,8 +184,8 @@ func TestLostBatchesOfAClosedKey(t *testing.T) {
 func TestNumbersAreReused(t *testing.T) {
 	a, dir, c := newAuthorityWithThreeBatches(t)
 	loggedBatches := c.accepted
-	c.accepted = c.accepted[:1:1]
-	result, err := a.Push(newRevocation(4, now), now, func(signed []byte) error {
+	c.accepted = c.accepted[:1:1] // the cluster expects number 2 again
+	result, err := a.Push(revocationOfHandle(4, now), now, func(signed []byte) error {
 		for _, old := range loggedBatches {
 			if bytes.Equal(old, signed) {
 				return nil
@@ -220,12 +220,12 @@ func TestNumbersAreReused(t *testing.T) {
 func TestContinueWithoutLostBatches(t *testing.T) {
 	a, dir, c := newAuthorityWithThreeBatches(t)
 	third := c.accepted[2]
-	c.accepted = c.accepted[:1:1]
+	c.accepted = c.accepted[:1:1] // the cluster loses batches 2 and 3
 	if err := os.Remove(filepath.Join(dir, "batches/000002.cose")); err != nil {
 		t.Fatal(err)
 	}
 
-	if _, err := a.Push(newRevocation(4, now), now, c.send); err == nil {
+	if _, err := a.Push(revocationOfHandle(4, now), now, c.send); err == nil {
 		t.Fatal("Push without a copy of batch 2 = nil, want an error")
 	}
 
@@ -233,7 +233,7 @@ func TestContinueWithoutLostBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	result, err := a.Push(newRevocation(5, now), now, c.send)
+	result, err := a.Push(revocationOfHandle(5, now), now, c.send)
 	if err != nil {
 		t.Fatalf("Push: %v", err)
 	}
@@ -265,10 +265,10 @@ func TestContinueWithoutLostBatches(t *testing.T) {
 }
 
 // A connector that has decided on a restored cluster's log must not take the number of a lost batch.
-func TestPushAs(t *testing.T) {
+func TestPushNumberedRefusesTheNumberOfALostBatch(t *testing.T) {
 	a, _, c := newAuthorityWithThreeBatches(t)
-	c.accepted = c.accepted[:1:1]
-	result, err := a.PushNumbered(2, newRevocation(4, now), now, c.send)
+	c.accepted = c.accepted[:1:1] // the cluster loses batches 2 and 3
+	result, err := a.PushNumbered(2, revocationOfHandle(4, now), now, c.send)
 	if err == nil {
 		t.Fatal("PushNumbered(2): no error, want a refusal")
 	}
@@ -281,11 +281,11 @@ func TestPushAs(t *testing.T) {
 		t.Fatalf("PushNumbered(2): len(c.accepted) = %v, want 3", len(c.accepted))
 	}
 
-	if _, err := a.PushNumbered(4, newRevocation(4, now), now, c.send); err != nil || len(c.accepted) != 4 {
+	if _, err := a.PushNumbered(4, revocationOfHandle(4, now), now, c.send); err != nil || len(c.accepted) != 4 {
 		t.Errorf("PushNumbered(4) = %v with %d accepted, want 4", err, len(c.accepted))
 	}
 
-	result, err = a.Push(newRevocation(5, now), now, c.send)
+	result, err = a.Push(revocationOfHandle(5, now), now, c.send)
 	if err != nil {
 		t.Fatalf("Push after PushNumbered: %v", err)
 	}

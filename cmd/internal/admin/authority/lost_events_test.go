@@ -47,7 +47,8 @@ func (l *eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 const firstArchivedAt trust.Time = 1_800_000_000
 
 // Archived events that are missing from the log are resent once each, with their original times,
-// followed by the outbox. A rejected event and a correction are reported instead.
+// followed by the outbox. A rejected event and a correction are reported instead. The fake log
+// rejects the event whose reason is "rejected".
 func TestResendEvents(t *testing.T) {
 	a, _ := newAuthority(t)
 	log := &eventLog{receipts: map[string]api.Receipt{}, losesResponses: true}

@@ -45,6 +45,8 @@ var sealLists = []struct{ name, text, want string }{
 	{"empty", "", "expected a JSON array"},
 }
 
+// Each case is a JSON or CSV list of ended seals. The test renders the result as the error,
+// followed by each row's status and time or its error, and looks for the expected text in that.
 func TestReadSealList(t *testing.T) {
 	for _, c := range sealLists {
 		seals, err := ReadSealList([]byte(c.text))

@@ -15,7 +15,7 @@ import (
 
 // A batch with an unknown outcome survives a wrong token or address. A batch whose first attempt
 // had them is not resent.
-func TestWrongSender(t *testing.T) {
+func TestOutboxSurvivesWrongTokenOrAddress(t *testing.T) {
 	for _, test := range []struct {
 		status int
 		code   string
@@ -35,16 +35,16 @@ func TestWrongSender(t *testing.T) {
 			&client.ProblemError{Problem: api.Problem{Status: test.status, Code: test.code}},
 		)
 		c := &fakeCluster{t: t, a: a, nextErr: errors.New("connection reset")}
-		if _, err := a.Push(newRevocation(1, now), now, c.send); err == nil {
+		if _, err := a.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
 		}
 
 		c.nextErr = responseErr
-		if _, err := a.Push(newRevocation(2, now), now, c.send); !errors.Is(err, responseErr) {
+		if _, err := a.Push(revocationOfHandle(2, now), now, c.send); !errors.Is(err, responseErr) {
 			t.Errorf("Push answered with %s = %v, want that answer", test.code, err)
 		}
 
-		result, err := a.Push(newRevocation(3, now), now, c.send)
+		result, err := a.Push(revocationOfHandle(3, now), now, c.send)
 		if err != nil {
 			t.Fatalf("Push after %s: %v", test.code, err)
 		}
@@ -63,7 +63,7 @@ func TestWrongSender(t *testing.T) {
 func TestRefusedStatementIsKept(t *testing.T) {
 	a, dir := newAuthority(t)
 	c := &fakeCluster{t: t, a: a, nextErr: errors.New("connection reset")}
-	if _, err := a.Push(newRevocation(1, now), now, c.send); err == nil {
+	if _, err := a.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 		t.Fatal("Push over a broken connection = nil, want its error")
 	}
 
@@ -73,7 +73,7 @@ func TestRefusedStatementIsKept(t *testing.T) {
 	}
 
 	c.nextErr = authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: 422, Code: "from-future"}})
-	_, err = a.Push(newRevocation(2, now), now, c.send)
+	_, err = a.Push(revocationOfHandle(2, now), now, c.send)
 	if err == nil || !strings.Contains(err.Error(), "refused-000001.cose") {
 		t.Errorf("Push of a batch from the future = %v, want an error that names the file", err)
 	}
@@ -83,7 +83,7 @@ func TestRefusedStatementIsKept(t *testing.T) {
 		t.Errorf("the refused batch: %v, want it as it was", err)
 	}
 
-	result, err := a.Push(newRevocation(3, now), now, c.send)
+	result, err := a.Push(revocationOfHandle(3, now), now, c.send)
 	if err != nil {
 		t.Fatalf("Push after the refusal: %v", err)
 	}
@@ -98,18 +98,18 @@ func TestRefusedStatementIsKept(t *testing.T) {
 }
 
 // A batch whose first attempt is refused for a wrong token does not stay in the outbox.
-func TestWrongSenderOfSomethingNew(t *testing.T) {
+func TestNewBatchWithWrongTokenIsNotKept(t *testing.T) {
 	a, _ := newAuthority(t)
 	c := &fakeCluster{
 		t:       t,
 		a:       a,
 		nextErr: authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}),
 	}
-	if _, err := a.Push(newRevocation(1, now), now, c.send); err == nil {
+	if _, err := a.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 		t.Fatal("Push with a wrong token = nil, want the refusal")
 	}
 
-	result, err := a.Push(newRevocation(1, now), now, c.send)
+	result, err := a.Push(revocationOfHandle(1, now), now, c.send)
 	if err != nil {
 		t.Fatalf("Push with the right token: %v", err)
 	}

@@ -24,7 +24,7 @@ func (c *fakeCluster) sendIfCurrentKey(signed []byte) error {
 func TestNewStatusKeySignsOutbox(t *testing.T) {
 	old, dir := newAuthority(t)
 	c := &fakeCluster{t: t, a: old, nextErr: errors.New("timeout")}
-	if _, err := old.Push(newRevocation(1, now), now, c.send); err == nil {
+	if _, err := old.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 		t.Fatal("Push into a timeout = nil, want its error")
 	}
 
@@ -47,12 +47,12 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, err = withWrongPassphrase.Push(newRevocation(2, now), now, c.sendIfCurrentKey)
+	_, err = withWrongPassphrase.Push(revocationOfHandle(2, now), now, c.sendIfCurrentKey)
 	if !errors.Is(err, sm2sig.ErrWrongPassphrase) {
 		t.Errorf("Push with a wrong passphrase = %v, want ErrWrongPassphrase", err)
 	}
 
-	result, err := a.Push(newRevocation(2, now), now, c.sendIfCurrentKey)
+	result, err := a.Push(revocationOfHandle(2, now), now, c.sendIfCurrentKey)
 	if err != nil {
 		t.Fatalf("Push with the new key: %v", err)
 	}

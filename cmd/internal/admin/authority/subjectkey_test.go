@@ -6,6 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// A key directory remembers the oldest subject key of its province's trust list, and refuses a list
+// without that key. The steps run in order, and list the newest key first.
 func TestBindSubjectKeys(t *testing.T) {
 	a, _ := newAuthority(t)
 	for _, step := range []struct {

@@ -147,6 +147,9 @@ func TestAnotherClusterKeepsTheSubjectKeys(t *testing.T) {
 	}
 }
 
+// An update saves a copy of an edited file, deletes a key that is no longer in the bundle, and
+// leaves unrelated files alone. The target starts with the default bundle, which has serial 5,
+// contains node.yaml and head-1.pem, and is signed by configKey.
 func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 	at := newInstalledTarget(t)
 	writeFile(t, "edited\r\n", at.Dir, config.NodeFile)
@@ -185,6 +188,9 @@ func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 	}
 }
 
+// A half-installed configuration does not load until the installation is repeated. The target
+// starts with the default bundle, which has serial 5, contains node.yaml and head-1.pem, and is
+// signed by configKey.
 func TestInterruptedInstallationIsRepeated(t *testing.T) {
 	at := newInstalledTarget(t)
 	next := newBundle(t, func(b *Bundle) {
@@ -213,6 +219,8 @@ func TestInterruptedInstallationIsRepeated(t *testing.T) {
 	trusttest.Must(config.Load(file))
 }
 
+// A second installation without DataHome keeps the disk that the first one named. A lost+found
+// directory on that disk is no obstacle.
 func TestDataHomeIsRemembered(t *testing.T) {
 	at := newInstalledTarget(t)
 	disk := t.TempDir()
@@ -226,8 +234,10 @@ func TestDataHomeIsRemembered(t *testing.T) {
 	}
 }
 
-// The flags allow a new config key and a different cluster, but never an older bundle.
-func TestDeliberateChanges(t *testing.T) {
+// The flags allow a new config key and a different cluster, but never an older bundle. The target
+// starts with the default bundle, which has serial 5, contains node.yaml and head-1.pem, and is
+// signed by configKey.
+func TestFlagsAllowNewKeyAndCluster(t *testing.T) {
 	at := newInstalledTarget(t)
 	at.AllowNewConfigKey = true
 	at.AllowReplaceNode = true
@@ -242,6 +252,8 @@ func TestDeliberateChanges(t *testing.T) {
 	}).Install(at))
 }
 
+// Installing a signed node.yaml returns a pin. A later unsigned one returns none, and removes the
+// stored serials.
 func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 	at := newInstalledTarget(t)
 	result := trusttest.Must(newBundle(t, func(b *Bundle) {

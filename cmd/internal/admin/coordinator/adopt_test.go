@@ -16,7 +16,8 @@ import (
 
 // An emergency suspension was published without the key directory. Adopting it drops the pending
 // change to the same province, and keeps the two other pending changes.
-func TestFollowKeepsOtherChanges(t *testing.T) {
+func TestAdoptListKeepsOtherChanges(t *testing.T) {
+	const skew = 7
 	c, dir := newCoordinator(t)
 	shanghai := newProvinceRequest(t, "310000")
 	admit(t, c, shanghai)
@@ -30,7 +31,7 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 
 	admit(t, c, shanghai, "only-this")
 	admit(t, c, newProvinceRequest(t, "330000"))
-	if err := c.SetPolicy(c.Draft.Policy.Clocks, 7, now); err != nil {
+	if err := c.SetPolicy(c.Draft.Policy.Clocks, skew, now); err != nil {
 		t.Fatal(err)
 	}
 
@@ -71,7 +72,7 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 		t.Errorf("next list: len(next.Provinces) = %v, want 2", len(next.Provinces))
 	}
 
-	if next.Policy.Skew != 7 {
+	if next.Policy.Skew != skew {
 		t.Errorf("next list: next.Policy.Skew = %v, want 7", next.Policy.Skew)
 	}
 
@@ -108,6 +109,8 @@ func TestExtensionsAreKept(t *testing.T) {
 	}
 }
 
+// After ReplaceRoot, the draft has both roots, and a province that is admitted again gets a CA
+// certificate from the new root.
 func TestReplaceRoot(t *testing.T) {
 	c, _ := newCoordinator(t)
 	shanghai := newProvinceRequest(t, "310000")

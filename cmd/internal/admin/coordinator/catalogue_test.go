@@ -14,6 +14,8 @@ import (
 
 const typesCSV = "序号;证照类型名称;证照类型代码;证照定义机构;敏感\r\n1;示例甲证;'T1;示例部;\r\n;;;;\r\n2;示例乙证;T2;示例部;是\r\n"
 
+// typesCSV describes the types T1 and T2. It is read in UTF-8, with a byte order mark and in GBK,
+// and the known type T1 keeps its English name. Malformed files are refused.
 func TestReadTypes(t *testing.T) {
 	known := national.Catalogue{{Code: "T1", NameZH: "旧名", NameEN: "Example", DefinedBy: "旧部", Sensitive: true}}
 	want := []national.CredentialType{

@@ -25,6 +25,12 @@ var (
 	now       = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
 )
 
+// Arguments of Discard.
+const (
+	neverPublished = true
+	maybePublished = false
+)
+
 func newCoordinator(t *testing.T) (*coordinator.Coordinator, string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "national")
@@ -73,8 +79,14 @@ func admit(t *testing.T, c *coordinator.Coordinator, request []byte, types ...st
 	return a
 }
 
-// signWithFirstKeys signs with the first n keys.
-func signWithFirstKeys(t *testing.T, c *coordinator.Coordinator, n int, at trust.Time) *signing.Progress {
+// A new coordinator has three keys, and a list is complete with two signatures.
+const (
+	oneOfThreeKeys = 1
+	twoOfThreeKeys = 2
+)
+
+// signWithKeys signs with the first n keys.
+func signWithKeys(t *testing.T, c *coordinator.Coordinator, n int, at trust.Time) *signing.Progress {
 	t.Helper()
 	var s *signing.Progress
 	for i := range n {
@@ -95,7 +107,10 @@ func refusalCode(err error) trust.RefusalCode {
 	return ""
 }
 
+// The first national list is complete once two different keys of the three have signed it. It keeps
+// the dates of the first signature, and each province's admitted types.
 func TestFirstList(t *testing.T) {
+	const lifetimeDays = 30
 	c, dir := newCoordinator(t)
 	a := admit(t, c, newProvinceRequest(t, "330000"))
 	admit(t, c, newProvinceRequest(t, "310000"), "11100000000013338W*")
@@ -103,7 +118,7 @@ func TestFirstList(t *testing.T) {
 		t.Errorf("Admit() = %+v, want a new entry of 浙江省", a)
 	}
 
-	preview, err := c.Preview(now, 30)
+	preview, err := c.Preview(now, lifetimeDays)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +129,7 @@ func TestFirstList(t *testing.T) {
 		t.Errorf("Preview().Changes = %q, want a line that 310000 joins", preview.Changes)
 	}
 
-	s := signWithFirstKeys(t, c, 1, now)
+	s := signWithKeys(t, c, oneOfThreeKeys, now)
 	if s.Signatures != 1 {
 		t.Errorf("Sign(key 1): Signatures = %v, want 1", s.Signatures)
 	}
@@ -190,16 +205,18 @@ func TestFirstList(t *testing.T) {
 	}
 }
 
-func TestSuccession(t *testing.T) {
+// A signed list freezes the draft until it is published. The next list follows it, and both are
+// stored.
+func TestSecondListFollowsTheFirst(t *testing.T) {
 	c, dir := newCoordinator(t)
 	admit(t, c, newProvinceRequest(t, "310000"))
-	signWithFirstKeys(t, c, 2, now)
+	signWithKeys(t, c, twoOfThreeKeys, now)
 	_, err := c.Admit(newProvinceRequest(t, "330000"), coordinator.AdmissionTerms{}, protector, now)
 	if !errors.Is(err, signing.ErrPending) {
 		t.Errorf("Admit while a list is being signed = %v, want ErrPending", err)
 	}
 
-	if err := c.Discard(false); !errors.Is(err, signing.ErrFullySigned) {
+	if err := c.Discard(maybePublished); !errors.Is(err, signing.ErrFullySigned) {
 		t.Errorf("Discard of a complete list = %v, want ErrFullySigned", err)
 	}
 
@@ -214,7 +231,7 @@ func TestSuccession(t *testing.T) {
 
 	// The clock of the second machine is behind: issued must not fall.
 	admit(t, c, newProvinceRequest(t, "330000"))
-	if s := signWithFirstKeys(t, c, 2, now-100); s.Number != 2 {
+	if s := signWithKeys(t, c, twoOfThreeKeys, now-100); s.Number != 2 {
 		t.Errorf("Sign() = %+v, want number 2", s)
 	}
 
@@ -255,10 +272,10 @@ func TestSuccession(t *testing.T) {
 }
 
 // A province can be withdrawn only after its suspension is published, and cannot be readmitted.
-func TestChange(t *testing.T) {
+func TestWithdrawalNeedsPublishedSuspension(t *testing.T) {
 	c, _ := newCoordinator(t)
 	admit(t, c, newProvinceRequest(t, "310000"))
-	signWithFirstKeys(t, c, 2, now)
+	signWithKeys(t, c, twoOfThreeKeys, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -292,7 +309,7 @@ func TestChange(t *testing.T) {
 		t.Errorf("ChangeStatus(withdrawn before the suspension is published) = %v, want %s", err, trust.NotReady)
 	}
 
-	signWithFirstKeys(t, c, 2, now+1)
+	signWithKeys(t, c, twoOfThreeKeys, now+1)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -301,7 +318,7 @@ func TestChange(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	signWithFirstKeys(t, c, 2, now+1)
+	signWithKeys(t, c, twoOfThreeKeys, now+1)
 	d, err := c.ListToPublish()
 	if err != nil {
 		t.Fatal(err)
@@ -331,6 +348,8 @@ func TestChange(t *testing.T) {
 	}
 }
 
+// Admitting the same request again keeps the province's certificate and types. A request with
+// entirely new keys needs ReplaceAllKeys, and keeps the date of admission.
 func TestAdmitAgainKeepsThePast(t *testing.T) {
 	c, _ := newCoordinator(t)
 	raw := newProvinceRequest(t, "310000")
@@ -392,14 +411,16 @@ func TestAdmitRefuses(t *testing.T) {
 }
 
 func TestSignRefuses(t *testing.T) {
+	const lifetimeDays = 30
 	c, dir := newCoordinator(t)
 	admit(t, c, newProvinceRequest(t, "310000"))
-	if _, err := c.Sign(filepath.Join(dir, "keys/root.pem"), protector, now, 30); refusalCode(err) != trust.UnknownKey {
+	rootKeyFile := filepath.Join(dir, "keys/root.pem")
+	if _, err := c.Sign(rootKeyFile, protector, now, lifetimeDays); refusalCode(err) != trust.UnknownKey {
 		t.Errorf("Sign(root key) = %v, want %s", err, trust.UnknownKey)
 	}
 
 	wrongProtector := keyfile.WithPassphrase("wrong")
-	if _, err := c.Sign(c.KeyFile(0), wrongProtector, now, 30); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
+	if _, err := c.Sign(c.KeyFile(0), wrongProtector, now, lifetimeDays); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
 		t.Errorf("Sign(wrong passphrase) = %v, want ErrWrongPassphrase", err)
 	}
 
@@ -407,7 +428,7 @@ func TestSignRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := c.Sign(c.KeyFile(0), protector, now, 30); !errors.Is(err, keyfile.ErrExposed) {
+	if _, err := c.Sign(c.KeyFile(0), protector, now, lifetimeDays); !errors.Is(err, keyfile.ErrExposed) {
 		t.Errorf("Sign(exposed key) = %v, want ErrExposed", err)
 	}
 

@@ -125,7 +125,7 @@ func TestImportCRL(t *testing.T) {
 		}
 	}
 
-	signWithFirstKeys(t, c, 2, now)
+	signWithKeys(t, c, twoOfThreeKeys, now)
 	trusttest.Must(0, c.MarkPublished())
 	trusttest.Must(0, c.DiscardDraft(now))
 	if got := c.Draft.RevokedCertificates; len(got) != 1 || !slices.Equal(got[0].Entries, last) {
@@ -140,7 +140,7 @@ func TestOwnRootIsRemoved(t *testing.T) {
 	dir, request := newProvinceDir(t, "310000")
 	admit(t, c, request)
 	publishAndImport := func() {
-		signWithFirstKeys(t, c, 2, now)
+		signWithKeys(t, c, twoOfThreeKeys, now)
 		trusttest.Must(0, c.MarkPublished())
 		trusttest.Must(trusttest.Must(province.Load(dir)).ImportNationalList(c.LastPublished().Raw))
 	}

@@ -18,9 +18,9 @@ import (
 )
 
 // A pending.json that was already published is not pending.
-func TestPublishedInterrupted(t *testing.T) {
+func TestLoadRemovesPublishedPendingList(t *testing.T) {
 	c, dir := newCoordinator(t)
-	signWithFirstKeys(t, c, 2, now)
+	signWithKeys(t, c, twoOfThreeKeys, now)
 	pending := filepath.Join(dir, "pending.json")
 	raw, err := os.ReadFile(pending)
 	if err != nil {
@@ -47,7 +47,7 @@ func TestPublishedInterrupted(t *testing.T) {
 		t.Errorf("ListToPublish() = %v, want list 1 as published", err)
 	}
 
-	if s := signWithFirstKeys(t, c, 2, now+1); s.Number != 2 || !s.Complete {
+	if s := signWithKeys(t, c, twoOfThreeKeys, now+1); s.Number != 2 || !s.Complete {
 		t.Errorf("Sign() = %+v, want list 2 complete", s)
 	}
 }
@@ -55,8 +55,8 @@ func TestPublishedInterrupted(t *testing.T) {
 // After Discard, national.json is the published list or does not exist.
 func TestDiscardResetsNewestFile(t *testing.T) {
 	c, _ := newCoordinator(t)
-	signWithFirstKeys(t, c, 2, now)
-	if err := c.Discard(true); err != nil {
+	signWithKeys(t, c, twoOfThreeKeys, now)
+	if err := c.Discard(neverPublished); err != nil {
 		t.Fatal(err)
 	}
 
@@ -64,7 +64,7 @@ func TestDiscardResetsNewestFile(t *testing.T) {
 		t.Errorf("newest list after the first was dropped: %v, want none", err)
 	}
 
-	signWithFirstKeys(t, c, 2, now)
+	signWithKeys(t, c, twoOfThreeKeys, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -74,8 +74,8 @@ func TestDiscardResetsNewestFile(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	signWithFirstKeys(t, c, 2, now+1)
-	if err := c.Discard(true); err != nil {
+	signWithKeys(t, c, twoOfThreeKeys, now+1)
+	if err := c.Discard(neverPublished); err != nil {
 		t.Fatal(err)
 	}
 
@@ -89,7 +89,7 @@ func TestDiscardDraft(t *testing.T) {
 	c, dir := newCoordinator(t)
 	admit(t, c, newProvinceRequest(t, "310000"))
 	admit(t, c, newProvinceRequest(t, "330000"))
-	signWithFirstKeys(t, c, 2, now)
+	signWithKeys(t, c, twoOfThreeKeys, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func TestDiscardDraft(t *testing.T) {
 		t.Errorf("changes after DiscardDraft() = %q, want none", got)
 	}
 
-	signWithFirstKeys(t, c, 1, now+3)
+	signWithKeys(t, c, oneOfThreeKeys, now+3)
 	if err := c.DiscardDraft(now + 3); !errors.Is(err, signing.ErrPending) {
 		t.Errorf("DiscardDraft() while a list is signed = %v, want ErrPending", err)
 	}

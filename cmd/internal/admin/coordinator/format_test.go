@@ -10,8 +10,9 @@ import (
 
 // The preview names the provinces that are behind, and the version never decreases.
 func TestRaiseFormat(t *testing.T) {
+	const lifetimeDays = 30
 	c, _ := newCoordinator(t)
-	signWithFirstKeys(t, c, 2, now)
+	signWithKeys(t, c, twoOfThreeKeys, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +25,7 @@ func TestRaiseFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p, err := c.Preview(now+1, 30)
+	p, err := c.Preview(now+1, lifetimeDays)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +36,7 @@ func TestRaiseFormat(t *testing.T) {
 		t.Errorf("Preview() shows %q, want the new version and who does not read it", changes)
 	}
 
-	if s := signWithFirstKeys(t, c, 2, now+1); !s.Complete {
+	if s := signWithKeys(t, c, twoOfThreeKeys, now+1); !s.Complete {
 		t.Errorf("Sign() = %+v, want a complete list", s)
 	}
 }

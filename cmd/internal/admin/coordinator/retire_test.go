@@ -31,7 +31,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 
 	publish := func(at trust.Time) []national.RetiredKey {
 		t.Helper()
-		signWithFirstKeys(t, c, 2, at)
+		signWithKeys(t, c, twoOfThreeKeys, at)
 		if err := c.MarkPublished(); err != nil || c.HasDraftChanges() {
 			t.Fatalf("MarkPublished() = %v, HasDraftChanges() = %t, want nil and false", err, c.HasDraftChanges())
 		}

@@ -13,10 +13,11 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A list that changes the keys must meet both thresholds. Nodes then accept it.
+// A list that changes the keys must meet both thresholds. Nodes then accept it. Here keys 1 and 2
+// are dropped, key 3 stays, and one key is added.
 func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 	c, dir := newCoordinator(t)
-	signWithFirstKeys(t, c, 2, now)
+	signWithKeys(t, c, twoOfThreeKeys, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +96,7 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 func TestNewEpoch(t *testing.T) {
 	c, _ := newCoordinator(t)
 	admit(t, c, newProvinceRequest(t, "310000"))
-	signWithFirstKeys(t, c, 2, now)
+	signWithKeys(t, c, twoOfThreeKeys, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +118,7 @@ func TestNewEpoch(t *testing.T) {
 		}
 	}
 
-	signWithFirstKeys(t, c, 2, now+1)
+	signWithKeys(t, c, twoOfThreeKeys, now+1)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +169,7 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 
 	stolen, first := newProvinceDir(t, "310000")
 	admit(t, c, first)
-	signWithFirstKeys(t, c, 2, now)
+	signWithKeys(t, c, twoOfThreeKeys, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}

@@ -29,6 +29,9 @@ import (
 
 const otherType = "11100000000013127D001"
 
+// Discovery proposes consent only once it has the CA's certificate. The import lists the signers
+// with default terms, and a second import adds only a new type. The samples start with the CA's
+// certificate and a genuine licence from each of two authorities.
 func TestDiscoverAndImportTwice(t *testing.T) {
 	w := newWorld(t)
 	first := w.Authorities[0]
@@ -167,6 +170,9 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	}
 }
 
+// Forged samples get no consent and add no type to a genuine authority, and a sheet that consents
+// to all of them is refused. The samples start with the CA's certificate and a genuine licence from
+// each of two authorities.
 func TestForgeriesEnrolNobody(t *testing.T) {
 	w := newWorld(t)
 	victim := w.Authorities[0]
@@ -334,6 +340,8 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	}
 }
 
+// The signer of a PDF gets a row without consent or types, which can be imported with consent. A
+// rewritten and an altered copy are skipped.
 func TestDiscoverPDF(t *testing.T) {
 	w := newWorld(t)
 	office := w.Issue(pkitest.Profile{Name: "示例登记中心", Code: w.Authorities[0].Code})

@@ -20,6 +20,8 @@ func (w *world) chainPEM(x *pkitest.Party) []byte {
 	return slices.Concat(must(os.ReadFile(w.CA.CertificateFile)), must(os.ReadFile(x.CertificateFile)))
 }
 
+// A certificate that does not fit the anchor's authority or role is imported only with Force, and
+// then with a warning.
 func TestCertificatesThatDoNotFit(t *testing.T) {
 	w := newWorld(t)
 	own := w.Authorities[0].Code
@@ -101,7 +103,9 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 	}
 }
 
-func TestRenew(t *testing.T) {
+// A renewal adds an anchor with the old terms and the new certificate's CRL address. It refuses the
+// same certificate, somebody else's certificate and a compromised key.
+func TestRenewAnchor(t *testing.T) {
 	w := newWorld(t)
 	code := w.CreditCode("11", 7)
 	expiring := w.Issue(pkitest.Profile{Name: "示例", Code: code, NotAfter: time.Now().AddDate(0, 0, 5)})
@@ -122,13 +126,13 @@ func TestRenew(t *testing.T) {
 		"another authority's": w.Authorities[0],
 		"a stranger's":        w.SealMaker,
 	} {
-		if _, err := w.p.TrustList.RenewAnchor(id, w.chainPEM(x), false, now()); err == nil {
+		if _, err := w.p.TrustList.RenewAnchor(id, w.chainPEM(x), withoutForce, now()); err == nil {
 			t.Errorf("RenewAnchor(%s certificate) succeeds", name)
 		}
 	}
 
 	next := w.Issue(pkitest.Profile{Name: "示例", Code: code, NotBefore: time.Now(), Partition: 1})
-	results := must(w.p.TrustList.RenewAnchor(id, w.chainPEM(next), false, now()+60))
+	results := must(w.p.TrustList.RenewAnchor(id, w.chainPEM(next), withoutForce, now()+60))
 	old := findAnchor(id)
 	renewed := findAnchor(results[0].Anchor.ID)
 	if old.NeedsRenewal {
@@ -159,7 +163,7 @@ func TestRenew(t *testing.T) {
 		t.Errorf("renewed.Since = %v, want %v", renewed.Since, next.Certificate.NotBefore)
 	}
 
-	if again := must(w.p.TrustList.RenewAnchor(id, w.chainPEM(next), false, now())); again[0].ChangesDraft() {
+	if again := must(w.p.TrustList.RenewAnchor(id, w.chainPEM(next), withoutForce, now())); again[0].ChangesDraft() {
 		t.Error("a second RenewAnchor changes the draft")
 	}
 
@@ -171,12 +175,14 @@ func TestRenew(t *testing.T) {
 		),
 	)
 	stolen := w.Issue(pkitest.Profile{Name: "示例", Code: code, KeyOf: expiring})
-	_, err = w.p.TrustList.RenewAnchor(renewed.ID, w.chainPEM(stolen), false, now())
+	_, err = w.p.TrustList.RenewAnchor(renewed.ID, w.chainPEM(stolen), withoutForce, now())
 	if err == nil || !strings.Contains(err.Error(), "compromised") {
 		t.Errorf("RenewAnchor(a compromised key) = %v, want a refusal", err)
 	}
 }
 
+// The two authorities' certificates are in the CRL partitions 0 and 1. OpenSSL's CRL for partition
+// 1 revokes the second certificate, and does not cover the first.
 func TestOpenSSLIssuesACRL(t *testing.T) {
 	w := newWorld(t)
 	crl, err := certs.ParseCRL(w.CRL(1, w.Authorities[1]))

@@ -10,7 +10,7 @@ import (
 )
 
 func TestPaddedNameGetsNoSecondAccount(t *testing.T) {
-	w := newRenewalWorld(t, "")
+	w := newRenewalWorld(t, noCodeInCertificate)
 	principals := []access.Principal{{Name: "张伟", Authority: bureauCode}}
 	if err := w.p.CreateProfiles(t.TempDir(), principals, func(int) {}); err != nil {
 		t.Fatal(err)

@@ -86,7 +86,8 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	renewed := must(w.p.TrustList.RenewAnchor(unusableRow.ID, newSigner(w.CA, mixed).Certificate.Raw, false, now()))[0]
+	renewal := newSigner(w.CA, mixed).Certificate.Raw
+	renewed := must(w.p.TrustList.RenewAnchor(unusableRow.ID, renewal, withoutForce, now()))[0]
 	assertListsOnlyUsable("RenewAnchor", renewed.Anchor.CRLs, fmt.Sprint(renewed.Notes))
 
 	ca := w.issueCertificate(w.CA, certs.Template{CommonName: "示例下级CA", IsCA: true, CRLAddresses: mixed})
@@ -110,7 +111,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		many = append(many, fmt.Sprintf("http://crl%d.example/ca.crl", n))
 	}
 
-	truncated := must(w.p.TrustList.RenewAnchor("x", newSigner(w.CA, many).Certificate.Raw, false, now()))[0]
+	truncated := must(w.p.TrustList.RenewAnchor("x", newSigner(w.CA, many).Certificate.Raw, withoutForce, now()))[0]
 	if len(truncated.Anchor.CRLs) != list.MaxCRLs {
 		t.Errorf("RenewAnchor(): len(truncated.Anchor.CRLs) = %v, want %v", len(truncated.Anchor.CRLs), list.MaxCRLs)
 	}
@@ -120,6 +121,8 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	}
 }
 
+// A row cannot be imported, even with consent, if its certificate yields no name or no authority
+// code.
 func TestDiscoverRequiresWhatIsMissingFromACertificate(t *testing.T) {
 	w := newWorld(t)
 	code := w.CreditCode("11", 7)

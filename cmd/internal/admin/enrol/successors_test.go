@@ -36,6 +36,8 @@ type renewalWorld struct {
 
 var bureauCode = trusttest.AuthorityCode("310000", 1)
 
+const noCodeInCertificate = ""
+
 func newRenewalWorld(t *testing.T, certifiedCode string) *renewalWorld {
 	w := &renewalWorld{root: ofdtest.NewRootCA(t, "Root"), certifiedCode: certifiedCode}
 	w.world = &world{t: t, samples: t.TempDir(), p: newAdmittedProvince(t, w.root.Certificate)}
@@ -85,8 +87,8 @@ func (w *renewalWorld) listIssuer(id, authority string, signer ofdtest.Identity)
 	})
 }
 
-// nextTemplate describes a genuine renewal of the bureau's certificate.
-func (w *renewalWorld) nextTemplate() certs.Template {
+// renewalTemplate describes a genuine renewal of the bureau's certificate.
+func (w *renewalWorld) renewalTemplate() certs.Template {
 	return certs.Template{
 		CommonName:       "示例局",
 		OrganizationCode: w.certifiedCode,
@@ -96,16 +98,16 @@ func (w *renewalWorld) nextTemplate() certs.Template {
 	}
 }
 
-func (w *renewalWorld) recertify(old ofdtest.Identity, template certs.Template) ofdtest.Identity {
+func (w *renewalWorld) recertifySameKey(old ofdtest.Identity, template certs.Template) ofdtest.Identity {
 	der := must(certs.Issue(rand.Reader, template, old.Key.Public(), w.ca.Certificate, w.ca.Key))
 	return ofdtest.Identity{Certificate: must(certs.Parse(der)), Key: old.Key}
 }
 
-func (w *renewalWorld) putCertificate(signer ofdtest.Identity) {
+func (w *renewalWorld) addSampleCertificate(signer ofdtest.Identity) {
 	w.writeSample(signer.Certificate.SerialText+".cer", signer.Certificate.Raw)
 }
 
-func (w *renewalWorld) putSignedFile(signers ...ofdtest.Identity) {
+func (w *renewalWorld) addSampleSignedBy(signers ...ofdtest.Identity) {
 	file := pdftest.Document()
 	for _, signer := range signers {
 		file = pdftest.Seal(w.t, file, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Time: now()}})
@@ -170,15 +172,17 @@ func assertContains(t *testing.T, text, want string) {
 	}
 }
 
+// Routine renewals of a listed issuer and seal maker are imported by default, once, and on the old
+// anchors' terms. With changed terms, the summary no longer calls the certificate a renewal.
 func TestSuccessorsInheritAllTerms(t *testing.T) {
-	w := newRenewalWorld(t, "")
+	w := newRenewalWorld(t, noCodeInCertificate)
 	oldList := must(w.p.TrustList.DraftList(now()))
 	want := *w.p.TrustList.Draft.AnchorsOf(bureauCode)[0]
-	next := w.ca.Issue(t, w.nextTemplate())
-	w.putSignedFile(next)
-	makerTemplate := w.nextTemplate()
+	next := w.ca.Issue(t, w.renewalTemplate())
+	w.addSampleSignedBy(next)
+	makerTemplate := w.renewalTemplate()
 	makerTemplate.CommonName = "制章系统"
-	w.putCertificate(w.recertify(w.maker, makerTemplate))
+	w.addSampleCertificate(w.recertifySameKey(w.maker, makerTemplate))
 
 	// Neither an orderly replacement nor a loss before the old certificate is an obstacle.
 	w.reportCertificate(w.bureau, statuslog.StatusSuperseded)
@@ -206,9 +210,11 @@ func TestSuccessorsInheritAllTerms(t *testing.T) {
 	assertContains(t, w.summarizeChangesSince(oldList)[0], "An additional certificate")
 }
 
+// The bureau is in the draft, but has no token. Importing its sample offers a token only until the
+// list is signed.
 func TestListedCertificateLeftInFolderCreatesNoToken(t *testing.T) {
-	w := newRenewalWorld(t, "")
-	w.putSignedFile(w.bureau)
+	w := newRenewalWorld(t, noCodeInCertificate)
+	w.addSampleSignedBy(w.bureau)
 	listNewTokens := func() []string {
 		_, rows := w.discover()
 		_, plan, err := w.importViaSheet(rows)
@@ -229,55 +235,55 @@ var doubtfulRenewals = []struct {
 }{
 	{"finance seal", "within 90 days", func(w *renewalWorld, next certs.Template) {
 		next.NotBefore = daysFromNow(-61)
-		w.putSignedFile(w.ca.Issue(w.t, next))
+		w.addSampleSignedBy(w.ca.Issue(w.t, next))
 	}},
 	{"finance seal beside the renewal", "several certificates", func(w *renewalWorld, next certs.Template) {
-		w.putSignedFile(w.ca.Issue(w.t, next))
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.ca.Issue(w.t, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 	{"seal for other documents", "the samples include PDF", func(w *renewalWorld, next certs.Template) {
 		w.changeTerms("bureau", province.AnchorTermsChange{DropFormats: []string{"PDF"}})
-		w.putSignedFile(w.ca.Issue(w.t, next))
+		w.addSampleSignedBy(w.ca.Issue(w.t, next))
 	}},
 	{"two listed seals", "may renew either", func(w *renewalWorld, next certs.Template) {
-		w.putSignedFile(w.ca.Issue(w.t, next))
+		w.addSampleSignedBy(w.ca.Issue(w.t, next))
 		next.NotBefore = daysFromNow(-301)
 		next.NotAfter = daysFromNow(29)
 		w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
 	}},
 	{"retired key", "may renew either", func(w *renewalWorld, next certs.Template) {
-		w.putCertificate(w.recertify(w.bureau, next))
+		w.addSampleCertificate(w.recertifySameKey(w.bureau, next))
 		next.NotBefore = daysFromNow(-100)
 		w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
 	}},
 	{"timestamping key", "key usages are different", func(w *renewalWorld, next certs.Template) {
 		next.ExtendedKeyUsage = []string{certs.Timestamping, certs.DocumentSigning}
-		w.putSignedFile(w.ca.Issue(w.t, next))
+		w.addSampleSignedBy(w.ca.Issue(w.t, next))
 	}},
 	{"bare certificate with a new key", "has a new key", func(w *renewalWorld, next certs.Template) {
-		w.putCertificate(w.ca.Issue(w.t, next))
+		w.addSampleCertificate(w.ca.Issue(w.t, next))
 	}},
 	{"signature added by a stranger", "has a new key", func(w *renewalWorld, next certs.Template) {
-		w.putSignedFile(w.bureau, w.ca.Issue(w.t, next))
+		w.addSampleSignedBy(w.bureau, w.ca.Issue(w.t, next))
 	}},
 	{"older certificate", "start and expire later", func(w *renewalWorld, next certs.Template) {
 		next.NotBefore = daysFromNow(-400)
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 	{"different CA with the same name", "same CA key", func(w *renewalWorld, next certs.Template) {
 		w.ca = w.listNewCA()
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 	{"different subject", "subject name is different", func(w *renewalWorld, next certs.Template) {
 		next.CommonName = "示例委员会"
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 	{"withdrawn authority", "suspended or withdrawn", func(w *renewalWorld, next certs.Template) {
 		w.changeStatus("bureau", list.Withdrawn)
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 	{"suspended second seal", "suspended or withdrawn", func(w *renewalWorld, next certs.Template) {
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 		next.CommonName = "示例局审批专用章"
 		w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
 		w.changeStatus("second", list.Suspended)
@@ -285,48 +291,51 @@ var doubtfulRenewals = []struct {
 	{"suspension that has ended", "granted only since", func(w *renewalWorld, next certs.Template) {
 		w.changeStatus("bureau", list.Suspended)
 		w.changeStatus("bureau", list.Granted)
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 	{"key of a listed seal maker", "already belongs to anchor maker", func(w *renewalWorld, next certs.Template) {
-		w.putSignedFile(w.recertify(w.maker, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.maker, next))
 	}},
 	{"lost seal", "reported a seal as lost", func(w *renewalWorld, next certs.Template) {
 		w.reports.Authorities = []api.SignerReport{{Authority: bureauCode, Recorded: now()}}
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 	{"revoked old certificate", "as revoked", func(w *renewalWorld, next certs.Template) {
 		w.reportCertificate(w.bureau, statuslog.StatusRevoked)
-		w.putSignedFile(w.ca.Issue(w.t, next))
+		w.addSampleSignedBy(w.ca.Issue(w.t, next))
 	}},
 	{"superseded new certificate", "as revoked", func(w *renewalWorld, next certs.Template) {
 		signer := w.ca.Issue(w.t, next)
 		w.reportCertificate(signer, statuslog.StatusSuperseded)
-		w.putSignedFile(signer)
+		w.addSampleSignedBy(signer)
 	}},
 	{"unreadable log", "could not be read", func(w *renewalWorld, next certs.Template) {
 		w.reportsErr = errors.New("no route")
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 	{"intranet copy of the CRL", "http://10.0.0.1/1.crl", func(w *renewalWorld, next certs.Template) {
 		w.changeTerms("bureau", province.AnchorTermsChange{AddCRLs: []string{"http://10.0.0.1/1.crl"}})
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 	{"new CRL server", "new.example:80 is new", func(w *renewalWorld, next certs.Template) {
 		next.CRLAddresses = []string{"http://new.example/2.crl"}
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 	{"no CRL address", "its renewal has none", func(w *renewalWorld, next certs.Template) {
 		next.CRLAddresses = nil
-		w.putSignedFile(w.recertify(w.bureau, next))
+		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
 	}},
 }
 
+// The draft starts with the issuer "bureau", whose certificate is about to expire. Each case adds
+// samples that are not a routine renewal. Their row has a remark and needs consent, and the new
+// anchor inherits the bureau's name and interval.
 func TestDoubtfulRenewalsNeedConsent(t *testing.T) {
 	for _, test := range doubtfulRenewals {
 		for _, certifiedCode := range []string{"", bureauCode} {
 			t.Run(test.name+"/code="+certifiedCode, func(t *testing.T) {
 				w := newRenewalWorld(t, certifiedCode)
-				test.prepare(w, w.nextTemplate())
+				test.prepare(w, w.renewalTemplate())
 				_, rows := w.discover()
 				assertContains(t, remarks(rows[0]), test.wantRemark)
 				assertEqual(t, "new anchors by default", len(w.importRows(rows)), 0)
@@ -341,16 +350,19 @@ func TestDoubtfulRenewalsNeedConsent(t *testing.T) {
 	}
 }
 
+// The draft starts with the issuer "bureau", whose certificate is about to expire. Neither a
+// certificate for its finance seal nor certificates from an untrusted CA are imported as its
+// renewal.
 func TestStrangersCertificatesAreNotEnrolled(t *testing.T) {
 	w := newRenewalWorld(t, bureauCode)
-	template := w.nextTemplate()
+	template := w.renewalTemplate()
 	template.CommonName = "示例局财务专用章"
-	w.putCertificate(w.ca.Issue(t, template))
+	w.addSampleCertificate(w.ca.Issue(t, template))
 
 	w.ca = ofdtest.NewRootCA(t, "CA")
-	w.putCertificate(w.ca)
-	w.putCertificate(w.recertify(w.bureau, w.nextTemplate()))
-	w.putSignedFile(w.ca.Issue(t, w.nextTemplate()))
+	w.addSampleCertificate(w.ca)
+	w.addSampleCertificate(w.recertifySameKey(w.bureau, w.renewalTemplate()))
+	w.addSampleSignedBy(w.ca.Issue(t, w.renewalTemplate()))
 
 	_, rows := w.discover()
 	assertEqual(t, "new anchors", len(w.importRows(rows)), 0)
@@ -371,13 +383,16 @@ func TestSecondSealDoesNotReviveWithdrawnAuthority(t *testing.T) {
 	assertEqual(t, "consent", w.findRow(rows, second).HasConsent, false)
 }
 
+// The listed issuer "bureau" has no heartbeat interval. A second seal of that authority gets the
+// same coverage and interval, and these remain the defaults after all its anchors are withdrawn.
 func TestNewAnchorKeepsStatusTermsOfItsAuthority(t *testing.T) {
+	const hasStatusKey = false
 	for _, coverage := range []list.CoverageKind{list.CoverageLog, list.CoverageNone} {
-		w := newRenewalWorld(t, "")
+		w := newRenewalWorld(t, noCodeInCertificate)
 		w.changeTerms("bureau", province.AnchorTermsChange{Name: "示例局", StatusCoverage: coverage})
-		template := w.nextTemplate()
+		template := w.renewalTemplate()
 		template.CommonName = "示例局审批专用章"
-		w.putSignedFile(w.ca.Issue(t, template))
+		w.addSampleSignedBy(w.ca.Issue(t, template))
 
 		_, rows := w.discover()
 		rows[0].HasConsent = true
@@ -389,14 +404,16 @@ func TestNewAnchorKeepsStatusTermsOfItsAuthority(t *testing.T) {
 		w.changeStatus("bureau", list.Withdrawn)
 		w.changeStatus(added.ID, list.Withdrawn)
 		var grant province.AnchorGrant
-		w.p.TrustList.SetGrantDefaults(&grant, bureauCode, false, nil)
+		w.p.TrustList.SetGrantDefaults(&grant, bureauCode, hasStatusKey, nil)
 		assertEqual(t, "default coverage", grant.StatusCoverage, coverage)
 		assertEqual(t, "default interval", grant.HeartbeatInterval, 0)
 	}
 }
 
+// "bureau" and two more anchors share one certificate. Consent to one row renews both granted
+// anchors, each on its own terms, but not the withdrawn one.
 func TestPlatformIsRenewedWithOneDecision(t *testing.T) {
-	w := newRenewalWorld(t, "")
+	w := newRenewalWorld(t, noCodeInCertificate)
 	w.listIssuer("closed-network", trusttest.AuthorityCode("310000", 2), w.bureau)
 	w.changeTerms("closed-network", province.AnchorTermsChange{
 		DropCRLs:          w.bureau.Certificate.CRLAddresses(),
@@ -404,7 +421,7 @@ func TestPlatformIsRenewedWithOneDecision(t *testing.T) {
 	})
 	w.listIssuer("dissolved", trusttest.AuthorityCode("310000", 3), w.bureau)
 	w.changeStatus("dissolved", list.Withdrawn)
-	w.putCertificate(w.ca.Issue(t, w.nextTemplate()))
+	w.addSampleCertificate(w.ca.Issue(t, w.renewalTemplate()))
 
 	_, rows := w.discover()
 	assertContains(t, remarks(rows[0]), "renews 2 anchors")
@@ -421,9 +438,11 @@ func TestPlatformIsRenewedWithOneDecision(t *testing.T) {
 	assertEqual(t, "new anchors of a second import", len(w.importRows(rows)), 0)
 }
 
+// A row that renews the listed issuer "bureau" is refused if its terms were edited, or if the
+// anchor was withdrawn after discovery.
 func TestImportChecksRenewalsAgain(t *testing.T) {
-	w := newRenewalWorld(t, "")
-	w.putCertificate(w.recertify(w.bureau, w.nextTemplate()))
+	w := newRenewalWorld(t, noCodeInCertificate)
+	w.addSampleCertificate(w.recertifySameKey(w.bureau, w.renewalTemplate()))
 	_, rows := w.discover()
 	row := rows[slices.IndexFunc(rows, func(r *enrol.Row) bool { return r.Renews == "bureau" })]
 
@@ -437,13 +456,16 @@ func TestImportChecksRenewalsAgain(t *testing.T) {
 	assertContains(t, fmt.Sprint(err), "the anchor is withdrawn")
 }
 
+// Two anchors share a certificate, and one of them, "bureau", was suspended for a while. Only the
+// other is renewed by default. The bureau's renewal needs consent, and starts when the suspension
+// ended.
 func TestRenewalDoesNotUndoPastSuspension(t *testing.T) {
-	w := newRenewalWorld(t, "")
+	w := newRenewalWorld(t, noCodeInCertificate)
 	w.listIssuer("same-platform", trusttest.AuthorityCode("310000", 2), w.bureau)
 	w.changeStatus("bureau", list.Suspended)
 	w.changeStatus("bureau", list.Granted)
 	grantedAgainAt := w.p.TrustList.Draft.AnchorsOf(bureauCode)[0].Since
-	w.putCertificate(w.recertify(w.bureau, w.nextTemplate()))
+	w.addSampleCertificate(w.recertifySameKey(w.bureau, w.renewalTemplate()))
 
 	_, rows := w.discover()
 	assertEqual(t, "new anchors by default", len(w.importRows(rows)), 1)
@@ -452,13 +474,15 @@ func TestRenewalDoesNotUndoPastSuspension(t *testing.T) {
 	assertEqual(t, "start of the bureau's renewal", w.importRows(rows)[0].Since, grantedAgainAt)
 }
 
+// If the new certificate's validity covers a past suspension, the summary shows it as an additional
+// certificate instead of a routine renewal.
 func TestRenewalOverPastSuspensionIsNotRoutine(t *testing.T) {
-	w := newRenewalWorld(t, "")
+	w := newRenewalWorld(t, noCodeInCertificate)
 	w.changeStatus("bureau", list.Suspended)
 	w.changeStatus("bureau", list.Granted)
 	oldList := must(w.p.TrustList.DraftList(now()))
 
-	next := w.recertify(w.bureau, w.nextTemplate())
-	must(w.p.TrustList.RenewAnchor("bureau", next.Certificate.Raw, false, now()))
+	next := w.recertifySameKey(w.bureau, w.renewalTemplate())
+	must(w.p.TrustList.RenewAnchor("bureau", next.Certificate.Raw, withoutForce, now()))
 	assertContains(t, w.summarizeChangesSince(oldList)[0], "An additional certificate")
 }

@@ -70,6 +70,9 @@ type world struct {
 	reportsErr error
 }
 
+// withoutForce is an argument of RenewAnchor.
+const withoutForce = false
+
 func newWorld(t *testing.T) *world {
 	tier.RequireTool(t, "openssl")
 	w := &world{

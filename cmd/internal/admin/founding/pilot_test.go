@@ -29,6 +29,8 @@ func must[T any](v T, err error) T {
 
 func ignoreProgress(_, _ uint64) {}
 
+// If no authority has a heartbeat interval, the pilot writes profiles for the officer and the
+// clerk, and none for a connector.
 func TestPilotWithoutConnectors(t *testing.T) {
 	tier.RequireTool(t, "openssl")
 	pki := pkitest.New(t, t.TempDir(), pkitest.Options{AuthorityCount: 1})

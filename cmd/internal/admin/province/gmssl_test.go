@@ -87,7 +87,8 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 		size := 0
 		for i, c := range all {
 			size += len(c.Raw)
-			if err := checkGmSSLRules(c.Raw, i == 1 && !c.IsCA); err != nil {
+			isForEncryption := i == 1 && !c.IsCA // the second certificate of a pair
+			if err := checkGmSSLRules(c.Raw, isForEncryption); err != nil {
 				t.Errorf("certificate %d of %s: %v", i+1, name, err)
 			}
 
@@ -102,11 +103,12 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 	}
 
 	if _, err := new(tlcpcert.CA).IssuePair(tlcpcert.Subject{Name: longName}, nil, nil, now.Std()); err == nil {
-		t.Error("Issue(a pair with a name of 84 bytes) = no error, want one")
+		t.Error("IssuePair(a pair with a name of 84 bytes) = no error, want one")
 	}
 }
 
 func TestGmSSLsRulesRefuse(t *testing.T) {
+	const isForEncryption = false
 	public, key, _ := ed25519.GenerateKey(nil)
 	c := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: strings.Repeat("局", 22)},
@@ -114,7 +116,7 @@ func TestGmSSLsRulesRefuse(t *testing.T) {
 		NotAfter:              now.Std().AddDate(0, 0, 3654),
 		BasicConstraintsValid: true,
 	}
-	err := checkGmSSLRules(trusttest.Must(x509.CreateCertificate(rand.Reader, c, c, public, key)), false)
+	err := checkGmSSLRules(trusttest.Must(x509.CreateCertificate(rand.Reader, c, c, public, key)), isForEncryption)
 	for _, want := range []string{"SM2", "empty sequence", "3,653 days", "66 bytes", "key usage"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("checkGmSSLRules() = %v, want an error with %q", err, want)

@@ -20,8 +20,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// All bundles have the same pin and its list, whichever national list is the newest.
-func TestOnePin(t *testing.T) {
+// All bundles have the same pin and its list, whichever national list is the newest. The province
+// imports a second national list before it adds its fourth node.
+func TestAllBundlesPinTheFirstList(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.joinFederation()
 	first := w.province.NationalList
@@ -29,7 +30,7 @@ func TestOnePin(t *testing.T) {
 	w.joinFederation()
 	w.addNode("")
 	for _, name := range []string{"node-1", "node-4"} {
-		cfg := w.installedConfig(name)
+		cfg := w.installAndLoadConfig(name)
 		b := trusttest.Must(bundle.Open(w.province.BundleFile(name)))
 		if cfg.NationalPinDigest() != first.Digest {
 			t.Errorf("%s: cfg.NationalPinDigest() = %v, want %v", name, cfg.NationalPinDigest(), first.Digest)
@@ -46,18 +47,19 @@ func TestOnePin(t *testing.T) {
 }
 
 // A list that the coordinator dropped loses its pin: by itself before there are bundles, and then
-// only by RepinNationalList.
+// only by RepinNationalList. Admitting the province with other type patterns only serves to make
+// each list different.
 func TestRepin(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	replacePendingList := func(types string) []byte {
-		trusttest.Must(0, w.coordinator.Discard(true))
+		trusttest.Must(0, w.coordinator.Discard(neverPublished))
 		w.admit(types)
 		return w.signNationalList()
 	}
 
 	trusttest.Must(w.province.ImportNationalList(w.signNationalList()))
 	imported := trusttest.Must(w.province.ImportNationalList(replacePendingList("a*")))
-	if w.installedConfig("node-1").NationalPinDigest() != imported.Digest {
+	if w.installAndLoadConfig("node-1").NationalPinDigest() != imported.Digest {
 		t.Error("the first bundles pin the dropped list")
 	}
 
@@ -70,7 +72,7 @@ func TestRepin(t *testing.T) {
 	trusttest.Must(0, w.coordinator.MarkPublished())
 	w.admit("c*")
 	trusttest.Must(w.province.RepinNationalList(w.signNationalList())) // a later list changes no pin
-	if got := w.installedConfig("node-2").NationalPinDigest(); got != d.Digest {
+	if got := w.installAndLoadConfig("node-2").NationalPinDigest(); got != d.Digest {
 		t.Errorf("pin = %s, want %s", got.Short(), d.Digest.Short())
 	}
 }
@@ -105,7 +107,8 @@ func TestAddedNodeIsFoundAgain(t *testing.T) {
 	}
 }
 
-// No later list, request or configuration names a removed node.
+// No later list, request or configuration names a removed node. The province starts with three
+// nodes.
 func TestRemoveNode(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	configs := w.joinFederation()

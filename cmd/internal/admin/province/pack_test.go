@@ -41,6 +41,8 @@ func (w *world) assertBundleFiles(name, want string) {
 	}
 }
 
+// A node's bundle has the expected files, the store's token and that node's own settings. Its keys
+// do not use the key directory's passphrase.
 func TestContentOfABundle(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.writeFile(
@@ -60,7 +62,7 @@ func TestContentOfABundle(t *testing.T) {
 		t.Error("WriteBundles() accepts a wrong passphrase")
 	}
 
-	cfg := w.installedConfig("node-1")
+	cfg := w.installAndLoadConfig("node-1")
 	w.assertBundleFiles(
 		"node-1",
 		"audit-1.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem head-1.pem https-key.pem https.pem manifest.json "+
@@ -71,7 +73,7 @@ func TestContentOfABundle(t *testing.T) {
 		t.Errorf("the store's token = %q, %v, want %q", got, err, token)
 	}
 
-	if second := w.installedConfig("node-2"); cfg.Log.Level != "warn" || second.Log.Level != "debug" {
+	if second := w.installAndLoadConfig("node-2"); cfg.Log.Level != "warn" || second.Log.Level != "debug" {
 		t.Errorf("log levels = %s and %s, want that of all nodes and that of the second",
 			cfg.Log.Level, second.Log.Level)
 	}
@@ -86,6 +88,8 @@ func TestContentOfABundle(t *testing.T) {
 	}
 }
 
+// After six kinds of key are rotated, the bundle has the new keys and an unchanged head key, and is
+// signed by the old and the new config key. Packing again changes nothing.
 func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	w := newWorld(t, province.Options{SignedConfiguration: true})
 	w.joinFederation()
@@ -100,7 +104,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 		province.ConfigKey,
 	} {
 		if _, err := p.RotateKey(kind, "", keyfile.WithPassphrase("wrong"), now); err == nil {
-			t.Errorf("Rotate(%s) accepts a wrong passphrase", kind)
+			t.Errorf("RotateKey(%s) accepts a wrong passphrase", kind)
 		}
 
 		trusttest.Must(p.RotateKey(kind, "", protector, now))
@@ -113,7 +117,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	}
 
 	trusttest.Must(0, os.Remove(filepath.Join(p.Dir(), "keys/secret-1.pem"))) // destroyed
-	cfg := w.installedConfig("node-1")
+	cfg := w.installAndLoadConfig("node-1")
 	after := w.openBundle("node-1")
 	w.assertBundleFiles(
 		"node-1",
@@ -146,7 +150,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	}
 
 	trusttest.Must(0, w.openBundle("node-1").Unpack(cfg.Dir))
-	cfg = w.installedConfig("node-1")
+	cfg = w.installAndLoadConfig("node-1")
 	cfg.SourceFile.Pin = written[0].Pin
 	opened, err := node.Check(cfg)
 	if err != nil {
@@ -162,6 +166,8 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	}
 }
 
+// A mirror's bundle has no key or certificate that would let it act as a node. Its token survives
+// an update, but not removal and readmission.
 func TestBundleOfAMirror(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.joinFederation()
@@ -174,8 +180,8 @@ func TestBundleOfAMirror(t *testing.T) {
 	}
 
 	trusttest.Must(p.PutMirror(principal, protector))
-	cfg := w.installedConfig("pudong")
-	member := w.installedConfig("node-1")
+	cfg := w.installAndLoadConfig("pudong")
+	member := w.installAndLoadConfig("node-1")
 	w.assertBundleFiles("pudong",
 		"audit-1.pem https-key.pem https.pem manifest.json mirror.token national.json node.yaml settings.json storage-1.pem upstream-ca.pem")
 	if !slices.Equal(cfg.Mirror.Home, p.NodeURLs()) {
@@ -223,7 +229,7 @@ func TestBundleOfAMirror(t *testing.T) {
 	}
 
 	readToken := func() string {
-		cfg := w.installedConfig("pudong")
+		cfg := w.installAndLoadConfig("pudong")
 		bundleProtector := keyfile.Protector{Passphrase: cfg.Keys.Passphrase}
 		return string(trusttest.Must(keyfile.LoadSecret(cfg.Mirror.TokenFile, bundleProtector)))
 	}
@@ -263,7 +269,7 @@ func TestBundleOfAMirror(t *testing.T) {
 	}
 }
 
-func TestKubernetes(t *testing.T) {
+func TestKubernetesManifestMustFitTheProvince(t *testing.T) {
 	hosts := []string{"10.31.0.1", "10.31.0.2", "10.31.0.3"}
 	nodes := trusttest.Must(province.LayOutNodes(hosts, province.DefaultBasePort, 0))
 	w := newWorld(t, province.Options{NodeAddresses: nodes})
@@ -301,14 +307,14 @@ func TestKubernetes(t *testing.T) {
 	}
 
 	w.province = trusttest.Must(province.Load(p.Dir()))
-	cfg := w.installedConfig("node-2")
+	cfg := w.installAndLoadConfig("node-2")
 	if cfg.API.Listen != "0.0.0.0:8100" || !strings.HasPrefix(cfg.LocalMember().Address, "hutong-1.") {
 		t.Errorf("the second node is at %s and listens on %s, want its pod and port 8100",
 			cfg.LocalMember().Address, cfg.API.Listen)
 	}
 
 	if err := p.SetPlacement(province.Placement{}, []string{"a"}); err == nil {
-		t.Error("Place(too few hosts) = nil, want an error")
+		t.Error("SetPlacement(too few hosts) = nil, want an error")
 	}
 }
 

@@ -23,6 +23,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// Joining writes a short, complete configuration for each node, whether its host is an IPv4
+// address, a DNS name or an IPv6 address.
 func TestNodesCanBeLoaded(t *testing.T) {
 	nodes, err := province.LayOutNodes([]string{"10.31.0.1", "node2.sh.example", "2001:db8::3"}, 7100, 3)
 	if err != nil {
@@ -126,7 +128,7 @@ func TestNodesCanBeLoaded(t *testing.T) {
 }
 
 // ImportNationalList refuses a list that is unsigned, or does not have the province's keys and CA.
-func TestNodesRefuses(t *testing.T) {
+func TestImportNationalListRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.joinFederation()
 	other := newWorld(t, province.Options{})
@@ -134,7 +136,7 @@ func TestNodesRefuses(t *testing.T) {
 	listWithCA := func(der []byte) []byte {
 		w.coordinator.Draft.Provinces[0].CACertificate = der
 		raw := w.signNationalList()
-		if err := w.coordinator.Discard(true); err != nil {
+		if err := w.coordinator.Discard(neverPublished); err != nil {
 			t.Fatal(err)
 		}
 
@@ -170,6 +172,7 @@ func TestNodesRefuses(t *testing.T) {
 // An added anchor is accepted with its grant and keys once two of three officers have signed the
 // list.
 func TestAnAnchorThatCounts(t *testing.T) {
+	const lifetimeDays = 7
 	w := newWorld(t, province.Options{ListKeyCount: 3, ListThreshold: 2}, licence)
 	w.joinFederation()
 	raw, a := w.newIssuerRequest("310000-police-1")
@@ -178,7 +181,7 @@ func TestAnAnchorThatCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	preview, err := w.province.TrustList.Preview(now, 7)
+	preview, err := w.province.TrustList.Preview(now, lifetimeDays)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,11 +193,12 @@ func TestAnAnchorThatCounts(t *testing.T) {
 		t.Errorf("Preview() = %+v, want the anchor added and nothing refused", preview)
 	}
 
-	if s, err := w.province.TrustList.Sign(w.province.ListKeyFile(2), protector, now, 7); err != nil || s.Complete {
+	thirdKey := w.province.ListKeyFile(2)
+	if s, err := w.province.TrustList.Sign(thirdKey, protector, now, lifetimeDays); err != nil || s.Complete {
 		t.Fatalf("Sign(key 3) = %+v, %v, want 1 of 2", s, err)
 	}
 
-	s, err := w.province.TrustList.Sign(w.province.ListKeyFile(2), protector, now, 7)
+	s, err := w.province.TrustList.Sign(thirdKey, protector, now, lifetimeDays)
 	if err != nil {
 		t.Fatalf("Sign(key 3) again: %v", err)
 	}
@@ -264,7 +268,10 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	}
 }
 
+// The province may grant only the type licence. AddAnchor refuses an invalid grant at once, and the
+// preview warns of a forced one.
 func TestAnchorAddWarnsEarly(t *testing.T) {
+	const lifetimeDays = 7
 	w := newWorld(t, province.Options{}, licence)
 	raw, _ := w.newIssuerRequest("police")
 	_, err := w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
@@ -308,7 +315,7 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		t.Fatalf("AddAnchor(forced) = %v", err)
 	}
 
-	preview, err := w.province.TrustList.Preview(now, 7)
+	preview, err := w.province.TrustList.Preview(now, lifetimeDays)
 	if err != nil {
 		t.Fatalf("Preview(forced): %v", err)
 	}
@@ -356,11 +363,14 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 		!slices.ContainsFunc(listed, func(a province.AnchorSummary) bool {
 			return a.ID == "shared" && a.StolenKeyOf == "police"
 		}) {
-		t.Errorf("Anchors() = %+v, %v, want shared marked with the stolen key of police", listed, err)
+		t.Errorf("AnchorSummaries() = %+v, %v, want shared marked with the stolen key of police", listed, err)
 	}
 }
 
+// Each status change stays in the anchor's history. Changes made in the same second take effect one
+// second apart.
 func TestAnchorChangeKeepsThePast(t *testing.T) {
+	const lifetimeDays = 7
 	w := newWorld(t, province.Options{})
 	w.joinFederation()
 	raw, _ := w.newIssuerRequest("police")
@@ -402,7 +412,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		}
 	}
 
-	preview, err := w.province.TrustList.Preview(now, 7)
+	preview, err := w.province.TrustList.Preview(now, lifetimeDays)
 	if err != nil || !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool {
 		return strings.Contains(s, "granted → withdrawn") && strings.Contains(s, "机构合并")
 	}) {
@@ -434,9 +444,12 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	}
 }
 
+// Signing requires a national list and a list key. A complete list survives a restart, does not
+// freeze the draft, and can be discarded only if it was never published.
 func TestListLifecycle(t *testing.T) {
+	const lifetimeDays = 7
 	w := newWorld(t, province.Options{})
-	_, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now, 7)
+	_, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now, lifetimeDays)
 	if !errors.Is(err, province.ErrNoNationalList) {
 		t.Errorf("Sign without a national list = %v, want ErrNoNationalList", err)
 	}
@@ -446,12 +459,12 @@ func TestListLifecycle(t *testing.T) {
 		t.Errorf("ListToPublish of nothing = %v, want ErrNothingPending", err)
 	}
 
-	_, err = w.province.TrustList.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector, now, 7)
+	_, err = w.province.TrustList.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector, now, lifetimeDays)
 	if refusalCode(err) != trust.UnknownKey {
 		t.Errorf("Sign(head key) = %v, want %s", err, trust.UnknownKey)
 	}
 
-	if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now, 7); err != nil {
+	if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now, lifetimeDays); err != nil {
 		t.Fatal(err)
 	}
 
@@ -475,19 +488,21 @@ func TestListLifecycle(t *testing.T) {
 		t.Errorf("AddAnchor while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 
-	if err := p.TrustList.Discard(false); !errors.Is(err, signing.ErrFullySigned) {
+	if err := p.TrustList.Discard(maybePublished); !errors.Is(err, signing.ErrFullySigned) {
 		t.Errorf("Discard(complete) = %v, want ErrFullySigned", err)
 	}
 
-	if err := p.TrustList.Discard(true); err != nil {
+	if err := p.TrustList.Discard(neverPublished); err != nil {
 		t.Errorf("Discard(never published) = %v", err)
 	}
 
 	if d := p.TrustList.NewestSignedList(); d != nil {
-		t.Errorf("Newest() after Discard = list %d, want none", d.Number)
+		t.Errorf("NewestSignedList() after Discard = list %d, want none", d.Number)
 	}
 }
 
+// If the operator signs an authority's statuses, the list accepts the operator's key for that
+// authority, and not the authority's own key.
 func TestOperatorSigns(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.joinFederation()
@@ -565,7 +580,7 @@ func TestCreateRefuses(t *testing.T) {
 	}
 }
 
-func TestRequestNeedsEveryProof(t *testing.T) {
+func TestRequestProofIsBoundToTheKeysRole(t *testing.T) {
 	w := newWorld(t, province.Options{ListKeyCount: 2, ListThreshold: 2})
 	raw, err := os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile))
 	if err != nil {
@@ -594,8 +609,8 @@ func TestRequestNeedsEveryProof(t *testing.T) {
 	}
 }
 
-// Each node has a certificate and a configuration that names it; without one, the nodes may not be
-// on two machines.
+// Each node has a cluster certificate that can be opened and renewed, and all nodes have the same
+// cluster ID.
 func TestNodesHaveCertificates(t *testing.T) {
 	layout, err := province.LayOutNodes([]string{"10.31.0.1", "10.31.0.2"}, 7100, 2)
 	if err != nil {
@@ -606,7 +621,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 	ids := map[string]bool{}
 	w.joinFederation()
 	for i, name := range []string{"node-1", "node-2"} {
-		cfg := w.installedConfig(name)
+		cfg := w.installAndLoadConfig(name)
 		ids[cfg.Cluster.ID] = true
 		open := func() (*clustertls.Reloader, error) {
 			w.installBundles()

@@ -13,6 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// Admitting a province again after five years renews both certificates. The old CA then chains to a
+// root both at the founding and 14 years later.
 func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 	const year = 365 * 86400
 	w := newWorld(t, province.Options{}, licence)
@@ -36,7 +38,7 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		old := trusttest.Must(certs.Parse(first))
 		atFounding := certs.PathOptions{InForceAt: now, FirstIsCertificateIssuer: true}
 		if _, err := pool.FindPath(old, atFounding, nil); err != nil {
-			t.Errorf("Path(the old CA, at the founding) = %v", err)
+			t.Errorf("FindPath(the old CA, at the founding) = %v", err)
 		}
 
 		_, err := pool.FindPath(old, certs.PathOptions{
@@ -45,7 +47,7 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 			AllowRenewed:             true,
 		}, nil)
 		if err != nil {
-			t.Errorf("Path(the renewal of the old CA, after 14 years) = %v", err)
+			t.Errorf("FindPath(the renewal of the old CA, after 14 years) = %v", err)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 // The summary of an import's tokens must not hide any other new access.
 func TestSettingsChangesSummarizesOnlyImportedTokens(t *testing.T) {
+	const summarize, showAll = false, true
 	const importedCount = maxShownImportedEntries + 1
 
 	var prev settings.SignedDocument
@@ -30,7 +31,7 @@ func TestSettingsChangesSummarizesOnlyImportedTokens(t *testing.T) {
 	}
 
 	wantTexts := []string{`"listed"`, `"wang"`, fmt.Sprint(importedCount, " authorities")}
-	changes := SettingsChanges(&prev, doc, false)
+	changes := SettingsChanges(&prev, doc, summarize)
 	if len(changes) != len(wantTexts) {
 		t.Fatalf("SettingsChanges() = %v, want %d lines", changes, len(wantTexts))
 	}
@@ -41,7 +42,7 @@ func TestSettingsChangesSummarizesOnlyImportedTokens(t *testing.T) {
 		}
 	}
 
-	if got := len(SettingsChanges(&prev, doc, true)); got != importedCount+2 {
+	if got := len(SettingsChanges(&prev, doc, showAll)); got != importedCount+2 {
 		t.Errorf("SettingsChanges(all) has %d lines, want %d", got, importedCount+2)
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A status key is listed only once, and only with the anchor's credential key.
+// A status key is listed only once, and only with the anchor's credential key. The draft keeps two
+// status keys: the operator's and that of police.
 func TestAddStatusKeyRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.joinFederation()
@@ -87,7 +88,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 		t.Errorf("second key = %+v, want the new key, valid at position 7", got[1])
 	}
 
-	if got, want := filepath.Base(w.installedConfig("node-1").Keys.OperatorFile), "operator-2.pem"; got != want {
+	if got, want := filepath.Base(w.installAndLoadConfig("node-1").Keys.OperatorFile), "operator-2.pem"; got != want {
 		t.Errorf("the operator key of node 1 = %s, want %s", got, want)
 	}
 }

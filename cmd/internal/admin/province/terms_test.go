@@ -52,7 +52,7 @@ func TestAnchorTerms(t *testing.T) {
 	_, _, err = w.province.TrustList.ChangeAnchorTerms("police",
 		province.AnchorTermsChange{StatusSigner: list.SignerSelf}, now+1)
 	if refusalCode(err) != trust.WrongSuccession {
-		t.Errorf("AnchorTermsChange(signer self) = %v, want %s", err, trust.WrongSuccession)
+		t.Errorf("ChangeAnchorTerms(signer self) = %v, want %s", err, trust.WrongSuccession)
 	}
 
 	if err := w.province.TrustList.DiscardAnchorChanges("police", now+1); err != nil {

@@ -16,7 +16,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func TestPairsFollowTheNodes(t *testing.T) {
+// A node that is added and moved gets TLCP certificates for its current address. A renewal leaves a
+// certificate from an outside CA alone, and TLCP can be limited to the API again.
+func TestTLCPCertificatesFollowTheNodes(t *testing.T) {
 	nodes := trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))
 	w := newWorld(t, province.Options{NodeAddresses: nodes})
 	w.joinFederation()
@@ -36,7 +38,7 @@ func TestPairsFollowTheNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	cfg := w.installedConfig("node-2")
+	cfg := w.installAndLoadConfig("node-2")
 	if filepath.Base(cfg.Federation.TLCP.CA) != province.FederationConnection.CAFile() ||
 		cfg.API.Console.Listen != "10.0.0.9:8202" {
 		t.Errorf("the new node has %+v and %+v, want the first one's CA and its own address",
@@ -68,7 +70,7 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	}
 
 	trusttest.Must(0, c.SetTLCP([]province.ConnectionKind{province.APIConnection}, nil, protector, now.Std()))
-	cfg = w.installedConfig("node-2")
+	cfg = w.installAndLoadConfig("node-2")
 	if cfg.Cluster.TLS == nil {
 		t.Error("TLCP for the API only: cfg.Cluster.TLS is nil")
 	}

@@ -38,6 +38,12 @@ type world struct {
 	province    *province.Province
 }
 
+// Arguments of Discard.
+const (
+	neverPublished = true
+	maybePublished = false
+)
+
 func newWorld(t *testing.T, o province.Options, types ...string) *world {
 	t.Helper()
 	dir := t.TempDir()
@@ -125,9 +131,9 @@ func (w *world) configFile(name string) string {
 	return filepath.Join(w.dir, "installed", name, config.NodeFile)
 }
 
-// installedConfig installs the bundles that are due, and returns the configuration of a node or
+// installAndLoadConfig installs the bundles that are due, and returns the configuration of a node or
 // mirror, with its passphrase.
-func (w *world) installedConfig(name string) *config.Config {
+func (w *world) installAndLoadConfig(name string) *config.Config {
 	w.t.Helper()
 	w.installBundles()
 	cfg, err := config.Load(w.configFile(name))

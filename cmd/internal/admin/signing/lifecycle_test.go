@@ -61,7 +61,8 @@ func loadLifecycle(t *testing.T, files map[string][]byte, q signing.Quorum) *sig
 	}))
 }
 
-// Epochs are ordered by number, other files are ignored, and a published list is not pending.
+// Epochs are ordered by number, other files are ignored, and a published list is not pending. The
+// files are named EPOCH-NUMBER.json.
 func TestLoad(t *testing.T) {
 	l := loadLifecycle(t, map[string][]byte{
 		"published/9-000007.json":       unsignedList(9, 7),
@@ -81,7 +82,7 @@ func TestLoad(t *testing.T) {
 
 // Only a valid signature of a listed key under its own id counts, and a bad copy does not block a
 // good one.
-func TestMerge(t *testing.T) {
+func TestMergeSignatures(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key.pem")
 	first := must(keydir.CreateKeyFile(file, keyclient.RoleList, protector))
 	second := must(sm2sig.Generate(nil))

@@ -10,7 +10,8 @@ import (
 )
 
 // The file has one HTTP request, one TLS 1.3 connection and one request that gets a TLCP alert, all
-// on loopback.
+// on loopback. A group prints as {{port protocol version suite} connections mutual own
+// [algorithms]}.
 func TestRead(t *testing.T) {
 	tier.RequireTool(t, "tshark")
 	const want = "[{{9741 other  } 1 0 0 []} {{9742 tls 0x0303 0x1302} 1 0 0 []} {{9743 refused  } 1 0 0 []}]"

@@ -26,6 +26,8 @@ func summarizePackets(text string) (*Summary, error) {
 	)
 }
 
+// Each key is tshark's output for the packets of one connection. A group prints as {{port protocol
+// version suite} connections mutual own [algorithms]}.
 func TestSummarize(t *testing.T) {
 	tlsHello := strings.NewReplacer("0x0101", "0x0303", "61,", "").Replace(hello)
 	for text, want := range map[string]string{
@@ -43,6 +45,7 @@ func TestSummarize(t *testing.T) {
 	}
 }
 
+// Only 96 of the second packet's 136 bytes were captured.
 func TestShortenedPacketIsRefused(t *testing.T) {
 	if s, err := summarizePackets(syn + strings.TrimSpace(data) + "|136|96"); !errors.Is(err, errTruncatedPackets) {
 		t.Errorf("summarize = %v, %v, want %v", s, err, errTruncatedPackets)

@@ -96,6 +96,9 @@ func (d *workstation) writeFile(name, text string) {
 	}
 }
 
+// init takes the authority from the profile's token, and keeps the keys when it is repeated. Later
+// commands refuse the token of a different authority. The fake node reports d.authority, at first
+// the police, as the owner of the token, and rejects other requests unless d.responses has them.
 func TestInitBesideTheProfile(t *testing.T) {
 	d := newWorkstation(t)
 	d.runAndExpect("init --authority "+otherAuthority, cli.ExitCouldNotRun, "the token belongs to authority "+police)
@@ -145,12 +148,16 @@ func TestInitBesideTheProfile(t *testing.T) {
 	d.runAndExpect("show --node http://127.0.0.1:1", cli.ExitCouldNotRun, "run `hutong issuer resend`")
 }
 
+// With a request file but no keys, revoke relies on the cluster to sign, which the cluster does not
+// do for this authority.
 func TestARequestAloneIsNotAKeyDirectory(t *testing.T) {
 	d := newWorkstation(t)
 	d.writeFile(authority.RequestFile, "{}")
 	d.runAndExpect("revoke --handle "+handle, cli.ExitCouldNotRun, "the cluster does not sign for authority "+police)
 }
 
+// An argument is an identifier, a code or a file that contains a code. An empty selector means an
+// error: for a missing file, a bare handle, and an identifier that is also a file's name.
 func TestArgumentNamesTheCredential(t *testing.T) {
 	d := newWorkstation(t)
 	d.writeFile(licence+".txt", "HT1:FILE")
@@ -172,6 +179,10 @@ func TestArgumentNamesTheCredential(t *testing.T) {
 	}
 }
 
+// sync keeps a state directory for each combination of authority, source and query, whatever the
+// password. confirm finds the directory that holds a given ID. The fake node reports d.authority,
+// at first the police, as the owner of the token, and rejects other requests, so every sync ends
+// with an error.
 func TestEachSourceHasItsState(t *testing.T) {
 	d := newWorkstation(t)
 	d.authority.Operated = true
@@ -212,6 +223,7 @@ func TestEachSourceHasItsState(t *testing.T) {
 	d.runAndExpect("confirm 1-abc", cli.ExitOK, all[0])
 }
 
+// Every import fails here, and the error shows which kind of file the command recognised.
 func TestImportTellsCRLsFromSeals(t *testing.T) {
 	d := newWorkstation(t)
 	d.authority.Operated = true

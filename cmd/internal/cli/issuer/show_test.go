@@ -24,6 +24,6 @@ func TestDisownDeclaresNothingPermanent(t *testing.T) {
 	}
 	d := newWorkstation(t)
 	d.responses = map[string]any{"/v1/feed/310000": api.ChangePage{Province: "310000", Changes: []api.Change{doubt}}}
-	d.runAndExpect("show --disown", 0, "Z,\n")
-	d.runAndExpect("show --disown", 0, "Rows that need a date in the column \"expires\": 1.")
+	d.runAndExpect("show --disown", cli.ExitOK, "Z,\n")
+	d.runAndExpect("show --disown", cli.ExitOK, "Rows that need a date in the column \"expires\": 1.")
 }

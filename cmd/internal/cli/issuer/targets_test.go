@@ -18,6 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// The connection breaks on the second of three groups. The first group is reported as affirmed, the
+// second as not confirmed, and the third as not started.
 func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 	var targets []*target
 	for i := range 2*targetsPerGroup + 7 {

@@ -136,7 +136,7 @@ func newCountry(t *testing.T) *country {
 	server := httptest.NewTLSServer(&c.node)
 	t.Cleanup(server.Close)
 	for _, name := range []string{"wang", "li", "zhao"} {
-		c.runAs(name, "signer")
+		c.mustRunAs(name, "signer")
 		c.copyFile(name+"/signer.json", "centre/"+name+".json")
 	}
 
@@ -150,8 +150,8 @@ func newCountry(t *testing.T) *country {
 	trusttest.Must(0, keydir.WriteCertificate(filepath.Join(c.dir, "centre/root.pem"), root))
 	c.writeRequest("310000", &national.API{URLs: []string{server.URL}, CAs: [][]byte{server.Certificate().Raw}})
 	c.writeRequest("330000", nil)
-	c.runAs("centre", "init 国家政务服务平台 --root root.pem wang.json li.json zhao.json")
-	c.runAs("centre", "admit 310000.json")
+	c.mustRunAs("centre", "init 国家政务服务平台 --root root.pem wang.json li.json zhao.json")
+	c.mustRunAs("centre", "admit 310000.json")
 	return c
 }
 
@@ -194,8 +194,8 @@ func (c *country) runWantExit(exit int, who, line string) string {
 	return out.String()
 }
 
-// runAs is runWantExit for a command that must succeed.
-func (c *country) runAs(who, line string) {
+// mustRunAs is runWantExit for a command that must succeed.
+func (c *country) mustRunAs(who, line string) {
 	c.Helper()
 	c.runWantExit(cli.ExitOK, who, line)
 }
@@ -214,23 +214,30 @@ func (c *country) readList(file string) *national.Document {
 func (c *country) signOfflineByWangAndLi() {
 	c.node.withLock(func() { c.node.down = true })
 	c.copyFile("centre/national.json", "wang/national.json")
-	c.runAs("wang", "sign national.json")
+	c.mustRunAs("wang", "sign national.json")
 	c.copyFile("wang/national.json", "li/national.json")
-	c.runAs("li", "sign national.json")
+	c.mustRunAs("li", "sign national.json")
 }
 
-func (c *country) assertListAndMemberCount(number uint64, members int) {
+// A wantList is the expected number of a national list, and how many provinces it has.
+type wantList struct {
+	number  uint64
+	members int
+}
+
+func (c *country) assertListAtNode(want wantList) {
 	c.Helper()
 	c.node.withLock(func() {
-		if d := c.node.lastList(); d.Sequence != number || len(d.Provinces) != members {
+		if d := c.node.lastList(); d.Sequence != want.number || len(d.Provinces) != want.members {
 			c.Errorf("the node has list %d with %d members, want list %d with %d",
-				d.Sequence, len(d.Provinces), number, members)
+				d.Sequence, len(d.Provinces), want.number, want.members)
 		}
 	})
 }
 
 // The province delivers list 1. Nobody returns it to the coordinator, and nobody names a node or
-// its CA.
+// its CA. The coordinator works in the directory "centre" and has admitted 310000. A list needs two
+// of the signers wang, li and zhao.
 func TestCoordinatorsJourney(t *testing.T) {
 	c := newCountry(t)
 	c.signOfflineByWangAndLi()
@@ -239,12 +246,12 @@ func TestCoordinatorsJourney(t *testing.T) {
 		c.node.lists = []*national.Document{c.readList("li/national.json")}
 	})
 
-	c.runAs("centre", "admit 330000.json")
+	c.mustRunAs("centre", "admit 330000.json")
 	c.copyFile("centre/national.json", "wang/national.json")
-	c.runAs("wang", "sign national.json")
+	c.mustRunAs("wang", "sign national.json")
 	c.runWantExit(cli.ExitRefused, "centre", "set policy --skew 7s") // the signature at the node has frozen the list
-	c.runAs("li", "sign")
-	c.assertListAndMemberCount(2, 2)
+	c.mustRunAs("li", "sign")
+	c.assertListAtNode(wantList{number: 2, members: 2})
 	d := c.readList("li/national.json")
 	if d.Sequence != 2 {
 		t.Errorf("the last signer's list: Sequence = %v, want 2", d.Sequence)
@@ -258,9 +265,9 @@ func TestCoordinatorsJourney(t *testing.T) {
 		t.Error("the last signer's list: HasTrialRoot() = true, want false")
 	}
 
-	c.runAs("centre", "set policy --skew 7s")
-	c.runAs("wang", "member 330000 suspend --reason theft")
-	c.runAs("li", "sign")
+	c.mustRunAs("centre", "set policy --skew 7s")
+	c.mustRunAs("wang", "member 330000 suspend --reason theft")
+	c.mustRunAs("li", "sign")
 	out := c.runWantExit(cli.ExitRefused, "centre", "sign ../li/national.json")
 	if !strings.Contains(out, "is missing some of the draft's changes") {
 		t.Errorf("sign(a list without the draft's change) prints %q, want it to say so", out)
@@ -280,17 +287,19 @@ func TestCoordinatorsJourney(t *testing.T) {
 	}
 }
 
-// The coordinator changes the draft without knowing that list 1 is complete.
+// The coordinator changes the draft without knowing that list 1 is complete. The resulting rival
+// gets no second signature, and the change moves to list 2. The coordinator works in the directory
+// "centre" and has admitted 310000. A list needs two of the signers wang, li and zhao.
 func TestOfflineWorkMakesNoRival(t *testing.T) {
 	c := newCountry(t)
 	c.signOfflineByWangAndLi()
-	c.runAs("centre", "admit 330000.json")
+	c.mustRunAs("centre", "admit 330000.json")
 	c.copyFile("centre/national.json", "zhao/national.json")
-	c.runAs("zhao", "sign national.json")
+	c.mustRunAs("zhao", "sign national.json")
 	c.runWantExit(cli.ExitRefused, "wang", "sign ../zhao/national.json")
 
 	c.copyFile("li/national.json", "centre/national.json")
-	c.runAs("centre", "show")
+	c.mustRunAs("centre", "show")
 	d := c.readList("centre/national.json")
 	if d.Previous != c.readList("li/national.json").Digest {
 		t.Fatalf("the coordinator's list: list %d does not follow the returned list", d.Sequence)
@@ -305,23 +314,27 @@ func TestOfflineWorkMakesNoRival(t *testing.T) {
 	// Wang signs list 2 offline. The node comes up without a list, and Li's signature joins Wang's
 	// there.
 	c.copyFile("centre/national.json", "wang/national.json")
-	c.runAs("wang", "sign national.json")
+	c.mustRunAs("wang", "sign national.json")
 	c.node.withLock(func() { c.node.down = false })
-	c.runAs("li", "sign national.json")
-	c.assertListAndMemberCount(1, 1)
-	c.runAs("li", "sign ../wang/national.json")
-	c.assertListAndMemberCount(2, 2)
+	c.mustRunAs("li", "sign national.json")
+	c.assertListAtNode(wantList{number: 1, members: 1})
+	c.mustRunAs("li", "sign ../wang/national.json")
+	c.assertListAtNode(wantList{number: 2, members: 2})
 }
 
+// A complete list is discarded only with --never-published, and cannot be brought back. Its signer
+// needs --discarded to sign the replacement, which then freezes the draft. The coordinator works in
+// the directory "centre" and has admitted 310000. A list needs two of the signers wang, li and
+// zhao.
 func TestDiscardedListStaysOut(t *testing.T) {
 	c := newCountry(t)
 	c.signOfflineByWangAndLi()
-	c.runAs("centre", "sign ../li/national.json")
+	c.mustRunAs("centre", "sign ../li/national.json")
 	c.runWantExit(cli.ExitRefused, "centre", "discard")
-	c.runAs("centre", "discard --never-published")
+	c.mustRunAs("centre", "discard --never-published")
 	c.runWantExit(cli.ExitRefused, "centre", "sign ../li/national.json")
 	c.runWantExit(cli.ExitRefused, "wang", "sign ../centre/national.json")
-	c.runAs("wang", "sign ../centre/national.json --discarded")
+	c.mustRunAs("wang", "sign ../centre/national.json --discarded")
 	c.runWantExit(cli.ExitRefused, "centre", "admit 330000.json")
 }
 
@@ -329,13 +342,13 @@ func TestDiscardedListStaysOut(t *testing.T) {
 // coordinator therefore offers a list only after freezing it.
 func TestMinorityFreezesFirst(t *testing.T) {
 	c := newCountry(t)
-	c.runAs("few", "init x --threshold 1 ../centre/wang.json ../centre/li.json")
-	c.runAs("few", "admit ../centre/310000.json")
+	c.mustRunAs("few", "init x --threshold 1 ../centre/wang.json ../centre/li.json")
+	c.mustRunAs("few", "admit ../centre/310000.json")
 	if keydir.Exists("national.json") {
 		t.Error("a list is offered before it is frozen")
 	}
 
-	c.runAs("few", "sign")
+	c.mustRunAs("few", "sign")
 	if !c.readList("few/national.json").HasTrialRoot() {
 		t.Error("HasTrialRoot() = false for a root of the coordinator's own")
 	}
@@ -343,6 +356,8 @@ func TestMinorityFreezesFirst(t *testing.T) {
 	c.runWantExit(cli.ExitRefused, "few", "admit ../centre/330000.json")
 }
 
+// An action fails if arguments are missing or a flag belongs to a different action. With the right
+// flags, `set code` adds and removes codes.
 func TestActionsRefuseForeignFlags(t *testing.T) {
 	c := newCountry(t)
 	for _, line := range []string{
@@ -357,9 +372,9 @@ func TestActionsRefuseForeignFlags(t *testing.T) {
 		c.runWantExit(cli.ExitCouldNotRun, "centre", line)
 	}
 
-	c.runAs("centre", "set code 310000 --start https://s.sh.gov.cn/ --kind live")
-	c.runAs("centre", "set code yibao --name 医保码 --no-start --length 28 --alphabet digits --kind live --app 平台")
-	c.runAs("centre", "set code 310000 --start https://s.sh.gov.cn/ --remove")
+	c.mustRunAs("centre", "set code 310000 --start https://s.sh.gov.cn/ --kind live")
+	c.mustRunAs("centre", "set code yibao --name 医保码 --no-start --length 28 --alphabet digits --kind live --app 平台")
+	c.mustRunAs("centre", "set code 310000 --start https://s.sh.gov.cn/ --remove")
 	d := trusttest.Must(coordinator.Load(".")).Draft
 	if len(d.OutsideCodes) != 1 || len(d.Provinces[0].CodeStarts) != 0 {
 		t.Errorf("the draft has %v and %v, want the ministry's code alone", d.OutsideCodes, d.Provinces[0].CodeStarts)

@@ -11,7 +11,7 @@ import (
 )
 
 // The last signer of list 2 learns whether it exists outside the node's cluster.
-func TestAwaitSpread(t *testing.T) {
+func TestAwaitPropagation(t *testing.T) {
 	local := api.Member{Province: "310000", Local: true, Issued: 1, NationalList: 2}
 	behind := api.Member{Province: "330000", Issued: 1, NationalList: 1}
 	upToDate := behind

@@ -14,6 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// setUp writes the unit's drop-in and runs the expected commands, which are recorded as "command
+// <input".
 func TestServiceSetUp(t *testing.T) {
 	const (
 		encrypt = passphraseTool + " encrypt node <secret"
@@ -30,28 +32,34 @@ func TestServiceSetUp(t *testing.T) {
 		dropIn         string
 	}{
 		"node": {
-			installOutput{InstallResult: usual},
-			secret,
-			true,
-			true,
-			[]string{encrypt, open, reload, "systemctl enable hutong.service <", "systemctl restart hutong.service <"},
-			"[Service]\n",
+			out:     installOutput{InstallResult: usual},
+			keys:    secret,
+			systemd: true,
+			start:   true,
+			ran: []string{
+				encrypt,
+				open,
+				reload,
+				"systemctl enable hutong.service <",
+				"systemctl restart hutong.service <",
+			},
+			dropIn: "[Service]\n",
 		},
 		"mirror, not started": {
-			installOutput{InstallResult: usual, Mirror: true},
-			secret,
-			true,
-			false,
-			[]string{encrypt, open, reload},
-			"[Service]\nMemoryMax=2G\nRestartPreventExitStatus=\nRestartPreventExitStatus=74 77 83\n",
+			out:     installOutput{InstallResult: usual, Mirror: true},
+			keys:    secret,
+			systemd: true,
+			start:   false,
+			ran:     []string{encrypt, open, reload},
+			dropIn:  "[Service]\nMemoryMax=2G\nRestartPreventExitStatus=\nRestartPreventExitStatus=74 77 83\n",
 		},
 		"key server, pin and disk": {
-			installOutput{InstallResult: bundle.InstallResult{DataDir: "/disk/data", Pin: "K:1:node/a"}},
-			config.Keys{Server: "/s"},
-			false,
-			true,
-			nil,
-			"[Unit]\nRequiresMountsFor=/disk\n[Service]\nReadWritePaths=/disk\nEnvironment=HUTONG_CONFIG_PIN=K:1:node/a\nEnvironment=HUTONG_KEY_SERVER=/s\n",
+			out:     installOutput{InstallResult: bundle.InstallResult{DataDir: "/disk/data", Pin: "K:1:node/a"}},
+			keys:    config.Keys{Server: "/s"},
+			systemd: false,
+			start:   true,
+			ran:     nil,
+			dropIn:  "[Unit]\nRequiresMountsFor=/disk\n[Service]\nReadWritePaths=/disk\nEnvironment=HUTONG_CONFIG_PIN=K:1:node/a\nEnvironment=HUTONG_KEY_SERVER=/s\n",
 		},
 	} {
 		var ran []string
@@ -84,7 +92,7 @@ func TestServiceSetUp(t *testing.T) {
 	}
 }
 
-func TestFitsUnit(t *testing.T) {
+func TestValidateUnitValues(t *testing.T) {
 	for value, want := range map[string]bool{
 		"":                     true,
 		"/srv/数据/data":         true,

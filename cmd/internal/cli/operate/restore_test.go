@@ -21,6 +21,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// A restore warns that removed tokens work again only if the node has lost its local copy of the
+// settings as well as its data.
 func TestRestoreWarnsOfOldAccess(t *testing.T) {
 	t.Setenv(keyfile.PassphraseEnvVar, nodetest.Passphrase)
 	dir := t.TempDir()

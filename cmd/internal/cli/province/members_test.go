@@ -21,6 +21,8 @@ type lateInterrupt struct{ context.Context }
 
 func (lateInterrupt) Err() error { return context.Canceled }
 
+// The context is cancelled too late to end a request, but the change must still report the
+// interruption.
 func TestInterruptedChangeOfMembersFails(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

@@ -20,6 +20,7 @@ import (
 )
 
 // The command reads the responses of a later release, and never shows an unknown result as valid.
+// values are the response members that the simulated release overrides.
 func TestLaterNode(t *testing.T) {
 	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{

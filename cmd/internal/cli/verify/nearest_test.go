@@ -16,6 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// verify succeeds if any of its addresses responds. --node replaces the addresses in the
+// environment, and an invalid --region or --discover is an error.
 func TestSeveralAddresses(t *testing.T) {
 	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{

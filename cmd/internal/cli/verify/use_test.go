@@ -60,7 +60,10 @@ func runHutong(t *testing.T, line string) string {
 	return out.String()
 }
 
-func TestProfiles(t *testing.T) {
+// The steps run in order, and show which node and token a command uses. A profile's token goes only
+// to that profile's nodes. Each fake node responds with "NAME got AUTHORIZATION", which the command
+// prints.
+func TestProfilesChooseNodeAndToken(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	for _, name := range cli.OverridingEnvVars() {
@@ -100,7 +103,7 @@ func TestProfiles(t *testing.T) {
 		"PLAIN", plain.URL,
 		"GONE", gone.URL,
 	)
-	for _, step := range [][2]string{
+	for _, step := range []struct{ line, want string }{
 		{"use", "no profile is in effect"},
 		{"backup", "no node is configured; run `hutong use FILE`"},
 		{"verify receipt HT1:X", "or pass --node URL; to verify offline, pass --registry DIR"},
@@ -159,15 +162,15 @@ func TestProfiles(t *testing.T) {
 		{"backup", "plain got Bearer secret-3"},
 		{"HUTONG_TOKEN=variable backup", "plain got Bearer variable"},
 	} {
-		if dir, ok := strings.CutPrefix(step[0], "cd "); ok {
+		if dir, ok := strings.CutPrefix(step.line, "cd "); ok {
 			t.Chdir(dir)
 			continue
 		}
 
-		got := runHutong(t, placeholders.Replace(step[0]))
-		want := placeholders.Replace(step[1])
+		got := runHutong(t, placeholders.Replace(step.line))
+		want := placeholders.Replace(step.want)
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") != strings.Contains(want, "secret") {
-			t.Errorf("hutong %s printed %q, want %q in it, and no other token", step[0], got, want)
+			t.Errorf("hutong %s printed %q, want %q in it, and no other token", step.line, got, want)
 		}
 	}
 }

@@ -19,6 +19,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// `verify receipt` confirms a genuine receipt and refuses an altered one, through a node or a
+// mirror's folder. It does neither once the signing key is no longer listed, or the national list
+// is outdated.
 func TestVerifyReceipt(t *testing.T) {
 	f := trusttest.Must(nodetest.New(nodetest.Plan{
 		UseSockets: true,

@@ -58,12 +58,13 @@ func TestPagesReferToWhatExists(t *testing.T) {
 
 	for path, text := range pages {
 		for _, m := range relativeLink.FindAllStringSubmatch(text, -1) {
+			file, fragment := m[1], m[2]
 			target := path
-			if m[1] != "" {
-				target = filepath.Join(filepath.Dir(path), m[1])
+			if file != "" {
+				target = filepath.Join(filepath.Dir(path), file)
 			}
 
-			if target = strings.TrimSuffix(target+"#"+m[2], "#"); !exists[target] {
+			if target = strings.TrimSuffix(target+"#"+fragment, "#"); !exists[target] {
 				t.Errorf("%s links to %s, which does not exist", path, target)
 			}
 		}

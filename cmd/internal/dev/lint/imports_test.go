@@ -102,6 +102,8 @@ var ioPackages = []string{"os", "net", "net/http", "io/ioutil", "os/exec", "data
 // purePackages lists the standard packages that the connector's rules may import.
 var purePackages = []string{"bytes", "cmp", "fmt", "iter", "math", "slices", "strings"}
 
+// Every Go file imports only what the layers in docs/architecture.md allow. checkImports reports
+// each violation to t.
 func TestImportsRunOneWay(t *testing.T) {
 	t.Chdir(repository)
 	eachGoFile(t, func(path string) {

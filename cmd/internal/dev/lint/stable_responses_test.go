@@ -118,6 +118,7 @@ func (s *schema) mapValues() *schema {
 	return values
 }
 
+// Each case replaces old with new in one schema of the OpenAPI document.
 func TestStableFindsChangesToRequiredResponseMembers(t *testing.T) {
 	t.Chdir(repository)
 	original := trusttest.Must(os.ReadFile(openAPIFile))

@@ -124,7 +124,11 @@ func (e editedFS) ReadFile(path string) ([]byte, error) {
 	return slices.Concat(start, []byte(e.after), bytes.Replace(rest, []byte(e.old), []byte(e.new), 1)), nil
 }
 
+// Each case edits one file in memory, and checks whether the stability check calls the edit a
+// broken promise. An editedFS lists the tree, the file, the text after which to edit, the old text
+// and the new text.
 func TestStableFindsBreaks(t *testing.T) {
+	const breaking, compatible = true, false
 	t.Chdir(repository)
 	const (
 		members = `"properties": {`
@@ -143,63 +147,67 @@ func TestStableFindsBreaks(t *testing.T) {
 			"a route is gone",
 			routes,
 			editedFS{source, openAPIFile, "", `"/v1/verify/batch":`, `"/v1/verify/lines":`},
-			true,
+			breaking,
 		},
-		{"a new response member", routes, editedFS{source, openAPIFile, `"Verdict": {`, members, added}, false},
+		{"a new response member", routes, editedFS{source, openAPIFile, `"Verdict": {`, members, added}, compatible},
 		{
 			"a response member is renamed",
 			routes,
 			editedFS{source, openAPIFile, `"Verdict": {`, `"statusSince"`, `"since"`},
-			true,
+			breaking,
 		},
 		{
 			"a response member becomes optional",
 			routes,
 			editedFS{source, openAPIFile, `"Verdict": {`, `"result",`, ``},
-			true,
+			breaking,
 		},
 		{
 			"a member has another type",
 			routes,
 			editedFS{source, openAPIFile, `"LogVersion": {`, `"integer"`, `"string"`},
-			true,
+			breaking,
 		},
-		{"a new optional request member", routes, editedFS{source, openAPIFile, `"Events": {`, members, added}, false},
+		{
+			"a new optional request member",
+			routes,
+			editedFS{source, openAPIFile, `"Events": {`, members, added}, compatible,
+		},
 		{
 			"a new required request member",
 			routes,
 			editedFS{source, openAPIFile, `"Events": {`, `"required": [`, `"required": ["number",`},
-			true,
+			breaking,
 		},
 		{
 			"a new reason",
 			(*release).collectCodes,
 			editedFS{source, "trust/verdict/codes.go", "", "var (", `var (_ = defineCode("new", Failed)`},
-			false,
+			compatible,
 		},
 		{
 			"a reason has another outcome",
 			(*release).collectCodes,
 			editedFS{source, "trust/verdict/codes_signature.go", "defineCode(", "Failed", "Unknown"},
-			true,
+			breaking,
 		},
 		{
 			"a result is renamed",
 			(*release).collectCodes,
 			editedFS{source, "trust/verdict/verdict.go", "", `"indeterminate"`, `"open"`},
-			true,
+			breaking,
 		},
 		{
 			"another exit code",
 			(*release).collectCodes,
 			editedFS{source, "cmd/internal/cli/exit.go", "ExitNotRead", "4", "5"},
-			true,
+			breaking,
 		},
 		{
 			"a new optional member of a head",
 			(*release).collectFormats,
 			editedFS{source, "trust/registry/head/types.go", "type Head struct", "{", "{A int `json:\"a,omitzero\"`"},
-			true,
+			breaking,
 		},
 		{
 			"a new key in an event",
@@ -211,25 +219,25 @@ func TestStableFindsBreaks(t *testing.T) {
 				"{",
 				"{A int `cbor:\"99,keyasint,omitempty\"`",
 			},
-			true,
+			breaking,
 		},
 		{
 			"another protocol id",
 			(*release).collectProtocols,
 			editedFS{source, "federation/wire/protocol.go", "", "/hutong/log/2", "/hutong/log/3"},
-			true,
+			breaking,
 		},
 		{
 			"a new element in a message",
 			(*release).collectProtocols,
 			editedFS{source, "federation/wire/documents.go", "type ListRequest", "}\n", "A int}\n"},
-			true,
+			breaking,
 		},
 		{
 			"a vector changes",
 			(*release).collectVectors,
 			editedFS{vectors, "docs/vectors/core/a.json", "", "valid", "invalid"},
-			true,
+			breaking,
 		},
 	} {
 		before := collectFacts(t, c.edit.FS, c.part)

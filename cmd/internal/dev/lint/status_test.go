@@ -22,7 +22,8 @@ var rawReaders = map[string][]string{
 }
 
 // Only a registry.Log reads a status, so no interface can decide for itself whether the log is
-// complete.
+// complete. rawReaders maps each function that reads statuses directly to the files that may call
+// it.
 func TestOneSourceOfStatus(t *testing.T) {
 	t.Chdir(repository)
 	r := loadCallGraph(t, "./cmd/hutong")

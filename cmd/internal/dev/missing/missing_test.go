@@ -18,7 +18,9 @@ func TestEveryTextHasChinese(t *testing.T) {
 	}
 }
 
-func TestMissing(t *testing.T) {
+// Help, log and output texts are reported, but not a text in the catalogue, a text beside its
+// Chinese, or a panic.
+func TestFindUntranslated(t *testing.T) {
 	texts, err := findUntranslated(fstest.MapFS{
 		"node/base/i18n/zh/a.txt": {Data: []byte("en no leader\nzh 没有领导节点\n")},
 		"node/a.go": {Data: []byte(`package a

@@ -30,11 +30,12 @@ func TestEveryRulePassesAndRefuses(t *testing.T) {
 
 	rules := map[string]map[bool]int{} // the numbers of vectors by Passes
 	for _, m := range ruleStart.FindAllStringSubmatch(string(spec), -1) {
-		if rules[m[1]] != nil {
-			t.Errorf("the specification has two rules %s", m[1])
+		rule := m[1]
+		if rules[rule] != nil {
+			t.Errorf("the specification has two rules %s", rule)
 		}
 
-		rules[m[1]] = map[bool]int{}
+		rules[rule] = map[bool]int{}
 	}
 
 	for path, v := range readVectorFiles(t) {

@@ -72,12 +72,12 @@ func newCountry(t *testing.T) *country {
 	return c
 }
 
-// newSuccessor returns a successor of before, issued at now + second. It has two valid signatures,
+// newSuccessor returns a successor of before with the given time. It has two valid signatures,
 // which the signer must not rely on.
-func (c *country) newSuccessor(before *national.Document, second int) *national.Document {
+func (c *country) newSuccessor(before *national.Document, issuedAt trust.Time) *national.Document {
 	return c.SignSuccessor(before, func(l *national.List) {
-		l.Issued = now + trust.Time(second)
-		l.Operator = fmt.Sprint("list ", second)
+		l.Issued = issuedAt
+		l.Operator = fmt.Sprint("list ", int(issuedAt-now))
 	})
 }
 
@@ -130,8 +130,8 @@ func (c *country) completeLists() []*draft.Draft {
 // signatures.
 func TestNodeShowsTwoDrafts(t *testing.T) {
 	c := newCountry(t)
-	a := c.newSuccessor(c.first, 1)
-	b := c.newSuccessor(c.first, 2)
+	a := c.newSuccessor(c.first, now+1)
+	b := c.newSuccessor(c.first, now+2)
 	c.assertOK(c.sign(wang, c.nodeHidingDrafts(), a))
 	c.assertOK(c.sign(li, c.nodeHidingDrafts(), b))
 	c.assertOK(c.sign(zhao, c.nodeHidingDrafts(), a))
@@ -150,10 +150,10 @@ func TestNodeShowsTwoDrafts(t *testing.T) {
 func TestDefeatedListFreesItsSigner(t *testing.T) {
 	c := newCountry(t)
 	for who := range 3 {
-		c.assertOK(c.sign(who, c.nodeHidingDrafts(), c.newSuccessor(c.first, who)))
+		c.assertOK(c.sign(who, c.nodeHidingDrafts(), c.newSuccessor(c.first, now+trust.Time(who))))
 	}
 
-	latest := c.newSuccessor(c.first, zhao)
+	latest := c.newSuccessor(c.first, now+trust.Time(zhao))
 	c.assertRefused(trust.Equivocation, c.sign(wang, c.honestNode(), latest))
 	c.allowAbandon = true
 	c.assertRefused(trust.Equivocation, c.sign(li, c.honestNode(), latest)) // Wang might have completed Li's list
@@ -172,7 +172,7 @@ func TestNoOrderCompletesTwoLists(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var lists []*national.Document
 		for second := range 4 {
-			lists = append(lists, c.newSuccessor(c.first, second))
+			lists = append(lists, c.newSuccessor(c.first, now+trust.Time(second)))
 		}
 
 		c.allowAbandon = true
@@ -198,28 +198,29 @@ func TestNoOrderCompletesTwoLists(t *testing.T) {
 // too few signatures.
 func TestNodeShowsADifferentChain(t *testing.T) {
 	c := newCountry(t)
-	second := c.newSuccessor(c.first, 1)
-	rival := c.newSuccessor(c.first, 2)
-	third := c.newSuccessor(second, 3)
+	second := c.newSuccessor(c.first, now+1)
+	rival := c.newSuccessor(c.first, now+2)
+	third := c.newSuccessor(second, now+3)
 	c.assertOK(c.sign(zhao, nodeWithChain(c.first, second), third))
 
 	c.assertRefused(trust.Rollback, c.sign(zhao, c.nodeHidingDrafts(), rival))
-	c.assertRefused(trust.Equivocation, c.sign(zhao, nodeWithChain(c.first, rival), c.newSuccessor(rival, 4)))
-	c.assertRefused(trust.Equivocation, c.sign(zhao, nodeWithChain(c.first, rival, c.newSuccessor(rival, 4)), third))
+	c.assertRefused(trust.Equivocation, c.sign(zhao, nodeWithChain(c.first, rival), c.newSuccessor(rival, now+4)))
+	c.assertRefused(trust.Equivocation,
+		c.sign(zhao, nodeWithChain(c.first, rival, c.newSuccessor(rival, now+4)), third))
 	underSigned := trusttest.Must(national.Read(trusttest.Must(third.Sign(c.NationalKeys[wang]))))
 	c.assertRefused(
 		trust.ThresholdMissed,
-		c.sign(zhao, nodeWithChain(c.first, second, underSigned), c.newSuccessor(third, 5)),
+		c.sign(zhao, nodeWithChain(c.first, second, underSigned), c.newSuccessor(third, now+5)),
 	)
-	c.assertRefused(trust.ThresholdMissed, c.sign(li, nodeWithChain(underSigned), c.newSuccessor(third, 5)))
+	c.assertRefused(trust.ThresholdMissed, c.sign(li, nodeWithChain(underSigned), c.newSuccessor(third, now+5)))
 }
 
 // Wang and Li have signed rival lists. Once Zhao's key is declared lost, the signer of the earlier
 // list may abandon it and sign the later one, but not vice versa.
 func TestLostKeyHelpsToDefeat(t *testing.T) {
 	c := newCountry(t)
-	a := c.newSuccessor(c.first, 1)
-	b := c.newSuccessor(c.first, 2)
+	a := c.newSuccessor(c.first, now+1)
+	b := c.newSuccessor(c.first, now+2)
 	c.assertOK(errors.Join(c.sign(wang, c.nodeHidingDrafts(), a), c.sign(li, c.nodeHidingDrafts(), b)))
 	c.allowAbandon = true
 	c.assertRefused(trust.Equivocation, c.sign(wang, c.honestNode(), b))
@@ -232,32 +233,36 @@ func TestLostKeyHelpsToDefeat(t *testing.T) {
 // the one in force.
 func TestNodeShowsAnOldList(t *testing.T) {
 	c := newCountry(t)
-	second := c.newSuccessor(c.first, 1)
-	rival := c.newSuccessor(c.first, 2)
+	second := c.newSuccessor(c.first, now+1)
+	rival := c.newSuccessor(c.first, now+2)
 	c.assertOK(signer.RecordFileSignature(c.keyFiles[wang], second.Raw, nil))
 	c.assertRefused(trust.Equivocation, c.sign(wang, c.nodeHidingDrafts(), rival))
-	c.assertOK(signer.RecordFileSignature(c.keyFiles[wang], c.newSuccessor(second, 3).Raw, nil))
+	c.assertOK(signer.RecordFileSignature(c.keyFiles[wang], c.newSuccessor(second, now+3).Raw, nil))
 	c.assertRefused(trust.Rollback, c.sign(wang, c.nodeHidingDrafts(), rival))
 	c.assertRefused(trust.Rollback, signer.RecordFileSignature(c.keyFiles[wang], rival.Raw, nil))
 }
 
+// A signer refuses a list that is dated in the future, a list whose predecessor the node does not
+// have, a list under a threshold of one, and a list for which the signer's key is not listed.
 func TestPlanRefuses(t *testing.T) {
 	c := newCountry(t)
-	c.assertRefused(trust.FromFuture, c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, 3600)))
-	c.assertRefused(trust.Incomplete, c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.newSuccessor(c.first, 1), 2)))
+	c.assertRefused(trust.FromFuture, c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, now+3600)))
+	c.assertRefused(trust.Incomplete,
+		c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.newSuccessor(c.first, now+1), now+2)))
 	thresholdOne := c.SignSuccessor(c.first, func(l *national.List) { l.Threshold = 1 })
 	c.assertRefused(trust.Contradiction,
-		c.sign(wang, nodeWithChain(c.first, thresholdOne), c.newSuccessor(thresholdOne, 1)))
+		c.sign(wang, nodeWithChain(c.first, thresholdOne), c.newSuccessor(thresholdOne, now+1)))
 	withoutZhao := c.SignSuccessor(c.first, func(l *national.List) { l.Keys = l.Keys[:2] })
-	c.assertRefused(trust.UnknownKey, c.sign(zhao, nodeWithChain(c.first, withoutZhao), c.newSuccessor(withoutZhao, 1)))
+	c.assertRefused(trust.UnknownKey,
+		c.sign(zhao, nodeWithChain(c.first, withoutZhao), c.newSuccessor(withoutZhao, now+1)))
 }
 
 // A key that has signed a list as a file refuses a rival list from a node, and vice versa, unless
 // the file was discarded.
 func TestFilesAndNodesShareOneMemory(t *testing.T) {
 	c := newCountry(t)
-	a := c.newSuccessor(c.first, 1)
-	b := c.newSuccessor(c.first, 2)
+	a := c.newSuccessor(c.first, now+1)
+	b := c.newSuccessor(c.first, now+2)
 	c.assertOK(signer.RecordFileSignature(c.keyFiles[wang], b.Raw, nil))
 	c.assertRefused(trust.Equivocation, signer.RecordFileSignature(c.keyFiles[wang], a.Raw, nil))
 	c.assertOK(signer.RecordFileSignature(c.keyFiles[wang], a.Raw, func(d trust.Digest) bool { return d == b.Digest }))
@@ -282,20 +287,22 @@ func TestFilesAndNodesShareOneMemory(t *testing.T) {
 
 // A key whose signing history is corrupt signs nothing. If the history is missing, the key still
 // refuses a rival of a list on which the node shows its signature.
-func TestLostMemory(t *testing.T) {
+func TestCorruptOrMissingSigningHistory(t *testing.T) {
 	c := newCountry(t)
-	c.assertOK(c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, 1)))
+	c.assertOK(c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, now+1)))
 	file := strings.TrimSuffix(c.keyFiles[wang], "pem") + "memory/memory.json"
 	c.assertOK(os.Truncate(file, 10))
-	if err := c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, 2)); err == nil {
+	if err := c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, now+2)); err == nil {
 		t.Error("a key with a corrupt memory has signed")
 	}
 
 	c.assertOK(os.Remove(file))
-	c.assertRefused(trust.Equivocation, c.sign(wang, c.honestNode(), c.newSuccessor(c.first, 2)))
+	c.assertRefused(trust.Equivocation, c.sign(wang, c.honestNode(), c.newSuccessor(c.first, now+2)))
 }
 
-func TestChoose(t *testing.T) {
+// ChooseList fails if no list or several ordinary lists wait for signatures, but picks an emergency
+// suspension from among several.
+func TestChooseListPrefersAnEmergency(t *testing.T) {
 	c := newCountry(t)
 	choose := func(who int) (*national.Document, error) {
 		s := trusttest.Must(signer.Open(c.keyFiles[who], protector, c.honestNode(), now))
@@ -314,8 +321,8 @@ func TestChoose(t *testing.T) {
 		p.Since = now
 	})
 
-	c.assertOK(c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, 5)))
-	c.assertOK(c.sign(zhao, c.nodeHidingDrafts(), c.newSuccessor(c.first, 6)))
+	c.assertOK(c.sign(wang, c.nodeHidingDrafts(), c.newSuccessor(c.first, now+5)))
+	c.assertOK(c.sign(zhao, c.nodeHidingDrafts(), c.newSuccessor(c.first, now+6)))
 	if _, err := choose(li); !errors.Is(err, signer.ErrSeveralListsWaiting) {
 		t.Errorf("ChooseList() = %v, want ErrSeveralListsWaiting", err)
 	}

@@ -125,7 +125,9 @@ func findAnchor(l *list.List, id string) *list.Anchor {
 	return &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == id })]
 }
 
-// The report groups the samples by how the draft changes their verdict, with regressions first.
+// The report groups the samples by how the draft changes their verdict, with regressions first. The
+// fixture lists the authorities police and trade, with one valid sample each. A group reads "change
+// outcome [findings] anchor count example".
 func TestWorstFirst(t *testing.T) {
 	w := newWorld(t)
 	police := w.home.Authorities[0]
@@ -164,6 +166,10 @@ func TestWorstFirst(t *testing.T) {
 	}
 }
 
+// Without a valid list in force, no sample passed before, so nothing is a regression. A grant that
+// starts too late gets an earlier date as its correction. The fixture lists the authorities police
+// and trade, with one valid sample each. A group reads "change outcome [findings] anchor count
+// example".
 func TestWithoutAListInForce(t *testing.T) {
 	for name, inForce := range map[string]func(*world) *list.Document{
 		"none": func(*world) *list.Document { return nil },
@@ -197,6 +203,8 @@ func TestWithoutAListInForce(t *testing.T) {
 	}
 }
 
+// An anchor that does not chain to a national root is reported as rejected and as a regression, but
+// not as untried.
 func TestRejectedAnchor(t *testing.T) {
 	w := newWorld(t)
 	r := w.dryRunDraft(func(l *list.List) {
@@ -218,6 +226,10 @@ func TestRejectedAnchor(t *testing.T) {
 	}
 }
 
+// An OFD licence passes once the draft has its signer, seal maker, timestamp authority and a
+// subject key. The reports contain no personal data or verdict. The fixture lists the authorities
+// police and trade, with one valid sample each. A group reads "change outcome [findings] anchor
+// count example".
 func TestSealedLicence(t *testing.T) {
 	w := newWorld(t)
 	ca := ofdtest.Identity{Certificate: w.home.CA.Certificate, Key: w.home.CA.Key}
@@ -291,6 +303,9 @@ func TestSealedLicence(t *testing.T) {
 	}
 }
 
+// Granting the PDF format makes a signed PDF pass, but not a rewritten copy. The fixture lists the
+// authorities police and trade, with one valid sample each. A group reads "change outcome
+// [findings] anchor count example".
 func TestSealedPDF(t *testing.T) {
 	w := newWorld(t)
 	police := w.home.Authorities[0]
