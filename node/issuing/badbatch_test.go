@@ -17,6 +17,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// farAheadNumber is a batch number that is always refused. The refusal names the expected number.
+const farAheadNumber = 1 << 40
+
 // TestBadBatches checks that one error rejects the whole batch, with a code and the error's location.
 func TestBadBatches(t *testing.T) {
 	w := apitest.Open(t)
@@ -28,7 +31,7 @@ func TestBadBatches(t *testing.T) {
 		Path:        apitest.BatchesPath,
 		ContentType: api.BatchMediaType,
 		Token:       w.SigningIssuerToken,
-		Body:        string(w.SigningIssuer.SignBatch(1<<40, apitest.RevocationEvents(firstHandle)...)),
+		Body:        string(w.SigningIssuer.SignBatch(farAheadNumber, apitest.RevocationEvents(firstHandle)...)),
 	}).Result(), http.StatusConflict, "wrong-number").Expected
 	now := trust.TimeOf(time.Now())
 	signedRequest := func(change func(*statuslog.Batch)) apitest.Request {
@@ -250,7 +253,7 @@ func TestRedundantEvents(t *testing.T) {
 					ContentType: api.BatchMediaType,
 					Token:       w.SigningIssuerToken,
 				}
-				probe.Body = string(issuer.SignBatch(1<<40, e))
+				probe.Body = string(issuer.SignBatch(farAheadNumber, e))
 				response := server.Send(probe).Result()
 				number := apitest.WantProblem(t, response, http.StatusConflict, "wrong-number").Expected
 				in.ContentType = api.BatchMediaType

@@ -45,11 +45,13 @@ func TestImportCRL(t *testing.T) {
 		})
 	}
 
-	first := crlRequest(t, w, w.OperatedIssuerToken, newCRL(5, now-100, entries...))
+	first := crlRequest(t, w, w.OperatedIssuerToken, numberedCRL(5, now-100, entries...))
 	var result api.CRLImport
 	busy := w.NewServerWith(
 		t,
-		func(c *apitest.Config) { c.IssuingConfig.StatusLog = &busyLog{c.IssuingConfig.StatusLog, 1} },
+		func(c *apitest.Config) {
+			c.IssuingConfig.StatusLog = &busyLog{StatusLog: c.IssuingConfig.StatusLog, remainingWrites: 1}
+		},
 	)
 	apitest.ReadJSON(t, busy.Send(first), &result)
 	if result.Complete {
@@ -124,7 +126,7 @@ func TestImportCRL(t *testing.T) {
 		t.Errorf("repeated import: registry state = %v, want %v", got, before)
 	}
 
-	second := crlRequest(t, w, w.OperatedIssuerToken, newCRL(6, now-50, entries[:len(entries)-5]...))
+	second := crlRequest(t, w, w.OperatedIssuerToken, numberedCRL(6, now-50, entries[:len(entries)-5]...))
 	apitest.ReadJSON(t, server.Send(second), &result)
 	if !result.Complete {
 		t.Error("without five holds: Complete = false, want true")
@@ -154,23 +156,25 @@ func TestImportCRL(t *testing.T) {
 		t.Errorf("repeated by another authority: registry state = %v, want %v", got, before)
 	}
 
-	foreign := crlRequest(t, w, w.OperatedIssuerToken, newCRL(7, now))
+	foreign := crlRequest(t, w, w.OperatedIssuerToken, numberedCRL(7, now))
 	foreign.Body = string(newForeignCRL(t, now))
-	truncated := crlRequest(t, w, w.OperatedIssuerToken, newCRL(7, now))
+	truncated := crlRequest(t, w, w.OperatedIssuerToken, numberedCRL(7, now))
 	truncated.Body = truncated.Body[:len(truncated.Body)-3]
-	bad := crlRequest(t, w, w.OperatedIssuerToken, newCRL(7, now))
+	bad := crlRequest(t, w, w.OperatedIssuerToken, numberedCRL(7, now))
 	corrupted := []byte(bad.Body)
 	corrupted[len(corrupted)-1] ^= 1
 	bad.Body = string(corrupted)
+	const deltaIndicator, issuingPoint = 27, 28 // the last arcs of their OIDs
+
 	crlWithExtension := func(last int, value []byte) certs.CRLTemplate {
-		c := newCRL(7, now)
+		c := numberedCRL(7, now)
 		c.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, last}, Critical: true, Value: value}}
 		return c
 	}
 
-	expired := newCRL(7, now-10)
+	expired := numberedCRL(7, now-10)
 	expired.NextUpdate = now - 1
-	huge := crlRequest(t, w, w.OperatedIssuerToken, newCRL(7, now))
+	huge := crlRequest(t, w, w.OperatedIssuerToken, numberedCRL(7, now))
 	huge.Body = "\x30\x84\x17\xd7\x84\x00" + huge.Body[4:]
 	eventRequest := func(authority, kind string) apitest.Request {
 		in := api.Events{
@@ -192,11 +196,11 @@ func TestImportCRL(t *testing.T) {
 		status int
 		code   string
 	}{
-		{"a lower number", crlRequest(t, w, w.OperatedIssuerToken, newCRL(5, now)), 409, "rollback"},
-		{"an earlier time", crlRequest(t, w, w.OperatedIssuerToken, newCRL(8, now-60)), 409, "rollback"},
+		{"a lower number", crlRequest(t, w, w.OperatedIssuerToken, numberedCRL(5, now)), 409, "rollback"},
+		{"an earlier time", crlRequest(t, w, w.OperatedIssuerToken, numberedCRL(8, now-60)), 409, "rollback"},
 		{
 			"another one with the number",
-			crlRequest(t, w, w.OperatedIssuerToken, newCRL(6, now-50)),
+			crlRequest(t, w, w.OperatedIssuerToken, numberedCRL(6, now-50)),
 			409,
 			"equivocation",
 		},
@@ -206,32 +210,32 @@ func TestImportCRL(t *testing.T) {
 		{"bad signature", bad, 403, "bad-signature"},
 		{
 			"a delta with a negative base",
-			crlRequest(t, w, w.OperatedIssuerToken, crlWithExtension(27, []byte{2, 1, 0xff})),
+			crlRequest(t, w, w.OperatedIssuerToken, crlWithExtension(deltaIndicator, []byte{2, 1, 0xff})),
 			400,
 			"malformed",
 		},
 		{
 			"indirect",
-			crlRequest(t, w, w.OperatedIssuerToken, crlWithExtension(28, []byte{0x30, 3, 0x84, 1, 0xff})),
+			crlRequest(t, w, w.OperatedIssuerToken, crlWithExtension(issuingPoint, []byte{0x30, 3, 0x84, 1, 0xff})),
 			400,
 			"malformed",
 		},
 		{"expired", crlRequest(t, w, w.OperatedIssuerToken, expired), 422, "expired"},
 		{
 			"from the future",
-			crlRequest(t, w, w.OperatedIssuerToken, newCRL(7, now.Add(time.Hour))),
+			crlRequest(t, w, w.OperatedIssuerToken, numberedCRL(7, now.Add(time.Hour))),
 			422,
 			"from-future",
 		},
 		{
 			"a lower number from another authority",
-			crlRequest(t, w, w.SigningIssuerToken, newCRL(5, now)),
+			crlRequest(t, w, w.SigningIssuerToken, numberedCRL(5, now)),
 			409,
 			"rollback",
 		},
 		{"a crl event without a CRL", eventRequest(w.OperatedIssuer.Code, "crl"), 400, "malformed"},
 		{"an event in the name of the CRLs", eventRequest(statuslog.CRLAuthority, "certificate"), 403, "forbidden"},
-		{"no token", crlRequest(t, w, "", newCRL(7, now)), 401, "unauthorized"},
+		{"no token", crlRequest(t, w, "", numberedCRL(7, now)), 401, "unauthorized"},
 		{
 			"as text",
 			apitest.Request{
@@ -264,7 +268,7 @@ func TestImportCRL(t *testing.T) {
 		}
 	}
 
-	server.IssuingHandler.CRLImportMutex().Lock()
+	server.IssuingHandler.CRLImportMutex().Lock() // as if another import were running
 	apitest.WantProblem(t, server.Send(second).Result(), http.StatusServiceUnavailable, "busy")
 	server.IssuingHandler.CRLImportMutex().Unlock()
 	if held, _ := server.IssuingHandler.CRLBodyQuota().Usage(); held != 0 {

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-func newCRL(number int64, made trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
+func numberedCRL(number int64, made trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
 	return certs.CRLTemplate{
 		Number:     big.NewInt(number),
 		ThisUpdate: made,
@@ -69,7 +69,7 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 	now := trust.TimeOf(time.Now())
 	importRequest := func(number int64, made trust.Time) apitest.Request {
 		entry := certs.RevokedEntry{SerialDER: serialNumber(0), RevokedAt: now - 1000, Reason: certs.KeyCompromise}
-		return crlRequest(t, &w, w.OperatedIssuerToken, newCRL(number, made, entry))
+		return crlRequest(t, &w, w.OperatedIssuerToken, numberedCRL(number, made, entry))
 	}
 
 	var result api.CRLImport

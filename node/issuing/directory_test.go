@@ -20,7 +20,7 @@ import (
 func TestTrustListWithoutDownload(t *testing.T) {
 	const brokenCount = api.MaxAnchorsPerSearch + 1
 
-	w := newSubjectKeyWorld(t)
+	w := newIsolatedWorld(t)
 	server := w.NewServer(t)
 	err := w.Publish(t.Context(), func(l *list.List) {
 		for i := range brokenCount { // these are refused, because their certificates cannot be parsed

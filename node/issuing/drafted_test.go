@@ -24,8 +24,11 @@ type draftFixture struct {
 	states    issuing.AuthorityLog
 }
 
+// The subtests check which events are drafted, or refused, for an officer who affirms a file,
+// registers an issuance, or changes the status of a file or a licence. In their log, licence R is
+// revoked, version 2 of V has replaced version 1, and the issuance of version 2 of I is recorded.
 func TestDrafts(t *testing.T) {
-	w := newSubjectKeyWorld(t)
+	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key1)
 	server := w.newServerWithKeys(w.key1)
 	d := draftFixture{authority: w.OperatedIssuer.Code}

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func TestReadDraftQuery(t *testing.T) {
+func TestParseDraftQuery(t *testing.T) {
 	type outcome struct{ refused, affirms, corrects, ends bool }
 	for query, want := range map[string]outcome{
 		"status=revoked":                                   {},

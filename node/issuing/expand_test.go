@@ -25,7 +25,7 @@ func TestImpliedEvents(t *testing.T) {
 		kind             = "11100000000013338W011"
 		noIdempotencyKey = ""
 	)
-	w := newSubjectKeyWorld(t)
+	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key1)
 	server := w.NewServerWith(t, func(c *apitest.Config) {
 		c.SubjectKeys = fakeKeyStore{w.key1, w.key2}
@@ -97,7 +97,8 @@ func TestImpliedEvents(t *testing.T) {
 		assertStatus(licenceID("A", 2), "superseded")
 
 		var history api.History
-		request := newPost("/v1/credentials/history", "", api.HistoryRequest{Identifier: licenceID("B", 2)})
+		lookup := api.HistoryRequest{Identifier: licenceID("B", 2)}
+		request := newPost("/v1/credentials/history", noIdempotencyKey, lookup)
 		apitest.ReadJSON(t, server.Send(request), &history)
 		in = batchOf(api.Event{Identifier: history.Identifier, Status: "revoked"})
 		in.Revision = history.Revision
@@ -115,14 +116,14 @@ func TestImpliedEvents(t *testing.T) {
 	t.Run("proposed", func(t *testing.T) {
 		in := batchOf(api.Event{Identifier: licenceID("C", 2), Status: "suspended"})
 		var previews []api.EventPreview
-		apitest.ReadJSON(t, server.Send(newPost("/v1/status-previews", "", in)), &previews)
+		apitest.ReadJSON(t, server.Send(newPost("/v1/status-previews", noIdempotencyKey, in)), &previews)
 		if previews[0].Implied != 1 {
 			t.Errorf("the preview = %+v, want one implied event", previews)
 		}
 
 		var first, again api.Proposal
 		apitest.ReadJSON(t, server.Send(newPost("/v1/status-proposals", "c", in)), &first)
-		approval := newPost("/v1/status-proposals/"+first.ID.String()+"/approve", "", struct{}{})
+		approval := newPost("/v1/status-proposals/"+first.ID.String()+"/approve", noIdempotencyKey, struct{}{})
 		approval.Token = w.secondOfficerToken
 		apitest.ReadJSON(t, server.Send(approval), new(api.Proposal))
 		apitest.ReadJSON(t, server.Send(newPost("/v1/status-proposals", "c", in)), &again)
@@ -202,7 +203,8 @@ func TestImpliedEvents(t *testing.T) {
 
 		assertStatus(licenceID("E", 1), "suspended")
 		assertRefusedWithAdvice(w.lookupRequest(local, w.OperatedIssuerToken), namingAdvice)
-		assertRefusedWithAdvice(newPost("/v1/credentials/history", "", api.HistoryRequest{Identifier: local}),
+		lookup := api.HistoryRequest{Identifier: local}
+		assertRefusedWithAdvice(newPost("/v1/credentials/history", noIdempotencyKey, lookup),
 			namingAdvice)
 	})
 
@@ -217,7 +219,7 @@ func TestImpliedEvents(t *testing.T) {
 		push(noIdempotencyKey, batchOf(permanentAffirmation(file, licenceID("D", 1))))
 		w.publishSubjectKeys(w.key2, w.key1)
 		var byFile, byName api.CredentialStatus
-		apitest.ReadJSON(t, server.Send(newPost(apitest.StatusPath, "", api.StatusRequest{
+		apitest.ReadJSON(t, server.Send(newPost(apitest.StatusPath, noIdempotencyKey, api.StatusRequest{
 			Province: sample.Code,
 			File:     file,
 		})), &byFile)
@@ -254,7 +256,7 @@ func TestImpliedEvents(t *testing.T) {
 			e.Status = "valid"
 			e.Expires = statuslog.NoExpiry
 			e.Licence = &trust.Subject{1}
-			response := server.Send(newPost(apitest.BatchesPath, "", batchOf(e))).Result()
+			response := server.Send(newPost(apitest.BatchesPath, noIdempotencyKey, batchOf(e))).Result()
 			apitest.WantProblem(t, response, http.StatusForbidden, "approval-required")
 		}
 
@@ -271,7 +273,7 @@ func TestImpliedEvents(t *testing.T) {
 				Effective:  effectiveAt,
 				Expires:    statuslog.NoExpiry,
 			}
-			response := server.Send(newPost(apitest.BatchesPath, "", batchOf(e))).Result()
+			response := server.Send(newPost(apitest.BatchesPath, noIdempotencyKey, batchOf(e))).Result()
 			apitest.WantProblem(t, response, http.StatusForbidden, "approval-required")
 		}
 	})
@@ -307,7 +309,7 @@ func TestImpliedEvents(t *testing.T) {
 		} {
 			var got api.CredentialStatus
 			c.request.Province = sample.Code
-			apitest.ReadJSON(t, server.Send(newPost(apitest.StatusPath, "", c.request)), &got)
+			apitest.ReadJSON(t, server.Send(newPost(apitest.StatusPath, noIdempotencyKey, c.request)), &got)
 			if got.Unlisted != c.want {
 				t.Errorf("%s: unlisted = %t, want %t", name, got.Unlisted, c.want)
 			}

@@ -155,7 +155,7 @@ func (f *fetchFixture) certificateStatus(serial []byte) statuslog.Status {
 // crlRevoking returns a complete CRL with the number n that revokes serialNumber(n).
 func (f *fetchFixture) crlRevoking(n int) certs.CRLTemplate {
 	entry := certs.RevokedEntry{SerialDER: serialNumber(n), RevokedAt: f.now - 5000, Reason: certs.KeyCompromise}
-	return newCRL(int64(n), f.now-1000+trust.Time(n), entry)
+	return numberedCRL(int64(n), f.now-1000+trust.Time(n), entry)
 }
 
 // withPoint gives a CRL an issuingDistributionPoint.
@@ -170,7 +170,7 @@ func withPoint(template certs.CRLTemplate, uri string) certs.CRLTemplate {
 
 // asDelta turns a CRL into a delta to the CRL with the number 1.
 func asDelta(template certs.CRLTemplate) certs.CRLTemplate {
-	template.BaseNumber = newCRL(1, 0).Number
+	template.BaseNumber = numberedCRL(1, 0).Number
 	return template
 }
 
@@ -370,13 +370,18 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 }
 
 func TestFetchFromLoopbackNeedsAllowInARealCluster(t *testing.T) {
+	const (
+		memberAddress = "10.31.0.1:7101" // not on loopback, unlike the web server
+		allowLoopback = "127.0.0.1/32"   // the value of crls.allow
+	)
+
 	f := newFetchFixture(t)
 	f.addAnchor("a", certs.Template{}, f.web.serveFile("/crl", f.world.CA.SignCRL(f.crlRevoking(1))))
 
-	f.startNodeAt("10.31.0.1:7101")
+	f.startNodeAt(memberAddress)
 	assertPartitionHealth(t, "by default", f.waitForFetches()["a"], api.CRLNotLoaded, "crls.allow")
 
-	f.startNodeAt("10.31.0.1:7101", "127.0.0.1/32")
+	f.startNodeAt(memberAddress, allowLoopback)
 	assertPartitionHealth(t, "with crls.allow", f.waitForFetches()["a"], api.CRLFresh, "")
 }
 
@@ -386,7 +391,7 @@ func TestFetchedHoldEndsOnlyWithANewerCRL(t *testing.T) {
 	c := f.addAnchor("a", certs.Template{CRLAddresses: []string{address}}, address)
 	hold := certs.RevokedEntry{SerialDER: c.SerialDER, RevokedAt: f.now - 500, Reason: certs.CertificateHold}
 	sign := func(number int64, entries ...certs.RevokedEntry) []byte {
-		return f.world.CA.SignCRL(withPoint(newCRL(number, f.now-100+trust.Time(number), entries...), address))
+		return f.world.CA.SignCRL(withPoint(numberedCRL(number, f.now-100+trust.Time(number), entries...), address))
 	}
 
 	f.startNodeAt("127.0.0.1:7101")
@@ -397,12 +402,24 @@ func TestFetchedHoldEndsOnlyWithANewerCRL(t *testing.T) {
 		wantErr string
 		status  statuslog.Status
 	}{
-		{"no hold", sign(1), api.CRLFresh, "", 0},
-		{"a hold", sign(3, hold), api.CRLFresh, "", statuslog.StatusSuspended},
-		{"the same again", sign(3, hold), api.CRLFresh, "", statuslog.StatusSuspended},
-		{"an older CRL", sign(2), api.CRLFailing, "rollback", statuslog.StatusSuspended},
-		{"an empty file", nil, api.CRLFailing, "CRL", statuslog.StatusSuspended},
-		{"a newer CRL", sign(4), api.CRLFresh, "", statuslog.StatusValid},
+		{name: "no hold", served: sign(1), health: api.CRLFresh, wantErr: ""},
+		{name: "a hold", served: sign(3, hold), health: api.CRLFresh, wantErr: "", status: statuslog.StatusSuspended},
+		{
+			name:    "the same again",
+			served:  sign(3, hold),
+			health:  api.CRLFresh,
+			wantErr: "",
+			status:  statuslog.StatusSuspended,
+		},
+		{
+			name:    "an older CRL",
+			served:  sign(2),
+			health:  api.CRLFailing,
+			wantErr: "rollback",
+			status:  statuslog.StatusSuspended,
+		},
+		{name: "an empty file", health: api.CRLFailing, wantErr: "CRL", status: statuslog.StatusSuspended},
+		{name: "a newer CRL", served: sign(4), health: api.CRLFresh, wantErr: "", status: statuslog.StatusValid},
 	} {
 		f.web.serveFile("/crl", step.served)
 		assertPartitionHealth(t, step.name, f.fetchNow()["a"], step.health, step.wantErr)
@@ -412,6 +429,8 @@ func TestFetchedHoldEndsOnlyWithANewerCRL(t *testing.T) {
 	}
 }
 
+// A CRL's health depends on its age, on whether its anchor has expired, and on whether its delta
+// CRLs are fetched. Extension 2.5.29.46 names the address of a delta CRL.
 func TestHealthOfFetchedCRLs(t *testing.T) {
 	const hour = 3600
 	f := newFetchFixture(t)

@@ -28,7 +28,7 @@ func permanentAffirmation(file trust.Digest, identifier string) api.Event {
 // TestStatusOfAFile states and looks up a status by a signed range, across a rotation of the
 // subject key.
 func TestStatusOfAFile(t *testing.T) {
-	w := newSubjectKeyWorld(t)
+	w := newIsolatedWorld(t)
 	file := trust.Digest{7}
 	newPost := func(path, token string, body any) apitest.Request {
 		return apitest.Request{
@@ -109,8 +109,8 @@ func TestStatusOfAFile(t *testing.T) {
 	for _, e := range []api.Event{
 		{File: file, Kind: "credential", Status: "revoked"},
 		{File: file, Kind: "affirmation", Status: "revoked", Expires: statuslog.NoExpiry},
-		{File: file, Kind: "affirmation", Status: "valid"},
-		{File: trust.Digest{8}, Status: "revoked"},
+		{File: file, Kind: "affirmation", Status: "valid"}, // no expiry
+		{File: trust.Digest{8}, Status: "revoked"},         // never affirmed
 		{File: file, Identifier: apitest.LicenceID, Status: "revoked"},
 		{Kind: "file", Handle: "00112233445566778899aabbccddeeff", Status: "revoked"},
 	} {

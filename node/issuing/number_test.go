@@ -11,6 +11,8 @@ import (
 
 // A request that names its batch number is appended at most once, and only as that batch.
 func TestNumberedRequest(t *testing.T) {
+	const handle = 84
+
 	w := apitest.Open(t)
 	server := w.NewServer(t)
 	var profile api.AuthorityProfile
@@ -18,7 +20,7 @@ func TestNumberedRequest(t *testing.T) {
 	next := profile.LastBatch + 1
 	numberedRequest := func(number uint64, header http.Header) apitest.Request {
 		body := fmt.Sprintf(`{"authority":%q,"number":%d,"events":[{"handle":"%032d","status":"suspended"}]}`,
-			w.OperatedIssuer.Code, number, 84)
+			w.OperatedIssuer.Code, number, handle)
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/status-batches",

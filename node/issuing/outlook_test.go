@@ -19,8 +19,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// An authority's profile says what keeps its licences from passing, whatever their own statuses
+// are.
 func TestProfileNamesTheObstacle(t *testing.T) {
-	w := newSubjectKeyWorld(t)
+	w := newIsolatedWorld(t)
 	now := trust.TimeOf(time.Now())
 	clockOffset := time.Duration(0)
 	server := w.NewServerWith(t, func(c *apitest.Config) {
@@ -38,7 +40,7 @@ func TestProfileNamesTheObstacle(t *testing.T) {
 	assertObstacle("at first", w.OperatedIssuerToken, "")
 
 	revoked := certs.RevokedEntry{SerialDER: w.OperatedIssuer.Certificate.SerialDER, RevokedAt: now - 100}
-	request := crlRequest(t, w.World, w.OperatedIssuerToken, newCRL(1, now-50, revoked))
+	request := crlRequest(t, w.World, w.OperatedIssuerToken, numberedCRL(1, now-50, revoked))
 	apitest.ReadJSON(t, server.Send(request), new(api.CRLImport))
 	assertObstacle("with a revoked certificate", w.OperatedIssuerToken, api.ObstacleCertificate)
 	assertObstacle("of another authority", w.SigningIssuerToken, "")
@@ -59,6 +61,7 @@ func TestProfileNamesTheObstacle(t *testing.T) {
 	assertObstacle("with an old head", w.SigningIssuerToken, api.ObstacleProvince)
 }
 
+// A preview says of each event whether it would be refused, and whether it is already in the log.
 func TestPreviewJudgesEachEventAlone(t *testing.T) {
 	w := apitest.Open(t)
 	_, handle := w.OperatedIssuer.Issue()
@@ -78,12 +81,12 @@ func TestPreviewJudgesEachEventAlone(t *testing.T) {
 		event          api.Event
 		faulty, logged bool
 	}{
-		{"the same", newEvent(handle, "suspended", effectiveAt), false, true},
-		{"another time", newEvent(handle, "suspended", effectiveAt+1), false, false},
-		{"another status", newEvent(handle, "revoked", effectiveAt), false, false},
-		{"no such status", newEvent(handle, "lost", effectiveAt), true, false},
-		{"a full history", newEvent(full, "suspended", effectiveAt), true, false},
-		{"a final status in a full history", newEvent(full, "revoked", effectiveAt), false, false},
+		{name: "the same", event: newEvent(handle, "suspended", effectiveAt), logged: true},
+		{name: "another time", event: newEvent(handle, "suspended", effectiveAt+1)},
+		{name: "another status", event: newEvent(handle, "revoked", effectiveAt)},
+		{name: "no such status", event: newEvent(handle, "lost", effectiveAt), faulty: true},
+		{name: "a full history", event: newEvent(full, "suspended", effectiveAt), faulty: true},
+		{name: "a final status in a full history", event: newEvent(full, "revoked", effectiveAt)},
 	}
 	in := api.Events{Authority: w.OperatedIssuer.Code}
 	for _, test := range tests {

@@ -54,7 +54,7 @@ func (noConfirmations) ConfirmationTimes(context.Context, issuing.LogPrefix) (ma
 // The outcome of an approval is unknown twice: once before and once after the append. Repeating the
 // approval logs the event exactly once.
 func TestInterruptedApprovalAppendsOnce(t *testing.T) {
-	w := newSubjectKeyWorld(t)
+	w := newIsolatedWorld(t)
 	file := filepath.Join(t.TempDir(), "access.yaml")
 	liToken := trusttest.Must(access.AddToken(file, "li", w.OperatedIssuer.Code))
 	wangToken := trusttest.Must(access.AddToken(file, "wang", w.OperatedIssuer.Code))

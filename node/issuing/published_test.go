@@ -33,7 +33,8 @@ func TestWaitPublished(t *testing.T) {
 
 	_, handle := apitest.Issue(t, w.SigningIssuer)
 	var numberErr *consensus.BatchNumberError // tests share the authority
-	_, err := w.Registry.AppendBatch(t.Context(), w.SigningIssuer.SignBatch(1<<40, apitest.RevocationEvents(handle)...))
+	probe := w.SigningIssuer.SignBatch(farAheadNumber, apitest.RevocationEvents(handle)...)
+	_, err := w.Registry.AppendBatch(t.Context(), probe)
 	if !errors.As(err, &numberErr) {
 		t.Fatalf("AppendBatch(far ahead) = %v, want the number expected", err)
 	}

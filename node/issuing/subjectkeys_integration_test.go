@@ -19,10 +19,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// TestEventsByIdentifier checks that a credential keeps its subject across a key rotation and that
-// identifiers and keys do not leak.
+// A credential keeps its subject across a key rotation, and neither identifiers nor keys appear in
+// the server's log.
 func TestEventsByIdentifier(t *testing.T) {
-	w := newSubjectKeyWorld(t)
+	w := newIsolatedWorld(t)
 	server := w.newServerWithKeys(w.key1, w.key2)
 	apitest.WantProblem(t, server.Send(w.eventRequest(apitest.LicenceID, "revoked")).Result(),
 		http.StatusConflict, "no-subject-key")
@@ -69,7 +69,7 @@ func TestEventsByIdentifier(t *testing.T) {
 		t.Errorf("status after the lift = %+v, want valid", status)
 	}
 
-	// the next version, so it supersedes under that subject too
+	// A licence without earlier events gets its subject under the new key.
 	apitest.ReadJSON(t, server.Send(w.eventRequest(apitest.OtherLicenceID, "revoked")), &receipt)
 	if err := w.WaitForHead(t.Context()); err != nil {
 		t.Fatal(err)
@@ -105,7 +105,9 @@ func TestEventsByIdentifier(t *testing.T) {
 // A revocation by either name reaches the other, although the subject key changed after the code
 // was issued.
 func TestHandleAndIdentifierShareAStatus(t *testing.T) {
-	w := newSubjectKeyWorld(t)
+	const printedNumber = "JY23101010000002" // not an identifier
+
+	w := newIsolatedWorld(t)
 	server := w.newServerWithKeys(w.key1, w.key2)
 	w.publishSubjectKeys(w.key1)
 	lookUp := func(in api.StatusRequest) (status api.CredentialStatus) {
@@ -165,8 +167,8 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 		}
 	}
 
-	apitest.WantProblem(t, server.Send(w.eventRequest("JY23101010000002", "revoked")).Result(),
+	apitest.WantProblem(t, server.Send(w.eventRequest(printedNumber, "revoked")).Result(),
 		http.StatusBadRequest, "malformed")
-	apitest.WantProblem(t, server.Send(w.lookupRequest("JY23101010000002", w.OperatedIssuerToken)).Result(),
+	apitest.WantProblem(t, server.Send(w.lookupRequest(printedNumber, w.OperatedIssuerToken)).Result(),
 		http.StatusBadRequest, "malformed")
 }

@@ -32,9 +32,9 @@ func (h fakeKeyStore) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
 	return nil
 }
 
-// A subjectKeyWorld is a province for a single test, with two subject keys that the test can
+// An isolatedWorld is a province for a single test, with two subject keys that the test can
 // publish.
-type subjectKeyWorld struct {
+type isolatedWorld struct {
 	*apitest.World
 	t    *testing.T
 	key1 *statuslog.SubjectKey
@@ -43,7 +43,7 @@ type subjectKeyWorld struct {
 	secondOfficerToken string // of another officer of OperatedIssuer
 }
 
-func newSubjectKeyWorld(t *testing.T) *subjectKeyWorld {
+func newIsolatedWorld(t *testing.T) *isolatedWorld {
 	t.Helper()
 	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{
 		Dir:         filepath.Join(t.TempDir(), "data"),
@@ -68,11 +68,11 @@ func newSubjectKeyWorld(t *testing.T) *subjectKeyWorld {
 		)
 	}
 
-	return &subjectKeyWorld{w, t, newKey(0xA1), newKey(0xB2), second}
+	return &isolatedWorld{w, t, newKey(0xA1), newKey(0xB2), second}
 }
 
 // publishSubjectKeys publishes a trust list that names the keys. The first is the current key.
-func (w *subjectKeyWorld) publishSubjectKeys(keys ...*statuslog.SubjectKey) {
+func (w *isolatedWorld) publishSubjectKeys(keys ...*statuslog.SubjectKey) {
 	w.t.Helper()
 	tx := w.Registry.ReadTx()
 	last := tx.View.Provinces[sample.Code].List
@@ -93,11 +93,11 @@ func (w *subjectKeyWorld) publishSubjectKeys(keys ...*statuslog.SubjectKey) {
 	}
 }
 
-func (w *subjectKeyWorld) newServerWithKeys(keys ...*statuslog.SubjectKey) *apitest.TestServer {
+func (w *isolatedWorld) newServerWithKeys(keys ...*statuslog.SubjectKey) *apitest.TestServer {
 	return w.NewServerWith(w.t, func(c *apitest.Config) { c.SubjectKeys = fakeKeyStore(keys) })
 }
 
-func (w *subjectKeyWorld) lookupRequest(id, token string) apitest.Request {
+func (w *isolatedWorld) lookupRequest(id, token string) apitest.Request {
 	body := apitest.Must[[]byte](w.t)(strictjson.Marshal(api.StatusRequest{Province: sample.Code, Identifier: id}))
 	return apitest.Request{
 		Method:      http.MethodPost,
@@ -108,7 +108,7 @@ func (w *subjectKeyWorld) lookupRequest(id, token string) apitest.Request {
 	}
 }
 
-func (w *subjectKeyWorld) eventRequest(id, status string) apitest.Request {
+func (w *isolatedWorld) eventRequest(id, status string) apitest.Request {
 	body := apitest.Must[[]byte](w.t)(strictjson.Marshal(api.Events{
 		Authority: w.OperatedIssuer.Code,
 		Events:    []api.Event{{Identifier: id, Status: status}},
@@ -125,7 +125,7 @@ func (w *subjectKeyWorld) eventRequest(id, status string) apitest.Request {
 // TestStatusByIdentifierIsRefused checks that a lookup by identifier needs a token and all subject
 // keys.
 func TestStatusByIdentifierIsRefused(t *testing.T) {
-	w := newSubjectKeyWorld(t)
+	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key2, w.key1)
 	server := w.newServerWithKeys(w.key2)
 	rawLookup := func(text string) apitest.Request {
@@ -202,7 +202,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 		},
 	} {
 		p := apitest.WantProblem(t, server.Send(test.in).Result(), test.status, test.code)
-		if strings.Contains(p.Detail+p.Title, "20230000403") {
+		if strings.Contains(p.Detail+p.Title, "20230000403") { // a part of apitest.LicenceID
 			t.Errorf("%s: the problem %+v repeats the identifier", test.name, p)
 		}
 	}
@@ -222,7 +222,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 
 // An authority can download its province's subject keys, in the order of the trust list.
 func TestSubjectKeysForAuthorities(t *testing.T) {
-	w := newSubjectKeyWorld(t)
+	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key2, w.key1)
 	server := w.newServerWithKeys(w.key1, w.key2)
 	out := server.Send(apitest.Request{Path: "/v1/subject-keys", Token: w.SigningIssuerToken})

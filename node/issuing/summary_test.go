@@ -17,7 +17,7 @@ import (
 // Drafts and histories can be requested with the digests of a file's signed ranges instead of the
 // file.
 func TestRequestsWithoutTheFile(t *testing.T) {
-	w := newSubjectKeyWorld(t)
+	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key1)
 	server := w.newServerWithKeys(w.key1)
 	newPost := func(token, path string, body any) apitest.Request {

@@ -30,6 +30,8 @@ func (s fakeStore) Events(
 	return found, nil
 }
 
+// If the affirmation that linked a file to a licence is void, the affirmed file is in doubt unless
+// an affirmation that counts has the same link or replaces it.
 func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 	type E = statuslog.Entry
 	const (
@@ -85,7 +87,7 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 
 // A file and its linked licence each have a status. An inconclusive status of one must not hide a
 // status of the other that makes the file invalid.
-func TestTheGravestNameDecides(t *testing.T) {
+func TestWorstStatusOfFileAndLicenceDecides(t *testing.T) {
 	const (
 		valid   = statuslog.StatusValid
 		expired = statuslog.StatusExpired

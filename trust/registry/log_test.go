@@ -12,7 +12,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// Each case starts from a view of one foreign province whose head was issued now.
 func TestOnlyACompleteLogOpens(t *testing.T) {
+	const ownProvince, foreignProvince = true, false
+
 	type (
 		V = registry.View
 		P = registry.Province
@@ -29,28 +32,51 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 		refusal   string // empty: it opens
 		wantFresh bool
 	}{
-		"fresh":     {func(*V, *P) {}, "", true},
-		"stale":     {func(_ *V, p *P) { p.Head = newHead(localCode, now-3600) }, "", false},
-		"suspended": {func(_ *V, p *P) { p.Entry.Status = national.Suspended }, "", false},
-		"own, before its first head": {func(_ *V, p *P) {
-			p.IsLocal = true
-			p.Head = nil
-		}, "", false},
-		"foreign, without a head": {func(_ *V, p *P) { p.Head = nil }, "head", false},
-		"without a list": {func(_ *V, p *P) {
-			p.IsLocal = true
-			p.List = nil
-		}, "trust list", false},
-		"restarted": {func(v *V, _ *P) { v.IsCatchingUp = true }, "caught up", false},
-		"split":     {func(v *V, _ *P) { v.SplitReason = "two states" }, "disagree", false},
-		"diverged": {func(_ *V, p *P) {
-			p.IsLocal = true
-			p.HasDiverged = true
-		}, "differs", false},
-		"own, recovering":                {recovering(now-3600, true), "recovering", false},
-		"foreign, from the backup":       {recovering(now, false), "recovering", false},
-		"foreign, fetched since":         {recovering(now-3600, false), "", true},
-		"below the head that a peer has": {func(_ *V, p *P) { p.BelowMinHead = true }, "recovering", false},
+		"fresh":     {change: func(*V, *P) {}, wantFresh: true},
+		"stale":     {change: func(_ *V, p *P) { p.Head = newHead(localCode, now-3600) }, wantFresh: false},
+		"suspended": {change: func(_ *V, p *P) { p.Entry.Status = national.Suspended }, wantFresh: false},
+		"own, before its first head": {
+			change: func(_ *V, p *P) {
+				p.IsLocal = true
+				p.Head = nil
+			},
+			wantFresh: false,
+		},
+		"foreign, without a head": {
+			change: func(_ *V, p *P) { p.Head = nil }, refusal: "head", wantFresh: false,
+		},
+		"without a list": {
+			change: func(_ *V, p *P) {
+				p.IsLocal = true
+				p.List = nil
+			},
+			refusal:   "trust list",
+			wantFresh: false,
+		},
+		"restarted": {
+			change: func(v *V, _ *P) { v.IsCatchingUp = true }, refusal: "caught up", wantFresh: false,
+		},
+		"split": {
+			change: func(v *V, _ *P) { v.SplitReason = "two states" }, refusal: "disagree", wantFresh: false,
+		},
+		"diverged": {
+			change: func(_ *V, p *P) {
+				p.IsLocal = true
+				p.HasDiverged = true
+			},
+			refusal:   "differs",
+			wantFresh: false,
+		},
+		"own, recovering": {
+			change: recovering(now-3600, ownProvince), refusal: "recovering", wantFresh: false,
+		},
+		"foreign, from the backup": {
+			change: recovering(now, foreignProvince), refusal: "recovering", wantFresh: false,
+		},
+		"foreign, fetched since": {change: recovering(now-3600, foreignProvince), wantFresh: true},
+		"below the head that a peer has": {
+			change: func(_ *V, p *P) { p.BelowMinHead = true }, refusal: "recovering", wantFresh: false,
+		},
 	} {
 		v := newView(c.change)
 		log, err := v.OpenLog(nil, localCode, now, nil)
@@ -78,6 +104,7 @@ func (h fixedLengthStore) Events(trust.Province, string, statuslog.Kind, trust.S
 	return make([]statuslog.Entry, h.length), nil
 }
 
+// A read costs one lookup, and one more for each event that it returns.
 func TestReadsAreChargedAndEndWithTheRequest(t *testing.T) {
 	v := newView(noChange)
 	done := make(chan struct{})

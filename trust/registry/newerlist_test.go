@@ -10,8 +10,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A few provinces that invent a national list must not make the whole country's data stale.
-func TestNewerList(t *testing.T) {
+// A few provinces that invent a national list must not make the whole country's data stale. A newer
+// list counts only if at least two other provinces, and more than a third of those admitted, name
+// it.
+func TestNewerNationalSequence(t *testing.T) {
 	// the first is the local province
 	code := func(i int) trust.Province { return trust.Province(fmt.Sprintf("%d0000", 31+i)) }
 	newProvinces := func(provinces int, namingNewerList ...int) map[trust.Province]*registry.Province {

@@ -106,6 +106,8 @@ func newView(change func(v *registry.View, p *registry.Province)) *registry.View
 	return registry.NewView(v)
 }
 
+// Age reports how fresh a province's data is, and which part decides that. Each case starts from
+// fresh data under national list 3. A head is stale after 300 s, and the grace period is a day.
 func TestAge(t *testing.T) {
 	for _, r := range []struct {
 		name   string
@@ -301,7 +303,7 @@ func TestAge(t *testing.T) {
 
 	stale := newView(func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 400 })
 	if got := stale.Age(localCode, now); got.StaleSince != now-100 {
-		t.Errorf("Age.Since = %s, want %s", got.StaleSince, now-100)
+		t.Errorf("Age.StaleSince = %s, want %s", got.StaleSince, now-100)
 	}
 }
 
@@ -313,7 +315,9 @@ func anchorIDs(anchors []*list.AcceptedAnchor) (found []string) {
 	return found
 }
 
-func TestCandidates(t *testing.T) {
+// A credential's province, anchor ID, key hint and chain select the anchors that may have signed
+// it. The anchor x belongs to the authority A-x.
+func TestCandidateAnchors(t *testing.T) {
 	key1 := must(sm2sig.Generate(rand.Reader))
 	key2 := must(sm2sig.Generate(rand.Reader))
 	a := newSelfSignedCert(key1, "a")
@@ -496,10 +500,10 @@ func TestChainedCA(t *testing.T) {
 	}
 }
 
-// TestRefused checks which credentials FindRefusedAnchor attributes to an anchor that was refused.
-func TestRefused(t *testing.T) {
+// TestFindRefusedAnchor checks which credentials FindRefusedAnchor attributes to an anchor that was refused.
+func TestFindRefusedAnchor(t *testing.T) {
 	overClaiming := newAnchor("greedy", newSelfSignedCert(must(sm2sig.Generate(rand.Reader)), "g"))
-	overClaiming.CredentialTypes = []string{"other"}
+	overClaiming.CredentialTypes = []string{"other"} // the province may not grant it
 	p := &registry.Province{Code: localCode, List: newTrustList(localCode, overClaiming)}
 	hint := p.List.LoadAll().RefusedAnchors[0].Certificate.KeyID()
 	hinted := credential.Credential{KID: hint[:8]}
@@ -513,18 +517,22 @@ func TestRefused(t *testing.T) {
 		signed bool
 		want   bool
 	}{
-		"by its id":                    {p, credential.Credential{Anchor: "greedy"}, false, true},
-		"another id":                   {p, credential.Credential{Anchor: "other"}, true, false},
-		"by its key hint":              {p, hinted, true, true},
-		"by the hint, signed by other": {p, hinted, false, false},
-		"another hint":                 {p, otherHint, true, false},
-		"the hint, and another id":     {p, named, true, false},
-		"neither id nor hint":          {p, credential.Credential{}, true, false},
-		"no list":                      {&registry.Province{}, credential.Credential{Anchor: "x"}, true, false},
+		"by its id": {p: p, c: credential.Credential{Anchor: "greedy"}, want: true},
+		"another id": {
+			p: p, c: credential.Credential{Anchor: "other"}, signed: true, want: false,
+		},
+		"by its key hint":              {p: p, c: hinted, signed: true, want: true},
+		"by the hint, signed by other": {p: p, c: hinted, want: false},
+		"another hint":                 {p: p, c: otherHint, signed: true, want: false},
+		"the hint, and another id":     {p: p, c: named, signed: true, want: false},
+		"neither id nor hint":          {p: p, c: credential.Credential{}, signed: true, want: false},
+		"no list": {
+			p: &registry.Province{}, c: credential.Credential{Anchor: "x"}, signed: true, want: false,
+		},
 	} {
 		r, ok := test.p.FindRefusedAnchor(&test.c, func(*certs.Certificate) bool { return test.signed })
 		if ok != test.want || (ok && (r.ID != "greedy" || r.Code != trust.OverClaim)) {
-			t.Errorf("Refused(%s) = %v, %v, want found: %v", name, r, ok, test.want)
+			t.Errorf("FindRefusedAnchor(%s) = %v, %v, want found: %v", name, r, ok, test.want)
 		}
 	}
 }
@@ -573,7 +581,7 @@ func TestNextView(t *testing.T) {
 	}
 }
 
-func TestCodes(t *testing.T) {
+func TestProvinceCodesAreSorted(t *testing.T) {
 	v := registry.NewView(registry.View{
 		Provinces: map[trust.Province]*registry.Province{
 			remoteCode: {Code: remoteCode},

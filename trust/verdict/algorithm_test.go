@@ -117,6 +117,7 @@ func signWithShortKey(w *world, modifyValue func([]byte) []byte) func(*ofdtest.S
 	}
 }
 
+// The PDF has a bare RSA signature, which counts as weak, under a certificate named "registry".
 func TestWeakFileShowsOnlyItsSigner(t *testing.T) {
 	w := newWorld(t)
 	withAffirmedRSAPDF(nil, bareRSA)(w)
@@ -140,7 +141,7 @@ func TestWeakFileShowsOnlyItsSigner(t *testing.T) {
 	}
 }
 
-func TestKeySizeIsNamed(t *testing.T) {
+func TestUnsupportedRSAKeySizeIsReported(t *testing.T) {
 	signer := ofdtest.NewRSA(t, "signer", 1024)
 	for _, bits := range []int{512, 16384} {
 		n := new(big.Int).Lsh(big.NewInt(1), uint(bits-1))

@@ -203,8 +203,8 @@ var homeRows = map[string]struct {
 	},
 }
 
-// TestOfHome checks the verdict for each kind of answer that a code's home province can give.
-func TestOfHome(t *testing.T) {
+// TestJudgeHomeAnswer checks the verdict for each kind of answer that a code's home province can give.
+func TestJudgeHomeAnswer(t *testing.T) {
 	for name, r := range homeRows {
 		t.Run(name, func(t *testing.T) {
 			q := query.Query{Home: "440000", Holder: query.Holder{Name: r.name}}

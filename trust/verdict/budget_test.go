@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestSpentAnywhere checks that any budget yields either the correct verdict or too-costly, never a
+// TestBudgetExhaustedAtAnyPoint checks that any budget yields either the correct verdict or too-costly, never a
 // partial result.
-func TestSpentAnywhere(t *testing.T) {
+func TestBudgetExhaustedAtAnyPoint(t *testing.T) {
 	code := must(qrcode.Encode(defaultClaims(), keys().policeKey, nil))
 	codeVerifier := newWorld(t).newVerifier()
 	w := newWorld(t)

@@ -44,6 +44,8 @@ func markTypeSensitive(w *world) {
 	setCatalogue(w, entry)
 }
 
+// The credential is a residence permit whose own fields state a title. The verdict prefers the
+// catalogue's names, written here as Chinese/English, and notes a title of a different type.
 func TestTheCatalogueNamesTheType(t *testing.T) {
 	both := []national.CredentialType{residenceEntry, healthEntry}
 	other := []national.CredentialType{healthEntry}
@@ -53,15 +55,51 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 		title, want  string
 		wantMismatch bool
 	}{
-		{"no title", both, "", "居住证/Residence permit", false},
-		{"local title", both, "上海市居住证", "居住证/Residence permit", false},
-		{"national title", both, "中华人民共和国居住证", "居住证/Residence permit", false},
-		{"title of another type", both, "健康证", "居住证/Residence permit", true},
-		{"unlisted type with its own title", other, "上海市居住证", "上海市居住证/", false},
-		{"unlisted type with a listed title", other, "健康证", "/", true},
-		{"unlisted type with a disguised title", other, "中华人民共和国 健\u200b康证", "/", true},
-		{"unlisted type with a listed English title", other, "HEALTH certificate", "/", true},
-		{"no catalogue", nil, "健康证", "健康证/", false},
+		{name: "no title", entries: both, want: "居住证/Residence permit", wantMismatch: false},
+		{
+			name:         "local title",
+			entries:      both,
+			title:        "上海市居住证",
+			want:         "居住证/Residence permit",
+			wantMismatch: false,
+		},
+		{
+			name:         "national title",
+			entries:      both,
+			title:        "中华人民共和国居住证",
+			want:         "居住证/Residence permit",
+			wantMismatch: false,
+		},
+		{
+			name:         "title of another type",
+			entries:      both,
+			title:        "健康证",
+			want:         "居住证/Residence permit",
+			wantMismatch: true,
+		},
+		{
+			name:         "unlisted type with its own title",
+			entries:      other,
+			title:        "上海市居住证",
+			want:         "上海市居住证/",
+			wantMismatch: false,
+		},
+		{name: "unlisted type with a listed title", entries: other, title: "健康证", want: "/", wantMismatch: true},
+		{
+			name:         "unlisted type with a disguised title",
+			entries:      other,
+			title:        "中华人民共和国 健\u200b康证",
+			want:         "/",
+			wantMismatch: true,
+		},
+		{
+			name:         "unlisted type with a listed English title",
+			entries:      other,
+			title:        "HEALTH certificate",
+			want:         "/",
+			wantMismatch: true,
+		},
+		{name: "no catalogue", title: "健康证", want: "健康证/", wantMismatch: false},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
@@ -88,6 +126,7 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 	}
 }
 
+// The credential is a residence permit (居住证), but its issuer may only issue health certificates.
 func TestDetailsNameTheType(t *testing.T) {
 	w := newWorld(t)
 	setCatalogue(w, residenceEntry)
@@ -106,6 +145,8 @@ func TestAReceiptDoesNotNameAForgery(t *testing.T) {
 	}
 }
 
+// The catalogue overrides the type names in a home province's answer. An unlisted type keeps its
+// Chinese name, unless that is the name of a listed type.
 func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
 	const (
 		listed = "11100000000013127D001"

@@ -41,8 +41,8 @@ func TestConcludeFailsClosed(t *testing.T) {
 	}
 }
 
-// TestInvalidIsJudged checks that unreadable input is never reported as invalid.
-func TestInvalidIsJudged(t *testing.T) {
+// TestUnreadableInputIsNeverInvalid checks that unreadable input is never reported as invalid.
+func TestUnreadableInputIsNeverInvalid(t *testing.T) {
 	for code, m := range reasonsByFinding {
 		if (m.Step == StepStructure && m.Outcome == Failed) || (m.Step != StepStructure && m.Outcome == Unread) {
 			t.Errorf("%s ends step %s %s", code, m.Step, m.Outcome)

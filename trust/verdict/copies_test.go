@@ -142,6 +142,8 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 	}
 }
 
+// Each case starts from a query and a matching OFD copy, and changes one of them. JZJZZSY is the
+// metadata field for the copy's cause, and JZJYXQJZSJ that for its expiry.
 func TestCopyMustAnswerTheQuery(t *testing.T) {
 	withThirdPartyCopy := func(copyFields ...string) func(*copyWorld) { // made by other software
 		return func(c *copyWorld) {
@@ -174,7 +176,7 @@ func TestCopyMustAnswerTheQuery(t *testing.T) {
 		},
 		"another name":     {func(c *copyWorld) { c.query.AuthorityName = "某局" }, copies.ErrCauseMismatch},
 		"another purpose":  {func(c *copyWorld) { c.query.Purpose = "入学" }, copies.ErrCauseMismatch},
-		"a day too long":   {func(c *copyWorld) { c.query.Until -= 86400 }, copies.ErrExpiry},
+		"a day too long":   {func(c *copyWorld) { c.query.Until -= day }, copies.ErrExpiry},
 		"expiry as a day":  {withThirdPartyCopy("JZJYXQJZSJ", lastDay), nil},
 		"no expiry":        {withThirdPartyCopy(), copies.ErrExpiry},
 		"a copy of a copy": {withThirdPartyCopy("JZJYXQJZSJ", lastDay, "JZJZZSY", "贷款"), copies.ErrCopyOfCopy},
@@ -202,7 +204,11 @@ func TestCopyDisclosesItsCauseOnRequest(t *testing.T) {
 	}
 }
 
+// The police seal a licence, and a second key, which stays in good standing, seals its copies.
+// Every form of copy gets the same result as the original.
 func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
+	const trustedPosition = 1 // in the part of the log that stays trusted after the compromise
+
 	k := keys()
 	seal := ofdtest.Seal{
 		Version:   4,
@@ -232,11 +238,11 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 		"perhaps backdated": {func(w *world) { compromisePoliceKey(w, issuedAt+1) }, verdict.Indeterminate},
 		"registered before": {func(w *world) {
 			compromisePoliceKey(w, issuedAt+1)
-			logIssuance(w, police, 1)
+			logIssuance(w, police, trustedPosition)
 		}, verdict.Valid},
 		"another was registered": {func(w *world) {
 			compromisePoliceKey(w, issuedAt+1)
-			logIssuance(w, police, 1)
+			logIssuance(w, police, trustedPosition)
 			w.useSealedOFD(func(x *ofdOptions) { x.metadata = append(x.metadata, "持证主体", "李四") })
 		}, verdict.Indeterminate},
 		"no grant": {func(w *world) { w.policeAnchor().Formats = []string{"HT1"} }, verdict.Indeterminate},
@@ -286,7 +292,10 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 	}
 
 	inDays := func(n trust.Time) string { return (issuedAt + n*day).Std().In(trust.ChinaZone).Format("20060102") }
-	copyFields := []string{"JZJZZSY", "入学", "JZJYXQJZSJ", inDays(90), "HutongOriginal", originalField(k.police)}
+	cause := []string{"JZJZZSY", "入学"}
+	expiry := []string{"JZJYXQJZSJ", inDays(90)}
+	original := []string{"HutongOriginal", originalField(k.police)}
+	copyFields := slices.Concat(cause, expiry, original)
 	id := []string{"ZZBS", must(identifier.NewLicence(residence, police, "20260001", 1)).Text()}
 	good := slices.Concat(id, copyFields)
 	for name, row := range map[string]struct {
@@ -298,26 +307,26 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 		"a copy":      {good, nil, verdict.Valid, verdict.AnnotatedCopy},
 		"an original": {id, nil, verdict.Indeterminate, verdict.RoleNotGranted},
 		"no original's signer": {
-			slices.Concat(id, copyFields[:4]),
+			slices.Concat(id, cause, expiry),
 			nil,
 			verdict.Indeterminate,
 			verdict.RoleNotGranted,
 		},
 		"no identifier": {copyFields, nil, verdict.Indeterminate, verdict.RoleNotGranted},
 		"no expiry": {
-			slices.Concat(id, copyFields[:2], copyFields[4:]),
+			slices.Concat(id, cause, original),
 			nil,
 			verdict.Indeterminate,
 			verdict.RoleNotGranted,
 		},
 		"a late expiry": {
-			slices.Concat(id, copyFields[:3], []string{inDays(91)}, copyFields[4:]),
+			slices.Concat(id, cause, []string{"JZJYXQJZSJ", inDays(91)}, original),
 			nil,
 			verdict.Indeterminate,
 			verdict.RoleNotGranted,
 		},
 		"its own original": {
-			slices.Concat(id, copyFields[:5], []string{originalField(k.leaf)}),
+			slices.Concat(id, cause, expiry, []string{"HutongOriginal", originalField(k.leaf)}),
 			nil,
 			verdict.Indeterminate,
 			verdict.RoleNotGranted,

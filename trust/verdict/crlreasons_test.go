@@ -91,8 +91,8 @@ func requireCRL(anchorID string) worldChange {
 func crlReasonRows() []verdictCase {
 	notChecked := findingList{verdict.CRLNotChecked}
 	laterSignaturePending := findingList{verdict.LaterSignatureCRLUnavailable, verdict.LaterSignature}
-	missingCRL := requireCRL("the-further")
-	suspendAnchor := func(w *world) { suspend(w.anchor(shanghai, "the-further"), issuedAt-day) }
+	missingCRL := requireCRL(newSignerAnchorID)
+	suspendAnchor := func(w *world) { suspend(w.anchor(shanghai, newSignerAnchorID), issuedAt-day) }
 	coversSignatureList := func(string) bool { return true }
 
 	return []verdictCase{
@@ -131,20 +131,23 @@ func crlReasonRows() []verdictCase {
 	}
 }
 
+// The issuer signs a PDF with its usual key (P), and then with a second key (C) whose required CRL
+// has not arrived. Only the first revision is disclosed.
 func TestSignatureWithoutItsCRLDisclosesNothing(t *testing.T) {
 	w := newWorld(t)
-	inOrder(signPDFInOrder("PC"), requireCRL("the-further"))(w)
+	inOrder(signPDFInOrder("PC"), requireCRL(newSignerAnchorID))(w)
 
-	shown := disclosure.Show(w.judgeAndDisclose(w.file), 1, 0).Pages[0].PDF
+	shown := disclosure.Show(w.judgeAndDisclose(w.file), firstPage, noFollowingPages).Pages[0].PDF
 	if want := w.cred.File.SealedSize; len(shown) != want {
 		t.Errorf("disclosed %d bytes, want the %d bytes of the first revision", len(shown), want)
 	}
 }
 
+// The anchor of the seal's maker, or of a co-signer, requires a CRL that has not arrived.
 func TestMissingCRLOfPartyDoesNotWithholdContent(t *testing.T) {
 	for name, prepare := range map[string]worldChange{
 		"maker":     inOrder(sealWithMakerNamingCRL, requireCRL("second")),
-		"co-signer": inOrder(sealWithCosignerNamingCRL, requireCRL("the-further")),
+		"co-signer": inOrder(sealWithCosignerNamingCRL, requireCRL(newSignerAnchorID)),
 	} {
 		w := newWorld(t)
 		prepare(w)

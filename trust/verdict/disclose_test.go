@@ -23,6 +23,12 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
+// Arguments of disclosure.Show.
+const (
+	firstPage        = 1
+	noFollowingPages = 0 // the size limit leaves no room for them
+)
+
 func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 	const name = "示例甲"
 	replace := func(file string, content func(old []byte) []byte) func(*ofdOptions) {
@@ -33,38 +39,55 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 
 	appendSpace := func(old []byte) []byte { return append(slices.Clone(old), ' ') }
 	for _, r := range []struct {
-		name   string
-		seal   func(*ofdOptions)
-		change func(*world)
-		want   bool
+		name          string
+		seal          func(*ofdOptions)
+		change        func(*world)
+		wantDisclosed bool
 	}{
-		{"genuine", defaultOFD, nil, true},
-		{"expired", defaultOFD, func(w *world) { w.input.ValidAt = certEnd }, true},
+		{name: "genuine", seal: defaultOFD, wantDisclosed: true},
 		{
-			"the seal's maker is not listed",
-			defaultOFD,
-			func(w *world) { w.anchor(shanghai, "second").Roles = []list.Role{list.RoleIssuer} },
-			true,
-		},
-		{"the page is altered", replace(ofdbuild.PageFile, appendSpace), nil, false},
-		{"the metadata is altered", replace("OFD.xml", appendSpace), nil, false},
-		{"an unsigned page is added", replace("Doc_0/Pages/Page_1/Content.xml", appendSpace), nil, false},
-		{
-			"the signer is not listed",
-			func(x *ofdOptions) { x.signer = ofdtest.NewAuthority(t, police).Signer },
-			nil,
-			false,
+			name:          "expired",
+			seal:          defaultOFD,
+			change:        func(w *world) { w.input.ValidAt = certEnd },
+			wantDisclosed: true,
 		},
 		{
-			"the signer is listed, but as no issuer",
-			func(x *ofdOptions) {
+			name:          "the seal's maker is not listed",
+			seal:          defaultOFD,
+			change:        func(w *world) { w.anchor(shanghai, "second").Roles = []list.Role{list.RoleIssuer} },
+			wantDisclosed: true,
+		},
+		{name: "the page is altered", seal: replace(ofdbuild.PageFile, appendSpace), wantDisclosed: false},
+		{name: "the metadata is altered", seal: replace("OFD.xml", appendSpace), wantDisclosed: false},
+		{
+			name:          "an unsigned page is added",
+			seal:          replace("Doc_0/Pages/Page_1/Content.xml", appendSpace),
+			wantDisclosed: false,
+		},
+		{
+			name:          "the signer is not listed",
+			seal:          func(x *ofdOptions) { x.signer = ofdtest.NewAuthority(t, police).Signer },
+			wantDisclosed: false,
+		},
+		{
+			name: "the signer is listed, but as no issuer",
+			seal: func(x *ofdOptions) {
 				x.signer = ofdtest.Identity{Certificate: mustParseCert(keys().second), Key: keys().secondKey}
 			},
-			nil,
-			false,
+			wantDisclosed: false,
 		},
-		{"not asked for", defaultOFD, func(w *world) { w.input.Disclose = false }, false},
-		{"only the cause of a copy is asked for", defaultOFD, func(w *world) { w.input.CauseOnly = true }, false},
+		{
+			name:          "not asked for",
+			seal:          defaultOFD,
+			change:        func(w *world) { w.input.Disclose = false },
+			wantDisclosed: false,
+		},
+		{
+			name:          "only the cause of a copy is asked for",
+			seal:          defaultOFD,
+			change:        func(w *world) { w.input.CauseOnly = true },
+			wantDisclosed: false,
+		},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
@@ -79,15 +102,15 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 			}
 
 			v := w.judge()
-			shown := disclosure.Show(v, 1, 0)
+			shown := disclosure.Show(v, firstPage, noFollowingPages)
 			got := []bool{
 				bytes.Contains(must(strictjson.Marshal(shown)), []byte(name)),
 				v.HasDisclosure(),
 				len(shown.Pages) > 0,
 				disclosure.NewRecord(v) != nil,
 			}
-			if slices.Contains(got, !r.want) {
-				t.Errorf("%s (%v): name, mark, pages and record = %v, want all %v", r.name, v.Reasons, got, r.want)
+			if slices.Contains(got, !r.wantDisclosed) {
+				t.Errorf("%v: name, mark, pages and record = %v, want all %v", v.Reasons, got, r.wantDisclosed)
 			}
 
 			v.WithholdDisclosure()
@@ -95,7 +118,7 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 				t.Error("after WithholdDisclosure: HasDisclosure() = true, want false")
 			}
 
-			if bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) {
+			if bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, firstPage, noFollowingPages))), []byte(name)) {
 				t.Error("after WithholdDisclosure: Show() still contains the holder's name")
 			}
 
@@ -106,14 +129,17 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 	}
 }
 
+// Only the credential whose issuance was logged before the key's compromise is disclosed.
 func TestWhatAnAttackerMayHaveSignedIsNotShown(t *testing.T) {
+	const trustedPosition = 4 // in the part of the log that stays trusted after the compromise
+
 	for code, change := range map[verdict.Finding]func(*world){
 		verdict.KeyCompromised:         func(w *world) { compromisePoliceKey(w, issuedAt) },
 		verdict.KeyCompromisedUnproven: func(w *world) { compromisePoliceKey(w, issuedAt+1) }, // an attacker backdates
 		verdict.AuthorityMismatch:      func(w *world) { w.cred.Authority = cityHall },
 		verdict.KeyCompromisedLater: func(w *world) {
 			compromisePoliceKey(w, issuedAt+1)
-			logIssuance(w, police, 4)
+			logIssuance(w, police, trustedPosition)
 		},
 	} {
 		t.Run(string(code), func(t *testing.T) {
@@ -148,10 +174,10 @@ func TestAPageThatIsNotDrawnIsReported(t *testing.T) {
 		exhaustBudget bool
 		want          string
 	}{
-		{"page without a size", 1, false, "not-drawn"},
-		{"after the last page", 2, false, "no-such-page"},
-		{"page zero", 0, false, "no-such-page"},
-		{"budget exhausted", 1, true, "too-costly"},
+		{name: "page without a size", page: 1, want: "not-drawn"},
+		{name: "after the last page", page: 2, want: "no-such-page"},
+		{name: "page zero", page: 0, want: "no-such-page"},
+		{name: "budget exhausted", page: 1, exhaustBudget: true, want: "too-costly"},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
@@ -163,7 +189,7 @@ func TestAPageThatIsNotDrawnIsReported(t *testing.T) {
 				_ = w.input.Budget.Charge(1, w.input.Budget.Remaining())
 			}
 
-			s := disclosure.Show(v, r.page, 0).Pages[0]
+			s := disclosure.Show(v, r.page, noFollowingPages).Pages[0]
 			if s.SVG != "" {
 				t.Errorf("SVG has %d bytes, want none", len(s.SVG))
 			}
@@ -180,6 +206,8 @@ func TestAPageThatIsNotDrawnIsReported(t *testing.T) {
 }
 
 func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
+	const fullBudget = 0
+
 	w := newWorld(t)
 	w.useSealedOFD(defaultOFD)
 	signing := ofdtest.SignOptions{
@@ -187,7 +215,7 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 	}
 	file := ofdtest.Files(specimen.Document("ZZBS", licenceID)).WithSecondPage().Sign(t, signing).Zip(t)
 
-	// drawPages leaves so much work for drawing, unless that is 0, and returns how much was used.
+	// drawPages leaves so much work for drawing, or the full budget, and returns how much was used.
 	drawPages := func(t *testing.T, number, maxBytes int, work budget.Work) ([]disclosure.RenderedPage, budget.Work) {
 		w := w.forSubtest(t)
 		b := budget.New(verdict.MaxWork, nil)
@@ -203,8 +231,8 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 		return disclosure.Show(v, number, maxBytes).Pages, before - b.Remaining()
 	}
 
-	first, work := drawPages(t, 1, 0, 0)
-	second, _ := drawPages(t, 2, 0, 0)
+	first, work := drawPages(t, 1, noFollowingPages, fullBudget)
+	second, _ := drawPages(t, 2, noFollowingPages, fullBudget)
 	both := slices.Concat(first, second)
 	if len(both) != 2 {
 		t.Fatalf("drawing each page alone gives %d pages, want 2", len(both))
@@ -221,10 +249,10 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 		work             budget.Work
 		want             []disclosure.RenderedPage
 	}{
-		{"both fit", 1, size, 0, both},
-		{"one byte is missing", 1, size - 1, 0, first},
-		{"from the second", 2, size, 0, second},
-		{"the first spends the work", 1, size, work + 1, first},
+		{name: "both fit", number: 1, maxBytes: size, want: both},
+		{name: "one byte is missing", number: 1, maxBytes: size - 1, want: first},
+		{name: "from the second", number: 2, maxBytes: size, want: second},
+		{name: "the first spends the work", number: 1, maxBytes: size, work: work + 1, want: first},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			if got, _ := drawPages(t, r.number, r.maxBytes, r.work); !reflect.DeepEqual(got, r.want) {
@@ -241,17 +269,17 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 		file, want []byte
 		omitted    int
 	}{
-		{"as sealed", file, file, 0},
-		{"with later bytes", slices.Concat(file, []byte("% later\n")), file, 1},
-		{"altered", pdftest.Alter(file), nil, 0},
-		{"by anybody", pdftest.Seal(t, pdftest.Document(), unlistedSignature()).Data, nil, 0},
+		{name: "as sealed", file: file, want: file},
+		{name: "with later bytes", file: slices.Concat(file, []byte("% later\n")), want: file, omitted: 1},
+		{name: "altered", file: pdftest.Alter(file)},
+		{name: "by anybody", file: pdftest.Seal(t, pdftest.Document(), unlistedSignature()).Data},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
 			w.allowPDFs()
 			w.cred = must(formats.Read(string(r.file), nil))
 			w.input.Disclose = true
-			s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.RenderedPage{})[0]
+			s := append(disclosure.Show(w.judge(), firstPage, noFollowingPages).Pages, disclosure.RenderedPage{})[0]
 			if !bytes.Equal(s.PDF, r.want) {
 				t.Errorf("PDF has %d bytes, which differ from the %d expected bytes", len(s.PDF), len(r.want))
 			}

@@ -8,16 +8,18 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// Whatever the status of a Shanghai credential, an open dispute in Shanghai's log sets
+// DisputedSince and changes nothing else in the verdict.
 func TestDisputeChangesOnlyItsField(t *testing.T) {
 	for _, status := range []statuslog.Status{
-		0,
+		noStatus,
 		statuslog.StatusValid,
 		statuslog.StatusSuspended,
 		statuslog.StatusRevoked,
 	} {
 		t.Run(status.String(), func(t *testing.T) {
 			w := newWorld(t)
-			if status != 0 {
+			if status != noStatus {
 				w.logStatus(status, now-9)
 			}
 

@@ -42,6 +42,8 @@ var invalidityProofs = []proof{
 	},
 }
 
+// invalidityProofs must list exactly the findings that make a credential invalid. Advice may speak
+// of forgery only if the listed evidence shows one.
 func TestInvalidNeedsEvidence(t *testing.T) {
 	failing := map[string]bool{}
 	for _, r := range verdict.AllReasons() {

@@ -62,7 +62,7 @@ func (l interceptedLog) Events(
 }
 
 // "Platforms" in docs/formats/signed-values.md: all authorities are tried if the log cannot tell
-// which of them have events.
+// which of them have events. Here six authorities share the police's certificate.
 func TestPlatformWithoutALookupAcrossAuthorities(t *testing.T) {
 	w := newPlatformWorld(t, 6)
 	view := w.view()
@@ -147,7 +147,7 @@ func TestListThatIsFoundCorruptDuringTheSteps(t *testing.T) {
 	// The log is first read after the signer has been found.
 	log := interceptedLog{&w.log, func(string) error {
 		readErr = errors.New("reading the disk")
-		p.List.ReadRaw()
+		p.List.ReadRaw() // the list remembers the failed read
 		return nil
 	}}
 

@@ -298,7 +298,7 @@ var fileStatusRows = func() []verdictCase {
 }()
 
 // A file's status is in doubt if the affirmation that linked it to a licence has become void.
-func TestLinkThatWasTakenBack(t *testing.T) {
+func TestVoidLinkLeavesFileStatusInDoubt(t *testing.T) {
 	w := newWorld(t)
 	withTwiceSignedFile(withAffirmation(police, lastRange))(w)
 	subject := fileKey.FileSubject(lastRange)

@@ -116,7 +116,8 @@ func TestVerdictHasTheAgeOfTheAuthority(t *testing.T) {
 		t.Errorf("without an interval, Evidence.Authority = %+v, want nil", got)
 	}
 
-	// The head is 10 s old, and says only that the heartbeat was on time.
+	// This also sets an interval of 60 s. The head is 10 s old, and says only that the heartbeat
+	// was on time, so the heartbeat may be up to 70 s old.
 	w.setHeartbeatAge(45)
 	got := w.judge().Evidence.Authority
 	if got.IntervalSeconds != 60 {

@@ -185,35 +185,44 @@ var identifierRows = []verdictCase{
 func TestCodeThatStatesAnIdentifier(t *testing.T) {
 	id := must(identifier.NewLicence(residence, police, "20260001", 1)).Text()
 	for name, test := range map[string]struct {
-		handle    [statuslog.HandleSize]byte
-		localKeys subjectKeySet
-		revoked   *statuslog.SubjectKey
-		result    verdict.Result
-		reason    verdict.Finding
+		handle       [statuslog.HandleSize]byte
+		localKeys    subjectKeySet
+		revokedUnder *statuslog.SubjectKey
+		result       verdict.Result
+		reason       verdict.Finding
 	}{
-		"its own handle": {subjectKey1.Handle(id), bothKeys, nil, verdict.Valid, ""},
+		"its own handle": {handle: subjectKey1.Handle(id), localKeys: bothKeys, result: verdict.Valid},
 		"revoked under another key": {
-			subjectKey1.Handle(id),
-			bothKeys,
-			subjectKey2,
-			verdict.Invalid,
-			verdict.CredentialRevoked,
+			handle:       subjectKey1.Handle(id),
+			localKeys:    bothKeys,
+			revokedUnder: subjectKey2,
+			result:       verdict.Invalid,
+			reason:       verdict.CredentialRevoked,
 		},
 		"revoked, and no key is held": {
-			subjectKey1.Handle(id),
-			nil,
-			subjectKey1,
-			verdict.Invalid,
-			verdict.CredentialRevoked,
+			handle:       subjectKey1.Handle(id),
+			revokedUnder: subjectKey1,
+			result:       verdict.Invalid,
+			reason:       verdict.CredentialRevoked,
 		},
-		"a random handle":          {[16]byte{1}, bothKeys, nil, verdict.Indeterminate, verdict.HandleMismatch},
-		"a random handle, revoked": {[16]byte{1}, bothKeys, subjectKey1, verdict.Invalid, verdict.CredentialRevoked},
+		"a random handle": {
+			handle:    [16]byte{1},
+			localKeys: bothKeys,
+			result:    verdict.Indeterminate,
+			reason:    verdict.HandleMismatch,
+		},
+		"a random handle, revoked": {
+			handle:       [16]byte{1},
+			localKeys:    bothKeys,
+			revokedUnder: subjectKey1,
+			result:       verdict.Invalid,
+			reason:       verdict.CredentialRevoked,
+		},
 		"a random handle, no key": {
-			[16]byte{1},
-			nil,
-			subjectKey1,
-			verdict.Indeterminate,
-			verdict.SubjectKeyMissing,
+			handle:       [16]byte{1},
+			revokedUnder: subjectKey1,
+			result:       verdict.Indeterminate,
+			reason:       verdict.SubjectKeyMissing,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -230,9 +239,9 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 				IssuedAt:  issuedAt,
 				Fields:    []credential.Claim{{Name: "zzbs", Value: id}},
 			}, keys().policeKey, nil))))
-			if test.revoked != nil {
+			if test.revokedUnder != nil {
 				w.logEvent(shanghai, police, 3, statuslog.Event{
-					Subject:   test.revoked.Subject(id),
+					Subject:   test.revokedUnder.Subject(id),
 					Status:    statuslog.StatusRevoked,
 					Effective: issuedAt,
 				})
@@ -245,8 +254,7 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 	}
 }
 
-// TestNoIdentifierInVerdicts checks that a verdict without disclose contains neither the identifier
-// nor a key.
+// A verdict without disclosure contains neither the identifier nor its serial number, 20260001.
 func TestNoIdentifierInVerdicts(t *testing.T) {
 	for name, localKeys := range map[string][]*statuslog.SubjectKey{
 		"without the subject key": nil,

@@ -87,6 +87,8 @@ func TestNeverValidPDF(t *testing.T) {
 // TestNeverValidOFD flips a sample of the signed bytes and signature bytes in each sealed form and
 // checks the verdict. Package ofd tests every byte.
 func TestNeverValidOFD(t *testing.T) {
+	const stride = 7 // bytes between flips
+
 	for version, form := range map[int]string{1: ofdtest.FormV1, 4: ofdtest.FormV4, 5: ofdtest.FormV5} {
 		t.Run(fmt.Sprintf("version %d", version), func(t *testing.T) {
 			w := newWorld(t)
@@ -106,7 +108,7 @@ func TestNeverValidOFD(t *testing.T) {
 					continue // not signed: it only says where the signatures are
 				}
 
-				s.assertNoBitFlipIsValid(t, fmt.Sprint(form, " ", file.Name), file.Data, 7, func(b []byte) string {
+				s.assertNoBitFlipIsValid(t, fmt.Sprint(form, " ", file.Name), file.Data, stride, func(b []byte) string {
 					return string(files.WithFile(file.Name, b).Zip(t))
 				})
 			}
@@ -115,10 +117,13 @@ func TestNeverValidOFD(t *testing.T) {
 }
 
 func TestCostlyPDFs(t *testing.T) {
+	const revisions, pageTreeNodes = 8, 200_000
+
 	huge := make([]byte, 100<<20) // never touched, so it takes no memory
 	copy(huge, "%PDF-1.7\n")
 	_, err := pdf.Read(huge, budget.New(0, nil))
 	w := newWorld(t)
-	assertUndecided(t, "100 MB", verdict.JudgeReadError(w.view(), err, w.input), verdict.TooLarge)
-	assertUndecided(t, "many values in every revision", w.judgePDF(costly.PDF(8, 200_000)), verdict.TooCostly)
+	assertUndecidedWithFinding(t, "100 MB", verdict.JudgeReadError(w.view(), err, w.input), verdict.TooLarge)
+	assertUndecidedWithFinding(t, "many values in every revision", w.judgePDF(costly.PDF(revisions, pageTreeNodes)),
+		verdict.TooCostly)
 }

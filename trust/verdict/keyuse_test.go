@@ -420,7 +420,8 @@ var keyRows = func() []verdictCase {
 	}
 }()
 
-// Real documents carry CAs that sign with SHA-1, which is not checked.
+// Real documents carry CAs that sign with SHA-1, which is not checked. A certificate signature that
+// is unchecked, or broken under the document's own CA, adds no finding to issuer-not-enrolled.
 func TestCarriedCACastsNoDoubt(t *testing.T) {
 	k := keys()
 	withSM3 := []byte("\x2a\x81\x1c\xcf\x55\x01\x83\x75")
@@ -476,6 +477,8 @@ func TestCopyOfAPlatformsPaperIsNotAForgery(t *testing.T) {
 	}
 }
 
+// The seals of the original and of the copy have different makers: the anchor "second" and the
+// library. A fault in either seal affects every form of the copy.
 func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 	k := keys()
 	maker := ofdtest.Identity{Certificate: mustParseCert(recertifyKey(k.subCAKey, "")), Key: k.subCAKey}
@@ -526,6 +529,7 @@ func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 	}
 }
 
+// CouldIssue reports whether the police's anchor can be trusted to have signed at issuedAt.
 func TestCouldIssue(t *testing.T) {
 	for _, r := range []struct {
 		name   string

@@ -28,7 +28,10 @@ func policeSigner() ofdtest.Identity {
 	return ofdtest.Identity{Certificate: mustParseCert(keys().police), Key: keys().policeKey}
 }
 
-// listNewSigner lists a new key for an authority of Shanghai, as the anchor "the-further".
+// newSignerAnchorID is the ID of the anchor that listSigner and listNewSigner add.
+const newSignerAnchorID = "the-further"
+
+// listNewSigner lists a new key for an authority of Shanghai, under newSignerAnchorID.
 func (w *world) listNewSigner(authority string) ofdtest.Identity {
 	k := keys()
 	key := must(sm2sig.Generate(rand.Reader))
@@ -43,7 +46,7 @@ func (w *world) listNewSigner(authority string) ofdtest.Identity {
 }
 
 func (w *world) listSigner(authority string, h ofdtest.Identity) ofdtest.Identity {
-	a := newAnchor("the-further", authority, h.Certificate.Raw)
+	a := newAnchor(newSignerAnchorID, authority, h.Certificate.Raw)
 	a.Formats = []string{ofd.Format, pdf.Format}
 	a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
@@ -58,9 +61,9 @@ func (w *world) judgeAndDisclose(file []byte) *verdict.Verdict {
 }
 
 // TestLaterSignatures checks when a second signature counts as the issuer's own. The rule is the
-// same for OFD and PDF.
+// same for OFD and PDF. The police make the first signature at issuedAt.
 func TestLaterSignatures(t *testing.T) {
-	laterAnchor := func(w *world) *list.Anchor { return w.anchor(shanghai, "the-further") }
+	laterAnchor := func(w *world) *list.Anchor { return w.anchor(shanghai, newSignerAnchorID) }
 	withCRLStatus := func(status statuslog.Status, at trust.Time) func(*world) {
 		return func(w *world) {
 			e := certRevocationEvent(laterAnchor(w).Certificate)
@@ -81,57 +84,42 @@ func TestLaterSignatures(t *testing.T) {
 		at             trust.Time // that the later signature states
 		countsAsIssuer bool
 	}{
-		"a second key of the issuer": {police, func(*world) {}, issuedAt, true},
+		"a second key of the issuer": {
+			authority: police, change: func(*world) {}, at: issuedAt, countsAsIssuer: true,
+		},
 		"the same, withdrawn afterwards": {
-			police,
-			func(w *world) { withdraw(laterAnchor(w), issuedAt+day) },
-			issuedAt,
-			true,
+			authority:      police,
+			change:         func(w *world) { withdraw(laterAnchor(w), issuedAt+day) },
+			at:             issuedAt,
+			countsAsIssuer: true,
 		},
 		"the same, withdrawn before": {
-			police,
-			func(w *world) { withdraw(laterAnchor(w), issuedAt-day) },
-			issuedAt,
-			false,
+			authority: police, change: func(w *world) { withdraw(laterAnchor(w), issuedAt-day) }, at: issuedAt,
 		},
 		"the same, and the signature is backdated": {
-			police,
-			func(w *world) { withdraw(laterAnchor(w), issuedAt-day) },
-			issuedAt - 2*day,
-			false,
+			authority: police,
+			change:    func(w *world) { withdraw(laterAnchor(w), issuedAt-day) },
+			at:        issuedAt - 2*day,
 		},
-		"the same, stolen says the list": {police, stolenLater, issuedAt, false},
+		"the same, stolen says the list": {authority: police, change: stolenLater, at: issuedAt},
 		"the same, stolen says a CRL": {
-			police,
-			withCRLStatus(statuslog.StatusRevoked, issuedAt+day),
-			issuedAt,
-			false,
+			authority: police, change: withCRLStatus(statuslog.StatusRevoked, issuedAt+day), at: issuedAt,
 		},
 		"the same, not granted the format": {
-			police,
-			func(w *world) { laterAnchor(w).Formats = []string{"HT1"} },
-			issuedAt,
-			false,
+			authority: police, change: func(w *world) { laterAnchor(w).Formats = []string{"HT1"} }, at: issuedAt,
 		},
 		"an unlisted key": {
-			police,
-			func(w *world) { removeAnchor(w, "the-further") },
-			issuedAt,
-			false,
+			authority: police, change: func(w *world) { removeAnchor(w, newSignerAnchorID) }, at: issuedAt,
 		},
-		"another authority":                       {library, func(*world) {}, issuedAt, false},
-		"another authority, stolen says the list": {library, stolenLater, issuedAt, false},
+		"another authority": {
+			authority: library, change: func(*world) {}, at: issuedAt,
+		},
+		"another authority, stolen says the list": {authority: library, change: stolenLater, at: issuedAt},
 		"another authority, stolen says a CRL": {
-			library,
-			withCRLStatus(statuslog.StatusRevoked, issuedAt+day),
-			issuedAt,
-			false,
+			authority: library, change: withCRLStatus(statuslog.StatusRevoked, issuedAt+day), at: issuedAt,
 		},
 		"another authority, superseded": {
-			library,
-			withCRLStatus(statuslog.StatusSuperseded, issuedAt-day),
-			issuedAt,
-			false,
+			authority: library, change: withCRLStatus(statuslog.StatusSuperseded, issuedAt-day), at: issuedAt,
 		},
 	} {
 		t.Run(name+"/OFD", func(t *testing.T) {
@@ -153,9 +141,9 @@ func TestLaterSignatures(t *testing.T) {
 			once := ofdtest.Files(specimen.Document("ZZBS", id)).Sign(t, signing(policeSigner(), issuedAt))
 			twice := once.Sign(t, signing(w.listNewSigner(row.authority), row.at))
 			row.change(w)
-			asIssued := disclosure.Show(w.judgeAndDisclose(once.Zip(t)), 1, 0).Pages[0]
+			asIssued := disclosure.Show(w.judgeAndDisclose(once.Zip(t)), firstPage, noFollowingPages).Pages[0]
 			v := w.judgeAndDisclose(twice.Zip(t))
-			shown := disclosure.Show(v, 1, 0).Pages[0]
+			shown := disclosure.Show(v, firstPage, noFollowingPages).Pages[0]
 			if v.Result != verdict.Valid || v.HasFinding(verdict.LaterSignature) == row.countsAsIssuer {
 				t.Errorf("verdict = %s %v, want valid, with a note: %v", v.Result, v.Reasons, !row.countsAsIssuer)
 			}
@@ -197,7 +185,7 @@ func TestLaterSignatures(t *testing.T) {
 			}
 
 			v := w.judgeAndDisclose(twice)
-			shown := disclosure.Show(v, 1, 0).Pages[0].PDF
+			shown := disclosure.Show(v, firstPage, noFollowingPages).Pages[0].PDF
 			if v.Result != want {
 				t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), want)
 			}
@@ -213,7 +201,8 @@ func TestLaterSignatures(t *testing.T) {
 	}
 }
 
-// The list of signatures is not signed, so the holder can edit it.
+// The list of signatures is not signed, so the holder can edit it. Removing the entry of a
+// co-signer whose key was stolen does not hide that there was another signature.
 func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 	w := newWorld(t)
 	w.useSealedOFD(defaultOFD)
@@ -230,7 +219,7 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 		t,
 		sign(w.listNewSigner(library), onlyContent),
 	).Sign(t, sign(policeSigner(), exceptSignatureList))
-	markKeyStolen(w.anchor(shanghai, "the-further"))
+	markKeyStolen(w.anchor(shanghai, newSignerAnchorID))
 	if v := w.judgeAndDisclose(files.Zip(t)); !v.HasFinding(verdict.OtherSignatureRevoked) {
 		t.Errorf("as issued: verdict = %s %v, want other-signature-revoked", v.Result, findingsOf(v))
 	}
@@ -294,10 +283,11 @@ func TestLaterKeyHealsNothing(t *testing.T) {
 	}
 }
 
+// Neither signer is listed. The first certificate is named "anybody", and the second "further".
 func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 	w := newWorld(t)
 	by := signatureBy(w.listNewSigner(police))
-	removeAnchor(w, "the-further")
+	removeAnchor(w, newSignerAnchorID)
 	once := pdftest.Seal(t, pdftest.Document(), unlistedSignature())
 	v := w.judgeAndDisclose(pdftest.Seal(t, once, by).Data)
 	if v.Claimed.Name != "anybody" || v.Claimed.LastSigner != "further" {

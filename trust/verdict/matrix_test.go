@@ -180,7 +180,7 @@ func runMatrixCell(t *testing.T, part string, d *defect, at timing, f *column, w
 		}
 
 		v := w.judge()
-		assertConsistent(t, v)
+		assertVerdictInvariants(t, v)
 		assertStandaloneAgrees(t, w, v)
 		cell = string(v.Result)
 

@@ -62,10 +62,12 @@ func (s *verifier) assertNoBitFlipIsValid(t *testing.T, what string, data []byte
 // TestNeverValidCodes flips each byte of the signed structure in a code, and cuts its text at each
 // length.
 func TestNeverValidCodes(t *testing.T) {
+	const stride = 1 // bytes between flips
+
 	w := newWorld(t)
 	text := must(qrcode.Encode(defaultClaims(), keys().policeKey, nil))
 	s := w.newVerifier()
-	s.assertNoBitFlipIsValid(t, "HT1", must(qrcodetest.Unpack(text)), 1, qrcodetest.Pack)
+	s.assertNoBitFlipIsValid(t, "HT1", must(qrcodetest.Unpack(text)), stride, qrcodetest.Pack)
 	for n := range text {
 		if s.resultOf(text[:n]) == verdict.Valid {
 			t.Errorf("valid with %d of %d characters", n, len(text))
@@ -73,48 +75,64 @@ func TestNeverValidCodes(t *testing.T) {
 	}
 }
 
-// TestCaches checks that cached results do not survive a new list or a later event. Each row is
-// judged twice to fill the caches, and again after the change.
-func TestCaches(t *testing.T) {
+// Cached results do not survive a new list or a later event. A sealed OFD whose signer is under a
+// listed CA is judged twice to fill the caches, and again after the change.
+func TestCachedResultsDoNotOutliveChanges(t *testing.T) {
 	for _, row := range []struct {
 		name      string
 		change    func(w *world)
 		keepsView bool // only the log changes, not the View
 		want      verdict.Finding
 	}{
-		{"the signer's certificate is revoked", func(w *world) {
-			w.logEvent(shanghai, police, 0, certRevocationEvent(keys().leaf))
-		}, true, verdict.CertificateRevokedUnproven},
 		{
-			"the CA's certificate is revoked",
-			func(w *world) { w.logEvent(shanghai, police, 0, certRevocationEvent(keys().ca.Raw)) },
-			true,
-			verdict.CertificateRevokedUnproven,
+			name: "the signer's certificate is revoked",
+			change: func(w *world) {
+				w.logEvent(shanghai, police, 0, certRevocationEvent(keys().leaf))
+			},
+			keepsView: true,
+			want:      verdict.CertificateRevokedUnproven,
 		},
-		{"the maker's certificate is revoked from before the seal", func(w *world) {
-			e := certRevocationEvent(keys().second)
-			e.Effective = grantedAt - day
-			w.logEvent(shanghai, cityHall, 0, e)
-		}, true, verdict.SealMakerRevoked},
 		{
-			"the trust list lists the signer no more",
-			func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{stranger} },
-			false,
-			verdict.IssuerNotEnrolled,
+			name:      "the CA's certificate is revoked",
+			change:    func(w *world) { w.logEvent(shanghai, police, 0, certRevocationEvent(keys().ca.Raw)) },
+			keepsView: true,
+			want:      verdict.CertificateRevokedUnproven,
 		},
-		{"the trust list drops the CA", func(w *world) { removeAnchor(w, "ca") }, false, verdict.IssuerInDoubt},
-		{"the trust list drops the maker", func(w *world) {
-			removeAnchor(w, "second")
-			maker := newAnchor("z-maker", cityHall, keys().police)
-			maker.Roles = []list.Role{list.RoleSealMaker}
-			maker.CredentialTypes = []string{}
-			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, maker)
-		}, false, verdict.SealUndecided},
 		{
-			"the national list has another root",
-			func(w *world) { w.national.Roots = [][]byte{keys().foreignCA.Raw} },
-			false,
-			verdict.AnchorRefused,
+			name: "the maker's certificate is revoked from before the seal",
+			change: func(w *world) {
+				e := certRevocationEvent(keys().second)
+				e.Effective = grantedAt - day
+				w.logEvent(shanghai, cityHall, 0, e)
+			},
+			keepsView: true,
+			want:      verdict.SealMakerRevoked,
+		},
+		{
+			name:   "the trust list lists the signer no more",
+			change: func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{stranger} },
+			want:   verdict.IssuerNotEnrolled,
+		},
+		{
+			name:   "the trust list drops the CA",
+			change: func(w *world) { removeAnchor(w, "ca") },
+			want:   verdict.IssuerInDoubt,
+		},
+		{
+			name: "the trust list drops the maker",
+			change: func(w *world) {
+				removeAnchor(w, "second")
+				maker := newAnchor("z-maker", cityHall, keys().police)
+				maker.Roles = []list.Role{list.RoleSealMaker}
+				maker.CredentialTypes = []string{}
+				w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, maker)
+			},
+			want: verdict.SealUndecided,
+		},
+		{
+			name:   "the national list has another root",
+			change: func(w *world) { w.national.Roots = [][]byte{keys().foreignCA.Raw} },
+			want:   verdict.AnchorRefused,
 		},
 	} {
 		t.Run(row.name, func(t *testing.T) {

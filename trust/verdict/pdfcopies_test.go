@@ -42,6 +42,8 @@ func TestCopyCorruptedInTransport(t *testing.T) {
 	}
 }
 
+// An update appended to a PDF copy counts as a change. A sealed PDF that only embeds a copy is
+// judged as an ordinary sealed file.
 func TestCopyWithLaterBytes(t *testing.T) {
 	c := newCopyWorld(t, copies.PDF)
 	v := c.judgeFile(append(bytes.Clone(c.copy), "9 0 obj\n<<>>\nendobj\n%%EOF\n"...))
@@ -64,6 +66,8 @@ func copyFieldsOf(file []byte) string {
 	return string(entry[:bytes.IndexByte(entry, ']')+1])
 }
 
+// Editing a copy's page or its purpose (入学) makes it invalid, and appended bytes do not hide that
+// its licence is revoked.
 func TestPDFCopyThatWasChanged(t *testing.T) {
 	c := newCopyWorld(t, copies.PDF)
 	inHex := func(s string) []byte { return fmt.Appendf(nil, "%x", s) }

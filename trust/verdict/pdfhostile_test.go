@@ -59,6 +59,8 @@ func (w *world) judgePDF(file []byte) *verdict.Verdict {
 	return verdict.Judge(w.view(), &w.log, c, q)
 }
 
+// The police sign each file and affirm all its ranges, so only its structure can keep it from being
+// valid. r is the /ByteRange: the offset and length before the signature's gap, and those after it.
 func TestHostilePDFs(t *testing.T) {
 	for _, layout := range pdfLayouts {
 		blank := pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.DocumentText}, Layout: layout})
@@ -169,7 +171,7 @@ func TestHostilePDFs(t *testing.T) {
 				w.anchor(zhejiang, "harbour").Formats = []string{pdf.Format}
 				v := w.judgePDF(c.file)
 				if c.want != "" {
-					assertUndecided(t, name, v, c.want)
+					assertUndecidedWithFinding(t, name, v, c.want)
 				} else if v.Result != verdict.Valid {
 					t.Errorf("verdict = %s %v, want valid", v.Result, v.Reasons)
 				}
@@ -178,9 +180,9 @@ func TestHostilePDFs(t *testing.T) {
 	}
 }
 
-// assertUndecided checks that the verdict has the reason, and calls the file neither valid nor
+// assertUndecidedWithFinding checks that the verdict has the reason, and calls the file neither valid nor
 // invalid.
-func assertUndecided(t *testing.T, name string, v *verdict.Verdict, want verdict.Finding) {
+func assertUndecidedWithFinding(t *testing.T, name string, v *verdict.Verdict, want verdict.Finding) {
 	t.Helper()
 	if v.Result == verdict.Valid || v.Result == verdict.Invalid {
 		t.Errorf("%s: verdict = %s %v, want neither valid nor invalid", name, v.Result, v.Reasons)

@@ -43,8 +43,8 @@ func (dir toolDir) write(t *testing.T, name string, data []byte) {
 	}
 }
 
-// newWorld returns a world with three provinces, in which the credential is a valid QR code from
-// the Shanghai police.
+// newWorld returns a world that lists the tools' signer and timestamp authority for an algorithm,
+// and affirms the named file.
 func (dir toolDir) newWorld(t *testing.T, algorithm, affirmed string) *world {
 	w := newWorldAffirming(t, dir.read(affirmed))
 	w.national.Roots = append(w.national.Roots, dir.read(algorithm+"-root.der"))
@@ -140,7 +140,8 @@ func TestPDFTools(t *testing.T) {
 			"unsigned.pdf":  verdict.Unsigned,
 		} {
 			t.Run(name, func(t *testing.T) {
-				assertUndecided(t, name, dir.newWorld(t, "SM2", "SM2-plain.pdf").judgePDF(dir.read(name)), want)
+				assertUndecidedWithFinding(t, name,
+					dir.newWorld(t, "SM2", "SM2-plain.pdf").judgePDF(dir.read(name)), want)
 			})
 		}
 	})
@@ -163,7 +164,7 @@ func TestPDFTools(t *testing.T) {
 			t.Run(name+"/"+command, func(t *testing.T) {
 				dir.write(t, "out.pdf", dir.read(name))
 				dir.run(t, strings.Fields(command)...)
-				assertUndecided(t, name, w.forSubtest(t).judgePDF(dir.read("out.pdf")), want)
+				assertUndecidedWithFinding(t, name, w.forSubtest(t).judgePDF(dir.read("out.pdf")), want)
 				if want != verdict.FileEncrypted { // or a reader that fails on the tool's output would pass
 					assertReadable(t, name, dir.read("out.pdf"))
 				}

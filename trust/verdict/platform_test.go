@@ -44,9 +44,9 @@ func licenceIDOf(authority string) string {
 	return must(identifier.NewLicence(residence, authority, "1", 1)).Text()
 }
 
-// TestPlatform lists one certificate for 140 authorities, as a shared sealing platform does, and
-// checks which authority's anchor and events decide the verdict.
-func TestPlatform(t *testing.T) {
+// One certificate is listed for 140 authorities, as a shared sealing platform's is. The test checks
+// which authority's anchor and events decide the verdict.
+func TestCertificateSharedByManyAuthorities(t *testing.T) {
 	w := newPlatformWorld(t, 140)
 	issuer := tenantCode(139)
 	other := tenantCode(138)

@@ -279,9 +279,9 @@ var scanRows = map[string]struct {
 	"without national list": {appCode, func(w *world) { w.noNationalList = true }, verdict.NotACredential, "", 0},
 }
 
-// TestRecognition checks the finding for each scanned input and the province that it would be sent
+// TestScannedCodeRecognition checks the finding for each scanned input and the province that it would be sent
 // to. The verdict must not reveal the code.
-func TestRecognition(t *testing.T) {
+func TestScannedCodeRecognition(t *testing.T) {
 	for name, r := range scanRows {
 		t.Run(name, func(t *testing.T) {
 			w := newScanWorld(t)

@@ -19,7 +19,7 @@ func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 	for lifter, want := range map[string]string{police: query.StatusActive, cityHall: query.StatusUnknown} {
 		t.Run("lifted by "+lifter, func(t *testing.T) {
 			w := newWorld(t)
-			w.anchor(shanghai, "second").CredentialTypes = []string{health}
+			w.anchor(shanghai, "second").CredentialTypes = []string{health} // leaves the police as the sole issuer
 			w.lists[shanghai].SubjectKeyDigest = subjectKey1.Digest()
 			w.input.SubjectKeys = subjectKeySet{subjectKey1}
 			w.logEvent(shanghai, police, 1, statuslog.Event{
@@ -43,11 +43,15 @@ func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 	}
 }
 
+// Version 1 of a licence is suspended, so the status of version 2 is unknown even if the store says
+// that it is active.
 func TestRecordAboveSuspendedVersion(t *testing.T) {
+	const undated = 0
+
 	w := newWorld(t)
 	w.lists[shanghai].SubjectKeyDigest = subjectKey1.Digest()
 	w.input.SubjectKeys = subjectKeySet{subjectKey1}
-	withStatusOf(licenceID, statuslog.StatusSuspended, 0)(w)
+	withStatusOf(licenceID, statuslog.StatusSuspended, undated)(w)
 
 	view := w.view()
 	record := verdict.StoreRecord{Name: must(identifier.ParseName(secondVersionID))}
@@ -90,10 +94,14 @@ func TestRecordOfUnlistedIssuerAboveRevokedVersion(t *testing.T) {
 	}
 }
 
+// JudgeRecord returns what the log says about a record of the licence store, or "" if it says
+// nothing. By default, the police and the city hall both issue the record's type.
 func TestStatusOfARecord(t *testing.T) {
+	const heartbeatInterval = 60 // seconds, as set by setHeartbeatAge
+
 	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))
 	logged := func(issuer string, s statuslog.Status) worldChange { return withStatusOf(licenceIDOf(issuer), s, 0) }
-	policeOverdue := func(w *world) { w.setHeartbeatAge(61) }
+	policeOverdue := func(w *world) { w.setHeartbeatAge(heartbeatInterval + 1) }
 	nobodyIssues := func(w *world) {
 		for i := range w.lists[shanghai].Anchors {
 			w.lists[shanghai].Anchors[i].CredentialTypes = []string{health}
@@ -106,29 +114,48 @@ func TestStatusOfARecord(t *testing.T) {
 		change       worldChange
 		want         string
 	}{
-		{"no event", police, false, noChange, ""},
-		{"stale data", police, false, makeHeadStale, query.StatusUnknown},
-		{"suspended", police, false, logged(police, statuslog.StatusSuspended), query.StatusSuspended},
-		{"lapsed", police, false, logged(police, statuslog.StatusLapsed), query.StatusExpired},
+		{name: "no event", issuer: police, change: noChange, want: ""},
+		{name: "stale data", issuer: police, change: makeHeadStale, want: query.StatusUnknown},
 		{
-			"cancelled, stale",
-			police,
-			false,
-			inOrder(makeHeadStale, logged(police, statuslog.StatusCancelled)),
-			query.StatusRevoked,
+			name:   "suspended",
+			issuer: police,
+			change: logged(police, statuslog.StatusSuspended),
+			want:   query.StatusSuspended,
+		},
+		{name: "lapsed", issuer: police, change: logged(police, statuslog.StatusLapsed), want: query.StatusExpired},
+		{
+			name:   "cancelled, stale",
+			issuer: police,
+			change: inOrder(makeHeadStale, logged(police, statuslog.StatusCancelled)),
+			want:   query.StatusRevoked,
 		},
 		{
-			"revoked by one of two issuers",
-			unlisted,
-			false,
-			logged(unlisted, statuslog.StatusRevoked),
-			query.StatusUnknown,
+			name:   "revoked by one of two issuers",
+			issuer: unlisted,
+			change: logged(unlisted, statuslog.StatusRevoked),
+			want:   query.StatusUnknown,
 		},
-		{"an issuer of the type is overdue", unlisted, false, policeOverdue, query.StatusUnknown},
-		{"an issuer of another type is overdue", unlisted, false, inOrder(policeOverdue, nobodyIssues), ""},
-		{"unlinked", police, true, noChange, query.StatusUnknown},
-		{"unlinked, others issue the type", unlisted, true, noChange, query.StatusUnknown},
-		{"unlinked, nobody issues the type", unlisted, true, nobodyIssues, ""},
+		{
+			name:   "an issuer of the type is overdue",
+			issuer: unlisted,
+			change: policeOverdue,
+			want:   query.StatusUnknown,
+		},
+		{
+			name:   "an issuer of another type is overdue",
+			issuer: unlisted,
+			change: inOrder(policeOverdue, nobodyIssues),
+			want:   "",
+		},
+		{name: "unlinked", issuer: police, unlinked: true, change: noChange, want: query.StatusUnknown},
+		{
+			name:     "unlinked, others issue the type",
+			issuer:   unlisted,
+			unlinked: true,
+			change:   noChange,
+			want:     query.StatusUnknown,
+		},
+		{name: "unlinked, nobody issues the type", issuer: unlisted, unlinked: true, change: nobodyIssues, want: ""},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)

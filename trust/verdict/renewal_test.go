@@ -59,7 +59,7 @@ var renewalRows = []verdictCase{
 		func(w *world) { w.policeAnchor().Certificate = newPoliceCert(certStart, issuedAt-1) }),
 	sealRow("the renewal is listed", verdict.Valid, nil, sealUnderRenewal, listRenewal),
 	sealRow("the renewal is listed and withdrawn", verdict.Invalid, findingList{verdict.AnchorWithdrawn},
-		sealUnderRenewal, listRenewal, func(w *world) { withdraw(w.anchor(shanghai, "the-further"), issuedAt) }),
+		sealUnderRenewal, listRenewal, func(w *world) { withdraw(w.anchor(shanghai, newSignerAnchorID), issuedAt) }),
 	sealRow("the unlisted renewal is revoked", verdict.Invalid, findingList{verdict.CertificateNotInForce},
 		sealUnderRenewal, func(w *world) { logCertStatus(w, keys().police, statuslog.StatusRevoked, issuedAt) }),
 	sealRow("the predecessor of an unlisted renewal is revoked", verdict.Invalid,

@@ -74,7 +74,7 @@ func TestJudge(t *testing.T) {
 					t.Errorf("Judge = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.findings)
 				}
 
-				assertConsistent(t, v)
+				assertVerdictInvariants(t, v)
 				assertStandaloneAgrees(t, w, v)
 			})
 		}
@@ -95,8 +95,8 @@ func allFindingsOf(v *verdict.Verdict) (found findingList) {
 	return found
 }
 
-// assertConsistent checks the invariants of every verdict.
-func assertConsistent(t *testing.T, v *verdict.Verdict) {
+// assertVerdictInvariants checks the invariants of every verdict.
+func assertVerdictInvariants(t *testing.T, v *verdict.Verdict) {
 	t.Helper()
 	worst := verdict.Passed
 	for i, c := range v.Checks {
@@ -194,8 +194,8 @@ func TestEveryFindingHasARow(t *testing.T) {
 	}
 }
 
-// TestAllWell checks that the default credential passes every step that applies to it.
-func TestAllWell(t *testing.T) {
+// TestValidCredentialPassesEveryStep checks that the default credential passes every step that applies to it.
+func TestValidCredentialPassesEveryStep(t *testing.T) {
 	v := newWorld(t).judge()
 	if v.Result != verdict.Valid || len(v.Reasons) != 0 {
 		t.Fatalf("Judge of a good credential = %s %v, want valid without reasons", v.Result, findingsOf(v))
@@ -213,7 +213,8 @@ func TestAllWell(t *testing.T) {
 	}
 }
 
-// TestStepOutcomes checks that steps which need an anchor are skipped without one.
+// TestStepOutcomes checks that steps which need an anchor are skipped without one. The steps are
+// structure, signature, chain, standing, grant, format, dates, status and freshness.
 func TestStepOutcomes(t *testing.T) {
 	const (
 		p = verdict.Passed
@@ -317,6 +318,8 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 	}
 }
 
+// The verdict is on a valid QR code, which skips the format step. Steps outside 1 to 9 do not
+// exist.
 func TestOutcomeOfAStep(t *testing.T) {
 	v := newWorld(t).judge()
 	for step, want := range map[verdict.Step]verdict.Outcome{

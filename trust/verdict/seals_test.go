@@ -215,20 +215,26 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 		after      func(ofdtest.Files) ofdtest.Files
 		want       verdict.Result
 	}{
-		"one root":                    {base, false, nil, verdict.Valid},
-		"two roots, the entry signed": {twoRoots, true, nil, verdict.Valid},
-		"two roots":                   {twoRoots, false, nil, verdict.Indeterminate},
-		"the other root":              {twoRoots, false, rootAt("Doc_0/Old.bin"), verdict.Indeterminate},
-		"a page as the root":          {base, false, rootAt(pageFile), verdict.Indeterminate},
-		"two files of metadata": {
-			base.WithFile("CustomDatas.xml", metadata("20200101")),
-			true,
-			nil,
-			verdict.NotRead,
+		"one root":                    {files: base, want: verdict.Valid},
+		"two roots, the entry signed": {files: twoRoots, coverEntry: true, want: verdict.Valid},
+		"two roots":                   {files: twoRoots, want: verdict.Indeterminate},
+		"the other root": {
+			files: twoRoots, after: rootAt("Doc_0/Old.bin"), want: verdict.Indeterminate,
 		},
-		"a page moved": {base, true, func(f ofdtest.Files) ofdtest.Files {
-			return f.WithFile("Doc_0/Signs/Sign_0/"+pageFile, f.Data(pageFile)).WithoutFile(pageFile)
-		}, verdict.Invalid},
+		"a page as the root": {files: base, after: rootAt(pageFile), want: verdict.Indeterminate},
+		"two files of metadata": {
+			files:      base.WithFile("CustomDatas.xml", metadata("20200101")),
+			coverEntry: true,
+			want:       verdict.NotRead,
+		},
+		"a page moved": {
+			files:      base,
+			coverEntry: true,
+			after: func(f ofdtest.Files) ofdtest.Files {
+				return f.WithFile("Doc_0/Signs/Sign_0/"+pageFile, f.Data(pageFile)).WithoutFile(pageFile)
+			},
+			want: verdict.Invalid,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

@@ -37,7 +37,7 @@ func runWithEitherIssuer(t *testing.T, name string, f func(*testing.T, sharedKey
 			p.policeAnchor().Formats = []string{ofd.Format, pdf.Format}
 			listPoliceCertAgain(p.world, "shared", library).Formats = []string{ofd.Format, pdf.Format}
 			p.keys['O'] = p.listNewSigner(other)
-			p.anchor(shanghai, "the-further").ID = "the-different"
+			p.anchor(shanghai, newSignerAnchorID).ID = "the-different"
 			p.keys['I'] = p.listNewSigner(issuer)
 			f(t, p)
 		})
@@ -168,13 +168,14 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 		cover func(string) bool // of the first signature
 		ended bool              // the first range was affirmed, and has expired
 	}{
-		"nothing":  {exceptSignatureList, false},
-		"the list": {func(string) bool { return true }, false},
+		"nothing":  {cover: exceptSignatureList},
+		"the list": {cover: func(string) bool { return true }},
 		"omitted content": {
-			func(name string) bool { return exceptSignatureList(name) && !strings.HasSuffix(name, "Content.xml") },
-			false,
+			cover: func(name string) bool {
+				return exceptSignatureList(name) && !strings.HasSuffix(name, "Content.xml")
+			},
 		},
-		"an end": {exceptSignatureList, true},
+		"an end": {cover: exceptSignatureList, ended: true},
 	} {
 		for withdrawn, want := range map[bool]verdict.Result{false: verdict.Valid, true: verdict.Indeterminate} {
 			t.Run(fmt.Sprintf("%s/withdrawn=%t", name, withdrawn), func(t *testing.T) {
@@ -262,7 +263,7 @@ func TestWhoJudgesACosigner(t *testing.T) {
 				w.policeAnchor().Formats = []string{ofd.Format}
 				listPoliceCertInZhejiang(w).Formats = []string{ofd.Format}
 				cosigner := w.listNewSigner(library)
-				w.anchor(shanghai, "the-further").ID = "the-cosigner"
+				w.anchor(shanghai, newSignerAnchorID).ID = "the-cosigner"
 				w.lists[zhejiang].Anchors = append(
 					w.lists[zhejiang].Anchors,
 					newAnchor("the-cosigner", harbour, cosigner.Certificate.Raw),
@@ -348,11 +349,13 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 		ownKey, both bool       // the library signs with a key of its own; it affirms the first range too
 		want         verdict.Result
 	}{
-		"in force":                        {0, true, false, verdict.Valid},
-		"expired":                         {now - day, true, false, verdict.Invalid},
-		"expired, and the shared key":     {now - day, false, false, verdict.Invalid},
-		"expired, and both ranges":        {now - day, true, true, verdict.Indeterminate},
-		"both ranges, and the shared key": {now - day, false, true, verdict.Indeterminate},
+		"in force":                    {ownKey: true, want: verdict.Valid},
+		"expired":                     {end: now - day, ownKey: true, want: verdict.Invalid},
+		"expired, and the shared key": {end: now - day, want: verdict.Invalid},
+		"expired, and both ranges": {
+			end: now - day, ownKey: true, both: true, want: verdict.Indeterminate,
+		},
+		"both ranges, and the shared key": {end: now - day, both: true, want: verdict.Indeterminate},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

@@ -117,7 +117,8 @@ func judgeStandalone(input string, r verdict.Request) *verdict.Verdict {
 	return verdict.JudgeStandalone(c, err, verdict.Input{Request: r, Now: now, Budget: work})
 }
 
-func TestJudgeAlone(t *testing.T) {
+// Each input is judged without any trust list.
+func TestJudgeStandalone(t *testing.T) {
 	for _, r := range standaloneCases(t) {
 		t.Run(r.name, func(t *testing.T) {
 			v := judgeStandalone(string(r.input), verdict.Request{Disclose: true})
@@ -130,7 +131,7 @@ func TestJudgeAlone(t *testing.T) {
 			}
 
 			if formats.IsFile(string(r.input)) {
-				assertConsistent(t, v)
+				assertVerdictInvariants(t, v)
 				assertSameFactsWithoutLists(t, string(r.input))
 			}
 		})
@@ -139,7 +140,7 @@ func TestJudgeAlone(t *testing.T) {
 
 func TestRSANeedsNoGrantWithoutLists(t *testing.T) {
 	w := newWorld(t)
-	withRSAOFD(2048, rsaGranted, nil)(w)
+	withRSAOFD(2048, rsaGranted, nil)(w) // JudgeStandalone never sees this grant
 
 	got := findingsOf(verdict.JudgeStandalone(w.cred, nil, w.input))
 	want := findingList{verdict.NoListAsked}

@@ -33,7 +33,8 @@ func newOFDWorld(t *testing.T) *world {
 }
 
 // A provincial licence store writes a mining licence's expiry date only into a custom tag. Hutong
-// 1.0.0-rc.2 called such a licence valid years after that date, and did not say that it knew no date.
+// 1.0.0-rc.2 called such a licence valid years after that date, and did not say that it knew no
+// date. 有效期至 means "valid until", and 有效期自 "valid from".
 func TestTaggedDates(t *testing.T) {
 	const (
 		past    = "2026年05月31日"
@@ -107,7 +108,11 @@ func TestTaggedDates(t *testing.T) {
 	}
 }
 
+// A licence is permanent only if its file or its affirmation says so and neither has an expiry
+// date. 有效期至 means "valid until", and 长期 "permanent".
 func TestPermanentMustBeStated(t *testing.T) {
+	const undated = 0
+
 	const (
 		permanent = "permanent"
 		unknown   = "unknown"
@@ -124,17 +129,17 @@ func TestPermanentMustBeStated(t *testing.T) {
 		loggedExpiry trust.Time // of the affirmation, which counts only for a bare file
 		want         string
 	}{
-		"an undated affirmation":     {bare(), 0, unknown},
+		"an undated affirmation":     {bare(), undated, unknown},
 		"a permanent affirmation":    {bare(), statuslog.NoExpiry, permanent},
 		"a date in the file":         {bare("有效期至", "20440201"), statuslog.NoExpiry, dated},
 		"a date in the log":          {bare("有效期至", "长期"), certEnd, dated},
-		"an identifier and no date":  {identified(), 0, unknown},
-		"a placeholder":              {identified("有效期至", "1900-01-01"), 0, unknown},
-		"长期 in the metadata":         {identified("有效期至", "长期"), 0, permanent},
-		"the year 9999":              {identified("有效期至", "99991231"), 0, permanent},
-		"长期 in a tag":                {identified().WithTags("有效期至", "长期"), 0, permanent},
-		"长期 and a tagged date":       {identified("有效期至", "长期").WithTags("有效期至", "20440201"), 0, dated},
-		"a tag that is not readable": {identified().WithTags("有效期至", "二〇二三年十一月一日"), 0, unknown},
+		"an identifier and no date":  {identified(), undated, unknown},
+		"a placeholder":              {identified("有效期至", "1900-01-01"), undated, unknown},
+		"长期 in the metadata":         {identified("有效期至", "长期"), undated, permanent},
+		"the year 9999":              {identified("有效期至", "99991231"), undated, permanent},
+		"长期 in a tag":                {identified().WithTags("有效期至", "长期"), undated, permanent},
+		"长期 and a tagged date":       {identified("有效期至", "长期").WithTags("有效期至", "20440201"), undated, dated},
+		"a tag that is not readable": {identified().WithTags("有效期至", "二〇二三年十一月一日"), undated, unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newOFDWorld(t)
@@ -179,6 +184,8 @@ func TestTaggedDateWithoutTrustList(t *testing.T) {
 	}
 }
 
+// An identifier, a type and a holder in an OFD's custom tags are disclosed if the file is intact,
+// but the verdict does not rely on them.
 func TestTagsAreOnlyShown(t *testing.T) {
 	identifier := newCopyWorld(t, copies.OFD).cred.Identifier
 	files := ofdtest.Document().WithTags("证照标识", identifier, "证照类型代码", residence, "持证主体", "示例商店")
@@ -214,6 +221,7 @@ func TestTagsAreOnlyShown(t *testing.T) {
 	}
 }
 
+// The original's metadata says that it expires in 2099, but its tag says yesterday.
 func TestCopiesKeepTaggedDates(t *testing.T) {
 	c := newCopyWorld(t, copies.OFD)
 	k := keys()

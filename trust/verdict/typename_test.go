@@ -6,7 +6,9 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-func TestTypeName(t *testing.T) {
+// A credential's title names its type only if the content is trusted and the title cannot identify
+// the holder.
+func TestTypeNameFromFields(t *testing.T) {
 	for _, row := range []struct {
 		name          string
 		claim, value  string

@@ -410,8 +410,8 @@ func useStrangerOFDUnderRoot(w *world) *certs.Certificate {
 }
 
 // The verdict on an unlisted issuer's credential reports the issuer as claimed, and nothing as
-// verified.
-func TestClaimed(t *testing.T) {
+// verified. The first file is sealed by 某市市场监督管理局 under a certificate from the test CA.
+func TestUnlistedIssuerIsOnlyClaimed(t *testing.T) {
 	w := newWorld(t)
 	w.input.Disclose = true
 	useStrangerOFD(w)

@@ -101,7 +101,7 @@ func TestOnlyDamagedScansAreRepeated(t *testing.T) {
 	}
 }
 
-func TestUnreadable(t *testing.T) {
+func TestJudgeReadError(t *testing.T) {
 	for _, r := range unreadableRows {
 		t.Run(r.name, func(t *testing.T) {
 			v := verdict.JudgeReadError(nil, r.err, verdict.Input{Now: now})
@@ -109,7 +109,7 @@ func TestUnreadable(t *testing.T) {
 				t.Errorf("JudgeReadError(%v) = %s %v, want %s %v", r.err, v.Result, findingsOf(v), r.want, r.code)
 			}
 
-			assertConsistent(t, v)
+			assertVerdictInvariants(t, v)
 		})
 	}
 
@@ -121,7 +121,7 @@ func TestUnreadable(t *testing.T) {
 		t.Run(fmt.Sprintf("stage %s", stage), func(t *testing.T) {
 			v := verdict.JudgeReadError(nil, &qrcode.Error{Stage: stage}, verdict.Input{Now: now})
 			if v.HasFinding(verdict.Malformed) {
-				t.Errorf("Unreadable of stage %s = %v, want a code of its own", stage, findingsOf(v))
+				t.Errorf("JudgeReadError of stage %s = %v, want a code of its own", stage, findingsOf(v))
 			}
 		})
 	}

@@ -35,6 +35,8 @@ var unreadableAnchorRows = []verdictCase{{
 	findingList{verdict.AnchorUnreadable},
 }}
 
+// An anchor whose certificate cannot be parsed makes only the verdicts that depend on it
+// indeterminate, and hides no withdrawal or theft.
 func TestUnreadableAnchor(t *testing.T) {
 	k := keys()
 	withdraw := func(a *list.Anchor) {
@@ -113,7 +115,7 @@ func TestUnreadableAnchor(t *testing.T) {
 			view := w.view()
 
 			v := verdict.Judge(view, &w.log, w.cred, w.input)
-			assertConsistent(t, v)
+			assertVerdictInvariants(t, v)
 			if v.Result != test.wantResult {
 				t.Errorf("Judge() = %s with %v, want %s", v.Result, v.Reasons, test.wantResult)
 			}
@@ -134,12 +136,14 @@ func assertResultWithUnreadableAnchor(t *testing.T, w *world, anchorID string, w
 	t.Helper()
 	w.makeAnchorUnreadable(anchorID)
 	v := verdict.Judge(w.view(), &w.log, w.cred, w.input)
-	assertConsistent(t, v)
+	assertVerdictInvariants(t, v)
 	if v.Result != want {
 		t.Errorf("Judge() = %s with %v, want %s", v.Result, v.Reasons, want)
 	}
 }
 
+// The anchor of a party to a sealed file has a certificate that cannot be parsed. The file is never
+// valid, and an earlier withdrawal or a theft still makes it invalid.
 func TestUnreadableAnchorOfAnotherParty(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*list.Anchor)

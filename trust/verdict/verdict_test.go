@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func TestJSON(t *testing.T) {
+// This pins the encoding of the verdict on a revoked QR code, judged with stale data.
+func TestVerdictJSON(t *testing.T) {
 	w := newWorld(t)
 	makeHeadStale(w)
 	w.input.AcceptStale = true
@@ -72,10 +73,14 @@ func TestJSON(t *testing.T) {
 	}
 }
 
+// A verdict states its times and the data that it used. The credential is a QR code signed by the
+// anchor "police" of Shanghai (310000).
 func TestEvidenceAndTimes(t *testing.T) {
+	const position = 7
+
 	w := newWorld(t)
 	w.input.ValidAt = now - day
-	w.logEvent(shanghai, police, 7, statuslog.Event{Status: statuslog.StatusValid, Effective: issuedAt})
+	w.logEvent(shanghai, police, position, statuslog.Event{Status: statuslog.StatusValid, Effective: issuedAt})
 	v := w.judge()
 	if v.EvaluatedAt != now || v.ValidAt != now-day {
 		t.Errorf("evaluatedAt, validAt = %s, %s, want %s, %s", v.EvaluatedAt, v.ValidAt, now, now-day)
@@ -86,8 +91,8 @@ func TestEvidenceAndTimes(t *testing.T) {
 		t.Fatalf("Evidence.Log = %+v, want a position", l)
 	}
 
-	if *l.Position != 7 {
-		t.Errorf("Evidence.Log.Position = %d, want 7", *l.Position)
+	if *l.Position != position {
+		t.Errorf("Evidence.Log.Position = %d, want %d", *l.Position, position)
 	}
 
 	w = newWorld(t)
@@ -113,7 +118,9 @@ func TestEvidenceAndTimes(t *testing.T) {
 	}
 }
 
-func TestSuccessorIsTold(t *testing.T) {
+// A transfer to Zhejiang names the successor, but the verdict reports it only once the credential
+// is superseded.
+func TestVerdictNamesTheSuccessor(t *testing.T) {
 	link := statuslog.Link{Province: zhejiang, Subject: successorSubject}
 	for name, change := range map[string]func(w *world){
 		"transferred, then superseded": func(w *world) {
@@ -154,6 +161,7 @@ func TestSuccessorIsTold(t *testing.T) {
 }
 
 // TestNoPersonalData checks that face claims appear only on request and only with a good signature.
+// The default credential's holder is 张三.
 func TestNoPersonalData(t *testing.T) {
 	const name = "张三"
 	for _, r := range []struct {
@@ -162,11 +170,16 @@ func TestNoPersonalData(t *testing.T) {
 		change   func(w *world)
 		want     bool
 	}{
-		{"not asked for", false, nil, false},
-		{"asked for", true, nil, true},
-		{"asked for, revoked", true, withStatus(statuslog.StatusRevoked), true},
-		{"asked for, forged", true, func(w *world) { w.cred.Signature[0] ^= 1 }, false},
-		{"asked for, issuer unknown", true, func(w *world) { w.cred.Anchor = "nobody" }, false},
+		{name: "not asked for", want: false},
+		{name: "asked for", disclose: true, want: true},
+		{name: "asked for, revoked", disclose: true, change: withStatus(statuslog.StatusRevoked), want: true},
+		{name: "asked for, forged", disclose: true, change: func(w *world) { w.cred.Signature[0] ^= 1 }, want: false},
+		{
+			name:     "asked for, issuer unknown",
+			disclose: true,
+			change:   func(w *world) { w.cred.Anchor = "nobody" },
+			want:     false,
+		},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
@@ -187,6 +200,8 @@ func TestNoPersonalData(t *testing.T) {
 	}
 }
 
+// The signer's certificate is listed as "police" and, withdrawn, as "twice". The credential names
+// neither anchor, so the verdict reports the result under each.
 func TestSeveralIssuersAreNamed(t *testing.T) {
 	w := newWorld(t)
 	withdraw(listPoliceCertAgain(w, "twice", police), issuedAt)
@@ -202,8 +217,8 @@ func TestSeveralIssuersAreNamed(t *testing.T) {
 	}
 }
 
-// TestNeverPanics puts arbitrary values into every field. Only the unmodified credential may be valid.
-func TestNeverPanics(t *testing.T) {
+// Judge neither panics nor accepts a credential if its inputs are nil or empty.
+func TestJudgeWithMissingInputs(t *testing.T) {
 	if v := verdict.Judge(nil, nil, nil, verdict.Input{}); v.Result == verdict.Valid {
 		t.Errorf("Judge of nothing = %s, want not valid", v.Result)
 	}
@@ -258,7 +273,7 @@ func FuzzJudge(f *testing.F) {
 				Now:     now,
 				Request: verdict.Request{ValidAt: trust.Time(validAt)},
 			})
-			assertConsistent(t, v)
+			assertVerdictInvariants(t, v)
 			if v.Result == verdict.Valid &&
 				!(bytes.Equal(message, good.Message) && bytes.Equal(signature, good.Signature)) {
 				t.Errorf("Judge of another message = valid")
@@ -267,8 +282,8 @@ func FuzzJudge(f *testing.F) {
 	)
 }
 
-// TestCodes checks that every code is well-formed, and that every finding has its own messages.
-func TestCodes(t *testing.T) {
+// TestReasonCodesAndMessages checks that every code is well-formed, and that every finding has its own messages.
+func TestReasonCodesAndMessages(t *testing.T) {
 	all := verdict.AllReasons()
 	zhSeen := map[string]bool{}
 	enSeen := map[string]bool{}
@@ -277,7 +292,7 @@ func TestCodes(t *testing.T) {
 		zh, en, ok := verdict.CodeMessages(code)
 		switch {
 		case !ok || zh == "" || en == "":
-			t.Errorf("Message(%s) = %q, %q, %v, want both", code, zh, en, ok)
+			t.Errorf("CodeMessages(%s) = %q, %q, %v, want both", code, zh, en, ok)
 		case reason.ZH == "" || reason.EN == "" || zhSeen[reason.ZH] || enSeen[reason.EN]:
 			t.Errorf("%s has no message, or that of another finding", reason.Finding)
 		case strings.Trim(string(code), "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
@@ -297,7 +312,7 @@ func TestCodes(t *testing.T) {
 	}
 
 	if _, _, ok := verdict.CodeMessages("nobody"); ok {
-		t.Error("Message of an unknown code is there")
+		t.Error("CodeMessages of an unknown code is there")
 	}
 }
 

@@ -15,6 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// The cache of certificates on hold reads only new leaves, unless the part of the log that it has
+// already read has changed.
 func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 	p := trusttest.Must(
 		sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), IssuerCount: 2}),
@@ -42,7 +44,7 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 				return nil
 			})
 		if err != nil || !slices.Equal(got, want) {
-			t.Errorf("%s: Certificates() = %v, %v, want %v", when, got, err, want)
+			t.Errorf("%s: ForEachCertificate() = %v, %v, want %v", when, got, err, want)
 		}
 	}
 

@@ -21,7 +21,9 @@ const deltaIndicator = "2.5.29.27 = critical,ASN1:INTEGER:1"
 
 // Each anchor finds its delta CRL in another way. At first the CA serves only complete CRLs.
 func TestDeltaCRLs(t *testing.T) {
-	w := startWorld(t, 1, time.Hour)
+	const nodeCount, fetchInterval = 1, time.Hour
+
+	w := startWorld(t, nodeCount, fetchInterval)
 	var files sync.Map
 	web := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if crl, found := files.Load(r.URL.Path[1:]); found {
@@ -46,14 +48,14 @@ func TestDeltaCRLs(t *testing.T) {
 	}
 
 	w.addAnchor("directory", w.slapd.URL(taxDN))
-	plain := w.ca.issueCRL("", 1, nil)
+	plain := w.ca.issueEmptyCRL(noPoint, 1)
 	for _, name := range []string{"1", "2", "4"} {
 		files.Store(name, plain)
 	}
 
-	files.Store("3", w.ca.withExtensions("freshestCRL = "+uri("3-delta")).issueCRL("", 1, nil))
-	files.Store("5-delta", w.ca.withExtensions(deltaIndicator).issueCRL("", 2, nil))
-	w.must(w.slapd.PutCRL(taxDN, w.ca.withExtensions("freshestCRL = point").issueCRL(taxDN, 1, nil)))
+	files.Store("3", w.ca.withExtensions("freshestCRL = "+uri("3-delta")).issueEmptyCRL(noPoint, 1))
+	files.Store("5-delta", w.ca.withExtensions(deltaIndicator).issueEmptyCRL(noPoint, 2))
+	w.must(w.slapd.PutCRL(taxDN, w.ca.withExtensions("freshestCRL = point").issueEmptyCRL(taxDN, 1)))
 	w.publishTrustList()
 
 	const partitions = 6
@@ -70,7 +72,7 @@ func TestDeltaCRLs(t *testing.T) {
 		byAnchor = w.waitForFetches(n, partitions)
 	}
 
-	assertCRLState := func(
+	assertHealthAndVerdict := func(
 		id string, health api.CRLHealth, remedy string, result verdict.Result, code verdict.Finding,
 	) {
 		t.Helper()
@@ -99,19 +101,20 @@ func TestDeltaCRLs(t *testing.T) {
 		"by-the-crl": "Add " + web.URL + "/3-delta",
 		"directory":  "Ask the CA",
 	} {
-		assertCRLState(id, api.CRLPartial, remedy, verdict.Valid, verdict.CRLNotChecked)
+		assertHealthAndVerdict(id, api.CRLPartial, remedy, verdict.Valid, verdict.CRLNotChecked)
 	}
 
-	assertCRLState("only-delta", api.CRLNotLoaded, "the complete CRL", verdict.Indeterminate, verdict.CRLNotLoaded)
+	assertHealthAndVerdict("only-delta", api.CRLNotLoaded, "the complete CRL",
+		verdict.Indeterminate, verdict.CRLNotLoaded)
 
-	empty := w.ca.withExtensions(deltaIndicator).issueCRL("", 2, nil)
+	empty := w.ca.withExtensions(deltaIndicator).issueEmptyCRL(noPoint, 2)
 	files.Store("1-delta", empty)
 	files.Store("2-delta", empty)
 	files.Store("4-copy", plain)
-	w.must(w.slapd.PutDeltaCRL(taxDN, w.ca.withExtensions(deltaIndicator).issueCRL(taxDN, 2, nil)))
+	w.must(w.slapd.PutDeltaCRL(taxDN, w.ca.withExtensions(deltaIndicator).issueEmptyCRL(taxDN, 2)))
 	fetchAll()
 	for _, id := range []string{"two-points", "freshest", "copies", "directory"} {
-		assertCRLState(id, api.CRLFresh, "", verdict.Valid, "")
+		assertHealthAndVerdict(id, api.CRLFresh, "", verdict.Valid, noCRLFinding)
 	}
 
 	// A copy can replace a missing CRL, but a delta CRL and its complete CRL cannot replace each other.
@@ -120,9 +123,9 @@ func TestDeltaCRLs(t *testing.T) {
 	}
 
 	fetchAll()
-	assertCRLState("two-points", api.CRLFailing, "", verdict.Valid, "")
-	assertCRLState("freshest", api.CRLFailing, "", verdict.Valid, "")
-	assertCRLState("copies", api.CRLFresh, "", verdict.Valid, "")
+	assertHealthAndVerdict("two-points", api.CRLFailing, "", verdict.Valid, noCRLFinding)
+	assertHealthAndVerdict("freshest", api.CRLFailing, "", verdict.Valid, noCRLFinding)
+	assertHealthAndVerdict("copies", api.CRLFresh, "", verdict.Valid, noCRLFinding)
 
 	deltaRevoking := func(id, point string) []byte {
 		return w.ca.withExtensions(deltaIndicator).issueCRL(point, 3, revocations{w.certificates[id]: "keyCompromise"})
@@ -134,7 +137,7 @@ func TestDeltaCRLs(t *testing.T) {
 	w.must(w.slapd.PutDeltaCRL(taxDN, deltaRevoking("directory", taxDN)))
 	fetchAll()
 	for _, id := range []string{"two-points", "freshest", "directory"} {
-		assertCRLState(id, api.CRLFresh, "", verdict.Invalid, verdict.CertificateRevoked)
+		assertHealthAndVerdict(id, api.CRLFresh, "", verdict.Invalid, verdict.CertificateRevoked)
 	}
 
 	logSize := func() uint64 { return trusttest.Must(n.Client.Node(w.ctx)).Provinces[0].Log.Size }

@@ -16,7 +16,7 @@ import (
 )
 
 // Private and special addresses are not public, even if they are embedded in an IPv6 address.
-func TestPublic(t *testing.T) {
+func TestIsPublic(t *testing.T) {
 	for text, want := range map[string]bool{
 		"8.8.8.8":         true,
 		"2606:4700::1111": true,
@@ -59,7 +59,7 @@ func TestSameServer(t *testing.T) {
 	}
 }
 
-func TestGet(t *testing.T) {
+func TestDownload(t *testing.T) {
 	const mediaType = "application/pkix-crl"
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {

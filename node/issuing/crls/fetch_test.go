@@ -64,7 +64,7 @@ func entryMessage(values ...[]byte) []byte {
 	return der.Sequence(der.Int(1), der.Element(0x64, der.OctetString([]byte("cn=crl1,c=cn")), der.Sequence(attribute)))
 }
 
-func fetchFrom(t *testing.T, g restrictedDialer, timeout time.Duration, address string) error {
+func fetchAndAssertSlotFreed(t *testing.T, g restrictedDialer, timeout time.Duration, address string) error {
 	f := newFetcher(g, timeout)
 	_, err := f.fetch(t.Context(), trusttest.Must(crladdress.Parse(address)))
 	if len(f.largeResponseSemaphore) > 0 {
@@ -74,6 +74,8 @@ func fetchFrom(t *testing.T, g restrictedDialer, timeout time.Duration, address 
 	return err
 }
 
+// A fetch from a hostile server uses bounded memory, and fails with an error that does not repeat
+// the server's text.
 func TestHostileServers(t *testing.T) {
 	nested := der.OctetString(make([]byte, 1<<20))
 	for range 50 {
@@ -104,56 +106,62 @@ func TestHostileServers(t *testing.T) {
 	large := entryMessage(der.OctetString(make([]byte, 2<<20)))
 	for _, c := range []struct {
 		name, address, want string
-		mib                 uint64 // allocated in total, including garbage
+		maxMiB              uint64 // allocated in total, including garbage
 	}{
 		{
-			"a gigabyte announced",
-			startServer(t, sendGigabyte([]byte{0x30, 0x84, 0x40, 0, 0, 0}, []byte{0})),
-			"exceeds",
-			8,
-		},
-		{"no length", startServer(t, sendGigabyte([]byte{0x30, 0x80}, []byte{4, 0})), "not valid LDAP", 8},
-		{
-			"a gigabyte of small entries",
-			startServer(t, sendGigabyte(nil, der.Sequence(der.Int(7), der.Element(0x64)))),
-			"too many elements",
-			16,
+			name:    "a gigabyte announced",
+			address: startServer(t, sendGigabyte([]byte{0x30, 0x84, 0x40, 0, 0, 0}, []byte{0})),
+			want:    "exceeds",
+			maxMiB:  8,
 		},
 		{
-			"a million empty values",
-			startServer(t, sendOnce(entryMessage(bytes.Repeat([]byte{4, 0}, 1<<20)))),
-			"too many elements",
-			16,
-		},
-		{"deep nesting", startServer(t, sendOnce(nested)), "too many elements", 8},
-		{
-			"a large entry, then too much",
-			startServer(t, sendGigabyte(large, []byte{0x30, 0x84, 0x01, 0xff, 0xff, 0xff})),
-			"exceeds",
-			64,
-		},
-		{"another protocol", startServer(t, sendOnce([]byte("SSH-2.0\r\n"))), "not valid LDAP", 8},
-		{"a gigabyte over HTTP", web.URL + "/gigabyte", "exceeds", 256},
-		{"a redirect inwards", web.URL + "/metadata", "a different server", 8},
-		{"a redirect to another port", web.URL + "/port", "a different server", 8},
-		{
-			"a banner",
-			strings.NewReplacer("ldap", "http", ",", "").Replace(startServer(t, sendOnce([]byte("SECRET\r\n")))),
-			"does not use the protocol",
-			8,
+			name:    "no length",
+			address: startServer(t, sendGigabyte([]byte{0x30, 0x80}, []byte{4, 0})),
+			want:    "not valid LDAP",
+			maxMiB:  8,
 		},
 		{
-			"a diagnostic message",
-			startServer(t, sendOnce(diagnostic)),
-			"result 50",
-			8,
+			name:    "a gigabyte of small entries",
+			address: startServer(t, sendGigabyte(nil, der.Sequence(der.Int(7), der.Element(0x64)))),
+			want:    "too many elements",
+			maxMiB:  16,
 		},
-		{"another PEM block", web.URL + "/pem", "CRL", 8},
-		{"a web page", web.URL, "CRL", 8},
+		{
+			name:    "a million empty values",
+			address: startServer(t, sendOnce(entryMessage(bytes.Repeat([]byte{4, 0}, 1<<20)))),
+			want:    "too many elements",
+			maxMiB:  16,
+		},
+		{name: "deep nesting", address: startServer(t, sendOnce(nested)), want: "too many elements", maxMiB: 8},
+		{
+			name:    "a large entry, then too much",
+			address: startServer(t, sendGigabyte(large, []byte{0x30, 0x84, 0x01, 0xff, 0xff, 0xff})),
+			want:    "exceeds",
+			maxMiB:  64,
+		},
+		{
+			name:    "another protocol",
+			address: startServer(t, sendOnce([]byte("SSH-2.0\r\n"))),
+			want:    "not valid LDAP",
+			maxMiB:  8,
+		},
+		{name: "a gigabyte over HTTP", address: web.URL + "/gigabyte", want: "exceeds", maxMiB: 256},
+		{name: "a redirect inwards", address: web.URL + "/metadata", want: "a different server", maxMiB: 8},
+		{name: "a redirect to another port", address: web.URL + "/port", want: "a different server", maxMiB: 8},
+		{
+			name: "a banner",
+			address: strings.NewReplacer("ldap", "http", ",", "").
+				Replace(startServer(t, sendOnce([]byte("SECRET\r\n")))),
+			want:   "does not use the protocol",
+			maxMiB: 8,
+		},
+		{name: "a diagnostic message", address: startServer(t, sendOnce(diagnostic)), want: "result 50", maxMiB: 8},
+		{name: "another PEM block", address: web.URL + "/pem", want: "CRL", maxMiB: 8},
+		{name: "a web page", address: web.URL, want: "CRL", maxMiB: 8},
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		err := fetchFrom(t, restrictedDialer{AllowedRanges: loopbackRanges}, time.Minute, c.address)
+		err := fetchAndAssertSlotFreed(t, restrictedDialer{AllowedRanges: loopbackRanges}, time.Minute, c.address)
 		runtime.ReadMemStats(&after)
 		mib := (after.TotalAlloc - before.TotalAlloc) >> 20
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -164,8 +172,8 @@ func TestHostileServers(t *testing.T) {
 			t.Errorf("%s: the error repeats the server's text: %v", c.name, err)
 		}
 
-		if mib > c.mib {
-			t.Errorf("%s: fetch() allocated %d MiB, want at most %d", c.name, mib, c.mib)
+		if mib > c.maxMiB {
+			t.Errorf("%s: fetch() allocated %d MiB, want at most %d", c.name, mib, c.maxMiB)
 		}
 	}
 }
@@ -173,13 +181,15 @@ func TestHostileServers(t *testing.T) {
 func TestServerHangs(t *testing.T) {
 	for _, scheme := range []string{"ldap", "http"} {
 		address := scheme + strings.TrimPrefix(startServer(t, sendOnce(nil)), "ldap")
-		err := fetchFrom(t, restrictedDialer{AllowedRanges: loopbackRanges}, 50*time.Millisecond, address)
+		err := fetchAndAssertSlotFreed(t, restrictedDialer{AllowedRanges: loopbackRanges}, 50*time.Millisecond, address)
 		if err == nil || !strings.Contains(err.Error(), "in 50ms") {
 			t.Errorf("fetch(%s) = %v, want a timeout", address, err)
 		}
 	}
 }
 
+// A fetch may take longer than fetchTimeout, as long as progress.Step bytes arrive within each
+// timeout. The server sends a quarter of that between pauses.
 func TestFetchIsTimedByItsProgress(t *testing.T) {
 	content := make([]byte, 10*progress.Step) // not a CRL, which is only noticed once all of it has arrived
 	searchDone := der.Sequence(
@@ -230,7 +240,7 @@ func TestFetchIsTimedByItsProgress(t *testing.T) {
 }
 
 // A node fetches from loopback only if its cluster runs on loopback or crls.allow permits it.
-func TestGuard(t *testing.T) {
+func TestLoopbackIsRestricted(t *testing.T) {
 	newConfig := func(address string, allow ...string) *config.Config {
 		return &config.Config{
 			CRLs:    config.CRLs{Allow: allow},
@@ -246,7 +256,8 @@ func TestGuard(t *testing.T) {
 		{newConfig("10.31.0.1:7101"), false},
 		{newConfig("node.example:7101", "127.0.0.1/32"), true},
 	} {
-		err := fetchFrom(t, newRestrictedDialer(c.cfg), time.Minute, startServer(t, sendOnce([]byte("hello"))))
+		address := startServer(t, sendOnce([]byte("hello")))
+		err := fetchAndAssertSlotFreed(t, newRestrictedDialer(c.cfg), time.Minute, address)
 		if errors.Is(err, errNotPublic) == c.allowed {
 			t.Errorf("fetch from loopback by a node at %s = %v, want allowed: %v",
 				c.cfg.Cluster.Members[0].Address, err, c.allowed)
@@ -254,7 +265,9 @@ func TestGuard(t *testing.T) {
 	}
 }
 
-func TestSchedule(t *testing.T) {
+// A CRL is fetched again after the interval, later if it is large, and sooner as its next update
+// approaches. After failures the delay doubles up to a limit, with jitter.
+func TestRefreshAndRetryDelays(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, c := range []struct {
 		size           int

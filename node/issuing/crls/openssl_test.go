@@ -105,6 +105,13 @@ func (ca *opensslCA) certify(name string, key *sm2sig.PublicKey, point ...string
 	)
 }
 
+// noPoint omits a CRL's issuingDistributionPoint.
+const noPoint = ""
+
+func (ca *opensslCA) issueEmptyCRL(point string, number int) []byte {
+	return ca.issueCRL(point, number, nil)
+}
+
 // issueCRL issues the next CRL. It has an issuingDistributionPoint unless point is empty. revoked gives
 // OpenSSL's name of each reason.
 func (ca *opensslCA) issueCRL(point string, number int, revoked map[*certs.Certificate]string) []byte {

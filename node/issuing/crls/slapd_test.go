@@ -124,8 +124,10 @@ func (w *world) follower() *nodetest.Node {
 
 func (w *world) foreignNode() *nodetest.Node { return w.f.Nodes()[len(w.f.Nodes())-1] }
 
+const noCRLFinding verdict.Finding = ""
+
 // waitForVerdict waits until the other province gives the result and finding for an anchor's
-// licence. An empty code requires that the CRL was checked and is not stale.
+// licence. noCRLFinding requires that the CRL was checked and is not stale.
 func (w *world) waitForVerdict(id string, result verdict.Result, code verdict.Finding) {
 	w.Helper()
 	var last *verdict.Verdict
@@ -182,9 +184,11 @@ func (w *world) assertHealth(all map[string]api.CRLPartition, id string, health 
 // A cluster fetches OpenSSL's CRLs from OpenLDAP under many forms of address. Old, forged and
 // misplaced CRLs are refused, and the others change verdicts in another province.
 func TestSlapd(t *testing.T) {
-	w := startWorld(t, 3, time.Hour)
+	const nodeCount, fetchInterval = 3, time.Hour
+
+	w := startWorld(t, nodeCount, fetchInterval)
 	var downloads atomic.Int32
-	webCRL := w.ca.issueCRL("", 1, nil)
+	webCRL := w.ca.issueEmptyCRL(noPoint, 1)
 	web := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
 		downloads.Add(1)
 		_, _ = out.Write(webCRL)
@@ -216,13 +220,13 @@ func TestSlapd(t *testing.T) {
 	overrideCRLAddress(w.slapd.URL(chineseDN))
 	w.addAnchor("entry-below-base", "ldap://"+server+"/o=Seal CA,c=cn")
 	overrideCRLAddress(w.slapd.URL(sealDN))
-	old := w.ca.issueCRL(taxDN, 5, nil)
+	old := w.ca.issueEmptyCRL(taxDN, 5)
 	w.must(errors.Join(
 		w.slapd.PutCRL(taxDN, old),
-		w.slapd.PutCRL(otherDN, w.ca.issueCRL(w.slapd.URL(otherDN), 900, nil)),
-		w.slapd.PutCRL(chineseDN, w.ca.issueCRL("", 3, nil)),
-		w.slapd.PutCRL(sealDN, w.ca.issueCRL(sealDN, 0, nil)),
-		w.slapd.PutCRL(aloneDN, w.ca.issueCRL("", 70, nil)),
+		w.slapd.PutCRL(otherDN, w.ca.issueEmptyCRL(w.slapd.URL(otherDN), 900)),
+		w.slapd.PutCRL(chineseDN, w.ca.issueEmptyCRL(noPoint, 3)),
+		w.slapd.PutCRL(sealDN, w.ca.issueEmptyCRL(sealDN, 0)),
+		w.slapd.PutCRL(aloneDN, w.ca.issueEmptyCRL(noPoint, 70)),
 		w.slapd.PutReferral("cn=moved,c=cn", "ldap://"+server+"/"+aloneDN),
 	))
 	w.publishTrustList()
@@ -232,7 +236,7 @@ func TestSlapd(t *testing.T) {
 	all := w.waitForFetches(n, partitions)
 	for _, id := range []string{"tax", "other", "chinese", "directory-name", "base", "entry-below-base", "web-1"} {
 		w.assertHealth(all, id, api.CRLFresh, "")
-		w.waitForVerdict(id, verdict.Valid, "")
+		w.waitForVerdict(id, verdict.Valid, noCRLFinding)
 	}
 
 	w.assertHealth(all, "alternatives", api.CRLFresh, "no such entry")
@@ -293,25 +297,25 @@ func TestSlapd(t *testing.T) {
 	w.waitForVerdict("tax", verdict.Invalid, verdict.CertificateSuspended)
 	before = logSize()
 	w.assertHealth(serveAndFetch(taxDN, old), "tax", api.CRLFailing, "rollback")
-	w.assertHealth(serveAndFetch(taxDN, w.ca.issueCRL(otherDN, 901, nil)), "tax", api.CRLFailing, "wrong CRL partition")
-	w.assertHealth(serveAndFetch(taxDN, w.ca.issueCRL("", 902, nil)), "tax", api.CRLFailing, "rollback")
-	forged := w.ca.issueCRL(taxDN, 7, nil)
+	w.assertHealth(serveAndFetch(taxDN, w.ca.issueEmptyCRL(otherDN, 901)), "tax", api.CRLFailing, "wrong CRL partition")
+	w.assertHealth(serveAndFetch(taxDN, w.ca.issueEmptyCRL(noPoint, 902)), "tax", api.CRLFailing, "rollback")
+	forged := w.ca.issueEmptyCRL(taxDN, 7)
 	forged[len(forged)-1] ^= 1
 	w.assertHealth(serveAndFetch(taxDN, forged), "tax", api.CRLFailing, "bad-signature")
 	if logSize() != before {
 		t.Errorf("refused CRLs: %d leaves, want %d", logSize(), before)
 	}
 
-	w.assertHealth(serveAndFetch(taxDN, w.ca.issueCRL(taxDN, 7, nil)), "tax", api.CRLFresh, "")
-	w.waitForVerdict("tax", verdict.Valid, "")
+	w.assertHealth(serveAndFetch(taxDN, w.ca.issueEmptyCRL(taxDN, 7)), "tax", api.CRLFresh, "")
+	w.waitForVerdict("tax", verdict.Valid, noCRLFinding)
 
 	// This partition has no name. A CRL of a different partition with a high number does not block
 	// later CRLs. Once an anchor is revoked, a CRL that omits the anchor is recognized as wrong.
-	serveAndFetch(chineseDN, w.ca.issueCRL("", 950, nil))
-	w.assertHealth(serveAndFetch(chineseDN, w.ca.issueCRL("", 4, revocations{chinese: "keyCompromise"})),
+	serveAndFetch(chineseDN, w.ca.issueEmptyCRL(noPoint, 950))
+	w.assertHealth(serveAndFetch(chineseDN, w.ca.issueCRL(noPoint, 4, revocations{chinese: "keyCompromise"})),
 		"chinese", api.CRLFresh, "")
 	w.waitForVerdict("chinese", verdict.Invalid, verdict.CertificateRevoked)
-	w.assertHealth(serveAndFetch(chineseDN, w.ca.issueCRL("", 951, nil)),
+	w.assertHealth(serveAndFetch(chineseDN, w.ca.issueEmptyCRL(noPoint, 951)),
 		"chinese", api.CRLFailing, "wrong CRL partition")
 
 	w.assertOneNodeExports(fmt.Sprintf(`hutong_crl_last_success_timestamp_seconds{address=%q} 0`, w.slapd.URL("cn=moved,c=cn")))
@@ -332,7 +336,9 @@ func (w *world) assertOneNodeExports(sample string) {
 
 // Periodic fetches import a new CRL even if more addresses hang than the node fetches concurrently.
 func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
-	w := startWorld(t, 1, time.Second)
+	const nodeCount, fetchInterval = 1, time.Second
+
+	w := startWorld(t, nodeCount, fetchInterval)
 	silent := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	defer silent.Close()
 
@@ -348,14 +354,14 @@ func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
 	}
 
 	w.must(errors.Join(
-		w.slapd.PutCRL(taxDN, w.ca.issueCRL(taxDN, 1, nil)),
+		w.slapd.PutCRL(taxDN, w.ca.issueEmptyCRL(taxDN, 1)),
 		w.slapd.PutCRL(rootDN, rootCRL(w.f.Now()-10)),
 	))
 	w.publishTrustList()
-	w.waitForVerdict("tax", verdict.Valid, "")
+	w.waitForVerdict("tax", verdict.Valid, noCRLFinding)
 	w.must(w.slapd.PutCRL(taxDN, w.ca.issueCRL(taxDN, 2, revocations{tax: "keyCompromise"})))
 	w.waitForVerdict("tax", verdict.Invalid, verdict.CertificateRevoked)
-	w.waitForVerdict("other", verdict.Valid, "")
+	w.waitForVerdict("other", verdict.Valid, noCRLFinding)
 	w.must(w.slapd.PutCRL(rootDN, rootCRL(w.f.Now(), certs.RevokedEntry{
 		SerialDER: w.ca.certificate.SerialDER,
 		RevokedAt: w.f.Now() - trusttest.Day,

@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// Each case is a CSV table of statuses, and a part of the error for the table or its first row.
 func TestRead(t *testing.T) {
 	subject := strings.Repeat("ab", 32)
 	for name, c := range map[string]struct{ sheet, wantErr string }{

@@ -124,6 +124,8 @@ func refusalCode(err error) trust.RefusalCode {
 }
 
 // A national list suffices to verify each kind of proof, and incomplete proofs are rejected.
+// signHead takes a sequence number, the log's leaves, an optional change and a key. By default a
+// head names trust list 2.
 func TestProofs(t *testing.T) {
 	w := newWorld()
 	stranger := must(sm2sig.Generate(nil))

@@ -88,6 +88,8 @@ func TestCompactKeepsForeignFormatting(t *testing.T) {
 	}
 }
 
+// The compact form is a CBOR array of 13 elements (0x8d). The replaced bytes are the version, the
+// sequence number 100 (0x1864), the province and the time of issue.
 func TestReadCompactIsStrict(t *testing.T) {
 	compact := must(head.Read(must(newHead().Sign(keys()[0])))).MarshalCompact()
 	replaceOnce := func(old, new string) []byte {

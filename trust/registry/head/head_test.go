@@ -178,6 +178,7 @@ func TestFlippedBits(t *testing.T) {
 	}
 }
 
+// The national entry of province 310000 lists keys 0 and 1 as its head keys.
 func TestCheckSigned(t *testing.T) {
 	signWithKey := func(n int) *head.Document { return must(head.Read(must(newHead().Sign(keys()[n])))) }
 	forged := func() *head.Document {
@@ -236,6 +237,7 @@ func TestSignPayloadRepeatsAnAgreedPayload(t *testing.T) {
 	}
 }
 
+// The head was issued at start. Its age is never negative.
 func TestAge(t *testing.T) {
 	h := newHead()
 	for _, test := range []struct {
@@ -276,7 +278,7 @@ func FuzzRead(f *testing.F) {
 }
 
 // An earlier result is reused only for the same head, while its key is listed, and against the same
-// predecessor.
+// predecessor. The national entry lists keys 0 and 1.
 func TestVerifyAgain(t *testing.T) {
 	d := must(head.Read(must(newHead().Sign(keys()[0]))))
 	e := newNationalEntry()

@@ -124,6 +124,8 @@ func TestHeartbeatRunsKnownAnswer(t *testing.T) {
 	}
 }
 
+// A head compresses the heartbeats of random authorities into a bounded size. That may make an
+// authority look worse than it is, but never better.
 func TestHeadIsNeverBetterThanTheTruth(t *testing.T) {
 	for name, c := range map[string]struct {
 		count          int
@@ -132,18 +134,26 @@ func TestHeadIsNeverBetterThanTheTruth(t *testing.T) {
 		mayDelayStarts bool
 		wantOmissions  bool
 	}{
-		"all on time":           {count: 10_000, maxBytes: 4},
-		"the most authorities":  {count: list.MaxAnchors, maxBytes: 4},
-		"a small province":      {count: 200, shares: shares{0.2, 0.2, 0.2}, maxBytes: 1 << 10},
-		"a few percent overdue": {count: 10_000, shares: shares{0.03, 0.01, 0.005}, maxBytes: 3 << 10},
-		"all newly loaded":      {count: 10_000, shares: shares{newlyLoaded: 1}, maxBytes: 8},
-		"all overdue":           {count: 10_000, shares: shares{overdue: 1}, maxBytes: 8},
-		"half newly loaded":     {count: 10_000, shares: shares{newlyLoaded: 0.5}, maxBytes: 8, mayDelayStarts: true},
-		"half overdue":          {count: 10_000, shares: shares{overdue: 0.5}, maxBytes: 16 << 10},
-		"during a restore":      {count: 10_000, shares: shares{withoutHeartbeat: 0.5}, maxBytes: 11 << 10},
+		"all on time":          {count: 10_000, maxBytes: 4},
+		"the most authorities": {count: list.MaxAnchors, maxBytes: 4},
+		"a small province": {
+			count:    200,
+			shares:   shares{overdue: 0.2, withoutHeartbeat: 0.2, newlyLoaded: 0.2},
+			maxBytes: 1 << 10,
+		},
+		"a few percent overdue": {
+			count:    10_000,
+			shares:   shares{overdue: 0.03, withoutHeartbeat: 0.01, newlyLoaded: 0.005},
+			maxBytes: 3 << 10,
+		},
+		"all newly loaded":  {count: 10_000, shares: shares{newlyLoaded: 1}, maxBytes: 8},
+		"all overdue":       {count: 10_000, shares: shares{overdue: 1}, maxBytes: 8},
+		"half newly loaded": {count: 10_000, shares: shares{newlyLoaded: 0.5}, maxBytes: 8, mayDelayStarts: true},
+		"half overdue":      {count: 10_000, shares: shares{overdue: 0.5}, maxBytes: 16 << 10},
+		"during a restore":  {count: 10_000, shares: shares{withoutHeartbeat: 0.5}, maxBytes: 11 << 10},
 		"too many runs": {
 			count:          30_000,
-			shares:         shares{0.3, 0.3, 0.3},
+			shares:         shares{overdue: 0.3, withoutHeartbeat: 0.3, newlyLoaded: 0.3},
 			maxBytes:       24 << 10,
 			mayDelayStarts: true,
 			wantOmissions:  true,
@@ -170,6 +180,8 @@ func TestHeadIsNeverBetterThanTheTruth(t *testing.T) {
 	}
 }
 
+// Runs have the same states if the same authorities are on time, overdue or without a heartbeat,
+// whatever their times.
 func TestHasSameStates(t *testing.T) {
 	published := head.HeartbeatRuns{{End: 1, IsOnTime: true}, {End: 2, IsOnTime: true, Time: 5}, {End: 4, Time: 7}}
 	for name, c := range map[string]struct {
@@ -187,6 +199,7 @@ func TestHasSameStates(t *testing.T) {
 	}
 }
 
+// A run is two varints: twice its number of authorities plus an on-time bit, and an age.
 func TestMalformedHeartbeats(t *testing.T) {
 	for name, encoded := range map[string][]byte{
 		"no age":               {3},

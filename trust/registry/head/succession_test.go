@@ -41,7 +41,8 @@ func withNationalList(national uint64) func(*head.Head) {
 
 // TestCheckFollows ports the timestamp and snapshot cases of the TUF conformance suite: rollback,
 // changed content under one number, fast-forward and expired local state. The default head has
-// epoch 1, sequence 100, trust list 3, national list 2 and 50 leaves.
+// epoch 1, sequence 100, trust list 3, national list 2 and 50 leaves. The sequence may grow by ten
+// a second, and the province joined 1,000 s before start.
 func TestCheckFollows(t *testing.T) {
 	prev := signHead()
 	for _, test := range []struct {
@@ -140,6 +141,7 @@ func TestNewEpoch(t *testing.T) {
 }
 
 // The rate limit counts from admission, so a later suspension does not invalidate earlier heads.
+// The province was admitted 1,000 s before start, which allows sequence numbers up to 10,010.
 func TestJoinerCountsFromTheFirstStatus(t *testing.T) {
 	e := newNationalEntry()
 	e.History = []national.Period{{Status: national.Admitted, Since: e.Since}}
@@ -151,6 +153,7 @@ func TestJoinerCountsFromTheFirstStatus(t *testing.T) {
 	}
 }
 
+// The default head has epoch 1, sequence 100 and trust list 3.
 func TestWithdrawnProvinceEndsWithItsLastHead(t *testing.T) {
 	last := signHead()
 	e := newNationalEntry()

@@ -20,6 +20,8 @@ func newCAAnchor(id string, certificate []byte) list.Anchor {
 	return a
 }
 
+// An anchor with the role ca only links paths: it can have no grant, signs no statuses, and must be
+// a CA. The list starts with three valid anchors, and newCAAnchor uses the authority "somebody".
 func TestRoleCAGrantsNothing(t *testing.T) {
 	l := newFirstList()
 	for name, change := range map[string]func(*list.Anchor){
@@ -48,7 +50,7 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 		t.Errorf("Signers() = %v, want none for the authority of a ca", signers)
 	}
 
-	e := list.Evaluate(signWithKeys(t, l), newNationalEntry(), []*certs.Certificate{rootCert()})
+	e := list.Evaluate(unsignedDocument(t, l), newNationalEntry(), []*certs.Certificate{rootCert()})
 	if len(e.Anchors) != 3 {
 		t.Errorf("len(Anchors) = %d, want 3", len(e.Anchors))
 	}
@@ -62,6 +64,8 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 	}
 }
 
+// The list loses its first anchor, the provincial CA above the other two, and gains an unknown
+// root.
 func TestNotChainedNamesTheMissingIssuer(t *testing.T) {
 	l := newFirstList()
 	l.Anchors = append(l.Anchors[1:], newCAAnchor("stranger", testPKI().stranger))
@@ -70,7 +74,8 @@ func TestNotChainedNamesTheMissingIssuer(t *testing.T) {
 		`the issuer "CN=provincial CA,C=CN" is missing`,
 		`"CN=another root,C=CN" is not a national root`,
 	}
-	refused := list.Evaluate(signWithKeys(t, l), newNationalEntry(), []*certs.Certificate{rootCert()}).RefusedAnchors
+	doc := unsignedDocument(t, l)
+	refused := list.Evaluate(doc, newNationalEntry(), []*certs.Certificate{rootCert()}).RefusedAnchors
 	for i := range want {
 		if i >= len(refused) {
 			t.Fatalf("Evaluate() refuses %+v, want %d refusals", refused, len(want))
@@ -93,7 +98,7 @@ func TestAnchorsToFixOmitWithdrawnAnchorsAndAreCached(t *testing.T) {
 	a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
 	a.Status = list.Withdrawn
 	a.Since = start
-	indexed := list.Evaluate(signWithKeys(t, l), newNationalEntry(), []*certs.Certificate{rootCert()}).ToIndexed()
+	indexed := list.Evaluate(unsignedDocument(t, l), newNationalEntry(), []*certs.Certificate{rootCert()}).ToIndexed()
 	n := &national.Document{}
 	got := indexed.AnchorsToCorrect(n, start)
 	if len(got) != 1 || got[0].ID != l.Anchors[1].ID {

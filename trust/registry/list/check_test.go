@@ -58,6 +58,8 @@ func TestListsThatArePermitted(t *testing.T) {
 	}
 }
 
+// Each case breaks a valid list with the anchors ca, ca.sub and leaf. Key 20 is the operator's
+// status key, and leaf has key 21 before position 100 and key 22 from then on.
 func TestListsThatAreRefused(t *testing.T) {
 	const (
 		malformed     = trust.Malformed

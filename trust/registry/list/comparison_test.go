@@ -44,7 +44,7 @@ func (s *randomList) randomSuccessor(t testing.TB) *list.Document {
 func TestComparisonGivesTheSameResults(t *testing.T) {
 	shortcutCount := 0
 	for seed := range uint64(8) {
-		s := newRandomList(t, seed)
+		s := newRandomListWithSeed(t, seed)
 		prev := s.newIndexed(list.ComputeFindings(s.doc, s.entry, s.roots), nil)
 		for range 4 {
 			doc := s.randomSuccessor(t)
@@ -126,7 +126,7 @@ func TestSignatureChecksCountEachKeyOfACA(t *testing.T) {
 }
 
 func TestComparisonWithCorruptList(t *testing.T) {
-	s := newRandomList(t, 0)
+	s := newRandomListWithSeed(t, 0)
 	findings := list.ComputeFindings(s.doc, s.entry, s.roots)
 	prev := list.NewIndexed(sourceOf(signWithQuorum(t, newFirstList()).Raw), s.doc.Summary(), &findings, s.roots)
 	if _, err := s.doc.CompareWith(prev); err == nil {

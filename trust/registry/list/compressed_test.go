@@ -12,7 +12,7 @@ import (
 )
 
 func TestCompressRoundTrip(t *testing.T) {
-	doc := newRandomList(t, 0).doc
+	doc := newRandomListWithSeed(t, 0).doc
 	compressed := doc.Compressed()
 	if len(compressed) > len(doc.Raw)/2 {
 		t.Errorf("Compressed() has %d of %d bytes, want at most half", len(compressed), len(doc.Raw))
@@ -108,7 +108,8 @@ func FuzzDecompress(f *testing.F) {
 	})
 }
 
-// The signatures are checked again when the national list changes the keys or the threshold.
+// The signatures are checked again when the national list changes the keys or the threshold. By
+// default the entry requires both key 0 and key 1.
 func TestSignatureCheckDependsOnTheEntry(t *testing.T) {
 	doc := signWithKeys(t, newFirstList(), 0)
 	oneSigner := newNationalEntry()

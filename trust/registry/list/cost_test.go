@@ -77,10 +77,17 @@ func newCountingProvince(t *testing.T, fill func(i int, a *list.Anchor)) *counti
 // could evade the limit on candidates and make a different province's credentials too costly to
 // verify.
 func TestCountCoversWhatASearchParses(t *testing.T) {
-	victim := newSelfSigned(0, 15, asEndEntity).KeyID()
+	const victimKey, otherKey = 15, 16
+
+	victim := newSelfSigned(0, victimKey, asEndEntity).KeyID()
 	search := registry.AnchorSearch{Credential: &credential.Credential{KID: victim[:]}}
 	behindCollision := newCountingProvince(t, func(i int, a *list.Anchor) {
-		a.Certificate = newSelfSigned(i, 16-min(i, 1), asEndEntity).Raw
+		key := victimKey
+		if i == 0 {
+			key = otherKey
+		}
+
+		a.Certificate = newSelfSigned(i, key, asEndEntity).Raw
 	})
 
 	behindCollision.List.AddCollidingTerm(0, list.ByKey(victim[:]))
@@ -102,14 +109,17 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 }
 
 // Anybody can make a certificate that names one of the addresses that all anchors of a CA share.
+// Repeating the lookup for it must not parse all ten anchors again.
 func TestPartitionOfParsesTheAnchorsOnce(t *testing.T) {
+	const anchorKey, strangerKey, strangerSerial = 15, 16, 20
+
 	both := sampleAddresses[:2]
 	c := newCountingProvince(t, func(i int, a *list.Anchor) {
-		a.Certificate = newSelfSigned(i, 15, asEndEntity, both...).Raw
+		a.Certificate = newSelfSigned(i, anchorKey, asEndEntity, both...).Raw
 		a.CRLs = both
 	})
 
-	stranger := newSelfSigned(20, 16, asEndEntity, both[0])
+	stranger := newSelfSigned(strangerSerial, strangerKey, asEndEntity, both[0])
 	c.CRLPartitionOf(stranger)
 	c.parseCount = 0
 	if p := c.CRLPartitionOf(stranger); p == nil || c.parseCount > 1 {

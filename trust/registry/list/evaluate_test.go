@@ -14,6 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// Each case starts from Shanghai's list with the chain of anchors ca, ca.sub and leaf. The national
+// entry grants SM2 and the types 111* and seal.
 func TestEvaluate(t *testing.T) {
 	testCerts := testPKI()
 	ids := func(e *list.Evaluated) (ids []string) {
@@ -156,6 +158,7 @@ func TestEvaluate(t *testing.T) {
 	}
 }
 
+// The list's anchors are a CA below the root, its subordinate CA, and an end entity below that.
 func TestPathsEndInTheRoot(t *testing.T) {
 	got := list.Evaluate(signWithQuorum(t, newFirstList()), newNationalEntry(), []*certs.Certificate{rootCert()})
 	for i, want := range []int{2, 3, 4} {
@@ -170,18 +173,21 @@ func TestPathsEndInTheRoot(t *testing.T) {
 
 // A CA's path length limit also applies to end entities, whose paths extend those of their CAs.
 func TestPathLength(t *testing.T) {
+	const rootKey, narrowKey, deepKey = 10, 15, 16
+
 	testCerts := testPKI()
 	template := certs.Template{CommonName: "narrow CA", IsCA: true, PathLen: 0, NotBefore: start, NotAfter: start + day}
-	narrow := must(certs.Issue(rand.Reader, template, testKey(15).Public(), rootCert(), testKey(10)))
+	narrow := must(certs.Issue(rand.Reader, template, testKey(narrowKey).Public(), rootCert(), testKey(rootKey)))
 	wide := must(certs.Parse(narrow))
 	wide.PathLen = -1 // lets certs issue a CA below one that allows none
 	template.CommonName = "CA too deep"
 	template.PathLen = -1
-	deep := must(certs.Issue(rand.Reader, template, testKey(16).Public(), wide, testKey(15)))
+	deep := must(certs.Issue(rand.Reader, template, testKey(deepKey).Public(), wide, testKey(narrowKey)))
 	template.CommonName = "entity"
 	template.IsCA = false
-	under := must(certs.Issue(rand.Reader, template, testKey(17).Public(), must(certs.Parse(narrow)), testKey(15)))
-	tooDeep := must(certs.Issue(rand.Reader, template, testKey(18).Public(), must(certs.Parse(deep)), testKey(16)))
+	narrowCA := must(certs.Parse(narrow))
+	under := must(certs.Issue(rand.Reader, template, testKey(17).Public(), narrowCA, testKey(narrowKey)))
+	tooDeep := must(certs.Issue(rand.Reader, template, testKey(18).Public(), must(certs.Parse(deep)), testKey(deepKey)))
 	l := newFirstList()
 	l.Anchors = []list.Anchor{
 		newAnchor("a-narrow", narrow),
@@ -207,8 +213,9 @@ func TestPathLength(t *testing.T) {
 	}
 }
 
-// TestSpeaksFor checks which certificates an anchor covers.
-func TestSpeaksFor(t *testing.T) {
+// A CA anchor covers the end entities whose code or name it lists. An end-entity anchor covers only
+// itself.
+func TestAnchorCovers(t *testing.T) {
 	testCerts := testPKI()
 	issue := func(t certs.Template, keyIndex int) *certs.Certificate {
 		t.NotBefore = start
@@ -257,6 +264,7 @@ func TestSpeaksFor(t *testing.T) {
 	}
 }
 
+// The default anchor is an issuer of the type 11100001 in the format HT1.
 func TestGrants(t *testing.T) {
 	a := newAnchor("a", nil)
 	for _, test := range []struct {
@@ -320,9 +328,15 @@ func TestStatusAt(t *testing.T) {
 	}
 }
 
-// TestStatusSigners checks who may sign a status batch. Key 20 is the operator's. The authority has
-// key 21 before position 100, and key 22 from then on.
+// TestStatusSigners checks who may sign a status batch at a log position.
 func TestStatusSigners(t *testing.T) {
+	const (
+		operatorKey = 20
+		oldKey      = 21 // the authority's, before position 100
+		newKey      = 22 // the authority's, from position 100 on
+		unlistedKey = 40
+	)
+
 	l := newFirstList()
 	l.Anchors[0].Authority = "hospital"
 	l.Anchors[0].StatusSigner = list.SignerOperator
@@ -336,18 +350,58 @@ func TestStatusSigners(t *testing.T) {
 		want        trust.RefusalCode
 		outsideSpan bool
 	}{
-		{"own key", 21, self, false, 0, "", false},
-		{"last position of the span", 21, self, false, 99, "", false},
-		{"after the span", 21, self, false, 100, trust.UnknownKey, true},
-		{"before the span", 22, self, false, 99, trust.UnknownKey, true},
-		{"open span", 22, self, false, 1 << 50, "", false},
-		{"operator", 20, "hospital", true, 7, "", false},
-		{"operator for an authority that signs itself", 20, self, true, 7, trust.UnknownKey, false},
-		{"operator's key as the authority's own", 20, "hospital", false, 7, trust.UnknownKey, false},
-		{"own key as the operator's", 21, self, true, 7, trust.UnknownKey, false},
-		{"another authority's key", 21, "hospital", false, 7, trust.UnknownKey, false},
-		{"a stranger", 40, self, false, 7, trust.UnknownKey, false},
-		{"unknown authority", 21, "nobody", false, 7, trust.UnknownAuthority, false},
+		{name: "own key", keyIndex: oldKey, authority: self, want: ""},
+		{name: "last position of the span", keyIndex: oldKey, authority: self, position: 99, want: ""},
+		{
+			name:        "after the span",
+			keyIndex:    oldKey,
+			authority:   self,
+			position:    100,
+			want:        trust.UnknownKey,
+			outsideSpan: true,
+		},
+		{
+			name:        "before the span",
+			keyIndex:    newKey,
+			authority:   self,
+			position:    99,
+			want:        trust.UnknownKey,
+			outsideSpan: true,
+		},
+		{name: "open span", keyIndex: newKey, authority: self, position: 1 << 50, want: ""},
+		{name: "operator", keyIndex: operatorKey, authority: "hospital", operator: true, position: 7, want: ""},
+		{
+			name:      "operator for an authority that signs itself",
+			keyIndex:  operatorKey,
+			authority: self,
+			operator:  true,
+			position:  7,
+			want:      trust.UnknownKey,
+		},
+		{
+			name:      "operator's key as the authority's own",
+			keyIndex:  operatorKey,
+			authority: "hospital",
+			position:  7,
+			want:      trust.UnknownKey,
+		},
+		{
+			name:      "own key as the operator's",
+			keyIndex:  oldKey,
+			authority: self,
+			operator:  true,
+			position:  7,
+			want:      trust.UnknownKey,
+		},
+		{
+			name:      "another authority's key",
+			keyIndex:  oldKey,
+			authority: "hospital",
+			position:  7,
+			want:      trust.UnknownKey,
+		},
+		{name: "a stranger", keyIndex: unlistedKey, authority: self, position: 7, want: trust.UnknownKey},
+		{name: "unknown authority", keyIndex: oldKey, authority: "nobody", position: 7, want: trust.UnknownAuthority},
 	} {
 		m := statuslog.LeafMeta{
 			Province:  l.Province,

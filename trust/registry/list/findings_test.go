@@ -68,7 +68,7 @@ func describeAnchors(e *list.Evaluated) (lines []string) {
 }
 
 // InputDigest changes exactly when a relevant part of the national list changes.
-func TestGrounds(t *testing.T) {
+func TestInputDigest(t *testing.T) {
 	roots := []*certs.Certificate{rootCert()}
 	before := list.InputDigest(newNationalEntry(), roots)
 	for name, change := range map[string]func(*national.Province){

@@ -152,6 +152,12 @@ func signWithQuorum(t testing.TB, l *list.List) *list.Document {
 	return signWithKeys(t, l, 0, 1)
 }
 
+func unsignedDocument(t testing.TB, l *list.List) *list.Document {
+	t.Helper()
+
+	return signWithKeys(t, l)
+}
+
 func signWithKeys(t testing.TB, l *list.List, signers ...int) *list.Document {
 	t.Helper()
 	var private []*sm2sig.PrivateKey

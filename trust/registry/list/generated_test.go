@@ -82,7 +82,7 @@ func (s *randomList) issueCert(name string, ca bool, keyIndex int, by *issuer) *
 	return c
 }
 
-func newRandomList(t testing.TB, seed uint64) *randomList {
+func newRandomListWithSeed(t testing.TB, seed uint64) *randomList {
 	s := &randomList{Rand: rand.New(rand.NewPCG(seed, 0)), entry: newNationalEntry()}
 	s.roots = []*certs.Certificate{
 		s.issueCert("root", asCA, 10, nil),

@@ -23,7 +23,7 @@ import (
 func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 	tiny := list.NewCache(1)
 	for seed := range uint64(18) {
-		s := newRandomList(t, seed)
+		s := newRandomListWithSeed(t, seed)
 		e := list.Evaluate(s.doc, s.entry, s.roots)
 		findings := list.ComputeFindings(s.doc, s.entry, s.roots)
 		indexedLists := map[string]*list.Indexed{"stored": s.newIndexed(findings, nil)}

@@ -33,7 +33,7 @@ func FuzzNewRoots(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, seed uint64) {
-		s := newRandomList(t, seed)
+		s := newRandomListWithSeed(t, seed)
 		roots := s.roots
 		findings := list.ComputeFindings(s.doc, s.entry, roots)
 		for step := range 6 {

@@ -14,6 +14,8 @@ import (
 )
 
 func TestDraftRefusesWithLimitAndRemedy(t *testing.T) {
+	const certsPerMiB = 64 // each has 16 KiB
+
 	withCertificates := func(count int, certificate func() []byte) *list.List {
 		l := newFirstList()
 		l.Anchors = nil
@@ -32,8 +34,8 @@ func TestDraftRefusesWithLimitAndRemedy(t *testing.T) {
 
 	for limit, l := range map[int]*list.List{
 		list.MaxAnchors:         withCertificates(list.MaxAnchors+1, func() []byte { return nil }),
-		list.MaxBytes:           withCertificates(108<<6, func() []byte { return zeros }),
-		list.MaxCompressedBytes: withCertificates(30<<6, randomBytes),
+		list.MaxBytes:           withCertificates(108*certsPerMiB, func() []byte { return zeros }),
+		list.MaxCompressedBytes: withCertificates(30*certsPerMiB, randomBytes),
 	} {
 		_, err := l.Draft()
 		want := fmt.Sprintf("at most %d; published anchors cannot be removed", limit)

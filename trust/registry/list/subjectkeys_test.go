@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-func TestSubjectKeys(t *testing.T) {
+func TestSubjectKeyDigestsAreNewestFirst(t *testing.T) {
 	for _, test := range []struct {
 		list list.List
 		want []trust.Digest

@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
+// By default the national entry requires both key 0 and key 1, and is in epoch 1.
 func TestCheckSigned(t *testing.T) {
 	signTwiceWithOneKey := func() *list.Document { // one key's signature under two key ids
 		e := dsse.New(list.PayloadType, must(newFirstList().Payload()))
@@ -132,7 +133,8 @@ func TestCheckFollows(t *testing.T) {
 	}
 }
 
-func TestCheckTime(t *testing.T) {
+// The list was issued at start, and clocks may differ by 60 s.
+func TestCheckNotFromFuture(t *testing.T) {
 	d := signWithQuorum(t, newFirstList())
 	for _, test := range []struct {
 		now  trust.Time
@@ -144,7 +146,9 @@ func TestCheckTime(t *testing.T) {
 	}
 }
 
-func TestCheckKeeps(t *testing.T) {
+// A list may add to its predecessor, but must keep the anchors, history and status keys that
+// earlier credentials and events depend on. All three anchors belong to one authority.
+func TestCheckKeepsHistory(t *testing.T) {
 	testCerts := testPKI()
 	l := newFirstList()
 	l.Anchors[1].StatusSigner = list.SignerOperator

@@ -78,6 +78,8 @@ func TestCatalogueLeavesRoom(t *testing.T) {
 	}
 }
 
+// Signers see a shortened list of new types, and are warned if a type changes its sensitivity, is
+// renamed or is removed.
 func TestPreviewOfTheCatalogue(t *testing.T) {
 	listWith := func(c national.Catalogue) *national.Document {
 		return &national.Document{List: national.List{Catalogue: c}}
@@ -92,7 +94,7 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 
 	got := national.DangerousChanges(nil, large)
 	if len(got) != 1 || !strings.Contains(text(got), large.Catalogue[999].NameZH) {
-		t.Errorf("Dangers of an import = %s, want the sensitive type", text(got))
+		t.Errorf("DangerousChanges of an import = %s, want the sensitive type", text(got))
 	}
 
 	changed := listWith(slices.Clone(large.Catalogue[1:]))
@@ -104,15 +106,17 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 
 	for _, want := range []string{"stop being sensitive", "→ 居民身份证", "are removed from the catalogue"} {
 		if got := text(national.DangerousChanges(large, changed)); !strings.Contains(got, want) {
-			t.Errorf("Dangers = %s, want %q", got, want)
+			t.Errorf("DangerousChanges = %s, want %q", got, want)
 		}
 	}
 
 	if got := national.DangerousChanges(large, large); got != nil {
-		t.Errorf("Dangers without a change = %s", text(got))
+		t.Errorf("DangerousChanges without a change = %s", text(got))
 	}
 }
 
+// Resolve turns a type's code or name into its code. For an ambiguous or unknown name, want is a
+// part of the error.
 func TestResolve(t *testing.T) {
 	c := national.Catalogue{
 		{Code: "A", NameZH: "中华人民共和国机动车驾驶证", NameEN: "Driving licence"},

@@ -96,6 +96,8 @@ func TestListsThatArePermitted(t *testing.T) {
 	}
 }
 
+// Each case breaks a valid list. Keys 0 to 2 are the coordinator's, 10 and 11 are the list keys of
+// 310000, 12 is its head key, and 40 is unused.
 func TestListsThatAreRefused(t *testing.T) {
 	const (
 		malformed     = trust.Malformed

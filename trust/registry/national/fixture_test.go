@@ -119,6 +119,12 @@ func signWithQuorum(t testing.TB, l *national.List) *national.Document {
 	return signWithKeys(t, l, 0, 1)
 }
 
+func unsignedDocument(t testing.TB, l *national.List) *national.Document {
+	t.Helper()
+
+	return signWithKeys(t, l)
+}
+
 // signWithKeys signs l with the given keys and parses the result.
 func signWithKeys(t testing.TB, l *national.List, signers ...int) *national.Document {
 	t.Helper()

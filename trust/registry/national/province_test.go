@@ -75,7 +75,7 @@ func TestStatusAt(t *testing.T) {
 	}
 }
 
-func TestClocks(t *testing.T) {
+func TestEffectiveClocks(t *testing.T) {
 	l := newFirstList()
 	if got := entryOf(l, "330000").EffectiveClocks(l.Policy); got != l.Policy.Clocks {
 		t.Errorf("EffectiveClocks() without own clocks = %v, want the policy's", got)
@@ -88,6 +88,7 @@ func TestClocks(t *testing.T) {
 	}
 }
 
+// The first list has the provinces 310000, 330000 and 820000. Key 12 is the head key of 310000.
 func TestDiff(t *testing.T) {
 	first := signWithQuorum(t, newFirstList())
 	if got := national.Diff(&first.List, &first.List); len(got) != 0 {

@@ -120,7 +120,7 @@ func TestReadCopiesInput(t *testing.T) {
 	}
 }
 
-// Read or CheckPinned rejects every flipped bit of an envelope.
+// Read or CheckPinned rejects an envelope with a flipped bit. The test tries every 61st bit.
 func TestFlippedBits(t *testing.T) {
 	raw := must(newFirstList().Sign(testKey(0), testKey(1)))
 	pin := must(national.Read(raw)).Digest
@@ -138,6 +138,8 @@ func TestFlippedBits(t *testing.T) {
 	}
 }
 
+// Signers returns the coordinator's keys that signed, in the list's order. Those are keys 0 to 2;
+// key 10 is a province's.
 func TestSigners(t *testing.T) {
 	for _, test := range []struct{ sign, want []int }{
 		{nil, nil},
@@ -252,6 +254,6 @@ func TestSingleSignerAmongRoots(t *testing.T) {
 		Roots: []*certs.Certificate{must(certs.Parse(newEndEntityCert()))},
 	})
 	if len(lines) != 1 || !strings.Contains(lines[0].Format, "single signer") {
-		t.Errorf("Dangers() = %v, want one line about a single signer", lines)
+		t.Errorf("DangerousChanges() = %v, want one line about a single signer", lines)
 	}
 }

@@ -27,6 +27,8 @@ func newListWithRevocations() *national.List {
 	return l
 }
 
+// The list revokes the serial 0080 and holds 7f since 2026-11-22. Serials must be canonical, unique
+// and sorted, reasons must be known, and no entry may be later than its CRL.
 func TestRevokedCertificatesAreStrict(t *testing.T) {
 	payload := payloadOf(newListWithRevocations())
 	read := func(payload string) error {
@@ -81,9 +83,10 @@ func TestMostRevocationsLeaveRoom(t *testing.T) {
 	}
 }
 
-// TestDangers checks how many warnings the signers get for each change to a root's revocations.
-func TestDangers(t *testing.T) {
-	old := signWithKeys(t, newListWithRevocations())
+// TestDangerousChangesToRevocations checks how many warnings the signers get for each change to a
+// root's revocations. The list has two revocations, of which the first is for a CA compromise.
+func TestDangerousChangesToRevocations(t *testing.T) {
+	old := unsignedDocument(t, newListWithRevocations())
 	for name, c := range map[string]struct {
 		change func(*national.Revocation)
 		want   int
@@ -97,16 +100,16 @@ func TestDangers(t *testing.T) {
 	} {
 		l := newListWithRevocations()
 		c.change(&l.RevokedCertificates[0].Entries[0])
-		if got := trusttest.English(national.DangerousChanges(old, signWithKeys(t, l))); len(got) != c.want {
-			t.Errorf("Dangers(%s) = %q, want %d lines", name, got, c.want)
+		if got := trusttest.English(national.DangerousChanges(old, unsignedDocument(t, l))); len(got) != c.want {
+			t.Errorf("DangerousChanges(%s) = %q, want %d lines", name, got, c.want)
 		}
 	}
 
-	if got := national.DangerousChanges(signWithKeys(t, newFirstList()), old); len(got) != 1 {
-		t.Errorf("Dangers(two new revocations) = %q, want 1 line", trusttest.English(got))
+	if got := national.DangerousChanges(unsignedDocument(t, newFirstList()), old); len(got) != 1 {
+		t.Errorf("DangerousChanges(two new revocations) = %q, want 1 line", trusttest.English(got))
 	}
 
-	if got := national.DangerousChanges(old, signWithKeys(t, newFirstList())); len(got) != 2 {
-		t.Errorf("Dangers(no revocations) = %q, want 2 lines", trusttest.English(got))
+	if got := national.DangerousChanges(old, unsignedDocument(t, newFirstList())); len(got) != 2 {
+		t.Errorf("DangerousChanges(no revocations) = %q, want 2 lines", trusttest.English(got))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
+// A first list needs the pinned digest, and signatures from two of the coordinator's keys 0 to 2.
 func TestFirstListIsPinned(t *testing.T) {
 	l := newFirstList()
 	good := signWithKeys(t, l, 0, 2)
@@ -22,7 +23,7 @@ func TestFirstListIsPinned(t *testing.T) {
 		{"pinned and signed", good, good.Digest, ""},
 		{"another pin", good, trust.Digest{1}, trust.NotPinned},
 		{"no pin", good, trust.Digest{}, trust.NotPinned},
-		{"unsigned", signWithKeys(t, l), good.Digest, trust.ThresholdMissed},
+		{"unsigned", unsignedDocument(t, l), good.Digest, trust.ThresholdMissed},
 		{"one signature", signWithKeys(t, l, 1), good.Digest, trust.ThresholdMissed},
 		{"a province's key", signWithKeys(t, l, 1, 10), good.Digest, trust.ThresholdMissed},
 	} {
@@ -151,12 +152,12 @@ func TestSuccession(t *testing.T) {
 	}
 }
 
-func TestSameNumber(t *testing.T) {
+func TestCheckFollowsWithRivalLists(t *testing.T) {
 	first := signWithQuorum(t, newFirstList())
 	second := signWithQuorum(t, newSuccessor(first))
 	l := newSuccessor(first)
 	l.Operator = "another word under the same number"
-	other := signWithKeys(t, l, 0, 2)
+	other := signWithKeys(t, l, 0, 2) // a different quorum
 	for _, test := range []struct {
 		name    string
 		d, prev *national.Document
@@ -164,7 +165,7 @@ func TestSameNumber(t *testing.T) {
 	}{
 		{"the list itself", second, second, trust.Rollback},
 		{"another list under its number", other, second, trust.Equivocation},
-		{"another list that nobody signed", signWithKeys(t, l), second, trust.ThresholdMissed},
+		{"another list that nobody signed", unsignedDocument(t, l), second, trust.ThresholdMissed},
 		{"the other one also follows the list below", other, first, ""},
 		{"the list below", first, second, trust.Rollback},
 	} {
@@ -174,7 +175,8 @@ func TestSameNumber(t *testing.T) {
 	}
 }
 
-// A key counts once regardless of its key id, and a signature counts only for its payload.
+// A key counts once regardless of its key id, and a signature counts only for its payload. The list
+// needs two of the keys 0 to 2.
 func TestSignaturesThatDoNotCount(t *testing.T) {
 	first := signWithQuorum(t, newFirstList())
 	payload := []byte(payloadOf(newSuccessor(first)))
@@ -248,7 +250,8 @@ func TestExpiredListStillPreventsRollback(t *testing.T) {
 	}
 }
 
-func TestCheckTime(t *testing.T) {
+// The list was issued at start, and clocks may differ by 60 s.
+func TestCheckNotFromFuture(t *testing.T) {
 	d := signWithQuorum(t, newFirstList())
 	for _, test := range []struct {
 		now  trust.Time

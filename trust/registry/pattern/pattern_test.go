@@ -17,7 +17,7 @@ var appPattern = pattern.Pattern{
 	Kind:      pattern.Live,
 }
 
-func TestCheck(t *testing.T) {
+func TestMalformedPatternsAndGrantsAreRefused(t *testing.T) {
 	if err := pattern.CheckPatterns("codes", []pattern.Pattern{appPattern}); err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,9 @@ var competingPatterns = pattern.Set{Members: []pattern.Member{
 	},
 }}
 
-func TestHoldsLive(t *testing.T) {
+// A live code that starts with https://a.example/ is found inside other text, also if Caps Lock or
+// an input method has changed it. A pattern without a start does not count.
+func TestContainsLiveCode(t *testing.T) {
 	for text, want := range map[string]bool{
 		"办理居住证https://a.example/123456": true,
 		"HTTPS://A.EXAMPLE/123456":      true,

@@ -188,7 +188,9 @@ func newAnchor(id string, authority int, c *certs.Certificate) list.Anchor {
 	return a
 }
 
-// Each dangerous change is named before 200 routine ones.
+// Each dangerous change is named before 200 routine ones. The old list has one anchor, "a" of
+// authority 1, which is suspended and whose key 0 was stolen. certificateFor takes the numbers of
+// an authority and a key.
 func TestDangerousChanges(t *testing.T) {
 	var routineAnchors []list.Anchor
 	plain := summaryCA().Certify(certs.Template{CommonName: "x"}, summaryKeys()[4])
@@ -375,18 +377,21 @@ func TestDangerousChanges(t *testing.T) {
 		t.Fatalf("Lines = %v, want one line", s[0].Lines)
 	}
 
-	if got := strings.Count(s[0].Lines[0].String(), "n1"); got != 111 {
+	if got := strings.Count(s[0].Lines[0].String(), "n1"); got != 111 { // n1, n10 to n19, and n100 to n199
 		t.Errorf("count of named anchors that start with n1 = %d, want 111", got)
 	}
 }
 
-// Changes to the province share one row, and so do the changes to all anchors of one authority.
+// Changes to the province share one row, and so do the changes to all anchors of one authority. The
+// old list has one anchor, which is named 某局 and issues the type t.
 func TestOneRowForEachAuthority(t *testing.T) {
+	const listedAuthority, newKey = 1, 4
+
 	next := fullList()
 	next.Epoch++
 	next.Peers = nil
 	next.Anchors[0].CRLs = nil
-	sibling := newAnchor("b", 1, certificateFor(1, 4))
+	sibling := newAnchor("b", listedAuthority, certificateFor(listedAuthority, newKey))
 	sibling.Name = "公安部"
 	sibling.CredentialTypes = []string{"u", "t"}
 	next.Anchors = slices.Insert(next.Anchors, 0, sibling)
@@ -426,6 +431,8 @@ func TestOneRowForEachAuthority(t *testing.T) {
 	}
 }
 
+// Raising the start of coverage for three anchors with heartbeats is one routine change. The other
+// changes are risks, and are reported for each anchor.
 func TestRaisedCoverageStartsTakeOneLine(t *testing.T) {
 	listWith := func(since trust.Time, interval uint32) *list.List {
 		l := fullList()

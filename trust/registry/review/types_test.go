@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func TestNameTypes(t *testing.T) {
+func TestLabelTypes(t *testing.T) {
 	const code = "11990000000000001G001"
 	types := national.Catalogue{{Code: code, NameZH: "示例证"}, {Code: "test", NameZH: "检测证明"}}
 	lines := []phrase.Text{phrase.New("anchor %s %s", "test", phrase.New("types %s", code+" other"))}

@@ -19,9 +19,10 @@ func TestDeltasOnlyAdd(t *testing.T) {
 		omitted  = certs.Unspecified
 	)
 	const (
-		valid   = statuslog.StatusValid
-		onHold  = statuslog.StatusSuspended
-		revoked = statuslog.StatusRevoked
+		noStatus = 0
+		valid    = statuslog.StatusValid
+		onHold   = statuslog.StatusSuspended
+		revoked  = statuslog.StatusRevoked
 	)
 	type step struct {
 		delta  bool
@@ -31,12 +32,15 @@ func TestDeltasOnlyAdd(t *testing.T) {
 	}
 	for name, steps := range map[string][]step{
 		"a revocation, and a late complete CRL": {
-			{complete, 1, omitted, 0},
+			{complete, 1, omitted, noStatus},
 			{delta, 3, certs.KeyCompromise, revoked},
 			{complete, 2, omitted, revoked},
 		},
 		"a revocation before any complete CRL": {{delta, 2, certs.KeyCompromise, revoked}},
-		"a revocation in an outdated delta":    {{complete, 3, omitted, 0}, {delta, 2, certs.KeyCompromise, revoked}},
+		"a revocation in an outdated delta": {
+			{complete, 3, omitted, noStatus},
+			{delta, 2, certs.KeyCompromise, revoked},
+		},
 		"removeFromCRL waits": {
 			{complete, 1, certs.CertificateHold, onHold},
 			{delta, 2, omitted, onHold},
@@ -59,7 +63,7 @@ func TestDeltasOnlyAdd(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			p := w.newProvinceWithCRLs([]string{crl1URL}, nil)
+			p := w.newProvinceWithPoliceCRL(crl1URL)
 			for i, s := range steps {
 				issuedAt := now - 10*hour + s.hour*hour
 				template := certs.CRLTemplate{
@@ -72,7 +76,7 @@ func TestDeltasOnlyAdd(t *testing.T) {
 				}
 
 				if s.reason != omitted {
-					template.Entries = []certs.RevokedEntry{crlEntry(0, s.reason, issuedAt-1)}
+					template.Entries = []certs.RevokedEntry{entryForSerial(policeSerial, s.reason, issuedAt-1)}
 				}
 
 				checked := trusttest.Must(w.checkFetched(p, w.signCRL(template)))
@@ -80,7 +84,7 @@ func TestDeltasOnlyAdd(t *testing.T) {
 					w.importChecked(checked, nil)
 				}
 
-				subject := statuslog.CertificateSubject(w.ca.Subject(), serial(0))
+				subject := statuslog.CertificateSubject(w.ca.Subject(), serial(policeSerial))
 				got := statuslog.Fold(w.log.entries[subject], now).Status
 				if got != s.want {
 					t.Errorf("status after step %d = %s, want %s", i, got, s.want)
@@ -91,12 +95,14 @@ func TestDeltasOnlyAdd(t *testing.T) {
 }
 
 func TestDeltasHaveTheirOwnOrder(t *testing.T) {
+	const pageSize = 1
+
 	w := newWorld(t)
 	older := w.nextTemplate(now - 2*hour)
 	newer := w.nextTemplate(now - hour)
 	older.BaseNumber = big.NewInt(1)
 	newer.BaseNumber = big.NewInt(1)
-	events := w.importInPages(w.signCRL(newer), 1).Events
+	events := w.importInPages(w.signCRL(newer), pageSize).Events
 	if len(events) != 1 || events[0].Subject != statuslog.DeltaCRLSubject(statuslog.CRLSubject(w.ca, nil)) {
 		t.Errorf("events of a delta CRL = %+v, want one that does not count as a complete CRL", events)
 	}
@@ -110,7 +116,7 @@ func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 // revocations of 2.
 func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
 	w := newWorld(t)
-	p := w.newProvinceWithCRLs([]string{crl1URL}, nil)
+	p := w.newProvinceWithPoliceCRL(crl1URL)
 	importAndCountEvents := func(number int64, base *big.Int, entries ...certs.RevokedEntry) int {
 		crl := w.signCRL(certs.CRLTemplate{
 			Number:     big.NewInt(number),
@@ -123,7 +129,8 @@ func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
 	}
 
 	importAndCountEvents(1, nil)
-	if got := importAndCountEvents(3, big.NewInt(2), crlEntry(0, certs.KeyCompromise, now-3*hour)); got != 1 {
+	theft := entryForSerial(policeSerial, certs.KeyCompromise, now-3*hour)
+	if got := importAndCountEvents(3, big.NewInt(2), theft); got != 1 {
 		t.Errorf("a delta without its base gives %d events, want only its revocation", got)
 	}
 

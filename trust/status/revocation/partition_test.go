@@ -46,6 +46,13 @@ func (w *world) newProvinceWithCRLs(ofPolice, ofOther []string) *registry.Provin
 	return p
 }
 
+// policeSerial is the serial number of the police's certificate in newProvinceWithCRLs.
+const policeSerial = 0
+
+func (w *world) newProvinceWithPoliceCRL(address string) *registry.Province {
+	return w.newProvinceWithCRLs([]string{address}, nil)
+}
+
 // signCRLForPoint returns a CRL whose issuingDistributionPoint has a URI and further members.
 func (w *world) signCRLForPoint(uri string, more []byte, entries ...certs.RevokedEntry) *certs.CRL {
 	t := w.nextTemplate(now-hour+trust.Time(w.lastCRLNumber), entries...)
@@ -66,7 +73,8 @@ func (w *world) importChecked(checked *revocation.CheckedCRL, err error) *revoca
 }
 
 // A fetched CRL is accepted only if its issuing distribution point covers the anchor's certificate.
-// The raw bytes are additional members of that extension.
+// The raw bytes are additional members of that extension. The certificate of the first anchor names
+// crl1URL.
 func TestFetchedCRLMustFit(t *testing.T) {
 	w := newWorld(t)
 	misconfigured := w.newProvinceWithCRLs([]string{crl2URL}, []string{crl2URL})
@@ -95,6 +103,9 @@ func TestFetchedCRLMustFit(t *testing.T) {
 	}
 }
 
+// The certificates of two anchors name crl1URL and crl2URL. Listing a different address for the
+// first anchor changes neither partition, but the address is reported if it names a different
+// partition.
 func TestCertificatesIdentifyPartitions(t *testing.T) {
 	w := newWorld(t)
 	want := w.newProvinceWithCRLs([]string{crl1URL}, []string{crl2URL}).CRLPartitions()
@@ -102,9 +113,9 @@ func TestCertificatesIdentifyPartitions(t *testing.T) {
 		name, address string
 		foreign       bool
 	}{
-		{"a mirror", mirrorURL, false},
-		{"another listed partition", crl2URL, true},
-		{"an unlisted partition", "ldap://ca.example/cn=crl3,c=cn", true},
+		{name: "a mirror", address: mirrorURL},
+		{name: "another listed partition", address: crl2URL, foreign: true},
+		{name: "an unlisted partition", address: "ldap://ca.example/cn=crl3,c=cn", foreign: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got := w.newProvinceWithCRLs([]string{c.address}, []string{crl2URL}).CRLPartitions()
@@ -127,9 +138,11 @@ func TestCertificatesIdentifyPartitions(t *testing.T) {
 	}
 }
 
+// An uploaded CRL that names a distribution point joins that partition's series. One that names
+// none is accepted only from an authority without CRL addresses, as the CA's complete CRL.
 func TestDeliveredCRLJoinsItsPartition(t *testing.T) {
 	w := newWorld(t)
-	p := w.newProvinceWithCRLs([]string{crl1URL}, nil)
+	p := w.newProvinceWithPoliceCRL(crl1URL)
 	named := w.signCRLForPoint(crl1URL, nil)
 	checked, err := revocation.CheckDelivered(named, &national.Document{}, p, otherAuthority, w.log, now, skew)
 	plan := w.importChecked(checked, err)
@@ -152,6 +165,8 @@ func TestDeliveredCRLJoinsItsPartition(t *testing.T) {
 // Only a CRL of the certificate's own partition lifts its hold, even after the partition's address
 // has changed.
 func TestHoldsOfPartitions(t *testing.T) {
+	const policePartition, otherPartition = 0, 1
+
 	w := newWorld(t)
 	importAndCountLifted := func(p *registry.Province, part int, entries ...certs.RevokedEntry) (lifted int) {
 		t.Helper()
@@ -162,34 +177,35 @@ func TestHoldsOfPartitions(t *testing.T) {
 	}
 
 	p := w.newProvinceWithCRLs([]string{crl1URL}, []string{crl2URL})
-	importAndCountLifted(p, 0, crlEntry(0, certs.CertificateHold, now-2*hour))
-	if importAndCountLifted(p, 1) != 0 {
+	importAndCountLifted(p, policePartition, entryForSerial(policeSerial, certs.CertificateHold, now-2*hour))
+	if importAndCountLifted(p, otherPartition) != 0 {
 		t.Error("another CRL partition has lifted the hold")
 	}
 
 	moved := w.newProvinceWithCRLs([]string{mirrorURL}, []string{crl2URL})
-	if got := importAndCountLifted(moved, 1); got != 0 {
+	if got := importAndCountLifted(moved, otherPartition); got != 0 {
 		t.Errorf("after a change of address: holds lifted by a different partition = %d, want 0", got)
 	}
 
-	if got := importAndCountLifted(moved, 0, crlEntry(0, certs.CertificateHold, now-2*hour)); got != 0 {
+	hold := entryForSerial(policeSerial, certs.CertificateHold, now-2*hour)
+	if got := importAndCountLifted(moved, policePartition, hold); got != 0 {
 		t.Errorf("after a change of address: holds lifted by a CRL that lists the hold = %d, want 0", got)
 	}
 
-	if got := importAndCountLifted(moved, 0); got != 1 {
+	if got := importAndCountLifted(moved, policePartition); got != 1 {
 		t.Errorf("after a change of address: holds lifted by a CRL that omits the hold = %d, want 1", got)
 	}
 }
 
 // The CRLs of the national roots all have the number 0.
-func TestNumberStaysZero(t *testing.T) {
+func TestCRLsWithNumberZeroAreOrderedByTime(t *testing.T) {
 	w := newWorld(t)
 	older := w.nextTemplate(now - 2*hour)
 	newer := w.nextTemplate(now - hour)
 	older.Number = new(big.Int)
 	newer.Number = new(big.Int)
-	w.importInPages(w.signCRL(older), 10)
-	w.importInPages(w.signCRL(newer), 10)
+	w.importInPages(w.signCRL(older), smallPageSize)
+	w.importInPages(w.signCRL(newer), smallPageSize)
 	if _, err := w.checkCRL(w.signCRL(older)); err == nil {
 		t.Error("Check accepts the older CRL again")
 	}
@@ -202,8 +218,8 @@ func (w *world) checkFetched(p *registry.Province, crl *certs.CRL) (*revocation.
 
 func TestUnnamedCRLMustKeepARevokedAnchor(t *testing.T) {
 	w := newWorld(t)
-	p := w.newProvinceWithCRLs([]string{crl1URL}, nil)
-	revoked := crlEntry(0, certs.KeyCompromise, now-3*hour)
+	p := w.newProvinceWithPoliceCRL(crl1URL)
+	revoked := entryForSerial(policeSerial, certs.KeyCompromise, now-3*hour)
 	w.importChecked(w.checkFetched(p, w.signNextCRL(now-2*hour, revoked)))
 
 	if _, err := w.checkFetched(p, w.signNextCRL(now-hour, revoked)); err != nil {
@@ -215,19 +231,22 @@ func TestUnnamedCRLMustKeepARevokedAnchor(t *testing.T) {
 	}
 }
 
+// A hold from an uploaded CRL is lifted by a later fetched CRL that omits it.
 func TestPartitionInheritsADeliveredHold(t *testing.T) {
 	w := newWorld(t)
-	w.importInPages(w.signNextCRL(now-2*hour, crlEntry(0, certs.CertificateHold, now-3*hour)), 10)
-	w.importChecked(w.checkFetched(w.newProvinceWithCRLs([]string{crl1URL}, nil), w.signNextCRL(now-hour)))
-	w.assertCertStatus(0, statuslog.StatusValid, now-hour)
+	hold := entryForSerial(policeSerial, certs.CertificateHold, now-3*hour)
+	w.importInPages(w.signNextCRL(now-2*hour, hold), smallPageSize)
+	w.importChecked(w.checkFetched(w.newProvinceWithPoliceCRL(crl1URL), w.signNextCRL(now-hour)))
+	w.assertStatusOfSerial(policeSerial, statuslog.StatusValid, now-hour)
 }
 
 // A void revocation leaves a doubt, which only a CRL issued after the revocation was recorded can
 // lift.
 func TestOnlyALaterCRLLiftsADoubt(t *testing.T) {
 	w := newWorld(t)
-	w.importInPages(w.signNextCRL(now-3*hour, crlEntry(0, certs.KeyCompromise, now-4*hour)), 10)
-	void := w.certState(0).Entry
+	theft := entryForSerial(policeSerial, certs.KeyCompromise, now-4*hour)
+	w.importInPages(w.signNextCRL(now-3*hour, theft), smallPageSize)
+	void := w.certState(policeSerial).Entry
 	void.Void = true
 	void.Recorded = now - 2*hour
 
@@ -239,17 +258,19 @@ func TestOnlyALaterCRLLiftsADoubt(t *testing.T) {
 	}
 }
 
+// Each CRL gives one event. The first complete CRL gives a second one, for the address that served
+// it.
 func TestAnAddressIsRecordedOnceForCompleteCRLs(t *testing.T) {
 	w := newWorld(t)
-	p := w.newProvinceWithCRLs([]string{crl1URL}, nil)
+	p := w.newProvinceWithPoliceCRL(crl1URL)
 	for i, c := range []struct {
 		name   string
 		base   *big.Int
 		events int
 	}{
-		{"a delta CRL", big.NewInt(1), 1},
-		{"the first complete CRL", nil, 2},
-		{"the second", nil, 1},
+		{name: "a delta CRL", base: big.NewInt(1), events: 1},
+		{name: "the first complete CRL", events: 2},
+		{name: "the second", events: 1},
 	} {
 		template := w.nextTemplate(now - hour + trust.Time(i))
 		template.BaseNumber = c.base

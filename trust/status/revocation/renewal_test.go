@@ -32,9 +32,9 @@ func (w *world) caWithRespelledName() *certs.Certificate {
 
 // A CRL may encode its issuer in another string type. Its revocations are found under any spelling
 // of the name.
-func TestOtherSpelling(t *testing.T) {
+func TestCRLWithRespelledIssuerName(t *testing.T) {
 	w := newWorld(t)
-	template := w.nextTemplate(now-hour, crlEntry(1, certs.KeyCompromise, now-9*hour))
+	template := w.nextTemplate(now-hour, entryForSerial(1, certs.KeyCompromise, now-9*hour))
 	der, err := certs.MakeCRL(template, w.caWithRespelledName(), w.key)
 	if err != nil {
 		t.Fatal(err)
@@ -49,15 +49,15 @@ func TestOtherSpelling(t *testing.T) {
 		t.Fatal("the CRL spells the name as the certificate does")
 	}
 
-	w.importInPages(crl, 100)
-	w.assertCertStatus(1, statuslog.StatusRevoked, now-9*hour)
+	w.importInPages(crl, largePageSize)
+	w.assertStatusOfSerial(1, statuslog.StatusRevoked, now-9*hour)
 	// Both spellings belong to one series.
-	w.importInPages(w.signNextCRL(now, crlEntry(1, certs.KeyCompromise, now-9*hour)), 100)
+	w.importInPages(w.signNextCRL(now, entryForSerial(1, certs.KeyCompromise, now-9*hour)), largePageSize)
 }
 
 // A CA with two keys under one name has a separately numbered CRL series for each key. Neither
 // series lifts the holds of the other.
-func TestTwoKeys(t *testing.T) {
+func TestCAWithTwoKeys(t *testing.T) {
 	w := newWorld(t)
 	second := *w
 	second.ca, second.key = newCA(t, "CRL CA")
@@ -67,16 +67,17 @@ func TestTwoKeys(t *testing.T) {
 	})
 	second.anchors = w.anchors
 	second.lastCRLNumber = 100
-	w.importInPages(w.signNextCRL(now-5*hour, crlEntry(1, certs.CertificateHold, now-9*hour)), 100)
-	second.importInPages(second.signNextCRL(now-4*hour, crlEntry(2, certs.CertificateHold, now-9*hour)), 100)
+	w.importInPages(w.signNextCRL(now-5*hour, entryForSerial(1, certs.CertificateHold, now-9*hour)), largePageSize)
+	hold := entryForSerial(2, certs.CertificateHold, now-9*hour)
+	second.importInPages(second.signNextCRL(now-4*hour, hold), largePageSize)
 
 	// a lower number, of the other key
-	w.importInPages(w.signNextCRL(now-3*hour, crlEntry(1, certs.CertificateHold, now-9*hour)), 100)
-	w.assertCertStatus(1, statuslog.StatusSuspended, now-9*hour)
-	w.assertCertStatus(2, statuslog.StatusSuspended, now-9*hour)
-	second.importInPages(second.signNextCRL(now-2*hour), 100)
-	w.assertCertStatus(1, statuslog.StatusSuspended, now-9*hour)
-	w.assertCertStatus(2, statuslog.StatusValid, now-2*hour)
+	w.importInPages(w.signNextCRL(now-3*hour, entryForSerial(1, certs.CertificateHold, now-9*hour)), largePageSize)
+	w.assertStatusOfSerial(1, statuslog.StatusSuspended, now-9*hour)
+	w.assertStatusOfSerial(2, statuslog.StatusSuspended, now-9*hour)
+	second.importInPages(second.signNextCRL(now-2*hour), largePageSize)
+	w.assertStatusOfSerial(1, statuslog.StatusSuspended, now-9*hour)
+	w.assertStatusOfSerial(2, statuslog.StatusValid, now-2*hour)
 }
 
 // Among a CA's certificates for one key, Check uses the one that was in force when the CRL was issued.
@@ -191,7 +192,7 @@ func TestRevokedSigner(t *testing.T) {
 // An authority that declares a CA revoked stops its own imports, but not those of others.
 func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
 	w := newWorld(t)
-	w.anchors[0].Path = w.anchors[1].Path
+	w.anchors[0].Path = w.anchors[1].Path // the other authority shares the police's CA
 	subject := statuslog.CertificateSubject(w.ca.Issuer(), w.ca.SerialDER)
 	w.log.appendAs(otherAuthority, statuslog.Event{
 		Kind:      statuslog.KindCertificate,
@@ -211,13 +212,14 @@ func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
 }
 
 // The owner of a subordinate CA creates a CA with the name of another authority's CA. Its CRL would
-// name the same certificates.
+// name the same certificates. The CAs of all worlds have the same name, and anchor 0 belongs to
+// otherAuthority.
 func TestNamesakeOfAHigherCA(t *testing.T) {
 	w := newWorld(t)
 	namesake := newWorld(t)
 	between, _ := newCA(t, "Subordinate CA")
 	w.anchors[0].Path = []*certs.Certificate{namesake.ca, between, w.ca}
-	forged := namesake.signNextCRL(now, crlEntry(1, certs.KeyCompromise, now-hour))
+	forged := namesake.signNextCRL(now, entryForSerial(1, certs.KeyCompromise, now-hour))
 	_, err := revocation.Check(forged, &national.Document{}, w.anchors, otherAuthority, w.log, now, skew)
 	if r, refused := trust.AsRefusal(err); !refused || r.Code != trust.UnknownAuthority {
 		t.Errorf("Check(the namesake's CRL) = %v, want %s", err, trust.UnknownAuthority)

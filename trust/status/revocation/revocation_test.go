@@ -123,7 +123,7 @@ func newWorld(t *testing.T) *world {
 
 func serial(n int) []byte { return []byte{2, 2, byte(1 + n>>8&0x3f), byte(n)} }
 
-func crlEntry(n int, r certs.Reason, revoked trust.Time) certs.RevokedEntry {
+func entryForSerial(n int, r certs.Reason, revoked trust.Time) certs.RevokedEntry {
 	return certs.RevokedEntry{SerialDER: serial(n), RevokedAt: revoked, Reason: r}
 }
 
@@ -162,6 +162,12 @@ func (w *world) checkCRL(c *certs.CRL) (*revocation.CheckedCRL, error) {
 	return revocation.Check(c, &national.Document{}, w.anchors, police, w.log, now, skew)
 }
 
+// Page sizes, in events, for tests in which paging does not matter.
+const (
+	smallPageSize = 10
+	largePageSize = 100
+)
+
 // importInPages imports a CRL in pages of the given size and returns the counts.
 func (w *world) importInPages(c *certs.CRL, pageSize int) (total revocation.Plan) {
 	w.t.Helper()
@@ -199,7 +205,7 @@ func (w *world) certState(n int) statuslog.State {
 	return statuslog.Fold(w.log.entries[statuslog.CertificateSubject(w.ca.Subject(), serial(n))], now)
 }
 
-func (w *world) assertCertStatus(n int, status statuslog.Status, since trust.Time) {
+func (w *world) assertStatusOfSerial(n int, status statuslog.Status, since trust.Time) {
 	w.t.Helper()
 	if got := w.certState(n); got.Status != status || (status != 0 && got.Since != since) {
 		w.t.Errorf("certificate %d: %s since %s, want %s since %s", n, got.Status, got.Since, status, since)
@@ -210,18 +216,18 @@ func (w *world) assertCertStatus(n int, status statuslog.Status, since trust.Tim
 // identified by serial number.
 func TestImport(t *testing.T) {
 	w := newWorld(t)
-	invalid := crlEntry(4, certs.KeyCompromise, now-5*hour)
+	invalid := entryForSerial(4, certs.KeyCompromise, now-5*hour)
 	invalid.InvalidityDate = now - 50*hour
-	late := crlEntry(5, certs.Unspecified, now+hour)
+	late := entryForSerial(5, certs.Unspecified, now+hour)
 	first := w.signNextCRL(
 		now-3*hour,
-		crlEntry(1, certs.Superseded, now-9*hour),
-		crlEntry(2, certs.CertificateHold, now-8*hour),
-		crlEntry(3, certs.CertificateHold, now-8*hour),
+		entryForSerial(1, certs.Superseded, now-9*hour),
+		entryForSerial(2, certs.CertificateHold, now-8*hour),
+		entryForSerial(3, certs.CertificateHold, now-8*hour),
 		invalid,
 		late,
 	)
-	p := w.importInPages(first, 100)
+	p := w.importInPages(first, largePageSize)
 	if len(p.Events) != 6 {
 		t.Fatalf("first CRL: %d events, want 5 about certificates and 1 about the CRL", len(p.Events))
 	}
@@ -256,12 +262,12 @@ func TestImport(t *testing.T) {
 		t.Errorf("last event: Subject = %v, want %v", last.Subject, statuslog.CRLSubject(w.ca, nil))
 	}
 
-	w.assertCertStatus(1, statuslog.StatusSuperseded, now-9*hour)
-	w.assertCertStatus(2, statuslog.StatusSuspended, now-8*hour)
-	w.assertCertStatus(4, statuslog.StatusRevoked, now-50*hour)
-	w.assertCertStatus(5, statuslog.StatusRevoked, now-3*hour) // at the latest when the list was made
+	w.assertStatusOfSerial(1, statuslog.StatusSuperseded, now-9*hour)
+	w.assertStatusOfSerial(2, statuslog.StatusSuspended, now-8*hour)
+	w.assertStatusOfSerial(4, statuslog.StatusRevoked, now-50*hour)
+	w.assertStatusOfSerial(5, statuslog.StatusRevoked, now-3*hour) // at the latest when the list was made
 
-	if again := w.importInPages(first, 100); len(again.Events) != 0 {
+	if again := w.importInPages(first, largePageSize); len(again.Events) != 0 {
 		t.Errorf("the same again: %d events, want none", len(again.Events))
 	}
 
@@ -276,11 +282,11 @@ func TestImport(t *testing.T) {
 	})
 	second := w.signNextCRL(
 		now-hour,
-		crlEntry(3, certs.CessationOfOperation, now-2*hour),
-		crlEntry(1, certs.KeyCompromise, now-4*hour),
-		crlEntry(4, certs.Superseded, now-60*hour),
+		entryForSerial(3, certs.CessationOfOperation, now-2*hour),
+		entryForSerial(1, certs.KeyCompromise, now-4*hour),
+		entryForSerial(4, certs.Superseded, now-60*hour),
 	)
-	p = w.importInPages(second, 100)
+	p = w.importInPages(second, largePageSize)
 	if len(p.Events) != 4 {
 		t.Errorf("second CRL: len(Events) = %d, want 4", len(p.Events))
 	}
@@ -301,45 +307,50 @@ func TestImport(t *testing.T) {
 		t.Errorf("second CRL: KeptWorseCount = %d, want 1", p.KeptWorseCount)
 	}
 
-	w.assertCertStatus(1, statuslog.StatusRevoked, now-9*hour) // the earlier date wins
-	w.assertCertStatus(2, statuslog.StatusValid, now-hour)
-	w.assertCertStatus(3, statuslog.StatusCancelled, now-2*hour)
-	w.assertCertStatus(4, statuslog.StatusRevoked, now-50*hour)
-	w.assertCertStatus(5, statuslog.StatusRevoked, now-3*hour)
-	w.assertCertStatus(9, statuslog.StatusSuspended, now-2*hour) // the authority's own hold is not lifted
-	if again := w.importInPages(second, 100); len(again.Events) != 0 {
+	w.assertStatusOfSerial(1, statuslog.StatusRevoked, now-9*hour) // the earlier date wins
+	w.assertStatusOfSerial(2, statuslog.StatusValid, now-hour)
+	w.assertStatusOfSerial(3, statuslog.StatusCancelled, now-2*hour)
+	w.assertStatusOfSerial(4, statuslog.StatusRevoked, now-50*hour)
+	w.assertStatusOfSerial(5, statuslog.StatusRevoked, now-3*hour)
+	w.assertStatusOfSerial(9, statuslog.StatusSuspended, now-2*hour) // the authority's own hold is not lifted
+	if again := w.importInPages(second, largePageSize); len(again.Events) != 0 {
 		t.Errorf("the second again: %+v, want nothing", again.Events)
 	}
 
 	// removeFromCRL lifts, too; a hold can come back; an earlier date moves the date.
 	third := w.signNextCRL(
 		now,
-		crlEntry(2, certs.CertificateHold, now-8*hour),
-		crlEntry(3, certs.CessationOfOperation, now-6*hour),
+		entryForSerial(2, certs.CertificateHold, now-8*hour),
+		entryForSerial(3, certs.CessationOfOperation, now-6*hour),
 	)
-	w.importInPages(third, 100)
-	w.assertCertStatus(2, statuslog.StatusSuspended, now-8*hour)
-	w.assertCertStatus(3, statuslog.StatusCancelled, now-6*hour)
+	w.importInPages(third, largePageSize)
+	w.assertStatusOfSerial(2, statuslog.StatusSuspended, now-8*hour)
+	w.assertStatusOfSerial(3, statuslog.StatusCancelled, now-6*hour)
 	w.importInPages(
-		w.signNextCRL(now, crlEntry(2, certs.RemoveFromCRL, now-8*hour), crlEntry(8, certs.RemoveFromCRL, now-8*hour)),
-		100,
+		w.signNextCRL(
+			now,
+			entryForSerial(2, certs.RemoveFromCRL, now-8*hour),
+			entryForSerial(8, certs.RemoveFromCRL, now-8*hour),
+		),
+		largePageSize,
 	)
-	w.assertCertStatus(2, statuslog.StatusValid, now)
-	w.assertCertStatus(8, 0, 0)
+	w.assertStatusOfSerial(2, statuslog.StatusValid, now)
+	w.assertStatusOfSerial(8, 0, 0) // no status, because it was never on hold
 }
 
 // After a compromise of the operator's key has made revocations void, the next CRL settles the
-// doubts about its CA's certificates.
+// doubts about its CA's certificates. Certificates 1 and 2 are known to be the CA's from its
+// earlier CRL, and 3 from an anchor's path.
 func TestCRLSettlesDoubts(t *testing.T) {
 	w := newWorld(t)
 	w.anchors[0].Path = []*certs.Certificate{{SerialDER: serial(3)}}
 	w.importInPages(
 		w.signNextCRL(
 			now-2*hour,
-			crlEntry(1, certs.KeyCompromise, now-3*hour),
-			crlEntry(2, certs.KeyCompromise, now-3*hour),
+			entryForSerial(1, certs.KeyCompromise, now-3*hour),
+			entryForSerial(2, certs.KeyCompromise, now-3*hour),
 		),
-		10,
+		smallPageSize,
 	)
 	for _, n := range []int{3, 4} {
 		subject := statuslog.CertificateSubject(w.ca.Subject(), serial(n))
@@ -355,15 +366,15 @@ func TestCRLSettlesDoubts(t *testing.T) {
 		entries[0].Void = entries[0].IsAdverse()
 	}
 
-	w.importInPages(w.signNextCRL(now-hour, crlEntry(1, certs.KeyCompromise, now-3*hour)), 10)
-	w.assertCertStatus(1, statuslog.StatusRevoked, now-3*hour)
-	w.assertCertStatus(2, statuslog.StatusValid, now-hour)
-	w.assertCertStatus(3, statuslog.StatusValid, now-hour)
-	w.assertCertStatus(4, statuslog.StatusInDoubt, now-3*hour) // it may be another CA's
+	w.importInPages(w.signNextCRL(now-hour, entryForSerial(1, certs.KeyCompromise, now-3*hour)), smallPageSize)
+	w.assertStatusOfSerial(1, statuslog.StatusRevoked, now-3*hour)
+	w.assertStatusOfSerial(2, statuslog.StatusValid, now-hour)
+	w.assertStatusOfSerial(3, statuslog.StatusValid, now-hour)
+	w.assertStatusOfSerial(4, statuslog.StatusInDoubt, now-3*hour) // it may be another CA's
 }
 
 // Each partition of a CA's certificates has its own CRL numbers and holds.
-func TestParts(t *testing.T) {
+func TestPartitionsHaveTheirOwnNumbersAndHolds(t *testing.T) {
 	w := newWorld(t)
 	signPartitionCRL := func(name byte, number int64, issuedAt trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
 		c := w.nextTemplate(issuedAt, entries...)
@@ -378,14 +389,15 @@ func TestParts(t *testing.T) {
 
 	w.importInPages(
 		signPartitionCRL('a', 9, now-3*hour,
-			crlEntry(1, certs.CertificateHold, now-9*hour), crlEntry(2, certs.Superseded, now-9*hour)),
-		100,
+			entryForSerial(1, certs.CertificateHold, now-9*hour), entryForSerial(2, certs.Superseded, now-9*hour)),
+		largePageSize,
 	)
-	w.importInPages(signPartitionCRL('b', 3, now-3*hour, crlEntry(3, certs.CertificateHold, now-9*hour)), 100)
-	w.importInPages(signPartitionCRL('b', 4, now-2*hour), 100)
-	w.assertCertStatus(1, statuslog.StatusSuspended, now-9*hour)
-	w.assertCertStatus(2, statuslog.StatusSuperseded, now-9*hour)
-	w.assertCertStatus(3, statuslog.StatusValid, now-2*hour)
+	hold := entryForSerial(3, certs.CertificateHold, now-9*hour)
+	w.importInPages(signPartitionCRL('b', 3, now-3*hour, hold), largePageSize)
+	w.importInPages(signPartitionCRL('b', 4, now-2*hour), largePageSize)
+	w.assertStatusOfSerial(1, statuslog.StatusSuspended, now-9*hour)
+	w.assertStatusOfSerial(2, statuslog.StatusSuperseded, now-9*hour)
+	w.assertStatusOfSerial(3, statuslog.StatusValid, now-2*hour)
 	if _, err := w.checkCRL(signPartitionCRL('a', 8, now)); err == nil {
 		t.Error("a lower number of the same part is taken")
 	}
@@ -396,6 +408,7 @@ func TestParts(t *testing.T) {
 	}
 }
 
+// Each case starts after CRL 11, issued an hour ago, was imported. Only the police list its CA.
 func TestCheckRefuses(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -431,7 +444,7 @@ func TestCheckRefuses(t *testing.T) {
 		},
 		{
 			"from the future",
-			func(w *world) *certs.CRL { return w.signNextCRL(now + 61) },
+			func(w *world) *certs.CRL { return w.signNextCRL(now.Add(skew) + 1) },
 			police,
 			trust.FromFuture,
 		},
@@ -441,7 +454,7 @@ func TestCheckRefuses(t *testing.T) {
 			return w.signCRL(c)
 		}, police, trust.Expired},
 		{"made after the CA had ended", func(w *world) *certs.CRL {
-			c := w.nextTemplate(now - 10001*hour)
+			c := w.nextTemplate(w.ca.NotBefore - hour)
 			return w.signCRL(c)
 		}, police, trust.BadSignature},
 		{"a lower number", func(w *world) *certs.CRL {
@@ -456,7 +469,7 @@ func TestCheckRefuses(t *testing.T) {
 			trust.Rollback,
 		},
 		{"the same number, other content", func(w *world) *certs.CRL {
-			c := w.nextTemplate(now-hour, crlEntry(1, certs.Superseded, now-9*hour))
+			c := w.nextTemplate(now-hour, entryForSerial(1, certs.Superseded, now-9*hour))
 			c.Number = big.NewInt(11)
 			return w.signCRL(c)
 		}, police, trust.Equivocation},
@@ -464,7 +477,7 @@ func TestCheckRefuses(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
 			w.lastCRLNumber = 10
-			w.importInPages(w.signNextCRL(now-hour), 10)
+			w.importInPages(w.signNextCRL(now-hour), smallPageSize)
 
 			_, err := revocation.Check(c.crl(w), &national.Document{}, w.anchors, c.caller, w.log, now, skew)
 			r, refused := trust.AsRefusal(err)
@@ -477,7 +490,7 @@ func TestCheckRefuses(t *testing.T) {
 
 func TestUnreadableLog(t *testing.T) {
 	w := newWorld(t)
-	c := w.signNextCRL(now, crlEntry(1, certs.Superseded, now))
+	c := w.signNextCRL(now, entryForSerial(1, certs.Superseded, now))
 	checked, err := w.checkCRL(c)
 	if err != nil {
 		t.Fatal(err)
@@ -516,7 +529,8 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 						continue
 					}
 
-					e := crlEntry(i, reasons[random.IntN(len(reasons))], issuedAt-trust.Time(random.IntN(30))*hour)
+					reason := reasons[random.IntN(len(reasons))]
+					e := entryForSerial(i, reason, issuedAt-trust.Time(random.IntN(30))*hour)
 					onHold[i] = e.Reason == certs.CertificateHold
 					final[i] = final[i] || (!onHold[i] && e.Reason != certs.RemoveFromCRL)
 					entries = append(entries, e)
@@ -554,14 +568,14 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 // The events of a plan can be signed for any CRL content.
 func TestEventsFitBatches(t *testing.T) {
 	w := newWorld(t)
-	odd := crlEntry(2, certs.KeyCompromise, now-hour)
+	odd := entryForSerial(2, certs.KeyCompromise, now-hour)
 	odd.InvalidityDate = 1
 	var entries []certs.RevokedEntry
 	for i := range 4100 {
-		entries = append(entries, crlEntry(i+3, certs.AACompromise, now-hour))
+		entries = append(entries, entryForSerial(i+3, certs.AACompromise, now-hour))
 	}
 
-	template := w.nextTemplate(now, append(entries, odd, crlEntry(1, certs.Superseded, 0))...)
+	template := w.nextTemplate(now, append(entries, odd, entryForSerial(1, certs.Superseded, 0))...)
 	template.Number = new(big.Int).Lsh(big.NewInt(1), 158)
 	p := w.importInPages(w.signCRL(template), 1<<20)
 	if len(p.Events) != 4103 {
@@ -599,8 +613,8 @@ func TestTheftFollowsNoReason(t *testing.T) {
 		{certs.Unspecified, 2},
 	} {
 		at := now - hour + trust.Time(i)
-		w.importInPages(w.signNextCRL(at, crlEntry(1, step.reason, at)), 10)
-		w.assertCertStatus(1, statuslog.StatusRevoked, now-hour)
+		w.importInPages(w.signNextCRL(at, entryForSerial(1, step.reason, at)), smallPageSize)
+		w.assertStatusOfSerial(1, statuslog.StatusRevoked, now-hour)
 
 		entries := w.log.entries[subject]
 		got := revocation.IsRevokedWithoutReason(entries)

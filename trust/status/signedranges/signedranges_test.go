@@ -16,6 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/signedranges"
 )
 
+// Read returns the digests of the ranges that the authority itself signed, and whether they cover
+// the whole file.
 func TestRead(t *testing.T) {
 	const code = "11310000002420084Y"
 	own := ofdtest.NewAuthority(t, code)
@@ -67,30 +69,37 @@ func TestRead(t *testing.T) {
 			whole  bool
 			err    error
 		}{
-			{"signed once", once.Data, []trust.Digest{first}, true, nil},
-			{"signed twice", twice.Data, []trust.Digest{first, second}, true, nil},
-			{"another has signed in between", thrice.Data, []trust.Digest{first, third}, true, nil},
-			{"countersigned", countersigned.Data, []trust.Digest{first}, false, nil},
-			{"two keys", twoKeys.Data, []trust.Digest{first, secondKeyRange}, true, nil},
-			{"countersigned under the authority's code", impostor.Data, []trust.Digest{first}, false, nil},
-			{"an OFD", bare.Zip(t), ofdRanges[:1], true, nil},
-			{"an OFD with two keys", bareTwice.Zip(t), ofdRanges, true, nil},
-			{"a countersigned OFD", sign(bare, other.Signer).Zip(t), ofdRanges[:1], true, nil},
-			{"an extended OFD", bare.WithFile("Doc_0/more.xml", nil).Zip(t), ofdRanges[:1], false, nil},
-			{"an altered OFD", bare.WithFile("Doc_0/Document.xml", nil).Zip(t), nil, false, signedranges.ErrAltered},
+			{name: "signed once", data: once.Data, ranges: []trust.Digest{first}, whole: true},
+			{name: "signed twice", data: twice.Data, ranges: []trust.Digest{first, second}, whole: true},
 			{
-				"an OFD with an identifier",
-				sign(ofdtest.Document("ZZBS", "1"), own.Signer).Zip(t),
-				nil,
-				false,
-				signedranges.ErrHasIdentifier,
+				name:   "another has signed in between",
+				data:   thrice.Data,
+				ranges: []trust.Digest{first, third},
+				whole:  true,
 			},
-			{"extended", slices.Concat(once.Data, []byte("%\n")), []trust.Digest{first}, false, nil},
-			{"altered", pdftest.Alter(once.Data), nil, false, signedranges.ErrAltered},
-			{"with SHA-1", withSHA1.Data, nil, false, signedranges.ErrAlgorithmNotAccepted},
-			{"another's", sealedByOther.Data, nil, false, signedranges.ErrNotSealedByAuthority},
-			{"rewritten", pdftest.Rewrite(once.Data), nil, false, credential.ErrRewritten},
-			{"unsigned", pdftest.Document().Data, nil, false, credential.ErrUnsigned},
+			{name: "countersigned", data: countersigned.Data, ranges: []trust.Digest{first}},
+			{name: "two keys", data: twoKeys.Data, ranges: []trust.Digest{first, secondKeyRange}, whole: true},
+			{name: "countersigned under the authority's code", data: impostor.Data, ranges: []trust.Digest{first}},
+			{name: "an OFD", data: bare.Zip(t), ranges: ofdRanges[:1], whole: true},
+			{name: "an OFD with two keys", data: bareTwice.Zip(t), ranges: ofdRanges, whole: true},
+			{name: "a countersigned OFD", data: sign(bare, other.Signer).Zip(t), ranges: ofdRanges[:1], whole: true},
+			{name: "an extended OFD", data: bare.WithFile("Doc_0/more.xml", nil).Zip(t), ranges: ofdRanges[:1]},
+			{
+				name: "an altered OFD",
+				data: bare.WithFile("Doc_0/Document.xml", nil).Zip(t),
+				err:  signedranges.ErrAltered,
+			},
+			{
+				name: "an OFD with an identifier",
+				data: sign(ofdtest.Document("ZZBS", "1"), own.Signer).Zip(t),
+				err:  signedranges.ErrHasIdentifier,
+			},
+			{name: "extended", data: slices.Concat(once.Data, []byte("%\n")), ranges: []trust.Digest{first}},
+			{name: "altered", data: pdftest.Alter(once.Data), err: signedranges.ErrAltered},
+			{name: "with SHA-1", data: withSHA1.Data, err: signedranges.ErrAlgorithmNotAccepted},
+			{name: "another's", data: sealedByOther.Data, err: signedranges.ErrNotSealedByAuthority},
+			{name: "rewritten", data: pdftest.Rewrite(once.Data), err: credential.ErrRewritten},
+			{name: "unsigned", data: pdftest.Document().Data, err: credential.ErrUnsigned},
 		} {
 			t.Run(name+"/"+c.name, func(t *testing.T) {
 				got, err := r.Read(string(c.data))
@@ -110,6 +119,8 @@ func TestRead(t *testing.T) {
 	}
 }
 
+// ReadIssued accepts only a file that is as its authority sealed it. ZZBS is the metadata field for
+// the identifier, and ZZBFJGDM that for the issuer's code.
 func TestReadIssued(t *testing.T) {
 	own := ofdtest.NewRootCA(t, "own")
 	anchor := list.Anchor{Authority: "own", Roles: []list.Role{list.RoleIssuer}, Certificate: own.Certificate.Raw}

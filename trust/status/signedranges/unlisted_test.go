@@ -13,6 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// The callback gets the certificates of an unlisted first signer and of its seal's maker, unless
+// the file is altered or names a different issuer (ZZBFJGDM).
 func TestOnUnlistedSigner(t *testing.T) {
 	own := ofdtest.NewAuthority(t, "")
 	template := certs.Template{CommonName: "Test Signer", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter + 1}

@@ -161,7 +161,9 @@ func applyRequests(t *testing.T, requests string) (statuses string, warnings []s
 // TestExpand checks the events that a statement implies for a licence's other versions. Spaces
 // separate requests, and commas separate the statements of one request. A statement is
 // TARGET=ACTION, where the target is a version number, F for the licence's file, or X for a
-// non-standard identifier.
+// non-standard identifier. The action is a status, affirm (link the file), issue, archive (register
+// an earlier issuance), correct (the deciding event), future (valid with a later start) or late
+// (valid, but backdated).
 func TestExpand(t *testing.T) {
 	for _, c := range []struct{ requests, want, warnings string }{
 		{"3=revoked", "1=superseded 2=superseded 3=revoked", ""},
@@ -260,7 +262,7 @@ func TestImpliedEventsMustFitIntoTheBatch(t *testing.T) {
 
 // A status for a version that has been superseded is refused. In TARGET=STATUS, the target is a
 // version number, or F for a file that is linked to version 1.
-func TestCheckCurrent(t *testing.T) {
+func TestCheckCurrentVersion(t *testing.T) {
 	for _, c := range []struct {
 		history, request string
 		accepted         bool
@@ -288,6 +290,7 @@ func TestCheckCurrent(t *testing.T) {
 	}
 }
 
+// A correction must refer to an event in the subject's history.
 func TestCheckCorrection(t *testing.T) {
 	ref := statuslog.EventRef{Position: 7}
 	history := []statuslog.Entry{{Ref: ref, Event: statuslog.Event{Status: statuslog.StatusRevoked}}}
@@ -296,10 +299,10 @@ func TestCheckCorrection(t *testing.T) {
 		history  []statuslog.Entry
 		accepted bool
 	}{
-		"no correction": {nil, history, true},
-		"its event":     {&ref, history, true},
-		"another event": {&statuslog.EventRef{Position: 7, Index: 1}, history, false},
-		"no history":    {&ref, nil, false},
+		"no correction": {history: history, accepted: true},
+		"its event":     {corrects: &ref, history: history, accepted: true},
+		"another event": {corrects: &statuslog.EventRef{Position: 7, Index: 1}, history: history},
+		"no history":    {corrects: &ref},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := statement.CheckCorrection(statuslog.Event{Corrects: c.corrects}, c.history)

@@ -44,7 +44,7 @@ func FuzzParseRanges(f *testing.F) {
 	})
 }
 
-func TestCopyWarnings(t *testing.T) {
+func TestOtherCopiesWarnings(t *testing.T) {
 	linked := &statement.Terms{Licence: new(subjectOf("1"))}
 	for name, c := range map[string]struct {
 		terms  *statement.Terms // of the second revision

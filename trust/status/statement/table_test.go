@@ -7,6 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// IsCopyOfTable accepts the ordinary statuses that a connector copies from a table, but no event
+// that would undo or evade a revocation in the log.
 func TestIsCopyOfTable(t *testing.T) {
 	licence := trust.Subject{1}
 	otherLicence := trust.Subject{2}

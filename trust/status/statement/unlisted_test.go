@@ -23,6 +23,8 @@ func withFileStatus(r statement.Range, status statuslog.Status, sourceStatusCode
 // TestAffirmingBesideConnector checks manual affirmations by an authority whose connector also
 // publishes statuses from a table.
 func TestAffirmingBesideConnector(t *testing.T) {
+	const now = 100
+
 	type (
 		given  = statement.Affirmation
 		ranges = []statement.Range
@@ -67,7 +69,7 @@ func TestAffirmingBesideConnector(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.given.HasSource = true
-			statements, err := c.given.Statements(c.ranges, 100)
+			statements, err := c.given.Statements(c.ranges, now)
 			if !errors.Is(err, c.wantErr) {
 				t.Fatalf("Statements() = %v, want %v", err, c.wantErr)
 			}
@@ -90,13 +92,17 @@ func TestAffirmingBesideConnector(t *testing.T) {
 	}
 }
 
+// Affirming a file as absent from the tables lifts only the status "other" that a connector gave it
+// for being missing.
 func TestUnlistedLiftsNoOtherStatus(t *testing.T) {
+	const now = 100
+
 	for name, r := range map[string]statement.Range{
 		"suspended in the table": withFileStatus(affirmedRange(""), statuslog.StatusSuspended, "sync:missing"),
 		"contradictory rows":     withFileStatus(affirmedRange(""), statuslog.StatusOther, "sync:twice"),
 		"stated by an officer":   withFileStatus(affirmedRange(""), statuslog.StatusOther, "case:missing"),
 	} {
-		_, err := statement.Affirmation{IsAbsentFromTables: true}.Statements([]statement.Range{r}, 100)
+		_, err := statement.Affirmation{IsAbsentFromTables: true}.Statements([]statement.Range{r}, now)
 		if err == nil {
 			t.Errorf("%s: Statements() succeeds, want a refusal", name)
 		}

@@ -88,6 +88,7 @@ func mustSign(t testing.TB, b *Batch, key *sm2sig.PrivateKey) []byte {
 	return raw
 }
 
+// The batch is number 7, is marked as the operator's, and has five events.
 func TestBatchRoundTrip(t *testing.T) {
 	key := newKey(t)
 	want := newFullBatch()
@@ -143,7 +144,15 @@ func TestBatchRoundTrip(t *testing.T) {
 		t.Errorf("Entries(40) ends in %+v, want %+v", last, wantLast)
 	}
 
-	if m := got.Meta(40); m != (LeafMeta{40, "310000", want.Authority, 7, key.Public().ID(), true}) {
+	wantMeta := LeafMeta{
+		Position:  40,
+		Province:  "310000",
+		Authority: want.Authority,
+		Number:    7,
+		KeyID:     key.Public().ID(),
+		Operator:  true,
+	}
+	if m := got.Meta(40); m != wantMeta {
 		t.Errorf("Meta(40) = %+v", m)
 	}
 }
@@ -218,6 +227,8 @@ func TestAnotherLibraryReadsTheSignedForm(t *testing.T) {
 	}
 }
 
+// Sign and ReadBatch apply the same rules. Each case changes a valid batch or its second event, a
+// revocation. An empty code means that the batch is accepted.
 func TestEventRules(t *testing.T) {
 	link := func() *Link { return &Link{"330000", testSubject(8)} }
 	tests := []struct {
@@ -673,7 +684,7 @@ func TestEveryFlippedBitIsNoticed(t *testing.T) {
 	}
 }
 
-func TestCheckTime(t *testing.T) {
+func TestCheckNotFromFuture(t *testing.T) {
 	tests := []struct {
 		name            string
 		time, effective trust.Time
@@ -688,12 +699,12 @@ func TestCheckTime(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			b := &Batch{Time: tt.time, Events: []Event{{Effective: monday}, {Effective: tt.effective}}}
-			assertRefusal(t, "CheckTime", b.CheckNotFromFuture(monday, time.Minute), tt.want, "")
+			assertRefusal(t, "CheckNotFromFuture", b.CheckNotFromFuture(monday, time.Minute), tt.want, "")
 		})
 	}
 }
 
-func TestCheckPosition(t *testing.T) {
+func TestCheckCorrectsOnlyEarlier(t *testing.T) {
 	b := &Batch{Events: []Event{{}, {Corrects: &EventRef{Position: 9}}}}
 	if err := b.CheckCorrectsOnlyEarlier(10); err != nil {
 		t.Errorf("CheckCorrectsOnlyEarlier(10) of a correction of 9 = %v, want no error", err)

@@ -49,8 +49,12 @@ func newListWithStatusKeys(own, renewed, operator, late *sm2sig.PublicKey) *list
 }
 
 // TestCounterKeysAndSpans checks which keys may sign for an authority at each log position. A signs
-// for itself, the operator signs for B, and both may sign for C.
+// for itself, the operator signs for B, and both may sign for C. A has the key own before position
+// 100, and renewed from 90 to 94 and from 100 on. The operator's key counts from 10, and C's key
+// late from 50.
 func TestCounterKeysAndSpans(t *testing.T) {
+	const byAuthority, byOperator = false, true
+
 	own := newKey(t).Public()
 	renewed := newKey(t).Public()
 	operator := newKey(t).Public()
@@ -65,25 +69,25 @@ func TestCounterKeysAndSpans(t *testing.T) {
 		operator  bool
 		want      IgnoreReason
 	}{
-		{"own key", 0, "310000", "A", own, false, NotIgnored},
-		{"last position of the span", 99, "310000", "A", own, false, NotIgnored},
-		{"first position after the span", 100, "310000", "A", own, false, OutsideSpan},
-		{"before the span of the renewed key", 89, "310000", "A", renewed, false, OutsideSpan},
-		{"first span of the renewed key", 94, "310000", "A", renewed, false, NotIgnored},
-		{"between its spans", 95, "310000", "A", renewed, false, OutsideSpan},
-		{"its open span", 1 << 40, "310000", "A", renewed, false, NotIgnored},
-		{"another province", 0, "330000", "A", own, false, WrongProvince},
-		{"an unknown authority", 0, "310000", "D", own, false, UnknownAuthority},
-		{"no authority", 20, "310000", "", operator, false, UnknownAuthority},
-		{"another authority's key", 60, "310000", "A", late, false, NoKey},
-		{"an unknown key", 0, "310000", "A", newKey(t).Public(), false, NoKey},
-		{"the operator for B", 10, "310000", "B", operator, true, NotIgnored},
-		{"the operator too early", 9, "310000", "B", operator, true, OutsideSpan},
-		{"the operator for A", 10, "310000", "A", operator, true, OperatorNotAllowed},
-		{"the operator without the mark", 10, "310000", "B", operator, false, NoKey},
-		{"the mark with the authority's own key", 50, "310000", "C", late, true, NoOperatorKey},
-		{"the operator for C, which has a key too", 60, "310000", "C", operator, true, NotIgnored},
-		{"C itself", 60, "310000", "C", late, false, NotIgnored},
+		{"own key", 0, "310000", "A", own, byAuthority, NotIgnored},
+		{"last position of the span", 99, "310000", "A", own, byAuthority, NotIgnored},
+		{"first position after the span", 100, "310000", "A", own, byAuthority, OutsideSpan},
+		{"before the span of the renewed key", 89, "310000", "A", renewed, byAuthority, OutsideSpan},
+		{"first span of the renewed key", 94, "310000", "A", renewed, byAuthority, NotIgnored},
+		{"between its spans", 95, "310000", "A", renewed, byAuthority, OutsideSpan},
+		{"its open span", 1 << 40, "310000", "A", renewed, byAuthority, NotIgnored},
+		{"another province", 0, "330000", "A", own, byAuthority, WrongProvince},
+		{"an unknown authority", 0, "310000", "D", own, byAuthority, UnknownAuthority},
+		{"no authority", 20, "310000", "", operator, byAuthority, UnknownAuthority},
+		{"another authority's key", 60, "310000", "A", late, byAuthority, NoKey},
+		{"an unknown key", 0, "310000", "A", newKey(t).Public(), byAuthority, NoKey},
+		{"the operator for B", 10, "310000", "B", operator, byOperator, NotIgnored},
+		{"the operator too early", 9, "310000", "B", operator, byOperator, OutsideSpan},
+		{"the operator for A", 10, "310000", "A", operator, byOperator, OperatorNotAllowed},
+		{"the operator without the mark", 10, "310000", "B", operator, byAuthority, NoKey},
+		{"the mark with the authority's own key", 50, "310000", "C", late, byOperator, NoOperatorKey},
+		{"the operator for C, which has a key too", 60, "310000", "C", operator, byOperator, NotIgnored},
+		{"C itself", 60, "310000", "C", late, byAuthority, NotIgnored},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -104,11 +108,11 @@ func TestCounterKeysAndSpans(t *testing.T) {
 
 			counts, reason := c.CountLeaf(m)
 			if counts != (tt.want == NotIgnored) || reason != tt.want {
-				t.Errorf("Next = %v, %q, want %q", counts, reason, tt.want)
+				t.Errorf("CountLeaf() = %v, %q, want %q", counts, reason, tt.want)
 			}
 
 			if last := c.LastBatchNumbers(); (len(last) == 1) != counts {
-				t.Errorf("LastNumbers() = %v after a leaf that counts: %v", last, counts)
+				t.Errorf("LastBatchNumbers() = %v after a leaf that counts: %v", last, counts)
 			}
 		})
 	}
@@ -190,9 +194,9 @@ func TestClosingASpanUndoesAnAttackersBatch(t *testing.T) {
 		Anchors:  []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: stolen}, {Key: fresh, From: 5}}}},
 	}
 	leaves := []LeafMeta{
-		{3, "310000", "A", 1, stolen.ID(), false},
-		{4, "310000", "A", MaxNumber, stolen.ID(), false},
-		{5, "310000", "A", 2, fresh.ID(), false},
+		{Position: 3, Province: "310000", Authority: "A", Number: 1, KeyID: stolen.ID()},
+		{Position: 4, Province: "310000", Authority: "A", Number: MaxNumber, KeyID: stolen.ID()},
+		{Position: 5, Province: "310000", Authority: "A", Number: 2, KeyID: fresh.ID()},
 	}
 	ignoreReasons := func() string {
 		c := NewCounter(l)
@@ -227,8 +231,15 @@ func TestCounterKeepsNothingThatChanges(t *testing.T) {
 	last["A"] = 0
 	*l.Anchors[0].StatusKeys[0].Until = 0
 	c.LastBatchNumbers()["A"] = 0
-	counts, reason := c.CountLeaf(LeafMeta{5, "310000", "A", 3, key.ID(), false})
+	counts, reason := c.CountLeaf(LeafMeta{
+		Position:  5,
+		Province:  "310000",
+		Authority: "A",
+		Number:    3,
+		KeyID:     key.ID(),
+		Operator:  false,
+	})
 	if counts || reason != NumberNotAbove {
-		t.Errorf("Next(3 after 3) = %v, %q, want %q", counts, reason, NumberNotAbove)
+		t.Errorf("CountLeaf(3 after 3) = %v, %q, want %q", counts, reason, NumberNotAbove)
 	}
 }

@@ -8,7 +8,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
+// Only the operator may log a dispute, under the reserved authority and without optional fields.
 func TestDisputeRules(t *testing.T) {
+	const isOpen = true
+
 	if national.CheckText("authority", DisputeAuthority) == nil {
 		t.Error("a trust list can name DisputeAuthority")
 	}
@@ -21,7 +24,7 @@ func TestDisputeRules(t *testing.T) {
 			Number:    1,
 			Time:      monday,
 			Operator:  true,
-			Events:    []Event{DisputeEvent(testSubject(1), true)},
+			Events:    []Event{DisputeEvent(testSubject(1), isOpen)},
 		}
 		b.Events[0].Effective = monday
 		change(b, &b.Events[0])

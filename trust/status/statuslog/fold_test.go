@@ -30,7 +30,8 @@ func entriesOf(events ...Event) []Entry {
 	return entries
 }
 
-// TestFold checks the status that a sequence of events gives on certain days.
+// TestFold checks the status that a sequence of events gives on certain days. correctionOf(n, e)
+// makes e correct the n-th event, counted from 1.
 func TestFold(t *testing.T) {
 	const (
 		valid       = StatusValid
@@ -221,6 +222,8 @@ func TestFold(t *testing.T) {
 	}
 }
 
+// A correction undoes a revocation only if it refers to exactly that event, and has the same
+// authority, subject and kind.
 func TestOnlyTheSameAuthorityCorrects(t *testing.T) {
 	for name, change := range map[string]func(e *Entry){
 		"another authority": func(e *Entry) { e.Authority = "B" },
@@ -243,7 +246,7 @@ func TestOnlyTheSameAuthorityCorrects(t *testing.T) {
 	}
 }
 
-func TestFoldLinks(t *testing.T) {
+func TestFoldSuccessor(t *testing.T) {
 	there := &Link{"330000", testSubject(2)}
 	elsewhere := &Link{"440000", testSubject(3)}
 	withSuccessor := func(e Event, successor *Link) Event {
@@ -414,6 +417,7 @@ func TestRevokedCertificatePrevails(t *testing.T) {
 	}
 }
 
+// A valid event without an expiry keeps the earlier one, and NoExpiry clears it.
 func TestRenewalWithoutAnExpiry(t *testing.T) {
 	var entries []Entry
 	for i, step := range []struct{ expires, want trust.Time }{{50, 50}, {0, 50}, {NoExpiry, 0}, {60, 60}} {
@@ -454,7 +458,7 @@ func TestOnlyAFinalEventReplacesAnOverflow(t *testing.T) {
 	}
 }
 
-func TestUncorrected(t *testing.T) {
+func TestCorrectedEntryRemainsUntilTheCorrectionTakesEffect(t *testing.T) {
 	mistake := Entry{Ref: EventRef{Position: 1}, Event: Event{Status: StatusRevoked, Effective: 10}}
 	correction := Entry{Ref: EventRef{Position: 2}, Event: Event{Status: StatusValid, Effective: 20}}
 	correction.Corrects = &mistake.Ref

@@ -91,7 +91,8 @@ func TestFindForkOfALiar(t *testing.T) {
 	}
 }
 
-func TestFork(t *testing.T) {
+// The two logs have 9 and 12 leaves, and share the first 5.
+func TestForkCheckRefusesAlteredProofs(t *testing.T) {
 	a := newLeaves(9, "a")
 	b := append(newLeaves(5, "a"), newLeaves(12, "b")[5:]...)
 	stateA := statuslogtest.NewSide(t, a).Log

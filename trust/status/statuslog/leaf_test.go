@@ -18,8 +18,8 @@ func TestLeafBytes(t *testing.T) {
 
 func TestLeafRoundTrip(t *testing.T) {
 	for name, want := range map[string]Leaf{
-		"smallest": {0, 1, []byte{1}},
-		"largest":  {MaxNumber, maxTime, make([]byte, MaxBatchBytes)},
+		"smallest": {Position: 0, Recorded: 1, RawBatch: []byte{1}},
+		"largest":  {Position: MaxNumber, Recorded: maxTime, RawBatch: make([]byte, MaxBatchBytes)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := want.Marshal()

@@ -37,7 +37,7 @@ func TestSealSubject(t *testing.T) {
 	}
 }
 
-func TestWordsForSeals(t *testing.T) {
+func TestParseSealStatus(t *testing.T) {
 	for word, want := range map[string]string{"停用": "suspended", "ended": "cancelled", "吊销": "revoked"} {
 		t.Run(word, func(t *testing.T) {
 			if got, err := ParseSealStatus(word); err != nil || got.String() != want {

@@ -54,7 +54,8 @@ func TestSubjectKey(t *testing.T) {
 	}
 }
 
-// No form of printing reveals the secret.
+// No form of printing reveals the secret. The test looks for its bytes in hexadecimal, decimal and
+// base64.
 func TestSubjectKeyIsNotPrinted(t *testing.T) {
 	k, err := ReadSubjectKey(bytes.Repeat([]byte{0xA7}, SubjectKeySize))
 	if err != nil {

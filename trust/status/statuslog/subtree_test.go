@@ -103,7 +103,12 @@ func newSubtree(t *testing.T, leaves [][]byte, nodes NodeLookup, level uint, ind
 }
 
 func TestSubtreeVerifyRefuses(t *testing.T) {
-	leaves := newLeaves(45)
+	const (
+		logSize      = 45
+		level, index = 2, 6 // the subtree of leaves 24 to 27
+	)
+
+	leaves := newLeaves(logSize)
 	nodes := newNodeLookup(allTreeNodes(leaves))
 	root := referenceRoot(leaves)
 	tests := []struct {
@@ -113,57 +118,63 @@ func TestSubtreeVerifyRefuses(t *testing.T) {
 		root   trust.Digest
 		want   trust.RefusalCode
 	}{
-		{"nothing changed", func(*Subtree) {}, 45, root, ""},
+		{"nothing changed", func(*Subtree) {}, logSize, root, ""},
 		{
 			"a leaf changed",
 			func(s *Subtree) { s.Leaves[2] = append(bytes.Clone(s.Leaves[2]), 0) },
-			45,
+			logSize,
 			root,
 			trust.RootMismatch,
 		},
 		{
 			"two leaves swapped",
 			func(s *Subtree) { s.Leaves[0], s.Leaves[1] = s.Leaves[1], s.Leaves[0] },
-			45,
+			logSize,
 			root,
 			trust.RootMismatch,
 		},
-		{"a leaf twice", func(s *Subtree) { s.Leaves[1] = s.Leaves[0] }, 45, root, trust.RootMismatch},
-		{"a leaf missing", func(s *Subtree) { s.Leaves = s.Leaves[:3] }, 45, root, trust.Malformed},
-		{"a leaf too many", func(s *Subtree) { s.Leaves = append(s.Leaves, leaves[28]) }, 45, root, trust.Malformed},
-		{"no leaves", func(s *Subtree) { s.Leaves = nil }, 45, root, trust.Malformed},
+		{"a leaf twice", func(s *Subtree) { s.Leaves[1] = s.Leaves[0] }, logSize, root, trust.RootMismatch},
+		{"a leaf missing", func(s *Subtree) { s.Leaves = s.Leaves[:3] }, logSize, root, trust.Malformed},
+		{
+			"a leaf too many",
+			func(s *Subtree) { s.Leaves = append(s.Leaves, leaves[28]) },
+			logSize,
+			root,
+			trust.Malformed,
+		},
+		{"no leaves", func(s *Subtree) { s.Leaves = nil }, logSize, root, trust.Malformed},
 		{
 			"leaves of the next place",
 			func(s *Subtree) { s.Leaves = slices.Clone(leaves[28:32]) },
-			45,
+			logSize,
 			root,
 			trust.RootMismatch,
 		},
-		{"another place", func(s *Subtree) { s.Index = 7 }, 45, root, trust.RootMismatch},
+		{"another place", func(s *Subtree) { s.Index = 7 }, logSize, root, trust.RootMismatch},
 		{"another level", func(s *Subtree) {
 			s.Level = 1
 			s.Index = 12
-		}, 45, root, trust.Malformed},
+		}, logSize, root, trust.Malformed},
 		{"two leaves that pass for a level below", func(s *Subtree) {
 			s.Level = 1
 			s.Index = 12
 			s.Leaves = s.Leaves[:2]
-		}, 45, root, trust.Malformed},
-		{"beyond the log", func(s *Subtree) { s.Index = 11 }, 45, root, trust.Malformed},
-		{"far beyond", func(s *Subtree) { s.Index = 1 << 62 }, 45, root, trust.Malformed},
-		{"level 60", func(s *Subtree) { s.Level = 60 }, 45, root, trust.Malformed},
+		}, logSize, root, trust.Malformed},
+		{"beyond the log", func(s *Subtree) { s.Index = 11 }, logSize, root, trust.Malformed},
+		{"far beyond", func(s *Subtree) { s.Index = 1 << 62 }, logSize, root, trust.Malformed},
+		{"level 60", func(s *Subtree) { s.Level = 60 }, logSize, root, trust.Malformed},
 		{"an empty log", func(*Subtree) {}, 0, EmptyRoot(), trust.Malformed},
-		{"path hash changed", func(s *Subtree) { s.Path[1][3] ^= 1 }, 45, root, trust.RootMismatch},
-		{"path too short", func(s *Subtree) { s.Path = s.Path[:len(s.Path)-1] }, 45, root, trust.Malformed},
-		{"path too long", func(s *Subtree) { s.Path = append(s.Path, trust.Digest{}) }, 45, root, trust.Malformed},
-		{"another root", func(*Subtree) {}, 45, referenceRoot(leaves[:44]), trust.RootMismatch},
+		{"path hash changed", func(s *Subtree) { s.Path[1][3] ^= 1 }, logSize, root, trust.RootMismatch},
+		{"path too short", func(s *Subtree) { s.Path = s.Path[:len(s.Path)-1] }, logSize, root, trust.Malformed},
+		{"path too long", func(s *Subtree) { s.Path = append(s.Path, trust.Digest{}) }, logSize, root, trust.Malformed},
+		{"another root", func(*Subtree) {}, logSize, referenceRoot(leaves[:44]), trust.RootMismatch},
 		{"another size", func(*Subtree) {}, 44, referenceRoot(leaves[:44]), trust.RootMismatch},
 		{"a larger log's path", func(*Subtree) {}, 28, referenceRoot(leaves[:28]), trust.Malformed},
 	}
 
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newSubtree(t, leaves, nodes, 2, 6, 45)
+			s := newSubtree(t, leaves, nodes, level, index, logSize)
 			s.Leaves = slices.Clone(s.Leaves)
 			tt.change(s)
 			before, err := s.Verify(tt.size, tt.root)
@@ -175,6 +186,7 @@ func TestSubtreeVerifyRefuses(t *testing.T) {
 	}
 }
 
+// The numbers are the subtree's level, its index and the size of the log.
 func TestSubtreePathErrors(t *testing.T) {
 	readErr := errors.New("disk")
 	failingLookup := func(uint, uint64) (trust.Digest, error) { return trust.Digest{}, readErr }

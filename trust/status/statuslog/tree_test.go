@@ -123,6 +123,8 @@ func TestCloneIsIndependent(t *testing.T) {
 	}
 }
 
+// Extend accepts only leaves that lead to the stated size and root, and never changes the original
+// tree.
 func TestExtend(t *testing.T) {
 	leaves := newLeaves(20)
 	base := NewTree()
@@ -170,6 +172,8 @@ func TestExtend(t *testing.T) {
 	}
 }
 
+// A stored tree has a format byte, its size in bytes 1 to 8, and a hash for each set bit of the
+// size.
 func TestUnmarshalTreeRefuses(t *testing.T) {
 	tree := NewTree()
 	for _, l := range newLeaves(7) {

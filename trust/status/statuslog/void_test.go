@@ -6,6 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// A void adverse event leaves the status in doubt, until a later event settles it or a different
+// adverse status applies.
 func TestVoidEntriesLeaveADoubt(t *testing.T) {
 	entry := func(position uint64, recorded trust.Time, s Status, effective trust.Time) Entry {
 		return Entry{
@@ -59,6 +61,7 @@ func TestVoidEntriesLeaveADoubt(t *testing.T) {
 	}
 }
 
+// Void entries do not count towards the limit on a history's length.
 func TestVoidEntriesLeaveRoomToSettleThem(t *testing.T) {
 	if n := HistoryLength([]Entry{{Void: true}, {}}); n != 1 {
 		t.Errorf("HistoryLength() = %d, want 1", n)
@@ -85,7 +88,7 @@ func TestNoEventStatesADoubt(t *testing.T) {
 	}
 }
 
-func TestRestates(t *testing.T) {
+func TestRestatesTermsOf(t *testing.T) {
 	licence := trust.Subject{1}
 	other := trust.Subject{2}
 	void := Entry{
@@ -105,7 +108,7 @@ func TestRestates(t *testing.T) {
 			e := Entry{Recorded: 20, Event: void.Event}
 			change(&e)
 			if e.RestatesTermsOf(&void) != (name == "the same") {
-				t.Errorf("Restates() = %t", name != "the same")
+				t.Errorf("RestatesTermsOf() = %t", name != "the same")
 			}
 		})
 	}

@@ -31,7 +31,12 @@ func (f fixture) listWithKeyRetiredAt(until trust.Time) *national.List {
 	return &l
 }
 
+// Check gives each receipt an outcome, and shows its content only if the signature verifies under a
+// known key. No receipt passes as a credential. The genuine one is province 310000's, for a revoked
+// credential.
 func TestCheck(t *testing.T) {
+	const dropped = 0 // the key is removed instead of retired
+
 	f := newFixture()
 	f.receipt.Evidence.NationalList = f.list.Sequence
 	genuine := trusttest.Must(f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.signer.HeadKey()}))
@@ -62,52 +67,94 @@ func TestCheck(t *testing.T) {
 	}
 
 	for name, row := range map[string]struct {
-		input string
-		list  *national.List
-		want  receipt.Outcome
-		shown bool
+		input     string
+		list      *national.List
+		want      receipt.Outcome
+		wantShown bool
 	}{
-		"file":                {string(genuine) + "\n", f.list, receipt.Confirmed, true},
-		"code":                {code, f.list, receipt.Confirmed, true},
-		"code with Caps Lock": {strings.ToLower(code), f.list, receipt.Confirmed, true},
-		"batch":               {string(batch), f.list, receipt.Confirmed, true},
+		"file": {
+			input: string(genuine) + "\n", list: f.list, want: receipt.Confirmed, wantShown: true,
+		},
+		"code": {input: code, list: f.list, want: receipt.Confirmed, wantShown: true},
+		"code with Caps Lock": {
+			input: strings.ToLower(code), list: f.list, want: receipt.Confirmed, wantShown: true,
+		},
+		"batch": {input: string(batch), list: f.list, want: receipt.Confirmed, wantShown: true},
 		"unknown reason": {
-			editAndSign(t, genuine, "credential-revoked", "of-a-later-release"),
-			f.list,
-			receipt.Confirmed,
-			true,
+			input:     editAndSign(t, genuine, "credential-revoked", "of-a-later-release"),
+			list:      f.list,
+			want:      receipt.Confirmed,
+			wantShown: true,
 		},
-		"altered":                {receipt.QRText(altered), f.list, receipt.Refused, false},
-		"another province's key": {string(foreign), f.list, receipt.Indeterminate, false},
-		"unknown province":       {editAndSign(t, genuine, "310000", "440000"), f.list, receipt.Indeterminate, false},
-		"retired key":            {code, f.listWithKeyRetiredAt(at), receipt.Confirmed, true},
-		"retired key, too late":  {code, f.listWithKeyRetiredAt(at - 1), receipt.Indeterminate, true},
-		"retired key, altered":   {string(altered), f.listWithKeyRetiredAt(at), receipt.Refused, false},
-		"batch, retired key":     {string(batch), f.listWithKeyRetiredAt(at), receipt.Confirmed, true},
-		"batch, too late":        {string(batch), f.listWithKeyRetiredAt(at - 1), receipt.Indeterminate, true},
-		"dropped key":            {code, f.listWithKeyRetiredAt(0), receipt.Indeterminate, false},
-		"suspended province":     {code, suspended, receipt.Indeterminate, true},
-		"suspended, altered":     {string(altered), suspended, receipt.Refused, false},
+		"altered": {
+			input: receipt.QRText(altered), list: f.list, want: receipt.Refused, wantShown: false,
+		},
+		"another province's key": {
+			input: string(foreign), list: f.list, want: receipt.Indeterminate, wantShown: false,
+		},
+		"unknown province": {
+			input:     editAndSign(t, genuine, "310000", "440000"),
+			list:      f.list,
+			want:      receipt.Indeterminate,
+			wantShown: false,
+		},
+		"retired key": {
+			input: code, list: f.listWithKeyRetiredAt(at), want: receipt.Confirmed, wantShown: true,
+		},
+		"retired key, too late": {
+			input: code, list: f.listWithKeyRetiredAt(at - 1), want: receipt.Indeterminate, wantShown: true,
+		},
+		"retired key, altered": {
+			input: string(altered), list: f.listWithKeyRetiredAt(at), want: receipt.Refused, wantShown: false,
+		},
+		"batch, retired key": {
+			input: string(batch), list: f.listWithKeyRetiredAt(at), want: receipt.Confirmed, wantShown: true,
+		},
+		"batch, too late": {
+			input:     string(batch),
+			list:      f.listWithKeyRetiredAt(at - 1),
+			want:      receipt.Indeterminate,
+			wantShown: true,
+		},
+		"dropped key": {
+			input: code, list: f.listWithKeyRetiredAt(dropped), want: receipt.Indeterminate, wantShown: false,
+		},
+		"suspended province": {
+			input: code, list: suspended, want: receipt.Indeterminate, wantShown: true,
+		},
+		"suspended, altered": {
+			input: string(altered), list: suspended, want: receipt.Refused, wantShown: false,
+		},
 		"extensions": {
-			editAndSign(t, batch, "}", `,"extensions":{"a":"AA=="}}`),
-			f.list,
-			receipt.Confirmed,
-			true,
+			input:     editAndSign(t, batch, "}", `,"extensions":{"a":"AA=="}}`),
+			list:      f.list,
+			want:      receipt.Confirmed,
+			wantShown: true,
 		},
-		"empty extensions":        {editAndSign(t, genuine, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
-		"batch, empty extensions": {editAndSign(t, batch, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
+		"empty extensions": {
+			input:     editAndSign(t, genuine, "{", `{"extensions":{},`),
+			list:      f.list,
+			want:      receipt.NotRead,
+			wantShown: false,
+		},
+		"batch, empty extensions": {
+			input:     editAndSign(t, batch, "{", `{"extensions":{},`),
+			list:      f.list,
+			want:      receipt.NotRead,
+			wantShown: false,
+		},
 		"version 0": {
-			editAndSign(t, genuine, `"formatVersion":1`, `"formatVersion":0`),
-			f.list,
-			receipt.NotRead,
-			false,
+			input:     editAndSign(t, genuine, `"formatVersion":1`, `"formatVersion":0`),
+			list:      f.list,
+			want:      receipt.NotRead,
+			wantShown: false,
 		},
-		"half a code": {code[:len(code)/2], f.list, receipt.NotRead, false},
+		"half a code": {input: code[:len(code)/2], list: f.list, want: receipt.NotRead, wantShown: false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := receipt.Check([]byte(row.input), row.list, nil)
-			if shown := got.Receipt != nil || got.Batch != nil; got.Outcome != row.want || shown != row.shown {
-				t.Errorf("Check() = %+v, want %s with content: %t", got, row.want, row.shown)
+			if shown := got.Receipt != nil || got.Batch != nil; got.Outcome != row.want || shown != row.wantShown {
+				t.Errorf("Check() = %+v, want %s with content: %t", got, row.want, row.wantShown)
 			}
 
 			_, err := formats.Read(row.input, nil)

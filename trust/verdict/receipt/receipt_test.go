@@ -49,6 +49,7 @@ func newFixture() (f fixture) {
 	return f
 }
 
+// The fixture's verdict has the word "secret" in the fields that a receipt must omit.
 func TestRoundTrip(t *testing.T) {
 	f := newFixture()
 	if bytes.Contains(f.payload, []byte("secret")) {
@@ -76,7 +77,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestForgedOrMalformedReceiptIsRefused(t *testing.T) {
 	f := newFixture()
 	sign := func(payloadType string, payload []byte, key *sm2sig.PrivateKey) []byte {
 		return trusttest.Must(dsse.Format{PayloadType: payloadType, MaxBytes: 1 << 20}.Sign(payload, key))
@@ -117,6 +118,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+// A suspended province cannot sign receipts, and its earlier receipts no longer verify.
 func TestSuspendedProvince(t *testing.T) {
 	f := newFixture()
 	f.list.Provinces[0].Status = national.Suspended
