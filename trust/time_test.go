@@ -42,7 +42,7 @@ func TestParseTime(t *testing.T) {
 	}
 }
 
-func TestInvalidTimes(t *testing.T) {
+func TestTimesOutOfRangeAreStillPrinted(t *testing.T) {
 	for time, want := range map[trust.Time]string{
 		253_402_300_800: "10000-01-01T00:00:00Z",
 		-62_198_755_200: "-1-01-01T00:00:00Z",

@@ -8,7 +8,7 @@ import (
 )
 
 // A budget allows work up to its size and stays exhausted after an overdraft.
-func TestTake(t *testing.T) {
+func TestChargeStopsAtTheBudget(t *testing.T) {
 	b := New(3*CostPerSignature, nil)
 	if err := b.Charge(2, CostPerSignature); err != nil || b.Remaining() != CostPerSignature {
 		t.Fatalf("Charge(2) of 3 = %v, %d left", err, b.Remaining())
@@ -37,7 +37,7 @@ func TestTake(t *testing.T) {
 }
 
 // A canceled budget allows no work, and its error matches ErrExhausted.
-func TestEnded(t *testing.T) {
+func TestCanceledBudget(t *testing.T) {
 	done := make(chan struct{})
 	b := New(Second, done)
 	if err := b.Charge(1, CostPerElement); err != nil {
@@ -51,7 +51,7 @@ func TestEnded(t *testing.T) {
 }
 
 // A nil budget is unlimited.
-func TestNil(t *testing.T) {
+func TestNilBudget(t *testing.T) {
 	var b *Budget
 	if err := b.Charge(1<<32, CostPerSignature); err != nil {
 		t.Errorf("Charge() = %v, want nil", err)
@@ -67,7 +67,7 @@ func TestNil(t *testing.T) {
 }
 
 // Concurrent callers cannot overdraw a budget.
-func TestConcurrentTake(t *testing.T) {
+func TestConcurrentCharge(t *testing.T) {
 	b := New(100*CostPerElement, nil)
 	var done atomic.Int64
 	var wait sync.WaitGroup

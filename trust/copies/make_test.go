@@ -69,8 +69,9 @@ func sealWith(s Sealer, f ofdbuild.Files) ofdbuild.Files {
 	return must(f.Seal(s.Seal, s.Key, s.Certificate, ofdtest.SignedAt, stamp))
 }
 
-// Make copies only an intact original that the sealer itself issued, and never copies a copy.
-func TestOriginals(t *testing.T) {
+// Make copies only an intact original that the sealer itself issued, and never copies a copy. The
+// fields JZJZZSY (cause) and JZJYXQJZSJ (expiry) mark a file as a copy.
+func TestMakeChecksTheOriginal(t *testing.T) {
 	s := newSealer(t, sealV4)
 	other := newSealer(t, sealV4)
 	good := sealWith(s, newLicence())
@@ -116,7 +117,7 @@ func TestOriginals(t *testing.T) {
 
 // Make accepts a successor of the original's signer and every seal version. It rejects invalid
 // options, and a successor that has no seal of its own.
-func TestSealersAndOrders(t *testing.T) {
+func TestMakeChecksSealerAndOptions(t *testing.T) {
 	s := newSealer(t, sealV4)
 	successor := newSealer(t, sealV4)
 	original := must(sealWith(s, newLicence()).Zip())
@@ -155,6 +156,8 @@ func TestSealersAndOrders(t *testing.T) {
 	}
 }
 
+// Both pages of a copy, one of them in GBK, keep their text 证照 and gain the requester, purpose and
+// expiry that follow from copyOptions. The seal keeps its place, but the signature is new.
 func TestEveryPageIsMarked(t *testing.T) {
 	s := newSealer(t, sealV4)
 	files := sealWith(s, newLicence().
@@ -267,6 +270,8 @@ func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
 	}
 }
 
+// If Read accepts a copy, it has parsed the field that describes the original. JZJZZSY is the
+// copy's cause.
 func FuzzOriginalField(f *testing.F) {
 	s := newSealer(f, sealV4)
 	item := ofd.OriginalItem(&ofd.Signature{

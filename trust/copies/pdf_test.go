@@ -76,6 +76,8 @@ func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 	}
 }
 
+// Making a PDF copy reports missing glyphs, omitted pages and a missing QR code. The sealer has no
+// fonts. ZZBS is the identifier, and ZZLXDM the type code.
 func TestPDFReportsItsGaps(t *testing.T) {
 	s := newSealer(t, sealV4)
 	if _, gaps := makePDFCopy(s, newLicence(), copyOptions); gaps.MissingGlyphCount == 0 || gaps.NoQRCode {
@@ -93,6 +95,8 @@ func TestPDFReportsItsGaps(t *testing.T) {
 	}
 }
 
+// The longest authority name and purpose still fit in the QR code of a PDF copy, and can be
+// recovered from the cause.
 func TestLongestCauseFits(t *testing.T) {
 	var text []rune
 	for i := range query.MaxPurposeChars {
@@ -159,6 +163,8 @@ func FuzzPDF(f *testing.F) {
 	})
 }
 
+// The QR code of a printout names the holder (持证主体 or CZZT). It includes a person's name (姓名) only
+// if there is no holder. A case's fields alternate names and values.
 func TestPrintoutNamesTheHolderAlone(t *testing.T) {
 	for name, row := range map[string]struct {
 		fields []string

@@ -82,8 +82,12 @@ func (prov *province) signOptions(by, maker ofdtest.Identity, picture []byte, ex
 	}
 }
 
-// signAsIssuer signs all files of f except the named ones.
-func (prov *province) signAsIssuer(f ofdtest.Files, except ...string) ofdtest.Files {
+func (prov *province) signAsIssuer(f ofdtest.Files) ofdtest.Files {
+	return prov.signAsIssuerExcept(f)
+}
+
+// signAsIssuerExcept signs all files of f except the named ones.
+func (prov *province) signAsIssuerExcept(f ofdtest.Files, except ...string) ofdtest.Files {
 	return f.Sign(prov, prov.signOptions(prov.issuer, prov.maker, greyPNG(2, 2), except...))
 }
 
@@ -116,11 +120,11 @@ func withAnnotation(f ofdtest.Files) ofdtest.Files {
 		)
 }
 
-// A page shows only what the issuer signed, and reports the rest as omitted. The files that are
-// passed to signAsIssuer by name stay unsigned, and the annotation's text is 乙.
+// A page shows only what the issuer signed, and reports the rest as omitted. The annotation's text
+// is 乙. The photo and the seal each count as a picture.
 func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 	prov := newProvince(t)
-	f := newOFD(textObject(songFont, "甲")+photoObject, "")
+	f := newOFD(textObject(songFont, "甲")+photoObject, noResources)
 	signedBy := func(signer, maker ofdtest.Identity) ofdtest.SignOptions {
 		return prov.signOptions(signer, maker, greyPNG(2, 2))
 	}
@@ -134,11 +138,11 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 		omitted         string
 	}{
 		{"all signed", prov.signAsIssuer(withAnnotation(f)), "甲乙", 2, 1, ""},
-		{"an unsigned entry file", prov.signAsIssuer(f, "OFD.xml"), "甲", 2, 1, ""},
-		{"an unsigned photo", prov.signAsIssuer(f, photoFile), "甲", 1, 1, "image unsigned-part"},
+		{"an unsigned entry file", prov.signAsIssuerExcept(f, "OFD.xml"), "甲", 2, 1, ""},
+		{"an unsigned photo", prov.signAsIssuerExcept(f, photoFile), "甲", 1, 1, "image unsigned-part"},
 		{
 			"an unsigned annotation",
-			prov.signAsIssuer(withAnnotation(f), "Doc_0/Annot.xml"),
+			prov.signAsIssuerExcept(withAnnotation(f), "Doc_0/Annot.xml"),
 			"甲",
 			2,
 			1,
@@ -146,7 +150,7 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 		},
 		{
 			"an unsigned list of annotations",
-			prov.signAsIssuer(withAnnotation(f), "Doc_0/Annots.xml"),
+			prov.signAsIssuerExcept(withAnnotation(f), "Doc_0/Annots.xml"),
 			"甲",
 			2,
 			1,
@@ -154,7 +158,8 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 		},
 		{
 			"an annotation that another listed issuer signed",
-			prov.signAsIssuer(withAnnotation(f), "Doc_0/Annot.xml").Sign(t, signedBy(prov.secondIssuer, prov.maker)),
+			prov.signAsIssuerExcept(withAnnotation(f), "Doc_0/Annot.xml").
+				Sign(t, signedBy(prov.secondIssuer, prov.maker)),
 			"甲",
 			2,
 			1,
@@ -231,7 +236,7 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 // a list of annotations that is in neither the package nor the signature.
 func TestContentThatNeverExistedIsNotMissing(t *testing.T) {
 	prov := newProvince(t)
-	f := newOFD(textObject(songFont, "甲")+photoObject, "")
+	f := newOFD(textObject(songFont, "甲")+photoObject, noResources)
 	for name, files := range map[string]ofdtest.Files{
 		"a picture without a file":      newOFD(`<ImageObject ResourceID="7"/>`, `<MultiMedia ID="7"/>`),
 		"a picture with an absent file": f.WithoutFile(photoFile),
@@ -262,7 +267,7 @@ func TestSealsWithoutTrustList(t *testing.T) {
 		Signers:  [][]byte{prov.issuer.Certificate.Raw},
 		NotAfter: ofdtest.SignedAt,
 	}.Make(t)
-	f := newOFD("", "").WithFile("OFD.xml", ofdtest.Document("证照标识", "1").Data("OFD.xml"))
+	f := newOFD(noObjects, noResources).WithFile("OFD.xml", ofdtest.Document("证照标识", "1").Data("OFD.xml"))
 	for name, row := range map[string]struct {
 		files   ofdtest.Files
 		seals   int
@@ -284,10 +289,10 @@ func TestSealsWithoutTrustList(t *testing.T) {
 }
 
 // A page is not drawn if it is malformed, or if the issuer's signature does not determine its
-// content. The files that are passed to signAsIssuer by name stay unsigned.
+// content.
 func TestRefusedFiles(t *testing.T) {
 	prov := newProvince(t)
-	f := newOFD(textObject(songFont, "甲"), "")
+	f := newOFD(textObject(songFont, "甲"), noResources)
 	twoRoots := f.WithFile("Doc_0/Old.xml", f.Data(rootFile))
 	for _, c := range []struct {
 		name  string
@@ -295,14 +300,14 @@ func TestRefusedFiles(t *testing.T) {
 		want  trust.RefusalCode
 	}{
 		{"two roots and a signed choice", prov.signAsIssuer(twoRoots), ""},
-		{"an unsigned choice of root", prov.signAsIssuer(twoRoots, "OFD.xml"), trust.Incomplete},
+		{"an unsigned choice of root", prov.signAsIssuerExcept(twoRoots, "OFD.xml"), trust.Incomplete},
 		{
 			"an unsigned choice, changed",
-			replaceInFile(prov.signAsIssuer(twoRoots, "OFD.xml"), "OFD.xml", "Document.xml", "Old.xml"),
+			replaceInFile(prov.signAsIssuerExcept(twoRoots, "OFD.xml"), "OFD.xml", "Document.xml", "Old.xml"),
 			trust.Incomplete,
 		},
-		{"an unsigned root", prov.signAsIssuer(f, rootFile), trust.Incomplete},
-		{"an unsigned page", prov.signAsIssuer(f, ofdbuild.PageFile), trust.Incomplete},
+		{"an unsigned root", prov.signAsIssuerExcept(f, rootFile), trust.Incomplete},
+		{"an unsigned page", prov.signAsIssuerExcept(f, ofdbuild.PageFile), trust.Incomplete},
 		{"a changed page", replaceInFile(prov.signAsIssuer(f), ofdbuild.PageFile, "甲", "乙"), trust.BadSignature},
 		{"a removed photo", prov.signAsIssuer(f).WithoutFile(photoFile), trust.BadSignature},
 		{
@@ -328,9 +333,11 @@ func TestRefusedFiles(t *testing.T) {
 	}
 }
 
+// Open requires the verdict of this very file, signed by a listed issuer. OpenTrusted needs no
+// verdict. Page numbers outside the one-page document are refused.
 func TestOpenNeedsTheFilesVerdict(t *testing.T) {
 	prov := newProvince(t)
-	f := newOFD("", "")
+	f := newOFD(noObjects, noResources)
 	c, _ := prov.judge(prov.signAsIssuer(f))
 	_, another := prov.judge(prov.signAsIssuer(f))
 	unlisted := f.Sign(t, prov.signOptions(prov.stranger.Signer, prov.stranger.Maker, greyPNG(2, 2)))
@@ -358,7 +365,7 @@ func TestOpenNeedsTheFilesVerdict(t *testing.T) {
 // A seal is not drawn if the verdict has a reason that concerns seals.
 func TestReasonsAboutSeals(t *testing.T) {
 	prov := newProvince(t)
-	c, v := prov.judge(prov.signAsIssuer(newOFD("", "")))
+	c, v := prov.judge(prov.signAsIssuer(newOFD(noObjects, noResources)))
 	for code, want := range map[verdict.Finding]int{
 		verdict.SealLost:          0,
 		verdict.SealSuspended:     0,
@@ -379,7 +386,9 @@ func TestSealsDoNotNest(t *testing.T) {
 	prov := newProvince(t)
 	file := greyPNG(2, 2)
 	for _, text := range []string{"丙", "乙", "甲"} {
-		file = newOFD(textObject(songFont, text), "").Sign(t, prov.signOptions(prov.issuer, prov.maker, file)).Zip(t)
+		file = newOFD(textObject(songFont, text), noResources).
+			Sign(t, prov.signOptions(prov.issuer, prov.maker, file)).
+			Zip(t)
 	}
 
 	if p := must(must(draw.OpenTrusted(file, nil)).RenderPage(1)); textOf(p) != "甲乙" || countSeals(p) != 1 {
@@ -387,8 +396,9 @@ func TestSealsDoNotNest(t *testing.T) {
 	}
 }
 
-// The attributes of a stamp annotation determine the matrix of the seal's picture and the far corner
-// of its clip.
+// The attributes of a stamp annotation determine the matrix of the seal's picture and the far
+// corner of its clip. The stamp is 40 mm square at (50, 50). A second stamp, for a different page,
+// is not drawn.
 func TestPlaceOfASeal(t *testing.T) {
 	prov := newProvince(t)
 	for attributes, want := range map[string]string{
@@ -403,7 +413,7 @@ func TestPlaceOfASeal(t *testing.T) {
 			strings.Replace(stamp, "/>", " "+attributes+"/>", 1),
 			strings.Replace(stamp, `PageRef="1"`, `PageRef="2"`, 1),
 		}
-		p := must(prov.judgeAndRender(newOFD("", "").Sign(t, s)))
+		p := must(prov.judgeAndRender(newOFD(noObjects, noResources).Sign(t, s)))
 		seal := p.Elements[0].(*draw.Group)
 		got := formatNumbers(seal.Elements[0].(*draw.Picture).Matrix[:]...)
 		if seal.Clip != nil {
@@ -424,7 +434,7 @@ func TestPlaceOfASeal(t *testing.T) {
 	}
 }
 
-func TestSpecimen(t *testing.T) {
+func TestSpecimenIsDrawnWithItsSealAndRareCharacters(t *testing.T) {
 	file := ofdtest.NewAuthority(t, "").Specimen(
 		t, "证照名称", "示例许可证", "持证主体", "王𠅤明\ue863", "证照颁发机构", "示例市行政审批局",
 	).Zip(t)

@@ -34,6 +34,8 @@ func pngClaimingSize(width, height uint32) []byte {
 	return data
 }
 
+// A small file that expands to too much content is refused. A composite is a reusable graphic: it
+// is defined under an ID and then used the given number of times.
 func TestPagesBeyondTheLimits(t *testing.T) {
 	cell := `<FillColor><Pattern Width="5" Height="5"><CellContent><PathObject Fill="true" DrawParam="9">` + squarePath +
 		`</PathObject></CellContent></Pattern></FillColor>`
@@ -58,12 +60,12 @@ func TestPagesBeyondTheLimits(t *testing.T) {
 			`<PathObject><Clips>`+
 				strings.Repeat(`<Clip><Area><Path>`+squarePath+`</Path></Area></Clip>`, 99)+`</Clips>`+
 				squarePath+`</PathObject>`,
-			"",
+			noResources,
 		),
-		"a large image, often": newOFD(strings.Repeat(photoObject, 3), "").
+		"a large image, often": newOFD(strings.Repeat(photoObject, 3), noResources).
 			WithFile(photoFile, pngClaimingSize(4096, 4096)),
 	} {
-		if _, err := renderFirstPage(t, f); refusalCodeOf(err) != trust.TooLarge {
+		if _, err := renderAndValidate(t, f); refusalCodeOf(err) != trust.TooLarge {
 			t.Errorf("%s: %v, want too-large", name, err)
 		}
 	}
@@ -72,8 +74,11 @@ func TestPagesBeyondTheLimits(t *testing.T) {
 // Hostile content is escaped or omitted, and the rest of the page is still drawn.
 func TestHarmlessOnceDrawn(t *testing.T) {
 	const markup = `&quot;&gt;&lt;script&gt;`
-	template := replaceInFile(newOFD("", ""), rootFile, "</ofd:CommonData>",
+	template := replaceInFile(newOFD(noObjects, noResources), rootFile, "</ofd:CommonData>",
 		`<TemplatePage ID="9" BaseLoc="Pages/Page_0/Content.xml"/></ofd:CommonData>`)
+
+	// In endlessFont, glyph 700 calls a CFF subroutine, and seven levels of subroutines each call
+	// the next one 100 times.
 	calls := func(subroutine byte) []byte { return append(bytes.Repeat([]byte{32 + subroutine, 29}, 100), 11) }
 	endlessFont := newCIDFont(
 		append(calls(0)[:2], triangleCharstring...),
@@ -85,27 +90,27 @@ func TestHarmlessOnceDrawn(t *testing.T) {
 		files         ofdtest.Files
 		text, omitted string
 	}{
-		{"markup in text", newOFD(textObject(songFont, markup), ""), `"><script>`, ""},
+		{"markup in text", newOFD(textObject(songFont, markup), noResources), `"><script>`, ""},
 		{"markup in a font's name", newOFD(textObject(9, "甲"), `<Font ID="9" FontName="`+markup+`"/>`), "甲", ""},
 		{
 			"markup in attributes",
 			newOFD(
 				strings.ReplaceAll(`<PathObject Boundary="?" CTM="NaN 0 0 Inf 0 0" DashPattern="?" Join="?" Alpha="?">
 			<StrokeColor Value="?"/><AbbreviatedData>M 0 0 L 9 9 ?</AbbreviatedData></PathObject>`, "?", markup),
-				"",
+				noResources,
 			),
 			"",
 			"path",
 		},
 		{
 			"an image that is SVG",
-			newOFD(photoObject, "").WithFile(photoFile, []byte(`<svg xmlns="http://www.w3.org/2000/svg"/>`)),
+			newOFD(photoObject, noResources).WithFile(photoFile, []byte(`<svg xmlns="http://www.w3.org/2000/svg"/>`)),
 			"",
 			"image",
 		},
 		{
 			"an image of four gigapixels",
-			newOFD(photoObject, "").WithFile(photoFile, pngClaimingSize(65536, 65536)),
+			newOFD(photoObject, noResources).WithFile(photoFile, pngClaimingSize(65536, 65536)),
 			"",
 			"image",
 		},
@@ -117,18 +122,18 @@ func TestHarmlessOnceDrawn(t *testing.T) {
 		},
 		{
 			"a step repeated for ever",
-			newOFD(strings.Replace(textObject(songFont, "甲乙"), `X="0"`, `DeltaX="g 9999999 6"`, 1), ""),
+			newOFD(strings.Replace(textObject(songFont, "甲乙"), `X="0"`, `DeltaX="g 9999999 6"`, 1), noResources),
 			"甲乙",
 			"",
 		},
 		{
 			"a glyph of 10¹⁴ calls",
-			newOFD(embeddedFontText(mapGlyphs(0, 1, 700)+"[甲]"), "").WithFile(fontFile, endlessFont),
+			newOFD(embeddedFontText(mapGlyphs(0, 1, 700)+"[甲]"), noResources).WithFile(fontFile, endlessFont),
 			"甲",
 			"font",
 		},
 	} {
-		p, err := renderFirstPage(t, c.files)
+		p, err := renderAndValidate(t, c.files)
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -150,7 +155,7 @@ func TestHarmlessOnceDrawn(t *testing.T) {
 
 // Wherever the budget runs out, the result is an error and never an incomplete page.
 func TestBudget(t *testing.T) {
-	files := newOFD(textObject(embeddedFont, "AB")+photoObject+lineObject, "")
+	files := newOFD(textObject(embeddedFont, "AB")+photoObject+lineObject, noResources)
 	file := withAnnotation(files).WithFile(fontFile, goRegular).Zip(t)
 	render := func(b *budget.Budget) error {
 		d, err := draw.OpenUnsigned(file, b)
@@ -198,7 +203,7 @@ func FuzzPage(f *testing.F) {
 	f.Add(slices.Index(names, fontFile), goRegular[:20_000])
 	f.Add(slices.Index(names, photoFile), newJBIG2(52, 44, make([]byte, 30)))
 	f.Fuzz(func(t *testing.T, which int, data []byte) {
-		_, err := renderFirstPage(t, files.WithFile(names[uint(which)%uint(len(names))], data))
+		_, err := renderAndValidate(t, files.WithFile(names[uint(which)%uint(len(names))], data))
 		if err != nil && refusalCodeOf(err) == "" {
 			t.Errorf("the error %v is not a refusal", err)
 		}

@@ -37,8 +37,8 @@ func TestPaths(t *testing.T) {
 		"M 0 0 L 1 1 L 2":        "M0 0 L1 1 path",
 		"M 0 0 L 1 1 L Inf 1e99": "M0 0 L1 1 path",
 	} {
-		files := newOFD(`<PathObject><AbbreviatedData>`+data+`</AbbreviatedData></PathObject>`, "")
-		p := must(renderFirstPage(t, files))
+		files := newOFD(`<PathObject><AbbreviatedData>`+data+`</AbbreviatedData></PathObject>`, noResources)
+		p := must(renderAndValidate(t, files))
 		got := strings.TrimSpace(formatPath(p.Elements[0].(*draw.Shape).Path) + " " + omissionCodes(p))
 		if got != want {
 			t.Errorf("%s = %s, want %s", data, got, want)
@@ -46,9 +46,12 @@ func TestPaths(t *testing.T) {
 	}
 
 	for flags, want := range map[string]string{"0 1": "5 -5 ", "0 0": "5 5 "} { // the middle of a half circle
-		p := must(renderFirstPage(
+		p := must(renderAndValidate(
 			t,
-			newOFD(`<PathObject><AbbreviatedData>M 0 0 A 5 5 0 `+flags+` 10 0</AbbreviatedData></PathObject>`, ""),
+			newOFD(
+				`<PathObject><AbbreviatedData>M 0 0 A 5 5 0 `+flags+` 10 0</AbbreviatedData></PathObject>`,
+				noResources,
+			),
 		))
 		if got := formatNumbers(p.Elements[0].(*draw.Shape).Path[2].Points[4:]...); got != want {
 			t.Errorf("an arc with the flags %s passes %s, want %s", flags, got, want)
@@ -57,11 +60,13 @@ func TestPaths(t *testing.T) {
 
 	long := `<PathObject><AbbreviatedData>M 0 0` + strings.Repeat(" L 10.000 10.000", 11_000) +
 		`</AbbreviatedData></PathObject>`
-	if p, err := renderFirstPage(t, newOFD(long, "")); err != nil || len(p.Elements) != 1 {
+	if p, err := renderAndValidate(t, newOFD(long, noResources)); err != nil || len(p.Elements) != 1 {
 		t.Errorf("a path of %d bytes: %v", len(long), err)
 	}
 }
 
+// A square of 10 mm is clipped by its Boundary only if it exceeds it, with a margin for the stroke.
+// An explicit clip follows the object's CTM unless TransFlag is false.
 func TestClips(t *testing.T) {
 	clips := `<Clip><Area><Path Boundary="1 1 10 10">` + squarePath + `</Path></Area></Clip></Clips>`
 	for object, want := range map[string]string{ // the far corner of each clip
@@ -74,7 +79,7 @@ func TestClips(t *testing.T) {
 			object += clips
 		}
 
-		p := must(renderFirstPage(t, newOFD(`<PathObject `+object+squarePath+`</PathObject>`, "")))
+		p := must(renderAndValidate(t, newOFD(`<PathObject `+object+squarePath+`</PathObject>`, noResources)))
 		got := ""
 		for _, g := range findElements[*draw.Group](p.Elements) {
 			got += formatNumbers(g.Clip[2].Points...)
@@ -96,6 +101,9 @@ func filledSquare(color string) string {
 	return `<PathObject Fill="true" Stroke="false" DrawParam="5">` + color + squarePath + `</PathObject>`
 }
 
+// A square is filled with each kind of colour, and the fills are compared as RGBA. In
+// colorResources, the default fill is blue, colour space 7 is a palette of black and green, and
+// colour space 8 has four bits per component.
 func TestColors(t *testing.T) {
 	for color, want := range map[string]string{ // the first and the last fill, and what is omitted
 		``: "0 0 1 1 0 0 1 1 ",
@@ -113,7 +121,7 @@ func TestColors(t *testing.T) {
 		`<FillColor><Pattern Width="5" Height="5"><CellContent>` + filledSquare(``) +
 			`</CellContent></Pattern></FillColor>`: "0 0 1 1 0 0 1 1 ",
 	} {
-		p := must(renderFirstPage(t, newOFD(filledSquare(color), colorResources)))
+		p := must(renderAndValidate(t, newOFD(filledSquare(color), colorResources)))
 		shapes := findElements[*draw.Shape](p.Elements)
 		a := shapes[0].Paint.Fill
 		b := shapes[len(shapes)-1].Paint.Fill
@@ -123,13 +131,15 @@ func TestColors(t *testing.T) {
 	}
 }
 
+// The order of drawing is background template (1), background layer (2), body (3) and foreground
+// template (4).
 func TestOrderOfLayers(t *testing.T) {
-	f := replaceInFile(newOFD(textObject(songFont, "3"), ""), ofdbuild.PageFile, "</Content>",
+	f := replaceInFile(newOFD(textObject(songFont, "3"), noResources), ofdbuild.PageFile, "</Content>",
 		`<Layer Type="Background">`+textObject(songFont, "2")+
 			`</Layer></Content><Template TemplateID="8" ZOrder="Foreground"/><Template TemplateID="9"/>`)
 	f = replaceInFile(f, rootFile, "</ofd:CommonData>",
 		`<TemplatePage ID="8" BaseLoc="front.XML"/><TemplatePage ID="9" BaseLoc="Back.xml"/></ofd:CommonData>`)
-	p := must(renderFirstPage(
+	p := must(renderAndValidate(
 		t,
 		f.WithFile("Doc_0/Front.xml", pageXML(textObject(songFont, "4"))).
 			WithFile("Doc_0/Back.xml", pageXML(textObject(songFont, "1"))),
@@ -139,8 +149,10 @@ func TestOrderOfLayers(t *testing.T) {
 	}
 }
 
+// photoObject shows resource 2, which is 3 pixels wide. The second page redefines that resource,
+// without affecting the first page.
 func TestPagesKeepTheirOwnResources(t *testing.T) {
-	f := replaceInFile(newOFD(photoObject, ""), rootFile, "</ofd:Pages>",
+	f := replaceInFile(newOFD(photoObject, noResources), rootFile, "</ofd:Pages>",
 		`<Page ID="2" BaseLoc="Second.xml"/></ofd:Pages>`).
 		WithFile(
 			"Doc_0/Second.xml",
@@ -170,7 +182,7 @@ func TestImageTypes(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		p := must(renderFirstPage(t, newOFD(photoObject, "").WithFile(photoFile, data.Bytes())))
+		p := must(renderAndValidate(t, newOFD(photoObject, noResources).WithFile(photoFile, data.Bytes())))
 		m := p.Elements[0].(*draw.Picture).Image
 		c, kind, err := image.DecodeConfig(bytes.NewReader(m.Data))
 		if err != nil {
@@ -196,6 +208,8 @@ func TestImageTypes(t *testing.T) {
 	}
 }
 
+// Each object that cannot be drawn faithfully is reported with an omission code. The page is 100 mm
+// square; resource 2 is a photo, and resource 44 does not exist.
 func TestOmissions(t *testing.T) {
 	for object, want := range map[string]string{
 		`<VideoObject/>`:                                                                              "object",
@@ -208,7 +222,7 @@ func TestOmissions(t *testing.T) {
 		`<TextObject><TextCode>甲</TextCode></TextObject>`:                                             "misplaced",
 		`<VideoObject Visible="false"/>`:                                                              "",
 	} {
-		if got := omissionCodes(must(renderFirstPage(t, newOFD(object, "")))); got != want {
+		if got := omissionCodes(must(renderAndValidate(t, newOFD(object, noResources)))); got != want {
 			t.Errorf("%s omits %q, want %q", object, got, want)
 		}
 	}
@@ -231,7 +245,7 @@ func TestSampler(t *testing.T) {
 	}
 
 	dot := `<PathObject Fill="true" Stroke="false"><FillColor Value="0 128 0"/><AbbreviatedData>M 0 1 A 1 1 0 1 1 1 2 C</AbbreviatedData></PathObject>`
-	p := must(renderFirstPage(t, newOFD(textObject(songFont, "&#xe863;&#xf0123;&#x85;&#x10abcd;&#xf5679;𠅤&#x2fff0;&#x3fff0; WAX wax")+
+	p := must(renderAndValidate(t, newOFD(textObject(songFont, "&#xe863;&#xf0123;&#x85;&#x10abcd;&#xf5679;𠅤&#x2fff0;&#x3fff0; WAX wax")+
 		placeAt(
 			"5",
 			"30",

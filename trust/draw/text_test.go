@@ -33,7 +33,7 @@ func TestPlacesOfGlyphs(t *testing.T) {
 		`Boundary="10 20 50 50" CTM="0 1 -1 0 5 0"><TextCode DeltaX="3">甲乙</TextCode>`: "15 20 15 23 ",
 	} {
 		got := ""
-		p := must(renderFirstPage(t, newOFD(`<TextObject Size="4" `+object+`</TextObject>`, "")))
+		p := must(renderAndValidate(t, newOFD(`<TextObject Size="4" `+object+`</TextObject>`, noResources)))
 		for _, g := range glyphsOf(p) {
 			got += formatNumbers(g.Matrix[4:]...)
 		}
@@ -43,15 +43,17 @@ func TestPlacesOfGlyphs(t *testing.T) {
 		}
 	}
 
-	turned := must(renderFirstPage(
+	turned := must(renderAndValidate(
 		t,
-		newOFD(`<TextObject Size="4" CharDirection="90"><TextCode>甲</TextCode></TextObject>`, ""),
+		newOFD(`<TextObject Size="4" CharDirection="90"><TextCode>甲</TextCode></TextObject>`, noResources),
 	))
 	if got := formatNumbers(glyphsOf(turned)[0].Matrix[:4]...); got != "0 4 -4 0 " {
 		t.Errorf("a turned glyph has the matrix %s, want a quarter turn clockwise", got)
 	}
 }
 
+// Every character stays in the page's text. A character that no font can be expected to have is
+// drawn as a path, and reported.
 func TestNoCharacterIsLost(t *testing.T) {
 	for _, c := range []struct {
 		text, omitted string
@@ -63,7 +65,7 @@ func TestNoCharacterIsLost(t *testing.T) {
 		{"\ufffd\u0080", "private-character", 0, 2},
 		{strings.Repeat("长", 15), "misplaced", 15, 0}, // beyond its boundary
 	} {
-		p := must(renderFirstPage(t, newOFD(textObject(songFont, c.text), "")))
+		p := must(renderAndValidate(t, newOFD(textObject(songFont, c.text), noResources)))
 		svg := p.SVG()
 		texts := bytes.Count(svg, []byte("<text"))
 		paths := bytes.Count(svg, []byte("<path"))
@@ -151,7 +153,8 @@ func TestEmbeddedFonts(t *testing.T) {
 	parsed := must(sfnt.Parse(goRegular))
 	index := func(char rune) int { return int(must(parsed.GlyphIndex(nil, char))) }
 	names := map[string]string{"": "-", "M0 0 L0.1 0 L0.1 -0.1 L0 0": "△"} // of outlines
-	reference := must(renderFirstPage(t, newOFD(textObject(embeddedFont, "AB"), "").WithFile(fontFile, goRegular)))
+	referenceFiles := newOFD(textObject(embeddedFont, "AB"), noResources).WithFile(fontFile, goRegular)
+	reference := must(renderAndValidate(t, referenceFiles))
 	for _, g := range glyphsOf(reference) {
 		names[formatPath(g.Outline)] = g.Chars
 	}
@@ -177,10 +180,10 @@ func TestEmbeddedFonts(t *testing.T) {
 		{"a space", mapGlyphs(0, 1, index(' ')) + "[ ]", subset, " :- "},
 		{"a private character with its glyph", mapGlyphs(0, 1, a) + "[\ue863]", subset, "\ue863:A "},
 		{"bare CFF by CID", mapGlyphs(0, 2, 700, 1) + "[甲乙]", newCIDFont(triangleCharstring), "甲:△ 乙:- font"},
-		{"a zip", mapGlyphs(0, 1, a) + "[甲]", newOFD("", "").Zip(t), "甲:- font"},
+		{"a zip", mapGlyphs(0, 1, a) + "[甲]", newOFD(noObjects, noResources).Zip(t), "甲:- font"},
 		{"cut short", mapGlyphs(0, 1, a) + "[甲]", goRegular[:300], "甲:- font"},
 	} {
-		p := must(renderFirstPage(t, newOFD(embeddedFontText(c.content), "").WithFile(fontFile, c.font)))
+		p := must(renderAndValidate(t, newOFD(embeddedFontText(c.content), noResources).WithFile(fontFile, c.font)))
 		got := ""
 		for _, g := range glyphsOf(p) {
 			got += g.Chars + ":" + names[formatPath(g.Outline)] + " "
@@ -192,7 +195,7 @@ func TestEmbeddedFonts(t *testing.T) {
 	}
 }
 
-func TestFamilies(t *testing.T) {
+func TestFontNameSelectsTheFamily(t *testing.T) {
 	for name, want := range map[string]draw.FontFamily{
 		"方正小标宋":       draw.Song,
 		"仿宋_GB2312":   draw.FangSong,
@@ -200,13 +203,14 @@ func TestFamilies(t *testing.T) {
 		"微软雅黑":        draw.Hei,
 		"Courier New": draw.Courier,
 	} {
-		p := must(renderFirstPage(t, newOFD(textObject(9, "甲"), `<Font ID="9" FontName="`+name+`"/>`)))
+		p := must(renderAndValidate(t, newOFD(textObject(9, "甲"), `<Font ID="9" FontName="`+name+`"/>`)))
 		if got := p.Elements[0].(*draw.Text).Family; got != want {
 			t.Errorf("the family of %s = %d, want %d", name, got, want)
 		}
 	}
 }
 
+// The SVG reuses a glyph's outline at any position and size, but not with different proportions.
 func TestOutlinesAreWrittenOnce(t *testing.T) {
 	outline := draw.Path{{Op: draw.Move, Points: []float64{0, 0}}, {Op: draw.Line, Points: []float64{1, -1}}}
 	textAt := func(matrix draw.Matrix) *draw.Text {

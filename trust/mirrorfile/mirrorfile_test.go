@@ -96,10 +96,12 @@ func TestEveryCorruptionIsDetected(t *testing.T) {
 	}
 
 	if mirrorfile.CheckFile(mirrorfile.DeltaName(series, 8), newDeltaManifest().Marshal()) == nil {
-		t.Error("Check accepts delta 7 as delta 8")
+		t.Error("CheckFile accepts delta 7 as delta 8")
 	}
 }
 
+// Each case spoils a valid delta with one national list and two provinces. The first province,
+// 310000, has a head and one leaf.
 func TestRejectedManifests(t *testing.T) {
 	for name, change := range map[string]func(*mirrorfile.Manifest){
 		"another version":         func(m *mirrorfile.Manifest) { m.Version++ },
@@ -130,6 +132,7 @@ func TestRejectedManifests(t *testing.T) {
 		}
 	}
 
+	// Encode the first number in two bytes, and recompute the checksum.
 	raw := newDeltaManifest().Marshal()
 	long := slices.Concat(raw[:1], []byte{0x18}, raw[1:len(raw)-trust.HashSize])
 	sum := sm3.Sum(long)
@@ -171,6 +174,8 @@ func TestADocumentCannotInflateWithoutBound(t *testing.T) {
 	}
 }
 
+// A province's entry in a manifest must match its signed head. The edge of a log of three leaves is
+// the root of the first two, followed by the hash of the third.
 func TestAnEntryMustFitItsHead(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
 	p := w.Admit("310000")
@@ -221,6 +226,8 @@ var truncatedEvents = []statuslog.Entry{{
 	},
 }}
 
+// truncatedEvents holds one event. Repeated once more than a document can hold, it spills into a
+// second document.
 func TestTruncatedEventsRoundTrip(t *testing.T) {
 	documents := mirrorfile.MarshalTruncatedEvents(slices.Repeat(truncatedEvents, mirrorfile.MaxArrayElements+1))
 	got, err := mirrorfile.ReadTruncatedEvents(documents[1])

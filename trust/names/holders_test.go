@@ -7,11 +7,11 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-func TestHeldBy(t *testing.T) {
+func TestMatchHolder(t *testing.T) {
 	const (
 		one = "990000199001010017"
 		two = "990000199001010025"
-		old = "990000900101001"
+		old = "990000900101001" // the 15-digit form of one
 	)
 	type fields [3]string // name, number, type
 	holder := func(f fields) query.Holder { return query.Holder{Name: f[0], Number: f[1], NumberType: f[2]} }

@@ -9,6 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
+// Different encodings of a name are the same. If a name is masked, or a placeholder may stand for a
+// rare character, Compare cannot tell. A placeholder in the stated name never matches a common
+// character.
 func TestCompare(t *testing.T) {
 	for want, pairs := range map[query.Match][][2]string{ // stated, stored
 		query.Same: {
@@ -94,7 +97,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-func TestTidy(t *testing.T) {
+func TestCleanRemovesInvisibleCharactersAndOuterSpaces(t *testing.T) {
 	if got, want := names.Clean("\u202d Ann\u200b \ue863\U000e0100\u3000\u202c"), "Ann \ue863\U000e0100"; got != want {
 		t.Errorf("Clean = %+q, want %+q", got, want)
 	}
@@ -110,6 +113,8 @@ const (
 	id15Digits = "110105491231002"
 )
 
+// Each pair is a stated and a stored number. id18Digits and id15Digits are the new and the old form
+// of one identity number.
 func TestCompareNumbers(t *testing.T) {
 	for want, pairs := range map[query.Match][][2]string{
 		query.Same: {
@@ -139,7 +144,9 @@ func TestCompareNumbers(t *testing.T) {
 	}
 }
 
-func TestSpellings(t *testing.T) {
+// id18Digits and id15Digits are the two forms of one identity number. Results are written as
+// number/type, where type 111 is the identity card.
+func TestHolderSpellings(t *testing.T) {
 	for h, want := range map[query.Holder][]string{
 		{Number: id18Digits}:                    {id18Digits, id15Digits + "/111"},
 		{Number: id15Digits}:                    {id18Digits + "/111", id15Digits},
@@ -154,12 +161,14 @@ func TestSpellings(t *testing.T) {
 		}
 
 		if !slices.Equal(got, want) {
-			t.Errorf("Spellings(%v) = %q, want %q", h, got, want)
+			t.Errorf("HolderSpellings(%v) = %q, want %q", h, got, want)
 		}
 	}
 }
 
-func TestImpossible(t *testing.T) {
+// An identity number (type 111) is invalid if its check character, date of birth or length is
+// wrong. The numbers of other documents are accepted, even under that type.
+func TestHasInvalidNumber(t *testing.T) {
 	for want, holders := range map[bool][]query.Holder{
 		true: {
 			{Number: "110105194912310021"},

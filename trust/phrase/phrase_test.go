@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestTextIsItsEnglish(t *testing.T) {
+func TestTextMarshalsAsItsEnglishForm(t *testing.T) {
 	got, err := json.Marshal([]Text{
 		{},
 		Word("100%"),

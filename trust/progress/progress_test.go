@@ -27,6 +27,8 @@ func (l slowLink) Write(p []byte) (int, error) {
 
 func (l slowLink) Read(p []byte) (int, error) { return l.Write(p[:min(len(p), 1000)]) }
 
+// With a timeout of 10 seconds, a long transfer succeeds if each Step of bytes takes 9 seconds, and
+// stalls if it takes 11.
 func TestTimeoutRestartsAfterEachStep(t *testing.T) {
 	const size = 20 * Step
 

@@ -51,6 +51,8 @@ func newQuery() *Query {
 
 func encryptForHome(q *Query) *Message { return trusttest.Must(requester.EncryptQuery(q, home.list)) }
 
+// A query and its answers survive encryption between two provinces. The message reveals nothing of
+// the query, and all short answers have the same length.
 func TestRoundTrip(t *testing.T) {
 	q := newQuery()
 	m := encryptForHome(q)
@@ -81,6 +83,8 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
+// The requester sends a query to the home province, 820000. Nobody else can open, sign or answer
+// it. newParty("820000") has the home province's code but different keys.
 func TestForgeries(t *testing.T) {
 	m := encryptForHome(newQuery())
 	openAs := func(by party, m *Message, from *list.List) error {
@@ -97,6 +101,7 @@ func TestForgeries(t *testing.T) {
 		return err
 	}
 
+	// A third province puts its own name and signature on the requester's ciphertext.
 	h := m.header
 	h.From = [6]byte([]byte(third.localProvince))
 	h.SignerKeyID = third.signingKey.Public().ID()
@@ -252,6 +257,8 @@ func (g *onceFaultyKey) Decrypt(ciphertext []byte) ([]byte, error) {
 	return plain, nil
 }
 
+// The key server decrypts the requester's session key wrongly once. The wrong key is not cached, so
+// the next query opens.
 func TestWronglyDecryptedKeyIsForgotten(t *testing.T) {
 	s := NewCipher("820000", home.signingKey, sm2sig.NewRemote(home.list.EncryptionKey, &onceFaultyKey{flip: 1}))
 	for i, want := range []bool{false, true} {

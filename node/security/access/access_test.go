@@ -14,6 +14,9 @@ import (
 	"time"
 )
 
+// statusAdmitted is what AddressFilter.Admit returns in place of an HTTP error status.
+const statusAdmitted = 0
+
 // A token identifies its principal, and is stored only as a digest in a file that others cannot
 // read.
 func TestTokens(t *testing.T) {
@@ -71,7 +74,7 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-func TestFileFromWindows(t *testing.T) {
+func TestTokenFileWithBOMAndCRLFIsAccepted(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	token := must(AddToken(path, "first", "A"))
 	err := os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(string(must(os.ReadFile(path))), "\n", "\r\n")), 0o600)
@@ -128,17 +131,18 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func TestNobodyWithoutSettings(t *testing.T) {
+func TestNoTokenIsAcceptedWithoutSettings(t *testing.T) {
 	if _, err := NewTokens(nil).Principal("ht_x"); !errors.Is(err, ErrUnknownToken) {
 		t.Errorf("Principal without settings = %v, want ErrUnknownToken", err)
 	}
 }
 
-// Admit returns 0 for an admitted request, and an HTTP status for an address that is not allowed or
-// that exceeds its rate of 2 requests a second with a burst of 3.
+// Admit refuses an address that is not allowed or that exceeds its rate. All ports of an address
+// share one limit.
 func TestAddressFilter(t *testing.T) {
+	const perSecond, burst = 2, 3
 	synctest.Test(t, func(t *testing.T) {
-		filter, err := NewAddressFilter([]string{"127.0.0.0/8", "::1/128"}, 2, 3)
+		filter, err := NewAddressFilter([]string{"127.0.0.0/8", "::1/128"}, perSecond, burst)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -155,13 +159,13 @@ func TestAddressFilter(t *testing.T) {
 		}{
 			{"10.0.0.1:1", http.StatusForbidden},
 			{"not an address", http.StatusForbidden},
-			{"[::1]:1", 0},
-			{"[::ffff:127.0.0.9]:1", 0},
-			{"127.0.0.1:1", 0},
-			{"127.0.0.1:2", 0},
-			{"127.0.0.1:3", 0},
+			{"[::1]:1", statusAdmitted},
+			{"[::ffff:127.0.0.9]:1", statusAdmitted},
+			{"127.0.0.1:1", statusAdmitted},
+			{"127.0.0.1:2", statusAdmitted},
+			{"127.0.0.1:3", statusAdmitted},
 			{"127.0.0.1:4", http.StatusTooManyRequests},
-			{"127.0.0.2:4", 0},
+			{"127.0.0.2:4", statusAdmitted},
 		} {
 			if got := admitFrom(c.addr); got != c.want {
 				t.Errorf("Admit(%s) = %d, want %d", c.addr, got, c.want)
@@ -169,7 +173,7 @@ func TestAddressFilter(t *testing.T) {
 		}
 
 		time.Sleep(time.Second) // fake time: two more are let through
-		for i, want := range []int{0, 0, http.StatusTooManyRequests} {
+		for i, want := range []int{statusAdmitted, statusAdmitted, http.StatusTooManyRequests} {
 			if got := admitFrom("127.0.0.1:5"); got != want {
 				t.Errorf("Admit %d after a second = %d, want %d", i, got, want)
 			}
@@ -180,8 +184,9 @@ func TestAddressFilter(t *testing.T) {
 // TestAddressFilterIPv6 checks that a network shares one rate limit, while the address filter uses
 // the full address.
 func TestAddressFilterIPv6(t *testing.T) {
+	const perSecond, burst = 2, 3
 	synctest.Test(t, func(t *testing.T) {
-		filter, err := NewAddressFilter([]string{"2001:db8:1::/48", "2001:db8:2::5/128"}, 2, 3)
+		filter, err := NewAddressFilter([]string{"2001:db8:1::/48", "2001:db8:2::5/128"}, perSecond, burst)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -194,7 +199,7 @@ func TestAddressFilterIPv6(t *testing.T) {
 
 		admitted := 0
 		for i := range 1000 {
-			if admitFrom(fmt.Sprintf("2001:db8:1:7::%x", i+1)) == 0 {
+			if admitFrom(fmt.Sprintf("2001:db8:1:7::%x", i+1)) == statusAdmitted {
 				admitted++
 			}
 		}
@@ -210,7 +215,11 @@ func TestAddressFilterIPv6(t *testing.T) {
 		for _, c := range []struct {
 			addr string
 			want int
-		}{{"2001:db8:1:107::1", 0}, {"2001:db8:2::5", 0}, {"2001:db8:2::6", http.StatusForbidden}} {
+		}{
+			{"2001:db8:1:107::1", statusAdmitted},
+			{"2001:db8:2::5", statusAdmitted},
+			{"2001:db8:2::6", http.StatusForbidden},
+		} {
 			if got := admitFrom(c.addr); got != c.want {
 				t.Errorf("Admit(%s) = %d, want %d", c.addr, got, c.want)
 			}

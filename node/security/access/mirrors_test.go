@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// A mirror's entry needs a unique and valid name, a full region code and a valid address. Only a
+// mirror may be given subject keys.
 func TestMirrorEntries(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	addMirror := func(who Principal) (string, error) {
@@ -28,7 +30,7 @@ func TestMirrorEntries(t *testing.T) {
 		{Name: "wuxi", Region: "320200", Address: "https://a:b@wuxi.example"},
 	} {
 		if _, err := addMirror(bad); err == nil {
-			t.Errorf("Add(%+v) = nil, want an error", bad)
+			t.Errorf("AddPrincipal(%+v) = nil, want an error", bad)
 		}
 	}
 
@@ -72,15 +74,16 @@ func TestMirrorEntries(t *testing.T) {
 }
 
 func TestAddressFilterChecksBothMirrorAndClient(t *testing.T) {
-	filter, _ := NewAddressFilter([]string{"10.0.0.0/8"}, 0, 0)
+	const noRateLimit, noBurst = 0, 0
+	filter, _ := NewAddressFilter([]string{"10.0.0.0/8"}, noRateLimit, noBurst)
 	for _, c := range []struct {
 		from, client string
 		want         int
 	}{
-		{"10.0.0.1:1", "10.0.0.2", 0},
-		{"10.0.0.1:1", "192.0.2.1", 403},
-		{"10.0.0.1:1", "", 403},
-		{"192.0.2.1:1", "10.0.0.2", 403},
+		{"10.0.0.1:1", "10.0.0.2", statusAdmitted},
+		{"10.0.0.1:1", "192.0.2.1", http.StatusForbidden},
+		{"10.0.0.1:1", "", http.StatusForbidden},
+		{"192.0.2.1:1", "10.0.0.2", http.StatusForbidden},
 	} {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.RemoteAddr = c.from

@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// Two principals are one person if they share a normalized name, a certificate subject or a key.
 func TestOnePersonSharesAnIdentity(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
 	first := w.Root.NewSubordinate("li").Certificate

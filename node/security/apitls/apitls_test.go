@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/httpstest"
 )
 
-func TestReload(t *testing.T) {
+func TestReloadKeepsOldCertificateUntilNewFilesAreValid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		cfg := Config{

@@ -20,7 +20,8 @@ var exampleBlock = "\x00" +
 	strings.Repeat("\xab", 32) +
 	"\x01\x01\x00\x04403\x03\x04\x04\x01\x05\x0381\x01"
 
-func TestKnownBlock(t *testing.T) {
+func TestBlockEncodingMatchesDocumentedExample(t *testing.T) {
+	const lineNumber = 1
 	entries := []Entry{
 		{
 			Time:    1800000000,
@@ -32,16 +33,19 @@ func TestKnownBlock(t *testing.T) {
 		},
 		{Time: 1799999999, Action: "a", Outcome: "403", Who: "w", Address: "h:81", Refused: true},
 	}
-	if got, _ := new(blockEncoder).encodeBlock(1, entries); string(got) != exampleBlock {
+	if got, _ := new(blockEncoder).encodeBlock(lineNumber, entries); string(got) != exampleBlock {
 		t.Errorf("encodeBlock() = %x, want %x", got, exampleBlock)
 	}
 
-	if got := new(blockDecoder).decodeBlock(1, []byte(exampleBlock)); !reflect.DeepEqual(got, entries) {
+	if got := new(blockDecoder).decodeBlock(lineNumber, []byte(exampleBlock)); !reflect.DeepEqual(got, entries) {
 		t.Errorf("decodeBlock = %+v, want %+v", got, entries)
 	}
 }
 
-func TestUnpackRejects(t *testing.T) {
+// Each case corrupts exampleBlock, the encoding of two entries by the user "w" from the addresses
+// "h:80" and "h:81", with the outcomes "200" and "403".
+func TestDecodeBlockRejects(t *testing.T) {
+	const lineNumber = 2
 	exampleReplacing := func(old, other string) string { return strings.Replace(exampleBlock, old, other, 1) }
 	for name, block := range map[string]string{
 		"empty":              "",
@@ -62,7 +66,7 @@ func TestUnpackRejects(t *testing.T) {
 		"too many entries": exampleBlock +
 			strings.Repeat("\x00\x04\x04\x04\x04\x04\x01\x04\x01\x00", targetBlockBytes/10),
 	} {
-		if got := new(blockDecoder).decodeBlock(2, []byte(block)); got != nil {
+		if got := new(blockDecoder).decodeBlock(lineNumber, []byte(block)); got != nil {
 			t.Errorf("decodeBlock(%s) = %d entries, want none", name, len(got))
 		}
 	}
@@ -81,6 +85,8 @@ func TestLengthHidesRepeatedValues(t *testing.T) {
 	}
 }
 
+// On each of two days, more entries are written than one run of blocks can hold. All of them are
+// exported unchanged.
 func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 	s := newFakeNode(t)
 	l := s.openLog()
@@ -135,7 +141,7 @@ func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
 		return nil
 	})
 
-	want := []string{"0", "256", "257"}
+	want := []string{"0", "256", "257"} // a run has 256 blocks
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,10 +159,12 @@ func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
 	}
 }
 
+// A line states how many entries its block holds, here 1. A wrong or non-canonical count is a
+// finding, and the block is not exported.
 func TestAFalseCountIsNotExported(t *testing.T) {
 	for _, count := range []string{"2", "0", "01", "+1", ""} {
 		s := newFakeNode(t)
-		s.writeSegment()
+		s.writeThreeEntrySegment()
 		segment := must(os.ReadFile(s.segmentPath(1)))
 		text := bytes.ReplaceAll(segment, []byte(" entries 1 "), []byte(" entries "+count+" "))
 		mustSucceed(os.WriteFile(s.segmentPath(1), text, 0o600))

@@ -106,9 +106,9 @@ func (s *fakeNode) openLog() *Log {
 
 var changeEntry = Entry{Action: "change", Who: "示例甲", About: []string{"identifier:990000199001010017"}}
 
-// writeSegment opens the log, commits three entries and closes the log. The new segment has ten
-// lines: header, signature, three entries with a signature each, stop, signature.
-func (s *fakeNode) writeSegment() State {
+// writeThreeEntrySegment opens the log, commits three entries and closes the log. The new segment
+// has ten lines: header, signature, three entries with a signature each, stop, signature.
+func (s *fakeNode) writeThreeEntrySegment() State {
 	l := s.openLog()
 	defer l.Close()
 
@@ -140,8 +140,8 @@ func (s *fakeNode) exportLog() (r *Report, entries []*ExportedEntry) {
 	return r, entries
 }
 
-// assertProven checks that the log is complete and fully signed, and returns its entries.
-func (s *fakeNode) assertProven() []*ExportedEntry {
+// assertProvenAndExport checks that the log is complete and fully signed, and returns its entries.
+func (s *fakeNode) assertProvenAndExport() []*ExportedEntry {
 	s.t.Helper()
 	r, entries := s.exportLog()
 	if !r.IsProven() {
@@ -232,7 +232,7 @@ func TestChangesShareWrites(t *testing.T) {
 		close(disk)
 		group.Wait()
 		advanceClock(time.Second)
-		if entries := s.assertProven(); len(entries) != 51 {
+		if entries := s.assertProvenAndExport(); len(entries) != 51 {
 			t.Errorf("exported %d entries, want 51", len(entries))
 		}
 
@@ -244,7 +244,7 @@ func TestChangesShareWrites(t *testing.T) {
 
 // Without the key server, entries are written unsigned. On a full disk, changes are refused. The log
 // recovers from both.
-func TestOutages(t *testing.T) {
+func TestLogRecoversFromKeyServerAndDiskOutages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeNode(t)
 		l := s.openLog()
@@ -279,7 +279,7 @@ func TestOutages(t *testing.T) {
 		s.keyServerDown.Store(false)
 		s.diskFull.Store(false)
 		advanceClock(time.Minute)
-		if entries := s.assertProven(); len(entries) != 3 {
+		if entries := s.assertProvenAndExport(); len(entries) != 3 {
 			t.Errorf("after the outages: %d entries, want 3", len(entries))
 		}
 
@@ -290,7 +290,8 @@ func TestOutages(t *testing.T) {
 }
 
 // Anonymous entries beyond their quota, and lookups and refusals on a nearly full disk, are only
-// counted. Changes are still recorded.
+// counted. Changes are still recorded. The fake node's MinFreeBytes is 100, and anonymous entries
+// must leave twice as much.
 func TestAnonymousFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeNode(t)
@@ -301,17 +302,17 @@ func TestAnonymousFlood(t *testing.T) {
 
 		omitted := l.State().OmittedAnonymous
 		l.Add(Entry{Action: "sign-in", Refused: true})
-		s.freeBytes.Store(150)
+		s.freeBytes.Store(150) // too little for anonymous entries
 		advanceClock(time.Second)
 		l.Add(Entry{Action: "late", Refused: true})
 		l.Add(Entry{Action: "named", Who: "a"})
-		s.freeBytes.Store(50)
+		s.freeBytes.Store(50) // too little for any lookup
 		advanceClock(time.Second)
 		l.Add(Entry{Action: "later", Who: "a"})
 		mustSucceed(l.Commit(changeEntry))
 		l.Close()
 		var got []string
-		for _, r := range s.assertProven()[100_000-omitted:] {
+		for _, r := range s.assertProvenAndExport()[100_000-omitted:] {
 			got = append(append(got, r.Entry.Action), r.Entry.About...)
 		}
 
@@ -337,11 +338,13 @@ func TestAnonymousFlood(t *testing.T) {
 }
 
 // Old segments are deleted only if the clock is trusted and the expiry notice can be signed. Verify
-// detects an early expiry and a forged notice.
+// detects an early expiry and a forged notice. The retention period is 180 days.
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeNode(t)
 		l := s.openLog()
+
+		// Segment 1 is from day 0, and each of these days starts a new segment.
 		for _, day := range []int64{1, 2, 100, 183} {
 			s.elapsedDays.Store(day)
 			mustSucceed(l.Commit(changeEntry))
@@ -363,31 +366,35 @@ func TestExpiry(t *testing.T) {
 			t.Errorf("listSegments = %v, want 3 to 5", got)
 		}
 
-		s.writeSegment()
-		s.assertProven()
+		s.writeThreeEntrySegment()
+		s.assertProvenAndExport()
+
+		// On day 150, no segment could have expired yet.
 		s.elapsedDays.Store(150)
 		s.assertFirstFinding(s.verifyConfig(), ExpiredEarly)
+
+		// An attacker deletes segment 3 and appends an unsigned expiry notice for it.
 		s.elapsedDays.Store(400)
 		mustSucceed(os.Remove(s.segmentPath(3)))
 		s.editSegmentLines(6, func(l []string) []string {
 			return repairHashChain(append(
 				l,
-				string((&line{number: 1, kind: kindExpire, body: mustMarshal(expiryNotice{4})}).appendTo(nil)),
+				string((&line{number: 1, kind: kindExpire, body: mustMarshal(expiryNotice{Before: 4})}).appendTo(nil)),
 			))
 		})
 
-		s.writeSegment()
+		s.writeThreeEntrySegment()
 		s.assertFirstFinding(s.verifyConfig(), SegmentRemoved)
 	})
 }
 
-func TestLargeAndOddEntries(t *testing.T) {
+func TestOversizedEntryIsSplitAndOnlyReadersCanDecryptIt(t *testing.T) {
 	s := newFakeNode(t)
 	mustSucceed(s.openLog().Commit(Entry{
 		Who:   "\xff\n",
 		About: slices.Repeat([]string{strings.Repeat("\xff", 999)}, 2*maxAboutItems+1),
 	}))
-	entries := s.assertProven()
+	entries := s.assertProvenAndExport()
 	if len(entries) != 3 {
 		t.Fatalf("number of entries = %v, want 3", len(entries))
 	}

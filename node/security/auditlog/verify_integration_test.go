@@ -80,24 +80,24 @@ func TestTamperingIsNamed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newFakeNode(t)
 			for range 3 {
-				s.writeSegment()
+				s.writeThreeEntrySegment()
 			}
 
-			s.assertProven()
+			s.assertProvenAndExport()
 			c.tamper(s)
 			s.assertFirstFinding(s.verifyConfig(), c.want)
 			s.rotateSigningKey()
-			if !s.writeSegment().Tampered && c.want == EndTruncated {
+			if !s.writeThreeEntrySegment().Tampered && c.want == EndTruncated {
 				t.Error("the restart did not report the cut")
 			}
 
-			s.writeSegment()
+			s.writeThreeEntrySegment()
 			s.assertFirstFinding(s.verifyConfig(), c.want)
 		})
 	}
 }
 
-func TestEveryByteCounts(t *testing.T) {
+func TestVerifyDetectsAChangeToAnyByte(t *testing.T) {
 	s := newFakeNode(t)
 	s.openLog().Close()
 	text := must(os.ReadFile(s.segmentPath(1)))
@@ -115,15 +115,16 @@ func TestEveryByteCounts(t *testing.T) {
 	}
 }
 
-// The process dies during each write of its second segment.
+// The process dies after writing 0 to 9 of the ten lines of its second segment, and may leave a
+// partial line. Every second line is a signature, and the ninth line records a clean stop.
 func TestCrashIsNotTampering(t *testing.T) {
 	for written := range 10 {
 		for _, rest := range []string{"", "12 ab", "1\x00\x00\nab\n"} {
 			s := newFakeNode(t)
-			s.writeSegment()
+			s.writeThreeEntrySegment()
 			earlier := must(os.ReadFile(s.cfg.CheckpointFile))
 			mark := *s.keyServerWitness.Load()
-			s.writeSegment()
+			s.writeThreeEntrySegment()
 			s.editSegmentLines(2, func(lines []string) []string {
 				// the key server has marked the signature that is being written
 				for _, text := range lines[:written+1] {
@@ -138,7 +139,7 @@ func TestCrashIsNotTampering(t *testing.T) {
 			s.keyServerWitness.Store(&Witness{LineNumber: mark.LineNumber, Digest: mark.Digest})
 			mustSucceed(os.WriteFile(s.cfg.CheckpointFile, earlier, 0o600))
 			before := must(Verify(s.verifyConfig()))
-			state := s.writeSegment()
+			state := s.writeThreeEntrySegment()
 			after := must(Verify(s.verifyConfig()))
 			crashed := rest != "" || (written > 0 && written < 9)
 			if before.Err() != nil {

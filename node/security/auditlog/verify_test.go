@@ -15,8 +15,8 @@ import (
 // proven. The witnesses that an auditor saved earlier still reveal what happened.
 func TestWithoutLocalWitnesses(t *testing.T) {
 	s := newFakeNode(t)
-	s.writeSegment()
-	s.writeSegment()
+	s.writeThreeEntrySegment()
+	s.writeThreeEntrySegment()
 	auditorConfig := s.verifyConfig()
 	removeWithLocalWitnesses := func(path string) {
 		s.keyServerWitness.Store(&Witness{})
@@ -29,25 +29,27 @@ func TestWithoutLocalWitnesses(t *testing.T) {
 		t.Error("a log without a witness is proven")
 	}
 
-	s.writeSegment()
+	s.writeThreeEntrySegment()
 	s.assertFirstFinding(s.verifyConfig(), WitnessMissing)
 	removeWithLocalWitnesses(s.cfg.Dir)
-	s.writeSegment()
+	s.writeThreeEntrySegment()
 	s.assertFirstFinding(auditorConfig, EndTruncated)
-	s.writeSegment()
+	s.writeThreeEntrySegment()
 	s.assertFirstFinding(auditorConfig, Rewritten)
 }
 
+// A forger without the key appends three lines to a log of ten. They stay unsigned when the node
+// writes its next segment.
 func TestRestartSignsNoForgedTail(t *testing.T) {
 	s := newFakeNode(t)
-	s.writeSegment()
+	s.writeThreeEntrySegment()
 	forger := writer{cfg: &s.cfg}
 	must(forger.resume())
 	forger.addEntries([]Entry{{Action: "forged"}})
 	forger.addLine(kindStop, []byte("{}"))
 	mustSucceed(forger.flush())
 	forger.closeFile()
-	s.writeSegment()
+	s.writeThreeEntrySegment()
 	r, all := s.exportLog()
 	if r.IsProven() {
 		t.Error("IsProven() = true, want false")
@@ -68,23 +70,25 @@ func TestRestartSignsNoForgedTail(t *testing.T) {
 	}
 }
 
+// After a key rotation, verifying the log requires both keys. A later signature by the old key is a
+// finding.
 func TestKeyRotation(t *testing.T) {
 	s := newFakeNode(t)
 	old := s.signingKey
-	s.writeSegment()
+	s.writeThreeEntrySegment()
 	s.rotateSigningKey()
-	s.writeSegment()
-	s.assertProven()
+	s.writeThreeEntrySegment()
+	s.assertProvenAndExport()
 	c := s.verifyConfig()
-	c.TrustedKeys = s.trustedKeys[1:]
+	c.TrustedKeys = s.trustedKeys[1:] // only the new key
 	s.assertFirstFinding(c, UntrustedSignature)
-	c.TrustedKeys = s.trustedKeys[:1]
+	c.TrustedKeys = s.trustedKeys[:1] // only the old key
 	if _, err := Verify(c); err == nil {
 		t.Error("Verify accepted the checkpoint of an unknown key")
 	}
 
 	s.signingKey = old
-	s.writeSegment()
+	s.writeThreeEntrySegment()
 	s.assertFirstFinding(s.verifyConfig(), RetiredKey)
 }
 
@@ -96,7 +100,7 @@ func FuzzSegment(f *testing.F) {
 		mustMarshal(segmentHeader{Segment: 1, Time: 1800000000, Keys: []wrappedKey{{key.Public().ID(), []byte{4}}}}),
 	)
 	w.addLine(kindEntries, []byte("1 AAAA"))
-	w.addLine(kindExpire, mustMarshal(expiryNotice{2}))
+	w.addLine(kindExpire, mustMarshal(expiryNotice{Before: 2}))
 	must(w.sign())
 	f.Add(w.pendingLines)
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -122,14 +126,16 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 	s := newFakeNode(t)
 	s.cfg.SigningKey = s.signingKey
 	mustSucceed(os.Mkdir(s.cfg.Dir, 0o700))
+
+	// Write a log that starts at line 11, because its first segment has expired.
 	w := writer{cfg: &s.cfg, lastLine: 10}
 	mustSucceed(w.beginSegment(segmentHeader{Segment: 2, Start: true}))
-	w.addLine(kindExpire, mustMarshal(expiryNotice{2}))
+	w.addLine(kindExpire, mustMarshal(expiryNotice{Before: 2}))
 	mustSucceed(w.flush())
 	mustSucceed(errors.Join(os.WriteFile(s.cfg.CheckpointFile, must(w.sign()), 0o600), w.flush()))
 	w.closeFile()
 	s.elapsedDays.Store(200)
-	s.assertProven()
+	s.assertProvenAndExport()
 	for _, name := range []string{s.cfg.LogName, ""} {
 		for _, number := range []uint64{5, 12, 99} {
 			payload := mustMarshal(signaturePayload{"310000/b", number, w.chainHash})
@@ -139,7 +145,7 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 			c.LogName = name
 			c.Witnesses = append(c.Witnesses, other)
 			r := must(Verify(c))
-			want := []Finding{{OtherCheckpoint, 2, number}}
+			want := []Finding{{Code: OtherCheckpoint, Segment: 2, Line: number}}
 			if !slices.Equal(r.Findings, want) || r.ExpiredCheckpoints > 0 {
 				t.Errorf("Verify(log %q) = %+v, want %v", name, r, want)
 			}
@@ -148,11 +154,12 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 }
 
 // An administrator with the audit key empties the log, and starts one above the auditor's
-// checkpoint, with a false date.
+// checkpoint, with a false date. That is a finding unless the checkpoint is known to be as old as
+// the retention period of 180 days.
 func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
-	for _, first := range []uint64{1, 7} {
+	for _, firstSegment := range []uint64{1, 7} {
 		s := newFakeNode(t)
-		s.writeSegment()
+		s.writeThreeEntrySegment()
 		file := s.cfg.CheckpointFile + ".kept"
 		mustSucceed(os.WriteFile(file, must(AddFetchTime(must(os.ReadFile(s.cfg.CheckpointFile)), s.cfg.Now())), 0o600))
 		dated := must(ReadCheckpoint(file))
@@ -163,8 +170,8 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 		cfg.SigningKey = sm2sig.NewRemote(s.signingKey.Public(), s)
 		cfg.Now = func() trust.Time { return s.cfg.Now().Add(-2 * MinRetention) }
 		w := writer{cfg: &cfg, lastLine: dated.LineNumber + 1}
-		mustSucceed(w.beginSegment(segmentHeader{Segment: first, Start: true}))
-		w.addLine(kindExpire, mustMarshal(expiryNotice{first}))
+		mustSucceed(w.beginSegment(segmentHeader{Segment: firstSegment, Start: true}))
+		w.addLine(kindExpire, mustMarshal(expiryNotice{Before: firstSegment}))
 		mustSucceed(w.flush())
 		mustSucceed(errors.Join(os.WriteFile(s.cfg.CheckpointFile, must(w.sign()), 0o600), w.flush()))
 		w.closeFile()
@@ -179,9 +186,10 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 		s.assertFirstFinding(configWithWitness(dated), StartTruncated)
 		s.elapsedDays.Store(180)
 		s.assertFirstFinding(configWithWitness(undated), StartTruncated)
-		if r := must(Verify(configWithWitness(dated))); r.IsProven() != (first > 1) || r.ExpiredCheckpoints != 1 {
+		r := must(Verify(configWithWitness(dated)))
+		if r.IsProven() != (firstSegment > 1) || r.ExpiredCheckpoints != 1 {
 			t.Errorf("from segment %d, after 180 days: got %+v, want an expired checkpoint, and a finding only for segment 1",
-				first, r)
+				firstSegment, r)
 		}
 	}
 }

@@ -107,6 +107,7 @@ func currentSerial(t *testing.T, f *Reloader) string {
 	return c.Leaf.SerialNumber.String()
 }
 
+// Each case breaks the valid key, certificate and CA files of node 310000-1.
 func TestOpenRefuses(t *testing.T) {
 	for _, test := range []struct {
 		name        string

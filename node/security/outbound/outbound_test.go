@@ -12,7 +12,9 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcp"
 )
 
-func TestLimits(t *testing.T) {
+// The client limits the size of headers, follows no redirect, and refuses plain HTTP if TLCP is
+// configured. The fake server answers only if the client does not ask for compression.
+func TestClientRestrictions(t *testing.T) {
 	for name, test := range map[string]struct {
 		tlcp     *tlcp.Config
 		response string

@@ -21,7 +21,8 @@ func newValidDocument() Document {
 	}
 }
 
-func TestVerify(t *testing.T) {
+// The document is for cluster "c" of province 310000. A pin without a cluster accepts any cluster.
+func TestVerifyRequiresPinnedKeyProvinceAndCluster(t *testing.T) {
 	key := trusttest.NewKey()
 	raw := trusttest.Must(Sign(newValidDocument(), key))
 	for pin, want := range map[Pin]bool{

@@ -22,8 +22,9 @@ func newSignedFile(subject string, serial uint64, key *sm2sig.PrivateKey) []byte
 	return trusttest.Must(Sign([]byte("a: 1\n"), Statement{Subject: subject, Serial: serial}, key))
 }
 
-func TestEveryByteCounts(t *testing.T) {
-	text := newSignedFile("a", 1, key)
+func TestParseRejectsAnyChangeToASignedFile(t *testing.T) {
+	const subject, serial = "a", 1
+	text := newSignedFile(subject, serial, key)
 	trusttest.Must(Parse("f", text))
 	for i := range text {
 		flipped := bytes.Clone(text)
@@ -82,7 +83,7 @@ func TestOpen(t *testing.T) {
 			Path:        "node.yaml",
 			Subject:     "a",
 			Text:        newSignedFile("a", 5, key),
-			Pin:         Pin{key.Public().ID(), 3, "a"}.String(),
+			Pin:         Pin{KeyID: key.Public().ID(), MinSerial: 3, Subject: "a"}.String(),
 			SerialsFile: filepath.Join(t.TempDir(), "s"),
 		}
 		if err := trusttest.Must(Open(cfg)).PersistSerials(); err != nil {
@@ -138,7 +139,7 @@ func TestCoveredFile(t *testing.T) {
 	assertRejected("ca", "one")
 }
 
-func TestRequiredFile(t *testing.T) {
+func TestOpenFailsWithoutARequiredFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	cfg := Config{
 		Path:        "main",
@@ -156,7 +157,7 @@ func TestRequiredFile(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	f.Add(newSignedFile("a", 1, key))
-	f.Add([]byte(Pin{key.Public().ID(), 3, "a"}.String()))
+	f.Add([]byte(Pin{KeyID: key.Public().ID(), MinSerial: 3, Subject: "a"}.String()))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		s, err := Parse("f", text)
 		if err == nil && (s.Subject != "a" || s.Serial != 1 || string(Body(text)) != "a: 1\n") {

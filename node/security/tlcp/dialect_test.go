@@ -58,6 +58,8 @@ func TestOneClientCertificate(t *testing.T) {
 	}
 }
 
+// With SignMessages, the client's CertificateVerify signs the handshake messages themselves instead
+// of their digest.
 func TestSignMessages(t *testing.T) {
 	clientCfg, _ := newMutualAuthConfigs()
 	clientCfg.SignMessages = true

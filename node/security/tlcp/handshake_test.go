@@ -18,6 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
+// The handshake fails only if a required client certificate is missing. The server learns the
+// client's identity only if it asked for one.
 func TestClientCertificates(t *testing.T) {
 	for _, suite := range bothSuites {
 		for _, policy := range []ClientAuth{NoClientCert, OptionalClientCert, RequireClientCert} {
@@ -169,7 +171,7 @@ func TestPeerCertificates(t *testing.T) {
 
 // Each change to the client's and the server's configuration makes the client fail with the given
 // text. The empty text means success.
-func TestConfigDecides(t *testing.T) {
+func TestConfigDeterminesHandshakeResult(t *testing.T) {
 	accept := func(*Peer) error { return nil }
 	for want, change := range map[string]func(c, s *Config){
 		"": func(c, _ *Config) {
@@ -227,7 +229,10 @@ func handshakeWithScriptedPeer(toClient bool, input []byte) error {
 	return Server(scriptedPeer{input: bytes.NewReader(input)}, serverCfg).Handshake()
 }
 
+// A client or a server receives fixed bytes from its peer, and its handshake fails with the given
+// error.
 func TestBadMessages(t *testing.T) {
+	const sentToClient, sentToServer = true, false
 	random := make([]byte, randomSize)
 	clientHello := handshakeRecord(typeClientHello, marshalClientHello(random, bothSuites))
 	serverHello := handshakeRecord(typeServerHello, marshalServerHello(random, GCM))
@@ -243,51 +248,51 @@ func TestBadMessages(t *testing.T) {
 		input    []byte
 		want     error
 	}{
-		"HTTP": {false, []byte("GET / HTTP/1.1\r\n"), ErrNotTLCP},
+		"HTTP": {sentToServer, []byte("GET / HTTP/1.1\r\n"), ErrNotTLCP},
 		"foreign suites offered": {
-			false,
+			sentToServer,
 			handshakeRecord(typeClientHello, marshalClientHello(random, []Suite{0xc02f, 0xe011, 0xe019})),
 			errNoCommonSuite,
 		},
 		"foreign suite chosen": {
-			true,
+			sentToClient,
 			handshakeRecord(typeServerHello, marshalServerHello(random, 0xc02f)),
 			errNoCommonSuite,
 		},
-		"client with one certificate": {false, slices.Concat(clientHello, oneCert), errIncompletePair},
-		"server with one certificate": {true, slices.Concat(serverHello, oneCert), errIncompletePair},
+		"client with one certificate": {sentToServer, slices.Concat(clientHello, oneCert), errIncompletePair},
+		"server with one certificate": {sentToClient, slices.Concat(serverHello, oneCert), errIncompletePair},
 		"server with none": {
-			true,
+			sentToClient,
 			slices.Concat(serverHello, handshakeRecord(typeCertificate, vector24(nil))),
 			errIncompletePair,
 		},
-		"no Certificate": {false, slices.Concat(clientHello, keyExchange), errUnexpectedMessage},
+		"no Certificate": {sentToServer, slices.Concat(clientHello, keyExchange), errUnexpectedMessage},
 		"no CertificateVerify": {
-			false,
+			sentToServer,
 			slices.Concat(clientHello, twoCerts, keyExchange, changeCipherSpec),
 			errUnexpectedMessage,
 		},
 		"no ServerKeyExchange": {
-			true,
+			sentToClient,
 			slices.Concat(serverHello, twoCerts, handshakeRecord(typeServerHelloDone, nil)),
 			errUnexpectedMessage,
 		},
-		"early ChangeCipherSpec": {true, slices.Concat(serverHello, changeCipherSpec), errUnexpectedMessage},
+		"early ChangeCipherSpec": {sentToClient, slices.Concat(serverHello, changeCipherSpec), errUnexpectedMessage},
 		"early data": {
-			false,
+			sentToServer,
 			slices.Concat(clientHello, plainRecord(recordApplicationData, 1)),
 			errUnexpectedMessage,
 		},
 		"trailing byte": {
-			false,
+			sentToServer,
 			handshakeRecord(typeClientHello, append(marshalClientHello(random, bothSuites), 0)),
 			errMalformed,
 		},
-		"huge message": {false, plainRecord(recordHandshake, typeClientHello, 1, 0, 0), errTooLarge},
-		"huge record":  {false, []byte{recordHandshake, 1, 1, 0xff, 0xff}, errTooLarge},
-		"empty record": {false, plainRecord(recordHandshake), errUnexpectedMessage},
+		"huge message": {sentToServer, plainRecord(recordHandshake, typeClientHello, 1, 0, 0), errTooLarge},
+		"huge record":  {sentToServer, []byte{recordHandshake, 1, 1, 0xff, 0xff}, errTooLarge},
+		"empty record": {sentToServer, plainRecord(recordHandshake), errUnexpectedMessage},
 		"endless warnings": {
-			false,
+			sentToServer,
 			bytes.Repeat(plainRecord(recordAlert, alertLevelWarning, 90), 100),
 			errUnexpectedMessage,
 		},
@@ -389,30 +394,32 @@ func TestBadPremastersLookAlike(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for name, tt := range map[string][2][]byte{
+	for name, tt := range map[string]struct{ ciphertext, clientPremaster []byte }{
 		"unknown plaintext": {encrypt(newPremaster()), secret},
 		"wrong version":     {encrypt(flipBitInByte(secret, 0)), flipBitInByte(secret, 0)},
 		"off the curve":     {flipBitInByte(encrypt(secret), 10), secret},
 		"wrong digest":      {flipBitInByte(encrypt(secret), 70), secret},
 	} {
-		if err := handshakeWithPremaster(t, tt[0], tt[1]); err != alertBadRecordMAC {
+		if err := handshakeWithPremaster(t, tt.ciphertext, tt.clientPremaster); err != alertBadRecordMAC {
 			t.Errorf("%s: the client sees %v, want %v", name, err, alertBadRecordMAC)
 		}
 	}
 }
 
+// DER drops the leading zeros of the coordinates of an SM2 ciphertext's point, and parsing restores
+// them.
 func TestCiphertextWithShortCoordinates(t *testing.T) {
 	want := bytes.Repeat([]byte{0x84}, sm2sig.CiphertextOverhead+secretSize)
-	want[0] = 4
-	want[1] = 0
+	want[0] = 4 // an uncompressed point
+	want[1] = 0 // the first two bytes of x
 	want[2] = 0
-	want[33] = 0
+	want[33] = 0 // the first byte of y
 	if got, err := parseCiphertext(marshalCiphertext(want)); !bytes.Equal(got, want) {
 		t.Errorf("round trip = %x, %v; want %x", got, err, want)
 	}
 }
 
-func TestSilentPeer(t *testing.T) {
+func TestHandshakeWithSilentPeerTimesOutOrIsCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clientCfg, serverCfg := newMutualAuthConfigs()
 		a, _ := net.Pipe()

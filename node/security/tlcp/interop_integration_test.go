@@ -47,16 +47,18 @@ func TestWiresharkDecrypts(t *testing.T) {
 		client.Write([]byte("GET /secret HTTP/1.1\r\n\r\n"))
 		server.Write([]byte("HTTP/1.1 204 No Content\r\n\r\n"))
 
+		// The client's second flight has the encrypted premaster secret.
 		h := &handshake{Conn: Server(scriptedPeer{input: bytes.NewReader(flights[2])}, serverCfg)}
 		must(h.readMessage(typeCertificate))
 		premaster := must(serverIdentity.EncryptKey.Decrypt(
 			must(parseCiphertext(must(h.readVector(typeClientKeyExchange)))),
 			sm2sig.C1C3C2,
 		))
+		clientRandom := flights[0][11:43]
 		dir := t.TempDir()
 		os.WriteFile(
 			filepath.Join(dir, "keys"),
-			fmt.Appendf(nil, "PMS_CLIENT_RANDOM %x %x\n", flights[0][11:43], premaster),
+			fmt.Appendf(nil, "PMS_CLIENT_RANDOM %x %x\n", clientRandom, premaster),
 			0o600,
 		)
 		cmd := exec.Command("sh", "-c",

@@ -40,6 +40,7 @@ func newGmtlsConfig(name string) *gmtls.Config {
 	return config
 }
 
+// The client works with the server of gmtls, an independent implementation of TLCP.
 func TestGmtlsServer(t *testing.T) {
 	for _, policy := range []gmtls.ClientAuthType{gmtls.NoClientCert, gmtls.RequireAndVerifyClientCert} {
 		a, b := newSocketPair(t)
@@ -53,6 +54,7 @@ func TestGmtlsServer(t *testing.T) {
 	}
 }
 
+// The server works with the client of gmtls, an independent implementation of TLCP.
 func TestGmtlsClient(t *testing.T) {
 	clientCfg := newGmtlsConfig("client")
 	_, serverCfg := newMutualAuthConfigs()

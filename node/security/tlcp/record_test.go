@@ -25,6 +25,7 @@ func newRecordReaderOf(p recordCipher, input []byte) *recordReader {
 
 // testdata/known-answers.py computes the answers with OpenSSL and libgcrypt.
 func TestKnownAnswers(t *testing.T) {
+	const recordSequence = 258 // as in the script
 	var answers map[string]string
 	if err := json.Unmarshal(must(os.ReadFile("testdata/known-answers.json")), &answers); err != nil {
 		t.Fatal(err)
@@ -49,10 +50,10 @@ func TestKnownAnswers(t *testing.T) {
 		for side, p := range map[string]recordCipher{"client ": h.nextInCipher, "server ": h.nextOutCipher} {
 			assertKnownAnswer(side+"finished", h.finishedVerifyData(side == "client "))
 			r := newRecordReaderOf(p, knownAnswer(side+suite.String()))
-			r.sequence = 258
+			r.sequence = recordSequence
 			assertKnownAnswer("plain", must(r.readRecord(recordApplicationData)))
 			if suite == GCM { // CBC has a random IV
-				out := &halfConn{cipher: p, sequence: 258}
+				out := &halfConn{cipher: p, sequence: recordSequence}
 				record := out.appendRecords(nil, recordApplicationData, knownAnswer("plain"))
 				assertKnownAnswer(side+suite.String(), record)
 			}
@@ -228,7 +229,7 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 	}
 }
 
-func TestCloseWithAPeerThatDoesNotRead(t *testing.T) {
+func TestCloseInterruptsBlockedReadAndWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, blocked := range []func(*Conn, []byte) (int, error){(*Conn).Read, (*Conn).Write} {
 			a, b := net.Pipe()

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/reload"
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
@@ -28,7 +29,7 @@ func TestReload(t *testing.T) {
 		sign := first.SignKey.Public()
 		encrypt := first.EncryptKey.Public()
 		replacePairFile := func(text []byte) {
-			time.Sleep(time.Second) // fake time
+			time.Sleep(reload.MinCheckInterval) // fake time
 			if os.WriteFile(paths.Certificate, text, 0o600) != nil ||
 				os.Chtimes(paths.Certificate, time.Now(), time.Now()) != nil {
 				t.Fatal("cannot replace the pair")
@@ -48,7 +49,7 @@ func TestReload(t *testing.T) {
 		}
 
 		needsRenewal := func() bool { return reloader.Deadlines("310000")[0].NeedsRenewal(trust.TimeOf(time.Now())) }
-		time.Sleep(731 * 24 * time.Hour)
+		time.Sleep(731 * 24 * time.Hour) // a pair is valid for 730 days
 		if reloader.CheckValidity() == nil {
 			t.Error("CheckValidity() of an expired pair = nil, want an error")
 		}
@@ -64,13 +65,14 @@ func TestReload(t *testing.T) {
 	})
 }
 
+// A changed CA file is used only once the signed main file lists its new digest.
 func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := tlcpcerttest.New(t)
 		key := trusttest.NewKey()
 		main := filepath.Join(t.TempDir(), "node.yaml")
 		writeFile := func(path string, text []byte) []byte {
-			time.Sleep(time.Second) // fake time
+			time.Sleep(reload.MinCheckInterval) // fake time
 			if err := os.WriteFile(path, text, 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -125,7 +127,7 @@ func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 		}))
 
 		first := reloader.Identity()
-		time.Sleep(time.Second) // fake time
+		time.Sleep(reload.MinCheckInterval) // fake time
 		renewed := trusttest.Must(ca.CA.IssuePair(s, first.SignKey.Public(), first.EncryptKey.Public(), time.Now()))
 		err := errors.Join(
 			os.WriteFile(paths.Certificate, renewed, 0o600),

@@ -34,11 +34,15 @@ type connFrom struct {
 
 func (c connFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, c.host)} }
 
+// The server's slow key makes two signatures a second. While one address has 100 handshakes
+// pending, a different address can still connect.
 func TestFloodOfHandshakesLocksNobodyElseOut(t *testing.T) {
+	const floodingHost, otherHost = 1, 2
+	const requireClientCert = false
 	synctest.Test(t, func(t *testing.T) {
 		f := tlcpcerttest.New(t).Open(t, tlcpcert.Subject{Name: "server"})
 		id := f.Identity()
-		server := f.ServerConfig(false)
+		server := f.ServerConfig(requireClientCert)
 		id.SignKey = sm2sig.NewRemote(id.SignKey.Public(), slowKey{key: id.SignKey, busy: make(chan struct{}, 1)})
 		var all sync.WaitGroup
 		defer all.Wait()
@@ -52,11 +56,11 @@ func TestFloodOfHandshakesLocksNobodyElseOut(t *testing.T) {
 		}
 
 		for range 100 {
-			all.Go(func() { _ = connect(1) })
+			all.Go(func() { _ = connect(floodingHost) })
 		}
 
 		synctest.Wait()
-		if err := connect(2); err != nil {
+		if err := connect(otherHost); err != nil {
 			t.Errorf("Handshake() during another address's flood = %v", err)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/reload"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
@@ -52,18 +53,21 @@ func TestRevokedKeysInACAFile(t *testing.T) {
 	}
 
 	if _, err := tlcpcert.AppendRevokedKeys(good, many); err == nil {
-		t.Error("Revoke() returns a file that is too large to be read")
+		t.Error("AppendRevokedKeys() returns a file that is too large to be read")
 	}
 }
 
+// A new CA file revokes a stolen pair and the node's own. The running node applies the revocation
+// although it cannot reload its own pair, and a restart fails.
 func TestRevocationAppliesDespiteABadPair(t *testing.T) {
+	const peerIsServer = false
 	synctest.Test(t, func(t *testing.T) {
 		ca := tlcpcerttest.New(t)
 		cfg := tlcpcert.Config{Paths: ca.Issue(t, tlcpcert.Subject{Name: "server"}), LoadKey: tlcpcerttest.LoadKey}
 		f := trusttest.Must(tlcpcert.Open(cfg))
 		localIdentity := f.Identity()
 		stolenPair := trusttest.Must(tlcpcert.ReadPair(ca.Issue(t, tlcpcert.Subject{Name: "thief"}).Certificate))
-		if err := f.CAPool().Verify(stolenPair, false, time.Now()); err != nil {
+		if err := f.CAPool().Verify(stolenPair, peerIsServer, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 
@@ -71,8 +75,8 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 			stolenPair.SignCert.CanonicalKeyID(),
 			localIdentity.SignCert.CanonicalKeyID(),
 		})))
-		time.Sleep(time.Second) // fake time
-		err := f.CAPool().Verify(stolenPair, false, time.Now())
+		time.Sleep(reload.MinCheckInterval) // fake time
+		err := f.CAPool().Verify(stolenPair, peerIsServer, time.Now())
 		if !errors.Is(err, tlcp.ErrRevoked) {
 			t.Errorf("Verify(a revoked pair) = %v, want ErrRevoked", err)
 		}

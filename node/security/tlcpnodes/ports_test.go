@@ -40,6 +40,8 @@ func TestCluster(t *testing.T) {
 	}))
 	ca := tlcpcerttest.New(t)
 	other := tlcpcerttest.New(t)
+
+	// A node of the other CA trusts both CAs, so only its peer can reject the handshake.
 	if err := os.WriteFile(other.File, append(other.PEM(), ca.PEM()...), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +137,9 @@ func startGateway(t *testing.T, to string, channel admission.SecureChannel, seen
 	return admission.GatewayMap{to: netip.MustParseAddrPort(l.Addr().String())}
 }
 
-func TestFederation(t *testing.T) {
+// Nodes 0, 1 and 2 belong to three provinces that use TLCP. Each subtest opens the federation ports
+// of the first two, usually with a changed configuration.
+func TestFederationHandshakesOverTLCP(t *testing.T) {
 	f := trusttest.Must(nodetest.New(nodetest.Plan{
 		UseSockets: true,
 		Dir:        t.TempDir(),
@@ -178,7 +182,7 @@ func TestFederation(t *testing.T) {
 		for i := range n {
 			conn := trusttest.Must(net.Dial("tcp", secondNodeAddr))
 			t.Cleanup(func() { conn.Close() })
-			conn.Write([]byte{0x16, 1})
+			conn.Write([]byte{0x16, 1}) // the first bytes of a handshake record
 			if i == 0 {
 				first = conn
 			}

@@ -37,13 +37,13 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 	f := trusttest.Must(OpenFederation(tlcpcert.Config{}, "", "", func() *national.Document { return list }))
 	assertTrusted := func(name string, p *tlcp.Peer) {
 		t.Helper()
-		if _, err := f.verifyPeer(p, true, time.Now()); err != nil {
+		if _, err := f.verifyPeer(p, asServer, time.Now()); err != nil {
 			t.Errorf("verifyPeer(%s) = %v, want nil", name, err)
 		}
 	}
 	assertRejected := func(name string, p *tlcp.Peer) {
 		t.Helper()
-		if _, err := f.verifyPeer(p, true, time.Now()); err == nil {
+		if _, err := f.verifyPeer(p, asServer, time.Now()); err == nil {
 			t.Errorf("verifyPeer(%s) = nil, want an error", name)
 		}
 	}

@@ -20,6 +20,12 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// The roles in a handshake.
+const (
+	asServer = true
+	asClient = false
+)
+
 func issuePeerPair(ca *tlcpcert.CA, s tlcpcert.Subject) *tlcp.Peer {
 	pair := trusttest.Must(ca.IssuePair(s, trusttest.NewKey().Public(), trusttest.NewKey().Public(), time.Now()))
 	all := trusttest.Must(certs.ParsePEM(pair))
@@ -58,13 +64,13 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 		func() *national.Document { return list }))
 	assertTrusted := func(name string, p *tlcp.Peer, at time.Time) {
 		t.Helper()
-		if got, err := f.verifyPeer(p, true, at); err != nil || got != sh {
+		if got, err := f.verifyPeer(p, asServer, at); err != nil || got != sh {
 			t.Errorf("verifyPeer(%s) = %q, %v, want %q", name, got, err, sh)
 		}
 	}
 	assertRejected := func(name string, p *tlcp.Peer, at time.Time, want string) {
 		t.Helper()
-		if got, err := f.verifyPeer(p, true, at); err == nil || !strings.Contains(err.Error(), want) {
+		if got, err := f.verifyPeer(p, asServer, at); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("verifyPeer(%s) = %q, %v, want error %q", name, got, err, want)
 		}
 	}
@@ -113,18 +119,20 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	assertRejected("a pair under a dropped root", good, now, "no path")
 	list = w.NextNational(func(l *national.List) { l.Provinces[0].Status = national.Suspended })
 	assertTrusted("a suspended province as the server", issuePeerPair(externalCA.CA, node), now)
-	_, err := f.verifyPeer(issuePeerPair(externalCA.CA, node), false, now)
+	_, err := f.verifyPeer(issuePeerPair(externalCA.CA, node), asClient, now)
 	if err == nil || !strings.Contains(err.Error(), "does not admit") {
 		t.Errorf("verifyPeer(a suspended province as the client) = %v, want an error", err)
 	}
 
 	list = nil
 	assertRejected("without a national list", issuePeerPair(externalCA.CA, node), now, "no national list")
-	if got, err := f.verifyPeer(good, false, now); got != "" || err != nil {
+	if got, err := f.verifyPeer(good, asClient, now); got != "" || err != nil {
 		t.Errorf("verifyPeer(a client, without a national list) = %q, %v, want no province and no error", got, err)
 	}
 }
 
+// OpenCluster accepts the local pair only for the province, the node and the CA for which it was
+// issued.
 func TestOpenChecksTheLocalPair(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	cfg := tlcpcert.Config{Paths: ca.Issue(t, NodeSubject("310000", "n1")), LoadKey: tlcpcerttest.LoadKey}
@@ -176,7 +184,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}}, "", "",
 		func() *national.Document { return list }))
 	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
-		_, err := f.verifyPeer(issuePeerPair(private, NodeSubject(code, "n1")), true, time.Now())
+		_, err := f.verifyPeer(issuePeerPair(private, NodeSubject(code, "n1")), asServer, time.Now())
 		if (err == nil) != want {
 			t.Errorf("verifyPeer(a node of %s) = %v, want success %t", code, err, want)
 		}
@@ -188,7 +196,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 			trusttest.Must(tlcpcert.NewCA(name, private.Key, time.Now())),
 			NodeSubject("310000", "n1"),
 		)
-		_, err := f.verifyPeer(disguised, true, time.Now())
+		_, err := f.verifyPeer(disguised, asServer, time.Now())
 		if err == nil || !strings.Contains(err.Error(), "cannot certify") {
 			t.Errorf("verifyPeer(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA",
 				name, err)
@@ -207,8 +215,8 @@ func TestAbsentKeysAreNotARejection(t *testing.T) {
 	c.Identity().SignKey = sm2sig.NewRemote(c.Identity().SignKey.Public(), absentKeyServer{})
 	a, b := net.Pipe()
 	server := make(chan error)
-	go func() { server <- c.Secure(b, true, nil).HandshakeContext(t.Context()) }()
-	for _, err := range []error{c.Secure(a, false, nil).HandshakeContext(t.Context()), <-server} {
+	go func() { server <- c.Secure(b, asServer, nil).HandshakeContext(t.Context()) }()
+	for _, err := range []error{c.Secure(a, asClient, nil).HandshakeContext(t.Context()), <-server} {
 		if !errors.Is(err, transport.ErrKeysUnavailable) || errors.Is(err, transport.ErrHandshakeRejected) {
 			t.Errorf("HandshakeContext() = %v, want only ErrKeysUnavailable", err)
 		}

@@ -44,10 +44,16 @@ func TestReadBits(t *testing.T) {
 	}
 }
 
-// restoreTrailingZeros adds at most maxDroppedBytes zero bytes.
-func TestRestore(t *testing.T) {
+// restoreTrailingZeros pads a value to its expected size if at most four bytes are missing.
+// declaredSize returns the total size that the header of a DER SEQUENCE declares, or 0.
+func TestRestoreTrailingZerosAndDeclaredSize(t *testing.T) {
 	for _, c := range []struct{ have, size, want int }{
-		{32, 32, 32}, {31, 32, 32}, {28, 32, 32}, {27, 32, 27}, {33, 32, 33}, {3, 0, 3},
+		{have: 32, size: 32, want: 32},
+		{have: 31, size: 32, want: 32},
+		{have: 28, size: 32, want: 32},
+		{have: 27, size: 32, want: 27},
+		{have: 33, size: 32, want: 33},
+		{have: 3, size: 0, want: 3},
 	} {
 		value := bytes.Repeat([]byte{1}, c.have)
 		var f parseState

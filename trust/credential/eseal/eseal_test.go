@@ -41,6 +41,7 @@ func editSequence(t *testing.T, der []byte, f func(elements [][]byte) [][]byte) 
 }
 
 func TestParseSealRejects(t *testing.T) {
+	const tooLarge, malformed = true, false
 	a := ofdtest.NewAuthority(t, "")
 	makeSeal := func(s ofdtest.Seal) []byte {
 		s.Maker = a.Maker
@@ -61,41 +62,42 @@ func TestParseSealRejects(t *testing.T) {
 		der          []byte
 		wantTooLarge bool
 	}{
-		{"nothing", nil, false},
-		{"no SEQUENCE", []byte{0x31, 0}, false},
-		{"empty", []byte{0x30, 0}, false},
-		{"indefinite length", append(append([]byte{0x30, 0x80}, v4[4:]...), 0, 0), false},
-		{"longer length form", append([]byte{0x30, 0x83, 0}, v4[2:]...), false},
-		{"length of five bytes", append([]byte{0x30, 0x85, 1, 0, 0, 0, 0}, v4[4:]...), false},
-		{"length beyond the end", []byte{0x30, 0x84, 0x7f, 0xff, 0xff, 0xff, 0}, false},
-		{"bytes after the end", append(bytes.Clone(v4), 0), false},
-		{"three elements", editSequence(t, v4, func(e [][]byte) [][]byte { return e[:3] }), false},
-		{"seven elements", editSequence(t, v4, func(e [][]byte) [][]byte { return append(e, e[1:]...) }), false},
+		{"nothing", nil, malformed},
+		{"no SEQUENCE", []byte{0x31, 0}, malformed},
+		{"empty", []byte{0x30, 0}, malformed},
+		{"indefinite length", append(append([]byte{0x30, 0x80}, v4[4:]...), 0, 0), malformed},
+		{"longer length form", append([]byte{0x30, 0x83, 0}, v4[2:]...), malformed},
+		{"length of five bytes", append([]byte{0x30, 0x85, 1, 0, 0, 0, 0}, v4[4:]...), malformed},
+		{"length beyond the end", []byte{0x30, 0x84, 0x7f, 0xff, 0xff, 0xff, 0}, malformed},
+		{"bytes after the end", append(bytes.Clone(v4), 0), malformed},
+		{"three elements", editSequence(t, v4, func(e [][]byte) [][]byte { return e[:3] }), malformed},
+		{"seven elements", editSequence(t, v4, func(e [][]byte) [][]byte { return append(e, e[1:]...) }), malformed},
 		{"v4 content in v1 form", editSequence(t, v1, func(e [][]byte) [][]byte {
 			return withFirstElementOf(t, v4, e)
-		}), false},
+		}), malformed},
 		{"v1 content in v4 form", editSequence(t, v4, func(e [][]byte) [][]byte {
 			return append(withFirstElementOf(t, v1, e[:1]), e[1:]...)
-		}), false},
-		{"no picture", editSealInfo(func(e [][]byte) [][]byte { return e[:3] }), false},
+		}), malformed},
+		{"no picture", editSealInfo(func(e [][]byte) [][]byte { return e[:3] }), malformed},
 		{"header after the id", editSealInfo(func(e [][]byte) [][]byte {
 			e[0], e[1] = e[1], e[0]
 			return e
-		}), false},
+		}), malformed},
 		{
 			"more after extDatas",
 			editSealInfo(func(e [][]byte) [][]byte { return append(e, []byte{0x30, 0}, []byte{5, 0}) }),
-			false,
+			malformed,
 		},
 		{
 			"a string where extDatas belong",
 			editSealInfo(func(e [][]byte) [][]byte { return append(e, []byte{0x0c, 0}) }),
-			false,
+			malformed,
 		},
-		{"header version 6", makeSeal(ofdtest.Seal{Version: 6}), false},
-		{"info is not a SEQUENCE", makeSeal(ofdtest.Seal{Version: 4, Info: []byte{4, 0}}), false},
-		{"too many extensions", makeSeal(ofdtest.Seal{Version: 4, ExtensionCount: 257}), true},
+		{"header version 6", makeSeal(ofdtest.Seal{Version: 6}), malformed},
+		{"info is not a SEQUENCE", makeSeal(ofdtest.Seal{Version: 4, Info: []byte{4, 0}}), malformed},
+		{"too many extensions", makeSeal(ofdtest.Seal{Version: 4, ExtensionCount: 257}), tooLarge},
 		{"too many signers", func() []byte {
+			// Replace the list of signers, which is in the properties of the seal's info.
 			return editSequence(t, v4, func(e [][]byte) [][]byte {
 				e[0] = editSequence(t, e[0], func(e [][]byte) [][]byte {
 					e[2] = editSequence(t, e[2], func(e [][]byte) [][]byte {
@@ -108,8 +110,8 @@ func TestParseSealRejects(t *testing.T) {
 
 				return e
 			})
-		}(), true},
-		{"too large", bytes.Repeat([]byte{0x30}, eseal.MaxSealSize+1), true},
+		}(), tooLarge},
+		{"too large", bytes.Repeat([]byte{0x30}, eseal.MaxSealSize+1), tooLarge},
 	} {
 		_, err := eseal.ParseSeal(c.der)
 		var malformedErr *eseal.MalformedError
@@ -154,7 +156,8 @@ func TestSealOfManySigners(t *testing.T) {
 	}
 }
 
-// TestParseValueRejects covers invalid lengths and every truncation of each form.
+// Invalid lengths are rejected, except that a CMS message may use BER, which is reported as a
+// defect. No truncated value verifies.
 func TestParseValueRejects(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
@@ -280,7 +283,8 @@ func TestSignatureValues(t *testing.T) {
 	}
 }
 
-// TestMessageRejects covers a second signer, a duplicate attribute and a missing digest.
+// ParseMessage rejects missing, malformed and duplicate attributes, a wrong content type and
+// trailing bytes.
 func TestMessageRejects(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	good := ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer, WithAttributes: true}.Make(t, []byte("data"))
@@ -304,6 +308,7 @@ func TestMessageRejects(t *testing.T) {
 	}
 }
 
+// A time without a zone is in China Standard Time.
 func TestParseTimeText(t *testing.T) {
 	for text, want := range map[string]string{
 		"20200723130907.763Z":       "2020-07-23T13:09:07Z",
@@ -438,6 +443,7 @@ func TestSealTexts(t *testing.T) {
 		"UTF8String in GBK": {0x0c, 4, 0xb9, 0xab, 0xd5, 0xc2},
 		"T61String in GBK":  {0x14, 4, 0xb9, 0xab, 0xd5, 0xc2},
 	} {
+		// Replace the name, which is in the properties of the seal's info.
 		der := editSequence(t, seal, func(e [][]byte) [][]byte {
 			e[0] = editSequence(t, e[0], func(e [][]byte) [][]byte {
 				e[2] = editSequence(t, e[2], func(e [][]byte) [][]byte {

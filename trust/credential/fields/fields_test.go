@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-func TestNames(t *testing.T) {
+func TestLookupIgnoresCaseAndSeparators(t *testing.T) {
+	const unknownField = 0
 	for field, spellings := range namesByField {
 		for _, name := range spellings {
 			if got := Lookup(strings.ToUpper(name) + "："); got != Field(field) {
@@ -20,8 +21,8 @@ func TestNames(t *testing.T) {
 	for name, want := range map[string]Field{
 		"certificate_type_code": TypeCode,
 		"证照\u3000编号 ":           Number,
-		"住址":                    0,
-		"":                      0,
+		"住址":                    unknownField,
+		"":                      unknownField,
 	} {
 		if got := Lookup(name); got != want {
 			t.Errorf("Lookup(%q) = %d, want %d", name, got, want)
@@ -79,7 +80,7 @@ func TestDates(t *testing.T) {
 			start := formatResult(ParseStart(text, trust.ChinaZone))
 			got := start + " " + formatResult(ParseExpiry(text, trust.ChinaZone))
 			if got != want {
-				t.Errorf("Start and End of %q = %s, want %s", text, got, want)
+				t.Errorf("ParseStart and ParseExpiry of %q = %s, want %s", text, got, want)
 			}
 		}
 	}

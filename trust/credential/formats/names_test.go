@@ -2,7 +2,7 @@ package formats
 
 import "testing"
 
-func TestNamed(t *testing.T) {
+func TestParseName(t *testing.T) {
 	for name, want := range map[string]string{"HT1": "HT1", "ofd": "OFD", "": "", "pdf": "PDF", "DOCX": ""} {
 		if got, err := ParseName(name); got != want || (err == nil) != (want != "") {
 			t.Errorf("ParseName(%q) = %q, %v, want %q", name, got, err, want)

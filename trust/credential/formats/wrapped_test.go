@@ -109,7 +109,8 @@ func readAsItsWrapperType(text string, b *budget.Budget) (*credential.Credential
 	return ReadAs(text, as, b)
 }
 
-// An unambiguously wrapped credential gives the same result as the bare one.
+// An unambiguously wrapped credential gives the same result as the bare one. The OFD file is
+// unsigned, so ErrUnsigned shows that it was unwrapped.
 func TestReadWrapped(t *testing.T) {
 	code, file := newCodeAndUnsignedOFD(t)
 	for !strings.Contains(code, " ") { // most have one
@@ -195,7 +196,8 @@ func TestReadWrapped(t *testing.T) {
 	}
 }
 
-// Base64 with spaces in place of + is accepted with a defect.
+// Base64 with spaces in place of + is accepted with a defect. For the unsigned file, ErrUnsigned
+// shows that it was decoded.
 func TestFormEncoded(t *testing.T) {
 	_, file := newCodeAndUnsignedOFD(t)
 	signer := ofdtest.NewAuthority(t, "").Signer
@@ -236,7 +238,8 @@ func TestFormEncoded(t *testing.T) {
 	}
 }
 
-// Read rejects unrelated, corrupt and ambiguous input.
+// Read rejects unrelated, corrupt and ambiguous input. A nil want allows any error except
+// ErrUnsigned, which would mean that the unsigned OFD file was unwrapped.
 func TestReadRejects(t *testing.T) {
 	code, file := newCodeAndUnsignedOFD(t)
 	other, _ := newCodeAndUnsignedOFD(t)
@@ -422,6 +425,8 @@ func TestTwoFormatsAtOnce(t *testing.T) {
 	}
 }
 
+// A sharing response is a JSON object with exactly the fields head and data. Rejecting a huge
+// object is cheap.
 func TestIsSharingResponse(t *testing.T) {
 	for text, want := range map[string]bool{
 		` {"data": 1, "head": {} } `: true,

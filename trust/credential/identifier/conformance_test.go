@@ -66,6 +66,7 @@ func readVectors(t *testing.T) (v vectors) {
 	return v
 }
 
+// ParseLicence agrees with the vectors of identifiers.json on validity, defects and parts.
 func TestConformanceLicences(t *testing.T) {
 	v := readVectors(t)
 	strict := regexp.MustCompile(v.ELicence.StrictRegex)

@@ -24,6 +24,8 @@ var publishedIdentifiers = []string{
 
 const specimenCitizenNumber = "11010519491231002X" // printed in GB 11643
 
+// All published identifiers parse. The last one has a region code in place of its issuer's credit
+// code, which is a defect.
 func TestParseLicenceAccepts(t *testing.T) {
 	for i, s := range publishedIdentifiers {
 		l, defects, err := identifier.ParseLicence(s)
@@ -140,6 +142,7 @@ func TestCreditCodeDetectsTypos(t *testing.T) {
 	}
 }
 
+// NewLicence builds a published identifier from its type, issuer, serial number and version.
 func TestNewLicence(t *testing.T) {
 	l, err := identifier.NewLicence("11100000000013338W011", "11430000006122244L", "20230000403", 2)
 	if err != nil || l.Text() != publishedIdentifiers[1] {
@@ -168,6 +171,7 @@ func TestLicencePrintsWithoutSerial(t *testing.T) {
 	}
 }
 
+// No way of printing or logging a citizen number reveals the number or its date of birth, 19491231.
 func TestCitizenIsMasked(t *testing.T) {
 	c, err := identifier.ParseCitizenNumber(specimenCitizenNumber)
 	if err != nil {
@@ -232,7 +236,7 @@ func TestParseCitizenRefuses(t *testing.T) {
 	}
 }
 
-func TestProvinces(t *testing.T) {
+func TestProvinceNamesAndHomeProvince(t *testing.T) {
 	all := identifier.Provinces()
 	if len(all) != 35 {
 		t.Errorf("Provinces() = %d codes, want 34 units and the central bodies", len(all))
@@ -271,7 +275,7 @@ func TestProvinces(t *testing.T) {
 		"1143000000612224４L": "",
 	} {
 		if got, ok := identifier.HomeProvince(code); got != want || ok != (want != "") {
-			t.Errorf("Home(%q) = %q, %v, want %q", code, got, ok, want)
+			t.Errorf("HomeProvince(%q) = %q, %v, want %q", code, got, ok, want)
 		}
 	}
 }

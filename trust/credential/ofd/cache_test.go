@@ -68,7 +68,8 @@ func pathsFromCache(p *Package) (paths []string) {
 	return paths
 }
 
-// Files shared by three holders are cached regardless of compression. Personal files are not.
+// Files shared by three holders are cached regardless of compression. Personal files are not. Each
+// licence has the same font, signer and seal maker, and its holder's own photo.
 func TestCacheSharedParts(t *testing.T) {
 	m := installEmptyCache(t, 1<<20)
 	a := ofdtest.NewAuthority(t, "")
@@ -122,6 +123,8 @@ func TestCacheSharedParts(t *testing.T) {
 func TestCacheComparesBytes(t *testing.T) {
 	m := installEmptyCache(t, 1<<20)
 	a := ofdtest.NewAuthority(t, "")
+
+	// The licences of three holders share a font of 5,000 bytes, which puts it in the cache.
 	for holder := range 3 {
 		c, _ := mustReadPackage(t, newLicenceOfHolder(t, a, holder).Zip(t))
 		c.SealedDocument.CacheSharedParts()

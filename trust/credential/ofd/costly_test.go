@@ -30,7 +30,8 @@ func measureVerifyCost(t *testing.T, file []byte) budget.Work {
 	return 10*budget.Second - b.Remaining()
 }
 
-// A file in a package is charged once, even if many others name it.
+// A file in a package is charged once, even if many others name it. Here 1 or 16 signature lists
+// name the same four files, each with the given number of XML elements.
 func TestReadOnce(t *testing.T) {
 	const elements = 20_000
 	one := measureVerifyCost(t, costly.OFD(t, 1, elements))
@@ -42,7 +43,8 @@ func TestReadOnce(t *testing.T) {
 
 // All parts of a package share one budget. Exhausting it gives no partial result.
 func TestCostlyFile(t *testing.T) {
-	file := costly.OFD(t, 1, 199_000)
+	const signatureLists, elementsPerSignature = 1, 199_000
+	file := costly.OFD(t, signatureLists, elementsPerSignature)
 	if _, err := ofd.Read(file, budget.New(budget.Second/2, nil)); !errors.Is(err, budget.ErrExhausted) {
 		t.Errorf("Read with too little = %v, want %v", err, budget.ErrExhausted)
 	}
@@ -56,6 +58,8 @@ func TestSharedHeaders(t *testing.T) {
 	end := bytes.Index(file, []byte("PK\x05\x06"))
 	one := bytes.Clone(file[at:end])
 	clear(file[18:26]) // without local sizes, a streaming reader searches for the end
+
+	// Repeat the only entry of the central directory, and write a matching end record.
 	file = append(bytes.Clone(file[:at]), bytes.Repeat(one, entries)...)
 	file = append(file, "PK\x05\x06\x00\x00\x00\x00"...)
 	file = binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint16(file, entries), entries)

@@ -17,6 +17,26 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
+// Offsets of fields in a zip file's local headers and central directory entries.
+const (
+	localFlags          = 6
+	localMethod         = 8
+	localCRC            = 14
+	localCompressedSize = 18
+	localSize           = 22
+	localName           = 30
+
+	centralFlags          = 8
+	centralMethod         = 10
+	centralCRC            = 16
+	centralCompressedSize = 20
+	centralSize           = 24
+	centralHeaderOffset   = 42
+)
+
+// flagDescriptor means that a data descriptor with the sizes follows an entry's data.
+const flagDescriptor = 8
+
 // patchZipHeaders modifies the first local header and the first directory entry.
 func patchZipHeaders(t *testing.T, file []byte, local, central func(h []byte)) []byte {
 	t.Helper()
@@ -45,9 +65,8 @@ func editZipRecords(file []byte, record string, change func(h []byte)) {
 	}
 }
 
-// Open rejects malformed, ambiguous and oversized zip files. The numbers are offsets of fields in
-// the zip headers. patchZipHeaders takes a change to the local header and one to the directory
-// entry.
+// Open rejects malformed, ambiguous and oversized zip files. patchZipHeaders takes a change to the
+// first local header and one to the first directory entry; either may be nil.
 func TestOpenRejects(t *testing.T) {
 	good := ofdtest.Document()
 	packed := good.Zip(t)
@@ -76,7 +95,7 @@ func TestOpenRejects(t *testing.T) {
 		file := bytes.Clone(packed)
 		first := bytes.Index(file, []byte("PK\x01\x02"))
 		second := first + 4 + bytes.Index(file[first+4:], []byte("PK\x01\x02"))
-		binary.LittleEndian.PutUint32(file[second+42:], 0)
+		binary.LittleEndian.PutUint32(file[second+centralHeaderOffset:], 0)
 		return file
 	}
 
@@ -140,36 +159,41 @@ func TestOpenRejects(t *testing.T) {
 
 			return f.Zip(t)
 		}(), trust.TooLarge, "times the file"},
-		{"encrypted", patchZipHeaders(t, packed, nil, put16(8, 1)), trust.Malformed, "encrypted"},
-		{"encrypted in the local header", patchZipHeaders(t, packed, put16(6, 9), nil), trust.Malformed, "encrypted"},
-		{"method", patchZipHeaders(t, packed, nil, put16(10, 14)), trust.Malformed, "method"},
+		{"encrypted", patchZipHeaders(t, packed, nil, put16(centralFlags, 1)), trust.Malformed, "encrypted"},
+		{
+			"encrypted in the local header",
+			patchZipHeaders(t, packed, put16(localFlags, 9), nil),
+			trust.Malformed,
+			"encrypted",
+		},
+		{"method", patchZipHeaders(t, packed, nil, put16(centralMethod, 14)), trust.Malformed, "method"},
 		{
 			"two methods",
-			patchZipHeaders(t, packed, put16(8, 0), nil),
+			patchZipHeaders(t, packed, put16(localMethod, 0), nil),
 			trust.Malformed,
 			"does not match its local header",
 		},
 		{
 			"two names",
-			patchZipHeaders(t, packed, func(h []byte) { h[30] = 'o' }, nil),
+			patchZipHeaders(t, packed, func(h []byte) { h[localName] = 'o' }, nil),
 			trust.Malformed,
 			"does not match its local header",
 		},
 		{"two sizes", patchZipHeaders(t, packed, func(h []byte) {
-			put16(6, 0)(h)
-			put32(18, 1)(h)
+			put16(localFlags, 0)(h)
+			put32(localCompressedSize, 1)(h)
 		}, nil), trust.Malformed, "different sizes"},
 		{"no sizes, and another package where the data begins", func() []byte {
 			f := ofdtest.Files{{Name: "a.dat", Data: packed}}
 			file := zipUncompressed(append(f, good...))
-			put32(18, 0)(file)
-			put32(22, 0)(file)
+			put32(localCompressedSize, 0)(file)
+			put32(localSize, 0)(file)
 			return file
 		}(), trust.Malformed, "does not give its length"},
-		{"wrong CRC", withEntryField(16, 1), trust.Malformed, "CRC"},
-		{"size too small", withEntryField(24, 5), trust.Malformed, "does not have its declared size"},
-		{"size too large", withEntryField(24, 5000), trust.Malformed, "corrupt"},
-		{"2 GiB of nothing", withEntryField(24, 1<<31), trust.TooLarge, "decompress to more"},
+		{"wrong CRC", withEntryField(centralCRC, 1), trust.Malformed, "CRC"},
+		{"size too small", withEntryField(centralSize, 5), trust.Malformed, "does not have its declared size"},
+		{"size too large", withEntryField(centralSize, 5000), trust.Malformed, "corrupt"},
+		{"2 GiB of nothing", withEntryField(centralSize, 1<<31), trust.TooLarge, "decompress to more"},
 		{"entries that say 2 GiB together", func() []byte {
 			f := good
 			for i := range 33 {
@@ -177,14 +201,24 @@ func TestOpenRejects(t *testing.T) {
 			}
 
 			file := f.Zip(t)
-			editZipRecords(file, "PK\x01\x02", put32(24, 64<<20))
+			editZipRecords(file, "PK\x01\x02", put32(centralSize, 64<<20))
 			editZipRecords(file, "PK\x07\x08", put32(12, 64<<20))
 			return file
 		}(), trust.TooLarge, "decompress to more"},
-		{"size beyond reason", withEntryField(24, 1<<30), trust.TooLarge, "decompress to more"},
-		{"reaches beyond", patchZipHeaders(t, packed, nil, put32(20, 1<<30)), trust.Malformed, "beyond"},
-		{"no local header", patchZipHeaders(t, packed, nil, put32(42, 7)), trust.Malformed, "no local header"},
-		{"4 GiB", patchZipHeaders(t, packed, nil, put32(24, 0xffffffff)), trust.Malformed, "zip64"},
+		{"size beyond reason", withEntryField(centralSize, 1<<30), trust.TooLarge, "decompress to more"},
+		{
+			"reaches beyond",
+			patchZipHeaders(t, packed, nil, put32(centralCompressedSize, 1<<30)),
+			trust.Malformed,
+			"beyond",
+		},
+		{
+			"no local header",
+			patchZipHeaders(t, packed, nil, put32(centralHeaderOffset, 7)),
+			trust.Malformed,
+			"no local header",
+		},
+		{"4 GiB", patchZipHeaders(t, packed, nil, put32(centralSize, 0xffffffff)), trust.Malformed, "zip64"},
 		{"overlap", overlap(), trust.Malformed, "does not match its local header"},
 	} {
 		_, err := ofd.Open(c.file, nil)
@@ -230,12 +264,12 @@ func TestOpenSharedBytes(t *testing.T) {
 	})
 
 	// Extend the first entry over the second.
-	size := uint32(bytes.Index(file, []byte("PK\x01\x02")) - len("OFD.xml") - 30)
+	size := uint32(bytes.Index(file, []byte("PK\x01\x02")) - len("OFD.xml") - localName)
 	for _, at := range []int{
-		18,
-		22,
-		bytes.Index(file, []byte("PK\x01\x02")) + 20,
-		bytes.Index(file, []byte("PK\x01\x02")) + 24,
+		localCompressedSize,
+		localSize,
+		bytes.Index(file, []byte("PK\x01\x02")) + centralCompressedSize,
+		bytes.Index(file, []byte("PK\x01\x02")) + centralSize,
 	} {
 		binary.LittleEndian.PutUint32(file[at:], size)
 	}
@@ -282,7 +316,7 @@ func TestOpenMemory(t *testing.T) {
 	}
 }
 
-func TestXMLRejects(t *testing.T) {
+func TestMalformedEntryFileIsRefused(t *testing.T) {
 	entry := string(ofdtest.Document().Data("OFD.xml"))
 	head := `<?xml version="1.0" encoding="UTF-8"?>`
 	body := strings.TrimPrefix(entry, head)
@@ -358,7 +392,7 @@ func TestXMLRejects(t *testing.T) {
 	}
 }
 
-func TestListRejects(t *testing.T) {
+func TestMalformedSignatureListIsRefused(t *testing.T) {
 	signatureElement := func(id, file string) string { return `<Signature ID="` + id + `" BaseLoc="` + file + `"/>` }
 	many := strings.Builder{}
 	for i := range 65 {
@@ -411,7 +445,7 @@ func TestZip64(t *testing.T) {
 		t.Error("the file is another one")
 	}
 
-	for at := range file { // no header field may change unnoticed
+	for at := range file { // no changed byte may yield different content
 		bad := bytes.Clone(file)
 		bad[at]++
 		if p, err := ofd.Open(bad, nil); err == nil {

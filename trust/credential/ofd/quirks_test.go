@@ -123,8 +123,7 @@ func bytesWithAdler32(want uint32) []byte {
 	return data
 }
 
-// newSealTrust returns a SealTrust that accepts the keys of a test's authority.
-func newSealTrust(*ofdtest.Authority) credential.SealTrust {
+func trustAllKeysInForce() credential.SealTrust {
 	return credential.SealTrust{Now: ofdtest.Now, MaxClockSkew: 60, JudgeKey: ofdtest.AcceptWhileInForce}
 }
 
@@ -152,7 +151,7 @@ func TestQuirks(t *testing.T) {
 				t.Error("the issuer's signature does not verify")
 			}
 
-			if found := c.SealedDocument.CheckSeals(newSealTrust(a)); len(found) > 0 {
+			if found := c.SealedDocument.CheckSeals(trustAllKeysInForce()); len(found) > 0 {
 				t.Errorf("CheckSeals = %+v, want nothing", found)
 			}
 
@@ -169,7 +168,8 @@ func TestQuirks(t *testing.T) {
 }
 
 // Only a valid signature by the issuer over all displayed files makes up for gaps in an earlier
-// signature.
+// signature. The document is signed, given a watermark that the first signature does not cover, and
+// signed again.
 func TestSignedAgain(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	other := a.Issue(
@@ -232,7 +232,7 @@ func TestSignedAgain(t *testing.T) {
 
 			var got []credential.SealCode
 			last := read.WithLastIssuerSignature(isSignedBy(a.Signer))
-			for _, f := range last.SealedDocument.CheckSeals(newSealTrust(a)) {
+			for _, f := range last.SealedDocument.CheckSeals(trustAllKeysInForce()) {
 				got = append(got, f.Code)
 			}
 

@@ -108,10 +108,14 @@ func TestStreamingReaders(t *testing.T) {
 				[]byte("folder_"),
 				[]byte("folder/"),
 			)},
-		{"other sizes beside a descriptor", "different sizes", patchFirstHeader(func(h []byte) { h[18] = 1 })},
+		{
+			"other sizes beside a descriptor",
+			"different sizes",
+			patchFirstHeader(func(h []byte) { h[localCompressedSize] = 1 }),
+		},
 		{"no descriptor where one is said to follow", "not its data descriptor", func() []byte {
 			file := zipUncompressed(document)
-			file[6] |= 8
+			file[localFlags] |= flagDescriptor
 			return file
 		}()},
 		{"a package in the comment", "the end record of the central directory is missing", func() []byte {
@@ -136,8 +140,8 @@ func TestPlaceholderSizes(t *testing.T) {
 		"those of zip64":   {1<<32 - 1, 1<<32 - 1},
 	} {
 		file := patchZipHeaders(t, document.Zip(t), func(h []byte) {
-			binary.LittleEndian.PutUint32(h[18:], sizes[0])
-			binary.LittleEndian.PutUint32(h[22:], sizes[1])
+			binary.LittleEndian.PutUint32(h[localCompressedSize:], sizes[0])
+			binary.LittleEndian.PutUint32(h[localSize:], sizes[1])
 		}, nil)
 
 		if _, err := ofd.Open(file, nil); err != nil {

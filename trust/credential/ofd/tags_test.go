@@ -19,8 +19,9 @@ import (
 
 const taggedRoot = "Doc_0/Document.xml"
 
-// describeTags returns a file's tagged fields, followed by the dates that count.
-func describeTags(t *testing.T, file []byte) string {
+// describeTagsAndAssertNoCharge returns a file's tagged fields, followed by the dates that count.
+// It fails the test if reading the tags is charged to the request's budget.
+func describeTagsAndAssertNoCharge(t *testing.T, file []byte) string {
 	t.Helper()
 	b := budget.New(budget.Second, nil)
 	c, err := ofd.Read(file, b)
@@ -54,7 +55,7 @@ func describeTags(t *testing.T, file []byte) string {
 
 // Provincial licence stores state dates only in tags, repeat a name for year, month and day, and write
 // an empty namespace prefix. Tax invoices (schema e-invoice/2019, version 1.0) nest fields in groups.
-func TestTags(t *testing.T) {
+func TestFieldsAndDatesAreReadFromSignedTags(t *testing.T) {
 	const (
 		page      = ofdbuild.PageFile
 		tagFile   = ofdtest.TagFile
@@ -65,6 +66,9 @@ func TestTags(t *testing.T) {
 		all       = "证号=A, 有效期至=2031年04月01日, " + until
 	)
 	signOptions := ofdtest.SignOptions{Value: newSignedValue(t, ofdtest.NewAuthority(t, ""), ofdtest.FormMessage)}
+
+	// tagged takes names and values. Each value becomes a text object, or several if it contains
+	// "|", with IDs from 7001. The page already has the text 证照.
 	tagged := ofdtest.Document().WithTags
 	permit := tagged("证号", "A", "有效期至", "2031年04月|01日")
 	permitAlsoListing := func(file string) ofdtest.Files {
@@ -134,7 +138,8 @@ func TestTags(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := describeTags(t, zipUncompressed(row.files.Sign(t, signOptions))); got != row.want {
+			got := describeTagsAndAssertNoCharge(t, zipUncompressed(row.files.Sign(t, signOptions)))
+			if got != row.want {
 				t.Errorf("tags = %.200q, want %q", got, row.want)
 			}
 		})
@@ -150,11 +155,11 @@ func TestTags(t *testing.T) {
 		t.Run("unsigned or altered "+file, func(t *testing.T) {
 			altered := permit.Sign(t, signOptions).Replace(file, "<", " <")
 			unsigned := signWithout(permit, file)
-			if got := describeTags(t, zipUncompressed(unsigned)); got != "" {
+			if got := describeTagsAndAssertNoCharge(t, zipUncompressed(unsigned)); got != "" {
 				t.Errorf("tags of the unsigned file = %q, want none", got)
 			}
 
-			if got := describeTags(t, zipUncompressed(altered)); got != "" {
+			if got := describeTagsAndAssertNoCharge(t, zipUncompressed(altered)); got != "" {
 				t.Errorf("tags of the altered file = %q, want none", got)
 			}
 		})
@@ -162,7 +167,7 @@ func TestTags(t *testing.T) {
 
 	t.Run("an unsigned choice among signed roots", func(t *testing.T) {
 		files := signWithout(permit.WithFile("Doc_0/Other.xml", permit.Data(taggedRoot)), "OFD.xml")
-		if got := describeTags(t, zipUncompressed(files)); got != "" {
+		if got := describeTagsAndAssertNoCharge(t, zipUncompressed(files)); got != "" {
 			t.Errorf("tags = %q, want none", got)
 		}
 	})
@@ -182,7 +187,7 @@ func TestTags(t *testing.T) {
 			fmt.Sprintf(`<Signature ID="9" BaseLoc="/%s"/></ofd:Signatures>`, tagFile)),
 	} {
 		t.Run("the holder adds "+name, func(t *testing.T) {
-			if got := describeTags(t, zipUncompressed(files)); got != all {
+			if got := describeTagsAndAssertNoCharge(t, zipUncompressed(files)); got != all {
 				t.Errorf("tags = %q, want %q", got, all)
 			}
 		})

@@ -225,7 +225,9 @@ func TestZipVariants(t *testing.T) {
 	}
 
 	deflated := zipWithMethod(t, files, zip.Deflate, utf8Names)
-	clearDescriptorFlag := func(h []byte) { binary.LittleEndian.PutUint16(h[6:], binary.LittleEndian.Uint16(h[6:])&^8) }
+	clearDescriptorFlag := func(h []byte) {
+		binary.LittleEndian.PutUint16(h[localFlags:], binary.LittleEndian.Uint16(h[localFlags:])&^flagDescriptor)
+	}
 	for name, file := range map[string][]byte{
 		"paths in UTF-8":                 files.Zip(t),
 		"paths in GBK":                   zipWithMethod(t, files, zip.Deflate, gbkNames),
@@ -233,10 +235,10 @@ func TestZipVariants(t *testing.T) {
 		"nothing where the sizes belong": editLocalHeaders(files.Zip(t), clearDescriptorFlag),
 		"another CRC in each local header": editLocalHeaders(deflated, func(h []byte) {
 			clearDescriptorFlag(h)
-			h[14]++
+			h[localCRC]++
 		}),
 		"folders as entries of their own":   zipWithFolderEntries(t, files),
-		"flags that say nothing to readers": editLocalHeaders(files.Zip(t), func(h []byte) { h[6] |= 2 }),
+		"flags that say nothing to readers": editLocalHeaders(files.Zip(t), func(h []byte) { h[localFlags] |= 2 }),
 	} {
 		p, err := ofd.Open(file, nil)
 		if err != nil {
@@ -263,7 +265,7 @@ func TestZipVariants(t *testing.T) {
 }
 
 // A path in an extra field must match the header, because readers may use either.
-func TestOtherPath(t *testing.T) {
+func TestUnicodePathFieldMustMatchHeader(t *testing.T) {
 	for path, good := range map[string]bool{"OFD.xml": true, "OFE.xml": false} {
 		extra := binary.LittleEndian.AppendUint16([]byte{0x75, 0x70}, uint16(5+len(path)))
 		extra = append(append(extra, 1, 0, 0, 0, 0), path...)

@@ -290,8 +290,8 @@ func TestFormsPass(t *testing.T) {
 	}
 }
 
-// TestFlow introduces one fault at a time and checks that the right step reports it.
-func TestFlow(t *testing.T) {
+// Each case introduces one fault into a document with a valid version 4 seal.
+func TestEachFaultIsReportedByItsStep(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	stranger := ofdtest.NewAuthority(t, "")
 	signer := [][]byte{a.Signer.Certificate.Raw}
@@ -665,6 +665,8 @@ func TestFlow(t *testing.T) {
 // it is unreadable, the XML time applies.
 func TestTimestampInV1(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
+
+	// info writes a TSTInfo whose time is seven seconds after the time in the XML.
 	info := func(b *cryptobyte.Builder) {
 		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
 			b.AddASN1Int64(1)
@@ -793,7 +795,7 @@ func TestSeveralSignatures(t *testing.T) {
 	}
 
 	based := s
-	based.RelativeID = "s1"
+	based.RelativeID = "s1" // the ID of the first signature
 	_, got = verifyOutcomes(ofdtest.Document().Sign(t, s).Sign(t, based))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Passed, sealcheck.Passed}) {
 		t.Errorf("one that builds on the first: %v, want both passed", got)
@@ -813,6 +815,9 @@ func TestUnsigned(t *testing.T) {
 	}
 }
 
+// Metadata is recognized under Chinese, English and abbreviated names, and contradictions are
+// defects. ZZBS is the identifier, ZZLXDM the type code, ZZBFJGDM the authority's code, ZZBFRQ the
+// date of issue and ZZYXQJZRQ the expiry date. Dates are in China Standard Time.
 func TestMetadata(t *testing.T) {
 	const id = "1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.001.U"
 	readMetadata := func(pairs ...string) *ofd.Metadata {

@@ -39,7 +39,7 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 
 		c, err := readSignedPDF(file)
 		if !errors.Is(err, want.err) {
-			t.Errorf("ReadFile(%s) = %v, want %v", name, err, want.err)
+			t.Errorf("Read(%s) = %v, want %v", name, err, want.err)
 		}
 
 		if err != nil {

@@ -27,7 +27,7 @@ var (
 	fieldObject     = pdftest.Document().NextObjectNumber() + 1
 )
 
-func newSealFunc(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) pdfbuild.File {
+func newSealerWithFreshKey(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) pdfbuild.File {
 	signer := ofdtest.NewRootCA(t, "signer")
 	return func(f pdfbuild.File, place pdfbuild.Signature) pdfbuild.File {
 		return pdftest.Seal(t, f, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}, Placement: place})
@@ -35,7 +35,7 @@ func newSealFunc(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) pdfbuild.F
 }
 
 func TestReadFindsTheSignature(t *testing.T) {
-	seal := newSealFunc(t)
+	seal := newSealerWithFreshKey(t)
 	catalog := func(more string) string { return "<</Type/Catalog/Pages 2 0 R" + more + ">>" }
 	for name, place := range map[string]pdfbuild.Signature{
 		"a form field":       {},
@@ -100,9 +100,12 @@ func TestReadFindsTheSignature(t *testing.T) {
 }
 
 func TestReadRejects(t *testing.T) {
-	seal := newSealFunc(t)
+	seal := newSealerWithFreshKey(t)
 	plain := pdftest.Document()
 	good := seal(plain, pdfbuild.Signature{}).Data
+
+	// r is the /ByteRange: the offset and length of the part before the signature value, and those
+	// of the part after it.
 	sealWithRange := func(change func(r *[4]int)) pdfbuild.File {
 		return seal(plain, pdfbuild.Signature{OverrideRange: func(r [4]int) [4]int {
 			change(&r)
@@ -181,9 +184,10 @@ func TestReadRejects(t *testing.T) {
 	}
 }
 
+// The sealed part of a file ends with the last signature by the key that signed first.
 func TestIssuerIsWhoSignedFirst(t *testing.T) {
-	sealAsIssuer := newSealFunc(t)
-	sealAsOther := newSealFunc(t)
+	sealAsIssuer := newSealerWithFreshKey(t)
+	sealAsOther := newSealerWithFreshKey(t)
 	one := sealAsIssuer(pdftest.Document(), pdfbuild.Signature{})
 	two := sealAsOther(one, pdfbuild.Signature{})
 	three := sealAsIssuer(two, pdfbuild.Signature{})
@@ -217,7 +221,7 @@ func TestIssuerIsWhoSignedFirst(t *testing.T) {
 
 // Large appended ranges must not use up the budget before the issuer's range is known.
 func TestAppendedRangesDisplaceNothing(t *testing.T) {
-	file := newSealFunc(t)(pdftest.Document(), pdfbuild.Signature{}).Data
+	file := newSealerWithFreshKey(t)(pdftest.Document(), pdfbuild.Signature{}).Data
 	own, _ := readSignedPDF(file)
 	for i := range 50 {
 		file = fmt.Appendf(file, "/ByteRange[0 1 2 %d]", 4<<20-i)
@@ -238,7 +242,7 @@ func TestAppendedRangesDisplaceNothing(t *testing.T) {
 }
 
 func TestReadSpendsItsBudget(t *testing.T) {
-	file := newSealFunc(t)(pdftest.Document(), pdfbuild.Signature{}).Data
+	file := newSealerWithFreshKey(t)(pdftest.Document(), pdfbuild.Signature{}).Data
 	b := budget.New(budget.Second, nil)
 	if _, err := pdf.Read(file, b); err != nil {
 		t.Fatal(err)
@@ -252,6 +256,8 @@ func TestReadSpendsItsBudget(t *testing.T) {
 	}
 }
 
+// The signing time is parsed from /M, and is 0 if /M is invalid. ofdtest.SignedAt is the start of
+// 2025-01-01 in China.
 func TestSigningTime(t *testing.T) {
 	// without attributes, so only /M has a time
 	signer := ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "signer")}
@@ -341,7 +347,7 @@ func encryptedDocument() pdfbuild.File {
 }
 
 // In a file with an owner password, PDFBox 2.0.27 leaves ciphertext after the signature's value.
-func TestNonZeroPadding(t *testing.T) {
+func TestNonZeroPaddingIsAcceptedOnlyInEncryptedFiles(t *testing.T) {
 	signing := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: ofdtest.NewRootCA(t, "signer")}}
 	for _, c := range []struct {
 		name     string
@@ -362,7 +368,8 @@ func TestNonZeroPadding(t *testing.T) {
 	}
 }
 
-// Otherwise an expired key could extend an old file by omitting its signing time.
+// A later signature without a time does not inherit the time of the first. Otherwise an expired key
+// could extend an old file. The file is encrypted, so that its /M dates are unreadable.
 func TestUndatedSignatureInheritsNoTime(t *testing.T) {
 	signer := ofdtest.NewRootCA(t, "signer")
 	dated := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}}
@@ -383,7 +390,7 @@ func TestUndatedSignatureInheritsNoTime(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	seal := newSealFunc(f)
+	seal := newSealerWithFreshKey(f)
 	for _, layout := range []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams} {
 		one := seal(pdfbuild.New(pdfbuild.Page{Layout: layout}), pdfbuild.Signature{AnnotationOnly: true})
 		f.Add(one.Data)

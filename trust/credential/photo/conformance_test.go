@@ -39,7 +39,7 @@ func TestConformanceImages(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		got, err := Read(data, nil, nil)
+		got, err := Read(data, anyText, unlimitedBudget)
 		switch {
 		case c.Text == nil && err == nil:
 			t.Errorf("%s: Read = %.40q, want an error", c.File, got)
@@ -63,7 +63,7 @@ func TestConformanceImages(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		text, err := Read(data, nil, nil)
+		text, err := Read(data, anyText, unlimitedBudget)
 		t.Logf("%s: %d characters, %v", f.Name(), len(text), err)
 	}
 }

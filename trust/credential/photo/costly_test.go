@@ -16,17 +16,17 @@ func TestCanceled(t *testing.T) {
 	done := make(chan struct{})
 	close(done)
 	for name, data := range map[string][]byte{
-		"PNG":  asPNG(t, drawQR(t, qrText, 4)),
-		"JPEG": asJPEG(t, drawQR(t, qrText, 4), 80),
+		"PNG":  asPNG(t, drawQRAtScale(t, qrText, 4)),
+		"JPEG": jpegAtQuality(t, drawQRAtScale(t, qrText, 4), 80),
 	} {
-		got, err := Read(data, nil, budget.New(budget.Second, done))
+		got, err := Read(data, anyText, budget.New(budget.Second, done))
 		if got != "" || !errors.Is(err, budget.ErrCanceled) {
 			t.Errorf("%s: Read = %q, %v, want %v", name, got, err, budget.ErrCanceled)
 		}
 	}
 
-	s := newCodeSearch(1<<20, nil, budget.New(budget.Second, done))
-	s.scanAllScales(toGray(drawQR(t, qrText, 4)))
+	s := newCodeSearch(1<<20, anyText, budget.New(budget.Second, done))
+	s.scanAllScales(toGray(drawQRAtScale(t, qrText, 4)))
 	if _, err := s.selectText(); len(s.wantedTexts) > 0 || !errors.Is(err, budget.ErrCanceled) {
 		t.Errorf("search = %q, %v, want %v", s.wantedTexts, err, budget.ErrCanceled)
 	}
@@ -55,7 +55,7 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 		{"a carpet", drawTexture(1280, 720, 3), budget.Second / 6},
 	} {
 		b := budget.New(budget.Second, nil)
-		_, err := Read(asJPEG(t, c.img, 80), nil, b)
+		_, err := Read(jpegAtQuality(t, c.img, 80), anyText, b)
 		if !errors.Is(err, credential.ErrNoQRCode) || budget.Second-b.Remaining() > c.maxWork {
 			t.Errorf("%s: Read = %v after %d ns of work, want no code after at most %d",
 				c.name, err, budget.Second-b.Remaining(), c.maxWork)
@@ -67,13 +67,13 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 // it should be at most 1.
 func BenchmarkPrices(b *testing.B) {
 	for name, data := range map[string][]byte{
-		"photo": asJPEG(b, drawCanvas(4096, 3072, map[image.Point]image.Image{
-			{500, 500}: rotateWithNoise(drawQR(b, qrText, 30), 20),
+		"photo": jpegAtQuality(b, drawCanvas(4096, 3072, map[image.Point]image.Image{
+			{500, 500}: rotateWithNoise(drawQRAtScale(b, qrText, 30), 20),
 		}), 90),
-		"largest":      asJPEG(b, drawTexture(6144, 4096, 2), 85),
-		"noise":        asJPEG(b, drawTexture(4096, 3072, 1), 90),
-		"fine texture": asJPEG(b, drawTexture(1700, 1700, 2), 90),
-		"texture":      asJPEG(b, drawTexture(4096, 3072, 8), 90),
+		"largest":      jpegAtQuality(b, drawTexture(6144, 4096, 2), 85),
+		"noise":        jpegAtQuality(b, drawTexture(4096, 3072, 1), 90),
+		"fine texture": jpegAtQuality(b, drawTexture(1700, 1700, 2), 90),
+		"texture":      jpegAtQuality(b, drawTexture(4096, 3072, 8), 90),
 		"stripes":      costly.StripedPNG(b, 4096, 3072),
 		"corners":      asPNG(b, drawFinderPatterns(160, 120)),
 		"sheet":        asPNG(b, drawSheetOfCodes(b, 12, 9)),

@@ -15,29 +15,36 @@ import (
 
 // sequentialJPEG returns a small JPEG whose header declares the given size.
 func sequentialJPEG(t *testing.T, width, height uint16) []byte {
-	data := asJPEG(t, drawCanvas(8, 8, nil), 80)
+	data := jpegAtQuality(t, drawCanvas(8, 8, nil), 80)
 	header := data[bytes.Index(data, []byte{0xff, 0xc0}):]
 	binary.BigEndian.PutUint16(header[5:], height)
 	binary.BigEndian.PutUint16(header[7:], width)
 	return data
 }
 
+// The largest allowed JPEG reaches the decoder. With one more row, it is refused before decoding.
 func TestPixelLimits(t *testing.T) {
+	const scans = 1
 	for _, test := range []struct {
 		name               string
 		largest, oversized []byte
 		limit              int
 	}{
 		{"sequential", sequentialJPEG(t, 6144, 4096), sequentialJPEG(t, 6144, 4097), MaxCameraPixels},
-		{"progressive", costly.ProgressiveJPEG(4096, 3072, 1), costly.ProgressiveJPEG(4096, 3073, 1), MaxPixels},
+		{
+			"progressive",
+			costly.ProgressiveJPEG(4096, 3072, scans),
+			costly.ProgressiveJPEG(4096, 3073, scans),
+			MaxPixels,
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			// With an empty budget, any attempt to decode fails with ErrExhausted.
-			if _, err := Read(test.largest, nil, budget.New(0, nil)); !errors.Is(err, budget.ErrExhausted) {
+			if _, err := Read(test.largest, anyText, budget.New(0, nil)); !errors.Is(err, budget.ErrExhausted) {
 				t.Errorf("Read(largest) = %v, want %v", err, budget.ErrExhausted)
 			}
 
-			_, err := Read(test.oversized, nil, budget.New(0, nil))
+			_, err := Read(test.oversized, anyText, budget.New(0, nil))
 			refusal, ok := trust.AsRefusal(err)
 			want := fmt.Sprintf("at most %d in total; scale it down", test.limit)
 			if !ok {
@@ -58,8 +65,8 @@ func TestPixelLimits(t *testing.T) {
 // Phones append a video to a "motion photo". Its bytes must not be charged as scans of the image.
 func TestAppendedVideo(t *testing.T) {
 	video := bytes.Repeat([]byte{0xff, 0xda, 0x55}, 100_000)
-	data := append(asJPEG(t, drawQR(t, qrText, 4), 80), video...)
-	if got, err := Read(data, nil, budget.New(budget.Second, nil)); got != qrText {
+	data := append(jpegAtQuality(t, drawQRAtScale(t, qrText, 4), 80), video...)
+	if got, err := Read(data, anyText, budget.New(budget.Second, nil)); got != qrText {
 		t.Errorf("Read = %q, %v, want %q", got, err, qrText)
 	}
 }

@@ -42,7 +42,7 @@ func TestCostlyImages(t *testing.T) {
 		}
 
 		b := budget.New(available, nil)
-		_, err := Read(c.data, nil, b)
+		_, err := Read(c.data, anyText, b)
 		if spent := available - b.Remaining(); !errors.Is(err, c.want) || (c.maxWork != 0 && spent > c.maxWork) {
 			t.Errorf("%s (%d bytes): Read = %v after %d ns of work, want %v after at most %d",
 				c.name, len(c.data), err, spent, c.want, c.maxWork)
@@ -51,65 +51,75 @@ func TestCostlyImages(t *testing.T) {
 }
 
 func TestLargestPhotoFitsTheBudget(t *testing.T) {
-	code := rotateWithNoise(drawQR(t, qrText, 20), 20)
+	code := rotateWithNoise(drawQRAtScale(t, qrText, 20), 20)
 	desk := drawCanvas(6144, 4096, map[image.Point]image.Image{{2500, 1100}: code})
-	if got, err := Read(asJPEG(t, desk, 85), isCredential, budget.New(budget.Second, nil)); got != qrText {
+	if got, err := Read(jpegAtQuality(t, desk, 85), isCredential, budget.New(budget.Second, nil)); got != qrText {
 		t.Errorf("Read = %q, %v, want %q", got, err, qrText)
 	}
 }
 
+// Read picks the one credential, qrText, among other codes. Two credentials, or two other codes
+// without a credential, are ambiguous.
 func TestSeveralCodes(t *testing.T) {
 	type codes = map[image.Point]image.Image
 	shop := "https://shop.example/pay"
 	second := qrText + "0"
-	inverted := mapPixels(drawQR(t, second, 4), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y })
+	inverted := mapPixels(drawQRAtScale(t, second, 4), func(p *image.Gray, x, y, _ int) byte {
+		return ^p.GrayAt(x, y).Y
+	})
 	carpet := drawTexture(1000, 1000, 2)
-	draw.Draw(carpet, image.Rect(300, 300, 600, 600), drawQR(t, qrText, 6), image.Point{}, draw.Src)
+	draw.Draw(carpet, image.Rect(300, 300, 600, 600), drawQRAtScale(t, qrText, 6), image.Point{}, draw.Src)
 	for _, c := range []struct {
 		name string
 		img  image.Image
 		want string // "" for ErrMultipleQRCodes
 	}{
-		{"a shop's code alone", drawQR(t, shop, 4), shop},
+		{"a shop's code alone", drawQRAtScale(t, shop, 4), shop},
 		{
 			"two shops' codes",
-			drawCanvas(500, 250, codes{{0, 0}: drawQR(t, shop, 4), {250, 0}: drawQR(t, shop+"2", 4)}),
+			drawCanvas(500, 250, codes{{0, 0}: drawQRAtScale(t, shop, 4), {250, 0}: drawQRAtScale(t, shop+"2", 4)}),
 			"",
 		},
 		{
 			"beside a shop's code",
-			drawCanvas(600, 300, codes{{20, 20}: drawQR(t, qrText, 4), {280, 10}: drawQR(t, shop, 8)}),
+			drawCanvas(600, 300, codes{{20, 20}: drawQRAtScale(t, qrText, 4), {280, 10}: drawQRAtScale(t, shop, 8)}),
 			qrText,
 		},
 		{
 			"tiny beside a shop's code",
-			drawCanvas(1700, 800, codes{{21, 21}: drawQR(t, qrText, 2), {700, 10}: drawQR(t, shop, 20)}),
+			drawCanvas(1700, 800, codes{{21, 21}: drawQRAtScale(t, qrText, 2), {700, 10}: drawQRAtScale(t, shop, 20)}),
 			qrText,
 		},
 		{"on a carpet", carpet, qrText},
 		{"among 47 shops' codes", drawSheetOfCodes(t, 8, 6), qrText},
 		{
 			"two credentials",
-			drawCanvas(500, 250, codes{{20, 20}: drawQR(t, qrText, 4), {280, 40}: drawQR(t, second, 4)}),
+			drawCanvas(500, 250, codes{{20, 20}: drawQRAtScale(t, qrText, 4), {280, 40}: drawQRAtScale(t, second, 4)}),
 			"",
 		},
 		{
 			"a large and a tiny credential",
-			drawCanvas(1700, 800, codes{{21, 21}: drawQR(t, qrText, 2), {700, 10}: drawQR(t, second, 16)}),
+			drawCanvas(1700, 800, codes{
+				{21, 21}:  drawQRAtScale(t, qrText, 2),
+				{700, 10}: drawQRAtScale(t, second, 16),
+			}),
 			"",
 		},
 		{
 			"the same in a large photo",
-			drawCanvas(2400, 800, codes{{21, 21}: drawQR(t, qrText, 3), {700, 10}: drawQR(t, second, 16)}),
+			drawCanvas(2400, 800, codes{
+				{21, 21}:  drawQRAtScale(t, qrText, 3),
+				{700, 10}: drawQRAtScale(t, second, 16),
+			}),
 			"",
 		},
 		{
 			"a dark and a light credential",
-			drawCanvas(500, 250, codes{{20, 20}: drawQR(t, qrText, 4), {280, 40}: inverted}),
+			drawCanvas(500, 250, codes{{20, 20}: drawQRAtScale(t, qrText, 4), {280, 40}: inverted}),
 			"",
 		},
 	} {
-		got, err := Read(asJPEG(t, c.img, 85), isCredential, budget.New(budget.Second, nil))
+		got, err := Read(jpegAtQuality(t, c.img, 85), isCredential, budget.New(budget.Second, nil))
 		if got != c.want || (c.want == "") != errors.Is(err, credential.ErrMultipleQRCodes) {
 			t.Errorf("%s: Read = %q, %v, want %q", c.name, got, err, c.want)
 		}

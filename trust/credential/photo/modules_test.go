@@ -7,7 +7,7 @@ import (
 	"rsc.io/qr/coding"
 )
 
-func TestBytesAreKept(t *testing.T) {
+func TestUndeclaredCharacterSetIsNotConverted(t *testing.T) {
 	for _, want := range []string{"name:张伟", "name:\xd5\xc5\xce\xb0\xfe\x59"} {
 		c, err := qr.Encode(want, qr.M)
 		if err != nil {
@@ -29,6 +29,8 @@ func (eci) Bits(coding.Version) int { return 20 }
 // Encode uses the form of two bytes.
 func (n eci) Encode(b *coding.Bits, _ coding.Version) { b.Write(7<<16|2<<14|uint(n), 20) }
 
+// An ECI segment declares by number the character set of the segments after it. Known sets are
+// converted to UTF-8, in a mirrored code too.
 func TestDeclaredCharacterSets(t *testing.T) {
 	const (
 		gbSegment = coding.String("name:\xd5\xc5\xfe\x59\xaa\xa1")

@@ -21,10 +21,16 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
+// Read accepts nil for its filter and for its budget.
+var (
+	anyText         func(text string) bool
+	unlimitedBudget *budget.Budget
+)
+
 const qrText = "HT1:6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N IOP-IA%NFQGRJPC%OQHIZC4.OI1RM8ZA.A5:S9MKN4NN3F85QNCY0"
 
-// drawQR draws a QR code with scale pixels per module.
-func drawQR(t testing.TB, text string, scale int) image.Image {
+// drawQRAtScale draws a QR code with scale pixels per module.
+func drawQRAtScale(t testing.TB, text string, scale int) image.Image {
 	t.Helper()
 	c, err := qr.Encode(text, qr.M)
 	if err != nil {
@@ -90,7 +96,7 @@ func asPNG(t testing.TB, p image.Image) []byte {
 	return b.Bytes()
 }
 
-func asJPEG(t testing.TB, p image.Image, quality int) []byte {
+func jpegAtQuality(t testing.TB, p image.Image, quality int) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := jpeg.Encode(&b, p, &jpeg.Options{Quality: quality}); err != nil {
@@ -100,45 +106,59 @@ func asJPEG(t testing.TB, p image.Image, quality int) []byte {
 	return b.Bytes()
 }
 
-func TestRead(t *testing.T) {
+func TestReadFindsTheCodeInEachImage(t *testing.T) {
 	long := "HT1:" + strings.Repeat("6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N", 20)
-	small := drawQR(t, qrText, 4)
+	small := drawQRAtScale(t, qrText, 4)
 	for _, c := range []struct {
 		name, want string
 		data       []byte
 	}{
-		{"as printed", qrText, asPNG(t, drawQR(t, qrText, 8))},
-		{"small", qrText, asPNG(t, drawQR(t, qrText, 3))},
-		{"a large code", long, asPNG(t, drawQR(t, long, 4))},
-		{"JPEG", qrText, asJPEG(t, drawQR(t, qrText, 6), 60)},
-		{"on a desk", qrText, asJPEG(t, drawCanvas(1600, 1200, map[image.Point]image.Image{{900, 400}: small}), 85)},
+		{"as printed", qrText, asPNG(t, drawQRAtScale(t, qrText, 8))},
+		{"small", qrText, asPNG(t, drawQRAtScale(t, qrText, 3))},
+		{"a large code", long, asPNG(t, drawQRAtScale(t, long, 4))},
+		{"JPEG", qrText, jpegAtQuality(t, drawQRAtScale(t, qrText, 6), 60)},
+		{
+			"on a desk",
+			qrText,
+			jpegAtQuality(t, drawCanvas(1600, 1200, map[image.Point]image.Image{{900, 400}: small}), 85),
+		},
 		{
 			"small in a large photo",
 			qrText,
-			asJPEG(t, drawCanvas(4096, 3072, map[image.Point]image.Image{{2500, 1100}: drawQR(t, qrText, 8)}), 85),
+			jpegAtQuality(t, drawCanvas(4096, 3072, map[image.Point]image.Image{
+				{2500, 1100}: drawQRAtScale(t, qrText, 8),
+			}), 85),
 		},
-		{"turned by 20 degrees, noise, uneven light", qrText, asJPEG(t, rotateWithNoise(drawQR(t, qrText, 6), 20), 80)},
-		{"upside down", qrText, asJPEG(t, rotateWithNoise(drawQR(t, qrText, 6), 180), 80)},
+		{
+			"turned by 20 degrees, noise, uneven light",
+			qrText,
+			jpegAtQuality(t, rotateWithNoise(drawQRAtScale(t, qrText, 6), 20), 80),
+		},
+		{"upside down", qrText, jpegAtQuality(t, rotateWithNoise(drawQRAtScale(t, qrText, 6), 180), 80)},
 		{
 			"light on dark",
 			qrText,
 			asPNG(
 				t,
-				mapPixels(drawQR(t, qrText, 6), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y }),
+				mapPixels(drawQRAtScale(t, qrText, 6), func(p *image.Gray, x, y, _ int) byte {
+					return ^p.GrayAt(x, y).Y
+				}),
 			),
 		},
 		{
 			"in a mirror",
 			qrText,
-			asPNG(t, mapPixels(drawQR(t, qrText, 6), func(p *image.Gray, x, y, side int) byte {
+			asPNG(t, mapPixels(drawQRAtScale(t, qrText, 6), func(p *image.Gray, x, y, side int) byte {
 				return p.GrayAt(side-1-x, y).Y
 			})),
 		},
-		{"WebP", qrText, asWebP(t, drawQR(t, qrText, 4))},
+		{"WebP", qrText, asWebP(t, drawQRAtScale(t, qrText, 4))},
 		{
 			"a photo of 16 megapixels",
 			qrText,
-			asJPEG(t, drawCanvas(4608, 3456, map[image.Point]image.Image{{2500, 1100}: drawQR(t, qrText, 10)}), 85),
+			jpegAtQuality(t, drawCanvas(4608, 3456, map[image.Point]image.Image{
+				{2500, 1100}: drawQRAtScale(t, qrText, 10),
+			}), 85),
 		},
 		{
 			"the same code twice",
@@ -146,7 +166,7 @@ func TestRead(t *testing.T) {
 			asPNG(t, drawCanvas(900, 500, map[image.Point]image.Image{{20, 20}: small, {480, 60}: small})),
 		},
 	} {
-		got, err := Read(c.data, nil, nil)
+		got, err := Read(c.data, anyText, unlimitedBudget)
 		if err != nil || got != c.want {
 			t.Errorf("%s: Read = %q, %v, want %q", c.name, got, err, c.want)
 		}
@@ -224,8 +244,8 @@ func asWebP(t testing.TB, p image.Image) []byte {
 func TestReadScans(t *testing.T) {
 	long := "HT1:" + strings.Repeat("6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N", 8)
 	for _, degrees := range []float64{1.3, 2.5, 4, -5} {
-		scan := asJPEG(t, drawSkewedScan(drawQR(t, long, 8), degrees), 75)
-		got, err := Read(scan, nil, budget.New(budget.Second, nil))
+		scan := jpegAtQuality(t, drawSkewedScan(drawQRAtScale(t, long, 8), degrees), 75)
+		got, err := Read(scan, anyText, budget.New(budget.Second, nil))
 		if err != nil || got != long {
 			t.Errorf("skewed by %v degrees: Read = %q, %v", degrees, got, err)
 		}
@@ -264,10 +284,10 @@ func drawSkewedScan(p image.Image, degrees float64) *image.Gray {
 }
 
 func TestReadRejects(t *testing.T) {
-	whole := asPNG(t, drawQR(t, qrText, 4))
-	photo := asJPEG(t, drawQR(t, qrText, 4), 80)
-	other := drawQR(t, strings.Replace(qrText, "6BF", "6BG", 1), 4)
-	two := drawCanvas(900, 500, map[image.Point]image.Image{{20, 20}: drawQR(t, qrText, 4), {480, 60}: other})
+	whole := asPNG(t, drawQRAtScale(t, qrText, 4))
+	photo := jpegAtQuality(t, drawQRAtScale(t, qrText, 4), 80)
+	other := drawQRAtScale(t, strings.Replace(qrText, "6BF", "6BG", 1), 4)
+	two := drawCanvas(900, 500, map[image.Point]image.Image{{20, 20}: drawQRAtScale(t, qrText, 4), {480, 60}: other})
 	for _, c := range []struct {
 		name string
 		data []byte
@@ -282,11 +302,11 @@ func TestReadRejects(t *testing.T) {
 		{name: "a line", data: asPNG(t, drawCanvas(5000, 1, nil)), want: credential.ErrNoQRCode},
 		{
 			name: "half a code",
-			data: asPNG(t, drawCanvas(200, 100, map[image.Point]image.Image{{0, 0}: drawQR(t, qrText, 4)})),
+			data: asPNG(t, drawCanvas(200, 100, map[image.Point]image.Image{{0, 0}: drawQRAtScale(t, qrText, 4)})),
 			want: credential.ErrNoQRCode,
 		},
 		{name: "two codes", data: asPNG(t, two), want: credential.ErrMultipleQRCodes},
-		{name: "two codes in a JPEG", data: asJPEG(t, two, 85), want: credential.ErrMultipleQRCodes},
+		{name: "two codes in a JPEG", data: jpegAtQuality(t, two, 85), want: credential.ErrMultipleQRCodes},
 		{name: "many corners", data: asPNG(t, drawFinderPatterns(40, 30)), want: credential.ErrNoQRCode},
 		{name: "a PNG cut off", data: whole[:len(whole)/2], code: trust.Malformed},
 		{name: "a PNG's beginning", data: whole[:8], code: trust.Malformed},
@@ -300,7 +320,7 @@ func TestReadRejects(t *testing.T) {
 		},
 		{name: "too many bytes", data: append(bytes.Clone(whole), make([]byte, MaxBytes)...), code: trust.TooLarge},
 	} {
-		got, err := Read(c.data, nil, nil)
+		got, err := Read(c.data, anyText, unlimitedBudget)
 		refusal, _ := trust.AsRefusal(err)
 		if got != "" {
 			t.Errorf("%s: text = %q, want \"\"", c.name, got)
@@ -354,12 +374,12 @@ func withPNGHeight(data []byte, rows uint32) []byte {
 
 // Read returns either text or an error for any input.
 func FuzzRead(f *testing.F) {
-	f.Add(asPNG(f, drawQR(f, "HT1:ABC", 2)))
-	f.Add(asJPEG(f, drawQR(f, "HT1:ABC", 2), 50))
+	f.Add(asPNG(f, drawQRAtScale(f, "HT1:ABC", 2)))
+	f.Add(jpegAtQuality(f, drawQRAtScale(f, "HT1:ABC", 2), 50))
 	f.Add([]byte(pngMagic))
 	f.Add([]byte(jpegMagic))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		text, err := Read(data, nil, nil)
+		text, err := Read(data, anyText, unlimitedBudget)
 		if (text == "") != (err != nil) {
 			t.Errorf("Read = %q, %v, want a text or an error", text, err)
 		}
@@ -368,7 +388,7 @@ func FuzzRead(f *testing.F) {
 
 // FuzzScan generates pixels directly, so that far more inputs reach the scanner.
 func FuzzScan(f *testing.F) {
-	small := toGray(drawQR(f, "HT1:ABC", 2))
+	small := toGray(drawQRAtScale(f, "HT1:ABC", 2))
 	f.Add(small.pixels, uint16(small.width))
 	f.Fuzz(func(t *testing.T, shades []byte, width uint16) {
 		if width == 0 || len(shades) > 1<<16 {
@@ -378,7 +398,7 @@ func FuzzScan(f *testing.F) {
 		g := grayImage{pixels: shades, width: int(width), height: len(shades) / int(width)}
 		g.pixels = g.pixels[:g.width*g.height]
 		if g.height > 0 {
-			newCodeSearch(len(g.pixels), nil, budget.New(budget.Second, nil)).scanAllScales(g)
+			newCodeSearch(len(g.pixels), anyText, budget.New(budget.Second, nil)).scanAllScales(g)
 		}
 	})
 }

@@ -19,18 +19,18 @@ func isCredential(text string) bool { return strings.HasPrefix(text, "HT1:") }
 func drawSheetOfCodes(t testing.TB, across, down int) image.Image {
 	put := map[image.Point]image.Image{}
 	for i := range across * down {
-		put[image.Pt(i%across*132, i/across*132)] = drawQR(t, fmt.Sprint("https://shop.example/", i), 4)
+		put[image.Pt(i%across*132, i/across*132)] = drawQRAtScale(t, fmt.Sprint("https://shop.example/", i), 4)
 	}
 
-	put[image.Pt((across-1)*132, (down-1)*132)] = drawQR(t, qrText, 3)
+	put[image.Pt((across-1)*132, (down-1)*132)] = drawQRAtScale(t, qrText, 3)
 	return drawCanvas(across*132+20, down*132+20, put)
 }
 
 // No budget, however small, turns two credentials into one.
 func TestTwoCredentialsWithLittleBudget(t *testing.T) {
 	data := asPNG(t, drawCanvas(400, 200, map[image.Point]image.Image{
-		{0, 0}:   drawQR(t, qrText, 4),
-		{200, 0}: drawQR(t, qrText+"0", 4),
+		{0, 0}:   drawQRAtScale(t, qrText, 4),
+		{200, 0}: drawQRAtScale(t, qrText+"0", 4),
 	}))
 	for work := budget.Second / 500; ; work += budget.Second / 5000 {
 		got, err := Read(data, isCredential, budget.New(work, nil))
@@ -49,8 +49,9 @@ func TestTwoCredentialsWithLittleBudget(t *testing.T) {
 func TestFineCodeInLargeJPEG(t *testing.T) {
 	for _, scale := range []int{2, 3} {
 		for _, at := range []image.Point{{100, 100}, {101, 100}, {101, 101}} {
-			data := asJPEG(t, drawCanvas(1800, 320, map[image.Point]image.Image{at: drawQR(t, qrText, scale)}), 85)
-			if got, err := Read(data, nil, nil); got != qrText {
+			canvas := drawCanvas(1800, 320, map[image.Point]image.Image{at: drawQRAtScale(t, qrText, scale)})
+			data := jpegAtQuality(t, canvas, 85)
+			if got, err := Read(data, anyText, unlimitedBudget); got != qrText {
 				t.Errorf("%d pixels a module at %v: Read = %q, %v", scale, at, got, err)
 			}
 		}
@@ -77,19 +78,20 @@ func blurAndWarp(p image.Image, blur int, from func(x, y float64) (u, v float64)
 	return g
 }
 
-func TestHandHeld(t *testing.T) {
+func TestReadFindsTiltedBentAndBlurredCodes(t *testing.T) {
+	const noBlur, blurRadius = 0, 2
 	long := "HT1:" + strings.Repeat("6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N", 10)
-	flat := drawQR(t, long, 5)
+	flat := drawQRAtScale(t, long, 5)
 	for name, img := range map[string]image.Image{
-		"tilted": blurAndWarp(flat, 0, func(x, y float64) (u, v float64) {
+		"tilted": blurAndWarp(flat, noBlur, func(x, y float64) (u, v float64) {
 			return x / (1 + 0.2*x + 0.1*y), 1.2 * y / (1 + 0.2*x + 0.1*y)
 		}),
-		"bent": blurAndWarp(flat, 0, func(x, y float64) (u, v float64) {
+		"bent": blurAndWarp(flat, noBlur, func(x, y float64) (u, v float64) {
 			return x + 0.03*math.Sin(3*x), y + 0.12*x*x
 		}),
-		"blurred": blurAndWarp(flat, 2, func(x, y float64) (u, v float64) { return x + 0.1*y, y - 0.1*x }),
+		"blurred": blurAndWarp(flat, blurRadius, func(x, y float64) (u, v float64) { return x + 0.1*y, y - 0.1*x }),
 	} {
-		if got, err := Read(asJPEG(t, img, 80), nil, nil); got != long {
+		if got, err := Read(jpegAtQuality(t, img, 80), anyText, unlimitedBudget); got != long {
 			t.Errorf("%s: Read = %.20q, %v", name, got, err)
 		}
 	}

@@ -31,7 +31,7 @@ func simulatePhoto(t testing.TB, k photoKind, width int, rng *rand.Rand) (file [
 	pose := newPose(k, rng)
 	pitch := pose.size * float64(width) * 3 / 4 / float64(code.Size) // pixels along a module
 	paper := newPaper(code, max(k.blur, 0.45/pitch))                 // no lens is sharper than its pixels
-	return asJPEG(t, pose.takePhoto(paper, width, rng), 90), string(letters)
+	return jpegAtQuality(t, pose.takePhoto(paper, width, rng), 90), string(letters)
 }
 
 // BenchmarkSimulatedPhotos reads one photo of each kind in turn. The time includes decoding the JPEG.

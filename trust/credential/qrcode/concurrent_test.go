@@ -20,9 +20,9 @@ func TestDecodeKeepsNothingShared(t *testing.T) {
 		"HT1:" +
 			qrcodetest.Base45(appendZlibStored(
 				nil,
-				marshalSign1(t, withKey(goodHeader(), 4, []byte("otherkid")), cborMap{}, goodClaims()),
+				marshalSign1(t, withKey(goodHeader(), labelKID, []byte("otherkid")), cborMap{}, goodClaims()),
 			)),
-		"HT1:" + qrcodetest.Base45(newZlibBomb(t, 5)), // rejected, but uses the same buffers
+		"HT1:" + qrcodetest.Base45(newZlibBomb(t, smallBombMiB)), // rejected, but uses the same buffers
 	}
 	want := make([]*credential.Credential, len(texts))
 	for i, text := range texts {

@@ -38,6 +38,8 @@ func newSampleCopy(t testing.TB) (*credential.Credential, ofdtest.Identity) {
 	}, signer
 }
 
+// Decode returns the values of the sample copy. Only the first of its three fields survives: the
+// others are an identifier and a line break. EncodeCopy rejects incomplete or invalid copies.
 func TestCopyRoundTrip(t *testing.T) {
 	want, signer := newSampleCopy(t)
 	text, err := EncodeCopy(want, signer.Key)
@@ -104,6 +106,7 @@ func FuzzCopyClaims(f *testing.F) {
 		f.Fatal(err)
 	}
 
+	// Search backwards for the start of the claims in the signed message, to use them as the seed.
 	at := len(c.Message) - 1
 	for readCopyClaims(new(credential.Credential), c.Message[at-len(copyPayloadPrefix):]) != "" {
 		at--

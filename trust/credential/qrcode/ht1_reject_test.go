@@ -13,6 +13,17 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 )
 
+// The positions in the array of claims that are specific to HT1.
+const (
+	versionIndex = iota
+	kindIndex
+	anchorIndex
+	typeIndex
+	authorityIndex
+	handleIndex
+	fieldsIndex
+)
+
 // The parts of an acceptable HT1 code, to be spoiled one at a time. No signature is needed: Decode
 // verifies none.
 type (
@@ -85,7 +96,7 @@ func TestHT1GoodPartsPass(t *testing.T) {
 		"no nbf":        packHT1(t, goodHeader(), cborMap{}, withKey(goodClaims(), 5, nil)),
 		"neither":       packHT1(t, goodHeader(), cborMap{}, withKey(withKey(goodClaims(), 4, nil), 5, nil)),
 		"nbf later":     packHT1(t, goodHeader(), cborMap{}, withKey(goodClaims(), 5, 1500)),
-		"presentation":  packHT1(t, goodHeader(), cborMap{}, withHT1Claim(1, 1)),
+		"presentation":  packHT1(t, goodHeader(), cborMap{}, withHT1Claim(kindIndex, 1)),
 		"one x5chain":   packHT1(t, withKey(goodHeader(), 33, []byte{1}), cborMap{}, goodClaims()),
 		"three x5chain": packHT1(t, withKey(goodHeader(), 33, [][]byte{{1}, {2}, {3}}), cborMap{}, goodClaims()),
 	} {
@@ -95,7 +106,8 @@ func TestHT1GoodPartsPass(t *testing.T) {
 	}
 }
 
-// The numbers are COSE header labels, and a nil value removes the label.
+// The good header has the COSE labels alg (1), kid (4) and typ (16). withKey sets a label, or
+// removes it if the value is nil. The unprotected header must be an empty map.
 func TestHT1HeaderRejected(t *testing.T) {
 	good := goodHeader()
 	for name, protected := range map[string]any{
@@ -141,8 +153,8 @@ func TestHT1HeaderRejected(t *testing.T) {
 	}
 }
 
-// withKey sets a CWT claim, or removes it if the value is nil. Claim -70001 is the array of claims
-// specific to HT1, and withHT1Claim replaces one of its elements.
+// The good claims are iss (1), exp (4) at 2000, nbf (5) at 900, iat (6) at 1000, and the array that
+// is specific to HT1 (-70001). withKey sets a claim, or removes it if the value is nil.
 func TestHT1ClaimsRejected(t *testing.T) {
 	good := goodClaims()
 	goodHT1 := goodHT1Claims()
@@ -181,51 +193,51 @@ func TestHT1ClaimsRejected(t *testing.T) {
 		"own a map":         withKey(good, -70001, cborMap{0: 1}),
 		"own short":         withKey(good, -70001, goodHT1[:6]),
 		"own long":          withKey(good, -70001, append(goodHT1Claims(), 1)),
-		"version 0":         withHT1Claim(0, 0),
-		"version 2":         withHT1Claim(0, 2),
-		"version as text":   withHT1Claim(0, "1"),
-		"kind 2":            withHT1Claim(1, 2),
-		"kind as bool":      withHT1Claim(1, true),
-		"no anchor":         withHT1Claim(2, ""),
-		"anchor upper case": withHT1Claim(2, "A-1"),
-		"anchor long":       withHT1Claim(2, strings.Repeat("a", MaxAnchorLen+1)),
-		"no type":           withHT1Claim(3, ""),
-		"type with space":   withHT1Claim(3, "T 1"),
-		"type long":         withHT1Claim(3, strings.Repeat("T", MaxTypeLen+1)),
-		"type Chinese":      withHT1Claim(3, "营业执照"),
-		"no authority":      withHT1Claim(4, ""),
-		"authority null":    withHT1Claim(4, nil),
-		"authority long":    withHT1Claim(4, strings.Repeat("A", MaxAuthorityLen+1)),
-		"handle short":      withHT1Claim(5, make([]byte, 15)),
-		"handle long":       withHT1Claim(5, make([]byte, 17)),
-		"handle zero":       withHT1Claim(5, make([]byte, 16)),
-		"handle as text":    withHT1Claim(5, strings.Repeat("h", 16)),
-		"face null":         withHT1Claim(6, nil),
-		"face a map":        withHT1Claim(6, cborMap{"n": "v"}),
-		"face of 17":        withHT1Claim(6, many),
-		"face of one part":  withHT1Claim(6, []any{[]any{"n"}}),
-		"face of three":     withHT1Claim(6, []any{[]any{"n", "v", "w"}}),
-		"face number":       withHT1Claim(6, pair("n", 1)),
-		"face no name":      withHT1Claim(6, pair("", "v")),
-		"face no value":     withHT1Claim(6, pair("n", "")),
-		"face name long":    withHT1Claim(6, pair(strings.Repeat("n", MaxFieldNameLen+1), "v")),
-		"face value long":   withHT1Claim(6, pair("n", strings.Repeat("v", MaxFieldValueLen+1))),
-		"face twice":        withHT1Claim(6, []any{[]any{"n", "v"}, []any{"n", "w"}}),
-		"face new line":     withHT1Claim(6, pair("n", "v\nw")),
-		"face NUL":          withHT1Claim(6, pair("n", "v\x00")),
-		"face DEL":          withHT1Claim(6, pair("n", "v\x7F")),
-		"face C1 control":   withHT1Claim(6, pair("n", "v\u0085")),
-		"face override":     withHT1Claim(6, pair("n", "v\u202Ew")),
-		"face isolate":      withHT1Claim(6, pair("n", "v\u2066w")),
-		"face line":         withHT1Claim(6, pair("n\u2028", "v")),
+		"version 0":         withHT1Claim(versionIndex, 0),
+		"version 2":         withHT1Claim(versionIndex, 2),
+		"version as text":   withHT1Claim(versionIndex, "1"),
+		"kind 2":            withHT1Claim(kindIndex, 2),
+		"kind as bool":      withHT1Claim(kindIndex, true),
+		"no anchor":         withHT1Claim(anchorIndex, ""),
+		"anchor upper case": withHT1Claim(anchorIndex, "A-1"),
+		"anchor long":       withHT1Claim(anchorIndex, strings.Repeat("a", MaxAnchorLen+1)),
+		"no type":           withHT1Claim(typeIndex, ""),
+		"type with space":   withHT1Claim(typeIndex, "T 1"),
+		"type long":         withHT1Claim(typeIndex, strings.Repeat("T", MaxTypeLen+1)),
+		"type Chinese":      withHT1Claim(typeIndex, "营业执照"),
+		"no authority":      withHT1Claim(authorityIndex, ""),
+		"authority null":    withHT1Claim(authorityIndex, nil),
+		"authority long":    withHT1Claim(authorityIndex, strings.Repeat("A", MaxAuthorityLen+1)),
+		"handle short":      withHT1Claim(handleIndex, make([]byte, 15)),
+		"handle long":       withHT1Claim(handleIndex, make([]byte, 17)),
+		"handle zero":       withHT1Claim(handleIndex, make([]byte, 16)),
+		"handle as text":    withHT1Claim(handleIndex, strings.Repeat("h", 16)),
+		"face null":         withHT1Claim(fieldsIndex, nil),
+		"face a map":        withHT1Claim(fieldsIndex, cborMap{"n": "v"}),
+		"face of 17":        withHT1Claim(fieldsIndex, many),
+		"face of one part":  withHT1Claim(fieldsIndex, []any{[]any{"n"}}),
+		"face of three":     withHT1Claim(fieldsIndex, []any{[]any{"n", "v", "w"}}),
+		"face number":       withHT1Claim(fieldsIndex, pair("n", 1)),
+		"face no name":      withHT1Claim(fieldsIndex, pair("", "v")),
+		"face no value":     withHT1Claim(fieldsIndex, pair("n", "")),
+		"face name long":    withHT1Claim(fieldsIndex, pair(strings.Repeat("n", MaxFieldNameLen+1), "v")),
+		"face value long":   withHT1Claim(fieldsIndex, pair("n", strings.Repeat("v", MaxFieldValueLen+1))),
+		"face twice":        withHT1Claim(fieldsIndex, []any{[]any{"n", "v"}, []any{"n", "w"}}),
+		"face new line":     withHT1Claim(fieldsIndex, pair("n", "v\nw")),
+		"face NUL":          withHT1Claim(fieldsIndex, pair("n", "v\x00")),
+		"face DEL":          withHT1Claim(fieldsIndex, pair("n", "v\x7F")),
+		"face C1 control":   withHT1Claim(fieldsIndex, pair("n", "v\u0085")),
+		"face override":     withHT1Claim(fieldsIndex, pair("n", "v\u202Ew")),
+		"face isolate":      withHT1Claim(fieldsIndex, pair("n", "v\u2066w")),
+		"face line":         withHT1Claim(fieldsIndex, pair("n\u2028", "v")),
 		"presentation without exp": withKey(withKey(goodClaims(), 4, nil), -70001, func() ht1Claims {
 			o := goodHT1Claims()
-			o[1] = 1
+			o[kindIndex] = kindPresentation
 			return o
 		}()),
 		"presentation of a day and a second": withKey(withKey(goodClaims(), 4, 1000+86401), -70001, func() ht1Claims {
 			o := goodHT1Claims()
-			o[1] = 1
+			o[kindIndex] = kindPresentation
 			return o
 		}()),
 	} {

@@ -36,7 +36,8 @@ func TestHT1EveryCharacterCounts(t *testing.T) {
 	}
 }
 
-// TestHT1OtherContextFails signs the right bytes under another external_aad, as a status batch would.
+// A code's signature verifies only with HT1's media type as the external_aad, so it cannot pass for
+// the signature of a status batch.
 func TestHT1OtherContextFails(t *testing.T) {
 	key := newKey(t)
 	c, err := Decode(mustEncode(t, licenceClaims(), key))
@@ -72,26 +73,27 @@ func protectedHeaderOf(t *testing.T, key *sm2sig.PrivateKey) []byte {
 	return protected
 }
 
-func TestPrefix(t *testing.T) {
+func TestDecodeRejectsBadPrefixes(t *testing.T) {
 	good := mustEncode(t, presentationClaims(), newKey(t))
+	body := good[len("HT1:"):]
 	for _, test := range []struct {
 		text string
 		want Stage
 	}{
 		{"", StagePayload},
 		{"HT1", StagePayload},
-		{"HT1;" + good[4:], StagePayload},
-		{good[4:], StagePayload},
+		{"HT1;" + body, StagePayload},
+		{body, StagePayload},
 		{"https://example.org/", StagePayload},
 		{" " + good, StagePayload},
 		{"渝A1:", StagePayload},
-		{"HT2:" + good[4:], StagePrefix},
-		{"HT0:" + good[4:], StagePrefix},
-		{"ht1:" + good[4:], StagePrefix},
-		{"Ht1:" + good[4:], StagePrefix},
-		{"HT3:" + good[4:], StagePrefix},
+		{"HT2:" + body, StagePrefix},
+		{"HT0:" + body, StagePrefix},
+		{"ht1:" + body, StagePrefix},
+		{"Ht1:" + body, StagePrefix},
+		{"HT3:" + body, StagePrefix},
 		{"HT1:", StageCompression},
-		{"HT1:" + good[4:] + "\n\n\n", StageBase45},
+		{"HT1:" + body + "\n\n\n", StageBase45},
 	} {
 		_, err := Decode(test.text)
 		assertRejectedAt(t, "Decode("+test.text[:min(len(test.text), 20)]+")", err, test.want)

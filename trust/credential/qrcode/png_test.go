@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestPNG(t *testing.T) {
+func TestRenderPNGUsesTheSmallestQRVersion(t *testing.T) {
 	const (
 		scale = 8
 		quiet = 4

@@ -12,6 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 )
 
+// smallBombMiB is the inflated size of a bomb whose text still fits MaxTextSize.
+const smallBombMiB = 5
+
 // assertRejectedAt fails unless err is a refusal at the stage.
 func assertRejectedAt(t *testing.T, what string, err error, want Stage) {
 	t.Helper()
@@ -78,24 +81,26 @@ func TestBombStaysSmall(t *testing.T) {
 	assertRejectedAt(t, "Decode(bomb as text)", err, StageSize)
 
 	// The worst that fits the limit on the text.
-	_, err = Decode("HT1:" + qrcodetest.Base45(newZlibBomb(t, 5)))
+	_, err = Decode("HT1:" + qrcodetest.Base45(newZlibBomb(t, smallBombMiB)))
 	assertRejectedAt(t, "Decode(small bomb)", err, StageSize)
 }
 
 // The 5 MiB bomb that other tests use must fit the text limit, or Decode would never inflate it.
 func TestBombFitsText(t *testing.T) {
-	if text := "HT1:" + qrcodetest.Base45(newZlibBomb(t, 5)); len(text) > MaxTextSize {
+	if text := "HT1:" + qrcodetest.Base45(newZlibBomb(t, smallBombMiB)); len(text) > MaxTextSize {
 		t.Errorf("the small bomb has %d characters, above MaxTextSize: it tests nothing", len(text))
 	}
 }
 
+// A text above MaxTextSize is rejected for its size. One just below it gets as far as
+// decompression.
 func TestTextLimit(t *testing.T) {
 	_, err := Decode("HT1:" + strings.Repeat("A", 65<<10))
 	assertRejectedAt(t, "Decode(65 KiB)", err, StageSize)
-	_, err = Decode("HT1:" + strings.Repeat("0", MaxTextSize-4+1))
-	assertRejectedAt(t, "Decode(MaxText+1)", err, StageSize)
-	_, err = Decode("HT1:" + strings.Repeat("0", MaxTextSize-4-1))
-	assertRejectedAt(t, "Decode(MaxText−1)", err, StageCompression)
+	_, err = Decode("HT1:" + strings.Repeat("0", MaxTextSize-len("HT1:")+1))
+	assertRejectedAt(t, "Decode(MaxTextSize+1)", err, StageSize)
+	_, err = Decode("HT1:" + strings.Repeat("0", MaxTextSize-len("HT1:")-1))
+	assertRejectedAt(t, "Decode(MaxTextSize−1)", err, StageCompression)
 }
 
 func TestInflateLimit(t *testing.T) {

@@ -45,11 +45,12 @@ func TestConformanceValuesOfPDFs(t *testing.T) {
 				return n
 			}
 
-			value, _ := hex.DecodeString(string(file[number(1)+1 : number(2)-1]))
-			s := readSignature(t, value, slices.Concat(file[:number(1)], file[number(2):][:number(3)]))
+			gapStart, gapEnd, tailLength := number(1), number(2), number(3)
+			value, _ := hex.DecodeString(string(file[gapStart+1 : gapEnd-1]))
+			s := readSignature(t, value, slices.Concat(file[:gapStart], file[gapEnd:][:tailLength]))
 			if verifyOutcome(s, sealcheck.EmptyTrustOptions()) != sealcheck.Passed {
 				t.Errorf("%s: %v, want signature and content to pass",
-					name, s.Verify(sealcheck.EmptyTrustOptions(), false).Checks)
+					name, s.Verify(sealcheck.EmptyTrustOptions(), valueNotYetVerified).Checks)
 			}
 
 			if token, over := s.ParsedValue.TimestampToken(); token != nil {

@@ -20,11 +20,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// examineUnaccepted returns the examination of value over content. It fails the test if the
-// signature passes or counts as intact.
-func examineUnaccepted(t *testing.T, value, content []byte, signer *certs.Certificate) credential.Examination {
+// assertUnacceptedAndExamine returns the examination of value over content. It fails the test
+// if the signature passes or counts as intact.
+func assertUnacceptedAndExamine(t *testing.T, value, content []byte, signer *certs.Certificate) credential.Examination {
 	t.Helper()
-	s, err := sealcheck.Read(value, eseal.NewContent(nil, content), 0, nil, signer.Raw)
+	s, err := sealcheck.Read(value, eseal.NewContent(nil, content), noDocumentTime, nil, signer.Raw)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,11 +88,12 @@ func TestWeakSignatures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			value := v.Make(t, document)
-			if got := examineUnaccepted(t, value, document, v.Signer.Certificate); got != credential.WeakMatch {
+			got := assertUnacceptedAndExamine(t, value, document, v.Signer.Certificate)
+			if got != credential.WeakMatch {
 				t.Errorf("examination of the original = %d, want a weak match", got)
 			}
 
-			got := examineUnaccepted(t, value, bytes.ToUpper(document), v.Signer.Certificate)
+			got = assertUnacceptedAndExamine(t, value, bytes.ToUpper(document), v.Signer.Certificate)
 			if got != credential.Mismatch {
 				t.Errorf("examination of altered content = %d, want a mismatch", got)
 			}
@@ -102,12 +103,14 @@ func TestWeakSignatures(t *testing.T) {
 	t.Run("a different key", func(t *testing.T) {
 		impostor := ofdtest.Identity{Certificate: short.Certificate, RSAKey: ofdtest.NewRSA(t, "other", 1024).RSAKey}
 		value := ofdtest.Value{Form: message, Signer: impostor}.Make(t, document)
-		if got := examineUnaccepted(t, value, document, short.Certificate); got != credential.Mismatch {
+		if got := assertUnacceptedAndExamine(t, value, document, short.Certificate); got != credential.Mismatch {
 			t.Errorf("examination = %d, want a mismatch", got)
 		}
 	})
 }
 
+// A signature of a kind that cannot be checked is reported as not examined, never as a mismatch,
+// whether or not the content was changed.
 func TestUnknownVariantIsNotAltered(t *testing.T) {
 	signer := ofdtest.NewRSA(t, "signer", 1024)
 
@@ -139,7 +142,8 @@ func TestUnknownVariantIsNotAltered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			value := v.Make(t, document)
 			for _, content := range [][]byte{document, bytes.ToUpper(document)} {
-				if got := examineUnaccepted(t, value, content, v.Signer.Certificate); got != credential.NotExamined {
+				got := assertUnacceptedAndExamine(t, value, content, v.Signer.Certificate)
+				if got != credential.NotExamined {
 					t.Errorf("examination of %q = %d, want none", content, got)
 				}
 			}
@@ -158,12 +162,12 @@ func FuzzBareRSA(f *testing.F) {
 	f.Fuzz(func(t *testing.T, value, certificate []byte) {
 		matches := func(content []byte) bool {
 			b := budget.New(budget.Second, nil)
-			s, err := sealcheck.Read(value, eseal.NewContent(b, content), 0, b, certificate)
+			s, err := sealcheck.Read(value, eseal.NewContent(b, content), noDocumentTime, b, certificate)
 			if err != nil || s.CheckUsable() != nil || s.ParsedValue.BareRSA == nil {
 				return false
 			}
 
-			isIntact := s.Verify(sealcheck.EmptyTrustOptions(), false).IsIntact()
+			isIntact := s.Verify(sealcheck.EmptyTrustOptions(), valueNotYetVerified).IsIntact()
 			if isIntact {
 				t.Error("a bare RSA signature counts as intact")
 			}

@@ -128,7 +128,7 @@ func TestOpenSSLSigns(t *testing.T) {
 		"-signer short.pem -inkey short.key -md sha1 -in document ":        sealcheck.Unknown,
 	} {
 		value := openssl.run("cms -sign -binary -outform DER " + options)
-		assertOutcome(t, options, value, want)
+		assertOutcomeAndTamperingFails(t, options, value, want)
 		s := readSignature(t, value, document)
 		got := s.Credential("PDF").Algorithm
 		if s.CheckUsable() != nil || (certs.Algorithm(got).Family() == certs.RS256) != (want == sealcheck.Passed) {
@@ -180,7 +180,7 @@ func TestWeakTimestampDoesNotCount(t *testing.T) {
 
 			opts := sealcheck.EmptyTrustOptions()
 			opts.FindTimestamper = func(trust.Time, func(*certs.Certificate) bool) *certs.Certificate { return stamper }
-			s := readSignature(t, value, document).Verify(opts, false)
+			s := readSignature(t, value, document).Verify(opts, valueNotYetVerified)
 			if !s.HasCode(row.want) || (s.StampedAt != 0) != (row.want == sealcheck.CodeStamped) {
 				t.Errorf("stamped %v with %v, want %s", s.StampedAt, s.Checks, row.want)
 			}
@@ -231,7 +231,7 @@ func TestTimestampAttribute(t *testing.T) {
 		"over a different message": {stampWithOpenSSL("sha256", 0), true, sealcheck.CodeStampInvalid},
 	} {
 		value := withTimestamp(t, message, c.stamp)
-		assertOutcome(t, name, value, sealcheck.Passed)
+		assertOutcomeAndTamperingFails(t, name, value, sealcheck.Passed)
 		s := readSignature(t, value, document).Verify(sealcheck.TrustOptions{
 			Now:      trust.TimeOf(time.Now().Add(time.Hour)),
 			AllowRSA: c.allowRSA,
@@ -242,7 +242,7 @@ func TestTimestampAttribute(t *testing.T) {
 
 				return a.Maker.Certificate
 			},
-		}, false)
+		}, valueNotYetVerified)
 		if !s.HasCode(c.want) || (s.StampedAt != 0) != (c.want == sealcheck.CodeStamped) {
 			t.Errorf("%s: stamped %v with %v, want %s", name, s.StampedAt, s.Checks, c.want)
 		}

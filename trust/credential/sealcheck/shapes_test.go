@@ -13,6 +13,12 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
+// Arguments of sealcheck.Read and Signature.Verify.
+const (
+	noDocumentTime      = 0
+	valueNotYetVerified = false
+)
+
 var document = []byte("the signed bytes of a document")
 
 // readSignature parses a value with padding, over content in two parts.
@@ -21,7 +27,7 @@ func readSignature(t testing.TB, value, content []byte) *sealcheck.Signature {
 	s, err := sealcheck.Read(
 		append(slices.Clip(value), make([]byte, 9)...),
 		eseal.NewContent(nil, content[:5], content[5:]),
-		0,
+		noDocumentTime,
 		nil,
 	)
 	if err != nil {
@@ -33,7 +39,7 @@ func readSignature(t testing.TB, value, content []byte) *sealcheck.Signature {
 
 // verifyOutcome returns the worse of the steps signature and content.
 func verifyOutcome(s *sealcheck.Signature, t sealcheck.TrustOptions) sealcheck.Outcome {
-	s = s.Verify(t, false)
+	s = s.Verify(t, valueNotYetVerified)
 	signature, checked := s.StepOutcome(sealcheck.StepSignature)
 	content, _ := s.StepOutcome(sealcheck.StepContent)
 	if !checked {
@@ -43,12 +49,12 @@ func verifyOutcome(s *sealcheck.Signature, t sealcheck.TrustOptions) sealcheck.O
 	return max(signature, content)
 }
 
-// assertOutcome checks that value has the given outcome over the document, and fails over other
-// bytes.
-func assertOutcome(t *testing.T, name string, value []byte, want sealcheck.Outcome) {
+// assertOutcomeAndTamperingFails checks that value has the given outcome over the document, and
+// fails over other bytes.
+func assertOutcomeAndTamperingFails(t *testing.T, name string, value []byte, want sealcheck.Outcome) {
 	t.Helper()
 	if s := readSignature(t, value, document); verifyOutcome(s, sealcheck.EmptyTrustOptions()) != want {
-		t.Errorf("%s: %v, want %v", name, s.Verify(sealcheck.EmptyTrustOptions(), false).Checks, want)
+		t.Errorf("%s: %v, want %v", name, s.Verify(sealcheck.EmptyTrustOptions(), valueNotYetVerified).Checks, want)
 	}
 
 	got := verifyOutcome(readSignature(t, value, bytes.ToUpper(document)), sealcheck.EmptyTrustOptions())
@@ -96,10 +102,11 @@ func newValuesOfEachForm(t testing.TB) map[string][]byte {
 }
 
 // Every accepted form of a signed value passes for the signed document, and for no other.
-func TestShapes(t *testing.T) {
+func TestEachAcceptedFormVerifies(t *testing.T) {
 	for name, value := range newValuesOfEachForm(t) {
-		assertOutcome(t, name, value, sealcheck.Passed)
-		if _, err := sealcheck.Read(append(value, 0, 1), eseal.NewContent(nil, document), 0, nil); err == nil {
+		assertOutcomeAndTamperingFails(t, name, value, sealcheck.Passed)
+		_, err := sealcheck.Read(append(value, 0, 1), eseal.NewContent(nil, document), noDocumentTime, nil)
+		if err == nil {
 			t.Errorf("%s: Read accepts padding that is not zero", name)
 		}
 	}
@@ -111,7 +118,7 @@ func TestUnsignedContentType(t *testing.T) {
 	t.Run("zero", func(t *testing.T) {
 		value.ContentType = []int{0, 0}
 		message := value.Make(t, document)
-		assertOutcome(t, "content type 0.0", message, sealcheck.Passed)
+		assertOutcomeAndTamperingFails(t, "content type 0.0", message, sealcheck.Passed)
 		if got := readSignature(t, message, document).Defects; !slices.Contains(got, string(eseal.ContentTypeZero)) {
 			t.Errorf("defects = %q, want %s", got, eseal.ContentTypeZero)
 		}
@@ -119,7 +126,8 @@ func TestUnsignedContentType(t *testing.T) {
 
 	t.Run("unknown", func(t *testing.T) {
 		value.ContentType = []int{1, 2, 3}
-		if _, err := sealcheck.Read(value.Make(t, document), eseal.NewContent(nil, document), 0, nil); err == nil {
+		_, err := sealcheck.Read(value.Make(t, document), eseal.NewContent(nil, document), noDocumentTime, nil)
+		if err == nil {
 			t.Error("Read() = nil, want an error")
 		}
 	})
@@ -140,7 +148,8 @@ func TestUnknownSignatureSchemeIsNamed(t *testing.T) {
 	}
 }
 
-// The plain digest costs one pass over the content, and the digest with Z a second one.
+// The plain digest costs one pass over the content, and the digest with SM2's key prefix Z a second
+// one. The budget suffices for one and a half.
 func TestContentIsHashedOnce(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	large := make([]byte, 1<<20)
@@ -149,7 +158,8 @@ func TestContentIsHashedOnce(t *testing.T) {
 	for withZ, sum := range map[bool]trust.Digest{false: sm3.Sum(large), true: sm3.Sum(z[:], large)} {
 		value := ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal, DataHash: sum[:]}.Make(t, nil)
 		b := budget.New(budget.Work(len(large)*3/2)*budget.CostPerByte, nil)
-		if _, err := sealcheck.Read(value, eseal.NewContent(b, large[:100], large[100:]), 0, b); (err != nil) != withZ {
+		_, err := sealcheck.Read(value, eseal.NewContent(b, large[:100], large[100:]), noDocumentTime, b)
+		if (err != nil) != withZ {
 			t.Errorf("digest with Z %v: Read = %v on the budget of one pass", withZ, err)
 		}
 	}
@@ -166,13 +176,14 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, value []byte) {
 		passes := func(content []byte) bool {
 			b := budget.New(budget.Second, nil)
-			s, err := sealcheck.Read(value, eseal.NewContent(b, content), 0, b)
+			s, err := sealcheck.Read(value, eseal.NewContent(b, content), noDocumentTime, b)
 			if err != nil || s.CheckUsable() != nil {
 				return false
 			}
 
 			s.Credential("PDF")
-			sealcheck.Parties([]*sealcheck.Signature{s.Verify(sealcheck.EmptyTrustOptions(), false)}, 0, nil)
+			verified := s.Verify(sealcheck.EmptyTrustOptions(), valueNotYetVerified)
+			sealcheck.Parties([]*sealcheck.Signature{verified}, 0, nil)
 			return verifyOutcome(s, sealcheck.EmptyTrustOptions()) == sealcheck.Passed
 		}
 		if passes(document) && passes(document[1:]) {

@@ -63,6 +63,11 @@ func newStdlibCert(
 	return &stdlibCert{mustParse(t, der), key}
 }
 
+func newStdlibRoot(t *testing.T, name string, key crypto.Signer) *stdlibCert {
+	t.Helper()
+	return newStdlibCert(t, name, key, nil, nil)
+}
+
 func newECKey(t *testing.T, curve elliptic.Curve) *ecdsa.PrivateKey {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(curve, rand.Reader)
@@ -79,7 +84,7 @@ func TestECKeysSignNoCredentials(t *testing.T) {
 	hash := sha256.Sum256(message)
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384()} {
 		key := newECKey(t, curve)
-		c := newStdlibCert(t, "EC", key, nil, nil)
+		c := newStdlibRoot(t, "EC", key)
 		r, s, err := ecdsa.Sign(rand.Reader, key, hash[:])
 		if err != nil {
 			t.Fatal(err)
@@ -110,7 +115,7 @@ func TestVerifyRS256(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c := newStdlibCert(t, "RSA", key, nil, nil)
+	c := newStdlibRoot(t, "RSA", key)
 	if alg, ok := c.Algorithm(); alg != certs.RS256 || !ok {
 		t.Errorf("Algorithm() = %s, %v, want RS256", alg, ok)
 	}
@@ -145,7 +150,7 @@ func TestVerifyRS256(t *testing.T) {
 		t.Error("Verify(a different algorithm) = true, want false")
 	}
 
-	ec := newStdlibCert(t, "EC", newECKey(t, elliptic.P256()), nil, nil)
+	ec := newStdlibRoot(t, "EC", newECKey(t, elliptic.P256()))
 	for name, alg := range map[string]x509.SignatureAlgorithm{
 		"PKCS #1":     x509.SHA256WithRSA,
 		"PSS":         x509.SHA256WithRSAPSS,
@@ -184,14 +189,14 @@ func TestSmallAndLargeRSAKeysAreNotUsed(t *testing.T) {
 func TestChainsOfECKeys(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384(), elliptic.P521()} {
 		name := curve.Params().Name
-		root := newStdlibCert(t, "Root "+name, newECKey(t, curve), nil, nil)
+		root := newStdlibRoot(t, "Root "+name, newECKey(t, curve))
 		leaf := newStdlibCert(t, "Leaf", newECKey(t, elliptic.P256()), root, nil)
-		path, err := findPath(leaf.Certificate, nil, []*certs.Certificate{root.Certificate})
+		path, err := findPath(leaf.Certificate, noIntermediates, []*certs.Certificate{root.Certificate})
 		if err != nil || len(path) != 2 {
-			t.Errorf("Path under %s = %d certificates, %v", name, len(path), err)
+			t.Errorf("FindPath under %s = %d certificates, %v", name, len(path), err)
 		}
 
-		same := newStdlibCert(t, "Root "+name, newECKey(t, curve), nil, nil)
+		same := newStdlibRoot(t, "Root "+name, newECKey(t, curve))
 		if err := leaf.CheckSignatureFrom(same.Certificate); !errors.Is(err, certs.ErrSignature) {
 			t.Errorf("CheckSignatureFrom another key on %s = %v, want ErrSignature", name, err)
 		}
@@ -204,7 +209,7 @@ func TestSignatureAlgorithmMustFitTheKey(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", anyPathLen))
 	for name, algorithm := range map[string][]byte{
 		"ECDSA with SHA-256":  sequence(oid(1, 2, 840, 10045, 4, 3, 2)),
-		"RSA with SHA-256":    sequence(oid(1, 2, 840, 113549, 1, 1, 11), []byte{5, 0}),
+		"RSA with SHA-256":    sequence(oid(1, 2, 840, 113549, 1, 1, 11), asn1Null()),
 		"RSA-PSS, no params":  sequence(oid(1, 2, 840, 113549, 1, 1, 10)),
 		"SHA-1":               sequence(oid(1, 2, 840, 10045, 4, 1)),
 		"a known typo of SM2": sequence(oid(1, 2, 156, 10197, 501)),
@@ -225,7 +230,7 @@ func TestSignatureAlgorithmMustFitTheKey(t *testing.T) {
 	}
 
 	draft := newCertDraft(root, newKey(t))
-	draft.algorithm = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 0})
+	draft.algorithm = sequence(oid(1, 2, 156, 10197, 1, 501), asn1Null())
 	if err := mustParse(t, draft.sign(t, root.key)).CheckSignatureFrom(root.Certificate); err != nil {
 		t.Errorf("SM2 with NULL parameters: CheckSignatureFrom = %v, want nil", err)
 	}

@@ -32,16 +32,17 @@ func TestSignatureCache(t *testing.T) {
 		isValid, want bool
 		verifyCalls   int
 	}{
-		{fakeDigest(1), maker, false, false, 1},
-		{fakeDigest(1), maker, false, false, 2},
-		{fakeDigest(1), maker, true, true, 3},
-		{fakeDigest(1), maker, false, true, 3}, // cached
-		{fakeDigest(2), maker, false, false, 4},
-		{fakeDigest(1), other, false, false, 5},
+		{digest: fakeDigest(1), maker: maker, isValid: false, want: false, verifyCalls: 1},
+		{digest: fakeDigest(1), maker: maker, isValid: false, want: false, verifyCalls: 2},
+		{digest: fakeDigest(1), maker: maker, isValid: true, want: true, verifyCalls: 3},
+		{digest: fakeDigest(1), maker: maker, isValid: false, want: true, verifyCalls: 3}, // cached
+		{digest: fakeDigest(2), maker: maker, isValid: false, want: false, verifyCalls: 4},
+		{digest: fakeDigest(1), maker: other, isValid: false, want: false, verifyCalls: 5},
 	} {
 		got := cache.VerifySeal(row.digest, row.maker, verifierReturning(row.isValid))
 		if got != row.want || verifyCalls != row.verifyCalls {
-			t.Errorf("row %d: Seal = %v after %d queries, want %v after %d", i, got, verifyCalls, row.want, row.verifyCalls)
+			t.Errorf("row %d: VerifySeal = %v after %d queries, want %v after %d",
+				i, got, verifyCalls, row.want, row.verifyCalls)
 		}
 	}
 

@@ -30,7 +30,7 @@ func readSpecExample(t *testing.T, heading string) []byte {
 }
 
 // Equivalent names have the same canonical form, and the documented example is correct.
-func TestNameOf(t *testing.T) {
+func TestCanonicalName(t *testing.T) {
 	got := certs.CanonicalName(readSpecExample(t, "name"))
 	if want := readSpecExample(t, "canonical"); string(got) != string(want) {
 		t.Errorf("CanonicalName the page's example = %x, want %x", got, want)

@@ -143,6 +143,8 @@ func formatNameWithStdlib(raw []byte) string {
 	return name.String()
 }
 
+// Each real certificate has the fields of expected.json and chains to its root, but to no
+// certificate outside its path.
 func TestConformanceProvincialChains(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "certs")
 	var file struct{ Certs []expectation }
@@ -176,12 +178,12 @@ func TestConformanceProvincialChains(t *testing.T) {
 
 		path, err := findPath(c, all, []*certs.Certificate{roots[want.ChainsTo]})
 		if err != nil {
-			t.Errorf("Path(%s) under %s: %v, want a path", want.File, want.ChainsTo, err)
+			t.Errorf("FindPath(%s) under %s: %v, want a path", want.File, want.ChainsTo, err)
 			continue
 		}
 
 		if path[len(path)-1] != roots[want.ChainsTo] || path[0] != c {
-			t.Errorf("Path(%s) does not go from the certificate to the root", want.File)
+			t.Errorf("FindPath(%s) does not go from the certificate to the root", want.File)
 		}
 
 		if _, ok := certs.AllInForce(path, at); ok != (want.Result == "valid") {
@@ -194,7 +196,7 @@ func TestConformanceProvincialChains(t *testing.T) {
 			}
 
 			if _, err := findPath(c, all, []*certs.Certificate{other}); !errors.Is(err, certs.ErrNoPath) {
-				t.Errorf("Path(%s) under %s = %v, want ErrNoPath", want.File, file.Certs[j].File, err)
+				t.Errorf("FindPath(%s) under %s = %v, want ErrNoPath", want.File, file.Certs[j].File, err)
 			}
 		}
 	}
@@ -236,6 +238,8 @@ func assertAllCertificatesParse(t *testing.T, dir string) {
 	}
 }
 
+// Each of Tongsuo's test certificates is valid, expired or of an unknown authority, as
+// expected.json says.
 func TestConformanceTestChain(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "certs", "tongsuo")
 	var file struct{ Certs []expectation }
@@ -273,7 +277,7 @@ func TestConformanceTestChain(t *testing.T) {
 		}
 
 		if want.IssuerSignatureValid != nil && *want.IssuerSignatureValid != (err == nil) {
-			t.Errorf("Path(%s): %v, want a good signature: %v", want.File, err, *want.IssuerSignatureValid)
+			t.Errorf("FindPath(%s): %v, want a good signature: %v", want.File, err, *want.IssuerSignatureValid)
 		}
 
 		for moment, expected := range want.At {

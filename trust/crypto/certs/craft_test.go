@@ -43,6 +43,23 @@ const (
 	tagSet             = 0x31
 )
 
+// The OIDs of certificate extensions.
+const (
+	oidSubjectKeyID     = "2.5.29.14"
+	oidKeyUsage         = "2.5.29.15"
+	oidSubjectAltName   = "2.5.29.17"
+	oidBasicConstraints = "2.5.29.19"
+	oidNameConstraints  = "2.5.29.30"
+	oidExtKeyUsage      = "2.5.29.37"
+	oidOrganizationCode = "1.2.156.10260.4.1.4"
+)
+
+// The values of extension.critical.
+const (
+	isCritical  = true
+	notCritical = false
+)
+
 type extension struct {
 	oid      string
 	critical bool
@@ -51,7 +68,7 @@ type extension struct {
 
 var (
 	sm2WithSM3         = sequence(oid(1, 2, 156, 10197, 1, 501))
-	basicConstraintsCA = extension{"2.5.29.19", true, sequence([]byte{1, 1, 0xff})}
+	basicConstraintsCA = extension{oidBasicConstraints, isCritical, sequence([]byte{1, 1, 0xff})}
 )
 
 func newCertDraft(issuer authority, key *sm2sig.PrivateKey) certDraft {
@@ -119,12 +136,14 @@ func keyUsage(usage certs.KeyUsage) extension {
 		}
 	}
 
-	return extension{"2.5.29.15", true, element(tagBitString, append([]byte{7}, b[:]...))}
+	return extension{oidKeyUsage, isCritical, element(tagBitString, append([]byte{7}, b[:]...))}
 }
 
 func commonName(name string) []byte {
 	return sequence(element(tagSet, sequence(oid(2, 5, 4, 3), element(tagUTF8String, []byte(name)))))
 }
+
+func asn1Null() []byte { return []byte{5, 0} }
 
 func utcTime(text string) []byte { return element(tagUTCTime, []byte(text)) }
 

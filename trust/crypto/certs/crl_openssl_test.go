@@ -45,7 +45,9 @@ issuingDistributionPoint = critical,@users
 onlyuser = TRUE
 `
 
-// We parse and verify CRLs that OpenSSL creates with each algorithm.
+// We parse and verify CRLs that OpenSSL creates with each algorithm. revokedIndex is the CA's
+// database of the five wanted entries, and opensslConfig defines the extension sections part, delta
+// and indirect.
 func TestOpenSSLMakesCRLs(t *testing.T) {
 	openssl := tier.RequireTool(t, "openssl")
 	want := []certs.RevokedEntry{ // OpenSSL sorts them

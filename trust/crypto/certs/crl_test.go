@@ -133,6 +133,8 @@ func date(text string) trust.Time {
 	return at
 }
 
+// Each case changes an empty CRL that is valid for June 2026 and has two extensions: the authority
+// key identifier and the CRL number 7. Harmless deviations parse and are reported as defects.
 func TestParseCRL(t *testing.T) {
 	ca := newCRLIssuer(t)
 	for _, c := range []struct {
@@ -315,6 +317,8 @@ func isSameEntry(a, b certs.RevokedEntry) bool {
 		a.InvalidityDate == b.InvalidityDate
 }
 
+// Each case spoils a valid, empty CRL whose two extensions are the authority key identifier and the
+// CRL number.
 func TestParseCRLRejects(t *testing.T) {
 	ca := newCRLIssuer(t)
 	entry := crlEntry([]byte{5}, "260501000000Z")
@@ -361,7 +365,7 @@ func TestParseCRLRejects(t *testing.T) {
 		},
 		{
 			"malformed part",
-			withExtension(criticalExt(idIssuingPoint, []byte{5, 0})),
+			withExtension(criticalExt(idIssuingPoint, asn1Null())),
 			"malformed issuingDistributionPoint",
 		},
 		{
@@ -421,17 +425,17 @@ func TestParseCRLRejects(t *testing.T) {
 		},
 		{
 			"bytes after an entry's extensions",
-			withEntry(sequence(element(tagInteger, []byte{5}), utcTime("260501000000Z"), sequence(), []byte{5, 0})),
+			withEntry(sequence(element(tagInteger, []byte{5}), utcTime("260501000000Z"), sequence(), asn1Null())),
 			"entry 0: malformed extensions",
 		},
 		{
 			"bytes after the extensions",
-			func(c *crlDraft) { c.afterExtensions = []byte{5, 0} },
+			func(c *crlDraft) { c.afterExtensions = asn1Null() },
 			"malformed extensions, or bytes after them",
 		},
 		{
 			"bytes after the signature",
-			func(c *crlDraft) { c.afterSignature = []byte{5, 0} },
+			func(c *crlDraft) { c.afterSignature = asn1Null() },
 			"malformed signatureValue",
 		},
 		{
@@ -570,6 +574,8 @@ func TestCRLBytes(t *testing.T) {
 	}
 }
 
+// A CRL verifies only under a certificate that has its issuer's name and key and may sign CRLs. Its
+// content digest does not depend on the signature.
 func TestCRLSigner(t *testing.T) {
 	ca := newCRLIssuer(t)
 	other := newCRLIssuer(t)
@@ -583,7 +589,7 @@ func TestCRLSigner(t *testing.T) {
 	noCA := mustParse(t, plain.sign(t, ca.key))
 	plain.extensions = []extension{basicConstraintsCA}
 	noUsage := mustParse(t, plain.sign(t, ca.key))
-	plain.extensions = []extension{basicConstraintsCA, {"1.2.3.4", true, nil}}
+	plain.extensions = []extension{basicConstraintsCA, {"1.2.3.4", isCritical, nil}}
 	critical := mustParse(t, plain.sign(t, ca.key))
 	crl, err := certs.ParseCRL(newCRLDraft(ca).sign(t, ca.key))
 	if err != nil {
@@ -672,7 +678,8 @@ func BenchmarkParseCRL(b *testing.B) {
 	})
 }
 
-// ParseCRL terminates, is deterministic, and reports an EntryCount that matches Entries.
+// ParseCRL returns a refusal, or a CRL whose times are in order and whose EntryCount matches
+// Entries.
 func FuzzParseCRL(f *testing.F) {
 	ca := newCRLIssuer(f)
 	draft := newCRLDraft(ca)

@@ -53,7 +53,9 @@ func pointsExtension(points [][]byte) (value []byte) {
 	return der.Sequence(value)
 }
 
-// CRLAddresses turns the names in a cRLDistributionPoints extension into URLs.
+// CRLAddresses turns the names in a cRLDistributionPoints extension into URLs. The cases cover
+// duplicates, GBK, directory names that complete an LDAP server's address, and points that yield no
+// URL.
 func TestCRLAddresses(t *testing.T) {
 	for i, c := range distributionPointCases {
 		cert := &Certificate{RawIssuer: countryName, rawCRLDistributionPoints: pointsExtension(c.points)}

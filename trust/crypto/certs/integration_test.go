@@ -89,7 +89,7 @@ func TestMadeCRL(t *testing.T) {
 func TestOpenSSLAcceptsTheChain(t *testing.T) {
 	openssl := tier.RequireTool(t, "openssl")
 	root := newRoot(t, caTemplate("Test Root", anyPathLen))
-	sub := root.issue(t, caTemplate("Test CA", 0))
+	sub := root.issue(t, caTemplate("Test CA", pathLenZero))
 	leaf := sub.issue(t, leafTemplate("Leaf"))
 	dir := t.TempDir()
 	writePEM := func(name string, c authority) string {

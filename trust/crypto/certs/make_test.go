@@ -36,8 +36,12 @@ func mustParse(t testing.TB, der []byte) *certs.Certificate {
 	return c
 }
 
-// anyPathLen is the path length of a CA that may have any number of CAs below it.
-const anyPathLen = -1
+// A CA's path length is the number of CAs that may follow it in a path.
+const (
+	anyPathLen  = -1
+	pathLenZero = 0
+	pathLenOne  = 1
+)
 
 func caTemplate(name string, pathLen int) certs.Template {
 	return certs.Template{
@@ -96,9 +100,11 @@ func (a authority) issueForKey(t testing.TB, template certs.Template, key *sm2si
 	return authority{mustParse(t, der), key}
 }
 
-func TestMadeCertificates(t *testing.T) {
+// All templates name the organization "Test Authority". The leaf's also has an organization code,
+// and is valid for 365 days.
+func TestIssuedCertificatesMatchTheirTemplates(t *testing.T) {
 	root := newRoot(t, caTemplate("Test Root", anyPathLen))
-	sub := root.issue(t, caTemplate("Test CA", 0))
+	sub := root.issue(t, caTemplate("Test CA", pathLenZero))
 	leaf := sub.issue(t, leafTemplate("测试机关"))
 
 	for _, c := range []*certs.Certificate{root.Certificate, sub.Certificate, leaf.Certificate} {
@@ -197,8 +203,8 @@ func TestMadeCertificates(t *testing.T) {
 	}
 }
 
-func TestMakingRejects(t *testing.T) {
-	root := newRoot(t, caTemplate("Test Root", 0))
+func TestIssueRejectsInvalidTemplatesAndIssuers(t *testing.T) {
+	root := newRoot(t, caTemplate("Test Root", pathLenZero))
 	leaf := root.issue(t, leafTemplate("Leaf"))
 	key := newKey(t)
 	leafWith := func(change func(*certs.Template)) certs.Template {
@@ -218,7 +224,7 @@ func TestMakingRejects(t *testing.T) {
 		"code with a space":     {leafWith(func(t *certs.Template) { t.OrganizationCode = "1131 0000" }), root},
 		"issuer is a leaf":      {leafTemplate("Leaf"), leaf},
 		"other key":             {leafTemplate("Leaf"), authority{root.Certificate, key}},
-		"CA below path length":  {caTemplate("Sub", 0), root},
+		"CA below path length":  {caTemplate("Sub", pathLenZero), root},
 	} {
 		_, err := certs.Issue(rand.Reader, c.template, key.Public(), c.issuer.Certificate, c.issuer.key)
 		if err == nil {

@@ -8,6 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
+// OwnerName picks the most specific readable name in a subject, without codes and identity numbers.
+// If there is none, DisplayName falls back to the whole subject.
 func TestOwnerName(t *testing.T) {
 	for subject, want := range map[string]string{ // in encoded order
 		"O=示例市政府/CN=示例第1局(印章)":                              "示例第1局(印章)",
@@ -31,6 +33,8 @@ func TestOwnerName(t *testing.T) {
 	}
 }
 
+// InstitutionName prefers the organization to a common name that is a host or a person, unless the
+// organization is a CA or a code.
 func TestInstitutionName(t *testing.T) {
 	for subject, want := range map[string]string{
 		"O=示例省财政厅/CN=seal01.example":             "示例省财政厅",

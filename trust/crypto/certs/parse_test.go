@@ -61,8 +61,8 @@ func TestParseRejects(t *testing.T) {
 		"other parameters outside": func(c *certDraft) {
 			c.outerAlgorithm = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 1, 0})
 		},
-		"bytes at the end of what is signed": func(c *certDraft) { c.afterTBS = []byte{5, 0} },
-		"bytes after the signature":          func(c *certDraft) { c.afterSignature = []byte{5, 0} },
+		"bytes at the end of what is signed": func(c *certDraft) { c.afterTBS = asn1Null() },
+		"bytes after the signature":          func(c *certDraft) { c.afterSignature = asn1Null() },
 		"date that does not exist": func(c *certDraft) {
 			c.validity = sequence(utcTime("260230000000Z"), utcTime("270101000000Z"))
 		},
@@ -79,16 +79,18 @@ func TestParseRejects(t *testing.T) {
 			c.extensions = []extension{keyUsage(1), keyUsage(certs.KeyCertSign)}
 		},
 		"cA neither true nor false": func(c *certDraft) {
-			c.extensions = []extension{{"2.5.29.19", true, sequence([]byte{1, 1, 1})}}
+			c.extensions = []extension{{oidBasicConstraints, isCritical, sequence([]byte{1, 1, 1})}}
 		},
 		"negative path length": func(c *certDraft) {
-			c.extensions = []extension{{"2.5.29.19", true, sequence([]byte{1, 1, 0xff}, []byte{2, 1, 0xff})}}
+			c.extensions = []extension{
+				{oidBasicConstraints, isCritical, sequence([]byte{1, 1, 0xff}, []byte{2, 1, 0xff})},
+			}
 		},
 		"keyUsage that is not a BIT STRING": func(c *certDraft) {
-			c.extensions = []extension{{"2.5.29.15", true, []byte{4, 2, 7, 0x80}}}
+			c.extensions = []extension{{oidKeyUsage, isCritical, []byte{4, 2, 7, 0x80}}}
 		},
 		"bytes after keyUsage": func(c *certDraft) {
-			c.extensions = []extension{{"2.5.29.15", true, []byte{3, 2, 7, 0x80, 5, 0}}}
+			c.extensions = []extension{{oidKeyUsage, isCritical, []byte{3, 2, 7, 0x80, 5, 0}}}
 		},
 		"too many extensions": func(c *certDraft) {
 			for i := range 65 {
@@ -150,7 +152,7 @@ func TestParseTolerates(t *testing.T) {
 			func(c *certs.Certificate) bool { return c.SubjectText == "CN=X" },
 		},
 		"bad alternative name": {
-			func(c *certDraft) { c.extensions = []extension{{"2.5.29.17", false, []byte{1, 2, 3}}} },
+			func(c *certDraft) { c.extensions = []extension{{oidSubjectAltName, notCritical, []byte{1, 2, 3}}} },
 			"non-conforming certificate",
 			nil,
 			nil,
@@ -176,7 +178,7 @@ func TestParseTolerates(t *testing.T) {
 		}},
 		"no key usage": {
 			func(c *certDraft) {
-				c.extensions = []extension{{"2.5.29.14", false, element(tagOctetString, []byte("id"))}}
+				c.extensions = []extension{{oidSubjectKeyID, notCritical, element(tagOctetString, []byte("id"))}}
 			},
 			"",
 			nil,
@@ -202,24 +204,24 @@ func TestParseTolerates(t *testing.T) {
 			nil,
 		},
 		"critical unknown": {
-			func(c *certDraft) { c.extensions = []extension{{"1.2.3.4", true, nil}} },
+			func(c *certDraft) { c.extensions = []extension{{"1.2.3.4", isCritical, nil}} },
 			"1.2.3.4",
 			certs.ErrCriticalExtension,
 			nil,
 		},
 		"critical name constraints": {
-			func(c *certDraft) { c.extensions = []extension{{"2.5.29.30", true, sequence()}} },
+			func(c *certDraft) { c.extensions = []extension{{oidNameConstraints, isCritical, sequence()}} },
 			"2.5.29.30",
 			certs.ErrCriticalExtension,
 			nil,
 		},
 		"critical extended key usage": {func(c *certDraft) {
-			c.extensions = []extension{{"2.5.29.37", true, sequence(oid(1, 3, 6, 1, 5, 5, 7, 3, 2))}}
+			c.extensions = []extension{{oidExtKeyUsage, isCritical, sequence(oid(1, 3, 6, 1, 5, 5, 7, 3, 2))}}
 		}, "", nil, func(c *certs.Certificate) bool {
 			return slices.Equal(c.ExtendedKeyUsage, []string{"1.3.6.1.5.5.7.3.2"})
 		}},
 		"malformed extended key usage": {
-			func(c *certDraft) { c.extensions = []extension{{"2.5.29.37", false, []byte{1}}} },
+			func(c *certDraft) { c.extensions = []extension{{oidExtKeyUsage, notCritical, []byte{1}}} },
 			"malformed extended",
 			certs.ErrExtendedUsage,
 			nil,
@@ -238,7 +240,7 @@ func TestParseTolerates(t *testing.T) {
 			c.spki = sequence(sequence(oid(1, 2, 156, 10197, 1, 301)), c.spki[23:])
 		}, "names the SM2 curve", nil, nil},
 		"NULL in one of the two algorithms": {
-			func(c *certDraft) { c.outerAlgorithm = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 0}) },
+			func(c *certDraft) { c.outerAlgorithm = sequence(oid(1, 2, 156, 10197, 1, 501), asn1Null()) },
 			"non-conforming",
 			nil,
 			nil,
@@ -313,9 +315,9 @@ func TestParseTolerates(t *testing.T) {
 			t.Errorf("%s: CheckSignatureFrom(root) = %v", name, err)
 		}
 
-		path, err := findPath(got, nil, certsOf(root))
+		path, err := findPath(got, noIntermediates, certsOf(root))
 		if wantPath := !errors.Is(c.wantCanSignErr, certs.ErrCriticalExtension); wantPath != (err == nil) {
-			t.Errorf("%s: Path = %d certificates, %v", name, len(path), err)
+			t.Errorf("%s: FindPath = %d certificates, %v", name, len(path), err)
 		}
 
 		if c.check != nil && !c.check(got) {
@@ -341,6 +343,7 @@ func rawSignature(der []byte) []byte {
 	return rs
 }
 
+// The organization code is read from several encodings. An invalid one gives no code and a defect.
 func TestOrganizationCode(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", anyPathLen))
 	const code = "11310000MAFAKE0193"
@@ -358,10 +361,10 @@ func TestOrganizationCode(t *testing.T) {
 		"bytes after it":    {append(element(tagPrintableString, []byte(code)), 'X'), ""},
 		"other characters":  {element(tagUTF8String, []byte("机关")), ""},
 		"too long":          {bytes.Repeat([]byte("1"), 65), ""},
-		"in a wrong length": {append([]byte{19, 200}, code...), ""},
+		"in a wrong length": {append([]byte{tagPrintableString, 200}, code...), ""},
 	} {
 		draft := newCertDraft(root, root.key)
-		draft.extensions = []extension{{"1.2.156.10260.4.1.4", false, c.value}}
+		draft.extensions = []extension{{oidOrganizationCode, notCritical, c.value}}
 		got := mustParse(t, draft.sign(t, root.key))
 		if got.OrganizationCode() != c.want || (c.want == "") != (len(got.Defects) > 0) {
 			t.Errorf("%s: OrganizationCode() = %q with defects %q, want %q",
@@ -378,14 +381,14 @@ func TestCheckSignatureFromRequiresCA(t *testing.T) {
 	}{
 		"cA, keyCertSign":    {[]extension{basicConstraintsCA, keyUsage(certs.KeyCertSign)}, nil},
 		"cA, no keyUsage":    {[]extension{basicConstraintsCA}, nil},
-		"cA, not critical":   {[]extension{{"2.5.29.19", false, basicConstraintsCA.value}}, nil},
+		"cA, not critical":   {[]extension{{oidBasicConstraints, notCritical, basicConstraintsCA.value}}, nil},
 		"no extensions":      {nil, certs.ErrNotCA},
-		"cA absent":          {[]extension{{"2.5.29.19", true, sequence()}}, certs.ErrNotCA},
+		"cA absent":          {[]extension{{oidBasicConstraints, isCritical, sequence()}}, certs.ErrNotCA},
 		"cA, only signs":     {[]extension{basicConstraintsCA, keyUsage(certs.DigitalSignature)}, certs.ErrNotCA},
 		"cA, empty keyUsage": {[]extension{basicConstraintsCA, keyUsage(0)}, certs.ErrNotCA},
 		"keyCertSign, no cA": {[]extension{keyUsage(certs.KeyCertSign)}, certs.ErrNotCA},
 		"cA and unknown critical": {
-			[]extension{basicConstraintsCA, {"2.5.29.30", true, sequence()}},
+			[]extension{basicConstraintsCA, {oidNameConstraints, isCritical, sequence()}},
 			certs.ErrCriticalExtension,
 		},
 	} {
@@ -416,7 +419,7 @@ func TestEmptyNamesDoNotChain(t *testing.T) {
 	}
 }
 
-func TestNameIsBounded(t *testing.T) {
+func TestSubjectTextIsBoundedAndEscaped(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", anyPathLen))
 	var parts [][]byte
 	for range 50 {
@@ -435,7 +438,7 @@ func TestNameIsBounded(t *testing.T) {
 	}
 
 	draft.subject = sequence(element(
-		0x31,
+		tagSet,
 		sequence(oid(2, 5, 4, 10), element(tagBMPString, []byte{0x6d, 0x4b, 0x8b, 0xd5, 0, ','})),
 	))
 	if c := mustParse(t, draft.sign(t, root.key)); c.SubjectText != `O=测试\,` {
@@ -523,7 +526,7 @@ func TestParseLengths(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	root := newRoot(f, caTemplate("Root", 1))
+	root := newRoot(f, caTemplate("Root", pathLenOne))
 	f.Add(root.Raw)
 	f.Add(root.issue(f, leafTemplate("测试")).Raw)
 	f.Fuzz(func(t *testing.T, der []byte) {

@@ -11,6 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
+var noIntermediates []*certs.Certificate
+
 func certsOf(authorities ...authority) (all []*certs.Certificate) {
 	for _, a := range authorities {
 		all = append(all, a.Certificate)
@@ -19,17 +21,17 @@ func certsOf(authorities ...authority) (all []*certs.Certificate) {
 	return all
 }
 
-// findPath searches a new pool and ignores dates.
+// findPath searches a new pool within a budget of 512 signature checks, and ignores dates.
 func findPath(leaf *certs.Certificate, others, roots []*certs.Certificate) ([]*certs.Certificate, error) {
 	return certs.NewPool(roots, others).
 		FindPath(leaf, certs.PathOptions{}, budget.New(512*budget.CostPerSignature, nil))
 }
 
-func TestPath(t *testing.T) {
+func TestFindPath(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", anyPathLen))
 	otherRoot := newRoot(t, caTemplate("Root", anyPathLen)) // the same name, another key
 	sub := root.issue(t, caTemplate("Sub", anyPathLen))
-	subZero := root.issue(t, caTemplate("Sub Zero", 0))
+	subZero := root.issue(t, caTemplate("Sub Zero", pathLenZero))
 	deep := sub.issue(t, caTemplate("Deep", anyPathLen))
 	underZero := subZero.issueCAUnchecked(t, "Under Zero")
 	leaf := sub.issue(t, leafTemplate("Leaf"))
@@ -187,6 +189,8 @@ func TestPathAmongRenewals(t *testing.T) {
 	}
 }
 
+// findPath has a budget of 512 signature checks, which 600 CAs with the name of the leaf's issuer
+// exhaust.
 func TestPathGivesUpOnTooManyCandidates(t *testing.T) {
 	key := newKey(t)
 	signer := newKey(t)
@@ -206,6 +210,8 @@ func TestPathGivesUpOnTooManyCandidates(t *testing.T) {
 	}
 }
 
+// AllInForce returns the first certificate of a path that is not in force. Both ends of a validity
+// period count as in force.
 func TestAllInForce(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", anyPathLen))
 	leaf := root.issue(t, leafTemplate("Leaf"))

@@ -52,8 +52,8 @@ func TestPathAtAMoment(t *testing.T) {
 // Path lengths count the CAs below, including a leaf that acts as an issuer, but not self-issued
 // certificates.
 func TestPathLength(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", 1))
-	sub := root.issue(t, caTemplate("Sub", 0))
+	root := newRoot(t, caTemplate("Root", pathLenOne))
+	sub := root.issue(t, caTemplate("Sub", pathLenZero))
 	under := sub.issueCAUnchecked(t, "Under")
 	renewed := sub.issueForKey(t, leafTemplate("Sub"), newKey(t)) // to itself, with a new key
 	draft := newCertDraft(sub, renewed.key)
@@ -106,7 +106,7 @@ func TestPathLength(t *testing.T) {
 }
 
 // Links added from another pool cost no signature checks, and a frozen pool verifies nothing.
-func TestLinks(t *testing.T) {
+func TestVerifiedLinksAreReused(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", anyPathLen))
 	sub := root.issue(t, caTemplate("Sub", anyPathLen))
 	leaf := sub.issue(t, leafTemplate("Leaf"))

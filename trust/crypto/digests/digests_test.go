@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestNamed(t *testing.T) {
+func TestLookupName(t *testing.T) {
 	for text, want := range map[string]Algorithm{
 		"1.2.156.10197.1.401":           SM3,
 		"1.2.156.10197.1.401.2":         SM3,

@@ -8,6 +8,8 @@ import (
 	"github.com/emmansun/gmsm/sm2"
 )
 
+// Decrypt accepts both orders of an SM2 ciphertext's parts: the point C1 (65 bytes), the encrypted
+// text C2 (here 3 bytes) and the digest C3. It rejects a different key and any change.
 func TestEncryptionOrders(t *testing.T) {
 	key, _ := Generate(nil)
 	other, _ := Generate(nil)

@@ -107,6 +107,8 @@ func TestOpenSSL(t *testing.T) {
 	}
 }
 
+// KeyFiles.java reads our key file with BouncyCastle, signs the byte 1, and writes the key to two
+// encrypted files of its own, which we read.
 func TestBouncyCastle(t *testing.T) {
 	const jars = "/usr/share/java/bcprov.jar:/usr/share/java/bcpkix.jar:/usr/share/java/bcutil.jar"
 	tier.RequireTool(t, "javac")

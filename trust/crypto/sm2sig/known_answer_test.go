@@ -27,6 +27,8 @@ const (
 	zeroScalar = "0000000000000000000000000000000000000000000000000000000000000000"
 )
 
+// The sample of GB/T 32918.5 gives the private key d, the public point (x, y), the prefix ZA, the
+// digest e and the signature (r, s).
 func TestSampleOfTheStandard(t *testing.T) {
 	k := newKeyFromScalar(t, sampleD)
 	public, err := ParsePublicKey(unhex(t, hex.EncodeToString([]byte(spkiPrefix))+"04"+sampleX+sampleY))
@@ -55,7 +57,8 @@ func TestSampleOfTheStandard(t *testing.T) {
 	}
 }
 
-// TestZA computes ZA by the formula, for keys whose coordinates begin with zero bits among others.
+// The ZA of random keys, the prefix that SM2 hashes before a message, matches the formula of GB/T
+// 32918.2 for the default user ID.
 func TestZA(t *testing.T) {
 	for range 8 {
 		k := newKey(t).Public()

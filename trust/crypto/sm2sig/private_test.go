@@ -113,7 +113,7 @@ func TestGenerate(t *testing.T) {
 	}
 }
 
-func TestCryptoSigner(t *testing.T) {
+func TestCryptoSignerSignsMessagesAndRefusesDigests(t *testing.T) {
 	k := newKey(t)
 	signer := k.CryptoSigner()
 	if !k.public.point.Equal(signer.Public()) {

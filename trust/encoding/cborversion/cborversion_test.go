@@ -7,6 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/cborversion"
 )
 
+// Check reads the version from the first element of a CBOR array, or from key 1 of a map, and
+// ignores the rest. The supported version here is 1.
 func FuzzCheck(f *testing.F) {
 	for data, want := range map[string]trust.RefusalCode{
 		"\x82\x01\xff":     "",

@@ -31,7 +31,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-func TestGB18030(t *testing.T) {
+func TestGB18030DecodesEdgeCasesAndRejectsInvalidCodes(t *testing.T) {
 	const (
 		in   = "\xfe\x9f\xfe\x59\xaa\xa1\xa3\xa0\x84\x31\xa4\x37\xe3\x32\x9a\x35"
 		want = "\u4dae\u9fb4\ue000\ue5e5\ufffd\U0010ffff"
@@ -50,6 +50,8 @@ func TestGB18030(t *testing.T) {
 	}
 }
 
+// Guess tells GB 18030 from UTF-8, even for Chinese names whose bytes are valid in both. A byte
+// order mark forces UTF-8.
 func TestGuess(t *testing.T) {
 	for in, want := range map[string]string{
 		"1,\xca\xa7\xd0\xa7": "1,失效",
@@ -83,7 +85,7 @@ func TestDecodeUTF16(t *testing.T) {
 	}
 }
 
-func TestReader(t *testing.T) {
+func TestXMLReaderDecodesTheDeclaredEncoding(t *testing.T) {
 	for _, c := range []struct{ label, rest, want string }{
 		{"GBK", "<a>\xb8\xbd</a>", "附"},
 		{"gb2312", "<a>\xb8\xbd</a>", "附"},

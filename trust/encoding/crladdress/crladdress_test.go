@@ -35,6 +35,8 @@ var validAddresses = map[string]crladdress.Address{
 	"https://ca.example?id=1": {HostPort: "ca.example:443", URL: "https://ca.example/?id=1"},
 }
 
+// Parse normalizes HTTP and LDAP addresses of CRLs. It rejects other schemes, credentials and
+// malformed addresses.
 func TestParse(t *testing.T) {
 	for text, want := range validAddresses {
 		if got, err := crladdress.Parse(text); got != want || err != nil {
@@ -64,7 +66,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestPoint(t *testing.T) {
+func TestEquivalentAddressesNameOnePoint(t *testing.T) {
 	groups := [][]string{ // the addresses of each group name one point
 		{
 			"ldap://a.example/cn=crl1,o=My CA,c=cn",

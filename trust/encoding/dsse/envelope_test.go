@@ -123,7 +123,7 @@ func TestMarshalRefuses(t *testing.T) {
 	}
 }
 
-func TestSignReplaces(t *testing.T) {
+func TestSignReplacesEarlierSignaturesOfTheSameKey(t *testing.T) {
 	a := newKey(t)
 	b := newKey(t)
 	e := dsse.New(exampleType, []byte("p"))

@@ -39,6 +39,8 @@ func TestFormatPageCommand(t *testing.T) {
 
 	keys := parseSpecKeys(t, example["keys"])
 	dir := t.TempDir()
+
+	// The example is signed by the first and the third of its keys.
 	for i, signer := range []int{0, 2} {
 		for name, data := range map[string][]byte{
 			"pae": []byte(example["pae"]),

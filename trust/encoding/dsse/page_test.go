@@ -57,6 +57,8 @@ func parseSpecKeys(t *testing.T, block string) (keys []*sm2sig.PublicKey) {
 	return keys
 }
 
+// The example envelope in docs/spec.md matches this package. It is signed by the first and the
+// third of its three keys.
 func TestFormatPage(t *testing.T) {
 	example := readSpecExample(t)
 	keys := parseSpecKeys(t, example["keys"])

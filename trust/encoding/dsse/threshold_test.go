@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 )
 
-func TestVerify(t *testing.T) {
+func TestVerifyCountsDistinctListedSigners(t *testing.T) {
 	a := newKey(t)
 	b := newKey(t)
 	c := newKey(t)
@@ -160,6 +160,7 @@ func TestVerify(t *testing.T) {
 }
 
 func TestVerifyFindsSignatureAfterFalseOnes(t *testing.T) {
+	const threshold = 1
 	key := newKey(t)
 	keys := []*sm2sig.PublicKey{key.Public()}
 	other := dsse.New(exampleType, []byte("other"))
@@ -169,12 +170,12 @@ func TestVerifyFindsSignatureAfterFalseOnes(t *testing.T) {
 	genuine := e.Signatures[0]
 
 	e.Signatures = slices.Repeat(other.Signatures, dsse.MaxSignatures-1)
-	if _, err := e.Verify(exampleType, keys, 1); err == nil {
+	if _, err := e.Verify(exampleType, keys, threshold); err == nil {
 		t.Error("Verify() of false signatures = nil, want an error")
 	}
 
 	e.Signatures = append(e.Signatures, genuine)
-	if _, err := e.Verify(exampleType, keys, 1); err != nil {
+	if _, err := e.Verify(exampleType, keys, threshold); err != nil {
 		t.Errorf("Verify() with a genuine last signature = %v, want nil", err)
 	}
 }
@@ -231,19 +232,20 @@ func TestVerifyRefusesContradictions(t *testing.T) {
 
 // A signature is valid only for the exact payload type and payload that were signed.
 func TestVerifyBindsTypeAndPayload(t *testing.T) {
+	const threshold = 1
 	k := newKey(t)
 	keys := []*sm2sig.PublicKey{k.Public()}
 	e := dsse.New(exampleType, []byte(`{"version":1}`))
 	mustSign(t, e, k)
 
-	if _, err := e.Verify("application/vnd.hutong.other+json", keys, 1); !errors.Is(err, dsse.ErrPayloadType) {
+	if _, err := e.Verify("application/vnd.hutong.other+json", keys, threshold); !errors.Is(err, dsse.ErrPayloadType) {
 		t.Errorf("Verify as another type = %v, want %v", err, dsse.ErrPayloadType)
 	}
 
 	relabelled := *e
 	relabelled.PayloadType = "application/vnd.hutong.other+json"
 	var thresholdErr *dsse.ThresholdError
-	if _, err := relabelled.Verify(relabelled.PayloadType, keys, 1); !errors.As(err, &thresholdErr) {
+	if _, err := relabelled.Verify(relabelled.PayloadType, keys, threshold); !errors.As(err, &thresholdErr) {
 		t.Errorf("Verify of a relabelled envelope = %v, want a ThresholdError", err)
 	}
 
@@ -251,7 +253,7 @@ func TestVerifyBindsTypeAndPayload(t *testing.T) {
 		changed := *e
 		changed.Payload = slices.Clone(e.Payload)
 		changed.Payload[bit/8] ^= 1 << (bit % 8)
-		if _, err := changed.Verify(exampleType, keys, 1); !errors.As(err, &thresholdErr) {
+		if _, err := changed.Verify(exampleType, keys, threshold); !errors.As(err, &thresholdErr) {
 			t.Errorf("Verify with bit %d of the payload flipped = %v, want a ThresholdError", bit, err)
 		}
 	}
@@ -264,7 +266,7 @@ func TestVerifyBindsTypeAndPayload(t *testing.T) {
 
 	bare := *e
 	bare.Signatures = []dsse.Signature{{KeyID: k.Public().ID().String(), Sig: sig}}
-	if _, err := bare.Verify(exampleType, keys, 1); !errors.As(err, &thresholdErr) {
+	if _, err := bare.Verify(exampleType, keys, threshold); !errors.As(err, &thresholdErr) {
 		t.Errorf("Verify of a signature of the bare payload = %v, want a ThresholdError", err)
 	}
 }

@@ -67,7 +67,7 @@ func FuzzReadFlat(f *testing.F) {
 	})
 }
 
-func TestItems(t *testing.T) {
+func TestItemSpansLocatesItemsOfATopLevelArray(t *testing.T) {
 	text := `{"other":[1], "\u0061ll": [ {"all":["]"]} ,"x",[] ],"last":{}}`
 	spans, err := ItemSpans([]byte(text), "all")
 	var got []string

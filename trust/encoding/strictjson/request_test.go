@@ -19,9 +19,9 @@ func TestOnlyRequestsTakeLocalTimes(t *testing.T) {
 	}
 
 	for name, err := range map[string]error{
-		"Unmarshal":        strictjson.Unmarshal(text, &got),
-		"UnmarshalVersion": strictjson.UnmarshalVersioned("list", text, 1, &got),
-		"UnmarshalCore":    strictjson.UnmarshalCoreFormat("list", text, 1, &got),
+		"Unmarshal":           strictjson.Unmarshal(text, &got),
+		"UnmarshalVersioned":  strictjson.UnmarshalVersioned("list", text, 1, &got),
+		"UnmarshalCoreFormat": strictjson.UnmarshalCoreFormat("list", text, 1, &got),
 	} {
 		if err == nil {
 			t.Errorf("%s(%s) succeeds, want an error", name, text)

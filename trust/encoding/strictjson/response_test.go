@@ -8,6 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
+// UnmarshalResponse ignores unknown fields, but still rejects duplicate, missing and malformed
+// ones. validJSON appends its argument to an object with all required fields, including "name".
 func TestUnmarshalResponse(t *testing.T) {
 	const contact = `,"contact":{"address":"a"}`
 	var want list

@@ -63,7 +63,8 @@ func validJSON(more string) string {
 		more + `}`
 }
 
-func TestAccepts(t *testing.T) {
+// validJSON appends its argument to an object with all required fields of a list.
+func TestUnmarshalAccepts(t *testing.T) {
 	for _, c := range []struct{ name, text string }{
 		{"minimal", validJSON(``)},
 		{"white space around and inside", " \t\r\n" + strings.Replace(validJSON(``), ":", " : ", 1) + "\n"},
@@ -89,7 +90,10 @@ func TestAccepts(t *testing.T) {
 	}
 }
 
-func TestRefuses(t *testing.T) {
+// Each error names the fault, and the target stays unchanged. validJSON appends its argument to an
+// object with the required fields: version, name ("n"), sequence, current, issued, data and
+// provinces ([]).
+func TestUnmarshalRefuses(t *testing.T) {
 	self := `"self":` + validJSON(``)
 	for _, c := range []struct{ name, text, want string }{
 		// The text as a whole.
@@ -281,7 +285,7 @@ func TestUnmarshalReplaces(t *testing.T) {
 	}
 }
 
-func TestUnmarshalTarget(t *testing.T) {
+func TestUnmarshalRequiresANonNilPointer(t *testing.T) {
 	var none *list
 	for _, v := range []any{nil, list{}, none, 1} {
 		if err := strictjson.Unmarshal([]byte(`{}`), v); err == nil {

@@ -6,15 +6,23 @@ import (
 	"testing"
 )
 
-func TestFiles(t *testing.T) {
+// One file may be judged per core, as long as all of them fit in 2 GiB and in a quarter of the
+// memory limit.
+func TestMaxConcurrentFilesDependsOnCoresAndMemory(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 	for _, c := range []struct {
 		cores  int
 		memory int64
 		want   int
 	}{
-		{0, math.MaxInt64, 1}, {1, math.MaxInt64, 1}, {7, math.MaxInt64, 7}, {127, math.MaxInt64, 16},
-		{127, 64 << 30, 16}, {127, 2 << 30, 4}, {3, 2 << 30, 3}, {7, 256 << 20, 1},
+		{cores: 0, memory: math.MaxInt64, want: 1},
+		{cores: 1, memory: math.MaxInt64, want: 1},
+		{cores: 7, memory: math.MaxInt64, want: 7},
+		{cores: 127, memory: math.MaxInt64, want: 16},
+		{cores: 127, memory: 64 << 30, want: 16},
+		{cores: 127, memory: 2 << 30, want: 4},
+		{cores: 3, memory: 2 << 30, want: 3},
+		{cores: 7, memory: 256 << 20, want: 1},
 	} {
 		debug.SetMemoryLimit(c.memory)
 		if got := MaxConcurrentFiles(c.cores); got != c.want {

@@ -49,7 +49,7 @@ func TestCgroupMemory(t *testing.T) {
 	}
 }
 
-func TestFitMemoryStaysWithinTheMachine(t *testing.T) {
+func TestGoMemoryLimitStaysBelowPhysicalMemory(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
 	t.Setenv("GOMEMLIMIT", "")
 

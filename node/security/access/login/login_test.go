@@ -54,8 +54,8 @@ func (f *fixture) newSignedRequest() *http.Request {
 	return trusttest.Must(r, f.signer.Sign(r, []byte("abc"), f.nonces.Challenge(), f.now))
 }
 
-// verify checks the signature and the body of r, and returns the refusal code, or "" on success.
-func (f *fixture) verify(r *http.Request) trust.RefusalCode {
+// verifyAndGetRefusal checks the signature and the body of r. It returns "" on success.
+func (f *fixture) verifyAndGetRefusal(r *http.Request) trust.RefusalCode {
 	_, err := f.verifier.Verify(r, netip.Prefix{})
 	if err == nil {
 		_, err = io.ReadAll(r.Body)
@@ -72,7 +72,8 @@ func refusalCodeOf(err error) trust.RefusalCode {
 	return err.(*trust.Refusal).Code
 }
 
-// The digest is that of "abc" in GB/T 32905, annex A.
+// The signature covers exactly this text for the fixture's request, a POST of "abc" to node n1 of
+// province 310000. The digest of "abc" is from GB/T 32905, annex A.
 func TestSignatureBase(t *testing.T) {
 	f := newFixture()
 	r := f.newSignedRequest()
@@ -96,8 +97,9 @@ func TestSignatureBase(t *testing.T) {
 	}
 }
 
-// Each case changes a signed request, the clock or the node before the request is verified.
-func TestRefusals(t *testing.T) {
+// Each case changes a signed request, the clock or the node before the request is verified. The
+// request is a POST of "abc" to node n1 of province 310000, signed at Unix time 1800000000.
+func TestVerifyRefusesChangedLateOrReplayedRequests(t *testing.T) {
 	var f *fixture
 	var r *http.Request
 	replaceInSignatureInput := func(old, new string) {
@@ -140,13 +142,13 @@ func TestRefusals(t *testing.T) {
 		"removed header": {func() { r.Header.Del("Idempotency-Key") }, trust.Malformed},
 		"second header":  {func() { r.Header.Add("Content-Type", "a/b") }, trust.Malformed},
 		"no signature":   {func() { r.Header.Del(api.SignatureHeader) }, trust.Malformed},
-		"replay":         {func() { f.verify(r) }, api.CodeReplayed},
+		"replay":         {func() { f.verifyAndGetRefusal(r) }, api.CodeReplayed},
 		"restart":        {func() { f.nonces = NewNonceStore("n1") }, api.CodeStaleChallenge},
 	} {
 		f = newFixture()
 		r = f.newSignedRequest()
 		c.change()
-		if got := f.verify(r); got != c.want {
+		if got := f.verifyAndGetRefusal(r); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -154,12 +156,12 @@ func TestRefusals(t *testing.T) {
 
 func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 	f := newFixture()
-	forged := newFixture().newSignedRequest()
+	forged := newFixture().newSignedRequest() // each fixture has its own key
 	for range maxFailuresPerSecond {
-		f.verify(forged)
+		f.verifyAndGetRefusal(forged)
 	}
 
-	if got := f.verify(forged); got != api.CodeLoginLimited {
+	if got := f.verifyAndGetRefusal(forged); got != api.CodeLoginLimited {
 		t.Errorf("got %q, want %q", got, api.CodeLoginLimited)
 	}
 
@@ -168,12 +170,21 @@ func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 	}
 
 	f.now = f.now.Add(time.Second)
-	if f.verify(f.newSignedRequest()) != "" {
+	if f.verifyAndGetRefusal(f.newSignedRequest()) != "" {
 		t.Error("the limit outlasts its second")
 	}
 }
 
+// The store limits the nonces of each certificate and their total. It forgets old nonces without
+// allowing them to be replayed.
 func TestNoncesAreBounded(t *testing.T) {
+	const (
+		start, muchLater                 = 1000, 1_000_000 // Unix times
+		firstCertificate, newCertificate = 0, 9
+		firstNonce, newNonce, otherNonce = 0, -1, -2
+		accepted                         = ""
+	)
+
 	s := NewNonceStore("n")
 	assertSpend := func(certificate, n int, at int64, want trust.RefusalCode) {
 		nonce := Nonce{trust.Digest{byte(certificate)}, at, s.challenge, fmt.Sprint(n)}
@@ -185,19 +196,20 @@ func TestNoncesAreBounded(t *testing.T) {
 
 	for certificate := range maxNonces / maxNoncesPerCertificate {
 		for n := range maxNoncesPerCertificate {
-			assertSpend(certificate, n, 1000, "")
+			assertSpend(certificate, n, start, accepted)
 		}
 
-		assertSpend(certificate, -1, 1000, api.CodeLoginLimited)
+		assertSpend(certificate, newNonce, start, api.CodeLoginLimited)
 	}
 
-	assertSpend(9, 0, 1000, api.CodeLoginLimited)
-	assertSpend(0, 0, 1000, api.CodeReplayed)
-	assertSpend(0, -1, 1e6, "")
-	assertSpend(0, 0, 1000, api.CodeWrongTime) // the clock has stepped back
-	assertSpend(0, -2, 1001, "")
+	assertSpend(newCertificate, firstNonce, start, api.CodeLoginLimited)
+	assertSpend(firstCertificate, firstNonce, start, api.CodeReplayed)
+	assertSpend(firstCertificate, newNonce, muchLater, accepted)
+	assertSpend(firstCertificate, firstNonce, start, api.CodeWrongTime) // the clock has stepped back
+	assertSpend(firstCertificate, otherNonce, start+1, accepted)
 }
 
+// No headers pass the signature check, because the seed was signed with a different fixture's key.
 func FuzzVerify(z *testing.F) {
 	seed := newFixture().newSignedRequest()
 	z.Add(seed.Header.Get(api.SignatureInputHeader), seed.Header.Get(api.SignatureHeader))
@@ -207,7 +219,7 @@ func FuzzVerify(z *testing.F) {
 		r.Header.Set(api.SignatureInputHeader, input)
 		r.Header.Set(api.SignatureHeader, signature)
 		clear(f.verifier.failuresByClient)
-		if got := f.verify(r); got == "" || got == api.CodeStaleChallenge {
+		if got := f.verifyAndGetRefusal(r); got == "" || got == api.CodeStaleChallenge {
 			t.Fatal("a signature verifies without the key")
 		}
 	})

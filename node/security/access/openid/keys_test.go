@@ -18,7 +18,7 @@ func FuzzKeyFor(f *testing.F) {
 		switch key := parseMatchingKey(jose.Header{}, []byte(entry)).(type) {
 		case nil, *rsa.PublicKey, *ecdsa.PublicKey, ed25519.PublicKey:
 		default:
-			t.Errorf("keyFor(%s) = %T, want a public key or nil", entry, key)
+			t.Errorf("parseMatchingKey(%s) = %T, want a public key or nil", entry, key)
 		}
 	})
 }

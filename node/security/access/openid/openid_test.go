@@ -48,7 +48,9 @@ func (f *flow) finishSignIn(t *testing.T) (session.Identity, string, error) {
 	return New(f.cfg).FinishSignIn(t.Context(), f.encryptedCookie, f.query)
 }
 
-func TestFinish(t *testing.T) {
+// The sign-in is started for the role "operator", and the provider's user is "u1". The groups claim
+// may be one string, or a list in which other types are ignored.
+func TestFinishSignInReturnsIdentityAndRole(t *testing.T) {
 	for _, groups := range []any{"ops", []any{1, "ops"}} {
 		f := startApprovedSignIn(t, openidtest.Start(t))
 		f.provider.SetClaims(openidtest.Claims{"name": "王芳", "groups": groups})
@@ -97,6 +99,8 @@ func TestUnusableKeysDoNotSpoilTheKeySet(t *testing.T) {
 	}
 }
 
+// Each case spoils a sign-in that the provider has approved. The error has the right cause and
+// reveals no secret, personal data or token.
 func TestFinishRejects(t *testing.T) {
 	const person = "110101199003077777"
 	setClaim := func(name string, value any) func(*flow) {
@@ -152,7 +156,7 @@ func TestFinishRejects(t *testing.T) {
 		{"replay", func(f *flow) { _, _, _ = f.finishSignIn(t) }, CauseCodeRefused, "status 400"},
 		{
 			"late",
-			func(f *flow) { f.cfg.Clock = func() time.Time { return time.Now().Add(11 * time.Minute) } },
+			func(f *flow) { f.cfg.Clock = func() time.Time { return time.Now().Add(attemptTimeout + time.Minute) } },
 			CauseLate,
 			"attempt has expired",
 		},

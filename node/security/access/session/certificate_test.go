@@ -36,6 +36,8 @@ func TestCertificateExpires(t *testing.T) {
 			tokens := trusttest.Must(access.OpenTokens(path))
 			m := session.New(session.Config{Tokens: tokens, Clock: time.Now})
 			s := trusttest.Must(m.StartWithToken(trusttest.Must(m.IssueRequestTicket(c.Digest()))))
+
+			// Neither the public certificate nor a session's ticket can start a session.
 			for _, secret := range []string{string(c.Raw), s.Ticket} {
 				if _, err := m.StartWithToken(secret); err == nil {
 					t.Errorf("%.10q starts a session", secret)
@@ -43,7 +45,7 @@ func TestCertificateExpires(t *testing.T) {
 			}
 
 			if want == access.ErrUnknownCertificate {
-				tokens.Set(access.SettingsInfo{}, nil)
+				tokens.Set(access.SettingsInfo{}, nil) // removes all principals
 			} else {
 				time.Sleep(time.Minute)
 			}

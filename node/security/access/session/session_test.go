@@ -43,7 +43,7 @@ func assertSessionEnded(t *testing.T, when string, m *Manager, s Session) {
 
 func TestIdleTimeout(t *testing.T) {
 	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
-		time.Sleep(15*time.Minute - time.Second)
+		time.Sleep(15*time.Minute - time.Second) // the idle timeout is 15 minutes
 		assertSessionValid(t, "after 14:59", m, s)
 		time.Sleep(time.Second)
 		assertSessionEnded(t, "after 15:00", m, s)
@@ -53,6 +53,8 @@ func TestIdleTimeout(t *testing.T) {
 	})
 }
 
+// A session ends after eight hours however often it is renewed, and its ticket cannot start a new
+// one.
 func TestMaxLifetime(t *testing.T) {
 	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		for range 47 {
@@ -70,14 +72,14 @@ func TestMaxLifetime(t *testing.T) {
 	})
 }
 
-func TestRemovedToken(t *testing.T) {
+func TestSessionEndsWhenItsTokenIsRemoved(t *testing.T) {
 	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
-		m.cfg.Tokens.Set(access.SettingsInfo{}, nil)
+		m.cfg.Tokens.Set(access.SettingsInfo{}, nil) // removes all tokens
 		assertSessionEnded(t, "without its token", m, s)
 	})
 }
 
-func TestOtherNodes(t *testing.T) {
+func TestTicketIsValidOnlyOnNodesWithTheSameKeyAndTime(t *testing.T) {
 	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		otherCluster := m.cfg
 		slowClock := m.cfg
@@ -89,7 +91,7 @@ func TestOtherNodes(t *testing.T) {
 	})
 }
 
-func TestEnd(t *testing.T) {
+func TestSignOutAlsoEndsRenewedCopies(t *testing.T) {
 	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		time.Sleep(time.Minute)
 		copied, _ := m.Renew(s)
@@ -111,6 +113,8 @@ func TestSignOutSurvivesARestart(t *testing.T) {
 		}
 
 		assertSessionEnded(t, "although the write failed", m, s)
+
+		// Once the directory exists, RecordSignOuts retries the failed write.
 		restarted := New(m.cfg)
 		if err := errors.Join(os.Mkdir(dir, 0o700), m.RecordSignOuts(nil), restarted.LoadSignOuts()); err != nil {
 			t.Fatal(err)
@@ -127,7 +131,9 @@ func TestSignOutSurvivesARestart(t *testing.T) {
 	})
 }
 
-func TestGrants(t *testing.T) {
+// The preferred role is used only if one of the user's groups grants it. A node without the role
+// binding does not accept the session.
+func TestGroupsDetermineTheRole(t *testing.T) {
 	grants := []access.RoleBinding{
 		{Group: "ops", Role: access.RoleOperator},
 		{Group: "police", Role: access.RoleAuthority, Authority: "X"},

@@ -131,7 +131,7 @@ func TestBadKeyServers(t *testing.T) {
 }
 
 // A flood of stalled TLCP handshake signatures does not keep the node from signing a head.
-func TestHandshakesBlockNoHead(t *testing.T) {
+func TestStalledHandshakesDoNotBlockHeadSigning(t *testing.T) {
 	const flood = maxConcurrentCalls + maxConcurrentHandshakes
 	arrived := make(chan bool, flood)
 	release := make(chan bool)

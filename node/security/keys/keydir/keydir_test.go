@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-func TestCreate(t *testing.T) {
+func TestCreateMakesPrivateDirectoriesAndRefusesNonEmptyOnes(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
 	if err := keydir.Create(dir, "keys", "x/y"); err != nil {
 		t.Fatal(err)
@@ -45,34 +45,34 @@ func TestWriteReplacesWhole(t *testing.T) {
 
 		got, err := keydir.ReadFile(path)
 		if err != nil || string(got) != text {
-			t.Errorf("Read(after Write(%q)) = %q, %v", text, got, err)
+			t.Errorf("ReadFile(after WriteFile(%q)) = %q, %v", text, got, err)
 		}
 	}
 
 	info, err := os.Stat(path)
 	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("Write made mode %v, %v, want 0600", info.Mode(), err)
+		t.Errorf("WriteFile made mode %v, %v, want 0600", info.Mode(), err)
 	}
 
 	left, err := os.ReadDir(filepath.Dir(path))
 	if err != nil || len(left) != 1 {
-		t.Errorf("Write left %d files, %v, want one", len(left), err)
+		t.Errorf("WriteFile left %d files, %v, want one", len(left), err)
 	}
 
 	if err := keydir.WriteFile(filepath.Join(path, "below-a-file"), nil); err == nil {
-		t.Error("Write below a file = nil, want an error")
+		t.Error("WriteFile below a file = nil, want an error")
 	}
 
 	if err := keydir.RemoveFile(path); err != nil || keydir.Exists(path) {
-		t.Errorf("Remove() = %v, and the file is there: %v", err, keydir.Exists(path))
+		t.Errorf("RemoveFile() = %v, and the file is there: %v", err, keydir.Exists(path))
 	}
 
 	if err := keydir.RemoveFile(path); err != nil {
-		t.Errorf("Remove of nothing = %v, want nil", err)
+		t.Errorf("RemoveFile of nothing = %v, want nil", err)
 	}
 
 	if _, err := keydir.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("Read of nothing = %v, want ErrNotExist", err)
+		t.Errorf("ReadFile of nothing = %v, want ErrNotExist", err)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestReadHasALimit(t *testing.T) {
 	}
 
 	if _, err := keydir.ReadFile(path); err == nil || !strings.Contains(err.Error(), "exceeds") {
-		t.Errorf("Read(too large) = %v, want an error", err)
+		t.Errorf("ReadFile(too large) = %v, want an error", err)
 	}
 }
 
@@ -136,8 +136,8 @@ func TestJSONIsStrict(t *testing.T) {
 	}
 }
 
-// TestLock: without the lock the counts of several writers would overwrite each other.
-func TestLock(t *testing.T) {
+// Without the lock, the writers would overwrite each other's counts.
+func TestLockSerializesWriters(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "n.json")
 	type count struct {

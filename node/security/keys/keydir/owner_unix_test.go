@@ -53,7 +53,7 @@ func TestWriteKeepsTheOwner(t *testing.T) {
 	}
 }
 
-func TestCheckUser(t *testing.T) {
+func TestRootIsRefusedInAnotherUsersDirectory(t *testing.T) {
 	requireRoot(t)
 	own := t.TempDir()
 	others := t.TempDir()

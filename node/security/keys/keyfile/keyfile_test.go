@@ -68,18 +68,19 @@ func TestRefusesExposedFiles(t *testing.T) {
 	}
 }
 
-func TestIdentityRoundTrip(t *testing.T) {
+func TestPeerKeyRoundTrip(t *testing.T) {
+	const nodeID = "a"
 	path := filepath.Join(t.TempDir(), "peer.pem")
-	id, err := CreatePeerKey(path, "a", WithPassphrase("secret"))
+	id, err := CreatePeerKey(path, nodeID, WithPassphrase("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if got, err := LoadPeerID(path, "a", WithPassphrase("secret")); err != nil || got != id {
-		t.Errorf("PeerID = %v, %v, want %v", got, err, id)
+	if got, err := LoadPeerID(path, nodeID, WithPassphrase("secret")); err != nil || got != id {
+		t.Errorf("LoadPeerID = %v, %v, want %v", got, err, id)
 	}
 
-	if _, err := LoadPeerKey(path, "a", WithPassphrase("other")); err == nil {
+	if _, err := LoadPeerKey(path, nodeID, WithPassphrase("other")); err == nil {
 		t.Error("LoadPeerKey with a wrong passphrase = nil, want an error")
 	}
 
@@ -93,12 +94,12 @@ func TestIdentityRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := LoadPeerKey(sm2, "a", WithPassphrase("secret")); err == nil {
+	if _, err := LoadPeerKey(sm2, nodeID, WithPassphrase("secret")); err == nil {
 		t.Error("LoadPeerKey of an SM2 key = nil, want an error")
 	}
 }
 
-func TestPassphrase(t *testing.T) {
+func TestReadPassphraseFromFileOrEnvironment(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "pass")
 	if err := os.WriteFile(file, []byte("from a file\r\nsecond line"), 0o600); err != nil {
 		t.Fatal(err)
@@ -115,6 +116,6 @@ func TestPassphrase(t *testing.T) {
 
 	t.Setenv(PassphraseEnvVar, "")
 	if _, err := ReadPassphrase(""); !errors.Is(err, ErrNoPassphrase) {
-		t.Errorf("Passphrase with none given = %v, want ErrNoPassphrase", err)
+		t.Errorf("ReadPassphrase with none given = %v, want ErrNoPassphrase", err)
 	}
 }

@@ -25,7 +25,7 @@ func TestSubjectKeyFile(t *testing.T) {
 	}
 
 	if _, err := CreateSubjectKey(path+"2", Protector{}); !errors.Is(err, ErrNoPassphrase) {
-		t.Errorf("NewSubjectKey without a passphrase = %v, want %v", err, ErrNoPassphrase)
+		t.Errorf("CreateSubjectKey without a passphrase = %v, want %v", err, ErrNoPassphrase)
 	}
 
 	if _, err := LoadSubjectKey(path, WithPassphrase("another")); !errors.Is(err, errInvalidSubjectKey) {

@@ -52,6 +52,7 @@ func TestWidened(t *testing.T) {
 	}
 }
 
+// A given font takes precedence over the built-in one: in Go Mono, even "i" is 0.6 em wide.
 func TestFirstFontWins(t *testing.T) {
 	set, err := fonts.New(gomono.TTF)
 	if err != nil {
@@ -71,6 +72,9 @@ func TestFirstFontWins(t *testing.T) {
 // offsets.
 func TestCollectionWithOddOffsets(t *testing.T) {
 	const shift = 17
+
+	// Put Go Mono, whose glyphs are 0.6 em wide, behind a collection header of 17 bytes, and
+	// adjust the offsets of its tables.
 	file := slices.Concat([]byte("ttcf\x00\x01\x00\x00\x00\x00\x00\x01\x00\x00\x00\x11\x00"), gomono.TTF)
 	for i := range int(binary.BigEndian.Uint16(gomono.TTF[4:])) {
 		offset := file[shift+12+16*i+8:]

@@ -16,6 +16,12 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 )
 
+// firstObject is the number of the first object that the pdfWith functions write.
+const firstObject = 1
+
+// unlimitedBudget is nil, which allows any amount of work.
+var unlimitedBudget *budget.Budget
+
 var layouts = []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams, pdfbuild.LayoutHybrid}
 
 // pdfWithObjects returns a file with a table whose objects 1, 2, … have these texts.
@@ -59,7 +65,7 @@ func pdfWithObjStream(container string) string {
 	return pdfWithXrefStream(container, "/W[1 1 0]/Index[1 2]", "\x02\x02\x01\x09")
 }
 
-func TestValues(t *testing.T) {
+func TestObjectSyntaxIsParsed(t *testing.T) {
 	for text, want := range map[string]objects.Object{
 		"null":                 nil,
 		"true":                 true,
@@ -81,13 +87,14 @@ func TestValues(t *testing.T) {
 		"1 1 R":                     nil, // another generation
 		"% a comment with [\n12 %]": int64(12),
 	} {
-		if got, err := readObject(pdfWithObjects(text), 1, nil); err != nil || !reflect.DeepEqual(got, want) {
+		got, err := readObject(pdfWithObjects(text), firstObject, unlimitedBudget)
+		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q = %#v, %v, want %#v", text, got, err, want)
 		}
 	}
 }
 
-func TestStringsKnowTheirPlace(t *testing.T) {
+func TestStringsAreDecodedAndReportTheirOffsets(t *testing.T) {
 	for text, want := range map[string]string{
 		"<4a4B>":             "JK",
 		"<4 a\n4>":           "J@",
@@ -99,7 +106,7 @@ func TestStringsKnowTheirPlace(t *testing.T) {
 		// offsets count from the header, places from the first byte
 		for _, before := range []string{"", "\xef\xbb\xbf"} {
 			file := before + pdfWithObjects(text)
-			o, err := readObject(file, 1, nil)
+			o, err := readObject(file, firstObject, unlimitedBudget)
 			got, _ := o.(objects.String)
 			if err != nil {
 				t.Errorf("%q: error = %v, want nil", text, err)
@@ -120,19 +127,19 @@ func TestStringsKnowTheirPlace(t *testing.T) {
 		}
 	}
 
-	o, err := readObject(pdfWithObjStream(pdfbuild.Stream("/N 1/First 4", "1 0 <41>")), 1, nil)
+	o, err := readObject(pdfWithObjStream(pdfbuild.Stream("/N 1/First 4", "1 0 <41>")), firstObject, unlimitedBudget)
 	if want := (objects.String{Value: []byte("A"), Hex: true}); err != nil || !reflect.DeepEqual(o, want) {
 		t.Errorf("a string in an object stream = %+v, %v, want no place", o, err)
 	}
 }
 
-func TestRepeatedKeys(t *testing.T) {
+func TestRepeatedKeyIsReportedAndLastValueWins(t *testing.T) {
 	for text, want := range map[string]bool{
 		"<</A 2/B<</A 1>>>>": false,
 		"<</A 1/#41 2>>":     true,
 		"<</A null/A 2>>":    true,
 	} {
-		o, err := readObject(pdfWithObjects(text), 1, nil)
+		o, err := readObject(pdfWithObjects(text), firstObject, unlimitedBudget)
 		d, _ := o.(objects.Dict)
 		if err != nil {
 			t.Errorf("%s: error = %v, want nil", text, err)
@@ -191,7 +198,7 @@ func TestAnUpdateFreesAnObject(t *testing.T) {
 	file := pdfWithObjects("/Old")
 	file += fmt.Sprintf("xref 1 1 0 1 f trailer<</Prev %d>>startxref %d %%%%EOF",
 		strings.Index(file, "xref"), len(file))
-	if got, err := readObject(file, 1, nil); got != nil || err != nil {
+	if got, err := readObject(file, firstObject, unlimitedBudget); got != nil || err != nil {
 		t.Errorf("the freed object = %v, %v, want nil", got, err)
 	}
 }
@@ -223,7 +230,8 @@ func TestPredictors(t *testing.T) {
 	} {
 		entries := fmt.Sprintf("/N 1/First 4/Filter[/FlateDecode]/DecodeParms[<</Predictor %d/Columns 4>>]",
 			c.predictor)
-		got, err := readObject(pdfWithObjStream(pdfbuild.Stream(entries, deflate(c.rows))), 1, nil)
+		file := pdfWithObjStream(pdfbuild.Stream(entries, deflate(c.rows)))
+		got, err := readObject(file, firstObject, unlimitedBudget)
 		if got != objects.Name("Abc") {
 			t.Errorf("%s: %v, %v, want /Abc", name, got, err)
 		}
@@ -233,13 +241,13 @@ func TestPredictors(t *testing.T) {
 func TestCorruptionElsewhereIsTolerated(t *testing.T) {
 	file := pdfWithObjects("/Whole", "<</Length 99999/Filter/FlateDecode>>stream\nbroken", "<<(")
 	for number, isCorrupt := range map[int]bool{1: false, 2: false, 3: true} {
-		if _, err := readObject(file, number, nil); (err != nil) != isCorrupt {
+		if _, err := readObject(file, number, unlimitedBudget); (err != nil) != isCorrupt {
 			t.Errorf("object %d: %v, want an error: %t", number, err, isCorrupt)
 		}
 	}
 }
 
-func TestEncrypted(t *testing.T) {
+func TestEncryptionIsDetectedInTrailerAndXrefStream(t *testing.T) {
 	for _, file := range []string{
 		strings.Replace(pdfWithObjects("1"), "/Root", "/Encrypt 9 0 R/Root", 1),
 		pdfWithXrefStream("0", "/W[1 1 1]/Size 0/Encrypt<<>>", ""),
@@ -318,7 +326,9 @@ func malformedFiles() map[string]malformedFile {
 	}
 }
 
-func TestRejects(t *testing.T) {
+// Each malformed file, and each file that exceeds a limit, is refused with an error that names the
+// fault.
+func TestMalformedFilesAreRefused(t *testing.T) {
 	all := malformedFiles()
 	updated := pdfbuild.File{}
 	for range objects.MaxXrefSections + 1 {
@@ -333,7 +343,7 @@ func TestRejects(t *testing.T) {
 		"bytes in",
 	}
 	for name, c := range all {
-		_, err := readObject(c.file, 1, nil)
+		_, err := readObject(c.file, firstObject, unlimitedBudget)
 		if _, refused := trust.AsRefusal(err); !refused || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want a refusal with %q", name, err, c.want)
 		}
@@ -352,7 +362,7 @@ func TestWorkIsCharged(t *testing.T) {
 		"inflating": pdfWithObjStream(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode",
 			deflate("1 0 /A"+strings.Repeat(" ", size)))),
 	} {
-		_, err := readObject(file, 1, budget.New(size*budget.CostPerByte, nil))
+		_, err := readObject(file, firstObject, budget.New(size*budget.CostPerByte, nil))
 		if !errors.Is(err, budget.ErrExhausted) {
 			t.Errorf("%s: %v, want ErrExhausted", name, err)
 		}

@@ -17,6 +17,7 @@ func square(x, y, side float64) draw.Path {
 	}
 }
 
+// Draw returns false if it had to leave out a picture.
 func TestCorruptPictureIsReported(t *testing.T) {
 	broken := &draw.Picture{Image: &draw.Image{Type: "png", Data: []byte("\x89PNG"), Width: 1, Height: 1}, Alpha: 1}
 	if New(nil).AddPage(10, 10).Draw([]draw.Element{&draw.Group{Elements: []draw.Element{broken}}}, nil) {
@@ -24,7 +25,8 @@ func TestCorruptPictureIsReported(t *testing.T) {
 	}
 }
 
-// An archive indexes the text, where 王𠅤明 must not become 王明.
+// A glyph that is drawn from its outline also gets invisible text (render mode "3 Tr"), even
+// without a font. An archive indexes the text, where 王𠅤明 must not become 王明.
 func TestEmbeddedGlyphKeepsItsCharacter(t *testing.T) {
 	d := New(nil)
 	page := d.AddPage(10, 10)

@@ -84,7 +84,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-func TestTampering(t *testing.T) {
+func TestTamperingIsDetected(t *testing.T) {
 	k := newKeys()
 	plain := randomBytes(2*maxFramePlaintext + 5)
 	small := k.Encrypt(plain[:100], testPurpose)
@@ -111,6 +111,8 @@ func TestTampering(t *testing.T) {
 	)
 	changed := bytes.Clone(file[frame1 : frame2-crcSize])
 	changed[9] ^= 1
+
+	// The forger has a different secret, but writes the header of the genuine key.
 	forger := newKeys()
 	forger.secrets[0].headerPrefix = k.secrets[0].headerPrefix
 	for what, bad := range map[string][]byte{
@@ -131,7 +133,7 @@ func TestTampering(t *testing.T) {
 
 // After a key rotation, old files stay readable and new files use the new key. Any other key gives
 // ErrMissingKey.
-func TestKeys(t *testing.T) {
+func TestKeyRotation(t *testing.T) {
 	old := must(sm2sig.Generate(rand.Reader))
 	next := must(sm2sig.Generate(rand.Reader))
 	file := must(NewKeys(old)).Encrypt([]byte("x"), testPurpose)
@@ -162,7 +164,7 @@ func TestKnownAnswer(t *testing.T) {
 }
 
 // Corruption before a journal's last marker is an error. Later corruption only loses the torn tail.
-func TestJournal(t *testing.T) {
+func TestJournalToleratesOnlyATornTail(t *testing.T) {
 	k := newKeys()
 	file := new(bytes.Buffer)
 	w := k.NewWriter(file, testPurpose)
