@@ -36,6 +36,8 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		}})
 		nodes := f.Clusters[0].Nodes
 		assertNoError(f.Clusters[1].Nodes[0].Stop()) // no other province can relay the key
+
+		// Restart the third node with a new subject key that only it has.
 		assertNoError(nodes[2].Stop())
 		cfg, err := config.Load(nodes[2].ConfigFile)
 		assertNoError(err)

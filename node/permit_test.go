@@ -12,7 +12,11 @@ type fixedPrincipal access.Principal
 
 func (p fixedPrincipal) Principal(string) (access.Principal, error) { return access.Principal(p), nil }
 
+// Any authority's token may forward a CRL batch, but not a different authority's batch. A
+// requester's token may not forward a CRL batch.
 func TestFollowerForwardsTheCRLsOfAnyAuthority(t *testing.T) {
+	const anyToken = "" // fixedPrincipal ignores it
+
 	for _, c := range []struct {
 		who       fixedPrincipal
 		authority string
@@ -22,8 +26,8 @@ func TestFollowerForwardsTheCRLsOfAnyAuthority(t *testing.T) {
 		{fixedPrincipal{Role: access.RoleAuthority, Authority: "A"}, "B", false},
 		{fixedPrincipal{Role: access.RoleRequester, Office: "A"}, statuslog.CRLAuthority, false},
 	} {
-		if err := newAuthorizeFunc(c.who)("", c.authority); (err == nil) != c.allowed {
-			t.Errorf("permit(%+v, %q) = %v, want allowed: %v", c.who, c.authority, err, c.allowed)
+		if err := newAuthorizeFunc(c.who)(anyToken, c.authority); (err == nil) != c.allowed {
+			t.Errorf("authorize(%+v, %q) = %v, want allowed: %v", c.who, c.authority, err, c.allowed)
 		}
 	}
 }

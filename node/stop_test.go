@@ -30,6 +30,8 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 
 		stopping := f.Nodes()[0]
 		other := f.Nodes()[1]
+
+		// Reopen the node with an additional feature that hangs.
 		assertNoError(stopping.Stop())
 		cfg := trusttest.Must(config.Load(stopping.ConfigFile))
 		cfg.Keys.Passphrase = stopping.Config.Keys.Passphrase

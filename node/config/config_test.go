@@ -49,7 +49,8 @@ func exampleNodeYAML(t *testing.T) string {
 	return string(text)
 }
 
-func TestRefusals(t *testing.T) {
+// Each case replaces one text in configs/node.yaml. The error must name the problem.
+func TestParseRefusesInvalidSettings(t *testing.T) {
 	text := exampleNodeYAML(t)
 	for _, c := range []struct{ name, old, new, want string }{
 		{"unknown key", "\nlog:", "\nlug:", "lug"},
@@ -146,7 +147,11 @@ func TestAllProblemsAtOnce(t *testing.T) {
 	}
 }
 
+// The test removes the listen addresses and the log level from configs/node.yaml, which describes
+// the first of three members at 10.31.0.1 to 10.31.0.3.
 func TestDefaults(t *testing.T) {
+	const loopbackRangeCount = 2 // the first entries of api.allow
+
 	cfg, err := Parse(
 		[]byte(strings.NewReplacer("  listen: 10.31", "  # listen: ", "  level: info", "").Replace(exampleNodeYAML(t))),
 	)
@@ -156,7 +161,7 @@ func TestDefaults(t *testing.T) {
 
 	got := fmt.Sprint(
 		time.Duration(cfg.Cluster.RaftHeartbeat), " ", cfg.Log.Level, " ", cfg.Federation.Listen, " ",
-		cfg.API.Listen, " ", cfg.API.Allow[2:], cfg.Cluster.Bootstrap,
+		cfg.API.Listen, " ", cfg.API.Allow[loopbackRangeCount:], cfg.Cluster.Bootstrap,
 	)
 	if want := "1s info 10.31.0.1:7200 10.31.0.1:8100 [10.31.0.1/32 10.31.0.2/32 10.31.0.3/32] true"; got != want {
 		t.Errorf("defaults = %s, want %s", got, want)
@@ -176,7 +181,7 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
-func TestTuning(t *testing.T) {
+func TestTuningIsReadFromTheEnvironment(t *testing.T) {
 	tuned := Config{
 		Cluster: Cluster{RaftHeartbeat: Duration(300 * time.Millisecond)},
 		Disk:    Disk{ReserveMiB: new(0), AuditCPUShare: 0.00001},
@@ -206,7 +211,7 @@ func TestTuning(t *testing.T) {
 	}
 }
 
-func TestSizeLimit(t *testing.T) {
+func TestParseRefusesOversizedAndEmptyFiles(t *testing.T) {
 	if _, err := Parse(make([]byte, MaxFileBytes+1)); err == nil {
 		t.Error("Parse of a file over the limit = nil, want an error")
 	}

@@ -2,7 +2,7 @@ package config
 
 import "testing"
 
-func TestValidHome(t *testing.T) {
+func TestHomeURLNeedsHTTPSOrLoopback(t *testing.T) {
 	for address, want := range map[string]bool{
 		"https://node.example:8101":      true,
 		"https://portal.example/hutong/": true,

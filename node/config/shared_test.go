@@ -42,7 +42,8 @@ func TestSharedSettingsAreChecked(t *testing.T) {
 }
 
 // TestShared checks that the example settings survive rendering, get the node's file paths when
-// they are applied, and give way to the defaults when empty settings are applied.
+// they are applied, and give way to the defaults when empty settings are applied. The example has
+// two stores: housing, which uses TLCP, and library.
 func TestShared(t *testing.T) {
 	shared := trusttest.Must(ParseShared(trusttest.Must(os.ReadFile("../../configs/settings.yaml"))))
 	text := trusttest.Must(shared.Render())
@@ -86,12 +87,12 @@ func TestShared(t *testing.T) {
 	}
 
 	if shared.Stores[0].TokenFile+shared.API.OIDC.ClientSecretFile != "" {
-		t.Error("Apply changed its argument")
+		t.Error("ApplySharedSettings changed its argument")
 	}
 
 	err := cfg.ApplySharedSettings(trusttest.Must(ParseShared(nil)))
 	if err != nil || len(cfg.SharedSettings().Differences(local.SharedSettings())) > 0 {
-		t.Errorf("Apply(nothing) = %v and leaves %q, want the defaults",
+		t.Errorf("ApplySharedSettings(nothing) = %v and leaves %q, want the defaults",
 			err, cfg.SharedSettings().Differences(local.SharedSettings()))
 	}
 }

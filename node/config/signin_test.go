@@ -7,6 +7,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 )
 
+// Each case makes one invalid change to valid sign-in settings, and expects one error about that
+// key.
 func TestCheckSignIn(t *testing.T) {
 	for i, c := range []struct {
 		key    string

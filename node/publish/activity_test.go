@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// An authority reads its own status changes in pages of 20.
 func TestActivity(t *testing.T) {
 	const batches = 22
 

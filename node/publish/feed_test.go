@@ -32,6 +32,8 @@ func (r waitHookReader) Changed() <-chan struct{} {
 	return r.RegistryReader.Changed()
 }
 
+// A reader reaches the end of the feed and waits for a change. All tokens are removed as soon as
+// the wait begins.
 func TestFeedEndsWithItsToken(t *testing.T) {
 	w := apitest.Open(t)
 	tokens := access.NewTokens(nil) // those of the world are shared
@@ -39,7 +41,10 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	server := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
 		c.Tokens = tokens
-		c.RegistryReader = waitHookReader{c.RegistryReader, func() { tokens.Set(access.SettingsInfo{}, nil) }}
+		c.RegistryReader = waitHookReader{
+			RegistryReader: c.RegistryReader,
+			onWait:         func() { tokens.Set(access.SettingsInfo{}, nil) },
+		}
 	})
 
 	page := api.ChangePage{More: true}
@@ -69,7 +74,10 @@ func TestFeedWaitsForAChange(t *testing.T) {
 
 	server := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
-		c.RegistryReader = waitHookReader{c.RegistryReader, sync.OnceFunc(func() { writer.Go(revoke) })}
+		c.RegistryReader = waitHookReader{
+			RegistryReader: c.RegistryReader,
+			onWait:         sync.OnceFunc(func() { writer.Go(revoke) }),
+		}
 	})
 
 	readFeed := func(query string) (p api.ChangePage) {
@@ -148,6 +156,8 @@ type busyLeader struct{ route.ConsistencyWaiter }
 
 func (busyLeader) Linearize(context.Context) error { return consensus.ErrBusy }
 
+// The node belongs to 310000, and cannot catch up because its leader is busy. Each request is sent
+// with a token, and then without one.
 func TestFeedRejections(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServerWith(t, func(c *apitest.Config) {
@@ -176,6 +186,8 @@ func TestFeedRejections(t *testing.T) {
 	}
 }
 
+// Only the first page after a change names the authorities that have PositiveSince in the trust
+// list. A nil map means no change, and an empty map means that none is left.
 func TestFeedNamesPositiveAuthoritiesOncePerTrustList(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServerWith(t, apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost()))

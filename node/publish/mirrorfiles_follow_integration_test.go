@@ -11,6 +11,8 @@ import (
 	"github.com/hutong-project/hutong/federation/files"
 )
 
+// A source truncates province A's log files after the first two runs of four leaves. The mirror
+// keeps those eight leaves, and fetches only the rest from a restarted publisher.
 func TestADownloadResumesFromAnotherSource(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		// with the first leaf: one subtree of 16 leaves in four runs, and one leaf
@@ -20,7 +22,7 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 		f := mirror.newFollower(link)
 		runs := 0
 		link.resetTo(w.origin.publisher, func(_ context.Context, name string, raw []byte) ([]byte, error) {
-			if strings.HasPrefix(name, string(w.provinceA.Code)+"-2-") {
+			if strings.HasPrefix(name, string(w.provinceA.Code)+"-2-") { // a run of 2^2 leaves
 				runs++
 				if runs > 2 {
 					got := f.Status().Progress
@@ -66,7 +68,7 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 		}
 
 		w.origin.restartPublisher()
-		w.assertNoError(mirror.syncOnce(link.resetTo(w.origin.publisher, nil)))
+		w.assertNoError(mirror.waitAndSyncOnce(link.resetTo(w.origin.publisher, noTampering)))
 		if !mirror.hasNewestHeads(w.provinceA) {
 			t.Error("second attempt: the mirror is missing the newest head")
 		}
@@ -79,7 +81,7 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 			t.Errorf("second attempt: fetched %v, want one document", link.fetched)
 		}
 
-		w.assertNoError(mirror.syncOnce(link.resetTo(w.origin.publisher, nil)))
+		w.assertNoError(mirror.waitAndSyncOnce(link.resetTo(w.origin.publisher, noTampering)))
 		if got := link.countFetched(".log") + link.countFetched(".doc"); got != 0 {
 			t.Errorf("a restart fetched %v, want no part", link.fetched)
 		}

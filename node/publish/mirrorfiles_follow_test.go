@@ -18,23 +18,25 @@ import (
 
 // Revocations and lists travel from the origin through a city's mirror to a county's mirror.
 func TestChangesPassAlongAChain(t *testing.T) {
+	const anySuffix = ""
+
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		city := w.newMirror()
 		county := w.newMirror()
 		link := new(spySource)
 		f := city.startFollowing(w.origin.publisher)
-		county.startFollowing(link.resetTo(city.publisher, nil))
+		county.startFollowing(link.resetTo(city.publisher, noTampering))
 		county.waitForNewestHeads("the base", 10*time.Second, w.provinceA, w.provinceB)
 		advanceClock(time.Second)
 
-		link.resetTo(city.publisher, nil)
+		link.resetTo(city.publisher, noTampering) // forgets the files fetched so far
 		for _, handle := range []string{"a", "b", "c"} {
-			w.revoke(w.provinceA, handle)
+			w.revokeAndPublish(w.provinceA, handle)
 			county.waitForNewestHeads("a revocation", time.Second, w.provinceA)
 			county.assertStatus(w.provinceA, handle, statuslog.StatusRevoked)
 		}
 
-		if got := link.countFetched(""); got != link.countFetched(".delta") {
+		if got := link.countFetched(anySuffix); got != link.countFetched(".delta") {
 			t.Errorf("three revocations took %v, want only deltas", link.fetched)
 		}
 
@@ -72,7 +74,7 @@ func TestChangesPassAlongAChain(t *testing.T) {
 func TestHeadsThatPinNothingNewShareADelta(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		mirror := w.newMirror()
-		link := newSpySource(w.origin.publisher, nil)
+		link := newSpySource(w.origin.publisher, noTampering)
 		mirror.startFollowing(link)
 		mirror.waitForNewestHeads("the base", 5*time.Second, w.provinceA, w.provinceB)
 		for range 10 {
@@ -88,13 +90,13 @@ func TestHeadsThatPinNothingNewShareADelta(t *testing.T) {
 	})
 }
 
-// TestOnceRightAfterAChangeHasIt checks that SyncOnce fetches a revocation that the publisher has
-// only just received.
-func TestOnceRightAfterAChangeHasIt(t *testing.T) {
+// TestSyncOnceFetchesTheLatestChange checks that SyncOnce fetches a revocation that the publisher
+// has only just received.
+func TestSyncOnceFetchesTheLatestChange(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		mirror := w.newMirror()
 		for _, handle := range []string{"a", "b", "c"} {
-			w.revoke(w.provinceA, handle)
+			w.revokeAndPublish(w.provinceA, handle)
 			w.assertNoError(mirror.newFollower(w.origin.publisher).SyncOnce(t.Context()))
 			mirror.assertStatus(w.provinceA, handle, statuslog.StatusRevoked)
 		}
@@ -120,14 +122,14 @@ func TestRequestsForThePointerCauseNoDelta(t *testing.T) {
 
 // A mirror catches up whatever the size of its log. The three mirrors sync at intervals of one,
 // three and five revocations.
-func TestEverySizeContinuesEveryOther(t *testing.T) {
+func TestMirrorCatchesUpFromAnyLogSize(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		mirrors := []*testMirror{w.newMirror(), w.newMirror(), w.newMirror()}
 		for i := range 18 {
-			w.revoke(w.provinceA, string(rune('a'+i)))
+			w.revokeAndPublish(w.provinceA, string(rune('a'+i)))
 			for n, mirror := range mirrors {
 				if i%(2*n+1) == 0 {
-					w.assertNoError(mirror.syncOnce(w.origin.publisher))
+					w.assertNoError(mirror.waitAndSyncOnce(w.origin.publisher))
 					mirror.assertStatus(w.provinceA, string(rune('a'+i)), statuslog.StatusRevoked)
 				}
 			}
@@ -135,7 +137,8 @@ func TestEverySizeContinuesEveryOther(t *testing.T) {
 	})
 }
 
-// The subtrees of a base may arrive after deltas whose own subtrees never will.
+// The source withholds all log files while four deltas arrive. Once it serves them, the mirror
+// catches up without a new base.
 func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		dir := new(memoryDir)
@@ -151,17 +154,17 @@ func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 
 		mirror.startFollowing(link)
 		for _, change := range []func(){
-			func() { w.revoke(w.provinceA, "a") },
-			func() { w.revoke(w.provinceA, "b") },
+			func() { w.revokeAndPublish(w.provinceA, "a") },
+			func() { w.revokeAndPublish(w.provinceA, "b") },
 			func() { w.appendLargeBatches(w.provinceA, 1) },
-			func() { w.revoke(w.provinceA, "c") },
+			func() { w.revokeAndPublish(w.provinceA, "c") },
 		} {
 			change()
 			dir.copyNewestDelta(w)
 		}
 
 		advanceClock(time.Second)
-		link.resetTo(dir, nil)
+		link.resetTo(dir, noTampering)
 		mirror.waitForNewestHeads("all deltas", 3*time.Second, w.provinceA, w.provinceB)
 	})
 }
@@ -174,9 +177,9 @@ func TestAGapEndsWithTheNextBase(t *testing.T) {
 		mirror := w.newMirror()
 		dir.copyNewestBase(w)
 		mirror.startFollowing(dir)
-		w.revoke(w.provinceA, "lost")
+		w.revokeAndPublish(w.provinceA, "lost") // its delta is never copied
 		advanceClock(time.Second)
-		w.revoke(w.provinceA, "later")
+		w.revokeAndPublish(w.provinceA, "later")
 		dir.copyNewestDelta(w)
 		advanceClock(time.Minute)
 		mirror.assertStatus(w.provinceA, "later", noStatus)
@@ -185,21 +188,26 @@ func TestAGapEndsWithTheNextBase(t *testing.T) {
 		mirror.assertStatus(w.provinceA, "lost", statuslog.StatusRevoked)
 
 		w.origin.restartPublisher()
-		w.revoke(w.provinceA, "another series")
+		w.revokeAndPublish(w.provinceA, "another series")
 		dir.copyNewestBase(w)
 		mirror.waitForNewestHeads("the base of another series", time.Second, w.provinceA)
 	})
 }
 
 // TestTheLogGrowsWhileAway checks that a mirror catches up after an hour or a month offline, after
-// an interrupted download, and from an empty state.
+// an interrupted download, and from an empty state. Each province starts with the credential
+// "first" revoked.
 func TestTheLogGrowsWhileAway(t *testing.T) {
+	const hour = 3600
+
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		monthBehind := w.newMirror()
 		hourBehind := w.newMirror()
 		present := w.newMirror()
 		interrupted := w.newMirror()
-		w.assertNoError(monthBehind.syncOnce(w.origin.publisher))
+		w.assertNoError(monthBehind.waitAndSyncOnce(w.origin.publisher))
+
+		// An interrupted download has staged leaves, but no head.
 		w.assertNoError(interrupted.AcceptNationalLists(t.Context(), w.RawNationalLists()))
 		w.assertNoError(interrupted.StageLeaves(t.Context(), w.provinceA.signUpdate()))
 		for _, handle := range []string{"x", "y", "z"} {
@@ -210,23 +218,23 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 
 		w.publishHead(w.provinceA)
 		w.clockOffset.Add(29 * day)
-		w.revoke(w.provinceA, "kept")
-		w.assertNoError(hourBehind.syncOnce(w.origin.publisher))
+		w.revokeAndPublish(w.provinceA, "kept")
+		w.assertNoError(hourBehind.waitAndSyncOnce(w.origin.publisher))
 		present.startFollowing(w.origin.publisher)
 		for _, handle := range []string{"a", "b", "c"} {
-			w.revoke(w.provinceA, handle)
-			w.clockOffset.Add(3600)
+			w.revokeAndPublish(w.provinceA, handle)
+			w.clockOffset.Add(hour)
 			present.waitForNewestHeads("a revocation", 2*time.Second, w.provinceA)
 		}
 
-		w.revoke(w.provinceA, "last")
+		w.revokeAndPublish(w.provinceA, "last")
 		for name, mirror := range map[string]*testMirror{
 			"a month":                 monthBehind,
 			"an hour":                 hourBehind,
 			"an interrupted download": interrupted,
 			"nothing":                 w.newMirror(),
 		} {
-			if err := mirror.syncOnce(w.origin.publisher); err != nil || !mirror.hasNewestHeads(w.provinceA) {
+			if err := mirror.waitAndSyncOnce(w.origin.publisher); err != nil || !mirror.hasNewestHeads(w.provinceA) {
 				t.Errorf("after %s: SyncOnce() = %v, want the newest head", name, err)
 			}
 
@@ -242,9 +250,11 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 func TestANewEpochWhileAway(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		away := w.newMirror()
-		w.assertNoError(away.syncOnce(w.origin.publisher))
-		w.revoke(w.provinceA, "again", "lost")
+		w.assertNoError(away.waitAndSyncOnce(w.origin.publisher))
+		w.revokeAndPublish(w.provinceA, "again", "lost")
 		w.clockOffset.Add(29 * day)
+
+		// Epoch 2 starts with an empty log, and restates only the revocation of "again".
 		w.provinceA.ResetLog()
 		w.provinceA.position = 0
 		w.publishNationalEntry(w.provinceA, func(e *national.Province) {
@@ -258,13 +268,13 @@ func TestANewEpochWhileAway(t *testing.T) {
 			l.Previous = trust.Digest{}
 		})
 
-		w.revoke(w.provinceA, "again")
+		w.revokeAndPublish(w.provinceA, "again")
 
 		withoutTruncated := newSpySource(
 			w.origin.publisher,
 			func(_ context.Context, _ string, raw []byte) ([]byte, error) {
 				if manifest, err := mirrorfile.ReadManifest(raw); err == nil {
-					manifest.Provinces[0].TruncatedDocuments[0][0]++
+					manifest.Provinces[0].TruncatedDocuments[0][0]++ // now names a document that does not exist
 					return manifest.Marshal(), nil
 				}
 
@@ -272,7 +282,7 @@ func TestANewEpochWhileAway(t *testing.T) {
 			},
 		)
 
-		err := away.syncOnce(withoutTruncated)
+		err := away.waitAndSyncOnce(withoutTruncated)
 		if err == nil {
 			t.Error("SyncOnce() without the truncated events succeeded, want an error")
 		}
@@ -282,8 +292,8 @@ func TestANewEpochWhileAway(t *testing.T) {
 		}
 
 		behind := w.newMirror()
-		w.assertNoError(away.syncOnce(w.origin.publisher))
-		w.assertNoError(behind.syncOnce(away.publisher))
+		w.assertNoError(away.waitAndSyncOnce(w.origin.publisher))
+		w.assertNoError(behind.waitAndSyncOnce(away.publisher))
 		for _, mirror := range []*testMirror{away, behind} {
 			mirror.assertStatus(w.provinceA, "again", statuslog.StatusRevoked)
 			mirror.assertStatus(w.provinceA, "lost", statuslog.StatusInDoubt)
@@ -293,11 +303,11 @@ func TestANewEpochWhileAway(t *testing.T) {
 		// has yet to answer.
 		omitTruncated := forgeManifests(func(p *mirrorfile.Province) { p.TruncatedDocuments = nil })
 		omitting := newSpySource(w.origin.publisher, omitTruncated)
-		witness := newSpySource(new(memoryDir), nil)
+		witness := newSpySource(new(memoryDir), noTampering)
 		away.startFollowing(witness, omitting)
 		for _, answer := range []files.Source{new(memoryDir), w.origin.publisher} {
-			witness.resetTo(answer, nil)
-			w.revoke(w.provinceA, fmt.Sprint(w.provinceA.position))
+			witness.resetTo(answer, noTampering)
+			w.revokeAndPublish(w.provinceA, fmt.Sprint(w.provinceA.position))
 			advanceClock(5 * time.Second)
 			away.assertStatus(w.provinceA, "lost", statuslog.StatusInDoubt)
 		}
@@ -305,7 +315,7 @@ func TestANewEpochWhileAway(t *testing.T) {
 		// A report may omit what its log restates, so it replaces the earlier one only with the
 		// leaves of that log.
 		withoutLeaves := newSpySource(omitting, flipBitInFiles(".log"))
-		err = behind.syncOnce(withoutLeaves)
+		err = behind.waitAndSyncOnce(withoutLeaves)
 		if err == nil {
 			t.Error("SyncOnce() without the leaves succeeded, want an error")
 		}
@@ -315,7 +325,7 @@ func TestANewEpochWhileAway(t *testing.T) {
 		}
 
 		behind.assertStatus(w.provinceA, "lost", statuslog.StatusInDoubt)
-		w.assertNoError(behind.syncOnce(omitting))
+		w.assertNoError(behind.waitAndSyncOnce(omitting))
 		behind.assertStatus(w.provinceA, "lost", noStatus)
 	})
 }

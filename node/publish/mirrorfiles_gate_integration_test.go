@@ -11,6 +11,8 @@ import (
 	"github.com/hutong-project/hutong/federation/files/filestest"
 )
 
+// A one-way file gate loses, repeats, delays and truncates files while the outer registry gets
+// revocations and a new trust list. The inner registry still catches up.
 func TestEveryFaultOfAGateHeals(t *testing.T) {
 	for name, c := range map[string]struct {
 		gate   filestest.GateConfig

@@ -165,8 +165,8 @@ func fileNamesIn(dir string) (all []string) {
 	return all
 }
 
-// The gate takes all files away and loses them. Later it works, and must bring files that were
-// written long ago.
+// The writer keeps writing copies of its files, at a limited rate. A one-way gate removes and loses
+// all files for eleven minutes. Once it works, the copies bring the inner registry up to date.
 func TestCopiesFillAnEmptyDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rate = 20 // bytes a second, so that a copy takes more than one round's share
@@ -198,6 +198,8 @@ func bytesIn(dir string) (n int64) {
 	return n
 }
 
+// The deltas, the resent copies ("again-") and the base of the first 40 seconds are gone from both
+// sides of a one-way gate 16 minutes later. The gate's own file stays.
 func TestOldFilesAreDeletedOnBothSides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newGateFixture(t)
@@ -279,7 +281,8 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 }
 
 // TestStickHasOnlyTheNewestBase checks that writing to a USB stick again repairs a truncated file
-// and removes the files of the previous base.
+// and removes the files of the previous base. The outer directory is the stick, and the log starts
+// with 21 leaves.
 func TestStickHasOnlyTheNewestBase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newGateFixture(t)
@@ -320,11 +323,14 @@ func (s *subtreeCounter) Fetch(ctx context.Context, name string) ([]byte, error)
 	return s.Source.Fetch(ctx, name)
 }
 
+// WriteOnce repairs a corrupt log file immediately. Run writes the pointer first, and repairs the
+// file later.
 func TestRestartedWriterPublishesBeforeItChecksTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newGateFixture(t)
 		f.assertNoError(f.newOuterWriter(defaultResendRate).WriteOnce(t.Context()))
 
+		// The file with the first 2^4 leaves of the log.
 		part := trusttest.Must(filepath.Glob(filepath.Join(f.outerDir, "*-4-0-*.log")))[0]
 		whole := trusttest.Must(os.ReadFile(part))
 		corruptPart := func() { f.assertNoError(os.Truncate(part, int64(len(whole)-1))) }

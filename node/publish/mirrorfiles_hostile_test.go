@@ -65,7 +65,7 @@ func TestAChangedDeltaIsMadeUpFor(t *testing.T) {
 				mirror := w.newMirror()
 				mirror.startFollowing(newSpySource(w.origin.publisher, tamper))
 				mirror.waitForNewestHeads("the base", 5*time.Second, w.provinceA, w.provinceB)
-				w.revoke(w.provinceA, "a")
+				w.revokeAndPublish(w.provinceA, "a")
 				mirror.waitForNewestHeads("the revocation", time.Second, w.provinceA)
 				mirror.assertStatus(w.provinceA, "a", statuslog.StatusRevoked)
 			})
@@ -110,7 +110,7 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 			withTwoProvinces(t, func(t *testing.T, w *world) {
 				mirror := w.newMirror()
 				bad := (&spySource{name: "bad"}).resetTo(w.origin.publisher, test.tamper)
-				good := (&spySource{name: "good"}).resetTo(new(memoryDir), nil)
+				good := (&spySource{name: "good"}).resetTo(new(memoryDir), noTampering)
 				f := mirror.startFollowing(bad, good)
 				advanceClock(time.Second)
 				got := f.Status().Upstreams[0].Error
@@ -122,9 +122,9 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 					t.Error("the mirror adopted a head from the bad upstream")
 				}
 
-				good.resetTo(w.origin.publisher, nil)
+				good.resetTo(w.origin.publisher, noTampering)
 				mirror.waitForNewestHeads("the other upstream", 10*time.Second, w.provinceA, w.provinceB)
-				w.revoke(w.provinceA, "a")
+				w.revokeAndPublish(w.provinceA, "a")
 				mirror.waitForNewestHeads("a revocation", time.Second, w.provinceA)
 				if s := f.Status(); len(s.ProvinceErrors) > 0 || !s.IsInitialLoadDone {
 					t.Errorf("Status() = %+v, want no refused province", s)
@@ -134,7 +134,8 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 	}
 }
 
-// The liar names proofs that never come, for as many provinces as may fetch at a time.
+// The liar names proofs that never come, for as many provinces as may fetch at a time. The mirror
+// still gets a change from its honest upstream.
 func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		codes := []trust.Province{"510000", "520000", "530000"}
@@ -164,7 +165,7 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 		mirror.startFollowing(liar, w.origin.publisher)
 		advanceClock(5 * time.Minute)
 		w.provinceA.NextList(nil)
-		w.revoke(w.provinceA, "a")
+		w.revokeAndPublish(w.provinceA, "a")
 		mirror.waitForNewestHeads("a new trust list", 3*time.Second, w.provinceA)
 	})
 }
@@ -184,21 +185,22 @@ func (s *stallingSource) Fetch(ctx context.Context, name string) ([]byte, error)
 	return s.Source.Fetch(ctx, name)
 }
 
+// An upstream with an old base cannot undo a revocation, and is reported as stale.
 func TestOldDataChangesNothing(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		old := new(memoryDir)
 		mirror := w.newMirror()
 		old.copyNewestBase(w)
-		advanceClock(2 * time.Minute)
+		advanceClock(2 * time.Minute) // long enough for that base to count as stale
 		w.publishNationalEntry(w.provinceA, func(*national.Province) {})
-		w.revoke(w.provinceA, "a")
-		w.assertNoError(mirror.syncOnce(w.origin.publisher))
-		w.assertNoError(mirror.syncOnce(old))
+		w.revokeAndPublish(w.provinceA, "a")
+		w.assertNoError(mirror.waitAndSyncOnce(w.origin.publisher))
+		w.assertNoError(mirror.waitAndSyncOnce(old))
 		mirror.assertStatus(w.provinceA, "a", statuslog.StatusRevoked)
 
 		f := mirror.startFollowing(old, w.origin.publisher)
 		advanceClock(time.Second)
-		w.revoke(w.provinceA, "b")
+		w.revokeAndPublish(w.provinceA, "b")
 		mirror.waitForNewestHeads("a revocation", time.Second, w.provinceA)
 		s := f.Status()
 		if !s.Upstreams[0].IsStale {
@@ -217,6 +219,7 @@ func TestOldDataChangesNothing(t *testing.T) {
 
 func TestADifferentFederationIsRefused(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
+		// The other federation has the same province code, but its own keys and national list.
 		other := &world{World: trusttest.NewWorld(trusttest.Config{Time: consensustest.StartTime}), t: t}
 		other.provinceA = &province{w: other, Province: other.Admit(w.provinceA.Code)}
 		other.provinceA.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"1"}})
@@ -227,7 +230,7 @@ func TestADifferentFederationIsRefused(t *testing.T) {
 		other.publishHead(other.provinceA)
 
 		mirror := w.newMirror()
-		err := mirror.syncOnce(other.origin.publisher)
+		err := mirror.waitAndSyncOnce(other.origin.publisher)
 		if err == nil {
 			t.Fatal("SyncOnce() succeeded, want an error")
 		}
@@ -240,8 +243,8 @@ func TestADifferentFederationIsRefused(t *testing.T) {
 			t.Error("SyncOnce(): the mirror adopted the national list of a different federation")
 		}
 
-		w.assertNoError(mirror.syncOnce(w.origin.publisher))
-		err = mirror.syncOnce(other.origin.publisher)
+		w.assertNoError(mirror.waitAndSyncOnce(w.origin.publisher))
+		err = mirror.waitAndSyncOnce(other.origin.publisher)
 		if err == nil {
 			t.Error("SyncOnce() with data succeeded, want an error")
 		}
@@ -267,29 +270,32 @@ func TestForksAreProvedAndPassedOn(t *testing.T) {
 			withTwoProvinces(t, func(t *testing.T, w *world) {
 				twin := w.newMirror()
 				mirror := w.newMirror()
-				w.assertNoError(twin.syncOnce(w.origin.publisher))
+				w.assertNoError(twin.waitAndSyncOnce(w.origin.publisher))
+
+				// Copy the province's state before the histories diverge.
 				other := *w.provinceA.Province
 				tree := w.provinceA.Tree.Clone()
-				w.revoke(w.provinceA, "a", "b", "c", "d")
-				w.assertNoError(mirror.syncOnce(w.origin.publisher))
+				w.revokeAndPublish(w.provinceA, "a", "b", "c", "d")
+				w.assertNoError(mirror.waitAndSyncOnce(w.origin.publisher))
 
+				// The twin gets the second history, which revokes "x" instead of "c".
 				other.Tree = tree
 				other.Leaves = slices.Clone(other.Leaves)
 				other.Heads = slices.Clone(w.provinceA.Heads)
-				p := &province{w: w, Province: &other, position: 1}
+				p := &province{w: w, Province: &other, position: 1} // the histories share one leaf
 				fork(w, p)
 				for _, handle := range []string{"a", "b", "x", "d", "e"} {
 					p.appendBatch(consensustest.Revocation(handle))
 				}
 
 				w.assertNoError(twin.AcceptUpdate(t.Context(), p.signUpdate()))
-				refusal, _ := trust.AsRefusal(mirror.syncOnce(twin.publisher))
+				refusal, _ := trust.AsRefusal(mirror.waitAndSyncOnce(twin.publisher))
 				if refusal == nil || refusal.Code != trust.Equivocation {
 					t.Errorf("SyncOnce() = %v, want %s", refusal, trust.Equivocation)
 				}
 
 				behind := w.newMirror()
-				w.assertNoError(behind.syncOnce(mirror.publisher))
+				w.assertNoError(behind.waitAndSyncOnce(mirror.publisher))
 				v := behind.View()
 				if v.Provinces[w.provinceA.Code].Equivocation == nil {
 					t.Error("a follower of the witness is missing the proof")
@@ -314,12 +320,12 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 		rival := w.ConflictingNational(func(l *national.List) { l.NextUpdate++ })
 		rivalChain := [][]byte{w.NationalLists[0].Raw, rival.Raw, w.SignSuccessor(rival, nil).Raw}
 		w.assertNoError(twin.AcceptNationalLists(t.Context(), rivalChain))
-		w.assertNoError(mirror.syncOnce(w.origin.publisher))
-		if err := mirror.syncOnce(twin.publisher); err == nil {
+		w.assertNoError(mirror.waitAndSyncOnce(w.origin.publisher))
+		if err := mirror.waitAndSyncOnce(twin.publisher); err == nil {
 			t.Error("SyncOnce() = nil for another chain")
 		}
 
-		w.assertNoError(behind.syncOnce(mirror.publisher))
+		w.assertNoError(behind.waitAndSyncOnce(mirror.publisher))
 		if v := behind.View(); !v.IsContested || v.National.Digest != w.National().Digest {
 			t.Errorf("contested %t with list %s, want true with %s",
 				v.IsContested, v.National.Digest, w.National().Digest)
@@ -327,6 +333,7 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 	})
 }
 
+// A follower that has seen a forged base with a huge number still accepts the next honest base.
 func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		dir := new(memoryDir)
@@ -340,17 +347,19 @@ func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
 		dir.files.Store(base.FileName(), base.Marshal())
 		dir.files.Store(mirrorfile.PointerName, pointer.Marshal())
 		mirror.startFollowing(dir)
-		w.revoke(w.provinceA, "a")
+		w.revokeAndPublish(w.provinceA, "a")
 		dir.copyNewestBase(w)
 		mirror.waitForNewestHeads("the honest base", 5*time.Second, w.provinceA)
 	})
 }
 
+// Province A signs a head while all clocks are a day ahead. The mirror refuses the head until its
+// clock reaches that time.
 func TestAHeadFromTheFutureIsTriedAgain(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		mirror := w.newMirror()
 		w.clockOffset.Store(day)
-		w.revoke(w.provinceA, "a")
+		w.revokeAndPublish(w.provinceA, "a")
 		w.clockOffset.Store(0)
 		f := mirror.startFollowing(w.origin.publisher)
 		w.waitFor("the refusal", 5*time.Second, func() bool {
@@ -369,11 +378,11 @@ func TestANameKeepsItsContent(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		dir := new(memoryDir)
 		dir.copyNewestBase(w)
-		w.revoke(w.provinceA, "a", "b")
+		w.revokeAndPublish(w.provinceA, "a", "b")
 		dir.copyNewestDelta(w)
-		w.revoke(w.provinceA, "c")
+		w.revokeAndPublish(w.provinceA, "c")
 		mirror := w.newMirror()
-		w.assertNoError(mirror.syncOnce(w.origin.publisher))
+		w.assertNoError(mirror.waitAndSyncOnce(w.origin.publisher))
 		for name, want := range dir.files.Range {
 			n := must(mirrorfile.ParseName(name.(string)))
 			got, err := w.origin.publisher.Fetch(t.Context(), n.String())

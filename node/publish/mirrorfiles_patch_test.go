@@ -44,16 +44,16 @@ func (p *patchProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 // A patchResponder returns the status and the body of the response to a request for a patch.
 type patchResponder func(base, target *dsse.Envelope) (int, []byte)
 
-// assertListArrives publishes a list and a revocation, and checks that a mirror gets both with
+// assertMirrorGetsNewListAndRevocation publishes a list and a revocation, and checks that a mirror gets both with
 // wantDocuments downloads of the whole list. respond may be nil.
-func assertListArrives(t *testing.T, respond patchResponder, wantDocuments int32) {
+func assertMirrorGetsNewListAndRevocation(t *testing.T, respond patchResponder, wantDocuments int32) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		mirror := w.newMirror()
-		w.assertNoError(mirror.syncOnce(w.origin.publisher))
+		w.assertNoError(mirror.waitAndSyncOnce(w.origin.publisher))
 
 		base := must(list.ParseEnvelope(w.provinceA.Lists[0].Raw))
 		target := must(list.ParseEnvelope(w.provinceA.NextList(nil).Raw))
-		w.revoke(w.provinceA, "second")
+		w.revokeAndPublish(w.provinceA, "second")
 
 		proxy := &patchProxy{publisher: w.origin.publisher}
 		if respond != nil {
@@ -74,9 +74,19 @@ func assertListArrives(t *testing.T, respond patchResponder, wantDocuments int32
 	})
 }
 
-func TestMirrorFetchesAListAsAPatch(t *testing.T) { assertListArrives(t, nil, 0) }
+// A mirror that has the previous trust list gets the next one without downloading it in full.
+func TestMirrorFetchesAListAsAPatch(t *testing.T) {
+	const wantWholeListDownloads = 0
 
+	var honestPublisher patchResponder // nil leaves the responses unchanged
+	assertMirrorGetsNewListAndRevocation(t, honestPublisher, wantWholeListDownloads)
+}
+
+// Each case is a bad response to a mirror's request for the patch from its trust list (base) to the
+// next one (target).
 func TestMirrorFallsBackToTheWholeList(t *testing.T) {
+	const wantWholeListDownloads = 1
+
 	for name, respond := range map[string]patchResponder{
 		"publisher without patches":  func(_, _ *dsse.Envelope) (int, []byte) { return http.StatusNotFound, nil },
 		"proxy that rejects patches": func(_, _ *dsse.Envelope) (int, []byte) { return http.StatusForbidden, nil },
@@ -97,7 +107,7 @@ func TestMirrorFallsBackToTheWholeList(t *testing.T) {
 			return http.StatusOK, make([]byte, mirrorfile.FileName{Kind: mirrorfile.KindPatch}.MaxBytes()+1)
 		},
 	} {
-		t.Run(name, func(t *testing.T) { assertListArrives(t, respond, 1) })
+		t.Run(name, func(t *testing.T) { assertMirrorGetsNewListAndRevocation(t, respond, wantWholeListDownloads) })
 	}
 }
 

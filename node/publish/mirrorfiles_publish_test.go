@@ -18,7 +18,10 @@ import (
 	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
-func startFileServer(t *testing.T, w *apitest.World, followers *[]string) *apitest.TestServer {
+// defaultFollowers leaves the setting api.followers unset.
+var defaultFollowers *[]string
+
+func startServerForFollowers(t *testing.T, w *apitest.World, followers *[]string) *apitest.TestServer {
 	service := mirrorfiles.Feature()
 	host := w.NewFeatureHost()
 	host.Config.API.Followers = followers
@@ -30,6 +33,8 @@ func startFileServer(t *testing.T, w *apitest.World, followers *[]string) *apite
 	return f
 }
 
+// Reading the mirror files needs a token or an address in api.followers, which by default admits
+// loopback and private addresses.
 func TestWhoMayRead(t *testing.T) {
 	w := apitest.Open(t)
 	for _, test := range []struct {
@@ -37,15 +42,15 @@ func TestWhoMayRead(t *testing.T) {
 		from, token string
 		want        int
 	}{
-		{nil, "127.0.0.1", "", http.StatusOK},
-		{nil, "10.1.2.3", "", http.StatusOK},
-		{nil, "192.0.2.1", "", http.StatusUnauthorized},
-		{nil, "192.0.2.1", "wrong", http.StatusUnauthorized},
-		{nil, "192.0.2.1", w.SigningIssuerToken, http.StatusOK},
+		{defaultFollowers, "127.0.0.1", "", http.StatusOK},
+		{defaultFollowers, "10.1.2.3", "", http.StatusOK},
+		{defaultFollowers, "192.0.2.1", "", http.StatusUnauthorized},
+		{defaultFollowers, "192.0.2.1", "wrong", http.StatusUnauthorized},
+		{defaultFollowers, "192.0.2.1", w.SigningIssuerToken, http.StatusOK},
 		{&[]string{"192.0.2.0/24"}, "192.0.2.1", "", http.StatusOK},
 		{&[]string{}, "127.0.0.1", "", http.StatusUnauthorized},
 	} {
-		f := startFileServer(t, w, test.followers)
+		f := startServerForFollowers(t, w, test.followers)
 		for name, want := range map[string]int{mirrorfile.PointerName: http.StatusOK, "other": http.StatusNotFound} {
 			r := httptest.NewRequest(http.MethodGet, files.URLPath+name, nil)
 			out := httptest.NewRecorder()
@@ -67,8 +72,10 @@ func TestWhoMayRead(t *testing.T) {
 	}
 }
 
+// Private addresses may read the mirror files without a token. A forwarded request may do so only
+// if a trusted proxy names a private client in X-Forwarded-For.
 func TestAnUnknownProxyOpensNothing(t *testing.T) {
-	f := startFileServer(t, apitest.Open(t), nil)
+	f := startServerForFollowers(t, apitest.Open(t), defaultFollowers)
 	trusted := access.TrustedProxies{netip.MustParsePrefix("10.0.0.1/32")}
 	for _, test := range []struct {
 		from, header, value string
@@ -92,10 +99,12 @@ func TestAnUnknownProxyOpensNothing(t *testing.T) {
 	}
 }
 
+// A base may be cached, but only privately if reading it needs a token. The pointer and missing
+// files may not. Each of the two servers has its own series of bases.
 func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 	w := apitest.Open(t)
-	open := startFileServer(t, w, &[]string{"0.0.0.0/0"})
-	closed := startFileServer(t, w, &[]string{})
+	open := startServerForFollowers(t, w, &[]string{"0.0.0.0/0"})
+	closed := startServerForFollowers(t, w, &[]string{})
 	getAndAssertCaching := func(f *apitest.TestServer, name string, status int, cache string) []byte {
 		t.Helper()
 		out := f.Send(apitest.Request{Path: files.URLPath + name, Token: w.SigningIssuerToken})
@@ -129,7 +138,7 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 
 func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 	w := apitest.Open(t)
-	server := httptest.NewTLSServer(startFileServer(t, w, nil))
+	server := httptest.NewTLSServer(startServerForFollowers(t, w, defaultFollowers))
 	defer server.Close()
 
 	pin := w.Registry.View().National.Digest

@@ -59,7 +59,7 @@ func withTwoProvinces(t *testing.T, test func(*testing.T, *world)) {
 		w.assertNoError(w.origin.AcceptNationalLists(t.Context(), w.RawNationalLists()))
 		for _, p := range []*province{w.provinceA, w.provinceB} {
 			p.NextList(nil)
-			w.revoke(p, "first")
+			w.revokeAndPublish(p, "first")
 		}
 
 		test(t, w)
@@ -137,8 +137,8 @@ func (w *world) publishHead(p *province) {
 	w.assertNoError(w.origin.AcceptUpdate(w.t.Context(), p.signUpdate()))
 }
 
-// revoke logs one batch for each handle, and gives origin the next head.
-func (w *world) revoke(p *province, handles ...string) {
+// revokeAndPublish logs one batch for each handle, and gives origin the next head.
+func (w *world) revokeAndPublish(p *province, handles ...string) {
 	w.t.Helper()
 	for _, handle := range handles {
 		p.appendBatch(consensustest.Revocation(handle))
@@ -216,9 +216,9 @@ func (s *testMirror) startFollowing(sources ...files.Source) *files.Follower {
 	return f
 }
 
-// syncOnce follows a source once, after its publisher has also published the heads that pin nothing
+// waitAndSyncOnce follows a source once, after its publisher has also published the heads that pin nothing
 // new.
-func (s *testMirror) syncOnce(source files.Source) error {
+func (s *testMirror) waitAndSyncOnce(source files.Source) error {
 	advanceClock(3 * time.Second)
 	return s.newFollower(source).SyncOnce(s.w.t.Context())
 }
@@ -254,6 +254,9 @@ func (s *testMirror) assertStatus(p *province, handle string, want statuslog.Sta
 		s.w.t.Errorf("status(%s, %q) = %v, want %v", p.Code, handle, got, want)
 	}
 }
+
+// noTampering makes a spySource deliver files unchanged.
+var noTampering tamperFunc
 
 // A spySource is a source that records what is fetched, and may change it.
 type spySource struct {

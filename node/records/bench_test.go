@@ -12,7 +12,7 @@ func BenchmarkJudged(b *testing.B) {
 	m := &Manager{metrics: newMetrics(), pendingRecords: make([]wire.UsageRecord, 0, maxPendingRecords)}
 	v := newVerdict(shanghai, subjectA, verdict.Valid)
 	for b.Loop() {
-		m.RecordVerdict(v, "")
+		m.RecordVerdict(v, noRequester)
 		if len(m.pendingRecords) == maxPendingRecords {
 			m.pendingRecords = m.pendingRecords[:0]
 		}

@@ -39,7 +39,7 @@ type testCluster struct {
 	isolated map[string]bool
 }
 
-func startCluster(t *testing.T, province trust.Province, to Deliverer, configure func(*Config)) *testCluster {
+func startNodesABC(t *testing.T, province trust.Province, to Deliverer, configure func(*Config)) *testCluster {
 	c := &testCluster{
 		t:         t,
 		province:  province,
@@ -110,8 +110,8 @@ func (c *testCluster) reconnect(id string) { c.withLock(func() { c.isolated[id] 
 
 const keepRecords, loseRecords = false, true
 
-// removeMember removes the member id through the node via.
-func (c *testCluster) removeMember(id, via string, acceptLoss bool) error {
+// removeMemberVia removes the member id through the node via.
+func (c *testCluster) removeMemberVia(id, via string, acceptLoss bool) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
 
@@ -165,8 +165,8 @@ func (m memberLink) Call(ctx context.Context, to, kind string, request []byte) (
 
 func currentTime() trust.Time { return trust.TimeOf(time.Now()) }
 
-// assertCompleteResult checks that an answer has n records and no gap.
-func assertCompleteResult(t *testing.T, a FindResult, n int) {
+// assertCountWithoutGaps checks that an answer has n records and no gap.
+func assertCountWithoutGaps(t *testing.T, a FindResult, n int) {
 	t.Helper()
 	if len(a.Records) != n || len(a.Gaps)+len(a.MissingStores) != 0 {
 		t.Errorf("%d records, gaps %v, missing %v, want %d and nothing else",
@@ -174,18 +174,20 @@ func assertCompleteResult(t *testing.T, a FindResult, n int) {
 	}
 }
 
+// A search merges the records of all members, and shows a duplicate once. If a member is
+// unreachable, the result has a gap that starts at that member's oldest record.
 func TestQueryAsksAllMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, shanghai, nil, defaultConfig)
+		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
 		recordedAt := currentTime() - 9*oneDay
 		a := c.node("a")
 		b := c.node("b")
-		a.mustReceive(newRecord(zhejiang, subjectA, 1, recordedAt))
-		c.node("c").mustReceive(newRecord(zhejiang, subjectA, 1, recordedAt)) // its sender had no response
-		b.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		a.mustReceive(newRecord(zhejiang, subjectA, recordID(1), recordedAt))
+		c.node("c").mustReceive(newRecord(zhejiang, subjectA, recordID(1), recordedAt)) // its sender had no response
+		b.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
 		advanceClock(time.Minute)
-		assertCompleteResult(t, b.mustFind(subjectA), 2)
-		if len(b.localRecords(shanghai, subjectA, 9)) != 1 {
+		assertCountWithoutGaps(t, b.mustFind(subjectA), 2)
+		if len(b.localRecordsUpTo(shanghai, subjectA, 9)) != 1 {
 			t.Error("a node has another's record")
 		}
 
@@ -199,26 +201,27 @@ func TestQueryAsksAllMembers(t *testing.T) {
 		assertNoGap(t, got, zhejiang, recordedAt-1)
 
 		c.reconnect("a")
-		assertCompleteResult(t, b.mustFind(subjectA), 2)
+		assertCountWithoutGaps(t, b.mustFind(subjectA), 2)
 	})
 }
 
-// The node loses its disk right after it has acknowledged a late record. The other provinces learn
-// of its last verdicts.
+// A node loses its disk right after it has acknowledged a nine-day-old record and judged a
+// credential of Zhejiang. Both provinces then report a gap, which does not reach much further back
+// than the loss.
 func TestLostDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lists := new(switchableRegistry)
 		abroad := openManager(t, zhejiang, defaultConfig)
 		network := &fakeNetwork{managers: map[trust.Province]*testManager{zhejiang: abroad}}
-		c := startCluster(t, shanghai, network, func(c *Config) {
+		c := startNodesABC(t, shanghai, network, func(c *Config) {
 			c.Registry = lists
 		})
 
-		lists.admitProvinces()
+		lists.admitProvinces() // only now, or the empty cluster would count as restored
 		advanceClock(time.Hour)
 		now := currentTime()
-		c.node("a").mustReceive(newRecord(zhejiang, subjectA, 1, now-9*oneDay))
-		c.node("a").RecordVerdict(newVerdict(zhejiang, subjectB, verdict.Valid), "")
+		c.node("a").mustReceive(newRecord(zhejiang, subjectA, recordID(1), now-9*oneDay))
+		c.node("a").RecordVerdict(newVerdict(zhejiang, subjectB, verdict.Valid), noRequester)
 		c.killAndWipeDisk("a")
 		c.start("a")
 		for range 2 { // at once, and when the gap is written
@@ -271,29 +274,29 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		lists := new(switchableRegistry)
 		abroad := openManager(t, zhejiang, defaultConfig)
 		network := newBrokenNetwork(abroad)
-		c := startCluster(t, shanghai, network, func(c *Config) { c.Registry = lists })
-		lists.admitProvinces()
+		c := startNodesABC(t, shanghai, network, func(c *Config) { c.Registry = lists })
+		lists.admitProvinces() // only now, or the empty cluster would count as restored
 		c.join("d")
 		advanceClock(time.Minute)
 
-		c.node("b").RecordVerdict(newVerdict(zhejiang, subjectB, verdict.Valid), "")
-		assertHoldsRecordsRefusal(t, c.removeMember("b", "a", keepRecords), "another province")
+		c.node("b").RecordVerdict(newVerdict(zhejiang, subjectB, verdict.Valid), noRequester)
+		assertHoldsRecordsRefusal(t, c.removeMemberVia("b", "a", keepRecords), "another province")
 		network.repair()
-		trusttest.Must(0, c.removeMember("b", "a", keepRecords))
+		trusttest.Must(0, c.removeMemberVia("b", "a", keepRecords))
 		advanceClock(time.Minute)
-		assertCompleteResult(t, c.node("a").mustFind(subjectA), 0)
+		assertCountWithoutGaps(t, c.node("a").mustFind(subjectA), 0)
 
 		recordedAt := currentTime()
-		c.node("c").RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		c.node("c").RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
 		for _, via := range []string{"a", "c"} {
-			assertHoldsRecordsRefusal(t, c.removeMember("c", via, keepRecords), "move them to PostgreSQL")
+			assertHoldsRecordsRefusal(t, c.removeMemberVia("c", via, keepRecords), "move them to PostgreSQL")
 			if c.node("c").IsLeaving() {
 				t.Error("the node refuses verdicts although it stays")
 			}
 		}
 
 		advanceClock(time.Hour)
-		trusttest.Must(0, c.removeMember("c", "c", loseRecords))
+		trusttest.Must(0, c.removeMemberVia("c", "c", loseRecords))
 		advanceClock(time.Minute)
 		got := c.node("d").mustFind(subjectA)
 		if len(got.MissingStores) != 0 {
@@ -303,11 +306,11 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		assertGap(t, got, shanghai, recordedAt, gapLost)
 		assertNoGap(t, got, shanghai, currentTime())
 
-		assertCompleteResult(t, trusttest.Must(abroad.Find(t.Context(), newUsageQuery(zhejiang, subjectB, 9))), 1)
+		assertCountWithoutGaps(t, trusttest.Must(abroad.Find(t.Context(), newUsageQuery(zhejiang, subjectB, 9))), 1)
 
 		c.stop("d")
-		assertHoldsRecordsRefusal(t, c.removeMember("d", "a", keepRecords), "start that node")
-		trusttest.Must(0, c.removeMember("d", "a", loseRecords))
+		assertHoldsRecordsRefusal(t, c.removeMemberVia("d", "a", keepRecords), "start that node")
+		trusttest.Must(0, c.removeMemberVia("d", "a", loseRecords))
 	})
 }
 
@@ -315,15 +318,17 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 // because the other members assume that it does.
 func TestCutOffAfterTheHandover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, shanghai, nil, defaultConfig)
+		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
 		refusal := errors.New("no quorum")
-		err := c.node("a").HandOver(t.Context(), "c", false, func() error {
+		err := c.node("a").HandOver(t.Context(), "c", keepRecords, func() error {
 			c.isolate("c")
 			return refusal
 		})
 
 		storeQueryRecord := func() error {
-			_, err := c.node("c").StoreQueryRecords([]wire.UsageRecord{newRecord(zhejiang, subjectA, 1, currentTime())})
+			_, err := c.node("c").StoreQueryRecords([]wire.UsageRecord{
+				newRecord(zhejiang, subjectA, recordID(1), currentTime()),
+			})
 			return err
 		}
 		if !errors.Is(err, refusal) {
@@ -347,19 +352,21 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 	})
 }
 
+// A backup has the query records of the running members a and b, and names the stopped member c. It
+// has no verdict records, so those become a gap. Restoring it twice duplicates nothing.
 func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, shanghai, nil, defaultConfig)
+		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
 		many := make([]wire.UsageRecord, wire.MaxUsageRecords+1)
 		for i := range many {
-			many[i] = newRecord(zhejiang, subjectB, 0, currentTime()-trust.Time(i))
+			many[i] = newRecord(zhejiang, subjectB, recordID(0), currentTime()-trust.Time(i))
 		}
 
 		trusttest.Must(c.node("b").StoreQueryRecords(many))
 		for i, id := range c.members {
 			record := newRecord(zhejiang, subjectA, byte(i), currentTime())
 			trusttest.Must(c.node(id).StoreQueryRecords([]wire.UsageRecord{record}))
-			c.node(id).mustReceive(newRecord(guangdong, subjectA, 9, currentTime()))
+			c.node(id).mustReceive(newRecord(guangdong, subjectA, recordID(9), currentTime()))
 		}
 
 		c.stop("c")
@@ -397,10 +404,11 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 	})
 }
 
-// A restored cluster has lists from its start, and no records.
+// A cluster that starts with lists but without records has been restored. It reports its retention
+// period of 180 days as a gap.
 func TestAllDisksLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, shanghai, nil, withTwoProvinces)
+		c := startNodesABC(t, shanghai, noDeliverer, withTwoProvinces)
 		advanceClock(time.Minute)
 		a := c.node("a").mustFind(subjectA)
 		assertGap(t, a, zhejiang, currentTime()-170*oneDay, gapLost)
@@ -409,7 +417,8 @@ func TestAllDisksLost(t *testing.T) {
 }
 
 // TestFloodOfGaps checks that many gap reports from one province are merged, so that they take
-// little space.
+// little space. The reports cover ten days, each of which keeps maxExactGaps gaps and one merged
+// gap.
 func TestFloodOfGaps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		manager := openManager(t, shanghai, defaultConfig)
@@ -444,7 +453,7 @@ func TestOutgoingIsBounded(t *testing.T) {
 		recordedAt := currentTime()
 		abroad.startWithDeliverer(network)
 		for range 500 {
-			abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+			abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
 		}
 
 		advanceClock(3 * cleanupInterval)

@@ -23,21 +23,23 @@ import (
 )
 
 // Written and acknowledged records survive a power loss.
-func TestCrash(t *testing.T) {
+func TestRecordsSurviveAPowerLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewCrashableMem()
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
 		m.startWithDeliverer(&fakeNetwork{})
-		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
 		advanceClock(2 * flushInterval)
-		kept, err := m.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 9, currentTime())})
+		kept, err := m.Receive(t.Context(), []wire.UsageRecord{
+			newRecord(zhejiang, subjectA, recordID(9), currentTime()),
+		})
 		if kept != 1 || err != nil {
 			t.Fatalf("Receive = %d, %v", kept, err)
 		}
 
 		crashed := fs.CrashClone(vfs.CrashCloneCfg{})
 		again := openManager(t, shanghai, func(cfg *Config) { cfg.FS = crashed })
-		if got := again.localRecords(shanghai, subjectA, 10); len(got) != 2 {
+		if got := again.localRecordsUpTo(shanghai, subjectA, 10); len(got) != 2 {
 			t.Errorf("%d records after a loss of power, want 2", len(got))
 		}
 	})
@@ -58,7 +60,7 @@ func TestFailingDisk(t *testing.T) {
 	m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
 	failing.Store(true)
 	for range 3 {
-		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
 		m.flush(flushUnlessIdle)
 	}
 
@@ -66,7 +68,7 @@ func TestFailingDisk(t *testing.T) {
 		t.Errorf("%v records are lost for the disk, want 3", got)
 	}
 
-	batch := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, currentTime())}
+	batch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(1), currentTime())}
 	if kept, err := m.Receive(t.Context(), batch); err == nil {
 		t.Errorf("Receive on a disk that fails = %d, nil: it would count as kept", kept)
 	}
@@ -93,23 +95,24 @@ func TestFullDisk(t *testing.T) {
 		fs := smallDisk{vfs.NewMem(), &free}
 		now := trust.TimeOf(time.Now())
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
-		batch := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, now)}
+		batch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(1), now)}
 		if kept, err := m.Receive(t.Context(), batch); kept != 1 || err != nil {
 			t.Fatalf("Receive = %d, %v, want 1", kept, err)
 		}
 
 		free--
-		if kept, err := m.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 2, now)}); err == nil {
+		secondBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(2), now)}
+		if kept, err := m.Receive(t.Context(), secondBatch); err == nil {
 			t.Errorf("Receive on a full disk = %d, nil: it would count as kept", kept)
 		}
 
-		if got := m.localRecords(shanghai, subjectA, 10); len(got) != 1 {
+		if got := m.localRecordsUpTo(shanghai, subjectA, 10); len(got) != 1 {
 			t.Errorf("%d records are shown on a full disk, want 1", len(got))
 		}
 
 		m.close()
 		full := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
-		laterBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, 3, now)}
+		laterBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(3), now)}
 		if kept, err := full.Receive(t.Context(), laterBatch); err == nil {
 			t.Errorf("Receive of a store that was not opened = %d, nil", kept)
 		}
@@ -117,7 +120,7 @@ func TestFullDisk(t *testing.T) {
 		full.close()
 		free++
 		again := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
-		if got := again.localRecords(shanghai, subjectA, 10); len(got) != 1 {
+		if got := again.localRecordsUpTo(shanghai, subjectA, 10); len(got) != 1 {
 			t.Errorf("%d records once there is room again, want 1", len(got))
 		}
 
@@ -130,8 +133,8 @@ func TestFullDisk(t *testing.T) {
 func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := uint64(2 * minFree)
-		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = smallDisk{vfs.NewMem(), &free} })
-		uses := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, currentTime())}
+		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = smallDisk{FS: vfs.NewMem(), free: &free} })
+		uses := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(1), currentTime())}
 		free = 0
 		if _, err := m.StoreQueryRecords(uses); err != nil {
 			t.Errorf("StoreQueryRecords within the second = %v, want no new examination", err)
@@ -145,12 +148,12 @@ func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
 }
 
 // The write queue is bounded.
-func TestMoreThanTheDiskTakes(t *testing.T) {
+func TestFullWriteQueueDropsRecordsAndLeavesAGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := openManager(t, shanghai, defaultConfig)
 		v := newVerdict(shanghai, subjectA, verdict.Valid)
 		for range maxPendingRecords + 5 {
-			m.RecordVerdict(v, "")
+			m.RecordVerdict(v, noRequester)
 		}
 
 		if got := len(m.pendingRecords); got != maxPendingRecords {
@@ -175,13 +178,15 @@ func TestCorruptStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
-		firstBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, currentTime())}
+		firstBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(1), currentTime())}
 		if _, err := m.Receive(t.Context(), firstBatch); err != nil {
 			t.Fatal(err)
 		}
 
 		locked := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
-		kept, err := locked.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 2, currentTime())})
+		kept, err := locked.Receive(t.Context(), []wire.UsageRecord{
+			newRecord(zhejiang, subjectA, recordID(2), currentTime()),
+		})
 		if err == nil {
 			t.Errorf("Receive of a store that another one holds = %d, nil, want an error", kept)
 		}
@@ -201,7 +206,9 @@ func TestCorruptStore(t *testing.T) {
 		}
 
 		recreated := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
-		kept, err = recreated.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 3, currentTime())})
+		kept, err = recreated.Receive(t.Context(), []wire.UsageRecord{
+			newRecord(zhejiang, subjectA, recordID(3), currentTime()),
+		})
 		if kept != 1 || err != nil {
 			t.Errorf("Receive of a recreated store = %d, %v\n%s", kept, err, recreated.log)
 		}
@@ -215,7 +222,10 @@ func TestCorruptStore(t *testing.T) {
 		for _, c := range []struct {
 			at         trust.Time
 			wantExists bool
-		}{{now.Add(recreated.cfg.VerdictRetention) - 1, true}, {now.Add(recreated.cfg.VerdictRetention), false}} {
+		}{
+			{at: now.Add(recreated.cfg.VerdictRetention) - 1, wantExists: true},
+			{at: now.Add(recreated.cfg.VerdictRetention), wantExists: false},
+		} {
 			if err := recreated.store.ExpireCorruptCopy(c.at.Add(-recreated.cfg.VerdictRetention)); err != nil {
 				t.Fatal(err)
 			}
@@ -227,20 +237,21 @@ func TestCorruptStore(t *testing.T) {
 	})
 }
 
-// Old records expire automatically.
+// A record at the start of the retention period expires without a gap. A gap appears only if the
+// retention period is then extended.
 func TestRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		advanceClock(200 * 24 * time.Hour)
 		m := openManager(t, shanghai, defaultConfig)
 		now := trust.TimeOf(time.Now())
-		old := newRecord(zhejiang, subjectA, 1, m.verdictsSince())
-		recent := newRecord(zhejiang, subjectA, 2, now)
+		old := newRecord(zhejiang, subjectA, recordID(1), m.verdictsSince())
+		recent := newRecord(zhejiang, subjectA, recordID(2), now)
 		if _, err := m.Receive(t.Context(), []wire.UsageRecord{old, recent}); err != nil {
 			t.Fatal(err)
 		}
 
 		advanceClock(time.Minute)
-		if got := m.localRecords(shanghai, subjectA, 10); len(got) != 1 || got[0].ID[0] != 2 {
+		if got := m.localRecordsUpTo(shanghai, subjectA, 10); len(got) != 1 || got[0].ID[0] != 2 {
 			t.Errorf("records %v, want the recent one alone: the other is past its time", got)
 		}
 
@@ -262,12 +273,12 @@ func TestRetention(t *testing.T) {
 }
 
 // A province that floods the store loses only its own records, oldest first.
-func TestFlood(t *testing.T) {
+func TestFloodEvictsOnlyItsOwnRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		advanceClock(200 * 24 * time.Hour)
 		m := openManager(t, shanghai, defaultConfig)
 		now := trust.TimeOf(time.Now())
-		oldBatch := []wire.UsageRecord{newRecord(guangdong, subjectA, 1, now-100*oneDay)}
+		oldBatch := []wire.UsageRecord{newRecord(guangdong, subjectA, recordID(1), now-100*oneDay)}
 		if _, err := m.Receive(t.Context(), oldBatch); err != nil {
 			t.Fatal(err)
 		}
@@ -294,7 +305,7 @@ func TestFlood(t *testing.T) {
 			return m.State().Bytes
 		}
 
-		m.cfg.MaxBytes = bytesAfterCleanup() * 11 / 20
+		m.cfg.MaxBytes = bytesAfterCleanup() * 11 / 20 // a little more than half
 		if after := bytesAfterCleanup(); after > m.cfg.MaxBytes || after == 0 {
 			t.Errorf("%d bytes are left, want some and at most %d", after, m.cfg.MaxBytes)
 		}
@@ -303,7 +314,7 @@ func TestFlood(t *testing.T) {
 			t.Errorf("CapacityDays = %d, want about half of ten", room)
 		}
 
-		if got := m.localRecords(shanghai, subjectA, 10); len(got) != 1 {
+		if got := m.localRecordsUpTo(shanghai, subjectA, 10); len(got) != 1 {
 			t.Errorf("%d records of another province are left, want its one", len(got))
 		}
 
@@ -323,7 +334,7 @@ func TestQueriesHaveTheirOwnQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
 		now := trust.TimeOf(time.Now())
-		use := newRecord(zhejiang, subjectA, 1, now)
+		use := newRecord(zhejiang, subjectA, recordID(1), now)
 		flood := slices.Repeat([]wire.UsageRecord{use}, int(m.cfg.MaxBytes/provinceQuotaDivisor/estimateSize(&use))+1)
 		if _, err := m.Receive(t.Context(), flood); err != nil {
 			t.Fatal(err)
@@ -373,7 +384,7 @@ func TestFloodBetweenCleanups(t *testing.T) {
 			t.Errorf("Receive after %d bytes of a flood = %v, want %v", taken, err, wire.ErrBusy)
 		}
 
-		otherBatch := []wire.UsageRecord{newRecord(guangdong, subjectA, 1, now)}
+		otherBatch := []wire.UsageRecord{newRecord(guangdong, subjectA, recordID(1), now)}
 		if kept, err := m.Receive(t.Context(), otherBatch); kept != 1 || err != nil {
 			t.Errorf("Receive of another province's record = %d, %v, want 1", kept, err)
 		}
@@ -397,12 +408,15 @@ func TestInventedAuthority(t *testing.T) {
 		now := trust.TimeOf(time.Now())
 		flood := make([]wire.UsageRecord, row.MaxScannedRows)
 		for i := range flood {
-			flood[i] = newRecord(zhejiang, subjectA, 0, now)
+			flood[i] = newRecord(zhejiang, subjectA, recordID(0), now)
 			binary.BigEndian.PutUint32(flood[i].ID[:], uint32(i))
-			flood[i].Authority = welfare
+			flood[i].Authority = welfareOffice
 		}
 
-		genuine := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, now-1), newRecord(guangdong, subjectA, 2, now-1)}
+		genuine := []wire.UsageRecord{
+			newRecord(zhejiang, subjectA, recordID(1), now-1),
+			newRecord(guangdong, subjectA, recordID(2), now-1),
+		}
 		for _, uses := range [][]wire.UsageRecord{flood, genuine} {
 			if _, err := m.Receive(t.Context(), uses); err != nil {
 				t.Fatal(err)
@@ -423,8 +437,8 @@ func TestInventedAuthority(t *testing.T) {
 	})
 }
 
-// Remove deletes all records.
-func TestRemove(t *testing.T) {
+// RemoveStore deletes the store and its corrupt copy, and nothing else.
+func TestRemoveStore(t *testing.T) {
 	fs := vfs.NewMem()
 	for _, dir := range []string{"data/records", "data/records.damaged", "data/state"} {
 		if err := fs.MkdirAll(dir, 0o700); err != nil {
@@ -435,7 +449,7 @@ func TestRemove(t *testing.T) {
 	for range 2 { // the second time there is nothing to remove
 		local.RemoveStore(fs, "data/records", discardLogger)
 		if left, err := fs.List("data"); err != nil || !slices.Equal(left, []string{"state"}) {
-			t.Errorf("Remove leaves %v, %v, want the state alone", left, err)
+			t.Errorf("RemoveStore leaves %v, %v, want the state alone", left, err)
 		}
 	}
 }
@@ -447,7 +461,7 @@ func TestFloodErasesNoQuery(t *testing.T) {
 		advanceClock(200 * 24 * time.Hour)
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.MaxBytes = 256 << 10 })
 		now := trust.TimeOf(time.Now())
-		queryBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, now-oneDay)}
+		queryBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(1), now-oneDay)}
 		if kept, err := m.StoreQueryRecords(queryBatch); kept != 1 || err != nil {
 			t.Fatal(kept, err)
 		}
@@ -455,7 +469,7 @@ func TestFloodErasesNoQuery(t *testing.T) {
 		for round := 0; m.metricValue("hutong_use_records_lost_total", lostOverSizeLimit) == 0; round++ {
 			flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 			for i := range flood {
-				flood[i] = newRecord(zhejiang, subjectB, 0, now)
+				flood[i] = newRecord(zhejiang, subjectB, recordID(0), now)
 				_, _ = rand.Read(flood[i].Subject[:])
 			}
 
@@ -465,7 +479,7 @@ func TestFloodErasesNoQuery(t *testing.T) {
 			}
 		}
 
-		if len(m.localRecords(shanghai, subjectA, 10)) == 0 {
+		if len(m.localRecordsUpTo(shanghai, subjectA, 10)) == 0 {
 			t.Error("the record of yesterday's query is gone")
 		}
 	})

@@ -36,8 +36,8 @@ const (
 	oneDay  = trust.Time(86400)
 	minFree = 256 << 20
 
-	police  = "11310000002420084Y"
-	welfare = "11310000002420164J"
+	police        = "11310000002420084Y"
+	welfareOffice = "11310000002420164J"
 )
 
 var discardLogger = slog.New(slog.DiscardHandler)
@@ -154,8 +154,8 @@ func (m *testManager) diskContains(needle []byte) bool {
 	return false
 }
 
-// localRecords returns what the node holds about a subject of a province, at most limit records.
-func (m *testManager) localRecords(home trust.Province, subject trust.Subject, limit uint64) []wire.UsageRecord {
+// localRecordsUpTo returns what the node holds about a subject of a province, at most limit records.
+func (m *testManager) localRecordsUpTo(home trust.Province, subject trust.Subject, limit uint64) []wire.UsageRecord {
 	m.t.Helper()
 	found, err := m.findLocalRecords(m.t.Context(), newUsageQuery(home, subject, limit))
 	if err != nil {
@@ -194,7 +194,13 @@ func (r FindResult) hasGap(verifier trust.Province, at trust.Time, cause string)
 	})
 }
 
-const anyCause = ""
+const (
+	anyCause    = ""
+	noRequester = ""
+)
+
+// noDeliverer is for a test that has no records for other provinces.
+var noDeliverer Deliverer
 
 func assertGap(t *testing.T, r FindResult, verifier trust.Province, at trust.Time, cause string) {
 	t.Helper()
@@ -263,8 +269,11 @@ func newVerdict(home trust.Province, subject trust.Subject, result verdict.Resul
 	return v
 }
 
+// A recordID is the first byte of a record's ID.
+type recordID = byte
+
 // newRecord returns a record that verifier has checked a credential of shanghai.
-func newRecord(verifier trust.Province, subject trust.Subject, id byte, at trust.Time) wire.UsageRecord {
+func newRecord(verifier trust.Province, subject trust.Subject, id recordID, at trust.Time) wire.UsageRecord {
 	return wire.UsageRecord{
 		ID:               [16]byte{id},
 		Time:             at,

@@ -24,7 +24,7 @@ func TestSenderKeepsLessThanTheHome(t *testing.T) {
 		network := newBrokenNetwork(home)
 		recordedAt := currentTime()
 		abroad.startWithDeliverer(network)
-		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
 		advanceClock(3 * cleanupInterval)
 		network.repair()
 		advanceClock(time.Minute)
@@ -41,33 +41,35 @@ func TestSenderKeepsLessThanTheHome(t *testing.T) {
 	})
 }
 
+// While the clock is a year ahead and in doubt, the node neither expires records nor accepts new
+// ones.
 func TestDoubtedClockDeletesNothing(t *testing.T) {
 	m := openManager(t, shanghai, defaultConfig)
-	m.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
+	m.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
 	m.cfg.Clock = func() time.Time { return time.Now().AddDate(1, 0, 0) }
 	m.cfg.ClockInDoubt = func() bool { return true }
 	m.mustCleanUp()
-	_, err := m.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 2, currentTime())})
+	_, err := m.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(2), currentTime())})
 	if !errors.Is(err, wire.ErrBusy) {
 		t.Errorf("Receive = %v, want %v", err, wire.ErrBusy)
 	}
 
 	m.cfg.Clock = time.Now
-	assertCompleteResult(t, m.mustFind(subjectA), 1)
+	assertCountWithoutGaps(t, m.mustFind(subjectA), 1)
 }
 
 // TestDiskIsSetBack checks that a node which restarts from an old copy of its disk leaves a gap for
 // the records that it has lost.
 func TestDiskIsSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, shanghai, nil, defaultConfig)
+		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
 		c.stop("c")
 		old := c.disks["c"].CrashClone(vfs.CrashCloneCfg{})
 		c.start("c")
 		advanceClock(time.Minute)
 		c.isolate("c")
 		advanceClock(time.Minute)
-		record := newRecord(zhejiang, subjectA, 1, currentTime())
+		record := newRecord(zhejiang, subjectA, recordID(1), currentTime())
 		trusttest.Must(c.node("c").StoreQueryRecords([]wire.UsageRecord{record}))
 		c.kill("c")
 		c.disks["c"] = old
@@ -80,6 +82,7 @@ func TestDiskIsSetBack(t *testing.T) {
 	})
 }
 
+// A gap that a mirror in Shanghai reports covers only verifications in Shanghai.
 func TestMirrorNamesOnlyItsOwnGaps(t *testing.T) {
 	m := openManager(t, shanghai, defaultConfig)
 	recordedAt := currentTime() - oneDay
@@ -101,7 +104,7 @@ func TestCorruptBlock(t *testing.T) {
 		c.Logger = discardLogger
 	})
 
-	m.mustReceive(newRecord(zhejiang, subjectA, 2, now))
+	m.mustReceive(newRecord(zhejiang, subjectA, recordID(2), now))
 	m.close()
 	openManager(t, shanghai, func(c *Config) { c.FS = fs }).close() // turns the write-ahead log into a table
 	for _, name := range trusttest.Must(fs.List("records")) {
@@ -112,6 +115,7 @@ func TestCorruptBlock(t *testing.T) {
 		}
 	}
 
+	// A search finds the corruption.
 	openManager(t, shanghai, func(c *Config) {
 		withTwoProvinces(c)
 		c.FS = fs

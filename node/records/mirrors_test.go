@@ -46,22 +46,27 @@ func (l *lossyLink) SendUsageRecords(_ context.Context, _ trust.Province, uses [
 	return kept, err
 }
 
+// The mirror hangzhou sends a record to its node in Zhejiang repeatedly, because the
+// acknowledgements are lost until it restarts. The credential's home, Shanghai, stores the record
+// once.
 func TestMirrorRecordReachesHolderOnce(t *testing.T) {
+	const noProvince = "" // a mirror is not the home of any credential
+
 	synctest.Test(t, func(t *testing.T) {
 		subject := trust.Subject{1}
 		home := openManager(t, shanghai, withTwoProvinces)
 		node := openManager(t, zhejiang, withTwoProvinces)
-		mirror := openManager(t, "", withTwoProvinces)
+		mirror := openManager(t, noProvince, withTwoProvinces)
 		node.startWithDeliverer(&fakeNetwork{managers: map[trust.Province]*testManager{shanghai: home}})
 		mirror.startWithDeliverer(&lossyLink{node: node, responsesToLose: 100})
-		mirror.RecordVerdict(newVerdict(shanghai, subject, verdict.Invalid), welfare)
+		mirror.RecordVerdict(newVerdict(shanghai, subject, verdict.Invalid), welfareOffice)
 		advanceClock(35 * time.Second)
 		if seconds, lost := mirror.Backlog(); seconds != 35 || lost != 0 {
 			t.Errorf("Backlog() = %d s, %d lost, want 35, 0", seconds, lost)
 		}
 
 		mirror.close()
-		restarted := openManager(t, "", func(c *Config) { c.FS = mirror.cfg.FS })
+		restarted := openManager(t, noProvince, func(c *Config) { c.FS = mirror.cfg.FS })
 		restarted.startWithDeliverer(&lossyLink{node: node, responsesToLose: 0})
 		advanceClock(time.Minute)
 
@@ -69,7 +74,7 @@ func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 			t.Errorf("the restarted mirror handed over %v records, want 1", got)
 		}
 
-		stored := home.localRecords(shanghai, subject, 10)
+		stored := home.localRecordsUpTo(shanghai, subject, 10)
 		if len(stored) != 1 {
 			t.Fatalf("the holder's province has %+v, want one record", stored)
 		}
@@ -102,19 +107,19 @@ func TestMirrorForgesNothing(t *testing.T) {
 		"a query": func(u *wire.UsageRecord) {
 			u.Reasons = []string{"query", "1", "copy", "answered", "law"}
 		},
-		"an office":           func(u *wire.UsageRecord) { u.Requester = welfare },
+		"an office":           func(u *wire.UsageRecord) { u.Requester = welfareOffice },
 		"a matter":            func(u *wire.UsageRecord) { u.Matter = "x" },
 		"a purpose":           func(u *wire.UsageRecord) { u.Purpose = "x" },
 		"an unknown province": func(u *wire.UsageRecord) { u.HomeProvince = guangdong },
 	} {
-		u := newRecord(shanghai, trust.Subject{1}, 1, now)
+		u := newRecord(shanghai, trust.Subject{1}, recordID(1), now)
 		change(&u)
 		if kept, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{u}); kept != 0 || err != nil {
 			t.Errorf("%s: ReceiveFromMirror = %d, %v, want 0, nil", name, kept, err)
 		}
 	}
 
-	genuine := newRecord(shanghai, trust.Subject{2}, 1, now)
+	genuine := newRecord(shanghai, trust.Subject{2}, recordID(1), now)
 	forged := genuine
 	forged.VerifierProvince = zhejiang
 	forged.Reasons = []string{mirrorReasonMarker, "hangzhou"}
@@ -124,7 +129,7 @@ func TestMirrorForgesNothing(t *testing.T) {
 	}
 
 	seen := map[string]trust.Province{}
-	for _, u := range node.localRecords(shanghai, genuine.Subject, 10) {
+	for _, u := range node.localRecordsUpTo(shanghai, genuine.Subject, 10) {
 		seen[recordToAPI(&u).Mirror] = u.VerifierProvince
 	}
 
@@ -151,7 +156,7 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 
 	flood := make([]wire.UsageRecord, wire.MaxUsageRecords*4)
 	for i := range flood {
-		flood[i] = newRecord(shanghai, trust.Subject{}, 0, now)
+		flood[i] = newRecord(shanghai, trust.Subject{}, recordID(0), now)
 		_, _ = rand.Read(flood[i].Subject[:])
 		_, _ = rand.Read(flood[i].ID[:])
 	}
@@ -164,14 +169,16 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 		t.Errorf("beyond its quota: ReceiveFromMirror = %v, want ErrBusy", err)
 	}
 
-	_, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{newRecord(shanghai, subject, 1, now-oneDay)})
-	_, err2 := node.Receive(t.Context(), []wire.UsageRecord{newRecord(shanghai, subject, 2, now-oneDay)})
+	_, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{
+		newRecord(shanghai, subject, recordID(1), now-oneDay),
+	})
+	_, err2 := node.Receive(t.Context(), []wire.UsageRecord{newRecord(shanghai, subject, recordID(2), now-oneDay)})
 	if err := errors.Join(err, err2, node.Cleanup(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 
-	others := node.localRecords(shanghai, subject, 10)
-	flooded := node.localRecords(shanghai, flood[0].Subject, 10)
+	others := node.localRecordsUpTo(shanghai, subject, 10)
+	flooded := node.localRecordsUpTo(shanghai, flood[0].Subject, 10)
 	if len(others) != 2 || len(flooded) != 0 {
 		t.Errorf("after the cleanup: %d older records of others and %d of the flood, want 2 and 0",
 			len(others), len(flooded))

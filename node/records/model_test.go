@@ -55,11 +55,11 @@ func TestHistories(t *testing.T) {
 				advanceClock(24*time.Hour - 5*time.Minute) // the day changes
 				h := &history{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), t: t, mustSurvive: map[string]bool{}}
 				lists := new(switchableRegistry)
-				h.clusters[0] = startCluster(t, shanghai, &fakeNetwork{err: wire.ErrBusy}, func(c *Config) {
+				h.clusters[0] = startNodesABC(t, shanghai, &fakeNetwork{err: wire.ErrBusy}, func(c *Config) {
 					c.Registry = lists
 				})
 
-				h.clusters[1] = startCluster(t, zhejiang, h.clusters[0], func(c *Config) { c.Registry = lists })
+				h.clusters[1] = startNodesABC(t, zhejiang, h.clusters[0], func(c *Config) { c.Registry = lists })
 				lists.admitProvinces()
 				advanceClock(3 * time.Second)
 				for step := range 40 {
@@ -92,7 +92,7 @@ func (h *history) injectRandomFault(n int, calm bool) {
 	default:
 		faults := []func(string){c.kill, c.stop, c.isolate, c.killAndWipeDisk, func(id string) {
 			c.join(fmt.Sprint("n", n))
-			if err := c.removeMember(id, fmt.Sprint("n", n), loseRecords); err != nil {
+			if err := c.removeMemberVia(id, fmt.Sprint("n", n), loseRecords); err != nil {
 				h.t.Fatal(err)
 			}
 		}}
@@ -116,7 +116,7 @@ func (h *history) generateTraffic(calm bool) {
 	for range 6 {
 		c := h.clusters[h.IntN(2)]
 		d := c.node(c.members[h.IntN(3)])
-		u := newRecord(guangdong, subjectA, 0, currentTime())
+		u := newRecord(guangdong, subjectA, recordID(0), currentTime())
 		u.Requester = fmt.Sprint(len(h.records))
 		binary.BigEndian.PutUint64(u.ID[:], h.Uint64())
 		var err error

@@ -31,6 +31,8 @@ func newPostgresFixture(t *testing.T, server *servers.Database) storeFixture {
 	return s
 }
 
+// TestPostgreSQL runs the tests that both stores must pass, and those specific to PostgreSQL,
+// against a real server. Each subtest starts without tables.
 func TestPostgreSQL(t *testing.T) {
 	server := servers.StartForTest(t, servers.StartPostgreSQL)
 	for _, tests := range []map[string]func(*testing.T, storeFixture){commonStoreTests, postgresTests} {
@@ -43,8 +45,8 @@ func TestPostgreSQL(t *testing.T) {
 // newRefusedWriteTest checks that records wait while the database refuses them, and then arrive.
 func newRefusedWriteTest(fault, remedy, message string) func(*testing.T, storeFixture) {
 	return func(t *testing.T, s storeFixture) {
-		s.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
-		s.moveToFinalStore().mustReceive(newRecord(zhejiang, subjectA, 2, currentTime()-9*oneDay))
+		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
+		s.moveToFinalStore().mustReceive(newRecord(zhejiang, subjectA, recordID(2), currentTime()-9*oneDay))
 		reconnect := func() {
 			s.cfg.Database.Close()
 			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
@@ -63,7 +65,7 @@ func newRefusedWriteTest(fault, remedy, message string) func(*testing.T, storeFi
 
 		s.execSQL(remedy)
 		reconnect()
-		assertCompleteResult(t, s.moveToFinalStore().mustFind(subjectA), 2)
+		assertCountWithoutGaps(t, s.moveToFinalStore().mustFind(subjectA), 2)
 	}
 }
 
@@ -77,7 +79,7 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 		CREATE TRIGGER refuse AFTER INSERT ON hutong_records FOR EACH ROW EXECUTE FUNCTION refuse()`,
 		`DROP FUNCTION refuse CASCADE`, "53100"),
 	"a new record waits until the database is reached": func(t *testing.T, s storeFixture) {
-		s.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
+		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
 		s.flush(flushAlways)
 		if s.State().DaysToMove != 1 {
 			t.Errorf("before the first move the state is %+v, want one day to move", s.State())
@@ -86,8 +88,8 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 	"existing days move, and leave the node": func(t *testing.T, s storeFixture) {
 		subject := trust.Subject([]byte("the subject of one credential..."))
 		s.mustReceive(
-			newRecord(zhejiang, subject, 1, currentTime()-9*oneDay),
-			newRecord(zhejiang, subject, 2, currentTime()-oneDay),
+			newRecord(zhejiang, subject, recordID(1), currentTime()-9*oneDay),
+			newRecord(zhejiang, subject, recordID(2), currentTime()-oneDay),
 		)
 		before := s.State()
 		s.moveToFinalStore().mustCleanUp()
@@ -100,11 +102,11 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 			t.Errorf("State().DaysToMove = %v, want 0", got)
 		}
 
-		if got := s.localRecords(shanghai, subject, 9); len(got) != 0 {
+		if got := s.localRecordsUpTo(shanghai, subject, 9); len(got) != 0 {
 			t.Errorf("%d records are left on the node, want none", len(got))
 		}
 
-		assertCompleteResult(t, s.mustFind(subject), 2)
+		assertCountWithoutGaps(t, s.mustFind(subject), 2)
 		if s.Backup(t.Context()) != nil {
 			t.Error("a backup has records although the database has them")
 		}
@@ -124,13 +126,13 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 	"restored from a backup": func(t *testing.T, s storeFixture) {
 		kept := currentTime() - 2*oneDay
 		lost := currentTime() - 9*oneDay
-		s.mustReceive(newRecord(zhejiang, subjectA, 1, kept))
+		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), kept))
 		s.moveToFinalStore().execSQL(
 			`CREATE TABLE backup AS TABLE hutong_records; CREATE TABLE writers AS TABLE hutong_records_writers`)
-		s.mustReceive(newRecord(zhejiang, subjectA, 2, lost))
+		s.mustReceive(newRecord(zhejiang, subjectA, recordID(2), lost))
 		s.moveToFinalStore().execSQL(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
 			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
-		late := []wire.UsageRecord{newRecord(zhejiang, subjectA, 3, currentTime())}
+		late := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(3), currentTime())}
 		err := s.writeBatchToDatabase(t.Context(), row.KindVerdict.PartitionOf(row.DayOf(currentTime())), late)
 		if !errors.Is(err, postgres.ErrWritesLost) {
 			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrWritesLost)
@@ -151,33 +153,33 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 	},
 	"all nodes are replaced": func(t *testing.T, s storeFixture) {
 		s.moveToFinalStore() // creates the tables
-		c := startCluster(t, shanghai, nil, func(c *Config) {
+		c := startNodesABC(t, shanghai, noDeliverer, func(c *Config) {
 			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
 		})
 
-		repeated := newRecord(zhejiang, subjectA, 1, currentTime())
+		repeated := newRecord(zhejiang, subjectA, recordID(1), currentTime())
 		for _, id := range []string{"a", "b", "c"} {
 			c.join(id + "2")
-			c.node(id).RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+			c.node(id).RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
 			c.node(id).mustReceive(repeated)
 
 			// each call waits two seconds for the database
-			for start := time.Now(); c.removeMember(id, id+"2", keepRecords) != nil; {
+			for start := time.Now(); c.removeMemberVia(id, id+"2", keepRecords) != nil; {
 				if time.Since(start) > time.Minute {
 					t.Fatalf("%s still has records: %+v", id, c.node(id).State())
 				}
 			}
 		}
 
-		assertCompleteResult(t, c.node("c2").mustFind(subjectA), 4)
+		assertCountWithoutGaps(t, c.node("c2").mustFind(subjectA), 4)
 	},
 	"the database hangs": func(t *testing.T, s storeFixture) {
-		s.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
-		s.moveToFinalStore().startWithDeliverer(nil)
+		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
+		s.moveToFinalStore().startWithDeliverer(noDeliverer)
 		resume := trusttest.Must(s.server.Pause(t.Context()))
 		defer resume()
 
-		s.mustReceive(newRecord(zhejiang, subjectA, 2, currentTime()))
+		s.mustReceive(newRecord(zhejiang, subjectA, recordID(2), currentTime()))
 		wake(s.maintenanceWakeCh)
 		a := s.mustFind(subjectA)
 		if len(a.Records) != 1 {
@@ -190,7 +192,7 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 
 		assertGap(t, a, zhejiang, currentTime()-oneDay, gapUnavailable)
 
-		s.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		s.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
 		closed := make(chan error, 1)
 		go func() { closed <- s.Close() }()
 		select {
@@ -206,15 +208,15 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
 		})
 
-		assertCompleteResult(t, s.moveToFinalStore().mustFind(subjectA), 3)
+		assertCountWithoutGaps(t, s.moveToFinalStore().mustFind(subjectA), 3)
 	},
 	"the administrator reads and alters": func(t *testing.T, s storeFixture) {
 		subject := trust.Subject([]byte("the subject of one credential..."))
 		then := currentTime() - oneDay
-		revoked := newRecord(zhejiang, subject, 2, then)
-		revoked.Requester = welfare
+		revoked := newRecord(zhejiang, subject, recordID(2), then)
+		revoked.Requester = welfareOffice
 		revoked.Reasons = []string{"credential-revoked"}
-		s.mustReceive(newRecord(zhejiang, subject, 1, currentTime()), revoked)
+		s.mustReceive(newRecord(zhejiang, subject, recordID(1), currentTime()), revoked)
 		var tags, lengths int
 		var all []byte
 		const statement = `SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || ciphertext, '') FROM hutong_records`
@@ -249,8 +251,8 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 		defer backup.Rollback()
 
 		trusttest.Must(backup.Exec(`LOCK TABLE hutong_records IN ACCESS SHARE MODE`))
-		s.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
-		assertCompleteResult(t, s.moveToFinalStore().mustFind(subjectA), 1)
+		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
+		assertCountWithoutGaps(t, s.moveToFinalStore().mustFind(subjectA), 1)
 	},
 	"the order of rows hides their subjects": func(t *testing.T, s storeFixture) {
 		uses := make([]wire.UsageRecord, 2000)
@@ -265,7 +267,7 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 		var correlation float64
 		const statement = `SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`
 		err := s.moveToFinalStore().server.DB.QueryRow(statement).Scan(&correlation)
-		assertCompleteResult(t, s.mustFind(uses[0].Subject), 1)
+		assertCountWithoutGaps(t, s.mustFind(uses[0].Subject), 1)
 		if err != nil || math.Abs(correlation) > 0.3 {
 			t.Errorf("place and subject correlate by %.2f, %v", correlation, err)
 		}
@@ -274,7 +276,7 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 		uses := make([]wire.UsageRecord, 70_000)
 		for i := range uses {
 			subject := trust.Subject{1, byte(i >> 16), byte(i >> 8), byte(i)}
-			uses[i] = newRecord(zhejiang, subject, 1, currentTime()-oneDay)
+			uses[i] = newRecord(zhejiang, subject, recordID(1), currentTime()-oneDay)
 		}
 
 		s.mustReceive(uses...)
@@ -314,7 +316,7 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 		}
 	},
 	"the secret changes": func(t *testing.T, s storeFixture) {
-		s.mustReceive(newRecord(zhejiang, subjectA, 1, currentTime()))
+		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
 		s.moveToFinalStore()
 		for i, secrets := range [][][16]byte{{{2}}, {clusterSecret, {2}}, {{2}}} {
 			s.cfg.Database.Close()
@@ -324,6 +326,6 @@ var postgresTests = map[string]func(*testing.T, storeFixture){
 			}
 		}
 
-		assertCompleteResult(t, s.mustFind(subjectA), 1)
+		assertCountWithoutGaps(t, s.mustFind(subjectA), 1)
 	},
 }

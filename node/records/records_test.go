@@ -19,20 +19,22 @@ var (
 	subjectB = trust.Subject{2}
 )
 
+// Only a verdict with an issuer and a subject leaves a record. The police issued both credentials,
+// and the invalid one is revoked.
 func TestAVerdictLeavesARecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := openManager(t, shanghai, defaultConfig)
 		m.startWithDeliverer(&fakeNetwork{})
-		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Invalid), welfare)
-		m.RecordVerdict(newVerdict(shanghai, subjectB, verdict.Valid), "")
-		m.RecordVerdict(&verdict.Verdict{Result: verdict.Invalid, Subject: subjectA}, "") // no proven issuer
-
-		// it has no subject
-		m.RecordVerdict(&verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: shanghai}}, "")
+		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Invalid), welfareOffice)
+		m.RecordVerdict(newVerdict(shanghai, subjectB, verdict.Valid), noRequester)
+		withoutIssuer := &verdict.Verdict{Result: verdict.Invalid, Subject: subjectA}
+		withoutSubject := &verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: shanghai}}
+		m.RecordVerdict(withoutIssuer, noRequester)
+		m.RecordVerdict(withoutSubject, noRequester)
 		now := trust.TimeOf(time.Now())
 		advanceClock(2 * flushInterval)
 
-		got := m.localRecords(shanghai, subjectA, 10)
+		got := m.localRecordsUpTo(shanghai, subjectA, 10)
 		if len(got) != 1 {
 			t.Fatalf("%d records, want 1", len(got))
 		}
@@ -46,8 +48,8 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 			t.Errorf("VerifierProvince = %v, want %v", u.VerifierProvince, shanghai)
 		}
 
-		if u.Requester != welfare {
-			t.Errorf("Requester = %v, want %v", u.Requester, welfare)
+		if u.Requester != welfareOffice {
+			t.Errorf("Requester = %v, want %v", u.Requester, welfareOffice)
 		}
 
 		if u.HomeProvince != shanghai {
@@ -70,7 +72,7 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 			t.Error("ID is not set")
 		}
 
-		got = m.localRecords(shanghai, subjectB, 10)
+		got = m.localRecordsUpTo(shanghai, subjectB, 10)
 		if len(got) != 1 {
 			t.Fatalf("second subject: len(got) = %d, want 1", len(got))
 		}
@@ -83,12 +85,12 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 			t.Errorf("second subject: got[0].Result = %v, want %v", got[0].Result, wire.UsageValid)
 		}
 
-		if got := m.localRecords(zhejiang, subjectA, 10); len(got) != 0 {
+		if got := m.localRecordsUpTo(zhejiang, subjectA, 10); len(got) != 0 {
 			t.Errorf("records of another province's credential: %+v, want none", got)
 		}
 
 		q := newUsageQuery(shanghai, subjectA, 10)
-		q.Authority = welfare
+		q.Authority = welfareOffice
 		if got, err := m.findLocalRecords(t.Context(), q); len(got) != 0 || err != nil {
 			t.Errorf("records of another authority's credential: %+v, %v, want none", got, err)
 		}
@@ -100,21 +102,23 @@ func TestStoppingLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := openManager(t, shanghai, defaultConfig)
 		m.startWithDeliverer(&fakeNetwork{})
-		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
 		m.close()
-		_, err := m.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, 1, m.verdictsSince()+1)})
+		_, err := m.Receive(t.Context(), []wire.UsageRecord{
+			newRecord(zhejiang, subjectA, recordID(1), m.verdictsSince()+1),
+		})
 		if !errors.Is(err, errClosed) {
 			t.Errorf("Receive after Close = %v, want %v", err, errClosed)
 		}
 
 		again := openManager(t, shanghai, func(cfg *Config) { cfg.FS = m.cfg.FS })
-		if got := again.localRecords(shanghai, subjectA, 10); len(got) != 1 {
+		if got := again.localRecordsUpTo(shanghai, subjectA, 10); len(got) != 1 {
 			t.Errorf("%d records after a restart, want 1", len(got))
 		}
 	})
 }
 
-func TestDelivery(t *testing.T) {
+func TestRecordsReachTheirHomeAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		home := openManager(t, shanghai, defaultConfig)
 		abroad := openManager(t, zhejiang, defaultConfig)
@@ -122,11 +126,11 @@ func TestDelivery(t *testing.T) {
 		abroad.startWithDeliverer(network)
 		const many = wire.MaxUsageRecords + 10
 		for range many {
-			abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), welfare)
+			abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), welfareOffice)
 		}
 
 		advanceClock(time.Minute)
-		if got := home.localRecords(shanghai, subjectA, 10); len(got) != 0 {
+		if got := home.localRecordsUpTo(shanghai, subjectA, 10); len(got) != 0 {
 			t.Errorf("%d records at home, want none yet", len(got))
 		}
 
@@ -135,12 +139,12 @@ func TestDelivery(t *testing.T) {
 		}
 
 		network.repair()
-		advanceClock(20 * time.Second)
+		advanceClock(2 * abroad.cfg.SendInterval)
 		if got := home.metricValue("hutong_use_records_total", eventReceived); got != many {
 			t.Errorf("%v records came home, want %d", got, many)
 		}
 
-		got := home.localRecords(shanghai, subjectA, 1)
+		got := home.localRecordsUpTo(shanghai, subjectA, 1)
 		if len(got) != 1 {
 			t.Fatalf("len(got) = %d, want 1", len(got))
 		}
@@ -149,8 +153,8 @@ func TestDelivery(t *testing.T) {
 			t.Errorf("got[0].VerifierProvince = %v, want %v", got[0].VerifierProvince, zhejiang)
 		}
 
-		if got[0].Requester != welfare {
-			t.Errorf("got[0].Requester = %v, want %v", got[0].Requester, welfare)
+		if got[0].Requester != welfareOffice {
+			t.Errorf("got[0].Requester = %v, want %v", got[0].Requester, welfareOffice)
 		}
 
 		// The province that judged keeps nothing of another's credentials.
@@ -175,17 +179,17 @@ func TestNothingStaysAbroad(t *testing.T) {
 		abroad := openManager(t, zhejiang, defaultConfig)
 		network := newBrokenNetwork(home)
 		abroad.startWithDeliverer(network)
-		abroad.RecordVerdict(newVerdict(shanghai, subject, verdict.Valid), "")
+		abroad.RecordVerdict(newVerdict(shanghai, subject, verdict.Valid), noRequester)
 		advanceClock(2 * flushInterval)
 		if !abroad.diskContains(subject[:]) {
 			t.Fatal("the record is in no file before it is handed over: the test looks for the wrong thing")
 		}
 
 		network.repair()
-		advanceClock(20 * time.Second)
+		advanceClock(2 * abroad.cfg.SendInterval)
 		advanceClock(cleanupInterval)
 		advanceClock(time.Second) // files that are no longer needed are removed in the background
-		if got := home.localRecords(shanghai, subject, 1); len(got) != 1 {
+		if got := home.localRecordsUpTo(shanghai, subject, 1); len(got) != 1 {
 			t.Errorf("%d records at home, want 1", len(got))
 		}
 
@@ -196,17 +200,17 @@ func TestNothingStaysAbroad(t *testing.T) {
 }
 
 // A malformed record does not block others.
-func TestOddRecord(t *testing.T) {
+func TestMalformedRecordBlocksNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		home := openManager(t, shanghai, defaultConfig)
 		abroad := openManager(t, zhejiang, defaultConfig)
 		abroad.startWithDeliverer(&fakeNetwork{managers: map[trust.Province]*testManager{shanghai: home}})
 		odd := newVerdict(shanghai, subjectA, verdict.Valid)
 		odd.Issuer.Authority = strings.Repeat("x", 1000)
-		abroad.RecordVerdict(odd, "")
-		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
-		advanceClock(20 * time.Second)
-		got := home.localRecords(shanghai, subjectA, 10)
+		abroad.RecordVerdict(odd, noRequester)
+		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
+		advanceClock(2 * abroad.cfg.SendInterval)
+		got := home.localRecordsUpTo(shanghai, subjectA, 10)
 		if len(got) != 1 {
 			t.Errorf("%d records at home, want only the good one", len(got))
 		}
@@ -217,11 +221,11 @@ func TestOddRecord(t *testing.T) {
 	})
 }
 
-// TestCodesFit: every reason that a verdict can have fits into a record.
-func TestCodesFit(t *testing.T) {
+// No reason code is too long for a usage record.
+func TestEveryReasonCodeFitsARecord(t *testing.T) {
 	for _, reason := range verdict.AllReasons() {
 		code := reason.Code
-		u := newRecord(zhejiang, subjectA, 1, 1)
+		u := newRecord(zhejiang, subjectA, recordID(1), 1)
 		u.Reasons = []string{string(code)}
 		if err := u.Validate(); err != nil {
 			t.Errorf("%s: %v", code, err)
@@ -229,7 +233,8 @@ func TestCodesFit(t *testing.T) {
 	}
 }
 
-// No record, and no line of the log, has more of a credential than its subject.
+// The record of a verdict on a revoked credential has its subject and the reason's code, but no
+// requester. The log does not name the subject.
 func TestNothingElseIsWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := openManager(t, zhejiang, defaultConfig)
@@ -240,7 +245,7 @@ func TestNothingElseIsWritten(t *testing.T) {
 			Digest: trust.Digest{0xee},
 			Fields: []verdict.Claim{{Name: "姓名", Value: "张三"}},
 		}
-		m.RecordVerdict(v, "")
+		m.RecordVerdict(v, noRequester)
 		advanceClock(time.Minute)
 		uses := m.undeliveredRecords()
 		if len(uses) != 1 {

@@ -26,10 +26,12 @@ func unlistedVerdict(authority string) *verdict.Verdict {
 	}
 }
 
+// A file appears to be from Shanghai's police, but its signer is not enrolled. Its record has
+// neither the requester nor any text from the file.
 func TestRefusalRecordNamesOnlyTheAuthority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		abroad := openManager(t, zhejiang, defaultConfig)
-		abroad.RecordVerdict(unlistedVerdict(police), welfare)
+		abroad.RecordVerdict(unlistedVerdict(police), welfareOffice)
 		abroad.flush(flushUnlessIdle)
 
 		got := abroad.undeliveredRecords()
@@ -53,23 +55,25 @@ func TestRefusalRecordNamesOnlyTheAuthority(t *testing.T) {
 	})
 }
 
+// Records of files with unlisted signers are limited per authority and per day. The limits do not
+// affect the record of a genuine credential, which the police issued.
 func TestFloodOfForgeriesIsCapped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		abroad := openManager(t, zhejiang, defaultConfig)
 		for authority := range 50 {
 			forgery := unlistedVerdict(fmt.Sprint(authority))
 			for range 2000 {
-				abroad.RecordVerdict(forgery, "")
+				abroad.RecordVerdict(forgery, noRequester)
 			}
 		}
 
-		abroad.RecordVerdict(unlistedVerdict(welfare), "")
+		abroad.RecordVerdict(unlistedVerdict(welfareOffice), noRequester)
 		abroad.flush(flushUnlessIdle)
 		for authority := range 10_000 {
-			abroad.RecordVerdict(unlistedVerdict(fmt.Sprint(authority)), "")
+			abroad.RecordVerdict(unlistedVerdict(fmt.Sprint(authority)), noRequester)
 		}
 
-		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), "")
+		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
 		abroad.flush(flushUnlessIdle)
 
 		records := abroad.undeliveredRecords()
@@ -82,7 +86,7 @@ func TestFloodOfForgeriesIsCapped(t *testing.T) {
 			counts[record.Authority]++
 		}
 
-		for authority, want := range map[string]int{"0": maxRefusalsPerAuthority, welfare: 1, police: 1} {
+		for authority, want := range map[string]int{"0": maxRefusalsPerAuthority, welfareOffice: 1, police: 1} {
 			if counts[authority] != want {
 				t.Errorf("got %d records for %s, want %d", counts[authority], authority, want)
 			}
@@ -104,6 +108,8 @@ func withPoliceListed(cfg *Config) {
 	cfg.Registry = fixedRegistry{&registry.View{Provinces: provinces}}
 }
 
+// The home counts each refusal of a listed authority's files once. The counts survive a restart,
+// and expire after 30 days.
 func TestHomeProvinceCountsRefusals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		home := openManager(t, shanghai, withPoliceListed)
@@ -120,21 +126,22 @@ func TestHomeProvinceCountsRefusals(t *testing.T) {
 			addRecord(police, daysAgo, wire.UsageIndeterminate, "issuer-not-enrolled")
 		}
 
+		// None of these counts.
 		addRecord("not listed", 0, wire.UsageIndeterminate, "issuer-not-enrolled")
 		addRecord(police, 0, wire.UsageIndeterminate, "made-up")
 		addRecord(police, 0, wire.UsageIndeterminate, "signer-unconfirmed", "enrolment-incomplete")
 		addRecord(police, 0, wire.UsageInvalid, "credential-revoked", "enrolment-incomplete")
 		home.mustReceive(records...)
 		home.mustReceive(records...) // the acknowledgement was lost
-		assertRefusalCounts(t, home, [][2]uint64{{2, 4}})
-		if rows := home.localRecords(shanghai, refusalSubject, 10); len(rows) > 0 {
+		assertRefusalCounts(t, home, []refusalCount{{last7Days: 2, last30Days: 4}})
+		if rows := home.localRecordsUpTo(shanghai, refusalSubject, 10); len(rows) > 0 {
 			t.Errorf("%d refusal records were stored as rows, want none", len(rows))
 		}
 
 		home.close()
 		time.Sleep(24 * time.Hour)
 		restarted := openManager(t, shanghai, func(cfg *Config) { *cfg = home.cfg })
-		assertRefusalCounts(t, restarted, [][2]uint64{{1, 3}})
+		assertRefusalCounts(t, restarted, []refusalCount{{last7Days: 1, last30Days: 3}})
 
 		restarted.close()
 		time.Sleep(29 * 24 * time.Hour)
@@ -142,11 +149,13 @@ func TestHomeProvinceCountsRefusals(t *testing.T) {
 	})
 }
 
-func assertRefusalCounts(t *testing.T, m *testManager, want [][2]uint64) {
+type refusalCount struct{ last7Days, last30Days uint64 }
+
+func assertRefusalCounts(t *testing.T, m *testManager, want []refusalCount) {
 	t.Helper()
-	var got [][2]uint64
+	var got []refusalCount
 	for _, count := range trusttest.Must(m.Refusals()).Counts {
-		got = append(got, [2]uint64{count.Last7Days, count.Last30Days})
+		got = append(got, refusalCount{count.Last7Days, count.Last30Days})
 	}
 
 	if !reflect.DeepEqual(got, want) {

@@ -198,7 +198,8 @@ func TestUsesAccess(t *testing.T) {
 	}
 }
 
-// TestUsesResponse checks the fields of a record, paging, and missing nodes.
+// TestUsesResponse checks the fields of a record, paging, and missing nodes. The values of since
+// and queriesSince are constants of the fake.
 func TestUsesResponse(t *testing.T) {
 	w := apitest.Open(t)
 	fake := &fakeRecords{

@@ -45,7 +45,7 @@ func (s storeFixture) moveToFinalStore() storeFixture {
 var commonStoreTests = map[string]func(*testing.T, storeFixture){
 	"every field survives": func(t *testing.T, s storeFixture) {
 		u := newRecord(zhejiang, trust.Subject(bytes.Repeat([]byte{0xff}, 32)), 7, currentTime()-oneDay)
-		u.Requester = welfare
+		u.Requester = welfareOffice
 		u.Matter = "住宿登记"
 		u.Case = strings.Repeat("x", wire.MaxUsageTextBytes)
 		u.Reasons = []string{"query", "1", "copy", "answered", "law"}
@@ -56,13 +56,13 @@ var commonStoreTests = map[string]func(*testing.T, storeFixture){
 		}
 
 		q := newUsageQuery(shanghai, u.Subject, 9)
-		q.Authority = welfare
+		q.Authority = welfareOffice
 		for _, q := range []wire.UsageQuery{
 			q,
 			newUsageQuery(guangdong, u.Subject, 9),
 			newUsageQuery(shanghai, subjectA, 9),
 		} {
-			assertCompleteResult(t, trusttest.Must(s.Find(t.Context(), q)), 0)
+			assertCountWithoutGaps(t, trusttest.Must(s.Find(t.Context(), q)), 0)
 		}
 	},
 	"pages have each record once": func(t *testing.T, s storeFixture) {
@@ -96,14 +96,14 @@ var commonStoreTests = map[string]func(*testing.T, storeFixture){
 		q := newUsageQuery(shanghai, subjectA, 100)
 		q.StartTime = now - 9*oneDay
 		q.EndPosition = wire.UsagePositionAfter(now - 3*oneDay)
-		assertCompleteResult(t, trusttest.Must(s.Find(t.Context(), q)), 12)
+		assertCountWithoutGaps(t, trusttest.Must(s.Find(t.Context(), q)), 12)
 	},
 	"times are bounded": func(t *testing.T, s storeFixture) {
 		now := currentTime()
 		kept, err := s.Receive(t.Context(), []wire.UsageRecord{
-			newRecord(zhejiang, subjectA, 1, s.verdictsSince()-1),
-			newRecord(zhejiang, subjectA, 2, now+365*oneDay),
-			newRecord(zhejiang, subjectA, 3, now),
+			newRecord(zhejiang, subjectA, recordID(1), s.verdictsSince()-1),
+			newRecord(zhejiang, subjectA, recordID(2), now+365*oneDay),
+			newRecord(zhejiang, subjectA, recordID(3), now),
 		})
 		a := s.moveToFinalStore().mustFind(subjectA)
 		if kept != 1 {
@@ -123,7 +123,7 @@ var commonStoreTests = map[string]func(*testing.T, storeFixture){
 			s.cfg.Clock = func() time.Time { return time.Now().Add(-time.Duration(age*oneDay) * time.Second) }
 			record := newRecord(zhejiang, subjectA, byte(id), now-age*oneDay)
 			trusttest.Must(s.StoreQueryRecords([]wire.UsageRecord{record}))
-			s.mustReceive(newRecord(guangdong, subjectA, 9, now-age*oneDay))
+			s.mustReceive(newRecord(guangdong, subjectA, recordID(9), now-age*oneDay))
 		}
 
 		s.cfg.Clock = time.Now
@@ -152,10 +152,13 @@ var commonStoreTests = map[string]func(*testing.T, storeFixture){
 	},
 	"old days are deleted": func(t *testing.T, s storeFixture) {
 		then := currentTime() - 100*oneDay // its whole partition is older than 90 days
-		s.mustReceive(newRecord(zhejiang, subjectA, 1, then), newRecord(zhejiang, subjectA, 2, currentTime()))
+		s.mustReceive(
+			newRecord(zhejiang, subjectA, recordID(1), then),
+			newRecord(zhejiang, subjectA, recordID(2), currentTime()),
+		)
 		s.moveToFinalStore().cfg.VerdictRetention /= 2
 		s.mustCleanUp()
-		assertCompleteResult(t, s.mustFind(subjectA), 1)
+		assertCountWithoutGaps(t, s.mustFind(subjectA), 1)
 		s.cfg.VerdictRetention *= 2
 		a := s.mustFind(subjectA)
 		if len(a.Records) != 1 {

@@ -31,6 +31,8 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	keyServer := keyservertest.Start(t)
 	pair := ca.Issue(t, loopbackSubject)
+
+	// Move both private keys into the key server.
 	for path, role := range map[string]keyclient.Role{
 		pair.SignKey:    keyclient.RoleTLCPSign,
 		pair.EncryptKey: keyclient.RoleTLCPEncrypt,
@@ -65,7 +67,8 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 		}),
 	}
 
-	go server.Serve(tlcp.NewListener(l, certificates.ServerConfig(false)))
+	const requireClientCertificate = false
+	go server.Serve(tlcp.NewListener(l, certificates.ServerConfig(requireClientCertificate)))
 	defer server.Close()
 
 	c := trusttest.Must(connect.NewTLCPClient("https://"+l.Addr().String(), certificates.ClientConfig()))

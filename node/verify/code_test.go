@@ -47,7 +47,8 @@ func viewWithCodes(w *apitest.World, patterns ...pattern.Pattern) *registry.View
 	})
 }
 
-// A scanner types into whichever field has the focus, and those fields are kept in logs.
+// A scanner types into whichever field has the focus, and those fields are kept in logs. A request
+// with a live code in such a field is therefore refused before any query is sent.
 func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 	const (
 		start   = "https://app.example/"
@@ -89,10 +90,10 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 		c.in.Purpose = "办理业务"
 		_, err := server.VerifyHandler.JudgeForRequester(
 			httptest.NewRequest(http.MethodPost, "/", nil),
-			nil,
+			nil, // no audit recorder
 			w.SigningIssuer.Code,
 			c.in,
-			nil,
+			nil, // no parse error
 		)
 		asWanted := err == nil && sender.sent == 1
 		if c.refusal != "" {

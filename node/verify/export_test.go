@@ -21,11 +21,11 @@ var MaxFiles = maxConcurrentFiles()
 
 // Parts points to what tests watch or replace in a Handler.
 type Parts struct {
-	Files   **limit.FairQueue
-	Batches **limit.Slots
-	Cores   *chan struct{}
-	Now     *func() trust.Time
-	Keys    *[]*sm2sig.PrivateKey
+	FileQueue   **limit.FairQueue
+	BatchSlots  **limit.Slots
+	Cores       *chan struct{}
+	Now         *func() trust.Time
+	ReceiptKeys *[]*sm2sig.PrivateKey
 }
 
 func (h *Handler) Parts() Parts {

@@ -15,18 +15,21 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestCodesPassFiles checks that codes are verified while all slots for files are in use and
-// another file waits.
-func TestCodesPassFiles(t *testing.T) {
+// smallOFD returns a file with one signature list and 100 XML elements in each signature.
+func smallOFD(t *testing.T) []byte { return costly.OFD(t, 1, 100) }
+
+// TestCodesDoNotWaitForFiles checks that codes are verified while all slots for files are in use
+// and another file waits.
+func TestCodesDoNotWaitForFiles(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServer(t)
 	for range verify.MaxFiles {
-		if err := (*server.VerifyHandler.Parts().Files).Acquire(t.Context(), netip.Prefix{}); err != nil {
+		if err := (*server.VerifyHandler.Parts().FileQueue).Acquire(t.Context(), netip.Prefix{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	file := string(costly.OFD(t, 1, 100))
+	file := string(smallOFD(t))
 	waiting := make(chan *httptest.ResponseRecorder, 1)
 	go func() {
 		waiting <- server.Send(apitest.Request{
@@ -55,15 +58,17 @@ func TestCodesPassFiles(t *testing.T) {
 	default:
 	}
 
-	(*server.VerifyHandler.Parts().Files).Release()
+	(*server.VerifyHandler.Parts().FileQueue).Release()
 	apitest.ReadJSON(t, <-waiting, &v)
 }
 
 // TestCostlyFile checks that a costly file gets the reason too-costly and that work stops when the
 // client disconnects.
 func TestCostlyFile(t *testing.T) {
+	const width, height, scans = 4096, 3072, 256
+
 	server := apitest.Open(t).NewServer(t)
-	file := string(costly.ProgressiveJPEG(4096, 3072, 256))
+	file := string(costly.ProgressiveJPEG(width, height, scans))
 	var v verdict.Verdict
 	apitest.ReadJSON(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
@@ -78,8 +83,13 @@ func TestCostlyFile(t *testing.T) {
 	ctx, hangUp := context.WithCancel(t.Context())
 	hangUp()
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, apitest.VerifyPath, strings.NewReader(""))
-	got, err := server.VerifyHandler.JudgeForRequester(r, nil, "",
-		verdict.Request{Credential: string(costly.OFD(t, 1, 100))}, nil)
+	got, err := server.VerifyHandler.JudgeForRequester(
+		r,
+		nil, // no audit recorder
+		"",  // no requester
+		verdict.Request{Credential: string(smallOFD(t))},
+		nil, // no parse error
+	)
 	if err == nil && !got.HasFinding(verdict.TooCostly) {
 		t.Errorf("a file of somebody who has gone is %s %v", got.Result, got.Reasons)
 	}

@@ -13,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// TestPage checks what needs no listed seal. The script page.txtar and the console's tests draw
-// real pages.
+// A request for a page discloses the fields of a valid code, but renders nothing for a code, a file
+// with an unlisted seal, or other text. Disclosures must not be cached. The script page.txtar and
+// the console's tests draw real pages.
 func TestPage(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServer(t)
@@ -29,16 +30,16 @@ func TestPage(t *testing.T) {
 		}
 	}
 
-	for body, want := range map[string]bool{code: true, unlisted: false, "no credential": false} {
+	for body, wantDisclosure := range map[string]bool{code: true, unlisted: false, "no credential": false} {
 		var shown disclosure.Rendering
 		response := server.Send(newPost("/pages/1", body))
 		apitest.ReadJSON(t, response, &shown)
 		v := shown.Verdict
-		if got := v.HasDisclosure(); got != want {
-			t.Fatalf("%.4q: HasDisclosure() = %v, want %v", body, got, want)
+		if got := v.HasDisclosure(); got != wantDisclosure {
+			t.Fatalf("%.4q: HasDisclosure() = %v, want %v", body, got, wantDisclosure)
 		}
 
-		if want && v.Credential.Fields == nil {
+		if wantDisclosure && v.Credential.Fields == nil {
 			t.Errorf("%.4q: the fields are missing", body)
 		}
 
@@ -70,15 +71,15 @@ func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 	server := w.NewServer(t)
 	code, _ := apitest.Issue(t, w.SigningIssuer)
 	for _, r := range []struct {
-		query string
-		keys  []*sm2sig.PrivateKey
-		want  bool
+		query       string
+		keys        []*sm2sig.PrivateKey
+		wantReceipt bool
 	}{
-		{"?receipt=true&acceptStale=true", []*sm2sig.PrivateKey{w.HeadKey()}, true},
-		{"?receipt=false", []*sm2sig.PrivateKey{w.HeadKey()}, false},
-		{"?receipt=true", nil, false},
+		{query: "?receipt=true&acceptStale=true", keys: []*sm2sig.PrivateKey{w.HeadKey()}, wantReceipt: true},
+		{query: "?receipt=false", keys: []*sm2sig.PrivateKey{w.HeadKey()}, wantReceipt: false},
+		{query: "?receipt=true", keys: nil, wantReceipt: false},
 	} {
-		*server.VerifyHandler.Parts().Keys = r.keys
+		*server.VerifyHandler.Parts().ReceiptKeys = r.keys
 		var shown disclosure.Rendering
 		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
@@ -86,12 +87,12 @@ func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 			ContentType: apitest.TextType,
 			Body:        code,
 		}), &shown)
-		if shown.Verdict.Result != verdict.Valid || (shown.Receipt != nil) != r.want {
+		if shown.Verdict.Result != verdict.Valid || (shown.Receipt != nil) != r.wantReceipt {
 			t.Fatalf("%s with %d keys: %s with the receipt %v, want valid, and a receipt: %v",
-				r.query, len(r.keys), shown.Verdict.Result, shown.Receipt, r.want)
+				r.query, len(r.keys), shown.Verdict.Result, shown.Receipt, r.wantReceipt)
 		}
 
-		if r.want {
+		if r.wantReceipt {
 			d, err := receipt.Read(shown.Receipt.PNG, nil)
 			if err != nil {
 				t.Fatalf("receipt: %v", err)

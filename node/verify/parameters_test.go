@@ -88,11 +88,12 @@ func TestVerifyText(t *testing.T) {
 	}
 }
 
-// TestRequirementsOnEveryRoute sends a photo with the Go client, which must keep the holder out of the URL.
+// Every verification route reports a credential that does not have the required type. The Go client
+// sends the requirements for a photo without putting the holder in the URL.
 func TestRequirementsOnEveryRoute(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.NewServer(t)
-	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	*f.VerifyHandler.Parts().ReceiptKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	for _, path := range []string{"/v1/verify/batch", "/v1/verify/pages/1", "/v1/verify/receipt"} {
 		var got struct{ Verdict verdict.Verdict }

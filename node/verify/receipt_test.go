@@ -17,11 +17,13 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
+// A request for a receipt waits for a slot in the file queue, which starts with none, and returns
+// the slot afterwards.
 func TestReceiptsQueueWithFiles(t *testing.T) {
 	server := apitest.Open(t).NewServer(t)
 	queue := limit.NewFairQueue(0)
-	*server.VerifyHandler.Parts().Files = queue
-	*server.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
+	*server.VerifyHandler.Parts().FileQueue = queue
+	*server.VerifyHandler.Parts().ReceiptKeys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
 	from := limit.AddressGroup("192.0.2.1:1") // of httptest.NewRequest
 	status := make(chan int, 1)
 	go func() {
@@ -41,6 +43,8 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 
 	queue.Release()
 	<-status
+
+	// With a cancelled context, Acquire succeeds only if a slot is free.
 	cancelledCtx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := queue.Acquire(cancelledCtx, from); err != nil {
@@ -55,7 +59,7 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 func TestAReceiptIsNotACredential(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServer(t)
-	*server.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	*server.VerifyHandler.Parts().ReceiptKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 	post := func(path, kind, body string, out any) {
 		t.Helper()
 		request := apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Body: body}
@@ -88,7 +92,7 @@ func TestAnOutdatedNationalListConfirmsNoReceipt(t *testing.T) {
 	w := apitest.Open(t)
 	now := time.Now()
 	server := w.NewServerWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return now } })
-	*server.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	*server.VerifyHandler.Parts().ReceiptKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 	var signed api.SignedVerdict
 	apitest.ReadJSON(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
@@ -121,10 +125,12 @@ func (w writeHookRecorder) Write(b []byte) (int, error) {
 	return w.ResponseRecorder.Write(b)
 }
 
+// The file queue's only slot must be free again by the time that the response is written, so that a
+// slow reader cannot hold it. With a cancelled context, Acquire succeeds only if the slot is free.
 func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
 	server := apitest.Open(t).NewServer(t)
 	queue := limit.NewFairQueue(1)
-	*server.VerifyHandler.Parts().Files = queue
+	*server.VerifyHandler.Parts().FileQueue = queue
 	cancelledCtx, cancel := context.WithCancel(t.Context())
 	cancel()
 	frame := jpegWithCodes(t)

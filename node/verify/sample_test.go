@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestProvince checks that the sample province can issue and revoke credentials, and accepts its
-// next national list.
-func TestProvince(t *testing.T) {
+// TestSampleProvince checks that the sample province can issue and revoke credentials, and accepts
+// its next national list.
+func TestSampleProvince(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 

@@ -29,13 +29,13 @@ func TestSlowBatchesYield(t *testing.T) {
 		pause       time.Duration
 		reads       bool
 	}{
-		{"rare lines", "", 1, 20 * time.Second, true},
-		{"steady trickle", "", 1, 100 * time.Millisecond, true},
-		{"never reads", "", 64, time.Second, false},
-		{"waits for an index", "?index=9007199254740991", 64, time.Second, true},
+		{name: "rare lines", lines: 1, pause: 20 * time.Second, reads: true},
+		{name: "steady trickle", lines: 1, pause: 100 * time.Millisecond, reads: true},
+		{name: "never reads", lines: 64, pause: time.Second},
+		{name: "waits for an index", query: "?index=9007199254740991", lines: 64, pause: time.Second, reads: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+			withLeakCheckedStream(t, admitAll, func(t *testing.T, s *batchStream) {
 				var clients sync.WaitGroup
 				defer clients.Wait()
 
@@ -64,7 +64,7 @@ func TestSlowBatchesYield(t *testing.T) {
 				honest := s.newStreamFromHost(255)
 				defer honest.conn.Close()
 
-				honest.startBatch(t, "a\n")
+				honest.mustStartBatch(t, "a\n")
 				honest.assertResponseLine(t, 1, `"result":"not-read"`)
 				for i := range 2 * verify.MaxBatches {
 					defer startSlowBatch(verify.MaxBatches + i).Close()

@@ -27,17 +27,17 @@ type batchStream struct {
 	*apitest.TestServer
 	token         string
 	tokens        *access.Tokens
-	requestHeader string // of the request that startBatch sends
+	requestHeader string // of the request that mustStartBatch sends
 	listener      net.Listener
 	dial          func() net.Conn // another connection to the server
 	conn          net.Conn
-	responses     *bufio.Reader // of the body, after startBatch
+	responses     *bufio.Reader // of the body, after mustStartBatch
 	ended         chan error
 }
 
-// withBatchStream runs test in a bubble against a server with an empty registry, so that lines are
+// withLeakCheckedStream runs test in a bubble against a server with an empty registry, so that lines are
 // cheap.
-func withBatchStream(
+func withLeakCheckedStream(
 	t *testing.T,
 	newFilter func(testing.TB) *access.AddressFilter,
 	test func(*testing.T, *batchStream),
@@ -73,9 +73,9 @@ func withBatchStream(
 			t.Errorf("ending the server: %v", err)
 		}
 
-		if (*s.VerifyHandler.Parts().Batches).InUse() != 0 || len(*s.VerifyHandler.Parts().Cores) != 0 {
+		if (*s.VerifyHandler.Parts().BatchSlots).InUse() != 0 || len(*s.VerifyHandler.Parts().Cores) != 0 {
 			t.Errorf("%d batches and %d parts are still counted",
-				(*s.VerifyHandler.Parts().Batches).InUse(), len(*s.VerifyHandler.Parts().Cores))
+				(*s.VerifyHandler.Parts().BatchSlots).InUse(), len(*s.VerifyHandler.Parts().Cores))
 		}
 	})
 }
@@ -88,8 +88,8 @@ func (s *batchStream) sendChunk(text string) error {
 	return err
 }
 
-// startBatch sends the first piece and reads the response header.
-func (s *batchStream) startBatch(t *testing.T, text string) {
+// mustStartBatch sends the first piece and reads the response header.
+func (s *batchStream) mustStartBatch(t *testing.T, text string) {
 	t.Helper()
 	if _, err := io.WriteString(s.conn, s.requestHeader); err != nil {
 		t.Fatal(err)
@@ -126,13 +126,14 @@ func (s *batchStream) assertResponseLine(t *testing.T, line int, want string) {
 
 func admitAll(t testing.TB) *access.AddressFilter { return apitest.AllowAll(t) }
 
-// TestLongBatch checks that a slow batch has no overall time limit while slots are free.
-func TestLongBatch(t *testing.T) {
-	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
-		s.startBatch(t, "a\n")
+// TestSlowBatchHasNoTimeLimit checks that a slow batch has no overall time limit while slots are
+// free.
+func TestSlowBatchHasNoTimeLimit(t *testing.T) {
+	withLeakCheckedStream(t, admitAll, func(t *testing.T, s *batchStream) {
+		s.mustStartBatch(t, "a\n")
 		s.assertResponseLine(t, 1, `"result":"not-read"`)
 		for i := range 500 {
-			time.Sleep(20 * time.Second)
+			time.Sleep(20 * time.Second) // less than route.WriteTimeout, the limit for one pause
 			startedAt := time.Now()
 			if err := s.sendChunk("a\n"); err != nil {
 				t.Fatal(err)
@@ -144,6 +145,7 @@ func TestLongBatch(t *testing.T) {
 			}
 		}
 
+		// An empty chunk ends the request.
 		if _, err := io.WriteString(s.conn, "0\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
@@ -162,8 +164,8 @@ func TestSlowLines(t *testing.T) {
 		within      time.Duration
 	}{{"byte by byte", "x", route.ReadTimeout}, {"nothing", "", route.WriteTimeout}} {
 		t.Run(c.name, func(t *testing.T) {
-			withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
-				s.startBatch(t, "a\n"+c.piece)
+			withLeakCheckedStream(t, admitAll, func(t *testing.T, s *batchStream) {
+				s.mustStartBatch(t, "a\n"+c.piece)
 				s.assertResponseLine(t, 1, `"result":"not-read"`)
 				startedAt := time.Now()
 				stop := make(chan struct{})
@@ -196,10 +198,10 @@ func TestSlowLines(t *testing.T) {
 	}
 }
 
-// TestNeverReads checks that the server stops reading from a client that reads no responses, and
-// disconnects it after 30 seconds.
-func TestNeverReads(t *testing.T) {
-	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+// TestClientThatNeverReadsIsDisconnected checks that the server stops reading from a client that
+// reads no responses, and disconnects it after 30 seconds.
+func TestClientThatNeverReadsIsDisconnected(t *testing.T) {
+	withLeakCheckedStream(t, admitAll, func(t *testing.T, s *batchStream) {
 		if _, err := io.WriteString(s.conn, batchRequestHeader); err != nil {
 			t.Fatal(err)
 		}
@@ -225,8 +227,8 @@ func TestNeverReads(t *testing.T) {
 // TestStopDuringBatch checks that a stopping node responds to the lines it has read, reports the
 // shutdown, and does not wait.
 func TestStopDuringBatch(t *testing.T) {
-	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
-		s.startBatch(t, "a\nb\nc")
+	withLeakCheckedStream(t, admitAll, func(t *testing.T, s *batchStream) {
+		s.mustStartBatch(t, "a\nb\nc")
 		s.assertResponseLine(t, 1, `"result":"not-read"`)
 		s.assertResponseLine(t, 2, `"result":"not-read"`)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -243,7 +245,7 @@ func TestStopDuringBatch(t *testing.T) {
 	})
 
 	// a client that does not read must not delay it either
-	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+	withLeakCheckedStream(t, admitAll, func(t *testing.T, s *batchStream) {
 		if _, err := io.WriteString(s.conn, batchRequestHeader); err != nil {
 			t.Fatal(err)
 		}
@@ -263,11 +265,11 @@ func TestStopDuringBatch(t *testing.T) {
 }
 
 func TestBatchEndsWithItsToken(t *testing.T) {
-	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+	withLeakCheckedStream(t, admitAll, func(t *testing.T, s *batchStream) {
 		s.requestHeader = strings.Replace(batchRequestHeader, "Host:", "Authorization: Bearer "+s.token+"\r\nHost:", 1)
-		s.startBatch(t, "a\n")
+		s.mustStartBatch(t, "a\n")
 		s.assertResponseLine(t, 1, `"result":"not-read"`)
-		s.tokens.Set(access.SettingsInfo{}, nil)
+		s.tokens.Set(access.SettingsInfo{}, nil) // removes all tokens
 		if err := s.sendChunk("b\n"); err != nil {
 			t.Fatal(err)
 		}
@@ -277,15 +279,18 @@ func TestBatchEndsWithItsToken(t *testing.T) {
 }
 
 // TestBatchRate checks that a batch waits for the rate limit per credential while single requests
-// still pass.
+// still pass. A batch may use only half of the burst.
 func TestBatchRate(t *testing.T) {
+	const perSecond, burst = 10, 40
+	const admitted = 0
+
 	limited := func(t testing.TB) *access.AddressFilter {
-		return apitest.AddressFilter(t, []string{"127.0.0.0/8"}, 10, 40)
+		return apitest.AddressFilter(t, []string{"127.0.0.0/8"}, perSecond, burst)
 	}
 
-	withBatchStream(t, limited, func(t *testing.T, s *batchStream) {
+	withLeakCheckedStream(t, limited, func(t *testing.T, s *batchStream) {
 		startedAt := time.Now()
-		s.startBatch(t, strings.Repeat("a\n", 220))
+		s.mustStartBatch(t, strings.Repeat("a\n", 220))
 		for i := range 220 {
 			s.assertResponseLine(t, i+1, `"result":"not-read"`)
 			if i == 150 {
@@ -300,7 +305,7 @@ func TestBatchRate(t *testing.T) {
 				}
 
 				r.RemoteAddr = "127.0.0.1:7"
-				if status := s.Shared.AddressFilter.Admit(r); status != 0 {
+				if status := s.Shared.AddressFilter.Admit(r); status != admitted {
 					t.Errorf("a single query beside the batch is refused with %d", status)
 				}
 			}
@@ -313,17 +318,19 @@ func TestBatchRate(t *testing.T) {
 }
 
 // TestBatchEviction checks that a new address evicts the oldest batch of the address with the most
-// slots, which ends with busy.
+// slots, which ends with busy. The stream comes from 127.0.0.1.
 func TestBatchEviction(t *testing.T) {
-	withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
-		*s.VerifyHandler.Parts().Batches = limit.NewSlots(2, 2)
-		s.startBatch(t, "a\n")
+	const totalSlots, slotsPerAddress = 2, 2
+
+	withLeakCheckedStream(t, admitAll, func(t *testing.T, s *batchStream) {
+		*s.VerifyHandler.Parts().BatchSlots = limit.NewSlots(totalSlots, slotsPerAddress)
+		s.mustStartBatch(t, "a\n")
 		s.assertResponseLine(t, 1, `"result":"not-read"`)
-		same := (*s.VerifyHandler.Parts().Batches).Acquire("127.0.0.1:2", func() {
+		same := (*s.VerifyHandler.Parts().BatchSlots).Acquire("127.0.0.1:2", func() {
 			t.Error("the later batch of the address was ended, want the longest")
 		})
 
-		other := (*s.VerifyHandler.Parts().Batches).Acquire("192.0.2.9:1", func() {})
+		other := (*s.VerifyHandler.Parts().BatchSlots).Acquire("192.0.2.9:1", func() {})
 		if same == nil || other == nil {
 			t.Fatalf("Acquire() = %v for the same address, %v for another one, want a place for both", same, other)
 		}
@@ -333,15 +340,17 @@ func TestBatchEviction(t *testing.T) {
 			t.Errorf("after the last answer came %q, %v", rest, err)
 		}
 
-		(*s.VerifyHandler.Parts().Batches).Release(same)
-		(*s.VerifyHandler.Parts().Batches).Release(other)
+		(*s.VerifyHandler.Parts().BatchSlots).Release(same)
+		(*s.VerifyHandler.Parts().BatchSlots).Release(other)
 	})
 }
 
-// TestManyBatches checks that batches beyond the total or per-address limit are rejected immediately.
-func TestManyBatches(t *testing.T) {
+// A batch is refused as busy if the server has no slot for it.
+func TestBatchWithoutAFreeSlotIsRefused(t *testing.T) {
+	const totalSlots, slotsPerAddress = 0, 0
+
 	f := apitest.Open(t).NewServer(t)
-	*f.VerifyHandler.Parts().Batches = limit.NewSlots(0, 0)
+	*f.VerifyHandler.Parts().BatchSlots = limit.NewSlots(totalSlots, slotsPerAddress)
 	apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: batchPath, Body: "a"}).Result(),
 		http.StatusServiceUnavailable, "busy")
 }

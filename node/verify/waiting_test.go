@@ -31,11 +31,12 @@ func (neverCaughtUp) WaitApplied(ctx context.Context, _ uint64) error {
 	return consensus.ErrBusy
 }
 
-// TestBatchWaitsAlone checks that a batch waiting for consistency does not delay other batches.
+// TestBatchWaitsAlone checks that a batch waiting for consistency does not delay other batches. The
+// server never catches up, so the waiting batch ends as busy.
 func TestBatchWaitsAlone(t *testing.T) {
 	for _, parameter := range []string{"index=9007199254740991", "consistency=linearizable"} {
 		t.Run(parameter, func(t *testing.T) {
-			withBatchStream(t, admitAll, func(t *testing.T, s *batchStream) {
+			withLeakCheckedStream(t, admitAll, func(t *testing.T, s *batchStream) {
 				startedAt := time.Now()
 				waiting := s.dial()
 				defer waiting.Close()
@@ -46,7 +47,7 @@ func TestBatchWaitsAlone(t *testing.T) {
 				}
 
 				synctest.Wait()
-				s.startBatch(t, "a\n")
+				s.mustStartBatch(t, "a\n")
 				s.assertResponseLine(t, 1, `"result":"not-read"`)
 				if took := time.Since(startedAt); took > 0 {
 					t.Errorf("beside a batch with %s another one was answered after %s, want at once", parameter, took)

@@ -16,12 +16,12 @@ import (
 
 var loopbackOnly = []string{"127.0.0.1"}
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRefusesInvalidAddressesAndSettings(t *testing.T) {
 	for addresses, cfg := range map[string]Config{
-		"https://a,http://b": {},
+		"https://a,http://b": {}, // mixed schemes
 		"https://a,":         {},
 		"mirror:":            {},
-		"https://a":          {Region: "33"},
+		"https://a":          {Region: "33"}, // not six digits
 		"https://b":          {DiscoveryAllowlist: []string{"*.example"}},
 		"https://c":          {DiscoveryAllowlist: []string{""}},
 		"https://d":          {DiscoveryAllowlist: []string{"0.1"}},
@@ -98,7 +98,7 @@ func TestDiscovery(t *testing.T) {
 			mirror.requestCount(), node.requestCount())
 	}
 
-	c.Close()
+	c.Close() // drops the open connections; the client stays usable
 	seed.kill()
 	_, err := c.VerifyAs(t.Context(), "token", verdict.Request{})
 	if err != nil {
@@ -197,6 +197,8 @@ func TestOnlyAddressGetsNoTokenIfItIsMarked(t *testing.T) {
 	}
 }
 
+// A mirror replays an old address list, while the node's list is empty. The client follows the
+// node's list, whichever of the two responds to its probe first.
 func TestMirrorDoesNotReplaceTheListOfANode(t *testing.T) {
 	withdrawn := newMirror(t)
 	replaying := newMirror(t).withAddressList(time.Hour, api.Address{URL: withdrawn.URL})

@@ -34,7 +34,7 @@ func responseLines(lines int) string {
 	return all.String()
 }
 
-func verifyBatch(t *testing.T, node fakeNode, lines io.Reader) (string, error) {
+func verifyBatchWithFakeNode(t *testing.T, node fakeNode, lines io.Reader) (string, error) {
 	c, _ := New("http://node", Config{HTTP: &http.Client{Transport: node}})
 	stream, err := c.VerifyBatch(t.Context(), verdict.Request{}, lines)
 	if err != nil {
@@ -49,9 +49,11 @@ func verifyBatch(t *testing.T, node fakeNode, lines io.Reader) (string, error) {
 // TestBatchInParts checks that a large batch is split into several requests, that a part refused
 // with 429 is retried, and that the line numbers continue across the parts.
 func TestBatchInParts(t *testing.T) {
+	const lineCount = 1202 // 1200 long lines, an empty one, and "last"
+
 	synctest.Test(t, func(t *testing.T) {
 		requests := 0
-		got, err := verifyBatch(t, func(w http.ResponseWriter, lines int) {
+		got, err := verifyBatchWithFakeNode(t, func(w http.ResponseWriter, lines int) {
 			requests++
 			if requests == 2 {
 				w.WriteHeader(http.StatusTooManyRequests)
@@ -65,8 +67,8 @@ func TestBatchInParts(t *testing.T) {
 			t.Fatalf("VerifyBatch(): %v", err)
 		}
 
-		if got != responseLines(1202) {
-			t.Errorf("VerifyBatch(): got %d bytes, want 1202 numbered lines", len(got))
+		if got != responseLines(lineCount) {
+			t.Errorf("VerifyBatch(): got %d bytes, want %d numbered lines", len(got), lineCount)
 		}
 
 		if requests < 4 {
@@ -85,7 +87,7 @@ func TestBatchAborted(t *testing.T) {
 		"a line is lost":  `{"line":4,"verdict":{}}` + "\n",
 		"by another page": "<html>\n",
 	} {
-		got, err := verifyBatch(
+		got, err := verifyBatchWithFakeNode(
 			t,
 			func(w http.ResponseWriter, _ int) { fmt.Fprint(w, responseLines(2)+end) },
 			strings.NewReader("a\nb\nc\n"),
@@ -105,7 +107,9 @@ func TestBatchAborted(t *testing.T) {
 	}
 
 	broken := io.MultiReader(strings.NewReader("a\nb\nhalf"), iotest.ErrReader(io.ErrClosedPipe))
-	got, err := verifyBatch(t, func(w http.ResponseWriter, lines int) { fmt.Fprint(w, responseLines(lines)) }, broken)
+	got, err := verifyBatchWithFakeNode(t, func(w http.ResponseWriter, lines int) {
+		fmt.Fprint(w, responseLines(lines))
+	}, broken)
 	if got != responseLines(2) || !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("VerifyBatch(a broken input) = %q, %v, want two responses and its error", got, err)
 	}

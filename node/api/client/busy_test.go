@@ -9,11 +9,15 @@ import (
 
 // RetryWhileBusy retries a busy node a bounded number of times, and never retries after an unknown
 // outcome.
-func TestWhileBusy(t *testing.T) {
+func TestRetryWhileBusy(t *testing.T) {
 	for _, c := range []struct {
 		code                         string
 		failures, minCalls, maxCalls int
-	}{{"busy", 2, 3, 3}, {"busy", 1000, 200, 301}, {"unknown-outcome", 2, 1, 1}} {
+	}{
+		{code: "busy", failures: 2, minCalls: 3, maxCalls: 3},
+		{code: "busy", failures: 1000, minCalls: 200, maxCalls: 301},
+		{code: "unknown-outcome", failures: 2, minCalls: 1, maxCalls: 1},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			calls := 0
 			got, err := RetryWhileBusy(t.Context(), func() (int, error) {

@@ -90,8 +90,9 @@ func invokeByName(ctx context.Context, c *Client, name string) {
 	f.Call(args)
 }
 
-// TestEveryCallIsClassified observes where each call goes: after a response was lost, and after a
-// refusal without effect.
+// TestEveryCallIsClassified observes where each exported call goes, after a lost response and after
+// a refusal without effect, and compares that with the table callsByClass. By their regions, the
+// client prefers the mirror, then the first node, then the second.
 func TestEveryCallIsClassified(t *testing.T) {
 	mirror := newFakeServer(t, api.Responder{Mirror: true, Fresh: true, Region: "330100"})
 	first := newFakeServer(t, api.Responder{Fresh: true, Region: "330101"})
@@ -102,28 +103,30 @@ func TestEveryCallIsClassified(t *testing.T) {
 		c := newClientForURLs(t, Config{Region: "330100"}, MirrorPrefix+mirror.URL, first.URL, second.URL)
 		defer c.Close()
 
-		m := mirror.callCount()
-		f := first.requestCount()
-		s := second.callCount()
+		mirrorCallsBefore := mirror.callCount()
+		firstRequestsBefore := first.requestCount()
+		secondCallsBefore := second.callCount()
 		invokeByName(t.Context(), c, name)
-		if first.requestCount() == f {
+		if first.requestCount() == firstRequestsBefore {
 			t.Errorf("%s sent nothing", name)
 		}
 
-		return mirror.callCount() > m, second.callCount() > s
+		return mirror.callCount() > mirrorCallsBefore, second.callCount() > secondCallsBefore
 	}
 
 	for _, name := range exportedCalls() {
 		first.withHandler(resetConnection)
 		toMirror, repeated := observeCall(name)
 		first.withHandler(refuseWith(503, "no-leader"))
-		_, moved := observeCall(name)
+		_, failedOver := observeCall(name)
+
+		// The key is {toMirror, repeated, failedOver}.
 		class := map[[3]bool]string{
 			{true, true, true}:    "any address, repeated",
 			{false, true, true}:   "any node, repeated",
 			{false, false, true}:  "any node, only if unsent",
 			{false, false, false}: "the first node",
-		}[[3]bool{toMirror, repeated, moved}]
+		}[[3]bool{toMirror, repeated, failedOver}]
 		if !slices.Contains(strings.Fields(callsByClass[class]), name) {
 			t.Errorf("%s behaves as %q, and callsByClass does not list it there", name, class)
 		}

@@ -27,7 +27,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func TestNew(t *testing.T) {
+func TestNewValidatesTheBaseURL(t *testing.T) {
 	for _, base := range []string{"", "127.0.0.1:8101", "ftp://host", "http://", "://", "http://a b", "node"} {
 		if c, err := client.New(base, client.Config{}); err == nil {
 			t.Errorf("New(%q) = %s, want an error", base, c.BaseURL())
@@ -40,8 +40,9 @@ func TestNew(t *testing.T) {
 	}
 }
 
-// TestClient runs every call against a real server and registry, whose responses have the added
-// members of a later release.
+// TestClient makes the main calls against a real server, whose responses have the added members of
+// a later release. The province starts with national list 1, trust list 1 and two issuers: one
+// signs its own batches, and the operator signs for the other.
 func TestClient(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -49,6 +50,8 @@ func TestClient(t *testing.T) {
 	p, c, tokens := startProvince(t, ctx)
 	signingIssuer := p.Issuers[0]
 	operated := p.Issuers[1]
+	signingToken := tokens[0]
+	operatedToken := tokens[1]
 
 	good, handle := signingIssuer.Issue()
 	v, err := c.Verify(ctx, verdict.Request{Credential: good})
@@ -95,7 +98,7 @@ func TestClient(t *testing.T) {
 	}
 
 	signed := signingIssuer.SignBatch(1, trusttest.Event(handle, statuslog.StatusRevoked))
-	receipt, err := c.PushBatch(ctx, tokens[0], signed)
+	receipt, err := c.PushBatch(ctx, signingToken, signed)
 	if err != nil {
 		t.Fatalf("PushBatch(): %v", err)
 	}
@@ -117,21 +120,21 @@ func TestClient(t *testing.T) {
 		Authority: operated.Code,
 		Events:    []api.Event{{Handle: fmt.Sprintf("%x", handle), Status: "suspended"}},
 	}
-	if receipt, err = c.PushEvents(ctx, tokens[1], events); err != nil || receipt.Authority != operated.Code {
+	if receipt, err = c.PushEvents(ctx, operatedToken, events); err != nil || receipt.Authority != operated.Code {
 		t.Errorf("PushEvents = %+v, %v, want a receipt", receipt, err)
 	}
 
-	once, err := c.PushEventsOnce(ctx, tokens[1], "a key", events)
+	once, err := c.PushEventsOnce(ctx, operatedToken, "a key", events)
 	if !isProblem(err, "malformed") {
 		t.Errorf("PushEventsOnce(a key with a blank) = %+v, %v, want malformed", once, err)
 	}
 
 	key := client.NewIdempotencyKey()
-	if once, err = c.PushEventsOnce(ctx, tokens[1], key, events); err != nil || once.Number != receipt.Number+1 {
+	if once, err = c.PushEventsOnce(ctx, operatedToken, key, events); err != nil || once.Number != receipt.Number+1 {
 		t.Fatalf("PushEventsOnce = %+v, %v, want batch %d", once, err, receipt.Number+1)
 	}
 
-	again, err := c.PushEventsOnce(ctx, tokens[1], key, events)
+	again, err := c.PushEventsOnce(ctx, operatedToken, key, events)
 	again.Index = once.Index
 	if err != nil || !reflect.DeepEqual(again, once) {
 		t.Errorf("PushEventsOnce(repeated) = %+v, %v, want %+v", again, err, once)
@@ -145,11 +148,11 @@ func TestClient(t *testing.T) {
 	raw := p.NextNational()
 	accepted, err := c.PublishNationalList(ctx, raw)
 	if err != nil || accepted.Number != 2 {
-		t.Errorf("PublishNational = %+v, %v, want number 2", accepted, err)
+		t.Errorf("PublishNationalList = %+v, %v, want number 2", accepted, err)
 	}
 
 	if got, err := c.FetchRaw(ctx, "/v1/national-list"); err != nil || string(got) != string(raw) {
-		t.Errorf("Raw = %d bytes, %v, want the list as published", len(got), err)
+		t.Errorf("FetchRaw = %d bytes, %v, want the list as published", len(got), err)
 	}
 
 	doc, err := national.Read(raw)
@@ -162,7 +165,7 @@ func TestClient(t *testing.T) {
 	_ = tx.Close()
 	raw = p.TrustList(list.Number+1, list.Digest, nil)
 	if accepted, err = c.PublishTrustList(ctx, raw); err != nil || accepted.Number != 2 {
-		t.Errorf("PublishList = %+v, %v, want number 2", accepted, err)
+		t.Errorf("PublishTrustList = %+v, %v, want number 2", accepted, err)
 	}
 
 	state, err := c.Node(ctx)
@@ -324,6 +327,7 @@ func validVerdictWithMembers(more string) string {
 }
 
 // TestReadsAVerdict checks that the verdict corrupted by TestForeignServers parses when intact.
+// That verdict is valid at the start of 2026.
 func TestReadsAVerdict(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(validVerdictWithMembers("")))
@@ -344,6 +348,8 @@ func TestReadsAVerdict(t *testing.T) {
 	}
 }
 
+// A later release may report a status and a standing that this client does not know. The client
+// keeps the standing's text, and reads the status as unknown.
 func TestUnknownStatus(t *testing.T) {
 	node := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -376,8 +382,8 @@ func TestUnknownStatus(t *testing.T) {
 	}
 }
 
-// TestUnreachable checks an absent node and a cancelled context.
-func TestUnreachable(t *testing.T) {
+// A call returns an error if nothing listens at the address, or if its context is cancelled.
+func TestCallFailsIfNodeIsDownOrContextIsCancelled(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	server.Close()
 	if _, err := newClient(t, server.URL).Node(t.Context()); err == nil {

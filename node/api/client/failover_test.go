@@ -20,6 +20,8 @@ import (
 
 const shortDelay = 20 * time.Millisecond
 
+// Two of three mirrors fail in the same way. Both a running client and a new one get the third
+// mirror's verdict, which is valid.
 func TestVerifyFailsOver(t *testing.T) {
 	failures := map[string]func(*fakeServer){
 		"refused":    (*fakeServer).kill,
@@ -49,7 +51,7 @@ func TestVerifyFailsOver(t *testing.T) {
 				b := newMirror(t)
 				good := newMirror(t)
 				cfg := Config{ProbeTimeout: 5 * shortDelay}
-				running := newClientNearFirst(t, cfg, a, b, good)
+				running := newClientPreferringFirst(t, cfg, a, b, good)
 				fail(a)
 				fail(b)
 				assertVerifyResult(t, running, verdict.Valid)
@@ -59,9 +61,11 @@ func TestVerifyFailsOver(t *testing.T) {
 	}
 }
 
+// The preferred node never responds. The client gives up on it early enough to get the second
+// node's verdict before the deadline.
 func TestCallThatHangsGetsHalfOfTheTime(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		c := newClientNearFirst(t, Config{}, newNode(t).withHandler(hangForever), newNode(t))
+		c := newClientPreferringFirst(t, Config{}, newNode(t).withHandler(hangForever), newNode(t))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 
@@ -84,7 +88,7 @@ func TestSlowCallIsNotRepeated(t *testing.T) {
 			respondVerdict(verdict.Valid)(w, r)
 		})
 
-		c := newClientNearFirst(t, Config{ProbeTimeout: 400 * time.Millisecond}, slow, other)
+		c := newClientPreferringFirst(t, Config{ProbeTimeout: 400 * time.Millisecond}, slow, other)
 		assertVerifyResult(t, c, verdict.Valid)
 		if other.callCount() != 0 {
 			t.Error("a call to a slow node went to another one too")
@@ -93,7 +97,7 @@ func TestSlowCallIsNotRepeated(t *testing.T) {
 }
 
 // TestFinalAnswers checks that the client does not fail over after a response that no other address
-// could improve.
+// could improve. The other node would answer valid.
 func TestFinalAnswers(t *testing.T) {
 	for name, h := range map[string]http.HandlerFunc{
 		"invalid":    respondVerdict(verdict.Invalid, verdict.StaleHead),
@@ -103,7 +107,8 @@ func TestFinalAnswers(t *testing.T) {
 		"rate limit": refuseWith(429, "too-many-requests"),
 	} {
 		other := newNode(t)
-		v, _ := newClientNearFirst(t, Config{}, newNode(t).withHandler(h), other).Verify(t.Context(), verdict.Request{})
+		c := newClientPreferringFirst(t, Config{}, newNode(t).withHandler(h), other)
+		v, _ := c.Verify(t.Context(), verdict.Request{})
 		if v.Result == verdict.Valid {
 			t.Errorf("%s: Verify() = valid, want the first node's response", name)
 		}
@@ -122,7 +127,7 @@ func TestStaleEverywhere(t *testing.T) {
 		s.withHandler(respondVerdict(verdict.Indeterminate, verdict.StaleHead))
 	}
 
-	assertVerifyResult(t, newClientNearFirst(t, Config{}, servers...), verdict.Indeterminate)
+	assertVerifyResult(t, newClientPreferringFirst(t, Config{}, servers...), verdict.Indeterminate)
 	mirror := servers[1].callCount()
 	nodes := servers[2].callCount() + servers[3].callCount() + servers[4].callCount()
 	if mirror != 0 || nodes != 2 {
@@ -130,9 +135,11 @@ func TestStaleEverywhere(t *testing.T) {
 	}
 
 	servers[1].kill()
-	assertVerifyResult(t, newClientNearFirst(t, Config{}, servers[:2]...), verdict.Indeterminate)
+	assertVerifyResult(t, newClientPreferringFirst(t, Config{}, servers[:2]...), verdict.Indeterminate)
 }
 
+// A mirror refuses the call, and the only node needs three times ProbeTimeout to respond to a
+// probe. The client still gets the node's verdict.
 func TestRefusalDoesNotEndTheWaitForASlowAddress(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		slow := newNode(t)
@@ -143,14 +150,18 @@ func TestRefusalDoesNotEndTheWaitForASlowAddress(t *testing.T) {
 	})
 }
 
+// A client in the district 330106 prefers a fresh server in its city to one in its district that is
+// not fresh. A client without a region prefers the shortest round trip.
 func TestPrefersNearAndFresh(t *testing.T) {
+	const fresh, notFresh = true, false
+
 	inFakeTime(t, func(t *testing.T) {
-		newSiteIn := func(region string, fresh bool) *fakeServer {
-			return newFakeServer(t, api.Responder{Region: region, Fresh: fresh})
+		newSiteIn := func(region string, isFresh bool) *fakeServer {
+			return newFakeServer(t, api.Responder{Region: region, Fresh: isFresh})
 		}
-		far := newSiteIn("330200", true)
-		city := newSiteIn("330100", true)
-		cutOff := newSiteIn("330106", false)
+		far := newSiteIn("330200", fresh)
+		city := newSiteIn("330100", fresh)
+		cutOff := newSiteIn("330106", notFresh)
 		assertVerifyResult(t, newClient(t, Config{Region: "330106"}, far, cutOff, city), verdict.Valid)
 		if city.callCount() != 1 {
 			t.Error("the fresh address in the caller's city was not chosen")
@@ -170,15 +181,15 @@ func TestRecoveredAddressIsUsedAgain(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		nearest := newMirror(t)
 		other := newNode(t)
-		c := newClientNearFirst(t, Config{ProbeTimeout: 10 * shortDelay}, nearest, other)
+		c := newClientPreferringFirst(t, Config{ProbeTimeout: 10 * shortDelay}, nearest, other)
 		nearest.withLock(func() { nearest.isHung = true })
-		verifyUntil(t, c, func() bool { return other.callCount() > 0 })
+		assertValidUntil(t, c, func() bool { return other.callCount() > 0 })
 		nearest.withLock(func() {
 			nearest.isHung = false
 			nearest.callBodies = nil
 		})
 
-		verifyUntil(t, c, func() bool { return nearest.callCount() > 0 })
+		assertValidUntil(t, c, func() bool { return nearest.callCount() > 0 })
 	})
 }
 
@@ -191,7 +202,7 @@ func TestFreshnessComesWithTheVerdict(t *testing.T) {
 		node := newNode(t).withHandler(respondVerdict(verdict.Invalid))
 		running := newClient(t, Config{ProbeTimeout: time.Second}, mirror, node)
 		assertVerifyResult(t, running, verdict.Valid)
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) // idle time alone causes no probe
 		assertVerifyResult(t, running, verdict.Valid)
 		mirror.withHandler(respondWith(200, notFreshVerdict(verdict.Valid)))
 		assertVerifyResult(t, newClient(t, Config{}, mirror, node), verdict.Invalid)
@@ -203,7 +214,7 @@ func TestFreshnessComesWithTheVerdict(t *testing.T) {
 		}
 
 		mirror.withHandler(respondVerdict(verdict.Valid))
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute)                         // until a probe of the mirror is due
 		assertVerifyResult(t, running, verdict.Invalid) // starts the probe
 		time.Sleep(time.Second)
 		assertVerifyResult(t, running, verdict.Valid)
@@ -276,6 +287,7 @@ func TestCloseEndsTheProbes(t *testing.T) {
 	}
 }
 
+// Fifteen of sixteen mirrors hang or die one after the other, each during eight concurrent calls.
 func TestNoCallFailsWhileOneIsLeft(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		var servers []*fakeServer
@@ -283,7 +295,7 @@ func TestNoCallFailsWhileOneIsLeft(t *testing.T) {
 			servers = append(servers, newMirror(t))
 		}
 
-		c := newClientNearFirst(t, Config{ProbeTimeout: 10 * shortDelay}, servers...)
+		c := newClientPreferringFirst(t, Config{ProbeTimeout: 10 * shortDelay}, servers...)
 		for i, s := range servers[:15] {
 			var callers sync.WaitGroup
 			for range 8 {
@@ -313,21 +325,33 @@ func TestLiveCodeIsSpentOnce(t *testing.T) {
 			fail            func(*fakeServer)
 			wantSecondCalls int
 		}{
-			"refused":         {(*fakeServer).kill, 1},
-			"no leader":       {func(s *fakeServer) { s.withHandler(refuseWith(503, "no-leader")) }, 1},
-			"no audit log":    {func(s *fakeServer) { s.withHandler(refuseWith(503, "audit-unavailable")) }, 1},
-			"unknown outcome": {func(s *fakeServer) { s.withHandler(refuseWith(503, "unknown-outcome")) }, 0},
-			"reset":           {func(s *fakeServer) { s.withHandler(resetConnection) }, 0},
-			"silent after it": {func(s *fakeServer) {
-				s.withHandler(func(w http.ResponseWriter, r *http.Request) {
-					s.withLock(func() { s.isHung = true })
-					hangForever(w, r)
-				})
-			}, 0},
+			"refused": {fail: (*fakeServer).kill, wantSecondCalls: 1},
+			"no leader": {
+				fail:            func(s *fakeServer) { s.withHandler(refuseWith(503, "no-leader")) },
+				wantSecondCalls: 1,
+			},
+			"no audit log": {
+				fail:            func(s *fakeServer) { s.withHandler(refuseWith(503, "audit-unavailable")) },
+				wantSecondCalls: 1,
+			},
+			"unknown outcome": {
+				fail:            func(s *fakeServer) { s.withHandler(refuseWith(503, "unknown-outcome")) },
+				wantSecondCalls: 0,
+			},
+			"reset": {fail: func(s *fakeServer) { s.withHandler(resetConnection) }, wantSecondCalls: 0},
+			"silent after it": {
+				fail: func(s *fakeServer) {
+					s.withHandler(func(w http.ResponseWriter, r *http.Request) {
+						s.withLock(func() { s.isHung = true })
+						hangForever(w, r)
+					})
+				},
+				wantSecondCalls: 0,
+			},
 		} {
 			first := newNode(t)
 			second := newNode(t)
-			client := newClientNearFirst(t, Config{}, first, second)
+			client := newClientPreferringFirst(t, Config{}, first, second)
 			client.Close() // a connection that has just died would leave the outcome unknown
 			c.fail(first)
 			ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
@@ -345,7 +369,7 @@ func TestLiveCodeIsSpentOnce(t *testing.T) {
 func TestRefusalDoesNotHideAnUnknownOutcome(t *testing.T) {
 	for status, code := range map[int]string{409: "wrong-number", 503: "busy", 401: "unauthorized"} {
 		second := newNode(t).withHandler(refuseWith(status, code))
-		c := newClientNearFirst(t, Config{}, newNode(t).withHandler(resetConnection), second)
+		c := newClientPreferringFirst(t, Config{}, newNode(t).withHandler(resetConnection), second)
 		_, err := c.PushNumberedEvents(t.Context(), "token", api.Events{Number: 1})
 		if err == nil || errors.As(err, new(*ProblemError)) {
 			t.Errorf("a reset, then %s: PushNumberedEvents() = %v, want the reset", code, err)
@@ -357,6 +381,8 @@ func TestRefusalDoesNotHideAnUnknownOutcome(t *testing.T) {
 	}
 }
 
+// The client sends the second mirror only the lines without a fresh verdict from the first, and
+// returns all responses in the order of the input.
 func TestBatchFailsOver(t *testing.T) {
 	// The mirror answers each line with its text as the ID. A faulty mirror is missing data for
 	// "old", is not fresh for "late", and resets the connection at "fatal".
@@ -386,7 +412,7 @@ func TestBatchFailsOver(t *testing.T) {
 		want += fmt.Sprintf(`{"line":%d,"id":%q,"verdict":%s}`+"\n", n+1, text, valid)
 	}
 
-	c := newClientNearFirst(t, Config{}, newBatchMirror(faulty), good)
+	c := newClientPreferringFirst(t, Config{}, newBatchMirror(faulty), good)
 	lines := strings.NewReader(strings.Join(texts, "\n") + "\n")
 	stream := trusttest.Must(c.VerifyBatch(t.Context(), verdict.Request{}, lines))
 	defer stream.Close()

@@ -33,7 +33,8 @@ func TestProgramsOfThePage(t *testing.T) {
 	mod := regexp.MustCompile(`(?m)^(module|replace|tool) .*`).ReplaceAllString(readRepoFile("go.mod"), "")
 	replaceFlag := regexp.MustCompile(`-replace (\S+)=\.\./hutong(/\S+)`)
 	for _, r := range replaceFlag.FindAllStringSubmatch(page, -1) {
-		mod += "\nreplace " + r[1] + " => " + strconv.Quote(root+r[2])
+		modulePath, subdir := r[1], r[2]
+		mod += "\nreplace " + modulePath + " => " + strconv.Quote(root+subdir)
 	}
 
 	files := map[string]string{

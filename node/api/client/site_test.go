@@ -204,8 +204,8 @@ func newClientForURLs(t *testing.T, cfg Config, addresses ...string) *Client {
 	return c
 }
 
-// newClientNearFirst returns a client that prefers the first server, and has probed them all.
-func newClientNearFirst(t *testing.T, cfg Config, servers ...*fakeServer) *Client {
+// newClientPreferringFirst returns a client that prefers the first server, and has probed them all.
+func newClientPreferringFirst(t *testing.T, cfg Config, servers ...*fakeServer) *Client {
 	cfg.Region = "330100"
 	servers[0].withLock(func() { servers[0].list.Self.Region = cfg.Region })
 	c := newClient(t, cfg, servers...)
@@ -234,9 +234,9 @@ func assertVerifyResult(t *testing.T, c *Client, want verdict.Result) {
 	}
 }
 
-// verifyUntil repeats a verification, which must be valid, until done returns true. It needs fake
+// assertValidUntil repeats a verification, which must be valid, until done returns true. It needs fake
 // time.
-func verifyUntil(t *testing.T, c *Client, done func() bool) {
+func assertValidUntil(t *testing.T, c *Client, done func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !done(); time.Sleep(shortDelay) {
 		assertVerifyResult(t, c, verdict.Valid)

@@ -29,11 +29,15 @@ func newClientWithDialer(t *testing.T, dial memnet.DialFunc, addresses string) *
 }
 
 // The first node answers no probe in time, as happens when the upload saturates the network link.
+// The client must not fail over to the second node.
 func TestMovingUploadIsNotAbandoned(t *testing.T) {
 	for name, c := range map[string]struct {
-		kbits         int
-		responseDelay time.Duration // after the last byte
-	}{"a slow line": {1000, 0}, "buffers that drain slowly": {1_000_000, 45 * time.Second}} {
+		kbitsPerSecond int
+		responseDelay  time.Duration // after the last byte
+	}{
+		"a slow line":               {kbitsPerSecond: 1000},
+		"buffers that drain slowly": {kbitsPerSecond: 1_000_000, responseDelay: 45 * time.Second},
+	} {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
 				first := newNode(t)
@@ -43,7 +47,7 @@ func TestMovingUploadIsNotAbandoned(t *testing.T) {
 					respondVerdict(verdict.Valid)(w, r)
 				})
 
-				dial := memnet.Throttle(network.DialContext, c.kbits)
+				dial := memnet.Throttle(network.DialContext, c.kbitsPerSecond)
 				client := newClientWithDialer(t, dial, first.URL+","+second.URL)
 				waitForProbes(t, client)
 				first.withLock(func() { first.probeDelay = 3 * time.Second })
@@ -88,6 +92,8 @@ func (c *stallingConn) Close() error {
 	return c.Conn.Close()
 }
 
+// An upload that stops moving, or gets a 408, fails with ErrUploadStalled or goes to the next
+// address. Connections to the dead node block after half of the 1 MiB file.
 func TestStalledUpload(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		dead := newNode(t)
@@ -127,7 +133,7 @@ func TestStalledUpload(t *testing.T) {
 			t.Errorf("Verify() with a second address = %q, %v, want valid", v.Result, err)
 		}
 
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // lets the dead node count the aborted upload
 		if dead.callCount() != before+1 {
 			t.Errorf("the first address got %d uploads, want 1", dead.callCount()-before)
 		}
@@ -163,6 +169,7 @@ func respondSlowly(stepCount int, pause time.Duration) http.HandlerFunc {
 	}
 }
 
+// A download may take any time, as long as each progress.Step bytes arrive within defaultTimeout.
 func TestDownloadIsTimedByItsProgress(t *testing.T) {
 	const stepCount = 20
 
@@ -195,6 +202,7 @@ func TestDownloadIsTimedByItsProgress(t *testing.T) {
 	})
 }
 
+// A streaming call waits for as long as the node responds to probes, and times out when it stops.
 func TestStreamsEndWhenTheNodeFreezes(t *testing.T) {
 	for name, call := range map[string]func(context.Context, *Client) error{
 		"Snapshot": func(ctx context.Context, c *Client) error {

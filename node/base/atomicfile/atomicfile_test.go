@@ -23,7 +23,12 @@ func TestReplace(t *testing.T) {
 	for _, step := range []struct {
 		data, want string
 		wantOK     bool
-	}{{"longer", "", false}, {"abc", "abc", true}, {"longer", "abc", false}, {"de", "de", true}} {
+	}{
+		{data: "longer", want: "", wantOK: false},
+		{data: "abc", want: "abc", wantOK: true},
+		{data: "longer", want: "abc", wantOK: false},
+		{data: "de", want: "de", wantOK: true},
+	} {
 		if err := Replace(path, []byte(step.data), rejectLongFile); (err == nil) != step.wantOK {
 			t.Errorf("Replace(%q) = %v, want good: %v", step.data, err, step.wantOK)
 		}

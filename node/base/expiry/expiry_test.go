@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-func TestDue(t *testing.T) {
+func TestRenewalIsDueAfterTwoThirdsOfTheLifetime(t *testing.T) {
 	d := Deadline{Name: "list 1", NotBefore: 900, ExpiresAt: 1200, Remedy: "sign another"}
 	for now, want := range map[trust.Time]bool{900: false, 1099: false, 1100: true, 1200: true, 5000: true} {
 		if got := d.NeedsRenewal(now); got != want {
@@ -35,7 +35,8 @@ func (c *lineCounter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// A due item is logged once a day until it is renewed.
+// A list with a lifetime of 36 days is due after 24. Watch then logs about one warning a day until
+// the list is renewed.
 func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lineCounter
@@ -65,13 +66,17 @@ func TestWatch(t *testing.T) {
 		}()
 
 		for _, step := range []struct {
-			days int
-			want int // lines
-		}{{23, 0}, {4, 3}, {12, 12}} { // 24 days are two thirds
-			time.Sleep(time.Duration(step.days)*24*time.Hour + time.Second) // fake time
+			sleepDays    int
+			wantWarnings int
+		}{
+			{sleepDays: 23, wantWarnings: 0},
+			{sleepDays: 4, wantWarnings: 3},
+			{sleepDays: 12, wantWarnings: 12},
+		} {
+			time.Sleep(time.Duration(step.sleepDays)*24*time.Hour + time.Second) // fake time
 			synctest.Wait()
-			if got := int(log.Swap(0)); got < step.want || got > 2*(step.want+1) {
-				t.Errorf("after %d more days the log has %d lines, want about %d", step.days, got, step.want)
+			if got := int(log.Swap(0)); got < step.wantWarnings || got > 2*(step.wantWarnings+1) {
+				t.Errorf("after %d more days the log has %d lines, want about %d", step.sleepDays, got, step.wantWarnings)
 			}
 		}
 

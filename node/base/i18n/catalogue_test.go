@@ -46,7 +46,7 @@ func TestChineseHasNoEnglish(t *testing.T) {
 var discardedTerms = regexp.MustCompile(`领导|声明密钥|叶子|签发机构|签发者|签发方|签章人|盖章机构|签发省|信任列表`)
 
 // 口令 is a passphrase and nothing else, and a token is 令牌.
-func TestTermsOfTheTrade(t *testing.T) {
+func TestCatalogueUsesGlossaryTerms(t *testing.T) {
 	token := regexp.MustCompile(`(?i)(^| )tokens?($|[ ,;:.'])`)
 	entries, _ := Entries()
 	for _, e := range entries {

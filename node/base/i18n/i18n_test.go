@@ -36,6 +36,8 @@ func TestFromEnv(t *testing.T) {
 	}
 }
 
+// Messages are matched against the catalogue's formats part by part. Wrapped errors are translated
+// too, while names, quoted text and unknown parts stay unchanged.
 func TestTranslate(t *testing.T) {
 	x := newIndex([]Entry{
 		{EN: "reading %s: %w", ZH: "读取 %s：%w"}, {EN: "line %d of %s is empty", ZH: "%[2]s 的第 %[1]d 行为空"},
@@ -63,7 +65,7 @@ func TestTranslate(t *testing.T) {
 	}
 }
 
-func TestNestedErrors(t *testing.T) {
+func TestNestedErrorsAreTranslated(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"opening the keys: opening key file k.pem: permission denied", "打开密钥：打开密钥文件 k.pem 失败：权限不足"},
 		{"contradiction: permission denied", "权限不足"},
@@ -78,18 +80,20 @@ func TestNestedErrors(t *testing.T) {
 		},
 	} {
 		if got := ZH.TranslateMessage(c.text); got != c.want {
-			t.Errorf("Message(%q) = %q, want %q", c.text, got, c.want)
+			t.Errorf("TranslateMessage(%q) = %q, want %q", c.text, got, c.want)
 		}
 	}
 }
 
+// A catalogue entry is rejected if one language is missing, or if the printf verbs of the two
+// differ.
 func TestMalformedEntries(t *testing.T) {
 	for _, text := range []string{
 		"en a", "zh 甲", "en a\nzh ", "en a %d\nzh 甲", "en a\nzh %s", "en %s a %d\nzh %d 甲 %s",
 		"en a %s\nzh %[2]s", "en a %w\nzh 甲 %s",
 	} {
 		if entries, faults := parseFile("f", text); len(entries) > 0 || len(faults) == 0 {
-			t.Errorf("parse(%q) = %v, %v, want only faults", text, entries, faults)
+			t.Errorf("parseFile(%q) = %v, %v, want only faults", text, entries, faults)
 		}
 	}
 }
@@ -106,7 +110,7 @@ func TestCatalogue(t *testing.T) {
 		text := f.literals[0]
 		values := []string{}
 		for n, v := range f.verbs {
-			value := fmt.Sprint(7100 + v.argNumber)
+			value := fmt.Sprint(7100 + v.argNumber) // an arbitrary, recognizable value
 			if v.letter == 'q' {
 				value = `"` + value + `"`
 			}
@@ -122,13 +126,13 @@ func TestCatalogue(t *testing.T) {
 
 		for _, value := range values {
 			if !strings.Contains(got, value) {
-				t.Errorf("%s: Message(%q) = %q, which is missing %s", e.Location, text, got, value)
+				t.Errorf("%s: TranslateMessage(%q) = %q, which is missing %s", e.Location, text, got, value)
 			}
 		}
 	}
 }
 
-func TestLog(t *testing.T) {
+func TestLogHandlerAddsUTCAndTranslation(t *testing.T) {
 	for language, zh := range map[Language]string{EN: "", ZH: " zh=节点停止：磁盘响应缓慢"} {
 		var out strings.Builder
 		r := slog.NewRecord(time.Date(2027, 2, 6, 3, 0, 0, 0, time.FixedZone("", 8*3600)), slog.LevelError,
@@ -164,7 +168,7 @@ func FuzzChinese(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		got := ZH.TranslateMessage(text)
 		if strings.Count(got, "\n") != strings.Count(text, "\n") || (utf8.ValidString(text) && !utf8.ValidString(got)) {
-			t.Errorf("Message(%q) = %q", text, got)
+			t.Errorf("TranslateMessage(%q) = %q", text, got)
 		}
 	})
 }

@@ -39,7 +39,7 @@ func TestOnlyTextsAndErrorsAreTranslated(t *testing.T) {
 	}
 }
 
-// Each text of the catalogue serves as the name of a file.
+// A file name is never translated, even if it equals a text of the catalogue.
 func TestNamesStayUnchanged(t *testing.T) {
 	entries, _ := Entries()
 	for _, e := range entries {

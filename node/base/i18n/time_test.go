@@ -11,6 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// Chinese messages show times in Beijing time. Times stay in UTC in file names, quotations,
+// examples, logs, and what the user typed, which is the second argument of TranslateMessage.
 func TestChineseHasBeijingTime(t *testing.T) {
 	const utc, beijing = "2026-12-31T16:30:00Z", "2027-01-01T00:30:00+08:00"
 	at, err := trust.ParseTime(utc)

@@ -37,6 +37,7 @@ func TestHandler(t *testing.T) {
 		t.Errorf("an hour of one warning: %d lines, want 2 to 8:\n%s", lines, &out)
 	}
 
+	// Of the 120 warnings in the first minute, only one is logged.
 	if !strings.Contains(out.String(), "omitted=119") {
 		t.Errorf("an hour of one warning: out = %q, want omitted=119 in it", out.String())
 	}

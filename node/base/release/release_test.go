@@ -38,6 +38,8 @@ func newSignedRelease(t *testing.T, sums string) (fstest.MapFS, *sm2sig.PublicKe
 	}, key.Public()
 }
 
+// The release directory has the checksum file, its signature, and a.deb, which is one of the two
+// listed files.
 func TestEveryChangedByteIsRefused(t *testing.T) {
 	dir, key := newSignedRelease(t, twoFileSums)
 	if names, err := Verify(dir, key); !slices.Equal(names, []string{"a.deb"}) {
@@ -57,20 +59,26 @@ func TestEveryChangedByteIsRefused(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+// Each case signs a checksum file, puts it in a directory with a.deb, and then changes the
+// directory. twoFileSums lists a.deb and b.rpm.
+func TestVerifyRefusesBadReleases(t *testing.T) {
 	foreign, _ := newSignedRelease(t, twoFileSums)
 	for name, c := range map[string]struct {
 		sums    string
 		changes fstest.MapFS // a nil file is removed
 		want    trust.RefusalCode
 	}{
-		"another key":     {twoFileSums, foreign, trust.BadSignature},
-		"an added file":   {twoFileSums, fstest.MapFS{"c.deb": {}}, trust.DigestMismatch},
-		"a pipe":          {twoFileSums, fstest.MapFS{"b.rpm": {Mode: fs.ModeNamedPipe}}, trust.Malformed},
-		"no file":         {twoFileSums, fstest.MapFS{"a.deb": nil}, trust.Incomplete},
-		"a repeated name": {twoFileSums + twoFileSums, nil, trust.Malformed},
-		"a path":          {digestOfABC + " *../a.deb\n", nil, trust.Malformed},
-		"too many lines":  {strings.Repeat(twoFileSums, 1000), nil, trust.TooLarge},
+		"another key":   {sums: twoFileSums, changes: foreign, want: trust.BadSignature},
+		"an added file": {sums: twoFileSums, changes: fstest.MapFS{"c.deb": {}}, want: trust.DigestMismatch},
+		"a pipe": {
+			sums:    twoFileSums,
+			changes: fstest.MapFS{"b.rpm": {Mode: fs.ModeNamedPipe}},
+			want:    trust.Malformed,
+		},
+		"no file":         {sums: twoFileSums, changes: fstest.MapFS{"a.deb": nil}, want: trust.Incomplete},
+		"a repeated name": {sums: twoFileSums + twoFileSums, want: trust.Malformed},
+		"a path":          {sums: digestOfABC + " *../a.deb\n", want: trust.Malformed},
+		"too many lines":  {sums: strings.Repeat(twoFileSums, 1000), want: trust.TooLarge},
 	} {
 		dir, key := newSignedRelease(t, c.sums)
 		maps.Copy(dir, c.changes)

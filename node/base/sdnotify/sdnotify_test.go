@@ -54,7 +54,7 @@ func newFakeSystemd(t *testing.T) *fakeSystemd {
 	return newFakeSystemdAt(t, filepath.Join(dir, "s"))
 }
 
-func (systemd *fakeSystemd) connectNotifier() *Notifier {
+func (systemd *fakeSystemd) connectAndAssertStarting() *Notifier {
 	systemd.t.Helper()
 	notifier, err := connectWithEnv(systemd.t, systemd.env)
 	if err != nil {
@@ -120,8 +120,9 @@ func startNotifyServing(t *testing.T, notifier *Notifier, alive func(context.Con
 
 func alwaysHealthy(context.Context) error { return nil }
 
-// TestLife checks the messages that systemd receives from start-up to shutdown.
-func TestLife(t *testing.T) {
+// TestMessagesFromStartToShutdown checks the messages that systemd receives from start-up to
+// shutdown.
+func TestMessagesFromStartToShutdown(t *testing.T) {
 	for _, kind := range []string{"path", "abstract"} {
 		t.Run(kind, func(t *testing.T) {
 			var systemd *fakeSystemd
@@ -133,7 +134,7 @@ func TestLife(t *testing.T) {
 
 			systemd.env["WATCHDOG_USEC"] = "60000"
 			systemd.env["WATCHDOG_PID"] = fmt.Sprint(os.Getpid())
-			notifier := systemd.connectNotifier()
+			notifier := systemd.connectAndAssertStarting()
 			opened := notifier.NotifyStarting()
 			systemd.assertNextMessage("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=30000000")
 			opened()
@@ -156,7 +157,7 @@ func TestLife(t *testing.T) {
 func TestReadyAfterCheck(t *testing.T) {
 	systemd := newFakeSystemd(t)
 	systemd.env["WATCHDOG_USEC"] = "90000"
-	notifier := systemd.connectNotifier()
+	notifier := systemd.connectAndAssertStarting()
 	checkStarted := make(chan struct{})
 	checkResults := make(chan error)
 	startNotifyServing(t, notifier, func(ctx context.Context) error {
@@ -207,7 +208,7 @@ func TestReadyAfterCheck(t *testing.T) {
 func TestHungCheck(t *testing.T) {
 	systemd := newFakeSystemd(t)
 	systemd.env["WATCHDOG_USEC"] = "30000"
-	notifier := systemd.connectNotifier()
+	notifier := systemd.connectAndAssertStarting()
 	hang := make(chan struct{})
 	hung := make(chan struct{})
 	calls := 0
@@ -230,23 +231,30 @@ func TestHungCheck(t *testing.T) {
 }
 
 func TestStartingAsksAgainUpToItsLimit(t *testing.T) {
+	const (
+		interval  = time.Second
+		extension = time.Minute
+		limit     = 2500 * time.Millisecond
+	)
+
 	systemd := newFakeSystemd(t)
-	notifier := systemd.connectNotifier()
+	notifier := systemd.connectAndAssertStarting()
 	synctest.Test(t, func(*testing.T) {
-		defer notifier.extendStartTimeout(time.Second, time.Minute, 2500*time.Millisecond)()
-		time.Sleep(5 * time.Second)
+		defer notifier.extendStartTimeout(interval, extension, limit)()
+		time.Sleep(2 * limit)
 	})
 
-	for range 3 {
+	for range 3 { // after 0, 1 and 2 seconds
 		systemd.assertNextMessage("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=60000000")
 	}
 
+	// The marker shows that there was no fourth request.
 	notifier.notifyOrLog("END")
 	systemd.assertNextMessage("END")
 }
 
-// TestUnwatched: without a watchdog, or with one for another process, READY=1 is all there is.
-func TestUnwatched(t *testing.T) {
+// Without a watchdog for this process, NotifyServing sends one message and returns.
+func TestOnlyReadyIsSentWithoutAWatchdog(t *testing.T) {
 	for name, env := range map[string]map[string]string{
 		"no watchdog":                {},
 		"a watchdog for another one": {"WATCHDOG_USEC": "30000", "WATCHDOG_PID": fmt.Sprint(os.Getpid() + 1)},
@@ -257,7 +265,7 @@ func TestUnwatched(t *testing.T) {
 				systemd.env[k] = v
 			}
 
-			systemd.connectNotifier().NotifyServing(t.Context(), alwaysHealthy) // returns by itself
+			systemd.connectAndAssertStarting().NotifyServing(t.Context(), alwaysHealthy) // returns by itself
 			systemd.assertNextMessage("READY=1\nSTATUS=serving\nWATCHDOG=1")
 			if got := systemd.nextMessage(time.Millisecond); got != "" {
 				t.Errorf("then the manager heard %q, want nothing", got)
@@ -266,7 +274,7 @@ func TestUnwatched(t *testing.T) {
 	}
 }
 
-func TestNobodyListens(t *testing.T) {
+func TestNilNotifierWithoutSocketDoesNothing(t *testing.T) {
 	notifier, err := connectWithEnv(t, nil)
 	if notifier != nil || err != nil {
 		t.Fatalf("Connect(no NOTIFY_SOCKET) = %v, %v, want nil, nil", notifier, err)
@@ -281,7 +289,7 @@ func TestNobodyListens(t *testing.T) {
 	notifier.NotifyStopping(time.Second)
 }
 
-func TestConnectRefuses(t *testing.T) {
+func TestConnectRefusesInvalidEnvironment(t *testing.T) {
 	systemd := newFakeSystemd(t)
 	for _, test := range []struct {
 		socket, usec, wantErr string
@@ -310,16 +318,16 @@ func TestConnectRefuses(t *testing.T) {
 }
 
 // A service manager that has closed its socket neither stops nor blocks the node.
-func TestDeafManager(t *testing.T) {
+func TestClosedSocketDoesNotBlock(t *testing.T) {
 	systemd := newFakeSystemd(t)
-	notifier := systemd.connectNotifier()
+	notifier := systemd.connectAndAssertStarting()
 	systemd.conn.Close()
 	notifier.NotifyServing(t.Context(), alwaysHealthy)
 	notifier.NotifyStopping(time.Second)
 }
 
 func TestFullSocketDoesNotBlock(t *testing.T) {
-	notifier := newFakeSystemd(t).connectNotifier()
+	notifier := newFakeSystemd(t).connectAndAssertStarting()
 	var err error
 	for err == nil {
 		err = notifier.notify("WATCHDOG=1")

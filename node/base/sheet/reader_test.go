@@ -7,21 +7,6 @@ import (
 	"testing"
 )
 
-var readerCases = map[string]struct{ text, want string }{
-	"tabs":                 {"a\tb\n1,5\t 2 \n\t\n", "2:1,5|2"},
-	"semicolons":           {"a;b\r\n\r\n1;2", "3:1|2"},
-	"UTF-16":               {"\xff\xfea\x00\n\x00\x0a\x54", "2:吊"},
-	"half a surrogate":     {"\xfe\xff\x00a\x00\n\xd8\x00\x00\n\x001", "2:malformed 3:1"},
-	"truncated character":  {"状态\n吊销\n吊\xe9", "2:吊销 3:malformed"},
-	"unnamed column":       {"a,\n1,\n1,2", "2:1| 3:malformed"},
-	"short row":            {"a,b\n1\n1,2", "2:malformed 3:1|2"},
-	"line break in a cell": {"a,b\n1,\"x\r\n\r\ny\"\n2,z", "2:1|x\n\ny 3:2|z"},
-	"one stray quote":      {"a,b\n1,\"x\n2,y", "2:malformed 3:2|y"},
-	"two stray quotes":     {"a,b\n1,\"x\n2,y\n3,z\"", "2:malformed 3:2|y 4:malformed"},
-	"adjacent quotes":      {"a,b\n1,\"x\n2\",y", "2:malformed 3:malformed"},
-	"workbook":             {"PK\x03\x04", ErrWorkbook.Error()},
-}
-
 // describeRows returns the number and the cells of each row, or the error of the whole file.
 func describeRows(text string) (rows []string) {
 	r, err := newFileReader([]byte(text))
@@ -43,8 +28,24 @@ func describeRows(text string) (rows []string) {
 	}
 }
 
+// Each row after the header is described as "number:cell|cell", or as "number:malformed".
 func TestReader(t *testing.T) {
-	for name, table := range readerCases {
+	cases := map[string]struct{ text, want string }{
+		"tabs":                 {"a\tb\n1,5\t 2 \n\t\n", "2:1,5|2"},
+		"semicolons":           {"a;b\r\n\r\n1;2", "3:1|2"},
+		"UTF-16":               {"\xff\xfea\x00\n\x00\x0a\x54", "2:吊"},
+		"half a surrogate":     {"\xfe\xff\x00a\x00\n\xd8\x00\x00\n\x001", "2:malformed 3:1"},
+		"truncated character":  {"状态\n吊销\n吊\xe9", "2:吊销 3:malformed"},
+		"unnamed column":       {"a,\n1,\n1,2", "2:1| 3:malformed"},
+		"short row":            {"a,b\n1\n1,2", "2:malformed 3:1|2"},
+		"line break in a cell": {"a,b\n1,\"x\r\n\r\ny\"\n2,z", "2:1|x\n\ny 3:2|z"},
+		"one stray quote":      {"a,b\n1,\"x\n2,y", "2:malformed 3:2|y"},
+		"two stray quotes":     {"a,b\n1,\"x\n2,y\n3,z\"", "2:malformed 3:2|y 4:malformed"},
+		"adjacent quotes":      {"a,b\n1,\"x\n2\",y", "2:malformed 3:malformed"},
+		"workbook":             {"PK\x03\x04", ErrWorkbook.Error()},
+	}
+
+	for name, table := range cases {
 		t.Run(name, func(t *testing.T) {
 			if got := strings.Join(describeRows(table.text), " "); got != table.want {
 				t.Errorf("rows of %q = %q, want %q", table.text, got, table.want)

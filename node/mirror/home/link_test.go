@@ -106,8 +106,8 @@ func assertProblem(t *testing.T, what string, err error, code string) {
 	}
 }
 
-// The steps share one node and one mirror. Their order matters, because the later steps change
-// both.
+// A mirror works with the single node of its home province. The steps share both, and their order
+// matters, because the later steps change them.
 func TestMirrorAndItsHome(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
@@ -361,6 +361,8 @@ func (c *mirrorFixture) assertRemovalDeletesSubjectKeys(t *testing.T) {
 	c.waitForSubjectKeys(t, keysAbsent)
 }
 
+// A mirror reports to one node that it has no heads. The other node then shows it as behind, and as
+// missing the only province.
 func TestEveryNodeShowsAReport(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

@@ -50,9 +50,9 @@ func respondEmptyJSON(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteS
 
 func dropConnection(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-// newMirrorHandler serves the routes of a link that tries the nodes in order. The test fails if the
+// newMirrorThatMustNotLog serves the routes of a link that tries the nodes in order. The test fails if the
 // mirror logs anything.
-func newMirrorHandler(t *testing.T, nodes ...*fakeNode) http.Handler {
+func newMirrorThatMustNotLog(t *testing.T, nodes ...*fakeNode) http.Handler {
 	var log bytes.Buffer
 	t.Cleanup(func() {
 		if log.Len() > 0 {
@@ -109,6 +109,8 @@ func assertResponse(t *testing.T, what string, w *httptest.ResponseRecorder, sta
 	}
 }
 
+// An office at 192.0.2.1 posts queryBody to the mirror. The node gets the office's session and real
+// address, but not the mirror's token, other cookies or forged headers. It echoes the body.
 func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 	node := startNode(t, func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range map[string]string{
@@ -128,7 +130,7 @@ func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 		_, _ = io.Copy(w, r.Body)
 	})
 
-	w := send(newMirrorHandler(t, node), http.MethodPost, "https://mirror/v1/queries",
+	w := send(newMirrorThatMustNotLog(t, node), http.MethodPost, "https://mirror/v1/queries",
 		api.SessionHeader, "user",
 		"Cookie", "other=1; __Host-hutong-session-320000=ticket",
 		"X-Forwarded-For", "127.0.0.1",
@@ -138,6 +140,8 @@ func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 }
 
 func TestRelayOfAFileOnASlowLink(t *testing.T) {
+	const kbitsPerSecond = 1000
+
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		node := network.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -148,13 +152,13 @@ func TestRelayOfAFileOnASlowLink(t *testing.T) {
 		node.Start()
 		defer node.Close()
 
-		link := &http.Transport{DialContext: memnet.Throttle(network.DialContext, 1000)}
+		link := &http.Transport{DialContext: memnet.Throttle(network.DialContext, kbitsPerSecond)}
 		node.Client().Transport = link
 		r := httptest.NewRequest(http.MethodPost, "https://mirror/v1/verify/receipt",
 			bytes.NewReader(make([]byte, 8<<20)))
 		w := httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer ht_office")
-		newMirrorHandler(t, &fakeNode{Server: node}).ServeHTTP(w, r)
+		newMirrorThatMustNotLog(t, &fakeNode{Server: node}).ServeHTTP(w, r)
 		assertResponse(t, "a file that takes a minute", w, http.StatusOK, fmt.Sprint(8<<20))
 		time.Sleep(time.Second) // the link's last pause
 	})
@@ -162,7 +166,7 @@ func TestRelayOfAFileOnASlowLink(t *testing.T) {
 
 func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
 	const cookie = "hutong-session-320000=; Path=/; Max-Age=0; HttpOnly; %sSameSite=Strict"
-	h := newMirrorHandler(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) {
+	h := newMirrorThatMustNotLog(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Set-Cookie", fmt.Sprintf(cookie, ""))
 	}))
 
@@ -174,9 +178,11 @@ func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
 	}
 }
 
+// The mirror responds to these requests itself. The arguments after a URL are a header's name and
+// value.
 func TestWhatNeverReachesANode(t *testing.T) {
 	node := startNode(t, respondEmptyJSON)
-	h := newMirrorHandler(t, node)
+	h := newMirrorThatMustNotLog(t, node)
 	token := []string{"Authorization", "Bearer ht_office"}
 	assertResponse(t, "no credential", send(h, "POST", "https://mirror/v1/queries"), 401, "unauthorized")
 	assertResponse(t, "an anonymous receipt",
@@ -192,21 +198,23 @@ func TestWhatNeverReachesANode(t *testing.T) {
 		api.CodeNodeOnly)
 	assertResponse(t, "a write", send(h, "POST", "https://mirror/v1/status-batches", token...), 404, "not-found")
 	assertResponse(t, "no session", send(h, "GET", "https://mirror/v1/session"), 200, `"secure":true`)
-	assertResponse(t, "no home", sendQuery(newMirrorHandler(t)), 421, api.CodeNodeOnly)
+	assertResponse(t, "no home", sendQuery(newMirrorThatMustNotLog(t)), 421, api.CodeNodeOnly)
 	if n := node.calls.Load(); n != 0 {
 		t.Errorf("the node got %d requests, want none", n)
 	}
 }
 
+// The mirror tries its nodes in order. It skips a node that is down, but after a dropped connection
+// it repeats only a GET, because the node may have processed the query.
 func TestFailoverRepeatsNoQuery(t *testing.T) {
 	down := startNode(t, respondEmptyJSON)
 	dropping := startNode(t, dropConnection)
 	healthy := startNode(t, respondEmptyJSON)
 	down.Close()
-	assertResponse(t, "all down", sendQuery(newMirrorHandler(t, down)), 503, api.CodeHomeUnreachable)
-	assertResponse(t, "one down", sendQuery(newMirrorHandler(t, down, healthy)), 200, "{}")
+	assertResponse(t, "all down", sendQuery(newMirrorThatMustNotLog(t, down)), 503, api.CodeHomeUnreachable)
+	assertResponse(t, "one down", sendQuery(newMirrorThatMustNotLog(t, down, healthy)), 200, "{}")
 
-	h := newMirrorHandler(t, dropping, healthy)
+	h := newMirrorThatMustNotLog(t, dropping, healthy)
 	assertResponse(t, "no answer", sendQuery(h), 504, api.CodeHomeUnanswered)
 	droppingCalls := dropping.calls.Load()
 	healthyCalls := healthy.calls.Load()
@@ -216,13 +224,13 @@ func TestFailoverRepeatsNoQuery(t *testing.T) {
 
 	assertResponse(t, "the next query", sendQuery(h), 200, "{}")
 	assertResponse(t, "a GET",
-		send(newMirrorHandler(t, dropping, healthy), "GET", "https://mirror/v1/session/challenge"), 200, "{}")
+		send(newMirrorThatMustNotLog(t, dropping, healthy), "GET", "https://mirror/v1/session/challenge"), 200, "{}")
 }
 
 func TestRelayFollowsNoRedirect(t *testing.T) {
 	stranger := startNode(t, respondEmptyJSON)
 	redirecting := startNode(t, http.RedirectHandler(stranger.URL, http.StatusTemporaryRedirect).ServeHTTP)
-	w := sendQuery(newMirrorHandler(t, redirecting))
+	w := sendQuery(newMirrorThatMustNotLog(t, redirecting))
 	if got := stranger.calls.Load(); got != 0 {
 		t.Errorf("stranger.calls = %v, want 0", got)
 	}
@@ -255,6 +263,7 @@ func TestLaterHomeNode(t *testing.T) {
 	}
 }
 
+// A response that takes ten times callTimeout arrives in full, because it keeps making progress.
 func TestSlowResponseOfANode(t *testing.T) {
 	const stepCount = 20
 
@@ -273,7 +282,7 @@ func TestSlowResponseOfANode(t *testing.T) {
 
 		link := &http.Transport{DialContext: network.DialContext}
 		node.Client().Transport = link
-		handler := newMirrorHandler(t, &fakeNode{Server: node})
+		handler := newMirrorThatMustNotLog(t, &fakeNode{Server: node})
 		relayed := send(handler, "POST", "https://mirror/v1/queries", "Authorization", "Bearer ht_office")
 		if got := relayed.Body.Len(); got != stepCount*progress.Step {
 			t.Errorf("the mirror relayed %d bytes, want %d", got, stepCount*progress.Step)

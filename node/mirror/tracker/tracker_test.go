@@ -22,6 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// A mirror that is missing only the node's newest head lags by the age of that head. A mirror that
+// is further behind lags by the age of its own head.
 func TestLag(t *testing.T) {
 	const now = 1000
 	newHeads := func(epoch, sequence uint64, issued trust.Time) []api.MirrorHead {
@@ -30,20 +32,20 @@ func TestLag(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		mirrorHeads []api.MirrorHead
-		seconds     int64
-		missing     int
+		wantSeconds int64
+		wantMissing int
 	}{
-		"the same":              {newHeads(2, 9, 998), 0, 0},
-		"ahead":                 {newHeads(2, 10, 999), 0, 0},
-		"a later epoch":         {newHeads(3, 1, 999), 0, 0},
-		"is missing the newest": {newHeads(2, 8, 938), 2, 0},
-		"is missing two":        {newHeads(2, 7, 878), 122, 0},
-		"an earlier epoch":      {newHeads(1, 50, 500), 500, 0},
-		"nothing":               {nil, 0, 1},
+		"the same":              {mirrorHeads: newHeads(2, 9, 998)},
+		"ahead":                 {mirrorHeads: newHeads(2, 10, 999)},
+		"a later epoch":         {mirrorHeads: newHeads(3, 1, 999)},
+		"is missing the newest": {mirrorHeads: newHeads(2, 8, 938), wantSeconds: 2},
+		"is missing two":        {mirrorHeads: newHeads(2, 7, 878), wantSeconds: 122},
+		"an earlier epoch":      {mirrorHeads: newHeads(1, 50, 500), wantSeconds: 500},
+		"nothing":               {wantMissing: 1},
 	} {
 		seconds, missing := computeLag(newHeads(2, 9, 998), c.mirrorHeads, now)
-		if seconds != c.seconds || missing != c.missing {
-			t.Errorf("%s: lag = %d s, %d missing, want %d, %d", name, seconds, missing, c.seconds, c.missing)
+		if seconds != c.wantSeconds || missing != c.wantMissing {
+			t.Errorf("%s: lag = %d s, %d missing, want %d, %d", name, seconds, missing, c.wantSeconds, c.wantMissing)
 		}
 	}
 }
@@ -71,6 +73,8 @@ func assertMirrorHealth(t *testing.T, tracker *Tracker, want ...api.MirrorHealth
 	}
 }
 
+// The mirrors suzhou and wuxi are admitted, and their health is listed in that order. The second
+// node fetches suzhou's report, but ignores a report from the future and malformed data.
 func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first := Open(newConfig(t))
@@ -87,9 +91,9 @@ func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
 		go func() { _ = second.Run(t.Context()) }()
 
 		first.RecordReport("suzhou", new(api.MirrorReport))
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * cfg.SyncInterval)
 		assertMirrorHealth(t, second, api.MirrorCurrent, api.MirrorNeverReported)
-		time.Sleep(2 * time.Minute)
+		time.Sleep(2 * time.Minute) // suzhou sends no more reports
 		assertMirrorHealth(t, second, api.MirrorSilent, api.MirrorNeverReported)
 		assertMirrorHealth(t, Open(cfg), api.MirrorSilent, api.MirrorNeverReported)
 	})

@@ -8,21 +8,31 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-func TestOwnURL(t *testing.T) {
+func TestAdvertisedURL(t *testing.T) {
 	for _, c := range []struct {
 		api                     config.API
 		member, listening, want string
 	}{
-		{config.API{}, "127.0.0.1:7101", "127.0.0.1:8101", "http://127.0.0.1:8101"},
-		{config.API{}, "10.0.0.1:7101", "127.0.0.1:8101", "http://127.0.0.1:8101"},
-		{config.API{}, "127.0.0.1:7101", "10.0.0.1:8101", "http://10.0.0.1:8101"},
-		{config.API{TLS: new(config.HTTPS)}, "n1.example:7101", "10.0.0.1:8101", "https://n1.example:8101"},
-		{config.API{TLCP: new(config.TLCP)}, "[fd00::1]:7101", "[::]:8101", "https://[fd00::1]:8101"},
+		{api: config.API{}, member: "127.0.0.1:7101", listening: "127.0.0.1:8101", want: "http://127.0.0.1:8101"},
+		{api: config.API{}, member: "10.0.0.1:7101", listening: "127.0.0.1:8101", want: "http://127.0.0.1:8101"},
+		{api: config.API{}, member: "127.0.0.1:7101", listening: "10.0.0.1:8101", want: "http://10.0.0.1:8101"},
 		{
-			config.API{URL: "https://portal.example/hutong"},
-			"10.0.0.1:7101",
-			"[::]:8101",
-			"https://portal.example/hutong",
+			api:       config.API{TLS: new(config.HTTPS)},
+			member:    "n1.example:7101",
+			listening: "10.0.0.1:8101",
+			want:      "https://n1.example:8101",
+		},
+		{
+			api:       config.API{TLCP: new(config.TLCP)},
+			member:    "[fd00::1]:7101",
+			listening: "[::]:8101",
+			want:      "https://[fd00::1]:8101",
+		},
+		{
+			api:       config.API{URL: "https://portal.example/hutong"},
+			member:    "10.0.0.1:7101",
+			listening: "[::]:8101",
+			want:      "https://portal.example/hutong",
 		},
 	} {
 		cfg := &config.Config{

@@ -11,15 +11,17 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// Four events are counted, newest first: two of one batch at the end of a day in Beijing, one at
+// the start of that day, and one on the day before.
 func TestCountEvent(t *testing.T) {
 	midnight := trust.Time(time.Date(2030, 1, 2, 0, 0, 0, 0, trust.ChinaZone).Unix())
 	for _, tt := range []struct {
-		name      string
-		connector bool
-		want      []int
+		name       string
+		connector  bool
+		wantCounts []int
 	}{
-		{"an officer's by batch", false, []int{2, 1, 1}},
-		{"a connector's by day", true, []int{3, 1}},
+		{name: "an officer's by batch", connector: false, wantCounts: []int{2, 1, 1}},
+		{name: "a connector's by day", connector: true, wantCounts: []int{3, 1}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var changes []api.ActivityEntry
@@ -32,8 +34,9 @@ func TestCountEvent(t *testing.T) {
 				})
 			}
 
-			if !slices.EqualFunc(changes, tt.want, func(c api.ActivityEntry, n int) bool { return c.Events == n }) {
-				t.Errorf("changes = %+v, want the counts %v", changes, tt.want)
+			hasCount := func(c api.ActivityEntry, n int) bool { return c.Events == n }
+			if !slices.EqualFunc(changes, tt.wantCounts, hasCount) {
+				t.Errorf("changes = %+v, want the counts %v", changes, tt.wantCounts)
 			}
 		})
 	}

@@ -74,8 +74,8 @@ func forgedLeafAt(position uint64) registry.IgnoredLeaves {
 	return registry.IgnoredLeaves{{Position: position, Reason: string(statuslog.NotVerified)}}
 }
 
-// appendBatch appends one leaf that gives each of the subjects the status.
-func (m *memoryLog) appendBatch(status statuslog.Status, subjects ...byte) {
+// appendStatusForSubjects appends one leaf that gives each of the subjects the status.
+func (m *memoryLog) appendStatusForSubjects(status statuslog.Status, subjects ...byte) {
 	n := uint64(len(m.leaves))
 	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: n + 1, Time: 1000}
 	for _, s := range subjects {
@@ -94,7 +94,7 @@ func (m *memoryLog) appendBatch(status statuslog.Status, subjects ...byte) {
 	})
 }
 
-func (m *memoryLog) readPage(after string, limit int) *api.ChangePage {
+func (m *memoryLog) readPageWithLimit(after string, limit int) *api.ChangePage {
 	m.Log.Size = uint64(len(m.leaves))
 	log := &Log{
 		province:               &m.Province,
@@ -105,34 +105,41 @@ func (m *memoryLog) readPage(after string, limit int) *api.ChangePage {
 	return trusttest.Must(log.Page(after, limit))
 }
 
+// fromStart is the cursor of a reader who has read nothing yet.
+const fromStart = ""
+
+func newEmptyLog() *memoryLog { return newLogWithRevocations(0) }
+
+// newLogWithRevocations returns a log whose leaf at position n revokes subject n+1.
 func newLogWithRevocations(leaves byte) *memoryLog {
 	m := &memoryLog{Province: registry.Province{Code: "310000", Entry: &national.Province{Epoch: 1}}}
 	for i := range leaves {
-		m.appendBatch(statuslog.StatusRevoked, i+1)
+		m.appendStatusForSubjects(statuslog.StatusRevoked, i+1)
 	}
 
 	return m
 }
 
+// The feed omits a forged leaf, and gives each other event with the status that results from it.
 func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 	const (
 		valid     = statuslog.StatusValid
 		suspended = statuslog.StatusSuspended
 		revoked   = statuslog.StatusRevoked
 	)
-	m := newLogWithRevocations(0)
-	start := m.readPage("", 1).Next
-	m.appendBatch(suspended, 1, 2, 3)
-	m.appendBatch(revoked, 2)
-	m.appendBatch(revoked, 1)
-	m.appendBatch(valid, 1, 2)
+	m := newEmptyLog()
+	start := m.readPageWithLimit(fromStart, 1).Next
+	m.appendStatusForSubjects(suspended, 1, 2, 3)
+	m.appendStatusForSubjects(revoked, 2) // the forged leaf
+	m.appendStatusForSubjects(revoked, 1)
+	m.appendStatusForSubjects(valid, 1, 2) // subject 1 stays revoked
 	m.IgnoredLeaves = forgedLeafAt(1)
 	want := []statuslog.Status{suspended, suspended, suspended, revoked, revoked, valid}
 	for limit := 1; limit <= len(want)+1; limit++ {
 		var got []statuslog.Status
 		p := &api.ChangePage{Next: start, More: true}
 		for p.More {
-			if p = m.readPage(p.Next, limit); p.Reset != "" || len(p.Changes) > limit {
+			if p = m.readPageWithLimit(p.Next, limit); p.Reset != "" || len(p.Changes) > limit {
 				t.Fatalf("limit %d: page %+v", limit, p)
 			}
 
@@ -141,7 +148,7 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 			}
 		}
 
-		end := m.readPage(p.Next, limit)
+		end := m.readPageWithLimit(p.Next, limit)
 		if !slices.Equal(got, want) {
 			t.Errorf("limit %d: statuses = %v, want %v", limit, got, want)
 		}
@@ -159,7 +166,7 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 // An expiry date from a truncated event appears as InDoubtAfter, both in its own change and in a
 // later change that states no expiry date.
 func TestVoidExpiryIsInTheRow(t *testing.T) {
-	m := newLogWithRevocations(0)
+	m := newEmptyLog()
 	end := statuslog.Event{
 		Kind:      statuslog.KindCredential,
 		Subject:   trust.Subject{1},
@@ -175,8 +182,8 @@ func TestVoidExpiryIsInTheRow(t *testing.T) {
 		Event:     end,
 	}}
 	m.TruncatedEventCount = 1
-	m.appendBatch(statuslog.StatusValid, 1)
-	changes := m.readPage("", 10).Changes
+	m.appendStatusForSubjects(statuslog.StatusValid, 1)
+	changes := m.readPageWithLimit(fromStart, 10).Changes
 	if len(changes) != 2 {
 		t.Fatalf("len(changes) = %d, want 2", len(changes))
 	}
@@ -200,7 +207,7 @@ func TestVoidExpiryIsInTheRow(t *testing.T) {
 
 // A truncated event that linked a file to a licence appears in the feed with LinkInDoubt.
 func TestVoidLinkIsInTheRow(t *testing.T) {
-	m := newLogWithRevocations(0)
+	m := newEmptyLog()
 	link := statuslog.Event{
 		Kind:      statuslog.KindAffirmation,
 		Subject:   trust.Subject{1},
@@ -219,7 +226,7 @@ func TestVoidLinkIsInTheRow(t *testing.T) {
 		Event:     link,
 	}}
 	m.TruncatedEventCount = 1
-	changes := slices.DeleteFunc(m.readPage("", 10).Changes, func(c api.Change) bool { return !c.Void })
+	changes := slices.DeleteFunc(m.readPageWithLimit(fromStart, 10).Changes, func(c api.Change) bool { return !c.Void })
 	if len(changes) != 1 {
 		t.Fatalf("len(changes) = %d, want 1", len(changes))
 	}
@@ -236,7 +243,7 @@ func TestVoidLinkIsInTheRow(t *testing.T) {
 // A reader must fetch the new key before it can match further subjects, so the feed starts again.
 func TestNewSubjectKeyResetsTheFeed(t *testing.T) {
 	m := newLogWithRevocations(2)
-	next := m.readPage("", 10).Next
+	next := m.readPageWithLimit(fromStart, 10).Next
 	p := trusttest.Must((&Log{province: &m.Province, subjectKeyCount: 1, leaves: m}).Page(next, 10))
 	if p.Reset != api.ResetSubjectKey || len(p.Changes) != 2 {
 		t.Errorf("Page() = reset %q with %d changes, want %q with 2", p.Reset, len(p.Changes), api.ResetSubjectKey)
@@ -250,10 +257,10 @@ func TestDoubtsReachTheTable(t *testing.T) {
 		valid = statuslog.StatusValid
 		doubt = statuslog.StatusInDoubt
 	)
-	m := newLogWithRevocations(0)
-	m.appendBatch(valid, 1)
-	m.appendBatch(statuslog.StatusRevoked, 2, 3)
-	m.appendBatch(valid, 3, 4)
+	m := newEmptyLog()
+	m.appendStatusForSubjects(valid, 1)                      // recorded at 1000
+	m.appendStatusForSubjects(statuslog.StatusRevoked, 2, 3) // recorded at 1001, and made void below
+	m.appendStatusForSubjects(valid, 3, 4)                   // recorded at 1002
 	m.IgnoredLeaves = registry.IgnoredLeaves{{Position: 1, Reason: string(statuslog.OutsideSpan)}}
 	for _, subject := range []byte{1, 4, 5, 6} {
 		event := statuslog.Event{
@@ -273,20 +280,23 @@ func TestDoubtsReachTheTable(t *testing.T) {
 	}
 
 	for limit := 1; limit < 9; limit++ {
-		var table [7]statuslog.Status
+		var statusBySubject [7]statuslog.Status
 		for p := (&api.ChangePage{More: true}); p.More; {
-			p = m.readPage(p.Next, limit)
+			p = m.readPageWithLimit(p.Next, limit)
 			for _, c := range p.Changes {
-				table[c.Subject[0]] = c.Status
+				statusBySubject[c.Subject[0]] = c.Status
 			}
 		}
 
-		if want := [7]statuslog.Status{0, doubt, doubt, valid, valid, doubt, doubt}; table != want {
-			t.Errorf("limit %d: table %v, want %v", limit, table, want)
+		want := [7]statuslog.Status{1: doubt, 2: doubt, 3: valid, 4: valid, 5: doubt, 6: doubt}
+		if statusBySubject != want {
+			t.Errorf("limit %d: table %v, want %v", limit, statusBySubject, want)
 		}
 	}
 }
 
+// A revoked credential (change 0) is disputed twice (changes 1 and 2), and the dispute is settled
+// (change 3). The second dispute keeps the time of the first.
 func TestDisputesHaveTheirOwnRow(t *testing.T) {
 	m := newLogWithRevocations(1)
 	for i, disputed := range []bool{true, true, false} {
@@ -305,7 +315,7 @@ func TestDisputesHaveTheirOwnRow(t *testing.T) {
 		m.leaves = append(m.leaves, statuslog.Leaf{Position: n, Recorded: 1000, RawBatch: raw})
 	}
 
-	changes := m.readPage("", MaxPageSize).Changes
+	changes := m.readPageWithLimit(fromStart, MaxPageSize).Changes
 	if changes[2].Kind != "dispute" {
 		t.Errorf("changes[2].Kind = %q, want dispute", changes[2].Kind)
 	}
@@ -332,10 +342,10 @@ func TestIssuancesAreNotChanges(t *testing.T) {
 		Effective: 1,
 	}
 	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: 2, Time: 1000, Events: []statuslog.Event{e}}
-	want := len(m.readPage("", MaxPageSize).Changes)
+	want := len(m.readPageWithLimit(fromStart, MaxPageSize).Changes)
 	raw := trusttest.Must(b.Sign(statusKey))
 	m.leaves = append(m.leaves, statuslog.Leaf{Position: 1, Recorded: 1000, RawBatch: raw})
-	if got := len(m.readPage("", MaxPageSize).Changes); got != want {
+	if got := len(m.readPageWithLimit(fromStart, MaxPageSize).Changes); got != want {
 		t.Errorf("%d changes after an issuance, want %d", got, want)
 	}
 }
@@ -344,46 +354,75 @@ func TestIssuancesAreNotChanges(t *testing.T) {
 // be right.
 func TestCursorAfterTheLogChanged(t *testing.T) {
 	for _, test := range []struct {
-		name    string
-		change  func(*memoryLog)
-		reset   api.Reset
-		changes int
+		name        string
+		change      func(*memoryLog)
+		wantReset   api.Reset
+		wantChanges int
 	}{
-		{"nothing", func(*memoryLog) {}, "", 2},
-		{"a new epoch", func(m *memoryLog) { m.Entry.Epoch++ }, api.ResetEpoch, 5},
-		{"a read leaf stops counting", func(m *memoryLog) { m.IgnoredLeaves = forgedLeafAt(2) }, api.ResetRewritten, 4},
-		{"an unread leaf stops counting", func(m *memoryLog) { m.IgnoredLeaves = forgedLeafAt(3) }, "", 1},
+		{name: "nothing", change: func(*memoryLog) {}, wantChanges: 2},
 		{
-			"an upstream reports other truncated events",
-			func(m *memoryLog) { m.reportDigest = 7 },
-			api.ResetRewritten,
-			5,
+			name:        "a new epoch",
+			change:      func(m *memoryLog) { m.Entry.Epoch++ },
+			wantReset:   api.ResetEpoch,
+			wantChanges: 5,
 		},
-		{"the pin of a compromised epoch removes an unread leaf", func(m *memoryLog) {
-			m.truncated = trusttest.Must(m.events(historyKey{"A", statuslog.KindCredential, trust.Subject{5}}))
-			m.TruncatedEventCount = 1
-			m.leaves = m.leaves[:4]
-			m.truncated[0].Void = true
-		}, api.ResetRewritten, 5},
-		{"a restore loses the leaf", func(m *memoryLog) { m.leaves = m.leaves[:2] }, api.ResetRewritten, 2},
-		{"and its position is reused", func(m *memoryLog) {
-			m.leaves = m.leaves[:2]
-			m.appendBatch(statuslog.StatusValid, 9)
-		}, api.ResetRewritten, 3},
+		{
+			name:        "a read leaf stops counting",
+			change:      func(m *memoryLog) { m.IgnoredLeaves = forgedLeafAt(2) },
+			wantReset:   api.ResetRewritten,
+			wantChanges: 4,
+		},
+		{
+			name:        "an unread leaf stops counting",
+			change:      func(m *memoryLog) { m.IgnoredLeaves = forgedLeafAt(3) },
+			wantChanges: 1,
+		},
+		{
+			name:        "an upstream reports other truncated events",
+			change:      func(m *memoryLog) { m.reportDigest = 7 },
+			wantReset:   api.ResetRewritten,
+			wantChanges: 5,
+		},
+		{
+			name: "the pin of a compromised epoch removes an unread leaf",
+			change: func(m *memoryLog) {
+				m.truncated = trusttest.Must(m.events(historyKey{"A", statuslog.KindCredential, trust.Subject{5}}))
+				m.TruncatedEventCount = 1
+				m.leaves = m.leaves[:4]
+				m.truncated[0].Void = true
+			},
+			wantReset:   api.ResetRewritten,
+			wantChanges: 5,
+		},
+		{
+			name:        "a restore loses the leaf",
+			change:      func(m *memoryLog) { m.leaves = m.leaves[:2] },
+			wantReset:   api.ResetRewritten,
+			wantChanges: 2,
+		},
+		{
+			name: "and its position is reused",
+			change: func(m *memoryLog) {
+				m.leaves = m.leaves[:2]
+				m.appendStatusForSubjects(statuslog.StatusValid, 9)
+			},
+			wantReset:   api.ResetRewritten,
+			wantChanges: 3,
+		},
 	} {
 		m := newLogWithRevocations(5)
-		after := m.readPage("", 3).Next
+		after := m.readPageWithLimit(fromStart, 3).Next
 		test.change(m)
-		p := m.readPage(after, MaxPageSize)
-		if p.Reset != test.reset {
-			t.Errorf("%s: Reset = %v, want %v", test.name, p.Reset, test.reset)
+		p := m.readPageWithLimit(after, MaxPageSize)
+		if p.Reset != test.wantReset {
+			t.Errorf("%s: Reset = %v, want %v", test.name, p.Reset, test.wantReset)
 		}
 
-		if len(p.Changes) != test.changes {
-			t.Errorf("%s: len(Changes) = %v, want %v", test.name, len(p.Changes), test.changes)
+		if len(p.Changes) != test.wantChanges {
+			t.Errorf("%s: len(Changes) = %v, want %v", test.name, len(p.Changes), test.wantChanges)
 		}
 
-		if got := m.readPage(p.Next, 1).Reset; got != "" {
+		if got := m.readPageWithLimit(p.Next, 1).Reset; got != "" {
 			t.Errorf("%s: Reset of the next page = %q, want none", test.name, got)
 		}
 	}
@@ -391,17 +430,20 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 
 func FuzzCursor(f *testing.F) {
 	m := newLogWithRevocations(3)
-	f.Add(m.readPage("", 1).Next)
+	f.Add(m.readPageWithLimit(fromStart, 1).Next)
 	f.Fuzz(func(t *testing.T, text string) {
-		if _, err := parseCursor(text); err == nil && m.readPage(m.readPage(text, 1).Next, 1).Reset != "" {
+		_, err := parseCursor(text)
+		if err == nil && m.readPageWithLimit(m.readPageWithLimit(text, 1).Next, 1).Reset != "" {
 			t.Errorf("the page after %q has an unusable cursor", text)
 		}
 	})
 }
 
+// Four of 100 revocations are void, and a later event settles one of them. The feed of doubts finds
+// the other three without reading the whole log.
 func TestOnlyDoubtsSkipsTheLeavesThatCount(t *testing.T) {
 	m := newLogWithRevocations(100)
-	m.appendBatch(statuslog.StatusValid, 41) // settles the leaf at position 40
+	m.appendStatusForSubjects(statuslog.StatusValid, 41) // settles the leaf at position 40
 	m.Log.Size = uint64(len(m.leaves))
 	for _, position := range []uint64{20, 21, 40, 70} {
 		void := registry.IgnoredLeaf{Position: position, Reason: string(statuslog.OutsideSpan)}

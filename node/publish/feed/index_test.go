@@ -73,10 +73,13 @@ func assertSearchFindsRareLeaves(t *testing.T, when string, x *authorityIndex, l
 	log.reads = 0
 }
 
+// The log has sparseSegments full segments and sparseTail more leaves, of which only those at
+// rareIndexes belong to the authority that is searched for. The search always finds them, and scans
+// a segment only if its index file is unusable.
 func TestSearchSkipsOtherAuthorities(t *testing.T) {
 	const (
-		fewReads      = sparseTail + 12
-		fullScanReads = sparseSegments*leavesPerSegment + fewReads
+		maxIndexedReads = sparseTail + 12
+		maxScanReads    = sparseSegments*leavesPerSegment + maxIndexedReads
 	)
 	log := &sparseLog{
 		rareIndexes: []uint64{0, 1, 2, leavesPerSegment - 1, leavesPerSegment, sparseSegments*leavesPerSegment + 3},
@@ -91,7 +94,7 @@ func TestSearchSkipsOtherAuthorities(t *testing.T) {
 	buildIndex()
 	log.reads = 0
 	buildIndex()
-	assertSearchFindsRareLeaves(t, "after a restart", x, log, fewReads)
+	assertSearchFindsRareLeaves(t, "after a restart", x, log, maxIndexedReads)
 
 	file := trusttest.Must(os.ReadFile(x.segmentPath(1)))
 	file[0]++
@@ -100,18 +103,20 @@ func TestSearchSkipsOtherAuthorities(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		assertSearchFindsRareLeaves(t, "with a corrupt file", x, log, leavesPerSegment+fewReads)
+		assertSearchFindsRareLeaves(t, "with a corrupt file", x, log, leavesPerSegment+maxIndexedReads)
 	}
 
 	log.rareIndexes = []uint64{3, 5 * leavesPerSegment}
-	log.root[0]++
-	assertSearchFindsRareLeaves(t, "after a truncation", x, log, fullScanReads)
-	assertSearchFindsRareLeaves(t, "once more", x, log, fewReads)
+	log.root[0]++ // no index file matches the log any more
+	assertSearchFindsRareLeaves(t, "after a truncation", x, log, maxScanReads)
+	assertSearchFindsRareLeaves(t, "once more", x, log, maxIndexedReads)
 
-	x.dir = x.segmentPath(0)
-	assertSearchFindsRareLeaves(t, "without a writable directory", x, log, fullScanReads)
+	x.dir = x.segmentPath(0) // a file, not a directory
+	assertSearchFindsRareLeaves(t, "without a writable directory", x, log, maxScanReads)
 }
 
+// A backward search in pages of two finds all leaves of a rare authority. It reads little more than
+// the sparseTail leaves after the last indexed segment.
 func TestSearchBackward(t *testing.T) {
 	index := &authorityIndex{dir: t.TempDir(), logger: slog.New(slog.DiscardHandler)}
 	log := &sparseLog{

@@ -10,8 +10,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// A lost seal has the status revoked. A later cancellation does not replace that status, even if it
+// is backdated.
 func TestALostSealStaysLostInTheFeed(t *testing.T) {
-	m := newLogWithRevocations(0)
+	m := newEmptyLog()
 	b := statuslog.Batch{
 		Province:  m.Code,
 		Authority: "A",
@@ -28,7 +30,7 @@ func TestALostSealStaysLostInTheFeed(t *testing.T) {
 		},
 	}
 	m.leaves = []statuslog.Leaf{{Recorded: 1000, RawBatch: trusttest.Must(b.Sign(statusKey))}}
-	changes := m.readPage("", 10).Changes
+	changes := m.readPageWithLimit(fromStart, 10).Changes
 	if len(changes) != 2 {
 		t.Fatalf("len(changes) = %d, want 2", len(changes))
 	}

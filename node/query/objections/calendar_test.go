@@ -8,6 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// An objection must be accepted or refused within two working days. The calendar has holidays only
+// for 2026, so it is incomplete if those days reach into a different year.
 func TestIncompleteCalendar(t *testing.T) {
 	c := workCalendar{Holidays: []string{"2026-10-01"}}
 	for start, want := range map[string]bool{
@@ -21,12 +23,13 @@ func TestIncompleteCalendar(t *testing.T) {
 			Time:  trusttest.Must(trust.ParseTime(start)),
 		}})
 		if got != want {
-			t.Errorf("holidaysUnknown(filed at %s) = %v, want %v", start, got, want)
+			t.Errorf("hasUnknownHolidays(filed at %s) = %v, want %v", start, got, want)
 		}
 	}
 }
 
-// The filer learns of the home province's calendar, whatever its own has.
+// An objection is filed in 2027, and only one of the two provinces has that year's holidays. The
+// filer is told that they are unknown unless the home province has them.
 func TestUnknownHolidaysReachTheFiler(t *testing.T) {
 	for _, unknown := range []bool{true, false} {
 		w := newWorld(t)

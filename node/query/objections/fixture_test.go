@@ -159,8 +159,8 @@ func (w *world) assertRefusal(err error, code trust.RefusalCode) {
 	}
 }
 
-// assertLogAfterMaintenance runs the leader's maintenance and checks the statuses in the log.
-func (w *world) assertLogAfterMaintenance(want string) {
+// maintainAndAssertStatusLog runs the leader's maintenance and checks the statuses in the log.
+func (w *world) maintainAndAssertStatusLog(want string) {
 	w.Helper()
 	w.assertNoError(w.home.runMaintenance(w.Context()))
 	var got string

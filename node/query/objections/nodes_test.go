@@ -94,13 +94,13 @@ func TestAcrossProvinces(t *testing.T) {
 			assertNoError(f.Publish(ctx, draft))
 		}
 
-		setApprovalThreshold(1)
+		setApprovalThreshold(1) // superseding now needs a second officer
 		_, err = followerClient(store.Authority.Token).Decide(ctx, filed, correction)
 		if err == nil || !strings.Contains(err.Error(), "approval-required") {
 			t.Errorf("superseding without the second officer = %v", err)
 		}
 
-		setApprovalThreshold(0)
+		setApprovalThreshold(0) // turns approval off
 
 		leader := trusttest.Must(home.WaitForLeader(ctx))
 		assertNoError(leader.Stop())

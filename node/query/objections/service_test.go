@@ -16,12 +16,14 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// Each state of an objection has a deadline in working days. The first state begins at start, and
+// each additional state a day later.
 func TestWorkingDays(t *testing.T) {
 	c := workCalendar{Holidays: []string{"2026-01-01", "2026-01-02"}, Workdays: []string{"2026-01-04"}}
 	for _, row := range []struct {
-		start  string
-		states []api.ObjectionState
-		want   string
+		start       string
+		states      []api.ObjectionState
+		wantLastDay string
 	}{
 		{"2025-12-29T15:59:59Z", []api.ObjectionState{api.ObjectionFiled}, "2025-12-31"},
 		// Tuesday in Beijing; due on a working Sunday
@@ -42,33 +44,37 @@ func TestWorkingDays(t *testing.T) {
 			})
 		}
 
-		if got := c.deadline(steps).String(); got != row.want+"T15:59:59Z" {
-			t.Errorf("deadline(%v from %s) = %s, want the end of %s", row.states, row.start, got, row.want)
+		if got := c.deadline(steps).String(); got != row.wantLastDay+"T15:59:59Z" {
+			t.Errorf("deadline(%v from %s) = %s, want the end of %s", row.states, row.start, got, row.wantLastDay)
 		}
 	}
 }
 
 // A credential is marked as disputed when the first objection is accepted, and as settled when the
-// last is closed. The Raft log never contains the text of an objection.
+// last is closed. The Raft log never contains the text of an objection. All objections are about
+// version 1 of one licence.
 func TestSeveralObjectionsShareOneFlag(t *testing.T) {
 	w := newWorld(t)
 	first := w.fileObjection()
 	second := trusttest.Must(w.home.File(t.Context(), Caller{Filer: HolderPlatformFiler}, "", w.complaint))
 	third := w.fileObjection()
-	w.assertRefusal(w.decide(first, uphold), state.Conflict)
-	w.assertRefusal(w.decide(third, api.Decision{State: api.ObjectionRefused}), trust.Malformed)
+	w.assertRefusal(w.decide(first, uphold), state.Conflict)                                     // not accepted yet
+	w.assertRefusal(w.decide(third, api.Decision{State: api.ObjectionRefused}), trust.Malformed) // no note
 	w.assertNoError(w.decide(third, api.Decision{State: api.ObjectionRefused, Note: "重复"}))
-	w.assertRefusal(w.decide(third, accept), state.Conflict)
-	w.assertLogAfterMaintenance("")
+	w.assertRefusal(w.decide(third, accept), state.Conflict) // already closed
+	w.maintainAndAssertStatusLog("")
 	w.assertNoError(errors.Join(w.decide(first, accept), w.decide(first, accept), w.decide(second, accept)))
-	w.assertLogAfterMaintenance("disputed;")
+	w.maintainAndAssertStatusLog("disputed;")
 	w.assertNoError(w.decide(first, uphold))
-	w.assertLogAfterMaintenance("disputed;")
+	w.maintainAndAssertStatusLog("disputed;")
+
+	// A correction must supersede a licence that is in force, and not by itself.
 	w.assertRefusal(w.decide(second, correctTo(w.licenceVersion(2))), state.Conflict)
 	w.assertRefusal(w.decide(second, correctAndSupersede(w.licenceVersion(1))), trust.Malformed)
 	w.assertNoError(w.decide(second, correctAndSupersede(w.licenceVersion(2))))
-	w.assertLogAfterMaintenance("disputed;superseded;settled;")
+	w.maintainAndAssertStatusLog("disputed;superseded;settled;")
 
+	// Once the licence is superseded, a correction cannot name a different successor.
 	late := w.fileObjection()
 	w.assertNoError(w.decide(late, accept))
 	w.assertRefusal(w.decide(late, correctAndSupersede(w.licenceVersion(3))), state.Conflict)
@@ -98,7 +104,7 @@ func TestCorrectionFollowsTheVersions(t *testing.T) {
 	later := w.fileObjection()
 	w.assertNoError(w.decide(later, accept))
 	w.assertNoError(w.decide(later, correctAndSupersede(w.licenceVersion(3))))
-	w.assertLogAfterMaintenance("superseded;superseded;")
+	w.maintainAndAssertStatusLog("superseded;superseded;")
 
 	w.complaint.Identifier = w.licenceVersion(1) // superseded without a successor
 	first := w.fileObjection()
@@ -110,24 +116,24 @@ func TestCorrectionFollowsTheVersions(t *testing.T) {
 // if its write has an unknown outcome or races with a decision.
 func TestFlagSurvivesFailures(t *testing.T) {
 	for _, row := range []struct {
-		written, decided bool
-		err              error
-		want             string
+		writeTakesEffect, closedDuringWrite bool
+		err                                 error
+		want                                string
 	}{
-		{false, false, state.ErrUnknownOutcome, "disputed;"},
-		{true, false, state.ErrUnknownOutcome, "disputed;"},
-		{true, true, state.ErrUnknownOutcome, "disputed;settled;"},
-		{true, true, nil, "disputed;settled;"},
+		{err: state.ErrUnknownOutcome, want: "disputed;"},
+		{writeTakesEffect: true, err: state.ErrUnknownOutcome, want: "disputed;"},
+		{writeTakesEffect: true, closedDuringWrite: true, err: state.ErrUnknownOutcome, want: "disputed;settled;"},
+		{writeTakesEffect: true, closedDuringWrite: true, want: "disputed;settled;"},
 	} {
 		w := newWorld(t)
 		o := w.fileObjection()
 		w.assertNoError(w.decide(o, accept))
 		w.home.onAppend = func(write func()) error {
-			if row.decided {
+			if row.closedDuringWrite {
 				w.assertNoError(w.decide(o, uphold))
 			}
 
-			if row.written {
+			if row.writeTakesEffect {
 				write()
 			}
 
@@ -143,7 +149,7 @@ func TestFlagSurvivesFailures(t *testing.T) {
 		}
 
 		w.home.restartWithKeys(w.home.cfg.StorageKeys...)
-		w.assertLogAfterMaintenance(row.want)
+		w.maintainAndAssertStatusLog(row.want)
 		if w.home.listObjections(w.issuer)[0].FlagPending {
 			t.Errorf("%+v: the flag is still pending", row)
 		}
@@ -157,59 +163,87 @@ func TestDelivery(t *testing.T) {
 		return &query.Answer{Outcome: query.Answered, Body: []byte(body)}
 	}
 	for name, row := range map[string]struct {
-		stored      query.Outcome
-		forged      *query.Answer
-		first, then api.ObjectionState
-		atHome      int
+		storeOutcome              query.Outcome
+		forgedAnswer              *query.Answer
+		wantFirst, wantAfterRetry api.ObjectionState
+		wantCountAtHome           int
 	}{
-		"no such credential": {query.NotFound, nil, api.ObjectionRefused, api.ObjectionRefused, 0},
-		"no store":           {query.NotProvided, nil, api.ObjectionFiled, api.ObjectionFiled, 1},
-		"store down":         {query.TryLater, nil, api.ObjectionSending, api.ObjectionFiled, 1},
-		"too many guesses":   {query.Limited, nil, api.ObjectionSending, api.ObjectionFiled, 1},
-		"answer lost": {
-			query.Answered,
-			&query.Answer{Outcome: query.TryLater},
-			api.ObjectionSending,
-			api.ObjectionFiled,
-			1,
+		"no such credential": {
+			storeOutcome:    query.NotFound,
+			wantFirst:       api.ObjectionRefused,
+			wantAfterRetry:  api.ObjectionRefused,
+			wantCountAtHome: 0,
 		},
-		"no steps": {query.Answered, answerWithBody(`{"steps":[]}`), api.ObjectionSending, api.ObjectionFiled, 1},
+		"no store": {
+			storeOutcome:    query.NotProvided,
+			wantFirst:       api.ObjectionFiled,
+			wantAfterRetry:  api.ObjectionFiled,
+			wantCountAtHome: 1,
+		},
+		"store down": {
+			storeOutcome:    query.TryLater,
+			wantFirst:       api.ObjectionSending,
+			wantAfterRetry:  api.ObjectionFiled,
+			wantCountAtHome: 1,
+		},
+		"too many guesses": {
+			storeOutcome:    query.Limited,
+			wantFirst:       api.ObjectionSending,
+			wantAfterRetry:  api.ObjectionFiled,
+			wantCountAtHome: 1,
+		},
+		"answer lost": {
+			storeOutcome:    query.Answered,
+			forgedAnswer:    &query.Answer{Outcome: query.TryLater},
+			wantFirst:       api.ObjectionSending,
+			wantAfterRetry:  api.ObjectionFiled,
+			wantCountAtHome: 1,
+		},
+		"no steps": {
+			storeOutcome:    query.Answered,
+			forgedAnswer:    answerWithBody(`{"steps":[]}`),
+			wantFirst:       api.ObjectionSending,
+			wantAfterRetry:  api.ObjectionFiled,
+			wantCountAtHome: 1,
+		},
 		"skipped step": {
-			query.Answered,
-			answerWithBody(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`),
-			api.ObjectionSending,
-			api.ObjectionFiled,
-			1,
+			storeOutcome:    query.Answered,
+			forgedAnswer:    answerWithBody(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`),
+			wantFirst:       api.ObjectionSending,
+			wantAfterRetry:  api.ObjectionFiled,
+			wantCountAtHome: 1,
 		},
 	} {
 		w := newWorld(t)
-		w.storeOutcome = row.stored
-		w.forgedAnswer = row.forged
+		w.storeOutcome = row.storeOutcome
+		w.forgedAnswer = row.forgedAnswer
 		first := w.fileObjection()
 		w.storeOutcome = query.Answered
 		w.forgedAnswer = nil
 		w.assertNoError(w.filing.syncAllWithHomes(t.Context()))
 		then := w.filing.listObjections(filingOffice)[0]
 		n := len(w.home.listObjections(w.issuer))
-		if first.State != row.first {
-			t.Errorf("%s: first.State = %v, want %v", name, first.State, row.first)
+		if first.State != row.wantFirst {
+			t.Errorf("%s: first.State = %v, want %v", name, first.State, row.wantFirst)
 		}
 
-		if then.State != row.then {
-			t.Errorf("%s: then.State = %v, want %v", name, then.State, row.then)
+		if then.State != row.wantAfterRetry {
+			t.Errorf("%s: then.State = %v, want %v", name, then.State, row.wantAfterRetry)
 		}
 
-		if n != row.atHome {
-			t.Errorf("%s: %d objections at home, want %d", name, n, row.atHome)
+		if n != row.wantCountAtHome {
+			t.Errorf("%s: %d objections at home, want %d", name, n, row.wantCountAtHome)
 		}
 	}
 }
 
+// The filing office has access only in its own province, and the issuer only in the home province
+// and in its role as issuer. Every caller below must find nothing.
 func TestOnlyFilerAndIssuerHaveAccess(t *testing.T) {
 	w := newWorld(t)
 	o := w.fileObjection()
 	for p, callers := range map[*province][]Caller{
-		w.home:   {filingOffice, {Filer: HolderPlatformFiler}, {Filer: w.issuer.Filer}, {"A", "A"}},
+		w.home:   {filingOffice, {Filer: HolderPlatformFiler}, {Filer: w.issuer.Filer}, {Filer: "A", Issuer: "A"}},
 		w.filing: {w.issuer, {Filer: HolderPlatformFiler}},
 	} {
 		for _, who := range callers {
@@ -230,11 +264,13 @@ func TestOnlyFilerAndIssuerHaveAccess(t *testing.T) {
 	}
 }
 
+// The province may have two objections, and one filer only half of them. An open objection becomes
+// overdue after its deadline, and a closed one is deleted after 180 days.
 func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w := newWorld(t)
 	w.filing.cfg.Settings().Quota = 2
-	fileAs := func(filer, key, ground string) error {
-		_, err := w.filing.File(t.Context(), Caller{Filer: filer}, key, api.Complaint{
+	fileAs := func(filer, idempotencyKey, ground string) error {
+		_, err := w.filing.File(t.Context(), Caller{Filer: filer}, idempotencyKey, api.Complaint{
 			Identifier: w.complaint.Identifier,
 			Item:       "x",
 			Ground:     ground,
@@ -242,7 +278,7 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 		return err
 	}
 
-	w.assertRefusal(fileAs("A", "1", strings.Repeat("误", 501)), trust.Malformed)
+	w.assertRefusal(fileAs("A", "1", strings.Repeat("误", 501)), trust.Malformed) // the ground is too long
 	w.assertNoError(errors.Join(fileAs("A", "1", "x"), fileAs("A", "1", "x")))
 	w.assertRefusal(fileAs("A", "1", "y"), trust.KeyReused)
 	w.assertRefusal(fileAs("A", "2", "x"), state.QuotaUsed)
@@ -267,6 +303,8 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w.assertNoError(fileAs("C", "1", "x"))
 }
 
+// One filer's share of a quota of four is two. Objections to an unknown licence are refused without
+// using that share, and maintenance keeps only the newest two of them.
 func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
 	w := newWorld(t)
 	w.filing.cfg.Settings().Quota = 4
@@ -305,6 +343,9 @@ func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
 // TestPagesAndKeyRotation checks that objections are unreadable without their storage key, and that
 // maintenance re-encrypts them with a new key.
 func TestPagesAndKeyRotation(t *testing.T) {
+	oldKey := [32]byte{1} // the key with which the provinces start
+	newKey := [32]byte{2}
+
 	w := newWorld(t)
 	oldest := w.fileObjection()
 	w.now++
@@ -312,12 +353,12 @@ func TestPagesAndKeyRotation(t *testing.T) {
 		w.fileObjection()
 	}
 
-	w.home.restartWithKeys([32]byte{2})
-	w.assertLogAfterMaintenance("")
+	w.home.restartWithKeys(newKey)
+	w.maintainAndAssertStatusLog("")
 	first := trusttest.Must(w.home.List(t.Context(), w.issuer, trust.Digest{}))
-	w.home.restartWithKeys([32]byte{1}, [32]byte{2})
-	w.assertLogAfterMaintenance("")
-	w.home.restartWithKeys([32]byte{2})
+	w.home.restartWithKeys(oldKey, newKey)
+	w.maintainAndAssertStatusLog("")
+	w.home.restartWithKeys(newKey)
 	rest := trusttest.Must(w.home.List(t.Context(), w.issuer, first.Next))
 	if first.Unreadable != pageSize {
 		t.Errorf("first.Unreadable = %v, want %v", first.Unreadable, pageSize)
@@ -357,20 +398,23 @@ func TestMissingTrustListIsTemporary(t *testing.T) {
 }
 
 // The backup has an accepted objection. Its closing is lost, but the settled flag has come back
-// from another province.
+// from another province. Maintenance does not flag the credential again until an officer decides on
+// the objection.
 func TestFlagsWaitForAnOfficerAfterARestore(t *testing.T) {
+	const settled = false
+
 	w := newWorld(t)
 	o := w.fileObjection()
 	w.assertNoError(w.decide(o, accept))
-	w.assertLogAfterMaintenance("disputed;")
+	w.maintainAndAssertStatusLog("disputed;")
 	_, err := w.home.AppendEventsOnce(t.Context(), statuslog.DisputeAuthority, "", []statuslog.Event{
-		statuslog.DisputeEvent(w.home.statusLog[0].Subject, false),
+		statuslog.DisputeEvent(w.home.statusLog[0].Subject, settled),
 	})
 	w.assertNoError(err)
 	w.now += 10
-	w.view.LossReport = &registry.Loss{Finished: w.now}
-	w.assertLogAfterMaintenance("disputed;settled;")
+	w.view.LossReport = &registry.Loss{Finished: w.now} // marks a restore
+	w.maintainAndAssertStatusLog("disputed;settled;")
 
 	w.assertNoError(w.decide(o, api.Decision{State: api.ObjectionChecking}))
-	w.assertLogAfterMaintenance("disputed;settled;disputed;")
+	w.maintainAndAssertStatusLog("disputed;settled;disputed;")
 }

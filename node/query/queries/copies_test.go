@@ -15,6 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// Both the home node and the requesting node accept only a copy of the requested licence that its
+// issuer sealed for this query. They detect the format themselves, whatever the store claims.
 func TestBothNodesCheckCopies(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.Settings().Rights = []config.QueryPermission{
@@ -54,7 +56,7 @@ func TestBothNodesCheckCopies(t *testing.T) {
 		"forged":          copySealedBy(forger, f.licenceID),
 		"another licence": copySealedBy(police, f.otherLicenceID),
 		"another query": func(query.Query) []byte {
-			return copySealedBy(police, f.licenceID)(f.newQuery(query.OpCopy))
+			return copySealedBy(police, f.licenceID)(f.newMatchingQuery(query.OpCopy))
 		},
 		"the original": func(query.Query) []byte { return sealOriginal(police, f.licenceID) },
 		"nothing":      func(query.Query) []byte { return nil },
@@ -70,8 +72,9 @@ func TestBothNodesCheckCopies(t *testing.T) {
 			format = "ofd"
 		}
 
-		for side, node := range map[string]Answerer{"home": f.home, "sender": NewSender(senderCfg, nil, f.store)} {
-			a := node.Ask(t.Context(), f.newQuery(query.OpCopy))
+		sender := NewSender(senderCfg, noLocalHome, f.store)
+		for side, node := range map[string]Answerer{"home": f.home, "sender": sender} {
+			a := node.Ask(t.Context(), f.newMatchingQuery(query.OpCopy))
 			if got := summarize(a); got != want {
 				t.Errorf("%s, %s: answer = %v, want %v", name, side, got, want)
 			}
@@ -107,7 +110,7 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 
 		var requesters sync.WaitGroup
 		for range 2 * maxConcurrentCopies {
-			requesters.Go(func() { f.home.Ask(t.Context(), f.newQuery(query.OpCopy)) })
+			requesters.Go(func() { f.home.Ask(t.Context(), f.newMatchingQuery(query.OpCopy)) })
 		}
 
 		synctest.Wait()
@@ -141,10 +144,10 @@ func TestTheNodeNamesTheReceiver(t *testing.T) {
 			return query.Answer{Outcome: query.NotFound}
 		}
 
-		q := f.newQuery(query.OpCopy)
+		q := f.newMatchingQuery(query.OpCopy)
 		q.Authority = identifier.USCC(code)
 		q.AuthorityName = "chosen by the requester"
-		NewSender(cfg, f.store, nil).Ask(t.Context(), q)
+		NewSender(cfg, f.store, noRemoteHome).Ask(t.Context(), q)
 		if got != want {
 			t.Errorf("the name of %s = %q, want %q", code, got, want)
 		}

@@ -34,6 +34,9 @@ const (
 
 var requestingOffice = identifier.USCC(trusttest.AuthorityCode(shanghai, 7))
 
+// noLocalHome and noRemoteHome are the destinations of a Sender that a test must not reach.
+var noLocalHome, noRemoteHome Answerer
+
 type answerFunc func(query.Query) query.Answer
 
 func (f answerFunc) Ask(_ context.Context, q query.Query) query.Answer { return f(q) }
@@ -153,7 +156,9 @@ func (f *fixture) answerHonestly(q query.Query) query.Answer {
 	return a
 }
 
-func (f *fixture) newQuery(op query.Operation) query.Query {
+// newMatchingQuery returns a query from an office in 上海 that states the stored licence and its holder
+// correctly.
+func (f *fixture) newMatchingQuery(op query.Operation) query.Query {
 	return query.Query{
 		ID:         query.NewID(),
 		Time:       f.now,
@@ -169,7 +174,7 @@ func (f *fixture) newQuery(op query.Operation) query.Query {
 }
 
 func (f *fixture) newQueryWithHolderCode(op query.Operation) query.Query {
-	q := f.newQuery(op)
+	q := f.newMatchingQuery(op)
 	code, _, err := f.home.IssueHolderCode(HolderPermission{
 		Identifier: f.licenceID,
 		Province:   shanghai,
@@ -190,8 +195,8 @@ func summarize(a query.Answer) string {
 	return strings.TrimSpace(cmp.Or(a.Reason, outcomeOf(&a)) + " " + a.Status)
 }
 
-// assertAnswer checks the summary of the answer to q, and that it has no data beyond its operation.
-func (f *fixture) assertAnswer(q query.Query, want string) query.Answer {
+// assertAnswerAndNoLeak checks the summary of the answer to q, and that it has no data beyond its operation.
+func (f *fixture) assertAnswerAndNoLeak(q query.Query, want string) query.Answer {
 	f.Helper()
 	a := f.home.Ask(f.Context(), q)
 	if got := summarize(a); got != want {

@@ -51,20 +51,20 @@ func TestHolderCode(t *testing.T) {
 			f.view.LossReport = &registry.Loss{Finished: f.now}
 		}, "code-used"},
 		"twice, respelt": {func(f *fixture, q *query.Query) {
-			f.assertAnswer(*q, "answered active")
+			f.assertAnswerAndNoLeak(*q, "answered active")
 			f.restartHome()
 			q.HolderCode = " " + strings.ToLower(q.HolderCode)
 		}, "code-used"},
 		"twice at once": {func(f *fixture, q *query.Query) {
 			f.store = func(asked query.Query) query.Answer {
 				f.store = f.answerHonestly
-				f.assertAnswer(*q, "answered active")
+				f.assertAnswerAndNoLeak(*q, "answered active")
 				return f.answerHonestly(asked)
 			}
 		}, "code-used"},
 		"twice, with a slow clock after the sweep": {func(f *fixture, q *query.Query) {
 			code := trusttest.Must(f.home.verifyHolderCode(q, query.OpInfo))
-			f.assertAnswer(*q, "answered active")
+			f.assertAnswerAndNoLeak(*q, "answered active")
 			f.now += 700
 			f.view.Provinces[guangdong].Head.Issued = f.now // stale data would answer nothing and spend no code
 			f.home.Ask(f.Context(), f.newQueryWithHolderCode(query.OpInfo))
@@ -76,7 +76,7 @@ func TestHolderCode(t *testing.T) {
 		}, "code-used"},
 		"after the store failed": {func(f *fixture, q *query.Query) {
 			f.store = func(query.Query) query.Answer { return query.Answer{Outcome: query.TryLater} }
-			f.assertAnswer(*q, "try-later")
+			f.assertAnswerAndNoLeak(*q, "try-later")
 			f.store = f.answerHonestly
 		}, "answered active"},
 	} {
@@ -84,12 +84,15 @@ func TestHolderCode(t *testing.T) {
 			f := newFixture(t)
 			q := f.newQueryWithHolderCode(query.OpInfo)
 			c.change(f, &q)
-			f.assertAnswer(q, c.want)
+			f.assertAnswerAndNoLeak(q, c.want)
 		})
 	}
 }
 
-func TestRights(t *testing.T) {
+// An office in 310000 queries a licence of cardType. Each of the first four rights differs from the
+// query in one respect, so none applies. The refusal and the later answer both leave a usage
+// record.
+func TestRightMustMatchProvinceOfficeOperationAndType(t *testing.T) {
 	f := newFixture(t)
 	info := []string{"info"}
 	f.cfg.Settings().Rights = []config.QueryPermission{
@@ -99,9 +102,9 @@ func TestRights(t *testing.T) {
 		{Province: "310000", Authority: "*", Operations: info, Types: []string{"11990000000000001G002"}},
 	}
 	f.restartHome()
-	q := f.newQuery(query.OpInfo)
-	f.assertAnswer(q, "code-needed")
-	f.assertAnswer(f.newQuery(query.OpSearch), "right-needed")
+	q := f.newMatchingQuery(query.OpInfo)
+	f.assertAnswerAndNoLeak(q, "code-needed")
+	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpSearch), "right-needed")
 
 	f.cfg.Settings().Rights = []config.QueryPermission{{
 		Province:   "310000",
@@ -110,11 +113,12 @@ func TestRights(t *testing.T) {
 	}}
 	f.restartHome()
 	q.Wanted = []string{fieldHolderName}
-	if a := f.assertAnswer(q, "answered active"); len(a.Fields) != 1 || a.Fields[fieldHolderName] != holderName {
+	a := f.assertAnswerAndNoLeak(q, "answered active")
+	if len(a.Fields) != 1 || a.Fields[fieldHolderName] != holderName {
 		t.Errorf("Fields = %v, want only the name", a.Fields)
 	}
 
-	f.assertAnswer(f.newQuery(query.OpSearch), "answered")
+	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpSearch), "answered")
 	for i, want := range []RecordedQuery{
 		{q.ID, "info", "not-allowed", legalBasisNone},
 		{q.ID, "info", "answered", legalBasisLaw},
@@ -131,8 +135,11 @@ func TestRights(t *testing.T) {
 }
 
 // TestStoreAnswersAreChecked checks how the home node combines the status log with a store's
-// answer, which may be incomplete or wrong.
+// answer, which may be incomplete or wrong. Unless a case changes its answer, the store reports an
+// active licence that matches the query.
 func TestStoreAnswersAreChecked(t *testing.T) {
+	const notLogged statuslog.Status = 0
+
 	f := newFixture(t)
 	f.cfg.Settings().MissesPerPerson = 100
 	f.restartHome()
@@ -147,36 +154,38 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 		change       func(*query.Answer)
 		want         string
 	}{
-		{query.OpStatus, 0, unchanged, "answered active"},
-		{query.OpStatus, 0, replaceWithOutcome(query.NotFound), "not-found"},
-		{query.OpStatus, 0, replaceWithOutcome(query.Answered), "answered unknown"},
+		{query.OpStatus, notLogged, unchanged, "answered active"},
+		{query.OpStatus, notLogged, replaceWithOutcome(query.NotFound), "not-found"},
+		{query.OpStatus, notLogged, replaceWithOutcome(query.Answered), "answered unknown"},
 		{query.OpStatus, statuslog.StatusRevoked, replaceWithOutcome(query.TryLater), "answered revoked"},
 		{query.OpStatus, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "answered unknown"},
 		{query.OpCompare, statuslog.StatusSuspended, unchanged, "same suspended"},
 		{query.OpCompare, statuslog.StatusRevoked, replaceWithOutcome(query.NotFound), "cannot-tell revoked"},
-		{query.OpCompare, 0, replaceWithOutcome(query.Answered), "bad-store-answer"},
+		{query.OpCompare, notLogged, replaceWithOutcome(query.Answered), "bad-store-answer"},
 		{query.OpInfo, statuslog.StatusRevoked, unchanged, "answered revoked"},
-		{query.OpInfo, 0, func(a *query.Answer) { a.Fields[fieldIdentifier] = f.otherLicenceID }, "bad-store-answer"},
-		{query.OpInfo, 0, replaceWithOutcome(query.Answered), "bad-store-answer"},
-		{query.OpInfo, 0, replaceWithOutcome(""), "bad-store-answer"},
+		{query.OpInfo, notLogged, func(a *query.Answer) {
+			a.Fields[fieldIdentifier] = f.otherLicenceID
+		}, "bad-store-answer"},
+		{query.OpInfo, notLogged, replaceWithOutcome(query.Answered), "bad-store-answer"},
+		{query.OpInfo, notLogged, replaceWithOutcome(""), "bad-store-answer"},
 		{query.OpInfo, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "status-unclear"},
 		{query.OpInfo, statuslog.StatusTransferred, unchanged, "status-unclear"},
 		{query.OpInfo, statuslog.StatusTransferred, func(a *query.Answer) { a.Status = revoked }, "answered revoked"},
 		{query.OpIdentity, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "cannot-tell"},
-		{query.OpIdentity, 0, func(a *query.Answer) {
+		{query.OpIdentity, notLogged, func(a *query.Answer) {
 			a.Found = nil
 			a.Status = revoked
 		}, "cannot-tell"},
-		{query.OpIdentity, 0, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "99**" }, "cannot-tell"},
+		{query.OpIdentity, notLogged, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "99**" }, "cannot-tell"},
 		{query.OpCopy, statuslog.StatusRevoked, unchanged, "not-in-force"},
 		{query.OpCopy, statuslog.StatusTransferred, unchanged, "status-unclear"},
-		{query.OpIdentity, 0, unchanged, "same"},
-		{query.OpIdentity, 0, func(a *query.Answer) { a.Fields[fieldHolderName] = "示例乙" }, "different"},
-		{query.OpIdentity, 0, func(a *query.Answer) { a.Fields[fieldHolderName] = "示**" }, "cannot-tell"},
-		{query.OpIdentity, 0, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "1" }, "bad-store-answer"},
+		{query.OpIdentity, notLogged, unchanged, "same"},
+		{query.OpIdentity, notLogged, func(a *query.Answer) { a.Fields[fieldHolderName] = "示例乙" }, "different"},
+		{query.OpIdentity, notLogged, func(a *query.Answer) { a.Fields[fieldHolderName] = "示**" }, "cannot-tell"},
+		{query.OpIdentity, notLogged, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "1" }, "bad-store-answer"},
 		{query.OpIdentity, statuslog.StatusRevoked, unchanged, "cannot-tell"},
-		{query.OpIdentity, 0, replaceWithOutcome(query.NotFound), "not-found"},
-		{query.OpIdentity, 0, replaceWithOutcome(query.TryLater), "try-later"},
+		{query.OpIdentity, notLogged, replaceWithOutcome(query.NotFound), "not-found"},
+		{query.OpIdentity, notLogged, replaceWithOutcome(query.TryLater), "try-later"},
 	} {
 		f.loggedStatus = c.loggedStatus
 		f.store = func(q query.Query) query.Answer {
@@ -185,18 +194,18 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 			return a
 		}
 
-		q := f.newQuery(c.op)
+		q := f.newMatchingQuery(c.op)
 		if isHolderCodeOperation(c.op) {
 			q = f.newQueryWithHolderCode(c.op)
 		}
 
-		f.assertAnswer(q, c.want)
+		f.assertAnswerAndNoLeak(q, c.want)
 	}
 
 	// the head is stale
 	f.store = f.answerHonestly
 	f.now += trusttest.Day
-	f.assertAnswer(f.newQuery(query.OpStatus), "answered unknown")
+	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpStatus), "answered unknown")
 }
 
 // TestTenThousandGuesses checks that all requesters of a province share one limit on wrong guesses
@@ -207,7 +216,7 @@ func TestTenThousandGuesses(t *testing.T) {
 	var answered atomic.Int64
 	var group sync.WaitGroup
 	guess := func(requester int) {
-		q := f.newQuery([]query.Operation{query.OpIdentity, query.OpCompare}[requester%2])
+		q := f.newMatchingQuery([]query.Operation{query.OpIdentity, query.OpCompare}[requester%2])
 		q.Authority = identifier.USCC(trusttest.AuthorityCode(shanghai, requester))
 		q.Holder.Name = holderName + strings.Repeat(" ", requester)
 		for i := range 200 {
@@ -230,18 +239,18 @@ func TestTenThousandGuesses(t *testing.T) {
 	}
 
 	f.restartHome()
-	disguised := f.newQuery(query.OpCompare)
+	disguised := f.newMatchingQuery(query.OpCompare)
 	disguised.Fields = map[string]string{fieldHolderName: "示例乙", "CZZT": holderName}
-	f.assertAnswer(disguised, "two-values")
-	q := f.newQuery(query.OpIdentity)
-	f.assertAnswer(q, "too-many-guesses")
+	f.assertAnswerAndNoLeak(disguised, "two-values")
+	q := f.newMatchingQuery(query.OpIdentity)
+	f.assertAnswerAndNoLeak(q, "too-many-guesses")
 	q.From = "330000"
 	for range 2 * defaultMissesPerPerson {
-		f.assertAnswer(q, "same")
+		f.assertAnswerAndNoLeak(q, "same")
 	}
 
 	f.now += guessWindowSeconds
-	if a := f.home.Ask(t.Context(), f.newQuery(query.OpCompare)); a.Match != query.Same {
+	if a := f.home.Ask(t.Context(), f.newMatchingQuery(query.OpCompare)); a.Match != query.Same {
 		t.Errorf("Ask() in the next hour = %s, want same", summarize(a))
 	}
 }
@@ -249,7 +258,7 @@ func TestTenThousandGuesses(t *testing.T) {
 // A requester is blocked after three wrong guesses. If misses cannot be counted through Raft, no
 // guess is answered.
 func TestMissesOfOneRequester(t *testing.T) {
-	for raftErr, want := range map[error][2]string{
+	for raftErr, want := range map[error]struct{ wrongGuess, laterRightGuess string }{
 		nil:               {"not-found", "too-many-guesses"},
 		state.ErrNoLeader: {"unavailable", "unavailable"},
 	} {
@@ -257,13 +266,13 @@ func TestMissesOfOneRequester(t *testing.T) {
 		f.cfg.Settings().MissesPerRequester = 3
 		f.raftErr = raftErr
 		f.restartHome()
-		q := f.newQuery(query.OpIdentity)
+		q := f.newMatchingQuery(query.OpIdentity)
 		for _, guess := range []string{"1", "2", "3"} {
 			q.Holder = query.Holder{Name: guess, Number: guess}
-			f.assertAnswer(q, want[0])
+			f.assertAnswerAndNoLeak(q, want.wrongGuess)
 		}
 
-		f.assertAnswer(f.newQuery(query.OpIdentity), want[1])
+		f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpIdentity), want.laterRightGuess)
 	}
 }
 
@@ -272,11 +281,11 @@ func TestMissesOfOneRequester(t *testing.T) {
 func TestConsent(t *testing.T) {
 	f := newFixture(t)
 	ctx := t.Context()
-	q := f.newQuery(query.OpConsent)
+	q := f.newMatchingQuery(query.OpConsent)
 	assertConsentState := func(r query.ConsentRequest, want string) (s query.ConsentState) {
 		t.Helper()
 		q.Body = trusttest.Must(strictjson.Marshal(r))
-		err := strictjson.Unmarshal(f.assertAnswer(q, "answered").Body, &s)
+		err := strictjson.Unmarshal(f.assertAnswerAndNoLeak(q, "answered").Body, &s)
 		if err != nil {
 			t.Fatalf("consent: %v", err)
 		}
@@ -292,6 +301,7 @@ func TestConsent(t *testing.T) {
 		return s
 	}
 
+	// A request without an ID asks for a new consent, and one with an ID polls it.
 	toGrant := query.ConsentRequest{ID: assertConsentState(query.ConsentRequest{}, query.ConsentPending).ID}
 	toRefuse := query.ConsentRequest{ID: assertConsentState(query.ConsentRequest{}, query.ConsentPending).ID}
 	assertConsentState(toGrant, query.ConsentPending)
@@ -302,20 +312,20 @@ func TestConsent(t *testing.T) {
 	}
 
 	for i, c := range []struct {
-		id string
-		d  api.ConsentDecision
-		ok bool
+		id       string
+		decision api.ConsentDecision
+		wantOK   bool
 	}{
-		{toGrant.ID, api.ConsentDecision{Granted: true, CopyDays: maxCopyDays + 1}, false},
-		{toGrant.ID, api.ConsentDecision{Granted: true, CopyDays: 91}, false},
-		{toGrant.ID, api.ConsentDecision{Granted: true}, true},
-		{toGrant.ID, api.ConsentDecision{Granted: true}, true},
-		{toRefuse.ID, api.ConsentDecision{}, true},
-		{toRefuse.ID, api.ConsentDecision{Granted: true}, false},
-		{"x", api.ConsentDecision{}, false},
+		{id: toGrant.ID, decision: api.ConsentDecision{Granted: true, CopyDays: maxCopyDays + 1}, wantOK: false},
+		{id: toGrant.ID, decision: api.ConsentDecision{Granted: true, CopyDays: 91}, wantOK: false},
+		{id: toGrant.ID, decision: api.ConsentDecision{Granted: true}, wantOK: true},
+		{id: toGrant.ID, decision: api.ConsentDecision{Granted: true}, wantOK: true},
+		{id: toRefuse.ID, decision: api.ConsentDecision{}, wantOK: true},
+		{id: toRefuse.ID, decision: api.ConsentDecision{Granted: true}, wantOK: false},
+		{id: "x", decision: api.ConsentDecision{}, wantOK: false},
 	} {
-		if err := f.home.DecideConsent(ctx, c.id, c.d); (err == nil) != c.ok {
-			t.Errorf("decision %d = %v, want success %t", i, err, c.ok)
+		if err := f.home.DecideConsent(ctx, c.id, c.decision); (err == nil) != c.wantOK {
+			t.Errorf("decision %d = %v, want success %t", i, err, c.wantOK)
 		}
 	}
 
@@ -325,13 +335,14 @@ func TestConsent(t *testing.T) {
 
 	assertConsentState(toRefuse, query.ConsentRefused)
 	for _, want := range []string{"answered active", "code-used"} {
-		info := f.newQuery(query.OpInfo)
+		info := f.newMatchingQuery(query.OpInfo)
 		info.HolderCode = assertConsentState(toGrant, query.ConsentGranted).Grants[0].HolderCode
-		f.assertAnswer(info, want)
+		f.assertAnswerAndNoLeak(info, want)
 	}
 
+	// A different province cannot poll the request.
 	q.From = "330000"
-	f.assertAnswer(q, "consent-unknown")
+	f.assertAnswerAndNoLeak(q, "consent-unknown")
 	f.now += holderCodeLifetime + 1
 	assertConsentState(toGrant, query.ConsentExpired)
 	if bytes.Contains(f.raftLog, []byte(purpose)) {
@@ -344,7 +355,7 @@ func TestConsent(t *testing.T) {
 }
 
 // A query is routed to the province of the issuer in its identifier, and stays local if it has no
-// identifier.
+// identifier. The local province answers "own", and f.home has the active licence f.licenceID.
 func TestSenderFindsOneHome(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.LocalProvince = shanghai
@@ -370,13 +381,15 @@ func TestSenderFindsOneHome(t *testing.T) {
 	}
 }
 
-// Existing clients send an identifier and no province.
+// Existing clients send an identifier and no province. If no trust list has the issuer, a region
+// code leads to its province, and an office's code works only in the office's own province.
+// Guangdong (44) is the only member.
 func TestUnlistedIssuerHasADestination(t *testing.T) {
 	f := newFixture(t)
 	office := trusttest.AuthorityCode(guangdong, 99)
 	for _, c := range []struct {
-		own          trust.Province
-		issuer, want string
+		localProvince trust.Province
+		issuer, want  string
 	}{
 		{shanghai, "440100", "answered active"},
 		{guangdong, "440100", "answered active"},
@@ -386,11 +399,11 @@ func TestUnlistedIssuerHasADestination(t *testing.T) {
 		{guangdong, "GD01", "home-unknown"},
 	} {
 		cfg := f.cfg
-		cfg.LocalProvince = c.own
+		cfg.LocalProvince = c.localProvince
 		f.licenceID = trusttest.Must(identifier.NewLicence(cardType, c.issuer, "1", 1)).Text()
 		q := query.Query{Operation: query.OpStatus, Authority: requestingOffice, Identifier: f.licenceID}
 		if got := summarize(NewSender(cfg, f.home, f.home).Ask(t.Context(), q)); got != c.want {
-			t.Errorf("Ask(issuer %s) at %s = %s, want %s", c.issuer, c.own, got, c.want)
+			t.Errorf("Ask(issuer %s) at %s = %s, want %s", c.issuer, c.localProvince, got, c.want)
 		}
 	}
 }
@@ -401,7 +414,7 @@ func FuzzCodeAndConsent(fuzz *testing.F) {
 	fuzz.Add("A=======", []byte(`{"operation":"info"}`))
 	fuzz.Fuzz(func(t *testing.T, code string, body []byte) {
 		for _, op := range []query.Operation{query.OpInfo, query.OpConsent} {
-			q := f.newQuery(op)
+			q := f.newMatchingQuery(op)
 			q.HolderCode = code
 			q.Body = body
 			a := f.home.Ask(t.Context(), q)
@@ -420,6 +433,8 @@ func FuzzCodeAndConsent(fuzz *testing.F) {
 	})
 }
 
+// Both nodes reject a file that is not a copy. The holder code, not the query, limits how long the
+// copy is valid.
 func TestBothNodesCheckACopy(t *testing.T) {
 	f := newFixture(t)
 	var until trust.Time
@@ -430,18 +445,18 @@ func TestBothNodesCheckACopy(t *testing.T) {
 
 	q := f.newQueryWithHolderCode(query.OpCopy)
 	q.Until = f.now + 365*trusttest.Day
-	f.assertAnswer(q, "bad-copy")
+	f.assertAnswerAndNoLeak(q, "bad-copy")
 	if until != f.now+defaultCopyDays*trusttest.Day {
 		t.Errorf("the store was asked for a copy until %s, want the code's 30 days", until)
 	}
 
 	f.cfg.LocalProvince = shanghai
-	if a := NewSender(f.cfg, nil, f.store).Ask(t.Context(), q); a.Reason != "bad-copy" || a.File != nil {
+	if a := NewSender(f.cfg, noLocalHome, f.store).Ask(t.Context(), q); a.Reason != "bad-copy" || a.File != nil {
 		t.Errorf("Ask() = %+v, want bad-copy", a)
 	}
 }
 
-func (f *fixture) makePoliceOverdue() {
+func (f *fixture) makeIssuerHeartbeatOverdue() {
 	f.view.Provinces[guangdong].List.HeartbeatIntervals = []list.HeartbeatInterval{{
 		Authority: f.police.Code,
 		Interval:  60,
@@ -453,9 +468,9 @@ func (f *fixture) makePoliceOverdue() {
 func TestOverduePossibleIssuer(t *testing.T) {
 	f := newFixture(t)
 	f.licenceID = trusttest.Must(identifier.NewLicence(cardType, "440100", "1", 1)).Text()
-	f.assertAnswer(f.newQuery(query.OpStatus), "answered active")
-	f.makePoliceOverdue()
-	f.assertAnswer(f.newQuery(query.OpStatus), "answered unknown")
+	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpStatus), "answered active")
+	f.makeIssuerHeartbeatOverdue()
+	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpStatus), "answered unknown")
 }
 
 // The national list may refuse an authority's anchors. Its heartbeat interval stays in the trust
@@ -470,7 +485,7 @@ func TestOverdueRefusedAuthority(t *testing.T) {
 			guangdong: {
 				Code:  guangdong,
 				Entry: p.Entry,
-				List:  list.Evaluate(p.List.LoadAll().Document, p.Entry, nil).ToIndexed(),
+				List:  list.Evaluate(p.List.LoadAll().Document, p.Entry, nil).ToIndexed(), // no roots
 				Head:  p.Head,
 			},
 		},
@@ -479,45 +494,59 @@ func TestOverdueRefusedAuthority(t *testing.T) {
 		t.Fatal("the anchor is accepted without a root, want it refused")
 	}
 
-	f.makePoliceOverdue()
-	f.assertAnswer(f.newQuery(query.OpStatus), "answered unknown")
+	f.makeIssuerHeartbeatOverdue()
+	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpStatus), "answered unknown")
 }
 
 // A node that may have missed a revocation gives no status and no field. Old clients take fields
 // for a licence in force.
 func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
+	const secondsUntilStale = 400
+
 	for name, c := range map[string]struct {
-		change       func(*fixture)
-		status, info query.Outcome
+		change               func(*fixture)
+		wantStatus, wantInfo query.Outcome
 	}{
-		"restarted": {func(f *fixture) { f.view.IsCatchingUp = true }, query.TryLater, query.TryLater},
-		"recovering": {
-			func(f *fixture) { f.view.Recovery = &registry.Recovery{StartedAt: f.now} },
-			query.TryLater,
-			query.TryLater,
+		"restarted": {
+			change:     func(f *fixture) { f.view.IsCatchingUp = true },
+			wantStatus: query.TryLater,
+			wantInfo:   query.TryLater,
 		},
-		"stale":   {func(f *fixture) { f.now += 400 }, query.Answered, errStatusUnclear.outcome},
-		"overdue": {(*fixture).makePoliceOverdue, query.Answered, errStatusUnclear.outcome},
+		"recovering": {
+			change:     func(f *fixture) { f.view.Recovery = &registry.Recovery{StartedAt: f.now} },
+			wantStatus: query.TryLater,
+			wantInfo:   query.TryLater,
+		},
+		"stale": {
+			change:     func(f *fixture) { f.now += secondsUntilStale },
+			wantStatus: query.Answered,
+			wantInfo:   errStatusUnclear.outcome,
+		},
+		"overdue": {
+			change:     (*fixture).makeIssuerHeartbeatOverdue,
+			wantStatus: query.Answered,
+			wantInfo:   errStatusUnclear.outcome,
+		},
 	} {
 		f := newFixture(t)
 		c.change(f)
-		status := f.home.Ask(t.Context(), f.newQuery(query.OpStatus))
+		status := f.home.Ask(t.Context(), f.newMatchingQuery(query.OpStatus))
 		info := f.home.Ask(t.Context(), f.newQueryWithHolderCode(query.OpInfo))
 		copyAnswer := f.home.Ask(t.Context(), f.newQueryWithHolderCode(query.OpCopy))
-		if copyAnswer.Outcome != c.info || copyAnswer.Reason != info.Reason {
+		if copyAnswer.Outcome != c.wantInfo || copyAnswer.Reason != info.Reason {
 			t.Errorf("%s: copy = %s, want %s", name, summarize(copyAnswer), summarize(info))
 		}
 
-		if status.Outcome != c.status {
-			t.Errorf("%s: status.Outcome = %v, want %v", name, status.Outcome, c.status)
+		if status.Outcome != c.wantStatus {
+			t.Errorf("%s: status.Outcome = %v, want %v", name, status.Outcome, c.wantStatus)
 		}
 
 		if status.Status == active {
 			t.Errorf("%s: the status is active, want any other", name)
 		}
 
-		if info.Outcome != c.info {
-			t.Errorf("%s: info.Outcome = %v, want %v", name, info.Outcome, c.info)
+		if info.Outcome != c.wantInfo {
+			t.Errorf("%s: info.Outcome = %v, want %v", name, info.Outcome, c.wantInfo)
 		}
 
 		if len(info.Fields) > 0 {

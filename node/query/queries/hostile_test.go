@@ -16,6 +16,7 @@ func (f *fixture) allowSearch() {
 }
 
 // TestQueryHasOneMeaning checks the answers to queries that state a value twice or ambiguously.
+// ZZBS is another name for the identifier field, and CZZT for the holder's name.
 func TestQueryHasOneMeaning(t *testing.T) {
 	f := newFixture(t)
 	for _, c := range []struct {
@@ -42,9 +43,9 @@ func TestQueryHasOneMeaning(t *testing.T) {
 			q.Body = []byte(`{"scanned":"of an accomplice"}`)
 		}, "bad-form"},
 	} {
-		q := f.newQuery(query.OpCompare)
+		q := f.newMatchingQuery(query.OpCompare)
 		c.change(&q)
-		f.assertAnswer(q, c.want)
+		f.assertAnswerAndNoLeak(q, c.want)
 	}
 }
 
@@ -77,16 +78,16 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 			f := newFixture(t)
 			f.allowSearch()
 			f.store = func(q query.Query) query.Answer { return c.store(f, q) }
-			q := f.newQuery(c.op)
+			q := f.newMatchingQuery(c.op)
 			for i := range defaultMissesPerPerson {
 				q.Identifier = ""
 				q.Holder.Number = strconv.Itoa(i)
-				f.assertAnswer(q, c.want)
+				f.assertAnswerAndNoLeak(q, c.want)
 			}
 
-			f.assertAnswer(q, "too-many-guesses")
+			f.assertAnswerAndNoLeak(q, "too-many-guesses")
 			q.Holder.Name = "示例乙"
-			f.assertAnswer(q, c.want)
+			f.assertAnswerAndNoLeak(q, c.want)
 		})
 	}
 }
@@ -105,10 +106,12 @@ func TestEndedCredentialHidesNoOther(t *testing.T) {
 		return f.answerHonestly(q) // denies f.otherLicenceID
 	}
 
-	f.assertAnswer(f.newQuery(query.OpIdentity), "same")
+	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpIdentity), "same")
 
-	f.loggedStatus, found[0], found[1] = statuslog.StatusRevoked, found[1], found[0]
-	a := f.assertAnswer(f.newQuery(query.OpSearch), "cannot-tell")
+	// Revoke f.licenceID, and make the store list it first.
+	f.loggedStatus = statuslog.StatusRevoked
+	found[0], found[1] = found[1], found[0]
+	a := f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpSearch), "cannot-tell")
 	if len(a.Found) != 2 || a.Found[0].Identifier != f.otherLicenceID {
 		t.Errorf("Found = %v, want the revoked credential last", a.Found)
 	}
@@ -124,16 +127,17 @@ func TestOnlyAnIssuerRevokes(t *testing.T) {
 	} {
 		f.licenceID = trusttest.Must(identifier.NewLicence(credentialType, "440100", "A1", 1)).Text()
 		f.loggedStatus = statuslog.StatusRevoked
-		f.assertAnswer(f.newQuery(query.OpStatus), want)
+		f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpStatus), want)
 	}
 }
 
+// A query about a licence of Guangdong is refused if it names a different province as the home.
 func TestOnlyTheHomeAnswers(t *testing.T) {
 	f := newFixture(t)
-	q := f.newQuery(query.OpStatus)
+	q := f.newMatchingQuery(query.OpStatus)
 	f.cfg.LocalProvince = shanghai
 	q.Home = "330000"
-	if got := summarize(NewSender(f.cfg, nil, f.store).Ask(t.Context(), q)); got != "wrong-home" {
+	if got := summarize(NewSender(f.cfg, noLocalHome, f.store).Ask(t.Context(), q)); got != "wrong-home" {
 		t.Errorf("Ask() = %s, want wrong-home", got)
 	}
 }

@@ -28,6 +28,8 @@ func blackImages(t testing.TB, width, height int) (asPNG, asJPEG []byte) {
 	return p.Bytes(), j.Bytes()
 }
 
+// Both the home node and the requesting node pass on only an intact JPEG or PNG of at most 32 KiB
+// and 1024 × 1024 pixels. They omit any other photo, and still show the licence.
 func TestBothEndsCheckThePhoto(t *testing.T) {
 	f := newCodeFixture(t)
 	f.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: []string{query.PhotoField}}}
@@ -60,7 +62,7 @@ func TestBothEndsCheckThePhoto(t *testing.T) {
 		"SVG":             {encodeBase64([]byte("<svg/>")), ""},
 		"an address":      {"https://app.example/photo.jpg", ""},
 	} {
-		l := f.newCard()
+		l := f.newActiveCard()
 		l.Fields[query.PhotoField] = c.given
 		f.resolveCodesTo(l)
 
@@ -70,7 +72,7 @@ func TestBothEndsCheckThePhoto(t *testing.T) {
 			return query.Answer{Outcome: query.Answered, Body: body}
 		})
 
-		ends := map[string]Answerer{"home": f.home, "requester": NewSender(requester, nil, careless)}
+		ends := map[string]Answerer{"home": f.home, "requester": NewSender(requester, noLocalHome, careless)}
 		for end, answerer := range ends {
 			a := answerer.Ask(t.Context(), f.newCodeQuery(liveCode))
 			shown, err := a.ShownLicences()
@@ -95,18 +97,20 @@ func TestBothEndsCheckThePhoto(t *testing.T) {
 	}
 }
 
+// A scanned code shows a photo only if its disclosure policy names the photo, only once, and not
+// for a revoked licence. An answer is written as "outcome status:masked name".
 func TestThePhotoIsReleasedLikeAField(t *testing.T) {
 	f := newCodeFixture(t)
 	file, _ := blackImages(t, 8, 8)
-	card := f.newCard()
+	card := f.newActiveCard()
 	card.Fields[query.PhotoField] = encodeBase64(file)
-	second := f.newLocalLicence(cardType, f.police.Code)
+	second := f.newLicenceWithoutID(cardType, f.police.Code)
 	second.Fields = card.Fields
-	assertPhotoCount := func(what, answer string, want int) {
+	assertAnswerAndPhotoCount := func(what, answer string, want int) {
 		t.Helper()
 		f.restartHome()
 		got := 0
-		for _, l := range f.assertShown(what, f.newCodeQuery(liveCode), answer) {
+		for _, l := range f.assertCodeAnswer(what, f.newCodeQuery(liveCode), answer) {
 			if l.Fields[query.PhotoField] != "" {
 				got++
 			}
@@ -119,21 +123,21 @@ func TestThePhotoIsReleasedLikeAField(t *testing.T) {
 
 	f.resolveCodesTo(card)
 	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
-	assertPhotoCount("by default", "answered active:示**", 0)
+	assertAnswerAndPhotoCount("by default", "answered active:示**", 0)
 
 	f.storedLicences = []adapter.Licence{card}
-	info := f.home.Ask(t.Context(), f.newQuery(query.OpInfo))
+	info := f.home.Ask(t.Context(), f.newMatchingQuery(query.OpInfo))
 	if len(info.Fields) == 0 || info.Fields[query.PhotoField] != "" {
 		t.Errorf("info = %s with %v, want fields without the photo", summarize(info), info.Fields)
 	}
 
 	f.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: []string{query.PhotoField}}}
 	f.resolveCodesTo(card, second)
-	assertPhotoCount("two licences", "answered active:示** active:示**", 1)
+	assertAnswerAndPhotoCount("two licences", "answered active:示** active:示**", 1)
 
 	f.resolveCodesTo(card)
 	f.revokedName = f.licenceID
-	assertPhotoCount("revoked", "answered revoked:示**", 0)
+	assertAnswerAndPhotoCount("revoked", "answered revoked:示**", 0)
 }
 
 func FuzzReadPhoto(f *testing.F) {

@@ -73,12 +73,12 @@ func newCodeFixture(t *testing.T) *codeFixture {
 		Settings: config.Store{Patterns: []string{"app", "paper"}, AllIdentifiers: true},
 		Adapter:  f,
 	}}
-	f.resolveCodesTo(f.newCard())
+	f.resolveCodesTo(f.newActiveCard())
 	f.restartHome()
 	return f
 }
 
-func (f *codeFixture) newCard() adapter.Licence {
+func (f *codeFixture) newActiveCard() adapter.Licence {
 	return adapter.Licence{
 		Identifier: f.licenceID,
 		Authority:  f.police.Code,
@@ -94,9 +94,9 @@ func (f *codeFixture) newCard() adapter.Licence {
 	}
 }
 
-// newLocalLicence returns a licence that has only a local number.
-func (f *codeFixture) newLocalLicence(credentialType, authority string) adapter.Licence {
-	l := f.newCard()
+// newLicenceWithoutID returns a licence that has only a local number.
+func (f *codeFixture) newLicenceWithoutID(credentialType, authority string) adapter.Licence {
+	l := f.newActiveCard()
 	l.Identifier = ""
 	l.LocalNumber = "L1"
 	l.Type = credentialType
@@ -147,9 +147,9 @@ func (f *codeFixture) newCodeQuery(code string) query.Query {
 	return query.CodeRequest{Code: []byte(code), Pattern: id}.ToQuery(q)
 }
 
-// assertShown checks the reason, match or outcome of the answer, and the status and masked name of
+// assertCodeAnswer checks the reason, match or outcome of the answer, and the status and masked name of
 // each licence.
-func (f *codeFixture) assertShown(what string, q query.Query, want string) []query.DisclosedLicence {
+func (f *codeFixture) assertCodeAnswer(what string, q query.Query, want string) []query.DisclosedLicence {
 	f.Helper()
 	a := f.home.Ask(f.Context(), q)
 	got := summarize(a)
@@ -165,6 +165,8 @@ func (f *codeFixture) assertShown(what string, q query.Query, want string) []que
 	return shown
 }
 
+// The store resolves the code to an active licence of 示例甲 with a number, a date and an address. By
+// default the answer has none of those fields, and needs one call of the store and no Raft write.
 func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 	f := newCodeFixture(t)
 	q := f.newCodeQuery(liveCode)
@@ -198,11 +200,11 @@ func TestWhatTheResolverSays(t *testing.T) {
 		adapter.CodeExpired: "code-ended",
 		adapter.CodeUsed:    "code-spent",
 		adapter.CodeUnknown: "not-found",
-		adapter.CodeGood:    "bad-store-answer",
+		adapter.CodeGood:    "bad-store-answer", // without a licence
 		"":                  "bad-store-answer",
 	} {
 		f.resolution = adapter.Resolution{State: state}
-		f.assertShown(string(state), f.newCodeQuery(liveCode), want)
+		f.assertCodeAnswer(string(state), f.newCodeQuery(liveCode), want)
 	}
 
 	for failure, want := range map[error]string{
@@ -211,7 +213,7 @@ func TestWhatTheResolverSays(t *testing.T) {
 	} {
 		f.resolveErr = failure
 		f.adapterCalls = 0
-		f.assertShown(failure.Error(), f.newCodeQuery(liveCode), want)
+		f.assertCodeAnswer(failure.Error(), f.newCodeQuery(liveCode), want)
 		if f.adapterCalls != 1 {
 			t.Errorf("%v: the resolver got the code %d times", failure, f.adapterCalls)
 		}
@@ -225,9 +227,9 @@ func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 	noPurpose := f.newCodeQuery(liveCode)
 	asPrinted := query.CodeRequest{Code: []byte(liveCode), Pattern: "paper"}.ToQuery(f.newCodeQuery(liveCode))
 	noPurpose.Purpose = ""
-	f.assertShown("a look-alike", f.newCodeQuery("https://app.example.net/Secret01"), "not-its-code")
-	f.assertShown("another pattern", asPrinted, "not-its-code")
-	f.assertShown("no purpose", noPurpose, "purpose-needed")
+	f.assertCodeAnswer("a look-alike", f.newCodeQuery("https://app.example.net/Secret01"), "not-its-code")
+	f.assertCodeAnswer("another pattern", asPrinted, "not-its-code")
+	f.assertCodeAnswer("no purpose", noPurpose, "purpose-needed")
 	cfg := f.cfg
 	q := f.newCodeQuery(liveCode)
 	cfg.LocalProvince = shanghai
@@ -243,10 +245,10 @@ func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 }
 
 // TestNoRevocationEscapesThroughACode checks that a code never shows a revoked licence as active,
-// however the resolver names the licence.
+// however the resolver names the licence. An answer is written as "outcome status:masked name".
 func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	f := newCodeFixture(t)
-	both := f.newCard()
+	both := f.newActiveCard()
 	both.LocalNumber = "l1  "
 	f.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{
 		Pattern:    "app",
@@ -257,14 +259,14 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	f.restartHome()
 	f.resolveCodesTo(both)
 	f.revokedName = f.licenceID
-	for _, l := range f.assertShown("a padded number", f.newCodeQuery(liveCode), "answered revoked:示**") {
+	for _, l := range f.assertCodeAnswer("a padded number", f.newCodeQuery(liveCode), "answered revoked:示**") {
 		if l.HolderCode != "" || l.Fields != nil {
 			t.Errorf("a revoked licence yields %+v", l)
 		}
 	}
 
-	f.resolveCodesTo(f.newCard())
-	f.assertShown("the local number is omitted", f.newCodeQuery(liveCode), "bad-store-answer")
+	f.resolveCodesTo(f.newActiveCard())
+	f.assertCodeAnswer("the local number is omitted", f.newCodeQuery(liveCode), "bad-store-answer")
 
 	f.cfg.Stores = []Store{
 		{Settings: config.Store{LocalNumbers: true}, Adapter: f},
@@ -272,7 +274,7 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	}
 	f.restartHome()
 	f.storedLicences = []adapter.Licence{both}
-	f.assertShown("another store keeps it", f.newCodeQuery(liveCode), "answered revoked:示**")
+	f.assertCodeAnswer("another store keeps it", f.newCodeQuery(liveCode), "answered revoked:示**")
 }
 
 // verdictOnCode returns the clerk's verdict on the live code.
@@ -282,9 +284,11 @@ func (f *codeFixture) verdictOnCode() *verdict.Verdict {
 	return verdict.JudgeHomeAnswer(f.view, verdict.Input{Now: f.now}, verdict.HomeAnswer{Pattern: "app"}, &q, &a)
 }
 
+// A licence without an identifier is valid only if its store has AllIdentifiers, as it does at
+// first. Otherwise it might be revoked under an identifier that the store omits.
 func TestARecordWithoutItsIdentifier(t *testing.T) {
 	f := newCodeFixture(t)
-	f.resolveCodesTo(f.newLocalLicence(cardType, f.police.Code))
+	f.resolveCodesTo(f.newLicenceWithoutID(cardType, f.police.Code))
 	if v := f.verdictOnCode(); v.Result != verdict.Valid {
 		t.Errorf("from a store that reports all identifiers: %s %v, want valid", v.Result, v.Reasons)
 	}
@@ -298,25 +302,28 @@ func TestARecordWithoutItsIdentifier(t *testing.T) {
 	}
 }
 
+// The store reports the licence as active, but its dates decide. 长期 means no expiry date, and 示**
+// is the holder's masked name.
 func TestTheNodeAppliesARecordsDates(t *testing.T) {
 	f := newCodeFixture(t)
 	today := f.now.Std().In(trust.ChinaZone).Format(time.DateOnly)
-	for _, c := range [][3]string{
+	for _, c := range []struct{ field, value, wantStatus string }{
 		{"certificateExpiringDate", "1999-01-01", expired},
 		{"certificateExpiringDate", today + " 00:00:00", active},
 		{"certificateExpiringDate", "长期", active},
 		{"certificateExpiringDate", "soon", unknown},
 		{"certificateEffectiveDate", "2999-01-01", notYetValid},
 	} {
-		l := f.newCard()
-		l.Fields[c[0]] = c[1]
+		l := f.newActiveCard()
+		l.Fields[c.field] = c.value
 		f.resolveCodesTo(l)
-		f.assertShown(c[0]+" "+c[1], f.newCodeQuery(liveCode), "answered "+c[2]+":示**")
+		f.assertCodeAnswer(c.field+" "+c.value, f.newCodeQuery(liveCode), "answered "+c.wantStatus+":示**")
 	}
 }
 
 // TestAHomeSpeaksOnlyForItsOwn checks that both the home node and the requesting node reject a
-// licence whose authority or type does not belong to the home province.
+// licence whose authority or type does not belong to the home province. The home is Guangdong (44),
+// which may issue the types 11990000000000001G*.
 func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 	f := newCodeFixture(t)
 	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("status")}
@@ -343,8 +350,8 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 			relayed = "home-overreaches"
 		}
 
-		f.resolveCodesTo(f.newLocalLicence(c.credentialType, c.authority))
-		f.assertShown(fmt.Sprint(c), f.newCodeQuery(liveCode), want)
+		f.resolveCodesTo(f.newLicenceWithoutID(c.credentialType, c.authority))
+		f.assertCodeAnswer(fmt.Sprint(c), f.newCodeQuery(liveCode), want)
 		body := trusttest.Must(strictjson.Marshal(query.CodeAnswer{
 			Licences: []query.DisclosedLicence{{Type: c.credentialType, Authority: c.authority, Status: active}},
 		}))
@@ -352,7 +359,7 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 			return query.Answer{Outcome: query.Answered, Body: body}
 		})
 
-		sender := NewSender(requester, nil, dishonest)
+		sender := NewSender(requester, noLocalHome, dishonest)
 		if got := summarize(sender.Ask(t.Context(), f.newCodeQuery(liveCode))); got != relayed {
 			t.Errorf("%v: the requesting node says %s, want %s", c, got, relayed)
 		}
@@ -360,7 +367,7 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 }
 
 // TestACodeOfSomebodyElse checks that a code shows a licence only if it matches the holder, type
-// and identifier that the query states.
+// and identifier that the query states. An answer is written as "match status:masked names".
 func TestACodeOfSomebodyElse(t *testing.T) {
 	type holders = []query.Holder
 	own := query.Holder{Name: holderName, Number: holderNumber}
@@ -398,53 +405,57 @@ func TestACodeOfSomebodyElse(t *testing.T) {
 		},
 	} {
 		f := newCodeFixture(t)
-		l := f.newCard()
+		l := f.newActiveCard()
 		q := f.newCodeQuery(liveCode)
 		l.Holders = c.stored
 		q.Holder = c.stated
 		f.resolveCodesTo(l)
-		f.assertShown(what, q, c.want)
+		f.assertCodeAnswer(what, q, c.want)
 	}
 
 	f := newCodeFixture(t)
 	q := f.newCodeQuery(liveCode)
 	q.Type = "11990000000000001G002"
-	f.assertShown("another type", q, "different")
-	f.assertShown("the code names the licence", f.newCodeQuery(printedCode+"?id="+f.licenceID), "answered active:示**")
-	f.assertShown("the code names another", f.newCodeQuery(printedCode+"?id="+f.otherLicenceID), "bad-store-answer")
+	f.assertCodeAnswer("another type", q, "different")
+	f.assertCodeAnswer("the code names the licence",
+		f.newCodeQuery(printedCode+"?id="+f.licenceID), "answered active:示**")
+	f.assertCodeAnswer("the code names another",
+		f.newCodeQuery(printedCode+"?id="+f.otherLicenceID), "bad-store-answer")
 }
 
 // A code shows a type that is not open to queries only if its pattern's policy names the type. A
-// sensitive type must also be opened by the trust list.
+// sensitive type must also be opened by the trust list. The live code has the pattern "app". An
+// answer is written as "outcome status:masked name".
 func TestClosedTypesStayClosed(t *testing.T) {
 	f := newCodeFixture(t)
-	sensitive := f.newLocalLicence(closedType, f.police.Code)
+	sensitive := f.newLicenceWithoutID(closedType, f.police.Code)
 	typed := f.newCodeQuery(liveCode)
 	typed.Type = closedType
-	f.assertShown("asked for", typed, "right-needed")
+	f.assertCodeAnswer("asked for", typed, "right-needed")
 	if f.adapterCalls != 0 {
 		t.Error("a refusal has spent the code")
 	}
 
-	f.resolveCodesTo(sensitive, f.newCard())
-	f.assertShown("beside an open one", f.newCodeQuery(liveCode), "answered active:示**")
+	f.resolveCodesTo(sensitive, f.newActiveCard())
+	f.assertCodeAnswer("beside an open one", f.newCodeQuery(liveCode), "answered active:示**")
 	f.resolveCodesTo(sensitive)
-	f.assertShown("alone", f.newCodeQuery(liveCode), "right-needed")
+	f.assertCodeAnswer("alone", f.newCodeQuery(liveCode), "right-needed")
 	f.cfg.Settings().Codes = []config.CodeDisclosurePolicy{
 		{Pattern: "app", Types: []string{closedType}, MatchOnly: true},
 	}
 	f.restartHome()
-	f.assertShown("opened", typed, "same active:")
-	f.assertShown("opened for another pattern", f.newCodeQuery(printedCode), "not-found")
+	f.assertCodeAnswer("opened", typed, "same active:")
+	f.assertCodeAnswer("opened for another pattern", f.newCodeQuery(printedCode), "not-found")
 	f.setTypeFlags(closedType, typeFlags{sensitive: true})
-	f.assertShown("sensitive", typed, "right-needed")
-	f.assertShown("sensitive, and not asked for", f.newCodeQuery(liveCode), "right-needed")
+	f.assertCodeAnswer("sensitive", typed, "right-needed")
+	f.assertCodeAnswer("sensitive, and not asked for", f.newCodeQuery(liveCode), "right-needed")
 	f.setTypeFlags(closedType, typeFlags{sensitive: true, opened: true})
-	f.assertShown("sensitive, and opened by the trust list", typed, "same active:")
+	f.assertCodeAnswer("sensitive, and opened by the trust list", typed, "same active:")
 }
 
 // TestReleasesOfACode checks which fields a scanned code discloses by default, under a disclosure
-// policy, and with the right "info".
+// policy, and with the right "info". The live code has the pattern "app", and the printed code
+// "paper". Both show a licence with a number, an expiry date and an address.
 func TestReleasesOfACode(t *testing.T) {
 	f := newCodeFixture(t)
 	const withDisclosure, withoutDisclosure = true, false
@@ -453,7 +464,7 @@ func TestReleasesOfACode(t *testing.T) {
 		q := f.newCodeQuery(code)
 		q.Body = bytes.Replace(q.Body, []byte("{"), fmt.Appendf(nil, `{"disclose":%t,`, disclose), 1)
 		f.restartHome()
-		return append(f.assertShown(code, q, "answered active:示**"), query.DisclosedLicence{})[0]
+		return append(f.assertCodeAnswer(code, q, "answered active:示**"), query.DisclosedLicence{})[0]
 	}
 
 	got := fmt.Sprint(resolveLicence(printedCode, withDisclosure).Fields)
@@ -478,15 +489,15 @@ func TestReleasesOfACode(t *testing.T) {
 		t.Error("a printed code releases a holder code")
 	}
 
-	f.storedLicences = []adapter.Licence{f.newCard()}
+	f.storedLicences = []adapter.Licence{f.newActiveCard()}
 	for _, c := range []struct {
 		op   query.Operation
 		want string
 	}{{query.OpCopy, "code-wrong"}, {query.OpInfo, "answered active"}, {query.OpInfo, "code-used"}} {
-		q := f.newQuery(c.op)
+		q := f.newMatchingQuery(c.op)
 		q.Identifier = l.Identifier
 		q.HolderCode = l.HolderCode
-		f.assertAnswer(q, c.want)
+		f.assertAnswerAndNoLeak(q, c.want)
 	}
 
 	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
@@ -499,6 +510,8 @@ func TestReleasesOfACode(t *testing.T) {
 	}
 }
 
+// An office that guesses codes is blocked from resolving more of them, but its other queries and
+// other offices still work. Guesses at the holder of a printed code are limited too.
 func TestTenThousandGuessedCodes(t *testing.T) {
 	f := newCodeFixture(t)
 	f.resolution = adapter.Resolution{State: adapter.CodeUnknown}
@@ -520,31 +533,36 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 		t.Error("the Raft log contains a guessed code")
 	}
 
-	f.resolveCodesTo(f.newCard())
-	f.storedLicences = []adapter.Licence{f.newCard()}
+	f.resolveCodesTo(f.newActiveCard())
+	f.storedLicences = []adapter.Licence{f.newActiveCard()}
 	q := newGuess(0)
-	f.assertShown("a right guess", q, "too-many-guesses")
-	f.assertAnswer(f.newQuery(query.OpStatus), "answered active")
+	f.assertCodeAnswer("a right guess", q, "too-many-guesses")
+	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpStatus), "answered active")
 	q.Authority = identifier.USCC(trusttest.AuthorityCode(shanghai, 8))
-	f.assertShown("another office", q, "same active:示**")
+	f.assertCodeAnswer("another office", q, "same active:示**")
 
 	q = query.CodeRequest{Code: []byte(printedCode), Pattern: "paper"}.ToQuery(q)
-	for q.Holder.Name = "示例乙"; f.adapterCalls < defaultMissesPerRequester+2+defaultMissesPerPerson && !t.Failed(); {
-		f.assertShown("a guess at the holder of a paper", q, "different")
+	q.Holder.Name = "示例乙"
+
+	const earlierCalls = defaultMissesPerRequester + 2 // the guesses and the two answered queries
+	for f.adapterCalls < earlierCalls+defaultMissesPerPerson && !t.Failed() {
+		f.assertCodeAnswer("a guess at the holder of a paper", q, "different")
 	}
 
-	f.assertShown("one more", q, "too-many-guesses")
+	f.assertCodeAnswer("one more", q, "too-many-guesses")
 }
 
+// One store resolves the code to an active licence, but the status comes from the store that keeps
+// the licence. An answer is written as "outcome status:masked name".
 func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
 	f := newCodeFixture(t)
 	resolver := f.cfg.Stores[0]
-	kept := f.newCard()
+	kept := f.newActiveCard()
 	kept.Status = revoked
 	f.storedLicences = []adapter.Licence{kept}
 	f.cfg.Stores = []Store{{Adapter: f}, resolver}
 	f.restartHome()
-	f.assertShown("an adapter keeps it", f.newCodeQuery(liveCode), "answered revoked:示**")
+	f.assertCodeAnswer("an adapter keeps it", f.newCodeQuery(liveCode), "answered revoked:示**")
 	for want, storeAnswer := range map[string]query.Answer{
 		"answered active:示**":  {Outcome: query.Answered, Status: active},
 		"answered revoked:示**": {Outcome: query.Answered, Status: revoked},
@@ -557,8 +575,8 @@ func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
 		})}
 
 		f.restartHome()
-		f.resolveCodesTo(f.newCard())
-		f.assertShown("a store with a dialect keeps it", f.newCodeQuery(liveCode), want)
+		f.resolveCodesTo(f.newActiveCard())
+		f.assertCodeAnswer("a store with a dialect keeps it", f.newCodeQuery(liveCode), want)
 	}
 }
 
@@ -566,20 +584,22 @@ func TestTheStoreDecidesOnALicenceWithoutAnIdentifier(t *testing.T) {
 	f := newCodeFixture(t)
 	f.cfg.Stores[0].Settings.LocalNumbers = true
 	f.restartHome()
-	for _, c := range []struct{ stored, end, want string }{
+	for _, c := range []struct{ storeStatus, expiryDate, want string }{
 		{active, "长期", active},
 		{revoked, "长期", revoked},
 		{active, "1999-01-01", expired},
 	} {
-		l := f.newLocalLicence(cardType, f.police.Code)
-		l.Status = c.stored
-		l.Fields["certificateExpiringDate"] = c.end
+		l := f.newLicenceWithoutID(cardType, f.police.Code)
+		l.Status = c.storeStatus
+		l.Fields["certificateExpiringDate"] = c.expiryDate
 		f.storedLicences = []adapter.Licence{l}
-		f.revokedName = l.LocalName() // no reader looks there
-		f.assertAnswer(f.newQueryAbout(query.OpStatus, l.LocalName()), "answered "+c.want)
+		f.revokedName = l.LocalName() // a logged revocation of a local name is ignored
+		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, l.LocalName()), "answered "+c.want)
 	}
 }
 
+// Codes that are expired or used, or that make the resolver fail, are limited to ten times
+// MissesPerRequester.
 func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
 	for state, failure := range map[adapter.CodeState]error{
 		adapter.CodeExpired: nil,
@@ -602,6 +622,8 @@ func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
 	}
 }
 
+// The code is genuine, but shows a card and not the requested title. Three such queries are
+// answered although only two misses are allowed.
 func TestAGoodCodeWithoutTheTypeIsNotAGuess(t *testing.T) {
 	f := newCodeFixture(t)
 	f.cfg.Settings().MissesPerRequester = 2
@@ -609,15 +631,17 @@ func TestAGoodCodeWithoutTheTypeIsNotAGuess(t *testing.T) {
 	q := f.newCodeQuery(liveCode)
 	q.Type = titleType
 	for range 3 {
-		f.assertShown("the holder is missing the type", q, "different")
+		f.assertCodeAnswer("the holder is missing the type", q, "different")
 	}
 }
 
+// If a printed code belongs to a type that is not open to queries, the answer does not reveal that
+// the licence exists.
 func TestAPrintedCodeHidesAClosedType(t *testing.T) {
 	f := newCodeFixture(t)
-	f.resolveCodesTo(f.newLocalLicence(closedType, f.police.Code))
+	f.resolveCodesTo(f.newLicenceWithoutID(closedType, f.police.Code))
 	q := f.newCodeQuery(printedCode)
-	f.assertShown("any type", q, "not-found")
+	f.assertCodeAnswer("any type", q, "not-found")
 	q.Type = cardType
-	f.assertShown("an open type", q, "not-found")
+	f.assertCodeAnswer("an open type", q, "not-found")
 }

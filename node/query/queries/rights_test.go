@@ -10,15 +10,17 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
+// The table maps the granted rights to the queries that they allow; "open" means that the type is
+// open to everyone. Any other query is refused before it reaches the store.
 func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 	f := newFixture(t)
-	byHolder := f.newQuery(query.OpCompare)
+	byHolder := f.newMatchingQuery(query.OpCompare)
 	byHolder.Identifier = ""
 	queries := map[string]query.Query{
-		"status":    f.newQuery(query.OpStatus),
-		"compare":   f.newQuery(query.OpCompare),
+		"status":    f.newMatchingQuery(query.OpStatus),
+		"compare":   f.newMatchingQuery(query.OpCompare),
 		"by-holder": byHolder,
-		"identity":  f.newQuery(query.OpIdentity),
+		"identity":  f.newMatchingQuery(query.OpIdentity),
 	}
 	for granted, want := range map[string]string{
 		"":               "",
@@ -66,15 +68,15 @@ func TestTheHolderOpensAClosedType(t *testing.T) {
 	info := f.newQueryWithHolderCode(query.OpInfo)
 	status := info
 	status.Operation = query.OpStatus
-	f.assertAnswer(status, "answered active")
-	f.assertAnswer(info, "answered active")
-	f.assertAnswer(status, "code-used")
+	f.assertAnswerAndNoLeak(status, "answered active")
+	f.assertAnswerAndNoLeak(info, "answered active")
+	f.assertAnswerAndNoLeak(status, "code-used")
 
 	status.HolderCode = ""
 	status.Authority = HolderPlatform
-	f.assertAnswer(status, "right-needed")
+	f.assertAnswerAndNoLeak(status, "right-needed")
 	status.From = guangdong
-	f.assertAnswer(status, "answered active")
+	f.assertAnswerAndNoLeak(status, "answered active")
 }
 
 // typeFlags says whether the national catalogue marks a credential type as sensitive, and whether
@@ -90,6 +92,9 @@ func (f *fixture) setTypeFlags(credentialType string, flags typeFlags) {
 	}
 }
 
+// If the national catalogue marks a type as sensitive, general settings no longer allow queries
+// about it, unless the home's trust list opens it. A right that names the type and a holder code
+// still work.
 func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 	f := newFixture(t)
 	operations := []query.Operation{
@@ -120,7 +125,7 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 			f.setTypeFlags(cardType, flags)
 			var allowed []string
 			for _, op := range operations {
-				q := f.newQuery(op)
+				q := f.newMatchingQuery(op)
 				asked := false
 				if op == query.OpSearch {
 					q.Identifier = ""
@@ -151,5 +156,5 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 	*f.cfg.Settings() = config.Services{}
 	f.restartHome()
 	f.setTypeFlags(cardType, typeFlags{sensitive: true})
-	f.assertAnswer(f.newQueryWithHolderCode(query.OpInfo), "answered active")
+	f.assertAnswerAndNoLeak(f.newQueryWithHolderCode(query.OpInfo), "answered active")
 }

@@ -7,13 +7,15 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
+// A query is refused if it has a member that its operation would ignore. f.licenceID has the type
+// cardType.
 func TestAnIgnoredMemberIsRefused(t *testing.T) {
 	f := newFixture(t)
 	holder := api.Holder{Name: new(holderName)}
 	fields := map[string]string{fieldHolderName: holderName}
 	for i, c := range []struct {
-		q  api.Query
-		ok bool
+		q            api.Query
+		wantAccepted bool
 	}{
 		{api.Query{Operation: query.OpStatus, Identifier: f.licenceID, Type: cardType}, true},
 		{api.Query{Operation: query.OpStatus, LocalNumber: "1", Type: cardType, Issuer: f.police.Code}, true},
@@ -37,8 +39,8 @@ func TestAnIgnoredMemberIsRefused(t *testing.T) {
 		{api.Query{Operation: query.OpSearch, Identifier: f.licenceID, Type: cardType, Holder: holder}, false},
 		{api.Query{Operation: query.OpCode}, false},
 	} {
-		if err := checkNoIgnoredMembers(&c.q); (err == nil) != c.ok {
-			t.Errorf("query %d (%s): checkMembers = %v, want accepted: %v", i, c.q.Operation, err, c.ok)
+		if err := checkNoIgnoredMembers(&c.q); (err == nil) != c.wantAccepted {
+			t.Errorf("query %d (%s): checkNoIgnoredMembers = %v, want accepted: %v", i, c.q.Operation, err, c.wantAccepted)
 		}
 	}
 }

@@ -29,33 +29,37 @@ func newFixtureWithHolders(t *testing.T, holders, numbers string) *fixture {
 
 func (f *fixture) assertSearchByName(name, want string) {
 	f.Helper()
-	q := f.newQuery(query.OpSearch)
+	q := f.newMatchingQuery(query.OpSearch)
 	q.Holder.Name = name
-	if a := f.assertAnswer(q, want); (len(a.Found) == 1) != (a.Outcome == query.Answered) {
+	if a := f.assertAnswerAndNoLeak(q, want); (len(a.Found) == 1) != (a.Outcome == query.Answered) {
 		f.Errorf("a search for %+q is %s with %d hits", name, want, len(a.Found))
 	}
 }
 
+// The store searches by holderNumber alone, so the node compares the stated name with the stored
+// one. Co-owners are separated by 、.
 func TestSearchComparesTheName(t *testing.T) {
 	const partner = "990000199001010025"
-	for _, row := range []struct{ stated, holders, numbers, want string }{
+	for _, row := range []struct{ statedName, storedNames, storedNumbers, want string }{
 		{holderName, holderName, holderNumber, "answered"},
 		{"", holderName, holderNumber, "answered"},
 		{"示例乙", holderName, holderNumber, "not-found"},
-		{"刘\ue863", "刘\u4dae", holderNumber, "answered"},
+		{"刘\ue863", "刘\u4dae", holderNumber, "answered"}, // two encodings of one character
 		{"刘\u4dae", "刘?", holderNumber, "cannot-tell"},
 		{"示例乙", "示**", holderNumber, "cannot-tell"},
 		{holderName, "示例乙、" + holderName, partner + "、" + holderNumber, "answered"},
 		{"示例乙", "示例乙、" + holderName, partner + "、" + holderNumber, "not-found"},
 	} {
-		f := newFixtureWithHolders(t, row.holders, row.numbers)
-		f.assertSearchByName(row.stated, row.want)
+		f := newFixtureWithHolders(t, row.storedNames, row.storedNumbers)
+		f.assertSearchByName(row.statedName, row.want)
 		if len(f.usageRecords) != 1 {
-			t.Errorf("a search for %+q left %d records, want 1", row.stated, len(f.usageRecords))
+			t.Errorf("a search for %+q left %d records, want 1", row.statedName, len(f.usageRecords))
 		}
 	}
 }
 
+// Searches with the right number and a wrong name block both searches and identity checks for that
+// person. They do not count if the stored name is masked, because they then reveal nothing.
 func TestSearchesShareTheLimitOnGuesses(t *testing.T) {
 	f := newFixtureWithHolders(t, holderName, holderNumber)
 	for i := range defaultMissesPerPerson {
@@ -63,7 +67,7 @@ func TestSearchesShareTheLimitOnGuesses(t *testing.T) {
 	}
 
 	f.assertSearchByName(holderName, "too-many-guesses")
-	f.assertAnswer(f.newQuery(query.OpIdentity), "too-many-guesses")
+	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpIdentity), "too-many-guesses")
 
 	f = newFixtureWithHolders(t, "示**", holderNumber)
 	for i := range defaultMissesPerPerson + 1 {

@@ -19,20 +19,22 @@ func TestQueriesGetOneSpellingOfTheIdentifier(t *testing.T) {
 		},
 	} {
 		if err := Normalize(&q); err != nil || q.Identifier != identifier.RootOID+"."+rootless {
-			t.Errorf("normalize(%s) = %q, %v, want the whole identifier in upper case", q.Operation, q.Identifier, err)
+			t.Errorf("Normalize(%s) = %q, %v, want the whole identifier in upper case", q.Operation, q.Identifier, err)
 		}
 	}
 }
 
 const (
-	rareName  = "刘\u4dae"
-	oldNumber = "990000900101001"
+	rareName       = "刘\u4dae"
+	number15Digits = "990000900101001" // the old form of holderNumber
 )
 
+// Names and identity numbers match across their spellings. rareName is 刘\u4dae, which old systems
+// write as 刘\ue863 or 刘?. holderNumber has 18 digits and ends in the check digit 7.
 func TestSpellingsOfAPerson(t *testing.T) {
-	for _, c := range []struct{ storedName, storedNumber, name, number, match, search string }{
-		{rareName, holderNumber, "\u202d刘\ue863\u202c", oldNumber, "same", "answered"},
-		{"刘\ue863", oldNumber, rareName, "９９" + holderNumber[2:], "same", "answered"},
+	for _, c := range []struct{ storedName, storedNumber, name, number, wantMatch, wantSearch string }{
+		{rareName, holderNumber, "\u202d刘\ue863\u202c", number15Digits, "same", "answered"},
+		{"刘\ue863", number15Digits, rareName, "９９" + holderNumber[2:], "same", "answered"},
 		{"刘?", holderNumber, rareName, holderNumber, "cannot-tell", "cannot-tell"},
 		{"刘?", holderNumber, "刘?", holderNumber, "cannot-tell", "name-unclear"},
 		{rareName, holderNumber, "刘\ue000", holderNumber, "cannot-tell", "name-unclear"},
@@ -45,32 +47,35 @@ func TestSpellingsOfAPerson(t *testing.T) {
 		{rareName, holderNumber, rareName, "\u200b", "incomplete", "incomplete"},
 	} {
 		f := newFixture(t)
-		f.useFakeAdapter().licences[0].Holders = []query.Holder{{Name: c.storedName, Number: c.storedNumber}}
+		f.useStoreWithCardAndTitle().licences[0].Holders = []query.Holder{{Name: c.storedName, Number: c.storedNumber}}
 		for op, want := range map[query.Operation]string{
-			query.OpIdentity: c.match,
-			query.OpCompare:  c.match,
-			query.OpSearch:   c.search,
+			query.OpIdentity: c.wantMatch,
+			query.OpCompare:  c.wantMatch,
+			query.OpSearch:   c.wantSearch,
 		} {
-			q := f.newQuery(op)
+			q := f.newMatchingQuery(op)
 			q.Identifier = ""
 			q.Holder = query.Holder{Name: c.name, Number: c.number}
 			if op == query.OpCompare && want == "same" {
 				want += " active"
 			}
 
-			if a := f.assertAnswer(q, want); op == query.OpSearch && a.Outcome == query.Answered && len(a.Found) != 1 {
+			a := f.assertAnswerAndNoLeak(q, want)
+			if op == query.OpSearch && a.Outcome == query.Answered && len(a.Found) != 1 {
 				t.Errorf("%+q finds %d licences, want 1", c.name, len(a.Found))
 			}
 		}
 	}
 }
 
+// A search by an 18-digit identity number, which finds one licence, also tries the old 15-digit
+// form. The table maps the store's outcome for the old form to the number of licences found.
 func TestSearchJoinsOldAndNewNumbers(t *testing.T) {
 	f := newFixture(t)
 	f.allowSearch()
 	for old, want := range map[query.Outcome]int{query.Answered: 2, query.Malformed: 1, query.TryLater: 0} {
 		f.store = func(q query.Query) query.Answer {
-			if q.Holder.Number != oldNumber {
+			if q.Holder.Number != number15Digits {
 				return f.answerHonestly(q)
 			} else if old != query.Answered {
 				return query.Answer{Outcome: old}
@@ -79,7 +84,7 @@ func TestSearchJoinsOldAndNewNumbers(t *testing.T) {
 			return query.Answer{Outcome: old, Found: []query.SearchResult{{Identifier: f.otherLicenceID}}}
 		}
 
-		if a := f.home.Ask(t.Context(), f.newQuery(query.OpSearch)); len(a.Found) != want {
+		if a := f.home.Ask(t.Context(), f.newMatchingQuery(query.OpSearch)); len(a.Found) != want {
 			t.Errorf("with %s for the old number: %s, %d licences, want %d", old, summarize(a), len(a.Found), want)
 		}
 	}
@@ -89,49 +94,51 @@ func TestSearchJoinsOldAndNewNumbers(t *testing.T) {
 // or with full-width digits.
 func TestSpellingsShareTheLimit(t *testing.T) {
 	f := newFixture(t)
-	f.useFakeAdapter().licences[0].Holders[0].Name = rareName
-	q := f.newQuery(query.OpIdentity)
+	f.useStoreWithCardAndTitle().licences[0].Holders[0].Name = rareName
+	q := f.newMatchingQuery(query.OpIdentity)
 	for i := range defaultMissesPerPerson {
 		q.Holder = query.Holder{
 			Name:   "刘" + string(rune(0xe000+i)),
-			Number: []string{holderNumber, oldNumber, "９９" + oldNumber[2:]}[i%3],
+			Number: []string{holderNumber, number15Digits, "９９" + number15Digits[2:]}[i%3],
 		}
-		f.assertAnswer(q, "cannot-tell")
+		f.assertAnswerAndNoLeak(q, "cannot-tell")
 	}
 
 	q.Holder.Name = rareName
-	f.assertAnswer(q, "too-many-guesses")
+	f.assertAnswerAndNoLeak(q, "too-many-guesses")
 }
 
 // Names that differ only in private-use characters or question marks share one limit on guesses.
 func TestPrivateCodesShareTheLimitOfAName(t *testing.T) {
 	f := newFixture(t)
-	f.useFakeAdapter()
-	q := f.newQuery(query.OpIdentity)
+	f.useStoreWithCardAndTitle()
+	q := f.newMatchingQuery(query.OpIdentity)
 	for i := range defaultMissesPerPerson {
 		q.Holder = query.Holder{Name: "刘" + string(rune(0xe000+i)), Number: "E" + strings.Repeat("1", i)}
-		f.assertAnswer(q, "not-found")
+		f.assertAnswerAndNoLeak(q, "not-found")
 	}
 
 	q.Holder = query.Holder{Name: "刘??", Number: holderNumber}
-	f.assertAnswer(q, "too-many-guesses")
+	f.assertAnswerAndNoLeak(q, "too-many-guesses")
 }
 
-// Shops have registration numbers of 15 digits, and some read as an old identity number.
+// Shops have registration numbers of 15 digits, and some read as an old identity number. The store
+// finds such a shop if the search has no number type. A search for a citizen's 18-digit number must
+// not find it.
 func TestOldNumberIsAskedAsACitizens(t *testing.T) {
 	f := newFixture(t)
 	f.allowSearch()
 	f.store = func(q query.Query) query.Answer {
-		if q.Holder.Number == oldNumber && q.Holder.NumberType == "" {
+		if q.Holder.Number == number15Digits && q.Holder.NumberType == "" {
 			return query.Answer{Outcome: query.Answered, Found: []query.SearchResult{{Identifier: f.otherLicenceID}}}
 		}
 
 		return query.Answer{Outcome: query.NotFound}
 	}
 
-	for stated, want := range map[string]string{holderNumber: "not-found", oldNumber: "answered"} {
-		q := f.newQuery(query.OpSearch)
+	for stated, want := range map[string]string{holderNumber: "not-found", number15Digits: "answered"} {
+		q := f.newMatchingQuery(query.OpSearch)
 		q.Holder = query.Holder{Number: stated}
-		f.assertAnswer(q, want)
+		f.assertAnswerAndNoLeak(q, want)
 	}
 }

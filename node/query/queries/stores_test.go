@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/trust"
@@ -81,9 +82,9 @@ func (r registryWithRevocation) Events(
 	}}, nil
 }
 
-// useFakeAdapter gives the home one store with local numbers. It has a card, and a shared title with
+// useStoreWithCardAndTitle gives the home one store with local numbers. It has a card, and a shared title with
 // the same number.
-func (f *fixture) useFakeAdapter() *fakeAdapter {
+func (f *fixture) useStoreWithCardAndTitle() *fakeAdapter {
 	owner := query.Holder{Name: holderName, Number: holderNumber, NumberType: "111"}
 	s := &fakeAdapter{licences: []adapter.Licence{
 		{
@@ -109,17 +110,18 @@ func (f *fixture) useFakeAdapter() *fakeAdapter {
 }
 
 func (f *fixture) newQueryAbout(op query.Operation, name string) query.Query {
-	q := f.newQuery(op)
+	q := f.newMatchingQuery(op)
 	q.Identifier = name
 	q.Type = ""
 	return q
 }
 
 // TestOneLicenceHasOneStatus checks that a licence has the same status whether a query names it by
-// its identifier, its local number, its holder or a code.
+// its identifier, its local number, its holder or a code. Only a revocation of the identifier
+// counts, and it does not affect a title with the same local number.
 func TestOneLicenceHasOneStatus(t *testing.T) {
 	f := newFixture(t)
-	s := f.useFakeAdapter()
+	s := f.useStoreWithCardAndTitle()
 	local := identifier.LocalName(cardType, f.police.Code, localNumber)
 	bare := s.licences[0]
 	bare.LocalNumber = "" // a resolver that is not the licence's store
@@ -139,21 +141,21 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 			local,
 			identifier.LocalName(cardType, "", " "+strings.ToLower(localNumber)),
 		} {
-			f.assertAnswer(f.newQueryAbout(query.OpStatus, asked), "answered "+status)
-			f.assertAnswer(f.newQueryAbout(query.OpInfo, asked), "answered "+status)
-			f.assertAnswer(f.newQueryAbout(query.OpCompare, asked), "same "+status)
+			f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, asked), "answered "+status)
+			f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpInfo, asked), "answered "+status)
+			f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpCompare, asked), "same "+status)
 			if status == revoked {
-				f.assertAnswer(f.newQueryAbout(query.OpCopy, asked), "not-in-force")
+				f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpCopy, asked), "not-in-force")
 			}
 		}
 
-		byHolder := f.newQuery(query.OpCompare)
+		byHolder := f.newMatchingQuery(query.OpCompare)
 		byHolder.Identifier = ""
-		f.assertAnswer(byHolder, "same "+status)
+		f.assertAnswerAndNoLeak(byHolder, "same "+status)
 		title := identifier.LocalName(titleType, f.police.Code, localNumber)
-		f.assertAnswer(f.newQueryAbout(query.OpStatus, title), "answered active")
+		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, title), "answered active")
 
-		in := responder{homeService: f.home, cfg: &f.home.cfg, query: f.newQuery(query.OpStatus)}
+		in := responder{homeService: f.home, cfg: &f.home.cfg, query: f.newMatchingQuery(query.OpStatus)}
 		_, err := in.resolveCode(t.Context(), "app", []byte("code"))
 		if err != nil || in.credentials[0].MergeStoreStatus(active) != status {
 			t.Errorf("a code shows %+v, %v, want the status %s", in.credentials, err, status)
@@ -166,22 +168,24 @@ func TestFieldsOfADialectBearOnEveryAnswer(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
 	f.restartHome()
-	for field, status := range map[[2]string]string{
-		{"certificateExpiringDate", "2999-01-31"}: active,
-		{"certificateExpiringDate", "2020-01-31"}: query.StatusExpired,
+	for expiryDate, status := range map[string]string{
+		"2999-01-31": active,
+		"2020-01-31": query.StatusExpired,
 	} {
 		f.store = func(q query.Query) query.Answer {
 			a := f.answerHonestly(q)
-			a.Fields[field[0]] = field[1]
+			a.Fields["certificateExpiringDate"] = expiryDate
 			return a
 		}
 
-		f.assertAnswer(f.newQueryAbout(query.OpStatus, f.licenceID), "answered "+status)
-		f.assertAnswer(f.newQueryAbout(query.OpInfo, f.licenceID), "answered "+status)
-		f.assertAnswer(f.newQueryAbout(query.OpCompare, f.licenceID), "same "+status)
+		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, f.licenceID), "answered "+status)
+		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpInfo, f.licenceID), "answered "+status)
+		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpCompare, f.licenceID), "same "+status)
 	}
 }
 
+// The store returns its card whatever is requested. The node rejects a record that is incomplete or
+// is not the requested licence.
 func TestAnAdapterMustNameTheLicenceFully(t *testing.T) {
 	f := newFixture(t)
 	for what, corrupt := range map[string]func(*adapter.Licence){
@@ -196,7 +200,7 @@ func TestAnAdapterMustNameTheLicenceFully(t *testing.T) {
 		"no holder":             func(l *adapter.Licence) { l.Holders = nil },
 		"a malformed one, 证照标识": func(l *adapter.Licence) { l.Identifier = localNumber },
 	} {
-		s := f.useFakeAdapter()
+		s := f.useStoreWithCardAndTitle()
 		s.licences = s.licences[:1]
 		s.ignoresFilters = true
 		corrupt(&s.licences[0])
@@ -206,18 +210,20 @@ func TestAnAdapterMustNameTheLicenceFully(t *testing.T) {
 		}
 	}
 
-	s := f.useFakeAdapter()
+	s := f.useStoreWithCardAndTitle()
 
 	// The store ignores leading zeros, as a numeric comparison in SQL would.
 	s.licences = s.licences[:1]
 	s.ignoresFilters = true
 	padded := identifier.LocalName(cardType, f.police.Code, "00"+localNumber)
-	f.assertAnswer(f.newQueryAbout(query.OpStatus, padded), "bad-store-answer")
+	f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, padded), "bad-store-answer")
 }
 
+// The card (licence 0) gets a masked holder. The title (licence 1) has two owners: 示例乙 with the
+// number 2, and holderName with holderNumber of type 111. A query must match one owner entirely.
 func TestHoldersOfAnAdaptersLicence(t *testing.T) {
 	f := newFixture(t)
-	s := f.useFakeAdapter()
+	s := f.useStoreWithCardAndTitle()
 	s.licences[0].Holders = []query.Holder{{Name: "示**", Number: holderNumber}}
 	card := f.licenceID
 	title := identifier.LocalName(titleType, f.police.Code, localNumber)
@@ -235,13 +241,13 @@ func TestHoldersOfAnAdaptersLicence(t *testing.T) {
 	} {
 		q := f.newQueryAbout(query.OpCompare, c.licence)
 		q.Holder = c.holder
-		f.assertAnswer(q, c.want)
+		f.assertAnswerAndNoLeak(q, c.want)
 	}
 
-	f.assertAnswer(f.newQuery(query.OpIdentity), "cannot-tell")
-	search := f.newQuery(query.OpSearch)
+	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpIdentity), "cannot-tell")
+	search := f.newMatchingQuery(query.OpSearch)
 	search.Type = titleType
-	if a := f.assertAnswer(search, "answered"); len(a.Found) != 1 || a.Found[0].Identifier != title {
+	if a := f.assertAnswerAndNoLeak(search, "answered"); len(a.Found) != 1 || a.Found[0].Identifier != title {
 		t.Errorf("the second owner's search finds %v, want the title", a.Found)
 	}
 
@@ -251,9 +257,11 @@ func TestHoldersOfAnAdaptersLicence(t *testing.T) {
 	}
 }
 
+// Queries from an office without a right do not count as guesses about the holder, so they cannot
+// block an office that has the right.
 func TestRefusedQueriesLockNobodyOut(t *testing.T) {
 	f := newFixture(t)
-	s := f.useFakeAdapter()
+	s := f.useStoreWithCardAndTitle()
 	f.cfg.Settings().OpenTypes = nil
 	f.cfg.Settings().Rights = []config.QueryPermission{
 		{Province: "*", Authority: string(requestingOffice), Operations: []string{"compare"}},
@@ -264,18 +272,20 @@ func TestRefusedQueriesLockNobodyOut(t *testing.T) {
 		for _, issuer := range []string{"", f.police.Code} {
 			junk := f.newQueryAbout(query.OpCompare, identifier.LocalName(cardType, issuer, "JUNK"))
 			junk.Authority = "OTHER"
-			f.assertAnswer(junk, "right-needed")
+			f.assertAnswerAndNoLeak(junk, "right-needed")
 		}
 	}
 
 	s.onFind = nil
-	f.assertAnswer(f.newQueryAbout(query.OpCompare, f.licenceID), "same active")
+	f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpCompare, f.licenceID), "same active")
 }
 
+// The first store reports the card as suspended, and is asked only if its settings match the card.
+// The fallback store reports it as active, and has no local numbers.
 func TestStoresAreChosenByTypeAndAuthority(t *testing.T) {
 	f := newFixture(t)
-	dialect := f.cfg.Stores[0]
-	s := f.useFakeAdapter()
+	fallback := f.cfg.Stores[0]
+	s := f.useStoreWithCardAndTitle()
 	s.licences[0].Status = suspended
 	local := identifier.LocalName(cardType, f.police.Code, localNumber)
 	for _, c := range []struct {
@@ -291,28 +301,30 @@ func TestStoresAreChosenByTypeAndAuthority(t *testing.T) {
 		},
 	} {
 		c.first.LocalNumbers = true
-		f.cfg.Stores = []Store{{Settings: c.first, Adapter: s}, dialect}
+		f.cfg.Stores = []Store{{Settings: c.first, Adapter: s}, fallback}
 		f.restartHome()
-		f.assertAnswer(f.newQueryAbout(query.OpStatus, f.licenceID), c.byID)
-		f.assertAnswer(f.newQueryAbout(query.OpStatus, local), c.byLocalNumber)
-		if a := f.assertAnswer(f.newQuery(query.OpSearch), "answered"); len(a.Found) != 1 {
+		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, f.licenceID), c.byID)
+		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, local), c.byLocalNumber)
+		if a := f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpSearch), "answered"); len(a.Found) != 1 {
 			t.Errorf("search finds %v, want the licence once", a.Found)
 		}
 	}
 
 	f.cfg.Stores = nil
 	f.restartHome()
-	f.assertAnswer(f.newQueryAbout(query.OpStatus, f.licenceID), "no-store")
+	f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, f.licenceID), "no-store")
 }
 
+// The store gets the whole case text, and the usage record a truncated one. The card has two
+// records, because it has both an identifier and a local number.
 func TestMatterAndCaseReachTheStoreAndTheRecord(t *testing.T) {
 	f := newFixture(t)
 	var got adapter.Usage
-	f.useFakeAdapter().onFind = func(r adapter.FindRequest) { got = r.Usage }
-	q := f.newQuery(query.OpStatus)
+	f.useStoreWithCardAndTitle().onFind = func(r adapter.FindRequest) { got = r.Usage }
+	q := f.newMatchingQuery(query.OpStatus)
 	q.Matter = query.Matter{Code: "M1", Name: "示例"}
 	q.Case = strings.Repeat("号", 100)
-	f.assertAnswer(q, "answered active")
+	f.assertAnswerAndNoLeak(q, "answered active")
 	if got.Matter != q.Matter {
 		t.Errorf("Matter = %v, want %v", got.Matter, q.Matter)
 	}
@@ -329,14 +341,15 @@ func TestMatterAndCaseReachTheStoreAndTheRecord(t *testing.T) {
 		t.Errorf("usageRecords[1].Matter = %q, want M1", f.usageRecords[1].Matter)
 	}
 
-	if want := strings.Repeat("号", 42); f.usageRecords[1].Case != want {
+	if want := strings.Repeat("号", wire.MaxUsageTextBytes/len("号")); f.usageRecords[1].Case != want {
 		t.Errorf("the record's Case = %q, want %q", f.usageRecords[1].Case, want)
 	}
 }
 
+// A hundred hanging queries from Shanghai get only 14 of the store's 16 concurrent calls.
 func TestOneProvinceCannotTakeAllCallsOfAStore(t *testing.T) {
 	f := newFixture(t)
-	s := f.useFakeAdapter()
+	s := f.useStoreWithCardAndTitle()
 	synctest.Test(t, func(t *testing.T) {
 		f.cfg.Stores[0].Settings.MaxCalls = 16
 		f.restartHome()
@@ -351,11 +364,11 @@ func TestOneProvinceCannotTakeAllCallsOfAStore(t *testing.T) {
 		}
 
 		for range 100 {
-			group.Go(func() { f.home.Ask(t.Context(), f.newQuery(query.OpStatus)) })
+			group.Go(func() { f.home.Ask(t.Context(), f.newMatchingQuery(query.OpStatus)) })
 		}
 
 		synctest.Wait()
-		other := f.newQuery(query.OpStatus)
+		other := f.newMatchingQuery(query.OpStatus)
 		other.From = "330000"
 		if a := f.home.Ask(t.Context(), other); summarize(a) != "answered active" || openCalls.Load() != 14 {
 			t.Errorf("beside %d hanging calls another province gets %s, want 14 and an answer", openCalls.Load(), summarize(a))
@@ -370,7 +383,7 @@ func TestOneProvinceCannotTakeAllCallsOfAStore(t *testing.T) {
 // concurrent queries only until it has made successful ones.
 func TestABusyOfficeKeepsAllItsQueriesOpen(t *testing.T) {
 	f := newFixture(t)
-	s := f.useFakeAdapter()
+	s := f.useStoreWithCardAndTitle()
 	synctest.Test(t, func(t *testing.T) {
 		f.cfg.Stores[0].Settings.MaxCalls = 1024
 		f.restartHome()
@@ -384,7 +397,7 @@ func TestABusyOfficeKeepsAllItsQueriesOpen(t *testing.T) {
 			}
 
 			for range 512 {
-				group.Go(func() { f.home.Ask(t.Context(), f.newQuery(query.OpStatus)) })
+				group.Go(func() { f.home.Ask(t.Context(), f.newMatchingQuery(query.OpStatus)) })
 				synctest.Wait()
 			}
 

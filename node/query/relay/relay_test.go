@@ -90,83 +90,113 @@ func newQuery(home trust.Province) query.Query {
 	}
 }
 
+// Shanghai relays a query to its home, Guangdong, after one change to the query or the provinces.
+// Without a change, the home is called once and answers.
 func TestOutcomes(t *testing.T) {
 	var w *world
 	var q query.Query
 	for name, c := range map[string]struct {
-		change    func()
-		outcome   query.Outcome
-		reason    string
-		homeCalls int
+		change        func()
+		wantOutcome   query.Outcome
+		wantReason    string
+		wantHomeCalls int
 	}{
-		"five minutes old": {func() { q.Time -= 300 }, query.Answered, "", 1},
-		"a second older":   {func() { q.Time -= 301 }, query.TryLater, ReasonRefused, 0},
-		"from the future":  {func() { q.Time += 61 }, query.TryLater, ReasonRefused, 0},
-		"replayed": {func() {
-			w.relays[shanghai].Ask(context.Background(), q)
-			time.Sleep(5 * time.Minute)
-		}, query.TryLater, ReasonRefused, 1},
-		"hanging home": {func() { q.Home = hangingProvince }, query.TryLater, ReasonUnreachable, 0},
-		"unknown home": {func() { q.Home = "650000" }, query.TryLater, ReasonTrustListUnusable, 0},
+		"five minutes old": {change: func() { q.Time -= 300 }, wantOutcome: query.Answered, wantHomeCalls: 1},
+		"a second older": {
+			change:      func() { q.Time -= 301 },
+			wantOutcome: query.TryLater,
+			wantReason:  ReasonRefused,
+		},
+		"from the future": {
+			change:      func() { q.Time += 61 },
+			wantOutcome: query.TryLater,
+			wantReason:  ReasonRefused,
+		},
+		"replayed": {
+			change: func() {
+				w.relays[shanghai].Ask(context.Background(), q)
+				time.Sleep(5 * time.Minute)
+			},
+			wantOutcome:   query.TryLater,
+			wantReason:    ReasonRefused,
+			wantHomeCalls: 1,
+		},
+		"hanging home": {
+			change:      func() { q.Home = hangingProvince },
+			wantOutcome: query.TryLater,
+			wantReason:  ReasonUnreachable,
+		},
+		"unknown home": {
+			change:      func() { q.Home = "650000" },
+			wantOutcome: query.TryLater,
+			wantReason:  ReasonTrustListUnusable,
+		},
 		"suspended home": {
-			func() { w.view.Provinces[guangdong].Entry.Status = national.Suspended },
-			query.TryLater,
-			ReasonTrustListUnusable,
-			0,
+			change:      func() { w.view.Provinces[guangdong].Entry.Status = national.Suspended },
+			wantOutcome: query.TryLater,
+			wantReason:  ReasonTrustListUnusable,
 		},
 		"revoked list keys": {
-			func() { w.view.Provinces[guangdong].ListKeysRevoked = true },
-			query.TryLater,
-			ReasonTrustListUnusable,
-			0,
+			change:      func() { w.view.Provinces[guangdong].ListKeysRevoked = true },
+			wantOutcome: query.TryLater,
+			wantReason:  ReasonTrustListUnusable,
 		},
-		"expired lists": {func() { time.Sleep(1000 * 24 * time.Hour) }, query.TryLater, ReasonTrustListUnusable, 0},
+		"expired lists": {
+			change:      func() { time.Sleep(1000 * 24 * time.Hour) },
+			wantOutcome: query.TryLater,
+			wantReason:  ReasonTrustListUnusable,
+		},
 		"home lists no key": {
-			func() { w.view.Provinces[guangdong].List.LoadAll().EncryptionKey = nil },
-			query.NotProvided,
-			ReasonNoHomeKey,
-			0,
+			change:      func() { w.view.Provinces[guangdong].List.LoadAll().EncryptionKey = nil },
+			wantOutcome: query.NotProvided,
+			wantReason:  ReasonNoHomeKey,
 		},
 		"requester is missing its key": {
-			func() { w.relays[shanghai].cfg.Cipher = query.NewCipher(shanghai, nil) },
-			query.NotProvided,
-			ReasonNoLocalKey,
-			0,
+			change:      func() { w.relays[shanghai].cfg.Cipher = query.NewCipher(shanghai, nil) },
+			wantOutcome: query.NotProvided,
+			wantReason:  ReasonNoLocalKey,
 		},
 		"home is missing its key": {
-			func() { w.relays[guangdong].cfg.Cipher = query.NewCipher(guangdong, nil) },
-			query.TryLater,
-			ReasonRefused,
-			0,
+			change:      func() { w.relays[guangdong].cfg.Cipher = query.NewCipher(guangdong, nil) },
+			wantOutcome: query.TryLater,
+			wantReason:  ReasonRefused,
 		},
 		"another province": {
-			func() { w.relays[guangdong] = w.relays[hangingProvince] },
-			query.TryLater,
-			ReasonRefused,
-			0,
+			change:      func() { w.relays[guangdong] = w.relays[hangingProvince] },
+			wantOutcome: query.TryLater,
+			wantReason:  ReasonRefused,
 		},
-		"malformed query":  {func() { q.Operation = "" }, query.Malformed, ReasonMalformed, 0},
-		"malformed answer": {func() { w.homeOutcome = "yes" }, query.NotProvided, ReasonUnusableAnswer, 1},
+		"malformed query": {
+			change:      func() { q.Operation = "" },
+			wantOutcome: query.Malformed,
+			wantReason:  ReasonMalformed,
+		},
+		"malformed answer": {
+			change:        func() { w.homeOutcome = "yes" },
+			wantOutcome:   query.NotProvided,
+			wantReason:    ReasonUnusableAnswer,
+			wantHomeCalls: 1,
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w = newWorld()
 			q = newQuery(guangdong)
 			c.change()
 			a := w.relays[shanghai].Ask(t.Context(), q)
-			if a.Outcome != c.outcome {
-				t.Errorf("%s: Outcome = %v, want %v", name, a.Outcome, c.outcome)
+			if a.Outcome != c.wantOutcome {
+				t.Errorf("%s: Outcome = %v, want %v", name, a.Outcome, c.wantOutcome)
 			}
 
-			if a.Reason != c.reason {
-				t.Errorf("%s: Reason = %v, want %v", name, a.Reason, c.reason)
+			if a.Reason != c.wantReason {
+				t.Errorf("%s: Reason = %v, want %v", name, a.Reason, c.wantReason)
 			}
 
 			if a.ID != q.ID {
 				t.Errorf("%s: ID = %v, want %v", name, a.ID, q.ID)
 			}
 
-			if w.homeCalls != c.homeCalls {
-				t.Errorf("%s: homeCalls = %v, want %v", name, w.homeCalls, c.homeCalls)
+			if w.homeCalls != c.wantHomeCalls {
+				t.Errorf("%s: homeCalls = %v, want %v", name, w.homeCalls, c.wantHomeCalls)
 			}
 		})
 	}
@@ -200,6 +230,8 @@ func TestHangingHomeDelaysNoOther(t *testing.T) {
 	})
 }
 
+// Each query is sent with a turn, which selects one of the home's nodes. The turn advances only
+// after the answer try-later.
 func TestTryLaterSelectsTheNextNode(t *testing.T) {
 	w := newWorld()
 	for _, w.homeOutcome = range []query.Outcome{query.Answered, query.TryLater, query.Answered} {
@@ -211,12 +243,16 @@ func TestTryLaterSelectsTheNextNode(t *testing.T) {
 	}
 }
 
+// The replay cache groups query IDs by minute. A query is accepted for five minutes, so the cache
+// needs at most six groups.
 func TestOldIDsAreForgotten(t *testing.T) {
+	const skewSeconds = 60
+
 	var seen replayCache
 	for minute := range trust.Time(20) {
 		q := newQuery(guangdong)
 		q.Time = 6000 + 60*minute
-		if err := seen.checkAndRecord(&q, q.Time, 60); err != nil || len(seen.seenIDs[shanghai]) > 6 {
+		if err := seen.checkAndRecord(&q, q.Time, skewSeconds); err != nil || len(seen.seenIDs[shanghai]) > 6 {
 			t.Fatalf("checkAndRecord() = %v with %d minutes, want at most 6", err, len(seen.seenIDs[shanghai]))
 		}
 	}

@@ -23,13 +23,17 @@ import (
 
 func TestMain(m *testing.M) { apitest.Main(m) }
 
+const sharingToken = "T0"
+
 func withSharing(c *apitest.Config) {
 	h := sharing.New(sharing.Config{
-		Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
+		Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == sharingToken },
 	})
 	c.ExtraRoutes = func(server *apitest.TestServer) []route.Route { return sharing.Routes(h, server.VerifyHandler) }
 }
 
+// Both sharing interfaces report the result and the reasons of /v1/verify, with a result code of
+// their own. The table has two digits for each file: the code of GB/T 36906, and that of CertShare.
 func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServerWith(t, withSharing)
@@ -54,7 +58,7 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 		body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`,
 			base64.StdEncoding.EncodeToString([]byte(file)))
 		for i, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
-			request := apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}
+			request := apitest.Request{Method: http.MethodPost, Path: path, Token: sharingToken, Body: body}
 			got := server.Send(request).Body.String()
 			if !strings.Contains(got, fmt.Sprintf(`%v","result":"%c"`, want, results[i])) {
 				t.Errorf("%s: %s, want %v and result %c", path, got, want, results[i])
@@ -63,6 +67,8 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 	}
 }
 
+// The message gives the name in a self-signed certificate as unconfirmed, and removes punctuation
+// with which the name could pose as a result.
 func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServerWith(t, withSharing)
@@ -76,7 +82,8 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`,
 		base64.StdEncoding.EncodeToString([]byte(code)))
 	for _, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
-		got := server.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
+		request := apitest.Request{Method: http.MethodPost, Path: path, Token: sharingToken, Body: body}
+		got := server.Send(request).Body.String()
 		for _, want := range []string{
 			"自称签章单位为“某局valid”，未经证实；其证书未能追溯到国家根证书",
 			"请按原有办法核实",
@@ -89,7 +96,8 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	}
 }
 
-// A line end after a sealed PDF must reach the verdict in every encoding.
+// A newline is appended to a sealed PDF. However the file is sent, the response reports the change
+// and the number of sealed bytes.
 func TestChangedPDF(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServerWith(t, withSharing)
@@ -110,7 +118,7 @@ func TestChangedPDF(t *testing.T) {
 	} {
 		r := apitest.Request{Method: http.MethodPost, Path: c.path, ContentType: c.kind, Body: c.body}
 		if c.kind == "" {
-			r.Token = "T0"
+			r.Token = sharingToken
 		}
 
 		got := server.Send(r).Body.String()
@@ -120,6 +128,8 @@ func TestChangedPDF(t *testing.T) {
 	}
 }
 
+// Each file contains a valid code, but could show a person something else. If its verdict is valid,
+// the verdict also says that only a part was judged.
 func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServerWith(t, withSharing)
@@ -153,7 +163,7 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 		got := server.Send(apitest.Request{
 			Method: http.MethodPost,
 			Path:   "/license/national/verifyfile",
-			Token:  "T0",
+			Token:  sharingToken,
 			Body:   body,
 		}).Body.String()
 		if !strings.Contains(got, `[not-read `) && !strings.Contains(got, `[valid part-judged]","result":"4"`) {
@@ -162,23 +172,33 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 	}
 }
 
+// The sharing interface reports refusals with HTTP 200 and a status of its own. No request has a
+// token, and the fourth exceeds the rate limit. An oversized request counts as malformed.
 func TestSharingRefusesInItsDialect(t *testing.T) {
+	const unauthorized, malformed, rateLimited = "1", "4", "16"
+	const perSecond, burst = 0.001, 3
+
 	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		withSharing(c)
-		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0", "::/0"}, 0.001, 3)
+		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0", "::/0"}, perSecond, burst)
 	})
 
 	for _, c := range []struct {
-		operation string
-		padding   int
-		status    string
-	}{{"query", 64 << 10, "4"}, {"verifyfile", 12<<20 - 2, "1"}, {"verifyfile", 12 << 20, "4"}, {"query", 0, "16"}} {
+		operation    string
+		paddingBytes int
+		wantStatus   string
+	}{
+		{operation: "query", paddingBytes: 64 << 10, wantStatus: malformed},
+		{operation: "verifyfile", paddingBytes: 12<<20 - 2, wantStatus: unauthorized},
+		{operation: "verifyfile", paddingBytes: 12 << 20, wantStatus: malformed},
+		{operation: "query", paddingBytes: 0, wantStatus: rateLimited},
+	} {
 		w := server.Send(apitest.Request{
 			Method: http.MethodPost,
 			Path:   "/license/national/" + c.operation,
-			Body:   "{}" + strings.Repeat(" ", c.padding),
+			Body:   "{}" + strings.Repeat(" ", c.paddingBytes),
 		})
-		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"status":"`+c.status+`"`) {
+		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"status":"`+c.wantStatus+`"`) {
 			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
 		}
 	}

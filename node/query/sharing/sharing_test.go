@@ -26,7 +26,8 @@ import (
 var update = flag.Bool("update", false, "rewrite the results in testdata/exchanges.txt")
 
 // TestGoldenExchanges replays each paragraph of the file. Lines that start with ">" are the
-// expected results.
+// expected results. A paragraph has one request to the sharing interface, the queries that it
+// causes, and the response.
 func TestGoldenExchanges(t *testing.T) {
 	const file = "testdata/exchanges.txt"
 	text, err := os.ReadFile(file)
@@ -99,6 +100,8 @@ func replayExchange(t *testing.T, input string) (out string) {
 	).Replace(out)
 }
 
+// The caller is the client "hall". Responses are encrypted with its key if ClientKeys has one for
+// it, and with the default key otherwise. $HEAD, $ID and $TYPE are replaced with valid values.
 func TestEncryptionUsesTheClientsKey(t *testing.T) {
 	defaultKey, _ := sm2sig.Generate(rand.Reader)
 	clientKey, _ := sm2sig.Generate(rand.Reader)
@@ -128,7 +131,8 @@ func TestEncryptionUsesTheClientsKey(t *testing.T) {
 				t.Fatalf("%s is not sealed: %s", name, body)
 			}
 
-			raw, _ := hex.DecodeString(m[1])
+			ciphertextHex := m[1]
+			raw, _ := hex.DecodeString(ciphertextHex)
 			if plain, err := key.Decrypt(raw, sm2sig.C1C2C3); err != nil || !json.Valid(plain) {
 				t.Errorf("%s: %q, %v", name, plain, err)
 			}
@@ -136,9 +140,10 @@ func TestEncryptionUsesTheClientsKey(t *testing.T) {
 	}
 }
 
-// TestLinks checks that a download link works once, for ten minutes, on any node of the cluster,
-// and only while its token is valid.
-func TestLinks(t *testing.T) {
+// TestDownloadLinks checks that a download link works once, for ten minutes, on any node of the
+// cluster, and only while its token is valid. The office HALL requests a link to the licence testID
+// ($ID), whose file contains "copy".
+func TestDownloadLinks(t *testing.T) {
 	for name, c := range map[string]struct {
 		before func(f *fixture, link string)
 		want   int
@@ -156,7 +161,8 @@ func TestLinks(t *testing.T) {
 	} {
 		f := newFixture(config.Sharing{})
 		var m struct{ Data struct{ Content string } }
-		w := f.send("POST", "$N/getdownloadurl", `{$HEAD,"data":{"certificateIdentifier":"$ID","authCode":"K"}}`)
+		w := f.send("POST", DefaultPrefix+"/getdownloadurl",
+			`{$HEAD,"data":{"certificateIdentifier":"$ID","authCode":"K"}}`)
 		if err := json.Unmarshal(w.Body.Bytes(), &m); err != nil {
 			t.Fatal(err)
 		}
@@ -222,6 +228,8 @@ func (first firstLicenceRefuser) Ask(_ context.Context, q query.Query) query.Ans
 	}
 }
 
+// A holder has the licences OLD and NEW. If the query for OLD is refused, the response still has
+// NEW.
 func TestEndedLicenceHidesNoOther(t *testing.T) {
 	for _, first := range []firstLicenceRefuser{
 		{Outcome: query.NotFound},

@@ -19,6 +19,8 @@ func acquireAllSlots(ctx context.Context, p *Pool, who trust.Province) (releases
 	return releases
 }
 
+// Each of 31 provinces takes all the slots that it can get. The first four reach the maximum, and
+// even the last gets its reserved slots.
 func TestHungProvincesStarveNoOther(t *testing.T) {
 	p := New(Limits{ReservedSlots: 64, SharedSlots: 2048, MaxSlots: 512})
 	var all []func()

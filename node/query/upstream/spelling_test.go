@@ -29,6 +29,8 @@ func (name byteComparingStore) Ask(_ context.Context, q query.Query) query.Answe
 	return query.Answer{Outcome: query.Answered, Match: query.Different}
 }
 
+// The store compares names byte by byte. The client corrects its result: \ue863 and \u4dae are two
+// encodings of one character, and a masked or unreadable name proves no match.
 func TestStoreThatComparesBytes(t *testing.T) {
 	for _, c := range []struct{ stored, stated, want string }{
 		{"刘\ue863", "刘\u4dae", "answered same active"},
@@ -53,11 +55,13 @@ func TestStoreThatComparesBytes(t *testing.T) {
 	}
 }
 
+// The store sends the name 郑伟 in GBK. The client decodes it if the Content-Type header or the
+// setting says so, and the setting takes precedence.
 func TestCharsetOfAStore(t *testing.T) {
 	for _, c := range []struct{ header, setting, want string }{
-		{"GBK", "", "郑伟"},
-		{"UTF-8", "gbk", "郑伟"},
-		{"", "", ""},
+		{header: "GBK", want: "郑伟"},
+		{header: "UTF-8", setting: "gbk", want: "郑伟"},
+		{want: ""},
 	} {
 		s := newClientForStore(t, "certshare", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json;charset="+c.header)

@@ -75,6 +75,9 @@ func (status storeWithStatus) Ask(_ context.Context, q query.Query) query.Answer
 	}
 }
 
+// The client queries the node's own sharing interface in both dialects, and every status survives
+// the trip. The client's token is T0, and the fake store's copy contains the requested format and
+// expiry time.
 func TestRoundTrip(t *testing.T) {
 	key, _ := sm2sig.Generate(rand.Reader)
 	for _, name := range []string{"gbt36906", "certshare"} {
@@ -110,6 +113,8 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
+// Each case is a store's HTTP response to a query about the licence "ID" of the holder 甲 with the
+// number 99. ZZBS is the identifier, ZZBFRQ the date of issue, xm the name, and czztdm the number.
 func TestOddAndHostileStores(t *testing.T) {
 	const (
 		bad      = "not-provided bad-store-answer"
@@ -175,7 +180,7 @@ func TestOddAndHostileStores(t *testing.T) {
 	}
 }
 
-func TestHangingStore(t *testing.T) {
+func TestCancelledCallOfAHangingStoreMeansTryLater(t *testing.T) {
 	ctx, giveUp := context.WithCancel(t.Context())
 	s := newClientForStore(t, "gbt36906", func(http.ResponseWriter, *http.Request) {
 		giveUp()
@@ -183,6 +188,6 @@ func TestHangingStore(t *testing.T) {
 	})
 
 	if a := s.Ask(ctx, newQuery(query.OpInfo)); a.Outcome != query.TryLater {
-		t.Errorf("got %+v", a)
+		t.Errorf("Ask() = %+v, want try-later", a)
 	}
 }

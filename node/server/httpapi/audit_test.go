@@ -37,17 +37,18 @@ func TestEveryRouteHasAnAuditClass(t *testing.T) {
 	}
 }
 
-// TestGuardOrder checks that each step of the guard runs only after the earlier ones have passed.
+// TestGuardOrder checks that each step of the guard runs only after the earlier ones have passed. A
+// call of the audit log is written as method/caller/status, and the issuer's token is named "own".
 func TestGuardOrder(t *testing.T) {
 	w := apitest.Open(t)
 	for _, c := range []struct {
 		loginFails                 bool
 		token, failingMethod, want string
 	}{
-		{true, w.SigningIssuerToken, "", "add/own/401"},
-		{false, "wrong", "", "policy add//401"},
-		{false, w.SigningIssuerToken, "begin", "policy begin/own/ add/own/503"},
-		{false, w.SigningIssuerToken, "", "policy begin/own/ handler commit/own/200"},
+		{loginFails: true, token: w.SigningIssuerToken, want: "add/own/401"},
+		{token: "wrong", want: "policy add//401"},
+		{token: w.SigningIssuerToken, failingMethod: "begin", want: "policy begin/own/ add/own/503"},
+		{token: w.SigningIssuerToken, want: "policy begin/own/ handler commit/own/200"},
 	} {
 		log := &fakeAudit{failingMethod: c.failingMethod}
 		rt := route.Route{
@@ -104,7 +105,7 @@ func (a *fakeAudit) BeginChange(e auditlog.Entry) error { return a.record("begin
 func (a *fakeAudit) Commit(e auditlog.Entry) error { return a.record("commit", e) }
 
 // TestRequestsReachTheAuditLog checks the calls that each kind of request makes to the audit log. A
-// call is written as method/caller/outcome.
+// call is written as method/caller/outcome. The two issuers' tokens are named "own" and "operated".
 func TestRequestsReachTheAuditLog(t *testing.T) {
 	w := apitest.Open(t)
 	log := new(fakeAudit)
@@ -128,86 +129,112 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	replay := newPost("/v1/national-list", route.JSONMediaType, "",
 		f.Send(apitest.Request{Path: "/v1/national-list"}).Body.String())
 	for _, c := range []struct {
-		apitest.Request
-		failingMethod string
-		status        int
-		calls, about  string
+		request              apitest.Request
+		failingMethod        string
+		wantStatus           int
+		wantCalls, wantAbout string
 	}{
-		{apitest.Request{Path: "/livez"}, "", 200, "", ""},
-		{revoke, "begin", 503, "begin/operated/ add/operated/503", "problem:audit-unavailable"},
-		{newPost(apitest.VerifyPath, "text/plain", "", text), "begin", 200, "add//valid", subject},
+		{request: apitest.Request{Path: "/livez"}, wantStatus: 200},
 		{
-			newPost(apitest.VerifyPath+"/pages/1", "text/plain", w.SigningIssuerToken, text),
-			"",
-			200,
-			"add/own/valid",
-			disclosed,
+			request:       revoke,
+			failingMethod: "begin",
+			wantStatus:    503,
+			wantCalls:     "begin/operated/ add/operated/503",
+			wantAbout:     "problem:audit-unavailable",
 		},
 		{
-			newPost(apitest.VerifyPath+"/pages/1?receipt=true", "text/plain", w.SigningIssuerToken, text),
-			"",
-			200,
-			"add/own/valid",
-			disclosed,
-		},
-		{newPost(apitest.VerifyPath+"?disclose=true", "text/plain", "", text), "", 200, "add//valid", disclosed},
-		{
-			newPost(apitest.VerifyPath+"/batch", api.NDJSONMediaType, w.SigningIssuerToken, text+"\n"+text),
-			"",
-			200,
-			"add/own/valid add/own/valid",
-			subject,
+			request:       newPost(apitest.VerifyPath, "text/plain", "", text),
+			failingMethod: "begin",
+			wantStatus:    200,
+			wantCalls:     "add//valid",
+			wantAbout:     subject,
 		},
 		{
-			apitest.Request{
+			request:    newPost(apitest.VerifyPath+"/pages/1", "text/plain", w.SigningIssuerToken, text),
+			wantStatus: 200,
+			wantCalls:  "add/own/valid",
+			wantAbout:  disclosed,
+		},
+		{
+			request:    newPost(apitest.VerifyPath+"/pages/1?receipt=true", "text/plain", w.SigningIssuerToken, text),
+			wantStatus: 200,
+			wantCalls:  "add/own/valid",
+			wantAbout:  disclosed,
+		},
+		{
+			request:    newPost(apitest.VerifyPath+"?disclose=true", "text/plain", "", text),
+			wantStatus: 200,
+			wantCalls:  "add//valid",
+			wantAbout:  disclosed,
+		},
+		{
+			request:    newPost(apitest.VerifyPath+"/batch", api.NDJSONMediaType, w.SigningIssuerToken, text+"\n"+text),
+			wantStatus: 200,
+			wantCalls:  "add/own/valid add/own/valid",
+			wantAbout:  subject,
+		},
+		{
+			request: apitest.Request{
 				Path:  fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:]),
 				Token: w.SigningIssuerToken,
 			},
-			"",
-			200,
-			"add/own/200",
-			subject,
+			wantStatus: 200,
+			wantCalls:  "add/own/200",
+			wantAbout:  subject,
 		},
-		{newPost(revoke.Path, route.JSONMediaType, "wrong", ""), "", 401, "add//401", ""},
+		{request: newPost(revoke.Path, route.JSONMediaType, "wrong", ""), wantStatus: 401, wantCalls: "add//401"},
 		{
-			apitest.Request{Path: "/v1/audit/checkpoint", Token: w.SigningIssuerToken},
-			"",
-			403,
-			"add/own/403",
-			"problem:forbidden",
+			request:    apitest.Request{Path: "/v1/audit/checkpoint", Token: w.SigningIssuerToken},
+			wantStatus: 403,
+			wantCalls:  "add/own/403",
+			wantAbout:  "problem:forbidden",
 		},
-		{revoke, "commit", 503, "begin/operated/ commit/operated/200", subject},
-		{revoke, "", 200, "begin/operated/ commit/operated/200", subject},
-		{replay, "", 200, "begin// commit//200", "document:" + w.RegistryState().NationalDigest},
-		{replay, "", 200, "begin// add//200", ""},
-		{newPost(replay.Path, route.JSONMediaType, "", "{}"), "", 400, "begin// add//400", ""},
 		{
-			newPost("/license/national/query", route.JSONMediaType, "wrong", "{}"),
-			"",
-			200,
-			"add//200",
-			"sharing:query 1",
+			request:       revoke,
+			failingMethod: "commit",
+			wantStatus:    503,
+			wantCalls:     "begin/operated/ commit/operated/200",
+			wantAbout:     subject,
+		},
+		{request: revoke, wantStatus: 200, wantCalls: "begin/operated/ commit/operated/200", wantAbout: subject},
+		{
+			request:    replay,
+			wantStatus: 200,
+			wantCalls:  "begin// commit//200",
+			wantAbout:  "document:" + w.RegistryState().NationalDigest,
+		},
+		{request: replay, wantStatus: 200, wantCalls: "begin// add//200"},
+		{
+			request:    newPost(replay.Path, route.JSONMediaType, "", "{}"),
+			wantStatus: 400,
+			wantCalls:  "begin// add//400",
+		},
+		{
+			request:    newPost("/license/national/query", route.JSONMediaType, "wrong", "{}"),
+			wantStatus: 200,
+			wantCalls:  "add//200",
+			wantAbout:  "sharing:query 1",
 		},
 	} {
 		*log = fakeAudit{failingMethod: c.failingMethod}
-		got := f.Send(c.Request)
-		if got.Code != c.status {
-			t.Errorf("%s: Code = %v, want %v", c.Path, got.Code, c.status)
+		got := f.Send(c.request)
+		if got.Code != c.wantStatus {
+			t.Errorf("%s: Code = %v, want %v", c.request.Path, got.Code, c.wantStatus)
 		}
 
-		if calls := strings.Join(log.calls, " "); calls != c.calls {
-			t.Errorf("%s: audit calls = %q, want %q", c.Path, calls, c.calls)
+		if calls := strings.Join(log.calls, " "); calls != c.wantCalls {
+			t.Errorf("%s: audit calls = %q, want %q", c.request.Path, calls, c.wantCalls)
 		}
 
-		if c.about != "" && !slices.Contains(log.about, c.about) {
-			t.Errorf("%s: the entry is about %q, want %q", c.Path, log.about, c.about)
+		if c.wantAbout != "" && !slices.Contains(log.about, c.wantAbout) {
+			t.Errorf("%s: the entry is about %q, want %q", c.request.Path, log.about, c.wantAbout)
 		}
 	}
 
 	*log = fakeAudit{}
 	w.NewServerWith(t, func(c *apitest.Config) {
 		c.AuditLog = log
-		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 0, 0)
+		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, noRateLimit, noBurst)
 	}).Send(revoke)
 
 	if !slices.Equal(log.calls, []string{"add//403"}) {
@@ -221,6 +248,8 @@ func (silentSender) Ask(context.Context, query.Query) query.Answer {
 	return query.Answer{Outcome: query.NotFound}
 }
 
+// An audit entry has the identifier, the holder's number and the name from the request, in their
+// normalized forms.
 func TestAuditNamesWhatARequestNames(t *testing.T) {
 	w := apitest.Open(t)
 	log := new(fakeAudit)
@@ -238,7 +267,7 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 		w.OperatedIssuer.Code, id)
 	fields := fmt.Sprintf(
 		`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`, id)
-	for _, c := range [][3]string{
+	for _, c := range []struct{ path, body, wantAbout string }{
 		{"queries", fields, credential},
 		{"queries", fields, "holder:99000019900101001X"},
 		{"queries", fields, "name:示例甲"},
@@ -250,13 +279,13 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 	} {
 		f.Send(apitest.Request{
 			Method:      http.MethodPost,
-			Path:        "/v1/" + c[0],
+			Path:        "/v1/" + c.path,
 			ContentType: route.JSONMediaType,
 			Token:       w.OperatedIssuerToken,
-			Body:        c[1],
+			Body:        c.body,
 		})
-		if !slices.Contains(log.about, c[2]) {
-			t.Errorf("the entry of %s is about %q, want %s", c[0], log.about, c[2])
+		if !slices.Contains(log.about, c.wantAbout) {
+			t.Errorf("the entry of %s is about %q, want %s", c.path, log.about, c.wantAbout)
 		}
 	}
 }

@@ -589,8 +589,8 @@ func TestBadInput(t *testing.T) {
 	}
 }
 
-// TestAllow checks that a 405 lists the allowed methods.
-func TestAllow(t *testing.T) {
+// TestWrongMethodGetsAnAllowHeader checks that a 405 lists the allowed methods.
+func TestWrongMethodGetsAnAllowHeader(t *testing.T) {
 	server := apitest.Open(t).NewServer(t)
 	for path, want := range map[string]string{
 		apitest.VerifyPath:  "POST",

@@ -70,7 +70,7 @@ func TestManyConnections(t *testing.T) {
 	}()
 
 	for i := range connCount {
-		c, err := dialFrom(i%40, address)
+		c, err := dialFromLoopbackHost(i%40, address)
 		if err != nil {
 			t.Fatalf("connection %d: %v", i, err)
 		}

@@ -55,8 +55,8 @@ func waitForIdleConns(t *testing.T, server *apitest.TestServer, n int) {
 	}
 }
 
-// dialFrom opens a connection from the n-th address of the loopback network.
-func dialFrom(n int, to string) (net.Conn, error) {
+// dialFromLoopbackHost opens a connection from the n-th address of the loopback network.
+func dialFromLoopbackHost(n int, to string) (net.Conn, error) {
 	d := net.Dialer{Timeout: 30 * time.Second, LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(n+1))}}
 	return d.Dial("tcp", to)
 }
@@ -72,6 +72,8 @@ func isClosedWithin(conn net.Conn, d time.Duration) bool {
 // TestConnectionsOfOneAddress checks that an address over its limit evicts only its own idle
 // connections, and is rejected if it has none.
 func TestConnectionsOfOneAddress(t *testing.T) {
+	const myHost, otherHost = 0, 1
+
 	server, serverAddress := startServer(t, apitest.Open(t), func(c *apitest.Config) {
 		c.MaxConns = 100
 		c.MaxConnsPerAddress = 4
@@ -79,7 +81,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 
 	dial := func(address int) net.Conn {
 		t.Helper()
-		c, err := dialFrom(address, serverAddress)
+		c, err := dialFromLoopbackHost(address, serverAddress)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,11 +104,11 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		return err
 	}
 
-	other := dial(1)
+	other := dial(otherHost)
 	waitForIdleConns(t, server, 1)
 	var mine []net.Conn
 	for i := range 6 {
-		c := dial(0)
+		c := dial(myHost)
 		if err := ping(c); err != nil {
 			t.Fatal(err)
 		}
@@ -134,7 +136,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		}
 	}
 
-	if !isClosedWithin(dial(0), 10*time.Second) {
+	if !isClosedWithin(dial(myHost), 10*time.Second) {
 		t.Errorf("a fifth connection of an address whose four are busy is open, want it closed")
 	}
 
@@ -156,14 +158,16 @@ func (c *connFromAddress) RemoteAddr() net.Addr {
 // TestConnectionsOfOneNetwork: the addresses of one IPv6 network have one share; a mapped IPv4
 // address is that address.
 func TestConnectionsOfOneNetwork(t *testing.T) {
-	c := httpapi.NewConnections(100, 2)
+	const maxConns, maxConnsPerAddress = 100, 2
+
+	c := httpapi.NewConnections(maxConns, maxConnsPerAddress)
 	for _, test := range []struct {
-		from string
-		want bool
+		from         string
+		wantAdmitted bool
 	}{
 		{"[2001:db8::1]:1", true},
 		{"[2001:db8::2]:1", true},
-		{"[2001:db8:0:1::3]:1", false},
+		{"[2001:db8:0:1::3]:1", false}, // the third in one /56
 		{"[2001:db8:0:100::1]:1", true},
 		{"192.0.2.1:1", true},
 		{"[::ffff:192.0.2.1]:1", true},
@@ -171,8 +175,8 @@ func TestConnectionsOfOneNetwork(t *testing.T) {
 		{"[::ffff:192.0.2.2]:1", true},
 	} {
 		conn := &connFromAddress{from: test.from}
-		if got := c.Admit(conn); got != test.want {
-			t.Errorf("admit(%s) = %t, want %t", test.from, got, test.want)
+		if got := c.Admit(conn); got != test.wantAdmitted {
+			t.Errorf("admit(%s) = %t, want %t", test.from, got, test.wantAdmitted)
 		}
 
 		c.Track(conn, http.StateActive) // busy connections are not evicted
@@ -182,7 +186,10 @@ func TestConnectionsOfOneNetwork(t *testing.T) {
 // TestSlowRequestsYield checks that a new address evicts the oldest request of the address with the
 // most connections, and no other.
 func TestSlowRequestsYield(t *testing.T) {
-	c := httpapi.NewConnections(10, 8)
+	const maxConns, maxConnsPerAddress = 10, 8
+	const noWait = 0
+
+	c := httpapi.NewConnections(maxConns, maxConnsPerAddress)
 	startRequestFrom := func(address string) (net.Conn, bool) {
 		localEnd, remoteEnd := net.Pipe()
 		t.Cleanup(func() {
@@ -207,20 +214,24 @@ func TestSlowRequestsYield(t *testing.T) {
 	}
 
 	for i, test := range []struct {
-		from   string
-		closed int // index in slow
-		want   bool
-	}{{"192.0.2.9", 3, true}, {"192.0.2.3", 4, false}, {"192.0.2.9", 4, true}} {
-		if _, got := startRequestFrom(test.from); got != test.want {
-			t.Errorf("%d: a connection of %s has a place = %t, want %t", i, test.from, got, test.want)
+		from         string
+		victim       int // index in slow
+		wantEviction bool
+	}{
+		{from: "192.0.2.9", victim: 3, wantEviction: true},
+		{from: "192.0.2.3", victim: 4, wantEviction: false},
+		{from: "192.0.2.9", victim: 4, wantEviction: true},
+	} {
+		if _, got := startRequestFrom(test.from); got != test.wantEviction {
+			t.Errorf("%d: a connection of %s has a place = %t, want %t", i, test.from, got, test.wantEviction)
 		}
 
-		if got := isClosedWithin(slow[test.closed], 0); got != test.want {
-			t.Errorf("%d: slow request %d was ended = %t, want %t", i, test.closed, got, test.want)
+		if got := isClosedWithin(slow[test.victim], noWait); got != test.wantEviction {
+			t.Errorf("%d: slow request %d was ended = %t, want %t", i, test.victim, got, test.wantEviction)
 		}
 	}
 
-	if isClosedWithin(onlyRequest, 0) {
+	if isClosedWithin(onlyRequest, noWait) {
 		t.Error("the only request of an address was ended")
 	}
 
@@ -237,7 +248,7 @@ func TestSlowRequestsYield(t *testing.T) {
 		t.Error("an address with many connections was admitted")
 	}
 
-	if isClosedWithin(remoteEnd, 0) {
+	if isClosedWithin(remoteEnd, noWait) {
 		t.Error("the connection that has just arrived was closed")
 	}
 }

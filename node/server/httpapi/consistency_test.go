@@ -63,43 +63,48 @@ func TestConsistency(t *testing.T) {
 	}
 
 	for _, test := range []struct {
-		request        apitest.Request
-		linearizeCalls int
-		index          uint64
-		malformed      bool
+		request            apitest.Request
+		wantLinearizeCalls int
+		wantIndex          uint64
+		wantMalformed      bool
 	}{
-		{apitest.Request{Path: status}, 0, 0, false},
-		{apitest.Request{Path: status + "&consistency=local"}, 0, 0, false},
-		{apitest.Request{Path: status + "&consistency=linearizable"}, 1, 0, false},
-		{apitest.Request{Path: status + "&index=7"}, 0, 7, false},
-		{apitest.Request{Path: status + "&consistency=linearizable&index=7"}, 1, 7, false},
-		{apitest.Request{Path: status + "&consistency=strong"}, 0, 0, true},
-		{apitest.Request{Path: status + "&index=-1"}, 0, 0, true},
-		{apitest.Request{Path: status + "&index=9007199254740993"}, 0, 0, true},
-		{verifyAsText(""), 0, 0, false},
-		{verifyAsText("?consistency=linearizable"), 1, 0, false},
-		{verifyAsText("?index=7"), 0, 7, false},
-		{verifyAsText("?consistency=Linearizable"), 0, 0, true},
-		{verifyAsJSON(""), 0, 0, false},
-		{verifyAsJSON(`,"consistency":"linearizable"`), 1, 0, false},
-		{verifyAsJSON(`,"index":7`), 0, 7, false},
-		{verifyAsJSON(`,"consistency":"x"`), 0, 0, true},
+		{request: apitest.Request{Path: status}},
+		{request: apitest.Request{Path: status + "&consistency=local"}},
+		{request: apitest.Request{Path: status + "&consistency=linearizable"}, wantLinearizeCalls: 1},
+		{request: apitest.Request{Path: status + "&index=7"}, wantIndex: 7},
+		{
+			request:            apitest.Request{Path: status + "&consistency=linearizable&index=7"},
+			wantLinearizeCalls: 1,
+			wantIndex:          7,
+		},
+		{request: apitest.Request{Path: status + "&consistency=strong"}, wantMalformed: true},
+		{request: apitest.Request{Path: status + "&index=-1"}, wantMalformed: true},
+		{request: apitest.Request{Path: status + "&index=9007199254740993"}, wantMalformed: true},
+		{request: verifyAsText("")},
+		{request: verifyAsText("?consistency=linearizable"), wantLinearizeCalls: 1},
+		{request: verifyAsText("?index=7"), wantIndex: 7},
+		{request: verifyAsText("?consistency=Linearizable"), wantMalformed: true},
+		{request: verifyAsJSON("")},
+		{request: verifyAsJSON(`,"consistency":"linearizable"`), wantLinearizeCalls: 1},
+		{request: verifyAsJSON(`,"index":7`), wantIndex: 7},
+		{request: verifyAsJSON(`,"consistency":"x"`), wantMalformed: true},
 	} {
 		var spy consistencySpy
 		f := w.NewServerWith(t, func(cfg *apitest.Config) { cfg.Consistency = &spy })
 		got := f.Send(test.request)
-		if test.malformed {
+		if test.wantMalformed {
 			apitest.WantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
 		} else if got.Code != http.StatusOK {
 			t.Errorf("%s %s = %d %s, want 200", test.request.Path, test.request.Body, got.Code, got.Body)
 		}
 
-		if spy.linearizeCalls != test.linearizeCalls || spy.index != test.index {
+		if spy.linearizeCalls != test.wantLinearizeCalls || spy.index != test.wantIndex {
 			t.Errorf("%s %.0s: asked %d times to linearize and for index %d, want %d and %d",
-				test.request.Path, test.request.Body, spy.linearizeCalls, spy.index, test.linearizeCalls, test.index)
+				test.request.Path, test.request.Body, spy.linearizeCalls, spy.index,
+				test.wantLinearizeCalls, test.wantIndex)
 		}
 
-		if test.linearizeCalls > 0 || test.index > 0 {
+		if test.wantLinearizeCalls > 0 || test.wantIndex > 0 {
 			f = w.NewServerWith(
 				t,
 				func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} },
@@ -202,15 +207,15 @@ func TestBackupCatchesUp(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
 	for _, test := range []struct {
-		leader   error
-		caughtUp bool
-		want     int
+		leaderErr error
+		caughtUp  bool
+		want      int
 	}{
-		{nil, true, http.StatusOK},
-		{consensus.ErrNoLeader, true, http.StatusOK},
-		{consensus.ErrNoLeader, false, http.StatusServiceUnavailable},
+		{leaderErr: nil, caughtUp: true, want: http.StatusOK},
+		{leaderErr: consensus.ErrNoLeader, caughtUp: true, want: http.StatusOK},
+		{leaderErr: consensus.ErrNoLeader, caughtUp: false, want: http.StatusServiceUnavailable},
 	} {
-		spy := consistencySpy{err: test.leader}
+		spy := consistencySpy{err: test.leaderErr}
 		f := w.NewServerWith(t, func(cfg *apitest.Config) {
 			cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 			cfg.OperateConfig.Backups = stateBackups{w.Registry}

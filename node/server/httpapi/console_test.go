@@ -9,6 +9,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 )
 
+// Only a browser is redirected to the console. A forbidden address gets HTML from the console and
+// JSON from the API. All requests come from 192.0.2.1.
 func TestConsoleIsForBrowsers(t *testing.T) {
 	for _, row := range []struct {
 		allow, path, accept string
@@ -23,7 +25,7 @@ func TestConsoleIsForBrowsers(t *testing.T) {
 	} {
 		f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 			c.Console = console.New()
-			c.AddressFilter = apitest.AddressFilter(t, []string{row.allow}, 0, 0)
+			c.AddressFilter = apitest.AddressFilter(t, []string{row.allow}, noRateLimit, noBurst)
 		})
 
 		w := f.Send(apitest.Request{

@@ -23,8 +23,11 @@ import (
 
 const documentBytes = 20 * progress.Step
 
-// withDownloadServer runs a server in fake time. GET /v1/document responds with documentBytes.
-func withDownloadServer(t *testing.T, publisher lists.Publisher, test func(*testing.T, *uploadServer)) {
+// noPublisher is for a test that publishes no list.
+var noPublisher lists.Publisher
+
+// withLeakCheckedDownloadServer runs a server in fake time. GET /v1/document responds with documentBytes.
+func withLeakCheckedDownloadServer(t *testing.T, publisher lists.Publisher, test func(*testing.T, *uploadServer)) {
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := &uploadServer{listener: trusttest.Must(memnet.New().Listen("127.0.0.1:0"))}
@@ -54,9 +57,9 @@ func withDownloadServer(t *testing.T, publisher lists.Publisher, test func(*test
 	})
 }
 
-// isDocumentComplete reads the document with a pause after each step, and reports whether all of it
+// downloadsWholeDocument reads the document with a pause after each step, and reports whether all of it
 // arrived.
-func (s *uploadServer) isDocumentComplete(host byte, pause time.Duration) bool {
+func (s *uploadServer) downloadsWholeDocument(host hostID, pause time.Duration) bool {
 	resp := trusttest.Must(s.newThrottledClient(host, 1_000_000*kbps).Get("http://node/v1/document"))
 	defer resp.Body.Close()
 
@@ -71,27 +74,29 @@ func (s *uploadServer) isDocumentComplete(host byte, pause time.Duration) bool {
 	return true
 }
 
+// A client reads a document in 20 steps, and pauses after each. WriteTimeout applies to each step,
+// not to the whole response.
 func TestResponseIsTimedByItsProgress(t *testing.T) {
-	withDownloadServer(t, nil, func(t *testing.T, s *uploadServer) {
+	withLeakCheckedDownloadServer(t, noPublisher, func(t *testing.T, s *uploadServer) {
 		for pause, want := range map[time.Duration]bool{route.WriteTimeout / 2: true, 2 * route.WriteTimeout: false} {
-			if got := s.isDocumentComplete(1, pause); got != want {
+			if got := s.downloadsWholeDocument(hostID(1), pause); got != want {
 				t.Errorf("with %s for each step, the response is complete: %t, want %t", pause, got, want)
 			}
 		}
 	})
 }
 
-// Slow readers hold no more than the quota for longer than WriteTimeout, and one address cannot keep
-// the quota from another.
+// Slow readers hold no more than the quota for longer than WriteTimeout, and one address cannot
+// keep the quota from another. The quota has room for three documents, and for two per address.
 func TestSlowReadersAreLimited(t *testing.T) {
 	const pause = route.WriteTimeout / 3
 
-	withDownloadServer(t, nil, func(t *testing.T, s *uploadServer) {
-		hosts := []byte{1, 1, 1, 2, 3}
+	withLeakCheckedDownloadServer(t, noPublisher, func(t *testing.T, s *uploadServer) {
+		hosts := []hostID{1, 1, 1, 2, 3}
 		isComplete := make([]bool, len(hosts))
 		var readers sync.WaitGroup
 		for i, host := range hosts {
-			readers.Go(func() { isComplete[i] = s.isDocumentComplete(host, pause) })
+			readers.Go(func() { isComplete[i] = s.downloadsWholeDocument(host, pause) })
 			time.Sleep(time.Second)
 		}
 
@@ -135,12 +140,14 @@ func (p *slowPublisher) PublishTrustListWithIndex(ctx context.Context, _ []byte)
 	return 1, nil
 }
 
+// Publishing a list succeeds although it needs three calls of the publisher, each of which takes
+// twice WriteTimeout.
 func TestPublicationHasNoTimeLimit(t *testing.T) {
 	raw := apitest.Open(t).TrustList(1, trust.Digest{}, nil)
 	raw = append(raw, bytes.Repeat([]byte(" "), progress.Step-len(raw))...) // its last byte restarts the timeouts
 	publisher := &slowPublisher{callsLeft: 3}
-	withDownloadServer(t, publisher, func(t *testing.T, s *uploadServer) {
-		client := s.newThrottledClient(1, 1000*kbps)
+	withLeakCheckedDownloadServer(t, publisher, func(t *testing.T, s *uploadServer) {
+		client := s.newThrottledClient(hostID(1), 1000*kbps)
 		resp, err := client.Post("http://node/v1/trust-lists", route.JSONMediaType, bytes.NewReader(raw))
 		if err != nil {
 			t.Fatal(err)

@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 )
 
-// TestExampleIsServed serves the feature that CONTRIBUTING.md gives as an example.
+// TestExampleIsServed serves the feature that CONTRIBUTING.md gives as an example. It counts a
+// province's anchors; the only province is 310000, which has three.
 func TestExampleIsServed(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.NewServerWith(t, apitest.WithFeature(t, anchors.Feature(), w.NewFeatureHost()))

@@ -22,9 +22,12 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func TestAddresses(t *testing.T) {
+// These are the rate and the burst of an address filter without a rate limit.
+const noRateLimit, noBurst = 0, 0
+
+func TestOnlyAllowedAddressesAreServed(t *testing.T) {
 	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
-		c.AddressFilter = apitest.AddressFilter(t, []string{"10.1.0.0/16", "fd00::/8"}, 0, 0)
+		c.AddressFilter = apitest.AddressFilter(t, []string{"10.1.0.0/16", "fd00::/8"}, noRateLimit, noBurst)
 	})
 
 	for _, c := range []struct {
@@ -50,8 +53,10 @@ func TestAddresses(t *testing.T) {
 }
 
 func TestRateLimit(t *testing.T) {
+	const perSecond, burst = 0.001, 2
+
 	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
-		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0"}, 0.001, 2)
+		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0"}, perSecond, burst)
 	})
 
 	getFrom := func(address string) *httptest.ResponseRecorder {
@@ -62,7 +67,7 @@ func TestRateLimit(t *testing.T) {
 		return answer
 	}
 
-	for i := range 2 {
+	for i := range burst {
 		if got := getFrom("10.0.0.1:1").Code; got != http.StatusOK {
 			t.Fatalf("request %d: status %d, want 200", i+1, got)
 		}
@@ -74,8 +79,9 @@ func TestRateLimit(t *testing.T) {
 	}
 }
 
-// TestPanic checks that a panic causes a plain 500 and a log line, and that the server keeps running.
-func TestPanic(t *testing.T) {
+// TestPanicBecomesAnInternalError checks that a panic causes a plain 500 and a log line, and that
+// the server keeps running.
+func TestPanicBecomesAnInternalError(t *testing.T) {
 	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		c.RegistryReader = apitest.FixedView{PanicValue: "index " + apitest.PersonalData}
 	})
@@ -131,30 +137,36 @@ func (w failingWriter) AppendEventsNumbered(
 	return consensus.Receipt{}, w.err
 }
 
-// TestErrors checks that cluster errors become the responses listed in docs/formats/http.md.
-func TestErrors(t *testing.T) {
+// TestClusterErrorsBecomeProblems checks that cluster errors become the responses listed in
+// docs/formats/http.md.
+func TestClusterErrorsBecomeProblems(t *testing.T) {
 	w := apitest.Open(t)
 	handle := strings.Repeat("ab", 16)
 	body := fmt.Sprintf(`{"authority":%q,"events":[{"handle":%q,"status":"revoked"}]}`, w.OperatedIssuer.Code, handle)
 	for _, c := range []struct {
-		err      error
-		status   int
-		code     string
-		expected uint64
-		logged   bool
+		err            error
+		status         int
+		code           string
+		wantNextNumber uint64
+		wantLogged     bool
 	}{
-		{consensus.ErrNoLeader, 503, "no-leader", 0, false},
-		{fmt.Errorf("appending: %w", consensus.ErrBusy), 503, "busy", 0, false},
-		{consensus.ErrClosed, 503, "stopping", 0, false},
-		{consensus.ErrStopped, 503, "stopping", 0, false},
-		{consensus.ErrUnknownOutcome, 503, "unknown-outcome", 0, false},
-		{context.DeadlineExceeded, 503, "unknown-outcome", 0, false},
-		{&consensus.BatchNumberError{Expected: 7}, 409, "wrong-number", 7, false},
-		{trust.Refuse(trust.NotReady, "no list"), 503, "not-ready", 0, false},
-		{trust.Refuse(trust.BadSignature, "no"), 403, "bad-signature", 0, false},
-		{trust.Refuse(trust.Rollback, "no"), 409, "rollback", 0, false},
-		{trust.Refuse(trust.OverClaim, "no"), 422, "over-claim", 0, false},
-		{errors.New("reading /var/lib/hutong: " + apitest.PersonalData), 500, "internal", 0, true},
+		{err: consensus.ErrNoLeader, status: 503, code: "no-leader"},
+		{err: fmt.Errorf("appending: %w", consensus.ErrBusy), status: 503, code: "busy"},
+		{err: consensus.ErrClosed, status: 503, code: "stopping"},
+		{err: consensus.ErrStopped, status: 503, code: "stopping"},
+		{err: consensus.ErrUnknownOutcome, status: 503, code: "unknown-outcome"},
+		{err: context.DeadlineExceeded, status: 503, code: "unknown-outcome"},
+		{err: &consensus.BatchNumberError{Expected: 7}, status: 409, code: "wrong-number", wantNextNumber: 7},
+		{err: trust.Refuse(trust.NotReady, "no list"), status: 503, code: "not-ready"},
+		{err: trust.Refuse(trust.BadSignature, "no"), status: 403, code: "bad-signature"},
+		{err: trust.Refuse(trust.Rollback, "no"), status: 409, code: "rollback"},
+		{err: trust.Refuse(trust.OverClaim, "no"), status: 422, code: "over-claim"},
+		{
+			err:        errors.New("reading /var/lib/hutong: " + apitest.PersonalData),
+			status:     500,
+			code:       "internal",
+			wantLogged: true,
+		},
 	} {
 		server := w.NewServerWith(t, func(cfg *apitest.Config) { cfg.IssuingConfig.StatusLog = failingWriter{c.err} })
 		answer := server.Send(apitest.Request{
@@ -165,23 +177,23 @@ func TestErrors(t *testing.T) {
 			Body:        body,
 		})
 		p := apitest.WantProblem(t, answer.Result(), c.status, c.code)
-		if p.Expected != c.expected {
-			t.Errorf("%v: expected %d, want %d", c.err, p.Expected, c.expected)
+		if p.Expected != c.wantNextNumber {
+			t.Errorf("%v: expected %d, want %d", c.err, p.Expected, c.wantNextNumber)
 		}
 
 		if strings.Contains(answer.Body.String(), apitest.PersonalData) {
 			t.Errorf("%v: the answer tells what is wrong inside: %s", c.err, answer.Body)
 		}
 
-		if logged := server.Log.Len() > 0; logged != c.logged {
-			t.Errorf("%v: logged %v, want %v", c.err, logged, c.logged)
+		if logged := server.Log.Len() > 0; logged != c.wantLogged {
+			t.Errorf("%v: logged %v, want %v", c.err, logged, c.wantLogged)
 		}
 	}
 }
 
-// TestSlow checks that at the read timeout a stalled body gets a response and a stalled header is
-// disconnected.
-func TestSlow(t *testing.T) {
+// TestStalledRequestsTimeOut checks that at the read timeout a stalled body gets a response and a
+// stalled header is disconnected.
+func TestStalledRequestsTimeOut(t *testing.T) {
 	w := apitest.Open(t)
 	for _, c := range []struct{ name, sent, want string }{
 		{
@@ -232,8 +244,9 @@ func TestSlow(t *testing.T) {
 	}
 }
 
-// TestEndless checks that an endless body is rejected at its limit, while it is still being sent.
-func TestEndless(t *testing.T) {
+// TestEndlessBodyIsRejected checks that an endless body is rejected at its limit, while it is still
+// being sent.
+func TestEndlessBodyIsRejected(t *testing.T) {
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
 		conn := dialInBubble(t, w)

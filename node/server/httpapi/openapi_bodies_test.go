@@ -73,6 +73,8 @@ func allowNewMembers(all map[string]*jsonschema.Schema, responses []reflect.Type
 	}
 }
 
+// In the OpenAPI document, request schemas set additionalProperties to false. Response schemas omit
+// it and have no enum, so that generated clients accept a later release's responses.
 func TestOnlyResponsesAllowNewMembers(t *testing.T) {
 	var d struct {
 		Components struct{ Schemas map[string]map[string]any }

@@ -486,7 +486,7 @@ func TestTokensAreDescribed(t *testing.T) {
 		in.Header.Set("X-Forwarded-For", "192.0.2.1") // so that api.followers admits nobody
 		guard.Handler(rt)(out, in)
 		if out.Code == http.StatusUnauthorized && rt.RequiredToken == "" {
-			t.Errorf("%s needs a token; say whose in Route.Token", rt.Pattern)
+			t.Errorf("%s needs a token; say whose in Route.RequiredToken", rt.Pattern)
 		}
 	}
 }

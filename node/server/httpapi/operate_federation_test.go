@@ -35,7 +35,8 @@ func (fakePeers) Provinces() []operate.ProvinceSyncState {
 	}}
 }
 
-// The state of each province is public. Only operators see the peers.
+// The state of each province is public. Only operators see the peers. The lags, the refusal and the
+// undialable peer are constants of fakePeers, whose peer IDs start with 12D3KooW.
 func TestFederationTellsOperatorsMore(t *testing.T) {
 	w := apitest.Open(t)
 	operatorToken, err := access.AddOperatorToken(w.Dir+"/access.yaml", "federation test")

@@ -27,7 +27,8 @@ func (h fakeHealth) UnhealthyMembers(context.Context) []consensus.NodeHealth {
 	return []consensus.NodeHealth{{ID: "310000-2", StableSince: time.Unix(1_799_999_000, 0)}, {ID: "310000-3"}}
 }
 
-// A suspect disk or clock makes the node unready before it stops itself.
+// A suspect disk or clock makes the node unready before it stops itself. The fake always reports
+// two other members as down, which is only a warning.
 func TestReadyAsksTheNode(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	for _, test := range []struct {
@@ -67,7 +68,7 @@ func TestReadyAsksTheNode(t *testing.T) {
 }
 
 // A local head from the future is reported, and the node stays ready.
-func TestWarnings(t *testing.T) {
+func TestLocalHeadFromTheFutureIsAWarning(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -92,6 +92,7 @@ func describeForce(force bool) string {
 }
 
 // TestMembers checks that only operators change members and that malformed requests have no effect.
+// The fake records each call as text, in which "gently" means without force.
 func TestMembers(t *testing.T) {
 	w := apitest.Open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")

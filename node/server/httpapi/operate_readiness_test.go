@@ -16,8 +16,12 @@ import (
 )
 
 // TestReady checks the rules of readiness: registry, clock, national list past grace, and all other
-// provinces past maxHeadAge. One stale province must not make the node unready.
+// provinces past maxHeadAge. One stale province must not make the node unready. Each case starts
+// from fresh data of the local province 310000, and of 330000 and 440000.
 func TestReady(t *testing.T) {
+	const hasLeader, noLeader = "a", ""
+	const noFailedCheck = ""
+
 	const now = trust.Time(1_800_000_000)
 	policy := national.DefaultPolicy()
 	maxAge := trust.Time(policy.Clocks.MaxHeadAge)
@@ -26,60 +30,60 @@ func TestReady(t *testing.T) {
 		name   string
 		change func(v *registry.View)
 		leader string
-		failed string // the one check that fails; "": ready
+		failed string // the one check that fails
 	}{
-		{"all is well", func(*registry.View) {}, "a", ""},
-		{"no leader", func(*registry.View) {}, "", "leader"},
-		{"not caught up since its start", func(*registry.View) {}, "a", "caught-up"},
+		{"all is well", func(*registry.View) {}, hasLeader, noFailedCheck},
+		{"no leader", func(*registry.View) {}, noLeader, "leader"},
+		{"not caught up since its start", func(*registry.View) {}, hasLeader, "caught-up"},
 		{
 			"nothing accepted",
 			func(v *registry.View) { *v = registry.View{LocalProvince: v.LocalProvince} },
-			"a",
+			hasLeader,
 			"national-list",
 		},
-		{"national list at its nextUpdate", setNationalNextUpdate(now), "a", ""},
-		{"national list stale", setNationalNextUpdate(now - 1), "a", ""},
-		{"national list at the end of grace", setNationalNextUpdate(now - grace), "a", ""},
-		{"national list past grace", setNationalNextUpdate(now - grace - 1), "a", "national-list"},
-		{"national list contested", func(v *registry.View) { v.IsContested = true }, "a", ""},
+		{"national list at its nextUpdate", setNationalNextUpdate(now), hasLeader, noFailedCheck},
+		{"national list stale", setNationalNextUpdate(now - 1), hasLeader, noFailedCheck},
+		{"national list at the end of grace", setNationalNextUpdate(now - grace), hasLeader, noFailedCheck},
+		{"national list past grace", setNationalNextUpdate(now - grace - 1), hasLeader, "national-list"},
+		{"national list contested", func(v *registry.View) { v.IsContested = true }, hasLeader, noFailedCheck},
 		{
 			"clock behind by the skew",
 			func(v *registry.View) { v.LatestCommandTime = now + trust.Time(policy.Skew) },
-			"a",
-			"",
+			hasLeader,
+			noFailedCheck,
 		},
 		{
 			"clock behind by more",
 			func(v *registry.View) { v.LatestCommandTime = now + trust.Time(policy.Skew) + 1 },
-			"a",
+			hasLeader,
 			"clock",
 		},
-		{"one other stale", setHeadsIssuedAt(now-maxAge-1, "330000"), "a", ""},
-		{"both others at maxHeadAge", setHeadsIssuedAt(now-maxAge, "330000", "440000"), "a", ""},
-		{"both others past it", setHeadsIssuedAt(now-maxAge-1, "330000", "440000"), "a", "federation"},
-		{"nothing had of one other", removeHeadsAndLists("330000"), "a", ""},
-		{"nothing had of both others", removeHeadsAndLists("330000", "440000"), "a", "federation"},
-		{"stale trust lists of both others", setListsNextUpdate(now-1, "330000", "440000"), "a", ""},
-		{"the local head old", setHeadsIssuedAt(now-maxAge-1, "310000"), "a", ""},
+		{"one other stale", setHeadsIssuedAt(now-maxAge-1, "330000"), hasLeader, noFailedCheck},
+		{"both others at maxHeadAge", setHeadsIssuedAt(now-maxAge, "330000", "440000"), hasLeader, noFailedCheck},
+		{"both others past it", setHeadsIssuedAt(now-maxAge-1, "330000", "440000"), hasLeader, "federation"},
+		{"nothing had of one other", removeHeadsAndLists("330000"), hasLeader, noFailedCheck},
+		{"nothing had of both others", removeHeadsAndLists("330000", "440000"), hasLeader, "federation"},
+		{"stale trust lists of both others", setListsNextUpdate(now-1, "330000", "440000"), hasLeader, noFailedCheck},
+		{"the local head old", setHeadsIssuedAt(now-maxAge-1, "310000"), hasLeader, noFailedCheck},
 		{"no others", func(v *registry.View) {
 			delete(v.Provinces, "330000")
 			delete(v.Provinces, "440000")
-		}, "a", ""},
+		}, hasLeader, noFailedCheck},
 		{"one withdrawn, the only other one stale", func(v *registry.View) { // which may be down itself
 			v.Provinces["330000"].Entry.Status = national.Withdrawn
 			setHeadsIssuedAt(now-maxAge-1, "440000")(v)
-		}, "a", ""},
+		}, hasLeader, noFailedCheck},
 		{"none admitted", func(v *registry.View) {
 			removeHeadsAndLists("330000", "440000")(v)
 			v.Provinces["330000"].Entry.Status = national.Withdrawn
 			v.Provinces["440000"].Entry.Status = national.Suspended
-		}, "a", ""},
+		}, hasLeader, noFailedCheck},
 		{"a local clock in one entry", func(v *registry.View) {
 			setHeadsIssuedAt(now-maxAge-1, "330000", "440000")(v)
 			clocks := policy.Clocks
 			clocks.MaxHeadAge++
 			v.Provinces["330000"].Entry.Clocks = &clocks
-		}, "a", ""},
+		}, hasLeader, noFailedCheck},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v := healthyView(now)
@@ -162,7 +166,7 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 	}
 
 	const chinese = "310000 自 2027-01-15T15:00:00+08:00 起被暂停；协调方说明的原因：trust list"
-	if got := i18n.ZH.TranslateMessage(want[4:strings.Index(want, "\n")]); got != chinese {
+	if got := i18n.ZH.TranslateMessage(want[len("[!] "):strings.Index(want, "\n")]); got != chinese {
 		t.Errorf("in Chinese: %q, want %q", got, chinese)
 	}
 }

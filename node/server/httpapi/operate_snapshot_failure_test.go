@@ -21,6 +21,8 @@ func (brokenBackups) WriteBackup(w io.Writer) (backup.Label, error) {
 	return backup.Label{}, errors.New("the disk failed")
 }
 
+// A backup that fails after its first bytes breaks the response. HEAD, which would send no backup
+// at all, is refused.
 func TestUnsentBackupDoesNotLookComplete(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "access.yaml")
 	token := trusttest.Must(access.AddOperatorToken(file, "operator"))

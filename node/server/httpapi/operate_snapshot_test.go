@@ -34,7 +34,7 @@ func TestSnapshot(t *testing.T) {
 
 	label, err := backup.Verify(bytes.NewReader(answer.Body.Bytes()))
 	if err != nil || label.Province != sample.Code {
-		t.Errorf("VerifyBackup(the answer) = %+v, %v; want a backup of %s", label, err, sample.Code)
+		t.Errorf("backup.Verify(the answer) = %+v, %v; want a backup of %s", label, err, sample.Code)
 	}
 
 	for token, status := range map[string]int{

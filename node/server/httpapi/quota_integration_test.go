@@ -134,7 +134,8 @@ func TestFloodOfBodies(t *testing.T) {
 
 	t.Run("announced", func(t *testing.T) {
 		for _, k := range kinds {
-			if busy := startStalledUploads(t, server, 1000, k.Request, k.size, 1); busy > 0 {
+			const uploadCount, sentBytes = 1000, 1
+			if busy := startStalledUploads(t, server, uploadCount, k.Request, k.size, sentBytes); busy > 0 {
 				t.Errorf("%s: %d of 1000 bodies of one byte were refused", k.Path, busy)
 			}
 		}

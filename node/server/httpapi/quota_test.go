@@ -46,74 +46,78 @@ func TestOverload(t *testing.T) {
 		quota *route.BodyQuota
 	}{
 		{
-			apitest.Request{Path: apitest.BatchesPath, ContentType: api.BatchMediaType, Token: authority, Body: signed},
-			server.Shared.TokenBodyQuota,
+			in: apitest.Request{
+				Path:        apitest.BatchesPath,
+				ContentType: api.BatchMediaType,
+				Token:       authority,
+				Body:        signed,
+			},
+			quota: server.Shared.TokenBodyQuota,
 		},
 		{
-			apitest.Request{Path: apitest.BatchesPath, ContentType: route.JSONMediaType, Token: operated, Body: events},
-			server.Shared.TokenBodyQuota,
+			in: apitest.Request{
+				Path:        apitest.BatchesPath,
+				ContentType: route.JSONMediaType,
+				Token:       operated,
+				Body:        events,
+			},
+			quota: server.Shared.TokenBodyQuota,
 		},
 		{
-			apitest.Request{Path: "/v1/national-list", ContentType: route.JSONMediaType, Body: national},
-			server.Shared.ListBodyQuota,
+			in:    apitest.Request{Path: "/v1/national-list", ContentType: route.JSONMediaType, Body: national},
+			quota: server.Shared.ListBodyQuota,
 		},
 		{
-			apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType, Body: list},
-			server.Shared.ListBodyQuota,
+			in:    apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType, Body: list},
+			quota: server.Shared.ListBodyQuota,
 		},
 		{
-			apitest.Request{
+			in: apitest.Request{
 				Path:        "/v1/cluster/join-tokens",
 				ContentType: route.JSONMediaType,
 				Token:       operator,
 				Body:        `{"seconds":60}`,
 			},
-			nil,
 		},
 		{
-			apitest.Request{
+			in: apitest.Request{
 				Path:        "/v1/cluster/promote",
 				ContentType: route.JSONMediaType,
 				Token:       operator,
 				Body:        `{"id":"n2"}`,
 			},
-			nil,
 		},
 		{
-			apitest.Request{
+			in: apitest.Request{
 				Path:        "/v1/cluster/demote",
 				ContentType: route.JSONMediaType,
 				Token:       operator,
 				Body:        `{"id":"n2"}`,
 			},
-			nil,
 		},
 		{
-			apitest.Request{
+			in: apitest.Request{
 				Path:        "/v1/cluster/remove",
 				ContentType: route.JSONMediaType,
 				Token:       operator,
 				Body:        `{"id":"n2"}`,
 			},
-			nil,
 		},
 		{
-			apitest.Request{
+			in: apitest.Request{
 				Path:        "/v1/cluster/transfer-leader",
 				ContentType: route.JSONMediaType,
 				Token:       operator,
 				Body:        `{"id":"n2"}`,
 			},
-			nil,
 		},
 		{
-			apitest.Request{
+			in: apitest.Request{
 				Path:        "/v1/cluster/join",
 				ContentType: route.JSONMediaType,
 				Token:       "a join token",
 				Body:        `{"id":"n2","address":"a:1"}`,
 			},
-			nil,
 		},
 	} {
 		c.in.Method = http.MethodPost
@@ -126,7 +130,7 @@ func TestOverload(t *testing.T) {
 			t.Errorf("%s: %d bytes are held after the answer, want none", c.in.Path, usedBytes)
 		}
 
-		// the real registry is not busy
+		// Use the real registry, which is not busy, and leave one byte too little of the quota.
 		writer.StatusLog = w.Registry
 		writer.Publisher = w.Registry
 		release := reserveQuota(t, c.quota, c.quota.Limit()-len(c.in.Body)+1)

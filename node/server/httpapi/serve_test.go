@@ -21,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// A valid code is verified in every form of request, and its fields are disclosed only on request.
 func TestVerifyForms(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServer(t)
@@ -35,113 +36,110 @@ func TestVerifyForms(t *testing.T) {
 		want      verdict.Result
 	}{
 		{
-			"text",
-			apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: good},
-			false,
-			verdict.Valid,
+			name: "text",
+			in:   apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: good},
+			want: verdict.Valid,
 		},
 		{
-			"text with a charset",
-			apitest.Request{Path: apitest.VerifyPath, ContentType: "Text/Plain; charset=utf-8", Body: good},
-			false,
-			verdict.Valid,
+			name: "text with a charset",
+			in:   apitest.Request{Path: apitest.VerifyPath, ContentType: "Text/Plain; charset=utf-8", Body: good},
+			want: verdict.Valid,
 		},
-		{"no media type", apitest.Request{Path: apitest.VerifyPath, Body: good}, false, verdict.Valid},
+		{name: "no media type", in: apitest.Request{Path: apitest.VerifyPath, Body: good}, want: verdict.Valid},
 		{
-			"as curl sends it",
-			apitest.Request{Path: apitest.VerifyPath, ContentType: "application/x-www-form-urlencoded", Body: good},
-			false,
-			verdict.Valid,
-		},
-		{
-			"line breaks around",
-			apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: "\n" + good + "\r\n"},
-			false,
-			verdict.Valid,
+			name: "as curl sends it",
+			in: apitest.Request{
+				Path:        apitest.VerifyPath,
+				ContentType: "application/x-www-form-urlencoded",
+				Body:        good,
+			},
+			want: verdict.Valid,
 		},
 		{
-			"disclose",
-			apitest.Request{Path: apitest.VerifyPath + "?disclose=true", ContentType: apitest.TextType, Body: good},
-			true,
-			verdict.Valid,
+			name: "line breaks around",
+			in:   apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: "\n" + good + "\r\n"},
+			want: verdict.Valid,
 		},
 		{
-			"do not disclose",
-			apitest.Request{
+			name: "disclose",
+			in: apitest.Request{
+				Path:        apitest.VerifyPath + "?disclose=true",
+				ContentType: apitest.TextType,
+				Body:        good,
+			},
+			hasFields: true,
+			want:      verdict.Valid,
+		},
+		{
+			name: "do not disclose",
+			in: apitest.Request{
 				Path:        apitest.VerifyPath + "?disclose=false&acceptStale=true",
 				ContentType: apitest.TextType,
 				Body:        good,
 			},
-			false,
-			verdict.Valid,
+			want: verdict.Valid,
 		},
 		{
-			"before it was issued",
-			apitest.Request{
+			name: "before it was issued",
+			in: apitest.Request{
 				Path:        apitest.VerifyPath + "?validAt=" + yesterday.String(),
 				ContentType: apitest.TextType,
 				Body:        good,
 			},
-			false,
-			verdict.Invalid,
+			want: verdict.Invalid,
 		},
 		{
-			"JSON",
-			apitest.Request{
+			name: "JSON",
+			in: apitest.Request{
 				Path:        apitest.VerifyPath,
 				ContentType: route.JSONMediaType,
 				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good}),
 			},
-			false,
-			verdict.Valid,
+			want: verdict.Valid,
 		},
 		{
-			"JSON, disclose",
-			apitest.Request{
+			name: "JSON, disclose",
+			in: apitest.Request{
 				Path:        apitest.VerifyPath,
 				ContentType: route.JSONMediaType,
 				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good, Disclose: true}),
 			},
-			true,
-			verdict.Valid,
+			hasFields: true,
+			want:      verdict.Valid,
 		},
 		{
-			"JSON, before it was issued",
-			apitest.Request{
+			name: "JSON, before it was issued",
+			in: apitest.Request{
 				Path:        apitest.VerifyPath,
 				ContentType: route.JSONMediaType,
 				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: yesterday}),
 			},
-			false,
-			verdict.Invalid,
+			want: verdict.Invalid,
 		},
 		{
-			"a blank more",
-			apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: good + " "},
-			false,
-			verdict.Valid,
+			name: "a blank more",
+			in:   apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: good + " "},
+			want: verdict.Valid,
 		},
 		{
-			"another media type",
-			apitest.Request{Path: apitest.VerifyPath, ContentType: "application/octet-stream", Body: good},
-			false,
-			verdict.Valid,
+			name: "another media type",
+			in:   apitest.Request{Path: apitest.VerifyPath, ContentType: "application/octet-stream", Body: good},
+			want: verdict.Valid,
 		},
 		{
-			"a sharing interface's answer",
-			apitest.Request{Path: apitest.VerifyPath, ContentType: route.JSONMediaType, Body: shared},
-			false,
-			verdict.Valid,
+			name: "a sharing interface's answer",
+			in:   apitest.Request{Path: apitest.VerifyPath, ContentType: route.JSONMediaType, Body: shared},
+			want: verdict.Valid,
 		},
 		{
-			"a sharing interface's answer, disclose",
-			apitest.Request{
+			name: "a sharing interface's answer, disclose",
+			in: apitest.Request{
 				Path:        apitest.VerifyPath + "?disclose=true",
 				ContentType: route.JSONMediaType,
 				Body:        shared,
 			},
-			true,
-			verdict.Valid,
+			hasFields: true,
+			want:      verdict.Valid,
 		},
 	} {
 		c.in.Method = http.MethodPost
@@ -162,8 +160,8 @@ func TestVerifyForms(t *testing.T) {
 	}
 }
 
-// TestBatches sends a signed batch, a repeat, and wrong numbers.
-func TestBatches(t *testing.T) {
+// TestSignedBatchesAreAcceptedOnceAndInOrder sends a signed batch, a repeat, and wrong numbers.
+func TestSignedBatchesAreAcceptedOnceAndInOrder(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServer(t)
 	good, handle := apitest.Issue(t, w.SigningIssuer)
@@ -178,6 +176,7 @@ func TestBatches(t *testing.T) {
 		}
 	}
 
+	// The refusal of a wrong number says which number comes next.
 	farAhead := newBatchRequest(1 << 40)
 	n := apitest.WantProblem(t, server.Send(farAhead).Result(), http.StatusConflict, "wrong-number").Expected
 	first := newBatchRequest(n)
@@ -255,8 +254,9 @@ func TestBatches(t *testing.T) {
 	apitest.WantProblem(t, server.Send(in).Result(), http.StatusForbidden, "unknown-key")
 }
 
-// TestEvents sends operator-signed events and looks up the status.
-func TestEvents(t *testing.T) {
+// The operator signs an authority's events. A status may be given in Chinese (暂扣, suspended), in
+// English, or as a code (07, revoked).
+func TestOperatorSignedEventsChangeTheStatus(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServer(t)
 	_, handle := apitest.Issue(t, w.OperatedIssuer)
@@ -334,8 +334,9 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// TestLists publishes new lists and reads them back through every route.
-func TestLists(t *testing.T) {
+// TestPublishedListsAreServed publishes new lists and reads them back through every route. The
+// sample province has three anchors.
+func TestPublishedListsAreServed(t *testing.T) {
 	w := apitest.Open(t)
 	server := w.NewServer(t)
 	number := currentNationalSequence(w)
@@ -465,8 +466,9 @@ func TestLists(t *testing.T) {
 	}
 }
 
-// TestShow checks the routes that report the node's state, heads, health and metrics.
-func TestShow(t *testing.T) {
+// TestStateRoutes checks the routes that report the node's state, heads, health and metrics. The
+// cluster has one node, named "sample".
+func TestStateRoutes(t *testing.T) {
 	w := apitest.Open(t)
 	if err := w.WaitForHead(t.Context()); err != nil {
 		t.Fatal(err)

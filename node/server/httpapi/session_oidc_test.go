@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
+// The log suppresses repeated warnings, but each cause of a failed sign-in gets its own line.
 func TestOneCauseDoesNotHideAnotherInTheLog(t *testing.T) {
 	var log strings.Builder
 	logger := slog.New(loglimit.New(slog.NewTextHandler(&log, nil)))
@@ -31,6 +32,8 @@ func TestOneCauseDoesNotHideAnotherInTheLog(t *testing.T) {
 	}
 }
 
+// One address fills the queue of OpenID callbacks. Addresses take turns, so a person who arrives
+// last gets the second slot that becomes free.
 func TestCallbacksOfOneAddressCannotStarveSignIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const (

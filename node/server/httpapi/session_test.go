@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 )
 
-// recorderProxy contains the address from which TestServer.Send sends.
-var recorderProxy = access.TrustedProxies{netip.MustParsePrefix("192.0.2.1/32")}
+// senderAsTrustedProxy contains the address from which TestServer.Send sends.
+var senderAsTrustedProxy = access.TrustedProxies{netip.MustParsePrefix("192.0.2.1/32")}
 
 func newSessionServer(t *testing.T, w *apitest.World, proxies access.TrustedProxies) *apitest.TestServer {
 	return w.NewServerWith(t, func(c *apitest.Config) {
@@ -37,10 +37,22 @@ func TestSignInNeedsASecureContext(t *testing.T) {
 		{base: "http://localhost:8100", want: 200},
 		{base: "http://[::1]:8100", want: 200},
 		{base: "http://notlocalhost", want: 403},
-		{"http://node.example", "X-Forwarded-Proto", "https", nil, 403},
-		{"http://node.example", "X-Forwarded-Proto", "https", recorderProxy, 200},
-		{"https://node.example", "X-Forwarded-Proto", "https, http", recorderProxy, 403},
-		{"https://node.example", "Origin", "https://evil.example", nil, 403},
+		{base: "http://node.example", header: "X-Forwarded-Proto", value: "https", want: 403},
+		{
+			base:    "http://node.example",
+			header:  "X-Forwarded-Proto",
+			value:   "https",
+			proxies: senderAsTrustedProxy,
+			want:    200,
+		},
+		{
+			base:    "https://node.example",
+			header:  "X-Forwarded-Proto",
+			value:   "https, http",
+			proxies: senderAsTrustedProxy,
+			want:    403,
+		},
+		{base: "https://node.example", header: "Origin", value: "https://evil.example", want: 403},
 	} {
 		got := newSessionServer(t, w, c.proxies).Send(apitest.Request{
 			Method: "POST",
@@ -54,6 +66,8 @@ func TestSignInNeedsASecureContext(t *testing.T) {
 	}
 }
 
+// The session cookie has strict attributes, and works only together with the user's ID in a header,
+// from the same origin, until sign-out. The requests run in order.
 func TestSessionCookie(t *testing.T) {
 	const base = "https://node.example/v1/"
 	w := apitest.Open(t)
@@ -89,8 +103,8 @@ func TestSessionCookie(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		name, method, path, user, site string
-		want                           int
+		name, method, path, sessionHeader, fetchSite string
+		want                                         int
 	}{
 		{"own page, empty body", "POST", "status-previews", id, "same-origin", 400},
 		{"form of another page", "POST", "status-previews", "", "", 401},
@@ -107,8 +121,8 @@ func TestSessionCookie(t *testing.T) {
 	} {
 		header := http.Header{
 			"Cookie":          {cookie.Name + "=" + cookie.Value},
-			api.SessionHeader: {c.user},
-			"Sec-Fetch-Site":  {c.site},
+			api.SessionHeader: {c.sessionHeader},
+			"Sec-Fetch-Site":  {c.fetchSite},
 		}
 		got := server.Send(apitest.Request{
 			Method:      c.method,
@@ -123,9 +137,11 @@ func TestSessionCookie(t *testing.T) {
 }
 
 func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
+	const perSecond, burst = 1e-6, 1
+
 	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
-		c.Proxies = recorderProxy
-		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 1e-6, 1)
+		c.Proxies = senderAsTrustedProxy
+		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, perSecond, burst)
 	})
 
 	for _, c := range []struct {
@@ -150,9 +166,11 @@ type proxyConn struct{ net.TCPConn }
 
 func (*proxyConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
 
+// A trusted proxy is exempt from the limit per address. Its busy TLS connections still count
+// towards the total limit.
 func TestTLSConnectionsOfAProxy(t *testing.T) {
 	c := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
-		c.Proxies = recorderProxy
+		c.Proxies = senderAsTrustedProxy
 		c.MaxConns = 3
 		c.MaxConnsPerAddress = 1
 	}).Connections()

@@ -29,6 +29,9 @@ import (
 // kbps is the unit of link speeds: one kilobit per second.
 const kbps = 1
 
+// A hostID is the last byte of a client's address in 192.0.2.0/24.
+type hostID = byte
+
 // An uploadServer runs in fake time, and has the sharing interfaces.
 type uploadServer struct {
 	*apitest.TestServer
@@ -36,7 +39,7 @@ type uploadServer struct {
 	senders  sync.WaitGroup
 }
 
-func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
+func withLeakCheckedServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := &uploadServer{listener: trusttest.Must(memnet.New().Listen("127.0.0.1:0"))}
@@ -83,7 +86,7 @@ func largeResponseRoute(f *apitest.TestServer) route.Route {
 
 // downloadSlowly reads the large response, one chunk a second, and returns the number of its bytes
 // that arrived.
-func (s *uploadServer) downloadSlowly(host byte) (n int64) {
+func (s *uploadServer) downloadSlowly(host hostID) (n int64) {
 	resp := trusttest.Must(s.newThrottledClient(host, 1000*kbps).Get("http://node/v1/large"))
 	defer resp.Body.Close()
 	for {
@@ -97,18 +100,18 @@ func (s *uploadServer) downloadSlowly(host byte) (n int64) {
 	}
 }
 
-func (s *uploadServer) dialFromHost(host byte) net.Conn {
+func (s *uploadServer) dialFromHost(host hostID) net.Conn {
 	return memnet.DialUnbuffered(s.listener, net.IPv4(192, 0, 2, host))
 }
 
-func (s *uploadServer) newThrottledClient(host byte, kbits int) *http.Client {
+func (s *uploadServer) newThrottledClient(host hostID, kbits int) *http.Client {
 	dial := func(context.Context, string, string) (net.Conn, error) { return s.dialFromHost(host), nil }
 	return &http.Client{Transport: &http.Transport{DialContext: memnet.Throttle(dial, kbits), DisableKeepAlives: true}}
 }
 
-// verifyFile sends a broken ZIP file from 192.0.2.host, and returns an error unless the node judges
+// verifyFileOfSize sends a broken ZIP file from 192.0.2.host, and returns an error unless the node judges
 // it.
-func (s *uploadServer) verifyFile(host byte, kbits, size int) error {
+func (s *uploadServer) verifyFileOfSize(host hostID, kbits, size int) error {
 	c := trusttest.Must(client.New("http://node", client.Config{HTTP: s.newThrottledClient(host, kbits)}))
 	v, err := c.Verify(context.Background(), verdict.Request{Credential: "PK\x03\x04" + strings.Repeat("x", size-4)})
 	if err == nil && (v.Result != verdict.NotRead || v.HasFinding(verdict.TooLarge)) {
@@ -118,14 +121,18 @@ func (s *uploadServer) verifyFile(host byte, kbits, size int) error {
 	return err
 }
 
+// A slowBody gives the sizes, in bytes, with which postSlowly sends a body.
+type slowBody struct{ announced, sentAtOnce, sentEvery9s int }
+
 // postSlowly announces a body, sends its first bytes at once and then a piece every nine seconds. It
 // returns the status and the response.
-func (s *uploadServer) postSlowly(conn net.Conn, path string, announced, atOnce, piece int) (int, string) {
+func (s *uploadServer) postSlowly(conn net.Conn, path string, sizes slowBody) (int, string) {
 	defer conn.Close()
 
 	s.senders.Go(func() {
+		announced := sizes.announced
 		_, err := fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: node\r\nContent-Length: %d\r\n\r\n", path, announced)
-		for n := atOnce; err == nil && n > 0 && announced > 0; n = piece {
+		for n := sizes.sentAtOnce; err == nil && n > 0 && announced > 0; n = sizes.sentEvery9s {
 			_, err = conn.Write(zeros[:min(n, announced)])
 			announced -= n
 			time.Sleep(9 * time.Second)
@@ -145,14 +152,18 @@ func (s *uploadServer) postSlowly(conn net.Conn, path string, announced, atOnce,
 var zeros = make([]byte, api.MaxFileBytes)
 
 func TestSlowUploadGetsItsVerdict(t *testing.T) {
-	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+	withLeakCheckedServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup
 		for _, c := range []struct {
-			host        byte
+			host        hostID
 			kbits, size int
-		}{{1, 1000 * kbps, api.MaxFileBytes}, {1, 1000 * kbps, api.MaxFileBytes}, {2, 64 * kbps, 1 << 20}} {
+		}{
+			{host: 1, kbits: 1000 * kbps, size: api.MaxFileBytes},
+			{host: 1, kbits: 1000 * kbps, size: api.MaxFileBytes},
+			{host: 2, kbits: 64 * kbps, size: 1 << 20},
+		} {
 			all.Go(func() {
-				if err := s.verifyFile(c.host, c.kbits, c.size); err != nil {
+				if err := s.verifyFileOfSize(c.host, c.kbits, c.size); err != nil {
 					t.Errorf("verifying %+v: %v", c, err)
 				}
 			})
@@ -162,10 +173,13 @@ func TestSlowUploadGetsItsVerdict(t *testing.T) {
 	})
 }
 
+// A broken ZIP file takes half a minute to upload. It is still judged, and the upload time does not
+// make it too costly.
 func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
-	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+	withLeakCheckedServer(t, func(t *testing.T, s *uploadServer) {
 		body := `{"head":{"accessToken":"T"},"data":{"certificate":"UEsDBAAA` + strings.Repeat("AAAA", 1<<20) + `"}}`
-		resp := trusttest.Must(s.newThrottledClient(1, 1000*kbps).Post("http://node/license/national/verifyfile",
+		slowClient := s.newThrottledClient(hostID(1), 1000*kbps)
+		resp := trusttest.Must(slowClient.Post("http://node/license/national/verifyfile",
 			route.JSONMediaType, strings.NewReader(body)))
 		defer resp.Body.Close()
 
@@ -176,8 +190,9 @@ func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
 	})
 }
 
+// An upload gets 408 if it delivers less than progress.Step bytes within the read timeout.
 func TestStalledUpload(t *testing.T) {
-	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+	withLeakCheckedServer(t, func(t *testing.T, s *uploadServer) {
 		for path, want := range map[string]string{
 			"/v1/verify":                   api.CodeUploadStalled,
 			"/v1/verify/receipt":           api.CodeUploadStalled,
@@ -185,14 +200,18 @@ func TestStalledUpload(t *testing.T) {
 			"/license/national/verifyfile": `"status":"2","message":"服务超时：上传停滞`,
 		} {
 			for _, piece := range []int{0, progress.Step / 4} {
-				status, got := s.postSlowly(s.dialFromHost(1), path, 1<<20, 512<<10, piece)
+				status, got := s.postSlowly(s.dialFromHost(hostID(1)), path, slowBody{
+					announced:   1 << 20,
+					sentAtOnce:  512 << 10,
+					sentEvery9s: piece,
+				})
 				if status != http.StatusRequestTimeout || !strings.Contains(got, want) {
 					t.Errorf("%s in pieces of %d bytes = %d %s, want 408 with %s", path, piece, status, got, want)
 				}
 			}
 		}
 
-		if err := s.verifyFile(1, 16*kbps, 1<<20); !errors.Is(err, api.ErrUploadStalled) {
+		if err := s.verifyFileOfSize(hostID(1), 16*kbps, 1<<20); !errors.Is(err, api.ErrUploadStalled) {
 			t.Errorf("verifying at 16 kbit/s: %v, want %v", err, api.ErrUploadStalled)
 		}
 	})
@@ -206,36 +225,40 @@ func TestSlowSendersYield(t *testing.T) {
 		senders = 19
 		size    = 8<<20 - 1
 	)
-	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+	withLeakCheckedServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup
 		all.Go(func() {
-			if err := s.verifyFile(100, 64*kbps, 1<<20); err != nil {
+			if err := s.verifyFileOfSize(hostID(100), 64*kbps, 1<<20); err != nil {
 				t.Errorf("an ordinary file on a slow line: %v", err)
 			}
 		})
 
 		synctest.Wait()
 		statuses := make(chan int, senders)
-		for host := range byte(senders) {
+		for host := range hostID(senders) {
 			all.Go(func() {
 				conn := s.dialFromHost(host)
-				status, _ := s.postSlowly(conn, "/v1/verify", size, size-20*progress.Step, progress.Step)
+				status, _ := s.postSlowly(conn, "/v1/verify", slowBody{
+					announced:   size,
+					sentAtOnce:  size - 20*progress.Step,
+					sentEvery9s: progress.Step,
+				})
 				statuses <- status
 			})
 
 			synctest.Wait()
 		}
 
-		if err := s.verifyFile(101, 1_000_000*kbps, api.MaxFileBytes); !client.IsBusy(err) {
+		if err := s.verifyFileOfSize(hostID(101), 1_000_000*kbps, api.MaxFileBytes); !client.IsBusy(err) {
 			t.Errorf("the largest file beside new uploads that fill the memory: %v, want busy", err)
 		}
 
-		if err := s.verifyFile(101, 1000*kbps, 1000); err != nil {
+		if err := s.verifyFileOfSize(hostID(101), 1000*kbps, 1000); err != nil {
 			t.Errorf("a small request beside them: %v", err)
 		}
 
 		time.Sleep(route.ReadTimeout)
-		if err := s.verifyFile(101, 1000*kbps, api.MaxFileBytes); err != nil {
+		if err := s.verifyFileOfSize(hostID(101), 1000*kbps, api.MaxFileBytes); err != nil {
 			t.Errorf("the largest file beside slow uploads: %v", err)
 		}
 
@@ -259,10 +282,10 @@ func TestSlowSendersYield(t *testing.T) {
 // Ten responses fill the memory for files, and each takes far longer than WriteTimeout. All arrive,
 // except those in the way of an upload.
 func TestSlowResponsesArriveAndYield(t *testing.T) {
-	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+	withLeakCheckedServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup
 		var completeCount atomic.Int32
-		for host := range byte(10) {
+		for host := range hostID(10) {
 			all.Go(func() {
 				if s.downloadSlowly(host) == api.MaxFileBytes {
 					completeCount.Add(1)
@@ -271,7 +294,7 @@ func TestSlowResponsesArriveAndYield(t *testing.T) {
 		}
 
 		time.Sleep(2 * route.ReadTimeout)
-		if err := s.verifyFile(101, 1000*kbps, 1<<20); err != nil {
+		if err := s.verifyFileOfSize(hostID(101), 1000*kbps, 1<<20); err != nil {
 			t.Errorf("a file beside slow responses: %v", err)
 		}
 
@@ -285,11 +308,11 @@ func TestSlowResponsesArriveAndYield(t *testing.T) {
 // A few addresses reserve all memory at once, with little traffic. Ordinary files that have been
 // under way for a while still arrive.
 func TestBurstDoesNotEvictOrdinaryUploads(t *testing.T) {
-	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+	withLeakCheckedServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup
-		for host := range byte(5) {
+		for host := range hostID(5) {
 			all.Go(func() {
-				if err := s.verifyFile(100+host, 512*kbps, 1_300_000); err != nil {
+				if err := s.verifyFileOfSize(100+host, 512*kbps, 1_300_000); err != nil {
 					t.Errorf("an ordinary file beside the burst: %v", err)
 				}
 			})
@@ -297,11 +320,13 @@ func TestBurstDoesNotEvictOrdinaryUploads(t *testing.T) {
 
 		time.Sleep(route.ReadTimeout + time.Second)
 		for i := range byte(24) {
-			all.Go(func() { s.postSlowly(s.dialFromHost(1+i/4), "/v1/verify", 8<<20-2, 2<<20+1, 0) })
+			all.Go(func() {
+				s.postSlowly(s.dialFromHost(1+i/4), "/v1/verify", slowBody{announced: 8<<20 - 2, sentAtOnce: 2<<20 + 1})
+			})
 			synctest.Wait()
 		}
 
-		if err := s.verifyFile(110, 10_000*kbps, 1_300_000); err != nil {
+		if err := s.verifyFileOfSize(hostID(110), 10_000*kbps, 1_300_000); err != nil {
 			t.Errorf("a new file during the burst: %v", err)
 		}
 

@@ -31,6 +31,7 @@ func (w *quotaCheckingBody) Read(b []byte) (int, error) {
 }
 
 // TestQuotaCoversBody checks that a body of any length, announced or not, is read within its claim.
+// On each read, the body fails the test unless the quota covers the buffer.
 func TestQuotaCoversBody(t *testing.T) {
 	const limit = 1 << 20
 	for _, size := range []int{
@@ -77,18 +78,24 @@ func TestQuotaCoversBody(t *testing.T) {
 
 // TestQuotaShares checks the limit per address and the total limit.
 func TestQuotaShares(t *testing.T) {
-	b := NewBodyQuota(10, 4)
+	const totalBytes, bytesPerAddress = 10, 4
+
+	b := NewBodyQuota(totalBytes, bytesPerAddress)
 	reservations := map[string]*Reservation{}
 	for i, c := range []struct {
 		from string
-		n    int
+		size int
 		want error
 	}{
-		{"10.0.0.1:1", 3, nil}, {"10.0.0.1:2", 2, consensus.ErrBusy}, {"10.0.0.1:3", 1, nil}, {"10.0.0.2:1", 4, nil},
-		{"10.0.0.3:1", 3, consensus.ErrBusy}, {"10.0.0.3:2", 2, nil},
+		{from: "10.0.0.1:1", size: 3, want: nil},
+		{from: "10.0.0.1:2", size: 2, want: consensus.ErrBusy},
+		{from: "10.0.0.1:3", size: 1, want: nil},
+		{from: "10.0.0.2:1", size: 4, want: nil},
+		{from: "10.0.0.3:1", size: 3, want: consensus.ErrBusy},
+		{from: "10.0.0.3:2", size: 2, want: nil},
 	} {
 		reservations[c.from] = b.NewReservation(&http.Request{RemoteAddr: c.from})
-		if err := reservations[c.from].Reserve(c.n); !errors.Is(err, c.want) {
+		if err := reservations[c.from].Reserve(c.size); !errors.Is(err, c.want) {
 			t.Errorf("claim %d = %v, want %v", i, err, c.want)
 		}
 	}

@@ -42,6 +42,12 @@ func assertNoError(t *testing.T, what string, err error) {
 
 const payloadA, payloadB = 0, 1
 
+// These name the two numbers of a head in calls of signHead.
+type (
+	epoch = uint64
+	seq   = uint64
+)
+
 var signHead = keyservertest.SignHead
 
 // TestHighWaterMarks checks that the key server never signs two different heads for one province,
@@ -50,27 +56,27 @@ func TestHighWaterMarks(t *testing.T) {
 	server := keyservertest.Start(t)
 	key, file := server.GenerateKey(keyclient.RoleHead)
 	rotated, _ := server.GenerateKey(keyclient.RoleHead)
-	assertNoError(t, "first", signHead(key, "310000", 2, 5, payloadA))
+	assertNoError(t, "first", signHead(key, "310000", epoch(2), seq(5), payloadA))
 	server.Restart()
-	assertNoError(t, "same payload", signHead(key, "310000", 2, 5, payloadA))
-	assertNoError(t, "same payload, next key", signHead(rotated, "310000", 2, 5, payloadA))
-	assertErrorIs(t, "other payload", signHead(key, "310000", 2, 5, payloadB), errRefused)
-	assertErrorIs(t, "other payload, next key", signHead(rotated, "310000", 2, 5, payloadB), errRefused)
-	assertErrorIs(t, "lower number", signHead(key, "310000", 2, 4, payloadA), keyclient.ErrDoubleSign)
-	assertErrorIs(t, "lower epoch", signHead(key, "310000", 1, 9, payloadA), errRefused)
-	assertNoError(t, "another province", signHead(key, "440000", 1, 1, payloadA))
+	assertNoError(t, "same payload", signHead(key, "310000", epoch(2), seq(5), payloadA))
+	assertNoError(t, "same payload, next key", signHead(rotated, "310000", epoch(2), seq(5), payloadA))
+	assertErrorIs(t, "other payload", signHead(key, "310000", epoch(2), seq(5), payloadB), errRefused)
+	assertErrorIs(t, "other payload, next key", signHead(rotated, "310000", epoch(2), seq(5), payloadB), errRefused)
+	assertErrorIs(t, "lower number", signHead(key, "310000", epoch(2), seq(4), payloadA), keyclient.ErrDoubleSign)
+	assertErrorIs(t, "lower epoch", signHead(key, "310000", epoch(1), seq(9), payloadA), errRefused)
+	assertNoError(t, "another province", signHead(key, "440000", epoch(1), seq(1), payloadA))
 
 	leader := must(server.StartClone(t, keyclient.NodeRoles).Client.OpenKey(file))
-	assertNoError(t, "pending head at the next leader", signHead(leader, "310000", 2, 5, payloadA))
-	assertNoError(t, "leading again", signHead(key, "310000", 2, 90, payloadA))
-	assertNoError(t, "new epoch", signHead(key, "310000", 3, 1, payloadA))
+	assertNoError(t, "pending head at the next leader", signHead(leader, "310000", epoch(2), seq(5), payloadA))
+	assertNoError(t, "leading again", signHead(key, "310000", epoch(2), seq(90), payloadA))
+	assertNoError(t, "new epoch", signHead(key, "310000", epoch(3), seq(1), payloadA))
 
-	assertNoError(t, "poison", signHead(key, "310000", 1<<53-1, 1<<53-1, payloadA))
-	assertErrorIs(t, "after poison", signHead(key, "310000", 3, 2, payloadA), errRefused)
+	assertNoError(t, "poison", signHead(key, "310000", epoch(1<<53-1), seq(1<<53-1), payloadA))
+	assertErrorIs(t, "after poison", signHead(key, "310000", epoch(3), seq(2), payloadA), errRefused)
 	must(server.Server.ResetHighWaterMark("head/310000", "test"))
 	server.Restart()
-	assertNoError(t, "after reset", signHead(key, "310000", 3, 2, payloadA))
-	assertErrorIs(t, "the other province after reset", signHead(key, "440000", 1, 1, payloadB), errRefused)
+	assertNoError(t, "after reset", signHead(key, "310000", epoch(3), seq(2), payloadA))
+	assertErrorIs(t, "the other province after reset", signHead(key, "440000", epoch(1), seq(1), payloadB), errRefused)
 	for series, number := range map[string]uint64{"head/310000": 2, "national": 0} {
 		if m := must(keyclient.HighWaterMarkOf(key, series)); m.Number != number {
 			t.Errorf("HighWaterMarkOf(%s) = %d, want %d", series, m.Number, number)
@@ -81,7 +87,7 @@ func TestHighWaterMarks(t *testing.T) {
 	var group sync.WaitGroup
 	for variant := range 80 {
 		group.Go(func() {
-			if signHead(key, "310000", 3, 3, variant) == nil {
+			if signHead(key, "310000", epoch(3), seq(3), variant) == nil {
 				signed.Add(1)
 			}
 		})
@@ -130,6 +136,8 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 		t.Error("EncryptPEM() exported a remote key")
 	}
 
+	// The first key is the storage key. It has derived once, and was refused decryption and
+	// signing.
 	r := must(server.Client.Report())
 	k := r.Keys[0]
 	if len(r.Keys) != 4 {
@@ -230,20 +238,21 @@ func TestRolesAreBound(t *testing.T) {
 	}
 }
 
-func TestDestroy(t *testing.T) {
+func TestDestroyedKeyCannotBeUsedOrImportedAgain(t *testing.T) {
 	server := keyservertest.Start(t)
 	local := trusttest.NewKey()
 	key := must(server.Client.OpenKey(must(server.Client.Import(keyclient.RoleHead, "", local))))
 	assertErrorIs(t, "a second role", errOf(server.Client.Import(keyclient.RoleList, "", local)), errRefused)
 	must(server.Server.DestroyKey(key.Public().ID().Short(), "test"))
 	server.Restart()
-	assertErrorIs(t, "signing", signHead(key, "310000", 1, 1, payloadA), errRefused)
+	assertErrorIs(t, "signing", signHead(key, "310000", epoch(1), seq(1), payloadA), errRefused)
 	assertErrorIs(t, "importing again", errOf(server.Client.Import(keyclient.RoleHead, "", local)), errRefused)
 	if k := must(server.Client.Report()).Keys[0]; k.Destroyed == 0 || k.DestroyedBy == "" {
 		t.Errorf("the key inventory has %+v, want a destroyed key", k)
 	}
 }
 
+// Only one key server can use a directory or a socket, and keys survive a change of the passphrase.
 func TestDirectoryAndSocket(t *testing.T) {
 	server := keyservertest.Start(t)
 	_, file := server.GenerateKey(keyclient.RoleList)
@@ -270,6 +279,7 @@ func TestDirectoryAndSocket(t *testing.T) {
 	cfg.Passphrase = []byte("new")
 	assertNoError(t, "an old key", keyservertest.Serve(t, cfg).Client.CheckKey(file))
 
+	// A socket file left by a crash does not prevent a start.
 	dead := must(keyserver.Listen(server.Socket)).(*net.UnixListener)
 	dead.SetUnlinkOnClose(false)
 	dead.Close()

@@ -46,8 +46,8 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	defer s.Close()
 
 	must(s.Add(must(newSealedOFD("ZZBS", licenceID(1), "持证主体", "示例乙,"+holderName, "CZZTDM", "2,"+holderNumber).Zip())))
-	must(s.Add(newLicenceFile(2, holderNumber, "长期")))
-	must(s.Add(newLicenceFile(3, "3", "长期")))
+	must(s.Add(newLicenceFile(licenceID(2), holderNumber, noExpiry)))
+	must(s.Add(newLicenceFile(licenceID(3), "3", noExpiry)))
 	server := httptest.NewServer(must(s.Handler(discardLogger)))
 	defer server.Close()
 
@@ -110,7 +110,8 @@ func TestAdapterAndItsCheck(t *testing.T) {
 		"no licence with":         {admin, licenceID(9)},
 		"the same holder":         {admin, licenceID(1), licenceID(3)},
 	} {
-		if _, err := newCode(c[0], c[1:]...); err == nil || !strings.Contains(err.Error(), want) {
+		token, ids := c[0], c[1:]
+		if _, err := newCode(token, ids...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("RequestCode = %v, want %q", err, want)
 		}
 	}

@@ -28,6 +28,7 @@ const (
 	licenceType  = "11100000000013127D001"
 	holderName   = "示例甲"
 	holderNumber = "99000019900101001X"
+	noExpiry     = "长期"
 )
 
 var (
@@ -60,9 +61,9 @@ func newSealedOFD(metadata ...string) ofdbuild.Files {
 	))
 }
 
-func newLicenceFile(serial int, holder, until string) []byte {
+func newLicenceFile(id, holder, until string) []byte {
 	return must(newSealedOFD(
-		"ZZBS", licenceID(serial),
+		"ZZBS", id,
 		"证照名称", "示例证",
 		"持证主体", holderName,
 		"CZZTDM", holder,
@@ -79,12 +80,14 @@ func newStore(t *testing.T) *Store {
 	return must(Open(dir, protector, copies.Sealer{Key: issuer.Key}))
 }
 
+// Only a specimen's holder gets the sample photo. holderNumber is a specimen's number, because it
+// has the fictitious region 990000.
 func TestOnlySpecimensHaveThePortrait(t *testing.T) {
 	s := newStore(t)
 	defer s.Close()
 
 	for i, holder := range []string{holderNumber, "11010519491231002X"} {
-		must(s.Add(newLicenceFile(i+1, holder, "长期")))
+		must(s.Add(newLicenceFile(licenceID(i+1), holder, noExpiry)))
 		shown := must(s.resolveLicences([]string{licenceID(i + 1)}))
 
 		got := shown.Licences[0].Fields[query.PhotoField] != ""
@@ -94,16 +97,19 @@ func TestOnlySpecimensHaveThePortrait(t *testing.T) {
 	}
 }
 
+// A node gets the same answers from the store in both dialects. The arguments of newLicenceFile are
+// the identifier, the holder's number (CZZTDM) and the expiry date; the holder's name (CZZT) is
+// 示例甲.
 func TestBothDialects(t *testing.T) {
 	s := newStore(t)
 	defer s.Close()
 
-	must(s.Add(newLicenceFile(1, holderNumber, "20991231")))
-	must(s.Add(newLicenceFile(2, "2", "20200101")))
-	must(s.Add(newLicenceFile(4, "110105491231002", "长期")))
-	must(s.Add(newLicenceFile(3, "3", "长期")))
-	must(s.Add(newLicenceFile(7, "990000199001010017", "长期")))
-	must(s.Add(newLicenceFile(5, "990000********001X", "长期")))
+	must(s.Add(newLicenceFile(licenceID(1), holderNumber, "20991231")))
+	must(s.Add(newLicenceFile(licenceID(2), "2", "20200101")))
+	must(s.Add(newLicenceFile(licenceID(4), "110105491231002", noExpiry)))
+	must(s.Add(newLicenceFile(licenceID(3), "3", noExpiry)))
+	must(s.Add(newLicenceFile(licenceID(7), "990000199001010017", noExpiry)))
+	must(s.Add(newLicenceFile(licenceID(5), "990000********001X", noExpiry)))
 
 	// a shop's registration number
 	must(s.Add(must(newSealedOFD("ZZBS", licenceID(6), "CZZTDM", "330106600101234", "CZZTDMLXDM", "099").Zip())))
@@ -212,6 +218,8 @@ func TestBothDialects(t *testing.T) {
 	}
 }
 
+// Only the admin token can upload, and only the node token can query; 未获得授权 means unauthorized. An
+// upload needs an intact seal, an identifier (ZZBS), and one value for the holder (持证主体 or CZZT).
 func TestTokensAndUploads(t *testing.T) {
 	s := newStore(t)
 	defer s.Close()
@@ -223,8 +231,8 @@ func TestTokensAndUploads(t *testing.T) {
 		body        []byte
 		want        string
 	}{
-		{"/licences", NodeTokenFile, newLicenceFile(1, holderNumber, "长期"), "未获得授权"},
-		{"/licences", AdminTokenFile, newLicenceFile(1, holderNumber, "长期"), licenceID(1)},
+		{"/licences", NodeTokenFile, newLicenceFile(licenceID(1), holderNumber, noExpiry), "未获得授权"},
+		{"/licences", AdminTokenFile, newLicenceFile(licenceID(1), holderNumber, noExpiry), licenceID(1)},
 		{"/licences", AdminTokenFile, []byte("<html>"), "not a sealed OFD"},
 		{"/licences", AdminTokenFile, make([]byte, MaxFileBytes+1), "exceeds"},
 		{"/licences", AdminTokenFile, must(newSealedOFD("持证主体", holderName).Zip()), "no valid identifier"},
@@ -254,13 +262,15 @@ func TestTokensAndUploads(t *testing.T) {
 	}
 }
 
+// Licence 1 is replaced with one for a different holder, and licence 2 is removed. The store is
+// then reopened without the issuer's key, and finally with the wrong storage key.
 func TestChangesSurviveARestart(t *testing.T) {
 	s := newStore(t)
 	for _, file := range [][]byte{
-		newLicenceFile(1, "before", "长期"),
-		newLicenceFile(1, holderNumber, "长期"),
-		newLicenceFile(2, holderNumber, "长期"),
-		newLicenceFile(3, holderNumber, "长期"),
+		newLicenceFile(licenceID(1), "before", noExpiry),
+		newLicenceFile(licenceID(1), holderNumber, noExpiry),
+		newLicenceFile(licenceID(2), holderNumber, noExpiry),
+		newLicenceFile(licenceID(3), holderNumber, noExpiry),
 	} {
 		must(s.Add(file))
 	}
@@ -296,7 +306,7 @@ func TestChangesSurviveARestart(t *testing.T) {
 }
 
 func FuzzReadLicence(f *testing.F) {
-	f.Add(newLicenceFile(1, holderNumber, "长期"))
+	f.Add(newLicenceFile(licenceID(1), holderNumber, noExpiry))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		l, err := parseLicenceFile(file)
 		if err == nil && l.matchQuery(&query.Query{Fields: l.Fields}) == query.Different {

@@ -115,7 +115,8 @@ func startLibraryAndAdapter(t *testing.T) (*fakeLibrary, *Adapter) {
 var findByLocalNumber = adapter.FindRequest{Usage: testUsage, Type: licenceType, LocalNumber: localNumber}
 
 // TestRecords changes one member of the library's record at a time, and checks how the adapter
-// converts or rejects it.
+// converts or rejects it. The unchanged record is the active licence licenceID, which has two
+// holders.
 func TestRecords(t *testing.T) {
 	for _, c := range []struct{ member, value, want string }{
 		{"name", "证", licenceID + " active"},
@@ -128,9 +129,9 @@ func TestRecords(t *testing.T) {
 		{"license_status", "NEW", licenceID + " unknown"},
 		{"expiry_date", "2001-01-01 00:00:00", licenceID + " active until 2001-01-01"}, // the node applies the dates
 		{"expiry_date", "soon", licenceID + " active until soon"},
-		{"license_code", "440300202000000002", "bad"},
-		{"issue_org_code", "008", "bad"},
-		{"holder_name", "示例甲", "bad"},
+		{"license_code", "440300202000000002", "bad"}, // not the requested number
+		{"issue_org_code", "008", "bad"},              // not a configured authority
+		{"holder_name", "示例甲", "bad"},                 // one name for two numbers
 	} {
 		library, a := startLibraryAndAdapter(t)
 		library.licence[c.member] = c.value
@@ -151,6 +152,7 @@ func TestRecords(t *testing.T) {
 	}
 }
 
+// The library has one licence with two holders: holderNumber, and E1 with the number type 20.
 func TestFindByHolder(t *testing.T) {
 	library, a := startLibraryAndAdapter(t)
 	for holder, want := range map[query.Holder]int{
@@ -166,12 +168,15 @@ func TestFindByHolder(t *testing.T) {
 		}
 	}
 
-	library.total = 2
+	library.total = 2 // announces two results, but delivers one
 	if _, err := a.Find(t.Context(), findByLocalNumber); !errors.Is(err, adapter.ErrBadResponse) {
 		t.Errorf("with a page missing, Find = %v, want ErrBadResponse", err)
 	}
 }
 
+// The adapter takes codes that start with "gd:", and maps the library's error messages to states.
+// The library reports "old" as expired, "none" and "a-token" as unknown, and a system error for
+// "other".
 func TestResolve(t *testing.T) {
 	_, a := startLibraryAndAdapter(t)
 	for code, want := range map[string]adapter.CodeState{
@@ -180,7 +185,7 @@ func TestResolve(t *testing.T) {
 		"gd:none":    adapter.CodeUnknown,
 		"good":       adapter.CodeUnknown,
 		"gd:other":   "",
-		"gd:a-token": adapter.CodeUnknown,
+		"gd:a-token": adapter.CodeUnknown, // its message must not be taken for an expired access token
 	} {
 		r, err := a.Resolve(t.Context(), adapter.ResolveRequest{Code: []byte(code)})
 		if r.State != want || (err != nil) != (want == "") {
@@ -189,6 +194,8 @@ func TestResolve(t *testing.T) {
 	}
 }
 
+// In each round the access token has expired. Sixteen concurrent calls cause one login, even if
+// that login fails.
 func TestOneLoginRenewsTheTokenForAll(t *testing.T) {
 	library, a := startLibraryAndAdapter(t)
 	for round, refusesLogins := range []bool{false, false, true} {

@@ -45,9 +45,9 @@ func (e *echoHandler) AppendAbortResponse(number uint64, err error, answers []by
 	return fmt.Appendf(answers, "%d end %v\n", number, err)
 }
 
-// TestAnswer checks how Process splits its input into lines. Each response has the line's number,
-// its length, and whether it is too long.
-func TestAnswer(t *testing.T) {
+// TestProcessSplitsLines checks how Process splits its input into lines. Each response has the
+// line's number, its length, and whether it is too long.
+func TestProcessSplitsLines(t *testing.T) {
 	long := strings.Repeat("x", MaxLineBytes)
 	for _, c := range []struct{ name, in, want string }{
 		{"nothing", "", ""},
@@ -70,9 +70,10 @@ func TestAnswer(t *testing.T) {
 	}
 }
 
-// TestTruncated checks that a partial line of a failed stream is not handled and that the last
-// response gives the cause.
-func TestTruncated(t *testing.T) {
+// TestFailedStreamEndsWithItsCause checks that a partial line of a failed stream is not handled and
+// that the last response gives the cause. A response is written as "number length tooLong", or as
+// "number end cause".
+func TestFailedStreamEndsWithItsCause(t *testing.T) {
 	broken := errors.New("broken")
 	var out bytes.Buffer
 	in := io.MultiReader(strings.NewReader("abc\nab"), errorReader{broken})
@@ -134,8 +135,9 @@ func (w *countingWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestMillion checks that a long stream keeps only a few chunks in memory and preserves order.
-func TestMillion(t *testing.T) {
+// TestLongStreamUsesBoundedMemory checks that a long stream keeps only a few chunks in memory and
+// preserves order.
+func TestLongStreamUsesBoundedMemory(t *testing.T) {
 	const lineCount = 1_000_000
 	handler := &echoHandler{}
 	out := &countingWriter{handler: handler}
@@ -178,8 +180,9 @@ func TestBackpressure(t *testing.T) {
 	})
 }
 
-// TestOneByOne checks that a single line gets its response without filling a chunk.
-func TestOneByOne(t *testing.T) {
+// TestSingleLineIsAnsweredImmediately checks that a single line gets its response without filling a
+// chunk. A response is written as "number length tooLong".
+func TestSingleLineIsAnsweredImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in, requests := io.Pipe()
 		responses, out := io.Pipe()

@@ -299,6 +299,9 @@ func TestStallingProvince(t *testing.T) {
 		const slow trust.Province = "110000"
 		b := &fakeRegistry{}
 		firstKey := newKey(1)
+
+		// The slow province lists five keys. remoteProvince lists only the first, and joins the
+		// view later.
 		b.listKeys(firstKey, newKey(2), newKey(3), newKey(4), newKey(5))
 		stalled := &registry.Province{Code: slow, List: b.view.Provinces[remoteProvince].List}
 		b.listKeys(firstKey)

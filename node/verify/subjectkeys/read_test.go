@@ -9,6 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// A Reader asks for the passphrase at most once, and only if a key's file exists. It rejects a file
+// whose name is the digest of a different key.
 func TestReader(t *testing.T) {
 	dir := t.TempDir()
 	protector := keyfile.WithPassphrase("p")
@@ -30,10 +32,17 @@ func TestReader(t *testing.T) {
 		promptErr error
 		want      outcome
 	}{
-		"absent":        {[]trust.Digest{newKey(3).Digest()}, nil, outcome{}},
-		"twice":         {[]trust.Digest{stored, stored}, nil, outcome{keys: 2, prompts: 1}},
-		"one misnamed":  {[]trust.Digest{misnamed, stored}, nil, outcome{keys: 1, prompts: 1, failed: true}},
-		"no passphrase": {[]trust.Digest{stored}, errors.New("no terminal"), outcome{prompts: 1, failed: true}},
+		"absent": {asked: []trust.Digest{newKey(3).Digest()}, want: outcome{}},
+		"twice":  {asked: []trust.Digest{stored, stored}, want: outcome{keys: 2, prompts: 1}},
+		"one misnamed": {
+			asked: []trust.Digest{misnamed, stored},
+			want:  outcome{keys: 1, prompts: 1, failed: true},
+		},
+		"no passphrase": {
+			asked:     []trust.Digest{stored},
+			promptErr: errors.New("no terminal"),
+			want:      outcome{prompts: 1, failed: true},
+		},
 	} {
 		var got outcome
 		r := NewReader(dir, func() (keyfile.Protector, error) {

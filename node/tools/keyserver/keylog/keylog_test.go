@@ -50,7 +50,7 @@ func newLogWithTenSignatures(t *testing.T) *Log {
 }
 
 // The log aggregates frequent uses into few lines, and keeps its counts and high-water mark after a
-// torn write.
+// torn write. It starts with the numbers 1 to 10 signed, and with nine lines in three files.
 func TestBoundedAndCrashSafe(t *testing.T) {
 	l := newLogWithTenSignatures(t)
 	for i := range 1000 {
@@ -75,7 +75,7 @@ func TestBoundedAndCrashSafe(t *testing.T) {
 		t.Errorf("Problem = %q, want none", r.Problem)
 	}
 
-	if r.Lines != 12 {
+	if r.Lines != 12 { // one more for the 1000 uses, and one each for 11 and 12
 		t.Errorf("Lines = %v, want 12", r.Lines)
 	}
 
@@ -83,12 +83,14 @@ func TestBoundedAndCrashSafe(t *testing.T) {
 		t.Errorf("keys[0].Uses = %v, want 1012", keys[0].Uses)
 	}
 
-	if files != 4 {
+	if files != 4 { // including the extent file
 		t.Errorf("files = %v, want 4", files)
 	}
 }
 
-func TestTampering(t *testing.T) {
+// The log consists of the files 3 to 5 and the extent file. Verify detects a change to any numbered
+// file, and Open detects a change to the newest file or the extent file.
+func TestTamperingIsDetected(t *testing.T) {
 	l := newLogWithTenSignatures(t)
 	for name, change := range map[string]func([][]byte) [][]byte{
 		"changed": func(l [][]byte) [][]byte {
@@ -142,6 +144,8 @@ func (f *faultyFile) WriteAt(data []byte, offset int64) (int, error) {
 	return n, cmp.Or(err, f.writeErr)
 }
 
+// A failed write does not raise the high-water mark, so a lower number can still be signed. After a
+// failed sync, the log refuses all writes.
 func TestFailingDisk(t *testing.T) {
 	l := newLogWithTenSignatures(t)
 	disk := &faultyFile{logFile: l.file, writeErr: syscall.ENOSPC}
