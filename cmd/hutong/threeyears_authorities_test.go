@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -53,6 +54,8 @@ type simBureau struct {
 	isIssuing bool
 	isMerged  bool
 	archive   []simLicence // those that must stay valid
+
+	stolenSealExpiresAt time.Time
 }
 
 type simLicence struct {
@@ -154,6 +157,7 @@ func (c *simCountry) askForRenewal(p *simProvince, code string) {
 	case b.habit == staysSilent:
 	case b.next != nil:
 		c.sendSample(b, b.next)
+	case time.Now().Before(b.stolenSealExpiresAt.Add(list.ExpiredReportPeriod)): // that seal was replaced early
 	case b.isMerged || time.Until(b.current.expiresAt) > 9*oneWeek:
 		c.t.Fatalf("week %d: %s is asked for a renewal that it does not need", c.week, b.name)
 	}
@@ -189,6 +193,7 @@ func (c *simCountry) stealSeal(b *simBureau) {
 		c.sealLicence(b, b.current, time.Now().Add(-oneWeek)))
 	c.sealedBeforeTheft = append(c.sealedBeforeTheft, b.archive[0], lastLicence)
 
+	b.stolenSealExpiresAt = b.current.expiresAt
 	b.archive = nil
 	b.isIssuing = false
 	b.keepsKey = false

@@ -35,6 +35,15 @@ type MirrorReport struct {
 	// the number of usage records lost since the mirror started
 	RecordsLost uint64        `json:"recordsLost"`
 	Settings    SettingsStamp `json:"settings,omitzero"`
+	// the mirror's first certificate to expire; release 1.0 neither sends nor accepts it
+	Certificate *MirrorCertificate `json:"certificate,omitzero"`
+}
+
+// A MirrorCertificate is the lifetime of a mirror's HTTPS or TLCP certificate. It is empty if the
+// mirror has neither.
+type MirrorCertificate struct {
+	NotBefore trust.Time `json:"notBefore,omitzero"`
+	NotAfter  trust.Time `json:"notAfter,omitzero"`
 }
 
 // A MirrorHead names the newest head that a mirror holds of a province.
@@ -86,6 +95,8 @@ type AdmittedMirror struct {
 	Lacking        int    `json:"lacking"`        // the number of provinces for which the mirror has no head
 	WaitingSeconds int64  `json:"waitingSeconds"` // see MirrorReport.WaitingSeconds
 	RecordsLost    uint64 `json:"recordsLost"`
+	// the mirror's first certificate to expire; absent if that is unknown
+	Certificate *MirrorCertificate `json:"certificate,omitzero"`
 }
 
 // maxRecordWaitSeconds is how long usage records may wait at a mirror that is still reporting.

@@ -15,7 +15,7 @@ type TaskList struct {
 }
 
 // An ExpiringCertificate is a granted anchor that has no successor, and that expires within 60 days
-// or has expired within the last 30.
+// or has expired within the last 30. A seal maker or CA is reported for as long as it is needed.
 type ExpiringCertificate struct {
 	Anchor    string `json:"anchor"` // the anchor's ID
 	Authority string `json:"authority"`
@@ -48,7 +48,7 @@ type RefusalCount struct {
 	Last7Days  uint64       `json:"last7Days"`        // the count for today and the 6 days before, in Beijing time
 	Last30Days uint64       `json:"last30Days"`       // the count for today and the 29 days before
 	Latest     trust.Time   `json:"latest"`           // the time of the latest check
-	// whether the reason calls for a change to the authority's anchors, and none has been published
+	// whether the reason calls for a new anchor or grant, and none has been published
 	// since the latest check
 	Unresolved bool `json:"unresolved,omitzero"`
 }
@@ -60,9 +60,11 @@ type AuthorityDetail struct {
 	Tasks        []DueAction            `json:"tasks"`        // the tasks that concern the authority, most urgent first
 	Certificates []AuthorityCertificate `json:"certificates"` // the authority's anchors, in list order
 	// the CRLs that are fetched for those anchors; each names only the authority's own anchors
-	CRLs     []CRLPartition         `json:"crls"`
-	Interval uint32                 `json:"interval,omitzero"` // the heartbeat interval, in seconds
-	Sources  []registry.SourceState `json:"sources,omitzero"`
+	CRLs []CRLPartition `json:"crls"`
+	// the anchors whose certificate names a CRL that is neither fetched nor imported
+	UncheckedAnchors []string               `json:"uncheckedAnchors,omitzero"`
+	Interval         uint32                 `json:"interval,omitzero"` // the heartbeat interval, in seconds
+	Sources          []registry.SourceState `json:"sources,omitzero"`
 	// the authority's tokens and sign-in certificates; accounts at an identity provider are unknown
 	Accounts []AuthorityAccount `json:"accounts"`
 	Refusals Refusals           `json:"refusals"`

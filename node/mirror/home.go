@@ -3,9 +3,11 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/mirror/home"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/security/access"
@@ -55,6 +57,7 @@ func (m *Mirror) loadHomeLinkConfig() (cfg home.Config, err error) {
 		Registry:       m.registry,
 		Store:          m.registry,
 		Settings:       m.server.Settings,
+		Certificate:    m.firstExpiringCertificate,
 		ReportInterval: time.Duration(m.cfg.Mirror.ReportInterval),
 		Logger:         m.server.Log.With("part", "home"),
 	}
@@ -76,6 +79,16 @@ func (m *Mirror) loadHomeLinkConfig() (cfg home.Config, err error) {
 	}
 
 	return cfg, err
+}
+
+func (m *Mirror) firstExpiringCertificate() (first api.MirrorCertificate) {
+	for _, d := range slices.Concat(m.server.HTTPSDeadlines(), m.server.TLCPDeadlines()) {
+		if first.NotAfter.IsZero() || d.ExpiresAt < first.NotAfter {
+			first = api.MirrorCertificate{NotBefore: d.NotBefore, NotAfter: d.ExpiresAt}
+		}
+	}
+
+	return first
 }
 
 // openUsageRecorder returns nil if the mirror keeps no usage records. Without a token it could not

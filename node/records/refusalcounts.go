@@ -1,11 +1,10 @@
 package records
 
 import (
-	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -38,7 +37,8 @@ type refusalCounter struct {
 
 	Name       string       // of the authority
 	ListDigest trust.Digest // the trust list from which Name and Enrolment were taken
-	Enrolment  trust.Digest // covers the anchors whose change could remove the reason
+	Enrolment  trust.Digest // see digestEnrolment
+	ResolvedAt trust.Time   // the issue time of the list in which Enrolment was found to have changed
 	Unresolved bool         // see api.RefusalCount
 }
 
@@ -75,7 +75,11 @@ func (c *refusalCounter) add(at trust.Time) {
 		c.Days[age]++
 	}
 
-	c.Unresolved = c.Reason == reasonNotEnrolled || c.Reason == reasonIncomplete
+	// A record that was delayed on its way must not reopen a task that is done.
+	needsEnrolment := c.Reason == reasonNotEnrolled || c.Reason == reasonIncomplete
+	if needsEnrolment && at >= c.ResolvedAt {
+		c.Unresolved = true
+	}
 }
 
 // sum returns the count of the given number of days, which end today.
@@ -88,7 +92,7 @@ func (c *refusalCounter) sum(days int64, now trust.Time) (total uint64) {
 	return total
 }
 
-// updateFrom marks the counter as resolved if the authority's anchors have changed. It reads those
+// updateFrom marks the counter as resolved if the authority's enrolment has changed. It reads its
 // anchors once for each trust list, and reports whether the list has any.
 func (c *refusalCounter) updateFrom(trustList *list.Indexed) (isListed bool) {
 	if c.ListDigest == trustList.Digest {
@@ -100,20 +104,42 @@ func (c *refusalCounter) updateFrom(trustList *list.Indexed) (isListed bool) {
 		return false
 	}
 
-	encoded, _ := json.Marshal(anchors) // they were parsed from JSON
-
-	// The cause may be a seal maker, which is listed under a different authority.
-	if c.Reason == reasonIncomplete {
-		makerCount := trustList.SelectByFlags(list.RoleSealMaker.Flag()).CountAccepted()
-		encoded = strconv.AppendInt(encoded, int64(makerCount), 10)
+	enrolment := c.digestEnrolment(trustList)
+	isNewCounter := c.ListDigest == trust.Digest{}
+	if !isNewCounter && enrolment != c.Enrolment {
+		c.Unresolved = false
+		c.ResolvedAt = trustList.Issued
 	}
 
-	enrolment := trust.Digest(sm3.Sum(encoded))
-	c.Unresolved = c.Unresolved && enrolment == c.Enrolment
 	c.Enrolment = enrolment
 	c.ListDigest = trustList.Digest
 	c.Name = strings.Clone(anchors[len(anchors)-1].Name)
 	return true
+}
+
+// digestEnrolment covers only those parts of the trust list whose change could remove the reason. A
+// new name, heartbeat or CRL address, a withdrawal and a rejected anchor therefore resolve nothing.
+func (c *refusalCounter) digestEnrolment(trustList *list.Indexed) trust.Digest {
+	var text []byte
+	for a := range trustList.Select(list.ByAuthority(c.Authority)).Anchors() {
+		if c.Reason == reasonIncomplete {
+			listedAt := a.Since
+			if len(a.History) > 0 {
+				listedAt = a.History[0].Since
+			}
+
+			text = fmt.Appendln(text, a.ID, a.Subjects, a.Roles, a.CredentialTypes, a.Formats, listedAt)
+		} else if a.HasRole(list.RoleIssuer) || a.HasRole(list.RoleCopyMaker) {
+			text = fmt.Appendln(text, a.ID, a.Subjects)
+		}
+	}
+
+	// The cause may be a seal maker, which is listed under a different authority.
+	if c.Reason == reasonIncomplete {
+		text = fmt.Appendln(text, trustList.SelectByFlags(list.RoleSealMaker.Flag()).CountAccepted())
+	}
+
+	return sm3.Sum(text)
 }
 
 func (m *Manager) localTrustList() *list.Indexed {

@@ -91,3 +91,23 @@ func TestExpiringSealsAreNeverAFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestOldExpiryDoesNotHideTheNextDeadline(t *testing.T) {
+	const now = 1000 * day
+	var r report
+	r.checkExpiring([]api.ExpiringCertificate{
+		{Kind: kindSealMaker, Until: now - 100*day},
+		{Kind: kindSealMaker, Until: now + 10*day},
+	}, now)
+	if got := r.tasks[0].Level; got != LevelWarning {
+		t.Errorf("level = %s, want %s", got, LevelWarning)
+	}
+}
+
+func TestRefusalsAreUnknownWithoutRecords(t *testing.T) {
+	var r report
+	r.checkRefusals(api.Refusals{Off: true})
+	if !r.hasTask(kindUnknown) {
+		t.Errorf("tasks = %v, want one of the kind %s", r.tasks, kindUnknown)
+	}
+}

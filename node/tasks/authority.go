@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -22,9 +21,30 @@ func (s *service) handleOfficerTasks(c *route.Call) error {
 		r.checkOwnCertificates(expiringCertificates(province.List, authority, now), now)
 	}
 
+	s.checkObjections(&r, authority, now)
 	r.checkOwnRefusals(s.refusalsOf(c.R.Context(), authority))
 	c.Audit.SkipOnSuccess() // the console asks every few seconds
 	return c.WritePrivateJSON(api.TaskList{Now: now, Tasks: toActions(r.tasks)})
+}
+
+func (s *service) checkObjections(r *report, authority string, now trust.Time) {
+	count, deadline, err := s.cfg.PendingObjections(authority)
+	if err != nil {
+		r.tasks = append(r.tasks, Unknown("cannot determine whether objections are waiting for a decision"))
+		return
+	}
+
+	if count == 0 {
+		return
+	}
+
+	// A new objection allows only two working days, so it cannot wait for the weekly review.
+	symptom := fmt.Sprintf("objections awaiting your decision: %d", count)
+	task := r.addTask(levelForUrgency(now > deadline), "objections", symptom, advice{
+		WhoAuthority,
+		"Open each objection and record your decision. After the deadline, the filer sees it as overdue.",
+	})
+	task.Until = deadline
 }
 
 // checkSources adds the tasks about the connectors of a local authority. The province must have a
@@ -72,7 +92,7 @@ func (r *report) checkHeartbeats(isOverdue bool, sources []registry.SourceState)
 func (r *report) checkOwnCertificates(certificates []api.ExpiringCertificate, now trust.Time) {
 	for _, c := range certificates {
 		symptom := fmt.Sprintf("the certificate listed as %s needs a successor", c.Anchor)
-		task := r.addTask(levelOf(expiry.Level(c.Until, now)), c.Kind, symptom, advice{
+		task := r.addTask(levelForAnchor(c.Until, now), c.Kind, symptom, advice{
 			WhoAuthority,
 			"Renew the certificate with your CA. Before you issue licences with it, send a sealed sample to your province's operator.",
 		})
@@ -106,6 +126,14 @@ func (s *service) handleAuthority(c *route.Call) error {
 		return slices.ContainsFunc(detail.Certificates, func(c api.AuthorityCertificate) bool { return c.Anchor == id })
 	}
 
+	uncheckedIDs, err := s.cfg.UncheckedAnchors()
+	if err != nil {
+		return err
+	}
+
+	detail.UncheckedAnchors = slices.DeleteFunc(uncheckedIDs, func(id string) bool { return !isOwnAnchor(id) })
+	slices.Sort(detail.UncheckedAnchors)
+
 	var r report
 	detail.CRLs = selectCRLs(s.readCRLs(c.R.Context(), &r).Partitions, isOwnAnchor)
 	detail.Interval = view.HeartbeatState(province, authority).Interval
@@ -123,7 +151,7 @@ func (s *service) handleAuthority(c *route.Call) error {
 
 	r.addRefusedAnchorTasks(province.Code, refusedAnchors)
 	s.checkSources(&r, c, view, authority)
-	r.checkCRLs(api.CRLs{Partitions: detail.CRLs})
+	r.checkCRLs(api.CRLs{Partitions: detail.CRLs, UncheckedAnchors: len(detail.UncheckedAnchors)})
 	r.checkExpiring(expiringCertificates(province.List, authority, now), now)
 	r.checkRefusals(detail.Refusals)
 	detail.Tasks = toActions(r.tasks)

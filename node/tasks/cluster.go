@@ -144,7 +144,8 @@ func (s *service) clusterRefusals(ctx context.Context) api.Refusals {
 		listNumber = province.List.Number
 	}
 
-	if time.Since(s.refusalsReadAt) < refusalsLifetime && listNumber == s.refusalsListNumber {
+	isCacheCurrent := time.Since(s.refusalsReadAt) < refusalsLifetime && listNumber == s.refusalsListNumber
+	if isCacheCurrent {
 		return s.refusals
 	}
 

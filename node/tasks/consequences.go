@@ -40,6 +40,7 @@ var consequences = map[string]string{
 	"cluster-certificate": consequenceNoCluster,
 	"cluster-ca":          consequenceNoCluster,
 	"api-certificate":     consequenceNoClients,
+	"mirror-certificate":  consequenceNoClients,
 	"tlcp-certificate":    consequenceNoClients,
 	"login-certificate":   "Once the certificate expires, sign-ins and backups that use it fail.",
 	"holidays":            "Once the calendar ends, objection deadlines count holidays as working days.",
@@ -47,6 +48,7 @@ var consequences = map[string]string{
 	kindSeals:     "Licences sealed under a renewed certificate are turned away until it is listed.",
 	kindSealMaker: "Every new seal depends on its maker, so licences of many authorities will be turned away.",
 	kindCA:        "Licences that are sealed after the CA or root expires do not pass verification.",
+	kindUnknown:   "This list may be incomplete.",
 	kindRefusals:  "If these licences are genuine, their holders will go on being turned away.",
 
 	"backup":              "If the cluster loses its data, recent changes may be unrecoverable.",

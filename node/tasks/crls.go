@@ -3,6 +3,7 @@ package tasks
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
 )
@@ -10,6 +11,8 @@ import (
 // maxCRLTasks limits the number of CRL addresses in a report. A single server that is down can
 // account for hundreds.
 const maxCRLTasks = 5
+
+var overdueCRLHealths = []api.CRLHealth{api.CRLStale, api.CRLPastGrace, api.CRLNotLoaded}
 
 var adviceFixCRL = advice{
 	WhoOperator,
@@ -33,17 +36,21 @@ func (r *report) checkCRLs(crls api.CRLs) {
 			}
 		}
 
-		overdue := partition.Health == api.CRLStale || partition.Health == api.CRLPastGrace ||
-			partition.Health == api.CRLNotLoaded
+		if partition.Health == api.CRLUnneeded {
+			continue
+		}
+
+		isOverdue := slices.Contains(overdueCRLHealths, partition.Health)
 		for _, address := range partition.Addresses {
-			if (address.Error == "" && (!overdue || (address.Delta && !address.Complete))) ||
-				partition.Health == api.CRLUnneeded {
+			servesOnlyDelta := address.Delta && !address.Complete
+			servesOverdueCRL := isOverdue && !servesOnlyDelta
+			if address.Error == "" && !servesOverdueCRL {
 				continue
 			}
 
 			taskCount++
 			if taskCount <= maxCRLTasks {
-				r.addTask(levelForUrgency(overdue), "crl", crlSymptom(&partition, &address), adviceFixCRL)
+				r.addTask(levelForUrgency(isOverdue), "crl", crlSymptom(&partition, &address), adviceFixCRL)
 			}
 		}
 	}

@@ -64,6 +64,17 @@ var renewals = map[expiry.Kind]struct {
 	},
 }
 
+// RenewalLevel returns how urgently a list or certificate with this lifetime must be replaced. It
+// returns api.LevelOK if the renewal is not due.
+func RenewalLevel(issuedAt, expiresAt, now trust.Time) api.Level {
+	deadline := expiry.Deadline{NotBefore: issuedAt, ExpiresAt: expiresAt}
+	if !deadline.NeedsRenewal(now) {
+		return api.LevelOK
+	}
+
+	return expiry.Level(expiresAt, now)
+}
+
 // ForDeadline returns the task for a deadline, or nothing if the deadline is not due.
 func ForDeadline(deadline api.DeadlineState, now trust.Time) []Task {
 	kind := expiry.Kind(deadline.What)

@@ -32,8 +32,9 @@ func expiringCertificates(trustList *list.Indexed, authority string, now trust.T
 	for _, w := range trustList.ExpiryWarnings(now.Add(list.ExpiryWarningPeriod)) {
 		// A CA matters only while signers depend on it, and they are reported instead.
 		isOnlyCA := slices.Equal(w.Roles, []list.Role{list.RoleCA})
-		isRetired := w.ExpiresAt < now.Add(-list.ExpiredReportPeriod)
-		if isOnlyCA || isRetired || (authority != "" && w.Authority != authority) {
+		isRetired := w.RetiresAt < now
+		isOtherAuthority := authority != "" && w.Authority != authority
+		if isOnlyCA || isRetired || isOtherAuthority {
 			continue
 		}
 
@@ -66,7 +67,7 @@ var expiryRules = []struct{ kind, symptomFormat, remedy string }{
 	{
 		kindSealMaker,
 		"expiring seal makers without a successor: %d",
-		"Ask the seal platform for its new certificate. Put it into a folder, and review the spreadsheet before you import it. Withdraw a seal maker that has closed.",
+		"Ask the seal platform for its new certificate. Put it into a folder, and review the spreadsheet before you import it. Withdraw a seal maker that has closed, once none of its seals is in use.",
 	},
 	{
 		kindCA,
@@ -89,22 +90,47 @@ func (r *report) checkExpiring(certificates []api.ExpiringCertificate, now trust
 			continue
 		}
 
+		// An old expiry must not hide the next deadline.
+		firstRecent := slices.IndexFunc(deadlines, func(t trust.Time) bool { return !isLongExpired(t, now) })
+		deadline := deadlines[max(0, firstRecent)]
+
 		// In a large province, some seal always expires tomorrow.
 		level := LevelRoutine
 		if rule.kind != kindSeals {
-			level = levelOf(expiry.Level(deadlines[0], now))
+			level = levelForAnchor(deadline, now)
 		}
 
 		symptom := fmt.Sprintf(rule.symptomFormat, len(deadlines))
 		task := r.addTask(level, rule.kind, symptom, advice{WhoListSigners, rule.remedy})
-		task.Until = deadlines[0]
+		task.Until = deadline
 		task.Command = commandEnrol
 	}
+}
+
+func isLongExpired(expiresAt, now trust.Time) bool {
+	return expiresAt < now.Add(-list.ExpiredReportPeriod)
+}
+
+// levelForAnchor treats an old expiry as routine, because the anchor may be listed only for old
+// licences. If it is not, the refusals have a task of their own.
+func levelForAnchor(expiresAt, now trust.Time) Level {
+	if isLongExpired(expiresAt, now) {
+		return LevelRoutine
+	}
+
+	return levelOf(expiry.Level(expiresAt, now))
 }
 
 // checkRefusals adds one task for all unresolved refusals. The other reasons for refusals have tasks
 // of their own, which do not depend on what somebody presents at a counter.
 func (r *report) checkRefusals(refusals api.Refusals) {
+	if refusals.Off { // routine, because the operator has chosen it
+		r.addTask(LevelRoutine, kindUnknown, "refused licences are unknown, because records.off is set", advice{
+			WhoOperator,
+			"Remove records.off from settings.yaml, run `hutong province publish`, and restart the nodes. Until then, only the authorities can tell you that their licences are turned away.",
+		})
+	}
+
 	r.checkMissingRefusals(refusals)
 	if count, level := countUnresolved(refusals); count > 0 {
 		symptom := fmt.Sprintf("authorities whose licences were turned away because their enrolment does not cover them: %d", count)

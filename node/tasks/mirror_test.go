@@ -3,6 +3,7 @@
 package tasks
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -32,8 +33,7 @@ func TestMirrorGetsItsOwnAdvice(t *testing.T) {
 func TestMirrorBehindOneWayGateIsRoutine(t *testing.T) {
 	levelByHealth := map[api.MirrorHealth]Level{api.MirrorNeverReported: LevelRoutine, api.MirrorSilent: LevelWarning}
 	for health, want := range levelByHealth {
-		var mirror api.AdmittedMirror
-		mirror.Health = health
+		mirror := api.AdmittedMirror{Health: health, Certificate: new(api.MirrorCertificate)}
 		var got []Level
 		for _, task := range ForNode(&NodeFacts{State: api.NodeState{Mirrors: []api.AdmittedMirror{mirror}}}, 0) {
 			got = append(got, task.Level)
@@ -41,6 +41,31 @@ func TestMirrorBehindOneWayGateIsRoutine(t *testing.T) {
 
 		if !slices.Equal(got, []Level{want}) {
 			t.Errorf("the tasks for a %s mirror have the levels %v, want %s", health, got, want)
+		}
+	}
+}
+
+func TestMirrorCertificateTasks(t *testing.T) {
+	const now = 1000 * day
+	for name, test := range map[string]struct {
+		certificate *api.MirrorCertificate
+		want        string
+	}{
+		"release 1.0": {nil, "warning unknown"},
+		"plain HTTP":  {&api.MirrorCertificate{}, ""},
+		"not due":     {&api.MirrorCertificate{NotAfter: now + 61*day}, ""},
+		"due":         {&api.MirrorCertificate{NotAfter: now + 59*day}, "routine mirror-certificate"},
+		"expired":     {&api.MirrorCertificate{NotAfter: now - day}, "problem mirror-certificate"},
+	} {
+		mirror := api.AdmittedMirror{Health: api.MirrorCurrent, Certificate: test.certificate}
+		state := api.NodeState{Mirrors: []api.AdmittedMirror{mirror, mirror}}
+		got := ""
+		for _, task := range ForNode(&NodeFacts{State: state}, now) {
+			got += fmt.Sprintf("%s %s", task.Level, task.Check)
+		}
+
+		if got != test.want {
+			t.Errorf("%s: tasks = %q, want %q", name, got, test.want)
 		}
 	}
 }

@@ -14,10 +14,7 @@ import (
 
 // The command's script doctor.txtar covers real files and nodes.
 func TestTasks(t *testing.T) {
-	const (
-		now = 1_800_000_000
-		day = 86400
-	)
+	const now = 1_800_000_000
 	type state = api.ProvinceState
 	province := func(p state) func(*report) {
 		p.Province = "440000"

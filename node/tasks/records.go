@@ -13,7 +13,8 @@ const maxDeliveryDelaySeconds = 3600
 // checkUsageRecordDelivery reports the provinces that usage records do not reach. Other provinces
 // relay signed data, so this may be the only symptom of a blocked connection.
 func (r *report) checkUsageRecordDelivery(state *api.NodeState, samples map[string]float64) {
-	if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Local && !p.IsAdmitted() }) {
+	isLocalAndExcluded := func(p api.ProvinceState) bool { return p.Local && !p.IsAdmitted() }
+	if slices.ContainsFunc(state.Provinces, isLocalAndExcluded) {
 		return // other provinces refuse a suspended province
 	}
 
@@ -54,7 +55,8 @@ func (r *report) checkUsageRecords(samples map[string]float64) {
 		)
 	}
 
-	if usesDatabase, keepsRecords := samples["hutong_use_records_database"]; keepsRecords && usesDatabase == 0 {
+	usesDatabase, keepsRecords := samples["hutong_use_records_database"]
+	if keepsRecords && usesDatabase == 0 {
 		r.addTask(
 			LevelRoutine,
 			"records-no-database",

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
@@ -28,6 +29,10 @@ type Config struct {
 	Refusals func() (api.Refusals, error)
 	// CountHeld returns api.HeldChanges.Count for an authority.
 	CountHeld func(c *route.Call, authority string) (int, error)
+	// UncheckedAnchors returns the IDs of the anchors whose CRL is not checked, in a new slice.
+	UncheckedAnchors func() ([]string, error)
+	// PendingObjections counts the objections that an authority must decide.
+	PendingObjections func(authority string) (count int, earliestDeadline trust.Time, err error)
 }
 
 type service struct {

@@ -27,7 +27,8 @@ func (r *report) checkSettings(nodeID string, settings *api.SettingsState, isMir
 		)
 	}
 
-	if !settings.Replicated && !isMirror && settings.InForce.Number > 0 {
+	needsReplication := !isMirror && settings.InForce.Number > 0
+	if needsReplication && !settings.Replicated {
 		r.addTask(
 			LevelProblem,
 			"settings",

@@ -39,10 +39,6 @@ var (
 		WhoOperator,
 		"If the province has never published, run `hutong province publish`. Otherwise the cluster has lost its data. The operator restores a backup with `hutong backup restore FILE`, or waits until the cluster has recovered its data from other provinces and `hutong status loss` has a report. If neither is possible, the coordinator runs `hutong national new-epoch CODE` (docs/operate/backup.md).",
 	}
-	adviceCheckMirror = advice{
-		WhoOperator,
-		"Run `hutong doctor` on the mirror, and check that it has its newest bundle. A mirror behind a one-way gate never reports.",
-	}
 	adviceReadmit = advice{
 		WhoCoordinator,
 		"Once the cause is fixed, run `hutong national member CODE readmit`, then sign and publish.",
@@ -176,18 +172,7 @@ func (r *report) checkNodeState(state *api.NodeState, now trust.Time) {
 		r.tasks = append(r.tasks, ForDeadline(d, now)...)
 	}
 
-	for _, m := range state.Mirrors {
-		// This is only a warning, because this node is healthy and clients fail over to another
-		// address.
-		level := LevelWarning
-		if m.Health == api.MirrorNeverReported { // normal behind a one-way gate, so no alert fires either
-			level = LevelRoutine
-		}
-
-		if problem := m.ProblemDescription(); problem != "" {
-			r.addTask(level, "mirror", problem, adviceCheckMirror)
-		}
-	}
+	r.checkMirrors(state.Mirrors, now)
 
 	// The suspension explains why all other provinces' data is old, and nothing can be published.
 	if localProvince := state.SuspendedProvince(); localProvince != nil {
@@ -333,7 +318,8 @@ func (r *report) addOverdueHeartbeatTask(authorities []api.OverdueAuthority, cou
 // renew its oldest part.
 func (r *report) addStaleDataTask(p *api.ProvinceState) {
 	remedy := adviceSignHeads
-	switch oldestIs := func(part registry.EvidencePart) bool { return p.Oldest == part.String() }; {
+	oldestIs := func(part registry.EvidencePart) bool { return p.Oldest == part.String() }
+	switch {
 	case oldestIs(registry.PartNationalList):
 		return // it affects all provinces, and its deadline is reported once
 	case oldestIs(registry.PartNewerNationalList):

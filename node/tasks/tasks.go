@@ -1,7 +1,7 @@
 // Package tasks decides what a province's operator and its authorities' officers have to do. The
 // console and `hutong doctor` only display the result, and TestAlertRulesMatchTasks keeps the alert
-// rules in step. Package overview does the same for the coordinator, with the deadlines of package
-// expiry.
+// rules in step. The coordinator's renewals are decided here too; package overview adds what it finds
+// by comparing the members.
 //
 // Tasks are derived from the current state and never stored, so a task disappears once it is done.
 // Whatever cannot be determined becomes a task of the kind "unknown".
@@ -53,11 +53,12 @@ func levelForUrgency(urgent bool) Level {
 
 // The people who can act.
 const (
-	WhoOperator      = "this node's operator"
-	WhoAdministrator = "the administrator of the machine or network"
-	WhoListSigners   = "the holders of this province's list keys"
-	WhoCoordinator   = "the national coordinator"
-	WhoAuthority     = "the issuing authority"
+	WhoOperator        = "this node's operator"
+	WhoAdministrator   = "the administrator of the machine or network"
+	WhoListSigners     = "the holders of this province's list keys"
+	WhoCoordinator     = "the national coordinator"
+	WhoNationalSigners = "the signers of the national list"
+	WhoAuthority       = "the issuing authority"
 )
 
 // A Task is one thing that somebody has to do. Its texts are English; see package i18n.
@@ -108,7 +109,9 @@ func Merge(merged []Task, node string, tasks []Task) []Task {
 }
 
 func (t Task) isSameAs(other Task) bool {
-	return t.Level == other.Level && t.Check == other.Check && t.Symptom == other.Symptom && t.Until == other.Until
+	hasSameCause := t.Check == other.Check && t.Symptom == other.Symptom
+	hasSameUrgency := t.Level == other.Level && t.Until == other.Until
+	return hasSameCause && hasSameUrgency
 }
 
 // FromAction returns the task that a node has sent as an action.
@@ -171,13 +174,15 @@ func (r *report) addTask(level Level, check, symptom string, a advice) *Task {
 	return &r.tasks[len(r.tasks)-1]
 }
 
+const kindUnknown = "unknown"
+
 // Unknown returns the task that stands for tasks which could not be determined.
 func Unknown(symptom string) Task {
 	return Task{
 		Level:       LevelWarning,
-		Check:       "unknown",
+		Check:       kindUnknown,
 		Symptom:     symptom,
-		Consequence: "This list may be incomplete.",
+		Consequence: consequences[kindUnknown],
 		Who:         WhoOperator,
 		Remedy:      "Make sure that every node is running and has been upgraded. `hutong doctor` examines each node.",
 	}

@@ -23,7 +23,7 @@ type listCache struct {
 	casByName         func() map[certs.Name]sameNameCAs
 	allPartitions     func() partitionSet
 	partitionsByPoint func() map[partitionID]partitionID
-	unfetchedCRLs     func() map[certs.Name]int
+	unfetchedCRLs     func() map[certs.Name][]string
 }
 
 func newListCache(trustList *list.Indexed) *listCache {
@@ -31,7 +31,7 @@ func newListCache(trustList *list.Indexed) *listCache {
 	cache.casByName = sync.OnceValue(cache.groupCAsByName)
 	cache.allPartitions = sync.OnceValue(cache.buildPartitions)
 	cache.partitionsByPoint = sync.OnceValue(cache.buildPartitionsByPoint)
-	cache.unfetchedCRLs = sync.OnceValue(cache.countUnfetchedCRLs)
+	cache.unfetchedCRLs = sync.OnceValue(cache.findUnfetchedCRLs)
 	return cache
 }
 

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -157,11 +158,11 @@ func (p *Province) CRLPartitions() []*CRLPartition {
 	return p.cache.allPartitions().partitions
 }
 
-// UnfetchedCRLs counts, for each CA, the anchors whose certificate names a CRL for which p's trust
+// UnfetchedCRLs returns, by CA, the IDs of the anchors whose certificate names a CRL for which p's
 // list has no address. It leaves out single signers and the CAs directly below a root, whose CRLs no
 // province fetches (rule V14). The first call for a list reads all its anchors. The caller must not
 // change the result.
-func (p *Province) UnfetchedCRLs() map[certs.Name]int {
+func (p *Province) UnfetchedCRLs() map[certs.Name][]string {
 	if p.cache == nil {
 		return nil
 	}
@@ -169,7 +170,7 @@ func (p *Province) UnfetchedCRLs() map[certs.Name]int {
 	return p.cache.unfetchedCRLs()
 }
 
-func (l *listCache) countUnfetchedCRLs() map[certs.Name]int {
+func (l *listCache) findUnfetchedCRLs() map[certs.Name][]string {
 	anchors := l.trustList.LoadAll().Anchors
 	hasAddress := map[trust.Digest]bool{} // by certificate, which several anchors may share
 	for _, anchor := range anchors {
@@ -178,16 +179,16 @@ func (l *listCache) countUnfetchedCRLs() map[certs.Name]int {
 		}
 	}
 
-	countsByCA := map[certs.Name]int{}
+	idsByCA := map[certs.Name][]string{}
 	for _, anchor := range anchors {
 		cert := anchor.Certificate
 		isExempt := len(anchor.Path) == 1 || (len(anchor.Path) == 2 && cert.IsCA)
 		if cert.HasCRLPoints() && !isExempt && !hasAddress[cert.Digest()] {
-			countsByCA[cert.Issuer()]++
+			idsByCA[cert.Issuer()] = append(idsByCA[cert.Issuer()], strings.Clone(anchor.ID))
 		}
 	}
 
-	return countsByCA
+	return idsByCA
 }
 
 // CRLPartitionOf returns the CRL partition that covers cert, with only CA, Point and CRLSubjects,

@@ -18,7 +18,7 @@ var (
 		"The issuer's authorisation had already been withdrawn when the credential was issued.")
 	KeyCompromised = signerRevoked.addFinding("key-compromised", StepStanding, "签发时间在密钥泄露之后",
 		"The signing key had already been compromised when the credential was issued.")
-	ProvinceWithdrawn = signerRevoked.addFinding("province-withdrawn", StepStanding, "签发时该省份或地区已退出",
+	ProvinceWithdrawn = signerRevoked.addFinding("province-withdrawn", StepStanding, "签发时该省份或地区已撤销登记",
 		"The province had already left the federation when the credential was issued.")
 	CertificateRevoked = signerRevoked.addFinding("certificate-revoked", StepStatus, "签发所用证书已被吊销",
 		"A certificate in the signer's chain has been revoked.")

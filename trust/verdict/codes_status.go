@@ -64,7 +64,7 @@ var (
 		"The credential's status handle does not match its identifier.")
 	ProvinceSuspendedLater = statusUnknown.addFinding("province-suspended-later", StepStatus, "该省份或地区现已暂停：签名无误，证照状态不明",
 		"The province is currently suspended. The signature is correct, but the credential's status is unknown.")
-	ProvinceWithdrawnLater = statusUnknown.addFinding("province-withdrawn-later", StepStatus, "该省份或地区已退出：签名无误，证照状态不明",
+	ProvinceWithdrawnLater = statusUnknown.addFinding("province-withdrawn-later", StepStatus, "该省份或地区已撤销登记：签名无误，证照状态不明",
 		"The province has left the federation. The signature is correct, but the credential's status is unknown.")
 
 	statusNotReported = defineCode(

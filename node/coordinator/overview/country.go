@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/tasks"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -39,9 +40,8 @@ func (c Config) BuildCountryOverview(view *registry.View, now trust.Time) api.Co
 			out.Due,
 			c.draftDueItems(),
 			c.warningDueItems(members),
-			nationalListDueItems(out.National, now),
+			tasks.ForCoordinator(view.National, out.National, now),
 		)
-		out.Due = append(out.Due, rootCRLDueItems(view.National, now)...)
 	}
 
 	out.Due = append(out.Due, memberDueItems(members)...)

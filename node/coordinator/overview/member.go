@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/tasks"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -78,10 +79,6 @@ func examineMember(
 		m.addFinding(problemHeartbeatOverdue, 0, 0)
 	}
 
-	if m.Authorities.Ending > 0 {
-		m.addFinding(problemCertificatesExpiring, 0, m.Authorities.FirstEnd)
-	}
-
 	return m
 }
 
@@ -99,7 +96,7 @@ func (m *memberAssessment) examineDataFreshness(view *registry.View, province *r
 			m.addFinding(problemStale, m.Issued, 0)
 		}
 
-		if level := renewalLevel(province.List.Issued, province.List.NextUpdate, now); level != api.LevelOK {
+		if level := tasks.RenewalLevel(province.List.Issued, province.List.NextUpdate, now); level != api.LevelOK {
 			expiryProblem := problemTrustListExpiring
 			if now > province.List.NextUpdate {
 				expiryProblem = problemTrustListExpired

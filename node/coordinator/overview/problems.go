@@ -31,7 +31,6 @@ var allProblems = []*problemType{
 	problemTrustListExpiring,
 	problemHeartbeatOverdue,
 	problemSuspended,
-	problemCertificatesExpiring,
 	problemOldBuild,
 }
 
@@ -160,7 +159,7 @@ var problemNewerNationalList = &problemType{
 	text:             phrase.New("The member's credentials are indeterminate at this node. If the coordinator has not signed such a list, either the head is false or the coordinator's keys were stolen."),
 }
 
-// renewalLevel determines the level of problemTrustListExpiring and problemTrustListExpired.
+// tasks.RenewalLevel determines the level of problemTrustListExpiring and problemTrustListExpired.
 var problemTrustListExpiring = &problemType{
 	kind:             "trust-list",
 	responsibleParty: partyMemberOperator,
@@ -187,16 +186,6 @@ var problemHeartbeatOverdue = &problemType{
 	label:            withTranslation(api.Sentence{ZH: "机关心跳超时", EN: "overdue"}),
 	title:            phrase.New("issuer heartbeats are overdue"),
 	text:             phrase.New("These authorities' credentials are indeterminate, because their revocations may be missing."),
-}
-
-var problemCertificatesExpiring = &problemType{
-	kind:             "certificates",
-	level:            api.LevelNotice,
-	responsibleParty: partyMemberOperator,
-	command:          showMemberCommand,
-	label:            phrase.New("certificates"),
-	title:            phrase.New("certificates of authorities expire soon or have just expired"),
-	text:             phrase.New("An authority cannot issue after its certificate has expired."),
 }
 
 var problemTrustListShrunk = &problemType{

@@ -3,6 +3,7 @@ package overview
 import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/tasks"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -31,7 +32,7 @@ func withTranslation(word api.Sentence) phrase.Text { return phrase.New("%s", wo
 // The parties that may have to act.
 var (
 	partyCoordinator    = withTranslation(api.Sentence{ZH: "国家协调方", EN: "the coordinator"})
-	partySigners        = phrase.New("the signers of the national list")
+	partySigners        = phrase.New(tasks.WhoNationalSigners)
 	partyMemberOperator = phrase.New("the member's operator")
-	partyLocalOperator  = phrase.New("this node's operator")
+	partyLocalOperator  = phrase.New(tasks.WhoOperator)
 )

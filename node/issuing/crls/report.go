@@ -106,35 +106,35 @@ func (s *scheduler) describePartitions(results map[targetID]fetchResult) ([]api.
 	return partitions, nil
 }
 
-// countUncheckedAnchors returns the number of local anchors whose CRL is neither fetched nor
+// uncheckedAnchors returns the IDs of the local anchors whose CRL is neither fetched nor
 // imported by an authority.
-func (s *scheduler) countUncheckedAnchors() (total int, _ error) {
+func (s *scheduler) uncheckedAnchors() (ids []string, _ error) {
 	tx := s.host.Registry.ReadTx()
 	defer tx.Close()
 
 	view := tx.View
 	localProvince := view.Provinces[view.LocalProvince]
 	if localProvince == nil || len(localProvince.UnfetchedCRLs()) == 0 {
-		return 0, nil
+		return nil, nil
 	}
 
 	log, err := view.OpenLog(tx, view.LocalProvince, s.now(), nil)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 
-	for ca, anchorCount := range localProvince.UnfetchedCRLs() {
+	for ca, anchorIDs := range localProvince.UnfetchedCRLs() {
 		importedCRL, err := log.CRLOf(nil, ca)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
 
 		if importedCRL == nil {
-			total += anchorCount
+			ids = append(ids, anchorIDs...)
 		}
 	}
 
-	return total, nil
+	return ids, nil
 }
 
 func describePartition(partition *registry.CRLPartition, results map[targetID]fetchResult) api.CRLPartition {

@@ -37,6 +37,11 @@ func (service *Service) State(ctx context.Context) (api.CRLs, error) {
 	return service.scheduler.report(ctx, false)
 }
 
+// UncheckedAnchors returns the unsorted IDs of the anchors that api.CRLs.UncheckedAnchors counts.
+func (service *Service) UncheckedAnchors() ([]string, error) {
+	return service.scheduler.uncheckedAnchors()
+}
+
 // Feature fetches CRLs while its node leads, and reports on them on every node.
 func (service *Service) Feature() feature.Feature {
 	s := &service.scheduler
@@ -152,12 +157,12 @@ func (s *scheduler) report(ctx context.Context, fetchNow bool) (api.CRLs, error)
 		return api.CRLs{}, err
 	}
 
-	uncheckedCount, err := s.countUncheckedAnchors()
+	uncheckedIDs, err := s.uncheckedAnchors()
 	if err != nil {
 		return api.CRLs{}, err
 	}
 
-	return api.CRLs{Leader: leader, Partitions: partitions, UncheckedAnchors: uncheckedCount}, nil
+	return api.CRLs{Leader: leader, Partitions: partitions, UncheckedAnchors: len(uncheckedIDs)}, nil
 }
 
 func (s *scheduler) askLeaderForResults(

@@ -53,6 +53,7 @@ type Config struct {
 	Registry       subjectkeys.Registry
 	Store          Store
 	Settings       *livesettings.Store
+	Certificate    func() api.MirrorCertificate
 	ReportInterval time.Duration
 	Logger         *slog.Logger
 }
@@ -156,6 +157,7 @@ func (l *Link) sendReport(ctx context.Context) (grant api.MirrorGrant, err error
 		FormatVersion: uint64(cmp.Or(view.MaxFormatVersion, national.NewestFormatVersion)),
 		Heads:         tracker.HeadSummaries(view),
 		Settings:      l.cfg.Settings.Current().Stamp,
+		Certificate:   new(l.cfg.Certificate()),
 	}
 	if view.National != nil {
 		report.NationalList = view.National.Sequence
@@ -165,13 +167,25 @@ func (l *Link) sendReport(ctx context.Context) (grant api.MirrorGrant, err error
 		report.WaitingSeconds, report.RecordsLost = l.cfg.UsageRecorder.Backlog()
 	}
 
-	err = l.callJSON(ctx, tracker.ReportPath, report, &grant)
+	grant, err = l.deliverReport(ctx, report)
 	switch {
 	case ctx.Err() != nil:
 	case err == nil && l.reportWarning.Swap(nil) != nil:
 		l.cfg.Logger.Info("a home node is responding again")
 	case err != nil && l.reportWarning.Swap(new(warningFor(err))) == nil:
 		l.cfg.Logger.Warn("no home node accepted the mirror's report", "error", err)
+	}
+
+	return grant, err
+}
+
+// deliverReport also works with nodes that were rolled back to release 1.0, which reject a report
+// with a certificate.
+func (l *Link) deliverReport(ctx context.Context, report api.MirrorReport) (grant api.MirrorGrant, err error) {
+	err = l.callJSON(ctx, tracker.ReportPath, report, &grant)
+	if errors.Is(err, errMalformed) {
+		report.Certificate = nil
+		err = l.callJSON(ctx, tracker.ReportPath, report, &grant)
 	}
 
 	return grant, err

@@ -102,6 +102,7 @@ func (t *Tracker) RecordReport(name string, report *api.MirrorReport) {
 			LastContact:    t.cfg.Now(),
 			WaitingSeconds: max(report.WaitingSeconds, 0),
 			RecordsLost:    report.RecordsLost,
+			Certificate:    report.Certificate,
 		},
 	}
 	stored.Release = report.Release

@@ -63,6 +63,7 @@ type Service struct {
 	cfg        Config
 	storage    storage
 	countGauge *prometheus.GaugeVec
+	pending    pendingCache
 }
 
 // New returns a Service. Retries, dispute flags and expiry happen only while Run is running.

@@ -408,14 +408,8 @@ func (a *archive) stoppedConnector() {
 	a.find(a.identifier)
 	issueSee(li, "该证照目前不能通过核验", "identifier-overdue")
 
-	objections := api.ObjectionPage{Objections: []api.Objection{
-		{Next: []api.ObjectionState{api.ObjectionAccepted}, Due: a.f.Now() + 86400},
-		{State: api.ObjectionUpheld},
-	}}
-	li.Intercept("*/v1/objections", 200, string(trusttest.Must(json.Marshal(objections))))
 	li.Press("返回首页")
 	li.WaitText(".todo", "数据源 main 自")
-	li.WaitText(".todo", "1 件异议")
 	issueSee(li, "目前不能通过核验", "home-overdue")
 
 	a.heartbeat(0)

@@ -166,7 +166,7 @@ func TestOperateStates(t *testing.T) {
 		"expired":      "数据已失效",
 		"unavailable":  "尚无数据",
 		"suspended":    "已暂停",
-		"withdrawn":    "已退出",
+		"withdrawn":    "已撤销登记",
 		"equivocating": "状态公告矛盾",
 		"diverged":     "日志分叉",
 	} {
@@ -265,7 +265,7 @@ func TestOperateMirrors(t *testing.T) {
 		{ name: "shantou", region: "440500", health: "silent", lastContact: "2026-01-01T00:00:00Z" }); 0`,
 		nil,
 	)
-	operateShows(p, "operate-mirrors", "落后 7 分钟")
+	operateShows(p, "operate-mirrors", "7 分钟\t数据落后")
 	p.WaitText("#main", "共 4 个，其中 1 个数据及时")
 	p.WaitText(".checks", "不含 4 个镜像节点")
 }

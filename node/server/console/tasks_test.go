@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
@@ -43,6 +45,7 @@ func publishAuthorities(t *testing.T, f *nodetest.Federation, count int) {
 		anchor.Name = fmt.Sprintf("上海市示例第%d局", i+1)
 		if i%10 == 0 {
 			template := certs.Template{CommonName: a.ID, NotAfter: f.Now() + trust.Time(40+i%19)*trusttest.Day}
+			template.CRLAddresses = []string{"http://ca.example/1.crl"} // the list does not name it
 			a.Certificate = province.CA.Certify(template, a.Key.Public())
 			anchor.Certificate = a.Certificate.Raw
 		}
@@ -74,6 +77,8 @@ func TestOperateTasks(t *testing.T) {
 	operateShows(p, "tasks-refusals", "待处理")
 	p.Press("上海市示例第1局")
 	operateShows(p, "authority", "数据源与心跳")
+	p.WaitText(".notice", "未检查是否已被 CA 吊销：bureau-0")
+	p.WaitText(`[data-kind="crl-not-checked"]`, "hutong province set crls")
 	p.Press("English")
 	p.WaitText("h2", "Accounts")
 	p.Audit("authority-en")
@@ -134,4 +139,29 @@ func TestOperateExpiringList(t *testing.T) {
 	operateShows(p, "tasks-list", "信任清单需要续签")
 	p.WaitText(`[data-kind="trust-list"][data-level="urgent"] .code`, "hutong province publish")
 	p.Wait(`!!document.querySelector(".state .sign.no")`)
+}
+
+func TestObjectionIsATaskUntilDecided(t *testing.T) {
+	cluster := nodetest.ClusterPlan{Province: "440000", StoreDialect: "gbt36906"}
+	f := browsertest.Start(t, nodetest.Plan{EnableQueries: true, Clusters: []nodetest.ClusterPlan{cluster}})
+	n := f.Nodes()[0]
+	store := f.Stores["440000"]
+	id, _, err := store.Issue("示例甲", "990000199001010017")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	holder := client.ObjectionClient{Client: n.Client, Token: store.HoldersToken}
+	complaint := api.Complaint{Identifier: id, Item: "姓名", Ground: "有误"}
+	objection := trusttest.Must(holder.File(t.Context(), client.NewIdempotencyKey(), complaint))
+
+	officer := client.ObjectionClient{Client: n.Client, Token: browsertest.AddToken(t, n, "li", store.Authority.Code)}
+	p := browsertest.Open(t, browsertest.URL(n, "issue.html"))
+	p.SignIn(officer.Token)
+	p.WaitText(`[data-kind="objections"][data-level="warning"]`, "1 件异议")
+	p.Audit("home-objection")
+
+	decision := api.Decision{State: api.ObjectionRefused, Note: "重复"}
+	trusttest.Must(officer.Decide(t.Context(), objection.ID.String(), decision))
+	p.Wait(`!document.querySelector('[data-kind="objections"]')`)
 }

@@ -114,10 +114,6 @@ const ExpiryWarningPeriod = 60 * 24 * time.Hour
 // assumed to be intended. The stored index depends on this value.
 const ExpiredReportPeriod = 30 * 24 * time.Hour
 
-// renamedSealWindow is how close to a certificate's expiry a certificate with a different name and
-// key must start to be taken for its successor.
-const renamedSealWindow = 90 * 24 * time.Hour
-
 // isExpiryMonitored reports whether the anchor is granted and, in a list issued at issuedAt, is not
 // listed merely for old credentials. notAfter is that of its certificate.
 func (a *Anchor) isExpiryMonitored(notAfter, issuedAt trust.Time) bool {
@@ -156,12 +152,15 @@ func (a *AcceptedAnchor) UsableUntil() trust.Time {
 	return until
 }
 
-// An ExpiryWarning describes an anchor that ExpiringBefore reports.
+// An ExpiryWarning describes an anchor that needs a successor.
 type ExpiryWarning struct {
 	ID, Name, Authority string
 	Roles               []Role
 	ExpiresAt           trust.Time // see AcceptedAnchor.UsableUntil
 	IsLimitedByCA       bool       // a CA or root expires before the signer's own certificate
+	// RetiresAt is when the expiry is assumed to be intended. That never happens to a seal maker or
+	// CA that is still needed.
+	RetiresAt trust.Time
 }
 
 // An expiryWarningsCache describes those of the first candidateCount monitored anchors to expire
@@ -171,10 +170,12 @@ type expiryWarningsCache struct {
 	warnings       []ExpiryWarning // earliest first
 }
 
-// ExpiryWarnings is ExpiringBefore for callers that poll, with the earliest expiry first. It parses
-// anchors only when the deadline has passed another anchor's expiry. The result must not be modified.
+// ExpiryWarnings is ExpiringBefore for callers that poll, with the earliest expiry first. It also
+// reports the seal makers and CAs that expired long ago but are still needed. It parses anchors only
+// when the deadline has passed another anchor's expiry. The result must not be modified.
 func (h *Indexed) ExpiryWarnings(deadline trust.Time) []ExpiryWarning {
-	candidates := h.SelectByFlags(FlagExpiryMonitored).sortedByExpiry(math.MinInt64, deadline)
+	const flags = FlagExpiryMonitored | flagRoleSealMaker | FlagCoveringCA
+	candidates := h.SelectByFlags(flags).sortedByExpiry(math.MinInt64, deadline)
 	cache := h.expiryWarnings.Load()
 	if cache == nil || cache.candidateCount < len(candidates.positions) {
 		cache = &expiryWarningsCache{len(candidates.positions), h.describeUnrenewed(candidates)}
@@ -187,17 +188,27 @@ func (h *Indexed) ExpiryWarnings(deadline trust.Time) []ExpiryWarning {
 
 func (h *Indexed) describeUnrenewed(candidates Selection) (warnings []ExpiryWarning) {
 	for a := range candidates.Anchors() {
-		if h.hasSuccessor(a) {
+		if a.Status != Granted {
+			continue
+		}
+
+		retiresAt := a.Certificate.NotAfter.Add(ExpiredReportPeriod)
+		if h.isStillNeeded(a) {
+			retiresAt = math.MaxInt64
+		}
+
+		if retiresAt < h.Issued || h.hasSuccessor(a) {
 			continue
 		}
 
 		warning := ExpiryWarning{
-			ID:        strings.Clone(a.ID),
-			Name:      intern(a.Name),
-			Authority: intern(a.Authority),
-			ExpiresAt: a.UsableUntil(),
+			ID:            strings.Clone(a.ID),
+			Name:          intern(a.Name),
+			Authority:     intern(a.Authority),
+			ExpiresAt:     a.UsableUntil(),
+			IsLimitedByCA: a.isLimitedByCA(),
+			RetiresAt:     retiresAt,
 		}
-		warning.IsLimitedByCA = a.Certificate.IsCA || warning.ExpiresAt < a.Certificate.NotAfter
 		for _, role := range a.Roles {
 			warning.Roles = append(warning.Roles, intern(role))
 		}
@@ -207,40 +218,4 @@ func (h *Indexed) describeUnrenewed(candidates Selection) (warnings []ExpiryWarn
 
 	slices.SortStableFunc(warnings, func(a, b ExpiryWarning) int { return cmp.Compare(a.ExpiresAt, b.ExpiresAt) })
 	return warnings
-}
-
-// hasSuccessor reports whether the authority has an anchor that lasts longer than a, has all its
-// grants, and stands for the same seal.
-func (h *Indexed) hasSuccessor(a *AcceptedAnchor) bool {
-	until := a.UsableUntil()
-	siblings := h.Select(ByAuthority(a.Authority))
-	for next := range siblings.WithFlags(FlagExpiryMonitored).Anchors() {
-		if next.Authority != a.Authority || next.UsableUntil() <= until || !next.hasGrantsOf(a) {
-			continue
-		}
-
-		oldCert, newCert := a.Certificate, next.Certificate
-		if newCert.Subject() == oldCert.Subject() || newCert.CanonicalKeyID() == oldCert.CanonicalKeyID() {
-			return true
-		}
-
-		// A list does not record which anchor renews which. A name that first appears around the
-		// expiry is that of a renamed authority, whereas a known name belongs to a second seal.
-		isNewName := siblings.WithTerms(BySubjectName(newCert.Subject())).CountAccepted() == 1
-		if isNewName && newCert.NotBefore > max(oldCert.NotBefore, until.Add(-renamedSealWindow)) {
-			return true
-		}
-	}
-
-	return false
-}
-
-func (a *AcceptedAnchor) hasGrantsOf(other *AcceptedAnchor) bool {
-	return isSubset(other.Roles, a.Roles) &&
-		isSubset(other.CredentialTypes, a.CredentialTypes) &&
-		isSubset(other.Formats, a.Formats)
-}
-
-func isSubset[T comparable](subset, superset []T) bool {
-	return !slices.ContainsFunc(subset, func(x T) bool { return !slices.Contains(superset, x) })
 }

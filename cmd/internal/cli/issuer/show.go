@@ -156,6 +156,10 @@ func (s *sender) fetchRefusals(ctx context.Context) []api.RefusalCount {
 		s.notices.Printf("The counts of refused licences are incomplete, because a node did not respond or runs release 1.0.\n")
 	}
 
+	if refusals.Off {
+		s.notices.Printf("Refused licences are not counted, because the province keeps no usage records.\n")
+	}
+
 	return refusals.Counts
 }
 

@@ -36,7 +36,7 @@ var layers = map[string][]string{
 // nodeOrder lists the directories of node from top to bottom. "" stands for the files of node
 // itself. Outside tests, a directory imports only itself and those after it.
 var nodeOrder = []string{
-	"testbed", "tools", "", "mirror", "tasks", "coordinator", "records", "query", "publish", "issuing", "verify",
+	"testbed", "tools", "", "mirror", "coordinator", "tasks", "records", "query", "publish", "issuing", "verify",
 	"server", "config", "security", "base", "api",
 }
 

@@ -31,6 +31,7 @@ import {
 const maxMembersWithoutGrid = 8;
 
 const needsAttention = (member) => iconByLevel[member.level] !== "ok";
+const hasProblem = (member) => member.standing === "suspended" || !["ok", "notice"].includes(member.level);
 
 function draftSheet(draft, currentListNumber) {
   const renderKeyIDs = (ids) =>
@@ -179,10 +180,10 @@ function figureSheet({ members }) {
   const problemFigure = (label, value) => ({ label, value, isAlarming: value > 0 });
   const element = figures(
     { label: t("成员", "Members"), value: members.length },
-    problemFigure(t("异常成员", "Members with problems"), members.filter(needsAttention).length),
+    problemFigure(t("异常成员", "Members with problems"), members.filter(hasProblem).length),
     { label: t("签发机关", "Authorities"), value: sumOf("total") },
     problemFigure(t("心跳超时的机关", "Heartbeat overdue"), sumOf("overdue")),
-    problemFigure(t("证书即将到期的机关", "Certificate expiring"), sumOf("ending")),
+    { label: t("证书即将到期的机关", "Certificate expiring"), value: sumOf("ending") },
     { label: t("未承诺报送吊销的机关", "No revocation commitment"), value: sumOf("none") }
   );
   element.classList.add("sheet");

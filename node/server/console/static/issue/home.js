@@ -31,20 +31,17 @@ export async function homeScreen({ page, show, signal }) {
   );
   $("#q", page).focus();
 
-  // Reading objections is logged and may take many requests, so it is not repeated.
-  const objectionsRequest = loadObjectionTask();
   const refusalsRequest = callAPI("refusals").catch(() => null); // the tasks say if the counts are unknown
   while (!signal.aborted) {
     try {
-      const requests = [callAPI("status-proposals"), loadTasks(), objectionsRequest, refusalsRequest, loadProfile()];
-      const [proposals, nodeTasks, objection, refusals] = await Promise.all(requests);
-      const tasks = [...nodeTasks, objection].filter(Boolean);
+      const requests = [callAPI("status-proposals"), loadTasks(), refusalsRequest, loadProfile()];
+      const [proposals, tasks, refusals] = await Promise.all(requests);
       updateIfChanged(headlineArea, headline(tasks, proposals.filter(isOpen).length));
       updateIfChanged(
         taskArea,
         taskSheet(tasks, taskLink),
         proposalList(proposals),
-        refusals?.counts.length > 0 && refusalSheet(refusals)
+        (refusals?.off || refusals?.counts.length > 0) && refusalSheet(refusals)
       );
     } catch (error) {
       const title = t("无法确定本机关的证照能否通过核验", "Cannot determine whether your licences pass verification");
@@ -104,38 +101,3 @@ const taskLink = ({ kind }) =>
   kind === "objections" && h("a.button", { href: "services.html#objections" }, t("处理异议", "View objections"));
 
 const loadTasks = () => callAPI("authority/tasks").then((list) => list.tasks, (error) => [unknownTask(error)]);
-
-// Summarizes the objections as a task. The node has decided which are open, and which are overdue.
-async function loadObjectionTask() {
-  const openObjections = [];
-  try {
-    let cursor;
-    do {
-      const page = await callAPI(cursor ? `objections?before=${cursor}` : "objections");
-      openObjections.push(...page.objections.filter((o) => o.next?.length > 0));
-      cursor = page.next;
-    } while (cursor);
-  } catch (error) {
-    if (error.status === 404) {
-      return null; // The province takes no objections.
-    }
-
-    const title = { zh: "异议加载失败", en: "The objections could not be loaded" };
-    return { kind: "objections", level: "warning", title };
-  }
-
-  if (openObjections.length === 0) {
-    return null;
-  }
-
-  const [earliestDeadline] = openObjections.map((o) => o.due).filter(Boolean).sort();
-  return {
-    kind: "objections",
-    level: openObjections.some((o) => o.overdue) ? "urgent" : "notice",
-    title: {
-      zh: `${openObjections.length} 件异议待本机关处理`,
-      en: `Objections awaiting your decision: ${openObjections.length}`,
-    },
-    until: earliestDeadline,
-  };
-}

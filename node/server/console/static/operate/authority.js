@@ -1,7 +1,7 @@
 // One of the province's authorities (api.AuthorityDetail). The screen is read-only.
 
 import { createPanel, emptyMessage, headline, muted, sheet, stackTable } from "../lib/dashboard.js";
-import { h } from "../lib/dom.js";
+import { h, notice } from "../lib/dom.js";
 import { refusalSheet } from "../lib/refusals.js";
 import { iconForTasks, taskSheet } from "../lib/tasks.js";
 import { formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
@@ -64,10 +64,12 @@ function accountSheet({ accounts }) {
   );
 }
 
-const crlSheet = ({ crls }) =>
+const crlSheet = ({ crls, uncheckedAnchors = [] }) =>
   sheet(
     t("证书吊销列表", "CRLs"),
     null,
+    uncheckedAnchors.length > 0 &&
+      notice("open", t("未检查是否已被 CA 吊销：", "Not checked for revocation by the CA: "), uncheckedAnchors.join(t("、", ", "))),
     crls.length > 0 ? crlTable(crls) : emptyMessage(t("未获取该机关证书的吊销列表。", "No CRL is fetched for these certificates."))
   );
 

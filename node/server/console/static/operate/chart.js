@@ -19,11 +19,10 @@ function axisTicks(peak, maxSteps, minStep) {
 /**
  * Creates a chart. A bar is { segments, tooltip, label, isLabelMinor }: segments are { kind, value }
  * from the bottom up, label is its optional text on the horizontal axis, and a phone hides minor
- * labels. description is for screen readers, unit heads the vertical axis, and limit is a value to
- * mark with a dashed line.
+ * labels. description is for screen readers, and unit heads the vertical axis.
  */
-export function barChart(bars, { description, unit, limit = 0, maxSteps = 4, minStep = 0, showTotals = false }) {
-  const ticks = axisTicks(Math.max(limit, ...bars.map(totalOf)), maxSteps, minStep);
+export function barChart(bars, { description, unit, maxSteps = 4, minStep = 0, showTotals = false }) {
+  const ticks = axisTicks(Math.max(0, ...bars.map(totalOf)), maxSteps, minStep);
   const top = ticks[ticks.length - 1];
   const yOf = (value) => percent(1 - value / top);
   const rule = (kind, value) => svg(`line.${kind}`, { x1: 0, x2: "100%", y1: yOf(value), y2: yOf(value) });
@@ -57,8 +56,7 @@ export function barChart(bars, { description, unit, limit = 0, maxSteps = 4, min
         rule(tick === 0 ? "baseline" : "", tick),
         svg("text.tick", { x: "-.5em", y: yOf(tick), dy: ".35em" }, formatCount(tick)),
       ]),
-      bars.map(renderBar),
-      limit > 0 && rule("limit", limit)
+      bars.map(renderBar)
     )
   );
   chart.style.setProperty("--axis-width", `${Math.max(2, ...ticks.map((tick) => formatCount(tick).length)) + 1}ch`);

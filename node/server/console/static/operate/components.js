@@ -17,7 +17,7 @@ export const statusLabels = {
   admitted: t("已接入", "admitted"),
   granted: t("已授权", "granted"),
   suspended: t("已暂停", "suspended"),
-  withdrawn: t("已退出", "withdrawn"),
+  withdrawn: t("已撤销登记", "withdrawn"),
 };
 
 /** Names an anchor's credential types. typeNames is a Map from code to name. */

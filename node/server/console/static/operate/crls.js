@@ -1,5 +1,4 @@
-// The CRLs that the province fetches: a task, a link for the overview, and a screen with every
-// address.
+// The CRLs that the province fetches, with every address.
 
 import { createPanel, headline, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
 import { h, notice } from "../lib/dom.js";
@@ -67,15 +66,18 @@ export function crlScreen(refresh) {
     refresh();
   });
 
-  function render({ leader, partitions }) {
+  function render({ leader, partitions, uncheckedAnchors }) {
+    const isComplete = leader && !uncheckedAnchors;
     return [
       headline(
-        partitions.some(needsAttention) ? "open" : "ok",
+        isComplete && !partitions.some(needsAttention) ? "ok" : "open",
         summarize(partitions),
         leader
           ? t(`证书吊销列表由主节点 ${leader} 统一获取。`, `CRLs are fetched by the leader, ${leader}.`)
           : t("主节点无响应，获取结果未知。", "The leader is not responding, so the results are unknown.")
       ),
+      uncheckedAnchors > 0 &&
+        notice("open", t(`${uncheckedAnchors} 个信任锚的吊销列表未获取。`, `Anchors whose CRL is not fetched: ${uncheckedAnchors}.`)),
       fetchError && notice("no", fetchError),
       sheet(title, fetchButton, crlTable(partitions)),
     ];

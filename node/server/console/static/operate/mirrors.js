@@ -1,80 +1,56 @@
-// The province's mirrors: a task, and a sheet of the overview.
+// The table of the province's mirrors. The tasks say which of them need attention.
 
-import { formatCount, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
+import { muted, sheet, stackTable } from "../lib/dashboard.js";
 import { h } from "../lib/dom.js";
-import { formatDate, formatDuration, formatTime, t } from "../lib/text.js";
+import { formatDate, formatDuration, t } from "../lib/text.js";
 
-const title = t("镜像节点", "Mirrors");
-const headings = [t("名称", "Name"), t("地区", "Region"), t("版本", "Version"), t("同步滞后", "Lag"), t("状态", "Health")];
-const formatDateTime = (time) => `${formatDate(time)} ${formatTime(time)}`;
+const headings = [
+  t("名称", "Name"),
+  t("地区", "Region"),
+  t("版本", "Version"),
+  t("证书有效期至", "Certificate expires"),
+  t("同步滞后", "Lag"),
+  t("数据状态", "Data"),
+];
 
-// Says what is wrong, in the order of api.AdmittedMirror.Problem.
-function describeProblem(mirror) {
-  if (mirror.health === "silent") {
-    return t(`自 ${formatDateTime(mirror.lastContact)} 起未上报状态`, `no report since ${formatDateTime(mirror.lastContact)}`);
+const healthLabels = {
+  current: t("数据及时", "up to date"),
+  behind: t("数据落后", "behind"),
+  silent: t("已停止上报", "no longer reporting"),
+  "never-reported": t("从未上报", "never reported"),
+};
+
+function describeCertificate(certificate) {
+  if (!certificate) {
+    return t("未知", "unknown");
   }
 
-  if (mirror.lacking > 0) {
-    return t(`缺少 ${mirror.lacking} 个省份的数据`, `provinces without data: ${mirror.lacking}`);
-  }
-
-  if (mirror.health === "behind") {
-    return t(`落后 ${formatDuration(mirror.lagSeconds)}`, `${formatDuration(mirror.lagSeconds)} behind`);
-  }
-
-  if (mirror.waitingSeconds > 3600) {
-    return t(
-      `用证记录已积压 ${formatDuration(mirror.waitingSeconds)}`,
-      `usage records pending for ${formatDuration(mirror.waitingSeconds)}`
-    );
-  }
-
-  if (mirror.recordsLost > 0) {
-    return t(`丢失 ${formatCount(mirror.recordsLost)} 条用证记录`, `usage records lost: ${formatCount(mirror.recordsLost)}`);
-  }
-
-  return "";
+  return certificate.notAfter ? formatDate(certificate.notAfter) : "—";
 }
 
-function mirrorRow(mirror) {
-  const hasNeverReported = mirror.health === "never-reported";
-  const state = hasNeverReported ? t("从未上报", "never reported") : describeProblem(mirror) || t("正常", "up to date");
-  const version = mirror.release
-    ? t(`${mirror.release}，格式版本 ${mirror.formatVersion}`, `${mirror.release}, format ${mirror.formatVersion}`)
-    : "—";
-  const lag = hasNeverReported || mirror.health === "silent" ? "—" : formatDuration(mirror.lagSeconds);
-  return h(
-    "tr",
-    h("td", mirror.name),
-    h("td", { "data-h": headings[1] }, mirror.region),
-    h("td", { "data-h": headings[2] }, version),
-    h("td", { "data-h": headings[3] }, lag),
-    h("td", describeProblem(mirror) ? h("b", state) : state)
-  );
+function mirrorCells({ name, region, release, formatVersion, certificate, lagSeconds, health }) {
+  const isReporting = health === "current" || health === "behind";
+  const healthLabel = healthLabels[health] ?? health;
+  return [
+    name,
+    region,
+    release ? t(`${release}，格式版本 ${formatVersion}`, `${release}, format ${formatVersion}`) : "—",
+    describeCertificate(certificate),
+    isReporting ? formatDuration(lagSeconds) : "—",
+    health === "current" ? healthLabel : h("b", healthLabel),
+  ];
 }
 
-/** Lists the mirrors, those with problems first. */
+/** Lists the mirrors, with those that are up to date last. */
 export function mirrorSheet({ node: { mirrors = [] } }) {
-  const upToDateCount = mirrors.filter((mirror) => mirror.health === "current").length;
+  const current = mirrors.filter((mirror) => mirror.health === "current");
+  const others = mirrors.filter((mirror) => mirror.health !== "current");
   return (
     mirrors.length > 0 &&
     sheet(
-      title,
-      h(
-        "span.muted",
-        t(`共 ${mirrors.length} 个，其中 ${upToDateCount} 个数据及时`, `${upToDateCount} of ${mirrors.length} up to date`)
-      ),
-      scrollRegion(
-        title,
-        h(
-          "table.stack",
-          tableHeader(...headings),
-          h(
-            "tbody",
-            [...mirrors.filter(describeProblem), ...mirrors.filter((mirror) => !describeProblem(mirror))].map(mirrorRow)
-          )
-        )
-      )
+      t("镜像节点", "Mirrors"),
+      muted(t(`共 ${mirrors.length} 个，其中 ${current.length} 个数据及时`, `${current.length} of ${mirrors.length} up to date`)),
+      stackTable(headings, [...others, ...current].map(mirrorCells))
     )
   );
 }

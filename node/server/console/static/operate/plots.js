@@ -60,15 +60,13 @@ const durationPlot = (title, unit, valueOf) => ({
 function diskPlot({ reports }) {
   const freeBytes = (report) => report.samples.slice(-1)[0].diskFreeBytes;
   const fullestNode = reports.reduce((a, b) => (freeBytes(b) < freeBytes(a) ? b : a));
-  const alertBytes = fullestNode.diskBytes / 5;
-  const alertNote = alertBytes > 0 && t(`告警线 ${formatBytes(alertBytes)}`, `alert below ${formatBytes(alertBytes)}`);
+  const sizeNote = fullestNode.diskBytes > 0 && t("总容量 ", "of ") + formatBytes(fullestNode.diskBytes);
   return {
     title: t("磁盘可用空间（各节点最小值）", "Free disk space (lowest node)"),
     unit: "GiB",
     valueOf: (sample) => round(sample.diskFreeBytes / 2 ** 30),
     combine: Math.min,
-    summarize: () => withNote(formatBytes(freeBytes(fullestNode)), alertNote),
-    limit: alertBytes / 2 ** 30,
+    summarize: () => withNote(formatBytes(freeBytes(fullestNode)), sizeNote),
   };
 }
 

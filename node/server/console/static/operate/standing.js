@@ -32,7 +32,7 @@ const standingStyles = {
     t("收到该省数据前，该省证照的核验结果为“无法判定”。", "Its credentials are indeterminate until its data arrives."),
   ],
   suspended: ["open", t("已暂停", "suspended"), coordinatorDecisionText],
-  withdrawn: ["no", t("已退出", "withdrawn"), coordinatorDecisionText],
+  withdrawn: ["no", t("已撤销登记", "withdrawn"), coordinatorDecisionText],
   equivocating: ["no", t("状态公告矛盾", "conflict"), contactCoordinatorText],
   diverged: ["no", t("日志分叉", "diverged"), t("请使用分叉前的备份还原。", "Restore a backup from before the fork.")],
 };
@@ -55,7 +55,7 @@ export function describeSuspension(province) {
   }
 
   if (province.status === "withdrawn") {
-    title = t(`本省已退出（${since} 起）`, `This province has been withdrawn since ${since}`);
+    title = t(`本省已撤销登记（${since} 起）`, `This province has been withdrawn since ${since}`);
   }
 
   const reason = province.statusReason
