@@ -3,10 +3,10 @@ package coordinator_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/coordinator/drafts"
@@ -21,38 +21,38 @@ import (
 type node struct {
 	*trusttest.World
 	*drafts.Manager
-	t       *testing.T
-	dir     string
-	inForce *national.Document
-	failure error  // of Accept
-	asked   func() // runs whenever the manager asks for the list in force
+	t             *testing.T
+	dir           string
+	inForce       *national.Document
+	acceptErr     error  // of Accept
+	onListInForce func() // runs whenever the manager asks for the list in force
 }
 
 func newNode(t *testing.T) *node {
 	n := &node{
-		World: trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000}),
-		t:     t,
-		dir:   t.TempDir(),
-		asked: func() {},
+		World:         trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000}),
+		t:             t,
+		dir:           t.TempDir(),
+		onListInForce: func() {},
 	}
 	n.Admit("310000")
 	n.inForce = n.NextNational(nil)
-	n.open()
+	n.reopen()
 	return n
 }
 
-func (n *node) open() {
+func (n *node) reopen() {
 	n.Manager = new(drafts.Manager)
 	err := n.Open(drafts.Config{
 		Dir: n.dir,
 		Log: slog.New(slog.DiscardHandler),
 		ListInForce: func() *national.Document {
-			n.asked()
+			n.onListInForce()
 			return n.inForce
 		},
 		AcceptLists: func(_ context.Context, chain [][]byte) error {
 			d := trusttest.Must(national.Read(chain[0]))
-			if err := errors.Join(n.failure, d.CheckFollows(n.inForce)); err != nil {
+			if err := errors.Join(n.acceptErr, d.CheckFollows(n.inForce)); err != nil {
 				return err
 			}
 
@@ -65,67 +65,79 @@ func (n *node) open() {
 	}
 }
 
-func (n *node) post(d *national.Document, keys ...*sm2sig.PrivateKey) error {
+func (n *node) submit(d *national.Document, keys ...*sm2sig.PrivateKey) error {
 	return n.SubmitDraft(n.t.Context(), trusttest.Must(d.Sign(keys...)))
 }
 
-func (n *node) mustPost(d *national.Document, key *sm2sig.PrivateKey, inForce uint64, missing ...int) {
+type draftState struct {
+	inForce uint64 // the number of the list in force
+	missing []int  // the number of signatures that each pending draft still needs
+}
+
+func (n *node) submitAndAssert(d *national.Document, key *sm2sig.PrivateKey, want draftState) {
 	n.t.Helper()
-	err := n.post(d, key)
+	err := n.submit(d, key)
 	got := []int(nil)
 	for _, d := range n.PendingDrafts().Drafts {
 		got = append(got, d.Missing)
 	}
 
-	if err != nil || n.inForce.Sequence != inForce || fmt.Sprint(got) != fmt.Sprint(missing) {
-		n.t.Fatalf("Post() = %v, with list %d in force and %v missing, want list %d and %v",
-			err, n.inForce.Sequence, got, inForce, missing)
+	if err != nil {
+		n.t.Fatalf("SubmitDraft(): %v", err)
+	}
+
+	if n.inForce.Sequence != want.inForce {
+		n.t.Fatalf("list in force = %d, want %d", n.inForce.Sequence, want.inForce)
+	}
+
+	if !slices.Equal(got, want.missing) {
+		n.t.Fatalf("missing signatures = %v, want %v", got, want.missing)
 	}
 }
 
-func (n *node) stored() int { return len(trusttest.Must(os.ReadDir(n.dir))) }
+func (n *node) storedSignatureCount() int { return len(trusttest.Must(os.ReadDir(n.dir))) }
 
 func TestLastSignaturePublishes(t *testing.T) {
 	n := newNode(t)
 	second := n.SignSuccessor(n.inForce, nil)
 	third := n.SignSuccessor(second, nil)
-	n.mustPost(second, n.NationalKeys[0], 1, 1)
-	n.mustPost(second, n.NationalKeys[0], 1, 1)
-	n.mustPost(third, n.NationalKeys[0], 1, 1, 1)
-	n.open() // a restart
-	n.mustPost(third, n.NationalKeys[1], 1, 1, 0)
+	n.submitAndAssert(second, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1}})
+	n.submitAndAssert(second, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1}})
+	n.submitAndAssert(third, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1, 1}})
+	n.reopen() // a restart
+	n.submitAndAssert(third, n.NationalKeys[1], draftState{inForce: 1, missing: []int{1, 0}})
 
-	n.failure = errors.New("no leader")
-	if err := n.post(second, n.NationalKeys[2]); !errors.Is(err, n.failure) {
-		t.Fatalf("Post() = %v, want the failure to accept", err)
+	n.acceptErr = errors.New("no leader")
+	if err := n.submit(second, n.NationalKeys[2]); !errors.Is(err, n.acceptErr) {
+		t.Fatalf("SubmitDraft() = %v, want the failure to accept", err)
 	}
 
-	n.failure = nil
-	n.mustPost(second, n.NationalKeys[2], 3)
+	n.acceptErr = nil
+	n.submitAndAssert(second, n.NationalKeys[2], draftState{inForce: 3})
 }
 
-// Run, or another node, may publish the list and its successor at any step of Post. The signer has
-// succeeded all the same.
+// Run, or another node, may publish the list and its successor at any step of SubmitDraft. The signer
+// has succeeded all the same.
 func TestPublishedDuringPost(t *testing.T) {
 	for step, reached := 0, true; reached; step++ {
 		for last := range 2 {
 			n := newNode(t)
 			second := n.SignSuccessor(n.inForce, nil)
 			lists := []*national.Document{second, n.SignSuccessor(second, nil)}
-			n.mustPost(second, n.NationalKeys[0], 1, 1)
-			left := step
-			n.asked = func() {
-				left--
-				if left == -1 {
+			n.submitAndAssert(second, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1}})
+			callsLeft := step
+			n.onListInForce = func() {
+				callsLeft--
+				if callsLeft == -1 {
 					n.inForce = lists[last]
 				}
 			}
 
-			if err := n.post(second, n.NationalKeys[:2]...); err != nil {
-				t.Errorf("Post() = %v when list %d takes effect at step %d, want nil", err, lists[last].Sequence, step)
+			if err := n.submit(second, n.NationalKeys[:2]...); err != nil {
+				t.Errorf("SubmitDraft() = %v when list %d takes effect at step %d, want nil", err, lists[last].Sequence, step)
 			}
 
-			reached = left < 0
+			reached = callsLeft < 0
 		}
 	}
 }
@@ -139,14 +151,18 @@ func TestNewKeysSignToo(t *testing.T) {
 		l.Keys[1] = trusttest.Must(national.NewKey(b, national.RoleNational, ""))
 	})
 
-	if err := n.post(d, a, b); err == nil || n.stored() > 0 {
-		t.Fatalf("Post() = %v for a list that only its own new keys have signed", err)
+	if err := n.submit(d, a, b); err == nil {
+		t.Fatal("SubmitDraft() = nil for a list that only its own new keys have signed, want an error")
 	}
 
-	n.mustPost(d, n.NationalKeys[0], 1, 2)
-	n.mustPost(d, a, 1, 1)
-	n.mustPost(d, b, 1, 1)
-	n.mustPost(d, n.NationalKeys[1], 2)
+	if got := n.storedSignatureCount(); got != 0 {
+		t.Fatalf("stored signatures = %v, want 0", got)
+	}
+
+	n.submitAndAssert(d, n.NationalKeys[0], draftState{inForce: 1, missing: []int{2}})
+	n.submitAndAssert(d, a, draftState{inForce: 1, missing: []int{1}})
+	n.submitAndAssert(d, b, draftState{inForce: 1, missing: []int{1}})
+	n.submitAndAssert(d, n.NationalKeys[1], draftState{inForce: 2})
 }
 
 func TestStrangerStoresNothing(t *testing.T) {
@@ -168,58 +184,59 @@ func TestStrangerStoresNothing(t *testing.T) {
 		"rival":    {n.SignSuccessor(nil, func(l *national.List) { l.Operator = "other" }).Raw, trust.Rollback},
 	} {
 		err := n.SubmitDraft(t.Context(), c.raw)
-		if r, _ := trust.AsRefusal(err); r == nil || r.Code != c.want || n.stored() > 0 {
-			t.Errorf("Post(%s) = %v, with %d stored, want %s and none", name, err, n.stored(), c.want)
+		if r, _ := trust.AsRefusal(err); r == nil || r.Code != c.want {
+			t.Errorf("SubmitDraft(%s) = %v, want %s", name, err, c.want)
+		}
+
+		if got := n.storedSignatureCount(); got > 0 {
+			t.Errorf("%s: stored signatures = %d, want 0", name, got)
 		}
 	}
 }
 
+// A signer who submits many rival drafts cannot displace another signer's draft.
 func TestSignerFillsOnlyTheirOwnSlot(t *testing.T) {
 	n := newNode(t)
 	honest := n.SignSuccessor(n.inForce, nil)
-	n.mustPost(honest, n.NationalKeys[0], 1, 1)
+	n.submitAndAssert(honest, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1}})
 	for i := range 10 {
-		n.mustPost(
-			n.SignSuccessor(n.inForce, func(l *national.List) { l.Issued += trust.Time(i + 1) }),
-			n.NationalKeys[1],
-			1,
-			1,
-			1,
-		)
+		rival := n.SignSuccessor(n.inForce, func(l *national.List) { l.Issued += trust.Time(i + 1) })
+		n.submitAndAssert(rival, n.NationalKeys[1], draftState{inForce: 1, missing: []int{1, 1}})
 	}
 
-	if n.stored() != 2 {
-		t.Errorf("%d signatures are stored, want 2", n.stored())
+	if n.storedSignatureCount() != 2 {
+		t.Errorf("%d signatures are stored, want 2", n.storedSignatureCount())
 	}
 
-	n.mustPost(honest, n.NationalKeys[2], 2)
+	n.submitAndAssert(honest, n.NationalKeys[2], draftState{inForce: 2})
 }
 
+// Of two drafts with the same number and signer, the node keeps the one that was issued later.
 func TestSlotKeepsTheLatestList(t *testing.T) {
 	n := newNode(t)
 	key := n.NationalKeys[0]
 	earlier := n.SignSuccessor(n.inForce, nil)
 	later := n.SignSuccessor(n.inForce, func(l *national.List) { l.Issued++ })
-	want := func(when string, d *national.Document) {
+	assertPending := func(when string, d *national.Document) {
 		t.Helper()
 		if got := n.PendingDrafts().Drafts[0].Digest; got != d.Digest {
 			t.Errorf("%s: %s waits, want %s", when, got, d.Digest)
 		}
 	}
 
-	n.mustPost(earlier, key, 1, 1)
-	n.mustPost(later, key, 1, 1)
-	n.mustPost(earlier, key, 1, 1)
-	n.open()
-	want("after a restart", later)
+	n.submitAndAssert(earlier, key, draftState{inForce: 1, missing: []int{1}})
+	n.submitAndAssert(later, key, draftState{inForce: 1, missing: []int{1}})
+	n.submitAndAssert(earlier, key, draftState{inForce: 1, missing: []int{1}})
+	n.reopen()
+	assertPending("after a restart", later)
 
 	if err := os.WriteFile(filepath.Join(n.dir, "2-"+key.Public().ID().String()), []byte("zzz"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	n.open()
-	n.mustPost(earlier, key, 1, 1)
-	want("over a corrupt file", earlier)
+	n.reopen()
+	n.submitAndAssert(earlier, key, draftState{inForce: 1, missing: []int{1}})
+	assertPending("over a corrupt file", earlier)
 }
 
 func TestObsoleteSlotsAreDeleted(t *testing.T) {
@@ -228,8 +245,8 @@ func TestObsoleteSlotsAreDeleted(t *testing.T) {
 	second := n.SignSuccessor(first, nil)
 	third := n.SignSuccessor(second, nil)
 	for _, d := range []*national.Document{second, third} {
-		n.mustPost(d, n.NationalKeys[0], d.Sequence-1, 1)
-		n.mustPost(d, n.NationalKeys[1], d.Sequence)
+		n.submitAndAssert(d, n.NationalKeys[0], draftState{inForce: d.Sequence - 1, missing: []int{1}})
+		n.submitAndAssert(d, n.NationalKeys[1], draftState{inForce: d.Sequence})
 	}
 
 	added := trusttest.Must(sm2sig.Generate(nil))
@@ -237,23 +254,29 @@ func TestObsoleteSlotsAreDeleted(t *testing.T) {
 		l.Keys[2] = trusttest.Must(national.NewKey(added, national.RoleNational, ""))
 	})
 
-	n.mustPost(fourth, n.NationalKeys[0], 3, 1)
-	n.mustPost(fourth, added, 3, 1)
-	if n.stored() != 2 {
-		t.Errorf("%d signatures are stored, want the 2 of list 4", n.stored())
+	n.submitAndAssert(fourth, n.NationalKeys[0], draftState{inForce: 3, missing: []int{1}})
+	n.submitAndAssert(fourth, added, draftState{inForce: 3, missing: []int{1}})
+	if n.storedSignatureCount() != 2 {
+		t.Errorf("%d signatures are stored, want the 2 of list 4", n.storedSignatureCount())
 	}
 
 	// Anybody can post an old list to a node that still replays its log. That must not delete the
 	// draft.
 	n.inForce = first
-	n.mustPost(second, n.NationalKeys[0], 1, 1)
+	n.submitAndAssert(second, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1}})
 	n.inForce = third
-	if got := n.PendingDrafts().Drafts; len(got) != 1 || len(got[0].Signed) != 2 {
-		t.Errorf("after the replay %+v wait, want list 4 with 2 signatures", got)
+	pending := n.PendingDrafts().Drafts
+	if len(pending) != 1 {
+		t.Fatalf("drafts after the replay = %+v, want only list 4", pending)
 	}
 
-	n.mustPost(n.SignSuccessor(third, func(l *national.List) { l.Issued++ }), n.NationalKeys[0], 3, 1)
-	if n.stored() != 1 {
-		t.Errorf("%d signatures are stored once no draft adds the new key, want 1", n.stored())
+	if got := len(pending[0].Signed); got != 2 {
+		t.Errorf("signatures after the replay = %v, want 2", got)
+	}
+
+	withoutNewKey := n.SignSuccessor(third, func(l *national.List) { l.Issued++ })
+	n.submitAndAssert(withoutNewKey, n.NationalKeys[0], draftState{inForce: 3, missing: []int{1}})
+	if n.storedSignatureCount() != 1 {
+		t.Errorf("%d signatures are stored once no draft adds the new key, want 1", n.storedSignatureCount())
 	}
 }

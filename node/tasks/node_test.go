@@ -16,7 +16,7 @@ import (
 func TestTasks(t *testing.T) {
 	const now = 1_800_000_000
 	type state = api.ProvinceState
-	province := func(p state) func(*report) {
+	checkProvince := func(p state) func(*report) {
 		p.Province = "440000"
 		p.TrustList = 1
 		if p.Status == "" {
@@ -26,7 +26,7 @@ func TestTasks(t *testing.T) {
 		return func(r *report) { r.checkProvince(&p) }
 	}
 
-	deadline := func(what string, days trust.Time, due bool) func(*report) {
+	checkDeadline := func(what string, days trust.Time, due bool) func(*report) {
 		return func(r *report) {
 			r.checkNodeState(
 				&api.NodeState{Deadlines: []api.DeadlineState{{What: what, Until: now + days*day, Due: due}}},
@@ -35,7 +35,7 @@ func TestTasks(t *testing.T) {
 		}
 	}
 
-	own := func(status string) func(*report) {
+	checkLocalStatus := func(status string) func(*report) {
 		cutOff := state{Province: "330000", Status: "admitted", Oldest: "head", Sequence: 1}
 		return func(r *report) {
 			r.checkNodeState(&api.NodeState{
@@ -45,16 +45,19 @@ func TestTasks(t *testing.T) {
 		}
 	}
 
-	warned := func(warning string) func(*report) {
+	checkWarning := func(warning string) func(*report) {
 		empty := state{Province: "440000", Status: "admitted", Local: true}
 		return func(r *report) {
 			r.checkNodeState(&api.NodeState{Warnings: []string{warning}, Provinces: []state{empty}}, now)
 		}
 	}
 
-	metrics := func(text string) func(*report) { return func(r *report) { r.checkMetrics(ParseMetrics(text), now) } }
-	checks := func(text string) func(*report) { return func(r *report) { r.addReadinessFailures(text) } }
-	crl := func(health api.CRLHealth, fault string) func(*report) {
+	checkMetrics := func(text string) func(*report) {
+		return func(r *report) { r.checkMetrics(ParseMetrics(text), now) }
+	}
+
+	checkReadiness := func(text string) func(*report) { return func(r *report) { r.addReadinessFailures(text) } }
+	checkCRL := func(health api.CRLHealth, fault string) func(*report) {
 		return func(r *report) {
 			r.checkCRLs(api.CRLs{
 				Partitions: []api.CRLPartition{{
@@ -70,33 +73,39 @@ func TestTasks(t *testing.T) {
 		examine func(*report)
 		want    string
 	}{
-		"fresh": {province(state{Freshness: "fresh"}), ""},
+		"fresh": {checkProvince(state{Freshness: "fresh"}), ""},
 		"silent neighbour": {
-			province(state{Oldest: "head", Sequence: 1}),
+			checkProvince(state{Oldest: "head", Sequence: 1}),
 			"problem freshness the operator of province 440000",
 		},
-		"new neighbour": {province(state{Oldest: "head"}), "warning freshness the operator of province 440000"},
-		"own head":      {province(state{Oldest: "head", Local: true}), "problem freshness " + WhoOperator},
-		"own list":      {province(state{Oldest: "trust list", Local: true}), "problem freshness " + WhoListSigners},
+		"new neighbour": {checkProvince(state{Oldest: "head"}), "warning freshness the operator of province 440000"},
+		"own head":      {checkProvince(state{Oldest: "head", Local: true}), "problem freshness " + WhoOperator},
+		"own list": {
+			checkProvince(state{Oldest: "trust list", Local: true}),
+			"problem freshness " + WhoListSigners,
+		},
 		"fork": {
-			province(state{Oldest: "contested national list", Sequence: 1}),
+			checkProvince(state{Oldest: "contested national list", Sequence: 1}),
 			"problem freshness " + WhoCoordinator,
 		},
-		"equivocation":    {province(state{Equivocation: "two heads"}), "problem equivocation " + WhoCoordinator},
-		"diverged":        {warned(operate.DivergedWarning), "problem diverged " + WhoOperator},
-		"new epoch":       {warned(operate.NoListInEpochWarning), "problem epoch " + WhoListSigners},
-		"peer ahead":      {warned(operate.PeersAheadWarning), "problem heads-missing " + WhoCoordinator},
-		"suspended":       {province(state{Status: "suspended", Local: true}), "problem suspended " + WhoCoordinator},
-		"own suspended":   {own("suspended"), "problem suspended " + WhoCoordinator},
-		"own withdrawn":   {own("withdrawn"), "problem withdrawn " + WhoOperator},
-		"other withdrawn": {province(state{Status: "withdrawn", Equivocation: "two heads", Oldest: "head"}), ""},
-		"other suspended": {province(state{Status: "suspended"}), ""},
+		"equivocation": {checkProvince(state{Equivocation: "two heads"}), "problem equivocation " + WhoCoordinator},
+		"diverged":     {checkWarning(operate.DivergedWarning), "problem diverged " + WhoOperator},
+		"new epoch":    {checkWarning(operate.NoListInEpochWarning), "problem epoch " + WhoListSigners},
+		"peer ahead":   {checkWarning(operate.PeersAheadWarning), "problem heads-missing " + WhoCoordinator},
+		"suspended": {
+			checkProvince(state{Status: "suspended", Local: true}),
+			"problem suspended " + WhoCoordinator,
+		},
+		"own suspended":   {checkLocalStatus("suspended"), "problem suspended " + WhoCoordinator},
+		"own withdrawn":   {checkLocalStatus("withdrawn"), "problem withdrawn " + WhoOperator},
+		"other withdrawn": {checkProvince(state{Status: "withdrawn", Equivocation: "two heads", Oldest: "head"}), ""},
+		"other suspended": {checkProvince(state{Status: "suspended"}), ""},
 		"rejected anchor": {
-			province(state{Freshness: "fresh", Local: true, RefusedAnchors: make([]api.RefusedAnchor, 1)}),
+			checkProvince(state{Freshness: "fresh", Local: true, RefusedAnchors: make([]api.RefusedAnchor, 1)}),
 			"problem anchor " + WhoListSigners,
 		},
 		"overdue authorities": {
-			province(state{
+			checkProvince(state{
 				Freshness:    "fresh",
 				Local:        true,
 				Overdue:      make([]api.OverdueAuthority, 20),
@@ -104,44 +113,44 @@ func TestTasks(t *testing.T) {
 			}),
 			"problem heartbeat " + WhoAuthority,
 		},
-		"not due":           {deadline("trust-list", 30, false), ""},
-		"routine":           {deadline("trust-list", 59, true), "routine trust-list " + WhoListSigners},
-		"first anchor":      {deadline("anchor", 1, true), ""},
-		"due":               {deadline("trust-list", 10, true), "warning trust-list " + WhoListSigners},
-		"nearly expired":    {deadline("national-list", 2, true), "problem national-list " + WhoCoordinator},
-		"fresh CRL":         {crl(api.CRLFresh, ""), ""},
-		"failing CRL":       {crl(api.CRLFailing, "refused"), "warning crl " + WhoOperator},
-		"unread delta CRL":  {crl(api.CRLPartial, ""), "problem crl " + WhoOperator},
-		"overdue CRL":       {crl(api.CRLStale, ""), "problem crl " + WhoOperator},
-		"CRL never fetched": {crl(api.CRLNotLoaded, "refused"), "problem crl " + WhoOperator},
-		"unneeded CRL":      {crl(api.CRLUnneeded, "refused"), ""},
-		"holidays ended":    {deadline("holidays", -30, true), "warning holidays " + WhoOperator},
-		"no metrics":        {metrics(""), ""},
+		"not due":           {checkDeadline("trust-list", 30, false), ""},
+		"routine":           {checkDeadline("trust-list", 59, true), "routine trust-list " + WhoListSigners},
+		"first anchor":      {checkDeadline("anchor", 1, true), ""},
+		"due":               {checkDeadline("trust-list", 10, true), "warning trust-list " + WhoListSigners},
+		"nearly expired":    {checkDeadline("national-list", 2, true), "problem national-list " + WhoCoordinator},
+		"fresh CRL":         {checkCRL(api.CRLFresh, ""), ""},
+		"failing CRL":       {checkCRL(api.CRLFailing, "refused"), "warning crl " + WhoOperator},
+		"unread delta CRL":  {checkCRL(api.CRLPartial, ""), "problem crl " + WhoOperator},
+		"overdue CRL":       {checkCRL(api.CRLStale, ""), "problem crl " + WhoOperator},
+		"CRL never fetched": {checkCRL(api.CRLNotLoaded, "refused"), "problem crl " + WhoOperator},
+		"unneeded CRL":      {checkCRL(api.CRLUnneeded, "refused"), ""},
+		"holidays ended":    {checkDeadline("holidays", -30, true), "warning holidays " + WhoOperator},
+		"no metrics":        {checkMetrics(""), ""},
 		"disk filling": {
-			metrics("hutong_disk_free_bytes 1e10\nhutong_disk_size_bytes 1e11"),
+			checkMetrics("hutong_disk_free_bytes 1e10\nhutong_disk_size_bytes 1e11"),
 			"warning disk-space " + WhoAdministrator,
 		},
 		"disk full": {
-			metrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"),
+			checkMetrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"),
 			"problem disk-space " + WhoAdministrator,
 		},
-		"no database": {metrics("hutong_use_records_database 0"), "routine records-no-database " + WhoOperator},
+		"no database": {checkMetrics("hutong_use_records_database 0"), "routine records-no-database " + WhoOperator},
 		"database fails": {
-			metrics("hutong_use_records_database 1\nhutong_use_records_database_failing_seconds 9"),
+			checkMetrics("hutong_use_records_database 1\nhutong_use_records_database_failing_seconds 9"),
 			"warning records-database " + WhoAdministrator,
 		},
 		"open files": {
-			metrics("process_open_fds 900\nprocess_max_fds 1024"),
+			checkMetrics("process_open_fds 900\nprocess_max_fds 1024"),
 			"warning open-files " + WhoAdministrator,
 		},
-		"recent backup": {metrics("hutong_backup_due_timestamp_seconds 1.9e9"), ""},
-		"clock":         {checks("[+] leader ok\n[-] clock: behind\n"), "problem clock " + WhoAdministrator},
+		"recent backup": {checkMetrics("hutong_backup_due_timestamp_seconds 1.9e9"), ""},
+		"clock":         {checkReadiness("[+] leader ok\n[-] clock: behind\n"), "problem clock " + WhoAdministrator},
 		"old build": {
-			checks("[-] national-list: " + fmt.Sprintf(operate.UnsupportedFormatFailure, 2, 2)),
+			checkReadiness("[-] national-list: " + fmt.Sprintf(operate.UnsupportedFormatFailure, 2, 2)),
 			"problem national-list " + WhoOperator,
 		},
-		"unknown check": {checks("[-] new: failed"), "problem new " + WhoOperator},
-		"no reason":     {checks("Bad Gateway"), "problem ready " + WhoOperator},
+		"unknown check": {checkReadiness("[-] new: failed"), "problem new " + WhoOperator},
+		"no reason":     {checkReadiness("Bad Gateway"), "problem ready " + WhoOperator},
 	} {
 		var r report
 		c.examine(&r)

@@ -21,20 +21,26 @@ func TestMain(m *testing.M) { apitest.Main(m) }
 func TestRoute(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.NewServerWith(t, apitest.WithFeature(t, Feature(), w.NewFeatureHost()))
-	get := func(query string) (got api.CredentialTypes, tag string) {
+	getTypes := func(query string) (got api.CredentialTypes, tag string) {
 		sent := f.Send(apitest.Request{Path: "/v1/credential-types" + query})
 		apitest.ReadJSON(t, sent, &got)
 		return got, sent.Header().Get("ETag")
 	}
 
-	before, tag := get("")
-	if len(before.Nationwide) != 10 ||
-		len(before.Uncatalogued) == 0 ||
-		!slices.Contains(before.Uncatalogued[0].IssuedIn, "310000") {
-		t.Fatalf("response = %+v, want the ten kinds and the types of 310000", before)
+	before, tag := getTypes("")
+	if got := len(before.Nationwide); got != 10 {
+		t.Fatalf("nationwide kinds = %v, want 10", got)
 	}
 
-	if names, _ := get("?issuers=false"); len(names.Members)+len(names.Uncatalogued) > 0 {
+	if len(before.Uncatalogued) == 0 {
+		t.Fatalf("response = %+v, want uncatalogued types", before)
+	}
+
+	if got := before.Uncatalogued[0].IssuedIn; !slices.Contains(got, "310000") {
+		t.Fatalf("IssuedIn = %v, want 310000 among them", got)
+	}
+
+	if names, _ := getTypes("?issuers=false"); len(names.Members)+len(names.Uncatalogued) > 0 {
 		t.Errorf("without issuers = %+v, want only the catalogue", names)
 	}
 
@@ -52,13 +58,17 @@ func TestRoute(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	after, newTag := get("")
-	if newTag == tag ||
-		!slices.ContainsFunc(after.Uncatalogued, func(c api.CredentialType) bool { return c.Code == added }) {
-		t.Errorf("after a new trust list = %+v with the tag %s, want the new type and a new tag", after, newTag)
+	after, newTag := getTypes("")
+	if newTag == tag {
+		t.Errorf("ETag after a new trust list = %s, want a new one", newTag)
+	}
+
+	if !slices.ContainsFunc(after.Uncatalogued, func(c api.CredentialType) bool { return c.Code == added }) {
+		t.Errorf("uncatalogued types = %+v, want %s among them", after.Uncatalogued, added)
 	}
 }
 
+// The catalogue says which provinces issue each type. Suspended and rejected anchors do not count.
 func TestSurvey(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000})
 	shanghai := w.Admit("310000")
@@ -78,20 +88,20 @@ func TestSurvey(t *testing.T) {
 	})
 
 	v := registry.View{National: n, Provinces: map[trust.Province]*registry.Province{}}
-	editions := map[trust.Province]listVersion{}
-	hold := func(p *trusttest.Province, change func(*list.List)) {
-		held := list.Evaluate(p.NextList(change), &p.Entry, n.Roots).ToIndexed()
+	listVersions := map[trust.Province]listVersion{}
+	addListToView := func(p *trusttest.Province, change func(*list.List)) {
+		trustList := list.Evaluate(p.NextList(change), &p.Entry, n.Roots).ToIndexed()
 		v.Provinces[p.Entry.Code] = &registry.Province{
 			Code:  p.Entry.Code,
 			Entry: &p.Entry,
-			List:  held,
+			List:  trustList,
 			Head:  p.NextHead(w.Now(), nil),
 		}
-		editions[p.Entry.Code] = listVersionOf(held)
+		listVersions[p.Entry.Code] = listVersionOf(trustList)
 	}
 
-	hold(shanghai, func(l *list.List) { l.OpenedTypes = []string{"card"} })
-	hold(zhejiang, func(l *list.List) {
+	addListToView(shanghai, func(l *list.List) { l.OpenedTypes = []string{"card"} })
+	addListToView(zhejiang, func(l *list.List) {
 		l.Anchors[1].Status = list.Suspended
 		broken := slices.Clone(l.Anchors[2].Certificate)
 		broken[len(broken)-1] ^= 1
@@ -99,7 +109,7 @@ func TestSurvey(t *testing.T) {
 	})
 
 	h := &handler{}
-	got := buildCatalogueWithIssuers(&v, h.loadIssuedTypes(&v, editions))
+	got := buildCatalogueWithIssuers(&v, h.loadIssuedTypes(&v, listVersions))
 	var types []string
 	for _, c := range slices.Concat(got.Types, got.Uncatalogued) {
 		types = append(types, fmt.Sprint(c.Code, c.IssuedIn, c.OpenedIn))
@@ -122,25 +132,33 @@ func TestSurvey(t *testing.T) {
 		}
 	}
 
-	if m := got.Members; len(m) != 3 || !m[1].Known || m[2].Known {
-		t.Errorf("members = %v, want the last of three unknown", m)
+	if len(got.Members) != 3 {
+		t.Fatalf("members = %v, want three", got.Members)
 	}
 
-	h.typesByListVersion[editions["310000"]] = nil
+	if !got.Members[1].Known {
+		t.Errorf("member with a trust list = %+v, want it known", got.Members[1])
+	}
+
+	if got.Members[2].Known {
+		t.Errorf("member without a trust list = %+v, want it unknown", got.Members[2])
+	}
+
+	h.typesByListVersion[listVersions["310000"]] = nil
 	for i := range maxUncatalogued + 5 {
-		h.typesByListVersion[editions["310000"]] = append(
-			h.typesByListVersion[editions["310000"]],
+		h.typesByListVersion[listVersions["310000"]] = append(
+			h.typesByListVersion[listVersions["310000"]],
 			fmt.Sprint("invented", i),
 		)
 	}
 
-	if got := buildCatalogueWithIssuers(
-		&v,
-		h.loadIssuedTypes(&v, editions),
-	); len(got.Uncatalogued) != maxUncatalogued ||
-		got.MoreUncatalogued != 5 {
-		t.Errorf("a flood in the cached types gave %d and %d more, want %d and 5",
-			len(got.Uncatalogued), got.MoreUncatalogued, maxUncatalogued)
+	flooded := buildCatalogueWithIssuers(&v, h.loadIssuedTypes(&v, listVersions))
+	if got, want := len(flooded.Uncatalogued), maxUncatalogued; got != want {
+		t.Errorf("uncatalogued types after a flood = %v, want %v", got, want)
+	}
+
+	if got := flooded.MoreUncatalogued; got != 5 {
+		t.Errorf("MoreUncatalogued = %v, want 5", got)
 	}
 }
 
@@ -155,9 +173,9 @@ func BenchmarkIssuedTypes(b *testing.B) {
 		})
 	}
 
-	held := list.Evaluate(p.NextList(nil), &p.Entry, w.NextNational(nil).Roots).ToIndexed()
+	trustList := list.Evaluate(p.NextList(nil), &p.Entry, w.NextNational(nil).Roots).ToIndexed()
 	for b.Loop() {
-		if types, err := issuedTypes(held); len(types) != 500 {
+		if types, err := issuedTypes(trustList); len(types) != 500 {
 			b.Fatal(len(types), err)
 		}
 	}

@@ -120,10 +120,9 @@ func firstExtraGrantTime(baseline, anchor *list.Anchor, cutoff trust.Time) (trus
 	slices.Sort(periodStarts)
 	for _, t := range slices.Compact(periodStarts) {
 		baselineStatus, _, _ := baseline.StatusAt(t)
-		if anchorStatus, _, _ := anchor.StatusAt(
-			t,
-		); t < cutoff && anchorStatus == list.Granted &&
-			baselineStatus != list.Granted {
+		anchorStatus, _, _ := anchor.StatusAt(t)
+		isNewlyGranted := anchorStatus == list.Granted && baselineStatus != list.Granted
+		if t < cutoff && isNewlyGranted {
 			return t, true
 		}
 	}

@@ -93,10 +93,9 @@ func foreignOwner(member *national.Province, anchor *list.Anchor) (trust.Provinc
 	}
 
 	for _, code := range codes {
-		if owner, _ := identifier.HomeProvince(
-			code,
-		); owner != "" && owner != member.Code &&
-			!member.HasAuthorityGrant(code) {
+		owner, _ := identifier.HomeProvince(code)
+		isForeign := owner != "" && owner != member.Code
+		if isForeign && !member.HasAuthorityGrant(code) {
 			return owner, phrase.New("the code %s", code)
 		}
 	}

@@ -32,13 +32,13 @@ var types = []string{"licence"}
 // A country is 上海, which changes things, 浙江, which watches, and the centre.
 type country struct {
 	*nodetest.Federation
-	t           *testing.T
-	ctx         context.Context
-	home, other *nodetest.Node
-	p           *trusttest.Province // 上海
+	t              *testing.T
+	ctx            context.Context
+	home, observer *nodetest.Node
+	homeProvince   *trusttest.Province // 上海
 }
 
-func start(t *testing.T, ctx context.Context) *country {
+func startCountry(t *testing.T, ctx context.Context) *country {
 	f := nodetest.StartForTest(t, ctx, nodetest.Plan{
 		FakeProvinces: []trust.Province{centre},
 		Clusters: []nodetest.ClusterPlan{
@@ -47,24 +47,24 @@ func start(t *testing.T, ctx context.Context) *country {
 		},
 	})
 	c := &country{f, t, ctx, f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[shanghai]}
-	name(f.Provinces[centre], "mps", "公安部")
-	c.check(f.PublishAll(ctx))
+	addNamedAnchor(f.Provinces[centre], "mps", "公安部")
+	c.assertNoError(f.PublishAll(ctx))
 	for _, code := range []trust.Province{centre, shanghai, zhejiang} {
-		c.examined(c.other, code)
+		c.waitForLatestList(c.observer, code)
 	}
 
 	return c
 }
 
-func (c *country) check(err error) {
+func (c *country) assertNoError(err error) {
 	c.t.Helper()
 	if err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// name adds an anchor to p's next list. Its grant starts now.
-func name(p *trusttest.Province, id, name string) *list.Anchor {
+// addNamedAnchor adds an anchor to p's next list. Its grant starts now.
+func addNamedAnchor(p *trusttest.Province, id, name string) *list.Anchor {
 	p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: types})
 	a := &p.NewAnchors[len(p.NewAnchors)-1]
 	a.Name = name
@@ -72,7 +72,7 @@ func name(p *trusttest.Province, id, name string) *list.Anchor {
 	return a
 }
 
-func (c *country) await(
+func (c *country) waitForChanges(
 	n *nodetest.Node,
 	code trust.Province,
 	done func(api.CountryChanges) bool,
@@ -90,30 +90,30 @@ func (c *country) await(
 	return got
 }
 
-// examined waits until n has examined the latest list of a member.
-func (c *country) examined(n *nodetest.Node, code trust.Province) api.CountryChanges {
+// waitForLatestList waits until n has examined the latest list of a member.
+func (c *country) waitForLatestList(n *nodetest.Node, code trust.Province) api.CountryChanges {
 	c.t.Helper()
 	lists := c.Provinces[code].Lists
-	return c.await(n, code, func(got api.CountryChanges) bool {
+	return c.waitForChanges(n, code, func(got api.CountryChanges) bool {
 		return len(got.History) > 0 && got.History[0].Digest == lists[len(lists)-1].Digest
 	})
 }
 
-// publish publishes the next list of 上海, and returns what 浙江 makes of it.
-func (c *country) publish(change func(police *list.Anchor)) api.CountryChanges {
+// publishAndExamine publishes the next list of 上海, and returns the changes that 浙江 reports.
+func (c *country) publishAndExamine(change func(police *list.Anchor)) api.CountryChanges {
 	c.t.Helper()
-	l := c.p.DraftList()
+	l := c.homeProvince.DraftList()
 	if change != nil {
 		police := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == "police" })]
 		police.StatusKeys = slices.Clone(police.StatusKeys)
 		change(police)
 	}
 
-	c.check(c.Publish(c.ctx, l))
-	return c.examined(c.other, shanghai)
+	c.assertNoError(c.Publish(c.ctx, l))
+	return c.waitForLatestList(c.observer, shanghai)
 }
 
-func (c *country) revoke(a *trusttest.Authority, n int) {
+func (c *country) revokeLicences(a *trusttest.Authority, n int) {
 	c.t.Helper()
 	events := make([]statuslog.Event, n)
 	for i := range events {
@@ -121,7 +121,7 @@ func (c *country) revoke(a *trusttest.Authority, n int) {
 	}
 
 	_, err := c.home.Client.PushBatchAndWait(c.ctx, a.Token, a.NextBatch(events...))
-	c.check(err)
+	c.assertNoError(err)
 }
 
 func kindsOf(got api.CountryChanges) string {
@@ -136,92 +136,119 @@ func kindsOf(got api.CountryChanges) string {
 func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		c := start(t, ctx)
-		police := c.p.Authorities[0]
-		c.revoke(police, 100)
-		name(c.p, "school", "上海市教育委员会")
-		c.publish(func(a *list.Anchor) { // an ordinary renewal of the status key
+		c := startCountry(t, ctx)
+		police := c.homeProvince.Authorities[0]
+		c.revokeLicences(police, 100)
+		addNamedAnchor(c.homeProvince, "school", "上海市教育委员会")
+		c.publishAndExamine(func(a *list.Anchor) { // an ordinary renewal of the status key
 			a.StatusKeys[0].Until = new(uint64(2))
 			a.StatusKeys = append(a.StatusKeys, list.StatusKey{Key: trusttest.NewKey().Public()})
 		})
 
-		all := c.await(c.other, "", func(got api.CountryChanges) bool { return got.Behind == nil })
-		if len(all.Warnings) != 0 ||
-			len(all.History) != 4 ||
-			!strings.Contains(fmt.Sprint(all.History), "上海市教育委员会") {
-			t.Fatalf("after honest work: %+v, want four lists and no warning", all)
+		all := c.waitForChanges(c.observer, "", func(got api.CountryChanges) bool { return got.Behind == nil })
+		if len(all.Warnings) != 0 {
+			t.Fatalf("warnings after honest work = %+v, want none", all.Warnings)
 		}
 
-		c.revoke(police, 1)
-		c.await(c.other, shanghai, func(got api.CountryChanges) bool { return kindsOf(got) == "revocations" })
-		name(c.p, "fake", "公安部")
-		got := c.publish(func(a *list.Anchor) {
+		if got := len(all.History); got != 4 {
+			t.Fatalf("lists in the history = %v, want 4", got)
+		}
+
+		if !strings.Contains(fmt.Sprint(all.History), "上海市教育委员会") {
+			t.Fatalf("history = %+v, want it to name the new authority", all.History)
+		}
+
+		c.revokeLicences(police, 1)
+		warnsOfRevocations := func(got api.CountryChanges) bool { return kindsOf(got) == "revocations" }
+		c.waitForChanges(c.observer, shanghai, warnsOfRevocations)
+		addNamedAnchor(c.homeProvince, "fake", "公安部")
+		got := c.publishAndExamine(func(a *list.Anchor) {
 			a.Since -= 90 * trusttest.Day
 			a.StatusKeys[0].Until = new(uint64(1))
 		})
-		if kindsOf(got) != "foreign-name backdated closed-key revocations" || got.History[0].Warnings != 3 {
+		if kindsOf(got) != "foreign-name backdated closed-key revocations" {
 			t.Fatalf("warnings = %+v, want one of each kind", got.Warnings)
 		}
 
-		w := got.Warnings[0]
-		if !strings.Contains(w.Text.ZH, "名称“公安部”") ||
-			w.List != 3 ||
-			!w.Recent ||
-			w.Before == nil ||
-			w.Before.Leaves != 2 {
-			t.Errorf("the first warning = %+v, with the rollback point %+v", w, w.Before)
+		if got.History[0].Warnings != 3 {
+			t.Fatalf("warnings about the newest list = %d, want 3", got.History[0].Warnings)
 		}
 
-		metrics, err := c.other.Client.FetchRaw(c.ctx, "/metrics")
+		w := got.Warnings[0]
+		if !strings.Contains(w.Text.ZH, "名称“公安部”") {
+			t.Errorf("text = %q, want it to name the ministry", w.Text.ZH)
+		}
+
+		if w.List != 3 {
+			t.Errorf("list = %d, want 3", w.List)
+		}
+
+		if !w.Recent {
+			t.Errorf("warning = %+v, want it to be recent", w)
+		}
+
+		if w.Before == nil || w.Before.Leaves != 2 {
+			t.Errorf("rollback point = %+v, want 2 leaves", w.Before)
+		}
+
+		metrics, err := c.observer.Client.FetchRaw(c.ctx, "/metrics")
 		want := `hutong_change_warnings{kind="foreign-name",province="310000"} 1`
 		if err != nil || !strings.Contains(string(metrics), want) {
 			t.Errorf("the metrics are missing %s: %v", want, err)
 		}
 
-		c.check(nodetest.WaitUntil(c.ctx, "the warning is due", func() (bool, error) {
-			state, err := c.other.Client.FetchRaw(c.ctx, "/v1/country")
+		c.assertNoError(nodetest.WaitUntil(c.ctx, "the warning is due", func() (bool, error) {
+			state, err := c.observer.Client.FetchRaw(c.ctx, "/v1/country")
 			return strings.Contains(string(state), "名称“公安部”"), err
 		}))
 
-		c.check(c.other.Stop())
-		c.check(c.other.Start())
-		again := c.await(c.other, shanghai, func(got api.CountryChanges) bool { return got.Behind == nil })
+		c.assertNoError(c.observer.Stop())
+		c.assertNoError(c.observer.Start())
+		again := c.waitForChanges(c.observer, shanghai, func(got api.CountryChanges) bool { return got.Behind == nil })
 		if !reflect.DeepEqual(again, got) {
 			t.Errorf("after a restart: %+v, want %+v", again, got)
 		}
 
 		for _, code := range []trust.Province{"990000", "340000", "../x"} {
-			if _, err := c.other.Client.CountryChanges(c.ctx, code); err == nil {
+			if _, err := c.observer.Client.CountryChanges(c.ctx, code); err == nil {
 				t.Errorf("CountryChanges(%q) succeeds", code)
 			}
 		}
 	})
 }
 
-// The anchor is gone before the node examines it: here because the node has lost its file, which it
-// may also do at any time.
+// A node that has to rebuild its history still warns about an anchor that a later list removed.
 func TestRemovedAnchorStaysInTheHistory(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		c := start(t, ctx)
+		c := startCountry(t, ctx)
 		p := c.Provinces[centre]
 		first := p.Lists[0].Anchors
-		name(p, "fake", "浙江省公安厅")
-		c.check(c.Publish(c.ctx, p.DraftList()))
-		c.examined(c.other, centre)
-		c.check(c.other.Stop())
+		addNamedAnchor(p, "fake", "浙江省公安厅")
+		c.assertNoError(c.Publish(c.ctx, p.DraftList()))
+		c.waitForLatestList(c.observer, centre)
+		c.assertNoError(c.observer.Stop())
 		for range 30 {
 			p.NextList(func(l *list.List) { l.Anchors = first })
 		}
 
 		c.SignHead(p, nil)
 		otherLayout := []byte(`{"history":[{"lines":[]}]}`)
-		c.check(os.WriteFile(filepath.Join(c.other.DataDir(), "changes", string(centre)), otherLayout, 0o600))
-		c.check(c.other.Start())
+		historyFile := filepath.Join(c.observer.DataDir(), "changes", string(centre))
+		c.assertNoError(os.WriteFile(historyFile, otherLayout, 0o600))
+		c.assertNoError(c.observer.Start())
 
-		got := c.examined(c.other, centre)
-		if kindsOf(got) != "foreign-name closed-key" || len(got.History) != 3 || got.History[0].Skipped != 29 {
-			t.Errorf("got %+v, want warnings of the anchor and its removal, and three lists with a gap of 29", got)
+		got := c.waitForLatestList(c.observer, centre)
+		if kindsOf(got) != "foreign-name closed-key" {
+			t.Errorf("warnings = %+v, want those about the anchor and its removal", got.Warnings)
+		}
+
+		if len(got.History) != 3 {
+			t.Fatalf("lists in the history = %d, want 3", len(got.History))
+		}
+
+		if got.History[0].Skipped != 29 {
+			t.Errorf("skipped lists = %d, want 29", got.History[0].Skipped)
 		}
 	})
 }

@@ -113,11 +113,8 @@ func (e *memberExaminer) examineNextLeaves() error {
 		}
 
 		counter.Index++
-		if threshold, crossedThreshold := counter.add(
-			leaf.Recorded,
-			countAdverseEvents(leaf),
-		); crossedThreshold &&
-			leaf.Recorded > counter.Began-recentPeriod {
+		threshold, crossedThreshold := counter.add(leaf.Recorded, countAdverseEvents(leaf))
+		if crossedThreshold && leaf.Recorded > counter.Began-recentPeriod {
 			e.raiseWarning(
 				api.ChangeWarning{Kind: api.WarnRevocations},
 				phrase.New("%d or more revocations on %s; up to %d a day would be usual",

@@ -81,7 +81,7 @@ func TestForeignNames(t *testing.T) {
 
 	old := trusttest.BareAnchor("a", certificate("上海市公安局", own))
 	old.Authority = own
-	stamper := []list.Role{list.RoleTimestamp}
+	timestampRoles := []list.Role{list.RoleTimestamp}
 	for name, c := range map[string]struct {
 		change  func(*list.Anchor)
 		granted []string
@@ -110,12 +110,12 @@ func TestForeignNames(t *testing.T) {
 		"an outside timestamp authority": {change: func(a *list.Anchor) {
 			a.Name = "杭州市时间戳公司"
 			a.Authority = other
-			a.Roles = stamper
+			a.Roles = timestampRoles
 		}},
 		"a stamper as a ministry": {
 			change: func(a *list.Anchor) {
 				a.Name = "公安部"
-				a.Roles = stamper
+				a.Roles = timestampRoles
 			},
 			want: "a ministry",
 		},
@@ -124,9 +124,12 @@ func TestForeignNames(t *testing.T) {
 		c.change(&next.Anchors[0])
 		member := &national.Province{Code: shanghai, Authorities: c.granted}
 		found := findForeignNames(member, &list.List{Anchors: []list.Anchor{old}}, next)
-		if (len(found) == 0) != (c.want == "") ||
-			(len(found) > 0 && !strings.Contains(found[0].text.String(), c.want)) {
+		if (len(found) == 0) != (c.want == "") {
 			t.Errorf("%s: found %v, want %q", name, found, c.want)
+		}
+
+		if len(found) > 0 && !strings.Contains(found[0].text.String(), c.want) {
+			t.Errorf("%s: warning = %q, want it to contain %q", name, found[0].text.String(), c.want)
 		}
 
 		if again := findForeignNames(member, next, next); again != nil {
@@ -135,21 +138,19 @@ func TestForeignNames(t *testing.T) {
 	}
 }
 
+// A list that changes which past licences are valid raises a warning, but ordinary enrolment does not.
 func TestChangesOfThePast(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
 	p := w.Admit(shanghai)
 	now := w.Now()
-	anchor := func(id, authority string, certified, granted trust.Time) list.Anchor {
-		a := trusttest.Anchor(
-			id,
-			authority,
-			p.CA.Certify(certs.Template{CommonName: id, NotBefore: now - certified*day}, trusttest.NewKey().Public()),
-		)
-		a.Since = now - granted*day
+	anchor := func(id, authority string, certifiedDaysAgo, grantedDaysAgo trust.Time) list.Anchor {
+		template := certs.Template{CommonName: id, NotBefore: now - certifiedDaysAgo*day}
+		a := trusttest.Anchor(id, authority, p.CA.Certify(template, trusttest.NewKey().Public()))
+		a.Since = now - grantedDaysAgo*day
 		return a
 	}
 
-	become := func(a list.Anchor, s list.Status, daysAgo trust.Time) list.Anchor {
+	withStatus := func(a list.Anchor, s list.Status, daysAgo trust.Time) list.Anchor {
 		a.History = append(slices.Clone(a.History), list.Period{Status: a.Status, Since: a.Since})
 		a.Status = s
 		a.Since = now - daysAgo*day
@@ -157,7 +158,7 @@ func TestChangesOfThePast(t *testing.T) {
 	}
 
 	a := anchor("a", "police", 300, 300)
-	suspended := become(a, list.Suspended, 100)
+	suspended := withStatus(a, list.Suspended, 100)
 	earlier := a
 	later := a
 	stolen := a
@@ -168,6 +169,8 @@ func TestChangesOfThePast(t *testing.T) {
 	ca.Roles = []list.Role{list.RoleCA}
 	maker := anchor("maker", "police", 300, 300)
 	maker.Roles = []list.Role{list.RoleSealMaker}
+	backdated := []api.WarningKind{api.WarnBackdated}
+	closedKey := []api.WarningKind{api.WarnClosedKey}
 	type anchors = []list.Anchor
 	for name, c := range map[string]struct {
 		old  list.Anchor
@@ -176,28 +179,32 @@ func TestChangesOfThePast(t *testing.T) {
 	}{
 		"nothing":                 {a, anchors{a}, nil},
 		"a slow ceremony":         {a, anchors{a, anchor("b", "school", 6, 6)}, nil},
-		"a renewal":               {a, anchors{become(a, list.Withdrawn, 1), anchor("b", "police", 20, 20)}, nil},
+		"a renewal":               {a, anchors{withStatus(a, list.Withdrawn, 1), anchor("b", "police", 20, 20)}, nil},
 		"an old CA":               {a, anchors{a, ca}, nil},
-		"granted again":           {suspended, anchors{become(suspended, list.Granted, 1)}, nil},
+		"granted again":           {suspended, anchors{withStatus(suspended, list.Granted, 1)}, nil},
 		"a new authority":         {a, anchors{a, anchor("b", "school", 20, 20), anchor("c", "school", 90, 90)}, nil},
-		"an old seal maker":       {a, anchors{a, maker}, warningKinds[1:2]},
+		"an old seal maker":       {a, anchors{a, maker}, backdated},
 		"a new authority's maker": {a, anchors{a, maker, anchor("b", "school", 20, 20)}, nil},
 		"a maker's first issuer":  {maker, anchors{maker, a}, nil},
-		"a backdated renewal":     {a, anchors{a, anchor("b", "police", 40, 40)}, warningKinds[1:2]},
-		"before its certificate":  {a, anchors{a, anchor("b", "police", 10, 20)}, warningKinds[1:2]},
+		"a backdated renewal":     {a, anchors{a, anchor("b", "police", 40, 40)}, backdated},
+		"before its certificate":  {a, anchors{a, anchor("b", "police", 10, 20)}, backdated},
 		"backdated, then withdrawn": {
 			a,
-			anchors{a, become(anchor("b", "police", 90, 90), list.Withdrawn, 1)},
-			warningKinds[1:2],
+			anchors{a, withStatus(anchor("b", "police", 90, 90), list.Withdrawn, 1)},
+			backdated,
 		},
-		"an earlier start":       {a, anchors{earlier}, warningKinds[1:2]},
-		"a suspension erased":    {suspended, anchors{a}, warningKinds[1:2]},
-		"a theft erased":         {stolen, anchors{a}, warningKinds[1:2]},
-		"a later start":          {a, anchors{later}, warningKinds[2:3]},
-		"suspended for the past": {a, anchors{suspended}, warningKinds[2:3]},
-		"stolen":                 {a, anchors{stolen}, warningKinds[2:3]},
-		"removed":                {a, nil, warningKinds[2:3]},
-		"another certificate":    {a, anchors{anchor("a", "police", 300, 300)}, warningKinds[1:3]},
+		"an earlier start":       {a, anchors{earlier}, backdated},
+		"a suspension erased":    {suspended, anchors{a}, backdated},
+		"a theft erased":         {stolen, anchors{a}, backdated},
+		"a later start":          {a, anchors{later}, closedKey},
+		"suspended for the past": {a, anchors{suspended}, closedKey},
+		"stolen":                 {a, anchors{stolen}, closedKey},
+		"removed":                {a, nil, closedKey},
+		"another certificate": {
+			a,
+			anchors{anchor("a", "police", 300, 300)},
+			slices.Concat(backdated, closedKey),
+		},
 	} {
 		found := findRetroactiveChanges(&list.List{Anchors: anchors{c.old}}, &list.List{Anchors: c.next}, now)
 		for _, f := range found {
@@ -212,10 +219,11 @@ func TestChangesOfThePast(t *testing.T) {
 	}
 }
 
+// A day is unusual if it has far more revocations than the days before it.
 func TestUnusualDays(t *testing.T) {
 	const first = 20_000 * day
 	var c revocationCounter
-	steady := func(from, to, n int) (unusual []int) {
+	revokeDaily := func(from, to, n int) (unusual []int) {
 		for d := from; d < to; d++ {
 			for range 10 {
 				if _, crossed := c.add(trust.Time(first+d*day), uint64(n/10)); crossed {
@@ -237,7 +245,7 @@ func TestUnusualDays(t *testing.T) {
 		{41, 42, 20_000, []int{41}},
 		{200, 201, 110, []int{200}},
 	} {
-		if got := steady(step.from, step.to, step.n); !slices.Equal(got, step.want) {
+		if got := revokeDaily(step.from, step.to, step.n); !slices.Equal(got, step.want) {
 			t.Errorf("%d a day from day %d: unusual days = %v, want %v", step.n, step.from, got, step.want)
 		}
 	}
@@ -247,10 +255,14 @@ func TestCountFollowsTheLog(t *testing.T) {
 	entry := &national.Province{Epoch: 2, LogState: &national.LogState{Size: 4}}
 	p := &registry.Province{Entry: entry, Log: registry.LogInfo{Size: 6}}
 	count := revocationCounter{Epoch: 1, Index: 9}
-	lacks := count.hasUnreadLeaves(p)
+	hadUnreadLeaves := count.hasUnreadLeaves(p)
 	count.syncEpoch(p)
-	if !lacks || count.Index != 4 {
-		t.Errorf("after an epoch that truncates leaves: %+v, want index 4", count)
+	if !hadUnreadLeaves {
+		t.Error("hasUnreadLeaves() = false in a new epoch, want true")
+	}
+
+	if got := count.Index; got != 4 {
+		t.Errorf("index after an epoch that truncates leaves = %v, want 4", got)
 	}
 }
 
@@ -268,44 +280,71 @@ func TestFloodHidesNoWarning(t *testing.T) {
 	}
 
 	last := r.Warnings[len(r.Warnings)-1]
-	if len(r.Warnings) != 1+maxWarningsPerKind ||
-		r.Warnings[0].List != 1 ||
-		r.Warnings[1].List != 2 ||
-		last.List != 1001 ||
-		last.More != 1000-maxWarningsPerKind {
-		t.Errorf("warnings = %+v, want the first ones and the last, which counts the others", r.Warnings)
+	if got, want := len(r.Warnings), 1+maxWarningsPerKind; got != want {
+		t.Fatalf("number of warnings = %v, want %v", got, want)
+	}
+
+	if got := r.Warnings[0].List; got != 1 {
+		t.Errorf("list of the first warning = %v, want 1", got)
+	}
+
+	if got := r.Warnings[1].List; got != 2 {
+		t.Errorf("list of the second warning = %v, want 2", got)
+	}
+
+	if got := last.List; got != 1001 {
+		t.Errorf("list of the last warning = %v, want 1001", got)
+	}
+
+	if got, want := last.More, 1000-maxWarningsPerKind; got != want {
+		t.Errorf("omitted warnings = %v, want %v", got, want)
 	}
 
 	size := len(trusttest.Must(json.Marshal(r.History)))
-	if size > maxHistoryBytes || int(r.Dropped)+len(r.History) != 20 {
-		t.Errorf("%d entries in %d bytes, and %d dropped", len(r.History), size, r.Dropped)
+	if size > maxHistoryBytes {
+		t.Errorf("history size = %d, want at most %d", size, maxHistoryBytes)
+	}
+
+	if got := int(r.Dropped) + len(r.History); got != 20 {
+		t.Errorf("dropped and kept entries = %v, want 20", got)
 	}
 
 	r.addWarning(api.ChangeWarning{Kind: api.WarnForeignName, Time: recentPeriod})
-	if r.Warnings[1].List != 3 || r.Warnings[maxWarningsPerKind].More != 0 {
-		t.Errorf("a week later, warnings = %+v, want the oldest of the kind replaced", r.Warnings)
+	if got := r.Warnings[1].List; got != 3 {
+		t.Errorf("a week later, list of the oldest warning of the kind = %v, want 3", got)
+	}
+
+	if got := r.Warnings[maxWarningsPerKind].More; got != 0 {
+		t.Errorf("a week later, omitted warnings = %v, want 0", got)
 	}
 }
 
 func TestLastingBacklogIsAWarning(t *testing.T) {
-	x := memberExaminer{
+	examiner := memberExaminer{
 		memberRecord: new(memberRecord),
 		member:       &registry.Province{Code: shanghai, Entry: new(national.Province), Log: registry.LogInfo{Size: 1}},
 	}
 	var p memberSchedule
-	for _, step := range [][2]trust.Time{{1, 0}, {maxLagSeconds, 0}, {2 * maxLagSeconds, 1}, {day, 1}, {2 * day, 2}} {
-		x.now = step[0]
-		x.trackBacklog(&p)
-		if len(x.Warnings) != int(step[1]) {
-			t.Errorf("after %d s: %d warnings, want %d", step[0], len(x.Warnings), step[1])
+	for _, step := range []struct {
+		now          trust.Time
+		wantWarnings int
+	}{{1, 0}, {maxLagSeconds, 0}, {2 * maxLagSeconds, 1}, {day, 1}, {2 * day, 2}} {
+		examiner.now = step.now
+		examiner.trackBacklog(&p)
+		if len(examiner.Warnings) != step.wantWarnings {
+			t.Errorf("after %d s: %d warnings, want %d", step.now, len(examiner.Warnings), step.wantWarnings)
 		}
 	}
 }
 
 func TestHostileText(t *testing.T) {
 	s := toSentence(phrase.New("%s %s", "a\x1b[2J\n\u202eb", strings.Repeat("长", 10_000)))
-	if !strings.HasPrefix(s.EN, "a�[2J��b 长") || len([]rune(s.ZH)) != maxSentenceRunes+1 {
-		t.Errorf("sentence = %q", s)
+	if want := "a�[2J��b 长"; !strings.HasPrefix(s.EN, want) {
+		t.Errorf("sentence = %q, want the prefix %q", s.EN, want)
+	}
+
+	if got, want := len([]rune(s.ZH)), maxSentenceRunes+1; got != want {
+		t.Errorf("length = %v, want %v", got, want)
 	}
 }
 
@@ -326,8 +365,12 @@ func TestThousandNewAuthoritiesFit(t *testing.T) {
 
 	rows, omitted := toAPIRows(review.Rows(new(list.List), first), nil)
 	rows = slices.DeleteFunc(rows, func(row api.ChangeRow) bool { return row.Name != name })
-	if len(rows) != 1000 || omitted != (api.OmittedChanges{}) {
-		t.Errorf("%d rows, and %+v omitted; want 1000 and nothing", len(rows), omitted)
+	if got := len(rows); got != 1000 {
+		t.Errorf("rows = %v, want 1000", got)
+	}
+
+	if omitted != (api.OmittedChanges{}) {
+		t.Errorf("omitted = %+v, want nothing", omitted)
 	}
 }
 
@@ -347,8 +390,12 @@ func TestFloodHidesNoOtherDanger(t *testing.T) {
 	whole := api.HistoryEntry{Province: shanghai}
 	whole.Rows, whole.Omitted = toAPIRows(review.Rows(old, next), types)
 	for limit, e := range map[int]api.HistoryEntry{maxHistoryBytes: whole, 16 << 10: truncateEntry(whole)} {
-		if len(e.Rows) != 2 || jsonSize(e.Rows) > limit {
-			t.Fatalf("%d rows in %d bytes, want 2 within %d", len(e.Rows), jsonSize(e.Rows), limit)
+		if len(e.Rows) != 2 {
+			t.Fatalf("rows within %d bytes = %d, want 2", limit, len(e.Rows))
+		}
+
+		if got := jsonSize(e.Rows); got > limit {
+			t.Fatalf("size = %d, want at most %d", got, limit)
 		}
 
 		want := api.OmittedChanges{Dangerous: list.MaxSubjects - len(e.Rows[0].Changes), Details: 1}
@@ -357,8 +404,12 @@ func TestFloodHidesNoOtherDanger(t *testing.T) {
 		}
 
 		victim := e.Rows[1]
-		if victim.Name != "a�" || !strings.HasPrefix(victim.Changes[0].Text.EN, "− type Driving licence:") {
-			t.Errorf("the second row = %+v, want a printable name and the name of the lost type", victim)
+		if got, want := victim.Name, "a�"; got != want {
+			t.Errorf("name = %v, want %v", got, want)
+		}
+
+		if got := victim.Changes[0].Text.EN; !strings.HasPrefix(got, "− type Driving licence:") {
+			t.Errorf("change = %q, want the name of the lost type", got)
 		}
 	}
 }

@@ -46,8 +46,8 @@ func (s *countingStore) Scan(lower, upper []byte, f func(key, value []byte) erro
 
 const oldLeaves = 30_000
 
-// oldLog has one revocation a day until yesterday, at the even positions. The authority is A.
-func oldLog() (*memberExaminer, *countingStore, trust.KeyID) {
+// newExaminerWithLongLog has one revocation a day until yesterday, at the even positions. The authority is A.
+func newExaminerWithLongLog() (*memberExaminer, *countingStore, trust.KeyID) {
 	event := trusttest.Event(trusttest.Handle{1}, statuslog.StatusRevoked)
 	batch := statuslog.Batch{Province: shanghai, Authority: "A", Number: 1, Time: 1, Events: []statuslog.Event{event}}
 	signed := trusttest.Must(statuslog.ReadBatch(trusttest.Must(batch.Sign(trusttest.NewKey()))))
@@ -73,9 +73,10 @@ func oldLog() (*memberExaminer, *countingStore, trust.KeyID) {
 	}, db, signed.KeyID
 }
 
+// Counting the leaves that a new list invalidates reads little more than those leaves.
 func TestNewListReadsOnlyWhatItCloses(t *testing.T) {
-	x, db, key := oldLog()
-	until := func(end *uint64) *list.Signers {
+	examiner, db, key := newExaminerWithLongLog()
+	signersUntil := func(end *uint64) *list.Signers {
 		a := list.AuthoritySigners{Code: "A", Keys: []list.KeySpan{{ID: key, Until: end}}}
 		return &list.Signers{Province: shanghai, Authorities: []list.AuthoritySigners{a}}
 	}
@@ -91,30 +92,44 @@ func TestNewListReadsOnlyWhatItCloses(t *testing.T) {
 		{"an old theft", nil, new(uint64(1)), oldLeaves - 1, oldLeaves + 40},
 	} {
 		db.reads = 0
-		got, _, err := x.countInvalidatedLeaves(t.Context(), newStatusKeyChange(until(c.old), until(c.next)))
-		if err != nil || got != c.want || db.reads > c.maxReads {
-			t.Errorf("%s closes %d in %d reads, %v, want %d in %d", c.name, got, db.reads, err, c.want, c.maxReads)
+		change := newStatusKeyChange(signersUntil(c.old), signersUntil(c.next))
+		got, _, err := examiner.countInvalidatedLeaves(t.Context(), change)
+		if err != nil {
+			t.Fatalf("%s: %v", c.name, err)
+		}
+
+		if got != c.want {
+			t.Errorf("%s: invalidated leaves = %d, want %d", c.name, got, c.want)
+		}
+
+		if db.reads > c.maxReads {
+			t.Errorf("%s: reads = %d, want at most %d", c.name, db.reads, c.maxReads)
 		}
 	}
 }
 
 func TestOldRevocationsAreNotRead(t *testing.T) {
-	x, db, _ := oldLog()
-	for x.Log.hasUnreadLeaves(x.member) {
-		if err := x.examineNextLeaves(); err != nil {
+	examiner, db, _ := newExaminerWithLongLog()
+	for examiner.Log.hasUnreadLeaves(examiner.member) {
+		if err := examiner.examineNextLeaves(); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	want := slices.Repeat([]uint64{1}, baselineDays+1)
-	if !slices.Equal(x.Log.Days, want) || db.reads > oldLeaves/2 {
-		t.Errorf("counted %v in %d reads, want %v in at most %d", x.Log.Days, db.reads, want, oldLeaves/2)
+	if !slices.Equal(examiner.Log.Days, want) {
+		t.Errorf("daily counts = %v, want %v", examiner.Log.Days, want)
+	}
+
+	if db.reads > oldLeaves/2 {
+		t.Errorf("reads = %d, want at most %d", db.reads, oldLeaves/2)
 	}
 }
 
+// For random changes of status keys, no leaf before the first changed position becomes invalid.
 func TestNothingIsClosedBeforeFirstDifference(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	spans := func() (all []list.KeySpan) {
+	randomSpans := func() (all []list.KeySpan) {
 		for range random.IntN(4) {
 			span := list.KeySpan{ID: trust.KeyID{byte(random.IntN(2))}, From: random.Uint64N(6)}
 			if random.IntN(2) == 0 {
@@ -127,18 +142,18 @@ func TestNothingIsClosedBeforeFirstDifference(t *testing.T) {
 		return all
 	}
 
-	signers := func() *list.Signers {
-		a := list.AuthoritySigners{Code: "A", OperatorMaySign: random.IntN(2) == 0, Keys: spans()}
+	randomSigners := func() *list.Signers {
+		a := list.AuthoritySigners{Code: "A", OperatorMaySign: random.IntN(2) == 0, Keys: randomSpans()}
 		if random.IntN(8) == 0 {
 			a.Code = "B"
 		}
 
-		return &list.Signers{Province: shanghai, OperatorKeys: spans(), Authorities: []list.AuthoritySigners{a}}
+		return &list.Signers{Province: shanghai, OperatorKeys: randomSpans(), Authorities: []list.AuthoritySigners{a}}
 	}
 
 	for range 3000 {
-		old := signers()
-		next := signers()
+		old := randomSigners()
+		next := randomSigners()
 		c := newStatusKeyChange(old, next)
 		for position := range min(c.firstChangedPosition, 12) {
 			for n := range byte(4) {

@@ -178,8 +178,8 @@ func (m *Manager) SubmitDraft(ctx context.Context, raw []byte) error {
 
 	// Run or another node may have published the list meanwhile, and even its successor. The list
 	// is then refused as old.
-	if listInForce := m.cfg.ListInForce(); err != nil && digest != listInForce.Digest &&
-		digest != listInForce.Previous {
+	listInForce := m.cfg.ListInForce()
+	if err != nil && digest != listInForce.Digest && digest != listInForce.Previous {
 		return err
 	}
 

@@ -42,12 +42,8 @@ func (st signatureStore) listSlots() (slots []signatureSlot, _ error) {
 	for _, f := range files {
 		numberText, keyText, _ := strings.Cut(f.Name(), "-")
 		var key trust.KeyID
-		if number, err := strconv.ParseUint(
-			numberText,
-			10,
-			64,
-		); err == nil &&
-			key.UnmarshalText([]byte(keyText)) == nil {
+		number, err := strconv.ParseUint(numberText, 10, 64)
+		if err == nil && key.UnmarshalText([]byte(keyText)) == nil {
 			slots = append(slots, signatureSlot{number, key})
 		}
 	}

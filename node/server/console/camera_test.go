@@ -49,8 +49,8 @@ const cameraScript = `{
 
 const cameraIsOff = `tracks.length > 0 && tracks.every((track) => track.readyState === "ended")`
 
-// scene returns a gray picture with a row of codes, each side pixels wide.
-func scene(width, height, side int, texts ...string) *image.RGBA {
+// drawCodes returns a gray picture with a row of codes, each side pixels wide.
+func drawCodes(width, height, side int, texts ...string) *image.RGBA {
 	picture := image.NewRGBA(image.Rect(0, 0, width, height))
 	draw.Draw(picture, picture.Rect, image.NewUniform(color.Gray{Y: 170}), image.Point{}, draw.Src)
 	for i, text := range texts {
@@ -65,21 +65,21 @@ func scene(width, height, side int, texts ...string) *image.RGBA {
 	return picture
 }
 
-func cameraScene(texts ...string) image.Image { return scene(1280, 720, 480, texts...) }
+func newCameraImage(texts ...string) image.Image { return drawCodes(1280, 720, 480, texts...) }
 
 func TestCamera(t *testing.T) {
-	c := newCounter(t)
-	run := func(name string, test func(*testing.T, *browsertest.Page)) {
+	c := startCounter(t)
+	runWithCamera := func(name string, test func(*testing.T, *browsertest.Page)) {
 		t.Run(name, func(t *testing.T) {
 			p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.PreloadScript(cameraScript))
-			p.SetCameraImage(cameraScene())
+			p.SetCameraImage(newCameraImage())
 			test(t, p)
 		})
 	}
 
-	run("reads", c.testCameraReads)
-	run("stops", testCameraStops)
-	run("fails", c.testCameraFails)
+	runWithCamera("reads", c.testCameraReads)
+	runWithCamera("stops", testCameraStops)
+	runWithCamera("fails", c.testCameraFails)
 }
 
 func (c *counter) testCameraReads(t *testing.T, p *browsertest.Page) {
@@ -92,14 +92,14 @@ func (c *counter) testCameraReads(t *testing.T, p *browsertest.Page) {
 	p.SendKeys(kb.Escape)
 	p.Wait(cameraIsOff)
 
-	p.SetCameraImage(cameraScene(c.valid, c.revoked))
+	p.SetCameraImage(newCameraImage(c.valid, c.revoked))
 	p.Press("摄像头扫码")
 	p.WaitText(".camera", "多个二维码")
 	p.Audit("camera-several")
 	p.Press("关闭摄像头")
 	p.Wait(cameraIsOff)
 
-	p.SetCameraImage(cameraScene(c.revoked))
+	p.SetCameraImage(newCameraImage(c.revoked))
 	p.Press("摄像头扫码")
 	p.WaitText(".verdict.no", "吊销")
 	p.WaitText(".log", "今天 1 次")
@@ -153,17 +153,17 @@ func (c *counter) testCameraFails(_ *testing.T, p *browsertest.Page) {
 // TestSmallCopyFirst lists the width of each picture that the page sends for a verdict and then for
 // its receipt.
 func TestSmallCopyFirst(t *testing.T) {
-	c := newCounter(t)
+	c := startCounter(t)
 	p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.PreloadScript(cameraScript+noonScript()))
 	for side, want := range map[int]string{1500: "1400,1400", 193: "1400,4000,4000"} {
-		photo := scene(4000, 3000, side, c.valid)
+		photo := drawCodes(4000, 3000, side, c.valid)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(photo.Pix[2800*photo.Stride:]) // makes the file as large as a real one
 		var file bytes.Buffer
 		if err := jpeg.Encode(&file, photo, nil); err != nil {
 			t.Fatal(err)
 		}
 
-		p.Upload("#photo", counterFile(t, t.TempDir(), fmt.Sprint(side, ".jpg"), file.Bytes()))
+		p.Upload("#photo", writeFile(t, t.TempDir(), fmt.Sprint(side, ".jpg"), file.Bytes()))
 		p.WaitText(".verdict.ok", "有效")
 		p.SendKeys(kb.F8)
 		p.WaitText(".receipt .result", "有效")

@@ -61,7 +61,7 @@ func reportTimes(b *testing.B, milliseconds []float64) {
 //
 //	go test -tags e2e ./node/server/console -run '^$' -bench Check -benchtime 11x
 func BenchmarkCheck(b *testing.B) {
-	c := newCounter(b)
+	c := startCounter(b)
 	url := browsertest.URL(c.node, "")
 	b.Run("load", func(b *testing.B) {
 		p := browsertest.Open(b, url)
@@ -83,7 +83,7 @@ func BenchmarkCheck(b *testing.B) {
 			p.Eval(scanTimer, nil)
 			var times []float64
 			for b.Loop() {
-				counterScan(p, c.valid, strings.ToUpper)
+				scanWithKeyboard(p, c.valid, strings.ToUpper)
 				p.SendKeys(scanner.suffix)
 				p.Wait("latency")
 				var ms float64

@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	counterHolder = "张某某"
-	counterMarkup = "<img src=x><b>住房保障局</b>"
+	holderName     = "张某某"
+	nameWithMarkup = "<img src=x><b>住房保障局</b>"
 )
 
 // A counter is a real node, and codes that get each kind of verdict from it.
@@ -35,7 +35,7 @@ type counter struct {
 	valid, revoked, indeterminate, warned, forged string
 }
 
-func newCounter(t testing.TB) *counter {
+func startCounter(t testing.TB) *counter {
 	types := []string{"licence"}
 	f := browsertest.Start(t, nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{
@@ -63,7 +63,7 @@ func newCounter(t testing.TB) *counter {
 			a.Name = "上海市公安局"
 			a.Formats = append(a.Formats, "PDF")
 		case housing.ID:
-			a.Name = counterMarkup
+			a.Name = nameWithMarkup
 			a.StatusCoverage.Kind = list.CoverageNone
 			a.StatusCoverage.Since = 0
 		}
@@ -77,7 +77,7 @@ func newCounter(t testing.TB) *counter {
 		claims := a.Claims()
 		claims.Fields = []credential.Claim{
 			{Name: "证照名称", Value: "机动车驾驶证"},
-			{Name: "持证主体", Value: counterHolder},
+			{Name: "持证主体", Value: holderName},
 			{Name: "准驾车型", Value: "C1"},
 		}
 		return claims
@@ -108,9 +108,9 @@ func newCounter(t testing.TB) *counter {
 	return c
 }
 
-// counterScript makes timers fire only when the test calls elapse(ms). Between hold() and release()
+// fakeTimersScript makes timers fire only when the test calls elapse(ms). Between hold() and release()
 // it delays the node's real responses to verifications, and the uploads of files.
-const counterScript = `{
+const fakeTimersScript = `{
 	let now = 0, ids = 0, gate;
 	const timers = new Map(), realFetch = fetch;
 	window.setTimeout = (run, ms) => (timers.set(++ids, { run, at: now + ms }), ids);
@@ -137,7 +137,7 @@ func noonScript() string {
 	return fmt.Sprintf(`{ const real = Date.now; Date.now = () => real() + %d; }`, shift.Milliseconds())
 }
 
-func counterPaste(p *browsertest.Page, text string) {
+func pasteText(p *browsertest.Page, text string) {
 	p.Eval(fmt.Sprintf(`{
 		const clipboardData = new DataTransfer();
 		clipboardData.setData("text", %q);
@@ -145,9 +145,9 @@ func counterPaste(p *browsertest.Page, text string) {
 	}`, text), nil)
 }
 
-// counterScan presses the keys of a US keyboard that produce text. key maps each character to what
+// scanWithKeyboard presses the keys of a US keyboard that produce text. key maps each character to what
 // the operating system reports.
-func counterScan(p *browsertest.Page, text string, key func(string) string) {
+func scanWithKeyboard(p *browsertest.Page, text string, key func(string) string) {
 	codes := map[rune]string{
 		' ': "Space", '$': "Digit4", '%': "Digit5", '*': "Digit8", '+': "Equal", '-': "Minus", '.': "Period",
 		'/': "Slash", ':': "Semicolon",
@@ -170,7 +170,7 @@ func counterScan(p *browsertest.Page, text string, key func(string) string) {
 	}
 }
 
-func counterFile(t testing.TB, dir, name string, content []byte) string {
+func writeFile(t testing.TB, dir, name string, content []byte) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

@@ -18,10 +18,10 @@ const (
 
 // The page's timers stand still in this test, so the focus cannot return merely because time passes.
 func TestResultIsVisibleOnlyWhileScansArrive(t *testing.T) {
-	g := newGallery(t)
-	run := func(name, file string, test func(*testing.T, *browsertest.Page)) {
+	g := startNodeWithFiles(t)
+	runAndAssertReadyToScan := func(name, file string, test func(*testing.T, *browsertest.Page)) {
 		t.Run(name, func(t *testing.T) {
-			p, _ := g.openBehind(t, browsertest.PreloadScript(counterScript))
+			p, _ := g.openThroughRelay(t, browsertest.PreloadScript(fakeTimersScript))
 			p.Upload("#files", file)
 			p.WaitText(".verdict", "打印回执")
 			test(t, p)
@@ -29,32 +29,32 @@ func TestResultIsVisibleOnlyWhileScansArrive(t *testing.T) {
 		})
 	}
 
-	run("control pressed with the keyboard", g.licence, func(_ *testing.T, p *browsertest.Page) {
+	runAndAssertReadyToScan("control pressed with the keyboard", g.licence, func(_ *testing.T, p *browsertest.Page) {
 		p.Wait(`audit.focus("summary", "设置与帮助")`)
 		p.Wait(resultCovered)
 		p.Audit("check-paused")
 		p.Press("设置与帮助")
 	})
 
-	run("selected text", g.licence, func(t *testing.T, p *browsertest.Page) {
+	runAndAssertReadyToScan("selected text", g.licence, func(t *testing.T, p *browsertest.Page) {
 		browsertest.Only(t, "click with a mouse", browsertest.Chromium)
 		p.Eval(`code.blur(); getSelection().selectAllChildren(document.querySelector(".facts")); elapse(3000)`, nil)
 		p.Wait(resultCovered + ` && String(getSelection())`)
 		browsertest.RunChromedp(p, chromedp.Click(chromedp.CSS(".face")))
 	})
 
-	run("new result", g.licence, func(_ *testing.T, p *browsertest.Page) {
+	runAndAssertReadyToScan("new result", g.licence, func(_ *testing.T, p *browsertest.Page) {
 		p.Wait(`audit.focus("summary", "设置与帮助")`)
 		p.Upload("#files", g.altered)
 		p.WaitText(".verdict.no", "不一致")
 	})
 
-	run("focused button removed", g.licence, func(_ *testing.T, p *browsertest.Page) {
+	runAndAssertReadyToScan("focused button removed", g.licence, func(_ *testing.T, p *browsertest.Page) {
 		p.Wait(`audit.focus("button", "打印回执")`)
 		p.Eval(`document.activeElement.remove()`, nil)
 	})
 
-	run("PDF viewer", g.longerPDF, func(t *testing.T, p *browsertest.Page) {
+	runAndAssertReadyToScan("PDF viewer", g.longerPDF, func(t *testing.T, p *browsertest.Page) {
 		browsertest.Only(t, "show a PDF", browsertest.Chromium)
 		p.SendKeys(kb.F2)
 		p.Wait(`document.querySelector(".viewer iframe")`)
@@ -63,9 +63,9 @@ func TestResultIsVisibleOnlyWhileScansArrive(t *testing.T) {
 }
 
 func TestButtonsDoNotCoverReceipt(t *testing.T) {
-	g := newGallery(t)
+	g := startNodeWithFiles(t)
 	inBothLanguages(t, func(t *testing.T, language string, setup browsertest.Action) {
-		p, _ := g.openBehind(t, setup)
+		p, _ := g.openThroughRelay(t, setup)
 		p.Upload("#files", g.licence)
 		p.Wait(`document.querySelector(".verdict.ok")`)
 		p.SendKeys(kb.F8)

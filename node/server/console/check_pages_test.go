@@ -24,7 +24,7 @@ import (
 const verdictBytes = 64 << 10
 
 // largePageFile returns the path of a valid licence whose first page does not compress below 360 KB.
-func (g *gallery) largePageFile(t *testing.T) string {
+func (g *nodeWithFiles) largePageFile(t *testing.T) string {
 	portrait := image.NewGray(image.Rect(0, 0, 600, 600))
 	portrait.Pix = apitest.IncompressibleBytes(len(portrait.Pix))
 	var encoded bytes.Buffer
@@ -33,11 +33,11 @@ func (g *gallery) largePageFile(t *testing.T) string {
 	}
 
 	files := g.sealOFD(g.unsealed.WithFile("Doc_0/Res/Portrait.jpg", encoded.Bytes()))
-	return counterFile(t, t.TempDir(), "large.ofd", files.Zip(t))
+	return writeFile(t, t.TempDir(), "large.ofd", files.Zip(t))
 }
 
 // uploadWithStalledPages waits for the verdict on a file while the link holds back its pages.
-func uploadWithStalledPages(p *browsertest.Page, link *line, path string) {
+func uploadWithStalledPages(p *browsertest.Page, link *relay, path string) {
 	link.allowDownload(verdictBytes)
 	p.Upload("#files", path)
 	p.Wait(`document.querySelector(".verdict.ok")`)
@@ -55,10 +55,11 @@ func inBothLanguages(t *testing.T, test func(t *testing.T, language string, setu
 }
 
 func TestVerdictArrivesBeforePages(t *testing.T) {
-	g := newGallery(t)
+	g := startNodeWithFiles(t)
 	file := g.largePageFile(t)
-	check := func(t *testing.T, scheme, address string, hasReceipt bool) {
-		link := newLine(t, address)
+	const withReceipt, withoutReceipt = true, false
+	assertVerdictFirst := func(t *testing.T, scheme, address string, hasReceipt bool) {
+		link := startRelay(t, address)
 		p := browsertest.Open(t, scheme+"://"+link.address+"/console/")
 		p.WaitText(".wait", "请扫描")
 		uploadWithStalledPages(p, link, file)
@@ -71,7 +72,7 @@ func TestVerdictArrivesBeforePages(t *testing.T) {
 			p.WaitText(".viewer", "正在打开")
 		}
 
-		link.allowDownload(never)
+		link.allowDownload(unlimited)
 		p.Wait(pageDrawn)
 		p.Wait(`(window.uploads = performance.getEntriesByType("resource").filter((r) => /v1.verify/.test(r.name)))[0]`)
 		var sizes []struct{ Encoded, Decoded int }
@@ -81,7 +82,7 @@ func TestVerdictArrivesBeforePages(t *testing.T) {
 		}
 	}
 
-	t.Run("node", func(t *testing.T) { check(t, "http", g.node.APIAddress(), true) })
+	t.Run("node", func(t *testing.T) { assertVerdictFirst(t, "http", g.node.APIAddress(), withReceipt) })
 	t.Run("nginx", func(t *testing.T) {
 		port := trusttest.Must(freeports.Allocate(1))[0]
 		site := servers.NginxSite{
@@ -90,7 +91,7 @@ func TestVerdictArrivesBeforePages(t *testing.T) {
 			Port:       port,
 		}
 		servers.StartForTest(t, site.Start)
-		check(t, "https", fmt.Sprint("127.0.0.1:", port), true)
+		assertVerdictFirst(t, "https", fmt.Sprint("127.0.0.1:", port), withReceipt)
 	})
 
 	t.Run("mirror", func(t *testing.T) {
@@ -105,16 +106,16 @@ func TestVerdictArrivesBeforePages(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		check(t, "http", mirror.APIAddress(), false)
+		assertVerdictFirst(t, "http", mirror.APIAddress(), withoutReceipt)
 	})
 }
 
 func TestConnectionDropsAfterVerdict(t *testing.T) {
-	g := newGallery(t)
+	g := startNodeWithFiles(t)
 	file := g.largePageFile(t)
 	inBothLanguages(t, func(t *testing.T, language string, setup browsertest.Action) {
 		message := map[string]string{"zh": "没有加载", "en": "The document did not load"}[language]
-		p, link := g.openBehind(t, setup)
+		p, link := g.openThroughRelay(t, setup)
 		uploadWithStalledPages(p, link, file)
 		link.dropDownloads()
 		p.WaitText(".verdict.ok .load-failure", message)
@@ -135,8 +136,8 @@ func TestConnectionDropsAfterVerdict(t *testing.T) {
 }
 
 func TestLatePagesDoNotReachNextVerdict(t *testing.T) {
-	g := newGallery(t)
-	p, link := g.openBehind(t, browsertest.PreloadScript(`{
+	g := startNodeWithFiles(t)
+	p, link := g.openThroughRelay(t, browsertest.PreloadScript(`{
 		const send = XMLHttpRequest.prototype.send;
 		XMLHttpRequest.prototype.send = function (body) {
 			this.addEventListener("abort", () => (window.wasAborted = true));
@@ -149,14 +150,14 @@ func TestLatePagesDoNotReachNextVerdict(t *testing.T) {
 
 	p.Upload("#files", g.altered)
 	p.WaitText(".verdict.no", "不一致")
-	link.allowDownload(never)
+	link.allowDownload(unlimited)
 	p.Wait(`window.wasAborted && !document.querySelector(".viewer, .load-failure .notice")`)
 }
 
 func TestReadingKeepsDocumentOpen(t *testing.T) {
-	g := newGallery(t)
-	check := func(t *testing.T, file string, scroll func(*browsertest.Page)) {
-		p, _ := g.openBehind(t, browsertest.PreloadScript(counterScript))
+	g := startNodeWithFiles(t)
+	assertScrollingKeepsOpen := func(t *testing.T, file string, scroll func(*browsertest.Page)) {
+		p, _ := g.openThroughRelay(t, browsertest.PreloadScript(fakeTimersScript))
 		p.Upload("#files", file)
 		p.WaitText(".verdict", "查看")
 		p.SendKeys(kb.F2)
@@ -170,7 +171,7 @@ func TestReadingKeepsDocumentOpen(t *testing.T) {
 	}
 
 	t.Run("OFD", func(t *testing.T) {
-		check(t, g.licence, func(p *browsertest.Page) {
+		assertScrollingKeepsOpen(t, g.licence, func(p *browsertest.Page) {
 			p.Wait(pageDrawn)
 			p.Press("放大") // scrolls to the middle of the page
 		})
@@ -178,7 +179,7 @@ func TestReadingKeepsDocumentOpen(t *testing.T) {
 
 	t.Run("PDF", func(t *testing.T) {
 		browsertest.Only(t, "turn a mouse wheel", browsertest.Chromium)
-		check(t, g.longerPDF, func(p *browsertest.Page) {
+		assertScrollingKeepsOpen(t, g.longerPDF, func(p *browsertest.Page) {
 			var corner struct{ X, Y float64 }
 			p.Eval(`document.querySelector(".viewer .paper").getBoundingClientRect().toJSON()`, &corner)
 			p.Eval(`new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))`, nil)
@@ -194,9 +195,9 @@ func TestReadingKeepsDocumentOpen(t *testing.T) {
 }
 
 func TestFolderRowsOpen(t *testing.T) {
-	g := newGallery(t)
+	g := startNodeWithFiles(t)
 	inBothLanguages(t, func(t *testing.T, language string, setup browsertest.Action) {
-		p, _ := g.openBehind(t, setup)
+		p, _ := g.openThroughRelay(t, setup)
 		p.Upload("#files", g.licence, g.altered, g.longerPDF)
 		p.WaitText("tr.ok", "上海市公安局")
 		p.Audit("check-folder-" + language)

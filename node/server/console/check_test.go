@@ -28,32 +28,32 @@ import (
 
 // TestCheck opens the page as a workstation does: from another machine, without HTTPS.
 func TestCheck(t *testing.T) {
-	c := newCounter(t)
+	c := startCounter(t)
 	url := strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1)
-	run := func(name string, test func(*testing.T, *browsertest.Page)) {
+	runOnNewPage := func(name string, test func(*testing.T, *browsertest.Page)) {
 		t.Run(name, func(t *testing.T) {
-			p := browsertest.Open(t, url, browsertest.PreloadScript(counterScript+noonScript()))
+			p := browsertest.Open(t, url, browsertest.PreloadScript(fakeTimersScript+noonScript()))
 			p.WaitText(".node", "上海市")
 			test(t, p)
 		})
 	}
 
-	run("size", func(t *testing.T, p *browsertest.Page) {
+	runOnNewPage("size", func(t *testing.T, p *browsertest.Page) {
 		if load := loadCheckPage(p, url); load.Transferred < 10_000 || load.Transferred >= 70_000 {
 			t.Errorf("the page transfers %.0f bytes, want 10 to 70 KB", load.Transferred)
 		}
 	})
 
-	run("results", c.testResults)
-	run("scanner", c.testScanner)
-	run("inserted", c.testInsertedScans)
-	run("leftovers", c.testLeftovers)
-	run("privacy", c.testPrivacy)
-	run("receipt", c.testReceipt)
-	run("files", c.testFiles)
-	run("pdf", c.testPDF)
-	run("weak and unsigned", c.testWeakAndUnsigned)
-	run("outage", c.testOutage)
+	runOnNewPage("results", c.testResults)
+	runOnNewPage("scanner", c.testScanner)
+	runOnNewPage("inserted", c.testInsertedScans)
+	runOnNewPage("leftovers", c.testLeftovers)
+	runOnNewPage("privacy", c.testPrivacy)
+	runOnNewPage("receipt", c.testReceipt)
+	runOnNewPage("files", c.testFiles)
+	runOnNewPage("pdf", c.testPDF)
+	runOnNewPage("weak and unsigned", c.testWeakAndUnsigned)
+	runOnNewPage("outage", c.testOutage)
 }
 
 func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
@@ -62,12 +62,12 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	for _, row := range []struct{ state, code, selector, text string }{
 		{"forged", c.forged, ".verdict.no .say", "系统没能确认"},
 		{"unread", c.valid[:200], ".verdict.unread", "未识别到证照"},
-		{"note", c.warned, ".verdict.ok .why", counterMarkup},
+		{"note", c.warned, ".verdict.ok .why", nameWithMarkup},
 		{"indeterminate", c.indeterminate, ".verdict.open .do", "不要当作有效"},
 		{"invalid", c.revoked, ".verdict.no .facts", "状态生效时间"},
 		{"valid", c.valid, ".verdict.ok .facts", "机动车驾驶证"},
 	} {
-		counterPaste(p, row.code+"\r\n")
+		pasteText(p, row.code+"\r\n")
 		p.WaitText(row.selector, row.text)
 		v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: row.code}))
 		got := strings.ReplaceAll(p.Text(".do"), "\n", "")
@@ -85,26 +85,26 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	withHeartbeat := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: c.valid}))
 	withHeartbeat.Evidence.Authority = &verdict.AuthorityData{IntervalSeconds: 3600, AgeSeconds: new(int64(2820))}
 	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
-	counterPaste(p, c.warned+"\r\n")
+	pasteText(p, c.warned+"\r\n")
 	p.WaitText(".facts", "47 分钟") // the authority's age, not the head's
 	restore()
 	withHeartbeat.Result = verdict.Indeterminate
 	withHeartbeat.Reasons = []verdict.Reason{verdict.StaleHead.Reason()}
 	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
-	counterPaste(p, c.valid+"\r\n")
+	pasteText(p, c.valid+"\r\n")
 	p.WaitText(".verdict.open .why", "上海市的数据")
 	restore()
 	withHeartbeat.Issuer = nil
-	withHeartbeat.Claimed = &verdict.ClaimedIssuer{Name: counterMarkup, Signed: true}
+	withHeartbeat.Claimed = &verdict.ClaimedIssuer{Name: nameWithMarkup, Signed: true}
 	withHeartbeat.Reasons = []verdict.Reason{verdict.IssuerNotEnrolled.Reason()}
 	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
-	counterPaste(p, c.valid+"\r\n")
-	for _, want := range []string{"“" + counterMarkup + "”", "未经证实", "无法追溯到国家根证书"} {
+	pasteText(p, c.valid+"\r\n")
+	for _, want := range []string{"“" + nameWithMarkup + "”", "未经证实", "无法追溯到国家根证书"} {
 		p.WaitText(".verdict.open .facts", want)
 	}
 
 	restore()
-	counterPaste(p, c.revoked)
+	pasteText(p, c.revoked)
 	p.Press("核验过程与依据")
 	p.WaitText("ol.steps", "证照已被吊销")
 	p.Press("复制技术信息")
@@ -121,7 +121,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 		t.Errorf("after the switch to English, the history is %q", history)
 	}
 
-	counterPaste(p, c.indeterminate)
+	pasteText(p, c.indeterminate)
 	p.WaitText(".word", "Indeterminate")
 	p.Audit("check-indeterminate-en")
 }
@@ -133,7 +133,7 @@ func (c *counter) testLeftovers(_ *testing.T, p *browsertest.Page) {
 		`document.querySelector("input[capture]").dispatchEvent(new Event("click"))`,
 		`{ const later = Date.now() + 3600_000; Date.now = () => later; document.dispatchEvent(new Event("visibilitychange")); }`,
 	} {
-		counterPaste(p, c.valid)
+		pasteText(p, c.valid)
 		p.WaitText(".verdict.ok", "有效")
 		p.Eval(script, nil)
 		p.Wait(`!document.querySelector(".verdict")`)
@@ -161,7 +161,7 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".verdict.unread", "未识别到证照")
 
 	p.Press("设置与帮助") // moves the focus away from the field
-	counterScan(p, c.valid, inputMethod)
+	scanWithKeyboard(p, c.valid, inputMethod)
 	p.Eval("elapse(20)", nil) // a complete code needs neither Enter nor the long pause
 	p.WaitText(".verdict.ok", "有效")
 	p.SendKeys(kb.Enter)
@@ -169,16 +169,16 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	// The first character removes the result. This scanner has Caps Lock on, pauses in the code,
 	// and sends no Enter.
 	capsLock := func(key string) string { return strings.ToLower(strings.ReplaceAll(key, ":", "：")) }
-	counterScan(p, c.revoked[:1], capsLock)
+	scanWithKeyboard(p, c.revoked[:1], capsLock)
 	p.Wait(`!document.querySelector(".verdict")`)
-	counterScan(p, c.revoked[1:100], capsLock)
+	scanWithKeyboard(p, c.revoked[1:100], capsLock)
 	p.Wait(`code.value === "正在读取，已收到 100 个字符"`)
 	p.Eval("elapse(20); elapse(100)", nil)
 	p.WaitText(".verdict.unread + .notice", "输入法")
 	p.Audit("check-input-method") // its first Tab ends the scan
-	counterScan(p, c.revoked[:20], capsLock)
+	scanWithKeyboard(p, c.revoked[:20], capsLock)
 	p.Eval("elapse(20); elapse(100)", nil)
-	counterScan(p, c.revoked[20:], capsLock)
+	scanWithKeyboard(p, c.revoked[20:], capsLock)
 	p.Eval("elapse(20); elapse(100)", nil)
 	p.WaitText(".verdict.no", "吊销")
 
@@ -190,12 +190,12 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	p.Wait(`lastRequest.body === "HT1:AB"`)
 
 	// A late "valid" must not replace the next person's result.
-	counterPaste(p, c.valid)
+	pasteText(p, c.valid)
 	p.Eval("elapse(1000)", nil)
 	p.WaitText(".wait", "排队中，前面还有 1 个")
 	p.Audit("check-busy")
 	p.Eval("pass()", nil)
-	counterPaste(p, c.revoked)
+	pasteText(p, c.revoked)
 	p.WaitText(".verdict.no", "吊销")
 	p.Eval("release()", nil)
 	p.Wait(`(await import("/console/check/verify.js")).pendingRequests.size === 0`)
@@ -263,45 +263,49 @@ func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 	}
 
 	// An input method that also inserts the keys of a scan must not double them.
-	counterScan(p, c.valid[:2], func(string) string { return "Process" })
+	scanWithKeyboard(p, c.valid[:2], func(string) string { return "Process" })
 	p.Run(composeText("HT"), insertText("HT"))
 	p.SendKeys(c.valid[2:5])
 	p.Wait(`code.value === "正在读取，已收到 5 个字符"`)
 }
 
 func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
-	wantNoTrace := func(when string) {
+	assertNoPersonalData := func(when string) {
 		var all string
 		p.Eval(`document.body.outerHTML + code.value + location + JSON.stringify([localStorage, sessionStorage])`, &all)
-		if strings.Contains(all, counterHolder) || strings.Contains(all, "HT1:") {
-			t.Errorf("%s, the page or its storage has the name or the code", when)
+		if strings.Contains(all, holderName) {
+			t.Errorf("%s, the page or its storage has the name", when)
+		}
+
+		if strings.Contains(all, "HT1:") {
+			t.Errorf("%s, the page or its storage has the code", when)
 		}
 	}
 
 	p.Eval("tones.click()", nil)
-	counterPaste(p, c.valid)
+	pasteText(p, c.valid)
 	p.WaitText(".verdict.ok", "有效")
-	wantNoTrace("before F2")
+	assertNoPersonalData("before F2")
 	p.SendKeys(kb.F2)
-	p.WaitText(".viewer", counterHolder)
+	p.WaitText(".viewer", holderName)
 	p.Audit("check-fields")
 	p.SendKeys(kb.F2)
-	wantNoTrace("after a second F2")
+	assertNoPersonalData("after a second F2")
 	p.Eval("elapse(50_000)", nil)
 	p.SendKeys(kb.F2)
-	p.WaitText(".viewer", counterHolder)
+	p.WaitText(".viewer", holderName)
 	p.Eval("elapse(50_000)", nil)
-	p.WaitText(".viewer", counterHolder)
+	p.WaitText(".viewer", holderName)
 	p.Eval("elapse(10_000)", nil)
 	p.WaitText(".wait", "请扫描")
-	wantNoTrace("a minute after F2")
+	assertNoPersonalData("a minute after F2")
 
-	counterPaste(p, c.valid)
+	pasteText(p, c.valid)
 	p.WaitText(".verdict.ok", "有效")
 	p.Press("设置与帮助")
 	p.Fill("#workstation", c.revoked)
 	p.WaitText(".wait", "请扫描")
-	wantNoTrace("after a scan into the workstation's name")
+	assertNoPersonalData("after a scan into the workstation's name")
 }
 
 func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
@@ -309,7 +313,7 @@ func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 	p.Fill("#workstation", "政务服务中心 3 号窗口")
 	p.SendKeys(kb.Enter)
 	for want, code := range map[verdict.Result]string{verdict.Invalid: c.revoked, verdict.NotRead: "6901234567892"} {
-		counterPaste(p, code)
+		pasteText(p, code)
 		p.WaitText(".verdict", "打印回执")
 		var checksBefore, checksAfter []string
 		const checkCounters = `fetch("/metrics").then(async (r) => (await r.text()).match(/^hutong_verdicts_total.*/gm))`
@@ -324,7 +328,7 @@ func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 		p.Wait(`document.querySelector(".receipt img").naturalWidth`)
 		p.Audit("receipt-" + string(want))
 		if browsertest.RunningIn(browsertest.Chromium) { // the others cannot be made to print
-			c.wantPrinted(t, p, want)
+			c.assertPrintedReceipt(t, p, want)
 		}
 
 		p.SendKeys(kb.Escape)
@@ -332,7 +336,7 @@ func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 	}
 }
 
-func (c *counter) wantPrinted(t *testing.T, p *browsertest.Page, want verdict.Result) {
+func (c *counter) assertPrintedReceipt(t *testing.T, p *browsertest.Page, want verdict.Result) {
 	picture := browsertest.RunChromedp(p, chromedp.ScreenshotScale(chromedp.CSS(".receipt"), 3))
 	pdf := browsertest.RunChromedp(p, chromedp.PrintToPDF(chromedp.PDFPreferCSSPageSize()))
 
@@ -352,8 +356,8 @@ func (c *counter) wantPrinted(t *testing.T, p *browsertest.Page, want verdict.Re
 	}
 }
 
-// counterPhoto returns a picture of a code that has more pixels than a node accepts.
-func counterPhoto(t *testing.T, text string) []byte {
+// newOversizedPhoto returns a picture of a code that has more pixels than a node accepts.
+func newOversizedPhoto(t *testing.T, text string) []byte {
 	code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.RenderPNG(text)))))
 	photo := image.NewGray(image.Rect(0, 0, 4624, 3472))
 	copy(photo.Pix, bytes.Repeat([]byte{220}, len(photo.Pix)))
@@ -372,23 +376,23 @@ func counterPhoto(t *testing.T, text string) []byte {
 }
 
 func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
-	p.Upload("#photo", counterFile(t, t.TempDir(), "photo.png", counterPhoto(t, c.valid)))
+	p.Upload("#photo", writeFile(t, t.TempDir(), "photo.png", newOversizedPhoto(t, c.valid)))
 	p.WaitText(".verdict.ok", "有效")
 
 	// A file must not choose a time before its revocation.
 	request := fmt.Sprintf(`{"credential":%q,"validAt":"%s"}`, c.revoked, c.Now()-1800)
 	dir := t.TempDir()
-	asking := counterFile(t, dir, "=request.json", []byte(request))
-	picture := counterFile(t, dir, "z/吊销.png", trusttest.Must(qrcode.RenderPNG(c.revoked)))
+	asking := writeFile(t, dir, "=request.json", []byte(request))
+	picture := writeFile(t, dir, "z/吊销.png", trusttest.Must(qrcode.RenderPNG(c.revoked)))
 	p.Upload("#files", asking, picture)
 	p.WaitText("h1", "共 2 份，2 份需要处理")
 	p.Press("导出表格")
 	p.Wait(`(await lastBlob.text()).includes("\"'=request.json\"")`)
 
 	// two requests
-	counterFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.indeterminate+"\r\n"+request))
-	counterFile(t, dir, "empty.ofd", nil)
-	counterFile(t, dir, ".DS_Store", []byte("ignored"))
+	writeFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.indeterminate+"\r\n"+request))
+	writeFile(t, dir, "empty.ofd", nil)
+	writeFile(t, dir, ".DS_Store", []byte("ignored"))
 	if browsertest.RunningIn(browsertest.Chromium87) {
 		p.Upload("#folder", dir)
 		p.WaitText("h1", "共 205 份，5 份需要处理")
@@ -431,7 +435,7 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	dir := t.TempDir()
 	by := ofdtest.Value{Signer: ofdtest.Identity{Certificate: police.Certificate, Key: police.Key}, Time: c.Now()}
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: by}).Data
-	p.Upload("#files", counterFile(t, dir, "issued.pdf", file))
+	p.Upload("#files", writeFile(t, dir, "issued.pdf", file))
 	p.WaitText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
 	p.Wait(
 		`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict .face, .verdict .now, .verdict .facts")].map((e) => e.textContent).join())`)
@@ -445,14 +449,14 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	v.Result = verdict.Invalid
 	v.Reasons = []verdict.Reason{verdict.CredentialRevoked.Reason()}
 	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(map[string]any{"verdict": v}))))
-	p.Upload("#files", counterFile(t, dir, "revoked.pdf", file))
+	p.Upload("#files", writeFile(t, dir, "revoked.pdf", file))
 	p.WaitText(".verdict.no", "系统显示文件已被吊销")
 	p.Wait(`!document.querySelector(".verdict .face").textContent.includes("证照")`)
 	restore()
 
-	p.Upload("#files", counterFile(t, dir, "rewritten.pdf", pdftest.Rewrite(file)))
+	p.Upload("#files", writeFile(t, dir, "rewritten.pdf", pdftest.Rewrite(file)))
 	p.WaitText(".verdict.open", "请您重新下载")
-	p.Upload("#files", counterFile(t, dir, "changed.pdf", append(file, '\n')))
+	p.Upload("#files", writeFile(t, dir, "changed.pdf", append(file, '\n')))
 	p.WaitText(".verdict.open", "签章之后有改动")
 	p.Press("保存签章时的版本")
 	p.Wait(fmt.Sprintf("lastBlob.size === %d", len(file)))
@@ -475,7 +479,7 @@ func (c *counter) testWeakAndUnsigned(t *testing.T, p *browsertest.Page) {
 				"inv-veri.chinatax.gov.cn", "inv-veri.chinatax.gov.cn for invoices",
 			},
 		} {
-			p.Upload("#files", counterFile(t, dir, row.name+"-"+language+".pdf", row.file))
+			p.Upload("#files", writeFile(t, dir, row.name+"-"+language+".pdf", row.file))
 			p.WaitText(row.selector, map[string]string{"zh": row.zh, "en": row.en}[language])
 			p.Audit("check-" + row.name + "-" + language)
 		}
@@ -493,7 +497,7 @@ func (c *counter) testOutage(t *testing.T, p *browsertest.Page) {
 		t.Fatal(err)
 	}
 
-	counterPaste(p, c.valid)
+	pasteText(p, c.valid)
 	p.WaitText(".verdict.open", "没有送到")
 	p.WaitText(".notice.no", "连不上核验服务")
 	p.Audit("check-disconnected")

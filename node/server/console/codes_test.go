@@ -32,8 +32,8 @@ const endSession = `fetch("../v1/session").then((r) => r.json())
 	.then(({ user }) =>
 		fetch("../v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } })).then((r) => r.status)`
 
-// wantFormInSight requires that the sign-in form needs no scrolling on a laptop.
-func wantFormInSight(p *browsertest.Page) {
+// waitForFormOnScreen requires that the sign-in form needs no scrolling on a laptop.
+func waitForFormOnScreen(p *browsertest.Page) {
 	p.Resize(browsertest.Laptop)
 	p.Wait(`scrollY === 0 && document.querySelector(".sign-in form").getBoundingClientRect().bottom <= innerHeight`)
 	p.Resize(browsertest.Desktop)
@@ -68,6 +68,7 @@ func releasePhotos(t *testing.T, replacement *atomic.Pointer[string]) func(*conf
 	}
 }
 
+// A live code goes to its home province only after the clerk has signed in, and the page keeps no trace.
 func TestAProvincesOwnCode(t *testing.T) {
 	const (
 		photoShown = `document.querySelector(".shown img")?.naturalWidth === 358`
@@ -83,12 +84,12 @@ func TestAProvincesOwnCode(t *testing.T) {
 			{Province: "440000", StoreDialect: "gbt36906", LiveCodes: true, Configure: releasePhotos(t, &replacement)},
 		},
 	})
-	v := &visit{T: t, here: f.Clusters[0].Nodes[0], store: f.Stores["440000"]}
-	v.must(f.WaitForLists(t.Context(), v.here))
+	v := &visit{T: t, counterNode: f.Clusters[0].Nodes[0], store: f.Stores["440000"]}
+	v.assertNoError(f.WaitForLists(t.Context(), v.counterNode))
 	id, _, err := v.store.Issue(citizen, citizenNumber)
-	v.must(err)
-	p := browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.PreloadScript(countSent))
-	see := func(text, state string, sent int) {
+	v.assertNoError(err)
+	p := browsertest.Open(t, browsertest.URL(v.counterNode, ""), browsertest.PreloadScript(countSent))
+	waitForResultAndSentCount := func(text, state string, sent int) {
 		t.Helper()
 		p.WaitText("#result", text)
 		p.Wait(fmt.Sprint("sent === ", sent))
@@ -96,25 +97,25 @@ func TestAProvincesOwnCode(t *testing.T) {
 	}
 
 	code := trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], id))
-	counterPaste(p, code)
-	see("用办事单位的账号登录", "signed-out", 0)
+	pasteText(p, code)
+	waitForResultAndSentCount("用办事单位的账号登录", "signed-out", 0)
 	if text := p.Text("#result"); strings.Contains(text, "联网") || strings.Contains(text, "实体") {
 		t.Errorf("the result is %q, want no advice to go online or to ask for paper", text)
 	}
 
-	wantFormInSight(p)
+	waitForFormOnScreen(p)
 	p.Press("English")
 	p.WaitText("#result", "The result will appear here")
-	counterPaste(p, code)
-	see("Sign in with your office", "signed-out-en", 0)
-	wantFormInSight(p)
+	pasteText(p, code)
+	waitForResultAndSentCount("Sign in with your office", "signed-out-en", 0)
+	waitForFormOnScreen(p)
 	p.Press("中文")
 	p.WaitText("#result", "结果会显示在这里")
 
 	// The next person's scan lands in the token's field, so the sign-in must not bring up the first
 	// person's result.
 	token := f.Requesters["310000"].Token
-	counterPaste(p, code)
+	pasteText(p, code)
 	p.Fill("#signin-token", code)
 	p.SignIn(token)
 	p.WaitText("#result", "结果会显示在这里")
@@ -122,7 +123,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	p.Eval(endSession, nil)
 
 	// The same if the scan is appended to a token, and so only looks like a wrong one.
-	counterPaste(p, code)
+	pasteText(p, code)
 	p.Fill("#signin-token", token)
 	p.SendKeys("12345" + kb.Enter)
 	p.WaitText("#result", "令牌有误")
@@ -131,16 +132,16 @@ func TestAProvincesOwnCode(t *testing.T) {
 	p.Wait(`sent === 0`)
 	p.Eval(endSession, nil)
 
-	counterPaste(p, code)
+	pasteText(p, code)
 	p.SignIn(token)
-	see("所示证照目前有效", "valid", 1)
+	waitForResultAndSentCount("所示证照目前有效", "valid", 1)
 	if text := p.Text("#result"); !strings.Contains(text, "示**") || strings.Contains(text, citizen) {
 		t.Errorf("the result is %q, want the masked name", text)
 	}
 
 	p.Wait(photoShown)
 	p.Press("打印回执")
-	see("答复编号", "receipt", 1)
+	waitForResultAndSentCount("答复编号", "receipt", 1)
 	p.Wait(noPhoto)
 	p.SendKeys(kb.Escape)
 	p.Wait(photoShown)
@@ -148,16 +149,16 @@ func TestAProvincesOwnCode(t *testing.T) {
 	p.Wait(noPhoto)
 	p.Wait(`!JSON.stringify([{ ...localStorage }, { ...sessionStorage }]).includes("iVBOR")`) // a PNG in base64
 
-	counterPaste(p, code)
-	see("此码已经用过", "used", 2)
+	pasteText(p, code)
+	waitForResultAndSentCount("此码已经用过", "used", 2)
 
-	counterPaste(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[1], id)))
-	see("未发往任何省份", "ambiguous", 2)
+	pasteText(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[1], id)))
+	waitForResultAndSentCount("未发往任何省份", "ambiguous", 2)
 	p.Eval(endSession, nil)
 	p.Press("广东")
-	see("用办事单位的账号登录", "session-ended", 3)
+	waitForResultAndSentCount("用办事单位的账号登录", "session-ended", 3)
 	p.SignIn(token)
-	see("所示证照目前有效", "chosen", 4)
+	waitForResultAndSentCount("所示证照目前有效", "chosen", 4)
 	p.Wait(fmt.Sprintf(
 		`!(JSON.stringify([{ ...localStorage }, { ...sessionStorage }]) + document.body.innerHTML).includes(%q)`, code))
 	p.Wait(noPhoto) // this pattern releases none
@@ -166,8 +167,8 @@ func TestAProvincesOwnCode(t *testing.T) {
 	for i, photo := range []string{strings.Repeat("/9j/", 1<<20), "?"} {
 		replacement.Store(&photo)
 		p.SendKeys(kb.Escape)
-		counterPaste(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], id)))
-		see("请用身份证件核对本人", "photo-omitted", 5+i)
+		pasteText(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], id)))
+		waitForResultAndSentCount("请用身份证件核对本人", "photo-omitted", 5+i)
 		p.WaitText("#result", "所示证照目前有效")
 		p.Wait(noPhoto)
 	}

@@ -20,32 +20,34 @@ import (
 
 func TestHandler(t *testing.T) {
 	h := console.New()
-	get := func(path, header, value string, want int) *httptest.ResponseRecorder {
+	getAndAssertStatus := func(path, header, value string, want int) *httptest.ResponseRecorder {
 		t.Helper()
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodGet, console.Path+path, nil)
 		r.Header.Set(header, value)
 		h.ServeHTTP(w, r)
-		if policy := w.Header().
-			Get("Content-Security-Policy"); w.Code != want ||
-			policy != console.ContentSecurityPolicy {
-			t.Fatalf("GET %s = %d with policy %q, want %d with the console's", path, w.Code, policy, want)
+		if w.Code != want {
+			t.Fatalf("GET %s = %d, want %d", path, w.Code, want)
+		}
+
+		if policy := w.Header().Get("Content-Security-Policy"); policy != console.ContentSecurityPolicy {
+			t.Fatalf("GET %s has the policy %q, want the console's", path, policy)
 		}
 
 		return w
 	}
 
-	plain := get("", "Accept-Encoding", "gzip;q=0", http.StatusOK)
-	packed := get("", "Accept-Encoding", "deflate, gzip", http.StatusOK)
+	plain := getAndAssertStatus("", "Accept-Encoding", "gzip;q=0", http.StatusOK)
+	packed := getAndAssertStatus("", "Accept-Encoding", "deflate, gzip", http.StatusOK)
 	got := trusttest.Must(io.ReadAll(trusttest.Must(gzip.NewReader(packed.Body))))
 	if string(got) != plain.Body.String() {
 		t.Error("the compressed page differs from the plain one")
 	}
 
-	get("", "If-None-Match", plain.Header().Get("ETag"), http.StatusNotModified)
-	get("console.css", "If-None-Match", plain.Header().Get("ETag"), http.StatusOK)
+	getAndAssertStatus("", "If-None-Match", plain.Header().Get("ETag"), http.StatusNotModified)
+	getAndAssertStatus("console.css", "If-None-Match", plain.Header().Get("ETag"), http.StatusOK)
 	for _, path := range []string{"lib/", "../console.go", "missing.html"} {
-		get(path, "Accept", "*/*", http.StatusNotFound)
+		getAndAssertStatus(path, "Accept", "*/*", http.StatusNotFound)
 	}
 }
 

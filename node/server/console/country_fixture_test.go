@@ -35,7 +35,7 @@ type country struct {
 	fakeProvinces []trust.Province
 }
 
-func newCountry(t *testing.T) *country {
+func startCountry(t *testing.T) *country {
 	fakeProvinces := slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool {
 		return p == shanghai || p == identifier.CentralBodies
 	})
@@ -80,26 +80,27 @@ func newCountry(t *testing.T) *country {
 	for i, code := range append([]trust.Province{shanghai}, fakeProvinces...) {
 		p := c.Provinces[code]
 		p.ListLifetime = 60 * trusttest.Day
-		c.grant(p, "police", p.Entry.NameZH+"公安局", "test-driving")
+		c.addAuthority(p, "police", p.Entry.NameZH+"公安局", "test-driving")
 		if i%3 == 0 {
-			c.grant(p, "health", p.Entry.NameZH+"卫生健康委员会", "test-birth")
+			c.addAuthority(p, "health", p.Entry.NameZH+"卫生健康委员会", "test-birth")
 		}
 	}
 
 	for n := 1; n <= 300; n++ {
-		c.grant(c.Provinces[sichuan], fmt.Sprintf("market-%03d", n), fmt.Sprintf("成都市第%d区公安分局", n), "test-driving")
+		name := fmt.Sprintf("成都市第%d区公安分局", n)
+		c.addAuthority(c.Provinces[sichuan], fmt.Sprintf("market-%03d", n), name, "test-driving")
 	}
 
 	if err := c.PublishAll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
-	c.waitLists(t)
+	c.waitForLists(t)
 	return c
 }
 
-// grant adds an authority to the next trust list of p. Its grant starts now.
-func (c *country) grant(p *trusttest.Province, id, name, credentialType string) {
+// addAuthority adds an authority to the next trust list of p. Its grant starts now.
+func (c *country) addAuthority(p *trusttest.Province, id, name, credentialType string) {
 	p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{credentialType}})
 	a := &p.NewAnchors[len(p.NewAnchors)-1]
 	a.Name = name
@@ -107,17 +108,17 @@ func (c *country) grant(p *trusttest.Province, id, name, credentialType string) 
 	a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: c.Now()}
 }
 
-// publish publishes the next trust list of p, and waits until the node has it.
-func (c *country) publish(t *testing.T, p *trusttest.Province) {
+// publishTrustList publishes the next trust list of p, and waits until the node has it.
+func (c *country) publishTrustList(t *testing.T, p *trusttest.Province) {
 	t.Helper()
 	if err := c.Publish(t.Context(), p.DraftList()); err != nil {
 		t.Fatal(err)
 	}
 
-	c.waitLists(t)
+	c.waitForLists(t)
 }
 
-func (c *country) waitLists(t *testing.T) {
+func (c *country) waitForLists(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -142,20 +143,20 @@ func (c *country) publishNational(t *testing.T, except ...trust.Province) {
 	}
 }
 
-// entry returns the entry of a member in a list that is being edited.
-func entry(l *national.List, code trust.Province) *national.Province {
+// memberEntry returns the entry of a member in a list that is being edited.
+func memberEntry(l *national.List, code trust.Province) *national.Province {
 	return &l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == code })]
 }
 
 const countryRefresh = `import("/console/country/main.js").then((m) => m.refresh())`
 
-// countryShows refreshes the page until a visible element that matches selector contains text.
-func countryShows(p *browsertest.Page, selector, text string) {
+// refreshUntilText refreshes the page until a visible element that matches selector contains text.
+func refreshUntilText(p *browsertest.Page, selector, text string) {
 	p.Wait(fmt.Sprintf(`audit.find(%q, %q) || (await %s, false)`, selector, text, countryRefresh))
 }
 
-// countryGo opens a screen.
-func countryGo(p *browsertest.Page, fragment string) {
+// openScreen opens a screen.
+func openScreen(p *browsertest.Page, fragment string) {
 	p.Eval(
 		fmt.Sprintf(
 			`new Promise((done) => location.hash.slice(1) === %[1]q ? done() : (addEventListener("hashchange", () => done()), location.hash = %[1]q))`,

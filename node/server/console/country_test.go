@@ -17,14 +17,20 @@ import (
 // TestCountry takes one country through the states that a coordinator must recognize. Each step
 // builds on those before it.
 func TestCountry(t *testing.T) {
-	c := newCountry(t)
+	c := startCountry(t)
 	for _, step := range []struct {
 		name string
 		test func(*testing.T, *browsertest.Page)
 	}{
-		{"well", c.testWell}, {"types", c.testTypes}, {"failing", c.testFailing}, {"waiting", c.testWaiting},
-		{"frozen", c.testFrozen}, {"compromised", c.testCompromised}, {"markup", c.testMarkup},
-		{"history", c.testHistory}, {"fork", c.testFork},
+		{"well", c.testHealthyCountry},
+		{"types", c.testTypes},
+		{"failing", c.testFailingRoute},
+		{"waiting", c.testPendingDraft},
+		{"frozen", c.testStaleMember},
+		{"compromised", c.testCompromised},
+		{"markup", c.testMarkup},
+		{"history", c.testHistory},
+		{"fork", c.testFork},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			step.test(
@@ -44,13 +50,13 @@ const countryScript = `
 	new MutationObserver(() => document.querySelector(".members") && (window.drawnAt ??= performance.now()))
 		.observe(document, { childList: true, subtree: true });`
 
-func (c *country) testWell(t *testing.T, p *browsertest.Page) {
-	countryShows(p, ".state", "34 个成员中，34 个已同步")
+func (c *country) testHealthyCountry(t *testing.T, p *browsertest.Page) {
+	refreshUntilText(p, ".state", "34 个成员中，34 个已同步")
 	p.Wait(
 		`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`)
 	p.Wait(`document.querySelector(".state .sign.ok")`)
 	p.WaitText(".state", "本节点无法判断")
-	countryShows(p, ".nothing", "未发现")
+	refreshUntilText(p, ".nothing", "未发现")
 	var ms float64
 	p.Eval("drawnAt", &ms)
 	t.Logf("with an empty cache, the 34 members are drawn %.0f ms after the navigation starts", ms)
@@ -58,7 +64,7 @@ func (c *country) testWell(t *testing.T, p *browsertest.Page) {
 
 	p.Press("广东省")
 	p.WaitText("tbody", "广东省公安局")
-	countryShows(p, ".history", "广东省公安局")
+	refreshUntilText(p, ".history", "广东省公安局")
 	p.Audit("country-member")
 
 	// The page polls, and a response without its body counts as 300 bytes.
@@ -76,11 +82,20 @@ func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 	p.Eval(
 		`[...document.querySelector(".matrix").tBodies[0].rows].map((r) => r.cells[0].innerText + " " + r.cells[1].innerText + " " + r.querySelectorAll(".yes").length)`,
 		&rows)
-	if len(rows) != 10 ||
-		rows[0] != "出生医学证明 12 / 34 12" ||
-		rows[6] != "驾驶证 34 / 34 34" ||
-		!strings.Contains(rows[1], "尚未收录该类证照的代码") {
-		t.Errorf("the ten are %q, want 12 issuers of the first, 34 of the seventh, and no code for the second", rows)
+	if len(rows) != 10 {
+		t.Fatalf("rows = %q, want ten", rows)
+	}
+
+	if got, want := rows[0], "出生医学证明 12 / 34 12"; got != want {
+		t.Errorf("first row = %v, want %v", got, want)
+	}
+
+	if got, want := rows[6], "驾驶证 34 / 34 34"; got != want {
+		t.Errorf("seventh row = %v, want %v", got, want)
+	}
+
+	if !strings.Contains(rows[1], "尚未收录该类证照的代码") {
+		t.Errorf("second row = %q, want a kind without a code", rows[1])
 	}
 
 	p.Audit("country-types")
@@ -89,56 +104,56 @@ func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 }
 
 // A route that fails leaves its error in its own place, and nothing of what it said before.
-func (c *country) testFailing(t *testing.T, p *browsertest.Page) {
+func (c *country) testFailingRoute(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".members", "广东省")
 	restore := p.Intercept("*/v1/country/changes", 503, `{"detail":"the disk is slow"}`)
-	countryShows(p, ".notice", "the disk is slow")
+	refreshUntilText(p, ".notice", "the disk is slow")
 	p.WaitText(".members", "广东省")
 	restore()
 	restore = p.Intercept("*/v1/country", 503, `{"detail":"the node starts"}`)
-	countryShows(p, ".notice", "the node starts")
-	countryShows(p, ".nothing", "未发现")
+	refreshUntilText(p, ".notice", "the node starts")
+	refreshUntilText(p, ".nothing", "未发现")
 	p.Wait(`!document.querySelector(".state, .members, .tile")`)
 	p.Audit("country-failing")
 	restore()
-	countryShows(p, ".members", "广东省")
+	refreshUntilText(p, ".members", "广东省")
 }
 
-func (c *country) testWaiting(t *testing.T, p *browsertest.Page) {
+func (c *country) testPendingDraft(t *testing.T, p *browsertest.Page) {
 	next := c.NextNational(func(l *national.List) {
 		// Its heads now go stale within seconds, which the next step needs.
-		entry(l, guizhou).Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 5, Grace: 86400}
+		memberEntry(l, guizhou).Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 5, Grace: 86400}
 	})
 
-	sign := func(key int) {
+	signWithKey := func(key int) {
 		_, err := c.node.Client.PostNationalDraft(t.Context(), trusttest.Must(next.Sign(c.NationalKeys[key])))
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	sign(0)
-	countryShows(p, ".draft", "第 3 号清单已有 1 个签名，尚需 1 个")
+	signWithKey(0)
+	refreshUntilText(p, ".draft", "第 3 号清单已有 1 个签名，尚需 1 个")
 	p.WaitText(".draft", next.Digest.String())
 	p.WaitText(".draft ul", string(guizhou))
 	p.Audit("country-waiting")
-	sign(1)
-	countryShows(p, ".pairs", "第 3 号")
+	signWithKey(1)
+	refreshUntilText(p, ".pairs", "第 3 号")
 	p.Wait(`(await ` + countryRefresh + `, !document.querySelector(".draft"))`)
 }
 
 // Guizhou signs no more heads, and misses the newest national list.
-func (c *country) testFrozen(t *testing.T, p *browsertest.Page) {
+func (c *country) testStaleMember(t *testing.T, p *browsertest.Page) {
 	c.publishNational(t, guizhou)
-	countryShows(p, ".state", "34 个成员中，33 个已同步")
-	countryShows(p, ".todo", "贵州省")
+	refreshUntilText(p, ".state", "34 个成员中，33 个已同步")
+	refreshUntilText(p, ".todo", "贵州省")
 	p.WaitText(".members tbody tr:first-child", "贵州省")
 	p.WaitText(".members tbody tr:first-child", "第 2 号（非最新）")
 	p.Audit("country-frozen")
 
-	c.NextNational(func(l *national.List) { entry(l, guizhou).Clocks = nil })
+	c.NextNational(func(l *national.List) { memberEntry(l, guizhou).Clocks = nil })
 	c.publishNational(t)
-	countryShows(p, ".state", "34 个成员中，34 个已同步")
+	refreshUntilText(p, ".state", "34 个成员中，34 个已同步")
 }
 
 // An attacker lists a ministry in Guangdong. The page warns, and names the head to which the
@@ -151,9 +166,9 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 		return h.TrustList.Number == uint64(len(stolen.Lists))
 	})]
 
-	c.grant(stolen, "thief", "公安部", "test-driving")
-	c.publish(t, stolen)
-	countryShows(p, ".warnings", "公安部")
+	c.addAuthority(stolen, "thief", "公安部", "test-driving")
+	c.publishTrustList(t, stolen)
+	refreshUntilText(p, ".warnings", "公安部")
 	p.Audit("country-warning")
 	p.Press("查看变更")
 	p.Press("如确认系密钥被盗用所致")
@@ -161,7 +176,7 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	p.Audit("country-changes")
 
 	c.NextNational(func(l *national.List) {
-		e := entry(l, guangdong)
+		e := memberEntry(l, guangdong)
 		e.History = []national.Period{{Status: e.Status, Since: e.Since}}
 		e.Status = national.Suspended
 		e.Since = c.Now()
@@ -173,11 +188,11 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	})
 
 	c.publishNational(t, guangdong)
-	countryGo(p, "")
-	countryShows(p, ".state", "33 个成员中，33 个已同步")
+	openScreen(p, "")
+	refreshUntilText(p, ".state", "33 个成员中，33 个已同步")
 	p.WaitText(".members tbody tr:first-child", "广东省")
 	p.Audit("country-compromised")
-	countryGo(p, "member="+string(guangdong))
+	openScreen(p, "member="+string(guangdong))
 	p.WaitText(".sheet", "异常情况及证据")
 	p.Audit("country-compromised-member")
 	p.Press("English")
@@ -188,9 +203,9 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 }
 
 func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
-	c.NextNational(func(l *national.List) { entry(l, qinghai).NameZH = countryMarkup })
+	c.NextNational(func(l *national.List) { memberEntry(l, qinghai).NameZH = countryMarkup })
 	c.publishNational(t, guangdong)
-	c.grant(c.Provinces[qinghai], "markup", countryMarkup+"<i>", "<u>type</u>")
+	c.addAuthority(c.Provinces[qinghai], "markup", countryMarkup+"<i>", "<u>type</u>")
 	if err := c.Publish(t.Context(), c.Provinces[qinghai].DraftList()); err != nil {
 		t.Fatal(err)
 	}
@@ -201,10 +216,14 @@ func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
 		{"types", ".matrix", "<u>type</u>"},
 		{"member=" + string(qinghai), "tbody", countryMarkup + "<i>"},
 	} {
-		countryGo(p, screen.fragment)
-		countryShows(p, screen.selector, screen.text)
-		if p.Text("main img, main i, main u") != "" || len(p.Problems()) > 0 {
-			t.Errorf("#%s has turned a name into elements, or has the problems %q", screen.fragment, p.Problems())
+		openScreen(p, screen.fragment)
+		refreshUntilText(p, screen.selector, screen.text)
+		if got := p.Text("main img, main i, main u"); got != "" {
+			t.Errorf("#%s has turned a name into elements with the text %q", screen.fragment, got)
+		}
+
+		if got := p.Problems(); len(got) > 0 {
+			t.Errorf("#%s: Problems() = %q, want none", screen.fragment, got)
 		}
 	}
 
@@ -215,7 +234,7 @@ func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
 // them and changes a key of the province.
 func (c *country) testHistory(t *testing.T, p *browsertest.Page) {
 	province := c.Provinces[sichuan]
-	c.grant(province, "education", "四川省教育厅", "test-birth")
+	c.addAuthority(province, "education", "四川省教育厅", "test-birth")
 	next := province.DraftList()
 	next.EncryptionKey = trusttest.NewKey().Public()
 	last := slices.IndexFunc(next.Anchors, func(a list.Anchor) bool { return a.ID == "market-300" })
@@ -224,12 +243,12 @@ func (c *country) testHistory(t *testing.T, p *browsertest.Page) {
 		t.Fatal(err)
 	}
 
-	countryGo(p, "changes")
-	countryShows(p, ".history tr.no", "第300区")
+	openScreen(p, "changes")
+	refreshUntilText(p, ".history tr.no", "第300区")
 	p.WaitText(".omitted", "常规变更")
 
 	const newest = ".history > li:first-child "
-	countryGo(p, "member="+string(sichuan))
+	openScreen(p, "member="+string(sichuan))
 	p.WaitText(newest+"tr.no:nth-child(1)", "加密密钥")
 	p.WaitText(newest+"tr.no:nth-child(2)", "第300区")
 	p.WaitText(newest+"tr:nth-child(3):not(.no)", "出生医学证明")
@@ -252,7 +271,7 @@ func (c *country) testFork(t *testing.T, p *browsertest.Page) {
 		t.Log(err)
 	}
 
-	countryShows(p, ".pairs", "第 6 号，尚未解决")
+	refreshUntilText(p, ".pairs", "第 6 号，尚未解决")
 	p.Wait(`document.querySelector(".state .sign.no")`)
 	p.WaitText(".todo li:first-child", "分叉")
 	p.Audit("country-fork")

@@ -23,7 +23,7 @@ const localType = "11990000000000001G001"
 // TestFollowUps follows a clerk in 上海 from results and hits to copies and objections. 广东 lets
 // her search; 浙江 lets her only copy.
 func TestFollowUps(t *testing.T) {
-	open := func(c *config.Config) {
+	allowSearchAndCopy := func(c *config.Config) {
 		c.Services.Rights = []config.QueryPermission{
 			{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"},
 		}
@@ -38,7 +38,7 @@ func TestFollowUps(t *testing.T) {
 				Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence", localType}}},
 			},
 			// CertShare searches without the name
-			{Province: "440000", StoreDialect: "certshare", LiveCodes: true, Configure: open},
+			{Province: "440000", StoreDialect: "certshare", LiveCodes: true, Configure: allowSearchAndCopy},
 			{
 				Province:     "330000",
 				StoreDialect: "gbt36906",
@@ -46,24 +46,24 @@ func TestFollowUps(t *testing.T) {
 			},
 		},
 	})
-	v := &visit{T: t, here: f.Clusters[0].Nodes[0], home: f.Clusters[1].Nodes[0], store: f.Stores["440000"]}
-	v.must(f.WaitForLists(t.Context(), v.here))
+	v := &visit{T: t, counterNode: f.Clusters[0].Nodes[0], homeNode: f.Clusters[1].Nodes[0], store: f.Stores["440000"]}
+	v.assertNoError(f.WaitForLists(t.Context(), v.counterNode))
 	var err error
 	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
-	v.must(err)
-	v.workstation = browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.PreloadScript(keepDownloads))
-	v.awaitVerdict(verdict.Valid, false)
-	bare, _ := f.Provinces["310000"].Authorities[0].Issue()
+	v.assertNoError(err)
+	v.workstation = browsertest.Open(t, browsertest.URL(v.counterNode, ""), browsertest.PreloadScript(keepDownloads))
+	v.waitForVerdict(verdict.Valid, withoutDispute)
+	codeWithoutID, _ := f.Provinces["310000"].Authorities[0].Issue()
 
-	v.copyFromFile(f.Requesters["310000"].Token, bare)
+	v.copyFromFile(f.Requesters["310000"].Token, codeWithoutID)
 	v.objectFromFile(f.Requesters["310000"].Token)
-	v.abandonBeforeSignIn(f.Requesters["310000"].Token, bare)
+	v.abandonBeforeSignIn(f.Requesters["310000"].Token, codeWithoutID)
 	v.copyFromLiveCode()
 	v.copyByLaw(f.Stores["330000"])
-	v.search()
+	v.searchByNameAndNumber()
 }
 
-func (v *visit) seeFollowUp(text, state string) {
+func (v *visit) waitForFollowUp(text, state string) {
 	v.Helper()
 	v.workstation.WaitText("#main", text)
 	v.workstation.Audit("follow-up-" + state)
@@ -78,15 +78,23 @@ func (v *visit) seeFollowUp(text, state string) {
 	}
 }
 
-func (v *visit) consent(granted bool) {
+func (v *visit) answerAsHolder(granted bool) {
 	v.Helper()
 	v.workstation.WaitText(".follow-up", "等待持证人确认")
-	pending := trusttest.Must(v.home.Client.Consents(v.Context(), v.store.HoldersToken, "")).Consents
-	if len(pending) != 1 || pending[0].Identifier != v.identifier || pending[0].Purpose != "政务服务事项办理" {
-		v.Fatalf("the holder is asked %+v, want one request with her licence and the workstation's purpose", pending)
+	pending := trusttest.Must(v.homeNode.Client.Consents(v.Context(), v.store.HoldersToken, "")).Consents
+	if len(pending) != 1 {
+		v.Fatalf("requests for consent = %+v, want one", pending)
 	}
 
-	v.must(v.home.Client.DecideConsent(
+	if got, want := pending[0].Identifier, v.identifier; got != want {
+		v.Fatalf("identifier = %v, want %v", got, want)
+	}
+
+	if got, want := pending[0].Purpose, "政务服务事项办理"; got != want {
+		v.Fatalf("purpose = %v, want %v", got, want)
+	}
+
+	v.assertNoError(v.homeNode.Client.DecideConsent(
 		v.Context(),
 		v.store.HoldersToken,
 		pending[0].ID,
@@ -95,42 +103,50 @@ func (v *visit) consent(granted bool) {
 }
 
 func (v *visit) checkOriginal() {
-	v.workstation.Upload("#files", counterFile(v.T, v.TempDir(), "licence.ofd", v.original))
+	v.workstation.Upload("#files", writeFile(v.T, v.TempDir(), "licence.ofd", v.original))
 	v.workstation.WaitText(".verdict.ok", "调取加注件")
 }
 
-func (v *visit) copyFromFile(token, bare string) {
+func (v *visit) copyFromFile(token, codeWithoutID string) {
 	p := v.workstation
 	var plain, disclosed struct{ Credential map[string]any }
-	v.must(json.Unmarshal(postTo(v.here, "/v1/verify", "application/ofd", string(v.original)), &plain))
-	v.must(json.Unmarshal(
-		postTo(v.here, "/v1/verify?disclose=true", "application/ofd", string(v.original)),
+	v.assertNoError(json.Unmarshal(postTo(v.counterNode, "/v1/verify", "application/ofd", string(v.original)), &plain))
+	v.assertNoError(json.Unmarshal(
+		postTo(v.counterNode, "/v1/verify?disclose=true", "application/ofd", string(v.original)),
 		&disclosed,
 	))
-	if plain.Credential["identifier"] != nil || disclosed.Credential["identifier"] != v.identifier {
-		v.Errorf("verdicts have %v and %v, want the identifier only with disclose", plain, disclosed)
+	if got := plain.Credential["identifier"]; got != nil {
+		v.Errorf("identifier without disclose = %v, want none", got)
+	}
+
+	if got, want := disclosed.Credential["identifier"], v.identifier; got != want {
+		v.Errorf("identifier with disclose = %v, want %v", got, want)
 	}
 
 	v.checkOriginal()
-	v.seeFollowUp("提出异议", "offered")
+	v.waitForFollowUp("提出异议", "offered")
 	p.Press("调取加注件")
-	v.seeFollowUp("请登录，之后会自动继续", "sign-in")
+	v.waitForFollowUp("请登录，之后会自动继续", "sign-in")
 	p.SignIn(token)
-	v.consent(false)
-	v.seeFollowUp("持证人未同意", "declined")
+	v.answerAsHolder(consentDeclined)
+	v.waitForFollowUp("持证人未同意", "declined")
 	p.Press("再试一次")
-	v.seeFollowUp("等待持证人确认", "waiting")
+	v.waitForFollowUp("等待持证人确认", "waiting")
 
-	counterPaste(p, bare) // the next person does not end the wait
+	pasteText(p, codeWithoutID) // the next person does not end the wait
 	p.WaitText(".verdict.ok", "不带证照标识")
 	text := p.Text(".verdict > .buttons")
-	if strings.Contains(p.Text(".follow-up"), citizen) || !strings.Contains(text, "按姓名和号码查找") {
-		v.Errorf("the page offers %q beside %q, want the search and a masked name", text, p.Text(".follow-up"))
+	if !strings.Contains(text, "按姓名和号码查找") {
+		v.Errorf("buttons = %q, want the search", text)
+	}
+
+	if got := p.Text(".follow-up"); strings.Contains(got, citizen) {
+		v.Errorf("follow-up = %q, want a masked name", got)
 	}
 
 	p.WaitText(".follow-up", "不属于上面的结果")
-	v.consent(true)
-	v.seeFollowUp("已收到加注件", "received")
+	v.answerAsHolder(consentGranted)
+	v.waitForFollowUp("已收到加注件", "received")
 	p.WaitText(".follow-up", "请立即保存")
 	p.Press("保存 PDF")
 	p.Wait(`!document.querySelector(".follow-up").innerText.includes("请立即保存")`)
@@ -144,7 +160,7 @@ func (v *visit) objectFromFile(token string) {
 	p.Wait(`!document.querySelector(".follow-up")`)
 	p.Press("提出异议")
 	chooseRadio(p, "certificateExpiringDate")
-	v.seeFollowUp("有误的事项", "objection")
+	v.waitForFollowUp("有误的事项", "objection")
 	p.Fill("#ground", "HT1:6BF")
 	p.Wait(`!document.querySelector(".verdict") && !document.querySelector(".follow-up form").checkValidity()`)
 	p.Fill("#ground", "")
@@ -153,13 +169,22 @@ func (v *visit) objectFromFile(token string) {
 		nil)
 	p.Press("提交给签发机关")
 	p.SignIn(token)
-	v.seeFollowUp("异议已提交", "filed")
+	v.waitForFollowUp("异议已提交", "filed")
 	got := trusttest.Must(client.ObjectionClient{
-		Client: v.home.Client,
+		Client: v.homeNode.Client,
 		Token:  v.store.Authority.Token,
 	}.List(v.Context(), "")).Objections
-	if len(got) != 1 || got[0].Claim.Identifier != v.identifier || got[0].Claim.Item != "certificateExpiringDate" {
-		v.Errorf("the issuer has %+v, want one objection to the expiry of the licence", got)
+	if len(got) != 1 {
+		v.Fatalf("objections = %+v, want one", got)
+	}
+
+	claim := got[0].Claim
+	if got, want := claim.Identifier, v.identifier; got != want {
+		v.Errorf("identifier = %v, want %v", got, want)
+	}
+
+	if got, want := claim.Item, "certificateExpiringDate"; got != want {
+		v.Errorf("item = %v, want %v", got, want)
 	}
 }
 
@@ -176,7 +201,7 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 	p.Press("提交给签发机关")
 	p.WaitText(".follow-up", "请登录")
 	p.Eval(`document.querySelector("#code").focus()`, nil)
-	counterPaste(p, next)
+	pasteText(p, next)
 	p.WaitText(".verdict.ok", "不带证照标识")
 	p.Eval(fmt.Sprintf(`(async () => {
 		await fetch("/v1/session", { method: "POST", headers: { Authorization: "Bearer %s" } });
@@ -196,31 +221,31 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 
 func (v *visit) copyFromLiveCode() {
 	p := v.workstation
-	counterPaste(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], v.identifier)))
+	pasteText(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], v.identifier)))
 	p.WaitText(".shown", "调取加注件")
 	p.Press("调取加注件")
-	v.seeFollowUp("已收到加注件", "live-code") // showing the code was the consent
+	v.waitForFollowUp("已收到加注件", "live-code") // showing the code was the consent
 	p.Press("关闭")
 
-	counterPaste(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[1], v.identifier)))
+	pasteText(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[1], v.identifier)))
 	p.WaitText("#result", "未发往任何省份") // a bare number, although only one province has its shape
 	p.Press("广东")
-	v.seeFollowUp("发码省没有给出证照标识", "live-code-without")
+	v.waitForFollowUp("发码省没有给出证照标识", "live-code-without")
 }
 
 func (v *visit) copyByLaw(store *nodetest.Store) {
 	_, file, err := store.Issue(citizen, citizenNumber)
-	v.must(err)
-	v.workstation.Upload("#files", counterFile(v.T, v.TempDir(), "other.ofd", file))
+	v.assertNoError(err)
+	v.workstation.Upload("#files", writeFile(v.T, v.TempDir(), "other.ofd", file))
 	v.workstation.WaitText(".verdict.ok", "浙江")
 	v.workstation.Press("调取加注件")
 	v.workstation.WaitText(".follow-up", "已收到加注件")
 }
 
-func (v *visit) search() {
+func (v *visit) searchByNameAndNumber() {
 	p := v.workstation
-	p.Navigate(browsertest.URL(v.here, "services.html#search"))
-	find := func(province, name, want, state string) {
+	p.Navigate(browsertest.URL(v.counterNode, "services.html#search"))
+	searchAndWaitFor := func(province, name, want, state string) {
 		p.Fill("#name", name)
 		p.Fill("#number", citizenNumber)
 		p.Eval(fmt.Sprintf(`document.querySelector("#province").value = %q`, province), nil)
@@ -229,19 +254,19 @@ func (v *visit) search() {
 			nil)
 		p.Fill("#typeCode", nodetest.LicenceType)
 		p.Eval(`document.querySelector("form").requestSubmit()`, nil)
-		v.seeFollowUp(want, "search-"+state)
+		v.waitForFollowUp(want, "search-"+state)
 	}
 
-	find("330000", citizen, "本单位没有查找权限", "no-right")
-	find("440000", "示例乙", "没有找到", "other-name")
-	find("440000", citizen, "找到 1 份", "hit")
+	searchAndWaitFor("330000", citizen, "本单位没有查找权限", "no-right")
+	searchAndWaitFor("440000", "示例乙", "没有找到", "other-name")
+	searchAndWaitFor("440000", citizen, "找到 1 份", "hit")
 	p.Wait(`audit.focus(".hits button", "调取加注件")`)
 	p.SendKeys(" ")
-	v.consent(true)
-	v.seeFollowUp("已收到加注件", "search-copy")
+	v.answerAsHolder(consentGranted)
+	v.waitForFollowUp("已收到加注件", "search-copy")
 	p.Press("保存 PDF")
 	p.Press("提出异议")
-	v.seeFollowUp("有误的事项", "search-objection")
+	v.waitForFollowUp("有误的事项", "search-objection")
 
 	p.Eval(`Object.assign(document.querySelector("#province"), { value: "310000" }).dispatchEvent(new Event("change"))`,
 		nil)

@@ -41,6 +41,7 @@ type archive struct {
 	identifier string            // of licence.ofd
 }
 
+// Officers affirm and revoke sealed files in the browser. Each step builds on those before it.
 func TestIssueFiles(t *testing.T) {
 	a := newArchive(t)
 	a.signIn()
@@ -48,14 +49,14 @@ func TestIssueFiles(t *testing.T) {
 	a.revokeOne()
 	a.affirmAgain()
 	a.handOverCertificate()
-	a.sharedCertificate()
-	a.secondOfficer()
-	a.versions()
-	a.stoppedConnector()
-	a.badDrafts()
-	a.tableOfSubjects()
-	a.endingCertificate()
-	a.revokedCertificate()
+	a.affirmUnderSharedCertificate()
+	a.approveAsSecondOfficer()
+	a.affirmThreeVersions()
+	a.reinstateWhileHeartbeatIsOverdue()
+	a.assertBadDraftsAreRefused()
+	a.assertTableOfDigestsIsRefused()
+	a.showExpiringCertificate()
+	a.revokeCertificate()
 }
 
 func newArchive(t *testing.T) *archive {
@@ -77,12 +78,18 @@ func newArchive(t *testing.T) *archive {
 	}})
 	authorities := f.Provinces["310000"].Authorities
 	a := &archive{
-		issueOffice: issueOffice{T: t, f: f, here: f.Nodes()[0], elsewhere: f.Nodes()[1], police: authorities[0]},
-		neighbour:   authorities[1],
-		identifier:  trusttest.Must(identifier.NewLicence(types[0], code, "1", 1)).Text(),
+		issueOffice: issueOffice{
+			T:          t,
+			federation: f,
+			localNode:  f.Nodes()[0],
+			remoteNode: f.Nodes()[1],
+			police:     authorities[0],
+		},
+		neighbour:  authorities[1],
+		identifier: trusttest.Must(identifier.NewLicence(types[0], code, "1", 1)).Text(),
 	}
 	platform := authorities[2]
-	a.publish(func(l *list.List) {
+	a.publishTrustList(func(l *list.List) {
 		for i := range l.Anchors {
 			l.Anchors[i].Formats = []string{"HT1", "OFD", "PDF"}
 			l.Anchors[i].Name = "上海市公安局"
@@ -96,17 +103,17 @@ func newArchive(t *testing.T) *archive {
 		l.Anchors = append(l.Anchors, shared)
 	})
 
-	a.seal(platform)
+	a.sealFiles(platform)
 	return a
 }
 
-func (a *archive) seal(platform *trusttest.Authority) {
+func (a *archive) sealFiles(platform *trusttest.Authority) {
 	value := func(by *trusttest.Authority) ofdtest.Value {
 		signer := ofdtest.Identity{Certificate: by.Certificate, Key: by.Key}
-		return ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: a.f.Now()}
+		return ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: a.federation.Now()}
 	}
 
-	permit := func(text string, signers ...*trusttest.Authority) []byte {
+	newPermit := func(text string, signers ...*trusttest.Authority) []byte {
 		file := pdfbuild.New(pdfbuild.Page{Lines: []string{text}})
 		for _, by := range signers {
 			file = pdftest.Seal(a, file, pdftest.SignatureSpec{Value: value(by)})
@@ -115,19 +122,19 @@ func (a *archive) seal(platform *trusttest.Authority) {
 		return file.Data
 	}
 
-	licence := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", a.identifier, "持证主体", counterHolder))
+	licence := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", a.identifier, "持证主体", holderName))
 	licence = licence.Sign(a, ofdtest.SignOptions{Value: value(a.police)})
 	a.files = map[string][]byte{
-		"one.pdf":     permit("Permit 1", a.police),
-		"two.pdf":     permit("Permit 2", a.police, a.police),
-		"three.pdf":   permit("Permit 3", a.police),
+		"one.pdf":     newPermit("Permit 1", a.police),
+		"two.pdf":     newPermit("Permit 2", a.police, a.police),
+		"three.pdf":   newPermit("Permit 3", a.police),
 		"licence.ofd": licence.Zip(a),
 		"altered.ofd": licence.WithFile(ofdbuild.PageFile, slices.Concat(licence.Data(ofdbuild.PageFile), []byte(" "))).
 			Zip(a),
-		"changed.pdf": append(permit("Permit 4", a.police), "% later\n"...),
-		"others.pdf":  permit("Permit 5", a.neighbour),
-		"shared.pdf":  permit("Permit 6", platform),
-		"late.pdf":    permit("Permit 7", a.police),
+		"changed.pdf": append(newPermit("Permit 4", a.police), "% later\n"...),
+		"others.pdf":  newPermit("Permit 5", a.neighbour),
+		"shared.pdf":  newPermit("Permit 6", platform),
+		"late.pdf":    newPermit("Permit 7", a.police),
 		"notes.doc":   []byte("no licence"),
 	}
 	a.files["copy.pdf"] = a.files["one.pdf"]
@@ -139,17 +146,17 @@ func (a *archive) seal(platform *trusttest.Authority) {
 	}
 }
 
-func (a *archive) publish(edit func(*list.List)) {
+func (a *archive) publishTrustList(edit func(*list.List)) {
 	a.Helper()
-	draft := a.f.Provinces["310000"].DraftList()
+	draft := a.federation.Provinces["310000"].DraftList()
 	edit(draft)
-	if err := a.f.Publish(a.Context(), draft); err != nil {
+	if err := a.federation.Publish(a.Context(), draft); err != nil {
 		a.Fatal(err)
 	}
 }
 
-// drop makes its own event, because only the newest Chromium can be told to drag files.
-func (a *archive) drop(p *browsertest.Page, names ...string) {
+// dropFiles makes its own event, because only the newest Chromium can be told to drag files.
+func (a *archive) dropFiles(p *browsertest.Page, names ...string) {
 	a.Helper()
 	files := map[string][]byte{}
 	for _, name := range names {
@@ -165,15 +172,15 @@ func (a *archive) drop(p *browsertest.Page, names ...string) {
 	}`, trusttest.Must(json.Marshal(files))), nil)
 }
 
-// wantRow waits until the row of a file has all texts.
-func wantRow(p *browsertest.Page, name string, texts ...string) {
+// waitForRow waits until the row of a file has all texts.
+func waitForRow(p *browsertest.Page, name string, texts ...string) {
 	for _, text := range texts {
 		p.Wait(fmt.Sprintf(`audit.find("tr", %q).innerText.includes(%q)`, name, text))
 	}
 }
 
-// wantElsewhere waits until the other province has a result for each file.
-func (a *archive) wantElsewhere(want verdict.Result, names ...string) {
+// waitForRemoteResult waits until the other province has a result for each file.
+func (a *archive) waitForRemoteResult(want verdict.Result, names ...string) {
 	a.Helper()
 	ctx, cancel := context.WithTimeout(a.Context(), time.Minute)
 	defer cancel()
@@ -181,7 +188,7 @@ func (a *archive) wantElsewhere(want verdict.Result, names ...string) {
 	for _, name := range names {
 		var v *verdict.Verdict
 		err := nodetest.WaitUntil(ctx, name+" is "+string(want), func() (_ bool, err error) {
-			v, err = a.elsewhere.Client.Verify(a.Context(), verdict.Request{Credential: string(a.files[name])})
+			v, err = a.remoteNode.Client.Verify(a.Context(), verdict.Request{Credential: string(a.files[name])})
 			return err == nil && v.Result == want, err
 		})
 		if err != nil {
@@ -190,7 +197,7 @@ func (a *archive) wantElsewhere(want verdict.Result, names ...string) {
 	}
 }
 
-func (a *archive) find(text string) {
+func (a *archive) searchFor(text string) {
 	a.li.Press("查找")
 	a.li.Fill("#q", text)
 	a.li.SendKeys(kb.Enter)
@@ -198,11 +205,11 @@ func (a *archive) find(text string) {
 
 // signIn also tries a digest and a printed number, under which a revocation would reach nothing.
 func (a *archive) signIn() {
-	a.li = a.open(a.here, browsertest.AddToken(a, a.here, "li", a.police.Code))
-	issueSee(a.li, "尚未确认任何文件", "home")
+	a.li = a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "li", a.police.Code))
+	waitForIssueScreen(a.li, "尚未确认任何文件", "home")
 	for _, text := range []string{strings.Repeat("ab", 32), "沪交运管许可字310101000123号"} {
-		a.li.Navigate(browsertest.URL(a.here, "issue.html"))
-		a.find(text)
+		a.li.Navigate(browsertest.URL(a.localNode, "issue.html"))
+		a.searchFor(text)
 		a.li.WaitText(".notice", "不是证照标识")
 	}
 
@@ -213,29 +220,29 @@ func (a *archive) signIn() {
 func (a *archive) affirmMany() {
 	li := a.li
 	good := []string{"one.pdf", "two.pdf", "three.pdf", "licence.ofd", "copy.pdf"}
-	a.drop(li, append(good, "altered.ofd", "changed.pdf", "others.pdf", "notes.doc")...)
-	wantRow(li, "one.pdf", "无法判定")
-	wantRow(li, "licence.ofd", counterHolder)
+	a.dropFiles(li, append(good, "altered.ofd", "changed.pdf", "others.pdf", "notes.doc")...)
+	waitForRow(li, "one.pdf", "无法判定")
+	waitForRow(li, "licence.ofd", holderName)
 	fillEmptyDates(li, "2099-11-22")
 	li.WaitText(".says .what", "确认签发：5 份文件")
-	issueSee(li, "由本机关为文件担保", "files")
+	waitForIssueScreen(li, "由本机关为文件担保", "files")
 	li.Press("向全国发布")
 	li.WaitText(".messages", "尚未提交")
-	a.wantBatches(0)
+	a.assertBatchCount(0)
 
 	li.Eval("batches.pass = 0", nil)
-	issueConfirm(li, "向全国发布")
-	issueSee(li, "提交结果尚未确认", "files-cut-off")
+	tickAndPress(li, "向全国发布")
+	waitForIssueScreen(li, "提交结果尚未确认", "files-cut-off")
 	li.Eval("batches.pass = Infinity", nil)
-	issueSee(li, "9 份文件，5 份已确认签发", "files-results")
-	wantRow(li, "one.pdf", "2099-11-22", "已记录")
-	wantRow(li, "altered.ofd", "不办理", "签名")
-	wantRow(li, "changed.pdf", "不办理", "改动")
-	wantRow(li, "others.pdf", "不办理", "签发机关")
-	wantRow(li, "notes.doc", "不办理")
-	a.wantBatches(1)
-	a.wantElsewhere(verdict.Valid, good...)
-	a.wantElsewhere(verdict.Indeterminate, "others.pdf")
+	waitForIssueScreen(li, "9 份文件，5 份已确认签发", "files-results")
+	waitForRow(li, "one.pdf", "2099-11-22", "已记录")
+	waitForRow(li, "altered.ofd", "不办理", "签名")
+	waitForRow(li, "changed.pdf", "不办理", "改动")
+	waitForRow(li, "others.pdf", "不办理", "签发机关")
+	waitForRow(li, "notes.doc", "不办理")
+	a.assertBatchCount(1)
+	a.waitForRemoteResult(verdict.Valid, good...)
+	a.waitForRemoteResult(verdict.Indeterminate, "others.pdf")
 }
 
 // revokeOne takes the file that was sealed twice, whose first revision must be revoked too.
@@ -243,42 +250,42 @@ func (a *archive) revokeOne() {
 	li := a.li
 	li.Press("two.pdf")
 	li.WaitText(".viewer", "保存已签章的内容")
-	issueSee(li, "该单位声明其有效", "file")
+	waitForIssueScreen(li, "该单位声明其有效", "file")
 	li.Press("吊销、注销")
 	li.WaitText(".says .what", "two.pdf")
 	li.Audit("issue-file-revoke")
-	issueConfirm(li, "向全国发布")
-	issueSee(li, "全国已吊销", "file-revoked")
+	tickAndPress(li, "向全国发布")
+	waitForIssueScreen(li, "全国已吊销", "file-revoked")
 	li.WaitText(".verdict .word", "无效")
 
 	revisions := bytes.SplitAfter(a.files["two.pdf"], []byte("%%EOF\n"))
 	a.files["cut.pdf"] = slices.Concat(revisions[:len(revisions)-2]...)
 	for _, name := range []string{"two.pdf", "cut.pdf"} {
-		a.wantVerdict(string(a.files[name]), verdict.Invalid, "证照已被吊销")
+		a.assertRemoteVerdict(string(a.files[name]), verdict.Invalid, "证照已被吊销")
 	}
 }
 
 func (a *archive) affirmAgain() {
 	li := a.li
-	a.drop(li, "one.pdf", "two.pdf", "licence.ofd")
-	issueConfirm(li, "向全国发布")
-	wantRow(li, "one.pdf", "无变化", "2099-11-22")
-	wantRow(li, "licence.ofd", "无变化")
-	wantRow(li, "two.pdf", "无效", "不办理")
-	a.wantBatches(2)
+	a.dropFiles(li, "one.pdf", "two.pdf", "licence.ofd")
+	tickAndPress(li, "向全国发布")
+	waitForRow(li, "one.pdf", "无变化", "2099-11-22")
+	waitForRow(li, "licence.ofd", "无变化")
+	waitForRow(li, "two.pdf", "无效", "不办理")
+	a.assertBatchCount(2)
 }
 
 func (a *archive) handOverCertificate() {
 	signer := ofdtest.NewAuthority(a, "").Signer
-	value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: a.f.Now()}
+	value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: a.federation.Now()}
 	a.files["renewed.pdf"] = pdftest.Seal(a, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
 
-	page := a.open(a.here, browsertest.AddToken(a, a.here, "ouyang", a.police.Code))
+	page := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "ouyang", a.police.Code))
 	page.Wait(`!!document.querySelector("#q")`)
-	a.drop(page, "one.pdf", "renewed.pdf")
-	wantRow(page, "renewed.pdf", "签章证书尚未登记")
+	a.dropFiles(page, "one.pdf", "renewed.pdf")
+	waitForRow(page, "renewed.pdf", "签章证书尚未登记")
 	page.Press("renewed.pdf")
-	issueSee(page, "签章证书尚未登记", "file-unlisted")
+	waitForIssueScreen(page, "签章证书尚未登记", "file-unlisted")
 
 	page.Eval(keepDownloads, nil)
 	page.Press("下载证书")
@@ -287,139 +294,139 @@ func (a *archive) handOverCertificate() {
 	page.Wait(fmt.Sprintf("window.savedText === %q", want))
 }
 
-func (a *archive) sharedCertificate() {
-	neighbour := a.open(a.here, browsertest.AddToken(a, a.here, "zhao", a.neighbour.Code))
+func (a *archive) affirmUnderSharedCertificate() {
+	neighbour := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "zhao", a.neighbour.Code))
 	neighbour.WaitText("h1", "尚未确认任何文件")
 	for _, p := range []*browsertest.Page{a.li, neighbour} {
-		a.drop(p, "shared.pdf")
+		a.dropFiles(p, "shared.pdf")
 		p.Press("确认")
 		p.Fill(dateField("shared.pdf"), "长期")
 		p.WaitText(".says", "由多个机关共用")
 	}
 
-	issueSee(neighbour, "由本机关为文件担保", "file-shared")
-	issueConfirm(neighbour, "向全国发布")
+	waitForIssueScreen(neighbour, "由本机关为文件担保", "file-shared")
+	tickAndPress(neighbour, "向全国发布")
 	neighbour.WaitText("h1", "1 份已确认签发")
-	issueConfirm(a.li, "向全国发布")
-	wantRow(a.li, "shared.pdf", "不办理", "另一机关")
-	a.wantBatches(3)
+	tickAndPress(a.li, "向全国发布")
+	waitForRow(a.li, "shared.pdf", "不办理", "另一机关")
+	a.assertBatchCount(3)
 }
 
-func (a *archive) secondOfficer() {
-	a.publish(func(l *list.List) { l.ApprovalAbove = 100 })
+func (a *archive) approveAsSecondOfficer() {
+	a.publishTrustList(func(l *list.List) { l.ApprovalAbove = 100 })
 	li := a.li
 
-	// A first affirmation needs no approval, but another end does.
-	a.drop(li, "late.pdf", "one.pdf")
+	// A first affirmation needs no approval, but a different expiry date does.
+	a.dropFiles(li, "late.pdf", "one.pdf")
 	fillEmptyDates(li, "长期")
-	issueConfirm(li, "向全国发布")
+	tickAndPress(li, "向全国发布")
 	li.WaitText("h1", "2 份已确认签发")
 	li.Press("one.pdf")
 	li.Press("修改有效期")
 	li.Fill(dateField("one.pdf"), "长期")
-	issueConfirm(li, "向全国发布")
-	issueSee(li, "0 份已确认签发", "files-proposed")
-	wantRow(li, "one.pdf", "等待复核", "2099-11-22")
-	a.wantElsewhere(verdict.Valid, "late.pdf")
+	tickAndPress(li, "向全国发布")
+	waitForIssueScreen(li, "0 份已确认签发", "files-proposed")
+	waitForRow(li, "one.pdf", "等待复核", "2099-11-22")
+	a.waitForRemoteResult(verdict.Valid, "late.pdf")
 
 	li.Press("返回首页")
 	li.WaitText("h1", "有 1 项待办事项")
-	a.drop(li, "three.pdf")
+	a.dropFiles(li, "three.pdf")
 	li.Press("吊销、注销")
-	issueConfirm(li, "提请复核")
+	tickAndPress(li, "提请复核")
 	li.WaitText("h1", "等待复核")
-	a.wantBatches(4)
+	a.assertBatchCount(4)
 
-	wang := a.open(a.here, browsertest.AddToken(a, a.here, "wang", a.police.Code))
+	wang := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "wang", a.police.Code))
 	wang.WaitText("h1", "有 2 项待办事项")
 	wang.Eval(`audit.find("tr", "吊销").querySelector("button").click()`, nil)
 	wang.WaitText(".notice", "复核事项不含姓名")
-	a.drop(wang, "one.pdf")
+	a.dropFiles(wang, "one.pdf")
 	wang.WaitText(".notice", "与您提供的证照不符")
-	a.drop(wang, "three.pdf")
-	issueSee(wang, "three.pdf", "file-approval")
-	issueConfirm(wang, "同意")
+	a.dropFiles(wang, "three.pdf")
+	waitForIssueScreen(wang, "three.pdf", "file-approval")
+	tickAndPress(wang, "同意")
 	wang.WaitText("h1", "全国已吊销")
 	li.WaitText("h1", "全国已吊销")
-	a.wantVerdict(string(a.files["three.pdf"]), verdict.Invalid, "证照已被吊销")
+	a.assertRemoteVerdict(string(a.files["three.pdf"]), verdict.Invalid, "证照已被吊销")
 
 	// A correction reaches both signed ranges. This time the second officer begins with the file.
-	a.drop(li, "two.pdf")
+	a.dropFiles(li, "two.pdf")
 	li.Press("更正")
-	issueConfirm(li, "提请复核")
+	tickAndPress(li, "提请复核")
 	li.WaitText("h1", "等待复核")
-	a.drop(wang, "two.pdf")
+	a.dropFiles(wang, "two.pdf")
 	wang.Press("查看复核事项")
-	issueSee(wang, "只涉及您提供的证照", "file-correction")
+	waitForIssueScreen(wang, "只涉及您提供的证照", "file-correction")
 	wang.Fill("#confirm", "2")
 	wang.Press("同意")
 	li.WaitText("h1", "全国有效")
-	a.wantVerdict(string(a.files["two.pdf"]), verdict.Valid, "")
+	a.assertRemoteVerdict(string(a.files["two.pdf"]), verdict.Valid, "")
 }
 
-// versions affirms three versions of one licence at once. Superseding needs the second officer.
-func (a *archive) versions() {
-	a.drop(a.li, "v1.ofd", "v2.ofd", "v3.ofd")
-	issueConfirm(a.li, "向全国发布")
-	wantRow(a.li, "v3.ofd", "等待复核")
+// affirmThreeVersions affirms all versions of one licence at once. Superseding needs the second officer.
+func (a *archive) affirmThreeVersions() {
+	a.dropFiles(a.li, "v1.ofd", "v2.ofd", "v3.ofd")
+	tickAndPress(a.li, "向全国发布")
+	waitForRow(a.li, "v3.ofd", "等待复核")
 
-	qian := a.open(a.here, browsertest.AddToken(a, a.here, "qian", a.police.Code))
+	qian := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "qian", a.police.Code))
 	qian.WaitText("h1", "待办事项")
-	a.drop(qian, "v2.ofd")
+	a.dropFiles(qian, "v2.ofd")
 	qian.Press("查看复核事项")
 	qian.Fill("#confirm", "6")
 	qian.Press("同意")
-	a.wantElsewhere(verdict.Invalid, "v1.ofd", "v2.ofd")
-	a.wantElsewhere(verdict.Valid, "v3.ofd")
+	a.waitForRemoteResult(verdict.Invalid, "v1.ofd", "v2.ofd")
+	a.waitForRemoteResult(verdict.Valid, "v3.ofd")
 }
 
-// stoppedConnector has a source whose last heartbeat is older than the interval.
-func (a *archive) stoppedConnector() {
+// reinstateWhileHeartbeatIsOverdue has a source whose last heartbeat is older than the interval.
+func (a *archive) reinstateWhileHeartbeatIsOverdue() {
 	li := a.li
-	a.drop(li, "one.pdf", "licence.ofd")
+	a.dropFiles(li, "one.pdf", "licence.ofd")
 	clickOn(li, "#suspend")
 	clickOn(li, "#select-all")
-	issueConfirm(li, "向全国发布：暂扣")
+	tickAndPress(li, "向全国发布：暂扣")
 	li.WaitText("h1", "2 份已暂扣")
-	a.wantElsewhere(verdict.Invalid, "one.pdf", "licence.ofd")
+	a.waitForRemoteResult(verdict.Invalid, "one.pdf", "licence.ofd")
 
-	a.publish(func(l *list.List) {
+	a.publishTrustList(func(l *list.List) {
 		for i := range l.Anchors {
 			if l.Anchors[i].Authority == a.police.Code {
 				l.Anchors[i].StatusCoverage.Interval = 3600
 			}
 		}
 	})
-	a.heartbeat(2 * time.Hour)
+	a.sendHeartbeatWithAge(2 * time.Hour)
 
 	for _, name := range []string{"one.pdf", "licence.ofd"} {
-		a.drop(li, name)
+		a.dropFiles(li, name)
 		li.Press("解除暂扣")
-		issueConfirm(li, "向全国发布")
+		tickAndPress(li, "向全国发布")
 		li.WaitText("h1", "已记录，各省均已收到")
 		li.WaitText(".verdict .word", "无法判定")
-		a.wantElsewhere(verdict.Indeterminate, name)
+		a.waitForRemoteResult(verdict.Indeterminate, name)
 	}
 
-	issueSee(li, "与本次声明不一致", "file-not-in-force")
+	waitForIssueScreen(li, "与本次声明不一致", "file-not-in-force")
 	li.Press("返回证照")
-	li.WaitText(".viewer", counterHolder)
-	issueSee(li, "无法判定", "file-overdue")
-	a.find(a.identifier)
-	issueSee(li, "该证照目前不能通过核验", "identifier-overdue")
+	li.WaitText(".viewer", holderName)
+	waitForIssueScreen(li, "无法判定", "file-overdue")
+	a.searchFor(a.identifier)
+	waitForIssueScreen(li, "该证照目前不能通过核验", "identifier-overdue")
 
 	li.Press("返回首页")
 	li.WaitText(".todo", "数据源 main 自")
-	issueSee(li, "目前不能通过核验", "home-overdue")
+	waitForIssueScreen(li, "目前不能通过核验", "home-overdue")
 
-	a.heartbeat(0)
-	li.Navigate(browsertest.URL(a.here, "issue.html"))
+	a.sendHeartbeatWithAge(0)
+	li.Navigate(browsertest.URL(a.localNode, "issue.html"))
 	li.WaitText("h1", "本机关状态正常")
-	a.wantElsewhere(verdict.Valid, "one.pdf", "licence.ofd")
+	a.waitForRemoteResult(verdict.Valid, "one.pdf", "licence.ofd")
 }
 
-// badDrafts asks for what the page does not offer.
-func (a *archive) badDrafts() {
+// assertBadDraftsAreRefused asks for what the page does not offer.
+func (a *archive) assertBadDraftsAreRefused() {
 	for _, tt := range []struct{ name, query, want string }{
 		{"changed.pdf", "kind=affirmation&status=valid", "改动"},
 		{"three.pdf", "kind=affirmation&status=valid", "只有恢复"},
@@ -440,13 +447,13 @@ func (a *archive) badDrafts() {
 	}
 }
 
-// endingCertificate follows an additional authority from before its enrolment to its suspension.
-func (a *archive) endingCertificate() {
+// showExpiringCertificate follows an additional authority from before its enrolment to its suspension.
+func (a *archive) showExpiringCertificate() {
 	const day = 24 * 60 * 60
-	now := a.f.Now()
-	home := a.f.Provinces["310000"]
+	now := a.federation.Now()
+	home := a.federation.Provinces["310000"]
 	code := trusttest.AuthorityCode(home.Code, 9)
-	p := a.open(a.here, browsertest.AddToken(a, a.here, "sun", code))
+	p := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "sun", code))
 	p.WaitText(".state", "信任清单中没有本机关")
 
 	template := certs.Template{
@@ -458,31 +465,31 @@ func (a *archive) endingCertificate() {
 	anchor := trusttest.Anchor("transport", code, home.CA.Certify(template, trusttest.NewKey().Public()))
 	anchor.CredentialTypes = a.police.Types
 	anchor.StatusSigner = list.SignerOperator
-	a.publish(func(l *list.List) { l.Anchors = append(l.Anchors, anchor) })
-	p.Navigate(browsertest.URL(a.here, "issue.html"))
-	issueSee(p, "的证书需要续期", "home-certificate")
+	a.publishTrustList(func(l *list.List) { l.Anchors = append(l.Anchors, anchor) })
+	p.Navigate(browsertest.URL(a.localNode, "issue.html"))
+	waitForIssueScreen(p, "的证书需要续期", "home-certificate")
 
-	a.publish(func(l *list.List) {
+	a.publishTrustList(func(l *list.List) {
 		i := slices.IndexFunc(l.Anchors, func(listed list.Anchor) bool { return listed.ID == anchor.ID })
 		l.Anchors[i].History = []list.Period{{Status: anchor.Status, Since: anchor.Since}}
 		l.Anchors[i].Status = list.Suspended
 		l.Anchors[i].Since = now
 	})
-	p.Navigate(browsertest.URL(a.here, "issue.html"))
+	p.Navigate(browsertest.URL(a.localNode, "issue.html"))
 	p.WaitText("h1", "有证照不能通过核验")
 }
 
-// tableOfSubjects has a file's digest in a table, where a revocation would reach nothing.
-func (a *archive) tableOfSubjects() {
+// assertTableOfDigestsIsRefused has a file's digest in a table, where a revocation would reach nothing.
+func (a *archive) assertTableOfDigestsIsRefused() {
 	a.li.Eval(`import("/console/issue/screen.js").then(({ navigate }) => {
 		navigate("upload", new File(["subject,status\n" + "ab".repeat(32) + ",revoked\n"], "digests.csv"));
 	})`, nil)
 	a.li.WaitText("table", "列名无法识别")
 }
 
-// revokedCertificate ends one of the authority's two certificates, first in order and then by a theft.
-func (a *archive) revokedCertificate() {
-	a.publish(func(l *list.List) { l.ApprovalAbove = 0 })
+// revokeCertificate first supersedes, then revokes one of the authority's two certificates.
+func (a *archive) revokeCertificate() {
+	a.publishTrustList(func(l *list.List) { l.ApprovalAbove = 0 })
 	subject := statuslog.CertificateSubject(a.police.Certificate.Issuer(), a.police.Certificate.SerialDER)
 	for _, tt := range []struct {
 		status, headline string
@@ -497,16 +504,16 @@ func (a *archive) revokedCertificate() {
 		}
 
 		in := api.Events{Authority: a.police.Code, Events: []api.Event{event}}
-		trusttest.Must(a.here.Client.PushEvents(a.Context(), a.police.Token, in))
-		a.wantElsewhere(tt.result, "one.pdf")
-		a.li.Navigate(browsertest.URL(a.here, "issue.html"))
+		trusttest.Must(a.localNode.Client.PushEvents(a.Context(), a.police.Token, in))
+		a.waitForRemoteResult(tt.result, "one.pdf")
+		a.li.Navigate(browsertest.URL(a.localNode, "issue.html"))
 		a.li.WaitText("h1", tt.headline)
 	}
 }
 
-func (a *archive) heartbeat(age time.Duration) {
-	profile := trusttest.Must(a.here.Client.AuthorityProfile(a.Context(), a.police.Token))
+func (a *archive) sendHeartbeatWithAge(age time.Duration) {
+	profile := trusttest.Must(a.localNode.Client.AuthorityProfile(a.Context(), a.police.Token))
 	beat := profile.NewHeartbeat("main", time.Now().Add(-age))
 	beat.Batch = profile.LastBatch
-	trusttest.Must(a.here.Client.PushHeartbeat(a.Context(), a.police.Token, beat))
+	trusttest.Must(a.localNode.Client.PushHeartbeat(a.Context(), a.police.Token, beat))
 }

@@ -58,12 +58,12 @@ func newFolderTest(t *testing.T, language string) *folderTest {
 // signInAt opens the page of a new officer at the node's address base.
 func (f *folderTest) signInAt(base, officer string) *browsertest.Page {
 	p := browsertest.Open(f.T, base+"/console/issue.html?lang="+f.language, browsertest.PreloadScript(captureExports))
-	p.SignIn(browsertest.AddToken(f, f.here, officer, f.police.Code))
+	p.SignIn(browsertest.AddToken(f, f.localNode, officer, f.police.Code))
 	p.Wait(`document.querySelector("#q")`)
 	return p
 }
 
-func (f *folderTest) text(zh, en string) string {
+func (f *folderTest) localize(zh, en string) string {
 	if f.language == "en" {
 		return en
 	}
@@ -71,19 +71,19 @@ func (f *folderTest) text(zh, en string) string {
 	return zh
 }
 
-// see waits for a text, and audits the screen.
-func (f *folderTest) see(state, zh, en string) {
+// waitForScreen waits for a text, and audits the screen.
+func (f *folderTest) waitForScreen(state, zh, en string) {
 	f.Helper()
-	f.page.WaitText("#main", f.text(zh, en))
+	f.page.WaitText("#main", f.localize(zh, en))
 	f.page.Audit("folder-" + state + "-" + f.language)
 }
 
 func (f *folderTest) press(zh, en string) {
 	f.Helper()
-	f.page.Press(f.text(zh, en))
+	f.page.Press(f.localize(zh, en))
 }
 
-func (f *folderTest) save(name string, data []byte) {
+func (f *folderTest) saveFile(name string, data []byte) {
 	f.files[name] = data
 	if err := os.WriteFile(filepath.Join(f.dir, name), data, 0o600); err != nil {
 		f.Fatal(err)
@@ -92,7 +92,7 @@ func (f *folderTest) save(name string, data []byte) {
 
 func (f *folderTest) signature() ofdtest.Value {
 	signer := ofdtest.Identity{Certificate: f.police.Certificate, Key: f.police.Key}
-	return ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: f.f.Now()}
+	return ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: f.federation.Now()}
 }
 
 // savePDF seals a permit once for each name, and saves each revision.
@@ -100,12 +100,12 @@ func (f *folderTest) savePDF(text string, names ...string) {
 	file := pdfbuild.New(pdfbuild.Page{Lines: []string{text}})
 	for _, name := range names {
 		file = pdftest.Seal(f, file, pdftest.SignatureSpec{Value: f.signature()})
-		f.save(name, file.Data)
+		f.saveFile(name, file.Data)
 	}
 }
 
 func (f *folderTest) saveOFD(name string, document ofdtest.Files) {
-	f.save(name, document.Sign(f, ofdtest.SignOptions{Value: f.signature()}).Zip(f))
+	f.saveFile(name, document.Sign(f, ofdtest.SignOptions{Value: f.signature()}).Zip(f))
 }
 
 // goHome opens the home screen without reloading the page.
@@ -113,8 +113,8 @@ func goHome(p *browsertest.Page) {
 	p.Eval(`import(new URL("issue/screen.js", location)).then(({ navigate }) => void navigate("home"))`, nil)
 }
 
-// choose gives files from the disk to the home screen.
-func (f *folderTest) choose(p *browsertest.Page, names ...string) {
+// chooseFiles gives files from the disk to the home screen.
+func (f *folderTest) chooseFiles(p *browsertest.Page, names ...string) {
 	var paths []string
 	for _, name := range names {
 		paths = append(paths, filepath.Join(f.dir, name))
@@ -124,7 +124,7 @@ func (f *folderTest) choose(p *browsertest.Page, names ...string) {
 	p.Upload("#files", paths...)
 }
 
-func (f *folderTest) paste(text string) {
+func (f *folderTest) pasteOnHomeScreen(text string) {
 	goHome(f.page)
 	f.page.Eval(fmt.Sprintf(`{
 		const event = new Event("paste");
@@ -154,10 +154,10 @@ func fillEmptyDates(p *browsertest.Page, date string) {
 	p.Wait(`[...document.querySelectorAll("td .date")].every((field) => field.value)`)
 }
 
-// wantExpiry checks the last day of a file in the other province. The day of a permanent file is "".
-func (f *folderTest) wantExpiry(name, want string) {
+// assertExpiry checks the last day of a file in the other province. The day of a permanent file is "".
+func (f *folderTest) assertExpiry(name, want string) {
 	f.Helper()
-	v := trusttest.Must(f.elsewhere.Client.Verify(f.Context(), verdict.Request{Credential: string(f.files[name])}))
+	v := trusttest.Must(f.remoteNode.Client.Verify(f.Context(), verdict.Request{Credential: string(f.files[name])}))
 	got := ""
 	if !v.Credential.Expires.IsZero() {
 		got = time.Unix(int64(v.Credential.Expires), 0).In(trust.ChinaZone).Format(time.DateOnly)
@@ -174,7 +174,7 @@ func (f *folderTest) exportLedger() map[string][]string {
 	f.press("导出台账", "Export the ledger")
 	var text string
 	f.page.Eval(`exported.arrayBuffer().then((b) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(b))`, &text)
-	f.save("ledger.csv", []byte(text))
+	f.saveFile("ledger.csv", []byte(text))
 	text, hasMark := strings.CutPrefix(text, "\ufeff")
 	if !hasMark {
 		f.Error("the ledger has no byte order mark, so Excel would read it as GBK")
@@ -199,7 +199,7 @@ func TestFolder(t *testing.T) {
 			f := newFolderTest(t, language)
 			site := servers.NginxSite{
 				ConfigFile: "../../../deploy/nginx/hutong.conf",
-				Nodes:      []string{f.here.APIAddress()},
+				Nodes:      []string{f.localNode.APIAddress()},
 				Path:       "/hutong",
 				Port:       trusttest.Must(freeports.Allocate(1))[0],
 			}
@@ -210,7 +210,7 @@ func TestFolder(t *testing.T) {
 			}
 
 			f.saveOFD("f.ofd", ofdtest.Files(specimen.Document("证照名称", "采矿许可证", "有效期至", "20970304")))
-			f.see("home-empty", "尚未确认任何文件", "No files have been affirmed yet")
+			f.waitForScreen("home-empty", "尚未确认任何文件", "No files have been affirmed yet")
 
 			f.typeDates()
 			f.leaveAndReturn()
@@ -225,8 +225,8 @@ func TestFolder(t *testing.T) {
 			f.correctToFinalStatus()
 			f.showActivity()
 			f.rejectConnectorProposal()
-			f.showHold()
-			f.wantNoChecksCounted()
+			f.showHeldChange()
+			f.assertNoChecksCounted()
 		})
 	}
 }
@@ -234,7 +234,7 @@ func TestFolder(t *testing.T) {
 // typeDates walks through the list with the keyboard, with each document beside it.
 func (f *folderTest) typeDates() {
 	p := f.page
-	f.choose(p, smallFolder...)
+	f.chooseFiles(p, smallFolder...)
 	clickOn(p, `[aria-label="d.pdf"]`)
 	p.Wait(fmt.Sprintf(`audit.focus(%q, "")`, dateField("a.pdf")))
 	p.SendKeys(kb.F2)
@@ -249,7 +249,7 @@ func (f *folderTest) typeDates() {
 	}
 
 	p.Wait(`document.querySelector(".preview img") && document.activeElement.value === "2097-03-04"`)
-	wantRow(p, "e.pdf", f.text("日期无法识别", "Skipped: invalid date"))
+	waitForRow(p, "e.pdf", f.localize("日期无法识别", "Skipped: invalid date"))
 }
 
 // leaveAndReturn keeps the typed dates while a file is open, and while another folder is offered.
@@ -261,48 +261,48 @@ func (f *folderTest) leaveAndReturn() {
 	p.Eval("history.back()", nil)
 	p.Wait(`document.activeElement.value === "2099/1/2"`)
 
-	f.choose(p, "a.pdf", "b.pdf")
-	f.see("discard", "已填的 4 个日期尚未提交", "Dates entered but not yet sent: 4")
+	f.chooseFiles(p, "a.pdf", "b.pdf")
+	f.waitForScreen("discard", "已填的 4 个日期尚未提交", "Dates entered but not yet sent: 4")
 	f.press("返回文件清单", "Back to the list")
-	f.see("review", "确认签发：4 份文件", "Affirm: 4 files")
+	f.waitForScreen("review", "确认签发：4 份文件", "Affirm: 4 files")
 }
 
 func (f *folderTest) affirmWithOwnDates() {
 	p := f.page
 	confirmChange(p)
-	f.see("results", "7 份文件，4 份已确认签发", "4 of 7 files affirmed")
-	wantRow(p, "c.pdf", f.text("已记录；已过有效期", "Recorded; its expiry date has passed"))
-	f.wantElsewhere(verdict.Valid, "a.pdf", "b.pdf", "f.ofd")
-	f.wantElsewhere(verdict.Invalid, "c.pdf")
-	f.wantElsewhere(verdict.Indeterminate, formulaName, "d.pdf", "e.pdf")
-	f.wantExpiry("a.pdf", "2098-06-30")
-	f.wantExpiry("b.pdf", "2099-01-02")
-	f.wantExpiry("c.pdf", "2024-06-30")
-	f.wantExpiry("f.ofd", "2097-03-04")
+	f.waitForScreen("results", "7 份文件，4 份已确认签发", "4 of 7 files affirmed")
+	waitForRow(p, "c.pdf", f.localize("已记录；已过有效期", "Recorded; its expiry date has passed"))
+	f.waitForRemoteResult(verdict.Valid, "a.pdf", "b.pdf", "f.ofd")
+	f.waitForRemoteResult(verdict.Invalid, "c.pdf")
+	f.waitForRemoteResult(verdict.Indeterminate, formulaName, "d.pdf", "e.pdf")
+	f.assertExpiry("a.pdf", "2098-06-30")
+	f.assertExpiry("b.pdf", "2099-01-02")
+	f.assertExpiry("c.pdf", "2024-06-30")
+	f.assertExpiry("f.ofd", "2097-03-04")
 
 	// The corrected row does not renew the expired one.
 	f.press("继续办理", "Continue with the list")
-	p.Fill(dateField("e.pdf"), f.text("长期", "never"))
+	p.Fill(dateField("e.pdf"), f.localize("长期", "never"))
 	confirmChange(p)
-	p.WaitText("h1", f.text("5 份已确认签发", "5 of 7"))
+	p.WaitText("h1", f.localize("5 份已确认签发", "5 of 7"))
 	p.Wait("!" + warnsBeforeLeaving)
-	f.wantElsewhere(verdict.Valid, "e.pdf")
-	f.wantExpiry("e.pdf", "")
-	f.wantExpiry("c.pdf", "2024-06-30")
+	f.waitForRemoteResult(verdict.Valid, "e.pdf")
+	f.assertExpiry("e.pdf", "")
+	f.assertExpiry("c.pdf", "2024-06-30")
 }
 
 func (f *folderTest) dropAgainAndExport() {
-	f.choose(f.page, smallFolder...)
+	f.chooseFiles(f.page, smallFolder...)
 	confirmChange(f.page)
-	wantRow(f.page, "a.pdf", f.text("无变化", "nothing changed"))
-	f.wantBatches(2)
+	waitForRow(f.page, "a.pdf", f.localize("无变化", "nothing changed"))
+	f.assertBatchCount(2)
 
 	ledger := f.exportLedger()
 	for name, want := range map[string][]string{
-		"a.pdf":           {f.text("有效", "Valid"), "2098-06-30"},
-		"c.pdf":           {f.text("已过期", "Expired"), "2024-06-30"},
-		"e.pdf":           {f.text("有效", "Valid"), f.text("长期", "never")},
-		"'" + formulaName: {f.text("尚未确认", "Not affirmed"), ""},
+		"a.pdf":           {f.localize("有效", "Valid"), "2098-06-30"},
+		"c.pdf":           {f.localize("已过期", "Expired"), "2024-06-30"},
+		"e.pdf":           {f.localize("有效", "Valid"), f.localize("长期", "never")},
+		"'" + formulaName: {f.localize("尚未确认", "Not affirmed"), ""},
 	} {
 		if row := ledger[name]; row == nil || !slices.Equal(row[3:5], want) {
 			f.Errorf("the ledger's row for %s = %q, want %q", name, row, want)
@@ -312,75 +312,75 @@ func (f *folderTest) dropAgainAndExport() {
 
 // previewSingleFile audits the preview in a list where the Tab key cannot replace the document.
 func (f *folderTest) previewSingleFile() {
-	f.choose(f.page, "f.ofd")
+	f.chooseFiles(f.page, "f.ofd")
 	f.press("修改有效期", "Change the expiry date")
 	f.page.Fill(dateField("f.ofd"), "never")
 	f.page.SendKeys(kb.F2)
 	f.page.Wait(`document.querySelector(".preview img")`)
-	f.see("preview", "以文件载明的期限为准", "the date stated in the file applies")
+	f.waitForScreen("preview", "以文件载明的期限为准", "the date stated in the file applies")
 }
 
 // refuseTables uploads the ledger, an edited ledger, and a table that would lift a status.
 func (f *folderTest) refuseTables() {
 	_, rows, _ := strings.Cut(string(f.files["ledger.csv"]), "\n")
-	f.save("edited.csv", []byte("file,digest,identifier,status,expires,reason\n"+rows))
-	f.save("valid.csv", fmt.Appendf(nil, "identifier,handle,status\n%s,,valid\n,%032x,revoked\n", f.identifier, 1))
+	f.saveFile("edited.csv", []byte("file,digest,identifier,status,expires,reason\n"+rows))
+	f.saveFile("valid.csv", fmt.Appendf(nil, "identifier,handle,status\n%s,,valid\n,%032x,revoked\n", f.identifier, 1))
 	for _, table := range []struct{ name, zh, en string }{
 		{"ledger", "台账只供查阅", "cannot be uploaded"},
 		{"edited", "列名无法识别", "has an unknown name"},
 		{"valid", "不能恢复证照", "cannot reinstate licences"},
 	} {
-		f.choose(f.page, table.name+".csv")
-		f.see("upload-"+table.name, table.zh, table.en)
+		f.chooseFiles(f.page, table.name+".csv")
+		f.waitForScreen("upload-"+table.name, table.zh, table.en)
 		f.page.Wait(`!document.querySelector("button.final")`)
 	}
 
-	f.wantBatches(2)
+	f.assertBatchCount(2)
 }
 
 // confirmOutdatedList confirms a list after a colleague has changed three of its four files.
 func (f *folderTest) confirmOutdatedList() {
-	f.choose(f.page, formulaName, "a.pdf", "b.pdf", "d.pdf")
+	f.chooseFiles(f.page, formulaName, "a.pdf", "b.pdf", "d.pdf")
 	fillEmptyDates(f.page, "2095-01-01")
 
-	colleague := f.signInAt("http://"+f.here.APIAddress(), "wang")
+	colleague := f.signInAt("http://"+f.localNode.APIAddress(), "wang")
 	for name, action := range map[string]string{
-		"a.pdf": f.text("修改有效期", "Change the expiry date"),
-		"d.pdf": f.text("确认签发", "Affirm"),
+		"a.pdf": f.localize("修改有效期", "Change the expiry date"),
+		"d.pdf": f.localize("确认签发", "Affirm"),
 	} {
-		f.choose(colleague, name)
+		f.chooseFiles(colleague, name)
 		colleague.Press(action)
 		colleague.Fill(dateField(name), "2099-09-09")
 		confirmChange(colleague)
-		colleague.WaitText("h1", f.text("1 份已确认签发", "1 of 1 file affirmed"))
+		colleague.WaitText("h1", f.localize("1 份已确认签发", "1 of 1 file affirmed"))
 	}
 
-	f.choose(colleague, "b.pdf")
-	colleague.Press(f.text("暂扣", "Suspend"))
+	f.chooseFiles(colleague, "b.pdf")
+	colleague.Press(f.localize("暂扣", "Suspend"))
 	confirmChange(colleague)
-	colleague.WaitText("h1", f.text("全国已暂扣", "Suspended nationwide"))
+	colleague.WaitText("h1", f.localize("全国已暂扣", "Suspended nationwide"))
 
 	confirmChange(f.page)
-	f.see("conflict", "1 份已确认签发", "1 of 4 files affirmed")
+	f.waitForScreen("conflict", "1 份已确认签发", "1 of 4 files affirmed")
 	for _, name := range []string{"a.pdf", "b.pdf", "d.pdf"} {
-		wantRow(f.page, name, f.text("冲突", "Conflict"))
+		waitForRow(f.page, name, f.localize("冲突", "Conflict"))
 	}
 
-	f.wantElsewhere(verdict.Valid, formulaName)
-	f.wantElsewhere(verdict.Invalid, "b.pdf")
-	f.wantExpiry("a.pdf", "2099-09-09")
-	f.wantExpiry("d.pdf", "2099-09-09")
+	f.waitForRemoteResult(verdict.Valid, formulaName)
+	f.waitForRemoteResult(verdict.Invalid, "b.pdf")
+	f.assertExpiry("a.pdf", "2099-09-09")
+	f.assertExpiry("d.pdf", "2099-09-09")
 }
 
 // revokeLostFile has only the ledger's row of a file that was sealed twice.
 func (f *folderTest) revokeLostFile() {
 	p := f.page
 	f.savePDF("Lost permit", "first.pdf", "lost.pdf")
-	f.choose(p, "first.pdf", "lost.pdf")
+	f.chooseFiles(p, "first.pdf", "lost.pdf")
 	fillEmptyDates(p, "2099-01-01")
 	confirmChange(p)
 	p.Wait(`document.querySelector(".files.whole")`)
-	f.wantElsewhere(verdict.Valid, "first.pdf", "lost.pdf")
+	f.waitForRemoteResult(verdict.Valid, "first.pdf", "lost.pdf")
 	ledger := f.exportLedger()
 	row := ledger["lost.pdf"]
 	digests := row[1]
@@ -390,72 +390,72 @@ func (f *folderTest) revokeLostFile() {
 	}
 
 	p.Press("lost.pdf")
-	p.WaitText(".notice", f.text("列入清单后被改动", "after it was listed"))
+	p.WaitText(".notice", f.localize("列入清单后被改动", "after it was listed"))
 
 	twoCells := digests + "\r\n" + ledger["first.pdf"][1] + "\r\n"
-	f.paste(twoCells)
-	p.WaitText(".notice", f.text("一次只能粘贴", "one row of the ledger at a time"))
+	f.pasteOnHomeScreen(twoCells)
+	p.WaitText(".notice", f.localize("一次只能粘贴", "one row of the ledger at a time"))
 	clickOn(p, "#q") // makes the field editable
 	p.Wait(fmt.Sprintf(`!document.querySelector("#q").dispatchEvent(
 		Object.assign(new Event("paste", { cancelable: true }), { clipboardData: { getData: () => %q } })
 	)`, twoCells))
 
 	truncated := digests[:len(digests)-16]
-	f.paste(truncated)
+	f.pasteOnHomeScreen(truncated)
 	f.press("查找", "Find")
-	p.WaitText(".notice", f.text("完整的摘要", "complete set of digests"))
-	f.paste(truncated + strings.Repeat("0", 16))
-	f.see("unknown-digest", "没有找到这些摘要", "No record matches these digests")
+	p.WaitText(".notice", f.localize("完整的摘要", "complete set of digests"))
+	f.pasteOnHomeScreen(truncated + strings.Repeat("0", 16))
+	f.waitForScreen("unknown-digest", "没有找到这些摘要", "No record matches these digests")
 
-	f.paste(strings.Join(row, "\t"))
-	f.see("digests", "状态记录：有效", "Recorded status: valid")
+	f.pasteOnHomeScreen(strings.Join(row, "\t"))
+	f.waitForScreen("digests", "状态记录：有效", "Recorded status: valid")
 	f.press("吊销、注销", "Revoke, cancel")
-	p.WaitText(".says", f.text("只影响这份文件", "only this file"))
+	p.WaitText(".says", f.localize("只影响这份文件", "only this file"))
 	f.confirmWithoutPromise()
-	f.wantElsewhere(verdict.Invalid, "first.pdf", "lost.pdf")
+	f.waitForRemoteResult(verdict.Invalid, "first.pdf", "lost.pdf")
 }
 
 // confirmWithoutPromise checks that the page names no verdict before a change, and no success after it.
 func (f *folderTest) confirmWithoutPromise() {
 	f.page.Wait(`document.querySelector(".says") && !document.querySelector(".says .shown")`)
 	confirmChange(f.page)
-	f.page.WaitText("h1", f.text("已记录，各省均已收到", "Recorded, and received"))
+	f.page.WaitText("h1", f.localize("已记录，各省均已收到", "Recorded, and received"))
 	f.page.Wait(`!document.querySelector(".state .sign.ok")`)
 }
 
 // promiseOnlyWhatWasChecked makes two revocations that leave the holder's file valid.
 func (f *folderTest) promiseOnlyWhatWasChecked() {
-	f.paste(f.identifier)
+	f.pasteOnHomeScreen(f.identifier)
 	f.press("查找", "Find")
 	f.press("吊销、注销", "Revoke, cancel")
-	f.see("identifier", "已确认的文件仍然有效", "affirmed files remain valid")
+	f.waitForScreen("identifier", "已确认的文件仍然有效", "affirmed files remain valid")
 	f.confirmWithoutPromise()
-	f.see("identifier-revoked", "已确认的文件仍然有效", "affirmed files remain valid")
+	f.waitForScreen("identifier-revoked", "已确认的文件仍然有效", "affirmed files remain valid")
 
 	f.savePDF("Generated again", "regenerated.pdf")
-	f.choose(f.page, "regenerated.pdf")
+	f.chooseFiles(f.page, "regenerated.pdf")
 	f.press("吊销、注销", "Revoke, cancel")
-	f.see("regenerated", "从未确认过", "never affirmed")
+	f.waitForScreen("regenerated", "从未确认过", "never affirmed")
 	confirmChange(f.page)
-	f.see("regenerated-revoked", "已记录，各省均已收到", "Recorded, and received")
+	f.waitForScreen("regenerated-revoked", "已记录，各省均已收到", "Recorded, and received")
 	f.page.Wait(`document.querySelector(".state .sign.open")`)
-	f.wantElsewhere(verdict.Invalid, "regenerated.pdf")
+	f.waitForRemoteResult(verdict.Invalid, "regenerated.pdf")
 }
 
 func (f *folderTest) withdrawOneCopy() {
-	f.choose(f.page, "d.pdf")
+	f.chooseFiles(f.page, "d.pdf")
 	f.press("仅作废这份文件", "Withdraw only this copy")
 	confirmChange(f.page)
-	f.see("withdrawn", "全国已变更", "Superseded nationwide")
-	f.wantElsewhere(verdict.Invalid, "d.pdf")
+	f.waitForScreen("withdrawn", "全国已变更", "Superseded nationwide")
+	f.waitForRemoteResult(verdict.Invalid, "d.pdf")
 }
 
 func (f *folderTest) correctToFinalStatus() {
-	f.choose(f.page, "d.pdf")
+	f.chooseFiles(f.page, "d.pdf")
 	f.press("更正", "Correct")
 	clickOn(f.page, "#revoked")
 	confirmChange(f.page)
-	f.page.WaitText("h1", f.text("全国已吊销", "Revoked nationwide"))
+	f.page.WaitText("h1", f.localize("全国已吊销", "Revoked nationwide"))
 }
 
 // connectorEvents returns a change as a connector sends it.
@@ -465,41 +465,41 @@ func (f *folderTest) connectorEvents(handle int, status string) api.Events {
 }
 
 func (f *folderTest) showActivity() {
-	trusttest.Must(f.here.Client.PushEvents(f.Context(), f.police.Token, f.connectorEvents(1, "cancelled")))
+	trusttest.Must(f.localNode.Client.PushEvents(f.Context(), f.police.Token, f.connectorEvents(1, "cancelled")))
 	goHome(f.page)
-	wantRow(f.page, f.text("注销（证照）", "Cancel (licences)"), f.text("police（连接器）", "police (connector)"))
-	f.page.WaitText(".activity tr:last-child", f.text("确认签发（文件）\t4\tli", "Affirm (files)\t4\tli"))
-	f.see("home", "本机关状态正常", "in good standing")
+	waitForRow(f.page, f.localize("注销（证照）", "Cancel (licences)"), f.localize("police（连接器）", "police (connector)"))
+	f.page.WaitText(".activity tr:last-child", f.localize("确认签发（文件）\t4\tli", "Affirm (files)\t4\tli"))
+	f.waitForScreen("home", "本机关状态正常", "in good standing")
 
 	clickOn(f.page, ".activity tbody tr:last-child button")
-	f.see("activity-detail", "确认签发（文件）；记录数：4；经办人：li", "Affirm (files); Records: 4; Made by: li")
+	f.waitForScreen("activity-detail", "确认签发（文件）；记录数：4；经办人：li", "Affirm (files); Records: 4; Made by: li")
 }
 
-func (f *folderTest) showHold() {
+func (f *folderTest) showHeldChange() {
 	mark := f.connectorEvents(3, "other")
 	mark.Events[0].SourceStatusCode = "sync:unconfirmed"
-	trusttest.Must(f.here.Client.PushEvents(f.Context(), f.police.Token, mark))
+	trusttest.Must(f.localNode.Client.PushEvents(f.Context(), f.police.Token, mark))
 	goHome(f.page)
-	f.page.WaitText(".todo", f.text("1 份证照或文件的变更等待确认", "waiting for confirmation: 1"))
+	f.page.WaitText(".todo", f.localize("1 份证照或文件的变更等待确认", "waiting for confirmation: 1"))
 }
 
-// wantNoChecksCounted checks that the officer's work is not in the operator's usage figures.
-func (f *folderTest) wantNoChecksCounted() {
-	metrics := string(trusttest.Must(f.here.Client.FetchRaw(f.Context(), "/metrics")))
+// assertNoChecksCounted checks that the officer's work is not in the operator's usage figures.
+func (f *folderTest) assertNoChecksCounted() {
+	metrics := string(trusttest.Must(f.localNode.Client.FetchRaw(f.Context(), "/metrics")))
 	if got := regexp.MustCompile(`(?m)^hutong_verdicts_total.* [1-9]\d*$`).FindAllString(metrics, -1); got != nil {
 		f.Errorf("counts of checks = %q, want none", got)
 	}
 }
 
 func (f *folderTest) rejectConnectorProposal() {
-	f.publish(func(l *list.List) { l.ApprovalAbove = 100 })
-	trusttest.Must(f.here.Client.Propose(f.Context(), f.police.Token, "key", f.connectorEvents(2, "cancelled")))
+	f.publishTrustList(func(l *list.List) { l.ApprovalAbove = 100 })
+	trusttest.Must(f.localNode.Client.Propose(f.Context(), f.police.Token, "key", f.connectorEvents(2, "cancelled")))
 	goHome(f.page)
 	f.press("复核", "Review")
-	f.see("connector-proposal", "改正相应记录之前", "until its row is corrected")
+	f.waitForScreen("connector-proposal", "改正相应记录之前", "until its row is corrected")
 	f.press("退回", "Reject")
-	f.page.WaitText("h1", f.text("已退回", "Rejected"))
-	f.page.WaitText(".notice", f.text("改正相应记录之前", "until its row is corrected"))
+	f.page.WaitText("h1", f.localize("已退回", "Rejected"))
+	f.page.WaitText(".notice", f.localize("改正相应记录之前", "until its row is corrected"))
 }
 
 // pasteCells pastes rows of a spreadsheet as Excel does, together with a picture of them.
@@ -518,7 +518,7 @@ func TestFirstArchive(t *testing.T) {
 	for _, language := range []string{"zh", "en"} {
 		t.Run(language, func(t *testing.T) {
 			f := newFolderTest(t, language)
-			f.page = f.signInAt("http://"+f.here.APIAddress(), "li")
+			f.page = f.signInAt("http://"+f.localNode.APIAddress(), "li")
 			f.revokeBeforeAffirming()
 			f.pasteDates()
 			f.cancelLinkedCopy()
@@ -531,19 +531,19 @@ func TestFirstArchive(t *testing.T) {
 func (f *folderTest) revokeBeforeAffirming() {
 	f.savePDF("Revoked permit", "revoked.pdf")
 	f.savePDF("Permit in force", "affirmed.pdf")
-	f.choose(f.page, "affirmed.pdf", "revoked.pdf")
+	f.chooseFiles(f.page, "affirmed.pdf", "revoked.pdf")
 	fillEmptyDates(f.page, "2099-01-01")
 	clickOn(f.page, `[aria-label="revoked.pdf"]`)
-	f.see("unticked", "取消勾选不会留下记录", "Unticking records nothing")
+	f.waitForScreen("unticked", "取消勾选不会留下记录", "Unticking records nothing")
 	confirmChange(f.page)
 	f.page.Wait(`document.querySelector(".files.whole")`)
-	f.see("unticked-results", "办理暂扣、吊销或注销", "suspend, revoke or cancel it")
+	f.waitForScreen("unticked-results", "办理暂扣、吊销或注销", "suspend, revoke or cancel it")
 
 	f.press("继续办理", "Continue with the list")
 	clickOn(f.page, "#revoke")
 	clickOn(f.page, `[aria-label="revoked.pdf"]`)
 	confirmChange(f.page)
-	f.see("revoked-unaffirmed", "2 份文件，1 份已吊销", "1 of 2 files revoked")
+	f.waitForScreen("revoked-unaffirmed", "2 份文件，1 份已吊销", "1 of 2 files revoked")
 }
 
 func (f *folderTest) pasteDates() {
@@ -553,7 +553,7 @@ func (f *folderTest) pasteDates() {
 	}
 
 	f.saveOFD("twin.ofd", ofdtest.Document("备注", "twin"))
-	f.choose(f.page, append(names, "twin.ofd", "affirmed.pdf", "revoked.pdf")...)
+	f.chooseFiles(f.page, append(names, "twin.ofd", "affirmed.pdf", "revoked.pdf")...)
 	f.page.Fill(dateField("typed.pdf"), "2097-01-01")
 	f.pasteCells(
 		"文件名\t有效期至",
@@ -568,54 +568,54 @@ func (f *folderTest) pasteDates() {
 		"twice.pdf\t2095/1/1",
 		"twin.pdf\t2020/1/1\t2096/1/1",
 	)
-	wantRow(f.page, "far.pdf", f.text("请核对年份", "check the year"))
-	f.page.WaitText("#main", f.text("（已忽略 1 项）：文件名", "No such file (1 ignored): 文件名"))
-	f.page.WaitText("#main", f.text("扩展名（已忽略 1 项）：twin", "the extension (1 ignored): twin"))
-	f.see("pasted", "已填入 3 个日期", "Dates filled in: 3")
+	waitForRow(f.page, "far.pdf", f.localize("请核对年份", "check the year"))
+	f.page.WaitText("#main", f.localize("（已忽略 1 项）：文件名", "No such file (1 ignored): 文件名"))
+	f.page.WaitText("#main", f.localize("扩展名（已忽略 1 项）：twin", "the extension (1 ignored): twin"))
+	f.waitForScreen("pasted", "已填入 3 个日期", "Dates filled in: 3")
 	confirmChange(f.page)
-	f.page.WaitText("h1", f.text("5 份已确认签发", "5 of 9 files affirmed"))
-	f.wantElsewhere(verdict.Valid, "dated.pdf", "permanent.pdf", "typed.pdf", "far.pdf")
-	f.wantElsewhere(verdict.Indeterminate, "twin.pdf", "twin.ofd", "twice.pdf")
-	f.wantElsewhere(verdict.Invalid, "revoked.pdf")
-	f.wantExpiry("dated.pdf", "2098-06-30")
-	f.wantExpiry("typed.pdf", "2097-01-01")
-	f.wantExpiry("affirmed.pdf", "2099-01-01")
+	f.page.WaitText("h1", f.localize("5 份已确认签发", "5 of 9 files affirmed"))
+	f.waitForRemoteResult(verdict.Valid, "dated.pdf", "permanent.pdf", "typed.pdf", "far.pdf")
+	f.waitForRemoteResult(verdict.Indeterminate, "twin.pdf", "twin.ofd", "twice.pdf")
+	f.waitForRemoteResult(verdict.Invalid, "revoked.pdf")
+	f.assertExpiry("dated.pdf", "2098-06-30")
+	f.assertExpiry("typed.pdf", "2097-01-01")
+	f.assertExpiry("affirmed.pdf", "2099-01-01")
 }
 
 func (f *folderTest) cancelLinkedCopy() {
 	f.savePDF("Linked permit", "linked.pdf")
 	affirmation := client.Affirmation{File: string(f.files["linked.pdf"]), Expires: "2099-01-01"}
-	draft := trusttest.Must(f.here.Client.DraftAffirmation(f.Context(), f.police.Token, affirmation))
+	draft := trusttest.Must(f.localNode.Client.DraftAffirmation(f.Context(), f.police.Token, affirmation))
 	draft.Events[0].Identifier = f.identifier
 	request := api.Events{Authority: f.police.Code, Events: draft.Events}
-	trusttest.Must(f.here.Client.PushEvents(f.Context(), f.police.Token, request))
+	trusttest.Must(f.localNode.Client.PushEvents(f.Context(), f.police.Token, request))
 
-	f.choose(f.page, "linked.pdf")
+	f.chooseFiles(f.page, "linked.pdf")
 	f.press("吊销、注销", "Revoke, cancel")
 	clickOn(f.page, "#cancelled")
-	f.see("cancel-linked", "包括延续后换发的新证", "including a renewed one")
+	f.waitForScreen("cancel-linked", "包括延续后换发的新证", "including a renewed one")
 }
 
 func (f *folderTest) affirmBesideConnector() {
-	f.publish(func(l *list.List) {
+	f.publishTrustList(func(l *list.List) {
 		for i := range l.Anchors {
 			if l.Anchors[i].Authority == f.police.Code {
 				l.Anchors[i].StatusCoverage.Interval = 3600
 			}
 		}
 	})
-	f.heartbeat(0)
+	f.sendHeartbeatWithAge(0)
 
-	f.choose(f.page, "twin.pdf", "dated.pdf")
+	f.chooseFiles(f.page, "twin.pdf", "dated.pdf")
 	fillEmptyDates(f.page, "2099-01-01")
-	wantRow(f.page, "twin.pdf", f.text("请加入数据表", "add it to the table"))
-	f.see("connector", "1 份文件不予提交", "1 file will not be sent, because your authority has a connector")
+	waitForRow(f.page, "twin.pdf", f.localize("请加入数据表", "add it to the table"))
+	f.waitForScreen("connector", "1 份文件不予提交", "1 file will not be sent, because your authority has a connector")
 	clickOn(f.page, "#unlisted")
-	f.see("unlisted", "标记为表外文件。", "Marked as unlisted.")
+	f.waitForScreen("unlisted", "标记为表外文件。", "Marked as unlisted.")
 	confirmChange(f.page)
-	f.page.WaitText("h1", f.text("2 份已确认签发", "2 of 2 files affirmed"))
+	f.page.WaitText("h1", f.localize("2 份已确认签发", "2 of 2 files affirmed"))
 	for _, name := range []string{"twin.pdf", "dated.pdf"} {
-		history := trusttest.Must(f.here.Client.FileHistory(f.Context(), f.police.Token, f.files[name]))
+		history := trusttest.Must(f.localNode.Client.FileHistory(f.Context(), f.police.Token, f.files[name]))
 		if got := history.Terms.SourceStatusCode; got != statement.UnlistedStatusCode {
 			f.Errorf("the source status code of %s = %q, want unlisted", name, got)
 		}
@@ -624,11 +624,11 @@ func (f *folderTest) affirmBesideConnector() {
 
 // checkPermanentFile reads a declared and an unknown expiry date at a counter, and on its receipts.
 func (f *folderTest) checkPermanentFile() {
-	p := browsertest.Open(f.T, "http://"+f.here.APIAddress()+"/console/check.html?lang="+f.language)
-	f.save("licence.ofd", f.files["licence.ofd"])
+	p := browsertest.Open(f.T, "http://"+f.localNode.APIAddress()+"/console/check.html?lang="+f.language)
+	f.saveFile("licence.ofd", f.files["licence.ofd"])
 	for name, want := range map[string]string{
-		"permanent.pdf": f.text("长期（签发机关声明）", "Permanent (declared by the issuer)"),
-		"licence.ofd":   f.text("未掌握，请核对证面日期", "Not known; check the date on the document"),
+		"permanent.pdf": f.localize("长期（签发机关声明）", "Permanent (declared by the issuer)"),
+		"licence.ofd":   f.localize("未掌握，请核对证面日期", "Not known; check the date on the document"),
 	} {
 		p.Upload("#files", filepath.Join(f.dir, name))
 		p.WaitText(".verdict.ok .facts", want)
@@ -643,15 +643,15 @@ func (f *folderTest) checkPermanentFile() {
 
 func TestFolderFollowsChangeByDigest(t *testing.T) {
 	f := newFolderTest(t, "en")
-	f.page = f.signInAt("http://"+f.here.APIAddress(), "li")
+	f.page = f.signInAt("http://"+f.localNode.APIAddress(), "li")
 	f.savePDF("Revoked permit", "first.pdf", "second.pdf")
 	f.savePDF("Other permit", "other.pdf")
-	f.choose(f.page, "first.pdf", "second.pdf", "other.pdf")
+	f.chooseFiles(f.page, "first.pdf", "second.pdf", "other.pdf")
 	fillEmptyDates(f.page, "2099-01-01")
 	confirmChange(f.page)
 	f.page.WaitText("h1", "3 of 3 files affirmed")
 
-	f.paste(f.exportLedger()["second.pdf"][1])
+	f.pasteOnHomeScreen(f.exportLedger()["second.pdf"][1])
 	f.page.Press("Revoke, cancel")
 	f.confirmWithoutPromise()
 	f.page.Press("Back to the list")
@@ -663,7 +663,7 @@ func TestFolderFollowsChangeByDigest(t *testing.T) {
 		}
 	}
 
-	wantRow(f.page, "second.pdf", "Invalid")
+	waitForRow(f.page, "second.pdf", "Invalid")
 }
 
 // saveLargeFolder saves 70 PDFs and then 30 OFD files with an identifier, and returns their total size.
@@ -694,19 +694,19 @@ func (f *folderTest) saveLargeFolder() (names []string, size int) {
 func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	f := newFolderTest(t, "en")
 	names, size := f.saveLargeFolder()
-	link := newLine(t, f.here.APIAddress())
+	link := startRelay(t, f.localNode.APIAddress())
 	p := f.signInAt("http://"+link.address, "li")
 	f.page = p
-	wantTraffic := func(step string, maxShare float64) {
+	assertTrafficAtMost := func(step string, maxShare float64) {
 		t.Helper()
-		transferred, _ := link.take()
+		transferred, _ := link.takeCounts()
 		if share := float64(transferred) / float64(size); share > maxShare {
 			t.Errorf("%s transferred %.2f times the folder's %d bytes, want at most %.2f", step, share, size, maxShare)
 		}
 	}
 
-	link.take()
-	f.choose(p, names...)
+	link.takeCounts()
+	f.chooseFiles(p, names...)
 	p.Fill(dateField("049.pdf"), "2024-06-30")
 	p.SendKeys(kb.Enter)
 	p.Wait(fmt.Sprintf(`document.activeElement.matches(%q)`, dateField("050.pdf")))
@@ -715,14 +715,14 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	fillEmptyDates(p, "２０９９、11、22") // as typed with a Chinese input method
 	confirmChange(p)
 	p.WaitText("h1", "100 of 100 files affirmed")
-	wantTraffic("affirming", 1.1)
-	f.see("sampled", "", "a sample of each kind of file was verified")
-	wantRow(p, "049.pdf", "Invalid")
-	wantRow(p, "040.pdf", "Status: Valid; not verified again")
-	f.wantElsewhere(verdict.Valid, slices.Concat(names[:49], names[50:])...)
-	f.wantElsewhere(verdict.Invalid, "049.pdf")
-	f.wantExpiry("050.pdf", "")
-	f.wantExpiry("051.pdf", "2099-11-22")
+	assertTrafficAtMost("affirming", 1.1)
+	f.waitForScreen("sampled", "", "a sample of each kind of file was verified")
+	waitForRow(p, "049.pdf", "Invalid")
+	waitForRow(p, "040.pdf", "Status: Valid; not verified again")
+	f.waitForRemoteResult(verdict.Valid, slices.Concat(names[:49], names[50:])...)
+	f.waitForRemoteResult(verdict.Invalid, "049.pdf")
+	f.assertExpiry("050.pdf", "")
+	f.assertExpiry("051.pdf", "2099-11-22")
 
 	p.Press("Continue with the list")
 	clickOn(p, "#cancel")
@@ -730,28 +730,28 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 		clickOn(p, fmt.Sprintf(`[aria-label=%q]`, name))
 	}
 
-	f.see("cancel", "", "Cancel 25 files")
-	link.take()
+	f.waitForScreen("cancel", "", "Cancel 25 files")
+	link.takeCounts()
 	confirmChange(p)
 	p.WaitText("h1", "25 of 100 files cancelled")
-	wantTraffic("cancelling", 0.1)
-	f.wantElsewhere(verdict.Invalid, names[:25]...)
+	assertTrafficAtMost("cancelling", 0.1)
+	f.waitForRemoteResult(verdict.Invalid, names[:25]...)
 
-	f.publish(func(l *list.List) { l.ApprovalAbove = 1000 })
-	f.choose(p, names[50:]...)
+	f.publishTrustList(func(l *list.List) { l.ApprovalAbove = 1000 })
+	f.chooseFiles(p, names[50:]...)
 	clickOn(p, "#revoke")
 	clickOn(p, "#select-all")
-	link.take()
+	link.takeCounts()
 	confirmChange(p)
 	p.WaitText("h1", "0 of 50 files revoked")
-	wantRow(p, "099.ofd", "Awaiting approval")
-	wantTraffic("proposing", 0.1)
-	f.wantElsewhere(verdict.Valid, names[50:]...)
+	waitForRow(p, "099.ofd", "Awaiting approval")
+	assertTrafficAtMost("proposing", 0.1)
+	f.waitForRemoteResult(verdict.Valid, names[50:]...)
 
-	colleague := f.signInAt("http://"+f.here.APIAddress(), "wang")
+	colleague := f.signInAt("http://"+f.localNode.APIAddress(), "wang")
 	colleague.Press("Review")
 	colleague.Fill("#confirm", "50")
 	colleague.Press("Approve")
-	f.wantElsewhere(verdict.Invalid, names[50:]...)
-	f.wantElsewhere(verdict.Valid, names[25:49]...)
+	f.waitForRemoteResult(verdict.Invalid, names[50:]...)
+	f.waitForRemoteResult(verdict.Valid, names[25:49]...)
 }

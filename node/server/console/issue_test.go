@@ -38,13 +38,14 @@ const issueNetwork = `{
 // approval.
 type issueOffice struct {
 	*testing.T
-	f               *nodetest.Federation
-	here, elsewhere *nodetest.Node
-	police, signer  *trusttest.Authority
-	li, wang        *browsertest.Page
-	liToken         string
+	federation            *nodetest.Federation
+	localNode, remoteNode *nodetest.Node
+	police, signer        *trusttest.Authority
+	li, wang              *browsertest.Page
+	liToken               string
 }
 
+// Two officers change licences' statuses in the browser. Each step builds on those before it.
 func TestIssue(t *testing.T) {
 	types := []string{"11100000000013127D001"}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
@@ -70,39 +71,39 @@ func TestIssue(t *testing.T) {
 	}
 
 	o := &issueOffice{
-		T:         t,
-		f:         f,
-		here:      nodes[0],
-		elsewhere: f.Clusters[1].Nodes[0],
-		police:    home.Authorities[0],
-		signer:    home.Authorities[1],
+		T:          t,
+		federation: f,
+		localNode:  nodes[0],
+		remoteNode: f.Clusters[1].Nodes[0],
+		police:     home.Authorities[0],
+		signer:     home.Authorities[1],
 	}
-	o.liToken = browsertest.AddToken(t, o.here, "li", o.police.Code)
-	o.wang = o.open(nodes[1], browsertest.AddToken(t, o.here, "wang", o.police.Code, nodes...))
-	o.li = o.open(o.here, o.liToken)
+	o.liToken = browsertest.AddToken(t, o.localNode, "li", o.police.Code)
+	o.wang = o.openSignedIn(nodes[1], browsertest.AddToken(t, o.localNode, "wang", o.police.Code, nodes...))
+	o.li = o.openSignedIn(o.localNode, o.liToken)
 
 	code, _ := o.police.Issue()
-	o.suspend(code)
-	o.revoke(code)
-	o.correct(code)
-	o.ownKey(code)
-	o.uploadFaults()
-	o.uploadResumes()
-	o.outages(code)
+	o.suspendDespiteFailures(code)
+	o.revokeWithApproval(code)
+	o.correctRevocation(code)
+	o.showCommandsToKeyHolder(code)
+	o.uploadInvalidRows()
+	o.resumeInterruptedUpload()
+	o.suspendDuringOutages(code)
 }
 
-func (o *issueOffice) open(n *nodetest.Node, token string) *browsertest.Page {
+func (o *issueOffice) openSignedIn(n *nodetest.Node, token string) *browsertest.Page {
 	p := browsertest.Open(o.T, browsertest.URL(n, "issue.html"), browsertest.PreloadScript(issueNetwork))
 	p.SignIn(token)
 	return p
 }
 
-func issueSee(p *browsertest.Page, text, state string) {
+func waitForIssueScreen(p *browsertest.Page, text, state string) {
 	p.WaitText("#main", text)
 	p.Audit("issue-" + state)
 }
 
-func issueScan(p *browsertest.Page, code string) {
+func scanIntoSearch(p *browsertest.Page, code string) {
 	p.Wait(`document.querySelector("#q")?.inputMode === "none"`)
 	p.Eval(
 		fmt.Sprintf(`for (const key of [...%q, "Enter"]) document.dispatchEvent(new KeyboardEvent("keydown", { key }))`,
@@ -111,46 +112,54 @@ func issueScan(p *browsertest.Page, code string) {
 	)
 }
 
-func issueTick(p *browsertest.Page) {
+func tickPledge(p *browsertest.Page) {
 	p.Wait(`document.querySelector("#confirm")`)
 	p.Eval(`document.querySelector("#confirm").checked = true`, nil)
 }
 
-func issueConfirm(p *browsertest.Page, button string) {
-	issueTick(p)
+func tickAndPress(p *browsertest.Page, button string) {
+	tickPledge(p)
 	p.Press(button)
 }
 
-func (o *issueOffice) wantBatches(want uint64) {
+func (o *issueOffice) assertBatchCount(want uint64) {
 	o.Helper()
-	if got, _, err := o.here.ProvinceState(o.Context(), "310000"); err != nil || got.Log.Size != want {
+	if got, _, err := o.localNode.ProvinceState(o.Context(), "310000"); err != nil || got.Log.Size != want {
 		o.Fatalf("log size = %d, %v, want %d", got.Log.Size, err, want)
 	}
 }
 
-// wantVerdict checks the verdict in the other province, and that the page had announced its reason.
-func (o *issueOffice) wantVerdict(code string, want verdict.Result, announced string) {
+// assertRemoteVerdict checks the verdict in the other province, and that the page had announced its reason.
+func (o *issueOffice) assertRemoteVerdict(code string, want verdict.Result, announced string) {
 	o.Helper()
-	v, err := o.elsewhere.Client.Verify(o.Context(), verdict.Request{Credential: code})
-	if err != nil || v.Result != want || (want != verdict.Valid && !strings.Contains(announced, v.Reasons[0].ZH)) {
-		o.Fatalf("Verify() = %+v, %v, want %s and %q", v, err, want, announced)
+	v, err := o.remoteNode.Client.Verify(o.Context(), verdict.Request{Credential: code})
+	if err != nil {
+		o.Fatalf("Verify(): %v", err)
+	}
+
+	if v.Result != want {
+		o.Fatalf("Verify() = %+v, want %s", v, want)
+	}
+
+	if want != verdict.Valid && !strings.Contains(announced, v.Reasons[0].ZH) {
+		o.Fatalf("the page announced %q, want the reason %q", announced, v.Reasons[0].ZH)
 	}
 }
 
-// suspend survives personal data, markup, an ended session, a lost response and a colleague's
+// suspendDespiteFailures survives personal data, markup, an ended session, a lost response and a colleague's
 // competing change.
-func (o *issueOffice) suspend(code string) {
+func (o *issueOffice) suspendDespiteFailures(code string) {
 	li := o.li
 	wang := o.wang
-	o.wantVerdict(code, verdict.Valid, "")
-	issueScan(li, code)
-	issueSee(li, "目前有效", "nothing-stated")
-	issueScan(wang, code)
+	o.assertRemoteVerdict(code, verdict.Valid, "")
+	scanIntoSearch(li, code)
+	waitForIssueScreen(li, "目前有效", "nothing-stated")
+	scanIntoSearch(wang, code)
 	wang.Press("暂扣")
 	li.Press("暂扣")
 	li.Press("向全国发布")
 	li.WaitText(".messages", "尚未提交")
-	issueTick(li)
+	tickPledge(li)
 	for reason, fault := range map[string]string{"当事人张三，酒驾": "姓名", "３１０１０１ 19900101 1234": "证件号码"} {
 		li.Fill("#reason", reason)
 		li.Press("向全国发布")
@@ -165,54 +174,54 @@ func (o *issueOffice) suspend(code string) {
 	li.Eval(issueEndSession, nil)
 	li.Press("向全国发布")
 	li.WaitText("h1", "登录已失效")
-	o.wantBatches(0)
+	o.assertBatchCount(0)
 	li.SignIn(o.liToken)
-	issueSee(li, "不会重复记录", "unknown-outcome")
+	waitForIssueScreen(li, "不会重复记录", "unknown-outcome")
 	li.Eval(issueEndSession, nil) // this time the change is already in the log
 	li.WaitText("h1", "登录已失效")
 	li.Eval("batches.pass = 99", nil)
 	li.SignIn(o.liToken)
-	issueSee(li, "全国已暂扣", "progress-all")
-	o.wantVerdict(code, verdict.Invalid, announced)
+	waitForIssueScreen(li, "全国已暂扣", "progress-all")
+	o.assertRemoteVerdict(code, verdict.Invalid, announced)
 
-	issueConfirm(wang, "向全国发布")
-	issueSee(wang, "另一位经办人已作出决定", "overtaken")
-	o.wantBatches(1)
+	tickAndPress(wang, "向全国发布")
+	waitForIssueScreen(wang, "另一位经办人已作出决定", "overtaken")
+	o.assertBatchCount(1)
 	li.Press("返回证照")
 	li.WaitText(".story", "违法待处理"+issueMarkup)
 	li.WaitText(".now .first", "解除暂扣")
 	li.Audit("issue-suspended")
 }
 
-func (o *issueOffice) revoke(code string) {
+func (o *issueOffice) revokeWithApproval(code string) {
 	li := o.li
 	wang := o.wang
 	li.Press("吊销、注销")
 	li.Fill("#reason", "行政处罚决定已生效")
 	li.Audit("issue-revoke")
 	announced := li.Text(".shown")
-	issueConfirm(li, "提请复核")
-	issueSee(li, "7 天内", "proposed")
-	wang.Navigate(browsertest.URL(o.f.Clusters[0].Nodes[1], "issue.html"))
-	issueSee(wang, "1 件等待复核", "proposals")
+	tickAndPress(li, "提请复核")
+	waitForIssueScreen(li, "7 天内", "proposed")
+	wang.Navigate(browsertest.URL(o.federation.Clusters[0].Nodes[1], "issue.html"))
+	waitForIssueScreen(wang, "1 件等待复核", "proposals")
 	wang.Press("复核")
-	issueSee(wang, "同意并向全国发布", "approval")
-	o.wantBatches(1)
-	issueConfirm(wang, "同意")
+	waitForIssueScreen(wang, "同意并向全国发布", "approval")
+	o.assertBatchCount(1)
+	tickAndPress(wang, "同意")
 	li.WaitText("h1", "全国已吊销")
-	o.wantVerdict(code, verdict.Invalid, announced)
+	o.assertRemoteVerdict(code, verdict.Invalid, announced)
 	li.Press("返回证照")
 	li.Wait(`document.querySelector(".now .button").innerText === "更正"`)
 	li.Audit("issue-ended")
 }
 
-// correct first withdraws the proposal while the second officer is reading it.
-func (o *issueOffice) correct(code string) {
+// correctRevocation first withdraws the proposal while the second officer is reading it.
+func (o *issueOffice) correctRevocation(code string) {
 	li := o.li
 	wang := o.wang
 	propose := func() {
 		li.Press("更正")
-		issueConfirm(li, "提请复核")
+		tickAndPress(li, "提请复核")
 		li.WaitText("h1", "等待复核")
 		wang.Press("返回首页")
 		wang.Press("复核")
@@ -222,30 +231,30 @@ func (o *issueOffice) correct(code string) {
 	propose()
 	li.Press("撤回")
 	li.WaitText("h1", "已退回")
-	issueConfirm(wang, "同意")
-	issueSee(wang, "您的决定未予记录", "rejected")
+	tickAndPress(wang, "同意")
+	waitForIssueScreen(wang, "您的决定未予记录", "rejected")
 	li.Press("返回证照")
 	propose()
-	issueConfirm(wang, "同意")
+	tickAndPress(wang, "同意")
 	li.WaitText("h1", "全国有效")
-	o.wantVerdict(code, verdict.Valid, "")
+	o.assertRemoteVerdict(code, verdict.Valid, "")
 	li.Press("返回证照")
 	li.WaitText("table", "证照已被暂扣")
-	issueSee(li, "已被更正", "found")
+	waitForIssueScreen(li, "已被更正", "found")
 }
 
-func (o *issueOffice) ownKey(foreign string) {
-	p := o.open(o.here, o.signer.Token)
+func (o *issueOffice) showCommandsToKeyHolder(foreign string) {
+	p := o.openSignedIn(o.localNode, o.signer.Token)
 	p.Fill("#q", foreign) // as a scanner that inserts its text
-	issueSee(p, "非本机关签发", "foreign")
-	issueScan(p, foreign[:100])
+	waitForIssueScreen(p, "非本机关签发", "foreign")
+	scanIntoSearch(p, foreign[:100])
 	p.WaitText("h1", "无法识别")
 	p.Press("English")
 	p.WaitText("label", "Find a credential")
 	code, _ := o.signer.Issue()
-	issueScan(p, code)
+	scanIntoSearch(p, code)
 	p.Press("Revoke")
-	issueSee(p, "hutong issuer import", "own-key-en")
+	waitForIssueScreen(p, "hutong issuer import", "own-key-en")
 
 	// A correction must not reinstate the licence first.
 	p.Eval(`import("/console/issue/screen.js").then(({ navigate }) => void navigate("change", {
@@ -259,7 +268,7 @@ func (o *issueOffice) ownKey(foreign string) {
 	p.Wait(`document.querySelectorAll(".says code").length === 1`)
 }
 
-func (o *issueOffice) file(text string) string {
+func (o *issueOffice) writeCSV(text string) string {
 	path := filepath.Join(o.TempDir(), "名单.csv")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		o.Fatal(err)
@@ -268,7 +277,7 @@ func (o *issueOffice) file(text string) string {
 	return path
 }
 
-func (o *issueOffice) uploadFaults() {
+func (o *issueOffice) uploadInvalidRows() {
 	li := o.li
 	text := "handle,status,reason,effective\r\n"
 	for i, rest := range []string{
@@ -285,18 +294,18 @@ func (o *issueOffice) uploadFaults() {
 
 	li.Press("返回首页")
 	li.Press("批量上传")
-	li.Upload("#file", o.file(text+fmt.Sprintf(",,,\r\n%032x,暂扣,,", 0)))
-	issueSee(li, "8 行中有 7 行有误", "upload-faults")
+	li.Upload("#file", o.writeCSV(text+fmt.Sprintf(",,,\r\n%032x,暂扣,,", 0)))
+	waitForIssueScreen(li, "8 行中有 7 行有误", "upload-faults")
 	li.Wait(
 		`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,5,6,7,8,10"`)
 	li.Wait(`!document.querySelector("#confirm") && !document.body.innerText.includes("19900101")`)
 
 	// 失效 in GBK, which is also valid UTF-8
-	li.Upload("#file", o.file(fmt.Sprintf("handle,status\n%032x,\xca\xa7\xd0\xa7\n%032x,02\n", 1, 2)))
+	li.Upload("#file", o.writeCSV(fmt.Sprintf("handle,status\n%032x,\xca\xa7\xd0\xa7\n%032x,02\n", 1, 2)))
 	li.Fill("#confirm", "2")
 	li.Press("提请复核 2 行")
 	li.WaitText("h1", "等待复核")
-	o.wantBatches(3)
+	o.assertBatchCount(3)
 	o.wang.Press("返回首页")
 	o.wang.Press("复核")
 	o.wang.Fill("#confirm", "2")
@@ -304,16 +313,16 @@ func (o *issueOffice) uploadFaults() {
 	li.WaitText("h1", "各省均已收到")
 }
 
-// uploadResumes cuts one officer off in the second of three batches. A colleague finishes the file,
+// resumeInterruptedUpload cuts one officer off in the second of three batches. A colleague finishes the file,
 // and then the first goes on too.
-func (o *issueOffice) uploadResumes() {
+func (o *issueOffice) resumeInterruptedUpload() {
 	text := []byte("handle,status\n")
 	for i := range 8200 {
 		text = fmt.Appendf(text, "%032x,暂扣\n", 100+i)
 	}
 
 	li := o.li
-	path := o.file(string(text))
+	path := o.writeCSV(string(text))
 	for _, p := range []*browsertest.Page{li, o.wang} {
 		p.Press("返回首页")
 		p.Press("批量上传")
@@ -324,40 +333,40 @@ func (o *issueOffice) uploadResumes() {
 	li.Audit("issue-upload-ready")
 	li.Eval("batches.hold = new Promise((resolve) => batches.release = resolve); batches.pass = 1", nil)
 	li.Press("向全国发布")
-	issueSee(li, "正在发送", "upload-sending")
+	waitForIssueScreen(li, "正在发送", "upload-sending")
 	li.Eval("batches.release()", nil)
-	issueSee(li, "连接中断，已提交 4,096", "upload-cut-off")
+	waitForIssueScreen(li, "连接中断，已提交 4,096", "upload-cut-off")
 	o.wang.Press("向全国发布")
 	o.wang.WaitText("h1", "各省均已收到")
 	li.Eval("batches.pass = 99", nil)
 	li.WaitText("h1", "各省均已收到")
-	o.wantBatches(7)
+	o.assertBatchCount(7)
 }
 
-func (o *issueOffice) outages(code string) {
+func (o *issueOffice) suspendDuringOutages(code string) {
 	li := o.li
 	o.wang.Eval(`location.hash = "progress=7"`, nil)
-	issueSee(o.wang, "暂未查到记录", "progress-none")
-	if err := o.elsewhere.Stop(); err != nil {
+	waitForIssueScreen(o.wang, "暂未查到记录", "progress-none")
+	if err := o.remoteNode.Stop(); err != nil {
 		o.Fatal(err)
 	}
 
 	li.Press("返回首页")
-	issueScan(li, code)
+	scanIntoSearch(li, code)
 	li.Press("暂扣")
-	issueConfirm(li, "向全国发布")
-	issueSee(li, "2 省中 1 省已暂扣", "progress-some")
-	if err := o.elsewhere.Start(); err != nil {
+	tickAndPress(li, "向全国发布")
+	waitForIssueScreen(li, "2 省中 1 省已暂扣", "progress-some")
+	if err := o.remoteNode.Start(); err != nil {
 		o.Fatal(err)
 	}
 
 	li.WaitText("h1", "全国已暂扣")
-	if err := o.f.Clusters[0].Nodes[2].Stop(); err != nil {
+	if err := o.federation.Clusters[0].Nodes[2].Stop(); err != nil {
 		o.Fatal(err)
 	}
 
 	li.Press("返回证照")
-	issueSee(li, "1 个节点没有响应", "uses-missing")
+	waitForIssueScreen(li, "1 个节点没有响应", "uses-missing")
 	li.WaitText("#main", "以下时段的记录可能不完整")
 	li.Wait(`[...document.querySelectorAll("td")].some((cell) => cell.textContent === "各地")`)
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A line is a TCP relay between a browser and a node. It counts what crosses it, and can be slow or
+// A relay forwards TCP between a browser and a node. It counts what crosses it, and can be slow or
 // stall.
-type line struct {
+type relay struct {
 	address string
 
 	mu       sync.Mutex
@@ -31,13 +31,13 @@ type line struct {
 	downloaded    map[net.Conn]int // by the browser's connection, since the limit was set
 }
 
-const never = math.MaxInt
+const unlimited = math.MaxInt
 
-func newLine(t testing.TB, node string) *line {
+func startRelay(t testing.TB, node string) *relay {
 	listener := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
-	l := &line{address: listener.Addr().String(), stallAt: never}
+	l := &relay{address: listener.Addr().String(), stallAt: unlimited}
 	l.changed = sync.NewCond(&l.mu)
-	l.allowDownload(never)
+	l.allowDownload(unlimited)
 	var carriers sync.WaitGroup
 	carriers.Go(func() {
 		for {
@@ -54,32 +54,39 @@ func newLine(t testing.TB, node string) *line {
 
 			_ = near.(*net.TCPConn).SetReadBuffer(64 << 10) // or this machine would take a whole file at once
 			context.AfterFunc(t.Context(), func() { _ = near.Close() })
-			carriers.Go(func() { l.carry(0, near, far) })
-			carriers.Go(func() { l.carry(1, far, near) })
+			carriers.Go(func() { l.forward(0, near, far) })
+			carriers.Go(func() { l.forward(1, far, near) })
 		}
 	})
 
 	t.Cleanup(func() {
 		_ = listener.Close()
-		l.set(0, never)
-		l.allowDownload(never)
+		l.setBitRate(0)
+		l.stallUploadsAfter(unlimited)
+		l.allowDownload(unlimited)
 		carriers.Wait()
 	})
 
 	return l
 }
 
-func (l *line) set(bitRate float64, stallAt int) {
+func (l *relay) setBitRate(bitRate float64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
 	l.bitRate = bitRate
-	l.stallAt = stallAt
+}
+
+func (l *relay) stallUploadsAfter(byteCount int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.stallAt = byteCount
 	l.changed.Broadcast()
 }
 
 // allowDownload lets each connection deliver at most limit more bytes to the browser.
-func (l *line) allowDownload(limit int) {
+func (l *relay) allowDownload(limit int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -89,18 +96,18 @@ func (l *line) allowDownload(limit int) {
 }
 
 // dropDownloads closes the connections that have delivered data since allowDownload, and lifts the limit.
-func (l *line) dropDownloads() {
+func (l *relay) dropDownloads() {
 	l.mu.Lock()
 	for conn := range l.downloaded {
 		_ = conn.Close()
 	}
 
 	l.mu.Unlock()
-	l.allowDownload(never)
+	l.allowDownload(unlimited)
 }
 
-// take returns the counts and resets them.
-func (l *line) take() (crossed, requests int) {
+// takeCounts returns the counts and resets them.
+func (l *relay) takeCounts() (crossed, requests int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -111,8 +118,8 @@ func (l *line) take() (crossed, requests int) {
 	return crossed, requests
 }
 
-// carry copies one direction of a connection. Direction 0 leads to the node.
-func (l *line) carry(direction int, from, to net.Conn) {
+// forward copies one direction of a connection. Direction 0 leads to the node.
+func (l *relay) forward(direction int, from, to net.Conn) {
 	defer to.Close()
 	buffer := make([]byte, 16<<10)
 	for carried := 0; ; {

@@ -14,7 +14,7 @@ import (
 // On a mirror the check page gives verdicts, says how old the data is, and offers nothing that
 // needs a node.
 func TestCheckPageOnAMirror(t *testing.T) {
-	c := newCounter(t)
+	c := startCounter(t)
 	m := trusttest.Must(c.StartMirror("mirror", nil, c.node.URL()))
 	defer m.Stop()
 
@@ -28,7 +28,7 @@ func TestCheckPageOnAMirror(t *testing.T) {
 
 	p := browsertest.Open(t, browsertest.URL(m, ""))
 	p.WaitText(".bar .node.ok", "上海市镜像节点 数据")
-	counterPaste(p, c.valid)
+	pasteText(p, c.valid)
 	p.WaitText(".verdict.ok", "上海市公安局")
 	var shown string
 	p.Eval(`document.body.innerText`, &shown)
@@ -40,7 +40,7 @@ func TestCheckPageOnAMirror(t *testing.T) {
 
 	restore := p.Intercept("*/v1/verify*", 200,
 		`{"result":"indeterminate","reasons":[],"candidates":[{"served":true}]}`)
-	counterPaste(p, "a province's own code")
+	pasteText(p, "a province's own code")
 	p.WaitText(".do", "请使用本省节点的核验页") // and not to sign in, which nobody can do here
 	p.Audit("code-on-a-mirror")
 	restore()
@@ -50,6 +50,6 @@ func TestCheckPageOnAMirror(t *testing.T) {
 
 	p.Wait(`(await (await import("./lib/shell.js")).watchNode(), document.querySelector(".bar .node.open"))`)
 	p.WaitText(".bar .node", "与上游断开 数据")
-	counterPaste(p, c.revoked)
+	pasteText(p, c.revoked)
 	p.Wait(`document.querySelector(".verdict.no")`)
 }

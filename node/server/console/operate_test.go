@@ -32,7 +32,7 @@ const operateEdits = `window.edits = {};
 		return new Response(JSON.stringify(body));
 	};`
 
-func operateOpen(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsertest.Page, []*nodetest.Node) {
+func openOperatorPage(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsertest.Page, []*nodetest.Node) {
 	nodes := browsertest.Start(t, nodetest.Plan{Clusters: clusters}).Nodes()
 	p := browsertest.Open(t, browsertest.URL(nodes[0], "operate.html"), browsertest.PreloadScript(operateEdits))
 	p.SignIn(browsertest.AddToken(t, nodes[0], "engineer", "", nodes[1:clusters[0].NodeCount]...))
@@ -40,15 +40,15 @@ func operateOpen(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsertest.P
 	return p, nodes
 }
 
-// operateShows refreshes the page until it shows text, then audits it.
-func operateShows(p *browsertest.Page, state, text string) {
+// refreshUntilShown refreshes the page until it shows text, then audits it.
+func refreshUntilShown(p *browsertest.Page, state, text string) {
 	p.Wait(fmt.Sprintf(`(await %s, document.querySelector("#main").innerText.includes(%q))`, operateRefresh, text))
 	p.Audit(state)
 }
 
 func TestOperateCluster(t *testing.T) {
-	p, nodes := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 3})
-	stop := func(i int) {
+	p, nodes := openOperatorPage(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 3})
+	stopNode := func(i int) {
 		if err := nodes[i].Stop(); err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +56,7 @@ func TestOperateCluster(t *testing.T) {
 
 	p.WaitText(".checks", "本省 3 个节点") // all nodes reported
 	p.Press("节点与备份管理")
-	operateShows(p, "members-add", "hutong province node add")
+	refreshUntilShown(p, "members-add", "hutong province node add")
 
 	var link struct{ Path string }
 	p.Eval(`import("/console/operate/data.js").then((m) => m.callAPI("snapshot-links", { method: "POST" }))`, &link)
@@ -76,14 +76,15 @@ func TestOperateCluster(t *testing.T) {
 		}
 	}
 
-	operateShows(p, "members-backup", "MiB")
+	refreshUntilShown(p, "members-backup", "MiB")
 
-	stop(2)
+	stopNode(2)
 	p.Wait(
 		`(await ` + operateRefresh +
 			`, document.querySelector("tr.no [data-key^=移除]") && document.body.innerText.includes("主节点"))`,
 	)
-	remove := func(row string, loseRecords bool) {
+	const acceptRecordLoss, keepRecords = true, false
+	removeMember := func(row string, loseRecords bool) {
 		var id string
 		p.Eval(
 			`{ const b = document.querySelector("`+row+` [data-key^=移除]"); b.focus(); b.dataset.key.slice(3) }`,
@@ -98,63 +99,65 @@ func TestOperateCluster(t *testing.T) {
 		p.Press("移除 " + id)
 	}
 
-	remove("tr:not(.no)", true)
-	operateShows(p, "members-no-quorum", "不超过半数")
-	remove("tr.no", false)
+	removeMember("tr:not(.no)", acceptRecordLoss)
+	refreshUntilShown(p, "members-no-quorum", "不超过半数")
+	removeMember("tr.no", keepRecords)
 	p.Wait(`document.body.innerText.includes("仅保存在该节点上。")`)
-	remove("tr.no", true)
-	operateShows(p, "members-removed", "2 个投票节点中，2 个正常")
+	removeMember("tr.no", acceptRecordLoss)
+	refreshUntilShown(p, "members-removed", "2 个投票节点中，2 个正常")
 
 	p.Eval(`location.hash = ""`, nil)
-	stop(1)
-	operateShows(p, "operate-no-leader", "核验服务正常，但无法变更证照状态")
+	stopNode(1)
+	refreshUntilShown(p, "operate-no-leader", "核验服务正常，但无法变更证照状态")
 	p.WaitText(".checks .notice", "其核验量未计入")
-	stop(0)
-	operateShows(p, "operate-unreachable", "无法获取节点状态")
+	stopNode(0)
+	refreshUntilShown(p, "operate-unreachable", "无法获取节点状态")
 }
 
 func TestOperateStates(t *testing.T) {
-	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1},
+	p, _ := openOperatorPage(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1},
 		nodetest.ClusterPlan{
 			Province:    "520000",
 			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
 		})
-	edit := func(path, script string) {
+	editResponse := func(path, script string) {
 		p.Eval(fmt.Sprintf(`void (edits[".." + %q] = (b) => { %s })`, path, script), nil)
 	}
 
-	province := func(fields string) { edit("/v1/federation", `Object.assign(b.provinces[1], {`+fields+`})`) }
+	editOtherProvince := func(fields string) {
+		editResponse("/v1/federation", `Object.assign(b.provinces[1], {`+fields+`})`)
+	}
 
 	p.Wait(`(await fetch("/v1/verify", { method: "POST", body: "HT1:X" })).ok`)
 	p.Wait(`(await ` + operateRefresh + `, document.querySelector(".plots").innerText.includes("峰值"))`)
 	p.Press("节点与备份管理")
 	p.Press("下载备份")
-	operateShows(p, "members-single", "MiB")
-	edit("/v1/cluster/reports", `b.nodes[0].backup.sendingBytes = 5 << 20`)
-	edit("/v1/cluster/members",
+	refreshUntilShown(p, "members-single", "MiB")
+	editResponse("/v1/cluster/reports", `b.nodes[0].backup.sendingBytes = 5 << 20`)
+	editResponse("/v1/cluster/members",
 		`b.nodes.push({ id: "new", address: "", reachable: true, applied: 0, health: "unhealthy" })`)
 	p.Eval(operateRefresh, nil)
 	p.WaitText(".pairs", "5.00 MiB")
-	edit("/v1/cluster/reports", "")
+	editResponse("/v1/cluster/reports", "")
 	restore := p.Intercept("*/promote", 409, `{"code":"behind"}`)
 	p.Press("授予投票权")
-	operateShows(p, "members-behind", "尚未完成数据同步")
+	refreshUntilShown(p, "members-behind", "尚未完成数据同步")
 	restore()
-	edit("/v1/cluster/members", "")
+	editResponse("/v1/cluster/members", "")
 
 	p.Eval(`location.hash = ""`, nil)
-	edit("/v1/tasks", `b.tasks = []`)
-	operateShows(p, "operate-well", "核验服务正常，暂无待办事项")
-	edit("/v1/tasks", `b.tasks = b.tasks.filter((task) => task.level === "notice").slice(0, 1)`)
-	operateShows(p, "operate", "有 1 项例行工作")
+	editResponse("/v1/tasks", `b.tasks = []`)
+	refreshUntilShown(p, "operate-well", "核验服务正常，暂无待办事项")
+	editResponse("/v1/tasks", `b.tasks = b.tasks.filter((task) => task.level === "notice").slice(0, 1)`)
+	refreshUntilShown(p, "operate", "有 1 项例行工作")
 	restore = p.Intercept("*/readyz*", 503, "[-] clock: behind\nnot ready\n")
-	operateShows(p, "operate-stopped", "本节点目前无法提供核验服务")
+	refreshUntilShown(p, "operate-stopped", "本节点目前无法提供核验服务")
 	restore()
-	edit("/v1/node",
+	editResponse("/v1/node",
 		`Object.assign(b.provinces[0], { status: "suspended", statusSince: "2026-03-01T04:00:00Z", statusReason: "<b>审计</b>" })`)
-	operateShows(p, "operate-suspended", "本省已被暂停接入（2026年3月1日")
+	refreshUntilShown(p, "operate-suspended", "本省已被暂停接入（2026年3月1日")
 	p.WaitText(".state", "<b>审计</b>")
-	edit("/v1/node", "")
+	editResponse("/v1/node", "")
 
 	p.Wait(`document.querySelector("a.tile") && !document.querySelector("div.tile")`) // only members have tiles
 	p.Eval(`document.querySelector("a.tile").focus()`, nil)
@@ -170,31 +173,31 @@ func TestOperateStates(t *testing.T) {
 		"equivocating": "状态公告矛盾",
 		"diverged":     "日志分叉",
 	} {
-		province(`ageSeconds: 2820, standing: "` + standing + `"`)
-		operateShows(p, "province-"+standing, want)
+		editOtherProvince(`ageSeconds: 2820, standing: "` + standing + `"`)
+		refreshUntilShown(p, "province-"+standing, want)
 	}
 
-	edit("/v1/trust-lists/520000/anchors?search=",
+	editResponse("/v1/trust-lists/520000/anchors?search=",
 		`b.anchors[1].refusal = { id: "police", code: "over-claim", detail: "<b>markup</b>" }`)
-	province(`catchUp: { have: 1000, of: 4000 }, refusedCount: 1`)
-	operateShows(p, "province-fetching", "<b>markup</b>")
+	editOtherProvince(`catchUp: { have: 1000, of: 4000 }, refusedCount: 1`)
+	refreshUntilShown(p, "province-fetching", "<b>markup</b>")
 	p.WaitText(".pairs", "1,000 / 4,000")
 	p.Press("English")
 	p.WaitText("h1", "fresh")
 }
 
 func TestOperateChecks(t *testing.T) {
-	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
-	operateShows(p, "operate-first-hour", "尚无核验")
+	p, _ := openOperatorPage(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
+	refreshUntilShown(p, "operate-first-hour", "尚无核验")
 	p.Wait(`(await fetch("/v1/verify", { method: "POST", body: "not a credential" })).ok`)
-	operateShows(p, "operate-first-check", "未识别到证照 1")
+	refreshUntilShown(p, "operate-first-check", "未识别到证照 1")
 	p.WaitText(".ranking", "不是证照码")
 
 	p.Eval(`edits["../v1/cluster/reports"] = ({ checks, nodes }) => {
 		nodes[0].countingSince = "2020-01-01T00:00:00Z";
 		checks.days.forEach((day, i) => Object.assign(day.counts, { valid: 100000 * i, invalid: 3000 * i }));
 	}; 0`, nil)
-	operateShows(p, "operate-month", "43,500,000")
+	refreshUntilShown(p, "operate-month", "43,500,000")
 
 	p.Eval(`URL.createObjectURL = (blob) => ((window.exported = blob), "#"); 0`, nil)
 	p.Press("导出 CSV")
@@ -228,7 +231,7 @@ func TestOperateAuthorities(t *testing.T) {
 	p.SignIn(browsertest.AddToken(t, f.Nodes()[0], "engineer", ""))
 	p.WaitText(".local dd", "3 个") // the test bed's CA is also an authority
 	p.Eval(`location.hash = "province=440000"`, nil)
-	operateShows(p, "province-local", "签发机关（3 个）")
+	refreshUntilShown(p, "province-local", "签发机关（3 个）")
 	p.WaitText(".anchors summary", "4 个")
 	p.Fill(".find input", province.Authorities[1].Code)
 	p.Wait(`document.querySelectorAll(".authorities tbody tr").length === 1`)
@@ -237,7 +240,7 @@ func TestOperateAuthorities(t *testing.T) {
 }
 
 func TestOperateCRLs(t *testing.T) {
-	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
+	p, _ := openOperatorPage(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
 	p.Eval(
 		`edits["../v1/crls"] = (body) => body.partitions.push({ health: "stale", thisUpdate: "2026-01-01T00:00:00Z", nextUpdate: "2026-01-02T00:00:00Z",
 		addresses: [{ address: "ldap://ca.example/cn=crl1,c=cn", error: "the server has no such entry" }] }); 0`,
@@ -245,27 +248,27 @@ func TestOperateCRLs(t *testing.T) {
 	)
 	p.Press("查看获取情况")
 	p.WaitText("h1", "1 份获取异常")
-	operateShows(p, "crls", "no such entry")
+	refreshUntilShown(p, "crls", "no such entry")
 	p.Eval(`edits["../v1/crls/fetch"] = (body) => (window.fetchedBy = body.leader); 0`, nil)
 	p.Press("立即获取")
 	p.Wait(`window.fetchedBy === "node-1"`)
 }
 
 func TestOperateMirrors(t *testing.T) {
-	p, nodes := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
+	p, nodes := openOperatorPage(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
 	_, err := nodes[0].AddToken(access.Principal{Role: access.RoleMirror, Name: "shenzhen", Region: "440300"})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	operateShows(p, "operate-mirror-new", "从未上报")
+	refreshUntilShown(p, "operate-mirror-new", "从未上报")
 	p.Eval(
 		`edits["../v1/node"] = (body) => body.mirrors.push({ name: "foshan", region: "440600", health: "current", lagSeconds: 0 },
 		{ name: "zhuhai", region: "440400", health: "behind", lagSeconds: 420 },
 		{ name: "shantou", region: "440500", health: "silent", lastContact: "2026-01-01T00:00:00Z" }); 0`,
 		nil,
 	)
-	operateShows(p, "operate-mirrors", "7 分钟\t数据落后")
+	refreshUntilShown(p, "operate-mirrors", "7 分钟\t数据落后")
 	p.WaitText("#main", "共 4 个，其中 1 个数据及时")
 	p.WaitText(".checks", "不含 4 个镜像节点")
 }

@@ -29,8 +29,8 @@ func TestUnderAPath(t *testing.T) {
 	oidc := &config.OIDC{
 		Issuer:           provider.URL,
 		ClientID:         openidtest.ClientID,
-		ClientSecretFile: signinFile(t, openidtest.ClientSecret),
-		CAFile: signinFile(t, string(pem.EncodeToMemory(&pem.Block{
+		ClientSecretFile: writeTempFile(t, openidtest.ClientSecret),
+		CAFile: writeTempFile(t, string(pem.EncodeToMemory(&pem.Block{
 			Type:  "CERTIFICATE",
 			Bytes: provider.Certificate().Raw,
 		}))),
@@ -60,7 +60,7 @@ func TestUnderAPath(t *testing.T) {
 	code, _ := police.Issue()
 
 	p := browsertest.Open(t, base)
-	open := func(page string) {
+	assertPathsAndOpen := func(page string) {
 		t.Helper()
 		p.Wait(
 			`performance.getEntriesByType("resource").every((r) => !r.name.startsWith("https") || r.name.startsWith(` +
@@ -70,28 +70,28 @@ func TestUnderAPath(t *testing.T) {
 	}
 
 	p.WaitText(".node.ok", "节点")
-	p.Upload("input[type=file]", counterFile(t, t.TempDir(), "code.png", trusttest.Must(qrcode.RenderPNG(code))))
+	p.Upload("input[type=file]", writeFile(t, t.TempDir(), "code.png", trusttest.Must(qrcode.RenderPNG(code))))
 	p.WaitText(".verdict.ok", "有效")
 
-	open("api.html#post-verify")
+	assertPathsAndOpen("api.html#post-verify")
 	p.WaitText("details[open]", "application/ofd")
 
 	provider.SetClaims(openidtest.Claims{"name": "王芳", "groups": []string{"ops"}})
-	open("signin.html")
+	assertPathsAndOpen("signin.html")
 	p.Press("统一身份认证")
 	p.WaitText("dd", "王芳")
-	open("operate.html")
+	assertPathsAndOpen("operate.html")
 	p.WaitText(".todo", "备份集群数据")
 	p.Wait(fmt.Sprintf(`(await import("./lib/api.js")).nodeAddress === %q`, base))
-	open("signin.html")
+	assertPathsAndOpen("signin.html")
 	p.Press("退出登录")
 	p.SignIn(police.Token)
-	open("issue.html")
+	assertPathsAndOpen("issue.html")
 	p.Wait(`document.querySelector("#q")`)
-	open("services.html#objections")
+	assertPathsAndOpen("services.html#objections")
 	p.WaitText("#main", "异议")
 
-	open("check.html")
+	assertPathsAndOpen("check.html")
 	log := string(trusttest.Must(os.ReadFile(nginx.AccessLogFile)))
 	if !strings.Contains(log, "/hutong/console/signin.html 200") || strings.Count(log, "/oidc/callback 303") != 1 {
 		t.Errorf("nginx has logged\n%s\nwant a sign-in through it", log)

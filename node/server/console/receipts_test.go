@@ -42,7 +42,7 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	code, handle := police.Issue()
 	p := browsertest.Open(t, browsertest.URL(signer, ""))
 	p.WaitText("#result", "结果会显示在这里")
-	counterPaste(p, code)
+	pasteText(p, code)
 	p.WaitText(".verdict.ok", "打印回执")
 	p.SendKeys(kb.F8)
 	p.WaitText(".receipt", "核验页")
@@ -78,7 +78,7 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 
 	p.Navigate(browsertest.URL(here, ""))
 	p.WaitText("#result", "结果会显示在这里")
-	see := func(outcome receipt.Outcome, text, state string) {
+	waitForOutcome := func(outcome receipt.Outcome, text, state string) {
 		t.Helper()
 		p.WaitText(".past."+string(outcome), text)
 		p.Wait(`!document.querySelector("#result .ok, #result .verdict")`)
@@ -87,19 +87,19 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		p.WaitText("#result", "结果会显示在这里")
 	}
 
-	p.Upload("#files", counterFile(t, dir, "receipt.json", genuine))
-	see(receipt.Confirmed, "给出的结果是“有效”", "file")
-	p.Upload("#photo", counterFile(t, dir, "paper.png", paper))
-	see(receipt.Confirmed, "不说明证照现在是否有效", "photo")
-	counterScan(p, receipt.QRText(genuine), strings.ToLower)
-	see(receipt.Confirmed, "回执属实", "scan")
-	counterPaste(p, receipt.QRText(genuine)[:300])
-	see(receipt.NotRead, "请再扫一次", "half")
+	p.Upload("#files", writeFile(t, dir, "receipt.json", genuine))
+	waitForOutcome(receipt.Confirmed, "给出的结果是“有效”", "file")
+	p.Upload("#photo", writeFile(t, dir, "paper.png", paper))
+	waitForOutcome(receipt.Confirmed, "不说明证照现在是否有效", "photo")
+	scanWithKeyboard(p, receipt.QRText(genuine), strings.ToLower)
+	waitForOutcome(receipt.Confirmed, "回执属实", "scan")
+	pasteText(p, receipt.QRText(genuine)[:300])
+	waitForOutcome(receipt.NotRead, "请再扫一次", "half")
 
 	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
 	envelope.Payload = bytes.Replace(envelope.Payload, []byte(`"validAt":"2`), []byte(`"validAt":"3`), 1)
-	counterPaste(p, receipt.QRText(trusttest.Must(envelope.Marshal())))
-	see(receipt.Refused, "不属实", "altered")
+	pasteText(p, receipt.QRText(trusttest.Must(envelope.Marshal())))
+	waitForOutcome(receipt.Refused, "不属实", "altered")
 
 	next := f.NextNational(func(l *national.List) {
 		l.Provinces[0].RetiredHeadKeys = []national.RetiredKey{{
@@ -116,6 +116,6 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		t.Fatalf("publishing the national list: %s", got)
 	}
 
-	counterPaste(p, receipt.QRText(genuine))
-	see(receipt.Indeterminate, "不能排除冒用", "retired")
+	pasteText(p, receipt.QRText(genuine))
+	waitForOutcome(receipt.Indeterminate, "不能排除冒用", "retired")
 }

@@ -27,7 +27,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func signinFile(t *testing.T, content string) string {
+func writeTempFile(t *testing.T, content string) string {
 	path := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
@@ -36,7 +36,7 @@ func signinFile(t *testing.T, content string) string {
 	return path
 }
 
-func signinRemote(address string) string {
+func withRemoteHost(address string) string {
 	return strings.Replace(address, "127.0.0.1", browsertest.RemoteHost, 1)
 }
 
@@ -46,7 +46,7 @@ func TestSignInWithToken(t *testing.T) {
 	other := browsertest.AddToken(t, n, "other", "")
 	page := browsertest.URL(n, "signin.html")
 
-	p := browsertest.Open(t, signinRemote(page))
+	p := browsertest.Open(t, withRemoteHost(page))
 	p.WaitText(".notice", "本页未加密，不能登录")
 	p.Wait(`!document.querySelector("input")`)
 	p.Audit("signin-insecure")
@@ -58,9 +58,9 @@ func TestSignInWithToken(t *testing.T) {
 	p.SendKeys(kb.Enter)
 	p.WaitText(".notice", "令牌有误或已停用")
 	p.Audit("signin-refused")
-	p.Upload("#signin-file", signinFile(t, token+"\n"+other))
+	p.Upload("#signin-file", writeTempFile(t, token+"\n"+other))
 	p.WaitText(".notice", "只能包含一个")
-	p.Upload("#signin-file", signinFile(t, "\ufeff"+token+"\r\n"))
+	p.Upload("#signin-file", writeTempFile(t, "\ufeff"+token+"\r\n"))
 	p.WaitText("dd", "<b>值班</b>")
 	p.WaitText("nav", "运行")
 	p.Wait(
@@ -128,12 +128,12 @@ func TestSignInWithOIDC(t *testing.T) {
 	provider := openidtest.Start(t)
 	proxy := httptest.NewUnstartedServer(nil)
 	t.Cleanup(proxy.Close)
-	base := "https://" + signinRemote(proxy.Listener.Addr().String())
+	base := "https://" + withRemoteHost(proxy.Listener.Addr().String())
 	oidc := &config.OIDC{
 		Issuer:           provider.URL,
 		ClientID:         openidtest.ClientID,
-		ClientSecretFile: signinFile(t, openidtest.ClientSecret+"\n"),
-		CAFile: signinFile(t, string(pem.EncodeToMemory(&pem.Block{
+		ClientSecretFile: writeTempFile(t, openidtest.ClientSecret+"\n"),
+		CAFile: writeTempFile(t, string(pem.EncodeToMemory(&pem.Block{
 			Type:  "CERTIFICATE",
 			Bytes: provider.Certificate().Raw,
 		}))),

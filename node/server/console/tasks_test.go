@@ -59,12 +59,12 @@ func TestOperateTasks(t *testing.T) {
 	n := f.Nodes()[0]
 	code := f.Provinces["310000"].Authorities[0].Code
 	officerToken := browsertest.AddToken(t, n, "li", code)
-	operateShows(p, "tasks", "1 个机关的证照因登记不全而核验受阻")
+	refreshUntilShown(p, "tasks", "1 个机关的证照因登记不全而核验受阻")
 	p.WaitText(`[data-kind="seals"][data-level="notice"]`, "hutong province anchor import")
 	p.Wait(`!document.querySelector(".state .sign.ok")`)
 
 	p.Eval(`document.querySelector('[data-kind="seals"] a').click()`, nil)
-	operateShows(p, "tasks-expiring", "bureau-0")
+	refreshUntilShown(p, "tasks-expiring", "bureau-0")
 	p.Eval(`URL.createObjectURL = (blob) => ((window.exported = blob), "#"); 0`, nil)
 	p.Press("导出 CSV")
 	var csv string
@@ -74,19 +74,19 @@ func TestOperateTasks(t *testing.T) {
 	}
 
 	p.Eval(`location.hash = "refusals"`, nil)
-	operateShows(p, "tasks-refusals", "待处理")
+	refreshUntilShown(p, "tasks-refusals", "待处理")
 	p.Press("上海市示例第1局")
-	operateShows(p, "authority", "数据源与心跳")
+	refreshUntilShown(p, "authority", "数据源与心跳")
 	p.WaitText(".notice", "未检查是否已被 CA 吊销：bureau-0")
 	p.WaitText(`[data-kind="crl-not-checked"]`, "hutong province set crls")
 	p.Press("English")
 	p.WaitText("h2", "Accounts")
 	p.Audit("authority-en")
 	p.Eval(`location.hash = ""`, nil)
-	operateShows(p, "tasks-en", "without a successor: 1")
+	refreshUntilShown(p, "tasks-en", "without a successor: 1")
 
 	p.Intercept("*/v1/tasks", 404, `{"code":"not-found"}`)
-	operateShows(p, "tasks-unknown", "still runs release 1.0")
+	refreshUntilShown(p, "tasks-unknown", "still runs release 1.0")
 	p.WaitText("h1", "unknown")
 
 	officer := browsertest.Open(t, browsertest.URL(n, "issue.html"))
@@ -100,7 +100,7 @@ func TestOperateTransfer(t *testing.T) {
 	p, f := openTasks(t)
 	measureRefresh := func(count int) (size int) {
 		publishAuthorities(t, f, count)
-		operateShows(p, fmt.Sprint("tasks-", count), fmt.Sprintf("%d 张印章证书即将到期", count/10))
+		refreshUntilShown(p, fmt.Sprint("tasks-", count), fmt.Sprintf("%d 张印章证书即将到期", count/10))
 
 		// The map counts each address once, even if the periodic refresh runs at the same time.
 		p.Eval(`(async () => {
@@ -128,7 +128,7 @@ func TestOperateTransfer(t *testing.T) {
 	p.WaitText(".todo", "without a successor")
 	p.Audit("tasks-large-en")
 	p.Eval(`location.hash = "expiring"`, nil)
-	operateShows(p, "tasks-expiring-large", "bureau-0")
+	refreshUntilShown(p, "tasks-expiring-large", "bureau-0")
 }
 
 func TestOperateExpiringList(t *testing.T) {
@@ -136,7 +136,7 @@ func TestOperateExpiringList(t *testing.T) {
 	draft := f.Provinces["310000"].DraftList()
 	draft.NextUpdate = draft.Issued + 6 // the last third of its lifetime begins in four seconds
 	trusttest.Must(0, f.Publish(t.Context(), draft))
-	operateShows(p, "tasks-list", "信任清单需要续签")
+	refreshUntilShown(p, "tasks-list", "信任清单需要续签")
 	p.WaitText(`[data-kind="trust-list"][data-level="urgent"] .code`, "hutong province publish")
 	p.Wait(`!!document.querySelector(".state .sign.no")`)
 }

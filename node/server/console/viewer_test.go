@@ -26,9 +26,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A gallery is a real node, and the paths of files that its province has sealed. A counter sees
+// A nodeWithFiles is a real node, and the paths of files that its province has sealed. A counter sees
 // their class of vehicle at once.
-type gallery struct {
+type nodeWithFiles struct {
 	federation       *nodetest.Federation
 	node             *nodetest.Node
 	police           *trusttest.Authority
@@ -41,7 +41,7 @@ type gallery struct {
 	sealPDF  func(pdfbuild.File) []byte
 }
 
-func newGallery(t testing.TB) *gallery {
+func startNodeWithFiles(t testing.TB) *nodeWithFiles {
 	const driving = "11100000000013338W011"
 	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{driving}}, {ID: "seals", Types: []string{}}}
 	f := browsertest.Start(t, nodetest.Plan{
@@ -78,7 +78,7 @@ func newGallery(t testing.TB) *gallery {
 		NotAfter:  now + 86400,
 		Picture:   trusttest.Must(specimen.Seal("上海市公安局")),
 	}
-	g := &gallery{federation: f, node: f.Nodes()[0], police: police}
+	g := &nodeWithFiles{federation: f, node: f.Nodes()[0], police: police}
 	dir := t.TempDir()
 	g.sealOFD = func(files ofdtest.Files) ofdtest.Files {
 		return files.Sign(t, ofdtest.SignOptions{
@@ -97,7 +97,7 @@ func newGallery(t testing.TB) *gallery {
 		"证照标识",
 		trusttest.Must(identifier.NewLicence(driving, police.Code, "1", 1)).Text(),
 		"持证主体",
-		counterHolder,
+		holderName,
 		"初次领证日期",
 		"20150618",
 		"档案编号",
@@ -107,18 +107,18 @@ func newGallery(t testing.TB) *gallery {
 		"准驾车型",
 		"C1E",
 		"备注",
-		counterMarkup,
+		nameWithMarkup,
 		"证照有效期截止日期",
 		"长期",
 		"证照颁发机构",
 		"上海市公安局",
 	)).WithSecondPage()
 	files := g.sealOFD(g.unsealed)
-	g.licence = counterFile(t, dir, "licence.ofd", files.Zip(t))
-	g.altered = counterFile(t, dir, "altered.ofd",
+	g.licence = writeFile(t, dir, "licence.ofd", files.Zip(t))
+	g.altered = writeFile(t, dir, "altered.ofd",
 		files.WithFile(ofdbuild.PageFile, slices.Concat(files.Data(ofdbuild.PageFile), []byte(" "))).Zip(t))
 	g.pdf = g.sealPDF(pdftest.Document())
-	g.longerPDF = counterFile(t, dir, "longer.pdf", slices.Concat(g.pdf, []byte("% later\n")))
+	g.longerPDF = writeFile(t, dir, "longer.pdf", slices.Concat(g.pdf, []byte("% later\n")))
 	if err := f.WaitForLists(t.Context(), g.node); err != nil {
 		t.Fatal(err)
 	}
@@ -129,33 +129,33 @@ func newGallery(t testing.TB) *gallery {
 const pageDrawn = `document.querySelector(".viewer img")?.naturalWidth`
 
 func TestViewer(t *testing.T) {
-	g := newGallery(t)
-	open := func(t *testing.T) *browsertest.Page {
-		p := browsertest.Open(t, browsertest.URL(g.node, ""), browsertest.PreloadScript(counterScript))
+	g := startNodeWithFiles(t)
+	openCheckPage := func(t *testing.T) *browsertest.Page {
+		p := browsertest.Open(t, browsertest.URL(g.node, ""), browsertest.PreloadScript(fakeTimersScript))
 		p.WaitText(".wait", "请扫描")
 		return p
 	}
 
-	t.Run("pages", func(t *testing.T) { g.testPages(t, open(t)) })
-	t.Run("pdf", func(t *testing.T) { g.testPDF(t, open(t)) })
-	t.Run("tags", func(t *testing.T) { g.testTags(t, open(t)) })
-	t.Run("judged again", func(t *testing.T) { g.testJudgedAgain(t, open(t)) })
+	t.Run("pages", func(t *testing.T) { g.testPages(t, openCheckPage(t)) })
+	t.Run("pdf", func(t *testing.T) { g.testPDF(t, openCheckPage(t)) })
+	t.Run("tags", func(t *testing.T) { g.testTags(t, openCheckPage(t)) })
+	t.Run("judged again", func(t *testing.T) { g.testJudgedAgain(t, openCheckPage(t)) })
 }
 
 // testPages discloses two pages.
-func (g *gallery) testPages(t *testing.T, p *browsertest.Page) {
+func (g *nodeWithFiles) testPages(t *testing.T, p *browsertest.Page) {
 	p.Upload("#files", g.licence)
 	p.WaitText(".verdict.ok .at-once", "C1E")
 	p.WaitText(".do", "按“查看证照”")
-	if strings.Contains(p.Text("body"), counterHolder) {
+	if strings.Contains(p.Text("body"), holderName) {
 		t.Error("the name is shown before F2")
 	}
 
 	p.Audit("check-at-once")
 	p.SendKeys(kb.F2)
 	p.Wait(pageDrawn)
-	p.WaitText(".viewer .signed", counterHolder)
-	p.WaitText(".viewer .signed", counterMarkup)
+	p.WaitText(".viewer .signed", holderName)
+	p.WaitText(".viewer .signed", nameWithMarkup)
 
 	// a date, a number, and a day that does not exist
 	for _, want := range []string{"2015年6月18日", "20160719", "20150231"} {
@@ -189,23 +189,23 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page) {
 	p.Wait(`freed.includes(shown) && !document.querySelector(".viewer, .at-once") && !audit.find("button", "查看证照")`)
 }
 
-func (g *gallery) testTags(t *testing.T, p *browsertest.Page) {
-	files := g.sealOFD(ofdtest.Document().WithTags("经营者", counterHolder, "有效期限", "伍年"))
-	p.Upload("#files", counterFile(t, t.TempDir(), "tagged.ofd", files.Zip(t)))
+func (g *nodeWithFiles) testTags(t *testing.T, p *browsertest.Page) {
+	files := g.sealOFD(ofdtest.Document().WithTags("经营者", holderName, "有效期限", "伍年"))
+	p.Upload("#files", writeFile(t, t.TempDir(), "tagged.ofd", files.Zip(t)))
 	p.WaitText(".expiry-note", "请核对文件上写明的日期")
 	p.Wait(`!document.querySelector(".caution")`)
-	if strings.Contains(p.Text("body"), counterHolder) {
+	if strings.Contains(p.Text("body"), holderName) {
 		t.Error("a tagged field is shown before F2")
 	}
 
 	p.SendKeys(kb.F2)
-	p.WaitText(".viewer .signed", counterHolder)
+	p.WaitText(".viewer .signed", holderName)
 	p.WaitText(".viewer .signed", "伍年")
 	p.Audit("check-tags")
 }
 
-func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
-	show := func(types string) {
+func (g *nodeWithFiles) testPDF(t *testing.T, p *browsertest.Page) {
+	showWithMIMETypes := func(types string) {
 		p.Eval(
 			fmt.Sprintf(`void Object.defineProperty(navigator, "mimeTypes", { value: %s, configurable: true })`, types),
 			nil,
@@ -220,7 +220,7 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 	var hasViewer bool
 	p.Eval(`Boolean(navigator.mimeTypes["application/pdf"])`, &hasViewer)
 	if hasViewer {
-		show("navigator.mimeTypes")
+		showWithMIMETypes("navigator.mimeTypes")
 		p.Wait(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`,
 			len(g.pdf)))
 		if !browsertest.RunningIn(browsertest.Firefox) { // its driver has no mouse
@@ -236,7 +236,7 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 		t.Log("this browser has no PDF viewer")
 	}
 
-	show("{}")
+	showWithMIMETypes("{}")
 	p.WaitText(".viewer", "不能显示 PDF")
 	p.Audit("check-pdf-no-viewer")
 	p.Eval("window.lastBlob = null", nil)
@@ -244,11 +244,11 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 	p.Wait(fmt.Sprintf("lastBlob.size === %d", len(g.pdf)))
 }
 
-func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
+func (g *nodeWithFiles) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	claims := g.police.Claims()
-	claims.Fields = []credential.Claim{{Name: "持证主体", Value: counterHolder}}
+	claims.Fields = []credential.Claim{{Name: "持证主体", Value: holderName}}
 	code := g.police.Encode(claims)
-	counterPaste(p, code)
+	pasteText(p, code)
 	p.WaitText(".verdict.ok", "查看证照")
 	restore := p.Intercept("*/v1/verify/pages/*", 500, "{}")
 	p.SendKeys(kb.F2)
@@ -262,7 +262,7 @@ func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	p.SendKeys(kb.F2)
 	p.WaitText(".viewer", "正在打开")
 	p.Eval("pass()", nil)
-	counterPaste(p, code)
+	pasteText(p, code)
 	p.Wait(`document.querySelector(".verdict.ok:not(.viewing)")`)
 	p.Eval("release()", nil)
 
@@ -283,7 +283,7 @@ func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	p.SendKeys(kb.F2)
 	p.WaitText(".verdict.no:not(.viewing)", "吊销")
 	p.SendKeys(kb.F2)
-	p.WaitText(".verdict.no .viewer", counterHolder)
+	p.WaitText(".verdict.no .viewer", holderName)
 }
 
 // pageTimer sets window.latency to the milliseconds from F2 until the frame with the page has been
@@ -297,7 +297,7 @@ const pageTimer = `{
 
 // BenchmarkPage measures the time from the key to a licence's page. The goal is 300 ms.
 func BenchmarkPage(b *testing.B) {
-	g := newGallery(b)
+	g := startNodeWithFiles(b)
 	p := browsertest.Open(b, browsertest.URL(g.node, ""))
 	p.Eval(pageTimer, nil)
 	var times []float64

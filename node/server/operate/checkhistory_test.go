@@ -40,7 +40,9 @@ func (n *countingNode) restart() {
 	n.history.SetMetrics(n.metrics)
 }
 
-func (n *countingNode) check(v *verdict.Verdict) { n.metrics.ObserveVerdict(v, "none", 0, false) }
+func (n *countingNode) countVerdict(v *verdict.Verdict) {
+	n.metrics.ObserveVerdict(v, "none", 0, false)
+}
 
 func (n *countingNode) saveAfter(d time.Duration) {
 	n.now = n.now.Add(d)
@@ -63,11 +65,11 @@ func TestChecksPerDay(t *testing.T) {
 	referral := &verdict.Verdict{Result: verdict.Indeterminate, Candidates: []verdict.Candidate{{Served: true}}}
 
 	n := newCountingNode(t)
-	n.check(revoked)
+	n.countVerdict(revoked)
 	n.saveAfter(time.Minute) // midnight in Beijing
 	n.restart()
 	for _, v := range []*verdict.Verdict{revoked, revoked, referral, validCode, validCode, forged} {
-		n.check(v)
+		n.countVerdict(v)
 	}
 
 	got := n.statistics()
@@ -88,8 +90,17 @@ func TestChecksPerDay(t *testing.T) {
 		t.Errorf("provinces = %+v, want %+v", got.Provinces, wantProvinces)
 	}
 
-	if len(got.Reasons) != 1 || got.Reasons[0].Code != revokedReason.Code || got.Reasons[0].Counts.Total() != 3 {
-		t.Errorf("reasons = %+v, want only %s, three times", got.Reasons, revokedReason.Code)
+	if len(got.Reasons) != 1 {
+		t.Fatalf("reasons = %+v, want one", got.Reasons)
+	}
+
+	reason := got.Reasons[0]
+	if got, want := reason.Code, revokedReason.Code; got != want {
+		t.Errorf("reason = %v, want %v", got, want)
+	}
+
+	if got := reason.Counts.Total(); got != 3 {
+		t.Errorf("checks with that reason = %v, want 3", got)
 	}
 }
 
@@ -98,12 +109,12 @@ func TestCheckHistoryKeepsThirtyDays(t *testing.T) {
 	n := newCountingNode(t)
 	for range 100 {
 		n.saveAfter(24 * time.Hour)
-		n.check(valid)
+		n.countVerdict(valid)
 	}
 
 	// The clock is a year ahead for one check.
 	n.saveAfter(365 * 24 * time.Hour)
-	n.check(valid)
+	n.countVerdict(valid)
 	n.saveAfter(-365 * 24 * time.Hour)
 	n.restart()
 

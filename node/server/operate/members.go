@@ -164,10 +164,8 @@ func (h *Handler) handleCreateJoinToken(c *route.Call) error {
 		return err
 	}
 
-	if maxSeconds := int64(
-		consensus.MaxJoinTokenLifetime / time.Second,
-	); request.Seconds < 1 ||
-		request.Seconds > maxSeconds {
+	maxSeconds := int64(consensus.MaxJoinTokenLifetime / time.Second)
+	if request.Seconds < 1 || request.Seconds > maxSeconds {
 		return trust.Refuse(trust.Malformed, "seconds: must be between 1 and %d", maxSeconds)
 	}
 

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
+// The history is bounded, and its last sample covers only the checks since the previous sample.
 func TestSamples(t *testing.T) {
 	metrics := prometheus.NewRegistry()
 	seconds := prometheus.NewHistogram(prometheus.HistogramOpts{
@@ -32,8 +33,19 @@ func TestSamples(t *testing.T) {
 	checks.Add(100)
 	all := h.Samples()
 	last := all[len(all)-1]
-	if len(all) != maxSamples+1 || last.Verdicts != 100 || last.VerdictMicros != 2e6 || last.PublishMicros != 0 {
-		t.Errorf("got %d samples ending in %+v, want %d ending in 100 verdicts within 2 s",
-			len(all), last, maxSamples+1)
+	if got, want := len(all), maxSamples+1; got != want {
+		t.Errorf("samples = %v, want %v", got, want)
+	}
+
+	if got := last.Verdicts; got != 100 {
+		t.Errorf("Verdicts = %v, want 100", got)
+	}
+
+	if last.VerdictMicros != 2e6 {
+		t.Errorf("VerdictMicros = %v, want 2 s", last.VerdictMicros)
+	}
+
+	if got := last.PublishMicros; got != 0 {
+		t.Errorf("PublishMicros = %v, want 0", got)
 	}
 }

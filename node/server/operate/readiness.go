@@ -69,8 +69,8 @@ func (h *Handler) handleReadyz(c *route.Call) error {
 // suspendedLocalProvince returns the local province if it is suspended or withdrawn, and otherwise
 // nil.
 func suspendedLocalProvince(v *registry.View) *registry.Province {
-	if local := v.Provinces[v.LocalProvince]; local != nil && local.Entry != nil &&
-		local.Entry.Status != national.Admitted {
+	local := v.Provinces[v.LocalProvince]
+	if local != nil && local.Entry != nil && local.Entry.Status != national.Admitted {
 		return local
 	}
 

@@ -25,7 +25,11 @@ func TestNodeDownBehindProxy(t *testing.T) {
 
 	_, err = n.Node(t.Context())
 	var r Report
-	if r.addRequestFailure(err) || r.Findings[0].Check != "down" {
-		t.Errorf("findings for %v = %+v, want that the node is down", err, r.Findings)
+	if responds := r.addRequestFailure(err); responds {
+		t.Errorf("addRequestFailure(%v) = true, want false", err)
+	}
+
+	if got, want := r.Findings[0].Check, "down"; got != want {
+		t.Errorf("check = %v, want %v", got, want)
 	}
 }

@@ -30,8 +30,12 @@ func TestMissingProtections(t *testing.T) {
 			got = append(got, f.Check)
 		}
 
-		if !slices.Equal(got, c.want) || r.Count(tasks.LevelProblem) > 0 {
-			t.Errorf("case %d: findings = %+v, want the warnings %q", i, r.Findings, c.want)
+		if !slices.Equal(got, c.want) {
+			t.Errorf("case %d: checks = %q, want %q", i, got, c.want)
+		}
+
+		if r.Count(tasks.LevelProblem) > 0 {
+			t.Errorf("case %d: findings = %+v, want only warnings", i, r.Findings)
 		}
 	}
 }
