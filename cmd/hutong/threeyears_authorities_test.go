@@ -8,13 +8,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -144,8 +144,8 @@ func (c *simCountry) bureauByCode(code string) *simBureau {
 }
 
 // askForRenewal asks an authority or the seal platform whether it has a new certificate yet.
-func (c *simCountry) askForRenewal(p *simProvince, code string) {
-	if code == p.platformCode {
+func (c *simCountry) askForRenewal(p *simProvince, expiring api.ExpiringCertificate) {
+	if expiring.Authority == p.platformCode {
 		if c.maker.next != nil {
 			p.inbox["maker.cer"] = c.maker.next.Certificate.Raw
 		}
@@ -153,11 +153,13 @@ func (c *simCountry) askForRenewal(p *simProvince, code string) {
 		return
 	}
 
-	switch b := c.bureauByCode(code); {
+	switch b := c.bureauByCode(expiring.Authority); {
+	case expiring.Until == trust.TimeOf(b.stolenSealExpiresAt): // the answer is that this seal is no longer used
+		c.runAsOperator(p, "hutong province anchor change "+expiring.Anchor+" --withdraw --reason 印章停用")
+		c.runAsOperator(p, "hutong province publish")
 	case b.habit == staysSilent:
 	case b.next != nil:
 		c.sendSample(b, b.next)
-	case time.Now().Before(b.stolenSealExpiresAt.Add(list.ExpiredReportPeriod)): // that seal was replaced early
 	case b.isMerged || time.Until(b.current.expiresAt) > 9*oneWeek:
 		c.t.Fatalf("week %d: %s is asked for a renewal that it does not need", c.week, b.name)
 	}

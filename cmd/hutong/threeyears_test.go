@@ -139,7 +139,7 @@ func (c *simCountry) doOperatorTasks(p *simProvince) {
 		case "seals", "seal-maker", "ca":
 			for _, expiring := range trusttest.Must(p.client.ExpiringCertificates(c.t.Context(), p.token)) {
 				if expiring.Kind == task.Kind {
-					c.askForRenewal(p, expiring.Authority)
+					c.askForRenewal(p, expiring)
 				}
 			}
 

@@ -62,7 +62,7 @@ var expiryRules = []struct{ kind, symptomFormat, remedy string }{
 	{
 		kindSeals,
 		"expiring seal certificates without a successor: %d",
-		"Export the list from the console, and ask each authority for its renewed certificate or a file sealed with it. Put these into a folder, and review the spreadsheet before you import it.",
+		"Export the list from the console, and ask each authority for its renewed certificate or a file sealed with it. Put these into a folder, and review the spreadsheet before you import it. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TEXT`; its earlier licences stay valid.",
 	},
 	{
 		kindSealMaker,
