@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
@@ -103,6 +104,13 @@ func filesByPath(o *office) {
 	o.set("吊销", "n = 5")
 	if hold := o.once(0, true).Hold; hold.Unnamed != 1 {
 		o.Errorf("the hold is %+v, want one for the revoked file that was never read", hold)
+	}
+
+	// Once the file is readable, its revocation is sent, and so must not be reported as dropped.
+	write(5, files[5].Data)
+	o.once(1, false)
+	if _, err := os.Stat(filepath.Join(o.cfg.StateDir, connector.DroppedStatusesFile)); err == nil {
+		o.Errorf("%s exists, although the revocation was sent", connector.DroppedStatusesFile)
 	}
 }
 

@@ -158,6 +158,17 @@ func HasHold(dir, code string) bool {
 	return slices.Contains(codes, code)
 }
 
+// UnconfirmedCode returns the code for which the connector that uses dir is waiting, or "".
+func UnconfirmedCode(dir string) string {
+	codes, _ := readConfirmationCodes(filepath.Join(dir, heldCodesFile))
+	confirmedCodes, _ := readConfirmationCodes(filepath.Join(dir, confirmedCodeFile))
+	if len(codes) == 0 || slices.Contains(confirmedCodes, codes[len(codes)-1]) {
+		return ""
+	}
+
+	return codes[len(codes)-1]
+}
+
 // ConfirmHold lets the change with the given code go ahead at the next pass of the connector that
 // uses dir. That connector may be running.
 func ConfirmHold(dir, code string) error {

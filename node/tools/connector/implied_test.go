@@ -202,12 +202,12 @@ func ends(o *office) {
 	o.want("expired expired valid - -")
 	want(0, "2020-01-01T15:59:59Z")
 	want(2, soon)
-	load(2, "2999-01-01", "长期", "unreadable", "2998-01-01", "")
-	o.want("valid valid valid - -")
+	load(3, "2999-01-01", "长期", "unreadable", "2998-01-01", "")
+	o.want("valid valid other - -")
 	want(0, "2999-01-01T15:59:59Z")
 	want(1, "")
 	want(2, soon)
-	load(1, "2021-01-01", "长期", soon, "2998-01-01", "")
+	load(2, "2021-01-01", "长期", soon, "2998-01-01", "")
 	if got := o.folded(statuslog.KindCredential, o.subject(o.id(0))).Expires; got > trust.TimeOf(time.Now())+1 {
 		o.Errorf("the end after a renewal was taken back = %s, want now", got)
 	}

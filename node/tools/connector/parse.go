@@ -293,8 +293,14 @@ func (p *rowParser) parseTimes(sourceRow *source.Row, r *rules.Row) {
 		r.EffectiveAt = trust.TimeOf(effectiveAt)
 	}
 
+	isLicence := r.Key.Kind() == statuslog.KindCredential && !r.IsLicenceKey()
 	switch expires, err := statement.ParseExpiry(sourceRow.Fields[source.ColumnExpires], p.zone); {
 	case errors.Is(err, statement.ErrNoExpiry):
+	case err != nil && r.Status == statuslog.StatusValid && isLicence: // the licence may have expired
+		r.HasBadExpires = true
+		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
+		r.StatusChangedAt = rules.UnknownChangeTime
+		return
 	case err != nil:
 		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
 	case expires == statuslog.NoExpiry:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/statusimport"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -32,7 +34,28 @@ type showOutput struct {
 	Waiting int `json:"waiting,omitzero"` // open proposals; counted only while the authority is overdue
 	Held    int `json:"held,omitzero"`    // see api.HeldChanges
 
+	Holds []localHold `json:"holds,omitzero"`
+
 	Refusals []api.RefusalCount `json:"refusals,omitempty"`
+}
+
+// A localHold is a confirmation for which a connector on this machine is waiting.
+type localHold struct {
+	StateDir string `json:"stateDirectory"`
+	Code     string `json:"code"`
+}
+
+// findLocalHolds reads the state directories in the current directory. The node does not know that a
+// table looks incomplete, because such a hold writes nothing to the log.
+func findLocalHolds() (holds []localHold) {
+	entries, _ := os.ReadDir(".") // the rest of the output is useful without them
+	for _, entry := range entries {
+		if code := connector.UnconfirmedCode(entry.Name()); code != "" {
+			holds = append(holds, localHold{entry.Name(), code})
+		}
+	}
+
+	return holds
 }
 
 type keyDirState struct {
@@ -93,7 +116,7 @@ the file. After a new epoch, also ask the nodes of other provinces.`
 
 func (s *sender) showAuthority(c *cobra.Command) error {
 	a := s.authority
-	out := showOutput{Province: a.Province, Authority: a.Authority, Name: a.Name}
+	out := showOutput{Province: a.Province, Authority: a.Authority, Name: a.Name, Holds: findLocalHolds()}
 	if s.keyDir != "" {
 		lastBatch, err := a.LastBatchNumber()
 		if err != nil {
@@ -191,6 +214,15 @@ func (out showOutput) print(w i18n.Printer) {
 	if out.Held > 0 {
 		w.Printf("Licences and files that are indeterminate because a mass change is on hold: %d. Read the connector's report.csv, and then repair the table or run `hutong issuer confirm` with the code in the connector's log.\n",
 			out.Held)
+	}
+
+	for _, hold := range out.Holds {
+		w.Printf("The connector with the state directory %s is waiting for a confirmation. Read its log and its report.csv, and then repair the table or run `hutong issuer confirm --state %s %s`.\n",
+			hold.StateDir, hold.StateDir, hold.Code)
+	}
+
+	if out.Holds == nil && out.Node != nil && out.Node.Overdue && !out.Node.AsOf.IsZero() {
+		w.Printf("A running connector also stops its heartbeats while its table looks incomplete; read the connector's log.\n")
 	}
 
 	for _, count := range out.Refusals {

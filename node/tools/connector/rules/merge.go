@@ -263,6 +263,7 @@ func (r *Row) hasSameDetails(other *Row) bool {
 		r.Reason == other.Reason &&
 		r.HasBadEffective == other.HasBadEffective &&
 		r.HasBadChanged == other.HasBadChanged &&
+		r.HasBadExpires == other.HasBadExpires &&
 		r.HighWaterMark == other.HighWaterMark &&
 		r.AffirmsFile == other.AffirmsFile &&
 		r.HasLinkedFile == other.HasLinkedFile
