@@ -61,12 +61,7 @@ func (r *Registry) AppendEventsOnce(
 		return Receipt{}, trust.Refuse(trust.Malformed, "the request must contain at least one event")
 	}
 
-	reply, err := r.submit(ctx, leader.EventsRequest{Authority: authority, IdempotencyKey: key, Events: events})
-	if err != nil {
-		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)
-	}
-
-	return reply.Receipt()
+	return r.submitEvents(ctx, leader.EventsRequest{Authority: authority, IdempotencyKey: key, Events: events})
 }
 
 // AppendEventsNumbered is like AppendEvents, but appends only if number, which must not be 0, is
@@ -80,9 +75,30 @@ func (r *Registry) AppendEventsNumbered(
 	number uint64,
 	events []statuslog.Event,
 ) (Receipt, error) {
-	reply, err := r.submit(ctx, leader.EventsRequest{Authority: authority, Events: events, Number: number})
+	return r.submitEvents(ctx, leader.EventsRequest{Authority: authority, Events: events, Number: number})
+}
+
+// AppendEventsAcrossVersions is like AppendEventsNumbered, but also lets a program move files away from
+// superseded licences. The caller must have checked each such move with statement.Relink.FollowsVersion,
+// in a log that has all the authority's batches before number.
+func (r *Registry) AppendEventsAcrossVersions(
+	ctx context.Context,
+	authority string,
+	number uint64,
+	events []statuslog.Event,
+) (Receipt, error) {
+	return r.submitEvents(ctx, leader.EventsRequest{
+		Authority:      authority,
+		IdempotencyKey: leader.VersionsCheckedKey,
+		Events:         events,
+		Number:         number,
+	})
+}
+
+func (r *Registry) submitEvents(ctx context.Context, req leader.EventsRequest) (Receipt, error) {
+	reply, err := r.submit(ctx, req)
 	if err != nil {
-		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)
+		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(req.Events), req.Authority, err)
 	}
 
 	return reply.Receipt()

@@ -173,9 +173,11 @@ func specByNumber(number uint8) (*requestSpec, error) {
 	return nil, trust.Refuse(trust.Malformed, "unknown request number %d", number)
 }
 
-func idempotent[Q any](Q) bool                        { return true }
-func notIdempotent[Q any](Q) bool                     { return false }
-func idempotentWithKey(req leader.EventsRequest) bool { return req.IdempotencyKey != "" }
+func idempotent[Q any](Q) bool    { return true }
+func notIdempotent[Q any](Q) bool { return false }
+func idempotentWithKey(req leader.EventsRequest) bool {
+	return req.IdempotencyKey != "" && req.Number == 0
+}
 
 // verifierHandler returns a handler that runs a method of the verifier. The handler first checks
 // the leader's clock, because signed times are judged by that clock. A node sees the result once it

@@ -32,6 +32,12 @@ type StatusLog interface {
 		number uint64,
 		events []statuslog.Event,
 	) (consensus.Receipt, error)
+	AppendEventsAcrossVersions(
+		ctx context.Context,
+		authority string,
+		number uint64,
+		events []statuslog.Event,
+	) (consensus.Receipt, error)
 }
 
 // PublicationWaiter reports when a status batch would survive the loss of the whole cluster.
@@ -235,12 +241,12 @@ func (h *Handler) appendBatch(c *route.Call) (noReceipt consensus.Receipt, _ *st
 		}
 
 		if req.Number != 0 {
-			receipt, err := h.cfg.StatusLog.AppendEventsNumbered(
-				ctx,
-				c.Principal.Authority,
-				req.Number,
-				change.expandedEvents,
-			)
+			appendEvents := h.cfg.StatusLog.AppendEventsNumbered
+			if change.followsVersions {
+				appendEvents = h.cfg.StatusLog.AppendEventsAcrossVersions
+			}
+
+			receipt, err := appendEvents(ctx, c.Principal.Authority, req.Number, change.expandedEvents)
 			return receipt, change, err
 		}
 

@@ -53,7 +53,7 @@ func toLogEvent(requestEvent *api.Event, resolver route.SubjectResolver) (event 
 
 	subjectRef := *requestEvent
 	// The identifier names the file's licence; see expandChange.
-	if event.Kind == statuslog.KindAffirmation && requestEvent.Licence == nil {
+	if event.Kind == statuslog.KindAffirmation {
 		subjectRef.Identifier = ""
 	}
 

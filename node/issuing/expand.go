@@ -22,6 +22,8 @@ type statusChange struct {
 
 	// copyWarnings are left out of previews, which see only one range of a file at a time.
 	copyWarnings []string
+
+	followsVersions bool // see authorityLog.followsVersions
 }
 
 // mayImplyEvents reports whether the log decides which events e stands for.
@@ -98,7 +100,19 @@ func (l authorityLog) expandChange(change *statusChange) (err error) {
 	var ranges []statement.Range
 	for i := range statements {
 		requestEvent := &change.request.Events[i]
+		if err := l.resolveCorrection(requestEvent.Identifier, &change.explicitEvents[i]); err != nil {
+			return eventError(i, err)
+		}
+
 		statements[i] = statement.Statement{Event: change.explicitEvents[i], Identifier: requestEvent.Identifier}
+		if requestEvent.Licence != nil && requestEvent.Identifier != "" {
+			if err := l.checkLinkIdentifier(requestEvent); err != nil {
+				return eventError(i, err)
+			}
+
+			statements[i].Identifier = "" // the writer states the lower versions itself
+		}
+
 		if err := l.checkCorrection(statements[i]); err != nil {
 			return eventError(i, err)
 		}
@@ -142,6 +156,28 @@ func (l authorityLog) expandChange(change *statusChange) (err error) {
 	}
 
 	return nil
+}
+
+// resolveCorrection gives a correction by identifier the subject of the event that it corrects, which
+// may be under any subject key. It leaves other events unchanged.
+func (l authorityLog) resolveCorrection(licenceID string, e *statuslog.Event) error {
+	if licenceID == "" || e.Kind != statuslog.KindCredential || e.Corrects == nil {
+		return nil
+	}
+
+	subjects, err := l.subjectKeys.IdentifierSubjects(l.localLog.View, l.localLog.Province.Code, licenceID)
+	if err != nil {
+		return err
+	}
+
+	entries, err := l.readEntries(e.Kind, subjects...)
+	for _, entry := range entries {
+		if entry.Ref == *e.Corrects && !entry.Void {
+			e.Subject = entry.Subject
+		}
+	}
+
+	return err
 }
 
 // checkCorrection applies statement.CheckCorrection to a statement that names an identifier.

@@ -54,6 +54,8 @@ type queuedWrite struct {
 	done  chan struct{} // closed when reply and err are set
 	reply state.Reply
 	err   error
+
+	areVersionsChecked bool // see VersionsCheckedKey
 }
 
 func finishWrites(writes []*queuedWrite, reply state.Reply, err error) {

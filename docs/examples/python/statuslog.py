@@ -243,7 +243,12 @@ def state_of(history, void, valid_at):
 
     if not deciding or deciding.status == "valid":
         for event in void:  # L10
-            if event.status != "valid" and event.effective <= valid_at and not (deciding and settles(deciding, event)):
+            is_settled = deciding and settles(deciding, event)
+            if is_settled and event.status in FINAL and event.kind in ("credential", "file"):
+                same_subject = [e for e in history if e.subject == event.subject and e.effective <= valid_at]
+                is_settled = any(settles(e, event) for e in same_subject)
+
+            if event.status != "valid" and event.effective <= valid_at and not is_settled:
                 return State("in-doubt", event.effective, event, events)
 
         expiry_event = expiry_event_of(events)

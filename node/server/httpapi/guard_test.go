@@ -137,6 +137,15 @@ func (w failingWriter) AppendEventsNumbered(
 	return consensus.Receipt{}, w.err
 }
 
+func (w failingWriter) AppendEventsAcrossVersions(
+	context.Context,
+	string,
+	uint64,
+	[]statuslog.Event,
+) (consensus.Receipt, error) {
+	return consensus.Receipt{}, w.err
+}
+
 // TestClusterErrorsBecomeProblems checks that cluster errors become the responses listed in
 // docs/formats/http.md.
 func TestClusterErrorsBecomeProblems(t *testing.T) {

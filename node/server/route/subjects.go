@@ -82,6 +82,9 @@ func requireAllSubjects(subjects []trust.Subject, missingKeyCount int) ([]trust.
 // SubjectInUse returns the subject that the authority has already used for a credential, so that
 // the subject survives a key rotation. Otherwise it returns the first subject.
 //
+// If a licence has events under several subjects, the subject of its first event stays in use, because
+// its files are linked to that subject. Any of the authority's tokens can write under the others.
+//
 // A file's first status gets the subject of its affirmation. A connector that has no row for the file
 // knows only that subject, and would otherwise miss a reinstatement.
 func SubjectInUse(
@@ -90,11 +93,20 @@ func SubjectInUse(
 	kind statuslog.Kind,
 	subjects []trust.Subject,
 ) (trust.Subject, error) {
-	for _, subject := range subjects {
-		if len(subjects) == 1 {
-			break
+	if len(subjects) == 1 {
+		return subjects[0], nil
+	}
+
+	if kind == statuslog.KindCredential {
+		entries, err := log.Events(authority, kind, subjects...)
+		if len(entries) == 0 {
+			return subjects[0], err
 		}
 
+		return entries[0].Subject, err
+	}
+
+	for _, subject := range subjects {
 		entries, err := log.Events(authority, kind, subject)
 		if err != nil {
 			return trust.Subject{}, err

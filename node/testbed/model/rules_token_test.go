@@ -2,16 +2,21 @@ package model_test
 
 import (
 	"context"
+	"encoding/json"
+	"iter"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -36,94 +41,369 @@ func afterHistory(t *testing.T, steps string, test func(*testing.T, *simulation)
 	})
 }
 
-// assertResult fails unless the verdict on the named document has the result want.
-func (s *simulation) assertResult(t *testing.T, name, want string) {
-	t.Helper()
+// judge returns the verdict on the named document.
+func (s *simulation) judge(name string) *verdict.Verdict {
 	tx := s.registry.ReadTx()
 	defer tx.Close()
 
 	input := verdict.Input{Now: now(), SubjectKeys: s.subjectKeys, Budget: budget.New(verdict.MaxWork, nil)}
-	if v := verdict.Judge(tx.View, tx, s.document(name).parsed, input); string(v.Result) != want {
+	return verdict.Judge(tx.View, tx, s.document(name).parsed, input)
+}
+
+// assertResult fails unless the verdict on the named document has the result want.
+func (s *simulation) assertResult(t *testing.T, name, want string) {
+	t.Helper()
+	if v := s.judge(name); string(v.Result) != want {
 		t.Fatalf("the verdict on %s is %s, want %s", name, describeVerdict(v), want)
 	}
 }
 
-// revivalAttempts returns events with which an attacker might revive the licence or its PDF, under the
-// first two subject keys.
-func (s *simulation) revivalAttempts() (events []api.Event) {
-	pdf := s.document("licence-pdf")
-	links := []*trust.Subject{nil, {0xbb}}
-	fileNames := []api.Event{{File: pdf.ranges[0]}}
-	for _, key := range s.subjectKeys[:2] {
-		licence := new(key.Subject(pdf.identifier))
-		file := new(key.FileSubject(pdf.ranges[0]))
-		links = append(links, licence)
-		fileNames = append(fileNames, api.Event{Subject: file})
+// sendWithToken sends events as a connector would, and reports whether the node has accepted them.
+func (s *simulation) sendWithToken(events ...api.Event) bool {
+	for i := range events {
+		events[i].SourceStatusCode = statement.ConnectorCodePrefix
+	}
+
+	_, err := s.registry.newClient().PushNumberedEvents(context.Background(), connectorToken, api.Events{
+		Authority: s.authority.Code,
+		Number:    s.registry.nextBatchNumber(),
+		Events:    events,
+	})
+	s.registry.takeAccepted()
+	return err == nil
+}
+
+// sendWithApproval sends events in the name of two officers, and reports whether they were logged. It
+// does not tell the model.
+func (s *simulation) sendWithApproval(events ...api.Event) bool {
+	request := api.Events{Authority: s.authority.Code, Events: events}
+	if len(events) == 0 || s.post(officerToken, "/v1/status-proposals", request, nil) != "" {
+		return false
+	}
+
+	id := s.registry.takeAccepted()[0].(*state.OpenProposal).ID()
+	s.post(secondOfficerToken, "/v1/status-proposals/"+id.String()+"/approve", nil, nil)
+	return len(s.registry.takeAccepted()) > 0
+}
+
+// revokeWithApproval has two officers revoke a document, and reports whether that was logged.
+func (s *simulation) revokeWithApproval(name string) bool {
+	d := s.document(name)
+	if d.truth.IsFile {
+		return s.sendWithApproval(s.draft(d, "status=revoked")...)
+	}
+
+	return s.sendWithApproval(api.Event{Identifier: d.identifier, Status: "revoked"})
+}
+
+// versionIdentifier returns the identifier of a version of the document "licence".
+func (s *simulation) versionIdentifier(version int) string {
+	return must(identifier.NewLicence(licenceType, s.authority.Code, "RULES1", version)).Text()
+}
+
+func (s *simulation) listedSubjectKeys() keyring {
+	return s.subjectKeys[:len(s.registry.trustList.SubjectKeyDigests())]
+}
+
+// statusAttempts returns statuses that an attacker might state for the documents of a family, under
+// every subject key.
+func (s *simulation) statusAttempts(family string) (events []api.Event) {
+	for subject, name := range s.subjectsOfFamily(family) {
+		kind := "credential"
+		if name != permitKey && s.document(name).truth.IsFile {
+			kind = "file"
+		}
+
 		events = append(events,
-			api.Event{Subject: licence, Status: "valid"},
-			api.Event{Subject: licence, Status: "other"},
-			api.Event{Subject: licence, Status: "superseded", Effective: new(now() - year)},
-			api.Event{Kind: "file", Subject: file, Status: "valid"},
+			api.Event{Kind: kind, Subject: &subject, Status: "valid"},
+			api.Event{Kind: kind, Subject: &subject, Status: "other"},
+			api.Event{Kind: kind, Subject: &subject, Status: "superseded", Effective: new(now() - year)},
 		)
-		for position := range s.registry.nextBatchNumber() - 1 {
-			events = append(events, api.Event{
-				Subject:  licence,
-				Status:   "valid",
-				Corrects: &api.Position{Position: position},
-			})
+	}
+
+	return events
+}
+
+// subjectsOfFamily yields the subjects of a family with their names, in a fixed order.
+func (s *simulation) subjectsOfFamily(family string) iter.Seq2[trust.Subject, string] {
+	subjects := []trust.Subject{
+		statement.LicenceKeySubject(s.subjectKeys[0], s.authority.Code, statuslog.DefaultSource, permitKey),
+	}
+	for _, key := range s.listedSubjectKeys() {
+		for _, d := range s.documents {
+			if d.truth.IsFile {
+				subjects = append(subjects, key.FileSubject(d.ranges[len(d.ranges)-1]))
+			} else {
+				subjects = append(subjects, key.Subject(d.identifier))
+			}
 		}
 	}
 
-	for _, e := range fileNames {
-		e.Kind = "affirmation"
-		e.Status = "valid"
-		e.Expires = statuslog.NoExpiry
-		for _, e.Licence = range links {
-			events = append(events, e)
+	return func(yield func(trust.Subject, string) bool) {
+		for _, subject := range subjects {
+			if name := s.namesBySubject[subject]; s.familyOf(name) == family && !yield(subject, name) {
+				return
+			}
+		}
+	}
+}
+
+// correctionAttempts returns a correction of each event about the documents of a family.
+func (s *simulation) correctionAttempts(family string) (events []api.Event) {
+	tx := s.registry.ReadTx()
+	defer tx.Close()
+
+	for subject := range s.subjectsOfFamily(family) {
+		for _, kind := range []statuslog.Kind{statuslog.KindCredential, statuslog.KindFile} {
+			for _, e := range must(tx.Events(rulesProvince, s.authority.Code, kind, subject)) {
+				correction := api.Event{Kind: kind.String(), Subject: &subject, Status: "valid"}
+				correction.Corrects = new(api.Position(e.Ref))
+				events = append(events, correction)
+			}
 		}
 	}
 
 	return events
 }
 
+// relinkAttempts returns affirmations that link the files of a family to every kind of licence.
+func (s *simulation) relinkAttempts(family string) (events []api.Event) {
+	links := []api.Event{{}, {Licence: &trust.Subject{0xbb}}}
+	identifiers := []string{s.document("bystander").identifier}
+	if family == "licence" {
+		identifiers = append(identifiers, s.versionIdentifier(1), s.versionIdentifier(2), s.versionIdentifier(3))
+	}
+
+	for _, id := range identifiers {
+		links = append(links, api.Event{Identifier: id}, api.Event{Identifier: id, Licence: &trust.Subject{0xbb}})
+		for _, key := range s.listedSubjectKeys() {
+			links = append(links, api.Event{Identifier: id, Licence: new(key.Subject(id))})
+		}
+	}
+
+	for subject, name := range s.subjectsOfFamily(family) {
+		if name != permitKey && s.document(name).truth.IsFile {
+			events = append(events, api.Event{Subject: &subject, Licence: &trust.Subject{0xbb}})
+		}
+	}
+
+	for _, d := range s.documents {
+		if d.family != family || !d.truth.IsFile {
+			continue
+		}
+
+		for _, e := range links {
+			e.File = d.ranges[len(d.ranges)-1]
+			events = append(events, e)
+		}
+	}
+
+	for i := range events {
+		events[i].Kind = "affirmation"
+		events[i].Status = "valid"
+		events[i].Expires = statuslog.NoExpiry
+	}
+
+	return events
+}
+
+// revokedDocuments returns the names of the documents of a family that a revocation has ended.
+// justRevoked may name one whose revocation is hidden by an earlier final status.
+func (s *simulation) revokedDocuments(family, justRevoked string) (names []string) {
+	for _, d := range s.documents {
+		if d.family == family && (d.name == justRevoked || s.judge(d.name).HasFinding(verdict.CredentialRevoked)) {
+			names = append(names, d.name)
+		}
+	}
+
+	// Two officers may have put the first version back in force since an earlier revocation.
+	if justRevoked == "licence-v2" {
+		names = append(names, "licence")
+	}
+
+	if slices.Contains(names, "licence") && s.truth.IsLinked("licence-pdf") {
+		names = append(names, "licence-pdf")
+	}
+
+	return names
+}
+
+// borrowToken has two officers revoke a document, and fails if the connector's token alone can then make
+// anything valid that is revoked. The model does not follow an attacker, so this step ends a history.
+func (s *simulation) borrowToken(words []string) {
+	name := words[0]
+	family := s.familyOf(name)
+	random := rand.New(rand.NewPCG(s.registry.View().AppliedIndex, 0))
+	s.requireSecondOfficer([]string{""})
+	defer clear(s.namesToJudge)
+
+	if words[1] == "prepared" {
+		s.rotateSubjectKey(nil)
+		for _, e := range s.statusAttempts(family) {
+			if e.Status == "valid" || random.IntN(10) == 0 {
+				s.sendWithToken(e)
+			}
+		}
+	}
+
+	if !s.revokeWithApproval(name) {
+		name = ""
+	}
+
+	revokedNames := s.revokedDocuments(family, name)
+	if words[2] == "voided" && name != "" && s.registry.nextBatchNumber() > 2 {
+		s.registry.voidLastBatch()
+	}
+
+	if words[3] == "new-key" {
+		s.rotateSubjectKey(nil)
+	}
+
+	// An attacker's own final status would hide a revival, so the first round has none.
+	attempts := slices.Concat(s.statusAttempts(family), s.correctionAttempts(family), s.relinkAttempts(family))
+	for round := range 2 {
+		for _, i := range random.Perm(len(attempts)) {
+			if (round == 0 && attempts[i].Status != "valid") || !s.sendWithToken(attempts[i]) {
+				continue
+			}
+
+			s.outcomes.add("events of a borrowed token", attempts[i].Kind, "run")
+			for _, name := range revokedNames {
+				if s.judge(name).Result == verdict.Valid {
+					s.failf("%s is valid after the token has sent %s.", name, must(json.Marshal(attempts[i])))
+				}
+			}
+		}
+	}
+}
+
+// Each history ends with two officers revoking a document, and with attacks by the connector's token.
 func TestBorrowedTokenRevivesNothing(t *testing.T) {
 	const (
 		affirm = "row licence-pdf valid,"
-		revoke = "officer licence revoked,"
 		rotate = "rotate-subject-key,"
 	)
 	for name, steps := range map[string]string{
-		"one subject key":                affirm + revoke,
-		"new key after the revocation":   affirm + revoke + rotate,
-		"new key before the revocation":  affirm + rotate + revoke,
-		"new key before the affirmation": rotate + affirm + revoke,
+		"one subject key":                    affirm + "borrow-token licence",
+		"new key after the revocation":       affirm + "borrow-token licence new-key",
+		"new key before the revocation":      affirm + rotate + "borrow-token licence",
+		"new key before the affirmation":     rotate + affirm + "borrow-token licence",
+		"events planted under a new key":     affirm + "borrow-token licence prepared",
+		"revoked higher version":             affirm + "borrow-token licence-v2",
+		"revoked higher version, new key":    affirm + "borrow-token licence-v2 new-key",
+		"void revocation, new key":           affirm + "borrow-token licence voided new-key",
+		"void revocation of a file, new key": "affirm permit permanent, borrow-token permit voided new-key",
 	} {
 		t.Run(name, func(t *testing.T) {
-			afterHistory(t, steps+"require-second-officer", func(t *testing.T, s *simulation) {
-				attempts := s.revivalAttempts()
-				random := rand.New(rand.NewPCG(1, 1))
-				acceptedCount := 0
+			var history []ruleStep
+			for step := range strings.SplitSeq(steps, ",") {
+				history = append(history, must(parseStep(step)))
+			}
 
-				// Each attempt is made twice, so that it also follows every other attempt.
-				for _, i := range append(random.Perm(len(attempts)), random.Perm(len(attempts))...) {
-					attempts[i].SourceStatusCode = statement.ConnectorCodePrefix
-					_, err := s.registry.newClient().PushNumberedEvents(t.Context(), connectorToken, api.Events{
-						Authority: s.authority.Code,
-						Number:    s.registry.nextBatchNumber(),
-						Events:    attempts[i : i+1],
-					})
-					if err != nil {
-						continue
+			counts := new(outcomes)
+			if _, err := runRules(t, history, counts); err != nil {
+				t.Fatal(err)
+			}
+
+			if counts.counts[[3]string{"events of a borrowed token", "affirmation", "run"}] == 0 {
+				t.Error("the node refused even the harmless affirmations, so the requests may be malformed")
+			}
+		})
+	}
+}
+
+// An event under a new subject key must not draw a revocation away from the subject that the PDF links to.
+func TestRevocationReachesFileDespitePlantedEvent(t *testing.T) {
+	const steps = "row licence valid, affirm licence-pdf permanent, rotate-subject-key, require-second-officer"
+	for _, plantedStatus := range []string{"valid", "revoked"} {
+		for _, revoker := range []string{"officers", "table"} {
+			t.Run(plantedStatus+"/"+revoker, func(t *testing.T) {
+				afterHistory(t, steps, func(t *testing.T, s *simulation) {
+					newSubject := s.subjectKeys[1].Subject(s.versionIdentifier(1))
+					if !s.sendWithToken(api.Event{Subject: &newSubject, Status: plantedStatus}) {
+						t.Fatal("the node refused the planted event")
 					}
 
-					acceptedCount++
-					s.assertResult(t, "licence", "invalid")
+					s.assertResult(t, "licence-pdf", "valid")
+					if revoker == "officers" {
+						s.revokeWithApproval("licence")
+					} else {
+						s.setRow("licence", newTableRow("revoked", ""))
+						must(s.runPass())
+					}
+
 					s.assertResult(t, "licence-pdf", "invalid")
+				})
+			})
+		}
+	}
+}
+
+func TestOfficersCorrectRevocationUnderAnySubjectKey(t *testing.T) {
+	const steps = "row licence-pdf valid, rotate-subject-key, require-second-officer"
+	afterHistory(t, steps, func(t *testing.T, s *simulation) {
+		id := s.versionIdentifier(1)
+		s.sendWithToken(api.Event{Subject: new(s.subjectKeys[1].Subject(id)), Status: "revoked"})
+		s.assertResult(t, "licence", "invalid")
+
+		s.sendWithApproval(api.Event{Identifier: id, Status: "valid", Corrects: &api.Position{Position: 1}})
+		s.assertResult(t, "licence", "valid")
+	})
+}
+
+func TestOfficersSettleVoidRevocationAfterKeyRotation(t *testing.T) {
+	afterHistory(t, "row licence-pdf valid, require-second-officer", func(t *testing.T, s *simulation) {
+		id := s.versionIdentifier(1)
+		s.revokeWithApproval("licence")
+		s.registry.voidLastBatch()
+		s.rotateSubjectKey(nil)
+		validUnderNewKey := api.Event{Subject: new(s.subjectKeys[1].Subject(id)), Status: "valid"}
+		s.sendWithToken(validUnderNewKey)
+		s.assertResult(t, "licence", "indeterminate")
+
+		s.sendWithApproval(api.Event{Identifier: id, Status: "valid"})
+		s.assertResult(t, "licence", "valid")
+
+		s.sendWithToken(validUnderNewKey)
+		s.assertResult(t, "licence", "valid")
+	})
+}
+
+// By rule V11, a revocation leaves a higher version without events in doubt, and does not revoke it.
+func TestTokenDeclaresHigherVersionValidWithoutRevivingRevokedOne(t *testing.T) {
+	const steps = "row licence-pdf valid, officer licence revoked, require-second-officer"
+	afterHistory(t, steps, func(t *testing.T, s *simulation) {
+		s.assertResult(t, "licence-v2", "indeterminate")
+
+		s.sendWithToken(api.Event{Subject: new(s.subjectKeys[0].Subject(s.versionIdentifier(2))), Status: "valid"})
+		s.assertResult(t, "licence-v2", "valid")
+		s.assertResult(t, "licence", "invalid")
+		s.assertResult(t, "licence-pdf", "invalid")
+	})
+}
+
+// The first version is superseded, and then a different row names its PDF. No pass needs an approval.
+func TestTableMovesFileOnlyToHigherVersion(t *testing.T) {
+	const steps = "require-second-officer, row licence-pdf valid, row licence-v2 valid"
+	for name, test := range map[string]struct{ moreSteps, newRow, want string }{
+		"higher version":          {"", "licence-v2", "valid"},
+		"higher version, new key": {", rotate-subject-key", "licence-v2", "valid"},
+		"revoked higher version":  {", officer licence-v2 revoked, decide approve", "licence-v2", "invalid"},
+		"different licence":       {"", "bystander", "invalid"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			afterHistory(t, steps+test.moreSteps, func(t *testing.T, s *simulation) {
+				s.assertResult(t, "licence-pdf", "invalid")
+
+				row := newTableRow("valid", "")
+				row.hasPDF = true
+				s.setRow(test.newRow, row)
+				delete(s.table.rows, "licence")
+				if _, err := s.runPass(); err != nil {
+					t.Fatal(err)
 				}
 
-				if acceptedCount == 0 {
-					t.Error("the node refused even the harmless events, so the requests may be malformed")
-				}
+				s.assertResult(t, "licence-pdf", test.want)
 			})
 		})
 	}

@@ -18,14 +18,18 @@ type HistoryFunc func(statuslog.Kind, trust.Subject) ([]statuslog.Entry, error)
 // Whoever holds the program's token can imitate a connector, so the result is false for anything
 // that could revive a licence with a final status, and for seals and certificates. It holds only until
 // the authority's next batch. All errors come from historyOf.
-func IsCopyOfTable(events []statuslog.Event, historyOf HistoryFunc) (bool, error) {
+//
+// A superseded licence may have a revoked higher version, which only its identifier leads to. So a file
+// may leave a superseded licence only if areVersionsChecked says that FollowsVersion is true of
+// every such move.
+func IsCopyOfTable(events []statuslog.Event, historyOf HistoryFunc, areVersionsChecked bool) (bool, error) {
 	for i := range events {
 		e := &events[i]
 		if !hasConnectorForm(e) {
 			return false, nil
 		}
 
-		mayRevive, err := mayReviveLicence(e, historyOf)
+		mayRevive, err := mayReviveLicence(e, historyOf, areVersionsChecked)
 		if err != nil {
 			return false, err
 		}
@@ -50,7 +54,7 @@ func hasConnectorForm(e *statuslog.Event) bool {
 }
 
 // mayReviveLicence reports whether e could undo a final status, by itself or as a first step.
-func mayReviveLicence(e *statuslog.Event, historyOf HistoryFunc) (bool, error) {
+func mayReviveLicence(e *statuslog.Event, historyOf HistoryFunc, areVersionsChecked bool) (bool, error) {
 	history, err := historyOf(e.Kind, e.Subject)
 	if err != nil {
 		return false, err
@@ -64,7 +68,7 @@ func mayReviveLicence(e *statuslog.Event, historyOf HistoryFunc) (bool, error) {
 	switch {
 	case e.Corrects != nil && !slices.ContainsFunc(history, isValidTarget):
 		return true, nil
-	case statuslog.Fold(history, math.MaxInt64).IsFinal: // a backdated final status would replace this one
+	case HasFinalStatus(history): // a backdated final status would replace this one
 		return true, nil
 	case e.Status == statuslog.StatusValid && HasFinalStatusInDoubt(history):
 		return true, nil
@@ -72,21 +76,30 @@ func mayReviveLicence(e *statuslog.Event, historyOf HistoryFunc) (bool, error) {
 		return false, nil
 	}
 
-	// The new link replaces the link that counts, and settles the void links after it.
-	for _, entry := range slices.Backward(history) {
+	for _, formerLicence := range FormerLicences(history, *e.Licence) {
+		licenceHistory, err := historyOf(statuslog.KindCredential, formerLicence)
+		if err != nil {
+			return false, err
+		}
+
+		if KeepsFiles(licenceHistory) || (HasFinalStatus(licenceHistory) && !areVersionsChecked) {
+			return true, nil
+		}
+	}
+
+	return false, nil
+}
+
+// FormerLicences returns the licences that a file with these affirmations leaves when it is linked to
+// newLicence. The new link replaces the link that counts, and settles the void links after it.
+func FormerLicences(affirmations []statuslog.Entry, newLicence trust.Subject) (licences []trust.Subject) {
+	for _, entry := range slices.Backward(affirmations) {
 		if entry.Licence == nil {
 			continue
 		}
 
-		if *entry.Licence != *e.Licence {
-			licenceHistory, err := historyOf(statuslog.KindCredential, *entry.Licence)
-			if err != nil {
-				return false, err
-			}
-
-			if KeepsFiles(licenceHistory) {
-				return true, nil
-			}
+		if *entry.Licence != newLicence {
+			licences = append(licences, *entry.Licence)
 		}
 
 		if !entry.Void {
@@ -94,7 +107,52 @@ func mayReviveLicence(e *statuslog.Event, historyOf HistoryFunc) (bool, error) {
 		}
 	}
 
+	return licences
+}
+
+// A Relink moves a file from one licence to another.
+type Relink struct {
+	From, To   trust.Subject
+	Identifier string // the 证照标识 that the writer claims for To
+}
+
+// FollowsVersion reports whether r moves the file to a higher version of the same licence that has no
+// final status, without passing a version that keeps its files. keys must be all the province's subject
+// keys. All errors come from historyOf.
+func (r Relink) FollowsVersion(keys []*statuslog.SubjectKey, historyOf HistoryFunc) (bool, error) {
+	for i, name := range append([]string{r.Identifier}, LowerVersions(r.Identifier)...) {
+		isTarget := i == 0
+		var subjects []trust.Subject
+		for _, key := range keys {
+			subject := key.Subject(name)
+			subjects = append(subjects, subject)
+			history, err := historyOf(statuslog.KindCredential, subject)
+			if err != nil {
+				return false, err
+			}
+
+			// The file takes on the status under r.To, so a suspension there is no obstacle.
+			escapesStatus := subject != r.To && KeepsFiles(history)
+			if escapesStatus || (isTarget && HasFinalStatus(history)) {
+				return false, nil
+			}
+		}
+
+		if isTarget && !slices.Contains(subjects, r.To) {
+			return false, nil
+		}
+
+		if slices.Contains(subjects, r.From) {
+			return !isTarget, nil
+		}
+	}
+
 	return false, nil
+}
+
+// HasFinalStatus reports whether history, in log order, has a final status that is not corrected.
+func HasFinalStatus(history []statuslog.Entry) bool {
+	return statuslog.Fold(history, math.MaxInt64).IsFinal
 }
 
 // HasFinalStatusInDoubt reports whether history, the events about one subject in log order, has a void
@@ -103,10 +161,7 @@ func mayReviveLicence(e *statuslog.Event, historyOf HistoryFunc) (bool, error) {
 func HasFinalStatusInDoubt(history []statuslog.Entry) bool {
 	for i := range history {
 		entry := &history[i]
-		settles := func(e statuslog.Entry) bool {
-			return !e.Void && e.Status == statuslog.StatusValid && e.Settles(entry)
-		}
-		if entry.Void && entry.Status.IsFinal() && !slices.ContainsFunc(history, settles) {
+		if entry.Void && entry.Status.IsFinal() && !statuslog.IsSettledUnderOwnSubject(entry, history, math.MaxInt64) {
 			return true
 		}
 	}

@@ -78,7 +78,7 @@ func TestIsCopyOfTable(t *testing.T) {
 				return history, nil
 			}
 
-			got, err := IsCopyOfTable([]statuslog.Event{test.entry.Event}, historyOf)
+			got, err := IsCopyOfTable([]statuslog.Event{test.entry.Event}, historyOf, true)
 			if err != nil {
 				t.Fatal(err)
 			}

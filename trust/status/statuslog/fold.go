@@ -287,9 +287,25 @@ func findUnsettledVoid(entries []Entry, validEntry *Entry, asOf trust.Time) *Ent
 		if validEntry == nil || !validEntry.Settles(e) {
 			return e
 		}
+
+		// A cluster cannot tell that two subjects belong to one licence, so it asks for a second officer
+		// only under the subject that has the void final status.
+		needsOwnSubject := e.Status.IsFinal() && (e.Kind == KindCredential || e.Kind == KindFile)
+		if needsOwnSubject && validEntry.Subject != e.Subject && !IsSettledUnderOwnSubject(e, entries, asOf) {
+			return e
+		}
 	}
 
 	return nil
+}
+
+// IsSettledUnderOwnSubject reports whether entries has a valid event with the subject of voidEntry
+// that is effective at asOf and settles voidEntry.
+func IsSettledUnderOwnSubject(voidEntry *Entry, entries []Entry, asOf trust.Time) bool {
+	return slices.ContainsFunc(entries, func(e Entry) bool {
+		statesValid := !e.Void && e.Status == StatusValid && e.Effective <= asOf
+		return statesValid && e.Subject == voidEntry.Subject && e.Settles(voidEntry)
+	})
 }
 
 // UncorrectedEntries returns the entries that no correction has reversed by asOf. Folded at an

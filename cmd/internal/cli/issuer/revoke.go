@@ -202,7 +202,7 @@ func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) 
 			return err
 		}
 
-		isRepeated, err := ch.checkFinalStatus(ctx, &t.licence)
+		isRepeated, err := ch.checkFinalStatus(ctx, &t.licence, statements[0].Subject)
 		if err != nil {
 			return err
 		}
@@ -249,8 +249,11 @@ func (s *sender) resolveEventSubject(
 	event *statuslog.Event,
 ) (err error) {
 	if selector.identifier != "" {
-		event.Subject, err = s.LookupSubject(ctx, selector.identifier)
-		return err
+		if event.Subject, err = s.LookupSubject(ctx, selector.identifier); err != nil {
+			return err
+		}
+
+		return s.resolveCorrection(ctx, selector.identifier, event)
 	}
 
 	handle, err := parseHandle(selector.handle)
@@ -262,11 +265,40 @@ func (s *sender) resolveEventSubject(
 	return nil
 }
 
+// resolveCorrection gives a correction the subject of the event that it corrects, which may be under
+// any subject key. It leaves other events unchanged.
+func (s *sender) resolveCorrection(ctx context.Context, licenceID string, event *statuslog.Event) error {
+	if event.Corrects == nil || len(s.authorityProfile.SubjectKeyDigests) == 1 {
+		return nil
+	}
+
+	history, err := retryWhileBusy(ctx, s.notices, func() (api.History, error) {
+		return s.nodeClient.History(ctx, s.token, api.HistoryRequest{Identifier: licenceID})
+	})
+	if err != nil {
+		return err
+	}
+
+	for _, subject := range history.Subjects {
+		entries, err := remoteLog{ctx, s}.fetchEntries(subject)
+		if err != nil {
+			return err
+		}
+
+		if slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Ref == *event.Corrects && !e.Void }) {
+			event.Subject = subject
+		}
+	}
+
+	return nil
+}
+
 // checkFinalStatus reports whether the licence already has the final status that the command states.
 // It refuses the change if the licence has a different final status. Neither applies to a correction.
 func (ch *statusChanger) checkFinalStatus(
 	ctx context.Context,
 	selector *credentialSelector,
+	subject trust.Subject,
 ) (isRepeated bool, _ error) {
 	event := ch.eventTemplate
 	isFinal := event.Status.IsFinal()
@@ -292,10 +324,19 @@ func (ch *statusChanger) checkFinalStatus(
 	}
 
 	state := currentStatus.DecidingStatus(ch.authority.Authority)
-	switch {
-	case state == nil || !state.Status.IsFinal():
+	if state == nil || !state.Status.IsFinal() {
 		return false, nil
-	case state.Status == event.Status:
+	}
+
+	// A final status under a different subject key does not reach the licence's files.
+	if isFinal && len(ch.authorityProfile.SubjectKeyDigests) > 1 {
+		subjectState, err := remoteLog{ctx, ch.sender}.State(subject)
+		if err != nil || !subjectState.IsFinal {
+			return false, err
+		}
+	}
+
+	if state.Status == event.Status {
 		return true, nil
 	}
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -119,7 +120,7 @@ func (v *View) affirmationEvent(r *Row, now trust.Time) (_ *statuslog.Event, pro
 				return false
 			}
 
-			return statement.KeepsFiles(v.historyOf(statuslog.KindCredential, linkedLicence).entries)
+			return !v.mayRelink(r, linkedLicence, licenceSubject)
 		}
 		if h.hasVoidLink(mustKeepLinkTo) {
 			return nil, ProblemInDoubt
@@ -137,6 +138,8 @@ func (v *View) affirmationEvent(r *Row, now trust.Time) (_ *statuslog.Event, pro
 		needsRelink := logState.Licence != nil && (*logState.Licence != licenceSubject || logState.VoidLinkEntry != nil)
 		if logState.Licence == nil || (needsRelink && !mustKeepLinkTo(*logState.Licence)) {
 			event.Licence = &licenceSubject
+		} else if needsRelink && statement.HasFinalStatus(v.History(statuslog.KindCredential, *logState.Licence)) {
+			problem = ProblemByPerson
 		}
 	}
 
@@ -203,6 +206,36 @@ func (v *View) affirmationEvent(r *Row, now trust.Time) (_ *statuslog.Event, pro
 	}
 
 	return event, problem
+}
+
+// mayRelink reports whether the file of r may move from one licence to another without an officer.
+func (v *View) mayRelink(r *Row, from, to trust.Subject) bool {
+	entries := v.History(statuslog.KindCredential, from)
+	if !v.HasSecondOfficer || !statement.HasFinalStatus(entries) {
+		return !statement.KeepsFiles(entries)
+	}
+
+	historyOf := func(k statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) { return v.History(k, s), nil }
+	relink := statement.Relink{From: from, To: to, Identifier: v.RelinkIdentifier(r)}
+	follows, _ := relink.FollowsVersion(v.SubjectKeys, historyOf) // historyOf never fails
+	return follows
+}
+
+// RelinkIdentifier returns the identifier of a file's licence if the file may be moving there from a
+// lower version, and otherwise "".
+func (v *View) RelinkIdentifier(r *Row) string {
+	if _, affirmations := v.lastAffirmedRevision(r); affirmations.entries == nil {
+		return ""
+	}
+
+	for _, subject := range r.LicenceSubjects {
+		key := NewRowKey(statuslog.KindCredential, subject)
+		if licenceRow := cmp.Or(v.Pending(key), v.Reconciled(key)); licenceRow != nil && licenceRow.Version > 1 {
+			return identifier.Canonical(licenceRow.Name)
+		}
+	}
+
+	return ""
 }
 
 // reduceToLink reduces the affirmation e to its link, or returns nil if the log does not need or

@@ -16,6 +16,8 @@ type Reader interface {
 	History(statuslog.Kind, trust.Subject) []statuslog.Entry
 	// Reconciled returns the latest row with which the log was reconciled, or nil.
 	Reconciled(RowKey) *Row
+	// Pending returns the row with which the log has yet to be reconciled, or nil.
+	Pending(RowKey) *Row
 	// HasEvents reports whether the authority has any event in the log.
 	HasEvents() bool
 }
@@ -23,8 +25,9 @@ type Reader interface {
 // A View is all that the rules know apart from a row and the time.
 type View struct {
 	Reader
-	SubjectKeys   []*statuslog.SubjectKey // the current key first
-	PositiveSince trust.Time              // the start of the authority's positive coverage, or zero
+	SubjectKeys      []*statuslog.SubjectKey // the current key first
+	PositiveSince    trust.Time              // the start of the authority's positive coverage, or zero
+	HasSecondOfficer bool                    // the province requires a second officer
 }
 
 // A history is the authority's events about one licence, under all its subjects.
@@ -44,14 +47,19 @@ func (v *View) rowHistory(r *Row) history {
 		h.subject = v.historyOf(statuslog.KindAffirmation, subjects...).subject
 	}
 
+	// A final status under a different subject does not reach the licence's files.
+	if r.Key.Kind() == statuslog.KindCredential && r.Status.IsFinal() && h.entries != nil && len(subjects) > 1 {
+		h = v.historyOf(statuslog.KindCredential, h.subject)
+	}
+
 	// A first load has no events to wait for, and looking at other versions breaks the order of keys.
 	h.isBlockedByLowerVersion = r.VersionSubjects != nil && v.HasEvents() && !h.foldState().IsFinal &&
 		v.isBlockedByLowerVersion(r)
 	return h
 }
 
-// historyOf merges the events under subjects. The subject for the next event is the first one that
-// has events, or else subjects[0].
+// historyOf merges the events under subjects. The subject for the next event is the same as
+// route.SubjectInUse returns.
 func (v *View) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history {
 	h := history{subject: subjects[0]}
 	for _, subject := range subjects {
@@ -64,6 +72,10 @@ func (v *View) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 	}
 
 	statuslog.SortEntries(h.entries)
+	if kind == statuslog.KindCredential && h.entries != nil {
+		h.subject = h.entries[0].Subject
+	}
+
 	return h
 }
 

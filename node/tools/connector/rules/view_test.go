@@ -16,6 +16,7 @@ var placeholderKey = NewRowKey(statuslog.KindCredential, trust.Subject{1})
 type memoryLog []statuslog.Entry
 
 func (l memoryLog) Reconciled(RowKey) *Row { return nil }
+func (l memoryLog) Pending(RowKey) *Row    { return nil }
 func (l memoryLog) HasEvents() bool        { return len(l) > 0 }
 
 func (l memoryLog) History(kind statuslog.Kind, subject trust.Subject) (entries []statuslog.Entry) {
