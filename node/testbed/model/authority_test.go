@@ -19,21 +19,21 @@ import (
 
 const hour = 3600
 
-func (w *world) issueCodes() bool    { return w.issue(true, false) }
-func (w *world) issueFile() bool     { return w.issue(false, true) }
-func (w *world) issueAllForms() bool { return w.issue(true, true) }
+func (w *world) issueCodes() bool    { return w.issue(asCode) }
+func (w *world) issueFile() bool     { return w.issue(asOFD) }
+func (w *world) issueAllForms() bool { return w.issue(asCode | asOFD) }
 
-func (w *world) issue(codes, file bool) bool {
-	return w.issueUnder(pick(w, "anchor", w.someProvince().anchors), codes, file)
+func (w *world) issue(forms formSet) bool {
+	return w.issueUnder(pick(w, "anchor", w.someProvince().anchors), forms)
 }
 
-func (w *world) issueUnder(a *anchor, codes, file bool) bool {
-	w.release(w.newLicence(a, now(), codes, file))
+func (w *world) issueUnder(a *anchor, forms formSet) bool {
+	w.signAndStore(w.newLicence(a, now(), forms))
 	return true
 }
 
-// release signs a new licence, and puts its file into the store.
-func (w *world) release(l *licence) {
+// signAndStore signs a new licence, and puts its file into the store.
+func (w *world) signAndStore(l *licence) {
 	l.sign()
 	if l.identifier != "" {
 		must(l.home().store.Add(l.forms[len(l.forms)-1].data))
@@ -43,7 +43,7 @@ func (w *world) release(l *licence) {
 	}
 
 	w.notef("%s, as codes: %v, as a file: %v", l, l.hasCodes(), l.identifier != "")
-	w.touch(l)
+	w.focusOn(l)
 }
 
 var statuses = []string{
@@ -93,14 +93,14 @@ type draft struct {
 // draftEvent returns an event about some genuine licence whose cluster is running, or nil.
 func (w *world) draftEvent(keep func(*licence) bool) *draft {
 	l := w.someLicence(func(l *licence) bool {
-		isReachKnown := l.shows == nil || w.linked(l)
+		isReachKnown := l.shows == nil || w.isLinked(l)
 		return l.drafts < maxEvents && len(running(l.home().nodes)) > 0 && keep(l) && isReachKnown
 	})
 	if l == nil {
 		return nil
 	}
 
-	w.touch(l)
+	w.focusOn(l)
 	l.drafts++
 	f := model.Fact{
 		Kind:        model.Event,
@@ -110,7 +110,7 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 		EffectiveAt: int64(now()),
 	}
 	if w.chance("late", 15) {
-		f.EffectiveAt -= int64(w.number("seconds", 60))
+		f.EffectiveAt -= int64(w.drawNumber("seconds", 60))
 	}
 
 	if !model.IsFinal(f.Status) && w.chance("expires", 50) && !l.truth.IsFile {
@@ -123,12 +123,12 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 		}))
 	}
 
-	d := &draft{by: l.authority(), licence: l, fact: f, name: l.name(w.chance("by identifier", 50))}
-	w.relate(d)
+	d := &draft{by: l.authority(), licence: l, fact: f, name: l.requestName(w.chance("by identifier", 50))}
+	w.addImpliedEffects(d)
 	return d
 }
 
-func (w *world) statusEvent() bool {
+func (w *world) submitStatusEvent() bool {
 	d := w.draftEvent(func(*licence) bool { return true })
 	if d != nil {
 		w.submit(d)
@@ -137,32 +137,32 @@ func (w *world) statusEvent() bool {
 	return d != nil
 }
 
-// meanwhile sometimes has an authority of p state an event in the middle of another operation.
+// maybeSubmitEvent sometimes has an authority of p state an event in the middle of another operation.
 // Faults need that more often than chance would bring it about.
-func (w *world) meanwhile(p *province) {
+func (w *world) maybeSubmitEvent(p *province) {
 	if !w.chance("an event meanwhile", 60) {
 		return
 	}
 
-	if d := w.draftEvent(func(l *licence) bool { return l.home() == p && w.inForce(l) }); d != nil {
+	if d := w.draftEvent(func(l *licence) bool { return l.home() == p && w.isInForce(l) }); d != nil {
 		w.submit(d)
 	}
 }
 
-// inForce reports whether the log has nothing against l.
-func (w *world) inForce(l *licence) bool {
+// isInForce reports whether the log has nothing against l.
+func (w *world) isInForce(l *licence) bool {
 	return w.truth.HealedAnswers(l.home().nodes[0].truth, l.truth, model.ScopeStatus, int64(now())) == model.Valid
 }
 
-// inLog reports whether the log surely has an event.
-func (w *world) inLog(e loggedEvent) bool {
+// isInLog reports whether the log surely has an event.
+func (w *world) isInLog(e loggedEvent) bool {
 	return !e.fact.IsOpen() && slices.Contains(w.truth.Facts(), e.fact)
 }
 
-// correction reverses a final event whose position is known.
-func (w *world) correction() bool {
+// correctEvent reverses a final event whose position is known.
+func (w *world) correctEvent() bool {
 	final := func(e loggedEvent) bool {
-		return model.IsFinal(e.fact.Status) && w.inLog(e) && !slices.Contains(w.moved, e.fact)
+		return model.IsFinal(e.fact.Status) && w.isInLog(e) && !slices.Contains(w.moved, e.fact)
 	}
 
 	d := w.draftEvent(func(l *licence) bool {
@@ -172,7 +172,7 @@ func (w *world) correction() bool {
 		return false
 	}
 
-	wrong := pick(w, "event", where(d.licence.events, final))
+	wrong := pick(w, "event", filter(d.licence.events, final))
 	d.fact.Status = pick(w, "status", []string{"valid", "valid", "suspended"})
 	d.fact.Corrects = wrong.fact
 	d.target = &wrong.position
@@ -184,7 +184,7 @@ func (w *world) correction() bool {
 	return true
 }
 
-// json returns the request for the operator to sign. The reason lets settle recognize the event.
+// json returns the request for the operator to sign. The reason lets resolveOpenWrites recognize the event.
 func (d *draft) json(reason string) object {
 	e := object{
 		"status":    cmp.Or(d.fact.RequestedStatus, d.fact.Status),
@@ -253,7 +253,7 @@ func (w *world) submit(d *draft) {
 	n := pick(w, "node", running(d.by.home.nodes))
 	f := w.truth.StateFact(d.fact)
 	w.notef("%s states: %s, as %v", a.ID, describe(f), d.name)
-	q := request{route: "POST /v1/status-batches", token: a.Token, body: d.json(label(f))}
+	q := request{route: "POST /v1/status-batches", token: a.Token, body: d.json(reasonOf(f))}
 	wait := w.chance("wait", 60)
 	if wait {
 		q.route += "?wait=published"
@@ -261,7 +261,7 @@ func (w *world) submit(d *draft) {
 
 	if !a.Operated {
 		q.mediaType = "application/cose"
-		q.body = a.NextBatch(d.event(label(f)))
+		q.body = a.NextBatch(d.event(reasonOf(f)))
 	}
 
 	var receipt api.Receipt
@@ -269,7 +269,7 @@ func (w *world) submit(d *draft) {
 	switch r.problem.Code {
 	case "wrong-number": // earlier batches were lost, and the authority gives them up
 		a.Number = r.problem.Expected - 1
-		q.body = a.NextBatch(d.event(label(f)))
+		q.body = a.NextBatch(d.event(reasonOf(f)))
 		r = w.write(n, q, &receipt)
 	case "approval-required":
 		if p := w.propose(n, d, f); p != nil {
@@ -284,15 +284,15 @@ func (w *world) submit(d *draft) {
 	}
 
 	switch {
-	case r.refused():
+	case r.isRefused():
 		w.truth.Drop(f)
 	case receipt.Number != 0:
-		w.logged(n, d, f, api.Position{Position: receipt.Position, Index: uint32(receipt.First)}, wait && r.ok())
+		w.recordLogged(n, d, f, api.Position{Position: receipt.Position, Index: uint32(receipt.First)}, wait && r.ok())
 	}
 }
 
-// logged tells the model that the cluster has acknowledged an event.
-func (w *world) logged(n *member, d *draft, f *model.Fact, at api.Position, published bool) {
+// recordLogged tells the model that the cluster has acknowledged an event.
+func (w *world) recordLogged(n *member, d *draft, f *model.Fact, at api.Position, published bool) {
 	if d.licence != nil {
 		d.licence.events = append(d.licence.events, loggedEvent{f, at})
 	}
@@ -322,7 +322,7 @@ func (w *world) propose(n *member, d *draft, f *model.Fact) *proposal {
 		route: "POST /v1/status-proposals",
 		token: d.by.Token,
 		key:   rand.Text(),
-		body:  d.json(label(f)),
+		body:  d.json(reasonOf(f)),
 	}
 	if !w.write(n, propose, &out).ok() {
 		return nil
@@ -342,17 +342,17 @@ func (w *world) approve(n *member, p *proposal) {
 	var out struct{ Position *uint64 }
 	r := w.write(n, request{route: "POST /v1/status-proposals/" + p.id + "/approve", token: p.by.secondToken}, &out)
 	switch {
-	case r.refused():
+	case r.isRefused():
 		w.truth.Drop(f)
-	case r.ok() && p.licence != nil && slices.ContainsFunc(p.licence.events[p.seen:], w.inLog):
+	case r.ok() && p.licence != nil && slices.ContainsFunc(p.licence.events[p.seen:], w.isInLog):
 		w.failf("the approval has succeeded, although %s has changed since the proposal", p.licence)
 	case out.Position != nil:
-		w.logged(n, p.draft, f, api.Position{Position: *out.Position}, false)
+		w.recordLogged(n, p.draft, f, api.Position{Position: *out.Position}, false)
 	}
 }
 
-func (w *world) proposal() bool {
-	d := w.draftEvent(func(l *licence) bool { return l.authority().Operated && !l.related() })
+func (w *world) proposeEvent() bool {
+	d := w.draftEvent(func(l *licence) bool { return l.authority().Operated && !l.hasOtherNames() })
 	if d == nil {
 		return false
 	}
@@ -365,7 +365,7 @@ func (w *world) proposal() bool {
 	return true
 }
 
-func (w *world) approval() bool {
+func (w *world) approveProposal() bool {
 	i := slices.IndexFunc(w.proposals, func(p *proposal) bool { return len(running(p.by.home.nodes)) > 0 })
 	if i < 0 {
 		return false
@@ -374,7 +374,7 @@ func (w *world) approval() bool {
 	p := w.proposals[i]
 	w.proposals = slices.Delete(w.proposals, i, i+1)
 	w.notef("a second officer approves: %s", describe(p.stated))
-	w.touch(p.licence)
+	w.focusOn(p.licence)
 	w.approve(pick(w, "node", running(p.by.home.nodes)), p)
 	return true
 }
@@ -383,19 +383,19 @@ func (w *world) approval() bool {
 func (w *world) usedAnchor(keep func(*anchor) bool) *anchor {
 	anyStatus := w.chance("whatever its status", 30)
 	l := w.someLicence(func(l *licence) bool {
-		return keep(l.anchor) && len(running(l.home().nodes)) > 0 && (anyStatus || w.inForce(l))
+		return keep(l.anchor) && len(running(l.home().nodes)) > 0 && (anyStatus || w.isInForce(l))
 	})
 	if l == nil {
 		return nil
 	}
 
-	w.touch(l)
+	w.focusOn(l)
 	return l.anchor
 }
 
 // certificateDraft returns an event of an authority about the certificate of an anchor.
 func (w *world) certificateDraft(by *authority, about *anchor, status string) *draft {
-	since := now() - trust.Time(w.number("hours ago", 2)*hour)
+	since := now() - trust.Time(w.drawNumber("hours ago", 2)*hour)
 	return &draft{
 		by: by,
 		fact: model.Fact{
@@ -413,7 +413,7 @@ func (w *world) certificateDraft(by *authority, about *anchor, status string) *d
 }
 
 func (w *world) ownCertificateEvent() bool {
-	a := w.usedAnchor(unshared)
+	a := w.usedAnchor(isUnshared)
 	if a != nil {
 		w.submit(w.certificateDraft(a.authority, a, pick(w, "status", []string{
 			"suspended",
@@ -429,13 +429,13 @@ func (w *world) ownCertificateEvent() bool {
 
 // foreignCertificateEvent has an authority revoke the certificate of another. That must have no effect.
 func (w *world) foreignCertificateEvent() bool {
-	a := w.usedAnchor(unshared)
+	a := w.usedAnchor(isUnshared)
 	if a == nil {
 		return false
 	}
 
-	others := where(a.authority.home.authorities, func(other *authority) bool { return other != a.authority })
-	by := others[w.number("authority", 4)/3] // mostly the one that lists the CA
+	others := filter(a.authority.home.authorities, func(other *authority) bool { return other != a.authority })
+	by := others[w.drawNumber("authority", 4)/3] // mostly the one that lists the CA
 	d := w.certificateDraft(by, a, "revoked")
 	d.fact.Subject += ", which is not its own," // so the fact concerns no credential
 	w.submit(d)
@@ -450,9 +450,9 @@ var crlStatuses = map[certs.Reason]string{
 	certs.RemoveFromCRL:        "valid",
 }
 
-// crl has the CA list a certificate or lift its hold, in a complete CRL or in a delta. The
+// importCRL has the CA list a certificate or lift its hold, in a complete CRL or in a delta. The
 // authority that lists the CA imports the CRL.
-func (w *world) crl() bool {
+func (w *world) importCRL() bool {
 	a := w.usedAnchor(func(a *anchor) bool { return !a.otherCA })
 	if a == nil {
 		return false
@@ -477,7 +477,7 @@ func (w *world) crl() bool {
 		entries = append(entries, certs.RevokedEntry{
 			SerialDER: a.certificate.SerialDER,
 			Reason:    reason,
-			RevokedAt: now() - trust.Time(w.number("hours ago", 2)*hour),
+			RevokedAt: now() - trust.Time(w.drawNumber("hours ago", 2)*hour),
 		})
 	case entries[i].Reason == certs.Unspecified:
 		entries[i].Reason = certs.KeyCompromise
@@ -495,18 +495,11 @@ func (w *world) crl() bool {
 	}
 	published := p.crl
 	delta := w.chance("a delta CRL", 30)
-	published.Entries = where(entries, func(e certs.RevokedEntry) bool { return e.Reason != certs.RemoveFromCRL })
+	published.Entries = filter(entries, func(e certs.RevokedEntry) bool { return e.Reason != certs.RemoveFromCRL })
 	if delta { // it has only this certificate, and its removeFromCRL states nothing
 		same := func(e certs.RevokedEntry) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) }
-		published.BaseNumber, published.Entries, entries = big.NewInt(
-			1,
-		), where(
-			entries,
-			same,
-		), where(
-			published.Entries,
-			same,
-		)
+		published.BaseNumber = big.NewInt(1)
+		published.Entries, entries = filter(entries, same), filter(published.Entries, same)
 	}
 
 	var stated []*model.Fact
@@ -515,7 +508,7 @@ func (w *world) crl() bool {
 			return slices.Equal(e.SerialDER, a.certificate.SerialDER)
 		})
 
-		f := w.state(p, model.CRL, p.anchors[i].keyName(), crlStatuses[e.Reason], e.RevokedAt)
+		f := w.stateFact(p, model.CRL, p.anchors[i].keyName(), crlStatuses[e.Reason], e.RevokedAt)
 		f.NoReason = e.Reason == certs.Unspecified
 		stated = append(stated, f)
 		w.notef("the CA states: %s (%s)", describe(f), e.Reason)
@@ -540,10 +533,10 @@ func (w *world) crl() bool {
 	}
 
 	for _, f := range stated {
-		if r.refused() {
+		if r.isRefused() {
 			w.truth.Drop(f)
 		} else if r.ok() {
-			w.logged(n, new(draft), f, api.Position{}, false)
+			w.recordLogged(n, new(draft), f, api.Position{}, false)
 		}
 	}
 

@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// writeWithin exceeds the node's own limit for a write that waits for other provinces.
-const writeWithin = 15 * time.Second
+// writeTimeout exceeds the node's own limit for a write that waits for other provinces.
+const writeTimeout = 15 * time.Second
 
 type object = map[string]any
 
@@ -42,8 +42,8 @@ type response struct {
 
 func (r response) ok() bool { return r.status == http.StatusOK }
 
-// refused reports whether the request has certainly had no effect.
-func (r response) refused() bool { return r.status/100 == 4 }
+// isRefused reports whether the request has certainly had no effect.
+func (r response) isRefused() bool { return r.status/100 == 4 }
 
 func (r response) String() string {
 	if r.ok() {
@@ -60,7 +60,7 @@ func (w *world) call(n *member, q request, out any) (r response) {
 		body = must(json.Marshal(q.body))
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(q.within, writeWithin))
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(q.within, writeTimeout))
 	defer cancel()
 
 	method, path, _ := strings.Cut(q.route, " ")
@@ -117,7 +117,7 @@ func (w *world) write(n *member, q request, out any) response {
 
 // acknowledge tells the model that the cluster of n has confirmed the facts that match.
 func (w *world) acknowledge(n *member, match func(*model.Fact) bool) {
-	for _, f := range where(w.truth.Facts(), match) {
+	for _, f := range filter(w.truth.Facts(), match) {
 		w.truth.Acknowledge(f, n.home.name(), int64(now()))
 	}
 
@@ -183,8 +183,8 @@ func (w *world) sendNational(n *member) {
 	w.acknowledge(n, func(f *model.Fact) bool { return f.Kind.Record() == model.NationalList })
 }
 
-// announce sends the latest national list to most clusters. The others have to fetch it.
-func (w *world) announce() {
+// announceNationalList sends the latest national list to most clusters. The others have to fetch it.
+func (w *world) announceNationalList() {
 	for _, p := range w.provinces {
 		if nodes := running(p.nodes); len(nodes) > 0 && w.chance("told", 80) {
 			w.sendNational(pick(w, "node", nodes))

@@ -21,7 +21,7 @@ func (w *world) listAnchor(of *authority, since trust.Time, ca *trusttest.CA) *a
 	p := of.home
 	a := newAnchor(fmt.Sprintf("%s.%d", of.ID, len(w.history)), of, ca)
 	p.anchors = append(p.anchors, a)
-	p.NewAnchors = []list.Anchor{w.entryOf(a, since)}
+	p.NewAnchors = []list.Anchor{w.newAnchorEntry(a, since)}
 	w.notef("%s is granted since %s", a.id, since)
 	w.publishList(p, func(*list.List) {})
 	return a
@@ -42,12 +42,12 @@ func (w *world) setStanding(a *anchor, e *list.Anchor, status list.Status) {
 	e.History = append(slices.Clone(e.History), list.Period{Status: e.Status, Since: e.Since})
 	e.Status = status
 	e.Since = max(now(), e.Since+1)
-	w.notef("%s", describe(w.state(a.authority.home, model.Standing, a.id, string(status), e.Since)))
+	w.notef("%s", describe(w.stateFact(a.authority.home, model.Standing, a.id, string(status), e.Since)))
 }
 
-// anchorStanding suspends, grants or withdraws an anchor.
-func (w *world) anchorStanding() bool {
-	a := w.usedAnchor(unshared)
+// changeAnchorStanding suspends, grants or withdraws an anchor.
+func (w *world) changeAnchorStanding() bool {
+	a := w.usedAnchor(isUnshared)
 	if a == nil || entryIn(&a.authority.home.list().List, a.id).Status == list.Withdrawn {
 		return false
 	}
@@ -72,15 +72,17 @@ func (w *world) nextPosition(p *province) uint64 {
 	return provinceIn(s, p).Log.NextPosition
 }
 
-// grant has the coordinator take away or give back a type that one authority claims. Without it,
+// toggleGrant has the coordinator take away or give back a type that one authority claims. Without it,
 // the authority's anchors are refused.
-func (w *world) grant() bool {
+func (w *world) toggleGrant() bool {
 	p := w.someProvince()
 	types := []string{"*"}
 	status := "granted"
-	refused := slices.IndexFunc(p.authorities, func(a *authority) bool { return !w.entry(p).MayGrantType(a.ownType) })
+	refused := slices.IndexFunc(p.authorities, func(a *authority) bool {
+		return !w.nationalEntry(p).MayGrantType(a.ownType)
+	})
 	if refused < 0 {
-		refused = max(w.number("authority", 4)-1, 0)
+		refused = max(w.drawNumber("authority", 4)-1, 0)
 		types = []string{licenceType}
 		status = "refused"
 		for _, a := range slices.Delete(slices.Clone(p.authorities), refused, refused+1) {
@@ -88,11 +90,11 @@ func (w *world) grant() bool {
 		}
 	}
 
-	w.state(p, model.Grant, p.authorities[refused].Code, status, now())
+	w.stateFact(p, model.Grant, p.authorities[refused].Code, status, now())
 	w.notef("the anchors of %s are %s", p.authorities[refused].ID, status)
 	w.signNational(p, func(e *national.Province) { e.Types = types })
-	w.announce()
-	w.touchProvince(p)
+	w.announceNationalList()
+	w.focusOnProvince(p)
 	return true
 }
 
@@ -110,34 +112,34 @@ func (w *world) setMembership(p *province, status national.Status, change func(*
 		change(e)
 	})
 
-	w.notef("%s", describe(w.state(p, model.Membership, p.name(), string(status), now())))
-	w.announce()
+	w.notef("%s", describe(w.stateFact(p, model.Membership, p.name(), string(status), now())))
+	w.announceNationalList()
 }
 
-// outcast returns the province that is not admitted, or nil. There is at most one, so that a
+// excludedProvince returns the province that is not admitted, or nil. There is at most one, so that a
 // recovery finds its witnesses.
-func (w *world) outcast() *province {
-	if all := where(w.provinces, func(p *province) bool { return !w.admitted(p) }); len(all) > 0 {
+func (w *world) excludedProvince() *province {
+	if all := filter(w.provinces, func(p *province) bool { return !w.isAdmitted(p) }); len(all) > 0 {
 		return all[0]
 	}
 
 	return nil
 }
 
-// membership suspends a province, or admits the suspended one again.
-func (w *world) membership() bool {
-	p := w.outcast()
+// toggleMembership suspends a province, or admits the suspended one again.
+func (w *world) toggleMembership() bool {
+	p := w.excludedProvince()
 	next := national.Admitted
 	if p == nil {
 		p = w.someProvince()
 		next = national.Suspended
 	}
 
-	if w.entry(p).Status == national.Withdrawn {
+	if w.nationalEntry(p).Status == national.Withdrawn {
 		return false
 	}
 
-	w.touchProvince(p)
+	w.focusOnProvince(p)
 	if p.pinned > 0 {
 		w.replaceStolenKeys(p)
 	} else {
@@ -153,7 +155,7 @@ func (w *world) lastHead(p *province) *head.Document {
 		Province trust.Province
 		Envelope json.RawMessage
 	}
-	w.call(where(w.provinces, w.admitted)[0].nodes[0], request{route: "GET /v1/heads"}, &heads)
+	w.call(filter(w.provinces, w.isAdmitted)[0].nodes[0], request{route: "GET /v1/heads"}, &heads)
 	for _, h := range heads {
 		if h.Province == p.Code {
 			return must(head.Read(h.Envelope))
@@ -167,19 +169,19 @@ func refOf(h *head.Document) *national.HeadRef {
 	return &national.HeadRef{Epoch: h.Epoch, Sequence: h.Sequence, Digest: h.Digest}
 }
 
-func (w *world) withdrawal() bool {
-	p := w.outcast()
-	if p == nil || w.entry(p).Status == national.Withdrawn {
+func (w *world) withdrawProvince() bool {
+	p := w.excludedProvince()
+	if p == nil || w.nationalEntry(p).Status == national.Withdrawn {
 		return false
 	}
 
 	w.heal()
 	h := w.lastHead(p)
-	if h == nil || h.Epoch != w.entry(p).Epoch {
+	if h == nil || h.Epoch != w.nationalEntry(p).Epoch {
 		return false
 	}
 
-	w.touchProvince(p)
+	w.focusOnProvince(p)
 	w.setMembership(p, national.Withdrawn, func(e *national.Province) { e.LastHead = refOf(h) })
 	return true
 }
@@ -188,23 +190,23 @@ func (w *world) withdrawal() bool {
 // are truncated.
 func (w *world) newEpoch() bool {
 	p := w.someProvince()
-	if !w.admitted(p) {
+	if !w.isAdmitted(p) {
 		return false
 	}
 
 	if w.chance("from the whole log", 40) {
 		w.heal()
 	} else {
-		w.meanwhile(p)
+		w.maybeSubmitEvent(p)
 	}
 
-	w.beginEpoch(p, p.checkpoints[max(0, len(p.checkpoints)-1-w.number("checkpoints back", 3)/2)])
-	w.announce()
+	w.beginEpoch(p, p.checkpoints[max(0, len(p.checkpoints)-1-w.drawNumber("checkpoints back", 3)/2)])
+	w.announceNationalList()
 	if nodes := running(p.nodes); len(nodes) > 0 && w.chance("list at once", 50) {
 		w.sendList(nodes[0])
 	}
 
-	w.touchProvince(p)
+	w.focusOnProvince(p)
 	return true
 }
 
@@ -233,14 +235,14 @@ func (w *world) signEpoch(p *province, from national.LogState) {
 		e.LogState = &from
 	})
 
-	w.notef("%s begins epoch %d from %d leaves", p.Code, w.entry(p).Epoch, from.Size)
+	w.notef("%s begins epoch %d from %d leaves", p.Code, w.nationalEntry(p).Epoch, from.Size)
 	w.signFirstList(p)
 }
 
 // signFirstList signs the first trust list of the province's new epoch.
 func (w *world) signFirstList(p *province) {
 	p.signList(func(l *list.List) {
-		l.Epoch = w.entry(p).Epoch
+		l.Epoch = w.nationalEntry(p).Epoch
 		l.Number = 1
 		l.Previous = trust.Digest{}
 	})

@@ -62,7 +62,7 @@ func (l *licence) fitsTable() bool {
 		l.home().list().ApprovalAbove == 0 &&
 		len(running(l.home().nodes)) > 0 &&
 		!l.truth.IsFile &&
-		!l.related()
+		!l.hasOtherNames()
 }
 
 // synchronize changes the row of some licence a few times. The connector starts again after each
@@ -73,7 +73,7 @@ func (w *world) synchronize() bool {
 		return false
 	}
 
-	w.touch(l)
+	w.focusOn(l)
 	l.tabled = true
 	a := l.authority()
 	if a.table == nil {
@@ -92,20 +92,21 @@ func (w *world) synchronize() bool {
 
 		a.table.rows[l] = row
 		w.notef("the row of %s says %+v", l, row)
-		w.pass(a, a.connectorDir())
+		w.runConnectorPass(a, a.connectorDir())
 	}
 
 	return true
 }
 
-func (w *world) pass(a *authority, dir string) {
+func (w *world) runConnectorPass(a *authority, dir string) {
 	n := pick(w, "node", running(a.home.nodes))
 	t := a.table
-	node := must(client.New("http://"+n.cfg.API.Listen, client.Config{HTTP: &http.Client{Transport: tap{w, a, n}}}))
+	httpClient := &http.Client{Transport: connectorProxy{w, a, n}}
+	node := must(client.New("http://"+n.cfg.API.Listen, client.Config{HTTP: httpClient}))
 	c := must(connector.Open(connector.Config{Client: node, Token: a.Token, Source: t, StateDir: dir, Log: w.log}))
 	defer func() { check(c.Close()) }()
 
-	ctx, cancel := context.WithTimeout(context.Background(), writeWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 	defer cancel()
 
 	out, err := c.RunPass(ctx)
@@ -131,9 +132,9 @@ func (w *world) pass(a *authority, dir string) {
 	}
 }
 
-// A tap tells the model what a connector sends. It sometimes ends the connector just before or
+// A connectorProxy tells the model what a connector sends. It sometimes ends the connector just before or
 // after a batch arrives.
-type tap struct {
+type connectorProxy struct {
 	*world
 	by   *authority
 	node *member
@@ -141,7 +142,7 @@ type tap struct {
 
 var errCrash = errors.New("the connector has crashed")
 
-func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t connectorProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/v1/issuer-heartbeats" {
 		body := must(io.ReadAll(r.Body))
 		r.Body = io.NopCloser(bytes.NewReader(body))
@@ -177,7 +178,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		wrong = errors.Join(wrong, err)
 		licences = append(licences, about)
 		facts = append(facts, f)
-		e.Reason = label(f)
+		e.Reason = reasonOf(f)
 		indexes = append(indexes, uint32(i))
 	}
 
@@ -188,17 +189,17 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	for i, f := range facts {
-		if answer.refused() {
+		if answer.isRefused() {
 			t.truth.Drop(f)
 		} else if answer.ok() {
-			t.logged(t.node, &draft{licence: licences[i]}, f, api.Position{
+			t.recordLogged(t.node, &draft{licence: licences[i]}, f, api.Position{
 				Position: receipt.Position,
 				Index:    indexes[i],
 			}, false)
 		}
 	}
 
-	if (!answer.ok() && !answer.refused()) || t.chance("crash after", 15) {
+	if (!answer.ok() && !answer.isRefused()) || t.chance("crash after", 15) {
 		return nil, errCrash
 	}
 
@@ -208,8 +209,8 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 // stateEvent tells the model about one event of a connector. It returns the licence whose status the
 // event changes, and an error if the table does not justify the event. The fact is nil for an
 // unknown licence.
-func (t tap) stateEvent(e *api.Event) (about *licence, _ *model.Fact, wrong error) {
-	named := where(t.licences, func(l *licence) bool {
+func (t connectorProxy) stateEvent(e *api.Event) (about *licence, _ *model.Fact, wrong error) {
+	named := filter(t.licences, func(l *licence) bool {
 		return !l.truth.IsForged && slices.Contains(l.subjects(l.home().subjectKeys), *e.Subject)
 	})
 	if len(named) == 0 {
@@ -257,7 +258,7 @@ func askOwnBatches(v *visit) {
 	}
 
 	fold := func(affirmations bool, subjects ...trust.Subject) statuslog.State {
-		return statuslog.Fold(where(entries, func(e statuslog.Entry) bool {
+		return statuslog.Fold(filter(entries, func(e statuslog.Entry) bool {
 			return slices.Contains(subjects, e.Subject) && (e.Kind == statuslog.KindAffirmation) == affirmations
 		}), now())
 	}
@@ -269,9 +270,9 @@ func askOwnBatches(v *visit) {
 		states = append(states, fold(false, *linked))
 	}
 
-	for _, s := range where(states, func(s statuslog.State) bool { return s.Status != 0 }) {
-		status = gravest(status, withEnd(s.Status.String(), s.Expires))
+	for _, s := range filter(states, func(s statuslog.State) bool { return s.Status != 0 }) {
+		status = worseStatus(status, applyExpiry(s.Status.String(), s.Expires))
 	}
 
-	v.hearStatus(status, page.Standing == "fresh" && !page.Overdue)
+	v.recordStatus(status, page.Standing == "fresh" && !page.Overdue)
 }

@@ -27,17 +27,17 @@ func TestRecoveryUsesEveryCopy(t *testing.T) {
 		"stolen keys": func(w *world, p *province, revoke func()) {
 			old := p.backups[0]
 			revoke()
-			time.Sleep(election)
-			w.calm = false
+			time.Sleep(electionTime)
+			w.isHealed = false
 			w.pinHonestHead(w.stealKeysOf(p))
-			w.lose(p)
+			w.loseCluster(p)
 			w.restoreFrom(p, old)
 			w.replaceStolenKeys(p)
 		},
 		"a replaced head key": func(w *world, p *province, revoke func()) {
 			revoke()
 			w.heal()
-			w.lose(p)
+			w.loseCluster(p)
 			w.restored = p
 			w.restoreFrom(p, p.backups[0])
 			w.stop(p.nodes...)
@@ -48,10 +48,10 @@ func TestRecoveryUsesEveryCopy(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			checkOnce(t)
+			useOneFixedSeed(t)
 			rapid.Check(t, func(r *rapid.T) {
 				w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
-				if failure := w.live(t, func() { w.loseRevocation(history) }); failure != nil {
+				if failure := w.runInFederation(t, func() { w.loseRevocation(history) }); failure != nil {
 					t.Error(failure)
 				}
 			})
@@ -61,12 +61,12 @@ func TestRecoveryUsesEveryCopy(t *testing.T) {
 
 func (w *world) loseRevocation(history func(w *world, p *province, revoke func())) {
 	p := w.mirrors[0].home
-	l := w.newLicence(p.anchors[0], now(), true, false)
+	l := w.newLicence(p.anchors[0], now(), asCode)
 	l.sign()
-	w.calm = false
+	w.isHealed = false
 	w.heal()
 	history(w, p, func() {
-		d := &draft{by: l.authority(), licence: l, name: l.name(false)}
+		d := &draft{by: l.authority(), licence: l, name: l.requestName(preferHandle)}
 		f := w.truth.StateFact(model.Fact{
 			Kind:        model.Event,
 			Province:    p.name(),
@@ -75,8 +75,8 @@ func (w *world) loseRevocation(history func(w *world, p *province, revoke func()
 			EffectiveAt: int64(now()),
 		})
 		d.fact = *f
-		w.calm = false
-		q := request{route: "POST /v1/status-batches", token: d.by.Token, body: d.json(label(f))}
+		w.isHealed = false
+		q := request{route: "POST /v1/status-batches", token: d.by.Token, body: d.json(reasonOf(f))}
 		r := w.write(p.nodes[0], q, nil)
 		if r.problem.Code == "approval-required" {
 			w.approve(p.nodes[0], w.propose(p.nodes[0], d, f))
@@ -87,13 +87,13 @@ func (w *world) loseRevocation(history func(w *world, p *province, revoke func()
 			w.failf("the revocation is refused: %s %s", r, r.problem.Detail)
 		}
 
-		w.logged(p.nodes[0], d, f, api.Position{}, false)
+		w.recordLogged(p.nodes[0], d, f, api.Position{}, false)
 	})
 
-	w.calm = false
+	w.isHealed = false
 	w.heal()
-	w.expect(l)
-	for _, v := range w.ask(l, cheapEndpoints[:1]) {
+	w.waitForModelAnswers(l)
+	for _, v := range w.askAndCheck(l, cheapEndpoints[:1]) {
 		if v.Answer != model.Invalid {
 			w.failf("the revocation is lost:%v", v)
 		}

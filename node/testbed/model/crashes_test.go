@@ -145,7 +145,7 @@ func (w *world) crashNodes() bool {
 		nodes = []*member{pick(w, "node", nodes)}
 	}
 
-	w.meanwhile(p)
+	w.maybeSubmitEvent(p)
 	w.crash(nodes...)
 	w.start(nodes[1:]...)
 	w.restart(nodes[0])
@@ -159,7 +159,7 @@ func (w *world) crashMirror() bool {
 	}
 
 	n := pick(w, "mirror", mirrors)
-	w.meanwhile(n.home)
+	w.maybeSubmitEvent(n.home)
 	w.wait()
 	w.crashMirrorAfterAnswer(n, w.recent[0])
 	return true
@@ -168,9 +168,9 @@ func (w *world) crashMirror() bool {
 // crashMirrorAfterAnswer checks that a mirror that is cut off after a crash still knows all that it
 // has shown about l.
 func (w *world) crashMirrorAfterAnswer(n *member, l *licence) {
-	w.ask(l, cheapEndpoints)
+	w.askAndCheck(l, cheapEndpoints)
 	w.crash(n)
 	w.isolate(n)
 	w.start(n)
-	w.ask(l, endpoints)
+	w.askAndCheck(l, endpoints)
 }

@@ -57,7 +57,7 @@ func askCode(v *visit) {
 		out.Result = signed.Result
 	}
 
-	v.hear(out.judgement)
+	v.recordJudgement(out.judgement)
 	if v.WrongRequirement && v.Answer == model.Invalid {
 		v.Answer = model.Unknown // that may be about the holder, and not about the licence
 	}
@@ -79,7 +79,7 @@ func askByQRCode(v *visit) {
 	v.detail += " " + out.Head.Message
 	switch out.Head.Status {
 	case "0":
-		v.hearStatus("valid", true)
+		v.recordStatus("valid", true)
 	case "21", "22", "23":
 		v.Answer = model.Invalid
 	case "1":

@@ -12,7 +12,7 @@ func (v *visit) demandAnother() (name, number string) {
 
 // askDemand demands the licence's holder or another. Only a code and an OFD file state their holder.
 func askDemand(v *visit) {
-	f := v.choose(v.licence.forms)
+	f := v.chooseForm(v.licence.forms)
 	body := object{"credential": f.data, "holderName": v.licence.holder}
 	if f.isText() {
 		body["credential"] = string(f.data)
@@ -25,6 +25,6 @@ func askDemand(v *visit) {
 
 	var j judgement
 	if v.send(request{body: body}, &j).ok() {
-		v.hear(j)
+		v.recordJudgement(j)
 	}
 }

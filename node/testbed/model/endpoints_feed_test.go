@@ -37,7 +37,7 @@ type feedChange struct {
 
 // status returns the row's status now.
 func (c feedChange) status() string {
-	status := withEnd(c.Status, c.Expires)
+	status := applyExpiry(c.Status, c.Expires)
 	if status != "expired" && !c.InDoubtAfter.IsZero() && c.InDoubtAfter < now() {
 		return "in-doubt"
 	}
@@ -122,12 +122,12 @@ func askFeed(v *visit) {
 	}
 
 	v.detail += page.Standing
-	status := gravest(gravest(last.status(), linked.status()), lastAffirmed.status())
+	status := worseStatus(worseStatus(last.status(), linked.status()), lastAffirmed.status())
 	if linkInDoubt {
-		status = gravest(status, "in-doubt")
+		status = worseStatus(status, "in-doubt")
 	}
 
-	v.hearStatus(status, page.Standing == "fresh" && !slices.Contains(page.Overdue, l.authority().Code))
+	v.recordStatus(status, page.Standing == "fresh" && !slices.Contains(page.Overdue, l.authority().Code))
 }
 
 // compareDoubts reads the feed with only=doubts. It returns an error unless that gives the doubts

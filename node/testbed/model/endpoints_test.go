@@ -59,7 +59,7 @@ var endpoints = []*endpoint{
 		name:   "batch",
 		routes: []string{"POST /v1/verify/batch"},
 		scope:  model.ScopeVerdict,
-		serves: coded,
+		serves: hasCodes,
 		at:     everywhere,
 		ask:    askBatch,
 	},
@@ -95,14 +95,14 @@ var endpoints = []*endpoint{
 		name:   "verifyinfo",
 		routes: []string{"verifyinfo", "/certshare/verifycertinfo"},
 		source: homeState,
-		serves: stored,
+		serves: isStored,
 		ask:    askVerifyInfo,
 	},
 	{
 		name:   "queries",
 		routes: []string{"POST /v1/queries"},
 		source: homeState,
-		serves: stored,
+		serves: isStored,
 		at:     everywhere,
 		ask:    askQuery,
 	},
@@ -110,7 +110,7 @@ var endpoints = []*endpoint{
 		name:   "live code",
 		routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"},
 		source: homeState,
-		serves: stored,
+		serves: isStored,
 		at:     everywhere,
 		ask:    askCode,
 	},
@@ -118,7 +118,7 @@ var endpoints = []*endpoint{
 		name:   "live code, old clients",
 		routes: []string{"/certshare/querycertinfobyqrcode", "/certshare/getdatebyqrcode", "verifyqrcode.do"},
 		source: homeState,
-		serves: stored,
+		serves: isStored,
 		ask:    askByQRCode,
 	},
 	{
@@ -126,12 +126,12 @@ var endpoints = []*endpoint{
 		routes:       []string{"POST /v1/identity-checks"},
 		source:       homeState,
 		neverInvalid: true,
-		serves:       stored,
+		serves:       isStored,
 		at:           everywhere,
 		ask:          askIdentity,
 	},
-	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: inConsole, ask: askHistory},
-	{name: "own files", routes: []string{"POST /v1/authority/ranges"}, serves: ownFile, ask: askRanges},
+	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: isInConsole, ask: askHistory},
+	{name: "own files", routes: []string{"POST /v1/authority/ranges"}, serves: isFileAtHome, ask: askRanges},
 	{
 		name:   "history of a file",
 		routes: []string{"POST /v1/credentials/history"},
@@ -139,8 +139,13 @@ var endpoints = []*endpoint{
 		serves: hasOfficer,
 		ask:    askFileHistory,
 	},
-	{name: "history by ranges", routes: []string{"POST /v1/credentials/history"}, serves: ownFile, ask: askFileStatus},
-	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
+	{
+		name:   "history by ranges",
+		routes: []string{"POST /v1/credentials/history"},
+		serves: isFileAtHome,
+		ask:    askFileStatus,
+	},
+	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: isAtHome, ask: askOwnBatches},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}"}, at: everywhere, ask: askFeed},
 	{
 		name:   "mirror's folder",
@@ -154,15 +159,15 @@ var endpoints = []*endpoint{
 // cheapEndpoints need one signature check at most.
 var cheapEndpoints = endpoints[:3]
 
-func always(*member, *licence) bool        { return true }
-func coded(_ *member, l *licence) bool     { return l.hasCodes() }
-func ownFile(n *member, l *licence) bool   { return atHome(n, l) && l.truth.IsFile }
-func stored(_ *member, l *licence) bool    { return l.identifier != "" }
-func atHome(n *member, l *licence) bool    { return n.home == l.home() }
-func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.IsFile }
+func always(*member, *licence) bool           { return true }
+func hasCodes(_ *member, l *licence) bool     { return l.hasCodes() }
+func isFileAtHome(n *member, l *licence) bool { return isAtHome(n, l) && l.truth.IsFile }
+func isStored(_ *member, l *licence) bool     { return l.identifier != "" }
+func isAtHome(n *member, l *licence) bool     { return n.home == l.home() }
+func isInConsole(n *member, l *licence) bool  { return isAtHome(n, l) && !l.truth.IsFile }
 
 // hasOfficer reports whether the issuer can sign in at n. One that is not enrolled has no token.
-func hasOfficer(n *member, l *licence) bool { return atHome(n, l) && l.authority().Token != "" }
+func hasOfficer(n *member, l *licence) bool { return isAtHome(n, l) && l.authority().Token != "" }
 
 // A visit is one query at one endpoint, and its answer.
 type visit struct {
@@ -184,17 +189,17 @@ type visit struct {
 	failure     error // the endpoint has contradicted itself
 }
 
-// ask asks the endpoints about l at every running node, and checks the answers against the model. A
+// askAndCheck asks the endpoints about l at every running node, and checks the answers against the model. A
 // node may make progress between two answers, so endpoints contradict each other only if they do so
 // twice.
-func (w *world) ask(l *licence, endpoints []*endpoint) []*visit {
-	turn := w.number("turn", 720)
+func (w *world) askAndCheck(l *licence, endpoints []*endpoint) []*visit {
+	turn := w.drawNumber("turn", 720)
 	for again := false; ; again = true {
 		all := w.visitAll(l, endpoints, turn)
 		contradiction := false
 		for _, n := range running(w.verifiers()) {
 			var statements []model.Statement
-			visits := where(all, func(v *visit) bool { return v.node == n })
+			visits := filter(all, func(v *visit) bool { return v.node == n })
 			for _, v := range visits {
 				if v.failure != nil {
 					w.failf("at %s: %v", n.name, v.failure)
@@ -244,7 +249,8 @@ func (w *world) visitAll(l *licence, endpoints []*endpoint, turn int) (all []*vi
 	var group sync.WaitGroup
 	for i, n := range running(w.verifiers()) {
 		for j, d := range endpoints {
-			if !d.at.has(n) || (!l.enrolled() && d.scope == model.ScopeStatus) || (d.serves != nil && !d.serves(n, l)) {
+			isUnsupported := d.serves != nil && !d.serves(n, l)
+			if !d.at.has(n) || (!l.isEnrolled() && d.scope == model.ScopeStatus) || isUnsupported {
 				continue
 			}
 
@@ -254,7 +260,7 @@ func (w *world) visitAll(l *licence, endpoints []*endpoint, turn int) (all []*vi
 				Endpoint: d.name,
 				Scope:    d.scope,
 				Answer:   model.Unknown,
-				IsLive:   d.source == ownState || (d.source == homeState && atHome(n, l) && n.mirror == nil),
+				IsLive:   d.source == ownState || (d.source == homeState && isAtHome(n, l) && n.mirror == nil),
 			}
 			all = append(all, v)
 			group.Go(func() { d.ask(v) })
@@ -270,7 +276,7 @@ func (v *visit) cases() (names []string) {
 	l := v.licence
 	var end int64
 	var renewed bool
-	for _, e := range where(l.events, func(e loggedEvent) bool {
+	for _, e := range filter(l.events, func(e loggedEvent) bool {
 		return e.fact.Status == "valid" && e.fact.Expires != 0
 	}) {
 		end, renewed = e.fact.Expires, end != 0 && end < int64(now()) && e.fact.Expires > end
@@ -317,7 +323,7 @@ func (v *visit) send(q request, out any) response {
 	return r
 }
 
-func (v *visit) choose(forms []form) form {
+func (v *visit) chooseForm(forms []form) form {
 	f := forms[v.turn%len(forms)]
 	v.form = f.format
 	v.detail = f.format
@@ -346,7 +352,7 @@ type judgement struct {
 
 var results = map[string]model.Answer{"valid": model.Valid, "invalid": model.Invalid}
 
-func (v *visit) hear(j judgement) {
+func (v *visit) recordJudgement(j judgement) {
 	v.responded = j.Result != ""
 	if a, ok := results[j.Result]; ok {
 		v.Answer = a
@@ -363,15 +369,15 @@ func (v *visit) hear(j judgement) {
 	v.detail += fmt.Sprint(" ", j.Reasons)
 }
 
-func (v *visit) hearVerdict(in *verdict.Verdict) {
+func (v *visit) recordVerdict(in *verdict.Verdict) {
 	var j judgement
 	check(json.Unmarshal(must(json.Marshal(in)), &j))
-	v.hear(j)
+	v.recordJudgement(j)
 }
 
-// hearStatus records a status of the log or of a query. The empty status means that the log has no
+// recordStatus records a status of the log or of a query. The empty status means that the log has no
 // event.
-func (v *visit) hearStatus(status string, fresh bool) {
+func (v *visit) recordStatus(status string, fresh bool) {
 	v.responded = true
 	v.detail += " " + status
 	if a := answerOf(status); a == model.Invalid {
@@ -393,9 +399,9 @@ func answerOf(status string) model.Answer {
 	return model.Invalid
 }
 
-// withEnd returns "expired" for a valid status whose end has passed. The endpoints that hand out
+// applyExpiry returns "expired" for a valid status whose end has passed. The endpoints that hand out
 // events leave that comparison to their reader.
-func withEnd(status string, end trust.Time) string {
+func applyExpiry(status string, end trust.Time) string {
 	if status == "valid" && !end.IsZero() && end < now() {
 		return "expired"
 	}
@@ -405,8 +411,8 @@ func withEnd(status string, end trust.Time) string {
 
 func askVerify(v *visit) {
 	var j judgement
-	if v.send(request{body: v.choose(v.licence.forms).data, mediaType: "application/octet-stream"}, &j).ok() {
-		v.hear(j)
+	if v.send(request{body: v.chooseForm(v.licence.forms).data, mediaType: "application/octet-stream"}, &j).ok() {
+		v.recordJudgement(j)
 	}
 }
 
@@ -415,22 +421,22 @@ func askPage(v *visit) {
 	page := request{
 		route:     "POST /v1/verify/pages/1",
 		firstLine: v.turn/len(v.licence.forms)%2 == 0,
-		body:      v.choose(v.licence.forms).data,
+		body:      v.chooseForm(v.licence.forms).data,
 		mediaType: "application/octet-stream",
 	}
 	if v.send(page, &out).ok() {
-		v.hear(out.Verdict)
+		v.recordJudgement(out.Verdict)
 	}
 }
 
 func askBatch(v *visit) {
 	var line struct{ Verdict judgement }
 	lines := request{
-		body:      slices.Concat(v.choose(v.licence.codes()).data, []byte("\n")),
+		body:      slices.Concat(v.chooseForm(v.licence.codes()).data, []byte("\n")),
 		mediaType: "text/plain",
 	}
 	if v.send(lines, &line).ok() {
-		v.hear(line.Verdict)
+		v.recordJudgement(line.Verdict)
 	}
 }
 
@@ -440,18 +446,18 @@ func askReceipt(v *visit) {
 		Verdict  judgement
 		Envelope string
 	}
-	if v.send(request{body: v.choose(v.licence.forms).data, mediaType: "application/octet-stream"}, &out).ok() {
+	if v.send(request{body: v.chooseForm(v.licence.forms).data, mediaType: "application/octet-stream"}, &out).ok() {
 		var envelope struct{ Payload []byte }
 		var signed struct{ Result string }
 		check(json.Unmarshal([]byte(out.Envelope), &envelope))
 		check(json.Unmarshal(envelope.Payload, &signed))
 		out.Verdict.Result = signed.Result
-		v.hear(out.Verdict)
+		v.recordJudgement(out.Verdict)
 	}
 }
 
-// share calls an operation of a sharing interface and returns its result.
-func (v *visit) share(national, certShare object) string {
+// callSharingAPI calls an operation of a sharing interface and returns its result.
+func (v *visit) callSharingAPI(national, certShare object) string {
 	route := "POST /license/national/" + v.route
 	data := national
 	if path.IsAbs(v.route) {
@@ -472,10 +478,10 @@ func (v *visit) share(national, certShare object) string {
 }
 
 func askVerifyFile(v *visit) {
-	file := v.choose(v.licence.forms).data
-	switch v.share(object{"certificate": file}, object{"contentType": "base64", "content": file}) {
+	file := v.chooseForm(v.licence.forms).data
+	switch v.callSharingAPI(object{"certificate": file}, object{"contentType": "base64", "content": file}) {
 	case "0":
-		v.hearStatus("valid", true)
+		v.recordStatus("valid", true)
 	case "1", "3", "7":
 		v.Answer = model.Invalid
 	}
@@ -483,9 +489,10 @@ func askVerifyFile(v *visit) {
 
 func askVerifyInfo(v *visit) {
 	fields := string(must(json.Marshal(object{"ZZBS": v.licence.identifier})))
-	switch v.share(object{"certificateData": fields}, object{"certTypeCode": licenceType, "certData": fields}) {
+	certShareData := object{"certTypeCode": licenceType, "certData": fields}
+	switch v.callSharingAPI(object{"certificateData": fields}, certShareData) {
 	case "0":
-		v.hearStatus("valid", true)
+		v.recordStatus("valid", true)
 	case "1", "2", "3":
 		v.Answer = model.Invalid
 	}
@@ -517,7 +524,7 @@ func askQuery(v *visit) {
 		v.Answer = model.Valid
 		v.EventsOnly = true
 	case a.Status != "":
-		v.hearStatus(a.Status, true)
+		v.recordStatus(a.Status, true)
 	case a.Reason == "not-in-force":
 		v.Answer = model.Invalid
 	}
@@ -540,15 +547,21 @@ func askIdentity(v *visit) {
 	v.detail += fmt.Sprint(a.Outcome, " ", a.Reason, " ", a.Match)
 	switch a.Match {
 	case "same":
-		v.hearStatus("valid", true)
+		v.recordStatus("valid", true)
 	case "different":
 		v.Answer = model.Invalid
 	}
 }
 
-// name returns the members by which a request names the licence: its identifier, its handle or its
+// These choose the name of a licence that has both an identifier and a handle.
+const (
+	preferIdentifier = true
+	preferHandle     = false
+)
+
+// requestName returns the members by which a request names the licence: its identifier, its handle or its
 // signed range.
-func (l *licence) name(byIdentifier bool) object {
+func (l *licence) requestName(byIdentifier bool) object {
 	if l.truth.IsFile {
 		return object{"file": l.signed}
 	}
@@ -569,7 +582,7 @@ func askStatus(v *visit) {
 
 	v.NoIdentifier = true
 	if strings.HasPrefix(v.route, "POST") {
-		body := v.licence.name(v.turn%3 != 0)
+		body := v.licence.requestName(v.turn%3 != 0)
 		v.NoIdentifier = body["identifier"] == nil
 		body["province"] = l.home().Code
 		q = request{token: v.node.home.operatorToken, body: body}
@@ -591,19 +604,19 @@ func askStatus(v *visit) {
 	lowerVersion := 0
 	for _, s := range append(out.Statuses, out.Affirmations...) {
 		if s.Authority == l.authority().Code {
-			status = gravest(status, s.Status)
+			status = worseStatus(status, s.Status)
 			lowerVersion = s.LowerVersion
 		}
 	}
 
 	v.detail += out.Standing
 	v.inDoubt = status == "in-doubt" && lowerVersion == 0
-	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Overdue, l.authority().Code))
+	v.recordStatus(status, out.Standing == "fresh" && !slices.Contains(out.Overdue, l.authority().Code))
 }
 
 func askRanges(v *visit) {
 	var out []struct{ Statuses, Affirmations []struct{ Status string } }
-	body := map[string]any{"ranges": []any{v.licence.name(false)["file"]}}
+	body := map[string]any{"ranges": []any{v.licence.requestName(preferHandle)["file"]}}
 	v.NoIdentifier = true
 	if !v.send(request{token: v.licence.authority().Token, body: body}, &out).ok() {
 		return
@@ -611,20 +624,20 @@ func askRanges(v *visit) {
 
 	status := ""
 	for _, s := range append(out[0].Statuses, out[0].Affirmations...) {
-		status = gravest(status, s.Status)
+		status = worseStatus(status, s.Status)
 	}
 
 	v.EventsOnly = true // the authority reads what it has reported itself
-	v.hearStatus(status, true)
+	v.recordStatus(status, true)
 }
 
 func askFileStatus(v *visit) {
 	var out struct{ FileStatus string }
-	body := map[string]any{"ranges": []any{v.licence.name(false)["file"]}}
+	body := map[string]any{"ranges": []any{v.licence.requestName(preferHandle)["file"]}}
 	v.NoIdentifier = true
 	if v.send(request{token: v.licence.authority().Token, body: body}, &out).ok() {
 		v.EventsOnly = true // the authority reads what it has reported itself
-		v.hearStatus(out.FileStatus, true)
+		v.recordStatus(out.FileStatus, true)
 	}
 }
 
@@ -632,11 +645,11 @@ func askFileHistory(v *visit) {
 	var out struct{ Verdict judgement }
 	file := request{
 		token:     v.licence.authority().Token,
-		body:      v.choose(v.licence.forms).data,
+		body:      v.chooseForm(v.licence.forms).data,
 		mediaType: "application/octet-stream",
 	}
 	if v.send(file, &out).ok() {
-		v.hear(out.Verdict)
+		v.recordJudgement(out.Verdict)
 	}
 }
 
@@ -648,7 +661,7 @@ func askHistory(v *visit) {
 		}
 		LowerVersion int
 	}
-	name := v.licence.name(v.turn%2 == 0)
+	name := v.licence.requestName(v.turn%2 == 0)
 	v.NoIdentifier = name["identifier"] == nil
 	if !v.send(request{token: v.licence.authority().Token, body: name}, &h).ok() {
 		return
@@ -669,7 +682,7 @@ func askHistory(v *visit) {
 		v.excused = v.excused || e.Void
 	}
 
-	if status = withEnd(status, end); v.excused && (status == "" || status == "valid") {
+	if status = applyExpiry(status, end); v.excused && (status == "" || status == "valid") {
 		status = "in-doubt" // the officer sees the void event
 	}
 
@@ -678,5 +691,5 @@ func askHistory(v *visit) {
 	}
 
 	v.EventsOnly = true // the authority reads what it has reported itself
-	v.hearStatus(status, true)
+	v.recordStatus(status, true)
 }

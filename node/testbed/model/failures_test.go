@@ -17,15 +17,15 @@ import (
 
 // The failures of machines and networks, and the operators' remedies.
 
-// election is long enough for a cluster to elect a leader.
-const election = 2500 * time.Millisecond
+// electionTime is long enough for a cluster to elect a leader.
+const electionTime = 2500 * time.Millisecond
 
 func (w *world) wait() bool {
 	time.Sleep(pick(w, "pause", []time.Duration{
 		time.Second,
 		time.Second,
-		election,
-		election,
+		electionTime,
+		electionTime,
 		6 * time.Second,
 		12 * time.Second,
 	}))
@@ -42,7 +42,7 @@ func (w *world) longWait() bool {
 // the proposals are reached.
 func (w *world) nextDay() bool {
 	p := w.someProvince()
-	if !w.admitted(p) {
+	if !w.isAdmitted(p) {
 		return false
 	}
 
@@ -53,19 +53,19 @@ func (w *world) nextDay() bool {
 	}
 
 	w.heal()
-	w.night()
+	w.skipNight()
 	w.proposals = nil
 	w.heal()
-	w.touchProvince(p)
+	w.focusOnProvince(p)
 	return true
 }
 
-// night stops everything for 27 hours.
-func (w *world) night() {
+// skipNight stops everything for 27 hours.
+func (w *world) skipNight() {
 	w.notef("27 hours pass")
 	w.shutDown()
 	time.Sleep(27 * time.Hour)
-	w.calm = false
+	w.isHealed = false
 }
 
 func (w *world) stopNode() bool {
@@ -87,7 +87,7 @@ func (w *world) isolate(n *member) {
 }
 
 func (w *world) startNode() bool {
-	stopped := where(w.nodes(), func(n *member) bool { return n.stop == nil })
+	stopped := filter(w.nodes(), func(n *member) bool { return n.stop == nil })
 	if len(stopped) == 0 {
 		return false
 	}
@@ -104,14 +104,14 @@ func (w *world) restartNode() bool {
 func (w *world) restart(n *member) {
 	w.notef("%s restarts", n.name)
 	w.stop(n)
-	w.meanwhile(n.home)
+	w.maybeSubmitEvent(n.home)
 	if w.chance("cut off", 40) {
 		w.isolate(n)
 	}
 
 	w.start(n)
-	w.touchProvince(n.home)
-	w.ask(w.recent[0], endpoints) // before it catches up
+	w.focusOnProvince(n.home)
+	w.askAndCheck(w.recent[0], endpoints) // before it catches up
 }
 
 // loseSubjectKeys restarts a node without the subject keys of other provinces, and where it cannot
@@ -123,11 +123,11 @@ func (w *world) loseSubjectKeys() bool {
 	check(os.RemoveAll(filepath.Join(n.cfg.DataDir, "subject-keys")))
 	w.isolate(n)
 	w.start(n)
-	time.Sleep(election)
-	for _, l := range where(w.licences, func(l *licence) bool {
+	time.Sleep(electionTime)
+	for _, l := range filter(w.licences, func(l *licence) bool {
 		return (l.identifier != "" || l.truth.IsFile) && len(l.events) > 0
 	}) {
-		w.ask(l, cheapEndpoints)
+		w.askAndCheck(l, cheapEndpoints)
 	}
 
 	return true
@@ -138,9 +138,9 @@ func (w *world) partition() bool {
 	sides := map[*province]int{}
 	throughCluster := w.chance("through a cluster", 30)
 	var text []string
-	w.divide(func(n *member) int {
+	w.partitionBy(func(n *member) int {
 		if sides[n.home] == 0 || throughCluster {
-			sides[n.home] = 1 + w.number("side", 2)
+			sides[n.home] = 1 + w.drawNumber("side", 2)
 		}
 
 		if sides[n.home] == 2 {
@@ -155,7 +155,7 @@ func (w *world) partition() bool {
 }
 
 func (w *world) reconnect() bool {
-	w.divide(func(*member) int { return 1 })
+	w.partitionBy(func(*member) int { return 1 })
 	return true
 }
 
@@ -183,20 +183,20 @@ func (w *world) backup() bool {
 	return len(nodes) > 0 && w.backUp(pick(w, "node", nodes))
 }
 
-// disaster stops a cluster that is about to lose data. Sometimes the provinces that it reached fail
+// loseSomeCluster stops a cluster that is about to lose data. Sometimes the provinces that it reached fail
 // with it, and it reaches the others instead. Only one cluster loses data between two heals:
 // nothing survives the loss of all copies.
-func (w *world) disaster() *province {
+func (w *world) loseSomeCluster() *province {
 	p := w.someProvince()
-	if w.restored != nil || w.expelled || !w.admitted(p) || len(p.backups) == 0 {
+	if w.restored != nil || w.expelled || !w.isAdmitted(p) || len(p.backups) == 0 {
 		return nil
 	}
 
 	w.restored = p
 	if w.chance("one neighbour", 50) {
-		neighbour := pick(w, "province", where(w.provinces, func(other *province) bool { return other != p }))
+		neighbour := pick(w, "province", filter(w.provinces, func(other *province) bool { return other != p }))
 		w.notef("%s reaches only %s", p.Code, neighbour.Code)
-		w.divide(func(n *member) int {
+		w.partitionBy(func(n *member) int {
 			if n.home == p || n.home == neighbour {
 				return 2
 			}
@@ -205,12 +205,12 @@ func (w *world) disaster() *province {
 		})
 	}
 
-	w.meanwhile(p)
-	w.lose(p)
+	w.maybeSubmitEvent(p)
+	w.loseCluster(p)
 	side := p.nodes[0].host.Side()
 	if w.chance("its neighbours fail too", 60) {
 		w.notef("the provinces that %s reached are cut off, and it reaches the others", p.Code)
-		w.divide(func(n *member) int {
+		w.partitionBy(func(n *member) int {
 			if n.home != p && n.host.Side() == side {
 				return 2
 			}
@@ -219,31 +219,31 @@ func (w *world) disaster() *province {
 		})
 	}
 
-	w.touchProvince(p)
+	w.focusOnProvince(p)
 	return p
 }
 
 func (w *world) restore() bool {
-	p := w.disaster()
+	p := w.loseSomeCluster()
 	if p == nil {
 		return false
 	}
 
-	i := w.number("backup", len(p.backups))
+	i := w.drawNumber("backup", len(p.backups))
 	w.notef("%s is restored from its backup %d", p.Code, i)
 	w.restoreFrom(p, p.backups[i])
-	time.Sleep(time.Duration(w.number("elections", 4)) * election)
+	time.Sleep(time.Duration(w.drawNumber("elections", 4)) * electionTime)
 	return true
 }
 
 func (w *world) restoreAfterNewEpoch() bool {
 	p := w.someProvince()
-	if !w.admitted(p) || len(p.backups) == 0 {
+	if !w.isAdmitted(p) || len(p.backups) == 0 {
 		return false
 	}
 
-	w.meanwhile(p)
-	w.calm = false
+	w.maybeSubmitEvent(p)
+	w.isHealed = false
 	w.heal() // it may replace the backups
 	if len(p.backups) > 0 {
 		w.newEpochAndRestore(p, pick(w, "backup", p.backups))
@@ -256,14 +256,14 @@ func (w *world) restoreAfterNewEpoch() bool {
 // and it is restored from an older backup.
 func (w *world) newEpochAndRestore(p *province, b backup) {
 	w.heal()
-	w.lose(p)
+	w.loseCluster(p)
 	w.beginEpoch(p, p.checkpoints[len(p.checkpoints)-1])
-	w.announce()
+	w.announceNationalList()
 	w.notef("%s is restored", p.Code)
 	w.restored = p
-	w.calm = false
+	w.isHealed = false
 	w.restoreFrom(p, b)
-	w.touchProvince(p)
+	w.focusOnProvince(p)
 }
 
 // restoreFrom restores and starts a cluster that is lost.
@@ -282,7 +282,7 @@ func (w *world) restoreFrom(p *province, b backup) {
 
 // recoverNode continues a cluster with one of its nodes. The others are lost for good.
 func (w *world) recoverNode() bool {
-	p := w.disaster()
+	p := w.loseSomeCluster()
 	if p == nil {
 		return false
 	}
@@ -290,7 +290,7 @@ func (w *world) recoverNode() bool {
 	n := pick(w, "node", p.nodes)
 	w.notef("%s is recovered as a cluster of one", n.name)
 	var how repair.RecoverOptions
-	for _, lost := range where(p.nodes, func(other *member) bool { return other != n }) {
+	for _, lost := range filter(p.nodes, func(other *member) bool { return other != n }) {
 		how.LostIDs = append(how.LostIDs, lost.cfg.Node)
 		p.backups = nil
 	}
@@ -303,6 +303,6 @@ func (w *world) recoverNode() bool {
 	p.nodes = []*member{n}
 	w.truth.Restore(p.name(), n.truth.Knowledge())
 	w.start(n)
-	time.Sleep(time.Duration(w.number("elections", 4)) * election)
+	time.Sleep(time.Duration(w.drawNumber("elections", 4)) * electionTime)
 	return true
 }

@@ -19,7 +19,7 @@ const extendedPDF = "extended PDF"
 
 // newPDF seals a PDF under a, and then perhaps with an additional key of its authority.
 func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
-	l := w.newLicence(a, now(), false, false)
+	l := w.newLicence(a, now(), noForms)
 	seal := func(f pdfbuild.File, by *anchor) pdfbuild.File {
 		value := ofdtest.Value{
 			Form:   ofdtest.FormV4,
@@ -47,9 +47,9 @@ func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 		{extendedPDF, slices.Concat(data, []byte("%later\n"))},
 		{format, data},
 	}
-	l.forms = append(l.forms, form{pdfStranger, seal(file, w.stranger(l)).Data})
+	l.forms = append(l.forms, form{pdfStranger, seal(file, w.pickOtherSigner(l)).Data})
 	w.notef("%s, as %s", l, format)
-	w.touch(l)
+	w.focusOn(l)
 	return l
 }
 
@@ -58,9 +58,9 @@ func (w *world) issuePDF() bool { return w.issuePDFUnder(pick(w, "anchor", w.som
 // issuePDFUnder seals a PDF, and mostly affirms it.
 func (w *world) issuePDFUnder(a *anchor) bool {
 	l := w.newPDF(a, w.chance("two keys", 30))
-	w.ask(l, cheapEndpoints[:1]) // nobody has affirmed it yet
+	w.askAndCheck(l, cheapEndpoints[:1]) // nobody has affirmed it yet
 	if len(running(l.home().nodes)) > 0 && w.chance("affirmed", 75) {
-		w.speakOfPDF(l.authority(), l, model.Affirmation, "valid")
+		w.submitAboutPDF(l.authority(), l, model.Affirmation, "valid")
 	}
 
 	return true
@@ -72,40 +72,40 @@ func (w *world) somePDF() *licence {
 		return l.truth.IsFile && l.drafts < maxEvents && len(running(l.home().nodes)) > 0
 	})
 	if l != nil {
-		w.touch(l)
+		w.focusOn(l)
 	}
 
 	return l
 }
 
-// affirmation affirms a PDF, whatever its status. That must lift nothing.
-func (w *world) affirmation() bool {
+// affirmPDF affirms a PDF, whatever its status. That must lift nothing.
+func (w *world) affirmPDF() bool {
 	l := w.somePDF()
 	if l != nil {
-		w.speakOfPDF(l.authority(), l, model.Affirmation, "valid")
+		w.submitAboutPDF(l.authority(), l, model.Affirmation, "valid")
 	}
 
 	return l != nil
 }
 
-// hearsay has an authority revoke the PDF of another. That must have no effect, unless both list
+// revokeForeignPDF has an authority revoke the PDF of another. That must have no effect, unless both list
 // the certificate.
-func (w *world) hearsay() bool {
+func (w *world) revokeForeignPDF() bool {
 	l := w.somePDF()
 	if l != nil {
-		others := where(l.home().authorities, func(other *authority) bool {
-			return other != l.authority() && (unshared(l.anchor) || other != l.anchor.twin.authority)
+		others := filter(l.home().authorities, func(other *authority) bool {
+			return other != l.authority() && (isUnshared(l.anchor) || other != l.anchor.twin.authority)
 		})
 
-		w.speakOfPDF(pick(w, "authority", others), l, model.Hearsay, "revoked")
+		w.submitAboutPDF(pick(w, "authority", others), l, model.Hearsay, "revoked")
 	}
 
 	return l != nil
 }
 
-func (w *world) speakOfPDF(by *authority, l *licence, kind model.Kind, status string) {
+func (w *world) submitAboutPDF(by *authority, l *licence, kind model.Kind, status string) {
 	l.drafts++
-	name := l.name(false)
+	name := l.requestName(preferHandle)
 	f := model.Fact{
 		Kind:        kind,
 		Province:    l.home().name(),

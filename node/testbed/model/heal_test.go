@@ -22,8 +22,8 @@ type checkpoint struct {
 	facts model.Knowledge
 }
 
-// await polls until obstacle returns "", or fails.
-func (w *world) await(obstacle func() string) {
+// waitUntil polls until obstacle returns "", or fails.
+func (w *world) waitUntil(obstacle func() string) {
 	for start, pause := time.Now(), 300*time.Millisecond; ; pause = min(pause*3/2, 10*time.Second) {
 		why := obstacle()
 		if why == "" {
@@ -41,17 +41,17 @@ func (w *world) await(obstacle func() string) {
 // heal starts all nodes, joins the network, repeats the ceremonies that were lost, and waits until
 // the admitted provinces agree.
 func (w *world) heal() {
-	if w.calm {
+	if w.isHealed {
 		return
 	}
 
 	w.notef("all heals")
-	w.divide(func(*member) int { return 1 })
+	w.partitionBy(func(*member) int { return 1 })
 	w.start(w.nodes()...)
-	admitted := where(w.provinces, w.admitted)
+	admitted := filter(w.provinces, w.isAdmitted)
 	logs := map[*province]api.LogState{}
 	start := time.Now()
-	w.await(func() string {
+	w.waitUntil(func() string {
 		if p := w.restored; p != nil && p.inCeremony && time.Since(start) > time.Minute {
 			w.newEpochAfterKeyChange(p)
 			start = time.Now()
@@ -62,7 +62,7 @@ func (w *world) heal() {
 
 	names := w.healMirrors(admitted, logs)
 	for _, p := range admitted {
-		w.settle(p)
+		w.resolveOpenWrites(p)
 		names = append(names, p.name())
 	}
 
@@ -73,15 +73,15 @@ func (w *world) heal() {
 		p.inCeremony = false
 	}
 
-	for _, p := range where(admitted, func(p *province) bool { return p.loss != nil }) {
+	for _, p := range filter(admitted, func(p *province) bool { return p.loss != nil }) {
 		w.checkLoss(p)
 	}
 
-	for _, p := range where(admitted, func(p *province) bool { return p.backups == nil }) {
+	for _, p := range filter(admitted, func(p *province) bool { return p.backups == nil }) {
 		w.backUp(p.nodes[0])
 	}
 
-	w.calm = true
+	w.isHealed = true
 	w.restored = nil
 	w.expelled = false
 }
@@ -90,13 +90,15 @@ func (w *world) heal() {
 // restored cluster of p asks for a new epoch. It cannot verify its last head if the head key or the
 // list keys have been replaced since. No fact is lost by that.
 func (w *world) newEpochAfterKeyChange(p *province) {
-	if s, _ := w.stateOf(p.nodes[0]); !strings.Contains(s.Recovering, "only a new epoch") &&
-		!strings.Contains(s.Recovering, "the only remedy is a new epoch") {
+	s, _ := w.stateOf(p.nodes[0])
+	needsNewEpoch := strings.Contains(s.Recovering, "only a new epoch") ||
+		strings.Contains(s.Recovering, "the only remedy is a new epoch")
+	if !needsNewEpoch {
 		return
 	}
 
 	var longest api.LogState
-	for _, other := range where(w.provinces, func(other *province) bool { return other != p && w.admitted(other) }) {
+	for _, other := range filter(w.provinces, func(other *province) bool { return other != p && w.isAdmitted(other) }) {
 		s, _ := w.stateOf(other.nodes[0])
 		if log := provinceIn(s, p).Log; log.Size >= longest.Size {
 			longest = log
@@ -111,7 +113,7 @@ func (w *world) newEpochAfterKeyChange(p *province) {
 // giveUpTruncatedLeaves accepts the loss of what a new epoch has truncated. The cluster was
 // restored before it could append that again.
 func (w *world) giveUpTruncatedLeaves(n *member) {
-	for _, f := range where(w.truth.Facts(), func(f *model.Fact) bool {
+	for _, f := range filter(w.truth.Facts(), func(f *model.Fact) bool {
 		return f.Province == n.home.name() && f.Kind.Record() == model.StatusLog && f.IsOpen()
 	}) {
 		w.truth.Lose(f)
@@ -146,7 +148,7 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 				why = n.name + " is missing its trust list"
 			case s.Recovering != "":
 				// the others have all that it had
-				if out := w.outcast(); out != nil && strings.Contains(s.Recovering, out.name()) {
+				if out := w.excludedProvince(); out != nil && strings.Contains(s.Recovering, out.name()) {
 					w.write(n, request{
 						route: "POST /v1/cluster/give-up",
 						token: p.operatorToken,
@@ -171,14 +173,14 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 	}
 
 	for n, s := range states {
-		why = cmp.Or(why, w.behind(n, s, admitted, logs))
+		why = cmp.Or(why, w.describeLag(n, s, admitted, logs))
 	}
 
 	return why
 }
 
-// behind returns what n is missing of the logs and lists of the admitted provinces, or "".
-func (w *world) behind(n *member, s api.NodeState, admitted []*province, logs map[*province]api.LogState) string {
+// describeLag returns what n is missing of the logs and lists of the admitted provinces, or "".
+func (w *world) describeLag(n *member, s api.NodeState, admitted []*province, logs map[*province]api.LogState) string {
 	for _, p := range admitted {
 		got := provinceIn(s, p)
 		want := logs[p]
@@ -191,13 +193,13 @@ func (w *world) behind(n *member, s api.NodeState, admitted []*province, logs ma
 	return ""
 }
 
-// label is the reason of the event that states f.
-func label(f *model.Fact) string { return fmt.Sprintf("fact %p", f) }
+// reasonOf is the reason of the event that states f.
+func reasonOf(f *model.Fact) string { return fmt.Sprintf("fact %p", f) }
 
-// settle finds out which writes with an open outcome have taken effect. Either outcome is right, so
+// resolveOpenWrites finds out which writes with an open outcome have taken effect. Either outcome is right, so
 // the model takes the log's word.
-func (w *world) settle(p *province) {
-	open := where(w.truth.Facts(), func(f *model.Fact) bool { return f.Province == p.name() && f.IsOpen() })
+func (w *world) resolveOpenWrites(p *province) {
+	open := filter(w.truth.Facts(), func(f *model.Fact) bool { return f.Province == p.name() && f.IsOpen() })
 	if len(open) == 0 {
 		return
 	}
@@ -205,7 +207,7 @@ func (w *world) settle(p *province) {
 	var reasons strings.Builder
 	for page := (api.ChangePage{More: true}); page.More; {
 		q := request{route: "GET /v1/feed/" + p.name() + "?after=" + page.Next, token: p.operatorToken}
-		w.await(func() string {
+		w.waitUntil(func() string {
 			page = api.ChangePage{}
 			if r := w.call(p.nodes[0], q, &page); !r.ok() {
 				return fmt.Sprintf("the feed of %s responds with %s", p.Code, r)
@@ -223,7 +225,7 @@ func (w *world) settle(p *province) {
 		switch {
 		case f.Kind == model.CRL: // open until the next import
 		case f.Kind.Record() == model.StatusLog:
-			logged := strings.Contains(reasons.String(), label(f)+"\n")
+			logged := strings.Contains(reasons.String(), reasonOf(f)+"\n")
 			w.notef("%s is logged: %v", describe(f), logged)
 			if !logged {
 				p.backups = nil // they might bring it back
@@ -237,8 +239,8 @@ func (w *world) settle(p *province) {
 	}
 }
 
-// divide assigns each node to a side of the network.
-func (w *world) divide(side func(*member) int) {
+// partitionBy assigns each node to a side of the network.
+func (w *world) partitionBy(side func(*member) int) {
 	sides := map[*memnet.Host]int{}
 	for _, n := range w.verifiers() {
 		sides[n.host] = side(n)
@@ -247,23 +249,23 @@ func (w *world) divide(side func(*member) int) {
 	w.network.Partition(sides)
 }
 
-// expect waits until every endpoint at every admitted node gives the model's answer about l. It
+// waitForModelAnswers waits until every endpoint at every admitted node gives the model's answer about l. It
 // follows heal.
-func (w *world) expect(l *licence) {
-	if !w.admitted(l.home()) {
-		w.ask(l, endpoints) // its news reach nobody
+func (w *world) waitForModelAnswers(l *licence) {
+	if !w.isAdmitted(l.home()) {
+		w.askAndCheck(l, endpoints) // its news reach nobody
 		return
 	}
 
-	w.await(func() string {
+	w.waitUntil(func() string {
 		maker := l.home().authorities[0] // of the seal
 		for _, a := range slices.Compact([]*authority{l.authority(), maker}) {
 			if a.hasInterval && a.reporting {
-				w.heartbeat(a)
+				w.sendDefaultHeartbeat(a)
 			}
 		}
 
-		visits := w.ask(l, endpoints)
+		visits := w.askAndCheck(l, endpoints)
 		if h := w.lostDoubt(visits); h != nil {
 			return fmt.Sprintf("about %s, the upstream has a doubt:%v", l, h)
 		}
@@ -281,12 +283,12 @@ func (w *world) expect(l *licence) {
 			}
 
 			// its events no longer bind the store
-			refused := h.endpoint.source == homeState && !w.entry(l.home()).MayGrantType(l.authority().ownType)
+			refused := h.endpoint.source == homeState && !w.nationalEntry(l.home()).MayGrantType(l.authority().ownType)
 			if (h.endpoint.neverInvalid && want&model.Invalid != 0) || refused || h.excused {
 				want |= model.Unknown
 			}
 
-			if w.current(h.node) && h.Answer&want == 0 {
+			if w.isCurrent(h.node) && h.Answer&want == 0 {
 				return fmt.Sprintf("about %s, want %s:%v", l, want, h)
 			}
 		}

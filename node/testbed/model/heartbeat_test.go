@@ -14,12 +14,12 @@ import (
 
 // coveredAuthority returns the authority of some licence that the log covers, or nil.
 func (w *world) coveredAuthority() *authority {
-	l := w.someLicence(func(l *licence) bool { return l.authority().covered && w.inForce(l) })
+	l := w.someLicence(func(l *licence) bool { return l.authority().covered && w.isInForce(l) })
 	if l == nil {
 		return nil
 	}
 
-	w.touch(l)
+	w.focusOn(l)
 	return l.authority()
 }
 
@@ -34,7 +34,7 @@ func (w *world) toggleInterval(a *authority) {
 	}
 
 	a.reporting = true
-	w.notef("%s", describe(w.state(a.home, model.HeartbeatInterval, a.Code, status, now())))
+	w.notef("%s", describe(w.stateFact(a.home, model.HeartbeatInterval, a.Code, status, now())))
 	w.publishList(a.home, func(l *list.List) { entryIn(l, a.ID).StatusCoverage.Interval = interval })
 }
 
@@ -57,16 +57,16 @@ func (w *world) changeHeartbeats() bool {
 
 	if !a.hasInterval {
 		w.toggleInterval(a)
-		w.calm = false
+		w.isHealed = false
 	}
 
-	w.healAndExpect()
+	w.healAndWaitForAnswers()
 	w.notef("%s stops its heartbeats", a.ID)
 	a.reporting = false
 	time.Sleep((model.HeartbeatIntervalSeconds + 1) * time.Second)
-	w.expect(w.recent[0])
+	w.waitForModelAnswers(w.recent[0])
 	a.reporting = true
-	w.expect(w.recent[0])
+	w.waitForModelAnswers(w.recent[0])
 	if w.chance("has a second source", 50) {
 		w.loseSource(a)
 	}
@@ -80,7 +80,7 @@ func (w *world) changeHeartbeats() bool {
 
 // loseSource has a second source report once, while the first goes on, and then retires it.
 func (w *world) loseSource(a *authority) {
-	if w.entry(a.home).Status == national.Withdrawn {
+	if w.nationalEntry(a.home).Status == national.Withdrawn {
 		return // a withdrawn province refuses every heartbeat
 	}
 
@@ -97,16 +97,16 @@ func (w *world) loseSource(a *authority) {
 
 	w.truth.StopSource(a.Code, int64(now()))
 	time.Sleep((model.HeartbeatIntervalSeconds + 1) * time.Second)
-	w.expect(w.recent[0])
+	w.waitForModelAnswers(w.recent[0])
 
 	w.notef("%s retires its second source", a.ID)
 	w.truth.RetireSource(a.Code)
 	w.sendHeartbeat(a, "second", statuslog.RetireSource)
-	w.expect(w.recent[0])
+	w.waitForModelAnswers(w.recent[0])
 }
 
-// heartbeat sends an issuer heartbeat of the authority's first source.
-func (w *world) heartbeat(a *authority) { w.sendHeartbeat(a, statuslog.DefaultSource, "") }
+// sendDefaultHeartbeat sends an issuer heartbeat of the authority's first source.
+func (w *world) sendDefaultHeartbeat(a *authority) { w.sendHeartbeat(a, statuslog.DefaultSource, "") }
 
 // sendHeartbeat uses the generation that the authority's profile shows. It reports success.
 func (w *world) sendHeartbeat(a *authority, source string, action statuslog.SourceAction) bool {

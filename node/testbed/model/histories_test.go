@@ -49,7 +49,7 @@ var requiredCases = map[string][]model.Answer{
 // TestModel drives a federation through random histories, and checks every endpoint against the
 // model after each step. See docs/evidence/correctness.md.
 func TestModel(t *testing.T) {
-	checkOnce(t)
+	useOneFixedSeed(t)
 	counts := new(outcomes)
 	start := time.Now()
 	defer func() { t.Logf("%d steps in %v\n%s", counts.steps, time.Since(start).Round(time.Second), counts) }()
@@ -99,39 +99,43 @@ func TestModel(t *testing.T) {
 
 // TestCrashesAndEmptyMirrors runs operations that the short run of TestModel may not reach.
 func TestCrashesAndEmptyMirrors(t *testing.T) {
-	checkOnce(t)
+	useOneFixedSeed(t)
 	rapid.Check(t, func(r *rapid.T) {
 		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
-		failure := w.live(t, func() {
+		failure := w.runInFederation(t, func() {
 			p := w.mirrors[0].home
-			w.issueUnder(p.anchors[0], true, false)
+			w.issueUnder(p.anchors[0], asCode)
 			l := w.recent[0]
 			w.stateStatus(l, "revoked")
 			w.crash(p.nodes...)
-			w.calm = false
-			w.healAndExpect()
+			w.isHealed = false
+			w.healAndWaitForAnswers()
 
 			w.crashMirrorAfterAnswer(w.mirrors[0], l)
 			w.askEmptyMirror(w.mirrors[1])
-			w.calm = false
-			w.healAndExpect()
+			w.isHealed = false
+			w.healAndWaitForAnswers()
 		})
-		if failure != nil || w.outcomes.counts[crashesWithLoss] == 0 {
-			t.Errorf("the history ends with %v after%s", failure, w.outcomes)
+		if failure != nil {
+			t.Error(failure)
+		}
+
+		if w.outcomes.counts[crashesWithLoss] == 0 {
+			t.Errorf("no crash has lost a write:%s", w.outcomes)
 		}
 	})
 }
 
 // TestRemovedTokenStaysRemoved restores a backup that still has the token, and restarts the nodes.
 func TestRemovedTokenStaysRemoved(t *testing.T) {
-	checkOnce(t)
+	useOneFixedSeed(t)
 	rapid.Check(t, func(r *rapid.T) {
 		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
-		failure := w.live(t, func() {
+		failure := w.runInFederation(t, func() {
 			p := w.provinces[0]
-			w.issueUnder(where(p.anchors, func(a *anchor) bool { return a.authority.Operated })[0], true, false)
+			w.issueUnder(filter(p.anchors, func(a *anchor) bool { return a.authority.Operated })[0], asCode)
 			heal := func() {
-				w.calm = false
+				w.isHealed = false
 				w.heal()
 				w.tryRemovedTokens(p)
 			}
@@ -139,15 +143,19 @@ func TestRemovedTokenStaysRemoved(t *testing.T) {
 			p.backups = nil
 			heal() // makes a backup
 			w.replaceToken()
-			w.lose(p)
+			w.loseCluster(p)
 			w.restoreFrom(p, p.backups[0])
 			heal()
 			w.stop(p.nodes...)
 			heal()
-			w.expect(w.recent[0])
+			w.waitForModelAnswers(w.recent[0])
 		})
-		if failure != nil || w.outcomes.counts[refusedRevocations] == 0 {
-			t.Errorf("the history ends with %v after%s", failure, w.outcomes)
+		if failure != nil {
+			t.Error(failure)
+		}
+
+		if w.outcomes.counts[refusedRevocations] == 0 {
+			t.Errorf("no node has refused the removed token:%s", w.outcomes)
 		}
 	})
 }
@@ -155,10 +163,10 @@ func TestRemovedTokenStaysRemoved(t *testing.T) {
 // TestRestoreUndoesNoDecision runs a history that chance rarely brings about: the backup has an
 // open proposal and an open objection, and the decisions on both are lost.
 func TestRestoreUndoesNoDecision(t *testing.T) {
-	checkOnce(t)
+	useOneFixedSeed(t)
 	rapid.Check(t, func(r *rapid.T) {
 		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
-		if failure := w.live(t, w.loseDecisions); failure != nil {
+		if failure := w.runInFederation(t, w.loseDecisions); failure != nil {
 			t.Error(failure)
 		}
 	})
@@ -166,7 +174,7 @@ func TestRestoreUndoesNoDecision(t *testing.T) {
 
 func (w *world) loseDecisions() {
 	p := w.provinces[0]
-	l := w.newLicence(p.anchors[0], now(), false, true)
+	l := w.newLicence(p.anchors[0], now(), asOFD)
 	l.sign()
 	must(p.store.Add(l.forms[len(l.forms)-1].data))
 	officer := func(route string, body, out any) {
@@ -178,15 +186,15 @@ func (w *world) loseDecisions() {
 	var objection struct{ ID string }
 	step := func(state api.ObjectionState, disputed bool) {
 		officer("POST /v1/objections/"+objection.ID+"/steps", api.Decision{State: state, Note: "测试"}, nil)
-		w.expectDisputeFlag(l, disputed)
+		w.waitForDisputeFlag(l, disputed)
 	}
 
 	heal := func() {
-		w.calm = false
+		w.isHealed = false
 		w.heal()
 	}
 
-	d := &draft{by: l.authority(), licence: l, name: l.name(true)}
+	d := &draft{by: l.authority(), licence: l, name: l.requestName(preferIdentifier)}
 	d.fact = model.Fact{
 		Kind:        model.Event,
 		Province:    p.name(),
@@ -207,11 +215,11 @@ func (w *world) loseDecisions() {
 	officer("POST /v1/status-proposals/"+proposed.id+"/reject", nil, nil)
 	step(api.ObjectionUpheld, false)
 	spent := w.spendPasses(p)
-	w.lose(p)
+	w.loseCluster(p)
 	p.loss.passes = append(p.loss.passes, spent...)
 	w.restoreFrom(p, p.backups[0])
 	heal()
-	w.expectDisputeFlag(l, false)
+	w.waitForDisputeFlag(l, false)
 	step(api.ObjectionChecking, true)
 	w.spendPasses(p)
 
@@ -221,19 +229,23 @@ func (w *world) loseDecisions() {
 		w.failf("the report cannot be acknowledged")
 	}
 
-	w.expect(l)
+	w.waitForModelAnswers(l)
 }
 
 // TestVoidRevocationIsADoubt gives compareDoubts a doubt, which few random histories have.
 func TestVoidRevocationIsADoubt(t *testing.T) {
-	checkOnce(t)
+	useOneFixedSeed(t)
 	rapid.Check(t, func(r *rapid.T) {
 		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
-		failure := w.live(t, w.voidRevocation)
+		failure := w.runInFederation(t, w.voidRevocation)
 
 		compared := w.outcomes.counts[[3]string{"cases", "a feed with doubts", model.Unknown.String()}]
-		if failure != nil || compared == 0 {
-			t.Errorf("the history ends with %v after%s", failure, w.outcomes)
+		if failure != nil {
+			t.Error(failure)
+		}
+
+		if compared == 0 {
+			t.Errorf("no feed with doubts was compared:%s", w.outcomes)
 		}
 	})
 }
@@ -242,15 +254,15 @@ func TestVoidRevocationIsADoubt(t *testing.T) {
 func (w *world) voidRevocation() {
 	p := w.provinces[0]
 	a := p.authorities[1]
-	under := where(p.anchors, func(other *anchor) bool { return other.authority == a })[0]
+	under := filter(p.anchors, func(other *anchor) bool { return other.authority == a })[0]
 
 	var l *licence
 	for range 2 {
-		l = w.newLicence(under, now(), false, true)
+		l = w.newLicence(under, now(), asOFD)
 		l.sign()
 		must(p.store.Add(l.forms[len(l.forms)-1].data))
 
-		d := &draft{by: a, licence: l, name: l.name(true)}
+		d := &draft{by: a, licence: l, name: l.requestName(preferIdentifier)}
 		d.fact = model.Fact{
 			Kind:        model.Event,
 			Province:    p.name(),
@@ -261,7 +273,7 @@ func (w *world) voidRevocation() {
 		w.submit(d)
 	}
 
-	w.calm = false
+	w.isHealed = false
 	next := w.nextPosition(p)
 
 	void := l.events[0]
@@ -272,7 +284,7 @@ func (w *world) voidRevocation() {
 		entryIn(l, a.ID).StatusKeys = append(keys, list.StatusKey{Key: a.StatusKey.Public(), From: next})
 	})
 
-	w.calm = false
+	w.isHealed = false
 	w.heal()
-	w.ask(l, endpoints) // to the model the revocation is still in the log, so none may say valid
+	w.askAndCheck(l, endpoints) // to the model the revocation is still in the log, so none may say valid
 }

@@ -12,7 +12,7 @@ import (
 
 // importSheet has an officer import a row about some licence, and often a stale valid row after it.
 func (w *world) importSheet() bool {
-	d := w.draftEvent(func(l *licence) bool { return !l.truth.IsFile && !l.related() })
+	d := w.draftEvent(func(l *licence) bool { return !l.truth.IsFile && !l.hasOtherNames() })
 	if d == nil {
 		return false
 	}
@@ -61,7 +61,7 @@ func (w *world) importRow(d draft) {
 }
 
 func (w *world) planImport(n *member, a *authority, rows ...*statusimport.Row) ([]*statusimport.Row, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), writeWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 	defer cancel()
 
 	node := must(client.New("http://"+n.cfg.API.Listen, client.Config{HTTP: &http.Client{Transport: w.client}}))

@@ -22,7 +22,7 @@ func (a *anchor) keyName() string {
 	return a.id
 }
 
-func unshared(a *anchor) bool { return a.twin == nil }
+func isUnshared(a *anchor) bool { return a.twin == nil }
 
 // newAnchor returns an anchor of an authority that is not listed yet.
 func newAnchor(id string, of *authority, ca *trusttest.CA) *anchor {
@@ -35,7 +35,7 @@ func newAnchor(id string, of *authority, ca *trusttest.CA) *anchor {
 // the province's CA.
 func (w *world) secondCA() bool {
 	a := w.listAnchor(pick(w, "authority", w.someProvince().authorities), now(), w.Root)
-	return w.issueUnder(a, true, true)
+	return w.issueUnder(a, asCode|asOFD)
 }
 
 // shareCertificate lists a platform's certificate for two authorities, and issues under it. Often an
@@ -45,7 +45,7 @@ func (w *world) shareCertificate() bool {
 	key := trusttest.NewKey()
 	certificate := p.CA.Certify(certs.Template{CommonName: fmt.Sprint("platform-", len(w.history))}, key.Public())
 	var pair [2]*anchor
-	first := w.number("authority", len(p.authorities))
+	first := w.drawNumber("authority", len(p.authorities))
 	p.NewAnchors = nil
 	for i := range pair {
 		of := p.authorities[(first+i)%len(p.authorities)]
@@ -56,7 +56,7 @@ func (w *world) shareCertificate() bool {
 			certificate: certificate,
 		}
 		p.anchors = append(p.anchors, pair[i])
-		p.NewAnchors = append(p.NewAnchors, w.entryOf(pair[i], now()))
+		p.NewAnchors = append(p.NewAnchors, w.newAnchorEntry(pair[i], now()))
 	}
 
 	pair[0].twin = pair[1]
@@ -64,10 +64,10 @@ func (w *world) shareCertificate() bool {
 	w.notef("%s and %s are granted with one certificate", pair[0].id, pair[1].id)
 	w.publishList(p, func(*list.List) {})
 	w.issuePDFUnder(pair[1])
-	w.issueUnder(pair[0], true, true)
-	if w.admitted(p) && w.chance("stolen", 50) {
-		w.calm = false
-		w.steal(w.recent[0])
+	w.issueUnder(pair[0], asCode|asOFD)
+	if w.isAdmitted(p) && w.chance("stolen", 50) {
+		w.isHealed = false
+		w.stealKeyAndForge(w.recent[0])
 	}
 
 	return true
@@ -81,17 +81,17 @@ const (
 	pdfStranger = "PDF with a stranger's later seal"
 )
 
-// stranger returns a signer that is not the issuer of l: another listed authority, or a self-made
+// pickOtherSigner returns a signer that is not the issuer of l: another listed authority, or a self-made
 // certificate in the issuer's name.
-func (w *world) stranger(l *licence) *anchor {
+func (w *world) pickOtherSigner(l *licence) *anchor {
 	if w.chance("listed", 50) {
-		return pick(w, "authority", where(l.home().authorities, func(a *authority) bool {
+		return pick(w, "authority", filter(l.home().authorities, func(a *authority) bool {
 			return a != l.authority()
 		})).spare
 	}
 
 	key := trusttest.NewKey()
-	return &anchor{id: "stranger", key: key, certificate: selfMade("stranger", l.authority().Code, key)}
+	return &anchor{id: "stranger", key: key, certificate: newSelfSigned("stranger", l.authority().Code, key)}
 }
 
 // sealAgain adds the forms of an OFD file with a second seal. That changes no verdict.
@@ -102,5 +102,5 @@ func (w *world) sealAgain(l *licence) {
 	}
 
 	add(ofdTwoKeys, l.authority().spare)
-	add(ofdStranger, w.stranger(l))
+	add(ofdStranger, w.pickOtherSigner(l))
 }

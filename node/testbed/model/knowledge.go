@@ -123,9 +123,9 @@ func (w *World) Agree(provinces []string, now int64) {
 func (w *World) Restore(province string, backup Knowledge) {
 	w.rewind(province)
 	for _, f := range w.facts {
-		if isLocal := f.Province == province &&
-			f.Kind.Record() != NationalList; !backup[f] &&
-			!(isLocal && f.isPublished) {
+		isLocal := f.Province == province && f.Kind.Record() != NationalList
+		survives := backup[f] || (isLocal && f.isPublished)
+		if !survives {
 			delete(f.acknowledgedAt, province)
 		}
 	}

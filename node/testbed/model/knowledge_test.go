@@ -28,6 +28,7 @@ func TestFold(t *testing.T) {
 	}
 }
 
+// After a revocation, the model must reject exactly the answers that a node can no longer give.
 func TestWhatANodeMustKnow(t *testing.T) {
 	const (
 		home         = "310000"
@@ -35,13 +36,13 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		now          = 200
 	)
 	c := Credential{Licence: "licence", Province: home}
-	says := func(a Answer) Statement { return Statement{Endpoint: "endpoint", Answer: a, IsLive: true} }
+	liveStatement := func(a Answer) Statement { return Statement{Endpoint: "endpoint", Answer: a, IsLive: true} }
 	type scene struct {
 		*World
 		own, foreign *Node
 		revocation   *Fact
 	}
-	lose := func(s scene) { // and heal without the foreign node
+	loseRevocation := func(s scene) { // and heal without the foreign node
 		s.Truncate(s.revocation)
 		s.Settle(s.revocation, false, now)
 		s.Agree([]string{home}, now)
@@ -52,17 +53,17 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		wrong string // a part of the error; empty if the statement is allowed
 		last  func(scene) (*Node, Statement)
 	}{
-		{"a follower may lag", "", func(s scene) (*Node, Statement) { return s.own, says(Valid) }},
+		{"a follower may lag", "", func(s scene) (*Node, Statement) { return s.own, liveStatement(Valid) }},
 		{"a node that has started since", "says valid", func(s scene) (*Node, Statement) {
 			s.CatchUp(s.own)
-			return s.own, says(Valid)
+			return s.own, liveStatement(Valid)
 		}},
 		{"a node that has said so", "says valid", func(s scene) (*Node, Statement) {
-			if err := s.Check(s.foreign, c, []Statement{says(Invalid)}, now); err != nil {
+			if err := s.Check(s.foreign, c, []Statement{liveStatement(Invalid)}, now); err != nil {
 				t.Error(err)
 			}
 
-			return s.foreign, says(Valid)
+			return s.foreign, liveStatement(Valid)
 		}},
 		{"a head of the same second", "", func(s scene) (*Node, Statement) {
 			return s.foreign, Statement{Answer: Valid, AsOf: acknowledged}
@@ -72,38 +73,38 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		}},
 		{"a restore loses what is unpublished", "", func(s scene) (*Node, Statement) {
 			s.Restore(home, Knowledge{})
-			return s.own, says(Valid)
+			return s.own, liveStatement(Valid)
 		}},
 		{"a restore keeps what is published", "says valid", func(s scene) (*Node, Statement) {
 			s.Publish(s.revocation)
 			s.Restore(home, Knowledge{})
-			return s.own, says(Valid)
+			return s.own, liveStatement(Valid)
 		}},
 		{"a new epoch keeps what is published", "says valid", func(s scene) (*Node, Statement) {
 			s.Agree([]string{home, "440000"}, now)
 			s.Truncate(s.revocation)
-			return s.foreign, says(Valid)
+			return s.foreign, liveStatement(Valid)
 		}},
 		{"a refused event", "says invalid", func(s scene) (*Node, Statement) {
 			s.Drop(s.revocation)
-			return s.own, says(Invalid)
+			return s.own, liveStatement(Invalid)
 		}},
 		{"a lost event, at a province that took part in the heal", "says invalid", func(s scene) (*Node, Statement) {
-			lose(s)
-			return s.own, says(Invalid)
+			loseRevocation(s)
+			return s.own, liveStatement(Invalid)
 		}},
 		{"a lost event, at a province that missed the heal", "", func(s scene) (*Node, Statement) {
-			lose(s)
-			return s.foreign, says(Invalid)
+			loseRevocation(s)
+			return s.foreign, liveStatement(Invalid)
 		}},
 		{"a lost event may never have reached that province", "", func(s scene) (*Node, Statement) {
-			lose(s)
-			return s.foreign, says(Valid)
+			loseRevocation(s)
+			return s.foreign, liveStatement(Valid)
 		}},
 		{"a lost event, after that province's next heal", "says invalid", func(s scene) (*Node, Statement) {
-			lose(s)
+			loseRevocation(s)
 			s.Agree([]string{home, "440000"}, now)
-			return s.foreign, says(Invalid)
+			return s.foreign, liveStatement(Invalid)
 		}},
 	} {
 		w := new(World)
@@ -129,13 +130,14 @@ func TestEndpointsOfOneNodeAgree(t *testing.T) {
 	}
 }
 
+// The model applies events across the versions and the linked files of a licence.
 func TestNames(t *testing.T) {
 	old := Credential{Licence: "version 1"}
 	file := Credential{Licence: "file", ShownLicence: "version 1"}
 	event := func(about, status string) *Fact { return &Fact{Subject: about, Status: status} }
 	next := &Fact{Subject: "version 2", Status: "valid", Supersedes: []string{old.Licence}}
 	link := &Fact{Kind: Affirmation, Subject: file.Licence, Status: "valid", LinksLicence: true}
-	ends := func(since, end int64) *Fact {
+	newExpiry := func(since, end int64) *Fact {
 		return &Fact{Subject: old.Licence, Status: "valid", EffectiveAt: since, Expires: end}
 	}
 
@@ -160,9 +162,9 @@ func TestNames(t *testing.T) {
 			[]*Fact{{Subject: file.Licence, Status: "revoked", PassesTo: old.Licence}},
 			Invalid,
 		},
-		{"an end", old, []*Fact{ends(1, 5), event(old.Licence, "valid")}, Invalid},
-		{"a renewal", old, []*Fact{ends(1, 5), ends(6, 20)}, Valid},
-		{"a renewal that is older than the end", old, []*Fact{ends(2, 5), ends(1, 20)}, Invalid},
+		{"an end", old, []*Fact{newExpiry(1, 5), event(old.Licence, "valid")}, Invalid},
+		{"a renewal", old, []*Fact{newExpiry(1, 5), newExpiry(6, 20)}, Valid},
+		{"a renewal that is older than the end", old, []*Fact{newExpiry(2, 5), newExpiry(1, 20)}, Invalid},
 	} {
 		if got := judge(row.c, ScopeStatus, row.facts, 10); got != row.want {
 			t.Errorf("%s: judge = %s, want %s", row.name, got, row.want)

@@ -61,7 +61,7 @@ func (f form) isText() bool {
 
 // codes returns the forms that are text.
 func (l *licence) codes() []form {
-	return where(l.forms, func(f form) bool { return f.isText() })
+	return filter(l.forms, func(f form) bool { return f.isText() })
 }
 
 func (l *licence) String() string {
@@ -72,8 +72,17 @@ func (l *licence) String() string {
 	return fmt.Sprintf("%s of %s", l.truth.Licence, l.anchor.id)
 }
 
-// newLicence returns a licence without forms.
-func (w *world) newLicence(a *anchor, issued trust.Time, codes, file bool) *licence {
+// A formSet says in which forms a licence is issued.
+type formSet int
+
+const (
+	noForms formSet = 0
+	asCode  formSet = 1
+	asOFD   formSet = 2
+)
+
+// newLicence returns a licence with the names that its forms need. The forms are not signed yet.
+func (w *world) newLicence(a *anchor, issued trust.Time, forms formSet) *licence {
 	serial := len(w.licences) + 1
 	l := &licence{
 		anchor: a,
@@ -87,10 +96,11 @@ func (w *world) newLicence(a *anchor, issued trust.Time, codes, file bool) *lice
 			IssuedAt:          int64(issued),
 			Key:               a.keyName(),
 			HasOtherCA:        a.otherCA,
-			SharesCertificate: !unshared(a),
+			SharesCertificate: !isUnshared(a),
 		},
 	}
-	if file {
+	codes := forms&asCode != 0
+	if forms&asOFD != 0 {
 		l.identify(fmt.Sprintf("MODEL%011d", serial), 1, codes)
 	} else if codes {
 		must(rand.Read(l.handle[:]))

@@ -19,10 +19,10 @@ import (
 // restore. The suspended province cannot learn of the loss, so it goes on applying the event. The
 // model must allow that there, and nowhere else.
 func TestSuspendedProvinceKeepsALostEvent(t *testing.T) {
-	checkOnce(t)
+	useOneFixedSeed(t)
 	rapid.Check(t, func(r *rapid.T) {
 		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
-		if failure := w.live(t, w.loseEventDuringSuspension); failure != nil {
+		if failure := w.runInFederation(t, w.loseEventDuringSuspension); failure != nil {
 			t.Error(failure)
 		}
 	})
@@ -31,16 +31,16 @@ func TestSuspendedProvinceKeepsALostEvent(t *testing.T) {
 func (w *world) loseEventDuringSuspension() {
 	home := w.provinces[0]
 	suspended := w.provinces[len(w.provinces)-1]
-	l := w.newLicence(home.anchors[0], now(), true, false)
+	l := w.newLicence(home.anchors[0], now(), asCode)
 	l.sign()
 	heal := func() {
-		w.calm = false
+		w.isHealed = false
 		w.heal()
 	}
 
 	heal()
 
-	w.divide(func(n *member) int {
+	w.partitionBy(func(n *member) int {
 		if n.home == home || n.home == suspended {
 			return 2
 		}
@@ -48,7 +48,7 @@ func (w *world) loseEventDuringSuspension() {
 		return 1
 	})
 
-	d := &draft{by: l.authority(), licence: l, name: l.name(false)}
+	d := &draft{by: l.authority(), licence: l, name: l.requestName(preferHandle)}
 	f := w.truth.StateFact(model.Fact{
 		Kind:        model.Event,
 		Province:    home.name(),
@@ -60,26 +60,26 @@ func (w *world) loseEventDuringSuspension() {
 	r := w.write(home.nodes[0], request{
 		route: "POST /v1/status-batches",
 		token: d.by.Token,
-		body:  d.json(label(f)),
+		body:  d.json(reasonOf(f)),
 	}, nil)
 	if !r.ok() {
 		w.failf("the event is refused: %s %s", r, r.problem.Detail)
 	}
 
-	w.logged(home.nodes[0], d, f, api.Position{}, false)
-	time.Sleep(election) // the event reaches the other province
+	w.recordLogged(home.nodes[0], d, f, api.Position{}, false)
+	time.Sleep(electionTime) // the event reaches the other province
 
-	w.lose(home)
+	w.loseCluster(home)
 	w.setMembership(suspended, national.Suspended, func(*national.Province) {})
 	w.restored = home
 	w.restoreFrom(home, home.backups[0])
 	heal()
-	visits := w.ask(l, endpoints)
+	visits := w.askAndCheck(l, endpoints)
 	if !slices.ContainsFunc(visits, func(v *visit) bool {
 		return v.node.home == suspended && v.Answer == model.Invalid
 	}) {
 		w.failf("%s does not apply the lost event, so this history checks nothing:%v", suspended.Code, visits)
 	}
 
-	w.expect(l)
+	w.waitForModelAnswers(l)
 }

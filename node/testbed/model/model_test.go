@@ -45,41 +45,41 @@ var operations = []operation{
 	{"issue-file", 15, (*world).issueFile},
 	{"issue-all-forms", 30, (*world).issueAllForms},
 	{"issue-pdf", 20, (*world).issuePDF},
-	{"event", 180, (*world).statusEvent},
+	{"event", 180, (*world).submitStatusEvent},
 	{"wait", 50, (*world).wait},
 	{"heartbeats", 10, (*world).changeHeartbeats},
-	{"heal", 20, (*world).healAndExpect},
+	{"heal", 20, (*world).healAndWaitForAnswers},
 
-	{"correction", 40, (*world).correction},
-	{"affirmation", 20, (*world).affirmation},
-	{"hearsay", 10, (*world).hearsay},
+	{"correction", 40, (*world).correctEvent},
+	{"affirmation", 20, (*world).affirmPDF},
+	{"hearsay", 10, (*world).revokeForeignPDF},
 	{"new-version", 25, (*world).newVersion},
 	{"link-file", 15, (*world).linkFile},
-	{"proposal", 20, (*world).proposal},
-	{"approval", 30, (*world).approval},
+	{"proposal", 20, (*world).proposeEvent},
+	{"approval", 30, (*world).approveProposal},
 	{"connector", 30, (*world).synchronize},
 	{"import", 20, (*world).importSheet},
 	{"own-certificate", 8, (*world).ownCertificateEvent},
 	{"foreign-certificate", 8, (*world).foreignCertificateEvent},
 	{"seal", 30, (*world).sealEvent},
-	{"crl", 15, (*world).crl},
+	{"crl", 15, (*world).importCRL},
 	{"heartbeat-interval", 10, (*world).changeInterval},
 
 	{"add-anchor", 8, (*world).addAnchor},
 	{"second-ca", 6, (*world).secondCA},
 	{"share-certificate", 10, (*world).shareCertificate},
-	{"anchor-standing", 10, (*world).anchorStanding},
+	{"anchor-standing", 10, (*world).changeAnchorStanding},
 	{"anchor-theft", 4, (*world).anchorTheft},
-	{"outsider", 20, (*world).outsider},
-	{"disguise", 3, (*world).disguise},
-	{"completeness", 8, (*world).completeness},
+	{"outsider", 20, (*world).sealAsOutsider},
+	{"disguise", 3, (*world).sealWithWithdrawnKey},
+	{"completeness", 8, (*world).toggleCompleteness},
 	{"next-day", 9, (*world).nextDay},
-	{"grant", 12, (*world).grant},
+	{"grant", 12, (*world).toggleGrant},
 	{"root-crl", 10, (*world).rootCRL},
-	{"membership", 10, (*world).membership},
-	{"withdrawal", 3, (*world).withdrawal},
+	{"membership", 10, (*world).toggleMembership},
+	{"withdrawal", 3, (*world).withdrawProvince},
 	{"province-theft", 3, (*world).provinceTheft},
-	{"compromised", 4, (*world).compromised},
+	{"compromised", 4, (*world).stealProvinceAndPin},
 	{"new-epoch", 10, (*world).newEpoch},
 
 	{"replace-token", 10, (*world).replaceToken},
@@ -103,7 +103,7 @@ var operations = []operation{
 	{"recover", 3, (*world).recoverNode},
 	{"restart-mirror", 12, (*world).restartMirror},
 	{"crash-mirror", 12, (*world).crashMirror},
-	{"mirror-away", 10, (*world).mirrorAway},
+	{"mirror-away", 10, (*world).stopMirrorForHeals},
 	{"mirror-ahead", 5, (*world).mirrorAhead},
 	{"replace-mirror", 8, (*world).replaceMirror},
 }
@@ -114,8 +114,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// checkOnce makes each rapid.Check of t run one history, with a fixed seed.
-func checkOnce(t *testing.T) {
+// useOneFixedSeed makes each rapid.Check of t run one history, with a fixed seed.
+func useOneFixedSeed(t *testing.T) {
 	for name, value := range map[string]string{
 		"rapid.checks":     "1",
 		"rapid.seed":       "1",
@@ -137,9 +137,9 @@ func setFlag(t *testing.T, name, value string) {
 	check(flag.Set(name, value))
 }
 
-// memoryDir creates a directory in memory, where fsync is free, if the system has such a place. The
+// newMemoryDir creates a directory in memory, where fsync is free, if the system has such a place. The
 // caller removes it.
-func memoryDir(t *testing.T) string {
+func newMemoryDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "hutong-model")
 	if err != nil {
 		return t.TempDir()
@@ -150,7 +150,7 @@ func memoryDir(t *testing.T) string {
 
 // TestShortHistory is a sample of TestModel, with a seed that its default run does not reach.
 func TestShortHistory(t *testing.T) {
-	checkOnce(t)
+	useOneFixedSeed(t)
 	runHistory(t, new(outcomes), 1000, 30)
 }
 
@@ -161,7 +161,7 @@ func runHistory(t *testing.T, counts *outcomes, seed uint64, steps int) {
 		// Goroutines and timers of the nodes are not deterministic, so a failure is reported as it
 		// happened instead of being shrunk.
 		w := &world{rapid: r, outcomes: counts, log: slog.New(slog.DiscardHandler)}
-		if failure := w.live(t, func() { w.run(steps) }); failure != nil {
+		if failure := w.runInFederation(t, func() { w.runRandomSteps(steps) }); failure != nil {
 			t.Errorf("the history with -seed %d -length %d:\n%s\nfails at step %d of the run: %v",
 				seed, steps, strings.Join(w.history, "\n"), counts.steps, failure)
 		}
@@ -202,9 +202,9 @@ func (w *world) notef(format string, args ...any) {
 	}
 }
 
-// live runs one history in a bubble, and returns what ended it early.
-func (w *world) live(t *testing.T, history func()) (failed any) {
-	dir := memoryDir(t)
+// runInFederation runs one history in a bubble, and returns what ended it early.
+func (w *world) runInFederation(t *testing.T, history func()) (failed any) {
+	dir := newMemoryDir(t)
 	defer os.RemoveAll(dir)
 
 	if *nodeLogs {
@@ -229,7 +229,7 @@ func (w *world) live(t *testing.T, history func()) (failed any) {
 
 	nodetest.RunInBubble(t, func(*testing.T, context.Context) {
 		guarded(func() {
-			w.found(dir)
+			w.startFederation(dir)
 			history()
 		})
 
@@ -239,7 +239,7 @@ func (w *world) live(t *testing.T, history func()) (failed any) {
 	return failed
 }
 
-func (w *world) run(steps int) {
+func (w *world) runRandomSteps(steps int) {
 	var urn []operation
 	for i, o := range operations {
 		named := func(list string) bool { return slices.Contains(strings.Split(list, ","), o.name) }
@@ -254,25 +254,25 @@ func (w *world) run(steps int) {
 	w.issuePDF()
 	for step := 1; step <= steps; step++ {
 		w.outcomes.steps++
-		w.step(step, urn)
+		w.runStep(step, urn)
 	}
 
 	w.heal()
 	for _, l := range w.licences {
-		w.expect(l)
+		w.waitForModelAnswers(l)
 	}
 }
 
-// step runs one operation and asks the endpoints: about the licence that it touched, about another,
+// runStep runs one operation and asks the endpoints: about the licence that it touched, about another,
 // and about those of an affected province.
-func (w *world) step(number int, urn []operation) {
+func (w *world) runStep(number int, urn []operation) {
 	for {
 		o := pick(w, "operation", urn)
 		lines := len(w.history)
 		w.notef("STEP %d: %s", number, o.name)
 		if o.run(w) {
 			w.outcomes.add("operations", o.name, "run")
-			w.calm = w.calm && o.name == "heal"
+			w.isHealed = w.isHealed && o.name == "heal"
 			break
 		}
 
@@ -286,10 +286,10 @@ func (w *world) step(number int, urn []operation) {
 		asked = endpoints
 	}
 
-	w.ask(w.recent[0], asked)
-	w.ask(other, cheapEndpoints[:1])
-	for _, l := range where(w.licences, func(l *licence) bool { return l.home() == w.affected }) {
-		w.ask(l, cheapEndpoints[:1])
+	w.askAndCheck(w.recent[0], asked)
+	w.askAndCheck(other, cheapEndpoints[:1])
+	for _, l := range filter(w.licences, func(l *licence) bool { return l.home() == w.affected }) {
+		w.askAndCheck(l, cheapEndpoints[:1])
 	}
 
 	w.affected = nil
@@ -298,15 +298,15 @@ func (w *world) step(number int, urn []operation) {
 	}
 }
 
-func (w *world) healAndExpect() bool {
+func (w *world) healAndWaitForAnswers() bool {
 	w.heal()
-	w.expect(w.recent[0])
+	w.waitForModelAnswers(w.recent[0])
 	return true
 }
 
-// number draws a number below n. It is uniform, whereas rapid's integers favour the ends of their
+// drawNumber draws a number below n. It is uniform, whereas rapid's integers favour the ends of their
 // range.
-func (w *world) number(name string, n int) (v int) {
+func (w *world) drawNumber(name string, n int) (v int) {
 	for _, bit := range rapid.SliceOfN(rapid.Bool(), 16, 16).Draw(w.rapid, name) {
 		v *= 2
 		if bit {
@@ -317,9 +317,9 @@ func (w *world) number(name string, n int) (v int) {
 	return v * n >> 16
 }
 
-func (w *world) chance(name string, percent int) bool { return w.number(name, 100) < percent }
+func (w *world) chance(name string, percent int) bool { return w.drawNumber(name, 100) < percent }
 
-func pick[T any](w *world, name string, from []T) T { return from[w.number(name, len(from))] }
+func pick[T any](w *world, name string, from []T) T { return from[w.drawNumber(name, len(from))] }
 
 // someProvince returns a province that is not in a compromised epoch.
 func (w *world) someProvince() *province {
@@ -327,12 +327,12 @@ func (w *world) someProvince() *province {
 		return w.favourite
 	}
 
-	return pick(w, "province", where(w.provinces, func(p *province) bool { return p.pinned == 0 }))
+	return pick(w, "province", filter(w.provinces, func(p *province) bool { return p.pinned == 0 }))
 }
 
 // someLicence returns a genuine licence that keep accepts, often a recent one, or nil.
 func (w *world) someLicence(keep func(*licence) bool) *licence {
-	all := where(w.recent, func(l *licence) bool { return l.enrolled() && l.home().pinned == 0 && keep(l) })
+	all := filter(w.recent, func(l *licence) bool { return l.isEnrolled() && l.home().pinned == 0 && keep(l) })
 	if len(all) == 0 {
 		return nil
 	}
@@ -344,16 +344,16 @@ func (w *world) someLicence(keep func(*licence) bool) *licence {
 	return pick(w, "licence", all)
 }
 
-// touch makes l the licence about which all endpoints are asked next.
-func (w *world) touch(l *licence) {
-	w.recent = append([]*licence{l}, where(w.recent, func(other *licence) bool { return other != l })...)
+// focusOn makes l the licence about which all endpoints are asked next.
+func (w *world) focusOn(l *licence) {
+	w.recent = append([]*licence{l}, filter(w.recent, func(other *licence) bool { return other != l })...)
 }
 
-// touchProvince has all licences of p verified next, and touches the most recent one.
-func (w *world) touchProvince(p *province) {
+// focusOnProvince has all licences of p verified next, and touches the most recent one.
+func (w *world) focusOnProvince(p *province) {
 	w.affected = p
-	if all := where(w.recent, func(l *licence) bool { return l.home() == p }); len(all) > 0 {
-		w.touch(all[0])
+	if all := filter(w.recent, func(l *licence) bool { return l.home() == p }); len(all) > 0 {
+		w.focusOn(all[0])
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 
 const maxVersions = 3
 
-// related reports whether a statement about l may imply events under another name, or the reverse.
-func (l *licence) related() bool {
+// hasOtherNames reports whether a statement about l may imply events under another name, or the reverse.
+func (l *licence) hasOtherNames() bool {
 	return l.higher != nil || l.lower != nil || l.file != nil || l.shows != nil
 }
 
@@ -28,9 +28,9 @@ func (l *licence) lowerVersions() (names []string) {
 	return names
 }
 
-// toRelate returns a licence with a 证照标识 that can get another name, or nil. The events of a
+// pickLicenceForNewName returns a licence with a 证照标识 that can get another name, or nil. The events of a
 // proposal are fixed when it is made.
-func (w *world) toRelate(keep func(*licence) bool) *licence {
+func (w *world) pickLicenceForNewName(keep func(*licence) bool) *licence {
 	return w.someLicence(func(l *licence) bool {
 		return l.identifier != "" && l.authority().Operated && len(running(l.home().nodes)) > 0 && keep(l) &&
 			!l.tabled && !slices.ContainsFunc(w.proposals, func(p *proposal) bool { return p.licence == l })
@@ -40,26 +40,26 @@ func (w *world) toRelate(keep func(*licence) bool) *licence {
 // newVersion issues the next version of a licence under any key of its authority, and then mostly
 // states a status for it.
 func (w *world) newVersion() bool {
-	old := w.toRelate(func(l *licence) bool {
+	old := w.pickLicenceForNewName(func(l *licence) bool {
 		return l.higher == nil && len(l.lowerVersions()) < maxVersions-1
 	})
 	if old == nil {
 		return false
 	}
 
-	a := pick(w, "anchor", where(old.home().anchors, func(a *anchor) bool { return a.authority == old.authority() }))
-	l := w.newLicence(a, now(), false, false)
+	a := pick(w, "anchor", filter(old.home().anchors, func(a *anchor) bool { return a.authority == old.authority() }))
+	l := w.newLicence(a, now(), noForms)
 	id, _, err := identifier.ParseLicence(old.identifier)
 	check(err)
 	l.identify(id.Serial, id.Version+1, old.hasCodes())
 	l.lower = old
 	l.truth.LowerVersions = l.lowerVersions()
 	old.higher = l
-	w.release(l)
+	w.signAndStore(l)
 	w.notef("it is version %d of %s", id.Version+1, old)
 	if w.chance("a penalty before", 40) {
 		w.stateStatus(old, pick(w, "status", []string{"suspended", "revoked"}))
-		w.ask(l, endpoints)
+		w.askAndCheck(l, endpoints)
 	}
 
 	switch {
@@ -71,8 +71,8 @@ func (w *world) newVersion() bool {
 		w.submit(w.draftEvent(func(other *licence) bool { return other == l }))
 	}
 
-	w.ask(l, cheapEndpoints)
-	w.touch(old)
+	w.askAndCheck(l, cheapEndpoints)
+	w.focusOn(old)
 	return true
 }
 
@@ -85,13 +85,13 @@ func (w *world) stateStatus(l *licence, status string) {
 
 	d.fact.Status = status
 	d.fact.Expires = 0
-	w.relate(d)
+	w.addImpliedEffects(d)
 	w.submit(d)
 }
 
-// relateCorrection is relate for a correction. It reports false if the result is not certain.
+// relateCorrection is addImpliedEffects for a correction. It reports false if the result is not certain.
 func (w *world) relateCorrection(d *draft) bool {
-	w.relate(d)
+	w.addImpliedEffects(d)
 	if d.licence.higher == nil || d.name["identifier"] == nil {
 		return true
 	}
@@ -112,7 +112,7 @@ func (w *world) relateCorrection(d *draft) bool {
 
 // linkFile issues a licence as a PDF too. The affirmation names the licence.
 func (w *world) linkFile() bool {
-	l := w.toRelate(func(l *licence) bool { return l.file == nil && l.lower == nil })
+	l := w.pickLicenceForNewName(func(l *licence) bool { return l.file == nil && l.lower == nil })
 	if l == nil {
 		return false
 	}
@@ -122,27 +122,27 @@ func (w *world) linkFile() bool {
 	file.truth.ShownLicence = l.truth.Licence
 	l.file = file
 	w.notef("it shows %s", l)
-	w.speakOfPDF(l.authority(), file, model.Affirmation, "valid")
-	w.touch(l)
+	w.submitAboutPDF(l.authority(), file, model.Affirmation, "valid")
+	w.focusOn(l)
 	if d := w.draftEvent(func(other *licence) bool { return other == l || other == file }); d != nil {
 		w.submit(d)
 	}
 
-	w.ask(l, cheapEndpoints)
-	w.touch(file)
+	w.askAndCheck(l, cheapEndpoints)
+	w.focusOn(file)
 	return true
 }
 
-// linked reports whether the log surely has an affirmation that names the licence of a file.
-func (w *world) linked(file *licence) bool {
+// isLinked reports whether the log surely has an affirmation that names the licence of a file.
+func (w *world) isLinked(file *licence) bool {
 	return slices.ContainsFunc(w.truth.Facts(), func(f *model.Fact) bool {
 		return f.Subject == file.truth.Licence && f.LinksLicence && !f.IsOpen()
 	})
 }
 
-// relate completes a draft about a licence with several names. It leaves out a file's statuses
+// addImpliedEffects completes a draft about a licence with several names. It leaves out a file's statuses
 // whose reach depends on earlier events: see "Limits" in docs/evidence/correctness.md.
-func (w *world) relate(d *draft) {
+func (w *world) addImpliedEffects(d *draft) {
 	l := d.licence
 	f := &d.fact
 	switch {
@@ -156,8 +156,8 @@ func (w *world) relate(d *draft) {
 	}
 }
 
-// gravest returns the worse of two statuses.
-func gravest(a, b string) string {
+// worseStatus returns the worse of two statuses.
+func worseStatus(a, b string) string {
 	if answerOf(b) > answerOf(a) {
 		return b
 	}

@@ -23,18 +23,18 @@ var outsiders = map[model.Outsider]string{
 	model.Impostor:   "impostor",
 }
 
-// enrolled reports whether a listed authority issued l under an anchor, and so keeps its status.
-func (l *licence) enrolled() bool { return !l.truth.IsForged && l.truth.Outsider == 0 }
+// isEnrolled reports whether a listed authority issued l under an anchor, and so keeps its status.
+func (l *licence) isEnrolled() bool { return !l.truth.IsForged && l.truth.Outsider == 0 }
 
-func selfMade(name, code string, key *sm2sig.PrivateKey) *certs.Certificate {
+func newSelfSigned(name, code string, key *sm2sig.PrivateKey) *certs.Certificate {
 	t := certs.Template{CommonName: name, OrganizationCode: code, NotBefore: now() - year, NotAfter: now() + year}
 	return must(certs.Parse(must(certs.CreateSelfSigned(rand.Reader, t, key))))
 }
 
-// outsider has somebody seal a file under a certificate that no list has.
-func (w *world) outsider() bool {
+// sealAsOutsider has somebody seal a file under a certificate that no list has.
+func (w *world) sealAsOutsider() bool {
 	p := w.someProvince()
-	kind := model.Outsider(1 + w.number("outsider", len(outsiders)))
+	kind := model.Outsider(1 + w.drawNumber("outsider", len(outsiders)))
 	a := &anchor{
 		id:        fmt.Sprint(outsiders[kind], ".", len(w.history)),
 		authority: pick(w, "authority", p.authorities),
@@ -64,22 +64,22 @@ func (w *world) outsider() bool {
 
 	a.certificate = ca.Certify(certs.Template{CommonName: a.id, OrganizationCode: a.authority.Code}, a.key.Public())
 	if kind == model.Impostor {
-		a.certificate = selfMade(a.id, a.authority.Code, a.key)
+		a.certificate = newSelfSigned(a.id, a.authority.Code, a.key)
 	}
 
-	l := w.newLicence(a, now(), false, true)
+	l := w.newLicence(a, now(), asOFD)
 	l.truth.Outsider = kind
 	l.truth.Province = region
 	l.sign()
 	w.notef("an outsider seals %s in the name of %s", l, a.authority.Code)
-	w.touch(l)
+	w.focusOn(l)
 	return true
 }
 
-// disguise withdraws an anchor, whose key then seals a file under a self-made certificate. That
+// sealWithWithdrawnKey withdraws an anchor, whose key then seals a file under a self-made certificate. That
 // must not make it an outsider.
-func (w *world) disguise() bool {
-	listed := w.usedAnchor(unshared)
+func (w *world) sealWithWithdrawnKey() bool {
+	listed := w.usedAnchor(isUnshared)
 	if listed == nil {
 		return false
 	}
@@ -90,17 +90,17 @@ func (w *world) disguise() bool {
 
 	time.Sleep(time.Second)
 	a := *listed
-	a.certificate = selfMade("somebody else", "", a.key)
-	l := w.newLicence(&a, now(), false, true)
+	a.certificate = newSelfSigned("somebody else", "", a.key)
+	l := w.newLicence(&a, now(), asOFD)
 	l.truth.IsForged = true
 	l.sign()
 	w.notef("the withdrawn key seals %s under a self-made certificate", l)
-	w.touch(l)
+	w.focusOn(l)
 	return true
 }
 
-// completeness has a province state that it has listed all issuers of the licences, or take that back.
-func (w *world) completeness() bool {
+// toggleCompleteness has a province state that it has listed all issuers of the licences, or take that back.
+func (w *world) toggleCompleteness() bool {
 	p := w.someProvince()
 	types := []string{licenceType}
 	status := "stated"
@@ -109,8 +109,8 @@ func (w *world) completeness() bool {
 		status = "dropped"
 	}
 
-	w.notef("completeness of %s", describe(w.state(p, model.Completeness, p.name(), status, now())))
+	w.notef("completeness of %s", describe(w.stateFact(p, model.Completeness, p.name(), status, now())))
 	w.publishList(p, func(l *list.List) { l.CompleteTypes = types })
-	w.touchProvince(p)
+	w.focusOnProvince(p)
 	return true
 }

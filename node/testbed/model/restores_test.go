@@ -26,11 +26,11 @@ type pass struct {
 	use  func(*member) (accepted bool)
 }
 
-// passes returns a new code and a new link for some licence of p, as far as its cluster gives them now.
-func (w *world) passes(p *province) (all []pass) {
+// issuePasses returns a new code and a new link for some licence of p, as far as its cluster gives them now.
+func (w *world) issuePasses(p *province) (all []pass) {
 	nodes := running(p.nodes)
 	i := slices.IndexFunc(w.licences, func(l *licence) bool {
-		return l.enrolled() && l.home() == p && l.identifier != "" && len(l.events) == 0
+		return l.isEnrolled() && l.home() == p && l.identifier != "" && len(l.events) == 0
 	})
 	if i < 0 || len(nodes) == 0 {
 		return nil
@@ -74,9 +74,9 @@ func (w *world) passes(p *province) (all []pass) {
 	return all
 }
 
-// lose stops the cluster of p, and notes what must not outlive its data.
-func (w *world) lose(p *province) {
-	p.loss = &loss{proposals: p.proposed, passes: w.passes(p)}
+// loseCluster stops the cluster of p, and notes what must not outlive its data.
+func (w *world) loseCluster(p *province) {
+	p.loss = &loss{proposals: p.proposed, passes: w.issuePasses(p)}
 	w.stop(p.nodes...)
 	p.loss.period = api.LossPeriod{Since: now(), Until: now()}
 }
@@ -86,7 +86,7 @@ func (w *world) lose(p *province) {
 func (w *world) checkLoss(p *province) {
 	n := p.nodes[0]
 	want := p.loss.period
-	w.awaitReport(p, fmt.Sprintf("%q", want), func(got *api.LossPeriod) bool {
+	w.waitForLossReport(p, fmt.Sprintf("%q", want), func(got *api.LossPeriod) bool {
 		return got != nil && got.Since <= want.Since && got.Until >= want.Until
 	})
 
@@ -120,14 +120,14 @@ func (w *world) checkLoss(p *province) {
 			token: p.operatorToken,
 			body:  api.LossAcknowledgement{Finished: s.Loss.Until},
 		}, nil).ok() {
-		w.awaitReport(p, "none", func(got *api.LossPeriod) bool { return got == nil })
+		w.waitForLossReport(p, "none", func(got *api.LossPeriod) bool { return got == nil })
 		p.loss = nil
 	}
 }
 
-// awaitReport waits until the report that each node of p shows is right.
-func (w *world) awaitReport(p *province, want string, right func(*api.LossPeriod) bool) {
-	w.await(func() string {
+// waitForLossReport waits until the report that each node of p shows is right.
+func (w *world) waitForLossReport(p *province, want string, right func(*api.LossPeriod) bool) {
+	w.waitUntil(func() string {
 		for _, n := range p.nodes {
 			if s, ok := w.stateOf(n); !ok || !right(s.Loss) {
 				return fmt.Sprintf("%s reports the loss %v, want %s", n.name, s.Loss, want)
@@ -140,7 +140,7 @@ func (w *world) awaitReport(p *province, want string, right func(*api.LossPeriod
 
 // spendPasses requires that a new code and a new link work.
 func (w *world) spendPasses(p *province) []pass {
-	spent := where(w.passes(p), func(fresh pass) bool { return fresh.use(p.nodes[0]) })
+	spent := filter(w.issuePasses(p), func(fresh pass) bool { return fresh.use(p.nodes[0]) })
 	if len(spent) != 2 {
 		w.failf("of a new code and a new link, only these work: %v", spent)
 	}
@@ -148,11 +148,11 @@ func (w *world) spendPasses(p *province) []pass {
 	return spent
 }
 
-// expectDisputeFlag lets the leader look at the objections twice. Then every node must show l as
+// waitForDisputeFlag lets the leader look at the objections twice. Then every node must show l as
 // disputed, or none.
-func (w *world) expectDisputeFlag(l *licence, disputed bool) {
+func (w *world) waitForDisputeFlag(l *licence, disputed bool) {
 	time.Sleep(time.Minute)
-	w.await(func() string {
+	w.waitUntil(func() string {
 		for _, n := range w.nodes() {
 			var got struct{ DisputedSince trust.Time }
 			r := w.call(n, request{

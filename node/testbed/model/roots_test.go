@@ -28,7 +28,7 @@ func (w *world) rootCRL() bool {
 
 	next := national.Revocation{
 		Serial: national.SerialOf(p.CA.Certificate.SerialDER),
-		Since:  now() - trust.Time(w.number("hours ago", 2)*hour),
+		Since:  now() - trust.Time(w.drawNumber("hours ago", 2)*hour),
 	}
 	switch i := slices.IndexFunc(entries, func(r national.Revocation) bool { return r.Serial == next.Serial }); {
 	case i < 0:
@@ -62,10 +62,10 @@ func (w *world) rootCRL() bool {
 		}}
 	})
 
-	f := w.state(p, model.RootCRL, p.name(), crlStatuses[next.Reason], next.Since)
+	f := w.stateFact(p, model.RootCRL, p.name(), crlStatuses[next.Reason], next.Since)
 	f.NoReason = next.Reason == certs.Unspecified
 	w.notef("the root states of the CA of %s (%s)", describe(f), next.Reason)
-	w.announce()
+	w.announceNationalList()
 	w.affected = p
 	return true
 }

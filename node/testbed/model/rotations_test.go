@@ -14,7 +14,7 @@ import (
 
 func (w *world) rotateStatusKey() bool {
 	p := w.someProvince()
-	if !w.admitted(p) {
+	if !w.isAdmitted(p) {
 		return false
 	}
 
@@ -32,7 +32,7 @@ func (w *world) rotateStatusKey() bool {
 		entryIn(l, a.ID).StatusKeys = append(keys, list.StatusKey{Key: a.StatusKey.Public(), From: until})
 	})
 
-	w.touchProvince(p)
+	w.focusOnProvince(p)
 	return true
 }
 
@@ -44,14 +44,14 @@ func (p *province) newListKey() []national.Key {
 
 func (w *world) rotateListKey() bool {
 	p := w.someProvince()
-	if !w.admitted(p) {
+	if !w.isAdmitted(p) {
 		return false
 	}
 
 	w.signNational(p, func(e *national.Province) { e.ListKeys = p.newListKey() })
-	w.announce()
+	w.announceNationalList()
 	w.publishList(p, func(*list.List) {})
-	w.touchProvince(p)
+	w.focusOnProvince(p)
 	return true
 }
 
@@ -60,17 +60,17 @@ func (w *world) reconfigure(p *province) {
 	nodes := running(p.nodes)
 	w.stop(nodes...)
 	w.start(nodes...)
-	w.touchProvince(p)
+	w.focusOnProvince(p)
 }
 
 func (w *world) rotateHeadKey() bool {
 	p := w.someProvince()
-	if !w.admitted(p) {
+	if !w.isAdmitted(p) {
 		return false
 	}
 
 	w.replaceHeadKey(p)
-	w.announce()
+	w.announceNationalList()
 	return true
 }
 
@@ -102,13 +102,11 @@ func (w *world) rotateSubjectKey() bool {
 	digest := p.addSubjectKey()
 	w.reconfigure(p)
 	w.publishList(p, func(l *list.List) {
-		l.SubjectKeyDigest, l.EarlierSubjectKeys = digest, append(
-			slices.Clone(l.EarlierSubjectKeys),
-			l.SubjectKeyDigest,
-		)
+		l.EarlierSubjectKeys = append(slices.Clone(l.EarlierSubjectKeys), l.SubjectKeyDigest)
+		l.SubjectKeyDigest = digest
 	})
 
-	w.calm = false
+	w.isHealed = false
 	w.heal() // before an authority uses the key
 	return true
 }
@@ -125,6 +123,6 @@ func (w *world) rotateNationalKey() bool {
 	})
 
 	w.NationalKeys = append(keys[1:], keys[0])
-	w.announce()
+	w.announceNationalList()
 	return true
 }

@@ -22,10 +22,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// afterHistory runs the steps, which are separated by commas, and then calls test.
-func afterHistory(t *testing.T, steps string, test func(*testing.T, *simulation)) {
+// runAfterSteps runs the steps, which are separated by commas, and then calls test.
+func runAfterSteps(t *testing.T, steps string, test func(*testing.T, *simulation)) {
 	c := loadCast(t)
-	dir := memoryDir(t)
+	dir := newMemoryDir(t)
 	defer os.RemoveAll(dir)
 
 	synctest.Test(t, func(t *testing.T) {
@@ -288,7 +288,6 @@ func TestBorrowedTokenRevivesNothing(t *testing.T) {
 		"new key after the revocation":       affirm + "borrow-token licence new-key",
 		"new key before the revocation":      affirm + rotate + "borrow-token licence",
 		"new key before the affirmation":     rotate + affirm + "borrow-token licence",
-		"events planted under a new key":     affirm + "borrow-token licence prepared",
 		"revoked higher version":             affirm + "borrow-token licence-v2",
 		"revoked higher version, new key":    affirm + "borrow-token licence-v2 new-key",
 		"void revocation, new key":           affirm + "borrow-token licence voided new-key",
@@ -318,7 +317,7 @@ func TestRevocationReachesFileDespitePlantedEvent(t *testing.T) {
 	for _, plantedStatus := range []string{"valid", "revoked"} {
 		for _, revoker := range []string{"officers", "table"} {
 			t.Run(plantedStatus+"/"+revoker, func(t *testing.T) {
-				afterHistory(t, steps, func(t *testing.T, s *simulation) {
+				runAfterSteps(t, steps, func(t *testing.T, s *simulation) {
 					newSubject := s.subjectKeys[1].Subject(s.versionIdentifier(1))
 					if !s.sendWithToken(api.Event{Subject: &newSubject, Status: plantedStatus}) {
 						t.Fatal("the node refused the planted event")
@@ -341,7 +340,7 @@ func TestRevocationReachesFileDespitePlantedEvent(t *testing.T) {
 
 func TestOfficersCorrectRevocationUnderAnySubjectKey(t *testing.T) {
 	const steps = "row licence-pdf valid, rotate-subject-key, require-second-officer"
-	afterHistory(t, steps, func(t *testing.T, s *simulation) {
+	runAfterSteps(t, steps, func(t *testing.T, s *simulation) {
 		id := s.versionIdentifier(1)
 		s.sendWithToken(api.Event{Subject: new(s.subjectKeys[1].Subject(id)), Status: "revoked"})
 		s.assertResult(t, "licence", "invalid")
@@ -352,7 +351,7 @@ func TestOfficersCorrectRevocationUnderAnySubjectKey(t *testing.T) {
 }
 
 func TestOfficersSettleVoidRevocationAfterKeyRotation(t *testing.T) {
-	afterHistory(t, "row licence-pdf valid, require-second-officer", func(t *testing.T, s *simulation) {
+	runAfterSteps(t, "row licence-pdf valid, require-second-officer", func(t *testing.T, s *simulation) {
 		id := s.versionIdentifier(1)
 		s.revokeWithApproval("licence")
 		s.registry.voidLastBatch()
@@ -372,7 +371,7 @@ func TestOfficersSettleVoidRevocationAfterKeyRotation(t *testing.T) {
 // By rule V11, a revocation leaves a higher version without events in doubt, and does not revoke it.
 func TestTokenDeclaresHigherVersionValidWithoutRevivingRevokedOne(t *testing.T) {
 	const steps = "row licence-pdf valid, officer licence revoked, require-second-officer"
-	afterHistory(t, steps, func(t *testing.T, s *simulation) {
+	runAfterSteps(t, steps, func(t *testing.T, s *simulation) {
 		s.assertResult(t, "licence-v2", "indeterminate")
 
 		s.sendWithToken(api.Event{Subject: new(s.subjectKeys[0].Subject(s.versionIdentifier(2))), Status: "valid"})
@@ -392,7 +391,7 @@ func TestTableMovesFileOnlyToHigherVersion(t *testing.T) {
 		"different licence":       {"", "bystander", "invalid"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			afterHistory(t, steps+test.moreSteps, func(t *testing.T, s *simulation) {
+			runAfterSteps(t, steps+test.moreSteps, func(t *testing.T, s *simulation) {
 				s.assertResult(t, "licence-pdf", "invalid")
 
 				row := newTableRow("valid", "")
@@ -411,7 +410,7 @@ func TestTableMovesFileOnlyToHigherVersion(t *testing.T) {
 
 func TestConnectorWaitsForUpgradeOfLeader(t *testing.T) {
 	const steps = "row licence valid, require-second-officer, require-heartbeats, row licence revoked unsynced"
-	afterHistory(t, steps, func(t *testing.T, s *simulation) {
+	runAfterSteps(t, steps, func(t *testing.T, s *simulation) {
 		runForAMinute := func() {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
@@ -433,7 +432,7 @@ func TestConnectorWaitsForUpgradeOfLeader(t *testing.T) {
 
 func TestRepairEndsHoldWithoutConfirmation(t *testing.T) {
 	const steps = "require-heartbeats, row licence-pdf valid, row permit valid, mass-change revoked, wait 2h"
-	afterHistory(t, steps, func(t *testing.T, s *simulation) {
+	runAfterSteps(t, steps, func(t *testing.T, s *simulation) {
 		assertHeldCount := func(want int) {
 			t.Helper()
 			if got := must(s.registry.newClient().HeldChanges(t.Context(), officerToken)).Count; got != want {

@@ -13,7 +13,7 @@ const sealID = "esID"
 func (w *world) sealEvent() bool {
 	l := w.someLicence(func(l *licence) bool {
 		return (l.identifier != "" || l.truth.IsFile) &&
-			unshared(l.anchor) &&
+			isUnshared(l.anchor) &&
 			l.anchor.sealDrafts < maxSealEvents &&
 			len(running(l.home().nodes)) > 0
 	})
@@ -21,7 +21,7 @@ func (w *world) sealEvent() bool {
 		return false
 	}
 
-	w.touch(l)
+	w.focusOn(l)
 	a := l.anchor
 	p := l.home()
 	a.sealDrafts++
@@ -30,7 +30,7 @@ func (w *world) sealEvent() bool {
 		Kind:        model.Seal,
 		Province:    p.name(),
 		Subject:     model.SealOf(a.id),
-		EffectiveAt: int64(now() - trust.Time(w.number("hours ago", 3)/2*hour)),
+		EffectiveAt: int64(now() - trust.Time(w.drawNumber("hours ago", 3)/2*hour)),
 		Status: pick(w, "status", []string{
 			"suspended", "suspended", "valid", "valid", "valid", "cancelled", "revoked",
 		}),

@@ -14,18 +14,18 @@ import (
 // anchorTheft has an attacker forge a licence with a stolen key.
 func (w *world) anchorTheft() bool {
 	l := w.someLicence(func(l *licence) bool {
-		return !l.anchor.stolen && !l.truth.IsFile && len(l.events) > 0 && w.admitted(l.home())
+		return !l.anchor.stolen && !l.truth.IsFile && len(l.events) > 0 && w.isAdmitted(l.home())
 	})
 	if l != nil {
-		w.steal(l)
+		w.stealKeyAndForge(l)
 	}
 
 	return l != nil
 }
 
-// steal has an attacker forge l with its key. The province then lists the key as compromised, but only
+// stealKeyAndForge has an attacker forge l with its key. The province then lists the key as compromised, but only
 // at one anchor: if the certificate is shared, at the other authority's.
-func (w *world) steal(l *licence) {
+func (w *world) stealKeyAndForge(l *licence) {
 	a := l.anchor
 	last := max(w.nextPosition(l.home()), 1) - 1
 	time.Sleep(time.Second)
@@ -35,9 +35,9 @@ func (w *world) steal(l *licence) {
 		w.outcomes.add("operations", "theft of a shared key", "run")
 	}
 
-	w.touch(w.forge(l))
+	w.focusOn(w.forge(l))
 	w.notef("an attacker has the key of %s, and makes %s", a.id, w.recent[0])
-	w.state(l.home(), model.Compromise, a.keyName(), "", now())
+	w.stateFact(l.home(), model.Compromise, a.keyName(), "", now())
 	w.publishList(l.home(), func(next *list.List) {
 		e := entryIn(next, a.id)
 		e.CompromisedSince = now()
@@ -50,7 +50,7 @@ func (w *world) steal(l *licence) {
 
 // stealProvince is stealKeysOf for some province. It returns nil if one is not admitted.
 func (w *world) stealProvince() (*province, []*model.Fact) {
-	if w.outcast() != nil {
+	if w.excludedProvince() != nil {
 		return nil, nil
 	}
 
@@ -66,19 +66,19 @@ func (w *world) stealKeysOf(p *province) (*province, []*model.Fact) {
 	a := w.listAnchor(p.authorities[0], now()-100*trusttest.Day, p.CA)
 	p.anchors = p.anchors[:len(p.anchors)-1] // no honest operation uses it
 	time.Sleep(time.Second)
-	d := w.draftEvent(func(l *licence) bool { return l.home() == p && l.authority().Operated && !l.related() })
+	d := w.draftEvent(func(l *licence) bool { return l.home() == p && l.authority().Operated && !l.hasOtherNames() })
 	if d != nil {
 		d.fact.Status = "valid"
 		w.submit(d)
 	}
 
-	l := w.newLicence(a, now()-50*trusttest.Day, true, true)
+	l := w.newLicence(a, now()-50*trusttest.Day, asCode|asOFD)
 	l.truth.IsForged = true
 	l.sign()
 	w.notef("an attacker has listed %s, and makes %s", a.id, l)
-	w.touchProvince(p)
-	w.touch(l)
-	w.calm = false
+	w.focusOnProvince(p)
+	w.focusOn(l)
+	w.isHealed = false
 	return p, w.truth.Facts()[honest:]
 }
 
@@ -92,9 +92,9 @@ func (w *world) provinceTheft() bool {
 	return p != nil
 }
 
-// compromised has the coordinator answer a theft with a pin. Sometimes the attacker also destroys the
+// stealProvinceAndPin has the coordinator answer a theft with a pin. Sometimes the attacker also destroys the
 // cluster.
-func (w *world) compromised() bool {
+func (w *world) stealProvinceAndPin() bool {
 	p, stolen := w.stealProvince()
 	if p == nil {
 		return false
@@ -103,7 +103,7 @@ func (w *world) compromised() bool {
 	w.pinHonestHead(p, stolen)
 	if len(p.backups) > 0 && w.chance("ransomware", 40) {
 		w.notef("%s is lost and restored", p.Code)
-		w.lose(p)
+		w.loseCluster(p)
 		w.restoreFrom(p, pick(w, "backup", p.backups))
 		w.replaceStolenKeys(p)
 	}
@@ -113,10 +113,10 @@ func (w *world) compromised() bool {
 
 // pinHonestHead has the coordinator pin the last head of p with an honest trust list.
 func (w *world) pinHonestHead(p *province, stolen []*model.Fact) {
-	w.meanwhile(p) // the pin truncates it for good
+	w.maybeSubmitEvent(p) // the pin truncates it for good
 	time.Sleep(time.Second)
 	var history struct{ Heads [][]byte }
-	witness := where(w.provinces, func(other *province) bool { return other != p })[0].nodes[0]
+	witness := filter(w.provinces, func(other *province) bool { return other != p })[0].nodes[0]
 	w.write(witness, request{route: "GET /v1/trust-lists/" + p.name() + "/history"}, &history)
 	var last *head.Document
 	for _, raw := range history.Heads {
@@ -131,7 +131,7 @@ func (w *world) pinHonestHead(p *province, stolen []*model.Fact) {
 
 	w.notef("the coordinator pins the head of %s, with %d leaves", last.Issued, last.Log.Size)
 	p.pinned = len(p.Lists) - 1
-	pin := w.state(p, model.Pin, p.name(), "pinned", now())
+	pin := w.stateFact(p, model.Pin, p.name(), "pinned", now())
 	for _, f := range w.truth.Facts() {
 		if slices.Contains(stolen, f) {
 			f.VoidedBy = pin
@@ -162,13 +162,13 @@ func (w *world) replaceStolenKeys(p *province) {
 	p.pinned = 0
 	p.checkpoints = nil
 	w.signFirstList(p)
-	w.calm = false
+	w.isHealed = false
 	if w.chance("a mirror that never had the truncated events", 50) {
-		w.renew(pick(w, "mirror", w.mirrors))
+		w.wipeMirror(pick(w, "mirror", w.mirrors))
 	}
 
 	w.heal()
-	for _, l := range where(w.licences, func(l *licence) bool { return l.home() == p && len(l.events) > 0 }) {
-		w.expect(l)
+	for _, l := range filter(w.licences, func(l *licence) bool { return l.home() == p && len(l.events) > 0 }) {
+		w.waitForModelAnswers(l)
 	}
 }

@@ -25,11 +25,11 @@ func (w *world) replaceToken() bool {
 		return false
 	}
 
-	w.touch(l)
+	w.focusOn(l)
 	p := l.home()
 	a := l.authority()
 	n := pick(w, "node", running(p.nodes))
-	d := draft{by: a, name: l.name(false), fact: model.Fact{Status: "revoked", EffectiveAt: int64(now())}}
+	d := draft{by: a, name: l.requestName(preferHandle), fact: model.Fact{Status: "revoked", EffectiveAt: int64(now())}}
 	name := "second-" + a.ID
 	old := &removedToken{a.secondToken, d.json("removed token"), map[*member]bool{}}
 	w.notef("%s is told to replace the token %s", n.name, name)

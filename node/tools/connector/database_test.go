@@ -22,6 +22,7 @@ import (
 // exampleRate is that of configs/node.yaml.
 var exampleRate = config.Rate{PerSecond: 200, Burst: 400}
 
+// TestDatabases runs each scenario against a real node and a real database with 100 valid licences.
 func TestDatabases(t *testing.T) {
 	program := tier.HutongBinary(t)
 	for name, start := range map[string]func(context.Context) (*servers.Database, error){
@@ -31,134 +32,139 @@ func TestDatabases(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			db := servers.StartForTest(t, start)
-			w := newWorld(t, exampleRate, 0)
+			w := startWorld(t, exampleRate, 0)
 			for name, test := range map[string]func(*office){
-				"following":              following,
-				"bad rows":               badRows,
-				"first load":             firstLoad,
-				"mass changes":           massChanges,
-				"restored":               restored,
-				"restored without times": restoredWithoutTimes,
-				"zones":                  zones,
-				"bad queries":            badQueries,
-				"two at once":            twoAtOnce,
-				"spellings":              spellings,
-				"unnamed":                unnamed,
-				"time of a heartbeat":    timeOfHeartbeat,
-				"restored in place":      restoredInPlace,
-				"versions":               versions,
-				"files by path":          filesByPath,
-				"files by digest":        filesByDigest,
-				"tagged expiry":          filesWithTaggedExpiry,
-				"withheld rows":          withheldRows,
-				"reloaded":               reloaded,
-				"changing table":         changingTable,
-				"server's zone":          serversZone,
-				"encoding":               encoding,
-				"sign-in":                signIn,
-				"rebuilt":                rebuilt,
-				"killed":                 func(o *office) { killed(o, program) },
+				"following":              testIncrementalReads,
+				"bad rows":               testBadRows,
+				"first load":             testWrongFirstLoads,
+				"mass changes":           testMassChanges,
+				"restored":               testRestoredTable,
+				"restored without times": testRestoreWithoutTimes,
+				"zones":                  testTimeZones,
+				"bad queries":            testBadQueries,
+				"two at once":            testConcurrentConnectors,
+				"spellings":              testDifferentSpellings,
+				"unnamed":                testUnnamedRows,
+				"time of a heartbeat":    testTimeOfHeartbeat,
+				"restored in place":      testRestoreInPlace,
+				"versions":               testVersionsInIncrementalReads,
+				"files by path":          testFilesByPath,
+				"files by digest":        testFilesByDigest,
+				"tagged expiry":          testFilesWithTaggedExpiry,
+				"withheld rows":          testWithheldRows,
+				"reloaded":               testReloadDuringRead,
+				"changing table":         testChangingTable,
+				"server's zone":          testServerTimeZone,
+				"encoding":               testGBKEncoding,
+				"sign-in":                testUnsupportedAuthentication,
+				"rebuilt":                testRestoreWithLostState,
+				"killed":                 func(o *office) { testKilledConnector(o, program) },
 			} {
-				t.Run(name, func(t *testing.T) { test(w.office(t, db, 100)) })
+				t.Run(name, func(t *testing.T) { test(w.newDatabaseOffice(t, db, 100)) })
 			}
 
 			t.Run("permits", func(t *testing.T) { testPermits(t, db, program) })
-			t.Run("TLS", func(t *testing.T) { ownCA(w.office(t, db, 100)) }) // last, because it changes the server
+			// This test comes last, because it changes the server.
+			t.Run("TLS", func(t *testing.T) { testPrivateCA(w.newDatabaseOffice(t, db, 100)) })
 			t.Run("second officer", func(t *testing.T) {
-				secondOfficer(newWorld(t, config.Rate{}, 3).office(t, db, 100))
+				testSecondOfficer(startWorld(t, config.Rate{}, 3).newDatabaseOffice(t, db, 100))
 			})
 
 			t.Run("rate limit", func(t *testing.T) {
-				o := newWorld(t, config.Rate{PerSecond: 2, Burst: 2}, 0).office(t, db, 100)
-				o.set("吊销", "n < 40")
-				o.once(40, false) // a pass has more requests than the burst
+				o := startWorld(t, config.Rate{PerSecond: 2, Burst: 2}, 0).newDatabaseOffice(t, db, 100)
+				o.updateStatus("吊销", "n < 40")
+				o.assertPassSends(40) // a pass has more requests than the burst
 			})
 		})
 	}
 }
 
-func following(o *office) {
-	o.set("吊销", "n = 0")
+func testIncrementalReads(o *office) {
+	o.updateStatus("吊销", "n = 0")
 	o.cfg.PollInterval = time.Hour // no comparison follows the first
-	c, done := o.open()
-	pass := func(sent int) {
+	c, closeConnector := o.openConnector()
+	assertTotalSentAfterPass := func(sent int) {
 		o.Helper()
 		if out := must(c.RunPass(o.Context())); out.Sent != sent {
 			o.Fatalf("RunPass() = %+v, want %d sent so far", out, sent)
 		}
 	}
 
-	pass(1)
-	if o.profile().Overdue {
+	assertTotalSentAfterPass(1)
+	if o.fetchProfile().Overdue {
 		o.Error("the authority is overdue after its first load")
 	}
 
-	o.set("暂扣", "n IN (1, 2)")
-	pass(3)
-	pass(3)
-	o.set("正常", "n = 1")
-	o.sql("INSERT INTO $T VALUES (2, '%s', '正常', CURRENT_TIMESTAMP(6))", o.id(2)) // beside the row that suspends it
+	o.updateStatus("暂扣", "n IN (1, 2)")
+	assertTotalSentAfterPass(3)
+	assertTotalSentAfterPass(3)
+	o.updateStatus("正常", "n = 1")
+	o.execSQL("INSERT INTO $T VALUES (2, '%s', '正常', CURRENT_TIMESTAMP(6))", o.licenceID(2)) // beside the row that suspends it
 
 	// like a late commit, these leave no new time
-	o.sql("UPDATE $T SET zt = '注销' WHERE n = 3; DELETE FROM $T WHERE n = 4")
-	pass(4)
-	o.want("revoked valid suspended - -")
-	done()
+	o.execSQL("UPDATE $T SET zt = '注销' WHERE n = 3; DELETE FROM $T WHERE n = 4")
+	assertTotalSentAfterPass(4)
+	o.assertStatuses("revoked valid suspended - -")
+	closeConnector()
 
 	o.cfg.CompareInterval = time.Nanosecond
-	o.once(2, false)
-	c, done = o.open()
-	defer done()
+	o.assertPassSends(2)
+	c, closeConnector = o.openConnector()
+	defer closeConnector()
 
-	pass(0)
-	o.sql("UPDATE $T SET zt = '注销' WHERE n = 5; DELETE FROM $T WHERE n = 6")
-	o.until(c, "a comparison in the background has found both", func(out connector.PassOutcome) bool {
+	assertTotalSentAfterPass(0)
+	o.execSQL("UPDATE $T SET zt = '注销' WHERE n = 5; DELETE FROM $T WHERE n = 6")
+	o.runPassesUntil(c, "a comparison in the background has found both", func(out connector.PassOutcome) bool {
 		return out.Sent == 2
 	})
 
-	o.want("revoked valid suspended cancelled other cancelled other -")
-	o.wantReport("missing", "twice")
+	o.assertStatuses("revoked valid suspended cancelled other cancelled other -")
+	o.assertReportedProblems("missing", "twice")
 }
 
-func badRows(o *office) {
-	o.once(0, false) // a first load would refuse the words
-	o.set("挂起", "n = 0")
-	o.set("吊销", "n = 3")
-	o.sql("UPDATE $T SET zt = NULL WHERE n = 1; INSERT INTO $T VALUES (2, '%s', '吊销', NULL), (3, '%s', '吊销', NULL)",
-		strings.ToLower(o.id(2)+"x"), o.id(3))
+func testBadRows(o *office) {
+	o.assertPassSends(0) // a first load would refuse the words
+	o.updateStatus("挂起", "n = 0")
+	o.updateStatus("吊销", "n = 3")
+	o.execSQL("UPDATE $T SET zt = NULL WHERE n = 1; INSERT INTO $T VALUES (2, '%s', '吊销', NULL), (3, '%s', '吊销', NULL)",
+		strings.ToLower(o.licenceID(2)+"x"), o.licenceID(3))
 	other := &office{Authority: o.Provinces[province].Authorities[0]}
-	o.sql("INSERT INTO $T VALUES (102, '%s', '吊销', NULL), (-1, NULL, '吊销', NULL), (-2, '%s', '吊销', NULL)",
-		o.id(2), other.id(1))
-	must(0, connector.ConfirmHold(o.cfg.StateDir, o.once(5, true).Hold.Code))
-	o.once(0, false)
-	o.want("other other other revoked -")
-	if got := o.status("verbatim:" + o.id(2) + "X"); got != "revoked" || o.profile().Overdue {
-		o.Errorf("the odd identifier is %s, and the authority is overdue: %v", got, o.profile().Overdue)
+	o.execSQL("INSERT INTO $T VALUES (102, '%s', '吊销', NULL), (-1, NULL, '吊销', NULL), (-2, '%s', '吊销', NULL)",
+		o.licenceID(2), other.licenceID(1))
+	must(0, connector.ConfirmHold(o.cfg.StateDir, o.assertPassHoldsAndSends(5).Hold.Code))
+	o.assertPassSends(0)
+	o.assertStatuses("other other other revoked -")
+	if got := o.lookUpStatus("verbatim:" + o.licenceID(2) + "X"); got != "revoked" {
+		o.Errorf("the odd identifier is %s, want revoked", got)
 	}
 
-	o.wantReport("no-licence", "odd-identifier", "other-authority", "twice", "unknown-status")
-	o.once(0, false)
+	if o.fetchProfile().Overdue {
+		o.Error("no issuer heartbeat after the confirmation")
+	}
+
+	o.assertReportedProblems("no-licence", "odd-identifier", "other-authority", "twice", "unknown-status")
+	o.assertPassSends(0)
 
 	o.cfg.StatusByWord["挂起"] = 2
-	o.set("正常", "n = 1")
-	o.sql("DELETE FROM $T WHERE n = 102 OR n < 0; UPDATE $T SET id = CONCAT('verbatim:', id) WHERE zt = '吊销' AND n = 2")
-	o.once(3, false)
-	o.want("suspended valid valid revoked -")
-	o.wantReport()
+	o.updateStatus("正常", "n = 1")
+	o.execSQL("DELETE FROM $T WHERE n = 102 OR n < 0; UPDATE $T SET id = CONCAT('verbatim:', id) WHERE zt = '吊销' AND n = 2")
+	o.assertPassSends(3)
+	o.assertStatuses("suspended valid valid revoked -")
+	o.assertReportedProblems()
 
 	// The rows above were confirmed before they left the table. This one is not.
-	o.sql("INSERT INTO $T VALUES (-3, '%s', '吊销', NULL)", other.id(2))
-	o.once(0, true)
-	o.sql("DELETE FROM $T WHERE n < 0")
-	o.once(0, false)
+	o.execSQL("INSERT INTO $T VALUES (-3, '%s', '吊销', NULL)", other.licenceID(2))
+	o.assertPassHoldsAndSends(0)
+	o.execSQL("DELETE FROM $T WHERE n < 0")
+	o.assertPassSends(0)
 	got := must(os.ReadFile(filepath.Join(o.cfg.StateDir, connector.DroppedStatusesFile)))
-	want := other.id(2) + ",revoked,unconfirmed,,\n"
+	want := other.licenceID(2) + ",revoked,unconfirmed,,\n"
 	if string(got) != want {
 		o.Errorf("the dropped rows = %q, want %q", got, want)
 	}
 }
 
-func firstLoad(o *office) {
+func testWrongFirstLoads(o *office) {
 	right := o.database.Query
 	for _, wrong := range []string{
 		"SELECT id AS identifier, zt AS status FROM $T WHERE n < 0",
@@ -166,152 +172,167 @@ func firstLoad(o *office) {
 		"SELECT id AS identifier, '吊销' AS status FROM $T",
 	} {
 		o.database.Query = strings.ReplaceAll(wrong, "$T", o.table)
-		o.once(0, true)
-		if !o.profile().Overdue {
+		o.assertPassHoldsAndSends(0)
+		if !o.fetchProfile().Overdue {
 			o.Fatalf("an issuer heartbeat after %s", wrong)
 		}
 	}
 
 	o.database.Query = "SELECT n AS identifier, zt AS status FROM " + o.table
-	if _, err := o.try(); !errors.Is(err, source.ErrOnlyPrintedNumbers) || !o.profile().Overdue {
-		o.Errorf("RunPass() with printed numbers = %v, want %v and no heartbeat", err, source.ErrOnlyPrintedNumbers)
+	if _, err := o.runPass(); !errors.Is(err, source.ErrOnlyPrintedNumbers) {
+		o.Errorf("RunPass() with printed numbers = %v, want %v", err, source.ErrOnlyPrintedNumbers)
+	}
+
+	if !o.fetchProfile().Overdue {
+		o.Error("a table of printed numbers has caused an issuer heartbeat")
 	}
 
 	o.database.Query = "SELECT id AS identifier, id AS status FROM " + o.table
-	if _, err := o.try(); !errors.Is(err, connector.ErrUnmappedStatus) || strings.Contains(err.Error(), "1.2.156") {
+	if _, err := o.runPass(); !errors.Is(err, connector.ErrUnmappedStatus) || strings.Contains(err.Error(), "1.2.156") {
 		o.Errorf("RunPass() with the wrong column = %v, want %v and none of its values",
 			err, connector.ErrUnmappedStatus)
 	}
 
 	o.database.Query = right
-	o.set("吊销", "n = 0")
-	o.set("暂停", "n = 1")
-	_, err := o.try()
-	if !errors.Is(err, connector.ErrUnmappedStatus) ||
-		!strings.Contains(err.Error(), `"暂停"`) ||
-		len(o.events()) > 0 ||
-		!o.profile().Overdue {
-		o.Fatalf("RunPass() with a word that is not mapped = %v, want an error that names it, and nothing sent", err)
+	o.updateStatus("吊销", "n = 0")
+	o.updateStatus("暂停", "n = 1")
+	_, err := o.runPass()
+	if !errors.Is(err, connector.ErrUnmappedStatus) || !strings.Contains(err.Error(), `"暂停"`) {
+		o.Fatalf("RunPass() with a word that is not mapped = %v, want an error that names it", err)
+	}
+
+	if got := len(o.countEventsBySubject()); got > 0 {
+		o.Fatalf("%d licences have events, want none", got)
+	}
+
+	if !o.fetchProfile().Overdue {
+		o.Fatal("a refused first load has sent an issuer heartbeat")
 	}
 
 	o.cfg.StatusByWord["暂停"] = statuslog.StatusSuspended
-	o.once(2, false)
-	if o.profile().Overdue {
+	o.assertPassSends(2)
+	if o.fetchProfile().Overdue {
 		o.Error("no issuer heartbeat after the right query")
 	}
 
-	o.wantReport()
+	o.assertReportedProblems()
 }
 
-func massChanges(o *office) {
+func testMassChanges(o *office) {
 	o.cfg.CompareInterval = time.Nanosecond
-	c, done := o.open()
-	defer done()
+	c, closeConnector := o.openConnector()
+	defer closeConnector()
 
-	held := func(out connector.PassOutcome) bool { return out.Hold != nil }
-	free := func(out connector.PassOutcome) bool { return out.Hold == nil }
-	o.until(c, "the first load", free)
+	hasHold := func(out connector.PassOutcome) bool { return out.Hold != nil }
+	hasNoHold := func(out connector.PassOutcome) bool { return out.Hold == nil }
+	o.runPassesUntil(c, "the first load", hasNoHold)
 
-	o.sql("DELETE FROM $T")
-	o.until(c, "an empty table is held", held)
-	o.insert(0, 50)
-	o.until(c, "half a table is held",
-		func(out connector.PassOutcome) bool { return held(out) && out.Hold.Missing == 50 })
-	o.set("吊销", "n = 0")
-	o.until(c, "one revocation passes the hold",
-		func(out connector.PassOutcome) bool { return held(out) && out.Sent == 1 })
-	o.insert(50, 100)
-	o.until(c, "the table is whole again", free)
+	o.execSQL("DELETE FROM $T")
+	o.runPassesUntil(c, "an empty table is held", hasHold)
+	o.insertValidRows(0, 50)
+	o.runPassesUntil(c, "half a table is held",
+		func(out connector.PassOutcome) bool { return hasHold(out) && out.Hold.Missing == 50 })
+	o.updateStatus("吊销", "n = 0")
+	o.runPassesUntil(c, "one revocation passes the hold",
+		func(out connector.PassOutcome) bool { return hasHold(out) && out.Sent == 1 })
+	o.insertValidRows(50, 100)
+	o.runPassesUntil(c, "the table is whole again", hasNoHold)
 
-	o.set("暂扣", "n BETWEEN 1 AND 20")
-	o.until(c, "the first slice passes", func(out connector.PassOutcome) bool { return out.Sent == 21 })
-	o.set("暂扣", "n BETWEEN 21 AND 40")
-	code := o.until(c, "the second slice is held", held).Hold.Code
-	o.wantReport("unconfirmed")
-	o.set("暂扣", "n > 40")
+	o.updateStatus("暂扣", "n BETWEEN 1 AND 20")
+	o.runPassesUntil(c, "the first slice passes", func(out connector.PassOutcome) bool { return out.Sent == 21 })
+	o.updateStatus("暂扣", "n BETWEEN 21 AND 40")
+	code := o.runPassesUntil(c, "the second slice is held", hasHold).Hold.Code
+	o.assertReportedProblems("unconfirmed")
+	o.updateStatus("暂扣", "n > 40")
 	if connector.ConfirmHold(o.cfg.StateDir, "1-0123456789") == nil {
 		o.Error("Confirm accepts a wrong code")
 	}
 
 	must(0, connector.ConfirmHold(o.cfg.StateDir, code))
-	out := o.until(c, "the confirmed slice passes", func(out connector.PassOutcome) bool { return out.Sent > 41 })
-	if out.Sent != 120 || out.Hold == nil || out.Hold.Adverse != 59 {
-		o.Fatalf("after the confirmation: %+v with the hold %+v, want 41 statuses and 79 marks sent, and the later 59 held", out, out.Hold)
+	out := o.runPassesUntil(c, "the confirmed slice passes", func(out connector.PassOutcome) bool {
+		return out.Sent > 41
+	})
+	if out.Sent != 120 {
+		o.Fatalf("events sent after the confirmation = %d, want 41 statuses and 79 marks", out.Sent)
 	}
 
-	o.set("正常", "n > 0")
-	o.until(c, "the reinstatements are held", func(out connector.PassOutcome) bool {
-		return held(out) && out.Hold.Lifted == 40 && out.Sent == 120+59 // only the marks end
+	if out.Hold == nil || out.Hold.Adverse != 59 {
+		o.Fatalf("hold after the confirmation = %+v, want the later 59 statuses", out.Hold)
+	}
+
+	o.updateStatus("正常", "n > 0")
+	o.runPassesUntil(c, "the reinstatements are held", func(out connector.PassOutcome) bool {
+		return hasHold(out) && out.Hold.Lifted == 40 && out.Sent == 120+59 // only the marks end
 	})
 }
 
-func restored(o *office) {
-	o.once(0, false)
-	o.sql("CREATE TABLE b$T AS SELECT * FROM $T")
-	o.set("吊销", "n = 0")
-	o.set("暂扣", "n = 1")
-	o.state(2, "suspended")
-	o.insert(100, 101)
-	o.once(2, false)
-	o.sql("DELETE FROM $T; INSERT INTO $T SELECT * FROM b$T")
-	o.once(1, false)
-	o.set("正常", "n < 3") // a change of address
-	o.once(0, false)
-	o.want("revoked suspended suspended -")
-	o.wantReport("by-person", "final", "missing", "older")
+func testRestoredTable(o *office) {
+	o.assertPassSends(0)
+	o.execSQL("CREATE TABLE b$T AS SELECT * FROM $T")
+	o.updateStatus("吊销", "n = 0")
+	o.updateStatus("暂扣", "n = 1")
+	o.stateAsOfficer(2, "suspended")
+	o.insertValidRows(100, 101)
+	o.assertPassSends(2)
+	o.execSQL("DELETE FROM $T; INSERT INTO $T SELECT * FROM b$T")
+	o.assertPassSends(1)
+	o.updateStatus("正常", "n < 3") // a change of address
+	o.assertPassSends(0)
+	o.assertStatuses("revoked suspended suspended -")
+	o.assertReportedProblems("by-person", "final", "missing", "older")
 
 	o.loseState()
-	o.sql("UPDATE $T SET changed = %s WHERE n = 1", unknownTime)
-	o.once(0, false)
-	o.wantReport("by-person", "final", "missing", "older")
+	o.execSQL("UPDATE $T SET changed = %s WHERE n = 1", initialChangeTime)
+	o.assertPassSends(0)
+	o.assertReportedProblems("by-person", "final", "missing", "older")
 }
 
-// rebuilt loses the state directory, and the table returns to a backup from before two suspensions.
+// testRestoreWithLostState loses the state directory, and the table returns to a backup from before two suspensions.
 // One of them was backdated.
-func rebuilt(o *office) {
-	o.sql("ALTER TABLE $T ADD began varchar(20); UPDATE $T SET changed = '2025-01-01 08:00:00'; CREATE TABLE b$T AS SELECT * FROM $T")
+func testRestoreWithLostState(o *office) {
+	o.execSQL("ALTER TABLE $T ADD began varchar(20); UPDATE $T SET changed = '2025-01-01 08:00:00'; CREATE TABLE b$T AS SELECT * FROM $T")
 	o.database.Query = "SELECT id AS identifier, zt AS status, changed, began AS effective FROM " + o.table
-	o.once(0, false)
-	o.sql("UPDATE $T SET began = '2024-06-01' WHERE n = 1")
-	o.set("暂扣", "n < 2")
-	o.once(2, false)
-	o.sql("DELETE FROM $T; INSERT INTO $T SELECT * FROM b$T")
+	o.assertPassSends(0)
+	o.execSQL("UPDATE $T SET began = '2024-06-01' WHERE n = 1")
+	o.updateStatus("暂扣", "n < 2")
+	o.assertPassSends(2)
+	o.execSQL("DELETE FROM $T; INSERT INTO $T SELECT * FROM b$T")
 	for _, query := range []string{o.database.Query, "SELECT id AS identifier, zt AS status FROM " + o.table} {
 		o.loseState()
 		o.database.Query = query
-		o.once(0, false)
-		o.want("suspended suspended -")
-		o.wantReport("older")
+		o.assertPassSends(0)
+		o.assertStatuses("suspended suspended -")
+		o.assertReportedProblems("older")
 	}
 }
 
-func restoredWithoutTimes(o *office) {
+func testRestoreWithoutTimes(o *office) {
 	o.database.Query = "SELECT id AS identifier, zt AS status FROM " + o.table
-	o.set("吊销", "n = 0")
-	o.set("暂扣", "n IN (1, 2)")
-	o.once(3, false)
-	o.set("正常", "n = 2")
-	o.once(1, false)
-	o.set("正常", "n < 2")
-	o.once(0, true)
-	code := o.once(0, true).Hold.Code
-	o.want("revoked suspended valid")
+	o.updateStatus("吊销", "n = 0")
+	o.updateStatus("暂扣", "n IN (1, 2)")
+	o.assertPassSends(3)
+	o.updateStatus("正常", "n = 2")
+	o.assertPassSends(1)
+	o.updateStatus("正常", "n < 2")
+	o.assertPassHoldsAndSends(0)
+	code := o.assertPassHoldsAndSends(0).Hold.Code
+	o.assertStatuses("revoked suspended valid")
 	must(0, connector.ConfirmHold(o.cfg.StateDir, code))
-	o.once(1, false)
-	o.want("revoked valid valid")
+	o.assertPassSends(1)
+	o.assertStatuses("revoked valid valid")
 }
 
-func zones(o *office) {
+func testTimeZones(o *office) {
 	zoned := "timestamptz"
-	if o.mySQL() {
+	if o.isMySQL() {
 		zoned = "timestamp NULL"
 	}
 
-	o.sql("ALTER TABLE $T ADD zoned %s; UPDATE $T SET zoned = %s, changed = %[2]s", zoned, unknownTime)
+	o.execSQL("ALTER TABLE $T ADD zoned %s; UPDATE $T SET zoned = %s, changed = %[2]s", zoned, initialChangeTime)
 	for n, column := range []string{"zoned", "changed"} {
 		o.database.Query = "SELECT id AS identifier, zt AS status, " + column + " AS effective FROM " + o.table
-		o.sql("UPDATE $T SET zt = '吊销' WHERE n = %d", n)
-		o.once(1, false)
+		o.execSQL("UPDATE $T SET zt = '吊销' WHERE n = %d", n)
+		o.assertPassSends(1)
 	}
 
 	for _, b := range must(o.node.AuthorityBatches(o.Context(), o.Token, "")).Batches {
@@ -321,23 +342,25 @@ func zones(o *office) {
 	}
 }
 
-func badQueries(o *office) {
+func testBadQueries(o *office) {
 	sleep := "pg_sleep(600) IS NULL"
 	write := "nextval('s$T') > 0"
-	if o.mySQL() {
+	if o.isMySQL() {
 		sleep = "SLEEP(600) = 0"
 		write = "NEXTVAL(s$T) > 0"
 	}
 
-	o.sql("CREATE SEQUENCE s$T")
+	o.execSQL("CREATE SEQUENCE s$T")
 	const start = "SELECT id AS identifier, zt AS status FROM $T"
-	fails := func(what, want string) {
+	assertPassFails := func(what, want string) {
 		o.Helper()
-		_, err := o.try()
-		if err == nil ||
-			!strings.Contains(strings.ToLower(err.Error()), want) ||
-			strings.Contains(err.Error(), servers.DatabasePassword) {
-			o.Errorf("RunPass() with %s = %v, want an error with %q and no password", what, err, want)
+		_, err := o.runPass()
+		if err == nil || !strings.Contains(strings.ToLower(err.Error()), want) {
+			o.Errorf("RunPass() with %s = %v, want an error with %q", what, err, want)
+		}
+
+		if err != nil && strings.Contains(err.Error(), servers.DatabasePassword) {
+			o.Errorf("RunPass() with %s = %v, which contains the password", what, err)
 		}
 	}
 
@@ -353,20 +376,20 @@ func badQueries(o *office) {
 
 	for query, want := range queries {
 		o.database.Query = strings.ReplaceAll(query, "$T", o.table)
-		fails(query, want)
+		assertPassFails(query, want)
 	}
 
 	o.database.Address = strings.Replace(o.db.Address, "127.0.0.1", "0.0.0.0", 1) // not loopback by its name
-	fails("a server without TLS", "tls")
+	assertPassFails("a server without TLS", "tls")
 	o.database.Address = strings.Replace(o.db.Address, "@", "x@", 1)
-	fails("a wrong password", "password")
+	assertPassFails("a wrong password", "password")
 	o.database = source.DatabaseConfig{
 		Address: o.db.Address,
 		Query:   strings.ReplaceAll(start, "$T", o.table) + " WHERE " + sleep,
 		Timeout: 200 * time.Millisecond,
 	}
-	fails("a database that hangs", "has sent nothing")
-	if !o.profile().Overdue {
+	assertPassFails("a database that hangs", "has sent nothing")
+	if !o.fetchProfile().Overdue {
 		o.Error("an issuer heartbeat without a successful read")
 	}
 }

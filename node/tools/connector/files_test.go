@@ -21,8 +21,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// pdf returns a file that the office has sealed.
-func (o *office) pdf(serial int) pdfbuild.File {
+// newSealedPDF returns a file that the office has sealed.
+func (o *office) newSealedPDF(serial int) pdfbuild.File {
 	return o.sealAgain(
 		pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.DocumentText, fmt.Sprint(o.table, " ", serial)}}),
 	)
@@ -37,8 +37,8 @@ func (o *office) sealAgain(f pdfbuild.File) pdfbuild.File {
 	)
 }
 
-// wantVerdict waits for the first reason, or "valid". A heartbeat counts only from the next head on.
-func (o *office) wantVerdict(want string, files ...pdfbuild.File) {
+// assertVerdict waits for the first reason, or "valid". A heartbeat counts only from the next head on.
+func (o *office) assertVerdict(want string, files ...pdfbuild.File) {
 	o.Helper()
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
@@ -64,13 +64,13 @@ func (o *office) wantVerdict(want string, files ...pdfbuild.File) {
 	}
 }
 
-// filesByPath has files that change, vanish and are replaced under their rows.
-func filesByPath(o *office) {
+// testFilesByPath has files that change, vanish and are replaced under their rows.
+func testFilesByPath(o *office) {
 	dir := o.TempDir()
 	write := func(n int, data []byte) { must(0, os.WriteFile(filepath.Join(dir, fmt.Sprint(n)), data, 0o600)) }
 	var files []pdfbuild.File
 	for n := range 7 {
-		files = append(files, o.pdf(n))
+		files = append(files, o.newSealedPDF(n))
 		write(n, files[n].Data)
 	}
 
@@ -80,42 +80,42 @@ func filesByPath(o *office) {
 	write(5, pdftest.Alter(files[5].Data))
 	o.database.Query = fmt.Sprintf("SELECT n AS licence, CONCAT('%s/', n) AS file, '长期' AS expires, zt AS status, changed FROM %s WHERE n < 7",
 		dir, o.table)
-	o.set("暂扣", "n = 6")
-	o.once(5, false)
-	o.wantVerdict("valid", files[0], files[1], files[2], twice)
-	o.wantVerdict("file-status-not-stated", files[3], files[4], files[5])
-	o.wantVerdict("credential-suspended", files[6])
-	o.wantReport("bad-file", "unreadable-file")
+	o.updateStatus("暂扣", "n = 6")
+	o.assertPassSends(5)
+	o.assertVerdict("valid", files[0], files[1], files[2], twice)
+	o.assertVerdict("file-status-not-stated", files[3], files[4], files[5])
+	o.assertVerdict("credential-suspended", files[6])
+	o.assertReportedProblems("bad-file", "unreadable-file")
 
 	must(0, os.Remove(filepath.Join(dir, "0")))
 	write(1, pdftest.Alter(files[1].Data))
-	o.once(0, false)
-	o.wantVerdict("valid", files[0], files[1]) // the issued files are as good as before
+	o.assertPassSends(0)
+	o.assertVerdict("valid", files[0], files[1]) // the issued files are as good as before
 
-	replacement := o.sealAgain(o.pdf(102))
+	replacement := o.sealAgain(o.newSealedPDF(102))
 	write(2, replacement.Data)
-	o.set("吊销", "n < 5")
-	o.set("正常", "n = 6")
-	o.once(10, false)
-	o.wantVerdict("credential-revoked", files[0], files[1], files[2], replacement, files[3], twice, files[4])
-	o.wantVerdict("valid", files[6])
-	o.once(0, false)
+	o.updateStatus("吊销", "n < 5")
+	o.updateStatus("正常", "n = 6")
+	o.assertPassSends(10)
+	o.assertVerdict("credential-revoked", files[0], files[1], files[2], replacement, files[3], twice, files[4])
+	o.assertVerdict("valid", files[6])
+	o.assertPassSends(0)
 
-	o.set("吊销", "n = 5")
-	if hold := o.once(0, true).Hold; hold.Unnamed != 1 {
+	o.updateStatus("吊销", "n = 5")
+	if hold := o.assertPassHoldsAndSends(0).Hold; hold.Unnamed != 1 {
 		o.Errorf("the hold is %+v, want one for the revoked file that was never read", hold)
 	}
 
 	// Once the file is readable, its revocation is sent, and so must not be reported as dropped.
 	write(5, files[5].Data)
-	o.once(1, false)
+	o.assertPassSends(1)
 	if _, err := os.Stat(filepath.Join(o.cfg.StateDir, connector.DroppedStatusesFile)); err == nil {
 		o.Errorf("%s exists, although the revocation was sent", connector.DroppedStatusesFile)
 	}
 }
 
-// filesWithTaggedExpiry has a file whose signed custom tag ends the licence before the table does.
-func filesWithTaggedExpiry(o *office) {
+// testFilesWithTaggedExpiry has a file whose signed custom tag ends the licence before the table does.
+func testFilesWithTaggedExpiry(o *office) {
 	signer := ofdtest.Identity{Certificate: o.Certificate, Key: o.Key}
 	file := ofdtest.Document().WithTags("证号", o.table, "有效期至", "2098年04月01日").Sign(o.T, ofdtest.SignOptions{
 		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: trust.TimeOf(time.Now())},
@@ -123,43 +123,43 @@ func filesWithTaggedExpiry(o *office) {
 	path := filepath.Join(o.TempDir(), "permit.ofd")
 	must(0, os.WriteFile(path, file.Zip(o.T), 0o600))
 
-	o.sql("ALTER TABLE $T ADD ends varchar(20) DEFAULT 'never'")
+	o.execSQL("ALTER TABLE $T ADD ends varchar(20) DEFAULT 'never'")
 	o.database.Query = fmt.Sprintf("SELECT n AS licence, '%s' AS file, ends AS expires, zt AS status, changed FROM %s WHERE n = 0",
 		path, o.table)
-	o.once(1, false)
-	o.wantReport("file-expiry")
+	o.assertPassSends(1)
+	o.assertReportedProblems("file-expiry")
 
-	o.sql("UPDATE $T SET ends = '2098-04-01'")
-	o.once(1, false)
-	o.wantReport()
+	o.execSQL("UPDATE $T SET ends = '2098-04-01'")
+	o.assertPassSends(1)
+	o.assertReportedProblems()
 
-	o.sql("UPDATE $T SET ends = '2098-04-02'")
-	o.once(1, false)
-	o.wantReport("file-expiry")
+	o.execSQL("UPDATE $T SET ends = '2098-04-02'")
+	o.assertPassSends(1)
+	o.assertReportedProblems("file-expiry")
 }
 
-// filesByDigest has a column of digests, and an expiry date that changes.
-func filesByDigest(o *office) {
-	o.sql("ALTER TABLE $T ADD sm3 varchar(200), ADD ends varchar(20) DEFAULT 'never'")
-	files := []pdfbuild.File{o.pdf(0), o.pdf(1), o.pdf(2), o.pdf(3)}
+// testFilesByDigest has a column of digests, and an expiry date that changes.
+func testFilesByDigest(o *office) {
+	o.execSQL("ALTER TABLE $T ADD sm3 varchar(200), ADD ends varchar(20) DEFAULT 'never'")
+	files := []pdfbuild.File{o.newSealedPDF(0), o.newSealedPDF(1), o.newSealedPDF(2), o.newSealedPDF(3)}
 	for n, f := range files {
 		from, to := pdftest.ContentsRange(f.Data)
-		o.sql("UPDATE $T SET sm3 = 'range:%s' WHERE n = %d", trust.Digest(sm3.Sum(f.Data[:from], f.Data[to:])), n)
+		o.execSQL("UPDATE $T SET sm3 = 'range:%s' WHERE n = %d", trust.Digest(sm3.Sum(f.Data[:from], f.Data[to:])), n)
 	}
 
-	o.sql("UPDATE $T SET ends = '2020-01-01' WHERE n = 2")
+	o.execSQL("UPDATE $T SET ends = '2020-01-01' WHERE n = 2")
 	o.database.Query = "SELECT id AS identifier, sm3 AS digest, ends AS expires, zt AS status, changed FROM " +
 		o.table + " WHERE n < 4"
-	o.once(8, false) // each file is affirmed, and each licence is pinned or has ended
-	o.wantVerdict("valid", files[0], files[1], files[3])
-	o.wantVerdict("expired", files[2])
+	o.assertPassSends(8) // each file is affirmed, and each licence is pinned or has ended
+	o.assertVerdict("valid", files[0], files[1], files[3])
+	o.assertVerdict("expired", files[2])
 
-	o.sql("UPDATE $T SET ends = '2999-01-01' WHERE n = 2; DELETE FROM $T WHERE n = 1")
-	o.set("吊销", "n = 3")
-	o.once(6, false)
-	o.want("valid other valid revoked")
-	o.wantVerdict("credential-status-other", files[1])
-	o.wantVerdict("valid", files[2])
-	o.wantVerdict("credential-revoked", files[3])
-	o.once(0, false)
+	o.execSQL("UPDATE $T SET ends = '2999-01-01' WHERE n = 2; DELETE FROM $T WHERE n = 1")
+	o.updateStatus("吊销", "n = 3")
+	o.assertPassSends(6)
+	o.assertStatuses("valid other valid revoked")
+	o.assertVerdict("credential-status-other", files[1])
+	o.assertVerdict("valid", files[2])
+	o.assertVerdict("credential-revoked", files[3])
+	o.assertPassSends(0)
 }

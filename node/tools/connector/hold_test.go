@@ -9,17 +9,17 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// assertStep fails unless reading rows, which have the columns expires and changed, has the result want.
-func (n *nodeless) assertStep(rows, want string) {
+// assertDatedSync fails unless reading rows, which have the columns expires and changed, has the result want.
+func (n *offlineConnector) assertDatedSync(rows, want string) {
 	n.t.Helper()
-	n.expect([]string{"expires", "changed"}, rows, want)
+	n.assertSync([]string{"expires", "changed"}, rows, want)
 }
 
 // newHeldRevocations returns a connector that holds the revocations of a, b and c.
-func newHeldRevocations(t *testing.T) *nodeless {
-	n := newNodeless(t)
-	n.assertStep("abcdefg,valid,,2020-01-01", "")
-	n.assertStep("abc,revoked,,2020-01-02 defg,valid", "other other other [held] [unconfirmed]")
+func newHeldRevocations(t *testing.T) *offlineConnector {
+	n := newOfflineConnector(t)
+	n.assertDatedSync("abcdefg,valid,,2020-01-01", "")
+	n.assertDatedSync("abc,revoked,,2020-01-02 defg,valid", "other other other [held] [unconfirmed]")
 	if !n.hold.Contained {
 		t.Fatal("the hold stops the heartbeat")
 	}
@@ -30,14 +30,14 @@ func newHeldRevocations(t *testing.T) *nodeless {
 func TestUnchangedTableWritesNothingDuringHold(t *testing.T) {
 	n := newHeldRevocations(t)
 	bytesBefore := n.store.db.Metrics().WAL.BytesIn
-	n.assertStep("abc,revoked,,2020-01-02 defg,valid", "[held] [unconfirmed]")
+	n.assertDatedSync("abc,revoked,,2020-01-02 defg,valid", "[held] [unconfirmed]")
 	if written := n.store.db.Metrics().WAL.BytesIn - bytesBefore; written != 0 {
 		t.Errorf("the pass wrote %d bytes to the database, want 0", written)
 	}
 }
 
 // isHeldAfterRollback reports whether release 1.0 would hold a change a month from now.
-func (n *nodeless) isHeldAfterRollback(change ChangeCounts) bool {
+func (n *offlineConnector) isHeldAfterRollback(change ChangeCounts) bool {
 	var budget ChangeBudget
 	trusttest.Must(0, json.Unmarshal(trusttest.Must(n.store.marshal()), &budget))
 	return !budget.spend(change, n.dailyLimits(n.store.Rows), trust.TimeOf(time.Now().AddDate(0, 1, 0)))
@@ -45,7 +45,7 @@ func (n *nodeless) isHeldAfterRollback(change ChangeCounts) bool {
 
 func TestRollbackKeepsHoldBelowDailyLimit(t *testing.T) {
 	n := newHeldRevocations(t)
-	n.assertStep("ab,valid,,2020-01-03 c,revoked defg,valid", "valid valid [dropped] [held] [unconfirmed]")
+	n.assertDatedSync("ab,valid,,2020-01-03 c,revoked defg,valid", "valid valid [dropped] [held] [unconfirmed]")
 	for _, change := range []ChangeCounts{{Adverse: 1}, {Lifted: 1}} {
 		if !n.isHeldAfterRollback(change) {
 			t.Errorf("release 1.0 would send %+v without a confirmation", change)
@@ -58,27 +58,31 @@ func TestRollbackKeepsHoldBelowDailyLimit(t *testing.T) {
 		t.Errorf("used budgets after a restart = %v, want %v", restarted.Used, n.store.Used)
 	}
 
-	n.assertStep("abc,valid,,2020-01-03 defg,valid", "valid [dropped]")
+	n.assertDatedSync("abc,valid,,2020-01-03 defg,valid", "valid [dropped]")
 	if n.isHeldAfterRollback(ChangeCounts{Adverse: 1}) {
 		t.Error("release 1.0 would hold a single revocation after the hold has ended")
 	}
 }
 
+// The revocations of a, b and c are held, and then the table shows the given rows.
 func TestEndOfHold(t *testing.T) {
+	const keepsState, losesState = false, true
 	for name, test := range map[string]struct {
 		losesState bool
 		rows, want string
 	}{
-		"confirmed": {false, "confirm abc,revoked", "revoked revoked revoked"},
-		"repaired":  {false, "abc,valid,,2020-01-03", "valid valid valid [dropped]"},
+		"confirmed": {keepsState, "confirm abc,revoked", "revoked revoked revoked"},
+		"repaired":  {keepsState, "abc,valid,,2020-01-03", "valid valid valid [dropped]"},
 		"repaired in part": {
-			false, "ab,valid,,2020-01-03 c,revoked", "valid valid [dropped] [held] [unconfirmed]",
+			keepsState, "ab,valid,,2020-01-03 c,revoked", "valid valid [dropped] [held] [unconfirmed]",
 		},
-		"edited after the code":   {false, "confirm ab,revoked c,cancelled", "revoked revoked [held] [unconfirmed]"},
-		"deleted":                 {false, "confirm ab,revoked", "other revoked revoked [dropped] [missing]"},
-		"restored":                {false, "abc,valid,,2020-01-01", "[dropped] [held] [unconfirmed]"},
-		"new directory":           {true, "abc,revoked", "[held] [unconfirmed]"},
-		"restored, new directory": {true, "a,valid,,2020-01-01 bc,revoked", "[held] [unconfirmed]"},
+		"edited after the code": {
+			keepsState, "confirm ab,revoked c,cancelled", "revoked revoked [held] [unconfirmed]",
+		},
+		"deleted":                 {keepsState, "confirm ab,revoked", "other revoked revoked [dropped] [missing]"},
+		"restored":                {keepsState, "abc,valid,,2020-01-01", "[dropped] [held] [unconfirmed]"},
+		"new directory":           {losesState, "abc,revoked", "[held] [unconfirmed]"},
+		"restored, new directory": {losesState, "a,valid,,2020-01-01 bc,revoked", "[held] [unconfirmed]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newHeldRevocations(t)
@@ -86,27 +90,27 @@ func TestEndOfHold(t *testing.T) {
 				n.loseState()
 			}
 
-			n.assertStep(test.rows+" defg,valid", test.want)
+			n.assertDatedSync(test.rows+" defg,valid", test.want)
 		})
 	}
 }
 
 func TestEmptyIdentifierUnderPositiveCoverage(t *testing.T) {
-	n := newNodeless(t)
+	n := newOfflineConnector(t)
 	n.store.positiveSince.Store(1)
-	n.assertStep("abcd,valid ???,cancelled", "valid valid valid valid [no-licence]")
-	n.assertStep("a,valid ???,valid ???,cancelled", "[held] [missing] [no-licence]")
+	n.assertDatedSync("abcd,valid ???,cancelled", "valid valid valid valid [no-licence]")
+	n.assertDatedSync("a,valid ???,valid ???,cancelled", "[held] [missing] [no-licence]")
 }
 
 func TestUpgradeHoldsProposedRows(t *testing.T) {
 	const proposedRows = "a,revoked b,valid,2998-01-01 c,valid,2996-01-01"
-	n := newNodeless(t)
+	n := newOfflineConnector(t)
 	n.store.positiveSince.Store(1)
 	n.cfg.DailyChangeLimit = 10
-	n.assertStep("abcd,valid,2997-01-01", "valid+end valid+end valid+end valid+end")
+	n.assertDatedSync("abcd,valid,2997-01-01", "valid+end valid+end valid+end valid+end")
 
 	// Release 1.0 clears the rows, records its proposal, and leaves the rows pending.
-	n.cfg.Source = fileOf([]string{"expires"}, proposedRows+" d,valid,2997-01-01")
+	n.cfg.Source = newExport([]string{"expires"}, proposedRows+" d,valid,2997-01-01")
 	trusttest.Must(0, n.refreshTableCopy(t.Context()))
 	n.store.ChangeBudget = ChangeBudget{Cleared: n.store.Pass}
 	w := n.store.newWriteBatch()
@@ -114,6 +118,6 @@ func TestUpgradeHoldsProposedRows(t *testing.T) {
 	trusttest.Must(0, w.commit(false))
 
 	trusttest.Must(0, n.store.holdProposedRows())
-	n.assertStep(proposedRows+" d,suspended", "other other suspended [held] [unconfirmed]")
-	n.assertStep("confirm "+proposedRows+" d,suspended", "revoked valid+end valid+end")
+	n.assertDatedSync(proposedRows+" d,suspended", "other other suspended [held] [unconfirmed]")
+	n.assertDatedSync("confirm "+proposedRows+" d,suspended", "revoked valid+end valid+end")
 }

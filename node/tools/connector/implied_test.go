@@ -19,35 +19,35 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-func (o *office) version(n, version int) string {
+func (o *office) versionID(n, version int) string {
 	return must(identifier.NewLicence(licenceType, o.Code, fmt.Sprint(n), version)).Text()
 }
 
-// load compares lines as the whole table, twice. The second pass must send nothing.
-func (o *office) load(sent int, lines ...string) {
+// assertExportSends compares lines as the whole table, twice. The second pass must send nothing.
+func (o *office) assertExportSends(sent int, lines ...string) {
 	o.Helper()
-	o.export(lines...)
-	o.once(sent, false)
-	o.once(0, false)
+	o.setExport(lines...)
+	o.assertPassSends(sent)
+	o.assertPassSends(0)
 }
 
-// export makes lines the source.
-func (o *office) export(lines ...string) {
+// setExport makes lines the source.
+func (o *office) setExport(lines ...string) {
 	o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(lines, "\n")), ExportedAt: time.Now()}
 }
 
-// wantNamed checks pairs of a name and its status.
-func (o *office) wantNamed(pairs ...string) {
+// assertStatusesByID checks pairs of a name and its status.
+func (o *office) assertStatusesByID(pairs ...string) {
 	o.Helper()
 	for pair := range slices.Chunk(pairs, 2) {
-		if got := o.status(pair[0]); got != pair[1] {
+		if got := o.lookUpStatus(pair[0]); got != pair[1] {
 			o.Errorf("%s is %s, want %s", pair[0], got, pair[1])
 		}
 	}
 }
 
-// folded returns the state that the log has for a licence or a file.
-func (o *office) folded(kind statuslog.Kind, subject trust.Subject) statuslog.State {
+// loggedState returns the state that the log has for a licence or a file.
+func (o *office) loggedState(kind statuslog.Kind, subject trust.Subject) statuslog.State {
 	var entries []statuslog.Entry
 	for _, b := range must(o.node.AuthorityBatches(o.Context(), o.Token, "")).Batches {
 		entries = append(entries, slices.DeleteFunc(must(b.Entries()), func(e statuslog.Entry) bool {
@@ -58,106 +58,107 @@ func (o *office) folded(kind statuslog.Kind, subject trust.Subject) statuslog.St
 	return statuslog.Fold(entries, trust.TimeOf(time.Now())+1)
 }
 
-func (o *office) subject(name string) trust.Subject {
+func (o *office) lookUpSubject(name string) trust.Subject {
 	return must(o.node.LookupStatus(o.Context(), o.Token, api.StatusRequest{
 		Province:   province,
 		Identifier: name,
 	})).Subject
 }
 
+// TestImpliedRows checks the events that a row implies for lower versions, expiry dates and linked files.
 func TestImpliedRows(t *testing.T) {
-	w := newWorld(t, config.Rate{}, 0)
+	w := startWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
-		"lower versions":   lowerVersions,
-		"ends":             ends,
-		"linked files":     linkedFiles,
-		"many ends":        manyEnds,
-		"a person's end":   personsEnd,
-		"deleted versions": deletedVersions,
-		"replacements":     replacements,
-		"odd versions":     oddVersions,
+		"lower versions":   testLowerVersions,
+		"ends":             testExpiryDates,
+		"linked files":     testLinkedFiles,
+		"many ends":        testMassChangeOfExpiry,
+		"a person's end":   testOfficersExpiry,
+		"deleted versions": testDeletedVersions,
+		"replacements":     testReplacementsAfterPenalty,
+		"odd versions":     testIrregularVersions,
 	} {
-		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
+		t.Run(name, func(t *testing.T) { test(w.newFileOffice(t)) })
 	}
 }
 
-func lowerVersions(o *office) {
+func testLowerVersions(o *office) {
 	rows := []string{
 		"identifier,status,effective",
-		o.version(0, 2) + ",revoked,",
-		o.version(1, 1) + ",valid,",
-		o.version(1, 2) + ",valid,",
-		o.version(2, 1) + ",cancelled,",
-		o.version(2, 2) + ",valid,",
-		o.version(3, 1) + ",valid,",
-		o.version(3, 2) + ",valid,2999-01-01",
-		o.version(4, 2) + ",not-active,",
+		o.versionID(0, 2) + ",revoked,",
+		o.versionID(1, 1) + ",valid,",
+		o.versionID(1, 2) + ",valid,",
+		o.versionID(2, 1) + ",cancelled,",
+		o.versionID(2, 2) + ",valid,",
+		o.versionID(3, 1) + ",valid,",
+		o.versionID(3, 2) + ",valid,2999-01-01",
+		o.versionID(4, 2) + ",not-active,",
 	}
 	for n := 10; n < 40; n++ { // more than the limit
-		rows = append(rows, o.version(n, 3)+",valid,")
+		rows = append(rows, o.versionID(n, 3)+",valid,")
 	}
 
-	o.load(97, rows...)
-	o.want("superseded superseded cancelled - -")
-	o.wantNamed(o.version(1, 2), "valid", o.version(2, 2), "valid", o.version(10, 2), "superseded")
-	o.wantReport()
+	o.assertExportSends(97, rows...)
+	o.assertStatuses("superseded superseded cancelled - -")
+	o.assertStatusesByID(o.versionID(1, 2), "valid", o.versionID(2, 2), "valid", o.versionID(10, 2), "superseded")
+	o.assertReportedProblems()
 
 	for n := 10; n < 40; n++ { // a wrong query
-		rows[n-1] = o.version(n, 4) + ",valid,"
+		rows[n-1] = o.versionID(n, 4) + ",valid,"
 	}
 
-	o.export(rows...)
-	o.once(60, true) // the new versions, and a hold mark for each old one
+	o.setExport(rows...)
+	o.assertPassHoldsAndSends(60) // the new versions, and a hold mark for each old one
 }
 
-// replacements has new versions of licences against which an officer has stated something.
-func replacements(o *office) {
-	byHand := func(name, status string) {
+// testReplacementsAfterPenalty has new versions of licences against which an officer has stated something.
+func testReplacementsAfterPenalty(o *office) {
+	stateAsOfficer := func(name, status string) {
 		in := api.Events{Authority: o.Code, Events: []api.Event{{Identifier: name, Status: status}}}
 		must(o.node.PushEvents(o.Context(), o.Token, in))
 	}
 
-	byHand(o.version(0, 1), "suspended")
-	byHand(o.version(1, 1), "revoked")
+	stateAsOfficer(o.versionID(0, 1), "suspended")
+	stateAsOfficer(o.versionID(1, 1), "revoked")
 	rows := []string{
 		"identifier,status,expires,digest",
-		o.version(0, 2) + ",superseded,,",
-		o.version(0, 3) + ",valid,长期,range:" + trust.Digest{1}.String(),
-		o.version(1, 2) + ",valid,,",
+		o.versionID(0, 2) + ",superseded,,",
+		o.versionID(0, 3) + ",valid,长期,range:" + trust.Digest{1}.String(),
+		o.versionID(1, 2) + ",valid,,",
 	}
-	o.load(0, rows...)
-	o.wantNamed(o.version(0, 1), "suspended", o.version(0, 3), "in-doubt", o.version(1, 2), "in-doubt")
-	o.wantReport("by-person")
+	o.assertExportSends(0, rows...)
+	o.assertStatusesByID(o.versionID(0, 1), "suspended", o.versionID(0, 3), "in-doubt", o.versionID(1, 2), "in-doubt")
+	o.assertReportedProblems("by-person")
 
-	byHand(o.version(0, 3), "valid")
-	subject := o.subject(o.version(1, 2)) // by its identifier, the node would supersede version 1
+	stateAsOfficer(o.versionID(0, 3), "valid")
+	subject := o.lookUpSubject(o.versionID(1, 2)) // by its identifier, the node would supersede version 1
 	reinstatement := api.Events{Authority: o.Code, Events: []api.Event{{Subject: &subject, Status: "valid"}}}
 	must(o.node.PushEvents(o.Context(), o.Token, reinstatement))
-	o.load(1, rows...) // the affirmation
-	o.wantReport()
+	o.assertExportSends(1, rows...) // the affirmation
+	o.assertReportedProblems()
 
 	// The officer is asked only once, even if the row is missing for a while.
-	o.load(1, rows[:3]...)
-	o.load(1, rows...)
-	o.wantNamed(o.version(1, 2), "valid")
+	o.assertExportSends(1, rows[:3]...)
+	o.assertExportSends(1, rows...)
+	o.assertStatusesByID(o.versionID(1, 2), "valid")
 }
 
-// oddVersions has a second version whose check character is wrong, so that the first cannot be derived.
-func oddVersions(o *office) {
-	odd := o.version(0, 2)
+// testIrregularVersions has a second version whose check character is wrong, so that the first cannot be derived.
+func testIrregularVersions(o *office) {
+	odd := o.versionID(0, 2)
 	odd = odd[:len(odd)-1]
-	if strings.HasSuffix(o.version(0, 2), "0") {
+	if strings.HasSuffix(o.versionID(0, 2), "0") {
 		odd += "1"
 	} else {
 		odd += "0"
 	}
 
 	// The only row, and still no mass of bad ones.
-	o.load(0, "identifier,status", identifier.VerbatimPrefix+odd+",valid")
-	o.wantReport("lower-versions")
+	o.assertExportSends(0, "identifier,status", identifier.VerbatimPrefix+odd+",valid")
+	o.assertReportedProblems("lower-versions")
 	o.loseState()
-	o.load(0, "identifier,status", odd+",valid", o.id(1)+",valid")
-	o.wantReport("lower-versions")
+	o.assertExportSends(0, "identifier,status", odd+",valid", o.licenceID(1)+",valid")
+	o.assertReportedProblems("lower-versions")
 	if !strings.Contains(o.log.String(), "lower versions cannot be derived") {
 		o.Errorf("the log = %q, want a warning of the lower versions", &o.log)
 	}
@@ -165,125 +166,127 @@ func oddVersions(o *office) {
 
 // A lower version whose row is gone must not pass after a correction, even if the higher one is
 // gone too.
-func deletedVersions(o *office) {
+func testDeletedVersions(o *office) {
 	const header = "identifier,status"
-	other := o.id(1) + ",valid"
-	o.load(1, header, other, o.id(0)+",revoked")
-	revocation := o.folded(statuslog.KindCredential, o.subject(o.id(0))).Entry.Ref
-	o.load(1, header, other, o.version(0, 2)+",valid")
-	subject := o.subject(o.id(0)) // by its identifier, the node would keep it superseded
+	other := o.licenceID(1) + ",valid"
+	o.assertExportSends(1, header, other, o.licenceID(0)+",revoked")
+	revocation := o.loggedState(statuslog.KindCredential, o.lookUpSubject(o.licenceID(0))).Entry.Ref
+	o.assertExportSends(1, header, other, o.versionID(0, 2)+",valid")
+	subject := o.lookUpSubject(o.licenceID(0)) // by its identifier, the node would keep it superseded
 	correction := api.Event{Subject: &subject, Status: "valid", Corrects: new(api.Position(revocation))}
 	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{correction}}))
-	o.load(2, header, other)
-	o.wantNamed(o.id(0), "other", o.version(0, 2), "other")
+	o.assertExportSends(2, header, other)
+	o.assertStatusesByID(o.licenceID(0), "other", o.versionID(0, 2), "other")
 }
 
-func ends(o *office) {
+func testExpiryDates(o *office) {
 	soon := time.Now().Add(time.Hour).UTC().Truncate(time.Minute).Add(time.Second).Format(time.RFC3339)
-	load := func(sent int, ends ...string) {
+	assertDatesSend := func(sent int, ends ...string) {
 		o.Helper()
 		rows := []string{"identifier,status,有效期至"}
 		for n, end := range ends {
-			rows = append(rows, o.id(n)+",valid,"+end)
+			rows = append(rows, o.licenceID(n)+",valid,"+end)
 		}
 
-		o.load(sent, rows...)
+		o.assertExportSends(sent, rows...)
 	}
 
-	want := func(n int, want string) {
+	assertLoggedExpiry := func(n int, want string) {
 		o.Helper()
-		got := o.folded(statuslog.KindCredential, o.subject(o.id(n))).Expires
+		got := o.loggedState(statuslog.KindCredential, o.lookUpSubject(o.licenceID(n))).Expires
 		if got.IsZero() != (want == "") || (want != "" && got.String() != want) {
 			o.Errorf("the end of licence %d = %s, want %q", n, got, want)
 		}
 	}
 
-	load(3, "2020-01-01 00:00:00", "2020-01-01", soon, "2999-01-01", "长期")
-	o.want("expired expired valid - -")
-	want(0, "2020-01-01T15:59:59Z")
-	want(2, soon)
-	load(3, "2999-01-01", "长期", "unreadable", "2998-01-01", "")
-	o.want("valid valid other - -")
-	want(0, "2999-01-01T15:59:59Z")
-	want(1, "")
-	want(2, soon)
-	load(2, "2021-01-01", "长期", soon, "2998-01-01", "")
-	if got := o.folded(statuslog.KindCredential, o.subject(o.id(0))).Expires; got > trust.TimeOf(time.Now())+1 {
+	assertDatesSend(3, "2020-01-01 00:00:00", "2020-01-01", soon, "2999-01-01", "长期")
+	o.assertStatuses("expired expired valid - -")
+	assertLoggedExpiry(0, "2020-01-01T15:59:59Z")
+	assertLoggedExpiry(2, soon)
+	assertDatesSend(3, "2999-01-01", "长期", "unreadable", "2998-01-01", "")
+	o.assertStatuses("valid valid other - -")
+	assertLoggedExpiry(0, "2999-01-01T15:59:59Z")
+	assertLoggedExpiry(1, "")
+	assertLoggedExpiry(2, soon)
+	assertDatesSend(2, "2021-01-01", "长期", soon, "2998-01-01", "")
+	got := o.loggedState(statuslog.KindCredential, o.lookUpSubject(o.licenceID(0))).Expires
+	if got > trust.TimeOf(time.Now())+1 {
 		o.Errorf("the end after a renewal was taken back = %s, want now", got)
 	}
 }
 
-// withEnd returns a table of n valid rows that end together.
-func (o *office) withEnd(n int, end string) []string {
+// rowsWithExpiry returns a table of n valid rows that end together.
+func (o *office) rowsWithExpiry(n int, end string) []string {
 	rows := []string{"identifier,status,expires"}
 	for i := range n {
-		rows = append(rows, o.id(i)+",valid,"+end)
+		rows = append(rows, o.licenceID(i)+",valid,"+end)
 	}
 
 	return rows
 }
 
-func manyEnds(o *office) {
-	held := func(end string, markCount int) {
+func testMassChangeOfExpiry(o *office) {
+	assertExpiryIsHeld := func(end string, markCount int) {
 		o.Helper()
-		o.export(o.withEnd(30, end)...)
-		o.once(markCount, true)
+		o.setExport(o.rowsWithExpiry(30, end)...)
+		o.assertPassHoldsAndSends(markCount)
 	}
 
-	o.load(30, o.withEnd(30, "2020-01-01")...)
-	held("长期", 0)
+	o.assertExportSends(30, o.rowsWithExpiry(30, "2020-01-01")...)
+	assertExpiryIsHeld("长期", 0)
 	o.loseState()
-	o.load(30, o.withEnd(30, "2999-01-01")...)
-	held("2020-01-01", 30)
+	o.assertExportSends(30, o.rowsWithExpiry(30, "2999-01-01")...)
+	assertExpiryIsHeld("2020-01-01", 30)
 }
 
-func personsEnd(o *office) {
-	o.load(0, o.withEnd(1, "2998-01-01")...)
+func testOfficersExpiry(o *office) {
+	o.assertExportSends(0, o.rowsWithExpiry(1, "2998-01-01")...)
 	now := trust.TimeOf(time.Now())
-	ending := api.Event{Identifier: o.id(0), Status: "valid", Effective: new(now - 7200), Expires: now - 3600}
+	ending := api.Event{Identifier: o.licenceID(0), Status: "valid", Effective: new(now - 7200), Expires: now - 3600}
 	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{ending}}))
-	o.load(0, o.withEnd(1, "2998-01-01")...)
-	o.want("expired")
-	o.wantReport("by-person")
-	o.load(0, o.withEnd(1, "2999-01-01")...)
-	o.want("expired")
+	o.assertExportSends(0, o.rowsWithExpiry(1, "2998-01-01")...)
+	o.assertStatuses("expired")
+	o.assertReportedProblems("by-person")
+	o.assertExportSends(0, o.rowsWithExpiry(1, "2999-01-01")...)
+	o.assertStatuses("expired")
 
-	o.load(0, o.withEnd(1, "2020-01-01")...)
-	o.load(1, o.withEnd(1, "2999-01-01")...)
-	o.want("valid")
-	o.wantReport()
+	o.assertExportSends(0, o.rowsWithExpiry(1, "2020-01-01")...)
+	o.assertExportSends(1, o.rowsWithExpiry(1, "2999-01-01")...)
+	o.assertStatuses("valid")
+	o.assertReportedProblems()
 }
 
-func linkedFiles(o *office) {
-	file := o.pdf(1)
+func testLinkedFiles(o *office) {
+	file := o.newSealedPDF(1)
 	path := filepath.Join(o.TempDir(), "1.pdf")
 	must(0, os.WriteFile(path, file.Data, 0o600))
-	o.load(1, "licence,file,status,expires", "1,"+path+",valid,长期")
-	o.load(2, "identifier,file,status,expires", o.id(1)+","+path+",valid,长期")
-	if got := o.folded(statuslog.KindAffirmation, trust.Subject{}).Licence; got == nil || *got != o.subject(o.id(1)) {
+	o.assertExportSends(1, "licence,file,status,expires", "1,"+path+",valid,长期")
+	o.assertExportSends(2, "identifier,file,status,expires", o.licenceID(1)+","+path+",valid,长期")
+	got := o.loggedState(statuslog.KindAffirmation, trust.Subject{}).Licence
+	if got == nil || *got != o.lookUpSubject(o.licenceID(1)) {
 		o.Errorf("the file is linked to %v, want its licence", got)
 	}
 
-	o.want("- valid")
-	o.wantVerdict("valid", file)
-	o.state(1, "revoked")
-	o.load(0, "identifier,file,status,expires", o.id(1)+","+path+",valid,长期")
-	o.wantVerdict("credential-revoked", file)
+	o.assertStatuses("- valid")
+	o.assertVerdict("valid", file)
+	o.stateAsOfficer(1, "revoked")
+	o.assertExportSends(0, "identifier,file,status,expires", o.licenceID(1)+","+path+",valid,长期")
+	o.assertVerdict("credential-revoked", file)
 }
 
-// versions follows changes, which show the row of one version without the other.
-func versions(o *office) {
+// testVersionsInIncrementalReads follows changes, which show the row of one version without the other.
+func testVersionsInIncrementalReads(o *office) {
 	o.database.Query = "SELECT id AS identifier, zt AS status, changed FROM " + o.table
 	o.cfg.PollInterval = time.Hour // no comparison follows the first
-	c, done := o.open()
+	c, closeConnector := o.openConnector()
 	must(c.RunPass(o.Context()))
-	o.sql("INSERT INTO $T VALUES (0, '%s', '正常', CURRENT_TIMESTAMP(6))", o.version(0, 2))
+	o.execSQL("INSERT INTO $T VALUES (0, '%s', '正常', CURRENT_TIMESTAMP(6))", o.versionID(0, 2))
 	must(c.RunPass(o.Context()))
-	o.sql("UPDATE $T SET changed = %s", unknownTime)
-	o.set("注销", fmt.Sprintf("id = '%s'", o.id(0)))
+	o.execSQL("UPDATE $T SET changed = %s", initialChangeTime)
+	o.updateStatus("注销", fmt.Sprintf("id = '%s'", o.licenceID(0)))
 	must(c.RunPass(o.Context()))
-	done()
-	o.once(0, false)
-	o.wantNamed(o.id(0), "superseded", o.version(0, 2), "valid")
-	o.wantReport()
+	closeConnector()
+	o.assertPassSends(0)
+	o.assertStatusesByID(o.licenceID(0), "superseded", o.versionID(0, 2), "valid")
+	o.assertReportedProblems()
 }

@@ -14,17 +14,17 @@ func TestCheckAuthority(t *testing.T) {
 		operated         bool
 		want             string // in the error
 	}{
-		{"new state", "", own, true, ""},
-		{"same authority", "310000 " + own, own, true, ""},
-		{"state of another authority", "310000 " + own, neighbour, true, "belongs to"},
-		{"unlisted authority", "", stranger, true, "no anchor"},
-		{"authority signs for itself", "", own, false, "signs its own batches"},
+		{"new state", "", localAuthority, true, ""},
+		{"same authority", "310000 " + localAuthority, localAuthority, true, ""},
+		{"state of another authority", "310000 " + localAuthority, listedAuthority, true, "belongs to"},
+		{"unlisted authority", "", unlistedAuthority, true, "no anchor"},
+		{"authority signs for itself", "", localAuthority, false, "signs its own batches"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a := testParser().authorityInfo
+			a := newParserWithKeys().authorityInfo
 			a.Authority = c.ofToken
 			a.Operated = c.operated
-			if c.ofToken != stranger {
+			if c.ofToken != unlistedAuthority {
 				a.Anchors = []list.Anchor{{Authority: c.ofToken}}
 			}
 

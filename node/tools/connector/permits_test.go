@@ -38,19 +38,19 @@ const (
 // A permitOffice is an authority with a table of sealed files.
 type permitOffice struct {
 	*office
-	program string
-	dir     string        // of the files
-	a, b    pdfbuild.File // two files that have no row yet
+	program      string
+	dir          string        // of the files
+	fileA, fileB pdfbuild.File // two files that have no row yet
 }
 
 func testPermits(t *testing.T, db *servers.Database, program string) {
 	run := func(w *world, tests map[string]func(*permitOffice)) {
 		for name, test := range tests {
 			t.Run(name, func(t *testing.T) {
-				o := &permitOffice{office: w.office(t, db, 0), program: program, dir: t.TempDir()}
-				o.a = o.pdf(-1)
-				o.b = o.pdf(-2)
-				o.sql("ALTER TABLE $T ADD pdf varchar(500), ADD expires varchar(20)")
+				o := &permitOffice{office: w.newDatabaseOffice(t, db, 0), program: program, dir: t.TempDir()}
+				o.fileA = o.newSealedPDF(-1)
+				o.fileB = o.newSealedPDF(-2)
+				o.execSQL("ALTER TABLE $T ADD pdf varchar(500), ADD expires varchar(20)")
 				o.selectColumns("pdf AS file, expires, changed")
 				o.useMachineToken()
 				test(o)
@@ -58,7 +58,7 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		}
 	}
 
-	run(newWorld(t, config.Rate{}, 0), map[string]func(*permitOffice){
+	run(startWorld(t, config.Rate{}, 0), map[string]func(*permitOffice){
 		"the query has no expiry column":              withoutExpiryColumn,
 		"an empty date affirms nothing":               emptyDateOfNewFile,
 		"an empty date renews nothing":                emptyDateOfExpiredFile,
@@ -84,7 +84,7 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		"the copy that was suspended is reinstated":   reinstateOtherCopy,
 	})
 
-	run(newWorld(t, config.Rate{}, dailyAllowance), map[string]func(*permitOffice){
+	run(startWorld(t, config.Rate{}, dailyAllowance), map[string]func(*permitOffice){
 		"the table needs no approval":   tableNeedsNoApproval,
 		"another program is not exempt": otherProgramProposes,
 	})
@@ -108,21 +108,21 @@ func (o *permitOffice) selectColumns(columns string) {
 	o.database.Query = "SELECT n AS licence, zt AS status, " + columns + " FROM " + o.table
 }
 
-// save writes a file to the disk, and returns its path.
-func (o *permitOffice) save(f pdfbuild.File) string {
+// saveFile writes a file to the disk, and returns its path.
+func (o *permitOffice) saveFile(f pdfbuild.File) string {
 	path := filepath.Join(o.dir, fmt.Sprintf("%s.pdf", sm3.Sum(f.Data)))
 	must(0, os.WriteFile(path, f.Data, 0o600))
 	return path
 }
 
 func (o *permitOffice) addRow(licenceKey int, f pdfbuild.File, expires string) {
-	o.sql("INSERT INTO $T VALUES (%d, NULL, '正常', %s, '%s', '%s')", licenceKey, unknownTime, o.save(f), expires)
+	o.execSQL("INSERT INTO $T VALUES (%d, NULL, '正常', %s, '%s', '%s')", licenceKey, initialChangeTime, o.saveFile(f), expires)
 }
 
 // addPermits adds permanent permits with the keys from 100 on.
 func (o *permitOffice) addPermits(count int) (files []pdfbuild.File) {
 	for i := range count {
-		files = append(files, o.pdf(i))
+		files = append(files, o.newSealedPDF(i))
 		o.addRow(100+i, files[i], "长期")
 	}
 
@@ -130,11 +130,11 @@ func (o *permitOffice) addPermits(count int) (files []pdfbuild.File) {
 }
 
 func (o *permitOffice) replaceFile(licenceKey int, f pdfbuild.File) {
-	o.sql("UPDATE $T SET pdf = '%s', changed = CURRENT_TIMESTAMP(6) WHERE n = %d", o.save(f), licenceKey)
+	o.execSQL("UPDATE $T SET pdf = '%s', changed = CURRENT_TIMESTAMP(6) WHERE n = %d", o.saveFile(f), licenceKey)
 }
 
-// runIssuer runs `hutong issuer` as an officer, checks its exit code and returns its output.
-func (o *permitOffice) runIssuer(wantCode int, args ...string) string {
+// assertIssuerExits runs `hutong issuer` as an officer, checks its exit code and returns its output.
+func (o *permitOffice) assertIssuerExits(wantCode int, args ...string) string {
 	o.Helper()
 	cmd := exec.CommandContext(o.Context(), o.program, append([]string{"issuer"}, args...)...)
 	cmd.Args = append(cmd.Args, "--node", o.node.BaseURL())
@@ -151,7 +151,7 @@ func (o *permitOffice) runIssuer(wantCode int, args ...string) string {
 // that changes in a later second can lift the suspension.
 func (o *permitOffice) suspendByHand(file pdfbuild.File) {
 	o.Helper()
-	o.runIssuer(0, "suspend", o.save(file))
+	o.assertIssuerExits(0, "suspend", o.saveFile(file))
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
 }
 
@@ -162,168 +162,168 @@ func (o *permitOffice) loadLongAgo(sent int) {
 	db := must(source.NewDatabase(o.database))
 	defer db.Close()
 
-	o.cfg.Source = comparedAt{db, time.Now().Add(-2 * time.Hour)}
-	o.once(sent, false)
+	o.cfg.Source = backdatedSource{db, time.Now().Add(-2 * time.Hour)}
+	o.assertPassSends(sent)
 	o.cfg.Source = nil
 }
 
 func withoutExpiryColumn(o *permitOffice) {
-	o.addRow(2, o.b, futureDate)
-	o.once(1, false)
+	o.addRow(2, o.fileB, futureDate)
+	o.assertPassSends(1)
 
-	o.addRow(1, o.a, pastDate)
+	o.addRow(1, o.fileA, pastDate)
 	o.selectColumns("pdf AS file")
-	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), `"expires" is missing`) {
+	if _, err := o.runPass(); err == nil || !strings.Contains(err.Error(), `"expires" is missing`) {
 		o.Errorf("RunPass() = %v, want an error that names the column", err)
 	}
 
-	o.wantVerdict("file-status-not-stated", o.a)
+	o.assertVerdict("file-status-not-stated", o.fileA)
 }
 
 func emptyDateOfNewFile(o *permitOffice) {
-	o.addRow(1, o.a, "")
-	o.addRow(2, o.b, "长期")
-	o.once(1, false)
-	o.wantVerdict("file-status-not-stated", o.a)
-	o.wantVerdict("valid", o.b)
-	o.wantReport("bad-time")
+	o.addRow(1, o.fileA, "")
+	o.addRow(2, o.fileB, "长期")
+	o.assertPassSends(1)
+	o.assertVerdict("file-status-not-stated", o.fileA)
+	o.assertVerdict("valid", o.fileB)
+	o.assertReportedProblems("bad-time")
 }
 
 func emptyDateOfExpiredFile(o *permitOffice) {
-	o.addRow(1, o.a, pastDate)
-	o.addRow(2, o.b, pastDate)
-	o.once(2, false)
+	o.addRow(1, o.fileA, pastDate)
+	o.addRow(2, o.fileB, pastDate)
+	o.assertPassSends(2)
 
-	o.sql("UPDATE $T SET expires = CASE WHEN n = 2 THEN '1900-01-01' END")
-	o.once(0, false)
-	o.wantVerdict("expired", o.a, o.b)
-	o.wantReport("bad-time")
+	o.execSQL("UPDATE $T SET expires = CASE WHEN n = 2 THEN '1900-01-01' END")
+	o.assertPassSends(0)
+	o.assertVerdict("expired", o.fileA, o.fileB)
+	o.assertReportedProblems("bad-time")
 }
 
 func officerShortensDate(o *permitOffice) {
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.runIssuer(1, "affirm", o.save(o.a), "--expires", pastDate)
-	o.wantVerdict("valid", o.a)
+	o.addRow(1, o.fileA, futureDate)
+	o.assertPassSends(1)
+	o.assertIssuerExits(1, "affirm", o.saveFile(o.fileA), "--expires", pastDate)
+	o.assertVerdict("valid", o.fileA)
 
-	o.runIssuer(0, "revoke", o.save(o.a), "--status", "cancelled")
-	for _, replacement := range []pdfbuild.File{o.sealAgain(o.a), o.b} {
+	o.assertIssuerExits(0, "revoke", o.saveFile(o.fileA), "--status", "cancelled")
+	for _, replacement := range []pdfbuild.File{o.sealAgain(o.fileA), o.fileB} {
 		o.replaceFile(1, replacement)
-		must(o.try())
-		o.wantVerdict("credential-cancelled", o.a, replacement)
+		must(o.runPass())
+		o.assertVerdict("credential-cancelled", o.fileA, replacement)
 	}
 }
 
 func officerExtendsDate(o *permitOffice) {
-	o.addRow(1, o.a, pastDate)
-	o.once(1, false)
-	o.runIssuer(1, "affirm", o.save(o.a), "--expires", futureDate)
-	o.wantVerdict("expired", o.a)
+	o.addRow(1, o.fileA, pastDate)
+	o.assertPassSends(1)
+	o.assertIssuerExits(1, "affirm", o.saveFile(o.fileA), "--expires", futureDate)
+	o.assertVerdict("expired", o.fileA)
 }
 
 func tableTakesOverDate(o *permitOffice) {
 	otherPermits := o.addPermits(1)
-	o.once(1, false)
-	o.wantVerdict("valid", otherPermits...)
-	o.runIssuer(0, "affirm", o.save(o.a), "--unlisted", "--expires", futureDate)
+	o.assertPassSends(1)
+	o.assertVerdict("valid", otherPermits...)
+	o.assertIssuerExits(0, "affirm", o.saveFile(o.fileA), "--unlisted", "--expires", futureDate)
 	officerShortensDate(o)
 }
 
 func tableLinksEarlierRevision(o *permitOffice) {
-	o.addRow(1, o.b, futureDate)
-	o.once(1, false)
-	o.wantVerdict("valid", o.b)
-	o.runIssuer(0, "affirm", o.save(o.a), "--unlisted", "--expires", futureDate)
-	o.addRow(1, o.sealAgain(o.a), futureDate)
-	o.once(2, false)
+	o.addRow(1, o.fileB, futureDate)
+	o.assertPassSends(1)
+	o.assertVerdict("valid", o.fileB)
+	o.assertIssuerExits(0, "affirm", o.saveFile(o.fileA), "--unlisted", "--expires", futureDate)
+	o.addRow(1, o.sealAgain(o.fileA), futureDate)
+	o.assertPassSends(2)
 
-	o.runIssuer(0, "revoke", o.save(o.b))
-	o.wantVerdict("credential-revoked", o.a)
+	o.assertIssuerExits(0, "revoke", o.saveFile(o.fileB))
+	o.assertVerdict("credential-revoked", o.fileA)
 }
 
 func tableLinksExpiredFile(o *permitOffice) {
-	o.addRow(1, o.a, pastDate)
-	o.once(1, false)
-	want := o.folded(statuslog.KindAffirmation, trust.Subject{}).Expires
+	o.addRow(1, o.fileA, pastDate)
+	o.assertPassSends(1)
+	want := o.loggedState(statuslog.KindAffirmation, trust.Subject{}).Expires
 
 	o.selectColumns("pdf AS file, expires, '000102030405060708090a0b0c0d0e0f' AS handle")
-	o.once(2, false)
-	o.once(0, false)
-	o.wantVerdict("expired", o.a)
-	if got := o.folded(statuslog.KindAffirmation, trust.Subject{}).Expires; got != want {
+	o.assertPassSends(2)
+	o.assertPassSends(0)
+	o.assertVerdict("expired", o.fileA)
+	if got := o.loggedState(statuslog.KindAffirmation, trust.Subject{}).Expires; got != want {
 		o.Errorf("expiry date after the link = %s, want %s", got, want)
 	}
 }
 
 func officerAddsIdentifier(o *permitOffice) {
-	resealed := o.sealAgain(o.a)
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
+	resealed := o.sealAgain(o.fileA)
+	o.addRow(1, o.fileA, futureDate)
+	o.assertPassSends(1)
 	o.replaceFile(1, resealed)
-	o.once(1, false)
-	o.wantVerdict("valid", o.a, resealed)
+	o.assertPassSends(1)
+	o.assertVerdict("valid", o.fileA, resealed)
 
-	o.runIssuer(0, "affirm", o.save(resealed), "--identifier", o.id(1))
-	o.runIssuer(1, "affirm", o.save(resealed), "--expires", "never") // the date still belongs to the table
-	o.once(0, false)
-	o.runIssuer(0, "revoke", o.id(1))
-	o.wantVerdict("credential-revoked", o.a, resealed)
+	o.assertIssuerExits(0, "affirm", o.saveFile(resealed), "--identifier", o.licenceID(1))
+	o.assertIssuerExits(1, "affirm", o.saveFile(resealed), "--expires", "never") // the date still belongs to the table
+	o.assertPassSends(0)
+	o.assertIssuerExits(0, "revoke", o.licenceID(1))
+	o.assertVerdict("credential-revoked", o.fileA, resealed)
 }
 
 // tableAddsIdentifier seals two files again. Only the earlier revision of b keeps a row.
 func tableAddsIdentifier(o *permitOffice) {
 	o.selectColumns("id AS identifier, pdf AS file, expires")
-	o.addRow(1, o.a, futureDate)
-	o.addRow(2, o.b, futureDate)
-	o.once(2, false)
+	o.addRow(1, o.fileA, futureDate)
+	o.addRow(2, o.fileB, futureDate)
+	o.assertPassSends(2)
 
-	o.replaceFile(1, o.sealAgain(o.a))
-	o.addRow(2, o.sealAgain(o.b), futureDate)
-	o.sql("UPDATE $T SET id = '%s' WHERE pdf <> '%s'", o.id(1), o.save(o.b))
-	must(o.try())
-	o.once(0, false)
-	o.runIssuer(0, "revoke", o.id(1))
-	o.wantVerdict("credential-revoked", o.a, o.b)
+	o.replaceFile(1, o.sealAgain(o.fileA))
+	o.addRow(2, o.sealAgain(o.fileB), futureDate)
+	o.execSQL("UPDATE $T SET id = '%s' WHERE pdf <> '%s'", o.licenceID(1), o.saveFile(o.fileB))
+	must(o.runPass())
+	o.assertPassSends(0)
+	o.assertIssuerExits(0, "revoke", o.licenceID(1))
+	o.assertVerdict("credential-revoked", o.fileA, o.fileB)
 }
 
 func identifierAfterRevocation(o *permitOffice) {
 	o.selectColumns("id AS identifier, pdf AS file, expires")
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.runIssuer(0, "revoke", o.save(o.a))
+	o.addRow(1, o.fileA, futureDate)
+	o.assertPassSends(1)
+	o.assertIssuerExits(0, "revoke", o.saveFile(o.fileA))
 
-	o.sql("UPDATE $T SET id = '%s'", o.id(1))
-	o.replaceFile(1, o.b)
+	o.execSQL("UPDATE $T SET id = '%s'", o.licenceID(1))
+	o.replaceFile(1, o.fileB)
 
 	// A duplicate row without the key must not hide the key.
 	o.database.Query += " UNION ALL SELECT NULL, zt, id, pdf, expires FROM " + o.table
-	must(o.try())
-	o.wantReport("by-person", "final")
-	o.wantVerdict("credential-revoked", o.a)
-	o.wantVerdict("file-status-not-stated", o.b)
+	must(o.runPass())
+	o.assertReportedProblems("by-person", "final")
+	o.assertVerdict("credential-revoked", o.fileA)
+	o.assertVerdict("file-status-not-stated", o.fileB)
 }
 
 func identifierDuringSuspension(o *permitOffice) {
 	o.selectColumns("id AS identifier, pdf AS file, expires, changed")
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.suspendByHand(o.a)
+	o.addRow(1, o.fileA, futureDate)
+	o.assertPassSends(1)
+	o.suspendByHand(o.fileA)
 
-	o.addRow(1, o.b, futureDate)
-	o.sql("UPDATE $T SET id = '%s'", o.id(1))
-	must(o.try())
-	o.wantVerdict("credential-suspended", o.a)
-	o.wantVerdict("file-status-not-stated", o.b)
+	o.addRow(1, o.fileB, futureDate)
+	o.execSQL("UPDATE $T SET id = '%s'", o.licenceID(1))
+	must(o.runPass())
+	o.assertVerdict("credential-suspended", o.fileA)
+	o.assertVerdict("file-status-not-stated", o.fileB)
 
-	o.set("暂扣", "n = 1")
-	must(o.try())
-	o.set("正常", "n = 1")
-	must(o.try())
-	must(o.try()) // the files can be linked to the identifier once the key's suspension has ended
-	o.wantVerdict("valid", o.a, o.b)
+	o.updateStatus("暂扣", "n = 1")
+	must(o.runPass())
+	o.updateStatus("正常", "n = 1")
+	must(o.runPass())
+	must(o.runPass()) // the files can be linked to the identifier once the key's suspension has ended
+	o.assertVerdict("valid", o.fileA, o.fileB)
 
-	o.runIssuer(0, "revoke", o.id(1))
-	o.wantVerdict("credential-revoked", o.a, o.b)
+	o.assertIssuerExits(0, "revoke", o.licenceID(1))
+	o.assertVerdict("credential-revoked", o.fileA, o.fileB)
 }
 
 func placeholderKeys(o *permitOffice) {
@@ -331,178 +331,179 @@ func placeholderKeys(o *permitOffice) {
 	keys := []string{"123457E17", "1.23457E+17", "NULL", "无"}
 	files := o.addPermits(len(keys))
 	for i, key := range keys {
-		o.sql("UPDATE $T SET id = '%s' WHERE pdf = '%s'", key, o.save(files[i]))
+		o.execSQL("UPDATE $T SET id = '%s' WHERE pdf = '%s'", key, o.saveFile(files[i]))
 	}
 
-	o.once(1, false)
-	o.wantVerdict("valid", files[0])
-	o.wantVerdict("file-status-not-stated", files[1:]...)
-	o.wantReport("no-key")
+	o.assertPassSends(1)
+	o.assertVerdict("valid", files[0])
+	o.assertVerdict("file-status-not-stated", files[1:]...)
+	o.assertReportedProblems("no-key")
 }
 
 func placeholderIdentifier(o *permitOffice) {
 	o.selectColumns("'NULL' AS identifier, pdf AS file, expires")
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.wantVerdict("valid", o.a)
+	o.addRow(1, o.fileA, futureDate)
+	o.assertPassSends(1)
+	o.assertVerdict("valid", o.fileA)
 }
 
 func mistypedYear(o *permitOffice) {
-	o.addRow(1, o.a, "0226-05-01")
-	o.addRow(2, o.b, futureDate)
-	o.once(2, false)
-	o.wantVerdict("expired", o.a)
-	o.wantVerdict("valid", o.b)
+	o.addRow(1, o.fileA, "0226-05-01")
+	o.addRow(2, o.fileB, futureDate)
+	o.assertPassSends(2)
+	o.assertVerdict("expired", o.fileA)
+	o.assertVerdict("valid", o.fileB)
 }
 
 func reinstateOtherCopy(o *permitOffice) {
-	o.addRow(1, o.a, futureDate)
-	o.addRow(1, o.b, futureDate)
-	o.once(2, false)
-	o.suspendByHand(o.a)
-	if got := o.runIssuer(1, "reinstate", o.save(o.b)); !strings.Contains(got, "reinstate that copy") {
+	o.addRow(1, o.fileA, futureDate)
+	o.addRow(1, o.fileB, futureDate)
+	o.assertPassSends(2)
+	o.suspendByHand(o.fileA)
+	if got := o.assertIssuerExits(1, "reinstate", o.saveFile(o.fileB)); !strings.Contains(got, "reinstate that copy") {
 		o.Errorf("the refusal is %q, want advice to reinstate the other copy", got)
 	}
 
-	o.runIssuer(0, "reinstate", o.save(o.a))
-	o.wantVerdict("valid", o.a, o.b)
+	o.assertIssuerExits(0, "reinstate", o.saveFile(o.fileA))
+	o.assertVerdict("valid", o.fileA, o.fileB)
 }
 
 func revocationReachesNewCopy(o *permitOffice) {
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.runIssuer(0, "revoke", o.save(o.a))
+	o.addRow(1, o.fileA, futureDate)
+	o.assertPassSends(1)
+	o.assertIssuerExits(0, "revoke", o.saveFile(o.fileA))
 
-	must(0, os.WriteFile(o.save(o.a), o.b.Data, 0o600))
-	o.once(1, false)
-	o.wantVerdict("credential-revoked", o.a, o.b)
-	o.wantReport("final")
+	must(0, os.WriteFile(o.saveFile(o.fileA), o.fileB.Data, 0o600))
+	o.assertPassSends(1)
+	o.assertVerdict("credential-revoked", o.fileA, o.fileB)
+	o.assertReportedProblems("final")
 
-	thirdCopy := o.pdf(3)
+	thirdCopy := o.newSealedPDF(3)
 	o.loseState()
 	o.replaceFile(1, thirdCopy)
-	o.once(1, true) // the second copy has lost its row
-	o.wantVerdict("credential-revoked", thirdCopy)
+	o.assertPassHoldsAndSends(1) // the second copy has lost its row
+	o.assertVerdict("credential-revoked", thirdCopy)
 }
 
 func suspensionReachesNewCopy(o *permitOffice) {
-	o.addRow(1, o.pdf(3), futureDate)
-	o.set("superseded", "n = 1")
-	o.addRow(1, o.a, futureDate)
-	o.once(2, false)
-	o.suspendByHand(o.a)
+	o.addRow(1, o.newSealedPDF(3), futureDate)
+	o.updateStatus("superseded", "n = 1")
+	o.addRow(1, o.fileA, futureDate)
+	o.assertPassSends(2)
+	o.suspendByHand(o.fileA)
 
 	const currentRow = "zt <> 'superseded'"
-	o.sql("UPDATE $T SET pdf = '%s' WHERE %s", o.save(o.b), currentRow)
-	o.once(1, false)
-	o.wantVerdict("credential-suspended", o.a, o.b)
-	o.wantReport("by-person", "missing")
+	o.execSQL("UPDATE $T SET pdf = '%s' WHERE %s", o.saveFile(o.fileB), currentRow)
+	o.assertPassSends(1)
+	o.assertVerdict("credential-suspended", o.fileA, o.fileB)
+	o.assertReportedProblems("by-person", "missing")
 
-	o.set("暂扣", currentRow)
-	o.once(1, false)
-	o.set("正常", currentRow)
-	o.once(2, false)
-	o.wantVerdict("valid", o.b)
-	o.wantVerdict("credential-suspended", o.a)
+	o.updateStatus("暂扣", currentRow)
+	o.assertPassSends(1)
+	o.updateStatus("正常", currentRow)
+	o.assertPassSends(2)
+	o.assertVerdict("valid", o.fileB)
+	o.assertVerdict("credential-suspended", o.fileA)
 }
 
 func supersededCopy(o *permitOffice) {
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.runIssuer(0, "revoke", o.save(o.a), "--status", "superseded")
-	o.replaceFile(1, o.b)
-	o.once(1, false)
-	o.wantVerdict("credential-superseded", o.a)
-	o.wantVerdict("valid", o.b)
+	o.addRow(1, o.fileA, futureDate)
+	o.assertPassSends(1)
+	o.assertIssuerExits(0, "revoke", o.saveFile(o.fileA), "--status", "superseded")
+	o.replaceFile(1, o.fileB)
+	o.assertPassSends(1)
+	o.assertVerdict("credential-superseded", o.fileA)
+	o.assertVerdict("valid", o.fileB)
 }
 
 func officerCorrectsTable(o *permitOffice) {
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.set("吊销", "n = 1")
-	o.once(1, false)
-	o.set("正常", "n = 1")
-	o.once(0, false)
-	o.wantVerdict("credential-revoked", o.a)
+	o.addRow(1, o.fileA, futureDate)
+	o.assertPassSends(1)
+	o.updateStatus("吊销", "n = 1")
+	o.assertPassSends(1)
+	o.updateStatus("正常", "n = 1")
+	o.assertPassSends(0)
+	o.assertVerdict("credential-revoked", o.fileA)
 
-	revocation := o.folded(statuslog.KindFile, trust.Subject{}).Entry.Ref
-	o.runIssuer(0, "reinstate", o.save(o.a), "--corrects", fmt.Sprint(revocation.Position))
-	o.once(0, false)
-	o.wantVerdict("valid", o.a)
+	revocation := o.loggedState(statuslog.KindFile, trust.Subject{}).Entry.Ref
+	o.assertIssuerExits(0, "reinstate", o.saveFile(o.fileA), "--corrects", fmt.Sprint(revocation.Position))
+	o.assertPassSends(0)
+	o.assertVerdict("valid", o.fileA)
 }
 
 func listOfChanges(o *permitOffice) {
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.suspendByHand(o.a)
+	o.addRow(1, o.fileA, futureDate)
+	o.assertPassSends(1)
+	o.suspendByHand(o.fileA)
 
 	list := filepath.Join(o.dir, "list.csv")
-	must(0, os.WriteFile(list, []byte("licence,status,expires,file\n1,valid,never,"+o.save(o.a)), 0o600))
-	o.runIssuer(3, "sync", list)
-	o.wantVerdict("credential-suspended", o.a)
+	must(0, os.WriteFile(list, []byte("licence,status,expires,file\n1,valid,never,"+o.saveFile(o.fileA)), 0o600))
+	o.assertIssuerExits(3, "sync", list)
+	o.assertVerdict("credential-suspended", o.fileA)
 }
 
 func wholeFileChecksums(o *permitOffice) {
-	o.addRow(2, o.b, futureDate)
+	o.addRow(2, o.fileB, futureDate)
 	o.loadLongAgo(1)
-	o.runIssuer(2, "affirm", o.save(o.a), "--unlisted", "--expires", futureDate) // it reports the overdue heartbeat
+	// The exit code reports the overdue heartbeat.
+	o.assertIssuerExits(2, "affirm", o.saveFile(o.fileA), "--unlisted", "--expires", futureDate)
 
-	o.sql("INSERT INTO $T (n, id, zt) VALUES (1, '%s', '吊销')", sm3.Sum(o.a.Data))
+	o.execSQL("INSERT INTO $T (n, id, zt) VALUES (1, '%s', '吊销')", sm3.Sum(o.fileA.Data))
 	o.selectColumns("pdf AS file, id AS digest, expires")
-	o.once(0, true)
-	o.wantReport("bad-digest")
-	o.wantOverdue(o.a)
+	o.assertPassHoldsAndSends(0)
+	o.assertReportedProblems("bad-digest")
+	o.assertOverdue(o.fileA)
 }
 
 func manyRenewals(o *permitOffice) {
 	o.cfg.DailyChangeLimit = 2
 	files := o.addPermits(6)
-	o.once(6, false)
+	o.assertPassSends(6)
 
 	var renewedFiles []pdfbuild.File
 	for i := range 3 {
-		renewedFiles = append(renewedFiles, o.pdf(10+i))
+		renewedFiles = append(renewedFiles, o.newSealedPDF(10+i))
 		o.replaceFile(100+i, renewedFiles[i])
-		must(0, os.Remove(o.save(files[3+i])))
+		must(0, os.Remove(o.saveFile(files[3+i])))
 	}
 
-	o.once(6, false)
-	o.wantVerdict("credential-status-other", files[:3]...)
-	o.wantVerdict("valid", append(renewedFiles, files[3:]...)...)
+	o.assertPassSends(6)
+	o.assertVerdict("credential-status-other", files[:3]...)
+	o.assertVerdict("valid", append(renewedFiles, files[3:]...)...)
 }
 
 func tableNeedsNoApproval(o *permitOffice) {
 	files := o.addPermits(dailyAllowance + 1)
-	o.addRow(1, o.a, pastDate)
-	o.once(dailyAllowance+2, false)
+	o.addRow(1, o.fileA, pastDate)
+	o.assertPassSends(dailyAllowance + 2)
 
-	o.sql("UPDATE $T SET expires = '长期'")
-	o.set("注销", "n = 100")
-	o.once(2, false)
-	o.wantVerdict("credential-cancelled", files[0])
-	o.wantVerdict("valid", o.a, files[1])
+	o.execSQL("UPDATE $T SET expires = '长期'")
+	o.updateStatus("注销", "n = 100")
+	o.assertPassSends(2)
+	o.assertVerdict("credential-cancelled", files[0])
+	o.assertVerdict("valid", o.fileA, files[1])
 }
 
 // otherProgramProposes has a program whose source status code happens to be that of a connector.
 func otherProgramProposes(o *permitOffice) {
 	must(o.node.Propose(o.Context(), o.cfg.Token, "sync-1", api.Events{
 		Authority: o.Code,
-		Events:    []api.Event{{Identifier: o.id(1), Status: "revoked", SourceStatusCode: "sync"}},
+		Events:    []api.Event{{Identifier: o.licenceID(1), Status: "revoked", SourceStatusCode: "sync"}},
 	}))
 
-	o.addRow(2, o.a, futureDate)
-	o.once(1, false)
-	if !o.profile().Overdue {
+	o.addRow(2, o.fileA, futureDate)
+	o.assertPassSends(1)
+	if !o.fetchProfile().Overdue {
 		o.Error("the first heartbeat counts although a program's proposal is open")
 	}
 }
 
-// wantOverdue checks that no heartbeat has followed loadLongAgo, so that the file is indeterminate.
-func (o *permitOffice) wantOverdue(f pdfbuild.File) {
+// assertOverdue checks that no heartbeat has followed loadLongAgo, so that the file is indeterminate.
+func (o *permitOffice) assertOverdue(f pdfbuild.File) {
 	o.Helper()
-	if !o.profile().Overdue {
+	if !o.fetchProfile().Overdue {
 		o.Error("the connector has sent a heartbeat, want it withheld")
 	}
 
-	o.wantVerdict(string(verdict.HeartbeatOverdue), f)
+	o.assertVerdict(string(verdict.HeartbeatOverdue), f)
 }

@@ -7,10 +7,10 @@ import (
 
 func TestProgressCountsChangedRows(t *testing.T) {
 	var got [][2]uint64
-	n := newNodeless(t)
-	n.step(nil, "abcde,valid")
+	n := newOfflineConnector(t)
+	n.syncRows(nil, "abcde,valid")
 	n.cfg.Progress.OnSend = func(done, total uint64) { got = append(got, [2]uint64{done, total}) }
-	n.step(nil, "abc,valid de,suspended")
+	n.syncRows(nil, "abc,valid de,suspended")
 
 	if want := [][2]uint64{{1, 2}, {2, 2}}; !slices.Equal(got, want) {
 		t.Errorf("progress = %v, want %v", got, want)

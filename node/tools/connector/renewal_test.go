@@ -17,7 +17,7 @@ import (
 // Which rows renew a licence or a file, and which only look as if they did.
 
 func TestJSONWithoutTheMemberRenewsNothing(t *testing.T) {
-	n := newNodeless(t)
+	n := newOfflineConnector(t)
 	for _, step := range []struct{ member, want string }{
 		{`,"expires":"2020-01-01"`, "valid+end"},
 		{``, "[bad-time]"},
@@ -26,14 +26,14 @@ func TestJSONWithoutTheMemberRenewsNothing(t *testing.T) {
 	} {
 		line := `{"handle":"000102030405060708090a0b0c0d0e0f","status":"valid"` + step.member + "}"
 		file := source.File{Content: strings.NewReader(line), ExportedAt: time.Now()}
-		if got := n.load(file); got != step.want {
-			t.Fatalf("load(%s) = %q, want %q", line, got, step.want)
+		if got := n.syncFile(file); got != step.want {
+			t.Fatalf("syncFile(%s) = %q, want %q", line, got, step.want)
 		}
 	}
 }
 
 func TestATableExtendsAPersonsExpiryAfterShowingIt(t *testing.T) {
-	stories{
+	syncScenarios{
 		"its own end is edited": {
 			{"officer a,valid,2020-01-01", "valid+end"},
 			{"a,valid,2998-01-01", "[by-person]"},
@@ -57,7 +57,7 @@ func TestATableExtendsAPersonsExpiryAfterShowingIt(t *testing.T) {
 			{"a,valid,2998-01-01", ""},
 			{"a,valid,2999-01-01", "valid+end"},
 		},
-	}.run(t, "expires")
+	}.runWithColumns(t, "expires")
 }
 
 func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
@@ -79,14 +79,14 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := newNodeless(t)
-			n.authority = testParser(2).authorityInfo
+			n := newOfflineConnector(t)
+			n.authority = newParserWithKeys(2).authorityInfo
 			columns := []string{"digest", "expires"}
 			for _, rows := range c.steps {
-				n.step(columns, rows)
+				n.syncRows(columns, rows)
 			}
 
-			n.step(columns, c.steps[len(c.steps)-1])
+			n.syncRows(columns, c.steps[len(c.steps)-1])
 			if n.sent != nil {
 				t.Errorf("the last step again sends %v, want nothing", n.sent)
 			}
@@ -97,10 +97,18 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 			h := v.History(statuslog.KindAffirmation, n.authority.subjectKeys[0].FileSubject(trust.Digest{2}))
 			got := statuslog.Fold(h, math.MaxInt64).ApplyExpiry(trust.TimeOf(time.Now()) + 2)
 			expired := got.Status == statuslog.StatusExpired
-			id := trusttest.Must(identifier.NewLicence(licenceType, own, fmt.Sprint('a'), 1)).Text()
+			id := trusttest.Must(identifier.NewLicence(licenceType, localAuthority, fmt.Sprint('a'), 1)).Text()
 			linked := got.Licence != nil && *got.Licence == n.authority.subjectKeys[0].Subject(id)
-			if got.Entry == nil || expired != c.expired || linked != c.linked {
-				t.Errorf("the revision is %+v, want it affirmed, expired: %t, linked: %t", got, c.expired, c.linked)
+			if got.Entry == nil {
+				t.Error("the revision is not affirmed")
+			}
+
+			if expired != c.expired {
+				t.Errorf("revision has expired = %t, want %t", expired, c.expired)
+			}
+
+			if linked != c.linked {
+				t.Errorf("revision is linked to the identifier = %t, want %t", linked, c.linked)
 			}
 		})
 	}
@@ -111,7 +119,7 @@ func TestAnEarlierRevisionEndsWithItsFile(t *testing.T) {
 	second := first + "+" + rangeText(2)
 	const one = "affirmation-valid+end"
 	const both = one + " " + one
-	stories{
+	syncScenarios{
 		"a table shortens the end": {
 			{"?" + first + ",2999-01-01", one},
 			{"?" + second + ",2999-01-01", one},
@@ -154,16 +162,16 @@ func TestAnEarlierRevisionEndsWithItsFile(t *testing.T) {
 			{"a" + first + ",长期", "affirmation-valid valid"},
 			{"a,valid b" + second + ",长期", "affirmation-valid valid"},
 		},
-	}.run(t, "digest", "expires")
+	}.runWithColumns(t, "digest", "expires")
 }
 
 func TestANewRevisionCannotLeaveARevokedLicence(t *testing.T) {
 	first := rangeText(1)
-	stories{
+	syncScenarios{
 		"it is reported and not affirmed": {
 			{"a,valid,长期," + first, "affirmation-valid valid"},
 			{"officer a,revoked", "revoked"},
 			{"b,valid,长期," + first + "+" + rangeText(2), "valid [by-person]"},
 		},
-	}.run(t, "expires", "digest")
+	}.runWithColumns(t, "expires", "digest")
 }

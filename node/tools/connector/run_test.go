@@ -27,59 +27,62 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// TestRuns runs scenarios with exported files against one real node, each as a different authority.
 func TestRuns(t *testing.T) {
-	w := newWorld(t, config.Rate{}, 0)
+	w := startWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
-		"no interval":              noInterval,
-		"after a hold":             afterHold,
-		"licences in two sources":  twoSources,
-		"a copied state directory": copiedState,
-		"a mistaken version":       mistakenVersion,
-		"dry run":                  dryRun,
-		"a later comparison fails": laterFailure,
+		"no interval":              testRunNeedsInterval,
+		"after a hold":             testRevocationsDuringHold,
+		"licences in two sources":  testTwoSources,
+		"a copied state directory": testCopiedState,
+		"a mistaken version":       testMistakenVersion,
+		"dry run":                  testDryRun,
+		"a later comparison fails": testLaterComparisonFails,
 	} {
-		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
+		t.Run(name, func(t *testing.T) { test(w.newFileOffice(t)) })
 	}
 
 	// last, because it changes the node
-	t.Run("restored cluster", func(t *testing.T) { restoredCluster(w.fileOffice(t)) })
+	t.Run("restored cluster", func(t *testing.T) { testRestoredCluster(w.newFileOffice(t)) })
 }
 
-// rows returns a table of 100 licences. They are valid, except for the first ones, which have the
+// hundredRowsStartingWith returns a table of 100 licences. They are valid, except for the first ones, which have the
 // words.
-func (o *office) rows(words ...string) []string {
+func (o *office) hundredRowsStartingWith(words ...string) []string {
 	rows := []string{"identifier,status"}
 	for n, word := range slices.Concat(words, slices.Repeat([]string{"正常"}, 100))[:100] {
-		rows = append(rows, o.id(n)+","+word)
+		rows = append(rows, o.licenceID(n)+","+word)
 	}
 
 	return rows
 }
 
-func noInterval(o *office) {
+func testRunNeedsInterval(o *office) {
 	o.Authority = o.Provinces[province].Authorities[0]
 	o.cfg.Token = o.Token
-	o.export(o.rows("吊销")...)
-	c, done := o.open()
+	o.setExport(o.hundredRowsStartingWith("吊销")...)
+	c, closeConnector := o.openConnector()
 	err := c.Run(o.Context())
-	done()
-	if err == nil ||
-		!strings.Contains(err.Error(), "`hutong province anchor change office-0 --interval 15m`") ||
-		len(o.events()) > 0 {
-		o.Errorf("Run() = %v, want the operator's command and nothing sent", err)
+	closeConnector()
+	if err == nil || !strings.Contains(err.Error(), "`hutong province anchor change office-0 --interval 15m`") {
+		o.Errorf("Run() = %v, want an error with the operator's command", err)
 	}
 
-	o.once(1, false) // a person sees its exit code
+	if got := len(o.countEventsBySubject()); got > 0 {
+		o.Errorf("%d licences have events, want none", got)
+	}
+
+	o.assertPassSends(1) // a person sees its exit code
 }
 
-// afterHold has single revocations between two mass changes that nobody confirms.
-func afterHold(o *office) {
+// testRevocationsDuringHold has single revocations between two mass changes that nobody confirms.
+func testRevocationsDuringHold(o *office) {
 	words := slices.Repeat([]string{"正常"}, 100)
-	change := func(from, to int, word string, sent, held int) *connector.Hold {
+	changeRowsAndAssertHold := func(from, to int, word string, sent, held int) *connector.Hold {
 		o.Helper()
 		copy(words[from:to], slices.Repeat([]string{word}, to-from))
-		o.export(o.rows(words...)...)
-		hold := o.once(sent, true).Hold
+		o.setExport(o.hundredRowsStartingWith(words...)...)
+		hold := o.assertPassHoldsAndSends(sent).Hold
 		if hold.Adverse != held {
 			o.Fatalf("%d adverse statuses are held, want %d", hold.Adverse, held)
 		}
@@ -87,75 +90,94 @@ func afterHold(o *office) {
 		return hold
 	}
 
-	o.export(o.rows()...)
-	o.cfg.Source = comparedAt{o.cfg.Source, time.Now().Add(-2 * time.Hour)} // longer ago than the heartbeat interval
-	o.once(0, false)
+	o.setExport(o.hundredRowsStartingWith()...)
+	// The comparison is older than the heartbeat interval.
+	o.cfg.Source = backdatedSource{o.cfg.Source, time.Now().Add(-2 * time.Hour)}
+	o.assertPassSends(0)
 	findings := doctor.Examine(
 		o.Context(),
 		doctor.Options{NodeAddress: o.node.BaseURL(), Now: trust.TimeOf(time.Now())},
 	).Findings
-	if !o.profile().Overdue ||
-		!slices.ContainsFunc(findings, func(f doctor.Finding) bool {
-			return f.Check == "heartbeat" && strings.Contains(f.Symptom, o.Code)
-		}) {
+	if !o.fetchProfile().Overdue {
+		o.Error("the authority is not overdue after an old comparison")
+	}
+
+	namesAuthority := func(f doctor.Finding) bool {
+		return f.Check == "heartbeat" && strings.Contains(f.Symptom, o.Code)
+	}
+	if !slices.ContainsFunc(findings, namesAuthority) {
 		o.Errorf("the doctor finds %+v, want the overdue authority %s", findings, o.Code)
 	}
 
-	first := change(10, 40, "失效", 30, 30)
-	change(0, 1, "吊销", 1, 30)
-	change(40, 70, "失效", 30, 60)
-	change(1, 2, "吊销", 1, 60)
-	o.want("revoked revoked -")
+	first := changeRowsAndAssertHold(10, 40, "失效", 30, 30)
+	changeRowsAndAssertHold(0, 1, "吊销", 1, 30)
+	changeRowsAndAssertHold(40, 70, "失效", 30, 60)
+	changeRowsAndAssertHold(1, 2, "吊销", 1, 60)
+	o.assertStatuses("revoked revoked -")
 
-	if o.profile().Overdue {
+	if o.fetchProfile().Overdue {
 		o.Error("the hold has stopped the issuer heartbeat")
 	}
 
 	must(0, connector.ConfirmHold(o.cfg.StateDir, first.Code))
-	change(0, 0, "", 30, 30)
+	changeRowsAndAssertHold(0, 0, "", 30, 30)
 }
 
-func dryRun(o *office) {
-	dry := func(want string, held bool, words ...string) {
+func testDryRun(o *office) {
+	const isHeld, notHeld = true, false
+	assertDryRun := func(want string, held bool, words ...string) {
 		o.Helper()
-		o.export(o.rows(words...)...)
-		before := len(o.events())
+		o.setExport(o.hundredRowsStartingWith(words...)...)
+		before := len(o.countEventsBySubject())
 		o.cfg.DryRun = true
-		out := must(o.try())
+		out := must(o.runPass())
 		o.cfg.DryRun = false
 		listed := strings.Count(string(must(os.ReadFile(filepath.Join(o.cfg.StateDir, "dry-run.csv")))), ",-,")
-		if fmt.Sprint(out.Statuses) != want ||
-			listed != out.Sent ||
-			(out.Hold != nil) != held ||
-			len(o.events()) != before {
-			o.Errorf("a dry run = %+v with %d lines, want %s, held = %v and no event", out, listed, want, held)
+		if got := fmt.Sprint(out.Statuses); got != want {
+			o.Errorf("statuses of the dry run = %s, want %s", got, want)
+		}
+
+		if listed != out.Sent {
+			o.Errorf("the dry run lists %d events, want %d", listed, out.Sent)
+		}
+
+		if (out.Hold != nil) != held {
+			o.Errorf("hold of the dry run = %+v, want a hold: %t", out.Hold, held)
+		}
+
+		if got := len(o.countEventsBySubject()); got != before {
+			o.Errorf("licences with events after the dry run = %d, want %d", got, before)
 		}
 	}
 
-	dry("map[revoked:1 suspended:2]", false, "吊销", "暂扣", "暂扣")
-	if !o.profile().Overdue {
+	assertDryRun("map[revoked:1 suspended:2]", notHeld, "吊销", "暂扣", "暂扣")
+	if !o.fetchProfile().Overdue {
 		o.Error("a dry run has sent an issuer heartbeat")
 	}
 
-	o.once(3, false)
-	dry("map[other:47]", true, slices.Repeat([]string{"吊销"}, 50)...)
-	dry("map[valid:1]", false, "吊销", "正常", "暂扣")
-	o.load(0, o.rows("吊销", "暂扣", "暂扣")...)
-	o.wantReport()
+	o.assertPassSends(3)
+	assertDryRun("map[other:47]", isHeld, slices.Repeat([]string{"吊销"}, 50)...)
+	assertDryRun("map[valid:1]", notHeld, "吊销", "正常", "暂扣")
+	o.assertExportSends(0, o.hundredRowsStartingWith("吊销", "暂扣", "暂扣")...)
+	o.assertReportedProblems()
 	if left := must(filepath.Glob(filepath.Join(o.cfg.StateDir, connector.TempPrefix+"*"))); left != nil {
 		o.Errorf("a dry run has left %v", left)
 	}
 }
 
-// A followed is a table that can follow changes. Each comparison after the first ends with an
+// An incrementalSource is a table that can follow changes. Each comparison after the first ends with an
 // error, unless that is nil.
-type followed struct {
+type incrementalSource struct {
 	*office
 	compared bool
 	failure  error
 }
 
-func (f *followed) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.ReadResult, error) {
+func (f *incrementalSource) Read(
+	ctx context.Context,
+	since time.Time,
+	each func(*source.Row) error,
+) (source.ReadResult, error) {
 	if since.IsZero() {
 		if f.compared && f.failure != nil {
 			return source.ReadResult{}, f.failure
@@ -173,28 +195,28 @@ func (f *followed) Read(ctx context.Context, since time.Time, each func(*source.
 	return result, err
 }
 
-// follow opens a connector on cfg.Source as a followed.
-func (o *office) follow(failure error) *connector.Connector {
+// openIncrementalConnector opens a connector on cfg.Source as an incrementalSource.
+func (o *office) openIncrementalConnector(failure error) *connector.Connector {
 	cfg := o.cfg
-	cfg.Source = &followed{office: o, failure: failure}
+	cfg.Source = &incrementalSource{office: o, failure: failure}
 	return must(connector.Open(cfg))
 }
 
-func laterFailure(o *office) {
+func testLaterComparisonFails(o *office) {
 	o.cfg.PollInterval = time.Millisecond
 	o.cfg.CompareInterval = time.Nanosecond
-	o.export(o.rows("暂扣")...)
-	c := o.follow(errors.New("the server hangs"))
-	o.until(c, "a comparison has failed", func(connector.PassOutcome) bool {
+	o.setExport(o.hundredRowsStartingWith("暂扣")...)
+	c := o.openIncrementalConnector(errors.New("the server hangs"))
+	o.runPassesUntil(c, "a comparison has failed", func(connector.PassOutcome) bool {
 		return strings.Contains(o.log.String(), "the server hangs")
 	})
 
-	o.export(o.rows("正常", "吊销")...)
+	o.setExport(o.hundredRowsStartingWith("正常", "吊销")...)
 	must(c.RunPass(o.Context()))
 	must(0, c.Close())
-	o.want("suspended revoked")
+	o.assertStatuses("suspended revoked")
 
-	c = o.follow(source.ErrIncomplete)
+	c = o.openIncrementalConnector(source.ErrIncomplete)
 	defer c.Close()
 
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
@@ -205,9 +227,9 @@ func laterFailure(o *office) {
 	}
 }
 
-// restoredCluster loses a revocation while the table does not change. The very next pass must send
+// testRestoredCluster loses a revocation while the table does not change. The very next pass must send
 // it again.
-func restoredCluster(o *office) {
+func testRestoredCluster(o *office) {
 	n := o.Nodes()[0]
 	operator := must(o.Nodes()[0].AddOperator("operator"))
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
@@ -219,11 +241,11 @@ func restoredCluster(o *office) {
 		return err == nil, nil
 	}))
 
-	o.asSource("archive", o.TempDir(), 0, o.id(200)+",正常") // the backup does not know it
-	o.cfg.PollInterval = time.Hour                         // no comparison follows the first
-	o.export(o.rows("吊销")...)
+	o.assertSourceSends("archive", o.TempDir(), 0, o.licenceID(200)+",正常") // the backup does not know it
+	o.cfg.PollInterval = time.Hour                                         // no comparison follows the first
+	o.setExport(o.hundredRowsStartingWith("吊销")...)
 	o.confirmAdditionalSource()
-	c := o.follow(nil)
+	c := o.openIncrementalConnector(nil)
 	defer c.Close()
 
 	must(c.RunPass(ctx))
@@ -237,93 +259,98 @@ func restoredCluster(o *office) {
 	))
 	must(0, n.Start())
 	must(0, nodetest.WaitReady(ctx, n))
-	o.want("-")
+	o.assertStatuses("-")
 	must(c.RunPass(ctx))
-	o.want("revoked")
-	if p := o.profile(); !p.Overdue || !p.HasSource("archive") {
+	o.assertStatuses("revoked")
+	if p := o.fetchProfile(); !p.Overdue || !p.HasSource("archive") {
 		o.Errorf("after the restore: %+v, want the authority to wait for its other source", p)
 	}
 }
 
-// asSource makes one pass for another source, and checks the number of events that it sends.
-func (o *office) asSource(name, dir string, sent int, rows ...string) {
+// assertSourceSends makes one pass for another source, and checks the number of events that it sends.
+func (o *office) assertSourceSends(name, dir string, sent int, rows ...string) {
 	o.Helper()
 	before := o.cfg
 	defer func() { o.cfg = before }()
 
 	o.cfg.SourceName = name
 	o.cfg.StateDir = dir
-	o.export(append([]string{"identifier,status"}, rows...)...)
+	o.setExport(append([]string{"identifier,status"}, rows...)...)
 	o.confirmAdditionalSource()
-	o.once(sent, false)
+	o.assertPassSends(sent)
 }
 
 // confirmAdditionalSource confirms the configured source if it is new and the authority has others.
 func (o *office) confirmAdditionalSource() {
 	o.Helper()
-	if profile := o.profile(); len(profile.Sources) > 0 && !profile.HasSource(o.cfg.SourceName) {
-		outcome := must(o.try())
+	if profile := o.fetchProfile(); len(profile.Sources) > 0 && !profile.HasSource(o.cfg.SourceName) {
+		outcome := must(o.runPass())
 		must(0, connector.ConfirmHold(o.cfg.StateDir, outcome.Hold.Code))
 	}
 }
 
-// twoSources must not undo each other's events.
-func twoSources(o *office) {
+// testTwoSources must not undo each other's events.
+func testTwoSources(o *office) {
 	oldDir := o.TempDir()
 	newDir := o.TempDir()
-	valid := func(n int) string { return o.id(n) + ",正常" }
-	o.asSource("main", oldDir, 0, valid(0), valid(1))
-	o.asSource("new", newDir, 0, valid(2))
+	valid := func(n int) string { return o.licenceID(n) + ",正常" }
+	o.assertSourceSends("main", oldDir, 0, valid(0), valid(1))
+	o.assertSourceSends("new", newDir, 0, valid(2))
 
 	// Licence 0 moves to the new source. Licence 1 is copied, and the old source contradicts itself.
 	for _, sent := range []struct{ byOld, byNew int }{{2, 1}, {0, 0}} {
-		o.asSource("main", oldDir, sent.byOld, valid(1), o.id(1)+",吊销")
-		o.asSource("new", newDir, sent.byNew, valid(0), valid(1), valid(2))
-		o.want("valid other -")
+		o.assertSourceSends("main", oldDir, sent.byOld, valid(1), o.licenceID(1)+",吊销")
+		o.assertSourceSends("new", newDir, sent.byNew, valid(0), valid(1), valid(2))
+		o.assertStatuses("valid other -")
 	}
 
 	// A named source recognizes its own events.
-	o.asSource("new", newDir, 2, valid(1), o.id(2)+",暂扣")
-	o.want("other other suspended")
-	o.asSource("new", newDir, 1, valid(1), valid(2))
-	o.want("other other valid")
+	o.assertSourceSends("new", newDir, 2, valid(1), o.licenceID(2)+",暂扣")
+	o.assertStatuses("other other suspended")
+	o.assertSourceSends("new", newDir, 1, valid(1), valid(2))
+	o.assertStatuses("other other valid")
 }
 
-// copiedState starts a connector on a copy of the state directory while the original one runs.
-func copiedState(o *office) {
-	o.export(o.rows()...)
-	o.once(0, false)
+// testCopiedState starts a connector on a copy of the state directory while the original one runs.
+func testCopiedState(o *office) {
+	o.setExport(o.hundredRowsStartingWith()...)
+	o.assertPassSends(0)
 	copied := o.TempDir()
 	must(0, os.CopyFS(copied, os.DirFS(o.cfg.StateDir)))
-	original := o.follow(nil)
+	original := o.openIncrementalConnector(nil)
 	defer original.Close()
 
 	must(original.RunPass(o.Context()))
 	o.cfg.StateDir = copied
-	o.once(0, false)
+	o.assertPassSends(0)
 
-	o.export(o.rows("吊销")...)
-	if out := must(original.RunPass(o.Context())); out.Sent != 0 || out.Hold == nil || !out.Hold.TakenOver {
-		o.Errorf("RunPass() of the original = %+v, want it taken over and nothing sent", out)
+	o.setExport(o.hundredRowsStartingWith("吊销")...)
+	out := must(original.RunPass(o.Context()))
+	if out.Sent != 0 {
+		o.Errorf("the original connector sent %d events, want none", out.Sent)
+	}
+
+	if out.Hold == nil || !out.Hold.TakenOver {
+		o.Errorf("hold of the original connector = %+v, want TakenOver", out.Hold)
 	}
 }
 
-// mistakenVersion has an officer put version 1 back in force while the connector runs.
-func mistakenVersion(o *office) {
-	mistake := o.version(0, 2) + ",rescinded"
-	o.export("identifier,status", o.id(0)+",valid", mistake)
-	c := o.follow(nil)
+// testMistakenVersion has an officer put version 1 back in force while the connector runs.
+func testMistakenVersion(o *office) {
+	mistake := o.versionID(0, 2) + ",rescinded"
+	o.setExport("identifier,status", o.licenceID(0)+",valid", mistake)
+	c := o.openIncrementalConnector(nil)
 	defer c.Close()
 
 	must(c.RunPass(o.Context()))
-	o.want("superseded")
-	wrong := o.folded(statuslog.KindCredential, o.subject(o.id(0))).Entry.Ref
-	correction := api.Event{Identifier: o.id(0), Status: "valid", Corrects: new(api.Position(wrong))}
+	o.assertStatuses("superseded")
+	wrong := o.loggedState(statuslog.KindCredential, o.lookUpSubject(o.licenceID(0))).Entry.Ref
+	correction := api.Event{Identifier: o.licenceID(0), Status: "valid", Corrects: new(api.Position(wrong))}
 	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{correction}}))
 
 	for _, status := range []string{"valid", "suspended"} {
-		o.export("identifier,status", o.id(0)+","+status, mistake)
+		o.setExport("identifier,status", o.licenceID(0)+","+status, mistake)
 		must(c.RunPass(o.Context()))
-		o.want(status)
+		o.assertStatuses(status)
 	}
 }

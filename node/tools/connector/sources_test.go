@@ -6,6 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// A source that is missing a granted type, or was taken over, is held until a person confirms it.
 func TestHoldsOfASource(t *testing.T) {
 	for _, c := range []struct {
 		name      string
@@ -18,7 +19,7 @@ func TestHoldsOfASource(t *testing.T) {
 		{"taken over by another instance", 2, "granted", Hold{Replaces: true, TakenOver: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n := newNodeless(t)
+			n := newOfflineConnector(t)
 			n.authority.Interval = 60
 			n.authority.grantedTypes = map[string]bool{"granted": true}
 			n.store.sourceState = sourceState{Source: n.cfg.SourceName, Instance: 1, Highest: c.highest}

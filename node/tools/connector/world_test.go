@@ -41,11 +41,11 @@ func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 // takes another authority of its own.
 type world struct {
 	*nodetest.Federation
-	node  *client.Client
-	taken atomic.Int32
+	node               *client.Client
+	usedAuthorityCount atomic.Int32
 }
 
-func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
+func startWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 	plan := nodetest.ClusterPlan{
 		Province:      province,
 		HasSubjectKey: true,
@@ -88,20 +88,20 @@ type office struct {
 	log      bytes.Buffer
 }
 
-var tables atomic.Int32
+var tableCount atomic.Int32
 
-// unknownTime is when the first rows were written.
-const unknownTime = "'2024-01-01 08:00:00'"
+// initialChangeTime is when the first rows were written.
+const initialChangeTime = "'2024-01-01 08:00:00'"
 
-// office creates a table with the licences 0 to n-1, which are valid.
-func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
-	i := w.taken.Add(1)
+// newDatabaseOffice creates a table with the licences 0 to n-1, which are valid.
+func (w *world) newDatabaseOffice(t *testing.T, db *servers.Database, n int) *office {
+	i := w.usedAuthorityCount.Add(1)
 	o := &office{
 		T:         t,
 		world:     w,
 		Authority: w.Provinces[province].Authorities[i],
 		db:        db,
-		table:     fmt.Sprint("licences", tables.Add(1)),
+		table:     fmt.Sprint("licences", tableCount.Add(1)),
 	}
 	o.database = source.DatabaseConfig{
 		Address: db.Address,
@@ -115,12 +115,12 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 		StatusByWord: map[string]statuslog.Status{},
 	}
 	kind := "timestamp(6)"
-	if o.mySQL() {
+	if o.isMySQL() {
 		kind = "datetime(6)"
 	}
 
-	o.sql("CREATE TABLE $T (n int, id varchar(200), zt varchar(20), changed %s); CREATE INDEX i$T ON $T (id)", kind)
-	o.insert(0, n)
+	o.execSQL("CREATE TABLE $T (n int, id varchar(200), zt varchar(20), changed %s); CREATE INDEX i$T ON $T (id)", kind)
+	o.insertValidRows(0, n)
 	t.Cleanup(func() {
 		text := o.log.String()
 		if strings.Contains(text, identifier.RootOID) || strings.Contains(text, servers.DatabasePassword) {
@@ -131,9 +131,14 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 	return o
 }
 
-// fileOffice returns an authority without a database. Its tests set cfg.Source.
-func (w *world) fileOffice(t *testing.T) *office {
-	o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[w.taken.Add(1)], table: t.Name()}
+// newFileOffice returns an authority without a database. Its tests set cfg.Source.
+func (w *world) newFileOffice(t *testing.T) *office {
+	o := &office{
+		T:         t,
+		world:     w,
+		Authority: w.Provinces[province].Authorities[w.usedAuthorityCount.Add(1)],
+		table:     t.Name(),
+	}
 	o.database.Address = "postgres://localhost/unused"
 	o.cfg = connector.Config{
 		Client:   w.node,
@@ -144,36 +149,36 @@ func (w *world) fileOffice(t *testing.T) *office {
 	return o
 }
 
-func (o *office) mySQL() bool { return strings.HasPrefix(o.db.Address, "mysql") }
+func (o *office) isMySQL() bool { return strings.HasPrefix(o.db.Address, "mysql") }
 
-func (o *office) id(n int) string {
+func (o *office) licenceID(n int) string {
 	return must(identifier.NewLicence(licenceType, o.Code, fmt.Sprint(n), 1)).Text()
 }
 
-func (o *office) sql(format string, args ...any) {
+func (o *office) execSQL(format string, args ...any) {
 	o.Helper()
 	if err := o.db.Exec(o.Context(), strings.ReplaceAll(fmt.Sprintf(format, args...), "$T", o.table)); err != nil {
 		o.Fatal(err)
 	}
 }
 
-func (o *office) insert(from, to int) {
+func (o *office) insertValidRows(from, to int) {
 	var values []string
 	for n := from; n < to; n++ {
-		values = append(values, fmt.Sprintf("(%d, '%s', '正常', %s)", n, o.id(n), unknownTime))
+		values = append(values, fmt.Sprintf("(%d, '%s', '正常', %s)", n, o.licenceID(n), initialChangeTime))
 	}
 
 	for chunk := range slices.Chunk(values, 5000) {
-		o.sql("INSERT INTO $T VALUES %s", strings.Join(chunk, ","))
+		o.execSQL("INSERT INTO $T VALUES %s", strings.Join(chunk, ","))
 	}
 }
 
-func (o *office) set(word, where string) {
-	o.sql("UPDATE $T SET zt = '%s', changed = CURRENT_TIMESTAMP(6) WHERE %s", word, where)
+func (o *office) updateStatus(word, where string) {
+	o.execSQL("UPDATE $T SET zt = '%s', changed = CURRENT_TIMESTAMP(6) WHERE %s", word, where)
 }
 
-// open returns a connector and the function that closes it.
-func (o *office) open() (*connector.Connector, func()) {
+// openConnector returns a connector and the function that closes it.
+func (o *office) openConnector() (*connector.Connector, func()) {
 	cfg := o.cfg
 	db := must(source.NewDatabase(o.database))
 	if cfg.Source == nil {
@@ -187,19 +192,38 @@ func (o *office) open() (*connector.Connector, func()) {
 	}
 }
 
-func (o *office) try() (connector.PassOutcome, error) {
-	c, done := o.open()
+func (o *office) runPass() (connector.PassOutcome, error) {
+	c, done := o.openConnector()
 	defer done()
 	return c.RunPass(o.Context())
 }
 
-// once is `hutong issuer sync --once`. It checks the number of events that it sends, and whether it
-// holds a change.
-func (o *office) once(sent int, held bool) connector.PassOutcome {
+// assertPassSends runs one pass, which must send eventCount events and hold nothing.
+func (o *office) assertPassSends(eventCount int) connector.PassOutcome {
 	o.Helper()
-	out, err := o.try()
-	if err != nil || out.Sent != sent || (out.Hold != nil) != held {
-		o.Fatalf("RunPass() = %+v with the hold %+v, %v, want %d sent and held = %v", out, out.Hold, err, sent, held)
+	return o.assertPass(eventCount, false)
+}
+
+// assertPassHoldsAndSends runs one pass, which must send eventCount events and end with a hold.
+func (o *office) assertPassHoldsAndSends(eventCount int) connector.PassOutcome {
+	o.Helper()
+	return o.assertPass(eventCount, true)
+}
+
+// assertPass runs one pass, like `hutong issuer sync --once`, and checks its outcome.
+func (o *office) assertPass(sent int, held bool) connector.PassOutcome {
+	o.Helper()
+	out, err := o.runPass()
+	if err != nil {
+		o.Fatalf("RunPass() = %v", err)
+	}
+
+	if out.Sent != sent {
+		o.Fatalf("RunPass() sent %d events, want %d; the hold is %+v", out.Sent, sent, out.Hold)
+	}
+
+	if (out.Hold != nil) != held {
+		o.Fatalf("hold after RunPass() = %+v, want a hold: %t", out.Hold, held)
 	}
 
 	return out
@@ -209,7 +233,7 @@ func (o *office) once(sent int, held bool) connector.PassOutcome {
 // load needs no confirmation as a replacement.
 func (o *office) loseState() {
 	o.cfg.StateDir = o.TempDir()
-	profile := o.profile()
+	profile := o.fetchProfile()
 	request := profile.NewHeartbeat(statuslog.DefaultSource, time.Now())
 	request.Action = statuslog.RetireSource
 	must(client.RetryWhileBusy(o.Context(), func() (api.AuthorityProfile, error) {
@@ -217,8 +241,8 @@ func (o *office) loseState() {
 	}))
 }
 
-// until makes passes until a condition holds.
-func (o *office) until(
+// runPassesUntil makes passes until a condition holds.
+func (o *office) runPassesUntil(
 	c *connector.Connector,
 	what string,
 	done func(connector.PassOutcome) bool,
@@ -238,17 +262,17 @@ func (o *office) until(
 	return out
 }
 
-// want checks what the node says about the licences from 0 on.
-func (o *office) want(statuses string) {
+// assertStatuses checks what the node says about the licences from 0 on.
+func (o *office) assertStatuses(statuses string) {
 	o.Helper()
 	for n, want := range strings.Fields(statuses) {
-		if got := o.status(o.id(n)); got != want {
+		if got := o.lookUpStatus(o.licenceID(n)); got != want {
 			o.Errorf("licence %d is %s, want %s", n, got, want)
 		}
 	}
 }
 
-func (o *office) status(id string) string {
+func (o *office) lookUpStatus(id string) string {
 	out := must(client.RetryWhileBusy(o.Context(), func() (api.CredentialStatus, error) {
 		return o.node.LookupStatus(o.Context(), o.Token, api.StatusRequest{Province: province, Identifier: id})
 	}))
@@ -259,8 +283,8 @@ func (o *office) status(id string) string {
 	return out.Statuses[0].Status.String()
 }
 
-// wantReport checks the problems in the report.
-func (o *office) wantReport(problems ...string) {
+// assertReportedProblems checks the problems in the report.
+func (o *office) assertReportedProblems(problems ...string) {
 	o.Helper()
 	path := filepath.Join(o.cfg.StateDir, connector.ReportFile)
 	var got []string
@@ -269,19 +293,23 @@ func (o *office) wantReport(problems ...string) {
 	}
 
 	slices.Sort(got)
-	if !slices.Equal(slices.Compact(got), problems) || must(os.Stat(path)).Mode().Perm() != 0o600 {
-		o.Errorf("the report has %v, want %v in a private file", got, problems)
+	if got = slices.Compact(got); !slices.Equal(got, problems) {
+		o.Errorf("problems in the report = %v, want %v", got, problems)
+	}
+
+	if mode := must(os.Stat(path)).Mode().Perm(); mode != 0o600 {
+		o.Errorf("mode of the report = %o, want 600", mode)
 	}
 }
 
-func (o *office) profile() api.AuthorityProfile {
+func (o *office) fetchProfile() api.AuthorityProfile {
 	return must(client.RetryWhileBusy(o.Context(), func() (api.AuthorityProfile, error) {
 		return o.node.AuthorityProfile(o.Context(), o.Token)
 	}))
 }
 
-// events returns the number of the authority's events about each subject.
-func (o *office) events() map[trust.Subject]int {
+// countEventsBySubject returns the number of the authority's events about each subject.
+func (o *office) countEventsBySubject() map[trust.Subject]int {
 	all := map[trust.Subject]int{}
 	for page := (api.AuthorityBatchPage{More: true}); page.More; {
 		page = must(client.RetryWhileBusy(o.Context(), func() (api.AuthorityBatchPage, error) {
@@ -298,10 +326,10 @@ func (o *office) events() map[trust.Subject]int {
 	return all
 }
 
-// state is an officer's statement in the console.
-func (o *office) state(n int, status string) {
+// stateAsOfficer records a status, as an officer would in the console.
+func (o *office) stateAsOfficer(n int, status string) {
 	must(o.node.PushEvents(o.Context(), o.Token, api.Events{
 		Authority: o.Code,
-		Events:    []api.Event{{Identifier: o.id(n), Status: status}},
+		Events:    []api.Event{{Identifier: o.licenceID(n), Status: status}},
 	}))
 }

@@ -23,9 +23,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-func (o *office) wantEvents(subjects, each int) {
+func (o *office) assertEventsPerLicence(subjects, each int) {
 	o.Helper()
-	all := o.events()
+	all := o.countEventsBySubject()
 	for _, n := range all {
 		if n != each {
 			o.Fatalf("a licence has %d events, want %d", n, each)
@@ -37,11 +37,11 @@ func (o *office) wantEvents(subjects, each int) {
 	}
 }
 
-// killed ends the program with SIGKILL: at random times, and while a batch is on its way. That
+// testKilledConnector ends the program with SIGKILL: at random times, and while a batch is on its way. That
 // batch reaches the node only just before its successor's.
-func killed(o *office, program string) {
+func testKilledConnector(o *office, program string) {
 	const rows = 2*statuslog.MaxEvents + 100
-	o.insert(100, rows)
+	o.insertValidRows(100, rows)
 	node := httputil.NewSingleHostReverseProxy(must(url.Parse(o.node.BaseURL())))
 	node.ErrorHandler = func(http.ResponseWriter, *http.Request, error) {} // the client is dead
 	var victim atomic.Pointer[os.Process]
@@ -84,10 +84,14 @@ func killed(o *office, program string) {
 	}
 
 	for round, word := range []string{"暂扣", "正常"} {
-		o.sql("UPDATE $T SET zt = '%s', changed = '2025-01-0%d 00:00:00'", word, round+1)
+		o.execSQL("UPDATE $T SET zt = '%s', changed = '2025-01-0%d 00:00:00'", word, round+1)
 		start := time.Now()
-		if _, err := run(victim.Store); err == nil || delayed.Load() == nil {
-			o.Fatalf("the run ended with %v, want it killed with a batch on its way", err)
+		if _, err := run(victim.Store); err == nil {
+			o.Fatal("the run has succeeded, want it killed")
+		}
+
+		if delayed.Load() == nil {
+			o.Fatal("the run has ended without a batch on its way")
 		}
 
 		for took, i := time.Since(start), 0; i < 4; i++ {
@@ -98,24 +102,28 @@ func killed(o *office, program string) {
 			o.Fatalf("the last run: %v\n%s", err, output)
 		}
 
-		o.wantEvents(rows, round+1)
+		o.assertEventsPerLicence(rows, round+1)
 	}
 
-	o.want("valid valid")
+	o.assertStatuses("valid valid")
 }
 
-// A meeting lets two connectors finish their first read together, so that both decide on the same log.
-type meeting struct {
+// A barrierSource lets two connectors finish their first read together, so that both decide on the same log.
+type barrierSource struct {
 	connector.Source
 	arrive func()
 }
 
-func (m meeting) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.ReadResult, error) {
+func (m barrierSource) Read(
+	ctx context.Context,
+	since time.Time,
+	each func(*source.Row) error,
+) (source.ReadResult, error) {
 	defer m.arrive()
 	return m.Source.Read(ctx, since, each)
 }
 
-func twoAtOnce(o *office) {
+func testConcurrentConnectors(o *office) {
 	db := must(source.NewDatabase(o.database))
 	defer db.Close()
 
@@ -125,24 +133,24 @@ func twoAtOnce(o *office) {
 		o.cfg.StateDir = dir
 		o.cfg.SourceName = name
 		o.confirmAdditionalSource()
-		o.once(0, false)
+		o.assertPassSends(0)
 	}
 
-	o.set("暂扣", "n < 30")
+	o.updateStatus("暂扣", "n < 30")
 
 	var read, ended sync.WaitGroup
 	read.Add(2)
 	for name, dir := range stateDirs {
 		o.cfg.StateDir = dir
 		o.cfg.SourceName = name
-		o.cfg.Source = meeting{db, sync.OnceFunc(func() {
+		o.cfg.Source = barrierSource{db, sync.OnceFunc(func() {
 			read.Done()
 			read.Wait()
 		})}
 
-		c, done := o.open()
+		c, closeConnector := o.openConnector()
 		ended.Go(func() {
-			defer done()
+			defer closeConnector()
 			if _, err := c.RunPass(o.Context()); err != nil {
 				o.Error(err)
 			}
@@ -150,26 +158,26 @@ func twoAtOnce(o *office) {
 	}
 
 	ended.Wait()
-	o.wantEvents(30, 1)
+	o.assertEventsPerLicence(30, 1)
 }
 
-// secondOfficer starts with a person's token, which the cluster treats as a leader of release 1.0
+// testSecondOfficer starts with a person's token, which the cluster treats as a leader of release 1.0
 // treats every token.
-func secondOfficer(o *office) {
-	o.set("吊销", "n < 2")
-	o.set("暂扣", "n BETWEEN 2 AND 6") // above the daily allowance
-	if _, err := o.try(); !errors.Is(err, connector.ErrApprovalRequired) {
+func testSecondOfficer(o *office) {
+	o.updateStatus("吊销", "n < 2")
+	o.updateStatus("暂扣", "n BETWEEN 2 AND 6") // above the daily allowance
+	if _, err := o.runPass(); !errors.Is(err, connector.ErrApprovalRequired) {
 		o.Fatalf("RunPass() = %v, want ErrApprovalRequired", err)
 	}
 
-	if !o.profile().Overdue {
+	if !o.fetchProfile().Overdue {
 		o.Error("the connector has sent a heartbeat although its changes were refused")
 	}
 
 	o.useMachineToken()
-	o.once(7, false)
-	o.want("revoked revoked suspended")
-	if o.profile().Overdue {
+	o.assertPassSends(7)
+	o.assertStatuses("revoked revoked suspended")
+	if o.fetchProfile().Overdue {
 		o.Error("the connector has sent no heartbeat")
 	}
 }

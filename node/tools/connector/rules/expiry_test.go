@@ -11,6 +11,12 @@ import (
 
 // What the connector does about expiry dates and links that are void or corrected.
 
+// These say whether an event that a test appends is void.
+const (
+	counting = false
+	voided   = true
+)
+
 func TestVoidLinksAreSettled(t *testing.T) {
 	var log memoryLog
 	file := trust.Subject{1}
@@ -39,8 +45,13 @@ func TestVoidLinksAreSettled(t *testing.T) {
 	}
 
 	r.LicenceSubjects = []trust.Subject{licence}
-	if e, _ := v.affirmationEvent(&r, dayOne+1); e == nil || e.Licence == nil || *e.Licence != licence {
-		t.Errorf("affirmationEvent() = %+v, want the link again", e)
+	e, _ := v.affirmationEvent(&r, dayOne+1)
+	if e == nil {
+		t.Fatal("affirmationEvent() = nil, want the link again")
+	}
+
+	if e.Licence == nil || *e.Licence != licence {
+		t.Errorf("affirmationEvent().Licence = %v, want %s", e.Licence, licence)
 	}
 }
 
@@ -119,7 +130,7 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 	file := trust.Subject{1}
 	licence := trust.Subject{2}
 	revoked := trust.Subject{3}
-	event := func(kind statuslog.Kind, subject trust.Subject, source string, end trust.Time, link *trust.Subject) E {
+	newEntry := func(kind statuslog.Kind, subject trust.Subject, source string, end trust.Time, link *trust.Subject) E {
 		return E{
 			Void: source == "",
 			Event: statuslog.Event{
@@ -134,8 +145,8 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 		}
 	}
 
-	affirm := func(source string, end trust.Time, link *trust.Subject) E {
-		return event(statuslog.KindAffirmation, file, source, end, link)
+	newAffirmation := func(source string, end trust.Time, link *trust.Subject) E {
+		return newEntry(statuslog.KindAffirmation, file, source, end, link)
 	}
 
 	revocation := E{
@@ -147,9 +158,15 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 		},
 	}
 	for name, entries := range map[string][]E{
-		"the only affirmation has an end": {affirm("", dayOne+1, nil)},
-		"an end with the row's link":      {affirm(connectorCodePrefix, 0, &licence), affirm("", dayOne+1, &licence)},
-		"a link to a revoked licence":     {affirm(connectorCodePrefix, 0, &licence), affirm("", 0, &revoked)},
+		"the only affirmation has an end": {newAffirmation("", dayOne+1, nil)},
+		"an end with the row's link": {
+			newAffirmation(connectorCodePrefix, 0, &licence),
+			newAffirmation("", dayOne+1, &licence),
+		},
+		"a link to a revoked licence": {
+			newAffirmation(connectorCodePrefix, 0, &licence),
+			newAffirmation("", 0, &revoked),
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var log memoryLog
@@ -188,7 +205,7 @@ func TestALinkLeavesAPersonsVoidExpiry(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var log memoryLog
 			var position uint64
-			add := func(e statuslog.Event, void bool) {
+			appendEvent := func(e statuslog.Event, void bool) {
 				e.Kind = statuslog.KindAffirmation
 				e.Subject = file
 				e.Status = statuslog.StatusValid
@@ -201,12 +218,17 @@ func TestALinkLeavesAPersonsVoidExpiry(t *testing.T) {
 				position++
 			}
 
-			add(statuslog.Event{Effective: onDay(1), Expires: onDay(5), SourceStatusCode: connectorCodePrefix}, false)
-			add(
-				statuslog.Event{Effective: onDay(20), Expires: onDay(200), SourceStatusCode: connectorCodePrefix},
-				false,
-			)
-			add(statuslog.Event{Effective: effective, Expires: onDay(100)}, true)
+			appendEvent(statuslog.Event{
+				Effective:        onDay(1),
+				Expires:          onDay(5),
+				SourceStatusCode: connectorCodePrefix,
+			}, counting)
+			appendEvent(statuslog.Event{
+				Effective:        onDay(20),
+				Expires:          onDay(200),
+				SourceStatusCode: connectorCodePrefix,
+			}, counting)
+			appendEvent(statuslog.Event{Effective: effective, Expires: onDay(100)}, voided)
 			r := Row{
 				Key:             placeholderKey,
 				Subjects:        []trust.Subject{file},
@@ -231,12 +253,21 @@ func TestALinkLeavesAPersonsVoidExpiry(t *testing.T) {
 				}
 
 				if e != nil {
-					add(*e, false)
-				} else if got := h.foldState().ApplyExpiry(onDay(101)); got.Licence == nil ||
-					*got.Licence != licence ||
-					got.Expires != onDay(200) ||
-					got.Status != statuslog.StatusInDoubt {
-					t.Errorf("state = %+v, want the link, the end that counted, and the doubt", got)
+					appendEvent(*e, counting)
+					continue
+				}
+
+				got := h.foldState().ApplyExpiry(onDay(101))
+				if got.Licence == nil || *got.Licence != licence {
+					t.Errorf("Licence = %v, want %s", got.Licence, licence)
+				}
+
+				if got.Expires != onDay(200) {
+					t.Errorf("Expires = %s, want %s, which counted before", got.Expires, onDay(200))
+				}
+
+				if got.Status != statuslog.StatusInDoubt {
+					t.Errorf("Status = %s, want in-doubt", got.Status)
 				}
 			}
 		})
@@ -248,7 +279,7 @@ func TestALinkLeavesAPersonsVoidExpiry(t *testing.T) {
 func TestACorrectedEventDoesNotCount(t *testing.T) {
 	v := &View{Reader: memoryLog{}}
 	var h history
-	add := func(e statuslog.Event, void bool) {
+	appendEvent := func(e statuslog.Event, void bool) {
 		e.Kind = statuslog.KindCredential
 		e.Subject = h.subject
 		e.Status = statuslog.StatusValid
@@ -269,19 +300,20 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h = history{subject: placeholderKey.Subject()}
-			add(
-				statuslog.Event{Effective: onDay(20), Expires: onDay(400), SourceStatusCode: connectorCodePrefix},
-				false,
-			)
+			appendEvent(statuslog.Event{
+				Effective:        onDay(20),
+				Expires:          onDay(400),
+				SourceStatusCode: connectorCodePrefix,
+			}, counting)
 			if c.voidEnd {
-				add(statuslog.Event{Effective: onDay(10), Expires: onDay(100)}, true)
+				appendEvent(statuslog.Event{Effective: onDay(10), Expires: onDay(100)}, voided)
 			}
 
-			add(statuslog.Event{
+			appendEvent(statuslog.Event{
 				Effective: onDay(15),
 				Expires:   onDay(c.corrected),
 				Corrects:  &statuslog.EventRef{},
-			}, false)
+			}, counting)
 			e, _ := v.supplementaryEvent(
 				&Row{Key: placeholderKey, Status: statuslog.StatusValid, ExpiresAt: onDay(c.table)},
 				h,
@@ -290,7 +322,7 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 				onDay(c.now),
 			)
 			if e != nil {
-				add(*e, false)
+				appendEvent(*e, counting)
 			}
 
 			if got := h.foldState().ApplyExpiry(onDay(c.now)).Status; got != statuslog.StatusExpired {
@@ -300,18 +332,22 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 	}
 
 	h = history{subject: placeholderKey.Subject()}
-	add(statuslog.Event{Effective: onDay(1), Licence: &trust.Subject{1}}, true)
-	add(statuslog.Event{Effective: onDay(2), Licence: &trust.Subject{2}}, false)
-	add(statuslog.Event{Effective: onDay(3), Corrects: &statuslog.EventRef{Position: 1}}, false)
-	if !h.hasVoidLink(func(trust.Subject) bool { return true }) || h.foldState().VoidLinkEntry == nil {
-		t.Error("a corrected link has replaced a void one")
+	appendEvent(statuslog.Event{Effective: onDay(1), Licence: &trust.Subject{1}}, voided)
+	appendEvent(statuslog.Event{Effective: onDay(2), Licence: &trust.Subject{2}}, counting)
+	appendEvent(statuslog.Event{Effective: onDay(3), Corrects: &statuslog.EventRef{Position: 1}}, counting)
+	if !h.hasVoidLink(func(trust.Subject) bool { return true }) {
+		t.Error("hasVoidLink() = false, but the later link was corrected")
+	}
+
+	if h.foldState().VoidLinkEntry == nil {
+		t.Error("VoidLinkEntry = nil, but the later link was corrected")
 	}
 }
 
 func TestARenewalLeavesAPersonsVoidExpiry(t *testing.T) {
 	v := &View{Reader: memoryLog{}}
 	h := history{subject: placeholderKey.Subject()}
-	add := func(e statuslog.Event, void bool) {
+	appendEvent := func(e statuslog.Event, void bool) {
 		e.Kind = statuslog.KindCredential
 		e.Subject = h.subject
 		e.Status = statuslog.StatusValid
@@ -323,13 +359,17 @@ func TestARenewalLeavesAPersonsVoidExpiry(t *testing.T) {
 		})
 	}
 
-	add(statuslog.Event{Effective: onDay(0), Expires: onDay(100), SourceStatusCode: connectorCodePrefix}, false)
-	add(statuslog.Event{Effective: onDay(50), Expires: onDay(150)}, true)
+	appendEvent(statuslog.Event{
+		Effective:        onDay(0),
+		Expires:          onDay(100),
+		SourceStatusCode: connectorCodePrefix,
+	}, counting)
+	appendEvent(statuslog.Event{Effective: onDay(50), Expires: onDay(150)}, voided)
 	r := Row{Key: placeholderKey, Status: statuslog.StatusValid, ExpiresAt: onDay(400)}
 	for n, want := range []statuslog.Status{statuslog.StatusValid, statuslog.StatusInDoubt} {
 		now := onDay(101 + 50*trust.Time(n))
 		if e, _ := v.supplementaryEvent(&r, h, nil, 0, now); e != nil {
-			add(*e, false)
+			appendEvent(*e, counting)
 		}
 
 		if got := h.foldState().ApplyExpiry(now).Status; got != want || len(h.entries) != 3 {
@@ -445,8 +485,8 @@ func TestTheExpiryOfADeletedRow(t *testing.T) {
 	}
 }
 
-// historyOfEnds returns a history of n valid events of the connector, all of which end on day 5.
-func historyOfEnds(n int) history {
+// newHistoryOfExpiries returns a history of n valid events of the connector, all of which end on day 5.
+func newHistoryOfExpiries(n int) history {
 	h := history{subject: placeholderKey.Subject()}
 	for i := range n {
 		h.entries = append(h.entries, statuslog.Entry{
@@ -481,7 +521,7 @@ func TestWhenAnExpiryIsWorthAnEvent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := Row{Key: placeholderKey, Status: statuslog.StatusValid, ExpiresAt: c.end}
-			if e, _ := v.supplementaryEvent(&r, historyOfEnds(c.logged), nil, 0, c.now); (e != nil) != c.sends {
+			if e, _ := v.supplementaryEvent(&r, newHistoryOfExpiries(c.logged), nil, 0, c.now); (e != nil) != c.sends {
 				t.Errorf("supplementaryEvent() = %+v, want an event: %t", e, c.sends)
 			}
 		})

@@ -35,6 +35,7 @@ func TestASourceOwnsOnlyItsEvents(t *testing.T) {
 	}
 }
 
+// A licence has moved if another source has written about it since this source reported it missing.
 func TestMovedAway(t *testing.T) {
 	for codes, want := range map[string]bool{
 		"sync:missing sync@drugs":      true,

@@ -11,12 +11,12 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// play runs a story about one licence, and returns the status in the log and the last problem. A
+// playStory runs a story about one licence, and returns the status in the log and the last problem. A
 // step is STATUS@DAY for a row of the table, with the prefix "person:" for a statement in the
 // console or "void:" for an event that was taken back, or "missing" or "twice". "corrector:" is a
 // person who corrects the last event, backdated to the first day. "lost" loses the state directory,
 // and "unseen:" marks an event of another one that was backdated to the first day.
-func play(t *testing.T, story string) string {
+func playStory(t *testing.T, story string) string {
 	v := &View{Reader: memoryLog{}}
 	h := history{subject: placeholderKey.Subject()}
 	now := dayOne + 100*trusttest.Day
@@ -98,6 +98,8 @@ func play(t *testing.T, story string) string {
 	return fmt.Sprint(h.foldState().Status, " ", problem)
 }
 
+// Each story lists the rows (STATUS@DAY) and other events of one licence. The result is its status in
+// the log and the reported problem.
 func TestDecide(t *testing.T) {
 	var flapping string
 	for day := range 31 {
@@ -157,7 +159,7 @@ func TestDecide(t *testing.T) {
 		flapping + "person:other@2 person:valid@3 suspended@4":          "other history-full",
 	} {
 		t.Run(strings.Replace(story, flapping, "flapping ", 1), func(t *testing.T) {
-			if got := play(t, story); got != want {
+			if got := playStory(t, story); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		})
@@ -196,6 +198,7 @@ func TestRowLiftsASuspensionOnlyInItsTime(t *testing.T) {
 	}
 }
 
+// A row from an incremental read replaces the stored row only if the read cannot have missed a stricter one.
 func TestPartial(t *testing.T) {
 	valid := Row{Key: placeholderKey, Status: statuslog.StatusValid, SpellingChecksum: 1}
 	respelled := Row{Key: placeholderKey, Status: statuslog.StatusValid, SpellingChecksum: 2}

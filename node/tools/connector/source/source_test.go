@@ -27,11 +27,11 @@ func readFile(text string) (rows []string, _ error) {
 	return rows, err
 }
 
-const known = "identifier/证照标识 handle/状态句柄 subject/主体 file/文件 digest/文件摘要 licence/证照主键 " +
+const knownColumns = "identifier/证照标识 handle/状态句柄 subject/主体 file/文件 digest/文件摘要 licence/证照主键 " +
 	"status/状态 effective/生效时间 expires/证照有效期截止日期 reason/原因 " +
 	"sourceStatusCode/源状态码 changed/更新时间"
 
-var files = []struct{ name, text, want string }{
+var fileCases = []struct{ name, text, want string }{
 	{"nothing", "", ""},
 	{"a spreadsheet", "\ufeff状态,证照标识\r\n吊销, A \r\n,\r\n\"a,b\",B\r\n", "2 [A 吊销] false|4 [B a,b] false"},
 	{"other spaces before the header", "\r \n\u3000\nhandle,status\nA,valid\n", "4 [A valid] false"},
@@ -49,12 +49,12 @@ var files = []struct{ name, text, want string }{
 	{
 		"no header",
 		"SECRET,valid\n",
-		"line 1: column 1 has an unknown name; the first line must name the columns; valid names: " + known,
+		"line 1: column 1 has an unknown name; the first line must name the columns; valid names: " + knownColumns,
 	},
 	{
 		"a wrong name",
 		"handle,zt\n",
-		`line 1: column 2 has the unknown name "zt"; drop it, or rename it (in a query with AS) to one of: ` + known,
+		`line 1: column 2 has the unknown name "zt"; drop it, or rename it (in a query with AS) to one of: ` + knownColumns,
 	},
 	{
 		"no status",
@@ -66,7 +66,7 @@ var files = []struct{ name, text, want string }{
 }
 
 func TestFile(t *testing.T) {
-	for _, c := range files {
+	for _, c := range fileCases {
 		t.Run(c.name, func(t *testing.T) {
 			rows, err := readFile(c.text)
 			if err != nil {
@@ -120,7 +120,7 @@ func TestRowsHaveTheTotal(t *testing.T) {
 }
 
 func FuzzFile(f *testing.F) {
-	for _, c := range files {
+	for _, c := range fileCases {
 		f.Add(c.text)
 	}
 
@@ -184,11 +184,16 @@ func TestWrongPortNamesTheRemedy(t *testing.T) {
 				}
 
 				text := fmt.Sprint(err)
-				if !strings.Contains(text, want) ||
-					strings.Contains(text, "SECRET") ||
-					errors.As(err, new(*net.OpError)) {
-					t.Errorf("Read() of %s at %s = %v, want %q, no password and no network error",
-						scheme, host, err, want)
+				if !strings.Contains(text, want) {
+					t.Errorf("Read() at %s = %v, want %q", host, err, want)
+				}
+
+				if strings.Contains(text, "SECRET") {
+					t.Errorf("Read() at %s = %v, which contains the password", host, err)
+				}
+
+				if errors.As(err, new(*net.OpError)) {
+					t.Errorf("Read() at %s = %v, which wraps a network error", host, err)
 				}
 			})
 		}
