@@ -191,6 +191,13 @@ var shrunkHistories = map[string]string{
 		delete-row permit unsynced
 		delete-row permit-copy`,
 
+	"a hold mark outlasts a backdated reinstatement": `
+		row permit valid
+		mass-change suspended
+		row licence suspended
+		officer licence valid backdated
+		delete-row licence`,
+
 	"an expiry date that would fall on midnight": `
 		row licence valid until-2d same-second
 		wait 30h

@@ -58,7 +58,7 @@ func (w *World) CheckFromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	case row.Status == "" && f.Status == "other" && f.EffectiveAt == ListingTime:
 		// Without a row, the connector cannot see the events under other subject keys. This event is
 		// too early to replace any of them that is adverse.
-	case row.IsMarked && (f.Status == "other" || row.IsConfirmed):
+	case (row.IsMarked || (e != nil && e.IsHoldMark)) && (f.Status == "other" || row.IsConfirmed):
 		// A defect of the row replaces the mark, or a person vouches for the row whatever its age.
 	case e == nil && f.Status == "valid" && !row.IsLaterVersion, e != nil && e.Status == f.Status:
 		return errors.New("that status is in force already")

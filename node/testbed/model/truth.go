@@ -133,6 +133,8 @@ type Fact struct {
 	NoReason     bool     // for a revocation by a CA or a root: its entry gives no reason
 
 	propagation
+
+	IsHoldMark bool // a connector has written the event during a mass change
 }
 
 // A Scope is the part of the truth that an endpoint reports.
