@@ -22,7 +22,7 @@ func TestDroppedListKeys(t *testing.T) {
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
+		p.AppendBatch(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
 		if err := c.leader().AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
@@ -71,7 +71,7 @@ func TestDroppedListKeys(t *testing.T) {
 
 		// Its heads are still accepted, so nothing is missing when it returns.
 		time.Sleep(time.Second)
-		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
+		p.AppendBatch(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
 		if err := c.leader().AcceptUpdate(t.Context(), newUpdateFromLeaf(p, noList, 1)); err != nil {
 			t.Fatal(err)

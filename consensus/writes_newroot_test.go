@@ -133,7 +133,7 @@ func TestNewRootIsEvaluatedOnceAndOutlastsItsCallers(t *testing.T) {
 func TestMirrorFinishesEvaluationsWithoutTheirCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := consensustest.NewWorld()
-		cfg := standalone.Config{Dir: "/mirror", Pin: w.NationalLists[0].Digest, FS: consensustest.MemFS()}
+		cfg := standalone.Config{Dir: "/mirror", Pin: w.NationalLists[0].Digest, FS: consensustest.NewMemFS()}
 		mirror := consensustest.Must(standalone.Open(cfg))
 		defer mirror.Close()
 

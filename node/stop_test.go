@@ -61,7 +61,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 
 		ended := make(chan error, 1)
 		go func() { ended <- n.Run(running) }()
-		assertNoError(nodetest.WaitUntil(ctx, "the node leads", func() (bool, error) {
+		assertNoError(nodetest.WaitFor(ctx, "the node leads", func() (bool, error) {
 			return other.Client.ChangeMember(ctx, token, "transfer-leader", api.MemberChange{ID: cfg.Node}) == nil &&
 				n.Leads(), nil
 		}))
@@ -83,6 +83,6 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 		}
 
 		assertNoError(stopping.Start()) // the data directory is free
-		assertNoError(nodetest.WaitReady(ctx, stopping))
+		assertNoError(nodetest.WaitForReady(ctx, stopping))
 	})
 }

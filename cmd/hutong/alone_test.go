@@ -33,13 +33,13 @@ func writeStrangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 
 	licence := a.Specimen(t, "持证主体", "示例甲")
 	letter := pdfSignedBy(a.Signer)
-	rsaLetter := pdfSignedBy(ofdtest.NewRSA(t, "RSA", 2048))
+	rsaLetter := pdfSignedBy(ofdtest.NewRSAIdentity(t, "RSA", 2048))
 	signedAgain := pdftest.Document()
 	for _, signer := range []ofdtest.Identity{a.Signer, a.Maker} {
 		signedAgain = pdftest.Seal(t, signedAgain, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}})
 	}
 
-	weakLetter := pdfSignedBy(ofdtest.NewRSA(t, "Weak", 1024))
+	weakLetter := pdfSignedBy(ofdtest.NewRSAIdentity(t, "Weak", 1024))
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
 	copiedSeal := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Maker, Seal: seal}}
 	hostile := certs.Template{CommonName: "\x1b" + controls, NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter}
@@ -48,18 +48,18 @@ func writeStrangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		"changed.ofd":      licence.WithFile(ofdbuild.PageFile, []byte("<Page/>")).Zip(t),
 		"hostile.ofd":      a.Specimen(t, "持证主体", controls, controls, "x").Zip(t),
 		"intact.pdf":       letter,
-		"changed.pdf":      pdftest.Alter(letter),
-		"changed-rsa.pdf":  pdftest.Alter(rsaLetter),
+		"changed.pdf":      pdftest.AlterPageText(letter),
+		"changed-rsa.pdf":  pdftest.AlterPageText(rsaLetter),
 		"rsa.pdf":          rsaLetter,
 		"weak.pdf":         weakLetter,
-		"changed-weak.pdf": pdftest.Alter(weakLetter),
+		"changed-weak.pdf": pdftest.AlterPageText(weakLetter),
 		"copied-seal.ofd":  ofdtest.Document().Sign(t, copiedSeal).Zip(t),
 		"twice.pdf":        signedAgain.Data,
 		"expired.ofd":      a.Specimen(t, "证照有效期截止日期", "20250601").Zip(t),
 		"root.cer":         a.CA.Certificate.Raw,
 		"signer.cer":       a.Signer.Certificate.Raw,
 		"longer.pdf":       slices.Concat(letter, []byte("more")),
-		"rewritten.pdf":    pdftest.Rewrite(letter),
+		"rewritten.pdf":    pdftest.SimulateResave(letter),
 		"unsigned.pdf":     pdftest.Document().Data,
 		"forged.pdf":       pdfSignedBy(ofdtest.Identity{Certificate: a.Signer.Certificate, Key: a.Maker.Key}),
 		"hostile.pdf":      pdfSignedBy(a.Issue(t, hostile)),

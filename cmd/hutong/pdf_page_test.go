@@ -114,7 +114,7 @@ func pdfSamples(t *testing.T) map[string][]byte {
 		})
 	}
 
-	centre := ofdtest.NewRSA(t, "中国版权保护中心", 2048, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
+	centre := ofdtest.NewRSAIdentity(t, "中国版权保护中心", 2048, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
 	transcript := pdfbuild.New(pdfbuild.Page{Lines: []string{"transcript"}})
 	for _, name := range []string{"Example University SM2", "Example University_2"} {
 		value := ofdtest.Value{Signer: issue(ownCA, certs.Template{CommonName: name}), Time: now - trusttest.Day}

@@ -42,8 +42,8 @@ type pilotTest struct {
 func TestPilotPage(t *testing.T) {
 	t.Parallel()
 	tier.RequireTool(t, "openssl")
-	browsertest.Require(t)
-	t.Cleanup(browsertest.Stop)
+	browsertest.RequireBrowser(t)
+	t.Cleanup(browsertest.StopBrowser)
 
 	page := string(trusttest.Must(os.ReadFile(pilotPage)))
 	p := newPilotTest(t, regexp.MustCompile("`(SELECT .*?)`").FindStringSubmatch(page)[1])
@@ -131,7 +131,7 @@ func (p *pilotTest) affirmAndRevoke() {
 	assertClerkSees := func(result string) {
 		clerk.Navigate(console)
 		clerk.Upload("#files", p.permitFile)
-		clerk.WaitText(".verdict .word", result)
+		clerk.WaitForText(".verdict .word", result)
 	}
 
 	if path := p.sharedFiles[p.healthCode+".profile"]; path != "" {
@@ -144,7 +144,7 @@ func (p *pilotTest) affirmAndRevoke() {
 	}
 
 	confirm := func() {
-		officer.Wait(`document.querySelector("#confirm")`)
+		officer.WaitFor(`document.querySelector("#confirm")`)
 		officer.Eval(`document.querySelector("#confirm").click(); document.querySelector("button.final").click()`, nil)
 	}
 
@@ -161,12 +161,12 @@ func (p *pilotTest) affirmAndRevoke() {
 	openPermit()
 	officer.Press("吊销、注销或撤销")
 	confirm()
-	officer.WaitText("h1", "已吊销")
+	officer.WaitForText("h1", "已吊销")
 	assertClerkSees("无效")
 
 	operator := browsertest.Open(p.T, console+"operate.html")
 	operator.Upload("#signin-file", p.path("workstation", "hutong.profile"))
-	operator.WaitText("main", "试点期间可不处理") // the page agrees with doctor about PostgreSQL
+	operator.WaitForText("main", "试点期间可不处理") // the page agrees with doctor about PostgreSQL
 }
 
 // assertFederationHasGrown checks that the pilot has three voters, and that a second province learns of

@@ -109,7 +109,7 @@ func startOldFederation(t *testing.T) *upgrade {
 		runOld(fmt.Sprintf("node install %s/%s.tar --dir %s --passphrase-file %[3]s.passphrase", dir, bundle, name))
 		n := &localnet.Node{Binary: program, ConfigFile: filepath.Join(u.dir, name, config.NodeFile)}
 		n.Env = []string{keyfile.PassphraseEnvVar + "=" + strings.TrimSpace(passphrase)}
-		u.must(n.Load())
+		u.must(n.LoadConfig())
 
 		// The nodes share one disk, so a slow sync must not terminate a process.
 		u.must(n.Config.ApplyTuning("diskLimit=2m reserveMiB=1 exchange=500ms reportEvery=1s"))

@@ -206,5 +206,5 @@ func (fs CompactionBlockingFS) Create(name string, category vfs.DiskWriteCategor
 	return fs.FS.Create(name, category)
 }
 
-// MemFS returns an empty file system in memory, for tests that must not import Pebble.
-func MemFS() vfs.FS { return vfs.NewMem() }
+// NewMemFS returns an empty file system in memory, for tests that must not import Pebble.
+func NewMemFS() vfs.FS { return vfs.NewMem() }

@@ -35,7 +35,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		}
 	}
 
-	must(errors.Join(f.PublishAll(ctx), f.WaitForLists(ctx, f.Nodes()[0])))
+	must(errors.Join(f.PublishAllLists(ctx), f.WaitForLists(ctx, f.Nodes()[0])))
 	police := f.Provinces["310000"].Authorities[0]
 	nginx := startNginx(t, f, "/hutong")
 	var mirrorNodes []*nodetest.Node
@@ -45,7 +45,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		}, nginx.URL))
 
 		t.Cleanup(func() { _ = m.Stop() })
-		must(nodetest.WaitReady(ctx, m))
+		must(nodetest.WaitForReady(ctx, m))
 		mirrorNodes = append(mirrorNodes, m)
 	}
 
@@ -57,7 +57,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 			police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
 		))
 		for _, m := range mirrorNodes {
-			must(nodetest.WaitUntil(ctx, m.Name+" knows the revocation", func() (bool, error) {
+			must(nodetest.WaitFor(ctx, m.Name+" knows the revocation", func() (bool, error) {
 				v, err := m.Client.Verify(ctx, verdict.Request{Credential: code})
 				return err == nil && v.HasFinding(verdict.CredentialRevoked), err
 			}))

@@ -158,7 +158,7 @@ func assertAllLinesValid(t *testing.T, responses io.ReadCloser, lines int) {
 func TestBehindNginx(t *testing.T) {
 	f := startNodes(t, 3, config.Rate{})
 	ctx := t.Context()
-	if err := f.PublishAll(ctx); err != nil {
+	if err := f.PublishAllLists(ctx); err != nil {
 		t.Fatal(err)
 	}
 
@@ -166,13 +166,14 @@ func TestBehindNginx(t *testing.T) {
 	code, _ := police.Issue()
 	keys := filepath.Join(t.TempDir(), "li.pem")
 	certificate := trusttest.Must(login.CreateCertificate(keys, "li", 1, nodetest.Protector))
-	if err := f.Nodes()[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
+	principal := access.Principal{Name: "li", Role: access.RoleOperator}
+	if err := f.Nodes()[0].EnrolCertificate(principal, certificate); err != nil {
 		t.Fatal(err)
 	}
 
 	signingCtx := client.WithSigner(ctx, trusttest.Must(login.LoadSigner(keys, "310000", nodetest.Protector)))
 	for _, n := range f.Nodes() {
-		err := nodetest.WaitUntil(ctx, "the node knows the list and the officer", func() (bool, error) {
+		err := nodetest.WaitFor(ctx, "the node knows the list and the officer", func() (bool, error) {
 			_, err := n.Client.Federation(signingCtx, client.ByCertificate)
 			return err == nil, nil
 		})

@@ -23,7 +23,7 @@ func TestWhoseFileUnderASharedCertificate(t *testing.T) {
 	w := newIsolatedWorld(t)
 	platform := ofdtest.Identity{Key: w.SigningIssuer.Key}
 	platform.Certificate = w.CA.Certify(certs.Template{CommonName: "platform"}, platform.Key.Public())
-	trusttest.Must(0, w.Publish(t.Context(), func(l *list.List) {
+	trusttest.Must(0, w.PublishList(t.Context(), func(l *list.List) {
 		l.SubjectKeyDigest = w.key1.Digest()
 		for _, a := range l.Anchors {
 			if a.ID == w.SigningIssuer.ID || a.ID == w.OperatedIssuer.ID {

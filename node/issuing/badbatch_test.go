@@ -22,11 +22,11 @@ const farAheadNumber = 1 << 40
 
 // TestBadBatches checks that one error rejects the whole batch, with a code and the error's location.
 func TestBadBatches(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	_, firstHandle := apitest.Issue(t, w.SigningIssuer)
 	_, secondHandle := apitest.Issue(t, w.SigningIssuer)
-	number := apitest.WantProblem(t, server.Send(apitest.Request{
+	number := apitest.AssertProblem(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.BatchesPath,
 		ContentType: api.BatchMediaType,
@@ -208,7 +208,7 @@ func TestBadBatches(t *testing.T) {
 
 		before := w.RegistryState()
 		server.Log.Reset()
-		p := apitest.WantProblem(t, server.Send(c.in).Result(), c.status, c.code)
+		p := apitest.AssertProblem(t, server.Send(c.in).Result(), c.status, c.code)
 		if !strings.Contains(p.Detail, c.detail) {
 			t.Errorf("%s: detail %q, want it to name %q", c.name, p.Detail, c.detail)
 		}
@@ -227,7 +227,7 @@ func TestBadBatches(t *testing.T) {
 // revocation (also an earlier one, or another final status), lifting a suspension that does not
 // exist, and lifting a final status.
 func TestRedundantEvents(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	for _, issuer := range []*trusttest.Authority{w.SigningIssuer, w.OperatedIssuer} {
 		_, handle := apitest.Issue(t, issuer)
@@ -255,7 +255,7 @@ func TestRedundantEvents(t *testing.T) {
 				}
 				probe.Body = string(issuer.SignBatch(farAheadNumber, e))
 				response := server.Send(probe).Result()
-				number := apitest.WantProblem(t, response, http.StatusConflict, "wrong-number").Expected
+				number := apitest.AssertProblem(t, response, http.StatusConflict, "wrong-number").Expected
 				in.ContentType = api.BatchMediaType
 				in.Token = w.SigningIssuerToken
 				in.Body = string(issuer.SignBatch(number, e))

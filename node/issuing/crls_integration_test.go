@@ -25,7 +25,7 @@ import (
 // TestImportCRL checks that a CRL is appended in batches, that a repeat has no effect, that a later
 // CRL lifts a hold by omitting it, and that CRL numbers never decrease.
 func TestImportCRL(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	now := trust.TimeOf(time.Now())
 	var entries []certs.RevokedEntry
@@ -262,14 +262,14 @@ func TestImportCRL(t *testing.T) {
 		},
 	} {
 		before := w.RegistryState()
-		t.Run(c.name, func(t *testing.T) { apitest.WantProblem(t, server.Send(c.in).Result(), c.status, c.code) })
+		t.Run(c.name, func(t *testing.T) { apitest.AssertProblem(t, server.Send(c.in).Result(), c.status, c.code) })
 		if after := w.RegistryState(); after != before {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.name, after, before)
 		}
 	}
 
 	server.IssuingHandler.CRLImportMutex().Lock() // as if another import were running
-	apitest.WantProblem(t, server.Send(second).Result(), http.StatusServiceUnavailable, "busy")
+	apitest.AssertProblem(t, server.Send(second).Result(), http.StatusServiceUnavailable, "busy")
 	server.IssuingHandler.CRLImportMutex().Unlock()
 	if held, _ := server.IssuingHandler.CRLBodyQuota().Usage(); held != 0 {
 		t.Errorf("%d bytes are held after the answers, want none", held)

@@ -62,7 +62,7 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 	}))
 	defer p.Close()
 
-	w := *apitest.Open(t)
+	w := *apitest.SharedWorld(t)
 	w.Province = p
 	audit := new(lastChangeAudit)
 	server := w.NewServerWith(t, func(c *apitest.Config) { c.AuditLog = audit })
@@ -88,11 +88,11 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 		t.Errorf("the audit entry is about %q, want %q", audit.last.About, about)
 	}
 
-	apitest.WantProblem(t, server.Send(importRequest(5, now)).Result(), http.StatusConflict, "rollback")
-	apitest.WantProblem(t, server.Send(importRequest(7, now-60)).Result(), http.StatusConflict, "rollback")
+	apitest.AssertProblem(t, server.Send(importRequest(5, now)).Result(), http.StatusConflict, "rollback")
+	apitest.AssertProblem(t, server.Send(importRequest(7, now-60)).Result(), http.StatusConflict, "rollback")
 	forged := importRequest(7, now)
 	der := []byte(forged.Body)
 	der[len(der)-1] ^= 1
 	forged.Body = string(der)
-	apitest.WantProblem(t, server.Send(forged).Result(), http.StatusForbidden, "bad-signature")
+	apitest.AssertProblem(t, server.Send(forged).Result(), http.StatusForbidden, "bad-signature")
 }

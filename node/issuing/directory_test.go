@@ -22,7 +22,7 @@ func TestTrustListWithoutDownload(t *testing.T) {
 
 	w := newIsolatedWorld(t)
 	server := w.NewServer(t)
-	err := w.Publish(t.Context(), func(l *list.List) {
+	err := w.PublishList(t.Context(), func(l *list.List) {
 		for i := range brokenCount { // these are refused, because their certificates cannot be parsed
 			anchor := trusttest.BareAnchor(fmt.Sprintf("zz-%03d", i), []byte{0x30, byte(i)})
 			anchor.Name = fmt.Sprintf("第%d区 Bureau", i)
@@ -105,7 +105,7 @@ func TestTrustListWithoutDownload(t *testing.T) {
 		}
 
 		tooLong := apitest.Request{Path: "/v1/trust-lists/310000/anchors?search=" + strings.Repeat("a+", 9)}
-		apitest.WantProblem(t, server.Send(tooLong).Result(), http.StatusBadRequest, "malformed")
+		apitest.AssertProblem(t, server.Send(tooLong).Result(), http.StatusBadRequest, "malformed")
 	})
 
 	t.Run("authorities and types", func(t *testing.T) {

@@ -169,7 +169,7 @@ func TestImpliedEvents(t *testing.T) {
 		assertStatus(licenceID("J", 2), "in-doubt")
 
 		byOther := server.Send(w.lookupRequest(licenceID("J", 2), w.SigningIssuerToken)).Result()
-		apitest.WantProblem(t, byOther, http.StatusForbidden, "unknown-authority")
+		apitest.AssertProblem(t, byOther, http.StatusForbidden, "unknown-authority")
 	})
 
 	t.Run("refused with advice", func(t *testing.T) {
@@ -236,7 +236,7 @@ func TestImpliedEvents(t *testing.T) {
 
 	t.Run("a second officer across a rotation", func(t *testing.T) {
 		last := w.Registry.View().Provinces[sample.Code].List
-		err := w.Registry.PublishTrustList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+		err := w.Registry.PublishTrustList(t.Context(), w.SignList(last.Number+1, last.Digest, func(l *list.List) {
 			l.SubjectKeyDigest = w.key2.Digest()
 			l.EarlierSubjectKeys = []trust.Digest{w.key1.Digest()}
 			l.ApprovalAbove = 100
@@ -257,7 +257,7 @@ func TestImpliedEvents(t *testing.T) {
 			e.Expires = statuslog.NoExpiry
 			e.Licence = &trust.Subject{1}
 			response := server.Send(newPost(apitest.BatchesPath, noIdempotencyKey, batchOf(e))).Result()
-			apitest.WantProblem(t, response, http.StatusForbidden, "approval-required")
+			apitest.AssertProblem(t, response, http.StatusForbidden, "approval-required")
 		}
 
 		// Neither a repetition nor a first affirmation needs approval.
@@ -274,13 +274,13 @@ func TestImpliedEvents(t *testing.T) {
 				Expires:    statuslog.NoExpiry,
 			}
 			response := server.Send(newPost(apitest.BatchesPath, noIdempotencyKey, batchOf(e))).Result()
-			apitest.WantProblem(t, response, http.StatusForbidden, "approval-required")
+			apitest.AssertProblem(t, response, http.StatusForbidden, "approval-required")
 		}
 	})
 
 	t.Run("lookups under positive coverage", func(t *testing.T) {
 		last := w.Registry.View().Provinces[sample.Code].List
-		err := w.Registry.PublishTrustList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+		err := w.Registry.PublishTrustList(t.Context(), w.SignList(last.Number+1, last.Digest, func(l *list.List) {
 			l.SubjectKeyDigest = w.key2.Digest()
 			l.EarlierSubjectKeys = []trust.Digest{w.key1.Digest()}
 			for i := range l.Anchors {

@@ -81,7 +81,7 @@ func (f *fetchFixture) addAnchor(id string, template certs.Template, addresses .
 
 // startNodeAt publishes the anchors, and runs the feature on a node whose cluster has one member.
 func (f *fetchFixture) startNodeAt(member string, allow ...string) {
-	err := f.world.Publish(f.t.Context(), func(l *list.List) {
+	err := f.world.PublishList(f.t.Context(), func(l *list.List) {
 		l.Anchors = append(l.Anchors, f.anchors...)
 		slices.SortFunc(l.Anchors, func(a, b list.Anchor) int { return strings.Compare(a.ID, b.ID) })
 	})

@@ -99,10 +99,10 @@ func TestStatusOfAFile(t *testing.T) {
 		}
 	}
 
-	apitest.WantProblem(t, server.Send(lookupRequest("")).Result(), http.StatusUnauthorized, "unauthorized")
+	apitest.AssertProblem(t, server.Send(lookupRequest("")).Result(), http.StatusUnauthorized, "unauthorized")
 	revocation := eventsRequest(api.Event{File: file, Status: "revoked"})
 	for _, in := range []apitest.Request{lookupRequest(w.OperatedIssuerToken), revocation} {
-		apitest.WantProblem(t, w.newServerWithKeys(w.key2).Send(in).Result(),
+		apitest.AssertProblem(t, w.newServerWithKeys(w.key2).Send(in).Result(),
 			http.StatusServiceUnavailable, "subject-key-missing")
 	}
 
@@ -114,6 +114,6 @@ func TestStatusOfAFile(t *testing.T) {
 		{File: file, Identifier: apitest.LicenceID, Status: "revoked"},
 		{Kind: "file", Handle: "00112233445566778899aabbccddeeff", Status: "revoked"},
 	} {
-		apitest.WantProblem(t, server.Send(eventsRequest(e)).Result(), http.StatusBadRequest, "malformed")
+		apitest.AssertProblem(t, server.Send(eventsRequest(e)).Result(), http.StatusBadRequest, "malformed")
 	}
 }

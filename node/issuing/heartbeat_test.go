@@ -35,7 +35,7 @@ func (a *countingAudit) Warnings() []string { return nil }
 func TestHeartbeats(t *testing.T) {
 	w := newIsolatedWorld(t)
 	audit := new(countingAudit)
-	err := w.Publish(t.Context(), func(l *list.List) {
+	err := w.PublishList(t.Context(), func(l *list.List) {
 		for i := range l.Anchors {
 			l.Anchors[i].StatusCoverage.Interval = 3600
 		}
@@ -80,13 +80,13 @@ func TestHeartbeats(t *testing.T) {
 	operated := newHeartbeat(w.OperatedIssuerToken)
 	plain := trusttest.Must(strictjson.Marshal(selfSigned))
 	signed := trusttest.Must(selfSigned.Sign(w.SigningIssuer.StatusKey))
-	apitest.WantProblem(t, post(path, w.SigningIssuerToken, route.JSONMediaType, plain).Result(),
+	apitest.AssertProblem(t, post(path, w.SigningIssuerToken, route.JSONMediaType, plain).Result(),
 		http.StatusForbidden, "unknown-key")
 	wronglySigned := trusttest.Must(selfSigned.Sign(w.SigningIssuer.Key))
-	apitest.WantProblem(t, post(path, w.SigningIssuerToken, api.EnvelopeMediaType, wronglySigned).Result(),
+	apitest.AssertProblem(t, post(path, w.SigningIssuerToken, api.EnvelopeMediaType, wronglySigned).Result(),
 		http.StatusForbidden, "bad-signature")
 	for kind, body := range map[string][]byte{route.JSONMediaType: plain, api.EnvelopeMediaType: signed} {
-		apitest.WantProblem(t, post(path, w.OperatedIssuerToken, kind, body).Result(),
+		apitest.AssertProblem(t, post(path, w.OperatedIssuerToken, kind, body).Result(),
 			http.StatusForbidden, "forbidden")
 	}
 
@@ -149,7 +149,7 @@ func TestHeartbeats(t *testing.T) {
 // Both authorities of the province promise heartbeats and send none, so both are overdue.
 func TestLookupForOneAuthorityOmitsOtherOverdueAuthorities(t *testing.T) {
 	w := newIsolatedWorld(t)
-	err := w.Publish(t.Context(), func(l *list.List) {
+	err := w.PublishList(t.Context(), func(l *list.List) {
 		for i := range l.Anchors {
 			l.Anchors[i].StatusCoverage.Interval = 3600
 		}

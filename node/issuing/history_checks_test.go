@@ -33,7 +33,7 @@ func newValidEvents(handle trusttest.Handle, n int) (events []api.Event) {
 }
 
 func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	text, handle := w.OperatedIssuer.Issue()
 	_, other := w.OperatedIssuer.Issue()
@@ -78,7 +78,7 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 }
 
 func TestACorrectionOfAnExpiryStatesAnExpiry(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	_, handle := w.OperatedIssuer.Issue()
 	push := func(key string, e api.Event, want int, answer any) {
@@ -118,7 +118,7 @@ func TestACorrectionOfAnExpiryStatesAnExpiry(t *testing.T) {
 // Another province's cluster can log more events for a credential than the limit allows. Only that
 // credential's verdict becomes indeterminate.
 func TestAnOverlongHistoryIsUnknown(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	text, handle := w.OperatedIssuer.Issue()
 	otherText, _ := w.OperatedIssuer.Issue()

@@ -13,7 +13,7 @@ import (
 func TestNumberedRequest(t *testing.T) {
 	const handle = 84
 
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	var profile api.AuthorityProfile
 	apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/authority", Token: w.OperatedIssuerToken}), &profile)
@@ -31,16 +31,17 @@ func TestNumberedRequest(t *testing.T) {
 		}
 	}
 
-	apitest.WantProblem(t, server.Send(numberedRequest(next, http.Header{api.IdempotencyKeyHeader: {"key"}})).Result(),
+	requestWithKey := numberedRequest(next, http.Header{api.IdempotencyKeyHeader: {"key"}})
+	apitest.AssertProblem(t, server.Send(requestWithKey).Result(),
 		http.StatusBadRequest, "malformed")
-	apitest.WantProblem(t, server.Send(numberedRequest(next+1, nil)).Result(), http.StatusConflict, "wrong-number")
+	apitest.AssertProblem(t, server.Send(numberedRequest(next+1, nil)).Result(), http.StatusConflict, "wrong-number")
 	var receipt api.Receipt
 	apitest.ReadJSON(t, server.Send(numberedRequest(next, nil)), &receipt)
 	if receipt.Number != next {
 		t.Errorf("the batch has the number %d, want %d", receipt.Number, next)
 	}
 
-	p := apitest.WantProblem(t, server.Send(numberedRequest(next, nil)).Result(), http.StatusConflict, "wrong-number")
+	p := apitest.AssertProblem(t, server.Send(numberedRequest(next, nil)).Result(), http.StatusConflict, "wrong-number")
 	if p.Expected != next+1 {
 		t.Errorf("a repetition is told to use %d, want %d", p.Expected, next+1)
 	}

@@ -17,7 +17,7 @@ import (
 // TestIdempotencyKey checks that a repeat under one key counts once, that other events under it are
 // rejected, and that a rejected request does not consume its key.
 func TestIdempotencyKey(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	requestWithKeys := func(keys []string, body string) apitest.Request {
 		return apitest.Request{
@@ -100,7 +100,7 @@ func TestIdempotencyKey(t *testing.T) {
 			t.Errorf("%s: the answer repeats the key: %s", c.name, answer.Body)
 		}
 
-		apitest.WantProblem(t, answer.Result(), c.status, c.code)
+		apitest.AssertProblem(t, answer.Result(), c.status, c.code)
 	}
 
 	if after := w.RegistryState(); after != before {

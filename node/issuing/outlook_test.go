@@ -45,7 +45,7 @@ func TestProfileNamesTheObstacle(t *testing.T) {
 	assertObstacle("with a revoked certificate", w.OperatedIssuerToken, api.ObstacleCertificate)
 	assertObstacle("of another authority", w.SigningIssuerToken, "")
 
-	err := w.Publish(t.Context(), func(l *list.List) {
+	err := w.PublishList(t.Context(), func(l *list.List) {
 		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == w.SigningIssuer.ID })]
 		a.History = []list.Period{{Status: a.Status, Since: a.Since}}
 		a.Status = list.Suspended
@@ -63,7 +63,7 @@ func TestProfileNamesTheObstacle(t *testing.T) {
 
 // A preview says of each event whether it would be refused, and whether it is already in the log.
 func TestPreviewJudgesEachEventAlone(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	_, handle := w.OperatedIssuer.Issue()
 	_, full := w.OperatedIssuer.Issue()
 	effectiveAt := trust.TimeOf(time.Now()) - 100
@@ -113,7 +113,7 @@ func TestPreviewJudgesEachEventAlone(t *testing.T) {
 }
 
 func TestOnlyTheIssuerGetsADraft(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	text, handle := w.OperatedIssuer.Issue()
 	draftRequest := func(token string) apitest.Request {
@@ -141,6 +141,6 @@ func TestOnlyTheIssuerGetsADraft(t *testing.T) {
 		t.Errorf("the draft: Events[0].Subject = %v, want %v", *got.Events[0].Subject, subject)
 	}
 
-	apitest.WantProblem(t, server.Send(draftRequest(w.SigningIssuerToken)).Result(),
+	apitest.AssertProblem(t, server.Send(draftRequest(w.SigningIssuerToken)).Result(),
 		http.StatusUnprocessableEntity, "contradiction")
 }

@@ -59,7 +59,7 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	liToken := trusttest.Must(access.AddToken(file, "li", w.OperatedIssuer.Code))
 	wangToken := trusttest.Must(access.AddToken(file, "wang", w.OperatedIssuer.Code))
 	last := w.Registry.View().Provinces[sample.Code].List
-	err := w.Registry.PublishTrustList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+	err := w.Registry.PublishTrustList(t.Context(), w.SignList(last.Number+1, last.Digest, func(l *list.List) {
 		l.ApprovalAbove = 1
 	}))
 	if err != nil {
@@ -130,9 +130,9 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	apitest.ReadJSON(t, post(liToken, "/v1/status-proposals", in), &p)
 	path := "/v1/status-proposals/" + p.ID.String()
 	for _, stage := range []string{"approved", "recorded"} {
-		apitest.WantProblem(t, post(wangToken, path+"/approve", "").Result(),
+		apitest.AssertProblem(t, post(wangToken, path+"/approve", "").Result(),
 			http.StatusServiceUnavailable, "unknown-outcome")
-		apitest.WantProblem(t, post(liToken, path+"/reject", "").Result(), http.StatusConflict, "conflict")
+		apitest.AssertProblem(t, post(liToken, path+"/reject", "").Result(), http.StatusConflict, "conflict")
 		getJSON(path, &p)
 		if p.Stage != stage {
 			t.Errorf("stage = %s, want %s", p.Stage, stage)

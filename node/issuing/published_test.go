@@ -22,7 +22,7 @@ func (c waiterFunc) AwaitPublished(ctx context.Context, r consensus.Receipt) err
 // TestWaitPublished checks that the wait ends with the receipt after a confirmation, and otherwise
 // times out with a problem that includes the receipt. Either way the batch is logged once.
 func TestWaitPublished(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	var awaited consensus.Receipt
 	confirmed := w.NewServerWith(t, func(c *apitest.Config) {
 		c.IssuingConfig.PublicationWaiter = waiterFunc(func(_ context.Context, r consensus.Receipt) error {
@@ -63,7 +63,7 @@ func TestWaitPublished(t *testing.T) {
 	neverConfirmed.IssuingHandler.SetPublishTimeout(10 * time.Millisecond)
 	withoutWaiter := w.NewServer(t)
 	for _, f := range []*apitest.TestServer{neverConfirmed, withoutWaiter} {
-		p := apitest.WantProblem(t, f.Send(push).Result(), http.StatusGatewayTimeout, "not-published")
+		p := apitest.AssertProblem(t, f.Send(push).Result(), http.StatusGatewayTimeout, "not-published")
 		if p.Receipt == nil {
 			t.Fatal("the problem: Receipt is nil")
 		}
@@ -87,7 +87,7 @@ func TestWaitPublished(t *testing.T) {
 	} {
 		bad := push
 		bad.Path = "/v1/status-batches" + query
-		apitest.WantProblem(t, confirmed.Send(bad).Result(), http.StatusBadRequest, "malformed")
+		apitest.AssertProblem(t, confirmed.Send(bad).Result(), http.StatusBadRequest, "malformed")
 	}
 
 	if got := w.RegistryState(); got != before {

@@ -24,9 +24,9 @@ import (
 func TestEventsByIdentifier(t *testing.T) {
 	w := newIsolatedWorld(t)
 	server := w.newServerWithKeys(w.key1, w.key2)
-	apitest.WantProblem(t, server.Send(w.eventRequest(apitest.LicenceID, "revoked")).Result(),
+	apitest.AssertProblem(t, server.Send(w.eventRequest(apitest.LicenceID, "revoked")).Result(),
 		http.StatusConflict, "no-subject-key")
-	apitest.WantProblem(t, server.Send(w.lookupRequest(apitest.LicenceID, w.OperatedIssuerToken)).Result(),
+	apitest.AssertProblem(t, server.Send(w.lookupRequest(apitest.LicenceID, w.OperatedIssuerToken)).Result(),
 		http.StatusConflict, "no-subject-key")
 	w.publishSubjectKeys(w.key1)
 
@@ -167,8 +167,8 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 		}
 	}
 
-	apitest.WantProblem(t, server.Send(w.eventRequest(printedNumber, "revoked")).Result(),
+	apitest.AssertProblem(t, server.Send(w.eventRequest(printedNumber, "revoked")).Result(),
 		http.StatusBadRequest, "malformed")
-	apitest.WantProblem(t, server.Send(w.lookupRequest(printedNumber, w.OperatedIssuerToken)).Result(),
+	apitest.AssertProblem(t, server.Send(w.lookupRequest(printedNumber, w.OperatedIssuerToken)).Result(),
 		http.StatusBadRequest, "malformed")
 }

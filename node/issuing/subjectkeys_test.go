@@ -77,7 +77,7 @@ func (w *isolatedWorld) publishSubjectKeys(keys ...*statuslog.SubjectKey) {
 	tx := w.Registry.ReadTx()
 	last := tx.View.Provinces[sample.Code].List
 	tx.Close()
-	raw := w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+	raw := w.SignList(last.Number+1, last.Digest, func(l *list.List) {
 		l.SubjectKeyDigest = keys[0].Digest()
 		for _, earlier := range keys[1:] {
 			l.EarlierSubjectKeys = append(l.EarlierSubjectKeys, earlier.Digest())
@@ -201,7 +201,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 			"subject-key-missing",
 		},
 	} {
-		p := apitest.WantProblem(t, server.Send(test.in).Result(), test.status, test.code)
+		p := apitest.AssertProblem(t, server.Send(test.in).Result(), test.status, test.code)
 		if strings.Contains(p.Detail+p.Title, "20230000403") { // a part of apitest.LicenceID
 			t.Errorf("%s: the problem %+v repeats the identifier", test.name, p)
 		}

@@ -14,7 +14,7 @@ import (
 func TestActivity(t *testing.T) {
 	const batches = 22
 
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	for range batches {
 		_, handle := apitest.Issue(t, w.OperatedIssuer)
 		if _, err := w.SetStatus(t.Context(), w.OperatedIssuer, statuslog.StatusRevoked, handle); err != nil {

@@ -35,7 +35,7 @@ func (r waitHookReader) Changed() <-chan struct{} {
 // A reader reaches the end of the feed and waits for a change. All tokens are removed as soon as
 // the wait begins.
 func TestFeedEndsWithItsToken(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	tokens := access.NewTokens(nil) // those of the world are shared
 	tokens.Set(access.SettingsInfo{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
 	server := w.NewServerWith(t, func(c *apitest.Config) {
@@ -61,7 +61,7 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 }
 
 func TestFeedWaitsForAChange(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	_, handle := apitest.Issue(t, w.OperatedIssuer)
 	var writer sync.WaitGroup
 	defer writer.Wait()
@@ -127,7 +127,7 @@ type countingAudit struct {
 func (a *countingAudit) Add(auditlog.Entry) { a.entries++ }
 
 func TestEmptyPollsAreNotAudited(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	audit := new(countingAudit)
 	_, handle := apitest.Issue(t, w.OperatedIssuer)
 	if _, err := w.SetStatus(t.Context(), w.OperatedIssuer, statuslog.StatusRevoked, handle); err != nil {
@@ -159,7 +159,7 @@ func (busyLeader) Linearize(context.Context) error { return consensus.ErrBusy }
 // The node belongs to 310000, and cannot catch up because its leader is busy. Each request is sent
 // with a token, and then without one.
 func TestFeedRejections(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
 		c.Consistency = busyLeader{c.Consistency}
@@ -181,7 +181,8 @@ func TestFeedRejections(t *testing.T) {
 			t.Errorf("%s: status %d %s, want %d", path, got.Code, got.Body, want)
 		}
 
-		apitest.WantProblem(t, server.Send(apitest.Request{Path: "/v1/feed/" + path}).Result(), http.StatusUnauthorized,
+		withoutToken := apitest.Request{Path: "/v1/feed/" + path}
+		apitest.AssertProblem(t, server.Send(withoutToken).Result(), http.StatusUnauthorized,
 			"unauthorized")
 	}
 }
@@ -189,7 +190,7 @@ func TestFeedRejections(t *testing.T) {
 // Only the first page after a change names the authorities that have PositiveSince in the trust
 // list. A nil map means no change, and an empty map means that none is left.
 func TestFeedNamesPositiveAuthoritiesOncePerTrustList(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServerWith(t, apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost()))
 	cursor := ""
 	assertNextPagePositive := func(want map[string]trust.Time) {
@@ -206,7 +207,7 @@ func TestFeedNamesPositiveAuthoritiesOncePerTrustList(t *testing.T) {
 
 	publishPositiveSince := func(since trust.Time) {
 		last := w.Registry.View().Provinces[sample.Code].List
-		raw := w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+		raw := w.SignList(last.Number+1, last.Digest, func(l *list.List) {
 			for i := range l.Anchors {
 				if l.Anchors[i].Authority == w.OperatedIssuer.Code {
 					l.Anchors[i].StatusCoverage.PositiveSince = since

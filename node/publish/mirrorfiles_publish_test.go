@@ -36,7 +36,7 @@ func startServerForFollowers(t *testing.T, w *apitest.World, followers *[]string
 // Reading the mirror files needs a token or an address in api.followers, which by default admits
 // loopback and private addresses.
 func TestWhoMayRead(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	for _, test := range []struct {
 		followers   *[]string
 		from, token string
@@ -75,7 +75,7 @@ func TestWhoMayRead(t *testing.T) {
 // Private addresses may read the mirror files without a token. A forwarded request may do so only
 // if a trusted proxy names a private client in X-Forwarded-For.
 func TestAnUnknownProxyOpensNothing(t *testing.T) {
-	f := startServerForFollowers(t, apitest.Open(t), defaultFollowers)
+	f := startServerForFollowers(t, apitest.SharedWorld(t), defaultFollowers)
 	trusted := access.TrustedProxies{netip.MustParsePrefix("10.0.0.1/32")}
 	for _, test := range []struct {
 		from, header, value string
@@ -102,7 +102,7 @@ func TestAnUnknownProxyOpensNothing(t *testing.T) {
 // A base may be cached, but only privately if reading it needs a token. The pointer and missing
 // files may not. Each of the two servers has its own series of bases.
 func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	open := startServerForFollowers(t, w, &[]string{"0.0.0.0/0"})
 	closed := startServerForFollowers(t, w, &[]string{})
 	getAndAssertCaching := func(f *apitest.TestServer, name string, status int, cache string) []byte {
@@ -137,12 +137,12 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 }
 
 func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := httptest.NewTLSServer(startServerForFollowers(t, w, defaultFollowers))
 	defer server.Close()
 
 	pin := w.Registry.View().National.Digest
-	m := must(standalone.Open(standalone.Config{Dir: "/mirror", Pin: pin, FS: consensustest.MemFS()}))
+	m := must(standalone.Open(standalone.Config{Dir: "/mirror", Pin: pin, FS: consensustest.NewMemFS()}))
 	defer m.Close()
 
 	f := must(files.NewFollower(files.FollowerConfig{

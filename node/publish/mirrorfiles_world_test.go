@@ -184,7 +184,7 @@ func (w *world) newMirror() *testMirror {
 	r := must(standalone.Open(standalone.Config{
 		Dir:   "/mirror",
 		Pin:   w.NationalLists[0].Digest,
-		FS:    consensustest.MemFS(),
+		FS:    consensustest.NewMemFS(),
 		Clock: w.clock,
 	}))
 	w.t.Cleanup(func() { w.assertNoError(r.Close()) })

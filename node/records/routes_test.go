@@ -69,7 +69,7 @@ const usesPath = "/v1/credentials/uses"
 // TestVerdictsLeaveRecords checks that a record names the authority of the token and that a wrong
 // token is ignored.
 func TestVerdictsLeaveRecords(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	fake := &fakeRecords{}
 	f := w.NewServerWith(t, withRecords(fake))
 	text, handle := apitest.Issue(t, w.SigningIssuer)
@@ -106,7 +106,7 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 // TestUsesAccess checks that an authority sees its own credentials, the holder platform any that it
 // can name, and others none.
 func TestUsesAccess(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	fake := &fakeRecords{}
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	issuerToken := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
@@ -148,7 +148,7 @@ func TestUsesAccess(t *testing.T) {
 		fake.queries = nil
 		resp := postUses(c.token, c.body)
 		if c.status != http.StatusOK {
-			apitest.WantProblem(t, resp, c.status, c.code)
+			apitest.AssertProblem(t, resp, c.status, c.code)
 			if len(fake.queries) > 0 {
 				t.Errorf("%s: the records were asked all the same", c.who)
 			}
@@ -201,7 +201,7 @@ func TestUsesAccess(t *testing.T) {
 // TestUsesResponse checks the fields of a record, paging, and missing nodes. The values of since
 // and queriesSince are constants of the fake.
 func TestUsesResponse(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	fake := &fakeRecords{
 		missing: []string{"node-2"},
 		found: []wire.UsageRecord{{
@@ -238,7 +238,7 @@ func TestUsesResponse(t *testing.T) {
 
 // TestUsesBadRequests checks that errors do not repeat the request.
 func TestUsesBadRequests(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	f := w.NewServerWith(t, withRecords(&fakeRecords{}))
 	for body, status := range map[string]int{
 		`{}`:                  400,

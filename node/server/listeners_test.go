@@ -28,7 +28,7 @@ var loopbackSubject = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"
 // Without the key server, open connections and the watchdog's probe still work. New connections
 // work when it is back.
 func TestTLCPWithoutTheKeyServer(t *testing.T) {
-	ca := tlcpcerttest.New(t)
+	ca := tlcpcerttest.NewCA(t)
 	keyServer := keyservertest.Start(t)
 	pair := ca.Issue(t, loopbackSubject)
 

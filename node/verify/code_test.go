@@ -36,7 +36,7 @@ func viewWithCodes(w *apitest.World, patterns ...pattern.Pattern) *registry.View
 		entry.CodeStarts = append(entry.CodeStarts, pattern.Grant{Start: p.Start, Kind: p.Kind})
 	}
 
-	raw := w.TrustList(1, trust.Digest{}, func(l *list.List) { l.Codes = patterns })
+	raw := w.SignList(1, trust.Digest{}, func(l *list.List) { l.Codes = patterns })
 	local := *current.Provinces[sample.Code]
 	local.Entry = entry
 	local.List = list.Evaluate(trusttest.Must(list.Read(raw)), entry, doc.Roots).ToIndexed()
@@ -61,7 +61,7 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 		return pattern.Pattern{ID: id, Name: id, Start: start, MinLength: n, MaxLength: n, Alphabet: a, Kind: kind}
 	}
 
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	view := viewWithCodes(w,
 		newPattern("app", start, address, pattern.Hex, pattern.Live),
 		newPattern("number", "", live, pattern.Digits, pattern.Live),

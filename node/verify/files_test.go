@@ -21,7 +21,7 @@ func smallOFD(t *testing.T) []byte { return costly.OFD(t, 1, 100) }
 // TestCodesDoNotWaitForFiles checks that codes are verified while all slots for files are in use
 // and another file waits.
 func TestCodesDoNotWaitForFiles(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	for range verify.MaxFiles {
 		if err := (*server.VerifyHandler.Parts().FileQueue).Acquire(t.Context(), netip.Prefix{}); err != nil {
@@ -67,7 +67,7 @@ func TestCodesDoNotWaitForFiles(t *testing.T) {
 func TestCostlyFile(t *testing.T) {
 	const width, height, scans = 4096, 3072, 256
 
-	server := apitest.Open(t).NewServer(t)
+	server := apitest.SharedWorld(t).NewServer(t)
 	file := string(costly.ProgressiveJPEG(width, height, scans))
 	var v verdict.Verdict
 	apitest.ReadJSON(t, server.Send(apitest.Request{

@@ -24,7 +24,7 @@ import (
 
 // TestVerifyImage checks that an image of a code gets the same verdict as its text.
 func TestVerifyImage(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	codePNG := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
@@ -49,7 +49,9 @@ func TestVerifyImage(t *testing.T) {
 		{
 			"a picture in base64 in JSON",
 			route.JSONMediaType,
-			apitest.VerifyBody(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(codePNG))}),
+			apitest.VerifyRequestBody(t, verdict.Request{
+				Credential: base64.StdEncoding.EncodeToString([]byte(codePNG)),
+			}),
 			verdict.Valid,
 			"",
 		},
@@ -130,7 +132,7 @@ func encodeForm(t *testing.T, parts ...formPart) (kind, body string) {
 // TestVerifyForm checks that a form may contain a credential of any format and parameters, and
 // nothing else.
 func TestVerifyForm(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	codePNG := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
@@ -211,7 +213,7 @@ func TestVerifyForm(t *testing.T) {
 			}
 
 			request := apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: body}
-			apitest.WantProblem(t, server.Send(request).Result(), status, c.code)
+			apitest.AssertProblem(t, server.Send(request).Result(), status, c.code)
 		})
 	}
 
@@ -221,18 +223,18 @@ func TestVerifyForm(t *testing.T) {
 		{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: verify.FormType, Body: body},
 		{Method: http.MethodPost, Path: apitest.VerifyPath + "?clerk=n", ContentType: kind, Body: body},
 	} {
-		apitest.WantProblem(t, server.Send(r).Result(), http.StatusBadRequest, "malformed")
+		apitest.AssertProblem(t, server.Send(r).Result(), http.StatusBadRequest, "malformed")
 	}
 }
 
 func TestMisnamedFileInForm(t *testing.T) {
-	server := apitest.Open(t).NewServer(t)
+	server := apitest.SharedWorld(t).NewServer(t)
 	content := strings.Repeat("P", verify.MaxFormValue+1)
 	kind, body := encodeForm(t, formPart{name: "file", file: "x.ofd", value: content})
 	request := apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: body}
 	got := server.Send(request)
 
-	problem := apitest.WantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
+	problem := apitest.AssertProblem(t, got.Result(), http.StatusBadRequest, "malformed")
 	if !strings.Contains(problem.Detail, "must be named credential") {
 		t.Errorf("detail = %q, want the name of the part", problem.Detail)
 	}

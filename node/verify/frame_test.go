@@ -39,7 +39,7 @@ func jpegWithCodes(t *testing.T, texts ...string) string {
 
 // TestFrame checks that the node reports whether a camera frame shows no code, one or several.
 func TestFrame(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	one, _ := apitest.Issue(t, w.SigningIssuer)
 	other, _ := apitest.Issue(t, w.SigningIssuer)

@@ -16,7 +16,7 @@ import (
 
 // TestVerifyOFD checks that an OFD file is judged in full and that other files are rejected.
 func TestVerifyOFD(t *testing.T) {
-	server := apitest.Open(t).NewServer(t)
+	server := apitest.SharedWorld(t).NewServer(t)
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
 	signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal}}

@@ -17,7 +17,7 @@ import (
 // with an unlisted seal, or other text. Disclosures must not be cached. The script page.txtar and
 // the console's tests draw real pages.
 func TestPage(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	code, _ := apitest.Issue(t, w.SigningIssuer)
 	unlisted := string(ofdtest.NewAuthority(t, "").Specimen(t, "持证主体", "示例甲").Zip(t))
@@ -62,12 +62,12 @@ func TestPage(t *testing.T) {
 
 	for _, number := range []string{"0", "-1", "65536", "x", "1?receipt=1", "1?receipt="} {
 		response := server.Send(newPost("/pages/"+number, code))
-		apitest.WantProblem(t, response.Result(), http.StatusBadRequest, "malformed")
+		apitest.AssertProblem(t, response.Result(), http.StatusBadRequest, "malformed")
 	}
 }
 
 func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	code, _ := apitest.Issue(t, w.SigningIssuer)
 	for _, r := range []struct {

@@ -23,7 +23,7 @@ import (
 // TestVerifyText checks that parameters in the query and in JSON affect the verdict, and that a
 // long text gets a verdict too.
 func TestVerifyText(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	f := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	claims := w.SigningIssuer.Claims()
@@ -46,7 +46,7 @@ func TestVerifyText(t *testing.T) {
 			"a time in JSON",
 			"",
 			route.JSONMediaType,
-			apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: 1_577_836_800}),
+			apitest.VerifyRequestBody(t, verdict.Request{Credential: good, ValidAt: 1_577_836_800}),
 			verdict.Invalid,
 			verdict.NotYetValid,
 		},
@@ -54,7 +54,7 @@ func TestVerifyText(t *testing.T) {
 			"another holder in JSON",
 			"",
 			route.JSONMediaType,
-			apitest.VerifyBody(t, verdict.Request{Credential: named, HolderName: new("李四")}),
+			apitest.VerifyRequestBody(t, verdict.Request{Credential: named, HolderName: new("李四")}),
 			verdict.Indeterminate,
 			verdict.RequirementNotMet,
 		},
@@ -91,7 +91,7 @@ func TestVerifyText(t *testing.T) {
 // Every verification route reports a credential that does not have the required type. The Go client
 // sends the requirements for a photo without putting the holder in the URL.
 func TestRequirementsOnEveryRoute(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	f := w.NewServer(t)
 	*f.VerifyHandler.Parts().ReceiptKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 	good, _ := apitest.Issue(t, w.SigningIssuer)
@@ -146,7 +146,7 @@ func TestLocalTime(t *testing.T) {
 		want  = `"validAt":"2020-01-01T00:00:00Z"`
 	)
 
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	f := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	object := `{"credential":"` + good + `","validAt":"` + local + `"}`
@@ -170,7 +170,7 @@ func TestLocalTime(t *testing.T) {
 }
 
 func TestABlankHolderIsRefused(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	f := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	picture := string(trusttest.Must(qrcode.RenderPNG(good)))

@@ -20,10 +20,10 @@ import (
 // A request for a receipt waits for a slot in the file queue, which starts with none, and returns
 // the slot afterwards.
 func TestReceiptsQueueWithFiles(t *testing.T) {
-	server := apitest.Open(t).NewServer(t)
+	server := apitest.SharedWorld(t).NewServer(t)
 	queue := limit.NewFairQueue(0)
 	*server.VerifyHandler.Parts().FileQueue = queue
-	*server.VerifyHandler.Parts().ReceiptKeys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
+	*server.VerifyHandler.Parts().ReceiptKeys = []*sm2sig.PrivateKey{apitest.SharedWorld(t).HeadKey()}
 	from := limit.AddressGroup("192.0.2.1:1") // of httptest.NewRequest
 	status := make(chan int, 1)
 	go func() {
@@ -57,7 +57,7 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 }
 
 func TestAReceiptIsNotACredential(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	*server.VerifyHandler.Parts().ReceiptKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 	post := func(path, kind, body string, out any) {
@@ -89,7 +89,7 @@ func TestAReceiptIsNotACredential(t *testing.T) {
 
 // A later list may have dropped the key as stolen, or suspended the province.
 func TestAnOutdatedNationalListConfirmsNoReceipt(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	now := time.Now()
 	server := w.NewServerWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return now } })
 	*server.VerifyHandler.Parts().ReceiptKeys = []*sm2sig.PrivateKey{w.HeadKey()}
@@ -128,7 +128,7 @@ func (w writeHookRecorder) Write(b []byte) (int, error) {
 // The file queue's only slot must be free again by the time that the response is written, so that a
 // slow reader cannot hold it. With a cancelled context, Acquire succeeds only if the slot is free.
 func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
-	server := apitest.Open(t).NewServer(t)
+	server := apitest.SharedWorld(t).NewServer(t)
 	queue := limit.NewFairQueue(1)
 	*server.VerifyHandler.Parts().FileQueue = queue
 	cancelledCtx, cancel := context.WithCancel(t.Context())

@@ -42,7 +42,7 @@ func withLeakCheckedStream(
 	newFilter func(testing.TB) *access.AddressFilter,
 	test func(*testing.T, *batchStream),
 ) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	tokens := access.NewTokens(nil) // those of the world are shared
 	tokens.Set(access.SettingsInfo{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
 	synctest.Test(t, func(t *testing.T) {
@@ -124,7 +124,7 @@ func (s *batchStream) assertResponseLine(t *testing.T, line int, want string) {
 	}
 }
 
-func admitAll(t testing.TB) *access.AddressFilter { return apitest.AllowAll(t) }
+func admitAll(t testing.TB) *access.AddressFilter { return apitest.AllowAllAddresses(t) }
 
 // TestSlowBatchHasNoTimeLimit checks that a slow batch has no overall time limit while slots are
 // free.
@@ -285,7 +285,7 @@ func TestBatchRate(t *testing.T) {
 	const admitted = 0
 
 	limited := func(t testing.TB) *access.AddressFilter {
-		return apitest.AddressFilter(t, []string{"127.0.0.0/8"}, perSecond, burst)
+		return apitest.NewAddressFilter(t, []string{"127.0.0.0/8"}, perSecond, burst)
 	}
 
 	withLeakCheckedStream(t, limited, func(t *testing.T, s *batchStream) {
@@ -349,8 +349,8 @@ func TestBatchEviction(t *testing.T) {
 func TestBatchWithoutAFreeSlotIsRefused(t *testing.T) {
 	const totalSlots, slotsPerAddress = 0, 0
 
-	f := apitest.Open(t).NewServer(t)
+	f := apitest.SharedWorld(t).NewServer(t)
 	*f.VerifyHandler.Parts().BatchSlots = limit.NewSlots(totalSlots, slotsPerAddress)
-	apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: batchPath, Body: "a"}).Result(),
+	apitest.AssertProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: batchPath, Body: "a"}).Result(),
 		http.StatusServiceUnavailable, "busy")
 }

@@ -78,7 +78,7 @@ func TestBatchWaitsAlone(t *testing.T) {
 
 // TestFilesWaitAlone checks that files waiting for consistency do not delay other files.
 func TestFilesWaitAlone(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	synctest.Test(t, func(t *testing.T) {
 		server := w.NewServerWith(t, func(c *apitest.Config) {
 			c.RegistryReader = apitest.FixedView{View: registry.NewView(registry.View{})}

@@ -45,11 +45,11 @@ func newSampleFiles(t testing.TB, authority *ofdtest.Authority) []sampleFile {
 		{"genuine.ofd", licence.Zip(t), Intact, 1},
 		{"genuine.pdf", pdf.Data, Intact, 1},
 		{"altered.ofd", licence.WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip(t), Altered, 0},
-		{"altered.pdf", pdftest.Alter(pdf.Data), Altered, 0},
+		{"altered.pdf", pdftest.AlterPageText(pdf.Data), Altered, 0},
 		{"appended-page.pdf", pdf.AppendRevision(newPage).Data, Unconfirmed, 0},
 		{"signed-again.pdf", newSignedPDF(t, authority.Signer, forger), SignedAgain, 2},
-		{"saved-again.pdf", pdftest.Rewrite(pdf.Data), Indeterminate, 0},
-		{"weak.pdf", newSignedPDF(t, ofdtest.NewRSA(t, "Weak", 1024)), Weak, 1},
+		{"saved-again.pdf", pdftest.SimulateResave(pdf.Data), Indeterminate, 0},
+		{"weak.pdf", newSignedPDF(t, ofdtest.NewRSAIdentity(t, "Weak", 1024)), Weak, 1},
 		{"unsigned.pdf", pdftest.Document().Data, NotRead, 0},
 		{"empty.ofd", nil, NotRead, 0},
 		{"copied-seal.ofd", ofdtest.Document().Sign(t, copiedSeal).Zip(t), Invalid, 1},
@@ -120,7 +120,8 @@ func TestContainerIsOpenedOnlyOnRequest(t *testing.T) {
 func TestIncompleteChecksAreReported(t *testing.T) {
 	authority := ofdtest.NewAuthority(t, "")
 	validAfterSigning := certs.Template{CommonName: "Late", NotBefore: ofdtest.Now, NotAfter: ofdtest.NotAfter}
-	rsaMaker := ofdtest.Identity{Certificate: ofdtest.NewRSA(t, "Maker", 1024).Certificate, Key: authority.Maker.Key}
+	rsaMaker := authority.Maker
+	rsaMaker.Certificate = ofdtest.NewRSAIdentity(t, "Maker", 1024).Certificate
 	seal := ofdtest.Seal{Version: 4, Maker: rsaMaker, Signers: [][]byte{authority.Signer.Certificate.Raw}}
 	withUncheckableSeal := ofdtest.Value{Form: ofdtest.FormV4, Signer: authority.Signer, Seal: seal.Make(t)}
 

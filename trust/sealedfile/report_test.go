@@ -21,7 +21,7 @@ func TestIntegrity(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	other := ofdtest.NewRootCA(t, "Other")
 	impostor := ofdtest.Identity{Certificate: other.Certificate, Key: a.Maker.Key}
-	weak := ofdtest.NewRSA(t, "Weak", 1024)
+	weak := ofdtest.NewRSAIdentity(t, "Weak", 1024)
 	licence := a.Specimen(t)
 	extended := licence.WithFile("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
 	byOther := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: other}}
@@ -38,11 +38,11 @@ func TestIntegrity(t *testing.T) {
 		{"forged first signature", newSignedPDF(t, impostor, a.Signer), ContentAltered},
 		{"bytes after the only signature", append(newSignedPDF(t, a.Signer), "more"...), ContentUnconfirmed},
 		{"bytes after a later signature", append(newSignedPDF(t, a.Signer, other), "more"...), ContentUnconfirmed},
-		{"altered PDF", pdftest.Alter(newSignedPDF(t, a.Signer, other)), ContentAltered},
+		{"altered PDF", pdftest.AlterPageText(newSignedPDF(t, a.Signer, other)), ContentAltered},
 		{"weak", newSignedPDF(t, weak), ContentWeaklySigned},
 		// Anybody can edit a file and sign the result, so it must not get the answer of the original.
 		{"weak and signed again", newSignedPDF(t, weak, other), ContentSignedAgain},
-		{"weak and altered", pdftest.Alter(newSignedPDF(t, weak)), ContentAltered},
+		{"weak and altered", pdftest.AlterPageText(newSignedPDF(t, weak)), ContentAltered},
 		{"bytes after a weak signature", append(newSignedPDF(t, weak), "more"...), ContentUnconfirmed},
 		{"a weak later signature", newSignedPDF(t, a.Signer, weak), ContentUnconfirmed},
 		{"OFD", licence.Zip(t), ContentUnchanged},

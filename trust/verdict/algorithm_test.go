@@ -47,7 +47,7 @@ func withRSAOFDUsing(
 ) func(*world) {
 	return func(w *world) {
 		if rsaSigners[bits].RSAKey == nil {
-			rsaSigners[bits] = ofdtest.NewRSA(w.t, "registry",
+			rsaSigners[bits] = ofdtest.NewRSAIdentity(w.t, "registry",
 				bits, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
 		}
 
@@ -142,7 +142,7 @@ func TestWeakFileShowsOnlyItsSigner(t *testing.T) {
 }
 
 func TestUnsupportedRSAKeySizeIsReported(t *testing.T) {
-	signer := ofdtest.NewRSA(t, "signer", 1024)
+	signer := ofdtest.NewRSAIdentity(t, "signer", 1024)
 	for _, bits := range []int{512, 16384} {
 		n := new(big.Int).Lsh(big.NewInt(1), uint(bits-1))
 		key := &rsa.PublicKey{N: n.SetBit(n, 0, 1), E: 65537}
@@ -272,7 +272,7 @@ var algorithmRows = []verdictCase{
 	},
 	{
 		"bare RSA, altered",
-		withAffirmedRSAPDF(pdftest.Alter, bareRSA),
+		withAffirmedRSAPDF(pdftest.AlterPageText, bareRSA),
 		verdict.Invalid,
 		findingList{verdict.SignatureInvalid},
 	},

@@ -271,7 +271,7 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 	}{
 		{name: "as sealed", file: file, want: file},
 		{name: "with later bytes", file: slices.Concat(file, []byte("% later\n")), want: file, omitted: 1},
-		{name: "altered", file: pdftest.Alter(file)},
+		{name: "altered", file: pdftest.AlterPageText(file)},
 		{name: "by anybody", file: pdftest.Seal(t, pdftest.Document(), unlistedSignature()).Data},
 	} {
 		t.Run(r.name, func(t *testing.T) {

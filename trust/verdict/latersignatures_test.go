@@ -234,7 +234,7 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 // Universities seal in these orders. S is the SM2 key, R the RSA key of the same authority, and x a
 // stranger's.
 func TestOrdersOfSignatures(t *testing.T) {
-	rsa := ofdtest.NewRSA(t, "university", 2048)
+	rsa := ofdtest.NewRSAIdentity(t, "university", 2048)
 	for order, want := range map[string]verdict.Result{
 		"SSRRR": verdict.Valid,
 		"SRS":   verdict.Valid,

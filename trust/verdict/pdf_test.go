@@ -209,7 +209,7 @@ var pdfRows = func() []verdictCase {
 			findingList{verdict.IssuerNotEnrolled},
 		},
 		{"its signer is not listed, and a signed byte is altered", withPDF(noStatus, func(w *world, f pdfbuild.File) []byte {
-			return pdftest.Alter(replaceSignature(unlistedSignature)(w, f))
+			return pdftest.AlterPageText(replaceSignature(unlistedSignature)(w, f))
 		}), invalid, findingList{verdict.ContentAltered}},
 		{
 			"signed twice by its issuer",
@@ -220,13 +220,13 @@ var pdfRows = func() []verdictCase {
 		{"affirmed", withPDF(affirmed, asIssued), verdict.Valid, nil},
 		{
 			"affirmed, and a signed byte is altered",
-			withPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Alter(f.Data) }),
+			withPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.AlterPageText(f.Data) }),
 			invalid,
 			findingList{verdict.ContentAltered},
 		},
 		{
 			"affirmed, and saved again",
-			withPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Rewrite(f.Data) }),
+			withPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.SimulateResave(f.Data) }),
 			indeterminate,
 			findingList{verdict.FileRewritten},
 		},

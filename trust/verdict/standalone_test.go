@@ -96,9 +96,9 @@ func standaloneCases(t *testing.T) []standaloneCase {
 			false,
 		},
 		{"PDF", letter, indeterminate, findingList{verdict.NoListAsked}, true},
-		{"altered PDF", pdftest.Alter(letter), verdict.Invalid, findingList{verdict.ContentAltered}, false},
+		{"altered PDF", pdftest.AlterPageText(letter), verdict.Invalid, findingList{verdict.ContentAltered}, false},
 		{"forged PDF", forged, verdict.Invalid, findingList{verdict.SignatureInvalid}, false},
-		{"rewritten PDF", pdftest.Rewrite(letter), indeterminate, findingList{verdict.FileRewritten}, false},
+		{"rewritten PDF", pdftest.SimulateResave(letter), indeterminate, findingList{verdict.FileRewritten}, false},
 		{"unsigned PDF", pdftest.Document().Data, verdict.NotRead, findingList{verdict.Unsigned}, false},
 		{"app's code", []byte(appCode), indeterminate, findingList{verdict.CodeMayNeedHome}, false},
 		{

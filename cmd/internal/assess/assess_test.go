@@ -117,7 +117,7 @@ func TestAssessmentOfANodeWithoutGM(t *testing.T) {
 // The settings claim TLCP with client certificates, but the port does something else. The results
 // are those of the TLCP probes, and then of the checks that TLS and plain HTTP are rejected.
 func TestProbesDistrustSettings(t *testing.T) {
-	ca := tlcpcerttest.New(t)
+	ca := tlcpcerttest.NewCA(t)
 	subject := tlcpcert.Subject{Name: "node"}
 	pair := ca.Issue(t, subject)
 	l := listener{tlcp: &pair, requiresClientCert: true}
@@ -147,7 +147,7 @@ func TestProbesDistrustSettings(t *testing.T) {
 	assertProbeResults("anonymous clients",
 		startTLCP(trusttest.Must(owner.clientConfigFor(l)).Identity), Observed, Gap, Observed, Observed)
 	l.requiresClientCert = false
-	assertProbeResults("another pair", startTLCP(ca.Open(t, subject).Identity), Gap, Observed, Observed)
+	assertProbeResults("another pair", startTLCP(ca.IssueAndOpen(t, subject).Identity), Gap, Observed, Observed)
 	assertProbeResults("TLS", (*httptest.Server).StartTLS, Gap, Gap, Gap)
 	assertProbeResults("a filter", func(s *httptest.Server) {
 		s.Config.ConnState = func(c net.Conn, _ http.ConnState) { c.Close() }

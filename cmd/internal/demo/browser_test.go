@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { browsertest.Main(m) }
 
 // startDemo runs the demo until the test ends, and returns its last line.
 func startDemo(t *testing.T) (c ConsoleLine) {
-	browsertest.Require(t)
+	browsertest.RequireBrowser(t)
 	lines, out := io.Pipe()
 	ctx, stop := context.WithCancel(t.Context())
 	o := Options{Binary: tier.HutongBinary(t), Format: FormatJSON, Serve: true, Out: i18n.EN.NewPrinter(out)}
@@ -58,8 +58,8 @@ func startDemo(t *testing.T) (c ConsoleLine) {
 func TestFirstMinute(t *testing.T) {
 	c := startDemo(t)
 	phone := browsertest.Open(t, c.Phone)
-	phone.WaitText("#text", appCodePattern.Start)
-	phone.Audit("demo-phone")
+	phone.WaitForText("#text", appCodePattern.Start)
+	phone.AssertNoProblems("demo-phone")
 
 	var token string
 	phone.Eval(`navigator.clipboard.writeText = async (text) => { window.copied = text; }; 0`, nil)
@@ -79,16 +79,16 @@ func TestFirstMinute(t *testing.T) {
 	checkConsent(t, phone, counter, c)
 
 	counter.Press("English")
-	counter.Wait(`document.documentElement.lang === "en"`)
+	counter.WaitFor(`document.documentElement.lang === "en"`)
 	checkLicence(t, counter, c, "demo-licence-en", "Holder … Identifier")
 	phone.Navigate(newStory(Options{Out: i18n.EN.NewPrinter(io.Discard)}).withLanguage(c.Phone))
-	phone.WaitText("#copy", "Copy the code")
-	phone.Wait(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
-	phone.Audit("demo-phone-english")
+	phone.WaitForText("#copy", "Copy the code")
+	phone.WaitFor(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
+	phone.AssertNoProblems("demo-phone-english")
 	defer phone.Intercept("*/requests", http.StatusBadGateway, "{}")()
 
-	phone.WaitText("#problem", "The demo is not responding")
-	phone.Audit("demo-phone-unanswered")
+	phone.WaitForText("#problem", "The demo is not responding")
+	phone.AssertNoProblems("demo-phone-unanswered")
 }
 
 // followLink follows a link of the phone's page, in the same tab.
@@ -111,38 +111,38 @@ func checkRevoking(p *browsertest.Page, c ConsoleLine) {
 
 		checkInZhejiang := func() {
 			p.Press(text("到浙江核验", "Check it in Zhejiang"))
-			p.WaitText(".node", text("浙江", "Zhejiang"))
+			p.WaitForText(".node", text("浙江", "Zhejiang"))
 		}
 
 		followLink(p, c.Phone+"?lang="+language, text("吊销一份证照", "Revoke a licence"))
-		p.WaitText(".viewer", holderName)
-		p.Audit("demo-authority-" + language)
+		p.WaitForText(".viewer", holderName)
+		p.AssertNoProblems("demo-authority-" + language)
 		checkInZhejiang()
-		p.Wait(`document.querySelector(".verdict.ok")`)
+		p.WaitFor(`document.querySelector(".verdict.ok")`)
 
 		p.Press(text("回到签发机关", "Back to the authority"))
 		p.Press(text("吊销、注销或撤销", "Revoke, cancel or rescind"))
-		p.Wait(`audit.focus("#confirm", "")`)
+		p.WaitFor(`audit.focus("#confirm", "")`)
 		p.SendKeys(" ")
 		p.Press(text("向全国发布", "Publish nationwide"))
-		p.WaitText("h1", text("全国已吊销", "Revoked nationwide"))
+		p.WaitForText("h1", text("全国已吊销", "Revoked nationwide"))
 		checkInZhejiang()
-		p.WaitText(".verdict.no", text("吊销", "revoked"))
-		p.Audit("demo-refused-" + language)
+		p.WaitForText(".verdict.no", text("吊销", "revoked"))
+		p.AssertNoProblems("demo-refused-" + language)
 
 		p.Press(text("换一份新证照", "Start again with a new licence"))
-		p.Wait(`document.querySelector(".verdict.ok")`)
+		p.WaitFor(`document.querySelector(".verdict.ok")`)
 	}
 }
 
 func checkOtherRoles(p *browsertest.Page, c ConsoleLine) {
 	followLink(p, c.Phone, "运维人员的页面")
-	p.WaitText("nav [aria-current=page]", "运行")
-	p.WaitText("#main", "广东")
+	p.WaitForText("nav [aria-current=page]", "运行")
+	p.WaitForText("#main", "广东")
 
 	followLink(p, c.Phone, "协调方的页面")
-	p.WaitText(".tabs", "证照类型")
-	p.WaitText("#main", "浙江")
+	p.WaitForText(".tabs", "证照类型")
+	p.WaitForText("#main", "浙江")
 }
 
 // checkWhoMayEnter checks that only the demo's own page gets a session.
@@ -175,22 +175,22 @@ func checkWhoMayEnter(t *testing.T, c ConsoleLine) {
 // checkLicence shows the driving licence. The README and the manual have the pictures of these states.
 func checkLicence(t *testing.T, counter *browsertest.Page, c ConsoleLine, state, wantLabels string) {
 	uploadAtCounter(counter, c, filepath.Join(c.Documents, drivingLicenceFile))
-	counter.WaitText(".at-once", vehicleClassField)
+	counter.WaitForText(".at-once", vehicleClassField)
 	if strings.Contains(counter.Text("#result"), holderName) {
 		t.Error("the name is shown before F2")
 	}
 
-	counter.Audit(state + "-result")
+	counter.AssertNoProblems(state + "-result")
 	counter.SendKeys(kb.F2)
-	counter.WaitText(".viewer .signed", holderName)
-	counter.Wait(`document.querySelector(".viewer img").naturalWidth > 0 && !document.querySelector(".viewer .notice")`)
+	counter.WaitForText(".viewer .signed", holderName)
+	counter.WaitFor(`document.querySelector(".viewer img").naturalWidth > 0 && !document.querySelector(".viewer .notice")`)
 	var labels []string
 	counter.Eval(`[...document.querySelectorAll(".viewer dt")].map((dt) => dt.textContent)`, &labels)
 	if ends := labels[0] + " … " + labels[len(labels)-1]; ends != wantLabels {
 		t.Errorf("the fields are %q, want %s", labels, wantLabels)
 	}
 
-	counter.Audit(state)
+	counter.AssertNoProblems(state)
 }
 
 // checkLiveCodes gives the counter a picture of the phone's code, and then the text of the next code.
@@ -205,23 +205,23 @@ func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c ConsoleLin
 	}
 
 	uploadAtCounter(counter, c, file)
-	counter.Wait(`document.querySelector(".verdict.ok")`)
+	counter.WaitFor(`document.querySelector(".verdict.ok")`)
 
 	old := phone.Text("#text")
 	phone.Eval(`{ const now = Date.now; Date.now = () => now() + 31000; }`, nil)
-	phone.Wait(fmt.Sprintf(`document.querySelector("#text").textContent !== %q`, old))
+	phone.WaitFor(fmt.Sprintf(`document.querySelector("#text").textContent !== %q`, old))
 	var code string
 	phone.Press("复制动态码")
 	phone.Eval("copied", &code)
 	counter.Navigate(c.URL)
-	counter.WaitText(".account", "hall")
+	counter.WaitForText(".account", "hall")
 	counter.SendKeys(code + kb.Enter)
-	counter.Wait(`document.querySelector(".verdict.ok")`)
+	counter.WaitFor(`document.querySelector(".verdict.ok")`)
 }
 
 func uploadAtCounter(counter *browsertest.Page, c ConsoleLine, file string) {
 	counter.Navigate(c.URL)
-	counter.WaitText(".account", "hall")
+	counter.WaitForText(".account", "hall")
 	counter.Upload("#files", file)
 }
 
@@ -236,7 +236,7 @@ func checkSamples(t *testing.T, counter *browsertest.Page, c ConsoleLine) {
 		}
 
 		uploadAtCounter(counter, c, file)
-		counter.Wait(fmt.Sprintf(`document.querySelector(".verdict.%s")`,
+		counter.WaitFor(fmt.Sprintf(`document.querySelector(".verdict.%s")`,
 			map[bool]string{true: "ok", false: "no"}[s.Valid]))
 	}
 
@@ -262,17 +262,17 @@ func checkConsent(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine)
 		{"同意", "agreed", "已收到加注件"},
 	} {
 		uploadAtCounter(counter, c, filepath.Join(c.Documents, drivingLicenceFile))
-		counter.Wait(`document.querySelector(".verdict.ok")`)
+		counter.WaitFor(`document.querySelector(".verdict.ok")`)
 		counter.Press("调取加注件")
 		for _, text := range []string{serviceHallName, drivingLicenceTitle, "政务服务事项办理"} {
-			phone.WaitText(".asked", text)
+			phone.WaitForText(".asked", text)
 		}
 
-		phone.Audit("demo-phone-asked")
+		phone.AssertNoProblems("demo-phone-asked")
 		phone.Press(step.button)
-		counter.WaitText(".follow-up", step.atCounter)
-		counter.Audit("demo-copy-" + step.state)
-		phone.WaitText(".decided", "已"+step.button)
-		phone.Audit("demo-phone-" + step.state)
+		counter.WaitForText(".follow-up", step.atCounter)
+		counter.AssertNoProblems("demo-copy-" + step.state)
+		phone.WaitForText(".decided", "已"+step.button)
+		phone.AssertNoProblems("demo-phone-" + step.state)
 	}
 }

@@ -219,7 +219,7 @@ func (d *filesDemo) startFederation(ctx context.Context) error {
 		return err
 	}
 
-	if err := d.AwaitNational(ctx, 1); err != nil {
+	if err := d.WaitForNational(ctx, 1); err != nil {
 		return err
 	}
 
@@ -253,7 +253,8 @@ func (d *filesDemo) admitProvincesAndSigners() error {
 
 // awaitSync waits until every node has all trust lists, and all batches that have been acknowledged.
 func (d *filesDemo) awaitSync(ctx context.Context) error {
-	return d.Await(ctx, "to know every province", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
+	const goal = "to know every province"
+	return d.WaitForAllNodes(ctx, goal, localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
 		for i, m := range d.members {
 			state, _, err := n.ProvinceState(ctx, m.Code)
 			if err != nil {

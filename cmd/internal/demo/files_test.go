@@ -84,7 +84,7 @@ func sampleFiles(t *testing.T, crlURL string) []sampleFile {
 	letter := signedPDF(t, "letter", office)
 	var files []sampleFile
 	for name, content := range map[string][]byte{
-		"rsa.pdf":                 signedPDF(t, "rsa", ofdtest.NewRSA(t, "RSA signer", 2048)),
+		"rsa.pdf":                 signedPDF(t, "rsa", ofdtest.NewRSAIdentity(t, "RSA signer", 2048)),
 		"no-code.pdf":             letter,
 		"duplicate.pdf":           letter,
 		"seal-maker.ofd":          permit.Zip(t),
@@ -107,10 +107,10 @@ func sampleFiles(t *testing.T, crlURL string) []sampleFile {
 		)
 	}
 
-	weak := signedPDF(t, "weak", ofdtest.NewRSA(t, "Weak", 1024))
+	weak := signedPDF(t, "weak", ofdtest.NewRSAIdentity(t, "Weak", 1024))
 	tooLate := signedPDF(t, "late", newSigner("Late", ofdtest.NotBefore+1))
 	return append(files, []sampleFile{
-		{"altered.pdf", pdftest.Alter(letter), verdict.Invalid, "signature-invalid"},
+		{"altered.pdf", pdftest.AlterPageText(letter), verdict.Invalid, "signature-invalid"},
 		{
 			"altered.ofd",
 			permit.WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip(t),
@@ -257,10 +257,10 @@ func TestSignersBeyondTheLimitAffectOnlyTheirFiles(t *testing.T) {
 // TestRevokingOwnFiles goes from the printed link to the rejection in Zhejiang, for the files of two
 // authorities.
 func TestRevokingOwnFiles(t *testing.T) {
-	browsertest.Require(t)
+	browsertest.RequireBrowser(t)
 	files := []sampleFile{
 		{name: "licence.ofd", content: ofdtest.NewAuthority(t, "").Specimen(t, "持证主体", holderName).Zip(t)},
-		{name: "permit.pdf", content: signedPDF(t, "permit", ofdtest.NewRSA(t, "RSA signer", 2048))},
+		{name: "permit.pdf", content: signedPDF(t, "permit", ofdtest.NewRSAIdentity(t, "RSA signer", 2048))},
 	}
 	for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {
 		t.Run(string(language), func(t *testing.T) {
@@ -276,10 +276,10 @@ func TestRevokingOwnFiles(t *testing.T) {
 
 			p.Eval(`{ const menu = document.querySelector("#demo-file");
 				menu.selectedIndex = 1; menu.dispatchEvent(new Event("change")); }`, nil)
-			p.Wait(`document.querySelector(".verdict.ok")`)
-			p.WaitText("body", text("文件载明或演示假定", "or assumed by the demo"))
+			p.WaitFor(`document.querySelector(".verdict.ok")`)
+			p.WaitForText("body", text("文件载明或演示假定", "or assumed by the demo"))
 			p.Press(text("打印回执", "Print a receipt"))
-			p.Wait(`document.querySelector(".receipt")`)
+			p.WaitFor(`document.querySelector(".receipt")`)
 			assertPrintedReceipt(t, p, text("本演示不核实", "This demo trusts"))
 
 			p.Press(text("回到签发机关", "Back to the authority"))
@@ -288,7 +288,7 @@ func TestRevokingOwnFiles(t *testing.T) {
 			base, _, _ := strings.Cut(link, "?")
 			for page := range strings.FieldsSeq("check issue operate country services signin api") {
 				p.Navigate(base + "counter/console/" + page + ".html")
-				p.WaitText(".demo-notice", text(console.DemoNoticeZH, console.DemoNoticeEN))
+				p.WaitForText(".demo-notice", text(console.DemoNoticeZH, console.DemoNoticeEN))
 			}
 		})
 	}
@@ -298,19 +298,19 @@ func TestRevokingOwnFiles(t *testing.T) {
 func revokeOpenFile(p *browsertest.Page, language i18n.Language, format string) {
 	text := language.Pick
 	revoke := text("吊销、注销或撤销", "Revoke, cancel or rescind")
-	p.WaitText("#main", revoke)
-	p.Audit(fmt.Sprintf("own-%s-authority-%s", format, language))
+	p.WaitForText("#main", revoke)
+	p.AssertNoProblems(fmt.Sprintf("own-%s-authority-%s", format, language))
 
 	p.Press(revoke)
-	p.Wait(`audit.focus("#confirm", "")`)
+	p.WaitFor(`audit.focus("#confirm", "")`)
 	p.SendKeys(" ")
 	p.Eval(`document.querySelector("#main .button.final").click()`, nil)
-	p.WaitText("h1", text("全国已吊销", "Revoked nationwide"))
+	p.WaitForText("h1", text("全国已吊销", "Revoked nationwide"))
 
 	p.Press(text("到浙江核验", "Check it in Zhejiang"))
-	p.WaitText(".node", text("浙江", "Zhejiang"))
-	p.WaitText(".verdict.no", text("吊销", "revoked"))
-	p.Audit(fmt.Sprintf("own-%s-rejected-%s", format, language))
+	p.WaitForText(".node", text("浙江", "Zhejiang"))
+	p.WaitForText(".verdict.no", text("吊销", "revoked"))
+	p.AssertNoProblems(fmt.Sprintf("own-%s-rejected-%s", format, language))
 }
 
 // assertPrintedReceipt prints the open page, and reads the printout with Poppler.

@@ -236,7 +236,7 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 // awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject
 // key after it accepts the trust list.
 func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) error {
-	return s.Await(
+	return s.WaitForAllNodes(
 		ctx,
 		"to receive the subject key of "+string(m.Code),
 		propagationTimeout,

@@ -18,11 +18,11 @@ import (
 // The server requires a TLCP client certificate. A request succeeds only if the profile names both
 // that server and its CA.
 func TestProfileSelectsTLCP(t *testing.T) {
-	ca := tlcpcerttest.New(t)
+	ca := tlcpcerttest.NewCA(t)
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	s.Listener = tlcp.NewListener(
 		s.Listener,
-		ca.Open(t, tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}).ServerConfig(true),
+		ca.IssueAndOpen(t, tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}).ServerConfig(true),
 	)
 	s.Start()
 	defer s.Close()
@@ -36,7 +36,7 @@ func TestProfileSelectsTLCP(t *testing.T) {
 	}{
 		"its own node": {address, ca.PEM(), true},
 		"another node": {"https://127.0.0.1:1", ca.PEM(), false},
-		"another CA":   {address, tlcpcerttest.New(t).PEM(), false},
+		"another CA":   {address, tlcpcerttest.NewCA(t).PEM(), false},
 	} {
 		Configure(
 			connect.Config{

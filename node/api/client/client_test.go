@@ -163,7 +163,7 @@ func TestClient(t *testing.T) {
 	tx := p.Registry.ReadTx()
 	list := tx.View.Provinces[sample.Code].List
 	_ = tx.Close()
-	raw = p.TrustList(list.Number+1, list.Digest, nil)
+	raw = p.SignList(list.Number+1, list.Digest, nil)
 	if accepted, err = c.PublishTrustList(ctx, raw); err != nil || accepted.Number != 2 {
 		t.Errorf("PublishTrustList = %+v, %v, want number 2", accepted, err)
 	}

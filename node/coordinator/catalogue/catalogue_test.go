@@ -19,7 +19,7 @@ import (
 func TestMain(m *testing.M) { apitest.Main(m) }
 
 func TestRoute(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	f := w.NewServerWith(t, apitest.WithFeature(t, Feature(), w.NewFeatureHost()))
 	getTypes := func(query string) (got api.CredentialTypes, tag string) {
 		sent := f.Send(apitest.Request{Path: "/v1/credential-types" + query})
@@ -44,10 +44,10 @@ func TestRoute(t *testing.T) {
 		t.Errorf("without issuers = %+v, want only the catalogue", names)
 	}
 
-	apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/credential-types?issuers=x"}).Result(), 400, "malformed")
+	apitest.AssertProblem(t, f.Send(apitest.Request{Path: "/v1/credential-types?issuers=x"}).Result(), 400, "malformed")
 
 	const added = "11990000000000001G777"
-	err := w.Publish(t.Context(), func(l *list.List) {
+	err := w.PublishList(t.Context(), func(l *list.List) {
 		for i := range l.Anchors {
 			if a := &l.Anchors[i]; a.HasRole(list.RoleIssuer) {
 				a.CredentialTypes = append(slices.Clone(a.CredentialTypes), added)

@@ -48,7 +48,7 @@ func startCountry(t *testing.T, ctx context.Context) *country {
 	})
 	c := &country{f, t, ctx, f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[shanghai]}
 	addNamedAnchor(f.Provinces[centre], "mps", "公安部")
-	c.assertNoError(f.PublishAll(ctx))
+	c.assertNoError(f.PublishAllLists(ctx))
 	for _, code := range []trust.Province{centre, shanghai, zhejiang} {
 		c.waitForLatestList(c.observer, code)
 	}
@@ -79,7 +79,7 @@ func (c *country) waitForChanges(
 ) (got api.CountryChanges) {
 	c.t.Helper()
 	var last error
-	err := nodetest.WaitUntil(c.ctx, "the changes", func() (bool, error) {
+	err := nodetest.WaitFor(c.ctx, "the changes", func() (bool, error) {
 		got, last = n.Client.CountryChanges(c.ctx, code)
 		return last == nil && done(got), nil
 	})
@@ -109,7 +109,7 @@ func (c *country) publishAndExamine(change func(police *list.Anchor)) api.Countr
 		change(police)
 	}
 
-	c.assertNoError(c.Publish(c.ctx, l))
+	c.assertNoError(c.PublishList(c.ctx, l))
 	return c.waitForLatestList(c.observer, shanghai)
 }
 
@@ -197,7 +197,7 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 			t.Errorf("the metrics are missing %s: %v", want, err)
 		}
 
-		c.assertNoError(nodetest.WaitUntil(c.ctx, "the warning is due", func() (bool, error) {
+		c.assertNoError(nodetest.WaitFor(c.ctx, "the warning is due", func() (bool, error) {
 			state, err := c.observer.Client.FetchRaw(c.ctx, "/v1/country")
 			return strings.Contains(string(state), "名称“公安部”"), err
 		}))
@@ -225,7 +225,7 @@ func TestRemovedAnchorStaysInTheHistory(t *testing.T) {
 		p := c.Provinces[centre]
 		first := p.Lists[0].Anchors
 		addNamedAnchor(p, "fake", "浙江省公安厅")
-		c.assertNoError(c.Publish(c.ctx, p.DraftList()))
+		c.assertNoError(c.PublishList(c.ctx, p.DraftList()))
 		c.waitForLatestList(c.observer, centre)
 		c.assertNoError(c.observer.Stop())
 		for range 30 {

@@ -61,7 +61,7 @@ func TestDeltaCRLs(t *testing.T) {
 	const partitions = 6
 	n := w.f.Nodes()[0]
 	operator := trusttest.Must(n.AddOperator("operator"))
-	w.must(nodetest.WaitUntil(w.ctx, "the node knows the token", func() (bool, error) {
+	w.must(nodetest.WaitFor(w.ctx, "the node knows the token", func() (bool, error) {
 		_, err := n.Client.Federation(w.ctx, operator)
 		return err == nil, nil
 	}))

@@ -112,7 +112,7 @@ func (w *world) addAnchor(id string, point ...string) *certs.Certificate {
 func (w *world) publishTrustList() {
 	l := w.f.Provinces[home].DraftList()
 	l.ApprovalAbove = 1 // CRLs need no second officer
-	w.must(w.f.Publish(w.ctx, l))
+	w.must(w.f.PublishList(w.ctx, l))
 }
 
 func (w *world) follower() *nodetest.Node {
@@ -131,7 +131,7 @@ const noCRLFinding verdict.Finding = ""
 func (w *world) waitForVerdict(id string, result verdict.Result, code verdict.Finding) {
 	w.Helper()
 	var last *verdict.Verdict
-	err := nodetest.WaitUntil(w.ctx, "the verdict", func() (_ bool, err error) {
+	err := nodetest.WaitFor(w.ctx, "the verdict", func() (_ bool, err error) {
 		last, err = w.foreignNode().Client.Verify(w.ctx, verdict.Request{Credential: w.licences[id]})
 		return err == nil &&
 			last.Result == result &&
@@ -148,7 +148,7 @@ func (w *world) waitForVerdict(id string, result verdict.Result, code verdict.Fi
 func (w *world) waitForFetches(n *nodetest.Node, partitions int) map[string]api.CRLPartition {
 	w.Helper()
 	byAnchor := map[string]api.CRLPartition{}
-	w.must(nodetest.WaitUntil(w.ctx, "the fetches", func() (bool, error) {
+	w.must(nodetest.WaitFor(w.ctx, "the fetches", func() (bool, error) {
 		state, err := n.Client.CRLs(w.ctx)
 		done := err == nil && state.Leader != "" && len(state.Partitions) == partitions
 		for _, p := range state.Partitions {
@@ -269,7 +269,7 @@ func TestSlapd(t *testing.T) {
 	}
 
 	operator := trusttest.Must(n.AddOperator("operator"))
-	w.must(nodetest.WaitUntil(w.ctx, "the node knows the token", func() (bool, error) {
+	w.must(nodetest.WaitFor(w.ctx, "the node knows the token", func() (bool, error) {
 		_, err := n.Client.Federation(w.ctx, operator)
 		return err == nil, nil
 	}))

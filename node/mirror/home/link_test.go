@@ -95,7 +95,7 @@ func startNodeAndMirror(t *testing.T, ctx context.Context) *mirrorFixture {
 
 	assertNoError(t, err)
 	t.Cleanup(func() { assertNoError(t, c.mirror.Stop(), log.Close()) })
-	assertNoError(t, nodetest.WaitReady(ctx, c.mirror))
+	assertNoError(t, nodetest.WaitForReady(ctx, c.mirror))
 	return c
 }
 
@@ -171,7 +171,7 @@ func (c *mirrorFixture) assertRelaysWithoutStoring(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "hall.pem")
 	certificate := trusttest.Must(login.CreateCertificate(file, "hall", 1, nodetest.Protector))
 	requester := access.Principal{Name: "hall", Role: access.RoleRequester, Office: office.Code}
-	assertNoError(t, c.node.Enrol(requester, certificate))
+	assertNoError(t, c.node.EnrolCertificate(requester, certificate))
 	signing := client.WithSigner(c.ctx, trusttest.Must(login.LoadSigner(file, province, nodetest.Protector)))
 	secrets := []string{holder, purpose, c.licenceID, office.Token}
 	for _, token := range []string{office.Token, client.ByCertificate} {
@@ -253,7 +253,7 @@ func (c *mirrorFixture) assertLiveCodeWorksInSession(t *testing.T) {
 
 func (c *mirrorFixture) assertNodeReportsMirrorHealth(t *testing.T) {
 	trusttest.Must(c.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "xuhui", Region: "310104"}))
-	assertNoError(t, nodetest.WaitUntil(c.ctx, "one mirror is current and one never heard of", func() (bool, error) {
+	assertNoError(t, nodetest.WaitFor(c.ctx, "one mirror is current and one never heard of", func() (bool, error) {
 		state, err := c.node.Client.Node(c.ctx)
 		m := state.Mirrors
 		return len(m) == 2 &&
@@ -280,7 +280,7 @@ const keysPresent, keysAbsent = true, false
 // holder's file and by its disk.
 func (c *mirrorFixture) waitForSubjectKeys(t *testing.T, wantKeys bool) {
 	t.Helper()
-	assertNoError(t, nodetest.WaitUntil(c.ctx, "the subject keys follow the operator's choice", func() (bool, error) {
+	assertNoError(t, nodetest.WaitFor(c.ctx, "the subject keys follow the operator's choice", func() (bool, error) {
 		v, err := c.mirror.Client.Verify(c.ctx, verdict.Request{Credential: string(c.file)})
 		stored, _ := os.ReadDir(filepath.Join(c.mirror.DataDir(), subjectkeys.DirName))
 		if err != nil || wantKeys {
@@ -336,7 +336,7 @@ func (c *mirrorFixture) assertRecordsSurviveNodeOutage(t *testing.T) {
 
 	assertNoError(t, c.node.Start())
 	var uses api.UsagePage
-	assertNoError(t, nodetest.WaitUntil(c.ctx, "the record arrives", func() (done bool, err error) {
+	assertNoError(t, nodetest.WaitFor(c.ctx, "the record arrives", func() (done bool, err error) {
 		uses, err = c.node.Client.UsageRecords(c.ctx, police.Token, api.UsageRequest{
 			Handle: hex.EncodeToString(claims.Handle[:]),
 		})
@@ -391,7 +391,7 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 
 		assertNoError(
 			t,
-			nodetest.WaitUntil(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
+			nodetest.WaitFor(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
 				state, err := f.Nodes()[1].Client.Node(ctx)
 				return len(state.Mirrors) == 1 &&
 					state.Mirrors[0].Health == api.MirrorBehind &&

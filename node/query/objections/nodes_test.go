@@ -50,7 +50,7 @@ func TestAcrossProvinces(t *testing.T) {
 
 		waitForState := func(want api.ObjectionState, call func() (api.Objection, error)) (o api.Objection) {
 			t.Helper()
-			assertNoError(nodetest.WaitUntil(ctx, string(want), func() (_ bool, err error) {
+			assertNoError(nodetest.WaitFor(ctx, string(want), func() (_ bool, err error) {
 				o, err = call()
 				return o.State == want, err
 			}))
@@ -78,7 +78,7 @@ func TestAcrossProvinces(t *testing.T) {
 			})
 
 			waitForState(d.State, func() (api.Objection, error) { return filer.Find(ctx, filed) })
-			assertNoError(nodetest.WaitUntil(ctx, "上海 says "+result, func() (bool, error) {
+			assertNoError(nodetest.WaitFor(ctx, "上海 says "+result, func() (bool, error) {
 				v, err := filingNode.Client.Verify(ctx, verdict.Request{Credential: string(file)})
 				return err == nil && string(v.Result) == result && v.DisputedSince.IsZero() != disputed, err
 			}))
@@ -91,7 +91,7 @@ func TestAcrossProvinces(t *testing.T) {
 		setApprovalThreshold := func(above uint32) {
 			draft := f.Provinces[home.Province].DraftList()
 			draft.ApprovalAbove = above
-			assertNoError(f.Publish(ctx, draft))
+			assertNoError(f.PublishList(ctx, draft))
 		}
 
 		setApprovalThreshold(1) // superseding now needs a second officer

@@ -35,7 +35,7 @@ func withSharing(c *apitest.Config) {
 // Both sharing interfaces report the result and the reasons of /v1/verify, with a result code of
 // their own. The table has two digits for each file: the code of GB/T 36906, and that of CertShare.
 func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServerWith(t, withSharing)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	for file, results := range map[string]string{
@@ -70,7 +70,7 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 // The message gives the name in a self-signed certificate as unconfirmed, and removes punctuation
 // with which the name could pose as a result.
 func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServerWith(t, withSharing)
 	key := trusttest.NewKey()
 	name := certs.Template{CommonName: "某局”；[valid]", NotBefore: 1, NotAfter: 2}
@@ -99,7 +99,7 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 // A newline is appended to a sealed PDF. However the file is sent, the response reports the change
 // and the number of sealed bytes.
 func TestChangedPDF(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServerWith(t, withSharing)
 	by := ofdtest.Value{Signer: ofdtest.Identity{Certificate: w.SigningIssuer.Certificate, Key: w.SigningIssuer.Key}}
 	sealed := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: by}).Data
@@ -131,7 +131,7 @@ func TestChangedPDF(t *testing.T) {
 // Each file contains a valid code, but could show a person something else. If its verdict is valid,
 // the verdict also says that only a part was judged.
 func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServerWith(t, withSharing)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	picture := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
@@ -178,9 +178,9 @@ func TestSharingRefusesInItsDialect(t *testing.T) {
 	const unauthorized, malformed, rateLimited = "1", "4", "16"
 	const perSecond, burst = 0.001, 3
 
-	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+	server := apitest.SharedWorld(t).NewServerWith(t, func(c *apitest.Config) {
 		withSharing(c)
-		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0", "::/0"}, perSecond, burst)
+		c.AddressFilter = apitest.NewAddressFilter(t, []string{"0.0.0.0/0", "::/0"}, perSecond, burst)
 	})
 
 	for _, c := range []struct {
@@ -205,7 +205,7 @@ func TestSharingRefusesInItsDialect(t *testing.T) {
 }
 
 func TestHugePDFIsRefusedUnread(t *testing.T) {
-	server := apitest.Open(t).NewServerWith(t, withSharing)
+	server := apitest.SharedWorld(t).NewServerWith(t, withSharing)
 	for _, c := range []struct{ path, kind, want string }{
 		{apitest.VerifyPath, formats.PDFType, `"code":"too-large"`},
 		{apitest.VerifyPath, "multipart/form-data; boundary=b", `"code":"too-large"`},

@@ -21,7 +21,7 @@ func TestReloadKeepsOldCertificateUntilNewFilesAreValid(t *testing.T) {
 			KeyFile:  filepath.Join(dir, "k.pem"),
 			Logger:   slog.New(slog.DiscardHandler),
 		}
-		if err := httpstest.Write(cfg.CertFile, cfg.KeyFile, "first"); err != nil {
+		if err := httpstest.WriteCertificate(cfg.CertFile, cfg.KeyFile, "first"); err != nil {
 			t.Fatal(err)
 		}
 
@@ -30,8 +30,8 @@ func TestReloadKeepsOldCertificateUntilNewFilesAreValid(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		second, secondKey := httpstest.New("second", time.Now())
-		expired, expiredKey := httpstest.New("expired", time.Now().Add(-2*httpstest.Lifetime))
+		second, secondKey := httpstest.NewCertificate("second", time.Now())
+		expired, expiredKey := httpstest.NewCertificate("expired", time.Now().Add(-2*httpstest.Lifetime))
 		for _, step := range []struct {
 			name             string
 			certificate, key []byte

@@ -21,7 +21,7 @@ import (
 // is loaded.
 func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca := tlcpcerttest.New(t)
+		ca := tlcpcerttest.NewCA(t)
 		s := tlcpcert.Subject{Name: "server"}
 		paths := ca.Issue(t, s)
 		reloader := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: paths, LoadKey: tlcpcerttest.LoadKey}))
@@ -68,7 +68,7 @@ func TestReload(t *testing.T) {
 // A changed CA file is used only once the signed main file lists its new digest.
 func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca := tlcpcerttest.New(t)
+		ca := tlcpcerttest.NewCA(t)
 		key := trusttest.NewKey()
 		main := filepath.Join(t.TempDir(), "node.yaml")
 		writeFile := func(path string, text []byte) []byte {
@@ -97,7 +97,7 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 		}))
 		reloader := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca.File}, FileVerifier: v}))
 		old := reloader.CAPool()
-		writeFile(ca.File, append(ca.PEM(), tlcpcerttest.New(t).PEM()...))
+		writeFile(ca.File, append(ca.PEM(), tlcpcerttest.NewCA(t).PEM()...))
 		if reloader.CAPool() != old {
 			t.Error("an unsigned CA file is in use")
 		}
@@ -111,7 +111,7 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 
 func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca := tlcpcerttest.New(t)
+		ca := tlcpcerttest.NewCA(t)
 		s := tlcpcert.Subject{Name: "server"}
 		keyServerDown := false
 		paths := ca.Issue(t, s)

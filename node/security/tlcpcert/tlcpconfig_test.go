@@ -40,7 +40,7 @@ func TestFloodOfHandshakesLocksNobodyElseOut(t *testing.T) {
 	const floodingHost, otherHost = 1, 2
 	const requireClientCert = false
 	synctest.Test(t, func(t *testing.T) {
-		f := tlcpcerttest.New(t).Open(t, tlcpcert.Subject{Name: "server"})
+		f := tlcpcerttest.NewCA(t).IssueAndOpen(t, tlcpcert.Subject{Name: "server"})
 		id := f.Identity()
 		server := f.ServerConfig(requireClientCert)
 		id.SignKey = sm2sig.NewRemote(id.SignKey.Public(), slowKey{key: id.SignKey, busy: make(chan struct{}, 1)})

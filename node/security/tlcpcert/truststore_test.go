@@ -25,7 +25,7 @@ func mustWrite(t testing.TB, path string, text []byte) {
 }
 
 func TestRevokedKeysInACAFile(t *testing.T) {
-	ca := tlcpcerttest.New(t)
+	ca := tlcpcerttest.NewCA(t)
 	keys := []trust.KeyID{{1}, {0xab}}
 	good := trusttest.Must(tlcpcert.AppendRevokedKeys(bytes.TrimSpace(ca.PEM()), slices.Concat(keys, keys)))
 	for name, c := range map[string]struct {
@@ -35,7 +35,7 @@ func TestRevokedKeysInACAFile(t *testing.T) {
 		"as written":     {good, true},
 		"revoked again":  {trusttest.Must(tlcpcert.AppendRevokedKeys(good, keys)), true},
 		"with CR LF":     {bytes.ReplaceAll(good, []byte("\n"), []byte("\r\n")), true},
-		"before a CA":    {slices.Concat(good, tlcpcerttest.New(t).PEM()), true},
+		"before a CA":    {slices.Concat(good, tlcpcerttest.NewCA(t).PEM()), true},
 		"cut in a block": {good[:len(good)-10], false},
 		"a short id":     {bytes.Replace(good, []byte("\nab0000"), []byte("\nab"), 1), false},
 		"without a CA":   {good[len(ca.PEM()):], false},
@@ -62,7 +62,7 @@ func TestRevokedKeysInACAFile(t *testing.T) {
 func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 	const peerIsServer = false
 	synctest.Test(t, func(t *testing.T) {
-		ca := tlcpcerttest.New(t)
+		ca := tlcpcerttest.NewCA(t)
 		cfg := tlcpcert.Config{Paths: ca.Issue(t, tlcpcert.Subject{Name: "server"}), LoadKey: tlcpcerttest.LoadKey}
 		f := trusttest.Must(tlcpcert.Open(cfg))
 		localIdentity := f.Identity()
@@ -92,7 +92,7 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 }
 
 func FuzzRevoke(f *testing.F) {
-	ca := tlcpcerttest.New(f)
+	ca := tlcpcerttest.NewCA(f)
 	f.Add(trusttest.Must(tlcpcert.AppendRevokedKeys(ca.PEM(), []trust.KeyID{{1}})))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		text, err := tlcpcert.AppendRevokedKeys(text, []trust.KeyID{{2}})

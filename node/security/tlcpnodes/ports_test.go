@@ -38,8 +38,8 @@ func TestCluster(t *testing.T) {
 		Dir:        t.TempDir(),
 		Clusters:   []nodetest.ClusterPlan{{Province: "310000", NodeCount: 2, TLCP: true}},
 	}))
-	ca := tlcpcerttest.New(t)
-	other := tlcpcerttest.New(t)
+	ca := tlcpcerttest.NewCA(t)
+	other := tlcpcerttest.NewCA(t)
 
 	// A node of the other CA trusts both CAs, so only its peer can reject the handshake.
 	if err := os.WriteFile(other.File, append(other.PEM(), ca.PEM()...), 0o600); err != nil {
@@ -47,7 +47,7 @@ func TestCluster(t *testing.T) {
 	}
 
 	withIdentity := func(ca *tlcpcerttest.CA, p trust.Province, id string) func(*raftport.Config) {
-		files := ca.Open(t, tlcpnodes.NodeSubject(p, id))
+		files := ca.IssueAndOpen(t, tlcpnodes.NodeSubject(p, id))
 		return func(c *raftport.Config) { c.SecureChannel = &tlcpnodes.ClusterChannel{Reloader: files} }
 	}
 
@@ -105,7 +105,7 @@ func (r *transcript) waitForText(t *testing.T, text string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	err := nodetest.WaitUntil(ctx, text, func() (bool, error) { return strings.Contains(r.String(), text), nil })
+	err := nodetest.WaitFor(ctx, text, func() (bool, error) { return strings.Contains(r.String(), text), nil })
 	if err != nil {
 		t.Errorf("%v; got %s", err, r)
 	}

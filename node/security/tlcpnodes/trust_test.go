@@ -57,7 +57,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 
 	shanghai := newCAUnder(w.Root, w.Admit(sh).Entry.NameZH)
 	zhejiang := newCAUnder(w.Root, w.Admit(zj).Entry.NameZH)
-	externalCA := tlcpcerttest.New(t)
+	externalCA := tlcpcerttest.NewCA(t)
 	list := w.NextNational(nil)
 	node := NodeSubject(sh, "n1")
 	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: externalCA.File}}, zj, "",
@@ -80,7 +80,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	assertTrusted("a pair of its province", good, now)
 	assertTrusted("a pair of the configured CA", issuePeerPair(externalCA.CA, node), now)
 	assertRejected("an expired pair", good, now.AddDate(3, 0, 0), "not in force")
-	assertRejected("a pair of an unknown CA", issuePeerPair(tlcpcerttest.New(t).CA, node), now, "no path")
+	assertRejected("a pair of an unknown CA", issuePeerPair(tlcpcerttest.NewCA(t).CA, node), now, "no path")
 	assertRejected("a pair of another province's CA", issuePeerPair(zhejiang, node), now, "no path")
 	disguised := issuePeerPair(newCAUnder(asCA(zhejiang), w.Provinces[sh].Entry.NameZH), node)
 	disguised.Chain = append(disguised.Chain, zhejiang.Certificate)
@@ -115,7 +115,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 		}
 	}
 
-	list = w.NextNational(func(l *national.List) { l.Roots = [][]byte{tlcpcerttest.New(t).Certificate.Raw} })
+	list = w.NextNational(func(l *national.List) { l.Roots = [][]byte{tlcpcerttest.NewCA(t).Certificate.Raw} })
 	assertRejected("a pair under a dropped root", good, now, "no path")
 	list = w.NextNational(func(l *national.List) { l.Provinces[0].Status = national.Suspended })
 	assertTrusted("a suspended province as the server", issuePeerPair(externalCA.CA, node), now)
@@ -134,7 +134,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 // OpenCluster accepts the local pair only for the province, the node and the CA for which it was
 // issued.
 func TestOpenChecksTheLocalPair(t *testing.T) {
-	ca := tlcpcerttest.New(t)
+	ca := tlcpcerttest.NewCA(t)
 	cfg := tlcpcert.Config{Paths: ca.Issue(t, NodeSubject("310000", "n1")), LoadKey: tlcpcerttest.LoadKey}
 	for _, c := range []struct {
 		own      trust.Province
@@ -144,7 +144,7 @@ func TestOpenChecksTheLocalPair(t *testing.T) {
 		{"310000", "n1", ca.File, true},
 		{"310000", "n2", ca.File, false},
 		{"330000", "n1", ca.File, false},
-		{"310000", "n1", tlcpcerttest.New(t).File, false},
+		{"310000", "n1", tlcpcerttest.NewCA(t).File, false},
 	} {
 		cfg.CA = c.ca
 		if _, err := OpenCluster(cfg, c.own, c.node); (err == nil) != c.ok {
@@ -154,7 +154,7 @@ func TestOpenChecksTheLocalPair(t *testing.T) {
 }
 
 func FuzzNodeName(f *testing.F) {
-	good := issuePeerPair(tlcpcerttest.New(f).CA, NodeSubject("310000", "n1"))
+	good := issuePeerPair(tlcpcerttest.NewCA(f).CA, NodeSubject("310000", "n1"))
 	f.Add(good.SignCert.RawSubject)
 	f.Fuzz(func(t *testing.T, name []byte) {
 		sign := *good.SignCert
@@ -211,7 +211,7 @@ func (absentKeyServer) Sign([]byte) ([]byte, error) { return nil, sm2sig.ErrUnav
 // An unavailable key server must not look like a rejected handshake, because operators are told to
 // replace a rejected node.
 func TestAbsentKeysAreNotARejection(t *testing.T) {
-	c := &ClusterChannel{tlcpcerttest.New(t).Open(t, NodeSubject("310000", "n1"))}
+	c := &ClusterChannel{tlcpcerttest.NewCA(t).IssueAndOpen(t, NodeSubject("310000", "n1"))}
 	c.Identity().SignKey = sm2sig.NewRemote(c.Identity().SignKey.Public(), absentKeyServer{})
 	a, b := net.Pipe()
 	server := make(chan error)

@@ -10,24 +10,24 @@ import (
 )
 
 func TestAPIReference(t *testing.T) {
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}})
-	p := browsertest.Open(t, browsertest.URL(f.Nodes()[0], "api.html#post-verify"))
-	p.WaitText("details[open]", "application/ofd")
-	p.WaitText("details[open] summary", "（稳定）")
-	p.WaitText("details[open]", "The time at which to judge the credential.")
+	f := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}})
+	p := browsertest.Open(t, browsertest.ConsoleURL(f.Nodes()[0], "api.html#post-verify"))
+	p.WaitForText("details[open]", "application/ofd")
+	p.WaitForText("details[open] summary", "（稳定）")
+	p.WaitForText("details[open]", "The time at which to judge the credential.")
 
 	// Every operation and type has an entry, and every link leads to one.
-	p.Wait(`await fetch("/v1/openapi.json").then((r) => r.json()).then((d) => d.openapi === "3.1.0" &&
+	p.WaitFor(`await fetch("/v1/openapi.json").then((r) => r.json()).then((d) => d.openapi === "3.1.0" &&
 		new Set([...document.querySelectorAll("details")].map((e) => e.id)).size ===
 		Object.values(d.paths).flatMap(Object.keys).length + Object.keys(d.components.schemas).length)`)
-	p.Wait(`[...document.querySelectorAll("details a")].every((a) => document.querySelector(a.hash))`)
+	p.WaitFor(`[...document.querySelectorAll("details a")].every((a) => document.querySelector(a.hash))`)
 
 	p.Fill("#filter", "no such thing")
-	p.WaitText("#nothing", "没有找到")
+	p.WaitForText("#nothing", "没有找到")
 	p.Fill("#filter", "/v1/status-")
 	p.Press("POST /v1/status-batches")
-	p.WaitText("details[open]", "Idempotency-Key")
+	p.WaitForText("details[open]", "Idempotency-Key")
 	p.Press("Events")
-	p.WaitText("#Events[open]", "authority")
-	p.Audit("api")
+	p.WaitForText("#Events[open]", "authority")
+	p.AssertNoProblems("api")
 }

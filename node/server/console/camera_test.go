@@ -71,7 +71,7 @@ func TestCamera(t *testing.T) {
 	c := startCounter(t)
 	runWithCamera := func(name string, test func(*testing.T, *browsertest.Page)) {
 		t.Run(name, func(t *testing.T) {
-			p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.PreloadScript(cameraScript))
+			p := browsertest.Open(t, browsertest.ConsoleURL(c.node, ""), browsertest.PreloadScript(cameraScript))
 			p.SetCameraImage(newCameraImage())
 			test(t, p)
 		})
@@ -86,26 +86,26 @@ func (c *counter) testCameraReads(t *testing.T, p *browsertest.Page) {
 	p.Eval(noonScript(), nil)
 	p.AllowCamera()
 	p.Press("摄像头扫码")
-	p.Wait(`sent.length >= 3 && mostOpen === 1 && sent.every(({ path }) => path === "verify/frame")`)
-	p.WaitText(".log", "今天 0 次")
-	browsertest.Only(t, "film a code", browsertest.Chromium, browsertest.Chromium87)
+	p.WaitFor(`sent.length >= 3 && mostOpen === 1 && sent.every(({ path }) => path === "verify/frame")`)
+	p.WaitForText(".log", "今天 0 次")
+	browsertest.SkipUnlessSupported(t, "film a code", browsertest.Chromium, browsertest.Chromium87)
 	p.SendKeys(kb.Escape)
-	p.Wait(cameraIsOff)
+	p.WaitFor(cameraIsOff)
 
 	p.SetCameraImage(newCameraImage(c.valid, c.revoked))
 	p.Press("摄像头扫码")
-	p.WaitText(".camera", "多个二维码")
-	p.Audit("camera-several")
+	p.WaitForText(".camera", "多个二维码")
+	p.AssertNoProblems("camera-several")
 	p.Press("关闭摄像头")
-	p.Wait(cameraIsOff)
+	p.WaitFor(cameraIsOff)
 
 	p.SetCameraImage(newCameraImage(c.revoked))
 	p.Press("摄像头扫码")
-	p.WaitText(".verdict.no", "吊销")
-	p.WaitText(".log", "今天 1 次")
-	p.Wait(cameraIsOff + ` && sent.filter(({ path }) => path === "verify").length === 1`)
+	p.WaitForText(".verdict.no", "吊销")
+	p.WaitForText(".log", "今天 1 次")
+	p.WaitFor(cameraIsOff + ` && sent.filter(({ path }) => path === "verify").length === 1`)
 	p.SendKeys(kb.F8)
-	p.WaitText(".receipt", "无效")
+	p.WaitForText(".receipt", "无效")
 }
 
 func testCameraStops(_ *testing.T, p *browsertest.Page) {
@@ -119,42 +119,42 @@ func testCameraStops(_ *testing.T, p *browsertest.Page) {
 		},
 	} {
 		p.Press("摄像头扫码")
-		p.WaitText(".camera", "拿稳")
+		p.WaitForText(".camera", "拿稳")
 		p.Eval(row.script, nil)
-		p.WaitText(".camera", row.want)
-		p.Wait(cameraIsOff)
+		p.WaitForText(".camera", row.want)
+		p.WaitFor(cameraIsOff)
 	}
 
 	stop := p.Intercept("*/v1/verify/frame", 503, "{}")
 	p.Press("再试一次")
-	p.WaitText(".camera", "核验服务没有应答")
-	p.Wait(cameraIsOff)
+	p.WaitForText(".camera", "核验服务没有应答")
+	p.WaitFor(cameraIsOff)
 	stop()
 }
 
 func (c *counter) testCameraFails(_ *testing.T, p *browsertest.Page) {
-	if browsertest.RunningIn(browsertest.Chromium) { // the others always allow the camera
+	if browsertest.IsRunningIn(browsertest.Chromium) { // the others always allow the camera
 		p.Press("摄像头扫码")
-		p.WaitText(".camera", "不允许使用摄像头")
-		p.Audit("camera-refused")
+		p.WaitForText(".camera", "不允许使用摄像头")
+		p.AssertNoProblems("camera-refused")
 	}
 
 	p.Eval(`navigator.mediaDevices.getUserMedia = () => Promise.reject(new DOMException("", "NotFoundError")); 0`, nil)
 	p.Press("摄像头扫码")
-	p.WaitText(".camera", "没有找到摄像头")
-	p.Audit("camera-missing")
-	p.Navigate(strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1))
+	p.WaitForText(".camera", "没有找到摄像头")
+	p.AssertNoProblems("camera-missing")
+	p.Navigate(strings.Replace(browsertest.ConsoleURL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1))
 	p.Press("摄像头扫码")
-	p.WaitText(".camera", "没有加密")
-	p.WaitText(".camera button", "拍照")
-	p.Audit("camera-insecure")
+	p.WaitForText(".camera", "没有加密")
+	p.WaitForText(".camera button", "拍照")
+	p.AssertNoProblems("camera-insecure")
 }
 
 // TestSmallCopyFirst lists the width of each picture that the page sends for a verdict and then for
 // its receipt.
 func TestSmallCopyFirst(t *testing.T) {
 	c := startCounter(t)
-	p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.PreloadScript(cameraScript+noonScript()))
+	p := browsertest.Open(t, browsertest.ConsoleURL(c.node, ""), browsertest.PreloadScript(cameraScript+noonScript()))
 	for side, want := range map[int]string{1500: "1400,1400", 193: "1400,4000,4000"} {
 		photo := drawCodes(4000, 3000, side, c.valid)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(photo.Pix[2800*photo.Stride:]) // makes the file as large as a real one
@@ -164,9 +164,9 @@ func TestSmallCopyFirst(t *testing.T) {
 		}
 
 		p.Upload("#photo", writeFile(t, t.TempDir(), fmt.Sprint(side, ".jpg"), file.Bytes()))
-		p.WaitText(".verdict.ok", "有效")
+		p.WaitForText(".verdict.ok", "有效")
 		p.SendKeys(kb.F8)
-		p.WaitText(".receipt .result", "有效")
+		p.WaitForText(".receipt .result", "有效")
 		var got string
 		p.Eval(
 			`Promise.all(sent.splice(0).map(({ body }) => createImageBitmap(body))).then((all) => all.map((image) => image.width).join())`,
@@ -176,10 +176,10 @@ func TestSmallCopyFirst(t *testing.T) {
 		}
 
 		p.SendKeys(kb.Escape + kb.Escape)
-		p.WaitText(".wait", "请扫描")
+		p.WaitForText(".wait", "请扫描")
 	}
 
-	p.WaitText(".log", "今天 2 次")
+	p.WaitForText(".log", "今天 2 次")
 
 	// The node counts each photo once, as the page does.
 	metrics := string(trusttest.Must(c.node.Client.FetchRaw(t.Context(), "/metrics")))

@@ -26,7 +26,7 @@ type pageLoad struct {
 func loadCheckPage(p *browsertest.Page, url string) (load pageLoad) {
 	p.Run(browsertest.Command(network.ClearBrowserCache, cdp.Empty{}))
 	p.Navigate(url)
-	p.Wait(`performance.getEntriesByName("first-contentful-paint").length`)
+	p.WaitFor(`performance.getEntriesByName("first-contentful-paint").length`)
 	p.Eval(`{
 		const files = performance.getEntries().filter((e) => e.name.includes("/console/"));
 		const sum = (key) => files.reduce((n, e) => n + e[key], 0);
@@ -62,7 +62,7 @@ func reportTimes(b *testing.B, milliseconds []float64) {
 //	go test -tags e2e ./node/server/console -run '^$' -bench Check -benchtime 11x
 func BenchmarkCheck(b *testing.B) {
 	c := startCounter(b)
-	url := browsertest.URL(c.node, "")
+	url := browsertest.ConsoleURL(c.node, "")
 	b.Run("load", func(b *testing.B) {
 		p := browsertest.Open(b, url)
 		var times []float64
@@ -85,7 +85,7 @@ func BenchmarkCheck(b *testing.B) {
 			for b.Loop() {
 				scanWithKeyboard(p, c.valid, strings.ToUpper)
 				p.SendKeys(scanner.suffix)
-				p.Wait("latency")
+				p.WaitFor("latency")
 				var ms float64
 				p.Eval("latency", &ms)
 				times = append(times, ms)

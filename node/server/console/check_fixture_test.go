@@ -37,7 +37,7 @@ type counter struct {
 
 func startCounter(t testing.TB) *counter {
 	types := []string{"licence"}
-	f := browsertest.Start(t, nodetest.Plan{
+	f := browsertest.StartFederation(t, nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
 			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: types}},
@@ -69,7 +69,7 @@ func startCounter(t testing.TB) *counter {
 		}
 	}
 
-	if err := f.Publish(t.Context(), draft); err != nil {
+	if err := f.PublishList(t.Context(), draft); err != nil {
 		t.Fatal(err)
 	}
 

@@ -23,41 +23,41 @@ func TestResultIsVisibleOnlyWhileScansArrive(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p, _ := g.openThroughRelay(t, browsertest.PreloadScript(fakeTimersScript))
 			p.Upload("#files", file)
-			p.WaitText(".verdict", "打印回执")
+			p.WaitForText(".verdict", "打印回执")
 			test(t, p)
-			p.Wait(readyToScan)
+			p.WaitFor(readyToScan)
 		})
 	}
 
 	runAndAssertReadyToScan("control pressed with the keyboard", g.licence, func(_ *testing.T, p *browsertest.Page) {
-		p.Wait(`audit.focus("summary", "设置与帮助")`)
-		p.Wait(resultCovered)
-		p.Audit("check-paused")
+		p.WaitFor(`audit.focus("summary", "设置与帮助")`)
+		p.WaitFor(resultCovered)
+		p.AssertNoProblems("check-paused")
 		p.Press("设置与帮助")
 	})
 
 	runAndAssertReadyToScan("selected text", g.licence, func(t *testing.T, p *browsertest.Page) {
-		browsertest.Only(t, "click with a mouse", browsertest.Chromium)
+		browsertest.SkipUnlessSupported(t, "click with a mouse", browsertest.Chromium)
 		p.Eval(`code.blur(); getSelection().selectAllChildren(document.querySelector(".facts")); elapse(3000)`, nil)
-		p.Wait(resultCovered + ` && String(getSelection())`)
+		p.WaitFor(resultCovered + ` && String(getSelection())`)
 		browsertest.RunChromedp(p, chromedp.Click(chromedp.CSS(".face")))
 	})
 
 	runAndAssertReadyToScan("new result", g.licence, func(_ *testing.T, p *browsertest.Page) {
-		p.Wait(`audit.focus("summary", "设置与帮助")`)
+		p.WaitFor(`audit.focus("summary", "设置与帮助")`)
 		p.Upload("#files", g.altered)
-		p.WaitText(".verdict.no", "不一致")
+		p.WaitForText(".verdict.no", "不一致")
 	})
 
 	runAndAssertReadyToScan("focused button removed", g.licence, func(_ *testing.T, p *browsertest.Page) {
-		p.Wait(`audit.focus("button", "打印回执")`)
+		p.WaitFor(`audit.focus("button", "打印回执")`)
 		p.Eval(`document.activeElement.remove()`, nil)
 	})
 
 	runAndAssertReadyToScan("PDF viewer", g.longerPDF, func(t *testing.T, p *browsertest.Page) {
-		browsertest.Only(t, "show a PDF", browsertest.Chromium)
+		browsertest.SkipUnlessSupported(t, "show a PDF", browsertest.Chromium)
 		p.SendKeys(kb.F2)
-		p.Wait(`document.querySelector(".viewer iframe")`)
+		p.WaitFor(`document.querySelector(".viewer iframe")`)
 		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)
 	})
 }
@@ -67,10 +67,10 @@ func TestButtonsDoNotCoverReceipt(t *testing.T) {
 	inBothLanguages(t, func(t *testing.T, language string, setup browsertest.Action) {
 		p, _ := g.openThroughRelay(t, setup)
 		p.Upload("#files", g.licence)
-		p.Wait(`document.querySelector(".verdict.ok")`)
+		p.WaitFor(`document.querySelector(".verdict.ok")`)
 		p.SendKeys(kb.F8)
-		p.Wait(`document.querySelector(".receipt img")?.naturalWidth`)
-		p.Audit("receipt-file-" + language)
+		p.WaitFor(`document.querySelector(".receipt img")?.naturalWidth`)
+		p.AssertNoProblems("receipt-file-" + language)
 
 		for _, size := range []browsertest.Size{browsertest.Laptop, browsertest.Phone} {
 			p.Resize(size)

@@ -40,7 +40,7 @@ func (g *nodeWithFiles) largePageFile(t *testing.T) string {
 func uploadWithStalledPages(p *browsertest.Page, link *relay, path string) {
 	link.allowDownload(verdictBytes)
 	p.Upload("#files", path)
-	p.Wait(`document.querySelector(".verdict.ok")`)
+	p.WaitFor(`document.querySelector(".verdict.ok")`)
 }
 
 // inBothLanguages runs test once for each language, with an action that selects the language.
@@ -61,20 +61,20 @@ func TestVerdictArrivesBeforePages(t *testing.T) {
 	assertVerdictFirst := func(t *testing.T, scheme, address string, hasReceipt bool) {
 		link := startRelay(t, address)
 		p := browsertest.Open(t, scheme+"://"+link.address+"/console/")
-		p.WaitText(".wait", "请扫描")
+		p.WaitForText(".wait", "请扫描")
 		uploadWithStalledPages(p, link, file)
 		p.SendKeys(kb.F2)
-		p.WaitText(".viewer", "正在打开")
+		p.WaitForText(".viewer", "正在打开")
 		if hasReceipt {
 			p.SendKeys(kb.F8)
-			p.Wait(`document.querySelector(".receipt img")?.naturalWidth`)
+			p.WaitFor(`document.querySelector(".receipt img")?.naturalWidth`)
 			p.SendKeys(kb.Escape + kb.F2)
-			p.WaitText(".viewer", "正在打开")
+			p.WaitForText(".viewer", "正在打开")
 		}
 
 		link.allowDownload(unlimited)
-		p.Wait(pageDrawn)
-		p.Wait(`(window.uploads = performance.getEntriesByType("resource").filter((r) => /v1.verify/.test(r.name)))[0]`)
+		p.WaitFor(pageDrawn)
+		p.WaitFor(`(window.uploads = performance.getEntriesByType("resource").filter((r) => /v1.verify/.test(r.name)))[0]`)
 		var sizes []struct{ Encoded, Decoded int }
 		p.Eval(`uploads.map((r) => ({ Encoded: r.encodedBodySize, Decoded: r.decodedBodySize }))`, &sizes)
 		if len(sizes) != 1 || sizes[0].Encoded > sizes[0].Decoded*8/10 {
@@ -102,7 +102,7 @@ func TestVerdictArrivesBeforePages(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := nodetest.WaitReady(t.Context(), mirror); err != nil {
+		if err := nodetest.WaitForReady(t.Context(), mirror); err != nil {
 			t.Fatal(err)
 		}
 
@@ -118,20 +118,20 @@ func TestConnectionDropsAfterVerdict(t *testing.T) {
 		p, link := g.openThroughRelay(t, setup)
 		uploadWithStalledPages(p, link, file)
 		link.dropDownloads()
-		p.WaitText(".verdict.ok .load-failure", message)
-		p.Audit("check-dropped-" + language)
+		p.WaitForText(".verdict.ok .load-failure", message)
+		p.AssertNoProblems("check-dropped-" + language)
 		p.SendKeys(kb.F2)
-		p.Wait(pageDrawn + ` && !document.querySelector(".load-failure .notice")`)
+		p.WaitFor(pageDrawn + ` && !document.querySelector(".load-failure .notice")`)
 
 		// This time, the clerk is already waiting for the page.
 		p.SendKeys(kb.Escape)
 		uploadWithStalledPages(p, link, file)
 		p.SendKeys(kb.F2)
 		link.dropDownloads()
-		p.WaitText(".verdict.ok .viewer", message)
-		p.Audit("check-dropped-viewing-" + language)
+		p.WaitForText(".verdict.ok .viewer", message)
+		p.AssertNoProblems("check-dropped-viewing-" + language)
 		p.Eval(`document.querySelector(".viewer button").click()`, nil)
-		p.Wait(pageDrawn)
+		p.WaitFor(pageDrawn)
 	})
 }
 
@@ -146,12 +146,12 @@ func TestLatePagesDoNotReachNextVerdict(t *testing.T) {
 	}`))
 	uploadWithStalledPages(p, link, g.largePageFile(t))
 	p.SendKeys(kb.F2)
-	p.WaitText(".viewer", "正在打开")
+	p.WaitForText(".viewer", "正在打开")
 
 	p.Upload("#files", g.altered)
-	p.WaitText(".verdict.no", "不一致")
+	p.WaitForText(".verdict.no", "不一致")
 	link.allowDownload(unlimited)
-	p.Wait(`window.wasAborted && !document.querySelector(".viewer, .load-failure .notice")`)
+	p.WaitFor(`window.wasAborted && !document.querySelector(".viewer, .load-failure .notice")`)
 }
 
 func TestReadingKeepsDocumentOpen(t *testing.T) {
@@ -159,26 +159,26 @@ func TestReadingKeepsDocumentOpen(t *testing.T) {
 	assertScrollingKeepsOpen := func(t *testing.T, file string, scroll func(*browsertest.Page)) {
 		p, _ := g.openThroughRelay(t, browsertest.PreloadScript(fakeTimersScript))
 		p.Upload("#files", file)
-		p.WaitText(".verdict", "查看")
+		p.WaitForText(".verdict", "查看")
 		p.SendKeys(kb.F2)
-		p.Wait(`document.querySelector(".viewer .paper")`)
+		p.WaitFor(`document.querySelector(".viewer .paper")`)
 		p.Eval(`addEventListener("viewed", () => (window.wasViewed = true)); elapse(50_000)`, nil)
 		scroll(p)
-		p.Wait("window.wasViewed")
+		p.WaitFor("window.wasViewed")
 		p.Eval("elapse(50_000)", nil)
-		p.Wait(`document.querySelector(".viewer .paper")`)
-		p.Wait(`(elapse(60_000), !document.querySelector(".verdict"))`)
+		p.WaitFor(`document.querySelector(".viewer .paper")`)
+		p.WaitFor(`(elapse(60_000), !document.querySelector(".verdict"))`)
 	}
 
 	t.Run("OFD", func(t *testing.T) {
 		assertScrollingKeepsOpen(t, g.licence, func(p *browsertest.Page) {
-			p.Wait(pageDrawn)
+			p.WaitFor(pageDrawn)
 			p.Press("放大") // scrolls to the middle of the page
 		})
 	})
 
 	t.Run("PDF", func(t *testing.T) {
-		browsertest.Only(t, "turn a mouse wheel", browsertest.Chromium)
+		browsertest.SkipUnlessSupported(t, "turn a mouse wheel", browsertest.Chromium)
 		assertScrollingKeepsOpen(t, g.longerPDF, func(p *browsertest.Page) {
 			var corner struct{ X, Y float64 }
 			p.Eval(`document.querySelector(".viewer .paper").getBoundingClientRect().toJSON()`, &corner)
@@ -199,18 +199,18 @@ func TestFolderRowsOpen(t *testing.T) {
 	inBothLanguages(t, func(t *testing.T, language string, setup browsertest.Action) {
 		p, _ := g.openThroughRelay(t, setup)
 		p.Upload("#files", g.licence, g.altered, g.longerPDF)
-		p.WaitText("tr.ok", "上海市公安局")
-		p.Audit("check-folder-" + language)
+		p.WaitForText("tr.ok", "上海市公安局")
+		p.AssertNoProblems("check-folder-" + language)
 
 		p.Press("licence.ofd")
-		p.WaitText(".opened-row", "licence.ofd")
+		p.WaitForText(".opened-row", "licence.ofd")
 		p.SendKeys(kb.F2)
-		p.Wait(pageDrawn)
-		p.Audit("check-folder-row-" + language)
+		p.WaitFor(pageDrawn)
+		p.AssertNoProblems("check-folder-row-" + language)
 		p.SendKeys(kb.Escape)
-		p.Wait(`document.querySelectorAll("tbody tr").length === 3 && document.activeElement.closest("tr.ok")`)
+		p.WaitFor(`document.querySelectorAll("tbody tr").length === 3 && document.activeElement.closest("tr.ok")`)
 
 		p.Press("altered.ofd")
-		p.Wait(`document.querySelector(".verdict.no")`)
+		p.WaitFor(`document.querySelector(".verdict.no")`)
 	})
 }

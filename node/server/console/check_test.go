@@ -29,11 +29,11 @@ import (
 // TestCheck opens the page as a workstation does: from another machine, without HTTPS.
 func TestCheck(t *testing.T) {
 	c := startCounter(t)
-	url := strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1)
+	url := strings.Replace(browsertest.ConsoleURL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1)
 	runOnNewPage := func(name string, test func(*testing.T, *browsertest.Page)) {
 		t.Run(name, func(t *testing.T) {
 			p := browsertest.Open(t, url, browsertest.PreloadScript(fakeTimersScript+noonScript()))
-			p.WaitText(".node", "上海市")
+			p.WaitForText(".node", "上海市")
 			test(t, p)
 		})
 	}
@@ -57,8 +57,8 @@ func TestCheck(t *testing.T) {
 }
 
 func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
-	p.WaitText(".log", "设置与帮助")
-	p.Audit("check-waiting")
+	p.WaitForText(".log", "设置与帮助")
+	p.AssertNoProblems("check-waiting")
 	for _, row := range []struct{ state, code, selector, text string }{
 		{"forged", c.forged, ".verdict.no .say", "系统没能确认"},
 		{"unread", c.valid[:200], ".verdict.unread", "未识别到证照"},
@@ -68,7 +68,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 		{"valid", c.valid, ".verdict.ok .facts", "机动车驾驶证"},
 	} {
 		pasteText(p, row.code+"\r\n")
-		p.WaitText(row.selector, row.text)
+		p.WaitForText(row.selector, row.text)
 		v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: row.code}))
 		got := strings.ReplaceAll(p.Text(".do"), "\n", "")
 		if len(v.Reasons) > 0 && !strings.Contains(got, v.Reasons[0].Advice.ZH) {
@@ -79,20 +79,20 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 			t.Errorf("%s: the page cautions %q", row.state, got)
 		}
 
-		p.Audit("check-" + row.state)
+		p.AssertNoProblems("check-" + row.state)
 	}
 
 	withHeartbeat := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: c.valid}))
 	withHeartbeat.Evidence.Authority = &verdict.AuthorityData{IntervalSeconds: 3600, AgeSeconds: new(int64(2820))}
 	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
 	pasteText(p, c.warned+"\r\n")
-	p.WaitText(".facts", "47 分钟") // the authority's age, not the head's
+	p.WaitForText(".facts", "47 分钟") // the authority's age, not the head's
 	restore()
 	withHeartbeat.Result = verdict.Indeterminate
 	withHeartbeat.Reasons = []verdict.Reason{verdict.StaleHead.Reason()}
 	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
 	pasteText(p, c.valid+"\r\n")
-	p.WaitText(".verdict.open .why", "上海市的数据")
+	p.WaitForText(".verdict.open .why", "上海市的数据")
 	restore()
 	withHeartbeat.Issuer = nil
 	withHeartbeat.Claimed = &verdict.ClaimedIssuer{Name: nameWithMarkup, Signed: true}
@@ -100,30 +100,30 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
 	pasteText(p, c.valid+"\r\n")
 	for _, want := range []string{"“" + nameWithMarkup + "”", "未经证实", "无法追溯到国家根证书"} {
-		p.WaitText(".verdict.open .facts", want)
+		p.WaitForText(".verdict.open .facts", want)
 	}
 
 	restore()
 	pasteText(p, c.revoked)
 	p.Press("核验过程与依据")
-	p.WaitText("ol.steps", "证照已被吊销")
+	p.WaitForText("ol.steps", "证照已被吊销")
 	p.Press("复制技术信息")
-	p.WaitText("button", "已复制")
+	p.WaitForText("button", "已复制")
 	p.Press("设置与帮助")
-	p.Audit("check-details")
+	p.AssertNoProblems("check-details")
 	p.Press("大字版")
-	p.Audit("check-large")
+	p.AssertNoProblems("check-large")
 	p.Press("标准版")
 	p.Press("English")
-	p.WaitText(".log", "10 today")
-	p.WaitText(".log li", "Shanghai")
+	p.WaitForText(".log", "10 today")
+	p.WaitForText(".log li", "Shanghai")
 	if history := p.Text(".log ol"); strings.Contains(history, "上海") {
 		t.Errorf("after the switch to English, the history is %q", history)
 	}
 
 	pasteText(p, c.indeterminate)
-	p.WaitText(".word", "Indeterminate")
-	p.Audit("check-indeterminate-en")
+	p.WaitForText(".word", "Indeterminate")
+	p.AssertNoProblems("check-indeterminate-en")
 }
 
 // testLeftovers checks that a result survives neither a camera that returns no photo nor the
@@ -134,21 +134,21 @@ func (c *counter) testLeftovers(_ *testing.T, p *browsertest.Page) {
 		`{ const later = Date.now() + 3600_000; Date.now = () => later; document.dispatchEvent(new Event("visibilitychange")); }`,
 	} {
 		pasteText(p, c.valid)
-		p.WaitText(".verdict.ok", "有效")
+		p.WaitForText(".verdict.ok", "有效")
 		p.Eval(script, nil)
-		p.Wait(`!document.querySelector(".verdict")`)
+		p.WaitFor(`!document.querySelector(".verdict")`)
 	}
 }
 
 func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	inputMethod := func(string) string { return "Process" }
 	p.SendKeys("6901234567892" + kb.Enter)
-	p.WaitText(".verdict.unread", "未识别到证照")
-	p.WaitText(".verdict.unread", "仅凭号码无法核验")
-	if !browsertest.RunningIn(browsertest.Chromium) { // the others cannot be made to press keys as an input method does
+	p.WaitForText(".verdict.unread", "未识别到证照")
+	p.WaitForText(".verdict.unread", "仅凭号码无法核验")
+	if !browsertest.IsRunningIn(browsertest.Chromium) { // other browsers cannot imitate an input method
 		p.SendKeys(c.valid)
 		p.Eval("elapse(20)", nil)
-		p.WaitText(".verdict.ok", "有效")
+		p.WaitForText(".verdict.ok", "有效")
 		return
 	}
 
@@ -157,48 +157,48 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 		`{ const send = fetch; window.sentBodies = []; fetch = (path, init) => (sentBodies.push(init?.body), send(path, init)); }`,
 		nil)
 	p.SendKeys("aB_-.c" + kb.Enter)
-	p.Wait(`sentBodies.includes("aB_-.c")`)
-	p.WaitText(".verdict.unread", "未识别到证照")
+	p.WaitFor(`sentBodies.includes("aB_-.c")`)
+	p.WaitForText(".verdict.unread", "未识别到证照")
 
 	p.Press("设置与帮助") // moves the focus away from the field
 	scanWithKeyboard(p, c.valid, inputMethod)
 	p.Eval("elapse(20)", nil) // a complete code needs neither Enter nor the long pause
-	p.WaitText(".verdict.ok", "有效")
+	p.WaitForText(".verdict.ok", "有效")
 	p.SendKeys(kb.Enter)
 
 	// The first character removes the result. This scanner has Caps Lock on, pauses in the code,
 	// and sends no Enter.
 	capsLock := func(key string) string { return strings.ToLower(strings.ReplaceAll(key, ":", "：")) }
 	scanWithKeyboard(p, c.revoked[:1], capsLock)
-	p.Wait(`!document.querySelector(".verdict")`)
+	p.WaitFor(`!document.querySelector(".verdict")`)
 	scanWithKeyboard(p, c.revoked[1:100], capsLock)
-	p.Wait(`code.value === "正在读取，已收到 100 个字符"`)
+	p.WaitFor(`code.value === "正在读取，已收到 100 个字符"`)
 	p.Eval("elapse(20); elapse(100)", nil)
-	p.WaitText(".verdict.unread + .notice", "输入法")
-	p.Audit("check-input-method") // its first Tab ends the scan
+	p.WaitForText(".verdict.unread + .notice", "输入法")
+	p.AssertNoProblems("check-input-method") // its first Tab ends the scan
 	scanWithKeyboard(p, c.revoked[:20], capsLock)
 	p.Eval("elapse(20); elapse(100)", nil)
 	scanWithKeyboard(p, c.revoked[20:], capsLock)
 	p.Eval("elapse(20); elapse(100)", nil)
-	p.WaitText(".verdict.no", "吊销")
+	p.WaitForText(".verdict.no", "吊销")
 
 	// The next code follows at once and must not be joined to the last one.
 	p.Eval(`{ const send = fetch; fetch = (path, init) => send(path, (window.lastRequest = init)); hold(); }`, nil)
 	p.SendKeys("HT1:AB")
-	p.WaitText(".wait", "正在读取")
-	p.Audit("check-reading")
-	p.Wait(`lastRequest.body === "HT1:AB"`)
+	p.WaitForText(".wait", "正在读取")
+	p.AssertNoProblems("check-reading")
+	p.WaitFor(`lastRequest.body === "HT1:AB"`)
 
 	// A late "valid" must not replace the next person's result.
 	pasteText(p, c.valid)
 	p.Eval("elapse(1000)", nil)
-	p.WaitText(".wait", "排队中，前面还有 1 个")
-	p.Audit("check-busy")
+	p.WaitForText(".wait", "排队中，前面还有 1 个")
+	p.AssertNoProblems("check-busy")
 	p.Eval("pass()", nil)
 	pasteText(p, c.revoked)
-	p.WaitText(".verdict.no", "吊销")
+	p.WaitForText(".verdict.no", "吊销")
 	p.Eval("release()", nil)
-	p.Wait(`(await import("/console/check/verify.js")).pendingRequests.size === 0`)
+	p.WaitFor(`(await import("/console/check/verify.js")).pendingRequests.size === 0`)
 	if got := p.Text(".word"); got != "无效" {
 		t.Errorf("after a late response the result is %q, want 无效", got)
 	}
@@ -220,45 +220,45 @@ func composeText(text string) browsertest.Action {
 
 // testInsertedScans plays a scanner that delivers its text as an input method does, without keys.
 func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
-	browsertest.Only(t, "inserting text", browsertest.Chromium)
+	browsertest.SkipUnlessSupported(t, "inserting text", browsertest.Chromium)
 
 	// Handheld scanners have the screen of a phone.
 	for _, size := range []browsertest.Size{browsertest.Phone, browsertest.Desktop} {
 		p.Resize(size)
 		p.Run(insertText(c.valid[:50]), insertText(c.valid[50:]))
 		p.SendKeys(kb.Enter + kb.Enter) // CR LF
-		p.WaitText(".verdict.ok", "有效")
+		p.WaitForText(".verdict.ok", "有效")
 
 		browsertest.RunChromedp(p, chromedp.Click(chromedp.CSS(".word"))) // would take the focus from the field
 		p.Run(composeText(c.revoked[:9]))
-		p.Wait(`!document.querySelector(".verdict")`)
+		p.WaitFor(`!document.querySelector(".verdict")`)
 		p.Run(insertText(c.revoked))
 		p.Eval("elapse(20)", nil)
-		p.WaitText(".verdict.no", "吊销")
+		p.WaitForText(".verdict.no", "吊销")
 		p.SendKeys(kb.Enter)
 
 		// The last person's receipt is still open.
 		p.SendKeys(kb.F8)
-		p.WaitText(".receipt", "吊销")
+		p.WaitForText(".receipt", "吊销")
 		p.Run(insertText(c.valid))
 		p.SendKeys(kb.Enter)
-		p.WaitText(".verdict.ok", "有效")
+		p.WaitForText(".verdict.ok", "有效")
 
 		// A button has the focus.
-		p.Wait(`audit.focus("button", "打印回执")`)
+		p.WaitFor(`audit.focus("button", "打印回执")`)
 		p.Run(insertText(c.revoked))
 		p.SendKeys(kb.Enter)
-		p.WaitText(".verdict.no", "吊销")
+		p.WaitForText(".verdict.no", "吊销")
 
 		// Not every system delivers text to a button, so the focus also returns by itself.
-		p.Wait(`audit.focus("button", "打印回执")`)
+		p.WaitFor(`audit.focus("button", "打印回执")`)
 		p.Eval("elapse(3000)", nil)
-		p.Wait("document.activeElement === code")
+		p.WaitFor("document.activeElement === code")
 
 		// Without the focus, only the Enter of the next scan arrives.
 		p.Eval("elapse(1500); code.blur()", nil)
 		p.SendKeys(kb.Enter)
-		p.Wait(`!document.querySelector(".verdict")`)
+		p.WaitFor(`!document.querySelector(".verdict")`)
 		p.SendKeys(kb.Escape)
 	}
 
@@ -266,7 +266,7 @@ func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 	scanWithKeyboard(p, c.valid[:2], func(string) string { return "Process" })
 	p.Run(composeText("HT"), insertText("HT"))
 	p.SendKeys(c.valid[2:5])
-	p.Wait(`code.value === "正在读取，已收到 5 个字符"`)
+	p.WaitFor(`code.value === "正在读取，已收到 5 个字符"`)
 }
 
 func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
@@ -284,27 +284,27 @@ func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
 
 	p.Eval("tones.click()", nil)
 	pasteText(p, c.valid)
-	p.WaitText(".verdict.ok", "有效")
+	p.WaitForText(".verdict.ok", "有效")
 	assertNoPersonalData("before F2")
 	p.SendKeys(kb.F2)
-	p.WaitText(".viewer", holderName)
-	p.Audit("check-fields")
+	p.WaitForText(".viewer", holderName)
+	p.AssertNoProblems("check-fields")
 	p.SendKeys(kb.F2)
 	assertNoPersonalData("after a second F2")
 	p.Eval("elapse(50_000)", nil)
 	p.SendKeys(kb.F2)
-	p.WaitText(".viewer", holderName)
+	p.WaitForText(".viewer", holderName)
 	p.Eval("elapse(50_000)", nil)
-	p.WaitText(".viewer", holderName)
+	p.WaitForText(".viewer", holderName)
 	p.Eval("elapse(10_000)", nil)
-	p.WaitText(".wait", "请扫描")
+	p.WaitForText(".wait", "请扫描")
 	assertNoPersonalData("a minute after F2")
 
 	pasteText(p, c.valid)
-	p.WaitText(".verdict.ok", "有效")
+	p.WaitForText(".verdict.ok", "有效")
 	p.Press("设置与帮助")
 	p.Fill("#workstation", c.revoked)
-	p.WaitText(".wait", "请扫描")
+	p.WaitForText(".wait", "请扫描")
 	assertNoPersonalData("after a scan into the workstation's name")
 }
 
@@ -314,25 +314,25 @@ func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 	p.SendKeys(kb.Enter)
 	for want, code := range map[verdict.Result]string{verdict.Invalid: c.revoked, verdict.NotRead: "6901234567892"} {
 		pasteText(p, code)
-		p.WaitText(".verdict", "打印回执")
+		p.WaitForText(".verdict", "打印回执")
 		var checksBefore, checksAfter []string
 		const checkCounters = `fetch("/metrics").then(async (r) => (await r.text()).match(/^hutong_verdicts_total.*/gm))`
 		p.Eval(checkCounters, &checksBefore)
 		p.SendKeys(kb.F8)
-		p.WaitText(".receipt", "3 号窗口")
+		p.WaitForText(".receipt", "3 号窗口")
 		p.Eval(checkCounters, &checksAfter)
 		if len(checksBefore) == 0 || !slices.Equal(checksAfter, checksBefore) {
 			t.Errorf("printing a receipt changed the counts of checks from %q to %q", checksBefore, checksAfter)
 		}
 
-		p.Wait(`document.querySelector(".receipt img").naturalWidth`)
-		p.Audit("receipt-" + string(want))
-		if browsertest.RunningIn(browsertest.Chromium) { // the others cannot be made to print
+		p.WaitFor(`document.querySelector(".receipt img").naturalWidth`)
+		p.AssertNoProblems("receipt-" + string(want))
+		if browsertest.IsRunningIn(browsertest.Chromium) { // the others cannot be made to print
 			c.assertPrintedReceipt(t, p, want)
 		}
 
 		p.SendKeys(kb.Escape)
-		p.WaitText(".verdict", "打印回执")
+		p.WaitForText(".verdict", "打印回执")
 	}
 }
 
@@ -377,7 +377,7 @@ func newOversizedPhoto(t *testing.T, text string) []byte {
 
 func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	p.Upload("#photo", writeFile(t, t.TempDir(), "photo.png", newOversizedPhoto(t, c.valid)))
-	p.WaitText(".verdict.ok", "有效")
+	p.WaitForText(".verdict.ok", "有效")
 
 	// A file must not choose a time before its revocation.
 	request := fmt.Sprintf(`{"credential":%q,"validAt":"%s"}`, c.revoked, c.Now()-1800)
@@ -385,21 +385,21 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	asking := writeFile(t, dir, "=request.json", []byte(request))
 	picture := writeFile(t, dir, "z/吊销.png", trusttest.Must(qrcode.RenderPNG(c.revoked)))
 	p.Upload("#files", asking, picture)
-	p.WaitText("h1", "共 2 份，2 份需要处理")
+	p.WaitForText("h1", "共 2 份，2 份需要处理")
 	p.Press("导出表格")
-	p.Wait(`(await lastBlob.text()).includes("\"'=request.json\"")`)
+	p.WaitFor(`(await lastBlob.text()).includes("\"'=request.json\"")`)
 
 	// two requests
 	writeFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.indeterminate+"\r\n"+request))
 	writeFile(t, dir, "empty.ofd", nil)
 	writeFile(t, dir, ".DS_Store", []byte("ignored"))
-	if browsertest.RunningIn(browsertest.Chromium87) {
+	if browsertest.IsRunningIn(browsertest.Chromium87) {
 		p.Upload("#folder", dir)
-		p.WaitText("h1", "共 205 份，5 份需要处理")
-		p.Audit("check-batch")
+		p.WaitForText("h1", "共 205 份，5 份需要处理")
+		p.AssertNoProblems("check-batch")
 	}
 
-	browsertest.Only(t, "drag a folder", browsertest.Chromium)
+	browsertest.SkipUnlessSupported(t, "drag a folder", browsertest.Chromium)
 	folder := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{dir}, DragOperationsMask: 1}
 	drag := func(kind input.DispatchDragEventType) browsertest.Action {
 		event := input.DispatchDragEventParams{Type: kind, X: 300, Y: 300, Data: folder}
@@ -407,27 +407,27 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	}
 
 	p.Run(drag(input.DispatchDragEventTypeDragEnter), drag(input.DispatchDragEventTypeDragOver))
-	p.WaitText(".drop", "松开即核验")
-	p.Audit("check-drop")
+	p.WaitForText(".drop", "松开即核验")
+	p.AssertNoProblems("check-drop")
 	p.Eval("hold()", nil)
 	p.Run(drag(input.DispatchDragEventTypeDrop))
-	p.WaitText("h1", "正在核验 205 份")
-	p.Audit("check-batch-running")
+	p.WaitForText("h1", "正在核验 205 份")
+	p.AssertNoProblems("check-batch-running")
 	p.Eval("release()", nil)
-	p.WaitText("h1", "共 205 份，5 份需要处理")
-	p.WaitText("tr.no:nth-child(2)", "z/吊销.png")
-	p.WaitText("tr.open", "codes.txt:202")
-	p.WaitText("tr.unread", "codes.txt:203")
-	p.Audit("check-batch")
+	p.WaitForText("h1", "共 205 份，5 份需要处理")
+	p.WaitForText("tr.no:nth-child(2)", "z/吊销.png")
+	p.WaitForText("tr.open", "codes.txt:202")
+	p.WaitForText("tr.unread", "codes.txt:203")
+	p.AssertNoProblems("check-batch")
 
 	p.SendKeys("x" + kb.Escape) // a stray key does not discard the results
 	p.Press("返回文件清单")
 	p.Press("全部显示")
-	p.Wait(`document.querySelectorAll("tbody tr").length === 205`)
+	p.WaitFor(`document.querySelectorAll("tbody tr").length === 205`)
 	p.SendKeys(kb.Escape)
-	p.WaitText(".wait", "请扫描")
+	p.WaitForText(".wait", "请扫描")
 	p.Upload("#folder", dir)
-	p.WaitText("h1", "共 205 份，5 份需要处理")
+	p.WaitForText("h1", "共 205 份，5 份需要处理")
 }
 
 func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
@@ -436,12 +436,12 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	by := ofdtest.Value{Signer: ofdtest.Identity{Certificate: police.Certificate, Key: police.Key}, Time: c.Now()}
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: by}).Data
 	p.Upload("#files", writeFile(t, dir, "issued.pdf", file))
-	p.WaitText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
-	p.Wait(
+	p.WaitForText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
+	p.WaitFor(
 		`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict .face, .verdict .now, .verdict .facts")].map((e) => e.textContent).join())`)
-	p.Audit("check-pdf")
+	p.AssertNoProblems("check-pdf")
 	p.Press("打印回执")
-	p.WaitText(".receipt", "签章文件核验回执")
+	p.WaitForText(".receipt", "签章文件核验回执")
 
 	v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{
 		Credential: base64.StdEncoding.EncodeToString(file),
@@ -450,21 +450,21 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	v.Reasons = []verdict.Reason{verdict.CredentialRevoked.Reason()}
 	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(map[string]any{"verdict": v}))))
 	p.Upload("#files", writeFile(t, dir, "revoked.pdf", file))
-	p.WaitText(".verdict.no", "系统显示文件已被吊销")
-	p.Wait(`!document.querySelector(".verdict .face").textContent.includes("证照")`)
+	p.WaitForText(".verdict.no", "系统显示文件已被吊销")
+	p.WaitFor(`!document.querySelector(".verdict .face").textContent.includes("证照")`)
 	restore()
 
-	p.Upload("#files", writeFile(t, dir, "rewritten.pdf", pdftest.Rewrite(file)))
-	p.WaitText(".verdict.open", "请您重新下载")
+	p.Upload("#files", writeFile(t, dir, "rewritten.pdf", pdftest.SimulateResave(file)))
+	p.WaitForText(".verdict.open", "请您重新下载")
 	p.Upload("#files", writeFile(t, dir, "changed.pdf", append(file, '\n')))
-	p.WaitText(".verdict.open", "签章之后有改动")
+	p.WaitForText(".verdict.open", "签章之后有改动")
 	p.Press("保存签章时的版本")
-	p.Wait(fmt.Sprintf("lastBlob.size === %d", len(file)))
+	p.WaitFor(fmt.Sprintf("lastBlob.size === %d", len(file)))
 }
 
 func (c *counter) testWeakAndUnsigned(t *testing.T, p *browsertest.Page) {
 	dir := t.TempDir()
-	value := ofdtest.Value{Form: ofdtest.FormBareRSA, Signer: ofdtest.NewRSA(t, "示例税务局", 1024), Time: c.Now()}
+	value := ofdtest.Value{Form: ofdtest.FormBareRSA, Signer: ofdtest.NewRSAIdentity(t, "示例税务局", 1024), Time: c.Now()}
 	weak := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
 	for _, language := range []string{"zh", "en"} {
 		for _, row := range []struct {
@@ -473,21 +473,21 @@ func (c *counter) testWeakAndUnsigned(t *testing.T, p *browsertest.Page) {
 			selector, zh, en string
 		}{
 			{"weak", weak, ".verdict.open .facts", "相符，但强度不足", "Matches, but is too weak"},
-			{"weak-altered", pdftest.Alter(weak), ".verdict.no", "签名验证失败", "The signature is invalid"},
+			{"weak-altered", pdftest.AlterPageText(weak), ".verdict.no", "签名验证失败", "The signature is invalid"},
 			{
 				"unsigned", pdftest.Document().Data, ".verdict.unread .do",
 				"inv-veri.chinatax.gov.cn", "inv-veri.chinatax.gov.cn for invoices",
 			},
 		} {
 			p.Upload("#files", writeFile(t, dir, row.name+"-"+language+".pdf", row.file))
-			p.WaitText(row.selector, map[string]string{"zh": row.zh, "en": row.en}[language])
-			p.Audit("check-" + row.name + "-" + language)
+			p.WaitForText(row.selector, map[string]string{"zh": row.zh, "en": row.en}[language])
+			p.AssertNoProblems("check-" + row.name + "-" + language)
 		}
 
 		if language == "zh" {
 			p.Press("设置与帮助")
 			p.Press("English")
-			p.WaitText(".log", "today")
+			p.WaitForText(".log", "today")
 		}
 	}
 }
@@ -498,13 +498,13 @@ func (c *counter) testOutage(t *testing.T, p *browsertest.Page) {
 	}
 
 	pasteText(p, c.valid)
-	p.WaitText(".verdict.open", "没有送到")
-	p.WaitText(".notice.no", "连不上核验服务")
-	p.Audit("check-disconnected")
+	p.WaitForText(".verdict.open", "没有送到")
+	p.WaitForText(".notice.no", "连不上核验服务")
+	p.AssertNoProblems("check-disconnected")
 	if err := c.node.Start(); err != nil {
 		t.Fatal(err)
 	}
 
 	p.Eval("elapse(5000)", nil)
-	p.WaitText(".notice.ok", "已恢复")
+	p.WaitForText(".notice.ok", "已恢复")
 }

@@ -35,7 +35,7 @@ const endSession = `fetch("../v1/session").then((r) => r.json())
 // waitForFormOnScreen requires that the sign-in form needs no scrolling on a laptop.
 func waitForFormOnScreen(p *browsertest.Page) {
 	p.Resize(browsertest.Laptop)
-	p.Wait(`scrollY === 0 && document.querySelector(".sign-in form").getBoundingClientRect().bottom <= innerHeight`)
+	p.WaitFor(`scrollY === 0 && document.querySelector(".sign-in form").getBoundingClientRect().bottom <= innerHeight`)
 	p.Resize(browsertest.Desktop)
 }
 
@@ -76,7 +76,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	)
 
 	var replacement atomic.Pointer[string]
-	f := browsertest.Start(t, nodetest.Plan{
+	f := browsertest.StartFederation(t, nodetest.Plan{
 		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{
 			{Province: "310000"},
@@ -88,12 +88,12 @@ func TestAProvincesOwnCode(t *testing.T) {
 	v.assertNoError(f.WaitForLists(t.Context(), v.counterNode))
 	id, _, err := v.store.Issue(citizen, citizenNumber)
 	v.assertNoError(err)
-	p := browsertest.Open(t, browsertest.URL(v.counterNode, ""), browsertest.PreloadScript(countSent))
+	p := browsertest.Open(t, browsertest.ConsoleURL(v.counterNode, ""), browsertest.PreloadScript(countSent))
 	waitForResultAndSentCount := func(text, state string, sent int) {
 		t.Helper()
-		p.WaitText("#result", text)
-		p.Wait(fmt.Sprint("sent === ", sent))
-		p.Audit("code-" + state)
+		p.WaitForText("#result", text)
+		p.WaitFor(fmt.Sprint("sent === ", sent))
+		p.AssertNoProblems("code-" + state)
 	}
 
 	code := trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], id))
@@ -105,12 +105,12 @@ func TestAProvincesOwnCode(t *testing.T) {
 
 	waitForFormOnScreen(p)
 	p.Press("English")
-	p.WaitText("#result", "The result will appear here")
+	p.WaitForText("#result", "The result will appear here")
 	pasteText(p, code)
 	waitForResultAndSentCount("Sign in with your office", "signed-out-en", 0)
 	waitForFormOnScreen(p)
 	p.Press("中文")
-	p.WaitText("#result", "结果会显示在这里")
+	p.WaitForText("#result", "结果会显示在这里")
 
 	// The next person's scan lands in the token's field, so the sign-in must not bring up the first
 	// person's result.
@@ -118,18 +118,18 @@ func TestAProvincesOwnCode(t *testing.T) {
 	pasteText(p, code)
 	p.Fill("#signin-token", code)
 	p.SignIn(token)
-	p.WaitText("#result", "结果会显示在这里")
-	p.Wait(`sent === 0`)
+	p.WaitForText("#result", "结果会显示在这里")
+	p.WaitFor(`sent === 0`)
 	p.Eval(endSession, nil)
 
 	// The same if the scan is appended to a token, and so only looks like a wrong one.
 	pasteText(p, code)
 	p.Fill("#signin-token", token)
 	p.SendKeys("12345" + kb.Enter)
-	p.WaitText("#result", "令牌有误")
+	p.WaitForText("#result", "令牌有误")
 	p.SignIn(token)
-	p.WaitText("#result", "结果会显示在这里")
-	p.Wait(`sent === 0`)
+	p.WaitForText("#result", "结果会显示在这里")
+	p.WaitFor(`sent === 0`)
 	p.Eval(endSession, nil)
 
 	pasteText(p, code)
@@ -139,15 +139,15 @@ func TestAProvincesOwnCode(t *testing.T) {
 		t.Errorf("the result is %q, want the masked name", text)
 	}
 
-	p.Wait(photoShown)
+	p.WaitFor(photoShown)
 	p.Press("打印回执")
 	waitForResultAndSentCount("答复编号", "receipt", 1)
-	p.Wait(noPhoto)
+	p.WaitFor(noPhoto)
 	p.SendKeys(kb.Escape)
-	p.Wait(photoShown)
+	p.WaitFor(photoShown)
 	p.SendKeys(kb.Escape)
-	p.Wait(noPhoto)
-	p.Wait(`!JSON.stringify([{ ...localStorage }, { ...sessionStorage }]).includes("iVBOR")`) // a PNG in base64
+	p.WaitFor(noPhoto)
+	p.WaitFor(`!JSON.stringify([{ ...localStorage }, { ...sessionStorage }]).includes("iVBOR")`) // a PNG in base64
 
 	pasteText(p, code)
 	waitForResultAndSentCount("此码已经用过", "used", 2)
@@ -159,9 +159,9 @@ func TestAProvincesOwnCode(t *testing.T) {
 	waitForResultAndSentCount("用办事单位的账号登录", "session-ended", 3)
 	p.SignIn(token)
 	waitForResultAndSentCount("所示证照目前有效", "chosen", 4)
-	p.Wait(fmt.Sprintf(
+	p.WaitFor(fmt.Sprintf(
 		`!(JSON.stringify([{ ...localStorage }, { ...sessionStorage }]) + document.body.innerHTML).includes(%q)`, code))
-	p.Wait(noPhoto) // this pattern releases none
+	p.WaitFor(noPhoto) // this pattern releases none
 
 	// Neither a photo of 3 MB nor an unreadable one changes the result.
 	for i, photo := range []string{strings.Repeat("/9j/", 1<<20), "?"} {
@@ -169,7 +169,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 		p.SendKeys(kb.Escape)
 		pasteText(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], id)))
 		waitForResultAndSentCount("请用身份证件核对本人", "photo-omitted", 5+i)
-		p.WaitText("#result", "所示证照目前有效")
-		p.Wait(noPhoto)
+		p.WaitForText("#result", "所示证照目前有效")
+		p.WaitFor(noPhoto)
 	}
 }

@@ -45,7 +45,7 @@ func startCountry(t *testing.T) *country {
 	// no head grows stale while the test runs
 	policy.Clocks.HeadInterval = 2
 	policy.Clocks.MaxHeadAge = 3600
-	f := browsertest.Start(t, nodetest.Plan{
+	f := browsertest.StartFederation(t, nodetest.Plan{
 		Clusters:      []nodetest.ClusterPlan{{Province: shanghai}},
 		FakeProvinces: fakeProvinces,
 		Policy:        policy,
@@ -91,7 +91,7 @@ func startCountry(t *testing.T) *country {
 		c.addAuthority(c.Provinces[sichuan], fmt.Sprintf("market-%03d", n), name, "test-driving")
 	}
 
-	if err := c.PublishAll(t.Context()); err != nil {
+	if err := c.PublishAllLists(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -111,7 +111,7 @@ func (c *country) addAuthority(p *trusttest.Province, id, name, credentialType s
 // publishTrustList publishes the next trust list of p, and waits until the node has it.
 func (c *country) publishTrustList(t *testing.T, p *trusttest.Province) {
 	t.Helper()
-	if err := c.Publish(t.Context(), p.DraftList()); err != nil {
+	if err := c.PublishList(t.Context(), p.DraftList()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -152,7 +152,7 @@ const countryRefresh = `import("/console/country/main.js").then((m) => m.refresh
 
 // refreshUntilText refreshes the page until a visible element that matches selector contains text.
 func refreshUntilText(p *browsertest.Page, selector, text string) {
-	p.Wait(fmt.Sprintf(`audit.find(%q, %q) || (await %s, false)`, selector, text, countryRefresh))
+	p.WaitFor(fmt.Sprintf(`audit.find(%q, %q) || (await %s, false)`, selector, text, countryRefresh))
 }
 
 // openScreen opens a screen.

@@ -37,7 +37,7 @@ func TestCountry(t *testing.T) {
 				t,
 				browsertest.Open(
 					t,
-					browsertest.URL(c.node, "country.html"),
+					browsertest.ConsoleURL(c.node, "country.html"),
 					browsertest.PreloadScript(operateEdits+countryScript),
 				),
 			)
@@ -52,32 +52,32 @@ const countryScript = `
 
 func (c *country) testHealthyCountry(t *testing.T, p *browsertest.Page) {
 	refreshUntilText(p, ".state", "34 个成员中，34 个已同步")
-	p.Wait(
+	p.WaitFor(
 		`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`)
-	p.Wait(`document.querySelector(".state .sign.ok")`)
-	p.WaitText(".state", "本节点无法判断")
+	p.WaitFor(`document.querySelector(".state .sign.ok")`)
+	p.WaitForText(".state", "本节点无法判断")
 	refreshUntilText(p, ".nothing", "未发现")
 	var ms float64
 	p.Eval("drawnAt", &ms)
 	t.Logf("with an empty cache, the 34 members are drawn %.0f ms after the navigation starts", ms)
-	p.Audit("country-well")
+	p.AssertNoProblems("country-well")
 
 	p.Press("广东省")
-	p.WaitText("tbody", "广东省公安局")
+	p.WaitForText("tbody", "广东省公安局")
 	refreshUntilText(p, ".history", "广东省公安局")
-	p.Audit("country-member")
+	p.AssertNoProblems("country-member")
 
 	// The page polls, and a response without its body counts as 300 bytes.
-	if browsertest.RunningIn(browsertest.Chromium) {
+	if browsertest.IsRunningIn(browsertest.Chromium) {
 		p.Eval(`void import("./country/main.js").then((page) => page.refresh())`, nil)
-		p.Wait(`performance.getEntriesByType("resource").some(
+		p.WaitFor(`performance.getEntriesByType("resource").some(
 			(r) => r.name.includes("changes?province") && r.transferSize === 300)`)
 	}
 }
 
 func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 	p.Press("证照类型")
-	p.WaitText("h1", "2 类已列入")
+	p.WaitForText("h1", "2 类已列入")
 	var rows []string
 	p.Eval(
 		`[...document.querySelector(".matrix").tBodies[0].rows].map((r) => r.cells[0].innerText + " " + r.cells[1].innerText + " " + r.querySelectorAll(".yes").length)`,
@@ -98,23 +98,23 @@ func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 		t.Errorf("second row = %q, want a kind without a code", rows[1])
 	}
 
-	p.Audit("country-types")
+	p.AssertNoProblems("country-types")
 	p.Fill("#type", "food")
-	p.Wait(`!audit.find(".matrix", "机动车驾驶证") && audit.find(".matrix tr", "食品经营许可证").innerText.includes("0 / 34")`)
+	p.WaitFor(`!audit.find(".matrix", "机动车驾驶证") && audit.find(".matrix tr", "食品经营许可证").innerText.includes("0 / 34")`)
 }
 
 // A route that fails leaves its error in its own place, and nothing of what it said before.
 func (c *country) testFailingRoute(t *testing.T, p *browsertest.Page) {
-	p.WaitText(".members", "广东省")
+	p.WaitForText(".members", "广东省")
 	restore := p.Intercept("*/v1/country/changes", 503, `{"detail":"the disk is slow"}`)
 	refreshUntilText(p, ".notice", "the disk is slow")
-	p.WaitText(".members", "广东省")
+	p.WaitForText(".members", "广东省")
 	restore()
 	restore = p.Intercept("*/v1/country", 503, `{"detail":"the node starts"}`)
 	refreshUntilText(p, ".notice", "the node starts")
 	refreshUntilText(p, ".nothing", "未发现")
-	p.Wait(`!document.querySelector(".state, .members, .tile")`)
-	p.Audit("country-failing")
+	p.WaitFor(`!document.querySelector(".state, .members, .tile")`)
+	p.AssertNoProblems("country-failing")
 	restore()
 	refreshUntilText(p, ".members", "广东省")
 }
@@ -134,12 +134,12 @@ func (c *country) testPendingDraft(t *testing.T, p *browsertest.Page) {
 
 	signWithKey(0)
 	refreshUntilText(p, ".draft", "第 3 号清单已有 1 个签名，尚需 1 个")
-	p.WaitText(".draft", next.Digest.String())
-	p.WaitText(".draft ul", string(guizhou))
-	p.Audit("country-waiting")
+	p.WaitForText(".draft", next.Digest.String())
+	p.WaitForText(".draft ul", string(guizhou))
+	p.AssertNoProblems("country-waiting")
 	signWithKey(1)
 	refreshUntilText(p, ".pairs", "第 3 号")
-	p.Wait(`(await ` + countryRefresh + `, !document.querySelector(".draft"))`)
+	p.WaitFor(`(await ` + countryRefresh + `, !document.querySelector(".draft"))`)
 }
 
 // Guizhou signs no more heads, and misses the newest national list.
@@ -147,9 +147,9 @@ func (c *country) testStaleMember(t *testing.T, p *browsertest.Page) {
 	c.publishNational(t, guizhou)
 	refreshUntilText(p, ".state", "34 个成员中，33 个已同步")
 	refreshUntilText(p, ".todo", "贵州省")
-	p.WaitText(".members tbody tr:first-child", "贵州省")
-	p.WaitText(".members tbody tr:first-child", "第 2 号（非最新）")
-	p.Audit("country-frozen")
+	p.WaitForText(".members tbody tr:first-child", "贵州省")
+	p.WaitForText(".members tbody tr:first-child", "第 2 号（非最新）")
+	p.AssertNoProblems("country-frozen")
 
 	c.NextNational(func(l *national.List) { memberEntry(l, guizhou).Clocks = nil })
 	c.publishNational(t)
@@ -169,11 +169,11 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	c.addAuthority(stolen, "thief", "公安部", "test-driving")
 	c.publishTrustList(t, stolen)
 	refreshUntilText(p, ".warnings", "公安部")
-	p.Audit("country-warning")
+	p.AssertNoProblems("country-warning")
 	p.Press("查看变更")
 	p.Press("如确认系密钥被盗用所致")
-	p.WaitText(".warnings .code", honest.Digest.String())
-	p.Audit("country-changes")
+	p.WaitForText(".warnings .code", honest.Digest.String())
+	p.AssertNoProblems("country-changes")
 
 	c.NextNational(func(l *national.List) {
 		e := memberEntry(l, guangdong)
@@ -190,23 +190,23 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	c.publishNational(t, guangdong)
 	openScreen(p, "")
 	refreshUntilText(p, ".state", "33 个成员中，33 个已同步")
-	p.WaitText(".members tbody tr:first-child", "广东省")
-	p.Audit("country-compromised")
+	p.WaitForText(".members tbody tr:first-child", "广东省")
+	p.AssertNoProblems("country-compromised")
 	openScreen(p, "member="+string(guangdong))
-	p.WaitText(".sheet", "异常情况及证据")
-	p.Audit("country-compromised-member")
+	p.WaitForText(".sheet", "异常情况及证据")
+	p.AssertNoProblems("country-compromised-member")
 	p.Press("English")
-	p.WaitText(".sheet", "Evidence against this member")
+	p.WaitForText(".sheet", "Evidence against this member")
 	p.Press("Overview")
-	p.WaitText(".members tbody tr:first-child", "compromised")
-	p.Audit("country-compromised-en")
+	p.WaitForText(".members tbody tr:first-child", "compromised")
+	p.AssertNoProblems("country-compromised-en")
 }
 
 func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
 	c.NextNational(func(l *national.List) { memberEntry(l, qinghai).NameZH = countryMarkup })
 	c.publishNational(t, guangdong)
 	c.addAuthority(c.Provinces[qinghai], "markup", countryMarkup+"<i>", "<u>type</u>")
-	if err := c.Publish(t.Context(), c.Provinces[qinghai].DraftList()); err != nil {
+	if err := c.PublishList(t.Context(), c.Provinces[qinghai].DraftList()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -227,7 +227,7 @@ func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
 		}
 	}
 
-	p.Audit("country-markup")
+	p.AssertNoProblems("country-markup")
 }
 
 // Sichuan has listed hundreds of authorities at once. Its next list adds one, changes the last of
@@ -239,30 +239,30 @@ func (c *country) testHistory(t *testing.T, p *browsertest.Page) {
 	next.EncryptionKey = trusttest.NewKey().Public()
 	last := slices.IndexFunc(next.Anchors, func(a list.Anchor) bool { return a.ID == "market-300" })
 	next.Anchors[last].StatusCoverage = list.Coverage{Kind: list.CoverageNone}
-	if err := c.Publish(t.Context(), next); err != nil {
+	if err := c.PublishList(t.Context(), next); err != nil {
 		t.Fatal(err)
 	}
 
 	openScreen(p, "changes")
 	refreshUntilText(p, ".history tr.no", "第300区")
-	p.WaitText(".omitted", "常规变更")
+	p.WaitForText(".omitted", "常规变更")
 
 	const newest = ".history > li:first-child "
 	openScreen(p, "member="+string(sichuan))
-	p.WaitText(newest+"tr.no:nth-child(1)", "加密密钥")
-	p.WaitText(newest+"tr.no:nth-child(2)", "第300区")
-	p.WaitText(newest+"tr:nth-child(3):not(.no)", "出生医学证明")
-	p.Wait(`!audit.find(".history", "SM3") && !audit.find(".history", "第299区") && !audit.find(".omitted", "")`)
-	p.Audit("country-history")
+	p.WaitForText(newest+"tr.no:nth-child(1)", "加密密钥")
+	p.WaitForText(newest+"tr.no:nth-child(2)", "第300区")
+	p.WaitForText(newest+"tr:nth-child(3):not(.no)", "出生医学证明")
+	p.WaitFor(`!audit.find(".history", "SM3") && !audit.find(".history", "第299区") && !audit.find(".omitted", "")`)
+	p.AssertNoProblems("country-history")
 
 	p.Press("English")
-	p.WaitText(newest+"tr:nth-child(3)", "Birth certificate")
+	p.WaitForText(newest+"tr:nth-child(3)", "Birth certificate")
 	p.Press("Digests, keys, peers")
-	p.WaitText(newest+"details", "SM3")
-	p.Audit("country-history-en")
+	p.WaitForText(newest+"details", "SM3")
+	p.AssertNoProblems("country-history-en")
 
 	p.Press("Other authorities")
-	p.Wait(`document.querySelector(".history").innerText.match(/第\d+区/g).length === 301`)
+	p.WaitFor(`document.querySelector(".history").innerText.match(/第\d+区/g).length === 301`)
 }
 
 func (c *country) testFork(t *testing.T, p *browsertest.Page) {
@@ -272,7 +272,7 @@ func (c *country) testFork(t *testing.T, p *browsertest.Page) {
 	}
 
 	refreshUntilText(p, ".pairs", "第 6 号，尚未解决")
-	p.Wait(`document.querySelector(".state .sign.no")`)
-	p.WaitText(".todo li:first-child", "分叉")
-	p.Audit("country-fork")
+	p.WaitFor(`document.querySelector(".state .sign.no")`)
+	p.WaitForText(".todo li:first-child", "分叉")
+	p.AssertNoProblems("country-fork")
 }

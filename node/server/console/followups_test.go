@@ -30,7 +30,7 @@ func TestFollowUps(t *testing.T) {
 		c.Services.Codes = []config.CodeDisclosurePolicy{{Pattern: "app", HolderCode: []string{"copy"}}}
 	}
 
-	f := browsertest.Start(t, nodetest.Plan{
+	f := browsertest.StartFederation(t, nodetest.Plan{
 		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{
 			{
@@ -51,7 +51,8 @@ func TestFollowUps(t *testing.T) {
 	var err error
 	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
 	v.assertNoError(err)
-	v.workstation = browsertest.Open(t, browsertest.URL(v.counterNode, ""), browsertest.PreloadScript(keepDownloads))
+	counterURL := browsertest.ConsoleURL(v.counterNode, "")
+	v.workstation = browsertest.Open(t, counterURL, browsertest.PreloadScript(keepDownloads))
 	v.waitForVerdict(verdict.Valid, withoutDispute)
 	codeWithoutID, _ := f.Provinces["310000"].Authorities[0].Issue()
 
@@ -65,8 +66,8 @@ func TestFollowUps(t *testing.T) {
 
 func (v *visit) waitForFollowUp(text, state string) {
 	v.Helper()
-	v.workstation.WaitText("#main", text)
-	v.workstation.Audit("follow-up-" + state)
+	v.workstation.WaitForText("#main", text)
+	v.workstation.AssertNoProblems("follow-up-" + state)
 	var kept string
 	v.workstation.Eval(
 		`location.href + JSON.stringify([history.state, { ...localStorage }, { ...sessionStorage }]) + document.cookie`,
@@ -80,7 +81,7 @@ func (v *visit) waitForFollowUp(text, state string) {
 
 func (v *visit) answerAsHolder(granted bool) {
 	v.Helper()
-	v.workstation.WaitText(".follow-up", "等待持证人确认")
+	v.workstation.WaitForText(".follow-up", "等待持证人确认")
 	pending := trusttest.Must(v.homeNode.Client.Consents(v.Context(), v.store.HoldersToken, "")).Consents
 	if len(pending) != 1 {
 		v.Fatalf("requests for consent = %+v, want one", pending)
@@ -104,7 +105,7 @@ func (v *visit) answerAsHolder(granted bool) {
 
 func (v *visit) checkOriginal() {
 	v.workstation.Upload("#files", writeFile(v.T, v.TempDir(), "licence.ofd", v.original))
-	v.workstation.WaitText(".verdict.ok", "调取加注件")
+	v.workstation.WaitForText(".verdict.ok", "调取加注件")
 }
 
 func (v *visit) copyFromFile(token, codeWithoutID string) {
@@ -134,7 +135,7 @@ func (v *visit) copyFromFile(token, codeWithoutID string) {
 	v.waitForFollowUp("等待持证人确认", "waiting")
 
 	pasteText(p, codeWithoutID) // the next person does not end the wait
-	p.WaitText(".verdict.ok", "不带证照标识")
+	p.WaitForText(".verdict.ok", "不带证照标识")
 	text := p.Text(".verdict > .buttons")
 	if !strings.Contains(text, "按姓名和号码查找") {
 		v.Errorf("buttons = %q, want the search", text)
@@ -144,25 +145,25 @@ func (v *visit) copyFromFile(token, codeWithoutID string) {
 		v.Errorf("follow-up = %q, want a masked name", got)
 	}
 
-	p.WaitText(".follow-up", "不属于上面的结果")
+	p.WaitForText(".follow-up", "不属于上面的结果")
 	v.answerAsHolder(consentGranted)
 	v.waitForFollowUp("已收到加注件", "received")
-	p.WaitText(".follow-up", "请立即保存")
+	p.WaitForText(".follow-up", "请立即保存")
 	p.Press("保存 PDF")
-	p.Wait(`!document.querySelector(".follow-up").innerText.includes("请立即保存")`)
-	p.Wait(
+	p.WaitFor(`!document.querySelector(".follow-up").innerText.includes("请立即保存")`)
+	p.WaitFor(
 		`await fetch("/v1/verify", { method: "POST", body: saved }).then((r) => r.json()).then((v) => v.result === "valid" && v.credential.copy)`)
 }
 
 func (v *visit) objectFromFile(token string) {
 	p := v.workstation
 	v.checkOriginal()
-	p.Wait(`!document.querySelector(".follow-up")`)
+	p.WaitFor(`!document.querySelector(".follow-up")`)
 	p.Press("提出异议")
 	chooseRadio(p, "certificateExpiringDate")
 	v.waitForFollowUp("有误的事项", "objection")
 	p.Fill("#ground", "HT1:6BF")
-	p.Wait(`!document.querySelector(".verdict") && !document.querySelector(".follow-up form").checkValidity()`)
+	p.WaitFor(`!document.querySelector(".verdict") && !document.querySelector(".follow-up form").checkValidity()`)
 	p.Fill("#ground", "")
 	p.Eval(
 		`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`,
@@ -199,10 +200,10 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 	p.Press("提出异议")
 	chooseRadio(p, "status")
 	p.Press("提交给签发机关")
-	p.WaitText(".follow-up", "请登录")
+	p.WaitForText(".follow-up", "请登录")
 	p.Eval(`document.querySelector("#code").focus()`, nil)
 	pasteText(p, next)
-	p.WaitText(".verdict.ok", "不带证照标识")
+	p.WaitForText(".verdict.ok", "不带证照标识")
 	p.Eval(fmt.Sprintf(`(async () => {
 		await fetch("/v1/session", { method: "POST", headers: { Authorization: "Bearer %s" } });
 		const send = fetch;
@@ -210,7 +211,7 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 		window.fetch = (address, ...more) => (asked.push(String(address)), send(address, ...more));
 		new BroadcastChannel("signin").postMessage("done");
 	})()`, token), nil)
-	p.Wait(`asked.some((address) => address.endsWith("/renew"))`)
+	p.WaitFor(`asked.some((address) => address.endsWith("/renew"))`)
 	v.checkOriginal() // takes longer than the objection would
 	var sent bool
 	p.Eval(`asked.some((address) => address.endsWith("/objections"))`, &sent)
@@ -222,13 +223,13 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 func (v *visit) copyFromLiveCode() {
 	p := v.workstation
 	pasteText(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], v.identifier)))
-	p.WaitText(".shown", "调取加注件")
+	p.WaitForText(".shown", "调取加注件")
 	p.Press("调取加注件")
 	v.waitForFollowUp("已收到加注件", "live-code") // showing the code was the consent
 	p.Press("关闭")
 
 	pasteText(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[1], v.identifier)))
-	p.WaitText("#result", "未发往任何省份") // a bare number, although only one province has its shape
+	p.WaitForText("#result", "未发往任何省份") // a bare number, although only one province has its shape
 	p.Press("广东")
 	v.waitForFollowUp("发码省没有给出证照标识", "live-code-without")
 }
@@ -237,14 +238,14 @@ func (v *visit) copyByLaw(store *nodetest.Store) {
 	_, file, err := store.Issue(citizen, citizenNumber)
 	v.assertNoError(err)
 	v.workstation.Upload("#files", writeFile(v.T, v.TempDir(), "other.ofd", file))
-	v.workstation.WaitText(".verdict.ok", "浙江")
+	v.workstation.WaitForText(".verdict.ok", "浙江")
 	v.workstation.Press("调取加注件")
-	v.workstation.WaitText(".follow-up", "已收到加注件")
+	v.workstation.WaitForText(".follow-up", "已收到加注件")
 }
 
 func (v *visit) searchByNameAndNumber() {
 	p := v.workstation
-	p.Navigate(browsertest.URL(v.counterNode, "services.html#search"))
+	p.Navigate(browsertest.ConsoleURL(v.counterNode, "services.html#search"))
 	searchAndWaitFor := func(province, name, want, state string) {
 		p.Fill("#name", name)
 		p.Fill("#number", citizenNumber)
@@ -260,7 +261,7 @@ func (v *visit) searchByNameAndNumber() {
 	searchAndWaitFor("330000", citizen, "本单位没有查找权限", "no-right")
 	searchAndWaitFor("440000", "示例乙", "没有找到", "other-name")
 	searchAndWaitFor("440000", citizen, "找到 1 份", "hit")
-	p.Wait(`audit.focus(".hits button", "调取加注件")`)
+	p.WaitFor(`audit.focus(".hits button", "调取加注件")`)
 	p.SendKeys(" ")
 	v.answerAsHolder(consentGranted)
 	v.waitForFollowUp("已收到加注件", "search-copy")
@@ -270,5 +271,5 @@ func (v *visit) searchByNameAndNumber() {
 
 	p.Eval(`Object.assign(document.querySelector("#province"), { value: "310000" }).dispatchEvent(new Event("change"))`,
 		nil)
-	p.Wait(fmt.Sprintf(`document.querySelector("#type option[value='%s']")`, localType))
+	p.WaitFor(fmt.Sprintf(`document.querySelector("#type option[value='%s']")`, localType))
 }

@@ -67,7 +67,7 @@ func newArchive(t *testing.T) *archive {
 		{ID: "neighbour", Types: types, Operated: true},
 		{ID: "platform", Code: code, Types: types, Operated: true},
 	}
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+	f := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{
 			Province:      "310000",
 			HasSubjectKey: true,
@@ -150,7 +150,7 @@ func (a *archive) publishTrustList(edit func(*list.List)) {
 	a.Helper()
 	draft := a.federation.Provinces["310000"].DraftList()
 	edit(draft)
-	if err := a.federation.Publish(a.Context(), draft); err != nil {
+	if err := a.federation.PublishList(a.Context(), draft); err != nil {
 		a.Fatal(err)
 	}
 }
@@ -175,7 +175,7 @@ func (a *archive) dropFiles(p *browsertest.Page, names ...string) {
 // waitForRow waits until the row of a file has all texts.
 func waitForRow(p *browsertest.Page, name string, texts ...string) {
 	for _, text := range texts {
-		p.Wait(fmt.Sprintf(`audit.find("tr", %q).innerText.includes(%q)`, name, text))
+		p.WaitFor(fmt.Sprintf(`audit.find("tr", %q).innerText.includes(%q)`, name, text))
 	}
 }
 
@@ -187,7 +187,7 @@ func (a *archive) waitForRemoteResult(want verdict.Result, names ...string) {
 
 	for _, name := range names {
 		var v *verdict.Verdict
-		err := nodetest.WaitUntil(ctx, name+" is "+string(want), func() (_ bool, err error) {
+		err := nodetest.WaitFor(ctx, name+" is "+string(want), func() (_ bool, err error) {
 			v, err = a.remoteNode.Client.Verify(a.Context(), verdict.Request{Credential: string(a.files[name])})
 			return err == nil && v.Result == want, err
 		})
@@ -208,12 +208,12 @@ func (a *archive) signIn() {
 	a.li = a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "li", a.police.Code))
 	waitForIssueScreen(a.li, "尚未确认任何文件", "home")
 	for _, text := range []string{strings.Repeat("ab", 32), "沪交运管许可字310101000123号"} {
-		a.li.Navigate(browsertest.URL(a.localNode, "issue.html"))
+		a.li.Navigate(browsertest.ConsoleURL(a.localNode, "issue.html"))
 		a.searchFor(text)
-		a.li.WaitText(".notice", "不是证照标识")
+		a.li.WaitForText(".notice", "不是证照标识")
 	}
 
-	a.li.Audit("issue-printed-number")
+	a.li.AssertNoProblems("issue-printed-number")
 }
 
 // affirmMany has bad files among the good ones, and loses the response.
@@ -224,10 +224,10 @@ func (a *archive) affirmMany() {
 	waitForRow(li, "one.pdf", "无法判定")
 	waitForRow(li, "licence.ofd", holderName)
 	fillEmptyDates(li, "2099-11-22")
-	li.WaitText(".says .what", "确认签发：5 份文件")
+	li.WaitForText(".says .what", "确认签发：5 份文件")
 	waitForIssueScreen(li, "由本机关为文件担保", "files")
 	li.Press("向全国发布")
-	li.WaitText(".messages", "尚未提交")
+	li.WaitForText(".messages", "尚未提交")
 	a.assertBatchCount(0)
 
 	li.Eval("batches.pass = 0", nil)
@@ -249,14 +249,14 @@ func (a *archive) affirmMany() {
 func (a *archive) revokeOne() {
 	li := a.li
 	li.Press("two.pdf")
-	li.WaitText(".viewer", "保存已签章的内容")
+	li.WaitForText(".viewer", "保存已签章的内容")
 	waitForIssueScreen(li, "该单位声明其有效", "file")
 	li.Press("吊销、注销")
-	li.WaitText(".says .what", "two.pdf")
-	li.Audit("issue-file-revoke")
+	li.WaitForText(".says .what", "two.pdf")
+	li.AssertNoProblems("issue-file-revoke")
 	tickAndPress(li, "向全国发布")
 	waitForIssueScreen(li, "全国已吊销", "file-revoked")
-	li.WaitText(".verdict .word", "无效")
+	li.WaitForText(".verdict .word", "无效")
 
 	revisions := bytes.SplitAfter(a.files["two.pdf"], []byte("%%EOF\n"))
 	a.files["cut.pdf"] = slices.Concat(revisions[:len(revisions)-2]...)
@@ -281,7 +281,7 @@ func (a *archive) handOverCertificate() {
 	a.files["renewed.pdf"] = pdftest.Seal(a, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
 
 	page := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "ouyang", a.police.Code))
-	page.Wait(`!!document.querySelector("#q")`)
+	page.WaitFor(`!!document.querySelector("#q")`)
 	a.dropFiles(page, "one.pdf", "renewed.pdf")
 	waitForRow(page, "renewed.pdf", "签章证书尚未登记")
 	page.Press("renewed.pdf")
@@ -291,22 +291,22 @@ func (a *archive) handOverCertificate() {
 	page.Press("下载证书")
 	page.Eval(`void saved.text().then((text) => { window.savedText = text })`, nil)
 	want := signedranges.EncodeCertificates([]*certs.Certificate{signer.Certificate})
-	page.Wait(fmt.Sprintf("window.savedText === %q", want))
+	page.WaitFor(fmt.Sprintf("window.savedText === %q", want))
 }
 
 func (a *archive) affirmUnderSharedCertificate() {
 	neighbour := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "zhao", a.neighbour.Code))
-	neighbour.WaitText("h1", "尚未确认任何文件")
+	neighbour.WaitForText("h1", "尚未确认任何文件")
 	for _, p := range []*browsertest.Page{a.li, neighbour} {
 		a.dropFiles(p, "shared.pdf")
 		p.Press("确认")
 		p.Fill(dateField("shared.pdf"), "长期")
-		p.WaitText(".says", "由多个机关共用")
+		p.WaitForText(".says", "由多个机关共用")
 	}
 
 	waitForIssueScreen(neighbour, "由本机关为文件担保", "file-shared")
 	tickAndPress(neighbour, "向全国发布")
-	neighbour.WaitText("h1", "1 份已确认签发")
+	neighbour.WaitForText("h1", "1 份已确认签发")
 	tickAndPress(a.li, "向全国发布")
 	waitForRow(a.li, "shared.pdf", "不办理", "另一机关")
 	a.assertBatchCount(3)
@@ -320,7 +320,7 @@ func (a *archive) approveAsSecondOfficer() {
 	a.dropFiles(li, "late.pdf", "one.pdf")
 	fillEmptyDates(li, "长期")
 	tickAndPress(li, "向全国发布")
-	li.WaitText("h1", "2 份已确认签发")
+	li.WaitForText("h1", "2 份已确认签发")
 	li.Press("one.pdf")
 	li.Press("修改有效期")
 	li.Fill(dateField("one.pdf"), "长期")
@@ -330,37 +330,37 @@ func (a *archive) approveAsSecondOfficer() {
 	a.waitForRemoteResult(verdict.Valid, "late.pdf")
 
 	li.Press("返回首页")
-	li.WaitText("h1", "有 1 项待办事项")
+	li.WaitForText("h1", "有 1 项待办事项")
 	a.dropFiles(li, "three.pdf")
 	li.Press("吊销、注销")
 	tickAndPress(li, "提请复核")
-	li.WaitText("h1", "等待复核")
+	li.WaitForText("h1", "等待复核")
 	a.assertBatchCount(4)
 
 	wang := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "wang", a.police.Code))
-	wang.WaitText("h1", "有 2 项待办事项")
+	wang.WaitForText("h1", "有 2 项待办事项")
 	wang.Eval(`audit.find("tr", "吊销").querySelector("button").click()`, nil)
-	wang.WaitText(".notice", "复核事项不含姓名")
+	wang.WaitForText(".notice", "复核事项不含姓名")
 	a.dropFiles(wang, "one.pdf")
-	wang.WaitText(".notice", "与您提供的证照不符")
+	wang.WaitForText(".notice", "与您提供的证照不符")
 	a.dropFiles(wang, "three.pdf")
 	waitForIssueScreen(wang, "three.pdf", "file-approval")
 	tickAndPress(wang, "同意")
-	wang.WaitText("h1", "全国已吊销")
-	li.WaitText("h1", "全国已吊销")
+	wang.WaitForText("h1", "全国已吊销")
+	li.WaitForText("h1", "全国已吊销")
 	a.assertRemoteVerdict(string(a.files["three.pdf"]), verdict.Invalid, "证照已被吊销")
 
 	// A correction reaches both signed ranges. This time the second officer begins with the file.
 	a.dropFiles(li, "two.pdf")
 	li.Press("更正")
 	tickAndPress(li, "提请复核")
-	li.WaitText("h1", "等待复核")
+	li.WaitForText("h1", "等待复核")
 	a.dropFiles(wang, "two.pdf")
 	wang.Press("查看复核事项")
 	waitForIssueScreen(wang, "只涉及您提供的证照", "file-correction")
 	wang.Fill("#confirm", "2")
 	wang.Press("同意")
-	li.WaitText("h1", "全国有效")
+	li.WaitForText("h1", "全国有效")
 	a.assertRemoteVerdict(string(a.files["two.pdf"]), verdict.Valid, "")
 }
 
@@ -371,7 +371,7 @@ func (a *archive) affirmThreeVersions() {
 	waitForRow(a.li, "v3.ofd", "等待复核")
 
 	qian := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "qian", a.police.Code))
-	qian.WaitText("h1", "待办事项")
+	qian.WaitForText("h1", "待办事项")
 	a.dropFiles(qian, "v2.ofd")
 	qian.Press("查看复核事项")
 	qian.Fill("#confirm", "6")
@@ -387,7 +387,7 @@ func (a *archive) reinstateWhileHeartbeatIsOverdue() {
 	clickOn(li, "#suspend")
 	clickOn(li, "#select-all")
 	tickAndPress(li, "向全国发布：暂扣")
-	li.WaitText("h1", "2 份已暂扣")
+	li.WaitForText("h1", "2 份已暂扣")
 	a.waitForRemoteResult(verdict.Invalid, "one.pdf", "licence.ofd")
 
 	a.publishTrustList(func(l *list.List) {
@@ -403,25 +403,25 @@ func (a *archive) reinstateWhileHeartbeatIsOverdue() {
 		a.dropFiles(li, name)
 		li.Press("解除暂扣")
 		tickAndPress(li, "向全国发布")
-		li.WaitText("h1", "已记录，各省均已收到")
-		li.WaitText(".verdict .word", "无法判定")
+		li.WaitForText("h1", "已记录，各省均已收到")
+		li.WaitForText(".verdict .word", "无法判定")
 		a.waitForRemoteResult(verdict.Indeterminate, name)
 	}
 
 	waitForIssueScreen(li, "与本次声明不一致", "file-not-in-force")
 	li.Press("返回证照")
-	li.WaitText(".viewer", holderName)
+	li.WaitForText(".viewer", holderName)
 	waitForIssueScreen(li, "无法判定", "file-overdue")
 	a.searchFor(a.identifier)
 	waitForIssueScreen(li, "该证照目前不能通过核验", "identifier-overdue")
 
 	li.Press("返回首页")
-	li.WaitText(".todo", "数据源 main 自")
+	li.WaitForText(".todo", "数据源 main 自")
 	waitForIssueScreen(li, "目前不能通过核验", "home-overdue")
 
 	a.sendHeartbeatWithAge(0)
-	li.Navigate(browsertest.URL(a.localNode, "issue.html"))
-	li.WaitText("h1", "本机关状态正常")
+	li.Navigate(browsertest.ConsoleURL(a.localNode, "issue.html"))
+	li.WaitForText("h1", "本机关状态正常")
 	a.waitForRemoteResult(verdict.Valid, "one.pdf", "licence.ofd")
 }
 
@@ -454,7 +454,7 @@ func (a *archive) showExpiringCertificate() {
 	home := a.federation.Provinces["310000"]
 	code := trusttest.AuthorityCode(home.Code, 9)
 	p := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "sun", code))
-	p.WaitText(".state", "信任清单中没有本机关")
+	p.WaitForText(".state", "信任清单中没有本机关")
 
 	template := certs.Template{
 		CommonName:       "transport",
@@ -466,7 +466,7 @@ func (a *archive) showExpiringCertificate() {
 	anchor.CredentialTypes = a.police.Types
 	anchor.StatusSigner = list.SignerOperator
 	a.publishTrustList(func(l *list.List) { l.Anchors = append(l.Anchors, anchor) })
-	p.Navigate(browsertest.URL(a.localNode, "issue.html"))
+	p.Navigate(browsertest.ConsoleURL(a.localNode, "issue.html"))
 	waitForIssueScreen(p, "的证书需要续期", "home-certificate")
 
 	a.publishTrustList(func(l *list.List) {
@@ -475,8 +475,8 @@ func (a *archive) showExpiringCertificate() {
 		l.Anchors[i].Status = list.Suspended
 		l.Anchors[i].Since = now
 	})
-	p.Navigate(browsertest.URL(a.localNode, "issue.html"))
-	p.WaitText("h1", "有证照不能通过核验")
+	p.Navigate(browsertest.ConsoleURL(a.localNode, "issue.html"))
+	p.WaitForText("h1", "有证照不能通过核验")
 }
 
 // assertTableOfDigestsIsRefused has a file's digest in a table, where a revocation would reach nothing.
@@ -484,7 +484,7 @@ func (a *archive) assertTableOfDigestsIsRefused() {
 	a.li.Eval(`import("/console/issue/screen.js").then(({ navigate }) => {
 		navigate("upload", new File(["subject,status\n" + "ab".repeat(32) + ",revoked\n"], "digests.csv"));
 	})`, nil)
-	a.li.WaitText("table", "列名无法识别")
+	a.li.WaitForText("table", "列名无法识别")
 }
 
 // revokeCertificate first supersedes, then revokes one of the authority's two certificates.
@@ -506,8 +506,8 @@ func (a *archive) revokeCertificate() {
 		in := api.Events{Authority: a.police.Code, Events: []api.Event{event}}
 		trusttest.Must(a.localNode.Client.PushEvents(a.Context(), a.police.Token, in))
 		a.waitForRemoteResult(tt.result, "one.pdf")
-		a.li.Navigate(browsertest.URL(a.localNode, "issue.html"))
-		a.li.WaitText("h1", tt.headline)
+		a.li.Navigate(browsertest.ConsoleURL(a.localNode, "issue.html"))
+		a.li.WaitForText("h1", tt.headline)
 	}
 }
 

@@ -59,7 +59,7 @@ func newFolderTest(t *testing.T, language string) *folderTest {
 func (f *folderTest) signInAt(base, officer string) *browsertest.Page {
 	p := browsertest.Open(f.T, base+"/console/issue.html?lang="+f.language, browsertest.PreloadScript(captureExports))
 	p.SignIn(browsertest.AddToken(f, f.localNode, officer, f.police.Code))
-	p.Wait(`document.querySelector("#q")`)
+	p.WaitFor(`document.querySelector("#q")`)
 	return p
 }
 
@@ -74,8 +74,8 @@ func (f *folderTest) localize(zh, en string) string {
 // waitForScreen waits for a text, and audits the screen.
 func (f *folderTest) waitForScreen(state, zh, en string) {
 	f.Helper()
-	f.page.WaitText("#main", f.localize(zh, en))
-	f.page.Audit("folder-" + state + "-" + f.language)
+	f.page.WaitForText("#main", f.localize(zh, en))
+	f.page.AssertNoProblems("folder-" + state + "-" + f.language)
 }
 
 func (f *folderTest) press(zh, en string) {
@@ -136,14 +136,14 @@ func (f *folderTest) pasteOnHomeScreen(text string) {
 func dateField(name string) string { return fmt.Sprintf(`.date[aria-label$=" %s"]`, name) }
 
 func clickOn(p *browsertest.Page, selector string) {
-	p.Wait(fmt.Sprintf(`audit.focus(%q, "")`, selector))
+	p.WaitFor(fmt.Sprintf(`audit.focus(%q, "")`, selector))
 	p.Eval(`document.activeElement.click()`, nil)
 }
 
 // confirmChange ticks the pledge and confirms in one step, because a date that the node has just
 // parsed clears the pledge.
 func confirmChange(p *browsertest.Page) {
-	p.Wait(`document.querySelector("#confirm")`)
+	p.WaitFor(`document.querySelector("#confirm")`)
 	p.Eval(`document.querySelector("#confirm").click(); document.querySelector("button.final").click()`, nil)
 }
 
@@ -151,7 +151,7 @@ func confirmChange(p *browsertest.Page) {
 func fillEmptyDates(p *browsertest.Page, date string) {
 	p.Fill("#expires", date)
 	clickOn(p, ".tools button")
-	p.Wait(`[...document.querySelectorAll("td .date")].every((field) => field.value)`)
+	p.WaitFor(`[...document.querySelectorAll("td .date")].every((field) => field.value)`)
 }
 
 // assertExpiry checks the last day of a file in the other province. The day of a permanent file is "".
@@ -236,19 +236,19 @@ func (f *folderTest) typeDates() {
 	p := f.page
 	f.chooseFiles(p, smallFolder...)
 	clickOn(p, `[aria-label="d.pdf"]`)
-	p.Wait(fmt.Sprintf(`audit.focus(%q, "")`, dateField("a.pdf")))
+	p.WaitFor(fmt.Sprintf(`audit.focus(%q, "")`, dateField("a.pdf")))
 	p.SendKeys(kb.F2)
 	for _, row := range [][2]string{
 		{"a.pdf", "2098年6月30日"}, {"b.pdf", "2099/1/2"}, {"c.pdf", "20240630"}, {"e.pdf", "2099-02-30"},
 	} {
-		p.WaitText(".preview h2", row[0])
-		p.Wait(`document.querySelector(".preview .paper")`)
-		p.Wait(fmt.Sprintf(`document.activeElement.matches(%q)`, dateField(row[0])))
+		p.WaitForText(".preview h2", row[0])
+		p.WaitFor(`document.querySelector(".preview .paper")`)
+		p.WaitFor(fmt.Sprintf(`document.activeElement.matches(%q)`, dateField(row[0])))
 		p.Fill(dateField(row[0]), row[1])
 		p.SendKeys(kb.Enter)
 	}
 
-	p.Wait(`document.querySelector(".preview img") && document.activeElement.value === "2097-03-04"`)
+	p.WaitFor(`document.querySelector(".preview img") && document.activeElement.value === "2097-03-04"`)
 	waitForRow(p, "e.pdf", f.localize("日期无法识别", "Skipped: invalid date"))
 }
 
@@ -256,10 +256,10 @@ func (f *folderTest) typeDates() {
 func (f *folderTest) leaveAndReturn() {
 	p := f.page
 	p.Press("b.pdf")
-	p.Wait(`document.querySelector(".verdict")`)
-	p.Wait(warnsBeforeLeaving)
+	p.WaitFor(`document.querySelector(".verdict")`)
+	p.WaitFor(warnsBeforeLeaving)
 	p.Eval("history.back()", nil)
-	p.Wait(`document.activeElement.value === "2099/1/2"`)
+	p.WaitFor(`document.activeElement.value === "2099/1/2"`)
 
 	f.chooseFiles(p, "a.pdf", "b.pdf")
 	f.waitForScreen("discard", "已填的 4 个日期尚未提交", "Dates entered but not yet sent: 4")
@@ -284,8 +284,8 @@ func (f *folderTest) affirmWithOwnDates() {
 	f.press("继续办理", "Continue with the list")
 	p.Fill(dateField("e.pdf"), f.localize("长期", "never"))
 	confirmChange(p)
-	p.WaitText("h1", f.localize("5 份已确认签发", "5 of 7"))
-	p.Wait("!" + warnsBeforeLeaving)
+	p.WaitForText("h1", f.localize("5 份已确认签发", "5 of 7"))
+	p.WaitFor("!" + warnsBeforeLeaving)
 	f.waitForRemoteResult(verdict.Valid, "e.pdf")
 	f.assertExpiry("e.pdf", "")
 	f.assertExpiry("c.pdf", "2024-06-30")
@@ -316,7 +316,7 @@ func (f *folderTest) previewSingleFile() {
 	f.press("修改有效期", "Change the expiry date")
 	f.page.Fill(dateField("f.ofd"), "never")
 	f.page.SendKeys(kb.F2)
-	f.page.Wait(`document.querySelector(".preview img")`)
+	f.page.WaitFor(`document.querySelector(".preview img")`)
 	f.waitForScreen("preview", "以文件载明的期限为准", "the date stated in the file applies")
 }
 
@@ -332,7 +332,7 @@ func (f *folderTest) refuseTables() {
 	} {
 		f.chooseFiles(f.page, table.name+".csv")
 		f.waitForScreen("upload-"+table.name, table.zh, table.en)
-		f.page.Wait(`!document.querySelector("button.final")`)
+		f.page.WaitFor(`!document.querySelector("button.final")`)
 	}
 
 	f.assertBatchCount(2)
@@ -352,13 +352,13 @@ func (f *folderTest) confirmOutdatedList() {
 		colleague.Press(action)
 		colleague.Fill(dateField(name), "2099-09-09")
 		confirmChange(colleague)
-		colleague.WaitText("h1", f.localize("1 份已确认签发", "1 of 1 file affirmed"))
+		colleague.WaitForText("h1", f.localize("1 份已确认签发", "1 of 1 file affirmed"))
 	}
 
 	f.chooseFiles(colleague, "b.pdf")
 	colleague.Press(f.localize("暂扣", "Suspend"))
 	confirmChange(colleague)
-	colleague.WaitText("h1", f.localize("全国已暂扣", "Suspended nationwide"))
+	colleague.WaitForText("h1", f.localize("全国已暂扣", "Suspended nationwide"))
 
 	confirmChange(f.page)
 	f.waitForScreen("conflict", "1 份已确认签发", "1 of 4 files affirmed")
@@ -379,7 +379,7 @@ func (f *folderTest) revokeLostFile() {
 	f.chooseFiles(p, "first.pdf", "lost.pdf")
 	fillEmptyDates(p, "2099-01-01")
 	confirmChange(p)
-	p.Wait(`document.querySelector(".files.whole")`)
+	p.WaitFor(`document.querySelector(".files.whole")`)
 	f.waitForRemoteResult(verdict.Valid, "first.pdf", "lost.pdf")
 	ledger := f.exportLedger()
 	row := ledger["lost.pdf"]
@@ -390,37 +390,37 @@ func (f *folderTest) revokeLostFile() {
 	}
 
 	p.Press("lost.pdf")
-	p.WaitText(".notice", f.localize("列入清单后被改动", "after it was listed"))
+	p.WaitForText(".notice", f.localize("列入清单后被改动", "after it was listed"))
 
 	twoCells := digests + "\r\n" + ledger["first.pdf"][1] + "\r\n"
 	f.pasteOnHomeScreen(twoCells)
-	p.WaitText(".notice", f.localize("一次只能粘贴", "one row of the ledger at a time"))
+	p.WaitForText(".notice", f.localize("一次只能粘贴", "one row of the ledger at a time"))
 	clickOn(p, "#q") // makes the field editable
-	p.Wait(fmt.Sprintf(`!document.querySelector("#q").dispatchEvent(
+	p.WaitFor(fmt.Sprintf(`!document.querySelector("#q").dispatchEvent(
 		Object.assign(new Event("paste", { cancelable: true }), { clipboardData: { getData: () => %q } })
 	)`, twoCells))
 
 	truncated := digests[:len(digests)-16]
 	f.pasteOnHomeScreen(truncated)
 	f.press("查找", "Find")
-	p.WaitText(".notice", f.localize("完整的摘要", "complete set of digests"))
+	p.WaitForText(".notice", f.localize("完整的摘要", "complete set of digests"))
 	f.pasteOnHomeScreen(truncated + strings.Repeat("0", 16))
 	f.waitForScreen("unknown-digest", "没有找到这些摘要", "No record matches these digests")
 
 	f.pasteOnHomeScreen(strings.Join(row, "\t"))
 	f.waitForScreen("digests", "状态记录：有效", "Recorded status: valid")
 	f.press("吊销、注销", "Revoke, cancel")
-	p.WaitText(".says", f.localize("只影响这份文件", "only this file"))
+	p.WaitForText(".says", f.localize("只影响这份文件", "only this file"))
 	f.confirmWithoutPromise()
 	f.waitForRemoteResult(verdict.Invalid, "first.pdf", "lost.pdf")
 }
 
 // confirmWithoutPromise checks that the page names no verdict before a change, and no success after it.
 func (f *folderTest) confirmWithoutPromise() {
-	f.page.Wait(`document.querySelector(".says") && !document.querySelector(".says .shown")`)
+	f.page.WaitFor(`document.querySelector(".says") && !document.querySelector(".says .shown")`)
 	confirmChange(f.page)
-	f.page.WaitText("h1", f.localize("已记录，各省均已收到", "Recorded, and received"))
-	f.page.Wait(`!document.querySelector(".state .sign.ok")`)
+	f.page.WaitForText("h1", f.localize("已记录，各省均已收到", "Recorded, and received"))
+	f.page.WaitFor(`!document.querySelector(".state .sign.ok")`)
 }
 
 // promiseOnlyWhatWasChecked makes two revocations that leave the holder's file valid.
@@ -438,7 +438,7 @@ func (f *folderTest) promiseOnlyWhatWasChecked() {
 	f.waitForScreen("regenerated", "从未确认过", "never affirmed")
 	confirmChange(f.page)
 	f.waitForScreen("regenerated-revoked", "已记录，各省均已收到", "Recorded, and received")
-	f.page.Wait(`document.querySelector(".state .sign.open")`)
+	f.page.WaitFor(`document.querySelector(".state .sign.open")`)
 	f.waitForRemoteResult(verdict.Invalid, "regenerated.pdf")
 }
 
@@ -455,7 +455,7 @@ func (f *folderTest) correctToFinalStatus() {
 	f.press("更正", "Correct")
 	clickOn(f.page, "#revoked")
 	confirmChange(f.page)
-	f.page.WaitText("h1", f.localize("全国已吊销", "Revoked nationwide"))
+	f.page.WaitForText("h1", f.localize("全国已吊销", "Revoked nationwide"))
 }
 
 // connectorEvents returns a change as a connector sends it.
@@ -468,7 +468,7 @@ func (f *folderTest) showActivity() {
 	trusttest.Must(f.localNode.Client.PushEvents(f.Context(), f.police.Token, f.connectorEvents(1, "cancelled")))
 	goHome(f.page)
 	waitForRow(f.page, f.localize("注销（证照）", "Cancel (licences)"), f.localize("police（连接器）", "police (connector)"))
-	f.page.WaitText(".activity tr:last-child", f.localize("确认签发（文件）\t4\tli", "Affirm (files)\t4\tli"))
+	f.page.WaitForText(".activity tr:last-child", f.localize("确认签发（文件）\t4\tli", "Affirm (files)\t4\tli"))
 	f.waitForScreen("home", "本机关状态正常", "in good standing")
 
 	clickOn(f.page, ".activity tbody tr:last-child button")
@@ -480,7 +480,7 @@ func (f *folderTest) showHeldChange() {
 	mark.Events[0].SourceStatusCode = "sync:unconfirmed"
 	trusttest.Must(f.localNode.Client.PushEvents(f.Context(), f.police.Token, mark))
 	goHome(f.page)
-	f.page.WaitText(".todo", f.localize("1 份证照或文件的变更等待确认", "waiting for confirmation: 1"))
+	f.page.WaitForText(".todo", f.localize("1 份证照或文件的变更等待确认", "waiting for confirmation: 1"))
 }
 
 // assertNoChecksCounted checks that the officer's work is not in the operator's usage figures.
@@ -498,13 +498,13 @@ func (f *folderTest) rejectConnectorProposal() {
 	f.press("复核", "Review")
 	f.waitForScreen("connector-proposal", "改正相应记录之前", "until its row is corrected")
 	f.press("退回", "Reject")
-	f.page.WaitText("h1", f.localize("已退回", "Rejected"))
-	f.page.WaitText(".notice", f.localize("改正相应记录之前", "until its row is corrected"))
+	f.page.WaitForText("h1", f.localize("已退回", "Rejected"))
+	f.page.WaitForText(".notice", f.localize("改正相应记录之前", "until its row is corrected"))
 }
 
 // pasteCells pastes rows of a spreadsheet as Excel does, together with a picture of them.
 func (f *folderTest) pasteCells(rows ...string) {
-	f.page.Wait(`document.querySelector("td .date")`)
+	f.page.WaitFor(`document.querySelector("td .date")`)
 	f.page.Eval(fmt.Sprintf(`{
 		const event = new Event("paste", { bubbles: true, cancelable: true });
 		event.clipboardData = { getData: () => %q, files: [new File(["picture"], "image.png")] };
@@ -536,7 +536,7 @@ func (f *folderTest) revokeBeforeAffirming() {
 	clickOn(f.page, `[aria-label="revoked.pdf"]`)
 	f.waitForScreen("unticked", "取消勾选不会留下记录", "Unticking records nothing")
 	confirmChange(f.page)
-	f.page.Wait(`document.querySelector(".files.whole")`)
+	f.page.WaitFor(`document.querySelector(".files.whole")`)
 	f.waitForScreen("unticked-results", "办理暂扣、吊销或注销", "suspend, revoke or cancel it")
 
 	f.press("继续办理", "Continue with the list")
@@ -569,11 +569,11 @@ func (f *folderTest) pasteDates() {
 		"twin.pdf\t2020/1/1\t2096/1/1",
 	)
 	waitForRow(f.page, "far.pdf", f.localize("请核对年份", "check the year"))
-	f.page.WaitText("#main", f.localize("（已忽略 1 项）：文件名", "No such file (1 ignored): 文件名"))
-	f.page.WaitText("#main", f.localize("扩展名（已忽略 1 项）：twin", "the extension (1 ignored): twin"))
+	f.page.WaitForText("#main", f.localize("（已忽略 1 项）：文件名", "No such file (1 ignored): 文件名"))
+	f.page.WaitForText("#main", f.localize("扩展名（已忽略 1 项）：twin", "the extension (1 ignored): twin"))
 	f.waitForScreen("pasted", "已填入 3 个日期", "Dates filled in: 3")
 	confirmChange(f.page)
-	f.page.WaitText("h1", f.localize("5 份已确认签发", "5 of 9 files affirmed"))
+	f.page.WaitForText("h1", f.localize("5 份已确认签发", "5 of 9 files affirmed"))
 	f.waitForRemoteResult(verdict.Valid, "dated.pdf", "permanent.pdf", "typed.pdf", "far.pdf")
 	f.waitForRemoteResult(verdict.Indeterminate, "twin.pdf", "twin.ofd", "twice.pdf")
 	f.waitForRemoteResult(verdict.Invalid, "revoked.pdf")
@@ -613,7 +613,7 @@ func (f *folderTest) affirmBesideConnector() {
 	clickOn(f.page, "#unlisted")
 	f.waitForScreen("unlisted", "标记为表外文件。", "Marked as unlisted.")
 	confirmChange(f.page)
-	f.page.WaitText("h1", f.localize("2 份已确认签发", "2 of 2 files affirmed"))
+	f.page.WaitForText("h1", f.localize("2 份已确认签发", "2 of 2 files affirmed"))
 	for _, name := range []string{"twin.pdf", "dated.pdf"} {
 		history := trusttest.Must(f.localNode.Client.FileHistory(f.Context(), f.police.Token, f.files[name]))
 		if got := history.Terms.SourceStatusCode; got != statement.UnlistedStatusCode {
@@ -631,12 +631,12 @@ func (f *folderTest) checkPermanentFile() {
 		"licence.ofd":   f.localize("未掌握，请核对证面日期", "Not known; check the date on the document"),
 	} {
 		p.Upload("#files", filepath.Join(f.dir, name))
-		p.WaitText(".verdict.ok .facts", want)
-		p.Wait(`!document.querySelector(".caution")`)
-		p.Audit("check-validity-" + name + "-" + f.language)
+		p.WaitForText(".verdict.ok .facts", want)
+		p.WaitFor(`!document.querySelector(".caution")`)
+		p.AssertNoProblems("check-validity-" + name + "-" + f.language)
 		p.SendKeys(kb.F8)
-		p.WaitText(".receipt", want)
-		p.Audit("receipt-validity-" + name + "-" + f.language)
+		p.WaitForText(".receipt", want)
+		p.AssertNoProblems("receipt-validity-" + name + "-" + f.language)
 		p.SendKeys(kb.Escape)
 	}
 }
@@ -649,7 +649,7 @@ func TestFolderFollowsChangeByDigest(t *testing.T) {
 	f.chooseFiles(f.page, "first.pdf", "second.pdf", "other.pdf")
 	fillEmptyDates(f.page, "2099-01-01")
 	confirmChange(f.page)
-	f.page.WaitText("h1", "3 of 3 files affirmed")
+	f.page.WaitForText("h1", "3 of 3 files affirmed")
 
 	f.pasteOnHomeScreen(f.exportLedger()["second.pdf"][1])
 	f.page.Press("Revoke, cancel")
@@ -709,12 +709,12 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	f.chooseFiles(p, names...)
 	p.Fill(dateField("049.pdf"), "2024-06-30")
 	p.SendKeys(kb.Enter)
-	p.Wait(fmt.Sprintf(`document.activeElement.matches(%q)`, dateField("050.pdf")))
-	p.Wait(`document.querySelector("tbody").rows.length === 50`)
+	p.WaitFor(fmt.Sprintf(`document.activeElement.matches(%q)`, dateField("050.pdf")))
+	p.WaitFor(`document.querySelector("tbody").rows.length === 50`)
 	p.SendKeys("never")
 	fillEmptyDates(p, "２０９９、11、22") // as typed with a Chinese input method
 	confirmChange(p)
-	p.WaitText("h1", "100 of 100 files affirmed")
+	p.WaitForText("h1", "100 of 100 files affirmed")
 	assertTrafficAtMost("affirming", 1.1)
 	f.waitForScreen("sampled", "", "a sample of each kind of file was verified")
 	waitForRow(p, "049.pdf", "Invalid")
@@ -733,7 +733,7 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	f.waitForScreen("cancel", "", "Cancel 25 files")
 	link.takeCounts()
 	confirmChange(p)
-	p.WaitText("h1", "25 of 100 files cancelled")
+	p.WaitForText("h1", "25 of 100 files cancelled")
 	assertTrafficAtMost("cancelling", 0.1)
 	f.waitForRemoteResult(verdict.Invalid, names[:25]...)
 
@@ -743,7 +743,7 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	clickOn(p, "#select-all")
 	link.takeCounts()
 	confirmChange(p)
-	p.WaitText("h1", "0 of 50 files revoked")
+	p.WaitForText("h1", "0 of 50 files revoked")
 	waitForRow(p, "099.ofd", "Awaiting approval")
 	assertTrafficAtMost("proposing", 0.1)
 	f.waitForRemoteResult(verdict.Valid, names[50:]...)

@@ -48,7 +48,7 @@ type issueOffice struct {
 // Two officers change licences' statuses in the browser. Each step builds on those before it.
 func TestIssue(t *testing.T) {
 	types := []string{"11100000000013127D001"}
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+	f := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{
 			Province:  "310000",
 			NodeCount: 3,
@@ -66,7 +66,7 @@ func TestIssue(t *testing.T) {
 		renamed.Anchors[i].Name = "上海市公安局" + issueMarkup
 	}
 
-	if err := f.Publish(t.Context(), renamed); err != nil {
+	if err := f.PublishList(t.Context(), renamed); err != nil {
 		t.Fatal(err)
 	}
 
@@ -93,18 +93,18 @@ func TestIssue(t *testing.T) {
 }
 
 func (o *issueOffice) openSignedIn(n *nodetest.Node, token string) *browsertest.Page {
-	p := browsertest.Open(o.T, browsertest.URL(n, "issue.html"), browsertest.PreloadScript(issueNetwork))
+	p := browsertest.Open(o.T, browsertest.ConsoleURL(n, "issue.html"), browsertest.PreloadScript(issueNetwork))
 	p.SignIn(token)
 	return p
 }
 
 func waitForIssueScreen(p *browsertest.Page, text, state string) {
-	p.WaitText("#main", text)
-	p.Audit("issue-" + state)
+	p.WaitForText("#main", text)
+	p.AssertNoProblems("issue-" + state)
 }
 
 func scanIntoSearch(p *browsertest.Page, code string) {
-	p.Wait(`document.querySelector("#q")?.inputMode === "none"`)
+	p.WaitFor(`document.querySelector("#q")?.inputMode === "none"`)
 	p.Eval(
 		fmt.Sprintf(`for (const key of [...%q, "Enter"]) document.dispatchEvent(new KeyboardEvent("keydown", { key }))`,
 			code),
@@ -113,7 +113,7 @@ func scanIntoSearch(p *browsertest.Page, code string) {
 }
 
 func tickPledge(p *browsertest.Page) {
-	p.Wait(`document.querySelector("#confirm")`)
+	p.WaitFor(`document.querySelector("#confirm")`)
 	p.Eval(`document.querySelector("#confirm").checked = true`, nil)
 }
 
@@ -158,27 +158,27 @@ func (o *issueOffice) suspendDespiteFailures(code string) {
 	wang.Press("暂扣")
 	li.Press("暂扣")
 	li.Press("向全国发布")
-	li.WaitText(".messages", "尚未提交")
+	li.WaitForText(".messages", "尚未提交")
 	tickPledge(li)
 	for reason, fault := range map[string]string{"当事人张三，酒驾": "姓名", "３１０１０１ 19900101 1234": "证件号码"} {
 		li.Fill("#reason", reason)
 		li.Press("向全国发布")
-		li.WaitText(".messages", fault)
+		li.WaitForText(".messages", fault)
 	}
 
-	li.Audit("issue-personal-reason")
+	li.AssertNoProblems("issue-personal-reason")
 	li.Fill("#reason", "违法待处理"+issueMarkup)
-	li.WaitText(".says .who", issueMarkup)
+	li.WaitForText(".says .who", issueMarkup)
 	announced := li.Text(".shown")
 	li.Eval("batches.pass = 0", nil)
 	li.Eval(issueEndSession, nil)
 	li.Press("向全国发布")
-	li.WaitText("h1", "登录已失效")
+	li.WaitForText("h1", "登录已失效")
 	o.assertBatchCount(0)
 	li.SignIn(o.liToken)
 	waitForIssueScreen(li, "不会重复记录", "unknown-outcome")
 	li.Eval(issueEndSession, nil) // this time the change is already in the log
-	li.WaitText("h1", "登录已失效")
+	li.WaitForText("h1", "登录已失效")
 	li.Eval("batches.pass = 99", nil)
 	li.SignIn(o.liToken)
 	waitForIssueScreen(li, "全国已暂扣", "progress-all")
@@ -188,9 +188,9 @@ func (o *issueOffice) suspendDespiteFailures(code string) {
 	waitForIssueScreen(wang, "另一位经办人已作出决定", "overtaken")
 	o.assertBatchCount(1)
 	li.Press("返回证照")
-	li.WaitText(".story", "违法待处理"+issueMarkup)
-	li.WaitText(".now .first", "解除暂扣")
-	li.Audit("issue-suspended")
+	li.WaitForText(".story", "违法待处理"+issueMarkup)
+	li.WaitForText(".now .first", "解除暂扣")
+	li.AssertNoProblems("issue-suspended")
 }
 
 func (o *issueOffice) revokeWithApproval(code string) {
@@ -198,21 +198,21 @@ func (o *issueOffice) revokeWithApproval(code string) {
 	wang := o.wang
 	li.Press("吊销、注销")
 	li.Fill("#reason", "行政处罚决定已生效")
-	li.Audit("issue-revoke")
+	li.AssertNoProblems("issue-revoke")
 	announced := li.Text(".shown")
 	tickAndPress(li, "提请复核")
 	waitForIssueScreen(li, "7 天内", "proposed")
-	wang.Navigate(browsertest.URL(o.federation.Clusters[0].Nodes[1], "issue.html"))
+	wang.Navigate(browsertest.ConsoleURL(o.federation.Clusters[0].Nodes[1], "issue.html"))
 	waitForIssueScreen(wang, "1 件等待复核", "proposals")
 	wang.Press("复核")
 	waitForIssueScreen(wang, "同意并向全国发布", "approval")
 	o.assertBatchCount(1)
 	tickAndPress(wang, "同意")
-	li.WaitText("h1", "全国已吊销")
+	li.WaitForText("h1", "全国已吊销")
 	o.assertRemoteVerdict(code, verdict.Invalid, announced)
 	li.Press("返回证照")
-	li.Wait(`document.querySelector(".now .button").innerText === "更正"`)
-	li.Audit("issue-ended")
+	li.WaitFor(`document.querySelector(".now .button").innerText === "更正"`)
+	li.AssertNoProblems("issue-ended")
 }
 
 // correctRevocation first withdraws the proposal while the second officer is reading it.
@@ -222,24 +222,24 @@ func (o *issueOffice) correctRevocation(code string) {
 	propose := func() {
 		li.Press("更正")
 		tickAndPress(li, "提请复核")
-		li.WaitText("h1", "等待复核")
+		li.WaitForText("h1", "等待复核")
 		wang.Press("返回首页")
 		wang.Press("复核")
-		wang.WaitText("h1", "等待复核")
+		wang.WaitForText("h1", "等待复核")
 	}
 
 	propose()
 	li.Press("撤回")
-	li.WaitText("h1", "已退回")
+	li.WaitForText("h1", "已退回")
 	tickAndPress(wang, "同意")
 	waitForIssueScreen(wang, "您的决定未予记录", "rejected")
 	li.Press("返回证照")
 	propose()
 	tickAndPress(wang, "同意")
-	li.WaitText("h1", "全国有效")
+	li.WaitForText("h1", "全国有效")
 	o.assertRemoteVerdict(code, verdict.Valid, "")
 	li.Press("返回证照")
-	li.WaitText("table", "证照已被暂扣")
+	li.WaitForText("table", "证照已被暂扣")
 	waitForIssueScreen(li, "已被更正", "found")
 }
 
@@ -248,9 +248,9 @@ func (o *issueOffice) showCommandsToKeyHolder(foreign string) {
 	p.Fill("#q", foreign) // as a scanner that inserts its text
 	waitForIssueScreen(p, "非本机关签发", "foreign")
 	scanIntoSearch(p, foreign[:100])
-	p.WaitText("h1", "无法识别")
+	p.WaitForText("h1", "无法识别")
 	p.Press("English")
-	p.WaitText("label", "Find a credential")
+	p.WaitForText("label", "Find a credential")
 	code, _ := o.signer.Issue()
 	scanIntoSearch(p, code)
 	p.Press("Revoke")
@@ -264,8 +264,8 @@ func (o *issueOffice) showCommandsToKeyHolder(foreign string) {
 		currentEvent: { position: { position: 7, index: 1 } },
 	}, "cancelled"))`, nil)
 	p.Fill("#reason", "on $request")
-	p.WaitText(".says code", `hutong issuer revoke FILE --status cancelled --corrects 7/1 --reason "on ＄request"`)
-	p.Wait(`document.querySelectorAll(".says code").length === 1`)
+	p.WaitForText(".says code", `hutong issuer revoke FILE --status cancelled --corrects 7/1 --reason "on ＄request"`)
+	p.WaitFor(`document.querySelectorAll(".says code").length === 1`)
 }
 
 func (o *issueOffice) writeCSV(text string) string {
@@ -296,21 +296,21 @@ func (o *issueOffice) uploadInvalidRows() {
 	li.Press("批量上传")
 	li.Upload("#file", o.writeCSV(text+fmt.Sprintf(",,,\r\n%032x,暂扣,,", 0)))
 	waitForIssueScreen(li, "8 行中有 7 行有误", "upload-faults")
-	li.Wait(
+	li.WaitFor(
 		`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,5,6,7,8,10"`)
-	li.Wait(`!document.querySelector("#confirm") && !document.body.innerText.includes("19900101")`)
+	li.WaitFor(`!document.querySelector("#confirm") && !document.body.innerText.includes("19900101")`)
 
 	// 失效 in GBK, which is also valid UTF-8
 	li.Upload("#file", o.writeCSV(fmt.Sprintf("handle,status\n%032x,\xca\xa7\xd0\xa7\n%032x,02\n", 1, 2)))
 	li.Fill("#confirm", "2")
 	li.Press("提请复核 2 行")
-	li.WaitText("h1", "等待复核")
+	li.WaitForText("h1", "等待复核")
 	o.assertBatchCount(3)
 	o.wang.Press("返回首页")
 	o.wang.Press("复核")
 	o.wang.Fill("#confirm", "2")
 	o.wang.Press("同意")
-	li.WaitText("h1", "各省均已收到")
+	li.WaitForText("h1", "各省均已收到")
 }
 
 // resumeInterruptedUpload cuts one officer off in the second of three batches. A colleague finishes the file,
@@ -330,16 +330,16 @@ func (o *issueOffice) resumeInterruptedUpload() {
 		p.Fill("#confirm", "8,200")
 	}
 
-	li.Audit("issue-upload-ready")
+	li.AssertNoProblems("issue-upload-ready")
 	li.Eval("batches.hold = new Promise((resolve) => batches.release = resolve); batches.pass = 1", nil)
 	li.Press("向全国发布")
 	waitForIssueScreen(li, "正在发送", "upload-sending")
 	li.Eval("batches.release()", nil)
 	waitForIssueScreen(li, "连接中断，已提交 4,096", "upload-cut-off")
 	o.wang.Press("向全国发布")
-	o.wang.WaitText("h1", "各省均已收到")
+	o.wang.WaitForText("h1", "各省均已收到")
 	li.Eval("batches.pass = 99", nil)
-	li.WaitText("h1", "各省均已收到")
+	li.WaitForText("h1", "各省均已收到")
 	o.assertBatchCount(7)
 }
 
@@ -360,13 +360,13 @@ func (o *issueOffice) suspendDuringOutages(code string) {
 		o.Fatal(err)
 	}
 
-	li.WaitText("h1", "全国已暂扣")
+	li.WaitForText("h1", "全国已暂扣")
 	if err := o.federation.Clusters[0].Nodes[2].Stop(); err != nil {
 		o.Fatal(err)
 	}
 
 	li.Press("返回证照")
 	waitForIssueScreen(li, "1 个节点没有响应", "uses-missing")
-	li.WaitText("#main", "以下时段的记录可能不完整")
-	li.Wait(`[...document.querySelectorAll("td")].some((cell) => cell.textContent === "各地")`)
+	li.WaitForText("#main", "以下时段的记录可能不完整")
+	li.WaitFor(`[...document.querySelectorAll("td")].some((cell) => cell.textContent === "各地")`)
 }

@@ -16,7 +16,7 @@ import (
 )
 
 func TestOfficersAreToldOfARestore(t *testing.T) {
-	f := browsertest.Start(t, nodetest.Plan{
+	f := browsertest.StartFederation(t, nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
 			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}, Operated: true}},
@@ -35,20 +35,20 @@ func TestOfficersAreToldOfARestore(t *testing.T) {
 		slog.New(slog.DiscardHandler),
 	))
 	trusttest.Must(0, n.Start())
-	trusttest.Must(0, nodetest.WaitReady(t.Context(), n))
+	trusttest.Must(0, nodetest.WaitForReady(t.Context(), n))
 
-	duty := browsertest.Open(t, browsertest.URL(n, "operate.html"))
+	duty := browsertest.Open(t, browsertest.ConsoleURL(n, "operate.html"))
 	duty.SignIn(operator)
-	duty.WaitText(".todo", "可能已丢失")
-	p := browsertest.Open(t, browsertest.URL(n, "issue.html"))
+	duty.WaitForText(".todo", "可能已丢失")
+	p := browsertest.Open(t, browsertest.ConsoleURL(n, "issue.html"))
 	p.SignIn(officer)
-	p.WaitText(".loss", "可能已丢失")
-	p.Audit("issue-loss")
+	p.WaitForText(".loss", "可能已丢失")
+	p.AssertNoProblems("issue-loss")
 
 	trusttest.Must(n.Client.AcknowledgeLoss(
 		t.Context(),
 		operator,
 		trusttest.Must(n.Client.LossReport(t.Context(), operator)).Finished,
 	))
-	p.Wait(`(await import("/console/lib/shell.js").then((m) => m.watchNode()), !audit.find(".loss", "可能已丢失"))`)
+	p.WaitFor(`(await import("/console/lib/shell.js").then((m) => m.watchNode()), !audit.find(".loss", "可能已丢失"))`)
 }

@@ -22,14 +22,14 @@ func TestCheckPageOnAMirror(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := nodetest.WaitReady(t.Context(), m); err != nil {
+	if err := nodetest.WaitForReady(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}
 
-	p := browsertest.Open(t, browsertest.URL(m, ""))
-	p.WaitText(".bar .node.ok", "上海市镜像节点 数据")
+	p := browsertest.Open(t, browsertest.ConsoleURL(m, ""))
+	p.WaitForText(".bar .node.ok", "上海市镜像节点 数据")
 	pasteText(p, c.valid)
-	p.WaitText(".verdict.ok", "上海市公安局")
+	p.WaitForText(".verdict.ok", "上海市公安局")
 	var shown string
 	p.Eval(`document.body.innerText`, &shown)
 	for _, offer := range []string{"打印回执", "登录", "按姓名和号码查找"} {
@@ -41,15 +41,15 @@ func TestCheckPageOnAMirror(t *testing.T) {
 	restore := p.Intercept("*/v1/verify*", 200,
 		`{"result":"indeterminate","reasons":[],"candidates":[{"served":true}]}`)
 	pasteText(p, "a province's own code")
-	p.WaitText(".do", "请使用本省节点的核验页") // and not to sign in, which nobody can do here
-	p.Audit("code-on-a-mirror")
+	p.WaitForText(".do", "请使用本省节点的核验页") // and not to sign in, which nobody can do here
+	p.AssertNoProblems("code-on-a-mirror")
 	restore()
 	if err := c.node.Stop(); err != nil {
 		t.Fatal(err)
 	}
 
-	p.Wait(`(await (await import("./lib/shell.js")).watchNode(), document.querySelector(".bar .node.open"))`)
-	p.WaitText(".bar .node", "与上游断开 数据")
+	p.WaitFor(`(await (await import("./lib/shell.js")).watchNode(), document.querySelector(".bar .node.open"))`)
+	p.WaitForText(".bar .node", "与上游断开 数据")
 	pasteText(p, c.revoked)
-	p.Wait(`document.querySelector(".verdict.no")`)
+	p.WaitFor(`document.querySelector(".verdict.no")`)
 }

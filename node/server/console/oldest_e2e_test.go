@@ -28,11 +28,11 @@ func TestTooOld(t *testing.T) {
 		}
 
 		p.Navigate(server.URL + console.Path + page)
-		p.WaitText("h1", "浏览器版本过低")
+		p.WaitForText("h1", "浏览器版本过低")
 		if text := p.Text("body"); !strings.Contains(text, "too old") || strings.Contains(text, "节点") {
 			t.Errorf("%s shows %q, want both languages and nothing about the node", page, text)
 		}
 	}
 
-	p.Audit("too-old")
+	p.AssertNoProblems("too-old")
 }

@@ -33,17 +33,17 @@ const operateEdits = `window.edits = {};
 	};`
 
 func openOperatorPage(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsertest.Page, []*nodetest.Node) {
-	nodes := browsertest.Start(t, nodetest.Plan{Clusters: clusters}).Nodes()
-	p := browsertest.Open(t, browsertest.URL(nodes[0], "operate.html"), browsertest.PreloadScript(operateEdits))
+	nodes := browsertest.StartFederation(t, nodetest.Plan{Clusters: clusters}).Nodes()
+	p := browsertest.Open(t, browsertest.ConsoleURL(nodes[0], "operate.html"), browsertest.PreloadScript(operateEdits))
 	p.SignIn(browsertest.AddToken(t, nodes[0], "engineer", "", nodes[1:clusters[0].NodeCount]...))
-	p.WaitText(".todo", "备份集群数据")
+	p.WaitForText(".todo", "备份集群数据")
 	return p, nodes
 }
 
 // refreshUntilShown refreshes the page until it shows text, then audits it.
 func refreshUntilShown(p *browsertest.Page, state, text string) {
-	p.Wait(fmt.Sprintf(`(await %s, document.querySelector("#main").innerText.includes(%q))`, operateRefresh, text))
-	p.Audit(state)
+	p.WaitFor(fmt.Sprintf(`(await %s, document.querySelector("#main").innerText.includes(%q))`, operateRefresh, text))
+	p.AssertNoProblems(state)
 }
 
 func TestOperateCluster(t *testing.T) {
@@ -54,7 +54,7 @@ func TestOperateCluster(t *testing.T) {
 		}
 	}
 
-	p.WaitText(".checks", "本省 3 个节点") // all nodes reported
+	p.WaitForText(".checks", "本省 3 个节点") // all nodes reported
 	p.Press("节点与备份管理")
 	refreshUntilShown(p, "members-add", "hutong province node add")
 
@@ -79,7 +79,7 @@ func TestOperateCluster(t *testing.T) {
 	refreshUntilShown(p, "members-backup", "MiB")
 
 	stopNode(2)
-	p.Wait(
+	p.WaitFor(
 		`(await ` + operateRefresh +
 			`, document.querySelector("tr.no [data-key^=移除]") && document.body.innerText.includes("主节点"))`,
 	)
@@ -93,7 +93,7 @@ func TestOperateCluster(t *testing.T) {
 		p.SendKeys(kb.Enter)
 		p.Fill("#member", id)
 		if loseRecords {
-			p.Wait(`document.querySelector("#lose-records").checked = true`)
+			p.WaitFor(`document.querySelector("#lose-records").checked = true`)
 		}
 
 		p.Press("移除 " + id)
@@ -102,14 +102,14 @@ func TestOperateCluster(t *testing.T) {
 	removeMember("tr:not(.no)", acceptRecordLoss)
 	refreshUntilShown(p, "members-no-quorum", "不超过半数")
 	removeMember("tr.no", keepRecords)
-	p.Wait(`document.body.innerText.includes("仅保存在该节点上。")`)
+	p.WaitFor(`document.body.innerText.includes("仅保存在该节点上。")`)
 	removeMember("tr.no", acceptRecordLoss)
 	refreshUntilShown(p, "members-removed", "2 个投票节点中，2 个正常")
 
 	p.Eval(`location.hash = ""`, nil)
 	stopNode(1)
 	refreshUntilShown(p, "operate-no-leader", "核验服务正常，但无法变更证照状态")
-	p.WaitText(".checks .notice", "其核验量未计入")
+	p.WaitForText(".checks .notice", "其核验量未计入")
 	stopNode(0)
 	refreshUntilShown(p, "operate-unreachable", "无法获取节点状态")
 }
@@ -128,8 +128,8 @@ func TestOperateStates(t *testing.T) {
 		editResponse("/v1/federation", `Object.assign(b.provinces[1], {`+fields+`})`)
 	}
 
-	p.Wait(`(await fetch("/v1/verify", { method: "POST", body: "HT1:X" })).ok`)
-	p.Wait(`(await ` + operateRefresh + `, document.querySelector(".plots").innerText.includes("峰值"))`)
+	p.WaitFor(`(await fetch("/v1/verify", { method: "POST", body: "HT1:X" })).ok`)
+	p.WaitFor(`(await ` + operateRefresh + `, document.querySelector(".plots").innerText.includes("峰值"))`)
 	p.Press("节点与备份管理")
 	p.Press("下载备份")
 	refreshUntilShown(p, "members-single", "MiB")
@@ -137,7 +137,7 @@ func TestOperateStates(t *testing.T) {
 	editResponse("/v1/cluster/members",
 		`b.nodes.push({ id: "new", address: "", reachable: true, applied: 0, health: "unhealthy" })`)
 	p.Eval(operateRefresh, nil)
-	p.WaitText(".pairs", "5.00 MiB")
+	p.WaitForText(".pairs", "5.00 MiB")
 	editResponse("/v1/cluster/reports", "")
 	restore := p.Intercept("*/promote", 409, `{"code":"behind"}`)
 	p.Press("授予投票权")
@@ -156,13 +156,13 @@ func TestOperateStates(t *testing.T) {
 	editResponse("/v1/node",
 		`Object.assign(b.provinces[0], { status: "suspended", statusSince: "2026-03-01T04:00:00Z", statusReason: "<b>审计</b>" })`)
 	refreshUntilShown(p, "operate-suspended", "本省已被暂停接入（2026年3月1日")
-	p.WaitText(".state", "<b>审计</b>")
+	p.WaitForText(".state", "<b>审计</b>")
 	editResponse("/v1/node", "")
 
-	p.Wait(`document.querySelector("a.tile") && !document.querySelector("div.tile")`) // only members have tiles
+	p.WaitFor(`document.querySelector("a.tile") && !document.querySelector("div.tile")`) // only members have tiles
 	p.Eval(`document.querySelector("a.tile").focus()`, nil)
 	p.SendKeys(kb.ArrowRight + kb.Enter)
-	p.WaitText("tbody", "年")
+	p.WaitForText("tbody", "年")
 	for standing, want := range map[string]string{
 		"fresh":        "数据及时",
 		"stale":        "过时 47 分钟",
@@ -181,17 +181,17 @@ func TestOperateStates(t *testing.T) {
 		`b.anchors[1].refusal = { id: "police", code: "over-claim", detail: "<b>markup</b>" }`)
 	editOtherProvince(`catchUp: { have: 1000, of: 4000 }, refusedCount: 1`)
 	refreshUntilShown(p, "province-fetching", "<b>markup</b>")
-	p.WaitText(".pairs", "1,000 / 4,000")
+	p.WaitForText(".pairs", "1,000 / 4,000")
 	p.Press("English")
-	p.WaitText("h1", "fresh")
+	p.WaitForText("h1", "fresh")
 }
 
 func TestOperateChecks(t *testing.T) {
 	p, _ := openOperatorPage(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
 	refreshUntilShown(p, "operate-first-hour", "尚无核验")
-	p.Wait(`(await fetch("/v1/verify", { method: "POST", body: "not a credential" })).ok`)
+	p.WaitFor(`(await fetch("/v1/verify", { method: "POST", body: "not a credential" })).ok`)
 	refreshUntilShown(p, "operate-first-check", "未识别到证照 1")
-	p.WaitText(".ranking", "不是证照码")
+	p.WaitForText(".ranking", "不是证照码")
 
 	p.Eval(`edits["../v1/cluster/reports"] = ({ checks, nodes }) => {
 		nodes[0].countingSince = "2020-01-01T00:00:00Z";
@@ -222,21 +222,21 @@ func TestOperateAuthorities(t *testing.T) {
 		{ID: "health", Types: []string{"licence"}},
 	}
 	cluster := nodetest.ClusterPlan{Province: "440000", Authorities: authorities}
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{cluster}})
+	f := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{cluster}})
 	province := f.Provinces["440000"]
 	policeCode := province.Authorities[0].Code
 	province.AddAuthority(trusttest.AuthorityConfig{ID: "police-2", Code: policeCode, Types: []string{"licence"}})
-	trusttest.Must(0, f.Publish(t.Context(), province.DraftList()))
-	p := browsertest.Open(t, browsertest.URL(f.Nodes()[0], "operate.html"))
+	trusttest.Must(0, f.PublishList(t.Context(), province.DraftList()))
+	p := browsertest.Open(t, browsertest.ConsoleURL(f.Nodes()[0], "operate.html"))
 	p.SignIn(browsertest.AddToken(t, f.Nodes()[0], "engineer", ""))
-	p.WaitText(".local dd", "3 个") // the test bed's CA is also an authority
+	p.WaitForText(".local dd", "3 个") // the test bed's CA is also an authority
 	p.Eval(`location.hash = "province=440000"`, nil)
 	refreshUntilShown(p, "province-local", "签发机关（3 个）")
-	p.WaitText(".anchors summary", "4 个")
+	p.WaitForText(".anchors summary", "4 个")
 	p.Fill(".find input", province.Authorities[1].Code)
-	p.Wait(`document.querySelectorAll(".authorities tbody tr").length === 1`)
-	p.WaitText(".authorities", province.Authorities[1].Code)
-	p.WaitText(".authorities", "承诺") // the column does not say that anything has arrived
+	p.WaitFor(`document.querySelectorAll(".authorities tbody tr").length === 1`)
+	p.WaitForText(".authorities", province.Authorities[1].Code)
+	p.WaitForText(".authorities", "承诺") // the column does not say that anything has arrived
 }
 
 func TestOperateCRLs(t *testing.T) {
@@ -247,11 +247,11 @@ func TestOperateCRLs(t *testing.T) {
 		nil,
 	)
 	p.Press("查看获取情况")
-	p.WaitText("h1", "1 份获取异常")
+	p.WaitForText("h1", "1 份获取异常")
 	refreshUntilShown(p, "crls", "no such entry")
 	p.Eval(`edits["../v1/crls/fetch"] = (body) => (window.fetchedBy = body.leader); 0`, nil)
 	p.Press("立即获取")
-	p.Wait(`window.fetchedBy === "node-1"`)
+	p.WaitFor(`window.fetchedBy === "node-1"`)
 }
 
 func TestOperateMirrors(t *testing.T) {
@@ -269,6 +269,6 @@ func TestOperateMirrors(t *testing.T) {
 		nil,
 	)
 	refreshUntilShown(p, "operate-mirrors", "7 分钟\t数据落后")
-	p.WaitText("#main", "共 4 个，其中 1 个数据及时")
-	p.WaitText(".checks", "不含 4 个镜像节点")
+	p.WaitForText("#main", "共 4 个，其中 1 个数据及时")
+	p.WaitForText(".checks", "不含 4 个镜像节点")
 }

@@ -22,7 +22,7 @@ import (
 
 // TestUnderAPath opens every page through nginx with the shipped configuration, at /hutong/.
 func TestUnderAPath(t *testing.T) {
-	browsertest.Require(t)
+	browsertest.RequireBrowser(t)
 	provider := openidtest.Start(t)
 	port := trusttest.Must(freeports.Allocate(1))[0]
 	base := fmt.Sprintf("https://%s:%d/hutong", browsertest.RemoteHost, port)
@@ -37,7 +37,7 @@ func TestUnderAPath(t *testing.T) {
 		RedirectURL: base + "/v1/session/oidc/callback",
 		Roles:       []access.RoleBinding{{Group: "ops", Role: access.RoleOperator}},
 	}
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
+	f := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province:    "310000",
 		Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
 		Configure: func(c *config.Config) {
@@ -62,34 +62,34 @@ func TestUnderAPath(t *testing.T) {
 	p := browsertest.Open(t, base)
 	assertPathsAndOpen := func(page string) {
 		t.Helper()
-		p.Wait(
+		p.WaitFor(
 			`performance.getEntriesByType("resource").every((r) => !r.name.startsWith("https") || r.name.startsWith(` +
 				fmt.Sprintf("%q", base) + `))`,
 		)
 		p.Navigate(base + "/console/" + page)
 	}
 
-	p.WaitText(".node.ok", "节点")
+	p.WaitForText(".node.ok", "节点")
 	p.Upload("input[type=file]", writeFile(t, t.TempDir(), "code.png", trusttest.Must(qrcode.RenderPNG(code))))
-	p.WaitText(".verdict.ok", "有效")
+	p.WaitForText(".verdict.ok", "有效")
 
 	assertPathsAndOpen("api.html#post-verify")
-	p.WaitText("details[open]", "application/ofd")
+	p.WaitForText("details[open]", "application/ofd")
 
 	provider.SetClaims(openidtest.Claims{"name": "王芳", "groups": []string{"ops"}})
 	assertPathsAndOpen("signin.html")
 	p.Press("统一身份认证")
-	p.WaitText("dd", "王芳")
+	p.WaitForText("dd", "王芳")
 	assertPathsAndOpen("operate.html")
-	p.WaitText(".todo", "备份集群数据")
-	p.Wait(fmt.Sprintf(`(await import("./lib/api.js")).nodeAddress === %q`, base))
+	p.WaitForText(".todo", "备份集群数据")
+	p.WaitFor(fmt.Sprintf(`(await import("./lib/api.js")).nodeAddress === %q`, base))
 	assertPathsAndOpen("signin.html")
 	p.Press("退出登录")
 	p.SignIn(police.Token)
 	assertPathsAndOpen("issue.html")
-	p.Wait(`document.querySelector("#q")`)
+	p.WaitFor(`document.querySelector("#q")`)
 	assertPathsAndOpen("services.html#objections")
-	p.WaitText("#main", "异议")
+	p.WaitForText("#main", "异议")
 
 	assertPathsAndOpen("check.html")
 	log := string(trusttest.Must(os.ReadFile(nginx.AccessLogFile)))

@@ -32,7 +32,7 @@ func postTo(n *nodetest.Node, path, kind, body string) []byte {
 // TestReceiptsOnTheCheckPage checks in 浙江 what 上海 signed about a licence that has since been
 // revoked.
 func TestReceiptsOnTheCheckPage(t *testing.T) {
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+	f := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}},
 		{Province: "330000"},
 	}})
@@ -40,15 +40,15 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	here := f.Clusters[1].Nodes[0]
 	police := f.Provinces["310000"].Authorities[0]
 	code, handle := police.Issue()
-	p := browsertest.Open(t, browsertest.URL(signer, ""))
-	p.WaitText("#result", "结果会显示在这里")
+	p := browsertest.Open(t, browsertest.ConsoleURL(signer, ""))
+	p.WaitForText("#result", "结果会显示在这里")
 	pasteText(p, code)
-	p.WaitText(".verdict.ok", "打印回执")
+	p.WaitForText(".verdict.ok", "打印回执")
 	p.SendKeys(kb.F8)
-	p.WaitText(".receipt", "核验页")
-	p.Wait(`document.querySelector(".receipt img").naturalWidth`)
+	p.WaitForText(".receipt", "核验页")
+	p.WaitFor(`document.querySelector(".receipt img").naturalWidth`)
 	var paper []byte
-	if !browsertest.RunningIn(browsertest.Firefox) { // its driver takes no picture of one element
+	if !browsertest.IsRunningIn(browsertest.Firefox) { // its driver takes no picture of one element
 		paper = browsertest.RunChromedp(p, chromedp.ScreenshotScale(chromedp.CSS(".receipt"), 3))
 	}
 
@@ -76,15 +76,15 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		}
 	}
 
-	p.Navigate(browsertest.URL(here, ""))
-	p.WaitText("#result", "结果会显示在这里")
+	p.Navigate(browsertest.ConsoleURL(here, ""))
+	p.WaitForText("#result", "结果会显示在这里")
 	waitForOutcome := func(outcome receipt.Outcome, text, state string) {
 		t.Helper()
-		p.WaitText(".past."+string(outcome), text)
-		p.Wait(`!document.querySelector("#result .ok, #result .verdict")`)
-		p.Audit("receipt-check-" + state)
+		p.WaitForText(".past."+string(outcome), text)
+		p.WaitFor(`!document.querySelector("#result .ok, #result .verdict")`)
+		p.AssertNoProblems("receipt-check-" + state)
 		p.SendKeys(kb.Escape)
-		p.WaitText("#result", "结果会显示在这里")
+		p.WaitForText("#result", "结果会显示在这里")
 	}
 
 	p.Upload("#files", writeFile(t, dir, "receipt.json", genuine))

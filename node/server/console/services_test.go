@@ -41,7 +41,7 @@ type visit struct {
 
 // A clerk requests a copy, checks an identity and files an objection, which the issuer then decides.
 func TestServices(t *testing.T) {
-	f := browsertest.Start(t, nodetest.Plan{
+	f := browsertest.StartFederation(t, nodetest.Plan{
 		EnableQueries: true,
 		Clusters:      []nodetest.ClusterPlan{{Province: "310000"}, {Province: "440000", StoreDialect: "gbt36906"}},
 	})
@@ -55,13 +55,13 @@ func TestServices(t *testing.T) {
 	var err error
 	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
 	v.assertNoError(err)
-	servicesURL := browsertest.URL(v.counterNode, "services.html")
+	servicesURL := browsertest.ConsoleURL(v.counterNode, "services.html")
 	v.clerk = browsertest.Open(t, servicesURL, browsertest.PreloadScript(keepDownloads))
 	v.clerk.SignIn(f.Requesters["310000"].Token)
-	v.officer = browsertest.Open(t, browsertest.URL(v.homeNode, "services.html#objections"))
+	v.officer = browsertest.Open(t, browsertest.ConsoleURL(v.homeNode, "services.html#objections"))
 	v.officer.SignIn(v.store.Authority.Token)
 	v.waitForScreen(v.officer, "暂无异议", "no-objections")
-	v.workstation = browsertest.Open(t, browsertest.URL(v.counterNode, ""))
+	v.workstation = browsertest.Open(t, browsertest.ConsoleURL(v.counterNode, ""))
 	v.waitForVerdict(verdict.Valid, withoutDispute)
 
 	v.requestCopy()
@@ -69,7 +69,7 @@ func TestServices(t *testing.T) {
 	v.checkIdentity("示例乙", citizenNumber, "不一致", "different")
 	v.checkIdentity(citizen, "990000199001010025", "没有记录", "not-found")
 	v.clerk.Fill("#name", "示例丙")
-	v.clerk.Wait(`!document.querySelector(".answer").textContent`)
+	v.clerk.WaitFor(`!document.querySelector(".answer").textContent`)
 	v.fileAndAcceptObjection()
 	v.correctDisputedLicence()
 	v.assertNoError(v.homeNode.Stop())
@@ -87,18 +87,18 @@ func (v *visit) assertNoError(err error) {
 
 func (v *visit) waitForScreen(p *browsertest.Page, text, state string) {
 	v.Helper()
-	p.WaitText("#main", text)
-	p.Audit("services-" + state)
+	p.WaitForText("#main", text)
+	p.AssertNoProblems("services-" + state)
 }
 
 func chooseRadio(p *browsertest.Page, id string) {
-	p.Wait(fmt.Sprintf(`(document.getElementById(%[1]q)?.click(), document.getElementById(%[1]q)?.checked)`, id))
+	p.WaitFor(fmt.Sprintf(`(document.getElementById(%[1]q)?.click(), document.getElementById(%[1]q)?.checked)`, id))
 }
 
 // waitForVerdict waits until the counter's node judges the original with the given result.
 func (v *visit) waitForVerdict(result verdict.Result, disputed bool) {
 	v.Helper()
-	v.workstation.Wait(fmt.Sprintf(
+	v.workstation.WaitFor(fmt.Sprintf(
 		`await fetch("/v1/verify", { method: "POST", headers: { "Content-Type": "application/ofd" },
 		body: Uint8Array.from("%x".match(/../g), (b) => parseInt(b, 16)) })
 		.then((r) => r.json()).then((v) => v.result === %q && "disputedSince" in v === %t)`,
@@ -164,18 +164,18 @@ func (v *visit) fileAndAcceptObjection() {
 	v.waitForScreen(v.clerk, "待受理", "filed")
 
 	v.officer.Press("跨省服务")
-	v.officer.WaitText("h1", "调取加注件")
+	v.officer.WaitForText("h1", "调取加注件")
 	v.officer.Press("异议")
 	v.waitForScreen(v.officer, "待本机关处理", "objections")
 	v.officer.Press("持证人名称")
 	chooseRadio(v.officer, "accepted")
 	v.officer.Press("提交处理结果")
 	v.waitForScreen(v.officer, "维持原证照", "accepted")
-	v.officer.Wait(`!document.querySelector(".notice")`)
+	v.officer.WaitFor(`!document.querySelector(".notice")`)
 
 	v.waitForVerdict(verdict.Valid, withDispute)
 	v.workstation.Upload("#files", v.copyPath)
-	v.workstation.WaitText(".verdict.ok", "起有异议")
+	v.workstation.WaitForText(".verdict.ok", "起有异议")
 	v.workstation.Press("查看证照")
 	v.waitForScreen(v.workstation, "办理居住证", "disputed-copy")
 }
@@ -186,9 +186,9 @@ func (v *visit) correctDisputedLicence() {
 	p := v.officer
 	p.Press("证照状态")
 	scanIntoSearch(p, v.identifier)
-	p.Wait(`document.querySelector("#q").value.length > 60`)
+	p.WaitFor(`document.querySelector("#q").value.length > 60`)
 	p.Press("查找")
-	p.WaitText("#main", "起有异议")
+	p.WaitForText("#main", "起有异议")
 	v.waitForScreen(p, "调取加注件：已答复", "credential")
 	p.Press("变更")
 	p.Fill("#successor", successor)
@@ -197,7 +197,7 @@ func (v *visit) correctDisputedLicence() {
 	p.Press("向全国发布：变更")
 	v.waitForVerdict(verdict.Invalid, withDispute)
 
-	p.Navigate(browsertest.URL(v.homeNode, "services.html#objections"))
+	p.Navigate(browsertest.ConsoleURL(v.homeNode, "services.html#objections"))
 	p.Press("持证人名称")
 	chooseRadio(p, "corrected")
 	p.Fill("#successor", successor)

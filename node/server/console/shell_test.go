@@ -17,17 +17,17 @@ import (
 func TestMain(m *testing.M) { browsertest.Main(m) }
 
 func TestShell(t *testing.T) {
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}})
+	f := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}})
 	p := browsertest.Open(t, "http://"+f.Nodes()[0].APIAddress()) // the root leads to the console
-	p.WaitText(".node.ok", "节点")
+	p.WaitForText(".node.ok", "节点")
 	p.Press("大字版")
 	p.Press("English")
-	p.WaitText(".large .bar", "Normal text")
-	p.Audit("shell-large-en")
+	p.WaitForText(".large .bar", "Normal text")
+	p.AssertNoProblems("shell-large-en")
 }
 
 func TestBeijingTimeInAnotherZone(t *testing.T) {
-	browsertest.Only(t, "another time zone", browsertest.Chromium)
+	browsertest.SkipUnlessSupported(t, "another time zone", browsertest.Chromium)
 	server := httptest.NewServer(console.New())
 	t.Cleanup(server.Close)
 	zone := emulation.SetTimezoneOverrideParams{TimezoneID: "America/New_York"}
@@ -51,7 +51,7 @@ func TestAuditFindsFaults(t *testing.T) {
 	server := httptest.NewServer(console.New())
 	t.Cleanup(server.Close)
 	p := browsertest.Open(t, server.URL+"/console/forbidden.html")
-	p.Audit("forbidden")
+	p.AssertNoProblems("forbidden")
 	p.Eval(`import("/console/lib/dom.js").then(({ h }) => new Promise((resolve) => {
 		addEventListener("securitypolicyviolation", () => resolve());
 		const pale = h("p", "pale");
@@ -64,7 +64,7 @@ func TestAuditFindsFaults(t *testing.T) {
 	for _, want := range []string{
 		"contrast 4.48", "overflow", "no label", "mouse only", "missing value", "no keyboard", "policy",
 	} {
-		if !strings.Contains(got, want) && (want != "no keyboard" || !browsertest.RunningIn(browsertest.Firefox)) {
+		if !strings.Contains(got, want) && (want != "no keyboard" || !browsertest.IsRunningIn(browsertest.Firefox)) {
 			t.Errorf("Problems() = %q, want %q among them", got, want)
 		}
 	}

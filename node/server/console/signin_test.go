@@ -41,31 +41,32 @@ func withRemoteHost(address string) string {
 }
 
 func TestSignInWithToken(t *testing.T) {
-	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}
+	n := browsertest.StartFederation(t, plan).Nodes()[0]
 	token := browsertest.AddToken(t, n, "<b>值班</b>", "")
 	other := browsertest.AddToken(t, n, "other", "")
-	page := browsertest.URL(n, "signin.html")
+	page := browsertest.ConsoleURL(n, "signin.html")
 
 	p := browsertest.Open(t, withRemoteHost(page))
-	p.WaitText(".notice", "本页未加密，不能登录")
-	p.Wait(`!document.querySelector("input")`)
-	p.Audit("signin-insecure")
+	p.WaitForText(".notice", "本页未加密，不能登录")
+	p.WaitFor(`!document.querySelector("input")`)
+	p.AssertNoProblems("signin-insecure")
 
 	p.Navigate(strings.Replace(page, "127.0.0.1", "localhost", 1))
-	p.Wait(`document.activeElement.id === "signin-token"`)
-	p.Audit("signin")
+	p.WaitFor(`document.activeElement.id === "signin-token"`)
+	p.AssertNoProblems("signin")
 	p.Fill("#signin-token", "ht_wrong")
 	p.SendKeys(kb.Enter)
-	p.WaitText(".notice", "令牌有误或已停用")
-	p.Audit("signin-refused")
+	p.WaitForText(".notice", "令牌有误或已停用")
+	p.AssertNoProblems("signin-refused")
 	p.Upload("#signin-file", writeTempFile(t, token+"\n"+other))
-	p.WaitText(".notice", "只能包含一个")
+	p.WaitForText(".notice", "只能包含一个")
 	p.Upload("#signin-file", writeTempFile(t, "\ufeff"+token+"\r\n"))
-	p.WaitText("dd", "<b>值班</b>")
-	p.WaitText("nav", "运行")
-	p.Wait(
+	p.WaitForText("dd", "<b>值班</b>")
+	p.WaitForText("nav", "运行")
+	p.WaitFor(
 		`!/h[ts]_/.test(JSON.stringify([document.cookie, localStorage, sessionStorage, performance.getEntries(), document.body.outerHTML]))`)
-	p.Audit("signin-account")
+	p.AssertNoProblems("signin-account")
 
 	// Two requests meet an ended session. One form appears, and both succeed afterwards.
 	p.EndSession()
@@ -75,34 +76,35 @@ func TestSignInWithToken(t *testing.T) {
 		Promise.all([1, 2].map(() => fetchWithSession("/v1/cluster/members")))
 			.then((all) => window.statuses = all.map((r) => r.status).join());
 	})`, nil)
-	p.WaitText("h1", "登录已失效")
+	p.WaitForText("h1", "登录已失效")
 	p.Fill("#signin-token", other)
 	p.SendKeys(kb.Enter)
-	p.WaitText(".notice", "只有 <b>值班</b> 可以继续")
-	p.Wait(
+	p.WaitForText(".notice", "只有 <b>值班</b> 可以继续")
+	p.WaitFor(
 		`main.hidden && document.querySelector(".account").hidden && !window.statuses && document.forms.length === 1`)
-	p.Audit("signin-ended")
+	p.AssertNoProblems("signin-ended")
 	p.SignIn(token)
-	p.Wait(`window.statuses === "200,200" && document.activeElement.value === "typed"`)
+	p.WaitFor(`window.statuses === "200,200" && document.activeElement.value === "typed"`)
 
 	p.Press("退出登录")
-	p.Wait(`document.querySelector("#signin-token")`)
+	p.WaitFor(`document.querySelector("#signin-token")`)
 
 	// An idle page locks by itself. Long timers are shortened here; package session tests the 15
 	// minutes.
 	p.Eval(`{ const later = setTimeout; window.setTimeout = (f, ms) => later(f, ms > 800000 ? 200 : ms); null }`, nil)
 	p.SignIn(token)
 	p.EndSession()
-	p.WaitText("h1", "登录已失效")
+	p.WaitForText("h1", "登录已失效")
 }
 
 // TestSignInAgainstAnotherOrigin attacks from another port of the same host, where SameSite does
 // not help.
 func TestSignInAgainstAnotherOrigin(t *testing.T) {
-	browsertest.Only(t, "block a frame without an error in the attacker's page",
+	browsertest.SkipUnlessSupported(t, "block a frame without an error in the attacker's page",
 		browsertest.Chromium, browsertest.Chromium87)
-	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
-	page := browsertest.URL(n, "signin.html")
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}
+	n := browsertest.StartFederation(t, plan).Nodes()[0]
+	page := browsertest.ConsoleURL(n, "signin.html")
 	attacker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(
 			w,
@@ -117,14 +119,14 @@ func TestSignInAgainstAnotherOrigin(t *testing.T) {
 	p := browsertest.Open(t, page)
 	p.SignIn(browsertest.AddToken(t, n, "duty", ""))
 	p.Navigate(attacker.URL)
-	p.WaitText("p", "not framed")
+	p.WaitForText("p", "not framed")
 	p.Press("attack")
-	p.WaitText("body", "unauthorized")
+	p.WaitForText("body", "unauthorized")
 }
 
 // TestSignInWithOIDC puts an HTTPS proxy before two nodes and sends requests to each in turn.
 func TestSignInWithOIDC(t *testing.T) {
-	browsertest.Require(t)
+	browsertest.RequireBrowser(t)
 	provider := openidtest.Start(t)
 	proxy := httptest.NewUnstartedServer(nil)
 	t.Cleanup(proxy.Close)
@@ -140,7 +142,7 @@ func TestSignInWithOIDC(t *testing.T) {
 		RedirectURL: base + "/v1/session/oidc/callback",
 		Roles:       []access.RoleBinding{{Group: "ops", Role: access.RoleOperator}},
 	}
-	nodes := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
+	nodes := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province:  "440000",
 		NodeCount: 2,
 		Configure: func(c *config.Config) {
@@ -160,41 +162,42 @@ func TestSignInWithOIDC(t *testing.T) {
 
 	p := browsertest.Open(t, base+"/console/signin.html")
 	p.Press("统一身份认证")
-	p.WaitText(".notice", "没有提供该账号所属的组")
+	p.WaitForText(".notice", "没有提供该账号所属的组")
 	provider.SetClaims(openidtest.Claims{"groups": []string{"canteen"}})
 	p.Press("统一身份认证")
-	p.WaitText(".notice", "没有本平台的权限")
-	p.Audit("signin-oidc-no-role")
+	p.WaitForText(".notice", "没有本平台的权限")
+	p.AssertNoProblems("signin-oidc-no-role")
 	provider.SetClaims(openidtest.Claims{"name": "王芳", "groups": []string{"ops"}})
 	p.Press("统一身份认证")
-	p.WaitText("dd", "王芳")
+	p.WaitForText("dd", "王芳")
 
 	p.EndSession()
 	p.Eval(
 		`void import("/console/lib/session.js").then((s) => s.fetchWithSession("/v1/cluster/members")).then((r) => window.repeated = r.ok)`,
 		nil)
 	p.Press("统一身份认证")
-	p.Wait(`window.repeated`)
+	p.WaitFor(`window.repeated`)
 }
 
 func TestSignInWithCode(t *testing.T) {
-	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}
+	n := browsertest.StartFederation(t, plan).Nodes()[0]
 	file := filepath.Join(t.TempDir(), "li.pem")
 	certificate := trusttest.Must(login.CreateCertificate(file, "li", 1, nodetest.Protector))
-	if err := n.Enrol(access.Principal{Name: "值班", Role: access.RoleOperator}, certificate); err != nil {
+	if err := n.EnrolCertificate(access.Principal{Name: "值班", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}
 
-	p := browsertest.Open(t, browsertest.URL(n, "signin.html"))
+	p := browsertest.Open(t, browsertest.ConsoleURL(n, "signin.html"))
 	code := trusttest.Must(client.ConsoleSignInCode(
 		client.WithSigner(t.Context(), trusttest.Must(login.LoadSigner(file, "440000", nodetest.Protector))),
 		n.Client,
 	))
 	p.SignIn(code)
-	p.WaitText("dd", "值班")
+	p.WaitForText("dd", "值班")
 	p.Press("退出登录")
-	p.Wait(`document.querySelector("#signin-token")`)
+	p.WaitFor(`document.querySelector("#signin-token")`)
 	p.Fill("#signin-token", code)
 	p.SendKeys(kb.Enter)
-	p.WaitText(".notice", "登录码已失效")
+	p.WaitForText(".notice", "登录码已失效")
 }

@@ -23,7 +23,7 @@ var authorityCount = flag.Int("authorities", 600, "the size of the larger provin
 // openTasks opens the operator's page of a province with one authority, whose first certificate
 // expires in 40 days, and whose licence of an unlisted type has been turned away.
 func openTasks(t *testing.T) (*browsertest.Page, *nodetest.Federation) {
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
+	f := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
 	publishAuthorities(t, f, 1)
 	n := f.Nodes()[0]
 	authority := f.Provinces["310000"].Authorities[0]
@@ -31,7 +31,7 @@ func openTasks(t *testing.T) (*browsertest.Page, *nodetest.Federation) {
 	claims.Type = "unlisted"
 	trusttest.Must(n.Client.Verify(t.Context(), verdict.Request{Credential: authority.Encode(claims)}))
 
-	p := browsertest.Open(t, browsertest.URL(n, "operate.html"), browsertest.PreloadScript(operateEdits))
+	p := browsertest.Open(t, browsertest.ConsoleURL(n, "operate.html"), browsertest.PreloadScript(operateEdits))
 	p.SignIn(browsertest.AddToken(t, n, "engineer", ""))
 	return p, f
 }
@@ -51,7 +51,7 @@ func publishAuthorities(t *testing.T, f *nodetest.Federation, count int) {
 		}
 	}
 
-	trusttest.Must(0, f.Publish(t.Context(), province.DraftList()))
+	trusttest.Must(0, f.PublishList(t.Context(), province.DraftList()))
 }
 
 func TestOperateTasks(t *testing.T) {
@@ -60,8 +60,8 @@ func TestOperateTasks(t *testing.T) {
 	code := f.Provinces["310000"].Authorities[0].Code
 	officerToken := browsertest.AddToken(t, n, "li", code)
 	refreshUntilShown(p, "tasks", "1 个机关的证照因登记不全而核验受阻")
-	p.WaitText(`[data-kind="seals"][data-level="notice"]`, "hutong province anchor import")
-	p.Wait(`!document.querySelector(".state .sign.ok")`)
+	p.WaitForText(`[data-kind="seals"][data-level="notice"]`, "hutong province anchor import")
+	p.WaitFor(`!document.querySelector(".state .sign.ok")`)
 
 	p.Eval(`document.querySelector('[data-kind="seals"] a').click()`, nil)
 	refreshUntilShown(p, "tasks-expiring", "bureau-0")
@@ -77,23 +77,23 @@ func TestOperateTasks(t *testing.T) {
 	refreshUntilShown(p, "tasks-refusals", "待处理")
 	p.Press("上海市示例第1局")
 	refreshUntilShown(p, "authority", "数据源与心跳")
-	p.WaitText(".notice", "未检查是否已被 CA 吊销：bureau-0")
-	p.WaitText(`[data-kind="crl-not-checked"]`, "hutong province set crls")
+	p.WaitForText(".notice", "未检查是否已被 CA 吊销：bureau-0")
+	p.WaitForText(`[data-kind="crl-not-checked"]`, "hutong province set crls")
 	p.Press("English")
-	p.WaitText("h2", "Accounts")
-	p.Audit("authority-en")
+	p.WaitForText("h2", "Accounts")
+	p.AssertNoProblems("authority-en")
 	p.Eval(`location.hash = ""`, nil)
 	refreshUntilShown(p, "tasks-en", "without a successor: 1")
 
 	p.Intercept("*/v1/tasks", 404, `{"code":"not-found"}`)
 	refreshUntilShown(p, "tasks-unknown", "still runs release 1.0")
-	p.WaitText("h1", "unknown")
+	p.WaitForText("h1", "unknown")
 
-	officer := browsertest.Open(t, browsertest.URL(n, "issue.html"))
+	officer := browsertest.Open(t, browsertest.ConsoleURL(n, "issue.html"))
 	officer.SignIn(officerToken)
-	officer.WaitText(".todo", "bureau-0")
-	officer.WaitText("table", "待处理")
-	officer.Audit("home-tasks")
+	officer.WaitForText(".todo", "bureau-0")
+	officer.WaitForText("table", "待处理")
+	officer.AssertNoProblems("home-tasks")
 }
 
 func TestOperateTransfer(t *testing.T) {
@@ -125,8 +125,8 @@ func TestOperateTransfer(t *testing.T) {
 	}
 
 	p.Press("English")
-	p.WaitText(".todo", "without a successor")
-	p.Audit("tasks-large-en")
+	p.WaitForText(".todo", "without a successor")
+	p.AssertNoProblems("tasks-large-en")
 	p.Eval(`location.hash = "expiring"`, nil)
 	refreshUntilShown(p, "tasks-expiring-large", "bureau-0")
 }
@@ -135,15 +135,15 @@ func TestOperateExpiringList(t *testing.T) {
 	p, f := openTasks(t)
 	draft := f.Provinces["310000"].DraftList()
 	draft.NextUpdate = draft.Issued + 6 // the last third of its lifetime begins in four seconds
-	trusttest.Must(0, f.Publish(t.Context(), draft))
+	trusttest.Must(0, f.PublishList(t.Context(), draft))
 	refreshUntilShown(p, "tasks-list", "信任清单需要续签")
-	p.WaitText(`[data-kind="trust-list"][data-level="urgent"] .code`, "hutong province publish")
-	p.Wait(`!!document.querySelector(".state .sign.no")`)
+	p.WaitForText(`[data-kind="trust-list"][data-level="urgent"] .code`, "hutong province publish")
+	p.WaitFor(`!!document.querySelector(".state .sign.no")`)
 }
 
 func TestObjectionIsATaskUntilDecided(t *testing.T) {
 	cluster := nodetest.ClusterPlan{Province: "440000", StoreDialect: "gbt36906"}
-	f := browsertest.Start(t, nodetest.Plan{EnableQueries: true, Clusters: []nodetest.ClusterPlan{cluster}})
+	f := browsertest.StartFederation(t, nodetest.Plan{EnableQueries: true, Clusters: []nodetest.ClusterPlan{cluster}})
 	n := f.Nodes()[0]
 	store := f.Stores["440000"]
 	id, _, err := store.Issue("示例甲", "990000199001010017")
@@ -156,12 +156,12 @@ func TestObjectionIsATaskUntilDecided(t *testing.T) {
 	objection := trusttest.Must(holder.File(t.Context(), client.NewIdempotencyKey(), complaint))
 
 	officer := client.ObjectionClient{Client: n.Client, Token: browsertest.AddToken(t, n, "li", store.Authority.Code)}
-	p := browsertest.Open(t, browsertest.URL(n, "issue.html"))
+	p := browsertest.Open(t, browsertest.ConsoleURL(n, "issue.html"))
 	p.SignIn(officer.Token)
-	p.WaitText(`[data-kind="objections"][data-level="warning"]`, "1 件异议")
-	p.Audit("home-objection")
+	p.WaitForText(`[data-kind="objections"][data-level="warning"]`, "1 件异议")
+	p.AssertNoProblems("home-objection")
 
 	decision := api.Decision{State: api.ObjectionRefused, Note: "重复"}
 	trusttest.Must(officer.Decide(t.Context(), objection.ID.String(), decision))
-	p.Wait(`!document.querySelector('[data-kind="objections"]')`)
+	p.WaitFor(`!document.querySelector('[data-kind="objections"]')`)
 }

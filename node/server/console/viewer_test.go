@@ -44,7 +44,7 @@ type nodeWithFiles struct {
 func startNodeWithFiles(t testing.TB) *nodeWithFiles {
 	const driving = "11100000000013338W011"
 	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{driving}}, {ID: "seals", Types: []string{}}}
-	f := browsertest.Start(t, nodetest.Plan{
+	f := browsertest.StartFederation(t, nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
 	})
 	province := f.Provinces["310000"]
@@ -63,7 +63,7 @@ func startNodeWithFiles(t testing.TB) *nodeWithFiles {
 		}
 	}
 
-	if err := f.Publish(t.Context(), draft); err != nil {
+	if err := f.PublishList(t.Context(), draft); err != nil {
 		t.Fatal(err)
 	}
 
@@ -131,8 +131,8 @@ const pageDrawn = `document.querySelector(".viewer img")?.naturalWidth`
 func TestViewer(t *testing.T) {
 	g := startNodeWithFiles(t)
 	openCheckPage := func(t *testing.T) *browsertest.Page {
-		p := browsertest.Open(t, browsertest.URL(g.node, ""), browsertest.PreloadScript(fakeTimersScript))
-		p.WaitText(".wait", "请扫描")
+		p := browsertest.Open(t, browsertest.ConsoleURL(g.node, ""), browsertest.PreloadScript(fakeTimersScript))
+		p.WaitForText(".wait", "请扫描")
 		return p
 	}
 
@@ -145,38 +145,38 @@ func TestViewer(t *testing.T) {
 // testPages discloses two pages.
 func (g *nodeWithFiles) testPages(t *testing.T, p *browsertest.Page) {
 	p.Upload("#files", g.licence)
-	p.WaitText(".verdict.ok .at-once", "C1E")
-	p.WaitText(".do", "按“查看证照”")
+	p.WaitForText(".verdict.ok .at-once", "C1E")
+	p.WaitForText(".do", "按“查看证照”")
 	if strings.Contains(p.Text("body"), holderName) {
 		t.Error("the name is shown before F2")
 	}
 
-	p.Audit("check-at-once")
+	p.AssertNoProblems("check-at-once")
 	p.SendKeys(kb.F2)
-	p.Wait(pageDrawn)
-	p.WaitText(".viewer .signed", holderName)
-	p.WaitText(".viewer .signed", nameWithMarkup)
+	p.WaitFor(pageDrawn)
+	p.WaitForText(".viewer .signed", holderName)
+	p.WaitForText(".viewer .signed", nameWithMarkup)
 
 	// a date, a number, and a day that does not exist
 	for _, want := range []string{"2015年6月18日", "20160719", "20150231"} {
-		p.WaitText(".viewer .signed", want)
+		p.WaitForText(".viewer .signed", want)
 	}
 
 	if advice := p.Text(".do"); strings.Contains(advice, "查看证照") || !strings.Contains(advice, "核对") {
 		t.Errorf("with the licence shown, the page advises %q", advice)
 	}
 
-	p.Wait(`!document.querySelector(".viewer .notice")`)
-	p.Audit("check-page")
+	p.WaitFor(`!document.querySelector(".viewer .notice")`)
+	p.AssertNoProblems("check-page")
 	p.Press("放大")
-	p.Wait(`document.querySelector("hutong-sheet").scrollLeft > 0`)
-	p.Audit("check-page-zoomed")
+	p.WaitFor(`document.querySelector("hutong-sheet").scrollLeft > 0`)
+	p.AssertNoProblems("check-page-zoomed")
 	p.SendKeys(kb.PageDown)
-	p.WaitText(".viewer .notice", "未知类型的对象")
-	p.Wait(pageDrawn)
-	p.Audit("check-page-omitted")
+	p.WaitForText(".viewer .notice", "未知类型的对象")
+	p.WaitFor(pageDrawn)
+	p.AssertNoProblems("check-page-omitted")
 	p.Press("上一页")
-	p.WaitText(".viewer", "1 / 2")
+	p.WaitForText(".viewer", "1 / 2")
 
 	p.Eval(
 		`window.shown = document.querySelector(".viewer img").src; window.freed = [];
@@ -184,24 +184,24 @@ func (g *nodeWithFiles) testPages(t *testing.T, p *browsertest.Page) {
 		nil,
 	)
 	p.Upload("#files", g.altered)
-	p.WaitText(".verdict.no", "不一致")
+	p.WaitForText(".verdict.no", "不一致")
 	p.SendKeys(kb.F2)
-	p.Wait(`freed.includes(shown) && !document.querySelector(".viewer, .at-once") && !audit.find("button", "查看证照")`)
+	p.WaitFor(`freed.includes(shown) && !document.querySelector(".viewer, .at-once") && !audit.find("button", "查看证照")`)
 }
 
 func (g *nodeWithFiles) testTags(t *testing.T, p *browsertest.Page) {
 	files := g.sealOFD(ofdtest.Document().WithTags("经营者", holderName, "有效期限", "伍年"))
 	p.Upload("#files", writeFile(t, t.TempDir(), "tagged.ofd", files.Zip(t)))
-	p.WaitText(".expiry-note", "请核对文件上写明的日期")
-	p.Wait(`!document.querySelector(".caution")`)
+	p.WaitForText(".expiry-note", "请核对文件上写明的日期")
+	p.WaitFor(`!document.querySelector(".caution")`)
 	if strings.Contains(p.Text("body"), holderName) {
 		t.Error("a tagged field is shown before F2")
 	}
 
 	p.SendKeys(kb.F2)
-	p.WaitText(".viewer .signed", holderName)
-	p.WaitText(".viewer .signed", "伍年")
-	p.Audit("check-tags")
+	p.WaitForText(".viewer .signed", holderName)
+	p.WaitForText(".viewer .signed", "伍年")
+	p.AssertNoProblems("check-tags")
 }
 
 func (g *nodeWithFiles) testPDF(t *testing.T, p *browsertest.Page) {
@@ -212,36 +212,36 @@ func (g *nodeWithFiles) testPDF(t *testing.T, p *browsertest.Page) {
 		)
 		p.SendKeys(kb.Escape)
 		p.Upload("#files", g.longerPDF)
-		p.WaitText(".verdict.open", "查看文件")
+		p.WaitForText(".verdict.open", "查看文件")
 		p.SendKeys(kb.F2)
-		p.WaitText(".viewer .notice", "签章之后的改动未予显示")
+		p.WaitForText(".viewer .notice", "签章之后的改动未予显示")
 	}
 
 	var hasViewer bool
 	p.Eval(`Boolean(navigator.mimeTypes["application/pdf"])`, &hasViewer)
 	if hasViewer {
 		showWithMIMETypes("navigator.mimeTypes")
-		p.Wait(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`,
+		p.WaitFor(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`,
 			len(g.pdf)))
-		if !browsertest.RunningIn(browsertest.Firefox) { // its driver has no mouse
+		if !browsertest.IsRunningIn(browsertest.Firefox) { // its driver has no mouse
 			browsertest.RunChromedp(p, chromedp.Click(chromedp.CSS(".viewer iframe")))
 		}
 
 		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)
-		p.Wait(`document.activeElement.tagName !== "IFRAME"`) // or the next scan would be lost
-		p.Audit("check-pdf-shown")
+		p.WaitFor(`document.activeElement.tagName !== "IFRAME"`) // or the next scan would be lost
+		p.AssertNoProblems("check-pdf-shown")
 		p.SendKeys("6901234567892" + kb.Enter)
-		p.WaitText(".verdict.unread", "未识别到")
+		p.WaitForText(".verdict.unread", "未识别到")
 	} else {
 		t.Log("this browser has no PDF viewer")
 	}
 
 	showWithMIMETypes("{}")
-	p.WaitText(".viewer", "不能显示 PDF")
-	p.Audit("check-pdf-no-viewer")
+	p.WaitForText(".viewer", "不能显示 PDF")
+	p.AssertNoProblems("check-pdf-no-viewer")
 	p.Eval("window.lastBlob = null", nil)
 	p.Press("保存已签章的内容")
-	p.Wait(fmt.Sprintf("lastBlob.size === %d", len(g.pdf)))
+	p.WaitFor(fmt.Sprintf("lastBlob.size === %d", len(g.pdf)))
 }
 
 func (g *nodeWithFiles) testJudgedAgain(t *testing.T, p *browsertest.Page) {
@@ -249,21 +249,21 @@ func (g *nodeWithFiles) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	claims.Fields = []credential.Claim{{Name: "持证主体", Value: holderName}}
 	code := g.police.Encode(claims)
 	pasteText(p, code)
-	p.WaitText(".verdict.ok", "查看证照")
+	p.WaitForText(".verdict.ok", "查看证照")
 	restore := p.Intercept("*/v1/verify/pages/*", 500, "{}")
 	p.SendKeys(kb.F2)
-	p.WaitText(".viewer .notice", "现在不能显示")
-	p.Audit("check-page-failed")
+	p.WaitForText(".viewer .notice", "现在不能显示")
+	p.AssertNoProblems("check-page-failed")
 	restore()
 	p.SendKeys(kb.F2)
 
 	// A late response must not reach the next result.
 	p.Eval("hold()", nil)
 	p.SendKeys(kb.F2)
-	p.WaitText(".viewer", "正在打开")
+	p.WaitForText(".viewer", "正在打开")
 	p.Eval("pass()", nil)
 	pasteText(p, code)
-	p.Wait(`document.querySelector(".verdict.ok:not(.viewing)")`)
+	p.WaitFor(`document.querySelector(".verdict.ok:not(.viewing)")`)
 	p.Eval("release()", nil)
 
 	trusttest.Must(g.node.Client.PushBatch(
@@ -279,11 +279,11 @@ func (g *nodeWithFiles) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 		t.Fatalf("after its revocation the code is %s", v.Result)
 	}
 
-	p.Wait(`!document.querySelector(".viewer")`)
+	p.WaitFor(`!document.querySelector(".viewer")`)
 	p.SendKeys(kb.F2)
-	p.WaitText(".verdict.no:not(.viewing)", "吊销")
+	p.WaitForText(".verdict.no:not(.viewing)", "吊销")
 	p.SendKeys(kb.F2)
-	p.WaitText(".verdict.no .viewer", holderName)
+	p.WaitForText(".verdict.no .viewer", holderName)
 }
 
 // pageTimer sets window.latency to the milliseconds from F2 until the frame with the page has been
@@ -298,15 +298,15 @@ const pageTimer = `{
 // BenchmarkPage measures the time from the key to a licence's page. The goal is 300 ms.
 func BenchmarkPage(b *testing.B) {
 	g := startNodeWithFiles(b)
-	p := browsertest.Open(b, browsertest.URL(g.node, ""))
+	p := browsertest.Open(b, browsertest.ConsoleURL(g.node, ""))
 	p.Eval(pageTimer, nil)
 	var times []float64
 	for b.Loop() {
 		p.SendKeys(kb.Escape)
 		p.Upload("#files", g.licence)
-		p.WaitText(".verdict.ok", "查看证照")
+		p.WaitForText(".verdict.ok", "查看证照")
 		p.SendKeys(kb.F2)
-		p.Wait("latency")
+		p.WaitFor("latency")
 		var ms float64
 		p.Eval("latency", &ms)
 		times = append(times, ms)

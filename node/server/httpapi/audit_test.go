@@ -40,7 +40,7 @@ func TestEveryRouteHasAnAuditClass(t *testing.T) {
 // TestGuardOrder checks that each step of the guard runs only after the earlier ones have passed. A
 // call of the audit log is written as method/caller/status, and the issuer's token is named "own".
 func TestGuardOrder(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	for _, c := range []struct {
 		loginFails                 bool
 		token, failingMethod, want string
@@ -107,7 +107,7 @@ func (a *fakeAudit) Commit(e auditlog.Entry) error { return a.record("commit", e
 // TestRequestsReachTheAuditLog checks the calls that each kind of request makes to the audit log. A
 // call is written as method/caller/outcome. The two issuers' tokens are named "own" and "operated".
 func TestRequestsReachTheAuditLog(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	log := new(fakeAudit)
 	f := w.NewServerWith(t, func(c *apitest.Config) {
 		nobody := sharing.New(sharing.Config{
@@ -234,7 +234,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	*log = fakeAudit{}
 	w.NewServerWith(t, func(c *apitest.Config) {
 		c.AuditLog = log
-		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, noRateLimit, noBurst)
+		c.AddressFilter = apitest.NewAddressFilter(t, []string{"10.0.0.0/8"}, noRateLimit, noBurst)
 	}).Send(revoke)
 
 	if !slices.Equal(log.calls, []string{"add//403"}) {
@@ -251,7 +251,7 @@ func (silentSender) Ask(context.Context, query.Query) query.Answer {
 // An audit entry has the identifier, the holder's number and the name from the request, in their
 // normalized forms.
 func TestAuditNamesWhatARequestNames(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	log := new(fakeAudit)
 	f := w.NewServerWith(t, func(c *apitest.Config) {
 		c.AuditLog = log
@@ -292,7 +292,7 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 
 // BenchmarkAuditedVerdict includes the work of the log's goroutine if it runs with -cpu 1.
 func BenchmarkAuditedVerdict(b *testing.B) {
-	w := apitest.Open(b)
+	w := apitest.SharedWorld(b)
 	key := trusttest.Must(sm2sig.Generate(nil))
 	dir := b.TempDir()
 	text, _ := apitest.Issue(b, w.SigningIssuer)

@@ -25,7 +25,7 @@ import (
 // TestUnreadable checks that input other than a credential gets the verdict not-read at step 1,
 // with a reason.
 func TestUnreadable(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	for _, c := range []struct {
@@ -85,7 +85,7 @@ func TestUnreadable(t *testing.T) {
 // TestBadInput: every bad request gets its status and code, repeats nothing, logs nothing and
 // changes nothing.
 func TestBadInput(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	good, handle := apitest.Issue(t, w.SigningIssuer)
 	quoted := fmt.Sprintf("%q", good)
@@ -109,8 +109,8 @@ func TestBadInput(t *testing.T) {
 	}
 
 	nextNational := w.NextNational()
-	nextList := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
-	otherList := w.TrustList(currentList(w).List.Number, currentList(w).Previous, func(l *list.List) { l.NextUpdate++ })
+	nextList := w.SignList(currentList(w).List.Number+1, currentList(w).Digest, nil)
+	otherList := w.SignList(currentList(w).List.Number, currentList(w).Previous, func(l *list.List) { l.NextUpdate++ })
 
 	post := func(path, kind, body string) apitest.Request {
 		return apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Body: body}
@@ -577,7 +577,7 @@ func TestBadInput(t *testing.T) {
 				t.Errorf("the answer repeats the input: %s", answer.Body)
 			}
 
-			apitest.WantProblem(t, answer.Result(), c.status, c.code)
+			apitest.AssertProblem(t, answer.Result(), c.status, c.code)
 			if server.Log.Len() > 0 {
 				t.Errorf("bad input was logged: %s", server.Log)
 			}
@@ -591,14 +591,14 @@ func TestBadInput(t *testing.T) {
 
 // TestWrongMethodGetsAnAllowHeader checks that a 405 lists the allowed methods.
 func TestWrongMethodGetsAnAllowHeader(t *testing.T) {
-	server := apitest.Open(t).NewServer(t)
+	server := apitest.SharedWorld(t).NewServer(t)
 	for path, want := range map[string]string{
 		apitest.VerifyPath:  "POST",
 		"/v1/heads":         "GET",
 		"/v1/national-list": "GET, POST",
 	} {
 		answer := server.Send(apitest.Request{Method: http.MethodPut, Path: path})
-		apitest.WantProblem(t, answer.Result(), http.StatusMethodNotAllowed, "method-not-allowed")
+		apitest.AssertProblem(t, answer.Result(), http.StatusMethodNotAllowed, "method-not-allowed")
 		if got := answer.Header().Get("Allow"); got != want {
 			t.Errorf("Allow of %s = %q, want %q", path, got, want)
 		}

@@ -37,7 +37,7 @@ func TestManyConnections(t *testing.T) {
 		t.Logf("scaled down to %d connections: this process may open %d files", connCount, files.Max)
 	}
 
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	_, address := startServer(t, w, func(c *apitest.Config) { c.MaxConnsPerAddress = 500 })
 	client := &http.Client{Transport: &http.Transport{}, Timeout: 30 * time.Second}

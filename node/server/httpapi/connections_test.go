@@ -74,7 +74,7 @@ func isClosedWithin(conn net.Conn, d time.Duration) bool {
 func TestConnectionsOfOneAddress(t *testing.T) {
 	const myHost, otherHost = 0, 1
 
-	server, serverAddress := startServer(t, apitest.Open(t), func(c *apitest.Config) {
+	server, serverAddress := startServer(t, apitest.SharedWorld(t), func(c *apitest.Config) {
 		c.MaxConns = 100
 		c.MaxConnsPerAddress = 4
 	})
@@ -256,7 +256,7 @@ func TestSlowRequestsYield(t *testing.T) {
 // TestOneByteASecond checks that trickled input times out after ten seconds. A slow header closes
 // the connection; a slow body gets a response.
 func TestOneByteASecond(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	for _, c := range []struct{ name, atOnce, slowly, want string }{
 		{"header", "", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\n\r\n", ""},
 		{"more headers", "POST /v1/verify HTTP/1.1\r\nHost: x\r\n", strings.Repeat("A: b\r\n", 100), ""},

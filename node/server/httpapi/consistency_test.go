@@ -41,7 +41,7 @@ func (a *consistencySpy) WaitApplied(_ context.Context, index uint64) error {
 // Verification and status lookup accept consistency and index in every request form. The response
 // is 503 if they cannot be met.
 func TestConsistency(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	text, handle := apitest.Issue(t, w.SigningIssuer)
 	status := fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)
 	verifyAsJSON := func(more string) apitest.Request {
@@ -93,7 +93,7 @@ func TestConsistency(t *testing.T) {
 		f := w.NewServerWith(t, func(cfg *apitest.Config) { cfg.Consistency = &spy })
 		got := f.Send(test.request)
 		if test.wantMalformed {
-			apitest.WantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
+			apitest.AssertProblem(t, got.Result(), http.StatusBadRequest, "malformed")
 		} else if got.Code != http.StatusOK {
 			t.Errorf("%s %s = %d %s, want 200", test.request.Path, test.request.Body, got.Code, got.Body)
 		}
@@ -109,7 +109,7 @@ func TestConsistency(t *testing.T) {
 				t,
 				func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} },
 			)
-			apitest.WantProblem(t, f.Send(test.request).Result(), http.StatusServiceUnavailable, "busy")
+			apitest.AssertProblem(t, f.Send(test.request).Result(), http.StatusServiceUnavailable, "busy")
 		}
 	}
 
@@ -130,7 +130,7 @@ func (laggingReader) HasCaughtUp() bool { return false }
 // A node that was down during a revocation would report the credential as valid, so it must consult
 // the leader until it has caught up.
 func TestRequestsBeforeCatchingUp(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	text, handle := apitest.Issue(t, w.SigningIssuer)
 	for _, request := range []apitest.Request{
 		{Method: http.MethodPost, Path: "/v1/verify", ContentType: "text/plain", Body: text},
@@ -173,7 +173,7 @@ func (r recoveringReader) ReadTx() *consensus.ReadTx {
 }
 
 func TestRecoveringClusterVouchesForNothing(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	f := w.NewServerWith(t, func(c *apitest.Config) {
 		c.RegistryReader = recoveringReader{w.Registry}
 		c.HeadKeys = []*sm2sig.PrivateKey{w.HeadKey()}
@@ -203,7 +203,7 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 // Without a leader, only a node that has caught up since its start serves one: the state of any
 // other may be empty.
 func TestBackupCatchesUp(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
 	for _, test := range []struct {

@@ -23,9 +23,9 @@ func TestConsoleIsForBrowsers(t *testing.T) {
 		{"203.0.113.7/32", "/console/", "text/html", http.StatusForbidden, "html"},
 		{"203.0.113.7/32", "/v1/node", "text/html", http.StatusForbidden, "json"},
 	} {
-		f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+		f := apitest.SharedWorld(t).NewServerWith(t, func(c *apitest.Config) {
 			c.Console = console.New()
-			c.AddressFilter = apitest.AddressFilter(t, []string{row.allow}, noRateLimit, noBurst)
+			c.AddressFilter = apitest.NewAddressFilter(t, []string{row.allow}, noRateLimit, noBurst)
 		})
 
 		w := f.Send(apitest.Request{

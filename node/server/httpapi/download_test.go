@@ -28,7 +28,7 @@ var noPublisher lists.Publisher
 
 // withLeakCheckedDownloadServer runs a server in fake time. GET /v1/document responds with documentBytes.
 func withLeakCheckedDownloadServer(t *testing.T, publisher lists.Publisher, test func(*testing.T, *uploadServer)) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := &uploadServer{listener: trusttest.Must(memnet.New().Listen("127.0.0.1:0"))}
 		s.TestServer = w.NewServerWith(t, func(c *apitest.Config) {
@@ -143,7 +143,7 @@ func (p *slowPublisher) PublishTrustListWithIndex(ctx context.Context, _ []byte)
 // Publishing a list succeeds although it needs three calls of the publisher, each of which takes
 // twice WriteTimeout.
 func TestPublicationHasNoTimeLimit(t *testing.T) {
-	raw := apitest.Open(t).TrustList(1, trust.Digest{}, nil)
+	raw := apitest.SharedWorld(t).SignList(1, trust.Digest{}, nil)
 	raw = append(raw, bytes.Repeat([]byte(" "), progress.Step-len(raw))...) // its last byte restarts the timeouts
 	publisher := &slowPublisher{callsLeft: 3}
 	withLeakCheckedDownloadServer(t, publisher, func(t *testing.T, s *uploadServer) {

@@ -12,7 +12,7 @@ import (
 // TestExampleIsServed serves the feature that CONTRIBUTING.md gives as an example. It counts a
 // province's anchors; the only province is 310000, which has three.
 func TestExampleIsServed(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	f := w.NewServerWith(t, apitest.WithFeature(t, anchors.Feature(), w.NewFeatureHost()))
 
 	// not f.Send, because openapi.json is missing the example
@@ -30,7 +30,7 @@ func TestExampleIsServed(t *testing.T) {
 		t.Errorf("count = %+v, want three anchors of 310000", got)
 	}
 
-	apitest.WantProblem(t, get("650000", w.SigningIssuerToken).Result(), http.StatusNotFound, "not-found")
-	apitest.WantProblem(t, get("x", w.SigningIssuerToken).Result(), http.StatusBadRequest, "malformed")
-	apitest.WantProblem(t, get("310000", "").Result(), http.StatusUnauthorized, "unauthorized")
+	apitest.AssertProblem(t, get("650000", w.SigningIssuerToken).Result(), http.StatusNotFound, "not-found")
+	apitest.AssertProblem(t, get("x", w.SigningIssuerToken).Result(), http.StatusBadRequest, "malformed")
+	apitest.AssertProblem(t, get("310000", "").Result(), http.StatusUnauthorized, "unauthorized")
 }

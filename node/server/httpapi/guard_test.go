@@ -26,8 +26,8 @@ import (
 const noRateLimit, noBurst = 0, 0
 
 func TestOnlyAllowedAddressesAreServed(t *testing.T) {
-	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
-		c.AddressFilter = apitest.AddressFilter(t, []string{"10.1.0.0/16", "fd00::/8"}, noRateLimit, noBurst)
+	server := apitest.SharedWorld(t).NewServerWith(t, func(c *apitest.Config) {
+		c.AddressFilter = apitest.NewAddressFilter(t, []string{"10.1.0.0/16", "fd00::/8"}, noRateLimit, noBurst)
 	})
 
 	for _, c := range []struct {
@@ -47,7 +47,7 @@ func TestOnlyAllowedAddressesAreServed(t *testing.T) {
 		}
 
 		if c.want == http.StatusForbidden {
-			apitest.WantProblem(t, answer.Result(), 403, "forbidden")
+			apitest.AssertProblem(t, answer.Result(), 403, "forbidden")
 		}
 	}
 }
@@ -55,8 +55,8 @@ func TestOnlyAllowedAddressesAreServed(t *testing.T) {
 func TestRateLimit(t *testing.T) {
 	const perSecond, burst = 0.001, 2
 
-	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
-		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0"}, perSecond, burst)
+	server := apitest.SharedWorld(t).NewServerWith(t, func(c *apitest.Config) {
+		c.AddressFilter = apitest.NewAddressFilter(t, []string{"0.0.0.0/0"}, perSecond, burst)
 	})
 
 	getFrom := func(address string) *httptest.ResponseRecorder {
@@ -73,7 +73,7 @@ func TestRateLimit(t *testing.T) {
 		}
 	}
 
-	apitest.WantProblem(t, getFrom("10.0.0.1:2").Result(), http.StatusTooManyRequests, "too-many-requests")
+	apitest.AssertProblem(t, getFrom("10.0.0.1:2").Result(), http.StatusTooManyRequests, "too-many-requests")
 	if got := getFrom("10.0.0.2:1").Code; got != http.StatusOK {
 		t.Errorf("another address: status %d, want 200", got)
 	}
@@ -82,7 +82,7 @@ func TestRateLimit(t *testing.T) {
 // TestPanicBecomesAnInternalError checks that a panic causes a plain 500 and a log line, and that
 // the server keeps running.
 func TestPanicBecomesAnInternalError(t *testing.T) {
-	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+	server := apitest.SharedWorld(t).NewServerWith(t, func(c *apitest.Config) {
 		c.RegistryReader = apitest.FixedView{PanicValue: "index " + apitest.PersonalData}
 	})
 
@@ -93,7 +93,7 @@ func TestPanicBecomesAnInternalError(t *testing.T) {
 			ContentType: apitest.TextType,
 			Body:        "HT1:",
 		})
-		p := apitest.WantProblem(t, answer.Result(), http.StatusInternalServerError, "internal")
+		p := apitest.AssertProblem(t, answer.Result(), http.StatusInternalServerError, "internal")
 		if p.Detail != "" || strings.Contains(answer.Body.String(), apitest.PersonalData) {
 			t.Errorf("problem %+v, want no detail", p)
 		}
@@ -149,7 +149,7 @@ func (w failingWriter) AppendEventsAcrossVersions(
 // TestClusterErrorsBecomeProblems checks that cluster errors become the responses listed in
 // docs/formats/http.md.
 func TestClusterErrorsBecomeProblems(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	handle := strings.Repeat("ab", 16)
 	body := fmt.Sprintf(`{"authority":%q,"events":[{"handle":%q,"status":"revoked"}]}`, w.OperatedIssuer.Code, handle)
 	for _, c := range []struct {
@@ -185,7 +185,7 @@ func TestClusterErrorsBecomeProblems(t *testing.T) {
 			Token:       w.OperatedIssuerToken,
 			Body:        body,
 		})
-		p := apitest.WantProblem(t, answer.Result(), c.status, c.code)
+		p := apitest.AssertProblem(t, answer.Result(), c.status, c.code)
 		if p.Expected != c.wantNextNumber {
 			t.Errorf("%v: expected %d, want %d", c.err, p.Expected, c.wantNextNumber)
 		}
@@ -203,7 +203,7 @@ func TestClusterErrorsBecomeProblems(t *testing.T) {
 // TestStalledRequestsTimeOut checks that at the read timeout a stalled body gets a response and a
 // stalled header is disconnected.
 func TestStalledRequestsTimeOut(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	for _, c := range []struct{ name, sent, want string }{
 		{
 			"stops in the middle",
@@ -247,7 +247,7 @@ func TestStalledRequestsTimeOut(t *testing.T) {
 
 				defer resp.Body.Close()
 
-				apitest.WantProblem(t, resp, http.StatusRequestTimeout, c.want)
+				apitest.AssertProblem(t, resp, http.StatusRequestTimeout, c.want)
 			})
 		})
 	}
@@ -256,7 +256,7 @@ func TestStalledRequestsTimeOut(t *testing.T) {
 // TestEndlessBodyIsRejected checks that an endless body is rejected at its limit, while it is still
 // being sent.
 func TestEndlessBodyIsRejected(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	synctest.Test(t, func(t *testing.T) {
 		conn := dialInBubble(t, w)
 		go func() {

@@ -14,7 +14,7 @@ import (
 // TestRequestsTakeLocalTimes covers the routes of authorities that parse a time themselves. The
 // requests are incomplete, so it checks only whether the refusal is about the time.
 func TestRequestsTakeLocalTimes(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	f := w.NewServer(t)
 	for _, c := range []struct{ path, body, refusal string }{
 		{"/v1/status-previews", `{"events":[{"effective":"TIME"}]}`, "RFC 3339"},

@@ -38,7 +38,7 @@ const refusalExample = "refusal"
 // recordExchanges calls the sample province. A GET without parameters needs no row here, if the sample
 // serves it.
 func recordExchanges(t *testing.T) exchanges {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	f := w.NewServer(t)
 	recorded := exchanges{}
 	send := func(name, path string, body any) int {

@@ -478,7 +478,7 @@ func responsesOf(r route.Route, content object) object {
 
 // TestTokensAreDescribed checks that a route names a token if its policy rejects a call without one.
 func TestTokensAreDescribed(t *testing.T) {
-	guard := route.NewGuard(new(route.Shared), apitest.Open(t).Tokens, slog.Default())
+	guard := route.NewGuard(new(route.Shared), apitest.SharedWorld(t).Tokens, slog.Default())
 	for _, rt := range node.Routes() {
 		rt.Handle = func(*route.Call) error { return nil }
 		out := httptest.NewRecorder()

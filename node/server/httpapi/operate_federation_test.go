@@ -38,7 +38,7 @@ func (fakePeers) Provinces() []operate.ProvinceSyncState {
 // The state of each province is public. Only operators see the peers. The lags, the refusal and the
 // undialable peer are constants of fakePeers, whose peer IDs start with 12D3KooW.
 func TestFederationTellsOperatorsMore(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	operatorToken, err := access.AddOperatorToken(w.Dir+"/access.yaml", "federation test")
 	if err != nil {
 		t.Fatal(err)
@@ -96,9 +96,9 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 		t.Error("with an operator's token: Peers[0].Undialable = false, want true")
 	}
 
-	apitest.WantProblem(t, server.Send(apitest.Request{Path: "/v1/federation", Token: w.SigningIssuerToken}).Result(),
+	apitest.AssertProblem(t, server.Send(apitest.Request{Path: "/v1/federation", Token: w.SigningIssuerToken}).Result(),
 		http.StatusForbidden, "forbidden")
-	apitest.WantProblem(t, server.Send(apitest.Request{Path: "/v1/federation", Token: "none"}).Result(),
+	apitest.AssertProblem(t, server.Send(apitest.Request{Path: "/v1/federation", Token: "none"}).Result(),
 		http.StatusUnauthorized, "unauthorized")
 
 	var file evidence.File

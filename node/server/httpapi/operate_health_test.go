@@ -53,7 +53,7 @@ func TestReadyAsksTheNode(t *testing.T) {
 			"[!] node 310000-2 of this cluster is down or far behind since 2027-01-15T07:43:20Z\n[!] node 310000-3 of this cluster is down or far behind\n",
 		},
 	} {
-		server := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
+		server := apitest.SharedWorld(t).NewServerWith(t, func(cfg *apitest.Config) {
 			cfg.RegistryReader = apitest.FixedView{View: registry.NewView(healthyView(now)), LeaderID: "a"}
 			cfg.Clock = func() time.Time { return now.Std() }
 			cfg.OperateConfig.Health = test.health
@@ -70,7 +70,7 @@ func TestReadyAsksTheNode(t *testing.T) {
 // A local head from the future is reported, and the node stays ready.
 func TestLocalHeadFromTheFutureIsAWarning(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	synctest.Test(t, func(t *testing.T) {
 		for _, test := range []struct {
 			head trust.Time
@@ -101,7 +101,7 @@ func TestLocalHeadFromTheFutureIsAWarning(t *testing.T) {
 
 // A node whose clock is far ahead and in doubt does not call a genuine credential expired.
 func TestVerdictWithClockInDoubt(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	code, _ := apitest.Issue(t, w.OperatedIssuer)
 	server := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Clock = func() time.Time { return time.Now().AddDate(30, 0, 0) }

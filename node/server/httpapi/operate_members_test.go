@@ -94,7 +94,7 @@ func describeForce(force bool) string {
 // TestMembers checks that only operators change members and that malformed requests have no effect.
 // The fake records each call as text, in which "gently" means without force.
 func TestMembers(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
@@ -144,7 +144,7 @@ func TestMembers(t *testing.T) {
 			refused := test.request
 			refused.Token = token
 			code := map[int]string{http.StatusUnauthorized: "unauthorized", http.StatusForbidden: "forbidden"}[status]
-			apitest.WantProblem(t, server.Send(refused).Result(), status, code)
+			apitest.AssertProblem(t, server.Send(refused).Result(), status, code)
 		}
 
 		if test.request.Method == http.MethodPost {
@@ -158,12 +158,12 @@ func TestMembers(t *testing.T) {
 
 				bad := test.request
 				bad.Body = body
-				apitest.WantProblem(t, server.Send(bad).Result(), http.StatusBadRequest, "malformed")
+				apitest.AssertProblem(t, server.Send(bad).Result(), http.StatusBadRequest, "malformed")
 			}
 
 			large := test.request
 			large.Body = `{"id":"` + strings.Repeat("n", 4<<10) + `"}` // the routes accept 4 KiB
-			apitest.WantProblem(t, server.Send(large).Result(), http.StatusRequestEntityTooLarge, "too-large")
+			apitest.AssertProblem(t, server.Send(large).Result(), http.StatusRequestEntityTooLarge, "too-large")
 		}
 
 		if c.calls != nil {
@@ -177,13 +177,13 @@ func TestMembers(t *testing.T) {
 		trust.Behind:        http.StatusConflict,
 	} {
 		c.err = trust.Refuse(code, "because")
-		apitest.WantProblem(t, server.Send(post("remove", operator, `{"id":"n2"}`)).Result(), status, string(code))
+		apitest.AssertProblem(t, server.Send(post("remove", operator, `{"id":"n2"}`)).Result(), status, string(code))
 	}
 }
 
 // TestJoin checks that a node joins with an issued token and that the cluster receives only its digest.
 func TestJoin(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
 	c := &fakeMembership{}
@@ -231,15 +231,15 @@ func TestJoin(t *testing.T) {
 	}
 
 	c.err = trust.Refuse(trust.BadToken, "used")
-	apitest.WantProblem(t, server.Send(request).Result(), http.StatusForbidden, "bad-token")
+	apitest.AssertProblem(t, server.Send(request).Result(), http.StatusForbidden, "bad-token")
 	c.err = trust.Refuse(trust.MemberExists, "there")
-	apitest.WantProblem(t, server.Send(request).Result(), http.StatusConflict, "member-exists")
+	apitest.AssertProblem(t, server.Send(request).Result(), http.StatusConflict, "member-exists")
 	c.calls = nil
 	request.Token = ""
-	apitest.WantProblem(t, server.Send(request).Result(), http.StatusUnauthorized, "unauthorized")
+	apitest.AssertProblem(t, server.Send(request).Result(), http.StatusUnauthorized, "unauthorized")
 	request.Token = joinToken.Token
 	request.Body = `{"id":"n4"}`
-	apitest.WantProblem(t, server.Send(request).Result(), http.StatusBadRequest, "malformed")
+	apitest.AssertProblem(t, server.Send(request).Result(), http.StatusBadRequest, "malformed")
 	if c.calls != nil {
 		t.Errorf("what was refused asked for %q", c.calls)
 	}

@@ -88,7 +88,7 @@ func TestReady(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			v := healthyView(now)
 			c.change(&v)
-			server := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
+			server := apitest.SharedWorld(t).NewServerWith(t, func(cfg *apitest.Config) {
 				cfg.RegistryReader = apitest.FixedView{
 					View:     registry.NewView(v),
 					LeaderID: c.leader,
@@ -149,7 +149,7 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 	localEntry.Status = national.Suspended
 	localEntry.Since = now - 3600
 	localEntry.Reason = "trust list"
-	server := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
+	server := apitest.SharedWorld(t).NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.RegistryReader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
 		cfg.Clock = func() time.Time { return now.Std() }
 	})

@@ -26,7 +26,7 @@ func (brokenBackups) WriteBackup(w io.Writer) (backup.Label, error) {
 func TestUnsentBackupDoesNotLookComplete(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "access.yaml")
 	token := trusttest.Must(access.AddOperatorToken(file, "operator"))
-	server := httptest.NewServer(apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+	server := httptest.NewServer(apitest.SharedWorld(t).NewServerWith(t, func(c *apitest.Config) {
 		c.Tokens = trusttest.Must(access.OpenTokens(file))
 		c.OperateConfig.Backups = brokenBackups{}
 	}))

@@ -17,7 +17,7 @@ import (
 // TestSnapshot checks that only operators get a backup, one at a time, and that an operator's token
 // cannot push events.
 func TestSnapshot(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
@@ -44,10 +44,10 @@ func TestSnapshot(t *testing.T) {
 	} {
 		get.Token = token
 		code := map[int]string{http.StatusUnauthorized: "unauthorized", http.StatusForbidden: "forbidden"}[status]
-		apitest.WantProblem(t, server.Send(get).Result(), status, code)
+		apitest.AssertProblem(t, server.Send(get).Result(), status, code)
 	}
 
-	apitest.WantProblem(t, server.Send(apitest.Request{
+	apitest.AssertProblem(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/status-batches",
 		ContentType: "application/json",
@@ -62,7 +62,7 @@ func TestSnapshot(t *testing.T) {
 		c.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		c.OperateConfig.Backups = fakeBackups(func(io.Writer) {
 			backupStarted = true
-			apitest.WantProblem(t, slow.Send(get).Result(), http.StatusServiceUnavailable, "busy")
+			apitest.AssertProblem(t, slow.Send(get).Result(), http.StatusServiceUnavailable, "busy")
 		})
 	})
 

@@ -72,7 +72,7 @@ func startStalledUploads(
 // verifying files, revoking credentials or publishing lists. Announced lengths do not even count
 // against that host.
 func TestFloodOfBodies(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	kinds := []struct {
 		apitest.Request
@@ -104,7 +104,7 @@ func TestFloodOfBodies(t *testing.T) {
 			Body:        strings.Repeat("x", api.MaxFileBytes),
 		}), &v)
 		var accepted api.ListAccepted
-		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
+		next := w.SignList(currentList(w).List.Number+1, currentList(w).Digest, nil)
 		apitest.ReadJSON(t, server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/trust-lists",
@@ -129,7 +129,7 @@ func TestFloodOfBodies(t *testing.T) {
 			Token:       w.SigningIssuerToken,
 			Body:        string(make([]byte, certs.MaxCRLSize)),
 		}
-		apitest.WantProblem(t, server.Send(huge).Result(), http.StatusBadRequest, "malformed")
+		apitest.AssertProblem(t, server.Send(huge).Result(), http.StatusBadRequest, "malformed")
 	}
 
 	t.Run("announced", func(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 // TestOverload checks that a write gets 503 with Retry-After and has no effect if the cluster is
 // busy or its body quota is exhausted.
 func TestOverload(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
 	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
@@ -40,7 +40,7 @@ func TestOverload(t *testing.T) {
 	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`,
 		w.OperatedIssuer.Code, handle)
 	national := string(w.NextNational())
-	list := string(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))
+	list := string(w.SignList(currentList(w).List.Number+1, currentList(w).Digest, nil))
 	for _, c := range []struct {
 		in    apitest.Request
 		quota *route.BodyQuota
@@ -121,7 +121,7 @@ func TestOverload(t *testing.T) {
 		},
 	} {
 		c.in.Method = http.MethodPost
-		apitest.WantProblem(t, server.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
+		apitest.AssertProblem(t, server.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
 		if c.quota == nil {
 			continue
 		}
@@ -135,7 +135,7 @@ func TestOverload(t *testing.T) {
 		writer.Publisher = w.Registry
 		release := reserveQuota(t, c.quota, c.quota.Limit()-len(c.in.Body)+1)
 		before := w.RegistryState()
-		apitest.WantProblem(t, server.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
+		apitest.AssertProblem(t, server.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
 		if after := w.RegistryState(); after != before {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.in.Path, after, before)
 		}

@@ -23,7 +23,7 @@ import (
 
 // A valid code is verified in every form of request, and its fields are disclosed only on request.
 func TestVerifyForms(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	good, _ := apitest.Issue(t, w.SigningIssuer)
 	yesterday := trust.TimeOf(time.Now()).Add(-36 * time.Hour)
@@ -93,7 +93,7 @@ func TestVerifyForms(t *testing.T) {
 			in: apitest.Request{
 				Path:        apitest.VerifyPath,
 				ContentType: route.JSONMediaType,
-				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good}),
+				Body:        apitest.VerifyRequestBody(t, verdict.Request{Credential: good}),
 			},
 			want: verdict.Valid,
 		},
@@ -102,7 +102,7 @@ func TestVerifyForms(t *testing.T) {
 			in: apitest.Request{
 				Path:        apitest.VerifyPath,
 				ContentType: route.JSONMediaType,
-				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good, Disclose: true}),
+				Body:        apitest.VerifyRequestBody(t, verdict.Request{Credential: good, Disclose: true}),
 			},
 			hasFields: true,
 			want:      verdict.Valid,
@@ -112,7 +112,7 @@ func TestVerifyForms(t *testing.T) {
 			in: apitest.Request{
 				Path:        apitest.VerifyPath,
 				ContentType: route.JSONMediaType,
-				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: yesterday}),
+				Body:        apitest.VerifyRequestBody(t, verdict.Request{Credential: good, ValidAt: yesterday}),
 			},
 			want: verdict.Invalid,
 		},
@@ -162,7 +162,7 @@ func TestVerifyForms(t *testing.T) {
 
 // TestSignedBatchesAreAcceptedOnceAndInOrder sends a signed batch, a repeat, and wrong numbers.
 func TestSignedBatchesAreAcceptedOnceAndInOrder(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	good, handle := apitest.Issue(t, w.SigningIssuer)
 	newBatchRequest := func(number uint64) apitest.Request {
@@ -178,7 +178,7 @@ func TestSignedBatchesAreAcceptedOnceAndInOrder(t *testing.T) {
 
 	// The refusal of a wrong number says which number comes next.
 	farAhead := newBatchRequest(1 << 40)
-	n := apitest.WantProblem(t, server.Send(farAhead).Result(), http.StatusConflict, "wrong-number").Expected
+	n := apitest.AssertProblem(t, server.Send(farAhead).Result(), http.StatusConflict, "wrong-number").Expected
 	first := newBatchRequest(n)
 	var receipt, again api.Receipt
 	apitest.ReadJSON(t, server.Send(first), &receipt)
@@ -214,7 +214,8 @@ func TestSignedBatchesAreAcceptedOnceAndInOrder(t *testing.T) {
 	}
 
 	for _, number := range []uint64{n, n + 2} { // n with another signature, and one that leaves n + 1 out
-		p := apitest.WantProblem(t, server.Send(newBatchRequest(number)).Result(), http.StatusConflict, "wrong-number")
+		response := server.Send(newBatchRequest(number)).Result()
+		p := apitest.AssertProblem(t, response, http.StatusConflict, "wrong-number")
 		if p.Expected != n+1 {
 			t.Errorf("batch %d: expected %d, want %d", number, p.Expected, n+1)
 		}
@@ -251,13 +252,13 @@ func TestSignedBatchesAreAcceptedOnceAndInOrder(t *testing.T) {
 		Token:       w.OperatedIssuerToken,
 		Body:        string(raw),
 	}
-	apitest.WantProblem(t, server.Send(in).Result(), http.StatusForbidden, "unknown-key")
+	apitest.AssertProblem(t, server.Send(in).Result(), http.StatusForbidden, "unknown-key")
 }
 
 // The operator signs an authority's events. A status may be given in Chinese (暂扣, suspended), in
 // English, or as a code (07, revoked).
 func TestOperatorSignedEventsChangeTheStatus(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	_, handle := apitest.Issue(t, w.OperatedIssuer)
 	hexHandle := fmt.Sprintf("%x", handle)
@@ -337,7 +338,7 @@ func TestOperatorSignedEventsChangeTheStatus(t *testing.T) {
 // TestPublishedListsAreServed publishes new lists and reads them back through every route. The
 // sample province has three anchors.
 func TestPublishedListsAreServed(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
 	number := currentNationalSequence(w)
 	list := currentList(w).List.Number
@@ -408,7 +409,7 @@ func TestPublishedListsAreServed(t *testing.T) {
 		t.Error("the previous national list: the body has changed")
 	}
 
-	raw := w.TrustList(list+1, currentList(w).Digest, nil)
+	raw := w.SignList(list+1, currentList(w).Digest, nil)
 	apitest.ReadJSON(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/trust-lists",
@@ -469,7 +470,7 @@ func TestPublishedListsAreServed(t *testing.T) {
 // TestStateRoutes checks the routes that report the node's state, heads, health and metrics. The
 // cluster has one node, named "sample".
 func TestStateRoutes(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	if err := w.WaitForHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -27,7 +27,7 @@ func newSessionServer(t *testing.T, w *apitest.World, proxies access.TrustedProx
 }
 
 func TestSignInNeedsASecureContext(t *testing.T) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	for _, c := range []struct {
 		base, header, value string
 		proxies             access.TrustedProxies
@@ -70,7 +70,7 @@ func TestSignInNeedsASecureContext(t *testing.T) {
 // from the same origin, until sign-out. The requests run in order.
 func TestSessionCookie(t *testing.T) {
 	const base = "https://node.example/v1/"
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	server := newSessionServer(t, w, nil)
 	got := server.Send(apitest.Request{Method: "POST", Path: base + "session", Token: w.SigningIssuerToken})
 	var state api.SessionState
@@ -139,9 +139,9 @@ func TestSessionCookie(t *testing.T) {
 func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
 	const perSecond, burst = 1e-6, 1
 
-	server := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+	server := apitest.SharedWorld(t).NewServerWith(t, func(c *apitest.Config) {
 		c.Proxies = senderAsTrustedProxy
-		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, perSecond, burst)
+		c.AddressFilter = apitest.NewAddressFilter(t, []string{"10.0.0.0/8"}, perSecond, burst)
 	})
 
 	for _, c := range []struct {
@@ -169,7 +169,7 @@ func (*proxyConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 
 // A trusted proxy is exempt from the limit per address. Its busy TLS connections still count
 // towards the total limit.
 func TestTLSConnectionsOfAProxy(t *testing.T) {
-	c := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+	c := apitest.SharedWorld(t).NewServerWith(t, func(c *apitest.Config) {
 		c.Proxies = senderAsTrustedProxy
 		c.MaxConns = 3
 		c.MaxConnsPerAddress = 1

@@ -40,7 +40,7 @@ type uploadServer struct {
 }
 
 func withLeakCheckedServer(t *testing.T, test func(*testing.T, *uploadServer)) {
-	w := apitest.Open(t)
+	w := apitest.SharedWorld(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := &uploadServer{listener: trusttest.Must(memnet.New().Listen("127.0.0.1:0"))}
 		s.TestServer = w.NewServerWith(t, func(c *apitest.Config) {

@@ -87,8 +87,8 @@ func newWorld() (*World, error) {
 	return w, err
 }
 
-// Open returns the World that the tests of a package share.
-func Open(t testing.TB) *World {
+// SharedWorld returns the World that the tests of a package share.
+func SharedWorld(t testing.TB) *World {
 	t.Helper()
 	openShared()
 	if sharedErr != nil {
@@ -98,14 +98,14 @@ func Open(t testing.TB) *World {
 	return sharedWorld
 }
 
-// AllowAll returns a filter that admits all addresses without a rate limit.
-func AllowAll(t testing.TB) *access.AddressFilter {
-	return AddressFilter(t, []string{"0.0.0.0/0", "::/0"}, 0, 0)
+// AllowAllAddresses returns a filter that admits all addresses without a rate limit.
+func AllowAllAddresses(t testing.TB) *access.AddressFilter {
+	return NewAddressFilter(t, []string{"0.0.0.0/0", "::/0"}, 0, 0)
 }
 
-// AddressFilter returns a filter that admits the given networks at the given rate. A rate of 0
+// NewAddressFilter returns a filter that admits the given networks at the given rate. A rate of 0
 // means no limit.
-func AddressFilter(t testing.TB, allow []string, perSecond float64, burst int) *access.AddressFilter {
+func NewAddressFilter(t testing.TB, allow []string, perSecond float64, burst int) *access.AddressFilter {
 	t.Helper()
 	filter, err := access.NewAddressFilter(allow, perSecond, burst)
 	if err != nil {
@@ -131,8 +131,8 @@ func ReadJSON(t testing.TB, w *httptest.ResponseRecorder, v any) {
 	}
 }
 
-// WantProblem checks that a response is an RFC 9457 problem with the given status and code.
-func WantProblem(t testing.TB, resp *http.Response, status int, code string) api.Problem {
+// AssertProblem checks that a response is an RFC 9457 problem with the given status and code.
+func AssertProblem(t testing.TB, resp *http.Response, status int, code string) api.Problem {
 	t.Helper()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {

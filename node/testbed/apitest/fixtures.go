@@ -67,8 +67,8 @@ func Judge(server *TestServer, text string) (v verdict.Verdict) {
 	return v
 }
 
-// VerifyBody returns the JSON body of a request to verify.
-func VerifyBody(t testing.TB, request verdict.Request) string {
+// VerifyRequestBody returns the JSON body of a request to verify.
+func VerifyRequestBody(t testing.TB, request verdict.Request) string {
 	t.Helper()
 	return string(Must[[]byte](t)(strictjson.Marshal(request)))
 }

@@ -34,9 +34,9 @@ func (p *Page) Resize(s Size) {
 	p.Run(setViewport(s.Width, s.Height))
 }
 
-// Audit reports the Problems of the current state at both sizes as test errors, and leaves the page
+// AssertNoProblems reports the Problems of the current state at both sizes as test errors, and leaves the page
 // at desktop size. With -pictures it saves STATE-desktop.png and STATE-phone.png.
-func (p *Page) Audit(state string) {
+func (p *Page) AssertNoProblems(state string) {
 	p.t.Helper()
 	p.Eval("audit.saveFocus()", nil)
 	for _, size := range []Size{Phone, Desktop} {
@@ -61,7 +61,7 @@ func (p *Page) Problems() []string {
 	p.t.Helper()
 	var problems, unreachedControls []string
 	p.Eval("audit.inspect()", &problems)
-	if RunningIn(Firefox) { // there, Tab leaves the page for the browser's own controls and does not come back
+	if IsRunningIn(Firefox) { // there, Tab leaves the page for the browser's own controls and does not come back
 		return append(problems, p.takePageErrors()...)
 	}
 

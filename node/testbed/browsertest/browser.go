@@ -36,18 +36,18 @@ var scratchDir = sync.OnceValue(func() string { return trusttest.Must(os.MkdirTe
 // Main runs the tests, stops the browser and exits. TestMain must call it.
 func Main(m *testing.M) {
 	code := m.Run()
-	Stop()
+	StopBrowser()
 	os.Exit(code)
 }
 
-// Stop stops the browser for good. A package with only one browser test calls it instead of Main.
-func Stop() {
+// StopBrowser stops the browser for good. A package with only one browser test calls it instead of Main.
+func StopBrowser() {
 	stopBrowser()
 	_ = os.RemoveAll(scratchDir())
 }
 
-// Require calls tier.RequireTool for the chosen browser.
-func Require(t testing.TB) {
+// RequireBrowser calls tier.RequireTool for the chosen browser.
+func RequireBrowser(t testing.TB) {
 	t.Helper()
 	switch Browser(*browserFlag) {
 	case Chromium:
@@ -59,11 +59,11 @@ func Require(t testing.TB) {
 	}
 }
 
-// Start calls Require, starts a federation in this process, and waits until every node has every
+// StartFederation calls Require, starts a federation in this process, and waits until every node has every
 // trust list. It sets plan.Sockets. The nodes stop when the test ends.
-func Start(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
+func StartFederation(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
 	t.Helper()
-	Require(t)
+	RequireBrowser(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 
@@ -71,7 +71,7 @@ func Start(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
 	return nodetest.StartReady(t, ctx, plan)
 }
 
-// URL returns the plain HTTP address of a console page at n. The empty name stands for the check page.
-func URL(n *nodetest.Node, page string) string {
+// ConsoleURL returns the plain HTTP address of a console page at n. The empty name stands for the check page.
+func ConsoleURL(n *nodetest.Node, page string) string {
 	return "http://" + n.APIAddress() + "/console/" + page
 }

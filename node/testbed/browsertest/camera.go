@@ -35,7 +35,7 @@ func (p *Page) SetCameraImage(picture image.Image) {
 // browsers always allow it.
 func (p *Page) AllowCamera() {
 	p.t.Helper()
-	if !RunningIn(Chromium) {
+	if !IsRunningIn(Chromium) {
 		return
 	}
 

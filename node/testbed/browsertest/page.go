@@ -27,7 +27,7 @@ type Page struct {
 // any time fails the test.
 func Open(t testing.TB, url string, setup ...Action) *Page {
 	t.Helper()
-	Require(t)
+	RequireBrowser(t)
 	p := &Page{t: t}
 	t.Cleanup(func() { // runs after the window has closed
 		for _, message := range p.takePageErrors() {
@@ -86,9 +86,9 @@ func (p *Page) Eval(script string, result any) {
 	p.Run(evaluate(runtime.EvaluateParams{Expression: script}, result))
 }
 
-// Wait waits until a JavaScript expression is truthy. The expression may use await, and the page
+// WaitFor waits until a JavaScript expression is truthy. The expression may use await, and the page
 // may navigate meanwhile.
-func (p *Page) Wait(expression string) {
+func (p *Page) WaitFor(expression string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.window.context(), *waitTimeout)
 	defer cancel()
@@ -96,7 +96,7 @@ func (p *Page) Wait(expression string) {
 	script := runtime.EvaluateParams{Expression: "(async () => Boolean(" + expression + "))()"}
 
 	var lastErr error
-	err := nodetest.WaitUntil(ctx, expression, func() (ok bool, _ error) {
+	err := nodetest.WaitFor(ctx, expression, func() (ok bool, _ error) {
 		if pageErrors := p.takePageErrors(); len(pageErrors) > 0 {
 			return false, fmt.Errorf("waiting until %s: %q", expression, pageErrors)
 		}
@@ -113,10 +113,10 @@ func (p *Page) Wait(expression string) {
 	}
 }
 
-// WaitText waits until a visible element that matches selector contains text.
-func (p *Page) WaitText(selector, text string) {
+// WaitForText waits until a visible element that matches selector contains text.
+func (p *Page) WaitForText(selector, text string) {
 	p.t.Helper()
-	p.Wait(fmt.Sprintf("audit.find(%q, %q)", selector, text))
+	p.WaitFor(fmt.Sprintf("audit.find(%q, %q)", selector, text))
 }
 
 // Text returns the text of the first visible element that matches selector, or "" if there is none.
@@ -139,7 +139,7 @@ func (p *Page) SendKeys(keys string) {
 // Press waits for an enabled button, link or summary that contains text, focuses it and presses Enter.
 func (p *Page) Press(text string) {
 	p.t.Helper()
-	p.Wait(fmt.Sprintf(`audit.focus("button, a[href], summary", %q)`, text))
+	p.WaitFor(fmt.Sprintf(`audit.focus("button, a[href], summary", %q)`, text))
 
 	// Keys would send the character as a separate event, which can activate the element that gets
 	// the focus next.
@@ -159,14 +159,14 @@ func (p *Page) Press(text string) {
 // Fill waits for the field that matches selector, focuses it and replaces its text.
 func (p *Page) Fill(selector, text string) {
 	p.t.Helper()
-	p.Wait(fmt.Sprintf(`audit.focus(%q, "")`, selector))
+	p.WaitFor(fmt.Sprintf(`audit.focus(%q, "")`, selector))
 	p.Eval(fmt.Sprintf(`document.activeElement.select(); document.execCommand("insertText", false, %q)`, text), nil)
 }
 
 // Upload chooses files, given by absolute path, in the file input that matches selector.
 func (p *Page) Upload(selector string, paths ...string) {
 	p.t.Helper()
-	p.Wait(fmt.Sprintf("document.querySelector(%q)", selector))
+	p.WaitFor(fmt.Sprintf("document.querySelector(%q)", selector))
 	p.Run(p.window.upload(selector, paths))
 }
 

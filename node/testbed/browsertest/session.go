@@ -16,7 +16,7 @@ func (p *Page) SignIn(token string) {
 	p.t.Helper()
 	p.Fill("#signin-token", token)
 	p.SendKeys(kb.Enter)
-	p.Wait(`!document.querySelector("#signin-token")`)
+	p.WaitFor(`!document.querySelector("#signin-token")`)
 }
 
 // EndSession ends the session without telling the page. The node then responds as it does after the
@@ -45,7 +45,7 @@ func AddToken(t testing.TB, n *nodetest.Node, name, authority string, otherNodes
 	defer cancel()
 
 	for _, n := range append(otherNodes, n) {
-		err := nodetest.WaitUntil(ctx, "the node accepts the token",
+		err := nodetest.WaitFor(ctx, "the node accepts the token",
 			func() (bool, error) { return acceptsToken(ctx, n, token) })
 		if err != nil {
 			t.Fatal(err)

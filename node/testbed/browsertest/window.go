@@ -28,14 +28,14 @@ const (
 
 var browserFlag = flag.String("browser", string(Chromium), "chromium, chromium87 or firefox")
 
-// RunningIn reports whether the tests run in one of the given browsers.
-func RunningIn(browsers ...Browser) bool { return slices.Contains(browsers, Browser(*browserFlag)) }
+// IsRunningIn reports whether the tests run in one of the given browsers.
+func IsRunningIn(browsers ...Browser) bool { return slices.Contains(browsers, Browser(*browserFlag)) }
 
-// Only skips the rest of the test unless it runs in one of the given browsers. capability says what
+// SkipUnlessSupported skips the rest of the test unless it runs in one of the given browsers. capability says what
 // the other browsers cannot be made to do.
-func Only(t testing.TB, capability string, browsers ...Browser) {
+func SkipUnlessSupported(t testing.TB, capability string, browsers ...Browser) {
 	t.Helper()
-	if !RunningIn(browsers...) {
+	if !IsRunningIn(browsers...) {
 		t.Skipf("%s cannot be made to %s", *browserFlag, capability)
 	}
 }
@@ -101,7 +101,7 @@ func startProcess(cmd *exec.Cmd, dir string) (address string, stop func(), err e
 	defer cancel()
 
 	var output []byte
-	err = nodetest.WaitUntil(ctx, "the browser listens", func() (_ bool, err error) {
+	err = nodetest.WaitFor(ctx, "the browser listens", func() (_ bool, err error) {
 		output, err = os.ReadFile(logFile.Name())
 		return listenAddressPattern.Match(output), err
 	})

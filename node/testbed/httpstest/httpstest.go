@@ -19,15 +19,15 @@ import (
 // Lifetime is the validity period of the certificates.
 const Lifetime = 2 * 365 * 24 * time.Hour
 
-// Write creates or replaces two files: a certificate for a DNS name or an IP address, and its
+// WriteCertificate creates or replaces two files: a certificate for a DNS name or an IP address, and its
 // unencrypted key.
-func Write(certificateFile, keyFile, host string) error {
-	certificate, key := New(host, time.Now())
+func WriteCertificate(certificateFile, keyFile, host string) error {
+	certificate, key := NewCertificate(host, time.Now())
 	return errors.Join(os.WriteFile(keyFile, key, 0o600), os.WriteFile(certificateFile, certificate, 0o600))
 }
 
-// New returns a certificate that is valid from now on, and its P-256 key.
-func New(host string, now time.Time) (certificatePEM, keyPEM []byte) {
+// NewCertificate returns a certificate that is valid from now on, and its P-256 key.
+func NewCertificate(host string, now time.Time) (certificatePEM, keyPEM []byte) {
 	key := trusttest.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "test " + rand.Text()[:8]},

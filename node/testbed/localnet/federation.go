@@ -48,9 +48,9 @@ func (f *Federation) Close() error { return Parallel(f.Nodes(), (*Node).Stop) }
 // CheckAlive returns an error if a node has exited unexpectedly.
 func (f *Federation) CheckAlive() error { return checkAlive(f.Nodes()) }
 
-// Await waits until check has succeeded for every node. description and timeout apply to each node,
+// WaitForAllNodes waits until check has succeeded for every node. description and timeout apply to each node,
 // as in Retry.
-func (f *Federation) Await(
+func (f *Federation) WaitForAllNodes(
 	ctx context.Context,
 	description string,
 	timeout time.Duration,
@@ -69,9 +69,9 @@ func (f *Federation) Await(
 	return nil
 }
 
-// AwaitNational waits until every node has the national list with that number, or a later one.
-func (f *Federation) AwaitNational(ctx context.Context, sequence uint64) error {
-	return f.Await(ctx, "to receive the national list", Timeout, func(n *Node, ctx context.Context) error {
+// WaitForNational waits until every node has the national list with that number, or a later one.
+func (f *Federation) WaitForNational(ctx context.Context, sequence uint64) error {
+	return f.WaitForAllNodes(ctx, "to receive the national list", Timeout, func(n *Node, ctx context.Context) error {
 		state, err := n.Client.Node(ctx)
 		if err != nil {
 			return err

@@ -74,9 +74,9 @@ type nodeRun struct {
 	err         error // set before done is closed
 }
 
-// Configure writes Config to ConfigFile, links the files that it names into the same directory, and
+// WriteConfig writes Config to ConfigFile, links the files that it names into the same directory, and
 // creates Client.
-func (n *Node) Configure() error {
+func (n *Node) WriteConfig() error {
 	text, err := n.renderConfig()
 	if err != nil {
 		return err
@@ -89,9 +89,9 @@ func (n *Node) Configure() error {
 	return config.Write(n.ConfigFile, text)
 }
 
-// Load takes the place of Configure for an installed bundle: it reads Config and Name from
+// LoadConfig takes the place of Configure for an installed bundle: it reads Config and Name from
 // ConfigFile, and creates Client.
-func (n *Node) Load() error {
+func (n *Node) LoadConfig() error {
 	cfg, err := config.Load(n.ConfigFile)
 	if err != nil {
 		return err

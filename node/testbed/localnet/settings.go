@@ -152,8 +152,8 @@ func (n *Node) AddOperator(name string) (string, error) {
 	return n.AddToken(access.Principal{Name: name, Role: access.RoleOperator})
 }
 
-// Enrol publishes a login certificate for principal.
-func (n *Node) Enrol(principal access.Principal, c *certs.Certificate) error {
+// EnrolCertificate publishes a login certificate for principal.
+func (n *Node) EnrolCertificate(principal access.Principal, c *certs.Certificate) error {
 	if err := access.EnrolCertificate(n.Settings.DraftFile, principal, c); err != nil {
 		return err
 	}

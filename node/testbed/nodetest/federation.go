@@ -149,7 +149,7 @@ func New(plan Plan) (*Federation, error) {
 
 	return f, localnet.Parallel(f.Nodes(), func(n *Node) error {
 		n.Config.NationalPin = pin
-		return n.Configure()
+		return n.WriteConfig()
 	})
 }
 
@@ -180,9 +180,9 @@ func (f *Federation) PublishNational(ctx context.Context) error {
 	})
 }
 
-// Publish signs a draft trust list and publishes it at the cluster of its province or of that
+// PublishList signs a draft trust list and publishes it at the cluster of its province or of that
 // province's host. If the cluster accepts the list, the next draft follows it.
-func (f *Federation) Publish(ctx context.Context, draft *list.List) error {
+func (f *Federation) PublishList(ctx context.Context, draft *list.List) error {
 	province := f.Provinces[draft.Province]
 	if f.queriesEnabled && draft.EncryptionKey == nil {
 		draft.EncryptionKey = province.EncryptionKey().Public()
@@ -220,17 +220,17 @@ func (f *Federation) Publish(ctx context.Context, draft *list.List) error {
 	return nil
 }
 
-// PublishAll publishes the next trust list of every province.
-func (f *Federation) PublishAll(ctx context.Context) error {
+// PublishAllLists publishes the next trust list of every province.
+func (f *Federation) PublishAllLists(ctx context.Context) error {
 	return localnet.Parallel(slices.Collect(maps.Values(f.Provinces)), func(p *trusttest.Province) error {
-		return f.Publish(ctx, p.DraftList())
+		return f.PublishList(ctx, p.DraftList())
 	})
 }
 
 // WaitForLists waits until n has the latest trust list and a fresh head of every province that has
 // published a list.
 func (f *Federation) WaitForLists(ctx context.Context, n *Node) error {
-	return WaitUntil(ctx, n.Name+" has all trust lists", func() (bool, error) {
+	return WaitFor(ctx, n.Name+" has all trust lists", func() (bool, error) {
 		state, err := n.Client.Node(ctx)
 		for _, p := range f.Provinces {
 			isCurrent := func(s api.ProvinceState) bool {
@@ -245,9 +245,9 @@ func (f *Federation) WaitForLists(ctx context.Context, n *Node) error {
 	})
 }
 
-// WaitUntil polls condition every 20 ms until it is true or ctx is done. Unlike localnet.Retry, it
+// WaitFor polls condition every 20 ms until it is true or ctx is done. Unlike localnet.Retry, it
 // stops at the first error.
-func WaitUntil(ctx context.Context, description string, condition func() (bool, error)) error {
+func WaitFor(ctx context.Context, description string, condition func() (bool, error)) error {
 	for tick := time.Tick(20 * time.Millisecond); ; {
 		done, err := condition()
 		if err != nil {

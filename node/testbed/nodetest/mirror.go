@@ -44,15 +44,15 @@ func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...s
 		mirrorNode.Settings = template.Settings
 	}
 
-	if err := mirrorNode.Configure(); err != nil {
+	if err := mirrorNode.WriteConfig(); err != nil {
 		return nil, err
 	}
 
 	return mirrorNode, mirrorNode.Start()
 }
 
-// WaitReady waits until a node or a mirror is ready.
-func WaitReady(ctx context.Context, n *Node) error {
+// WaitForReady waits until a node or a mirror is ready.
+func WaitForReady(ctx context.Context, n *Node) error {
 	return localnet.Retry(ctx, n.Name+" to be ready", localnet.Timeout, n.CheckReady, n)
 }
 

@@ -33,8 +33,8 @@ func writeTLCPPairs(c *localnet.Cluster, provincialCA *tlcpcert.CA) error {
 		cfg.Cluster.TLCP = new(tlcpcert.PathsFor(filepath.Join(dir, "tlcp-cluster.pem"), caFile))
 		cfg.Federation.TLCP = new(tlcpcert.PathsFor(filepath.Join(dir, "tlcp-federation.pem"), ""))
 		return errors.Join(
-			tlcpcerttest.Write(clusterCA, subject, *cfg.Cluster.TLCP),
-			tlcpcerttest.Write(provincialCA, subject, *cfg.Federation.TLCP),
+			tlcpcerttest.WritePair(clusterCA, subject, *cfg.Cluster.TLCP),
+			tlcpcerttest.WritePair(provincialCA, subject, *cfg.Federation.TLCP),
 		)
 	}))
 }

@@ -24,10 +24,10 @@ import (
 func TestStoreOverTLCP(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		ca := tlcpcerttest.New(t)
+		ca := tlcpcerttest.NewCA(t)
 		subject := tlcpcert.Subject{Name: "server", Hosts: []string{"127.0.0.1"}}
 		pair := ca.Issue(t, subject)
-		settings := ca.Open(t, subject).ServerConfig(true)
+		settings := ca.IssueAndOpen(t, subject).ServerConfig(true)
 		network := memnet.New()
 		store := tlcp.NewListener(must(network.Listen("127.0.0.1:0")), settings)
 		front := new(http.Server)

@@ -165,7 +165,7 @@ func (v visit) must(err error) {
 
 func (v visit) waitFor(what string, done func() bool) {
 	v.Helper()
-	v.must(nodetest.WaitUntil(v.ctx, what, func() (bool, error) { return done(), nil }))
+	v.must(nodetest.WaitFor(v.ctx, what, func() (bool, error) { return done(), nil }))
 }
 
 func (v visit) assertQueryOutcome(q api.Query, want query.Outcome) api.Answer {

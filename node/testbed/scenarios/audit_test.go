@@ -68,7 +68,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	n := f.Clusters[0].Nodes[0]
 	otherNode := f.Clusters[1].Nodes[0]
 	token := f.Requesters[home].Token
-	must(f.PublishAll(ctx))
+	must(f.PublishAllLists(ctx))
 	must(f.WaitForLists(ctx, n))
 	must(f.WaitForLists(ctx, otherNode))
 	const (
@@ -111,7 +111,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	postSignedBody("/v1/session", "", "")
 	requester := trusttest.Must(trusttest.Must(access.OpenTokens(n.Settings.DraftFile)).Principal(token))
 	requester.Name = "li"
-	must(n.Enrol(requester, certificate))
+	must(n.EnrolCertificate(requester, certificate))
 	postSignedBody("/v1/session", "", "")
 	search := `{"data":{"certificateHolderCode":"` + number + `","certificateTypeCode":"` +
 		strings.Split(id, ".")[5] + `"}}`

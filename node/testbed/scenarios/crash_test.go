@@ -49,8 +49,8 @@ func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 		must(
 			p.homeNode.Start(),
 			p.otherNode.Start(),
-			nodetest.WaitReady(ctx, p.homeNode),
-			nodetest.WaitReady(ctx, p.otherNode),
+			nodetest.WaitForReady(ctx, p.homeNode),
+			nodetest.WaitForReady(ctx, p.otherNode),
 		)
 		assertVerdict(t, "after the crash",
 			verifyAt(t, ctx, p.homeNode, verdict.Request{Credential: revokedCode}),

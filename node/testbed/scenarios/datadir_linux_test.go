@@ -58,7 +58,7 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 		n := f.Nodes()[0]
 		configureDataDir := func(dir string) *config.Config {
 			n.Config.DataDir = dir
-			trusttest.Must(0, n.Configure())
+			trusttest.Must(0, n.WriteConfig())
 			return trusttest.Must(config.Load(n.ConfigFile))
 		}
 
@@ -89,7 +89,7 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 
 		cfg := configureDataDir(good)
 		trusttest.Must(node.Check(cfg))
-		trusttest.Must(0, errors.Join(n.Start(), f.PublishNational(ctx), f.PublishAll(ctx)))
+		trusttest.Must(0, errors.Join(n.Start(), f.PublishNational(ctx), f.PublishAllLists(ctx)))
 		var backup bytes.Buffer
 		trusttest.Must(n.Client.Snapshot(ctx, trusttest.Must(n.AddOperator("operator")), &backup))
 		trusttest.Must(0, n.Stop())

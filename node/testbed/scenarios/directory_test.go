@@ -58,7 +58,7 @@ func testRecoveryFromDirectory(t *testing.T, newEpoch bool) {
 		homeNode := f.Clusters[0].Nodes[0]
 		police := f.Provinces[home].Authorities[0]
 		token := trusttest.Must(homeNode.AddOperator("operator"))
-		must(f.PublishAll(ctx), f.WaitForLists(ctx, homeNode), f.Clusters[1].Nodes[0].Stop())
+		must(f.PublishAllLists(ctx), f.WaitForLists(ctx, homeNode), f.Clusters[1].Nodes[0].Stop())
 		var backup bytes.Buffer
 		trusttest.Must(homeNode.Client.Snapshot(ctx, token, &backup))
 		code, handle := police.Issue()
@@ -68,7 +68,7 @@ func testRecoveryFromDirectory(t *testing.T, newEpoch bool) {
 			police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
 		))
 		mirror := t.TempDir()
-		must(nodetest.WaitUntil(ctx, "the stick has the revocation", func() (bool, error) {
+		must(nodetest.WaitFor(ctx, "the stick has the revocation", func() (bool, error) {
 			source := files.NewHTTPSource(homeNode.URL(), f.HTTP, "")
 			err := errors.Join(
 				files.NewWriter(files.WriterConfig{Dir: written, Source: source}).WriteOnce(ctx),
@@ -102,13 +102,13 @@ func testRecoveryFromDirectory(t *testing.T, newEpoch bool) {
 		}
 
 		must(os.Rename(written, stick))
-		must(nodetest.WaitUntil(ctx, "the cluster has its batch back", func() (bool, error) {
+		must(nodetest.WaitFor(ctx, "the cluster has its batch back", func() (bool, error) {
 			p, _, err := homeNode.ProvinceState(ctx, home)
 			return err == nil && p.Log.Size == 1, nil
 		}))
 
 		must(homeNode.Client.ChangeMember(ctx, token, "give-up", api.GiveUpRequest{Province: elsewhere}))
-		must(nodetest.WaitUntil(ctx, "the recovery has ended", func() (bool, error) {
+		must(nodetest.WaitFor(ctx, "the recovery has ended", func() (bool, error) {
 			state, err := homeNode.Client.Node(ctx)
 			return state.Recovering == "", err
 		}))
@@ -118,10 +118,10 @@ func testRecoveryFromDirectory(t *testing.T, newEpoch bool) {
 			first.Epoch = 2
 			first.Number = 1
 			first.Previous = trust.Digest{}
-			must(f.Publish(ctx, first))
+			must(f.PublishList(ctx, first))
 		}
 
-		must(nodetest.WaitReady(ctx, homeNode))
+		must(nodetest.WaitForReady(ctx, homeNode))
 		waitForVerdict(t, ctx, homeNode, code, verdict.Invalid, verdict.CredentialRevoked)
 	})
 }

@@ -52,7 +52,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			}
 		}
 
-		must(f.PublishAll(ctx))
+		must(f.PublishAllLists(ctx))
 		must(f.WaitForLists(ctx, otherNode))
 		text, handle := police.Issue()
 		pushAndWaitForResult := func(number uint64, s statuslog.Status, result verdict.Result) {
@@ -64,7 +64,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 
 		waitForDoubtAlarm := func(want bool) {
 			t.Helper()
-			must(nodetest.WaitUntil(ctx, "the warning and the metric follow", func() (bool, error) {
+			must(nodetest.WaitFor(ctx, "the warning and the metric follow", func() (bool, error) {
 				node, err := otherNode.Client.Node(ctx)
 				metrics, _ := otherNode.Client.FetchRaw(ctx, "/metrics")
 				warns := slices.ContainsFunc(node.Warnings, func(w string) bool {
@@ -91,7 +91,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			}
 
 			dir := t.TempDir()
-			must(nodetest.WaitUntil(ctx, "a new mirror has the doubt", func() (bool, error) {
+			must(nodetest.WaitFor(ctx, "a new mirror has the doubt", func() (bool, error) {
 				return isInDoubtAtMirror(ctx, f, otherNode, dir, text)
 			}))
 
@@ -103,7 +103,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		i := slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == "police" })
 		l.Anchors[i].StatusKeys = []list.StatusKey{{Key: police.StatusKey.Public(), From: 1}}
 
-		must(f.Publish(ctx, l))
+		must(f.PublishList(ctx, l))
 		assertInDoubtEverywhere()
 		pushAndWaitForResult(1, statuslog.StatusValid, verdict.Valid)
 		waitForDoubtAlarm(absent)

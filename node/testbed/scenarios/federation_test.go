@@ -144,7 +144,7 @@ func waitForVerdict(
 ) {
 	t.Helper()
 	var last *verdict.Verdict
-	err := nodetest.WaitUntil(ctx, "the change has travelled", func() (bool, error) {
+	err := nodetest.WaitFor(ctx, "the change has travelled", func() (bool, error) {
 		v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 		last = v
 		return err == nil && v.Result == result && (code == "" || v.HasFinding(code)), err
@@ -529,7 +529,7 @@ func TestIssuerWithdrawn(t *testing.T) {
 		}
 
 		l.Anchors = slices.Insert(l.Anchors, 1, greedy) // after ca
-		if err := p.Publish(ctx, l); err != nil {
+		if err := p.PublishList(ctx, l); err != nil {
 			t.Fatal(err)
 		}
 
@@ -589,14 +589,14 @@ func TestSubjectsDecide(t *testing.T) {
 		l.Anchors[0].CredentialTypes = []string{licence}
 		l.Anchors[0].Formats = []string{qrcode.FormatHT1}
 		l.Anchors[0].Subjects = []string{"MA0000002"}
-		if err := p.Publish(ctx, l); err != nil {
+		if err := p.PublishList(ctx, l); err != nil {
 			t.Fatal(err)
 		}
 
 		waitForVerdict(t, ctx, p.otherNode, text, verdict.Indeterminate, verdict.IssuerNotEnrolled)
 		l = p.homeProvince.DraftList()
 		l.Anchors[0].Subjects = []string{"MA0000002", subject}
-		if err := p.Publish(ctx, l); err != nil {
+		if err := p.PublishList(ctx, l); err != nil {
 			t.Fatal(err)
 		}
 

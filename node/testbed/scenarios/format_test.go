@@ -46,7 +46,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 
 		waitFor := func(what string, condition func() (bool, error)) {
 			t.Helper()
-			if err := nodetest.WaitUntil(ctx, what, condition); err != nil {
+			if err := nodetest.WaitFor(ctx, what, condition); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -114,11 +114,11 @@ func startWithKeyServers(
 		log := trusttest.Must(os.Create(n.ConfigFile + ".log"))
 		t.Cleanup(func() { log.Close() })
 		n.Logger = slog.New(slog.NewTextHandler(log, nil))
-		must(n.Configure())
+		must(n.WriteConfig())
 	}
 
 	must(p.Start())
-	must(p.Await(ctx, "ready", time.Minute, (*nodetest.Node).CheckReady))
+	must(p.WaitForAllNodes(ctx, "ready", time.Minute, (*nodetest.Node).CheckReady))
 	return p, keyServers
 }
 
@@ -132,7 +132,7 @@ func runDoctor(ctx context.Context, n *nodetest.Node) *doctor.Report {
 
 func waitForKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
 	t.Helper()
-	err := nodetest.WaitUntil(ctx, "the status tells the key server's state", func() (bool, error) {
+	err := nodetest.WaitFor(ctx, "the status tells the key server's state", func() (bool, error) {
 		s, err := n.Client.Node(ctx)
 		return err == nil && slices.Contains(s.Warnings, operate.KeyServerWarning) == want, err
 	})
@@ -232,7 +232,7 @@ func TestLeaderWithoutKeyServerHandsOver(t *testing.T) {
 func waitForTwoMoreHeads(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	t.Helper()
 	seen := map[uint64]bool{}
-	err := nodetest.WaitUntil(ctx, "more heads", func() (bool, error) {
+	err := nodetest.WaitFor(ctx, "more heads", func() (bool, error) {
 		s, _, err := n.ProvinceState(ctx, home)
 		if err == nil {
 			seen[s.Sequence] = true
@@ -275,7 +275,7 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 		faulty.Stop()
 	}
 
-	err := nodetest.WaitUntil(ctx, "the leader rules out both followers", func() (bool, error) {
+	err := nodetest.WaitFor(ctx, "the leader rules out both followers", func() (bool, error) {
 		log, err := os.ReadFile(leader.ConfigFile + ".log")
 		return bytes.Count(log, []byte("not handing over leadership")) >= 2, err
 	})
@@ -308,7 +308,7 @@ func TestRestoreBelowAHighWaterMark(t *testing.T) {
 
 	var backup bytes.Buffer
 	token := trusttest.Must(p.homeNode.AddOperator("backup"))
-	must(nodetest.WaitUntil(ctx, "a backup", func() (bool, error) {
+	must(nodetest.WaitFor(ctx, "a backup", func() (bool, error) {
 		_, err := p.homeNode.Client.Snapshot(ctx, token, &backup)
 		return err == nil, nil
 	}), p.otherNode.Stop())
@@ -322,7 +322,7 @@ func TestRestoreBelowAHighWaterMark(t *testing.T) {
 		p.homeNode.Logger,
 	))
 	must(p.otherNode.Start(), p.homeNode.Start())
-	must(nodetest.WaitUntil(ctx, "the doctor names the way out", func() (bool, error) {
+	must(nodetest.WaitFor(ctx, "the doctor names the way out", func() (bool, error) {
 		report := runDoctor(ctx, p.homeNode)
 		return strings.Contains(fmt.Sprint(report.Findings), "keys repair"), nil
 	}))

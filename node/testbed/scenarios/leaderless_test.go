@@ -103,7 +103,7 @@ func TestWithoutLeader(t *testing.T) {
 func waitForNoLeader(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	t.Helper()
 	var since time.Time
-	err := nodetest.WaitUntil(ctx, n.Name+" knows that there is no leader", func() (bool, error) {
+	err := nodetest.WaitFor(ctx, n.Name+" knows that there is no leader", func() (bool, error) {
 		state, err := n.Client.Node(ctx)
 		switch {
 		case err != nil || state.Leader != "" || state.Leading:

@@ -27,7 +27,7 @@ var loopbackSubject = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"
 // metrics but no console over plain HTTP. Clients from another CA or a forbidden address cannot
 // connect.
 func TestTLCPListeners(t *testing.T) {
-	ca := tlcpcerttest.New(t)
+	ca := tlcpcerttest.NewCA(t)
 	pair := ca.Issue(t, loopbackSubject)
 	console := freeports.Address()
 	monitor := freeports.Address()
@@ -43,7 +43,7 @@ func TestTLCPListeners(t *testing.T) {
 
 	nodes, token := startPlanWithOperator(t, nodetest.Plan{UseSockets: true, Clusters: []nodetest.ClusterPlan{plan}})
 	api := nodes[0].APIAddress()
-	files := ca.Open(t, tlcpcert.Subject{Name: "officer", ClientOnly: true})
+	files := ca.IssueAndOpen(t, tlcpcert.Subject{Name: "officer", ClientOnly: true})
 	newTLCPTransport := func(identity func() *tlcp.Identity) *http.Transport {
 		transport := &http.Transport{}
 		tlcp.ConfigureTransport(transport, &tlcp.Config{Identity: identity, Authorities: files.CAPool})
@@ -52,7 +52,7 @@ func TestTLCPListeners(t *testing.T) {
 
 	officer := newTLCPTransport(files.Identity)
 	anonymous := newTLCPTransport(nil)
-	stranger := newTLCPTransport(tlcpcerttest.New(t).Open(t, loopbackSubject).Identity)
+	stranger := newTLCPTransport(tlcpcerttest.NewCA(t).IssueAndOpen(t, loopbackSubject).Identity)
 	outside := newTLCPTransport(files.Identity)
 	ordinary := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	outside.DialContext = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).DialContext

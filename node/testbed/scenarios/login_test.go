@@ -23,7 +23,7 @@ import (
 func TestLoginByTLCP(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		ca := tlcpcerttest.New(t)
+		ca := tlcpcerttest.NewCA(t)
 		nodes, _ := startWithOperator(t, nodetest.ClusterPlan{
 			Province: home,
 			Configure: func(c *config.Config) {
@@ -31,7 +31,7 @@ func TestLoginByTLCP(t *testing.T) {
 			},
 		})
 
-		pair := ca.Open(t, tlcpcert.Subject{Name: "li", ClientOnly: true})
+		pair := ca.IssueAndOpen(t, tlcpcert.Subject{Name: "li", ClientOnly: true})
 		transport := &http.Transport{DialContext: nodes[0].Host.Network.DialContext}
 		tlcp.ConfigureTransport(transport, pair.ClientConfig())
 		defer transport.CloseIdleConnections()
@@ -52,7 +52,8 @@ func TestLoginByTLCP(t *testing.T) {
 		}
 
 		assertSignInResponse("unknown-certificate", api.LoginHeader)
-		err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().SignCert)
+		principal := access.Principal{Name: "li", Role: access.RoleOperator}
+		err := nodes[0].EnrolCertificate(principal, pair.Identity().SignCert)
 		if err != nil {
 			t.Fatal(err)
 		}

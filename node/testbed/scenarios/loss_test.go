@@ -96,7 +96,7 @@ func startLossScenario(ctx context.Context, t *testing.T, watchCtx context.Conte
 		},
 		{Province: elsewhere}, {Province: "440000"},
 	}})
-	if err := f.PublishAll(ctx); err != nil {
+	if err := f.PublishAllLists(ctx); err != nil {
 		t.Fatal(err)
 	}
 
@@ -160,7 +160,7 @@ func (l *lossScenario) logSizeElsewhere(ctx context.Context) uint64 {
 
 func (l *lossScenario) waitFor(ctx context.Context, what string, done func() bool) {
 	l.t.Helper()
-	if err := nodetest.WaitUntil(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
+	if err := nodetest.WaitFor(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
 		_, text, _ := l.f.Clusters[0].Nodes[0].Client.Ready(context.WithoutCancel(ctx))
 		l.t.Fatalf("%v: %s", err, text)
 	}

@@ -151,7 +151,7 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		}
 
 		w.waitForFinding(far, w.issueAndRevoke(), verdict.CredentialRevoked)
-		w.must(nodetest.WaitUntil(w.ctx, "the far mirror is fresh", func() (bool, error) { return isFresh(far), nil }))
+		w.must(nodetest.WaitFor(w.ctx, "the far mirror is fresh", func() (bool, error) { return isFresh(far), nil }))
 		for range 20 {
 			time.Sleep(time.Second)
 			if !isFresh(near) {
@@ -187,7 +187,7 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		w.must(near.Stop())
 		w.must(near.Start())
 		w.waitForFinding(far, revoked, verdict.CredentialRevoked)
-		w.must(nodetest.WaitUntil(w.ctx, "the far mirror is fresh again", func() (bool, error) {
+		w.must(nodetest.WaitFor(w.ctx, "the far mirror is fresh again", func() (bool, error) {
 			return isFresh(far), nil
 		}))
 	})

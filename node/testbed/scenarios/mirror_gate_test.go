@@ -57,7 +57,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 		waitForResultAtMirrors := func(want verdict.Result) {
 			t.Helper()
 			for _, m := range []*nodetest.Node{inner, served} {
-				must(nodetest.WaitUntil(ctx, m.Name+" says "+string(want), func() (bool, error) {
+				must(nodetest.WaitFor(ctx, m.Name+" says "+string(want), func() (bool, error) {
 					v, err := m.Client.Verify(ctx, verdict.Request{Credential: code})
 					return err == nil && v.Result == want, gate.Step()
 				}))

@@ -75,7 +75,7 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		w := startNodeWithMirrorAndBackup(t, ctx)
 		good, _ := w.police.Issue()
 		next := w.NextNational(nil)
-		w.must(errors.Join(w.PublishNational(ctx), w.PublishAll(ctx)))
+		w.must(errors.Join(w.PublishNational(ctx), w.PublishAllLists(ctx)))
 		lost := []string{w.issueAndRevoke(), w.issueAndRevoke(), w.issueAndRevoke()} // two subtrees
 		w.waitForFinding(w.mirror, lost[2], verdict.CredentialRevoked)
 
@@ -83,7 +83,7 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 			t.Errorf("the report names the mirrors %v, want none", missedMirrors)
 		}
 
-		w.must(nodetest.WaitReady(ctx, w.node))
+		w.must(nodetest.WaitForReady(ctx, w.node))
 		w.must(w.WaitForLists(ctx, w.node))
 		if got := trusttest.Must(w.node.Client.Node(ctx)).National; got.Digest != next.Digest {
 			t.Errorf("the restored node has national list %d, want %d", got.Sequence, next.Sequence)

@@ -77,7 +77,7 @@ func (w *world) verifyAt(n *nodetest.Node, code string) *verdict.Verdict {
 // waitForFinding waits until n judges a code with a reason.
 func (w *world) waitForFinding(n *nodetest.Node, code string, reason verdict.Finding) {
 	w.t.Helper()
-	w.must(nodetest.WaitUntil(w.ctx, n.Name+" says "+string(reason), func() (bool, error) {
+	w.must(nodetest.WaitFor(w.ctx, n.Name+" says "+string(reason), func() (bool, error) {
 		v, err := n.Client.Verify(w.ctx, verdict.Request{Credential: code})
 		return err == nil && v.HasFinding(reason), nil
 	}))
@@ -86,7 +86,7 @@ func (w *world) waitForFinding(n *nodetest.Node, code string, reason verdict.Fin
 // waitForState waits until the state of n meets a condition.
 func (w *world) waitForState(n *nodetest.Node, what string, met func(api.NodeState) bool) (state api.NodeState) {
 	w.t.Helper()
-	w.must(nodetest.WaitUntil(w.ctx, what, func() (_ bool, err error) {
+	w.must(nodetest.WaitFor(w.ctx, what, func() (_ bool, err error) {
 		state, err = n.Client.Node(w.ctx)
 		return err == nil && met(state), err
 	}))
@@ -116,13 +116,13 @@ func TestMirrorOfAMirror(t *testing.T) {
 		w := startSingleNode(t, ctx)
 		near := w.startMirror("near", nil, w.node.URL())
 		far := w.startMirror("far", nil, near.URL())
-		w.must(nodetest.WaitReady(w.ctx, far))
+		w.must(nodetest.WaitForReady(w.ctx, far))
 		valid, handle := w.police.Issue()
 		revoked := w.issueAndRevoke()
 		w.waitForFinding(far, revoked, verdict.CredentialRevoked)
 		for _, code := range []string{valid, revoked, valid[:len(valid)-3] + "000", "no code"} {
 			var got, want []byte
-			w.must(nodetest.WaitUntil(w.ctx, "both judge in one second and by one head", func() (bool, error) {
+			w.must(nodetest.WaitFor(w.ctx, "both judge in one second and by one head", func() (bool, error) {
 				a := w.verifyAt(far, code)
 				b := w.verifyAt(w.node, code)
 				got = trusttest.Must(strictjson.Marshal(a))
@@ -290,7 +290,7 @@ func TestMirrorWithWrongClock(t *testing.T) {
 					}
 
 					shift.Store(0)
-					w.must(nodetest.WaitReady(w.ctx, m))
+					w.must(nodetest.WaitForReady(w.ctx, m))
 					w.waitForFinding(m, w.issueAndRevoke(), verdict.CredentialRevoked)
 					if v := w.verifyAt(m, code); v.Result != verdict.Valid {
 						t.Errorf("with the right clock the verdict is %s %v, want valid", v.Result, v.Reasons)

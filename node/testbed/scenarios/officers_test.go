@@ -79,7 +79,7 @@ func (o officer) call(path string, in, out any) string {
 func (o officer) waitFor(what string, done func() bool) {
 	ctx, cancel := context.WithTimeout(o.t.Context(), time.Minute)
 	defer cancel()
-	if err := nodetest.WaitUntil(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
+	if err := nodetest.WaitFor(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
 		o.t.Error(err)
 	}
 }
@@ -147,7 +147,7 @@ func TestSecondOfficerApproves(t *testing.T) {
 		}
 		draft := f.Provinces[home].DraftList()
 		draft.ApprovalAbove = 100
-		if err := cmp.Or(f.Publish(ctx, draft), f.PublishAll(ctx)); err != nil {
+		if err := cmp.Or(f.PublishList(ctx, draft), f.PublishAllLists(ctx)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -159,7 +159,8 @@ func TestSecondOfficerApproves(t *testing.T) {
 
 		file := filepath.Join(t.TempDir(), "wang.pem")
 		certificate := trusttest.Must(login.CreateCertificate(file, "wang", 1, nodetest.Protector))
-		if err := nodes[0].Enrol(access.Principal{Name: "wang", Authority: o.authority.Code}, certificate); err != nil {
+		principal := access.Principal{Name: "wang", Authority: o.authority.Code}
+		if err := nodes[0].EnrolCertificate(principal, certificate); err != nil {
 			t.Fatal(err)
 		}
 

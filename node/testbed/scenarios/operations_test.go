@@ -93,7 +93,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 				continue
 			}
 
-			err := nodetest.WaitUntil(ctx, name, func() (bool, error) {
+			err := nodetest.WaitFor(ctx, name, func() (bool, error) {
 				return strings.Contains(readBody(n.HTTP.Get("http://"+n.APIAddress()+"/metrics")), "\n"+name), nil
 			})
 			if err != nil {

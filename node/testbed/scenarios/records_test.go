@@ -41,7 +41,7 @@ func TestUsesComeHome(t *testing.T) {
 		query := api.UsageRequest{Handle: hex.EncodeToString(claims.Handle[:])}
 		for _, n := range p.Clusters[0].Nodes {
 			var uses api.UsagePage
-			err := nodetest.WaitUntil(ctx, "both uses are seen at "+n.Name, func() (done bool, err error) {
+			err := nodetest.WaitFor(ctx, "both uses are seen at "+n.Name, func() (done bool, err error) {
 				uses, err = n.Client.UsageRecords(ctx, p.police.Token, query)
 				return len(uses.Uses) >= 2 && len(uses.Missing) == 0, err
 			})
@@ -79,7 +79,7 @@ func TestUsesComeHome(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		err = nodetest.WaitUntil(ctx, "another authority's look has a record", func() (bool, error) {
+		err = nodetest.WaitFor(ctx, "another authority's look has a record", func() (bool, error) {
 			uses, err := p.homeNode.Client.UsageRecords(ctx, p.police.Token, query)
 			return slices.ContainsFunc(
 				uses.Uses,
@@ -107,7 +107,7 @@ func TestUsesComeHome(t *testing.T) {
 		}
 
 		var uses api.UsagePage
-		err = nodetest.WaitUntil(ctx, "only node-3 is missing", func() (done bool, err error) {
+		err = nodetest.WaitFor(ctx, "only node-3 is missing", func() (done bool, err error) {
 			// A busy one may be late.
 			uses, err = p.homeNode.Client.UsageRecords(ctx, p.police.Token, query)
 			return slices.Equal(uses.Missing, []string{"node-3"}), err
@@ -140,7 +140,7 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 			}, {Province: elsewhere}},
 		})
 
-		trusttest.Must(0, f.PublishAll(ctx))
+		trusttest.Must(0, f.PublishAllLists(ctx))
 		l := &lossScenario{t: t, f: f}
 		nodes := f.Clusters[0].Nodes
 		store := f.Stores[home]

@@ -35,7 +35,7 @@ func TestServicesInACluster(t *testing.T) {
 				{Province: elsewhere},
 			},
 		})
-		must(f.PublishAll(ctx))
+		must(f.PublishAllLists(ctx))
 		nodes := f.Clusters[0].Nodes
 		otherNode := f.Clusters[1].Nodes[0]
 		store := f.Stores[home]
@@ -92,14 +92,14 @@ func TestServicesInACluster(t *testing.T) {
 			must(n.Stop())
 			must(n.Start())
 			must(
-				nodetest.WaitUntil(ctx, "the node is ready",
+				nodetest.WaitFor(ctx, "the node is ready",
 					func() (bool, error) { return n.CheckReady(ctx) == nil, nil }),
 			)
 			assertOutcome(outcomeOf(n.Client.Query(ctx, requesterToken, q)), "code-used")
 			assertOutcome(outcomeOf(n.Client.CheckIdentity(ctx, requesterToken, person)), "too-many-guesses")
 		}
 
-		must(nodetest.WaitUntil(ctx, "the holder sees the identity check", func() (bool, error) {
+		must(nodetest.WaitFor(ctx, "the holder sees the identity check", func() (bool, error) {
 			page, err := nodes[0].Client.UsageRecords(ctx, store.HoldersToken, api.UsageRequest{Identifier: id})
 			return slices.ContainsFunc(page.Uses, func(u api.UsageRecord) bool {
 				return u.Query == a.ID && u.Province == elsewhere && u.Operation == "identity" && u.Outcome == "same"

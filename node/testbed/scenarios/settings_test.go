@@ -151,12 +151,12 @@ func TestRemovedCertificateCanBeEnrolledAgain(t *testing.T) {
 		file := filepath.Join(m.TempDir(), "li.pem")
 		li := access.Principal{Name: "li", Role: access.RoleOperator}
 		certificate := trusttest.Must(login.CreateCertificate(file, "li", 1, nodetest.Protector))
-		m.must(n.Enrol(li, certificate))
+		m.must(n.EnrolCertificate(li, certificate))
 		m.startAndWaitForSync()
 		m.ctx = client.WithSigner(m.ctx, trusttest.Must(login.LoadSigner(file, home, nodetest.Protector)))
 		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.dutyToken, certificate.Digest().String()))
 		m.assertTokenRefused("after its removal", client.ByCertificate, n)
-		m.must(n.RemoveAccess("li"), n.Enrol(li, certificate))
+		m.must(n.RemoveAccess("li"), n.EnrolCertificate(li, certificate))
 		m.assertTokenAccepted("after a new enrolment", client.ByCertificate, n)
 	})
 }
@@ -253,7 +253,7 @@ func TestStolenSettingsKeyIsReplaced(t *testing.T) {
 
 		m.assertTokenRefused("under the attacker's document", m.dutyToken, n)
 		n.Settings.Key = trusttest.NewKey()
-		m.must(n.Stop(), n.PublishSettings(), n.Configure())
+		m.must(n.Stop(), n.PublishSettings(), n.WriteConfig())
 		m.startAndWaitForSync()
 		m.assertTokenAccepted("with a new bundle", m.dutyToken, n)
 	})
@@ -292,7 +292,7 @@ func TestSettingsCannotLockOutTheirSender(t *testing.T) {
 	runWithStoppedCluster(t, oneNode, func(m *settingsCluster) {
 		const proxy, office = "192.0.2.1/32", "10.31.0.0/16"
 		n := m.nodes[0]
-		m.must(n.Configure())
+		m.must(n.WriteConfig())
 		cfg := trusttest.Must(config.Load(n.ConfigFile))
 
 		received := &http.Request{RemoteAddr: "192.0.2.1:4000", Header: http.Header{"X-Forwarded-For": {"10.31.9.9"}}}

@@ -33,7 +33,8 @@ func TestSignedRequestsInACluster(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "li.pem")
 	protector := keyfile.Protector{KeyServer: keyservertest.Start(t).Client}
 	certificate := trusttest.Must(login.CreateCertificate(file, "li", 1, protector))
-	if err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
+	principal := access.Principal{Name: "li", Role: access.RoleOperator}
+	if err := nodes[0].EnrolCertificate(principal, certificate); err != nil {
 		t.Fatal(err)
 	}
 

@@ -136,7 +136,7 @@ func TestHTTPS(t *testing.T) {
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		dir := t.TempDir()
 		files := config.HTTPS{CertificateFile: filepath.Join(dir, "api.crt"), KeyFile: filepath.Join(dir, "api.key")}
-		trusttest.Must(0, httpstest.Write(files.CertificateFile, files.KeyFile, "127.0.0.1"))
+		trusttest.Must(0, httpstest.WriteCertificate(files.CertificateFile, files.KeyFile, "127.0.0.1"))
 		nodes, _ := startWithOperator(t, nodetest.ClusterPlan{
 			Province: home,
 			Configure: func(c *config.Config) {
@@ -171,7 +171,7 @@ func TestHTTPS(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := httpstest.Write(files.CertificateFile, files.KeyFile, "127.0.0.1"); err != nil {
+		if err := httpstest.WriteCertificate(files.CertificateFile, files.KeyFile, "127.0.0.1"); err != nil {
 			t.Fatal(err)
 		}
 

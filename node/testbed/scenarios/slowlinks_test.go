@@ -100,7 +100,7 @@ func TestPublicationOverSlowLink(t *testing.T) {
 			}
 
 			sentBefore, _ := publisher.Host.Traffic()
-			if err := f.Publish(ctx, province.DraftList()); err != nil {
+			if err := f.PublishList(ctx, province.DraftList()); err != nil {
 				t.Fatal(err)
 			}
 
@@ -170,7 +170,7 @@ func TestTricklingRelayIsLeftForTheProvince(t *testing.T) {
 		relay.Host.SetLink(linkWithKbps(80))
 		sentBefore, _ := relay.Host.Traffic()
 		f.Network.Partition(map[*memnet.Host]int{relay.Host: bothSides})
-		err := nodetest.WaitUntil(ctx, "the relay is sending the log", func() (bool, error) {
+		err := nodetest.WaitFor(ctx, "the relay is sending the log", func() (bool, error) {
 			sent, _ := relay.Host.Traffic()
 			return sent-sentBefore > logBytes/4, nil
 		})

@@ -29,7 +29,7 @@ func TestRefusedHeadIsAProblemAtEveryNode(t *testing.T) {
 		police := f.Provinces[home].Authorities[0]
 		for _, refusal := range []error{trust.Refuse(trust.Equivocation, "run hutong backup restore"), nil} {
 			f.RefuseHeads(refusal)
-			if err := f.Publish(ctx, f.Provinces[home].DraftList()); err != nil {
+			if err := f.PublishList(ctx, f.Provinces[home].DraftList()); err != nil {
 				t.Fatal(err)
 			}
 
@@ -47,7 +47,7 @@ func TestRefusedHeadIsAProblemAtEveryNode(t *testing.T) {
 
 func waitForRefusalReport(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
 	t.Helper()
-	err := nodetest.WaitUntil(ctx, "the metric follows the refusal", func() (bool, error) {
+	err := nodetest.WaitFor(ctx, "the metric follows the refusal", func() (bool, error) {
 		metrics, err := n.Client.FetchRaw(ctx, "/metrics")
 		return bytes.Contains(metrics, []byte("\nhutong_standing_problems 1")) == want, err
 	})

@@ -81,7 +81,7 @@ func TestEncryptingACluster(t *testing.T) {
 				trusttest.Must(first.AddToken(access.Principal{Name: name, Authority: police.Code})),
 			},
 		}
-		must(f.PublishAll(ctx))
+		must(f.PublishAllLists(ctx))
 		o.li.waitFor("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
 		code, handle := police.Issue()
 		var h api.History
@@ -111,7 +111,7 @@ func TestEncryptingACluster(t *testing.T) {
 		for _, n := range nodes {
 			must(n.Stop())
 			n.Config.Keys.StorageFiles = []string{key}
-			must(n.Configure())
+			must(n.WriteConfig())
 			trusttest.Must(node.EncryptStorage(trusttest.Must(config.Load(n.ConfigFile)), allowPlaintext))
 			must(n.Start())
 			verifyAndPropose()

@@ -94,7 +94,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 			}, {Province: elsewhere}},
 		})
 
-		must(f.PublishAll(ctx))
+		must(f.PublishAllLists(ctx))
 		homeNode := f.Nodes()[0]
 		otherNode := f.Nodes()[1]
 		s := f.Stores[home]
@@ -117,7 +117,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		waitForAnswer := func(what string, isExpected func(api.Answer) bool) {
 			t.Helper()
 			var a api.Answer
-			err := nodetest.WaitUntil(ctx, what, func() (_ bool, err error) {
+			err := nodetest.WaitFor(ctx, what, func() (_ bool, err error) {
 				a, err = otherNode.Client.Query(ctx, f.Requesters[elsewhere].Token, q)
 				return isExpected(a), err
 			})
@@ -224,7 +224,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 			return a.Outcome == query.NotFound, err
 		}
 
-		err := errors.Join(f.PublishAll(ctx), nodetest.WaitUntil(ctx, "the home answers", func() (bool, error) {
+		err := errors.Join(f.PublishAllLists(ctx), nodetest.WaitFor(ctx, "the home answers", func() (bool, error) {
 			return isAnswered("alone")
 		}))
 		if err != nil {

@@ -28,7 +28,7 @@ func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := p.AwaitNational(ctx, list.Sequence); err != nil {
+		if err := p.WaitForNational(ctx, list.Sequence); err != nil {
 			t.Fatal(err)
 		}
 

@@ -96,7 +96,7 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 	serverLines := regexp.MustCompile(`(?m)(?:^ +server 10\.\S+( .*\n))+`)
 	siteConfig = serverLines.ReplaceAllString(siteConfig, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
 	err = errors.Join(
-		httpstest.Write(n.CertificateFile, filepath.Join(dir, "hutong.key"), "127.0.0.1"),
+		httpstest.WriteCertificate(n.CertificateFile, filepath.Join(dir, "hutong.key"), "127.0.0.1"),
 		os.WriteFile(filepath.Join(dir, "hutong.conf"), []byte(siteConfig), 0o600),
 		os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(nginxMainConfig), 0o600))
 	if err != nil {

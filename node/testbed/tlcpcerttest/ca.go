@@ -24,8 +24,8 @@ type CA struct {
 	File string
 }
 
-// New creates a CA.
-func New(t testing.TB) *CA {
+// NewCA creates a CA.
+func NewCA(t testing.TB) *CA {
 	t.Helper()
 	ca := &CA{
 		trusttest.Must(tlcpcert.NewCA("test", trusttest.Must(sm2sig.Generate(nil)), time.Now())),
@@ -42,22 +42,22 @@ func New(t testing.TB) *CA {
 func (ca *CA) Issue(t testing.TB, s tlcpcert.Subject) tlcpcert.Paths {
 	t.Helper()
 	p := tlcpcert.PathsFor(filepath.Join(t.TempDir(), "pair.pem"), ca.File)
-	if err := Write(ca.CA, s, p); err != nil {
+	if err := WritePair(ca.CA, s, p); err != nil {
 		t.Fatal(err)
 	}
 
 	return p
 }
 
-// Open issues a certificate pair and opens it.
-func (ca *CA) Open(t testing.TB, s tlcpcert.Subject) *tlcpcert.Reloader {
+// IssueAndOpen issues a certificate pair and opens it.
+func (ca *CA) IssueAndOpen(t testing.TB, s tlcpcert.Subject) *tlcpcert.Reloader {
 	t.Helper()
 	return trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: ca.Issue(t, s), LoadKey: LoadKey}))
 }
 
-// Write writes a certificate pair with new keys to the paths in p, which must be new files. It
+// WritePair writes a certificate pair with new keys to the paths in p, which must be new files. It
 // ignores p.CA.
-func Write(ca *tlcpcert.CA, s tlcpcert.Subject, p tlcpcert.Paths) error {
+func WritePair(ca *tlcpcert.CA, s tlcpcert.Subject, p tlcpcert.Paths) error {
 	signKey := trusttest.Must(sm2sig.Generate(nil))
 	encryptKey := trusttest.Must(sm2sig.Generate(nil))
 	protector := keyfile.WithPassphrase(Passphrase)

@@ -178,7 +178,7 @@ func testPrivateCA(o *office) {
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 
-	must(0, nodetest.WaitUntil(ctx, "a pass over TLS", func() (bool, error) {
+	must(0, nodetest.WaitFor(ctx, "a pass over TLS", func() (bool, error) {
 		_, err := o.runPass()
 		return err == nil, nil
 	}))

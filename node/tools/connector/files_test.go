@@ -45,7 +45,7 @@ func (o *office) assertVerdict(want string, files ...pdfbuild.File) {
 
 	for i, f := range files {
 		got := ""
-		must(0, nodetest.WaitUntil(ctx, "an issuer heartbeat", func() (bool, error) {
+		must(0, nodetest.WaitFor(ctx, "an issuer heartbeat", func() (bool, error) {
 			v := must(client.RetryWhileBusy(o.Context(), func() (*verdict.Verdict, error) {
 				return o.node.Verify(o.Context(), verdict.Request{Credential: string(f.Data)})
 			}))
@@ -77,7 +77,7 @@ func testFilesByPath(o *office) {
 	twice := o.sealAgain(files[3])
 	write(3, twice.Data)
 	write(4, slices.Concat(files[4].Data, []byte("%later\n")))
-	write(5, pdftest.Alter(files[5].Data))
+	write(5, pdftest.AlterPageText(files[5].Data))
 	o.database.Query = fmt.Sprintf("SELECT n AS licence, CONCAT('%s/', n) AS file, '长期' AS expires, zt AS status, changed FROM %s WHERE n < 7",
 		dir, o.table)
 	o.updateStatus("暂扣", "n = 6")
@@ -88,7 +88,7 @@ func testFilesByPath(o *office) {
 	o.assertReportedProblems("bad-file", "unreadable-file")
 
 	must(0, os.Remove(filepath.Join(dir, "0")))
-	write(1, pdftest.Alter(files[1].Data))
+	write(1, pdftest.AlterPageText(files[1].Data))
 	o.assertPassSends(0)
 	o.assertVerdict("valid", files[0], files[1]) // the issued files are as good as before
 

@@ -98,7 +98,7 @@ func (o *office) useMachineToken() {
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 
-	must(0, nodetest.WaitUntil(ctx, "the node knows the token", func() (bool, error) {
+	must(0, nodetest.WaitFor(ctx, "the node knows the token", func() (bool, error) {
 		_, err := o.node.AuthorityProfile(ctx, o.cfg.Token)
 		return err == nil, nil
 	}))

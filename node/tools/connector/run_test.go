@@ -236,7 +236,7 @@ func testRestoredCluster(o *office) {
 	defer cancel()
 
 	var backup bytes.Buffer
-	must(0, nodetest.WaitUntil(ctx, "the node knows the token", func() (bool, error) {
+	must(0, nodetest.WaitFor(ctx, "the node knows the token", func() (bool, error) {
 		_, err := o.node.Snapshot(ctx, operator, &backup)
 		return err == nil, nil
 	}))
@@ -258,7 +258,7 @@ func testRestoredCluster(o *office) {
 		slog.New(slog.DiscardHandler),
 	))
 	must(0, n.Start())
-	must(0, nodetest.WaitReady(ctx, n))
+	must(0, nodetest.WaitForReady(ctx, n))
 	o.assertStatuses("-")
 	must(c.RunPass(ctx))
 	o.assertStatuses("revoked")

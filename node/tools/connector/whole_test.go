@@ -75,7 +75,7 @@ func testReloadDuringRead(o *office) {
 		ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 		defer cancel()
 
-		err := nodetest.WaitUntil(ctx, "the connector waits for the lock", func() (waits bool, err error) {
+		err := nodetest.WaitFor(ctx, "the connector waits for the lock", func() (waits bool, err error) {
 			err = o.db.DB.QueryRow("SELECT count(*) > 0 FROM pg_locks WHERE NOT granted").Scan(&waits)
 			return waits, err
 		})
@@ -185,7 +185,7 @@ func testUnsupportedAuthentication(o *office) {
 		_, last = o.runPass()
 		return last != nil && strings.Contains(last.Error(), "authentication method is not supported"), nil
 	}
-	if nodetest.WaitUntil(ctx, "the server has reloaded its rules", refused) != nil {
+	if nodetest.WaitFor(ctx, "the server has reloaded its rules", refused) != nil {
 		o.Errorf("RunPass() = %v, want an error about the sign-in method", last)
 	}
 }

@@ -72,7 +72,7 @@ func startWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 		}
 	}
 
-	must(client.RetryWhileBusy(t.Context(), func() (int, error) { return 0, f.Publish(t.Context(), l) }))
+	must(client.RetryWhileBusy(t.Context(), func() (int, error) { return 0, f.PublishList(t.Context(), l) }))
 	return &world{Federation: f, node: f.Nodes()[0].Client}
 }
 
@@ -251,7 +251,7 @@ func (o *office) runPassesUntil(
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 
-	err := nodetest.WaitUntil(ctx, what, func() (_ bool, err error) {
+	err := nodetest.WaitFor(ctx, what, func() (_ bool, err error) {
 		out, err = c.RunPass(ctx)
 		return err == nil && done(out), err
 	})

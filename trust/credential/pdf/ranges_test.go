@@ -18,7 +18,7 @@ import (
 func TestSharedPrefixIsHashedOnce(t *testing.T) {
 	const signatureCount = 20
 	signer := ofdtest.NewRootCA(t, "signer")
-	rsaSigner := ofdtest.NewRSA(t, "signer", 2048)
+	rsaSigner := ofdtest.NewRSAIdentity(t, "signer", 2048)
 	seal := ofdtest.Seal{Version: 4, Maker: signer, Signers: [][]byte{signer.Certificate.Raw}}.Make(t)
 	message := ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer}
 	rsaMessage := ofdtest.Value{Form: ofdtest.FormMessage, Signer: rsaSigner}

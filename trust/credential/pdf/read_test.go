@@ -148,7 +148,7 @@ func TestReadRejects(t *testing.T) {
 			),
 			unsigned,
 		},
-		"saved again": {pdftest.Rewrite(good), rewritten},
+		"saved again": {pdftest.SimulateResave(good), rewritten},
 		"a range that starts late": {sealWithRange(func(r *[4]int) {
 			r[0]++
 			r[1]--
@@ -423,7 +423,7 @@ func readSignedPDF(file []byte) (*credential.Credential, error) {
 
 // Tax invoices use the form adbe.x509.rsa_sha1, whose certificates are in the signature's dictionary.
 func TestBareRSACertificates(t *testing.T) {
-	signer := ofdtest.NewRSA(t, "signer", 1024)
+	signer := ofdtest.NewRSAIdentity(t, "signer", 1024)
 	ca := ofdtest.NewRootCA(t, "CA").Certificate.Raw
 	for name, entry := range map[string]string{
 		"a string":     fmt.Sprintf("/Cert<%x>", signer.Certificate.Raw),
@@ -454,7 +454,7 @@ func TestBareRSACertificates(t *testing.T) {
 // One maker's adbe.pkcs7.sha1 files have a second /ByteRange in the catalog, and a digest that
 // neither Hutong nor Poppler can reproduce. They are not known to be altered.
 func TestEmbeddedSHA1(t *testing.T) {
-	signer := ofdtest.NewRSA(t, "signer", 1024)
+	signer := ofdtest.NewRSAIdentity(t, "signer", 1024)
 	value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, DigestAlgorithm: ofdtest.SHA1, AttachDigest: true}
 	strayRange := objects{pdfbuild.CatalogObject: "<</Type/Catalog/Pages 2 0 R/ByteRange[0 10 20 30]>>"}
 	for want, extraObjects := range map[credential.Examination]objects{
@@ -465,7 +465,7 @@ func TestEmbeddedSHA1(t *testing.T) {
 			Value:     value,
 			Placement: pdfbuild.Signature{AnnotationOnly: true, ExtraObjects: extraObjects},
 		}).Data
-		if c, err := readSignedPDF(pdftest.Alter(file)); err != nil || c.Examination != want {
+		if c, err := readSignedPDF(pdftest.AlterPageText(file)); err != nil || c.Examination != want {
 			t.Errorf("Read() = %+v, %v, want the examination %d", c, err, want)
 		}
 	}

@@ -50,8 +50,8 @@ func assertUnacceptedAndExamine(t *testing.T, value, content []byte, signer *cer
 // One in six real signed files uses RSA-1024, SHA-1 or a bare RSA value. An altered copy must not
 // get the same answer as the original.
 func TestWeakSignatures(t *testing.T) {
-	short := ofdtest.NewRSA(t, "short", 1024)
-	long := ofdtest.NewRSA(t, "long", 2048)
+	short := ofdtest.NewRSAIdentity(t, "short", 1024)
+	long := ofdtest.NewRSAIdentity(t, "long", 2048)
 	seal := ofdtest.Seal{Version: 1, Maker: ofdtest.NewRootCA(t, "maker")}.Make(t)
 	documentSHA1 := sha1.Sum(document)
 	documentSHA256 := sha256.Sum256(document)
@@ -101,7 +101,8 @@ func TestWeakSignatures(t *testing.T) {
 	}
 
 	t.Run("a different key", func(t *testing.T) {
-		impostor := ofdtest.Identity{Certificate: short.Certificate, RSAKey: ofdtest.NewRSA(t, "other", 1024).RSAKey}
+		otherKey := ofdtest.NewRSAIdentity(t, "other", 1024).RSAKey
+		impostor := ofdtest.Identity{Certificate: short.Certificate, RSAKey: otherKey}
 		value := ofdtest.Value{Form: message, Signer: impostor}.Make(t, document)
 		if got := assertUnacceptedAndExamine(t, value, document, short.Certificate); got != credential.Mismatch {
 			t.Errorf("examination = %d, want a mismatch", got)
@@ -112,7 +113,7 @@ func TestWeakSignatures(t *testing.T) {
 // A signature of a kind that cannot be checked is reported as not examined, never as a mismatch,
 // whether or not the content was changed.
 func TestUnknownVariantIsNotAltered(t *testing.T) {
-	signer := ofdtest.NewRSA(t, "signer", 1024)
+	signer := ofdtest.NewRSAIdentity(t, "signer", 1024)
 
 	// withKey returns the signer with a certificate for a made-up key.
 	withKey := func(bits, exponent int) ofdtest.Identity {
@@ -153,7 +154,7 @@ func TestUnknownVariantIsNotAltered(t *testing.T) {
 
 // FuzzBareRSA checks that no bare RSA value passes, and that none matches two different contents.
 func FuzzBareRSA(f *testing.F) {
-	signer := ofdtest.NewRSA(f, "signer", 1024)
+	signer := ofdtest.NewRSAIdentity(f, "signer", 1024)
 	for _, digest := range [][]int{ofdtest.SHA1, ofdtest.SHA256} {
 		value := ofdtest.Value{Form: ofdtest.FormBareRSA, Signer: signer, DigestAlgorithm: digest}
 		f.Add(value.Make(f, document), signer.Certificate.Raw)

@@ -172,7 +172,7 @@ func FuzzRead(f *testing.F) {
 		f.Add(slices.Concat([]byte{0x30, 0x80}, value[4:], []byte{0, 0, 0}))
 	}
 
-	f.Add(ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRSA(f, "signer", 2048)}.Make(f, document))
+	f.Add(ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRSAIdentity(f, "signer", 2048)}.Make(f, document))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		passes := func(content []byte) bool {
 			b := budget.New(budget.Second, nil)

@@ -141,7 +141,7 @@ func TestProofs(t *testing.T) {
 		Province: "310000",
 		A:        first,
 		B:        w.signHead(2, forked, nil, w.headKey),
-		Fork:     statuslogtest.Fork(t, a, forked),
+		Fork:     statuslogtest.FindFork(t, a, forked),
 	}
 	rival := *w.list
 	rival.Operator = "y"

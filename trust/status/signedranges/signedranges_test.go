@@ -95,10 +95,10 @@ func TestRead(t *testing.T) {
 				err:  signedranges.ErrHasIdentifier,
 			},
 			{name: "extended", data: slices.Concat(once.Data, []byte("%\n")), ranges: []trust.Digest{first}},
-			{name: "altered", data: pdftest.Alter(once.Data), err: signedranges.ErrAltered},
+			{name: "altered", data: pdftest.AlterPageText(once.Data), err: signedranges.ErrAltered},
 			{name: "with SHA-1", data: withSHA1.Data, err: signedranges.ErrAlgorithmNotAccepted},
 			{name: "another's", data: sealedByOther.Data, err: signedranges.ErrNotSealedByAuthority},
-			{name: "rewritten", data: pdftest.Rewrite(once.Data), err: credential.ErrRewritten},
+			{name: "rewritten", data: pdftest.SimulateResave(once.Data), err: credential.ErrRewritten},
 			{name: "unsigned", data: pdftest.Document().Data, err: credential.ErrUnsigned},
 		} {
 			t.Run(name+"/"+c.name, func(t *testing.T) {
@@ -167,8 +167,8 @@ func TestReadIssued(t *testing.T) {
 
 // A weak signature is examined, but a match must not let an authority affirm the file.
 func TestWeakSignatureCannotBeAffirmed(t *testing.T) {
-	short := ofdtest.NewRSA(t, "short", 1024)
-	long := ofdtest.NewRSA(t, "long", 2048)
+	short := ofdtest.NewRSAIdentity(t, "short", 1024)
+	long := ofdtest.NewRSAIdentity(t, "long", 2048)
 	issuer := []list.Role{list.RoleIssuer}
 	r := signedranges.NewReader([]list.Anchor{
 		{Authority: "own", Roles: issuer, Certificate: short.Certificate.Raw},
@@ -209,7 +209,7 @@ func TestWeakSignatureCannotBeAffirmed(t *testing.T) {
 		},
 		// The identifier in an altered file must not lead an officer to somebody else's licence.
 		"an altered OFD": {byShortKey.WithFile("OFD.xml", otherIdentifier).Zip(t), signedranges.ErrAltered},
-		"an altered PDF": {pdftest.Alter(seal(blank, shortKey).Data), signedranges.ErrAltered},
+		"an altered PDF": {pdftest.AlterPageText(seal(blank, shortKey).Data), signedranges.ErrAltered},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, _, err := r.ReadIssued(string(row.file)); !errors.Is(err, row.want) {

@@ -58,7 +58,7 @@ func TestOnUnlistedSigner(t *testing.T) {
 		"new key":          {signPDF(newKey, holder), []*certs.Certificate{newKey.Certificate}},
 		"same key":         {signPDF(sameKey), []*certs.Certificate{sameKey.Certificate}},
 		"with a seal":      {sealOFD("ZZBS", "1"), []*certs.Certificate{newKey.Certificate, own.Maker.Certificate}},
-		"altered":          {pdftest.Alter(signPDF(newKey)), nil},
+		"altered":          {pdftest.AlterPageText(signPDF(newKey)), nil},
 		"different issuer": {sealOFD("ZZBS", "1", "ZZBFJGDM", "11310000002420164J"), nil},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -97,7 +97,7 @@ func TestForkCheckRefusesAlteredProofs(t *testing.T) {
 	b := append(newLeaves(5, "a"), newLeaves(12, "b")[5:]...)
 	stateA := statuslogtest.NewSide(t, a).Log
 	stateB := statuslogtest.NewSide(t, b).Log
-	if fork := statuslogtest.Fork(t, a, b); fork.Check(stateA, stateB) != nil {
+	if fork := statuslogtest.FindFork(t, a, b); fork.Check(stateA, stateB) != nil {
 		t.Fatalf("Check() = %v, want no error", fork.Check(stateA, stateB))
 	}
 
@@ -115,7 +115,7 @@ func TestForkCheckRefusesAlteredProofs(t *testing.T) {
 		{"another root", trust.RootMismatch, func(_ *statuslog.Fork, _, b *national.LogState) { b.Root[0] ^= 1 }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			f := *statuslogtest.Fork(t, a, b)
+			f := *statuslogtest.FindFork(t, a, b)
 			x := stateA
 			y := stateB
 			test.change(&f, &x, &y)

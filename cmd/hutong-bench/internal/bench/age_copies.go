@@ -109,7 +109,7 @@ func (r *ageRun) startMirror(ctx context.Context) error {
 		return err
 	}
 
-	if err := r.mirror.Configure(); err != nil {
+	if err := r.mirror.WriteConfig(); err != nil {
 		return err
 	}
 
@@ -247,7 +247,7 @@ func (r *ageRun) configureMember() (*localnet.Node, error) {
 	}
 
 	n := &localnet.Node{Name: member.ID, ConfigFile: filepath.Join(cfg.Dir, config.NodeFile), Config: cfg}
-	if err := n.Configure(); err != nil {
+	if err := n.WriteConfig(); err != nil {
 		return nil, err
 	}
 

@@ -82,7 +82,7 @@ func createAgedProvince(ctx context.Context, dir string, log AgedLog, progress f
 		province.AddAuthority(g)
 	}
 
-	err = errors.Join(federation.PublishAll(ctx), federation.Close())
+	err = errors.Join(federation.PublishAllLists(ctx), federation.Close())
 	if err != nil {
 		return err
 	}
@@ -148,5 +148,5 @@ func openAgedProvince(dir string) (*agedProvince, error) {
 	}
 
 	province.node = &localnet.Node{ConfigFile: filepath.Join(dir, string(sample.Code), "node-1", config.NodeFile)}
-	return province, province.node.Load()
+	return province, province.node.LoadConfig()
 }

@@ -68,7 +68,7 @@ func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.
 				return err
 			}
 
-			if err = f.PublishAll(ctx); err == nil {
+			if err = f.PublishAllLists(ctx); err == nil {
 				err = use(f)
 			}
 
@@ -147,7 +147,7 @@ func withCluster(
 // acknowledged leaves.
 func (c *cluster) waitReplicated(ctx context.Context) error {
 	leafCount := c.writer.leafCount()
-	return c.Await(
+	return c.WaitForAllNodes(
 		ctx,
 		fmt.Sprintf("to be ready with %d leaves", leafCount),
 		localnet.Timeout,

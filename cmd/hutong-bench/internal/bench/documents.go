@@ -121,7 +121,7 @@ func (f *fixture) grantFormats(ctx context.Context) (*sealer, error) {
 		anchors = append(anchors, anchor)
 	}
 
-	return seals, f.Publish(ctx, func(l *list.List) { l.Anchors = append(l.Anchors, anchors...) })
+	return seals, f.PublishList(ctx, func(l *list.List) { l.Anchors = append(l.Anchors, anchors...) })
 }
 
 // makeDocuments builds the documents of the named formats.

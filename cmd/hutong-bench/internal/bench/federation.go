@@ -208,7 +208,7 @@ func withConnectedFederation(ctx context.Context, plan nodetest.Plan, use func(*
 				return err
 			}
 
-			if err := nodetest.WaitUntil(ctx, node.Name+" is connected to all peers", isConnected); err != nil {
+			if err := nodetest.WaitFor(ctx, node.Name+" is connected to all peers", isConnected); err != nil {
 				return err
 			}
 		}
@@ -226,7 +226,7 @@ func provincesExcept(excluded trust.Province) []trust.Province {
 func waitForLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func()) error {
 	want, _, err := home.Nodes[0].ProvinceState(ctx, home.Province)
 	for i := 0; i < len(nodes) && err == nil; i++ {
-		err = nodetest.WaitUntil(ctx, nodes[i].Name+" has the log of "+string(home.Province), func() (bool, error) {
+		err = nodetest.WaitFor(ctx, nodes[i].Name+" has the log of "+string(home.Province), func() (bool, error) {
 			have, _, err := nodes[i].ProvinceState(ctx, home.Province)
 			observe()
 			return have.Log.Size >= want.Log.Size, err

@@ -265,7 +265,7 @@ func (p *prober) probeRevocation(ctx context.Context, home *localnet.Cluster, ba
 	var group errgroup.Group
 	for _, n := range f.Nodes() {
 		group.Go(func() error {
-			return nodetest.WaitUntil(ctx, n.Name+" has the revocation", func() (bool, error) {
+			return nodetest.WaitFor(ctx, n.Name+" has the revocation", func() (bool, error) {
 				_ = delay.Sleep(ctx, probePollInterval) // Verify checks ctx
 				v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 
@@ -293,7 +293,7 @@ func (p *prober) probeRevocation(ctx context.Context, home *localnet.Cluster, ba
 func waitDrained(ctx context.Context, f *nodetest.Federation) error {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	return nodetest.WaitUntil(ctx, "every node has every log", func() (bool, error) {
+	return nodetest.WaitFor(ctx, "every node has every log", func() (bool, error) {
 		sizes := map[string]uint64{}
 		for _, n := range f.Nodes() {
 			state, err := n.Client.Node(ctx)

@@ -123,7 +123,7 @@ func (r *PropagationResult) measureNationalLists(ctx context.Context, f *nodetes
 			}
 		}
 
-		if err := f.AwaitNational(ctx, list.Sequence); err != nil {
+		if err := f.WaitForNational(ctx, list.Sequence); err != nil {
 			return err
 		}
 
@@ -190,7 +190,7 @@ func timeRevocation(ctx context.Context, f *nodetest.Federation, home *localnet.
 	acknowledgedAt := time.Now()
 	err = pollAll(ctx, f.Nodes(), func(ctx context.Context, n *localnet.Node) error {
 		// Poll the status, which is cheaper than a verdict.
-		return nodetest.WaitUntil(ctx, n.Name+" has the revocation", func() (bool, error) {
+		return nodetest.WaitFor(ctx, n.Name+" has the revocation", func() (bool, error) {
 			s, err := n.Client.Status(ctx, authority.Province, hex.EncodeToString(handle[:]))
 			if err != nil {
 				return false, err

@@ -168,7 +168,7 @@ func (h *hostileRun) waitApplied(ctx context.Context) error {
 		return err
 	}
 
-	return h.Await(ctx, "to catch up", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
+	return h.WaitForAllNodes(ctx, "to catch up", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
 		state, err := n.Client.Node(ctx)
 		if err != nil {
 			return err

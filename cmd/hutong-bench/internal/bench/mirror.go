@@ -161,7 +161,7 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 		return err
 	}
 
-	if err := m.node.Configure(); err != nil {
+	if err := m.node.WriteConfig(); err != nil {
 		return err
 	}
 
@@ -169,7 +169,7 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 		return err
 	}
 
-	return nodetest.WaitReady(ctx, m.node)
+	return nodetest.WaitForReady(ctx, m.node)
 }
 
 // measureDownload waits until the new process of the mirror has the node's logs and is idle. It

@@ -157,7 +157,7 @@ func (s *syncRun) requireHeartbeats(ctx context.Context) error {
 	a := &draft.Anchors[slices.IndexFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == s.authority.ID })]
 	a.StatusCoverage.Interval = 3600
 	a.Formats = append(slices.Clip(a.Formats), pdf.Format)
-	return s.Publish(ctx, draft)
+	return s.PublishList(ctx, draft)
 }
 
 func (s *syncRun) licenceID(n int) string {
@@ -293,7 +293,7 @@ func (s *syncRun) measureChanges(ctx context.Context) error {
 	await := func(code string, want verdict.Result) error {
 		ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 		defer cancel()
-		return nodetest.WaitUntil(ctx, "the other province says "+string(want), func() (bool, error) {
+		return nodetest.WaitFor(ctx, "the other province says "+string(want), func() (bool, error) {
 			v, err := s.Clusters[1].Nodes[0].Client.Verify(ctx, verdict.Request{Credential: code})
 			return err == nil && v.Result == want, err
 		})

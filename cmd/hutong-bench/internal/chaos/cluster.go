@@ -126,7 +126,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		}
 	}
 
-	for _, step := range []func(context.Context) error{c.PublishNational, c.PublishAll, c.waitReady} {
+	for _, step := range []func(context.Context) error{c.PublishNational, c.PublishAllLists, c.waitReady} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -160,7 +160,7 @@ func (c *cluster) close() (err error) {
 func (c *cluster) smallDiskNode() *node { return c.nodes[c.options.Seed%clusterSize] }
 
 func (c *cluster) waitReady(ctx context.Context) error {
-	return c.Await(ctx, "to be ready", localnet.Timeout, (*localnet.Node).CheckReady)
+	return c.WaitForAllNodes(ctx, "to be ready", localnet.Timeout, (*localnet.Node).CheckReady)
 }
 
 // runCommand runs hutong with the configuration of n.
@@ -219,7 +219,7 @@ func (c *cluster) waitForAgreement(ctx context.Context) (agreed agreedState, err
 // configure writes the configuration. Clients connect over the host's loopback device, so network
 // faults do not affect them.
 func (n *node) configure() error {
-	err := n.Configure()
+	err := n.WriteConfig()
 	if err != nil {
 		return err
 	}

@@ -95,7 +95,7 @@ func TestRecords(t *testing.T) {
 			defer f.Close()
 
 			r.operator, err = r.Nodes()[0].AddOperator("operator")
-			r.must(errors.Join(err, r.Start(), r.PublishNational(t.Context()), r.PublishAll(t.Context())))
+			r.must(errors.Join(err, r.Start(), r.PublishNational(t.Context()), r.PublishAllLists(t.Context())))
 			r.injectFaultsAndCheck()
 		})
 	}
@@ -224,7 +224,7 @@ func (r *recordsTrial) replaceNode(i int) {
 		return err
 	})
 
-	r.must(errors.Join(n.Configure(), n.Start()))
+	r.must(errors.Join(n.WriteConfig(), n.Start()))
 	r.Clusters[0].Nodes[i] = n
 	defer old.Kill()
 

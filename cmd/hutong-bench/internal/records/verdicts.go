@@ -70,7 +70,7 @@ func measureVerdictTime(ctx context.Context, parent string) (float64, error) {
 	}
 	defer federation.Close()
 
-	err = federation.PublishAll(ctx)
+	err = federation.PublishAllLists(ctx)
 	for _, n := range federation.Nodes() {
 		err = errors.Join(err, federation.WaitForLists(ctx, n))
 	}

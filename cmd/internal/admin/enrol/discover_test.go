@@ -349,8 +349,8 @@ func TestDiscoverPDF(t *testing.T) {
 		Value: ofdtest.Value{Signer: office.Identity, Time: now()},
 	}).Data
 	w.writeSample("issued.pdf", file)
-	w.writeSample("saved.pdf", pdftest.Rewrite(file))
-	w.writeSample("altered.pdf", pdftest.Alter(file))
+	w.writeSample("saved.pdf", pdftest.SimulateResave(file))
+	w.writeSample("altered.pdf", pdftest.AlterPageText(file))
 	s, rows := w.discover()
 	r := w.findRow(rows, office)
 	if r.HasConsent {

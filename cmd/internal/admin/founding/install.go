@@ -80,7 +80,7 @@ func installBundle(packedBundle province.PackedBundle, dir string, node *localne
 
 	node.ConfigFile = filepath.Join(dir, config.NodeFile)
 	node.ConfigPin = packedBundle.Pin
-	if err := node.Load(); err != nil {
+	if err := node.LoadConfig(); err != nil {
 		return err
 	}
 

@@ -56,7 +56,8 @@ func TestTLCPCertificatesFollowTheNodes(t *testing.T) {
 		}
 	}
 
-	outside := trusttest.Must(os.ReadFile(tlcpcerttest.New(t).Issue(t, tlcpcert.Subject{Name: "outside"}).Certificate))
+	outsidePair := tlcpcerttest.NewCA(t).Issue(t, tlcpcert.Subject{Name: "outside"})
+	outside := trusttest.Must(os.ReadFile(outsidePair.Certificate))
 	w.writeFile("nodes/node-2/tlcp-api.pem", string(outside))
 	before := trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate))
 	trusttest.Must(0, c.RenewCertificates(protector, now.Std()))

@@ -30,8 +30,8 @@ func init() {
 	}
 }
 
-// CheckWidth fails the test for each line that is wider than the screen.
-func CheckWidth(t *testing.T, text string) {
+// AssertFitsScreen fails the test for each line that is wider than the screen.
+func AssertFitsScreen(t *testing.T, text string) {
 	t.Helper()
 	for line := range strings.Lines(text) {
 		if n := cli.DisplayWidth(strings.TrimSuffix(line, "\n")); n > cli.ScreenWidth {

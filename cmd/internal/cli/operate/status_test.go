@@ -47,7 +47,7 @@ func TestStatusFitsTheScreen(t *testing.T) {
 			},
 		},
 	})
-	clitest.CheckWidth(t, b.String())
+	clitest.AssertFitsScreen(t, b.String())
 	for _, want := range []string{
 		"led by 150000-2",
 		"99h59m",

@@ -74,8 +74,8 @@ func TestVerifyReceipt(t *testing.T) {
 
 	dir := t.TempDir()
 	err := errors.Join(
-		f.PublishAll(t.Context()),
-		nodetest.WaitUntil(t.Context(), "the folder has a head", func() (bool, error) {
+		f.PublishAllLists(t.Context()),
+		nodetest.WaitFor(t.Context(), "the folder has a head", func() (bool, error) {
 			return f.RunMirrorOnce(t.Context(), url, f.NationalLists[0].Digest, dir) == nil, nil
 		}),
 	)
@@ -110,7 +110,7 @@ func TestVerifyReceipt(t *testing.T) {
 
 	err = errors.Join(
 		f.PublishNational(t.Context()),
-		nodetest.WaitUntil(t.Context(), "the folder has the outdated list", func() (bool, error) {
+		nodetest.WaitFor(t.Context(), "the folder has the outdated list", func() (bool, error) {
 			return cli.Now() > f.NationalLists[2].NextUpdate &&
 				f.RunMirrorOnce(t.Context(), url, f.NationalLists[0].Digest, dir) == nil, nil
 		}),

@@ -55,7 +55,7 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 	}
 	var b bytes.Buffer
 	printVerdict(i18n.EN.NewPrinter(&b), v)
-	clitest.CheckWidth(t, b.String())
+	clitest.AssertFitsScreen(t, b.String())
 	for _, want := range []string{"INDETERMINATE\n", "file-status-not-stated", "presentation code", "position"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the table is missing %q:\n%s", want, b.String())

@@ -246,7 +246,7 @@ func sealedPDFs() []definition {
 				s.beginPeriod(list.Withdrawn, onDay(2))
 			}))),
 		refused("V10-pdf-altered", "The page was changed after sealing.",
-			wantInvalid("signature-invalid", showChanged(pdftest.Alter))),
+			wantInvalid("signature-invalid", showChanged(pdftest.AlterPageText))),
 		passes("V10-pdf-permanent", "The latest affirmation declares the file permanent.",
 			wantValid(showAffirmed(func(s *scenario, file trust.Subject) {
 				s.log(withExpiry(lastSecond, affirmationOf(file)))
@@ -352,7 +352,7 @@ func weakSignatures() []definition {
 	altered := func(steps func(*scenario)) func(*scenario) {
 		return func(s *scenario) {
 			steps(s)
-			s.query.Credential = pdftest.Alter(s.query.Credential)
+			s.query.Credential = pdftest.AlterPageText(s.query.Credential)
 		}
 	}
 

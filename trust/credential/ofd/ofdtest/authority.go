@@ -32,7 +32,7 @@ type T interface {
 type Identity struct {
 	Certificate *certs.Certificate
 	Key         *sm2sig.PrivateKey
-	RSAKey      *rsa.PrivateKey // instead of Key; see NewRSA
+	RSAKey      *rsa.PrivateKey // instead of Key; see NewRSAIdentity
 }
 
 // An Authority is a CA together with a signer and a seal maker that it certified.

@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
-// NewRSA creates an RSA key and a self-signed certificate with the given extended key usages. It
+// NewRSAIdentity creates an RSA key and a self-signed certificate with the given extended key usages. It
 // signs any form except FormBare.
-func NewRSA(t T, name string, bits int, usages ...x509.ExtKeyUsage) Identity {
+func NewRSAIdentity(t T, name string, bits int, usages ...x509.ExtKeyUsage) Identity {
 	t.Helper()
 	key, err := rsa.GenerateKey(rand.Reader, bits)
 	requireNoError(t, err)

@@ -85,12 +85,12 @@ func ReplaceSignature(file []byte, makeValue func(signedBytes []byte) []byte) []
 	return file
 }
 
-// Alter returns file with a different number on its page.
-func Alter(file []byte) []byte {
+// AlterPageText returns file with a different number on its page.
+func AlterPageText(file []byte) []byte {
 	return bytes.Replace(file, []byte(pdfbuild.HexUTF16(DocumentText)), []byte(pdfbuild.HexUTF16("示例证书 0002")), 1)
 }
 
-// Rewrite returns file with everything after its first line moved, as if a tool had saved it again.
-func Rewrite(file []byte) []byte {
+// SimulateResave returns file with everything after its first line moved, as if a tool had saved it again.
+func SimulateResave(file []byte) []byte {
 	return bytes.Replace(file, []byte("\n"), []byte("\n%saved again\n"), 1)
 }

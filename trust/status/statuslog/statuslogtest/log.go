@@ -49,8 +49,8 @@ func NewSide(t testing.TB, leaves [][]byte) statuslog.LogSide {
 	}
 }
 
-// Fork returns the first place where two logs differ.
-func Fork(t testing.TB, a, b [][]byte) *statuslog.Fork {
+// FindFork returns the first place where two logs differ.
+func FindFork(t testing.TB, a, b [][]byte) *statuslog.Fork {
 	t.Helper()
 	fork, err := statuslog.FindFork(NewSide(t, a), NewSide(t, b))
 	if err != nil || fork == nil {

@@ -313,7 +313,7 @@ func TestSealedPDF(t *testing.T) {
 		Value: ofdtest.Value{Signer: ofdtest.Identity{Certificate: police.Certificate, Key: police.Key}, Time: w.Now()},
 	}).Data
 	w.writeSample("issued.pdf", string(file))
-	w.writeSample("saved.pdf", string(pdftest.Rewrite(file)))
+	w.writeSample("saved.pdf", string(pdftest.SimulateResave(file)))
 	w.assertGroups(w.dryRunDraft(func(l *list.List) { findAnchor(l, "police").Formats = []string{"HT1", "PDF"} }),
 		"starts-passing passes [format-not-granted] police 1 issued.pdf",
 		"still-not-passing indeterminate [file-rewritten]  1 saved.pdf",
