@@ -2,7 +2,7 @@
 // offices run old browsers, so the same tests run in today's Chromium, Chromium 87 and Firefox,
 // chosen by the flag -browser.
 //
-// Page.Audit checks a screen for script errors, contrast, width and use by keyboard; with -pictures
+// Page.AssertNoProblems checks a screen for script errors, contrast, width and use by keyboard; with -pictures
 // DIR it also saves a screenshot. Callers have the build tag e2e or integration.
 package browsertest
 
@@ -59,7 +59,7 @@ func RequireBrowser(t testing.TB) {
 	}
 }
 
-// StartFederation calls Require, starts a federation in this process, and waits until every node has every
+// StartFederation calls RequireBrowser, starts a federation in this process, and waits until every node has every
 // trust list. It sets plan.Sockets. The nodes stop when the test ends.
 func StartFederation(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
 	t.Helper()

@@ -10,7 +10,7 @@ import (
 
 // NewMirror describes a mirror that listens on a host and port. Its data folder will be dir/name,
 // and its configuration directory dir/name-config. The caller may change the result, and then calls
-// Configure and Start. The mirror logs nothing unless its Logger is replaced.
+// WriteConfig and Start. The mirror logs nothing unless its Logger is replaced.
 func NewMirror(dir, name, listen string, pin trust.Digest, upstreams ...string) *Node {
 	return &Node{
 		Name:       name,

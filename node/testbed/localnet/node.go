@@ -31,11 +31,11 @@ import (
 type Node struct {
 	Name       string
 	ConfigFile string         // read at each Start
-	Config     config.Config  // written by Configure; paths are relative to ConfigFile
-	Client     *client.Client // set by Configure
-	HTTP       *http.Client   // set by Configure; used by Client
+	Config     config.Config  // written by WriteConfig; paths are relative to ConfigFile
+	Client     *client.Client // set by WriteConfig
+	HTTP       *http.Client   // set by WriteConfig; used by Client
 	ConfigPin  string         // the value of HUTONG_CONFIG_PIN, for a signed configuration
-	// Settings, if set, make Configure pin their key and write a document with the shared settings
+	// Settings, if set, make WriteConfig pin their key and write a document with the shared settings
 	// of Config.
 	Settings *Settings
 	// TLCP configures Client for a node whose API uses TLCP. Nil means an anonymous client that
@@ -89,7 +89,7 @@ func (n *Node) WriteConfig() error {
 	return config.Write(n.ConfigFile, text)
 }
 
-// LoadConfig takes the place of Configure for an installed bundle: it reads Config and Name from
+// LoadConfig takes the place of WriteConfig for an installed bundle: it reads Config and Name from
 // ConfigFile, and creates Client.
 func (n *Node) LoadConfig() error {
 	cfg, err := config.Load(n.ConfigFile)
