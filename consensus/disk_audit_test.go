@@ -44,7 +44,7 @@ func startAuditedCluster(t *testing.T, n int) *cluster {
 
 	f := c.world.Provinces[consensustest.ForeignProvince]
 	l := f.NextList(nil)
-	f.AppendBatch(now(), f.SignBatch(1, consensustest.Revocation("f")))
+	f.Append(now(), f.SignBatch(1, consensustest.Revocation("f")))
 	f.NextHead(now(), nil)
 	if err := m.AcceptUpdate(t.Context(), newFullUpdate(f, l)); err != nil {
 		t.Fatal(err)

@@ -110,7 +110,7 @@ func BenchmarkReceive(b *testing.B) {
 			p := w.Provinces[foreign]
 			l := p.NextList(nil)
 			for _, batch := range signBatches(p) {
-				p.AppendBatch(consensustest.StartTime, batch)
+				p.Append(consensustest.StartTime, batch)
 			}
 
 			p.NextHead(consensustest.StartTime, nil)

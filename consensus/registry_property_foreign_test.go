@@ -30,7 +30,7 @@ func (d *driver) growForeignLog(t *rapid.T) {
 
 	for range rapid.IntRange(0, 3).Draw(t, "leaves") {
 		d.foreignNumber++
-		p.AppendBatch(d.advanceClock(t, 0), d.signRandomBatch(t, p, map[string]uint64{
+		p.Append(d.advanceClock(t, 0), d.signRandomBatch(t, p, map[string]uint64{
 			consensustest.Police: d.foreignNumber,
 			consensustest.Labour: d.foreignNumber,
 		}))

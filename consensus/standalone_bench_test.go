@@ -32,7 +32,7 @@ func BenchmarkAccept(b *testing.B) {
 				events[i] = consensustest.Revocation(fmt.Sprint(n))
 			}
 
-			f.province.AppendBatch(startTime, f.province.SignBatch(f.province.Tree.Size()+1, events...))
+			f.province.Append(startTime, f.province.SignBatch(f.province.Tree.Size()+1, events...))
 		}
 
 		u := registry.Update{

@@ -77,7 +77,7 @@ func (f *mirrorFixture) assertRefused(what string, err error, want trust.Refusal
 func (f *mirrorFixture) nextUpdateRevoking(handles ...string) registry.Update {
 	for _, handle := range handles {
 		batch := f.province.SignBatch(uint64(len(f.province.Leaves)+1), consensustest.Revocation(handle))
-		f.province.AppendBatch(startTime, batch)
+		f.province.Append(startTime, batch)
 	}
 
 	return registry.Update{

@@ -133,7 +133,7 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				}
 
 				pinned := p.NextList(nil)
-				p.AppendBatch(now(), p.SignBatch(1, newSuspension("a")))
+				p.Append(now(), p.SignBatch(1, newSuspension("a")))
 				last := p.NextHead(now(), nil)
 				honest := newFullUpdate(p, pinned)
 				if seen.honest {
@@ -141,7 +141,7 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				}
 
 				forgedBatch := p.SignBatch(2, newReinstatement("a"), newSuspension("later"), newReinstatement("later"))
-				p.AppendBatch(now(), forgedBatch)
+				p.Append(now(), forgedBatch)
 				forged := p.NextList(addAttackerAnchor)
 				p.NextHead(now(), nil)
 				attacker := newFullUpdate(p, forged)

@@ -215,7 +215,7 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 		p := c.world.Provinces[foreign]
 		m := c.follower()
 		l := p.NextList(nil)
-		p.AppendBatch(now(), p.SignBatch(1, consensustest.Revocation("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
@@ -223,7 +223,7 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 
 		time.Sleep(time.Second)
 		other := p.ResetLog()
-		other.AppendBatch(now(), other.SignBatch(1, consensustest.Revocation("b")))
+		other.Append(now(), other.SignBatch(1, consensustest.Revocation("b")))
 		c.startEpoch(foreign, national.LogState{Size: 1, Root: other.Tree.Root()})
 		c.waitForReplication()
 		if got := logState(m, foreign); got.Size != 0 {

@@ -21,7 +21,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		p.AppendBatch(now(), p.SignBatch(1, consensustest.Revocation("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		first := p.NextHead(now(), nil)
 		m := c.follower()
 		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
@@ -31,8 +31,8 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		originalLeaves := p.Leaves
 		time.Sleep(time.Second)
 		p.ResetLog()
-		p.AppendBatch(now(), p.SignBatch(1, consensustest.Revocation("b")))
-		p.AppendBatch(now(), p.SignBatch(2, consensustest.Revocation("c")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revocation("c")))
 		second := p.NextHead(now(), nil)
 		proof := evidence.Proof{
 			Kind:     evidence.KindLeaves,
@@ -123,7 +123,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		p.AppendBatch(now(), p.SignBatch(1, consensustest.Revocation("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		first := p.NextHead(now(), nil)
 		conflicting := first.Head
 		conflicting.Issued++

@@ -81,7 +81,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 				})
 
 				for i := range leafCount {
-					p.AppendBatch(now(), signBatch(p, listedStatusKey, i))
+					p.Append(now(), signBatch(p, listedStatusKey, i))
 				}
 
 				p.NextHead(now(), nil)
@@ -92,7 +92,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 
 				time.Sleep(time.Second)
 				for i := range leafCount {
-					p.AppendBatch(now(), test.nextBatch(p, i))
+					p.Append(now(), test.nextBatch(p, i))
 				}
 
 				p.NextHead(now(), nil)

@@ -51,7 +51,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 				Time:      now(),
 				Events:    []statuslog.Event{consensustest.Revocation(fmt.Sprint(number))},
 			}
-			p.AppendBatch(now(), consensustest.Must(batch.Sign(lateKey)))
+			p.Append(now(), consensustest.Must(batch.Sign(lateKey)))
 		}
 
 		p.NextHead(now(), nil)
@@ -101,7 +101,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 				events = append(events, e)
 			}
 
-			p.AppendBatch(now(), p.SignBatch(number+1, events...))
+			p.Append(now(), p.SignBatch(number+1, events...))
 		}
 
 		p.NextHead(now(), nil)

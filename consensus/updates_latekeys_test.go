@@ -29,7 +29,7 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 			Time:      now(),
 			Events:    []statuslog.Event{event},
 		}
-		p.AppendBatch(now(), consensustest.Must(batch.Sign(lateKey)))
+		p.Append(now(), consensustest.Must(batch.Sign(lateKey)))
 		p.NextHead(now(), nil)
 		m := c.follower()
 		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {

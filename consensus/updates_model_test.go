@@ -83,12 +83,12 @@ func newModel(t *testing.T) *model {
 	}
 
 	one := publishList(nil)
-	p.AppendBatch(consensustest.StartTime+1, p.SignBatch(1, consensustest.Revocation("a")))
+	p.Append(consensustest.StartTime+1, p.SignBatch(1, consensustest.Revocation("a")))
 	m.roots[p.Tree.Root()] = true
 	first := p.NextHead(consensustest.StartTime+10, nil)
 	firstLog := first.Log
 	two := publishList(func(l *list.List) { l.Issued++ })
-	p.AppendBatch(consensustest.StartTime+20, p.SignBatch(2, consensustest.Revocation("b")))
+	p.Append(consensustest.StartTime+20, p.SignBatch(2, consensustest.Revocation("b")))
 	m.roots[p.Tree.Root()] = true
 	second := p.NextHead(consensustest.StartTime+20, nil)
 	addUpdate("head 1", first.Raw, one, 1, honest)

@@ -17,7 +17,7 @@ import (
 func appendRevocations(p *consensustest.Province, n int) {
 	for range n {
 		number := uint64(len(p.Leaves) + 1)
-		p.AppendBatch(now(), p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number))))
+		p.Append(now(), p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number))))
 	}
 }
 
@@ -104,7 +104,7 @@ func TestStagedLeavesStay(t *testing.T) {
 			Time:      now(),
 			Events:    []statuslog.Event{consensustest.Revocation("late")},
 		}
-		p.AppendBatch(now(), consensustest.Must(late.Sign(consensustest.Key("late"))))
+		p.Append(now(), consensustest.Must(late.Sign(consensustest.Key("late"))))
 		appendRevocations(p, 5)
 		p.NextHead(now(), nil)
 		u = newFullUpdate(p, second)
@@ -152,7 +152,7 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 			Time:      now(),
 			Events:    []statuslog.Event{consensustest.Revocation("a")},
 		}
-		p.AppendBatch(now(), consensustest.Must(batch.Sign(consensustest.Key("late"))))
+		p.Append(now(), consensustest.Must(batch.Sign(consensustest.Key("late"))))
 		p.NextHead(now(), nil)
 		m := c.leader()
 		if err := m.StageLeaves(t.Context(), newFullUpdate(p, first)); err != nil {
@@ -194,7 +194,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				time.Sleep(time.Minute)
 				for i := range 10 {
 					batch := p.SignBatch(uint64(22+i), consensustest.Revocation(fmt.Sprint(22+i)))
-					p.AppendBatch(issued+recorded, batch)
+					p.Append(issued+recorded, batch)
 				}
 
 				p.NextHead(now(), nil)

@@ -56,7 +56,7 @@ func TestAcceptUpdate(t *testing.T) {
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		event := consensustest.Revocation("a")
-		p.AppendBatch(now(), p.SignBatch(1, event))
+		p.Append(now(), p.SignBatch(1, event))
 		p.NextHead(now(), nil)
 		follower := c.follower()
 		for range 2 { // the repetition has no effect
@@ -67,7 +67,7 @@ func TestAcceptUpdate(t *testing.T) {
 
 		assertEventCount(t, follower, foreign, event, 1)
 		time.Sleep(time.Second)
-		p.AppendBatch(now(), p.SignBatch(2, consensustest.Revocation("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
 		if err := follower.AcceptUpdate(t.Context(), newUpdateFromLeaf(p, noList, 1)); err != nil {
 			t.Fatal(err)
@@ -288,7 +288,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		first := p.NextList(nil)
-		p.AppendBatch(now(), p.SignBatch(1, consensustest.Revocation("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
 		m := c.leader()
 		if err := m.AcceptUpdate(t.Context(), newFullUpdate(p, first)); err != nil {
@@ -297,7 +297,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		second := p.NextList(nil)
-		p.AppendBatch(now(), p.SignBatch(2, consensustest.Revocation("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
 		good := newUpdateFromLeaf(p, second, 1)
 		for _, tc := range cases {

@@ -92,9 +92,9 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				affirmed.Kind = statuslog.KindAffirmation
 				kept := p.SignBatch(1, consensustest.Revocation("kept"), affirmed)
 				again := p.SignBatch(2, consensustest.Revocation("again"))
-				p.AppendBatch(recordedAt, kept)
-				p.AppendBatch(recordedAt, again)
-				p.AppendBatch(
+				p.Append(recordedAt, kept)
+				p.Append(recordedAt, again)
+				p.Append(
 					recordedAt,
 					p.SignBatch(
 						3,
@@ -111,7 +111,7 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				linked.Effective = renewed.Effective - 2
 				linked.Expires = renewed.Effective - 1
 				linked.Licence = &trust.Subject{1}
-				p.AppendBatch(recordedAt, p.SignBatch(4, newReinstatement("lifted"), overruled, linked, renewed))
+				p.Append(recordedAt, p.SignBatch(4, newReinstatement("lifted"), overruled, linked, renewed))
 				acceptNextHead(p.NextList(nil))
 
 				p.ResetLog()
@@ -119,16 +119,16 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 					recordedAt++
 				}
 
-				p.AppendBatch(recordedAt, kept)
+				p.Append(recordedAt, kept)
 				c.startEpoch(foreign, national.LogState{Size: 1, Root: p.Tree.Root()})
 				if got := c.leader().View().Age(foreign, now()); got.Freshness != registry.Unavailable {
 					t.Errorf("under the old head the truncated log is %s, want unavailable", got.Freshness)
 				}
 
 				time.Sleep(time.Second)
-				p.AppendBatch(recordedAt+1, again)
-				p.AppendBatch(recordedAt+1, p.SignBatch(3, newReinstatement("disowned")))
-				p.AppendBatch(recordedAt+1, p.SignBatch(4, consensustest.Revocation("last")))
+				p.Append(recordedAt+1, again)
+				p.Append(recordedAt+1, p.SignBatch(3, newReinstatement("disowned")))
+				p.Append(recordedAt+1, p.SignBatch(4, consensustest.Revocation("last")))
 				acceptNextHead(p.NextList(func(l *list.List) {
 					l.Epoch = 2
 					l.Number = 1

@@ -80,7 +80,7 @@ func TestLongCountOfForeignLog(t *testing.T) {
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		for number := range uint64(10) {
-			p.AppendBatch(now(), p.SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))))
+			p.Append(now(), p.SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))))
 		}
 
 		for i := range trust.Time(2) {

@@ -29,7 +29,7 @@ func TestDisputes(t *testing.T) {
 			Events:    []statuslog.Event{e},
 		}
 		l := p.NextList(nil)
-		p.AppendBatch(now(), consensustest.Must(b.Sign(p.OperatorKey())))
+		p.Append(now(), consensustest.Must(b.Sign(p.OperatorKey())))
 		p.NextHead(now(), nil)
 		if _, err := m.AppendEventsOnce(t.Context(), b.Authority, "key", b.Events); err != nil {
 			t.Fatal(err)

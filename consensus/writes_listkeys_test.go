@@ -22,7 +22,7 @@ func TestDroppedListKeys(t *testing.T) {
 		c.publishInitialLists()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		p.AppendBatch(now(), p.SignBatch(1, consensustest.Revocation("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
 		if err := c.leader().AcceptUpdate(t.Context(), newFullUpdate(p, l)); err != nil {
 			t.Fatal(err)
@@ -71,7 +71,7 @@ func TestDroppedListKeys(t *testing.T) {
 
 		// Its heads are still accepted, so nothing is missing when it returns.
 		time.Sleep(time.Second)
-		p.AppendBatch(now(), p.SignBatch(2, consensustest.Revocation("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
 		if err := c.leader().AcceptUpdate(t.Context(), newUpdateFromLeaf(p, noList, 1)); err != nil {
 			t.Fatal(err)

@@ -70,7 +70,7 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 
 		next := f.Provinces["310000"].DraftList()
 		next.SubjectKeyDigest = key.Digest()
-		assertNoError(f.PublishList(ctx, next))
+		assertNoError(f.Publish(ctx, next))
 		assertNoError(nodetest.WaitFor(ctx, "a member has stored the key", func() (bool, error) {
 			_, err := os.Stat(filepath.Join(member.DataDir, "subject-keys", key.Digest().String()+".pem"))
 			return err == nil, nil

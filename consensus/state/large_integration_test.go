@@ -34,14 +34,14 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 			p := r.world.Provinces[consensustest.ForeignProvince]
 			doc := p.NextList(nil)
 			first := p.SignBatch(1, consensustest.Revocation("first"))
-			p.AppendBatch(consensustest.StartTime, first)
+			p.Append(consensustest.StartTime, first)
 			for number := range uint64(largeLeafCount) {
 				var events []statuslog.Event
 				for i := range statuslog.MaxEvents {
 					events = append(events, consensustest.Revocation(fmt.Sprint(number, " ", i)))
 				}
 
-				p.AppendBatch(consensustest.StartTime, p.SignBatch(number+2, events...))
+				p.Append(consensustest.StartTime, p.SignBatch(number+2, events...))
 			}
 
 			maxBytes := 0 // bytes written for the largest leaf
@@ -62,7 +62,7 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 					first = p.SignBatch(1, consensustest.Revocation("other"))
 				}
 
-				p.ResetLog().AppendBatch(consensustest.StartTime, first)
+				p.ResetLog().Append(consensustest.StartTime, first)
 				entry, _ := r.world.National().Province(p.Code)
 				update := &AcceptUpdate{
 					Now:        later,

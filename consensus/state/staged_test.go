@@ -16,7 +16,7 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 	for number := range uint64(3) {
 		signed := p.SignBatch(number+1, consensustest.Revocation("a"))
 		signed[len(signed)-1] ^= 1
-		p.AppendBatch(consensustest.StartTime, signed)
+		p.Append(consensustest.StartTime, signed)
 	}
 
 	entry, _ := r.world.National().Province(p.Code)
@@ -51,7 +51,7 @@ func TestLeavesStagedUnderADifferentListAreStale(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	p := r.world.Provinces[consensustest.ForeignProvince]
 	doc := p.NextList(nil)
-	p.AppendBatch(consensustest.StartTime, p.SignBatch(1, consensustest.Revocation("a")))
+	p.Append(consensustest.StartTime, p.SignBatch(1, consensustest.Revocation("a")))
 	r.apply(&StageLeaves{Now: later, Province: p.Code, ListDigest: doc.Digest, Leaves: p.Leaves})
 
 	entry, _ := r.world.National().Province(p.Code)

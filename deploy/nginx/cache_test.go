@@ -35,7 +35,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		}
 	}
 
-	must(errors.Join(f.PublishAllLists(ctx), f.WaitForLists(ctx, f.Nodes()[0])))
+	must(errors.Join(f.PublishAll(ctx), f.WaitForLists(ctx, f.Nodes()[0])))
 	police := f.Provinces["310000"].Authorities[0]
 	nginx := startNginx(t, f, "/hutong")
 	var mirrorNodes []*nodetest.Node

@@ -158,7 +158,7 @@ func assertAllLinesValid(t *testing.T, responses io.ReadCloser, lines int) {
 func TestBehindNginx(t *testing.T) {
 	f := startNodes(t, 3, config.Rate{})
 	ctx := t.Context()
-	if err := f.PublishAllLists(ctx); err != nil {
+	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
 

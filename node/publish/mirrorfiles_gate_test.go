@@ -128,7 +128,7 @@ func (f *gateFixture) appendRevocations(n int) {
 	now := trust.TimeOf(f.now())
 	from := len(f.province.Leaves)
 	for i := from; i < from+n; i++ {
-		p.AppendBatch(now, p.SignBatch(uint64(i+1), consensustest.Revocation(fmt.Sprint(i))))
+		p.Append(now, p.SignBatch(uint64(i+1), consensustest.Revocation(fmt.Sprint(i))))
 	}
 
 	f.assertNoError(f.outer.AcceptUpdate(f.t.Context(), registry.Update{

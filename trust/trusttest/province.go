@@ -96,8 +96,8 @@ func (p *Province) RecordList(envelope []byte) *list.Document {
 	return d
 }
 
-// AppendBatch adds a signed batch to the status log, as the province's cluster would.
-func (p *Province) AppendBatch(recordedAt trust.Time, rawBatch []byte) {
+// Append adds a signed batch to the status log, as the province's cluster would.
+func (p *Province) Append(recordedAt trust.Time, rawBatch []byte) {
 	leaf := statuslog.Leaf{Position: p.Tree.Size(), Recorded: recordedAt, RawBatch: rawBatch}.Marshal()
 	p.Leaves = append(p.Leaves, leaf)
 	p.Tree.Append(leaf)

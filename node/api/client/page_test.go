@@ -86,7 +86,7 @@ func TestProgramsOfThePage(t *testing.T) {
 	defer f.Close()
 
 	address := f.Nodes()[0].URL()
-	err := errors.Join(f.PublishAllLists(ctx), nodetest.WaitFor(ctx, "the folder has a head", func() (bool, error) {
+	err := errors.Join(f.PublishAll(ctx), nodetest.WaitFor(ctx, "the folder has a head", func() (bool, error) {
 		return f.RunMirrorOnce(ctx, address, f.NationalLists[0].Digest, folder) == nil, nil
 	}))
 	if err != nil {

@@ -48,7 +48,7 @@ func startCountry(t *testing.T, ctx context.Context) *country {
 	})
 	c := &country{f, t, ctx, f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[shanghai]}
 	addNamedAnchor(f.Provinces[centre], "mps", "公安部")
-	c.assertNoError(f.PublishAllLists(ctx))
+	c.assertNoError(f.PublishAll(ctx))
 	for _, code := range []trust.Province{centre, shanghai, zhejiang} {
 		c.waitForLatestList(c.observer, code)
 	}
@@ -109,7 +109,7 @@ func (c *country) publishAndExamine(change func(police *list.Anchor)) api.Countr
 		change(police)
 	}
 
-	c.assertNoError(c.PublishList(c.ctx, l))
+	c.assertNoError(c.Publish(c.ctx, l))
 	return c.waitForLatestList(c.observer, shanghai)
 }
 
@@ -225,7 +225,7 @@ func TestRemovedAnchorStaysInTheHistory(t *testing.T) {
 		p := c.Provinces[centre]
 		first := p.Lists[0].Anchors
 		addNamedAnchor(p, "fake", "浙江省公安厅")
-		c.assertNoError(c.PublishList(c.ctx, p.DraftList()))
+		c.assertNoError(c.Publish(c.ctx, p.DraftList()))
 		c.waitForLatestList(c.observer, centre)
 		c.assertNoError(c.observer.Stop())
 		for range 30 {

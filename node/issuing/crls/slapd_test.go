@@ -112,7 +112,7 @@ func (w *world) addAnchor(id string, point ...string) *certs.Certificate {
 func (w *world) publishTrustList() {
 	l := w.f.Provinces[home].DraftList()
 	l.ApprovalAbove = 1 // CRLs need no second officer
-	w.must(w.f.PublishList(w.ctx, l))
+	w.must(w.f.Publish(w.ctx, l))
 }
 
 func (w *world) follower() *nodetest.Node {

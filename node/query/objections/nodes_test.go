@@ -91,7 +91,7 @@ func TestAcrossProvinces(t *testing.T) {
 		setApprovalThreshold := func(above uint32) {
 			draft := f.Provinces[home.Province].DraftList()
 			draft.ApprovalAbove = above
-			assertNoError(f.PublishList(ctx, draft))
+			assertNoError(f.Publish(ctx, draft))
 		}
 
 		setApprovalThreshold(1) // superseding now needs a second officer

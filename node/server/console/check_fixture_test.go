@@ -69,7 +69,7 @@ func startCounter(t testing.TB) *counter {
 		}
 	}
 
-	if err := f.PublishList(t.Context(), draft); err != nil {
+	if err := f.Publish(t.Context(), draft); err != nil {
 		t.Fatal(err)
 	}
 

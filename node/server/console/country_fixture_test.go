@@ -91,7 +91,7 @@ func startCountry(t *testing.T) *country {
 		c.addAuthority(c.Provinces[sichuan], fmt.Sprintf("market-%03d", n), name, "test-driving")
 	}
 
-	if err := c.PublishAllLists(t.Context()); err != nil {
+	if err := c.PublishAll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -111,7 +111,7 @@ func (c *country) addAuthority(p *trusttest.Province, id, name, credentialType s
 // publishTrustList publishes the next trust list of p, and waits until the node has it.
 func (c *country) publishTrustList(t *testing.T, p *trusttest.Province) {
 	t.Helper()
-	if err := c.PublishList(t.Context(), p.DraftList()); err != nil {
+	if err := c.Publish(t.Context(), p.DraftList()); err != nil {
 		t.Fatal(err)
 	}
 

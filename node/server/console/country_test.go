@@ -206,7 +206,7 @@ func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
 	c.NextNational(func(l *national.List) { memberEntry(l, qinghai).NameZH = countryMarkup })
 	c.publishNational(t, guangdong)
 	c.addAuthority(c.Provinces[qinghai], "markup", countryMarkup+"<i>", "<u>type</u>")
-	if err := c.PublishList(t.Context(), c.Provinces[qinghai].DraftList()); err != nil {
+	if err := c.Publish(t.Context(), c.Provinces[qinghai].DraftList()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -239,7 +239,7 @@ func (c *country) testHistory(t *testing.T, p *browsertest.Page) {
 	next.EncryptionKey = trusttest.NewKey().Public()
 	last := slices.IndexFunc(next.Anchors, func(a list.Anchor) bool { return a.ID == "market-300" })
 	next.Anchors[last].StatusCoverage = list.Coverage{Kind: list.CoverageNone}
-	if err := c.PublishList(t.Context(), next); err != nil {
+	if err := c.Publish(t.Context(), next); err != nil {
 		t.Fatal(err)
 	}
 

@@ -150,7 +150,7 @@ func (a *archive) publishTrustList(edit func(*list.List)) {
 	a.Helper()
 	draft := a.federation.Provinces["310000"].DraftList()
 	edit(draft)
-	if err := a.federation.PublishList(a.Context(), draft); err != nil {
+	if err := a.federation.Publish(a.Context(), draft); err != nil {
 		a.Fatal(err)
 	}
 }

@@ -66,7 +66,7 @@ func TestIssue(t *testing.T) {
 		renamed.Anchors[i].Name = "上海市公安局" + issueMarkup
 	}
 
-	if err := f.PublishList(t.Context(), renamed); err != nil {
+	if err := f.Publish(t.Context(), renamed); err != nil {
 		t.Fatal(err)
 	}
 

@@ -226,7 +226,7 @@ func TestOperateAuthorities(t *testing.T) {
 	province := f.Provinces["440000"]
 	policeCode := province.Authorities[0].Code
 	province.AddAuthority(trusttest.AuthorityConfig{ID: "police-2", Code: policeCode, Types: []string{"licence"}})
-	trusttest.Must(0, f.PublishList(t.Context(), province.DraftList()))
+	trusttest.Must(0, f.Publish(t.Context(), province.DraftList()))
 	p := browsertest.Open(t, browsertest.ConsoleURL(f.Nodes()[0], "operate.html"))
 	p.SignIn(browsertest.AddToken(t, f.Nodes()[0], "engineer", ""))
 	p.WaitForText(".local dd", "3 个") // the test bed's CA is also an authority

@@ -51,7 +51,7 @@ func publishAuthorities(t *testing.T, f *nodetest.Federation, count int) {
 		}
 	}
 
-	trusttest.Must(0, f.PublishList(t.Context(), province.DraftList()))
+	trusttest.Must(0, f.Publish(t.Context(), province.DraftList()))
 }
 
 func TestOperateTasks(t *testing.T) {
@@ -135,7 +135,7 @@ func TestOperateExpiringList(t *testing.T) {
 	p, f := openTasks(t)
 	draft := f.Provinces["310000"].DraftList()
 	draft.NextUpdate = draft.Issued + 6 // the last third of its lifetime begins in four seconds
-	trusttest.Must(0, f.PublishList(t.Context(), draft))
+	trusttest.Must(0, f.Publish(t.Context(), draft))
 	refreshUntilShown(p, "tasks-list", "信任清单需要续签")
 	p.WaitForText(`[data-kind="trust-list"][data-level="urgent"] .code`, "hutong province publish")
 	p.WaitFor(`!!document.querySelector(".state .sign.no")`)

@@ -63,7 +63,7 @@ func startNodeWithFiles(t testing.TB) *nodeWithFiles {
 		}
 	}
 
-	if err := f.PublishList(t.Context(), draft); err != nil {
+	if err := f.Publish(t.Context(), draft); err != nil {
 		t.Fatal(err)
 	}
 

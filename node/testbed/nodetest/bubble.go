@@ -69,7 +69,7 @@ func StartForTest(t testing.TB, ctx context.Context, plan Plan) *Federation {
 func StartReady(t testing.TB, ctx context.Context, plan Plan) *Federation {
 	t.Helper()
 	f := StartForTest(t, ctx, plan)
-	if err := f.PublishAllLists(ctx); err != nil {
+	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
 

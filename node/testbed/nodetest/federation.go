@@ -180,9 +180,9 @@ func (f *Federation) PublishNational(ctx context.Context) error {
 	})
 }
 
-// PublishList signs a draft trust list and publishes it at the cluster of its province or of that
+// Publish signs a draft trust list and publishes it at the cluster of its province or of that
 // province's host. If the cluster accepts the list, the next draft follows it.
-func (f *Federation) PublishList(ctx context.Context, draft *list.List) error {
+func (f *Federation) Publish(ctx context.Context, draft *list.List) error {
 	province := f.Provinces[draft.Province]
 	if f.queriesEnabled && draft.EncryptionKey == nil {
 		draft.EncryptionKey = province.EncryptionKey().Public()
@@ -220,10 +220,10 @@ func (f *Federation) PublishList(ctx context.Context, draft *list.List) error {
 	return nil
 }
 
-// PublishAllLists publishes the next trust list of every province.
-func (f *Federation) PublishAllLists(ctx context.Context) error {
+// PublishAll publishes the next trust list of every province.
+func (f *Federation) PublishAll(ctx context.Context) error {
 	return localnet.Parallel(slices.Collect(maps.Values(f.Provinces)), func(p *trusttest.Province) error {
-		return f.PublishList(ctx, p.DraftList())
+		return f.Publish(ctx, p.DraftList())
 	})
 }
 

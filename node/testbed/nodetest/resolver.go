@@ -98,7 +98,7 @@ func (f *Federation) PublishResolvers(ctx context.Context, resolvers ...*Resolve
 	for _, r := range resolvers {
 		l := f.Provinces[r.Province].DraftList()
 		l.Codes = []pattern.Pattern{r.Pattern}
-		if err := f.PublishList(ctx, l); err != nil {
+		if err := f.Publish(ctx, l); err != nil {
 			return err
 		}
 	}

@@ -193,7 +193,7 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 			province := f.Provinces[code]
 			l := province.DraftList()
 			l.Anchors = g.anchors(code, subjectOf(t, code))
-			if err := f.PublishList(ctx, l); err != nil {
+			if err := f.Publish(ctx, l); err != nil {
 				t.Fatalf("a list with %d foreign certificates is taken, so that the rest counts: %v",
 					len(g.foreign), err)
 			}

@@ -68,7 +68,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	n := f.Clusters[0].Nodes[0]
 	otherNode := f.Clusters[1].Nodes[0]
 	token := f.Requesters[home].Token
-	must(f.PublishAllLists(ctx))
+	must(f.PublishAll(ctx))
 	must(f.WaitForLists(ctx, n))
 	must(f.WaitForLists(ctx, otherNode))
 	const (

@@ -89,7 +89,7 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 
 		cfg := configureDataDir(good)
 		trusttest.Must(node.Check(cfg))
-		trusttest.Must(0, errors.Join(n.Start(), f.PublishNational(ctx), f.PublishAllLists(ctx)))
+		trusttest.Must(0, errors.Join(n.Start(), f.PublishNational(ctx), f.PublishAll(ctx)))
 		var backup bytes.Buffer
 		trusttest.Must(n.Client.Snapshot(ctx, trusttest.Must(n.AddOperator("operator")), &backup))
 		trusttest.Must(0, n.Stop())

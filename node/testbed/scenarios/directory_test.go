@@ -58,7 +58,7 @@ func testRecoveryFromDirectory(t *testing.T, newEpoch bool) {
 		homeNode := f.Clusters[0].Nodes[0]
 		police := f.Provinces[home].Authorities[0]
 		token := trusttest.Must(homeNode.AddOperator("operator"))
-		must(f.PublishAllLists(ctx), f.WaitForLists(ctx, homeNode), f.Clusters[1].Nodes[0].Stop())
+		must(f.PublishAll(ctx), f.WaitForLists(ctx, homeNode), f.Clusters[1].Nodes[0].Stop())
 		var backup bytes.Buffer
 		trusttest.Must(homeNode.Client.Snapshot(ctx, token, &backup))
 		code, handle := police.Issue()
@@ -118,7 +118,7 @@ func testRecoveryFromDirectory(t *testing.T, newEpoch bool) {
 			first.Epoch = 2
 			first.Number = 1
 			first.Previous = trust.Digest{}
-			must(f.PublishList(ctx, first))
+			must(f.Publish(ctx, first))
 		}
 
 		must(nodetest.WaitForReady(ctx, homeNode))

@@ -52,7 +52,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			}
 		}
 
-		must(f.PublishAllLists(ctx))
+		must(f.PublishAll(ctx))
 		must(f.WaitForLists(ctx, otherNode))
 		text, handle := police.Issue()
 		pushAndWaitForResult := func(number uint64, s statuslog.Status, result verdict.Result) {
@@ -103,7 +103,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		i := slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == "police" })
 		l.Anchors[i].StatusKeys = []list.StatusKey{{Key: police.StatusKey.Public(), From: 1}}
 
-		must(f.PublishList(ctx, l))
+		must(f.Publish(ctx, l))
 		assertInDoubtEverywhere()
 		pushAndWaitForResult(1, statuslog.StatusValid, verdict.Valid)
 		waitForDoubtAlarm(absent)

@@ -23,7 +23,7 @@ func TestTwoProvinces(t *testing.T) {
 	}
 	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
 		f.Provinces["440000"].AddAuthority(police)
-		if err := f.PublishList(ctx, f.Provinces["440000"].DraftList()); err != nil {
+		if err := f.Publish(ctx, f.Provinces["440000"].DraftList()); err != nil {
 			t.Fatal(err)
 		}
 

@@ -529,7 +529,7 @@ func TestIssuerWithdrawn(t *testing.T) {
 		}
 
 		l.Anchors = slices.Insert(l.Anchors, 1, greedy) // after ca
-		if err := p.PublishList(ctx, l); err != nil {
+		if err := p.Publish(ctx, l); err != nil {
 			t.Fatal(err)
 		}
 
@@ -589,14 +589,14 @@ func TestSubjectsDecide(t *testing.T) {
 		l.Anchors[0].CredentialTypes = []string{licence}
 		l.Anchors[0].Formats = []string{qrcode.FormatHT1}
 		l.Anchors[0].Subjects = []string{"MA0000002"}
-		if err := p.PublishList(ctx, l); err != nil {
+		if err := p.Publish(ctx, l); err != nil {
 			t.Fatal(err)
 		}
 
 		waitForVerdict(t, ctx, p.otherNode, text, verdict.Indeterminate, verdict.IssuerNotEnrolled)
 		l = p.homeProvince.DraftList()
 		l.Anchors[0].Subjects = []string{"MA0000002", subject}
-		if err := p.PublishList(ctx, l); err != nil {
+		if err := p.Publish(ctx, l); err != nil {
 			t.Fatal(err)
 		}
 

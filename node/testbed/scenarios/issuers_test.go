@@ -52,7 +52,7 @@ func (w twoIssuers) publishTrustList(change func(*list.List)) {
 	w.Helper()
 	l := w.f.Provinces[home].DraftList()
 	change(l)
-	if err := errors.Join(w.f.PublishList(w.ctx, l), w.f.WaitForLists(w.ctx, w.node)); err != nil {
+	if err := errors.Join(w.f.Publish(w.ctx, l), w.f.WaitForLists(w.ctx, w.node)); err != nil {
 		w.Fatal(err)
 	}
 }

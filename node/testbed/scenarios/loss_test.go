@@ -96,7 +96,7 @@ func startLossScenario(ctx context.Context, t *testing.T, watchCtx context.Conte
 		},
 		{Province: elsewhere}, {Province: "440000"},
 	}})
-	if err := f.PublishAllLists(ctx); err != nil {
+	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
 

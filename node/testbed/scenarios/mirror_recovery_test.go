@@ -75,7 +75,7 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		w := startNodeWithMirrorAndBackup(t, ctx)
 		good, _ := w.police.Issue()
 		next := w.NextNational(nil)
-		w.must(errors.Join(w.PublishNational(ctx), w.PublishAllLists(ctx)))
+		w.must(errors.Join(w.PublishNational(ctx), w.PublishAll(ctx)))
 		lost := []string{w.issueAndRevoke(), w.issueAndRevoke(), w.issueAndRevoke()} // two subtrees
 		w.waitForFinding(w.mirror, lost[2], verdict.CredentialRevoked)
 

@@ -147,7 +147,7 @@ func TestSecondOfficerApproves(t *testing.T) {
 		}
 		draft := f.Provinces[home].DraftList()
 		draft.ApprovalAbove = 100
-		if err := cmp.Or(f.PublishList(ctx, draft), f.PublishAllLists(ctx)); err != nil {
+		if err := cmp.Or(f.Publish(ctx, draft), f.PublishAll(ctx)); err != nil {
 			t.Fatal(err)
 		}
 

@@ -140,7 +140,7 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 			}, {Province: elsewhere}},
 		})
 
-		trusttest.Must(0, f.PublishAllLists(ctx))
+		trusttest.Must(0, f.PublishAll(ctx))
 		l := &lossScenario{t: t, f: f}
 		nodes := f.Clusters[0].Nodes
 		store := f.Stores[home]

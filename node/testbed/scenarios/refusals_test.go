@@ -264,7 +264,7 @@ func TestListsRefused(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startTwoProvinces(t, ctx, oneNode)
-		if err := p.PublishList(ctx, p.homeProvince.DraftList()); err != nil { // number 2, so that there is a lower one
+		if err := p.Publish(ctx, p.homeProvince.DraftList()); err != nil { // number 2, so that there is a lower one
 			t.Fatal(err)
 		}
 

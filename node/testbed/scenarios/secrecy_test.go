@@ -121,7 +121,7 @@ func TestStrayCodes(t *testing.T) {
 		}
 
 		f := nodetest.StartForTest(t, ctx, plan)
-		if err := f.PublishAllLists(ctx); err != nil {
+		if err := f.PublishAll(ctx); err != nil {
 			t.Fatal(err)
 		}
 

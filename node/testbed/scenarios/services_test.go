@@ -35,7 +35,7 @@ func TestServicesInACluster(t *testing.T) {
 				{Province: elsewhere},
 			},
 		})
-		must(f.PublishAllLists(ctx))
+		must(f.PublishAll(ctx))
 		nodes := f.Clusters[0].Nodes
 		otherNode := f.Clusters[1].Nodes[0]
 		store := f.Stores[home]

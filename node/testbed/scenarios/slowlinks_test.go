@@ -100,7 +100,7 @@ func TestPublicationOverSlowLink(t *testing.T) {
 			}
 
 			sentBefore, _ := publisher.Host.Traffic()
-			if err := f.PublishList(ctx, province.DraftList()); err != nil {
+			if err := f.Publish(ctx, province.DraftList()); err != nil {
 				t.Fatal(err)
 			}
 

@@ -29,7 +29,7 @@ func TestRefusedHeadIsAProblemAtEveryNode(t *testing.T) {
 		police := f.Provinces[home].Authorities[0]
 		for _, refusal := range []error{trust.Refuse(trust.Equivocation, "run hutong backup restore"), nil} {
 			f.RefuseHeads(refusal)
-			if err := f.PublishList(ctx, f.Provinces[home].DraftList()); err != nil {
+			if err := f.Publish(ctx, f.Provinces[home].DraftList()); err != nil {
 				t.Fatal(err)
 			}
 

@@ -81,7 +81,7 @@ func TestEncryptingACluster(t *testing.T) {
 				trusttest.Must(first.AddToken(access.Principal{Name: name, Authority: police.Code})),
 			},
 		}
-		must(f.PublishAllLists(ctx))
+		must(f.PublishAll(ctx))
 		o.li.waitFor("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
 		code, handle := police.Issue()
 		var h api.History

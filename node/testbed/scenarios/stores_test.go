@@ -94,7 +94,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 			}, {Province: elsewhere}},
 		})
 
-		must(f.PublishAllLists(ctx))
+		must(f.PublishAll(ctx))
 		homeNode := f.Nodes()[0]
 		otherNode := f.Nodes()[1]
 		s := f.Stores[home]
@@ -224,7 +224,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 			return a.Outcome == query.NotFound, err
 		}
 
-		err := errors.Join(f.PublishAllLists(ctx), nodetest.WaitFor(ctx, "the home answers", func() (bool, error) {
+		err := errors.Join(f.PublishAll(ctx), nodetest.WaitFor(ctx, "the home answers", func() (bool, error) {
 			return isAnswered("alone")
 		}))
 		if err != nil {

@@ -46,7 +46,7 @@ func TestRefusalsBecomeATask(t *testing.T) {
 
 		province.AddAuthority(trusttest.AuthorityConfig{ID: "police-1", Code: police.Code, Types: types})
 		province.NewAnchors[len(province.NewAnchors)-1].Name = "公安局"
-		trusttest.Must(0, f.PublishList(ctx, province.DraftList()))
+		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
 		time.Sleep(5 * time.Second) // for the list to reach every node
 
 		intact := signAs("公安局")
@@ -94,11 +94,11 @@ func TestRefusalsBecomeATask(t *testing.T) {
 		}
 
 		province.AddAuthority(trusttest.AuthorityConfig{ID: "health-2", Code: health.Code, Types: types})
-		trusttest.Must(0, f.PublishList(ctx, province.DraftList()))
+		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
 		assertTask("refusals", present)
 
 		province.AddAuthority(trusttest.AuthorityConfig{ID: "police-2", Code: police.Code, Types: types})
-		trusttest.Must(0, f.PublishList(ctx, province.DraftList()))
+		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
 		assertTask("refusals", absent)
 		assertTask("unknown", absent)
 

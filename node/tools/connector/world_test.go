@@ -72,7 +72,7 @@ func startWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 		}
 	}
 
-	must(client.RetryWhileBusy(t.Context(), func() (int, error) { return 0, f.PublishList(t.Context(), l) }))
+	must(client.RetryWhileBusy(t.Context(), func() (int, error) { return 0, f.Publish(t.Context(), l) }))
 	return &world{Federation: f, node: f.Nodes()[0].Client}
 }
 

@@ -82,7 +82,7 @@ func createAgedProvince(ctx context.Context, dir string, log AgedLog, progress f
 		province.AddAuthority(g)
 	}
 
-	err = errors.Join(federation.PublishAllLists(ctx), federation.Close())
+	err = errors.Join(federation.PublishAll(ctx), federation.Close())
 	if err != nil {
 		return err
 	}

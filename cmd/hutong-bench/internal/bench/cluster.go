@@ -68,7 +68,7 @@ func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.
 				return err
 			}
 
-			if err = f.PublishAllLists(ctx); err == nil {
+			if err = f.PublishAll(ctx); err == nil {
 				err = use(f)
 			}
 

@@ -125,7 +125,7 @@ func (c *country) publishProvince(i int, firstHandle uint64, eventCount int) err
 	province := c.otherProvinces[i]
 	for offset := 0; offset < eventCount; offset += smallBatchSize {
 		a := province.Authorities[len(province.Leaves)%len(province.Authorities)]
-		province.AppendBatch(
+		province.Append(
 			now(),
 			a.NextBatch(newRevocations(firstHandle+uint64(offset), min(smallBatchSize, eventCount-offset))...),
 		)

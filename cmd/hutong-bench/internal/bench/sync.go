@@ -157,7 +157,7 @@ func (s *syncRun) requireHeartbeats(ctx context.Context) error {
 	a := &draft.Anchors[slices.IndexFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == s.authority.ID })]
 	a.StatusCoverage.Interval = 3600
 	a.Formats = append(slices.Clip(a.Formats), pdf.Format)
-	return s.PublishList(ctx, draft)
+	return s.Publish(ctx, draft)
 }
 
 func (s *syncRun) licenceID(n int) string {

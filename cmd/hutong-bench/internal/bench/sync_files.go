@@ -91,7 +91,7 @@ func (s *syncRun) measureAffirm(ctx context.Context, archiveDir string) error {
 	sharedAnchor.Authority = secondAuthority.Code
 	sharedAnchor.StatusCoverage.Interval = 0
 	draft.Anchors = append(draft.Anchors, sharedAnchor)
-	if err := s.PublishList(ctx, draft); err != nil {
+	if err := s.Publish(ctx, draft); err != nil {
 		return err
 	}
 

@@ -126,7 +126,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		}
 	}
 
-	for _, step := range []func(context.Context) error{c.PublishNational, c.PublishAllLists, c.waitReady} {
+	for _, step := range []func(context.Context) error{c.PublishNational, c.PublishAll, c.waitReady} {
 		if err := step(ctx); err != nil {
 			return err
 		}

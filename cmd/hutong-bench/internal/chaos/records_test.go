@@ -95,7 +95,7 @@ func TestRecords(t *testing.T) {
 			defer f.Close()
 
 			r.operator, err = r.Nodes()[0].AddOperator("operator")
-			r.must(errors.Join(err, r.Start(), r.PublishNational(t.Context()), r.PublishAllLists(t.Context())))
+			r.must(errors.Join(err, r.Start(), r.PublishNational(t.Context()), r.PublishAll(t.Context())))
 			r.injectFaultsAndCheck()
 		})
 	}

@@ -70,7 +70,7 @@ func measureVerdictTime(ctx context.Context, parent string) (float64, error) {
 	}
 	defer federation.Close()
 
-	err = federation.PublishAllLists(ctx)
+	err = federation.PublishAll(ctx)
 	for _, n := range federation.Nodes() {
 		err = errors.Join(err, federation.WaitForLists(ctx, n))
 	}

@@ -26,7 +26,7 @@ func TestSeveralAddresses(t *testing.T) {
 		Clusters:   []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
 	}))
 	t.Cleanup(func() { _ = f.Close() })
-	if err := errors.Join(f.PublishAllLists(t.Context()), f.WaitForLists(t.Context(), f.Nodes()[0])); err != nil {
+	if err := errors.Join(f.PublishAll(t.Context()), f.WaitForLists(t.Context(), f.Nodes()[0])); err != nil {
 		t.Fatal(err)
 	}
 

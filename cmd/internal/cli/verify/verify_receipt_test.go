@@ -74,7 +74,7 @@ func TestVerifyReceipt(t *testing.T) {
 
 	dir := t.TempDir()
 	err := errors.Join(
-		f.PublishAllLists(t.Context()),
+		f.PublishAll(t.Context()),
 		nodetest.WaitFor(t.Context(), "the folder has a head", func() (bool, error) {
 			return f.RunMirrorOnce(t.Context(), url, f.NationalLists[0].Digest, dir) == nil, nil
 		}),

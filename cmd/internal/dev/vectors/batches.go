@@ -76,7 +76,7 @@ func extraEvent(f cborFields) func(*batchDraft) {
 // edits change that.
 func (w *world) offerEditedBatch(expect trust.RefusalCode, edits []func(*batchDraft)) {
 	w.offerDefaults()
-	w.AppendBatch(
+	w.Append(
 		w.clock,
 		signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.StatusKey(), func(b *batchDraft) {
 			for _, edit := range edits {
@@ -230,7 +230,7 @@ func eventRules() []definition {
 func reservedBatch(expect trust.RefusalCode, authority string, isOperator bool, f cborFields) func(*world) {
 	return func(w *world) {
 		w.offerDefaults()
-		w.AppendBatch(
+		w.Append(
 			w.clock,
 			signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.OperatorKey(), func(b *batchDraft) {
 				cborFields{batchAuthority: authority, batchOperator: isOperator}.applyTo(b.payload)

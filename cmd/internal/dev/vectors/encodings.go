@@ -159,7 +159,7 @@ func addressForms() []definition {
 func firstBatch(code trust.RefusalCode, name, description string, f func(*batchDraft)) definition {
 	return defineCase(code, name, description, func(w *world) {
 		w.offerNational(accepted)
-		w.AppendBatch(start, signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.StatusKey(), f))
+		w.Append(start, signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.StatusKey(), f))
 		w.offerHead(code)
 		if code == accepted {
 			w.wantStatus("revoked", start, "fresh")

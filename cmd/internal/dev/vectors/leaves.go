@@ -26,12 +26,12 @@ func (p *province) logWithKey(k *sm2sig.PrivateKey, edit func(*statuslog.Batch),
 		edit(b)
 	}
 
-	p.AppendBatch(p.w.clock, must(b.Sign(k)))
+	p.Append(p.w.clock, must(b.Sign(k)))
 }
 
 // logBy appends the next batch of an additional authority.
 func (p *province) logBy(a *trusttest.Authority, events ...statuslog.Event) {
-	p.AppendBatch(p.w.clock, a.NextBatch(events...))
+	p.Append(p.w.clock, a.NextBatch(events...))
 }
 
 // logFromCRLs appends a batch of the reserved authority for CRLs.
@@ -122,7 +122,7 @@ func leafForms() []definition {
 			"The second leaf contains no batch, so the first is not accepted either.",
 			wantCode(trust.Malformed, func(w *world) {
 				w.log(revocation)
-				w.AppendBatch(w.clock, []byte("no batch"))
+				w.Append(w.clock, []byte("no batch"))
 			}),
 		),
 		refused("L1-same-position", "Two leaves have the same position.", wantCode(trust.Malformed, func(w *world) {
@@ -277,7 +277,7 @@ func leafSigners() []definition {
 // logForged appends a batch whose kid names the status key, but which a different key has signed.
 func (p *province) logForged(e statuslog.Event) {
 	id := p.StatusKey().Public().ID()
-	p.AppendBatch(p.w.clock, signBatch(p.draftBatch(e), key("stranger"), headerHas(cborFields{4: id[:]})))
+	p.Append(p.w.clock, signBatch(p.draftBatch(e), key("stranger"), headerHas(cborFields{4: id[:]})))
 }
 
 func keySpans() []definition {

@@ -163,7 +163,7 @@ func (p *province) draftBatch(events ...statuslog.Event) *statuslog.Batch {
 
 // log appends the first authority's next batch to the status log.
 func (p *province) log(events ...statuslog.Event) {
-	p.AppendBatch(p.w.clock, must(p.draftBatch(events...).Sign(p.StatusKey())))
+	p.Append(p.w.clock, must(p.draftBatch(events...).Sign(p.StatusKey())))
 }
 
 // appendLeaf appends arbitrary bytes to the status log.
