@@ -6,6 +6,7 @@ linters:
   default: none
   enable:
     - govet
+    - errcheck
     - staticcheck
     - unused
     - ineffassign
@@ -13,6 +14,8 @@ linters:
     - lll # line width
     - wsl_v5 # blank lines
   settings:
+    errcheck:
+      exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln] # reports, prompts and buffers
     lll:
       line-length: 120
       tab-width: 4
@@ -26,6 +29,12 @@ linters:
       require-specific: true
   exclusions:
     rules:
+      # These statements cannot assign a result. Code that writes a file must check Close without defer.
+      - linters: [errcheck]
+        source: '^\s*(defer|go) '
+      # Tests provoke errors on purpose, for example by writing to a peer that hangs up.
+      - linters: [errcheck]
+        path: _test\.go
       # A long string stays in one piece, so that a search for a message finds it.
       - linters: [lll]
         source: '^([^"`]|"([^"\\]|\\.)*"|`[^`]*`)*("([^"\\]|\\.){50,}"|`[^`]{50,})'

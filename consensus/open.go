@@ -33,7 +33,7 @@ func Open(cfg Config) (*Registry, error) {
 	}
 
 	if err := startRegistry(r); err != nil {
-		r.Close()
+		_ = r.Close()
 		return fail(err)
 	}
 
@@ -49,12 +49,12 @@ func newRegistry(cfg Config) (*Registry, error) {
 
 	rep := replica.New(cfg)
 	if err := rep.Open(dir); err != nil {
-		rep.Close(nil)
+		_ = rep.Close(nil)
 		return nil, err
 	}
 
 	if err := rep.CheckLog(); err != nil {
-		rep.Close(nil)
+		_ = rep.Close(nil)
 		return nil, err
 	}
 

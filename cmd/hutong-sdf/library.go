@@ -134,7 +134,7 @@ func openSession(libraryPath string, pin []byte, useShortDecrypt bool) (*session
 	}
 
 	if err := s.lib.openSession(s.device, &s.handle).asError("SDF_OpenSession"); err != nil {
-		s.lib.closeDevice(s.device)
+		_ = s.lib.closeDevice(s.device)
 		return nil, err
 	}
 
@@ -143,11 +143,11 @@ func openSession(libraryPath string, pin []byte, useShortDecrypt bool) (*session
 
 func (s *session) close() {
 	for _, index := range s.unlockedKeyIndexes {
-		s.lib.releaseAccessRight(s.handle, index)
+		_ = s.lib.releaseAccessRight(s.handle, index)
 	}
 
-	s.lib.closeSession(s.handle)
-	s.lib.closeDevice(s.device)
+	_ = s.lib.closeSession(s.handle)
+	_ = s.lib.closeDevice(s.device)
 }
 
 var errMalformedRequest = errors.New("malformed request")

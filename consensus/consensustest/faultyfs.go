@@ -81,7 +81,7 @@ func (fs *FaultyFS) openFile(kind, path string, open func() (vfs.File, error)) (
 	})
 	if err != nil {
 		if f != nil {
-			f.Close()
+			_ = f.Close()
 		}
 
 		return nil, err

@@ -87,7 +87,7 @@ func (r *Registry) importTruncatedEvents(ctx context.Context, province trust.Pro
 
 	tx := r.ReadTx()
 	isStored, err := report.IsStored(tx.StoreReader())
-	tx.Close()
+	_ = tx.Close()
 	if err != nil {
 		return err
 	}

@@ -102,7 +102,7 @@ func (r *Registry) runAudit(ctx context.Context) {
 		Logger:        r.cfg.Logger,
 	})
 	if err := auditor.Run(ctx); err != nil {
-		r.stop(disk.NewCorruptionError(r.cfg.dataDir(), fmt.Errorf("state verification failed: %w", err)))
+		_ = r.stop(disk.NewCorruptionError(r.cfg.dataDir(), fmt.Errorf("state verification failed: %w", err)))
 	}
 }
 
@@ -115,7 +115,7 @@ func (r *Registry) recordChecksums() {
 	}
 
 	if err := r.store.Load().Sync(); err != nil && !disk.IsFull(err) {
-		r.stop(err)
+		_ = r.stop(err)
 	}
 }
 
@@ -186,7 +186,7 @@ func (r *Registry) stop(err error) error {
 // exitOnDiskFailure exits the process, because only a restart shows which writes reached the disk.
 func (r *Registry) exitOnDiskFailure(err error) {
 	stopErr := toStopError(err)
-	r.stop(err)
+	_ = r.stop(err)
 	r.cfg.Logger.Error("stopping the mirror", "error", stopErr)
 	r.cfg.Exit(stopErr.Code)
 }

@@ -60,7 +60,7 @@ func Open(cfg Config) (*Registry, error) {
 	err := r.open()
 	r.mu.Unlock()
 	if err != nil {
-		r.Close()
+		_ = r.Close()
 		return nil, fmt.Errorf("opening the mirror's registry: %w", withMirrorRemedy(err))
 	}
 
@@ -77,7 +77,7 @@ func OpenReadOnly(dir string, cfg Config) (*Registry, error) {
 	cfg.Dir = dir
 	r := newRegistry(cfg)
 	if err := r.openReadOnly(); err != nil {
-		r.Close()
+		_ = r.Close()
 		return nil, fmt.Errorf("reading the mirror's folder %s: %w", dir, withMirrorRemedy(err))
 	}
 

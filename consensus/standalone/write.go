@@ -40,7 +40,7 @@ func (p directProposer) VerifyAndCommit(
 
 		tx := p.registry.ReadTx()
 		command, err := verify(tx)
-		tx.Close()
+		_ = tx.Close()
 		if err != nil {
 			return state.Reply{}, err
 		}

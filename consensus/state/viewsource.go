@@ -110,7 +110,7 @@ func (s *ViewSource) WaitUntil(ctx context.Context, condition func(*registry.Vie
 	for {
 		changedCh := s.Changed()
 		tx := s.ReadTx()
-		tx.Close()
+		_ = tx.Close()
 		if condition(tx.View) {
 			return nil
 		}

@@ -232,7 +232,7 @@ func (p *CallPort) ServeConn(conn net.Conn, callerID string) error {
 
 	p.mu.Unlock()
 	if !quota.conns.TryAcquire(1) {
-		conn.Close()
+		_ = conn.Close()
 		return fmt.Errorf("%s has reached the limit of %d connections for calls", callerID, maxCallerConns)
 	}
 
@@ -246,7 +246,7 @@ func (p *CallPort) ServeConn(conn net.Conn, callerID string) error {
 	case p.listener.connCh <- c:
 		return nil
 	case <-p.listener.closedCh:
-		c.Close()
+		_ = c.Close()
 		return net.ErrClosed
 	}
 }

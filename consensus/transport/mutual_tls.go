@@ -74,12 +74,12 @@ func (m *mutualTLSLayer) Dial(ctx context.Context, addr raft.ServerAddress) (net
 		return nil
 	})
 	if err != nil {
-		rawConn.Close()
+		_ = rawConn.Close()
 		return nil, fmt.Errorf("connecting to %s: %w", expectedID, err)
 	}
 
 	if err := conn.HandshakeContext(ctx); err != nil {
-		rawConn.Close()
+		_ = rawConn.Close()
 		return nil, fmt.Errorf("connecting to %s: %w", expectedID, err)
 	}
 

@@ -155,7 +155,8 @@ func (p *Port) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, e
 		return nil, err
 	}
 
-	return &outboundConn{Conn: conn, stopCloseOnDisconnect: context.AfterFunc(p.dialCtx, func() { conn.Close() })}, nil
+	closeConn := func() { _ = conn.Close() }
+	return &outboundConn{Conn: conn, stopCloseOnDisconnect: context.AfterFunc(p.dialCtx, closeConn)}, nil
 }
 
 // Disconnect closes all dialed connections, including those that are still being opened or are

@@ -100,7 +100,7 @@ func (r *confirmationRelay) AwaitPublished(ctx context.Context, receipt consensu
 func (r *confirmationRelay) isPublished(ctx context.Context, receipt consensus.Receipt) (bool, error) {
 	tx := r.host.Registry.ReadTx()
 	localProvince := tx.View.Provinces[tx.View.LocalProvince]
-	tx.Close()
+	_ = tx.Close()
 	if localProvince == nil || localProvince.Log.Size <= receipt.LeafIndex {
 		return false, consensus.ErrBusy // this node has not applied the leaf yet
 	}

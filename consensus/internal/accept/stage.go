@@ -63,7 +63,7 @@ func (v *Verifier) dropStagedLeaves(ctx context.Context, update *parsedUpdate) e
 		}
 
 		tx := v.cfg.Source.ReadTx()
-		tx.Close()
+		_ = tx.Close()
 		if p := tx.View.Provinces[update.Province]; p == nil || p.StagedLog.Size == 0 {
 			return nil
 		}
@@ -98,7 +98,7 @@ func (v *Verifier) stageChunks(ctx context.Context, update *parsedUpdate, firstI
 			tx := v.cfg.Source.ReadTx()
 			command, err := v.verifyChunk(tx, update, nextIndex, chunk)
 			nextIndex += uint64(len(chunk))
-			tx.Close()
+			_ = tx.Close()
 			select {
 			case resultCh <- verifyResult{command, err}:
 			case <-verifyCtx.Done():

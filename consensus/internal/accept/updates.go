@@ -419,12 +419,12 @@ func (v *Verifier) stageExcessLeaves(ctx context.Context, update *parsedUpdate) 
 	province := tx.View.Provinces[update.Province]
 	isNothingStaged := province != nil && province.StagedLog.Size == 0
 	if isNothingStaged && len(splitBySize(update.Leaves, maxStageBytes)) <= 1 {
-		tx.Close()
+		_ = tx.Close()
 		return nil
 	}
 
 	tail, err := newLogTail(tx, update.Update, update.head)
-	tx.Close()
+	_ = tx.Close()
 	if err != nil {
 		return nil // the following write reports the error, after making sure that this node is not just behind
 	}

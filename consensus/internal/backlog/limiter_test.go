@@ -22,10 +22,9 @@ type (
 	eventCount  = int
 )
 
-const (
-	unnumbered    batchNumber = 0
-	provinceCount             = 32
-)
+const unnumbered batchNumber = 0
+
+const provinceCount = 32
 
 // A fixture is a limiter in front of a log. The test decides when its 32 provinces confirm leaves.
 type fixture struct {

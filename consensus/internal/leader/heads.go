@@ -278,7 +278,7 @@ func (s *headSigner) signHead(ctx context.Context, key *sm2sig.PrivateKey) error
 	tx := s.replica.StateSource().ReadTx()
 	payload, err := s.pendingPayload(tx)
 	payloadIndex := tx.View.AppliedIndex
-	tx.Close()
+	_ = tx.Close()
 	if err != nil {
 		return err
 	}

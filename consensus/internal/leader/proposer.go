@@ -73,7 +73,7 @@ func (p *Proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadT
 
 		tx := p.replica.StateSource().ReadTx()
 		command, err := verify(tx)
-		tx.Close()
+		_ = tx.Close()
 		if err != nil && !caughtUp {
 			if barrierErr := p.replica.Barrier(ctx); barrierErr != nil {
 				return state.Reply{}, fmt.Errorf("%w (this node, which may be behind, would have rejected the write: %v)",

@@ -195,7 +195,7 @@ func (n *Network) connect(addr raft.ServerAddress, purpose connPurpose, timeout 
 	}
 
 	if res.Status != statusAccepted {
-		conn.Close()
+		_ = conn.Close()
 		return nil, fmt.Errorf("connecting to %s: %s", addr, res.Text)
 	}
 
@@ -223,11 +223,11 @@ func (n *Network) dialAndHandshake(
 
 	defer func() {
 		if err != nil || purpose == purposeCheck {
-			conn.Close()
+			_ = conn.Close()
 		}
 	}()
 
-	conn.SetDeadline(time.Now().Add(timeout))
+	_ = conn.SetDeadline(time.Now().Add(timeout))
 	localHello := n.newHello(purpose)
 	startSequence := n.processTracker.currentSequence()
 	err = roundTrip(conn, localHello, &remote)
@@ -256,7 +256,7 @@ func (n *Network) dialAndHandshake(
 func (n *Network) acceptHandshake(conn net.Conn) (hello, error) {
 	defer n.pendingConns.remove(conn)
 
-	conn.SetDeadline(time.Now().Add(transport.StepTimeout))
+	_ = conn.SetDeadline(time.Now().Add(transport.StepTimeout))
 	remote, err := readHello(conn)
 	if err != nil {
 		return remote, err

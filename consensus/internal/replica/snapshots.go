@@ -122,7 +122,7 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	header := checkpoint.Header()
 	meta, err := newSnapshotMeta(header.Index, header.Term, header.Size, checkpoint.Load(raftConfigurationKey))
 	if err != nil {
-		checkpoint.Remove()
+		_ = checkpoint.Remove()
 		return nil, nil, err
 	}
 
@@ -187,7 +187,7 @@ type localSnapshot struct{ snapshots *SnapshotStore }
 // log next.
 func (s localSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.snapshots.syncState(); err != nil {
-		sink.Cancel()
+		_ = sink.Cancel()
 		return s.snapshots.supervisor.ExitIfDiskError(err)
 	}
 

@@ -28,7 +28,7 @@ func (a *Auditor) auditLog(ctx context.Context, province trust.Province, onProgr
 		}
 
 		done, err := a.auditChunk(ctx, v, province)
-		v.Close()
+		_ = v.Close()
 		if err != nil {
 			return err
 		}

@@ -141,7 +141,7 @@ func (e *encryptedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error
 
 	plaintext, err := e.db.openPlaintext(f, path)
 	if err != nil {
-		f.Close()
+		_ = f.Close()
 		return nil, wrapCorruption(path, err)
 	}
 

@@ -80,7 +80,7 @@ func openLog(path string, syncWrites bool) (*Log, error) {
 	}
 
 	if err := l.load(); err != nil {
-		l.bolt.Close()
+		_ = l.bolt.Close()
 		return nil, err
 	}
 

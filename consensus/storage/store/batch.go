@@ -155,7 +155,7 @@ func (b *Batch) commit(sync bool) error {
 }
 
 // Discard discards the batch.
-func (b *Batch) Discard() { batchOf(b).Close() }
+func (b *Batch) Discard() { _ = batchOf(b).Close() }
 
 func loadLastApplied(r pebble.Reader) (index, term uint64, err error) {
 	value, err := load(r, lastAppliedKey)
@@ -220,13 +220,13 @@ func iterate(
 
 	for ok := seekStart(iter); ok; ok = advance(iter) {
 		if err := f(iter.Key(), iter.Value()); err != nil {
-			iter.Close()
+			_ = iter.Close()
 			return wrapCorruption(err)
 		}
 	}
 
 	if err := iter.Error(); err != nil {
-		iter.Close()
+		_ = iter.Close()
 		return wrapCorruption(err)
 	}
 

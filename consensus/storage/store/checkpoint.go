@@ -47,12 +47,12 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 	}
 
 	if err := dbOf(view.handle).Checkpoint(dir, pebble.WithFlushedWAL()); err != nil {
-		checkpoint.Remove()
+		_ = checkpoint.Remove()
 		return nil, fmt.Errorf("creating a checkpoint: %w", err)
 	}
 
 	if err := checkpoint.loadMetadata(keys); err != nil {
-		checkpoint.Remove()
+		_ = checkpoint.Remove()
 		return nil, fmt.Errorf("creating a checkpoint: %w", err)
 	}
 
@@ -70,7 +70,7 @@ func (c *Checkpoint) loadMetadata(keys [][]byte) error {
 	}
 
 	if err := loadCheckpointValues(c, db, keys); err != nil {
-		db.Close()
+		_ = db.Close()
 		return err
 	}
 
@@ -132,17 +132,17 @@ func (c *Checkpoint) Remove() error { return c.store.cfg.FS.RemoveAll(c.dir) }
 // WriteTo writes the checkpoint as an archive.
 func (c *Checkpoint) WriteTo(w io.Writer) (int64, error) {
 	out := &digestWriter{w: bufio.NewWriterSize(w, 1<<20), hasher: c.header.newHash()}
-	out.Write(c.header.encode())
+	_, _ = out.Write(c.header.encode()) // finish returns the first error of any write
 	for _, name := range c.fileNames {
 		if err := c.writeFile(out, name); err != nil {
 			return out.bytesWritten, fmt.Errorf("writing %s to an archive: %w", name, err)
 		}
 	}
 
-	out.Write([]byte{0, 0})
+	_, _ = out.Write([]byte{0, 0})
 	var sum trust.Digest
 	out.hasher.Sum(sum[:0])
-	out.Write(sum[:])
+	_, _ = out.Write(sum[:])
 	if err := out.finish(int64(c.header.Size)); err != nil {
 		return out.bytesWritten, fmt.Errorf("writing an archive: %w", err)
 	}
@@ -178,7 +178,7 @@ func (c *Checkpoint) writeFile(out *digestWriter, name string) error {
 
 	fileHeader := binary.BigEndian.AppendUint16(nil, uint16(len(name)))
 	fileHeader = append(fileHeader, name...)
-	out.Write(binary.BigEndian.AppendUint64(fileHeader, uint64(info.Size())))
+	_, _ = out.Write(binary.BigEndian.AppendUint64(fileHeader, uint64(info.Size())))
 	n, err := io.Copy(out, f)
 	if err != nil {
 		return err
@@ -212,7 +212,7 @@ type archiveReader struct {
 
 // Close may be called more than once.
 func (a *archiveReader) Close() error {
-	a.PipeReader.Close()
+	_ = a.PipeReader.Close()
 	<-a.done
 	return a.checkpoint.Remove()
 }

@@ -48,7 +48,7 @@ func (fs privateFS) Lock(name string) (io.Closer, error) {
 	}
 
 	if err := os.Chmod(name, fs.fileMode); err != nil {
-		l.Close()
+		_ = l.Close()
 		return nil, err
 	}
 
@@ -62,7 +62,7 @@ func (fs privateFS) restrictMode(name string) func(vfs.File, error) (vfs.File, e
 		}
 
 		if err := os.Chmod(name, fs.fileMode); err != nil {
-			f.Close()
+			_ = f.Close()
 			return nil, err
 		}
 

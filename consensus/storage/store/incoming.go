@@ -68,7 +68,7 @@ func (in *IncomingArchive) Progress() (received, total uint64) {
 // Finish verifies that the archive is complete and that its database opens at the stated entry. On
 // success the data is durable. On error the archive is dropped.
 func (in *IncomingArchive) Finish() (ArchiveHeader, error) {
-	in.pipe.Close()
+	_ = in.pipe.Close()
 	<-in.done
 	if err := in.openAndCheck(); err != nil {
 		in.Discard()
@@ -108,11 +108,11 @@ func (in *IncomingArchive) Discard() {
 	}
 
 	if in.db != nil {
-		in.db.release()
+		_ = in.db.release()
 		in.db = nil
 	}
 
-	in.store.cfg.FS.RemoveAll(in.store.dbPath(in.dbNumber))
+	_ = in.store.cfg.FS.RemoveAll(in.store.dbPath(in.dbNumber))
 }
 
 // Install points CURRENT to a finished archive. Views of the old database remain valid until they
@@ -120,7 +120,7 @@ func (in *IncomingArchive) Discard() {
 func (s *Store) Install(incoming *IncomingArchive) error {
 	if err := s.writeCurrentDBNumber(incoming.dbNumber); err != nil {
 		// The next Open finds out which database CURRENT names.
-		incoming.db.release()
+		_ = incoming.db.release()
 		err = fmt.Errorf("restoring the state at entry %d: %w", incoming.header.Index, err)
 		s.cfg.OnFatal(err)
 		return err
@@ -134,7 +134,7 @@ func (s *Store) Install(incoming *IncomingArchive) error {
 	s.restoreCount++
 	s.mu.Unlock()
 	s.durableIndex.Store(incoming.header.Index)
-	oldDB.onClose = func() { s.cfg.FS.RemoveAll(oldPath) }
+	oldDB.onClose = func() { _ = s.cfg.FS.RemoveAll(oldPath) }
 	if err := oldDB.release(); err != nil { // the new database is in use regardless
 		s.cfg.Logger.Warn("the replaced database was not closed cleanly", "error", err)
 	}

@@ -94,7 +94,7 @@ func (v *View) scanWithPool(prefix []byte, onlyFirst bool, f func(key, value []b
 
 	for ok := seekPrefix(iter, prefix, v.skipFilters); ok && bytes.HasPrefix(iter.Key(), prefix); ok = iter.Next() {
 		if err := f(iter.Key(), iter.Value()); err != nil {
-			slot.clear()
+			_ = slot.clear()
 			return wrapCorruption(err)
 		}
 
@@ -104,7 +104,7 @@ func (v *View) scanWithPool(prefix []byte, onlyFirst bool, f func(key, value []b
 	}
 
 	if err := iter.Error(); err != nil {
-		slot.clear()
+		_ = slot.clear()
 		return wrapCorruption(err)
 	}
 

@@ -29,7 +29,7 @@ func OpenReadOnly(cfg Config) (*Store, error) {
 	s := newStore(cfg)
 	s.frozenFS = frozen
 	if err := s.loadFrozen(); err != nil {
-		s.monitorCloser.Close()
+		_ = s.monitorCloser.Close()
 		frozen.close()
 		return nil, fmt.Errorf("reading the state in %s: %w", cfg.Dir, err)
 	}
@@ -194,7 +194,7 @@ func (f *frozenFS) checkUnchanged() error {
 
 func (f *frozenFS) close() {
 	for _, file := range f.files {
-		file.Close()
+		_ = file.Close()
 	}
 }
 

@@ -97,7 +97,7 @@ type Store struct {
 func Open(cfg Config) (*Store, error) {
 	s := newStore(cfg)
 	if err := s.load(); err != nil {
-		s.monitorCloser.Close()
+		_ = s.monitorCloser.Close()
 		return nil, err
 	}
 
@@ -151,7 +151,7 @@ func (s *Store) load() error {
 	s.db = db
 	s.dbNumber = dbNumber
 	if err := s.finishOpen(isNew); err != nil {
-		db.release()
+		_ = db.release()
 		return fmt.Errorf("opening the state in %s: %w", cfg.Dir, err)
 	}
 

@@ -59,7 +59,7 @@ func reserveBlock(basePort int) {
 	portPool.blockListeners = append(portPool.blockListeners, l)
 	for port := basePort + 1; port < basePort+blockSize; port++ {
 		if l, err := listen(port); err == nil {
-			l.Close()
+			_ = l.Close()
 			portPool.free = append(portPool.free, port)
 		}
 	}

@@ -95,7 +95,7 @@ func (t proxyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	if err := checkProxyResponse(resp); err != nil {
-		resp.Body.Close()
+		_ = resp.Body.Close()
 		return nil, err
 	}
 

@@ -36,7 +36,7 @@ func (f *subjectKeyFetcher) setGranted(ctx context.Context, granted bool) {
 	go func() { done <- f.cache.Run(ctx, federationProxy{f.link}) }()
 	f.stopAndWait = func() {
 		cancel()
-		<-done
+		<-done //nolint:errcheck // Run returns only because it was canceled
 	}
 }
 

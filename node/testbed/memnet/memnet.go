@@ -217,7 +217,7 @@ func (l *listener) Close() error {
 
 	n.mu.Unlock()
 	for c := range l.acceptQueue {
-		c.Close()
+		_ = c.Close()
 	}
 
 	return nil

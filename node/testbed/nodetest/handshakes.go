@@ -82,7 +82,7 @@ func (p *ClusterPort) Handshake(target *ClusterPort) error {
 		conn, err := target.Accept()
 		if err == nil {
 			_, err = io.ReadFull(conn, make([]byte, 1))
-			conn.Close()
+			_ = conn.Close()
 		}
 
 		acceptErr <- err

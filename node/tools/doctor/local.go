@@ -146,7 +146,7 @@ func (r *Report) checkMachine(ctx context.Context, cfg *config.Config) {
 			continue
 		}
 
-		l.Close()
+		_ = l.Close()
 		if canConnect(ctx, address) {
 			r.addFinding(tasks.LevelWarning, "port", fmt.Sprintf("a process is already listening on %s", address),
 				advice{
@@ -177,7 +177,7 @@ func (r *Report) checkClusterPorts(ctx context.Context, cfg *config.Config) {
 func canConnect(ctx context.Context, address string) bool {
 	conn, err := (&net.Dialer{Timeout: 2 * time.Second}).DialContext(ctx, "tcp", address)
 	if err == nil {
-		conn.Close()
+		_ = conn.Close()
 	}
 
 	return err == nil

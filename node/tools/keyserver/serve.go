@@ -37,7 +37,7 @@ func Listen(socketPath string) (net.Listener, error) {
 
 	if info, err := os.Lstat(socketPath); err == nil && info.Mode().Type() == fs.ModeSocket {
 		if conn, err := net.Dial("unix", socketPath); err == nil {
-			conn.Close()
+			_ = conn.Close()
 		} else if errors.Is(err, syscall.ECONNREFUSED) {
 			_ = os.Remove(socketPath) // Listen reports a failure
 		}
@@ -84,7 +84,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 				s.serveConnection(ctx, conn)
 				return nil
 			}) {
-				conn.Close()
+				_ = conn.Close()
 			}
 		}
 	})

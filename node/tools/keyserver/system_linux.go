@@ -22,7 +22,7 @@ func lockDir(dir string) (*os.File, error) {
 	}
 
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
+		_ = f.Close()
 		return nil, fmt.Errorf("another key server is using %s; stop it first: %w", dir, err)
 	}
 
@@ -34,7 +34,7 @@ func lockDir(dir string) (*os.File, error) {
 // (flock(2)).
 func unlockDir(f *os.File) {
 	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN)
-	f.Close()
+	_ = f.Close()
 }
 
 // peerUID returns the user at the other end of conn, or -1.

@@ -204,7 +204,7 @@ func (f *logFiller) applyCommands(stateStore *store.Store, commands <-chan []byt
 	digestKey := store.EntryDigestKey(index % state.RetainedDigestCount)
 	digest, digestErr := view.Load(digestKey)
 	machine, err := state.Load(f.province.Code, view)
-	view.Close()
+	_ = view.Close()
 	if err != nil || digestErr != nil {
 		return errors.Join(err, digestErr)
 	}

@@ -120,7 +120,7 @@ func (l *liar) acceptConnections() {
 
 // relay proxies one connection until either side closes it.
 func (l *liar) relay(conn net.Conn) error {
-	conn.SetDeadline(time.Now().Add(dialTimeout))
+	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
 	peer := tls.Server(conn, &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{*l.certificates[l.node.Config.Node]},
@@ -147,8 +147,8 @@ func (l *liar) relay(conn net.Conn) error {
 		return nil
 	}
 
-	conn.SetDeadline(time.Time{})
-	backend.SetDeadline(time.Time{})
+	_ = conn.SetDeadline(time.Time{})
+	_ = backend.SetDeadline(time.Time{})
 	if purpose == purposeCall {
 		return l.relayCalls(peer, backend)
 	}
@@ -183,7 +183,7 @@ func (l *liar) relayCalls(peer, backend net.Conn) error {
 		l.goroutines.Go(func() {
 			defer close(nextRequest)
 			if _, err := requests.Peek(1); err != nil {
-				backend.Close()
+				_ = backend.Close()
 			}
 		})
 
@@ -241,7 +241,7 @@ func (l *liar) dial(address, nodeID string) (*tls.Conn, error) {
 		return nil, err
 	}
 
-	conn.SetDeadline(time.Now().Add(dialTimeout))
+	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
 	return tls.Client(conn, &tls.Config{
 		MinVersion:         tls.VersionTLS13,
 		Certificates:       []tls.Certificate{*l.certificates[nodeID]},

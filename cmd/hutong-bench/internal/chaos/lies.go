@@ -144,7 +144,7 @@ func (l *liar) sendFalseHandshakes(n *node, honestHello hello) (attempts []lieAt
 		variant.falsify(&falseHello)
 		conn, err := l.connect(n, falseHello)
 		if err == nil {
-			conn.Close()
+			_ = conn.Close()
 		}
 
 		attempts = append(
@@ -212,7 +212,7 @@ func (l *liar) connect(n *node, helloMsg hello) (net.Conn, error) {
 	codec.write(conn, peerHello[4:])
 	codec.read(conn, &result)
 	if codec.err != nil || result.Code != resultWelcome {
-		conn.Close()
+		_ = conn.Close()
 		if codec.err != nil {
 			return nil, codec.err
 		}

@@ -158,15 +158,15 @@ func TestUsageSeesALeak(t *testing.T) {
 
 	got := openFiles()
 	if files[openSSTables] != 1 {
-		t.Errorf("open tables = %d, want 1", files[openSSTables])
+		t.Errorf("open tables = %v, want 1", files[openSSTables])
 	}
 
 	if got[openSSTables] != 0 {
-		t.Errorf("open tables after the deletion = %d, want 0", got[openSSTables])
+		t.Errorf("open tables after the deletion = %v, want 0", got[openSSTables])
 	}
 
 	if got[openOthers] != files[openOthers]+1 {
-		t.Errorf("other open files after the deletion = %d, want %d", got[openOthers], files[openOthers]+1)
+		t.Errorf("other open files after the deletion = %v, want %v", got[openOthers], files[openOthers]+1)
 	}
 
 	if got := liveHeap(); got[heapOthers]-heap[heapOthers] < 8<<20 {

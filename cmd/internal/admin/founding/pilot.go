@@ -78,7 +78,7 @@ func (o PilotOptions) CheckProvince() error {
 					address, err)
 			}
 
-			listener.Close()
+			_ = listener.Close()
 		}
 	}
 

@@ -89,7 +89,7 @@ func (c *Client) Close() {
 	c.closed = true
 	c.mu.Unlock()
 	for _, conn := range idleConns {
-		conn.Close()
+		_ = conn.Close()
 	}
 }
 
@@ -181,7 +181,7 @@ func (c *Client) roundTrip(
 	}
 
 	if err != nil || conn.reader.Buffered() > 0 || !c.putIdleConn(conn) {
-		conn.Close()
+		_ = conn.Close()
 	}
 
 	return response, err

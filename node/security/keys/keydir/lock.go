@@ -15,9 +15,9 @@ func Lock(dir string) (unlock func(), err error) {
 	}
 
 	if err := lockFile(f); err != nil {
-		f.Close()
+		_ = f.Close()
 		return nil, fmt.Errorf("locking directory %s: %w", dir, err)
 	}
 
-	return func() { f.Close() }, nil
+	return func() { _ = f.Close() }, nil
 }

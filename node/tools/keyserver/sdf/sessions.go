@@ -164,7 +164,7 @@ func (d *Device) startProcess() (*session, error) {
 
 	responsePipe, childResponsePipe, err := os.Pipe()
 	if err != nil {
-		requestPipe.Close()
+		_ = requestPipe.Close()
 		return nil, err
 	}
 	defer childResponsePipe.Close()
@@ -177,8 +177,8 @@ func (d *Device) startProcess() (*session, error) {
 	)
 	cmd.ExtraFiles = []*os.File{childRequestPipe, childResponsePipe}
 	if err := cmd.Start(); err != nil {
-		requestPipe.Close()
-		responsePipe.Close()
+		_ = requestPipe.Close()
+		_ = responsePipe.Close()
 		return nil, err
 	}
 
@@ -213,9 +213,9 @@ func (s *session) call(request frame.Frame) ([]byte, error) {
 }
 
 func (s *session) stop() {
-	s.requestPipe.Close()
+	_ = s.requestPipe.Close()
 	killTimer := time.AfterFunc(stopGracePeriod, func() { _ = s.cmd.Process.Kill() })
 	_ = s.cmd.Wait() // the failed call has reported the cause
 	killTimer.Stop()
-	s.responsePipe.Close()
+	_ = s.responsePipe.Close()
 }

@@ -63,8 +63,8 @@ func FromBase45(text string) ([]byte, error) {
 func Pack(cose []byte) string {
 	var compressed bytes.Buffer
 	w := zlib.NewWriter(&compressed)
-	w.Write(cose)
-	w.Close()
+	_, _ = w.Write(cose)
+	_ = w.Close()
 	return "HT1:" + Base45(compressed.Bytes())
 }
 
