@@ -250,6 +250,10 @@ func TestSheetIsImportedWholeOrNotAtAll(t *testing.T) {
 		return r
 	}
 	good := newRow("上海市公安局", withConsent)
+	mostlyDeclined := []*enrol.Row{good}
+	for range 12 {
+		mostlyDeclined = append(mostlyDeclined, newRow("民政局", withoutConsent))
+	}
 
 	for _, step := range []struct {
 		rows    []*enrol.Row
@@ -263,6 +267,8 @@ func TestSheetIsImportedWholeOrNotAtAll(t *testing.T) {
 		{[]*enrol.Row{good}, "", cli.ExitCouldNotRun, "--yes", false},
 		{[]*enrol.Row{good}, " --yes", cli.ExitOK, "gains", true},
 		{[]*enrol.Row{good}, "", cli.ExitOK, "nothing to change", true},
+		{mostlyDeclined, "", cli.ExitOK, "skipped row 12 \"民政局\": no consent and 2 more", true},
+		{mostlyDeclined, "", cli.ExitOK, "enter yes in the consent column", true},
 	} {
 		if err := os.WriteFile("rows.csv", enrol.EncodeSheet(step.rows, i18n.EN), 0o600); err != nil {
 			t.Fatal(err)

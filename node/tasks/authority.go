@@ -91,7 +91,7 @@ func (r *report) checkHeartbeats(isOverdue bool, sources []registry.SourceState)
 // checkOwnCertificates is checkExpiring for an officer.
 func (r *report) checkOwnCertificates(certificates []api.ExpiringCertificate, now trust.Time) {
 	for _, c := range certificates {
-		symptom := fmt.Sprintf("the certificate listed as %s needs a successor", c.Anchor)
+		symptom := fmt.Sprintf("the certificate of %s, listed as %s, needs a successor", c.Name, c.Anchor)
 		task := r.addTask(levelForAnchor(c.Until, now), c.Kind, symptom, advice{
 			WhoAuthority,
 			"Renew the certificate with your CA. Before you issue licences with it, send a sealed sample to your province's operator.",
@@ -106,7 +106,7 @@ func (r *report) checkOwnRefusals(refusals api.Refusals) {
 	if count, level := countUnresolved(refusals); count > 0 {
 		r.addTask(level, kindRefusals, "licences in your name were turned away because your enrolment does not cover them", advice{
 			WhoAuthority,
-			"If you have a new seal or issue a new type of licence, send a recently sealed file to your province's operator. Otherwise the files may be forgeries.",
+			"If you have a new seal or issue a new type of licence, send your province's operator your own copy of a licence that was turned away, or else a recently sealed file. Otherwise the files may be forgeries.",
 		})
 	}
 }

@@ -32,7 +32,7 @@ var renewals = map[expiry.Kind]struct {
 }{
 	expiry.KindNationalList: {
 		"the national list must be renewed",
-		advice{WhoCoordinator, "Ask the coordinator to sign the next list, even if nothing has changed."},
+		advice{WhoCoordinator, "Ask the coordinator to sign the next list, even if nothing has changed. In a pilot, run the command yourself in the key directory."},
 		"hutong national sign",
 	},
 	expiry.KindTrustList: {

@@ -62,17 +62,17 @@ var expiryRules = []struct{ kind, symptomFormat, remedy string }{
 	{
 		kindSeals,
 		"expiring seal certificates without a successor: %d",
-		"Export the list from the console, and ask each authority for its renewed certificate or a file sealed with it. Put these into a folder, and review the spreadsheet before you import it. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TEXT`; its earlier licences stay valid.",
+		"Export the list from the console, and ask each authority for its renewed certificate or a file sealed with it. Put these into a folder. Run the commands in the key directory, and review the spreadsheet before you import it. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TEXT`; its earlier licences stay valid.",
 	},
 	{
 		kindSealMaker,
 		"expiring seal makers without a successor: %d",
-		"Ask the seal platform for its new certificate. Put it into a folder, and review the spreadsheet before you import it. Withdraw a seal maker that has closed, once none of its seals is in use.",
+		"Ask the seal platform for its new certificate. Put it into a folder. Run the commands in the key directory, and review the spreadsheet before you import it. Withdraw a seal maker that has closed, once none of its seals is in use.",
 	},
 	{
 		kindCA,
 		"anchors under an expiring CA or root: %d",
-		"Ask the CA for its new certificate. If its key changes, the authorities need new certificates too. Put these into a folder, and review the spreadsheet before you import it. Only the coordinator can list a new root.",
+		"Ask the CA for its new certificate. If its key changes, the authorities need new certificates too. Put these into a folder. Run the commands in the key directory, and review the spreadsheet before you import it. Only the coordinator can list a new root.",
 	},
 }
 
@@ -136,7 +136,7 @@ func (r *report) checkRefusals(refusals api.Refusals) {
 		symptom := fmt.Sprintf("authorities whose licences were turned away because their enrolment does not cover them: %d", count)
 		task := r.addTask(level, kindRefusals, symptom, advice{
 			WhoListSigners,
-			"The console names the authorities. Ask each of them for a recently sealed file, and put the files into a folder. Never enrol a file from a counter, because a forgery can name any authority.",
+			"Ask each authority in the console's table “Licences turned away” for its own copy of a licence that was turned away, or else a recently sealed file. Put these into a folder. Run the commands in the key directory, and review the spreadsheet before you import it. Never enrol a file from a counter, because a forgery can name any authority.",
 		})
 		task.Command = commandEnrol
 	}

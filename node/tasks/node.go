@@ -71,8 +71,13 @@ func (r *report) checkMetrics(samples map[string]float64, now trust.Time) {
 
 	if dueAt, ok := samples["hutong_backup_due_timestamp_seconds"]; ok && dueAt < float64(now) {
 		task := r.addTask(LevelWarning, "backup", "this node has no record of a cluster backup in the last two days",
-			advice{WhoOperator, "Take a backup now, and schedule one for every day."})
-		task.Command = "hutong backup save BACKUP"
+			advice{
+				WhoOperator,
+				"Run the command now, in the key directory or with an operator's profile, and schedule it to run once a day.",
+			})
+
+		// A backup never overwrites a file. The command avoids "%", which is special in a crontab.
+		task.Command = "hutong backup save daily-$(date -I).backup"
 	}
 }
 

@@ -196,3 +196,27 @@ func TestDifferingAnchorsAreAWarning(t *testing.T) {
 		t.Errorf("task = %s, want it to name the anchors", got)
 	}
 }
+
+func TestTasksSayWhatTheReaderNeeds(t *testing.T) {
+	const now = 1_800_000_000
+	seals := []api.ExpiringCertificate{{Anchor: "police", Name: "示例公安局", Kind: kindSeals, Until: now}}
+	var operator, officer, refusals, backup report
+	operator.checkExpiring(seals, now)
+	officer.checkOwnCertificates(seals, now)
+	refusals.checkRefusals(api.Refusals{Counts: []api.RefusalCount{{Unresolved: true}}})
+	backup.checkMetrics(map[string]float64{"hutong_backup_due_timestamp_seconds": 1}, now)
+
+	for _, test := range []struct{ got, want string }{
+		{operator.tasks[0].Remedy, "in the key directory"},
+		{officer.tasks[0].Symptom, "示例公安局"},
+		{translate(officer.tasks[0].Symptom).ZH, "示例公安局的证书"},
+		{refusals.tasks[0].Remedy, "a licence that was turned away"},
+		{refusals.tasks[0].Remedy, "review the spreadsheet"},
+		{translate(refusals.tasks[0].Remedy).ZH, "审核表格"},
+		{backup.tasks[0].Command, "$(date -I)"},
+	} {
+		if !strings.Contains(test.got, test.want) {
+			t.Errorf("got %q, want it to contain %q", test.got, test.want)
+		}
+	}
+}

@@ -54,6 +54,7 @@ func (s *Survey) ProposeRows(keyDir *province.Province, readReports ReportReader
 	builder.signers = keyDir.TrustList.IndexSigners(builder.certPool)
 	rowsBySigner := builder.addSigners(s)
 	builder.reviewRenewals()
+	extensions := builder.extendSuccessors()
 	builder.reviewReports(readReports)
 
 	for maker, stats := range s.statsBySigner {
@@ -86,6 +87,10 @@ func (s *Survey) ProposeRows(keyDir *province.Province, readReports ReportReader
 	slices.SortFunc(builder.rows, compareRows)
 	if err := builder.reviewRows(now); err != nil {
 		return nil, err
+	}
+
+	for _, e := range extensions {
+		e.finish()
 	}
 
 	for _, r := range renewals {

@@ -115,8 +115,8 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 			continue
 		}
 
-		if declined != 0 {
-			t.Errorf("ReadSheet(%s): %d rows declined, want 0", name, declined)
+		if len(declined) != 0 {
+			t.Errorf("ReadSheet(%s): %d rows declined, want 0", name, len(declined))
 		}
 
 		if rows[0].Err != nil {

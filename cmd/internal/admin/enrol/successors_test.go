@@ -486,3 +486,60 @@ func TestRenewalOverPastSuspensionIsNotRoutine(t *testing.T) {
 	must(w.p.TrustList.RenewAnchor("bureau", next.Certificate.Raw, withoutForce, now()))
 	assertContains(t, w.summarizeChangesSince(oldList)[0], "An additional certificate")
 }
+
+// listRenewalWithoutPDF restricts the bureau to OFD, and then lists a renewal with a new key.
+func (w *renewalWorld) listRenewalWithoutPDF(template certs.Template) ofdtest.Identity {
+	w.changeTerms("bureau", province.AnchorTermsChange{Name: "示例局", DropFormats: []string{"PDF"}})
+	next := w.ca.Issue(w.t, template)
+	must(w.p.TrustList.RenewAnchor("bureau", next.Certificate.Raw, withoutForce, now()))
+	return next
+}
+
+func TestListedSuccessorGainsGrantsWithOldAnchor(t *testing.T) {
+	for name, test := range map[string]struct {
+		startDay    int
+		isRevoked   bool
+		wantFormats []string
+	}{
+		"renewal":         {startDay: -5, wantFormats: []string{"OFD", "PDF"}},
+		"revoked renewal": {startDay: -5, isRevoked: true, wantFormats: []string{"OFD"}},
+		"second seal":     {startDay: -100, wantFormats: []string{"OFD"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newRenewalWorld(t, bureauCode)
+			template := w.renewalTemplate()
+			template.NotBefore = daysFromNow(test.startDay)
+			next := w.listRenewalWithoutPDF(template)
+			if test.isRevoked {
+				w.reportCertificate(next, statuslog.StatusRevoked)
+			}
+
+			w.addSampleSignedBy(w.bureau)
+			_, rows := w.discover()
+			w.importRows(rows)
+
+			anchors := w.p.TrustList.Draft.AnchorsOf(bureauCode)
+			assertEqual(t, "formats of the old anchor", anchors[0].Formats, []string{"OFD", "PDF"})
+			assertEqual(t, "formats of the new anchor", anchors[1].Formats, test.wantFormats)
+		})
+	}
+}
+
+// A difference that is already in the draft may be intended, so its row needs a decision.
+func TestListedSuccessorCatchesUpWithConsent(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	w.addSampleCertificate(w.listRenewalWithoutPDF(w.renewalTemplate()))
+	w.changeTerms("bureau", province.AnchorTermsChange{AddTypes: []string{otherType}})
+
+	_, rows := w.discover()
+	assertContains(t, remarks(rows[0]), "anchor bureau already has "+otherType)
+	assertEqual(t, "consent", rows[0].HasConsent, false)
+
+	rows[0].HasConsent = true
+	w.importRows(rows)
+	anchors := w.p.TrustList.Draft.AnchorsOf(bureauCode)
+	assertEqual(t, "types of the successor", anchors[1].CredentialTypes, anchors[0].CredentialTypes)
+
+	_, rows = w.discover()
+	assertEqual(t, "remarks of a second discovery", remarks(rows[0]), "")
+}

@@ -17,6 +17,7 @@ import (
 type SignerIndex struct {
 	trustList *TrustList
 	pool      *certs.Pool
+	all       []*ListedSigner
 	bySubject map[certs.Name][]*ListedSigner
 	byKey     map[trust.KeyID][]*ListedSigner
 	byDigest  map[trust.Digest][]*ListedSigner
@@ -66,6 +67,7 @@ func (l *TrustList) IndexSigners(pool *certs.Pool) *SignerIndex {
 		}
 
 		cert := s.Certificate
+		x.all = append(x.all, s)
 		x.bySubject[cert.Subject()] = append(x.bySubject[cert.Subject()], s)
 		x.byKey[cert.CanonicalKeyID()] = append(x.byKey[cert.CanonicalKeyID()], s)
 		x.byDigest[cert.Digest()] = append(x.byDigest[cert.Digest()], s)
@@ -87,6 +89,9 @@ func (d *Draft) inactiveAnchorsByAuthority() map[string]*list.Anchor {
 
 	return anchors
 }
+
+// All returns the signers in the order of the draft. The result is read-only.
+func (x *SignerIndex) All() []*ListedSigner { return x.all }
 
 // WithCertificate returns the signers that have cert. The result is read-only.
 func (x *SignerIndex) WithCertificate(cert *certs.Certificate) []*ListedSigner {
@@ -210,6 +215,28 @@ func (x *SignerIndex) FindNewer(s *ListedSigner, cert *certs.Certificate) *Liste
 	}
 
 	return nil
+}
+
+// FindListedSuccessors returns the granted signers that have the subject name, authority and roles of
+// s, last longer, and either have its key or start near or after its expiry. It returns nil if s is
+// not granted or is compromised.
+func (x *SignerIndex) FindListedSuccessors(s *ListedSigner) (successors []*ListedSigner) {
+	if s.Status != list.Granted || !s.CompromisedSince.IsZero() {
+		return nil
+	}
+
+	for _, other := range x.byLineage[s.lineage] {
+		if !other.isNewerThan(s) || other.Certificate.NotAfter <= s.Certificate.NotAfter {
+			continue
+		}
+
+		hasSameKey := other.Certificate.CanonicalKeyID() == s.Certificate.CanonicalKeyID()
+		if hasSameKey || other.Certificate.NotBefore >= s.Certificate.NotAfter.Add(-review.RenewalWindow) {
+			successors = append(successors, other)
+		}
+	}
+
+	return successors
 }
 
 // checkSuccessor applies review.CheckSuccessor to the paths of two certificates.

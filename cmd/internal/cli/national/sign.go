@@ -59,6 +59,10 @@ writes the next list to national.json, even if only its dates change.`
 			}
 		}
 
+		if _, err := ls.keyFile(); file == "" && errors.Is(err, errNoKey) {
+			ls.defaultToPilotDir()
+		}
+
 		return ls.runInDir(func() error {
 			switch {
 			case ls.coord != nil && *digestPrefix == "":

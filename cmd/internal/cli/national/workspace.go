@@ -13,6 +13,8 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator/signer"
+	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
@@ -125,8 +127,18 @@ func (w *workspace) runInDir(action func() error) error {
 	})
 }
 
+// defaultToPilotDir selects the coordinator's directory inside a pilot's key directory, unless --dir
+// is set. The commands in the task list then work as they are.
+func (w *workspace) defaultToPilotDir() {
+	isInPilot := province.IsKeyDir(".") && coordinator.IsKeyDir(founding.PilotCoordinatorDir)
+	if isInPilot && !w.isFlagSet("dir") {
+		*w.dir = founding.PilotCoordinatorDir
+	}
+}
+
 // withCoordinator is like runInDir, for an action that needs the coordinator's directory.
 func (w *workspace) withCoordinator(action func(*coordinator.Coordinator) error) error {
+	w.defaultToPilotDir()
 	if !coordinator.IsKeyDir(*w.dir) {
 		return fmt.Errorf("%s is not the coordinator's key directory; specify that directory with --dir, or create it with `hutong national init`",
 			*w.dir)

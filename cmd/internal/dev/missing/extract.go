@@ -37,7 +37,7 @@ var (
 	formatVerbPattern = regexp.MustCompile(`%[-+#0-9.\[\]]*[a-zA-Z]`)
 	wordPattern       = regexp.MustCompile(`(^|[ (])([A-Za-z][a-z']+|[A-Z]{5,}:)($|[ ,:;)]|\.$)`)
 	nonProsePattern   = regexp.MustCompile(
-		`^[<{#]|^hutong [a-z -]+( CODE| FOLDER)? --|^hutong( [a-z]+){2,3} ([A-Z]+(\.csv)?|certificates)$|^hutong(:|( [a-z]+){0,2})$|^[a-z]+ --dir DIR|="|^(GET|POST|PUT|DELETE) /\S*$`)
+		`^[<{#]|^hutong .*\$\(|^hutong [a-z -]+( CODE| FOLDER)? --|^hutong( [a-z]+){2,3} ([A-Z]+(\.csv)?|certificates)$|^hutong(:|( [a-z]+){0,2})$|^[a-z]+ --dir DIR|="|^(GET|POST|PUT|DELETE) /\S*$`)
 	chinesePattern = regexp.MustCompile(`^[^A-Za-z]*\p{Han}`)
 )
 

@@ -136,7 +136,8 @@ func WithRemedy(err error, createCommand string) error {
 	case trust.IsUnsupportedVersion(err): // the file is intact, and the error already includes the remedy
 		return errors.New(err.Error())
 	case errors.Is(err, fs.ErrNotExist) && createCommand != "":
-		return fmt.Errorf("%w; create the key directory with `%s`", err, createCommand)
+		return fmt.Errorf("%w; run the command in the key directory or pass --dir; if there is no key directory yet, create it with `%s`",
+			err, createCommand)
 	}
 
 	return fmt.Errorf("%v; restore that file from a copy of the key directory", err)
