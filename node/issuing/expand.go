@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/restate"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -65,8 +66,53 @@ func (l authorityLog) Lookup(name string) (trust.Subject, statuslog.State, error
 		return subject, statuslog.State{}, err
 	}
 
-	currentState, err := l.State(subject)
+	history, err := l.readLicenceHistory(name)
+	subject, currentState := restate.Resolve(subject, history)
 	return subject, currentState, err
+}
+
+// readLicenceHistory is readEntries for all subjects of an identifier.
+func (l authorityLog) readLicenceHistory(licenceID string) ([]statuslog.Entry, error) {
+	subjects, err := l.subjectKeys.IdentifierSubjects(l.localLog.View, l.localLog.Province.Code, licenceID)
+	if err != nil {
+		return nil, err
+	}
+
+	return l.readEntries(statuslog.KindCredential, subjects...)
+}
+
+// appendCopies applies restate.AppendCopies to the licences that statements identify, and to their
+// lower versions.
+func (l authorityLog) appendCopies(
+	events []statuslog.Event,
+	statements ...statement.Statement,
+) ([]statuslog.Event, error) {
+	if trustList := l.localLog.Province.List; trustList == nil || len(trustList.SubjectKeyDigests()) < 2 {
+		return events, nil
+	}
+
+	isDone := map[string]bool{"": true}
+	for _, stmt := range statements {
+		for _, name := range append(statement.LowerVersions(stmt.Identifier), stmt.Identifier) {
+			if isDone[name] {
+				continue
+			}
+
+			history, err := l.readLicenceHistory(name)
+			if err != nil {
+				return nil, err
+			}
+
+			isDone[name] = true
+			events = restate.AppendCopies(events, history)
+		}
+	}
+
+	if len(events) > statuslog.MaxEvents {
+		return nil, statement.ErrTooManyEvents
+	}
+
+	return events, nil
 }
 
 // State implements statement.Log.
@@ -149,6 +195,10 @@ func (l authorityLog) expandChange(change *statusChange) (err error) {
 		return err
 	}
 
+	if change.expandedEvents, err = l.appendCopies(change.expandedEvents, statements...); err != nil {
+		return err
+	}
+
 	trustList := l.localLog.Province.List
 	if trustList != nil && slices.ContainsFunc(statements, statement.Statement.IsAdverseByIdentifier) {
 		anchors := trustList.ForAuthority(l.authority).Anchors
@@ -165,18 +215,8 @@ func (l authorityLog) resolveCorrection(licenceID string, e *statuslog.Event) er
 		return nil
 	}
 
-	subjects, err := l.subjectKeys.IdentifierSubjects(l.localLog.View, l.localLog.Province.Code, licenceID)
-	if err != nil {
-		return err
-	}
-
-	entries, err := l.readEntries(e.Kind, subjects...)
-	for _, entry := range entries {
-		if entry.Ref == *e.Corrects && !entry.Void {
-			e.Subject = entry.Subject
-		}
-	}
-
+	history, err := l.readLicenceHistory(licenceID)
+	e.Subject = restate.CorrectedSubject(*e, history)
 	return err
 }
 
@@ -238,6 +278,10 @@ func (l authorityLog) resolveFile(
 	affirmations, err := l.readEntries(statuslog.KindAffirmation, subjects...)
 	if err != nil {
 		return fileRange, err
+	}
+
+	if stmt.Kind == statuslog.KindFile {
+		stmt.Subject = subjectForFileStatus(stmt.Subject, fileRange.FileState)
 	}
 
 	stmt.FileState = fileRange.FileState

@@ -1,6 +1,8 @@
 package issuing
 
 import (
+	"math"
+
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -70,7 +72,18 @@ func (h *Handler) rangeStatus(
 
 	out.Terms = statement.TermsOf(history.affirmations)
 	out.Subject, err = route.SubjectInUse(&localLog.Log, authority, statuslog.KindFile, history.subjects)
+	out.Subject = subjectForFileStatus(out.Subject, statuslog.Fold(history.statusEntries, math.MaxInt64))
 	return out, err
+}
+
+// subjectForFileStatus returns the subject for a file's next status. A final status can be corrected,
+// or settled if it is void, only under its own subject.
+func subjectForFileStatus(subjectInUse trust.Subject, fileState statuslog.State) trust.Subject {
+	if e := fileState.Entry; e != nil && e.Status.IsFinal() {
+		return e.Subject
+	}
+
+	return subjectInUse
 }
 
 // A signedRangeHistory is what one authority has stated about one signed range of a file.

@@ -35,6 +35,15 @@ func (l authorityLog) followsVersions(ctx context.Context, change *statusChange)
 		return false, nil
 	}
 
+	lowerVersionCount := 0
+	for _, e := range change.request.Events {
+		lowerVersionCount += max(statement.LicenceVersion(e.Identifier)-1, 0)
+	}
+
+	if lowerVersionCount >= statuslog.MaxEvents { // as in statement.Expand, this bounds the lookups
+		return false, statement.ErrTooManyEvents
+	}
+
 	keys, err := l.subjectKeys.ForProvince(l.localLog.View, l.localLog.Province.Code)
 	if err != nil {
 		return false, err

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -120,4 +121,24 @@ func TestUpgradeHoldsProposedRows(t *testing.T) {
 	trusttest.Must(0, n.store.holdProposedRows())
 	n.assertDatedSync(proposedRows+" d,suspended", "other other suspended [held] [unconfirmed]")
 	n.assertDatedSync("confirm "+proposedRows+" d,suspended", "revoked valid+end valid+end")
+}
+
+func TestUpgradeKeepsRowsWithUnreadableExpiry(t *testing.T) {
+	n := newOfflineConnector(t)
+	n.assertDatedSync("abcd,valid", "")
+
+	// Release 1.0 stores such rows with only this flaw.
+	v := n.store.newView()
+	w := n.store.newWriteBatch()
+	for r := range v.rows(tableReconciled) {
+		r.Flaw = rules.ProblemBadTime
+		w.setRow(tableReconciled, r)
+	}
+
+	trusttest.Must(0, v.close())
+	trusttest.Must(0, w.commit(false))
+
+	n.assertDatedSync("abcd,valid,soon", "[bad-time]")
+	n.assertDatedSync("a,valid,2999-01-01 bcd,valid,soon", "[bad-time]")
+	n.assertDatedSync("abcd,valid,soon", "other [bad-time] [malformed]")
 }

@@ -112,7 +112,7 @@ var placeholderKey = rules.NewRowKey(statuslog.KindCredential, trust.Subject{1})
 func (p *rowParser) wouldNodeAccept(r rules.Row) bool {
 	e := r.ToEvent(r.Key.Subject(), trust.TimeOf(p.now))
 	b := statuslog.Batch{
-		Province:  p.province,
+		Province:  p.Province,
 		Authority: p.Authority,
 		Number:    1,
 		Time:      e.Effective,
@@ -296,12 +296,8 @@ func (p *rowParser) parseTimes(sourceRow *source.Row, r *rules.Row) {
 	isLicence := r.Key.Kind() == statuslog.KindCredential && !r.IsLicenceKey()
 	switch expires, err := statement.ParseExpiry(sourceRow.Fields[source.ColumnExpires], p.zone); {
 	case errors.Is(err, statement.ErrNoExpiry):
-	case err != nil && r.Status == statuslog.StatusValid && isLicence: // the licence may have expired
-		r.HasBadExpires = true
-		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
-		r.StatusChangedAt = rules.UnknownChangeTime
-		return
 	case err != nil:
+		r.HasBadExpires = isLicence && r.Status == statuslog.StatusValid // see rules.Row.InheritFrom
 		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
 	case expires == statuslog.NoExpiry:
 		r.IsPermanent = true

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/status/restate"
 	"github.com/hutong-project/hutong/trust/status/signedranges"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -202,7 +203,7 @@ func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) 
 			return err
 		}
 
-		isRepeated, err := ch.checkFinalStatus(ctx, &t.licence, statements[0].Subject)
+		isRepeated, err := ch.checkFinalStatus(ctx, &t.licence)
 		if err != nil {
 			return err
 		}
@@ -268,29 +269,13 @@ func (s *sender) resolveEventSubject(
 // resolveCorrection gives a correction the subject of the event that it corrects, which may be under
 // any subject key. It leaves other events unchanged.
 func (s *sender) resolveCorrection(ctx context.Context, licenceID string, event *statuslog.Event) error {
-	if event.Corrects == nil || len(s.authorityProfile.SubjectKeyDigests) == 1 {
+	if event.Corrects == nil {
 		return nil
 	}
 
-	history, err := retryWhileBusy(ctx, s.notices, func() (api.History, error) {
-		return s.nodeClient.History(ctx, s.token, api.HistoryRequest{Identifier: licenceID})
-	})
-	if err != nil {
-		return err
-	}
-
-	for _, subject := range history.Subjects {
-		entries, err := remoteLog{ctx, s}.fetchEntries(subject)
-		if err != nil {
-			return err
-		}
-
-		if slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Ref == *event.Corrects && !e.Void }) {
-			event.Subject = subject
-		}
-	}
-
-	return nil
+	history, _, err := remoteLog{ctx, s}.fetchLicenceHistory(licenceID)
+	event.Subject = restate.CorrectedSubject(*event, history)
+	return err
 }
 
 // checkFinalStatus reports whether the licence already has the final status that the command states.
@@ -298,7 +283,6 @@ func (s *sender) resolveCorrection(ctx context.Context, licenceID string, event 
 func (ch *statusChanger) checkFinalStatus(
 	ctx context.Context,
 	selector *credentialSelector,
-	subject trust.Subject,
 ) (isRepeated bool, _ error) {
 	event := ch.eventTemplate
 	isFinal := event.Status.IsFinal()
@@ -328,10 +312,10 @@ func (ch *statusChanger) checkFinalStatus(
 		return false, nil
 	}
 
-	// A final status under a different subject key does not reach the licence's files.
-	if isFinal && len(ch.authorityProfile.SubjectKeyDigests) > 1 {
-		subjectState, err := remoteLog{ctx, ch.sender}.State(subject)
-		if err != nil || !subjectState.IsFinal {
+	// A final status does not reach the files that are linked to the licence's other subjects.
+	if isFinal && selector.identifier != "" {
+		_, licenceState, err := remoteLog{ctx, ch.sender}.Lookup(selector.identifier)
+		if err != nil || !licenceState.IsFinal {
 			return false, err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/status/restate"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -59,7 +60,7 @@ func (s *sender) expandStatements(ctx context.Context, statements ...statement.S
 		}
 	}
 
-	events, warnings, err := statement.Expand(statements, remoteLog{ctx, s}, cli.Now())
+	events, warnings, err := s.expandWithCopies(ctx, statements)
 	for _, warning := range warnings {
 		s.notices.Printf("WARNING: %s\n", phrase.Word(warning))
 	}
@@ -69,6 +70,39 @@ func (s *sender) expandStatements(ctx context.Context, statements ...statement.S
 	}
 
 	return events, err
+}
+
+// expandWithCopies is statement.Expand, followed by restate.AppendCopies for the licences that the
+// statements identify and for their lower versions.
+func (s *sender) expandWithCopies(
+	ctx context.Context,
+	statements []statement.Statement,
+) (events []statuslog.Event, warnings []string, err error) {
+	log := remoteLog{ctx, s}
+	if events, warnings, err = statement.Expand(statements, log, cli.Now()); err != nil {
+		return nil, nil, err
+	}
+
+	for _, stmt := range statements {
+		if stmt.Identifier == "" {
+			continue
+		}
+
+		for _, name := range append(statement.LowerVersions(stmt.Identifier), stmt.Identifier) {
+			history, keyCount, err := log.fetchLicenceHistory(name)
+			if err != nil {
+				return nil, nil, err
+			}
+
+			if keyCount == 1 {
+				return events, warnings, nil
+			}
+
+			events = restate.AppendCopies(events, history)
+		}
+	}
+
+	return events, warnings, nil
 }
 
 // remoteLog implements statement.Log for one command.
@@ -91,8 +125,9 @@ func (l remoteLog) Lookup(licenceID string) (trust.Subject, statuslog.State, err
 		return status.Subject, statuslog.State{}, nil
 	}
 
-	state, err := l.State(status.Subject)
-	return status.Subject, state, err
+	history, _, err := l.fetchLicenceHistory(licenceID)
+	subject, state := restate.Resolve(status.Subject, history)
+	return subject, state, err
 }
 
 // State implements statement.Log. Like a node that expands a request, it folds all events
@@ -102,15 +137,49 @@ func (l remoteLog) State(subject trust.Subject) (statuslog.State, error) {
 	return statuslog.Fold(entries, math.MaxInt64), err
 }
 
-// fetchEntries returns the authority's events about a licence in log order.
+// fetchLicenceHistory is fetchEntries for all subjects of an identifier. It also returns the number of
+// subject keys, which is current, whereas the authority's profile may come from a node that lags.
+func (l remoteLog) fetchLicenceHistory(licenceID string) (entries []statuslog.Entry, keyCount int, _ error) {
+	history, err := l.fetchHistory(api.HistoryRequest{Identifier: licenceID})
+	if err != nil {
+		return nil, 0, err
+	}
+
+	if len(history.Subjects) == 1 {
+		entries, err = entriesFromHistory(history)
+		return entries, 1, err
+	}
+
+	for _, subject := range history.Subjects {
+		subjectEntries, err := l.fetchEntries(subject)
+		if err != nil {
+			return nil, 0, err
+		}
+
+		entries = append(entries, subjectEntries...)
+	}
+
+	statuslog.SortEntries(entries)
+	return entries, len(history.Subjects), nil
+}
+
+// fetchEntries returns the authority's events about one subject of a licence in log order.
 func (l remoteLog) fetchEntries(subject trust.Subject) ([]statuslog.Entry, error) {
-	history, err := retryWhileBusy(l.ctx, l.notices, func() (api.History, error) {
-		return l.nodeClient.History(l.ctx, l.token, api.HistoryRequest{Subject: &subject})
-	})
+	history, err := l.fetchHistory(api.HistoryRequest{Subject: &subject})
 	if err != nil {
 		return nil, err
 	}
 
+	return entriesFromHistory(history)
+}
+
+func (l remoteLog) fetchHistory(request api.HistoryRequest) (api.History, error) {
+	return retryWhileBusy(l.ctx, l.notices, func() (api.History, error) {
+		return l.nodeClient.History(l.ctx, l.token, request)
+	})
+}
+
+func entriesFromHistory(history api.History) (_ []statuslog.Entry, err error) {
 	entries := make([]statuslog.Entry, len(history.Events))
 	for i, record := range history.Events {
 		event := &record.Event
@@ -123,6 +192,7 @@ func (l remoteLog) fetchEntries(subject trust.Subject) ([]statuslog.Entry, error
 		entry.Recorded = record.Recorded
 		entry.Void = record.Void
 		entry.Kind = statuslog.KindCredential
+		entry.Subject = history.Subject
 		entry.Effective = *cmp.Or(event.Effective, &record.Recorded)
 		entry.Expires = event.Expires
 		entry.SourceStatusCode = event.SourceStatusCode

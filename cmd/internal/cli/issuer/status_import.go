@@ -193,7 +193,7 @@ func (im *statusImporter) sendChanges(ctx context.Context, changes []*statusimpo
 		t := &target{events: []statuslog.Event{row.Event}}
 		if row.Preview.Implied > 0 {
 			statements := []statement.Statement{{Event: row.Event, Identifier: row.Identifier}}
-			if t.events, _, err = statement.Expand(statements, remoteLog{ctx, im.sender}, cli.Now()); err != nil {
+			if t.events, _, err = im.expandWithCopies(ctx, statements); err != nil {
 				return err
 			}
 		}

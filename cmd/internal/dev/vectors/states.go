@@ -332,7 +332,22 @@ func voidEvents() []definition {
 		}
 	}
 
+	reinstatedUnder := func(subjectKey []byte, status string, since trust.Time) func(*world) {
+		return func(w *world) {
+			voidEvent := identifierEvent(oldSubjectKey, defaultIdentifier, statusRevoked, onDay(5))
+			w.logWithKey(key("stranger"), nil, voidEvent)
+			w.log(identifierEvent(subjectKey, defaultIdentifier, statusValid, onDay(7)))
+			w.log(identifierEvent(newSubjectKey, defaultIdentifier, statusValid, onDay(8)))
+			w.offerDefaultsWith(withSubjectKeys(newSubjectKey, oldSubjectKey))
+			w.wantIdentifier(defaultIdentifier, status, since, oldSubjectKey, newSubjectKey)
+		}
+	}
+
 	return []definition{
+		passes("L10-own-subject-key", "A valid event under its own subject key settles a void revocation.",
+			reinstatedUnder(oldSubjectKey, "valid", onDay(8))),
+		refused("L10-other-subject-key", "Valid events under a different subject key do not settle a void revocation.",
+			reinstatedUnder(newSubjectKey, "in-doubt", onDay(5))),
 		passes("L10-end-not-passed", "The requested time is a void end.",
 			voidExpiry(oneEvent(statusValid, 1), nil, expiry, "valid", onDay(1))),
 		passes("L10-end-renewed", "A later valid event with an end settles a void end.",

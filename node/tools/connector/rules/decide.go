@@ -11,7 +11,7 @@ import (
 
 // A Decision is what the connector should do about one row.
 type Decision struct {
-	// Events make the log agree with the row: its status, its supplementary event, both or neither.
+	// Events make the log agree with the row: its status, its supplementary event, and their copies.
 	Events []statuslog.Event
 	// Problem is reported to the authority unless it is 0.
 	Problem Problem
@@ -47,6 +47,7 @@ func Decide(r *Row, v *View, now trust.Time) Decision {
 		return d
 	}
 
+	d.Events = v.WithCopies(r, d.Events...)
 	d.Effect = v.effectOf(r, h, statusEvent, now)
 	if r.WasProposed {
 		isAdverse := d.Effect.IsAdverse || slices.ContainsFunc(d.Events, v.restrictsValidity)

@@ -250,7 +250,7 @@ func (v *View) expiryEvent(
 	}
 
 	e.Expires = max(expiry, e.Effective+1)
-	freeSlots := statuslog.MaxHistory - statuslog.HistoryLength(h.entries)
+	freeSlots := h.freeSlots()
 	isDue := !v.PositiveSince.IsZero() || isExpiryDue(r.ExpiresAt, now) || isExpiryDue(logState.Expires, now)
 	canWait := !isDue && !extendsExpiryByPerson
 

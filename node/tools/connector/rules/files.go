@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/restate"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -111,16 +112,18 @@ func (v *View) affirmationEvent(r *Row, now trust.Time) (_ *statuslog.Event, pro
 	if r.LicenceSubjects != nil {
 		licenceSubject := r.LicenceSubjects[0]
 		if len(r.LicenceSubjects) > 1 { // the lookup is slow, because it reads the store out of order
-			licenceSubject = v.historyOf(statuslog.KindCredential, r.LicenceSubjects...).subject
+			licence := v.historyOf(statuslog.KindCredential, r.LicenceSubjects...)
+			isLinked := func(e statuslog.Entry) bool { return e.Subject == *logState.Licence }
+			if logState.Licence != nil && slices.ContainsFunc(licence.entries, isLinked) {
+				licence.subject = *logState.Licence // statuses reach every subject that has events
+			}
+
+			licenceSubject, _ = restate.Resolve(licence.subject, licence.entries)
 		}
 
 		// A file cannot be unlinked from a different licence whose status keeps its links.
 		mustKeepLinkTo := func(linkedLicence trust.Subject) bool {
-			if linkedLicence == licenceSubject {
-				return false
-			}
-
-			return !v.mayRelink(r, linkedLicence, licenceSubject)
+			return linkedLicence != licenceSubject && !v.mayRelink(r, linkedLicence, licenceSubject)
 		}
 		if h.hasVoidLink(mustKeepLinkTo) {
 			return nil, ProblemInDoubt
@@ -184,7 +187,7 @@ func (v *View) affirmationEvent(r *Row, now trust.Time) (_ *statuslog.Event, pro
 		if hasExpired(event.Expires, now) {
 			event.Effective = min(event.Effective, event.Expires-1)
 		}
-	case upToDate, statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory:
+	case upToDate, h.freeSlots() < 1:
 		if logState.ApplyExpiry(now).Status == statuslog.StatusInDoubt || logState.VoidLinkEntry != nil {
 			problem = cmp.Or(problem, ProblemInDoubt)
 		}
@@ -244,7 +247,7 @@ func (v *View) RelinkIdentifier(r *Row) string {
 // expiry that counts. It repeats the affirmation that counted at that time. If there was none, the
 // result expires immediately.
 func reduceToLink(e *statuslog.Event, h history, logState statuslog.State) *statuslog.Event {
-	if e.Licence == nil || logState.Entry == nil || statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory {
+	if e.Licence == nil || logState.Entry == nil || h.freeSlots() < 1 {
 		return nil
 	}
 

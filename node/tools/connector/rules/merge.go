@@ -34,6 +34,7 @@ func MergeRows(group []Row) Row {
 		merged.AffirmsFile = merged.AffirmsFile || group[i].AffirmsFile
 		merged.HasLinkedFile = merged.HasLinkedFile || group[i].HasLinkedFile
 		merged.HasEmptyName = merged.HasEmptyName && group[i].HasEmptyName
+		merged.HasBadExpires = merged.HasBadExpires || group[i].HasBadExpires
 		merged.IsPermanent = merged.IsPermanent || group[i].IsPermanent
 		if compareSubjects(group[i].EarlierRangeSubjects, merged.EarlierRangeSubjects) > 0 {
 			merged.EarlierRangeSubjects = group[i].EarlierRangeSubjects
@@ -186,6 +187,10 @@ func (r *Row) PrepareIncremental(prev *Row) bool {
 // raises HighWaterMark, or else the time of that edit would count for a later "valid" that has no
 // time of its own.
 func (r Row) InheritFrom(prev, reconciled *Row, pass uint64) (_ Row, changed bool) {
+	if r.HasBadExpires && !prev.wasAcceptedWithBadExpiry() { // the licence may have expired
+		r.Flaw = max(r.Flaw, ProblemMalformed)
+	}
+
 	r.FirstSeenPass = pass
 	switch {
 	case prev == nil, prev.IsOrphan && !r.IsMissing:
@@ -248,6 +253,16 @@ func (r Row) InheritFrom(prev, reconciled *Row, pass uint64) (_ Row, changed boo
 	r.FirstSeenPass = prev.FirstSeenPass
 	r.WasProposed = prev.WasProposed
 	return r, !r.hasSameDetails(prev) || !r.hasSameIdentifiers(prev)
+}
+
+// wasAcceptedWithBadExpiry reports whether r, which may be nil, is stored as release 1.0 stores a valid
+// row with an unreadable expiry date. An upgrade must send nothing for an unchanged table.
+func (r *Row) wasAcceptedWithBadExpiry() bool {
+	if r == nil || r.Status != statuslog.StatusValid || r.Flaw.LeavesStatusUnknown() {
+		return false
+	}
+
+	return r.HasBadExpires || (r.Flaw >= ProblemBadTime && r.StatedExpiry().IsZero() && !r.HasBadChanged)
 }
 
 // expiresBefore reports whether r has an expiry date, and other has a later one or none.

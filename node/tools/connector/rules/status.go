@@ -160,7 +160,7 @@ func isCausedByRowDefect(e *statuslog.Entry) bool {
 
 // newStatusEvent returns the event that gives the status of r to a licence whose state is logState.
 //
-// The log accepts only statuslog.MaxHistory events for one licence, apart from final statuses and
+// The log accepts only statuslog.MaxHistory events for one subject, apart from final statuses and
 // corrections. If the last one could be "valid", the licence could never be suspended again, so the
 // last slot is reserved for an adverse event. When the history has no room, the problem is
 // ProblemHistoryFull, and the event is nil unless a correction is the only way to end the licence's
@@ -185,15 +185,16 @@ func newStatusEvent(r *Row, h history, logState statuslog.State, now trust.Time)
 		e.Expires = max(r.ExpiresAt, e.Effective+1) // an event cannot expire before it takes effect
 	}
 
-	switch length := statuslog.HistoryLength(h.entries); {
-	case e.Status.IsFinal() || length < statuslog.MaxHistory-1:
+	switch freeSlots := h.freeSlots(); {
+	case e.Status.IsFinal() || freeSlots > 1:
 		return &e, 0
 	case e.Status == statuslog.StatusValid: // the last slot is reserved for an adverse event
 		return nil, ProblemHistoryFull
-	case length < statuslog.MaxHistory:
+	case freeSlots > 0:
 		return &e, 0
 	case logState.Status == statuslog.StatusValid:
 		// Only a correction is still accepted, and it makes the status "other".
+		e.Subject = logState.Entry.Subject
 		e.Corrects = &logState.Entry.Ref
 		return &e, ProblemHistoryFull
 	default:

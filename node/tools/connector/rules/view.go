@@ -3,8 +3,10 @@ package rules
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/restate"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -49,7 +51,12 @@ func (v *View) rowHistory(r *Row) history {
 
 	// A final status under a different subject does not reach the licence's files.
 	if r.Key.Kind() == statuslog.KindCredential && r.Status.IsFinal() && h.entries != nil && len(subjects) > 1 {
-		h = v.historyOf(statuslog.KindCredential, h.subject)
+		for _, entries := range restate.SplitBySubject(h.entries) {
+			if part := (history{entries: entries, subject: entries[0].Subject}); !part.foldState().IsFinal {
+				h = part
+				break
+			}
+		}
 	}
 
 	// A first load has no events to wait for, and looking at other versions breaks the order of keys.
@@ -79,18 +86,41 @@ func (v *View) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 	return h
 }
 
+// WithCopies returns the events of r, followed by their copies under its licence's other subjects.
+func (v *View) WithCopies(r *Row, events ...statuslog.Event) []statuslog.Event {
+	if len(v.SubjectKeys) < 2 || r.Key.Kind() != statuslog.KindCredential {
+		return events
+	}
+
+	return restate.AppendCopies(events, v.historyOf(r.Key.Kind(), r.SubjectsUnder(v.SubjectKeys)...).entries)
+}
+
 // foldState returns the state that results from all events in h. It ignores the clock, because an
 // event may take effect a few seconds from now.
 func (h *history) foldState() statuslog.State {
 	entries := h.entries
-	n := len(entries)
-	if statuslog.HistoryLength(entries) > statuslog.MaxHistory {
-		entries = statuslog.OverflowEntries("", entries[0].Kind, h.subject, entries[0].Ref, &entries[n-1])
+	if len(entries) > statuslog.MaxHistory { // the limit applies to each subject
+		entries = nil
+		for _, part := range restate.SplitBySubject(h.entries) {
+			if statuslog.HistoryLength(part) > statuslog.MaxHistory {
+				part = statuslog.OverflowEntries("", part[0].Kind, part[0].Subject, part[0].Ref, &part[len(part)-1])
+			}
+
+			entries = append(entries, part...)
+		}
+
+		statuslog.SortEntries(entries)
 	}
 
 	s := statuslog.Fold(entries, math.MaxInt64)
 	s.Status = cmp.Or(s.Status, statuslog.StatusValid)
 	return s
+}
+
+// freeSlots returns how many more events the subject of the next event has room for.
+func (h *history) freeSlots() int {
+	hasOtherSubject := func(e statuslog.Entry) bool { return e.Subject != h.subject }
+	return statuslog.MaxHistory - statuslog.HistoryLength(slices.DeleteFunc(slices.Clone(h.entries), hasOtherSubject))
 }
 
 // attributedEntry returns e, which is an event in force or nil, attributed to the author who is
