@@ -56,9 +56,9 @@ func assertDifferingAnchorsAfterAudit(t *testing.T, m *node, want ...string) {
 	}
 }
 
-// The cluster has stored findings about one anchor that this build would compute differently. The
-// audit reports that anchor without stopping the node, and reports none once the list has been
-// evaluated again.
+// Findings are the stored result of evaluating a trust list. Here they were computed from a copy in
+// which one anchor was changed, as if by another build. The audit reports that anchor without
+// stopping the node, and reports none once the list has been evaluated again.
 func TestDifferentFindingsAreReportedUntilTheNextEvaluation(t *testing.T) {
 	differences := map[string]func(*list.Anchor){
 		"rejected anchor":      func(a *list.Anchor) { a.Subjects = []string{"91310000XX"} },
@@ -115,6 +115,8 @@ func TestFindingsThatNoCertificateExplainsStopTheNode(t *testing.T) {
 	}
 }
 
+// A node stops and asks for an upgrade if the stored evaluation of a trust list has a newer version
+// than it supports.
 func TestFindingsOfALaterVersionAskForAnUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := startClusterWithAlteredFindings(t, list.FindingsVersion+1, func(*list.Anchor) {})

@@ -134,8 +134,9 @@ func corruptVariants(content []byte) map[string][]byte {
 	return all
 }
 
-// For every corrupt file, the node either keeps its state or names the file and a remedy, at the
-// start or at the first read.
+// Each file of a stopped or crashed node is removed, truncated or has a bit flipped, and the node
+// is started. It must refuse to open and name a remedy ("refused"), exit as corrupt at the first
+// read ("stopped"), or have exactly its former state ("unaffected").
 func TestCorruptFiles(t *testing.T) {
 	for _, crashed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("crashed=%v", crashed), func(t *testing.T) {

@@ -79,14 +79,41 @@ func TestRaftLogOfAMemberFails(t *testing.T) {
 				}
 
 				t.Run(fmt.Sprintf("%s %s, leading=%v", kind, fault, isLeader), func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) { assertClusterSurvivesLogFailure(t, kind, fault, isLeader) })
+					synctest.Test(t, func(t *testing.T) {
+						member := startThreeNodesWithFailingMember(t, kind, isLeader)
+						c := member.network.cluster
+						load := member.network.startWorkload()
+						time.Sleep(2 * time.Second)
+						member.failNextStep(kind, fault)
+						c.waitFor("the process to exit", func() bool {
+							if strings.HasPrefix(kind, "set ") && member.exitCode.Load() == 0 {
+								// Force elections, so that sooner or later the member has to vote.
+								next := c.nodes[1+rand.IntN(2)]
+								_ = c.waitForLeaderExcept(nil).Cluster().TransferLeader(t.Context(), next.id)
+							}
+
+							return member.exitCode.Load() != 0
+						})
+
+						if got := member.exitCode.Load(); got != ExitStorage {
+							t.Errorf("exit code %d, want %d", got, ExitStorage)
+						}
+
+						before := load.acked.Load()
+						c.waitFor("writes without the node", func() bool { return load.acked.Load() > before+3 })
+						member.restartFromCrashImage()
+						load.startReader(member.node)
+						load.refusedReads.Add(1) // this test does not require a refused read
+						load.healAndAssertConsistent()
+					})
 				})
 			}
 		}
 	}
 }
 
-func assertClusterSurvivesLogFailure(t *testing.T, kind string, fault consensustest.Fault, isLeader bool) {
+// startThreeNodesWithFailingMember starts a cluster in which n1 can fail at a step of the given kind.
+func startThreeNodesWithFailingMember(t *testing.T, kind string, isLeader bool) *failingMember {
 	f := &failingMember{}
 	f.network = startPartitionableCluster(t, 3, func(cfg *Config) {
 		if cfg.NodeID == "n1" && f.exitCode.Load() == 0 {
@@ -119,30 +146,15 @@ func assertClusterSurvivesLogFailure(t *testing.T, kind string, fault consensust
 		return self
 	})
 
-	load := f.network.startWorkload()
-	time.Sleep(2 * time.Second)
-	f.failNextStep(kind, fault)
-	c.waitFor("the process to exit", func() bool {
-		if strings.HasPrefix(kind, "set ") && f.exitCode.Load() == 0 { // sooner or later it votes for one of the others
-			next := c.nodes[1+rand.IntN(2)]
-			_ = c.waitForLeaderExcept(nil).Cluster().TransferLeader(t.Context(), next.id)
-		}
+	return f
+}
 
-		return f.exitCode.Load() != 0
-	})
-
-	if got := f.exitCode.Load(); got != ExitStorage {
-		t.Errorf("exit code %d, want %d", got, ExitStorage)
-	}
-
-	before := load.acked.Load()
-	c.waitFor("writes without the node", func() bool { return load.acked.Load() > before+3 })
+// restartFromCrashImage restarts the node with the files that it had when it exited.
+func (f *failingMember) restartFromCrashImage() {
+	c := f.network.cluster
 	c.stop(f.node)
 	f.node.fs = f.fs
 	f.node.logs = f.logs
 	c.start(f.node)
 	f.network.addNode(f.node)
-	load.startReader(f.node)
-	load.refusedReads.Add(1) // this test does not require a refused read
-	load.healAndAssertConsistent()
 }

@@ -50,8 +50,10 @@ func runNodeWithFaults(t *testing.T, i *faultInjector) (run *diskRun) {
 	return run
 }
 
-// Each kind of durable step fails, early and late, with and without effect. After a restart the
-// node leads and has every acknowledged write.
+// A node starts and appends batches while one disk operation fails, before or after taking effect.
+// A failure in Raft's log or vote must exit the process, one in the disk probe or the audit's
+// progress file must be tolerated, and any other must fail Open. After a restart the node has every
+// acknowledged write.
 func TestEachStepOfANodeFails(t *testing.T) {
 	faultless := &faultInjector{}
 	runNodeWithFaults(t, faultless)
@@ -72,42 +74,42 @@ func TestEachStepOfANodeFails(t *testing.T) {
 
 			for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
 				mustBeReached := n < times
-				assertRecoversFromFailedStep(t, kind, n, fault, mustBeReached)
+				what := fmt.Sprintf("%s, number %d, %s", kind, n, fault)
+				run := runNodeWithFaults(t, &faultInjector{kind: kind, occurrence: n, fault: fault})
+				if run.injector.failedStep == "" {
+					if mustBeReached {
+						t.Errorf("%s: it was not reached", what)
+					}
+
+					continue
+				}
+
+				if got, want := run.observedReaction(), expectedReaction(kind, n); got != want {
+					t.Errorf("%s: %s, want: %s", what, got, want)
+				}
+
+				run.image.assertRecovers(t, what, run.world)
 			}
 		}
 	}
 }
 
-func assertRecoversFromFailedStep(t *testing.T, kind string, n int, fault consensustest.Fault, mustBeReached bool) {
-	t.Helper()
-	what := fmt.Sprintf("%s, number %d, %s", kind, n, fault)
-	run := runNodeWithFaults(t, &faultInjector{kind: kind, occurrence: n, fault: fault})
-	if run.injector.failedStep == "" {
-		if mustBeReached {
-			t.Errorf("%s: it was not reached", what)
-		}
-
-		return
-	}
-
-	got := reactionContinue
+// observedReaction describes how the node reacted to its failed step.
+func (run *diskRun) observedReaction() string {
 	switch {
 	case run.exitCode != 0:
-		got = fmt.Sprint("the process ends with exit code ", run.exitCode)
+		return fmt.Sprint("the process ends with exit code ", run.exitCode)
 	case !run.opened.Load():
-		got = reactionOpenFails
+		return reactionOpenFails
 	case run.image.acked != batchesPerRun:
-		got = fmt.Sprint("it stops after batch ", run.image.acked)
+		return fmt.Sprint("it stops after batch ", run.image.acked)
 	}
 
-	if want := expectedReaction(kind, n); got != want {
-		t.Errorf("%s: %s, want: %s", what, got, want)
-	}
-
-	run.image.assertRecovers(t, what, run.world)
+	return reactionContinue
 }
 
-// A reserve that cannot be created does not stop the node, and a partial one is recreated.
+// The reserve is a file that sets disk space aside. A node recreates a partial one, and still
+// becomes leader if a directory is in its place.
 func TestReserveThatCannotBeHeld(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "node")
 	cfg := newDiskConfig(t, consensustest.NewWorld(), dir)

@@ -296,8 +296,9 @@ func assertBatchesReadable(t *testing.T, what string, r *Registry, p trust.Provi
 // batchesPerRun is large enough to cause two snapshots.
 const batchesPerRun = 10
 
-// A node recovers all acknowledged writes after a power loss at many points of a run, including
-// inside Pebble's own steps.
+// While a node starts and appends batches, its disk is copied before many of its operations,
+// including Pebble's own, as a power loss would leave it. A node that starts from any copy has all
+// batches that were acknowledged by then, and makes progress.
 func TestCrashAtManyMoments(t *testing.T) {
 	const noUnsyncedData, allUnsyncedData = 0, 100 // the percentage that survives
 	stride := 4

@@ -101,8 +101,9 @@ func readFrame(r io.Reader, v any) error {
 	return transport.Unmarshal(body, v)
 }
 
-// One member cannot stop a node by excluding it. If that member is the only reachable one, the node
-// isolates itself and reports the objection until another member accepts it.
+// The fake member n3 tells the others in its handshakes that they must leave, for each possible
+// reason. They report that, but keep running and writing. While n3 is the only member that n1 can
+// reach, n1 isolates itself, until n2 returns.
 func TestOneMemberStopsNoNode(t *testing.T) {
 	for _, answer := range []uint8{answerRemoved, answerDuplicate, answerElsewhere, answerWiped} {
 		c := newTCPCluster(t, "n1", "n2", "n3")

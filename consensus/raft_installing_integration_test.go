@@ -19,8 +19,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// After a power loss at any point of an installation, the node has the old or the new state and
-// catches up.
+// A follower misses 30 batches and is sent a snapshot. In each round the crasher copies its disk at
+// a later write of the installation, as a power loss would leave it. Restarted from that copy, the
+// follower has the old or the new state, and catches up.
 func TestCrashWhileInstalling(t *testing.T) {
 	outcomes := map[string]int{}
 

@@ -91,7 +91,9 @@ func (f *fastPathTransport) SetHeartbeatHandler(handler func(raft.RPC)) { f.hand
 
 // hashicorp/raft#695: a paused leader wakes up to its successor's heartbeat while a write is under
 // way. If the heartbeat changes the term beside the main loop, the write gets the index and term of
-// an entry of the successor, and replaces an acknowledged revocation.
+// an entry of the successor, and replaces an acknowledged revocation. The test delivers such a
+// heartbeat if Raft has registered a handler for it with the transport. Only the acknowledged
+// revocation may survive.
 func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var path fastPathTransport

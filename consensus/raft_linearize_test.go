@@ -100,8 +100,9 @@ func (l delayedResponseTransport) AppendEntries(
 	return err
 }
 
-// A leader that was frozen finds responses from before its pause. They do not prove that it still
-// leads.
+// While gate is set, the transport delays Raft's responses. The leader is disconnected, starts a
+// linearizable read, and only then receives them, as after a pause. They do not prove that it still
+// leads, so the read fails.
 func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var gate atomic.Pointer[chan struct{}]

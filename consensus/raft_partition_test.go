@@ -55,8 +55,8 @@ func (l *workload) healAndAssertConsistent() {
 	}
 }
 
-// The cluster stays consistent while random links fail in one direction and all nodes write and
-// read.
+// Random links fail in one direction during writes and reads. Once the network heals, all nodes
+// have the same state and members, no acknowledged write is lost, and no signed heads conflict.
 func TestOneWayPartitions(t *testing.T) {
 	seeds := uint64(3)
 	if tier.Long {
@@ -93,7 +93,8 @@ func TestOneWayPartitions(t *testing.T) {
 }
 
 // A partitioned leader with a long lease keeps leading for seconds while the others elect a
-// successor and write, like a paused process. No node may return a stale read.
+// successor and write, like a paused process. No node may return a stale read. The workload reads
+// from every node in the background to check that.
 func TestMinorityLeaderGivesNoStaleRead(t *testing.T) {
 	for _, direction := range []string{"both ways", "it is not heard", "it does not hear"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -147,8 +148,9 @@ func TestMinorityLeaderGivesNoStaleRead(t *testing.T) {
 	}
 }
 
-// Nodes join, are promoted and leave while links are down. A partitioned leader has an uncommitted
-// change.
+// Nodes join, are promoted and leave while links are down and writes continue. A removed node that
+// returns causes no election, and a demotion by a partitioned leader has no effect. In the end all
+// nodes agree and no acknowledged write is lost.
 func TestMembersChangeInPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := startPartitionableCluster(t, 3, defaultConfig)

@@ -218,7 +218,9 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 	})
 }
 
-// The largest command crosses slow links while revocations continue.
+// A command of nearly the maximum size crosses slow links without causing an election or delaying a
+// concurrent revocation by more than three seconds. Its content is junk, so the outcome Stale shows
+// that it reached the state machine.
 func TestLargestCommandOverSlowLinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startClusterOverSlowLinks(t)

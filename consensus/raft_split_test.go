@@ -140,19 +140,27 @@ func (s *splitCluster) divergedNodeIDs() (ids []string) {
 // reasons refuse the disputed trust list with that code, and the others accept it.
 func TestMinorityStops(t *testing.T) {
 	const (
-		a = trust.Malformed
-		b = trust.OverClaim
+		oneReason   = trust.Malformed
+		otherReason = trust.OverClaim
 	)
 	for _, c := range []struct {
 		name    string
 		nodes   int
 		reasons map[string]trust.RefusalCode
 	}{
-		{"1 of 3", 3, map[string]trust.RefusalCode{"n1": a}},
-		{"another of 3", 3, map[string]trust.RefusalCode{"n2": a}},
-		{"1 of 5", 5, map[string]trust.RefusalCode{"n3": a}},
-		{"2 of 5 alike", 5, map[string]trust.RefusalCode{"n1": a, "n2": a}},
-		{"2 of 5 in two ways", 5, map[string]trust.RefusalCode{"n1": a, "n5": b}},
+		{name: "1 of 3", nodes: 3, reasons: map[string]trust.RefusalCode{"n1": oneReason}},
+		{name: "another of 3", nodes: 3, reasons: map[string]trust.RefusalCode{"n2": oneReason}},
+		{name: "1 of 5", nodes: 5, reasons: map[string]trust.RefusalCode{"n3": oneReason}},
+		{
+			name:    "2 of 5 alike",
+			nodes:   5,
+			reasons: map[string]trust.RefusalCode{"n1": oneReason, "n2": oneReason},
+		},
+		{
+			name:    "2 of 5 in two ways",
+			nodes:   5,
+			reasons: map[string]trust.RefusalCode{"n1": oneReason, "n5": otherReason},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -194,17 +202,21 @@ func TestMinorityStops(t *testing.T) {
 // disputed trust list with that code, and the others accept it.
 func TestNoMajority(t *testing.T) {
 	const (
-		a = trust.Malformed
-		b = trust.OverClaim
+		oneReason   = trust.Malformed
+		otherReason = trust.OverClaim
 	)
 	for _, c := range []struct {
 		name    string
 		nodes   int
 		reasons map[string]trust.RefusalCode
 	}{
-		{"1 to 1", 2, map[string]trust.RefusalCode{"n2": a}},
-		{"2 to 2", 4, map[string]trust.RefusalCode{"n1": a, "n2": a}},
-		{"2 to 2 to 1", 5, map[string]trust.RefusalCode{"n1": a, "n2": a, "n3": b}},
+		{name: "1 to 1", nodes: 2, reasons: map[string]trust.RefusalCode{"n2": oneReason}},
+		{name: "2 to 2", nodes: 4, reasons: map[string]trust.RefusalCode{"n1": oneReason, "n2": oneReason}},
+		{
+			name:    "2 to 2 to 1",
+			nodes:   5,
+			reasons: map[string]trust.RefusalCode{"n1": oneReason, "n2": oneReason, "n3": otherReason},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

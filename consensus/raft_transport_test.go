@@ -59,54 +59,55 @@ func (n *silentNetwork) Close() error {
 // Close does not wait for a node that is frozen or cut off, however far Raft's connection to it has
 // got.
 func TestCloseDoesNotWaitForPeers(t *testing.T) {
-	t.Run("connecting", func(t *testing.T) { synctest.Test(t, assertCloseIsPrompt(silentPeer{dialHangs: true})) })
-	t.Run("TLS handshake", func(t *testing.T) { synctest.Test(t, assertCloseIsPrompt(silentPeer{usesTLS: true})) })
-	t.Run("connected", func(t *testing.T) { synctest.Test(t, assertCloseIsPrompt(silentPeer{})) })
-}
+	for _, peer := range []struct {
+		stage              string
+		dialHangs, usesTLS bool
+	}{
+		{stage: "connecting", dialHangs: true},
+		{stage: "TLS handshake", usesTLS: true},
+		{stage: "connected"},
+	} {
+		t.Run(peer.stage, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				network := &silentNetwork{dialHangs: peer.dialHangs, closed: make(chan struct{})}
+				cfg := newDiskConfig(t, consensustest.NewWorld(), "data")
+				cfg.FS = vfs.NewMem()
+				cfg.LogStore = raft.NewInmemStore()
+				cfg.Network = network
+				cfg.BindAddr = network.Addr().String()
+				cfg.Members = []Member{{ID: cfg.NodeID, Address: cfg.BindAddr}, {ID: "mute", Address: "127.0.0.1:2"}}
+				if peer.usesTLS {
+					cfg.TLS = consensustest.NewCA().Issue(transport.NodeURI(cfg.LocalProvince, cfg.NodeID), nil)
+				}
 
-// A silentPeer selects the stage at which the connection to a peer hangs.
-type silentPeer struct{ dialHangs, usesTLS bool }
+				// Raft dials only from a node that was admitted.
+				if err := cfg.CheckAndSetDefaults(); err != nil {
+					t.Fatal(err)
+				}
 
-// assertCloseIsPrompt returns a test that closes a node while Raft is waiting for peer.
-func assertCloseIsPrompt(peer silentPeer) func(*testing.T) {
-	return func(t *testing.T) {
-		network := &silentNetwork{dialHangs: peer.dialHangs, closed: make(chan struct{})}
-		cfg := newDiskConfig(t, consensustest.NewWorld(), "data")
-		cfg.FS = vfs.NewMem()
-		cfg.LogStore = raft.NewInmemStore()
-		cfg.Network = network
-		cfg.BindAddr = network.Addr().String()
-		cfg.Members = []Member{{ID: cfg.NodeID, Address: cfg.BindAddr}, {ID: "mute", Address: "127.0.0.1:2"}}
-		if peer.usesTLS {
-			cfg.TLS = consensustest.NewCA().Issue(transport.NodeURI(cfg.LocalProvince, cfg.NodeID), nil)
-		}
+				err := consensustest.Must(replica.ClaimDataDir(cfg)).
+					UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true })
+				if err != nil {
+					t.Fatal(err)
+				}
 
-		// Raft dials only from a node that was admitted.
-		if err := cfg.CheckAndSetDefaults(); err != nil {
-			t.Fatal(err)
-		}
+				r := consensustest.Must(Open(cfg))
+				time.Sleep(time.Minute)
+				if !network.raftDialed.Load() {
+					t.Error("the other node was not asked for its vote")
+				}
 
-		err := consensustest.Must(replica.ClaimDataDir(cfg)).
-			UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true })
-		if err != nil {
-			t.Fatal(err)
-		}
+				start := time.Now()
+				if err := r.Close(); err != nil {
+					t.Errorf("Close() = %v", err)
+				}
 
-		r := consensustest.Must(Open(cfg))
-		time.Sleep(time.Minute)
-		if !network.raftDialed.Load() {
-			t.Error("the other node was not asked for its vote")
-		}
+				if took := time.Since(start); took >= transport.StepTimeout/2 {
+					t.Errorf("Close() waited %s for an answer", took)
+				}
 
-		start := time.Now()
-		if err := r.Close(); err != nil {
-			t.Errorf("Close() = %v", err)
-		}
-
-		if took := time.Since(start); took >= transport.StepTimeout/2 {
-			t.Errorf("Close() waited %s for an answer", took)
-		}
-
-		time.Sleep(time.Minute) // Raft's own goroutines end by their timeouts
+				time.Sleep(time.Minute) // Raft's own goroutines end by their timeouts
+			})
+		})
 	}
 }

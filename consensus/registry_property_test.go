@@ -310,10 +310,12 @@ func (d *driver) restartOrRestoreReplica(t *rapid.T) {
 	}
 }
 
-// For any sequence of commands, nothing is rolled back, positions are unique, times increase and
-// statuses follow from list and log. The same log gives the same bytes despite batching and faults.
-// For a longer run use -rapid.checks=5000. The seed is fixed, so that a run of an unchanged build
-// repeats its commands; -rapid.seed or the tag long explores others.
+// A reference state machine applies random commands: lists, batches, heads, foreign updates,
+// recoveries and membership changes. The driver checks that nothing is rolled back, positions are
+// unique, times increase and statuses follow from list and log. A follower gets the same log in
+// random groups, with restarts and restores, and must give the same replies and store the same
+// bytes. For a longer run use -rapid.checks=5000. The seed is fixed; -rapid.seed or the tag long
+// explores others.
 func TestRandomCommands(t *testing.T) {
 	if seed := flag.Lookup("rapid.seed").Value; seed.String() == "0" && !tier.Long {
 		defer seed.Set("0")
@@ -336,8 +338,9 @@ func TestRandomCommands(t *testing.T) {
 		}
 
 		t.Repeat(d.actions())
+		const repeatedEntries = 0
 		for d.deliveredCount < len(d.log) {
-			d.deliverEntries(rapid.IntRange(1, 20).Draw(t, "entries"), 0)
+			d.deliverEntries(rapid.IntRange(1, 20).Draw(t, "entries"), repeatedEntries)
 		}
 
 		assertReplicasEqual(t, "the end", d.reference, d.follower)

@@ -88,16 +88,16 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 		v.Provinces = maps.Clone(v.Provinces)
 		v.Provinces[local] = &p
 		for _, row := range []struct {
-			leaves  uint64
-			skipped []trust.Province
-			want    bool
+			publishedLeaves uint64
+			skipped         []trust.Province
+			wantWait        bool
 		}{
-			{leaves: 2, skipped: []trust.Province{foreign}, want: true},
-			{leaves: 1, skipped: []trust.Province{foreign}, want: false},
-			{leaves: 2, skipped: []trust.Province{foreign, local}, want: false},
+			{publishedLeaves: 2, skipped: []trust.Province{foreign}, wantWait: true},
+			{publishedLeaves: 1, skipped: []trust.Province{foreign}, wantWait: false},
+			{publishedLeaves: 2, skipped: []trust.Province{foreign, local}, wantWait: false},
 		} {
 			old := localHeadNamingNationalList(c, 1)
-			old.Log.Size = row.leaves
+			old.Log.Size = row.publishedLeaves
 			old.Log.Root = trust.Digest{1}
 			reports := []HeadReport{{
 				Province: foreign,
@@ -105,9 +105,9 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 			}}
 			v.Recovery = &registry.Recovery{SkippedProvinces: row.skipped}
 			result := c.leader().leader.Recoverer.Evaluate(&v, reports)
-			if strings.Contains(result.Problem, "has truncated published leaves") != row.want {
+			if strings.Contains(result.Problem, "has truncated published leaves") != row.wantWait {
 				t.Errorf("Evaluate() of a head with %d leaves, without %v = %+v, want to wait: %v",
-					row.leaves, row.skipped, result, row.want)
+					row.publishedLeaves, row.skipped, result, row.wantWait)
 			}
 		}
 
@@ -145,33 +145,36 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 		}
 
 		const (
-			second = "340000"
-			down   = "350000"
-			gone   = "360000"
-			late   = "370000"
+			responding      = "340000"
+			down            = "350000"
+			suspendedBefore = "360000"
+			suspendedAfter  = "370000"
 		)
-		for _, code := range []trust.Province{second, down, gone, late} {
+		for _, code := range []trust.Province{responding, down, suspendedBefore, suspendedAfter} {
 			c.world.Admit(code)
 		}
 
 		publishNationalList(nil)
-		publishNationalList(suspend(gone))
+		publishNationalList(suspend(suspendedBefore))
 		c.revokeInBatch(1, "first")
 		saved := takeBackup(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 
 		c = c.startFromBackup(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
-			cfg.Federation = respondingProvinces{foreign, second}
+			cfg.Federation = respondingProvinces{foreign, responding}
 		})
 
-		publishNationalList(suspend(late))
+		publishNationalList(suspend(suspendedAfter))
 		for _, step := range []struct {
-			awaited string
-			giveUp  trust.Province
-		}{{"waiting for 350000, 370000:", down}, {"waiting for 370000:", late}} {
-			c.waitFor(step.awaited, func() bool {
+			wantProblem string
+			giveUp      trust.Province
+		}{
+			{wantProblem: "waiting for 350000, 370000:", giveUp: down},
+			{wantProblem: "waiting for 370000:", giveUp: suspendedAfter},
+		} {
+			c.waitFor(step.wantProblem, func() bool {
 				u := c.leader().View().Recovery
-				return u != nil && strings.HasPrefix(u.Problem, step.awaited)
+				return u != nil && strings.HasPrefix(u.Problem, step.wantProblem)
 			})
 
 			if err := c.follower().Cluster().GiveUpOnProvince(t.Context(), step.giveUp); err != nil {
@@ -181,7 +184,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 
 		c.waitForRecovery()
 		assertRefused(t, "GiveUp() after the recovery",
-			c.leader().Cluster().GiveUpOnProvince(t.Context(), second), state.Conflict)
+			c.leader().Cluster().GiveUpOnProvince(t.Context(), responding), state.Conflict)
 		c.assertStatesEqual()
 	})
 }

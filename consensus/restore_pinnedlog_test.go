@@ -142,8 +142,10 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 	}
 }
 
-// A recovery has saved a leaf as unpublished when the coordinator starts an epoch with that leaf.
-// The cluster needs no other copy.
+// A backup has one leaf that no signed head covers. A cluster restored from it sets that leaf aside
+// while it waits for its silent peers. When the coordinator starts an epoch whose log includes the
+// leaf, the cluster puts it back without fetching it. The first restored cluster only supplies that
+// log's size and root.
 func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
@@ -151,7 +153,7 @@ func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 		saved := takeBackupWithUnpublishedBatch(c, c.world.Provinces[local].SignBatch(1, consensustest.Revocation("x")))
 		c.stop(c.nodes[0])
 		withoutPeers := repair.RestoreOptions{Force: true, NoOtherProvince: true}
-		fullLog := c.startFromBackup(1, saved, withoutPeers, nil).waitForRecoveredProvince().Head.Log
+		fullLog := c.startFromBackup(1, saved, withoutPeers, defaultConfig).waitForRecoveredProvince().Head.Log
 		restored := c.startFromBackup(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
 			cfg.Federation = &fakePeers{silent: true}
 		})

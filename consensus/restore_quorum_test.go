@@ -140,24 +140,45 @@ func TestRecoverRefuses(t *testing.T) {
 		want     error
 		wantText string
 	}{
-		{"nobody given up", nil, nil, repair.ErrRecoverRefused, "n1,n2"},
-		{"one not given up", []string{"n1"}, nil, repair.ErrRecoverRefused, "n2 must also be declared lost"},
-		{"a stranger given up", []string{"n1", "n2", "n9"}, nil, repair.ErrRecoverRefused, "n9"},
-		{"itself given up", []string{"n1", "n2", "n3"}, nil, repair.ErrRecoverRefused, "surviving node"},
-		{"another node's directory", []string{"n1", "n3"}, func(c *Config) { c.NodeID = "n2" }, ErrWrongDir, "n3"},
+		{name: "nobody given up", want: repair.ErrRecoverRefused, wantText: "n1,n2"},
 		{
-			"another cluster",
-			[]string{"n1", "n2"},
-			func(c *Config) { c.ClusterNonce = trust.Digest{7} },
-			ErrWrongDir,
-			"cluster",
+			name:     "one not given up",
+			lostIDs:  []string{"n1"},
+			want:     repair.ErrRecoverRefused,
+			wantText: "n2 must also be declared lost",
 		},
 		{
-			"no directory",
-			[]string{"n1", "n2"},
-			func(c *Config) { c.Dir += ".none" },
-			repair.ErrRecoverRefused,
-			"does not contain a node",
+			name:     "a stranger given up",
+			lostIDs:  []string{"n1", "n2", "n9"},
+			want:     repair.ErrRecoverRefused,
+			wantText: "n9",
+		},
+		{
+			name:     "itself given up",
+			lostIDs:  []string{"n1", "n2", "n3"},
+			want:     repair.ErrRecoverRefused,
+			wantText: "surviving node",
+		},
+		{
+			name:     "another node's directory",
+			lostIDs:  []string{"n1", "n3"},
+			change:   func(c *Config) { c.NodeID = "n2" },
+			want:     ErrWrongDir,
+			wantText: "n3",
+		},
+		{
+			name:     "another cluster",
+			lostIDs:  []string{"n1", "n2"},
+			change:   func(c *Config) { c.ClusterNonce = trust.Digest{7} },
+			want:     ErrWrongDir,
+			wantText: "cluster",
+		},
+		{
+			name:     "no directory",
+			lostIDs:  []string{"n1", "n2"},
+			change:   func(c *Config) { c.Dir += ".none" },
+			want:     repair.ErrRecoverRefused,
+			wantText: "does not contain a node",
 		},
 	} {
 		changed := cfg

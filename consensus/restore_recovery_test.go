@@ -469,7 +469,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 		}
 
 		// Another copy signed other heads under the same numbers.
-		forked := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
+		forked := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, defaultConfig)
 		forked.waitForRecovery()
 		forked.revokeInBatch(2, "something else")
 		forked.waitFor("as many heads", func() bool {
@@ -502,7 +502,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
-		forked := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
+		forked := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, defaultConfig)
 		forked.waitForRecovery()
 		forked.revokeInBatch(2, "something else")
 		forked.waitFor("a contradiction", func() bool {

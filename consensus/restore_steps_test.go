@@ -23,8 +23,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// After any failed step and any crash, the node has the old state or the restored one, or does not
-// start. Repeating the restore leaves the restored state.
+// A backup with one batch is restored over a node with two. Each disk operation fails in turn, and
+// the power is then lost. The node must have both batches ("old"), have the backup's ("restored"),
+// or not start ("refused"). Repeating the restore leaves the restored state.
 func TestEachStepOfARestoreFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)

@@ -51,8 +51,8 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 	}
 }
 
-// A mirror accepts a new trust list in one call, even if recounting the leaves takes several
-// rounds.
+// A new trust list makes a mirror recheck (count) which leaves are valid under it, here one per
+// round. One call of AcceptUpdate runs all rounds and succeeds.
 func TestMirrorFinishesALongCount(t *testing.T) {
 	defer func(n uint64) { state.MaxLeavesPerCount = n }(state.MaxLeavesPerCount)
 	state.MaxLeavesPerCount = 1

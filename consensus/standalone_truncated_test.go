@@ -101,8 +101,10 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	}
 }
 
-// A report of truncated events that exceeds the limit is refused, never shortened. Events that the
-// log contains again do not count towards the limit.
+// Truncated events are those that a new epoch has cut from a log. A mirror has two of its own and
+// imports more, so that it has one more than a report may contain. It refuses to report them rather
+// than omit any. Once the log repeats one of them, the rest fit, and keep their expiry date and
+// licence when encoded.
 func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	f := newMirrorFixture(t)
 	ctx := t.Context()
@@ -176,6 +178,8 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	}
 }
 
+// A mirror refuses an upstream's report of the events that a new epoch has cut from a log if an
+// event is invalid, there are too many, or the province is unknown.
 func TestMalformedTruncatedEvents(t *testing.T) {
 	f := newMirrorFixture(t)
 	r := f.openMirror()

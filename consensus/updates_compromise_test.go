@@ -111,7 +111,8 @@ func assertStatus(t *testing.T, m *node, p trust.Province, handle string, want s
 	}
 }
 
-// When a foreign province is marked as compromised, the cluster returns to the pinned head,
+// An attacker with a foreign province's keys lifts a suspension and adds an anchor. The coordinator
+// then names (pins) the last genuine head. The cluster returns to that head and its list and log,
 // whichever heads it had accepted. The province continues from there in a new epoch.
 func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 	for name, seen := range map[string]struct{ honest, attacker bool }{
@@ -207,8 +208,9 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 	}
 }
 
-// The attacker used the province's own cluster. Its next epoch must neither append those leaves again
-// nor demand those anchors.
+// An attacker uses the province's own cluster to lift a suspension and add an anchor. The
+// coordinator names the last genuine head, and starts an epoch with new keys. The suspension is in
+// force again, and a trust list without the attacker's anchor is accepted.
 func TestCompromiseRollsBackTheLocalProvince(t *testing.T) {
 	for name, atOnce := range map[string]bool{"one list at a time": false, "both lists at once": true} {
 		t.Run(name, func(t *testing.T) {
@@ -294,8 +296,9 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 	})
 }
 
-// The coordinator pins a head that the province itself no longer remembers. A peer that presents it
-// shows no loss.
+// After a compromise, the coordinator names a last genuine head that the province itself no longer
+// stores. The log is rolled back to it, and a peer that presents this head does not make the
+// cluster start a recovery.
 func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peers := &fakePeers{withholdLeaves: true}
@@ -326,8 +329,9 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 	})
 }
 
-// A recovery has saved a leaf as unpublished when the coordinator pins a head with that leaf. The
-// cluster has no other copy.
+// A backup has one leaf that no signed head covers. A cluster restored from it sets that leaf aside
+// while it waits for its silent peers. When the coordinator names a head with that leaf as the last
+// genuine one, the cluster puts the leaf back. The second restored cluster only supplies that head.
 func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
@@ -341,7 +345,7 @@ func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 
 		c.stop(c.nodes[0])
 		withoutPeers := repair.RestoreOptions{Force: true, NoOtherProvince: true}
-		pin := *c.startFromBackup(1, saved, withoutPeers, nil).waitForRecoveredProvince().Head
+		pin := *c.startFromBackup(1, saved, withoutPeers, defaultConfig).waitForRecoveredProvince().Head
 		restored.waitFor("a leaf saved as unpublished", func() bool {
 			return logState(restored.leader(), local).Size == 0
 		})
@@ -364,8 +368,8 @@ func (c *cluster) waitForRecoveredProvince() *registry.Province {
 	return c.waitForPublication().View().Provinces[local]
 }
 
-// A peer presents the pinned head of the local province, which the cluster does not remember. The
-// recovery ends all the same.
+// After a compromise, the coordinator names a last genuine head that the cluster no longer stores.
+// If a peer reports that head during a recovery, the recovery does not wait for it.
 func TestRecoveryBesideAPinnedHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)

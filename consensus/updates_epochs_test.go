@@ -139,7 +139,8 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 	})
 }
 
-// An unknown log state visibly stops appends and heads, and no data is lost.
+// A new epoch names a log root that the cluster does not have. The cluster reports that it has
+// diverged, refuses batches and signs no head, but keeps its log.
 func TestNewEpochWithADifferentLogStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, defaultConfig)

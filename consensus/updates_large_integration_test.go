@@ -16,8 +16,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A foreign key can validate any number of leaves. Each command marks a bounded number, so other
-// writes are not delayed.
+// A foreign log has many leaves signed with an unlisted key. When a new trust list adds the key,
+// their revocations take effect. The leaves are marked as verified in commands of bounded size, so
+// that other writes are not delayed.
 func TestLeavesAreMarkedInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const leaves = state.MaxVerifiedLeaves + 100

@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A leaf whose key is not listed does not count; once a list names the key, it does, on every node
-// alike.
+// A foreign revocation signed with an unlisted key is stored but has no effect. It takes effect
+// when a trust list adds the key, and loses it when the key is restricted to later positions.
 func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, defaultConfig)

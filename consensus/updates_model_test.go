@@ -418,8 +418,11 @@ func (m *model) assertInvariants(from, to *modelState, d delivery, err error) {
 	}
 }
 
-// In every order, nothing is rolled back and only pinned entries take effect. From every state the
-// honest documents lead to the same result, unless the coordinator equivocated.
+// The model has a fixed set of deliveries: genuine and forged national lists and updates of one
+// foreign province. Starting from an empty registry, the test offers every delivery to every
+// reachable state. exploreSuccessors checks that nothing is rolled back and that only data covered
+// by a signed head takes effect. From every state the genuine deliveries must then lead to one
+// final state, unless the coordinator equivocated.
 func TestModelOfAcceptance(t *testing.T) {
 	m := newModel(t)
 	start := &modelState{key: "nothing"}

@@ -137,8 +137,8 @@ func TestStagedLeavesStay(t *testing.T) {
 	})
 }
 
-// A leaf whose key was unknown when it was staged counts when the head that is accepted pins a list
-// with the key.
+// A revocation is staged, that is, stored ahead of its head, while its signing key is unlisted. It
+// takes effect when a head is accepted whose trust list has the key.
 func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
@@ -180,7 +180,7 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 // head. The table gives the seconds between the head over 21 leaves and the recording of the other
 // ten.
 func TestHeadWithinWhatIsStaged(t *testing.T) {
-	for name, recorded := range map[string]trust.Time{"stays": 30, "goes": -5} {
+	for name, secondsAfterHead := range map[string]trust.Time{"stays": 30, "goes": -5} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 1, defaultConfig)
@@ -194,7 +194,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				time.Sleep(time.Minute)
 				for i := range 10 {
 					batch := p.SignBatch(uint64(22+i), consensustest.Revocation(fmt.Sprint(22+i)))
-					p.Append(issued+recorded, batch)
+					p.Append(issued+secondsAfterHead, batch)
 				}
 
 				p.NextHead(now(), nil)
@@ -223,7 +223,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 
 				assertEventCount(t, m, foreign, consensustest.Revocation("21"), 1)
 				assertEventCount(t, m, foreign, consensustest.Revocation("22"), 0)
-				if recorded < 0 {
+				if secondsAfterHead < 0 {
 					if v.StagedLog.Size != 0 {
 						t.Errorf("staged = %d leaves, want none: they are older than the head that is missing them",
 							v.StagedLog.Size)
@@ -370,19 +370,20 @@ func TestSubtreesServed(t *testing.T) {
 		}
 
 		// As much as fits, and a leaf always.
-		for _, tt := range []struct{ max, want int }{
-			{1 << 20, 32},
-			{len(p.Leaves[0]) * 20, 16},
-			{len(p.Leaves[0]) * 2, 2},
-			{1, 1},
+		for _, tt := range []struct{ maxBytes, wantLeaves int }{
+			{maxBytes: 1 << 20, wantLeaves: 32},
+			{maxBytes: len(p.Leaves[0]) * 20, wantLeaves: 16},
+			{maxBytes: len(p.Leaves[0]) * 2, wantLeaves: 2},
+			{maxBytes: 1, wantLeaves: 1},
 		} {
-			s, err := m.Subtree(foreign, 45, 5, 0, tt.max)
+			s, err := m.Subtree(foreign, 45, 5, 0, tt.maxBytes)
 			if err != nil {
-				t.Fatalf("Subtree(at most %d bytes) = %v, want nil", tt.max, err)
+				t.Fatalf("Subtree(at most %d bytes) = %v, want nil", tt.maxBytes, err)
 			}
 
-			if len(s.Leaves) < tt.want/2 || len(s.Leaves) > tt.want {
-				t.Errorf("Subtree(at most %d bytes) = %d leaves, want about %d", tt.max, len(s.Leaves), tt.want)
+			if len(s.Leaves) < tt.wantLeaves/2 || len(s.Leaves) > tt.wantLeaves {
+				t.Errorf("Subtree(at most %d bytes) = %d leaves, want about %d",
+					tt.maxBytes, len(s.Leaves), tt.wantLeaves)
 			}
 		}
 	})

@@ -70,8 +70,10 @@ func assertInDoubt(t *testing.T, m *node, handles ...string) {
 	}
 }
 
-// The events that a new epoch truncates stay in doubt until the province logs them again or the
-// authority settles them. That survives a restart.
+// A new epoch keeps only the first of a foreign province's four batches. The revocations of "lost"
+// and "overruled" are not logged again, so exactly those credentials are in doubt, even after a
+// restart. The others were kept, revoked again or reinstated. The dropped link from "linked" to a
+// licence is still reported, but its dropped expiry date is not, because a renewal followed it.
 func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 	for name, forked := range map[string]bool{"a shorter log": false, "another log": true} {
 		t.Run(name, func(t *testing.T) {

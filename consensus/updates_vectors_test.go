@@ -36,8 +36,55 @@ func TestVectors(t *testing.T) {
 	}
 
 	for _, path := range slices.Sorted(maps.Keys(all)) {
-		t.Run(path, func(t *testing.T) { runVector(t, all[path]) })
+		t.Run(path, func(t *testing.T) {
+			v := all[path]
+			r := openEmptyMirrorFor(t, v)
+			defer r.Close()
+
+			for i, in := range v.Inputs {
+				r.clock.Store(int64(cmp.Or(in.Clock, v.Clock)))
+				got := vector.Accepted
+				err := r.acceptInput(&in)
+				if refusal, ok := trust.AsRefusal(err); ok {
+					got = string(refusal.Code)
+				} else if err != nil {
+					t.Fatalf("input %d: %v, want %s", i, err, in.Expect)
+				}
+
+				if got != in.Expect {
+					t.Fatalf("input %d: %s (%v), want %s", i, got, err, in.Expect)
+				} else if err != nil {
+					t.Logf("input %d: %v", i, err)
+				}
+			}
+
+			r.clock.Store(int64(v.Clock))
+			if got, want := r.answerQuery(v.Query), (vectorAnswer{v.Result, v.Reason, v.Since}); got != want {
+				t.Errorf("answer = %+v, want %+v", got, want)
+			}
+		})
 	}
+}
+
+// openEmptyMirrorFor opens a mirror with the pin and the subject keys of v.
+func openEmptyMirrorFor(t *testing.T, v *vector.Vector) *vectorReader {
+	r := &vectorReader{t: t, keys: map[trust.Digest]*statuslog.SubjectKey{}}
+	for _, secret := range v.SubjectKeys {
+		key, err := statuslog.ReadSubjectKey(secret)
+		r.assertNoError(err)
+		r.keys[key.Digest()] = key
+	}
+
+	var err error
+	r.Registry, err = standalone.Open(standalone.Config{
+		Dir:   "/mirror",
+		Pin:   v.Pin,
+		FS:    vfs.NewMem(),
+		Clock: func() time.Time { return r.now().Std() },
+		Exit:  func(code int) { t.Errorf("the mirror exits with %d", code) },
+	})
+	r.assertNoError(err)
+	return r
 }
 
 // A vectorReader is the reader to which a vector is offered.
@@ -72,48 +119,6 @@ func (r *vectorReader) nationalList() *national.Document {
 type vectorAnswer struct {
 	Result, Reason string
 	Since          trust.Time
-}
-
-func runVector(t *testing.T, v *vector.Vector) {
-	r := &vectorReader{t: t, keys: map[trust.Digest]*statuslog.SubjectKey{}}
-	for _, secret := range v.SubjectKeys {
-		key, err := statuslog.ReadSubjectKey(secret)
-		r.assertNoError(err)
-		r.keys[key.Digest()] = key
-	}
-
-	var err error
-	r.Registry, err = standalone.Open(standalone.Config{
-		Dir:   "/mirror",
-		Pin:   v.Pin,
-		FS:    vfs.NewMem(),
-		Clock: func() time.Time { return r.now().Std() },
-		Exit:  func(code int) { t.Errorf("the mirror exits with %d", code) },
-	})
-	r.assertNoError(err)
-	defer r.Close()
-
-	for i, in := range v.Inputs {
-		r.clock.Store(int64(cmp.Or(in.Clock, v.Clock)))
-		got := vector.Accepted
-		err := r.acceptInput(&in)
-		if refusal, ok := trust.AsRefusal(err); ok {
-			got = string(refusal.Code)
-		} else if err != nil {
-			t.Fatalf("input %d: %v, want %s", i, err, in.Expect)
-		}
-
-		if got != in.Expect {
-			t.Fatalf("input %d: %s (%v), want %s", i, got, err, in.Expect)
-		} else if err != nil {
-			t.Logf("input %d: %v", i, err)
-		}
-	}
-
-	r.clock.Store(int64(v.Clock))
-	if got, want := r.answerQuery(v.Query), (vectorAnswer{v.Result, v.Reason, v.Since}); got != want {
-		t.Errorf("answer = %+v, want %+v", got, want)
-	}
 }
 
 func (r *vectorReader) acceptInput(in *vector.Input) error {

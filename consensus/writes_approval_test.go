@@ -45,8 +45,8 @@ func runWithAllowanceOfThree(t *testing.T, test func(approvalFixture)) {
 	})
 }
 
-// subjectEvents returns one credential event with the given status for each subject.
-func subjectEvents(status statuslog.Status, subjects ...byte) (events []statuslog.Event) {
+// credentialEvents returns one credential event with the given status for each subject.
+func credentialEvents(status statuslog.Status, subjects ...byte) (events []statuslog.Event) {
 	for _, s := range subjects {
 		events = append(events, statuslog.Event{
 			Kind:    statuslog.KindCredential,
@@ -118,15 +118,17 @@ func (f approvalFixture) assertProposalStatus(id trust.Digest, want state.Propos
 
 // Revocations and changes to certificates always need a second officer. Suspensions and
 // reinstatements need one only beyond the daily allowance, which restarts at midnight. The test
-// starts a minute before midnight.
+// starts a minute before midnight. The allowance is three changes, and credentials are identified
+// by numbers.
 func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
 	runWithAllowanceOfThree(t, func(f approvalFixture) {
-		certificate := subjectEvents(statuslog.StatusSuspended, 1)
+		certificate := credentialEvents(statuslog.StatusSuspended, 1)
 		certificate[0].Kind = statuslog.KindCertificate
 		f.assertRefused("suspending a certificate", f.appendEvents(certificate), state.ApprovalRequired)
-		f.assertRefused("revoking", f.appendEvents(subjectEvents(statuslog.StatusRevoked, 1)), state.ApprovalRequired)
-		suspensions := subjectEvents(statuslog.StatusSuspended, 1, 2, 3, 4)
-		issuances := subjectEvents(statuslog.StatusValid, 1, 2, 3, 4)
+		f.assertRefused("revoking",
+			f.appendEvents(credentialEvents(statuslog.StatusRevoked, 1)), state.ApprovalRequired)
+		suspensions := credentialEvents(statuslog.StatusSuspended, 1, 2, 3, 4)
+		issuances := credentialEvents(statuslog.StatusValid, 1, 2, 3, 4)
 		for i := range issuances {
 			issuances[i].Kind = statuslog.KindIssuance
 		}
@@ -138,9 +140,9 @@ func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
 		}
 
 		f.assertRefused("the other two", f.appendEvents(suspensions[2:]), state.ApprovalRequired)
-		f.assertAccepted("one lifting", f.appendEvents(subjectEvents(statuslog.StatusValid, 1)))
+		f.assertAccepted("one lifting", f.appendEvents(credentialEvents(statuslog.StatusValid, 1)))
 		f.assertRefused("another lifting",
-			f.appendEvents(subjectEvents(statuslog.StatusValid, 2)), state.ApprovalRequired)
+			f.appendEvents(credentialEvents(statuslog.StatusValid, 2)), state.ApprovalRequired)
 
 		id := f.proposeAsLi(suspensions)
 		f.assertAccepted("approving", f.approveAs(id, "wang"))
@@ -148,7 +150,7 @@ func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
 		f.assertProposalStatus(id, state.ProposalRecorded)
 		time.Sleep(time.Minute)
 		f.assertAccepted("three liftings on the next day",
-			f.appendEvents(subjectEvents(statuslog.StatusValid, 1, 2, 3)))
+			f.appendEvents(credentialEvents(statuslog.StatusValid, 1, 2, 3)))
 	})
 }
 
@@ -157,7 +159,7 @@ func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
 // proposal's ID.
 func TestOnePersonIsNotASecondOfficer(t *testing.T) {
 	runWithAllowanceOfThree(t, func(f approvalFixture) {
-		events := subjectEvents(statuslog.StatusRevoked, 1)
+		events := credentialEvents(statuslog.StatusRevoked, 1)
 		id := f.proposeAsLi(events)
 		f.assertRefused("approving under another name", f.approveAs(id, "alias"), state.SameOfficer)
 		f.assertRefused("approving as a program", f.approveAs(id, "robot"), state.SameOfficer)
@@ -166,26 +168,28 @@ func TestOnePersonIsNotASecondOfficer(t *testing.T) {
 		f.assertRefused("appending before the approval", f.appendWithKey(id.String(), events), state.Conflict)
 		f.assertAccepted("approving", f.approveAs(id, "wang"))
 		f.assertRefused("appending other events",
-			f.appendWithKey(id.String(), subjectEvents(statuslog.StatusRevoked, 1, 2)), trust.KeyReused)
+			f.appendWithKey(id.String(), credentialEvents(statuslog.StatusRevoked, 1, 2)), trust.KeyReused)
 		f.assertAccepted("appending", f.appendWithKey(id.String(), events))
 	})
 }
 
 // An approved proposal becomes outdated if one of its credentials changes before it is appended. It
-// can be proposed again under the same ID, and changes to other credentials do not affect it.
+// can be proposed again under the same ID, and changes to other credentials do not affect it. The
+// proposal declares credentials 1 and 2 valid.
 func TestApprovalIsRefusedAfterItsSubjectChanged(t *testing.T) {
 	runWithAllowanceOfThree(t, func(f approvalFixture) {
-		events := subjectEvents(statuslog.StatusValid, 1, 2)
+		events := credentialEvents(statuslog.StatusValid, 1, 2)
 		id := f.proposeAsLi(events)
 		f.assertAccepted("approving", f.approveAs(id, "wang"))
 		f.assertAccepted("suspending just before the append",
-			f.appendEvents(subjectEvents(statuslog.StatusSuspended, 2)))
+			f.appendEvents(credentialEvents(statuslog.StatusSuspended, 2)))
 		f.assertRefused("appending", f.appendWithKey(id.String(), events), state.Conflict)
 		f.assertProposalStatus(id, state.ProposalOutdated)
 		f.assertRefused("approving again", f.approveAs(id, "wang"), state.Conflict)
 
 		f.proposeAsLi(events)
-		f.assertAccepted("suspending another credential", f.appendEvents(subjectEvents(statuslog.StatusSuspended, 3)))
+		f.assertAccepted("suspending another credential",
+			f.appendEvents(credentialEvents(statuslog.StatusSuspended, 3)))
 		f.assertAccepted("approving the new proposal", f.approveAs(id, "wang"))
 		f.assertAccepted("appending it", f.appendWithKey(id.String(), events))
 	})
@@ -199,7 +203,7 @@ func TestOnlyAProgramsNumberedBatchSkipsApproval(t *testing.T) {
 			_, err := f.AppendEventsNumbered(WithAccessToken(f.Context(), token), consensustest.Labour, number, events)
 			return err
 		}
-		revocations := subjectEvents(statuslog.StatusRevoked, 1, 2, 3, 4)
+		revocations := credentialEvents(statuslog.StatusRevoked, 1, 2, 3, 4)
 		f.assertRefused("revoking without a connector's code",
 			appendAs("robot", 1, revocations), state.ApprovalRequired)
 
@@ -212,7 +216,8 @@ func TestOnlyAProgramsNumberedBatchSkipsApproval(t *testing.T) {
 		f.assertRefused("revoking ahead of the log", appendAs("robot", 2, revocations), state.ApprovalRequired)
 		f.assertAccepted("revoking as a connector", appendAs("robot", 1, revocations))
 		f.assertRefused("replacing the final statuses", appendAs("robot", 2, revocations), state.ApprovalRequired)
-		f.assertAccepted("using the whole allowance", f.appendEvents(subjectEvents(statuslog.StatusSuspended, 5, 6, 7)))
+		f.assertAccepted("using the whole allowance",
+			f.appendEvents(credentialEvents(statuslog.StatusSuspended, 5, 6, 7)))
 	})
 }
 
@@ -225,7 +230,7 @@ func TestFollowerForwardsAProgramsExemptProposal(t *testing.T) {
 				Authority:      consensustest.Labour,
 				Officer:        state.Officer{Name: "robot"},
 				IdempotencyKey: key,
-				Events:         subjectEvents(statuslog.StatusRevoked, 1),
+				Events:         credentialEvents(statuslog.StatusRevoked, 1),
 			})
 		}
 		f.assertRefused("passing a program off as a person", propose("key"), trust.BadToken)

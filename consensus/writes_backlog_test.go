@@ -17,8 +17,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Large writes through a follower fail with ErrBusy while the other provinces are behind. Late
-// confirmations increase the interval between heads.
+// While the other provinces have not confirmed one large write, further large writes through a
+// follower fail with ErrBusy, but a small one passes. The late confirmation also spaces out the
+// heads, so the third leaf is in a head only after the second wait.
 func TestBacklogLimitsWriters(t *testing.T) {
 	const provinceCount = 500 // so many that one write of 50 events fills the window
 	synctest.Test(t, func(t *testing.T) {

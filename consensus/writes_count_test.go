@@ -17,8 +17,10 @@ func countThreeLeavesPerCall(t *testing.T) {
 	t.Cleanup(func() { state.MaxLeavesPerCount = before })
 }
 
-// A new trust list takes effect only when all leaves have been recounted. The count finishes
-// despite a restart of the leader, new revocations and a replayed old list.
+// Before a new trust list takes effect, the leader rechecks (counts) which leaves are valid under
+// it, here three per request. Until then, publishing returns ErrCountInProgress and the old list
+// stays in force. It finally succeeds despite a restart of the leader, new revocations and a
+// replayed old list.
 func TestLongCountOfLocalLog(t *testing.T) {
 	countThreeLeavesPerCall(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -72,7 +74,8 @@ func TestLongCountOfLocalLog(t *testing.T) {
 	})
 }
 
-// A foreign trust list is accepted in one call, even if recounting the leaves takes several rounds.
+// A new foreign trust list makes the leader recheck (count) which of ten leaves are valid under it,
+// here three per round. One call of AcceptUpdate runs all rounds and succeeds.
 func TestLongCountOfForeignLog(t *testing.T) {
 	countThreeLeavesPerCall(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 // The numbers of imported CRLs never decrease, a reader gets only the newest, and the affected
 // certificates can be listed.
 func TestCRLRollback(t *testing.T) {
+	const accepted = ""
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
@@ -49,9 +50,9 @@ func TestCRLRollback(t *testing.T) {
 			events []statuslog.Event
 			want   trust.RefusalCode
 		}{
-			{"the first", []statuslog.Event{certificate, lifted, second, newCRLEvent("9", "a", now-100)}, ""},
-			{"the same again", []statuslog.Event{newCRLEvent("9", "a", now-100)}, ""},
-			{"the next", []statuslog.Event{newCRLEvent("10", "b", now-50)}, ""},
+			{"the first", []statuslog.Event{certificate, lifted, second, newCRLEvent("9", "a", now-100)}, accepted},
+			{"the same again", []statuslog.Event{newCRLEvent("9", "a", now-100)}, accepted},
+			{"the next", []statuslog.Event{newCRLEvent("10", "b", now-50)}, accepted},
 			{"a lower number", []statuslog.Event{newCRLEvent("9", "a", now-100)}, trust.Rollback},
 			{"an earlier time", []statuslog.Event{newCRLEvent("11", "c", now-51)}, trust.Rollback},
 			{"another list with the number", []statuslog.Event{newCRLEvent("10", "c", now-50)}, trust.Equivocation},
@@ -60,15 +61,15 @@ func TestCRLRollback(t *testing.T) {
 				[]statuslog.Event{newCRLEvent("12", "d", now-40), newCRLEvent("11", "c", now-41)},
 				trust.Rollback,
 			},
-			{"the one after that", []statuslog.Event{newCRLEvent("11", "c", now-50)}, ""},
+			{"the one after that", []statuslog.Event{newCRLEvent("11", "c", now-50)}, accepted},
 		} {
 			_, err := m.AppendEvents(t.Context(), statuslog.CRLAuthority, step.events)
-			if step.want == "" {
+			if step.want == accepted {
 				number++
 			}
 
 			r, refused := trust.AsRefusal(err)
-			if (step.want == "") != (err == nil) || (refused && r.Code != step.want) {
+			if (step.want == accepted) != (err == nil) || (refused && r.Code != step.want) {
 				t.Errorf("%s: AppendEvents = %v, want code %q", step.name, err, step.want)
 			}
 		}

@@ -17,18 +17,18 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 	wrongNumber := state.Reply{Outcome: state.Refused, Code: trust.WrongNumber}
 	unknown := fmt.Errorf("%w: a test", state.ErrUnknownOutcome)
 	for _, test := range []struct {
-		reply state.Reply
-		last  error
-		want  bool
+		reply          state.Reply
+		earlierErr     error
+		wantConclusive bool
 	}{
-		{reply: notReady, want: true},
-		{reply: notReady, last: state.ErrNoLeader, want: true},
-		{reply: notReady, last: unknown, want: false},
-		{reply: wrongNumber, last: unknown, want: true},
-		{reply: state.Reply{Index: 7}, last: unknown, want: true},
+		{reply: notReady, wantConclusive: true},
+		{reply: notReady, earlierErr: state.ErrNoLeader, wantConclusive: true},
+		{reply: notReady, earlierErr: unknown, wantConclusive: false},
+		{reply: wrongNumber, earlierErr: unknown, wantConclusive: true},
+		{reply: state.Reply{Index: 7}, earlierErr: unknown, wantConclusive: true},
 	} {
-		if got := isConclusive(test.reply, test.last); got != test.want {
-			t.Errorf("isConclusive(%+v, after %v) = %v, want %v", test.reply, test.last, got, test.want)
+		if got := isConclusive(test.reply, test.earlierErr); got != test.wantConclusive {
+			t.Errorf("isConclusive(%+v, after %v) = %v, want %v", test.reply, test.earlierErr, got, test.wantConclusive)
 		}
 	}
 }

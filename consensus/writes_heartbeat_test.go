@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The heartbeat interval is shorter than the head interval. Only the first heartbeat, one that
-// becomes overdue and the one after it cause a head.
+// The police must send a heartbeat every five seconds, which is more often than heads are signed.
+// An extra head is signed only for their first heartbeat, when they become overdue, and when they
+// are on time again.
 func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 5

@@ -94,7 +94,7 @@ func (w *catchUpWorld) servedLeafCounts() map[trust.Province]int {
 func TestCatchUpAmongBadPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 30_000
-		w := newCatchUpWorld(t, newLeavesOfSize(count, 500))
+		w := newCatchUpWorld(t, newLeaves(count, payloadBytes(500)))
 		var answers atomic.Int32
 		alteredResponse := func(change func(*wire.LogResponse)) func(*wire.LogRequest) wire.Message {
 			return func(q *wire.LogRequest) wire.Message {
@@ -110,7 +110,7 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 		}
 
 		respondWith(w.at[guangdong], wire.LogProtocol, alteredResponse(func(m *wire.LogResponse) {
-			m.Leaves[len(m.Leaves)-1] = newLeafOfSize(1, 999)
+			m.Leaves[len(m.Leaves)-1] = newLeafAt(1, payloadBytes(999))
 		}))
 
 		respondWith(w.at[sichuan], wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
@@ -175,7 +175,7 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 // except Zhejiang start with Shanghai's log.
 func TestCatchUpPrefersTheProvince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newCatchUpWorld(t, newLeavesOfSize(20_000, 800))
+		w := newCatchUpWorld(t, newLeaves(20_000, payloadBytes(800)))
 		for _, code := range w.provinces {
 			w.at[code].start()
 		}
@@ -198,7 +198,7 @@ func TestCatchUpResumes(t *testing.T) {
 			first  = 24_000
 			second = 30_000
 		)
-		all := newLeavesOfSize(second, 500)
+		all := newLeaves(second, payloadBytes(500))
 		w := newWorld(t, shanghai, zhejiang)
 		w.at[shanghai].reg.appendAndSignHead(all[:first]...)
 		w.at[shanghai].reg.setLeading(false)
@@ -272,7 +272,7 @@ func TestCatchUpResumes(t *testing.T) {
 // lagging node is Zhejiang's, and the log is Shanghai's.
 func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newCatchUpWorld(t, newLeavesOfSize(9000, 1000))
+		w := newCatchUpWorld(t, newLeaves(9000, payloadBytes(1000)))
 		for _, code := range []trust.Province{shanghai, guangdong, zhejiang} {
 			w.at[code].start()
 		}
@@ -284,7 +284,7 @@ func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 			Province: shanghai,
 			Head:     head.Raw,
 			List:     list.ReadRaw(),
-			Leaves:   newLeavesOfSize(100, 50),
+			Leaves:   newLeaves(100, payloadBytes(50)),
 		}
 		if err := w.lagging.reg.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
@@ -310,7 +310,7 @@ func TestStagedLeavesOfADifferentLogAreDroppedBehindAHead(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)
 		w.startAll()
 		advanceClock(time.Second)
-		all := newLeavesOfSize(9000, 1000)
+		all := newLeaves(9000, payloadBytes(1000))
 		w.at[shanghai].reg.appendAndSignHead(all[:10]...)
 		advanceClock(time.Second)
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
@@ -319,7 +319,7 @@ func TestStagedLeavesOfADifferentLogAreDroppedBehindAHead(t *testing.T) {
 			Province:       shanghai,
 			Head:           head.Raw,
 			FirstLeafIndex: 10,
-			Leaves:         newLeavesOfSize(100, 50),
+			Leaves:         newLeaves(100, payloadBytes(50)),
 		}
 		if err := w.at[zhejiang].reg.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
@@ -342,7 +342,7 @@ func TestStagedLeavesOfADifferentLogAreDroppedBehindAHead(t *testing.T) {
 func TestSourceWithShortResponses(t *testing.T) {
 	const maxBytes = 1 // yields a single leaf
 	synctest.Test(t, func(t *testing.T) {
-		w := newCatchUpWorld(t, newLeavesOfSize(5000, 2000))
+		w := newCatchUpWorld(t, newLeaves(5000, payloadBytes(2000)))
 		var requested atomic.Int32
 		w.at[guangdong].serveListsOf(w.origin)
 		respondWith(w.at[guangdong], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
@@ -368,7 +368,7 @@ func TestSourceWithShortResponses(t *testing.T) {
 // and the log is Shanghai's.
 func TestCatchUpIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newCatchUpWorld(t, newLeavesOfSize(12_000, 1000))
+		w := newCatchUpWorld(t, newLeaves(12_000, payloadBytes(1000)))
 		release := make(chan struct{})
 		var reached atomic.Bool
 		w.at[shanghai].serveListsOf(w.origin)
@@ -469,7 +469,7 @@ func (c *cluster) gaugeValue(name string, code trust.Province) float64 {
 // is Shanghai's.
 func TestStagingWaitsForALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newCatchUpWorld(t, newLeavesOfSize(9000, 1000))
+		w := newCatchUpWorld(t, newLeaves(9000, payloadBytes(1000)))
 		w.at[shanghai].start()
 		w.lagging.start()
 		advanceClock(time.Second)

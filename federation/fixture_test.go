@@ -303,17 +303,20 @@ func (c *cluster) counterValue(name string, labels ...string) int {
 	return int(sum)
 }
 
-// newLeafOfSize returns the bytes of a leaf; the federation does not look into them.
-func newLeafOfSize(position uint64, size int) []byte {
+// payloadBytes names the size argument of newLeafAt and newLeaves.
+type payloadBytes = int
+
+// newLeafAt returns the bytes of a leaf; the federation does not look into them.
+func newLeafAt(position uint64, size payloadBytes) []byte {
 	signed := make([]byte, size)
 	binary.BigEndian.PutUint64(signed, position)
 	return statuslog.Leaf{Position: position, Recorded: trust.TimeOf(time.Now()), RawBatch: signed}.Marshal()
 }
 
-func newLeavesOfSize(n, size int) [][]byte {
+func newLeaves(n int, size payloadBytes) [][]byte {
 	leaves := make([][]byte, n)
 	for i := range leaves {
-		leaves[i] = newLeafOfSize(uint64(i), size+i%7)
+		leaves[i] = newLeafAt(uint64(i), payloadBytes(size+i%7))
 	}
 
 	return leaves
@@ -337,4 +340,4 @@ func must[T any](v T, err error) T {
 }
 
 // smallLeafAt returns a leaf with the given position and a batch of ten bytes.
-func smallLeafAt(position uint64) []byte { return newLeafOfSize(position, 10) }
+func smallLeafAt(position uint64) []byte { return newLeafAt(position, payloadBytes(10)) }

@@ -26,7 +26,7 @@ func TestTwoLogsAreProved(t *testing.T) {
 		first := w.at[zhejiang].stateOf(shanghai).Head
 
 		liar.truncateLog(1)
-		liar.appendAndSignHead(newLeafOfSize(1, 20), smallLeafAt(2), smallLeafAt(3))
+		liar.appendAndSignHead(newLeafAt(1, payloadBytes(20)), smallLeafAt(2), smallLeafAt(3))
 		advanceClock(time.Minute)
 		stored := w.at[zhejiang].stateOf(shanghai)
 		if stored.Equivocation == nil {
@@ -65,7 +65,7 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 		liar := w.at[shanghai].reg
 		var leaves [][]byte
 		for i := range uint64(size) {
-			leaves = append(leaves, newLeafOfSize(i, 200))
+			leaves = append(leaves, newLeafAt(i, payloadBytes(200)))
 		}
 
 		liar.appendAndSignHead(leaves...)
@@ -75,7 +75,7 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 		liar.truncateLog(at)
 		leaves = nil
 		for i := range uint64(size) {
-			leaves = append(leaves, newLeafOfSize(at+i, 201))
+			leaves = append(leaves, newLeafAt(at+i, payloadBytes(201)))
 		}
 
 		liar.mu.Lock()
@@ -136,7 +136,11 @@ func TestForkIsPassedOn(t *testing.T) {
 		w.disconnect(shanghai, sichuan)
 		liar.truncateLog(1)
 		must(w.network.LinkPeers(w.at[shanghai].id, w.at[zhejiang].id))
-		liar.appendAndSignHead(newLeafOfSize(1, 20), newLeafOfSize(2, 20), newLeafOfSize(3, 20))
+		liar.appendAndSignHead(
+			newLeafAt(1, payloadBytes(20)),
+			newLeafAt(2, payloadBytes(20)),
+			newLeafAt(3, payloadBytes(20)),
+		)
 		advanceClock(time.Minute)
 		if e := w.at[zhejiang].stateOf(shanghai).Equivocation; e == nil || e.Fork == nil {
 			t.Fatalf("Equivocation at %s = %v, want a fork", zhejiang, e)
@@ -250,7 +254,7 @@ func TestLyingSourceProvesNothing(t *testing.T) {
 			respondWith(w.at[code], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 				var lies [][]byte
 				for i := range uint64(1) << q.Level {
-					lies = append(lies, newLeafOfSize(q.Index<<q.Level+i, size))
+					lies = append(lies, newLeafAt(q.Index<<q.Level+i, payloadBytes(size)))
 				}
 
 				return &wire.LogResponse{Level: q.Level, Leaves: lies}

@@ -65,41 +65,61 @@ func TestPushedHeadIsRefused(t *testing.T) {
 	}
 
 	cases := map[string]struct {
-		push func(w *world) []byte
-		from trust.Province
-		code trust.RefusalCode
+		push     func(w *world) []byte
+		from     trust.Province
+		wantCode trust.RefusalCode
 	}{
-		"no head": {func(*world) []byte { return []byte("{}") }, shanghai, trust.Malformed},
+		"no head": {
+			push:     func(*world) []byte { return []byte("{}") },
+			from:     shanghai,
+			wantCode: trust.Malformed,
+		},
 		"another's": {
-			func(w *world) []byte { return signHeadAs(nextHeadOf(w.at[shanghai].reg), shanghai) },
-			guangdong,
-			trust.ForeignProvince,
+			push:     func(w *world) []byte { return signHeadAs(nextHeadOf(w.at[shanghai].reg), shanghai) },
+			from:     guangdong,
+			wantCode: trust.ForeignProvince,
 		},
 		"foreign signature": {
-			func(w *world) []byte { return signHeadAs(nextHeadOf(w.at[shanghai].reg), guangdong) },
-			shanghai,
-			trust.UnknownKey,
+			push:     func(w *world) []byte { return signHeadAs(nextHeadOf(w.at[shanghai].reg), guangdong) },
+			from:     shanghai,
+			wantCode: trust.UnknownKey,
 		},
-		"from the future": {func(w *world) []byte {
-			h := nextHeadOf(w.at[shanghai].reg)
-			h.Issued = h.Issued.Add(10 * time.Minute)
-			return signHeadAs(h, shanghai)
-		}, shanghai, trust.FromFuture},
-		"another epoch": {func(w *world) []byte {
-			h := nextHeadOf(w.at[shanghai].reg)
-			h.Epoch = 2
-			return signHeadAs(h, shanghai)
-		}, shanghai, trust.WrongEpoch},
-		"a leap": {func(w *world) []byte {
-			h := nextHeadOf(w.at[shanghai].reg)
-			h.Sequence = 1 << 52
-			return signHeadAs(h, shanghai)
-		}, shanghai, trust.FastForward},
-		"unknown province": {func(w *world) []byte {
-			h := nextHeadOf(w.at[shanghai].reg)
-			h.Province = "990000"
-			return signHeadAs(h, "990000")
-		}, shanghai, trust.UnknownProvince},
+		"from the future": {
+			push: func(w *world) []byte {
+				h := nextHeadOf(w.at[shanghai].reg)
+				h.Issued = h.Issued.Add(10 * time.Minute)
+				return signHeadAs(h, shanghai)
+			},
+			from:     shanghai,
+			wantCode: trust.FromFuture,
+		},
+		"another epoch": {
+			push: func(w *world) []byte {
+				h := nextHeadOf(w.at[shanghai].reg)
+				h.Epoch = 2
+				return signHeadAs(h, shanghai)
+			},
+			from:     shanghai,
+			wantCode: trust.WrongEpoch,
+		},
+		"a leap": {
+			push: func(w *world) []byte {
+				h := nextHeadOf(w.at[shanghai].reg)
+				h.Sequence = 1 << 52
+				return signHeadAs(h, shanghai)
+			},
+			from:     shanghai,
+			wantCode: trust.FastForward,
+		},
+		"unknown province": {
+			push: func(w *world) []byte {
+				h := nextHeadOf(w.at[shanghai].reg)
+				h.Province = "990000"
+				return signHeadAs(h, "990000")
+			},
+			from:     shanghai,
+			wantCode: trust.UnknownProvince,
+		},
 	}
 
 	for name, test := range cases {
@@ -127,13 +147,13 @@ func TestPushedHeadIsRefused(t *testing.T) {
 					t.Errorf("pushing the head: Outcome = %v, want %v", reply.Outcome, wire.OutcomeRefused)
 				}
 
-				if reply.Code != string(test.code) {
-					t.Errorf("pushing the head: Code = %q, want %q", reply.Code, test.code)
+				if reply.Code != string(test.wantCode) {
+					t.Errorf("pushing the head: Code = %q, want %q", reply.Code, test.wantCode)
 				}
 
 				w.at[zhejiang].assertHasNoHeadOf(shanghai)
-				if got := w.at[zhejiang].counterValue("refusals_total", "code="+string(test.code)); got == 0 {
-					t.Errorf("refusals with %s = 0, want it counted", test.code)
+				if got := w.at[zhejiang].counterValue("refusals_total", "code="+string(test.wantCode)); got == 0 {
+					t.Errorf("refusals with %s = 0, want it counted", test.wantCode)
 				}
 			})
 		})
@@ -207,7 +227,8 @@ func TestSilentPeerIsHedged(t *testing.T) {
 	})
 }
 
-// Heads that pin unavailable data cause a backoff.
+// Guangdong pushes 300 heads in a minute, but serves none of their leaves. Shanghai backs off and
+// requests the log at most 15 times. It accepts the latest head once the leaves are served.
 func TestHeadsThatPinNothingBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
@@ -249,7 +270,8 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 	})
 }
 
-// If the registry cannot decide, the head is pushed again.
+// Zhejiang's registry fails twice for lack of a leader. Shanghai pushes its head again until it is
+// accepted, and no refusal is recorded.
 func TestUndecidedHeadComesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang)

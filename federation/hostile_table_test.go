@@ -118,78 +118,6 @@ var boundedReasons = []string{
 	admission.ReasonAddressBusy, admission.ReasonAddressRate,
 }
 
-func runHostileRow(t *testing.T, row hostileRow) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, shanghai, zhejiang, guangdong)
-		x := &attacker{t: t, w: w, peer: w.at[guangdong]}
-		w.addAndLinkHosts()
-		second := w.signNextNational(func(*national.List) {})
-		for _, code := range w.provinces {
-			if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
-				t.Fatal(err)
-			}
-		}
-
-		x.peer.reg.signNextList(func(*list.List) {}) // number 2
-		x.peer.reg.appendAndSignHead(smallLeafAt(0))
-		x.peer.reg.appendAndSignHead(smallLeafAt(1))
-		x.acceptedHead = x.peer.reg.View().Provinces[guangdong].Head
-		first := registry.Update{
-			Province: guangdong,
-			Head:     x.acceptedHead.Raw,
-			List:     x.peer.reg.View().Provinces[guangdong].List.ReadRaw(),
-			Leaves:   must(x.peer.reg.Leaves(guangdong, 0, 2, 1<<20)),
-		}
-		for _, code := range []trust.Province{shanghai, zhejiang} {
-			if err := w.at[code].reg.AcceptUpdate(t.Context(), first); err != nil {
-				t.Fatal(err)
-			}
-		}
-
-		// only the attack and pushes happen
-		w.at[shanghai].exchangeInterval = time.Hour
-		w.at[zhejiang].exchangeInterval = time.Hour
-		w.at[shanghai].start()
-		w.at[zhejiang].start()
-		advanceClock(10 * time.Second)
-		before := thirdPartyStateDigest(w.at[shanghai].reg.View())
-
-		go row.attack(x)
-		advanceClock(200 * time.Millisecond)
-		w.at[zhejiang].reg.appendAndSignHead(smallLeafAt(0))
-		w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
-		advanceClock(time.Second)
-		w.at[shanghai].assertHasLatestHeadOf(zhejiang)
-		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
-		advanceClock(time.Minute)
-
-		if after := thirdPartyStateDigest(w.at[shanghai].reg.View()); after != before {
-			t.Errorf("digest of the state = %s, want %s as before", after.Short(), before.Short())
-		}
-
-		if got := w.at[shanghai].stateOf(guangdong).Equivocation != nil; got != row.wantEvidence {
-			t.Errorf("a proof of contradiction is kept = %v, want %v", got, row.wantEvidence)
-		}
-
-		if got := w.at[shanghai].counterValue(row.counter, row.label); !row.isUncounted && got == 0 {
-			t.Errorf("%s{%s} = 0, want it counted", row.counter, row.label)
-		}
-
-		for _, label := range w.at[shanghai].labelValues("rejected_total", "reason") {
-			if !slices.Contains(boundedReasons, label) {
-				t.Errorf("rejected_total has reason %q, which is not of the closed set", label)
-			}
-		}
-
-		for _, label := range w.at[shanghai].labelValues("refusals_total", "province") {
-			knownLabels := []string{string(shanghai), string(zhejiang), string(guangdong), otherProvinceLabel}
-			if !slices.Contains(knownLabels, label) {
-				t.Errorf("refusals_total has province %q, which a peer made up", label)
-			}
-		}
-	})
-}
-
 func refusedWith(code trust.RefusalCode) (counter, label string) {
 	return "refusals_total", "code=" + string(code)
 }
@@ -217,8 +145,91 @@ func (r hostileRow) withEvidence() hostileRow {
 // the TUF conformance suite with the same meaning.
 func TestHostileTable(t *testing.T) {
 	for _, rows := range [][]hostileRow{rollbackRows(), signatureRows(), malformedRows(), nationalRows(), relayRows()} {
-		for _, r := range rows {
-			t.Run(r.name, func(t *testing.T) { runHostileRow(t, r) })
+		for _, row := range rows {
+			t.Run(row.name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w, attacker := startWorldWithAttacker(t)
+					before := thirdPartyStateDigest(w.at[shanghai].reg.View())
+
+					go row.attack(attacker)
+					advanceClock(200 * time.Millisecond)
+					w.at[zhejiang].reg.appendAndSignHead(smallLeafAt(0))
+					w.at[shanghai].reg.appendAndSignHead(smallLeafAt(0))
+					advanceClock(time.Second)
+					w.at[shanghai].assertHasLatestHeadOf(zhejiang)
+					w.at[zhejiang].assertHasLatestHeadOf(shanghai)
+					advanceClock(time.Minute)
+
+					if after := thirdPartyStateDigest(w.at[shanghai].reg.View()); after != before {
+						t.Errorf("digest of the state = %s, want %s as before", after.Short(), before.Short())
+					}
+
+					if got := w.at[shanghai].stateOf(guangdong).Equivocation != nil; got != row.wantEvidence {
+						t.Errorf("a proof of contradiction is kept = %v, want %v", got, row.wantEvidence)
+					}
+
+					if got := w.at[shanghai].counterValue(row.counter, row.label); !row.isUncounted && got == 0 {
+						t.Errorf("%s{%s} = 0, want it counted", row.counter, row.label)
+					}
+
+					assertMetricLabelsAreKnown(t, w.at[shanghai])
+				})
+			})
+		}
+	}
+}
+
+// startWorldWithAttacker starts Shanghai and Zhejiang. Both have national list 2 and Guangdong's
+// second head, with its trust list and two leaves.
+func startWorldWithAttacker(t *testing.T) (*world, *attacker) {
+	w := newWorld(t, shanghai, zhejiang, guangdong)
+	x := &attacker{t: t, w: w, peer: w.at[guangdong]}
+	w.addAndLinkHosts()
+	second := w.signNextNational(func(*national.List) {})
+	for _, code := range w.provinces {
+		if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	x.peer.reg.signNextList(func(*list.List) {}) // number 2
+	x.peer.reg.appendAndSignHead(smallLeafAt(0))
+	x.peer.reg.appendAndSignHead(smallLeafAt(1))
+	x.acceptedHead = x.peer.reg.View().Provinces[guangdong].Head
+	first := registry.Update{
+		Province: guangdong,
+		Head:     x.acceptedHead.Raw,
+		List:     x.peer.reg.View().Provinces[guangdong].List.ReadRaw(),
+		Leaves:   must(x.peer.reg.Leaves(guangdong, 0, 2, 1<<20)),
+	}
+	for _, code := range []trust.Province{shanghai, zhejiang} {
+		if err := w.at[code].reg.AcceptUpdate(t.Context(), first); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	// only the attack and pushes happen
+	w.at[shanghai].exchangeInterval = time.Hour
+	w.at[zhejiang].exchangeInterval = time.Hour
+	w.at[shanghai].start()
+	w.at[zhejiang].start()
+	advanceClock(10 * time.Second)
+	return w, x
+}
+
+// assertMetricLabelsAreKnown checks that no peer has added a label value to the metrics of c.
+func assertMetricLabelsAreKnown(t *testing.T, c *cluster) {
+	t.Helper()
+	for _, label := range c.labelValues("rejected_total", "reason") {
+		if !slices.Contains(boundedReasons, label) {
+			t.Errorf("rejected_total has reason %q, which is not of the closed set", label)
+		}
+	}
+
+	for _, label := range c.labelValues("refusals_total", "province") {
+		knownLabels := []string{string(shanghai), string(zhejiang), string(guangdong), otherProvinceLabel}
+		if !slices.Contains(knownLabels, label) {
+			t.Errorf("refusals_total has province %q, which a peer made up", label)
 		}
 	}
 }

@@ -288,9 +288,9 @@ func TestLyingSource(t *testing.T) {
 				w.at[shanghai].reg.setLeading(false) // does not push: all comes through the liar's exchange
 				w.at[zhejiang].reg.setLeading(false)
 				w.at[shanghai].reg.appendAndSignHead(
-					newLeafOfSize(0, 100),
-					newLeafOfSize(1, 100),
-					newLeafOfSize(2, 100),
+					newLeafAt(0, payloadBytes(100)),
+					newLeafAt(1, payloadBytes(100)),
+					newLeafAt(2, payloadBytes(100)),
 				)
 				liar := w.at[guangdong]
 				w.addAndLinkHosts()
@@ -333,7 +333,7 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 		w.at[zhejiang].reg.setLeading(false)
 		var leaves [][]byte
 		for i := range 12 {
-			leaves = append(leaves, newLeafOfSize(uint64(i), 1000<<10))
+			leaves = append(leaves, newLeafAt(uint64(i), payloadBytes(1000<<10)))
 		}
 
 		w.at[shanghai].reg.appendAndSignHead(leaves...)
@@ -345,7 +345,7 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 			m := truth.honestLogResponse(q).(*wire.LogResponse)
 			if q.Index == 0 {
 				m.Leaves = slices.Clone(m.Leaves)
-				m.Leaves[1] = newLeafOfSize(77, 1000<<10)
+				m.Leaves[1] = newLeafAt(77, payloadBytes(1000<<10))
 			}
 
 			return m

@@ -29,7 +29,9 @@ func (c *cluster) storeListWithPeers(province trust.Province, ids ...peer.ID) {
 
 func peerIDOf(name string) peer.ID { return must(peer.IDFromPublicKey(identityOf(name).GetPublic())) }
 
-// A province that names another's node cannot spend that province's budget.
+// A peer's traffic is charged to an account. Zhejiang (330000) lists two nodes of Guangdong
+// (440000) in its trust list. The one that the national list names (an entry peer) stays on
+// Guangdong's account. The other gets a joint account, so it spends neither province's budget.
 func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 	w := newWorld(t, shanghai, zhejiang, guangdong, sichuan)
 	w.at[shanghai].storeListWithPeers(zhejiang, peerIDOf("of zj"), peerIDOf("of gd"), w.at[guangdong].id)

@@ -37,33 +37,34 @@ func TestConfirmedLogSize(t *testing.T) {
 		}
 
 		for _, step := range []struct {
-			name      string
-			change    func()
-			size      uint64
-			provinces int
+			name          string
+			change        func()
+			wantSize      uint64
+			wantProvinces int
 		}{
-			{name: "all confirm", change: func() {}, size: 1, provinces: 3},
-			{name: "one stalls", change: func() { stallProvince(zhejiang) }, size: 2, provinces: 3},
-			{name: "only one confirms", change: func() { stallProvince(guangdong) }, size: 2, provinces: 3},
-			{name: "one is dead", change: func() { w.disconnect(shanghai, zhejiang) }, size: 4, provinces: 2},
+			{name: "all confirm", change: func() {}, wantSize: 1, wantProvinces: 3},
+			{name: "one stalls", change: func() { stallProvince(zhejiang) }, wantSize: 2, wantProvinces: 3},
+			{name: "only one confirms", change: func() { stallProvince(guangdong) }, wantSize: 2, wantProvinces: 3},
+			{name: "one is dead", change: func() { w.disconnect(shanghai, zhejiang) }, wantSize: 4, wantProvinces: 2},
 			{
-				name:      "one has stalled for long",
-				change:    func() { advanceClock(confirmTimeout) },
-				size:      5,
-				provinces: 1,
+				name:          "one has stalled for long",
+				change:        func() { advanceClock(confirmTimeout) },
+				wantSize:      5,
+				wantProvinces: 1,
 			},
-			{name: "on a follower", change: func() { home.reg.setLeading(false) }, size: 0, provinces: 0},
+			{name: "on a follower", change: func() { home.reg.setLeading(false) }, wantSize: 0, wantProvinces: 0},
 		} {
 			step.change()
-			home.reg.appendAndSignHead(newLeafOfSize(leaves, 100))
+			home.reg.appendAndSignHead(newLeafAt(leaves, payloadBytes(100)))
 			leaves++
 			advanceClock(time.Second)
 			h := home.reg.View().Provinces[shanghai].Head
-			if size, n := home.node.ConfirmedLogSize(h.Epoch); size != step.size || n != step.provinces {
-				t.Errorf("%s: ConfirmedLogSize() = %d, %d, want %d, %d", step.name, size, n, step.size, step.provinces)
+			if size, n := home.node.ConfirmedLogSize(h.Epoch); size != step.wantSize || n != step.wantProvinces {
+				t.Errorf("%s: ConfirmedLogSize() = %d, %d, want %d, %d",
+					step.name, size, n, step.wantSize, step.wantProvinces)
 			}
 
-			if got := home.node.unconfirmedLeafCounts()[zhejiang]; step.provinces > 0 && got != leaves-1 {
+			if got := home.node.unconfirmedLeafCounts()[zhejiang]; step.wantProvinces > 0 && got != leaves-1 {
 				t.Errorf("%s: unconfirmed = %d, want %d", step.name, got, leaves-1)
 			}
 		}
@@ -86,7 +87,7 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 		}
 
 		home.reg.mu.Unlock()
-		home.reg.appendAndSignHead(newLeafOfSize(0, 100))
+		home.reg.appendAndSignHead(newLeafAt(0, payloadBytes(100)))
 		advanceClock(time.Second)
 		if got := confirmedSize.Load(); got != 1 {
 			t.Errorf("ConfirmedLogSize() after a push = %d, want 1", got)
@@ -96,7 +97,7 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 			return wire.ErrBusy
 		})
 
-		home.reg.appendAndSignHead(newLeafOfSize(1, 100))
+		home.reg.appendAndSignHead(newLeafAt(1, payloadBytes(100)))
 		advanceClock(4 * DefaultExchangeInterval)
 		if got := confirmedSize.Load(); got != 2 {
 			t.Errorf("ConfirmedLogSize() after exchanges without a push = %d, want 2", got)
@@ -137,7 +138,7 @@ func TestPieceStopsHalfway(t *testing.T) {
 				},
 			)
 
-			home.reg.appendAndSignHead(newLeavesOfSize(1024, 500)...)
+			home.reg.appendAndSignHead(newLeaves(1024, payloadBytes(500))...)
 			advanceClock(100 * time.Millisecond)
 			if p := w.at[zhejiang].stateOf(shanghai); p != nil && p.Log.Size+p.StagedLog.Size > 0 {
 				t.Errorf("after half a piece: %d leaves and %d staged, want no part of it",
@@ -170,7 +171,7 @@ func TestSlowFetchTakesPart(t *testing.T) {
 		}
 		slow.mu.Unlock()
 		for i := range uint64(4) {
-			home.reg.appendAndSignHead(newLeafOfSize(i, 100))
+			home.reg.appendAndSignHead(newLeafAt(i, payloadBytes(100)))
 			advanceClock(confirmTimeout / 2)
 			h := home.reg.View().Provinces[shanghai].Head
 			if size, n := home.node.ConfirmedLogSize(h.Epoch); size != 0 || n != 1 {

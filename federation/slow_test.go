@@ -82,7 +82,7 @@ func (w *world) relayHeadToZhejiang() *headCandidate {
 // not connected to Shanghai, and Guangdong is the relay.
 func TestUntriedProvinceComesBeforeRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startWithRelays(t, newLeavesOfSize(1, 10))
+		w := startWithRelays(t, newLeaves(1, payloadBytes(10)))
 		node := w.at[zhejiang].node
 		if got := node.net.FetchSourcesFor(shanghai, w.at[guangdong].id)[0]; got != w.at[shanghai].id {
 			t.Errorf("first source = %s, want the province's own peer", got)
@@ -99,7 +99,7 @@ func TestUntriedProvinceComesBeforeRelay(t *testing.T) {
 // Once Shanghai can push again, Zhejiang catches up at once.
 func TestPushInterruptsTricklingRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startWithRelays(t, newLeavesOfSize(16, 100<<10))
+		w := startWithRelays(t, newLeaves(16, payloadBytes(100<<10)))
 		w.at[guangdong].serveLogSlowly(w.at[shanghai].reg)
 		w.relayHeadToZhejiang()
 		advanceClock(time.Minute)
@@ -117,7 +117,7 @@ func TestPushInterruptsTricklingRelay(t *testing.T) {
 // Zhejiang starts cut off from Shanghai, whose log Guangdong and Sichuan have.
 func TestFailingProvinceDoesNotInterruptRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startWithRelays(t, newLeavesOfSize(2, 70<<10))
+		w := startWithRelays(t, newLeaves(2, payloadBytes(70<<10)))
 		for _, relay := range []trust.Province{guangdong, sichuan} {
 			w.at[relay].serveLogSlowly(w.at[shanghai].reg)
 		}
@@ -147,7 +147,7 @@ func TestFailingProvinceDoesNotInterruptRelay(t *testing.T) {
 // relay. Zhejiang is cut off from Shanghai, and asks Guangdong before Sichuan.
 func TestSlowRelayIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startWithRelays(t, newLeavesOfSize(7, 100<<10)) // three subtrees
+		w := startWithRelays(t, newLeaves(7, payloadBytes(100<<10))) // three subtrees
 		requestCount := w.at[guangdong].serveLogSlowly(w.at[shanghai].reg)
 		<-w.relayHeadToZhejiang().done
 		w.at[zhejiang].assertHasLatestHeadOf(shanghai)
@@ -175,7 +175,8 @@ func TestRelayTurnsGrow(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := startWithRelays(t, newLeavesOfSize(16, 120<<10)) // one subtree, which trickles for over 9 minutes
+				// The log is one subtree, which trickles for over 9 minutes.
+				w := startWithRelays(t, newLeaves(16, payloadBytes(120<<10)))
 				for _, relay := range test.slowRelays {
 					w.at[relay].serveLogSlowly(w.at[shanghai].reg)
 				}

@@ -31,13 +31,13 @@ func TestPushSpreads(t *testing.T) {
 		w := newWorld(t, fourProvinces...)
 		w.startAll()
 		advanceClock(time.Second)
-		w.at[shanghai].reg.appendAndSignHead(newLeafOfSize(0, 100), newLeafOfSize(1, 100))
+		w.at[shanghai].reg.appendAndSignHead(newLeafAt(0, payloadBytes(100)), newLeafAt(1, payloadBytes(100)))
 		advanceClock(100 * time.Millisecond)
 		for _, at := range []trust.Province{zhejiang, guangdong, sichuan} {
 			w.at[at].assertHasLatestHeadOf(shanghai)
 		}
 
-		w.at[shanghai].reg.appendAndSignHead(newLeafOfSize(2, 100))
+		w.at[shanghai].reg.appendAndSignHead(newLeafAt(2, payloadBytes(100)))
 		advanceClock(100 * time.Millisecond)
 		for _, at := range []trust.Province{zhejiang, guangdong, sichuan} {
 			w.at[at].assertHasLatestHeadOf(shanghai)
@@ -59,8 +59,8 @@ func TestExchangeGoesAroundACut(t *testing.T) {
 		w.startAll()
 		advanceClock(time.Second)
 		w.disconnect(shanghai, zhejiang)
-		w.at[shanghai].reg.appendAndSignHead(newLeafOfSize(0, 100))
-		w.at[zhejiang].reg.appendAndSignHead(newLeafOfSize(0, 200), newLeafOfSize(1, 200))
+		w.at[shanghai].reg.appendAndSignHead(newLeafAt(0, payloadBytes(100)))
+		w.at[zhejiang].reg.appendAndSignHead(newLeafAt(0, payloadBytes(200)), newLeafAt(1, payloadBytes(200)))
 		advanceClock(time.Second)
 		w.at[guangdong].assertHasLatestHeadOf(shanghai)
 		w.at[guangdong].assertHasLatestHeadOf(zhejiang)
@@ -84,7 +84,7 @@ func TestNewLeaderCatchesUpAtOnce(t *testing.T) {
 
 		advanceClock(time.Second)
 		for i := range 30 {
-			w.at[shanghai].reg.appendAndSignHead(newLeafOfSize(uint64(i), 1000))
+			w.at[shanghai].reg.appendAndSignHead(newLeafAt(uint64(i), payloadBytes(1000)))
 			advanceClock(time.Second)
 		}
 
@@ -197,7 +197,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 		advanceClock(time.Second)
 		var leaves [][]byte
 		for i := range 20 {
-			leaves = append(leaves, newLeafOfSize(uint64(i), 600<<10))
+			leaves = append(leaves, newLeafAt(uint64(i), payloadBytes(600<<10)))
 		}
 
 		w.at[shanghai].reg.appendAndSignHead(leaves...)

@@ -73,7 +73,7 @@ func TestOverTCP(t *testing.T) {
 	}
 
 	acceptEverywhere(second)
-	w.at[shanghai].reg.appendAndSignHead(newLeafOfSize(0, 1000), newLeafOfSize(1, 1000))
+	w.at[shanghai].reg.appendAndSignHead(newLeafAt(0, payloadBytes(1000)), newLeafAt(1, payloadBytes(1000)))
 	hasHead := func() bool {
 		p := w.at[zhejiang].stateOf(shanghai)
 		return p.Head != nil && p.Log.Size == 2

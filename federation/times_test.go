@@ -42,7 +42,7 @@ func TestFortyDaysAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, shanghai, zhejiang, guangdong)
 		for _, code := range w.provinces {
-			w.at[code].reg.appendAndSignHead(newLeafOfSize(0, 100))
+			w.at[code].reg.appendAndSignHead(newLeafAt(0, payloadBytes(100)))
 		}
 
 		for _, at := range w.provinces {
@@ -72,7 +72,7 @@ func TestFortyDaysAway(t *testing.T) {
 			}
 
 			w.at[zhejiang].reg.signNextList(func(*list.List) {})
-			w.at[zhejiang].reg.appendAndSignHead(newLeafOfSize(day+1, 1000))
+			w.at[zhejiang].reg.appendAndSignHead(newLeafAt(day+1, payloadBytes(1000)))
 		}
 
 		r := w.at[shanghai].reg

@@ -42,9 +42,9 @@ func TestUnsignedListIsChargedToItsProvince(t *testing.T) {
 			request     *wire.ListRequest
 			wantCharged bool
 		}{
-			{"a relay", w.at[guangdong], newList, false},
-			{"a search for signatures", w.at[shanghai], storedList, false},
-			{"the province", w.at[shanghai], newList, true},
+			{name: "a relay", source: w.at[guangdong], request: newList, wantCharged: false},
+			{name: "a search for signatures", source: w.at[shanghai], request: storedList, wantCharged: false},
+			{name: "the province", source: w.at[shanghai], request: newList, wantCharged: true},
 		} {
 			_, err := f.fetchTrustListFrom(t.Context(), test.source.id, entry, test.request)
 			isCharged := f.quotaFor(shanghai).byteBucket.IsEmpty(listByteRate, time.Now())

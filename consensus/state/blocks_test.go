@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// ReadAt on a payload that is compressed in blocks returns the original bytes, also across block
+// boundaries, and io.EOF exactly when the read is short.
 func TestBlocksReadLikeThePayload(t *testing.T) {
 	for name, size := range map[string]int{
 		"whole blocks":       2 * blockSize,

@@ -20,12 +20,12 @@ import (
 // A countedLog is a province's log that takes any leaf and any list, as a foreign log may.
 type countedLog struct {
 	*province
-	t      *testing.T
-	b      *store.Batch
-	world  *consensustest.World
-	batch  statuslog.SignedBatch // the content of every leaf; only the metadata varies
-	doc    *list.Document        // in force
-	reader *readCounter
+	t           *testing.T
+	dbBatch     *store.Batch
+	world       *consensustest.World
+	leafContent statuslog.SignedBatch // the content of every leaf; only the metadata varies
+	currentList *list.Document        // in force
+	reader      *readCounter
 }
 
 // A readCounter counts the values that are read.
@@ -54,12 +54,12 @@ func newCountedLog(t *testing.T) *countedLog {
 
 	r := newReplicaWithOneBatch(t)
 	p := r.world.Provinces[consensustest.LocalProvince]
-	l := &countedLog{province: r.all[0].provinces[p.Code], t: t, b: r.all[0].store.NewBatch(), world: r.world}
-	t.Cleanup(l.b.Discard)
+	l := &countedLog{province: r.all[0].provinces[p.Code], t: t, dbBatch: r.all[0].store.NewBatch(), world: r.world}
+	t.Cleanup(l.dbBatch.Discard)
 
-	l.batch = *consensustest.Must(statuslog.ReadBatch(p.SignBatch(2, consensustest.Revocation("any"))))
-	l.doc = p.Lists[0]
-	l.reader = &readCounter{Reader: l.b}
+	l.leafContent = *consensustest.Must(statuslog.ReadBatch(p.SignBatch(2, consensustest.Revocation("any"))))
+	l.currentList = p.Lists[0]
+	l.reader = &readCounter{Reader: l.dbBatch}
 	return l
 }
 
@@ -73,15 +73,15 @@ func (l *countedLog) assertNoError(err error) {
 // appendLeaves appends n leaves of the first authority.
 func (l *countedLog) appendLeaves(n int) {
 	for range n {
-		l.batch.Number++
-		consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later, true))
+		l.leafContent.Number++
+		consensustest.Must(l.log.append(l.dbBatch, &l.leafContent, l.log.nextPosition(), later, true))
 	}
 }
 
 // nextList signs a list in which change has edited the anchor of the first authority.
 func (l *countedLog) nextList(change func(*list.List, *list.Anchor)) *list.Document {
 	return l.world.Provinces[l.code].NextList(func(next *list.List) {
-		at := slices.IndexFunc(next.Anchors, func(a list.Anchor) bool { return a.Authority == l.batch.Authority })
+		at := slices.IndexFunc(next.Anchors, func(a list.Anchor) bool { return a.Authority == l.leafContent.Authority })
 		next.Anchors[at].StatusKeys = slices.Clone(next.Anchors[at].StatusKeys)
 		next.OperatorStatusKeys = slices.Clone(next.OperatorStatusKeys)
 		change(next, &next.Anchors[at])
@@ -102,9 +102,9 @@ func (l *countedLog) factsOf(d *list.Document) *ListFacts {
 func (l *countedLog) publishList(d *list.Document, verified []uint64) {
 	n := &ListMetadata{Facts: *l.factsOf(d)}
 	n.LeafCount = consensustest.Must(CountLeaves(l.reader, l.provinceView(), &n.Facts, verified))
-	l.assertNoError(l.log.setVerified(l.b, verified))
-	l.assertNoError(l.setList(l.b, d.Compressed(), n, nil))
-	l.doc = d
+	l.assertNoError(l.log.setVerified(l.dbBatch, verified))
+	l.assertNoError(l.setList(l.dbBatch, d.Compressed(), n, nil))
+	l.currentList = d
 }
 
 // assertCountMatchesFullScan compares the leaf count with a full scan.
@@ -112,7 +112,7 @@ func (l *countedLog) assertCountMatchesFullScan(what string) {
 	l.t.Helper()
 	full := countingState{facts: l.log.counting.facts}
 	state := l.log.state()
-	l.assertNoError(full.addStoredLeaves(l.b, l.log.db(), 0, state.Size))
+	l.assertNoError(full.addStoredLeaves(l.dbBatch, l.log.db(), 0, state.Size))
 
 	got := l.log.counting.toRecord(state.Size, state.Root)
 	want := full.toRecord(state.Size, state.Root)
@@ -128,7 +128,7 @@ func spareKey(n int) list.StatusKey {
 // appendRandomLeaf appends a leaf of any signer. It may skip positions, as the first after a
 // restore does.
 func (l *countedLog) appendRandomLeaf(random *rand.Rand) {
-	s := l.batch
+	s := l.leafContent
 	s.Number = l.log.tree.Size() + random.Uint64N(3)
 	switch random.IntN(20) {
 	case 0:
@@ -136,7 +136,7 @@ func (l *countedLog) appendRandomLeaf(random *rand.Rand) {
 	case 1, 2, 3:
 		s.Authority = []string{s.Authority, statuslog.CRLAuthority, "unlisted"}[random.IntN(3)]
 		s.Operator = true
-		s.KeyID = l.doc.OperatorStatusKeys[0].Key.ID()
+		s.KeyID = l.currentList.OperatorStatusKeys[0].Key.ID()
 	}
 
 	position := l.log.nextPosition()
@@ -144,7 +144,7 @@ func (l *countedLog) appendRandomLeaf(random *rand.Rand) {
 		position += random.Uint64N(200)
 	}
 
-	consensustest.Must(l.log.append(l.b, &s, position, later+trust.Time(random.IntN(1000)), random.IntN(30) > 0))
+	consensustest.Must(l.log.append(l.dbBatch, &s, position, later+trust.Time(random.IntN(1000)), random.IntN(30) > 0))
 }
 
 // randomList closes, moves or reopens a span, or adds or removes a signer.
@@ -188,15 +188,15 @@ func TestResumedCountEqualsFullScan(t *testing.T) {
 			size := l.log.tree.Size()
 			switch random.IntN(7) {
 			case 0: // a new epoch
-				l.assertNoError(l.log.truncate(l.b, random.Uint64N(size)))
+				l.assertNoError(l.log.truncate(l.dbBatch, random.Uint64N(size)))
 			case 1: // a rollback to an earlier list
 				lists := l.world.Provinces[l.code].Lists
 				pinned := lists[random.IntN(len(lists))]
-				l.assertNoError(l.setList(l.b, pinned.Raw, &ListMetadata{Facts: *l.factsOf(pinned)}, nil))
+				l.assertNoError(l.setList(l.dbBatch, pinned.Raw, &ListMetadata{Facts: *l.factsOf(pinned)}, nil))
 			case 2: // a restart with a corrupt checkpoint
-				all := consensustest.Must(l.log.db().listCheckpoints(l.b))
-				l.b.Set(all[random.IntN(len(all))].key, []byte("corrupt"))
-				l.assertNoError(l.log.loadCountingState(l.b))
+				all := consensustest.Must(l.log.db().listCheckpoints(l.dbBatch))
+				l.dbBatch.Set(all[random.IntN(len(all))].key, []byte("corrupt"))
+				l.assertNoError(l.log.loadCountingState(l.dbBatch))
 			default:
 				l.publishList(l.randomList(random), []uint64{random.Uint64N(size)})
 			}
@@ -206,7 +206,10 @@ func TestResumedCountEqualsFullScan(t *testing.T) {
 	}
 }
 
-// Thanks to checkpoints, routine list changes and restarts read only a small part of a long log.
+// After a list change or a restart, a node rechecks (counts) which leaves are valid under the trust
+// list. Thanks to checkpoints, it reads at most 250 database values for thousands of leaves, and
+// gets the same result as a full scan. After a theft, Until ends a key's validity at a log
+// position.
 func TestRoutineCountsReadFewValues(t *testing.T) {
 	l := newCountedLog(t)
 	assertFewReads := func(what string, run func()) {
@@ -235,7 +238,7 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 	assertFewReads("the search for late keys after a rollback", func() {
 		p := l.provinceView()
 		p.List = nil
-		consensustest.Must(NewlyVerifiableLeaves(l.reader, p, &l.doc.List, &BadLeafCache{}))
+		consensustest.Must(NewlyVerifiableLeaves(l.reader, p, &l.currentList.List, &BadLeafCache{}))
 	})
 
 	l.publishList(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(1000)) }), nil)
@@ -244,7 +247,7 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 		a.StatusKeys = append(a.StatusKeys, spareKey(0))
 	})
 
-	l.batch.KeyID = spareKey(0).Key.ID()
+	l.leafContent.KeyID = spareKey(0).Key.ID()
 	l.appendLeaves(1000)
 	assertPublishReadsFew("a recent theft", func(_ *list.List, a *list.Anchor) {
 		a.StatusKeys[1].Until = new(uint64(2980))
@@ -252,29 +255,31 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 
 	assertFewReads("a restart", restart)
 
-	all := consensustest.Must(l.log.db().listCheckpoints(l.b))
+	all := consensustest.Must(l.log.db().listCheckpoints(l.dbBatch))
 	if limit := 2 * bits.Len64(l.log.tree.Size()/checkpointInterval); len(all) > limit {
 		t.Errorf("%d checkpoints are stored, want at most %d", len(all), limit)
 	}
 
 	// A log that was counted at once has older checkpoints too.
-	l.b.DeleteRange(store.CountCheckpointRange(l.code))
-	l.assertNoError(l.log.recount(l.b))
-	l.b.DeleteRange(l.log.db().metadataKey(0), l.log.db().metadataKey(2800)) // reading them now fails
-	l.assertNoError(l.log.truncate(l.b, 2950))
+	l.dbBatch.DeleteRange(store.CountCheckpointRange(l.code))
+	l.assertNoError(l.log.recount(l.dbBatch))
+	l.dbBatch.DeleteRange(l.log.db().metadataKey(0), l.log.db().metadataKey(2800)) // reading them now fails
+	l.assertNoError(l.log.truncate(l.dbBatch, 2950))
 }
 
-// Each call of Count handles MaxLeavesPerCount leaves, which is 200 here. A count of 600 leaves
-// finishes in the fourth call, although 50 are appended after each call.
+// A new trust list makes the signing key invalid from log position 3 on, so Count must recheck
+// which of some 600 leaves are still valid. It handles 200 per call, and finishes in the fourth
+// call although 50 are appended after each. The result equals that of one scan of the whole log.
 func TestLongCountContinuesWhileTheLogGrows(t *testing.T) {
 	l := newCountedLog(t)
 	l.appendLeaves(3 * int(MaxLeavesPerCount))
-	d := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(3)) })
-	n := &ListMetadata{Facts: *l.factsOf(d)}
+	newList := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(3)) })
+	metadata := &ListMetadata{Facts: *l.factsOf(newList)}
 
+	var noNewlyVerifiedLeaves []uint64
 	var progress CountProgress
 	for call := range 3 {
-		_, err := progress.Count(l.b, l.provinceView(), &n.Facts, nil)
+		_, err := progress.Count(l.dbBatch, l.provinceView(), &metadata.Facts, noNewlyVerifiedLeaves)
 		if !errors.Is(err, ErrCountInProgress) {
 			t.Fatalf("call %d of Count = %v, want %v", call, err, ErrCountInProgress)
 		}
@@ -282,14 +287,17 @@ func TestLongCountContinuesWhileTheLogGrows(t *testing.T) {
 		l.appendLeaves(50)
 	}
 
-	n.LeafCount = consensustest.Must(progress.Count(l.b, l.provinceView(), &n.Facts, nil))
+	metadata.LeafCount = consensustest.Must(
+		progress.Count(l.dbBatch, l.provinceView(), &metadata.Facts, noNewlyVerifiedLeaves),
+	)
 	l.appendLeaves(50)
-	l.assertNoError(l.setList(l.b, d.Raw, n, nil))
+	l.assertNoError(l.setList(l.dbBatch, newList.Raw, metadata, nil))
 	l.assertCountMatchesFullScan("after four calls")
 }
 
-// The count is correct wherever a key's span ends. That includes the last leaf of a checkpoint,
-// which random positions rarely hit.
+// Successive trust lists end the signing key's validity at each log position, from the last to the
+// first. Rechecking (counting) the valid leaves from a checkpoint always gives the same result as a
+// full scan. That includes the last leaf of a checkpoint, which random positions rarely hit.
 func TestSpanClosesAtEveryPosition(t *testing.T) {
 	l := newCountedLog(t)
 	l.appendLeaves(3 * int(checkpointInterval))
@@ -300,25 +308,27 @@ func TestSpanClosesAtEveryPosition(t *testing.T) {
 	}
 }
 
-// A restart ignores a checkpoint of the leaf count if a leaf that it covers has been replaced.
+// A checkpoint records which leaves are valid up to some log size. If one of those leaves has since
+// been replaced, a restart ignores the checkpoint and gets the same result as a full scan.
 func TestCheckpointOfADifferentLogIsIgnored(t *testing.T) {
 	const signatureVerified = false
 	l := newCountedLog(t)
 	l.appendLeaves(2 * int(checkpointInterval))
-	newest := consensustest.Must(l.log.db().listCheckpoints(l.b))[0]
-	stale := consensustest.Must(l.b.Load(newest.key))
+	newest := consensustest.Must(l.log.db().listCheckpoints(l.dbBatch))[0]
+	stale := consensustest.Must(l.dbBatch.Load(newest.key))
 
 	// The last leaf that it covers is replaced by one that does not count.
-	l.assertNoError(l.log.truncate(l.b, newest.size-1))
-	consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later+1, signatureVerified))
-	l.b.Set(newest.key, stale)
+	l.assertNoError(l.log.truncate(l.dbBatch, newest.size-1))
+	consensustest.Must(l.log.append(l.dbBatch, &l.leafContent, l.log.nextPosition(), later+1, signatureVerified))
+	l.dbBatch.Set(newest.key, stale)
 
-	l.assertNoError(l.log.loadCountingState(l.b))
+	l.assertNoError(l.log.loadCountingState(l.dbBatch))
 	l.assertCountMatchesFullScan("after a restart")
 }
 
-// A leaf that arrives after its key's span was closed is stored unverified. A list that reopens the
-// span makes that leaf verifiable.
+// A trust list ends a key's validity at the next log position, and a leaf signed with that key is
+// stored there unverified. Under a list that removes the limit, NewlyVerifiableLeaves returns that
+// leaf's index.
 func TestReopenedSpanHasItsLeavesVerified(t *testing.T) {
 	const signatureVerified = false
 	l := newCountedLog(t)
@@ -327,10 +337,10 @@ func TestReopenedSpanHasItsLeavesVerified(t *testing.T) {
 	l.publishList(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = &position }), nil)
 
 	want := []uint64{l.log.tree.Size()}
-	consensustest.Must(l.log.append(l.b, &l.batch, position, later, signatureVerified))
+	consensustest.Must(l.log.append(l.dbBatch, &l.leafContent, position, later, signatureVerified))
 
 	reopened := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = nil })
-	got, err := NewlyVerifiableLeaves(l.b, l.provinceView(), &reopened.List, &BadLeafCache{})
+	got, err := NewlyVerifiableLeaves(l.dbBatch, l.provinceView(), &reopened.List, &BadLeafCache{})
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("NewlyVerifiableLeaves() = %v, %v, want %v", got, err, want)
 	}

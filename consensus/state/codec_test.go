@@ -31,18 +31,18 @@ func TestDecodeRefuses(t *testing.T) {
 	newer[versionOffset] = 2
 	kind[kindOffset] = unassignedKind
 	for name, tc := range map[string]struct {
-		b           []byte
+		raw         []byte
 		wantUnknown bool
 	}{
 		"nothing":       {wantUnknown: false},
-		"cut":           {b: good[:len(good)-1], wantUnknown: false},
-		"longer":        {b: append(bytes.Clone(good), 0), wantUnknown: false},
-		"newer version": {b: newer, wantUnknown: true},
-		"other kind":    {b: kind, wantUnknown: true},
-		"too large":     {b: make([]byte, MaxCommandBytes+1), wantUnknown: false},
+		"cut":           {raw: good[:len(good)-1], wantUnknown: false},
+		"longer":        {raw: append(bytes.Clone(good), 0), wantUnknown: false},
+		"newer version": {raw: newer, wantUnknown: true},
+		"other kind":    {raw: kind, wantUnknown: true},
+		"too large":     {raw: make([]byte, MaxCommandBytes+1), wantUnknown: false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			body, err := DecodeCommand(tc.b)
+			body, err := DecodeCommand(tc.raw)
 			if err == nil || errors.Is(err, ErrUnknownCommand) != tc.wantUnknown {
 				t.Errorf("DecodeCommand(%s) = %v, %v, want an error, ErrUnknownCommand: %v", name, body, err, tc.wantUnknown)
 			}
@@ -110,8 +110,8 @@ func FuzzReply(f *testing.F) {
 	})
 }
 
-// Every row of the table has its own number and type, and its command can be applied to an empty
-// registry.
+// Every command has its own number and Go type. Its zero value can be applied to two initially
+// empty state machines, whose digests stay equal.
 func TestCommandTable(t *testing.T) {
 	p := newMachinePair(t)
 	for i := range commandDefinitions {

@@ -9,8 +9,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A new list closes a key's span in the past. Apply uses the leader's leaf count and counts only
-// the leaves that arrived since. A restarted node, which reads all leaves, gets the same result.
+// A new trust list makes all status keys invalid from log position 4 on. The leader works out which
+// leaves remain valid and sends the result (LeafCount) with the command. Apply rejects a result for
+// another log, and otherwise reads only the leaves that arrived since. A restarted node, which
+// reads all leaves, gets the same state.
 func TestNewListIsCountedBeforehand(t *testing.T) {
 	const code = consensustest.LocalProvince
 	const replicaCount, extraBatches = 2, 7 // the root of eight leaves is stored
@@ -36,11 +38,11 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	basis := r.basis()
 	basis.LogSize = stored.Log.Size
 
-	other := *listMetadata
+	metadataOfOtherLog := *listMetadata
 	counted := *listMetadata.LeafCount
 	counted.Root = trust.Digest{1}
-	other.LeafCount = &counted
-	staleCommand := &PublishTrustList{Now: later, Basis: basis, Raw: doc.Raw, Metadata: &other}
+	metadataOfOtherLog.LeafCount = &counted
+	staleCommand := &PublishTrustList{Now: later, Basis: basis, Raw: doc.Raw, Metadata: &metadataOfOtherLog}
 	if reply := r.try(staleCommand); reply.Outcome != Stale {
 		t.Errorf("a list that was counted under another log = %+v, want %v", reply, Stale)
 	}

@@ -44,7 +44,9 @@ func (r *replicas) assertOutcomes(steps []commandStep) {
 	}
 }
 
-// Apply refuses invalid commands by itself, although a leader would propose few of them.
+// Apply refuses invalid commands by itself, although a leader would propose few of them. The
+// commands are applied in order to a replica whose log has one batch and a signed head. Each step
+// ends with the expected refusal code.
 func TestApplyChecksCommands(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	local := r.world.Provinces[consensustest.LocalProvince]
@@ -186,13 +188,13 @@ func TestLogExtends(t *testing.T) {
 func TestChangedAffirmationNeedsApproval(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	r.publishList(func(l *list.List) { l.ApprovalAbove = 100 }, later)
-	affirm := func(number uint64, end trust.Time, licence *trust.Subject) any {
-		signed := r.world.Provinces[consensustest.LocalProvince].SignBatch(number, statuslog.Event{
+	affirm := func(batchNumber uint64, expires trust.Time, licence *trust.Subject) any {
+		signed := r.world.Provinces[consensustest.LocalProvince].SignBatch(batchNumber, statuslog.Event{
 			Kind:      statuslog.KindAffirmation,
 			Subject:   numberedSubject(1),
 			Status:    statuslog.StatusValid,
 			Effective: consensustest.StartTime,
-			Expires:   end,
+			Expires:   expires,
 			Licence:   licence,
 		})
 		return &AppendEvents{Now: later, SignedBatch: signed, Parts: []BatchPart{{EventCount: 1}}}
@@ -208,8 +210,8 @@ func TestChangedAffirmationNeedsApproval(t *testing.T) {
 	})
 }
 
-// Declaring a credential valid needs approval after a void revocation, but not after a void
-// suspension.
+// An event is void if it has lost its effect, for example because its key was stolen. Declaring a
+// credential valid needs a second officer after a void revocation, but not after a void suspension.
 func TestVoidFinalStatusNeedsApproval(t *testing.T) {
 	const subjectKeyCount = 1
 	valid := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid}
@@ -238,15 +240,15 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 	second := fragmentsOfSettings(2)
 
 	for i, step := range []struct {
-		piece  *CommandFragment
-		want   Outcome
-		stored uint64
+		piece            *CommandFragment
+		want             Outcome
+		wantStoredNumber uint64
 	}{
-		{piece: first[1], want: Stale, stored: 0},
-		{piece: first[0], want: Applied, stored: 0},
-		{piece: second[0], want: Applied, stored: 0},
-		{piece: first[1], want: Stale, stored: 0},
-		{piece: second[1], want: Applied, stored: 2},
+		{piece: first[1], want: Stale, wantStoredNumber: 0},
+		{piece: first[0], want: Applied, wantStoredNumber: 0},
+		{piece: second[0], want: Applied, wantStoredNumber: 0},
+		{piece: first[1], want: Stale, wantStoredNumber: 0},
+		{piece: second[1], want: Applied, wantStoredNumber: 2},
 	} {
 		got := r.try(step.piece).Outcome
 		v, _ := r.openView()
@@ -256,8 +258,8 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 			t.Errorf("step %d: outcome = %v, want %v", i, got, step.want)
 		}
 
-		if stored != step.stored {
-			t.Errorf("step %d: number of the stored document = %v, want %v", i, stored, step.stored)
+		if stored != step.wantStoredNumber {
+			t.Errorf("step %d: number of the stored document = %v, want %v", i, stored, step.wantStoredNumber)
 		}
 	}
 }

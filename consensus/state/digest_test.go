@@ -124,13 +124,13 @@ func newMachinePair(t *testing.T) *machinePair {
 
 		t.Cleanup(func() { s.Close() })
 		p.stores[i] = s
-		p.reload(i)
+		p.restartMachine(i)
 	}
 
 	return p
 }
 
-func (p *machinePair) reload(i int) {
+func (p *machinePair) restartMachine(i int) {
 	p.t.Helper()
 	v := consensustest.Must(p.stores[i].View())
 	defer v.Close()
@@ -190,8 +190,8 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 	}
 
 	for range 3 {
-		p.reload(0)
-		p.reload(1)
+		p.restartMachine(0)
+		p.restartMachine(1)
 		if p.applyAndCompare(&GiveUp{Province: consensustest.ForeignProvince}) {
 			t.Error("the digests of two nodes that differ became equal")
 		}
@@ -237,8 +237,8 @@ func TestDigestCoversTables(t *testing.T) {
 	}
 }
 
-// A minimum head enters the digest with the entry that sets it.
-// Otherwise a restarted node would disagree with the others.
+// Two state machines finish a recovery, which stores the lowest foreign head that they will accept.
+// One restarts, and their state digests must still be equal after the next command.
 func TestMinimumHeadSurvivesRestart(t *testing.T) {
 	const noOtherProvince = false
 	w := consensustest.NewWorld()
@@ -254,7 +254,7 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		p.reload(i)
+		p.restartMachine(i)
 	}
 
 	basis := VerificationBasis{NationalDigest: w.NationalLists[0].Digest}
@@ -272,7 +272,7 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 		t.Fatal("recovery has set no minimum head")
 	}
 
-	p.reload(1)
+	p.restartMachine(1)
 	if !p.applyAndCompare(&ResetTime{Now: consensustest.StartTime}) {
 		t.Error("the restarted node has a different digest")
 	}

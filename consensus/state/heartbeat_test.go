@@ -151,6 +151,8 @@ func TestHeartbeatsReachTheHead(t *testing.T) {
 	}
 }
 
+// After 500 more heartbeats of an authority, its latest time has advanced, but neither the database
+// nor the status log has grown.
 func TestHeartbeatsTakeNoRoom(t *testing.T) {
 	r := newReplicasWithMinuteHeartbeats(t)
 	stateBytes := func() (bytes int) {
@@ -212,24 +214,24 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		change         func(*replicas)
-		police, labour bool // whether its heartbeats stop counting
+		change                               func(*replicas)
+		wantPoliceOverdue, wantLabourOverdue bool
 	}{
 		"another list": {
-			change: func(r *replicas) { r.setHeartbeatInterval(90) },
-			police: false,
-			labour: false,
+			change:            func(r *replicas) { r.setHeartbeatInterval(90) },
+			wantPoliceOverdue: false,
+			wantLabourOverdue: false,
 		},
-		"a key closed after its batches": {change: closeKey(2), police: false, labour: false},
-		"a key closed between them":      {change: closeKey(1), police: true, labour: false},
+		"a key closed after its batches": {change: closeKey(2), wantPoliceOverdue: false, wantLabourOverdue: false},
+		"a key closed between them":      {change: closeKey(1), wantPoliceOverdue: true, wantLabourOverdue: false},
 		"an interval made again": {
 			change: func(r *replicas) {
 				r.setHeartbeatInterval(0)
 				r.issueHead(later + 1)
 				r.setHeartbeatInterval(60)
 			},
-			police: true,
-			labour: true,
+			wantPoliceOverdue: true,
+			wantLabourOverdue: true,
 		},
 		"a restore": {
 			change: func(r *replicas) {
@@ -242,8 +244,8 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 
 				r.apply(&FinishRecovery{Now: later + 1, Basis: r.basis()})
 			},
-			police: true,
-			labour: true,
+			wantPoliceOverdue: true,
+			wantLabourOverdue: true,
 		},
 		"a new epoch": {
 			change: func(r *replicas) {
@@ -258,8 +260,8 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 					Envelopes:      [][]byte{next.Raw},
 				})
 			},
-			police: true,
-			labour: true,
+			wantPoliceOverdue: true,
+			wantLabourOverdue: true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -271,22 +273,22 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 			c.change(r)
 			r.assertHeartbeatsSurviveRestart()
 			reply := r.try(replay)
-			if (reply.Code == Conflict) != c.labour {
-				t.Errorf("replayed heartbeat = %+v, want a conflict: %t", reply, c.labour)
+			if (reply.Code == Conflict) != c.wantLabourOverdue {
+				t.Errorf("replayed heartbeat = %+v, want a conflict: %t", reply, c.wantLabourOverdue)
 			}
 
-			if got := r.heartbeatState(labour).Overdue; got != c.labour {
-				t.Errorf("Overdue of the labour office = %v, want %v", got, c.labour)
+			if got := r.heartbeatState(labour).Overdue; got != c.wantLabourOverdue {
+				t.Errorf("Overdue of the labour office = %v, want %v", got, c.wantLabourOverdue)
 			}
 
-			if got := r.heartbeatState(police).Overdue; got != c.police {
-				t.Errorf("Overdue of the police = %v, want %v", got, c.police)
+			if got := r.heartbeatState(police).Overdue; got != c.wantPoliceOverdue {
+				t.Errorf("Overdue of the police = %v, want %v", got, c.wantPoliceOverdue)
 			}
 
 			r.apply(r.heartbeatCommand(labour, later+2))
-			if r.heartbeatState(labour).Overdue != c.labour {
+			if r.heartbeatState(labour).Overdue != c.wantLabourOverdue {
 				t.Errorf("after a heartbeat of one of two sources: %+v, want overdue %t",
-					r.heartbeatState(labour), c.labour)
+					r.heartbeatState(labour), c.wantLabourOverdue)
 			}
 
 			r.apply(r.labourHeartbeat("drugs", noAction, later+2))
@@ -297,8 +299,8 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 	}
 }
 
-// The log has two leaves, so a key whose span ends at position 1 is closed. Its heartbeats are
-// refused.
+// The log has two leaves, and a new trust list makes the police's key invalid from position 1 on. A
+// heartbeat signed with that key is then refused.
 func TestClosedKeySignsNoHeartbeat(t *testing.T) {
 	r := newReplicasWithMinuteHeartbeats(t)
 	r.publishList(func(l *list.List) {
@@ -317,6 +319,7 @@ func TestClosedKeySignsNoHeartbeat(t *testing.T) {
 // An open proposal of a program keeps the authority's heartbeat time from advancing. An open
 // proposal of a person does not.
 func TestOnlyAProgramsProposalHoldsHeartbeatsBack(t *testing.T) {
+	const never = 0
 	r := newReplicasWithMinuteHeartbeats(t)
 	propose := func(by Officer, at trust.Time) (reject func()) {
 		c := &OpenProposal{
@@ -340,7 +343,7 @@ func TestOnlyAProgramsProposalHoldsHeartbeatsBack(t *testing.T) {
 	}
 
 	reject := propose(Officer{Name: "first load", IsMachine: true}, later)
-	sendHeartbeatAndAssertLatest(later+1, 0)
+	sendHeartbeatAndAssertLatest(later+1, never)
 	reject()
 	propose(Officer{Name: "a person"}, later+1)
 	sendHeartbeatAndAssertLatest(later+2, later+2)
@@ -370,8 +373,10 @@ func (r *replicas) labourHeartbeat(source string, action statuslog.SourceAction,
 	return c
 }
 
-// An authority's latest heartbeat is that of its least recent source. Step i happens at later+i,
-// and is a plain heartbeat unless it has an action.
+// An authority may send heartbeats from several source systems. Its LatestAt is that of the least
+// recent source, and 0 if it has no source or an announced one has sent nothing yet. FirstAt moves
+// when a new source sends its first heartbeat. Step i happens at later+i, and is a plain heartbeat
+// unless it has an action.
 func TestOldestSourceCounts(t *testing.T) {
 	r := newReplicasWithMinuteHeartbeats(t)
 	for i, step := range []struct {
@@ -424,14 +429,14 @@ func TestReplacedSenderIsRefused(t *testing.T) {
 	for i, step := range []struct {
 		instance   uint64
 		action     statuslog.SourceAction
-		code       trust.RefusalCode
+		wantCode   trust.RefusalCode
 		wantLatest trust.Time
 	}{
 		{instance: 1, wantLatest: later},
 		{instance: 2, action: statuslog.AnnounceSource, wantLatest: later},
 		{instance: 1, action: statuslog.AnnounceSource, wantLatest: later},
-		{instance: 1, code: Conflict, wantLatest: later},
-		{instance: 0, code: Conflict, wantLatest: later},
+		{instance: 1, wantCode: Conflict, wantLatest: later},
+		{instance: 0, wantCode: Conflict, wantLatest: later},
 		{instance: 2, wantLatest: later + 5},
 		{instance: 0, action: statuslog.RetireSource, wantLatest: 0},
 		{instance: 0, wantLatest: later + 7},
@@ -440,7 +445,7 @@ func TestReplacedSenderIsRefused(t *testing.T) {
 		c := r.labourHeartbeat("food", step.action, later+trust.Time(i))
 		c.Heartbeat.Instance = step.instance
 		reply := r.try(c)
-		if got := r.heartbeatState(labour).LatestAt; reply.Code != step.code || got != step.wantLatest {
+		if got := r.heartbeatState(labour).LatestAt; reply.Code != step.wantCode || got != step.wantLatest {
 			t.Errorf("step %d = %+v with the latest time %s, want %+v", i, reply, got, step)
 		}
 	}

@@ -13,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Another province controls how much is staged and when it becomes useless. One command deletes at
-// most as much as the largest leaf contains.
+// Large foreign leaves are staged, that is, stored ahead of their head, and then have to be
+// deleted. The command is repeated until all are gone, and never writes more than staging the
+// largest leaf did. An update is Stale until its last repetition.
 func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 	const largeLeafCount = 4 // leaves with the maximum number of events
 	for name, c := range map[string]struct {
@@ -104,8 +105,9 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 	}
 }
 
-// A restart reads only the leaves after the leaf count's last checkpoint. It ignores a corrupt
-// checkpoint.
+// A restarted replica works out which leaves are valid, starting from its last checkpoint. It
+// agrees with a replica that kept running both if the checkpoint is corrupt, and if the checkpoint
+// is intact but the leaves before it are unreadable.
 func TestRestartCountsFewLeaves(t *testing.T) {
 	const code = consensustest.LocalProvince
 	const replicaCount, extraBatches = 2, 2

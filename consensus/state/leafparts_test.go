@@ -60,8 +60,9 @@ func (c *partReadCounter) WithValue(key []byte, f func([]byte) error) error {
 	return c.Reader.WithValue(key, f)
 }
 
-// Thousands of subjects share their first 24 bytes. Each lookup is exact and reads one part, and
-// each leaf comes back unchanged.
+// A leaf is stored in parts of eventsPerPart events. Batches of various sizes revoke subjects that
+// share their first 24 bytes. Each leaf reads back unchanged, each lookup reads one part and finds
+// only its event, and a scan returns the subjects in order.
 func TestLeavesInParts(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	var all []trust.Subject

@@ -60,11 +60,11 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			p.reload(i)
+			p.restartMachine(i)
 		}
 
 		p.applyAndCompare(&FinishRecovery{Now: now, Basis: basis})
-		p.reload(1)
+		p.restartMachine(1)
 	}
 
 	assertReplyCode := func(command any, code trust.RefusalCode) {
@@ -109,7 +109,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	assertReplyCode(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 10, AcknowledgedBy: "li"}, Conflict)
 	assertReplyCode(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 20, AcknowledgedBy: "li"}, notRefused)
 	assertReplyCode(&AcknowledgeLoss{Now: start + 22, FinishedAt: start + 20, AcknowledgedBy: "wang"}, notRefused)
-	p.reload(1)
+	p.restartMachine(1)
 	l := p.machines[1].View().LossReport
 	if l.Since != start-100 {
 		t.Errorf("LossReport.Since = %v, want %v", l.Since, start-100)

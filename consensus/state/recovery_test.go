@@ -84,8 +84,8 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadIsMissing(t *testing.T) {
 	}
 }
 
-// A restored cluster refuses to stage lost leaves while its log still has unpublished ones, because
-// the two may differ.
+// A restored cluster has a batch that no signed head covers. Until it has set that batch aside, it
+// refuses to store leaves of its own log that come from peers, because the two may differ.
 func TestRestoredClusterFirstMovesItsUnpublishedLeaves(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	local := r.world.Provinces[consensustest.LocalProvince]

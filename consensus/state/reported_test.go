@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// TruncatedEvents omits an event once the given log size includes the leaf that repeats it. That
-// holds after a new epoch or a restore too, when the positions of leaves exceed their indexes.
+// A revocation was cut from the log by a new epoch, and is appended again after a gap in the
+// positions. TruncatedEvents reports it only for log sizes that do not include the repetition.
 func TestTruncatedEventsOmitRepetitionsAfterAGap(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	m := r.all[0]

@@ -46,7 +46,8 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 	}
 }
 
-// The signatures of staged leaves were verified under the keys of one trust list.
+// A foreign leaf is stored ahead of its head (staged) under one trust list. An update that expects
+// it to be staged under another list is Stale. With the right digest, the same update is applied.
 func TestLeavesStagedUnderADifferentListAreStale(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	p := r.world.Provinces[consensustest.ForeignProvince]

@@ -11,7 +11,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Rule L10 of docs/spec.md: the events of a stolen key become void when its span is closed.
+// Rule L10 of docs/spec.md: a stolen key signs the batch at position 1, and a new trust list makes
+// the key invalid from there on. The batch loses its effect (becomes void). The credentials that it
+// revoked or suspended are in doubt, and overriding its revocation or its expiry date needs a
+// second officer.
 func TestEventsOfAClosedKey(t *testing.T) {
 	r := newReplicaWithOneBatch(t)
 	local := r.world.Provinces[consensustest.LocalProvince]
@@ -19,13 +22,13 @@ func TestEventsOfAClosedKey(t *testing.T) {
 		part := BatchPart{IdempotencyKey: key, EventCount: uint32(len(events))}
 		return &AppendEvents{Now: later, SignedBatch: local.SignBatch(number, events...), Parts: []BatchPart{part}}
 	}
-	event := func(kind statuslog.Kind, n uint64, status statuslog.Status, end trust.Time) statuslog.Event {
+	event := func(kind statuslog.Kind, n uint64, status statuslog.Status, expires trust.Time) statuslog.Event {
 		return statuslog.Event{
 			Kind:      kind,
 			Subject:   numberedSubject(n),
 			Status:    status,
 			Effective: consensustest.StartTime,
-			Expires:   end,
+			Expires:   expires,
 		}
 	}
 	valid := func(n uint64) statuslog.Event {
@@ -67,17 +70,18 @@ func TestEventsOfAClosedKey(t *testing.T) {
 	})
 }
 
-// Rule L10 of docs/spec.md: a leaf that no listed key has signed puts no credential in doubt.
+// Rule L10 of docs/spec.md: when a leaf with one revocation is cut from the log, the revocation is
+// saved, to put its credential in doubt, only if the leaf's signature was verified.
 func TestOnlySignedLeavesStayVoidAfterATruncation(t *testing.T) {
 	for verified, want := range map[bool]int{true: 1, false: 0} {
 		t.Run(fmt.Sprintf("verified=%t", verified), func(t *testing.T) {
 			l := newCountedLog(t)
 			from := l.log.tree.Size()
-			consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later, verified))
-			l.assertNoError(saveTruncatedEvents(l.b, &l.log, from))
+			consensustest.Must(l.log.append(l.dbBatch, &l.leafContent, l.log.nextPosition(), later, verified))
+			l.assertNoError(saveTruncatedEvents(l.dbBatch, &l.log, from))
 
-			e := l.batch.Events[0]
-			got, err := loadTruncatedEntries(l.b, l.code, l.batch.Authority, e.Kind, e.Subject)
+			e := l.leafContent.Events[0]
+			got, err := loadTruncatedEntries(l.dbBatch, l.code, l.leafContent.Authority, e.Kind, e.Subject)
 			if err != nil || len(got) != want {
 				t.Errorf("the void events of a leaf (verified: %t) = %+v, %v, want %d", verified, got, err, want)
 			}
@@ -129,7 +133,8 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 	}
 }
 
-// A truncation keeps MaxHistory events of a subject, and one more in place of all the others.
+// A leaf with MaxHistory+3 revocations of one credential is cut from the log. MaxHistory of them
+// are saved, and one more in place of all the others.
 func TestOneEventStandsForTheRestOfATruncatedHistory(t *testing.T) {
 	l := newCountedLog(t)
 	events := slices.Repeat([]statuslog.Event{consensustest.Revocation("long")}, statuslog.MaxHistory+3)
@@ -138,9 +143,9 @@ func TestOneEventStandsForTheRestOfATruncatedHistory(t *testing.T) {
 	}
 
 	from := l.log.tree.Size()
-	l.batch = *consensustest.Must(statuslog.ReadBatch(l.world.Provinces[l.code].SignBatch(2, events...)))
+	l.leafContent = *consensustest.Must(statuslog.ReadBatch(l.world.Provinces[l.code].SignBatch(2, events...)))
 	l.appendLeaves(1)
-	l.assertNoError(saveTruncatedEvents(l.b, &l.log, from))
+	l.assertNoError(saveTruncatedEvents(l.dbBatch, &l.log, from))
 	if got, want := l.log.truncatedEventCount, uint64(statuslog.MaxHistory+1); got != want {
 		t.Errorf("saveTruncatedEvents(%d revocations of one subject) kept %d, want %d", len(events), got, want)
 	}

@@ -13,55 +13,55 @@ import (
 func TestSendInParts(t *testing.T) {
 	data := make([]byte, maxAppendBytes/2)
 	for name, c := range map[string]struct {
-		entries, accepted, want uint64
-		delay                   time.Duration
+		entries, acceptsUpTo, wantSent uint64
+		delay                          time.Duration
 	}{
-		"a heartbeat":        {entries: 0, accepted: 64, want: 0},
-		"a current follower": {entries: 8, accepted: 64, want: 2},
-		"a lagging follower": {entries: 64, accepted: 64, want: 64},
-		"a slow link":        {entries: 64, accepted: 64, want: 2, delay: time.Second},
-		"a rejection":        {entries: 64, accepted: 4, want: 6},
+		"a heartbeat":        {entries: 0, acceptsUpTo: 64, wantSent: 0},
+		"a current follower": {entries: 8, acceptsUpTo: 64, wantSent: 2},
+		"a lagging follower": {entries: 64, acceptsUpTo: 64, wantSent: 64},
+		"a slow link":        {entries: 64, acceptsUpTo: 64, wantSent: 2, delay: time.Second},
+		"a rejection":        {entries: 64, acceptsUpTo: 4, wantSent: 6},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			q := &raft.AppendEntriesRequest{LeaderCommitIndex: 99}
+			request := &raft.AppendEntriesRequest{LeaderCommitIndex: 99}
 			last := uint64(0)
 			for i := range c.entries {
-				q.Entries = append(q.Entries, &raft.Log{Index: i + 1, Term: 2 * (i + 1), Data: data})
+				request.Entries = append(request.Entries, &raft.Log{Index: i + 1, Term: 2 * (i + 1), Data: data})
 			}
 
-			err := sendInParts(q, func(p *raft.AppendEntriesRequest) (bool, error) {
-				end := last + uint64(len(p.Entries))
-				if p.PrevLogEntry != last {
-					t.Errorf("%s, part after %d: PrevLogEntry = %v, want %v", name, last, p.PrevLogEntry, last)
+			err := sendInParts(request, func(part *raft.AppendEntriesRequest) (bool, error) {
+				end := last + uint64(len(part.Entries))
+				if part.PrevLogEntry != last {
+					t.Errorf("%s, part after %d: PrevLogEntry = %v, want %v", name, last, part.PrevLogEntry, last)
 				}
 
-				if p.PrevLogTerm != 2*last {
-					t.Errorf("%s, part after %d: PrevLogTerm = %v, want %v", name, last, p.PrevLogTerm, 2*last)
+				if part.PrevLogTerm != 2*last {
+					t.Errorf("%s, part after %d: PrevLogTerm = %v, want %v", name, last, part.PrevLogTerm, 2*last)
 				}
 
-				if p.LeaderCommitIndex != end {
+				if part.LeaderCommitIndex != end {
 					t.Errorf("%s, part after %d: LeaderCommitIndex = %v, want %v",
-						name, last, p.LeaderCommitIndex, end)
+						name, last, part.LeaderCommitIndex, end)
 				}
 
-				if end > last && p.Entries[0].Index != last+1 {
-					t.Errorf("%s, part after %d: first index = %d, want %d", name, last, p.Entries[0].Index, last+1)
+				if end > last && part.Entries[0].Index != last+1 {
+					t.Errorf("%s, part after %d: first index = %d, want %d", name, last, part.Entries[0].Index, last+1)
 				}
 
 				last = end
 				time.Sleep(c.delay)
-				return last <= c.accepted, nil
+				return last <= c.acceptsUpTo, nil
 			})
 			if err != nil {
 				t.Errorf("%s: sendInParts() = %v, want nil", name, err)
 			}
 
-			if last != c.want {
-				t.Errorf("%s: number of entries sent = %v, want %v", name, last, c.want)
+			if last != c.wantSent {
+				t.Errorf("%s: number of entries sent = %v, want %v", name, last, c.wantSent)
 			}
 
-			if got := uint64(len(q.Entries)); got != c.want {
-				t.Errorf("%s: number of entries reported = %d, want %d", name, got, c.want)
+			if got := uint64(len(request.Entries)); got != c.wantSent {
+				t.Errorf("%s: number of entries reported = %d, want %d", name, got, c.wantSent)
 			}
 		})
 	}

@@ -42,8 +42,9 @@ func (s reportFiles) Fetch(_ context.Context, name string) ([]byte, error) { ret
 
 func (reportFiles) String() string { return "reports" }
 
-// The registry has room for ten truncated events. Whatever a hostile source reports, the events of
-// the honest source are stored.
+// A mirror's upstream sources each report the events that a new epoch has cut from a log, and the
+// registry has room for ten. Whatever a hostile source reports, all events of the honest source are
+// stored.
 func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 	const (
 		honest  = 0

@@ -54,24 +54,34 @@ func completesTurn(t *testing.T, u *upstream, waitingOffers ...*provinceOffer) b
 // for 3 seconds, stalls for 11 seconds, or needs ten minutes in total.
 func TestTurnLastsWhileADownloadMakesProgress(t *testing.T) {
 	for name, test := range map[string]struct {
-		source pacedSource
-		want   bool
+		source       pacedSource
+		wantComplete bool
 	}{
-		"a slow link":        {pacedSource{timePerStep: 3 * time.Second, stepCount: 60}, true},
-		"no response":        {pacedSource{firstByteDelay: 3 * time.Second}, false},
-		"a stalled download": {pacedSource{timePerStep: 11 * time.Second, stepCount: 1}, false},
-		"an endless trickle": {pacedSource{timePerStep: 3 * time.Second, stepCount: 200}, false},
+		"a slow link": {
+			source:       pacedSource{timePerStep: 3 * time.Second, stepCount: 60},
+			wantComplete: true,
+		},
+		"no response": {source: pacedSource{firstByteDelay: 3 * time.Second}, wantComplete: false},
+		"a stalled download": {
+			source:       pacedSource{timePerStep: 11 * time.Second, stepCount: 1},
+			wantComplete: false,
+		},
+		"an endless trickle": {
+			source:       pacedSource{timePerStep: 3 * time.Second, stepCount: 200},
+			wantComplete: false,
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			if got := completesTurn(t, &upstream{source: test.source}); got != test.want {
-				t.Errorf("%s: the download completes: %t, want %t", name, got, test.want)
+			if got := completesTurn(t, &upstream{source: test.source}); got != test.wantComplete {
+				t.Errorf("%s: the download completes: %t, want %t", name, got, test.wantComplete)
 			}
 		})
 	}
 }
 
-// A source that needs a minute for a file may keep another source waiting once, but not twice,
-// unless that source is slow too.
+// A mirror downloads a province's files from one source at a time. A source that needs a minute for
+// a file may finish once while another source is waiting. The second time it is interrupted, unless
+// the waiting source has been slow too.
 func TestSourceYieldsAfterALongTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slowUpstream := &upstream{source: pacedSource{timePerStep: time.Second, stepCount: 60}}

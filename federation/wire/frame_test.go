@@ -20,8 +20,8 @@ import (
 
 // sampleMessages holds one of every message, with its bytes as docs/formats/federation.md has them.
 var sampleMessages = []struct {
-	m    Message
-	want string
+	message Message
+	wantHex string
 }{
 	{&Push{Head: []byte{1}, List: []byte{2, 3}, From: 500, Leaves: [][]byte{{6}}}, "8441014202031901f4814106"},
 	{&Push{Head: []byte{1}}, "844101400080"},
@@ -80,27 +80,28 @@ var sampleMessages = []struct {
 
 const sampleRecordHex = "8c50070000000000000000000000000000001a6b49d200663333303030307231313333303030303030323438323336354166333130303030723131333130303030303032343230303834595820090000000000000000000000000000000000000000000000000000000000000002817263726564656e7469616c2d7265766f6b6564606060"
 
+// A sample of every message type encodes to its known bytes, and does so again after being decoded.
 func TestMessagesRoundTrip(t *testing.T) {
 	for _, s := range sampleMessages {
 		var wire bytes.Buffer
-		if err := Write(&wire, s.m); err != nil {
-			t.Errorf("Write(%T) = %v", s.m, err)
+		if err := Write(&wire, s.message); err != nil {
+			t.Errorf("Write(%T) = %v", s.message, err)
 			continue
 		}
 
-		if got := hex.EncodeToString(wire.Bytes()[lengthPrefixSize:]); got != s.want {
-			t.Errorf("bytes of %T = %s, want %s", s.m, got, s.want)
+		if got := hex.EncodeToString(wire.Bytes()[lengthPrefixSize:]); got != s.wantHex {
+			t.Errorf("bytes of %T = %s, want %s", s.message, got, s.wantHex)
 		}
 
-		decoded := reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message)
+		decoded := reflect.New(reflect.TypeOf(s.message).Elem()).Interface().(Message)
 		if err := Read(&wire, unlimitedScope{}, decoded); err != nil {
-			t.Errorf("Read(%T) = %v", s.m, err)
+			t.Errorf("Read(%T) = %v", s.message, err)
 			continue
 		}
 
 		reencoded, err := encode(decoded)
-		if err != nil || hex.EncodeToString(reencoded) != s.want {
-			t.Errorf("bytes of %T read and written = %x, %v; want %s", s.m, reencoded, err, s.want)
+		if err != nil || hex.EncodeToString(reencoded) != s.wantHex {
+			t.Errorf("bytes of %T read and written = %x, %v; want %s", s.message, reencoded, err, s.wantHex)
 		}
 	}
 }
@@ -114,12 +115,12 @@ func TestPageHasTheBytes(t *testing.T) {
 
 	page := strings.NewReplacer(" ", "", "\n", "").Replace(string(raw))
 	for _, s := range sampleMessages {
-		if !strings.Contains(page, s.want) {
-			t.Errorf("docs/formats/federation.md is missing the bytes of %T: %s", s.m, s.want)
+		if !strings.Contains(page, s.wantHex) {
+			t.Errorf("docs/formats/federation.md is missing the bytes of %T: %s", s.message, s.wantHex)
 		}
 
-		if limit := formatThousands(s.m.maxSize()); !strings.Contains(string(raw), "at most "+limit+" bytes") {
-			t.Errorf("docs/formats/federation.md is missing the limit of %T: %s bytes", s.m, limit)
+		if limit := formatThousands(s.message.maxSize()); !strings.Contains(string(raw), "at most "+limit+" bytes") {
+			t.Errorf("docs/formats/federation.md is missing the limit of %T: %s bytes", s.message, limit)
 		}
 	}
 }
@@ -145,16 +146,16 @@ func TestManySmallListsFit(t *testing.T) {
 // another message.
 func TestMessagesHaveOneEncoding(t *testing.T) {
 	for _, s := range sampleMessages {
-		body := must(encode(s.m))
-		newEmptyMessage := func() Message { return reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message) }
+		body := must(encode(s.message))
+		newEmptyMessage := func() Message { return reflect.New(reflect.TypeOf(s.message).Elem()).Interface().(Message) }
 		for i := range body {
 			if err := decode(body[:i], newEmptyMessage()); err == nil {
-				t.Errorf("decode(%T cut to %d bytes) = nil, want an error", s.m, i)
+				t.Errorf("decode(%T cut to %d bytes) = nil, want an error", s.message, i)
 			}
 		}
 
 		if err := decode(append(body[:len(body):len(body)], 0), newEmptyMessage()); err == nil {
-			t.Errorf("decode(%T and a byte) = nil, want an error", s.m)
+			t.Errorf("decode(%T and a byte) = nil, want an error", s.message)
 		}
 
 		for i := range body {
@@ -350,12 +351,13 @@ func TestTruncateText(t *testing.T) {
 
 func FuzzMessages(f *testing.F) {
 	for i, s := range sampleMessages {
-		f.Add(byte(i), must(encode(s.m)))
+		f.Add(byte(i), must(encode(s.message)))
 	}
 
 	f.Add(byte(0), bytes.Repeat([]byte{0x81}, 1000))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
-		m := reflect.New(reflect.TypeOf(sampleMessages[int(kind)%len(sampleMessages)].m).Elem()).Interface().(Message)
+		sample := sampleMessages[int(kind)%len(sampleMessages)].message
+		m := reflect.New(reflect.TypeOf(sample).Elem()).Interface().(Message)
 		if decode(body, m) != nil {
 			return
 		}
@@ -369,13 +371,13 @@ func FuzzMessages(f *testing.F) {
 func FuzzReadFrame(f *testing.F) {
 	for _, s := range sampleMessages {
 		var wire bytes.Buffer
-		_ = Write(&wire, s.m)
+		_ = Write(&wire, s.message)
 		f.Add(wire.Bytes())
 	}
 
 	f.Fuzz(func(t *testing.T, wire []byte) {
 		for _, s := range sampleMessages {
-			m := reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message)
+			m := reflect.New(reflect.TypeOf(s.message).Elem()).Interface().(Message)
 			r := bytes.NewReader(wire)
 			if Read(r, unlimitedScope{}, m) == nil && r.Len() == len(wire) {
 				t.Errorf("Read as %T took nothing and succeeded", m)

@@ -13,9 +13,11 @@ const (
 	foreign trust.Province = "310000"
 )
 
-// A province uses up its quota at time 1000. The quota refills by quotaRefillRate bytes a second,
-// and other provinces are not affected.
+// The quota limits the bytes of a province's leaves that no authority has signed. One province uses
+// it up at time 1000. It refills by quotaRefillRate bytes a second, and other provinces are not
+// affected.
 func TestUnauthenticatedQuota(t *testing.T) {
+	const accepted = ""
 	var quota unauthenticatedQuota
 	if err := quota.charge(foreign, UnauthenticatedQuotaBytes, 1000); err != nil {
 		t.Fatal(err)
@@ -28,9 +30,9 @@ func TestUnauthenticatedQuota(t *testing.T) {
 		want  trust.RefusalCode
 	}{
 		{code: foreign, bytes: 1, at: 1000, want: trust.UnauthenticatedLeaves},
-		{code: local, bytes: 1, at: 1000, want: ""},
+		{code: local, bytes: 1, at: 1000, want: accepted},
 		{code: foreign, bytes: 10*quotaRefillRate + 1, at: 1010, want: trust.UnauthenticatedLeaves},
-		{code: foreign, bytes: 10 * quotaRefillRate, at: 1010, want: ""},
+		{code: foreign, bytes: 10 * quotaRefillRate, at: 1010, want: accepted},
 		{code: foreign, bytes: 1, at: 1009, want: trust.UnauthenticatedLeaves}, // a clock that went back
 	} {
 		if got := refusalCode(quota.charge(test.code, test.bytes, test.at)); got != test.want {

@@ -114,8 +114,9 @@ func TestWaitingWritesAreAdmittedByPriority(t *testing.T) {
 	})
 }
 
-// A full window admits large writes again after a confirmation, a disconnection, a new epoch or a
-// timeout. One bulkWrite fills the window.
+// The window limits the bytes that other provinces have not yet confirmed, and one bulkWrite fills
+// it. A second one is refused, while each authority can still make a few small writes. The window
+// empties after a confirmation, a disconnection, a new epoch or a timeout.
 func TestFullWindowOpens(t *testing.T) {
 	for name, openWindow := range map[string]func(*fixture){
 		"confirmed":    func(f *fixture) { f.withLock(func() { f.progress.ConfirmedLogSize = uint64(len(f.log)) }) },
@@ -170,7 +171,8 @@ func TestFullWindowOpens(t *testing.T) {
 	}
 }
 
-// Neither an already confirmed write nor a failed write adds to the backlog.
+// The backlog is the bytes that other provinces have not yet confirmed. It stays empty after a
+// write whose leaf is already confirmed, and after a write that fails.
 func TestOnlyNewLeavesCount(t *testing.T) {
 	runWithLimiter(t, func(t *testing.T, f *fixture) {
 		f.progress.ConfirmedLogSize = 1
@@ -186,7 +188,9 @@ func TestOnlyNewLeavesCount(t *testing.T) {
 	})
 }
 
-// The limiter is quiet while it has nothing to learn, and still times a confirmation.
+// While a write is unconfirmed, the limiter polls the other provinces' progress only once per
+// idlePollInterval. After NotifyProgress it polls within pollInterval, and records how long the
+// confirmation took.
 func TestQuietUntilConfirmed(t *testing.T) {
 	runWithLimiter(t, func(t *testing.T, f *fixture) {
 		const quiet = 2*idlePollInterval + pollInterval/5 // ends right after a poll
@@ -419,11 +423,11 @@ func TestWriteCountsOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		firstEvents []uint32
 		cancels     bool
-		want        int
+		wantCharges int
 	}{
-		"repeated":         {firstEvents: []uint32{0, 0, 0}, want: 1},
-		"in a shared leaf": {firstEvents: []uint32{0, 9}, want: 2},
-		"writer hangs up":  {firstEvents: []uint32{0}, cancels: true, want: 1},
+		"repeated":         {firstEvents: []uint32{0, 0, 0}, wantCharges: 1},
+		"in a shared leaf": {firstEvents: []uint32{0, 9}, wantCharges: 2},
+		"writer hangs up":  {firstEvents: []uint32{0}, cancels: true, wantCharges: 1},
 	} {
 		runWithLimiter(t, func(t *testing.T, f *fixture) {
 			w := newWrite("a", unnumbered, eventCount(9), revoked)
@@ -444,8 +448,8 @@ func TestWriteCountsOnce(t *testing.T) {
 				})
 			}
 
-			if got := f.Status().Bytes; got != c.want*w.bytes {
-				t.Errorf("%s: backlog of %d bytes, want %d", name, got, c.want*w.bytes)
+			if got := f.Status().Bytes; got != c.wantCharges*w.bytes {
+				t.Errorf("%s: backlog of %d bytes, want %d", name, got, c.wantCharges*w.bytes)
 			}
 		})
 	}

@@ -38,8 +38,9 @@ func issueHead(p *registry.Province) (omittedCount int) {
 	return omittedCount
 }
 
-// Of 10,000 authorities, the first 600 are overdue. Their recovery causes one head every ten
-// seconds. checkHeartbeats returns the time to wait, so 0 means that a head is due.
+// Of 10,000 authorities, the first 600 are overdue with their heartbeats. They resume within a
+// minute, which causes only one new head every ten seconds. checkHeartbeats returns the time to
+// wait, so 0 means that a head is due.
 func TestHeartbeatsCauseFewHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		signer := newHeadSigner(&Leader{cfg: replica.Config{Clock: time.Now}})

@@ -15,7 +15,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// A configured address overrides the committed one only if it has changed.
+// Each case is a series of starts of one node. A start gives a member's address in the
+// configuration file, its address in Raft, and the address that must be dialed. The configured
+// address overrides Raft's only if it has changed.
 func TestAddressesOfTheConfiguration(t *testing.T) {
 	const (
 		a = "10.0.0.1:7101"
@@ -67,7 +69,12 @@ func TestWhereAMemberIsMet(t *testing.T) {
 	)
 	book := addressBook{contents: storedAddresses{Moved: map[string]addressChange{"n1": {From: from, To: to}}}}
 	server := raft.Server{ID: "n1", Address: from}
-	for i, step := range []struct{ seenAt, want raft.ServerAddress }{{"", to}, {from, from}, {other, from}, {to, to}} {
+	for i, step := range []struct{ seenAt, want raft.ServerAddress }{
+		{seenAt: "", want: to},
+		{seenAt: from, want: from},
+		{seenAt: other, want: from},
+		{seenAt: to, want: to},
+	} {
 		book.recordSeenAddress("n1", step.seenAt)
 		if got := book.resolve(server); got != step.want {
 			t.Errorf("step %d: met at %q, n1 is looked for at %s, want %s", i, step.seenAt, got, step.want)

@@ -4,25 +4,30 @@ package members
 
 import "testing"
 
-// Duplicate processes are distinguished from restarts.
+// Each case lists the processes that successively claim to be n1. Restarts are harmless, but two
+// processes that alternate are reported as duplicates.
 func TestDuplicateProcessesAreDetected(t *testing.T) {
 	a := processID{1}
 	b := processID{2}
 	c := processID{3}
 	d := processID{4}
 	for _, test := range []struct {
-		name string
-		seen []processID
-		want int // index of the first that is one of two; -1: none
+		name           string
+		seen           []processID
+		wantDetectedAt int // index of the first that is one of two; -1: none
 	}{
-		{"one run", []processID{a, a, a}, -1},
-		{"restarts", []processID{a, b, b, c, c}, -1},
-		{"a late word of the run before", []processID{a, b, a, b, b}, 3},
-		{"one return is not enough", []processID{a, b, a, a, a}, -1},
-		{"a return, then a restart", []processID{a, b, a, c, c}, -1},
-		{"two runs return, one after the other", []processID{a, b, a, c, d, c, c}, -1},
-		{"in turn", []processID{a, b, a, b}, 3},
-		{"one of two restarts again and again", []processID{a, b, a, c, a, c}, 5},
+		{name: "one run", seen: []processID{a, a, a}, wantDetectedAt: -1},
+		{name: "restarts", seen: []processID{a, b, b, c, c}, wantDetectedAt: -1},
+		{name: "a late word of the run before", seen: []processID{a, b, a, b, b}, wantDetectedAt: 3},
+		{name: "one return is not enough", seen: []processID{a, b, a, a, a}, wantDetectedAt: -1},
+		{name: "a return, then a restart", seen: []processID{a, b, a, c, c}, wantDetectedAt: -1},
+		{
+			name:           "two runs return, one after the other",
+			seen:           []processID{a, b, a, c, d, c, c},
+			wantDetectedAt: -1,
+		},
+		{name: "in turn", seen: []processID{a, b, a, b}, wantDetectedAt: 3},
+		{name: "one of two restarts again and again", seen: []processID{a, b, a, c, a, c}, wantDetectedAt: 5},
 	} {
 		var tracker processTracker
 		got := -1
@@ -36,8 +41,8 @@ func TestDuplicateProcessesAreDetected(t *testing.T) {
 			}
 		}
 
-		if got != test.want {
-			t.Errorf("%s: two processes noticed at %d, want %d", test.name, got, test.want)
+		if got != test.wantDetectedAt {
+			t.Errorf("%s: two processes noticed at %d, want %d", test.name, got, test.wantDetectedAt)
 		}
 	}
 
@@ -51,7 +56,8 @@ func TestDuplicateProcessesAreDetected(t *testing.T) {
 	}
 }
 
-// A node that was frozen while another restarted completes its handshakes with both runs in any order.
+// Node n1 restarts while this node is frozen. Handshakes with the old process, which began before
+// the freeze, then alternate with those of the new one. Neither is reported as a duplicate.
 func TestStalledHandshakesAreNotDuplicates(t *testing.T) {
 	var tracker processTracker
 	old := processID{1}

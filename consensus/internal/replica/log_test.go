@@ -48,6 +48,7 @@ func TestCommitIndexIsBounded(t *testing.T) {
 // node would send the entries of that log as if they were committed. The log has entries 3 to 5 of
 // term 1, and is either kept or emptied.
 func TestStartDropsUnconfirmedEntries(t *testing.T) {
+	const lastIndex = 5
 	for name, c := range map[string]struct{ applied, term, wantFirst, wantLast uint64 }{
 		"the state precedes the log": {applied: 2, term: 1, wantFirst: 3, wantLast: 5},
 		"the log leads to the state": {applied: 4, term: 1, wantFirst: 3, wantLast: 5},
@@ -65,7 +66,7 @@ func TestStartDropsUnconfirmedEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, err = l.clearIfInconsistent(c.applied, c.term, 5)
+		_, err = l.clearIfInconsistent(c.applied, c.term, lastIndex)
 		first, last, _ := LogBounds(l)
 		if err != nil {
 			t.Errorf("%s: clearIfInconsistent() = %v, want nil", name, err)

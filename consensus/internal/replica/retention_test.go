@@ -91,30 +91,30 @@ func TestSnapshotTransferPinsEntries(t *testing.T) {
 	log := raft.NewInmemStore()
 	_ = log.StoreLog(&raft.Log{Index: last})
 	for name, c := range map[string]struct {
-		sent, gained int64
-		closed       bool
-		read         uint64
-		wait         time.Duration
-		want         uint64
+		sentBytes, logGrowth int64
+		closed               bool
+		readUpTo             uint64
+		wait                 time.Duration
+		want                 uint64
 	}{
-		"a long transfer":      {sent: 1, read: last, wait: time.Hour, want: snapshot - 1},
-		"a failed transfer":    {sent: 1, closed: true, want: last},
-		"too far behind":       {sent: 1, gained: minPinBudget, want: last},
-		"installed":            {sent: 2, closed: true, want: snapshot - 1},
-		"catching up":          {sent: 2, closed: true, read: 500, want: 499 - pinMarginEntries},
-		"caught up":            {sent: 2, closed: true, read: last, want: last - 1 - pinMarginEntries},
-		"the receiver stopped": {sent: 2, closed: true, read: 500, wait: 2 * pinIdleTimeout, want: last},
+		"a long transfer":      {sentBytes: 1, readUpTo: last, wait: time.Hour, want: snapshot - 1},
+		"a failed transfer":    {sentBytes: 1, closed: true, want: last},
+		"too far behind":       {sentBytes: 1, logGrowth: minPinBudget, want: last},
+		"installed":            {sentBytes: 2, closed: true, want: snapshot - 1},
+		"catching up":          {sentBytes: 2, closed: true, readUpTo: 500, want: 499 - pinMarginEntries},
+		"caught up":            {sentBytes: 2, closed: true, readUpTo: last, want: last - 1 - pinMarginEntries},
+		"the receiver stopped": {sentBytes: 2, closed: true, readUpTo: 500, wait: 2 * pinIdleTimeout, want: last},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var s logPinSet
 			archive := s.add(&raft.SnapshotMeta{Index: snapshot, Size: 2}, io.NopCloser(strings.NewReader("ab")))
-			_, _ = io.CopyN(io.Discard, archive, c.sent)
+			_, _ = io.CopyN(io.Discard, archive, c.sentBytes)
 			if c.closed {
 				archive.Close()
 			}
 
-			s.charge(c.gained)
-			for index := range c.read {
+			s.charge(c.logGrowth)
+			for index := range c.readUpTo {
 				s.advance(&raft.Log{Index: index + 1}, log)
 			}
 

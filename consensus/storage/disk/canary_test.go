@@ -57,72 +57,84 @@ func runCanaryWithFault(t *testing.T, f fault) (elapsed time.Duration, warning s
 	return elapsed, warning, err
 }
 
-// For each kind of disk fault, the canary gives the expected warning and error at the expected
-// time. It writes every second, has a timeout of five seconds, and runs for at most a minute. A
-// fault without an error is a hang.
+// The canary probes the disk with a synced write every second, with a timeout of five seconds. In
+// each case syncs start to fail, or to hang if the fault has no error. The test checks the warning
+// 4.5 seconds later, and the error and time at which Run returns, at the latest after a minute.
 func TestCanary(t *testing.T) {
 	for name, test := range map[string]struct {
 		fault
-		want                   error
+		wantErr                error
 		minElapsed, maxElapsed time.Duration
 		warning                string
 	}{
-		"a good disk": {fault{after: time.Hour}, nil, time.Minute, time.Minute, ""},
+		"a good disk": {
+			fault:      fault{after: time.Hour},
+			wantErr:    nil,
+			minElapsed: time.Minute,
+			maxElapsed: time.Minute,
+			warning:    "",
+		},
 		"hangs": {
-			fault{after: 10 * time.Second},
-			ErrHung,
-			15 * time.Second,
-			17 * time.Second,
-			"in progress for",
+			fault:      fault{after: 10 * time.Second},
+			wantErr:    ErrHung,
+			minElapsed: 15 * time.Second,
+			maxElapsed: 17 * time.Second,
+			warning:    "in progress for",
 		},
 		"fails": {
-			fault{after: 10 * time.Second, err: syscall.EIO},
-			ErrFailing,
-			14 * time.Second,
-			17 * time.Second,
-			"input/output error",
+			fault:      fault{after: 10 * time.Second, err: syscall.EIO},
+			wantErr:    ErrFailing,
+			minElapsed: 14 * time.Second,
+			maxElapsed: 17 * time.Second,
+			warning:    "input/output error",
 		},
 		"fails for a while": {
-			fault{after: 10 * time.Second, until: 13 * time.Second, err: syscall.EIO},
-			nil,
-			time.Minute,
-			time.Minute,
-			"",
+			fault:      fault{after: 10 * time.Second, until: 13 * time.Second, err: syscall.EIO},
+			wantErr:    nil,
+			minElapsed: time.Minute,
+			maxElapsed: time.Minute,
+			warning:    "",
 		},
 		"is full": {
-			fault{after: 10 * time.Second, err: syscall.ENOSPC},
-			ErrFull,
-			10 * time.Second,
-			12 * time.Second,
-			"",
+			fault:      fault{after: 10 * time.Second, err: syscall.ENOSPC},
+			wantErr:    ErrFull,
+			minElapsed: 10 * time.Second,
+			maxElapsed: 12 * time.Second,
+			warning:    "",
 		},
 		"is over its quota": {
-			fault{after: 10 * time.Second, err: syscall.EDQUOT},
-			ErrFull,
-			10 * time.Second,
-			12 * time.Second,
-			"",
+			fault:      fault{after: 10 * time.Second, err: syscall.EDQUOT},
+			wantErr:    ErrFull,
+			minElapsed: 10 * time.Second,
+			maxElapsed: 12 * time.Second,
+			warning:    "",
 		},
 		"no file can be opened": {
-			fault{after: 10 * time.Second, err: syscall.EMFILE},
-			ErrOutOfFiles,
-			14 * time.Second,
-			17 * time.Second,
-			"too many open files",
+			fault:      fault{after: 10 * time.Second, err: syscall.EMFILE},
+			wantErr:    ErrOutOfFiles,
+			minElapsed: 14 * time.Second,
+			maxElapsed: 17 * time.Second,
+			warning:    "too many open files",
 		},
-		"hangs from the start": {fault{}, ErrHung, 5 * time.Second, 7 * time.Second, "in progress for"},
+		"hangs from the start": {
+			fault:      fault{},
+			wantErr:    ErrHung,
+			minElapsed: 5 * time.Second,
+			maxElapsed: 7 * time.Second,
+			warning:    "in progress for",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			elapsed, warning, err := runCanaryWithFault(t, test.fault)
-			if !errors.Is(err, test.want) || (test.want == nil) != (err == nil) {
-				t.Errorf("Run() = %v, want %v", err, test.want)
+			if !errors.Is(err, test.wantErr) || (test.wantErr == nil) != (err == nil) {
+				t.Errorf("Run() = %v, want %v", err, test.wantErr)
 			}
 
 			if elapsed < test.minElapsed || elapsed > test.maxElapsed {
 				t.Errorf("Run() gave up after %s, want between %s and %s", elapsed, test.minElapsed, test.maxElapsed)
 			}
 
-			isPresenceWrong := (warning == "") != (test.warning == "") && test.want != ErrFull
+			isPresenceWrong := (warning == "") != (test.warning == "") && test.wantErr != ErrFull
 			if !strings.Contains(warning, test.warning) || isPresenceWrong {
 				t.Errorf("Warning() shortly before = %q, want %q in it", warning, test.warning)
 			}

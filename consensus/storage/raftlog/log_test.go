@@ -102,28 +102,58 @@ func TestLogSurvivesReopening(t *testing.T) {
 	}
 
 	steps := []struct {
-		name      string
-		do        func(*Log) error
-		low, high uint64
+		name                string
+		do                  func(*Log) error
+		wantFirst, wantLast uint64
 	}{
-		{"thirty entries", func(l *Log) error {
-			storeEntryRange(t, l, 1, 30, inTerm(1))
-			return nil
-		}, 1, 30},
-		{"cut at the beginning", func(l *Log) error { return l.DeleteRange(1, 9) }, 10, 30},
-		{"cut at the end", func(l *Log) error { return l.DeleteRange(21, 30) }, 10, 20},
-		{"others in their place", func(l *Log) error {
-			storeEntryRange(t, l, 21, 25, inTerm(2))
-			return nil
-		}, 10, 25},
-		{"term and vote", func(l *Log) error {
-			return errors.Join(l.SetUint64([]byte("CurrentTerm"), 7), l.Set([]byte("LastVoteCand"), []byte("n2")))
-		}, 10, 25},
-		{"emptied", func(l *Log) error { return l.DeleteRange(1, 25) }, 0, 0},
-		{"after a hole", func(l *Log) error {
-			storeEntryRange(t, l, 1000, 1010, inTerm(3))
-			return nil
-		}, 1000, 1010},
+		{
+			name: "thirty entries",
+			do: func(l *Log) error {
+				storeEntryRange(t, l, 1, 30, inTerm(1))
+				return nil
+			},
+			wantFirst: 1,
+			wantLast:  30,
+		},
+		{
+			name:      "cut at the beginning",
+			do:        func(l *Log) error { return l.DeleteRange(1, 9) },
+			wantFirst: 10,
+			wantLast:  30,
+		},
+		{
+			name:      "cut at the end",
+			do:        func(l *Log) error { return l.DeleteRange(21, 30) },
+			wantFirst: 10,
+			wantLast:  20,
+		},
+		{
+			name: "others in their place",
+			do: func(l *Log) error {
+				storeEntryRange(t, l, 21, 25, inTerm(2))
+				return nil
+			},
+			wantFirst: 10,
+			wantLast:  25,
+		},
+		{
+			name: "term and vote",
+			do: func(l *Log) error {
+				return errors.Join(l.SetUint64([]byte("CurrentTerm"), 7), l.Set([]byte("LastVoteCand"), []byte("n2")))
+			},
+			wantFirst: 10,
+			wantLast:  25,
+		},
+		{name: "emptied", do: func(l *Log) error { return l.DeleteRange(1, 25) }, wantFirst: 0, wantLast: 0},
+		{
+			name: "after a hole",
+			do: func(l *Log) error {
+				storeEntryRange(t, l, 1000, 1010, inTerm(3))
+				return nil
+			},
+			wantFirst: 1000,
+			wantLast:  1010,
+		},
 	}
 
 	for _, step := range steps {
@@ -131,13 +161,13 @@ func TestLogSurvivesReopening(t *testing.T) {
 			t.Fatalf("%s: %v", step.name, err)
 		}
 
-		assertEntryRange(t, l, step.low, step.high)
+		assertEntryRange(t, l, step.wantFirst, step.wantLast)
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
 
 		l = mustOpen(t, path)
-		assertEntryRange(t, l, step.low, step.high)
+		assertEntryRange(t, l, step.wantFirst, step.wantLast)
 	}
 
 	if term, err := l.GetUint64([]byte("CurrentTerm")); err != nil || term != 7 {

@@ -91,6 +91,7 @@ func compactAndView(t *testing.T, s *Store) *View {
 	return v
 }
 
+// Looking up 50 values that each fill a block reads about 50 blocks, and not their neighbours too.
 func TestWithValueReadsOneDataBlock(t *testing.T) {
 	const parts = 100
 	s := openStore(t, vfs.NewMem())

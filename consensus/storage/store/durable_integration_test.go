@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// Each disk operation fails once, with and without taking effect. After a crash the store has all
-// durable entries and no partial ones.
+// A workload commits entries to a store and restores an archive into it. In run k, its k-th disk
+// operation fails, before or after taking effect, and the power is then lost. The reopened store
+// has every entry that was synced, and no partial one.
 func TestEachStepFails(t *testing.T) {
 	archive := newSampleArchive(t)
 	for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {

@@ -262,7 +262,9 @@ func newSampleArchive(t *testing.T) []byte {
 	return takeArchive(t, from)
 }
 
-// The store keeps all durable entries if the power fails before any one disk operation.
+// A workload commits entries to a store and restores an archive into it. Before each operation the
+// disk is copied as a power loss would leave it. The copies have every entry that was synced by
+// then, and include states from before and after the restore.
 func TestCrashAtEachStep(t *testing.T) {
 	type moment struct {
 		op           consensustest.Op

@@ -54,10 +54,14 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 		open  func(string, *pebble.Options) (*pebble.DB, error)
 		waits bool
 	}{
-		{"pebble.Open", pebble.Open, true},
-		{"Open", func(dir string, o *pebble.Options) (*pebble.DB, error) {
-			return pebbledb.Open(dir, o, noDelay)
-		}, false},
+		{name: "pebble.Open", open: pebble.Open, waits: true},
+		{
+			name: "Open",
+			open: func(dir string, o *pebble.Options) (*pebble.DB, error) {
+				return pebbledb.Open(dir, o, noDelay)
+			},
+			waits: false,
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fs := newFSWithCompactionDue(t)

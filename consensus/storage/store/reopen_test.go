@@ -82,7 +82,8 @@ func TestCrashWhileOpeningAgain(t *testing.T) {
 	}
 }
 
-// Each start flushes one more table, so some start finds a compaction due.
+// Open returns although the file system blocks all compactions. Each start flushes one more table,
+// so some start finds a compaction due.
 func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()

@@ -18,95 +18,87 @@ import (
 // The disk fills at each write of a rewrite of tables. The cause is reported, and the data is
 // intact before and after a crash.
 func TestDiskFillsWhileTablesAreRewritten(t *testing.T) {
-	allowedWrites := int64(0)
-	for ; ; allowedWrites++ {
-		diskFilled := assertRewriteKeepsData(t, allowedWrites)
-		if !diskFilled {
-			break
+	writes := int64(0) // that succeed before the disk is full
+	for ; ; writes++ {
+		assertNoError := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatalf("full after %d writes: %v", writes, err)
+			}
 		}
-	}
 
-	if allowedWrites < 4 {
-		t.Errorf("the rewrite failed at %d writes, want at least 4", allowedWrites)
-	}
-}
+		digest := func(s *Store) trust.Digest {
+			v, err := s.View()
+			assertNoError(err)
+			defer v.Close()
 
-// assertRewriteKeepsData allows a number of writes to tables, and reports whether the rewrite needed
-// more.
-func assertRewriteKeepsData(t *testing.T, writes int64) bool {
-	assertNoError := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatalf("full after %d writes: %v", writes, err)
+			d, err := v.Digest()
+			assertNoError(err)
+			return d
 		}
-	}
 
-	digest := func(s *Store) trust.Digest {
-		v, err := s.View()
+		var writesLeft atomic.Int64
+		var reported atomic.Bool
+		writesLeft.Store(1 << 40)
+		mem := vfs.NewCrashableMem()
+		cfg := Config{
+			Dir:               "state",
+			Logger:            slog.New(slog.DiscardHandler),
+			OnBackgroundError: func(err error) { reported.Store(errors.Is(err, syscall.ENOSPC)) },
+		}
+		cfg.FS = errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpFileWrite) &&
+				strings.HasSuffix(op.Path, ".sst") &&
+				writesLeft.Add(-1) < 0 {
+				return &errnoError{syscall.ENOSPC}
+			}
+
+			return nil
+		}))
+
+		s, err := Open(cfg)
 		assertNoError(err)
-		defer v.Close()
+		for round := range uint64(2) { // the second tables overlap the first
+			assertNoError(s.compact(t.Context()))
+			b := s.NewBatch()
+			for i := range uint64(100) {
+				b.Set(LeafPartKey("310000", 2*i+round, 0), []byte("part"))
+				b.SetUnindexed(EventKey("310000", someKind, trust.Subject{byte(i)}, "police", 2*i+round, 0))
+			}
 
-		d, err := v.Digest()
-		assertNoError(err)
-		return d
-	}
-
-	var writesLeft atomic.Int64
-	var reported atomic.Bool
-	writesLeft.Store(1 << 40)
-	mem := vfs.NewCrashableMem()
-	cfg := Config{
-		Dir:               "state",
-		Logger:            slog.New(slog.DiscardHandler),
-		OnBackgroundError: func(err error) { reported.Store(errors.Is(err, syscall.ENOSPC)) },
-	}
-	cfg.FS = errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpFileWrite) &&
-			strings.HasSuffix(op.Path, ".sst") &&
-			writesLeft.Add(-1) < 0 {
-			return &errnoError{syscall.ENOSPC}
+			assertNoError(errors.Join(b.Commit(), dbOf(s.db).Flush(), s.Sync()))
 		}
 
-		return nil
-	}))
+		want := digest(s)
+		writesLeft.Store(writes)
+		failure := s.compact(t.Context())
+		cfg.FS = mem.CrashClone(vfs.CrashCloneCfg{})
+		beforeCrash := digest(s)
+		assertNoError(s.Close())
+		if failure != nil && !reported.Load() {
+			t.Errorf("full after %d writes: Background was not told of %v", writes, failure)
+		}
 
-	s, err := Open(cfg)
-	assertNoError(err)
-	for round := range uint64(2) { // the second tables overlap the first
+		s, err = Open(cfg)
+		assertNoError(err)
 		assertNoError(s.compact(t.Context()))
-		b := s.NewBatch()
-		for i := range uint64(100) {
-			b.Set(LeafPartKey("310000", 2*i+round, 0), []byte("part"))
-			b.SetUnindexed(EventKey("310000", someKind, trust.Subject{byte(i)}, "police", 2*i+round, 0))
+		if beforeCrash != want {
+			t.Errorf("full after %d writes: digest before the crash = %v, want %v", writes, beforeCrash, want)
 		}
 
-		assertNoError(errors.Join(b.Commit(), dbOf(s.db).Flush(), s.Sync()))
+		if got := digest(s); got != want {
+			t.Errorf("full after %d writes: digest after the crash = %v, want %v", writes, got, want)
+		}
+
+		s.Close()
+		if failure == nil {
+			break // the rewrite needs no more writes
+		}
 	}
 
-	want := digest(s)
-	writesLeft.Store(writes)
-	failure := s.compact(t.Context())
-	cfg.FS = mem.CrashClone(vfs.CrashCloneCfg{})
-	beforeCrash := digest(s)
-	assertNoError(s.Close())
-	if failure != nil && !reported.Load() {
-		t.Errorf("full after %d writes: Background was not told of %v", writes, failure)
+	if writes < 4 {
+		t.Errorf("the rewrite failed at %d writes, want at least 4", writes)
 	}
-
-	s, err = Open(cfg)
-	assertNoError(err)
-	defer s.Close()
-
-	assertNoError(s.compact(t.Context()))
-	if beforeCrash != want {
-		t.Errorf("full after %d writes: digest before the crash = %v, want %v", writes, beforeCrash, want)
-	}
-
-	if got := digest(s); got != want {
-		t.Errorf("full after %d writes: digest after the crash = %v, want %v", writes, got, want)
-	}
-
-	return failure != nil
 }
 
 // compact moves all data to the last level, which rewrites every table that has newer keys above it.

@@ -280,7 +280,8 @@ func TestRestoreRefuses(t *testing.T) {
 	}
 }
 
-// An interrupted restore leaves the old or the new state.
+// A store at index 3 restores an archive at index 50, and loses power after reading some of it or
+// after finishing. It reopens at one of those two indexes.
 func TestCrashDuringRestore(t *testing.T) {
 	from := openStore(t, vfs.NewMem())
 	for i := range uint64(50) {
