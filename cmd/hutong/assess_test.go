@@ -19,8 +19,10 @@ import (
 
 const assessmentPage = "../../docs/operate/assessment.md"
 
-// TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's Nth block,
-// which has commands or their output, and "before-start" by the ExecStartPre.
+// The manual's recipe for a cryptography assessment works: after its commands, `hutong assess`
+// reports only the missing hardware device, and later reports each tampering. The assertions are in
+// testdata/assess.txtar. This function puts the page's Nth block of commands or output in place of
+// "step N", and the unit's ExecStartPre in place of "before-start", and runs the script.
 func TestAssessmentRecipe(t *testing.T) {
 	t.Parallel()
 	tier.RequireTool(t, "openssl")

@@ -36,7 +36,8 @@ func findCommands(text, prefix string) (all []string) {
 	return all
 }
 
-// Each role's journey stays short, and consists of lines of the first day, which TestJourneys runs.
+// The manual's setup instructions for each role stay within a limit of commands and flags. Each
+// command must also be on the first-day page, which TestJourneys runs.
 func TestJourneysAreShort(t *testing.T) {
 	day := string(trusttest.Must(os.ReadFile(firstDayPage)))
 	install, _, _ := strings.Cut(string(trusttest.Must(os.ReadFile(installPage))), "\n## Changing a setting")

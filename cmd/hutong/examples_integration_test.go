@@ -21,9 +21,10 @@ var exampleAddresses = strings.NewReplacer(
 	"add 10.31.0.4", "add 127.0.0.1",
 )
 
-// TestExamples runs the examples against real nodes. In a story, "example NAME" stands for a shell
-// that runs that line of the help. After "confirmed", a terminal answers its question with yes.
-// After "+" come flags that only a test needs, such as a free port.
+// The examples in the help must work against real nodes. Each story (a script in testdata/examples)
+// sets up what they need and checks their results. This function expands the stories and runs them.
+// "example NAME" becomes that line of the help, the prefix "confirmed" answers its question with
+// yes, and flags after "+" are appended.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -32,9 +32,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// TestJourneys plays the first day and the routine work as the manual has them: with a root and CAs
-// of OpenSSL's, CRLs in slapd, and statuses in PostgreSQL and MariaDB. TestJourneysAreShort ties
-// the page on installing to the same lines.
+// The manual's commands for setup, routine work, a restore and maintenance must give the exit codes
+// and output that its pages show. The play methods run and compare them, with CAs from OpenSSL,
+// CRLs in slapd, and statuses in PostgreSQL and MariaDB. The routine work ends with a backup,
+// followed by the removal of a service hall's token. That token must stay refused after the
+// restore. The "gm" run adds TLCP, key servers and certificate login.
 func TestJourneys(t *testing.T) {
 	t.Parallel()
 	tier.RequireTool(t, "openssl")

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/node/tools/keyserver"
 )
 
-// TestScriptsWithAKeyServer repeats scripts with a key server and without any passphrase.
+// These command-line scripts, which check their own exit codes and output, must also pass when a
+// key server protects the keys and no passphrase is set.
 func TestScriptsWithAKeyServer(t *testing.T) {
 	t.Parallel()
 	files := []string{"testdata/import-and-pack.txtar"}

@@ -44,7 +44,8 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"hutong": main, "node-tomorrow": nodeTomorrow})
 }
 
-// TestScripts runs testdata/script, which has one file per behaviour.
+// Each file in testdata/script is a subtest that runs hutong commands in an empty directory, and
+// states their expected exit status and output.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	testscript.Run(t, testscript.Params{

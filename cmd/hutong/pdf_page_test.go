@@ -30,8 +30,9 @@ const (
 	companyCode = "91110000700000036K"
 )
 
-// TestPDFPage plays docs/issue/files.md after step 1 of the first day. steps implements the page's
-// hidden test steps, such as filling in a spreadsheet.
+// Each command in docs/issue/files.md must give the exit code and output that the page shows, for
+// sample PDFs and after step 1 of the first-day page. steps does what the page leaves to the
+// reader, such as filling in a spreadsheet.
 func TestPDFPage(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)

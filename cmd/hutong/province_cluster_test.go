@@ -113,7 +113,7 @@ func newFakeCluster(t *testing.T, threshold int) *fakeCluster {
 	}
 
 	t.Setenv(cli.NodeVariable, strings.Join(f.urls, ","))
-	f.runAndExpect(cli.ExitOK, "anchor import --dir sh police/issuer.json --type "+licence, "a heartbeat every 15m",
+	f.assertCommand(cli.ExitOK, "anchor import --dir sh police/issuer.json --type "+licence, "a heartbeat every 15m",
 		"hutong province publish")
 	token, _, _ := strings.Cut(f.mustRun("access add --dir sh li --operator --out -"), "\n")
 	t.Setenv(cli.TokenVariable, token)
@@ -136,12 +136,12 @@ func (f *fakeCluster) withLock(fn func()) {
 // mustRun runs a subcommand of `hutong province` that must succeed, and returns its standard output.
 func (f *fakeCluster) mustRun(line string) string {
 	f.t.Helper()
-	return f.runAndExpect(cli.ExitOK, line)
+	return f.assertCommand(cli.ExitOK, line)
 }
 
-// runAndExpect runs a subcommand of `hutong province`, checks its exit code and that it prints each
+// assertCommand runs a subcommand of `hutong province`, checks its exit code and that it prints each
 // text in want, and returns its standard output.
-func (f *fakeCluster) runAndExpect(exit int, line string, want ...string) string {
+func (f *fakeCluster) assertCommand(exit int, line string, want ...string) string {
 	f.t.Helper()
 	var out, errs bytes.Buffer
 	args := strings.Fields("province " + line)

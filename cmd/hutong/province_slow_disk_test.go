@@ -12,11 +12,11 @@ import (
 // node may not respond for seconds. Neither may end the wait of publish.
 func TestPublishAfterARestoreWaitsForSlowDisks(t *testing.T) {
 	f := newFakeCluster(t, oneOfficer)
-	f.mustRun(publish)
+	f.mustRun(publishDraft)
 	f.withLock(func() {
 		f.restoredAt = cli.Now()
 		f.hasSlowDisk = true
 	})
 
-	f.runAndExpect(cli.ExitOK, publish+" --wait 5m", "The cluster was restored", "In force")
+	f.assertCommand(cli.ExitOK, publishDraft+" --wait 5m", "The cluster was restored", "In force")
 }

@@ -107,7 +107,8 @@ func TestProvinceRefusesContradictoryArguments(t *testing.T) {
 }
 
 // The steps run in order in one key directory, without any node. Its trust lists need two
-// signatures.
+// signatures. Each is a `hutong province` command with its expected exit code and a part of its
+// output.
 func TestProvinceWithoutANetwork(t *testing.T) {
 	createKeyDirectory(t)
 	const ofType = " --type 11100000000013338W011"

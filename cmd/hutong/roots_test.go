@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// TestConformanceRoots founds a federation on the state's real roots, which lie beside the
-// conformance data.
+// The scripts in testdata/conformance found a federation on China's real root certificates, which
+// they find in $REAL, and check each command's exit code and output.
 func TestConformanceRoots(t *testing.T) {
 	t.Parallel()
 	pki := filepath.Join(conformance.Dir(t), "..", "cases", "real", "pki")

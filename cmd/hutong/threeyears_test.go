@@ -44,7 +44,10 @@ func TestThreeYears(t *testing.T) {
 			}
 
 			c.renewCertificates()
-			turnedAway := c.presentLicences()
+
+			// Genuine licences must pass, and revoked or forged ones must not. Only an authority that does
+			// not announce its new seals may be turned away, until the operator's next visit.
+			turnedAway := c.assertVerdictsOnLicences()
 			if isHoliday := c.week%52 == 14 || c.week%52 == 15; isHoliday {
 				continue
 			}
@@ -72,9 +75,10 @@ func TestThreeYears(t *testing.T) {
 // oneVisitKinds are the tasks that wait for nobody, and must therefore be gone after a visit.
 var oneVisitKinds = []string{"national-list", "trust-list", "cluster-certificate", "api-certificate", "refusals"}
 
-// presentLicences has the other province check a new licence of each authority, some older ones, and
-// everything that must not pass. It returns the genuine licences that were turned away.
-func (c *simCountry) presentLicences() (turnedAway []simLicence) {
+// assertVerdictsOnLicences has the other province check a new licence of each authority,
+// some older ones, and everything that must not pass. It returns the genuine licences that were
+// turned away.
+func (c *simCountry) assertVerdictsOnLicences() (turnedAway []simLicence) {
 	for i, b := range c.bureaus {
 		if len(b.archive) > 0 && (c.week+i)%8 == 0 {
 			c.assertResult("an older licence", b.archive[len(b.archive)/2], verdict.Valid)

@@ -45,7 +45,7 @@ type upgrade struct {
 	logOffsets       map[*localnet.Node]int64 // the size of each server's log at its last restart
 
 	finalized     bool                // Shanghai has the later release's cluster version
-	credentials   []*issuedCredential // those that compareReaders verifies
+	credentials   []*issuedCredential // those that assertReleasesAgree verifies
 	tableRows     []string            // of the connector's table
 	proposalStage string              // expected of the proposal that writeProvinceData opens
 	usageCount    int                 // the verifications by recordUsage

@@ -32,7 +32,7 @@ import (
 // authority market has a connector, and the officers of health work by hand.
 func (u *upgrade) writeProvinceData() {
 	node := " --node " + u.shanghai.Nodes[0].URL()
-	u.issue(u.old, "police") // compareReaders uses the first credential wherever it needs a valid code
+	u.issue(u.old, "police") // assertReleasesAgree uses the first credential wherever it needs a valid code
 	u.enrol(u.old, "market", trusttest.AuthorityCode("310000", 11), "--interval 2h")
 	u.enrol(u.old, "health", trusttest.AuthorityCode("310000", 12), "--interval 0")
 	u.enrol(u.old, "stolen", trusttest.AuthorityCode("310000", 13), "--interval 0")

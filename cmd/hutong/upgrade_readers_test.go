@@ -30,13 +30,13 @@ type issuedCredential struct {
 	firstFindings string // the findings of the first verdict, which all others must repeat
 }
 
-// compareReaders lets writer publish new lists, and both releases issue and revoke. When all
+// assertReleasesAgree lets writer publish new lists, and both releases issue and revoke. When all
 // servers have that data, it asks each of them with the commands of both releases. No verdict is
 // asked for twice.
 //
 // It also checks that the later release's documents and responses have the addition. Otherwise the
 // old readers would prove nothing.
-func (u *upgrade) compareReaders(when, writer string) {
+func (u *upgrade) assertReleasesAgree(when, writer string) {
 	u.t.Log("comparing the readers:", when)
 	nodes := u.shanghai.Nodes
 	u.run(writer, "national", "sign", "--dir", "national", "--yes", "--node", nodes[2].URL())

@@ -21,12 +21,13 @@ import (
 )
 
 // TestRollingUpgrade follows docs/operate/nodes.md in a province that the last release has filled
-// with data. A second province runs 1.0.0 throughout. After each step, the commands of two
-// releases must get the same verdicts from all servers.
+// with data. A second province runs 1.0.0 throughout. After each step, the commands of two releases
+// must get the same verdicts from all servers. The second argument of assertReleasesAgree is the
+// program that publishes new lists for that comparison.
 func TestRollingUpgrade(t *testing.T) {
 	u := startOldFederation(t)
 	u.writeProvinceData()
-	u.compareReaders("before the upgrade", u.old)
+	u.assertReleasesAgree("before the upgrade", u.old)
 
 	// An upgrade begins with the nodes.
 	u.switchNodesUnderLoad(u.candidate)
@@ -36,7 +37,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.issue(u.old, "tourism")
 	u.recordUsage(u.candidate)
 	u.waitForAudits()
-	u.compareReaders("after the upgrade", u.candidate)
+	u.assertReleasesAgree("after the upgrade", u.candidate)
 	u.assertOldReleaseReadsMirrorFiles()
 	u.installBundles(u.candidate, u.old)
 
@@ -46,12 +47,12 @@ func TestRollingUpgrade(t *testing.T) {
 	u.switchNodesUnderLoad(u.old)
 	u.recordUsage(u.old)
 	u.waitForAudits()
-	u.compareReaders("after the rollback", u.old)
+	u.assertReleasesAgree("after the rollback", u.old)
 
 	u.restoreOldBackup(u.candidate)
-	u.compareReaders("after restoring the old backup", u.candidate)
+	u.assertReleasesAgree("after restoring the old backup", u.candidate)
 
-	upgradeToLaterRelease(t, u)
+	assertUpgradeToFutureReleaseLosesNothing(t, u)
 }
 
 // switchNodesUnderLoad restarts Shanghai's nodes with program, one at a time.
@@ -63,16 +64,16 @@ func (u *upgrade) switchNodesUnderLoad(program string) {
 		u.restart(n, program)
 		if i == 0 {
 			u.makeLeader(n)
-			u.compareReaders(filepath.Base(program)+" leads two nodes of the other release", program)
+			u.assertReleasesAgree(filepath.Base(program)+" leads two nodes of the other release", program)
 		}
 	}
 
 	load.stopAndAssertNothingLost()
 }
 
-// upgradeToLaterRelease installs a release with the additions of laterEdits under load, goes back to
-// the old release, upgrades again and finalizes.
-func upgradeToLaterRelease(t *testing.T, u *upgrade) {
+// assertUpgradeToFutureReleaseLosesNothing installs a release with the additions of laterEdits
+// under load, goes back to the old release, upgrades again and finalizes.
+func assertUpgradeToFutureReleaseLosesNothing(t *testing.T, u *upgrade) {
 	u.newer = u.later
 	nodes := u.shanghai.Nodes
 	first := nodes[0]
@@ -126,7 +127,7 @@ func upgradeToLaterRelease(t *testing.T, u *upgrade) {
 
 			if n == first {
 				u.makeLeader(n)
-				u.compareReaders(filepath.Base(program)+" leads two nodes of the other release", program)
+				u.assertReleasesAgree(filepath.Base(program)+" leads two nodes of the other release", program)
 			}
 		}
 	}
@@ -134,7 +135,7 @@ func upgradeToLaterRelease(t *testing.T, u *upgrade) {
 	u.waitFor("the later release's version", finalize)
 	waitForRefusal("bad-token", requestLongToken)
 	u.finalized = true
-	u.compareReaders("after finalizing", u.later)
+	u.assertReleasesAgree("after finalizing", u.later)
 	load.stopAndAssertNothingLost()
 	load.assertLeadersOfBothReleasesSigned()
 

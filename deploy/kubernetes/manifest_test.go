@@ -174,7 +174,8 @@ func TestKubernetes(t *testing.T) {
 	})
 
 	t.Run("pods", func(t *testing.T) {
-		testPods(t, statefulSet, slices.Concat(secrets.Items, passphrases), deploy+"/Dockerfile")
+		allSecrets := slices.Concat(secrets.Items, passphrases)
+		assertPodsAreReadyAndSurviveReplacement(t, statefulSet, allSecrets, deploy+"/Dockerfile")
 	})
 }
 

@@ -47,9 +47,10 @@ type podSpec struct {
 
 type probe struct{ Exec struct{ Command []string } }
 
-// testPods imitates a kubelet with Docker. It takes the user, mounts, arguments, probes and DNS
-// names from the manifest. It then replaces two pods, which swap their IP addresses.
-func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
+// assertPodsAreReadyAndSurviveReplacement imitates a kubelet with Docker. It takes the user, mounts,
+// arguments, probes and DNS names from the manifest. It then replaces two pods, which swap their IP
+// addresses.
+func assertPodsAreReadyAndSurviveReplacement(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	if os.Geteuid() != 0 || exec.Command("docker", "version").Run() != nil {
 		tier.SkipOrFail(t, "root and a Docker engine")
 	}

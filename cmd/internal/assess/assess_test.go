@@ -114,8 +114,10 @@ func TestAssessmentOfANodeWithoutGM(t *testing.T) {
 	}
 }
 
-// The settings claim TLCP with client certificates, but the port does something else. The results
-// are those of the TLCP probes, and then of the checks that TLS and plain HTTP are rejected.
+// The settings claim TLCP, but the port does something else. Each call lists the expected results
+// of these checks: a TLCP handshake with the configured certificates, rejection of anonymous
+// clients (first call only), rejection of TLS, and rejection of plain HTTP. Observed means passed,
+// and Gap means failed.
 func TestProbesDistrustSettings(t *testing.T) {
 	ca := tlcpcerttest.NewCA(t)
 	subject := tlcpcert.Subject{Name: "node"}
@@ -166,7 +168,8 @@ func TestVerifierMustAcceptAndRefuse(t *testing.T) {
 }
 
 // A capture passes if it shows this node using TLCP with an SM suite (0xe053), and no RSA suite or
-// plaintext. The last arguments of assertResults are the expected results, in order.
+// plaintext. The last arguments of assertResults are the expected results, in order. Observed means
+// passed, and Gap means failed. Unidentified connections add a second result.
 func TestJudgeCapture(t *testing.T) {
 	const ownCertificate, noOwnCertificate = 1, 0
 	newGroup := func(p capture.Protocol, suite string, own int) capture.ConnectionGroup {
@@ -191,8 +194,10 @@ func TestJudgeCapture(t *testing.T) {
 	assertResults(t, "with plaintext", judgeCapture(good, newGroup(capture.Other, "", noOwnCertificate)), Gap)
 }
 
-// Each case adds one key to a head key that is inside the device, and checks the result for the
-// device. A key with Made but no Index is known to be outside the device. Secrets are exempt.
+// The assessment checks that keys are inside the hardware device. Each case adds one key to a head
+// key that is. The check passes (Observed) for a secret, which is exempt. It fails (Gap) for a key
+// that is protected by a passphrase, or has a creation time (Made) but no slot in the device
+// (Index).
 func TestJudgeDevice(t *testing.T) {
 	judgeDeviceWith := func(k Key) func(*collector, pendingCheck) {
 		return func(_ *collector, p pendingCheck) {

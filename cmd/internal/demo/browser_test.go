@@ -54,7 +54,9 @@ func startDemo(t *testing.T) (c ConsoleLine) {
 	return c
 }
 
-// TestFirstMinute does what the demo tells a newcomer to do.
+// Two browser pages, the holder's phone and a clerk's counter, follow the demo's instructions for
+// newcomers in both languages. At the end, the phone must report a failing server. The "demo-…"
+// strings name screenshots, and "A … B" gives a licence's first and last field labels.
 func TestFirstMinute(t *testing.T) {
 	c := startDemo(t)
 	phone := browsertest.Open(t, c.Phone)
@@ -69,18 +71,18 @@ func TestFirstMinute(t *testing.T) {
 	counter.SignIn(token)
 
 	// These come first, so that the rest shows the clerk's session and the samples to be unaffected.
-	checkRevoking(counter, c)
-	checkOtherRoles(counter, c)
-	checkWhoMayEnter(t, c)
+	assertRevocationReachesZhejiang(counter, c)
+	assertOperatorAndCoordinatorPagesOpen(counter, c)
+	assertOnlyDemoPageGetsSession(t, c)
 
-	checkLicence(t, counter, c, "demo-licence", "持证人 … 证照标识")
-	checkLiveCodes(t, phone, counter, c)
-	checkSamples(t, counter, c)
-	checkConsent(t, phone, counter, c)
+	assertLicenceIsShown(t, counter, c, "demo-licence", "持证人 … 证照标识")
+	assertPhoneCodesAreValid(t, phone, counter, c)
+	assertSamplesGetPromisedVerdicts(t, counter, c)
+	assertCopyNeedsHoldersConsent(t, phone, counter, c)
 
 	counter.Press("English")
 	counter.WaitFor(`document.documentElement.lang === "en"`)
-	checkLicence(t, counter, c, "demo-licence-en", "Holder … Identifier")
+	assertLicenceIsShown(t, counter, c, "demo-licence-en", "Holder … Identifier")
 	phone.Navigate(newStory(Options{Out: i18n.EN.NewPrinter(io.Discard)}).withLanguage(c.Phone))
 	phone.WaitForText("#copy", "Copy the code")
 	phone.WaitFor(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
@@ -98,8 +100,8 @@ func followLink(p *browsertest.Page, phone, link string) {
 	p.Press(link)
 }
 
-// checkRevoking revokes one licence in each language, and checks it in 浙江 before and afterwards.
-func checkRevoking(p *browsertest.Page, c ConsoleLine) {
+// assertRevocationReachesZhejiang revokes one licence in each language, and checks it in 浙江 before and afterwards.
+func assertRevocationReachesZhejiang(p *browsertest.Page, c ConsoleLine) {
 	for _, language := range []string{"en", "zh"} {
 		text := func(zh, en string) string {
 			if language == "en" {
@@ -135,7 +137,7 @@ func checkRevoking(p *browsertest.Page, c ConsoleLine) {
 	}
 }
 
-func checkOtherRoles(p *browsertest.Page, c ConsoleLine) {
+func assertOperatorAndCoordinatorPagesOpen(p *browsertest.Page, c ConsoleLine) {
 	followLink(p, c.Phone, "运维人员的页面")
 	p.WaitForText("nav [aria-current=page]", "运行")
 	p.WaitForText("#main", "广东")
@@ -145,8 +147,8 @@ func checkOtherRoles(p *browsertest.Page, c ConsoleLine) {
 	p.WaitForText("#main", "浙江")
 }
 
-// checkWhoMayEnter checks that only the demo's own page gets a session.
-func checkWhoMayEnter(t *testing.T, c ConsoleLine) {
+// assertOnlyDemoPageGetsSession checks that only the demo's own page gets a session.
+func assertOnlyDemoPageGetsSession(t *testing.T, c ConsoleLine) {
 	own := must(url.Parse(c.Phone)).Host
 	for _, row := range []struct {
 		name, base, host, site string
@@ -172,8 +174,8 @@ func checkWhoMayEnter(t *testing.T, c ConsoleLine) {
 	}
 }
 
-// checkLicence shows the driving licence. The README and the manual have the pictures of these states.
-func checkLicence(t *testing.T, counter *browsertest.Page, c ConsoleLine, state, wantLabels string) {
+// assertLicenceIsShown shows the driving licence. The README and the manual have the pictures of these states.
+func assertLicenceIsShown(t *testing.T, counter *browsertest.Page, c ConsoleLine, state, wantLabels string) {
 	uploadAtCounter(counter, c, filepath.Join(c.Documents, drivingLicenceFile))
 	counter.WaitForText(".at-once", vehicleClassField)
 	if strings.Contains(counter.Text("#result"), holderName) {
@@ -193,8 +195,8 @@ func checkLicence(t *testing.T, counter *browsertest.Page, c ConsoleLine, state,
 	counter.AssertNoProblems(state)
 }
 
-// checkLiveCodes gives the counter a picture of the phone's code, and then the text of the next code.
-func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine) {
+// assertPhoneCodesAreValid gives the counter a picture of the phone's code, and then the text of the next code.
+func assertPhoneCodesAreValid(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine) {
 	var first struct{ PNG []byte }
 	phone.Eval(
 		`fetch("config").then((r) => r.json()).then((c) => fetch("codes/" + c.licences[0].identifier, { method: "POST" })).then((r) => r.json())`,
@@ -225,9 +227,9 @@ func uploadAtCounter(counter *browsertest.Page, c ConsoleLine, file string) {
 	counter.Upload("#files", file)
 }
 
-// checkSamples saves each sample from the phone's page, and compares its verdict with the one that
+// assertSamplesGetPromisedVerdicts saves each sample from the phone's page, and compares its verdict with the one that
 // the page promises.
-func checkSamples(t *testing.T, counter *browsertest.Page, c ConsoleLine) {
+func assertSamplesGetPromisedVerdicts(t *testing.T, counter *browsertest.Page, c ConsoleLine) {
 	for _, s := range samples {
 		file := filepath.Join(t.TempDir(), s.File)
 		status, content := httpGet(t, c.Phone+"samples/"+s.File)
@@ -254,9 +256,9 @@ func httpGet(t *testing.T, url string) (status int, body []byte) {
 	return response.StatusCode, must(io.ReadAll(response.Body))
 }
 
-// checkConsent asks for a copy twice, from the result and with nothing typed. The holder refuses
+// assertCopyNeedsHoldersConsent asks for a copy twice, from the result and with nothing typed. The holder refuses
 // the first and agrees to the second.
-func checkConsent(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine) {
+func assertCopyNeedsHoldersConsent(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine) {
 	for _, step := range []struct{ button, state, atCounter string }{
 		{"拒绝", "refused", "持证人未同意"},
 		{"同意", "agreed", "已收到加注件"},

@@ -171,8 +171,10 @@ func startFilesDemo(t *testing.T, files []sampleFile, flags ...string) *runningD
 	return nil
 }
 
-// The demo gives each of the user's files its expected verdict, without fetching CRLs or changing
-// or keeping any file. The JSON line without a file name has the demo's URL.
+// The demo is started on a folder of PDF and OFD files from unknown signers. Intact files must be
+// valid, and altered, expired, weakly signed or unsigned ones must get the verdict that their
+// sample states. The demo must not fetch CRLs, or change or keep any file. The JSON line without a
+// file name has the demo's URL.
 func TestOwnFiles(t *testing.T) {
 	var crlRequests atomic.Int32
 	crlServer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { crlRequests.Add(1) }))
@@ -254,8 +256,9 @@ func TestSignersBeyondTheLimitAffectOnlyTheirFiles(t *testing.T) {
 	}
 }
 
-// TestRevokingOwnFiles goes from the printed link to the rejection in Zhejiang, for the files of two
-// authorities.
+// A browser opens the link that the demo prints, revokes the files of two authorities, and sees
+// Zhejiang reject each. The terminal, the receipt and every console page must warn that this is
+// only a demo.
 func TestRevokingOwnFiles(t *testing.T) {
 	browsertest.RequireBrowser(t)
 	files := []sampleFile{

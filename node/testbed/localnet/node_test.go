@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// startScriptNode starts a node whose program is a shell script.
-func startScriptNode(t *testing.T, script string) *Node {
+// startShellScriptAsNode starts a node whose program is a shell script.
+func startShellScriptAsNode(t *testing.T, script string) *Node {
 	t.Helper()
 	dir := t.TempDir()
 	n := &Node{Name: "n", Binary: filepath.Join(dir, "node"), ConfigFile: filepath.Join(dir, "node.yaml")}
@@ -28,7 +28,7 @@ func startScriptNode(t *testing.T, script string) *Node {
 }
 
 func TestRetryReportsAnUnexpectedExit(t *testing.T) {
-	n := startScriptNode(t, "echo disk full; exit 75")
+	n := startShellScriptAsNode(t, "echo disk full; exit 75")
 	err := Retry(t.Context(), "nothing", Timeout, func(context.Context) error { return io.EOF }, n)
 	exit, ok := errors.AsType[*exec.ExitError](err)
 	if !ok {
@@ -53,7 +53,7 @@ func TestRetryReportsAnUnexpectedExit(t *testing.T) {
 }
 
 func TestKillAndRestart(t *testing.T) {
-	n := startScriptNode(t, "exec sleep 600")
+	n := startShellScriptAsNode(t, "exec sleep 600")
 	if n.Start() == nil {
 		t.Error("Start() of a running node = nil, want an error")
 	}

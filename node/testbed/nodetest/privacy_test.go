@@ -9,10 +9,18 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 )
 
-// One province queries another while a third relays lists and logs. Personal data must appear only
-// where docs/secure/privacy.md says.
+// A counter in one province queries a licence's home province, while a third province relays lists
+// and logs. Personal data, such as the holder's name, number and photo, must not reach any node's
+// metrics or files. Only the query's purpose is stored, in the home province's usage records.
 func TestWhoLearnsWhat(t *testing.T) {
 	t.Parallel()
 	const inProcess = "" // no program to start
-	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) { testPersonalDataDoesNotLeak(t, ctx, inProcess) })
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		v := startCounterRelayAndHome(t, ctx, inProcess)
+		personalData := v.useEveryServiceForOneHolder()
+
+		v.assertNotInMetrics(personalData)
+		v.assertOnlyHomeWasQueried()
+		v.stopAndAssertOnlyPurposeOnDisk(personalData)
+	})
 }

@@ -38,12 +38,18 @@ const (
 	ground       = "姓名中有一个错别字"
 )
 
-// testPersonalDataDoesNotLeak checks docs/secure/privacy.md. 上海 asks 广东. 浙江 relays everyone's lists and logs.
-// With a program the nodes are processes, and it searches their memory too (Linux).
-func testPersonalDataDoesNotLeak(t *testing.T, ctx context.Context, program string) {
+// privacyScenario checks docs/secure/privacy.md. 上海 asks 广东. 浙江 relays everyone's lists and logs.
+type privacyScenario struct {
+	visit
+	federation *nodetest.Federation
+	dir        string // has the data and logs of all nodes
+}
+
+// startCounterRelayAndHome starts three provinces. Their nodes are processes unless program is empty.
+func startCounterRelayAndHome(t *testing.T, ctx context.Context, program string) privacyScenario {
 	dir := t.TempDir()
 	logFile := must(os.Create(filepath.Join(dir, "log")))
-	defer logFile.Close()
+	t.Cleanup(func() { _ = logFile.Close() })
 
 	log := slog.New(slog.NewJSONHandler(logFile, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	enableDebugLog := func(c *config.Config) { c.Log.Level = "debug" }
@@ -86,10 +92,16 @@ func testPersonalDataDoesNotLeak(t *testing.T, ctx context.Context, program stri
 		store:     f.Stores[home],
 	}
 
+	return privacyScenario{visit: v, federation: f, dir: dir}
+}
+
+// useEveryServiceForOneHolder returns the personal data that the requests and responses contained.
+func (v visit) useEveryServiceForOneHolder() []string {
 	id, original, err := v.store.Issue(holderName, holderNumber)
 	v.must(err)
 	v.waitFor("the counter has the subject key", func() bool {
-		return must(v.counter.Client.Verify(ctx, verdict.Request{Credential: string(original)})).Result == verdict.Valid
+		request := verdict.Request{Credential: string(original)}
+		return must(v.counter.Client.Verify(v.ctx, request)).Result == verdict.Valid
 	})
 
 	copied, code := v.copyWithConsent(id)
@@ -100,50 +112,50 @@ func testPersonalDataDoesNotLeak(t *testing.T, ctx context.Context, program stri
 	scans.assertVerdict(v.requester.Token, scans.newCodeRequest(appCode), "invalid home credential-revoked")
 
 	serial := strings.Split(id, ".")[7]
-	secrets := search.ForTexts(append(
+	return append(
 		scans.secrets, holderName, holderNumber, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]),
 		scans.photo[200:240],
-	)...)
-	for _, n := range nodes {
+	)
+}
+
+func (v privacyScenario) assertNotInMetrics(personalData []string) {
+	secrets := search.ForTexts(personalData...)
+	for _, n := range v.federation.Nodes() {
 		if found := secrets.InBytes(v.sendHTTP(n, "GET", "/metrics", "", "")); found != nil {
-			t.Errorf("the metrics of %s contain %q", n.Name, found)
+			v.Errorf("the metrics of %s contain %q", n.Name, found)
 		}
 	}
+}
 
+func (v visit) assertOnlyHomeWasQueried() {
 	sent := string(v.sendHTTP(v.counter, "GET", "/metrics", "", ""))
 	if !strings.Contains(sent, `"sent",province="440000"`) {
-		t.Error("the metrics show no queries to 广东")
+		v.Error("the metrics show no queries to 广东")
 	}
 
 	if strings.Contains(sent, `"sent",province="330000"`) {
-		t.Error("the metrics show queries to 浙江, whose codes only look like those of 广东")
+		v.Error("the metrics show queries to 浙江, whose codes only look like those of 广东")
 	}
+}
 
-	if program != "" {
-		if !slices.Contains(search.ForTexts(holderName).InMemory(v.counter.Process()), holderName) {
-			t.Error("the search misses the name in the requesting node's memory")
-		}
-
-		if found := secrets.InMemory(v.relay.Process()); found != nil {
-			t.Errorf("the memory of the relay contains %q", found)
-		}
-	}
-
-	v.must(f.Close())
+// stopAndAssertOnlyPurposeOnDisk allows the purpose only in the home province's usage records.
+func (v privacyScenario) stopAndAssertOnlyPurposeOnDisk(personalData []string) {
+	secrets := search.ForTexts(personalData...)
+	v.must(v.federation.Close())
 	records := filepath.Join(v.home.DataDir(), "records")
-	for path, found := range secrets.InDir(t, dir) {
+	for path, found := range secrets.InDir(v.T, v.dir) {
 		// the record of a query must state its purpose
 		if filepath.Dir(path) != records || !slices.Equal(found, []string{purpose}) {
-			t.Errorf("%s contains %q", path, found)
+			v.Errorf("%s contains %q", path, found)
 		}
 	}
 
-	if len(search.ForTexts(v.requester.Code).InDir(t, records)) == 0 {
-		t.Error("the search does not find the requester in the usage records")
+	if len(search.ForTexts(v.requester.Code).InDir(v.T, records)) == 0 {
+		v.Error("the search does not find the requester in the usage records")
 	}
 
-	if len(search.ForTexts(purpose).InDir(t, records)) == 0 {
-		t.Error("the search does not find the purpose in the usage records")
+	if len(search.ForTexts(purpose).InDir(v.T, records)) == 0 {
+		v.Error("the search does not find the purpose in the usage records")
 	}
 }
 

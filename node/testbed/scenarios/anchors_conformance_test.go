@@ -206,7 +206,7 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			pictures := g.assertProvinceStates(t, ctx, n)
+			pictures := g.assertOnlyForeignAnchorsRefused(t, ctx, n)
 			if first == nil {
 				first = pictures
 			}
@@ -236,9 +236,13 @@ func subjectOf(t *testing.T, code trust.Province) string {
 	return string(subject)
 }
 
-// assertProvinceStates checks a node's view of each province with genuine anchors, and returns the part that
-// all nodes must agree on.
-func (g *genuineCerts) assertProvinceStates(t *testing.T, ctx context.Context, n *nodetest.Node) []api.ProvinceState {
+// assertOnlyForeignAnchorsRefused checks a node's view of each province with genuine anchors, and
+// returns the part that all nodes must agree on.
+func (g *genuineCerts) assertOnlyForeignAnchorsRefused(
+	t *testing.T,
+	ctx context.Context,
+	n *nodetest.Node,
+) []api.ProvinceState {
 	t.Helper()
 	state, err := n.Client.Node(ctx)
 	if err != nil {

@@ -67,18 +67,41 @@ func TestChecksOfOneRevocation(t *testing.T) {
 			name      string
 			authority *trusttest.Authority
 			through   *nodetest.Node
-			// Any of these: parses and signature checks of the batch, parses and signature checks of
-			// the head, and checks of succession.
+			// One of these must match. headParses is an upper bound.
 			want []checkCounts
 		}{
-			{"three nodes to one, through the leader", p.police, leader, []checkCounts{{6, 2, 9, 2, 2}}},
-			{"three nodes to one, through a follower", p.police, follower, []checkCounts{{7, 2, 9, 2, 2}}},
-			{"three nodes to one, signed by the operator", p.hospital, leader, []checkCounts{{6, 2, 9, 2, 2}}},
+			{
+				"three nodes to one, through the leader",
+				p.police,
+				leader,
+				[]checkCounts{
+					{batchParses: 6, batchSignatures: 2, headParses: 9, headSignatures: 2, successions: 2},
+				},
+			},
+			{
+				"three nodes to one, through a follower",
+				p.police,
+				follower,
+				[]checkCounts{
+					{batchParses: 7, batchSignatures: 2, headParses: 9, headSignatures: 2, successions: 2},
+				},
+			},
+			{
+				"three nodes to one, signed by the operator",
+				p.hospital,
+				leader,
+				[]checkCounts{
+					{batchParses: 6, batchSignatures: 2, headParses: 9, headSignatures: 2, successions: 2},
+				},
+			},
 			{
 				"one node to three, received by the leader or by a follower",
 				p.bureau,
 				p.otherNode,
-				[]checkCounts{{6, 2, 7, 2, 4}, {6, 2, 8, 3, 5}},
+				[]checkCounts{
+					{batchParses: 6, batchSignatures: 2, headParses: 7, headSignatures: 2, successions: 4},
+					{batchParses: 6, batchSignatures: 2, headParses: 8, headSignatures: 3, successions: 5},
+				},
 			},
 		} {
 			got := countChecksOfRevocation(t, ctx, p, test.authority, test.through)
@@ -165,7 +188,7 @@ func revokeEverywhere(
 	}
 
 	for _, n := range slices.Concat(p.Clusters[1].Nodes, p.Clusters[0].Nodes) {
-		waitForVerdict(t, ctx, n, a.Encode(claims), verdict.Invalid, "")
+		waitForVerdict(t, ctx, n, a.Encode(claims), verdict.Invalid, anyFinding)
 	}
 
 	return claims.Province, receipt

@@ -59,7 +59,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			t.Helper()
 			_, err := homeNode.Client.PushBatch(ctx, police.Token, police.SignBatch(number, trusttest.Event(handle, s)))
 			must(err)
-			waitForVerdict(t, ctx, otherNode, text, result, "")
+			waitForVerdict(t, ctx, otherNode, text, result, anyFinding)
 		}
 
 		waitForDoubtAlarm := func(want bool) {
@@ -99,12 +99,17 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		}
 
 		pushAndWaitForResult(1, statuslog.StatusRevoked, verdict.Invalid)
+
+		// The next list trusts the status key only from log position 1, which excludes the revocation
+		// at position 0.
 		l := p.DraftList()
 		i := slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == "police" })
 		l.Anchors[i].StatusKeys = []list.StatusKey{{Key: police.StatusKey.Public(), From: 1}}
 
 		must(f.Publish(ctx, l))
 		assertInDoubtEverywhere()
+
+		// A new statement by the authority clears the doubt. It reuses the excluded batch number.
 		pushAndWaitForResult(1, statuslog.StatusValid, verdict.Valid)
 		waitForDoubtAlarm(absent)
 

@@ -133,6 +133,9 @@ func assertVerdict(t *testing.T, what string, v *verdict.Verdict, result verdict
 	}
 }
 
+// anyFinding makes a wait for a verdict depend on its result alone.
+const anyFinding verdict.Finding = ""
+
 // waitForVerdict waits until the node returns the given result.
 func waitForVerdict(
 	t *testing.T,
@@ -312,13 +315,13 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			t.Errorf("Verify(): Issuer.Authority = %v, want %v", v.Issuer.Authority, p.police.Code)
 		}
 
-		testUnreadableInput(t, ctx, p)
-		testTamperedCodes(t, ctx, p)
+		assertGarbageIsNotRead(t, ctx, p)
+		assertTamperedCodesAreNotValid(t, ctx, p)
 	})
 }
 
-// testUnreadableInput checks that unreadable input gets a verdict that ends at step 1, not an error.
-func testUnreadableInput(t *testing.T, ctx context.Context, p *twoProvinces) {
+// assertGarbageIsNotRead checks that unreadable input gets a verdict that ends at step 1, not an error.
+func assertGarbageIsNotRead(t *testing.T, ctx context.Context, p *twoProvinces) {
 	good := p.police.Encode(p.police.Claims())
 	for name, test := range map[string]struct {
 		text string
@@ -363,8 +366,8 @@ func newZlibBomb(t *testing.T, megabytes int) []byte {
 	return append(stream, bytes.Repeat(compressMiB(), megabytes-1)...)
 }
 
-// testTamperedCodes changes one bit in each byte of a code.
-func testTamperedCodes(t *testing.T, ctx context.Context, p *twoProvinces) {
+// assertTamperedCodesAreNotValid changes one bit in each byte of a code.
+func assertTamperedCodesAreNotValid(t *testing.T, ctx context.Context, p *twoProvinces) {
 	cose, err := qrcodetest.Unpack(p.police.Encode(p.police.Claims()))
 	if err != nil {
 		t.Fatal(err)
@@ -408,11 +411,11 @@ func TestStatusTravels(t *testing.T) {
 			return receipt
 		}
 
-		waitForVerdict(t, ctx, p.otherNode, text, verdict.Valid, "")
+		waitForVerdict(t, ctx, p.otherNode, text, verdict.Valid, anyFinding)
 		first := pushStatusTwice(statuslog.StatusSuspended)
 		waitForVerdict(t, ctx, p.otherNode, text, verdict.Invalid, verdict.CredentialSuspended)
 		pushStatusTwice(statuslog.StatusValid)
-		waitForVerdict(t, ctx, p.otherNode, text, verdict.Valid, "")
+		waitForVerdict(t, ctx, p.otherNode, text, verdict.Valid, anyFinding)
 		last := pushStatusTwice(statuslog.StatusRevoked)
 		waitForVerdict(t, ctx, p.otherNode, text, verdict.Invalid, verdict.CredentialRevoked)
 		assertVerdict(t, "at home",
@@ -465,12 +468,12 @@ func TestStatusTravels(t *testing.T) {
 			t.Errorf("Status(): Log.Size = %v, want 3", status.Log.Size)
 		}
 
-		testOperatedAuthority(t, ctx, p)
+		assertClusterSignedRevocationSpreads(t, ctx, p)
 	})
 }
 
-// testOperatedAuthority revokes a credential of an authority for which the cluster signs.
-func testOperatedAuthority(t *testing.T, ctx context.Context, p *twoProvinces) {
+// assertClusterSignedRevocationSpreads revokes a credential of an authority for which the cluster signs.
+func assertClusterSignedRevocationSpreads(t *testing.T, ctx context.Context, p *twoProvinces) {
 	claims := p.hospital.Claims()
 	text := p.hospital.Encode(claims)
 	in := api.Events{
@@ -513,7 +516,7 @@ func TestIssuerWithdrawn(t *testing.T) {
 		newer.IssuedAt = trust.TimeOf(time.Now())
 		oldText := p.police.Encode(older)
 		newText := p.police.Encode(newer)
-		waitForVerdict(t, ctx, p.otherNode, newText, verdict.Valid, "")
+		waitForVerdict(t, ctx, p.otherNode, newText, verdict.Valid, anyFinding)
 
 		l := p.homeProvince.DraftList()
 		greedy := trusttest.BareAnchor("greedy", p.police.Certificate.Raw)
@@ -600,7 +603,7 @@ func TestSubjectsDecide(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		waitForVerdict(t, ctx, p.otherNode, text, verdict.Valid, "")
+		waitForVerdict(t, ctx, p.otherNode, text, verdict.Valid, anyFinding)
 	})
 }
 

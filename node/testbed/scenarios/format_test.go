@@ -51,7 +51,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			}
 		}
 
-		waitFor("a verdict elsewhere", givesVerdict(p.otherNode, verdict.Valid, ""))
+		waitFor("a verdict elsewhere", givesVerdict(p.otherNode, verdict.Valid, anyFinding))
 		reportsVersions := func(n *nodetest.Node, here, there uint64) func() (bool, error) {
 			return func() (bool, error) {
 				s, err := n.Client.Federation(ctx, "")
@@ -118,8 +118,8 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 
 		waitFor("that the older program leaves it open",
 			givesVerdict(p.otherNode, verdict.Indeterminate, verdict.FormatNotRead))
-		waitFor("a verdict of the newer program", givesVerdict(p.homeNode, verdict.Valid, ""))
+		waitFor("a verdict of the newer program", givesVerdict(p.homeNode, verdict.Valid, anyFinding))
 		restartWithFormatVersion(p.otherNode, next)
-		waitFor("a verdict after the update", givesVerdict(p.otherNode, verdict.Valid, ""))
+		waitFor("a verdict after the update", givesVerdict(p.otherNode, verdict.Valid, anyFinding))
 	})
 }

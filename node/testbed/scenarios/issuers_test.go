@@ -106,6 +106,9 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 		revoked, handle := w.issuerB.Issue()
 		event := api.Event{Handle: hex.EncodeToString(handle[:]), Status: "revoked"}
 		last := trusttest.Must(w.pushEvent(w.issuerB, "revocation", event))
+
+		// Trust the operator's key only for later log positions, and turn on approval by a second
+		// officer.
 		w.publishTrustList(func(l *list.List) {
 			l.OperatorStatusKeys = []list.StatusKey{{Key: p.OperatorKey().Public(), From: last.Position + 1}}
 			l.ApprovalAbove = 100

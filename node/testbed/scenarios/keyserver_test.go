@@ -224,7 +224,23 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 // reach the other province, and that node must show a warning.
 func TestLeaderWithoutKeyServerHandsOver(t *testing.T) {
 	for _, tlcp := range []bool{false, true} {
-		t.Run(fmt.Sprint("tlcp=", tlcp), func(t *testing.T) { testHandOver(t, tlcp) })
+		t.Run(fmt.Sprint("tlcp=", tlcp), func(t *testing.T) {
+			p, keyServers := startWithKeyServers(t, t.Context(), nodetest.ClusterPlan{NodeCount: 3, TLCP: tlcp})
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+
+			waitForTwoMoreHeads(t, ctx, p.homeNode)
+			leader := trusttest.Must(p.Clusters[0].WaitForLeader(ctx))
+			claims := p.police.Claims()
+			keyServers[leader].Stop()
+			trusttest.Must(leader.Client.PushBatch(
+				ctx,
+				p.police.Token,
+				p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked)),
+			))
+			waitForVerdict(t, ctx, p.otherNode, p.police.Encode(claims), verdict.Invalid, verdict.CredentialRevoked)
+			waitForKeyServerWarning(t, ctx, leader, present)
+		})
 	}
 }
 
@@ -245,24 +261,8 @@ func waitForTwoMoreHeads(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	}
 }
 
-func testHandOver(t *testing.T, tlcp bool) {
-	p, keyServers := startWithKeyServers(t, t.Context(), nodetest.ClusterPlan{NodeCount: 3, TLCP: tlcp})
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-
-	waitForTwoMoreHeads(t, ctx, p.homeNode)
-	leader := trusttest.Must(p.Clusters[0].WaitForLeader(ctx))
-	claims := p.police.Claims()
-	keyServers[leader].Stop()
-	trusttest.Must(leader.Client.PushBatch(
-		ctx,
-		p.police.Token,
-		p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked)),
-	))
-	waitForVerdict(t, ctx, p.otherNode, p.police.Encode(claims), verdict.Invalid, verdict.CredentialRevoked)
-	waitForKeyServerWarning(t, ctx, leader, present)
-}
-
+// All key servers stop. The leader must not hand over to a follower, and must still apply a
+// revocation that the authority has signed.
 func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 	p, keyServers := startWithKeyServers(t, t.Context(), nodetest.ClusterPlan{NodeCount: 3, TLCP: true})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -87,13 +87,16 @@ func TestAddressList(t *testing.T) {
 
 		w.must(m.Start())
 		w.waitForAddresses(m, api.Responder{Mirror: true, Region: "310115"}, want...)
+
+		// A day later, the list must be empty.
 		clockOffset.Store(int64(day + time.Minute))
 		w.waitForAddresses(m, api.Responder{Mirror: true, Region: "310115"})
 	})
 }
 
 // The link from the near mirror to the node hangs without an error. The far mirror follows the near
-// one.
+// one. Both must stop calling their data fresh, so that a client turns to the node, and must catch
+// up once the link works again.
 func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

@@ -17,8 +17,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A revocation passes a gate, and a web server. It reaches the verdicts, the feed and the folder of
-// a running mirror.
+// The mirror "outer" writes its data into a directory. A simulated one-way gateway copies the files
+// to the mirror "inner", and a plain web server offers them to the mirror "served". A revocation
+// must reach the verdicts of both, and the change feed and data directory of "inner".
 func TestRevocationPassesADirectory(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

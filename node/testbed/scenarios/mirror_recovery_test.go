@@ -117,8 +117,9 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 	})
 }
 
-// A mirror that is down does not hold up the recovery for long. The report names it, and once it
-// has seen the contradiction, it no longer calls itself fresh.
+// A node is restored from a backup while the mirror "city", which alone has a later revocation, is
+// down. The recovery ends anyway, and its report names the mirror. The restarted mirror sees that
+// the node contradicts its copy, and no longer calls itself fresh.
 func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
@@ -149,8 +150,9 @@ func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 	})
 }
 
-// The coordinator starts an epoch from the log that it knows, and a mirror has one more revocation.
-// The report must name that mirror.
+// The mirror "city" has two revocations that are not in the backup, but the coordinator restarts
+// the log (a new epoch) from just the first. The restored node must end up with exactly that log,
+// and its recovery report must name the mirror.
 func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

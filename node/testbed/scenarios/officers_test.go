@@ -112,7 +112,8 @@ type officers struct {
 }
 
 // Revocations and renewals need the approval of a second person, whichever nodes the officers use.
-// Of two concurrent decisions or changes, only one succeeds.
+// Of two concurrent decisions or changes, only one succeeds. assertCall takes the expected problem
+// code or "ok", the API path, the request body and a target for the response.
 func TestSecondOfficerApproves(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
@@ -165,6 +166,8 @@ func TestSecondOfficerApproves(t *testing.T) {
 		}
 
 		o.wang.token = trusttest.Must(login.LoadSigner(file, home, nodetest.Protector))
+
+		// A program's token can neither sign in nor approve.
 		machine := officer{
 			t,
 			nodes[0],
@@ -176,6 +179,8 @@ func TestSecondOfficerApproves(t *testing.T) {
 		}
 		machine.assertCall("machine", "session", struct{}{}, nil)
 		machine.assertCall("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)
+
+		// Li makes a proposal, and cannot approve it with a second token.
 		alias := officer{
 			t,
 			nodes[2],
@@ -186,14 +191,15 @@ func TestSecondOfficerApproves(t *testing.T) {
 			})),
 		}
 		alias.assertCall("same-officer", o.propose(o.statusChange(o.newCredential(), "revoked"))+"/approve", "", nil)
-		position := o.testApprovalCannotBeBypassed()
+		position := o.assertRevocationNeedsSecondOfficer()
 		for range 5 {
-			o.testConcurrentDecisions()
-			o.testConcurrentChanges()
+			o.assertOneOfTwoConcurrentDecisionsWins()
+			o.assertOneOfTwoConcurrentChangesWins()
 		}
 
-		o.testOutdatedRevision()
+		o.assertChangeOfOutdatedRevisionConflicts()
 
+		// The other province is shown as having confirmed a batch only once it has that batch.
 		var progress issuing.Progress
 		isConfirmed := func(at officer, position uint64) bool {
 			return at.call(fmt.Sprint("status-progress/", position), nil, &progress) == "ok" &&
@@ -261,9 +267,9 @@ func (o officers) propose(in api.Events) (path string) {
 	return "status-proposals/" + p.ID.String()
 }
 
-// testApprovalCannotBeBypassed tries every way around the second officer, and returns the position of the approved
-// revocation.
-func (o officers) testApprovalCannotBeBypassed() uint64 {
+// assertRevocationNeedsSecondOfficer tries every way around the second officer, and returns the
+// position of the approved revocation.
+func (o officers) assertRevocationNeedsSecondOfficer() uint64 {
 	h := o.newCredential()
 	for _, e := range []api.Event{
 		{Status: "吊销"},
@@ -332,7 +338,7 @@ func (o officers) testApprovalCannotBeBypassed() uint64 {
 	return *p.Position
 }
 
-func (o officers) testConcurrentDecisions() {
+func (o officers) assertOneOfTwoConcurrentDecisionsWins() {
 	h := o.newCredential()
 	path := o.propose(o.statusChange(h, "revoked"))
 	got := runConcurrently(
@@ -346,7 +352,7 @@ func (o officers) testConcurrentDecisions() {
 	o.assertEventCount(h, slices.Index(got, "ok"))
 }
 
-func (o officers) testConcurrentChanges() {
+func (o officers) assertOneOfTwoConcurrentChangesWins() {
 	h := o.newCredential()
 	in := []api.Events{o.statusChange(h, "suspended"), o.statusChange(h, "not-active")}
 	got := runConcurrently(
@@ -361,7 +367,7 @@ func (o officers) testConcurrentChanges() {
 	o.assertEventCount(h, 1)
 }
 
-func (o officers) testOutdatedRevision() {
+func (o officers) assertChangeOfOutdatedRevisionConflicts() {
 	h := o.newCredential()
 	o.wang.assertCall("ok", "status-batches", o.statusChange(api.History{Subject: h.Subject}, "suspended"), nil)
 	o.li.assertCall("conflict", "status-batches", o.statusChange(h, "valid"), nil)

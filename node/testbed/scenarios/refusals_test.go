@@ -93,7 +93,9 @@ func newKey(t *testing.T) *sm2sig.PrivateKey {
 	return key
 }
 
-// Invalid status batches are refused.
+// A node refuses each invalid attempt to revoke a credential with the given HTTP status and problem
+// code. The police signs its own batches, the cluster signs for the hospital, and the bureau is in
+// another province.
 func TestBatchesRefused(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
@@ -259,7 +261,9 @@ func TestBatchesRefused(t *testing.T) {
 	})
 }
 
-// Invalid trust lists and national lists are refused.
+// A node refuses trust lists and national lists that are wrongly signed, out of sequence, misdated,
+// malformed or too large, and its state stays unchanged. So it does with a posted head and with
+// malformed verification requests. Each case ends with the expected HTTP status and problem code.
 func TestListsRefused(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
@@ -272,8 +276,8 @@ func TestListsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		testTrustListsRefused(t, ctx, p)
-		testNationalListsRefused(t, ctx, p)
+		assertInvalidTrustListsRefused(t, ctx, p)
+		assertInvalidNationalListsRefused(t, ctx, p)
 		assertRefusedWithoutEffect(t, ctx, p, []refusalCase{
 			{
 				"a head has no way in over HTTP",
@@ -302,7 +306,7 @@ func TestListsRefused(t *testing.T) {
 	})
 }
 
-func testTrustListsRefused(t *testing.T, ctx context.Context, p *twoProvinces) {
+func assertInvalidTrustListsRefused(t *testing.T, ctx context.Context, p *twoProvinces) {
 	key := p.homeProvince.ListKey()
 	publish := func(n *nodetest.Node, key *sm2sig.PrivateKey, change func(l *list.List)) func() error {
 		return func() error {
@@ -410,7 +414,7 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *twoProvinces) {
 	})
 }
 
-func testNationalListsRefused(t *testing.T, ctx context.Context, p *twoProvinces) {
+func assertInvalidNationalListsRefused(t *testing.T, ctx context.Context, p *twoProvinces) {
 	keys := p.NationalKeys
 	current := p.National()
 	publish := func(keys []*sm2sig.PrivateKey, change func(l *national.List)) func() error {

@@ -17,7 +17,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// All nodes of the home province agree on consents, spent codes and misses, also after a restart.
+// A holder's consent is requested, granted and collected at different nodes, and its one-time code
+// works at only one of three. Ten identity checks with wrong numbers block that requester at every
+// node, but not another province. The used code and the block survive restarts.
 func TestServicesInACluster(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

@@ -82,6 +82,8 @@ func TestCheckStatistics(t *testing.T) {
 	})
 }
 
+// An unreadable code is checked after a backup. Restoring that backup must not erase the check from
+// the statistics.
 func TestCheckStatisticsSurviveARestore(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

@@ -10,8 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// The list is published in another province only. Every node of the suspended cluster learns it,
-// and both sides export it.
+// A national list that suspends the home province is published only in the other province. The
+// metrics of every node must show the province as not admitted, and only its own nodes report being
+// suspended.
 func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

@@ -235,6 +235,8 @@ func (l *finalLog) appendBatch(b batch) {
 	l.roots = append(l.roots, rootAt(byte(len(l.roots))))
 }
 
+// The consistency checker accepts a hand-written record of client writes and reads that agrees with
+// the cluster's final log.
 func TestCorrectHistoryHasNoViolations(t *testing.T) {
 	h, e := newCorrectHistory()
 	if violations := findViolations(h, e); len(violations) > 0 {
@@ -242,9 +244,10 @@ func TestCorrectHistoryHasNoViolations(t *testing.T) {
 	}
 }
 
-// Each violation is detected in a history that is otherwise correct. Its final log has four
-// batches. An authority signed those at positions 0 and 2, and two writes share the one at position
-// 1.
+// Each case corrupts a correct record of client operations (h) or the cluster's final log (e), and
+// the consistency checker must report the given text. The log has four batches. An authority signed
+// those at positions 0 and 2, and two writes share the one at position 1. A handle identifies an
+// event; 5 and 6 belong to writes that failed.
 func TestEachViolationIsFound(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -528,7 +531,8 @@ func TestCheckCoverage(t *testing.T) {
 	}
 }
 
-// After a restore, the writes in the backup must be unchanged, and later writes must not reappear.
+// A log of four batches is restored from a backup of the first two. The consistency checker must
+// accept exactly those two, and object if a later batch reappears or a restored one changes.
 func TestAfterARestore(t *testing.T) {
 	h, e := newCorrectHistory()
 	e.indexHandles()

@@ -76,9 +76,10 @@ func runNode(file string) int {
 	return 0
 }
 
-// runAndCheckHistories runs real processes under faults, with one seed after the other: shortRuns times, or for the
-// time of -chaos.long. It returns the number of faults, and whether the machine supports every kind.
-func runAndCheckHistories(t *testing.T, shortRuns int) (total int, allKinds bool) {
+// assertConsistentUnderFaults runs real processes under faults, with one seed after the other:
+// shortRuns times, or for the time of -chaos.long. It returns the number of faults, and whether the
+// machine supports every kind.
+func assertConsistentUnderFaults(t *testing.T, shortRuns int) (total int, allKinds bool) {
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

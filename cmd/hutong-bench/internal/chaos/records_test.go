@@ -55,9 +55,9 @@ type recordsTrial struct {
 	checks   []check
 }
 
-// Real nodes are killed, wiped and all replaced. Every verdict then has exactly one record. With
-// PostgreSQL only the last ones before a kill may have a gap instead, and without it all that were
-// on a lost disk.
+// Real nodes are replaced, killed and wiped. Every verdict must then have exactly one usage record,
+// or fall into a period that the nodes report as a gap. With PostgreSQL, gaps may cover only the
+// last verdicts before a kill. Without it, they may cover all that were on a lost disk.
 func TestRecords(t *testing.T) {
 	for _, store := range []string{"embedded", "postgres"} {
 		t.Run(store, func(t *testing.T) {
@@ -96,53 +96,50 @@ func TestRecords(t *testing.T) {
 
 			r.operator, err = r.Nodes()[0].AddOperator("operator")
 			r.must(errors.Join(err, r.Start(), r.PublishNational(t.Context()), r.PublishAll(t.Context())))
-			r.injectFaultsAndCheck()
+
+			ctx := t.Context()
+			for i := range clusterSize {
+				r.replaceNode(i)
+			}
+
+			mayHaveGaps := database == nil
+			r.assertRecords(mayHaveGaps)
+			if database != nil {
+				database.Stop()
+				for start := time.Now(); time.Since(start) < *outage; {
+					r.requestVerdicts(r.Nodes()[len(r.checks)%clusterSize], recordsMustSurvive)
+					r.must(delay.Sleep(ctx, time.Second)) // the pace of the load
+				}
+
+				r.must(database.Start(ctx))
+				r.assertRecords(forbidGaps)
+			}
+
+			for i, n := range append(r.Nodes(), r.Nodes()[0]) {
+				r.waitFor("the database", r.checkMovedToDatabase)
+				r.requestVerdicts(n, recordsMayBeLost)
+				r.must(n.Kill())
+				if i > 0 {
+					r.must(os.RemoveAll(filepath.Join(n.DataDir(), "records")))
+				}
+
+				r.must(n.Start())
+				r.assertRecords(allowGaps)
+			}
+
+			if database != nil { // it alone has the records
+				r.waitFor("the database", r.checkMovedToDatabase)
+				r.must(localnet.Parallel(r.Nodes(), (*localnet.Node).Kill))
+				for _, n := range r.Nodes() {
+					r.must(errors.Join(os.RemoveAll(filepath.Join(n.DataDir(), "records")), n.Start()))
+				}
+
+				r.assertRecords(allowGaps)
+			}
+
+			t.Logf("%d verdicts", len(r.checks))
 		})
 	}
-}
-
-func (r *recordsTrial) injectFaultsAndCheck() {
-	ctx := r.t.Context()
-	database := r.database
-	for i := range clusterSize {
-		r.replaceNode(i)
-	}
-
-	r.assertRecords(database == nil)
-	if database != nil {
-		database.Stop()
-		for start := time.Now(); time.Since(start) < *outage; {
-			r.requestVerdicts(r.Nodes()[len(r.checks)%clusterSize], recordsMustSurvive)
-			r.must(delay.Sleep(ctx, time.Second)) // the pace of the load
-		}
-
-		r.must(database.Start(ctx))
-		r.assertRecords(forbidGaps)
-	}
-
-	for i, n := range append(r.Nodes(), r.Nodes()[0]) {
-		r.waitFor("the database", r.checkMovedToDatabase)
-		r.requestVerdicts(n, recordsMayBeLost)
-		r.must(n.Kill())
-		if i > 0 {
-			r.must(os.RemoveAll(filepath.Join(n.DataDir(), "records")))
-		}
-
-		r.must(n.Start())
-		r.assertRecords(allowGaps)
-	}
-
-	if database != nil { // it alone has the records
-		r.waitFor("the database", r.checkMovedToDatabase)
-		r.must(localnet.Parallel(r.Nodes(), (*localnet.Node).Kill))
-		for _, n := range r.Nodes() {
-			r.must(errors.Join(os.RemoveAll(filepath.Join(n.DataDir(), "records")), n.Start()))
-		}
-
-		r.assertRecords(allowGaps)
-	}
-
-	r.t.Logf("%d verdicts", len(r.checks))
 }
 
 func (r *recordsTrial) must(err error) {

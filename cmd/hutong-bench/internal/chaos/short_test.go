@@ -4,5 +4,10 @@ package chaos
 
 import "testing"
 
-// TestOneHistory is one short run under faults. See docs/evidence/faults.md.
-func TestOneHistory(t *testing.T) { runAndCheckHistories(t, 1) }
+// Clients write and read statuses on a cluster of real processes while random faults hit its nodes,
+// network and disks. The recorded operations must be linearizable and agree with the final log: no
+// acknowledged write is lost, moved or applied twice. See docs/evidence/faults.md.
+func TestOneHistory(t *testing.T) {
+	const runCount = 1
+	assertConsistentUnderFaults(t, runCount)
+}

@@ -23,8 +23,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Clients ask without pause while mirrors and nodes are killed. No answer is wrong, and no call
-// fails while one fresh address is left.
+// Clients verify credentials continuously while mirrors and nodes are killed or cut off. The
+// clients fail the test on a wrong verdict or a failed call. Each phase injects its fault and waits
+// for more calls. The last mirror gets its data through a one-way file gateway (the gate), which
+// must have lost, repeated, delayed and truncated files.
 func TestSixteenMirrors(t *testing.T) {
 	c := newCountry(t)
 	d := newDrill(c)

@@ -15,7 +15,8 @@ import (
 )
 
 // The verdicts that the soak test accepts depend on the credential, and on how many days ago its
-// home province was lost.
+// home province was lost. Today is day 20, so lostOnDay 14 means six days ago. nextStatus is a
+// change that may not have reached every node yet.
 func TestAllowedResults(t *testing.T) {
 	const today, now = 20, 5
 	const (
@@ -68,7 +69,8 @@ func TestIsWorkingDay(t *testing.T) {
 	}
 }
 
-// Over a year of daily samples, only steady growth counts as a leak.
+// Over a year of daily samples, only steady growth counts as a leak. The samples are grouped by
+// quarter (91 days), and the first gauge is the number of goroutines.
 func TestGrowth(t *testing.T) {
 	for name, c := range map[string]struct {
 		goroutines func(today int) int

@@ -223,7 +223,7 @@ func revocationOfHandle(handle byte, at trust.Time) []statuslog.Event {
 // fakeCluster is a fake that accepts batches in order and accepts repetitions.
 type fakeCluster struct {
 	t                 *testing.T
-	a                 *authority.Authority
+	sender            *authority.Authority
 	accepted          [][]byte
 	nextErr           error // replaces the next response
 	acceptsDespiteErr bool  // with nextErr: the batch is accepted anyway
@@ -248,7 +248,7 @@ func (c *fakeCluster) accept(signed []byte) error {
 		c.t.Fatalf("ReadBatch(what was sent) = %v", err)
 	}
 
-	if !batch.Verify(c.a.StatusKey) {
+	if !batch.Verify(c.sender.StatusKey) {
 		c.t.Fatal("the batch does not verify under the status key")
 	}
 
@@ -266,7 +266,7 @@ func (c *fakeCluster) accept(signed []byte) error {
 
 func TestPushNumbersAndKeepsBatches(t *testing.T) {
 	a, dir := newAuthority(t)
-	c := &fakeCluster{t: t, a: a}
+	c := &fakeCluster{t: t, sender: a}
 	for want := uint64(1); want <= 3; want++ {
 		result, err := a.Push(revocationOfHandle(byte(want), now), now, c.send)
 		if err != nil || result.BatchNumber != want {
@@ -291,7 +291,7 @@ func TestPushNumbersAndKeepsBatches(t *testing.T) {
 
 func TestPushFollowsTheExpectedNumber(t *testing.T) {
 	a, _ := newAuthority(t)
-	c := &fakeCluster{t: t, a: a, accepted: make([][]byte, 4)} // a copy of the key directory sent four
+	c := &fakeCluster{t: t, sender: a, accepted: make([][]byte, 4)} // a copy of the key directory sent four
 	result, err := a.Push(revocationOfHandle(1, now), now, c.send)
 	if err != nil || result.BatchNumber != 5 {
 		t.Errorf("Push = %+v, %v, want number 5", result, err)
@@ -309,7 +309,12 @@ func TestPushFollowsTheExpectedNumber(t *testing.T) {
 func TestPushAfterUnknownOutcome(t *testing.T) {
 	for _, acceptsDespiteErr := range []bool{false, true} {
 		a, dir := newAuthority(t)
-		c := &fakeCluster{t: t, a: a, nextErr: errors.New("connection reset"), acceptsDespiteErr: acceptsDespiteErr}
+		c := &fakeCluster{
+			t:                 t,
+			sender:            a,
+			nextErr:           errors.New("connection reset"),
+			acceptsDespiteErr: acceptsDespiteErr,
+		}
 		if _, err := a.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
 		}
@@ -319,7 +324,7 @@ func TestPushAfterUnknownOutcome(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c.a = a
+		c.sender = a
 		result, err := a.Push(revocationOfHandle(2, now), now, c.send)
 		if err != nil {
 			t.Fatalf("next Push (first accepted: %t): %v", acceptsDespiteErr, err)
@@ -342,7 +347,7 @@ func TestPushAfterUnknownOutcome(t *testing.T) {
 
 func TestRefusedBatchIsNotResent(t *testing.T) {
 	a, _ := newAuthority(t)
-	c := &fakeCluster{t: t, a: a, nextErr: trust.Refuse(trust.UnknownKey, "no status key")}
+	c := &fakeCluster{t: t, sender: a, nextErr: trust.Refuse(trust.UnknownKey, "no status key")}
 	if _, err := a.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 		t.Fatal("Push of a refused batch = nil, want the refusal")
 	}
@@ -364,7 +369,7 @@ func TestRefusedBatchIsNotResent(t *testing.T) {
 // An unconfirmed batch whose number has since been taken is resent under the next free number.
 func TestPushRenumbersOutbox(t *testing.T) {
 	a, _ := newAuthority(t)
-	c := &fakeCluster{t: t, a: a, nextErr: errors.New("timeout")}
+	c := &fakeCluster{t: t, sender: a, nextErr: errors.New("timeout")}
 	if _, err := a.Push(revocationOfHandle(7, now), now, c.send); err == nil {
 		t.Fatal("Push into a timeout = nil, want its error")
 	}

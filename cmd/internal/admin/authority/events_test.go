@@ -11,7 +11,8 @@ import (
 )
 
 // A request with an unknown outcome survives a restart with its key and is resent first. A rejected
-// request is not resent.
+// request is not resent. outcomes scripts the results of the next sends, and connectionErr leaves
+// the outcome unknown.
 func TestPushEvents(t *testing.T) {
 	a, dir := newAuthority(t)
 	connectionErr := errors.New("the connection broke")

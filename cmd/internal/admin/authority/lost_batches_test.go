@@ -18,7 +18,7 @@ import (
 func newAuthorityWithThreeBatches(t *testing.T) (*authority.Authority, string, *fakeCluster) {
 	t.Helper()
 	a, dir := newAuthority(t)
-	c := &fakeCluster{t: t, a: a}
+	c := &fakeCluster{t: t, sender: a}
 	for number := byte(1); number <= 3; number++ {
 		if _, err := a.Push(revocationOfHandle(number, now), now, c.send); err != nil {
 			t.Fatal(err)
@@ -146,7 +146,8 @@ func TestPushNamesMissingCopies(t *testing.T) {
 	}
 }
 
-// Lost batches of a closed key are signed again with the current key.
+// The authority has replaced its status key, and the cluster accepts only the new one. Push must
+// sign the lost batches again with that key.
 func TestLostBatchesOfAClosedKey(t *testing.T) {
 	_, dir, c := newAuthorityWithThreeBatches(t)
 	c.accepted = c.accepted[:1:1] // the cluster loses batches 2 and 3
@@ -155,7 +156,7 @@ func TestLostBatchesOfAClosedKey(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c.a = a
+	c.sender = a
 	result, err := a.Push(revocationOfHandle(4, now), now, c.sendIfCurrentKey)
 	if err != nil {
 		t.Fatalf("Push: %v", err)
@@ -179,8 +180,9 @@ func TestLostBatchesOfAClosedKey(t *testing.T) {
 	}
 }
 
-// After a stolen key is closed, the log keeps its batches but reuses their numbers. Nothing is
-// restored, and the old copies stay.
+// When a stolen key's batches are invalidated, the cluster still acknowledges them as duplicates,
+// but expects their numbers again. Push must then send the new batch as number 2, report nothing as
+// restored, and keep its copy of the old batch 2.
 func TestNumbersAreReused(t *testing.T) {
 	a, dir, c := newAuthorityWithThreeBatches(t)
 	loggedBatches := c.accepted

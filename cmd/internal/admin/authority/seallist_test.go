@@ -45,8 +45,10 @@ var sealLists = []struct{ name, text, want string }{
 	{"empty", "", "expected a JSON array"},
 }
 
-// Each case is a JSON or CSV list of ended seals. The test renders the result as the error,
-// followed by each row's status and time or its error, and looks for the expected text in that.
+// ReadSealList parses JSON and CSV lists of revoked seals. sealLists, which also seeds the fuzzer,
+// has valid lists for seal 31010100000001 and lists with a bad code, type, date or structure. The
+// result is rendered as the error, followed by each row's status and time or its error, and must
+// contain the case's text.
 func TestReadSealList(t *testing.T) {
 	for _, c := range sealLists {
 		seals, err := ReadSealList([]byte(c.text))

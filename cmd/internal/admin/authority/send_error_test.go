@@ -34,7 +34,7 @@ func TestOutboxSurvivesWrongTokenOrAddress(t *testing.T) {
 		responseErr := authority.ToSendError(
 			&client.ProblemError{Problem: api.Problem{Status: test.status, Code: test.code}},
 		)
-		c := &fakeCluster{t: t, a: a, nextErr: errors.New("connection reset")}
+		c := &fakeCluster{t: t, sender: a, nextErr: errors.New("connection reset")}
 		if _, err := a.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
 		}
@@ -62,7 +62,7 @@ func TestOutboxSurvivesWrongTokenOrAddress(t *testing.T) {
 // A batch that is rejected for its content is saved to a file and not resent.
 func TestRefusedStatementIsKept(t *testing.T) {
 	a, dir := newAuthority(t)
-	c := &fakeCluster{t: t, a: a, nextErr: errors.New("connection reset")}
+	c := &fakeCluster{t: t, sender: a, nextErr: errors.New("connection reset")}
 	if _, err := a.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 		t.Fatal("Push over a broken connection = nil, want its error")
 	}
@@ -102,7 +102,7 @@ func TestNewBatchWithWrongTokenIsNotKept(t *testing.T) {
 	a, _ := newAuthority(t)
 	c := &fakeCluster{
 		t:       t,
-		a:       a,
+		sender:  a,
 		nextErr: authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}),
 	}
 	if _, err := a.Push(revocationOfHandle(1, now), now, c.send); err == nil {

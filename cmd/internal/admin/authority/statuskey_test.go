@@ -13,7 +13,7 @@ import (
 
 // sendIfCurrentKey is send for a cluster in which all but the current key are closed.
 func (c *fakeCluster) sendIfCurrentKey(signed []byte) error {
-	if batch, err := statuslog.ReadBatch(signed); err != nil || batch.KeyID != c.a.StatusKey.ID() {
+	if batch, err := statuslog.ReadBatch(signed); err != nil || batch.KeyID != c.sender.StatusKey.ID() {
 		return trust.Refuse(trust.UnknownKey, "the key has ended (%v)", err)
 	}
 
@@ -23,7 +23,7 @@ func (c *fakeCluster) sendIfCurrentKey(signed []byte) error {
 // A batch in the outbox is signed again with the new key. It waits until that key can be decrypted.
 func TestNewStatusKeySignsOutbox(t *testing.T) {
 	old, dir := newAuthority(t)
-	c := &fakeCluster{t: t, a: old, nextErr: errors.New("timeout")}
+	c := &fakeCluster{t: t, sender: old, nextErr: errors.New("timeout")}
 	if _, err := old.Push(revocationOfHandle(1, now), now, c.send); err == nil {
 		t.Fatal("Push into a timeout = nil, want its error")
 	}
@@ -41,7 +41,7 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 		t.Error("RotateStatusKey(): the credential key has changed")
 	}
 
-	c.a = a
+	c.sender = a
 	withWrongPassphrase, err := authority.Load(dir, keyfile.WithPassphrase("another"))
 	if err != nil {
 		t.Fatal(err)

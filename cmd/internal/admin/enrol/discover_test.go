@@ -61,12 +61,12 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	}
 
 	_, plan, err := w.importViaSheet(rows)
-	if err != nil || len(w.p.TrustList.Draft.Anchors) != 5 {
+	if err != nil || len(w.province.TrustList.Draft.Anchors) != 5 {
 		t.Fatalf("import = %d anchors, %v, want the CA, the maker and three signers",
-			len(w.p.TrustList.Draft.Anchors), err)
+			len(w.province.TrustList.Draft.Anchors), err)
 	}
 
-	listed := must(w.p.TrustList.AnchorSummaries(now()))
+	listed := must(w.province.TrustList.AnchorSummaries(now()))
 	a := listed[slices.IndexFunc(listed, func(a province.AnchorSummary) bool { return a.Authority == second.Code })]
 	if a.Since != second.Certificate.NotBefore {
 		t.Errorf("anchor: Since = %v, want %v", a.Since, second.Certificate.NotBefore)
@@ -101,20 +101,20 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	}
 
 	// An officer's token does not replace that of the authority's programs.
-	must(access.AddPrincipal(w.p.AccessFilePath(), access.Principal{Name: "officer", Authority: first.Code}))
+	must(access.AddPrincipal(w.province.AccessFilePath(), access.Principal{Name: "officer", Authority: first.Code}))
 
 	// A crash left a file whose token never counted.
 	dir := t.TempDir()
 	file := filepath.Join(dir, first.Code+".profile")
 	err = cmp.Or(
 		os.WriteFile(file, []byte("ht_left"), 0o644),
-		w.p.CreateAuthorityProfiles(dir, must(w.p.AuthoritiesWithoutToken(plan)), func(int) {}),
+		w.province.CreateAuthorityProfiles(dir, must(w.province.AuthoritiesWithoutToken(plan)), func(int) {}),
 	)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	principal, err := must(access.OpenTokens(w.p.AccessFilePath())).Principal(must(profile.Read(file)).Token)
+	principal, err := must(access.OpenTokens(w.province.AccessFilePath())).Principal(must(profile.Read(file)).Token)
 	mode := must(os.Stat(file)).Mode()
 	files := len(must(os.ReadDir(dir)))
 	if err != nil {
@@ -152,7 +152,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 		}
 	}
 
-	withoutToken := must(w.p.AuthoritiesWithoutToken(plan))
+	withoutToken := must(w.province.AuthoritiesWithoutToken(plan))
 	if err != nil {
 		t.Fatalf("second import: %v", err)
 	}
@@ -248,11 +248,12 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		t.Fatalf("import: %v", err)
 	}
 
-	if len(w.p.TrustList.Draft.Anchors) != 4 {
-		t.Fatalf("import: %d anchors, want the four genuine ones", len(w.p.TrustList.Draft.Anchors))
+	if len(w.province.TrustList.Draft.Anchors) != 4 {
+		t.Fatalf("import: %d anchors, want the four genuine ones", len(w.province.TrustList.Draft.Anchors))
 	}
 
-	if slices.ContainsFunc(w.p.TrustList.Draft.Anchors, func(a list.Anchor) bool { return a.IssuesType(otherType) }) {
+	issuesForgedType := func(a list.Anchor) bool { return a.IssuesType(otherType) }
+	if slices.ContainsFunc(w.province.TrustList.Draft.Anchors, issuesForgedType) {
 		t.Fatalf("import: an anchor may issue the forged type %s", otherType)
 	}
 
@@ -261,9 +262,9 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	}
 
 	read, _, err := w.importViaSheet(rows)
-	if err == nil || len(w.p.TrustList.Draft.Anchors) != 4 {
+	if err == nil || len(w.province.TrustList.Draft.Anchors) != 4 {
 		t.Errorf("import of every row = %v with %d anchors, want an error and no change",
-			err, len(w.p.TrustList.Draft.Anchors))
+			err, len(w.province.TrustList.Draft.Anchors))
 	}
 
 	for _, r := range []*enrol.Row{
@@ -310,6 +311,8 @@ func TestConformanceDiscover(t *testing.T) {
 	}
 }
 
+// A PDF has two signatures. Discovery proposes a row for each signer, but marks the later one as a
+// second key and does not select it for import.
 func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	w := newWorld(t)
 	first := w.Issue(pkitest.Profile{Name: "示例大学", Code: w.Authorities[0].Code})
@@ -383,8 +386,8 @@ func TestDiscoverPDF(t *testing.T) {
 
 	r.HasConsent = true
 	_, _, err := w.importViaSheet(rows)
-	if err != nil ||
-		!slices.ContainsFunc(w.p.TrustList.Draft.Anchors, func(a list.Anchor) bool { return a.AllowsFormat("PDF") }) {
+	allowsPDF := func(a list.Anchor) bool { return a.AllowsFormat("PDF") }
+	if err != nil || !slices.ContainsFunc(w.province.TrustList.Draft.Anchors, allowsPDF) {
 		t.Errorf("import = %v, want an anchor for PDF", err)
 	}
 }

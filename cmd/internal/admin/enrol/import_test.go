@@ -69,17 +69,17 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		spec.Roles = []list.Role{c.role}
 		spec.Types = []string{pkitest.DefaultType}
 		spec.Formats = []string{"OFD"}
-		_, err := w.p.TrustList.ImportAnchor(file, spec, now())
+		_, err := w.province.TrustList.ImportAnchor(file, spec, now())
 		if err == nil || !strings.Contains(err.Error(), c.wantErr) {
 			t.Errorf("ImportAnchor(%s): got %v, want an error with %q", name, err, c.wantErr)
 		}
 
-		if len(w.p.TrustList.Draft.Anchors) > 0 {
-			t.Errorf("ImportAnchor(%s): the draft has %d anchors, want none", name, len(w.p.TrustList.Draft.Anchors))
+		if len(w.province.TrustList.Draft.Anchors) > 0 {
+			t.Errorf("ImportAnchor(%s): the draft has %d anchors, want none", name, len(w.province.TrustList.Draft.Anchors))
 		}
 
 		spec.Force = true
-		results, err := w.p.TrustList.ImportAnchor(file, spec, now())
+		results, err := w.province.TrustList.ImportAnchor(file, spec, now())
 		if err != nil {
 			t.Fatalf("ImportAnchor(%s, forced): %v", name, err)
 		}
@@ -97,7 +97,7 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 				name, results[1].Anchor.Roles)
 		}
 
-		if err := w.p.TrustList.DiscardAnchorChanges("", now()); err != nil {
+		if err := w.province.TrustList.DiscardAnchorChanges("", now()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -114,7 +114,7 @@ func TestRenewAnchor(t *testing.T) {
 	_, _, err := w.importViaSheet(rows)
 	id := w.findRow(must(rows, err), expiring).ID
 	findAnchor := func(id string) province.AnchorSummary {
-		all := must(w.p.TrustList.AnchorSummaries(now()))
+		all := must(w.province.TrustList.AnchorSummaries(now()))
 		return all[slices.IndexFunc(all, func(a province.AnchorSummary) bool { return a.ID == id })]
 	}
 	if !findAnchor(id).NeedsRenewal {
@@ -126,13 +126,13 @@ func TestRenewAnchor(t *testing.T) {
 		"another authority's": w.Authorities[0],
 		"a stranger's":        w.SealMaker,
 	} {
-		if _, err := w.p.TrustList.RenewAnchor(id, w.chainPEM(x), withoutForce, now()); err == nil {
+		if _, err := w.province.TrustList.RenewAnchor(id, w.chainPEM(x), withoutForce, now()); err == nil {
 			t.Errorf("RenewAnchor(%s certificate) succeeds", name)
 		}
 	}
 
 	next := w.Issue(pkitest.Profile{Name: "示例", Code: code, NotBefore: time.Now(), Partition: 1})
-	results := must(w.p.TrustList.RenewAnchor(id, w.chainPEM(next), withoutForce, now()+60))
+	results := must(w.province.TrustList.RenewAnchor(id, w.chainPEM(next), withoutForce, now()+60))
 	old := findAnchor(id)
 	renewed := findAnchor(results[0].Anchor.ID)
 	if old.NeedsRenewal {
@@ -163,19 +163,20 @@ func TestRenewAnchor(t *testing.T) {
 		t.Errorf("renewed.Since = %v, want %v", renewed.Since, next.Certificate.NotBefore)
 	}
 
-	if again := must(w.p.TrustList.RenewAnchor(id, w.chainPEM(next), withoutForce, now())); again[0].ChangesDraft() {
+	again := must(w.province.TrustList.RenewAnchor(id, w.chainPEM(next), withoutForce, now()))
+	if again[0].ChangesDraft() {
 		t.Error("a second RenewAnchor changes the draft")
 	}
 
 	must(
-		w.p.TrustList.ChangeAnchorStatus(
+		w.province.TrustList.ChangeAnchorStatus(
 			id,
 			province.AnchorStatusChange{Status: list.Withdrawn, CompromisedSince: now()},
 			now(),
 		),
 	)
 	stolen := w.Issue(pkitest.Profile{Name: "示例", Code: code, KeyOf: expiring})
-	_, err = w.p.TrustList.RenewAnchor(renewed.ID, w.chainPEM(stolen), withoutForce, now())
+	_, err = w.province.TrustList.RenewAnchor(renewed.ID, w.chainPEM(stolen), withoutForce, now())
 	if err == nil || !strings.Contains(err.Error(), "compromised") {
 		t.Errorf("RenewAnchor(a compromised key) = %v, want a refusal", err)
 	}
@@ -203,6 +204,9 @@ func TestOpenSSLIssuesACRL(t *testing.T) {
 	}
 }
 
+// With positive coverage, a licence is valid only if its authority has listed it. Discovery
+// proposes this for licences but not for identity cards. It starts with the import, unless the
+// authority sends no heartbeats.
 func TestPositiveCoverageOfNewAuthorities(t *testing.T) {
 	w := newWorld(t)
 	police := w.Issue(pkitest.Profile{Name: "示例", Code: w.CreditCode("11", 7)})
@@ -224,7 +228,9 @@ func TestPositiveCoverageOfNewAuthorities(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	positiveSince := func(code string) trust.Time { return list.PositiveSince(w.p.TrustList.Draft.Anchors, code) }
+	positiveSince := func(code string) trust.Time {
+		return list.PositiveSince(w.province.TrustList.Draft.Anchors, code)
+	}
 	since := positiveSince(first.Code)
 	if since > now() {
 		t.Errorf("positive coverage starts at %s, want at once", since)
@@ -245,7 +251,7 @@ func TestPositiveCoverageOfNewAuthorities(t *testing.T) {
 	}
 
 	var starts []trust.Time
-	for _, a := range w.p.TrustList.Draft.Anchors {
+	for _, a := range w.province.TrustList.Draft.Anchors {
 		if a.Authority == first.Code {
 			starts = append(starts, a.StatusCoverage.PositiveSince)
 		}

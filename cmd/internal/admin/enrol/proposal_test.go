@@ -29,6 +29,8 @@ func (w *world) issueCertificate(by *pkitest.Party, template certs.Template) *pk
 	}
 }
 
+// Discovery, renewal and import copy only usable CRL addresses from a certificate, up to a limit,
+// and warn of the others. An address that a person mistypes is an error.
 func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	w := newWorld(t)
 	code := w.CreditCode("11", 7)
@@ -87,7 +89,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	}
 
 	renewal := newSigner(w.CA, mixed).Certificate.Raw
-	renewed := must(w.p.TrustList.RenewAnchor(unusableRow.ID, renewal, withoutForce, now()))[0]
+	renewed := must(w.province.TrustList.RenewAnchor(unusableRow.ID, renewal, withoutForce, now()))[0]
 	assertListsOnlyUsable("RenewAnchor", renewed.Anchor.CRLs, fmt.Sprint(renewed.Notes))
 
 	ca := w.issueCertificate(w.CA, certs.Template{CommonName: "示例下级CA", IsCA: true, CRLAddresses: mixed})
@@ -102,7 +104,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		Authority:   code,
 		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
 	}
-	results := must(w.p.TrustList.ImportAnchor(chain, spec, now()))
+	results := must(w.province.TrustList.ImportAnchor(chain, spec, now()))
 	assertListsOnlyUsable("ImportAnchor", results[0].Anchor.CRLs, fmt.Sprint(results[0].Notes))
 	assertListsOnlyUsable("ImportAnchor, for the CA,", results[1].Anchor.CRLs, fmt.Sprint(results[1].Notes))
 
@@ -111,7 +113,8 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		many = append(many, fmt.Sprintf("http://crl%d.example/ca.crl", n))
 	}
 
-	truncated := must(w.p.TrustList.RenewAnchor("x", newSigner(w.CA, many).Certificate.Raw, withoutForce, now()))[0]
+	withTooMany := newSigner(w.CA, many).Certificate.Raw
+	truncated := must(w.province.TrustList.RenewAnchor("x", withTooMany, withoutForce, now()))[0]
 	if len(truncated.Anchor.CRLs) != list.MaxCRLs {
 		t.Errorf("RenewAnchor(): len(truncated.Anchor.CRLs) = %v, want %v", len(truncated.Anchor.CRLs), list.MaxCRLs)
 	}

@@ -40,7 +40,7 @@ const noCodeInCertificate = ""
 
 func newRenewalWorld(t *testing.T, certifiedCode string) *renewalWorld {
 	w := &renewalWorld{root: ofdtest.NewRootCA(t, "Root"), certifiedCode: certifiedCode}
-	w.world = &world{t: t, samples: t.TempDir(), p: newAdmittedProvince(t, w.root.Certificate)}
+	w.world = &world{t: t, samples: t.TempDir(), province: newAdmittedProvince(t, w.root.Certificate)}
 	w.ca = w.listNewCA()
 	template := certs.Template{CommonName: "制章系统", NotBefore: daysFromNow(-300), NotAfter: daysFromNow(30)}
 	w.maker = w.ca.Issue(t, template)
@@ -48,7 +48,7 @@ func newRenewalWorld(t *testing.T, certifiedCode string) *renewalWorld {
 		Certificate: w.maker.Certificate,
 		ID:          "maker",
 		Name:        "制章系统",
-		Authority:   w.p.Request.Authority,
+		Authority:   w.province.Request.Authority,
 		AnchorGrant: province.AnchorGrant{Roles: []list.Role{list.RoleSealMaker}},
 	})
 
@@ -64,12 +64,12 @@ func newRenewalWorld(t *testing.T, certifiedCode string) *renewalWorld {
 func (w *renewalWorld) listNewCA() ofdtest.Identity {
 	template := certs.Template{CommonName: "CA", IsCA: true, NotBefore: daysFromNow(-900), NotAfter: daysFromNow(900)}
 	ca := w.root.Issue(w.t, template)
-	w.listAnchor(w.p.TrustList.CAAnchorSpec(ca.Certificate))
+	w.listAnchor(w.province.TrustList.CAAnchorSpec(ca.Certificate))
 	return ca
 }
 
 func (w *renewalWorld) listAnchor(spec province.AnchorSpec) {
-	must(w.p.TrustList.ImportAnchor(spec.Certificate.Raw, spec, daysFromNow(-1)))
+	must(w.province.TrustList.ImportAnchor(spec.Certificate.Raw, spec, daysFromNow(-1)))
 }
 
 func (w *renewalWorld) listIssuer(id, authority string, signer ofdtest.Identity) {
@@ -117,13 +117,13 @@ func (w *renewalWorld) addSampleSignedBy(signers ...ofdtest.Identity) {
 }
 
 func (w *renewalWorld) changeTerms(id string, change province.AnchorTermsChange) {
-	if _, _, err := w.p.TrustList.ChangeAnchorTerms(id, change, now()); err != nil {
+	if _, _, err := w.province.TrustList.ChangeAnchorTerms(id, change, now()); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
 func (w *renewalWorld) changeStatus(id string, status list.Status) {
-	must(w.p.TrustList.ChangeAnchorStatus(id, province.AnchorStatusChange{Status: status}, now()))
+	must(w.province.TrustList.ChangeAnchorStatus(id, province.AnchorStatusChange{Status: status}, now()))
 }
 
 func (w *renewalWorld) reportCertificate(signer ofdtest.Identity, status statuslog.Status) {
@@ -150,7 +150,8 @@ func (w *renewalWorld) importRows(rows []*enrol.Row) (anchors []list.Anchor) {
 
 // summarizeChangesSince returns the headings that `publish` would show.
 func (w *renewalWorld) summarizeChangesSince(oldList *list.Document) (headings []string) {
-	preview := province.PreviewList(oldList, must(w.p.TrustList.DraftList(now())), w.p.NationalList, now())
+	newList := must(w.province.TrustList.DraftList(now()))
+	preview := province.PreviewList(oldList, newList, w.province.NationalList, now())
 	for _, section := range preview.Summary {
 		headings = append(headings, section.Heading.String())
 	}
@@ -176,8 +177,8 @@ func assertContains(t *testing.T, text, want string) {
 // anchors' terms. With changed terms, the summary no longer calls the certificate a renewal.
 func TestSuccessorsInheritAllTerms(t *testing.T) {
 	w := newRenewalWorld(t, noCodeInCertificate)
-	oldList := must(w.p.TrustList.DraftList(now()))
-	want := *w.p.TrustList.Draft.AnchorsOf(bureauCode)[0]
+	oldList := must(w.province.TrustList.DraftList(now()))
+	want := *w.province.TrustList.Draft.AnchorsOf(bureauCode)[0]
 	next := w.ca.Issue(t, w.renewalTemplate())
 	w.addSampleSignedBy(next)
 	makerTemplate := w.renewalTemplate()
@@ -218,119 +219,118 @@ func TestListedCertificateLeftInFolderCreatesNoToken(t *testing.T) {
 	listNewTokens := func() []string {
 		_, rows := w.discover()
 		_, plan, err := w.importViaSheet(rows)
-		return must(w.p.AuthoritiesWithoutToken(must(plan, err)))
+		return must(w.province.AuthoritiesWithoutToken(must(plan, err)))
 	}
 
 	assertEqual(t, "new tokens after an interrupted import", listNewTokens(), []string{bureauCode})
 
-	must(w.p.TrustList.Sign(w.p.ListKeyFile(0), protector, now(), 30))
+	must(w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now(), 30))
 	assertEqual(t, "new tokens once the list is signed", listNewTokens(), nil)
-}
-
-// doubtfulRenewals each put something other than a routine renewal into the folder. next describes a
-// routine renewal.
-var doubtfulRenewals = []struct {
-	name, wantRemark string
-	prepare          func(w *renewalWorld, next certs.Template)
-}{
-	{"finance seal", "within 90 days", func(w *renewalWorld, next certs.Template) {
-		next.NotBefore = daysFromNow(-61)
-		w.addSampleSignedBy(w.ca.Issue(w.t, next))
-	}},
-	{"finance seal beside the renewal", "several certificates", func(w *renewalWorld, next certs.Template) {
-		w.addSampleSignedBy(w.ca.Issue(w.t, next))
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
-	{"seal for other documents", "the samples include PDF", func(w *renewalWorld, next certs.Template) {
-		w.changeTerms("bureau", province.AnchorTermsChange{DropFormats: []string{"PDF"}})
-		w.addSampleSignedBy(w.ca.Issue(w.t, next))
-	}},
-	{"two listed seals", "may renew either", func(w *renewalWorld, next certs.Template) {
-		w.addSampleSignedBy(w.ca.Issue(w.t, next))
-		next.NotBefore = daysFromNow(-301)
-		next.NotAfter = daysFromNow(29)
-		w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
-	}},
-	{"retired key", "may renew either", func(w *renewalWorld, next certs.Template) {
-		w.addSampleCertificate(w.recertifySameKey(w.bureau, next))
-		next.NotBefore = daysFromNow(-100)
-		w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
-	}},
-	{"timestamping key", "key usages are different", func(w *renewalWorld, next certs.Template) {
-		next.ExtendedKeyUsage = []string{certs.Timestamping, certs.DocumentSigning}
-		w.addSampleSignedBy(w.ca.Issue(w.t, next))
-	}},
-	{"bare certificate with a new key", "has a new key", func(w *renewalWorld, next certs.Template) {
-		w.addSampleCertificate(w.ca.Issue(w.t, next))
-	}},
-	{"signature added by a stranger", "has a new key", func(w *renewalWorld, next certs.Template) {
-		w.addSampleSignedBy(w.bureau, w.ca.Issue(w.t, next))
-	}},
-	{"older certificate", "start and expire later", func(w *renewalWorld, next certs.Template) {
-		next.NotBefore = daysFromNow(-400)
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
-	{"different CA with the same name", "same CA key", func(w *renewalWorld, next certs.Template) {
-		w.ca = w.listNewCA()
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
-	{"different subject", "subject name is different", func(w *renewalWorld, next certs.Template) {
-		next.CommonName = "示例委员会"
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
-	{"withdrawn authority", "suspended or withdrawn", func(w *renewalWorld, next certs.Template) {
-		w.changeStatus("bureau", list.Withdrawn)
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
-	{"suspended second seal", "suspended or withdrawn", func(w *renewalWorld, next certs.Template) {
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-		next.CommonName = "示例局审批专用章"
-		w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
-		w.changeStatus("second", list.Suspended)
-	}},
-	{"suspension that has ended", "granted only since", func(w *renewalWorld, next certs.Template) {
-		w.changeStatus("bureau", list.Suspended)
-		w.changeStatus("bureau", list.Granted)
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
-	{"key of a listed seal maker", "already belongs to anchor maker", func(w *renewalWorld, next certs.Template) {
-		w.addSampleSignedBy(w.recertifySameKey(w.maker, next))
-	}},
-	{"lost seal", "reported a seal as lost", func(w *renewalWorld, next certs.Template) {
-		w.reports.Authorities = []api.SignerReport{{Authority: bureauCode, Recorded: now()}}
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
-	{"revoked old certificate", "as revoked", func(w *renewalWorld, next certs.Template) {
-		w.reportCertificate(w.bureau, statuslog.StatusRevoked)
-		w.addSampleSignedBy(w.ca.Issue(w.t, next))
-	}},
-	{"superseded new certificate", "as revoked", func(w *renewalWorld, next certs.Template) {
-		signer := w.ca.Issue(w.t, next)
-		w.reportCertificate(signer, statuslog.StatusSuperseded)
-		w.addSampleSignedBy(signer)
-	}},
-	{"unreadable log", "could not be read", func(w *renewalWorld, next certs.Template) {
-		w.reportsErr = errors.New("no route")
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
-	{"intranet copy of the CRL", "http://10.0.0.1/1.crl", func(w *renewalWorld, next certs.Template) {
-		w.changeTerms("bureau", province.AnchorTermsChange{AddCRLs: []string{"http://10.0.0.1/1.crl"}})
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
-	{"new CRL server", "new.example:80 is new", func(w *renewalWorld, next certs.Template) {
-		next.CRLAddresses = []string{"http://new.example/2.crl"}
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
-	{"no CRL address", "its renewal has none", func(w *renewalWorld, next certs.Template) {
-		next.CRLAddresses = nil
-		w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
-	}},
 }
 
 // The draft starts with the issuer "bureau", whose certificate is about to expire. Each case adds
 // samples that are not a routine renewal. Their row has a remark and needs consent, and the new
 // anchor inherits the bureau's name and interval.
 func TestDoubtfulRenewalsNeedConsent(t *testing.T) {
+	// next is the template of a routine renewal.
+	doubtfulRenewals := []struct {
+		name, wantRemark string
+		prepare          func(w *renewalWorld, next certs.Template)
+	}{
+		{"finance seal", "within 90 days", func(w *renewalWorld, next certs.Template) {
+			next.NotBefore = daysFromNow(-61)
+			w.addSampleSignedBy(w.ca.Issue(w.t, next))
+		}},
+		{"finance seal beside the renewal", "several certificates", func(w *renewalWorld, next certs.Template) {
+			w.addSampleSignedBy(w.ca.Issue(w.t, next))
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+		{"seal for other documents", "the samples include PDF", func(w *renewalWorld, next certs.Template) {
+			w.changeTerms("bureau", province.AnchorTermsChange{DropFormats: []string{"PDF"}})
+			w.addSampleSignedBy(w.ca.Issue(w.t, next))
+		}},
+		{"two listed seals", "may renew either", func(w *renewalWorld, next certs.Template) {
+			w.addSampleSignedBy(w.ca.Issue(w.t, next))
+			next.NotBefore = daysFromNow(-301)
+			next.NotAfter = daysFromNow(29)
+			w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
+		}},
+		{"retired key", "may renew either", func(w *renewalWorld, next certs.Template) {
+			w.addSampleCertificate(w.recertifySameKey(w.bureau, next))
+			next.NotBefore = daysFromNow(-100)
+			w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
+		}},
+		{"timestamping key", "key usages are different", func(w *renewalWorld, next certs.Template) {
+			next.ExtendedKeyUsage = []string{certs.Timestamping, certs.DocumentSigning}
+			w.addSampleSignedBy(w.ca.Issue(w.t, next))
+		}},
+		{"bare certificate with a new key", "has a new key", func(w *renewalWorld, next certs.Template) {
+			w.addSampleCertificate(w.ca.Issue(w.t, next))
+		}},
+		{"signature added by a stranger", "has a new key", func(w *renewalWorld, next certs.Template) {
+			w.addSampleSignedBy(w.bureau, w.ca.Issue(w.t, next))
+		}},
+		{"older certificate", "start and expire later", func(w *renewalWorld, next certs.Template) {
+			next.NotBefore = daysFromNow(-400)
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+		{"different CA with the same name", "same CA key", func(w *renewalWorld, next certs.Template) {
+			w.ca = w.listNewCA()
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+		{"different subject", "subject name is different", func(w *renewalWorld, next certs.Template) {
+			next.CommonName = "示例委员会"
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+		{"withdrawn authority", "suspended or withdrawn", func(w *renewalWorld, next certs.Template) {
+			w.changeStatus("bureau", list.Withdrawn)
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+		{"suspended second seal", "suspended or withdrawn", func(w *renewalWorld, next certs.Template) {
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+			next.CommonName = "示例局审批专用章"
+			w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
+			w.changeStatus("second", list.Suspended)
+		}},
+		{"suspension that has ended", "granted only since", func(w *renewalWorld, next certs.Template) {
+			w.changeStatus("bureau", list.Suspended)
+			w.changeStatus("bureau", list.Granted)
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+		{"key of a listed seal maker", "already belongs to anchor maker", func(w *renewalWorld, next certs.Template) {
+			w.addSampleSignedBy(w.recertifySameKey(w.maker, next))
+		}},
+		{"lost seal", "reported a seal as lost", func(w *renewalWorld, next certs.Template) {
+			w.reports.Authorities = []api.SignerReport{{Authority: bureauCode, Recorded: now()}}
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+		{"revoked old certificate", "as revoked", func(w *renewalWorld, next certs.Template) {
+			w.reportCertificate(w.bureau, statuslog.StatusRevoked)
+			w.addSampleSignedBy(w.ca.Issue(w.t, next))
+		}},
+		{"superseded new certificate", "as revoked", func(w *renewalWorld, next certs.Template) {
+			signer := w.ca.Issue(w.t, next)
+			w.reportCertificate(signer, statuslog.StatusSuperseded)
+			w.addSampleSignedBy(signer)
+		}},
+		{"unreadable log", "could not be read", func(w *renewalWorld, next certs.Template) {
+			w.reportsErr = errors.New("no route")
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+		{"intranet copy of the CRL", "http://10.0.0.1/1.crl", func(w *renewalWorld, next certs.Template) {
+			w.changeTerms("bureau", province.AnchorTermsChange{AddCRLs: []string{"http://10.0.0.1/1.crl"}})
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+		{"new CRL server", "new.example:80 is new", func(w *renewalWorld, next certs.Template) {
+			next.CRLAddresses = []string{"http://new.example/2.crl"}
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+		{"no CRL address", "its renewal has none", func(w *renewalWorld, next certs.Template) {
+			next.CRLAddresses = nil
+			w.addSampleSignedBy(w.recertifySameKey(w.bureau, next))
+		}},
+	}
+
 	for _, test := range doubtfulRenewals {
 		for _, certifiedCode := range []string{"", bureauCode} {
 			t.Run(test.name+"/code="+certifiedCode, func(t *testing.T) {
@@ -368,6 +368,8 @@ func TestStrangersCertificatesAreNotEnrolled(t *testing.T) {
 	assertEqual(t, "new anchors", len(w.importRows(rows)), 0)
 }
 
+// After an authority is withdrawn, discovery finds a sample with another of its certificates. That
+// row must not be marked for import.
 func TestSecondSealDoesNotReviveWithdrawnAuthority(t *testing.T) {
 	w := newWorld(t)
 	_, rows := w.discover()
@@ -376,7 +378,7 @@ func TestSecondSealDoesNotReviveWithdrawnAuthority(t *testing.T) {
 	}
 
 	code := w.Authorities[0].Code
-	must(w.p.TrustList.ChangeAuthorityStatus(code, province.AnchorStatusChange{Status: list.Withdrawn}, now()))
+	must(w.province.TrustList.ChangeAuthorityStatus(code, province.AnchorStatusChange{Status: list.Withdrawn}, now()))
 	second := w.Issue(pkitest.Profile{Name: "审批专用章", Code: code})
 	w.writeLicence("second", pkitest.Licence{Signer: second})
 	_, rows = w.discover()
@@ -404,7 +406,7 @@ func TestNewAnchorKeepsStatusTermsOfItsAuthority(t *testing.T) {
 		w.changeStatus("bureau", list.Withdrawn)
 		w.changeStatus(added.ID, list.Withdrawn)
 		var grant province.AnchorGrant
-		w.p.TrustList.SetGrantDefaults(&grant, bureauCode, hasStatusKey, nil)
+		w.province.TrustList.SetGrantDefaults(&grant, bureauCode, hasStatusKey, nil)
 		assertEqual(t, "default coverage", grant.StatusCoverage, coverage)
 		assertEqual(t, "default interval", grant.HeartbeatInterval, 0)
 	}
@@ -464,7 +466,7 @@ func TestRenewalDoesNotUndoPastSuspension(t *testing.T) {
 	w.listIssuer("same-platform", trusttest.AuthorityCode("310000", 2), w.bureau)
 	w.changeStatus("bureau", list.Suspended)
 	w.changeStatus("bureau", list.Granted)
-	grantedAgainAt := w.p.TrustList.Draft.AnchorsOf(bureauCode)[0].Since
+	grantedAgainAt := w.province.TrustList.Draft.AnchorsOf(bureauCode)[0].Since
 	w.addSampleCertificate(w.recertifySameKey(w.bureau, w.renewalTemplate()))
 
 	_, rows := w.discover()
@@ -480,10 +482,10 @@ func TestRenewalOverPastSuspensionIsNotRoutine(t *testing.T) {
 	w := newRenewalWorld(t, noCodeInCertificate)
 	w.changeStatus("bureau", list.Suspended)
 	w.changeStatus("bureau", list.Granted)
-	oldList := must(w.p.TrustList.DraftList(now()))
+	oldList := must(w.province.TrustList.DraftList(now()))
 
 	next := w.recertifySameKey(w.bureau, w.renewalTemplate())
-	must(w.p.TrustList.RenewAnchor("bureau", next.Certificate.Raw, withoutForce, now()))
+	must(w.province.TrustList.RenewAnchor("bureau", next.Certificate.Raw, withoutForce, now()))
 	assertContains(t, w.summarizeChangesSince(oldList)[0], "An additional certificate")
 }
 
@@ -491,7 +493,7 @@ func TestRenewalOverPastSuspensionIsNotRoutine(t *testing.T) {
 func (w *renewalWorld) listRenewalWithoutPDF(template certs.Template) ofdtest.Identity {
 	w.changeTerms("bureau", province.AnchorTermsChange{Name: "示例局", DropFormats: []string{"PDF"}})
 	next := w.ca.Issue(w.t, template)
-	must(w.p.TrustList.RenewAnchor("bureau", next.Certificate.Raw, withoutForce, now()))
+	must(w.province.TrustList.RenewAnchor("bureau", next.Certificate.Raw, withoutForce, now()))
 	return next
 }
 
@@ -518,7 +520,7 @@ func TestListedSuccessorGainsGrantsWithOldAnchor(t *testing.T) {
 			_, rows := w.discover()
 			w.importRows(rows)
 
-			anchors := w.p.TrustList.Draft.AnchorsOf(bureauCode)
+			anchors := w.province.TrustList.Draft.AnchorsOf(bureauCode)
 			assertEqual(t, "formats of the old anchor", anchors[0].Formats, []string{"OFD", "PDF"})
 			assertEqual(t, "formats of the new anchor", anchors[1].Formats, test.wantFormats)
 		})
@@ -537,7 +539,7 @@ func TestListedSuccessorCatchesUpWithConsent(t *testing.T) {
 
 	rows[0].HasConsent = true
 	w.importRows(rows)
-	anchors := w.p.TrustList.Draft.AnchorsOf(bureauCode)
+	anchors := w.province.TrustList.Draft.AnchorsOf(bureauCode)
 	assertEqual(t, "types of the successor", anchors[1].CredentialTypes, anchors[0].CredentialTypes)
 
 	_, rows = w.discover()

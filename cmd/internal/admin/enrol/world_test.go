@@ -62,9 +62,9 @@ func newAdmittedProvince(t *testing.T, root *certs.Certificate) *province.Provin
 // each of two authorities.
 type world struct {
 	*pkitest.PKI
-	t       *testing.T
-	p       *province.Province
-	samples string
+	t        *testing.T
+	province *province.Province
+	samples  string
 
 	reports    api.SignerReports // what the status log says
 	reportsErr error
@@ -84,7 +84,7 @@ func newWorld(t *testing.T) *world {
 			pkitest.Options{AuthorityCount: 2, CRLPartitionCount: 2, LDAPAddress: "ldap://ca.example"},
 		),
 	}
-	w.p = newAdmittedProvince(t, w.Root.Certificate)
+	w.province = newAdmittedProvince(t, w.Root.Certificate)
 	w.WriteLicences(w.samples, 1)
 	w.writeSample("ca.cer", w.CA.Certificate.Raw)
 	return w
@@ -102,14 +102,14 @@ func (w *world) writeLicence(name string, l pkitest.Licence) {
 
 func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
 	s := must(enrol.SurveyFiles(w.t.Context(), []string{w.samples}, ignoreProgress))
-	return s, must(s.ProposeRows(w.p, w.readReports, now()))
+	return s, must(s.ProposeRows(w.province, w.readReports, now()))
 }
 
 // importViaSheet passes rows through a spreadsheet and imports it. It returns the rows that were
 // read, and the error of saving.
 func (w *world) importViaSheet(rows []*enrol.Row) ([]*enrol.Row, *province.ImportPlan, error) {
 	read, _, err := enrol.ReadSheet(enrol.EncodeSheet(rows, i18n.ZH))
-	plan := must(enrol.PlanImport(w.p.TrustList, must(read, err), now()))
+	plan := must(enrol.PlanImport(w.province.TrustList, must(read, err), now()))
 	return read, plan, plan.Save(now())
 }
 

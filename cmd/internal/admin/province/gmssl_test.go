@@ -29,7 +29,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestCertificatesByGmSSLsRules checks every SM2 certificate that a founding leaves behind.
+// Every SM2 certificate that setting up a federation creates, even for a very long name, must meet
+// the GmSSL library's limits on name length, lifetime, key usage and chain size.
 func TestCertificatesByGmSSLsRules(t *testing.T) {
 	nodes := trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))
 	w := newWorld(t, province.Options{NodeAddresses: nodes}, licence)
@@ -107,6 +108,7 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 	}
 }
 
+// The test helper checkGmSSLRules must report all five faults of a deliberately bad certificate.
 func TestGmSSLsRulesRefuse(t *testing.T) {
 	const isForEncryption = false
 	public, key, _ := ed25519.GenerateKey(nil)

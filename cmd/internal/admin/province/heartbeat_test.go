@@ -12,8 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The start of an authority's coverage moves forward to its first heartbeat. The change is stored
-// only when the list is signed.
+// The trust list says since when an authority reports its statuses (its coverage). That time moves
+// forward to the authority's first heartbeat, but never backward, into the future, or while a list
+// is being signed. The change is stored only when the list is signed.
 func TestRaiseCoverageStarts(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	w.joinFederation()

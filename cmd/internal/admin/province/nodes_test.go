@@ -28,7 +28,7 @@ func TestAllBundlesPinTheFirstList(t *testing.T) {
 	first := w.province.NationalList
 	w.admit("a*")
 	w.joinFederation()
-	w.addNode("")
+	w.addNode(defaultHost)
 	for _, name := range []string{"node-1", "node-4"} {
 		cfg := w.installAndLoadConfig(name)
 		b := trusttest.Must(bundle.Open(w.province.BundleFile(name)))
@@ -46,9 +46,9 @@ func TestAllBundlesPinTheFirstList(t *testing.T) {
 	}
 }
 
-// A list that the coordinator dropped loses its pin: by itself before there are bundles, and then
-// only by RepinNationalList. Admitting the province with other type patterns only serves to make
-// each list different.
+// Node bundles pin the digest of the first national list. If the coordinator discards that list,
+// importing its replacement moves the pin only while no bundle exists. After that,
+// RepinNationalList is required. The type patterns only serve to make each list different.
 func TestRepin(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	replacePendingList := func(types string) []byte {
@@ -76,6 +76,9 @@ func TestRepin(t *testing.T) {
 		t.Errorf("pin = %s, want %s", got.Short(), d.Digest.Short())
 	}
 }
+
+// defaultHost lets the province choose the host of a new node.
+const defaultHost = ""
 
 func (w *world) addNode(host string) province.Node {
 	return trusttest.Must(w.province.AddNode(trusttest.Must(w.province.NextNodeAddresses(host, 0)), protector))
@@ -214,7 +217,7 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	three := "310000-3 127.0.0.1:7103"
 	four := "310000-4 127.0.0.1:7104"
 	assertMembers("at first", one, two, three)
-	w.addNode("")
+	w.addNode(defaultHost)
 	files = append(files, w.configFile("node-4"))
 	assertMembers("after one was added", one, two, three, four)
 	if _, err := p.RemoveNode("310000-2", protector); err != nil {

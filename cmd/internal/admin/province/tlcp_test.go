@@ -32,7 +32,7 @@ func TestTLCPCertificatesFollowTheNodes(t *testing.T) {
 	w.writeFile(province.FederationConnection.CAFile(), trusttest.Must(c.ServerCA()))
 	trusttest.Must(0, c.SetTLCP(province.ConnectionKinds(), nil, protector, now.Std()))
 
-	w.addNode("")
+	w.addNode(defaultHost)
 	w.installBundles()
 	if _, _, err := c.MoveNode("310000-2", province.Addresses{Host: "10.0.0.9"}, protector); err != nil {
 		t.Fatal(err)

@@ -9,9 +9,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// The file has one HTTP request, one TLS 1.3 connection and one request that gets a TLCP alert, all
-// on loopback. A group prints as {{port protocol version suite} connections mutual own
-// [algorithms]}.
+// The capture has one HTTP request, one TLS 1.3 connection and one request that gets a TLCP alert.
+// Read must classify each, and refuse a file that is not a capture. A group of connections prints
+// as {{port protocol version suite} total, those with a client certificate, those with this node's
+// certificate, [algorithms]}.
 func TestRead(t *testing.T) {
 	tier.RequireTool(t, "tshark")
 	const want = "[{{9741 other  } 1 0 0 []} {{9742 tls 0x0303 0x1302} 1 0 0 []} {{9743 refused  } 1 0 0 []}]"

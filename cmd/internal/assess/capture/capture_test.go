@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	syn     = "1.5|0|50000|443|0x0002|0||||||\n"
-	request = "1.5|0|50000|443|0x0018|50||||||\n"
-	hello   = "1.5|0|443|50000|0x0018|900|160101|2,11|0x0101|0xe053|61,62|1.2,1.1,1.2\n"
-	verify  = "1.5|0|50000|443|0x0018|900|160101|11,16,15||||\n"
-	alert   = "1.5|0|443|50000|0x0018|7|15010100020246|||||\n"
-	data    = "1.5|0|443|50000|0x0018|70||||||\n"
+	syn               = "1.5|0|50000|443|0x0002|0||||||\n"
+	clientData        = "1.5|0|50000|443|0x0018|50||||||\n"
+	tlcpServerHello   = "1.5|0|443|50000|0x0018|900|160101|2,11|0x0101|0xe053|61,62|1.2,1.1,1.2\n"
+	clientCertificate = "1.5|0|50000|443|0x0018|900|160101|11,16,15||||\n"
+	serverAlert       = "1.5|0|443|50000|0x0018|7|15010100020246|||||\n"
+	serverData        = "1.5|0|443|50000|0x0018|70||||||\n"
 )
 
 func summarizePackets(text string) (*Summary, error) {
@@ -26,18 +26,21 @@ func summarizePackets(text string) (*Summary, error) {
 	)
 }
 
-// Each key is tshark's output for the packets of one connection. A group prints as {{port protocol
-// version suite} connections mutual own [algorithms]}.
+// Each key is tshark's output for the packets of one connection, whose protocol must be recognised.
+// tlsHello has the version of TLS 1.2, and omits this node's certificate. A group of connections
+// prints as {{port protocol version suite} total, those with a client certificate, those with this
+// node's certificate, [algorithms]}.
 func TestSummarize(t *testing.T) {
-	tlsHello := strings.NewReplacer("0x0101", "0x0303", "61,", "").Replace(hello)
+	tlsHello := strings.NewReplacer("0x0101", "0x0303", "61,", "").Replace(tlcpServerHello)
+	mutualTLCP := syn + serverData + tlcpServerHello + clientCertificate + serverData
 	for text, want := range map[string]string{
-		syn:                                "[]",
-		syn + data + hello + verify + data: "[{{443 tlcp 0x0101 0xe053} 1 1 1 [1.1 1.2]}]",
-		tlsHello:                           "[{{443 tls 0x0303 0xe053} 1 0 0 [1.1 1.2]}]",
-		syn + request + alert:              "[{{443 refused  } 1 0 0 []}]",
-		syn + request + data + alert:       "[{{443 other  } 1 0 0 []}]",
-		syn + request:                      "[{{443 unknown  } 1 0 0 []}]",
-		request + data:                     "[{{0 unknown  } 1 0 0 []}]",
+		syn:                            "[]",
+		mutualTLCP:                     "[{{443 tlcp 0x0101 0xe053} 1 1 1 [1.1 1.2]}]",
+		tlsHello:                       "[{{443 tls 0x0303 0xe053} 1 0 0 [1.1 1.2]}]",
+		syn + clientData + serverAlert: "[{{443 refused  } 1 0 0 []}]",
+		syn + clientData + serverData + serverAlert: "[{{443 other  } 1 0 0 []}]",
+		syn + clientData:        "[{{443 unknown  } 1 0 0 []}]",
+		clientData + serverData: "[{{0 unknown  } 1 0 0 []}]",
 	} {
 		if s, err := summarizePackets(text); err != nil || fmt.Sprint(s.Groups) != want {
 			t.Errorf("summarize(%q) = %v, %v, want %s", text, s, err, want)
@@ -47,13 +50,14 @@ func TestSummarize(t *testing.T) {
 
 // Only 96 of the second packet's 136 bytes were captured.
 func TestShortenedPacketIsRefused(t *testing.T) {
-	if s, err := summarizePackets(syn + strings.TrimSpace(data) + "|136|96"); !errors.Is(err, errTruncatedPackets) {
+	packets := syn + strings.TrimSpace(serverData) + "|136|96"
+	if s, err := summarizePackets(packets); !errors.Is(err, errTruncatedPackets) {
 		t.Errorf("summarize = %v, %v, want %v", s, err, errTruncatedPackets)
 	}
 }
 
 func FuzzSummarize(f *testing.F) {
-	f.Add(syn + request + hello + verify + alert)
+	f.Add(syn + clientData + tlcpServerHello + clientCertificate + serverAlert)
 	f.Fuzz(func(t *testing.T, text string) {
 		s, err := summarizePackets(text)
 		if err != nil {

@@ -16,8 +16,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Under positive coverage, affirm and reinstate say that the licence must also be listed by a row
-// of the authority's table.
+// Under positive coverage, a licence is valid only if a row of the authority's table lists it.
+// While the fake node reports a sealed licence as unlisted, `issuer affirm` and `issuer reinstate`
+// must say so. Once it is listed, affirm succeeds.
 func TestPositiveCoverageNeedsARow(t *testing.T) {
 	const licenceType = "11100000000013338W011"
 	province := trusttest.NewWorld(trusttest.Config{}).Admit("310000")

@@ -12,6 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 )
 
+// The QR code on a printed copy of a licence names a seal, but parseSeals must refuse to take the
+// seal from it.
 func TestPrintoutChoosesNoSeal(t *testing.T) {
 	signer := ofdtest.NewAuthority(t, "").Signer
 	code, err := qrcode.EncodeCopy(&credential.Credential{

@@ -11,7 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The rows that show --disown prints leave the expiry date empty, and the command asks for it.
+// The node's feed has a "valid" event that is no longer trusted. `show --disown` prints a CSV row
+// with which the authority can state the status again. The row must leave the expiry date empty,
+// and the command must ask for it.
 func TestDisownDeclaresNothingPermanent(t *testing.T) {
 	doubt := api.Change{
 		Province:     "310000",
@@ -24,6 +26,6 @@ func TestDisownDeclaresNothingPermanent(t *testing.T) {
 	}
 	d := newWorkstation(t)
 	d.responses = map[string]any{"/v1/feed/310000": api.ChangePage{Province: "310000", Changes: []api.Change{doubt}}}
-	d.runAndExpect("show --disown", cli.ExitOK, "Z,\n")
+	d.runAndExpect("show --disown", cli.ExitOK, "Z,\n") // a UTC time, then an empty last column
 	d.runAndExpect("show --disown", cli.ExitOK, "Rows that need a date in the column \"expires\": 1.")
 }

@@ -235,9 +235,10 @@ func (c *country) assertListAtNode(want wantList) {
 	})
 }
 
-// The province delivers list 1. Nobody returns it to the coordinator, and nobody names a node or
-// its CA. The coordinator works in the directory "centre" and has admitted 310000. A list needs two
-// of the signers wang, li and zhao.
+// Each step runs a `hutong national` command in one person's directory. The coordinator ("centre")
+// has admitted 310000, and a list needs two of the signers wang, li and zhao. List 1 is signed
+// offline and reaches only the node, where the commands must find it without being given an
+// address.
 func TestCoordinatorsJourney(t *testing.T) {
 	c := newCountry(t)
 	c.signOfflineByWangAndLi()
@@ -246,6 +247,7 @@ func TestCoordinatorsJourney(t *testing.T) {
 		c.node.lists = []*national.Document{c.readList("li/national.json")}
 	})
 
+	// List 2 admits a second province. Its signatures are collected at the node.
 	c.mustRunAs("centre", "admit 330000.json")
 	c.copyFile("centre/national.json", "wang/national.json")
 	c.mustRunAs("wang", "sign national.json")
@@ -265,6 +267,8 @@ func TestCoordinatorsJourney(t *testing.T) {
 		t.Error("the last signer's list: HasTrialRoot() = true, want false")
 	}
 
+	// The signers publish an emergency suspension as list 3, while the coordinator has an
+	// unpublished policy change. List 4 must contain both.
 	c.mustRunAs("centre", "set policy --skew 7s")
 	c.mustRunAs("wang", "member 330000 suspend --reason theft")
 	c.mustRunAs("li", "sign")

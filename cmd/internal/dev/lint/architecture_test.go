@@ -13,6 +13,9 @@ import (
 	"testing"
 )
 
+// The program's code must match docs/architecture.md. The store's fields and methods use no Pebble
+// type, each group of packages has a package comment and a row on the page, and each function in
+// the page's two call trees exists and is called by its parent.
 func TestArchitecture(t *testing.T) {
 	t.Chdir(repository)
 	program := loadCallGraph(t, "./cmd/hutong")
@@ -39,7 +42,7 @@ func TestArchitecture(t *testing.T) {
 		}
 	})
 
-	t.Run("every group has its sentence and is on the map", func(t *testing.T) { assertGroupsDocumented(t, program) })
+	t.Run("every group of packages is documented", func(t *testing.T) { assertGroupsDocumented(t, program) })
 	page, err := os.ReadFile("docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)

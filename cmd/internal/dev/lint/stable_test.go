@@ -76,7 +76,10 @@ func brokenPromises(promised, facts []string) []string {
 	})
 }
 
-// TestStable checks that the source keeps every promise of the release.
+// docs/reference/stable.txt lists the routes, codes, formats, protocols and test vectors that must
+// not change in 1.x. The same facts are collected from the source, and must not break any line of
+// that file. API responses must also stay compatible with earlier releases. -update rewrites the
+// file.
 func TestStable(t *testing.T) {
 	t.Chdir(repository)
 	facts := collectFacts(

@@ -20,6 +20,8 @@ func expectations(v *vector.Vector) string {
 		v.Description, v.Passes, inputs, v.Clock, v.Result, v.Reason, v.Since)
 }
 
+// Each test vector that is defined in Go has one committed file with the same description and
+// expected results, and there are no other files.
 func TestDefinitionsAndFilesCorrespond(t *testing.T) {
 	left := readVectorFiles(t)
 	for _, d := range definitions() {

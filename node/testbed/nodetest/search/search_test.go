@@ -20,6 +20,8 @@ import (
 
 const purpose = "办理异地公积金贷款"
 
+// The constant purpose is the secret. The search must find it in five encoded files and a database
+// table, none of which contains it literally.
 func TestSearchFindsEncodedSecrets(t *testing.T) {
 	// Compression replaces the secret's halves with references to their earlier occurrences.
 	text := []byte(strings.Repeat(purpose[:12]+"-"+purpose[12:]+"+", 50) + purpose)

@@ -145,8 +145,10 @@ func TestNodeShowsTwoDrafts(t *testing.T) {
 	}
 }
 
-// All three signers have signed different lists. A signer may abandon a list only on request, and
-// only if the node's drafts prove that the list can no longer be completed.
+// A list needs two of three signatures, but Wang, Li and Zhao (0, 1 and 2) have each signed a
+// different one, dated in that order. Wang may switch to Zhao's list, but only with allowAbandon,
+// and only if the node shows the signatures that prove that his own cannot be completed. Li may
+// not.
 func TestDefeatedListFreesItsSigner(t *testing.T) {
 	c := newCountry(t)
 	for who := range 3 {
@@ -164,7 +166,8 @@ func TestDefeatedListFreesItsSigner(t *testing.T) {
 	}
 }
 
-// Signers sign whatever they are asked to, and the node shows each of them any part of what it has.
+// Three signers are asked in random order to sign four rival lists, while the node hides a random
+// quarter of the signed drafts. At most one list may ever get the two signatures that complete it.
 func TestNoOrderCompletesTwoLists(t *testing.T) {
 	completed := 0
 	for seed := range uint64(12) {

@@ -98,8 +98,7 @@ func (w *world) dryRunDraft(change func(*list.List)) *dryrun.Report {
 	return r
 }
 
-// assertGroups compares each group of a report, in the form "change outcome [findings] anchor count
-// example".
+// assertGroups compares each group of a report, rendered as one line.
 func (w *world) assertGroups(r *dryrun.Report, groups ...string) {
 	w.t.Helper()
 	var got []string
@@ -111,7 +110,7 @@ func (w *world) assertGroups(r *dryrun.Report, groups ...string) {
 
 		got = append(
 			got,
-			fmt.Sprintf("%s %s %v %s %d %s",
+			fmt.Sprintf("%s: now=%s %v anchor=%s files=%d example=%s",
 				g.Change, g.After, findings, g.Anchor, g.Count, filepath.ToSlash(g.Example[len(w.dir)+1:])),
 		)
 	}
@@ -126,8 +125,9 @@ func findAnchor(l *list.List, id string) *list.Anchor {
 }
 
 // The report groups the samples by how the draft changes their verdict, with regressions first. The
-// fixture lists the authorities police and trade, with one valid sample each. A group reads "change
-// outcome [findings] anchor count example".
+// fixture lists the authorities police and trade, with one valid sample each. Each expected line is
+// a group of samples in the dry run of a draft trust list. The brackets say why they do not pass,
+// or did not before.
 func TestWorstFirst(t *testing.T) {
 	w := newWorld(t)
 	police := w.home.Authorities[0]
@@ -147,12 +147,12 @@ func TestWorstFirst(t *testing.T) {
 	})
 
 	w.assertGroups(r,
-		"stops-passing indeterminate [type-not-granted] police 2 police/1.txt",
-		"starts-passing passes [issuer-not-enrolled] new 1 new.txt",
-		"still-not-passing fails [issuer-impersonated]  1 forged.txt",
-		"still-passes passes [] trade 1 trade/1.txt",
-		"not-judged other-province []  1 zhejiang.txt",
-		"not-judged unread [not-a-qr-payload]  1 notes.md")
+		"stops-passing: now=indeterminate [type-not-granted] anchor=police files=2 example=police/1.txt",
+		"starts-passing: now=passes [issuer-not-enrolled] anchor=new files=1 example=new.txt",
+		"still-not-passing: now=fails [issuer-impersonated] anchor= files=1 example=forged.txt",
+		"still-passes: now=passes [] anchor=trade files=1 example=trade/1.txt",
+		"not-judged: now=other-province [] anchor= files=1 example=zhejiang.txt",
+		"not-judged: now=unread [not-a-qr-payload] anchor= files=1 example=notes.md")
 	if !r.HasRegressions() {
 		t.Error("HasRegressions() = false, want true")
 	}
@@ -168,8 +168,8 @@ func TestWorstFirst(t *testing.T) {
 
 // Without a valid list in force, no sample passed before, so nothing is a regression. A grant that
 // starts too late gets an earlier date as its correction. The fixture lists the authorities police
-// and trade, with one valid sample each. A group reads "change outcome [findings] anchor count
-// example".
+// and trade, with one valid sample each. Each expected line is a group of samples in the dry run of
+// a draft trust list. The brackets say why they do not pass, or did not before.
 func TestWithoutAListInForce(t *testing.T) {
 	for name, inForce := range map[string]func(*world) *list.Document{
 		"none": func(*world) *list.Document { return nil },
@@ -182,8 +182,8 @@ func TestWithoutAListInForce(t *testing.T) {
 			w.inForce = inForce(w)
 			r := w.dryRunDraft(func(l *list.List) { findAnchor(l, "trade").Since = w.Now() })
 			w.assertGroups(r,
-				"starts-passing passes [trust-list-unavailable] police 1 police/1.txt",
-				"still-not-passing indeterminate [anchor-not-yet-granted] trade 1 trade/1.txt")
+				"starts-passing: now=passes [trust-list-unavailable] anchor=police files=1 example=police/1.txt",
+				"still-not-passing: now=indeterminate [anchor-not-yet-granted] anchor=trade files=1 example=trade/1.txt")
 			if r.InForce != nil {
 				t.Errorf("InForce = %v, want nil", r.InForce)
 			}
@@ -228,8 +228,8 @@ func TestRejectedAnchor(t *testing.T) {
 
 // An OFD licence passes once the draft has its signer, seal maker, timestamp authority and a
 // subject key. The reports contain no personal data or verdict. The fixture lists the authorities
-// police and trade, with one valid sample each. A group reads "change outcome [findings] anchor
-// count example".
+// police and trade, with one valid sample each. Each expected line is a group of samples in the dry
+// run of a draft trust list. The brackets say why they do not pass, or did not before.
 func TestSealedLicence(t *testing.T) {
 	w := newWorld(t)
 	ca := ofdtest.Identity{Certificate: w.home.CA.Certificate, Key: w.home.CA.Key}
@@ -274,14 +274,18 @@ func TestSealedLicence(t *testing.T) {
 		w.newAnchor("stamper", list.RoleTimestamp, stamper.Certificate),
 		w.newAnchor("other-maker", list.RoleSealMaker, issue("other").Certificate),
 	}
-	unchanged := []string{"still-passes passes [] police 1 police/1.txt", "still-passes passes [] trade 1 trade/1.txt"}
+	unchanged := []string{
+		"still-passes: now=passes [] anchor=police files=1 example=police/1.txt",
+		"still-passes: now=passes [] anchor=trade files=1 example=trade/1.txt",
+	}
 
 	r := w.dryRunDraft(func(l *list.List) {
 		l.Anchors = append(l.Anchors, issuer)
 		l.SubjectKeyDigest = trust.Digest{}
 	})
 
-	const undecided = "still-not-passing indeterminate [seal-undecided subject-key-missing] signer 1 licence.ofd"
+	const undecided = "still-not-passing: now=indeterminate [seal-undecided subject-key-missing] " +
+		"anchor=signer files=1 example=licence.ofd"
 	w.assertGroups(r, append([]string{undecided}, unchanged...)...)
 	text := string(trusttest.Must(strictjson.Marshal(r)))
 
@@ -290,7 +294,8 @@ func TestSealedLicence(t *testing.T) {
 		l.SubjectKeyDigest = trust.Digest{1}
 	})
 
-	w.assertGroups(r, append([]string{"starts-passing passes [issuer-not-enrolled] signer 1 licence.ofd"}, unchanged...)...)
+	const passing = "starts-passing: now=passes [issuer-not-enrolled] anchor=signer files=1 example=licence.ofd"
+	w.assertGroups(r, append([]string{passing}, unchanged...)...)
 	if !slices.Equal(r.UntriedAnchors, []string{"other-maker"}) {
 		t.Errorf("Untried = %q, want only the other seal maker", r.UntriedAnchors)
 	}
@@ -304,8 +309,9 @@ func TestSealedLicence(t *testing.T) {
 }
 
 // Granting the PDF format makes a signed PDF pass, but not a rewritten copy. The fixture lists the
-// authorities police and trade, with one valid sample each. A group reads "change outcome
-// [findings] anchor count example".
+// authorities police and trade, with one valid sample each. Each expected line is a group of
+// samples in the dry run of a draft trust list. The brackets say why they do not pass, or did not
+// before.
 func TestSealedPDF(t *testing.T) {
 	w := newWorld(t)
 	police := w.home.Authorities[0]
@@ -315,8 +321,8 @@ func TestSealedPDF(t *testing.T) {
 	w.writeSample("issued.pdf", string(file))
 	w.writeSample("saved.pdf", string(pdftest.SimulateResave(file)))
 	w.assertGroups(w.dryRunDraft(func(l *list.List) { findAnchor(l, "police").Formats = []string{"HT1", "PDF"} }),
-		"starts-passing passes [format-not-granted] police 1 issued.pdf",
-		"still-not-passing indeterminate [file-rewritten]  1 saved.pdf",
-		"still-passes passes [] police 1 police/1.txt",
-		"still-passes passes [] trade 1 trade/1.txt")
+		"starts-passing: now=passes [format-not-granted] anchor=police files=1 example=issued.pdf",
+		"still-not-passing: now=indeterminate [file-rewritten] anchor= files=1 example=saved.pdf",
+		"still-passes: now=passes [] anchor=police files=1 example=police/1.txt",
+		"still-passes: now=passes [] anchor=trade files=1 example=trade/1.txt")
 }
