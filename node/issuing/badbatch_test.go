@@ -26,6 +26,8 @@ func TestBadBatches(t *testing.T) {
 	server := w.NewServer(t)
 	_, firstHandle := apitest.Issue(t, w.SigningIssuer)
 	_, secondHandle := apitest.Issue(t, w.SigningIssuer)
+
+	// The refusal of a batch with a wrong number reveals the authority's next number.
 	number := apitest.AssertProblem(t, server.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.BatchesPath,
@@ -223,9 +225,9 @@ func TestBadBatches(t *testing.T) {
 	}
 }
 
-// TestRedundantEvents checks that redundant events are accepted and have no effect: a second
-// revocation (also an earlier one, or another final status), lifting a suspension that does not
-// exist, and lifting a final status.
+// Redundant events are accepted: valid for a credential that is not suspended, and a revocation, a
+// cancellation or valid for one that is already revoked. The credential stays revoked, and only an
+// earlier revocation changes the date.
 func TestRedundantEvents(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)

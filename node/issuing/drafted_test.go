@@ -24,9 +24,11 @@ type draftFixture struct {
 	states    issuing.AuthorityLog
 }
 
-// The subtests check which events are drafted, or refused, for an officer who affirms a file,
-// registers an issuance, or changes the status of a file or a licence. In their log, licence R is
-// revoked, version 2 of V has replaced version 1, and the issuance of version 2 of I is recorded.
+// The node drafts the events for an officer's request, drafts nothing if the log already says the
+// same, and refuses a request that contradicts the log. In the log, licence R is revoked, version 2
+// of V has replaced version 1, and the issuance of version 2 of I is recorded. Licence N has no
+// events. A range is one signed revision of a file, counted from 1. want lists each drafted event
+// by its status, its kind and how it names its target.
 func TestDrafts(t *testing.T) {
 	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key1)
@@ -49,10 +51,96 @@ func TestDrafts(t *testing.T) {
 	defer log.Close()
 
 	d.states = issuing.NewAuthorityLog(server.IssuingHandler, log, d.authority)
-	t.Run("affirmation", d.testAffirmation)
-	t.Run("issuance", d.testIssuance)
-	t.Run("file", d.testFile)
-	t.Run("licence", d.testLicence)
+
+	t.Run("an affirmation covers new revisions and new expiry dates, but no suspended file", func(t *testing.T) {
+		const noNewExpiry = 0
+		affirmed := statement.Range{AffirmedTerms: &statement.Terms{Expires: statuslog.NoExpiry}}
+		end := trusttest.Must(statement.ParseExpiry("2090-01-01", trust.ChinaZone))
+		for name, c := range map[string]struct {
+			ranges []statement.Range
+			end    trust.Time
+			want   string
+		}{
+			"new revision": {[]statement.Range{affirmed, {}}, noNewExpiry, "valid affirmation of range 2"},
+			"repeated":     {[]statement.Range{affirmed}, noNewExpiry, ""},
+			"new end":      {[]statement.Range{affirmed}, end, "valid affirmation of range 1"},
+			"suspended":    {[]statement.Range{rangeWith(statuslog.StatusSuspended), {}}, noNewExpiry, "refused"},
+			"an end for two revisions": {
+				[]statement.Range{affirmed, affirmed},
+				end,
+				"valid affirmation of range 2, valid affirmation of range 1",
+			},
+		} {
+			terms := statement.Affirmation{ExpiresAt: c.end}
+			events, _, err := issuing.DraftAffirmation(d.states, issuing.PresentFile(c.ranges), terms)
+			got := describeDraft(events, err)
+			if got != c.want {
+				t.Errorf("%s: draftAffirmation() = %q, want %q", name, got, c.want)
+			}
+		}
+	})
+
+	t.Run("an issuance is recorded once, and supersedes a lower version unless that is revoked", func(t *testing.T) {
+		const implied = "valid by subject, superseded by subject"
+		for name, c := range map[string]struct {
+			licence *credential.Credential
+			want    string
+		}{
+			"first version":  {d.newLicence("N", 1), "valid issuance by subject"},
+			"second version": {d.newLicence("N", 2), "valid issuance by subject, " + implied},
+			"lower revoked":  {d.newLicence("R", 2), "valid issuance by subject"},
+			"recorded":       {d.newLicence("I", 2), implied},
+		} {
+			p := issuing.PresentLicence(c.licence, d.subjectOf(t, c.licence))
+			got := describeDraft(issuing.DraftIssuance(d.states, p))
+			if got != c.want {
+				t.Errorf("%s: draftIssuance() = %q, want %q", name, got, c.want)
+			}
+		}
+	})
+
+	t.Run("a suspension covers each signed revision, unless the file is revoked or replaced", func(t *testing.T) {
+		suspension := statuslog.Event{Status: statuslog.StatusSuspended}
+		replaced := d.subjectOf(t, d.newLicence("V", 1))
+		for name, c := range map[string]struct {
+			ranges []statement.Range
+			want   string
+		}{
+			"every range": {[]statement.Range{{}, {}}, "suspended file of range 1, suspended file of range 2"},
+			"one has it":  {[]statement.Range{rangeWith(statuslog.StatusSuspended), {}}, "suspended file of range 2"},
+			"final":       {[]statement.Range{rangeWith(statuslog.StatusRevoked)}, "refused"},
+			"replaced":    {[]statement.Range{{AffirmedTerms: &statement.Terms{Licence: &replaced}}}, "refused"},
+		} {
+			got := describeDraft(issuing.DraftForFile(d.states, issuing.PresentFile(c.ranges), suspension))
+			if got != c.want {
+				t.Errorf("%s: draftFileStatusChange() = %q, want %q", name, got, c.want)
+			}
+		}
+	})
+
+	t.Run("only a licence's current version can be revoked, and a final status stays", func(t *testing.T) {
+		revocation := statuslog.Event{Status: statuslog.StatusRevoked}
+		correction := statuslog.Event{Status: statuslog.StatusValid, Corrects: new(statuslog.EventRef)}
+		for name, c := range map[string]struct {
+			licence *credential.Credential
+			event   statuslog.Event
+			want    string
+		}{
+			"current":     {d.newLicence("V", 2), revocation, "revoked by identifier"},
+			"handle":      {new(credential.Credential), revocation, "revoked by subject"},
+			"repeated":    {d.newLicence("R", 1), revocation, ""},
+			"replaced":    {d.newLicence("V", 1), revocation, "refused"},
+			"correction":  {d.newLicence("N", 1), correction, "refused"},
+			"lifts final": {d.newLicence("R", 1), statuslog.Event{Status: statuslog.StatusValid}, "refused"},
+			"also final":  {d.newLicence("R", 1), statuslog.Event{Status: statuslog.StatusRescinded}, "refused"},
+		} {
+			p := issuing.PresentLicence(c.licence, d.subjectOf(t, c.licence))
+			got := describeDraft(issuing.DraftForLicence(d.states, p, c.event))
+			if got != c.want {
+				t.Errorf("%s: draftLicenceStatusChange() = %q, want %q", name, got, c.want)
+			}
+		}
+	})
 }
 
 func (d draftFixture) newLicence(serial string, version int) *credential.Credential {
@@ -109,94 +197,5 @@ func describeDraft(events []api.Event, err error) string {
 func rangeWith(status statuslog.Status) statement.Range {
 	return statement.Range{
 		FileState: statuslog.State{Status: status, IsFinal: status.IsFinal(), Entry: new(statuslog.Entry)},
-	}
-}
-
-func (d draftFixture) testAffirmation(t *testing.T) {
-	affirmed := statement.Range{AffirmedTerms: &statement.Terms{Expires: statuslog.NoExpiry}}
-	end := trusttest.Must(statement.ParseExpiry("2090-01-01", trust.ChinaZone))
-	for name, c := range map[string]struct {
-		ranges []statement.Range
-		end    trust.Time
-		want   string
-	}{
-		"new revision": {[]statement.Range{affirmed, {}}, 0, "valid affirmation of range 2"},
-		"repeated":     {[]statement.Range{affirmed}, 0, ""},
-		"new end":      {[]statement.Range{affirmed}, end, "valid affirmation of range 1"},
-		"suspended":    {[]statement.Range{rangeWith(statuslog.StatusSuspended), {}}, 0, "refused"},
-		"an end for two revisions": {
-			[]statement.Range{affirmed, affirmed},
-			end,
-			"valid affirmation of range 2, valid affirmation of range 1",
-		},
-	} {
-		terms := statement.Affirmation{ExpiresAt: c.end}
-		events, _, err := issuing.DraftAffirmation(d.states, issuing.PresentFile(c.ranges), terms)
-		got := describeDraft(events, err)
-		if got != c.want {
-			t.Errorf("%s: draftAffirmation() = %q, want %q", name, got, c.want)
-		}
-	}
-}
-
-func (d draftFixture) testIssuance(t *testing.T) {
-	const implied = "valid by subject, superseded by subject"
-	for name, c := range map[string]struct {
-		licence *credential.Credential
-		want    string
-	}{
-		"first version":  {d.newLicence("N", 1), "valid issuance by subject"},
-		"second version": {d.newLicence("N", 2), "valid issuance by subject, " + implied},
-		"lower revoked":  {d.newLicence("R", 2), "valid issuance by subject"},
-		"recorded":       {d.newLicence("I", 2), implied},
-	} {
-		p := issuing.PresentLicence(c.licence, d.subjectOf(t, c.licence))
-		got := describeDraft(issuing.DraftIssuance(d.states, p))
-		if got != c.want {
-			t.Errorf("%s: draftIssuance() = %q, want %q", name, got, c.want)
-		}
-	}
-}
-
-func (d draftFixture) testFile(t *testing.T) {
-	suspension := statuslog.Event{Status: statuslog.StatusSuspended}
-	replaced := d.subjectOf(t, d.newLicence("V", 1))
-	for name, c := range map[string]struct {
-		ranges []statement.Range
-		want   string
-	}{
-		"every range": {[]statement.Range{{}, {}}, "suspended file of range 1, suspended file of range 2"},
-		"one has it":  {[]statement.Range{rangeWith(statuslog.StatusSuspended), {}}, "suspended file of range 2"},
-		"final":       {[]statement.Range{rangeWith(statuslog.StatusRevoked)}, "refused"},
-		"replaced":    {[]statement.Range{{AffirmedTerms: &statement.Terms{Licence: &replaced}}}, "refused"},
-	} {
-		got := describeDraft(issuing.DraftForFile(d.states, issuing.PresentFile(c.ranges), suspension))
-		if got != c.want {
-			t.Errorf("%s: draftFileStatusChange() = %q, want %q", name, got, c.want)
-		}
-	}
-}
-
-func (d draftFixture) testLicence(t *testing.T) {
-	revocation := statuslog.Event{Status: statuslog.StatusRevoked}
-	correction := statuslog.Event{Status: statuslog.StatusValid, Corrects: new(statuslog.EventRef)}
-	for name, c := range map[string]struct {
-		licence *credential.Credential
-		event   statuslog.Event
-		want    string
-	}{
-		"current":     {d.newLicence("V", 2), revocation, "revoked by identifier"},
-		"handle":      {new(credential.Credential), revocation, "revoked by subject"},
-		"repeated":    {d.newLicence("R", 1), revocation, ""},
-		"replaced":    {d.newLicence("V", 1), revocation, "refused"},
-		"correction":  {d.newLicence("N", 1), correction, "refused"},
-		"lifts final": {d.newLicence("R", 1), statuslog.Event{Status: statuslog.StatusValid}, "refused"},
-		"also final":  {d.newLicence("R", 1), statuslog.Event{Status: statuslog.StatusRescinded}, "refused"},
-	} {
-		p := issuing.PresentLicence(c.licence, d.subjectOf(t, c.licence))
-		got := describeDraft(issuing.DraftForLicence(d.states, p, c.event))
-		if got != c.want {
-			t.Errorf("%s: draftLicenceStatusChange() = %q, want %q", name, got, c.want)
-		}
 	}
 }

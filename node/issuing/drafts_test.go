@@ -9,13 +9,15 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// Each URL query is either refused, or parsed into an event that may be an affirmation, correct an
+// earlier event, or have an expiry date.
 func TestParseDraftQuery(t *testing.T) {
-	type outcome struct{ refused, affirms, corrects, ends bool }
+	type outcome struct{ refused, affirms, corrects, expires bool }
 	for query, want := range map[string]outcome{
 		"status=revoked":                                   {},
 		"status=valid&corrects=7":                          {corrects: true},
 		"status=valid&kind=affirmation":                    {affirms: true},
-		"status=valid&kind=affirmation&expires=2040-01-01": {affirms: true, ends: true},
+		"status=valid&kind=affirmation&expires=2040-01-01": {affirms: true, expires: true},
 		"":                                           {refused: true},
 		"status=valid&corrects=last":                 {refused: true},
 		"status=valid&expires=2040-01-01":            {refused: true},
@@ -31,7 +33,7 @@ func TestParseDraftQuery(t *testing.T) {
 		if err == nil {
 			got.affirms = e.Kind == statuslog.KindAffirmation
 			got.corrects = e.Corrects != nil
-			got.ends = !terms.ExpiresAt.IsZero()
+			got.expires = !terms.ExpiresAt.IsZero()
 		}
 
 		if got != want {
@@ -40,6 +42,8 @@ func TestParseDraftQuery(t *testing.T) {
 	}
 }
 
+// Each range is one signed revision of a file. A final event against any of them decides the file's
+// status, or else a suspension, or else the file's affirmation.
 func TestDecidingEventOfAFile(t *testing.T) {
 	rangeWithStatus := func(status statuslog.Status) statement.Range {
 		entry := &statuslog.Entry{Event: statuslog.Event{Status: status}}

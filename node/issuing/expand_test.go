@@ -70,7 +70,7 @@ func TestImpliedEvents(t *testing.T) {
 		}
 	}
 
-	t.Run("repeated", func(t *testing.T) {
+	t.Run("a repeated request gets the first receipt, which counts the superseded versions", func(t *testing.T) {
 		in := batchOf(
 			api.Event{Identifier: licenceID("A", 1), Status: "valid"},
 			api.Event{Identifier: licenceID("A", 3), Status: "suspended"},
@@ -113,7 +113,7 @@ func TestImpliedEvents(t *testing.T) {
 		}
 	})
 
-	t.Run("proposed", func(t *testing.T) {
+	t.Run("previews and proposals count implied events", func(t *testing.T) {
 		in := batchOf(api.Event{Identifier: licenceID("C", 2), Status: "suspended"})
 		var previews []api.EventPreview
 		apitest.ReadJSON(t, server.Send(newPost("/v1/status-previews", noIdempotencyKey, in)), &previews)
@@ -140,7 +140,7 @@ func TestImpliedEvents(t *testing.T) {
 		}
 	})
 
-	t.Run("numbers and revisions", func(t *testing.T) {
+	t.Run("an outdated revision, or a misplaced number or key, is refused", func(t *testing.T) {
 		const proposals = "/v1/status-proposals"
 		outdated := trust.Digest{1}
 		for _, c := range []struct {
@@ -164,7 +164,7 @@ func TestImpliedEvents(t *testing.T) {
 		}
 	})
 
-	t.Run("above a suspended version", func(t *testing.T) {
+	t.Run("a version above a suspended one is in doubt", func(t *testing.T) {
 		push(noIdempotencyKey, batchOf(api.Event{Identifier: licenceID("J", 1), Status: "suspended"}))
 		assertStatus(licenceID("J", 2), "in-doubt")
 
@@ -172,7 +172,7 @@ func TestImpliedEvents(t *testing.T) {
 		apitest.AssertProblem(t, byOther, http.StatusForbidden, "unknown-authority")
 	})
 
-	t.Run("refused with advice", func(t *testing.T) {
+	t.Run("local names and predecessors are refused with advice", func(t *testing.T) {
 		const namingAdvice = "证照标识, handle or file"
 		local := identifier.LocalName(kind, w.OperatedIssuer.Code, "沪字1号")
 		named := `"identifier":"` + licenceID("F", 1) + `",`
@@ -208,13 +208,13 @@ func TestImpliedEvents(t *testing.T) {
 			namingAdvice)
 	})
 
-	t.Run("a local name in the field for the identifier", func(t *testing.T) {
+	t.Run("a local name is accepted as a verbatim identifier", func(t *testing.T) {
 		verbatimID := identifier.VerbatimPrefix + identifier.LocalName(kind, w.OperatedIssuer.Code, "N1")
 		push(noIdempotencyKey, batchOf(api.Event{Identifier: verbatimID, Status: "revoked"}))
 		assertStatus(verbatimID, "revoked")
 	})
 
-	t.Run("a file across a rotation", func(t *testing.T) {
+	t.Run("a file's status reaches its licence after a rotation of the subject key", func(t *testing.T) {
 		file := trust.Digest{9}
 		push(noIdempotencyKey, batchOf(permanentAffirmation(file, licenceID("D", 1))))
 		w.publishSubjectKeys(w.key2, w.key1)
@@ -234,7 +234,7 @@ func TestImpliedEvents(t *testing.T) {
 		assertStatus(licenceID("D", 1), "valid")
 	})
 
-	t.Run("a second officer across a rotation", func(t *testing.T) {
+	t.Run("relinking a file needs a second officer under either subject key", func(t *testing.T) {
 		last := w.Registry.View().Provinces[sample.Code].List
 		err := w.Registry.PublishTrustList(t.Context(), w.SignList(last.Number+1, last.Digest, func(l *list.List) {
 			l.SubjectKeyDigest = w.key2.Digest()
@@ -278,7 +278,7 @@ func TestImpliedEvents(t *testing.T) {
 		}
 	})
 
-	t.Run("lookups under positive coverage", func(t *testing.T) {
+	t.Run("under positive coverage, a licence without a stated status is unlisted", func(t *testing.T) {
 		last := w.Registry.View().Provinces[sample.Code].List
 		err := w.Registry.PublishTrustList(t.Context(), w.SignList(last.Number+1, last.Digest, func(l *list.List) {
 			l.SubjectKeyDigest = w.key2.Digest()

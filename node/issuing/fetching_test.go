@@ -195,7 +195,10 @@ func assertPartitionHealth(t *testing.T, name string, p api.CRLPartition, health
 	}
 }
 
-// Each CRL revokes a serial number of its own, so the log shows which of them were imported.
+// Each case gives one anchor a CRL address, most of them on a fake HTTP or LDAP server. The node
+// must import the CRL that covers the anchor's certificate, or report the expected error. Each CRL
+// revokes a serial number of its own, so the log shows that every wantedCRL and no unwantedCRL was
+// imported.
 func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 	f := newFetchFixture(t)
 	want := map[int]bool{}
@@ -385,6 +388,9 @@ func TestFetchFromLoopbackNeedsAllowInARealCluster(t *testing.T) {
 	assertPartitionHealth(t, "with crls.allow", f.waitForFetches()["a"], api.CRLFresh, "")
 }
 
+// Each step serves a CRL with the given number and makes the node fetch it. A hold suspends the
+// anchor's certificate. An older CRL or an empty file is reported as a failure and leaves it
+// suspended, and a newer CRL without the hold makes it valid.
 func TestFetchedHoldEndsOnlyWithANewerCRL(t *testing.T) {
 	f := newFetchFixture(t)
 	address := f.web.url + "/crl"
@@ -462,16 +468,16 @@ func TestHealthOfFetchedCRLs(t *testing.T) {
 		hours int64
 		want  api.CRLHealth
 	}{
-		{"plain", 0, api.CRLFresh},
-		{"plain", 23, api.CRLFresh},
-		{"plain", 25, api.CRLStale},
-		{"plain", 47, api.CRLStale},
-		{"plain", 49, api.CRLPastGrace},
-		{"expiring", 0, api.CRLFresh},
-		{"expiring", 49, api.CRLUnneeded},
-		{"with-copy", 0, api.CRLFresh},
-		{"unread-delta", 0, api.CRLPartial},
-		{"lost-delta", 0, api.CRLFailing},
+		{id: "plain", hours: 0, want: api.CRLFresh},
+		{id: "plain", hours: 23, want: api.CRLFresh},
+		{id: "plain", hours: 25, want: api.CRLStale},
+		{id: "plain", hours: 47, want: api.CRLStale},
+		{id: "plain", hours: 49, want: api.CRLPastGrace},
+		{id: "expiring", hours: 0, want: api.CRLFresh},
+		{id: "expiring", hours: 49, want: api.CRLUnneeded},
+		{id: "with-copy", hours: 0, want: api.CRLFresh},
+		{id: "unread-delta", hours: 0, want: api.CRLPartial},
+		{id: "lost-delta", hours: 0, want: api.CRLFailing},
 	} {
 		f.clockOffset.Store(test.hours * hour)
 		if got := f.waitForFetches()[test.id].Health; got != test.want {

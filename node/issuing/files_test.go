@@ -25,8 +25,10 @@ func permanentAffirmation(file trust.Digest, identifier string) api.Event {
 	}
 }
 
-// TestStatusOfAFile states and looks up a status by a signed range, across a rotation of the
-// subject key.
+// An authority suspends a file, named by the digest of its signed bytes, and affirms it after the
+// subject key has been rotated. Its lookups find both events under the earlier key, and another
+// authority's find none. Requests without a token or the earlier key, and malformed events, are
+// refused.
 func TestStatusOfAFile(t *testing.T) {
 	w := newIsolatedWorld(t)
 	file := trust.Digest{7}

@@ -32,6 +32,8 @@ func newValidEvents(handle trusttest.Handle, n int) (events []api.Event) {
 	return events
 }
 
+// A credential may have MaxHistory events. One more is refused, unless it is a final status such as
+// a revocation.
 func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
@@ -77,6 +79,8 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 	}
 }
 
+// A valid event with an expiry date is logged. A correction of it is refused without an expiry
+// date, and accepted with one.
 func TestACorrectionOfAnExpiryStatesAnExpiry(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)

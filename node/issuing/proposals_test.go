@@ -51,8 +51,9 @@ func (noConfirmations) ConfirmationTimes(context.Context, issuing.LogPrefix) (ma
 	return nil, nil
 }
 
-// The outcome of an approval is unknown twice: once before and once after the append. Repeating the
-// approval logs the event exactly once.
+// Officer Li proposes a revocation, and officer Wang approves it twice. flakyLog fails the first
+// append before it takes effect, and the second one afterwards. The proposal can no longer be
+// rejected, and a third approval succeeds with the event logged exactly once.
 func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	w := newIsolatedWorld(t)
 	file := filepath.Join(t.TempDir(), "access.yaml")

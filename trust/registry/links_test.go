@@ -30,8 +30,10 @@ func (s fakeStore) Events(
 	return found, nil
 }
 
-// If the affirmation that linked a file to a licence is void, the affirmed file is in doubt unless
-// an affirmation that counts has the same link or replaces it.
+// An affirmation declares a file valid, and may link it to a licence. An event is void if a trust
+// list or a new epoch has retracted it, as after the theft of a status key. A void link leaves an
+// affirmed file in doubt, unless an affirmation in force has the same link or later replaces it.
+// The licence itself is never in doubt.
 func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 	type E = statuslog.Entry
 	const (

@@ -12,7 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Each case starts from a view of one foreign province whose head was issued now.
+// OpenLog refuses a province's status log if the node's copy may be incomplete, and Age then
+// reports the data as unavailable. A log that is merely stale opens. Each case starts from a view
+// of one foreign province whose head (its signed statement of the log's state) was issued now.
 func TestOnlyACompleteLogOpens(t *testing.T) {
 	const ownProvince, foreignProvince = true, false
 

@@ -40,30 +40,34 @@ func TestNewerNationalSequence(t *testing.T) {
 		change    func(map[trust.Province]*registry.Province)
 		want      uint64
 	}{
-		{"nobody", newProvinces(4), nil, 0},
-		{"one of two", newProvinces(2, 1), nil, 0},
-		{"one of four", newProvinces(4, 1), nil, 0},
-		{"two of four", newProvinces(4, 1, 2), nil, 9},
-		{"two of six are a third, not more", newProvinces(6, 1, 2), nil, 0},
-		{"three of six", newProvinces(6, 1, 2, 3), nil, 9},
-		{"the local cluster is not another province", newProvinces(4, 0, 1), nil, 0},
+		{name: "nobody", provinces: newProvinces(4), want: 0},
+		{name: "one of two", provinces: newProvinces(2, 1), want: 0},
+		{name: "one of four", provinces: newProvinces(4, 1), want: 0},
+		{name: "two of four", provinces: newProvinces(4, 1, 2), want: 9},
+		{name: "two of six are a third, not more", provinces: newProvinces(6, 1, 2), want: 0},
+		{name: "three of six", provinces: newProvinces(6, 1, 2, 3), want: 9},
+		{name: "the local cluster is not another province", provinces: newProvinces(4, 0, 1), want: 0},
 		{
-			"two lists with one number",
-			newProvinces(4, 1, 2),
-			func(all map[trust.Province]*registry.Province) { all[code(2)].Head.NationalList.Digest[0]++ },
-			0,
+			name:      "two lists with one number",
+			provinces: newProvinces(4, 1, 2),
+			change:    func(all map[trust.Province]*registry.Province) { all[code(2)].Head.NationalList.Digest[0]++ },
+			want:      0,
 		},
 		{
-			"a suspended province has no voice",
-			newProvinces(4, 1, 2),
-			func(all map[trust.Province]*registry.Province) { all[code(2)].Entry.Status = national.Suspended },
-			0,
+			name:      "a suspended province has no voice",
+			provinces: newProvinces(4, 1, 2),
+			change: func(all map[trust.Province]*registry.Province) {
+				all[code(2)].Entry.Status = national.Suspended
+			},
+			want: 0,
 		},
 		{
-			"nor has one that contradicted itself",
-			newProvinces(4, 1, 2),
-			func(all map[trust.Province]*registry.Province) { all[code(2)].Equivocation = &registry.Evidence{} },
-			0,
+			name:      "nor has one that contradicted itself",
+			provinces: newProvinces(4, 1, 2),
+			change: func(all map[trust.Province]*registry.Province) {
+				all[code(2)].Equivocation = &registry.Evidence{}
+			},
+			want: 0,
 		},
 	} {
 		if r.change != nil {

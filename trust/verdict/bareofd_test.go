@@ -22,7 +22,10 @@ func rangeOfSignature(f ofdtest.Files, index int) trust.Digest {
 }
 
 // An OFD without an identifier gets its status from events about its signed range. Each case logs a
-// status for the original file, and then judges a possibly modified copy.
+// status for the original file, and then judges a possibly modified copy. A range is the part of a
+// file that one signature covers, and an issuer affirms it by logging it as valid. The metadata
+// fields are the identifier (ZZBS), the type (ZZLXDM), the issuer (ZZBFJGDM), the holder (持证主体) and
+// the expiry date (有效期至).
 func TestOFDWithoutAnIdentifier(t *testing.T) {
 	const (
 		affirmed = statuslog.StatusValid

@@ -29,11 +29,11 @@ func answerWithLicences(match query.Match, statuses ...string) query.Answer {
 }
 
 var homeRows = map[string]struct {
-	answer   query.Answer
-	printed  bool
-	name     string // stated in the query
-	want     verdict.Result
-	findings findingList
+	answer     query.Answer
+	printed    bool
+	holderName string // stated in the query
+	want       verdict.Result
+	findings   findingList
 }{
 	"in force": {
 		answerWithLicences("", "active", "active"),
@@ -203,11 +203,14 @@ var homeRows = map[string]struct {
 	},
 }
 
-// TestJudgeHomeAnswer checks the verdict for each kind of answer that a code's home province can give.
+// A scanned code was sent to its home province, and each of homeRows is a possible answer. Active
+// licences make the verdict valid. It is invalid if the code has expired or all licences are
+// revoked or expired. Mixed statuses, a different holder, a failed lookup or an active record for a
+// printed code make it indeterminate. The verdict always names the home province as its basis.
 func TestJudgeHomeAnswer(t *testing.T) {
 	for name, r := range homeRows {
 		t.Run(name, func(t *testing.T) {
-			q := query.Query{Home: "440000", Holder: query.Holder{Name: r.name}}
+			q := query.Query{Home: "440000", Holder: query.Holder{Name: r.holderName}}
 			v := verdict.JudgeHomeAnswer(
 				nil,
 				verdict.Input{Now: 1},

@@ -25,8 +25,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestConformanceLapses judges files that were modelled on real ones, with their parties listed and
-// with nobody listed.
+// Each file imitates a real one whose seal maker or timestamp authority has an expired certificate
+// or an unusual key usage. With no anchors, the only finding is issuer-not-enrolled. Once the
+// signer, the makers and the timestamp authority are listed, the file is valid with the expected
+// note.
 func TestConformanceLapses(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "..", "cases", "files")
 	if _, err := os.Stat(dir); err != nil {
@@ -124,7 +126,9 @@ func TestConformanceUnlisted(t *testing.T) {
 	}
 }
 
-// TestConformanceAlone compares the verdicts with and without lists on other makers' files.
+// Each of other makers' OFD and PDF files is judged without any list, and with lists that lack its
+// issuer. Both verdicts must report the same signer, digest, defects and findings, apart from
+// findings about lists and dates.
 func TestConformanceAlone(t *testing.T) {
 	for _, pattern := range []string{"ofd/*.ofd", "../cases/real/*.[op][fd][df]", "../cases/files/*/*.[op][fd][df]"} {
 		files := must(filepath.Glob(filepath.Join(conformance.Dir(t), pattern)))
@@ -337,7 +341,9 @@ func TestConformanceMakersHabits(t *testing.T) {
 	}
 }
 
-// The answers are those of the README beside the files.
+// Sample PDFs are judged with their signers and seal maker listed, but with an empty status log, so
+// an intact file gets file-status-not-stated. The expected results are those of the README beside
+// the files.
 func TestConformanceSealedPDF(t *testing.T) {
 	cases := filepath.Join(conformance.Dir(t), "..", "cases", "files")
 	w := newWorld(t)

@@ -82,68 +82,71 @@ func (c *copyWorld) forSubtest(t *testing.T) *copyWorld {
 // TestCopyIsJudgedAndChecked checks both the verdict on an annotated copy and whether the province
 // that requested the copy accepts it.
 func TestCopyIsJudgedAndChecked(t *testing.T) {
+	const logPosition = 1
 	for name, row := range map[string]struct {
-		change func(*copyWorld)
-		result verdict.Result
-		code   verdict.Finding
-		err    error
+		change       func(*copyWorld)
+		wantResult   verdict.Result
+		wantFinding  verdict.Finding
+		wantCheckErr error
 	}{
-		"as made": {func(*copyWorld) {}, verdict.Valid, verdict.AnnotatedCopy, nil},
+		"as made": {change: func(*copyWorld) {}, wantResult: verdict.Valid, wantFinding: verdict.AnnotatedCopy},
 		"in base64": {
-			func(c *copyWorld) { c.copy = base64.StdEncoding.AppendEncode(nil, c.copy) },
-			verdict.Valid,
-			verdict.AnnotatedCopy,
-			copies.ErrFormat,
+			change:       func(c *copyWorld) { c.copy = base64.StdEncoding.AppendEncode(nil, c.copy) },
+			wantResult:   verdict.Valid,
+			wantFinding:  verdict.AnnotatedCopy,
+			wantCheckErr: copies.ErrFormat,
 		},
 		"revoked": {
-			func(c *copyWorld) { withStatusUnderKey(newSubjectKey(1), police, 1, statuslog.StatusRevoked)(c.world) },
-			verdict.Invalid,
-			verdict.CredentialRevoked,
-			copies.ErrInvalid,
+			change: func(c *copyWorld) {
+				withStatusUnderKey(newSubjectKey(1), police, logPosition, statuslog.StatusRevoked)(c.world)
+			},
+			wantResult:   verdict.Invalid,
+			wantFinding:  verdict.CredentialRevoked,
+			wantCheckErr: copies.ErrInvalid,
 		},
 		"ended": {
-			func(c *copyWorld) { c.input.Now = c.query.Until + 1 },
-			verdict.Invalid,
-			verdict.CopyEnded,
-			copies.ErrExpiry,
+			change:       func(c *copyWorld) { c.input.Now = c.query.Until + 1 },
+			wantResult:   verdict.Invalid,
+			wantFinding:  verdict.CopyEnded,
+			wantCheckErr: copies.ErrExpiry,
 		},
 		"status unknown": {
-			func(c *copyWorld) { c.input.SubjectKeys = nil },
-			verdict.Indeterminate,
-			verdict.SubjectKeyMissing,
-			nil,
+			change:      func(c *copyWorld) { c.input.SubjectKeys = nil },
+			wantResult:  verdict.Indeterminate,
+			wantFinding: verdict.SubjectKeyMissing,
 		},
 		"clock in doubt": {
-			func(c *copyWorld) { c.input.ClockInDoubt = true },
-			verdict.Indeterminate,
-			verdict.ClockInDoubt,
-			copies.ErrUnverifiable,
+			change:       func(c *copyWorld) { c.input.ClockInDoubt = true },
+			wantResult:   verdict.Indeterminate,
+			wantFinding:  verdict.ClockInDoubt,
+			wantCheckErr: copies.ErrUnverifiable,
 		},
 		"sealer without a grant": {
-			func(c *copyWorld) { c.policeAnchor().Formats = []string{"HT1"} },
-			verdict.Indeterminate,
-			verdict.FormatNotGranted,
-			copies.ErrUnverifiable,
+			change:       func(c *copyWorld) { c.policeAnchor().Formats = []string{"HT1"} },
+			wantResult:   verdict.Indeterminate,
+			wantFinding:  verdict.FormatNotGranted,
+			wantCheckErr: copies.ErrUnverifiable,
 		},
 	} {
 		for _, format := range []string{copies.OFD, copies.PDF} {
 			t.Run(name+"/"+format, func(t *testing.T) {
 				c := newCopyWorld(t, format)
 				row.change(c)
-				if v := c.judgeFile(c.copy); v.Result != row.result || !v.HasFinding(row.code) {
-					t.Errorf("verdict = %s %v, want %s %s", v.Result, v.Reasons, row.result, row.code)
+				if v := c.judgeFile(c.copy); v.Result != row.wantResult || !v.HasFinding(row.wantFinding) {
+					t.Errorf("verdict = %s %v, want %s %s", v.Result, v.Reasons, row.wantResult, row.wantFinding)
 				}
 
-				if err := c.checkCopy(); !errors.Is(err, row.err) {
-					t.Errorf("Check = %v, want %v", err, row.err)
+				if err := c.checkCopy(); !errors.Is(err, row.wantCheckErr) {
+					t.Errorf("Check = %v, want %v", err, row.wantCheckErr)
 				}
 			})
 		}
 	}
 }
 
-// Each case starts from a query and a matching OFD copy, and changes one of them. JZJZZSY is the
-// metadata field for the copy's cause, and JZJYXQJZSJ that for its expiry.
+// A province that requested an annotated copy checks that the file it receives fits its query. Each
+// case starts from a query and a matching OFD copy (c.copy) of a licence (c.file), and changes one
+// of them. JZJZZSY is the metadata field for the copy's cause, and JZJYXQJZSJ that for its expiry.
 func TestCopyMustAnswerTheQuery(t *testing.T) {
 	withThirdPartyCopy := func(copyFields ...string) func(*copyWorld) { // made by other software
 		return func(c *copyWorld) {

@@ -131,11 +131,12 @@ func crlReasonRows() []verdictCase {
 	}
 }
 
-// The issuer signs a PDF with its usual key (P), and then with a second key (C) whose required CRL
-// has not arrived. Only the first revision is disclosed.
+// The issuer signs a PDF with its usual key, and then with a second key whose required CRL has not
+// arrived. Only the first revision is disclosed.
 func TestSignatureWithoutItsCRLDisclosesNothing(t *testing.T) {
+	const usualKeyThenSecondKey = "PC"
 	w := newWorld(t)
-	inOrder(signPDFInOrder("PC"), requireCRL(newSignerAnchorID))(w)
+	inOrder(signPDFInOrder(usualKeyThenSecondKey), requireCRL(newSignerAnchorID))(w)
 
 	shown := disclosure.Show(w.judgeAndDisclose(w.file), firstPage, noFollowingPages).Pages[0].PDF
 	if want := w.cred.File.SealedSize; len(shown) != want {

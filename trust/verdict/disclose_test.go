@@ -371,6 +371,8 @@ func TestCounterFields(t *testing.T) {
 	}
 }
 
+// With CauseOnly, the verdict on an annotated copy discloses the purpose for which the copy was
+// made (its cause), and no other content.
 func TestDisclosureOfTheCauseAlone(t *testing.T) {
 	w := newWorld(t)
 	w.useSealedOFD(defaultOFD)

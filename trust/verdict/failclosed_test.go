@@ -61,8 +61,10 @@ func (l interceptedLog) Events(
 	return l.fakeLog.Events(p, authority, k, s)
 }
 
-// "Platforms" in docs/formats/signed-values.md: all authorities are tried if the log cannot tell
-// which of them have events. Here six authorities share the police's certificate.
+// Six authorities share one sealing certificate, and the log fails every lookup that names no
+// authority. Judge must then ask for each authority in turn, and so still finds a theft or a
+// revocation that a second authority has reported. See "Platforms" in
+// docs/formats/signed-values.md.
 func TestPlatformWithoutALookupAcrossAuthorities(t *testing.T) {
 	w := newPlatformWorld(t, 6)
 	view := w.view()
@@ -132,6 +134,8 @@ func TestPlatformWithoutALookupAcrossAuthorities(t *testing.T) {
 	}
 }
 
+// If the stored trust list becomes unreadable in the middle of a verification, an otherwise valid
+// credential is indeterminate.
 func TestListThatIsFoundCorruptDuringTheSteps(t *testing.T) {
 	w := newWorld(t)
 	view := w.view()

@@ -297,12 +297,15 @@ var fileStatusRows = func() []verdictCase {
 	}
 }()
 
-// A file's status is in doubt if the affirmation that linked it to a licence has become void.
+// The police affirm a file as valid, and then affirm it again with a link to a licence. If the
+// second event is void (retracted, as after the theft of a status key), the file's status is in
+// doubt.
 func TestVoidLinkLeavesFileStatusInDoubt(t *testing.T) {
+	const logPosition = 8
 	w := newWorld(t)
 	withTwiceSignedFile(withAffirmation(police, lastRange))(w)
 	subject := fileKey.FileSubject(lastRange)
-	w.logEvent(shanghai, police, 8, statuslog.Event{
+	w.logEvent(shanghai, police, logPosition, statuslog.Event{
 		Kind:      statuslog.KindAffirmation,
 		Subject:   subject,
 		Status:    statuslog.StatusValid,

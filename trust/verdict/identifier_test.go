@@ -181,7 +181,9 @@ var identifierRows = []verdictCase{
 	}, verdict.Indeterminate, findingList{verdict.StatusUnavailable}},
 }
 
-// A code that states an identifier shares the status of that licence, or is not valid.
+// A code that states an identifier shares the status of that licence, or is not valid. The handle
+// in the QR code must be derived from the identifier (zzbs) under one of the province's two subject
+// keys. localKeys are the keys that the verifier has.
 func TestCodeThatStatesAnIdentifier(t *testing.T) {
 	id := must(identifier.NewLicence(residence, police, "20260001", 1)).Text()
 	for name, test := range map[string]struct {

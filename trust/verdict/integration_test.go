@@ -21,7 +21,10 @@ func passesOrIsGenuine(v *verdict.Verdict) bool {
 	return v.Result == verdict.Valid || v.HasFinding(verdict.FileStatusNotStated)
 }
 
-// TestNeverValidPDF changes every byte of an affirmed file and of a revoked one.
+// TestNeverValidPDF flips a bit in every byte of a signed PDF, under a log that affirms the file
+// and one that revokes it. After a change to a signed byte, the file is neither valid nor reported
+// as genuine. No change or truncation makes the revoked file pass, and a change to an unsigned byte
+// does not hide the revocation while the issuer is still recognized.
 func TestNeverValidPDF(t *testing.T) {
 	for name, signings := range map[string]func(*world) []pdftest.SignatureSpec{
 		"a seal": func(w *world) []pdftest.SignatureSpec { return []pdftest.SignatureSpec{policeSealSignature(w)} },

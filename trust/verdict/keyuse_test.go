@@ -86,8 +86,10 @@ var allParties = map[string]party{
 	}, func() *sm2sig.PrivateKey { return keys().policeKey }, ""},
 }
 
-// Withdrawals, compromises and revocations have the same effect on every key that takes part in a
-// sealed document.
+// Each case withdraws, compromises or revokes the key of one party to a sealed OFD: the issuer, the
+// seal's maker, a co-signer, the timestamp authority, or the signer of a copy's original. The
+// result is the same for every party, except that a bad timestamp is only ignored. setUp builds the
+// file and returns that party's anchor.
 func TestOneRuleForEveryKey(t *testing.T) {
 	revoke := func(w *world, by string, der []byte) { w.logEvent(shanghai, by, 0, earlyRevocationEvent(der)) }
 	for name, row := range map[string]struct {

@@ -59,8 +59,10 @@ type defect struct {
 
 const matrixFile = "testdata/matrix.txt"
 
-// TestMatrix judges every defect in every format and timing, and compares the results with
-// testdata/matrix.txt. -update rewrites it.
+// TestMatrix issues a QR code (HT1) and an OFD with each defect, such as an altered byte or an
+// unlisted issuer, and judges them. A defect that starts at a certain time is tried with
+// credentials issued before, at and after that time. Each result and its findings form a cell of a
+// Markdown table, which must equal testdata/matrix.txt. -update rewrites that file.
 func TestMatrix(t *testing.T) {
 	page, err := os.ReadFile(matrixFile)
 	if err != nil && !*update {

@@ -332,7 +332,8 @@ func (s *verifier) judgeFile(file []byte) *verdict.Verdict {
 	return verdict.Judge(s.view, s.log, c, s.input)
 }
 
-// Truncating a changed PDF to SealedBytes recovers the valid file that its issuer sealed.
+// The police seal and affirm a PDF, and another authority appends a signed revision that replaces
+// its page. Truncating the result to SealedBytes recovers the valid file that the police sealed.
 func TestSealedVersionOfAChangedPDF(t *testing.T) {
 	w := newWorld(t)
 	withPDF(statuslog.StatusValid, appendSignature(harbourSignature, replacedPage()))(w)

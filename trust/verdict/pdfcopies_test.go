@@ -99,7 +99,9 @@ func TestPDFCopyThatWasChanged(t *testing.T) {
 }
 
 // An authority may seal PDFs that others have written. Such a PDF must not pass as a copy of a
-// licence just because it contains a copy's fields.
+// licence just because it contains a copy's fields. It is a valid copy only if the signature's
+// dictionary has the complete fields once, the seal's signed property is CopyMarker, and the signer
+// is granted OFD.
 func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 	c := newCopyWorld(t, copies.PDF)
 	entry := copyFieldsOf(c.copy)
@@ -248,7 +250,10 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 	}
 }
 
-// Otherwise any issuer could sign a code with another's identifier, which no revocation would reach.
+// The QR code on a printed copy cannot be encoded if the licence's identifier names a different
+// authority or type than the code does. If the code names no authority, its signer must be listed
+// for the identifier's. Otherwise any issuer could sign a code with another's identifier, which no
+// revocation would reach.
 func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 	c := newCopyWorld(t, copies.PDF)
 	for name, id := range map[string]identifier.Licence{

@@ -77,7 +77,9 @@ document.getTrailer().Root.Lang = "(zh-CN)";
 document.save(scriptArgs[1], "incremental");`
 
 // TestPDFTools judges files that PDFBox and BouncyCastle signed, and files that PDFBox, qpdf and
-// MuPDF saved afterwards.
+// MuPDF saved afterwards. The signed files are valid, and become invalid if a page is altered. A
+// file that a tool has rewritten, updated or encrypted is neither valid nor invalid, and its
+// finding says what happened. dir.newWorld trusts the signer of the named file and affirms it.
 func TestPDFTools(t *testing.T) {
 	var jars []string
 	for name := range strings.FieldsSeq("itext5 pdfbox2 fontbox2 commons-logging bcprov bcpkix bcutil") {

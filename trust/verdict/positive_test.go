@@ -24,8 +24,10 @@ func withPositiveCoverage(since trust.Time) worldChange {
 
 func logAsListed(w *world) { w.logStatus(statuslog.StatusValid, statuslog.MinEffectiveTime) }
 
-// Under positive coverage, a record that is active in the licence store is reported as active only
-// if the status log lists it.
+// Positive coverage means that an authority lists every licence in force with a valid event in the
+// status log. A record that is active in the licence store is then reported as active only if it
+// has such an event that has not expired. Each case has the issuer in the record's identifier, a
+// change to the log or the list, the store's status and the expected status.
 func TestRecordUnderPositiveCoverage(t *testing.T) {
 	const active, revoked, unknown = query.StatusActive, query.StatusRevoked, query.StatusUnknown
 	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009"))) // the trust list does not have it

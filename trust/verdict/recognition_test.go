@@ -116,8 +116,8 @@ func setShanghaiStatus(w *world, status national.Status) {
 var scanRows = map[string]struct {
 	input          string
 	change         func(*world)
-	code           verdict.Finding
-	sentTo         trust.Province
+	wantFinding    verdict.Finding
+	wantSentTo     trust.Province
 	candidateCount int // candidates
 }{
 	"an app's code":  {appCode, nil, verdict.CodeNeedsHome, shanghai, 1},
@@ -279,8 +279,11 @@ var scanRows = map[string]struct {
 	"without national list": {appCode, func(w *world) { w.noNationalList = true }, verdict.NotACredential, "", 0},
 }
 
-// TestScannedCodeRecognition checks the finding for each scanned input and the province that it would be sent
-// to. The verdict must not reveal the code.
+// Each of scanRows is a text or photo that is not a signed credential. Shanghai lists the pattern
+// of its app's code, and Zhejiang a pattern for almost any short text. A code is sent to a province
+// only if its owner is unambiguous; bare numbers need the clerk's choice, and lookalike addresses
+// go nowhere. The verdict is indeterminate if the code has a possible owner, and otherwise
+// not-read. No output may reveal the code.
 func TestScannedCodeRecognition(t *testing.T) {
 	for name, r := range scanRows {
 		t.Run(name, func(t *testing.T) {
@@ -290,12 +293,12 @@ func TestScannedCodeRecognition(t *testing.T) {
 			}
 
 			v, sent := w.scan(r.input)
-			if !slices.Equal(findingsOf(v), findingList{r.code}) {
-				t.Errorf("findings = %v, want only %s", findingsOf(v), r.code)
+			if !slices.Equal(findingsOf(v), findingList{r.wantFinding}) {
+				t.Errorf("findings = %v, want only %s", findingsOf(v), r.wantFinding)
 			}
 
-			if sent.Home.Province != r.sentTo {
-				t.Errorf("Home.Province = %q, want %q", sent.Home.Province, r.sentTo)
+			if sent.Home.Province != r.wantSentTo {
+				t.Errorf("Home.Province = %q, want %q", sent.Home.Province, r.wantSentTo)
 			}
 
 			if len(v.Candidates) != r.candidateCount {
@@ -307,20 +310,20 @@ func TestScannedCodeRecognition(t *testing.T) {
 				t.Errorf("result %s, want %s", v.Result, want)
 			}
 
-			if r.sentTo != "" {
+			if r.wantSentTo != "" {
 				if !sent.Home.Pattern.Matches(sent.Code.Text()) {
 					t.Errorf("the pattern %+v does not match the code that is sent", sent.Home.Pattern)
 				}
 
-				if (sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted) {
-					t.Errorf("the pattern's kind is %s, which does not fit %s", sent.Home.Pattern.Kind, r.code)
+				if (sent.Home.Pattern.Kind == pattern.Printed) != (r.wantFinding == verdict.CodePrinted) {
+					t.Errorf("the pattern's kind is %s, which does not fit %s", sent.Home.Pattern.Kind, r.wantFinding)
 				}
 			}
 
 			output := fmt.Sprintf("%s %s %v %+v %#v",
 				must(json.Marshal(v)), must(json.Marshal([]any{receipt.New(zhejiang, "1", v), sent})), sent, sent.Home,
 				sent)
-			if r.sentTo == "" {
+			if r.wantSentTo == "" {
 				output = string(must(json.Marshal(v)))
 			}
 
@@ -336,6 +339,8 @@ func TestScannedCodeRecognition(t *testing.T) {
 	}
 }
 
+// Only unreadable input is matched against the patterns of provinces' app codes, so each form of a
+// signed QR code must be readable.
 func TestCredentialsWinOverPatterns(t *testing.T) {
 	text := must(qrcode.Encode(defaultClaims(), keys().policeKey, nil))
 	for name, input := range map[string]string{

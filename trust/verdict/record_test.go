@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// If the list is missing the issuer in an identifier, the events of all authorities are read together.
-// Only the type's one issuer may lift a suspension among them.
+// A licence's identifier names an authority that is not in the trust list, and the police, the only
+// issuer of its type, suspend it. A later valid event makes it active if it is from the police, and
+// unknown if it is from anybody else.
 func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))
 	id := must(identifier.NewLicence(residence, unlisted, "20260001", 1)).Text()

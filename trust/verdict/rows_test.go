@@ -58,8 +58,10 @@ var verdictTables = map[string][]verdictCase{
 	"demands":            requirementRows,
 }
 
-// TestJudge applies each case of verdictTables to a world with a valid credential, and checks the
-// verdict.
+// Each case of verdictTables starts from a valid QR code of the Shanghai police, and changes the
+// credential, the lists, the log or the request, for example by revoking the credential. The
+// verdict must have exactly the expected result and findings, and its result must follow from its
+// steps. A verdict without trust lists must never be valid, nor invalid if this one is valid.
 func TestJudge(t *testing.T) {
 	for name, rows := range verdictTables {
 		for _, r := range rows {
@@ -154,7 +156,8 @@ func assertVerdictInvariants(t *testing.T, v *verdict.Verdict) {
 	}
 }
 
-// TestEveryFindingHasARow checks that some row produces each finding.
+// Every finding that the package defines must be expected by a case in one of the test tables, so
+// that none goes untested.
 func TestEveryFindingHasARow(t *testing.T) {
 	seen := map[verdict.Finding]bool{}
 	for _, rows := range verdictTables {
@@ -172,7 +175,7 @@ func TestEveryFindingHasARow(t *testing.T) {
 	}
 
 	for _, r := range scanRows {
-		seen[r.code] = true
+		seen[r.wantFinding] = true
 	}
 
 	for _, r := range standaloneCases(t) {
@@ -217,33 +220,53 @@ func TestValidCredentialPassesEveryStep(t *testing.T) {
 // structure, signature, chain, standing, grant, format, dates, status and freshness.
 func TestStepOutcomes(t *testing.T) {
 	const (
-		p = verdict.Passed
-		f = verdict.Failed
-		u = verdict.Unknown
-		s = verdict.Skipped
+		pass    = verdict.Passed
+		fail    = verdict.Failed
+		unknown = verdict.Unknown
+		skip    = verdict.Skipped
 	)
 	for _, r := range []struct {
 		name   string
 		change func(w *world)
 		want   []verdict.Outcome
 	}{
-		{"forged", func(w *world) { w.cred.Signature[0] ^= 1 }, []verdict.Outcome{p, f, s, s, s, s, s, s, p}},
-		{"unknown issuer", func(w *world) { w.cred.Anchor = "nobody" }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
 		{
-			"carried certificate not listed",
-			func(w *world) { w.useCodeWithChain(keys().unlisted) },
-			[]verdict.Outcome{p, u, s, s, s, s, s, s, p},
+			name:   "forged",
+			change: func(w *world) { w.cred.Signature[0] ^= 1 },
+			want:   []verdict.Outcome{pass, fail, skip, skip, skip, skip, skip, skip, pass},
 		},
-		{"presentation", func(w *world) {
-			w.cred.IsPresentation = true
-			w.cred.IssuedAt = now
-			w.cred.ExpiresAt = now + 60
-		}, []verdict.Outcome{p, p, p, p, p, p, p, p, p}},
-		{"no national list", func(w *world) { w.noNationalList = true }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
-		{"issuers disagree", func(w *world) {
-			withdraw(listPoliceCertAgain(w, "twice", police), issuedAt)
-			w.cred.Anchor = ""
-		}, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
+		{
+			name:   "unknown issuer",
+			change: func(w *world) { w.cred.Anchor = "nobody" },
+			want:   []verdict.Outcome{pass, unknown, skip, skip, skip, skip, skip, skip, pass},
+		},
+		{
+			name:   "carried certificate not listed",
+			change: func(w *world) { w.useCodeWithChain(keys().unlisted) },
+			want:   []verdict.Outcome{pass, unknown, skip, skip, skip, skip, skip, skip, pass},
+		},
+		{
+			name: "presentation",
+			change: func(w *world) {
+				w.cred.IsPresentation = true
+				w.cred.IssuedAt = now
+				w.cred.ExpiresAt = now + 60
+			},
+			want: []verdict.Outcome{pass, pass, pass, pass, pass, pass, pass, pass, pass},
+		},
+		{
+			name:   "no national list",
+			change: func(w *world) { w.noNationalList = true },
+			want:   []verdict.Outcome{pass, unknown, skip, skip, skip, skip, skip, skip, skip},
+		},
+		{
+			name: "issuers disagree",
+			change: func(w *world) {
+				withdraw(listPoliceCertAgain(w, "twice", police), issuedAt)
+				w.cred.Anchor = ""
+			},
+			want: []verdict.Outcome{pass, unknown, skip, skip, skip, skip, skip, skip, skip},
+		},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)

@@ -187,7 +187,9 @@ func withTimestampedOFD(at trust.Time, change func(*ofdtest.Stamp)) func(*world)
 
 const pageFile = "Doc_0/Pages/Page_0/Content.xml"
 
-// Nobody without the key can change which of the signed contents a viewer displays.
+// An OFD's entry file, OFD.xml, names the root document that a viewer displays. If the entry file
+// is unsigned and there is a second root, or it names something else, the file is not valid.
+// Neither is a file with two sets of metadata or a page that was moved after signing.
 func TestUnsignedPartsChooseNothing(t *testing.T) {
 	const (
 		document     = "Doc_0/Document.xml"

@@ -72,7 +72,8 @@ var expiredAffirmation = statuslog.Event{
 
 // When two authorities list one key, only the issuer's anchor affects the verdict. In an order of
 // signatures, S is the shared key and I is the issuer's own key. Only the last range is affirmed,
-// so the log does not show which authority made the earlier signatures.
+// so the log does not show which authority made the earlier signatures. A range is the part of a
+// file that one signature covers, and an issuer affirms it by logging it as valid.
 func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 	for name, row := range map[string]struct {
 		change   func(*list.Anchor)
@@ -113,7 +114,8 @@ func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 
 // The issuer has affirmed its file. The other authority cannot make a valid file by signing it
 // again and affirming the new range, or both ranges. In an order of signatures, S is the shared
-// key, I is the issuer's key and O is the other authority's key.
+// key, I is the issuer's key and O is the other authority's key. A range is the part of a file that
+// one signature covers, and an issuer affirms it by logging it as valid.
 func TestSharedKeyTakesNoFileOver(t *testing.T) {
 	for _, order := range []string{"SS", "SO", "IS", "SSS", "SSO", "SIS", "SIO", "ISS"} {
 		for _, end := range []trust.Time{0, expiredAffirmation.Expires} {
@@ -160,8 +162,11 @@ func TestSharedKeyRenews(t *testing.T) {
 	}
 }
 
-// Another province lists the first key too, and only it knows that the key was withdrawn. Nothing
-// that the second signature fixes hides that.
+// An OFD has two signatures by the Shanghai police, of which the second is affirmed as valid.
+// Zhejiang lists the first key too. The file is valid, unless Zhejiang has withdrawn that key. Each
+// case names a flaw of the first signature that the second one repairs: it covers the list of
+// signatures, which has since changed; it omits the page; or its affirmation has expired. No repair
+// hides the withdrawal.
 func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 	exceptSignatureList := func(name string) bool { return name != ofdbuild.SignatureListFile }
 	for name, row := range map[string]struct {
@@ -215,9 +220,10 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 	}
 }
 
-// Two provinces list the issuer's first key and that of a co-signer. The provinces that list the
-// key of the issuer's last signature judge the co-signer. Of the findings under an earlier
-// signature a withdrawal remains, but not a doubt.
+// A co-signer whom both Shanghai and Zhejiang list signs an OFD. The issuer then signs with a key
+// that both provinces list, with a key that only Shanghai lists, or with both keys in turn.
+// Suspending the co-signer makes the file indeterminate only if that province lists the issuer's
+// last key. A withdrawal does so even if the province lists only the earlier key.
 func TestWhoJudgesACosigner(t *testing.T) {
 	const (
 		shared = "the shared key"
@@ -229,34 +235,46 @@ func TestWhoJudgesACosigner(t *testing.T) {
 		indeterminate = verdict.Indeterminate
 	)
 	for _, c := range []struct {
-		name              string
-		change            func(*world)
-		shared, own, both verdict.Result
+		name           string
+		change         func(*world)
+		wantWithShared verdict.Result
+		wantWithOwn    verdict.Result
+		wantWithBoth   verdict.Result
 	}{
-		{"nobody objects", func(*world) {}, valid, valid, valid},
 		{
-			"Shanghai suspends",
-			func(w *world) { suspend(w.anchor(shanghai, "the-cosigner"), issuedAt-day) },
-			indeterminate,
-			indeterminate,
-			indeterminate,
+			name:           "nobody objects",
+			change:         func(*world) {},
+			wantWithShared: valid,
+			wantWithOwn:    valid,
+			wantWithBoth:   valid,
 		},
 		{
-			"Zhejiang suspends",
-			func(w *world) { suspend(w.anchor(zhejiang, "the-cosigner"), issuedAt-day) },
-			indeterminate,
-			valid,
-			valid,
+			name:           "Shanghai suspends",
+			change:         func(w *world) { suspend(w.anchor(shanghai, "the-cosigner"), issuedAt-day) },
+			wantWithShared: indeterminate,
+			wantWithOwn:    indeterminate,
+			wantWithBoth:   indeterminate,
 		},
 		{
-			"Zhejiang withdraws",
-			func(w *world) { withdraw(w.anchor(zhejiang, "the-cosigner"), issuedAt-day) },
-			indeterminate,
-			valid,
-			indeterminate,
+			name:           "Zhejiang suspends",
+			change:         func(w *world) { suspend(w.anchor(zhejiang, "the-cosigner"), issuedAt-day) },
+			wantWithShared: indeterminate,
+			wantWithOwn:    valid,
+			wantWithBoth:   valid,
+		},
+		{
+			name:           "Zhejiang withdraws",
+			change:         func(w *world) { withdraw(w.anchor(zhejiang, "the-cosigner"), issuedAt-day) },
+			wantWithShared: indeterminate,
+			wantWithOwn:    valid,
+			wantWithBoth:   indeterminate,
 		},
 	} {
-		for signedWith, want := range map[string]verdict.Result{shared: c.shared, own: c.own, both: c.both} {
+		for signedWith, want := range map[string]verdict.Result{
+			shared: c.wantWithShared,
+			own:    c.wantWithOwn,
+			both:   c.wantWithBoth,
+		} {
 			t.Run(c.name+"/"+signedWith, func(t *testing.T) {
 				w := newWorld(t)
 				w.allowPDFs()
@@ -342,20 +360,21 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 }
 
 // The police have affirmed the first range. The library shares their key, signs again, and affirms
-// the second range. That must not remove the expiry date that the police have stated.
+// the second range. That must not remove the expiry date that the police have stated. A range is
+// the part of a file that one signature covers, and an issuer affirms it by logging it as valid.
 func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 	for name, row := range map[string]struct {
-		end          trust.Time // of the police's affirmation
+		expiresAt    trust.Time // of the police's affirmation
 		ownKey, both bool       // the library signs with a key of its own; it affirms the first range too
 		want         verdict.Result
 	}{
 		"in force":                    {ownKey: true, want: verdict.Valid},
-		"expired":                     {end: now - day, ownKey: true, want: verdict.Invalid},
-		"expired, and the shared key": {end: now - day, want: verdict.Invalid},
+		"expired":                     {expiresAt: now - day, ownKey: true, want: verdict.Invalid},
+		"expired, and the shared key": {expiresAt: now - day, want: verdict.Invalid},
 		"expired, and both ranges": {
-			end: now - day, ownKey: true, both: true, want: verdict.Indeterminate,
+			expiresAt: now - day, ownKey: true, both: true, want: verdict.Indeterminate,
 		},
-		"both ranges, and the shared key": {end: now - day, both: true, want: verdict.Indeterminate},
+		"both ranges, and the shared key": {expiresAt: now - day, both: true, want: verdict.Indeterminate},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -376,7 +395,7 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 			withFileEvent(police, ranges[0].Digest, statuslog.Event{
 				Kind:    statuslog.KindAffirmation,
 				Status:  statuslog.StatusValid,
-				Expires: row.end,
+				Expires: row.expiresAt,
 			})(w)
 			withAffirmation(library, ranges[1].Digest)(w)
 			if row.both {

@@ -52,7 +52,9 @@ func (w *world) makeAnchorRefused(a *list.Anchor) {
 }
 
 // TestSignersOfPDFs checks PDFs from single signers, whose own certificates are national roots, and
-// from signers whose anchors are refused.
+// from signers whose anchors are refused. Each case changes the lists, and judges a PDF that its
+// signer has sealed but not affirmed, so the best outcome is file-status-not-stated. A code here is
+// the authority's code in the certificate.
 func TestSignersOfPDFs(t *testing.T) {
 	const (
 		indeterminate = verdict.Indeterminate
@@ -81,89 +83,139 @@ func TestSignersOfPDFs(t *testing.T) {
 		findings findingList
 	}{
 		"a single signer": {
-			withCode,
-			func(w *world, by signer) { w.listSingleSigner(by, centralAuthority) },
-			indeterminate,
-			findingList{verdict.FileStatusNotStated},
+			by:       withCode,
+			change:   func(w *world, by signer) { w.listSingleSigner(by, centralAuthority) },
+			want:     indeterminate,
+			findings: findingList{verdict.FileStatusNotStated},
 		},
 		"its next certificate": {
-			renewed,
-			func(w *world, _ signer) { w.listSingleSigner(withCode, centralAuthority) },
-			indeterminate,
-			inDoubt,
+			by:       renewed,
+			change:   func(w *world, _ signer) { w.listSingleSigner(withCode, centralAuthority) },
+			want:     indeterminate,
+			findings: inDoubt,
 		},
-		"a single signer that is not listed yet": {withCode, func(w *world, by signer) {
-			w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
-		}, indeterminate, notEnrolled},
-		"the same, of a listed authority": {local, func(w *world, by signer) {
-			w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
-		}, indeterminate, notEnrolled},
+		"a single signer that is not listed yet": {
+			by: withCode,
+			change: func(w *world, by signer) {
+				w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
+			},
+			want:     indeterminate,
+			findings: notEnrolled,
+		},
+		"the same, of a listed authority": {
+			by: local,
+			change: func(w *world, by signer) {
+				w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
+			},
+			want:     indeterminate,
+			findings: notEnrolled,
+		},
 
-		"stolen, and granted by another province": {local, func(w *world, by signer) {
-			w.listSingleSigner(by, police)
-			markKeyStolen(w.policeAnchor())
-			w.listPDFSignerInZhejiang(by)
-		}, invalid, findingList{verdict.KeyCompromised}},
+		"stolen, and granted by another province": {
+			by: local,
+			change: func(w *world, by signer) {
+				w.listSingleSigner(by, police)
+				markKeyStolen(w.policeAnchor())
+				w.listPDFSignerInZhejiang(by)
+			},
+			want:     invalid,
+			findings: findingList{verdict.KeyCompromised},
+		},
 		"a ministry's under a company's code, withdrawn": {
-			newSignerUnderPrivateCA("局 " + string(must(identifier.MakeUSCC("91", "110108", "00000006")))),
-			func(w *world, by signer) {
+			by: newSignerUnderPrivateCA("局 " + string(must(identifier.MakeUSCC("91", "110108", "00000006")))),
+			change: func(w *world, by signer) {
 				w.listSingleSigner(by, centralAuthority)
 				withdraw(w.policeAnchor(), issuedAt-day)
 			},
-			invalid,
-			findingList{verdict.AnchorWithdrawn},
+			want:     invalid,
+			findings: findingList{verdict.AnchorWithdrawn},
 		},
-		"a ministry's, withdrawn by another province": {withoutCode, func(w *world, by signer) {
-			w.listSingleSigner(by, centralAuthority)
-			withdraw(w.listPDFSignerInZhejiang(by), issuedAt-day)
-		}, indeterminate, findingList{verdict.IssuersDisagree}},
-		"a ministry's with its code, granted by another province too": {withCode, func(w *world, by signer) {
-			w.listSingleSigner(by, centralAuthority)
-			markKeyStolen(w.policeAnchor())
-			w.listPDFSignerInZhejiang(by)
-		}, invalid, findingList{verdict.KeyCompromised}},
+		"a ministry's, withdrawn by another province": {
+			by: withoutCode,
+			change: func(w *world, by signer) {
+				w.listSingleSigner(by, centralAuthority)
+				withdraw(w.listPDFSignerInZhejiang(by), issuedAt-day)
+			},
+			want:     indeterminate,
+			findings: findingList{verdict.IssuersDisagree},
+		},
+		"a ministry's with its code, granted by another province too": {
+			by: withCode,
+			change: func(w *world, by signer) {
+				w.listSingleSigner(by, centralAuthority)
+				markKeyStolen(w.policeAnchor())
+				w.listPDFSignerInZhejiang(by)
+			},
+			want:     invalid,
+			findings: findingList{verdict.KeyCompromised},
+		},
 
 		"a refused CA": {
-			underCA,
-			func(w *world, _ signer) { w.makeAnchorRefused(listCAFor(w, unenrolled)) },
-			indeterminate,
-			refused,
+			by:       underCA,
+			change:   func(w *world, _ signer) { w.makeAnchorRefused(listCAFor(w, unenrolled)) },
+			want:     indeterminate,
+			findings: refused,
 		},
 		"a refused CA for others": {
-			underCA,
-			func(w *world, _ signer) { w.makeAnchorRefused(listCAFor(w, cityHall)) },
-			indeterminate,
-			notEnrolled,
+			by:       underCA,
+			change:   func(w *world, _ signer) { w.makeAnchorRefused(listCAFor(w, cityHall)) },
+			want:     indeterminate,
+			findings: notEnrolled,
 		},
-		"a refused and withdrawn CA": {underCA, func(w *world, _ signer) {
-			w.makeAnchorRefused(listCAFor(w, unenrolled))
-			withdraw(w.anchor(shanghai, "ca"), issuedAt-day)
-		}, invalid, findingList{verdict.AnchorWithdrawn, verdict.AnchorRefused}},
-		"the same, listed again and refused again": {underCA, func(w *world, _ signer) {
-			w.makeAnchorRefused(listCAFor(w, unenrolled))
-			again := *w.anchor(shanghai, "ca")
-			again.ID = "zz"
-			withdraw(w.anchor(shanghai, "ca"), issuedAt-day)
-			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, again)
-		}, indeterminate, refused},
-		"a refused CA that names the subject": {uncoded, func(w *world, by signer) {
-			w.makeAnchorRefused(listCAFor(w, by.Certificate.SubjectDigest().String()))
-		}, indeterminate, refused},
-		"stolen, and no longer a single signer": {local, func(w *world, by signer) {
-			w.listSingleSigner(by, police)
-			w.national.Roots = w.national.Roots[:1]
-			markKeyStolen(w.policeAnchor())
-		}, invalid, findingList{verdict.KeyCompromised, verdict.AnchorRefused}},
-		"the same without a code": {withoutCode, func(w *world, by signer) {
-			w.listSingleSigner(by, centralAuthority)
-			w.national.Roots = w.national.Roots[:1]
-			markKeyStolen(w.policeAnchor())
-		}, indeterminate, findingList{verdict.AnchorRefused, verdict.IssuerInDoubt}},
+		"a refused and withdrawn CA": {
+			by: underCA,
+			change: func(w *world, _ signer) {
+				w.makeAnchorRefused(listCAFor(w, unenrolled))
+				withdraw(w.anchor(shanghai, "ca"), issuedAt-day)
+			},
+			want:     invalid,
+			findings: findingList{verdict.AnchorWithdrawn, verdict.AnchorRefused},
+		},
+		"the same, listed again and refused again": {
+			by: underCA,
+			change: func(w *world, _ signer) {
+				w.makeAnchorRefused(listCAFor(w, unenrolled))
+				again := *w.anchor(shanghai, "ca")
+				again.ID = "zz"
+				withdraw(w.anchor(shanghai, "ca"), issuedAt-day)
+				w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, again)
+			},
+			want:     indeterminate,
+			findings: refused,
+		},
+		"a refused CA that names the subject": {
+			by: uncoded,
+			change: func(w *world, by signer) {
+				w.makeAnchorRefused(listCAFor(w, by.Certificate.SubjectDigest().String()))
+			},
+			want:     indeterminate,
+			findings: refused,
+		},
+		"stolen, and no longer a single signer": {
+			by: local,
+			change: func(w *world, by signer) {
+				w.listSingleSigner(by, police)
+				w.national.Roots = w.national.Roots[:1]
+				markKeyStolen(w.policeAnchor())
+			},
+			want:     invalid,
+			findings: findingList{verdict.KeyCompromised, verdict.AnchorRefused},
+		},
+		"the same without a code": {
+			by: withoutCode,
+			change: func(w *world, by signer) {
+				w.listSingleSigner(by, centralAuthority)
+				w.national.Roots = w.national.Roots[:1]
+				markKeyStolen(w.policeAnchor())
+			},
+			want:     indeterminate,
+			findings: findingList{verdict.AnchorRefused, verdict.IssuerInDoubt},
+		},
 		"stolen in a refused entry of another province": {
-			withoutCode,
-			func(w *world, by signer) { markKeyStolen(w.listPDFSignerInZhejiang(by)) },
-			indeterminate,
-			findingList{verdict.AnchorRefused, verdict.IssuerInDoubt},
+			by:       withoutCode,
+			change:   func(w *world, by signer) { markKeyStolen(w.listPDFSignerInZhejiang(by)) },
+			want:     indeterminate,
+			findings: findingList{verdict.AnchorRefused, verdict.IssuerInDoubt},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -117,7 +117,10 @@ func judgeStandalone(input string, r verdict.Request) *verdict.Verdict {
 	return verdict.JudgeStandalone(c, err, verdict.Input{Request: r, Now: now, Budget: work})
 }
 
-// Each input is judged without any trust list.
+// Without a trust list, an intact OFD or PDF is indeterminate and its content is disclosed. An
+// altered file, a copied or expired seal and an expired licence are still invalid. Unsigned files
+// and invoice codes are not read. For a file, the reported signer and defects must equal those from
+// a node that does not list the file's issuer.
 func TestJudgeStandalone(t *testing.T) {
 	for _, r := range standaloneCases(t) {
 		t.Run(r.name, func(t *testing.T) {

@@ -101,6 +101,9 @@ func TestOnlyDamagedScansAreRepeated(t *testing.T) {
 	}
 }
 
+// Each of unreadableRows is an error from reading an input, with the one finding that it must give.
+// Malformed, oversized and unsupported inputs are not-read. A rewritten PDF, an exhausted budget
+// and an unexpected error are indeterminate.
 func TestJudgeReadError(t *testing.T) {
 	for _, r := range unreadableRows {
 		t.Run(r.name, func(t *testing.T) {

@@ -165,6 +165,9 @@ func TestUnreadableAnchorOfAnotherParty(t *testing.T) {
 	}
 }
 
+// An OFD has a timestamp from 20 s before its stated time of issue, and the certificate of the
+// timestamp authority's anchor cannot be parsed. The file is indeterminate, unless its issuer's key
+// was stolen or was withdrawn before both times.
 func TestUnreadableTimestamperHidesNoFailure(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*world)

@@ -15,8 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The cache of certificates on hold reads only new leaves, unless the part of the log that it has
-// already read has changed.
+// HoldCache remembers which certificates are suspended (on hold), and reads only the log entries
+// added since its last use. The test empties the cache to see what is read again. If the state of
+// the log that the cache remembers no longer matches, the whole log is read.
 func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 	p := trusttest.Must(
 		sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), IssuerCount: 2}),

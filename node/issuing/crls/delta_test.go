@@ -20,6 +20,9 @@ import (
 const deltaIndicator = "2.5.29.27 = critical,ASN1:INTEGER:1"
 
 // Each anchor finds its delta CRL in another way. At first the CA serves only complete CRLs.
+// Coverage is then partial. It becomes fresh once the delta CRLs are served, and failing when a
+// needed CRL disappears. Finally, revocations in delta CRLs make the anchors' licences invalid. The
+// numbers passed to the CA are CRL numbers.
 func TestDeltaCRLs(t *testing.T) {
 	const nodeCount, fetchInterval = 1, time.Hour
 

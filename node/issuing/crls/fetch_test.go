@@ -274,11 +274,11 @@ func TestRefreshAndRetryDelays(t *testing.T) {
 		now            trust.Time // the CRL is valid from 1000 to 3000
 		interval, want time.Duration
 	}{
-		{1000, 1000, time.Minute, time.Minute},
-		{10 << 20, 1000, time.Minute, 640 * time.Second},
-		{1000, 1200, day, 800 * time.Second},
-		{1000, 2600, day, 200 * time.Second},
-		{1000, 2999, day, time.Second},
+		{size: 1000, now: 1000, interval: time.Minute, want: time.Minute},
+		{size: 10 << 20, now: 1000, interval: time.Minute, want: 640 * time.Second},
+		{size: 1000, now: 1200, interval: day, want: 800 * time.Second},
+		{size: 1000, now: 2600, interval: day, want: 200 * time.Second},
+		{size: 1000, now: 2999, interval: day, want: time.Second},
 	} {
 		crl := &certs.CRL{Raw: make([]byte, c.size), ThisUpdate: 1000, NextUpdate: 3000}
 		if got := refreshDelay(crl, c.now, c.interval); got != c.want {

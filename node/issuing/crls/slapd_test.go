@@ -182,7 +182,9 @@ func (w *world) assertHealth(all map[string]api.CRLPartition, id string, health 
 }
 
 // A cluster fetches OpenSSL's CRLs from OpenLDAP under many forms of address. Old, forged and
-// misplaced CRLs are refused, and the others change verdicts in another province.
+// misplaced CRLs are refused, and the others change verdicts in another province. addAnchor lists
+// an issuer whose certificate names the given CRL addresses, and waitForVerdict verifies a licence
+// of that issuer. The CA issues each CRL for a distribution point and with a CRL number.
 func TestSlapd(t *testing.T) {
 	const nodeCount, fetchInterval = 3, time.Hour
 
@@ -335,6 +337,8 @@ func (w *world) assertOneNodeExports(sample string) {
 }
 
 // Periodic fetches import a new CRL even if more addresses hang than the node fetches concurrently.
+// The issuers tax and other share a CA. Revoking the certificate of tax makes only its licence
+// invalid, and the root's revocation of the CA then reaches other's too.
 func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
 	const nodeCount, fetchInterval = 1, time.Second
 

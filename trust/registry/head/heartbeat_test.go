@@ -99,6 +99,9 @@ func (a authorities) assertNeverBetter(t *testing.T, doc *head.Document) (lost l
 	return lost
 }
 
+// Five authorities promise a heartbeat every 60 s. Two are on time, one is overdue, one has sent
+// none, and one began an hour ago. The head must encode them as in the specification. If it is read
+// with the wrong number of authorities, even a punctual one is overdue.
 func TestHeartbeatRunsKnownAnswer(t *testing.T) {
 	issuedAt := newHead().Issued
 	a := authorities{
@@ -125,7 +128,9 @@ func TestHeartbeatRunsKnownAnswer(t *testing.T) {
 }
 
 // A head compresses the heartbeats of random authorities into a bounded size. That may make an
-// authority look worse than it is, but never better.
+// authority look worse than it is, but never better. shares are the fractions of authorities in
+// each state. lost counts the punctual authorities that appear overdue, and those whose first
+// heartbeat appears later than it was.
 func TestHeadIsNeverBetterThanTheTruth(t *testing.T) {
 	for name, c := range map[string]struct {
 		count          int
@@ -180,8 +185,9 @@ func TestHeadIsNeverBetterThanTheTruth(t *testing.T) {
 	}
 }
 
-// Runs have the same states if the same authorities are on time, overdue or without a heartbeat,
-// whatever their times.
+// A run describes consecutive authorities up to the index End. They are on time, overdue (only Time
+// is set), or without a heartbeat (neither is set). HasSameStates compares these states and ignores
+// the times.
 func TestHasSameStates(t *testing.T) {
 	published := head.HeartbeatRuns{{End: 1, IsOnTime: true}, {End: 2, IsOnTime: true, Time: 5}, {End: 4, Time: 7}}
 	for name, c := range map[string]struct {

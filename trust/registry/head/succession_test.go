@@ -105,7 +105,9 @@ func TestCheckFollows(t *testing.T) {
 	}
 }
 
-// A new epoch recovers from a stolen key that jumped to the largest sequence.
+// A new epoch recovers from a stolen key that jumped to the largest sequence. The national list
+// starts epoch 2 from a log of 40 leaves. A head may then restart at sequence 1, but must be in
+// that epoch and keep those leaves.
 func TestNewEpoch(t *testing.T) {
 	e := newNationalEntry()
 	e.Epoch = 2

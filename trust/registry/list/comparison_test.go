@@ -40,7 +40,10 @@ func (s *randomList) randomSuccessor(t testing.TB) *list.Document {
 	return signWithQuorum(t, l)
 }
 
-// Each node's audit evaluates a list from scratch, and must find what the leader found.
+// A random trust list gets successors with a few changed anchors. Evaluating a successor by
+// comparison with the stored list must give the same findings, under random roots and budgets, as
+// evaluating it from scratch. Reading and the history check must agree too. At least one comparison
+// must skip parsing some certificates, which it calls using representatives.
 func TestComparisonGivesTheSameResults(t *testing.T) {
 	shortcutCount := 0
 	for seed := range uint64(8) {
@@ -104,6 +107,8 @@ func TestComparisonVerifiesOnlyNewCertificates(t *testing.T) {
 	}
 }
 
+// SignatureChecks estimates one verification for each anchor. If a CA is listed with a second key,
+// the end entity below it needs one more, because both keys may be tried.
 func TestSignatureChecksCountEachKeyOfACA(t *testing.T) {
 	roots := []*certs.Certificate{rootCert()}
 	checksOf := func(l *list.List) int {
@@ -125,6 +130,8 @@ func TestSignatureChecksCountEachKeyOfACA(t *testing.T) {
 	}
 }
 
+// CompareWith fails if the stored bytes of the previous list belong to a different list than its
+// summary and findings do.
 func TestComparisonWithCorruptList(t *testing.T) {
 	s := newRandomListWithSeed(t, 0)
 	findings := list.ComputeFindings(s.doc, s.entry, s.roots)

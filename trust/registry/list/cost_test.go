@@ -75,7 +75,8 @@ func newCountingProvince(t *testing.T, fill func(i int, a *list.Anchor)) *counti
 
 // A search must not parse more anchors than CountCandidateAnchors reports. Otherwise a province
 // could evade the limit on candidates and make a different province's credentials too costly to
-// verify.
+// verify. Each hostile list has ten anchors that repeat the victim's key: either as CAs, or behind
+// a first anchor with a different key whose index entry collides with it.
 func TestCountCoversWhatASearchParses(t *testing.T) {
 	const victimKey, otherKey = 15, 16
 
@@ -92,7 +93,7 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 
 	behindCollision.List.AddCollidingTerm(0, list.ByKey(victim[:]))
 	asCAs := newCountingProvince(t, func(i int, a *list.Anchor) {
-		a.Certificate = newSelfSigned(i, 15, asCA).Raw
+		a.Certificate = newSelfSigned(i, victimKey, asCA).Raw
 		a.Roles = []list.Role{list.RoleCA}
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		a.CredentialTypes = nil

@@ -18,8 +18,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Every search of a stored list finds what a walk over the evaluated list finds, also
-// from several goroutines, and also with room for one anchor.
+// A random trust list is both evaluated in full and stored with an index, which parses anchors on
+// demand. Three goroutines search the stored list: by anchor ID and role; by authority, name and
+// type; and by certificate and key. Each search must find what a walk over the evaluated list
+// finds, even if the cache has room for only one anchor.
 func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 	tiny := list.NewCache(1)
 	for seed := range uint64(18) {
@@ -35,7 +37,13 @@ func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 		for name, h := range indexedLists {
 			p := &registry.Province{List: h}
 			registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
-			c := comparison{t, fmt.Sprintf("seed %d, %s", seed, name), s, e, p}
+			c := comparison{
+				t:          t,
+				name:       fmt.Sprintf("seed %d, %s", seed, name),
+				randomList: s,
+				evaluated:  e,
+				province:   p,
+			}
 			group.Go(c.assertListsAgree)
 			group.Go(c.assertTextSearchesAgree)
 			group.Go(c.assertCertSearchesAgree)

@@ -61,8 +61,9 @@ func FuzzNewRoots(f *testing.F) {
 	})
 }
 
-// The stored findings accept a certificate that this build cannot parse, as those of a different
-// release might. The anchor keeps counting only if it is not parsed again.
+// A fourth anchor repeats the certificate of the third, and is corrupted after the list was
+// evaluated. When an unrelated root is added, all four anchors must stay accepted, which shows that
+// the fourth was not parsed again.
 func TestNewRootDoesNotParseRepresentedAnchors(t *testing.T) {
 	roots := []*certs.Certificate{rootCert()}
 	l := newFirstList()

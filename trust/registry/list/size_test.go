@@ -13,6 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
+// Each list exceeds one limit: the number of anchors, the size, or the compressed size. Draft
+// refuses it and names that limit.
 func TestDraftRefusesWithLimitAndRemedy(t *testing.T) {
 	const certsPerMiB = 64 // each has 16 KiB
 

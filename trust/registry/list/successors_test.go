@@ -13,7 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Each case lists certificates of one authority, and says which of them need a successor.
+// Each case lists certificates of one authority. An expiring certificate gets a warning unless
+// another one looks like its renewal, and a seal that expired long ago gets none. want has the
+// certificates that are still warned about.
 func TestExpiryWarningsInferSuccessors(t *testing.T) {
 	const now trust.Time = 1_800_000_000
 	type certificate struct {

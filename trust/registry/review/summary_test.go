@@ -136,7 +136,9 @@ func summaryText(d *Difference) (text string) {
 	return text
 }
 
-// A new field of a list fails this test until the signer sees it, in a listed anchor and in a new one.
+// The test changes each field of a fully populated trust list in turn, by reflection. The change
+// must appear in the lines, the summary and the rows that a signer reviews, and the field must also
+// be shown for a first list. A new field therefore fails until it is displayed.
 func TestNoFieldChangesUnseen(t *testing.T) {
 	// the operator does not choose them
 	header := []string{".Version", ".Province", ".Epoch", ".Number", ".Issued", ".NextUpdate", ".Previous"}
@@ -452,11 +454,36 @@ func TestRaisedCoverageStartsTakeOneLine(t *testing.T) {
 		wantLines int
 		wantRisk  risk
 	}{
-		"raised":                 {listWith(1000, 600), listWith(2000, 600), 1, riskNone},
-		"lowered":                {listWith(2000, 600), listWith(1000, 600), 3, riskCoverage},
-		"raised into the future": {listWith(1000, 600), listWith(5001, 600), 3, riskCoverage},
-		"without an interval":    {listWith(1000, 0), listWith(2000, 0), 3, riskCoverage},
-		"with a longer interval": {listWith(1000, 600), listWith(2000, 900), 4, riskCoverage},
+		"raised": {
+			old:       listWith(1000, 600),
+			new:       listWith(2000, 600),
+			wantLines: 1,
+			wantRisk:  riskNone,
+		},
+		"lowered": {
+			old:       listWith(2000, 600),
+			new:       listWith(1000, 600),
+			wantLines: 3,
+			wantRisk:  riskCoverage,
+		},
+		"raised into the future": {
+			old:       listWith(1000, 600),
+			new:       listWith(5001, 600),
+			wantLines: 3,
+			wantRisk:  riskCoverage,
+		},
+		"without an interval": {
+			old:       listWith(1000, 0),
+			new:       listWith(2000, 0),
+			wantLines: 3,
+			wantRisk:  riskCoverage,
+		},
+		"with a longer interval": {
+			old:       listWith(1000, 600),
+			new:       listWith(2000, 900),
+			wantLines: 4,
+			wantRisk:  riskCoverage,
+		},
 	} {
 		diff := Compare(c.old, c.new)
 		if len(diff.changes) != c.wantLines {

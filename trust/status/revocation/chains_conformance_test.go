@@ -238,7 +238,8 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 	return cases
 }
 
-// Each result that differs from the suite must be explained by an applicable rule of
+// Each certificate chain of the PKITS and x509-limbo suites is validated, and the result is
+// compared with what the suite expects. Each difference must be explained by an applicable rule of
 // docs/evidence/correctness.md.
 func TestConformanceChains(t *testing.T) {
 	documented := documentedRules(t)

@@ -11,7 +11,9 @@ import (
 )
 
 // A delta CRL can add revocations and holds, but only a newer complete CRL lifts a hold. The CA
-// issues its CRLs on the hour, and they arrive in the order of the steps.
+// issues its CRLs on the hour, and they arrive in the order of the steps. A hold is a temporary
+// suspension. Each step imports a CRL that lists the police's certificate with the given reason or
+// omits it, and checks the certificate's status.
 func TestDeltasOnlyAdd(t *testing.T) {
 	const (
 		complete = false
@@ -94,6 +96,8 @@ func TestDeltasOnlyAdd(t *testing.T) {
 	}
 }
 
+// Importing a delta CRL logs one event under a subject for delta CRLs, separate from that of
+// complete CRLs. An older delta CRL is then refused.
 func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 	const pageSize = 1
 
@@ -112,8 +116,9 @@ func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 	}
 }
 
-// A cache serves complete CRL 1 while the CA has issued 2. The delta to 2 does not list the
-// revocations of 2.
+// A delta CRL that builds on complete CRL 2 arrives while only CRL 1 is imported. Its revocation is
+// logged, but not the event that records the delta CRL as current. After CRL 2 is imported, an
+// empty delta CRL does get that event.
 func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
 	w := newWorld(t)
 	p := w.newProvinceWithPoliceCRL(crl1URL)

@@ -105,7 +105,8 @@ func TestFetchedCRLMustFit(t *testing.T) {
 
 // The certificates of two anchors name crl1URL and crl2URL. Listing a different address for the
 // first anchor changes neither partition, but the address is reported if it names a different
-// partition.
+// partition. A partition is the part of a CA's certificates that one CRL covers, and its series is
+// the log subject of those CRLs.
 func TestCertificatesIdentifyPartitions(t *testing.T) {
 	w := newWorld(t)
 	want := w.newProvinceWithCRLs([]string{crl1URL}, []string{crl2URL}).CRLPartitions()
@@ -139,7 +140,9 @@ func TestCertificatesIdentifyPartitions(t *testing.T) {
 }
 
 // An uploaded CRL that names a distribution point joins that partition's series. One that names
-// none is accepted only from an authority without CRL addresses, as the CA's complete CRL.
+// none is accepted only from an authority without CRL addresses, as the CA's complete CRL. A series
+// is the log subject under which CRLs are recorded. Here the police list the address crl1URL, and
+// the other authority lists none.
 func TestDeliveredCRLJoinsItsPartition(t *testing.T) {
 	w := newWorld(t)
 	p := w.newProvinceWithPoliceCRL(crl1URL)
@@ -216,6 +219,8 @@ func (w *world) checkFetched(p *registry.Province, crl *certs.CRL) (*revocation.
 	return revocation.CheckFetched(crl, &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew)
 }
 
+// The fetched CRLs name no distribution point. Once one of them has revoked the police's
+// certificate, a later one that omits that certificate is refused.
 func TestUnnamedCRLMustKeepARevokedAnchor(t *testing.T) {
 	w := newWorld(t)
 	p := w.newProvinceWithPoliceCRL(crl1URL)
@@ -240,8 +245,9 @@ func TestPartitionInheritsADeliveredHold(t *testing.T) {
 	w.assertStatusOfSerial(policeSerial, statuslog.StatusValid, now-hour)
 }
 
-// A void revocation leaves a doubt, which only a CRL issued after the revocation was recorded can
-// lift.
+// A certificate's revocation becomes void (it is retracted, as after the theft of the key that
+// logged it), which leaves the status in doubt. An empty CRL from the second in which the
+// revocation was recorded changes nothing. One from a second later clears the doubt.
 func TestOnlyALaterCRLLiftsADoubt(t *testing.T) {
 	w := newWorld(t)
 	theft := entryForSerial(policeSerial, certs.KeyCompromise, now-4*hour)

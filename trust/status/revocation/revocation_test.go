@@ -338,9 +338,10 @@ func TestImport(t *testing.T) {
 	w.assertStatusOfSerial(8, 0, 0) // no status, because it was never on hold
 }
 
-// After a compromise of the operator's key has made revocations void, the next CRL settles the
-// doubts about its CA's certificates. Certificates 1 and 2 are known to be the CA's from its
-// earlier CRL, and 3 from an anchor's path.
+// The revocations of certificates 1 to 4 become void (retracted after a compromise of the
+// operator's key), which leaves their statuses in doubt. The CA's next CRL lists only 1, so 1 is
+// revoked again and the CA's other certificates become valid. Certificate 2 is known to be the CA's
+// from its earlier CRL, and 3 from an anchor's path.
 func TestCRLSettlesDoubts(t *testing.T) {
 	w := newWorld(t)
 	w.anchors[0].Path = []*certs.Certificate{{SerialDER: serial(3)}}
@@ -453,7 +454,7 @@ func TestCheckRefuses(t *testing.T) {
 			c.NextUpdate = now
 			return w.signCRL(c)
 		}, police, trust.Expired},
-		{"made after the CA had ended", func(w *world) *certs.CRL {
+		{"issued before the CA was valid", func(w *world) *certs.CRL {
 			c := w.nextTemplate(w.ca.NotBefore - hour)
 			return w.signCRL(c)
 		}, police, trust.BadSignature},

@@ -158,76 +158,110 @@ func applyRequests(t *testing.T, requests string) (statuses string, warnings []s
 	return strings.Join(found, " "), warnings
 }
 
-// TestExpand checks the events that a statement implies for a licence's other versions. Spaces
-// separate requests, and commas separate the statements of one request. A statement is
-// TARGET=ACTION, where the target is a version number, F for the licence's file, or X for a
-// non-standard identifier. The action is a status, affirm (link the file), issue, archive (register
-// an earlier issuance), correct (the deciding event), future (valid with a later start) or late
-// (valid, but backdated).
+// TestExpand sends requests about one licence to an empty log, and appends the events that Expand
+// derives from each. It checks the final status of each version that has events, and the warning
+// for the last request. Spaces separate requests, and commas separate the statements of one
+// request.
+//
+// A statement is TARGET=ACTION. The target is a version number, F for the licence's file, or X for
+// a non-standard identifier. The action is a status, or one of these:
+//   - affirm: declare the file valid and link it to that version
+//   - issue, issue-future, archive: register an issuance that starts now, starts later, or is old
+//   - correct, correct:STATUS: replace the deciding event with valid, or with STATUS
+//   - future, late: state valid with a later start, or backdated by two requests
 func TestExpand(t *testing.T) {
-	for _, c := range []struct{ requests, want, warnings string }{
-		{"3=revoked", "1=superseded 2=superseded 3=revoked", ""},
-		{"1=revoked 3=valid", "1=revoked 2=superseded 3=valid", ""},
-		{"1=suspended 2=issue", "1=superseded 2=valid", statement.WarnSuspensionNotInherited},
-		{"1=revoked 2=issue", "1=revoked 2=valid", statement.WarnRevocationNotInherited},
-		{"1=revoked 2=issue-future", "1=revoked 2=valid", statement.WarnRevocationNotInherited},
-		{"1=rescinded 2=affirm", "1=rescinded 2=valid", statement.WarnRevocationNotInherited},
-		{"2=archive", "1=superseded 2=valid", ""},
-		{"1=revoked 2=archive", "1=revoked", statement.WarnDoubtRemains},
-		{"1=suspended 3=archive", "1=suspended", statement.WarnDoubtRemains},
-		{"2=valid 2=rescinded 1=correct 2=archive 2=affirm", "1=valid 2=rescinded", ""},
-		{"1=suspended 2=issue-future", "1=suspended", ""},
-		{"1=revoked 2=suspended 1=correct", "1=superseded 2=suspended", ""},
-		{"1=revoked 2=revoked 1=correct", "1=superseded 2=revoked", ""},
-		{"2=valid 1=correct", "1=superseded 2=valid", ""},
-		{"2=valid 2=rescinded 1=correct", "1=valid 2=rescinded", ""},
-		{"1=affirm F=revoked 2=valid F=correct", "1=superseded 2=valid", ""},
-		{"2=affirm", "1=superseded 2=valid", ""},
-		{"2=valid 1=revoked", "1=superseded 2=valid", ""},
-		{"2=not-active", "2=not-active", ""},
-		{"2=not-active 2=issue", "2=not-active", ""},
-		{"2=future 2=issue", "1=superseded 2=valid", ""},
-		{"2=not-active 2=cancelled", "1=superseded 2=cancelled", ""},
-		{"2=not-active 2=valid", "1=superseded 2=valid", ""},
-		{"2=future", "2=valid", ""},
-		{"1=valid,2=valid,3=valid", "1=superseded 2=superseded 3=valid", ""},
-		{"2=valid,1=revoked", "1=revoked 2=valid", ""},
-		{"1=revoked 1=correct,2=valid", "1=superseded 2=valid", ""},
-		{"X=revoked", "", statement.WarnLowerVersionsRemain},
+	for _, c := range []struct{ requests, wantStatuses, wantWarning string }{
+		{requests: "3=revoked", wantStatuses: "1=superseded 2=superseded 3=revoked"},
+		{requests: "1=revoked 3=valid", wantStatuses: "1=revoked 2=superseded 3=valid"},
+		{
+			requests:     "1=suspended 2=issue",
+			wantStatuses: "1=superseded 2=valid",
+			wantWarning:  statement.WarnSuspensionNotInherited,
+		},
+		{
+			requests:     "1=revoked 2=issue",
+			wantStatuses: "1=revoked 2=valid",
+			wantWarning:  statement.WarnRevocationNotInherited,
+		},
+		{
+			requests:     "1=revoked 2=issue-future",
+			wantStatuses: "1=revoked 2=valid",
+			wantWarning:  statement.WarnRevocationNotInherited,
+		},
+		{
+			requests:     "1=rescinded 2=affirm",
+			wantStatuses: "1=rescinded 2=valid",
+			wantWarning:  statement.WarnRevocationNotInherited,
+		},
+		{requests: "2=archive", wantStatuses: "1=superseded 2=valid"},
+		{requests: "1=revoked 2=archive", wantStatuses: "1=revoked", wantWarning: statement.WarnDoubtRemains},
+		{requests: "1=suspended 3=archive", wantStatuses: "1=suspended", wantWarning: statement.WarnDoubtRemains},
+		{requests: "2=valid 2=rescinded 1=correct 2=archive 2=affirm", wantStatuses: "1=valid 2=rescinded"},
+		{requests: "1=suspended 2=issue-future", wantStatuses: "1=suspended"},
+		{requests: "1=revoked 2=suspended 1=correct", wantStatuses: "1=superseded 2=suspended"},
+		{requests: "1=revoked 2=revoked 1=correct", wantStatuses: "1=superseded 2=revoked"},
+		{requests: "2=valid 1=correct", wantStatuses: "1=superseded 2=valid"},
+		{requests: "2=valid 2=rescinded 1=correct", wantStatuses: "1=valid 2=rescinded"},
+		{requests: "1=affirm F=revoked 2=valid F=correct", wantStatuses: "1=superseded 2=valid"},
+		{requests: "2=affirm", wantStatuses: "1=superseded 2=valid"},
+		{requests: "2=valid 1=revoked", wantStatuses: "1=superseded 2=valid"},
+		{requests: "2=not-active", wantStatuses: "2=not-active"},
+		{requests: "2=not-active 2=issue", wantStatuses: "2=not-active"},
+		{requests: "2=future 2=issue", wantStatuses: "1=superseded 2=valid"},
+		{requests: "2=not-active 2=cancelled", wantStatuses: "1=superseded 2=cancelled"},
+		{requests: "2=not-active 2=valid", wantStatuses: "1=superseded 2=valid"},
+		{requests: "2=future", wantStatuses: "2=valid"},
+		{requests: "1=valid,2=valid,3=valid", wantStatuses: "1=superseded 2=superseded 3=valid"},
+		{requests: "2=valid,1=revoked", wantStatuses: "1=revoked 2=valid"},
+		{requests: "1=revoked 1=correct,2=valid", wantStatuses: "1=superseded 2=valid"},
+		{requests: "X=revoked", wantStatuses: "", wantWarning: statement.WarnLowerVersionsRemain},
 
-		{"1=suspended 1=affirm", "1=suspended", ""},
-		{"1=affirm F=revoked", "1=revoked", ""},
-		{"1=affirm F=suspended F=suspended F=valid", "1=valid", ""},
-		{"1=affirm F=suspended F=suspended F=late", "1=suspended", ""},
-		{"1=affirm F=revoked F=correct", "1=valid", ""},
-		{"1=affirm F=revoked F=correct:cancelled", "1=cancelled", ""},
-		{"1=affirm F=revoked F=correct:suspended", "1=suspended", ""},
-		{"1=affirm F=cancelled F=correct:superseded", "1=valid", ""},
-		{"1=affirm 1=suspended F=cancelled F=correct:superseded", "1=suspended", ""},
-		{"1=affirm 1=revoked F=revoked F=correct:superseded", "1=revoked", ""},
-		{"1=affirm F=superseded F=correct:revoked", "1=revoked", ""},
-		{"1=affirm F=suspended 1=valid", "1=valid", statement.WarnFileKeepsStatus},
-		{"1=affirm 1=suspended F=suspended F=valid", "1=suspended", statement.WarnLicenceKeepsStatus},
-		{"1=affirm 1=revoked F=revoked F=correct", "1=revoked", statement.WarnLicenceKeepsStatus},
-		{"1=suspended 1=affirm F=revoked", "1=revoked", ""},
-		{"1=affirm 2=valid F=revoked", "1=superseded 2=valid", ""},
-		{"1=affirm F=superseded F=revoked", "1=valid", ""},
-		{"1=affirm 1=revoked 2=affirm", "1=revoked", "refused"},
+		{requests: "1=suspended 1=affirm", wantStatuses: "1=suspended"},
+		{requests: "1=affirm F=revoked", wantStatuses: "1=revoked"},
+		{requests: "1=affirm F=suspended F=suspended F=valid", wantStatuses: "1=valid"},
+		{requests: "1=affirm F=suspended F=suspended F=late", wantStatuses: "1=suspended"},
+		{requests: "1=affirm F=revoked F=correct", wantStatuses: "1=valid"},
+		{requests: "1=affirm F=revoked F=correct:cancelled", wantStatuses: "1=cancelled"},
+		{requests: "1=affirm F=revoked F=correct:suspended", wantStatuses: "1=suspended"},
+		{requests: "1=affirm F=cancelled F=correct:superseded", wantStatuses: "1=valid"},
+		{requests: "1=affirm 1=suspended F=cancelled F=correct:superseded", wantStatuses: "1=suspended"},
+		{requests: "1=affirm 1=revoked F=revoked F=correct:superseded", wantStatuses: "1=revoked"},
+		{requests: "1=affirm F=superseded F=correct:revoked", wantStatuses: "1=revoked"},
+		{
+			requests:     "1=affirm F=suspended 1=valid",
+			wantStatuses: "1=valid",
+			wantWarning:  statement.WarnFileKeepsStatus,
+		},
+		{
+			requests:     "1=affirm 1=suspended F=suspended F=valid",
+			wantStatuses: "1=suspended",
+			wantWarning:  statement.WarnLicenceKeepsStatus,
+		},
+		{
+			requests:     "1=affirm 1=revoked F=revoked F=correct",
+			wantStatuses: "1=revoked",
+			wantWarning:  statement.WarnLicenceKeepsStatus,
+		},
+		{requests: "1=suspended 1=affirm F=revoked", wantStatuses: "1=revoked"},
+		{requests: "1=affirm 2=valid F=revoked", wantStatuses: "1=superseded 2=valid"},
+		{requests: "1=affirm F=superseded F=revoked", wantStatuses: "1=valid"},
+		{requests: "1=affirm 1=revoked 2=affirm", wantStatuses: "1=revoked", wantWarning: "refused"},
 	} {
 		t.Run(c.requests, func(t *testing.T) {
 			got, warnings := applyRequests(t, c.requests)
-			if got != c.want {
-				t.Errorf("statuses = %q, want %q", got, c.want)
+			if got != c.wantStatuses {
+				t.Errorf("statuses = %q, want %q", got, c.wantStatuses)
 			}
 
-			if strings.Join(warnings, "\n") != c.warnings {
-				t.Errorf("warnings = %q, want %q", warnings, c.warnings)
+			if strings.Join(warnings, "\n") != c.wantWarning {
+				t.Errorf("warnings = %q, want %q", warnings, c.wantWarning)
 			}
 		})
 	}
 }
 
-// The event from PinEvent does not lift an existing suspension.
+// A pin is the placeholder event that a licence gets before a file is linked to it. Logging one
+// after a suspension leaves the licence suspended.
 func TestPinLiftsNothing(t *testing.T) {
 	suspension := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: start}
 	got := statuslog.Fold([]statuslog.Entry{
@@ -239,6 +273,8 @@ func TestPinLiftsNothing(t *testing.T) {
 	}
 }
 
+// A statement about version 999 of a licence implies events for all lower versions. Five such
+// statements are refused before the log, which is nil here, is read.
 func TestTooManyVersions(t *testing.T) {
 	all := slices.Repeat([]statement.Statement{{Identifier: versionID(999)}}, 5)
 	if _, _, err := statement.Expand(all, nil, start); !errors.Is(err, statement.ErrTooManyEvents) {

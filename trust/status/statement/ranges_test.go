@@ -44,6 +44,9 @@ func FuzzParseRanges(f *testing.F) {
 	})
 }
 
+// An officer who gives a file an adverse status is warned if the file is not linked to a licence,
+// because other copies are then unaffected. Cancelling a linked file warns that all copies are
+// affected.
 func TestOtherCopiesWarnings(t *testing.T) {
 	linked := &statement.Terms{Licence: new(subjectOf("1"))}
 	for name, c := range map[string]struct {

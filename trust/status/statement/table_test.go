@@ -8,8 +8,12 @@ import (
 )
 
 // IsCopyOfTable accepts the ordinary statuses that a connector copies from a table, but no event
-// that would undo or evade a revocation in the log.
+// that would undo or evade a revocation in the log. Each case has the earlier log and one new
+// event. A link ties a file to the licence, and relink moves the file to a different licence.
+// overflow stands for a history that is too long to read. An event is void if a trust list or a new
+// epoch has retracted it, as after the theft of a status key.
 func TestIsCopyOfTable(t *testing.T) {
+	const areVersionsChecked = true
 	licence := trust.Subject{1}
 	otherLicence := trust.Subject{2}
 	newEntry := func(status statuslog.Status, effectiveAt trust.Time) statuslog.Entry {
@@ -78,7 +82,7 @@ func TestIsCopyOfTable(t *testing.T) {
 				return history, nil
 			}
 
-			got, err := IsCopyOfTable([]statuslog.Event{test.entry.Event}, historyOf, true)
+			got, err := IsCopyOfTable([]statuslog.Event{test.entry.Event}, historyOf, areVersionsChecked)
 			if err != nil {
 				t.Fatal(err)
 			}

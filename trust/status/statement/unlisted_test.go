@@ -20,8 +20,11 @@ func withFileStatus(r statement.Range, status statuslog.Status, sourceStatusCode
 	return r
 }
 
-// TestAffirmingBesideConnector checks manual affirmations by an authority whose connector also
-// publishes statuses from a table.
+// An officer affirms a file by hand, while the authority's connector also publishes statuses from a
+// table. The officer must link the file to an identifier or mark it as unlisted (in no table). Each
+// range is one signed revision of the file, and {} is one that was never affirmed. Source status
+// codes that start with "sync" are the connector's. In want, "affirmation:unlisted file:" means an
+// affirmation marked as unlisted, followed by a file status without a code.
 func TestAffirmingBesideConnector(t *testing.T) {
 	const now = 100
 
@@ -43,29 +46,69 @@ func TestAffirmingBesideConnector(t *testing.T) {
 		want    string // the kind and source status code of each statement
 		wantErr error
 	}{
-		"first, no choice":  {ranges{{}}, given{ExpiresAt: 200}, "", statement.ErrAffirmInTable},
-		"first, identifier": {ranges{{}}, given{ExpiresAt: 200, Identifier: "1"}, "affirmation:", nil},
-		"first, unlisted":   {ranges{{}}, given{ExpiresAt: 200, IsAbsentFromTables: true}, "affirmation:unlisted", nil},
+		"first, no choice": {
+			ranges:  ranges{{}},
+			given:   given{ExpiresAt: 200},
+			wantErr: statement.ErrAffirmInTable,
+		},
+		"first, identifier": {
+			ranges: ranges{{}},
+			given:  given{ExpiresAt: 200, Identifier: "1"},
+			want:   "affirmation:",
+		},
+		"first, unlisted": {
+			ranges: ranges{{}},
+			given:  given{ExpiresAt: 200, IsAbsentFromTables: true},
+			want:   "affirmation:unlisted",
+		},
 
-		"marking an archive":  {ranges{byHand}, unlistedInBulk, "affirmation:unlisted", nil},
-		"marking again":       {ranges{marked}, unlistedInBulk, "", nil},
-		"marking revisions":   {ranges{byHand, byHand}, unlisted, "affirmation:unlisted affirmation:unlisted", nil},
-		"renewal, marked":     {ranges{marked}, given{ExpiresAt: 300}, "affirmation:unlisted", nil},
-		"revision, marked":    {ranges{marked, {}}, given{}, "affirmation:unlisted", nil},
-		"revision, unmarked":  {ranges{byHand, {}}, given{}, "", statement.ErrAffirmInTable},
-		"table's file":        {ranges{inTable}, unlisted, "affirmation:unlisted", nil},
-		"table's file, bulk":  {ranges{inTable}, unlistedInBulk, "", statement.ErrUnlistedInBulk},
-		"missing, no choice":  {ranges{missing}, given{}, "", statement.ErrMissingFromTable},
-		"missing, unlisted":   {ranges{missing}, unlistedInBulk, "affirmation:unlisted file:", nil},
-		"missing, identifier": {ranges{missing}, given{Identifier: "1"}, "affirmation: file:", nil},
-		"dropped, unlisted":   {ranges{dropped}, unlisted, "affirmation:unlisted file:", nil},
-		"dropped, bulk":       {ranges{dropped}, unlistedInBulk, "", statement.ErrUnlistedInBulk},
-		"dropped, identifier": {ranges{dropped}, given{Identifier: "1"}, "", statement.ErrMissingFromTable},
+		"marking an archive": {ranges: ranges{byHand}, given: unlistedInBulk, want: "affirmation:unlisted"},
+		"marking again":      {ranges: ranges{marked}, given: unlistedInBulk},
+		"marking revisions": {
+			ranges: ranges{byHand, byHand},
+			given:  unlisted,
+			want:   "affirmation:unlisted affirmation:unlisted",
+		},
+		"renewal, marked":    {ranges: ranges{marked}, given: given{ExpiresAt: 300}, want: "affirmation:unlisted"},
+		"revision, marked":   {ranges: ranges{marked, {}}, given: given{}, want: "affirmation:unlisted"},
+		"revision, unmarked": {ranges: ranges{byHand, {}}, given: given{}, wantErr: statement.ErrAffirmInTable},
+		"table's file":       {ranges: ranges{inTable}, given: unlisted, want: "affirmation:unlisted"},
+		"table's file, bulk": {
+			ranges:  ranges{inTable},
+			given:   unlistedInBulk,
+			wantErr: statement.ErrUnlistedInBulk,
+		},
+		"missing, no choice":  {ranges: ranges{missing}, given: given{}, wantErr: statement.ErrMissingFromTable},
+		"missing, unlisted":   {ranges: ranges{missing}, given: unlistedInBulk, want: "affirmation:unlisted file:"},
+		"missing, identifier": {ranges: ranges{missing}, given: given{Identifier: "1"}, want: "affirmation: file:"},
+		"dropped, unlisted":   {ranges: ranges{dropped}, given: unlisted, want: "affirmation:unlisted file:"},
+		"dropped, bulk": {
+			ranges:  ranges{dropped},
+			given:   unlistedInBulk,
+			wantErr: statement.ErrUnlistedInBulk,
+		},
+		"dropped, identifier": {
+			ranges:  ranges{dropped},
+			given:   given{Identifier: "1"},
+			wantErr: statement.ErrMissingFromTable,
+		},
 
-		"resealed":             {ranges{inTable, {}}, given{}, "", statement.ErrRevisionNotInTable},
-		"resealed, identifier": {ranges{inTable, {}}, given{Identifier: "1"}, "", statement.ErrRevisionNotInTable},
-		"resealed, unlisted":   {ranges{inTable, {}}, unlisted, "affirmation:unlisted affirmation:unlisted", nil},
-		"resealed, marked":     {ranges{inTable, marked, {}}, given{}, "affirmation:unlisted", nil},
+		"resealed": {
+			ranges:  ranges{inTable, {}},
+			given:   given{},
+			wantErr: statement.ErrRevisionNotInTable,
+		},
+		"resealed, identifier": {
+			ranges:  ranges{inTable, {}},
+			given:   given{Identifier: "1"},
+			wantErr: statement.ErrRevisionNotInTable,
+		},
+		"resealed, unlisted": {
+			ranges: ranges{inTable, {}},
+			given:  unlisted,
+			want:   "affirmation:unlisted affirmation:unlisted",
+		},
+		"resealed, marked": {ranges: ranges{inTable, marked, {}}, given: given{}, want: "affirmation:unlisted"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.given.HasSource = true

@@ -118,7 +118,9 @@ func TestCounterKeysAndSpans(t *testing.T) {
 	}
 }
 
-// A batch counts only if its number is above that of its authority's last counted batch.
+// A Counter decides which batches in a log take effect. It ignores a batch with an unlisted key, or
+// whose number is not above that of its authority's last accepted batch. A signs with the key own,
+// and the operator signs for B.
 func TestCounterNumbers(t *testing.T) {
 	own := newKey(t).Public()
 	operator := newKey(t).Public()

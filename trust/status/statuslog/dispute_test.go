@@ -63,6 +63,8 @@ func TestDisputeRules(t *testing.T) {
 	}
 }
 
+// The five events take effect at times 1 to 5. At each time from 0 to 6, DisputedSince returns the
+// start of the open dispute, or 0 if there is none.
 func TestDisputedSince(t *testing.T) {
 	var entries []Entry
 	for i, s := range []Status{StatusSettled, StatusDisputed, StatusDisputed, StatusSettled, StatusDisputed} {

@@ -31,7 +31,8 @@ func entriesOf(events ...Event) []Entry {
 }
 
 // TestFold checks the status that a sequence of events gives on certain days. correctionOf(n, e)
-// makes e correct the n-th event, counted from 1.
+// makes e correct the n-th event, counted from 1. Each at{day, status, since} is the expected
+// status on a day and the day on which it began; zeros mean no status.
 func TestFold(t *testing.T) {
 	const (
 		valid       = StatusValid
@@ -401,8 +402,9 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 	}
 }
 
-// A key can be stolen after its certificate was renewed. Only revoked stops the attacker's backdated
-// signatures.
+// A subject is superseded and later revoked. A credential stays superseded, but a certificate
+// becomes revoked: its key can be stolen after a renewal, and only that status stops the attacker's
+// backdated signatures.
 func TestRevokedCertificatePrevails(t *testing.T) {
 	for kind, want := range map[Kind]Status{KindCertificate: StatusRevoked, KindCredential: StatusSuperseded} {
 		t.Run(kind.String(), func(t *testing.T) {
@@ -435,8 +437,9 @@ func TestRenewalWithoutAnExpiry(t *testing.T) {
 	}
 }
 
-// A reader folds the histories under all subject keys of a licence together. The unread events of
-// an OverflowEntries may have a revocation.
+// A licence has one event under one subject key, and a history that is too long to read (an
+// overflow) under another. The unread events may include a revocation, so the combined status is
+// "other" unless the one event is final.
 func TestOnlyAFinalEventReplacesAnOverflow(t *testing.T) {
 	for status, want := range map[Status]Status{
 		StatusValid:     StatusOther,

@@ -149,7 +149,8 @@ func forEachMutation(b []byte, f func([]byte)) {
 }
 
 // TestReadersAgree compares the one-pass reader with the general CBOR decoder on valid batches and
-// on their mutations.
+// on their mutations. Both must return the same batch or the same error. assertReadersAgree also
+// reports whether they accepted the input.
 func TestReadersAgree(t *testing.T) {
 	for _, b := range edgeCaseBatches() {
 		if !assertReadersAgree(t, wrapInEnvelope(encodeBatch(b))) {
@@ -209,6 +210,8 @@ func TestLastByteWrong(t *testing.T) {
 	}
 }
 
+// Subjects that differ only in their last two bytes are accepted as distinct, and a repeated event
+// among them is still found.
 func TestContradictionAmongCollidingSubjects(t *testing.T) {
 	for _, n := range []int{3, MaxEvents} {
 		t.Run(fmt.Sprintf("%d events", n), func(t *testing.T) {

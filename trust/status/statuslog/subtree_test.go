@@ -221,13 +221,13 @@ func TestLargestCutsARange(t *testing.T) {
 		maxLevel uint
 		want     []uint
 	}{
-		{0, 1, 16, []uint{0}},
-		{0, 64, 16, []uint{6}},
-		{0, 64, 4, []uint{4, 4, 4, 4}},
-		{0, 45, 16, []uint{5, 3, 2, 0}},
-		{5, 45, 16, []uint{0, 1, 3, 4, 3, 2, 0}},
-		{5, 6, 16, []uint{0}},
-		{1 << 40, 1<<40 + 3, 16, []uint{1, 0}},
+		{from: 0, to: 1, maxLevel: 16, want: []uint{0}},
+		{from: 0, to: 64, maxLevel: 16, want: []uint{6}},
+		{from: 0, to: 64, maxLevel: 4, want: []uint{4, 4, 4, 4}},
+		{from: 0, to: 45, maxLevel: 16, want: []uint{5, 3, 2, 0}},
+		{from: 5, to: 45, maxLevel: 16, want: []uint{0, 1, 3, 4, 3, 2, 0}},
+		{from: 5, to: 6, maxLevel: 16, want: []uint{0}},
+		{from: 1 << 40, to: 1<<40 + 3, maxLevel: 16, want: []uint{1, 0}},
 	} {
 		t.Run(fmt.Sprintf("%d to %d up to level %d", tt.from, tt.to, tt.maxLevel), func(t *testing.T) {
 			var got []uint

@@ -7,7 +7,8 @@ import (
 )
 
 // A void adverse event leaves the status in doubt, until a later event settles it or a different
-// adverse status applies.
+// adverse status applies. An event is void if a trust list or a new epoch has retracted it, as
+// after the theft of a status key.
 func TestVoidEntriesLeaveADoubt(t *testing.T) {
 	entry := func(position uint64, recorded trust.Time, s Status, effective trust.Time) Entry {
 		return Entry{
@@ -61,7 +62,7 @@ func TestVoidEntriesLeaveADoubt(t *testing.T) {
 	}
 }
 
-// Void entries do not count towards the limit on a history's length.
+// Void (retracted) entries do not count towards the limit on a history's length.
 func TestVoidEntriesLeaveRoomToSettleThem(t *testing.T) {
 	if n := HistoryLength([]Entry{{Void: true}, {}}); n != 1 {
 		t.Errorf("HistoryLength() = %d, want 1", n)
@@ -88,6 +89,8 @@ func TestNoEventStatesADoubt(t *testing.T) {
 	}
 }
 
+// An entry restates a void (retracted) affirmation only if it is not earlier, and has the same
+// expiry date and the same linked licence.
 func TestRestatesTermsOf(t *testing.T) {
 	licence := trust.Subject{1}
 	other := trust.Subject{2}
@@ -114,6 +117,8 @@ func TestRestatesTermsOf(t *testing.T) {
 	}
 }
 
+// A void (retracted) affirmation has an expiry date and a link to a licence. Fold reports both as
+// doubtful if the file also has an affirmation in force, and reports no doubt otherwise.
 func TestVoidTermsMatterOnlyToAnAffirmedFile(t *testing.T) {
 	affirmed := Entry{Recorded: 10, Event: Event{Kind: KindAffirmation, Status: StatusValid, Effective: 10}}
 	void := Entry{Recorded: 20, Void: true, Event: affirmed.Event}
