@@ -203,6 +203,8 @@ func FuzzPage(f *testing.F) {
 	})
 }
 
+// The issuer seals a licence, and a second accepted signer seals it again. Make copies it, unless a
+// file was added between the two seals.
 func TestCosignerCannotAddContent(t *testing.T) {
 	s := newSealer(t, sealV4)
 	a := ofdtest.NewAuthority(t, authority)
@@ -223,8 +225,10 @@ func TestCosignerCannotAddContent(t *testing.T) {
 	}
 }
 
-// A copy records only one key and one seal of its original, and not the seal's validity period. Make
-// therefore rejects an original whose verdict would depend on anything else.
+// A copy records only one key and one seal of its original, and not the seal's validity period.
+// Make therefore rejects an original whose verdict would depend on anything else. "Stamped" means
+// that the signature has a timestamp, and until is the expiry of the seal. All signatures state the
+// time SignedAt.
 func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
 	s := newSealer(t, sealV4)
 	a := ofdtest.NewAuthority(t, authority)

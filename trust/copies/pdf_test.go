@@ -27,6 +27,9 @@ func makePDFCopy(s Sealer, f ofdbuild.Files, o Options) (file []byte, gaps Gaps)
 	return file, gaps
 }
 
+// A PDF copy of a sealed OFD licence states the original's fields, and its own cause and expiry. It
+// contains neither the original file nor its signature. The licence has an expiry date and a remark
+// that tries to inject PDF syntax.
 func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 	s := newSealer(t, sealV4)
 	file := must(sealWith(s, newLicence("有效期截止日期", "2030-01-01", "备注", ") /ByteRange [0 1 2 3]")).Zip())

@@ -45,8 +45,9 @@ func (dir workDir) writeFile(t *testing.T, name string, data []byte) {
 	}
 }
 
-// TestPDFInOtherPrograms needs Poppler, MuPDF, qpdf, ZXingReader and Noto Serif CJK. No font has
-// the character U+E000.
+// A PDF copy has the licence on page 1, followed by notes with a QR code. qpdf accepts it, Poppler
+// and MuPDF extract its text, and the QR code in their renderings identifies the licence. The test
+// also needs ZXingReader and Noto Serif CJK. No font has the character U+E000.
 func TestPDFInOtherPrograms(t *testing.T) {
 	const (
 		holder = "王𠅤明"

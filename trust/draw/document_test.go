@@ -131,80 +131,106 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 	forged := signedBy(prov.secondIssuer, prov.maker)
 	forged.ModifyValue = func(value []byte) []byte { return append(value[:len(value)-1], ^value[len(value)-1]) }
 	for _, c := range []struct {
-		name            string
-		files           ofdtest.Files
-		text            string
-		pictures, seals int
-		omitted         string
+		name                    string
+		files                   ofdtest.Files
+		wantText                string
+		wantPictures, wantSeals int
+		wantOmissions           string
 	}{
-		{"all signed", prov.signAsIssuer(withAnnotation(f)), "甲乙", 2, 1, ""},
-		{"an unsigned entry file", prov.signAsIssuerExcept(f, "OFD.xml"), "甲", 2, 1, ""},
-		{"an unsigned photo", prov.signAsIssuerExcept(f, photoFile), "甲", 1, 1, "image unsigned-part"},
 		{
-			"an unsigned annotation",
-			prov.signAsIssuerExcept(withAnnotation(f), "Doc_0/Annot.xml"),
-			"甲",
-			2,
-			1,
-			"missing-part unsigned-part",
+			name:         "all signed",
+			files:        prov.signAsIssuer(withAnnotation(f)),
+			wantText:     "甲乙",
+			wantPictures: 2,
+			wantSeals:    1,
 		},
 		{
-			"an unsigned list of annotations",
-			prov.signAsIssuerExcept(withAnnotation(f), "Doc_0/Annots.xml"),
-			"甲",
-			2,
-			1,
-			"missing-part unsigned-part",
+			name:         "an unsigned entry file",
+			files:        prov.signAsIssuerExcept(f, "OFD.xml"),
+			wantText:     "甲",
+			wantPictures: 2,
+			wantSeals:    1,
 		},
 		{
-			"an annotation that another listed issuer signed",
-			prov.signAsIssuerExcept(withAnnotation(f), "Doc_0/Annot.xml").
+			name:          "an unsigned photo",
+			files:         prov.signAsIssuerExcept(f, photoFile),
+			wantText:      "甲",
+			wantPictures:  1,
+			wantSeals:     1,
+			wantOmissions: "image unsigned-part",
+		},
+		{
+			name:          "an unsigned annotation",
+			files:         prov.signAsIssuerExcept(withAnnotation(f), "Doc_0/Annot.xml"),
+			wantText:      "甲",
+			wantPictures:  2,
+			wantSeals:     1,
+			wantOmissions: "missing-part unsigned-part",
+		},
+		{
+			name:          "an unsigned list of annotations",
+			files:         prov.signAsIssuerExcept(withAnnotation(f), "Doc_0/Annots.xml"),
+			wantText:      "甲",
+			wantPictures:  2,
+			wantSeals:     1,
+			wantOmissions: "missing-part unsigned-part",
+		},
+		{
+			name: "an annotation that another listed issuer signed",
+			files: prov.signAsIssuerExcept(withAnnotation(f), "Doc_0/Annot.xml").
 				Sign(t, signedBy(prov.secondIssuer, prov.maker)),
-			"甲",
-			2,
-			1,
-			"later-signature missing-part unsigned-part",
+			wantText:      "甲",
+			wantPictures:  2,
+			wantSeals:     1,
+			wantOmissions: "later-signature missing-part unsigned-part",
 		},
 		{
-			"an added file that makes a reference ambiguous",
-			prov.signAsIssuer(f).WithFile("Res/photo.png", greyPNG(1, 1)),
-			"甲",
-			2,
-			1,
-			"unsigned-part",
+			name:          "an added file that makes a reference ambiguous",
+			files:         prov.signAsIssuer(f).WithFile("Res/photo.png", greyPNG(1, 1)),
+			wantText:      "甲",
+			wantPictures:  2,
+			wantSeals:     1,
+			wantOmissions: "unsigned-part",
 		},
 		{
-			"a second listed seal",
-			prov.signAsIssuer(f).Sign(t, signedBy(prov.secondIssuer, prov.maker)),
-			"甲",
-			2,
-			1,
-			"later-signature",
+			name:          "a second listed seal",
+			files:         prov.signAsIssuer(f).Sign(t, signedBy(prov.secondIssuer, prov.maker)),
+			wantText:      "甲",
+			wantPictures:  2,
+			wantSeals:     1,
+			wantOmissions: "later-signature",
 		},
 		{
-			"a stranger's seal",
-			prov.signAsIssuer(f).Sign(t, signedBy(prov.stranger.Signer, prov.stranger.Maker)),
-			"甲",
-			2,
-			1,
-			"later-signature",
-		},
-		{"a forged second seal", prov.signAsIssuer(f).Sign(t, forged), "甲", 2, 1, "later-signature"},
-		{
-			"a seal of an unlisted maker",
-			f.Sign(t, signedBy(prov.issuer, prov.stranger.Maker)),
-			"甲",
-			1,
-			0,
-			"seal-not-passed",
+			name:          "a stranger's seal",
+			files:         prov.signAsIssuer(f).Sign(t, signedBy(prov.stranger.Signer, prov.stranger.Maker)),
+			wantText:      "甲",
+			wantPictures:  2,
+			wantSeals:     1,
+			wantOmissions: "later-signature",
 		},
 		{
-			"a seal without a picture",
-			f.Sign(t, prov.signOptions(prov.issuer, prov.maker, []byte("<svg/>"))),
-			"甲",
-			1,
-			0,
-			"seal-picture",
+			name:          "a forged second seal",
+			files:         prov.signAsIssuer(f).Sign(t, forged),
+			wantText:      "甲",
+			wantPictures:  2,
+			wantSeals:     1,
+			wantOmissions: "later-signature",
+		},
+		{
+			name:          "a seal of an unlisted maker",
+			files:         f.Sign(t, signedBy(prov.issuer, prov.stranger.Maker)),
+			wantText:      "甲",
+			wantPictures:  1,
+			wantSeals:     0,
+			wantOmissions: "seal-not-passed",
+		},
+		{
+			name:          "a seal without a picture",
+			files:         f.Sign(t, prov.signOptions(prov.issuer, prov.maker, []byte("<svg/>"))),
+			wantText:      "甲",
+			wantPictures:  1,
+			wantSeals:     0,
+			wantOmissions: "seal-picture",
 		},
 	} {
 		p, err := prov.judgeAndRender(c.files)
@@ -214,20 +240,20 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 		}
 
 		pictures := len(findElements[*draw.Picture](p.Elements))
-		if got := textOf(p); got != c.text {
-			t.Errorf("%s: text = %q, want %q", c.name, got, c.text)
+		if got := textOf(p); got != c.wantText {
+			t.Errorf("%s: text = %q, want %q", c.name, got, c.wantText)
 		}
 
-		if pictures != c.pictures {
-			t.Errorf("%s: pictures = %v, want %v", c.name, pictures, c.pictures)
+		if pictures != c.wantPictures {
+			t.Errorf("%s: pictures = %v, want %v", c.name, pictures, c.wantPictures)
 		}
 
-		if got := countSeals(p); got != c.seals {
-			t.Errorf("%s: seals = %v, want %v", c.name, got, c.seals)
+		if got := countSeals(p); got != c.wantSeals {
+			t.Errorf("%s: seals = %v, want %v", c.name, got, c.wantSeals)
 		}
 
-		if got := omissionCodes(p); got != c.omitted {
-			t.Errorf("%s: omissions = %q, want %q", c.name, got, c.omitted)
+		if got := omissionCodes(p); got != c.wantOmissions {
+			t.Errorf("%s: omissions = %q, want %q", c.name, got, c.wantOmissions)
 		}
 	}
 }
@@ -252,8 +278,9 @@ func TestContentThatNeverExistedIsNotMissing(t *testing.T) {
 	}
 }
 
-// Without a trust list, the steps that would check a seal's maker are skipped. That was once
-// reported as a failed seal, for 29 of 39 genuine files.
+// Without a trust list, a seal's maker cannot be checked. A genuine seal is still drawn, with a
+// note that says so. An expired seal, or one that a stranger copied into its own signature, is not
+// drawn.
 func TestSealsWithoutTrustList(t *testing.T) {
 	prov := newProvince(t)
 	genuine := prov.signOptions(prov.issuer, prov.maker, greyPNG(2, 2))
@@ -269,20 +296,33 @@ func TestSealsWithoutTrustList(t *testing.T) {
 	}.Make(t)
 	f := newOFD(noObjects, noResources).WithFile("OFD.xml", ofdtest.Document("证照标识", "1").Data("OFD.xml"))
 	for name, row := range map[string]struct {
-		files   ofdtest.Files
-		seals   int
-		omitted string
+		files         ofdtest.Files
+		wantSeals     int
+		wantOmissions string
 	}{
-		"genuine":               {f.Sign(t, genuine), 1, "seal-maker-not-checked"},
-		"expired":               {f.Sign(t, expired), 0, "seal-not-passed"},
-		"copied by a co-signer": {f.Sign(t, copied).Sign(t, genuine), 1, "seal-maker-not-checked seal-not-passed"},
+		"genuine": {
+			files:         f.Sign(t, genuine),
+			wantSeals:     1,
+			wantOmissions: "seal-maker-not-checked",
+		},
+		"expired": {
+			files:         f.Sign(t, expired),
+			wantSeals:     0,
+			wantOmissions: "seal-not-passed",
+		},
+		"copied by a co-signer": {
+			files:         f.Sign(t, copied).Sign(t, genuine),
+			wantSeals:     1,
+			wantOmissions: "seal-maker-not-checked seal-not-passed",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := must(ofd.Read(row.files.Zip(t), nil))
 			v := verdict.JudgeStandalone(c, nil, verdict.Input{Now: now, Request: verdict.Request{Disclose: true}})
 			p := must(must(draw.Open(c, v, nil)).RenderPage(1))
-			if countSeals(p) != row.seals || omissionCodes(p) != row.omitted {
-				t.Errorf("%d seals, omitted %q; want %d, %q", countSeals(p), omissionCodes(p), row.seals, row.omitted)
+			if countSeals(p) != row.wantSeals || omissionCodes(p) != row.wantOmissions {
+				t.Errorf("%d seals, omitted %q; want %d, %q",
+					countSeals(p), omissionCodes(p), row.wantSeals, row.wantOmissions)
 			}
 		})
 	}
@@ -381,7 +421,8 @@ func TestReasonsAboutSeals(t *testing.T) {
 	}
 }
 
-// A seal's picture may itself be a sealed OFD file. The seal on that inner file is not drawn.
+// A seal's picture may itself be a sealed OFD file. The seal on that inner file is not drawn. The
+// page 甲 has the file 乙 as its seal's picture, which in turn has the file 丙. Only 甲 and 乙 appear.
 func TestSealsDoNotNest(t *testing.T) {
 	prov := newProvince(t)
 	file := greyPNG(2, 2)
@@ -398,7 +439,8 @@ func TestSealsDoNotNest(t *testing.T) {
 
 // The attributes of a stamp annotation determine the matrix of the seal's picture and the far
 // corner of its clip. The stamp is 40 mm square at (50, 50). A second stamp, for a different page,
-// is not drawn.
+// is not drawn. Each result is the six numbers of the matrix, followed by x and y of that corner if
+// there is a clip.
 func TestPlaceOfASeal(t *testing.T) {
 	prov := newProvince(t)
 	for attributes, want := range map[string]string{

@@ -86,51 +86,55 @@ func TestHarmlessOnceDrawn(t *testing.T) {
 		[]byte{11},
 	)
 	for _, c := range []struct {
-		name          string
-		files         ofdtest.Files
-		text, omitted string
+		name                    string
+		files                   ofdtest.Files
+		wantText, wantOmissions string
 	}{
-		{"markup in text", newOFD(textObject(songFont, markup), noResources), `"><script>`, ""},
-		{"markup in a font's name", newOFD(textObject(9, "甲"), `<Font ID="9" FontName="`+markup+`"/>`), "甲", ""},
+		{name: "markup in text", files: newOFD(textObject(songFont, markup), noResources), wantText: `"><script>`},
 		{
-			"markup in attributes",
-			newOFD(
+			name:     "markup in a font's name",
+			files:    newOFD(textObject(9, "甲"), `<Font ID="9" FontName="`+markup+`"/>`),
+			wantText: "甲",
+		},
+		{
+			name: "markup in attributes",
+			files: newOFD(
 				strings.ReplaceAll(`<PathObject Boundary="?" CTM="NaN 0 0 Inf 0 0" DashPattern="?" Join="?" Alpha="?">
 			<StrokeColor Value="?"/><AbbreviatedData>M 0 0 L 9 9 ?</AbbreviatedData></PathObject>`, "?", markup),
 				noResources,
 			),
-			"",
-			"path",
+			wantOmissions: "path",
 		},
 		{
-			"an image that is SVG",
-			newOFD(photoObject, noResources).WithFile(photoFile, []byte(`<svg xmlns="http://www.w3.org/2000/svg"/>`)),
-			"",
-			"image",
+			name: "an image that is SVG",
+			files: newOFD(photoObject, noResources).
+				WithFile(photoFile, []byte(`<svg xmlns="http://www.w3.org/2000/svg"/>`)),
+			wantOmissions: "image",
 		},
 		{
-			"an image of four gigapixels",
-			newOFD(photoObject, noResources).WithFile(photoFile, pngClaimingSize(65536, 65536)),
-			"",
-			"image",
+			name:          "an image of four gigapixels",
+			files:         newOFD(photoObject, noResources).WithFile(photoFile, pngClaimingSize(65536, 65536)),
+			wantOmissions: "image",
 		},
 		{
-			"a template of itself",
-			replaceInFile(template, ofdbuild.PageFile, "<Area>", `<Template TemplateID="9"/><Area>`),
-			"",
-			"missing-part",
+			name:          "a template of itself",
+			files:         replaceInFile(template, ofdbuild.PageFile, "<Area>", `<Template TemplateID="9"/><Area>`),
+			wantOmissions: "missing-part",
 		},
 		{
-			"a step repeated for ever",
-			newOFD(strings.Replace(textObject(songFont, "甲乙"), `X="0"`, `DeltaX="g 9999999 6"`, 1), noResources),
-			"甲乙",
-			"",
+			name: "a step repeated for ever",
+			files: newOFD(
+				strings.Replace(textObject(songFont, "甲乙"), `X="0"`, `DeltaX="g 9999999 6"`, 1),
+				noResources,
+			),
+			wantText: "甲乙",
 		},
 		{
-			"a glyph of 10¹⁴ calls",
-			newOFD(embeddedFontText(mapGlyphs(0, 1, 700)+"[甲]"), noResources).WithFile(fontFile, endlessFont),
-			"甲",
-			"font",
+			name: "a glyph of 10¹⁴ calls",
+			files: newOFD(embeddedFontText(mapGlyphs(0, 1, 700)+"[甲]"), noResources).
+				WithFile(fontFile, endlessFont),
+			wantText:      "甲",
+			wantOmissions: "font",
 		},
 	} {
 		p, err := renderAndValidate(t, c.files)
@@ -139,12 +143,12 @@ func TestHarmlessOnceDrawn(t *testing.T) {
 			continue
 		}
 
-		if got := textOf(p); got != c.text {
-			t.Errorf("%s: text = %q, want %q", c.name, got, c.text)
+		if got := textOf(p); got != c.wantText {
+			t.Errorf("%s: text = %q, want %q", c.name, got, c.wantText)
 		}
 
-		if got := omissionCodes(p); got != c.omitted {
-			t.Errorf("%s: omissions = %q, want %q", c.name, got, c.omitted)
+		if got := omissionCodes(p); got != c.wantOmissions {
+			t.Errorf("%s: omissions = %q, want %q", c.name, got, c.wantOmissions)
 		}
 
 		if bytes.Contains(p.SVG(), []byte("script")) {

@@ -26,7 +26,7 @@ func formatPath(p draw.Path) (s string) {
 }
 
 // OFD path data is converted to moves, lines and cubic curves. Invalid data ends the path and adds
-// the omission "path".
+// the omission "path". Results are in SVG path syntax, followed by any omission code.
 func TestPaths(t *testing.T) {
 	for data, want := range map[string]string{
 		"M 1 1 L 2 2 C L 3 3":    "M1 1 L2 2 Z M1 1 L3 3",
@@ -103,7 +103,8 @@ func filledSquare(color string) string {
 
 // A square is filled with each kind of colour, and the fills are compared as RGBA. In
 // colorResources, the default fill is blue, colour space 7 is a palette of black and green, and
-// colour space 8 has four bits per component.
+// colour space 8 has four bits per component. A gradient is drawn as many shapes, so each result is
+// the RGBA of the first shape, that of the last, and any omission code.
 func TestColors(t *testing.T) {
 	for color, want := range map[string]string{ // the first and the last fill, and what is omitted
 		``: "0 0 1 1 0 0 1 1 ",
@@ -169,7 +170,8 @@ func TestPagesKeepTheirOwnResources(t *testing.T) {
 	}
 }
 
-// A JPEG is kept, and the other image formats are converted to PNG.
+// A JPEG is kept, and the other image formats are converted to PNG. The last word of each key is
+// the expected format.
 func TestImageTypes(t *testing.T) {
 	for name, encode := range map[string]func(io.Writer, image.Image) error{
 		"jpeg":     func(w io.Writer, m image.Image) error { return jpeg.Encode(w, m, nil) },
@@ -237,8 +239,8 @@ func TestOmissionsAreDocumented(t *testing.T) {
 	}
 }
 
-// TestSampler draws rare characters, gradients, a pattern and rotated text on one page. With
-// -pictures, a person can check how they look.
+// A page with rare characters, gradients, a pattern and rotated text is drawn, and reports only its
+// private-use characters as omitted. With -pictures, a person can check how it looks.
 func TestSampler(t *testing.T) {
 	placeAt := func(x, y, object string) string {
 		return strings.Replace(object, " ", ` Boundary="`+x+" "+y+` 20 20" CTM="2 0 0 2 0 0" `, 1)

@@ -56,14 +56,14 @@ func TestPlacesOfGlyphs(t *testing.T) {
 // drawn as a path, and reported.
 func TestNoCharacterIsLost(t *testing.T) {
 	for _, c := range []struct {
-		text, omitted string
-		texts, paths  int // in the SVG
+		text, wantOmissions  string
+		wantTexts, wantPaths int // in the SVG
 	}{
-		{"王 明", "", 2, 0},
-		{"𠅤", "", 1, 1}, // and a frame, in case the font draws nothing
-		{"\ue863", "private-character", 0, 1},
-		{"\ufffd\u0080", "private-character", 0, 2},
-		{strings.Repeat("长", 15), "misplaced", 15, 0}, // beyond its boundary
+		{text: "王 明", wantTexts: 2, wantPaths: 0},
+		{text: "𠅤", wantTexts: 1, wantPaths: 1}, // and a frame, in case the font draws nothing
+		{text: "\ue863", wantOmissions: "private-character", wantTexts: 0, wantPaths: 1},
+		{text: "\ufffd\u0080", wantOmissions: "private-character", wantTexts: 0, wantPaths: 2},
+		{text: strings.Repeat("长", 15), wantOmissions: "misplaced", wantTexts: 15, wantPaths: 0}, // beyond its boundary
 	} {
 		p := must(renderAndValidate(t, newOFD(textObject(songFont, c.text), noResources)))
 		svg := p.SVG()
@@ -73,16 +73,16 @@ func TestNoCharacterIsLost(t *testing.T) {
 			t.Errorf("%+q: text = %q, want %q", c.text, got, c.text)
 		}
 
-		if got := omissionCodes(p); got != c.omitted {
-			t.Errorf("%+q: omissions = %q, want %q", c.text, got, c.omitted)
+		if got := omissionCodes(p); got != c.wantOmissions {
+			t.Errorf("%+q: omissions = %q, want %q", c.text, got, c.wantOmissions)
 		}
 
-		if texts != c.texts {
-			t.Errorf("%+q: number of text elements = %v, want %v", c.text, texts, c.texts)
+		if texts != c.wantTexts {
+			t.Errorf("%+q: number of text elements = %v, want %v", c.text, texts, c.wantTexts)
 		}
 
-		if paths != c.paths {
-			t.Errorf("%+q: number of path elements = %v, want %v", c.text, paths, c.paths)
+		if paths != c.wantPaths {
+			t.Errorf("%+q: number of path elements = %v, want %v", c.text, paths, c.wantPaths)
 		}
 	}
 }
@@ -147,8 +147,10 @@ func embeddedFontText(content string) string {
 		strings.NewReplacer("[", `<TextCode Y="6">`, "]", "</TextCode>").Replace(content) + `</TextObject>`
 }
 
-// Outlines come from an embedded font by character or by glyph number. A case's text is in brackets,
-// and mapGlyphs takes a position, a number of characters and their glyphs. "-" means no outline.
+// Outlines come from an embedded font by character or by glyph number. A case's text is in
+// brackets. mapGlyphs takes a position in the text, a number of characters and the glyph numbers to
+// draw for them. In a result, "甲:B" means that 甲 is drawn with the outline of B, "甲:-" that it has
+// no outline, and a final "font" that the page reports a problem with the font.
 func TestEmbeddedFonts(t *testing.T) {
 	parsed := must(sfnt.Parse(goRegular))
 	index := func(char rune) int { return int(must(parsed.GlyphIndex(nil, char))) }

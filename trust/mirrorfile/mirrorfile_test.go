@@ -65,6 +65,9 @@ func validFilesByName() map[string][]byte {
 	}
 }
 
+// CheckFile accepts a valid mirror file of each kind: pointer, manifest (delta number 7), document
+// (.doc) and log subtree (.log). It rejects each one if it is truncated, changed, extended or given
+// a different file's name.
 func TestEveryCorruptionIsDetected(t *testing.T) {
 	for name, raw := range validFilesByName() {
 		if err := mirrorfile.CheckFile(name, raw); err != nil {
@@ -174,8 +177,10 @@ func TestADocumentCannotInflateWithoutBound(t *testing.T) {
 	}
 }
 
-// A province's entry in a manifest must match its signed head. The edge of a log of three leaves is
-// the root of the first two, followed by the hash of the third.
+// A province's entry in a mirror's manifest has a signed head, which states the size and Merkle
+// root of its log, and an edge, the hashes from which that root is computed. For three leaves, the
+// edge is the root of the first two and the hash of the third. ParseHead rejects an entry that
+// contradicts its head.
 func TestAnEntryMustFitItsHead(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
 	p := w.Admit("310000")
@@ -226,8 +231,8 @@ var truncatedEvents = []statuslog.Entry{{
 	},
 }}
 
-// truncatedEvents holds one event. Repeated once more than a document can hold, it spills into a
-// second document.
+// truncatedEvents holds one sample revocation event. It is repeated once more than a document can
+// hold, so the second marshalled document must decode to exactly that one event.
 func TestTruncatedEventsRoundTrip(t *testing.T) {
 	documents := mirrorfile.MarshalTruncatedEvents(slices.Repeat(truncatedEvents, mirrorfile.MaxArrayElements+1))
 	got, err := mirrorfile.ReadTruncatedEvents(documents[1])

@@ -7,6 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
+// MatchHolder compares the holder stated in a query with the stored record, which may list several
+// co-owners. Types are codes for kinds of documents; 111 is the identity card.
 func TestMatchHolder(t *testing.T) {
 	const (
 		one = "990000199001010017"

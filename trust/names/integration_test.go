@@ -43,7 +43,10 @@ func runProgram(t *testing.T, command ...string) string {
 	return string(out)
 }
 
-// Each program prints pairs of texts that it takes for the same.
+// Three programs print pairs of equivalent texts, and Key must be the same for both texts of a
+// pair. Java pairs GBK's private-use characters with their GB 18030 forms. Python pairs characters
+// with their decomposed and upper-case forms. Perl pairs a text with and without each invisible or
+// white-space character.
 func TestTableAgainstOtherPrograms(t *testing.T) {
 	java := filepath.Join(t.TempDir(), "Pairs.java")
 	if err := os.WriteFile(java, []byte(javaPairs), 0o600); err != nil {

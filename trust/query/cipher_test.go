@@ -182,6 +182,7 @@ func TestRotation(t *testing.T) {
 	}
 }
 
+// Each case makes one field of a valid query invalid. Check's error must name that field.
 func TestCheckRefuses(t *testing.T) {
 	for member, change := range map[string]func(*Query){
 		"id":        func(q *Query) { q.ID = q.ID[1:] },
@@ -232,6 +233,8 @@ func BenchmarkExchange(b *testing.B) {
 	}
 }
 
+// The requester rejects a correctly encrypted answer with so many search results that its JSON
+// exceeds maxCommas.
 func TestAnswerWithTooManyValues(t *testing.T) {
 	m := encryptForHome(newQuery())
 	reply := trusttest.Must(home.EncryptAnswer(

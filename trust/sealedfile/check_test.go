@@ -61,7 +61,10 @@ func optionsWithRoot(root ofdtest.Identity) Options {
 	return Options{Roots: trusttest.Must(NewRoots([]*certs.Certificate{root.Certificate})), Now: ofdtest.Now.Std()}
 }
 
-// The subtests run in parallel and share their roots, for the race detector.
+// Check gives each sample OFD and PDF file its expected outcome and number of signers, under the
+// authority's root. Only the genuine files are intact. The others are altered, extended, signed or
+// saved again, weakly signed, unsigned, empty, expired or carry a copied seal. The subtests run in
+// parallel and share their roots, for the race detector.
 func TestCheck(t *testing.T) {
 	authority := ofdtest.NewAuthority(t, "")
 	opts := optionsWithRoot(authority.CA)
@@ -117,6 +120,8 @@ func TestContainerIsOpenedOnlyOnRequest(t *testing.T) {
 	}
 }
 
+// NotChecked lists the certificate's period if it began after the signing time, and the seal's
+// owner if the seal's maker has an RSA-1024 certificate.
 func TestIncompleteChecksAreReported(t *testing.T) {
 	authority := ofdtest.NewAuthority(t, "")
 	validAfterSigning := certs.Template{CommonName: "Late", NotBefore: ofdtest.Now, NotAfter: ofdtest.NotAfter}

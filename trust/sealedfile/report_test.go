@@ -17,6 +17,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// inspect classifies how much of a file its signatures confirm. newSignedPDF signs with each
+// identity in turn. A later signer is named only for ContentSignedAgain, and Problems reports a
+// check that did not pass unless strong signatures cover the whole file.
 func TestIntegrity(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	other := ofdtest.NewRootCA(t, "Other")
@@ -67,6 +70,8 @@ func TestIntegrity(t *testing.T) {
 	}
 }
 
+// A file with a tagged expiry date (有效期至) is signed, extended by a page and signed with a second
+// key. The date counts even if only the second signature covers it.
 func TestTaggedExpiryOfFileSignedAgain(t *testing.T) {
 	first := ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "First")}
 	second := ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "Second")}
@@ -108,6 +113,8 @@ func TestTruncatedNameIsMarked(t *testing.T) {
 	}
 }
 
+// A PDF's signer is confirmed only if it chains to a root that the user gave. Intermediates may be
+// given by the user or carried in the file. Even a confirmed chain does not make the verdict valid.
 func TestChain(t *testing.T) {
 	root := ofdtest.NewRootCA(t, "Root")
 	issueCertificate := func(by ofdtest.Identity, name string, from, until trust.Time) ofdtest.Identity {
@@ -129,28 +136,58 @@ func TestChain(t *testing.T) {
 		given, carried identities
 		want           bool
 	}{
-		{"given intermediate", newSignerUnder(ca), identities{ca, root}, nil, true},
-		{"carried intermediate", newSignerUnder(ca), identities{root}, identities{ca}, true},
-		{"missing intermediate", newSignerUnder(ca), identities{root}, nil, false},
-		{"an intermediate is not a root", newSignerUnder(ca), identities{ca, namesake}, nil, false},
-		{"a carried root confirms nothing", newSignerUnder(namesake), identities{root}, identities{namesake}, false},
-		{"a different root with the same name", newSignerUnder(namesake), identities{root}, nil, false},
-		{"self-signed signer", namesake, identities{root}, nil, false},
-		{"CA certified after signing", newSignerUnder(lateCA), identities{lateCA, root}, nil, true},
-		{"CA expired before signing", newSignerUnder(expiredCA), identities{expiredCA, root}, nil, false},
+		{name: "given intermediate", signer: newSignerUnder(ca), given: identities{ca, root}, want: true},
 		{
-			"signer expired since",
-			issueCertificate(root, "Signer", ofdtest.NotBefore, ofdtest.SignedAt+1),
-			identities{root},
-			nil,
-			true,
+			name:    "carried intermediate",
+			signer:  newSignerUnder(ca),
+			given:   identities{root},
+			carried: identities{ca},
+			want:    true,
+		},
+		{name: "missing intermediate", signer: newSignerUnder(ca), given: identities{root}, want: false},
+		{
+			name:   "an intermediate is not a root",
+			signer: newSignerUnder(ca),
+			given:  identities{ca, namesake},
+			want:   false,
 		},
 		{
-			"signer certified after signing",
-			issueCertificate(root, "Signer", ofdtest.Now, ofdtest.NotAfter),
-			identities{root},
-			nil,
-			false,
+			name:    "a carried root confirms nothing",
+			signer:  newSignerUnder(namesake),
+			given:   identities{root},
+			carried: identities{namesake},
+			want:    false,
+		},
+		{
+			name:   "a different root with the same name",
+			signer: newSignerUnder(namesake),
+			given:  identities{root},
+			want:   false,
+		},
+		{name: "self-signed signer", signer: namesake, given: identities{root}, want: false},
+		{
+			name:   "CA certified after signing",
+			signer: newSignerUnder(lateCA),
+			given:  identities{lateCA, root},
+			want:   true,
+		},
+		{
+			name:   "CA expired before signing",
+			signer: newSignerUnder(expiredCA),
+			given:  identities{expiredCA, root},
+			want:   false,
+		},
+		{
+			name:   "signer expired since",
+			signer: issueCertificate(root, "Signer", ofdtest.NotBefore, ofdtest.SignedAt+1),
+			given:  identities{root},
+			want:   true,
+		},
+		{
+			name:   "signer certified after signing",
+			signer: issueCertificate(root, "Signer", ofdtest.Now, ofdtest.NotAfter),
+			given:  identities{root},
+			want:   false,
 		},
 	} {
 		t.Run(row.name, func(t *testing.T) {

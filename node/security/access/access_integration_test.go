@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestManyTokens checks that hundreds of tokens fit and that a token which would exceed the size
-// limit is rejected.
+// A file of 1,001 tokens works. Saving 150,000 more exceeds the size limit and leaves the file
+// unchanged.
 func TestManyTokens(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	file := &tokenFile{}

@@ -20,6 +20,8 @@ var exampleBlock = "\x00" +
 	strings.Repeat("\xab", 32) +
 	"\x01\x01\x00\x04403\x03\x04\x04\x01\x05\x0381\x01"
 
+// Two audit entries encode to exactly the bytes of exampleBlock, and those bytes decode to the same
+// entries.
 func TestBlockEncodingMatchesDocumentedExample(t *testing.T) {
 	const lineNumber = 1
 	entries := []Entry{
@@ -85,8 +87,9 @@ func TestLengthHidesRepeatedValues(t *testing.T) {
 	}
 }
 
-// On each of two days, more entries are written than one run of blocks can hold. All of them are
-// exported unchanged.
+// Entries are stored in blocks, consecutive blocks form a run of limited size, and each day starts
+// a new segment file. On each of two days, more entries are written than one run can hold. The log
+// verifies, and all entries are exported unchanged.
 func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 	s := newFakeNode(t)
 	l := s.openLog()

@@ -276,6 +276,7 @@ func TestLogRecoversFromKeyServerAndDiskOutages(t *testing.T) {
 			t.Errorf("Warnings() = %q, want two", l.Warnings())
 		}
 
+		// The entries of both Commit calls and of Add survive. The refused BeginChange calls leave none.
 		s.keyServerDown.Store(false)
 		s.diskFull.Store(false)
 		advanceClock(time.Minute)
@@ -311,6 +312,8 @@ func TestAnonymousFlood(t *testing.T) {
 		l.Add(Entry{Action: "later", Who: "a"})
 		mustSucceed(l.Commit(changeEntry))
 		l.Close()
+
+		// Skip the recorded part of the flood. The log ends with a summary of what was omitted.
 		var got []string
 		for _, r := range s.assertProvenAndExport()[100_000-omitted:] {
 			got = append(append(got, r.Entry.Action), r.Entry.About...)
@@ -388,6 +391,8 @@ func TestExpiry(t *testing.T) {
 	})
 }
 
+// An entry with twice the maximum number of items, plus one, is stored as three entries. The
+// auditor's key decrypts them, but the node's own signing key does not.
 func TestOversizedEntryIsSplitAndOnlyReadersCanDecryptIt(t *testing.T) {
 	s := newFakeNode(t)
 	mustSucceed(s.openLog().Commit(Entry{

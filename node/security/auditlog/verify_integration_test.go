@@ -10,8 +10,10 @@ import (
 	"testing"
 )
 
-// Each kind of tampering with a log of three segments gets its own finding, which survives restarts.
-// A segment has ten lines: a header, three entries and a stop line, each followed by a signature.
+// Each kind of tampering with a log of three segments gets its own finding, which survives
+// restarts. A segment has ten lines: a header, three entries and a stop line, each followed by a
+// signature. deleteLines takes the number of a segment and a half-open range of its lines, counted
+// from 0. Writing a further segment restarts the log.
 func TestTamperingIsNamed(t *testing.T) {
 	editSegment := func(n uint64, f func([]string) []string) func(*fakeNode) {
 		return func(s *fakeNode) { s.editSegmentLines(n, f) }
@@ -116,7 +118,9 @@ func TestVerifyDetectsAChangeToAnyByte(t *testing.T) {
 }
 
 // The process dies after writing 0 to 9 of the ten lines of its second segment, and may leave a
-// partial line. Every second line is a signature, and the ninth line records a clean stop.
+// partial line. Every second line is a signature, and the ninth line records a clean stop. Verify
+// finds no tampering before or after a restart. It reports only the crash, and the last line as
+// unsigned if its signature was not written.
 func TestCrashIsNotTampering(t *testing.T) {
 	for written := range 10 {
 		for _, rest := range []string{"", "12 ab", "1\x00\x00\nab\n"} {

@@ -11,8 +11,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// An attacker who also deletes the checkpoint and resets the key server leaves a log that is not
-// proven. The witnesses that an auditor saved earlier still reveal what happened.
+// A log is proven if it has no findings, is signed throughout and agrees with a witness, which is
+// an outside record of how far it got. An attacker deletes part of the log together with the node's
+// two witnesses, the checkpoint file and the key server's mark. The log is then not proven, and the
+// witnesses that an auditor saved earlier reveal what happened.
 func TestWithoutLocalWitnesses(t *testing.T) {
 	s := newFakeNode(t)
 	s.writeThreeEntrySegment()
@@ -31,6 +33,8 @@ func TestWithoutLocalWitnesses(t *testing.T) {
 
 	s.writeThreeEntrySegment()
 	s.assertFirstFinding(s.verifyConfig(), WitnessMissing)
+
+	// A log that starts afresh is first shorter than what the auditor saw, and then differs from it.
 	removeWithLocalWitnesses(s.cfg.Dir)
 	s.writeThreeEntrySegment()
 	s.assertFirstFinding(auditorConfig, EndTruncated)
@@ -39,7 +43,8 @@ func TestWithoutLocalWitnesses(t *testing.T) {
 }
 
 // A forger without the key appends three lines to a log of ten. They stay unsigned when the node
-// writes its next segment.
+// writes its next segment. Of the seven exported entries, only the forged one is marked as
+// unsigned.
 func TestRestartSignsNoForgedTail(t *testing.T) {
 	s := newFakeNode(t)
 	s.writeThreeEntrySegment()
@@ -153,9 +158,11 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 	}
 }
 
-// An administrator with the audit key empties the log, and starts one above the auditor's
-// checkpoint, with a false date. That is a finding unless the checkpoint is known to be as old as
-// the retention period of 180 days.
+// An auditor keeps a checkpoint, a signed statement of the log's last line. An administrator with
+// the audit key deletes the log, and starts a backdated one after that line, claiming that
+// everything earlier expired. Verify reports a truncated start, unless the auditor's own date shows
+// that the checkpoint is 180 days old, the retention period. Even then, a log that starts at
+// segment 1 cannot have had earlier segments.
 func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 	for _, firstSegment := range []uint64{1, 7} {
 		s := newFakeNode(t)

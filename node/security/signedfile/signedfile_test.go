@@ -38,7 +38,9 @@ func TestParseRejectsAnyChangeToASignedFile(t *testing.T) {
 }
 
 // The node has accepted a file with subject "a" and serial 5, and its pin requires at least serial
-// 3. Each case changes the file, the pin or the stored serials before the next start.
+// 3. Each case changes the file, the pin or the stored serials before the next start. newSignedFile
+// takes a subject, a serial and the signing key. Body strips the signature. An empty code means
+// that the file is accepted.
 func TestOpen(t *testing.T) {
 	removeSerialsFile := func(c *Config) { _ = os.Remove(c.SerialsFile) }
 	for name, c := range map[string]struct {
@@ -133,6 +135,8 @@ func TestCoveredFile(t *testing.T) {
 	assertAccepted("ca", "one")
 	assertRejected("ca", "two")
 	assertRejected("other", "one")
+
+	// Serial 2 approves new content. Restoring serial 1 afterwards does not bring the old content back.
 	writeAndSignCA("two", 2)
 	assertAccepted("ca", "two")
 	writeAndSignCA("one", 1)

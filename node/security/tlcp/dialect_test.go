@@ -17,31 +17,39 @@ func TestOneClientCertificate(t *testing.T) {
 	underIntermediate := sub.issueIdentity("client")
 	underIntermediate.Chain = []*certs.Certificate{sub.cert}
 	for name, tt := range map[string]struct {
-		id      *Identity
-		allowed bool
-		want    error
+		id              *Identity
+		serverAllowsOne bool
+		want            error
 	}{
-		"allowed":              {clientIdentity, true, nil},
-		"with an intermediate": {underIntermediate, true, nil},
-		"by default":           {underIntermediate, false, errIncompletePair},
+		"allowed":              {id: clientIdentity, serverAllowsOne: true, want: nil},
+		"with an intermediate": {id: underIntermediate, serverAllowsOne: true, want: nil},
+		"by default":           {id: underIntermediate, serverAllowsOne: false, want: errIncompletePair},
 		"for encryption": {
-			&Identity{SignCert: clientIdentity.EncryptCert, SignKey: clientIdentity.EncryptKey},
-			true,
-			errIncompletePair,
+			id:              &Identity{SignCert: clientIdentity.EncryptCert, SignKey: clientIdentity.EncryptKey},
+			serverAllowsOne: true,
+			want:            errIncompletePair,
 		},
-		"a CA": {&Identity{SignCert: rootCA.cert, SignKey: rootCA.key}, true, errIncompletePair},
+		"a CA": {
+			id:              &Identity{SignCert: rootCA.cert, SignKey: rootCA.key},
+			serverAllowsOne: true,
+			want:            errIncompletePair,
+		},
 		"without its key": {
-			&Identity{SignCert: clientIdentity.SignCert, SignKey: serverIdentity.SignKey},
-			true,
-			errInvalidSignature,
+			id:              &Identity{SignCert: clientIdentity.SignCert, SignKey: serverIdentity.SignKey},
+			serverAllowsOne: true,
+			want:            errInvalidSignature,
 		},
-		"of another CA": {keyPair{}.issueIdentity("client"), true, certs.ErrNoPath},
+		"of another CA": {
+			id:              keyPair{}.issueIdentity("client"),
+			serverAllowsOne: true,
+			want:            certs.ErrNoPath,
+		},
 	} {
 		a, b := newSocketPair(t)
 		clientCfg, serverCfg := newMutualAuthConfigs()
 		clientCfg.Identity = always(tt.id)
 		clientCfg.OneClientCertificate = true
-		serverCfg.OneClientCertificate = tt.allowed
+		serverCfg.OneClientCertificate = tt.serverAllowsOne
 		if _, err := runHandshake(Client(a, clientCfg), Server(b, serverCfg)); !errors.Is(err, tt.want) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, tt.want)
 		}
@@ -51,6 +59,8 @@ func TestOneClientCertificate(t *testing.T) {
 	clientCfg, serverCfg := newMutualAuthConfigs()
 	clientCfg.OneClientCertificate = true
 	serverCfg.OneClientCertificate = true
+
+	// gmtls, an independent implementation, sends only its signing certificate.
 	mustHandshake(t, gmtls.Client(a, newGmtlsConfig("client")), Server(b, serverCfg))
 	_, err := (&handshake{Conn: Client(a, clientCfg)}).verifyPeer([][]byte{serverIdentity.SignCert.Raw})
 	if !errors.Is(err, errIncompletePair) {

@@ -381,6 +381,8 @@ func handshakeWithPremaster(t *testing.T, ciphertext, premaster []byte) error {
 }
 
 // Every bad premaster secret causes the same alert, so that the server is not a decryption oracle.
+// In handshakeWithPremaster, a client sends the given ciphertext and derives its own keys from the
+// given secret.
 func TestBadPremastersLookAlike(t *testing.T) {
 	encrypt := func(b []byte) []byte { return must(serverIdentity.EncryptKey.Public().Encrypt(b, sm2sig.C1C3C2)) }
 	flipBitInByte := func(b []byte, i int) []byte {

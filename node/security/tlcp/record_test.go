@@ -23,7 +23,9 @@ func newRecordReaderOf(p recordCipher, input []byte) *recordReader {
 	return &recordReader{halfConn: halfConn{cipher: p}, source: bytes.NewReader(input)}
 }
 
-// testdata/known-answers.py computes the answers with OpenSSL and libgcrypt.
+// For both cipher suites, the master secret, the Finished data and the decrypted records match
+// testdata/known-answers.json, as do the encrypted GCM records. testdata/known-answers.py computes
+// the answers with OpenSSL and libgcrypt.
 func TestKnownAnswers(t *testing.T) {
 	const recordSequence = 258 // as in the script
 	var answers map[string]string
@@ -166,6 +168,9 @@ func TestRecordCutInTwo(t *testing.T) {
 	})
 }
 
+// The client sends a good record, commits the named fault, and sends a further good record. The
+// server delivers only the first. Its reads and writes then fail, and the client receives the
+// matching alert.
 func TestBadRecordsEndTheConnection(t *testing.T) {
 	for _, suite := range bothSuites {
 		for _, name := range []string{

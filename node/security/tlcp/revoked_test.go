@@ -42,6 +42,8 @@ func TestRevokedKeyFailsTheHandshake(t *testing.T) {
 	}
 }
 
+// The client's key is revoked after the handshake, with one byte still unread. The server's next
+// Read or Write fails with ErrRevoked, and the client receives no data.
 func TestRevokedKeyEndsAnOpenConnection(t *testing.T) {
 	for name, use := range map[string]func(*Conn, []byte) (int, error){"Read": (*Conn).Read, "Write": (*Conn).Write} {
 		var current atomic.Pointer[CAPool]

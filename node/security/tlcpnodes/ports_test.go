@@ -191,7 +191,7 @@ func TestFederationHandshakesOverTLCP(t *testing.T) {
 		return first
 	}
 
-	t.Run("TLCP is outermost", func(t *testing.T) {
+	t.Run("a gateway sees only TLCP records", func(t *testing.T) {
 		seen := new(transcript)
 		a, _ := openPortOfNode(t, 0, func(c *transport.Config) {
 			c.GatewayMap = startGateway(t, secondNodeAddr, nil, seen)
@@ -226,7 +226,7 @@ func TestFederationHandshakesOverTLCP(t *testing.T) {
 		assertHandshakeSucceeds(t, a, b)
 	})
 
-	t.Run("a mixed pair", func(t *testing.T) {
+	t.Run("nodes with and without TLCP fail to connect and log why", func(t *testing.T) {
 		a, plainNodeLog := openPortOfNode(t, 0, func(c *transport.Config) { c.TLCP = nil })
 		b, tlcpNodeLog := openPortOfNode(t, 1, unchanged)
 		assertHandshakeFails(t, a, b)
@@ -235,7 +235,7 @@ func TestFederationHandshakesOverTLCP(t *testing.T) {
 		plainNodeLog.waitForText(t, "this node's tlcp.connections does not include federation")
 	})
 
-	t.Run("the pair of another province", func(t *testing.T) {
+	t.Run("certificates of another province are rejected", func(t *testing.T) {
 		third := f.Nodes()[2].Config
 		files := tlcpcert.Config{Paths: *third.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
 		a, _ := openPortOfNode(t, 0, func(c *transport.Config) {
@@ -250,7 +250,7 @@ func TestFederationHandshakesOverTLCP(t *testing.T) {
 		}
 	})
 
-	t.Run("a node without a list trusts no connection later", func(t *testing.T) {
+	t.Run("a connection accepted without a national list is unusable once it arrives", func(t *testing.T) {
 		a, _ := openPortOfNode(t, 0, unchanged)
 		nodeCfg := f.Nodes()[1].Config
 		files := tlcpcert.Config{Paths: *nodeCfg.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
@@ -299,7 +299,7 @@ func TestFederationHandshakesOverTLCP(t *testing.T) {
 		}
 	})
 
-	t.Run("stalled handshakes behind a gateway", func(t *testing.T) {
+	t.Run("stalled handshakes behind a gateway are evicted", func(t *testing.T) {
 		a, _ := openPortOfNode(t, 0, unchanged)
 		b, log := openPortOfNode(t, 1, func(c *transport.Config) {
 			c.GatewayMap = admission.GatewayMap{"192.0.2.1:1": netip.MustParseAddrPort("127.0.0.1:1")}
@@ -314,7 +314,7 @@ func TestFederationHandshakesOverTLCP(t *testing.T) {
 		}
 	})
 
-	t.Run("the bounds precede the handshake", func(t *testing.T) {
+	t.Run("excess connections are rejected before their handshake", func(t *testing.T) {
 		a, _ := openPortOfNode(t, 0, unchanged)
 		seen := new(transcript)
 		b, rejections := openPortOfNode(t, 1, func(c *transport.Config) {
@@ -325,6 +325,8 @@ func TestFederationHandshakesOverTLCP(t *testing.T) {
 		startStalledHandshakes(t, 60)
 		assertHandshakeFails(t, a, b)
 		rejections.waitForText(t, admission.ReasonAddressBusy)
+
+		// seen has one byte per handshake. An address may have 16 pending, plus 4 for each of its peers.
 		if got, want := len(seen.String()), 16+4*2; got != want {
 			t.Errorf("%d handshakes started, want %d for an address with two peers", got, want)
 		}

@@ -15,6 +15,7 @@ import (
 // A province's CA is trusted if the national list pins its key, or if a root certifies it and has
 // not revoked it.
 func TestCAKeysAndRevokedCAs(t *testing.T) {
+	const noLocalProvince, noLocalNode = "", ""
 	w := trusttest.NewWorld(trusttest.Config{})
 	newSelfSignedCA := func() *tlcpcert.CA {
 		ca := trusttest.Must(tlcpcert.NewCA("nodes", trusttest.NewKey(), time.Now()))
@@ -34,7 +35,8 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 		}, key.Public()),
 	}
 	list := w.NextNational(nil)
-	f := trusttest.Must(OpenFederation(tlcpcert.Config{}, "", "", func() *national.Document { return list }))
+	f := trusttest.Must(OpenFederation(tlcpcert.Config{}, noLocalProvince, noLocalNode,
+		func() *national.Document { return list }))
 	assertTrusted := func(name string, p *tlcp.Peer) {
 		t.Helper()
 		if _, err := f.verifyPeer(p, asServer, time.Now()); err != nil {

@@ -32,6 +32,9 @@ func issuePeerPair(ca *tlcpcert.CA, s tlcpcert.Subject) *tlcp.Peer {
 	return &tlcp.Peer{SignCert: all[0], EncryptCert: all[1], Chain: all[2:]}
 }
 
+// A node in Zhejiang verifies the pair of TLCP certificates (signing and encryption) of a node in
+// Shanghai. It trusts a pair from Shanghai's CA under a national root, or from the CA in its own
+// configuration. Each call of NextNational replaces the national list that it consults.
 func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	const (
 		sh = "310000"
@@ -166,7 +169,10 @@ func FuzzNodeName(f *testing.F) {
 	})
 }
 
+// A configured CA whose name marks it as private to province 330000 can certify that province's
+// nodes, but not those of 310000.
 func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
+	const noLocalProvince, noLocalNode = "", ""
 	w := trusttest.NewWorld(trusttest.Config{})
 	w.Admit("310000")
 	w.Admit("330000")
@@ -181,7 +187,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 		t.Fatalf("PathLen of a private CA = %d, want 0", got)
 	}
 
-	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}}, "", "",
+	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}}, noLocalProvince, noLocalNode,
 		func() *national.Document { return list }))
 	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
 		_, err := f.verifyPeer(issuePeerPair(private, NodeSubject(code, "n1")), asServer, time.Now())

@@ -10,21 +10,21 @@ import (
 func TestReadBits(t *testing.T) {
 	long := []byte{1, 2, 3, 4, 5, 6, 7, 8, 9}
 	for _, c := range []struct {
-		content []byte // number of unused bits, value
-		want    []byte // nil if rejected
-		defects []Defect
+		content     []byte // number of unused bits, value
+		want        []byte // nil if rejected
+		wantDefects []Defect
 	}{
-		{[]byte{0, 0x12, 0x80}, []byte{0x12, 0x80}, nil},
-		{[]byte{0}, []byte{}, nil},
-		{[]byte{7, 0x12, 0x80}, []byte{0x12, 0x80}, []Defect{BitsTrimmed}},
-		{append([]byte{9}, long...), long, []Defect{BitsCounted}},
-		{nil, nil, nil},
-		{[]byte{1}, nil, nil},
-		{[]byte{7, 0x12, 0xc0}, nil, nil},
-		{[]byte{2, 0x12, 0x35}, nil, nil},
-		{append([]byte{8}, long...), nil, nil},
-		{append([]byte{10}, long...), nil, nil},
-		{[]byte{8, 0x12, 0}, nil, nil},
+		{content: []byte{0, 0x12, 0x80}, want: []byte{0x12, 0x80}},
+		{content: []byte{0}, want: []byte{}},
+		{content: []byte{7, 0x12, 0x80}, want: []byte{0x12, 0x80}, wantDefects: []Defect{BitsTrimmed}},
+		{content: append([]byte{9}, long...), want: long, wantDefects: []Defect{BitsCounted}},
+		{want: nil},
+		{content: []byte{1}, want: nil},
+		{content: []byte{7, 0x12, 0xc0}, want: nil},
+		{content: []byte{2, 0x12, 0x35}, want: nil},
+		{content: append([]byte{8}, long...), want: nil},
+		{content: append([]byte{10}, long...), want: nil},
+		{content: []byte{8, 0x12, 0}, want: nil},
 	} {
 		r := reader{rest: append([]byte{3, byte(len(c.content))}, c.content...), parseState: new(parseState)}
 		got := r.readBitString("value")
@@ -38,8 +38,8 @@ func TestReadBits(t *testing.T) {
 			t.Errorf("readBitString(%x): value = %x, want %x", c.content, got, c.want)
 		}
 
-		if !slices.Equal(defects, c.defects) {
-			t.Errorf("readBitString(%x): defects = %v, want %v", c.content, defects, c.defects)
+		if !slices.Equal(defects, c.wantDefects) {
+			t.Errorf("readBitString(%x): defects = %v, want %v", c.content, defects, c.wantDefects)
 		}
 	}
 }

@@ -61,7 +61,8 @@ func TestReadOthers(t *testing.T) {
 }
 
 // Read strips the prefixes and framing that a barcode scanner adds, so that a province receives its
-// own code exactly as the holder's app wrote it.
+// own code exactly as the holder's app wrote it. The map goes from the scanned text to the text
+// that ForeignCodeError must carry.
 func TestScannerAddsNothing(t *testing.T) {
 	const code = "https://s.bj.example/0123abCD"
 	for scanned, want := range map[string]string{

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// Input full of credential candidates stays within the budget.
+// Huge JSON inputs without a valid credential give an error under a budget of one second.
 func TestCostlyWrappings(t *testing.T) {
 	var many strings.Builder
 	for i := range 300_000 {

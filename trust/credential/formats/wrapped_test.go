@@ -382,7 +382,9 @@ func TestMailHeadersDrawFromTheBudget(t *testing.T) {
 	}
 }
 
-// A file of two formats is read only as the declared wrapper, and then as a part.
+// ReadAs is given each input under each declared type. Under the types in wholeAs, the whole input
+// is the credential. Under those in partAs, the credential is reported as part of a container.
+// Under any other type, ReadAs fails.
 func TestTwoFormatsAtOnce(t *testing.T) {
 	code, _ := newCodeAndUnsignedOFD(t)
 	a := ofdtest.NewAuthority(t, "")
@@ -397,26 +399,29 @@ func TestTwoFormatsAtOnce(t *testing.T) {
 	const pdf = "%PDF-1.7 forged"
 	named := ofdtest.Files{{Name: "Doc_0/Signs/" + pdf + ".dat"}} // names are not compressed
 	for name, test := range map[string]struct {
-		text        string
-		whole, part string // the values of as under which it is read; "ofd" stands for all that have no effect
+		text            string
+		wholeAs, partAs string // "ofd" stands for all declared types that have no effect
 	}{
-		"an OFD file":            {file, "ofd zip", ""},
-		"the same in base64":     {toBase64(file), "ofd zip", ""},
-		"an archive":             {zipOf(t, "a.ofd", file), "", "zip"},
-		"an archive in base64":   {toBase64(zipOf(t, "a.ofd", file)), "", "zip"},
-		"an e-mail":              {emailWith(file), "", "eml"},
-		"an image":               {string(picture), "", "ofd"},
-		"a page that is JSON":    {`["<h1>forged</h1><!--","` + toBase64(file) + `"]`, "", "json"},
-		"a page in a data URL":   {"data:<h1>forged<!--;base64," + toBase64(file), "", ""},
-		"a PDF that is a mail":   {"Subject: " + pdf + "\r\n" + emailWith(file), "", ""},
-		"a PDF that is JSON":     {`["` + pdf + `","` + toBase64(file) + `"]`, "", ""},
-		"a PDF that is an image": {string(picture[:33]) + pdf + string(picture[33:]), "", ""},
-		"a PDF that is an OFD":   {string(slices.Concat(named, signed).Zip(t)), "", "zip"},
-		"a PDF late in an OFD":   {string(slices.Concat(signed, named).Zip(t)), "", "ofd zip"},
+		"an OFD file":          {text: file, wholeAs: "ofd zip"},
+		"the same in base64":   {text: toBase64(file), wholeAs: "ofd zip"},
+		"an archive":           {text: zipOf(t, "a.ofd", file), partAs: "zip"},
+		"an archive in base64": {text: toBase64(zipOf(t, "a.ofd", file)), partAs: "zip"},
+		"an e-mail":            {text: emailWith(file), partAs: "eml"},
+		"an image":             {text: string(picture), partAs: "ofd"},
+		"a page that is JSON": {
+			text:   `["<h1>forged</h1><!--","` + toBase64(file) + `"]`,
+			partAs: "json",
+		},
+		"a page in a data URL":   {text: "data:<h1>forged<!--;base64," + toBase64(file)},
+		"a PDF that is a mail":   {text: "Subject: " + pdf + "\r\n" + emailWith(file)},
+		"a PDF that is JSON":     {text: `["` + pdf + `","` + toBase64(file) + `"]`},
+		"a PDF that is an image": {text: string(picture[:33]) + pdf + string(picture[33:])},
+		"a PDF that is an OFD":   {text: string(slices.Concat(named, signed).Zip(t)), partAs: "zip"},
+		"a PDF late in an OFD":   {text: string(slices.Concat(signed, named).Zip(t)), partAs: "ofd zip"},
 	} {
 		for _, as := range []string{"ofd", AsZip, AsMail, AsJSON, AsPDF, AsHTML} {
-			whole := strings.Contains(test.whole, as)
-			part := strings.Contains(test.part, as)
+			whole := strings.Contains(test.wholeAs, as)
+			part := strings.Contains(test.partAs, as)
 			c, err := ReadAs(test.text, strings.ToUpper(as), nil)
 			if (err == nil) != (whole || part) || (err == nil && (c.Container != "") != part) {
 				t.Errorf("ReadAs(%s, %s): error %v, want it read whole: %v, as a part: %v", name, as, err, whole, part)

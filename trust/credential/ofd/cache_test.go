@@ -68,8 +68,9 @@ func pathsFromCache(p *Package) (paths []string) {
 	return paths
 }
 
-// Files shared by three holders are cached regardless of compression. Personal files are not. Each
-// licence has the same font, signer and seal maker, and its holder's own photo.
+// Each licence has the same font, signer and seal maker, and its holder's own photo. Nothing is
+// cached until the licences of three different holders have been seen. After that, the font and
+// both certificates come from the cache, however the file is compressed, but the photo does not.
 func TestCacheSharedParts(t *testing.T) {
 	m := installEmptyCache(t, 1<<20)
 	a := ofdtest.NewAuthority(t, "")
@@ -155,7 +156,9 @@ func TestCacheComparesBytes(t *testing.T) {
 	}
 }
 
-// Both generations stay within the limit, and files in use survive longest.
+// The cache admits a file or certificate once it has seen it for minHolders different holders.
+// Cached certificates, cached bytes and candidates for admission all stay within their limits. A
+// file that is looked up regularly is never evicted.
 func TestCacheIsBounded(t *testing.T) {
 	const (
 		size  = 2000

@@ -115,8 +115,9 @@ func readCertificate(t *testing.T, dir, name string) *certs.Certificate {
 	return c
 }
 
-// TestConformanceOFDFiles compares each step for every OFD file with expected.json. It pins the
-// available signer and maker certificates, because their CA is missing keyCertSign (see
+// Each third-party OFD file is verified, and the signer, seal and step outcomes of each signature
+// must match expected.json. Malformed, unsigned and tampered files must not pass. Signer and maker
+// certificates are supplied directly, because their CA is missing keyCertSign (see
 // TestConformanceOFDStrictChain).
 func TestConformanceOFDFiles(t *testing.T) {
 	dir, all := readExpectedResults(t)
@@ -369,7 +370,8 @@ func assertSealMatches(t *testing.T, got *eseal.Seal, want *sampleSeal) {
 	}
 }
 
-// TestConformanceOFDSeals reads every seal file of the conformance data.
+// Each third-party seal in expected.json parses, unless it is listed as malformed. Its fields and
+// the validity of its maker's signature must match. Other seal files must only not cause a panic.
 func TestConformanceOFDSeals(t *testing.T) {
 	dir, all := readExpectedResults(t)
 	found, err := filepath.Glob(filepath.Join(dir, "*.esl"))

@@ -8,8 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
-// Real signatures omit the entry file, so an attacker can rewrite it. It must not be able to turn
-// the unsigned files next to a signature into the document.
+// Real signatures omit the entry file, OFD.xml, so an attacker can rewrite it. If it is changed to
+// name an unsigned file as the document, the outcome is unknown and that file is reported as
+// uncovered.
 func TestEntryFileNotCovered(t *testing.T) {
 	const (
 		folder  = "Doc_0/Signs/Sign_0/"

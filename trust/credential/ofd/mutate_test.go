@@ -61,7 +61,8 @@ func TestMutations(t *testing.T) {
 	}
 }
 
-// TestTruncations cuts the SignedValue at every length.
+// In every form of signature, a document does not pass if its SignedValue is truncated at any
+// length.
 func TestTruncations(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	allForms := []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare}

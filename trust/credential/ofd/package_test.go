@@ -433,7 +433,8 @@ func TestMalformedSignatureListIsRefused(t *testing.T) {
 	}
 }
 
-// TestZip64 covers streaming writers, which use zip64 sizes even in small files.
+// Streaming writers use zip64 sizes even in small files. Open reads such an archive, and changing
+// any one byte either makes Open fail or leaves the content the same.
 func TestZip64(t *testing.T) {
 	file := newZip64Archive(t, "OFD.xml", ofdtest.Document().Data("OFD.xml"))
 	p, err := ofd.Open(file, nil)

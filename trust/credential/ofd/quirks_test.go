@@ -131,7 +131,9 @@ func isSignedBy(h ofdtest.Identity) func(*credential.Credential) bool {
 	return func(c *credential.Credential) bool { return c.Signer.KeyID() == h.Certificate.KeyID() }
 }
 
-// Each known quirk passes, is reported as a defect and appears in docs/formats/ofd.md.
+// ofdtest.Quirks lists harmless deviations from the standard, and builds a signed document with
+// each. The document verifies, and the deviation is reported as a defect and appears in
+// docs/formats/ofd.md.
 func TestQuirks(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	page, err := os.ReadFile("../../../docs/formats/ofd.md")

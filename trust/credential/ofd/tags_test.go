@@ -53,8 +53,12 @@ func describeTagsAndAssertNoCharge(t *testing.T, file []byte) string {
 	return strings.Join(parts, ", ")
 }
 
-// Provincial licence stores state dates only in tags, repeat a name for year, month and day, and write
-// an empty namespace prefix. Tax invoices (schema e-invoice/2019, version 1.0) nest fields in groups.
+// Tags name the text objects on a page that hold fields, such as 证号 (number) and 有效期至 (expiry).
+// Each case signs and reads a file. The result lists its fields as name=value, followed by the
+// validity period derived from them ("from", "until"). Unsigned files neither supply nor hide tags.
+// Provincial licence stores state dates only in tags, repeat a name for year, month and day, and
+// write an empty namespace prefix. Tax invoices (schema e-invoice/2019, version 1.0) nest fields in
+// groups.
 func TestFieldsAndDatesAreReadFromSignedTags(t *testing.T) {
 	const (
 		page      = ofdbuild.PageFile

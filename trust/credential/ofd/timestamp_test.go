@@ -11,7 +11,8 @@ import (
 )
 
 // A trusted stamp sets the signing time. A malformed or untrusted one has no effect. A wrong
-// imprint or signature fails.
+// imprint or signature fails. A case without want must pass. The authority tsa is trusted only up
+// to the time at.
 func TestTimestamp(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	tsa := a.Issue(t, certs.Template{CommonName: "Test TSA", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter})

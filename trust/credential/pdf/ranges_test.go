@@ -13,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// A seal across the edges of the pages (骑缝章) is often made as one signature for each page. The
-// ranges of such a file add up to 20 times its size, which was once refused as too large.
+// A PDF with 20 successive signatures verifies, and the bytes that their signed ranges share are
+// hashed only once for each kind of digest. A seal across the edges of the pages (骑缝章) is often
+// made as one signature for each page.
 func TestSharedPrefixIsHashedOnce(t *testing.T) {
 	const signatureCount = 20
 	signer := ofdtest.NewRootCA(t, "signer")

@@ -34,6 +34,8 @@ func newSealerWithFreshKey(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) 
 	}
 }
 
+// Wherever a signature is placed, and in each cross-reference layout, Read finds it intact and
+// covering the whole file except the signature value.
 func TestReadFindsTheSignature(t *testing.T) {
 	seal := newSealerWithFreshKey(t)
 	catalog := func(more string) string { return "<</Type/Catalog/Pages 2 0 R" + more + ">>" }
@@ -192,9 +194,14 @@ func TestIssuerIsWhoSignedFirst(t *testing.T) {
 	two := sealAsOther(one, pdfbuild.Signature{})
 	three := sealAsIssuer(two, pdfbuild.Signature{})
 	for i, c := range []struct {
-		file, sealed pdfbuild.File
-		ranges       int
-	}{{one, one, 1}, {two, one, 2}, {three, three, 3}, {sealAsOther(three, pdfbuild.Signature{}), three, 4}} {
+		file, wantSealed pdfbuild.File
+		wantRanges       int
+	}{
+		{file: one, wantSealed: one, wantRanges: 1},
+		{file: two, wantSealed: one, wantRanges: 2},
+		{file: three, wantSealed: three, wantRanges: 3},
+		{file: sealAsOther(three, pdfbuild.Signature{}), wantSealed: three, wantRanges: 4},
+	} {
 		got, err := readSignedPDF(c.file.Data)
 		if err != nil {
 			t.Fatal(err)
@@ -204,12 +211,12 @@ func TestIssuerIsWhoSignedFirst(t *testing.T) {
 		got = got.WithLastIssuerSignature(
 			func(next *credential.Credential) bool { return next.Signer.KeyID() == issuer },
 		)
-		if got.File.SealedSize != len(c.sealed.Data) {
-			t.Errorf("%d signatures: File.SealedSize = %v, want %v", i+1, got.File.SealedSize, len(c.sealed.Data))
+		if got.File.SealedSize != len(c.wantSealed.Data) {
+			t.Errorf("%d signatures: File.SealedSize = %v, want %v", i+1, got.File.SealedSize, len(c.wantSealed.Data))
 		}
 
-		if len(got.File.Ranges) != c.ranges {
-			t.Errorf("%d signatures: len(File.Ranges) = %v, want %v", i+1, len(got.File.Ranges), c.ranges)
+		if len(got.File.Ranges) != c.wantRanges {
+			t.Errorf("%d signatures: len(File.Ranges) = %v, want %v", i+1, len(got.File.Ranges), c.wantRanges)
 			continue
 		}
 
@@ -219,7 +226,8 @@ func TestIssuerIsWhoSignedFirst(t *testing.T) {
 	}
 }
 
-// Large appended ranges must not use up the budget before the issuer's range is known.
+// An attacker appends 50 false /ByteRange entries of 4 MiB each to a signed PDF. Read reports a
+// signature error, but still returns the digest of the bytes that the issuer signed.
 func TestAppendedRangesDisplaceNothing(t *testing.T) {
 	file := newSealerWithFreshKey(t)(pdftest.Document(), pdfbuild.Signature{}).Data
 	own, _ := readSignedPDF(file)
@@ -287,8 +295,9 @@ func TestSigningTime(t *testing.T) {
 	}
 }
 
-// The range and the value of an encrypted file are plain. Its other strings and its object streams
-// are not.
+// An encrypted PDF verifies, because its /ByteRange and signature value are never encrypted. Its /M
+// date is ignored. A file that needs decryption, because it uses object streams or is marked as a
+// copy, gives ErrEncrypted.
 func TestEncrypted(t *testing.T) {
 	signer := ofdtest.NewRootCA(t, "signer")
 	newEncryptedPDF := func(layout pdfbuild.Layout, v ofdtest.Value) []byte {
@@ -421,7 +430,9 @@ func readSignedPDF(file []byte) (*credential.Credential, error) {
 	return c, err
 }
 
-// Tax invoices use the form adbe.x509.rsa_sha1, whose certificates are in the signature's dictionary.
+// Tax invoices use the form adbe.x509.rsa_sha1, whose certificates are in the signature's
+// dictionary. Read finds the signer in each form of /Cert, and reports a signature that matches but
+// is weak.
 func TestBareRSACertificates(t *testing.T) {
 	signer := ofdtest.NewRSAIdentity(t, "signer", 1024)
 	ca := ofdtest.NewRootCA(t, "CA").Certificate.Raw
@@ -451,8 +462,9 @@ func TestBareRSACertificates(t *testing.T) {
 	}
 }
 
-// One maker's adbe.pkcs7.sha1 files have a second /ByteRange in the catalog, and a digest that
-// neither Hutong nor Poppler can reproduce. They are not known to be altered.
+// The page of a PDF is changed after signing with SHA-1. That is a mismatch, unless the catalog has
+// a second /ByteRange, in which case the signature is not examined. One maker's adbe.pkcs7.sha1
+// files have such an entry, and a digest that neither Hutong nor Poppler can reproduce.
 func TestEmbeddedSHA1(t *testing.T) {
 	signer := ofdtest.NewRSAIdentity(t, "signer", 1024)
 	value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, DigestAlgorithm: ofdtest.SHA1, AttachDigest: true}

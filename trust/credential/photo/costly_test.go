@@ -44,7 +44,8 @@ func drawTexture(width, height, size int) *image.Gray {
 	return g
 }
 
-// A live scanner sends many frames without a code.
+// A live scanner sends many frames without a code. A plain and a speckled frame of 1280 by 720
+// pixels each give ErrNoQRCode after a small fraction of the work budget.
 func TestFrameWithoutCodeIsCheap(t *testing.T) {
 	for _, c := range []struct {
 		name    string

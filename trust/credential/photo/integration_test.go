@@ -126,8 +126,8 @@ func TestSeveralCodes(t *testing.T) {
 	}
 }
 
-// Read gives no wrong text and reads at least 97 % of the photos. In no kind does it read fewer
-// than zxing-cpp.
+// Photos of QR codes are simulated in several kinds: tilted, bent, blurred and distant. Read gives
+// no wrong text and reads at least 97 % of them. In no kind does it read fewer than zxing-cpp.
 func TestSimulatedPhotos(t *testing.T) {
 	zxing := tier.RequireTool(t, "ZXingReader")
 	widths := []int{smallWidth, smallWidth, smallWidth, smallWidth, smallWidth, largeWidth}

@@ -35,8 +35,10 @@ type layersCase struct {
 	Expected map[string]bool `json:"EXPECTEDRESULTS"`
 }
 
-// TestConformanceLayers takes the codes of many independent encoders through base45, zlib and the
-// structure of a COSE_Sign1.
+// EU health certificates (DCC) have the same layers as HT1 codes. decodeLayers runs each public
+// test code through this package's base45, zlib and CBOR readers, and reports whether it decodes,
+// whether it decompresses and whether its signature verifies. Each answer must equal the flag in
+// the case's JSON file.
 func TestConformanceLayers(t *testing.T) {
 	root := filepath.Join(conformance.Dir(t), "dcc")
 	files, err := filepath.Glob(filepath.Join(root, "*", "*.json"))

@@ -39,7 +39,8 @@ func newSampleCopy(t testing.TB) (*credential.Credential, ofdtest.Identity) {
 }
 
 // Decode returns the values of the sample copy. Only the first of its three fields survives: the
-// others are an identifier and a line break. EncodeCopy rejects incomplete or invalid copies.
+// others are an identifier and a line break. EncodeCopy rejects incomplete or invalid copies. The
+// numbers are the Unix times and subjects that newSampleCopy sets.
 func TestCopyRoundTrip(t *testing.T) {
 	want, signer := newSampleCopy(t)
 	text, err := EncodeCopy(want, signer.Key)

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
-// TestConformanceValuesOfPDFs reads the signed values that other programs put into PDFs.
+// Each signature that a third-party program put into a PDF verifies over the bytes that its
+// /ByteRange names. Its timestamp, if any, covers the signature.
 func TestConformanceValuesOfPDFs(t *testing.T) {
 	ranges := regexp.MustCompile(`/ByteRange\s*\[\s*0\s+(\d+)\s+(\d+)\s+(\d+)`)
 	for _, name := range []string{

@@ -48,7 +48,9 @@ func assertUnacceptedAndExamine(t *testing.T, value, content []byte, signer *cer
 }
 
 // One in six real signed files uses RSA-1024, SHA-1 or a bare RSA value. An altered copy must not
-// get the same answer as the original.
+// get the same answer as the original. Such a signature is never accepted, but it is still compared
+// with the content: the result is WeakMatch for the original, and Mismatch for altered content or a
+// different key.
 func TestWeakSignatures(t *testing.T) {
 	short := ofdtest.NewRSAIdentity(t, "short", 1024)
 	long := ofdtest.NewRSAIdentity(t, "long", 2048)

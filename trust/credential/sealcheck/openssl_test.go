@@ -217,18 +217,42 @@ func TestTimestampAttribute(t *testing.T) {
 		allowRSA bool
 		want     sealcheck.Code
 	}{
-		"SM2":                        {stampWithSM2, false, sealcheck.CodeStamped},
-		"RSA":                        {stampWithOpenSSL("sha256"), true, sealcheck.CodeStamped},
-		"RSA with an SM3 imprint":    {stampWithOpenSSL("sm3"), true, sealcheck.CodeStamped},
-		"RSA with a SHA-512 imprint": {stampWithOpenSSL("sha512"), true, sealcheck.CodeStamped},
-		"RSA without a grant":        {stampWithOpenSSL("sha256"), false, sealcheck.CodeStampNotCounted},
-		"a SHA-1 imprint":            {stampWithOpenSSL("sha1"), true, sealcheck.CodeStampNotCounted},
-		"no token": {
-			func([]byte) []byte { return der.Sequence(der.Int(1)) },
-			true,
-			sealcheck.CodeStampNotCounted,
+		"SM2": {stamp: stampWithSM2, allowRSA: false, want: sealcheck.CodeStamped},
+		"RSA": {
+			stamp:    stampWithOpenSSL("sha256"),
+			allowRSA: true,
+			want:     sealcheck.CodeStamped,
 		},
-		"over a different message": {stampWithOpenSSL("sha256", 0), true, sealcheck.CodeStampInvalid},
+		"RSA with an SM3 imprint": {
+			stamp:    stampWithOpenSSL("sm3"),
+			allowRSA: true,
+			want:     sealcheck.CodeStamped,
+		},
+		"RSA with a SHA-512 imprint": {
+			stamp:    stampWithOpenSSL("sha512"),
+			allowRSA: true,
+			want:     sealcheck.CodeStamped,
+		},
+		"RSA without a grant": {
+			stamp:    stampWithOpenSSL("sha256"),
+			allowRSA: false,
+			want:     sealcheck.CodeStampNotCounted,
+		},
+		"a SHA-1 imprint": {
+			stamp:    stampWithOpenSSL("sha1"),
+			allowRSA: true,
+			want:     sealcheck.CodeStampNotCounted,
+		},
+		"no token": {
+			stamp:    func([]byte) []byte { return der.Sequence(der.Int(1)) },
+			allowRSA: true,
+			want:     sealcheck.CodeStampNotCounted,
+		},
+		"over a different message": {
+			stamp:    stampWithOpenSSL("sha256", 0),
+			allowRSA: true,
+			want:     sealcheck.CodeStampInvalid,
+		},
 	} {
 		value := withTimestamp(t, message, c.stamp)
 		assertOutcomeAndTamperingFails(t, name, value, sealcheck.Passed)

@@ -101,7 +101,9 @@ func newValuesOfEachForm(t testing.TB) map[string][]byte {
 	return all
 }
 
-// Every accepted form of a signed value passes for the signed document, and for no other.
+// SM2 signatures of one document are made as seal signatures and as CMS messages, with and without
+// attributes, timestamps and embedded digests. Each passes for that document and fails for altered
+// bytes. Read rejects each if non-zero padding follows it.
 func TestEachAcceptedFormVerifies(t *testing.T) {
 	for name, value := range newValuesOfEachForm(t) {
 		assertOutcomeAndTamperingFails(t, name, value, sealcheck.Passed)
@@ -149,7 +151,8 @@ func TestUnknownSignatureSchemeIsNamed(t *testing.T) {
 }
 
 // The plain digest costs one pass over the content, and the digest with SM2's key prefix Z a second
-// one. The budget suffices for one and a half.
+// one. The budget suffices for one and a half. Read therefore succeeds for the plain digest and
+// fails for the one with Z.
 func TestContentIsHashedOnce(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	large := make([]byte, 1<<20)

@@ -15,8 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
-// TestConformanceCRLs compares the entry count and signature check of every CRL with the library.
-// Rejections must give a reason.
+// For every third-party CRL that both parsers accept, ParseCRL and smx509 agree on the number of
+// entries, and on whether each CA with the issuer's name signed it. If ParseCRL rejects a CRL, its
+// error must be a refusal.
 func TestConformanceCRLs(t *testing.T) {
 	root := conformance.Dir(t)
 	var cas []*certs.Certificate

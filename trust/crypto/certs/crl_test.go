@@ -138,128 +138,150 @@ func date(text string) trust.Time {
 func TestParseCRL(t *testing.T) {
 	ca := newCRLIssuer(t)
 	for _, c := range []struct {
-		name    string
-		change  func(c *crlDraft)
-		want    []certs.RevokedEntry
-		number  string
-		defects []string
+		name        string
+		change      func(c *crlDraft)
+		wantEntries []certs.RevokedEntry
+		wantNumber  string
+		wantDefects []string
 	}{
-		{"empty", func(*crlDraft) {}, nil, "7", nil},
+		{name: "empty", change: func(*crlDraft) {}, wantNumber: "7"},
 		{
-			"empty list written out",
-			func(c *crlDraft) { c.entries = [][]byte{} },
-			nil,
-			"7",
-			[]string{"present but empty"},
+			name:        "empty list written out",
+			change:      func(c *crlDraft) { c.entries = [][]byte{} },
+			wantNumber:  "7",
+			wantDefects: []string{"present but empty"},
 		},
-		{"reasons and dates", func(c *crlDraft) {
-			c.entries = [][]byte{
-				crlEntry([]byte{5}, "260501000000Z"),
-				crlEntry([]byte{0, 0x80}, "260502000000Z", reasonExt(reasonHold)),
-				crlEntry([]byte{6}, "260503000000Z",
-					reasonExt(reasonKeyCompromise), invalidityDateExt("20260401000000Z"),
-					ext(idHoldInstruction, oid(1, 2, 3))),
-			}
-		}, []certs.RevokedEntry{
-			{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")},
-			{SerialDER: []byte{2, 2, 0, 0x80}, RevokedAt: date("2026-05-02"), Reason: certs.CertificateHold},
-			{
-				SerialDER:      []byte{2, 1, 6},
-				RevokedAt:      date("2026-05-03"),
-				Reason:         certs.KeyCompromise,
-				InvalidityDate: date("2026-04-01"),
+		{
+			name: "reasons and dates",
+			change: func(c *crlDraft) {
+				c.entries = [][]byte{
+					crlEntry([]byte{5}, "260501000000Z"),
+					crlEntry([]byte{0, 0x80}, "260502000000Z", reasonExt(reasonHold)),
+					crlEntry([]byte{6}, "260503000000Z",
+						reasonExt(reasonKeyCompromise), invalidityDateExt("20260401000000Z"),
+						ext(idHoldInstruction, oid(1, 2, 3))),
+				}
 			},
-		}, "7", nil},
-		{
-			"a serial number that is too long meets its certificate all the same",
-			func(c *crlDraft) { c.entries = [][]byte{crlEntry([]byte{0, 0, 5}, "260501000000Z")} },
-			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")}},
-			"7",
-			[]string{"1 entries: serial number is not in its shortest form"},
+			wantEntries: []certs.RevokedEntry{
+				{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")},
+				{SerialDER: []byte{2, 2, 0, 0x80}, RevokedAt: date("2026-05-02"), Reason: certs.CertificateHold},
+				{
+					SerialDER:      []byte{2, 1, 6},
+					RevokedAt:      date("2026-05-03"),
+					Reason:         certs.KeyCompromise,
+					InvalidityDate: date("2026-04-01"),
+				},
+			},
+			wantNumber: "7",
 		},
 		{
-			"negative and zero",
-			func(c *crlDraft) {
+			name:        "a serial number that is too long meets its certificate all the same",
+			change:      func(c *crlDraft) { c.entries = [][]byte{crlEntry([]byte{0, 0, 5}, "260501000000Z")} },
+			wantEntries: []certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")}},
+			wantNumber:  "7",
+			wantDefects: []string{"1 entries: serial number is not in its shortest form"},
+		},
+		{
+			name: "negative and zero",
+			change: func(c *crlDraft) {
 				c.entries = [][]byte{crlEntry([]byte{0xfb}, "260501000000Z"), crlEntry([]byte{0}, "260501000000Z")}
 			},
-			[]certs.RevokedEntry{
+			wantEntries: []certs.RevokedEntry{
 				{SerialDER: []byte{2, 1, 0xfb}, RevokedAt: date("2026-05-01")},
 				{SerialDER: []byte{2, 1, 0}, RevokedAt: date("2026-05-01")},
 			},
-			"7",
-			[]string{"2 entries: serial number is negative or zero"},
+			wantNumber:  "7",
+			wantDefects: []string{"2 entries: serial number is negative or zero"},
 		},
 		{
-			"a reason that is none",
-			func(c *crlDraft) {
+			name: "a reason that is none",
+			change: func(c *crlDraft) {
 				c.entries = [][]byte{crlEntry([]byte{5}, "260501000000Z", reasonExt(reasonUnassigned))}
 			},
-			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")}},
-			"7",
-			[]string{"1 entries: unknown reason code"},
+			wantEntries: []certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")}},
+			wantNumber:  "7",
+			wantDefects: []string{"1 entries: unknown reason code"},
 		},
 		{
-			"removeFromCRL, a date to come",
-			func(c *crlDraft) {
+			name: "removeFromCRL, a date to come",
+			change: func(c *crlDraft) {
 				c.entries = [][]byte{crlEntry([]byte{5}, "260602000000Z", reasonExt(reasonRemoveFromCRL))}
 			},
-			[]certs.RevokedEntry{{
+			wantEntries: []certs.RevokedEntry{{
 				SerialDER: []byte{2, 1, 5},
 				RevokedAt: date("2026-06-02"),
 				Reason:    certs.RemoveFromCRL,
 			}},
-			"7",
-			[]string{"1 entries: removeFromCRL in a complete CRL", "1 entries: revocation date after thisUpdate"},
-		},
-		{"a serial number twice: the worst counts, once", func(c *crlDraft) {
-			c.entries = [][]byte{
-				crlEntry([]byte{5}, "260501000000Z", reasonExt(reasonCessation)),
-				crlEntry([]byte{6}, "260501000000Z"),
-				crlEntry([]byte{5}, "260502000000Z",
-					reasonExt(reasonKeyCompromise), invalidityDateExt("20260401000000Z")),
-				crlEntry([]byte{5}, "260503000000Z", reasonExt(reasonHold)),
-			}
-		}, []certs.RevokedEntry{
-			{
-				SerialDER:      []byte{2, 1, 5},
-				RevokedAt:      date("2026-05-01"),
-				Reason:         certs.KeyCompromise,
-				InvalidityDate: date("2026-04-01"),
+			wantNumber: "7",
+			wantDefects: []string{
+				"1 entries: removeFromCRL in a complete CRL",
+				"1 entries: revocation date after thisUpdate",
 			},
-			{SerialDER: []byte{2, 1, 6}, RevokedAt: date("2026-05-01")},
-		}, "7", []string{"1 serial numbers appear twice"}},
-		{
-			"no number, no key identifier",
-			func(c *crlDraft) { c.extensions = nil },
-			nil,
-			"",
-			[]string{"no CRL number", "no authority key identifier"},
 		},
-		{"version 1", func(c *crlDraft) {
-			c.version = nil
-			c.extensions = nil
-		}, nil, "", []string{"version 1", "no CRL number", "no authority key identifier"}},
-		{"freshest CRL, and one that nobody knows", func(c *crlDraft) {
-			c.extensions = append(c.extensions, ext(idFreshestCRL, sequence()), ext(idUnknown, nil))
-		}, nil, "7", nil},
 		{
-			"removeFromCRL in a delta",
-			func(c *crlDraft) {
+			name: "a serial number twice: the worst counts, once",
+			change: func(c *crlDraft) {
+				c.entries = [][]byte{
+					crlEntry([]byte{5}, "260501000000Z", reasonExt(reasonCessation)),
+					crlEntry([]byte{6}, "260501000000Z"),
+					crlEntry([]byte{5}, "260502000000Z",
+						reasonExt(reasonKeyCompromise), invalidityDateExt("20260401000000Z")),
+					crlEntry([]byte{5}, "260503000000Z", reasonExt(reasonHold)),
+				}
+			},
+			wantEntries: []certs.RevokedEntry{
+				{
+					SerialDER:      []byte{2, 1, 5},
+					RevokedAt:      date("2026-05-01"),
+					Reason:         certs.KeyCompromise,
+					InvalidityDate: date("2026-04-01"),
+				},
+				{SerialDER: []byte{2, 1, 6}, RevokedAt: date("2026-05-01")},
+			},
+			wantNumber:  "7",
+			wantDefects: []string{"1 serial numbers appear twice"},
+		},
+		{
+			name:        "no number, no key identifier",
+			change:      func(c *crlDraft) { c.extensions = nil },
+			wantDefects: []string{"no CRL number", "no authority key identifier"},
+		},
+		{
+			name: "version 1",
+			change: func(c *crlDraft) {
+				c.version = nil
+				c.extensions = nil
+			},
+			wantDefects: []string{"version 1", "no CRL number", "no authority key identifier"},
+		},
+		{
+			name: "freshest CRL, and one that nobody knows",
+			change: func(c *crlDraft) {
+				c.extensions = append(c.extensions, ext(idFreshestCRL, sequence()), ext(idUnknown, nil))
+			},
+			wantNumber: "7",
+		},
+		{
+			name: "removeFromCRL in a delta",
+			change: func(c *crlDraft) {
 				c.extensions = append(c.extensions, criticalExt(idDeltaCRL, element(tagInteger, []byte{6})))
 				c.entries = [][]byte{crlEntry([]byte{5}, "260501000000Z", reasonExt(reasonRemoveFromCRL))}
 			},
-			[]certs.RevokedEntry{{
+			wantEntries: []certs.RevokedEntry{{
 				SerialDER: []byte{2, 1, 5},
 				RevokedAt: date("2026-05-01"),
 				Reason:    certs.RemoveFromCRL,
 			}},
-			"7",
-			nil,
+			wantNumber: "7",
 		},
-		{"the largest number", func(c *crlDraft) {
-			largest := append([]byte{0x7f}, bytes.Repeat([]byte{0xff}, 19)...)
-			c.extensions[1] = ext(idCRLNumber, element(tagInteger, largest))
-		}, nil, "730750818665451459101842416358141509827966271487", nil},
+		{
+			name: "the largest number",
+			change: func(c *crlDraft) {
+				largest := append([]byte{0x7f}, bytes.Repeat([]byte{0xff}, 19)...)
+				c.extensions[1] = ext(idCRLNumber, element(tagInteger, largest))
+			},
+			wantNumber: "730750818665451459101842416358141509827966271487",
+		},
 	} {
 		draft := newCRLDraft(ca)
 		c.change(&draft)
@@ -273,12 +295,12 @@ func TestParseCRL(t *testing.T) {
 			t.Errorf("%s: CheckSignatureFrom = %v, want nil", c.name, err)
 		}
 
-		if got.Number != c.number {
-			t.Errorf("%s: Number = %v, want %v", c.name, got.Number, c.number)
+		if got.Number != c.wantNumber {
+			t.Errorf("%s: Number = %v, want %v", c.name, got.Number, c.wantNumber)
 		}
 
-		if got.EntryCount != len(c.want) {
-			t.Errorf("%s: EntryCount = %v, want %v", c.name, got.EntryCount, len(c.want))
+		if got.EntryCount != len(c.wantEntries) {
+			t.Errorf("%s: EntryCount = %v, want %v", c.name, got.EntryCount, len(c.wantEntries))
 		}
 
 		if got.ThisUpdate != date("2026-06-01") {
@@ -293,16 +315,16 @@ func TestParseCRL(t *testing.T) {
 			t.Errorf("%s: RawIssuer = %x, want %x", c.name, got.RawIssuer, ca.RawSubject)
 		}
 
-		if entries := slices.Collect(got.Entries()); !slices.EqualFunc(entries, c.want, isSameEntry) {
-			t.Errorf("%s: entries %+v, want %+v", c.name, entries, c.want)
+		if entries := slices.Collect(got.Entries()); !slices.EqualFunc(entries, c.wantEntries, isSameEntry) {
+			t.Errorf("%s: entries %+v, want %+v", c.name, entries, c.wantEntries)
 		}
 
-		if len(got.Defects) != len(c.defects) {
-			t.Errorf("%s: defects %q, want %q", c.name, got.Defects, c.defects)
+		if len(got.Defects) != len(c.wantDefects) {
+			t.Errorf("%s: defects %q, want %q", c.name, got.Defects, c.wantDefects)
 			continue
 		}
 
-		for i, d := range c.defects {
+		for i, d := range c.wantDefects {
 			if !strings.Contains(got.Defects[i], d) {
 				t.Errorf("%s: defect %q, want %q in it", c.name, got.Defects[i], d)
 			}
@@ -451,7 +473,8 @@ func TestParseCRLRejects(t *testing.T) {
 	}
 }
 
-// TestParseCRLPart covers the partitioned CRLs of large CAs.
+// A large CA splits its CRL into partitions, each identified by an issuingDistributionPoint
+// extension. Such a CRL parses and verifies, and RawPartition is the value of that extension.
 func TestParseCRLPart(t *testing.T) {
 	ca := newCRLIssuer(t)
 	point := element(0xa0, element(0xa0, element(0x86, []byte("ldap://ca.example/cn=crl17"))))

@@ -53,9 +53,10 @@ func pointsExtension(points [][]byte) (value []byte) {
 	return der.Sequence(value)
 }
 
-// CRLAddresses turns the names in a cRLDistributionPoints extension into URLs. The cases cover
-// duplicates, GBK, directory names that complete an LDAP server's address, and points that yield no
-// URL.
+// Each case, shared with the fuzz target, has the DER-encoded distribution points of a certificate
+// and the URLs that CRLAddresses must return. Duplicates are dropped, GBK is decoded, and a
+// directory name completes an LDAP server's address. A directory name alone, or a point for only
+// some revocation reasons, yields no URL.
 func TestCRLAddresses(t *testing.T) {
 	for i, c := range distributionPointCases {
 		cert := &Certificate{RawIssuer: countryName, rawCRLDistributionPoints: pointsExtension(c.points)}

@@ -46,6 +46,8 @@ func TestParseKeepsItsOwnBytes(t *testing.T) {
 	}
 }
 
+// Each change makes an otherwise valid, signed certificate unparsable. Versions are as encoded, so
+// 3 means v4; -1 omits the field.
 func TestParseRejects(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", anyPathLen))
 	key := newKey(t)
@@ -131,162 +133,172 @@ func TestParseTolerates(t *testing.T) {
 	badIA5 := sequence(element(tagSet, sequence(oid(1, 2, 840, 113549, 1, 9, 1), badAddress)))
 	for name, c := range map[string]struct {
 		change         func(*certDraft)
-		defect         string // "" for none
+		wantDefect     string // "" for none
 		wantCanSignErr error
 		check          func(*certs.Certificate) bool
 	}{
-		"bad IA5String in the subject": {func(c *certDraft) { c.subject = badIA5 }, "non-conforming certificate", nil,
-			func(c *certs.Certificate) bool {
+		"bad IA5String in the subject": {
+			change:     func(c *certDraft) { c.subject = badIA5 },
+			wantDefect: "non-conforming certificate",
+			check: func(c *certs.Certificate) bool {
 				return strings.HasSuffix(c.SubjectText, "@x.cn") && bytes.Equal(c.RawSubject, badIA5)
-			}},
+			},
+		},
 		"unreadable subject": {
-			func(c *certDraft) { c.subject = sequence([]byte{4, 1, 0}) },
-			"unreadable subject name",
-			nil,
-			nil,
+			change:     func(c *certDraft) { c.subject = sequence([]byte{4, 1, 0}) },
+			wantDefect: "unreadable subject name",
 		},
 		"empty relative name": {
-			func(c *certDraft) { c.subject = sequence(element(tagSet, nil), commonName("X")[2:]) },
-			"",
-			nil,
-			func(c *certs.Certificate) bool { return c.SubjectText == "CN=X" },
+			change: func(c *certDraft) { c.subject = sequence(element(tagSet, nil), commonName("X")[2:]) },
+			check:  func(c *certs.Certificate) bool { return c.SubjectText == "CN=X" },
 		},
 		"bad alternative name": {
-			func(c *certDraft) { c.extensions = []extension{{oidSubjectAltName, notCritical, []byte{1, 2, 3}}} },
-			"non-conforming certificate",
-			nil,
-			nil,
+			change: func(c *certDraft) {
+				c.extensions = []extension{{oidSubjectAltName, notCritical, []byte{1, 2, 3}}}
+			},
+			wantDefect: "non-conforming certificate",
 		},
 		"long serial with zeros": {
-			func(c *certDraft) { c.serial = []byte{0, 0, 0x85} },
-			"not in its shortest form",
-			nil,
-			func(c *certs.Certificate) bool {
+			change:     func(c *certDraft) { c.serial = []byte{0, 0, 0x85} },
+			wantDefect: "not in its shortest form",
+			check: func(c *certs.Certificate) bool {
 				return c.SerialText == "85" && string(c.SerialDER) == "\x02\x02\x00\x85"
 			},
 		},
-		"negative serial": {func(c *certDraft) { c.serial = []byte{0xff, 0x85} }, "negative", nil,
-			func(c *certs.Certificate) bool { return string(c.SerialDER) == "\x02\x01\x85" }},
-		"GeneralizedTime": {func(c *certDraft) {
-			c.validity = sequence(
-				element(tagGeneralizedTime, []byte("20260101000000Z")),
-				element(tagGeneralizedTime, []byte("20990101000000Z")),
-			)
-		}, "", nil, func(c *certs.Certificate) bool { return c.NotAfter.String() == "2099-01-01T00:00:00Z" }},
-		"v1": {func(c *certDraft) { c.version = -1 }, "", nil, func(c *certs.Certificate) bool {
-			return !c.IsCA && !c.KeyUsagePresent
-		}},
+		"negative serial": {
+			change:     func(c *certDraft) { c.serial = []byte{0xff, 0x85} },
+			wantDefect: "negative",
+			check:      func(c *certs.Certificate) bool { return string(c.SerialDER) == "\x02\x01\x85" },
+		},
+		"GeneralizedTime": {
+			change: func(c *certDraft) {
+				c.validity = sequence(
+					element(tagGeneralizedTime, []byte("20260101000000Z")),
+					element(tagGeneralizedTime, []byte("20990101000000Z")),
+				)
+			},
+			check: func(c *certs.Certificate) bool { return c.NotAfter.String() == "2099-01-01T00:00:00Z" },
+		},
+		"v1": {
+			change: func(c *certDraft) { c.version = -1 },
+			check: func(c *certs.Certificate) bool {
+				return !c.IsCA && !c.KeyUsagePresent
+			},
+		},
 		"no key usage": {
-			func(c *certDraft) {
+			change: func(c *certDraft) {
 				c.extensions = []extension{{oidSubjectKeyID, notCritical, element(tagOctetString, []byte("id"))}}
 			},
-			"",
-			nil,
-			nil,
 		},
-		"empty key usage": {func(c *certDraft) { c.extensions = []extension{keyUsage(0)} }, "", certs.ErrKeyUsage, nil},
+		"empty key usage": {
+			change:         func(c *certDraft) { c.extensions = []extension{keyUsage(0)} },
+			wantCanSignErr: certs.ErrKeyUsage,
+		},
 		"nonRepudiation": {
-			func(c *certDraft) { c.extensions = []extension{keyUsage(certs.NonRepudiation)} },
-			"",
-			nil,
-			nil,
+			change: func(c *certDraft) { c.extensions = []extension{keyUsage(certs.NonRepudiation)} },
 		},
 		"encryption only": {
-			func(c *certDraft) { c.extensions = []extension{keyUsage(certs.KeyEncipherment | certs.DecipherOnly)} },
-			"",
-			certs.ErrKeyUsage,
-			nil,
+			change: func(c *certDraft) {
+				c.extensions = []extension{keyUsage(certs.KeyEncipherment | certs.DecipherOnly)}
+			},
+			wantCanSignErr: certs.ErrKeyUsage,
 		},
 		"all key usages": {
-			func(c *certDraft) { c.extensions = []extension{keyUsage(0x1ff)} },
-			"mixed key usage",
-			nil,
-			nil,
+			change:     func(c *certDraft) { c.extensions = []extension{keyUsage(0x1ff)} },
+			wantDefect: "mixed key usage",
 		},
 		"critical unknown": {
-			func(c *certDraft) { c.extensions = []extension{{"1.2.3.4", isCritical, nil}} },
-			"1.2.3.4",
-			certs.ErrCriticalExtension,
-			nil,
+			change:         func(c *certDraft) { c.extensions = []extension{{"1.2.3.4", isCritical, nil}} },
+			wantDefect:     "1.2.3.4",
+			wantCanSignErr: certs.ErrCriticalExtension,
 		},
 		"critical name constraints": {
-			func(c *certDraft) { c.extensions = []extension{{oidNameConstraints, isCritical, sequence()}} },
-			"2.5.29.30",
-			certs.ErrCriticalExtension,
-			nil,
+			change: func(c *certDraft) {
+				c.extensions = []extension{{oidNameConstraints, isCritical, sequence()}}
+			},
+			wantDefect:     "2.5.29.30",
+			wantCanSignErr: certs.ErrCriticalExtension,
 		},
-		"critical extended key usage": {func(c *certDraft) {
-			c.extensions = []extension{{oidExtKeyUsage, isCritical, sequence(oid(1, 3, 6, 1, 5, 5, 7, 3, 2))}}
-		}, "", nil, func(c *certs.Certificate) bool {
-			return slices.Equal(c.ExtendedKeyUsage, []string{"1.3.6.1.5.5.7.3.2"})
-		}},
+		"critical extended key usage": {
+			change: func(c *certDraft) {
+				c.extensions = []extension{{oidExtKeyUsage, isCritical, sequence(oid(1, 3, 6, 1, 5, 5, 7, 3, 2))}}
+			},
+			check: func(c *certs.Certificate) bool {
+				return slices.Equal(c.ExtendedKeyUsage, []string{"1.3.6.1.5.5.7.3.2"})
+			},
+		},
 		"malformed extended key usage": {
-			func(c *certDraft) { c.extensions = []extension{{oidExtKeyUsage, notCritical, []byte{1}}} },
-			"malformed extended",
-			certs.ErrExtendedUsage,
-			nil,
+			change:         func(c *certDraft) { c.extensions = []extension{{oidExtKeyUsage, notCritical, []byte{1}}} },
+			wantDefect:     "malformed extended",
+			wantCanSignErr: certs.ErrExtendedUsage,
 		},
-		"key under the SM2 algorithm identifier": {func(c *certDraft) {
-			c.spki = bytes.Replace(c.spki, oid(1, 2, 840, 10045, 2, 1), oid(1, 2, 156, 10197, 1, 301), 1)
-			c.spki[1]++
-			c.spki[3]++
-		}, "names the SM2 curve", nil, nil},
-		"key whose curve has the identifier of SM2 signatures": {func(c *certDraft) {
-			c.spki = bytes.Replace(c.spki, oid(1, 2, 156, 10197, 1, 301), oid(1, 2, 156, 10197, 1, 301, 1), 1)
-			c.spki[1]++
-			c.spki[3]++
-		}, "names the SM2 signature", nil, nil},
-		"key under the SM2 algorithm identifier alone": {func(c *certDraft) {
-			c.spki = sequence(sequence(oid(1, 2, 156, 10197, 1, 301)), c.spki[23:])
-		}, "names the SM2 curve", nil, nil},
+		"key under the SM2 algorithm identifier": {
+			change: func(c *certDraft) {
+				c.spki = bytes.Replace(c.spki, oid(1, 2, 840, 10045, 2, 1), oid(1, 2, 156, 10197, 1, 301), 1)
+				c.spki[1]++
+				c.spki[3]++
+			},
+			wantDefect: "names the SM2 curve",
+		},
+		"key whose curve has the identifier of SM2 signatures": {
+			change: func(c *certDraft) {
+				c.spki = bytes.Replace(c.spki, oid(1, 2, 156, 10197, 1, 301), oid(1, 2, 156, 10197, 1, 301, 1), 1)
+				c.spki[1]++
+				c.spki[3]++
+			},
+			wantDefect: "names the SM2 signature",
+		},
+		"key under the SM2 algorithm identifier alone": {
+			change: func(c *certDraft) {
+				c.spki = sequence(sequence(oid(1, 2, 156, 10197, 1, 301)), c.spki[23:])
+			},
+			wantDefect: "names the SM2 curve",
+		},
 		"NULL in one of the two algorithms": {
-			func(c *certDraft) { c.outerAlgorithm = sequence(oid(1, 2, 156, 10197, 1, 501), asn1Null()) },
-			"non-conforming",
-			nil,
-			nil,
+			change:     func(c *certDraft) { c.outerAlgorithm = sequence(oid(1, 2, 156, 10197, 1, 501), asn1Null()) },
+			wantDefect: "non-conforming",
 		},
 		"raw signature": {
-			func(c *certDraft) { c.encodeSignature = rawSignature },
-			"signature is not in DER",
-			nil,
-			nil,
+			change:     func(c *certDraft) { c.encodeSignature = rawSignature },
+			wantDefect: "signature is not in DER",
 		},
-		"signature with a zero in front of each integer": {func(c *certDraft) {
-			c.encodeSignature = func(der []byte) []byte {
-				rs := rawSignature(der)
-				return sequence(
-					element(tagInteger, append([]byte{0, 0}, rs[:32]...)),
-					element(tagInteger, append([]byte{0}, rs[32:]...)),
-				)
-			}
-		}, "signature is not in DER", nil, nil},
+		"signature with a zero in front of each integer": {
+			change: func(c *certDraft) {
+				c.encodeSignature = func(der []byte) []byte {
+					rs := rawSignature(der)
+					return sequence(
+						element(tagInteger, append([]byte{0, 0}, rs[:32]...)),
+						element(tagInteger, append([]byte{0}, rs[32:]...)),
+					)
+				}
+			},
+			wantDefect: "signature is not in DER",
+		},
 		"key on no curve": {
-			func(c *certDraft) { c.spki = append(bytes.Clone(c.spki[:len(c.spki)-1]), c.spki[len(c.spki)-1]^1) },
-			"unusable public key",
-			certs.ErrKeyAlgorithm,
-			nil,
+			change: func(c *certDraft) {
+				c.spki = append(bytes.Clone(c.spki[:len(c.spki)-1]), c.spki[len(c.spki)-1]^1)
+			},
+			wantDefect:     "unusable public key",
+			wantCanSignErr: certs.ErrKeyAlgorithm,
 		},
 		// The library rejects these two under some process settings, so we always reject them.
 		"RSA with exponent 3": {
-			func(c *certDraft) { c.spki = rsaSPKI(2048, 3) },
-			"unusable public key: RSA exponent is 3",
-			certs.ErrKeyAlgorithm,
-			nil,
+			change:         func(c *certDraft) { c.spki = rsaSPKI(2048, 3) },
+			wantDefect:     "unusable public key: RSA exponent is 3",
+			wantCanSignErr: certs.ErrKeyAlgorithm,
 		},
 		"RSA with an odd size": {
-			func(c *certDraft) { c.spki = rsaSPKI(2049, 65537) },
-			"odd number of bits",
-			certs.ErrKeyAlgorithm,
-			nil,
+			change:         func(c *certDraft) { c.spki = rsaSPKI(2049, 65537) },
+			wantDefect:     "odd number of bits",
+			wantCanSignErr: certs.ErrKeyAlgorithm,
 		},
-		"RSA as large as the smallest": {func(c *certDraft) { c.spki = rsaSPKI(2048, 65537) }, "", nil, nil},
+		"RSA as large as the smallest": {change: func(c *certDraft) { c.spki = rsaSPKI(2048, 65537) }},
 		"unknown kind of key": {
-			func(c *certDraft) {
+			change: func(c *certDraft) {
 				c.spki = sequence(sequence(oid(1, 3, 101, 113)), element(tagBitString, []byte{0, 1, 2}))
 			},
-			"unusable public key",
-			certs.ErrKeyAlgorithm,
-			nil,
+			wantDefect:     "unusable public key",
+			wantCanSignErr: certs.ErrKeyAlgorithm,
 		},
 	} {
 		draft := newCertDraft(root, key)
@@ -298,13 +310,13 @@ func TestParseTolerates(t *testing.T) {
 		}
 
 		defects := got.Defects
-		if err := got.CheckConformity(); err != nil && strings.HasPrefix(c.defect, "non-conforming") {
+		if err := got.CheckConformity(); err != nil && strings.HasPrefix(c.wantDefect, "non-conforming") {
 			defects = append(defects, err.Error())
 		}
 
-		hasDefect := strings.Contains(strings.Join(defects, "; "), c.defect)
-		if !hasDefect || (c.defect == "" && len(defects) > 0) {
-			t.Errorf("%s: defects = %q, want %q", name, defects, c.defect)
+		hasDefect := strings.Contains(strings.Join(defects, "; "), c.wantDefect)
+		if !hasDefect || (c.wantDefect == "" && len(defects) > 0) {
+			t.Errorf("%s: defects = %q, want %q", name, defects, c.wantDefect)
 		}
 
 		if err := got.CheckCanSign(certs.SignDocuments); !errors.Is(err, c.wantCanSignErr) {

@@ -105,7 +105,9 @@ func TestPathLength(t *testing.T) {
 	}
 }
 
-// Links added from another pool cost no signature checks, and a frozen pool verifies nothing.
+// A link records that a certificate's signature was verified under an issuer's key. A pool verifies
+// each link once, and links added from a different pool cost nothing. A frozen pool verifies no new
+// links.
 func TestVerifiedLinksAreReused(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", anyPathLen))
 	sub := root.issue(t, caTemplate("Sub", anyPathLen))
@@ -146,7 +148,9 @@ func TestVerifiedLinksAreReused(t *testing.T) {
 	}
 }
 
-// Many renewals form one issuer, so the work stays bounded.
+// 300 CA certificates share one name and key, and none chains to the root. Searching a path for all
+// of them fails with ErrNoPath within two signature checks each, because they count as renewals of
+// one issuer.
 func TestManyRenewals(t *testing.T) {
 	key := newKey(t)
 	sample := newRootWithKey(t, caTemplate("Same", anyPathLen), key)

@@ -24,7 +24,8 @@ func must[T any](v T, err error) T {
 
 // TestKeyFileByGmSSLsRules stands in for GmSSL, which Debian does not have. It spells out the bytes
 // that GmSSL 3.1 requires in pbkdf2_prf_from_der, sm2_private_key_info_decrypt_from_der and
-// sm2_private_key_from_der, and uses no ASN.1 or PKCS#8 library.
+// sm2_private_key_from_der, and uses no ASN.1 or PKCS#8 library. EncryptPEMForGmSSL must write
+// exactly those bytes, and DecryptPEM must read them.
 func TestKeyFileByGmSSLsRules(t *testing.T) {
 	const (
 		curve = "06082a811ccf5501822d"

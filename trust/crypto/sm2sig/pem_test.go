@@ -91,59 +91,93 @@ func TestDecryptPEMRejects(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		data, pass []byte
-		want       error  // is in the chain
-		text       string // or in the text
+		wantErr    error  // is in the chain
+		wantText   string // or in the text
 	}{
-		{"wrong passphrase", good, []byte("correct horse"), ErrWrongPassphrase, ""},
-		{"no passphrase", good, nil, ErrWrongPassphrase, ""},
-		{"cut", pemOf(encryptedPEMType, block.Bytes[:len(block.Bytes)-1]), passphrase, ErrWrongPassphrase, ""},
+		{name: "wrong passphrase", data: good, pass: []byte("correct horse"), wantErr: ErrWrongPassphrase},
+		{name: "no passphrase", data: good, wantErr: ErrWrongPassphrase},
 		{
-			"byte after the end",
-			pemOf(encryptedPEMType, append(bytes.Clone(block.Bytes), 0)),
-			passphrase,
-			ErrWrongPassphrase,
-			"",
+			name:    "cut",
+			data:    pemOf(encryptedPEMType, block.Bytes[:len(block.Bytes)-1]),
+			pass:    passphrase,
+			wantErr: ErrWrongPassphrase,
 		},
-		{"bad padding", pemOf(encryptedPEMType, badPadding), passphrase, ErrWrongPassphrase, ""},
-		{"in the clear", pemOf("PRIVATE KEY", plainDER), passphrase, ErrNotEncrypted, ""},
-		{"in the clear, without passphrase", pemOf("PRIVATE KEY", plainDER), nil, ErrNotEncrypted, ""},
-		{"SEC 1", pemOf("EC PRIVATE KEY", plainDER), passphrase, ErrNotEncrypted, ""},
-		{"in the clear under the encrypted type", pemOf(encryptedPEMType, plainDER), nil, ErrWrongPassphrase, ""},
 		{
-			"in the clear under the encrypted type, with passphrase",
-			pemOf(encryptedPEMType, plainDER),
-			passphrase,
-			ErrWrongPassphrase,
-			"",
+			name:    "byte after the end",
+			data:    pemOf(encryptedPEMType, append(bytes.Clone(block.Bytes), 0)),
+			pass:    passphrase,
+			wantErr: ErrWrongPassphrase,
 		},
-		{"public key", pemOf("PUBLIC KEY", k.Public().Bytes()), passphrase, nil, `type "PUBLIC KEY"`},
-		{"P-256 inside", encryptKey(p256, fast), passphrase, nil, "not an SM2 key"},
 		{
-			"too many rounds",
-			encryptKey(k.localKey, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, maxPBKDF2Rounds+1)),
-			passphrase,
-			nil,
-			"round count is 2000001",
+			name:    "bad padding",
+			data:    pemOf(encryptedPEMType, badPadding),
+			pass:    passphrase,
+			wantErr: ErrWrongPassphrase,
 		},
-		{"scrypt", encryptKey(k.localKey, pkcs.NewScryptOpts(16, 2, 1, 1)), passphrase, nil, "expected PBKDF2"},
+		{name: "in the clear", data: pemOf("PRIVATE KEY", plainDER), pass: passphrase, wantErr: ErrNotEncrypted},
+		{name: "in the clear, without passphrase", data: pemOf("PRIVATE KEY", plainDER), wantErr: ErrNotEncrypted},
+		{name: "SEC 1", data: pemOf("EC PRIVATE KEY", plainDER), pass: passphrase, wantErr: ErrNotEncrypted},
 		{
-			"HMAC-SHA-512/256",
-			encryptKey(k.localKey, pkcs.NewPBKDF2Opts(pkcs.SHA512_256, 16, 1)),
-			passphrase,
-			nil,
-			"unsupported algorithm 1.2.840.113549.2.13",
+			name:    "in the clear under the encrypted type",
+			data:    pemOf(encryptedPEMType, plainDER),
+			wantErr: ErrWrongPassphrase,
 		},
-		{"half a block", pemOf(encryptedPEMType, halfBlock), passphrase, ErrWrongPassphrase, ""},
-		{"two blocks", append(bytes.Clone(good), good...), passphrase, nil, "no trailing data"},
-		{"text after", append(bytes.Clone(good), "more"...), passphrase, nil, "no trailing data"},
-		{"no PEM", block.Bytes, passphrase, nil, "no PEM block"},
-		{"empty", nil, passphrase, nil, "no PEM block"},
 		{
-			"too long",
-			append(bytes.Clone(good), bytes.Repeat([]byte("\n"), maxPEMSize)...),
-			passphrase,
-			nil,
-			"must be at most",
+			name:    "in the clear under the encrypted type, with passphrase",
+			data:    pemOf(encryptedPEMType, plainDER),
+			pass:    passphrase,
+			wantErr: ErrWrongPassphrase,
+		},
+		{
+			name:     "public key",
+			data:     pemOf("PUBLIC KEY", k.Public().Bytes()),
+			pass:     passphrase,
+			wantText: `type "PUBLIC KEY"`,
+		},
+		{name: "P-256 inside", data: encryptKey(p256, fast), pass: passphrase, wantText: "not an SM2 key"},
+		{
+			name:     "too many rounds",
+			data:     encryptKey(k.localKey, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, maxPBKDF2Rounds+1)),
+			pass:     passphrase,
+			wantText: "round count is 2000001",
+		},
+		{
+			name:     "scrypt",
+			data:     encryptKey(k.localKey, pkcs.NewScryptOpts(16, 2, 1, 1)),
+			pass:     passphrase,
+			wantText: "expected PBKDF2",
+		},
+		{
+			name:     "HMAC-SHA-512/256",
+			data:     encryptKey(k.localKey, pkcs.NewPBKDF2Opts(pkcs.SHA512_256, 16, 1)),
+			pass:     passphrase,
+			wantText: "unsupported algorithm 1.2.840.113549.2.13",
+		},
+		{
+			name:    "half a block",
+			data:    pemOf(encryptedPEMType, halfBlock),
+			pass:    passphrase,
+			wantErr: ErrWrongPassphrase,
+		},
+		{
+			name:     "two blocks",
+			data:     append(bytes.Clone(good), good...),
+			pass:     passphrase,
+			wantText: "no trailing data",
+		},
+		{
+			name:     "text after",
+			data:     append(bytes.Clone(good), "more"...),
+			pass:     passphrase,
+			wantText: "no trailing data",
+		},
+		{name: "no PEM", data: block.Bytes, pass: passphrase, wantText: "no PEM block"},
+		{name: "empty", pass: passphrase, wantText: "no PEM block"},
+		{
+			name:     "too long",
+			data:     append(bytes.Clone(good), bytes.Repeat([]byte("\n"), maxPEMSize)...),
+			pass:     passphrase,
+			wantText: "must be at most",
 		},
 	} {
 		k, err := DecryptPEM(c.data, c.pass)
@@ -156,12 +190,12 @@ func TestDecryptPEMRejects(t *testing.T) {
 			t.Errorf("%s: key = %v, want nil", c.name, k)
 		}
 
-		if c.want != nil && !errors.Is(err, c.want) {
-			t.Errorf("%s: DecryptPEM() = %v, want %v", c.name, err, c.want)
+		if c.wantErr != nil && !errors.Is(err, c.wantErr) {
+			t.Errorf("%s: DecryptPEM() = %v, want %v", c.name, err, c.wantErr)
 		}
 
-		if !strings.Contains(err.Error(), c.text) {
-			t.Errorf("%s: DecryptPEM() = %q, want it to contain %q", c.name, err, c.text)
+		if !strings.Contains(err.Error(), c.wantText) {
+			t.Errorf("%s: DecryptPEM() = %q, want it to contain %q", c.name, err, c.wantText)
 		}
 	}
 }

@@ -20,8 +20,9 @@ const javaDecoder = `class Decode { public static void main(String[] a) throws E
 	System.out.flush();
 } }`
 
-// The programs follow different editions. Where one returns another code point, it must be the
-// other code of the same character.
+// Every GB 18030 code decodes as it does in Java, iconv and Python. Those follow different editions
+// of the standard, so the few codes that moved between editions may differ, but only by giving an
+// equivalent code point.
 func TestAllCodesAgainstOtherDecoders(t *testing.T) {
 	java := filepath.Join(t.TempDir(), "Decode.java")
 	codes := allGB18030Codes()

@@ -36,7 +36,8 @@ var validAddresses = map[string]crladdress.Address{
 }
 
 // Parse normalizes HTTP and LDAP addresses of CRLs. It rejects other schemes, credentials and
-// malformed addresses.
+// malformed addresses. validAddresses, shared with the fuzz target, maps each text to its expected
+// host and port, URL and LDAP name.
 func TestParse(t *testing.T) {
 	for text, want := range validAddresses {
 		if got, err := crladdress.Parse(text); got != want || err != nil {

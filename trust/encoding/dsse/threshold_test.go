@@ -11,6 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 )
 
+// Verify returns the listed keys that signed an envelope, if they reach the threshold. A case
+// without wantSigners must give a ThresholdError that reports wantValidCount signatures.
 func TestVerifyCountsDistinctListedSigners(t *testing.T) {
 	a := newKey(t)
 	b := newKey(t)
@@ -45,84 +47,137 @@ func TestVerifyCountsDistinctListedSigners(t *testing.T) {
 
 	for _, test := range []struct {
 		name           string
-		e              *dsse.Envelope
+		envelope       *dsse.Envelope
 		keys           []*sm2sig.PublicKey
 		threshold      int
-		want           []*sm2sig.PrivateKey // nil: too few
+		wantSigners    []*sm2sig.PrivateKey // nil: too few
 		wantValidCount int                  // of a ThresholdError
 	}{
-		{"1 of 1", signedBy(a), abc[:1], 1, []*sm2sig.PrivateKey{a}, 0},
-		{"2 of 3", signedBy(c, a), abc, 2, []*sm2sig.PrivateKey{a, c}, 0},
-		{"3 of 3", signedBy(a, b, c), abc, 3, []*sm2sig.PrivateKey{a, b, c}, 0},
-		{"more than the threshold", signedBy(a, b, c), abc, 1, []*sm2sig.PrivateKey{a, b, c}, 0},
-		{"unsigned", signedBy(), abc, 1, nil, 0},
-		{"one too few", signedBy(a), abc, 2, nil, 1},
-		{"only strangers", signedBy(stranger), abc, 1, nil, 0},
-		{"a stranger beside", signedBy(stranger, a, b), abc, 2, []*sm2sig.PrivateKey{a, b}, 0},
-		{"a key signed twice", appendSigs(signedBy(a), signature(a, id(a))), abc, 2, nil, 1},
 		{
-			"a key signed 64 times",
-			appendSigs(signedBy(), slices.Repeat([]dsse.Signature{signature(a, id(a))}, 64)...),
-			abc,
-			2,
-			nil,
-			1,
+			name:        "1 of 1",
+			envelope:    signedBy(a),
+			keys:        abc[:1],
+			threshold:   1,
+			wantSigners: []*sm2sig.PrivateKey{a},
 		},
 		{
-			"a key listed twice",
-			signedBy(a, b),
-			[]*sm2sig.PublicKey{a.Public(), a.Public(), b.Public()},
-			2,
-			[]*sm2sig.PrivateKey{a, b},
-			0,
+			name:        "2 of 3",
+			envelope:    signedBy(c, a),
+			keys:        abc,
+			threshold:   2,
+			wantSigners: []*sm2sig.PrivateKey{a, c},
 		},
 		{
-			"a key listed twice counts once",
-			signedBy(a),
-			[]*sm2sig.PublicKey{a.Public(), a.Public(), b.Public()},
-			2,
-			nil,
-			1,
-		},
-		{"a's signature under b's id", appendSigs(signedBy(a), signature(a, id(b))), abc, 2, nil, 1},
-		{"a's signature under a stranger's id", appendSigs(signedBy(), signature(a, id(stranger))), abc, 1, nil, 0},
-		{"a's signature under no id", appendSigs(signedBy(), signature(a, "")), abc, 1, nil, 0},
-		{
-			"a's signature under its id in capitals",
-			appendSigs(signedBy(), signature(a, strings.ToUpper(id(a)))),
-			abc,
-			1,
-			nil,
-			0,
-		},
-		{"a stranger under a's id", appendSigs(signedBy(), signature(stranger, id(a))), abc, 1, nil, 0},
-		{
-			"a stranger under a's id blocks nobody",
-			prependSigs(signedBy(a, b), signature(stranger, id(a))),
-			abc,
-			2,
-			[]*sm2sig.PrivateKey{a, b},
-			0,
+			name:        "3 of 3",
+			envelope:    signedBy(a, b, c),
+			keys:        abc,
+			threshold:   3,
+			wantSigners: []*sm2sig.PrivateKey{a, b, c},
 		},
 		{
-			"a stranger under a's id after a",
-			appendSigs(signedBy(a, b), signature(stranger, id(a))),
-			abc,
-			2,
-			[]*sm2sig.PrivateKey{a, b},
-			0,
+			name:        "more than the threshold",
+			envelope:    signedBy(a, b, c),
+			keys:        abc,
+			threshold:   1,
+			wantSigners: []*sm2sig.PrivateKey{a, b, c},
+		},
+		{name: "unsigned", envelope: signedBy(), keys: abc, threshold: 1, wantValidCount: 0},
+		{name: "one too few", envelope: signedBy(a), keys: abc, threshold: 2, wantValidCount: 1},
+		{name: "only strangers", envelope: signedBy(stranger), keys: abc, threshold: 1, wantValidCount: 0},
+		{
+			name:        "a stranger beside",
+			envelope:    signedBy(stranger, a, b),
+			keys:        abc,
+			threshold:   2,
+			wantSigners: []*sm2sig.PrivateKey{a, b},
 		},
 		{
-			"no signature at all under a's id",
-			prependSigs(signedBy(b), dsse.Signature{KeyID: id(a)}),
-			abc,
-			1,
-			[]*sm2sig.PrivateKey{b},
-			0,
+			name:           "a key signed twice",
+			envelope:       appendSigs(signedBy(a), signature(a, id(a))),
+			keys:           abc,
+			threshold:      2,
+			wantValidCount: 1,
+		},
+		{
+			name:           "a key signed 64 times",
+			envelope:       appendSigs(signedBy(), slices.Repeat([]dsse.Signature{signature(a, id(a))}, 64)...),
+			keys:           abc,
+			threshold:      2,
+			wantValidCount: 1,
+		},
+		{
+			name:        "a key listed twice",
+			envelope:    signedBy(a, b),
+			keys:        []*sm2sig.PublicKey{a.Public(), a.Public(), b.Public()},
+			threshold:   2,
+			wantSigners: []*sm2sig.PrivateKey{a, b},
+		},
+		{
+			name:           "a key listed twice counts once",
+			envelope:       signedBy(a),
+			keys:           []*sm2sig.PublicKey{a.Public(), a.Public(), b.Public()},
+			threshold:      2,
+			wantValidCount: 1,
+		},
+		{
+			name:           "a's signature under b's id",
+			envelope:       appendSigs(signedBy(a), signature(a, id(b))),
+			keys:           abc,
+			threshold:      2,
+			wantValidCount: 1,
+		},
+		{
+			name:           "a's signature under a stranger's id",
+			envelope:       appendSigs(signedBy(), signature(a, id(stranger))),
+			keys:           abc,
+			threshold:      1,
+			wantValidCount: 0,
+		},
+		{
+			name:           "a's signature under no id",
+			envelope:       appendSigs(signedBy(), signature(a, "")),
+			keys:           abc,
+			threshold:      1,
+			wantValidCount: 0,
+		},
+		{
+			name:           "a's signature under its id in capitals",
+			envelope:       appendSigs(signedBy(), signature(a, strings.ToUpper(id(a)))),
+			keys:           abc,
+			threshold:      1,
+			wantValidCount: 0,
+		},
+		{
+			name:           "a stranger under a's id",
+			envelope:       appendSigs(signedBy(), signature(stranger, id(a))),
+			keys:           abc,
+			threshold:      1,
+			wantValidCount: 0,
+		},
+		{
+			name:        "a stranger under a's id blocks nobody",
+			envelope:    prependSigs(signedBy(a, b), signature(stranger, id(a))),
+			keys:        abc,
+			threshold:   2,
+			wantSigners: []*sm2sig.PrivateKey{a, b},
+		},
+		{
+			name:        "a stranger under a's id after a",
+			envelope:    appendSigs(signedBy(a, b), signature(stranger, id(a))),
+			keys:        abc,
+			threshold:   2,
+			wantSigners: []*sm2sig.PrivateKey{a, b},
+		},
+		{
+			name:        "no signature at all under a's id",
+			envelope:    prependSigs(signedBy(b), dsse.Signature{KeyID: id(a)}),
+			keys:        abc,
+			threshold:   1,
+			wantSigners: []*sm2sig.PrivateKey{b},
 		},
 	} {
-		signers, err := test.e.Verify(exampleType, test.keys, test.threshold)
-		if test.want == nil {
+		signers, err := test.envelope.Verify(exampleType, test.keys, test.threshold)
+		if test.wantSigners == nil {
 			var thresholdErr *dsse.ThresholdError
 			if !errors.As(err, &thresholdErr) {
 				t.Errorf("%s: Verify() = %v, want a ThresholdError", test.name, err)
@@ -149,7 +204,7 @@ func TestVerifyCountsDistinctListedSigners(t *testing.T) {
 		}
 
 		var want []trust.KeyID
-		for _, k := range test.want {
+		for _, k := range test.wantSigners {
 			want = append(want, k.Public().ID())
 		}
 

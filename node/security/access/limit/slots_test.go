@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// TestFastBatchKeepsSlot checks that a batch is safe from eviction while it keeps pace, and for at
-// most maxCreditBalance afterwards.
+// A batch request holds the only slot. A second address cannot take it while the batch reports
+// 1,000 lines a second, but can after the batch pauses for maxCreditBalance. Acquire takes a
+// callback for eviction, and returns nil if it grants no slot.
 func TestFastBatchKeepsSlot(t *testing.T) {
 	const totalSlots, slotsPerAddress = 1, 1
 	const linesPerSecond = 1000

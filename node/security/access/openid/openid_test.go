@@ -70,6 +70,8 @@ func TestFinishSignInReturnsIdentityAndRole(t *testing.T) {
 	}
 }
 
+// A sign-in succeeds although the provider lists an unsupported or malformed key before its real
+// one.
 func TestUnusableKeysDoNotSpoilTheKeySet(t *testing.T) {
 	// The base point of SM2 is a valid public key.
 	sm2 := `"kty": "EC", "crv": "SM2", "x": "MsSuLB8ZgRlfmQRGajnJlI_jC7_yZgvhcVpFiTNMdMc", "y": "vDc2ovT2d5xZvc7ja2khU9Cph3zGKkdAAt8y5SE58KA"`

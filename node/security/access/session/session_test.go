@@ -11,20 +11,18 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 )
 
-// runWithSession runs test with a fresh session, in fake time. file is the token file.
-func runWithSession(t *testing.T, test func(t *testing.T, m *Manager, s Session, file string)) {
-	synctest.Test(t, func(t *testing.T) {
-		file := filepath.Join(t.TempDir(), "access.yaml")
-		token, addErr := access.AddOperatorToken(file, "duty")
-		tokens, openErr := access.OpenTokens(file)
-		m := New(Config{Tokens: tokens, Clock: time.Now})
-		s, err := m.StartWithToken(token)
-		if err := errors.Join(addErr, openErr, err); err != nil {
-			t.Fatal(err)
-		}
+func startSessionWithOperatorToken(t *testing.T) (*Manager, Session) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "access.yaml")
+	token, addErr := access.AddOperatorToken(file, "duty")
+	tokens, openErr := access.OpenTokens(file)
+	m := New(Config{Tokens: tokens, Clock: time.Now})
+	s, err := m.StartWithToken(token)
+	if err := errors.Join(addErr, openErr, err); err != nil {
+		t.Fatal(err)
+	}
 
-		test(t, m, s, file)
-	})
+	return m, s
 }
 
 func assertSessionValid(t *testing.T, when string, m *Manager, s Session) {
@@ -42,7 +40,8 @@ func assertSessionEnded(t *testing.T, when string, m *Manager, s Session) {
 }
 
 func TestIdleTimeout(t *testing.T) {
-	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	synctest.Test(t, func(t *testing.T) {
+		m, s := startSessionWithOperatorToken(t)
 		time.Sleep(15*time.Minute - time.Second) // the idle timeout is 15 minutes
 		assertSessionValid(t, "after 14:59", m, s)
 		time.Sleep(time.Second)
@@ -56,7 +55,8 @@ func TestIdleTimeout(t *testing.T) {
 // A session ends after eight hours however often it is renewed, and its ticket cannot start a new
 // one.
 func TestMaxLifetime(t *testing.T) {
-	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	synctest.Test(t, func(t *testing.T) {
+		m, s := startSessionWithOperatorToken(t)
 		for range 47 {
 			time.Sleep(10 * time.Minute)
 			s, _ = m.Renew(s)
@@ -73,14 +73,16 @@ func TestMaxLifetime(t *testing.T) {
 }
 
 func TestSessionEndsWhenItsTokenIsRemoved(t *testing.T) {
-	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	synctest.Test(t, func(t *testing.T) {
+		m, s := startSessionWithOperatorToken(t)
 		m.cfg.Tokens.Set(access.SettingsInfo{}, nil) // removes all tokens
 		assertSessionEnded(t, "without its token", m, s)
 	})
 }
 
 func TestTicketIsValidOnlyOnNodesWithTheSameKeyAndTime(t *testing.T) {
-	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	synctest.Test(t, func(t *testing.T) {
+		m, s := startSessionWithOperatorToken(t)
 		otherCluster := m.cfg
 		slowClock := m.cfg
 		otherCluster.TicketKey[0]++
@@ -92,7 +94,8 @@ func TestTicketIsValidOnlyOnNodesWithTheSameKeyAndTime(t *testing.T) {
 }
 
 func TestSignOutAlsoEndsRenewedCopies(t *testing.T) {
-	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	synctest.Test(t, func(t *testing.T) {
+		m, s := startSessionWithOperatorToken(t)
 		time.Sleep(time.Minute)
 		copied, _ := m.Renew(s)
 		assertSessionValid(t, "of a renewed copy", m, copied)
@@ -105,7 +108,8 @@ func TestSignOutAlsoEndsRenewedCopies(t *testing.T) {
 }
 
 func TestSignOutSurvivesARestart(t *testing.T) {
-	runWithSession(t, func(t *testing.T, m *Manager, s Session, _ string) {
+	synctest.Test(t, func(t *testing.T) {
+		m, s := startSessionWithOperatorToken(t)
 		dir := filepath.Join(t.TempDir(), "data")
 		m.cfg.SignOutFile = filepath.Join(dir, "sign-outs.json")
 		if m.SignOut(t.Context(), s) == nil {

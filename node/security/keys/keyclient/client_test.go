@@ -130,7 +130,9 @@ func TestBadKeyServers(t *testing.T) {
 	}
 }
 
-// A flood of stalled TLCP handshake signatures does not keep the node from signing a head.
+// The key server stalls every request to sign with the TLCP key. During a flood of such requests,
+// signing with the head key still succeeds, and the flood occupies none of the client's ordinary
+// call slots.
 func TestStalledHandshakesDoNotBlockHeadSigning(t *testing.T) {
 	const flood = maxConcurrentCalls + maxConcurrentHandshakes
 	arrived := make(chan bool, flood)

@@ -182,6 +182,9 @@ type request struct {
 	Version int `json:"formatVersion"`
 }
 
+// ReadRequest accepts a request only if it has the expected type and is signed by each of the
+// required keys, which must be distinct. An empty code means success, and "error" a failure that is
+// not a refusal.
 func TestRequestNeedsEveryKey(t *testing.T) {
 	a, errA := sm2sig.Generate(nil)
 	b, errB := sm2sig.Generate(nil)

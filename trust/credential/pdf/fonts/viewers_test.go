@@ -99,8 +99,9 @@ func comparePixels(got image.Image, want *image.Alpha, cell int) (ink, wrong int
 	return ink, wrong
 }
 
-// TestViewers compares what Poppler and MuPDF draw with what package opentype draws from the font
-// file itself.
+// A PDF with an embedded font subset keeps its text, and Poppler and MuPDF draw each character
+// almost exactly as package opentype draws it from the font file. A character that the font lacks
+// must still leave a visible mark.
 func TestViewers(t *testing.T) {
 	noto, err := os.ReadFile(tier.RequireTool(t, "/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc"))
 	if err != nil {
@@ -108,9 +109,9 @@ func TestViewers(t *testing.T) {
 	}
 
 	for _, row := range []struct {
-		name, text string
-		file       []byte
-		member     int
+		name, text        string
+		file              []byte
+		indexInCollection int
 	}{{"TrueType", "Hg8é", gomono.TTF, 0}, {"OpenType collection", "王𠅤明直骨", noto, 2}} {
 		set, err := fonts.New(row.file)
 		if err != nil {
@@ -138,12 +139,12 @@ func TestViewers(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			want := drawWithOpenType(t, row.file, row.member, []rune(row.text))
+			want := drawWithOpenType(t, row.file, row.indexInCollection, []rune(row.text))
 			for i, r := range text {
-				ink, wrong := comparePixels(got, want, i)
-				if ink < emPixels || (r != absent && wrong > ink/10) {
+				blackPixels, differingPixels := comparePixels(got, want, i)
+				if blackPixels < emPixels || (r != absent && differingPixels > blackPixels/10) {
 					t.Errorf("%s, %s: %U has %d black pixels, and %d differ from the font's",
-						row.name, viewer[0], r, ink, wrong)
+						row.name, viewer[0], r, blackPixels, differingPixels)
 				}
 			}
 		}

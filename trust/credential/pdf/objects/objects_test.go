@@ -203,6 +203,8 @@ func TestAnUpdateFreesAnObject(t *testing.T) {
 	}
 }
 
+// A PDF contains a complete second PDF in a stream. The end of the inner file is not mistaken for
+// the end of a revision of the outer one.
 func TestAnAttachedFileEndsNoRevision(t *testing.T) {
 	inner := pdfWithObjects("1")
 	file := pdfWithObjects(pdfbuild.Stream("", inner))
@@ -238,6 +240,8 @@ func TestPredictors(t *testing.T) {
 	}
 }
 
+// Of three objects, the second has broken stream data and the third broken syntax. Only reading the
+// third fails.
 func TestCorruptionElsewhereIsTolerated(t *testing.T) {
 	file := pdfWithObjects("/Whole", "<</Length 99999/Filter/FlateDecode>>stream\nbroken", "<<(")
 	for number, isCorrupt := range map[int]bool{1: false, 2: false, 3: true} {
@@ -327,7 +331,9 @@ func malformedFiles() map[string]malformedFile {
 }
 
 // Each malformed file, and each file that exceeds a limit, is refused with an error that names the
-// fault.
+// fault. malformedFiles pairs PDFs that have a broken header, cross-reference table, object or
+// stream with the expected error text. Two files are added here: one with too many revisions, and a
+// compression bomb.
 func TestMalformedFilesAreRefused(t *testing.T) {
 	all := malformedFiles()
 	updated := pdfbuild.File{}
@@ -350,6 +356,8 @@ func TestMalformedFilesAreRefused(t *testing.T) {
 	}
 }
 
+// Each kind of expensive content exhausts a small work budget. The data of a picture is not charged
+// when only its dictionary is read.
 func TestWorkIsCharged(t *testing.T) {
 	const size = 100_000
 	for name, file := range map[string]string{

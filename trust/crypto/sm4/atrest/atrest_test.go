@@ -163,7 +163,8 @@ func TestKnownAnswer(t *testing.T) {
 	}
 }
 
-// Corruption before a journal's last marker is an error. Later corruption only loses the torn tail.
+// A journal has "durable", a marker that commits it, and then " and torn". Changing a byte before
+// the marker gives ErrAltered. Changing any later byte loses only the uncommitted text.
 func TestJournalToleratesOnlyATornTail(t *testing.T) {
 	k := newKeys()
 	file := new(bytes.Buffer)
