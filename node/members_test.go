@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// Each call between the nodes of a cluster is refused if the caller is not a member.
 func TestCallsAreForMembersOnly(t *testing.T) {
 	p := trusttest.Must(
 		sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), IssuerCount: 1}),

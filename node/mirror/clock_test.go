@@ -13,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestClockEvidence checks when a mirror doubts its clock, given the times of signed heads and the
-// clocks of its upstreams.
+// A mirror compares its clock with the signing times of the provinces' heads, and with the clocks
+// of its upstream servers. want is a part of the reason for which it distrusts its clock, or empty
+// if it trusts it. A gate is a one-way file transfer, which reports no time.
 func TestClockEvidence(t *testing.T) {
 	const day = 24 * time.Hour
 	world := trusttest.NewWorld(trusttest.Config{})

@@ -60,6 +60,8 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	}
 }
 
+// A reader waits at the end of the change feed, and gets a revocation that is made during the wait.
+// Once the server shuts down, a waiting read returns an empty page.
 func TestFeedWaitsForAChange(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	_, handle := apitest.Issue(t, w.OperatedIssuer)
@@ -126,6 +128,8 @@ type countingAudit struct {
 
 func (a *countingAudit) Add(auditlog.Entry) { a.entries++ }
 
+// An authority with one status batch polls for its batches three times. Only the first poll returns
+// anything, and only that poll reaches the audit log.
 func TestEmptyPollsAreNotAudited(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	audit := new(countingAudit)

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Revocations and lists travel from the origin through a city's mirror to a county's mirror.
+// Revocations and lists travel from the origin through a city's mirror to a county's mirror. After
+// the initial snapshot (base), the county fetches only update files (deltas) for the revocations.
 func TestChangesPassAlongAChain(t *testing.T) {
 	const anySuffix = ""
 
@@ -71,6 +72,8 @@ func TestChangesPassAlongAChain(t *testing.T) {
 	})
 }
 
+// Two provinces each sign a new head every second without changing their lists or logs. The
+// publisher combines those 20 heads into at most five update files (deltas).
 func TestHeadsThatPinNothingNewShareADelta(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		mirror := w.newMirror()
@@ -103,6 +106,8 @@ func TestSyncOnceFetchesTheLatestChange(t *testing.T) {
 	})
 }
 
+// The pointer file names the publisher's newest snapshot (base). Fetching it after each new head
+// must not make the publisher advance that number, if the heads change no list or log.
 func TestRequestsForThePointerCauseNoDelta(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		currentBaseNumber := func() uint64 {
@@ -137,8 +142,9 @@ func TestMirrorCatchesUpFromAnyLogSize(t *testing.T) {
 	})
 }
 
-// The source withholds all log files while four deltas arrive. Once it serves them, the mirror
-// catches up without a new base.
+// A directory has a snapshot (base), but the log files to which it refers appear to be missing
+// while four updates (deltas) arrive. Once those files are served, the mirror applies all four
+// updates without needing a new snapshot.
 func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		dir := new(memoryDir)
@@ -169,8 +175,9 @@ func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 	})
 }
 
-// TestAGapEndsWithTheNextBase checks that a mirror which has missed a delta applies no later one,
-// and catches up with the next base.
+// A mirror reads from a directory to which the test copies files. After missing one update (delta)
+// it applies no later one, and catches up with the next full snapshot (base). It also accepts the
+// snapshot of a restarted publisher, which begins a new series of files.
 func TestAGapEndsWithTheNextBase(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		dir := new(memoryDir)
@@ -245,8 +252,10 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 	})
 }
 
-// TestANewEpochWhileAway checks that a mirror which was offline while a province reset its log
-// learns of the truncated revocations, and holds their credentials in doubt.
+// While a mirror is offline, a province revokes the credentials "again" and "lost", restarts its
+// log in a new epoch, and revokes only "again" once more. Sources report the dropped revocations as
+// truncated events. The mirror must fetch those before it accepts the new log, and then shows
+// "lost" as in doubt. The doubt ends only after a complete sync in which no source reports them.
 func TestANewEpochWhileAway(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		away := w.newMirror()

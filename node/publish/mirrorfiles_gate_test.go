@@ -323,8 +323,9 @@ func (s *subtreeCounter) Fetch(ctx context.Context, name string) ([]byte, error)
 	return s.Source.Fetch(ctx, name)
 }
 
-// WriteOnce repairs a corrupt log file immediately. Run writes the pointer first, and repairs the
-// file later.
+// A writer exports the mirror files to a directory in which one log file is truncated. WriteOnce
+// repairs the file before it returns. Run first writes the pointer file, with which readers start,
+// without fetching any log file, and repairs the file in the following seconds.
 func TestRestartedWriterPublishesBeforeItChecksTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newGateFixture(t)

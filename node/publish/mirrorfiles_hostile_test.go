@@ -134,8 +134,9 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 	}
 }
 
-// The liar names proofs that never come, for as many provinces as may fetch at a time. The mirror
-// still gets a change from its honest upstream.
+// A lying upstream announces a proof of misconduct for three provinces, which is as many as a
+// mirror fetches at a time, and hangs when that file is requested. The mirror still gets a fourth
+// province's change from its honest upstream within three seconds.
 func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		codes := []trust.Province{"510000", "520000", "530000"}
@@ -311,6 +312,9 @@ func TestForksAreProvedAndPassedOn(t *testing.T) {
 	}
 }
 
+// The origin and the twin have different national lists with the same number. A mirror that syncs
+// from both refuses the second. A further mirror that syncs only from it gets the first list, and
+// learns that the list is contested.
 func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		twin := w.newMirror()
@@ -333,7 +337,8 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 	})
 }
 
-// A follower that has seen a forged base with a huge number still accepts the next honest base.
+// A mirror's source first offers a snapshot (base) with a forged, huge number. The mirror still
+// accepts the next genuine snapshot, although its number is lower.
 func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		dir := new(memoryDir)

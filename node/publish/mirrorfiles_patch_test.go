@@ -44,49 +44,40 @@ func (p *patchProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 // A patchResponder returns the status and the body of the response to a request for a patch.
 type patchResponder func(base, target *dsse.Envelope) (int, []byte)
 
-// assertMirrorGetsNewListAndRevocation publishes a list and a revocation, and checks that a mirror gets both with
-// wantDocuments downloads of the whole list. respond may be nil.
-func assertMirrorGetsNewListAndRevocation(t *testing.T, respond patchResponder, wantDocuments int32) {
-	withTwoProvinces(t, func(t *testing.T, w *world) {
-		mirror := w.newMirror()
-		w.assertNoError(mirror.waitAndSyncOnce(w.origin.publisher))
+func (p *patchProxy) respondToPatchesWith(status int, body []byte) {
+	p.servePatch = func(recorder *httptest.ResponseRecorder) {
+		recorder.WriteHeader(status)
+		recorder.Body = bytes.NewBuffer(body)
+	}
+}
 
-		base := must(list.ParseEnvelope(w.provinceA.Lists[0].Raw))
-		target := must(list.ParseEnvelope(w.provinceA.NextList(nil).Raw))
-		w.revokeAndPublish(w.provinceA, "second")
-
-		proxy := &patchProxy{publisher: w.origin.publisher}
-		if respond != nil {
-			status, body := respond(base, target)
-			proxy.servePatch = func(recorder *httptest.ResponseRecorder) {
-				recorder.WriteHeader(status)
-				recorder.Body = bytes.NewBuffer(body)
-			}
-		}
-
-		mirror.startFollowing(files.NewHTTPSource("http://node.example", &http.Client{Transport: proxy}, ""))
-		mirror.waitForNewestHeads("the new list", time.Minute, w.provinceA)
-		mirror.assertStatus(w.provinceA, "first", statuslog.StatusRevoked)
-		mirror.assertStatus(w.provinceA, "second", statuslog.StatusRevoked)
-		if got := proxy.documentCount.Load(); got != wantDocuments {
-			t.Errorf("the mirror fetched %d documents, want %d", got, wantDocuments)
-		}
-	})
+func (p *patchProxy) asSource() files.Source {
+	return files.NewHTTPSource("http://node.example", &http.Client{Transport: p}, "")
 }
 
 // A mirror that has the previous trust list gets the next one without downloading it in full.
 func TestMirrorFetchesAListAsAPatch(t *testing.T) {
-	const wantWholeListDownloads = 0
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		mirror := w.newMirror()
+		w.assertNoError(mirror.waitAndSyncOnce(w.origin.publisher))
 
-	var honestPublisher patchResponder // nil leaves the responses unchanged
-	assertMirrorGetsNewListAndRevocation(t, honestPublisher, wantWholeListDownloads)
+		w.provinceA.NextList(nil)
+		w.revokeAndPublish(w.provinceA, "second")
+
+		proxy := &patchProxy{publisher: w.origin.publisher}
+		mirror.startFollowing(proxy.asSource())
+		mirror.waitForNewestHeads("the new list", time.Minute, w.provinceA)
+		mirror.assertStatus(w.provinceA, "first", statuslog.StatusRevoked) // revoked from the start
+		mirror.assertStatus(w.provinceA, "second", statuslog.StatusRevoked)
+		if got := proxy.documentCount.Load(); got != 0 {
+			t.Errorf("the mirror fetched %d whole lists, want 0", got)
+		}
+	})
 }
 
 // Each case is a bad response to a mirror's request for the patch from its trust list (base) to the
 // next one (target).
 func TestMirrorFallsBackToTheWholeList(t *testing.T) {
-	const wantWholeListDownloads = 1
-
 	for name, respond := range map[string]patchResponder{
 		"publisher without patches":  func(_, _ *dsse.Envelope) (int, []byte) { return http.StatusNotFound, nil },
 		"proxy that rejects patches": func(_, _ *dsse.Envelope) (int, []byte) { return http.StatusForbidden, nil },
@@ -107,10 +98,32 @@ func TestMirrorFallsBackToTheWholeList(t *testing.T) {
 			return http.StatusOK, make([]byte, mirrorfile.FileName{Kind: mirrorfile.KindPatch}.MaxBytes()+1)
 		},
 	} {
-		t.Run(name, func(t *testing.T) { assertMirrorGetsNewListAndRevocation(t, respond, wantWholeListDownloads) })
+		t.Run(name, func(t *testing.T) {
+			withTwoProvinces(t, func(t *testing.T, w *world) {
+				mirror := w.newMirror()
+				w.assertNoError(mirror.waitAndSyncOnce(w.origin.publisher))
+
+				base := must(list.ParseEnvelope(w.provinceA.Lists[0].Raw))
+				target := must(list.ParseEnvelope(w.provinceA.NextList(nil).Raw))
+				w.revokeAndPublish(w.provinceA, "second")
+
+				proxy := &patchProxy{publisher: w.origin.publisher}
+				proxy.respondToPatchesWith(respond(base, target))
+				mirror.startFollowing(proxy.asSource())
+				mirror.waitForNewestHeads("the new list", time.Minute, w.provinceA)
+				mirror.assertStatus(w.provinceA, "first", statuslog.StatusRevoked) // revoked from the start
+				mirror.assertStatus(w.provinceA, "second", statuslog.StatusRevoked)
+				if got := proxy.documentCount.Load(); got != 1 {
+					t.Errorf("the mirror fetched %d whole lists, want 1", got)
+				}
+			})
+		})
 	}
 }
 
+// A patch is named by a province and by the digests of the trust lists from and to which it leads.
+// The publisher serves patches to the current list from the previous list or from nothing. It
+// serves none from an unknown list, backwards, or for the wrong province.
 func TestPublisherServesOnlyPatchesToPublishedLists(t *testing.T) {
 	withTwoProvinces(t, func(t *testing.T, w *world) {
 		oldDigest := w.provinceA.Lists[0].Digest

@@ -10,7 +10,7 @@ import (
 // BenchmarkJudged measures the cost of a record to its verdict.
 func BenchmarkJudged(b *testing.B) {
 	m := &Manager{metrics: newMetrics(), pendingRecords: make([]wire.UsageRecord, 0, maxPendingRecords)}
-	v := newVerdict(shanghai, subjectA, verdict.Valid)
+	v := newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid)
 	for b.Loop() {
 		m.RecordVerdict(v, noRequester)
 		if len(m.pendingRecords) == maxPendingRecords {

@@ -175,16 +175,17 @@ func assertCountWithoutGaps(t *testing.T, a FindResult, n int) {
 }
 
 // A search merges the records of all members, and shows a duplicate once. If a member is
-// unreachable, the result has a gap that starts at that member's oldest record.
+// unreachable, the result has a gap that starts at that member's oldest record. A gap is a warning
+// in a search result that the usage records from one province and period may be incomplete.
 func TestQueryAsksAllMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
 		recordedAt := currentTime() - 9*oneDay
 		a := c.node("a")
 		b := c.node("b")
-		a.mustReceive(newRecord(zhejiang, subjectA, recordID(1), recordedAt))
-		c.node("c").mustReceive(newRecord(zhejiang, subjectA, recordID(1), recordedAt)) // its sender had no response
-		b.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
+		a.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), recordedAt))
+		c.node("c").mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), recordedAt)) // a duplicate
+		b.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		advanceClock(time.Minute)
 		assertCountWithoutGaps(t, b.mustFind(subjectA), 2)
 		if len(b.localRecordsUpTo(shanghai, subjectA, 9)) != 1 {
@@ -207,7 +208,8 @@ func TestQueryAsksAllMembers(t *testing.T) {
 
 // A node loses its disk right after it has acknowledged a nine-day-old record and judged a
 // credential of Zhejiang. Both provinces then report a gap, which does not reach much further back
-// than the loss.
+// than the loss. A gap is a warning in a search result that the usage records from one province and
+// period may be incomplete.
 func TestLostDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lists := new(switchableRegistry)
@@ -220,8 +222,8 @@ func TestLostDisk(t *testing.T) {
 		lists.admitProvinces() // only now, or the empty cluster would count as restored
 		advanceClock(time.Hour)
 		now := currentTime()
-		c.node("a").mustReceive(newRecord(zhejiang, subjectA, recordID(1), now-9*oneDay))
-		c.node("a").RecordVerdict(newVerdict(zhejiang, subjectB, verdict.Valid), noRequester)
+		c.node("a").mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), now-9*oneDay))
+		c.node("a").RecordVerdict(newVerdictOnLicenceOf(zhejiang, subjectB, verdict.Valid), noRequester)
 		c.killAndWipeDisk("a")
 		c.start("a")
 		for range 2 { // at once, and when the gap is written
@@ -267,8 +269,10 @@ func assertHoldsRecordsRefusal(t *testing.T, err error, remedy string) {
 	}
 }
 
-// TestRemovalSaysWhatItLoses checks that a member with records is removed only if the operator
-// accepts their loss, and that the loss leaves a gap.
+// A member that has usage records is removed only if the operator accepts their loss. Node b can
+// leave once it has delivered its record to Zhejiang. Node c has a record of its own province, and
+// after its forced removal searches report that period as lost. The stopped node d must be forced
+// too. removeMemberVia takes the member to remove, and then the node that handles the request.
 func TestRemovalSaysWhatItLoses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lists := new(switchableRegistry)
@@ -279,7 +283,7 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		c.join("d")
 		advanceClock(time.Minute)
 
-		c.node("b").RecordVerdict(newVerdict(zhejiang, subjectB, verdict.Valid), noRequester)
+		c.node("b").RecordVerdict(newVerdictOnLicenceOf(zhejiang, subjectB, verdict.Valid), noRequester)
 		assertHoldsRecordsRefusal(t, c.removeMemberVia("b", "a", keepRecords), "another province")
 		network.repair()
 		trusttest.Must(0, c.removeMemberVia("b", "a", keepRecords))
@@ -287,7 +291,7 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		assertCountWithoutGaps(t, c.node("a").mustFind(subjectA), 0)
 
 		recordedAt := currentTime()
-		c.node("c").RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
+		c.node("c").RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		for _, via := range []string{"a", "c"} {
 			assertHoldsRecordsRefusal(t, c.removeMemberVia("c", via, keepRecords), "move them to PostgreSQL")
 			if c.node("c").IsLeaving() {
@@ -314,8 +318,10 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 	})
 }
 
-// A node that is cut off during its handover must refuse records until the handover expires,
-// because the other members assume that it does.
+// Before node c is removed, HandOver tells it to stop accepting usage records. The removal fails,
+// and c is cut off before it can be told to resume. It must refuse records until leaveTimeout has
+// passed, because the other members assume that it does. After that it accepts them, and a search
+// at node a warns that records may be unavailable.
 func TestCutOffAfterTheHandover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
@@ -327,7 +333,7 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 
 		storeQueryRecord := func() error {
 			_, err := c.node("c").StoreQueryRecords([]wire.UsageRecord{
-				newRecord(zhejiang, subjectA, recordID(1), currentTime()),
+				newRecordFrom(zhejiang, subjectA, recordID(1), currentTime()),
 			})
 			return err
 		}
@@ -353,20 +359,21 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 }
 
 // A backup has the query records of the running members a and b, and names the stopped member c. It
-// has no verdict records, so those become a gap. Restoring it twice duplicates nothing.
+// has no verdict records, so those become a gap. Restoring it twice duplicates nothing. A gap is a
+// warning in a search result that the usage records from one province and period may be incomplete.
 func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
 		many := make([]wire.UsageRecord, wire.MaxUsageRecords+1)
 		for i := range many {
-			many[i] = newRecord(zhejiang, subjectB, recordID(0), currentTime()-trust.Time(i))
+			many[i] = newRecordFrom(zhejiang, subjectB, recordID(0), currentTime()-trust.Time(i))
 		}
 
 		trusttest.Must(c.node("b").StoreQueryRecords(many))
 		for i, id := range c.members {
-			record := newRecord(zhejiang, subjectA, byte(i), currentTime())
+			record := newRecordFrom(zhejiang, subjectA, byte(i), currentTime())
 			trusttest.Must(c.node(id).StoreQueryRecords([]wire.UsageRecord{record}))
-			c.node(id).mustReceive(newRecord(guangdong, subjectA, recordID(9), currentTime()))
+			c.node(id).mustReceive(newRecordFrom(guangdong, subjectA, recordID(9), currentTime()))
 		}
 
 		c.stop("c")
@@ -405,7 +412,8 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 }
 
 // A cluster that starts with lists but without records has been restored. It reports its retention
-// period of 180 days as a gap.
+// period of 180 days as a gap. A gap is a warning in a search result that the usage records from
+// one province and period may be incomplete.
 func TestAllDisksLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startNodesABC(t, shanghai, noDeliverer, withTwoProvinces)
@@ -418,7 +426,8 @@ func TestAllDisksLost(t *testing.T) {
 
 // TestFloodOfGaps checks that many gap reports from one province are merged, so that they take
 // little space. The reports cover ten days, each of which keeps maxExactGaps gaps and one merged
-// gap.
+// gap. A gap is a warning in a search result that the usage records from one province and period
+// may be incomplete.
 func TestFloodOfGaps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		manager := openManager(t, shanghai, defaultConfig)
@@ -444,7 +453,8 @@ func TestFloodOfGaps(t *testing.T) {
 }
 
 // Undelivered records beyond the size limit are dropped, and their home province gets a gap
-// instead.
+// instead. A gap is a warning in a search result that the usage records from one province and
+// period may be incomplete.
 func TestOutgoingIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		home := openManager(t, shanghai, defaultConfig)
@@ -453,7 +463,7 @@ func TestOutgoingIsBounded(t *testing.T) {
 		recordedAt := currentTime()
 		abroad.startWithDeliverer(network)
 		for range 500 {
-			abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
+			abroad.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		}
 
 		advanceClock(3 * cleanupInterval)

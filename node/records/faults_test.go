@@ -28,10 +28,10 @@ func TestRecordsSurviveAPowerLoss(t *testing.T) {
 		fs := vfs.NewCrashableMem()
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
 		m.startWithDeliverer(&fakeNetwork{})
-		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
+		m.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		advanceClock(2 * flushInterval)
 		kept, err := m.Receive(t.Context(), []wire.UsageRecord{
-			newRecord(zhejiang, subjectA, recordID(9), currentTime()),
+			newRecordFrom(zhejiang, subjectA, recordID(9), currentTime()),
 		})
 		if kept != 1 || err != nil {
 			t.Fatalf("Receive = %d, %v", kept, err)
@@ -60,7 +60,7 @@ func TestFailingDisk(t *testing.T) {
 	m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
 	failing.Store(true)
 	for range 3 {
-		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
+		m.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		m.flush(flushUnlessIdle)
 	}
 
@@ -68,7 +68,7 @@ func TestFailingDisk(t *testing.T) {
 		t.Errorf("%v records are lost for the disk, want 3", got)
 	}
 
-	batch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(1), currentTime())}
+	batch := []wire.UsageRecord{newRecordFrom(zhejiang, subjectA, recordID(1), currentTime())}
 	if kept, err := m.Receive(t.Context(), batch); err == nil {
 		t.Errorf("Receive on a disk that fails = %d, nil: it would count as kept", kept)
 	}
@@ -95,13 +95,13 @@ func TestFullDisk(t *testing.T) {
 		fs := smallDisk{vfs.NewMem(), &free}
 		now := trust.TimeOf(time.Now())
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
-		batch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(1), now)}
+		batch := []wire.UsageRecord{newRecordFrom(zhejiang, subjectA, recordID(1), now)}
 		if kept, err := m.Receive(t.Context(), batch); kept != 1 || err != nil {
 			t.Fatalf("Receive = %d, %v, want 1", kept, err)
 		}
 
 		free--
-		secondBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(2), now)}
+		secondBatch := []wire.UsageRecord{newRecordFrom(zhejiang, subjectA, recordID(2), now)}
 		if kept, err := m.Receive(t.Context(), secondBatch); err == nil {
 			t.Errorf("Receive on a full disk = %d, nil: it would count as kept", kept)
 		}
@@ -112,7 +112,7 @@ func TestFullDisk(t *testing.T) {
 
 		m.close()
 		full := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
-		laterBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(3), now)}
+		laterBatch := []wire.UsageRecord{newRecordFrom(zhejiang, subjectA, recordID(3), now)}
 		if kept, err := full.Receive(t.Context(), laterBatch); err == nil {
 			t.Errorf("Receive of a store that was not opened = %d, nil", kept)
 		}
@@ -130,11 +130,13 @@ func TestFullDisk(t *testing.T) {
 	})
 }
 
+// While the disk has plenty of room, its free space is cached for a second. A disk that suddenly
+// fills up is therefore noticed only a second later.
 func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := uint64(2 * minFree)
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = smallDisk{FS: vfs.NewMem(), free: &free} })
-		uses := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(1), currentTime())}
+		uses := []wire.UsageRecord{newRecordFrom(zhejiang, subjectA, recordID(1), currentTime())}
 		free = 0
 		if _, err := m.StoreQueryRecords(uses); err != nil {
 			t.Errorf("StoreQueryRecords within the second = %v, want no new examination", err)
@@ -147,11 +149,12 @@ func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
 	})
 }
 
-// The write queue is bounded.
+// Five more verdicts are recorded than the write queue can take. They are counted as lost, and a
+// search, even for a different credential, reports that second as incomplete (a gap).
 func TestFullWriteQueueDropsRecordsAndLeavesAGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := openManager(t, shanghai, defaultConfig)
-		v := newVerdict(shanghai, subjectA, verdict.Valid)
+		v := newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid)
 		for range maxPendingRecords + 5 {
 			m.RecordVerdict(v, noRequester)
 		}
@@ -178,14 +181,14 @@ func TestCorruptStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
-		firstBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(1), currentTime())}
+		firstBatch := []wire.UsageRecord{newRecordFrom(zhejiang, subjectA, recordID(1), currentTime())}
 		if _, err := m.Receive(t.Context(), firstBatch); err != nil {
 			t.Fatal(err)
 		}
 
 		locked := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
 		kept, err := locked.Receive(t.Context(), []wire.UsageRecord{
-			newRecord(zhejiang, subjectA, recordID(2), currentTime()),
+			newRecordFrom(zhejiang, subjectA, recordID(2), currentTime()),
 		})
 		if err == nil {
 			t.Errorf("Receive of a store that another one holds = %d, nil, want an error", kept)
@@ -207,7 +210,7 @@ func TestCorruptStore(t *testing.T) {
 
 		recreated := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
 		kept, err = recreated.Receive(t.Context(), []wire.UsageRecord{
-			newRecord(zhejiang, subjectA, recordID(3), currentTime()),
+			newRecordFrom(zhejiang, subjectA, recordID(3), currentTime()),
 		})
 		if kept != 1 || err != nil {
 			t.Errorf("Receive of a recreated store = %d, %v\n%s", kept, err, recreated.log)
@@ -238,14 +241,15 @@ func TestCorruptStore(t *testing.T) {
 }
 
 // A record at the start of the retention period expires without a gap. A gap appears only if the
-// retention period is then extended.
+// retention period is then extended. A gap is a warning in a search result that the usage records
+// from one province and period may be incomplete.
 func TestRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		advanceClock(200 * 24 * time.Hour)
 		m := openManager(t, shanghai, defaultConfig)
 		now := trust.TimeOf(time.Now())
-		old := newRecord(zhejiang, subjectA, recordID(1), m.verdictsSince())
-		recent := newRecord(zhejiang, subjectA, recordID(2), now)
+		old := newRecordFrom(zhejiang, subjectA, recordID(1), m.verdictsSince())
+		recent := newRecordFrom(zhejiang, subjectA, recordID(2), now)
 		if _, err := m.Receive(t.Context(), []wire.UsageRecord{old, recent}); err != nil {
 			t.Fatal(err)
 		}
@@ -272,13 +276,15 @@ func TestRetention(t *testing.T) {
 	})
 }
 
-// A province that floods the store loses only its own records, oldest first.
+// Shanghai has one old usage record from Guangdong, and ten days of a flood from Zhejiang. When the
+// size limit is about halved, only Zhejiang's oldest records are deleted, and searches report only
+// that province and period as incomplete (a gap).
 func TestFloodEvictsOnlyItsOwnRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		advanceClock(200 * 24 * time.Hour)
 		m := openManager(t, shanghai, defaultConfig)
 		now := trust.TimeOf(time.Now())
-		oldBatch := []wire.UsageRecord{newRecord(guangdong, subjectA, recordID(1), now-100*oneDay)}
+		oldBatch := []wire.UsageRecord{newRecordFrom(guangdong, subjectA, recordID(1), now-100*oneDay)}
 		if _, err := m.Receive(t.Context(), oldBatch); err != nil {
 			t.Fatal(err)
 		}
@@ -286,7 +292,7 @@ func TestFloodEvictsOnlyItsOwnRecords(t *testing.T) {
 		for day := range trust.Time(10) {
 			flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 			for i := range flood {
-				flood[i] = newRecord(
+				flood[i] = newRecordFrom(
 					zhejiang,
 					trust.Subject{byte(i), byte(i >> 8), byte(day), byte(i * 7), byte(i * 13), 1},
 					byte(i),
@@ -334,7 +340,7 @@ func TestQueriesHaveTheirOwnQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
 		now := trust.TimeOf(time.Now())
-		use := newRecord(zhejiang, subjectA, recordID(1), now)
+		use := newRecordFrom(zhejiang, subjectA, recordID(1), now)
 		flood := slices.Repeat([]wire.UsageRecord{use}, int(m.cfg.MaxBytes/provinceQuotaDivisor/estimateSize(&use))+1)
 		if _, err := m.Receive(t.Context(), flood); err != nil {
 			t.Fatal(err)
@@ -369,7 +375,7 @@ func TestFloodBetweenCleanups(t *testing.T) {
 		now := trust.TimeOf(time.Now())
 		flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 		for i := range flood {
-			flood[i] = newRecord(zhejiang, trust.Subject{byte(i), byte(i >> 8)}, byte(i), now)
+			flood[i] = newRecordFrom(zhejiang, trust.Subject{byte(i), byte(i >> 8)}, byte(i), now)
 		}
 
 		var err error
@@ -384,7 +390,7 @@ func TestFloodBetweenCleanups(t *testing.T) {
 			t.Errorf("Receive after %d bytes of a flood = %v, want %v", taken, err, wire.ErrBusy)
 		}
 
-		otherBatch := []wire.UsageRecord{newRecord(guangdong, subjectA, recordID(1), now)}
+		otherBatch := []wire.UsageRecord{newRecordFrom(guangdong, subjectA, recordID(1), now)}
 		if kept, err := m.Receive(t.Context(), otherBatch); kept != 1 || err != nil {
 			t.Errorf("Receive of another province's record = %d, %v, want 1", kept, err)
 		}
@@ -399,8 +405,9 @@ func TestFloodBetweenCleanups(t *testing.T) {
 	})
 }
 
-// If records with an invented authority use up a search's row limit, the result has a gap. A search
-// also stops when its context is cancelled.
+// Zhejiang sends as many records for a credential as a search may scan, all naming the wrong
+// issuer. A search for the real issuer, the police, cannot reach the older genuine records, and
+// must report their time as incomplete (a gap). A search also stops when its context is cancelled.
 func TestInventedAuthority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := openManager(t, shanghai, defaultConfig)
@@ -408,14 +415,14 @@ func TestInventedAuthority(t *testing.T) {
 		now := trust.TimeOf(time.Now())
 		flood := make([]wire.UsageRecord, row.MaxScannedRows)
 		for i := range flood {
-			flood[i] = newRecord(zhejiang, subjectA, recordID(0), now)
+			flood[i] = newRecordFrom(zhejiang, subjectA, recordID(0), now)
 			binary.BigEndian.PutUint32(flood[i].ID[:], uint32(i))
 			flood[i].Authority = welfareOffice
 		}
 
 		genuine := []wire.UsageRecord{
-			newRecord(zhejiang, subjectA, recordID(1), now-1),
-			newRecord(guangdong, subjectA, recordID(2), now-1),
+			newRecordFrom(zhejiang, subjectA, recordID(1), now-1),
+			newRecordFrom(guangdong, subjectA, recordID(2), now-1),
 		}
 		for _, uses := range [][]wire.UsageRecord{flood, genuine} {
 			if _, err := m.Receive(t.Context(), uses); err != nil {
@@ -461,7 +468,7 @@ func TestFloodErasesNoQuery(t *testing.T) {
 		advanceClock(200 * 24 * time.Hour)
 		m := openManager(t, shanghai, func(cfg *Config) { cfg.MaxBytes = 256 << 10 })
 		now := trust.TimeOf(time.Now())
-		queryBatch := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(1), now-oneDay)}
+		queryBatch := []wire.UsageRecord{newRecordFrom(zhejiang, subjectA, recordID(1), now-oneDay)}
 		if kept, err := m.StoreQueryRecords(queryBatch); kept != 1 || err != nil {
 			t.Fatal(kept, err)
 		}
@@ -469,7 +476,7 @@ func TestFloodErasesNoQuery(t *testing.T) {
 		for round := 0; m.metricValue("hutong_use_records_lost_total", lostOverSizeLimit) == 0; round++ {
 			flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 			for i := range flood {
-				flood[i] = newRecord(zhejiang, subjectB, recordID(0), now)
+				flood[i] = newRecordFrom(zhejiang, subjectB, recordID(0), now)
 				_, _ = rand.Read(flood[i].Subject[:])
 			}
 

@@ -254,8 +254,8 @@ func newUsageQuery(home trust.Province, subject trust.Subject, limit uint64) wir
 	}
 }
 
-// newVerdict returns a verdict on a credential that home issued.
-func newVerdict(home trust.Province, subject trust.Subject, result verdict.Result) *verdict.Verdict {
+// newVerdictOnLicenceOf returns a verdict on a credential that home issued.
+func newVerdictOnLicenceOf(home trust.Province, subject trust.Subject, result verdict.Result) *verdict.Verdict {
 	v := &verdict.Verdict{
 		Result:      result,
 		Issuer:      &verdict.Issuer{Province: home, Authority: police},
@@ -272,8 +272,8 @@ func newVerdict(home trust.Province, subject trust.Subject, result verdict.Resul
 // A recordID is the first byte of a record's ID.
 type recordID = byte
 
-// newRecord returns a record that verifier has checked a credential of shanghai.
-func newRecord(verifier trust.Province, subject trust.Subject, id recordID, at trust.Time) wire.UsageRecord {
+// newRecordFrom returns a record that verifier has checked a credential of shanghai.
+func newRecordFrom(verifier trust.Province, subject trust.Subject, id recordID, at trust.Time) wire.UsageRecord {
 	return wire.UsageRecord{
 		ID:               [16]byte{id},
 		Time:             at,

@@ -24,7 +24,7 @@ func TestSenderKeepsLessThanTheHome(t *testing.T) {
 		network := newBrokenNetwork(home)
 		recordedAt := currentTime()
 		abroad.startWithDeliverer(network)
-		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
+		abroad.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		advanceClock(3 * cleanupInterval)
 		network.repair()
 		advanceClock(time.Minute)
@@ -45,11 +45,11 @@ func TestSenderKeepsLessThanTheHome(t *testing.T) {
 // ones.
 func TestDoubtedClockDeletesNothing(t *testing.T) {
 	m := openManager(t, shanghai, defaultConfig)
-	m.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
+	m.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), currentTime()))
 	m.cfg.Clock = func() time.Time { return time.Now().AddDate(1, 0, 0) }
 	m.cfg.ClockInDoubt = func() bool { return true }
 	m.mustCleanUp()
-	_, err := m.Receive(t.Context(), []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(2), currentTime())})
+	_, err := m.Receive(t.Context(), []wire.UsageRecord{newRecordFrom(zhejiang, subjectA, recordID(2), currentTime())})
 	if !errors.Is(err, wire.ErrBusy) {
 		t.Errorf("Receive = %v, want %v", err, wire.ErrBusy)
 	}
@@ -69,7 +69,7 @@ func TestDiskIsSetBack(t *testing.T) {
 		advanceClock(time.Minute)
 		c.isolate("c")
 		advanceClock(time.Minute)
-		record := newRecord(zhejiang, subjectA, recordID(1), currentTime())
+		record := newRecordFrom(zhejiang, subjectA, recordID(1), currentTime())
 		trusttest.Must(c.node("c").StoreQueryRecords([]wire.UsageRecord{record}))
 		c.kill("c")
 		c.disks["c"] = old
@@ -82,7 +82,8 @@ func TestDiskIsSetBack(t *testing.T) {
 	})
 }
 
-// A gap that a mirror in Shanghai reports covers only verifications in Shanghai.
+// A mirror in Shanghai reports that it lost usage records at some time yesterday. A search then
+// warns of missing records (a gap) at that time for verifications in Shanghai, but not in Zhejiang.
 func TestMirrorNamesOnlyItsOwnGaps(t *testing.T) {
 	m := openManager(t, shanghai, defaultConfig)
 	recordedAt := currentTime() - oneDay
@@ -104,7 +105,7 @@ func TestCorruptBlock(t *testing.T) {
 		c.Logger = discardLogger
 	})
 
-	m.mustReceive(newRecord(zhejiang, subjectA, recordID(2), now))
+	m.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(2), now))
 	m.close()
 	openManager(t, shanghai, func(c *Config) { c.FS = fs }).close() // turns the write-ahead log into a table
 	for _, name := range trusttest.Must(fs.List("records")) {

@@ -59,7 +59,7 @@ func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 		mirror := openManager(t, noProvince, withTwoProvinces)
 		node.startWithDeliverer(&fakeNetwork{managers: map[trust.Province]*testManager{shanghai: home}})
 		mirror.startWithDeliverer(&lossyLink{node: node, responsesToLose: 100})
-		mirror.RecordVerdict(newVerdict(shanghai, subject, verdict.Invalid), welfareOffice)
+		mirror.RecordVerdict(newVerdictOnLicenceOf(shanghai, subject, verdict.Invalid), welfareOffice)
 		advanceClock(35 * time.Second)
 		if seconds, lost := mirror.Backlog(); seconds != 35 || lost != 0 {
 			t.Errorf("Backlog() = %d s, %d lost, want 35, 0", seconds, lost)
@@ -112,14 +112,14 @@ func TestMirrorForgesNothing(t *testing.T) {
 		"a purpose":           func(u *wire.UsageRecord) { u.Purpose = "x" },
 		"an unknown province": func(u *wire.UsageRecord) { u.HomeProvince = guangdong },
 	} {
-		u := newRecord(shanghai, trust.Subject{1}, recordID(1), now)
+		u := newRecordFrom(shanghai, trust.Subject{1}, recordID(1), now)
 		change(&u)
 		if kept, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{u}); kept != 0 || err != nil {
 			t.Errorf("%s: ReceiveFromMirror = %d, %v, want 0, nil", name, kept, err)
 		}
 	}
 
-	genuine := newRecord(shanghai, trust.Subject{2}, recordID(1), now)
+	genuine := newRecordFrom(shanghai, trust.Subject{2}, recordID(1), now)
 	forged := genuine
 	forged.VerifierProvince = zhejiang
 	forged.Reasons = []string{mirrorReasonMarker, "hangzhou"}
@@ -146,6 +146,9 @@ func TestMirrorForgesNothing(t *testing.T) {
 	}
 }
 
+// The mirror "stolen" floods a small store with usage records, and is then refused as busy. Other
+// senders are still accepted. The cleanup deletes the flood and keeps their records, although those
+// are older.
 func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	now := trust.TimeOf(time.Now())
 	subject := trust.Subject{1}
@@ -156,7 +159,7 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 
 	flood := make([]wire.UsageRecord, wire.MaxUsageRecords*4)
 	for i := range flood {
-		flood[i] = newRecord(shanghai, trust.Subject{}, recordID(0), now)
+		flood[i] = newRecordFrom(shanghai, trust.Subject{}, recordID(0), now)
 		_, _ = rand.Read(flood[i].Subject[:])
 		_, _ = rand.Read(flood[i].ID[:])
 	}
@@ -170,9 +173,9 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	}
 
 	_, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{
-		newRecord(shanghai, subject, recordID(1), now-oneDay),
+		newRecordFrom(shanghai, subject, recordID(1), now-oneDay),
 	})
-	_, err2 := node.Receive(t.Context(), []wire.UsageRecord{newRecord(shanghai, subject, recordID(2), now-oneDay)})
+	_, err2 := node.Receive(t.Context(), []wire.UsageRecord{newRecordFrom(shanghai, subject, recordID(2), now-oneDay)})
 	if err := errors.Join(err, err2, node.Cleanup(t.Context())); err != nil {
 		t.Fatal(err)
 	}

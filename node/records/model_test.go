@@ -44,10 +44,11 @@ type history struct {
 	mustSurvive map[string]bool // no gap excuses them
 }
 
-// TestHistories injects random faults into two clusters, and checks that every record is either
-// shown once or covered by a gap. In calm histories the clusters recover after each fault and keep
-// their disks, so only the verdicts of the last seconds may be lost. In the others, disks are lost
-// and faults accumulate.
+// Clusters in Shanghai and Zhejiang make usage records for one credential of Shanghai. In each of
+// 40 steps a random node may crash, stop, or be cut off. A search in Shanghai must show each
+// delivered record once, or report its time as a gap in which records may be missing. Calm
+// histories recover after each fault, so only the verdicts of the last seconds may be lost. In the
+// others, faults accumulate, and disks and members are lost too.
 func TestHistories(t *testing.T) {
 	for seed := range *histories {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -64,17 +65,18 @@ func TestHistories(t *testing.T) {
 				advanceClock(3 * time.Second)
 				for step := range 40 {
 					isCalm := seed%2 == 0
-					h.injectRandomFault(step, isCalm)
+					h.addRecordsInjectFaultAndCheck(step, isCalm)
 				}
 
 				h.healAllNodes()
-				t.Logf("%d records, %d of them in gaps", len(h.records), h.assertRecordsOrGaps(afterDelivery))
+				missingCount := h.assertRecordsOrGaps(afterDelivery)
+				t.Logf("%d records, %d of them in gaps", len(h.records), missingCount)
 			})
 		})
 	}
 }
 
-func (h *history) injectRandomFault(n int, calm bool) {
+func (h *history) addRecordsInjectFaultAndCheck(n int, calm bool) {
 	early := len(h.records)
 	h.generateTraffic(calm)
 	advanceClock(3 * time.Second)
@@ -116,7 +118,7 @@ func (h *history) generateTraffic(calm bool) {
 	for range 6 {
 		c := h.clusters[h.IntN(2)]
 		d := c.node(c.members[h.IntN(3)])
-		u := newRecord(guangdong, subjectA, recordID(0), currentTime())
+		u := newRecordFrom(guangdong, subjectA, recordID(0), currentTime())
 		u.Requester = fmt.Sprint(len(h.records))
 		binary.BigEndian.PutUint64(u.ID[:], h.Uint64())
 		var err error
@@ -125,7 +127,7 @@ func (h *history) generateTraffic(calm bool) {
 			continue
 		case kind == 0 || c.province == zhejiang:
 			u.VerifierProvince = c.province
-			d.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), u.Requester)
+			d.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), u.Requester)
 		case kind == 1:
 			_, err = d.StoreQueryRecords([]wire.UsageRecord{u})
 		default:

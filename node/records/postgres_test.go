@@ -31,22 +31,55 @@ func newPostgresFixture(t *testing.T, server *servers.Database) storeFixture {
 	return s
 }
 
-// TestPostgreSQL runs the tests that both stores must pass, and those specific to PostgreSQL,
-// against a real server. Each subtest starts without tables.
+// A node keeps usage records on its own disk until it has moved them to PostgreSQL. Each subtest
+// gets a new node and a real database without tables. Most give the node records, move them, and
+// check what a search returns.
 func TestPostgreSQL(t *testing.T) {
 	server := servers.StartForTest(t, servers.StartPostgreSQL)
-	for _, tests := range []map[string]func(*testing.T, storeFixture){commonStoreTests, postgresTests} {
-		for name, test := range tests {
-			t.Run(name, func(t *testing.T) { test(t, newPostgresFixture(t, server)) })
-		}
+	run := func(name string, test func(*testing.T, storeFixture)) {
+		t.Run(name, func(t *testing.T) { test(t, newPostgresFixture(t, server)) })
 	}
+
+	// TestEmbeddedStore runs these too.
+	run("a search returns every stored field", testSearchReturnsEveryStoredField)
+	run("pages have each record once", testPagesHaveEachRecordOnce)
+	run("expired and future records are dropped", testExpiredAndFutureRecordsAreDropped)
+	run("query records outlive verdict records", testQueryRecordsOutliveVerdictRecords)
+	run("cleanup deletes expired records", testCleanupDeletesExpiredRecords)
+
+	run("an unmoved record is reported as waiting", testUnmovedRecordIsReportedAsWaiting)
+	run("moved records leave the node", testMovedRecordsLeaveNode)
+	run("a restored database reports lost records", testRestoredDatabaseReportsLostRecords)
+	run("records survive replacing all nodes", testRecordsSurviveReplacingAllNodes)
+	run("a hung database blocks no search or shutdown", testHungDatabaseBlocksNoSearchOrShutdown)
+	run("rows are encrypted and tamper-evident", testRowsAreEncryptedAndTamperEvident)
+	run("a running backup blocks no write", testRunningBackupBlocksNoWrite)
+	run("the order of rows hides their subjects", testOrderOfRowsHidesTheirSubjects)
+	run("a large backlog moves completely", testLargeBacklogMovesCompletely)
+	run("a passfile created later is used", testPassfileCreatedLaterIsUsed)
+	run("an unescaped password is an invalid address", testUnescapedPasswordIsInvalidAddress)
+	run("rotating the secret needs the old one", testRotatingSecretNeedsOldOne)
+
+	// The first statement makes writes fail with the given text. After the second, the waiting
+	// records must arrive.
+	run("records wait while the database is read-only", newRefusedWriteTest(
+		`ALTER DATABASE postgres SET default_transaction_read_only = on`,
+		`BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT`, "read-only"))
+	run("records wait while the schema is newer", newRefusedWriteTest(
+		`UPDATE hutong_records_schema SET version = 2`,
+		`UPDATE hutong_records_schema SET version = 1`, "version is 2, but this program reads only version 1"))
+	// A trigger stands in for the full disk, in the middle of the transaction.
+	run("records wait while the disk is full", newRefusedWriteTest(
+		`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
+		CREATE TRIGGER refuse AFTER INSERT ON hutong_records FOR EACH ROW EXECUTE FUNCTION refuse()`,
+		`DROP FUNCTION refuse CASCADE`, "53100"))
 }
 
 // newRefusedWriteTest checks that records wait while the database refuses them, and then arrive.
 func newRefusedWriteTest(fault, remedy, message string) func(*testing.T, storeFixture) {
 	return func(t *testing.T, s storeFixture) {
-		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
-		s.moveToFinalStore().mustReceive(newRecord(zhejiang, subjectA, recordID(2), currentTime()-9*oneDay))
+		s.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), currentTime()))
+		s.moveToFinalStore().mustReceive(newRecordFrom(zhejiang, subjectA, recordID(2), currentTime()-9*oneDay))
 		reconnect := func() {
 			s.cfg.Database.Close()
 			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
@@ -69,263 +102,264 @@ func newRefusedWriteTest(fault, remedy, message string) func(*testing.T, storeFi
 	}
 }
 
-var postgresTests = map[string]func(*testing.T, storeFixture){
-	"read-only": newRefusedWriteTest(`ALTER DATABASE postgres SET default_transaction_read_only = on`,
-		`BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT`, "read-only"),
-	"newer schema": newRefusedWriteTest(`UPDATE hutong_records_schema SET version = 2`,
-		`UPDATE hutong_records_schema SET version = 1`, "version is 2, but this program reads only version 1"),
-	// A trigger stands in for the full disk, in the middle of the transaction.
-	"full": newRefusedWriteTest(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
-		CREATE TRIGGER refuse AFTER INSERT ON hutong_records FOR EACH ROW EXECUTE FUNCTION refuse()`,
-		`DROP FUNCTION refuse CASCADE`, "53100"),
-	"a new record waits until the database is reached": func(t *testing.T, s storeFixture) {
-		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
-		s.flush(flushAlways)
-		if s.State().DaysToMove != 1 {
-			t.Errorf("before the first move the state is %+v, want one day to move", s.State())
-		}
-	},
-	"existing days move, and leave the node": func(t *testing.T, s storeFixture) {
-		subject := trust.Subject([]byte("the subject of one credential..."))
-		s.mustReceive(
-			newRecord(zhejiang, subject, recordID(1), currentTime()-9*oneDay),
-			newRecord(zhejiang, subject, recordID(2), currentTime()-oneDay),
-		)
-		before := s.State()
-		s.moveToFinalStore().mustCleanUp()
-		s.flush(flushUnlessIdle)
-		if before.DaysToMove != 2 {
-			t.Errorf("before.DaysToMove = %v, want 2", before.DaysToMove)
-		}
+func testUnmovedRecordIsReportedAsWaiting(t *testing.T, s storeFixture) {
+	s.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), currentTime()))
+	s.flush(flushAlways)
+	if s.State().DaysToMove != 1 {
+		t.Errorf("before the first move the state is %+v, want one day to move", s.State())
+	}
+}
 
-		if got := s.State().DaysToMove; got != 0 {
-			t.Errorf("State().DaysToMove = %v, want 0", got)
-		}
+func testMovedRecordsLeaveNode(t *testing.T, s storeFixture) {
+	subject := trust.Subject([]byte("the subject of one credential..."))
+	s.mustReceive(
+		newRecordFrom(zhejiang, subject, recordID(1), currentTime()-9*oneDay),
+		newRecordFrom(zhejiang, subject, recordID(2), currentTime()-oneDay),
+	)
+	before := s.State()
+	s.moveToFinalStore().mustCleanUp()
+	s.flush(flushUnlessIdle)
+	if before.DaysToMove != 2 {
+		t.Errorf("before.DaysToMove = %v, want 2", before.DaysToMove)
+	}
 
-		if got := s.localRecordsUpTo(shanghai, subject, 9); len(got) != 0 {
-			t.Errorf("%d records are left on the node, want none", len(got))
-		}
+	if got := s.State().DaysToMove; got != 0 {
+		t.Errorf("State().DaysToMove = %v, want 0", got)
+	}
 
-		assertCountWithoutGaps(t, s.mustFind(subject), 2)
-		if s.Backup(t.Context()) != nil {
-			t.Error("a backup has records although the database has them")
-		}
+	if got := s.localRecordsUpTo(shanghai, subject, 9); len(got) != 0 {
+		t.Errorf("%d records are left on the node, want none", len(got))
+	}
 
-		database := s.cfg.Database
-		defer database.Close()
+	assertCountWithoutGaps(t, s.mustFind(subject), 2)
+	if s.Backup(t.Context()) != nil {
+		t.Error("a backup has records although the database has them")
+	}
 
-		s.cfg.Database = nil
-		s.flush(flushAlways)
-		a := s.mustFind(subject)
-		if len(a.MissingStores) != 1 {
-			t.Errorf("without the setting: len(MissingStores) = %d, want 1", len(a.MissingStores))
-		}
+	database := s.cfg.Database
+	defer database.Close()
 
-		assertGap(t, a, zhejiang, currentTime()-9*oneDay, gapUnavailable)
-	},
-	"restored from a backup": func(t *testing.T, s storeFixture) {
-		kept := currentTime() - 2*oneDay
-		lost := currentTime() - 9*oneDay
-		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), kept))
-		s.moveToFinalStore().execSQL(
-			`CREATE TABLE backup AS TABLE hutong_records; CREATE TABLE writers AS TABLE hutong_records_writers`)
-		s.mustReceive(newRecord(zhejiang, subjectA, recordID(2), lost))
-		s.moveToFinalStore().execSQL(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
+	s.cfg.Database = nil
+	s.flush(flushAlways)
+	a := s.mustFind(subject)
+	if len(a.MissingStores) != 1 {
+		t.Errorf("without the setting: len(MissingStores) = %d, want 1", len(a.MissingStores))
+	}
+
+	assertGap(t, a, zhejiang, currentTime()-9*oneDay, gapUnavailable)
+}
+
+func testRestoredDatabaseReportsLostRecords(t *testing.T, s storeFixture) {
+	kept := currentTime() - 2*oneDay
+	lost := currentTime() - 9*oneDay
+	s.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), kept))
+	s.moveToFinalStore().execSQL(
+		`CREATE TABLE backup AS TABLE hutong_records; CREATE TABLE writers AS TABLE hutong_records_writers`)
+	s.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(2), lost))
+	s.moveToFinalStore().execSQL(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
 			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
-		late := []wire.UsageRecord{newRecord(zhejiang, subjectA, recordID(3), currentTime())}
-		err := s.writeBatchToDatabase(t.Context(), row.KindVerdict.PartitionOf(row.DayOf(currentTime())), late)
-		if !errors.Is(err, postgres.ErrWritesLost) {
-			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrWritesLost)
-		}
+	late := []wire.UsageRecord{newRecordFrom(zhejiang, subjectA, recordID(3), currentTime())}
+	err := s.writeBatchToDatabase(t.Context(), row.KindVerdict.PartitionOf(row.DayOf(currentTime())), late)
+	if !errors.Is(err, postgres.ErrWritesLost) {
+		t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrWritesLost)
+	}
 
-		s.mustReceive(late...)
-		a := s.moveToFinalStore().mustFind(subjectA)
-		if len(a.Records) != 2 {
-			t.Errorf("len(Records) = %d, want 2", len(a.Records))
-		}
+	s.mustReceive(late...)
+	a := s.moveToFinalStore().mustFind(subjectA)
+	if len(a.Records) != 2 {
+		t.Errorf("len(Records) = %d, want 2", len(a.Records))
+	}
 
-		if len(a.Gaps) != 1 {
-			t.Errorf("len(Gaps) = %d, want 1", len(a.Gaps))
-		}
+	if len(a.Gaps) != 1 {
+		t.Errorf("len(Gaps) = %d, want 1", len(a.Gaps))
+	}
 
-		assertGap(t, a, zhejiang, lost, gapLost)
-		assertNoGap(t, a, zhejiang, kept)
-	},
-	"all nodes are replaced": func(t *testing.T, s storeFixture) {
-		s.moveToFinalStore() // creates the tables
-		c := startNodesABC(t, shanghai, noDeliverer, func(c *Config) {
-			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
-		})
+	assertGap(t, a, zhejiang, lost, gapLost)
+	assertNoGap(t, a, zhejiang, kept)
+}
 
-		repeated := newRecord(zhejiang, subjectA, recordID(1), currentTime())
-		for _, id := range []string{"a", "b", "c"} {
-			c.join(id + "2")
-			c.node(id).RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
-			c.node(id).mustReceive(repeated)
+func testRecordsSurviveReplacingAllNodes(t *testing.T, s storeFixture) {
+	s.moveToFinalStore() // creates the tables
+	c := startNodesABC(t, shanghai, noDeliverer, func(c *Config) {
+		c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
+	})
 
-			// each call waits two seconds for the database
-			for start := time.Now(); c.removeMemberVia(id, id+"2", keepRecords) != nil; {
-				if time.Since(start) > time.Minute {
-					t.Fatalf("%s still has records: %+v", id, c.node(id).State())
-				}
+	repeated := newRecordFrom(zhejiang, subjectA, recordID(1), currentTime())
+	for _, id := range []string{"a", "b", "c"} {
+		c.join(id + "2")
+		c.node(id).RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
+		c.node(id).mustReceive(repeated)
+
+		// each call waits two seconds for the database
+		for start := time.Now(); c.removeMemberVia(id, id+"2", keepRecords) != nil; {
+			if time.Since(start) > time.Minute {
+				t.Fatalf("%s still has records: %+v", id, c.node(id).State())
 			}
 		}
+	}
 
-		assertCountWithoutGaps(t, c.node("c2").mustFind(subjectA), 4)
-	},
-	"the database hangs": func(t *testing.T, s storeFixture) {
-		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
-		s.moveToFinalStore().startWithDeliverer(noDeliverer)
-		resume := trusttest.Must(s.server.Pause(t.Context()))
-		defer resume()
+	assertCountWithoutGaps(t, c.node("c2").mustFind(subjectA), 4)
+}
 
-		s.mustReceive(newRecord(zhejiang, subjectA, recordID(2), currentTime()))
-		wake(s.maintenanceWakeCh)
-		a := s.mustFind(subjectA)
-		if len(a.Records) != 1 {
-			t.Errorf("len(Records) = %d, want 1", len(a.Records))
+func testHungDatabaseBlocksNoSearchOrShutdown(t *testing.T, s storeFixture) {
+	s.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), currentTime()))
+	s.moveToFinalStore().startWithDeliverer(noDeliverer)
+	resume := trusttest.Must(s.server.Pause(t.Context()))
+	defer resume()
+
+	s.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(2), currentTime()))
+	wake(s.maintenanceWakeCh)
+	a := s.mustFind(subjectA)
+	if len(a.Records) != 1 {
+		t.Errorf("len(Records) = %d, want 1", len(a.Records))
+	}
+
+	if len(a.MissingStores) != 1 {
+		t.Errorf("len(MissingStores) = %d, want 1", len(a.MissingStores))
+	}
+
+	assertGap(t, a, zhejiang, currentTime()-oneDay, gapUnavailable)
+
+	s.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
+	closed := make(chan error, 1)
+	go func() { closed <- s.Close() }()
+	select {
+	case err := <-closed:
+		trusttest.Must(0, err)
+	case <-time.After(10 * time.Second): // a node must end within that time
+		t.Fatal("Close waits for the database")
+	}
+
+	resume()
+	s.testManager = openManager(t, shanghai, func(c *Config) {
+		c.FS = s.cfg.FS
+		c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
+	})
+
+	assertCountWithoutGaps(t, s.moveToFinalStore().mustFind(subjectA), 3)
+}
+
+func testRowsAreEncryptedAndTamperEvident(t *testing.T, s storeFixture) {
+	subject := trust.Subject([]byte("the subject of one credential..."))
+	then := currentTime() - oneDay
+	revoked := newRecordFrom(zhejiang, subject, recordID(2), then)
+	revoked.Requester = welfareOffice
+	revoked.Reasons = []string{"credential-revoked"}
+	s.mustReceive(newRecordFrom(zhejiang, subject, recordID(1), currentTime()), revoked)
+	var tags, lengths int
+	var all []byte
+	const statement = `SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || ciphertext, '') FROM hutong_records`
+	err := s.moveToFinalStore().server.DB.QueryRow(statement).Scan(&tags, &lengths, &all)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if tags != 2 {
+		t.Errorf("tags = %v, want 2", tags)
+	}
+
+	if lengths != 1 {
+		t.Errorf("lengths = %v, want 1", lengths)
+	}
+
+	if regexp.MustCompile("subject|revoked|310000|330000").Match(all) {
+		t.Errorf("the rows contain readable text: %q", all)
+	}
+
+	s.execSQL(`UPDATE hutong_records SET ciphertext = ciphertext || 'x'`)
+	a := s.mustFind(subject)
+	if len(a.Records) != 0 {
+		t.Errorf("with altered rows: Records = %+v, want none", a.Records)
+	}
+
+	assertGap(t, a, zhejiang, then, anyCause)
+}
+
+func testRunningBackupBlocksNoWrite(t *testing.T, s storeFixture) {
+	trusttest.Must(0, s.moveToDatabase(t.Context()))
+	backup := trusttest.Must(s.server.DB.Begin())
+	defer backup.Rollback()
+
+	trusttest.Must(backup.Exec(`LOCK TABLE hutong_records IN ACCESS SHARE MODE`))
+	s.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), currentTime()))
+	assertCountWithoutGaps(t, s.moveToFinalStore().mustFind(subjectA), 1)
+}
+
+func testOrderOfRowsHidesTheirSubjects(t *testing.T, s storeFixture) {
+	uses := make([]wire.UsageRecord, 2000)
+	for i := range uses {
+		uses[i] = newRecordFrom(zhejiang, trust.Subject{1, byte(i >> 8), byte(i)}, 1, currentTime())
+		if i < len(uses)/2 { // the lower subjects have longer rows
+			uses[i].Case = strings.Repeat("x", wire.MaxUsageTextBytes)
 		}
+	}
 
-		if len(a.MissingStores) != 1 {
-			t.Errorf("len(MissingStores) = %d, want 1", len(a.MissingStores))
+	s.mustReceive(uses...)
+	var correlation float64
+	const statement = `SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`
+	err := s.moveToFinalStore().server.DB.QueryRow(statement).Scan(&correlation)
+	assertCountWithoutGaps(t, s.mustFind(uses[0].Subject), 1)
+	if err != nil || math.Abs(correlation) > 0.3 {
+		t.Errorf("place and subject correlate by %.2f, %v", correlation, err)
+	}
+}
+
+func testLargeBacklogMovesCompletely(t *testing.T, s storeFixture) {
+	uses := make([]wire.UsageRecord, 70_000)
+	for i := range uses {
+		subject := trust.Subject{1, byte(i >> 16), byte(i >> 8), byte(i)}
+		uses[i] = newRecordFrom(zhejiang, subject, recordID(1), currentTime()-oneDay)
+	}
+
+	s.mustReceive(uses...)
+	var rows int
+	err := s.moveToFinalStore().server.DB.QueryRow(`SELECT count(*) FROM hutong_records`).Scan(&rows)
+	if err != nil || rows != len(uses) {
+		t.Errorf("%d rows, %v, want %d", rows, err, len(uses))
+	}
+}
+
+func testPassfileCreatedLaterIsUsed(t *testing.T, s storeFixture) {
+	file := filepath.Join(t.TempDir(), "pgpass")
+	address := strings.Replace(s.server.Address, ":"+servers.DatabasePassword, "", 1) + "?passfile=" + file
+	store := trusttest.Must(postgres.New(address, [][16]byte{clusterSecret}))
+	defer store.Close()
+
+	if postgres.CheckAddress(address) == nil {
+		t.Error("without the file: CheckAddress() = nil, want an error")
+	}
+
+	if store.EnsureSchema(t.Context()) == nil {
+		t.Error("without the file: EnsureSchema() = nil, want an error")
+	}
+
+	err := errors.Join(
+		os.WriteFile(file, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600),
+		postgres.CheckAddress(address),
+		store.EnsureSchema(t.Context()),
+	)
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+func testUnescapedPasswordIsInvalidAddress(t *testing.T, _ storeFixture) {
+	_, err := postgres.New("postgres://hutong:un@127.0.0.1/escaped@127.0.0.1/records", nil)
+	if !errors.Is(err, postgres.ErrInvalidAddress) {
+		t.Errorf("New = %v, want %v", err, postgres.ErrInvalidAddress)
+	}
+}
+
+func testRotatingSecretNeedsOldOne(t *testing.T, s storeFixture) {
+	s.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), currentTime()))
+	s.moveToFinalStore()
+	for i, secrets := range [][][16]byte{{{2}}, {clusterSecret, {2}}, {{2}}} {
+		s.cfg.Database.Close()
+		s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, secrets))
+		if err := s.moveToDatabase(t.Context()); errors.Is(err, postgres.ErrNoMatchingSecret) != (i == 0) {
+			t.Errorf("step %d: %v", i, err)
 		}
+	}
 
-		assertGap(t, a, zhejiang, currentTime()-oneDay, gapUnavailable)
-
-		s.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
-		closed := make(chan error, 1)
-		go func() { closed <- s.Close() }()
-		select {
-		case err := <-closed:
-			trusttest.Must(0, err)
-		case <-time.After(10 * time.Second): // a node must end within that time
-			t.Fatal("Close waits for the database")
-		}
-
-		resume()
-		s.testManager = openManager(t, shanghai, func(c *Config) {
-			c.FS = s.cfg.FS
-			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{clusterSecret}))
-		})
-
-		assertCountWithoutGaps(t, s.moveToFinalStore().mustFind(subjectA), 3)
-	},
-	"the administrator reads and alters": func(t *testing.T, s storeFixture) {
-		subject := trust.Subject([]byte("the subject of one credential..."))
-		then := currentTime() - oneDay
-		revoked := newRecord(zhejiang, subject, recordID(2), then)
-		revoked.Requester = welfareOffice
-		revoked.Reasons = []string{"credential-revoked"}
-		s.mustReceive(newRecord(zhejiang, subject, recordID(1), currentTime()), revoked)
-		var tags, lengths int
-		var all []byte
-		const statement = `SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || ciphertext, '') FROM hutong_records`
-		err := s.moveToFinalStore().server.DB.QueryRow(statement).Scan(&tags, &lengths, &all)
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		if tags != 2 {
-			t.Errorf("tags = %v, want 2", tags)
-		}
-
-		if lengths != 1 {
-			t.Errorf("lengths = %v, want 1", lengths)
-		}
-
-		if regexp.MustCompile("subject|revoked|310000|330000").Match(all) {
-			t.Errorf("the rows contain readable text: %q", all)
-		}
-
-		s.execSQL(`UPDATE hutong_records SET ciphertext = ciphertext || 'x'`)
-		a := s.mustFind(subject)
-		if len(a.Records) != 0 {
-			t.Errorf("with altered rows: Records = %+v, want none", a.Records)
-		}
-
-		assertGap(t, a, zhejiang, then, anyCause)
-	},
-	"a day begins during a backup": func(t *testing.T, s storeFixture) {
-		trusttest.Must(0, s.moveToDatabase(t.Context()))
-		backup := trusttest.Must(s.server.DB.Begin())
-		defer backup.Rollback()
-
-		trusttest.Must(backup.Exec(`LOCK TABLE hutong_records IN ACCESS SHARE MODE`))
-		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
-		assertCountWithoutGaps(t, s.moveToFinalStore().mustFind(subjectA), 1)
-	},
-	"the order of rows hides their subjects": func(t *testing.T, s storeFixture) {
-		uses := make([]wire.UsageRecord, 2000)
-		for i := range uses {
-			uses[i] = newRecord(zhejiang, trust.Subject{1, byte(i >> 8), byte(i)}, 1, currentTime())
-			if i < len(uses)/2 { // the lower subjects have longer rows
-				uses[i].Case = strings.Repeat("x", wire.MaxUsageTextBytes)
-			}
-		}
-
-		s.mustReceive(uses...)
-		var correlation float64
-		const statement = `SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`
-		err := s.moveToFinalStore().server.DB.QueryRow(statement).Scan(&correlation)
-		assertCountWithoutGaps(t, s.mustFind(uses[0].Subject), 1)
-		if err != nil || math.Abs(correlation) > 0.3 {
-			t.Errorf("place and subject correlate by %.2f, %v", correlation, err)
-		}
-	},
-	"a backlog moves in groups": func(t *testing.T, s storeFixture) {
-		uses := make([]wire.UsageRecord, 70_000)
-		for i := range uses {
-			subject := trust.Subject{1, byte(i >> 16), byte(i >> 8), byte(i)}
-			uses[i] = newRecord(zhejiang, subject, recordID(1), currentTime()-oneDay)
-		}
-
-		s.mustReceive(uses...)
-		var rows int
-		err := s.moveToFinalStore().server.DB.QueryRow(`SELECT count(*) FROM hutong_records`).Scan(&rows)
-		if err != nil || rows != len(uses) {
-			t.Errorf("%d rows, %v, want %d", rows, err, len(uses))
-		}
-	},
-	"the passfile appears later": func(t *testing.T, s storeFixture) {
-		file := filepath.Join(t.TempDir(), "pgpass")
-		address := strings.Replace(s.server.Address, ":"+servers.DatabasePassword, "", 1) + "?passfile=" + file
-		store := trusttest.Must(postgres.New(address, [][16]byte{clusterSecret}))
-		defer store.Close()
-
-		if postgres.CheckAddress(address) == nil {
-			t.Error("without the file: CheckAddress() = nil, want an error")
-		}
-
-		if store.EnsureSchema(t.Context()) == nil {
-			t.Error("without the file: EnsureSchema() = nil, want an error")
-		}
-
-		err := errors.Join(
-			os.WriteFile(file, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600),
-			postgres.CheckAddress(address),
-			store.EnsureSchema(t.Context()),
-		)
-		if err != nil {
-			t.Error(err)
-		}
-	},
-	"errors have no password": func(t *testing.T, _ storeFixture) {
-		_, err := postgres.New("postgres://hutong:un@127.0.0.1/escaped@127.0.0.1/records", nil)
-		if !errors.Is(err, postgres.ErrInvalidAddress) {
-			t.Errorf("New = %v, want %v", err, postgres.ErrInvalidAddress)
-		}
-	},
-	"the secret changes": func(t *testing.T, s storeFixture) {
-		s.mustReceive(newRecord(zhejiang, subjectA, recordID(1), currentTime()))
-		s.moveToFinalStore()
-		for i, secrets := range [][][16]byte{{{2}}, {clusterSecret, {2}}, {{2}}} {
-			s.cfg.Database.Close()
-			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, secrets))
-			if err := s.moveToDatabase(t.Context()); errors.Is(err, postgres.ErrNoMatchingSecret) != (i == 0) {
-				t.Errorf("step %d: %v", i, err)
-			}
-		}
-
-		assertCountWithoutGaps(t, s.mustFind(subjectA), 1)
-	},
+	assertCountWithoutGaps(t, s.mustFind(subjectA), 1)
 }

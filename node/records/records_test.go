@@ -25,8 +25,8 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := openManager(t, shanghai, defaultConfig)
 		m.startWithDeliverer(&fakeNetwork{})
-		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Invalid), welfareOffice)
-		m.RecordVerdict(newVerdict(shanghai, subjectB, verdict.Valid), noRequester)
+		m.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Invalid), welfareOffice)
+		m.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectB, verdict.Valid), noRequester)
 		withoutIssuer := &verdict.Verdict{Result: verdict.Invalid, Subject: subjectA}
 		withoutSubject := &verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: shanghai}}
 		m.RecordVerdict(withoutIssuer, noRequester)
@@ -102,10 +102,10 @@ func TestStoppingLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := openManager(t, shanghai, defaultConfig)
 		m.startWithDeliverer(&fakeNetwork{})
-		m.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
+		m.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		m.close()
 		_, err := m.Receive(t.Context(), []wire.UsageRecord{
-			newRecord(zhejiang, subjectA, recordID(1), m.verdictsSince()+1),
+			newRecordFrom(zhejiang, subjectA, recordID(1), m.verdictsSince()+1),
 		})
 		if !errors.Is(err, errClosed) {
 			t.Errorf("Receive after Close = %v, want %v", err, errClosed)
@@ -126,7 +126,7 @@ func TestRecordsReachTheirHomeAfterAnOutage(t *testing.T) {
 		abroad.startWithDeliverer(network)
 		const many = wire.MaxUsageRecords + 10
 		for range many {
-			abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), welfareOffice)
+			abroad.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), welfareOffice)
 		}
 
 		advanceClock(time.Minute)
@@ -179,7 +179,7 @@ func TestNothingStaysAbroad(t *testing.T) {
 		abroad := openManager(t, zhejiang, defaultConfig)
 		network := newBrokenNetwork(home)
 		abroad.startWithDeliverer(network)
-		abroad.RecordVerdict(newVerdict(shanghai, subject, verdict.Valid), noRequester)
+		abroad.RecordVerdict(newVerdictOnLicenceOf(shanghai, subject, verdict.Valid), noRequester)
 		advanceClock(2 * flushInterval)
 		if !abroad.diskContains(subject[:]) {
 			t.Fatal("the record is in no file before it is handed over: the test looks for the wrong thing")
@@ -205,10 +205,10 @@ func TestMalformedRecordBlocksNoOther(t *testing.T) {
 		home := openManager(t, shanghai, defaultConfig)
 		abroad := openManager(t, zhejiang, defaultConfig)
 		abroad.startWithDeliverer(&fakeNetwork{managers: map[trust.Province]*testManager{shanghai: home}})
-		odd := newVerdict(shanghai, subjectA, verdict.Valid)
+		odd := newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid)
 		odd.Issuer.Authority = strings.Repeat("x", 1000)
 		abroad.RecordVerdict(odd, noRequester)
-		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
+		abroad.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		advanceClock(2 * abroad.cfg.SendInterval)
 		got := home.localRecordsUpTo(shanghai, subjectA, 10)
 		if len(got) != 1 {
@@ -225,7 +225,7 @@ func TestMalformedRecordBlocksNoOther(t *testing.T) {
 func TestEveryReasonCodeFitsARecord(t *testing.T) {
 	for _, reason := range verdict.AllReasons() {
 		code := reason.Code
-		u := newRecord(zhejiang, subjectA, recordID(1), 1)
+		u := newRecordFrom(zhejiang, subjectA, recordID(1), 1)
 		u.Reasons = []string{string(code)}
 		if err := u.Validate(); err != nil {
 			t.Errorf("%s: %v", code, err)
@@ -240,7 +240,7 @@ func TestNothingElseIsWritten(t *testing.T) {
 		m := openManager(t, zhejiang, defaultConfig)
 		network := &fakeNetwork{err: errors.New("out of reach")}
 		m.startWithDeliverer(network)
-		v := newVerdict(shanghai, subjectA, verdict.Invalid)
+		v := newVerdictOnLicenceOf(shanghai, subjectA, verdict.Invalid)
 		v.Credential = &verdict.Credential{
 			Digest: trust.Digest{0xee},
 			Fields: []verdict.Claim{{Name: "姓名", Value: "张三"}},

@@ -9,6 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// A counter tracks verifications of an authority's files that were refused because of its
+// enrolment. A new trust list marks the problem as resolved only if it changes what caused the
+// refusals. A refusal from before that list does not reopen the problem, but a later one does.
 func TestOnlyARelevantChangeResolvesRefusals(t *testing.T) {
 	grantType := func(a *list.Anchor) { a.CredentialTypes = []string{"licence", "permit"} }
 	rename := func(a *list.Anchor) { a.Name = "公安局" }

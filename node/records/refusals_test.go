@@ -73,7 +73,7 @@ func TestFloodOfForgeriesIsCapped(t *testing.T) {
 			abroad.RecordVerdict(unlistedVerdict(fmt.Sprint(authority)), noRequester)
 		}
 
-		abroad.RecordVerdict(newVerdict(shanghai, subjectA, verdict.Valid), noRequester)
+		abroad.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		abroad.flush(flushUnlessIdle)
 
 		records := abroad.undeliveredRecords()
@@ -108,14 +108,15 @@ func withPoliceListed(cfg *Config) {
 	cfg.Registry = fixedRegistry{&registry.View{Provinces: provinces}}
 }
 
-// The home counts each refusal of a listed authority's files once. The counts survive a restart,
-// and expire after 30 days.
+// Zhejiang reports files of Shanghai's police that it could not verify because their signer is not
+// enrolled. Shanghai counts these refusals for the last 7 and 30 days, once each, and does not
+// store the records. The counts survive a restart, and expire after 30 days.
 func TestHomeProvinceCountsRefusals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		home := openManager(t, shanghai, withPoliceListed)
 		var records []wire.UsageRecord
 		addRecord := func(authority string, daysAgo trust.Time, result wire.UsageResult, reasons ...string) {
-			record := newRecord(zhejiang, refusalSubject, byte(len(records)), home.now()-daysAgo*oneDay)
+			record := newRecordFrom(zhejiang, refusalSubject, byte(len(records)), home.now()-daysAgo*oneDay)
 			record.Authority = authority
 			record.Result = result
 			record.Reasons = reasons

@@ -87,7 +87,8 @@ func TestAReceiptIsNotACredential(t *testing.T) {
 	}
 }
 
-// A later list may have dropped the key as stolen, or suspended the province.
+// A node checks a signed receipt until its national list's nextUpdate, and responds with 503 a
+// second later. A newer list may have dropped the signing key as stolen, or suspended the province.
 func TestAnOutdatedNationalListConfirmsNoReceipt(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	now := time.Now()

@@ -21,7 +21,8 @@ func (s *batchStream) newStreamFromHost(host int) *batchStream {
 }
 
 // TestSlowBatchesYield fills all slots with slow batches from different addresses. Another client
-// must get a slot and keep it while further slow batches arrive.
+// must get a slot and keep it while further slow batches arrive. Each line "a" is not a credential,
+// so the verdict not-read shows that the line was served.
 func TestSlowBatchesYield(t *testing.T) {
 	for _, c := range []struct {
 		name, query string

@@ -264,6 +264,8 @@ func TestStopDuringBatch(t *testing.T) {
 	})
 }
 
+// The caller's token is removed during a streaming batch. The line before that gets a verdict, and
+// the line after it gets 401.
 func TestBatchEndsWithItsToken(t *testing.T) {
 	withLeakCheckedStream(t, admitAll, func(t *testing.T, s *batchStream) {
 		s.requestHeader = strings.Replace(batchRequestHeader, "Host:", "Authorization: Bearer "+s.token+"\r\nHost:", 1)

@@ -80,7 +80,8 @@ func FuzzFence(f *testing.F) {
 }
 
 // TestDiscovery checks that the client uses the addresses that its seed lists, prefers the one in
-// its region, sends tokens only to nodes, and forgets the addresses when the list expires.
+// its region, sends tokens only to nodes, and forgets the addresses when the list expires. The seed
+// is the one configured address, and discovery is limited to loopback addresses.
 func TestDiscovery(t *testing.T) {
 	seed := newNode(t)
 	node := newNode(t)
@@ -163,6 +164,9 @@ func TestStrangerGetsNothing(t *testing.T) {
 	}
 }
 
+// A query carries a token, so it must reach neither a mirror nor an address that only a mirror
+// lists. The client starts from an address configured as a mirror, from one that says it is a
+// mirror, and from a busy node that lists only a mirror.
 func TestLyingMirrorGetsNoToken(t *testing.T) {
 	accomplice := newNode(t)
 	// The liar is a mirror that claims that it and its accomplice are nodes.

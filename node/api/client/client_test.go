@@ -202,6 +202,8 @@ func TestClient(t *testing.T) {
 		t.Errorf("Ready(): text = %q, want [+] leader ok in it", text)
 	}
 
+	// Calls with a wrong token, an unknown province or route, or a malformed list must return a
+	// ProblemError with the node's status and code.
 	assertRefusalsAreProblems(t, ctx, c, tokens, signed)
 }
 

@@ -75,6 +75,8 @@ func TestCallThatHangsGetsHalfOfTheTime(t *testing.T) {
 	})
 }
 
+// The preferred node is slow to give its verdict, but keeps responding to health probes. The client
+// waits for it and does not call the other node.
 func TestSlowCallIsNotRepeated(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		slow := newNode(t)
@@ -177,19 +179,21 @@ func TestPrefersNearAndFresh(t *testing.T) {
 	})
 }
 
+// The client verifies repeatedly. It moves to the other server while the preferred one hangs, and
+// returns once that has recovered. No verification fails meanwhile.
 func TestRecoveredAddressIsUsedAgain(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		nearest := newMirror(t)
 		other := newNode(t)
 		c := newClientPreferringFirst(t, Config{ProbeTimeout: 10 * shortDelay}, nearest, other)
 		nearest.withLock(func() { nearest.isHung = true })
-		assertValidUntil(t, c, func() bool { return other.callCount() > 0 })
+		assertEachVerdictValidUntil(t, c, func() bool { return other.callCount() > 0 })
 		nearest.withLock(func() {
 			nearest.isHung = false
 			nearest.callBodies = nil
 		})
 
-		assertValidUntil(t, c, func() bool { return nearest.callCount() > 0 })
+		assertEachVerdictValidUntil(t, c, func() bool { return nearest.callCount() > 0 })
 	})
 }
 
@@ -255,7 +259,8 @@ func TestBestResponseIfNoneIsFresh(t *testing.T) {
 	}
 }
 
-// While a whole province is cut off, a verification must not go to every mirror.
+// While a whole province is cut off, a verification must not go to every mirror. The first
+// verification tries both mirrors and learns that their data is old. The second tries only one.
 func TestAddressThatIsKnownNotToBeFreshIsNotAskedNext(t *testing.T) {
 	a := newMirror(t).withHandler(respondWith(200, notFreshVerdict(verdict.Valid)))
 	b := newMirror(t).withHandler(respondWith(200, notFreshVerdict(verdict.Valid)))

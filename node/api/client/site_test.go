@@ -234,9 +234,9 @@ func assertVerifyResult(t *testing.T, c *Client, want verdict.Result) {
 	}
 }
 
-// assertValidUntil repeats a verification, which must be valid, until done returns true. It needs fake
+// assertEachVerdictValidUntil repeats a verification, which must be valid, until done returns true. It needs fake
 // time.
-func assertValidUntil(t *testing.T, c *Client, done func() bool) {
+func assertEachVerdictValidUntil(t *testing.T, c *Client, done func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !done(); time.Sleep(shortDelay) {
 		assertVerifyResult(t, c, verdict.Valid)

@@ -231,6 +231,8 @@ func TestStreamsEndWhenTheNodeFreezes(t *testing.T) {
 	}
 }
 
+// Publishing a list may take far longer than the default timeout, and does not move to a second
+// node. It times out only if the node also stops responding to health probes.
 func TestPublishWaitsWhileTheNodeResponds(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		working := newNode(t).withHandler(func(w http.ResponseWriter, r *http.Request) {

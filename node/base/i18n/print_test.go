@@ -68,6 +68,8 @@ func TestNamesStayUnchanged(t *testing.T) {
 	}
 }
 
+// The word "operator" has one translation as a role and a different one as a kind of key. An
+// unknown term stays in English.
 func TestTermsDependOnTheirSet(t *testing.T) {
 	for language, want := range map[Language]string{
 		ZH: "运维人员 代签 something-new 暂扣",

@@ -230,6 +230,8 @@ func TestHungCheck(t *testing.T) {
 	}
 }
 
+// While the node starts, it asks systemd once per interval to extend the start timeout. It stops
+// asking when the limit has passed.
 func TestStartingAsksAgainUpToItsLimit(t *testing.T) {
 	const (
 		interval  = time.Second

@@ -112,11 +112,27 @@ func TestMirrorAndItsHome(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		c := startNodeAndMirror(t, ctx)
+
+		// The node refuses the mirror's token on the routes of other roles.
 		c.assertMirrorTokenOpensNoOtherRoute(t)
+
+		// An office's queries and live codes are answered through the mirror. The mirror's files
+		// and log contain no name, identifier, purpose, code or office token afterwards.
 		c.assertRelaysWithoutStoring(t)
+
+		// A second mirror is admitted but never started. The node shows the first as current, and
+		// the doctor reports only the second.
 		c.assertNodeReportsMirrorHealth(t)
+
+		// The operator grants, withdraws and again grants the subject keys. The mirror stores them
+		// encrypted, and finds a licence valid, only while they are granted.
 		c.assertSubjectKeysFollowGrant(t)
+
+		// The mirror verifies a code and restarts while the node is down. The node later gets
+		// exactly one usage record for that code.
 		c.assertRecordsSurviveNodeOutage(t)
+
+		// The operator removes the mirror's access, and the mirror deletes its keys.
 		c.assertRemovalDeletesSubjectKeys(t)
 	})
 }

@@ -139,6 +139,8 @@ func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 	assertResponse(t, "the node's answer", w, http.StatusForbidden, queryBody)
 }
 
+// The mirror relays an upload of 8 MiB to its node at 1 Mbit/s. The node responds with the number
+// of bytes that it received, which must be all of them.
 func TestRelayOfAFileOnASlowLink(t *testing.T) {
 	const kbitsPerSecond = 1000
 
@@ -164,6 +166,8 @@ func TestRelayOfAFileOnASlowLink(t *testing.T) {
 	})
 }
 
+// The node sets a session cookie without the Secure attribute. The mirror adds that attribute if
+// the browser reached it over HTTPS.
 func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
 	const cookie = "hutong-session-320000=; Path=/; Max-Age=0; HttpOnly; %sSameSite=Strict"
 	h := newMirrorThatMustNotLog(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -241,7 +245,8 @@ func TestRelayFollowsNoRedirect(t *testing.T) {
 }
 
 // TestLaterHomeNode checks that a mirror understands the responses of a node that runs a later
-// release.
+// release. Those responses have additional JSON members. One body serves as both the grant and the
+// 401 refusal.
 func TestLaterHomeNode(t *testing.T) {
 	n := startNode(t, apitest.SimulateLaterRelease(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", route.JSONMediaType)

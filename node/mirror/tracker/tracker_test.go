@@ -43,7 +43,8 @@ func TestLag(t *testing.T) {
 		"an earlier epoch":      {mirrorHeads: newHeads(1, 50, 500), wantSeconds: 500},
 		"nothing":               {wantMissing: 1},
 	} {
-		seconds, missing := computeLag(newHeads(2, 9, 998), c.mirrorHeads, now)
+		nodeHeads := newHeads(2, 9, 998)
+		seconds, missing := computeLag(nodeHeads, c.mirrorHeads, now)
 		if seconds != c.wantSeconds || missing != c.wantMissing {
 			t.Errorf("%s: lag = %d s, %d missing, want %d, %d", name, seconds, missing, c.wantSeconds, c.wantMissing)
 		}

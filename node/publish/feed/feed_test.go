@@ -163,8 +163,9 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 	}
 }
 
-// An expiry date from a truncated event appears as InDoubtAfter, both in its own change and in a
-// later change that states no expiry date.
+// An event that set a credential's expiry time to 600 was cut from the log, which makes it void. A
+// later event says that the credential is valid, without an expiry time. The feed lists both, and
+// each says that the status is in doubt after 600.
 func TestVoidExpiryIsInTheRow(t *testing.T) {
 	m := newEmptyLog()
 	end := statuslog.Event{
@@ -205,7 +206,9 @@ func TestVoidExpiryIsInTheRow(t *testing.T) {
 	}
 }
 
-// A truncated event that linked a file to a licence appears in the feed with LinkInDoubt.
+// The log affirms that a file is valid. A later event linked that file to a licence, but was cut
+// from the log, which makes it void. The feed lists the void event with the link in doubt, and with
+// no expiry time in doubt.
 func TestVoidLinkIsInTheRow(t *testing.T) {
 	m := newEmptyLog()
 	link := statuslog.Event{
@@ -250,8 +253,10 @@ func TestNewSubjectKeyResetsTheFeed(t *testing.T) {
 	}
 }
 
-// TestDoubtsReachTheTable checks that a reader who applies the feed to a table ends up with each
-// subject of a void revocation in doubt, unless a later event settles it.
+// A revocation is void if it was cut from the log (subjects 1, 4, 5 and 6), or lies outside its
+// signing key's permitted span (2 and 3). A reader who keeps each subject's last status from the
+// feed ends up with these subjects in doubt, except for 3 and 4, which were declared valid
+// afterwards. The page size makes no difference.
 func TestDoubtsReachTheTable(t *testing.T) {
 	const (
 		valid = statuslog.StatusValid
@@ -333,6 +338,7 @@ func TestDisputesHaveTheirOwnRow(t *testing.T) {
 	}
 }
 
+// An event that only records the issuance of a credential adds nothing to the change feed.
 func TestIssuancesAreNotChanges(t *testing.T) {
 	m := newLogWithRevocations(1)
 	e := statuslog.Event{
@@ -350,8 +356,9 @@ func TestIssuancesAreNotChanges(t *testing.T) {
 	}
 }
 
-// A reader has read three of five leaves. The feed resets it only if what it has read may no longer
-// be right.
+// A reader has read three of five revocations, each in its own log entry (leaf). The log then
+// changes. If what was read may now be wrong, the next page has a reset reason and starts from the
+// beginning. Otherwise it continues after the third entry.
 func TestCursorAfterTheLogChanged(t *testing.T) {
 	for _, test := range []struct {
 		name        string
@@ -439,8 +446,10 @@ func FuzzCursor(f *testing.F) {
 	})
 }
 
-// Four of 100 revocations are void, and a later event settles one of them. The feed of doubts finds
-// the other three without reading the whole log.
+// The log's entry at position n revokes subject n+1. Four of the 100 entries lie outside their
+// signing key's permitted span, which puts their subjects in doubt. One of those subjects is later
+// declared valid. A feed limited to doubts returns the other three, and reads at most eight
+// entries.
 func TestOnlyDoubtsSkipsTheLeavesThatCount(t *testing.T) {
 	m := newLogWithRevocations(100)
 	m.appendStatusForSubjects(statuslog.StatusValid, 41) // settles the leaf at position 40

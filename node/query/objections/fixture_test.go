@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"slices"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -160,15 +161,15 @@ func (w *world) assertRefusal(err error, code trust.RefusalCode) {
 }
 
 // maintainAndAssertStatusLog runs the leader's maintenance and checks the statuses in the log.
-func (w *world) maintainAndAssertStatusLog(want string) {
+func (w *world) maintainAndAssertStatusLog(want ...string) {
 	w.Helper()
 	w.assertNoError(w.home.runMaintenance(w.Context()))
-	var got string
+	var got []string
 	for _, e := range w.home.statusLog {
-		got += e.Status.String() + ";"
+		got = append(got, e.Status.String())
 	}
 
-	if got != want {
+	if !slices.Equal(got, want) {
 		w.Fatalf("status log = %q, want %q", got, want)
 	}
 }

@@ -62,17 +62,17 @@ func TestSeveralObjectionsShareOneFlag(t *testing.T) {
 	w.assertRefusal(w.decide(third, api.Decision{State: api.ObjectionRefused}), trust.Malformed) // no note
 	w.assertNoError(w.decide(third, api.Decision{State: api.ObjectionRefused, Note: "重复"}))
 	w.assertRefusal(w.decide(third, accept), state.Conflict) // already closed
-	w.maintainAndAssertStatusLog("")
+	w.maintainAndAssertStatusLog()                           // empty
 	w.assertNoError(errors.Join(w.decide(first, accept), w.decide(first, accept), w.decide(second, accept)))
-	w.maintainAndAssertStatusLog("disputed;")
+	w.maintainAndAssertStatusLog("disputed")
 	w.assertNoError(w.decide(first, uphold))
-	w.maintainAndAssertStatusLog("disputed;")
+	w.maintainAndAssertStatusLog("disputed")
 
 	// A correction must supersede a licence that is in force, and not by itself.
 	w.assertRefusal(w.decide(second, correctTo(w.licenceVersion(2))), state.Conflict)
 	w.assertRefusal(w.decide(second, correctAndSupersede(w.licenceVersion(1))), trust.Malformed)
 	w.assertNoError(w.decide(second, correctAndSupersede(w.licenceVersion(2))))
-	w.maintainAndAssertStatusLog("disputed;superseded;settled;")
+	w.maintainAndAssertStatusLog("disputed", "superseded", "settled")
 
 	// Once the licence is superseded, a correction cannot name a different successor.
 	late := w.fileObjection()
@@ -104,7 +104,7 @@ func TestCorrectionFollowsTheVersions(t *testing.T) {
 	later := w.fileObjection()
 	w.assertNoError(w.decide(later, accept))
 	w.assertNoError(w.decide(later, correctAndSupersede(w.licenceVersion(3))))
-	w.maintainAndAssertStatusLog("superseded;superseded;")
+	w.maintainAndAssertStatusLog("superseded", "superseded")
 
 	w.complaint.Identifier = w.licenceVersion(1) // superseded without a successor
 	first := w.fileObjection()
@@ -112,18 +112,25 @@ func TestCorrectionFollowsTheVersions(t *testing.T) {
 	w.assertNoError(w.decide(first, correctTo(w.licenceVersion(3))))
 }
 
-// TestFlagSurvivesFailures checks that the dispute flag reaches the status log exactly once, even
-// if its write has an unknown outcome or races with a decision.
+// After an objection is accepted, maintenance writes the status "disputed" (the flag) to the log.
+// That write has an unknown outcome, or the issuer closes the objection meanwhile, so maintenance
+// fails and the flag stays pending. After a restart, the log has "disputed" exactly once, followed
+// by "settled" if the objection was closed.
 func TestFlagSurvivesFailures(t *testing.T) {
 	for _, row := range []struct {
 		writeTakesEffect, closedDuringWrite bool
 		err                                 error
-		want                                string
+		wantLog                             []string
 	}{
-		{err: state.ErrUnknownOutcome, want: "disputed;"},
-		{writeTakesEffect: true, err: state.ErrUnknownOutcome, want: "disputed;"},
-		{writeTakesEffect: true, closedDuringWrite: true, err: state.ErrUnknownOutcome, want: "disputed;settled;"},
-		{writeTakesEffect: true, closedDuringWrite: true, want: "disputed;settled;"},
+		{err: state.ErrUnknownOutcome, wantLog: []string{"disputed"}},
+		{writeTakesEffect: true, err: state.ErrUnknownOutcome, wantLog: []string{"disputed"}},
+		{
+			writeTakesEffect:  true,
+			closedDuringWrite: true,
+			err:               state.ErrUnknownOutcome,
+			wantLog:           []string{"disputed", "settled"},
+		},
+		{writeTakesEffect: true, closedDuringWrite: true, wantLog: []string{"disputed", "settled"}},
 	} {
 		w := newWorld(t)
 		o := w.fileObjection()
@@ -149,15 +156,17 @@ func TestFlagSurvivesFailures(t *testing.T) {
 		}
 
 		w.home.restartWithKeys(w.home.cfg.StorageKeys...)
-		w.maintainAndAssertStatusLog(row.want)
+		w.maintainAndAssertStatusLog(row.wantLog...)
 		if w.home.listObjections(w.issuer)[0].FlagPending {
 			t.Errorf("%+v: the flag is still pending", row)
 		}
 	}
 }
 
-// TestDelivery checks the state of an objection after a first delivery that may fail, and after a
-// retry that works.
+// An office files an objection, and its province sends it to the licence's home province. During
+// the first attempt the home's licence store answers storeOutcome, and forgedAnswer, if set,
+// replaces the home's response. A retry then runs without faults. The test checks the state that
+// the filer sees each time, and how many objections the home has.
 func TestDelivery(t *testing.T) {
 	answerWithBody := func(body string) *query.Answer {
 		return &query.Answer{Outcome: query.Answered, Body: []byte(body)}
@@ -354,10 +363,10 @@ func TestPagesAndKeyRotation(t *testing.T) {
 	}
 
 	w.home.restartWithKeys(newKey)
-	w.maintainAndAssertStatusLog("")
+	w.maintainAndAssertStatusLog() // empty
 	first := trusttest.Must(w.home.List(t.Context(), w.issuer, trust.Digest{}))
 	w.home.restartWithKeys(oldKey, newKey)
-	w.maintainAndAssertStatusLog("")
+	w.maintainAndAssertStatusLog() // empty
 	w.home.restartWithKeys(newKey)
 	rest := trusttest.Must(w.home.List(t.Context(), w.issuer, first.Next))
 	if first.Unreadable != pageSize {
@@ -390,6 +399,8 @@ func FuzzBodies(f *testing.F) {
 	})
 }
 
+// The licence is from Guangdong. While that province's trust list is missing, filing an objection
+// is refused as not ready.
 func TestMissingTrustListIsTemporary(t *testing.T) {
 	w := newWorld(t)
 	w.view.Provinces[guangdong].List = nil
@@ -397,24 +408,24 @@ func TestMissingTrustListIsTemporary(t *testing.T) {
 	w.assertRefusal(err, trust.NotReady)
 }
 
-// The backup has an accepted objection. Its closing is lost, but the settled flag has come back
-// from another province. Maintenance does not flag the credential again until an officer decides on
-// the objection.
+// After a restore, an objection is open again, although the status log says that the dispute was
+// settled. Maintenance does not mark the credential as disputed again until an officer makes a new
+// decision on the objection.
 func TestFlagsWaitForAnOfficerAfterARestore(t *testing.T) {
 	const settled = false
 
 	w := newWorld(t)
 	o := w.fileObjection()
 	w.assertNoError(w.decide(o, accept))
-	w.maintainAndAssertStatusLog("disputed;")
+	w.maintainAndAssertStatusLog("disputed")
 	_, err := w.home.AppendEventsOnce(t.Context(), statuslog.DisputeAuthority, "", []statuslog.Event{
 		statuslog.DisputeEvent(w.home.statusLog[0].Subject, settled),
 	})
 	w.assertNoError(err)
 	w.now += 10
 	w.view.LossReport = &registry.Loss{Finished: w.now} // marks a restore
-	w.maintainAndAssertStatusLog("disputed;settled;")
+	w.maintainAndAssertStatusLog("disputed", "settled")
 
 	w.assertNoError(w.decide(o, api.Decision{State: api.ObjectionChecking}))
-	w.maintainAndAssertStatusLog("disputed;settled;disputed;")
+	w.maintainAndAssertStatusLog("disputed", "settled", "disputed")
 }

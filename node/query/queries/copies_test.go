@@ -90,6 +90,8 @@ func TestBothNodesCheckCopies(t *testing.T) {
 	}
 }
 
+// While no copy can be checked, the home node fetches only maxConcurrentCopies files from the
+// store, although twice as many are requested. It fetches the rest once checking resumes.
 func TestFilesInMemoryAreBounded(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.Settings().Rights = []config.QueryPermission{

@@ -23,7 +23,9 @@ import (
 )
 
 // TestHolderCode checks that a holder code works once, for ten minutes, and only for the query for
-// which it was issued.
+// which it was issued. The code is the holder's permission for an office in Shanghai to read an
+// active licence. Each case changes the query or the node, and gives the reason for the refusal, or
+// "answered" and the licence's status.
 func TestHolderCode(t *testing.T) {
 	for what, c := range map[string]struct {
 		change func(*fixture, *query.Query)
@@ -136,7 +138,8 @@ func TestRightMustMatchProvinceOfficeOperationAndType(t *testing.T) {
 
 // TestStoreAnswersAreChecked checks how the home node combines the status log with a store's
 // answer, which may be incomplete or wrong. Unless a case changes its answer, the store reports an
-// active licence that matches the query.
+// active licence that matches the query. want is the reason for a refusal, the result of a
+// comparison, or the outcome, followed by the licence's status if the answer has one.
 func TestStoreAnswersAreChecked(t *testing.T) {
 	const notLogged statuslog.Status = 0
 
@@ -208,8 +211,9 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpStatus), "answered unknown")
 }
 
-// TestTenThousandGuesses checks that all requesters of a province share one limit on wrong guesses
-// about a person.
+// Fifty offices in Shanghai each guess 200 identity numbers for one name. Together they get only
+// defaultMissesPerPerson answers. Even a correct query from Shanghai is then refused, across a
+// restart, until the next hour. Correct queries from a different province are answered.
 func TestTenThousandGuesses(t *testing.T) {
 	f := newFixture(t)
 	f.allowSearch()
@@ -463,8 +467,9 @@ func (f *fixture) makeIssuerHeartbeatOverdue() {
 	}}
 }
 
-// An identifier with a region code does not name its authority, so any issuer of the type may be
-// the one.
+// The licence's identifier has a region code instead of an authority, so any issuer of its type may
+// have issued it. Once such an issuer is late with its periodic heartbeat, revocations may be
+// missing, and the status changes from active to unknown.
 func TestOverduePossibleIssuer(t *testing.T) {
 	f := newFixture(t)
 	f.licenceID = trusttest.Must(identifier.NewLicence(cardType, "440100", "1", 1)).Text()
@@ -473,8 +478,9 @@ func TestOverduePossibleIssuer(t *testing.T) {
 	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpStatus), "answered unknown")
 }
 
-// The national list may refuse an authority's anchors. Its heartbeat interval stays in the trust
-// list, and so does its overdue heartbeat.
+// The issuer's certificate is refused because it leads to no national root, and the issuer is late
+// with its periodic heartbeat. The missed heartbeat still makes the status of its licence unknown,
+// although the store reports it as active.
 func TestOverdueRefusedAuthority(t *testing.T) {
 	f := newFixture(t)
 	p := f.view.Provinces[guangdong]
@@ -498,8 +504,9 @@ func TestOverdueRefusedAuthority(t *testing.T) {
 	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpStatus), "answered unknown")
 }
 
-// A node that may have missed a revocation gives no status and no field. Old clients take fields
-// for a licence in force.
+// The store reports an active licence, but the node may have missed a revocation. It must not
+// answer active, and must refuse both the fields and a copy, because old clients take those as
+// proof that a licence is in force.
 func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 	const secondsUntilStale = 400
 

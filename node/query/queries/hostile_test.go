@@ -16,7 +16,9 @@ func (f *fixture) allowSearch() {
 }
 
 // TestQueryHasOneMeaning checks the answers to queries that state a value twice or ambiguously.
-// ZZBS is another name for the identifier field, and CZZT for the holder's name.
+// ZZBS is another name for the identifier field, and CZZT for the holder's name. Each case changes
+// a comparison that would match the stored, active licence. "two-values" is the refusal of a query
+// that contradicts itself.
 func TestQueryHasOneMeaning(t *testing.T) {
 	f := newFixture(t)
 	for _, c := range []struct {
@@ -49,8 +51,9 @@ func TestQueryHasOneMeaning(t *testing.T) {
 	}
 }
 
-// TestEveryRevealedMissCounts checks that each answer which reveals a wrong guess counts towards
-// the limit for that person.
+// An office guesses identity numbers for one name. Each case is an answer from which it could tell
+// that a guess was wrong. After defaultMissesPerPerson such answers, queries about that name are
+// refused, while a different name still gets the same answer as before.
 func TestEveryRevealedMissCounts(t *testing.T) {
 	type store = func(*fixture, query.Query) query.Answer
 	for what, c := range map[string]struct {
@@ -92,8 +95,9 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 	}
 }
 
-// If a holder has two licences, one that is revoked or that the store denies does not hide the
-// other.
+// A search of the store finds two licences of one holder. An identity check matches although the
+// store then denies that the first exists. After the second is revoked, a search still returns
+// both, with the revoked one last.
 func TestEndedCredentialHidesNoOther(t *testing.T) {
 	f := newFixture(t)
 	f.allowSearch()

@@ -136,7 +136,7 @@ func TestThePhotoIsReleasedLikeAField(t *testing.T) {
 	assertAnswerAndPhotoCount("two licences", "answered active:示** active:示**", 1)
 
 	f.resolveCodesTo(card)
-	f.revokedName = f.licenceID
+	f.revokedInLog = f.licenceID
 	assertAnswerAndPhotoCount("revoked", "answered revoked:示**", 0)
 }
 

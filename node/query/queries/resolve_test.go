@@ -36,7 +36,7 @@ type codeFixture struct {
 	resolveErr     error
 	storedLicences []adapter.Licence // by a second store
 	adapterCalls   int
-	revokedName    string
+	revokedInLog   string
 }
 
 func newCodeFixture(t *testing.T) *codeFixture {
@@ -126,7 +126,7 @@ func (f *codeFixture) Events(
 	kind statuslog.Kind,
 	s trust.Subject,
 ) ([]statuslog.Entry, error) {
-	if f.revokedName == "" || s != f.key.Subject(f.revokedName) {
+	if f.revokedInLog == "" || s != f.key.Subject(f.revokedInLog) {
 		return nil, nil
 	}
 
@@ -244,8 +244,10 @@ func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 	}
 }
 
-// TestNoRevocationEscapesThroughACode checks that a code never shows a revoked licence as active,
-// however the resolver names the licence. An answer is written as "outcome status:masked name".
+// The status log revokes a licence, but the store that resolves its scanned code calls it active.
+// The answer must say revoked, with the masked name 示** and no fields, even if the store pads the
+// licence's local number or a different store keeps the licence. If the store must give a local
+// number and omits it, its answer is rejected.
 func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	f := newCodeFixture(t)
 	both := f.newActiveCard()
@@ -258,7 +260,7 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	f.cfg.Stores[0].Settings.LocalNumbers = true
 	f.restartHome()
 	f.resolveCodesTo(both)
-	f.revokedName = f.licenceID
+	f.revokedInLog = f.licenceID
 	for _, l := range f.assertCodeAnswer("a padded number", f.newCodeQuery(liveCode), "answered revoked:示**") {
 		if l.HolderCode != "" || l.Fields != nil {
 			t.Errorf("a revoked licence yields %+v", l)
@@ -294,7 +296,7 @@ func TestARecordWithoutItsIdentifier(t *testing.T) {
 	}
 
 	f.cfg.Stores[0].Settings.AllIdentifiers = false
-	f.revokedName = f.licenceID
+	f.revokedInLog = f.licenceID
 	f.restartHome()
 	if v := f.verdictOnCode(); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.IdentifierNotLinked) {
 		t.Errorf("revoked under an identifier that the store omits: %s %v, want %s",
@@ -423,9 +425,11 @@ func TestACodeOfSomebodyElse(t *testing.T) {
 		f.newCodeQuery(printedCode+"?id="+f.otherLicenceID), "bad-store-answer")
 }
 
-// A code shows a type that is not open to queries only if its pattern's policy names the type. A
-// sensitive type must also be opened by the trust list. The live code has the pattern "app". An
-// answer is written as "outcome status:masked name".
+// closedType is a licence type that offices may not query. A scanned code shows such a licence only
+// if the policy for the code's pattern names the type; liveCode has the pattern "app", and
+// printedCode does not. A sensitive type must also be opened by the trust list. An expected answer
+// is a refusal, or the outcome followed by "status:masked name" for each licence shown. MatchOnly
+// omits the name.
 func TestClosedTypesStayClosed(t *testing.T) {
 	f := newCodeFixture(t)
 	sensitive := f.newLicenceWithoutID(closedType, f.police.Code)
@@ -511,7 +515,9 @@ func TestReleasesOfACode(t *testing.T) {
 }
 
 // An office that guesses codes is blocked from resolving more of them, but its other queries and
-// other offices still work. Guesses at the holder of a printed code are limited too.
+// other offices still work. Guesses at the holder of a printed code are limited too. "same
+// active:示**" means that the holder matches, and that one active licence is shown with a masked
+// name.
 func TestTenThousandGuessedCodes(t *testing.T) {
 	f := newCodeFixture(t)
 	f.resolution = adapter.Resolution{State: adapter.CodeUnknown}
@@ -580,6 +586,8 @@ func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
 	}
 }
 
+// A licence that has only a local number gets its status from the store's status and expiry date,
+// not from the status log. 长期 means no expiry date.
 func TestTheStoreDecidesOnALicenceWithoutAnIdentifier(t *testing.T) {
 	f := newCodeFixture(t)
 	f.cfg.Stores[0].Settings.LocalNumbers = true
@@ -593,7 +601,7 @@ func TestTheStoreDecidesOnALicenceWithoutAnIdentifier(t *testing.T) {
 		l.Status = c.storeStatus
 		l.Fields["certificateExpiringDate"] = c.expiryDate
 		f.storedLicences = []adapter.Licence{l}
-		f.revokedName = l.LocalName() // a logged revocation of a local name is ignored
+		f.revokedInLog = l.LocalName() // a logged revocation of a local name is ignored
 		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, l.LocalName()), "answered "+c.want)
 	}
 }

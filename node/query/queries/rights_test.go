@@ -59,8 +59,9 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 	}
 }
 
-// Without any right, a requester learns a status only with an unused holder code, or as the home
-// province's holder platform.
+// No office has a right to query. A holder's single-use code for reading the licence also allows a
+// status query, which does not use it up. Without a code, the holder platform gets the status only
+// if it asks from the licence's own province, Guangdong.
 func TestTheHolderOpensAClosedType(t *testing.T) {
 	f := newFixture(t)
 	*f.cfg.Settings() = config.Services{}

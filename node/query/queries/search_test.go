@@ -75,6 +75,9 @@ func TestSearchesShareTheLimitOnGuesses(t *testing.T) {
 	}
 }
 
+// The store rejects a search without a name, but then matches only the identity number. A search
+// with the right number must find the licence with the holder's name, and not with a different
+// name.
 func TestSearchInAStoreThatDemandsTheName(t *testing.T) {
 	f := newFixtureWithHolders(t, holderName, holderNumber)
 	f.store = func(q query.Query) query.Answer {
@@ -89,6 +92,8 @@ func TestSearchInAStoreThatDemandsTheName(t *testing.T) {
 	f.assertSearchByName("示例乙", "not-found")
 }
 
+// The store itself requires and compares the name. After defaultMissesPerPerson searches with the
+// right identity number and wrong names, even the right name is refused.
 func TestGuessesAreLimitedInAStoreThatComparesTheName(t *testing.T) {
 	f := newFixtureWithHolders(t, holderName, holderNumber)
 	f.store = func(q query.Query) query.Answer {

@@ -163,7 +163,8 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 	}
 }
 
-// An expiry date in a store's fields determines the status in every kind of answer.
+// The store calls the licence active, but also returns an expiry date. If that date has passed,
+// status, info and compare queries all report the licence as expired.
 func TestFieldsOfADialectBearOnEveryAnswer(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
@@ -379,8 +380,9 @@ func TestOneProvinceCannotTakeAllCallsOfAStore(t *testing.T) {
 	})
 }
 
-// TestABusyOfficeKeepsAllItsQueriesOpen checks that the limit on guesses restricts an office's
-// concurrent queries only until it has made successful ones.
+// An office sends 512 concurrent queries to a hanging store, twice. At first each might be a wrong
+// guess, so only defaultMissesPerRequester reach the store. Once those have succeeded, all 512 of
+// the second round reach it.
 func TestABusyOfficeKeepsAllItsQueriesOpen(t *testing.T) {
 	f := newFixture(t)
 	s := f.useStoreWithCardAndTitle()

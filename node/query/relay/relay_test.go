@@ -202,6 +202,8 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
+// Queries to a province that never responds fill all its slots and its queue. One more query to it
+// is refused as busy, and a query to Guangdong is answered. Neither has to wait.
 func TestHangingHomeDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newWorld().relays[shanghai]

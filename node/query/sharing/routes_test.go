@@ -34,6 +34,7 @@ func withSharing(c *apitest.Config) {
 
 // Both sharing interfaces report the result and the reasons of /v1/verify, with a result code of
 // their own. The table has two digits for each file: the code of GB/T 36906, and that of CertShare.
+// The files are a valid code (0 in both), an HTML page and an unsealed OFD file.
 func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	server := w.NewServerWith(t, withSharing)

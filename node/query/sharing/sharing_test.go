@@ -25,9 +25,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the results in testdata/exchanges.txt")
 
-// TestGoldenExchanges replays each paragraph of the file. Lines that start with ">" are the
-// expected results. A paragraph has one request to the sharing interface, the queries that it
-// causes, and the response.
+// Each paragraph of the file is one HTTP request to the sharing interface, with optional settings.
+// The test sends it to a new handler with a fake home province. The queries that the handler makes,
+// and its HTTP status and body, must equal the paragraph's lines that start with ">".
 func TestGoldenExchanges(t *testing.T) {
 	const file = "testdata/exchanges.txt"
 	text, err := os.ReadFile(file)

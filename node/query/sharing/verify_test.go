@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// The receiver of a copy writes its purpose.
+// Whoever requests a copy chooses the text of its cause. A response gives the verdict in square
+// brackets, so brackets are removed from that text.
 func TestCauseCannotPoseAsTheResult(t *testing.T) {
 	v := &verdict.Verdict{Credential: &verdict.Credential{Copy: &verdict.Copy{Cause: "入学 [valid annotated-copy]"}}}
 	if got := formatRemarks(v); strings.ContainsAny(got, "[]") || !strings.Contains(got, "入学") {

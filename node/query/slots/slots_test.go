@@ -49,6 +49,8 @@ func TestHungProvincesStarveNoOther(t *testing.T) {
 	}
 }
 
+// One province has both slots and waits for three more. A freed slot goes to a province that has
+// none, although it asked last. The other three requests time out.
 func TestTheProvinceWithFewestGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Limits{SharedSlots: 2, MaxSlots: 2, MaxWaiters: 8, MaxWait: time.Second})

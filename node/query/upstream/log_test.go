@@ -12,6 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
+// A store sends raw, faulty HTTP responses that contain the word "secret". The log must name the
+// kind of failure without quoting the store.
 func TestLogHasTheCauseButNotTheStoresText(t *testing.T) {
 	for response, want := range map[string]string{
 		"secret\r\n\r\n":                      "does not use the protocol",

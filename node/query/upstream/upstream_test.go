@@ -115,6 +115,8 @@ func TestRoundTrip(t *testing.T) {
 
 // Each case is a store's HTTP response to a query about the licence "ID" of the holder 甲 with the
 // number 99. ZZBS is the identifier, ZZBFRQ the date of issue, xm the name, and czztdm the number.
+// want lists the non-empty values among the answer's outcome, reason, match, status and date of
+// issue.
 func TestOddAndHostileStores(t *testing.T) {
 	const (
 		bad      = "not-provided bad-store-answer"

@@ -37,8 +37,11 @@ func TestEveryRouteHasAnAuditClass(t *testing.T) {
 	}
 }
 
-// TestGuardOrder checks that each step of the guard runs only after the earlier ones have passed. A
-// call of the audit log is written as method/caller/status, and the issuer's token is named "own".
+// A request that changes something passes through the login, the route's policy, an audit entry of
+// the intent (begin), the handler, and an audit entry of the result (commit). A failure skips the
+// remaining steps and is audited with add. want lists the steps that ran, with audit calls as
+// method/caller/status. The issuer's token is named "own", and failingMethod is the audit call that
+// fails.
 func TestGuardOrder(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	for _, c := range []struct {
@@ -106,6 +109,8 @@ func (a *fakeAudit) Commit(e auditlog.Entry) error { return a.record("commit", e
 
 // TestRequestsReachTheAuditLog checks the calls that each kind of request makes to the audit log. A
 // call is written as method/caller/outcome. The two issuers' tokens are named "own" and "operated".
+// A change calls begin before it runs and commit afterwards, while reads and refusals call add.
+// failingMethod is the call that fails, and wantAbout must be among the subjects of the last entry.
 func TestRequestsReachTheAuditLog(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	log := new(fakeAudit)

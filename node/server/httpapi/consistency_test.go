@@ -172,6 +172,8 @@ func (r recoveringReader) ReadTx() *consensus.ReadTx {
 	return tx
 }
 
+// While a cluster recovers from a backup, a genuine credential is indeterminate. Receipts, status
+// lookups and the change feed get 503.
 func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	f := w.NewServerWith(t, func(c *apitest.Config) {

@@ -148,8 +148,9 @@ func (x exchange) validate(d *apitest.Spec, name string) error {
 	return d.ValidateResponse(name, http.StatusOK, route.JSONMediaType, x.Response)
 }
 
-// TestOpenAPIExamples checks the kept examples against their schemas, and that the node still
-// answers such requests in that way.
+// Each stored example of a request and its response must match the schemas in openapi.json. The
+// test also sends the example requests to a live server. Each of those exchanges must match the
+// schemas, and must have a stored example.
 func TestOpenAPIExamples(t *testing.T) {
 	spec := trusttest.Must(apitest.ParseSpec(httpapi.OpenAPI()))
 	stored := loadExamples(t)

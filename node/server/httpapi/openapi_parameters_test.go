@@ -142,7 +142,7 @@ func queryParameters(t *testing.T, r route.Route, request *jsonschema.Schema) (p
 	return parameters
 }
 
-func (d document) testQueryParameters(t *testing.T) {
+func (d document) testQueryParametersAreDescribed(t *testing.T) {
 	sentence := regexp.MustCompile(`^[A-Z].* .*\.$`)
 	for pattern, operation := range d.operations() {
 		for _, p := range operation.Parameters {

@@ -202,7 +202,7 @@ func goNames(text string, schemas, members map[string]specElement) (found []stri
 	return found
 }
 
-func (d document) testNoGoNames(t *testing.T) {
+func (d document) testDescriptionsHaveNoGoNames(t *testing.T) {
 	schemas := d.Components.Schemas
 	assertNoGoNames := func(where, text string, members map[string]specElement) {
 		if found := goNames(text, schemas, members); found != nil {

@@ -69,8 +69,8 @@ func (p stableList) markMembers(schemas map[string]*jsonschema.Schema) {
 	}
 }
 
-// testStability compares the marks with the page that people read.
-func (d document) testStability(t *testing.T) {
+// testStabilityMarksMatchDocs compares the marks with docs/reference/stability.md.
+func (d document) testStabilityMarksMatchDocs(t *testing.T) {
 	page := apitest.Must[[]byte](t)(os.ReadFile(repository + "docs/reference/stability.md"))
 	table, _, _ := strings.Cut(string(page), "## Provisional")
 

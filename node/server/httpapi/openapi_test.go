@@ -361,9 +361,9 @@ func TestOpenAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	t.Run("stability", d.testStability)
-	t.Run("query parameters", d.testQueryParameters)
-	t.Run("no Go names", d.testNoGoNames)
+	t.Run("stability marks match stability.md", d.testStabilityMarksMatchDocs)
+	t.Run("each query parameter has a type and a description", d.testQueryParametersAreDescribed)
+	t.Run("descriptions contain no Go identifiers", d.testDescriptionsHaveNoGoNames)
 }
 
 // A document is what the tests read of openapi.json.

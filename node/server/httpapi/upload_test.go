@@ -151,6 +151,8 @@ func (s *uploadServer) postSlowly(conn net.Conn, path string, sizes slowBody) (i
 
 var zeros = make([]byte, api.MaxFileBytes)
 
+// Three concurrent uploads each take minutes on their slow links. All must get a verdict rather
+// than a timeout.
 func TestSlowUploadGetsItsVerdict(t *testing.T) {
 	withLeakCheckedServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup
@@ -305,8 +307,9 @@ func TestSlowResponsesArriveAndYield(t *testing.T) {
 	})
 }
 
-// A few addresses reserve all memory at once, with little traffic. Ordinary files that have been
-// under way for a while still arrive.
+// Five addresses are uploading 1.3 MB each. Six others then start 24 uploads that announce 8 MiB
+// and stall after 2 MiB, to use up the memory for files. The five uploads and a new one must all
+// get their verdicts.
 func TestBurstDoesNotEvictOrdinaryUploads(t *testing.T) {
 	withLeakCheckedServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup

@@ -51,7 +51,9 @@ type (
 var signHead = keyservertest.SignHead
 
 // TestHighWaterMarks checks that the key server never signs two different heads for one province,
-// epoch and sequence number, and never goes back to lower numbers.
+// epoch and sequence number, and never goes back to lower numbers. The highest signed numbers (the
+// high-water mark) survive a restart and apply to all head keys. Signing huge numbers ("poison")
+// blocks a province until its mark is reset.
 func TestHighWaterMarks(t *testing.T) {
 	server := keyservertest.Start(t)
 	key, file := server.GenerateKey(keyclient.RoleHead)
@@ -99,6 +101,9 @@ func TestHighWaterMarks(t *testing.T) {
 	}
 }
 
+// The key server imports, derives, decrypts and wraps, refuses operations outside a key's role, and
+// counts the uses. Afterwards, neither its files nor the wrapped keys contain the plaintext, the
+// private key or the passphrase.
 func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	server := keyservertest.Start(t)
 	local := trusttest.NewKey()

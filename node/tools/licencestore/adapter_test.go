@@ -40,7 +40,10 @@ func (f faultyAdapter) Resolve(ctx context.Context, r adapter.ResolveRequest) (a
 }
 
 // TestAdapterAndItsCheck checks that the store passes the adapter probe, and that the probe names
-// the rules that a faulty adapter breaks. It then checks live codes and copies.
+// the rules that a faulty adapter breaks. It then checks live codes and copies. The keys of the
+// first table are the rules that must fail, and those of the second are parts of the expected
+// errors. Licences 1 and 2 share a holder, licence 3 has a different one, and licence 9 does not
+// exist.
 func TestAdapterAndItsCheck(t *testing.T) {
 	s := newStore(t)
 	defer s.Close()

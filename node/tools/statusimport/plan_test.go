@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A row may restate a credential in doubt as valid, unless that would lift a suspension or leave a
-// doubted expiry date open.
+// An imported row sets a credential to valid, and the credential is on the list of those whose
+// status is in doubt. The row is accepted, unless the credential is now suspended, or its expiry
+// date is in doubt and the row gives none.
 func TestValidRowInDoubt(t *testing.T) {
 	const isInDoubt = true
 

@@ -13,6 +13,8 @@ var malformedJSON = []string{
 	strings.Repeat("[", 20) + strings.Repeat("]", 20),
 }
 
+// The reader rejects syntax errors, duplicate members, invalid UTF-8, deep nesting, and more than
+// maxValues values.
 func TestJSONRejects(t *testing.T) {
 	for _, text := range append(malformedJSON, "["+strings.Repeat("0,", maxValues)+"0]") {
 		var r Reader
