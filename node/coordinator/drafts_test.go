@@ -70,8 +70,8 @@ func (n *node) submit(d *national.Document, keys ...*sm2sig.PrivateKey) error {
 }
 
 type draftState struct {
-	inForce uint64 // the number of the list in force
-	missing []int  // the number of signatures that each pending draft still needs
+	listInForce       uint64 // the number of the list in force
+	missingSignatures []int  // the number of signatures that each pending draft still needs
 }
 
 func (n *node) submitAndAssert(d *national.Document, key *sm2sig.PrivateKey, want draftState) {
@@ -86,26 +86,28 @@ func (n *node) submitAndAssert(d *national.Document, key *sm2sig.PrivateKey, wan
 		n.t.Fatalf("SubmitDraft(): %v", err)
 	}
 
-	if n.inForce.Sequence != want.inForce {
-		n.t.Fatalf("list in force = %d, want %d", n.inForce.Sequence, want.inForce)
+	if n.inForce.Sequence != want.listInForce {
+		n.t.Fatalf("list in force = %d, want %d", n.inForce.Sequence, want.listInForce)
 	}
 
-	if !slices.Equal(got, want.missing) {
-		n.t.Fatalf("missing signatures = %v, want %v", got, want.missing)
+	if !slices.Equal(got, want.missingSignatures) {
+		n.t.Fatalf("missing signatures = %v, want %v", got, want.missingSignatures)
 	}
 }
 
 func (n *node) storedSignatureCount() int { return len(trusttest.Must(os.ReadDir(n.dir))) }
 
+// A national list needs two different signatures. Drafts 2 and 3 collect theirs across a restart and a
+// failed publication, and both take effect once list 2 is complete.
 func TestLastSignaturePublishes(t *testing.T) {
 	n := newNode(t)
 	second := n.SignSuccessor(n.inForce, nil)
 	third := n.SignSuccessor(second, nil)
-	n.submitAndAssert(second, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1}})
-	n.submitAndAssert(second, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1}})
-	n.submitAndAssert(third, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1, 1}})
+	n.submitAndAssert(second, n.NationalKeys[0], draftState{listInForce: 1, missingSignatures: []int{1}})
+	n.submitAndAssert(second, n.NationalKeys[0], draftState{listInForce: 1, missingSignatures: []int{1}})
+	n.submitAndAssert(third, n.NationalKeys[0], draftState{listInForce: 1, missingSignatures: []int{1, 1}})
 	n.reopen() // a restart
-	n.submitAndAssert(third, n.NationalKeys[1], draftState{inForce: 1, missing: []int{1, 0}})
+	n.submitAndAssert(third, n.NationalKeys[1], draftState{listInForce: 1, missingSignatures: []int{1, 0}})
 
 	n.acceptErr = errors.New("no leader")
 	if err := n.submit(second, n.NationalKeys[2]); !errors.Is(err, n.acceptErr) {
@@ -113,7 +115,7 @@ func TestLastSignaturePublishes(t *testing.T) {
 	}
 
 	n.acceptErr = nil
-	n.submitAndAssert(second, n.NationalKeys[2], draftState{inForce: 3})
+	n.submitAndAssert(second, n.NationalKeys[2], draftState{listInForce: 3})
 }
 
 // Run, or another node, may publish the list and its successor at any step of SubmitDraft. The signer
@@ -124,7 +126,7 @@ func TestPublishedDuringPost(t *testing.T) {
 			n := newNode(t)
 			second := n.SignSuccessor(n.inForce, nil)
 			lists := []*national.Document{second, n.SignSuccessor(second, nil)}
-			n.submitAndAssert(second, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1}})
+			n.submitAndAssert(second, n.NationalKeys[0], draftState{listInForce: 1, missingSignatures: []int{1}})
 			callsLeft := step
 			n.onListInForce = func() {
 				callsLeft--
@@ -142,6 +144,8 @@ func TestPublishedDuringPost(t *testing.T) {
 	}
 }
 
+// A list that replaces two of the three national keys takes effect only when two old and two new keys have
+// signed it. The new keys alone cannot even start a draft.
 func TestNewKeysSignToo(t *testing.T) {
 	n := newNode(t)
 	a := trusttest.Must(sm2sig.Generate(nil))
@@ -159,10 +163,10 @@ func TestNewKeysSignToo(t *testing.T) {
 		t.Fatalf("stored signatures = %v, want 0", got)
 	}
 
-	n.submitAndAssert(d, n.NationalKeys[0], draftState{inForce: 1, missing: []int{2}})
-	n.submitAndAssert(d, a, draftState{inForce: 1, missing: []int{1}})
-	n.submitAndAssert(d, b, draftState{inForce: 1, missing: []int{1}})
-	n.submitAndAssert(d, n.NationalKeys[1], draftState{inForce: 2})
+	n.submitAndAssert(d, n.NationalKeys[0], draftState{listInForce: 1, missingSignatures: []int{2}})
+	n.submitAndAssert(d, a, draftState{listInForce: 1, missingSignatures: []int{1}})
+	n.submitAndAssert(d, b, draftState{listInForce: 1, missingSignatures: []int{1}})
+	n.submitAndAssert(d, n.NationalKeys[1], draftState{listInForce: 2})
 }
 
 func TestStrangerStoresNothing(t *testing.T) {
@@ -198,17 +202,17 @@ func TestStrangerStoresNothing(t *testing.T) {
 func TestSignerFillsOnlyTheirOwnSlot(t *testing.T) {
 	n := newNode(t)
 	honest := n.SignSuccessor(n.inForce, nil)
-	n.submitAndAssert(honest, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1}})
+	n.submitAndAssert(honest, n.NationalKeys[0], draftState{listInForce: 1, missingSignatures: []int{1}})
 	for i := range 10 {
 		rival := n.SignSuccessor(n.inForce, func(l *national.List) { l.Issued += trust.Time(i + 1) })
-		n.submitAndAssert(rival, n.NationalKeys[1], draftState{inForce: 1, missing: []int{1, 1}})
+		n.submitAndAssert(rival, n.NationalKeys[1], draftState{listInForce: 1, missingSignatures: []int{1, 1}})
 	}
 
 	if n.storedSignatureCount() != 2 {
 		t.Errorf("%d signatures are stored, want 2", n.storedSignatureCount())
 	}
 
-	n.submitAndAssert(honest, n.NationalKeys[2], draftState{inForce: 2})
+	n.submitAndAssert(honest, n.NationalKeys[2], draftState{listInForce: 2})
 }
 
 // Of two drafts with the same number and signer, the node keeps the one that was issued later.
@@ -224,9 +228,9 @@ func TestSlotKeepsTheLatestList(t *testing.T) {
 		}
 	}
 
-	n.submitAndAssert(earlier, key, draftState{inForce: 1, missing: []int{1}})
-	n.submitAndAssert(later, key, draftState{inForce: 1, missing: []int{1}})
-	n.submitAndAssert(earlier, key, draftState{inForce: 1, missing: []int{1}})
+	n.submitAndAssert(earlier, key, draftState{listInForce: 1, missingSignatures: []int{1}})
+	n.submitAndAssert(later, key, draftState{listInForce: 1, missingSignatures: []int{1}})
+	n.submitAndAssert(earlier, key, draftState{listInForce: 1, missingSignatures: []int{1}})
 	n.reopen()
 	assertPending("after a restart", later)
 
@@ -235,18 +239,20 @@ func TestSlotKeepsTheLatestList(t *testing.T) {
 	}
 
 	n.reopen()
-	n.submitAndAssert(earlier, key, draftState{inForce: 1, missing: []int{1}})
+	n.submitAndAssert(earlier, key, draftState{listInForce: 1, missingSignatures: []int{1}})
 	assertPending("over a corrupt file", earlier)
 }
 
+// The node deletes the stored signatures of published lists, and those of a key that no draft adds any
+// more.
 func TestObsoleteSlotsAreDeleted(t *testing.T) {
 	n := newNode(t)
 	first := n.inForce
 	second := n.SignSuccessor(first, nil)
 	third := n.SignSuccessor(second, nil)
 	for _, d := range []*national.Document{second, third} {
-		n.submitAndAssert(d, n.NationalKeys[0], draftState{inForce: d.Sequence - 1, missing: []int{1}})
-		n.submitAndAssert(d, n.NationalKeys[1], draftState{inForce: d.Sequence})
+		n.submitAndAssert(d, n.NationalKeys[0], draftState{listInForce: d.Sequence - 1, missingSignatures: []int{1}})
+		n.submitAndAssert(d, n.NationalKeys[1], draftState{listInForce: d.Sequence})
 	}
 
 	added := trusttest.Must(sm2sig.Generate(nil))
@@ -254,8 +260,8 @@ func TestObsoleteSlotsAreDeleted(t *testing.T) {
 		l.Keys[2] = trusttest.Must(national.NewKey(added, national.RoleNational, ""))
 	})
 
-	n.submitAndAssert(fourth, n.NationalKeys[0], draftState{inForce: 3, missing: []int{1}})
-	n.submitAndAssert(fourth, added, draftState{inForce: 3, missing: []int{1}})
+	n.submitAndAssert(fourth, n.NationalKeys[0], draftState{listInForce: 3, missingSignatures: []int{1}})
+	n.submitAndAssert(fourth, added, draftState{listInForce: 3, missingSignatures: []int{1}})
 	if n.storedSignatureCount() != 2 {
 		t.Errorf("%d signatures are stored, want the 2 of list 4", n.storedSignatureCount())
 	}
@@ -263,7 +269,7 @@ func TestObsoleteSlotsAreDeleted(t *testing.T) {
 	// Anybody can post an old list to a node that still replays its log. That must not delete the
 	// draft.
 	n.inForce = first
-	n.submitAndAssert(second, n.NationalKeys[0], draftState{inForce: 1, missing: []int{1}})
+	n.submitAndAssert(second, n.NationalKeys[0], draftState{listInForce: 1, missingSignatures: []int{1}})
 	n.inForce = third
 	pending := n.PendingDrafts().Drafts
 	if len(pending) != 1 {
@@ -275,7 +281,7 @@ func TestObsoleteSlotsAreDeleted(t *testing.T) {
 	}
 
 	withoutNewKey := n.SignSuccessor(third, func(l *national.List) { l.Issued++ })
-	n.submitAndAssert(withoutNewKey, n.NationalKeys[0], draftState{inForce: 3, missing: []int{1}})
+	n.submitAndAssert(withoutNewKey, n.NationalKeys[0], draftState{listInForce: 3, missingSignatures: []int{1}})
 	if n.storedSignatureCount() != 1 {
 		t.Errorf("%d signatures are stored once no draft adds the new key, want 1", n.storedSignatureCount())
 	}

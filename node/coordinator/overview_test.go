@@ -84,6 +84,9 @@ func (s *scene) ageNationalList(days trust.Time, crlIssuer []byte) {
 	n.RevokedCertificates = []national.RootCRL{{Issuer: crlIssuer, ThisUpdate: n.Issued}}
 }
 
+// Each case changes Shanghai's view of three healthy provinces, and checks the level and the to-do items
+// of the country overview. A head is stale after 300 seconds. ageNationalList takes the age in days of a
+// list that lasts 180, and the issuer of an equally old CRL in it.
 func TestWhatIsDue(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*scene)

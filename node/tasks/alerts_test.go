@@ -37,12 +37,13 @@ func TestAlertRulesMatchTasks(t *testing.T) {
 	// Heads and the holiday calendar have short periods of their own.
 	hasAlert := map[expiry.Kind]bool{expiry.KindHead: true, expiry.KindHolidays: true}
 	for _, alert := range alertPattern.FindAllStringSubmatch(rules, -1) {
-		kindPattern := regexp.MustCompile("^(" + alert[1] + ")$")
+		kinds, days, severity := alert[1], alert[2], alert[3]
+		kindPattern := regexp.MustCompile("^(" + kinds + ")$")
 		if kindPattern.MatchString(string(expiry.KindAnchor)) {
 			t.Errorf("%s fires for seals, which are routine work", alert[0])
 		}
 
-		threshold := trust.Time(trusttest.Must(strconv.Atoi(alert[2]))) * trusttest.Day
+		threshold := trust.Time(trusttest.Must(strconv.Atoi(days))) * trusttest.Day
 		for kind := range renewals {
 			if !kindPattern.MatchString(string(kind)) {
 				continue
@@ -50,8 +51,8 @@ func TestAlertRulesMatchTasks(t *testing.T) {
 
 			hasAlert[kind] = true
 			got := [2]Level{levelAt(kind, threshold+1), levelAt(kind, threshold-1)}
-			if want := transitions[alert[3]]; got != want {
-				t.Errorf("levels of %s around %s days = %q, want %q", kind, alert[2], got, want)
+			if want := transitions[severity]; got != want {
+				t.Errorf("levels of %s around %s days = %q, want %q", kind, days, got, want)
 			}
 		}
 	}

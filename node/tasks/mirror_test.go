@@ -30,6 +30,7 @@ func TestMirrorGetsItsOwnAdvice(t *testing.T) {
 	}
 }
 
+// A mirror behind a one-way gate can never report, so only one that has stopped reporting is a warning.
 func TestMirrorBehindOneWayGateIsRoutine(t *testing.T) {
 	levelByHealth := map[api.MirrorHealth]Level{api.MirrorNeverReported: LevelRoutine, api.MirrorSilent: LevelWarning}
 	for health, want := range levelByHealth {

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The command's script doctor.txtar covers real files and nodes.
+// Each case examines one fact about a node. want is the resulting task's level, its check and who must
+// act, or empty for no task. The command's script doctor.txtar covers real files and nodes.
 func TestTasks(t *testing.T) {
 	const now = 1_800_000_000
 	type state = api.ProvinceState

@@ -133,6 +133,9 @@ func kindsOf(got api.CountryChanges) string {
 	return strings.Join(kinds, " ")
 }
 
+// Another province observes Shanghai. A hundred revocations, a new authority and a key renewal cause no
+// warning. The 101st revocation, a ministry's name, a backdated grant and a key that is ended
+// retroactively cause one each. The warnings reach the metrics and the overview, and survive a restart.
 func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {

@@ -26,6 +26,8 @@ const (
 	zhejiang trust.Province = "330000"
 )
 
+// ownerOfName returns the member to which an authority's name belongs, or "" if the name does not tell.
+// lister is the member whose trust list has the name.
 func TestOwnerOfName(t *testing.T) {
 	for _, c := range []struct {
 		lister trust.Province
@@ -70,6 +72,8 @@ func kindsOf(found []finding) (all []api.WarningKind) {
 	return all
 }
 
+// Shanghai's list causes a warning, once, when an anchor takes the name or code of a ministry or of
+// another province without a grant in the national list.
 func TestForeignNames(t *testing.T) {
 	p := trusttest.NewWorld(trusttest.Config{}).Admit(shanghai)
 	own := trusttest.AuthorityCode(shanghai, 1)
@@ -219,14 +223,15 @@ func TestChangesOfThePast(t *testing.T) {
 	}
 }
 
-// A day is unusual if it has far more revocations than the days before it.
+// A day is unusual if it has more than 100 revocations and more than ten times the average of the 28 days
+// before it.
 func TestUnusualDays(t *testing.T) {
 	const first = 20_000 * day
 	var c revocationCounter
-	revokeDaily := func(from, to, n int) (unusual []int) {
+	revokeDaily := func(from, to, perDay int) (unusual []int) {
 		for d := from; d < to; d++ {
 			for range 10 {
-				if _, crossed := c.add(trust.Time(first+d*day), uint64(n/10)); crossed {
+				if _, crossed := c.add(trust.Time(first+d*day), uint64(perDay/10)); crossed {
 					unusual = append(unusual, d)
 				}
 			}
@@ -236,21 +241,23 @@ func TestUnusualDays(t *testing.T) {
 	}
 
 	for _, step := range []struct {
-		from, to, n int
-		want        []int
+		from, to, perDay int
+		want             []int
 	}{
-		{0, 5, 100, nil},
-		{5, 40, 1000, []int{5, 6, 7}},
-		{40, 41, 10_000, nil},
-		{41, 42, 20_000, []int{41}},
-		{200, 201, 110, []int{200}},
+		{from: 0, to: 5, perDay: 100, want: nil},
+		{from: 5, to: 40, perDay: 1000, want: []int{5, 6, 7}},
+		{from: 40, to: 41, perDay: 10_000, want: nil},
+		{from: 41, to: 42, perDay: 20_000, want: []int{41}},
+		{from: 200, to: 201, perDay: 110, want: []int{200}},
 	} {
-		if got := revokeDaily(step.from, step.to, step.n); !slices.Equal(got, step.want) {
-			t.Errorf("%d a day from day %d: unusual days = %v, want %v", step.n, step.from, got, step.want)
+		if got := revokeDaily(step.from, step.to, step.perDay); !slices.Equal(got, step.want) {
+			t.Errorf("%d a day from day %d: unusual days = %v, want %v", step.perDay, step.from, got, step.want)
 		}
 	}
 }
 
+// The revocation counter has read 9 leaves when a new epoch cuts the log back to 4. It must resume from
+// there.
 func TestCountFollowsTheLog(t *testing.T) {
 	entry := &national.Province{Epoch: 2, LogState: &national.LogState{Size: 4}}
 	p := &registry.Province{Entry: entry, Log: registry.LogInfo{Size: 6}}
@@ -266,6 +273,8 @@ func TestCountFollowsTheLog(t *testing.T) {
 	}
 }
 
+// A thousand warnings of one kind displace neither a warning of another kind nor the first of their own,
+// until that is a week old. The surplus is counted, as are history entries beyond the size limit.
 func TestFloodHidesNoWarning(t *testing.T) {
 	var r memberRecord
 	r.addWarning(api.ChangeWarning{Kind: api.WarnBackdated, List: 1})
@@ -319,6 +328,7 @@ func TestFloodHidesNoWarning(t *testing.T) {
 	}
 }
 
+// A log that stays unread for longer than maxLagSeconds causes a warning, at most once a day.
 func TestLastingBacklogIsAWarning(t *testing.T) {
 	examiner := memberExaminer{
 		memberRecord: new(memberRecord),
@@ -374,6 +384,8 @@ func TestThousandNewAuthoritiesFit(t *testing.T) {
 	}
 }
 
+// One anchor has more dangerous changes than a history entry can hold. Both the whole and the truncated
+// entry must still show that another anchor has lost a type, and count what they omit.
 func TestFloodHidesNoOtherDanger(t *testing.T) {
 	const code = "11100000000013338W011"
 	types := national.Catalogue{{Code: code, NameZH: "驾驶证", NameEN: "Driving licence"}}

@@ -73,7 +73,9 @@ func newExaminerWithLongLog() (*memberExaminer, *countingStore, trust.KeyID) {
 	}, db, signed.KeyID
 }
 
-// Counting the leaves that a new list invalidates reads little more than those leaves.
+// Counting the leaves that a new list invalidates reads little more than those leaves. The log has
+// oldLeaves leaves at the even positions, all signed by one key. old and next are the positions at which
+// the two lists end that key; nil means never.
 func TestNewListReadsOnlyWhatItCloses(t *testing.T) {
 	examiner, db, key := newExaminerWithLongLog()
 	signersUntil := func(end *uint64) *list.Signers {
@@ -86,10 +88,10 @@ func TestNewListReadsOnlyWhatItCloses(t *testing.T) {
 		old, next      *uint64
 		want, maxReads int
 	}{
-		{"a renewal", nil, nil, 0, 0},
-		{"a renewal after a theft", new(uint64(5)), new(uint64(5)), 0, 0},
-		{"a recent theft", nil, new(uint64(2*oldLeaves - 6)), 3, 40},
-		{"an old theft", nil, new(uint64(1)), oldLeaves - 1, oldLeaves + 40},
+		{name: "a renewal", want: 0, maxReads: 0},
+		{name: "a renewal after a theft", old: new(uint64(5)), next: new(uint64(5)), want: 0, maxReads: 0},
+		{name: "a recent theft", next: new(uint64(2*oldLeaves - 6)), want: 3, maxReads: 40},
+		{name: "an old theft", next: new(uint64(1)), want: oldLeaves - 1, maxReads: oldLeaves + 40},
 	} {
 		db.reads = 0
 		change := newStatusKeyChange(signersUntil(c.old), signersUntil(c.next))
@@ -108,6 +110,8 @@ func TestNewListReadsOnlyWhatItCloses(t *testing.T) {
 	}
 }
 
+// The log has one revocation a day for oldLeaves days. Counting those of the recent days must skip most of
+// it.
 func TestOldRevocationsAreNotRead(t *testing.T) {
 	examiner, db, _ := newExaminerWithLongLog()
 	for examiner.Log.hasUnreadLeaves(examiner.member) {

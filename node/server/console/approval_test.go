@@ -32,6 +32,9 @@ events[3555].expires = "2031-06-01T00:00:00Z";
 console.log(renderSummary(events, 20).join(" "));
 `
 
+// A script renders the approval summary of 4,000 cancellations. It must show the five events that differ,
+// however far down they are: one about a certificate (subject 1111), a correction of event 71/5 (2222), a
+// reinstatement (3333), one with a successor in province 520000, and one that expires in 2031.
 func TestSummaryShowsALineWhateverItsRow(t *testing.T) {
 	tier.RequireTool(t, "node")
 	dir := t.TempDir()

@@ -77,9 +77,9 @@ func TestCamera(t *testing.T) {
 		})
 	}
 
-	runWithCamera("reads", c.testCameraReads)
-	runWithCamera("stops", testCameraStops)
-	runWithCamera("fails", c.testCameraFails)
+	runWithCamera("a single filmed code gets a verdict and turns the camera off", c.testCameraReads)
+	runWithCamera("a timeout, a lost camera, a hidden page or a server error ends filming", testCameraStops)
+	runWithCamera("the page explains a refused or missing camera and the need for HTTPS", c.testCameraFails)
 }
 
 func (c *counter) testCameraReads(t *testing.T, p *browsertest.Page) {
@@ -150,8 +150,9 @@ func (c *counter) testCameraFails(_ *testing.T, p *browsertest.Page) {
 	p.AssertNoProblems("camera-insecure")
 }
 
-// TestSmallCopyFirst lists the width of each picture that the page sends for a verdict and then for
-// its receipt.
+// The page first sends a copy of a photo that is 1400 pixels wide, and the original of 4000 only if the QR
+// code is too small for that. The receipt (F8) uses the picture that worked. Each case maps the code's
+// size to the widths sent.
 func TestSmallCopyFirst(t *testing.T) {
 	c := startCounter(t)
 	p := browsertest.Open(t, browsertest.ConsoleURL(c.node, ""), browsertest.PreloadScript(cameraScript+noonScript()))

@@ -16,7 +16,9 @@ const (
 	readyToScan   = `document.activeElement === code && !(` + resultCovered + `)`
 )
 
-// The page's timers stand still in this test, so the focus cannot return merely because time passes.
+// While the scan field lacks the focus, the next scan would be lost, so the page covers the last result.
+// Each case takes the focus away, and the page must end up ready to scan. Its timers stand still, so the
+// focus cannot return merely because time passes.
 func TestResultIsVisibleOnlyWhileScansArrive(t *testing.T) {
 	g := startNodeWithFiles(t)
 	runAndAssertReadyToScan := func(name, file string, test func(*testing.T, *browsertest.Page)) {

@@ -54,6 +54,8 @@ func inBothLanguages(t *testing.T, test func(t *testing.T, language string, setu
 	}
 }
 
+// The response stalls after the verdict. The viewer (F2) waits and the receipt (F8) already works. When
+// the download resumes, the page is drawn from that same compressed response.
 func TestVerdictArrivesBeforePages(t *testing.T) {
 	g := startNodeWithFiles(t)
 	file := g.largePageFile(t)
@@ -110,6 +112,8 @@ func TestVerdictArrivesBeforePages(t *testing.T) {
 	})
 }
 
+// If the connection drops between the verdict and the document's pages, the verdict stays with a notice.
+// Opening the viewer (F2) or pressing its button loads the pages again.
 func TestConnectionDropsAfterVerdict(t *testing.T) {
 	g := startNodeWithFiles(t)
 	file := g.largePageFile(t)
@@ -154,6 +158,7 @@ func TestLatePagesDoNotReachNextVerdict(t *testing.T) {
 	p.WaitFor(`window.wasAborted && !document.querySelector(".viewer, .load-failure .notice")`)
 }
 
+// The page clears a result after an idle minute. Scrolling in the viewer (F2) starts that minute again.
 func TestReadingKeepsDocumentOpen(t *testing.T) {
 	g := startNodeWithFiles(t)
 	assertScrollingKeepsOpen := func(t *testing.T, file string, scroll func(*browsertest.Page)) {

@@ -44,16 +44,16 @@ func TestCheck(t *testing.T) {
 		}
 	})
 
-	runOnNewPage("results", c.testResults)
-	runOnNewPage("scanner", c.testScanner)
-	runOnNewPage("inserted", c.testInsertedScans)
-	runOnNewPage("leftovers", c.testLeftovers)
-	runOnNewPage("privacy", c.testPrivacy)
-	runOnNewPage("receipt", c.testReceipt)
-	runOnNewPage("files", c.testFiles)
-	runOnNewPage("pdf", c.testPDF)
-	runOnNewPage("weak and unsigned", c.testWeakAndUnsigned)
-	runOnNewPage("outage", c.testOutage)
+	runOnNewPage("each kind of verdict is shown with its advice", c.testResults)
+	runOnNewPage("typed scans are read despite pauses, Caps Lock and input methods", c.testScanner)
+	runOnNewPage("scans inserted as text are read wherever the focus is", c.testInsertedScans)
+	runOnNewPage("opening the camera or waking from sleep clears the result", c.testLeftovers)
+	runOnNewPage("the name of the holder is shown only on request and for a minute", c.testPrivacy)
+	runOnNewPage("a receipt names the workstation and does not count as a check", c.testReceipt)
+	runOnNewPage("photos, files and folders get a verdict for each credential", c.testFiles)
+	runOnNewPage("genuine, revoked, resaved and extended PDFs are told apart", c.testPDF)
+	runOnNewPage("weakly signed and unsigned PDFs are explained and never valid", c.testWeakAndUnsigned)
+	runOnNewPage("the page reports an outage of the node and its end", c.testOutage)
 }
 
 func (c *counter) testResults(t *testing.T, p *browsertest.Page) {

@@ -22,15 +22,15 @@ func TestCountry(t *testing.T) {
 		name string
 		test func(*testing.T, *browsertest.Page)
 	}{
-		{"well", c.testHealthyCountry},
-		{"types", c.testTypes},
-		{"failing", c.testFailingRoute},
-		{"waiting", c.testPendingDraft},
-		{"frozen", c.testStaleMember},
-		{"compromised", c.testCompromised},
-		{"markup", c.testMarkup},
-		{"history", c.testHistory},
-		{"fork", c.testFork},
+		{"all 34 members are shown as in sync", c.testHealthyCountry},
+		{"each credential type shows how many members issue it", c.testTypes},
+		{"a failed request replaces only its own section with an error", c.testFailingRoute},
+		{"a draft national list is shown until its second signature", c.testPendingDraft},
+		{"a member that stops signing heads is listed first", c.testStaleMember},
+		{"a forged ministry causes a warning that names the last honest head", c.testCompromised},
+		{"markup in names is shown as text", c.testMarkup},
+		{"the history lists dangerous changes before routine ones", c.testHistory},
+		{"a fork of the national list is the first task", c.testFork},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			step.test(

@@ -56,12 +56,13 @@ func TestFollowUps(t *testing.T) {
 	v.waitForVerdict(verdict.Valid, withoutDispute)
 	codeWithoutID, _ := f.Provinces["310000"].Authorities[0].Issue()
 
-	v.copyFromFile(f.Requesters["310000"].Token, codeWithoutID)
-	v.objectFromFile(f.Requesters["310000"].Token)
-	v.abandonBeforeSignIn(f.Requesters["310000"].Token, codeWithoutID)
-	v.copyFromLiveCode()
-	v.copyByLaw(f.Stores["330000"])
-	v.searchByNameAndNumber()
+	token := f.Requesters["310000"].Token
+	v.copyFromFile(token, codeWithoutID)        // the copy arrives only after a sign-in and the holder's consent
+	v.objectFromFile(token)                     // the objection is filed under the file's identifier
+	v.abandonBeforeSignIn(token, codeWithoutID) // a later sign-in sends nothing for a person who has left
+	v.copyFromLiveCode()                        // showing the code counts as consent
+	v.copyByLaw(f.Stores["330000"])             // the copy arrives without asking the holder
+	v.searchByNameAndNumber()                   // a hit leads to a copy and to the objection form
 }
 
 func (v *visit) waitForFollowUp(text, state string) {

@@ -45,18 +45,18 @@ type archive struct {
 func TestIssueFiles(t *testing.T) {
 	a := newArchive(t)
 	a.signIn()
-	a.affirmMany()
-	a.revokeOne()
-	a.affirmAgain()
-	a.handOverCertificate()
-	a.affirmUnderSharedCertificate()
-	a.approveAsSecondOfficer()
-	a.affirmThreeVersions()
-	a.reinstateWhileHeartbeatIsOverdue()
+	a.affirmMany()                       // five good files become valid in another province; four bad ones are skipped
+	a.revokeOne()                        // both revisions of a file that was sealed twice become invalid
+	a.affirmAgain()                      // records nothing, and the revoked file stays invalid
+	a.handOverCertificate()              // the page says that a renewed seal certificate is not enrolled
+	a.affirmUnderSharedCertificate()     // a file that one authority has affirmed is refused to the other
+	a.approveAsSecondOfficer()           // a new date, a revocation and a correction each wait for approval
+	a.affirmThreeVersions()              // only the highest version of the licence ends up valid
+	a.reinstateWhileHeartbeatIsOverdue() // the files stay indeterminate until the next heartbeat
 	a.assertBadDraftsAreRefused()
 	a.assertTableOfDigestsIsRefused()
-	a.showExpiringCertificate()
-	a.revokeCertificate()
+	a.showExpiringCertificate() // the home screen asks for its renewal
+	a.revokeCertificate()       // a file's verdict and the home screen follow the certificate's status
 }
 
 func newArchive(t *testing.T) *archive {

@@ -192,7 +192,9 @@ const formulaName = "=1+1,许可.pdf"
 
 var smallFolder = []string{formulaName, "a.pdf", "b.pdf", "c.pdf", "d.pdf", "e.pdf", "f.ofd"}
 
-// TestFolder manages a small archive through nginx with the shipped configuration.
+// TestFolder manages a small archive through nginx with the shipped configuration. An officer works
+// through seven sealed files in the browser, and another province verifies them. Each step builds on those
+// before it.
 func TestFolder(t *testing.T) {
 	for _, language := range []string{"zh", "en"} {
 		t.Run(language, func(t *testing.T) {
@@ -212,20 +214,20 @@ func TestFolder(t *testing.T) {
 			f.saveOFD("f.ofd", ofdtest.Files(specimen.Document("证照名称", "采矿许可证", "有效期至", "20970304")))
 			f.waitForScreen("home-empty", "尚未确认任何文件", "No files have been affirmed yet")
 
-			f.typeDates()
-			f.leaveAndReturn()
-			f.affirmWithOwnDates()
-			f.dropAgainAndExport()
-			f.previewSingleFile()
-			f.refuseTables()
-			f.confirmOutdatedList()
-			f.revokeLostFile()
-			f.promiseOnlyWhatWasChecked()
-			f.withdrawOneCopy()
-			f.correctToFinalStatus()
-			f.showActivity()
-			f.rejectConnectorProposal()
-			f.showHeldChange()
+			f.typeDates()                 // a file with an unreadable expiry date is skipped
+			f.leaveAndReturn()            // the typed dates are kept
+			f.affirmWithOwnDates()        // each affirmed file gets its own expiry date
+			f.dropAgainAndExport()        // nothing is recorded twice, and the exported ledger lists the files
+			f.previewSingleFile()         // the preview says that the date in the file applies
+			f.refuseTables()              // uploading the ledger as a table of changes records nothing
+			f.confirmOutdatedList()       // files that a colleague has changed meanwhile are shown as conflicts
+			f.revokeLostFile()            // its row in the ledger is enough to make it invalid
+			f.promiseOnlyWhatWasChecked() // the page warns if a revocation leaves the holder's file valid
+			f.withdrawOneCopy()           // that file becomes superseded
+			f.correctToFinalStatus()      // the correction ends in a revocation
+			f.showActivity()              // the changes of officers and of the connector are listed
+			f.rejectConnectorProposal()   // the page says that the table's row needs correcting
+			f.showHeldChange()            // a change that awaits confirmation is a task
 			f.assertNoChecksCounted()
 		})
 	}
@@ -519,11 +521,11 @@ func TestFirstArchive(t *testing.T) {
 		t.Run(language, func(t *testing.T) {
 			f := newFolderTest(t, language)
 			f.page = f.signInAt("http://"+f.localNode.APIAddress(), "li")
-			f.revokeBeforeAffirming()
-			f.pasteDates()
-			f.cancelLinkedCopy()
-			f.affirmBesideConnector()
-			f.checkPermanentFile()
+			f.revokeBeforeAffirming() // unticking a file records nothing, but it can be revoked unaffirmed
+			f.pasteDates()            // dates are matched by file name; unknown and ambiguous names are ignored
+			f.cancelLinkedCopy()      // the page warns that this also cancels a renewed copy
+			f.affirmBesideConnector() // a file outside the table is affirmed only if it is marked as unlisted
+			f.checkPermanentFile()    // verdicts and receipts tell a permanent file from an unknown expiry date
 		})
 	}
 }
@@ -641,6 +643,8 @@ func (f *folderTest) checkPermanentFile() {
 	}
 }
 
+// first.pdf and second.pdf are revisions of one permit. Revoking it by the digests from the exported
+// ledger must update both in the open list, and leave the other permit valid.
 func TestFolderFollowsChangeByDigest(t *testing.T) {
 	f := newFolderTest(t, "en")
 	f.page = f.signInAt("http://"+f.localNode.APIAddress(), "li")
@@ -651,14 +655,15 @@ func TestFolderFollowsChangeByDigest(t *testing.T) {
 	confirmChange(f.page)
 	f.page.WaitForText("h1", "3 of 3 files affirmed")
 
-	f.pasteOnHomeScreen(f.exportLedger()["second.pdf"][1])
+	const digestsColumn, statusColumn = 1, 3
+	f.pasteOnHomeScreen(f.exportLedger()["second.pdf"][digestsColumn])
 	f.page.Press("Revoke, cancel")
 	f.confirmWithoutPromise()
 	f.page.Press("Back to the list")
 
 	ledger := f.exportLedger()
 	for name, want := range map[string]string{"first.pdf": "Revoked", "second.pdf": "Revoked", "other.pdf": "Valid"} {
-		if got := ledger[name][3]; got != want {
+		if got := ledger[name][statusColumn]; got != want {
 			t.Errorf("the ledger's status of %s = %q, want %q", name, got, want)
 		}
 	}

@@ -83,13 +83,13 @@ func TestIssue(t *testing.T) {
 	o.li = o.openSignedIn(o.localNode, o.liToken)
 
 	code, _ := o.police.Issue()
-	o.suspendDespiteFailures(code)
-	o.revokeWithApproval(code)
-	o.correctRevocation(code)
-	o.showCommandsToKeyHolder(code)
-	o.uploadInvalidRows()
-	o.resumeInterruptedUpload()
-	o.suspendDuringOutages(code)
+	o.suspendDespiteFailures(code)  // recorded once, despite an ended session and a lost response
+	o.revokeWithApproval(code)      // nothing is recorded until the second officer approves
+	o.correctRevocation(code)       // the licence is valid again in the other province
+	o.showCommandsToKeyHolder(code) // an authority that signs for itself is shown commands to run
+	o.uploadInvalidRows()           // the page reports the faulty rows of a CSV file
+	o.resumeInterruptedUpload()     // a colleague finishes it, and no batch is recorded twice
+	o.suspendDuringOutages(code)    // the page shows how many provinces have the change so far
 }
 
 func (o *issueOffice) openSignedIn(n *nodetest.Node, token string) *browsertest.Page {

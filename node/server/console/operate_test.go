@@ -46,6 +46,9 @@ func refreshUntilShown(p *browsertest.Page, state, text string) {
 	p.AssertNoProblems(state)
 }
 
+// On the operator's page of three nodes, a backup link works once. With one node down, removing a healthy
+// one is refused, and removing the stopped one requires accepting the loss of its records. The page then
+// reports the loss of the leader, and of its own node.
 func TestOperateCluster(t *testing.T) {
 	p, nodes := openOperatorPage(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 3})
 	stopNode := func(i int) {
@@ -114,6 +117,8 @@ func TestOperateCluster(t *testing.T) {
 	refreshUntilShown(p, "operate-unreachable", "无法获取节点状态")
 }
 
+// The test edits the node's responses in the browser to simulate each state of the cluster and of another
+// province. The operator's page must show the given text for each, and markup as plain text.
 func TestOperateStates(t *testing.T) {
 	p, _ := openOperatorPage(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1},
 		nodetest.ClusterPlan{
@@ -186,6 +191,8 @@ func TestOperateStates(t *testing.T) {
 	p.WaitForText("h1", "fresh")
 }
 
+// The operator's page shows no checks, then one real check, then the total of 30 simulated days. Its CSV
+// export has a row for each day.
 func TestOperateChecks(t *testing.T) {
 	p, _ := openOperatorPage(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
 	refreshUntilShown(p, "operate-first-hour", "尚无核验")

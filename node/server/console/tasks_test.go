@@ -54,6 +54,9 @@ func publishAuthorities(t *testing.T, f *nodetest.Federation, count int) {
 	trusttest.Must(0, f.Publish(t.Context(), province.DraftList()))
 }
 
+// The province has one authority, bureau-0. Its seal certificate expires in 40 days, its CRL is not
+// checked, and one of its licences was refused for an unlisted type. The operator's page must show all
+// three, and the officer's page the authority's tasks. Without the route for tasks, the state is unknown.
 func TestOperateTasks(t *testing.T) {
 	p, f := openTasks(t)
 	n := f.Nodes()[0]
@@ -96,6 +99,8 @@ func TestOperateTasks(t *testing.T) {
 	officer.AssertNoProblems("home-tasks")
 }
 
+// A refresh of the operator's page may grow by at most half when the province grows from 100 authorities
+// to authorityCount. Every tenth has a certificate that expires soon.
 func TestOperateTransfer(t *testing.T) {
 	p, f := openTasks(t)
 	measureRefresh := func(count int) (size int) {

@@ -128,6 +128,7 @@ func startNodeWithFiles(t testing.TB) *nodeWithFiles {
 
 const pageDrawn = `document.querySelector(".viewer img")?.naturalWidth`
 
+// On the check page, F2 opens a viewer with the content of the credential that was just verified.
 func TestViewer(t *testing.T) {
 	g := startNodeWithFiles(t)
 	openCheckPage := func(t *testing.T) *browsertest.Page {
@@ -136,10 +137,18 @@ func TestViewer(t *testing.T) {
 		return p
 	}
 
-	t.Run("pages", func(t *testing.T) { g.testPages(t, openCheckPage(t)) })
-	t.Run("pdf", func(t *testing.T) { g.testPDF(t, openCheckPage(t)) })
-	t.Run("tags", func(t *testing.T) { g.testTags(t, openCheckPage(t)) })
-	t.Run("judged again", func(t *testing.T) { g.testJudgedAgain(t, openCheckPage(t)) })
+	t.Run("an OFD file shows its fields and pages unless it was altered", func(t *testing.T) {
+		g.testPages(t, openCheckPage(t))
+	})
+	t.Run("only the signed revision of a PDF is shown or saved", func(t *testing.T) {
+		g.testPDF(t, openCheckPage(t))
+	})
+	t.Run("tagged fields stay hidden until the viewer opens", func(t *testing.T) {
+		g.testTags(t, openCheckPage(t))
+	})
+	t.Run("opening the viewer reveals a revocation since the verdict", func(t *testing.T) {
+		g.testJudgedAgain(t, openCheckPage(t))
+	})
 }
 
 // testPages discloses two pages.

@@ -53,6 +53,9 @@ func (n *countingNode) statistics() api.CheckStatistics {
 	return summarizeChecks([]dailyCounts{n.history.Counts()}, n.now)
 }
 
+// Checks are counted by Beijing day, province and first reason, across a restart. A referral to another
+// province is not counted, and an unverified province is not named. The clock starts at 23:59 on
+// 2030-03-31.
 func TestChecksPerDay(t *testing.T) {
 	revokedReason := verdict.CredentialRevoked.Reason()
 	revoked := &verdict.Verdict{

@@ -51,7 +51,8 @@ func TestRecoveryUsesEveryCopy(t *testing.T) {
 			useOneFixedSeed(t)
 			rapid.Check(t, func(r *rapid.T) {
 				w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
-				if failure := w.runInFederation(t, func() { w.loseRevocation(history) }); failure != nil {
+				failure := w.runInFederation(t, func() { w.assertRevocationSurvives(history) })
+				if failure != nil {
 					t.Error(failure)
 				}
 			})
@@ -59,7 +60,7 @@ func TestRecoveryUsesEveryCopy(t *testing.T) {
 	}
 }
 
-func (w *world) loseRevocation(history func(w *world, p *province, revoke func())) {
+func (w *world) assertRevocationSurvives(history func(w *world, p *province, revoke func())) {
 	p := w.mirrors[0].home
 	l := w.newLicence(p.anchors[0], now(), asCode)
 	l.sign()

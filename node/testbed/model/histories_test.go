@@ -58,19 +58,21 @@ func TestModel(t *testing.T) {
 		runHistory(t, counts, seed, *length)
 	}
 
+	// A run that is long enough must also have reached every important case and endpoint.
+	isFullRun := *totalSteps >= 2000 && *only+*without == ""
 	for name, answers := range requiredCases {
 		for _, a := range answers {
-			if *totalSteps >= 2000 && *only+*without == "" && counts.counts[[3]string{"cases", name, a.String()}] == 0 {
+			if isFullRun && counts.counts[[3]string{"cases", name, a.String()}] == 0 {
 				t.Errorf("no endpoint has said %s in the case %q", a, name)
 			}
 		}
 	}
 
-	if *totalSteps >= 2000 && *only+*without == "" && counts.counts[refusedRevocations] == 0 {
+	if isFullRun && counts.counts[refusedRevocations] == 0 {
 		t.Error("no removed token was tried")
 	}
 
-	if *totalSteps >= 2000 && *only+*without == "" && counts.counts[crashesWithLoss] == 0 {
+	if isFullRun && counts.counts[crashesWithLoss] == 0 {
 		t.Error("no crash has lost a write")
 	}
 
@@ -97,7 +99,9 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// TestCrashesAndEmptyMirrors runs operations that the short run of TestModel may not reach.
+// A licence is revoked. Then all nodes of its province crash, a mirror crashes, and another mirror is
+// wiped. All answers must agree with the model, and the empty mirror must refuse queries. The short run of
+// TestModel may not reach these operations.
 func TestCrashesAndEmptyMirrors(t *testing.T) {
 	useOneFixedSeed(t)
 	rapid.Check(t, func(r *rapid.T) {
@@ -126,7 +130,8 @@ func TestCrashesAndEmptyMirrors(t *testing.T) {
 	})
 }
 
-// TestRemovedTokenStaysRemoved restores a backup that still has the token, and restarts the nodes.
+// A token is replaced, and a backup that still has it is restored. The nodes must refuse a revocation with
+// the old token after the restore and after a restart. To heal is to start and reconnect all nodes.
 func TestRemovedTokenStaysRemoved(t *testing.T) {
 	useOneFixedSeed(t)
 	rapid.Check(t, func(r *rapid.T) {
@@ -160,84 +165,126 @@ func TestRemovedTokenStaysRemoved(t *testing.T) {
 	})
 }
 
-// TestRestoreUndoesNoDecision runs a history that chance rarely brings about: the backup has an
-// open proposal and an open objection, and the decisions on both are lost.
+// A backup has a proposed revocation and an open objection. An officer rejects the first and closes the
+// second, and then the backup is restored. The licence must not be shown as disputed again until an
+// officer resumes the objection, and all answers must agree with the model. To heal is to start and
+// reconnect all nodes.
 func TestRestoreUndoesNoDecision(t *testing.T) {
 	useOneFixedSeed(t)
 	rapid.Check(t, func(r *rapid.T) {
 		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
-		if failure := w.runInFederation(t, w.loseDecisions); failure != nil {
+		failure := w.runInFederation(t, func() {
+			p := w.provinces[0]
+			l := w.newLicence(p.anchors[0], now(), asOFD)
+			l.sign()
+			must(p.store.Add(l.forms[len(l.forms)-1].data))
+			postAsOfficer := func(route string, body, out any) {
+				q := request{route: route, token: l.authority().secondToken, body: body}
+				if r := w.write(p.nodes[0], q, out); !r.ok() {
+					w.failf("%s: %s %s", route, r, r.problem.Detail)
+				}
+			}
+
+			var objection struct{ ID string }
+			const disputed, undisputed = true, false
+			advanceObjection := func(state api.ObjectionState, wantDisputed bool) {
+				decision := api.Decision{State: state, Note: "测试"}
+				postAsOfficer("POST /v1/objections/"+objection.ID+"/steps", decision, nil)
+				w.waitForDisputeFlag(l, wantDisputed)
+			}
+
+			heal := func() {
+				w.isHealed = false
+				w.heal()
+			}
+
+			d := &draft{by: l.authority(), licence: l, name: l.requestName(preferIdentifier)}
+			d.fact = model.Fact{
+				Kind:        model.Event,
+				Province:    p.name(),
+				Subject:     l.truth.Licence,
+				Status:      "revoked",
+				EffectiveAt: int64(now()),
+			}
+			proposed := w.propose(p.nodes[0], d, w.truth.StateFact(d.fact))
+			postAsOfficer("POST /v1/objections", object{
+				"identifier": l.identifier,
+				"item":       "certificateHolderName",
+				"ground":     "测试",
+			}, &objection)
+			advanceObjection(api.ObjectionAccepted, disputed)
+			p.backups = nil
+			heal() // makes a backup
+
+			postAsOfficer("POST /v1/status-proposals/"+proposed.id+"/reject", nil, nil)
+			advanceObjection(api.ObjectionUpheld, undisputed)
+			spent := w.spendPasses(p) // a single-use code and link
+			w.loseCluster(p)
+			p.loss.passes = append(p.loss.passes, spent...)
+			w.restoreFrom(p, p.backups[0])
+			heal()
+			w.waitForDisputeFlag(l, undisputed)
+			advanceObjection(api.ObjectionChecking, disputed)
+			w.spendPasses(p)
+
+			w.stop(p.nodes...)
+			heal()
+			if p.loss != nil {
+				w.failf("the report cannot be acknowledged")
+			}
+
+			w.waitForModelAnswers(l)
+		})
+		if failure != nil {
 			t.Error(failure)
 		}
 	})
 }
 
-func (w *world) loseDecisions() {
-	p := w.provinces[0]
-	l := w.newLicence(p.anchors[0], now(), asOFD)
-	l.sign()
-	must(p.store.Add(l.forms[len(l.forms)-1].data))
-	officer := func(route string, body, out any) {
-		if r := w.write(p.nodes[0], request{route: route, token: l.authority().secondToken, body: body}, out); !r.ok() {
-			w.failf("%s: %s %s", route, r, r.problem.Detail)
-		}
-	}
-
-	var objection struct{ ID string }
-	step := func(state api.ObjectionState, disputed bool) {
-		officer("POST /v1/objections/"+objection.ID+"/steps", api.Decision{State: state, Note: "测试"}, nil)
-		w.waitForDisputeFlag(l, disputed)
-	}
-
-	heal := func() {
-		w.isHealed = false
-		w.heal()
-	}
-
-	d := &draft{by: l.authority(), licence: l, name: l.requestName(preferIdentifier)}
-	d.fact = model.Fact{
-		Kind:        model.Event,
-		Province:    p.name(),
-		Subject:     l.truth.Licence,
-		Status:      "revoked",
-		EffectiveAt: int64(now()),
-	}
-	proposed := w.propose(p.nodes[0], d, w.truth.StateFact(d.fact))
-	officer("POST /v1/objections", object{
-		"identifier": l.identifier,
-		"item":       "certificateHolderName",
-		"ground":     "测试",
-	}, &objection)
-	step(api.ObjectionAccepted, true)
-	p.backups = nil
-	heal() // makes a backup
-
-	officer("POST /v1/status-proposals/"+proposed.id+"/reject", nil, nil)
-	step(api.ObjectionUpheld, false)
-	spent := w.spendPasses(p)
-	w.loseCluster(p)
-	p.loss.passes = append(p.loss.passes, spent...)
-	w.restoreFrom(p, p.backups[0])
-	heal()
-	w.waitForDisputeFlag(l, false)
-	step(api.ObjectionChecking, true)
-	w.spendPasses(p)
-
-	w.stop(p.nodes...)
-	heal()
-	if p.loss != nil {
-		w.failf("the report cannot be acknowledged")
-	}
-
-	w.waitForModelAnswers(l)
-}
-
-// TestVoidRevocationIsADoubt gives compareDoubts a doubt, which few random histories have.
+// Two licences are revoked, and a new trust list ends the status key between the two, which makes the
+// second revocation void. No endpoint may call that licence valid, and a feed must list it as in doubt.
+// Few random histories reach this case.
 func TestVoidRevocationIsADoubt(t *testing.T) {
 	useOneFixedSeed(t)
 	rapid.Check(t, func(r *rapid.T) {
 		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
-		failure := w.runInFederation(t, w.voidRevocation)
+		failure := w.runInFederation(t, func() {
+			p := w.provinces[0]
+			a := p.authorities[1]
+			under := filter(p.anchors, func(other *anchor) bool { return other.authority == a })[0]
+
+			var l *licence
+			for range 2 {
+				l = w.newLicence(under, now(), asOFD)
+				l.sign()
+				must(p.store.Add(l.forms[len(l.forms)-1].data))
+
+				d := &draft{by: a, licence: l, name: l.requestName(preferIdentifier)}
+				d.fact = model.Fact{
+					Kind:        model.Event,
+					Province:    p.name(),
+					Subject:     l.truth.Licence,
+					Status:      "revoked",
+					EffectiveAt: int64(now()),
+				}
+				w.submit(d)
+			}
+
+			w.isHealed = false
+			next := w.nextPosition(p)
+
+			void := l.events[0]
+			keys := slices.Clone(entryIn(&p.list().List, a.ID).StatusKeys)
+			keys[0].Until = &void.position.Position
+			a.StatusKey = trusttest.NewKey()
+			w.publishList(p, func(l *list.List) {
+				entryIn(l, a.ID).StatusKeys = append(keys, list.StatusKey{Key: a.StatusKey.Public(), From: next})
+			})
+
+			w.isHealed = false
+			w.heal()
+			w.askAndCheck(l, endpoints) // to the model the revocation is still in the log, so none may say valid
+		})
 
 		compared := w.outcomes.counts[[3]string{"cases", "a feed with doubts", model.Unknown.String()}]
 		if failure != nil {
@@ -248,43 +295,4 @@ func TestVoidRevocationIsADoubt(t *testing.T) {
 			t.Errorf("no feed with doubts was compared:%s", w.outcomes)
 		}
 	})
-}
-
-// voidRevocation revokes two licences, and closes the span of the status key between the two.
-func (w *world) voidRevocation() {
-	p := w.provinces[0]
-	a := p.authorities[1]
-	under := filter(p.anchors, func(other *anchor) bool { return other.authority == a })[0]
-
-	var l *licence
-	for range 2 {
-		l = w.newLicence(under, now(), asOFD)
-		l.sign()
-		must(p.store.Add(l.forms[len(l.forms)-1].data))
-
-		d := &draft{by: a, licence: l, name: l.requestName(preferIdentifier)}
-		d.fact = model.Fact{
-			Kind:        model.Event,
-			Province:    p.name(),
-			Subject:     l.truth.Licence,
-			Status:      "revoked",
-			EffectiveAt: int64(now()),
-		}
-		w.submit(d)
-	}
-
-	w.isHealed = false
-	next := w.nextPosition(p)
-
-	void := l.events[0]
-	keys := slices.Clone(entryIn(&p.list().List, a.ID).StatusKeys)
-	keys[0].Until = &void.position.Position
-	a.StatusKey = trusttest.NewKey()
-	w.publishList(p, func(l *list.List) {
-		entryIn(l, a.ID).StatusKeys = append(keys, list.StatusKey{Key: a.StatusKey.Public(), From: next})
-	})
-
-	w.isHealed = false
-	w.heal()
-	w.askAndCheck(l, endpoints) // to the model the revocation is still in the log, so none may say valid
 }

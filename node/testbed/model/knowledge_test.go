@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// The examples of docs/spec.md.
+// fold picks the event that decides a licence's status; want is its index. The examples are from
+// docs/spec.md.
 func TestFold(t *testing.T) {
 	event := func(status string, since int64) *Fact { return &Fact{Status: status, EffectiveAt: since} }
 	wrong := event("revoked", 5)
@@ -28,7 +29,9 @@ func TestFold(t *testing.T) {
 	}
 }
 
-// After a revocation, the model must reject exactly the answers that a node can no longer give.
+// After a revocation, the model must reject exactly the answers that a node can no longer give. Each case
+// changes what the model knows, and returns a node and its answer for the model to check. A heal (Agree)
+// means that the named provinces have exchanged all their data.
 func TestWhatANodeMustKnow(t *testing.T) {
 	const (
 		home         = "310000"
@@ -44,7 +47,8 @@ func TestWhatANodeMustKnow(t *testing.T) {
 	}
 	loseRevocation := func(s scene) { // and heal without the foreign node
 		s.Truncate(s.revocation)
-		s.Settle(s.revocation, false, now)
+		const isInLog = false
+		s.Settle(s.revocation, isInLog, now)
 		s.Agree([]string{home}, now)
 	}
 
@@ -132,6 +136,7 @@ func TestEndpointsOfOneNodeAgree(t *testing.T) {
 
 // The model applies events across the versions and the linked files of a licence.
 func TestNames(t *testing.T) {
+	const now = 10
 	old := Credential{Licence: "version 1"}
 	file := Credential{Licence: "file", ShownLicence: "version 1"}
 	event := func(about, status string) *Fact { return &Fact{Subject: about, Status: status} }
@@ -166,14 +171,17 @@ func TestNames(t *testing.T) {
 		{"a renewal", old, []*Fact{newExpiry(1, 5), newExpiry(6, 20)}, Valid},
 		{"a renewal that is older than the end", old, []*Fact{newExpiry(2, 5), newExpiry(1, 20)}, Invalid},
 	} {
-		if got := judge(row.c, ScopeStatus, row.facts, 10); got != row.want {
+		if got := judge(row.c, ScopeStatus, row.facts, now); got != row.want {
 			t.Errorf("%s: judge = %s, want %s", row.name, got, row.want)
 		}
 	}
 }
 
-// Rule V13 applies to the CA of an unlisted issuer as it does to the CA of a listed issuer.
+// The root's CRL names the CA of an issuer whose certificate is in no trust list. As for a listed issuer
+// (rule V13), a stolen or suspended CA makes the credential invalid, and a revocation without a reason
+// does not. An unenrolled issuer is also invalid if the trust list is declared complete.
 func TestOutsiderUnderRevokedCA(t *testing.T) {
+	const now = 10
 	noReason := &Fact{Kind: RootCRL, Status: "revoked", EffectiveAt: 1, NoReason: true}
 	stolen := &Fact{Kind: RootCRL, Status: "revoked", EffectiveAt: 1}
 	onHold := &Fact{Kind: RootCRL, Status: "suspended", EffectiveAt: 1}
@@ -195,14 +203,17 @@ func TestOutsiderUnderRevokedCA(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			c := Credential{Licence: "licence", Outsider: row.outsider, IssuedAt: 5}
-			if got := judge(c, ScopeSealed, row.facts, 10); got != row.want {
+			if got := judge(c, ScopeSealed, row.facts, now); got != row.want {
 				t.Errorf("judge = %s, want %s", got, row.want)
 			}
 		})
 	}
 }
 
+// A file's first revision has expired. Its second is indeterminate until it is affirmed itself. If
+// authorities share the certificate, the model also allows invalid.
 func TestLaterRevisionOfExpiredFile(t *testing.T) {
+	const now = 10
 	granted := &Fact{Kind: Standing, Status: "granted"}
 	expired := &Fact{Kind: Affirmation, Subject: "first", Status: "valid", Expires: 5}
 	renewed := &Fact{Kind: Affirmation, Subject: "second", Status: "valid"}
@@ -219,7 +230,7 @@ func TestLaterRevisionOfExpiredFile(t *testing.T) {
 		{"shared key, renewed", true, []*Fact{granted, expired, renewed}, Valid},
 	} {
 		c := Credential{Licence: "second", EarlierRevision: "first", IsFile: true, SharesCertificate: row.isShared}
-		if got := judge(c, ScopeSealed, row.facts, 10); got != row.want {
+		if got := judge(c, ScopeSealed, row.facts, now); got != row.want {
 			t.Errorf("%s: judge = %s, want %s", row.name, got, row.want)
 		}
 	}

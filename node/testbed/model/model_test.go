@@ -148,10 +148,12 @@ func newMemoryDir(t *testing.T) string {
 	return dir
 }
 
-// TestShortHistory is a sample of TestModel, with a seed that its default run does not reach.
+// A simulated federation runs a short random history, in which every answer must agree with the model.
+// This is a sample of TestModel, with a seed that its default run does not reach.
 func TestShortHistory(t *testing.T) {
 	useOneFixedSeed(t)
-	runHistory(t, new(outcomes), 1000, 30)
+	const seed, steps = 1000, 30
+	runHistory(t, new(outcomes), seed, steps)
 }
 
 // runHistory runs one random history of the given number of steps.

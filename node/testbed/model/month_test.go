@@ -48,7 +48,9 @@ type monthLicence struct {
 }
 
 // TestMonth checks that an ordinary month has no outage, no wrongly valid licence and no approval. It
-// includes a mass revocation on a Friday evening, a week's holiday, and a move to another machine.
+// includes a mass revocation on a Friday evening, a week's holiday, and a move to another machine. A
+// connector follows a PostgreSQL table in simulated time. Only those two changes may need a person's
+// confirmation.
 func TestMonth(t *testing.T) {
 	db := servers.StartForTest(t, servers.StartPostgreSQL)
 	for name, allowance := range map[string]int{"defaults": 0, "second officer": 10 * *monthScale} {

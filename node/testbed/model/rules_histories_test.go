@@ -204,6 +204,8 @@ var shrunkHistories = map[string]string{
 		wait 30h`,
 }
 
+// This replays the minimal histories of table edits and officers' actions with which TestRules once found
+// bugs. After each step, the real verdicts must agree with the model.
 func TestShrunkHistories(t *testing.T) {
 	for name, text := range shrunkHistories {
 		t.Run(name, func(t *testing.T) {

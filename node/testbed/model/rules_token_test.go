@@ -277,7 +277,9 @@ func (s *simulation) borrowToken(words []string) {
 	}
 }
 
-// Each history ends with two officers revoking a document, and with attacks by the connector's token.
+// A PDF is affirmed. In the step "borrow-token DOCUMENT", two officers revoke the document, and an
+// attacker sends events with the connector's token. The step fails if anything revoked becomes valid.
+// Before the attack, "voided" makes the revocation void and "new-key" rotates the subject key.
 func TestBorrowedTokenRevivesNothing(t *testing.T) {
 	const (
 		affirm = "row licence-pdf valid,"
@@ -338,6 +340,9 @@ func TestRevocationReachesFileDespitePlantedEvent(t *testing.T) {
 	}
 }
 
+// The table has a valid licence with a PDF. After a key rotation, the connector's token revokes it under
+// the new subject key. A correction by two officers, which names only the identifier, makes it valid
+// again.
 func TestOfficersCorrectRevocationUnderAnySubjectKey(t *testing.T) {
 	const steps = "row licence-pdf valid, rotate-subject-key, require-second-officer"
 	runAfterSteps(t, steps, func(t *testing.T, s *simulation) {
@@ -350,6 +355,8 @@ func TestOfficersCorrectRevocationUnderAnySubjectKey(t *testing.T) {
 	})
 }
 
+// A licence is indeterminate because the trust list no longer accepts the batch that revoked it. The
+// connector's token cannot make it valid under a new subject key, but two officers can.
 func TestOfficersSettleVoidRevocationAfterKeyRotation(t *testing.T) {
 	runAfterSteps(t, "row licence-pdf valid, require-second-officer", func(t *testing.T, s *simulation) {
 		id := s.versionIdentifier(1)
@@ -381,7 +388,8 @@ func TestTokenDeclaresHigherVersionValidWithoutRevivingRevokedOne(t *testing.T) 
 	})
 }
 
-// The first version is superseded, and then a different row names its PDF. No pass needs an approval.
+// The first version is superseded, and then a different row names its PDF. No pass needs an approval. The
+// PDF becomes valid again only if that row is a valid higher version of the same licence.
 func TestTableMovesFileOnlyToHigherVersion(t *testing.T) {
 	const steps = "require-second-officer, row licence-pdf valid, row licence-v2 valid"
 	for name, test := range map[string]struct{ moreSteps, newRow, want string }{
@@ -408,6 +416,9 @@ func TestTableMovesFileOnlyToHigherVersion(t *testing.T) {
 	}
 }
 
+// The table has an unsent revocation, which a leader of release 1.0 refuses without a second officer. The
+// connector keeps running but sends no heartbeat, so an unrelated licence (bystander) is indeterminate.
+// After the upgrade, it sends both.
 func TestConnectorWaitsForUpgradeOfLeader(t *testing.T) {
 	const steps = "row licence valid, require-second-officer, require-heartbeats, row licence revoked unsynced"
 	runAfterSteps(t, steps, func(t *testing.T, s *simulation) {
@@ -430,6 +441,8 @@ func TestConnectorWaitsForUpgradeOfLeader(t *testing.T) {
 	})
 }
 
+// A mass revocation in the table has awaited confirmation for two hours. Its documents are indeterminate,
+// while an unrelated licence (bystander) stays valid. Repairing the rows makes them valid again.
 func TestRepairEndsHoldWithoutConfirmation(t *testing.T) {
 	const steps = "require-heartbeats, row licence-pdf valid, row permit valid, mass-change revoked, wait 2h"
 	runAfterSteps(t, steps, func(t *testing.T, s *simulation) {

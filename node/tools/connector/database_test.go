@@ -22,7 +22,9 @@ import (
 // exampleRate is that of configs/node.yaml.
 var exampleRate = config.Rate{PerSecond: 200, Burst: 400}
 
-// TestDatabases runs each scenario against a real node and a real database with 100 valid licences.
+// TestDatabases runs each scenario against a real node and a real database with 100 valid licences. An
+// office is an authority with its own table and connector. A held change waits for a person's
+// confirmation.
 func TestDatabases(t *testing.T) {
 	program := tier.HutongBinary(t)
 	for name, start := range map[string]func(context.Context) (*servers.Database, error){
@@ -32,46 +34,48 @@ func TestDatabases(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			db := servers.StartForTest(t, start)
-			w := startWorld(t, exampleRate, 0)
+			w := startWorld(t, exampleRate, noSecondOfficer)
 			for name, test := range map[string]func(*office){
-				"following":              testIncrementalReads,
-				"bad rows":               testBadRows,
-				"first load":             testWrongFirstLoads,
-				"mass changes":           testMassChanges,
-				"restored":               testRestoredTable,
-				"restored without times": testRestoreWithoutTimes,
-				"zones":                  testTimeZones,
-				"bad queries":            testBadQueries,
-				"two at once":            testConcurrentConnectors,
-				"spellings":              testDifferentSpellings,
-				"unnamed":                testUnnamedRows,
-				"time of a heartbeat":    testTimeOfHeartbeat,
-				"restored in place":      testRestoreInPlace,
-				"versions":               testVersionsInIncrementalReads,
-				"files by path":          testFilesByPath,
-				"files by digest":        testFilesByDigest,
-				"tagged expiry":          testFilesWithTaggedExpiry,
-				"withheld rows":          testWithheldRows,
-				"reloaded":               testReloadDuringRead,
-				"changing table":         testChangingTable,
-				"server's zone":          testServerTimeZone,
-				"encoding":               testGBKEncoding,
-				"sign-in":                testUnsupportedAuthentication,
-				"rebuilt":                testRestoreWithLostState,
-				"killed":                 func(o *office) { testKilledConnector(o, program) },
+				"changed and deleted rows reach the node":      testIncrementalReads,
+				"bad rows are reported until repaired":         testBadRows,
+				"a wrong first load sends nothing":             testWrongFirstLoads,
+				"mass changes are held until confirmed":        testMassChanges,
+				"a restored table reinstates nothing":          testRestoredTable,
+				"a restore without change times is held":       testRestoreWithoutTimes,
+				"times with and without a zone agree":          testTimeZones,
+				"bad queries fail and hide the password":       testBadQueries,
+				"two connectors send each event once":          testConcurrentConnectors,
+				"a respelled duplicate lifts no suspension":    testDifferentSpellings,
+				"revocations without an identifier are held":   testUnnamedRows,
+				"a heartbeat has the time of the full read":    testTimeOfHeartbeat,
+				"revocations lost in a restore are reported":   testRestoreInPlace,
+				"a superseded version stays superseded":        testVersionsInIncrementalReads,
+				"a revocation reaches replaced files":          testFilesByPath,
+				"files named by digest follow their rows":      testFilesByDigest,
+				"an earlier date inside the file is reported":  testFilesWithTaggedExpiry,
+				"rows that the server hides fail the pass":     testWithheldRows,
+				"a reload during a read changes nothing":       testReloadDuringRead,
+				"inserts during a read do not fail it":         testChangingTable,
+				"a query runs in the time zone of the server":  testServerTimeZone,
+				"GBK text is read once it is converted":        testGBKEncoding,
+				"unsupported authentication is explained":      testUnsupportedAuthentication,
+				"suspensions survive a restore and lost state": testRestoreWithLostState,
+				"a killed connector sends each event once":     func(o *office) { testKilledConnector(o, program) },
 			} {
 				t.Run(name, func(t *testing.T) { test(w.newDatabaseOffice(t, db, 100)) })
 			}
 
-			t.Run("permits", func(t *testing.T) { testPermits(t, db, program) })
+			t.Run("sealed permits follow their rows", func(t *testing.T) { testPermits(t, db, program) })
 			// This test comes last, because it changes the server.
-			t.Run("TLS", func(t *testing.T) { testPrivateCA(w.newDatabaseOffice(t, db, 100)) })
-			t.Run("second officer", func(t *testing.T) {
-				testSecondOfficer(startWorld(t, config.Rate{}, 3).newDatabaseOffice(t, db, 100))
+			t.Run("a private CA enforces TLS", func(t *testing.T) { testPrivateCA(w.newDatabaseOffice(t, db, 100)) })
+			t.Run("only a machine token needs no second officer", func(t *testing.T) {
+				const approvalAbove = 3
+				testSecondOfficer(startWorld(t, config.Rate{}, approvalAbove).newDatabaseOffice(t, db, 100))
 			})
 
-			t.Run("rate limit", func(t *testing.T) {
-				o := startWorld(t, config.Rate{PerSecond: 2, Burst: 2}, 0).newDatabaseOffice(t, db, 100)
+			t.Run("a pass completes despite a rate limit", func(t *testing.T) {
+				rate := config.Rate{PerSecond: 2, Burst: 2}
+				o := startWorld(t, rate, noSecondOfficer).newDatabaseOffice(t, db, 100)
 				o.updateStatus("吊销", "n < 40")
 				o.assertPassSends(40) // a pass has more requests than the burst
 			})

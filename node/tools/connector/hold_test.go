@@ -28,6 +28,8 @@ func newHeldRevocations(t *testing.T) *offlineConnector {
 	return n
 }
 
+// The revocations of licences a, b and c await confirmation. Reading the same table again reports them
+// again, and writes nothing to disk.
 func TestUnchangedTableWritesNothingDuringHold(t *testing.T) {
 	n := newHeldRevocations(t)
 	bytesBefore := n.store.db.Metrics().WAL.BytesIn
@@ -44,6 +46,12 @@ func (n *offlineConnector) isHeldAfterRollback(change ChangeCounts) bool {
 	return !budget.spend(change, n.dailyLimits(n.store.Rows), trust.TimeOf(time.Now().AddDate(0, 1, 0)))
 }
 
+// The revocations of licences a, b and c await confirmation, and the table takes two back. The third is
+// below the daily limit, but the saved state must make release 1.0 withhold it too, until the table takes
+// it back as well.
+//
+// Rows are "licences,status,other columns", with one letter per licence. Each step expects the events sent
+// and the [problems] reported.
 func TestRollbackKeepsHoldBelowDailyLimit(t *testing.T) {
 	n := newHeldRevocations(t)
 	n.assertDatedSync("ab,valid,,2020-01-03 c,revoked defg,valid", "valid valid [dropped] [held] [unconfirmed]")
@@ -65,7 +73,13 @@ func TestRollbackKeepsHoldBelowDailyLimit(t *testing.T) {
 	}
 }
 
-// The revocations of a, b and c are held, and then the table shows the given rows.
+// The revocations of a, b and c, changed on 2020-01-02, await confirmation. Then the table shows the given
+// rows, with the columns expires and changed. A confirmation sends the revocations that remain. A newer
+// valid row drops its revocation and reinstates the licence, but an older one from a backup does not
+// reinstate it.
+//
+// Rows are "licences,status,other columns", with one letter per licence. Each step expects the events sent
+// (other: indeterminate) and the [problems] reported (held: waits for "confirm").
 func TestEndOfHold(t *testing.T) {
 	const keepsState, losesState = false, true
 	for name, test := range map[string]struct {
@@ -96,17 +110,28 @@ func TestEndOfHold(t *testing.T) {
 	}
 }
 
+// Under positive coverage every valid licence gets an event, so rows without an identifier are only
+// reported. If three listed licences lose their identifiers, that is a mass change.
+//
+// Rows are "licences,status,other columns", with one letter per licence and ? for no identifier. Each step
+// expects the events sent and the [problems] reported.
 func TestEmptyIdentifierUnderPositiveCoverage(t *testing.T) {
 	n := newOfflineConnector(t)
-	n.store.positiveSince.Store(1)
+	n.store.positiveSince.Store(1) // positive coverage began long ago
 	n.assertDatedSync("abcd,valid ???,cancelled", "valid valid valid valid [no-licence]")
 	n.assertDatedSync("a,valid ???,valid ???,cancelled", "[held] [missing] [no-licence]")
 }
 
+// Changes that release 1.0 had proposed to a second officer need a confirmation after the upgrade,
+// although they are below the daily limit. The new suspension of d is sent at once.
+//
+// Rows are "licences,status,other columns", with one letter per licence. Each step expects the events sent
+// (+end: with an expiry date; other: indeterminate) and the [problems] reported (held: waits for
+// "confirm").
 func TestUpgradeHoldsProposedRows(t *testing.T) {
 	const proposedRows = "a,revoked b,valid,2998-01-01 c,valid,2996-01-01"
 	n := newOfflineConnector(t)
-	n.store.positiveSince.Store(1)
+	n.store.positiveSince.Store(1) // positive coverage began long ago
 	n.cfg.DailyChangeLimit = 10
 	n.assertDatedSync("abcd,valid,2997-01-01", "valid+end valid+end valid+end valid+end")
 

@@ -66,17 +66,18 @@ func (o *office) lookUpSubject(name string) trust.Subject {
 }
 
 // TestImpliedRows checks the events that a row implies for lower versions, expiry dates and linked files.
+// Each scenario feeds CSV exports to the connector of its own authority, on one real node.
 func TestImpliedRows(t *testing.T) {
-	w := startWorld(t, config.Rate{}, 0)
+	w := startWorld(t, config.Rate{}, noSecondOfficer)
 	for name, test := range map[string]func(*office){
-		"lower versions":   testLowerVersions,
-		"ends":             testExpiryDates,
-		"linked files":     testLinkedFiles,
-		"many ends":        testMassChangeOfExpiry,
-		"a person's end":   testOfficersExpiry,
-		"deleted versions": testDeletedVersions,
-		"replacements":     testReplacementsAfterPenalty,
-		"odd versions":     testIrregularVersions,
+		"a higher version supersedes the lower ones":             testLowerVersions,
+		"near and past expiry dates and their renewals are sent": testExpiryDates,
+		"a file is linked to its licence and revoked with it":    testLinkedFiles,
+		"a mass change of expiry dates awaits confirmation":      testMassChangeOfExpiry,
+		"a date set by an officer stays until the table agrees":  testOfficersExpiry,
+		"versions whose rows are deleted become indeterminate":   testDeletedVersions,
+		"a new version cannot evade a penalty by an officer":     testReplacementsAfterPenalty,
+		"lower versions that cannot be derived are reported":     testIrregularVersions,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.newFileOffice(t)) })
 	}

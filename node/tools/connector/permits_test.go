@@ -58,7 +58,7 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		}
 	}
 
-	run(startWorld(t, config.Rate{}, 0), map[string]func(*permitOffice){
+	run(startWorld(t, config.Rate{}, noSecondOfficer), map[string]func(*permitOffice){
 		"the query has no expiry column":              withoutExpiryColumn,
 		"an empty date affirms nothing":               emptyDateOfNewFile,
 		"an empty date renews nothing":                emptyDateOfExpiredFile,

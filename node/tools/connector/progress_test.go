@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// Of the five licences a to e, two are suspended. Progress is reported as 1 of 2 and 2 of 2.
 func TestProgressCountsChangedRows(t *testing.T) {
 	var got [][2]uint64
 	n := newOfflineConnector(t)

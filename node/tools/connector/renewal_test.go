@@ -16,6 +16,8 @@ import (
 
 // Which rows renew a licence or a file, and which only look as if they did.
 
+// After a licence has expired, an absent or null date is only reported as [bad-time]. It takes 长期
+// (permanent) to send another valid event with an expiry ("valid+end").
 func TestJSONWithoutTheMemberRenewsNothing(t *testing.T) {
 	n := newOfflineConnector(t)
 	for _, step := range []struct{ member, want string }{
@@ -32,34 +34,44 @@ func TestJSONWithoutTheMemberRenewsNothing(t *testing.T) {
 	}
 }
 
+// The table can extend an expiry date that an officer has set only after it has agreed with that date.
+//
+// Rows are "licences,status,other columns", with one letter per licence. "officer" rows are entered by
+// hand. Each step expects the events sent (+end: with an expiry date) and the [problems] reported
+// (by-person: an officer's decision prevails).
 func TestATableExtendsAPersonsExpiryAfterShowingIt(t *testing.T) {
 	syncScenarios{
-		"its own end is edited": {
-			{"officer a,valid,2020-01-01", "valid+end"},
-			{"a,valid,2998-01-01", "[by-person]"},
-			{"a,valid,2997-01-01", "[by-person]"},
-			{"a,valid,2997-01-02", "[by-person]"},
+		"its own expiry date is edited": {
+			{rows: "officer a,valid,2020-01-01", want: "valid+end"},
+			{rows: "a,valid,2998-01-01", want: "[by-person]"},
+			{rows: "a,valid,2997-01-01", want: "[by-person]"},
+			{rows: "a,valid,2997-01-02", want: "[by-person]"},
 		},
-		"it has shown the same end": {
-			{"officer a,valid,2998-01-01", "valid+end"},
-			{"a,valid,2998-01-01", ""},
-			{"a,valid,2999-01-01", "valid+end"},
+		"it has shown the same expiry date": {
+			{rows: "officer a,valid,2998-01-01", want: "valid+end"},
+			{rows: "a,valid,2998-01-01", want: ""},
+			{rows: "a,valid,2999-01-01", want: "valid+end"},
 		},
-		"it has shown a later end that has passed too": {
-			{"officer a,valid,2020-01-01", "valid+end"},
-			{"a,valid,2020-01-02", ""},
-			{"a,valid,2999-01-01", "valid+end"},
+		"it has shown a later expiry date that has passed too": {
+			{rows: "officer a,valid,2020-01-01", want: "valid+end"},
+			{rows: "a,valid,2020-01-02", want: ""},
+			{rows: "a,valid,2999-01-01", want: "valid+end"},
 		},
 		"a person agrees with the table": {
-			{"officer a,valid,2020-01-01", "valid+end"},
-			{"a,valid,2998-01-01", "[by-person]"},
-			{"officer a,valid,2998-01-01", "valid+end"},
-			{"a,valid,2998-01-01", ""},
-			{"a,valid,2999-01-01", "valid+end"},
+			{rows: "officer a,valid,2020-01-01", want: "valid+end"},
+			{rows: "a,valid,2998-01-01", want: "[by-person]"},
+			{rows: "officer a,valid,2998-01-01", want: "valid+end"},
+			{rows: "a,valid,2998-01-01", want: ""},
+			{rows: "a,valid,2999-01-01", want: "valid+end"},
 		},
 	}.runWithColumns(t, "expires")
 }
 
+// A file is sealed again, which adds a second digest to its row. The new revision is affirmed once. It
+// inherits the link to the licence, and an officer's expiry date unless the table has shown that date.
+//
+// Each step is the table's only row, for licence a or without an identifier (?). After "officer", an
+// officer states it instead. 长期 means permanent.
 func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 	first := ",valid," + rangeText(1)
 	second := first + "+" + rangeText(2)
@@ -114,64 +126,75 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 	}
 }
 
+// A file is sealed again, which adds a second digest to its row. Shortening the row's expiry date
+// reaffirms both revisions with that date. A renewal or a first affirmation covers only the later one.
+//
+// Rows are "licences,status,other columns", with one letter per licence and ? for no identifier. Each step
+// expects the events sent (+end: with an expiry date) and the [problems] reported.
 func TestAnEarlierRevisionEndsWithItsFile(t *testing.T) {
 	first := ",valid," + rangeText(1)
 	second := first + "+" + rangeText(2)
 	const one = "affirmation-valid+end"
 	const both = one + " " + one
 	syncScenarios{
-		"a table shortens the end": {
-			{"?" + first + ",2999-01-01", one},
-			{"?" + second + ",2999-01-01", one},
-			{"?" + second + ",2998-01-01", both},
-			{"?" + second + ",2020-01-01", both},
-			{"?" + second + ",2020-01-01", ""},
+		"a table shortens the expiry date": {
+			{rows: "?" + first + ",2999-01-01", want: one},
+			{rows: "?" + second + ",2999-01-01", want: one},
+			{rows: "?" + second + ",2998-01-01", want: both},
+			{rows: "?" + second + ",2020-01-01", want: both},
+			{rows: "?" + second + ",2020-01-01", want: ""},
 		},
 		"it was permanent": {
-			{"?" + first + ",长期", "affirmation-valid"},
-			{"?" + second + ",2020-01-01", both},
-			{"?" + second + ",2020-01-01", ""},
+			{rows: "?" + first + ",长期", want: "affirmation-valid"},
+			{rows: "?" + second + ",2020-01-01", want: both},
+			{rows: "?" + second + ",2020-01-01", want: ""},
 		},
 		"it is not renewed": {
-			{"?" + first + ",2020-01-01", one},
-			{"?" + second + ",2999-01-01", one},
-			{"?" + second + ",长期", "affirmation-valid"},
+			{rows: "?" + first + ",2020-01-01", want: one},
+			{rows: "?" + second + ",2999-01-01", want: one},
+			{rows: "?" + second + ",长期", want: "affirmation-valid"},
 		},
 		"it gets no first affirmation": {
-			{"?" + second + ",2999-01-01", one},
-			{"?" + second + ",2020-01-01", one},
+			{rows: "?" + second + ",2999-01-01", want: one},
+			{rows: "?" + second + ",2020-01-01", want: one},
 		},
 		"its own row has no date, and the later one is permanent": {
-			{"?" + first + ", ?" + second + ",长期", "affirmation-valid [bad-time]"},
+			{rows: "?" + first + ", ?" + second + ",长期", want: "affirmation-valid [bad-time]"},
 		},
-		"its own row in a table keeps its end": {
-			{"?" + first + ",2020-01-01", one},
-			{"?" + first + ",2020-01-01 ?" + second + ",2999-01-01", one},
+		"its own row in a table keeps its expiry date": {
+			{rows: "?" + first + ",2020-01-01", want: one},
+			{rows: "?" + first + ",2020-01-01 ?" + second + ",2999-01-01", want: one},
 		},
 		"its own row in a table is restricted": {
-			{"?" + first + ",2999-01-01 ?" + second + ",2999-01-01", both},
-			{"?" + first + ",2999-01-01 ?" + second + ",2020-01-01", both},
-			{"?" + second + ",2020-01-01 ?" + first + ",2999-01-01", ""},
+			{rows: "?" + first + ",2999-01-01 ?" + second + ",2999-01-01", want: both},
+			{rows: "?" + first + ",2999-01-01 ?" + second + ",2020-01-01", want: both},
+			{rows: "?" + second + ",2020-01-01 ?" + first + ",2999-01-01", want: ""},
 		},
 		"its own row has no date": {
-			{"?" + first + ",2997-01-01", one},
-			{"?" + second + ",2999-01-01 ?" + first + ",", one + " [bad-time]"},
-			{"?" + second + ",2020-01-01 ?" + first + ",", both + " [bad-time]"},
+			{rows: "?" + first + ",2997-01-01", want: one},
+			{rows: "?" + second + ",2999-01-01 ?" + first + ",", want: one + " [bad-time]"},
+			{rows: "?" + second + ",2020-01-01 ?" + first + ",", want: both + " [bad-time]"},
 		},
 		"it keeps its own licence": {
-			{"a" + first + ",长期", "affirmation-valid valid"},
-			{"a,valid b" + second + ",长期", "affirmation-valid valid"},
+			{rows: "a" + first + ",长期", want: "affirmation-valid valid"},
+			{rows: "a,valid b" + second + ",长期", want: "affirmation-valid valid"},
 		},
 	}.runWithColumns(t, "digest", "expires")
 }
 
+// An officer revokes licence a. Its file is sealed again and appears in the row of licence b. The
+// connector must not affirm that revision.
+//
+// Rows are "licences,status,other columns", with one letter per licence. "officer" rows are entered by
+// hand. Each step expects the events sent and the [problems] reported (by-person: an officer's decision
+// prevails).
 func TestANewRevisionCannotLeaveARevokedLicence(t *testing.T) {
 	first := rangeText(1)
 	syncScenarios{
 		"it is reported and not affirmed": {
-			{"a,valid,长期," + first, "affirmation-valid valid"},
-			{"officer a,revoked", "revoked"},
-			{"b,valid,长期," + first + "+" + rangeText(2), "valid [by-person]"},
+			{rows: "a,valid,长期," + first, want: "affirmation-valid valid"},
+			{rows: "officer a,revoked", want: "revoked"},
+			{rows: "b,valid,长期," + first + "+" + rangeText(2), want: "valid [by-person]"},
 		},
 	}.runWithColumns(t, "expires", "digest")
 }

@@ -29,21 +29,23 @@ import (
 
 // TestRuns runs scenarios with exported files against one real node, each as a different authority.
 func TestRuns(t *testing.T) {
-	w := startWorld(t, config.Rate{}, 0)
+	w := startWorld(t, config.Rate{}, noSecondOfficer)
 	for name, test := range map[string]func(*office){
-		"no interval":              testRunNeedsInterval,
-		"after a hold":             testRevocationsDuringHold,
-		"licences in two sources":  testTwoSources,
-		"a copied state directory": testCopiedState,
-		"a mistaken version":       testMistakenVersion,
-		"dry run":                  testDryRun,
-		"a later comparison fails": testLaterComparisonFails,
+		"Run fails and sends nothing without a heartbeat interval":     testRunNeedsInterval,
+		"single revocations are sent while a mass change is withheld":  testRevocationsDuringHold,
+		"two sources do not undo the events of each other":             testTwoSources,
+		"a connector stops sending once a copy of its state has run":   testCopiedState,
+		"a version that an officer has restored follows its row again": testMistakenVersion,
+		"a dry run lists the events and sends none":                    testDryRun,
+		"a failed full read stops reinstatements but not revocations":  testLaterComparisonFails,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.newFileOffice(t)) })
 	}
 
 	// last, because it changes the node
-	t.Run("restored cluster", func(t *testing.T) { testRestoredCluster(w.newFileOffice(t)) })
+	t.Run("a revocation lost in a restore is sent again", func(t *testing.T) {
+		testRestoredCluster(w.newFileOffice(t))
+	})
 }
 
 // hundredRowsStartingWith returns a table of 100 licences. They are valid, except for the first ones, which have the

@@ -10,7 +10,7 @@ import (
 func TestHoldsOfASource(t *testing.T) {
 	for _, c := range []struct {
 		name      string
-		highest   uint64
+		highest   uint64 // the newest registered instance; this connector is instance 1
 		foundType string
 		want      Hold
 	}{

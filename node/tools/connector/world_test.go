@@ -45,6 +45,9 @@ type world struct {
 	usedAuthorityCount atomic.Int32
 }
 
+// noSecondOfficer is the value of approvalAbove with which no change needs an approval.
+const noSecondOfficer = 0
+
 func startWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 	plan := nodetest.ClusterPlan{
 		Province:      province,

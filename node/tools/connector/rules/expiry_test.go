@@ -11,12 +11,20 @@ import (
 
 // What the connector does about expiry dates and links that are void or corrected.
 
+const noProblem Problem = 0
+
+// byPerson is the source status code of an event that was entered by hand.
+const byPerson = ""
+
 // These say whether an event that a test appends is void.
 const (
 	counting = false
 	voided   = true
 )
 
+// A file is linked to one licence, and then by a void event to another. A row without a licence only
+// reports the doubt. A row that names the first licence sends that link again. An event is void if the
+// trust list no longer accepts its signature.
 func TestVoidLinksAreSettled(t *testing.T) {
 	var log memoryLog
 	file := trust.Subject{1}
@@ -55,6 +63,9 @@ func TestVoidLinksAreSettled(t *testing.T) {
 	}
 }
 
+// A licence's only event is void, and has an expiry date that has passed. If the connector wrote it, the
+// table's date settles the doubt with one event. If a person did, or the table has no date, the licence
+// stays in doubt. An event is void if the trust list no longer accepts its signature.
 func TestVoidExpiriesAreSettled(t *testing.T) {
 	v := &View{Reader: memoryLog{}}
 	end := dayOne + trusttest.Day
@@ -65,22 +76,39 @@ func TestVoidExpiriesAreSettled(t *testing.T) {
 		want    statuslog.Status
 		problem Problem
 	}{
-		"the table has the end": {connectorCodePrefix, Row{ExpiresAt: end}, statuslog.StatusExpired, 0},
+		"the table has the end": {
+			source: connectorCodePrefix,
+			row:    Row{ExpiresAt: end},
+			want:   statuslog.StatusExpired,
+		},
 		"the table has a renewal": {
-			connectorCodePrefix,
-			Row{ExpiresAt: now + 400*trusttest.Day},
-			statuslog.StatusValid,
-			0,
+			source: connectorCodePrefix,
+			row:    Row{ExpiresAt: now + 400*trusttest.Day},
+			want:   statuslog.StatusValid,
 		},
-		"the table says permanent": {connectorCodePrefix, Row{IsPermanent: true}, statuslog.StatusValid, 0},
-		"the table has no date":    {connectorCodePrefix, Row{}, statuslog.StatusInDoubt, ProblemInDoubt},
+		"the table says permanent": {
+			source: connectorCodePrefix,
+			row:    Row{IsPermanent: true},
+			want:   statuslog.StatusValid,
+		},
+		"the table has no date": {
+			source:  connectorCodePrefix,
+			row:     Row{},
+			want:    statuslog.StatusInDoubt,
+			problem: ProblemInDoubt,
+		},
 		"a person's end": {
-			"",
-			Row{ExpiresAt: now + 400*trusttest.Day},
-			statuslog.StatusInDoubt,
-			ProblemInDoubt,
+			source:  byPerson,
+			row:     Row{ExpiresAt: now + 400*trusttest.Day},
+			want:    statuslog.StatusInDoubt,
+			problem: ProblemInDoubt,
 		},
-		"and the row's is due": {"", Row{ExpiresAt: now + 3600}, statuslog.StatusInDoubt, ProblemInDoubt},
+		"and the row's is due": {
+			source:  byPerson,
+			row:     Row{ExpiresAt: now + 3600},
+			want:    statuslog.StatusInDoubt,
+			problem: ProblemInDoubt,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := history{
@@ -104,7 +132,7 @@ func TestVoidExpiriesAreSettled(t *testing.T) {
 			var problem Problem
 			for pass := range 2 {
 				var e *statuslog.Event
-				if e, problem = v.supplementaryEvent(&r, h, nil, 0, now); e != nil {
+				if e, problem = v.supplementaryEvent(&r, h, nil, noProblem, now); e != nil {
 					h.entries = append(h.entries, statuslog.Entry{
 						Ref:      statuslog.EventRef{Position: 1},
 						Recorded: now,
@@ -124,7 +152,9 @@ func TestVoidExpiriesAreSettled(t *testing.T) {
 	}
 }
 
-// An unchanged table does not undo what a person stated, whether that counts or is void.
+// A person's affirmation gave a file an expiry date or another licence, and is now void. The file's valid
+// row must send nothing, and report the doubt. An event is void if the trust list no longer accepts its
+// signature.
 func TestVoidEventsOfPersonsStay(t *testing.T) {
 	type E = statuslog.Entry
 	file := trust.Subject{1}
@@ -132,7 +162,7 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 	revoked := trust.Subject{3}
 	newEntry := func(kind statuslog.Kind, subject trust.Subject, source string, end trust.Time, link *trust.Subject) E {
 		return E{
-			Void: source == "",
+			Void: source == byPerson,
 			Event: statuslog.Event{
 				Kind:             kind,
 				Subject:          subject,
@@ -158,14 +188,14 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 		},
 	}
 	for name, entries := range map[string][]E{
-		"the only affirmation has an end": {newAffirmation("", dayOne+1, nil)},
+		"the only affirmation has an end": {newAffirmation(byPerson, dayOne+1, nil)},
 		"an end with the row's link": {
 			newAffirmation(connectorCodePrefix, 0, &licence),
-			newAffirmation("", dayOne+1, &licence),
+			newAffirmation(byPerson, dayOne+1, &licence),
 		},
 		"a link to a revoked licence": {
 			newAffirmation(connectorCodePrefix, 0, &licence),
-			newAffirmation("", 0, &revoked),
+			newAffirmation(byPerson, 0, &revoked),
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -192,6 +222,10 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 	}
 }
 
+// The connector has affirmed a file for days 1 to 5 and 20 to 200. A person's void event, effective at
+// various times, ends it on day 100. The row adds a licence and a later date. Only the link is sent, once:
+// the file becomes valid for no additional day, and stays in doubt after day 100. An event is void if the
+// trust list no longer accepts its signature.
 func TestALinkLeavesAPersonsVoidExpiry(t *testing.T) {
 	file := trust.Subject{1}
 	licence := trust.Subject{2}
@@ -274,8 +308,10 @@ func TestALinkLeavesAPersonsVoidExpiry(t *testing.T) {
 	}
 }
 
-// A correction may take effect before the event that it reverses. That event must not count for the
-// connector either.
+// A person's backdated correction reverses the connector's event, which expired on day 400. The licence
+// must then expire on the earlier of the correction's day and the table's. Likewise, a link that was
+// corrected no longer settles an earlier void link. An event is void if the trust list no longer accepts
+// its signature.
 func TestACorrectedEventDoesNotCount(t *testing.T) {
 	v := &View{Reader: memoryLog{}}
 	var h history
@@ -295,8 +331,8 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 		voidEnd               bool
 		corrected, table, now trust.Time
 	}{
-		"the person's end stays":                     {false, 100, 400, 101},
-		"the table's end follows a settled void one": {true, 300, 200, 201},
+		"the person's end stays":                     {corrected: 100, table: 400, now: 101},
+		"the table's end follows a settled void one": {voidEnd: true, corrected: 300, table: 200, now: 201},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h = history{subject: placeholderKey.Subject()}
@@ -318,7 +354,7 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 				&Row{Key: placeholderKey, Status: statuslog.StatusValid, ExpiresAt: onDay(c.table)},
 				h,
 				nil,
-				0,
+				noProblem,
 				onDay(c.now),
 			)
 			if e != nil {
@@ -344,6 +380,9 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 	}
 }
 
+// The table renews a licence from day 100 to day 400, but a person's void event ends it on day 150. After
+// one renewal, the licence is valid on day 101 and in doubt on day 151. An event is void if the trust list
+// no longer accepts its signature.
 func TestARenewalLeavesAPersonsVoidExpiry(t *testing.T) {
 	v := &View{Reader: memoryLog{}}
 	h := history{subject: placeholderKey.Subject()}
@@ -368,7 +407,7 @@ func TestARenewalLeavesAPersonsVoidExpiry(t *testing.T) {
 	r := Row{Key: placeholderKey, Status: statuslog.StatusValid, ExpiresAt: onDay(400)}
 	for n, want := range []statuslog.Status{statuslog.StatusValid, statuslog.StatusInDoubt} {
 		now := onDay(101 + 50*trust.Time(n))
-		if e, _ := v.supplementaryEvent(&r, h, nil, 0, now); e != nil {
+		if e, _ := v.supplementaryEvent(&r, h, nil, noProblem, now); e != nil {
 			appendEvent(*e, counting)
 		}
 
@@ -378,7 +417,9 @@ func TestARenewalLeavesAPersonsVoidExpiry(t *testing.T) {
 	}
 }
 
-// A correction that takes effect before an older end leaves that end in force.
+// A licence has the expiry date inForce, and the connector makes it permanent. A person reverses that with
+// the date corrected, backdated so far that inForce applies again. The table's date is then sent only if
+// it agrees with the person or shortens the licence.
 func TestAnExpiryAfterABackdatedCorrection(t *testing.T) {
 	v := &View{Reader: memoryLog{}}
 	for name, c := range map[string]struct {
@@ -388,17 +429,42 @@ func TestAnExpiryAfterABackdatedCorrection(t *testing.T) {
 		problem                   Problem
 	}{
 		"the renewal is not sent again": {
-			connectorCodePrefix,
-			onDay(100),
-			onDay(100),
-			onDay(400),
-			false,
-			ProblemByPerson,
+			source:    connectorCodePrefix,
+			inForce:   onDay(100),
+			corrected: onDay(100),
+			table:     onDay(400),
+			sends:     false,
+			problem:   ProblemByPerson,
 		},
-		"nor is the lack of an end":          {connectorCodePrefix, onDay(100), onDay(100), 0, false, ProblemBadTime},
-		"the table agrees with the person":   {connectorCodePrefix, onDay(100), onDay(400), onDay(400), true, 0},
-		"the table shortens the end":         {connectorCodePrefix, onDay(400), onDay(100), onDay(111), true, 0},
-		"a person's earlier end still stays": {"", onDay(100), onDay(400), onDay(300), false, ProblemByPerson},
+		"nor is the lack of an end": {
+			source:    connectorCodePrefix,
+			inForce:   onDay(100),
+			corrected: onDay(100),
+			sends:     false,
+			problem:   ProblemBadTime,
+		},
+		"the table agrees with the person": {
+			source:    connectorCodePrefix,
+			inForce:   onDay(100),
+			corrected: onDay(400),
+			table:     onDay(400),
+			sends:     true,
+		},
+		"the table shortens the end": {
+			source:    connectorCodePrefix,
+			inForce:   onDay(400),
+			corrected: onDay(100),
+			table:     onDay(111),
+			sends:     true,
+		},
+		"a person's earlier end still stays": {
+			source:    byPerson,
+			inForce:   onDay(100),
+			corrected: onDay(400),
+			table:     onDay(300),
+			sends:     false,
+			problem:   ProblemByPerson,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := history{subject: placeholderKey.Subject()}
@@ -421,7 +487,7 @@ func TestAnExpiryAfterABackdatedCorrection(t *testing.T) {
 				&Row{Key: placeholderKey, Status: statuslog.StatusValid, ExpiresAt: c.table},
 				h,
 				nil,
-				0,
+				noProblem,
 				onDay(111),
 			)
 			if (e != nil) != c.sends || problem != c.problem {
@@ -431,8 +497,9 @@ func TestAnExpiryAfterABackdatedCorrection(t *testing.T) {
 	}
 }
 
-// An authority may delete the row of an expired licence before the connector has written the end.
-// Its codes need not state one.
+// A licence expires on day 5, and its row is deleted before the connector has sent that date. On day 9 it
+// must be expired, unless a person has renewed it since. If the date still awaited confirmation as part of
+// a mass change, the licence becomes indeterminate (other).
 func TestTheExpiryOfADeletedRow(t *testing.T) {
 	v := &View{Reader: memoryLog{}}
 	end := onDay(5)
@@ -442,11 +509,11 @@ func TestTheExpiryOfADeletedRow(t *testing.T) {
 		renewed trust.Time // when a person stated that the licence has no end; 0: never
 		want    statuslog.Status
 	}{
-		"it has passed":             {end, 0, statuslog.StatusExpired},
-		"a person's older word":     {end, onDay(2), statuslog.StatusExpired},
-		"a person has renewed it":   {end, onDay(6), statuslog.StatusValid},
-		"it was held":               {onDay(400), 0, statuslog.StatusOther},
-		"it was held, and was none": {0, 0, statuslog.StatusOther},
+		"it has passed":             {settled: end, want: statuslog.StatusExpired},
+		"a person's older word":     {settled: end, renewed: onDay(2), want: statuslog.StatusExpired},
+		"a person has renewed it":   {settled: end, renewed: onDay(6), want: statuslog.StatusValid},
+		"it was held":               {settled: onDay(400), want: statuslog.StatusOther},
+		"it was held, and was none": {want: statuslog.StatusOther},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := history{subject: placeholderKey.Subject()}
@@ -506,6 +573,8 @@ func newHistoryOfExpiries(n int) history {
 	return h
 }
 
+// A licence has logged events, which all expire on day 5, and its row now expires at end. The last free
+// place in its history may shorten the licence but not renew it. One past date does not replace another.
 func TestWhenAnExpiryIsWorthAnEvent(t *testing.T) {
 	v := &View{Reader: memoryLog{}}
 	for name, c := range map[string]struct {
@@ -521,13 +590,17 @@ func TestWhenAnExpiryIsWorthAnEvent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := Row{Key: placeholderKey, Status: statuslog.StatusValid, ExpiresAt: c.end}
-			if e, _ := v.supplementaryEvent(&r, newHistoryOfExpiries(c.logged), nil, 0, c.now); (e != nil) != c.sends {
+			e, _ := v.supplementaryEvent(&r, newHistoryOfExpiries(c.logged), nil, noProblem, c.now)
+			if (e != nil) != c.sends {
 				t.Errorf("supplementaryEvent() = %+v, want an event: %t", e, c.sends)
 			}
 		})
 	}
 }
 
+// A person affirmed a file until day 200, and a void event ends it on day 100. To add a link, the
+// connector repeats the person's date without its own source code. It sends nothing if its event cannot
+// take effect before the void one. An event is void if the trust list no longer accepts its signature.
 func TestALinkRepeatsAPersonsAffirmationAsTheirs(t *testing.T) {
 	for name, c := range map[string]struct {
 		affirmed, void trust.Time

@@ -35,7 +35,9 @@ func TestASourceOwnsOnlyItsEvents(t *testing.T) {
 	}
 }
 
-// A licence has moved if another source has written about it since this source reported it missing.
+// A licence has moved if another source has written about it since this source reported it missing. Each
+// case lists the source status codes of the licence's events: "sync" and "sync:PROBLEM" are from this
+// source, and "sync@drugs" is from another.
 func TestMovedAway(t *testing.T) {
 	for codes, want := range map[string]bool{
 		"sync:missing sync@drugs":      true,

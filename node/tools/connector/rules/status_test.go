@@ -98,8 +98,13 @@ func playStory(t *testing.T, story string) string {
 	return fmt.Sprint(h.foldState().Status, " ", problem)
 }
 
-// Each story lists the rows (STATUS@DAY) and other events of one licence. The result is its status in
-// the log and the reported problem.
+// A row lifts a suspension only if it is provably newer, and never lifts a revocation. Each story lists
+// what happens to one licence. The result is its status in the log and the reported problem, or "-".
+//
+// STATUS@DAY is a row with its change time. With a prefix it is an event in the log instead: an officer's
+// ("person:"), a backdated correction ("corrector:"), a void one ("void:"), or one that the connector does
+// not remember sending ("unseen:"). "missing" deletes the row, "twice" shows two contradictory rows, and
+// "lost" loses the connector's state. flapping nearly fills the licence's history.
 func TestDecide(t *testing.T) {
 	var flapping string
 	for day := range 31 {
@@ -180,10 +185,10 @@ func TestRowLiftsASuspensionOnlyInItsTime(t *testing.T) {
 		changed, effective trust.Time
 		want               Problem
 	}{
-		{"changed after the suspension", onDay(6), 0, 0},
-		{"changed before it", onDay(4), 0, ProblemOlder},
-		{"effective by now", onDay(6), onDay(9), 0},
-		{"effective tomorrow", onDay(6), onDay(11), ProblemNotYet},
+		{name: "changed after the suspension", changed: onDay(6)},
+		{name: "changed before it", changed: onDay(4), want: ProblemOlder},
+		{name: "effective by now", changed: onDay(6), effective: onDay(9)},
+		{name: "effective tomorrow", changed: onDay(6), effective: onDay(11), want: ProblemNotYet},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			r := Row{

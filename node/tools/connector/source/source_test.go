@@ -65,6 +65,9 @@ var fileCases = []struct{ name, text, want string }{
 	{"a long line", "handle,status\n" + strings.Repeat("x", 300_000), "line 2 exceeds 262144 bytes"},
 }
 
+// Exports in CSV and JSON lines, in UTF-8 or a Chinese encoding, must yield each row's line number and
+// fields, and whether it is malformed. A bad header or an overlong line must yield an exact error. The
+// cases also seed the fuzz test.
 func TestFile(t *testing.T) {
 	for _, c := range fileCases {
 		t.Run(c.name, func(t *testing.T) {
