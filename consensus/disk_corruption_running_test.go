@@ -28,7 +28,7 @@ func TestCorruptionUnderARunningNode(t *testing.T) {
 		c.publishInitialLists()
 		m := c.leader()
 		for number := range uint64(batches) {
-			c.revokeInBatch(number+1, fmt.Sprint(number))
+			c.revokeHandleInBatch(fmt.Sprint(number), number+1)
 		}
 
 		c.waitForPublication()

@@ -34,7 +34,7 @@ func runAndStopNode(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	m := c.leader()
 	const first = 2
 	for number := range uint64(first) {
-		c.revokeInBatch(number+1, fmt.Sprint(number))
+		c.revokeHandleInBatch(fmt.Sprint(number), number+1)
 	}
 
 	c.waitForPublication()
@@ -45,13 +45,13 @@ func runAndStopNode(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	c.stop(m)
 	c.start(m)
 	c.leader() // waits for the election
-	c.revokeInBatch(first+1, "second")
+	c.revokeHandleInBatch("second", first+1)
 	c.waitForPublication()
 	if err := m.replica.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 
-	c.revokeInBatch(first+2, "third")
+	c.revokeHandleInBatch("third", first+2)
 	c.waitForPublication()
 	m.cancelRun() // nothing is proposed any more
 	<-m.runErr

@@ -48,11 +48,11 @@ func (j *jumpingClock) jump(d time.Duration) { j.ahead.Add(int64(d)) }
 func publishFiveBatches(c *cluster, afterFourth func(*node)) {
 	c.t.Helper()
 	for i, handle := range []string{"a", "b", "c", "d"} {
-		c.revokeInBatch(uint64(i+1), handle)
+		c.revokeHandleInBatch(handle, uint64(i+1))
 	}
 
 	afterFourth(c.waitForPublication())
-	c.revokeInBatch(5, "e")
+	c.revokeHandleInBatch("e", 5)
 	c.waitForPublication()
 }
 

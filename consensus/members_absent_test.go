@@ -18,7 +18,7 @@ func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 		absent := c.follower()
 		for number := uint64(1); number <= 4; number++ {
 			c.disconnect(absent)
-			c.revokeInBatch(number, fmt.Sprint(number))
+			c.revokeHandleInBatch(fmt.Sprint(number), number)
 			absence := time.Duration(30+3*number) * time.Second // ends at different points of that sleep
 			time.Sleep(absence)
 			c.reconnect(absent)
@@ -96,7 +96,7 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 		leader := c.leader()
 		absent := c.follower()
 		c.disconnect(absent)
-		c.revokeInBatch(1, "before")
+		c.revokeHandleInBatch("before", 1)
 		time.Sleep(time.Minute)
 		for range 4 {
 			if err := leader.replica.TransferLeadership(t.Context(), absent.id); err == nil {
@@ -105,6 +105,6 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 		}
 
 		c.waitFor("the leader to accept writes", func() bool { return leader.replica.Barrier(t.Context()) == nil })
-		c.revokeInBatch(2, "after")
+		c.revokeHandleInBatch("after", 2)
 	})
 }

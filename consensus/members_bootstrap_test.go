@@ -18,7 +18,7 @@ func TestInterruptedBootstrap(t *testing.T) {
 			})
 
 			c.publishInitialLists()
-			c.revokeInBatch(1, "a")
+			c.revokeHandleInBatch("a", 1)
 			c.assertStatesEqual()
 		})
 	}

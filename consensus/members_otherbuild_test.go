@@ -125,7 +125,7 @@ func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
@@ -142,7 +142,7 @@ func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 		_ = m.AcceptUpdate(t.Context(), registry.Update{Province: local, Head: peers.published.Head.Raw})
 		empty.waitFor("the local log", func() bool { return logState(m, local) == peers.published.Head.Log })
 		empty.waitForRecovery()
-		receipt := empty.revokeInBatch(2, "second")
+		receipt := empty.revokeHandleInBatch("second", 2)
 		if receipt.Position != 1 {
 			t.Errorf("position of the next batch = %d, want 1", receipt.Position)
 		}

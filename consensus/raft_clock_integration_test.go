@@ -95,7 +95,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				clocks := nodeClocks{}
 				c := startCluster(t, 3, clocks.configure)
 				c.publishInitialLists()
-				c.revokeInBatch(1, "before")
+				c.revokeHandleInBatch("before", 1)
 				oldLeader := c.leader()
 				clocks[oldLeader.cfg.NodeID].jump(offset)
 				follower := c.follower() // its clock must be right, because a node rejects future times

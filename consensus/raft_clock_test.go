@@ -39,7 +39,7 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 		})
 
 		c.publishInitialLists()
-		c.revokeInBatch(1, "before")
+		c.revokeHandleInBatch("before", 1)
 		leaderNode := c.leader()
 		ahead := time.Hour
 		for _, m := range c.nodes {
@@ -70,7 +70,7 @@ func TestFutureTimeIsReset(t *testing.T) {
 		c := startCluster(t, 3, clock.configure)
 		c.publishInitialLists()
 		clock.jump(8 * time.Hour)
-		c.revokeInBatch(1, "in a time to come")
+		c.revokeHandleInBatch("in a time to come", 1)
 		clock.jump(-8 * time.Hour)
 		time.Sleep(2 * time.Minute)
 		for _, m := range c.nodes {
@@ -98,10 +98,10 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 
 		clocks[other.cfg.NodeID].jump(8 * time.Hour)
 		time.Sleep(leader.ClockReadingLifetime)
-		c.revokeInBatch(1, "while a follower is wrong")
+		c.revokeHandleInBatch("while a follower is wrong", 1)
 		clocks[other.cfg.NodeID].jump(-8 * time.Hour)
 		clocks[m.cfg.NodeID].jump(8 * time.Hour)
-		c.revokeInBatch(2, "while the leader is wrong")
+		c.revokeHandleInBatch("while the leader is wrong", 2)
 		if newest := c.leader().View().LatestCommandTime; newest > now() {
 			t.Errorf("the latest time is %s, now is %s", newest, now())
 		}
@@ -144,13 +144,13 @@ func TestNewEpochDropsFutureTimes(t *testing.T) {
 		c.publishInitialLists()
 		accepted := logState(c.leader(), local)
 		clock.jump(8 * time.Hour)
-		c.revokeInBatch(1, "while ahead")
+		c.revokeHandleInBatch("while ahead", 1)
 		time.Sleep(5 * time.Second)
 		clock.jump(-8 * time.Hour)
 		time.Sleep(2 * time.Minute)
 		c.startEpoch(local, accepted)
 		c.publishFirstListOfEpoch(2)
-		c.revokeInBatch(2, "afterwards")
+		c.revokeHandleInBatch("afterwards", 2)
 		time.Sleep(5 * time.Second)
 		h := c.leader().View().Provinces[local].Head
 		if h.Epoch != 2 {

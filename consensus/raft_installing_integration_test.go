@@ -47,7 +47,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 			}
 
 			for number := range uint64(30) {
-				c.revokeInBatch(number+1, fmt.Sprint(number))
+				c.revokeHandleInBatch(fmt.Sprint(number), number+1)
 				time.Sleep(200 * time.Millisecond)
 			}
 

@@ -15,7 +15,7 @@ func TestInstalling(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		c.waitForPublication()
 		meta, stream, err := m.replica.Snapshots().Open("state")
 		if err != nil {

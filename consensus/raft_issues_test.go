@@ -116,7 +116,7 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 		c.waitForPublication()
 		c.waitForReplication()
 		c.disconnect(paused)
-		c.revokeInBatch(1, "acknowledged")
+		c.revokeHandleInBatch("acknowledged", 1)
 		successor := c.leader()
 		if !paused.replica.IsLeader() {
 			t.Fatal("the old leader has stepped down by itself: the situation is not the one of the issue")

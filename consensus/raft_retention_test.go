@@ -65,7 +65,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 				c.reconnect(behind)
 			}
 
-			c.revokeInBatch(number, fmt.Sprint(number))
+			c.revokeHandleInBatch(fmt.Sprint(number), number)
 			time.Sleep(200 * time.Millisecond)
 			if number > 180 {
 				time.Sleep(4 * time.Second) // the pin expires although entries continue

@@ -30,7 +30,7 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 				var clone *vfs.MemFS
 				var logs *raft.InmemStore
 				for number := uint64(1); number <= 40; number++ {
-					c.revokeInBatch(number, fmt.Sprint(number))
+					c.revokeHandleInBatch(fmt.Sprint(number), number)
 					if number == crashAfter {
 						synctest.Wait() // so that state and log are those of one moment
 						clone = m.fs.CrashClone(vfs.CrashCloneCfg{

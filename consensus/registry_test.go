@@ -283,7 +283,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		c.disconnect(m)
 		oldTx := m.ReadTx()
 		for number := range uint64(40) {
-			c.revokeInBatch(number+1, fmt.Sprint(number))
+			c.revokeHandleInBatch(fmt.Sprint(number), number+1)
 			time.Sleep(200 * time.Millisecond)
 		}
 

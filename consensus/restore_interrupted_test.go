@@ -19,7 +19,7 @@ func TestInterruptedRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "a")
+		c.revokeHandleInBatch("a", 1)
 		c.waitForPublication()
 		saved := takeBackup(t, c.nodes[0])
 		m := c.nodes[0]

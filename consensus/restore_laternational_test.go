@@ -156,7 +156,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 
 		publishNationalList(nil)
 		publishNationalList(suspend(suspendedBefore))
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		saved := takeBackup(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 

@@ -37,13 +37,13 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 					backupLog = logState(m, local)
 				})
 
-				c.revokeInBatch(6, "lost")
+				c.revokeHandleInBatch("lost", 6)
 				if test.epochs > 1 {
 					c.startEpoch(local, logStateAtSize(c.waitForPublication(), 5))
 					c.publishFirstListOfEpoch(2)
 				}
 
-				lastLostPosition := c.revokeInBatch(7, "lost, too").Position
+				lastLostPosition := c.revokeHandleInBatch("lost, too", 7).Position
 				peers := &fakePeers{withholdLeaves: true}
 				peers.copyPublishedData(t, c.waitForPublication())
 				c.stop(c.nodes[0])
@@ -88,7 +88,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 
 				restored.waitForRecovery()
 				restored.publishFirstListOfEpoch(test.epochs + 1)
-				if receipt := restored.revokeInBatch(5, "afterwards"); receipt.Position <= lastLostPosition {
+				if receipt := restored.revokeHandleInBatch("afterwards", 5); receipt.Position <= lastLostPosition {
 					t.Errorf("AppendBatch() after leaves up to position %d were lost = position %d, want one above",
 						lastLostPosition, receipt.Position)
 				}
@@ -135,10 +135,10 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 		// The first backup is taken after the fourth batch.
 		publishFiveBatches(c, func(m *node) { before = takeBackup(t, m) })
 		between = takeBackup(t, c.waitForPublication())
-		c.revokeInBatch(6, "in the first epoch")
+		c.revokeHandleInBatch("in the first epoch", 6)
 		c.startEpoch(local, logState(c.waitForPublication(), local))
 		c.publishFirstListOfEpoch(2)
-		c.revokeInBatch(7, "in the second")
+		c.revokeHandleInBatch("in the second", 7)
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
@@ -169,7 +169,7 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 				t.Errorf("restored from %s: IgnoredLeaves = %v, want none", name, v.IgnoredLeaves)
 			}
 
-			if r := restored.revokeInBatch(8, "afterwards"); r.LeafIndex != 7 {
+			if r := restored.revokeHandleInBatch("afterwards", 8); r.LeafIndex != 7 {
 				t.Errorf("restored from %s: AppendBatch() = %+v, want leaf 7", name, r)
 			}
 

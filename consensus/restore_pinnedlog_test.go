@@ -27,10 +27,10 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				c := startCluster(t, 1, defaultConfig)
 				c.publishInitialLists()
 				p := c.world.Provinces[local]
-				c.revokeInBatch(1, "in the backup")
+				c.revokeHandleInBatch("in the backup", 1)
 				saved := takeBackup(t, c.waitForPublication())
-				c.revokeInBatch(2, "second")
-				c.revokeInBatch(3, "third")
+				c.revokeHandleInBatch("second", 2)
+				c.revokeHandleInBatch("third", 3)
 				lastHead := c.waitForPublication().View().Provinces[local].Head
 				leaves := consensustest.Must(c.leader().Leaves(local, 0, 3, ampleBytes))
 				c.stop(c.nodes[0])
@@ -128,8 +128,8 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 					t.Errorf("log of the next head = %+v, want %+v", h.Log, lastHead.Log)
 				}
 
-				assertStatus(t, m, local, "third", statuslog.StatusRevoked)
-				restored.revokeInBatch(4, "afterwards")
+				assertHandleStatus(t, m, local, "third", statuslog.StatusRevoked)
+				restored.revokeHandleInBatch("afterwards", 4)
 				for _, n := range restored.nodes {
 					if n.Registry == nil {
 						restored.start(n)

@@ -187,8 +187,9 @@ func (c *cluster) waitForPublication() *node {
 	return m
 }
 
-// revokeInBatch revokes the credential handle through the leader, in a batch with the given number.
-func (c *cluster) revokeInBatch(number uint64, handle string) Receipt {
+// revokeHandleInBatch revokes the credential with the given handle, which may be any text. It sends
+// the leader a batch with the given number.
+func (c *cluster) revokeHandleInBatch(handle string, number uint64) Receipt {
 	c.t.Helper()
 	batch := c.world.Provinces[local].SignBatch(number, consensustest.Revocation(handle))
 	receipt, err := c.leader().AppendBatch(c.t.Context(), batch)
@@ -205,14 +206,14 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		c.recordHeads(c.waitForPublication())
 		saved := takeBackup(t, c.nodes[0])
 
 		// One copy continues and publishes. The other has no keys and accepts events that are never
 		// published.
 		for n := range uint64(5) {
-			c.revokeInBatch(n+2, fmt.Sprint("published ", n))
+			c.revokeHandleInBatch(fmt.Sprint("published ", n), n+2)
 		}
 
 		peers := &fakePeers{}
@@ -294,7 +295,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 			t.Errorf("repeated request: Digest = %v, want %v", again.Digest, before.Digest)
 		}
 
-		restored.revokeInBatch(7, "and on")
+		restored.revokeHandleInBatch("and on", 7)
 		restored.waitForPublication()
 		lost := peers.published.Head
 		restored.mu.Lock()
@@ -314,10 +315,10 @@ func TestRestoreKeepsPositionsAndTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
-		c.revokeInBatch(2, "second")
+		c.revokeHandleInBatch("second", 2)
 		signed := c.world.Provinces[local].SignBatch(3, consensustest.Revocation("in no head yet"))
 		receipt := consensustest.Must(c.leader().AppendBatch(t.Context(), signed))
 		saved := takeBackup(t, c.nodes[0])
@@ -358,7 +359,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		m := c.waitForPublication()
 		saved := takeBackup(t, m)
 		sequenceBefore := m.View().Provinces[local].Head.Sequence
@@ -419,7 +420,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		peers.silent = false
 		peers.mu.Unlock()
 		restored.waitForRecovery()
-		restored.revokeInBatch(2, "taken")
+		restored.revokeHandleInBatch("taken", 2)
 		restored.waitForPublication()
 		restored.assertStatesEqual()
 	})
@@ -431,9 +432,9 @@ func TestPeerShowsALostHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		saved := takeBackup(t, c.waitForPublication())
-		c.revokeInBatch(2, "second")
+		c.revokeHandleInBatch("second", 2)
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
 		lost := peers.published.Head
@@ -471,7 +472,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 		// Another copy signed other heads under the same numbers.
 		forked := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, defaultConfig)
 		forked.waitForRecovery()
-		forked.revokeInBatch(2, "something else")
+		forked.revokeHandleInBatch("something else", 2)
 		forked.waitFor("as many heads", func() bool {
 			return forked.leader().View().Provinces[local].Head.Sequence >= lost.Sequence
 		})
@@ -495,16 +496,16 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		firstLog := logState(c.waitForPublication(), local)
 		saved := takeBackup(t, c.nodes[0])
-		c.revokeInBatch(2, "second")
+		c.revokeHandleInBatch("second", 2)
 		peers := &fakePeers{}
 		peers.copyPublishedData(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 		forked := c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, defaultConfig)
 		forked.waitForRecovery()
-		forked.revokeInBatch(2, "something else")
+		forked.revokeHandleInBatch("something else", 2)
 		forked.waitFor("a contradiction", func() bool {
 			_, contradicts := head.Contradicts(forked.leader().View().Provinces[local].Head, peers.published.Head)
 			return contradicts
@@ -547,7 +548,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 
 		// Batch 2 had position 1 in both branches. It is appended again at a position that neither
 		// can have used.
-		got := restored.revokeInBatch(3, "third")
+		got := restored.revokeHandleInBatch("third", 3)
 		if got.Position < uint64(now()) {
 			t.Errorf("batch 3 in the new epoch: Position = %v, want at least %v", got.Position, uint64(now()))
 		}
@@ -569,7 +570,7 @@ func TestRecoverySetsMinimumHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		saved := takeBackup(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 		foreign := c.world.Provinces[consensustest.ForeignProvince]

@@ -21,7 +21,7 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "a")
+		c.revokeHandleInBatch("a", 1)
 		saved = takeBackup(t, c.waitForPublication())
 	})
 

@@ -30,11 +30,11 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "a")
+		c.revokeHandleInBatch("a", 1)
 		c.waitForPublication()
 		m := c.nodes[0]
 		saved := takeBackup(t, m)
-		c.revokeInBatch(2, "b")
+		c.revokeHandleInBatch("b", 2)
 		c.stop(m)
 		stateCounts := map[string]int{}
 		for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {

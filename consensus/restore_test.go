@@ -57,10 +57,10 @@ func TestRestoreRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		m := c.waitForPublication()
 		saved := takeBackup(t, m)
-		c.revokeInBatch(2, "second")
+		c.revokeHandleInBatch("second", 2)
 		c.waitForPublication()
 		c.stop(m)
 		config := func(change func(*Config)) Config {
@@ -148,7 +148,7 @@ func TestRestoreRefuses(t *testing.T) {
 
 		c.start(m)
 		c.waitForRecovery()
-		if got := c.revokeInBatch(2, "second again"); got.Position != 1 {
+		if got := c.revokeHandleInBatch("second again", 2); got.Position != 1 {
 			t.Errorf("position after a forced restore = %d, want 1", got.Position)
 		}
 	})

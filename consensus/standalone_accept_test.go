@@ -21,9 +21,9 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 	f := newMirrorFixture(t)
 	ctx := t.Context()
 	r := f.openMirror()
-	old := f.nextUpdateRevoking()
-	f.assertNoError(r.AcceptUpdate(ctx, f.nextUpdateRevoking("a")))
-	next := f.nextUpdateRevoking("b")
+	old := f.updateWithEmptyLog()
+	f.assertNoError(r.AcceptUpdate(ctx, f.updateRevokingHandles("a")))
+	next := f.updateRevokingHandles("b")
 
 	changed := next
 	short := next
@@ -39,13 +39,13 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 		t.Error("a stranger's head is accepted")
 	}
 
-	assertStatus(t, r, "a", statuslog.StatusRevoked)
-	assertStatus(t, r, "b", noStatus)
+	assertHandleStatus(t, r, "a", statuslog.StatusRevoked)
+	assertHandleStatus(t, r, "b", noStatus)
 
 	f.assertNoError(r.StageLeaves(ctx, next))
-	assertStatus(t, r, "b", noStatus)
+	assertHandleStatus(t, r, "b", noStatus)
 	f.assertNoError(r.AcceptUpdate(ctx, registry.Update{Province: provinceCode, Head: next.Head, FirstLeafIndex: 2}))
-	assertStatus(t, r, "b", statuslog.StatusRevoked)
+	assertHandleStatus(t, r, "b", statuslog.StatusRevoked)
 	if got := r.View().Age(provinceCode, startTime); got.Freshness != registry.Fresh {
 		t.Errorf("Age() = %+v, want fresh", got)
 	}
@@ -59,14 +59,14 @@ func TestMirrorFinishesALongCount(t *testing.T) {
 
 	f := newMirrorFixture(t)
 	r := f.openMirror()
-	f.nextUpdateRevoking("a")
-	f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("b")))
+	f.updateRevokingHandles("a")
+	f.assertNoError(r.AcceptUpdate(t.Context(), f.updateRevokingHandles("b")))
 
 	next := f.province.NextList(nil)
-	u := f.nextUpdateRevoking("c")
+	u := f.updateRevokingHandles("c")
 	u.List = next.Raw
 	f.assertNoError(r.AcceptUpdate(t.Context(), u))
-	assertStatus(t, r, "c", statuslog.StatusRevoked)
+	assertHandleStatus(t, r, "c", statuslog.StatusRevoked)
 }
 
 // A mirror that is pinned to a different national list accepts neither this federation's list nor
@@ -78,7 +78,7 @@ func TestADifferentFederationIsRefused(t *testing.T) {
 	defer r.Close()
 
 	f.assertRefused("its national list", r.AcceptNationalLists(t.Context(), f.RawNationalLists()), trust.NotPinned)
-	f.assertRefused("its head", r.AcceptUpdate(t.Context(), f.nextUpdateRevoking()), trust.NotReady)
+	f.assertRefused("its head", r.AcceptUpdate(t.Context(), f.updateWithEmptyLog()), trust.NotReady)
 }
 
 // A mirror remembers contradictory heads and national lists across a restart.
@@ -97,7 +97,7 @@ func TestContradictionsAreKept(t *testing.T) {
 			f := newMirrorFixture(t)
 			f.NextNational(nil)
 			r := f.openMirror()
-			first := f.nextUpdateRevoking("a")
+			first := f.updateRevokingHandles("a")
 			f.assertNoError(r.AcceptUpdate(t.Context(), first))
 			second := f.province.ResetLog().NextHead(startTime, func(h *head.Head) { h.Sequence = 1 })
 			present(f, r, first.Head, second.Raw)
@@ -121,7 +121,7 @@ func TestNothingIsAcceptedUnderAnUnknownFormat(t *testing.T) {
 	f := newMirrorFixture(t)
 	f.NextNational(func(l *national.List) { l.Policy.FormatVersion = national.NewestFormatVersion + 1 })
 	r := f.openMirror()
-	f.assertRefused("a head", r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")), trust.NotReady)
+	f.assertRefused("a head", r.AcceptUpdate(t.Context(), f.updateRevokingHandles("a")), trust.NotReady)
 	f.assertRefused("the log", r.View().CheckLogComplete(provinceCode, startTime), trust.NotReady)
 }
 
@@ -131,13 +131,13 @@ func TestAWrongClockLeavesNoTrace(t *testing.T) {
 	f := newMirrorFixture(t)
 	f.clockOffset.Store(day)
 	r := f.openMirror()
-	f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")))
+	f.assertNoError(r.AcceptUpdate(t.Context(), f.updateRevokingHandles("a")))
 	if got := r.View().LatestCommandTime; got != startTime {
 		t.Errorf("with a clock that is a day ahead, LatestCommandTime = %s, want %s", got, startTime)
 	}
 
 	f.clockOffset.Store(-day)
-	next := f.nextUpdateRevoking("b")
+	next := f.updateRevokingHandles("b")
 	f.assertRefused("a head, with a clock that is a day behind", r.AcceptUpdate(t.Context(), next), trust.FromFuture)
 	f.assertNoError(r.Close())
 	r = f.openMirror()
@@ -147,7 +147,7 @@ func TestAWrongClockLeavesNoTrace(t *testing.T) {
 
 	f.clockOffset.Store(0)
 	f.assertNoError(r.AcceptUpdate(t.Context(), next))
-	assertStatus(t, r, "b", statuslog.StatusRevoked)
+	assertHandleStatus(t, r, "b", statuslog.StatusRevoked)
 }
 
 // A head may be dated a little ahead. That must not move the time of all verdicts.

@@ -19,7 +19,7 @@ func BenchmarkAccept(b *testing.B) {
 	f.cfg.FS = nil
 	f.cfg.Dir = b.TempDir()
 	r := f.openMirror()
-	f.assertNoError(r.AcceptUpdate(b.Context(), f.nextUpdateRevoking()))
+	f.assertNoError(r.AcceptUpdate(b.Context(), f.updateWithEmptyLog()))
 	events := make([]statuslog.Event, statuslog.MaxEvents)
 	n := 0
 	slowest := time.Duration(0)
@@ -47,7 +47,7 @@ func BenchmarkAccept(b *testing.B) {
 		b.StopTimer()
 		begun := time.Now()
 		reader := must(standalone.OpenReadOnly(f.cfg.Dir, standalone.Config{}))
-		assertStatus(b, reader, fmt.Sprint(n), statuslog.StatusRevoked)
+		assertHandleStatus(b, reader, fmt.Sprint(n), statuslog.StatusRevoked)
 		slowest = max(slowest, time.Since(begun))
 		f.assertNoError(reader.Close())
 		b.StartTimer()

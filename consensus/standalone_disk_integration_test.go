@@ -3,7 +3,6 @@
 package consensus_test
 
 import (
-	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -28,7 +27,7 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 			f.cfg.Dir = t.TempDir()
 			f.cfg.StorageKeys = keys
 			r := f.openMirror()
-			f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("0")))
+			f.assertNoError(r.AcceptUpdate(t.Context(), f.updateRevokingHandles(handleOfLeaf(0))))
 			first := must(standalone.OpenReadOnly(f.cfg.Dir, standalone.Config{StorageKeys: keys}))
 			defer first.Close()
 
@@ -45,14 +44,14 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 							return
 						}
 
-						assertStatus(t, reader, fmt.Sprint(n), statuslog.StatusRevoked)
+						assertHandleStatus(t, reader, handleOfLeaf(n), statuslog.StatusRevoked)
 						reader.Close()
 					}
 				})
 			}
 
 			for n := int64(1); n <= last; n++ {
-				f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking(fmt.Sprint(n))))
+				f.assertNoError(r.AcceptUpdate(t.Context(), f.updateRevokingHandles(handleOfLeaf(n))))
 				accepted.Store(n)
 				if n%4 == 0 {
 					f.assertNoError(r.Close())
@@ -61,8 +60,8 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 			}
 
 			readers.Wait()
-			assertStatus(t, first, "0", statuslog.StatusRevoked)
-			assertStatus(t, first, "1", noStatus)
+			assertHandleStatus(t, first, handleOfLeaf(0), statuslog.StatusRevoked)
+			assertHandleStatus(t, first, handleOfLeaf(1), noStatus)
 		})
 	}
 }

@@ -2,7 +2,6 @@ package consensus_test
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -26,7 +25,7 @@ func TestPowerLossUnlearnsNothing(t *testing.T) {
 	f := newMirrorFixture(t)
 	type crash struct {
 		disk          *vfs.MemFS
-		visibleLeaves uint64 // leaves
+		visibleLeaves uint64
 	}
 	var crashes []crash
 	var running atomic.Pointer[standalone.Registry]
@@ -54,9 +53,9 @@ func TestPowerLossUnlearnsNothing(t *testing.T) {
 
 	r := f.openMirror()
 	running.Store(r)
-	old := f.nextUpdateRevoking()
+	old := f.updateWithEmptyLog()
 	for i := range 3 {
-		f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking(fmt.Sprint(i))))
+		f.assertNoError(r.AcceptUpdate(t.Context(), f.updateRevokingHandles(handleOfLeaf(i))))
 	}
 
 	mu.Lock()
@@ -68,7 +67,7 @@ func TestPowerLossUnlearnsNothing(t *testing.T) {
 		f.cfg.FS = c.disk
 		r := f.openMirror()
 		if c.visibleLeaves > 0 {
-			assertStatus(t, r, fmt.Sprint(c.visibleLeaves-1), statuslog.StatusRevoked)
+			assertHandleStatus(t, r, handleOfLeaf(c.visibleLeaves-1), statuslog.StatusRevoked)
 			f.assertRefused("an older head", r.AcceptUpdate(t.Context(), old), trust.Rollback)
 		}
 
@@ -92,7 +91,7 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	r := must(standalone.Open(f.cfg)) // never closed, like the database of a process that exits
 	f.assertNoError(r.AcceptNationalLists(t.Context(), f.RawNationalLists()))
 	broken.Store(true)
-	if err := r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")); err == nil {
+	if err := r.AcceptUpdate(t.Context(), f.updateRevokingHandles("a")); err == nil {
 		t.Error("AcceptUpdate() succeeded without a sync")
 	}
 
@@ -141,8 +140,8 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	free.Store(2 * minFreeBytes)
 	f.cfg.FS = newLimitedSpaceFS(f.disk, &free)
 	r := f.openMirror()
-	f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")))
-	next := f.nextUpdateRevoking("b")
+	f.assertNoError(r.AcceptUpdate(t.Context(), f.updateRevokingHandles("a")))
+	next := f.updateRevokingHandles("b")
 	assertOnlyWritesFail := func() {
 		t.Helper()
 		if err := r.AcceptUpdate(t.Context(), next); !errors.Is(err, standalone.ErrDiskFull) {
@@ -153,7 +152,7 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 			t.Error("DiskProblem is empty, want it to report the full disk")
 		}
 
-		assertStatus(t, r, "a", statuslog.StatusRevoked)
+		assertHandleStatus(t, r, "a", statuslog.StatusRevoked)
 	}
 
 	free.Store(minFreeBytes - 1)
@@ -168,7 +167,7 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 
 	free.Store(2 * minFreeBytes)
 	f.assertNoError(r.AcceptUpdate(t.Context(), next))
-	assertStatus(t, r, "b", statuslog.StatusRevoked)
+	assertHandleStatus(t, r, "b", statuslog.StatusRevoked)
 	events, err := oldTx.Events(provinceCode, "", statuslog.KindCredential, consensustest.Revocation("a").Subject)
 	if len(events) != 1 {
 		t.Errorf("Events() of an earlier transaction = %d events, %v, want 1", len(events), err)
@@ -243,7 +242,7 @@ func TestCorruptFilesOfAMirror(t *testing.T) {
 			f.cfg.Exit = func(int) {}
 			for _, handle := range []string{"in a table", "in the log"} {
 				r := f.openMirror()
-				f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking(handle)))
+				f.assertNoError(r.AcceptUpdate(t.Context(), f.updateRevokingHandles(handle)))
 				f.assertNoError(r.Close())
 			}
 
@@ -276,7 +275,7 @@ func TestCorruptFilesOfAMirror(t *testing.T) {
 func TestReadOnlyMirrorWritesNothing(t *testing.T) {
 	f := newMirrorFixture(t)
 	r := f.openMirror()
-	f.assertNoError(r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("a")))
+	f.assertNoError(r.AcceptUpdate(t.Context(), f.updateRevokingHandles("a")))
 	f.assertNoError(r.Close())
 
 	// The callback sees each operation that changes the disk.
@@ -286,8 +285,8 @@ func TestReadOnlyMirrorWritesNothing(t *testing.T) {
 	})
 
 	r = must(standalone.OpenReadOnly(f.cfg.Dir, f.cfg))
-	assertStatus(t, r, "a", statuslog.StatusRevoked)
-	if err := r.AcceptUpdate(t.Context(), f.nextUpdateRevoking("b")); !errors.Is(err, standalone.ErrReadOnly) {
+	assertHandleStatus(t, r, "a", statuslog.StatusRevoked)
+	if err := r.AcceptUpdate(t.Context(), f.updateRevokingHandles("b")); !errors.Is(err, standalone.ErrReadOnly) {
 		t.Errorf("AcceptUpdate() = %v, want %v", err, standalone.ErrReadOnly)
 	}
 

@@ -38,7 +38,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	f := newMirrorFixture(t)
 	ctx := t.Context()
 	witness := f.openMirror()
-	f.assertNoError(witness.AcceptUpdate(ctx, f.nextUpdateRevoking("again", "lost")))
+	f.assertNoError(witness.AcceptUpdate(ctx, f.updateRevokingHandles("again", "lost")))
 
 	// Epoch 2 starts with an empty log, and repeats only one of the two revocations.
 	f.province.ResetLog()
@@ -53,7 +53,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 		l.Previous = trust.Digest{}
 	})
 
-	next := f.nextUpdateRevoking("again")
+	next := f.updateRevokingHandles("again")
 	f.assertNoError(witness.AcceptNationalLists(ctx, f.RawNationalLists()))
 	f.assertNoError(witness.AcceptUpdate(ctx, next))
 	honest, _ := truncatedEventsOf(witness)
@@ -67,8 +67,8 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 
 	for name, r := range map[string]*standalone.Registry{"witness": witness, "late": late} {
 		t.Run(name, func(t *testing.T) {
-			assertStatus(t, r, "lost", statuslog.StatusInDoubt)
-			assertStatus(t, r, "again", statuslog.StatusRevoked)
+			assertHandleStatus(t, r, "lost", statuslog.StatusInDoubt)
+			assertHandleStatus(t, r, "again", statuslog.StatusRevoked)
 
 			_, before := truncatedEventsOf(r)
 			harmless := newRevocationEntry("innocent") // another upstream names the same position
@@ -76,18 +76,18 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 			harmless.Expires = statuslog.NoExpiry - 1
 			report := []statuslog.Entry{newRevocationEntry("again"), newRevocationEntry("innocent"), harmless}
 			f.assertNoError(r.ImportTruncatedEvents(ctx, provinceCode, report))
-			assertStatus(t, r, "again", statuslog.StatusRevoked)
-			assertStatus(t, r, "innocent", statuslog.StatusInDoubt)
+			assertHandleStatus(t, r, "again", statuslog.StatusRevoked)
+			assertHandleStatus(t, r, "innocent", statuslog.StatusInDoubt)
 			if _, after := truncatedEventsOf(r); after == before {
 				t.Error("TruncatedEventsVersion() is unchanged after another report")
 			}
 
 			if r == witness {
-				assertStatus(t, r, "lost", statuslog.StatusInDoubt)
+				assertHandleStatus(t, r, "lost", statuslog.StatusInDoubt)
 			}
 
 			f.assertNoError(r.ImportTruncatedEvents(ctx, provinceCode, honest))
-			assertStatus(t, r, "innocent", noStatus)
+			assertHandleStatus(t, r, "innocent", noStatus)
 			if got, _ := truncatedEventsOf(r); !slices.Equal(got, honest) {
 				t.Errorf("TruncatedEvents() = %+v, want %+v", got, honest)
 			}
@@ -109,7 +109,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	f := newMirrorFixture(t)
 	ctx := t.Context()
 	r := f.openMirror()
-	f.assertNoError(r.AcceptUpdate(ctx, f.nextUpdateRevoking("lost", "lost too")))
+	f.assertNoError(r.AcceptUpdate(ctx, f.updateRevokingHandles("lost", "lost too")))
 	f.province.ResetLog()
 	f.changeNationalEntry(func(e *national.Province) {
 		e.Epoch = 2
@@ -123,7 +123,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	})
 
 	f.assertNoError(r.AcceptNationalLists(ctx, f.RawNationalLists()))
-	f.assertNoError(r.AcceptUpdate(ctx, f.nextUpdateRevoking()))
+	f.assertNoError(r.AcceptUpdate(ctx, f.updateWithEmptyLog()))
 
 	// Together with the two truncated revocations, these are one event too many.
 	expiries := make([]statuslog.Entry, state.MaxReportedEvents-1)
@@ -145,7 +145,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 
 	f.assertNoError(r.ImportTruncatedEvents(ctx, provinceCode, expiries))
 	before := r.View().Provinces[provinceCode].Log.Size
-	f.assertNoError(r.AcceptUpdate(ctx, f.nextUpdateRevoking("lost")))
+	f.assertNoError(r.AcceptUpdate(ctx, f.updateRevokingHandles("lost")))
 	tx := r.ReadTx()
 	_, err := tx.TruncatedEvents(provinceCode, before)
 	tx.Close()

@@ -1,6 +1,7 @@
 package consensus_test
 
 import (
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -72,9 +73,9 @@ func (f *mirrorFixture) assertRefused(what string, err error, want trust.Refusal
 	}
 }
 
-// nextUpdateRevoking logs one batch for each handle and returns the update with the next head and
+// updateRevokingHandles logs one batch for each handle and returns the update with the next head and
 // the whole log.
-func (f *mirrorFixture) nextUpdateRevoking(handles ...string) registry.Update {
+func (f *mirrorFixture) updateRevokingHandles(handles ...string) registry.Update {
 	for _, handle := range handles {
 		batch := f.province.SignBatch(uint64(len(f.province.Leaves)+1), consensustest.Revocation(handle))
 		f.province.Append(startTime, batch)
@@ -88,6 +89,17 @@ func (f *mirrorFixture) nextUpdateRevoking(handles ...string) registry.Update {
 	}
 }
 
+// updateWithEmptyLog returns the update with the next head of a province whose log has no leaves.
+func (f *mirrorFixture) updateWithEmptyLog() registry.Update {
+	return f.updateRevokingHandles()
+}
+
+// handleOfLeaf returns the handle of the credential that the leaf at index revokes, for tests that
+// revoke one credential in each leaf.
+func handleOfLeaf[T int | int64 | uint64](index T) string {
+	return fmt.Sprint(index)
+}
+
 // changeNationalEntry signs a national list with a changed entry of the province.
 func (f *mirrorFixture) changeNationalEntry(change func(*national.Province)) {
 	f.NextNational(func(l *national.List) {
@@ -99,8 +111,8 @@ func (f *mirrorFixture) changeNationalEntry(change func(*national.Province)) {
 // noStatus is the status of a credential without events.
 const noStatus statuslog.Status = 0
 
-// statusOf returns the status of a credential, which is zero without an event.
-func statusOf(t testing.TB, r *standalone.Registry, handle string) statuslog.Status {
+// statusOfHandle returns the status of a credential, which is zero without an event.
+func statusOfHandle(t testing.TB, r *standalone.Registry, handle string) statuslog.Status {
 	t.Helper()
 	tx := r.ReadTx()
 	defer tx.Close()
@@ -118,9 +130,9 @@ func statusOf(t testing.TB, r *standalone.Registry, handle string) statuslog.Sta
 	return statuslog.Fold(entries, startTime).Status
 }
 
-func assertStatus(t testing.TB, r *standalone.Registry, handle string, want statuslog.Status) {
+func assertHandleStatus(t testing.TB, r *standalone.Registry, handle string, want statuslog.Status) {
 	t.Helper()
-	if got := statusOf(t, r, handle); got != want {
+	if got := statusOfHandle(t, r, handle); got != want {
 		t.Errorf("status(%q) = %v, want %v", handle, got, want)
 	}
 }

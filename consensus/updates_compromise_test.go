@@ -92,10 +92,10 @@ func assertAtPinnedHead(t *testing.T, m *node, last *head.Document) {
 		t.Fatalf("%s: Equivocation = %+v, want nil", p.Code, p.Equivocation)
 	}
 
-	assertStatus(t, m, p.Code, "a", statuslog.StatusSuspended)
+	assertHandleStatus(t, m, p.Code, "a", statuslog.StatusSuspended)
 }
 
-func assertStatus(t *testing.T, m *node, p trust.Province, handle string, want statuslog.Status) {
+func assertHandleStatus(t *testing.T, m *node, p trust.Province, handle string, want statuslog.Status) {
 	t.Helper()
 	tx := m.ReadTx()
 	defer tx.Close()
@@ -199,9 +199,9 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 					t.Errorf("in epoch 2: DroppedEntries = %q, want none", stored.DroppedEntries)
 				}
 
-				assertStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
+				assertHandleStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
 				if seen.attacker { // the suspension may be honest, and the lift the attacker's
-					assertStatus(t, c.leader(), foreign, "later", statuslog.StatusInDoubt)
+					assertHandleStatus(t, c.leader(), foreign, "later", statuslog.StatusInDoubt)
 				}
 			})
 		})
@@ -255,9 +255,9 @@ func TestCompromiseRollsBackTheLocalProvince(t *testing.T) {
 				c.mustAcceptNationalLists(c.world.NextNational(nil))
 				c.assertStatesEqual()
 				consensustest.Must(m.PublishTrustListWithIndex(t.Context(), first.Raw))
-				assertStatus(t, m, local, "a", statuslog.StatusSuspended)
-				assertStatus(t, m, local, "later", statuslog.StatusInDoubt)
-				if receipt := c.revokeInBatch(2, "b"); receipt.Position != 2 {
+				assertHandleStatus(t, m, local, "a", statuslog.StatusSuspended)
+				assertHandleStatus(t, m, local, "later", statuslog.StatusInDoubt)
+				if receipt := c.revokeHandleInBatch("b", 2); receipt.Position != 2 {
 					t.Errorf("position of the next batch = %d, want 2: the attacker's is not used again",
 						receipt.Position)
 				}
@@ -283,7 +283,7 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 			setStatus(e, national.Suspended)
 		}))
 
-		c.revokeInBatch(1, "counts after a readmission")
+		c.revokeHandleInBatch("counts after a readmission", 1)
 		c.mustAcceptNationalLists(c.signNationalListChanging(local, func(e *national.Province) {
 			setStatus(e, national.Withdrawn)
 			e.LastHead = &last
@@ -304,14 +304,14 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 		peers := &fakePeers{withholdLeaves: true}
 		c := startCluster(t, 1, func(cfg *Config) { cfg.Federation = peers })
 		c.publishInitialLists()
-		c.revokeInBatch(1, "first")
+		c.revokeHandleInBatch("first", 1)
 		first := c.waitForPublication().View().Provinces[local].Head
 		c.waitFor("the next periodic head", func() bool {
 			return c.leader().View().Provinces[local].Head.Sequence > first.Sequence
 		})
 
 		peers.copyPublishedData(t, c.leader())
-		c.revokeInBatch(2, "the attacker's")
+		c.revokeHandleInBatch("the attacker's", 2)
 		c.waitForPublication()
 		c.mustAcceptNationalLists(c.signCompromiseNotice(peers.published.Head))
 		c.stop(c.nodes[0])

@@ -15,9 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// assertInDoubt checks that every way to read the foreign log finds exactly these credentials in
+// assertHandlesInDoubt checks that every way to read the foreign log finds exactly these credentials in
 // doubt. CountSubjectsInDoubt also finds one void link.
-func assertInDoubt(t *testing.T, m *node, handles ...string) {
+func assertHandlesInDoubt(t *testing.T, m *node, handles ...string) {
 	t.Helper()
 	tx := m.ReadTx()
 	defer tx.Close()
@@ -137,12 +137,12 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 					l.Previous = trust.Digest{}
 				}))
 
-				assertInDoubt(t, c.leader(), "lost", "overruled")
+				assertHandlesInDoubt(t, c.leader(), "lost", "overruled")
 
 				c.stop(c.nodes[0])
 				c.start(c.nodes[0])
 				c.waitForReplication()
-				assertInDoubt(t, c.leader(), "lost", "overruled")
+				assertHandlesInDoubt(t, c.leader(), "lost", "overruled")
 				tx := c.leader().ReadTx()
 				defer tx.Close()
 

@@ -21,15 +21,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// revokeWithKey has the operator sign a revocation of name under a key, through a node.
-func (m *node) revokeWithKey(t *testing.T, key, name string) (Receipt, error) {
+// revokeHandleWithKey has the operator sign a credential's revocation under an idempotency key.
+func (m *node) revokeHandleWithKey(t *testing.T, handle, key string) (Receipt, error) {
 	t.Helper()
-	return m.AppendEventsOnce(t.Context(), consensustest.Labour, key, immediateRevocation(name))
+	return m.AppendEventsOnce(t.Context(), consensustest.Labour, key, immediateRevocation(handle))
 }
 
 // immediateRevocation is a revocation that takes effect when it is signed.
-func immediateRevocation(name string) []statuslog.Event {
-	e := consensustest.Revocation(name)
+func immediateRevocation(handle string) []statuslog.Event {
+	e := consensustest.Revocation(handle)
 	e.Effective = 0
 	return []statuslog.Event{e}
 }
@@ -52,13 +52,13 @@ func assertSameReceipt(t *testing.T, what string, got Receipt, err error, want R
 	}
 }
 
-// eventsAbout returns a node's entries for a subject.
-func (m *node) eventsAbout(t *testing.T, name string) []statuslog.Entry {
+// eventsAboutHandle returns a node's entries for the credential with the given handle.
+func (m *node) eventsAboutHandle(t *testing.T, handle string) []statuslog.Entry {
 	t.Helper()
 	tx := m.ReadTx()
 	defer tx.Close()
 
-	entries, err := tx.Events(local, anyAuthority, statuslog.KindCredential, consensustest.Revocation(name).Subject)
+	entries, err := tx.Events(local, anyAuthority, statuslog.KindCredential, consensustest.Revocation(handle).Subject)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,12 +73,13 @@ func TestAppendOnce(t *testing.T) {
 		c := startCluster(t, 3, defaultConfig)
 		c.publishInitialLists()
 		follower := c.follower()
-		first, err := follower.revokeWithKey(t, "key 1 is no key", "a")
+		first, err := follower.revokeHandleWithKey(t, "a", "key 1 is no key")
 		if refusalCode(err) != trust.Malformed {
 			t.Errorf("AppendEventsOnce(a key with blanks) = %+v, %v, want %s", first, err, trust.Malformed)
 		}
 
-		if _, err := follower.revokeWithKey(t, strings.Repeat("k", 65), "a"); refusalCode(err) != trust.Malformed {
+		_, err = follower.revokeHandleWithKey(t, "a", strings.Repeat("k", 65))
+		if refusalCode(err) != trust.Malformed {
 			t.Errorf("AppendEventsOnce(a key of 65 bytes) = %v, want %s", err, trust.Malformed)
 		}
 
@@ -88,7 +89,7 @@ func TestAppendOnce(t *testing.T) {
 		}
 
 		key := strings.Repeat("k", 64)
-		first, err = follower.revokeWithKey(t, key, "a")
+		first, err = follower.revokeHandleWithKey(t, "a", key)
 		if err != nil {
 			t.Fatalf("AppendEventsOnce() = %v, want nil", err)
 		}
@@ -105,15 +106,15 @@ func TestAppendOnce(t *testing.T) {
 			t.Fatalf("Number = %d, want 1", first.Number)
 		}
 
-		if e := follower.eventsAbout(t, "a"); len(e) != 1 || e[0].Effective != e[0].Recorded {
+		if e := follower.eventsAboutHandle(t, "a"); len(e) != 1 || e[0].Effective != e[0].Recorded {
 			t.Errorf("events = %+v, want one that takes effect when it was signed", e)
 		}
 
 		for _, m := range c.nodes {
 			time.Sleep(3 * time.Second)
-			again, err := m.revokeWithKey(t, key, "a")
+			again, err := m.revokeHandleWithKey(t, "a", key)
 			assertSameReceipt(t, m.id, again, err, first)
-			if got, err := m.revokeWithKey(t, key, "b"); refusalCode(err) != trust.KeyReused {
+			if got, err := m.revokeHandleWithKey(t, "b", key); refusalCode(err) != trust.KeyReused {
 				t.Errorf("AppendEventsOnce(other events) on %s = %+v, %v, want %s", m.id, got, err, trust.KeyReused)
 			}
 		}
@@ -125,7 +126,7 @@ func TestAppendOnce(t *testing.T) {
 			t.Errorf("AppendEventsOnce(from the future) = %v, want %s", err, trust.FromFuture)
 		}
 
-		if second, err := follower.revokeWithKey(t, "late", "b"); err != nil || second.Number != 2 {
+		if second, err := follower.revokeHandleWithKey(t, "b", "late"); err != nil || second.Number != 2 {
 			t.Errorf("AppendEventsOnce(the key of what was refused) = %+v, %v, want batch 2", second, err)
 		}
 
@@ -214,12 +215,12 @@ func TestMergedRequestsTakeEffectOnce(t *testing.T) {
 		}
 
 		for name, r := range receipts {
-			if name == "w3" && len(c.nodes[0].eventsAbout(t, "other")) == 1 {
+			if name == "w3" && len(c.nodes[0].eventsAboutHandle(t, "other")) == 1 {
 				continue // the other request was first
 			}
 
 			for i, subject := range []string{name, name + " too"} {
-				e := c.nodes[0].eventsAbout(t, subject)
+				e := c.nodes[0].eventsAboutHandle(t, subject)
 				if len(e) != 1 ||
 					e[0].Ref != (statuslog.EventRef{Position: r.Position, Index: r.FirstEvent + uint32(i)}) {
 					t.Errorf("events of %s = %+v, want one at %d/%d", subject, e, r.Position, r.FirstEvent+uint32(i))
@@ -269,18 +270,19 @@ func TestOnceAfterALostResponse(t *testing.T) {
 		follower := c.follower()
 		c.waitForReplication()
 		responsesToDrop = 2
-		r, err := follower.revokeWithKey(t, "lost", "a")
+		r, err := follower.revokeHandleWithKey(t, "a", "lost")
 		if err != nil || responsesToDrop != 0 {
 			t.Fatalf("AppendEventsOnce() = %+v, %v with %d answers still to lose, want a receipt after two",
 				r, err, responsesToDrop)
 		}
 
-		if n := len(follower.eventsAbout(t, "a")); n != 1 {
+		if n := len(follower.eventsAboutHandle(t, "a")); n != 1 {
 			t.Errorf("%d events, want 1", n)
 		}
 
 		responsesToDrop = 1
-		if _, err := follower.revokeWithKey(t, "", "b"); !errors.Is(err, ErrUnknownOutcome) {
+		const noKey = ""
+		if _, err := follower.revokeHandleWithKey(t, "b", noKey); !errors.Is(err, ErrUnknownOutcome) {
 			t.Errorf("AppendEventsOnce(no key) = %v, want ErrUnknownOutcome", err)
 		}
 	})
@@ -314,16 +316,16 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			cancel()
 			c.disconnect(old)
 			next := c.leader()
-			first, err := next.revokeWithKey(t, key, name)
+			first, err := next.revokeHandleWithKey(t, name, key)
 			if err != nil {
 				t.Fatal(err)
 			}
 
 			c.reconnect(old)
 			c.waitForReplication()
-			again, err := old.revokeWithKey(t, key, name)
+			again, err := old.revokeHandleWithKey(t, name, key)
 			assertSameReceipt(t, name, again, err, first)
-			if n := len(old.eventsAbout(t, name)); n != 1 {
+			if n := len(old.eventsAboutHandle(t, name)); n != 1 {
 				t.Errorf("%s: %d events, want 1", name, n)
 			}
 		}
@@ -345,13 +347,13 @@ func TestIdempotencyKeysSurvive(t *testing.T) {
 		lagging := c.follower()
 		c.waitForReplication()
 		c.disconnect(lagging)
-		first, err := c.leader().revokeWithKey(t, "kept", "a")
+		first, err := c.leader().revokeHandleWithKey(t, "a", "kept")
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		for n := range uint64(30) {
-			c.revokeInBatch(n+1, fmt.Sprint(n))
+			c.revokeHandleInBatch(fmt.Sprint(n), n+1)
 			time.Sleep(200 * time.Millisecond)
 		}
 
@@ -361,7 +363,7 @@ func TestIdempotencyKeysSurvive(t *testing.T) {
 			t.Fatalf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 
-		again, err := lagging.revokeWithKey(t, "kept", "a")
+		again, err := lagging.revokeHandleWithKey(t, "a", "kept")
 		assertSameReceipt(t, "after a snapshot", again, err, first)
 		for _, m := range c.nodes {
 			c.stop(m)
@@ -371,7 +373,7 @@ func TestIdempotencyKeysSurvive(t *testing.T) {
 			c.start(m)
 		}
 
-		again, err = c.leader().revokeWithKey(t, "kept", "a")
+		again, err = c.leader().revokeHandleWithKey(t, "a", "kept")
 		assertSameReceipt(t, "after a restart of all", again, err, first)
 		c.assertStatesEqual()
 	})
@@ -380,7 +382,7 @@ func TestIdempotencyKeysSurvive(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
-		first, err := m.revokeWithKey(t, "kept", "a")
+		first, err := m.revokeHandleWithKey(t, "a", "kept")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -398,10 +400,10 @@ func TestIdempotencyKeysSurvive(t *testing.T) {
 
 		c.start(m)
 		c.waitForRecovery()
-		again, err := m.revokeWithKey(t, "kept", "a")
+		again, err := m.revokeHandleWithKey(t, "a", "kept")
 		first.RaftIndex = 0 // the Raft log began again
 		assertSameReceipt(t, "after a restore", again, err, first)
-		if n := len(m.eventsAbout(t, "a")); n != 1 {
+		if n := len(m.eventsAboutHandle(t, "a")); n != 1 {
 			t.Errorf("%d events after a restore, want 1", n)
 		}
 	})
@@ -440,7 +442,7 @@ func TestIdempotencyKeysExpire(t *testing.T) {
 		c := startCluster(t, 1, defaultConfig)
 		c.publishInitialLists()
 		m := c.leader()
-		first, err := m.revokeWithKey(t, "old", "a")
+		first, err := m.revokeHandleWithKey(t, "a", "old")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -449,7 +451,7 @@ func TestIdempotencyKeysExpire(t *testing.T) {
 		time.Sleep(24*time.Hour - time.Minute)
 		c.start(m)
 		c.leader() // waits for the election
-		again, err := m.revokeWithKey(t, "old", "a")
+		again, err := m.revokeHandleWithKey(t, "a", "old")
 		assertSameReceipt(t, "within a day", again, err, first)
 		time.Sleep(2 * time.Minute)
 		if got := m.countRows(t, keyTable); got != 1 {
@@ -457,7 +459,7 @@ func TestIdempotencyKeysExpire(t *testing.T) {
 		}
 
 		for i := range 3 {
-			if _, err := m.revokeWithKey(t, fmt.Sprint("new-", i), fmt.Sprint("b", i)); err != nil {
+			if _, err := m.revokeHandleWithKey(t, fmt.Sprint("b", i), fmt.Sprint("new-", i)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -473,7 +475,7 @@ func TestIdempotencyKeysExpire(t *testing.T) {
 			t.Errorf("number of queue rows = %d, want 4", queue)
 		}
 
-		repeated, err := m.revokeWithKey(t, "old", "a")
+		repeated, err := m.revokeHandleWithKey(t, "a", "old")
 		if err != nil || repeated.Position == first.Position {
 			t.Errorf("AppendEventsOnce(a forgotten key) = %+v, %v, want another receipt than %+v", repeated, err, first)
 		}

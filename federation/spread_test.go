@@ -418,6 +418,9 @@ func TestAwaitPublished(t *testing.T) {
 		}
 
 		advanceClock(3 * time.Second)
+		ctx, cancel = context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+
 		if err := w.at[shanghai].node.AwaitPublished(ctx, oneLeaf); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished after a new epoch = %v, want a deadline", err)
 		}

@@ -311,7 +311,7 @@ func TestSpanClosesAtEveryPosition(t *testing.T) {
 // A checkpoint records which leaves are valid up to some log size. If one of those leaves has since
 // been replaced, a restart ignores the checkpoint and gets the same result as a full scan.
 func TestCheckpointOfADifferentLogIsIgnored(t *testing.T) {
-	const signatureVerified = false
+	const signatureUnverified = false
 	l := newCountedLog(t)
 	l.appendLeaves(2 * int(checkpointInterval))
 	newest := consensustest.Must(l.log.db().listCheckpoints(l.dbBatch))[0]
@@ -319,7 +319,7 @@ func TestCheckpointOfADifferentLogIsIgnored(t *testing.T) {
 
 	// The last leaf that it covers is replaced by one that does not count.
 	l.assertNoError(l.log.truncate(l.dbBatch, newest.size-1))
-	consensustest.Must(l.log.append(l.dbBatch, &l.leafContent, l.log.nextPosition(), later+1, signatureVerified))
+	consensustest.Must(l.log.append(l.dbBatch, &l.leafContent, l.log.nextPosition(), later+1, signatureUnverified))
 	l.dbBatch.Set(newest.key, stale)
 
 	l.assertNoError(l.log.loadCountingState(l.dbBatch))
@@ -330,14 +330,14 @@ func TestCheckpointOfADifferentLogIsIgnored(t *testing.T) {
 // stored there unverified. Under a list that removes the limit, NewlyVerifiableLeaves returns that
 // leaf's index.
 func TestReopenedSpanHasItsLeavesVerified(t *testing.T) {
-	const signatureVerified = false
+	const signatureUnverified = false
 	l := newCountedLog(t)
 	l.appendLeaves(1)
 	position := l.log.nextPosition()
 	l.publishList(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = &position }), nil)
 
 	want := []uint64{l.log.tree.Size()}
-	consensustest.Must(l.log.append(l.dbBatch, &l.leafContent, position, later, signatureVerified))
+	consensustest.Must(l.log.append(l.dbBatch, &l.leafContent, position, later, signatureUnverified))
 
 	reopened := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = nil })
 	got, err := NewlyVerifiableLeaves(l.dbBatch, l.provinceView(), &reopened.List, &BadLeafCache{})

@@ -129,7 +129,8 @@ func TestCommandTable(t *testing.T) {
 			piece.Count = 2
 		}
 
-		if !p.applyAndCompare(body) {
+		p.applyToBoth(body)
+		if !p.hasEqualDigests() {
 			t.Errorf("two machines disagree about a %T", body)
 		}
 	}

@@ -138,8 +138,8 @@ func (p *machinePair) restartMachine(i int) {
 	p.machines[i] = consensustest.Must(Load(consensustest.LocalProvince, v))
 }
 
-// applyAndCompare applies a command on both and reports whether their digests are equal.
-func (p *machinePair) applyAndCompare(body any) (same bool) {
+// applyToBoth applies a command to both machines.
+func (p *machinePair) applyToBoth(body any) {
 	p.t.Helper()
 	p.index++
 	for i, m := range p.machines {
@@ -153,7 +153,9 @@ func (p *machinePair) applyAndCompare(body any) (same bool) {
 			p.t.Fatal(err)
 		}
 	}
+}
 
+func (p *machinePair) hasEqualDigests() bool {
 	return p.machines[0].Digest() == p.machines[1].Digest()
 }
 
@@ -168,7 +170,8 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 		Pin:       basis.NationalDigest,
 		Envelopes: w.RawNationalLists(),
 	}
-	if !p.applyAndCompare(acceptLists) {
+	p.applyToBoth(acceptLists)
+	if !p.hasEqualDigests() {
 		t.Fatal("two nodes decided alike and have different digests")
 	}
 
@@ -185,14 +188,16 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 		Basis: basis,
 		Raw:   w.Provinces[consensustest.LocalProvince].NextList(nil).Raw,
 	}
-	if p.applyAndCompare(publish) {
+	p.applyToBoth(publish)
+	if p.hasEqualDigests() {
 		t.Fatal("one node took a trust list that the other refused, and their digests are equal")
 	}
 
 	for range 3 {
 		p.restartMachine(0)
 		p.restartMachine(1)
-		if p.applyAndCompare(&GiveUp{Province: consensustest.ForeignProvince}) {
+		p.applyToBoth(&GiveUp{Province: consensustest.ForeignProvince})
+		if p.hasEqualDigests() {
 			t.Error("the digests of two nodes that differ became equal")
 		}
 	}
@@ -240,12 +245,12 @@ func TestDigestCoversTables(t *testing.T) {
 // Two state machines finish a recovery, which stores the lowest foreign head that they will accept.
 // One restarts, and their state digests must still be equal after the next command.
 func TestMinimumHeadSurvivesRestart(t *testing.T) {
-	const noOtherProvince = false
+	const withOtherProvinces = false
 	w := consensustest.NewWorld()
 	p := newMachinePair(t)
 	for i, s := range p.stores {
 		b := s.NewBatch()
-		err := MarkRecovering(b, &registry.View{}, consensustest.StartTime, "restored", noOtherProvince)
+		err := MarkRecovering(b, &registry.View{}, consensustest.StartTime, "restored", withOtherProvinces)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -260,10 +265,10 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 	basis := VerificationBasis{NationalDigest: w.NationalLists[0].Digest}
 	foreign := w.Provinces[consensustest.ForeignProvince]
 	foreign.NextList(nil)
-	p.applyAndCompare(
+	p.applyToBoth(
 		&AcceptNationalLists{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()},
 	)
-	p.applyAndCompare(&FinishRecovery{
+	p.applyToBoth(&FinishRecovery{
 		Now:          consensustest.StartTime,
 		Basis:        basis,
 		HighestHeads: [][]byte{foreign.NextHead(consensustest.StartTime, nil).Raw},
@@ -273,7 +278,8 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 	}
 
 	p.restartMachine(1)
-	if !p.applyAndCompare(&ResetTime{Now: consensustest.StartTime}) {
+	p.applyToBoth(&ResetTime{Now: consensustest.StartTime})
+	if !p.hasEqualDigests() {
 		t.Error("the restarted node has a different digest")
 	}
 }

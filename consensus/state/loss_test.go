@@ -63,19 +63,19 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 			p.restartMachine(i)
 		}
 
-		p.applyAndCompare(&FinishRecovery{Now: now, Basis: basis})
+		p.applyToBoth(&FinishRecovery{Now: now, Basis: basis})
 		p.restartMachine(1)
 	}
 
 	assertReplyCode := func(command any, code trust.RefusalCode) {
 		t.Helper()
-		p.applyAndCompare(command)
+		p.applyToBoth(command)
 		if got := p.lastReply.Code; got != code {
 			t.Errorf("%T %+[1]v: got %q, want %q", command, got, code)
 		}
 	}
 
-	p.applyAndCompare(&AcceptNationalLists{Now: start, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
+	p.applyToBoth(&AcceptNationalLists{Now: start, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
 	restoreAndRecover(start-100, start+10)
 
 	assertReplyCode(&DecideProposal{

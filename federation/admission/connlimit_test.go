@@ -241,7 +241,7 @@ func TestConnLimiterForgets(t *testing.T) {
 // In libp2p's resource manager, 25 peers behind one address can open two connections each. The
 // system-wide limit grows with the number of listed peers.
 func TestResourcesFollowTheLists(t *testing.T) {
-	const limitLoopback, usesFD = false, true
+	const exemptLoopback, usesFD = false, true
 	peerSetOfSize := func(n int) *PeerSet {
 		peers := &PeerSet{Peers: make(map[peer.ID]*Peer)}
 		for i := range n {
@@ -256,7 +256,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 
 	counts := rejectionCounts{}
 	peers := peerSetOfSize(25)
-	r, err := NewResourceLimiter(limitLoopback, nil, counts.record)
+	r, err := NewResourceLimiter(exemptLoopback, nil, counts.record)
 	if err == nil {
 		err = r.Resize(peers)
 	}

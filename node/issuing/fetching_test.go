@@ -174,6 +174,9 @@ func asDelta(template certs.CRLTemplate) certs.CRLTemplate {
 	return template
 }
 
+// noFetchError is the error text of a successful fetch.
+const noFetchError = ""
+
 func assertPartitionHealth(t *testing.T, name string, p api.CRLPartition, health api.CRLHealth, wantErr string) {
 	t.Helper()
 	var got string
@@ -385,7 +388,7 @@ func TestFetchFromLoopbackNeedsAllowInARealCluster(t *testing.T) {
 	assertPartitionHealth(t, "by default", f.waitForFetches()["a"], api.CRLNotLoaded, "crls.allow")
 
 	f.startNodeAt(memberAddress, allowLoopback)
-	assertPartitionHealth(t, "with crls.allow", f.waitForFetches()["a"], api.CRLFresh, "")
+	assertPartitionHealth(t, "with crls.allow", f.waitForFetches()["a"], api.CRLFresh, noFetchError)
 }
 
 // Each step serves a CRL with the given number and makes the node fetch it. A hold suspends the

@@ -28,6 +28,7 @@ func TestProfileNamesTheObstacle(t *testing.T) {
 	server := w.NewServerWith(t, func(c *apitest.Config) {
 		c.Clock = func() time.Time { return time.Now().Add(clockOffset) }
 	})
+	const noObstacle = ""
 	assertObstacle := func(when, token string, want api.Obstacle) {
 		t.Helper()
 		var p api.AuthorityProfile
@@ -37,13 +38,13 @@ func TestProfileNamesTheObstacle(t *testing.T) {
 		}
 	}
 
-	assertObstacle("at first", w.OperatedIssuerToken, "")
+	assertObstacle("at first", w.OperatedIssuerToken, noObstacle)
 
 	revoked := certs.RevokedEntry{SerialDER: w.OperatedIssuer.Certificate.SerialDER, RevokedAt: now - 100}
 	request := crlRequest(t, w.World, w.OperatedIssuerToken, numberedCRL(1, now-50, revoked))
 	apitest.ReadJSON(t, server.Send(request), new(api.CRLImport))
 	assertObstacle("with a revoked certificate", w.OperatedIssuerToken, api.ObstacleCertificate)
-	assertObstacle("of another authority", w.SigningIssuerToken, "")
+	assertObstacle("of another authority", w.SigningIssuerToken, noObstacle)
 
 	err := w.PublishList(t.Context(), func(l *list.List) {
 		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == w.SigningIssuer.ID })]

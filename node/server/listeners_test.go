@@ -67,8 +67,8 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 		}),
 	}
 
-	const requireClientCertificate = false
-	go server.Serve(tlcp.NewListener(l, certificates.ServerConfig(requireClientCertificate)))
+	const clientCertOptional = false
+	go server.Serve(tlcp.NewListener(l, certificates.ServerConfig(clientCertOptional)))
 	defer server.Close()
 
 	c := trusttest.Must(connect.NewTLCPClient("https://"+l.Addr().String(), certificates.ClientConfig()))

@@ -61,7 +61,7 @@ func TestFirstMinute(t *testing.T) {
 	c := startDemo(t)
 	phone := browsertest.Open(t, c.Phone)
 	phone.WaitForText("#text", appCodePattern.Start)
-	phone.AssertNoProblems("demo-phone")
+	phone.AssertScreenAccessibleAndErrorFree("demo-phone")
 
 	var token string
 	phone.Eval(`navigator.clipboard.writeText = async (text) => { window.copied = text; }; 0`, nil)
@@ -86,11 +86,11 @@ func TestFirstMinute(t *testing.T) {
 	phone.Navigate(newStory(Options{Out: i18n.EN.NewPrinter(io.Discard)}).withLanguage(c.Phone))
 	phone.WaitForText("#copy", "Copy the code")
 	phone.WaitFor(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
-	phone.AssertNoProblems("demo-phone-english")
+	phone.AssertScreenAccessibleAndErrorFree("demo-phone-english")
 	defer phone.Intercept("*/requests", http.StatusBadGateway, "{}")()
 
 	phone.WaitForText("#problem", "The demo is not responding")
-	phone.AssertNoProblems("demo-phone-unanswered")
+	phone.AssertScreenAccessibleAndErrorFree("demo-phone-unanswered")
 }
 
 // followLink follows a link of the phone's page, in the same tab.
@@ -118,7 +118,7 @@ func assertRevocationReachesZhejiang(p *browsertest.Page, c ConsoleLine) {
 
 		followLink(p, c.Phone+"?lang="+language, text("吊销一份证照", "Revoke a licence"))
 		p.WaitForText(".viewer", holderName)
-		p.AssertNoProblems("demo-authority-" + language)
+		p.AssertScreenAccessibleAndErrorFree("demo-authority-" + language)
 		checkInZhejiang()
 		p.WaitFor(`document.querySelector(".verdict.ok")`)
 
@@ -130,7 +130,7 @@ func assertRevocationReachesZhejiang(p *browsertest.Page, c ConsoleLine) {
 		p.WaitForText("h1", text("全国已吊销", "Revoked nationwide"))
 		checkInZhejiang()
 		p.WaitForText(".verdict.no", text("吊销", "revoked"))
-		p.AssertNoProblems("demo-refused-" + language)
+		p.AssertScreenAccessibleAndErrorFree("demo-refused-" + language)
 
 		p.Press(text("换一份新证照", "Start again with a new licence"))
 		p.WaitFor(`document.querySelector(".verdict.ok")`)
@@ -182,7 +182,7 @@ func assertLicenceIsShown(t *testing.T, counter *browsertest.Page, c ConsoleLine
 		t.Error("the name is shown before F2")
 	}
 
-	counter.AssertNoProblems(state + "-result")
+	counter.AssertScreenAccessibleAndErrorFree(state + "-result")
 	counter.SendKeys(kb.F2)
 	counter.WaitForText(".viewer .signed", holderName)
 	counter.WaitFor(`document.querySelector(".viewer img").naturalWidth > 0 && !document.querySelector(".viewer .notice")`)
@@ -192,7 +192,7 @@ func assertLicenceIsShown(t *testing.T, counter *browsertest.Page, c ConsoleLine
 		t.Errorf("the fields are %q, want %s", labels, wantLabels)
 	}
 
-	counter.AssertNoProblems(state)
+	counter.AssertScreenAccessibleAndErrorFree(state)
 }
 
 // assertPhoneCodesAreValid gives the counter a picture of the phone's code, and then the text of the next code.
@@ -270,11 +270,11 @@ func assertCopyNeedsHoldersConsent(t *testing.T, phone, counter *browsertest.Pag
 			phone.WaitForText(".asked", text)
 		}
 
-		phone.AssertNoProblems("demo-phone-asked")
+		phone.AssertScreenAccessibleAndErrorFree("demo-phone-asked")
 		phone.Press(step.button)
 		counter.WaitForText(".follow-up", step.atCounter)
-		counter.AssertNoProblems("demo-copy-" + step.state)
+		counter.AssertScreenAccessibleAndErrorFree("demo-copy-" + step.state)
 		phone.WaitForText(".decided", "已"+step.button)
-		phone.AssertNoProblems("demo-phone-" + step.state)
+		phone.AssertScreenAccessibleAndErrorFree("demo-phone-" + step.state)
 	}
 }

@@ -61,13 +61,13 @@ func TestReportIsInOneLanguage(t *testing.T) {
 }
 
 func TestShortStoryShowsOnlyWrongLines(t *testing.T) {
-	const passed = false
+	const chapterFailed = false
 	var out strings.Builder
 	r := &stepReporter{out: i18n.EN.NewPrinter(&out)}
 	r.printHeading("heading")
 	r.addLine(StepLine{Step: phrase.Word("right"), Verdict: "valid", Expected: "valid"})
 	r.addLine(StepLine{Step: phrase.Word("wrong"), Verdict: "valid", Expected: "invalid"})
-	r.printChapterSummary(phrase.Word("moral"), passed)
+	r.printChapterSummary(phrase.Word("moral"), chapterFailed)
 	if got, want := i18n.CatalogueKey(out.String()), "✗ wrong valid 0.0 expected invalid ✗ moral"; got != want {
 		t.Errorf("printed %q, want %q", got, want)
 	}

@@ -302,7 +302,7 @@ func revokeOpenFile(p *browsertest.Page, language i18n.Language, format string) 
 	text := language.Pick
 	revoke := text("吊销、注销或撤销", "Revoke, cancel or rescind")
 	p.WaitForText("#main", revoke)
-	p.AssertNoProblems(fmt.Sprintf("own-%s-authority-%s", format, language))
+	p.AssertScreenAccessibleAndErrorFree(fmt.Sprintf("own-%s-authority-%s", format, language))
 
 	p.Press(revoke)
 	p.WaitFor(`audit.focus("#confirm", "")`)
@@ -313,7 +313,7 @@ func revokeOpenFile(p *browsertest.Page, language i18n.Language, format string) 
 	p.Press(text("到浙江核验", "Check it in Zhejiang"))
 	p.WaitForText(".node", text("浙江", "Zhejiang"))
 	p.WaitForText(".verdict.no", text("吊销", "revoked"))
-	p.AssertNoProblems(fmt.Sprintf("own-%s-rejected-%s", format, language))
+	p.AssertScreenAccessibleAndErrorFree(fmt.Sprintf("own-%s-rejected-%s", format, language))
 }
 
 // assertPrintedReceipt prints the open page, and reads the printout with Poppler.

@@ -16,7 +16,7 @@ import (
 
 // An encrypted log rejects a copied or unencrypted entry, although the entry's checksum is valid.
 func TestEncryptedRefusesForgedEntries(t *testing.T) {
-	const allowPlain = false
+	const refusePlain = false
 	file := trusttest.Must(Open(filepath.Join(t.TempDir(), "log.db")))
 	defer file.Close()
 
@@ -33,7 +33,7 @@ func TestEncryptedRefusesForgedEntries(t *testing.T) {
 		}
 
 		_, verifyErr := l.Verify()
-		for _, err := range []error{verifyErr, l.Encrypt(allowPlain)} {
+		for _, err := range []error{verifyErr, l.Encrypt(refusePlain)} {
 			if !errors.Is(err, want) || !strings.Contains(err.Error(), "entry 2") {
 				t.Errorf("got %v, want %v for entry 2", err, want)
 			}

@@ -19,7 +19,7 @@ const minShardBytes = 3 << 20
 // larger than a shard.
 func TestCacheHasItsShards(t *testing.T) {
 	const gib = 1 << 30
-	const lowMemory = false
+	const normalMemory = false
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 
@@ -27,7 +27,7 @@ func TestCacheHasItsShards(t *testing.T) {
 		runtime.GOMAXPROCS(cores)
 		for _, memory := range []int64{math.MaxInt64, gib, 5 * gib, 20 * gib} {
 			debug.SetMemoryLimit(memory)
-			cache := pebble.NewCache(defaultCacheSize(lowMemory))
+			cache := pebble.NewCache(defaultCacheSize(normalMemory))
 			shards := int64(reflect.ValueOf(cache).Elem().FieldByName("shards").Len())
 
 			// Pebble takes the memtables out of the cache

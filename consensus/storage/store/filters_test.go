@@ -131,8 +131,8 @@ func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 	defer v.Close()
 
 	countKeys := func(prefix []byte) (found int) {
-		const onlyFirst = false
-		err := v.scanWithPool(prefix, onlyFirst, func(_, _ []byte) error {
+		const allKeys = false
+		err := v.scanWithPool(prefix, allKeys, func(_, _ []byte) error {
 			found++
 			return nil
 		})

@@ -34,10 +34,10 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 		Keys:   trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(nil)))),
 	}
 	s := trusttest.Must(Open(cfg))
-	const isDBClosed = false // selects only the newest manifest
+	const whileDBIsOpen = false // selects only the newest manifest
 	manifest := fs.PathJoin(
 		s.dbPath(firstDBNumber),
-		slices.Max(checksummedFiles(trusttest.Must(fs.List(s.dbPath(firstDBNumber))), isDBClosed)),
+		slices.Max(checksummedFiles(trusttest.Must(fs.List(s.dbPath(firstDBNumber))), whileDBIsOpen)),
 	)
 	short := trusttest.Must(ReadFile(fs, manifest, 1<<20))
 	commitEntry(t, s, 1, MetaKey("revocation"))

@@ -164,6 +164,9 @@ func (w *world) waitForFetches(n *nodetest.Node, partitions int) map[string]api.
 	return byAnchor
 }
 
+// noFetchError is the error text of a successful fetch.
+const noFetchError = ""
+
 func (w *world) assertHealth(all map[string]api.CRLPartition, id string, health api.CRLHealth, wantErr string) {
 	w.Helper()
 	p := all[id]
@@ -237,7 +240,7 @@ func TestSlapd(t *testing.T) {
 	n := w.follower()
 	all := w.waitForFetches(n, partitions)
 	for _, id := range []string{"tax", "other", "chinese", "directory-name", "base", "entry-below-base", "web-1"} {
-		w.assertHealth(all, id, api.CRLFresh, "")
+		w.assertHealth(all, id, api.CRLFresh, noFetchError)
 		w.waitForVerdict(id, verdict.Valid, noCRLFinding)
 	}
 
@@ -308,7 +311,7 @@ func TestSlapd(t *testing.T) {
 		t.Errorf("refused CRLs: %d leaves, want %d", logSize(), before)
 	}
 
-	w.assertHealth(serveAndFetch(taxDN, w.ca.issueEmptyCRL(taxDN, 7)), "tax", api.CRLFresh, "")
+	w.assertHealth(serveAndFetch(taxDN, w.ca.issueEmptyCRL(taxDN, 7)), "tax", api.CRLFresh, noFetchError)
 	w.waitForVerdict("tax", verdict.Valid, noCRLFinding)
 
 	// This partition has no name. A CRL of a different partition with a high number does not block

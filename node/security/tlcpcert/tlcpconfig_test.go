@@ -38,11 +38,11 @@ func (c connFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 
 // pending, a different address can still connect.
 func TestFloodOfHandshakesLocksNobodyElseOut(t *testing.T) {
 	const floodingHost, otherHost = 1, 2
-	const requireClientCert = false
+	const clientCertOptional = false
 	synctest.Test(t, func(t *testing.T) {
 		f := tlcpcerttest.NewCA(t).IssueAndOpen(t, tlcpcert.Subject{Name: "server"})
 		id := f.Identity()
-		server := f.ServerConfig(requireClientCert)
+		server := f.ServerConfig(clientCertOptional)
 		id.SignKey = sm2sig.NewRemote(id.SignKey.Public(), slowKey{key: id.SignKey, busy: make(chan struct{}, 1)})
 		var all sync.WaitGroup
 		defer all.Wait()

@@ -60,14 +60,14 @@ func TestRevokedKeysInACAFile(t *testing.T) {
 // A new CA file revokes a stolen pair and the node's own. The running node applies the revocation
 // although it cannot reload its own pair, and a restart fails.
 func TestRevocationAppliesDespiteABadPair(t *testing.T) {
-	const peerIsServer = false
+	const peerIsClient = false
 	synctest.Test(t, func(t *testing.T) {
 		ca := tlcpcerttest.NewCA(t)
 		cfg := tlcpcert.Config{Paths: ca.Issue(t, tlcpcert.Subject{Name: "server"}), LoadKey: tlcpcerttest.LoadKey}
 		f := trusttest.Must(tlcpcert.Open(cfg))
 		localIdentity := f.Identity()
 		stolenPair := trusttest.Must(tlcpcert.ReadPair(ca.Issue(t, tlcpcert.Subject{Name: "thief"}).Certificate))
-		if err := f.CAPool().Verify(stolenPair, peerIsServer, time.Now()); err != nil {
+		if err := f.CAPool().Verify(stolenPair, peerIsClient, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 
@@ -76,7 +76,7 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 			localIdentity.SignCert.CanonicalKeyID(),
 		})))
 		time.Sleep(reload.MinCheckInterval) // fake time
-		err := f.CAPool().Verify(stolenPair, peerIsServer, time.Now())
+		err := f.CAPool().Verify(stolenPair, peerIsClient, time.Now())
 		if !errors.Is(err, tlcp.ErrRevoked) {
 			t.Errorf("Verify(a revoked pair) = %v, want ErrRevoked", err)
 		}

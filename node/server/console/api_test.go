@@ -29,5 +29,5 @@ func TestAPIReference(t *testing.T) {
 	p.WaitForText("details[open]", "Idempotency-Key")
 	p.Press("Events")
 	p.WaitForText("#Events[open]", "authority")
-	p.AssertNoProblems("api")
+	p.AssertScreenAccessibleAndErrorFree("api")
 }

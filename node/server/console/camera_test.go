@@ -95,7 +95,7 @@ func (c *counter) testCameraReads(t *testing.T, p *browsertest.Page) {
 	p.SetCameraImage(newCameraImage(c.valid, c.revoked))
 	p.Press("摄像头扫码")
 	p.WaitForText(".camera", "多个二维码")
-	p.AssertNoProblems("camera-several")
+	p.AssertScreenAccessibleAndErrorFree("camera-several")
 	p.Press("关闭摄像头")
 	p.WaitFor(cameraIsOff)
 
@@ -136,18 +136,18 @@ func (c *counter) testCameraFails(_ *testing.T, p *browsertest.Page) {
 	if browsertest.IsRunningIn(browsertest.Chromium) { // the others always allow the camera
 		p.Press("摄像头扫码")
 		p.WaitForText(".camera", "不允许使用摄像头")
-		p.AssertNoProblems("camera-refused")
+		p.AssertScreenAccessibleAndErrorFree("camera-refused")
 	}
 
 	p.Eval(`navigator.mediaDevices.getUserMedia = () => Promise.reject(new DOMException("", "NotFoundError")); 0`, nil)
 	p.Press("摄像头扫码")
 	p.WaitForText(".camera", "没有找到摄像头")
-	p.AssertNoProblems("camera-missing")
+	p.AssertScreenAccessibleAndErrorFree("camera-missing")
 	p.Navigate(strings.Replace(browsertest.ConsoleURL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1))
 	p.Press("摄像头扫码")
 	p.WaitForText(".camera", "没有加密")
 	p.WaitForText(".camera button", "拍照")
-	p.AssertNoProblems("camera-insecure")
+	p.AssertScreenAccessibleAndErrorFree("camera-insecure")
 }
 
 // The page first sends a copy of a photo that is 1400 pixels wide, and the original of 4000 only if the QR

@@ -34,7 +34,7 @@ func TestResultIsVisibleOnlyWhileScansArrive(t *testing.T) {
 	runAndAssertReadyToScan("control pressed with the keyboard", g.licence, func(_ *testing.T, p *browsertest.Page) {
 		p.WaitFor(`audit.focus("summary", "设置与帮助")`)
 		p.WaitFor(resultCovered)
-		p.AssertNoProblems("check-paused")
+		p.AssertScreenAccessibleAndErrorFree("check-paused")
 		p.Press("设置与帮助")
 	})
 
@@ -72,7 +72,7 @@ func TestButtonsDoNotCoverReceipt(t *testing.T) {
 		p.WaitFor(`document.querySelector(".verdict.ok")`)
 		p.SendKeys(kb.F8)
 		p.WaitFor(`document.querySelector(".receipt img")?.naturalWidth`)
-		p.AssertNoProblems("receipt-file-" + language)
+		p.AssertScreenAccessibleAndErrorFree("receipt-file-" + language)
 
 		for _, size := range []browsertest.Size{browsertest.Laptop, browsertest.Phone} {
 			p.Resize(size)

@@ -123,7 +123,7 @@ func TestConnectionDropsAfterVerdict(t *testing.T) {
 		uploadWithStalledPages(p, link, file)
 		link.dropDownloads()
 		p.WaitForText(".verdict.ok .load-failure", message)
-		p.AssertNoProblems("check-dropped-" + language)
+		p.AssertScreenAccessibleAndErrorFree("check-dropped-" + language)
 		p.SendKeys(kb.F2)
 		p.WaitFor(pageDrawn + ` && !document.querySelector(".load-failure .notice")`)
 
@@ -133,7 +133,7 @@ func TestConnectionDropsAfterVerdict(t *testing.T) {
 		p.SendKeys(kb.F2)
 		link.dropDownloads()
 		p.WaitForText(".verdict.ok .viewer", message)
-		p.AssertNoProblems("check-dropped-viewing-" + language)
+		p.AssertScreenAccessibleAndErrorFree("check-dropped-viewing-" + language)
 		p.Eval(`document.querySelector(".viewer button").click()`, nil)
 		p.WaitFor(pageDrawn)
 	})
@@ -205,13 +205,13 @@ func TestFolderRowsOpen(t *testing.T) {
 		p, _ := g.openThroughRelay(t, setup)
 		p.Upload("#files", g.licence, g.altered, g.longerPDF)
 		p.WaitForText("tr.ok", "上海市公安局")
-		p.AssertNoProblems("check-folder-" + language)
+		p.AssertScreenAccessibleAndErrorFree("check-folder-" + language)
 
 		p.Press("licence.ofd")
 		p.WaitForText(".opened-row", "licence.ofd")
 		p.SendKeys(kb.F2)
 		p.WaitFor(pageDrawn)
-		p.AssertNoProblems("check-folder-row-" + language)
+		p.AssertScreenAccessibleAndErrorFree("check-folder-row-" + language)
 		p.SendKeys(kb.Escape)
 		p.WaitFor(`document.querySelectorAll("tbody tr").length === 3 && document.activeElement.closest("tr.ok")`)
 

@@ -58,7 +58,7 @@ func TestCheck(t *testing.T) {
 
 func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	p.WaitForText(".log", "设置与帮助")
-	p.AssertNoProblems("check-waiting")
+	p.AssertScreenAccessibleAndErrorFree("check-waiting")
 	for _, row := range []struct{ state, code, selector, text string }{
 		{"forged", c.forged, ".verdict.no .say", "系统没能确认"},
 		{"unread", c.valid[:200], ".verdict.unread", "未识别到证照"},
@@ -79,7 +79,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 			t.Errorf("%s: the page cautions %q", row.state, got)
 		}
 
-		p.AssertNoProblems("check-" + row.state)
+		p.AssertScreenAccessibleAndErrorFree("check-" + row.state)
 	}
 
 	withHeartbeat := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: c.valid}))
@@ -110,9 +110,9 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	p.Press("复制技术信息")
 	p.WaitForText("button", "已复制")
 	p.Press("设置与帮助")
-	p.AssertNoProblems("check-details")
+	p.AssertScreenAccessibleAndErrorFree("check-details")
 	p.Press("大字版")
-	p.AssertNoProblems("check-large")
+	p.AssertScreenAccessibleAndErrorFree("check-large")
 	p.Press("标准版")
 	p.Press("English")
 	p.WaitForText(".log", "10 today")
@@ -123,7 +123,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 
 	pasteText(p, c.indeterminate)
 	p.WaitForText(".word", "Indeterminate")
-	p.AssertNoProblems("check-indeterminate-en")
+	p.AssertScreenAccessibleAndErrorFree("check-indeterminate-en")
 }
 
 // testLeftovers checks that a result survives neither a camera that returns no photo nor the
@@ -175,7 +175,7 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	p.WaitFor(`code.value === "正在读取，已收到 100 个字符"`)
 	p.Eval("elapse(20); elapse(100)", nil)
 	p.WaitForText(".verdict.unread + .notice", "输入法")
-	p.AssertNoProblems("check-input-method") // its first Tab ends the scan
+	p.AssertScreenAccessibleAndErrorFree("check-input-method") // its first Tab ends the scan
 	scanWithKeyboard(p, c.revoked[:20], capsLock)
 	p.Eval("elapse(20); elapse(100)", nil)
 	scanWithKeyboard(p, c.revoked[20:], capsLock)
@@ -186,14 +186,14 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	p.Eval(`{ const send = fetch; fetch = (path, init) => send(path, (window.lastRequest = init)); hold(); }`, nil)
 	p.SendKeys("HT1:AB")
 	p.WaitForText(".wait", "正在读取")
-	p.AssertNoProblems("check-reading")
+	p.AssertScreenAccessibleAndErrorFree("check-reading")
 	p.WaitFor(`lastRequest.body === "HT1:AB"`)
 
 	// A late "valid" must not replace the next person's result.
 	pasteText(p, c.valid)
 	p.Eval("elapse(1000)", nil)
 	p.WaitForText(".wait", "排队中，前面还有 1 个")
-	p.AssertNoProblems("check-busy")
+	p.AssertScreenAccessibleAndErrorFree("check-busy")
 	p.Eval("pass()", nil)
 	pasteText(p, c.revoked)
 	p.WaitForText(".verdict.no", "吊销")
@@ -288,7 +288,7 @@ func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
 	assertNoPersonalData("before F2")
 	p.SendKeys(kb.F2)
 	p.WaitForText(".viewer", holderName)
-	p.AssertNoProblems("check-fields")
+	p.AssertScreenAccessibleAndErrorFree("check-fields")
 	p.SendKeys(kb.F2)
 	assertNoPersonalData("after a second F2")
 	p.Eval("elapse(50_000)", nil)
@@ -326,7 +326,7 @@ func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 		}
 
 		p.WaitFor(`document.querySelector(".receipt img").naturalWidth`)
-		p.AssertNoProblems("receipt-" + string(want))
+		p.AssertScreenAccessibleAndErrorFree("receipt-" + string(want))
 		if browsertest.IsRunningIn(browsertest.Chromium) { // the others cannot be made to print
 			c.assertPrintedReceipt(t, p, want)
 		}
@@ -396,7 +396,7 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	if browsertest.IsRunningIn(browsertest.Chromium87) {
 		p.Upload("#folder", dir)
 		p.WaitForText("h1", "共 205 份，5 份需要处理")
-		p.AssertNoProblems("check-batch")
+		p.AssertScreenAccessibleAndErrorFree("check-batch")
 	}
 
 	browsertest.SkipUnlessSupported(t, "drag a folder", browsertest.Chromium)
@@ -408,17 +408,17 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 
 	p.Run(drag(input.DispatchDragEventTypeDragEnter), drag(input.DispatchDragEventTypeDragOver))
 	p.WaitForText(".drop", "松开即核验")
-	p.AssertNoProblems("check-drop")
+	p.AssertScreenAccessibleAndErrorFree("check-drop")
 	p.Eval("hold()", nil)
 	p.Run(drag(input.DispatchDragEventTypeDrop))
 	p.WaitForText("h1", "正在核验 205 份")
-	p.AssertNoProblems("check-batch-running")
+	p.AssertScreenAccessibleAndErrorFree("check-batch-running")
 	p.Eval("release()", nil)
 	p.WaitForText("h1", "共 205 份，5 份需要处理")
 	p.WaitForText("tr.no:nth-child(2)", "z/吊销.png")
 	p.WaitForText("tr.open", "codes.txt:202")
 	p.WaitForText("tr.unread", "codes.txt:203")
-	p.AssertNoProblems("check-batch")
+	p.AssertScreenAccessibleAndErrorFree("check-batch")
 
 	p.SendKeys("x" + kb.Escape) // a stray key does not discard the results
 	p.Press("返回文件清单")
@@ -439,7 +439,7 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	p.WaitForText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
 	p.WaitFor(
 		`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict .face, .verdict .now, .verdict .facts")].map((e) => e.textContent).join())`)
-	p.AssertNoProblems("check-pdf")
+	p.AssertScreenAccessibleAndErrorFree("check-pdf")
 	p.Press("打印回执")
 	p.WaitForText(".receipt", "签章文件核验回执")
 
@@ -481,7 +481,7 @@ func (c *counter) testWeakAndUnsigned(t *testing.T, p *browsertest.Page) {
 		} {
 			p.Upload("#files", writeFile(t, dir, row.name+"-"+language+".pdf", row.file))
 			p.WaitForText(row.selector, map[string]string{"zh": row.zh, "en": row.en}[language])
-			p.AssertNoProblems("check-" + row.name + "-" + language)
+			p.AssertScreenAccessibleAndErrorFree("check-" + row.name + "-" + language)
 		}
 
 		if language == "zh" {
@@ -500,7 +500,7 @@ func (c *counter) testOutage(t *testing.T, p *browsertest.Page) {
 	pasteText(p, c.valid)
 	p.WaitForText(".verdict.open", "没有送到")
 	p.WaitForText(".notice.no", "连不上核验服务")
-	p.AssertNoProblems("check-disconnected")
+	p.AssertScreenAccessibleAndErrorFree("check-disconnected")
 	if err := c.node.Start(); err != nil {
 		t.Fatal(err)
 	}

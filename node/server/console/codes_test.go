@@ -93,7 +93,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 		t.Helper()
 		p.WaitForText("#result", text)
 		p.WaitFor(fmt.Sprint("sent === ", sent))
-		p.AssertNoProblems("code-" + state)
+		p.AssertScreenAccessibleAndErrorFree("code-" + state)
 	}
 
 	code := trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], id))

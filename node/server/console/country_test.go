@@ -60,12 +60,12 @@ func (c *country) testHealthyCountry(t *testing.T, p *browsertest.Page) {
 	var ms float64
 	p.Eval("drawnAt", &ms)
 	t.Logf("with an empty cache, the 34 members are drawn %.0f ms after the navigation starts", ms)
-	p.AssertNoProblems("country-well")
+	p.AssertScreenAccessibleAndErrorFree("country-well")
 
 	p.Press("广东省")
 	p.WaitForText("tbody", "广东省公安局")
 	refreshUntilText(p, ".history", "广东省公安局")
-	p.AssertNoProblems("country-member")
+	p.AssertScreenAccessibleAndErrorFree("country-member")
 
 	// The page polls, and a response without its body counts as 300 bytes.
 	if browsertest.IsRunningIn(browsertest.Chromium) {
@@ -98,7 +98,7 @@ func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 		t.Errorf("second row = %q, want a kind without a code", rows[1])
 	}
 
-	p.AssertNoProblems("country-types")
+	p.AssertScreenAccessibleAndErrorFree("country-types")
 	p.Fill("#type", "food")
 	p.WaitFor(`!audit.find(".matrix", "机动车驾驶证") && audit.find(".matrix tr", "食品经营许可证").innerText.includes("0 / 34")`)
 }
@@ -114,7 +114,7 @@ func (c *country) testFailingRoute(t *testing.T, p *browsertest.Page) {
 	refreshUntilText(p, ".notice", "the node starts")
 	refreshUntilText(p, ".nothing", "未发现")
 	p.WaitFor(`!document.querySelector(".state, .members, .tile")`)
-	p.AssertNoProblems("country-failing")
+	p.AssertScreenAccessibleAndErrorFree("country-failing")
 	restore()
 	refreshUntilText(p, ".members", "广东省")
 }
@@ -136,7 +136,7 @@ func (c *country) testPendingDraft(t *testing.T, p *browsertest.Page) {
 	refreshUntilText(p, ".draft", "第 3 号清单已有 1 个签名，尚需 1 个")
 	p.WaitForText(".draft", next.Digest.String())
 	p.WaitForText(".draft ul", string(guizhou))
-	p.AssertNoProblems("country-waiting")
+	p.AssertScreenAccessibleAndErrorFree("country-waiting")
 	signWithKey(1)
 	refreshUntilText(p, ".pairs", "第 3 号")
 	p.WaitFor(`(await ` + countryRefresh + `, !document.querySelector(".draft"))`)
@@ -149,7 +149,7 @@ func (c *country) testStaleMember(t *testing.T, p *browsertest.Page) {
 	refreshUntilText(p, ".todo", "贵州省")
 	p.WaitForText(".members tbody tr:first-child", "贵州省")
 	p.WaitForText(".members tbody tr:first-child", "第 2 号（非最新）")
-	p.AssertNoProblems("country-frozen")
+	p.AssertScreenAccessibleAndErrorFree("country-frozen")
 
 	c.NextNational(func(l *national.List) { memberEntry(l, guizhou).Clocks = nil })
 	c.publishNational(t)
@@ -169,11 +169,11 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	c.addAuthority(stolen, "thief", "公安部", "test-driving")
 	c.publishTrustList(t, stolen)
 	refreshUntilText(p, ".warnings", "公安部")
-	p.AssertNoProblems("country-warning")
+	p.AssertScreenAccessibleAndErrorFree("country-warning")
 	p.Press("查看变更")
 	p.Press("如确认系密钥被盗用所致")
 	p.WaitForText(".warnings .code", honest.Digest.String())
-	p.AssertNoProblems("country-changes")
+	p.AssertScreenAccessibleAndErrorFree("country-changes")
 
 	c.NextNational(func(l *national.List) {
 		e := memberEntry(l, guangdong)
@@ -191,15 +191,15 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	openScreen(p, "")
 	refreshUntilText(p, ".state", "33 个成员中，33 个已同步")
 	p.WaitForText(".members tbody tr:first-child", "广东省")
-	p.AssertNoProblems("country-compromised")
+	p.AssertScreenAccessibleAndErrorFree("country-compromised")
 	openScreen(p, "member="+string(guangdong))
 	p.WaitForText(".sheet", "异常情况及证据")
-	p.AssertNoProblems("country-compromised-member")
+	p.AssertScreenAccessibleAndErrorFree("country-compromised-member")
 	p.Press("English")
 	p.WaitForText(".sheet", "Evidence against this member")
 	p.Press("Overview")
 	p.WaitForText(".members tbody tr:first-child", "compromised")
-	p.AssertNoProblems("country-compromised-en")
+	p.AssertScreenAccessibleAndErrorFree("country-compromised-en")
 }
 
 func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
@@ -227,7 +227,7 @@ func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
 		}
 	}
 
-	p.AssertNoProblems("country-markup")
+	p.AssertScreenAccessibleAndErrorFree("country-markup")
 }
 
 // Sichuan has listed hundreds of authorities at once. Its next list adds one, changes the last of
@@ -253,13 +253,13 @@ func (c *country) testHistory(t *testing.T, p *browsertest.Page) {
 	p.WaitForText(newest+"tr.no:nth-child(2)", "第300区")
 	p.WaitForText(newest+"tr:nth-child(3):not(.no)", "出生医学证明")
 	p.WaitFor(`!audit.find(".history", "SM3") && !audit.find(".history", "第299区") && !audit.find(".omitted", "")`)
-	p.AssertNoProblems("country-history")
+	p.AssertScreenAccessibleAndErrorFree("country-history")
 
 	p.Press("English")
 	p.WaitForText(newest+"tr:nth-child(3)", "Birth certificate")
 	p.Press("Digests, keys, peers")
 	p.WaitForText(newest+"details", "SM3")
-	p.AssertNoProblems("country-history-en")
+	p.AssertScreenAccessibleAndErrorFree("country-history-en")
 
 	p.Press("Other authorities")
 	p.WaitFor(`document.querySelector(".history").innerText.match(/第\d+区/g).length === 301`)
@@ -274,5 +274,5 @@ func (c *country) testFork(t *testing.T, p *browsertest.Page) {
 	refreshUntilText(p, ".pairs", "第 6 号，尚未解决")
 	p.WaitFor(`document.querySelector(".state .sign.no")`)
 	p.WaitForText(".todo li:first-child", "分叉")
-	p.AssertNoProblems("country-fork")
+	p.AssertScreenAccessibleAndErrorFree("country-fork")
 }

@@ -68,7 +68,7 @@ func TestFollowUps(t *testing.T) {
 func (v *visit) waitForFollowUp(text, state string) {
 	v.Helper()
 	v.workstation.WaitForText("#main", text)
-	v.workstation.AssertNoProblems("follow-up-" + state)
+	v.workstation.AssertScreenAccessibleAndErrorFree("follow-up-" + state)
 	var kept string
 	v.workstation.Eval(
 		`location.href + JSON.stringify([history.state, { ...localStorage }, { ...sessionStorage }]) + document.cookie`,

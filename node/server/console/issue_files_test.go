@@ -213,7 +213,7 @@ func (a *archive) signIn() {
 		a.li.WaitForText(".notice", "不是证照标识")
 	}
 
-	a.li.AssertNoProblems("issue-printed-number")
+	a.li.AssertScreenAccessibleAndErrorFree("issue-printed-number")
 }
 
 // affirmMany has bad files among the good ones, and loses the response.
@@ -253,7 +253,7 @@ func (a *archive) revokeOne() {
 	waitForIssueScreen(li, "该单位声明其有效", "file")
 	li.Press("吊销、注销")
 	li.WaitForText(".says .what", "two.pdf")
-	li.AssertNoProblems("issue-file-revoke")
+	li.AssertScreenAccessibleAndErrorFree("issue-file-revoke")
 	tickAndPress(li, "向全国发布")
 	waitForIssueScreen(li, "全国已吊销", "file-revoked")
 	li.WaitForText(".verdict .word", "无效")
@@ -361,7 +361,7 @@ func (a *archive) approveAsSecondOfficer() {
 	wang.Fill("#confirm", "2")
 	wang.Press("同意")
 	li.WaitForText("h1", "全国有效")
-	a.assertRemoteVerdict(string(a.files["two.pdf"]), verdict.Valid, "")
+	a.assertRemoteVerdict(string(a.files["two.pdf"]), verdict.Valid, noAnnouncedReason)
 }
 
 // affirmThreeVersions affirms all versions of one licence at once. Superseding needs the second officer.

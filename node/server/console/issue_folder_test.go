@@ -75,7 +75,7 @@ func (f *folderTest) localize(zh, en string) string {
 func (f *folderTest) waitForScreen(state, zh, en string) {
 	f.Helper()
 	f.page.WaitForText("#main", f.localize(zh, en))
-	f.page.AssertNoProblems("folder-" + state + "-" + f.language)
+	f.page.AssertScreenAccessibleAndErrorFree("folder-" + state + "-" + f.language)
 }
 
 func (f *folderTest) press(zh, en string) {
@@ -154,7 +154,10 @@ func fillEmptyDates(p *browsertest.Page, date string) {
 	p.WaitFor(`[...document.querySelectorAll("td .date")].every((field) => field.value)`)
 }
 
-// assertExpiry checks the last day of a file in the other province. The day of a permanent file is "".
+// neverExpires is the last day of a permanent file.
+const neverExpires = ""
+
+// assertExpiry checks the last day of a file in the other province.
 func (f *folderTest) assertExpiry(name, want string) {
 	f.Helper()
 	v := trusttest.Must(f.remoteNode.Client.Verify(f.Context(), verdict.Request{Credential: string(f.files[name])}))
@@ -289,7 +292,7 @@ func (f *folderTest) affirmWithOwnDates() {
 	p.WaitForText("h1", f.localize("5 份已确认签发", "5 of 7"))
 	p.WaitFor("!" + warnsBeforeLeaving)
 	f.waitForRemoteResult(verdict.Valid, "e.pdf")
-	f.assertExpiry("e.pdf", "")
+	f.assertExpiry("e.pdf", neverExpires)
 	f.assertExpiry("c.pdf", "2024-06-30")
 }
 
@@ -635,10 +638,10 @@ func (f *folderTest) checkPermanentFile() {
 		p.Upload("#files", filepath.Join(f.dir, name))
 		p.WaitForText(".verdict.ok .facts", want)
 		p.WaitFor(`!document.querySelector(".caution")`)
-		p.AssertNoProblems("check-validity-" + name + "-" + f.language)
+		p.AssertScreenAccessibleAndErrorFree("check-validity-" + name + "-" + f.language)
 		p.SendKeys(kb.F8)
 		p.WaitForText(".receipt", want)
-		p.AssertNoProblems("receipt-validity-" + name + "-" + f.language)
+		p.AssertScreenAccessibleAndErrorFree("receipt-validity-" + name + "-" + f.language)
 		p.SendKeys(kb.Escape)
 	}
 }
@@ -726,7 +729,7 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	waitForRow(p, "040.pdf", "Status: Valid; not verified again")
 	f.waitForRemoteResult(verdict.Valid, slices.Concat(names[:49], names[50:])...)
 	f.waitForRemoteResult(verdict.Invalid, "049.pdf")
-	f.assertExpiry("050.pdf", "")
+	f.assertExpiry("050.pdf", neverExpires)
 	f.assertExpiry("051.pdf", "2099-11-22")
 
 	p.Press("Continue with the list")

@@ -100,7 +100,7 @@ func (o *issueOffice) openSignedIn(n *nodetest.Node, token string) *browsertest.
 
 func waitForIssueScreen(p *browsertest.Page, text, state string) {
 	p.WaitForText("#main", text)
-	p.AssertNoProblems("issue-" + state)
+	p.AssertScreenAccessibleAndErrorFree("issue-" + state)
 }
 
 func scanIntoSearch(p *browsertest.Page, code string) {
@@ -129,6 +129,9 @@ func (o *issueOffice) assertBatchCount(want uint64) {
 	}
 }
 
+// noAnnouncedReason accompanies a valid verdict, which has no reason to announce.
+const noAnnouncedReason = ""
+
 // assertRemoteVerdict checks the verdict in the other province, and that the page had announced its reason.
 func (o *issueOffice) assertRemoteVerdict(code string, want verdict.Result, announced string) {
 	o.Helper()
@@ -151,7 +154,7 @@ func (o *issueOffice) assertRemoteVerdict(code string, want verdict.Result, anno
 func (o *issueOffice) suspendDespiteFailures(code string) {
 	li := o.li
 	wang := o.wang
-	o.assertRemoteVerdict(code, verdict.Valid, "")
+	o.assertRemoteVerdict(code, verdict.Valid, noAnnouncedReason)
 	scanIntoSearch(li, code)
 	waitForIssueScreen(li, "目前有效", "nothing-stated")
 	scanIntoSearch(wang, code)
@@ -166,7 +169,7 @@ func (o *issueOffice) suspendDespiteFailures(code string) {
 		li.WaitForText(".messages", fault)
 	}
 
-	li.AssertNoProblems("issue-personal-reason")
+	li.AssertScreenAccessibleAndErrorFree("issue-personal-reason")
 	li.Fill("#reason", "违法待处理"+issueMarkup)
 	li.WaitForText(".says .who", issueMarkup)
 	announced := li.Text(".shown")
@@ -190,7 +193,7 @@ func (o *issueOffice) suspendDespiteFailures(code string) {
 	li.Press("返回证照")
 	li.WaitForText(".story", "违法待处理"+issueMarkup)
 	li.WaitForText(".now .first", "解除暂扣")
-	li.AssertNoProblems("issue-suspended")
+	li.AssertScreenAccessibleAndErrorFree("issue-suspended")
 }
 
 func (o *issueOffice) revokeWithApproval(code string) {
@@ -198,7 +201,7 @@ func (o *issueOffice) revokeWithApproval(code string) {
 	wang := o.wang
 	li.Press("吊销、注销")
 	li.Fill("#reason", "行政处罚决定已生效")
-	li.AssertNoProblems("issue-revoke")
+	li.AssertScreenAccessibleAndErrorFree("issue-revoke")
 	announced := li.Text(".shown")
 	tickAndPress(li, "提请复核")
 	waitForIssueScreen(li, "7 天内", "proposed")
@@ -212,7 +215,7 @@ func (o *issueOffice) revokeWithApproval(code string) {
 	o.assertRemoteVerdict(code, verdict.Invalid, announced)
 	li.Press("返回证照")
 	li.WaitFor(`document.querySelector(".now .button").innerText === "更正"`)
-	li.AssertNoProblems("issue-ended")
+	li.AssertScreenAccessibleAndErrorFree("issue-ended")
 }
 
 // correctRevocation first withdraws the proposal while the second officer is reading it.
@@ -237,7 +240,7 @@ func (o *issueOffice) correctRevocation(code string) {
 	propose()
 	tickAndPress(wang, "同意")
 	li.WaitForText("h1", "全国有效")
-	o.assertRemoteVerdict(code, verdict.Valid, "")
+	o.assertRemoteVerdict(code, verdict.Valid, noAnnouncedReason)
 	li.Press("返回证照")
 	li.WaitForText("table", "证照已被暂扣")
 	waitForIssueScreen(li, "已被更正", "found")
@@ -330,7 +333,7 @@ func (o *issueOffice) resumeInterruptedUpload() {
 		p.Fill("#confirm", "8,200")
 	}
 
-	li.AssertNoProblems("issue-upload-ready")
+	li.AssertScreenAccessibleAndErrorFree("issue-upload-ready")
 	li.Eval("batches.hold = new Promise((resolve) => batches.release = resolve); batches.pass = 1", nil)
 	li.Press("向全国发布")
 	waitForIssueScreen(li, "正在发送", "upload-sending")

@@ -23,7 +23,7 @@ func TestOfficersAreToldOfARestore(t *testing.T) {
 		}},
 	})
 	n := f.Nodes()[0]
-	operator := browsertest.AddToken(t, n, "duty", "")
+	operator := browsertest.AddToken(t, n, "duty", browsertest.AsOperator)
 	officer := browsertest.AddToken(t, n, "li", f.Provinces["310000"].Authorities[0].Code)
 	var backup bytes.Buffer
 	trusttest.Must(n.Client.Snapshot(t.Context(), operator, &backup))
@@ -43,7 +43,7 @@ func TestOfficersAreToldOfARestore(t *testing.T) {
 	p := browsertest.Open(t, browsertest.ConsoleURL(n, "issue.html"))
 	p.SignIn(officer)
 	p.WaitForText(".loss", "可能已丢失")
-	p.AssertNoProblems("issue-loss")
+	p.AssertScreenAccessibleAndErrorFree("issue-loss")
 
 	trusttest.Must(n.Client.AcknowledgeLoss(
 		t.Context(),

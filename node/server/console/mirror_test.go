@@ -42,7 +42,7 @@ func TestCheckPageOnAMirror(t *testing.T) {
 		`{"result":"indeterminate","reasons":[],"candidates":[{"served":true}]}`)
 	pasteText(p, "a province's own code")
 	p.WaitForText(".do", "请使用本省节点的核验页") // and not to sign in, which nobody can do here
-	p.AssertNoProblems("code-on-a-mirror")
+	p.AssertScreenAccessibleAndErrorFree("code-on-a-mirror")
 	restore()
 	if err := c.node.Stop(); err != nil {
 		t.Fatal(err)

@@ -34,5 +34,5 @@ func TestTooOld(t *testing.T) {
 		}
 	}
 
-	p.AssertNoProblems("too-old")
+	p.AssertScreenAccessibleAndErrorFree("too-old")
 }

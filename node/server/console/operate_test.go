@@ -35,7 +35,7 @@ const operateEdits = `window.edits = {};
 func openOperatorPage(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsertest.Page, []*nodetest.Node) {
 	nodes := browsertest.StartFederation(t, nodetest.Plan{Clusters: clusters}).Nodes()
 	p := browsertest.Open(t, browsertest.ConsoleURL(nodes[0], "operate.html"), browsertest.PreloadScript(operateEdits))
-	p.SignIn(browsertest.AddToken(t, nodes[0], "engineer", "", nodes[1:clusters[0].NodeCount]...))
+	p.SignIn(browsertest.AddToken(t, nodes[0], "engineer", browsertest.AsOperator, nodes[1:clusters[0].NodeCount]...))
 	p.WaitForText(".todo", "备份集群数据")
 	return p, nodes
 }
@@ -43,7 +43,7 @@ func openOperatorPage(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsert
 // refreshUntilShown refreshes the page until it shows text, then audits it.
 func refreshUntilShown(p *browsertest.Page, state, text string) {
 	p.WaitFor(fmt.Sprintf(`(await %s, document.querySelector("#main").innerText.includes(%q))`, operateRefresh, text))
-	p.AssertNoProblems(state)
+	p.AssertScreenAccessibleAndErrorFree(state)
 }
 
 // On the operator's page of three nodes, a backup link works once. With one node down, removing a healthy
@@ -235,7 +235,7 @@ func TestOperateAuthorities(t *testing.T) {
 	province.AddAuthority(trusttest.AuthorityConfig{ID: "police-2", Code: policeCode, Types: []string{"licence"}})
 	trusttest.Must(0, f.Publish(t.Context(), province.DraftList()))
 	p := browsertest.Open(t, browsertest.ConsoleURL(f.Nodes()[0], "operate.html"))
-	p.SignIn(browsertest.AddToken(t, f.Nodes()[0], "engineer", ""))
+	p.SignIn(browsertest.AddToken(t, f.Nodes()[0], "engineer", browsertest.AsOperator))
 	p.WaitForText(".local dd", "3 个") // the test bed's CA is also an authority
 	p.Eval(`location.hash = "province=440000"`, nil)
 	refreshUntilShown(p, "province-local", "签发机关（3 个）")

@@ -82,7 +82,7 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		t.Helper()
 		p.WaitForText(".past."+string(outcome), text)
 		p.WaitFor(`!document.querySelector("#result .ok, #result .verdict")`)
-		p.AssertNoProblems("receipt-check-" + state)
+		p.AssertScreenAccessibleAndErrorFree("receipt-check-" + state)
 		p.SendKeys(kb.Escape)
 		p.WaitForText("#result", "结果会显示在这里")
 	}

@@ -88,7 +88,7 @@ func (v *visit) assertNoError(err error) {
 func (v *visit) waitForScreen(p *browsertest.Page, text, state string) {
 	v.Helper()
 	p.WaitForText("#main", text)
-	p.AssertNoProblems("services-" + state)
+	p.AssertScreenAccessibleAndErrorFree("services-" + state)
 }
 
 func chooseRadio(p *browsertest.Page, id string) {

@@ -23,7 +23,7 @@ func TestShell(t *testing.T) {
 	p.Press("大字版")
 	p.Press("English")
 	p.WaitForText(".large .bar", "Normal text")
-	p.AssertNoProblems("shell-large-en")
+	p.AssertScreenAccessibleAndErrorFree("shell-large-en")
 }
 
 func TestBeijingTimeInAnotherZone(t *testing.T) {
@@ -51,7 +51,7 @@ func TestAuditFindsFaults(t *testing.T) {
 	server := httptest.NewServer(console.New())
 	t.Cleanup(server.Close)
 	p := browsertest.Open(t, server.URL+"/console/forbidden.html")
-	p.AssertNoProblems("forbidden")
+	p.AssertScreenAccessibleAndErrorFree("forbidden")
 	p.Eval(`import("/console/lib/dom.js").then(({ h }) => new Promise((resolve) => {
 		addEventListener("securitypolicyviolation", () => resolve());
 		const pale = h("p", "pale");

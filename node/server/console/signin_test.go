@@ -43,22 +43,22 @@ func withRemoteHost(address string) string {
 func TestSignInWithToken(t *testing.T) {
 	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}
 	n := browsertest.StartFederation(t, plan).Nodes()[0]
-	token := browsertest.AddToken(t, n, "<b>值班</b>", "")
-	other := browsertest.AddToken(t, n, "other", "")
+	token := browsertest.AddToken(t, n, "<b>值班</b>", browsertest.AsOperator)
+	other := browsertest.AddToken(t, n, "other", browsertest.AsOperator)
 	page := browsertest.ConsoleURL(n, "signin.html")
 
 	p := browsertest.Open(t, withRemoteHost(page))
 	p.WaitForText(".notice", "本页未加密，不能登录")
 	p.WaitFor(`!document.querySelector("input")`)
-	p.AssertNoProblems("signin-insecure")
+	p.AssertScreenAccessibleAndErrorFree("signin-insecure")
 
 	p.Navigate(strings.Replace(page, "127.0.0.1", "localhost", 1))
 	p.WaitFor(`document.activeElement.id === "signin-token"`)
-	p.AssertNoProblems("signin")
+	p.AssertScreenAccessibleAndErrorFree("signin")
 	p.Fill("#signin-token", "ht_wrong")
 	p.SendKeys(kb.Enter)
 	p.WaitForText(".notice", "令牌有误或已停用")
-	p.AssertNoProblems("signin-refused")
+	p.AssertScreenAccessibleAndErrorFree("signin-refused")
 	p.Upload("#signin-file", writeTempFile(t, token+"\n"+other))
 	p.WaitForText(".notice", "只能包含一个")
 	p.Upload("#signin-file", writeTempFile(t, "\ufeff"+token+"\r\n"))
@@ -66,7 +66,7 @@ func TestSignInWithToken(t *testing.T) {
 	p.WaitForText("nav", "运行")
 	p.WaitFor(
 		`!/h[ts]_/.test(JSON.stringify([document.cookie, localStorage, sessionStorage, performance.getEntries(), document.body.outerHTML]))`)
-	p.AssertNoProblems("signin-account")
+	p.AssertScreenAccessibleAndErrorFree("signin-account")
 
 	// Two requests meet an ended session. One form appears, and both succeed afterwards.
 	p.EndSession()
@@ -82,7 +82,7 @@ func TestSignInWithToken(t *testing.T) {
 	p.WaitForText(".notice", "只有 <b>值班</b> 可以继续")
 	p.WaitFor(
 		`main.hidden && document.querySelector(".account").hidden && !window.statuses && document.forms.length === 1`)
-	p.AssertNoProblems("signin-ended")
+	p.AssertScreenAccessibleAndErrorFree("signin-ended")
 	p.SignIn(token)
 	p.WaitFor(`window.statuses === "200,200" && document.activeElement.value === "typed"`)
 
@@ -117,7 +117,7 @@ func TestSignInAgainstAnotherOrigin(t *testing.T) {
 
 	t.Cleanup(attacker.Close)
 	p := browsertest.Open(t, page)
-	p.SignIn(browsertest.AddToken(t, n, "duty", ""))
+	p.SignIn(browsertest.AddToken(t, n, "duty", browsertest.AsOperator))
 	p.Navigate(attacker.URL)
 	p.WaitForText("p", "not framed")
 	p.Press("attack")
@@ -166,7 +166,7 @@ func TestSignInWithOIDC(t *testing.T) {
 	provider.SetClaims(openidtest.Claims{"groups": []string{"canteen"}})
 	p.Press("统一身份认证")
 	p.WaitForText(".notice", "没有本平台的权限")
-	p.AssertNoProblems("signin-oidc-no-role")
+	p.AssertScreenAccessibleAndErrorFree("signin-oidc-no-role")
 	provider.SetClaims(openidtest.Claims{"name": "王芳", "groups": []string{"ops"}})
 	p.Press("统一身份认证")
 	p.WaitForText("dd", "王芳")

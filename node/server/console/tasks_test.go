@@ -32,7 +32,7 @@ func openTasks(t *testing.T) (*browsertest.Page, *nodetest.Federation) {
 	trusttest.Must(n.Client.Verify(t.Context(), verdict.Request{Credential: authority.Encode(claims)}))
 
 	p := browsertest.Open(t, browsertest.ConsoleURL(n, "operate.html"), browsertest.PreloadScript(operateEdits))
-	p.SignIn(browsertest.AddToken(t, n, "engineer", ""))
+	p.SignIn(browsertest.AddToken(t, n, "engineer", browsertest.AsOperator))
 	return p, f
 }
 
@@ -84,7 +84,7 @@ func TestOperateTasks(t *testing.T) {
 	p.WaitForText(`[data-kind="crl-not-checked"]`, "hutong province set crls")
 	p.Press("English")
 	p.WaitForText("h2", "Accounts")
-	p.AssertNoProblems("authority-en")
+	p.AssertScreenAccessibleAndErrorFree("authority-en")
 	p.Eval(`location.hash = ""`, nil)
 	refreshUntilShown(p, "tasks-en", "without a successor: 1")
 
@@ -96,7 +96,7 @@ func TestOperateTasks(t *testing.T) {
 	officer.SignIn(officerToken)
 	officer.WaitForText(".todo", "bureau-0")
 	officer.WaitForText("table", "待处理")
-	officer.AssertNoProblems("home-tasks")
+	officer.AssertScreenAccessibleAndErrorFree("home-tasks")
 }
 
 // A refresh of the operator's page may grow by at most half when the province grows from 100 authorities
@@ -131,7 +131,7 @@ func TestOperateTransfer(t *testing.T) {
 
 	p.Press("English")
 	p.WaitForText(".todo", "without a successor")
-	p.AssertNoProblems("tasks-large-en")
+	p.AssertScreenAccessibleAndErrorFree("tasks-large-en")
 	p.Eval(`location.hash = "expiring"`, nil)
 	refreshUntilShown(p, "tasks-expiring-large", "bureau-0")
 }
@@ -164,7 +164,7 @@ func TestObjectionIsATaskUntilDecided(t *testing.T) {
 	p := browsertest.Open(t, browsertest.ConsoleURL(n, "issue.html"))
 	p.SignIn(officer.Token)
 	p.WaitForText(`[data-kind="objections"][data-level="warning"]`, "1 件异议")
-	p.AssertNoProblems("home-objection")
+	p.AssertScreenAccessibleAndErrorFree("home-objection")
 
 	decision := api.Decision{State: api.ObjectionRefused, Note: "重复"}
 	trusttest.Must(officer.Decide(t.Context(), objection.ID.String(), decision))

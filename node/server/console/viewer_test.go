@@ -160,7 +160,7 @@ func (g *nodeWithFiles) testPages(t *testing.T, p *browsertest.Page) {
 		t.Error("the name is shown before F2")
 	}
 
-	p.AssertNoProblems("check-at-once")
+	p.AssertScreenAccessibleAndErrorFree("check-at-once")
 	p.SendKeys(kb.F2)
 	p.WaitFor(pageDrawn)
 	p.WaitForText(".viewer .signed", holderName)
@@ -176,14 +176,14 @@ func (g *nodeWithFiles) testPages(t *testing.T, p *browsertest.Page) {
 	}
 
 	p.WaitFor(`!document.querySelector(".viewer .notice")`)
-	p.AssertNoProblems("check-page")
+	p.AssertScreenAccessibleAndErrorFree("check-page")
 	p.Press("放大")
 	p.WaitFor(`document.querySelector("hutong-sheet").scrollLeft > 0`)
-	p.AssertNoProblems("check-page-zoomed")
+	p.AssertScreenAccessibleAndErrorFree("check-page-zoomed")
 	p.SendKeys(kb.PageDown)
 	p.WaitForText(".viewer .notice", "未知类型的对象")
 	p.WaitFor(pageDrawn)
-	p.AssertNoProblems("check-page-omitted")
+	p.AssertScreenAccessibleAndErrorFree("check-page-omitted")
 	p.Press("上一页")
 	p.WaitForText(".viewer", "1 / 2")
 
@@ -210,7 +210,7 @@ func (g *nodeWithFiles) testTags(t *testing.T, p *browsertest.Page) {
 	p.SendKeys(kb.F2)
 	p.WaitForText(".viewer .signed", holderName)
 	p.WaitForText(".viewer .signed", "伍年")
-	p.AssertNoProblems("check-tags")
+	p.AssertScreenAccessibleAndErrorFree("check-tags")
 }
 
 func (g *nodeWithFiles) testPDF(t *testing.T, p *browsertest.Page) {
@@ -238,7 +238,7 @@ func (g *nodeWithFiles) testPDF(t *testing.T, p *browsertest.Page) {
 
 		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)
 		p.WaitFor(`document.activeElement.tagName !== "IFRAME"`) // or the next scan would be lost
-		p.AssertNoProblems("check-pdf-shown")
+		p.AssertScreenAccessibleAndErrorFree("check-pdf-shown")
 		p.SendKeys("6901234567892" + kb.Enter)
 		p.WaitForText(".verdict.unread", "未识别到")
 	} else {
@@ -247,7 +247,7 @@ func (g *nodeWithFiles) testPDF(t *testing.T, p *browsertest.Page) {
 
 	showWithMIMETypes("{}")
 	p.WaitForText(".viewer", "不能显示 PDF")
-	p.AssertNoProblems("check-pdf-no-viewer")
+	p.AssertScreenAccessibleAndErrorFree("check-pdf-no-viewer")
 	p.Eval("window.lastBlob = null", nil)
 	p.Press("保存已签章的内容")
 	p.WaitFor(fmt.Sprintf("lastBlob.size === %d", len(g.pdf)))
@@ -262,7 +262,7 @@ func (g *nodeWithFiles) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	restore := p.Intercept("*/v1/verify/pages/*", 500, "{}")
 	p.SendKeys(kb.F2)
 	p.WaitForText(".viewer .notice", "现在不能显示")
-	p.AssertNoProblems("check-page-failed")
+	p.AssertScreenAccessibleAndErrorFree("check-page-failed")
 	restore()
 	p.SendKeys(kb.F2)
 

@@ -34,20 +34,21 @@ func (p *Page) Resize(s Size) {
 	p.Run(setViewport(s.Width, s.Height))
 }
 
-// AssertNoProblems reports the Problems of the current state at both sizes as test errors, and leaves the page
-// at desktop size. With -pictures it saves STATE-desktop.png and STATE-phone.png.
-func (p *Page) AssertNoProblems(state string) {
+// AssertScreenAccessibleAndErrorFree reports the Problems of the current screen at both sizes as
+// test errors, and leaves the page at desktop size. screenName labels the errors, and the files
+// NAME-desktop.png and NAME-phone.png that -pictures saves.
+func (p *Page) AssertScreenAccessibleAndErrorFree(screenName string) {
 	p.t.Helper()
 	p.Eval("audit.saveFocus()", nil)
 	for _, size := range []Size{Phone, Desktop} {
 		p.Resize(size)
 		if *screenshotDir != "" {
 			p.Eval("audit.restoreFocus()", nil)
-			p.saveScreenshot(state+"-"+size.Name+".png", size)
+			p.saveScreenshot(screenName+"-"+size.Name+".png", size)
 		}
 
 		for _, problem := range p.Problems() {
-			p.t.Errorf("%s, %s: %s", state, size.Name, problem)
+			p.t.Errorf("%s, %s: %s", screenName, size.Name, problem)
 		}
 	}
 

@@ -2,8 +2,9 @@
 // offices run old browsers, so the same tests run in today's Chromium, Chromium 87 and Firefox,
 // chosen by the flag -browser.
 //
-// Page.AssertNoProblems checks a screen for script errors, contrast, width and use by keyboard; with -pictures
-// DIR it also saves a screenshot. Callers have the build tag e2e or integration.
+// Page.AssertScreenAccessibleAndErrorFree checks a screen for script errors, contrast, width and
+// use by keyboard; with -pictures DIR it also saves a screenshot. Callers have the build tag e2e or
+// integration.
 package browsertest
 
 import (

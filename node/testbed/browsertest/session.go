@@ -26,12 +26,15 @@ func (p *Page) EndSession() {
 	p.Eval(`import("/console/lib/session.js").then((session) => session.signOut())`, nil)
 }
 
-// AddToken adds an access token to the cluster of n and returns it. An empty authority makes it an
-// operator's token. AddToken waits until n and otherNodes accept the token.
+// AsOperator takes the place of an authority's code in AddToken, to request an operator's token.
+const AsOperator = ""
+
+// AddToken adds an access token for authority, which is a code or AsOperator, to the cluster of n
+// and returns it. AddToken waits until n and otherNodes accept the token.
 func AddToken(t testing.TB, n *nodetest.Node, name, authority string, otherNodes ...*nodetest.Node) (token string) {
 	t.Helper()
 	var err error
-	if authority == "" {
+	if authority == AsOperator {
 		token, err = n.AddOperator(name)
 	} else {
 		token, err = n.AddToken(access.Principal{Name: name, Authority: authority})

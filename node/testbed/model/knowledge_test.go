@@ -47,8 +47,8 @@ func TestWhatANodeMustKnow(t *testing.T) {
 	}
 	loseRevocation := func(s scene) { // and heal without the foreign node
 		s.Truncate(s.revocation)
-		const isInLog = false
-		s.Settle(s.revocation, isInLog, now)
+		const notInLog = false
+		s.Settle(s.revocation, notInLog, now)
 		s.Agree([]string{home}, now)
 	}
 

@@ -139,6 +139,10 @@ func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 			t.Errorf("the mirror calls itself fresh in the state %+v", state.Mirror)
 		}
 
+		// A client of both gets both verdicts right. For good, the mirror reports the conflict but is
+		// not fresh, so the client takes the node's verdict. For lost, the mirror still has the
+		// revocation that the node has lost, and an invalid verdict is final. Each credential gets a
+		// new client, so that the mirror is asked first.
 		for code, want := range map[string]verdict.Result{good: verdict.Valid, lost: verdict.Invalid} {
 			both := trusttest.Must(client.New(w.mirror.URL()+","+w.node.URL(), client.Config{HTTP: w.node.HTTP}))
 			if v, err := both.Verify(ctx, verdict.Request{Credential: code}); err != nil || v.Result != want {

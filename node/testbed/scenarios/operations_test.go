@@ -53,6 +53,8 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			return string(body)
 		}
 
+		// A metric with labels is exported only after its first use. Verifying a malformed credential
+		// counts a verdict, and a request without a token counts a 401 error.
 		readBody(n.HTTP.Post("http://"+n.APIAddress()+"/v1/verify", "text/plain", strings.NewReader("HT1:X")))
 		readBody(n.HTTP.Post("http://"+n.APIAddress()+"/v1/snapshot-links", "", nil))
 		want := []string{"hutong_publication_seconds_count 1", `hutong_http_errors_total{status="401"}`}

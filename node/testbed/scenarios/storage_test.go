@@ -32,6 +32,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// readAllFiles returns the contents of all files below dir, by path.
+func readAllFiles(dir string) map[string][]byte {
+	return filesContaining(dir, "")
+}
+
 // filesContaining returns the contents of the files below dir that contain text, by path.
 func filesContaining(dir, text string) map[string][]byte {
 	found := map[string][]byte{}
@@ -173,7 +178,6 @@ func TestEncryptingACluster(t *testing.T) {
 // Without its key server a node writes backups but does not start, and it keeps its data. The key
 // server has a real socket, so the test runs on the real clock.
 func TestStorageOutlivesTheKeyServer(t *testing.T) {
-	const anyText = ""
 	h := keyservertest.Start(t)
 	key := filepath.Join(t.TempDir(), "storage.pem")
 	trusttest.Must(keydir.CreateKeyFile(key, keyclient.RoleStorage, keyfile.Protector{KeyServer: h.Client}))
@@ -190,13 +194,13 @@ func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	var saved bytes.Buffer
 	trusttest.Must(n.Client.Snapshot(t.Context(), token, &saved))
 	trusttest.Must(0, n.Stop())
-	before := filesContaining(n.DataDir(), anyText)
+	before := readAllFiles(n.DataDir())
 	err := n.Start()
 	if !errors.Is(err, sm2sig.ErrUnavailable) {
 		t.Fatalf("Start() = %v, want ErrUnavailable", err)
 	}
 
-	if !maps.EqualFunc(before, filesContaining(n.DataDir(), anyText), bytes.Equal) {
+	if !maps.EqualFunc(before, readAllFiles(n.DataDir()), bytes.Equal) {
 		t.Fatal("the failed start changed the data directory")
 	}
 

@@ -19,7 +19,7 @@ func (n *offlineConnector) assertDatedSync(rows, want string) {
 // newHeldRevocations returns a connector that holds the revocations of a, b and c.
 func newHeldRevocations(t *testing.T) *offlineConnector {
 	n := newOfflineConnector(t)
-	n.assertDatedSync("abcdefg,valid,,2020-01-01", "")
+	n.assertDatedSync("abcdefg,valid,,2020-01-01", noEventsOrProblems)
 	n.assertDatedSync("abc,revoked,,2020-01-02 defg,valid", "other other other [held] [unconfirmed]")
 	if !n.hold.Contained {
 		t.Fatal("the hold stops the heartbeat")
@@ -150,7 +150,7 @@ func TestUpgradeHoldsProposedRows(t *testing.T) {
 
 func TestUpgradeKeepsRowsWithUnreadableExpiry(t *testing.T) {
 	n := newOfflineConnector(t)
-	n.assertDatedSync("abcd,valid", "")
+	n.assertDatedSync("abcd,valid", noEventsOrProblems)
 
 	// Release 1.0 stores such rows with only this flaw.
 	v := n.store.newView()

@@ -192,6 +192,7 @@ func testExpiryDates(o *office) {
 		o.assertExportSends(sent, rows...)
 	}
 
+	const neverExpires = ""
 	assertLoggedExpiry := func(n int, want string) {
 		o.Helper()
 		got := o.loggedState(statuslog.KindCredential, o.lookUpSubject(o.licenceID(n))).Expires
@@ -207,7 +208,7 @@ func testExpiryDates(o *office) {
 	assertDatesSend(3, "2999-01-01", "长期", "unreadable", "2998-01-01", "")
 	o.assertStatuses("valid valid other - -")
 	assertLoggedExpiry(0, "2999-01-01T15:59:59Z")
-	assertLoggedExpiry(1, "")
+	assertLoggedExpiry(1, neverExpires)
 	assertLoggedExpiry(2, soon)
 	assertDatesSend(2, "2021-01-01", "长期", soon, "2998-01-01", "")
 	got := o.loggedState(statuslog.KindCredential, o.lookUpSubject(o.licenceID(0))).Expires

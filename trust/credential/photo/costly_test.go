@@ -69,7 +69,7 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 func BenchmarkPrices(b *testing.B) {
 	for name, data := range map[string][]byte{
 		"photo": jpegAtQuality(b, drawCanvas(4096, 3072, map[image.Point]image.Image{
-			{500, 500}: rotateWithNoise(drawQRAtScale(b, qrText, 30), 20),
+			{500, 500}: rotateWithNoise(drawQRAtScale(b, qrText, 30), degrees(20)),
 		}), 90),
 		"largest":      jpegAtQuality(b, drawTexture(6144, 4096, 2), 85),
 		"noise":        jpegAtQuality(b, drawTexture(4096, 3072, 1), 90),

@@ -51,7 +51,8 @@ func TestCostlyImages(t *testing.T) {
 }
 
 func TestLargestPhotoFitsTheBudget(t *testing.T) {
-	code := rotateWithNoise(drawQRAtScale(t, qrText, 20), 20)
+	const moduleSizeInPixels = 20
+	code := rotateWithNoise(drawQRAtScale(t, qrText, moduleSizeInPixels), degrees(20))
 	desk := drawCanvas(6144, 4096, map[image.Point]image.Image{{2500, 1100}: code})
 	if got, err := Read(jpegAtQuality(t, desk, 85), isCredential, budget.New(budget.Second, nil)); got != qrText {
 		t.Errorf("Read = %q, %v, want %q", got, err, qrText)

@@ -57,10 +57,13 @@ func drawCanvas(width, height int, put map[image.Point]image.Image) *image.RGBA 
 	return c
 }
 
+// degrees is an angle of rotation.
+type degrees float64
+
 // rotateWithNoise rotates an image and adds noise and uneven light, like a cheap handheld camera.
-func rotateWithNoise(p image.Image, degrees float64) *image.Gray {
+func rotateWithNoise(p image.Image, angle degrees) *image.Gray {
 	b := p.Bounds()
-	sin, cos := math.Sincos(degrees * math.Pi / 180)
+	sin, cos := math.Sincos(float64(angle) * math.Pi / 180)
 	side := int(1.5 * float64(max(b.Dx(), b.Dy())))
 	g := image.NewGray(image.Rect(0, 0, side, side))
 	noise := uint32(1)
@@ -132,9 +135,9 @@ func TestReadFindsTheCodeInEachImage(t *testing.T) {
 		{
 			"turned by 20 degrees, noise, uneven light",
 			qrText,
-			jpegAtQuality(t, rotateWithNoise(drawQRAtScale(t, qrText, 6), 20), 80),
+			jpegAtQuality(t, rotateWithNoise(drawQRAtScale(t, qrText, 6), degrees(20)), 80),
 		},
-		{"upside down", qrText, jpegAtQuality(t, rotateWithNoise(drawQRAtScale(t, qrText, 6), 180), 80)},
+		{"upside down", qrText, jpegAtQuality(t, rotateWithNoise(drawQRAtScale(t, qrText, 6), degrees(180)), 80)},
 		{
 			"light on dark",
 			qrText,
@@ -243,24 +246,24 @@ func asWebP(t testing.TB, p image.Image) []byte {
 // Read finds a small code in the corner of a skewed scan.
 func TestReadScans(t *testing.T) {
 	long := "HT1:" + strings.Repeat("6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N", 8)
-	for _, degrees := range []float64{1.3, 2.5, 4, -5} {
-		scan := jpegAtQuality(t, drawSkewedScan(drawQRAtScale(t, long, 8), degrees), 75)
+	for _, angle := range []degrees{1.3, 2.5, 4, -5} {
+		scan := jpegAtQuality(t, drawSkewedScan(drawQRAtScale(t, long, 8), angle), 75)
 		got, err := Read(scan, anyText, budget.New(budget.Second, nil))
 		if err != nil || got != long {
-			t.Errorf("skewed by %v degrees: Read = %q, %v", degrees, got, err)
+			t.Errorf("skewed by %v degrees: Read = %q, %v", angle, got, err)
 		}
 	}
 }
 
 // drawSkewedScan returns a slightly blurred A4 page at 300 dpi with a code of 4.4 pixels per module.
-func drawSkewedScan(p image.Image, degrees float64) *image.Gray {
+func drawSkewedScan(p image.Image, angle degrees) *image.Gray {
 	code := toGray(p)
 	page := image.NewGray(image.Rect(0, 0, 2480, 3508))
 	for i := range page.Pix {
 		page.Pix[i] = 250
 	}
 
-	sin, cos := math.Sincos(degrees * math.Pi / 180)
+	sin, cos := math.Sincos(float64(angle) * math.Pi / 180)
 	const (
 		scale = 8 / 4.4
 		left  = 1900

@@ -437,12 +437,12 @@ func TestEventRules(t *testing.T) {
 			}
 			tt.change(b, &b.Events[1])
 			_, err := b.Sign(key)
-			assertRefusal(t, "Sign", err, tt.code, tt.wantDetail)
+			assertRefusalMentions(t, "Sign", err, tt.code, tt.wantDetail)
 
 			// ReadBatch must give the same result for a batch that was signed without validation.
 			_, readErr := ReadBatch(signUnvalidated(t, encodeBatch(b), key))
 			if !strings.Contains(tt.name, "UTF-8") {
-				assertRefusal(t, "ReadBatch", readErr, tt.code, tt.wantDetail)
+				assertRefusalMentions(t, "ReadBatch", readErr, tt.code, tt.wantDetail)
 			} else if readErr == nil {
 				t.Error("ReadBatch of text that is not UTF-8 = nil, want a refusal")
 			}
@@ -450,9 +450,14 @@ func TestEventRules(t *testing.T) {
 	}
 }
 
-// assertRefusal checks that err is a refusal with the given code, whose detail contains wantDetail.
-// An empty code requires a nil error.
-func assertRefusal(t *testing.T, what string, err error, code trust.RefusalCode, wantDetail string) {
+// assertRefusal checks that err is a refusal with the given code. An empty code requires a nil error.
+func assertRefusal(t *testing.T, what string, err error, code trust.RefusalCode) {
+	t.Helper()
+	assertRefusalMentions(t, what, err, code, "")
+}
+
+// assertRefusalMentions is like assertRefusal, but the refusal's detail must also contain wantDetail.
+func assertRefusalMentions(t *testing.T, what string, err error, code trust.RefusalCode, wantDetail string) {
 	t.Helper()
 	if code == "" {
 		if err != nil {
@@ -501,12 +506,12 @@ func TestBatchTooLarge(t *testing.T) {
 	}
 
 	_, err := b.Sign(newKey(t))
-	assertRefusal(t, "Sign of 4096 long events", err, trust.TooLarge, "fewer events")
+	assertRefusalMentions(t, "Sign of 4096 long events", err, trust.TooLarge, "fewer events")
 	_, err = ReadBatch(make([]byte, MaxBatchBytes+1))
-	assertRefusal(t, "ReadBatch of 1 MiB + 1", err, trust.TooLarge, "1048577")
+	assertRefusalMentions(t, "ReadBatch of 1 MiB + 1", err, trust.TooLarge, "1048577")
 	b.Events = append(b.Events, b.Events[0])
 	_, err = b.Sign(newKey(t))
-	assertRefusal(t, "Sign of 4097 events", err, trust.Malformed, "4097 events")
+	assertRefusalMentions(t, "Sign of 4097 events", err, trust.Malformed, "4097 events")
 }
 
 // TestOneEncodingOnly checks that ReadBatch rejects every non-canonical payload, header and
@@ -578,7 +583,7 @@ func TestOneEncodingOnly(t *testing.T) {
 	for name, p := range payloads {
 		t.Run("payload/"+name, func(t *testing.T) {
 			_, err := ReadBatch(signUnvalidated(t, p, key))
-			assertRefusal(t, "ReadBatch, payload with "+name, err, trust.Malformed, "")
+			assertRefusal(t, "ReadBatch, payload with "+name, err, trust.Malformed)
 		})
 	}
 
@@ -602,7 +607,7 @@ func TestOneEncodingOnly(t *testing.T) {
 	for name, p := range protected {
 		t.Run("protected headers/"+name, func(t *testing.T) {
 			_, err := ReadBatch(signWithHeaders(t, encode(p), payload, key))
-			assertRefusal(t, "ReadBatch, protected headers with "+name, err, trust.Malformed, "")
+			assertRefusal(t, "ReadBatch, protected headers with "+name, err, trust.Malformed)
 		})
 	}
 
@@ -648,7 +653,7 @@ func TestOneEncodingOnly(t *testing.T) {
 	for name, raw := range outer {
 		t.Run("envelope/"+name, func(t *testing.T) {
 			_, err := ReadBatch(raw)
-			assertRefusal(t, "ReadBatch, "+name, err, trust.Malformed, "")
+			assertRefusal(t, "ReadBatch, "+name, err, trust.Malformed)
 		})
 	}
 }
@@ -699,7 +704,7 @@ func TestCheckNotFromFuture(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			b := &Batch{Time: tt.time, Events: []Event{{Effective: monday}, {Effective: tt.effective}}}
-			assertRefusal(t, "CheckNotFromFuture", b.CheckNotFromFuture(monday, time.Minute), tt.want, "")
+			assertRefusal(t, "CheckNotFromFuture", b.CheckNotFromFuture(monday, time.Minute), tt.want)
 		})
 	}
 }
@@ -710,6 +715,6 @@ func TestCheckCorrectsOnlyEarlier(t *testing.T) {
 		t.Errorf("CheckCorrectsOnlyEarlier(10) of a correction of 9 = %v, want no error", err)
 	}
 
-	assertRefusal(t, "CheckCorrectsOnlyEarlier(9) of a correction of 9", b.CheckCorrectsOnlyEarlier(9), trust.Malformed,
-		"event 1")
+	assertRefusalMentions(t, "CheckCorrectsOnlyEarlier(9) of a correction of 9",
+		b.CheckCorrectsOnlyEarlier(9), trust.Malformed, "event 1")
 }

@@ -53,7 +53,7 @@ func TestDisputeRules(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			_, err := ReadBatch(signUnvalidated(t, payload(test.change), key))
-			assertRefusal(t, test.name, err, trust.Malformed, test.wantDetail)
+			assertRefusalMentions(t, test.name, err, trust.Malformed, test.wantDetail)
 		})
 	}
 

@@ -71,12 +71,12 @@ func TestReadLeafRefuses(t *testing.T) {
 			}
 
 			_, err = ReadLeaf(b)
-			assertRefusal(t, "ReadLeaf with "+tt.name, err, trust.Malformed, "")
+			assertRefusal(t, "ReadLeaf with "+tt.name, err, trust.Malformed)
 		})
 	}
 
 	_, err := ReadLeaf(bytes.Repeat([]byte{0}, MaxLeafBytes+1))
-	assertRefusal(t, "ReadLeaf of too many bytes", err, trust.TooLarge, "")
+	assertRefusal(t, "ReadLeaf of too many bytes", err, trust.TooLarge)
 	_, err = ReadLeaf(Leaf{0, 1, make([]byte, MaxBatchBytes+1)}.Marshal())
-	assertRefusal(t, "ReadLeaf of a batch too large", err, trust.TooLarge, "")
+	assertRefusal(t, "ReadLeaf of a batch too large", err, trust.TooLarge)
 }

@@ -55,7 +55,7 @@ func TestParseStatus(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("rejects %q", form), func(t *testing.T) {
 			_, err := ParseStatus(form)
-			assertRefusal(t, "ParseStatus of "+form, err, trust.Malformed, "status")
+			assertRefusalMentions(t, "ParseStatus of "+form, err, trust.Malformed, "status")
 		})
 	}
 }
@@ -140,7 +140,7 @@ func TestKindWords(t *testing.T) {
 	}
 
 	_, err := ParseKind("Credential")
-	assertRefusal(t, "ParseKind(Credential)", err, trust.Malformed, "kind")
+	assertRefusalMentions(t, "ParseKind(Credential)", err, trust.Malformed, "kind")
 }
 
 func TestStatusInJSON(t *testing.T) {

@@ -178,7 +178,7 @@ func TestSubtreeVerifyRefuses(t *testing.T) {
 			s.Leaves = slices.Clone(s.Leaves)
 			tt.change(s)
 			before, err := s.Verify(tt.size, tt.root)
-			assertRefusal(t, "Verify with "+tt.name, err, tt.want, "")
+			assertRefusal(t, "Verify with "+tt.name, err, tt.want)
 			if (before == nil) != (tt.want != "") {
 				t.Errorf("Verify with %s returned a tree: %v", tt.name, before != nil)
 			}

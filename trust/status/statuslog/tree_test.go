@@ -155,7 +155,7 @@ func TestExtend(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			longer, err := base.Extend(tt.leaves, tt.size, tt.root)
-			assertRefusal(t, "Extend with "+tt.name, err, tt.want, "")
+			assertRefusal(t, "Extend with "+tt.name, err, tt.want)
 			if err == nil && (longer.Size() != tt.size || longer.Root() != tt.root) {
 				t.Errorf("Extend with %s = size %d, root %s, want %d, %s",
 					tt.name, longer.Size(), longer.Root(), tt.size, tt.root)
@@ -204,7 +204,7 @@ func TestUnmarshalTreeRefuses(t *testing.T) {
 	for name, b := range tests {
 		t.Run(name, func(t *testing.T) {
 			_, err := UnmarshalTree(b)
-			assertRefusal(t, "UnmarshalTree of "+name, err, trust.Malformed, "stored tree")
+			assertRefusalMentions(t, "UnmarshalTree of "+name, err, trust.Malformed, "stored tree")
 		})
 	}
 }

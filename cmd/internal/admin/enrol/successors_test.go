@@ -388,7 +388,7 @@ func TestSecondSealDoesNotReviveWithdrawnAuthority(t *testing.T) {
 // The listed issuer "bureau" has no heartbeat interval. A second seal of that authority gets the
 // same coverage and interval, and these remain the defaults after all its anchors are withdrawn.
 func TestNewAnchorKeepsStatusTermsOfItsAuthority(t *testing.T) {
-	const hasStatusKey = false
+	const withoutStatusKey = false
 	for _, coverage := range []list.CoverageKind{list.CoverageLog, list.CoverageNone} {
 		w := newRenewalWorld(t, noCodeInCertificate)
 		w.changeTerms("bureau", province.AnchorTermsChange{Name: "示例局", StatusCoverage: coverage})
@@ -406,7 +406,7 @@ func TestNewAnchorKeepsStatusTermsOfItsAuthority(t *testing.T) {
 		w.changeStatus("bureau", list.Withdrawn)
 		w.changeStatus(added.ID, list.Withdrawn)
 		var grant province.AnchorGrant
-		w.province.TrustList.SetGrantDefaults(&grant, bureauCode, hasStatusKey, nil)
+		w.province.TrustList.SetGrantDefaults(&grant, bureauCode, withoutStatusKey, nil)
 		assertEqual(t, "default coverage", grant.StatusCoverage, coverage)
 		assertEqual(t, "default interval", grant.HeartbeatInterval, 0)
 	}

@@ -110,7 +110,7 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 
 // The test helper checkGmSSLRules must report all five faults of a deliberately bad certificate.
 func TestGmSSLsRulesRefuse(t *testing.T) {
-	const isForEncryption = false
+	const forSigning = false
 	public, key, _ := ed25519.GenerateKey(nil)
 	c := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: strings.Repeat("局", 22)},
@@ -118,7 +118,7 @@ func TestGmSSLsRulesRefuse(t *testing.T) {
 		NotAfter:              now.Std().AddDate(0, 0, 3654),
 		BasicConstraintsValid: true,
 	}
-	err := checkGmSSLRules(trusttest.Must(x509.CreateCertificate(rand.Reader, c, c, public, key)), isForEncryption)
+	err := checkGmSSLRules(trusttest.Must(x509.CreateCertificate(rand.Reader, c, c, public, key)), forSigning)
 	for _, want := range []string{"SM2", "empty sequence", "3,653 days", "66 bytes", "key usage"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("checkGmSSLRules() = %v, want an error with %q", err, want)
