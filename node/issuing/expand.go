@@ -87,7 +87,7 @@ func (l authorityLog) appendCopies(
 	events []statuslog.Event,
 	statements ...statement.Statement,
 ) ([]statuslog.Event, error) {
-	if trustList := l.localLog.Province.List; trustList == nil || len(trustList.SubjectKeyDigests()) < 2 {
+	if !hasSeveralSubjectKeys(l.localLog.Province) {
 		return events, nil
 	}
 
@@ -176,6 +176,7 @@ func (l authorityLog) expandChange(change *statusChange) (err error) {
 			return eventError(i, err)
 		}
 
+		change.explicitEvents[i].Subject = statements[i].Subject
 		if statements[i].Status == statements[0].Status {
 			ranges = append(ranges, fileRange)
 		}
@@ -235,17 +236,14 @@ func (l authorityLog) checkCorrection(stmt statement.Statement) error {
 }
 
 // checkExpiryStated applies statement.CheckExpiryStated to the event that requestEvent stands for.
-func (l authorityLog) checkExpiryStated(requestEvent *api.Event, event statuslog.Event) (err error) {
+func (l authorityLog) checkExpiryStated(requestEvent *api.Event, event statuslog.Event) error {
 	if !isUndatedAffirmation(*requestEvent) {
 		return nil
 	}
 
-	subjects := []trust.Subject{event.Subject}
-	if requestEvent.File != (trust.Digest{}) {
-		subjects, err = l.subjectKeys.FileSubjects(l.localLog.View, l.localLog.Province.Code, requestEvent.File)
-		if err != nil {
-			return err
-		}
+	subjects, err := l.possibleSubjects(requestEvent, event)
+	if err != nil {
+		return err
 	}
 
 	history, err := l.readEntries(statuslog.KindAffirmation, subjects...)
@@ -254,6 +252,19 @@ func (l authorityLog) checkExpiryStated(requestEvent *api.Event, event statuslog
 	}
 
 	return statement.CheckExpiryStated(event, history)
+}
+
+// possibleSubjects returns the subjects of event under all subject keys, as far as requestEvent reveals
+// them. expandChange may give the event any of them.
+func (l authorityLog) possibleSubjects(requestEvent *api.Event, event statuslog.Event) ([]trust.Subject, error) {
+	switch {
+	case requestEvent.File != (trust.Digest{}):
+		return l.subjectKeys.FileSubjects(l.localLog.View, l.localLog.Province.Code, requestEvent.File)
+	case requestEvent.Identifier != "" && requestEvent.Subject == nil:
+		return l.subjectKeys.IdentifierSubjects(l.localLog.View, l.localLog.Province.Code, requestEvent.Identifier)
+	}
+
+	return []trust.Subject{event.Subject}, nil
 }
 
 func isUndatedAffirmation(e api.Event) bool {
@@ -271,7 +282,8 @@ func (l authorityLog) resolveFile(
 		return fileRange, err
 	}
 
-	if fileRange.FileState, err = l.foldState(statuslog.KindFile, subjects...); err != nil {
+	statusEntries, err := l.readEntries(statuslog.KindFile, subjects...)
+	if err != nil {
 		return fileRange, err
 	}
 
@@ -280,8 +292,10 @@ func (l authorityLog) resolveFile(
 		return fileRange, err
 	}
 
+	fileRange.FileState = statuslog.Fold(statusEntries, math.MaxInt64)
 	if stmt.Kind == statuslog.KindFile {
 		stmt.Subject = subjectForFileStatus(stmt.Subject, fileRange.FileState)
+		stmt.Subject = restate.CorrectedSubject(stmt.Event, statusEntries)
 	}
 
 	stmt.FileState = fileRange.FileState
@@ -328,24 +342,31 @@ func (l authorityLog) expandProposal(change *statusChange) error {
 		return err
 	}
 
-	firstEvent := change.explicitEvents[0]
+	firstSubjects, err := l.possibleSubjects(&change.request.Events[0], change.explicitEvents[0])
+	if err != nil {
+		return err
+	}
+
 	for _, proposal := range proposals {
-		if proposal.Status != state.ProposalRecorded || proposal.FirstEvent.Subject != firstEvent.Subject {
+		if proposal.Status != state.ProposalRecorded || !slices.Contains(firstSubjects, proposal.FirstEvent.Subject) {
 			continue
 		}
 
 		earlierLog := l
 		earlierLog.cutoffPosition = proposal.Position
-		if err := earlierLog.expandChange(change); err != nil {
+		earlierChange := *change
+		earlierChange.explicitEvents = slices.Clone(change.explicitEvents)
+		if err := earlierLog.expandChange(&earlierChange); err != nil {
 			continue // the request cannot have led to this proposal
 		}
 
 		candidate := state.OpenProposal{
 			Authority:      l.authority,
 			IdempotencyKey: change.idempotencyKey,
-			Events:         change.expandedEvents,
+			Events:         earlierChange.expandedEvents,
 		}
 		if candidate.ID() == proposal.ID {
+			*change = earlierChange
 			return nil
 		}
 	}

@@ -1,6 +1,7 @@
 package issuing_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -315,4 +316,65 @@ func TestImpliedEvents(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A file is revoked under the old subject key, and its subject in use is under the new key.
+func TestFileStatusUnderTwoKeys(t *testing.T) {
+	w := newIsolatedWorld(t)
+	w.publishSubjectKeys(w.key1)
+	w.publishSubjectKeys(w.key2, w.key1)
+	server := w.NewServerWith(t, func(c *apitest.Config) {
+		c.SubjectKeys = fakeKeyStore{w.key1, w.key2}
+		c.IssuingConfig.Proposals = w.Registry
+	})
+	post := func(path, token, key string, body, out any) {
+		t.Helper()
+		apitest.ReadJSON(t, server.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        path,
+			ContentType: route.JSONMediaType,
+			Token:       token,
+			Header:      http.Header{api.IdempotencyKeyHeader: {key}},
+			Body:        string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
+		}), out)
+	}
+	send := func(path, key string, e api.Event, out any) {
+		t.Helper()
+		e.Kind = cmp.Or(e.Kind, "file")
+		request := api.Events{Authority: w.OperatedIssuer.Code, Events: []api.Event{e}}
+		post(path, w.OperatedIssuerToken, key, request, out)
+	}
+
+	digest := trust.Digest{1}
+	oldSubject, newSubject := w.key1.FileSubject(digest), w.key2.FileSubject(digest)
+	affirmation := api.Event{Kind: "affirmation", File: digest, Status: "valid", Expires: statuslog.NoExpiry}
+	send(apitest.BatchesPath, "affirmation", affirmation, new(api.Receipt))
+
+	var suspension, revocation, reinstatement api.Receipt
+	send(apitest.BatchesPath, "a", api.Event{Subject: &newSubject, Status: "suspended"}, &suspension)
+	send(apitest.BatchesPath, "b", api.Event{Subject: &oldSubject, Status: "revoked"}, &revocation)
+	event := api.Event{File: digest, Status: "valid"}
+	send(apitest.BatchesPath, "c", event, &reinstatement)
+	if len(reinstatement.Overruled) != 1 {
+		t.Errorf("Overruled = %v, want event 0", reinstatement.Overruled)
+	}
+
+	var previews []api.EventPreview
+	event.Corrects = &api.Position{Position: suspension.Position}
+	send("/v1/status-previews", "d", event, &previews)
+	if previews[0].Subject != newSubject {
+		t.Errorf("preview of the correction = %+v, want the subject of the suspension", previews[0])
+	}
+
+	event.Corrects = nil
+	var first, again api.Proposal
+	send("/v1/status-proposals", "e", event, &first)
+	post("/v1/status-proposals/"+first.ID.String()+"/approve", w.secondOfficerToken, "f", struct{}{}, &first)
+	correction := event
+	correction.Corrects = &api.Position{Position: revocation.Position}
+	send(apitest.BatchesPath, "g", correction, new(api.Receipt))
+	send("/v1/status-proposals", "e", event, &again)
+	if again.ID != first.ID {
+		t.Errorf("ID of the repeated proposal = %v, want %v", again.ID, first.ID)
+	}
 }

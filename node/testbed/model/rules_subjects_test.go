@@ -185,3 +185,32 @@ func TestBackdatedReinstatementKeepsHeldCount(t *testing.T) {
 		}
 	})
 }
+
+func TestBulkRequestIsLinearizableWithSeveralKeys(t *testing.T) {
+	for steps, want := range map[string]bool{"row licence valid": false, twoKeySteps: true} {
+		runAfterSteps(t, steps, func(t *testing.T, s *simulation) {
+			s.registry.wasLinearized.Store(false)
+			s.sendWithToken(
+				api.Event{Identifier: s.versionIdentifier(1), Status: "suspended"},
+				api.Event{Identifier: "verbatim:A1", Status: "suspended"},
+			)
+			if got := s.registry.wasLinearized.Load(); got != want {
+				t.Errorf("after %s: linearizable = %v, want %v", steps, got, want)
+			}
+		})
+	}
+}
+
+// An import skips a row whose preview shows that the status is already logged.
+func TestPreviewShowsSubjectThatMissesRevocation(t *testing.T) {
+	runAfterSteps(t, twoKeySteps, func(t *testing.T, s *simulation) {
+		s.plantStatus(t, 1, "valid")
+		s.plantStatus(t, 0, "revoked")
+		revocation := api.Event{Identifier: s.versionIdentifier(1), Status: "revoked"}
+		request := api.Events{Authority: s.authority.Code, Events: []api.Event{revocation}}
+		got := must(s.registry.newClient().Preview(t.Context(), officerToken, request))[0]
+		if got.Previous != statuslog.StatusValid || got.Implied != 0 {
+			t.Errorf("Preview() = %+v, want one event, for the subject that is still valid", got)
+		}
+	})
+}

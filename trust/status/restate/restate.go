@@ -34,15 +34,15 @@ func SplitBySubject(history []statuslog.Entry) (parts [][]statuslog.Entry) {
 }
 
 // Resolve returns the subject to which a new file must be linked, and the state of the licence. The
-// subject is subjectInUse, unless the file would escape an adverse status there. The state counts as
-// final only if it is final under every subject, because until then a writer must state it again.
+// subject is subjectInUse, unless the file would escape an adverse status there.
 func Resolve(subjectInUse trust.Subject, history []statuslog.Entry) (trust.Subject, statuslog.State) {
 	state := statuslog.Fold(history, math.MaxInt64)
 	isAdverse := state.Entry != nil && state.Status != statuslog.StatusValid
 	subject := subjectInUse
 	for _, part := range SplitBySubject(history) {
 		partState := statuslog.Fold(part, math.MaxInt64)
-		state.IsFinal = state.IsFinal && partState.IsFinal
+		state.NeedsRestating = state.NeedsRestating || (state.IsFinal && !partState.IsFinal)
+		state.HasMultipleFinal = state.HasMultipleFinal && !needsBackup(partState)
 		missesStatus := isAdverse && !partState.IsFinal && partState.Status != state.Status
 		if part[0].Subject == subjectInUse && missesStatus {
 			subject = state.Entry.Subject
@@ -50,6 +50,12 @@ func Resolve(subjectInUse trust.Subject, history []statuslog.Entry) (trust.Subje
 	}
 
 	return subject, state
+}
+
+// needsBackup reports whether one correction would put a subject of a replaced version back in force,
+// which statement.Expand prevents with an additional superseded event.
+func needsBackup(state statuslog.State) bool {
+	return state.IsFinal && state.Status != statuslog.StatusSuperseded && !state.HasMultipleFinal
 }
 
 // CorrectedSubject returns the subject of the entry that e corrects, or else the subject of e. After a
@@ -71,7 +77,8 @@ func CorrectedSubject(e statuslog.Event, history []statuslog.Entry) trust.Subjec
 }
 
 // AppendCopies appends to events, which form one batch, the copies that the licence's other subjects
-// need. It ignores events about anything else.
+// need. It ignores events about anything else. An event that only repeats its subject's final status
+// is overwritten by its first copy, because the repetition would need a correction of its own.
 func AppendCopies(events []statuslog.Event, history []statuslog.Entry) []statuslog.Event {
 	parts := SplitBySubject(history)
 	if len(parts) < 2 {
@@ -83,33 +90,68 @@ func AppendCopies(events []statuslog.Event, history []statuslog.Entry) []statusl
 		effectiveAt trust.Time
 	}
 	isInBatch := map[eventKey]bool{} // rule B4 allows one event for each key
-	var originals []statuslog.Event
-	for _, e := range events {
-		hasSubject := func(part []statuslog.Entry) bool { return part[0].Subject == e.Subject }
-		if e.Kind == statuslog.KindCredential && slices.ContainsFunc(parts, hasSubject) {
-			originals = append(originals, e)
+	usedSlots := map[trust.Subject]int{}
+	states := map[trust.Subject]statuslog.State{}
+	for _, part := range parts {
+		usedSlots[part[0].Subject] = statuslog.HistoryLength(part)
+		states[part[0].Subject] = statuslog.Fold(part, math.MaxInt64)
+	}
+
+	var originalIndexes []int
+	hasCorrection := false
+	for i, e := range events {
+		if _, hasSubject := states[e.Subject]; hasSubject && e.Kind == statuslog.KindCredential {
+			originalIndexes = append(originalIndexes, i)
 			isInBatch[eventKey{e.Subject, e.Effective}] = true
+			usedSlots[e.Subject]++
+			hasCorrection = hasCorrection || e.Corrects != nil
 		}
 	}
 
-	for _, original := range originals {
+	for _, i := range originalIndexes {
+		original := events[i]
+		staysFinal := states[original.Subject].IsFinal && !hasCorrection
+		isBackup := staysFinal && original.Status == statuslog.StatusSuperseded
+		isRedundant := staysFinal && repeatsState(original, states[original.Subject])
 		for _, part := range parts {
 			e := original
 			e.Subject = part[0].Subject
+			state := states[e.Subject]
+			freeSlots := statuslog.MaxHistory - usedSlots[e.Subject]
 			e.Corrects = findCopy(original.Corrects, history, part)
-			if original.Corrects != nil && e.Corrects == nil && e.Status != statuslog.StatusValid {
-				e.Corrects = findValidEntryIfFull(part)
+			if e.Corrects == nil && freeSlots == 0 && suspends(e, state) {
+				e.Corrects = &state.Entry.Ref // a full subject accepts this status only as a correction
 			}
 
 			key := eventKey{e.Subject, e.Effective}
-			if !isInBatch[key] && isNeeded(e, part) {
+			needsCopy := isNeeded(e, part, freeSlots) || (isBackup && needsBackup(state))
+			if isInBatch[key] || !needsCopy {
+				continue
+			}
+
+			isInBatch[key] = true
+			usedSlots[e.Subject]++
+			if isRedundant {
+				events[i] = e
+				isRedundant = false
+			} else {
 				events = append(events, e)
-				isInBatch[key] = true
 			}
 		}
 	}
 
 	return events
+}
+
+// repeatsState reports whether e has the status of state, and adds neither an earlier time nor a successor.
+func repeatsState(e statuslog.Event, state statuslog.State) bool {
+	isEarlier := !e.Effective.IsZero() && e.Effective < state.Since
+	return e.Status == state.Status && !isEarlier && e.Successor == nil
+}
+
+// suspends reports whether e gives a valid subject an adverse status that is not final.
+func suspends(e statuslog.Event, state statuslog.State) bool {
+	return state.Status == statuslog.StatusValid && e.Status != statuslog.StatusValid && !e.Status.IsFinal()
 }
 
 // findCopy returns the uncorrected entry of part that was written as a copy of the entry at ref, or
@@ -130,29 +172,20 @@ func findCopy(ref *statuslog.EventRef, history, part []statuslog.Entry) *statusl
 	return nil
 }
 
-// findValidEntryIfFull returns the deciding entry of a valid subject that has no room, and otherwise nil.
-// Only a correction can still suspend such a subject.
-func findValidEntryIfFull(part []statuslog.Entry) *statuslog.EventRef {
-	state := statuslog.Fold(part, math.MaxInt64)
-	if state.Status != statuslog.StatusValid || statuslog.HistoryLength(part) != statuslog.MaxHistory {
-		return nil
-	}
-
-	return &state.Entry.Ref
-}
-
 // isNeeded reports whether the subject with the entries part needs e, and has room for it.
-func isNeeded(e statuslog.Event, part []statuslog.Entry) bool {
+func isNeeded(e statuslog.Event, part []statuslog.Entry, freeSlots int) bool {
 	state := statuslog.Fold(part, math.MaxInt64)
-	freeSlots := statuslog.MaxHistory - statuslog.HistoryLength(part)
+	shortensValidity := e.LimitsValidity() && (state.Expires.IsZero() || e.Expires < state.Expires)
 	switch {
+	case state.IsFinal: // any other event would change nothing, but would need a second officer
+		return e.Corrects != nil && slices.ContainsFunc(part, func(entry statuslog.Entry) bool {
+			return entry.Ref == *e.Corrects && entry.Status.IsFinal()
+		})
 	case e.Corrects != nil:
 		return true
-	case state.IsFinal:
-		return false
 	case e.Status != statuslog.StatusValid:
 		return e.Status.IsFinal() || freeSlots > 0
-	case statement.HasFinalStatusInDoubt(part):
+	case statement.HasFinalStatusInDoubt(part), state.Status == statuslog.StatusValid && shortensValidity:
 		return freeSlots > 0
 	}
 

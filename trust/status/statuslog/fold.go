@@ -23,6 +23,9 @@ type State struct {
 	// HasMultipleFinal is true if the subject has more than one final event, so that one correction
 	// does not reverse the status.
 	HasMultipleFinal bool
+	// NeedsRestating is true if a licence is final under only some of its subjects. It is set by
+	// restate.Resolve, and never by Fold.
+	NeedsRestating bool
 	// HasSeveralCauses is true if the adverse events since the subject was last valid, apart from
 	// final ones, differ in their source status codes. That includes backdated events.
 	HasSeveralCauses bool

@@ -203,7 +203,7 @@ func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) 
 			return err
 		}
 
-		isRepeated, err := ch.checkFinalStatus(ctx, &t.licence)
+		isRepeated, err := ch.checkFinalStatus(ctx, &t.licence, statements[0].Subject)
 		if err != nil {
 			return err
 		}
@@ -273,7 +273,7 @@ func (s *sender) resolveCorrection(ctx context.Context, licenceID string, event 
 		return nil
 	}
 
-	history, _, err := remoteLog{ctx, s}.fetchLicenceHistory(licenceID)
+	history, err := remoteLog{ctx, s}.fetchLicenceHistory(licenceID)
 	event.Subject = restate.CorrectedSubject(*event, history)
 	return err
 }
@@ -283,6 +283,7 @@ func (s *sender) resolveCorrection(ctx context.Context, licenceID string, event 
 func (ch *statusChanger) checkFinalStatus(
 	ctx context.Context,
 	selector *credentialSelector,
+	subject trust.Subject,
 ) (isRepeated bool, _ error) {
 	event := ch.eventTemplate
 	isFinal := event.Status.IsFinal()
@@ -314,8 +315,9 @@ func (ch *statusChanger) checkFinalStatus(
 
 	// A final status does not reach the files that are linked to the licence's other subjects.
 	if isFinal && selector.identifier != "" {
-		_, licenceState, err := remoteLog{ctx, ch.sender}.Lookup(selector.identifier)
-		if err != nil || !licenceState.IsFinal {
+		finalSubject, licenceState, err := remoteLog{ctx, ch.sender}.Lookup(selector.identifier)
+		mustRestate := licenceState.NeedsRestating && (finalSubject != subject || state.Status == event.Status)
+		if err != nil || !licenceState.IsFinal || mustRestate {
 			return false, err
 		}
 	}

@@ -36,6 +36,7 @@ type sender struct {
 	authorityProfile    api.AuthorityProfile // what the node says about the authority
 	authorityProfileErr error                // why authorityProfile is empty, or nil
 	nationalList        *national.List       // fetched for the first receipt
+	hasOneSubjectKey    bool                 // from a linearizable read, whereas authorityProfile may lag
 
 	waitForReplication bool  // each batch waits until another province has it
 	replicationErr     error // why such a wait has failed, or nil

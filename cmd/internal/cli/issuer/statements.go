@@ -88,14 +88,21 @@ func (s *sender) expandWithCopies(
 			continue
 		}
 
+		// The outbox keeps a final status until the cluster has a leader again.
+		mustReachOutbox := s.keyDir != "" && !s.clusterSigns && stmt.Status.IsFinal() && stmt.Corrects == nil
 		for _, name := range append(statement.LowerVersions(stmt.Identifier), stmt.Identifier) {
-			history, keyCount, err := log.fetchLicenceHistory(name)
-			if err != nil {
-				return nil, nil, err
+			if s.hasOneSubjectKey {
+				return events, warnings, nil
 			}
 
-			if keyCount == 1 {
+			history, err := log.fetchLicenceHistory(name)
+			if err != nil && mustReachOutbox {
+				s.notices.Printf("WARNING: the licence's history could not be read; if the province has several subject keys, repeat this command later so that the status reaches all files\n")
 				return events, warnings, nil
+			}
+
+			if err != nil {
+				return nil, nil, err
 			}
 
 			events = restate.AppendCopies(events, history)
@@ -125,7 +132,7 @@ func (l remoteLog) Lookup(licenceID string) (trust.Subject, statuslog.State, err
 		return status.Subject, statuslog.State{}, nil
 	}
 
-	history, _, err := l.fetchLicenceHistory(licenceID)
+	history, err := l.fetchLicenceHistory(licenceID)
 	subject, state := restate.Resolve(status.Subject, history)
 	return subject, state, err
 }
@@ -137,30 +144,29 @@ func (l remoteLog) State(subject trust.Subject) (statuslog.State, error) {
 	return statuslog.Fold(entries, math.MaxInt64), err
 }
 
-// fetchLicenceHistory is fetchEntries for all subjects of an identifier. It also returns the number of
-// subject keys, which is current, whereas the authority's profile may come from a node that lags.
-func (l remoteLog) fetchLicenceHistory(licenceID string) (entries []statuslog.Entry, keyCount int, _ error) {
+// fetchLicenceHistory is fetchEntries for all subjects of an identifier. It also sets hasOneSubjectKey.
+func (l remoteLog) fetchLicenceHistory(licenceID string) (entries []statuslog.Entry, _ error) {
 	history, err := l.fetchHistory(api.HistoryRequest{Identifier: licenceID})
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 
-	if len(history.Subjects) == 1 {
-		entries, err = entriesFromHistory(history)
-		return entries, 1, err
+	l.hasOneSubjectKey = len(history.Subjects) == 1
+	if l.hasOneSubjectKey {
+		return entriesFromHistory(history)
 	}
 
 	for _, subject := range history.Subjects {
 		subjectEntries, err := l.fetchEntries(subject)
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 
 		entries = append(entries, subjectEntries...)
 	}
 
 	statuslog.SortEntries(entries)
-	return entries, len(history.Subjects), nil
+	return entries, nil
 }
 
 // fetchEntries returns the authority's events about one subject of a licence in log order.
