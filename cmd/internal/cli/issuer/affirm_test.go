@@ -52,8 +52,12 @@ func TestPositiveCoverageNeedsARow(t *testing.T) {
 	d.authority.Anchors = []list.Anchor{anchor}
 	d.responses = map[string]any{
 		"/v1/credentials/status": status,
-		"/v1/status-previews":    []api.EventPreview{{Logged: true}},
-		"/v1/status-batches":     receipt,
+		"/v1/credentials/history": api.History{
+			Events:   []api.LoggedEvent{},
+			Subjects: []trust.Subject{status.Subject},
+		},
+		"/v1/status-previews": []api.EventPreview{{Logged: true}},
+		"/v1/status-batches":  receipt,
 	}
 	if err := os.WriteFile("licence.ofd", trusttest.Must(files.Zip()), 0o600); err != nil {
 		t.Fatal(err)
