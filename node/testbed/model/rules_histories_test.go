@@ -14,6 +14,15 @@ var shrunkHistories = map[string]string{
 		officer licence suspended backdated
 		row licence valid`,
 
+	"a new state directory sends a held suspension that has no mark": `
+		mass-change suspended
+		row licence valid
+		row permit suspended
+		delete-row licence
+		row licence suspended
+		lose-connector-state
+		row permit valid`,
+
 	"a row does not lift a suspension of the same second": `
 		row licence suspended
 		row licence valid
