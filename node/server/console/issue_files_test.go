@@ -467,7 +467,7 @@ func (a *archive) showExpiringCertificate() {
 	anchor.StatusSigner = list.SignerOperator
 	a.publishTrustList(func(l *list.List) { l.Anchors = append(l.Anchors, anchor) })
 	p.Navigate(browsertest.ConsoleURL(a.localNode, "issue.html"))
-	waitForIssueScreen(p, "的证书需要续期", "home-certificate")
+	waitForIssueScreen(p, "）需要续期", "home-certificate")
 
 	a.publishTrustList(func(l *list.List) {
 		i := slices.IndexFunc(l.Anchors, func(listed list.Anchor) bool { return listed.ID == anchor.ID })

@@ -36,7 +36,7 @@ func openOperatorPage(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsert
 	nodes := browsertest.StartFederation(t, nodetest.Plan{Clusters: clusters}).Nodes()
 	p := browsertest.Open(t, browsertest.ConsoleURL(nodes[0], "operate.html"), browsertest.PreloadScript(operateEdits))
 	p.SignIn(browsertest.AddToken(t, nodes[0], "engineer", browsertest.AsOperator, nodes[1:clusters[0].NodeCount]...))
-	p.WaitForText(".todo", "备份集群数据")
+	p.WaitForText(".todo", "hutong backup save")
 	return p, nodes
 }
 

@@ -81,7 +81,7 @@ func TestUnderAPath(t *testing.T) {
 	p.Press("统一身份认证")
 	p.WaitForText("dd", "王芳")
 	assertPathsAndOpen("operate.html")
-	p.WaitForText(".todo", "备份集群数据")
+	p.WaitForText(".todo", "hutong backup save")
 	p.WaitFor(fmt.Sprintf(`(await import("./lib/api.js")).nodeAddress === %q`, base))
 	assertPathsAndOpen("signin.html")
 	p.Press("退出登录")
