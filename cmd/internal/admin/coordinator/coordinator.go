@@ -98,7 +98,9 @@ func Create(dir string, protector keyfile.Protector, opts Options, now trust.Tim
 	}
 
 	keyCount := opts.NewKeyCount + len(opts.ExternalKeys)
-	if opts.NewKeyCount < 0 || opts.Threshold < 1 || opts.Threshold > keyCount || keyCount > 9 {
+	isKeyCountValid := opts.NewKeyCount >= 0 && keyCount <= 9
+	isThresholdReachable := 1 <= opts.Threshold && opts.Threshold <= keyCount
+	if !isKeyCountValid || !isThresholdReachable {
 		return nil, fmt.Errorf("creating a coordinator: invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
 			opts.Threshold, keyCount)
 	}
