@@ -11,9 +11,9 @@ import (
 // A list does not record which anchor renews which, so the reports infer it. In doubt, an anchor has
 // no successor: a needless reminder costs less than a missed expiry.
 
-// renewalWindow is how close to a seal's expiry a certificate with a new key must start to be taken
-// for its renewal.
-const renewalWindow = 90 * 24 * time.Hour
+// RenewalWindow is how long before or after the expiry of a certificate its successor may start, if
+// the successor has a new key. At other times, a new key is more likely to belong to a second seal.
+const RenewalWindow = 90 * 24 * time.Hour
 
 // hasSuccessor reports whether the authority has an anchor that lasts longer than a, has all its
 // grants, and stands for the same signer.
@@ -60,13 +60,13 @@ func (a *AcceptedAnchor) mayBeReplacedBy(newCert *certs.Certificate) bool {
 		return true
 	}
 
-	return newCert.NotBefore > oldCert.NotBefore && newCert.NotBefore >= oldCert.NotAfter.Add(-renewalWindow)
+	return newCert.NotBefore > oldCert.NotBefore && newCert.NotBefore >= oldCert.NotAfter.Add(-RenewalWindow)
 }
 
 // expiresWithNamesake reports whether other has a's subject, and expires at about the same time.
 func (a *AcceptedAnchor) expiresWithNamesake(other *AcceptedAnchor) bool {
 	distance := a.Certificate.NotAfter.Std().Sub(other.Certificate.NotAfter.Std()).Abs()
-	return other.Certificate.Subject() == a.Certificate.Subject() && distance <= renewalWindow
+	return other.Certificate.Subject() == a.Certificate.Subject() && distance <= RenewalWindow
 }
 
 func (a *AcceptedAnchor) isSeal() bool { return !a.Certificate.IsCA && !a.HasRole(RoleSealMaker) }

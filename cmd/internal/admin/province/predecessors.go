@@ -231,7 +231,7 @@ func (x *SignerIndex) FindListedSuccessors(s *ListedSigner) (successors []*Liste
 		}
 
 		hasSameKey := other.Certificate.CanonicalKeyID() == s.Certificate.CanonicalKeyID()
-		if hasSameKey || other.Certificate.NotBefore >= s.Certificate.NotAfter.Add(-review.RenewalWindow) {
+		if hasSameKey || other.Certificate.NotBefore >= s.Certificate.NotAfter.Add(-list.RenewalWindow) {
 			successors = append(successors, other)
 		}
 	}
