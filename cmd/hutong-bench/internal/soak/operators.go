@@ -25,8 +25,7 @@ const (
 	festivalDays     = 9
 	// reactionDays is how many working days the operators need for a renewal.
 	reactionDays = 3
-	// The operators ignore a warning until the expiry is within warningHorizon, like the alert
-	// HutongCertificateDue.
+	// The operators ignore a warning until the expiry is within warningHorizon.
 	warningHorizon = 30 * day
 )
 
