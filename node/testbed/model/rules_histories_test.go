@@ -207,6 +207,38 @@ var shrunkHistories = map[string]string{
 		officer licence valid backdated
 		delete-row licence`,
 
+	"a file follows its own row once the expired row of its later revision is deleted": `
+		row permit-resealed valid until-yesterday
+		row permit valid until-1h
+		affirm permit-resealed permanent unlisted
+		delete-row permit-resealed`,
+
+	"a hold counts a bad row whose past expiry date is sent anyway": `
+		row permit valid
+		row permit valid undated
+		row permit-resealed valid until-1h unsynced
+		lower-limit
+		require-heartbeats
+		wait 2h`,
+
+	"a held reinstatement outlasts one of the two rows of a file": `
+		row permit-resealed valid
+		officer permit suspended
+		mass-change suspended
+		row permit-resealed valid unsynced
+		officer permit valid
+		officer permit suspended
+		row permit valid until-1h
+		delete-row permit`,
+
+	"deleting the row of a later revision renews a date that the table has shown": `
+		row permit valid
+		row permit-resealed valid until-1h
+		affirm permit until-1h unlisted
+		row licence valid
+		delete-row permit-resealed
+		wait 2h`,
+
 	"an expiry date that would fall on midnight": `
 		row licence valid until-2d same-second
 		wait 30h
