@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -249,8 +248,13 @@ func SettingsChanges(prev *settings.SignedDocument, doc settings.Document, showA
 	changes = append(changes, importedEntries...)
 	if oldSettings.Shared != doc.Shared {
 		changes = append(changes, phrase.New("settings.yaml changes:"))
-		for _, line := range diffYAMLLines(oldSettings.Shared, doc.Shared) {
+		lines := diffSettings(oldSettings.Shared, doc.Shared)
+		for _, line := range lines {
 			changes = append(changes, phrase.New("%s", line))
+		}
+
+		if len(lines) == 0 {
+			changes = append(changes, phrase.New("the order or the number of entries in a list has changed"))
 		}
 	}
 
@@ -282,50 +286,4 @@ func DescribeAccess(principal access.Principal) phrase.Text {
 
 	parts = append(parts, phrase.New("%s", principal.Digest[:min(len(principal.Digest), minKeyPrefixLen)]))
 	return phrase.New("%s (%s)", strconv.Quote(principal.Name), phrase.Join(parts...))
-}
-
-// diffYAMLLines returns the lines that only one of two YAML texts has, marked - and +. Each line is
-// prefixed with the lines that enclose it, so that identical lines in different blocks can be told
-// apart.
-func diffYAMLLines(oldYAML, newYAML string) (diff []string) {
-	oldLines := flattenYAML(oldYAML)
-	newLines := flattenYAML(newYAML)
-	for _, line := range oldLines {
-		if !slices.Contains(newLines, line) {
-			diff = append(diff, "- "+line)
-		}
-	}
-
-	for _, line := range newLines {
-		if !slices.Contains(oldLines, line) {
-			diff = append(diff, "+ "+line)
-		}
-	}
-
-	return diff
-}
-
-func flattenYAML(text string) (lines []string) {
-	var path []string
-	var depths []int
-	for line := range strings.Lines(text) {
-		content := strings.TrimSpace(line)
-		depth := len(line) - len(strings.TrimLeft(line, " -"))
-		if content == "" {
-			continue
-		}
-
-		for len(depths) > 0 && depths[len(depths)-1] >= depth {
-			path = path[:len(path)-1]
-			depths = depths[:len(depths)-1]
-		}
-
-		path = append(path, content)
-		depths = append(depths, depth)
-		if !strings.HasSuffix(content, ":") {
-			lines = append(lines, strings.Join(path, " "))
-		}
-	}
-
-	return lines
 }
