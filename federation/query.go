@@ -13,7 +13,8 @@ import (
 
 // ServeQueries passes encrypted queries to handler, concurrently. It checks that the peer belongs
 // to the province that sent the query; handler must check everything else. If handler fails, the
-// peer receives only the refusal code, or NotReady.
+// peer receives only the refusal code, or NotReady. The handler's context is done once the answer
+// has arrived or is lost.
 func (n *Node) ServeQueries(handler func(context.Context, *query.Message) (*query.Message, error)) {
 	transport.Handle(
 		n.net,
