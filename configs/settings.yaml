@@ -38,7 +38,7 @@ services:                            # queries about this province's credentials
   rights:                            # operations that are allowed without the holder's code
     - province: "310000"
       authority: 11310000002420164J      # or "*" for all requesters of that province
-      operations: [search, info, copy]   # also status, compare, identity
+      operations: [search, info, copy]   # also status, compare, identity; and original, beside copy: docs/integrate/portal.md
       types: [11990000000000001G001]     # default: all
       law: 个人信息保护法第三十四条
   codes:                             # what the province's own codes release (docs/integrate/services.md); default: the status and a masked name

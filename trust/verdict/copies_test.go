@@ -68,8 +68,14 @@ func (c *copyWorld) judgeFile(file []byte) *verdict.Verdict {
 	return verdict.Judge(c.view(), &c.log, read, c.input)
 }
 
+// checkCopy returns why c.copy is refused, or why it counts as an original.
 func (c *copyWorld) checkCopy() error {
-	return copies.Check(c.view(), &c.log, &c.query, c.copy, c.input)
+	file, err := copies.Check(c.view(), &c.log, &c.query, c.copy, c.input)
+	if err != nil {
+		return err
+	}
+
+	return file.NotCopyErr
 }
 
 // forSubtest is like [world.forSubtest], but keeps the copy and its query.
@@ -94,7 +100,7 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 			change:       func(c *copyWorld) { c.copy = base64.StdEncoding.AppendEncode(nil, c.copy) },
 			wantResult:   verdict.Valid,
 			wantFinding:  verdict.AnnotatedCopy,
-			wantCheckErr: copies.ErrFormat,
+			wantCheckErr: copies.ErrNotSealed,
 		},
 		"revoked": {
 			change: func(c *copyWorld) {
@@ -108,7 +114,7 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 			change:       func(c *copyWorld) { c.input.Now = c.query.Until + 1 },
 			wantResult:   verdict.Invalid,
 			wantFinding:  verdict.CopyEnded,
-			wantCheckErr: copies.ErrExpiry,
+			wantCheckErr: copies.ErrInvalid,
 		},
 		"status unknown": {
 			change:      func(c *copyWorld) { c.input.SubjectKeys = nil },
@@ -166,8 +172,8 @@ func TestCopyMustAnswerTheQuery(t *testing.T) {
 		change func(*copyWorld)
 		want   error
 	}{
-		"nothing":         {func(c *copyWorld) { c.copy = nil }, copies.ErrFormat},
-		"HTML":            {func(c *copyWorld) { c.copy = []byte("<html></html>") }, copies.ErrFormat},
+		"nothing":         {func(c *copyWorld) { c.copy = nil }, copies.ErrNotSealed},
+		"HTML":            {func(c *copyWorld) { c.copy = []byte("<html></html>") }, copies.ErrNotSealed},
 		"OFD for PDF":     {func(c *copyWorld) { c.query.Format = copies.PDF }, copies.ErrFormat},
 		"the original":    {func(c *copyWorld) { c.copy = c.file }, copies.ErrNotAnnotated},
 		"another licence": {func(c *copyWorld) { c.query.Identifier += "1" }, copies.ErrLicenceMismatch},

@@ -6,9 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/query"
+	"github.com/hutong-project/hutong/trust/sealedfile"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // A Probe checks an adapter against the contract, using a sample licence from the adapter's store.
@@ -29,6 +36,8 @@ type Finding struct {
 	// Err is nil if the rule is met, or ErrNotOffered if the rule concerns an optional call that
 	// the adapter does not offer.
 	Err error
+	// File is the store's file, if the rule "file" is met.
+	File *copies.File
 }
 
 // Run checks the rules in docs/formats/adapter.md and reports each under its name in that document.
@@ -38,15 +47,15 @@ func (p Probe) Run(ctx context.Context) []Finding {
 	_, err := p.WrongTokenAdapter.Find(ctx, sampleRequest)
 	findings := []Finding{
 		{
-			"token",
-			errorUnless(
+			Rule: "token",
+			Err: errorUnless(
 				errors.Is(err, ErrRefused),
 				errors.New("a request with a wrong token must be rejected with HTTP status 401"),
 			),
 		},
 	}
 	sample, err := p.findOne(ctx, sampleRequest)
-	findings = append(findings, Finding{"find", rejectNotOffered(err)})
+	findings = append(findings, Finding{Rule: "find", Err: rejectNotOffered(err)})
 	if err != nil {
 		return findings
 	}
@@ -58,30 +67,90 @@ func (p Probe) Run(ctx context.Context) []Finding {
 				err = checkContainsSample(sample, l)
 			}
 
-			findings = append(findings, Finding{"other-number", err})
+			findings = append(findings, Finding{Rule: "other-number", Err: err})
 		}
 	}
 
 	findings = append(
 		findings,
-		Finding{"holders", p.checkFindByHolder(ctx, sample)},
-		Finding{"absent", rejectNotOffered(p.checkNonexistent(ctx, sample))},
+		Finding{Rule: "holders", Err: p.checkFindByHolder(ctx, sample)},
+		Finding{Rule: "absent", Err: rejectNotOffered(p.checkNonexistent(ctx, sample))},
 	)
 	if p.PatternID != "" {
-		findings = append(
-			findings,
-			Finding{"unknown-code", rejectNotOffered(p.checkCodeState(ctx, []byte(rand.Text()), CodeUnknown))},
-		)
+		err := p.checkCodeState(ctx, []byte(rand.Text()), CodeUnknown)
+		findings = append(findings, Finding{Rule: "unknown-code", Err: rejectNotOffered(err)})
 	}
 
 	if p.Code != nil {
-		findings = append(findings, Finding{"good-code", rejectNotOffered(p.checkGoodCode(ctx, sample))}, Finding{
-			"used-code",
-			rejectNotOffered(p.checkCodeState(ctx, p.Code, CodeUsed, CodeExpired)),
-		})
+		findings = append(
+			findings,
+			Finding{Rule: "good-code", Err: rejectNotOffered(p.checkGoodCode(ctx, sample))},
+			Finding{Rule: "used-code", Err: rejectNotOffered(p.checkCodeState(ctx, p.Code, CodeUsed, CodeExpired))},
+		)
 	}
 
-	return findings
+	file, err := p.checkFile(ctx, &sample)
+	return append(findings, Finding{Rule: "file", Err: err, File: file})
+}
+
+// checkFile fetches the sample's file, and makes those of a node's checks that need neither a trust
+// list nor a status log.
+func (p Probe) checkFile(ctx context.Context, sample *Licence) (*copies.File, error) {
+	now := trust.TimeOf(time.Now())
+	q := &query.Query{
+		ID:         query.NewID(),
+		From:       p.Usage.Requester.Province,
+		Authority:  identifier.USCC(p.Usage.Requester.Authority),
+		Purpose:    p.Usage.Purpose,
+		Matter:     p.Usage.Matter,
+		Identifier: sample.Names()[0],
+		Format:     copies.OFD,
+		Until:      now.Add(24 * time.Hour),
+	}
+	resp, err := p.Adapter.Copy(ctx, NewCopyRequest(q, sample))
+	if err != nil {
+		return nil, err
+	}
+
+	file, err := readIntactFile(ctx, q, resp)
+	if err == nil && file.IsOriginal() {
+		err = file.CompareWithRecord(sample.Holders, sample.Fields[dialect.FieldNumber])
+	}
+
+	if err != nil {
+		return nil, fmt.Errorf("the file is unusable: %w", err)
+	}
+
+	return file, nil
+}
+
+func readIntactFile(ctx context.Context, q *query.Query, resp CopyResponse) (*copies.File, error) {
+	if err := resp.Check(); err != nil {
+		return nil, err
+	}
+
+	file, err := copies.Read(q, resp.File, trust.TimeOf(time.Now()), budget.New(verdict.MaxWork, ctx.Done()))
+	if err != nil {
+		return nil, err
+	}
+
+	result, err := sealedfile.Check(ctx, resp.File, sealedfile.Options{})
+	if err != nil {
+		return nil, err
+	}
+
+	switch result.Outcome {
+	case sealedfile.Intact:
+		return file, nil
+	case sealedfile.SignedAgain: // only a node can tell whether both keys are listed for the issuer
+		return nil, errors.New("a second signer may have changed it; a node delivers it only if both signers are listed for its authority")
+	case sealedfile.Altered:
+		return nil, errors.New("it was changed after sealing")
+	case sealedfile.Unconfirmed:
+		return nil, errors.New("its signature cannot be checked or does not cover all of it, for example a watermark that was added after sealing")
+	}
+
+	return nil, fmt.Errorf("its check ended with %q; run `hutong verify` on the file for details", result.Outcome)
 }
 
 func errorUnless(ok bool, err error) error {

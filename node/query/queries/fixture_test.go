@@ -53,6 +53,7 @@ type fixture struct {
 	licenceID, otherLicenceID string
 	now                       trust.Time
 	loggedStatus              statuslog.Status
+	fileEvent                 statuslog.Event // applies to every file, if it has a status
 	store                     answerFunc
 
 	mu                  sync.Mutex
@@ -233,6 +234,12 @@ func (f *fixture) Events(
 	kind statuslog.Kind,
 	s trust.Subject,
 ) ([]statuslog.Entry, error) {
+	if event := f.fileEvent; event.Status != 0 && event.Kind == kind {
+		event.Subject = s
+		event.Effective = f.now
+		return []statuslog.Entry{{Authority: f.police.Code, Recorded: f.now, Event: event}}, nil
+	}
+
 	if f.loggedStatus == 0 || s != f.key.Subject(f.licenceID) || (authority != "" && authority != f.police.Code) {
 		return nil, nil
 	}

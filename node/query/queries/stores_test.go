@@ -29,6 +29,7 @@ type fakeAdapter struct {
 	licences       []adapter.Licence
 	ignoresFilters bool                      // returns all licences, whatever was asked
 	onFind         func(adapter.FindRequest) // may be nil
+	file           []byte                    // of every licence; nil if the store offers no files
 }
 
 func (s *fakeAdapter) Find(_ context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
@@ -52,7 +53,11 @@ func (s *fakeAdapter) Resolve(context.Context, adapter.ResolveRequest) (adapter.
 }
 
 func (s *fakeAdapter) Copy(context.Context, adapter.CopyRequest) (adapter.CopyResponse, error) {
-	return adapter.CopyResponse{}, adapter.ErrNotOffered
+	if s.file == nil {
+		return adapter.CopyResponse{}, adapter.ErrNotOffered
+	}
+
+	return adapter.CopyResponse{File: s.file}, nil
 }
 
 // registryWithRevocation is a registry whose log has revoked one name.

@@ -1,11 +1,14 @@
 package relay
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"sync/atomic"
 
 	"github.com/hutong-project/hutong/node/query/slots"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // Limits on one node's in-flight queries. The queries to any one home province stay within
@@ -26,6 +29,16 @@ var homeSlotLimits = slots.Limits{
 	MaxSlots:      maxSlotsPerHome,
 	MaxWaiters:    maxSlotWaiters,
 	MaxWait:       maxSlotWait,
+}
+
+// laneOf separates the offices, and each office's credential types. The type stands for the home
+// province's store, so that a store that hangs does not delay the queries for the others.
+func laneOf(q *query.Query) slots.Lane {
+	name, _ := identifier.ParseName(q.Identifier)
+	return slots.Lane{
+		Province: q.Home,
+		Name:     string(q.Authority) + " " + cmp.Or(name.Type, q.Type, string(q.Operation)),
+	}
 }
 
 // nodeRotation returns the counter that selects which node of a home province is tried first; see

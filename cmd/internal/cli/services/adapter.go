@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,8 +22,10 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/tools/licenseapp"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/sealedfile"
 )
 
 // AdapterCommand returns `hutong adapter`.
@@ -34,9 +37,9 @@ func AdapterCommand() *cobra.Command {
 func newAdapterCheckCommand() *cobra.Command {
 	c := cli.Command("check --url URL --token-file FILE IDENTIFIER", cobra.ExactArgs(1),
 		"Check that an adapter follows the contract, using a licence from its store")
-	c.Long = `Looks up the licence by each of its numbers and holders, and also requests licences that do not
-exist. IDENTIFIER is a 证照标识 or LOCAL:TYPE:ISSUER:NUMBER. The command does not print personal
-data. The exit code is 1 if the adapter breaks a rule.`
+	c.Long = `Looks up the licence by each of its numbers and holders, fetches its file, and also requests
+licences that do not exist. IDENTIFIER is a 证照标识 or LOCAL:TYPE:ISSUER:NUMBER. The command does not
+print personal data. The exit code is 1 if the adapter breaks a rule.`
 	cli.ShowGlobalFlags(c, "key-server")
 	url := cli.RequiredFlag(c, "url", "the adapter's address, as in the node's \"stores\" setting")
 	tokenFile := cli.RequiredFlag(c, "token-file", "file with the token that the nodes use to call the adapter")
@@ -120,6 +123,10 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 		Rule   string `json:"rule"`
 		Result string `json:"result"` // kept, broken or not-offered
 		Why    string `json:"why,omitzero"`
+		// The remaining members describe the store's file.
+		File       string              `json:"file,omitzero"` // copy or original
+		Format     string              `json:"format,omitzero"`
+		NotChecked []sealedfile.Aspect `json:"notChecked,omitzero"`
 	}
 	var ruleResults []ruleResult
 	var resultErr error
@@ -131,6 +138,16 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 			r.Result = "broken"
 			r.Why = f.Err.Error()
 			resultErr = cli.ExitCodeError(cli.ExitRefused)
+		}
+
+		if f.File != nil {
+			r.File = "copy"
+			r.Format = f.File.Format
+			r.NotChecked = []sealedfile.Aspect{sealedfile.RightToIssue, sealedfile.Revocation}
+			if f.File.IsOriginal() {
+				r.File = "original"
+				r.Why = f.File.NotCopyErr.Error()
+			}
 		}
 
 		ruleResults = append(ruleResults, r)
@@ -146,6 +163,10 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 			default:
 				w.Printf("rule %s: the adapter does not offer this lookup\n", r.Rule)
 			}
+
+			if file := findings[i].File; file != nil {
+				printStoreFile(w, file)
+			}
 		}
 	})
 	if err != nil {
@@ -153,6 +174,18 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 	}
 
 	return resultErr
+}
+
+func printStoreFile(w i18n.Printer, file *copies.File) {
+	format := strings.ToUpper(file.Format)
+	if file.IsOriginal() {
+		w.Printf("The store returned an intact original (%s): %v.\n", format, file.NotCopyErr)
+		w.Printf("An office receives it only with the permission for originals.\n")
+	} else {
+		w.Printf("The store returned an intact annotated copy (%s) with the requested cause and expiry.\n", format)
+	}
+
+	w.Printf("Not checked: whether the signer is in the trust list, and the status of the file and the licence.\n")
 }
 
 func newAdapterLicenseAppCommand() *cobra.Command {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -86,7 +87,7 @@ func QueryCommand() *cobra.Command {
   status IDENTIFIER: get the status of a credential
   compare IDENTIFIER --field NAME=VALUE: check whether the given fields match a credential
   info IDENTIFIER: get the fields of a credential
-  copy IDENTIFIER --purpose TEXT --out FILE: get an annotated copy (加注件)
+  copy IDENTIFIER --purpose TEXT --out FILE: get an annotated copy (加注件), or the original if you have that permission
   search --province CODE --type TYPE --name NAME --number NUMBER: find a person's credentials of one type; requires the "search" right
   identity --province CODE --name NAME --number NUMBER --purpose TEXT: check whether a name and a number belong to the same person`
 	for _, op := range operationSpecs {
@@ -131,8 +132,40 @@ func QueryCommand() *cobra.Command {
 			return err
 		}
 
-		return emitQueryResponse(c, resp)
+		result := queryResult{Answer: resp}
+		if resp.Original {
+			result.SavedAs = correctExtension(*outFile, resp.Format)
+		}
+
+		return emitQueryResponse(c, result)
 	})
+}
+
+// A queryResult is the output of `hutong query`.
+type queryResult struct {
+	api.Answer
+	SavedAs string `json:"savedAs,omitzero"` // the name of an original's file
+}
+
+// correctExtension renames a saved original whose name states the other format, because an original
+// keeps its own. It returns the file's name, which stays the same if the new name is taken.
+func correctExtension(path, format string) string {
+	extension := filepath.Ext(path)
+	otherFormat := map[string]string{"ofd": ".pdf", "pdf": ".ofd"}[format]
+	if !strings.EqualFold(extension, otherFormat) {
+		return path
+	}
+
+	newPath := strings.TrimSuffix(path, extension) + "." + format
+	if _, err := os.Lstat(newPath); !errors.Is(err, os.ErrNotExist) {
+		return path
+	}
+
+	if err := os.Rename(path, newPath); err != nil {
+		return path
+	}
+
+	return newPath
 }
 
 // holderFlagParser returns the parser of a flag for a holder's name or number. It refuses a blank
@@ -205,7 +238,7 @@ var licenceStatusesZH = map[string]string{
 }
 
 // emitQueryResponse prints the response to a query and returns an error that carries its exit code.
-func emitQueryResponse(c *cobra.Command, resp api.Answer) error {
+func emitQueryResponse(c *cobra.Command, resp queryResult) error {
 	err := cli.Emit(c, resp, func(w i18n.Printer) {
 		w.Printf("%s: %s\n", cmp.Or(string(resp.Match), resp.Reason, string(resp.Outcome)), w.Pick(resp.ZH, resp.EN))
 		if resp.Status != "" {
@@ -220,9 +253,15 @@ func emitQueryResponse(c *cobra.Command, resp api.Answer) error {
 			w.Printf("  %q: %q\n", f.Identifier, f.Name)
 		}
 
+		if resp.SavedAs != "" {
+			w.Printf("saved the original (%s) as %s\n", strings.ToUpper(resp.Format), resp.SavedAs)
+		}
+
 		w.Printf("query %s\n", resp.ID)
 	})
 
+	isStatusUnclear := resp.Status != "" && resp.Status != query.StatusActive
+	isMatchUnclear := resp.Match != "" && resp.Match != query.Same
 	switch {
 	case err != nil:
 		return err
@@ -233,9 +272,7 @@ func emitQueryResponse(c *cobra.Command, resp api.Answer) error {
 		return cli.ExitCodeError(cli.ExitCouldNotRun)
 	case resp.Outcome == query.NotAllowed || resp.Match == query.Different || query.IsNotInForce(resp.Status):
 		return cli.ExitCodeError(cli.ExitRefused)
-	case resp.Outcome != query.Answered ||
-		(resp.Status != "" && resp.Status != query.StatusActive) ||
-		(resp.Match != "" && resp.Match != query.Same):
+	case resp.Outcome != query.Answered || isStatusUnclear || isMatchUnclear:
 		return cli.ExitCodeError(cli.ExitIndeterminate)
 	}
 

@@ -165,34 +165,35 @@ export async function awaitConsent(query, resultArea, callAPI) {
   );
 }
 
-/** Returns the sheet that offers a copy for saving. */
+/** Returns the sheet that offers a copy or an original for saving. */
 export function copyReceivedSheet(answer, { purpose }, onSaved) {
-  const advice = h("span", t("请立即保存，节点不留存文件。", "Save the copy now, because the nodes do not store it."));
+  const advice = h("span", t("请立即保存，节点不留存文件。", "Save the file now, because the nodes do not store it."));
 
   function saveCopy() {
     download(
-      `copy-${answer.id}.${answer.format}`,
+      `${answer.original ? "original" : "copy"}-${answer.id}.${answer.format}`,
       `application/${answer.format}`,
       Uint8Array.from(atob(answer.file), (c) => c.charCodeAt(0))
     );
     fill(
       advice,
-      t("文件在浏览器的下载列表中，节点不留存。", "The copy is in your browser's downloads. The nodes do not store it.")
+      t("文件在浏览器的下载列表中，节点不留存。", "The file is in your browser's downloads. The nodes do not store it.")
     );
     onSaved?.();
   }
 
   return answerSheet(
     "ok",
-    t("已收到加注件", "Copy received"),
+    answer.original ? t("已收到原件", "Original received") : t("已收到加注件", "Copy received"),
     advice,
+    answer.original && h("p", h("strong", t(answer.zh, answer.en))),
     h("dl.pairs", definition(t("仅限用于", "Permitted use"), purpose), queryIDDefinition(answer)),
     primaryButton(t("保存 ", "Save the ") + answer.format.toUpperCase(), saveCopy),
     h(
       "p.muted.small",
       t(
         "是否有效以核验页的结果为准。持证人可查看本次调取记录。",
-        "Use the Check page to find out whether the copy is valid. The holder can see this request."
+        "Use the Check page to find out whether the file is valid. The holder can see this request."
       )
     )
   );

@@ -68,7 +68,8 @@ async function requestCopy(element, body, licence, callAPI) {
   fill(body, h("p.muted", t("正在向发证省申请…", "Contacting the home province…")));
   try {
     let answer = await request();
-    if (answer.reason?.startsWith("code-") && body.isConnected) {
+    const needsConsent = answer.reason?.startsWith("code-") || answer.reason === "original-not-allowed";
+    if (needsConsent && body.isConnected) {
       licence.holderCode = await awaitConsent(query, body, callAPI);
       answer = licence.holderCode && (await request());
     }

@@ -1,0 +1,192 @@
+package queries
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/query/relay"
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/node/query/slots"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/copies"
+	"github.com/hutong-project/hutong/trust/query"
+	"github.com/hutong-project/hutong/trust/status/statement"
+)
+
+const (
+	// maxFilesInMemory limits the files that a Home is fetching or checking, or that wait for the
+	// network link. Each can have query.MaxFileBytes.
+	maxFilesInMemory = 64
+	// codeSpendingTime is the time that a file must leave for spending the holder's code.
+	codeSpendingTime = 500 * time.Millisecond
+)
+
+var (
+	// storeFileLimits is one store's part of maxFilesInMemory. The rest remains for the other stores
+	// if that store hangs.
+	storeFileLimits = slots.Limits{SharedSlots: 40, MaxSlots: 40, MaxWaiters: 512, MaxWait: 4 * time.Second}
+	// transitLimits bounds the bytes of the files that are on their way to each province. Without it,
+	// files would share a slow link equally, and all time out.
+	transitLimits = slots.Limits{SharedSlots: 128 << 20, MaxSlots: 2 << 20, MaxWaiters: 64, MaxWait: 5 * time.Second}
+)
+
+// answerCopy fetches and checks a licence's file, and then waits for room on the network link. The
+// caller spends the holder's code only afterwards, so no refusal wastes the code.
+func (in *responder) answerCopy(ctx context.Context) (query.Answer, error) {
+	if in.homeService.bytesInTransit.IsOverloaded(in.lane()) { // spares the store
+		return query.Answer{}, errHomeBusy
+	}
+
+	if err := in.loadRequestedCredential(ctx); err != nil {
+		return query.Answer{}, err
+	}
+
+	cred := in.credentials[0]
+	store := in.homeService.storeForLicence(cred.Type, cred.Issuer)
+	switch {
+	case in.query.Until <= in.cfg.Now():
+		return query.Answer{}, errCopyExpiryPassed
+	case cred.isNotInForce():
+		return query.Answer{}, errNotInForce
+	case cred.storeRecord == nil && cred.LocalNumber() != "": // only the record has such a licence's status
+		return query.Answer{}, cred.storeRecordErr
+	case store == nil:
+		return query.Answer{}, errNoStore
+	case cred.Status == query.StatusUnknown:
+		in.logRefusedFile(store, fmt.Errorf("the licence's status is unknown (%s)", cmp.Or(cred.Reason, "stale")))
+		return query.Answer{}, errStatusUnclear
+	}
+
+	release := store.fileSlots.Acquire(ctx, in.lane())
+	if release == nil {
+		return query.Answer{}, errHomeBusy
+	}
+	defer release()
+
+	if in.homeService.filesInMemory.Acquire(ctx, 1) != nil {
+		return query.Answer{}, errHomeBusy
+	}
+	defer in.homeService.filesInMemory.Release(1)
+
+	answer, err := in.fetchFile(ctx, cred)
+	if fileErr, ok := errors.AsType[*fileError](err); ok {
+		in.logRefusedFile(store, fileErr.cause)
+	}
+
+	if err != nil {
+		return query.Answer{}, err
+	}
+
+	return answer, in.waitForLink(ctx, len(answer.File))
+}
+
+func (in *responder) logRefusedFile(store *limitedStore, cause error) {
+	in.cfg.Logger.Warn("refused a file", "store", store.Settings.Name, "query", in.query.ID, "error", cause)
+}
+
+// fetchFile returns the answer with the file of cred, if the requester may have that file.
+func (in *responder) fetchFile(ctx context.Context, cred credentialWithStatus) (query.Answer, error) {
+	if cred.LocalNumber() != "" && !in.mayHaveOriginal {
+		return query.Answer{}, originalNotAllowed(errors.New("a licence without an identifier has no copies"))
+	}
+
+	q := in.query
+	answer, err := in.askStore(ctx, cred, query.Query{Operation: query.OpCopy, Format: q.Format, Until: q.Until})
+	if err != nil {
+		return query.Answer{}, err
+	}
+
+	answer = query.Answer{Outcome: query.Answered, File: answer.File}
+	if in.requestedName.LocalNumber() != "" {
+		answer.Found = []query.SearchResult{{Identifier: cred.Text()}}
+	}
+
+	file, err := in.homeService.copyChecker.check(ctx, q, &answer)
+	if err == nil && file.IsOriginal() {
+		err = in.checkOriginal(ctx, cred, file)
+	}
+
+	return answer, err
+}
+
+func originalNotAllowed(notCopyErr error) error {
+	return &fileError{errOriginalNotAllowed, fmt.Errorf("the permission for originals is missing: %w", notCopyErr)}
+}
+
+// checkOriginal makes the checks of an original that only the home province can make.
+func (in *responder) checkOriginal(ctx context.Context, cred credentialWithStatus, file *copies.File) error {
+	if !in.mayHaveOriginal {
+		return originalNotAllowed(file.NotCopyErr)
+	}
+
+	// A file that names no licence stays valid after its licence is revoked, so the record decides.
+	record, err := in.fetchFields(ctx, cred)
+	switch {
+	case err != nil:
+		return err
+	case query.IsNotInForce(record.Status):
+		return errNotInForce
+	case record.Status != query.StatusActive:
+		return &fileError{errStatusUnclear, errors.New("the store does not report the licence as active")}
+	}
+
+	holders := holdersIn(record.Fields)
+	if cred.storeRecord != nil {
+		holders = cred.storeRecord.Holders
+	}
+
+	if err := file.CompareWithRecord(holders, record.Fields[dialect.FieldNumber]); err != nil {
+		return &fileError{errWrongFile, err}
+	}
+
+	return in.checkLink(cred, file.LinkedLicence)
+}
+
+// checkLink refuses a file that its authority has linked to a different licence. link may be nil. A
+// connector's licence key contradicts nothing, because only the connector knows what it stands for.
+func (in *responder) checkLink(cred credentialWithStatus, link *trust.Subject) error {
+	if link == nil || statement.IsLicenceKey(link) {
+		return nil
+	}
+
+	subjects, err := in.cfg.credentialSubjects(in.cfg.Registry.View().Provinces[in.cfg.LocalProvince], cred.Text())
+	if err != nil {
+		return err
+	}
+
+	if !slices.Contains(subjects, *link) {
+		return &fileError{errWrongFile, errors.New("the status log links the file to a different licence")}
+	}
+
+	return nil
+}
+
+// waitForLink reserves room on the network link to the requesting province, until the answer has
+// arrived there.
+func (in *responder) waitForLink(ctx context.Context, fileBytes int) error {
+	if in.query.From == in.cfg.LocalProvince {
+		return nil
+	}
+
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel func()
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-codeSpendingTime))
+		defer cancel()
+	}
+
+	if ctx.Err() != nil {
+		return errHomeBusy
+	}
+
+	release := in.homeService.bytesInTransit.AcquireN(ctx, in.lane(), fileBytes)
+	if release == nil {
+		return errHomeBusy
+	}
+
+	relay.AfterDelivery(ctx, release)
+	return nil
+}
