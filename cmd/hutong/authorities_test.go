@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -23,6 +24,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // An outsideWorld plays the CA, the sealing systems and the spreadsheet program for
@@ -40,6 +42,8 @@ func (o *outsideWorld) run(ts *testscript.TestScript, _ bool, args []string) {
 	switch args[0] {
 	case "files":
 		o.writeFiles()
+	case "card":
+		o.writeCardAndAdapter()
 	case "consent":
 		o.giveConsent(args[1])
 	case "crl":
@@ -53,6 +57,24 @@ func (o *outsideWorld) writeFile(name string, data []byte) {
 	path := o.ts.MkAbs(name)
 	o.ts.Check(os.MkdirAll(filepath.Dir(path), 0o700))
 	o.ts.Check(os.WriteFile(path, data, 0o600))
+}
+
+// writeCardAndAdapter has PDFBox seal card.pdf, and copies the example adapter. SignPDF.java lists
+// the other files that it writes.
+func (o *outsideWorld) writeCardAndAdapter() {
+	t := o.ts.Value(testKey{}).(testing.TB)
+	tier.RequireTool(t, "python3")
+	tier.RequireTool(t, "javac")
+
+	var jars []string
+	for name := range strings.FieldsSeq("itext5 pdfbox2 fontbox2 commons-logging bcprov bcpkix bcutil") {
+		jars = append(jars, tier.RequireTool(t, "/usr/share/java/"+name+".jar"))
+	}
+
+	program := trusttest.Must(filepath.Abs("../../trust/verdict/testdata/SignPDF.java"))
+	o.ts.Check(o.ts.Exec("java", "-cp", strings.Join(jars, ":"), program, fmt.Sprint(time.Now().Unix())))
+	o.writeFile("card.pdf", []byte(o.ts.ReadFile("SM2-plain.pdf")))
+	o.writeFile("adapter.py", trusttest.Must(os.ReadFile("../../docs/examples/adapter/adapter.py")))
 }
 
 // writeFiles writes the certificates, the tables, and files that were sealed a month ago.

@@ -163,10 +163,10 @@ var (
 	pageBlock         = regexp.MustCompile("(?ms)^```([\\w ./-]*)\n(.*?)^```$|^<!-- then: (\\w+) -->$")
 	exitNote          = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
 	redirectedCommand = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
-	background        = regexp.MustCompile(`^(hutong .*) &$`)
+	background        = regexp.MustCompile(`^((?:hutong|python3) .*) &$`)
 	readOnlyCommand   = regexp.MustCompile(
 		`^hutong (verify|status|doctor|national (types --node|status|show)|issuer uses)( |$)`)
-	fileCommand     = regexp.MustCompile(`^(cat|cd|cp|cp -r|mkdir|mv|rm)( (\.\./)*[\w.][\w./-]*)+$`)
+	fileCommand     = regexp.MustCompile(`^(cat|cd|cmp|cp|cp -r|mkdir|mv|rm)( (\.\./)*[\w.][\w./-]*)+$`)
 	assignment      = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
 	variable        = regexp.MustCompile(`\$[A-Z_]+`)
 	pagePort        = regexp.MustCompile(`\b(7[13579]00|8[13579]0[1-3])\b`)
@@ -261,6 +261,11 @@ func writeScriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 	// in a setup, for files that no command of hutong makes
 	if command, _, _ := strings.Cut(line, " "); command == "seal" || command == "sealed-pdf" || command == "outside" {
 		fmt.Fprintln(b, line)
+		return nil
+	}
+
+	if strings.HasPrefix(line, "sqlite3 ") {
+		fmt.Fprintf(b, "need sqlite3\ncode %s %s\n", code, line)
 		return nil
 	}
 
