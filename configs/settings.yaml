@@ -31,9 +31,12 @@ records:                             # usage records: docs/integrate/services.md
 services:                            # queries about this province's credentials: docs/integrate/services.md
   identityType: 11990000000000001G001   # the credential type that identity checks use
   openTypes: [11100000000019713D001]    # types open to all requesters for status queries and comparisons by identifier; default: none
-  missesPerPerson: 10                # failed comparisons per hour and requesting province
+  missesPerPerson: 10                # failed comparisons per hour and office; twice as many for a whole province
   missesPerRequester: 300
-  offices:                           # the names printed on copies for local requesters; default: the name in the trust list
+  requesters:                        # exceptions for single offices: docs/operate/stores.md
+    - {province: "330000", authority: 12330000000000094Y, misses: 2000}    # replaces missesPerRequester
+    - {province: "310000", authority: 11310000700000001N, blocked: true}   # refuses all of its queries
+  offices:                           # the names that holders see, and that copies show for local offices; default: the name in the trust list
     11310000002420164J: 示例区政务服务中心
   rights:                            # operations that are allowed without the holder's code
     - province: "310000"
@@ -41,6 +44,7 @@ services:                            # queries about this province's credentials
       operations: [search, info, copy]   # also status, compare, identity; and original, beside copy: docs/integrate/portal.md
       types: [11990000000000001G001]     # default: all
       law: 个人信息保护法第三十四条
+    - {province: "330000", authorities: [12330000000000094Y], operations: [identity], law: 旅馆业治安管理办法}   # a list of offices
   codes:                             # what the province's own codes release (docs/integrate/services.md); default: the status and a masked name
     - pattern: app
       types: [11990000000000001G001]     # restricted types that the code gives access to

@@ -46,6 +46,7 @@ type upgrade struct {
 
 	finalized     bool                // Shanghai has the later release's cluster version
 	credentials   []*issuedCredential // those that assertReleasesAgree verifies
+	storedLicence string              // the identifier of the licence in Shanghai's store
 	tableRows     []string            // of the connector's table
 	proposalStage string              // expected of the proposal that writeProvinceData opens
 	usageCount    int                 // the verifications by recordUsage
@@ -79,6 +80,7 @@ func startOldFederation(t *testing.T) *upgrade {
 	runOld("province init 310000 --dir shanghai --plain-http --nodes 3 --base-port " + strconv.Itoa(freeBasePort(t.Fatalf, 3)))
 	runOld("province init 330000 --dir zhejiang --plain-http --nodes 1 --base-port " + strconv.Itoa(freeBasePort(t.Fatalf, 1)))
 	u.writeFile("shanghai/settings.yaml", fmt.Sprintf("nodes: {all: {api: {drain: %v}}}\n", drain))
+	u.addStoreAndOffices()
 	runOld("national admit shanghai/request.json --dir national")
 	runOld("national admit zhejiang/request.json --dir national")
 	runOld("national sign --dir national --offline --yes")

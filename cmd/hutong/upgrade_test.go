@@ -38,6 +38,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.recordUsage(u.candidate)
 	u.waitForAudits()
 	u.assertReleasesAgree("after the upgrade", u.candidate)
+	u.useAndRemoveNewSettings()
 	u.assertOldReleaseReadsMirrorFiles()
 	u.installBundles(u.candidate, u.old)
 
@@ -48,6 +49,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.recordUsage(u.old)
 	u.waitForAudits()
 	u.assertReleasesAgree("after the rollback", u.old)
+	u.waitForFileAnswer("hall", "bad-copy")
 
 	u.restoreOldBackup(u.candidate)
 	u.assertReleasesAgree("after restoring the old backup", u.candidate)

@@ -233,6 +233,16 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A requester has reached a limit on guessing.", summary_zh: "有查询方触发了试探次数限制。"}
 
+      - alert: HutongStoreFailing
+        expr: max by (job, store, cause) (hutong_store_failing{cause!="busy"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "A licence store keeps failing; the labels name the store and the cause.", summary_zh: "证照库持续故障，名称和原因见标签。"}
+
+      - alert: HutongStoreBusy
+        expr: max by (job, store) (hutong_store_failing{cause="busy"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "A licence store gets more queries than maxCalls allows.", summary_zh: "证照库的查询量超过了 maxCalls 的限制。"}
+
       - alert: HutongKeyServerFailing
         expr: hutong_key_server_failing > 0
         for: 1m

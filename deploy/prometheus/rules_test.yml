@@ -482,3 +482,21 @@ tests:
         exp_alerts:
           - exp_labels: {job: hutong, province: "330000", severity: warning}
             exp_annotations: {summary: "Usage records have not reached a province for an hour. Check the firewalls.", summary_zh: "用证记录已有一小时未能送达某省，请检查防火墙。"}
+
+  - name: one licence store fails and is repaired, and another is overloaded
+    interval: 1m
+    input_series:
+      - {series: 'hutong_store_failing{job="hutong",store="cards",cause="token"}', values: 1x5 stale}
+      - {series: 'hutong_store_failing{job="hutong",store="titles",cause="busy"}', values: 1x10}
+    alert_rule_test:
+      - alertname: HutongStoreFailing
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: hutong, store: cards, cause: token, severity: critical}
+            exp_annotations: {summary: "A licence store keeps failing; the labels name the store and the cause.", summary_zh: "证照库持续故障，名称和原因见标签。"}
+      - {alertname: HutongStoreFailing, eval_time: 8m}
+      - alertname: HutongStoreBusy
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: hutong, store: titles, severity: warning}
+            exp_annotations: {summary: "A licence store gets more queries than maxCalls allows.", summary_zh: "证照库的查询量超过了 maxCalls 的限制。"}

@@ -26,6 +26,9 @@ type NamedTLCPConfig struct {
 	*TLCP
 }
 
+// IsListener reports whether the node serves this connection. Otherwise it calls a licence store.
+func (c NamedTLCPConfig) IsListener() bool { return c.Name == APITLCPName || c.Name == ConsoleTLCPName }
+
 // HTTPTLCPConfigs returns the HTTP connections that speak TLCP, in a fixed order.
 func (c *Config) HTTPTLCPConfigs() []NamedTLCPConfig {
 	connections := []NamedTLCPConfig{{APITLCPName, c.API.TLCP}}

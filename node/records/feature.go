@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/records/local"
 	"github.com/hutong-project/hutong/node/records/postgres"
 	"github.com/hutong-project/hutong/node/server/feature"
@@ -26,10 +27,14 @@ type FeatureConfig struct {
 // Feature returns a feature that opens, runs and closes the zero Manager m. If records.off is set,
 // the feature deletes the old records instead, and m must not be used.
 func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
+	var settings func() *config.Services
 	return feature.Feature{
-		Step:   "opening the usage records",
-		Open:   m.openFromHost,
-		Routes: func(s *route.Shared) []route.Route { return Routes(s, m) },
+		Step: "opening the usage records",
+		Open: func(host *feature.Host) error {
+			settings = func() *config.Services { return &host.Settings.Config().Services }
+			return m.openFromHost(host)
+		},
+		Routes: func(s *route.Shared) []route.Route { return Routes(s, m, settings) },
 		Calls: CallHandlers(func() *Manager {
 			if m.store == nil {
 				return nil

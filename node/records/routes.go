@@ -7,9 +7,11 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -19,9 +21,10 @@ type Finder interface {
 	State() api.RecordsState
 }
 
-// Routes returns the routes that look up usage records and describe their store.
-func Routes(s *route.Shared, finder Finder) []route.Route {
-	h := &handler{s, finder}
+// Routes returns the routes that look up usage records and describe their store. settings returns the
+// settings in force, which name offices.
+func Routes(s *route.Shared, finder Finder, settings func() *config.Services) []route.Route {
+	h := &handler{s, finder, settings}
 	return route.WithAuditBody(auditBody, []route.Route{
 		{
 			Pattern:       "POST /v1/credentials/uses",
@@ -67,7 +70,8 @@ var resultsFromWire = map[wire.UsageResult]verdict.Result{
 
 type handler struct {
 	*route.Shared
-	finder Finder
+	finder   Finder
+	settings func() *config.Services
 }
 
 func (h *handler) handleFind(c *route.Call) error {
@@ -97,8 +101,12 @@ func (h *handler) handleFind(c *route.Call) error {
 		Gaps:         result.Gaps,
 		Uses:         make([]api.UsageRecord, len(records)),
 	}
-	for i := range records {
-		resp.Uses[i] = recordToAPI(&records[i])
+	for i, record := range records {
+		resp.Uses[i] = recordToAPI(&record)
+		if record.Requester != "" {
+			office := queries.Office{Province: record.VerifierProvince, Authority: identifier.USCC(record.Requester)}
+			resp.Uses[i].RequesterName = queries.OfficeName(h.settings(), h.Registry.View(), office)
+		}
 	}
 
 	if len(records) == int(q.Limit) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -60,7 +61,9 @@ func (*fakeRecords) State() api.RecordsState { return api.RecordsState{} }
 func withRecords(fake *fakeRecords) func(*apitest.Config) {
 	return func(c *apitest.Config) {
 		c.VerifyConfig.UsageRecorder = fake
-		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return records.Routes(f.Shared, fake) }
+		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route {
+			return records.Routes(f.Shared, fake, func() *config.Services { return new(config.Services) })
+		}
 	}
 }
 

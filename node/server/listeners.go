@@ -18,24 +18,27 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
+// openTLCPPairs returns the pairs that it could open, even with an error.
 func openTLCPPairs(
 	cfg *config.Config,
 	protector keyfile.Protector,
 	log *slog.Logger,
 ) (map[string]*tlcpcert.Reloader, error) {
 	pairs := map[string]*tlcpcert.Reloader{}
+	var errs []error
 	for _, setting := range cfg.HTTPTLCPConfigs() {
 		pairCfg := TLCPPairConfig(cfg, setting.TLCP, protector, log)
 		pairCfg.SettingName = setting.Name
 		reloader, err := tlcpcert.Open(pairCfg)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", setting.Name, err)
+			errs = append(errs, fmt.Errorf("%s: %w", setting.Name, err))
+			continue
 		}
 
 		pairs[setting.Name] = reloader
 	}
 
-	return pairs, nil
+	return pairs, errors.Join(errs...)
 }
 
 // TLCPPairConfig returns the configuration for opening the TLCP files that paths names.
@@ -81,7 +84,9 @@ func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 // TLCPDeadlines returns the expiry of the TLCP certificates for HTTP.
 func (s *Server) TLCPDeadlines() (deadlines []expiry.Deadline) {
 	for _, setting := range s.Config.HTTPTLCPConfigs() {
-		deadlines = append(deadlines, s.TLCPPairs[setting.Name].Deadlines(s.Config.ProvinceCode())...)
+		if pair := s.TLCPPairs[setting.Name]; pair != nil {
+			deadlines = append(deadlines, pair.Deadlines(s.Config.ProvinceCode())...)
+		}
 	}
 
 	return deadlines
@@ -124,8 +129,16 @@ func (s *Server) OpenHTTPS() (err error) {
 
 // OpenExtraListeners opens the TLCP files for HTTP, and listens on tlcp.console and api.monitor.
 func (s *Server) OpenExtraListeners() (err error) {
-	if s.TLCPPairs, err = openTLCPPairs(s.Config, s.Protector, s.Log); err != nil {
-		return err
+	var pairsErr error
+	s.TLCPPairs, pairsErr = openTLCPPairs(s.Config, s.Protector, s.Log)
+	for _, setting := range s.Config.HTTPTLCPConfigs() {
+		if setting.IsListener() && s.TLCPPairs[setting.Name] == nil {
+			return pairsErr
+		}
+	}
+
+	if pairsErr != nil { // this disables only those stores
+		s.Log.Error("the store's TLCP files cannot be read", "error", pairsErr)
 	}
 
 	listen := func(address string, serve func(*httpapi.Server, net.Listener) error) error {

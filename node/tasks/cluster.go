@@ -94,19 +94,24 @@ func (s *service) localTasks(ctx context.Context) []Task {
 	}, s.host.Now())
 }
 
-// readGauges returns the gauges that have at most one label, in the form of NodeFacts.Metrics.
+// readGauges returns the gauges, in the form of NodeFacts.Metrics.
 func (s *service) readGauges() map[string]float64 {
 	samples := map[string]float64{}
 	families, _ := s.host.Metrics.Gather() // after an error, the other metrics are still there
 	for _, family := range families {
 		for _, metric := range family.Metric {
-			if metric.Gauge == nil || len(metric.Label) > 1 {
+			if metric.Gauge == nil {
 				continue
 			}
 
-			name := family.GetName()
+			var labels []string
 			for _, label := range metric.Label {
-				name += fmt.Sprintf("{%s=%q}", label.GetName(), label.GetValue())
+				labels = append(labels, fmt.Sprintf("%s=%q", label.GetName(), label.GetValue()))
+			}
+
+			name := family.GetName()
+			if len(labels) > 0 {
+				name += "{" + strings.Join(labels, ",") + "}"
 			}
 
 			samples[name] = metric.Gauge.GetValue()

@@ -50,6 +50,7 @@ func ForNode(facts *NodeFacts, now trust.Time) []Task {
 
 	r.checkCRLs(facts.CRLs)
 	r.checkMetrics(facts.Metrics, now)
+	r.checkStores(facts.Metrics)
 	r.checkUsageRecordDelivery(&facts.State, facts.Metrics)
 	return r.tasks
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -33,6 +34,8 @@ type Config struct {
 	UncheckedAnchors func() ([]string, error)
 	// PendingObjections counts the objections that an authority must decide.
 	PendingObjections func(authority string) (count int, earliestDeadline trust.Time, err error)
+	// LimitedOffices returns the offices that this node has refused for too many misses.
+	LimitedOffices func() []queries.Office
 }
 
 type service struct {
@@ -58,6 +61,9 @@ func Feature(cfg Config) feature.Feature {
 		Calls: []feature.CallHandler{
 			newCallHandler(s, callTasks, func(ctx context.Context) ([]Task, error) { return s.localTasks(ctx), nil }),
 			newCallHandler(s, callRefusals, func(context.Context) (api.Refusals, error) { return cfg.Refusals() }),
+			newCallHandler(s, callLimitedOffices, func(context.Context) ([]queries.Office, error) {
+				return cfg.LimitedOffices(), nil
+			}),
 		},
 		Run: func(ctx context.Context) error {
 			s.isRunning.Store(true)
@@ -143,18 +149,19 @@ func (s *service) localProvince() (*registry.View, *registry.Province) {
 	return view, cmp.Or(view.Provinces[view.LocalProvince], new(registry.Province))
 }
 
-// handleTasks collects its three parts concurrently, because each may wait for a node that hangs.
+// handleTasks collects its parts concurrently, because each may wait for a node that hangs.
 func (s *service) handleTasks(c *route.Call) error {
 	ctx := c.R.Context()
-	var nodeTasks []Task
+	var nodeTasks, officeTasks []Task
 	var crlReport report
 	var wg sync.WaitGroup
 	wg.Go(func() { nodeTasks = s.clusterTasks(ctx) })
+	wg.Go(func() { officeTasks = s.limitedOfficeTasks(ctx) })
 	wg.Go(func() { crlReport.checkCRLs(s.readCRLs(ctx, &crlReport)) })
 	enrolmentTasks := s.enrolmentTasks(ctx)
 	wg.Wait()
 
-	tasks := slices.Concat(nodeTasks, crlReport.tasks, enrolmentTasks)
+	tasks := slices.Concat(nodeTasks, officeTasks, crlReport.tasks, enrolmentTasks)
 	return c.WritePrivateJSON(api.TaskList{Now: s.host.Now(), Tasks: toActions(tasks)})
 }
 

@@ -49,7 +49,7 @@ func (p Probe) Run(ctx context.Context) []Finding {
 		{
 			Rule: "token",
 			Err: errorUnless(
-				errors.Is(err, ErrRefused),
+				errors.Is(err, ErrTokenRejected),
 				errors.New("a request with a wrong token must be rejected with HTTP status 401"),
 			),
 		},

@@ -81,7 +81,7 @@ func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
 	})
 	s.sender = NewSender(serviceCfg, s.home, queryRelay)
 	cfg.Federation.ServeQueries(queryRelay.Receive)
-	return errors.Join(host.Metrics.Register(queryRelay), host.Metrics.Register(s.home.Collector()))
+	return errors.Join(host.Metrics.Register(queryRelay), host.Metrics.Register(s.home))
 }
 
 // Ask calls Sender.Ask.
@@ -91,6 +91,9 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer { return 
 func (s *Service) AskLocal(ctx context.Context, q query.Query) query.Answer {
 	return s.home.Ask(ctx, q)
 }
+
+// LimitedOffices calls Home.LimitedOffices.
+func (s *Service) LimitedOffices() []Office { return s.home.LimitedOffices() }
 
 // Destination calls Sender.Destination.
 func (s *Service) Destination(identifier string) (trust.Province, error) {

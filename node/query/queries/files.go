@@ -46,7 +46,7 @@ func (in *responder) answerCopy(ctx context.Context) (query.Answer, error) {
 	}
 
 	cred := in.credentials[0]
-	store := in.homeService.storeForLicence(cred.Type, cred.Issuer)
+	store := in.storeOf(cred)
 	switch {
 	case in.query.Until <= in.cfg.Now():
 		return query.Answer{}, errCopyExpiryPassed

@@ -31,7 +31,7 @@ func (in *responder) findByHolder(
 		case err != nil && !errors.Is(err, errNotFound):
 			return nil, err
 		case len(results) > maxCredentialsFound:
-			return nil, errBadStoreAnswer
+			return nil, in.rejectAnswer(s, "the search has too many results")
 		case noResultsErr == errNoStore:
 			noResultsErr = errNotFound
 		}
@@ -97,8 +97,12 @@ func (in *responder) findViaDialect(
 
 	for i, f := range a.Found {
 		l, _, err := identifier.ParseLicence(f.Identifier)
-		if err != nil || l.Type != credentialType || i == maxCredentialsFound {
-			return nil, errBadStoreAnswer
+		if err != nil || l.Type != credentialType {
+			return nil, in.rejectAnswer(s, "a search result has a malformed identifier or a different type")
+		}
+
+		if i == maxCredentialsFound {
+			return nil, in.rejectAnswer(s, "the search has too many results")
 		}
 
 		if in.homeService.storeForLicence(l.Type, l.Issuer) != s || in.hasCredential(l.Text()) {

@@ -30,6 +30,8 @@ const (
 	holderName   = "示例甲"
 	holderNumber = "990000199001010017"
 	purpose      = "示例事项"
+
+	defaultMissesPerRequester = 300
 )
 
 var requestingOffice = identifier.USCC(trusttest.AuthorityCode(shanghai, 7))

@@ -212,7 +212,7 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 }
 
 // Fifty offices in Shanghai each guess 200 identity numbers for one name. Together they get only
-// defaultMissesPerPerson answers. Even a correct query from Shanghai is then refused, across a
+// twice one office's answers. Even a correct query from Shanghai is then refused, across a
 // restart, until the next hour. Correct queries from a different province are answered.
 func TestTenThousandGuesses(t *testing.T) {
 	f := newFixture(t)
@@ -232,14 +232,17 @@ func TestTenThousandGuesses(t *testing.T) {
 		}
 	}
 
-	for requester := range 49 {
+	for requester := range 48 {
 		group.Go(func() { guess(requester) })
 	}
 
 	group.Wait()
-	guess(49) // alone, because concurrent guesses may all be refused as busy while the last ones are open
-	if answered.Load() != defaultMissesPerPerson {
-		t.Errorf("%d guesses were answered, want %d", answered.Load(), defaultMissesPerPerson)
+
+	// These guess alone, because concurrent guesses may all be refused as busy while the last ones are open.
+	guess(48)
+	guess(49)
+	if answered.Load() != 2*defaultMissesPerPerson {
+		t.Errorf("%d guesses were answered, want %d", answered.Load(), 2*defaultMissesPerPerson)
 	}
 
 	f.restartHome()

@@ -61,7 +61,13 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 		store store
 		want  string
 	}{
-		"search by right": {query.OpSearch, (*fixture).answerHonestly, "not-found"},
+		"a search in a store that requires the name": {query.OpSearch, func(f *fixture, q query.Query) query.Answer {
+			if q.Holder.Name == "" {
+				return query.Answer{Outcome: query.NotProvided, Reason: "store-refused"}
+			}
+
+			return f.answerHonestly(q)
+		}, "not-found"},
 		"the store's own code": {query.OpCompare, func(*fixture, query.Query) query.Answer {
 			return query.Answer{Outcome: query.NotProvided, Reason: "store-refused"}
 		}, "store-refused"},

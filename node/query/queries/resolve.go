@@ -154,8 +154,9 @@ func (r *codeResponder) resolveAndAnswer(ctx context.Context) (answer query.Answ
 		return !isAuthoritative(v, r.cfg.LocalProvince, c.Type, c.Issuer) ||
 			(embeddedID != "" && c.storeRecord.Identifier != "" && c.Text() != embeddedID)
 	})
+	resolver := r.homeService.storeForPattern(r.request.Pattern)
 	if len(r.credentials) == 0 {
-		return answer, errBadStoreAnswer
+		return answer, r.rejectAnswer(resolver, "the code shows a different licence, or one of another province")
 	}
 
 	visibleCreds := slices.DeleteFunc(
@@ -187,12 +188,12 @@ func (r *codeResponder) resolveAndAnswer(ctx context.Context) (answer query.Answ
 	}
 
 	limitPhotos(body.Licences)
-	if answer.Body, err = strictjson.Marshal(body); err != nil {
-		return answer, errBadStoreAnswer // err may quote the content
+	if answer.Body, err = strictjson.Marshal(body); err == nil {
+		_, err = answer.ShownLicences()
 	}
 
-	if _, err := answer.ShownLicences(); err != nil {
-		return answer, errBadStoreAnswer
+	if err != nil { // err may quote the content
+		return answer, r.rejectAnswer(resolver, "a field that the code shows is malformed or too long")
 	}
 
 	return answer, nil

@@ -2,7 +2,7 @@ package upstream
 
 import (
 	"cmp"
-	"fmt"
+	"errors"
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/queries"
@@ -34,39 +34,59 @@ func (s *Stores) Feature() feature.Feature {
 // All returns the stores in the order of the configuration.
 func (s *Stores) All() []queries.Store { return s.stores }
 
+// open never fails: a store whose files are unusable must not stop the node's other services.
 func (s *Stores) open(host *feature.Host) error {
 	for i, cfg := range host.Config.Stores {
-		settingName := config.StoreSettingName(i)
-		roots, err := host.Config.ReadRoots(settingName+".ca", cfg.CAFile)
+		cfg.Name = cmp.Or(cfg.Name, config.StoreSettingName(i))
+		client, err := openClient(host, i)
 		if err != nil {
-			return err
+			host.Log.Error("a licence store is disabled until the node restarts", "store", cfg.Name, "error", err)
+		} else {
+			s.clients = append(s.clients, client)
 		}
 
-		client, err := Open(cfg, host.Protector)
-		if err != nil {
-			return fmt.Errorf("%s: %w", settingName, err)
-		}
-
-		cfg.Name = cmp.Or(cfg.Name, settingName)
-		client.Log = host.Log.With("part", "store", "store", cfg.Name)
-		if host.Network != nil {
-			client.SetDialer(host.Network.Dial)
-		}
-
-		if tlcpFiles := host.TLCPPairs[config.StoreTLCPName(i)]; tlcpFiles != nil {
-			client.UseTLCP(tlcpFiles.ClientConfig())
-		} else if roots != nil {
-			client.UseRoots(roots)
-		}
-
-		store := queries.Store{Settings: cfg, DialectClient: client}
+		store := queries.Store{Settings: cfg, IsDisabled: err != nil}
 		if cfg.Dialect == config.AdapterDialect {
-			store = queries.Store{Settings: cfg, Adapter: client}
+			store.Adapter = client
+		} else {
+			store.DialectClient = client
 		}
 
-		s.clients = append(s.clients, client)
 		s.stores = append(s.stores, store)
 	}
 
 	return nil
+}
+
+// openClient opens the client of the i-th store.
+func openClient(host *feature.Host, i int) (*Client, error) {
+	if err := host.Config.CheckStoreFiles(i); err != nil {
+		return nil, err
+	}
+
+	cfg := host.Config.Stores[i]
+	roots, err := host.Config.ReadRoots(config.StoreSettingName(i)+".ca", cfg.CAFile)
+	if err != nil {
+		return nil, err
+	}
+
+	client, err := Open(cfg, host.Protector)
+	if err != nil {
+		return nil, err
+	}
+
+	if host.Network != nil {
+		client.SetDialer(host.Network.Dial)
+	}
+
+	switch tlcpFiles := host.TLCPPairs[config.StoreTLCPName(i)]; {
+	case tlcpFiles != nil:
+		client.UseTLCP(tlcpFiles.ClientConfig())
+	case cfg.TLCP != nil:
+		return nil, errors.New("the store's TLCP files cannot be read")
+	case roots != nil:
+		client.UseRoots(roots)
+	}
+
+	return client, nil
 }

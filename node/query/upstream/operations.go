@@ -60,7 +60,7 @@ func (s *Client) newLicenceDecoder(member, identifier, status string) answerDeco
 	return func(r *dialect.Reader, data any) query.Answer {
 		fields := s.readFields(r, r.Decrypt(s.decryptionKey, r.Object(data)[member]))
 		if len(fields) == 0 || fields[dialect.FieldIdentifier] != identifier {
-			return answerBadResponse
+			return badAnswer("the fields are missing, or belong to a different licence")
 		}
 
 		return query.Answer{Fields: fields, Status: status}
@@ -81,12 +81,19 @@ func (s *Client) fetchInfo(ctx context.Context, q *query.Query) query.Answer {
 	statusCh := make(chan query.Answer, 1) // queryinfo does not report a status
 	go func() { statusCh <- s.callVerifyInfo(ctx, q, map[string]string{dialect.FieldIdentifier: q.Identifier}) }()
 	a := s.callQueryInfo(ctx, q.Identifier)
-	if statusAnswer := <-statusCh; a.Fields != nil {
+	statusAnswer := <-statusCh
+	if statusAnswer.StoreErr == nil {
+		a = withTokenAccepted(a)
+	}
+
+	if a.Fields != nil {
+		statusAnswer = withTokenAccepted(statusAnswer)
 		if statusAnswer.Outcome == query.TryLater {
 			return statusAnswer
 		}
 
 		a.Status = statusAnswer.Status
+		a.StoreErr = statusAnswer.StoreErr
 	}
 
 	return a
@@ -108,8 +115,9 @@ func (s *Client) compare(ctx context.Context, q *query.Query) (answer query.Answ
 	claimedFields[dialect.FieldIdentifier] = q.Identifier
 	if s.dialect == dialect.National {
 		if answer = s.callVerifyInfo(ctx, q, claimedFields); answer.Status == query.StatusActive {
-			info := s.callQueryInfo(ctx, q.Identifier)
+			info := withTokenAccepted(s.callQueryInfo(ctx, q.Identifier))
 			answer.Fields = info.Fields
+			answer.StoreErr = info.StoreErr
 			answer.Status = cmp.Or(info.Status, answer.Status)
 			if info.Outcome == query.TryLater {
 				// The match stands: a failure would reveal it without counting the guess.
@@ -140,15 +148,15 @@ func (s *Client) callVerifyInfo(ctx context.Context, q *query.Query, claimedFiel
 	answer := call()
 	if answer.Match == query.Different &&
 		claimedFields[dialect.FieldHolderName]+claimedFields[dialect.FieldHolderNumber] != "" {
-		info := s.callQueryInfo(ctx, q.Identifier)
+		info := withTokenAccepted(s.callQueryInfo(ctx, q.Identifier))
 		if info.Outcome == query.TryLater {
 			// Returning a failure would reveal the miss without counting it.
-			return query.Answer{Outcome: query.Answered, Match: query.CannotTell}
+			return query.Answer{Outcome: query.Answered, Match: query.CannotTell, StoreErr: info.StoreErr}
 		}
 
 		if holderMatch := useStoredSpelling(claimedFields, info.Fields); holderMatch != query.Different {
 			if answer = call(); answer.Match == "" || (answer.Match == query.Same && holderMatch != query.Same) {
-				answer = query.Answer{Outcome: query.Answered, Match: query.CannotTell}
+				answer = query.Answer{Outcome: query.Answered, Match: query.CannotTell, StoreErr: answer.StoreErr}
 			}
 		}
 	}
@@ -207,7 +215,7 @@ func decodeCompareResult(r *dialect.Reader, data any) query.Answer {
 		}
 	}
 
-	return answerBadResponse
+	return badAnswer("the comparison has an unknown result")
 }
 
 func matchFields(claimedFields, storedFields map[string]string) query.Match {
@@ -244,7 +252,7 @@ func (s *Client) fetchCopy(ctx context.Context, q *query.Query) query.Answer {
 		file := r.File(object["content"])
 		id := cmp.Or(r.Text(object[dialect.FieldIdentifier]), r.Text(object["certIdentifier"]), q.Identifier)
 		if len(file) == 0 || id != q.Identifier {
-			return answerBadResponse
+			return badAnswer("the file is missing, or has a different identifier")
 		}
 
 		return query.Answer{Format: q.Format, File: file}

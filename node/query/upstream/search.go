@@ -50,14 +50,14 @@ func inferNumberType(h query.Holder) string {
 func (s *Client) decodeSearchResults(r *dialect.Reader, data any, holder query.Holder) (answer query.Answer) {
 	list := r.List(data)
 	if list == nil {
-		return answerBadResponse
+		return badAnswer("the search has no list of results")
 	}
 
 	for _, item := range list {
 		fields := s.readFields(r, item)
 		if !mayIncludeNumber(fields[dialect.FieldHolderNumber], holder.Number) ||
 			fields[dialect.FieldIdentifier] == "" {
-			return answerBadResponse
+			return badAnswer("a search result has no identifier, or belongs to a different holder")
 		}
 
 		storedName := fields[dialect.FieldHolderName]

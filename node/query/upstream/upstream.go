@@ -17,10 +17,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -28,6 +28,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/base/reload"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/outbound"
@@ -43,8 +44,6 @@ const (
 
 // A Client calls a licence store. It is safe for concurrent use.
 type Client struct {
-	Log *slog.Logger // receives the causes of failed calls; set it before the first query
-
 	cfg           config.Store
 	dialect       dialect.Dialect
 	decryptionKey *sm2sig.PrivateKey // may be nil
@@ -58,7 +57,7 @@ type Client struct {
 
 // Open reads the files that cfg names. It does not contact the store. protector opens cfg.Key.
 func Open(cfg config.Store, protector keyfile.Protector) (_ *Client, err error) {
-	c := &Client{Log: slog.New(slog.DiscardHandler), cfg: cfg}
+	c := &Client{cfg: cfg}
 	c.transportCfg = outbound.Config{
 		MaxConns:       cfg.CallLimit(),
 		ConnectTimeout: callTimeout,
@@ -138,12 +137,32 @@ func (s *Client) currentToken() string {
 	return *s.token.Load()
 }
 
-// The answers returned for failed calls.
-var (
-	answerUnavailable = query.Answer{Outcome: query.TryLater, Reason: "store-unavailable"}
-	answerBadResponse = query.Answer{Outcome: query.NotProvided, Reason: "bad-store-answer"}
-	answerRefused     = query.Answer{Outcome: query.NotProvided, Reason: "store-refused"}
-)
+// failedAnswer returns the answer for a call that failed with err.
+func failedAnswer(err error) query.Answer {
+	switch {
+	case errors.Is(err, adapter.ErrBadResponse):
+		return query.Answer{Outcome: query.NotProvided, Reason: "bad-store-answer", StoreErr: err}
+	case errors.Is(err, adapter.ErrRefused):
+		return query.Answer{Outcome: query.NotProvided, Reason: "store-refused", StoreErr: err}
+	}
+
+	return query.Answer{Outcome: query.TryLater, Reason: "store-unavailable", StoreErr: err}
+}
+
+// badAnswer returns the answer for an unusable response. cause must not quote the response.
+func badAnswer(cause string) query.Answer {
+	return failedAnswer(fmt.Errorf("%w: %s", adapter.ErrBadResponse, cause))
+}
+
+// withTokenAccepted corrects the answer to one call, given that the store has accepted the token for
+// another. GB/T 36906 has the same status for a bad token and for an operation that is not allowed.
+func withTokenAccepted(a query.Answer) query.Answer {
+	if errors.Is(a.StoreErr, adapter.ErrTokenRejected) {
+		return failedAnswer(fmt.Errorf("%w: the node's account may not use this operation", adapter.ErrRefused))
+	}
+
+	return a
+}
 
 // An answerDecoder turns the data of a successful response into an answer. The outcome defaults to
 // "answered".
@@ -160,42 +179,31 @@ func (s *Client) callDialect(
 		limit = dialect.MaxFileMessageBytes
 	}
 
-	resp, err := s.postDialectRequest(ctx, operation, request, limit+1)
-	status := resp.status
-	body := resp.body
-	var code dialect.ResponseCode
-	defer func() {
-		if (answer.Outcome == query.TryLater || answer.Outcome == query.NotProvided) &&
-			!errors.Is(err, context.Canceled) {
-			s.Log.Warn("a call to the licence store failed", "operation", operation, "reason", answer.Reason,
-				"http", status, "status", code.Number, "error", sanitizeError(err))
-		}
-	}()
+	resp, err := s.postDialectRequest(ctx, operation, request, limit)
+	if err != nil {
+		return failedAnswer(err)
+	}
 
-	switch {
-	case err != nil, status >= 500, status == http.StatusTooManyRequests, status == http.StatusOK && len(body) == 0:
-		return answerUnavailable
-	case status != http.StatusOK:
-		return answerRefused
-	case len(body) > limit:
-		return answerBadResponse
+	if len(resp.body) == 0 {
+		return failedAnswer(errors.New("the response is empty"))
 	}
 
 	r := dialect.Reader{Charset: cmp.Or(s.cfg.Charset, resp.charset)}
-	head, data := r.Message(body)
-	code = r.Code(head["status"], head["message"])
+	head, data := r.Message(resp.body)
+	code := r.Code(head["status"], head["message"])
 	if r.Err == nil && code.Number != 0 {
 		return s.translateRefusal(code)
 	}
 
 	answer = decode(&r, r.Decrypt(s.decryptionKey, data))
-	if errors.Is(r.Err, sm2sig.ErrUnavailable) {
-		return answerUnavailable
-	}
-
 	answer.Outcome = cmp.Or(answer.Outcome, query.Answered)
-	if r.Err != nil || answer.Check() != nil {
-		return answerBadResponse
+	switch checkErr := answer.Check(); {
+	case errors.Is(r.Err, sm2sig.ErrUnavailable):
+		return failedAnswer(r.Err)
+	case r.Err != nil:
+		return badAnswer(r.Err.Error())
+	case checkErr != nil:
+		return badAnswer(checkErr.Error())
 	}
 
 	return answer
@@ -206,7 +214,7 @@ func (s *Client) callDialect(
 func sanitizeError(err error) error {
 	_, isNetworkErr := errors.AsType[net.Error](err)
 	_, isCertErr := errors.AsType[*tls.CertificateVerificationError](err)
-	if err == nil || isNetworkErr || isCertErr {
+	if isNetworkErr || isCertErr || errors.Is(err, context.Canceled) {
 		return err
 	}
 
@@ -236,6 +244,8 @@ func (s *Client) postDialectRequest(
 // net/http retry if the store has closed an idle connection.
 const retryableHeader = "Idempotency-Key"
 
+// postJSON makes one call. It fails unless the response has the status 200 and an uncompressed body
+// of at most limit bytes. The result has the status even then, and the error quotes no content.
 func (s *Client) postJSON(
 	ctx context.Context,
 	operation string,
@@ -257,12 +267,31 @@ func (s *Client) postJSON(
 	request.Header.Set("Content-Type", "application/json;charset=UTF-8")
 	response, err := s.transport.RoundTrip(request)
 	if err != nil {
-		return storeResponse{}, err
+		return storeResponse{}, sanitizeError(err)
 	}
 	defer response.Body.Close()
 
-	body, err = io.ReadAll(io.LimitReader(response.Body, int64(limit)))
-	return storeResponse{response.StatusCode, dialect.CharsetOf(response.Header), body}, err
+	resp := storeResponse{status: response.StatusCode, charset: dialect.CharsetOf(response.Header)}
+	if resp.body, err = io.ReadAll(io.LimitReader(response.Body, int64(limit)+1)); err != nil {
+		return resp, sanitizeError(err)
+	}
+
+	encoding := strings.ToLower(response.Header.Get("Content-Encoding"))
+	switch {
+	case resp.status == http.StatusUnauthorized:
+		return resp, adapter.ErrTokenRejected
+	case resp.status >= 500, resp.status == http.StatusTooManyRequests, resp.status == http.StatusRequestTimeout:
+		return resp, fmt.Errorf("HTTP status %d", resp.status)
+	case resp.status != http.StatusOK:
+		return resp, fmt.Errorf("%w: HTTP status %d", adapter.ErrRefused, resp.status)
+	case slices.Contains([]string{"gzip", "deflate", "br", "zstd"}, encoding): // some servers name a charset here
+		return resp, fmt.Errorf("%w: it is compressed with %s, which the node did not request",
+			adapter.ErrBadResponse, encoding)
+	case len(resp.body) > limit:
+		return resp, fmt.Errorf("%w: it exceeds the limit of %d bytes", adapter.ErrBadResponse, limit)
+	}
+
+	return resp, nil
 }
 
 // translateRefusal translates a head.status other than 0. For a licence that is not in force, the
@@ -276,14 +305,27 @@ func (s *Client) translateRefusal(code dialect.ResponseCode) query.Answer {
 	case dialect.OutcomeCodes[query.NotFound][s.dialect].Number:
 		return query.Answer{Outcome: query.NotFound}
 	case dialect.OutcomeCodes[query.TryLater][s.dialect].Number, dialect.OutcomeCodes[query.Limited][s.dialect].Number:
-		return answerUnavailable
+		return failedAnswer(fmt.Errorf("the store is unavailable, with head.status %d", code.Number))
+	}
+
+	if s.isBadToken(code) {
+		return failedAnswer(adapter.ErrTokenRejected)
 	}
 
 	status := s.dialect.LicenceStatusOf(dialect.NotInForceCodes, code)
-	// CertShare's number for a bad token means "cancelled" in the other dialect.
-	if status == "" || code == dialect.BadToken[dialect.CertShare] {
-		return answerRefused
+	if status == "" {
+		return failedAnswer(fmt.Errorf("%w: head.status %d", adapter.ErrRefused, code.Number))
 	}
 
 	return query.Answer{Outcome: query.Answered, Status: status}
+}
+
+// isBadToken reports whether code rejects the node's token. In GB/T 36906 the message must match too:
+// stores use 1 for any refusal, and CertShare's number for a bad token means "cancelled" there.
+func (s *Client) isBadToken(code dialect.ResponseCode) bool {
+	if s.dialect == dialect.CertShare {
+		return code.Number == dialect.BadToken[dialect.CertShare].Number
+	}
+
+	return slices.Contains(dialect.BadToken[:], code)
 }

@@ -137,7 +137,8 @@ func TestOddAndHostileStores(t *testing.T) {
 		{"gbt36906", query.OpInfo, 307, "", denied},
 		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"3"}}`, "not-found"},
 		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"2"}}`, tryLater},
-		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"未获得授权"}}`, denied},
+		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"未获得授权"}}`, tryLater},
+		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"缺少事项编码"}}`, denied},
 		{"gbt36906", query.OpInfo, 200, successBody(`{"certificateData":{"ZZBS":"OTHER"}}`), bad},
 		{
 			"gbt36906",
@@ -155,7 +156,7 @@ func TestOddAndHostileStores(t *testing.T) {
 		{"gbt36906", query.OpSearch, 200, successBody(`{"ZZBS":"ID"}`), "answered"},
 		{"gbt36906", query.OpCopy, 200, successBody(`{"certificateIdentifier":"OTHER","content":"AAAA"}`), bad},
 		{"gbt36906", query.OpCopy, 200, successBody(`{"content":"https://elsewhere.example"}`), bad},
-		{"certshare", query.OpInfo, 200, `{"head":{"status":11}}`, denied},
+		{"certshare", query.OpInfo, 200, `{"head":{"status":11}}`, tryLater},
 		{"certshare", query.OpInfo, 200, successBody(`{"certData":"04AB"}`), bad},
 		{"certshare", query.OpSearch, 200, successBody(`{"certData":[{"zzbs":"ID","czztdm":"997"}]}`), bad},
 		{"certshare", query.OpSearch, 200, successBody(`{"certData":[{"zzbs":"ID","czztdm":"77^99"}]}`), "answered"},

@@ -73,6 +73,10 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 				continue
 			}
 
+			if name == "hutong_store_failing" { // TestOperatorSeesFailingStoreAndLimitedOffices sees it
+				continue
+			}
+
 			if name == "hutong_suspended_timestamp_seconds" { // TestSuspendedProvinceRaisesItsAlert sees it
 				continue
 			}

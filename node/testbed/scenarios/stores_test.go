@@ -174,12 +174,12 @@ func (c *barrierAdapter) Find(ctx context.Context, r adapter.FindRequest) (adapt
 	return adapter.FindResponse{Licences: []adapter.Licence{}}, nil
 }
 
-// The store responds only when 512 calls are open, so the test fails if any limit between a client
-// and another province's store is lower.
-func Test512QueriesReachAStoreAtOnce(t *testing.T) {
+// The store responds only when 448 calls are open, which is one office's share of a node's 512. The
+// test fails if any limit between a client and another province's store is lower.
+func Test448QueriesReachAStoreAtOnce(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		const queryCount = 512
+		const queryCount = 448
 		store := &barrierAdapter{full: make(chan struct{})}
 		store.remaining.Store(queryCount)
 		network := memnet.New()

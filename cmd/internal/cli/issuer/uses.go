@@ -78,11 +78,12 @@ var gapDescriptionsByCause = map[string]string{
 func printUsageRecords(w i18n.Printer, uses api.UsagePage) {
 	var table cli.Table
 	for _, record := range uses.Uses {
+		requester := strings.TrimSpace(record.Requester + " " + record.RequesterName)
 		if record.Query != "" {
 			table.AddRow(
 				record.Time,
 				record.Province,
-				record.Requester,
+				requester,
 				phrase.New("%s: %s", phrase.TermOf("operation", record.Operation),
 					phrase.TermOf("outcome", record.Outcome)),
 				phrase.New("query %s, legal basis %s", record.Query, record.LegalBasis),
@@ -107,7 +108,7 @@ func printUsageRecords(w i18n.Printer, uses api.UsagePage) {
 		table.AddRow(
 			record.Time,
 			record.Province,
-			record.Requester,
+			requester,
 			cli.VerdictLabel(record.Result),
 			strings.Join(details, ", "),
 		)

@@ -231,7 +231,13 @@ func (r *rolloutReport) comparePeer(peer api.SettingsPeer, docs expectedDocs) {
 
 func (r *rolloutReport) addNode(n nodeReport, stamp api.SettingsStamp) {
 	r.Nodes = append(r.Nodes, n)
-	if n.Error == "" && len(stamp.Restart) > 0 {
+	switch {
+	case n.Error != "":
+	case slices.Contains(stamp.Restart, "stores"): // a store's token and CA file travel only in a bundle
+		r.addProblem(exitPending,
+			"%s needs a restart to apply %s; run `hutong province pack`, and then `hutong node install BUNDLE` and `systemctl restart hutong` on one machine at a time",
+			n.Node, strings.Join(stamp.Restart, ", "))
+	case len(stamp.Restart) > 0:
 		r.addProblem(exitPending,
 			"%s needs a restart to apply %s; run `systemctl restart hutong` on one machine at a time",
 			n.Node, strings.Join(stamp.Restart, ", "))
