@@ -279,10 +279,25 @@ func (s *Store) reconfigure(next *Snapshot) {
 	cfg.API.Allow = newConfig.API.Allow
 	cfg.API.Rate = newConfig.API.Rate
 	cfg.API.Followers = newConfig.API.Followers
+	cfg.API.Sharing = withClientSettings(next.Config.API.Sharing, newConfig.API.Sharing)
 	cfg.Services = newConfig.Services
 	cfg.Objections = newConfig.Objections
 	next.Config = &cfg
 	next.Stamp.Restart = cfg.SharedSettings().Differences(newConfig.SharedSettings())
+}
+
+// withClientSettings returns current with the keys and charsets of next, which belong to tokens and
+// so change together with them. Either may be nil: turning the dialects on or off needs a restart.
+func withClientSettings(current, next *config.Sharing) *config.Sharing {
+	if current == nil || next == nil {
+		return current
+	}
+
+	merged := *current
+	merged.PublicKey = next.PublicKey
+	merged.ClientKeys = next.ClientKeys
+	merged.ClientCharsets = next.ClientCharsets
+	return &merged
 }
 
 // installSnapshot completes next and puts it in force.
@@ -295,6 +310,13 @@ func (s *Store) installSnapshot(next *Snapshot) {
 	next.Stamp.Removals = removedEntriesDigest(doc.Access, next.Access)
 	next.ChangedAt = s.now()
 	next.ReplacedCh = make(chan struct{})
+
+	// A new token must find its encryption key, so the configuration applies first. The stamp, which
+	// says that the tokens are in force, changes last.
+	interim := *s.Current()
+	interim.Config = next.Config
+	s.current.Store(&interim)
+
 	s.Tokens.Set(
 		access.SettingsInfo{Number: doc.Number, Digest: doc.Digest, MachineTokensOnly: apiConfig.MachineTokensOnly},
 		next.Access,

@@ -2,6 +2,7 @@ package province
 
 import (
 	"cmp"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -44,6 +45,28 @@ func (p *Province) DraftSettings() (doc settings.Document, err error) {
 
 	doc.Shared, err = p.SharedSettings()
 	return doc, err
+}
+
+// CheckClientKey refuses a new requester's name that is missing from api.sharing.clientKeys, if
+// other clients have keys and there is no default key. A token that is replaced under a new name would
+// otherwise lose its encryption without notice.
+func (p *Province) CheckClientKey(name string) error {
+	draft, err := p.readSettingsFile()
+	if err != nil {
+		return err
+	}
+
+	sharing := draft.shared.API.Sharing
+	if sharing == nil || len(sharing.ClientKeys) == 0 || sharing.PublicKey != "" {
+		return nil
+	}
+
+	if _, hasEntry := sharing.ClientKeys[name]; hasEntry {
+		return nil
+	}
+
+	return fmt.Errorf("%q has no key, so its CertShare responses would not be encrypted; under api.sharing.clientKeys in %s, add `%q: \"KEY\"` with the client's public key, or with an empty value for no encryption",
+		name, p.path(SettingsFile), name)
 }
 
 func (p *Province) verifySettings(raw []byte) (*settings.SignedDocument, error) {

@@ -92,6 +92,12 @@ func newAccessAddCommand() *cobra.Command {
 		}
 
 		principal.Name = args[0]
+		if principal.Role == access.RoleRequester {
+			if err := p.CheckClientKey(principal.Name); err != nil {
+				return err
+			}
+		}
+
 		out := accessAddOutput{
 			Name:      principal.Name,
 			Authority: principal.RequesterCode(),

@@ -1,0 +1,25 @@
+package livesettings
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/config"
+)
+
+func TestOnlyClientSettingsApplyWithoutRestart(t *testing.T) {
+	keys := map[string]config.RecipientKey{"hall-2": "04"}
+	charsets := map[string]string{"hall-2": "gbk"}
+	running := &config.Sharing{Prefix: "/old"}
+	published := &config.Sharing{Prefix: "/new", PublicKey: "04", ClientKeys: keys, ClientCharsets: charsets}
+	merged := &config.Sharing{Prefix: "/old", PublicKey: "04", ClientKeys: keys, ClientCharsets: charsets}
+	for name, c := range map[string]struct{ current, next, want *config.Sharing }{
+		"changed":    {running, published, merged},
+		"turned on":  {nil, published, nil},
+		"turned off": {merged, nil, merged},
+	} {
+		if got := withClientSettings(c.current, c.next); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s: withClientSettings() = %+v, want %+v", name, got, c.want)
+		}
+	}
+}
