@@ -120,7 +120,7 @@ func requireAuthForReceipt(c *route.Call) error {
 // newRelayHandler returns a handler that relays a request whose body has at most limit bytes.
 func (l *Link) newRelayHandler(quota *route.BodyQuota, limit int64) func(*route.Call) error {
 	return func(c *route.Call) error {
-		body, err := c.ReadBody(quota, limit)
+		body, err := c.ReadUpload(quota, limit, 1)
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
@@ -51,13 +52,14 @@ func newHandlerForHost(host *feature.Host, cfg FeatureConfig) (*Handler, error) 
 	}
 
 	handler := New(Config{
-		Sender:    cfg.Queries,
-		Settings:  *host.Config.API.Sharing,
-		Now:       host.Now,
-		Explain:   queries.Explain,
-		LinkKey:   [16]byte(key[:]),
-		SpendLink: clusterSpentLinks{host.Registry}.spend,
-		HomeOf:    cfg.Queries.Destination,
+		Sender:         cfg.Queries,
+		Settings:       *host.Config.API.Sharing,
+		Now:            host.Now,
+		Explain:        queries.Explain,
+		LinkKey:        [16]byte(key[:]),
+		SpendLink:      clusterSpentLinks{host.Registry}.spend,
+		HomeOf:         cfg.Queries.Destination,
+		ClientSettings: func() *config.Sharing { return host.Settings.Config().API.Sharing },
 		Authenticate: func(token string) (Client, bool) {
 			p, err := cfg.Tokens.AuthenticateAPIClient(token)
 			return Client{Name: p.Name, Authority: p.RequesterCode()}, err == nil && p.RequesterCode() != ""

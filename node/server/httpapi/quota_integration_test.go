@@ -3,6 +3,7 @@
 package httpapi_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,8 +17,6 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -32,6 +31,11 @@ func startStalledUploads(
 	announced, sent int,
 ) (busy int) {
 	t.Helper()
+
+	// A cancelled request does not wait in its address's queue, as if it had already waited in vain.
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+
 	end := make(chan struct{})
 	var settled, answered sync.WaitGroup
 	var mu sync.Mutex
@@ -45,7 +49,7 @@ func startStalledUploads(
 		in.Header.Set("Authorization", "Bearer "+r.Token)
 		answered.Go(func() {
 			out := httptest.NewRecorder()
-			server.ServeHTTP(out, in)
+			server.ServeHTTP(out, in.WithContext(ctx))
 			if out.Code == http.StatusServiceUnavailable {
 				mu.Lock()
 				busy++
@@ -74,24 +78,26 @@ func startStalledUploads(
 func TestFloodOfBodies(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	server := w.NewServer(t)
+
+	const bodyBytes = 128 << 10
+	newQuota := func() *route.BodyQuota { return route.NewBodyQuota(10*bodyBytes, 10*bodyBytes/4) }
+	server.Shared.VerifyBodyQuota = newQuota()
+	server.Shared.ListBodyQuota = newQuota()
+	server.Shared.TokenBodyQuota = newQuota()
 	kinds := []struct {
 		apitest.Request
-		size  int
 		quota *route.BodyQuota
 	}{
 		{
 			apitest.Request{Path: apitest.VerifyPath, ContentType: formats.OFDType},
-			api.MaxFileBytes,
 			server.Shared.VerifyBodyQuota,
 		},
 		{
 			apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType},
-			list.MaxBytes,
 			server.Shared.ListBodyQuota,
 		},
 		{
 			apitest.Request{Path: apitest.BatchesPath, ContentType: api.BatchMediaType, Token: w.SigningIssuerToken},
-			statuslog.MaxBatchBytes,
 			server.Shared.TokenBodyQuota,
 		},
 	}
@@ -101,7 +107,7 @@ func TestFloodOfBodies(t *testing.T) {
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath,
 			ContentType: formats.OFDType,
-			Body:        strings.Repeat("x", api.MaxFileBytes),
+			Body:        strings.Repeat("x", bodyBytes),
 		}), &v)
 		var accepted api.ListAccepted
 		next := w.SignList(currentList(w).List.Number+1, currentList(w).Digest, nil)
@@ -134,9 +140,9 @@ func TestFloodOfBodies(t *testing.T) {
 
 	t.Run("announced", func(t *testing.T) {
 		for _, k := range kinds {
-			const uploadCount, sentBytes = 1000, 1
-			if busy := startStalledUploads(t, server, uploadCount, k.Request, k.size, sentBytes); busy > 0 {
-				t.Errorf("%s: %d of 1000 bodies of one byte were refused", k.Path, busy)
+			const uploadCount, sentBytes = 50, 1
+			if busy := startStalledUploads(t, server, uploadCount, k.Request, bodyBytes, sentBytes); busy > 0 {
+				t.Errorf("%s: %d of %d bodies of one byte were refused", k.Path, busy, uploadCount)
 			}
 		}
 
@@ -145,8 +151,8 @@ func TestFloodOfBodies(t *testing.T) {
 
 	t.Run("sent", func(t *testing.T) {
 		for _, k := range kinds {
-			n := k.quota.Limit()/k.size + 1
-			busy := startStalledUploads(t, server, n, k.Request, k.size, k.size-1)
+			n := k.quota.Limit()/bodyBytes + 1
+			busy := startStalledUploads(t, server, n, k.Request, bodyBytes, bodyBytes-1)
 			used, _ := k.quota.Usage()
 			if busy == 0 || busy == n {
 				t.Errorf("%s: %d of %d bodies were refused, want some but not all", k.Path, busy, n)

@@ -2,7 +2,9 @@ package httpapi_test
 
 import (
 	"bufio"
+	"bytes"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -52,6 +54,7 @@ func withLeakCheckedServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 			}
 		})
 
+		s.Shared.VerifyBodyQuota = route.NewBodyQuota(160<<20, 40<<20) // whatever the machine's memory
 		ended := make(chan error)
 		go func() { ended <- s.Serve(s.listener) }()
 		test(t, s)
@@ -335,4 +338,36 @@ func TestBurstDoesNotEvictOrdinaryUploads(t *testing.T) {
 
 		all.Wait()
 	})
+}
+
+// Twelve uploads from one address need more than its share of the quota, and each takes a quarter of
+// a second.
+func TestBatchJobIsSlowedDownInsteadOfRefused(t *testing.T) {
+	file := "PK\x03\x04" + strings.Repeat("x", 250_000)
+	message := fmt.Sprintf(`{"head":{"accessToken":"t"},"data":{"certificate":%q}}`,
+		base64.StdEncoding.EncodeToString([]byte(file)))
+	for path, body := range map[string]string{apitest.VerifyPath: file, "/license/national/verifyfile": message} {
+		for _, announcedLength := range []int{len(body), -1} {
+			withLeakCheckedServer(t, func(t *testing.T, s *uploadServer) {
+				s.Shared.VerifyBodyQuota = route.NewBodyQuota(8<<20, 2<<20)
+				for range 12 {
+					s.senders.Go(func() {
+						req := trusttest.Must(http.NewRequest(http.MethodPost, "http://node"+path, strings.NewReader(body)))
+						req.ContentLength = int64(announcedLength)
+						req.Header.Set("Content-Type", "application/ofd")
+						resp, err := s.newThrottledClient(1, 10_000*kbps).Do(req)
+						if err != nil {
+							t.Errorf("%s with the length %d: %v", path, announcedLength, err)
+							return
+						}
+						defer resp.Body.Close()
+
+						if text, _ := io.ReadAll(resp.Body); !bytes.Contains(text, []byte(verdict.NotRead)) {
+							t.Errorf("%s with the length %d = %s, want a verdict", path, announcedLength, text)
+						}
+					})
+				}
+			})
+		}
+	}
 }

@@ -19,6 +19,8 @@ type scanner struct {
 	isResponse   bool // the rules of UnmarshalResponse apply
 	isRequest    bool // the rules of UnmarshalRequest apply
 	isCoreFormat bool // the rules of UnmarshalCoreFormat apply
+
+	valueCount, maxValues int // see ReadLimitedValue
 }
 
 // A pathStep is a field name or, if index ≥ 0, an array index.

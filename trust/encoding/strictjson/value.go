@@ -1,6 +1,8 @@
 package strictjson
 
-import "fmt"
+import (
+	"fmt"
+)
 
 // A Kind is the JSON type of a Value.
 type Kind byte
@@ -52,8 +54,12 @@ type Member struct {
 // ReadValue parses any JSON value, including null and fractions. Like Unmarshal, it rejects
 // duplicate names, invalid UTF-8, trailing data and more than 32 levels. The caller must limit the
 // size of data, because the tree needs up to about 50 times as much memory.
-func ReadValue(data []byte) (Value, error) {
-	s := scanner{text: data}
+func ReadValue(data []byte) (Value, error) { return ReadLimitedValue(data, 0) }
+
+// ReadLimitedValue is like ReadValue, but fails if the tree has more than maxValues values, counting
+// objects and lists. This bounds the memory for large data. Zero means no limit.
+func ReadLimitedValue(data []byte, maxValues int) (Value, error) {
+	s := scanner{text: data, maxValues: maxValues}
 	v, err := s.readValue()
 	if err != nil {
 		return Value{}, fmt.Errorf("reading JSON: %w", err)
@@ -67,6 +73,11 @@ func ReadValue(data []byte) (Value, error) {
 }
 
 func (s *scanner) readValue() (v Value, err error) {
+	s.valueCount++
+	if s.maxValues > 0 && s.valueCount > s.maxValues {
+		return Value{}, s.errorf("more than %d values", s.maxValues)
+	}
+
 	if v.Kind, err = s.peekKind(); err != nil {
 		return Value{}, err
 	}

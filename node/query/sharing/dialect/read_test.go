@@ -10,7 +10,7 @@ import (
 
 var malformedJSON = []string{
 	``, `{`, `{"a":1,}`, `{"a":1]`, `{"a"}`, `{"a":}`, `{1:2}`, `[1,]`, `]`, `{}{}`, `{"a":1,"a":1}`, "\"\xff\"",
-	strings.Repeat("[", 20) + strings.Repeat("]", 20),
+	strings.Repeat("[", 33) + strings.Repeat("]", 33),
 }
 
 // The reader rejects syntax errors, duplicate members, invalid UTF-8, deep nesting, and more than
