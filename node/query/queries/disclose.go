@@ -81,7 +81,7 @@ func (r *codeResponder) discloseLicence(cred credentialWithStatus) query.Disclos
 		}
 
 		licence.Identifier = p.Identifier
-		licence.HolderCode = r.homeService.makeHolderCode(&p, r.cfg.Now()+holderCodeLifetime, randomID())
+		licence.HolderCode = r.home.makeHolderCode(&p, r.cfg.Now()+holderCodeLifetime, randomID())
 	}
 
 	return licence

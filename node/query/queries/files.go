@@ -36,19 +36,19 @@ var (
 
 // answerCopy fetches and checks a licence's file, and then waits for room on the network link. The
 // caller spends the holder's code only afterwards, so no refusal wastes the code.
-func (in *responder) answerCopy(ctx context.Context) (query.Answer, error) {
-	if in.homeService.bytesInTransit.IsOverloaded(in.lane()) { // spares the store
+func (r *responder) answerCopy(ctx context.Context) (query.Answer, error) {
+	if r.home.bytesInTransit.IsOverloaded(r.lane()) { // spares the store
 		return query.Answer{}, errHomeBusy
 	}
 
-	if err := in.loadRequestedCredential(ctx); err != nil {
+	if err := r.loadRequestedCredential(ctx); err != nil {
 		return query.Answer{}, err
 	}
 
-	cred := in.credentials[0]
-	store := in.storeOf(cred)
+	cred := r.credentials[0]
+	store := r.storeOf(cred)
 	switch {
-	case in.query.Until <= in.cfg.Now():
+	case r.query.Until <= r.cfg.Now():
 		return query.Answer{}, errCopyExpiryPassed
 	case cred.isNotInForce():
 		return query.Answer{}, errNotInForce
@@ -57,57 +57,57 @@ func (in *responder) answerCopy(ctx context.Context) (query.Answer, error) {
 	case store == nil:
 		return query.Answer{}, errNoStore
 	case cred.Status == query.StatusUnknown:
-		in.logRefusedFile(store, fmt.Errorf("the licence's status is unknown (%s)", cmp.Or(cred.Reason, "stale")))
+		r.logRefusedFile(store, fmt.Errorf("the licence's status is unknown (%s)", cmp.Or(cred.Reason, "stale")))
 		return query.Answer{}, errStatusUnclear
 	}
 
-	release := store.fileSlots.Acquire(ctx, in.lane())
+	release := store.fileSlots.Acquire(ctx, r.lane())
 	if release == nil {
 		return query.Answer{}, errHomeBusy
 	}
 	defer release()
 
-	if in.homeService.filesInMemory.Acquire(ctx, 1) != nil {
+	if r.home.filesInMemory.Acquire(ctx, 1) != nil {
 		return query.Answer{}, errHomeBusy
 	}
-	defer in.homeService.filesInMemory.Release(1)
+	defer r.home.filesInMemory.Release(1)
 
-	answer, err := in.fetchFile(ctx, cred)
+	answer, err := r.fetchFile(ctx, cred)
 	if fileErr, ok := errors.AsType[*fileError](err); ok {
-		in.logRefusedFile(store, fileErr.cause)
+		r.logRefusedFile(store, fileErr.cause)
 	}
 
 	if err != nil {
 		return query.Answer{}, err
 	}
 
-	return answer, in.waitForLink(ctx, len(answer.File))
+	return answer, r.waitForLink(ctx, len(answer.File))
 }
 
-func (in *responder) logRefusedFile(store *limitedStore, cause error) {
-	in.cfg.Logger.Warn("refused a file", "store", store.Settings.Name, "query", in.query.ID, "error", cause)
+func (r *responder) logRefusedFile(store *limitedStore, cause error) {
+	r.cfg.Logger.Warn("refused a file", "store", store.Settings.Name, "query", r.query.ID, "error", cause)
 }
 
 // fetchFile returns the answer with the file of cred, if the requester may have that file.
-func (in *responder) fetchFile(ctx context.Context, cred credentialWithStatus) (query.Answer, error) {
-	if cred.LocalNumber() != "" && !in.mayHaveOriginal {
+func (r *responder) fetchFile(ctx context.Context, cred credentialWithStatus) (query.Answer, error) {
+	if cred.LocalNumber() != "" && !r.mayHaveOriginal {
 		return query.Answer{}, originalNotAllowed(errors.New("a licence without an identifier has no copies"))
 	}
 
-	q := in.query
-	answer, err := in.askStore(ctx, cred, query.Query{Operation: query.OpCopy, Format: q.Format, Until: q.Until})
+	q := r.query
+	answer, err := r.askStore(ctx, cred, query.Query{Operation: query.OpCopy, Format: q.Format, Until: q.Until})
 	if err != nil {
 		return query.Answer{}, err
 	}
 
 	answer = query.Answer{Outcome: query.Answered, File: answer.File}
-	if in.requestedName.LocalNumber() != "" {
+	if r.requestedName.LocalNumber() != "" {
 		answer.Found = []query.SearchResult{{Identifier: cred.Text()}}
 	}
 
-	file, err := in.homeService.copyChecker.check(ctx, q, &answer)
+	file, err := r.home.copyChecker.check(ctx, q, &answer)
 	if err == nil && file.IsOriginal() {
-		err = in.checkOriginal(ctx, cred, file)
+		err = r.checkOriginal(ctx, cred, file)
 	}
 
 	return answer, err
@@ -118,13 +118,13 @@ func originalNotAllowed(notCopyErr error) error {
 }
 
 // checkOriginal makes the checks of an original that only the home province can make.
-func (in *responder) checkOriginal(ctx context.Context, cred credentialWithStatus, file *copies.File) error {
-	if !in.mayHaveOriginal {
+func (r *responder) checkOriginal(ctx context.Context, cred credentialWithStatus, file *copies.File) error {
+	if !r.mayHaveOriginal {
 		return originalNotAllowed(file.NotCopyErr)
 	}
 
 	// A file that names no licence stays valid after its licence is revoked, so the record decides.
-	record, err := in.fetchFields(ctx, cred)
+	record, err := r.fetchFields(ctx, cred)
 	switch {
 	case err != nil:
 		return err
@@ -143,17 +143,17 @@ func (in *responder) checkOriginal(ctx context.Context, cred credentialWithStatu
 		return &fileError{errWrongFile, err}
 	}
 
-	return in.checkLink(cred, file.LinkedLicence)
+	return r.checkLink(cred, file.LinkedLicence)
 }
 
 // checkLink refuses a file that its authority has linked to a different licence. link may be nil. A
 // connector's licence key contradicts nothing, because only the connector knows what it stands for.
-func (in *responder) checkLink(cred credentialWithStatus, link *trust.Subject) error {
+func (r *responder) checkLink(cred credentialWithStatus, link *trust.Subject) error {
 	if link == nil || statement.IsLicenceKey(link) {
 		return nil
 	}
 
-	subjects, err := in.cfg.credentialSubjects(in.cfg.Registry.View().Provinces[in.cfg.LocalProvince], cred.Text())
+	subjects, err := r.cfg.credentialSubjects(r.cfg.Registry.View().Provinces[r.cfg.LocalProvince], cred.Text())
 	if err != nil {
 		return err
 	}
@@ -167,8 +167,8 @@ func (in *responder) checkLink(cred credentialWithStatus, link *trust.Subject) e
 
 // waitForLink reserves room on the network link to the requesting province, until the answer has
 // arrived there.
-func (in *responder) waitForLink(ctx context.Context, fileBytes int) error {
-	if in.query.From == in.cfg.LocalProvince {
+func (r *responder) waitForLink(ctx context.Context, fileBytes int) error {
+	if r.query.From == r.cfg.LocalProvince {
 		return nil
 	}
 
@@ -182,7 +182,7 @@ func (in *responder) waitForLink(ctx context.Context, fileBytes int) error {
 		return errHomeBusy
 	}
 
-	release := in.homeService.bytesInTransit.AcquireN(ctx, in.lane(), fileBytes)
+	release := r.home.bytesInTransit.AcquireN(ctx, r.lane(), fileBytes)
 	if release == nil {
 		return errHomeBusy
 	}

@@ -16,14 +16,14 @@ import (
 // responder's credentials. It returns errNotFound if there are none, and errNotInForce if a store
 // withholds them because of their status. It fails if any store fails, because a partial result
 // would be mistaken for a complete one.
-func (in *responder) findByHolder(
+func (r *responder) findByHolder(
 	ctx context.Context,
 	credentialType string,
 	holder query.Holder,
 ) (results []query.SearchResult, err error) {
 	noResultsErr := errNoStore
-	for _, s := range in.homeService.storesForType(credentialType) {
-		storeResults, err := in.findInStore(ctx, s, credentialType, holder)
+	for _, s := range r.home.storesForType(credentialType) {
+		storeResults, err := r.findInStore(ctx, s, credentialType, holder)
 		results = append(results, storeResults...)
 		switch {
 		case errors.Is(err, errNotInForce):
@@ -31,7 +31,7 @@ func (in *responder) findByHolder(
 		case err != nil && !errors.Is(err, errNotFound):
 			return nil, err
 		case len(results) > maxCredentialsFound:
-			return nil, in.rejectAnswer(s, "the search has too many results")
+			return nil, r.rejectAnswer(s, "the search has too many results")
 		case noResultsErr == errNoStore:
 			noResultsErr = errNotFound
 		}
@@ -46,32 +46,32 @@ func (in *responder) findByHolder(
 
 // findInStore searches under each form of the holder's number, because a store may keep one licence
 // under the old number and another under the new number.
-func (in *responder) findInStore(
+func (r *responder) findInStore(
 	ctx context.Context,
 	s *limitedStore,
 	credentialType string,
 	holder query.Holder,
 ) (results []query.SearchResult, withheldErr error) {
-	find := in.findViaDialect
+	find := r.findViaDialect
 	if s.Adapter != nil {
-		find = in.findViaAdapter
+		find = r.findViaAdapter
 	}
 
-	initialCredCount := len(in.credentials)
+	initialCredCount := len(r.credentials)
 	for i, spelling := range names.HolderSpellings(holder) {
 		spellingResults, err := find(ctx, s, credentialType, spelling)
-		switch r, isRefusal := errors.AsType[*refusal](err); {
-		case err == nil, r == errNotFound:
-		case r == errNotInForce:
+		switch {
+		case err == nil, errors.Is(err, errNotFound):
+		case errors.Is(err, errNotInForce):
 			withheldErr = err
-		case i > 0 && isRefusal && r.outcome != query.TryLater && len(in.credentials) == initialCredCount+len(results):
+		case i > 0 && isFinalRefusal(err) && len(r.credentials) == initialCredCount+len(results):
 			// Some stores accept only one form of the number.
 		default:
 			return nil, err
 		}
 
 		// The identity card that is in force has the newest number.
-		if results = append(results, spellingResults...); len(results) > 0 && in.query.Operation == query.OpIdentity {
+		if results = append(results, spellingResults...); len(results) > 0 && r.query.Operation == query.OpIdentity {
 			break
 		}
 	}
@@ -80,17 +80,17 @@ func (in *responder) findInStore(
 }
 
 // hasCredential reports whether the credential was already found under another form of the number.
-func (in *responder) hasCredential(id string) bool {
-	return slices.ContainsFunc(in.credentials, func(c credentialWithStatus) bool { return c.Text() == id })
+func (r *responder) hasCredential(id string) bool {
+	return slices.ContainsFunc(r.credentials, func(c credentialWithStatus) bool { return c.Text() == id })
 }
 
-func (in *responder) findViaDialect(
+func (r *responder) findViaDialect(
 	ctx context.Context,
 	s *limitedStore,
 	credentialType string,
 	holder query.Holder,
 ) (results []query.SearchResult, _ error) {
-	a, err := in.askDialect(ctx, s, query.Query{Operation: query.OpSearch, Type: credentialType, Holder: holder})
+	a, err := r.askDialect(ctx, s, query.Query{Operation: query.OpSearch, Type: credentialType, Holder: holder})
 	if len(a.Found) == 0 && query.IsNotInForce(a.Status) {
 		return nil, errNotInForce
 	}
@@ -98,18 +98,18 @@ func (in *responder) findViaDialect(
 	for i, f := range a.Found {
 		l, _, err := identifier.ParseLicence(f.Identifier)
 		if err != nil || l.Type != credentialType {
-			return nil, in.rejectAnswer(s, "a search result has a malformed identifier or a different type")
+			return nil, r.rejectAnswer(s, "a search result has a malformed identifier or a different type")
 		}
 
 		if i == maxCredentialsFound {
-			return nil, in.rejectAnswer(s, "the search has too many results")
+			return nil, r.rejectAnswer(s, "the search has too many results")
 		}
 
-		if in.homeService.storeForLicence(l.Type, l.Issuer) != s || in.hasCredential(l.Text()) {
+		if r.home.storeForLicence(l.Type, l.Issuer) != s || r.hasCredential(l.Text()) {
 			continue
 		}
 
-		if err := in.addCredential(ctx, f.Identifier); err != nil {
+		if err := r.addCredential(ctx, f.Identifier); err != nil {
 			return nil, err
 		}
 
@@ -119,24 +119,24 @@ func (in *responder) findViaDialect(
 	return results, err
 }
 
-func (in *responder) findViaAdapter(
+func (r *responder) findViaAdapter(
 	ctx context.Context,
 	s *limitedStore,
 	credentialType string,
 	holder query.Holder,
 ) (results []query.SearchResult, _ error) {
-	licences, err := in.askAdapter(ctx, s, adapter.FindRequest{Type: credentialType, Holder: holder})
+	licences, err := r.askAdapter(ctx, s, adapter.FindRequest{Type: credentialType, Holder: holder})
 	for _, licence := range licences {
-		if !names.IsSearchHit(holder.Name, licence.MatchHolder(holder)) || in.hasCredential(licence.Names()[0]) {
+		if !names.IsSearchHit(holder.Name, licence.MatchHolder(holder)) || r.hasCredential(licence.Names()[0]) {
 			continue
 		}
 
-		c, err := in.lookupRecordStatus(ctx, &licence)
+		c, err := r.lookupRecordStatus(ctx, &licence)
 		if err != nil {
 			return nil, err
 		}
 
-		in.credentials = append(in.credentials, c)
+		r.credentials = append(r.credentials, c)
 		results = append(
 			results,
 			query.SearchResult{

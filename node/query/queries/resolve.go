@@ -84,36 +84,36 @@ type codeResponder struct {
 
 // answerScannedCode answers a Code query. Whatever can be refused without the resolver is refused
 // first, because the resolver may spend the code.
-func (in *responder) answerScannedCode(ctx context.Context) (query.Answer, error) {
-	request, codePattern, err := parseCodeRequest(in.cfg.Registry.View(), &in.query)
+func (r *responder) answerScannedCode(ctx context.Context) (query.Answer, error) {
+	request, codePattern, err := parseCodeRequest(r.cfg.Registry.View(), &r.query)
 	if err != nil {
 		return query.Answer{}, err
 	}
 
-	cr := codeResponder{responder: in, request: request, isLiveCode: codePattern.Kind == pattern.Live}
-	policies := in.cfg.Settings().Codes
+	cr := codeResponder{responder: r, request: request, isLiveCode: codePattern.Kind == pattern.Live}
+	policies := r.cfg.Settings().Codes
 	matchesPattern := func(c config.CodeDisclosurePolicy) bool { return c.Pattern == codePattern.ID }
 	if i := slices.IndexFunc(policies, matchesPattern); i >= 0 {
 		cr.releasePolicy = policies[i]
 	}
 
-	if in.query.Type != "" && !cr.canRevealType(in.query.Type) {
+	if r.query.Type != "" && !cr.canRevealType(r.query.Type) {
 		return query.Answer{}, errNotAuthorized
 	}
 
 	// Misses are not counted per person, because one office could then lock a name out for
 	// everyone. A printed code is long-lived, however, so its holder does need such a counter.
-	limiterQuery := query.Query{Operation: query.OpCode, From: in.query.From, Authority: in.query.Authority}
+	limiterQuery := query.Query{Operation: query.OpCode, From: r.query.From, Authority: r.query.Authority}
 	if !cr.isLiveCode {
-		limiterQuery.Holder.Number = string(in.query.Authority) + string(request.Code)
+		limiterQuery.Holder.Number = string(r.query.Authority) + string(request.Code)
 	}
 
 	// A type mismatch is not a miss: most people do not hold most types, and the requester could
 	// have seen all the types anyway.
 	var typeMatch query.Match
-	a, err := in.homeService.guessLimiter.run(ctx, &limiterQuery, func(ctx context.Context) (query.Answer, error) {
+	a, err := r.home.guessLimiter.run(ctx, &limiterQuery, func(ctx context.Context) (query.Answer, error) {
 		a, err := cr.resolveAndAnswer(ctx)
-		if in.query.Holder.Name+in.query.Holder.Number == "" {
+		if r.query.Holder.Name+r.query.Holder.Number == "" {
 			typeMatch = a.Match
 			a.Match = ""
 		}
@@ -154,7 +154,7 @@ func (r *codeResponder) resolveAndAnswer(ctx context.Context) (answer query.Answ
 		return !isAuthoritative(v, r.cfg.LocalProvince, c.Type, c.Issuer) ||
 			(embeddedID != "" && c.storeRecord.Identifier != "" && c.Text() != embeddedID)
 	})
-	resolver := r.homeService.storeForPattern(r.request.Pattern)
+	resolver := r.home.storeForPattern(r.request.Pattern)
 	if len(r.credentials) == 0 {
 		return answer, r.rejectAnswer(resolver, "the code shows a different licence, or one of another province")
 	}

@@ -25,30 +25,30 @@ type credentialWithStatus struct {
 func (c credentialWithStatus) isNotInForce() bool { return query.IsNotInForce(c.Status) }
 
 // addCredential looks up a credential in the status log and adds it to the responder's credentials.
-func (in *responder) addCredential(ctx context.Context, id string) error {
-	c, err := in.lookupStatus(ctx, verdict.StoreRecord{}, id)
+func (r *responder) addCredential(ctx context.Context, id string) error {
+	c, err := r.lookupStatus(ctx, verdict.StoreRecord{}, id)
 	if err == nil {
-		in.credentials = append(in.credentials, c)
+		r.credentials = append(r.credentials, c)
 	}
 
 	return err
 }
 
 // lookupRecordStatus looks up a validated store record in the status log.
-func (in *responder) lookupRecordStatus(ctx context.Context, l *adapter.Licence) (credentialWithStatus, error) {
-	s := in.homeService.storeForLicence(l.Type, l.Authority)
-	r := verdict.StoreRecord{
+func (r *responder) lookupRecordStatus(ctx context.Context, l *adapter.Licence) (credentialWithStatus, error) {
+	s := r.home.storeForLicence(l.Type, l.Authority)
+	record := verdict.StoreRecord{
 		Fields:           l.Fields,
 		MayHaveUnknownID: l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers),
 	}
-	c, err := in.lookupStatus(ctx, r, l.Names()...)
+	c, err := r.lookupStatus(ctx, record, l.Names()...)
 	c.storeRecord = l
 	return c, err
 }
 
 // lookupStatus returns the status of the record with the given names. If the record has an
 // identifier, that is the first name.
-func (in *responder) lookupStatus(
+func (r *responder) lookupStatus(
 	ctx context.Context,
 	record verdict.StoreRecord,
 	names ...string,
@@ -58,7 +58,7 @@ func (in *responder) lookupStatus(
 	}
 
 	cred.Name = record.Name
-	cfg := in.cfg
+	cfg := r.cfg
 	cfg.Registry.Read(func(view *registry.View, store registry.StatusReader) {
 		province := view.Provinces[cfg.LocalProvince]
 		if view.CheckLogComplete(cfg.LocalProvince, cfg.Now()) != nil || !province.HasUsableList() {

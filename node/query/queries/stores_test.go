@@ -160,10 +160,10 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 		title := identifier.LocalName(titleType, f.police.Code, localNumber)
 		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, title), "answered active")
 
-		in := responder{homeService: f.home, cfg: &f.home.cfg, query: f.newMatchingQuery(query.OpStatus)}
-		_, err := in.resolveCode(t.Context(), "app", []byte("code"))
-		if err != nil || in.credentials[0].MergeStoreStatus(active) != status {
-			t.Errorf("a code shows %+v, %v, want the status %s", in.credentials, err, status)
+		r := responder{home: f.home, cfg: &f.home.cfg, query: f.newMatchingQuery(query.OpStatus)}
+		_, err := r.resolveCode(t.Context(), "app", []byte("code"))
+		if err != nil || r.credentials[0].MergeStoreStatus(active) != status {
+			t.Errorf("a code shows %+v, %v, want the status %s", r.credentials, err, status)
 		}
 	}
 }
