@@ -59,8 +59,8 @@ func (r *codeResponder) discloseLicence(cred credentialWithStatus) query.Disclos
 	disclosePaperFields := !r.isLiveCode && !r.releasePolicy.MatchOnly
 	licence.Fields = maps.Clone(allFields)
 	maps.DeleteFunc(licence.Fields, func(name, _ string) bool {
-		return !discloseAll && !slices.Contains(r.releasePolicy.Fields, name) &&
-			(!disclosePaperFields || !slices.Contains(paperLicenceFields, name))
+		isOnPaper := disclosePaperFields && slices.Contains(paperLicenceFields, name)
+		return !discloseAll && !isOnPaper && !slices.Contains(r.releasePolicy.Fields, name)
 	})
 
 	number := cmp.Or(allFields[dialect.FieldNumber], cred.storeRecord.LocalNumber)

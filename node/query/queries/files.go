@@ -41,18 +41,18 @@ func (r *responder) answerCopy(ctx context.Context) (query.Answer, error) {
 		return query.Answer{}, errHomeBusy
 	}
 
-	if err := r.loadRequestedCredential(ctx); err != nil {
+	cred, err := r.loadRequestedCredential(ctx)
+	if err != nil {
 		return query.Answer{}, err
 	}
 
-	cred := r.credentials[0]
 	store := r.storeOf(cred)
 	switch {
 	case r.query.Until <= r.cfg.Now():
 		return query.Answer{}, errCopyExpiryPassed
 	case cred.isNotInForce():
 		return query.Answer{}, errNotInForce
-	case cred.storeRecord == nil && cred.LocalNumber() != "": // only the record has such a licence's status
+	case cred.storeRecordErr != nil && cred.LocalNumber() != "": // only the record has such a licence's status
 		return query.Answer{}, cred.storeRecordErr
 	case store == nil:
 		return query.Answer{}, errNoStore
@@ -134,12 +134,7 @@ func (r *responder) checkOriginal(ctx context.Context, cred credentialWithStatus
 		return &fileError{errStatusUnclear, errors.New("the store does not report the licence as active")}
 	}
 
-	holders := holdersIn(record.Fields)
-	if cred.storeRecord != nil {
-		holders = cred.storeRecord.Holders
-	}
-
-	if err := file.CompareWithRecord(holders, record.Fields[dialect.FieldNumber]); err != nil {
+	if err := file.CompareWithRecord(cred.holders(record.Fields), record.Fields[dialect.FieldNumber]); err != nil {
 		return &fileError{errWrongFile, err}
 	}
 

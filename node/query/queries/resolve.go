@@ -3,6 +3,7 @@ package queries
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/config"
@@ -139,28 +140,26 @@ var errsByCodeState = map[adapter.CodeState]error{
 }
 
 func (r *codeResponder) resolveAndAnswer(ctx context.Context) (answer query.Answer, err error) {
-	codeState, err := r.resolveCode(ctx, r.request.Pattern, r.request.Code)
+	creds, err := r.resolveCode(ctx, r.request.Pattern, r.request.Code)
 	if err != nil {
-		return answer, err
-	}
-
-	if err := errsByCodeState[codeState]; err != nil {
 		return answer, err
 	}
 
 	v := r.cfg.Registry.View()
 	embeddedID := identifier.Canonical(dialect.FindIdentifier(string(r.request.Code)))
-	r.credentials = slices.DeleteFunc(r.credentials, func(c credentialWithStatus) bool {
-		return !isAuthoritative(v, r.cfg.LocalProvince, c.Type, c.Issuer) ||
-			(embeddedID != "" && c.storeRecord.Identifier != "" && c.Text() != embeddedID)
+	creds = slices.DeleteFunc(creds, func(c credentialWithStatus) bool {
+		contradictsCode := embeddedID != "" && c.storeRecord.Identifier != "" && c.Text() != embeddedID
+		return contradictsCode || !isAuthoritative(v, r.cfg.LocalProvince, c.Type, c.Issuer)
 	})
+
+	r.recordUsageOf(creds...)
 	resolver := r.home.storeForPattern(r.request.Pattern)
-	if len(r.credentials) == 0 {
+	if len(creds) == 0 {
 		return answer, r.rejectAnswer(resolver, "the code shows a different licence, or one of another province")
 	}
 
 	visibleCreds := slices.DeleteFunc(
-		slices.Clone(r.credentials),
+		slices.Clone(creds),
 		func(c credentialWithStatus) bool { return !r.canRevealType(c.Type) },
 	)
 	// Anyone can compute a printed code, so any other answer would reveal who has such a licence.
@@ -176,11 +175,11 @@ func (r *codeResponder) resolveAndAnswer(ctx context.Context) (answer query.Answ
 
 	var body query.CodeAnswer
 	answer.Outcome = query.Answered
-	r.credentials = visibleCreds
+	r.recordUsageOf(visibleCreds...)
 	if answer.Match, visibleCreds = r.filterMatching(visibleCreds); len(visibleCreds) > query.MaxShownLicences {
 		return answer, errTooManyLicences
 	} else if len(visibleCreds) > 0 {
-		r.credentials = visibleCreds
+		r.recordUsageOf(visibleCreds...)
 	}
 
 	for _, c := range visibleCreds {
@@ -221,4 +220,68 @@ func (r *codeResponder) filterMatching(
 	}
 
 	return match, matchingCreds
+}
+
+// resolveCode asks the store that serves a pattern what a code shows, and does not retry. It
+// refuses a code that is not good. Each returned credential c has a store record,
+// and its status is c.MergeStoreStatus(c.storeRecord.Status).
+func (r *responder) resolveCode(ctx context.Context, patternID string, code []byte) ([]credentialWithStatus, error) {
+	store := r.home.storeForPattern(patternID)
+	if store == nil {
+		return nil, errNoResolver
+	}
+
+	var resolution adapter.Resolution
+	err := r.callStore(ctx, store, resolveCall, func() (err error) {
+		resolution, err = store.Adapter.Resolve(
+			ctx,
+			adapter.ResolveRequest{Usage: adapter.UsageOf(&r.query), Pattern: patternID, Code: code},
+		)
+		if err != nil {
+			return err
+		}
+
+		if err := resolution.Check(); err != nil {
+			return err
+		}
+
+		return adapter.CheckLocalNumbers(resolution.Licences, store.Settings.LocalNumbers)
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	creds := make([]credentialWithStatus, len(resolution.Licences))
+	for i := range resolution.Licences {
+		if creds[i], err = r.lookupResolvedLicence(ctx, store, &resolution.Licences[i]); err != nil {
+			return nil, err
+		}
+	}
+
+	return creds, errsByCodeState[resolution.State]
+}
+
+// lookupResolvedLicence looks up a licence that a resolver returned. If the licence belongs to
+// another store, only that store knows its status and all its names.
+func (r *responder) lookupResolvedLicence(
+	ctx context.Context,
+	resolver *limitedStore,
+	licence *adapter.Licence,
+) (cred credentialWithStatus, err error) {
+	if owner := r.home.storeForLicence(licence.Type, licence.Authority); owner != nil && owner != resolver {
+		if licence, err = r.clientOf(owner).confirm(ctx, licence); err != nil {
+			return cred, err
+		}
+
+		if licence == nil {
+			return cred, r.rejectAnswer(resolver, "the licence's own store does not confirm it")
+		}
+	}
+
+	cred, err = r.lookupRecordStatus(ctx, licence)
+	if errors.Is(err, errWrongHome) {
+		err = r.rejectAnswer(resolver, "the code shows a different licence, or one of another province")
+	}
+
+	return cred, err
 }

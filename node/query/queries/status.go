@@ -7,6 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -18,21 +19,26 @@ type credentialWithStatus struct {
 	verdict.RecordStatus                 // based on the log and on the dates that the store returned
 	subjects             []trust.Subject // the first subject of each of its known names
 
-	storeRecord    *adapter.Licence // nil unless an adapter has returned it
-	storeRecordErr error            // why the adapter returned no record
+	storeRecord    *adapter.Licence   // nil unless an adapter has returned it
+	storeRecordErr error              // why the adapter returned no record
+	searchResult   query.SearchResult // set by a search
 }
 
 func (c credentialWithStatus) isNotInForce() bool { return query.IsNotInForce(c.Status) }
 
-// addCredential looks up a credential in the status log and adds it to the responder's credentials.
-func (r *responder) addCredential(ctx context.Context, id string) error {
-	c, err := r.lookupStatus(ctx, verdict.StoreRecord{}, id)
-	if err == nil {
-		r.credentials = append(r.credentials, c)
+// holders returns the credential's holders, given the fields that its store has returned.
+func (c credentialWithStatus) holders(fields map[string]string) []query.Holder {
+	if c.storeRecord != nil {
+		return c.storeRecord.Holders
 	}
 
-	return err
+	// The store was searched by number and number type.
+	return names.SplitHolders(query.Holder{Name: fields[fieldHolderName], Number: fields[fieldHolderNumber]})
 }
+
+// needsStoreCall reports whether the credential's fields and its status in the store are not known
+// yet.
+func (c credentialWithStatus) needsStoreCall() bool { return c.storeRecord == nil }
 
 // lookupRecordStatus looks up a validated store record in the status log.
 func (r *responder) lookupRecordStatus(ctx context.Context, l *adapter.Licence) (credentialWithStatus, error) {
@@ -51,9 +57,9 @@ func (r *responder) lookupRecordStatus(ctx context.Context, l *adapter.Licence) 
 func (r *responder) lookupStatus(
 	ctx context.Context,
 	record verdict.StoreRecord,
-	names ...string,
+	licenceNames ...string,
 ) (cred credentialWithStatus, err error) {
-	if record.Name, err = identifier.ParseName(names[0]); err != nil {
+	if record.Name, err = identifier.ParseName(licenceNames[0]); err != nil {
 		return cred, errBadIdentifier
 	}
 
@@ -66,12 +72,12 @@ func (r *responder) lookupStatus(
 			return
 		}
 
-		if !province.HasAuthority(cred.Issuer) && belongsElsewhere(view, names[0], cfg.LocalProvince) {
+		if !province.HasAuthority(cred.Issuer) && belongsElsewhere(view, licenceNames[0], cfg.LocalProvince) {
 			err = errWrongHome
 			return
 		}
 
-		for _, name := range names {
+		for _, name := range licenceNames {
 			var subjects []trust.Subject
 			if subjects, err = cfg.credentialSubjects(province, name); err != nil {
 				return

@@ -161,9 +161,9 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpStatus, title), "answered active")
 
 		r := responder{home: f.home, cfg: &f.home.cfg, query: f.newMatchingQuery(query.OpStatus)}
-		_, err := r.resolveCode(t.Context(), "app", []byte("code"))
-		if err != nil || r.credentials[0].MergeStoreStatus(active) != status {
-			t.Errorf("a code shows %+v, %v, want the status %s", r.credentials, err, status)
+		creds, err := r.resolveCode(t.Context(), "app", []byte("code"))
+		if err != nil || creds[0].MergeStoreStatus(active) != status {
+			t.Errorf("a code shows %+v, %v, want the status %s", creds, err, status)
 		}
 	}
 }
