@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/node/query/queries"
+	"github.com/hutong-project/hutong/node/query/queries/home"
 	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
@@ -39,7 +39,7 @@ func (m *Manager) ReceiveFromMirror(name string, records []wire.UsageRecord) (in
 	accepted := make([]wire.UsageRecord, 0, len(records))
 	for _, record := range records {
 		_, isListed := national.Province(record.HomeProvince)
-		_, isQuery := queries.RecordedQueryOf(&record)
+		_, isQuery := home.RecordedQueryOf(&record)
 		hasRequestDetails := record.Requester+record.Matter+record.Case+record.Purpose != ""
 		if isQuery || !isListed || hasRequestDetails {
 			continue

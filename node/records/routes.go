@@ -8,10 +8,9 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/query/queries"
+	"github.com/hutong-project/hutong/node/query/queries/home"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -101,11 +100,11 @@ func (h *handler) handleFind(c *route.Call) error {
 		Gaps:         result.Gaps,
 		Uses:         make([]api.UsageRecord, len(records)),
 	}
+	view := h.Registry.View()
 	for i, record := range records {
 		resp.Uses[i] = recordToAPI(&record)
 		if record.Requester != "" {
-			office := queries.Office{Province: record.VerifierProvince, Authority: identifier.USCC(record.Requester)}
-			resp.Uses[i].RequesterName = queries.OfficeName(h.settings(), h.Registry.View(), office)
+			resp.Uses[i].RequesterName = h.settings().OfficeName(view, record.VerifierProvince, record.Requester)
 		}
 	}
 
@@ -126,7 +125,7 @@ func recordToAPI(record *wire.UsageRecord) api.UsageRecord {
 		Result:    resultsFromWire[record.Result],
 		Reasons:   []api.UsageReason{},
 	}
-	if recordedQuery, ok := queries.RecordedQueryOf(record); ok {
+	if recordedQuery, ok := home.RecordedQueryOf(record); ok {
 		apiRecord.Result = ""
 		apiRecord.Query = recordedQuery.QueryID
 		apiRecord.Operation = recordedQuery.Operation

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/query/queries"
+	"github.com/hutong-project/hutong/node/query/queries/home"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -35,7 +35,7 @@ type Config struct {
 	// PendingObjections counts the objections that an authority must decide.
 	PendingObjections func(authority string) (count int, earliestDeadline trust.Time, err error)
 	// LimitedOffices returns the offices that this node has refused for too many misses.
-	LimitedOffices func() []queries.Office
+	LimitedOffices func() []home.Office
 }
 
 type service struct {
@@ -61,7 +61,7 @@ func Feature(cfg Config) feature.Feature {
 		Calls: []feature.CallHandler{
 			newCallHandler(s, callTasks, func(ctx context.Context) ([]Task, error) { return s.localTasks(ctx), nil }),
 			newCallHandler(s, callRefusals, func(context.Context) (api.Refusals, error) { return cfg.Refusals() }),
-			newCallHandler(s, callLimitedOffices, func(context.Context) ([]queries.Office, error) {
+			newCallHandler(s, callLimitedOffices, func(context.Context) ([]home.Office, error) {
 				return cfg.LimitedOffices(), nil
 			}),
 		},

@@ -19,7 +19,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/query/queries"
+	"github.com/hutong-project/hutong/node/query/queries/home"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
@@ -80,7 +80,7 @@ func decisionOf(s api.ObjectionStep) api.Decision {
 }
 
 // HolderPlatformFiler is the filer of the objections that a holder platform sends.
-const HolderPlatformFiler = queries.HolderPlatform
+const HolderPlatformFiler = home.HolderPlatform
 
 // A Caller is an authenticated client of this province.
 type Caller struct {

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/query/queries"
+	"github.com/hutong-project/hutong/node/query/queries/refusal"
+	"github.com/hutong-project/hutong/node/query/queries/validate"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -50,10 +51,10 @@ type Config struct {
 	StorageKeys   [][32]byte                // any one of them can decrypt the stored objections
 	RaftState     RaftState
 	StatusLog     StatusLog
-	Registry      queries.Registry
+	Registry      validate.Registry
 	SubjectKeys   registry.SubjectKeys
-	SendQuery     func(context.Context, query.Query) query.Answer // queries.Sender.Ask
-	AskLocal      func(context.Context, query.Query) query.Answer // queries.Home.Ask
+	SendQuery     func(context.Context, query.Query) query.Answer // sender.Sender.Ask
+	AskLocal      func(context.Context, query.Query) query.Answer // home.Home.Ask
 	Now           func() trust.Time
 	Logger        *slog.Logger
 }
@@ -115,7 +116,7 @@ func (s *Service) File(
 		return zero, err
 	}
 
-	if r.Home, err = queries.HomeOf(s.cfg.Registry.View(), claim.Identifier); queries.IsTemporary(err) {
+	if r.Home, err = validate.HomeOf(s.cfg.Registry.View(), claim.Identifier); validate.IsTemporary(err) {
 		return zero, trust.Refuse(trust.NotReady, "the trust list of the credential's province is currently unusable")
 	} else if err != nil {
 		return zero, trust.Refuse(trust.UnknownAuthority,
@@ -315,7 +316,7 @@ func (s *Service) toAPI(caller Caller, r *record) api.Objection {
 		FlagPending:     r.FlagPending,
 		HolidaysUnknown: s.hasUnknownHolidays(r),
 	}
-	if zh, en := queries.Explain(query.Answer{Reason: r.Reason}); zh != "" {
+	if zh, en := refusal.Explain(query.Answer{Reason: r.Reason}); zh != "" {
 		objection.ZH = objection.ZH + "（" + zh + "）"
 		objection.EN = objection.EN + " (" + en + ")"
 	}

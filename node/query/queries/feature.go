@@ -1,3 +1,9 @@
+// Package queries connects the two ends of a query about a credential: for its status, its fields or
+// its file, a comparison of fields, a search, or an identity check. The package comment of node/query
+// describes the whole path, and docs/formats/query.md the messages.
+//
+// Package sender works for the requester, an office of this province. Package home answers for this
+// province's credentials. They share only the packages validate and refusal.
 package queries
 
 import (
@@ -5,6 +11,8 @@ import (
 	"errors"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/queries/home"
+	"github.com/hutong-project/hutong/node/query/queries/sender"
 	"github.com/hutong-project/hutong/node/query/relay"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -24,15 +32,15 @@ type Federation interface {
 type FeatureConfig struct {
 	Federation    Federation
 	SubjectKeys   registry.SubjectKeys
-	Stores        func() []Store
-	Objections    Answerer
-	UsageRecorder UsageRecorder // nil if usage records are disabled
+	Stores        func() []home.Store
+	Objections    home.Answerer
+	UsageRecorder home.UsageRecorder // nil if usage records are disabled
 }
 
 // A Service sends and answers a node's queries. Call Feature on the zero value to set it up.
 type Service struct {
-	sender *Sender
-	home   *Home
+	sender *sender.Sender
+	home   *home.Home
 }
 
 // Feature returns a feature that opens s and serves its routes. The federation and the stores must
@@ -45,13 +53,18 @@ func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 	}
 }
 
+// Routes returns the API routes for requesters and for the holder platform.
+func Routes(shared *route.Shared, s sender.Answerer, h *home.Home) []route.Route {
+	return append(sender.Routes(shared, s), home.Routes(shared, h)...)
+}
+
 func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
 	key, err := host.DeriveClusterKey("services")
 	if err != nil {
 		return err
 	}
 
-	serviceCfg := Config{
+	homeCfg := home.Config{
 		LocalProvince: host.Config.ProvinceCode(),
 		Registry:      host.PublishedRegistry,
 		SubjectKeys:   cfg.SubjectKeys,
@@ -64,22 +77,24 @@ func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
 		Stores:        cfg.Stores(),
 		Objections:    cfg.Objections,
 	}
-	s.home = NewHome(serviceCfg)
-	var home relay.Home = s.home
-	if host.AuditLog != nil {
-		home = auditedHome{home, host.AuditLog}
-	}
-
+	s.home = home.New(homeCfg)
 	queryRelay := relay.New(relay.Config{
-		LocalProvince: serviceCfg.LocalProvince,
-		Cipher:        query.NewCipher(serviceCfg.LocalProvince, host.Keys.Operator, host.Keys.Encryption...),
+		LocalProvince: homeCfg.LocalProvince,
+		Cipher:        query.NewCipher(homeCfg.LocalProvince, host.Keys.Operator, host.Keys.Encryption...),
 		View:          host.PublishedRegistry.View,
 		Network:       cfg.Federation,
-		Home:          home,
+		Home:          s.home.WithAuditLog(host.AuditLog),
 		Clock:         host.Clock,
 		Logger:        host.Log.With("part", "relay"),
 	})
-	s.sender = NewSender(serviceCfg, s.home, queryRelay)
+	s.sender = sender.New(sender.Config{
+		LocalProvince: homeCfg.LocalProvince,
+		Registry:      homeCfg.Registry,
+		SubjectKeys:   homeCfg.SubjectKeys,
+		Now:           homeCfg.Now,
+		Logger:        homeCfg.Logger,
+		Settings:      homeCfg.Settings,
+	}, s.home, queryRelay)
 	cfg.Federation.ServeQueries(queryRelay.Receive)
 	return errors.Join(host.Metrics.Register(queryRelay), host.Metrics.Register(s.home))
 }
@@ -93,7 +108,7 @@ func (s *Service) AskLocal(ctx context.Context, q query.Query) query.Answer {
 }
 
 // LimitedOffices calls Home.LimitedOffices.
-func (s *Service) LimitedOffices() []Office { return s.home.LimitedOffices() }
+func (s *Service) LimitedOffices() []home.Office { return s.home.LimitedOffices() }
 
 // Destination calls Sender.Destination.
 func (s *Service) Destination(identifier string) (trust.Province, error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/queries"
+	queryrefusal "github.com/hutong-project/hutong/node/query/queries/refusal"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -55,7 +56,7 @@ func newHandlerForHost(host *feature.Host, cfg FeatureConfig) (*Handler, error) 
 		Sender:         cfg.Queries,
 		Settings:       *host.Config.API.Sharing,
 		Now:            host.Now,
-		Explain:        queries.Explain,
+		Explain:        queryrefusal.Explain,
 		LinkKey:        [16]byte(key[:]),
 		SpendLink:      clusterSpentLinks{host.Registry}.spend,
 		HomeOf:         cfg.Queries.Destination,

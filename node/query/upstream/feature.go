@@ -5,14 +5,14 @@ import (
 	"errors"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/query/queries"
+	"github.com/hutong-project/hutong/node/query/queries/home"
 	"github.com/hutong-project/hutong/node/server/feature"
 )
 
 // Stores are the connections to the province's licence stores. Call Feature on the zero value to
 // set it up.
 type Stores struct {
-	stores  []queries.Store
+	stores  []home.Store
 	clients []*Client
 }
 
@@ -32,7 +32,7 @@ func (s *Stores) Feature() feature.Feature {
 }
 
 // All returns the stores in the order of the configuration.
-func (s *Stores) All() []queries.Store { return s.stores }
+func (s *Stores) All() []home.Store { return s.stores }
 
 // open never fails: a store whose files are unusable must not stop the node's other services.
 func (s *Stores) open(host *feature.Host) error {
@@ -45,7 +45,7 @@ func (s *Stores) open(host *feature.Host) error {
 			s.clients = append(s.clients, client)
 		}
 
-		store := queries.Store{Settings: cfg, IsDisabled: err != nil}
+		store := home.Store{Settings: cfg, IsDisabled: err != nil}
 		if cfg.Dialect == config.AdapterDialect {
 			store.Adapter = client
 		} else {

@@ -70,7 +70,7 @@ func IsChange(q *query.Query) bool {
 }
 
 // NoteQuery adds the credential or person that q concerns, and its purpose. q must be normalized;
-// see queries.Normalize.
+// see validate.Normalize.
 func (e *Entry) NoteQuery(q *query.Query) {
 	e.Note("operation", string(q.Operation))
 	e.Note("identifier", q.Identifier)

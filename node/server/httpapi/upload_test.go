@@ -352,7 +352,8 @@ func TestBatchJobIsSlowedDownInsteadOfRefused(t *testing.T) {
 				s.Shared.VerifyBodyQuota = route.NewBodyQuota(8<<20, 2<<20)
 				for range 12 {
 					s.senders.Go(func() {
-						req := trusttest.Must(http.NewRequest(http.MethodPost, "http://node"+path, strings.NewReader(body)))
+						content := strings.NewReader(body)
+						req := trusttest.Must(http.NewRequest(http.MethodPost, "http://node"+path, content))
 						req.ContentLength = int64(announcedLength)
 						req.Header.Set("Content-Type", "application/ofd")
 						resp, err := s.newThrottledClient(1, 10_000*kbps).Do(req)
