@@ -67,101 +67,101 @@ var explanations = map[string]explanation{
 	"answer-unusable":  {"发证省的答复未通过校验", "The home province's answer failed validation"},
 }
 
-func define(outcome query.Outcome, reason, zh, en string) *Error {
+func defineRefusal(outcome query.Outcome, reason, zh, en string) *Error {
 	explanations[reason] = explanation{zh, en}
 	return &Error{outcome, reason}
 }
 
 // The refusals. The English text of each says when it is returned.
 var (
-	ErrMalformedField = define(query.Malformed, "bad-form", "请求中有字段过长或格式有误",
+	ErrMalformedField = defineRefusal(query.Malformed, "bad-form", "请求中有字段过长或格式有误",
 		"A field of the query is too long or malformed")
-	ErrStrayLiveCode = define(query.Malformed, "stray-code", "有字段中扫入了动态码，请删去后重试",
+	ErrStrayLiveCode = defineRefusal(query.Malformed, "stray-code", "有字段中扫入了动态码，请删去后重试",
 		"A live code was scanned into a field of the query; remove it")
-	ErrMissingField = define(query.Malformed, "incomplete", "请求缺少此操作所需的字段",
+	ErrMissingField = defineRefusal(query.Malformed, "incomplete", "请求缺少此操作所需的字段",
 		"The query is missing a field that the operation requires")
-	ErrConflictingValues = define(query.Malformed, "two-values", "请求中同一字段有两个不同的值",
+	ErrConflictingValues = defineRefusal(query.Malformed, "two-values", "请求中同一字段有两个不同的值",
 		"The query has two different values for one field")
-	ErrBadIdentifier = define(query.Malformed, "bad-identifier",
+	ErrBadIdentifier = defineRefusal(query.Malformed, "bad-identifier",
 		"证照标识有误：应以 1.2.156.3005.2 开头、以校验位结尾，不是证照编号；本省证照号码须同时给出证照类型代码",
 		"The identifier is malformed: expected a 证照标识 that starts with 1.2.156.3005.2 and ends with a check character, not the printed number; a local number also requires the type code")
-	ErrBadIdentityNumber = define(query.Malformed, "bad-number", "公民身份号码的位数、出生日期或校验码有误，请核对",
+	ErrBadIdentityNumber = defineRefusal(query.Malformed, "bad-number", "公民身份号码的位数、出生日期或校验码有误，请核对",
 		"The identity number has an invalid length, date of birth or check character; check the number")
-	ErrNameUnclear = define(query.Malformed, "name-unclear", "姓名中有丢失的字或自造字，未能检索到；请重新输入该字",
+	ErrNameUnclear = defineRefusal(query.Malformed, "name-unclear", "姓名中有丢失的字或自造字，未能检索到；请重新输入该字",
 		"Nothing was found, and the name has a missing or private-use character; type that character again")
-	ErrPurposeNeeded    = define(query.Malformed, "purpose-needed", "请填写用途", "A purpose is required")
-	ErrCopyExpiryPassed = define(query.Malformed, "expiry-passed", "加注件的截止时间已过",
+	ErrPurposeNeeded    = defineRefusal(query.Malformed, "purpose-needed", "请填写用途", "A purpose is required")
+	ErrCopyExpiryPassed = defineRefusal(query.Malformed, "expiry-passed", "加注件的截止时间已过",
 		"The requested expiry of the copy has passed")
-	ErrHomeUnknown = define(query.NotProvided, "home-unknown", "无法确定发证省，请指定省份",
+	ErrHomeUnknown = defineRefusal(query.NotProvided, "home-unknown", "无法确定发证省，请指定省份",
 		"Cannot determine this issuer's home province from the trust lists; specify the province")
-	ErrWrongHome = define(query.NotProvided, "wrong-home", "该证照不由此省签发",
+	ErrWrongHome = defineRefusal(query.NotProvided, "wrong-home", "该证照不由此省签发",
 		"The credential belongs to another province")
-	ErrNotOffered = define(query.NotProvided, "not-offered", "发证省未开通此服务；请核验证照文件，或联系签发机关",
+	ErrNotOffered = defineRefusal(query.NotProvided, "not-offered", "发证省未开通此服务；请核验证照文件，或联系签发机关",
 		"The home province has not set up this service; verify the licence's file, or contact its issuer")
-	ErrBadStoreAnswer = define(query.NotProvided, "bad-store-answer", "发证省证照库的答复与请求不符",
+	ErrBadStoreAnswer = defineRefusal(query.NotProvided, "bad-store-answer", "发证省证照库的答复与请求不符",
 		"The licence store's response does not match the query")
-	ErrStatusUnclear = define(query.NotProvided, "status-unclear", "证照可能已失效或已迁出，请联系签发机关",
+	ErrStatusUnclear = defineRefusal(query.NotProvided, "status-unclear", "证照可能已失效或已迁出，请联系签发机关",
 		"The credential may no longer be in force or may have been transferred; contact its issuer")
-	ErrBadCopy = define(query.NotProvided, "bad-copy", "发证省证照库提供的文件未通过校验；请持查询编号联系发证省运维人员",
+	ErrBadCopy = defineRefusal(query.NotProvided, "bad-copy", "发证省证照库提供的文件未通过校验；请持查询编号联系发证省运维人员",
 		"The store's file could not be verified; give the query's ID to the home province's operator")
-	ErrWrongFile = define(query.NotProvided, "wrong-file", "发证省证照库提供的文件不属于该证照；请持查询编号联系发证省运维人员",
+	ErrWrongFile = defineRefusal(query.NotProvided, "wrong-file", "发证省证照库提供的文件不属于该证照；请持查询编号联系发证省运维人员",
 		"The store's file belongs to a different licence; give the query's ID to the home province's operator")
-	ErrOriginalNotAllowed = define(query.NotAllowed, "original-not-allowed", "该证照只有原件，没有加注件；调取原件须经持证人同意，或由发证省另行授权",
+	ErrOriginalNotAllowed = defineRefusal(query.NotAllowed, "original-not-allowed", "该证照只有原件，没有加注件；调取原件须经持证人同意，或由发证省另行授权",
 		"Only the original is available, which requires the holder's consent to an original, or a separate right")
-	ErrHomeBusy = define(query.TryLater, relay.ReasonBusy, "发往发证省的请求过多，请稍后再试；授权码仍可使用",
+	ErrHomeBusy = defineRefusal(query.TryLater, relay.ReasonBusy, "发往发证省的请求过多，请稍后再试；授权码仍可使用",
 		"The home province is busy; try again later. The holder's code has not been used")
-	ErrNotAuthorized = define(query.NotAllowed, "right-needed", "发证省未授予本机关对此类证照的这项查询权限",
+	ErrNotAuthorized = defineRefusal(query.NotAllowed, "right-needed", "发证省未授予本机关对此类证照的这项查询权限",
 		"The home province does not allow this authority to make this query for this credential type")
-	ErrRequesterBlocked = define(query.NotAllowed, "requester-blocked", "发证省已停止受理本单位的查询，请联系发证省运维人员",
+	ErrRequesterBlocked = defineRefusal(query.NotAllowed, "requester-blocked", "发证省已停止受理本单位的查询，请联系发证省运维人员",
 		"The home province has blocked this office; contact that province's operator")
-	ErrHolderCodeNeeded = define(query.NotAllowed, "code-needed", "需要持证人的授权码",
+	ErrHolderCodeNeeded = defineRefusal(query.NotAllowed, "code-needed", "需要持证人的授权码",
 		"This query requires the holder's code")
-	ErrHolderCodeWrong = define(query.NotAllowed, "code-wrong", "授权码与证照、机关、用途或操作不符",
+	ErrHolderCodeWrong = defineRefusal(query.NotAllowed, "code-wrong", "授权码与证照、机关、用途或操作不符",
 		"The code does not match the credential, requester, purpose or operation")
-	ErrHolderCodeExpired = define(query.NotAllowed, "code-expired", "授权码已过期，请持证人重新授权",
+	ErrHolderCodeExpired = defineRefusal(query.NotAllowed, "code-expired", "授权码已过期，请持证人重新授权",
 		"The code has expired; ask the holder for a new one")
-	ErrHolderCodeUsed = define(query.NotAllowed, "code-used", "授权码已使用，请持证人重新授权",
+	ErrHolderCodeUsed = defineRefusal(query.NotAllowed, "code-used", "授权码已使用，请持证人重新授权",
 		"The code has already been used; ask the holder for a new one")
-	ErrConsentUnknown = define(query.NotAllowed, "consent-unknown", "本机关没有这项授权请求",
+	ErrConsentUnknown = defineRefusal(query.NotAllowed, "consent-unknown", "本机关没有这项授权请求",
 		"No such consent request exists for this requester")
-	ErrNotInForce = define(query.NotAllowed, "not-in-force", "证照当前无效，不提供文件",
+	ErrNotInForce = defineRefusal(query.NotAllowed, "not-in-force", "证照当前无效，不提供文件",
 		"The credential is not in force, so a copy cannot be provided")
-	ErrScannedCodeExpired = define(query.NotAllowed, query.ReasonCodeEnded, "二维码已过期，请持证人刷新",
+	ErrScannedCodeExpired = defineRefusal(query.NotAllowed, query.ReasonCodeEnded, "二维码已过期，请持证人刷新",
 		"The scanned code has expired; ask for a fresh one")
-	ErrScannedCodeUsed = define(query.NotAllowed, query.ReasonCodeSpent, "二维码已使用，请持证人刷新",
+	ErrScannedCodeUsed = defineRefusal(query.NotAllowed, query.ReasonCodeSpent, "二维码已使用，请持证人刷新",
 		"The scanned code has already been used; ask for a fresh one")
-	ErrPatternMismatch = define(query.NotProvided, "not-its-code", "此码不符合该省登记的码型",
+	ErrPatternMismatch = defineRefusal(query.NotProvided, "not-its-code", "此码不符合该省登记的码型",
 		"The code does not match the pattern that the province has registered")
-	ErrTooManyLicences = define(query.NotProvided, "too-many-licences", "此码所示的证照过多，请指定类型",
+	ErrTooManyLicences = defineRefusal(query.NotProvided, "too-many-licences", "此码所示的证照过多，请指定类型",
 		"The code shows too many licences; specify a type")
-	ErrBadHomeAnswer = define(query.NotProvided, "home-overreaches", "发证省的答复格式有误，或涉及其无权作答的证照",
+	ErrBadHomeAnswer = defineRefusal(query.NotProvided, "home-overreaches", "发证省的答复格式有误，或涉及其无权作答的证照",
 		"The home province's answer is malformed or covers licences outside its authority")
-	ErrTooManyGuesses = define(query.Limited, "too-many-guesses", "尝试次数过多，请在下一个整点后重试",
+	ErrTooManyGuesses = defineRefusal(query.Limited, "too-many-guesses", "尝试次数过多，请在下一个整点后重试",
 		"Too many attempts; try again at the start of the next hour")
-	ErrUnavailable = define(query.TryLater, "unavailable", "服务暂时不可用，请稍后再试",
+	ErrUnavailable = defineRefusal(query.TryLater, "unavailable", "服务暂时不可用，请稍后再试",
 		"The service is unavailable; try again later")
 	ErrNotFound = &Error{Outcome: query.NotFound}
 )
 
 // The reasons that concern the province's stores.
 var (
-	ErrStoreUnavailable = define(query.TryLater, "store-unavailable", "发证省证照库暂时无法访问，请稍后再试",
+	ErrStoreUnavailable = defineRefusal(query.TryLater, "store-unavailable", "发证省证照库暂时无法访问，请稍后再试",
 		"The licence store is unavailable; try again later")
-	ErrStoreBusy = define(query.TryLater, "store-busy", "发证省证照库繁忙，请稍后再试",
+	ErrStoreBusy = defineRefusal(query.TryLater, "store-busy", "发证省证照库繁忙，请稍后再试",
 		"The licence store is busy; try again later")
-	ErrStoreRefused = define(query.NotProvided, "store-refused", "发证省证照库拒绝了请求；请填写事项编码、事项名称和办件编号后重试",
+	ErrStoreRefused = defineRefusal(query.NotProvided, "store-refused", "发证省证照库拒绝了请求；请填写事项编码、事项名称和办件编号后重试",
 		"The licence store refused the request; specify the matter and the case, and try again")
-	ErrNoStore = define(query.NotProvided, "no-store", "发证省未接入存放此类证照的证照库；请核验证照文件，或联系签发机关",
+	ErrNoStore = defineRefusal(query.NotProvided, "no-store", "发证省未接入存放此类证照的证照库；请核验证照文件，或联系签发机关",
 		"The home province has not connected a store for such licences; verify the licence's file, or contact its issuer")
-	ErrNoResolver = define(query.NotProvided, "no-resolver", "发证省尚未接入此种码的验码服务；请持证人出示证照文件",
+	ErrNoResolver = defineRefusal(query.NotProvided, "no-resolver", "发证省尚未接入此种码的验码服务；请持证人出示证照文件",
 		"The home province has not connected a resolver for this kind of code; ask the holder for the licence's file")
-	ErrUnsupportedByStore = define(query.NotProvided, "store-cannot", "发证省证照库不提供这项查询；请改用其他查询方式，或请持证人出示证照文件",
+	ErrUnsupportedByStore = defineRefusal(query.NotProvided, "store-cannot", "发证省证照库不提供这项查询；请改用其他查询方式，或请持证人出示证照文件",
 		"The licence store does not offer this kind of query; try a different kind, or ask the holder for the licence's file")
-	ErrNoLocalNumbers = define(query.NotProvided, "no-local-numbers", "发证省不支持按本省证照号码查询此类证照；请使用证照标识，或按持证人检索",
+	ErrNoLocalNumbers = defineRefusal(query.NotProvided, "no-local-numbers", "发证省不支持按本省证照号码查询此类证照；请使用证照标识，或按持证人检索",
 		"The home province cannot look up such licences by local number; use the 证照标识, or search by holder")
-	ErrIssuerNeeded = define(query.Malformed, "issuer-needed", "仅凭此号码无法确定证照，请填写颁发机构代码",
+	ErrIssuerNeeded = defineRefusal(query.Malformed, "issuer-needed", "仅凭此号码无法确定证照，请填写颁发机构代码",
 		"The number alone does not identify a unique licence; specify the issuer's credit code")
-	ErrNoSubjectKey = define(query.NotProvided, "no-subject-key", "发证省尚未配置索引密钥，无法查询证照状态；请联系其运维人员",
+	ErrNoSubjectKey = defineRefusal(query.NotProvided, "no-subject-key", "发证省尚未配置索引密钥，无法查询证照状态；请联系其运维人员",
 		"The home province has no subject key, so it cannot look up a status; contact its operator")
 )
 
