@@ -2,6 +2,10 @@ package members
 
 import (
 	"context"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/transport"
@@ -21,6 +25,12 @@ func (n *Network) isElectable(ctx context.Context, id string) bool {
 
 	ctx, cancel := context.WithTimeout(ctx, 3*membershipCheckTimeout)
 	defer cancel()
+
+	conn := n.electableConn(id)
+	if conn.Acquire(ctx, 1) != nil {
+		return false
+	}
+	defer conn.Release(1)
 
 	electable, err := transport.Invoke[bool](ctx, n.replica.Endpoint(), id, callElectable, true)
 	return err == nil && electable
@@ -42,18 +52,37 @@ func (n *Network) canReachMajority(ctx context.Context) bool {
 	return 1+len(responses) > len(voters)/2
 }
 
+// electableConn returns the semaphore that a call of the kind callElectable to a member must hold. A
+// second concurrent call would need a new connection.
+func (n *Network) electableConn(id string) *semaphore.Weighted {
+	conn, _ := n.electableConns.LoadOrStore(id, semaphore.NewWeighted(1))
+	return conn.(*semaphore.Weighted)
+}
+
 // keepVoterConnectionsOpen keeps the connections for isElectable open, because a leader that has
-// lost its key server cannot dial. It returns nil when ctx is done.
+// lost its key server cannot dial. Every voter does so, since that can happen right after its
+// election. It returns nil when ctx is done.
 func (n *Network) keepVoterConnectionsOpen(ctx context.Context) error {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+
 	for n.cfg.TLCP != nil && n.replica.Supervisor().Sleep(ctx, n.cfg.ElectionTimeout) {
-		if n.replica.IsLeader() {
-			transport.Poll(
-				ctx,
-				replica.WithoutIDs(n.replica.Voters(), n.cfg.NodeID),
-				func(ctx context.Context, id string) (bool, error) {
-					return transport.Invoke[bool](ctx, n.replica.Endpoint(), id, callElectable, false)
-				},
-			)
+		voters := n.replica.Voters()
+		if !slices.Contains(voters, n.cfg.NodeID) {
+			continue
+		}
+
+		for _, id := range replica.WithoutIDs(voters, n.cfg.NodeID) {
+			conn := n.electableConn(id)
+			if !conn.TryAcquire(1) {
+				continue
+			}
+
+			// The call has no short timeout, because cancelling it would close the connection.
+			calls.Go(func() {
+				defer conn.Release(1)
+				_, _ = transport.Invoke[bool](ctx, n.replica.Endpoint(), id, callElectable, false)
+			})
 		}
 	}
 
