@@ -64,7 +64,7 @@ func (m *Mirror) isFresh() bool {
 		return false
 	}
 
-	state := m.State()
+	state, _ := m.State()
 	national := m.registry.View().National
 	return m.operatorHandler.IsReady() &&
 		national != nil &&

@@ -147,7 +147,8 @@ func SyncOnce(ctx context.Context, cfg Config) (state api.MirrorState, err error
 		err = errors.Join(errors.New(reason), err)
 	}
 
-	return m.State(), err
+	state, _ = m.State()
+	return state, err
 }
 
 // CheckConfig opens the files that a configuration names, and starts nothing.

@@ -12,8 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// State reports where the data comes from and how old it is.
-func (m *Mirror) State() api.MirrorState {
+// State reports where the data comes from and how old it is. The warnings are the problems that need
+// an operator but leave the mirror ready. Both describe the same moment.
+func (m *Mirror) State() (_ api.MirrorState, warnings []string) {
 	status := m.follower.Status()
 	state := api.MirrorState{
 		Upstream:   status.BestSource,
@@ -34,7 +35,7 @@ func (m *Mirror) State() api.MirrorState {
 		state.AgeSeconds = max(0, int64(m.server.Now()-state.AsOf))
 	}
 
-	return state
+	return state, m.warnings(status)
 }
 
 // isDisconnected reports whether even the best upstream is failing, and not just for a single
@@ -46,9 +47,7 @@ func isDisconnected(status files.Status) bool {
 // ClockDoubtReason returns why the mirror's clock is in doubt, or "".
 func (m *Mirror) ClockDoubtReason() string { return m.clockWatch.doubtReason() }
 
-// Warnings returns the problems that need an operator but leave the mirror ready.
-func (m *Mirror) Warnings() (warnings []string) {
-	status := m.follower.Status()
+func (m *Mirror) warnings(status files.Status) (warnings []string) {
 	if diskProblem := m.registry.Health().DiskProblem; diskProblem != "" {
 		warnings = append(warnings, diskProblem)
 	}
@@ -104,7 +103,7 @@ func (c metricsCollector) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 
-	state := c.mirror.State()
+	state, _ := c.mirror.State()
 	for condition, isActive := range map[string]bool{
 		"catching-up":    state.CatchingUp,
 		"disconnected":   state.LastError != "",

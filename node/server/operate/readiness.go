@@ -134,7 +134,8 @@ func (h *Handler) writeReadinessDetails(
 		fmt.Fprintf(w, "[%s] %s\n", marker, d.Detail)
 	}
 
-	for _, warning := range h.warnings(view) {
+	_, mirrorWarnings := h.mirrorState()
+	for _, warning := range append(mirrorWarnings, h.warnings(view)...) {
 		fmt.Fprintf(w, "[!] %s\n", warning)
 	}
 
@@ -264,12 +265,9 @@ func (h *Handler) isMissingNewestHeadKey(v *registry.View) bool {
 	return !slices.ContainsFunc(h.HeadKeys, func(k *sm2sig.PrivateKey) bool { return k.Public().Equal(newestKey) })
 }
 
-// warnings returns the problems that need an operator but do not affect readiness.
+// warnings returns the problems that need an operator but do not affect readiness, apart from those
+// of mirrorState.
 func (h *Handler) warnings(view *registry.View) (warnings []string) {
-	if h.cfg.Mirror != nil {
-		warnings = h.cfg.Mirror.Warnings()
-	}
-
 	if h.cfg.KeyServerWarning != nil {
 		if warning := h.cfg.KeyServerWarning(); warning != "" {
 			warnings = append(warnings, warning)

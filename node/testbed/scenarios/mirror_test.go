@@ -197,11 +197,7 @@ func TestMirrorWithoutUpstream(t *testing.T) {
 		w.must(m.Stop())
 		m.Clock = func() time.Time { return time.Now().Add(2 * time.Hour) }
 		w.must(m.Start())
-		w.waitForState(m, "the mirror misses its upstream", hasUpstreamError)
-
-		// The first response with the error may contain warnings from just before it, so ask again.
-		state, err := m.Client.Node(w.ctx)
-		w.must(err)
+		state := w.waitForState(m, "the mirror misses its upstream", hasUpstreamError)
 		if state.Kind != api.KindMirror {
 			t.Errorf("two hours later: Kind = %v, want %v", state.Kind, api.KindMirror)
 		}
