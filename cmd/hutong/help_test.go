@@ -65,8 +65,9 @@ func TestHelpListsOnlyEffectiveFlags(t *testing.T) {
 		"backup":        "lang output",
 		"keys serve":    "lang output",
 		"province pack": "key-server lang output passphrase-file",
-		"node run":      "cacert key-server lang output passphrase-file tlcp-cert",
-		"backup save":   "cacert discover key-server lang output passphrase-file region tlcp-cert",
+		"node run":      "cacert key-server lang output passphrase-file",
+		"backup save":   "cacert key-server lang output passphrase-file",
+		"use":           "cacert discover lang output region tlcp-cert",
 	} {
 		t.Run(command, func(t *testing.T) {
 			var help strings.Builder

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"strings"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -12,7 +14,7 @@ const usesFlagAnnotationPrefix = "uses-flag-"
 //
 // Every command accepts all global flags, so that a script can always pass the same ones, but its
 // help lists only those that have an effect. By default these are --lang and --output. A command
-// with --node lists all of them, because connecting may need a client key.
+// with --node also lists the others, because connecting may need a client key; but see profileFlags.
 func ShowGlobalFlags(c *cobra.Command, names ...string) {
 	for _, name := range names {
 		annotate(c, usesFlagAnnotationPrefix+name)
@@ -41,7 +43,27 @@ func prepareFlagsForHelp(c *cobra.Command) {
 		}
 	})
 
+	hideProfileFlags(c)
 	SimplifyBoolFlags(c)
+}
+
+// profileFlags are the connection flags that a profile supplies. Only the commands that set up a
+// connection list them.
+var profileFlags = []string{"login", "login-province", "discover", "region", "tlcp-cert"}
+
+func hideProfileFlags(c *cobra.Command) {
+	path := strings.Fields(c.CommandPath())
+	if len(path) == 1 || path[1] == "use" || path[1] == "login" {
+		return
+	}
+
+	for _, name := range profileFlags {
+		// Some commands have a --region of their own, which sets a mirror's region.
+		isMirrorRegion := name == "region" && c.Flag(name) != c.Root().Flag(name)
+		if f := c.Flag(name); f != nil && !isMirrorRegion {
+			f.Hidden = true
+		}
+	}
 }
 
 // SimplifyBoolFlags makes the help of c print each boolean flag as its name alone. Call it only

@@ -49,7 +49,7 @@ of all provinces and gives the same verdicts as a node. If it loses its connecti
 from its local data and reports the age of that data. To use HTTPS, TLCP, limits, an audit log
 or encryption, use a configuration file instead of the other flags.`
 	cli.ShowKeyFlags(c)
-	cli.ShowGlobalFlags(c, "cacert", "tlcp-cert")
+	cli.ShowGlobalFlags(c, "cacert")
 	configFile := cli.ConfigFlag(c)
 	dir := c.Flags().String("dir", "",
 		"the node's directory, instead of --config; with --upstream, the mirror's folder (default: hutong-mirror)")
