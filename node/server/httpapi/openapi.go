@@ -6,14 +6,19 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// openAPIDocument describes the API in OpenAPI 3.1. TestOpenAPI generates it from the routes of a
-// node and fails if it is out of date.
+// These describe the API in OpenAPI 3.1. TestOpenAPI generates them from the routes of a node, and
+// fails if they are out of date.
 //
 //go:generate go test -run ^TestOpenAPI$ -openapi
-//go:embed openapi.json
-var openAPIDocument []byte
+var (
+	//go:embed openapi.json
+	fullDocument []byte
+	//go:embed openapi_integrators.json
+	integratorsDocument []byte
+)
 
-func handleOpenAPI(c *route.Call) error { return c.Write(route.JSONMediaType, openAPIDocument) }
+func handleOpenAPI(c *route.Call) error { return c.Write(route.JSONMediaType, integratorsDocument) }
 
-// OpenAPI returns the description that the server serves. The caller must not change it.
-func OpenAPI() []byte { return openAPIDocument }
+// OpenAPI returns the description of all routes, for tests. The server serves only the part that is
+// meant for integrators. The caller must not change the result.
+func OpenAPI() []byte { return fullDocument }

@@ -27,11 +27,27 @@ func untypedContent(kind string) object {
 			"type":        "object",
 			"required":    []string{"credential"},
 			"properties":  object{"credential": binary},
-			"description": "Further parts may have the parameters of the query.",
+			"description": "With a form or JSON, send the parameters in the body. The URL must not have a query then.",
 		}}
 	}
 
 	return object{"schema": binary}
+}
+
+// addFormParameters adds the members of a verification's request to the form in content, if there is
+// one.
+func addFormParameters(content object, request *jsonschema.Schema) {
+	form, hasForm := content["multipart/form-data"].(object)
+	if !hasForm {
+		return
+	}
+
+	parts := form["schema"].(object)["properties"].(object)
+	for name, schema := range request.Properties {
+		if parts[name] == nil {
+			parts[name] = schema
+		}
+	}
 }
 
 // contentOf describes a body in several media types, and as JSON of the type of value unless that

@@ -254,6 +254,7 @@ func generateOpenAPI(t *testing.T, examplesByRoute exchanges) []byte {
 		}
 
 		if body := contentOf(r.RequestMediaTypes, r.Request, examplesByRoute[r.Pattern].Request); len(body) > 0 {
+			addFormParameters(body, verifyRequest)
 			operation["requestBody"] = object{"required": true, "content": body}
 		}
 
@@ -261,11 +262,15 @@ func generateOpenAPI(t *testing.T, examplesByRoute exchanges) []byte {
 		if r.RequiredToken != "" {
 			operation["security"] = securityOf(r)
 			if r.RequiredToken != "session" && r.RequiredToken != "join token" {
-				operation["security"] = append(securityOf(r),
-					object{"signature": []string{}}, object{"tlcp": []string{}})
+				operation["security"] = append(securityOf(r), certificateSecurity...)
 			}
 
 			operation["description"] = "访问令牌 Access token: " + r.RequiredToken
+		}
+
+		if r.OptionalToken != "" {
+			operation["security"] = slices.Concat([]object{{}}, securityOf(r), certificateSecurity)
+			operation["description"] = "可选的访问令牌 Optional access token: " + r.OptionalToken
 		}
 
 		if paths[path] == nil {
@@ -345,15 +350,16 @@ func generateOpenAPI(t *testing.T, examplesByRoute exchanges) []byte {
 // TestOpenAPI checks that openapi.json matches the routes of a node and their types.
 func TestOpenAPI(t *testing.T) {
 	text := generateOpenAPI(t, loadExamples(t))
-	if *writeOpenAPI {
-		if err := os.WriteFile(openAPIFile, text, 0o644); err != nil {
-			t.Fatal(err)
+	for file, want := range map[string][]byte{openAPIFile: text, integratorsFile: selectForIntegrators(text)} {
+		if *writeOpenAPI {
+			if err := os.WriteFile(file, want, 0o644); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
 
-	if stored, err := os.ReadFile(openAPIFile); err != nil || !bytes.Equal(stored, text) {
-		t.Errorf("openapi.json is out of date (%v); regenerate it: go test ./node/server/httpapi -run TestOpenAPI -openapi",
-			err)
+		if stored, err := os.ReadFile(file); err != nil || !bytes.Equal(stored, want) {
+			t.Errorf("%s is out of date (%v); regenerate it: go generate ./node/server/httpapi", file, err)
+		}
 	}
 
 	var d document
@@ -423,6 +429,9 @@ func tagOf(path string) string {
 
 	return openAPITags[i].en
 }
+
+// certificateSecurity lists the ways in which an enrolled certificate replaces a token.
+var certificateSecurity = []object{{"signature": []string{}}, {"tlcp": []string{}}}
 
 // securityOf returns the alternative ways to authorize a route that has a token.
 func securityOf(r route.Route) []object {

@@ -38,6 +38,7 @@ type Route struct {
 
 	SummaryZH, SummaryEN string
 	RequiredToken        string // whose access token the route needs; empty if it needs none
+	OptionalToken        string // whose access token the route uses, although it needs none
 	OptionalHeader       string // an optional request header
 	// Request and Response are values of the types of the JSON bodies. A route with neither
 	// Response nor ResponseMediaTypes redirects.

@@ -106,7 +106,8 @@ var (
 		"The store's file could not be verified; give the query's ID to the home province's operator")
 	ErrWrongFile = defineRefusal(query.NotProvided, "wrong-file", "发证省证照库提供的文件不属于该证照；请持查询编号联系发证省运维人员",
 		"The store's file belongs to a different licence; give the query's ID to the home province's operator")
-	ErrOriginalNotAllowed = defineRefusal(query.NotAllowed, "original-not-allowed", "该证照只有原件，没有加注件；调取原件须经持证人同意，或由发证省另行授权",
+	ErrOriginalNotAllowed = defineRefusal(query.NotAllowed, "original-not-allowed",
+		"该证照只有原件，没有加注件；调取原件须经持证人同意，或由发证省另行授权",
 		"Only the original is available, which requires the holder's consent to an original, or a separate right")
 	ErrHomeBusy = defineRefusal(query.TryLater, relay.ReasonBusy, "发往发证省的请求过多，请稍后再试；授权码仍可使用",
 		"The home province is busy; try again later. The holder's code has not been used")
