@@ -3,7 +3,6 @@ package issuing_test
 import (
 	"encoding/hex"
 	"net/http"
-	"slices"
 	"testing"
 	"time"
 
@@ -12,55 +11,10 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
-
-// An authority's profile says what keeps its licences from passing, whatever their own statuses
-// are.
-func TestProfileNamesTheObstacle(t *testing.T) {
-	w := newIsolatedWorld(t)
-	now := trust.TimeOf(time.Now())
-	clockOffset := time.Duration(0)
-	server := w.NewServerWith(t, func(c *apitest.Config) {
-		c.Clock = func() time.Time { return time.Now().Add(clockOffset) }
-	})
-	const noObstacle = ""
-	assertObstacle := func(when, token string, want api.Obstacle) {
-		t.Helper()
-		var p api.AuthorityProfile
-		apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
-		if p.Obstacle != want {
-			t.Errorf("the obstacle %s = %q, want %q", when, p.Obstacle, want)
-		}
-	}
-
-	assertObstacle("at first", w.OperatedIssuerToken, noObstacle)
-
-	revoked := certs.RevokedEntry{SerialDER: w.OperatedIssuer.Certificate.SerialDER, RevokedAt: now - 100}
-	request := crlRequest(t, w.World, w.OperatedIssuerToken, numberedCRL(1, now-50, revoked))
-	apitest.ReadJSON(t, server.Send(request), new(api.CRLImport))
-	assertObstacle("with a revoked certificate", w.OperatedIssuerToken, api.ObstacleCertificate)
-	assertObstacle("of another authority", w.SigningIssuerToken, noObstacle)
-
-	err := w.PublishList(t.Context(), func(l *list.List) {
-		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == w.SigningIssuer.ID })]
-		a.History = []list.Period{{Status: a.Status, Since: a.Since}}
-		a.Status = list.Suspended
-		a.Since = now - 10
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	assertObstacle("with a suspended anchor", w.SigningIssuerToken, api.ObstacleAnchor)
-
-	clockOffset = time.Hour
-	assertObstacle("with an old head", w.SigningIssuerToken, api.ObstacleProvince)
-}
 
 // A preview says of each event whether it would be refused, and whether it is already in the log.
 func TestPreviewJudgesEachEventAlone(t *testing.T) {

@@ -80,6 +80,9 @@ var (
 		"Several trust list entries match the signature, and they give different results.")
 	CAReplaced = signerUnconfirmed.addFinding("ca-replaced", StepStatus, "CA 证书已被替换或被吊销（未注明原因），发证省尚未登记其新证书",
 		"A CA's certificate was superseded, or revoked with no stated reason, and the issuing province has not yet listed the CA's new certificate.")
+	CertificateReplaced = signerUnconfirmed.addFinding("certificate-replaced", StepStatus,
+		"印章可能已续期：已登记的证书在签发前已终止或被吊销（未注明原因），证照附有同一密钥的较新证书；这不等于伪造",
+		"The seal may have been renewed. The enrolled certificate had been ended, or revoked with no stated reason, and a newer certificate for the same key is attached. This does not mean that the credential is forged.")
 	AnchorSuspended = signerUnconfirmed.addFinding("anchor-suspended", StepStanding, "签发时该机关的签发权限已暂停",
 		"The credential was issued while the issuer's authorisation was suspended.")
 	ProvinceSuspended = signerUnconfirmed.addFinding("province-suspended", StepStanding, "签发时该省份或地区已被暂停",

@@ -126,7 +126,7 @@ func crlReasonRows() []verdictCase {
 		{"a stranger signs last", inOrder(signPDFInOrder("PCx"), missingCRL),
 			verdict.Indeterminate, findingList{verdict.ChangedAfterSealing, verdict.LaterSignature}},
 		{"the CRL is missing under one of two anchors",
-			func(w *world) { listRenewedPoliceCert(w, certStart+1, certEnd).CRLs = []string{crlAddress} },
+			func(w *world) { listRenewedPoliceCert(w, certStart, certEnd).CRLs = []string{crlAddress} },
 			verdict.Indeterminate, findingList{verdict.CRLNotLoaded, verdict.IssuersDisagree}},
 	}
 }

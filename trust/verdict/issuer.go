@@ -57,7 +57,9 @@ func (j *judgement) judgeSignerAtIssue(v *Verdict, issuer *signer) {
 		use.statedIssueTime = j.cred.IssuedAt
 	}
 
-	use.mayBeRenewed = j.carriesRenewal(issuer, &use)
+	use.attachedCert = j.findAttachedCert(issuer.path[0])
+	use.excusesDates = j.isRenewedAfterExpiry(issuer, &use)
+	use.excusesEnd = j.isRenewedAfterEnd(issuer, &use)
 	j.judgeKeyUseUnder(v, issuer.anchor, &use)
 	j.judgeProvinceStanding(v, issuer.province.Entry, j.issuedAt)
 	status, _, _ := issuer.province.Entry.StatusAt(use.statedIssueTime)

@@ -531,26 +531,48 @@ func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 	}
 }
 
-// CouldIssue reports whether the police's anchor can be trusted to have signed at issuedAt.
-func TestCouldIssue(t *testing.T) {
+func TestJudgeAnchor(t *testing.T) {
+	withStatus := func(status statuslog.Status) worldChange {
+		return func(w *world) { logCertStatus(w, keys().police, status, issuedAt) }
+	}
+	rejectsAll := verdict.AnchorState{RejectsNew: true, RejectsOld: true}
 	for _, r := range []struct {
-		name   string
-		change worldChange
-		want   bool
+		name    string
+		change  worldChange
+		want    verdict.AnchorState
+		wantErr bool
 	}{
-		{"withdrawn later", func(w *world) { withdraw(w.policeAnchor(), issuedAt+1) }, true},
-		{"withdrawn by then", func(w *world) { withdraw(w.policeAnchor(), issuedAt) }, false},
-		{"stolen later", func(w *world) { compromisePoliceKey(w, issuedAt+1) }, false},
-		{"no head", func(w *world) { delete(w.heads, shanghai) }, false},
+		{name: "in force", change: func(*world) {}},
+		{name: "expired", change: sealUnderRenewal},
+		{
+			name:   "superseded",
+			change: withStatus(statuslog.StatusSuperseded),
+			want:   verdict.AnchorState{RejectsNew: true, EndedAt: issuedAt},
+		},
+		{name: "on hold", change: withStatus(statuslog.StatusSuspended), want: rejectsAll},
+		{name: "stolen", change: func(w *world) { compromisePoliceKey(w, issuedAt+1) }, want: rejectsAll},
+		{name: "no CRL", change: requireCRL("police"), want: verdict.AnchorState{IsCRLUnavailable: true}},
+		{name: "no head", change: func(w *world) { delete(w.heads, shanghai) }, wantErr: true},
+		{
+			name: "unreadable log",
+			change: func(w *world) {
+				w.failLogReads(shanghai, statuslog.KindCertificate, certificateSubject(keys().police))
+			},
+			wantErr: true,
+		},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			w := newWorld(t)
 			r.change(w)
 
 			view := w.view()
-			got := verdict.CouldIssue(view, &w.log, view.Provinces[shanghai].Anchor("police"), issuedAt, w.input)
+			got, err := verdict.JudgeAnchor(view, &w.log, view.Provinces[shanghai].Anchor("police"), w.input.Now)
+			if (err != nil) != r.wantErr {
+				t.Fatalf("JudgeAnchor: error = %v, want an error: %t", err, r.wantErr)
+			}
+
 			if got != r.want {
-				t.Errorf("CouldIssue = %t, want %t", got, r.want)
+				t.Errorf("JudgeAnchor = %+v, want %+v", got, r.want)
 			}
 		})
 	}

@@ -53,6 +53,10 @@ func (j *judgement) judgeUnderSigners(signers, allSigners []signer) *Verdict {
 			v.report(FileStatusNotStated, "") // for judgeSignatures; retractFileStatusNotStated removes it
 		}
 
+		if issuer := firstVerdict.Issuer; hasSingleIssuer {
+			v.ApparentIssuer = &ApparentIssuer{Province: issuer.Province, Authority: issuer.Authority}
+		}
+
 		return v.conclude()
 	}
 
@@ -169,14 +173,13 @@ func isOverriddenBy(s *signer, v *Verdict, otherSigner *signer, otherVerdict *Ve
 	cert := s.anchor.Certificate
 	otherCert := otherSigner.anchor.Certificate
 	bothListed := s.carriedCertCount == 0 && otherSigner.carriedCertCount == 0
-	isRenewal := bothListed && s.sameAuthority(*otherSigner) && cert.CanonicalKeyID() == otherCert.CanonicalKeyID() &&
-		cert.NotAfter != otherCert.NotAfter
+	isRenewal := bothListed && s.sameAuthority(*otherSigner) && cert.CanonicalKeyID() == otherCert.CanonicalKeyID()
 	if !isRenewal || s.anchor.Status == list.Suspended || !coversIssueTime(otherVerdict) {
 		return false
 	}
 
-	if cert.NotAfter < otherCert.NotAfter {
-		return true
+	if !list.IsNewer(cert, otherCert) {
+		return list.IsNewer(otherCert, cert)
 	}
 
 	// s has the newer certificate. Using the older certificate must not hide an adverse status of

@@ -51,7 +51,21 @@ func (w *world) listedPoliceSigner() ofdtest.Identity {
 
 func listRenewal(w *world) { w.listSigner(police, policeSigner()) }
 
+// sealAfterReplacement is like sealUnderRenewal, but the listed certificate is superseded instead of
+// expired.
+func sealAfterReplacement(w *world) {
+	w.useSealedOFD(defaultOFD)
+	w.policeAnchor().Certificate = newPoliceCert(certStart, certEnd-day)
+	logCertStatus(w, w.policeAnchor().Certificate, statuslog.StatusSuperseded, issuedAt-day)
+}
+
 var renewalRows = []verdictCase{
+	sealRow("the predecessor of an unlisted renewal is superseded", verdict.Indeterminate,
+		findingList{verdict.CertificateReplaced}, sealAfterReplacement),
+	sealRow("a still older anchor does not answer for a superseded one", verdict.Indeterminate,
+		findingList{verdict.CertificateReplaced}, sealAfterReplacement, func(w *world) {
+			w.listSigner(police, ofdtest.Identity{Certificate: mustParseCert(newPoliceCert(certStart, certEnd-2*day))})
+		}),
 	sealRow("the renewal is not listed", verdict.Indeterminate, findingList{verdict.RenewalNotListed},
 		sealUnderRenewal),
 	sealRow("the renewal is not listed, and its predecessor has just expired", verdict.Indeterminate,
@@ -60,7 +74,8 @@ var renewalRows = []verdictCase{
 	sealRow("the renewal is listed", verdict.Valid, nil, sealUnderRenewal, listRenewal),
 	sealRow("the renewal is listed and withdrawn", verdict.Invalid, findingList{verdict.AnchorWithdrawn},
 		sealUnderRenewal, listRenewal, func(w *world) { withdraw(w.anchor(shanghai, newSignerAnchorID), issuedAt) }),
-	sealRow("the unlisted renewal is revoked", verdict.Invalid, findingList{verdict.CertificateNotInForce},
+	sealRow("the unlisted renewal is revoked", verdict.Invalid,
+		findingList{verdict.CertificateNotInForce, verdict.KeyInDoubt},
 		sealUnderRenewal, func(w *world) { logCertStatus(w, keys().police, statuslog.StatusRevoked, issuedAt) }),
 	sealRow("the predecessor of an unlisted renewal is revoked", verdict.Invalid,
 		findingList{verdict.CertificateRevoked, verdict.RenewalNotListed}, sealUnderRenewal,

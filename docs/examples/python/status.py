@@ -179,7 +179,7 @@ def _proven_older(v, state, history, void):
     return v.recorded_before(math.inf if _has_no_reason(history, void) else state.since)
 
 
-def _finding_for(v, state, history, void, additional=False, is_ca=False):
+def _finding_for(v, state, history, void, additional=False, is_ca=False, is_signer=False):
     """Returns the finding for one state from the table in V13. `additional` selects the column for
     additional sources.
     """
@@ -201,7 +201,12 @@ def _finding_for(v, state, history, void, additional=False, is_ca=False):
         return unconfirmed
 
     if state.since <= v.claims.issued:
-        replaced = state.status == "superseded" or (state.status == "revoked" and _has_no_reason(history, void))
+        has_no_reason = state.status == "revoked" and _has_no_reason(history, void)
+        is_orderly_end = state.status in FINAL - {"revoked"}
+        if is_signer and (is_orderly_end or has_no_reason) and v.carries_newer_renewal():
+            return unconfirmed
+
+        replaced = state.status == "superseded" or has_no_reason
         return unconfirmed if additional or (is_ca and replaced) else (FAILED, 8, "signer-revoked")
 
     if len(history) > LONGEST_HISTORY:
@@ -226,8 +231,10 @@ def _additional_states(v):
         for anchor in v.province.anchors.values()
         if (cert := certificate_of(anchor)) and cert.key == signer.key and not v.province.rejection(anchor)
     )
-    for cert in dict.fromkeys(cert for cert, _ in listed if cert is not signer):
-        yield from ((*found, True) for found in _certificate_states(v, cert))
+    attached = [cert for cert in v.claims.embedded_certs[:1] if cert.key == signer.key]
+    for cert in dict.fromkeys([*(cert for cert, _ in listed), *attached]):
+        if cert is not signer:
+            yield from ((*found, True) for found in _certificate_states(v, cert))
 
     for cert, authority in listed:
         if authority != v.anchor.authority:
@@ -238,7 +245,8 @@ def _additional_states(v):
 def judge_path(v, path):
     """V13: the findings of the three sources about the certificates of a path."""
     for cert in _certificates_to_judge(v, path):
-        yield from (_finding_for(v, *found, is_ca=cert is not path[0]) for found in _certificate_states(v, cert))
+        for found in _certificate_states(v, cert):
+            yield _finding_for(v, *found, is_ca=cert is not path[0], is_signer=cert is path[0])
 
 
 def _judge_ca_keys(v):

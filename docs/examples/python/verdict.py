@@ -158,7 +158,9 @@ class Verification:
 
     def preference(self, path):
         """Returns a sort key that is greater for a better path (V5)."""
-        outcomes = [outcome for outcome, _, _ in status.judge_path(self, path)]
+        trial = copy(self)
+        trial.path = path
+        outcomes = [outcome for outcome, _, _ in status.judge_path(trial, path)]
         if not _allows_signing(path):
             outcomes.append(UNKNOWN)
 
@@ -228,7 +230,7 @@ class Verification:
             yield from paths(embedded_certs[:1], intermediates, self.national.roots)
 
     def is_renewal_path(self, path):
-        """Reports whether an embedded path excuses the dates of the anchor's own path (V5)."""
+        """Reports whether an embedded path meets the three conditions for a renewal (V5)."""
         listed_cert = certificate_of(self.anchor)
         if self.path[0] is not listed_cert or path[0].key != listed_cert.key or not self.in_force(path):
             return False
@@ -241,6 +243,15 @@ class Verification:
         trial.path = path
         findings = [*trial.key_compromise(), *status.certificates(trial)]
         return not is_withdrawn and all(outcome != FAILED for outcome, _, _ in findings)
+
+    def carries_newer_renewal(self):
+        """Reports whether the embedded certificate is a renewal that is newer than the signer's (V13)."""
+        signer = self.path[0]
+        return any(
+            (path[0].not_after, path[0].not_before) > (signer.not_after, signer.not_before)
+            and self.is_renewal_path(path)
+            for path in self.embedded_paths()
+        )
 
     def type_is_complete(self):
         """Reports whether the home province has enrolled all issuers of this type (V4, third row)."""

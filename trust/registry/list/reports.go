@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -53,6 +54,19 @@ func (h *Indexed) walkAnchors(mayMatch func(outcome int32) bool, visit func(*par
 
 		visit(anchor)
 	}
+}
+
+// EachCertificate calls visit for each anchor with a readable certificate. path starts with that
+// certificate, and has nothing else if the anchor does not count. It parses the whole list, which takes
+// about 70 µs for each anchor, but keeps nothing in memory. Check CorruptionErr afterwards.
+func (h *Indexed) EachCertificate(visit func(entry *Anchor, path []*certs.Certificate)) {
+	h.walkAnchors(func(int32) bool { return true }, func(anchor *parsedAnchor) {
+		if anchor.acceptedAnchor != nil {
+			visit(anchor.entry, anchor.acceptedAnchor.Path)
+		} else if anchor.refusedAnchor != nil && anchor.refusedAnchor.Certificate != nil {
+			visit(anchor.entry, []*certs.Certificate{anchor.refusedAnchor.Certificate})
+		}
+	})
 }
 
 // Refusals returns the anchors that do not count, without Certificate and Entry. The result is

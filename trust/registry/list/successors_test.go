@@ -31,6 +31,7 @@ func TestExpiryWarningsInferSuccessors(t *testing.T) {
 	longExpired := certificate{"Bureau", keyA, -300, -40}
 	for name, test := range map[string]struct {
 		certificates []certificate
+		renews       map[int]string // the records, by index into certificates
 		anchorName   string
 		role         list.Role
 		caLastDay    trust.Time
@@ -50,6 +51,29 @@ func TestExpiryWarningsInferSuccessors(t *testing.T) {
 
 		"one of two renewed": {certificates: []certificate{expiring, namesake, renewed}, want: []string{"0", "1"}},
 		"both renewed":       {certificates: []certificate{expiring, namesake, renewed, {"Bureau", keyD, -1, 365}}},
+
+		"recorded early renewal with another name": {
+			certificates: []certificate{expiring, {"Office", keyB, -150, 215}},
+			renews:       map[int]string{1: "0"},
+		},
+		"recorded renewal that expires no later": {
+			certificates: []certificate{expiring, {"Office", keyB, -150, 30}},
+			renews:       map[int]string{0: "1", 1: "0"},
+			want:         []string{"0", "1"},
+		},
+		"chain of records": {
+			certificates: []certificate{expiring, {"Office", keyB, -150, 30}, renewed},
+			renews:       map[int]string{1: "0", 2: "1"},
+		},
+		"record names one of two": {
+			certificates: []certificate{expiring, namesake, renewed},
+			renews:       map[int]string{2: "1"},
+			want:         []string{"0"},
+		},
+		"one recorded and one inferred": {
+			certificates: []certificate{expiring, namesake, renewed, {"Bureau", keyD, -1, 365}},
+			renews:       map[int]string{2: "1"},
+		},
 
 		"retired seal":             {certificates: []certificate{longExpired}},
 		"seal under an expired CA": {certificates: []certificate{expiring}, caLastDay: -40, want: []string{"0"}},
@@ -89,6 +113,10 @@ func TestExpiryWarningsInferSuccessors(t *testing.T) {
 			anchor.Authority = code
 			anchor.Name = cmp.Or(test.anchorName, "Bureau")
 			anchor.Roles = []list.Role{cmp.Or(test.role, list.RoleIssuer)}
+			if oldID := test.renews[i]; oldID != "" {
+				anchor.Reason = list.RenewalReason(oldID)
+			}
+
 			province.NewAnchors = append(province.NewAnchors, anchor)
 		}
 

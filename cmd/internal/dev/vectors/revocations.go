@@ -27,7 +27,15 @@ func (s *scenario) revokeByRoot(c *certs.Certificate, reason certs.Reason, since
 
 // revocationVectors covers the part of step 8 that concerns certificates.
 func revocationVectors() []definition {
-	return slices.Concat(certificateStates(), revocationSources(), revocationsWithoutReason(), replacedCAs(), crlAges())
+	return slices.Concat(
+		certificateStates(),
+		revocationSources(),
+		revocationsWithoutReason(),
+		replacedCAs(),
+		revokedRenewals(),
+		replacedCertificates(),
+		crlAges(),
+	)
 }
 
 func certificateStates() []definition {
