@@ -34,4 +34,6 @@ type SignerReport struct {
 	Authority string           `json:"authority"` // who made the report
 	Status    statuslog.Status `json:"status"`    // a lost seal is revoked
 	Recorded  trust.Time       `json:"recorded"`
+	// whether only CRL entries without a reason revoke the certificate
+	WithoutReason bool `json:"withoutReason,omitzero"`
 }

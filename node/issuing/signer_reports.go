@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/revocation"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -106,10 +107,11 @@ func foldReports(entries []statuslog.Entry) (reports []api.SignerReport) {
 		state := statuslog.Fold(entriesByAuthority[authority], math.MaxInt64)
 		if state.Entry != nil && state.Status != statuslog.StatusValid {
 			reports = append(reports, api.SignerReport{
-				Subject:   state.Entry.Subject,
-				Authority: authority,
-				Status:    state.Status,
-				Recorded:  state.Entry.Recorded,
+				Subject:       state.Entry.Subject,
+				Authority:     authority,
+				Status:        state.Status,
+				Recorded:      state.Entry.Recorded,
+				WithoutReason: revocation.IsRevokedWithoutReason(entriesByAuthority[authority]),
 			})
 		}
 	}

@@ -58,7 +58,7 @@ func (b *rowBuilder) extendSuccessors() (extensions []extension) {
 			}
 
 			row := rowsByID[next.ID]
-			b.reviewExtension(row, old)
+			b.reviewExtension(row, old, next)
 			row.Types = slices.Concat(row.Types, subtract(types, row.Types))
 			row.Formats = slices.Concat(row.Formats, subtract(formats, row.Formats))
 			if len(successors) > 1 {
@@ -81,9 +81,9 @@ func (b *rowBuilder) addListedRow(signer *province.ListedSigner) *Row {
 	return row
 }
 
-// reviewExtension adds a remark if a person must decide whether row gains the grants of old. It must be
-// called before row gains them, and before reviewReports.
-func (b *rowBuilder) reviewExtension(row *Row, old *province.ListedSigner) {
+// reviewExtension adds a remark if a person must decide whether row, which lists next, gains the grants
+// of old. It must be called before row gains them, and before reviewReports.
+func (b *rowBuilder) reviewExtension(row *Row, old, next *province.ListedSigner) {
 	missing := slices.Concat(subtract(old.CredentialTypes, row.Types), subtract(old.Formats, row.Formats))
 	if len(missing) > 0 {
 		row.addRemark("anchor %s already has %s; give consent unless that was left out here on purpose",
@@ -92,7 +92,8 @@ func (b *rowBuilder) reviewExtension(row *Row, old *province.ListedSigner) {
 
 	match := b.signers.FindPredecessor(row.Certificate, old.Roles[0], old.Authority)
 	isSoleMatch := match != nil && match.ID == old.ID && match.Rival == nil
-	if !isSoleMatch || match.MismatchErr != nil {
+	isInferred := isSoleMatch && match.MismatchErr == nil
+	if !isInferred && next.RenewedID() == "" {
 		row.addRemark("ask the authority whether this certificate renews anchor %s", old.ID)
 	}
 

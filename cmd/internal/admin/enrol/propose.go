@@ -142,19 +142,33 @@ func (r *Row) urgency() int {
 func (b *rowBuilder) addSigners(s *Survey) map[signerID]*Row {
 	rowsBySigner := map[signerID]*Row{}
 	hasSamples := map[trust.Digest]bool{}
-	for _, signer := range slices.SortedFunc(maps.Keys(s.statsBySigner), compareSigners) {
-		row := b.addRenewalRows(signer, s.statsBySigner[signer])
-		if row == nil {
-			row = b.addSignerRow(signer, s.statsBySigner[signer])
-		}
-
-		rowsBySigner[signer] = row
+	signers := slices.SortedFunc(maps.Keys(s.statsBySigner), compareSigners)
+	for _, signer := range signers {
+		rowsBySigner[signer] = b.addRenewalRows(signer, s.statsBySigner[signer])
 		hasSamples[signer.certDigest] = true
 	}
 
 	for _, cert := range s.bareCertificates {
 		if !hasSamples[cert.Digest()] {
 			b.addBareCertificate(cert)
+		}
+	}
+
+	// The remaining signers can only take over from an anchor that nothing above renews.
+	isRenewed := map[string]bool{}
+	for id, r := range b.renewalsByID {
+		if r.match.MismatchErr == nil {
+			isRenewed[id.anchorID] = true
+		}
+	}
+
+	for _, signer := range signers {
+		if rowsBySigner[signer] == nil {
+			rowsBySigner[signer] = b.addRenamedRow(signer, s.statsBySigner[signer], isRenewed)
+		}
+
+		if rowsBySigner[signer] == nil {
+			rowsBySigner[signer] = b.addSignerRow(signer, s.statsBySigner[signer])
 		}
 	}
 

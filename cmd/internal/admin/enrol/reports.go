@@ -31,6 +31,10 @@ type signerReports struct {
 // a seal may also have had it renewed.
 func (b *rowBuilder) reviewReports(readReports ReportReader) {
 	reports, err := b.fetchReports(readReports)
+	for _, row := range b.rows {
+		b.reviewTheft(row, reports)
+	}
+
 	for _, r := range b.renewals {
 		if err != nil {
 			r.row.addRemark("the status log could not be read; check that the old seal was not reported as lost or revoked")
@@ -65,6 +69,48 @@ func (b *rowBuilder) reviewReports(readReports ReportReader) {
 	}
 }
 
+// hasListedKey reports whether row would add a genuine certificate for a listed key. Anybody can make a
+// certificate without a chain that has a listed key and a revoked serial number.
+func (b *rowBuilder) hasListedKey(row *Row) bool {
+	return row.ChainsToRoot && !row.IsListed && len(b.signers.WithKey(row.Certificate)) > 0
+}
+
+// reviewTheft advises a withdrawal if the certificate of row has a listed key, and is revoked as stolen.
+// A CRL names serial numbers, so a forgery that carries the listed certificate is valid until then.
+// reports is nil if the status log could not be read.
+func (b *rowBuilder) reviewTheft(row *Row, reports *signerReports) {
+	if !b.hasListedKey(row) {
+		return
+	}
+
+	// A compromise that one anchor states applies to all the anchors of its key.
+	keyOwners := b.signers.WithKey(row.Certificate)
+	isCompromised := func(s *province.ListedSigner) bool { return !s.CompromisedSince.IsZero() }
+	if slices.ContainsFunc(keyOwners, isCompromised) {
+		return
+	}
+
+	entry, isRevoked := b.keyDir.NationalList.Revocation(row.Certificate)
+	if (isRevoked && entry.ReportsCompromise()) || reports.hasTheftOf(row.Certificate, keyOwners) {
+		row.addCaution("this certificate is revoked as stolen, but its key is listed, so forgeries that carry the listed certificate may be valid; ask the authority when the key was stolen, run `hutong province anchor change %s --withdraw --compromised-since TIME --last-trusted POSITION --reason TEXT`, and publish",
+			keyOwners[len(keyOwners)-1].ID)
+	}
+}
+
+// hasTheftOf reports whether a CRL or the authority of one of keyOwners has revoked cert as stolen. r
+// may be nil.
+func (r *signerReports) hasTheftOf(cert *certs.Certificate, keyOwners []*province.ListedSigner) bool {
+	if r == nil {
+		return false
+	}
+
+	return slices.ContainsFunc(r.byCertificate[certificateSubject(cert)], func(report api.SignerReport) bool {
+		isReporter := func(s *province.ListedSigner) bool { return s.Authority == report.Authority }
+		isCredible := report.Authority == statuslog.CRLAuthority || slices.ContainsFunc(keyOwners, isReporter)
+		return isCredible && report.Status == statuslog.StatusRevoked && !report.WithoutReason
+	})
+}
+
 // relatedCertificates returns the new certificate, and all listed ones with the old or the new key.
 func (b *rowBuilder) relatedCertificates(r *renewal) []*certs.Certificate {
 	related := []*certs.Certificate{r.row.Certificate}
@@ -81,11 +127,13 @@ func certificateSubject(cert *certs.Certificate) trust.Subject {
 	return statuslog.CertificateSubject(cert.Issuer(), cert.SerialDER)
 }
 
-// fetchReports makes as few requests as possible, and none if there is no renewal.
+// fetchReports makes as few requests as possible, and none if no row resembles an anchor.
 func (b *rowBuilder) fetchReports(readReports ReportReader) (*signerReports, error) {
 	var certificates, seals []trust.Subject
 	var authorities []string
+	isRenewal := map[*Row]bool{}
 	for _, r := range b.renewals {
+		isRenewal[r.row] = true
 		seals = slices.AppendSeq(seals, maps.Keys(r.seals))
 		for _, cert := range b.relatedCertificates(r) {
 			certificates = append(certificates, certificateSubject(cert))
@@ -93,6 +141,12 @@ func (b *rowBuilder) fetchReports(readReports ReportReader) (*signerReports, err
 
 		for _, old := range r.predecessors {
 			authorities = append(authorities, old.Authority)
+		}
+	}
+
+	for _, row := range b.rows {
+		if !isRenewal[row] && b.hasListedKey(row) {
+			certificates = append(certificates, certificateSubject(row.Certificate))
 		}
 	}
 

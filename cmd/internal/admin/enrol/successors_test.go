@@ -195,6 +195,7 @@ func TestSuccessorsInheritAllTerms(t *testing.T) {
 
 	want.ID = province.ProposeAnchorID("bureau", next.Certificate)
 	want.Certificate = next.Certificate.Raw
+	want.Reason = "renews bureau"
 	want.Since = next.Certificate.NotBefore
 	want.CRLs = []string{"http://crl.example/2.crl"}
 	assertEqual(t, "the bureau's successor", added[0], want)
@@ -501,17 +502,23 @@ func TestListedSuccessorGainsGrantsWithOldAnchor(t *testing.T) {
 	for name, test := range map[string]struct {
 		startDay    int
 		isRevoked   bool
+		isRecorded  bool
 		wantFormats []string
 	}{
-		"renewal":         {startDay: -5, wantFormats: []string{"OFD", "PDF"}},
-		"revoked renewal": {startDay: -5, isRevoked: true, wantFormats: []string{"OFD"}},
-		"second seal":     {startDay: -100, wantFormats: []string{"OFD"}},
+		"renewal":                {startDay: -5, wantFormats: []string{"OFD", "PDF"}},
+		"revoked renewal":        {startDay: -5, isRevoked: true, wantFormats: []string{"OFD"}},
+		"recorded early renewal": {startDay: -100, isRecorded: true, wantFormats: []string{"OFD", "PDF"}},
+		"second seal":            {startDay: -100, wantFormats: []string{"OFD"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newRenewalWorld(t, bureauCode)
 			template := w.renewalTemplate()
 			template.NotBefore = daysFromNow(test.startDay)
 			next := w.listRenewalWithoutPDF(template)
+			if !test.isRecorded { // as in a list of release 1.1
+				w.province.TrustList.Draft.AnchorsOf(bureauCode)[1].Reason = ""
+			}
+
 			if test.isRevoked {
 				w.reportCertificate(next, statuslog.StatusRevoked)
 			}

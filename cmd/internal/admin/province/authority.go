@@ -10,6 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
+// ErrGrantNeedsID is returned when all the anchors of an authority are to be granted at once.
+var ErrGrantNeedsID = errors.New("--grant needs the id of an anchor, because granting a whole authority could revive a missing seal; `hutong province anchor list` shows the ids")
+
 // CanIssue reports whether the anchor's roles let it sign credentials or copies in its authority's
 // name. Anchors in the other roles serve all authorities.
 func CanIssue(anchor *list.Anchor) bool {
@@ -44,7 +47,8 @@ func (l *TrustList) RenameAuthority(authority, name string, now trust.Time) ([]s
 
 // ChangeAuthorityStatus sets the status of all the issuing anchors of an authority, and returns the
 // ids of those that changed. It fails if none did. A withdrawn anchor stays withdrawn, because its
-// key may have been lost.
+// key may have been lost. Likewise, it refuses to grant anchors: one may be suspended because its
+// seal is missing.
 func (l *TrustList) ChangeAuthorityStatus(
 	authority string,
 	change AnchorStatusChange,
@@ -52,6 +56,10 @@ func (l *TrustList) ChangeAuthorityStatus(
 ) ([]string, error) {
 	if !change.CompromisedSince.IsZero() {
 		return nil, errors.New("--compromised-since applies to one key; specify the id of its anchor")
+	}
+
+	if change.Status == list.Granted {
+		return nil, ErrGrantNeedsID
 	}
 
 	return l.changeIssuingAnchors(authority, now, func(anchor *list.Anchor) (bool, error) {

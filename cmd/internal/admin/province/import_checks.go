@@ -59,7 +59,7 @@ type draftIndex struct {
 	hasStatusKey         map[string]bool       // by authority
 	positiveStarts       map[string]trust.Time // see Draft.PositiveStarts
 	anchorsByAuthority   map[string][]*list.Anchor
-	inactiveByAuthority  map[string]*list.Anchor
+	inactiveByAuthority  map[string][]*list.Anchor
 	crlServers           func() map[string]bool
 }
 
@@ -115,7 +115,13 @@ func (x *draftIndex) keepAuthorityTerms(result *ImportResult) {
 
 // reviewNewAnchor compares a new anchor with those that have the same key or authority.
 func (x *draftIndex) reviewNewAnchor(result *ImportResult, cert *certs.Certificate) {
-	if a := x.inactiveByAuthority[result.Anchor.Authority]; a != nil && !result.Anchor.HasRole(list.RoleCA) {
+	blockers := x.inactiveByAuthority[result.Anchor.Authority]
+	if result.spec.renewedID != "" {
+		blockers = selectRenewalBlockers(blockers, cert)
+	}
+
+	if len(blockers) > 0 && !result.Anchor.HasRole(list.RoleCA) {
+		a := blockers[len(blockers)-1]
 		result.warn("the authority's anchor %s was suspended or withdrawn as of %s; check that the authority may still sign", a.ID, a.Since)
 	}
 

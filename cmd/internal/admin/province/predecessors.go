@@ -23,7 +23,8 @@ type SignerIndex struct {
 	byDigest  map[trust.Digest][]*ListedSigner
 	byLineage map[lineage][]*ListedSigner
 
-	inactiveByAuthority map[string]*list.Anchor
+	byAuthority         map[string][]*ListedSigner
+	inactiveByAuthority map[string][]*list.Anchor
 }
 
 // A ListedSigner is an anchor of the draft with its parsed certificate.
@@ -58,6 +59,7 @@ func (l *TrustList) IndexSigners(pool *certs.Pool) *SignerIndex {
 		byKey:               map[trust.KeyID][]*ListedSigner{},
 		byDigest:            map[trust.Digest][]*ListedSigner{},
 		byLineage:           map[lineage][]*ListedSigner{},
+		byAuthority:         map[string][]*ListedSigner{},
 		inactiveByAuthority: l.Draft.inactiveAnchorsByAuthority(),
 	}
 	for i := range l.Draft.Anchors {
@@ -72,22 +74,35 @@ func (l *TrustList) IndexSigners(pool *certs.Pool) *SignerIndex {
 		x.byKey[cert.CanonicalKeyID()] = append(x.byKey[cert.CanonicalKeyID()], s)
 		x.byDigest[cert.Digest()] = append(x.byDigest[cert.Digest()], s)
 		x.byLineage[s.lineage] = append(x.byLineage[s.lineage], s)
+		x.byAuthority[s.Authority] = append(x.byAuthority[s.Authority], s)
 	}
 
 	return x
 }
 
-// inactiveAnchorsByAuthority returns one suspended or withdrawn anchor of each authority that has
-// any. Intermediate CAs do not count, because they grant nothing to their authority.
-func (d *Draft) inactiveAnchorsByAuthority() map[string]*list.Anchor {
-	anchors := map[string]*list.Anchor{}
+// inactiveAnchorsByAuthority returns the suspended and withdrawn anchors of each authority.
+// Intermediate CAs do not count, because they grant nothing to their authority.
+func (d *Draft) inactiveAnchorsByAuthority() map[string][]*list.Anchor {
+	anchors := map[string][]*list.Anchor{}
 	for i := range d.Anchors {
 		if a := &d.Anchors[i]; a.Status != list.Granted && !a.HasRole(list.RoleCA) {
-			anchors[a.Authority] = a
+			anchors[a.Authority] = append(anchors[a.Authority], a)
 		}
 	}
 
 	return anchors
+}
+
+// selectRenewalBlockers returns those of an authority's inactive anchors that make a person decide
+// about the renewal cert; see review.BlocksRenewal.
+func selectRenewalBlockers(inactiveAnchors []*list.Anchor, cert *certs.Certificate) (blockers []*list.Anchor) {
+	for _, anchor := range inactiveAnchors {
+		if s, err := parseSigner(anchor); err != nil || review.BlocksRenewal(anchor, s.Certificate, cert) {
+			blockers = append(blockers, anchor)
+		}
+	}
+
+	return blockers
 }
 
 // All returns the signers in the order of the draft. The result is read-only.
@@ -192,10 +207,14 @@ func (x *SignerIndex) FindRenewal(s *ListedSigner, cert *certs.Certificate) *Lis
 }
 
 // CanRenewWithOthers reports whether one decision about all the signers that share the certificate
-// of s extends to s. It does not if the authority has a suspended or withdrawn anchor, or a newer
-// certificate other than cert, or if s was granted after cert started.
+// of s extends to s. It does not if a suspended or withdrawn anchor blocks the renewal, if the
+// authority has a newer certificate other than cert, or if s was granted after cert started.
 func (x *SignerIndex) CanRenewWithOthers(s *ListedSigner, cert *certs.Certificate) bool {
-	return x.inactiveByAuthority[s.Authority] == nil && x.FindNewer(s, cert) == nil && !s.IsGrantedAfterStartOf(cert)
+	if s.Status != list.Granted || len(selectRenewalBlockers(x.inactiveByAuthority[s.Authority], cert)) > 0 {
+		return false
+	}
+
+	return x.FindNewer(s, cert) == nil && !s.IsGrantedAfterStartOf(cert)
 }
 
 // IsGrantedAfterStartOf reports whether the current grant of s starts later than both its own
@@ -217,26 +236,58 @@ func (x *SignerIndex) FindNewer(s *ListedSigner, cert *certs.Certificate) *Liste
 	return nil
 }
 
-// FindListedSuccessors returns the granted signers that have the subject name, authority and roles of
-// s, last longer, and either have its key or start near or after its expiry. It returns nil if s is
+// FindListedSuccessors returns the granted signers that have the authority and roles of s, last
+// longer, and are recorded as its renewals or, without a record, look like them. It returns nil if s is
 // not granted or is compromised.
 func (x *SignerIndex) FindListedSuccessors(s *ListedSigner) (successors []*ListedSigner) {
 	if s.Status != list.Granted || !s.CompromisedSince.IsZero() {
 		return nil
 	}
 
-	for _, other := range x.byLineage[s.lineage] {
-		if !other.isNewerThan(s) || other.Certificate.NotAfter <= s.Certificate.NotAfter {
+	records := list.RenewalRecords{}
+	for _, other := range x.byAuthority[s.Authority] {
+		records[other.ID] = other.RenewedID()
+	}
+
+	for _, other := range x.byAuthority[s.Authority] {
+		lastsLonger := other.Certificate.NotAfter > s.Certificate.NotAfter
+		if !lastsLonger || other.Status != list.Granted || other.lineage.roles != s.lineage.roles {
 			continue
 		}
 
-		hasSameKey := other.Certificate.CanonicalKeyID() == s.Certificate.CanonicalKeyID()
-		if hasSameKey || other.Certificate.NotBefore >= s.Certificate.NotAfter.Add(-list.RenewalWindow) {
+		isInferred := other.RenewedID() == "" && other.looksLikeRenewalOf(s)
+		if isInferred || records.Renews(other.ID, s.ID) {
 			successors = append(successors, other)
 		}
 	}
 
 	return successors
+}
+
+// looksLikeRenewalOf reports whether s has the subject name of old, and either has its key or starts
+// near or after its expiry.
+func (s *ListedSigner) looksLikeRenewalOf(old *ListedSigner) bool {
+	hasSameKey := s.Certificate.CanonicalKeyID() == old.Certificate.CanonicalKeyID()
+	startsNearExpiry := s.Certificate.NotBefore >= old.Certificate.NotAfter.Add(-list.RenewalWindow)
+	return s.isNewerThan(old) && (hasSameKey || startsNearExpiry)
+}
+
+// FindExpiring returns the granted issuers of an authority that cert could take over from, whatever
+// their names. They have no successor, and expire before cert, at about now or at about its start.
+func (x *SignerIndex) FindExpiring(authority string, cert *certs.Certificate, now trust.Time) (found []*ListedSigner) {
+	for _, s := range x.byAuthority[authority] {
+		expiresAt := s.Certificate.NotAfter
+		if s.Status != list.Granted || !s.HasRole(list.RoleIssuer) || expiresAt >= cert.NotAfter {
+			continue
+		}
+
+		expiresNear := func(t trust.Time) bool { return expiresAt.Std().Sub(t.Std()).Abs() <= list.RenewalWindow }
+		if (expiresNear(now) || expiresNear(cert.NotBefore)) && len(x.FindListedSuccessors(s)) == 0 {
+			found = append(found, s)
+		}
+	}
+
+	return found
 }
 
 // checkSuccessor applies review.CheckSuccessor to the paths of two certificates.

@@ -1,6 +1,7 @@
 package province
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -18,8 +19,9 @@ import (
 const FingerprintPrefix = "sm3:"
 
 // RenewAnchor lists the certificate in file as a new anchor with the terms of anchor id, which
-// stays for the credentials that it issued. See CheckRenewable for the refusals. The results are as
-// for ImportAnchor.
+// stays for the credentials that it issued. If the certificate is already listed, its anchor is
+// recorded as the renewal instead. See CheckRenewable for the refusals. The results are as for
+// ImportAnchor.
 func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Time) ([]ImportResult, error) {
 	if err := l.checkHasNationalList(); err != nil {
 		return nil, err
@@ -41,7 +43,29 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 
 	spec := l.InheritTerms(old, cert)
 	spec.Force = force
+	spec.renewedID = old.ID
+	if listed := l.Draft.findListedRenewal(old, cert); listed != nil && l.Draft.findAnchor(spec.ID) == nil {
+		spec.ID = listed.ID
+	}
+
 	return l.importWithCAs(spec, otherCerts, now)
+}
+
+// findListedRenewal returns the anchor that already has cert for the authority and roles of old, or nil.
+func (d *Draft) findListedRenewal(old *ListedSigner, cert *certs.Certificate) *list.Anchor {
+	for _, anchor := range d.AnchorsOf(old.Authority) {
+		if !bytes.Equal(anchor.Certificate, cert.Raw) || !slices.Equal(anchor.Roles, old.Roles) {
+			continue
+		}
+
+		// If the old certificate is listed twice on different terms, each anchor needs its own renewal.
+		renewed := d.findAnchor(anchor.RenewedID())
+		if renewed == nil || renewed.ID == old.ID || !bytes.Equal(renewed.Certificate, old.Certificate.Raw) {
+			return anchor
+		}
+	}
+
+	return nil
 }
 
 func (l *TrustList) findRenewedAnchor(id string) (*ListedSigner, error) {
@@ -203,6 +227,7 @@ func (x *SignerIndex) buildRenewal(old *ListedSigner, row AnchorSpec, now trust.
 	}
 
 	spec.Force = row.Force
+	spec.renewedID = old.ID
 	spec.GrantedSince = row.GrantedSince
 	spec.isSuccessor = x.trustList.checkSuccessor(x.pool, old.Certificate, row.Certificate) == nil
 	return spec, nil

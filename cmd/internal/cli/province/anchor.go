@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -107,7 +108,7 @@ func printAnchor(w i18n.Printer, p *province.Province, anchor *list.Anchor, out 
 func newAnchorChangeCommand() *cobra.Command {
 	var terms province.AnchorTermsChange
 	c := cli.Command("change ID|USCC", cobra.ExactArgs(1),
-		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs; with a credit code, change the name or status of all the issuing anchors of that authority")
+		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs; with a credit code, rename, suspend or withdraw all the issuing anchors of that authority")
 	c.Flags().StringArrayVar(&terms.AddTypes, "add-type", nil,
 		"code or name of a credential type to grant; may be repeated")
 	c.Flags().StringArrayVar(&terms.DropTypes, "drop-type", nil,
@@ -167,9 +168,18 @@ func newAnchorChangeCommand() *cobra.Command {
 			return err
 		}
 
+		if len(terms.AddCRLs) > 0 && hasCACertificate(anchor) {
+			printImportWarning(cli.Stderr(c), anchor, phrase.New("this anchor is a CA, so the address must serve the CRL that covers the CA's own certificate, not the CRL of its signers; a wrong or unreachable address can also make the licences of other authorities under this CA indeterminate; undo it with --drop-crl"))
+		}
+
 		cli.PrintChanges(cli.PreviewPrinter(c), phrase.New("In the draft:"), changes)
 		return emitAnchor(c, p, anchor)
 	})
+}
+
+func hasCACertificate(anchor *list.Anchor) bool {
+	cert, err := certs.Parse(anchor.Certificate)
+	return err == nil && cert.IsCA
 }
 
 // addAnchorStatusFlags adds the flags that change an anchor's status. The returned function reads

@@ -1,6 +1,7 @@
 package province
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -39,6 +40,10 @@ func renameAuthority(c *cobra.Command, p *province.Province, authority string, t
 func changeStatus(c *cobra.Command, p *province.Province, idOrCode string, change province.AnchorStatusChange) error {
 	if p.TrustList.Draft.NamesAuthority(idOrCode) {
 		changedIDs, err := p.TrustList.ChangeAuthorityStatus(idOrCode, change, cli.Now())
+		if errors.Is(err, province.ErrGrantNeedsID) {
+			printGrantCommands(c, p.TrustList.Draft.AnchorsOf(idOrCode))
+		}
+
 		if err != nil {
 			return err
 		}
@@ -52,6 +57,17 @@ func changeStatus(c *cobra.Command, p *province.Province, idOrCode string, chang
 	}
 
 	return emitAnchor(c, p, anchor)
+}
+
+// printGrantCommands prints the reason of each suspended anchor, and the command that grants it.
+func printGrantCommands(c *cobra.Command, anchors []*list.Anchor) {
+	w := cli.Stderr(c)
+	for _, anchor := range anchors {
+		if anchor.Status == list.Suspended {
+			w.Printf("%s %s has been suspended since %s: %s\n", anchor.ID, anchor.Name, anchor.Since, anchor.Reason)
+			w.Printf("  if that no longer applies, run `hutong province anchor change %s --grant`\n", anchor.ID)
+		}
+	}
 }
 
 // emitAuthority prints the anchors of an authority after a change to those with changedIDs.
