@@ -12,8 +12,10 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -36,11 +38,13 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 	requestCtx, _, cancel := progress.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 
-	state, err := nodeClient.Node(requestCtx)
+	var servedCertificate atomic.Pointer[expiry.Deadline]
+	state, err := nodeClient.Node(traceServedCertificate(requestCtx, &servedCertificate))
 	if err != nil {
 		return r.addRequestFailure(err)
 	}
 
+	r.checkServedCertificate(servedCertificate.Load(), state.Deadlines, opts.Now)
 	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.ProvinceCode()) {
 		r.addFinding(
 			tasks.LevelProblem,
