@@ -5,6 +5,9 @@ package main
 import (
 	"crypto/rand"
 	"fmt"
+	"math/big"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -54,8 +57,6 @@ type simBureau struct {
 	isIssuing bool
 	isMerged  bool
 	archive   []simLicence // those that must stay valid
-
-	stolenSealExpiresAt time.Time
 }
 
 type simLicence struct {
@@ -107,7 +108,12 @@ func (c *simCountry) renewCertificates() {
 			continue
 		}
 
+		old := b.current
 		isNew, isSwitched := c.renewIfDue(&b.simHolder, c.ca, 52*oneWeek)
+		if isSwitched && old.ca == c.crlIssuer {
+			c.addCRLEntry(old, certs.Superseded)
+		}
+
 		b.isIssuing = b.isIssuing || isSwitched
 		if isNew && b.habit == announces {
 			c.sendSample(b, b.next)
@@ -154,9 +160,6 @@ func (c *simCountry) askForRenewal(p *simProvince, expiring api.ExpiringCertific
 	}
 
 	switch b := c.bureauByCode(expiring.Authority); {
-	case expiring.Until == trust.TimeOf(b.stolenSealExpiresAt): // the answer is that this seal is no longer used
-		c.runAsOperator(p, "hutong province anchor change "+expiring.Anchor+" --withdraw --reason 印章停用")
-		c.runAsOperator(p, "hutong province publish")
 	case b.habit == staysSilent:
 	case b.next != nil:
 		c.sendSample(b, b.next)
@@ -170,8 +173,56 @@ func (c *simCountry) askForRecentFile(code string) {
 	c.sendSample(b, b.current)
 }
 
-// rollOverCA gives the CA a new name and key. Nobody tells the operators.
-func (c *simCountry) rollOverCA() { c.ca = c.newCA("示例CA二代", 200*oneWeek) }
+// rollOverCA gives the CA a new name and key. Nobody tells the operators. Unlike the first CA, the new
+// one publishes CRLs.
+func (c *simCountry) rollOverCA() {
+	c.ca = c.newCA("示例CA二代", 200*oneWeek)
+	c.crlIssuer = c.ca.Certificate
+}
+
+func (c *simCountry) addCRLEntry(signer *simSigner, reason certs.Reason) {
+	c.crlEntries = append(c.crlEntries, certs.RevokedEntry{
+		SerialDER: signer.Certificate.SerialDER,
+		RevokedAt: trust.TimeOf(time.Now()),
+		Reason:    reason,
+	})
+}
+
+// publishCRL has an authority of each province import this week's CRL, once that has entries.
+func (c *simCountry) publishCRL() {
+	if len(c.crlEntries) == 0 {
+		return
+	}
+
+	now := trust.TimeOf(time.Now())
+	ca := trusttest.CA{Certificate: c.ca.Certificate, Key: c.ca.Key}
+	crl := ca.SignCRL(certs.CRLTemplate{
+		Number:     big.NewInt(int64(c.week)),
+		ThisUpdate: now,
+		NextUpdate: now.Add(2 * oneWeek),
+		Entries:    c.crlEntries,
+	})
+	for _, b := range []*simBureau{c.bureaus[0], c.bureaus[len(c.bureaus)-1]} {
+		token := trusttest.Must(os.ReadFile(filepath.Join(c.dir, b.code+".token")))
+		trusttest.Must(b.home.client.ImportCRL(c.t.Context(), string(token), crl))
+	}
+
+	time.Sleep(10 * time.Second) // the entries reach the other province
+}
+
+// revokeCertificate has the CA revoke a certificate without a reason. The authority continues with a new
+// key, and tells nobody.
+func (c *simCountry) revokeCertificate(b *simBureau) {
+	c.addCRLEntry(b.current, certs.Unspecified)
+	c.forgeries = append(c.forgeries,
+		c.sealLicence(b, b.current, time.Now()),
+		c.sealLicence(b, b.current, time.Now().Add(-oneWeek)))
+
+	b.archive = nil
+	b.keepsKey = false
+	b.current = c.certify(&b.simHolder, c.ca, 52*oneWeek)
+	b.next = nil
+}
 
 // rename also changes the subject of the authority's later certificates.
 func (c *simCountry) rename(b *simBureau, name string) {
@@ -195,7 +246,6 @@ func (c *simCountry) stealSeal(b *simBureau) {
 		c.sealLicence(b, b.current, time.Now().Add(-oneWeek)))
 	c.sealedBeforeTheft = append(c.sealedBeforeTheft, b.archive[0], lastLicence)
 
-	b.stolenSealExpiresAt = b.current.expiresAt
 	b.archive = nil
 	b.isIssuing = false
 	b.keepsKey = false

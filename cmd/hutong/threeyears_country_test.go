@@ -27,6 +27,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -49,6 +50,9 @@ type simCountry struct {
 	maker    simHolder
 	bureaus  []*simBureau
 	serial   int // of the latest licence
+
+	crlIssuer  *certs.Certificate // nil until a CA publishes CRLs
+	crlEntries []certs.RevokedEntry
 
 	revoked, forgeries, sealedBeforeTheft []simLicence
 

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -20,7 +21,8 @@ import (
 //
 // Shanghai and Zhejiang each run a real node with HTTPS, and check each other's licences. Lists last
 // 180 days, seals a year, the seal maker 70 weeks, the first CA 100 weeks, and TLS certificates two
-// years. The nodes are stopped between the weeks, so that the clock can jump.
+// years. The second CA supersedes each certificate that it has renewed, and revokes one without a
+// reason. The nodes are stopped between the weeks, so that the clock can jump.
 //
 // The test replaces the default HTTP transport and changes directory, so it cannot be parallel.
 func TestThreeYears(t *testing.T) {
@@ -37,6 +39,8 @@ func TestThreeYears(t *testing.T) {
 				c.merge(c.bureaus[1])
 			case 120:
 				c.stealSeal(c.bureaus[6])
+			case 145:
+				c.revokeCertificate(c.bureaus[17])
 			}
 
 			if c.week%13 == 0 {
@@ -44,6 +48,7 @@ func TestThreeYears(t *testing.T) {
 			}
 
 			c.renewCertificates()
+			c.publishCRL()
 
 			// Genuine licences must pass, and revoked or forged ones must not. Only an authority that does
 			// not announce its new seals may be turned away, until the operator's next visit.
@@ -73,7 +78,9 @@ func TestThreeYears(t *testing.T) {
 }
 
 // oneVisitKinds are the tasks that wait for nobody, and must therefore be gone after a visit.
-var oneVisitKinds = []string{"national-list", "trust-list", "cluster-certificate", "api-certificate", "refusals"}
+var oneVisitKinds = []string{
+	"national-list", "trust-list", "cluster-certificate", "api-certificate", "refusals", "revoked",
+}
 
 // assertVerdictsOnLicences has the other province check a new licence of each authority,
 // some older ones, and everything that must not pass. It returns the genuine licences that were
@@ -148,6 +155,8 @@ func (c *simCountry) doOperatorTasks(p *simProvince) {
 			}
 
 			c.enrolInbox(p, task.Command)
+		case "revoked":
+			c.replaceRevokedAnchors(p, task)
 		case "refusals":
 			for _, count := range trusttest.Must(p.client.Refusals(c.t.Context(), p.token)).Counts {
 				if count.Unresolved {
@@ -171,6 +180,27 @@ func (c *simCountry) doOperatorTasks(p *simProvince) {
 		if slices.Contains(oneVisitKinds, task.Kind) {
 			c.t.Fatalf("week %d: %s still has a task that was done: %+v", c.week, p.code, task)
 		}
+	}
+}
+
+// replaceRevokedAnchors enrols each authority's new certificate, and then withdraws the anchors whose
+// end was not orderly.
+func (c *simCountry) replaceRevokedAnchors(p *simProvince, task api.DueAction) {
+	var revokedIDs []string
+	for _, stopped := range trusttest.Must(p.client.ExpiringCertificates(c.t.Context(), p.token)) {
+		if stopped.Kind == "ended" || stopped.Kind == "revoked" {
+			b := c.bureauByCode(stopped.Authority)
+			c.sendSample(b, cmp.Or(b.next, b.current))
+		}
+
+		if stopped.Kind == "revoked" {
+			revokedIDs = append(revokedIDs, stopped.Anchor)
+		}
+	}
+
+	c.enrolInbox(p, task.Command)
+	for _, id := range revokedIDs {
+		c.runAsOperator(p, "hutong province anchor change "+id+" --withdraw --reason 证书被吊销\nhutong province publish")
 	}
 }
 

@@ -33,9 +33,6 @@ type AuthorityProfile struct {
 	// the authority's anchors as that list has them, in any status and including refused ones; only
 	// in the response to GET /v1/authority
 	Anchors []list.Anchor `json:"anchors,omitzero"`
-	// why the authority's licences currently do not pass verification; only in the response to GET
-	// /v1/authority
-	Obstacle Obstacle `json:"obstacle,omitzero"`
 
 	// Interval is the maximum age of the authority's latest heartbeat, in seconds. Send a heartbeat
 	// at least three times per interval. Interval, Generation, AsOf, Overdue and Sources are absent
@@ -53,21 +50,6 @@ type AuthorityProfile struct {
 	// the authority's sources, sorted by name
 	Sources []registry.SourceState `json:"sources,omitzero"`
 }
-
-// An Obstacle keeps an authority's licences from passing, whatever their own statuses are.
-type Obstacle string
-
-// The obstacles. The first that applies is reported.
-const (
-	ObstacleProvince  Obstacle = "province"   // the standing of the authority's province is not fresh
-	ObstacleNotListed Obstacle = "not-listed" // the authority has no anchor that counts
-	ObstacleOverdue   Obstacle = "overdue"    // the authority's heartbeat is overdue
-	ObstacleAnchor    Obstacle = "anchor"     // an anchor is suspended, or all are withdrawn; some licences may pass
-
-	// ObstacleCertificate means that a granted anchor's key is compromised, its certificate is
-	// revoked or on hold, or its CRL is missing or out of date. Some licences may still pass.
-	ObstacleCertificate Obstacle = "certificate"
-)
 
 // HasSource reports whether the cluster knows a source of this name.
 func (p *AuthorityProfile) HasSource(name string) bool {

@@ -16,18 +16,19 @@ type TaskList struct {
 
 // An ExpiringCertificate is a granted anchor that has no successor, and that expires within 60 days
 // or has expired within the last 30. A seal maker or CA is reported for as long as it is needed.
+// So is a granted anchor that a revocation stops, whenever it expires.
 type ExpiringCertificate struct {
 	Anchor    string `json:"anchor"` // the anchor's ID
 	Authority string `json:"authority"`
 	Name      string `json:"name"`
 	// the kind of the task that covers it: seals, seal-maker, or ca if a CA or root above the anchor
-	// expires first
+	// expires first; for the task revoked, it is ended after an orderly end, and otherwise revoked
 	Kind  string     `json:"kind"`
 	Until trust.Time `json:"until"`
 }
 
-// Refusals counts the checks, in any province, that were indeterminate for a reason that the
-// issuing province can repair. A forgery can name any authority, so the counts prove nothing.
+// Refusals counts the checks, in any province, that were indeterminate for a cause other than the
+// verifier or its data's age. A forgery can name any authority, so the counts prove nothing.
 type Refusals struct {
 	Counts []RefusalCount `json:"counts"` // the counts by authority and reason, unresolved and frequent ones first
 	// the nodes whose counts are missing, because they did not respond, run release 1.0 or cannot

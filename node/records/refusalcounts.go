@@ -48,7 +48,7 @@ type refusalKey struct {
 }
 
 // refusalCounts holds the counters of the records that this node has created or received for its
-// own province. There is at most one for each listed authority and repairable reason.
+// own province. There is at most one for each listed authority and reason code.
 type refusalCounts struct {
 	mu        sync.Mutex
 	since     trust.Time
@@ -151,7 +151,7 @@ func (m *Manager) localTrustList() *list.Indexed {
 }
 
 // countRefusals counts those records of verdicts that turned away a licence of a local, listed
-// authority for a repairable reason.
+// authority, and have a refusalReason.
 func (m *Manager) countRefusals(records []wire.UsageRecord) {
 	for i := range records {
 		u := &records[i]
@@ -160,7 +160,7 @@ func (m *Manager) countRefusals(records []wire.UsageRecord) {
 		}
 
 		_, reasons := splitMirrorName(u)
-		if reason := repairableReason(reasons); reason != "" {
+		if reason := refusalReason(reasons); reason != "" {
 			m.refusalCounts.add(u, reason, m.localTrustList())
 		}
 	}

@@ -25,36 +25,54 @@ var (
 	reasonNotEnrolled = verdict.IssuerNotEnrolled.Reason().Code
 	reasonIncomplete  = verdict.TypeNotGranted.Reason().Code
 	reasonUnconfirmed = verdict.SealLostUnproven.Reason().Code
-
-	// repairableReasons are the reasons that the issuing province can remove for one authority.
-	// Causes come before the reasons that follow from them.
-	repairableReasons = []verdict.Code{
-		reasonNotEnrolled,
-		reasonIncomplete,
-		verdict.SealMakerCRLUnavailable.Reason().Code,
-		verdict.HeartbeatOverdue.Reason().Code,
-		verdict.FileStatusNotStated.Reason().Code,
-	}
 )
 
-// repairableReason returns the first of repairableReasons among the reasons of an indeterminate
-// verdict. It returns "" if there is none, or if the seal may have been stolen.
-func repairableReason(reasons []string) verdict.Code {
-	if slices.Contains(reasons, string(reasonUnconfirmed)) {
-		return ""
+// verifierReasons are caused by the verifier, its request or the age of its data. They say nothing
+// about the authority whose licence was checked.
+var verifierReasons = []verdict.Code{
+	"verifier-not-ready",
+	"verification-aborted",
+	"clock-in-doubt",
+	"valid-at-in-future",
+	"requirement-not-met",
+	"requirement-not-checked",
+	"stale-data",
+	"data-past-grace",
+	"trust-list-unavailable",
+}
+
+// isCountedReason has the codes that make a verdict indeterminate, except for verifierReasons. Another
+// province can send any text as a reason, so an unknown code gets no counter.
+var isCountedReason = func() map[verdict.Code]bool {
+	isCounted := map[verdict.Code]bool{}
+	for _, r := range verdict.AllReasons() {
+		isCounted[r.Code] = r.Outcome == verdict.Unknown && !slices.Contains(verifierReasons, r.Code)
 	}
 
-	for _, reason := range repairableReasons {
-		if slices.Contains(reasons, string(reason)) {
-			return reason
+	return isCounted
+}()
+
+// refusalReason returns the code under which an indeterminate verdict with these reasons is counted,
+// or "" if it is not counted.
+func refusalReason(reasons []string) verdict.Code {
+	switch {
+	case slices.Contains(reasons, string(reasonUnconfirmed)):
+		return reasonUnconfirmed // the seal may be stolen, so no task may advise enrolling it
+	case slices.Contains(reasons, string(reasonNotEnrolled)):
+		return reasonNotEnrolled // issuer-in-doubt comes first, but only qualifies this code
+	}
+
+	for _, reason := range reasons {
+		if isCountedReason[verdict.Code(reason)] {
+			return verdict.Code(reason)
 		}
 	}
 
 	return ""
 }
 
-// recordRefusal queues a refusal record if v is indeterminate for a repairable reason, and points to
-// a listed authority. The record contains nothing from the credential, and no requester.
+// recordRefusal queues a refusal record if v is indeterminate, has a refusalReason, and points to a
+// listed authority. The record contains nothing from the credential, and no requester.
 func (m *Manager) recordRefusal(v *verdict.Verdict) {
 	issuer := v.ApparentIssuer
 	if v.Issuer != nil {
@@ -70,7 +88,7 @@ func (m *Manager) recordRefusal(v *verdict.Verdict) {
 		reasons = append(reasons, string(r.Code))
 	}
 
-	reason := repairableReason(reasons)
+	reason := refusalReason(reasons)
 	if reason == "" {
 		return
 	}

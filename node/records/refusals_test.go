@@ -3,6 +3,7 @@ package records
 import (
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -94,6 +95,28 @@ func TestFloodOfForgeriesIsCapped(t *testing.T) {
 	})
 }
 
+func TestRefusalReason(t *testing.T) {
+	for reasons, want := range map[string]verdict.Code{
+		"status-unknown": "status-unknown",
+		"disclosed made-up content-unconfirmed status-unknown": "content-unconfirmed",
+		"issuer-in-doubt issuer-not-enrolled":                  "issuer-not-enrolled",
+		"enrolment-incomplete signer-unconfirmed":              "signer-unconfirmed",
+		"clock-in-doubt crl-unavailable":                       "crl-unavailable",
+		"stale-data crl-not-checked":                           "",
+		"requirement-not-met":                                  "",
+	} {
+		if got := refusalReason(strings.Fields(reasons)); got != want {
+			t.Errorf("refusalReason(%s) = %q, want %q", reasons, got, want)
+		}
+	}
+
+	for _, code := range verifierReasons {
+		if _, _, exists := verdict.CodeMessages(code); !exists {
+			t.Errorf("verifierReasons has the unknown code %s", code)
+		}
+	}
+}
+
 type fixedRegistry struct{ view *registry.View }
 
 func (r fixedRegistry) View() *registry.View { return r.view }
@@ -130,7 +153,7 @@ func TestHomeProvinceCountsRefusals(t *testing.T) {
 		// None of these counts.
 		addRecord("not listed", 0, wire.UsageIndeterminate, "issuer-not-enrolled")
 		addRecord(police, 0, wire.UsageIndeterminate, "made-up")
-		addRecord(police, 0, wire.UsageIndeterminate, "signer-unconfirmed", "enrolment-incomplete")
+		addRecord(police, 0, wire.UsageIndeterminate, "stale-data", "note")
 		addRecord(police, 0, wire.UsageInvalid, "credential-revoked", "enrolment-incomplete")
 		home.mustReceive(records...)
 		home.mustReceive(records...) // the acknowledgement was lost

@@ -16,7 +16,9 @@ func (s *service) handleOfficerTasks(c *route.Call) error {
 	authority := c.Principal.Authority
 	now := s.host.Now()
 	var r report
-	if view, province := s.localProvince(); province.List != nil {
+	view, province := s.localProvince()
+	s.checkOwnStanding(&r, view, authority)
+	if province.List != nil {
 		s.checkSources(&r, c, view, authority)
 		r.checkOwnCertificates(expiringCertificates(province.List, authority, now), now)
 	}
@@ -25,6 +27,38 @@ func (s *service) handleOfficerTasks(c *route.Call) error {
 	r.checkOwnRefusals(s.refusalsOf(c.R.Context(), authority))
 	c.Audit.SkipOnSuccess() // the console asks every few seconds
 	return c.WritePrivateJSON(api.TaskList{Now: now, Tasks: toActions(r.tasks)})
+}
+
+var adviceContactOperator = advice{WhoAuthority, "Contact your province's operator."}
+
+// checkOwnStanding tells an officer what keeps the authority's licences from passing, whatever their
+// own statuses are. The officer's page derives its headline from the kinds of these tasks.
+func (s *service) checkOwnStanding(r *report, view *registry.View, authority string) {
+	if view.Standing(view.LocalProvince, s.host.Now()) != registry.StandingFresh {
+		task := r.addTask(LevelProblem, "province", "the province's data is out of date, or the province is suspended",
+			adviceContactOperator)
+		task.Consequence = consequenceNonePasses
+		return
+	}
+
+	anchors := view.Provinces[view.LocalProvince].List.Select(list.ByAuthority(authority)).Anchors()
+	isOwn := func(a *list.AcceptedAnchor) bool { return a.Authority == authority }
+	isNotWithdrawn := func(a *list.AcceptedAnchor) bool { return isOwn(a) && a.Status != list.Withdrawn }
+	switch {
+	case list.FindFirst(anchors, isOwn) == nil:
+		task := r.addTask(LevelProblem, "not-listed", "the trust list has no usable certificate of your authority",
+			adviceContactOperator)
+		task.Consequence = consequenceNonePasses
+	case list.FindFirst(anchors, isNotWithdrawn) == nil:
+		r.addTask(LevelWarning, "anchors-withdrawn", "all your certificates have been withdrawn, so new licences are invalid",
+			adviceContactOperator)
+	}
+
+	problems := s.problemsOfAuthority(authority)
+	r.checkAnchors(problems, officerAnchorAdvice)
+	if problems.isCRLUnavailable {
+		r.addTask(LevelProblem, "crl", "the CRL of your CA is missing or out of date", adviceContactOperator)
+	}
 }
 
 func (s *service) checkObjections(r *report, authority string, now trust.Time) {
@@ -53,7 +87,7 @@ func (s *service) checkSources(r *report, c *route.Call, view *registry.View, au
 	province := view.Provinces[view.LocalProvince]
 	r.checkHeartbeats(view.HeartbeatState(province, authority).Overdue, view.SourceStates(province, authority))
 
-	heldCount, err := s.cfg.CountHeld(c, authority)
+	heldCount, err := s.cfg.CountHeld(c.R, authority)
 	if err != nil {
 		r.tasks = append(r.tasks, Unknown("cannot determine whether changes are waiting for confirmation"))
 	} else if heldCount > 0 {
@@ -68,7 +102,7 @@ func (s *service) checkSources(r *report, c *route.Call, view *registry.View, au
 func (r *report) checkHeartbeats(isOverdue bool, sources []registry.SourceState) {
 	addTask := func(symptom, remedy string) {
 		task := r.addTask(LevelProblem, "heartbeat", symptom, advice{WhoAuthority, remedy})
-		task.Consequence = "None of the authority's licences passes verification."
+		task.Consequence = consequenceNonePasses
 	}
 
 	if isOverdue && len(sources) == 0 {
@@ -142,7 +176,8 @@ func (s *service) handleAuthority(c *route.Call) error {
 	detail.Refusals = s.refusalsOf(c.R.Context(), authority)
 
 	var refusedAnchors []api.RefusedAnchor
-	for _, a := range province.List.AnchorsToCorrect(view.National, now) {
+	anchorsToCorrect := province.List.AnchorsToCorrect(view.National, now)
+	for _, a := range anchorsToCorrect {
 		if isOwnAnchor(a.ID) {
 			refusedAnchors = append(refusedAnchors,
 				api.RefusedAnchor{ID: a.ID, Code: string(a.Code), Detail: a.Detail, CAReplaced: a.CAReplaced})
@@ -150,6 +185,9 @@ func (s *service) handleAuthority(c *route.Call) error {
 	}
 
 	r.addRefusedAnchorTasks(province.Code, refusedAnchors)
+	problems := s.problemsOfAuthority(authority)
+	problems.omitRefused(anchorsToCorrect)
+	r.checkAnchors(problems, operatorAnchorAdvice)
 	s.checkSources(&r, c, view, authority)
 	r.checkCRLs(api.CRLs{Partitions: detail.CRLs, UncheckedAnchors: len(detail.UncheckedAnchors)})
 	r.checkExpiring(expiringCertificates(province.List, authority, now), now)

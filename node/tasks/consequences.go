@@ -5,6 +5,7 @@ const (
 	consequenceNoChanges     = "Statuses cannot be changed, and the province's data soon becomes stale."
 	consequenceNotAccepted   = "Other provinces cannot confirm this province's licences."
 	consequenceIndeterminate = "The affected licences are indeterminate."
+	consequenceNonePasses    = "None of the authority's licences passes verification."
 	consequenceNoCluster     = "Once the certificate expires, the nodes cannot connect to each other."
 	consequenceNoClients     = "Once the certificate expires, connections to this server fail."
 	consequenceRecordsLost   = "Usage records may be lost."
@@ -50,6 +51,9 @@ var consequences = map[string]string{
 	kindCA:        "Licences that are sealed after the CA or root expires do not pass verification.",
 	kindUnknown:   "This list may be incomplete.",
 	kindRefusals:  "If these licences are genuine, their holders will go on being turned away.",
+
+	kindRevoked:         "New licences under these anchors are turned away. Unless the end was orderly, so are earlier ones.",
+	kindAnchorSuspended: "Licences that are issued during a suspension are indeterminate.",
 
 	"backup":     "If the cluster loses its data, recent changes may be unrecoverable.",
 	"disk-space": "The node stops when its disk is full.",

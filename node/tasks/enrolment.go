@@ -30,11 +30,9 @@ func expiringCertificates(trustList *list.Indexed, authority string, now trust.T
 	}
 
 	for _, w := range trustList.ExpiryWarnings(now.Add(list.ExpiryWarningPeriod)) {
-		// A CA matters only while signers depend on it, and they are reported instead.
-		isOnlyCA := slices.Equal(w.Roles, []list.Role{list.RoleCA})
 		isRetired := w.RetiresAt < now
 		isOtherAuthority := authority != "" && w.Authority != authority
-		if isOnlyCA || isRetired || isOtherAuthority {
+		if isOnlyCA(w.Roles) || isRetired || isOtherAuthority {
 			continue
 		}
 
@@ -121,8 +119,8 @@ func levelForAnchor(expiresAt, now trust.Time) Level {
 	return levelOf(expiry.Level(expiresAt, now))
 }
 
-// checkRefusals adds one task for all unresolved refusals. The other reasons for refusals have tasks
-// of their own, which do not depend on what somebody presents at a counter.
+// checkRefusals adds one task for all unresolved refusals. The other causes that a province can
+// repair have tasks of their own, which follow from the lists and the status log.
 func (r *report) checkRefusals(refusals api.Refusals) {
 	if refusals.Off { // routine, because the operator has chosen it
 		r.addTask(LevelRoutine, kindUnknown, "refused licences are unknown, because records.off is set", advice{

@@ -3,6 +3,7 @@ package tasks
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,7 +30,7 @@ type Config struct {
 	// Refusals returns the counts of this node alone.
 	Refusals func() (api.Refusals, error)
 	// CountHeld returns api.HeldChanges.Count for an authority.
-	CountHeld func(c *route.Call, authority string) (int, error)
+	CountHeld func(r *http.Request, authority string) (int, error)
 	// UncheckedAnchors returns the IDs of the anchors whose CRL is not checked, in a new slice.
 	UncheckedAnchors func() ([]string, error)
 	// PendingObjections counts the objections that an authority must decide.
@@ -47,11 +48,24 @@ type service struct {
 	refusals           api.Refusals
 	refusalsReadAt     time.Time
 	refusalsListNumber uint64 // a new trust list may resolve refusals
+
+	holdsTurn  chan struct{}        // whoever has filled it owns holdCounts
+	holdCounts map[string]holdCount // by authority
+
+	latestScan   atomic.Pointer[scanResult] // never nil
+	scanRequests chan struct{}
 }
 
 // Feature serves the tasks of the operator and of each authority, and the details behind them.
 func Feature(cfg Config) feature.Feature {
-	s := &service{cfg: cfg, refusalsTurn: make(chan struct{}, 1)}
+	s := &service{
+		cfg:          cfg,
+		refusalsTurn: make(chan struct{}, 1),
+		holdsTurn:    make(chan struct{}, 1),
+		holdCounts:   map[string]holdCount{},
+		scanRequests: make(chan struct{}, 1),
+	}
+	s.latestScan.Store(&scanResult{replaced: make(chan struct{})})
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
 			s.host = host
@@ -67,7 +81,7 @@ func Feature(cfg Config) feature.Feature {
 		},
 		Run: func(ctx context.Context) error {
 			s.isRunning.Store(true)
-			<-ctx.Done()
+			s.runAnchorScans(ctx)
 			return nil
 		},
 	}
@@ -102,8 +116,8 @@ func (s *service) routes() []route.Route {
 			Audit:         route.AuditLookup,
 			Class:         route.OtherEndpoint,
 			Handle:        s.handleExpiring,
-			SummaryZH:     "即将到期且未登记续期证书的信任锚",
-			SummaryEN:     "The expiring anchors that have no successor",
+			SummaryZH:     "即将到期或已被吊销、需要换证的信任锚",
+			SummaryEN:     "The expiring or revoked anchors that need a successor",
 			RequiredToken: "operator",
 			Response:      []api.ExpiringCertificate{},
 		},
@@ -153,15 +167,15 @@ func (s *service) localProvince() (*registry.View, *registry.Province) {
 func (s *service) handleTasks(c *route.Call) error {
 	ctx := c.R.Context()
 	var nodeTasks, officeTasks []Task
-	var crlReport report
+	var crlReport, enrolmentReport report
 	var wg sync.WaitGroup
 	wg.Go(func() { nodeTasks = s.clusterTasks(ctx) })
 	wg.Go(func() { officeTasks = s.limitedOfficeTasks(ctx) })
 	wg.Go(func() { crlReport.checkCRLs(s.readCRLs(ctx, &crlReport)) })
-	enrolmentTasks := s.enrolmentTasks(ctx)
+	s.checkEnrolment(&enrolmentReport, c.R)
 	wg.Wait()
 
-	tasks := slices.Concat(nodeTasks, officeTasks, crlReport.tasks, enrolmentTasks)
+	tasks := slices.Concat(nodeTasks, officeTasks, crlReport.tasks, enrolmentReport.tasks)
 	return c.WritePrivateJSON(api.TaskList{Now: s.host.Now(), Tasks: toActions(tasks)})
 }
 
@@ -176,21 +190,26 @@ func (s *service) readCRLs(ctx context.Context, r *report) api.CRLs {
 }
 
 func (s *service) handleEnrolmentTasks(c *route.Call) error {
-	return c.WriteJSON(api.TaskList{Now: s.host.Now(), Tasks: toActions(s.enrolmentTasks(c.R.Context()))})
+	r := report{isPublic: true}
+	s.checkEnrolment(&r, c.R)
+	return c.WriteJSON(api.TaskList{Now: s.host.Now(), Tasks: toActions(r.tasks)})
 }
 
-func (s *service) enrolmentTasks(ctx context.Context) []Task {
+func (s *service) checkEnrolment(r *report, request *http.Request) {
+	ctx := request.Context()
 	_, province := s.localProvince()
 	now := s.host.Now()
-	var r report
 	r.checkExpiring(expiringCertificates(province.List, "", now), now)
-	r.checkRefusals(s.clusterRefusals(ctx))
-	return r.tasks
+	r.checkAnchors(s.problemsOfProvince(ctx), operatorAnchorAdvice)
+	refusals := s.clusterRefusals(ctx)
+	r.checkRefusals(refusals)
+	s.checkHolds(r, request, refusals, province.LastBatchNumbers)
 }
 
 func (s *service) handleExpiring(c *route.Call) error {
 	_, province := s.localProvince()
-	return c.WritePrivateJSON(expiringCertificates(province.List, "", s.host.Now()))
+	expiring := expiringCertificates(province.List, "", s.host.Now())
+	return c.WritePrivateJSON(slices.Insert(expiring, 0, s.problemsOfProvince(c.R.Context()).stopped...))
 }
 
 // handleRefusals relies on the route's policy: only an operator has no authority.

@@ -291,9 +291,8 @@ func (r *report) addOverdueHeartbeatTask(authorities []api.OverdueAuthority, cou
 		return
 	}
 
-	const maxNames = 10
 	var names []string
-	for _, a := range authorities[:min(len(authorities), maxNames)] {
+	for _, a := range authorities[:min(len(authorities), maxNamesInTask)] {
 		detail := a.Authority
 		if len(a.Sources) > 0 {
 			detail += ": " + strings.Join(a.Sources, ", ")

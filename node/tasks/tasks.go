@@ -159,7 +159,10 @@ func translate(text string) api.Sentence { return i18n.Sentence("%s", phrase.Mes
 type advice struct{ who, remedy string }
 
 // A report collects tasks.
-type report struct{ tasks []Task }
+type report struct {
+	tasks    []Task
+	isPublic bool // the reader has no token, and must not learn whose licences were turned away
+}
 
 // addTask returns the new task, which the caller may complete before it adds another.
 func (r *report) addTask(level Level, check, symptom string, a advice) *Task {

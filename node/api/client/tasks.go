@@ -12,8 +12,8 @@ func (c *Client) Tasks(ctx context.Context, token string) (api.TaskList, error) 
 	return call[api.TaskList](ctx, c, request{path: "/v1/tasks", token: token, target: firstNode})
 }
 
-// EnrolmentTasks returns those of the Tasks that concern expiring anchors and refused licences.
-// They name no authority, and need no token.
+// EnrolmentTasks returns those of the Tasks that concern anchors and refused licences.
+// They do not say whose licences were refused, and need no token.
 func (c *Client) EnrolmentTasks(ctx context.Context) (api.TaskList, error) {
 	return call[api.TaskList](ctx, c, request{path: "/v1/tasks/enrolment", target: firstNode})
 }

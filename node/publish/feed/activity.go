@@ -27,7 +27,7 @@ func (h *handler) handleActivity(c *route.Call) (err error) {
 	}
 
 	var page *api.Activity
-	err = h.withLocalLog(c, func(tx *state.ReadTx, log *Log) (err error) {
+	err = h.withLocalLog(c.R, func(tx *state.ReadTx, log *Log) (err error) {
 		page, err = log.activityOf(tx, h.leafIndex, c.Principal.Authority, endIndex)
 		return err
 	})

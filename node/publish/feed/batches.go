@@ -3,6 +3,7 @@ package feed
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus"
@@ -38,7 +39,7 @@ func (h *handler) readBatchPage(c *route.Call) (*api.AuthorityBatchPage, error) 
 	}
 
 	var page *api.AuthorityBatchPage
-	err = h.withLocalLog(c, func(tx *state.ReadTx, log *Log) (err error) {
+	err = h.withLocalLog(c.R, func(tx *state.ReadTx, log *Log) (err error) {
 		page, err = log.batchesOf(tx, h.leafIndex, c.Principal.Authority, cur)
 		return err
 	})
@@ -48,15 +49,15 @@ func (h *handler) readBatchPage(c *route.Call) (*api.AuthorityBatchPage, error) 
 
 // withLocalLog waits for the request's turn, and calls read with a linearizable snapshot of this
 // province's log.
-func (h *handler) withLocalLog(c *route.Call, read func(*state.ReadTx, *Log) error) error {
-	ctx, cancel := context.WithTimeout(c.R.Context(), route.QueueTimeout)
+func (h *handler) withLocalLog(r *http.Request, read func(*state.ReadTx, *Log) error) error {
+	ctx, cancel := context.WithTimeout(r.Context(), route.QueueTimeout)
 	defer cancel()
 
 	if err := h.Registry.AwaitConsistency(ctx, route.Linearizable, 0); err != nil {
 		return err
 	}
 
-	if h.readQueue.Acquire(ctx, limit.AddressGroup(c.R.RemoteAddr)) != nil {
+	if h.readQueue.Acquire(ctx, limit.AddressGroup(r.RemoteAddr)) != nil {
 		return fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
 
@@ -65,7 +66,7 @@ func (h *handler) withLocalLog(c *route.Call, read func(*state.ReadTx, *Log) err
 	tx := h.Registry.ReadTx()
 	defer tx.Close()
 
-	log, err := OpenLog(c.R.Context(), tx, h.Province, h.Now())
+	log, err := OpenLog(r.Context(), tx, h.Province, h.Now())
 	if err != nil {
 		return err
 	}

@@ -4,14 +4,15 @@
 import { sleep } from "../lib/components.js";
 import { $, button, fill, h } from "../lib/dom.js";
 import { refusalSheet } from "../lib/refusals.js";
-import { iconForTasks, taskSheet, unknownTask } from "../lib/tasks.js";
+import { iconForTasks, taskSheet } from "../lib/tasks.js";
 import { t } from "../lib/text.js";
 import { recentActivity } from "./activity.js";
 import { isOpen, proposalList } from "./approval.js";
-import { describeObstacle, explainError } from "./labels.js";
+import { explainError } from "./labels.js";
 import { callAPI, loadProfile, profile } from "./requests.js";
 import { linkToList, navigate, screenHeader } from "./screen.js";
 import { searchForm } from "./search.js";
+import { loadTasks, worstImpact } from "./standing.js";
 
 const refreshIntervalMs = 10_000;
 
@@ -62,18 +63,9 @@ function updateIfChanged(element, ...children) {
 
 function headline(tasks, proposalCount) {
   const taskCount = tasks.length + proposalCount;
-  const obstacle = describeObstacle(profile);
-  if (profile.obstacle === "anchor") {
-    return screenHeader("open", t("本机关有证照不能通过核验", "Some of your licences do not pass verification"), obstacle);
-  }
-
-  // Licences that provably predate a key compromise remain valid.
-  if (profile.obstacle === "certificate") {
-    return screenHeader("open", t("本机关的证照可能无法通过核验", "Your licences may not pass verification"), obstacle);
-  }
-
-  if (obstacle) {
-    return screenHeader("no", t("本机关的证照目前不能通过核验", "Your licences currently do not pass verification"), obstacle);
+  const impact = worstImpact(tasks);
+  if (impact) {
+    return screenHeader(impact.stopsAll ? "no" : "open", impact.title, profile.name + t("：", ": ") + impact.cause);
   }
 
   const taskSuffix = taskCount > 0 ? t(`，有 ${taskCount} 项待办事项`, `; open tasks: ${taskCount}`) : "";
@@ -99,5 +91,3 @@ function headline(tasks, proposalCount) {
 
 const taskLink = ({ kind }) =>
   kind === "objections" && h("a.button", { href: "services.html#objections" }, t("处理异议", "View objections"));
-
-const loadTasks = () => callAPI("authority/tasks").then((list) => list.tasks, (error) => [unknownTask(error)]);

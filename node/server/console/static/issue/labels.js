@@ -176,32 +176,6 @@ export function validateReason(reason) {
   return "";
 }
 
-const obstacleMessages = {
-  province: t(
-    "本省的数据已过时，或本省已被暂停。请联系省平台。",
-    "The province's data is out of date, or the province is suspended. Contact your province's operator."
-  ),
-  "not-listed": t(
-    "信任清单中没有本机关可用的证书。请联系省平台。",
-    "The trust list does not contain a usable certificate for this authority. Contact your province's operator."
-  ),
-  overdue: t(
-    "本机关的数据没有按时上报，窗口显示“无法判定”；已知吊销的仍为“无效”。",
-    "Your authority has not reported its data on time, so checks show “Indeterminate”. Licences that are known to be revoked still show “Invalid”."
-  ),
-  anchor: t(
-    "本机关有证书已被暂停，或全部证书已撤销登记。请联系省平台。",
-    "One of this authority's certificates is suspended, or all of them have been withdrawn. Contact your province's operator."
-  ),
-  certificate: t(
-    "本机关有证书被吊销、冻结或密钥失窃，或其 CA 的吊销列表没有按时更新。请核验一份文件查看原因，并联系省平台。",
-    "One of this authority's certificates is revoked or on hold, its key is compromised, or its CA's CRL is out of date. Check a file to see the reason, and contact your province's operator."
-  ),
-};
-
-/** Returns why the licences of the authority with this profile do not pass, or nothing. */
-export const describeObstacle = ({ obstacle }) => obstacleMessages[obstacle] ?? obstacle;
-
 // Shown when the history has changed since the officer loaded it.
 const conflictMessage = t(
   "另一位经办人已作出决定，您的本次操作未予记录。请返回查看最新状态。",

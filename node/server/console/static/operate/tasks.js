@@ -15,6 +15,8 @@ const screenByKind = {
   seals: "#expiring",
   "seal-maker": "#expiring",
   ca: "#expiring",
+  revoked: "#expiring",
+  held: "#refusals",
   refusals: "#refusals",
   crl: "#crls",
   member: "#members",
@@ -39,16 +41,18 @@ export const refusalScreen = () =>
   listScreen(refusalsTitle, "refusals", (refusals) => refusalSheet(refusals, authorityLink));
 
 const kindLabels = {
-  seals: t("印章证书", "seal"),
-  "seal-maker": t("制章者证书", "seal maker"),
-  ca: t("CA 或根证书", "CA or root"),
+  seals: t("印章证书到期", "seal expires"),
+  "seal-maker": t("制章者证书到期", "seal maker expires"),
+  ca: t("CA 或根证书到期", "CA or root expires"),
+  ended: t("已正常终止：需登记续期证书", "ended: needs its renewal"),
+  revoked: t("已吊销或冻结：需更换密钥", "revoked or on hold: needs a new key"),
 };
 
 const headings = [
   t("签发机关", "Authority"),
   t("统一社会信用代码", "Code"),
   t("信任锚", "Anchor"),
-  t("到期的证书", "What expires"),
+  t("原因", "Cause"),
   t("有效期至", "Expires"),
 ];
 
@@ -58,7 +62,7 @@ function expiringSheet(certificates) {
     download("expiring.csv", "text/csv", toCSV([headings, ...certificates.map((c) => [c.name, ...detailsOf(c)])]));
   const count = formatCount(certificates.length);
   return sheet(
-    t(`尚未登记续期证书：${count} 个`, `Without a successor: ${count}`),
+    t(`待处理的证书：${count} 个`, `Certificates that need attention: ${count}`),
     button(t("导出 CSV", "Export CSV"), exportAll),
     stackTable(headings, certificates.slice(0, maxRows).map((c) => [authorityLink(c), ...detailsOf(c)]), t("无。", "None.")),
     certificates.length > maxRows &&
@@ -67,4 +71,4 @@ function expiringSheet(certificates) {
 }
 
 export const expiringScreen = () =>
-  listScreen(t("即将到期的证书", "Expiring certificates"), "expiring-certificates", expiringSheet);
+  listScreen(t("已吊销或即将到期的证书", "Expiring and revoked certificates"), "expiring-certificates", expiringSheet);

@@ -1,0 +1,95 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// The police's certificate is revoked, and its anchor is then suspended and withdrawn. The operator,
+// the doctor and the police's officers see each step within a minute, and other officers see nothing.
+func TestRevokedCertificateBecomesATask(t *testing.T) {
+	t.Parallel()
+	types := []string{"licence"}
+	authorities := []trusttest.AuthorityConfig{
+		{ID: "police", Types: types, Operated: true},
+		{ID: "health", Types: types},
+	}
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: authorities}}}
+	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
+		node := f.Clusters[0].Nodes[0]
+		province := f.Provinces[home]
+		police, health := province.Authorities[0], province.Authorities[1]
+		assertKinds := func(path, token string, want ...string) {
+			t.Helper()
+			request := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodGet, node.URL()+path, nil))
+			if token != "" {
+				request.Header.Set("Authorization", "Bearer "+token)
+			}
+
+			response := trusttest.Must(f.HTTP.Do(request))
+			defer response.Body.Close()
+
+			var page api.TaskList
+			if err := json.NewDecoder(response.Body).Decode(&page); err != nil || response.StatusCode != http.StatusOK {
+				t.Fatalf("GET %s: %s, %v", path, response.Status, err)
+			}
+
+			var got []string
+			for _, task := range page.Tasks {
+				got = append(got, task.Kind)
+			}
+
+			if !slices.Equal(got, want) {
+				t.Errorf("%s has the tasks %v, want %v", path, got, want)
+			}
+		}
+		publishStatus := func(status list.Status) {
+			draft := province.DraftList()
+			draft.Anchors = slices.Clone(draft.Anchors)
+			a := &draft.Anchors[slices.IndexFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == "police" })]
+			a.History = append(slices.Clone(a.History), list.Period{Status: a.Status, Since: a.Since})
+			a.Status = status
+			a.Since = f.Now()
+			trusttest.Must(0, f.Publish(ctx, draft))
+			time.Sleep(time.Second)
+		}
+
+		const doctorPath, officerPath = "/v1/tasks/enrolment", "/v1/authority/tasks"
+		subject := statuslog.CertificateSubject(police.Certificate.Issuer(), police.Certificate.SerialDER)
+		effectiveAt := trust.TimeOf(time.Now().Add(50 * time.Second))
+		event := api.Event{Kind: "certificate", Subject: &subject, Status: "revoked", Effective: &effectiveAt}
+		events := api.Events{Authority: police.Code, Events: []api.Event{event}}
+		trusttest.Must(node.Client.PushEvents(ctx, police.Token, events))
+		time.Sleep(45 * time.Second) // the revocation has not taken effect yet
+		assertKinds(doctorPath, "")
+		assertKinds(officerPath, police.Token)
+
+		time.Sleep(time.Minute)
+		operatorToken := trusttest.Must(node.AddOperator("engineer"))
+		assertKinds(doctorPath, "", "revoked")
+		assertKinds("/v1/authorities/"+police.Code, operatorToken, "revoked")
+		assertKinds(officerPath, police.Token, "revoked")
+		assertKinds(officerPath, health.Token)
+
+		publishStatus(list.Suspended)
+		assertKinds(doctorPath, "", "anchor-suspended")
+		assertKinds(officerPath, police.Token, "anchor-suspended")
+
+		publishStatus(list.Withdrawn)
+		assertKinds(doctorPath, "")
+		assertKinds(officerPath, police.Token, "anchors-withdrawn")
+	})
+}
