@@ -487,16 +487,17 @@ func (a *archive) assertTableOfDigestsIsRefused() {
 	a.li.WaitForText("table", "列名无法识别")
 }
 
-// revokeCertificate first supersedes, then revokes one of the authority's two certificates.
+// revokeCertificate first supersedes, then revokes one of the authority's two certificates. The other
+// certificate is not its successor.
 func (a *archive) revokeCertificate() {
 	a.publishTrustList(func(l *list.List) { l.ApprovalAbove = 0 })
 	subject := statuslog.CertificateSubject(a.police.Certificate.Issuer(), a.police.Certificate.SerialDER)
 	for _, tt := range []struct {
-		status, headline string
-		result           verdict.Result
+		status, remedy string
+		result         verdict.Result
 	}{
-		{"superseded", "本机关状态正常", verdict.Valid},
-		{"revoked", "可能无法通过核验", verdict.Invalid},
+		{"superseded", "请把续期证书", verdict.Valid},
+		{"revoked", "请用新密钥申请证书", verdict.Invalid},
 	} {
 		event := api.Event{Kind: "certificate", Subject: &subject, Status: tt.status}
 		if tt.result == verdict.Invalid {
@@ -507,7 +508,8 @@ func (a *archive) revokeCertificate() {
 		trusttest.Must(a.localNode.Client.PushEvents(a.Context(), a.police.Token, in))
 		a.waitForRemoteResult(tt.result, "one.pdf")
 		a.li.Navigate(browsertest.ConsoleURL(a.localNode, "issue.html"))
-		a.li.WaitForText("h1", tt.headline)
+		a.li.WaitForText("h1", "可能无法通过核验")
+		a.li.WaitForText(".todo", tt.remedy)
 	}
 }
 
