@@ -59,3 +59,16 @@ func TestMovedAway(t *testing.T) {
 		})
 	}
 }
+
+// A named source must not take an officer's expiry date or suspension for its own.
+func TestOfficersCodesBelongToNoSource(t *testing.T) {
+	for _, code := range []string{"", "of-file", "desk:暂扣"} {
+		if got := StatusCodeForLog(code, "drugs"); got != code {
+			t.Errorf("StatusCodeForLog(%q) = %q, want it unchanged", code, got)
+		}
+
+		if got := StatusCodeForHistory(code, "drugs"); got != code {
+			t.Errorf("StatusCodeForHistory(%q) = %q, want it unchanged", code, got)
+		}
+	}
+}
