@@ -98,7 +98,7 @@ func (p *rowParser) parse(
 		r.SourceStatus = ""
 	}
 
-	if r.Key.Kind() == 0 { // the status decides whether the row holds back issuer heartbeats
+	if r.IsUnnamed() { // the status decides whether the row holds back issuer heartbeats
 		r.Status = status
 		r.SpellingChecksum = 1
 	}

@@ -62,13 +62,10 @@ func Decide(r *Row, v *View, now trust.Time) Decision {
 func (v *View) effectOf(r *Row, h history, e *statuslog.Event, now trust.Time) Effect {
 	mark := h.holdMark()
 	switch {
-	case r.IsMissing, r.Flaw.LeavesStatusUnknown(), h.isBlockedByLowerVersion:
+	case r.IsStatusUnknown(), h.isBlockedByLowerVersion:
 		return Effect{}
 	case e == nil:
-		prevExpiry, edited := v.previousExpiry(r)
-		wasExpired := edited && hasExpired(prevExpiry, now)
-		isExpired := edited && hasExpired(r.ExpiresAt, now)
-		return Effect{IsAdverse: isExpired && !wasExpired, LiftsStatus: wasExpired && !isExpired}
+		return v.effectOfExpiry(r, now)
 	case mark != nil:
 		return v.effectOnMark(r, mark, now)
 	case e.Status == statuslog.StatusLapsed && v.hasAcceptedExpiry(r, now):
@@ -80,16 +77,28 @@ func (v *View) effectOf(r *Row, h history, e *statuslog.Event, now trust.Time) E
 	return Effect{IsAdverse: e.Status != statuslog.StatusValid, LiftsStatus: e.Status == statuslog.StatusValid}
 }
 
+// effectOfExpiry returns the effect of an edit that moves the expiry date into or out of the past.
+func (v *View) effectOfExpiry(r *Row, now trust.Time) Effect {
+	prevExpiry, edited := v.previousExpiry(r)
+	isExpired := hasExpired(r.ExpiresAt, now)
+	if !edited || isExpired == hasExpired(prevExpiry, now) {
+		return Effect{}
+	}
+
+	return Effect{IsAdverse: isExpired, LiftsStatus: !isExpired}
+}
+
 // effectOnMark returns the effect of a row that would replace a hold mark. A repaired row has none,
 // because it only takes back a change that was never accepted.
 func (v *View) effectOnMark(r *Row, mark *statuslog.Entry, now trust.Time) Effect {
-	if r.Status != statuslog.StatusValid || (hasExpired(r.ExpiresAt, now) && !v.hasAcceptedExpiry(r, now)) {
+	isNewlyExpired := hasExpired(r.ExpiresAt, now) && !v.hasAcceptedExpiry(r, now)
+	if !r.saysValid() || isNewlyExpired {
 		return Effect{IsAdverse: true, NeedsConfirmation: true}
 	}
 
 	// The held change may have been right, and the database restored since. If this state directory did
 	// not write the mark, only the time at which the log recorded it shows that the row is later.
-	predatesMark := mark.Number > r.LastAgreedBatch && trust.Time(r.StatusChangedAt/1e6) <= mark.Recorded
+	predatesMark := mark.Number > r.LastAgreedBatch && r.changedAt() <= mark.Recorded
 	if r.StatusChangedAt < r.HighWaterMark || predatesMark {
 		return Effect{LiftsStatus: true, NeedsConfirmation: true}
 	}
@@ -143,7 +152,7 @@ func (d *Decision) NewHoldMark(r *Row, now trust.Time) *statuslog.Event {
 	}
 
 	markRow := Row{Key: r.Key, Status: statuslog.StatusOther, SourceStatus: connectorStatusCode(statement.HoldMarkWord)}
-	if r.Status != statuslog.StatusValid {
+	if !r.saysValid() {
 		markRow.EffectiveAt = r.EffectiveAt
 		markRow.StatusChangedAt = r.StatusChangedAt
 	} else if hasExpired(r.ExpiresAt, now) { // the event that replaces the mark must start before it expires
@@ -160,9 +169,10 @@ func (d *Decision) NewHoldMark(r *Row, now trust.Time) *statuslog.Event {
 
 // AgreesOnAdverse reports whether the log has the adverse status of r once the events are sent.
 func (d *Decision) AgreesOnAdverse(r *Row) bool {
-	if r.Status == statuslog.StatusValid {
+	if r.saysValid() {
 		return false
 	}
 
-	return (d.Events != nil && d.Events[0].Status == r.Status) || d.history.foldState().Status == r.Status
+	sendsStatus := d.Events != nil && d.Events[0].Status == r.Status
+	return sendsStatus || d.history.foldState().Status == r.Status
 }

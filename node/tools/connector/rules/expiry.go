@@ -23,11 +23,11 @@ func hasExpired(expiry, now trust.Time) bool { return !expiry.IsZero() && expiry
 // previousExpiry returns the expiry date that a valid row had when it was last reconciled, and
 // whether the date has changed since.
 func (v *View) previousExpiry(r *Row) (prevExpiry trust.Time, edited bool) {
-	if r.Status != statuslog.StatusValid || r.IsMissing {
+	if !r.saysValid() || r.IsMissing {
 		return 0, false
 	}
 
-	if prev := v.Reconciled(r.Key); prev != nil && prev.Status == statuslog.StatusValid {
+	if prev := v.Reconciled(r.Key); prev != nil && prev.saysValid() {
 		return prev.ExpiresAt, prev.ExpiresAt != r.ExpiresAt
 	}
 
@@ -37,7 +37,8 @@ func (v *View) previousExpiry(r *Row) (prevExpiry trust.Time, edited bool) {
 // IsExpiryUnknown reports whether r has no expiry date, and does not reliably say "permanent"
 // either. An empty date never means permanent.
 func (r *Row) IsExpiryUnknown() bool {
-	return r.ExpiresAt.IsZero() && (!r.IsPermanent || r.Flaw >= ProblemBadTime)
+	isKnownPermanent := r.IsPermanent && !r.Flaw.leavesTermsUnknown()
+	return r.ExpiresAt.IsZero() && !isKnownPermanent
 }
 
 // hasExpiry reports whether r states an expiry date that can be trusted.
@@ -76,12 +77,14 @@ func (h *history) lastExpiryEntry() *statuslog.Entry {
 	return cmp.Or(h.foldState().ExpiryEntry, &statuslog.Entry{})
 }
 
+// isExpiryByPerson reports whether e, which may be nil, is a person's statement of an expiry date.
+func isExpiryByPerson(e *statuslog.Entry) bool { return isByPerson(e) && !e.Expires.IsZero() }
+
 // isShortenedByPerson reports whether expiryEntry is a person's statement of an earlier expiry than
 // the row's. That expiry stays until the table renews the licence, or else an unchanged table would
 // undo it.
 func (v *View) isShortenedByPerson(r *Row, expiryEntry *statuslog.Entry, now trust.Time) bool {
-	isExpiryByPerson := expiryEntry != nil && !expiryEntry.Expires.IsZero() && !isFromConnector(expiryEntry)
-	if !isExpiryByPerson || r.StatedExpiry() <= expiryEntry.Expires {
+	if !isExpiryByPerson(expiryEntry) || r.StatedExpiry() <= expiryEntry.Expires {
 		return false
 	}
 
@@ -90,8 +93,8 @@ func (v *View) isShortenedByPerson(r *Row, expiryEntry *statuslog.Entry, now tru
 
 // supplementaryEvent returns the event that a valid row needs in addition to its status, or nil:
 // the affirmation of a file, the listing or the expiry of a licence, or its firstEvent.
-// statusEvent and problem
-// are the results of decideEvent for the row. The second result is the row's final problem.
+// statusEvent and problem are the results of decideEvent for the row. The second result is the row's
+// final problem.
 func (v *View) supplementaryEvent(
 	r *Row,
 	h history,
@@ -104,62 +107,89 @@ func (v *View) supplementaryEvent(
 		return nil, problem
 	case r.IsMissing && v.isReleased(r, h, now): // another source or an officer may have renewed it
 		return nil, problem
-	case r.Key.Kind() == statuslog.KindFile && !r.AffirmsFile:
+	case r.isFile() && !r.AffirmsFile:
 		restriction, restrictionProblem := v.restrictionEvent(r, now)
 		return restriction, cmp.Or(problem, restrictionProblem)
-	case r.Key.Kind() != statuslog.KindCredential:
+	case !r.isLicence():
 		affirmation, affirmationProblem := v.affirmationEvent(r, now)
 		return affirmation, ChooseProblem(problem, affirmationProblem)
-	case statusEvent != nil, r.Status != statuslog.StatusValid && h.entries != nil:
+	case statusEvent != nil:
+		return nil, problem // see statusCarriesExpiry
+	case !r.saysValid() && h.entries != nil:
 		return nil, problem
-	case !v.PositiveSince.IsZero() && needsListing(r, h, problem):
+	case v.listsLicences() && needsListing(r, h, problem):
 		return v.listingEvent(r, h, now), problem
-	case h.entries == nil && r.Version <= 1 && !r.HasLinkedFile && !isExpiryDue(r.ExpiresAt, now): // most rows
+	case h.entries == nil && r.needsNoEventYet(now): // most rows
 		return nil, problem
+	case !r.saysValid(), !r.hasTakenEffect(now), problem.LeavesStatusUnknown():
+		return firstEvent(r, h, now), problem // the row's date does not apply
 	}
 
+	event, expiryProblem := v.decideExpiry(r, h, now)
+	return event, cmp.Or(problem, expiryProblem)
+}
+
+// needsNoEventYet reports whether the licence of r needs neither a firstEvent nor its date yet.
+func (r *Row) needsNoEventYet(now trust.Time) bool {
+	return r.Version <= 1 && !r.HasLinkedFile && !isExpiryDue(r.ExpiresAt, now)
+}
+
+// decideExpiry returns the event that gives a licence the date of its valid row, or else the licence's
+// firstEvent, or nil. It also returns the problem to report, or 0.
+func (v *View) decideExpiry(r *Row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	logState := h.foldState()
-	bothValid := r.Status == statuslog.StatusValid && logState.Status == statuslog.StatusValid
-	rowApplies := !problem.LeavesStatusUnknown() && r.EffectiveAt <= now+MaxClockSkew
-	if !bothValid || !rowApplies {
-		return firstEvent(r, h, now), problem
-	}
-
 	expiryEntry := h.attributedEntry(logState.ExpiryEntry)
-	if v.isShortenedByPerson(r, expiryEntry, now) {
-		return nil, cmp.Or(problem, expiryConflict(r, logState, now))
+	switch {
+	case logState.Status != statuslog.StatusValid:
+		return nil, 0 // a valid event would lift the status
+	case v.isShortenedByPerson(r, expiryEntry, now):
+		return nil, expiryConflict(r, logState, now)
+	case r.IsMissing && isByPerson(expiryEntry) && expiryEntry.Recorded > r.ExpiresAt:
+		return nil, 0 // the row may have been deleted before the person's renewal
+	case r.IsExpiryUnknown() && isExpiryDue(logState.Expires, now):
+		return nil, ProblemBadTime // the authority may have meant to make the licence permanent
 	}
 
-	renewedByPerson := expiryEntry != nil && !isFromConnector(expiryEntry) && expiryEntry.Recorded > r.ExpiresAt
-	if r.IsMissing && renewedByPerson { // the row may have been deleted before this renewal
-		return nil, problem
+	var event *statuslog.Event
+	var problem Problem
+	if v.hasVoidExpiryByPerson(r, h, now) {
+		event, problem = v.expiryEventBeforeVoid(r, h, logState, now)
+	} else {
+		event = v.expiryEvent(r, h, logState, voidExpiryToReplace(h, logState, now), now)
 	}
 
-	if r.IsExpiryUnknown() && isExpiryDue(logState.Expires, now) { // the authority may have meant to make it permanent
-		problem = cmp.Or(problem, ProblemBadTime)
-	}
-
-	if !v.hasVoidExpiryByPerson(r, h, now) {
-		if event := v.expiryEvent(r, h, logState, voidExpiryToReplace(r, h, logState, now), now); event != nil {
-			return event, problem
-		}
-	} else if event := v.expiryEvent(r, h, logState, nil, now); event != nil {
-		// The expiry that counts can be replaced by an event that is too early to settle a void
-		// expiry. It must be later than a listing, which cannot extend a date.
-		event.Effective = max(h.lastExpiryEntry().Effective, statuslog.MinEffectiveTime+1)
-		wouldSettle := func(voidExpiry *statuslog.Entry) bool { return voidExpiry.Effective <= event.Effective }
-		if !logState.Expires.IsZero() && !slices.ContainsFunc(h.voidExpiries(), wouldSettle) {
-			return event, problem
-		}
-
-		problem = cmp.Or(problem, ProblemInDoubt)
+	if event != nil {
+		return event, 0
 	}
 
 	if logState.ApplyExpiry(now).Status == statuslog.StatusInDoubt {
-		problem = cmp.Or(problem, ProblemInDoubt)
+		problem = ProblemInDoubt
 	}
 
 	return firstEvent(r, h, now), problem
+}
+
+// expiryEventBeforeVoid is like expiryEvent, but the event takes effect too early to settle a void
+// expiry. If an event is needed and no such time exists, the problem is ProblemInDoubt.
+func (v *View) expiryEventBeforeVoid(
+	r *Row,
+	h history,
+	logState statuslog.State,
+	now trust.Time,
+) (*statuslog.Event, Problem) {
+	event := v.expiryEvent(r, h, logState, nil, now)
+	if event == nil {
+		return nil, 0
+	}
+
+	// The event must be later than a listing, which cannot extend a date.
+	event.Effective = max(h.lastExpiryEntry().Effective, statuslog.MinEffectiveTime+1)
+	wouldSettle := func(voidExpiry *statuslog.Entry) bool { return voidExpiry.Effective <= event.Effective }
+	if logState.Expires.IsZero() || slices.ContainsFunc(h.voidExpiries(), wouldSettle) {
+		return nil, ProblemInDoubt
+	}
+
+	return event, 0
 }
 
 // voidExpiries returns the unsettled void expiries in h. As in statuslog.Fold, only the expiry that
@@ -180,7 +210,7 @@ func (h *history) voidExpiries() (expiries []*statuslog.Entry) {
 func (v *View) hasVoidExpiryByPerson(r *Row, h history, now trust.Time) bool {
 	mustStay := func(e *statuslog.Entry) bool {
 		isEarlier := r.ExpiresAt.IsZero() || r.ExpiresAt > e.Expires
-		return !isFromConnector(e) && isEarlier && !v.isRenewal(r, e.Expires, now)
+		return isByPerson(e) && isEarlier && !v.isRenewal(r, e.Expires, now)
 	}
 
 	return slices.ContainsFunc(h.voidExpiries(), mustStay)
@@ -188,7 +218,7 @@ func (v *View) hasVoidExpiryByPerson(r *Row, h history, now trust.Time) bool {
 
 // voidExpiryToReplace returns the latest void expiry in h if one is due, and otherwise nil. The
 // table replaces the connector's own void expiries, just as it replaces those that count.
-func voidExpiryToReplace(r *Row, h history, logState statuslog.State, now trust.Time) (latestEntry *statuslog.Entry) {
+func voidExpiryToReplace(h history, logState statuslog.State, now trust.Time) (latestEntry *statuslog.Entry) {
 	if logState.VoidExpiryEntry == nil || !isExpiryDue(logState.VoidExpiryEntry.Expires, now) {
 		return nil
 	}
@@ -212,9 +242,8 @@ func expiryConflict(r *Row, logState statuslog.State, now trust.Time) Problem {
 	return 0
 }
 
-// expiryEvent returns the event that gives a valid licence the expiry date of its row, if that
-// expiry or the one in the log is due. An expiry stated by a person is replaced immediately,
-// because a later pass could not tell that the row was edited. So is voidExpiry, which may be nil.
+// expiryEvent returns the event that gives a valid licence the expiry date of its row, or nil if none
+// is due or allowed. The event also settles voidExpiry, which may be nil.
 func (v *View) expiryEvent(
 	r *Row,
 	h history,
@@ -222,50 +251,41 @@ func (v *View) expiryEvent(
 	voidExpiry *statuslog.Entry,
 	now trust.Time,
 ) *statuslog.Event {
-	expiryEntry := h.lastExpiryEntry()
-	replacedEntry := cmp.Or(h.attributedEntry(logState.ExpiryEntry), expiryEntry)
-	extendsExpiryByPerson := !replacedEntry.Expires.IsZero() && !isFromConnector(replacedEntry) &&
-		r.ExpiresAt > replacedEntry.Expires
-	e := &statuslog.Event{
-		Kind:             statuslog.KindCredential,
-		Subject:          h.subject,
-		Status:           statuslog.StatusValid,
-		SourceStatusCode: connectorStatusCode(r.SourceStatus),
+	expiryEntry := h.attributedEntry(logState.ExpiryEntry)
+	switch freeSlots := h.freeSlots(); {
+	case r.IsExpiryUnknown():
+		return nil // an empty date never means permanent
+	case r.ExpiresAt.IsZero() && isByPerson(cmp.Or(expiryEntry, voidExpiry)):
+		return nil // 长期 in the table does not remove a person's date
+	case hasExpired(r.ExpiresAt, now) && hasExpired(logState.Expires, now):
+		return nil // the licence has expired either way
+	case freeSlots < 1:
+		return nil // the history is full
+	case freeSlots == 1 && !isExpiryDue(r.ExpiresAt, now):
+		return nil // the last slot is reserved for an adverse event
 	}
 
 	// The latest effective time decides, and an event cannot expire before it takes effect.
-	expiry := cmp.Or(r.ExpiresAt, statuslog.NoExpiry)
-	e.Effective = max(min(now, expiry-1), expiryEntry.Effective, statuslog.MinEffectiveTime)
+	expiresAt := r.StatedExpiry()
+	e := newValidEvent(r, h, max(min(now, expiresAt-1), h.lastExpiryEntry().Effective, statuslog.MinEffectiveTime))
 	if voidExpiry != nil {
 		e.Effective = max(e.Effective, voidExpiry.Effective)
-		if expiryEntry.Expires.IsZero() {
-			replacedEntry = voidExpiry
-		}
-	}
-
-	// A first date is written as a listing, which cannot extend a date under another subject key.
-	isFirstDate := logState.ExpiryEntry == nil && voidExpiry == nil
-	if isFirstDate && mayBeListed(r, logState) {
+	} else if expiryEntry == nil && mayBeListed(r, logState) {
+		// A first date is written as a listing, which cannot extend a date under another subject key.
 		e.Effective = statuslog.MinEffectiveTime
 	}
 
-	e.Expires = max(expiry, e.Effective+1)
-	freeSlots := h.freeSlots()
-	isDue := !v.PositiveSince.IsZero() || isExpiryDue(r.ExpiresAt, now) || isExpiryDue(logState.Expires, now)
-	canWait := !isDue && !extendsExpiryByPerson
-
+	e.Expires = max(expiresAt, e.Effective+1)
 	switch {
-	case voidExpiry == nil && (canWait || e.Expires == expiryEntry.Expires):
+	case voidExpiry != nil:
+		return e
+	case e.Expires == logState.StatedExpiry():
 		return nil
-	case hasExpired(r.ExpiresAt, now) && hasExpired(logState.Expires, now):
-		return nil
-	case r.IsExpiryUnknown(), r.ExpiresAt.IsZero() && !isFirstDate && !isFromConnector(replacedEntry):
-		// The row does not say that the licence is permanent.
-		return nil
-	case freeSlots < 1, freeSlots == 1 && !isExpiryDue(r.ExpiresAt, now):
-		// The last slot is reserved for an adverse event.
-		return nil
+	case isExpiryByPerson(expiryEntry) && r.ExpiresAt > expiryEntry.Expires:
+		return e // a later pass could not tell that the row was renewed
+	case v.listsLicences(), isExpiryDue(r.ExpiresAt, now), isExpiryDue(logState.Expires, now):
+		return e
 	}
 
-	return e
+	return nil // see expiryLeadTime
 }

@@ -78,16 +78,25 @@ func (v *View) needsRow(h history, logState statuslog.State, now trust.Time) boo
 	return logState.Licence == nil || statement.IsLicenceKey(logState.Licence)
 }
 
+// mayBeMissing reports whether r is missing, and its licence needs no row in this source.
+func (v *View) mayBeMissing(r *Row, h history, now trust.Time) bool {
+	if r.IsObsolete(now) && !v.outlivesRow(r, h, now) {
+		return true
+	}
+
+	return r.IsMissing && v.isReleased(r, h, now)
+}
+
 // outlivesRow reports whether an officer keeps a licence valid that needs a row, although its row r
 // is obsolete. The licence would become an orphan, but only in the comparison after the one that
 // forgets r.
 func (v *View) outlivesRow(r *Row, h history, now trust.Time) bool {
-	if r.Key.Kind() != statuslog.KindCredential {
+	if !r.isLicence() {
 		return false // for files, see KeepUntilLoggedExpiry
 	}
 
 	logState := h.foldState()
-	if logState.Entry == nil || isFromConnector(logState.Entry) || hasExpired(logState.Expires, now) {
+	if !isByPerson(logState.Entry) || hasExpired(logState.Expires, now) {
 		return false
 	}
 
@@ -111,7 +120,7 @@ func (v *View) isReleased(r *Row, h history, now trust.Time) bool {
 		return orphan == nil || orphan.Name != r.Name
 	}
 
-	if r.Key.Kind() != statuslog.KindFile {
+	if !r.isFile() {
 		return false
 	}
 
@@ -123,14 +132,14 @@ func (v *View) isReleased(r *Row, h history, now trust.Time) bool {
 	// An earlier revision without an affirmation cannot carry the mark. It is not valid by itself, so
 	// an officer's reinstatement may stand, and the last revision decides.
 	logState := h.foldState()
-	return logState.Status == statuslog.StatusValid && logState.Entry != nil && !isFromConnector(logState.Entry)
+	return logState.Status == statuslog.StatusValid && isByPerson(logState.Entry)
 }
 
 // KeepUntilLoggedExpiry gives the obsolete row of a file the expiry date in the log. The row's own date
 // does not reach the log while its status is not valid. If the connector forgot such a row, an
 // officer's reinstatement would make the file valid without a row.
 func (v *View) KeepUntilLoggedExpiry(r *Row, now trust.Time) {
-	if r.Key.Kind() != statuslog.KindFile || !r.IsObsolete(now) {
+	if !r.isFile() || !r.IsObsolete(now) {
 		return
 	}
 

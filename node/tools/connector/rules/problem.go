@@ -74,6 +74,10 @@ func (p Problem) String() string { return problemNames[p] }
 // LeavesStatusUnknown reports whether a row with this problem has no status that can be trusted.
 func (p Problem) LeavesStatusUnknown() bool { return p >= ProblemFuture }
 
+// leavesTermsUnknown reports whether a row with this flaw may be wrong about its file, its licence or
+// its expiry date. Such a row neither affirms a new file nor makes a licence permanent.
+func (p Problem) leavesTermsUnknown() bool { return p >= ProblemBadTime }
+
 // ChooseProblem returns the problem that the report shows for a row with two. It prefers the first,
 // except that ProblemFileExpiry, which holds nothing back, must not hide the second.
 func ChooseProblem(first, second Problem) Problem {

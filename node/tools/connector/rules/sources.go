@@ -18,6 +18,10 @@ func isFromConnector(e *statuslog.Entry) bool {
 	return e.SourceStatusCode == connectorCodePrefix || strings.HasPrefix(e.SourceStatusCode, connectorCodePrefix+":")
 }
 
+// isByPerson reports whether e, which may be nil, is protected as a person's statement. That includes
+// the events of other sources.
+func isByPerson(e *statuslog.Entry) bool { return e != nil && !isFromConnector(e) }
+
 // connectorStatusCode returns the source status code of an event that is derived from a table.
 func connectorStatusCode(sourceStatus string) string {
 	if sourceStatus == "" || len(connectorCodePrefix)+1+len(sourceStatus) > statuslog.MaxSourceStatusCodeBytes {

@@ -15,95 +15,122 @@ import (
 //
 // A row whose status cannot be trusted (it is missing, contradictory or unreadable) asks for the
 // status "other". That keeps this one licence from passing as valid, whereas withholding the issuer
-// heartbeat would affect all licences of the authority. If the log differs from what the row asks
-// for, the event is still withheld in these cases:
-//   - A person has suspended, revoked or rescinded a lower version: see isBlockedByLowerVersion.
-//   - The log has a final status. Only an explicit correction reverses one.
-//   - The row asks for "other", and the licence is already not valid. "Other" ends as soon as the
-//     row is repaired, so it must not replace a status that is harder to lift.
-//   - The status is in doubt, and the row says valid. A person has to settle the doubt.
-//   - The log has an adverse status that is not final, the row has no final status either, and
-//     replacementProblem finds the row too old to replace it.
+// heartbeat would affect all licences of the authority.
 func (v *View) decideEvent(r *Row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	isMarked := h.holdMark() != nil
-	if r.IsObsolete(now) && !isMarked && !v.outlivesRow(r, h, now) {
+	if !isMarked && v.mayBeMissing(r, h, now) {
 		return nil, 0
 	}
 
-	if r.IsMissing && !isMarked && v.isReleased(r, h, now) {
-		return nil, 0
-	}
-
-	if r.IsLicenceKey() && (r.Status != statuslog.StatusValid || r.Flaw.LeavesStatusUnknown()) {
+	if r.IsLicenceKey() && !r.isKnownValid() {
 		return nil, 0 // adverse statuses are written against the files only
 	}
 
 	logState := h.foldState()
-	desiredRow := *r
-	problem := r.Flaw
-	if r.IsMissing {
-		problem = ProblemMissing
-	}
-
-	if problem.LeavesStatusUnknown() {
-		desiredRow = Row{Key: r.Key, Status: statuslog.StatusOther, SourceStatus: problem.String()}
-		if r.IsOrphan {
-			desiredRow.EffectiveAt = r.EffectiveAt
-		}
-	}
-
-	isAdverseInLog := logState.Status != statuslog.StatusValid && logState.Status != statuslog.StatusInDoubt
-	isInDoubt := logState.Status == statuslog.StatusInDoubt || statement.HasFinalStatusInDoubt(h.entries)
-	switch {
-	case h.isBlockedByLowerVersion && r.Status == statuslog.StatusValid && r.Key.Kind() == statuslog.KindCredential:
+	if h.isBlockedByLowerVersion && r.isLicence() && r.saysValid() {
 		return heldVersionEvent(r, h, logState, now), ProblemByPerson
-	case isMarked && desiredRow.Status == statuslog.StatusOther && desiredRow.SourceStatus != statement.HoldMarkWord:
-		// The status stays the same, but officers must see that the licence no longer waits for them.
+	}
+
+	desired := r.desiredRow()
+	problem := r.defect()
+	if isMarked && desired.replacesMarkWithOther() {
 		if r.IsObsolete(now) {
 			problem = 0
 		}
-	case h.isBlockedByLowerVersion, r.Key.Kind() == 0, desiredRow.Status == logState.Status:
-		return nil, problem
-	case logState.IsFinal && r.IsMissing: // a table may drop a licence that has ended
-		return nil, 0
-	case logState.IsFinal && !desiredRow.Status.IsFinal() && !problem.LeavesStatusUnknown():
-		return nil, ProblemFinal
-	case logState.IsFinal, problem.LeavesStatusUnknown() && logState.Status != statuslog.StatusValid:
-		// "other" must not replace what a person has to lift
-		return nil, problem
-	case isInDoubt && desiredRow.Status == statuslog.StatusValid:
-		return nil, ProblemInDoubt
-	case isAdverseInLog && !desiredRow.Status.IsFinal():
-		if refusalReason := replacementProblem(r, h.attributedEntry(logState.Entry), now); refusalReason != 0 {
-			return nil, refusalReason
-		}
+	} else if isAllowed, refusal := mayChangeStatus(r, h, logState, now); !isAllowed {
+		return nil, refusal
 	}
 
-	// A hold mark must not remain in verdicts about the past. Repeating the logged expiry date would
-	// delay the event; see newStatusEvent.
-	if isMarked && desiredRow.Status == statuslog.StatusValid {
-		desiredRow.EffectiveAt = max(logState.Since, statuslog.MinEffectiveTime+1) // not a listing
-		if desiredRow.ExpiresAt == logState.Expires {
-			desiredRow.ExpiresAt = 0
-		}
+	if isMarked && desired.saysValid() { // the mark must not remain in verdicts about the past
+		desired.EffectiveAt = max(logState.Since, statuslog.MinEffectiveTime+1) // not a listing
 	}
 
-	// see expiryLeadTime
-	replacesDate := isMarked && !logState.Expires.IsZero()
-	expiryIsDue := desiredRow.Status == statuslog.StatusValid &&
-		(replacesDate || isExpiryDue(desiredRow.ExpiresAt, now))
-
-	// As in supplementaryEvent, the row's expiry must not replace an earlier one that a person has
-	// stated.
-	statesExpiry := expiryIsDue && !v.isShortenedByPerson(r, h.attributedEntry(logState.ExpiryEntry), now) &&
-		!v.hasVoidExpiryByPerson(r, h, now)
-	if !desiredRow.Status.IsFinal() && !statesExpiry {
-		desiredRow.ExpiresAt = 0
+	if !v.statusCarriesExpiry(r, h, logState, now) {
+		desired.ExpiresAt = 0
 	}
 
-	desiredRow.SourceStatus = connectorStatusCode(desiredRow.SourceStatus)
-	e, historyProblem := newStatusEvent(&desiredRow, h, logState, now)
+	desired.SourceStatus = connectorStatusCode(desired.SourceStatus)
+	e, historyProblem := newStatusEvent(&desired, h, logState, now)
 	return e, cmp.Or(historyProblem, problem)
+}
+
+// desiredStatus returns the status that r asks for.
+func (r *Row) desiredStatus() statuslog.Status {
+	if r.IsStatusUnknown() {
+		return statuslog.StatusOther
+	}
+
+	return r.Status
+}
+
+// desiredRow returns what the log should say about r. If the status is unknown, that is only the defect.
+func (r *Row) desiredRow() Row {
+	if !r.IsStatusUnknown() {
+		return *r
+	}
+
+	desired := Row{Key: r.Key, Status: r.desiredStatus(), SourceStatus: r.defect().String()}
+	if r.IsOrphan {
+		desired.EffectiveAt = r.EffectiveAt
+	}
+
+	return desired
+}
+
+// replacesMarkWithOther reports whether r, a result of desiredRow, ends a hold mark although the status
+// stays the same. Officers must see that the licence no longer waits for them.
+func (r *Row) replacesMarkWithOther() bool {
+	return r.Status == statuslog.StatusOther && r.SourceStatus != statement.HoldMarkWord
+}
+
+// mayChangeStatus reports whether the log needs and may get the status that r asks for. If not, it also
+// returns the problem to report, or 0.
+func mayChangeStatus(r *Row, h history, logState statuslog.State, now trust.Time) (bool, Problem) {
+	switch {
+	case h.isBlockedByLowerVersion, r.IsUnnamed(), r.desiredStatus() == logState.Status:
+		return false, r.defect()
+	case logState.IsFinal: // only a correction reverses it
+		return false, problemAfterFinalStatus(r)
+	case r.IsStatusUnknown():
+		// "Other" ends as soon as the row is repaired, so it must not replace a status that is harder to lift.
+		return logState.Status == statuslog.StatusValid, r.defect()
+	case r.saysValid() && h.isInDoubt(logState):
+		return false, ProblemInDoubt // a person has to settle the doubt
+	case r.Status.IsFinal():
+		return true, 0
+	case logState.Status == statuslog.StatusValid, logState.Status == statuslog.StatusInDoubt:
+		return true, 0 // the row replaces no adverse status
+	}
+
+	problem := replacementProblem(r, h.attributedEntry(logState.Entry), now)
+	return problem == 0, problem
+}
+
+// problemAfterFinalStatus returns the problem of a row that differs from a final status in the log, or 0.
+func problemAfterFinalStatus(r *Row) Problem {
+	switch {
+	case r.IsMissing:
+		return 0 // a table may drop a licence that has ended
+	case r.IsStatusUnknown(), r.Status.IsFinal():
+		return r.Flaw
+	}
+
+	return ProblemFinal
+}
+
+// statusCarriesExpiry reports whether the status event of r should also state the row's expiry date.
+func (v *View) statusCarriesExpiry(r *Row, h history, logState statuslog.State, now trust.Time) bool {
+	switch status := r.desiredStatus(); {
+	case status != statuslog.StatusValid:
+		return status.IsFinal()
+	case v.isShortenedByPerson(r, h.attributedEntry(logState.ExpiryEntry), now), v.hasVoidExpiryByPerson(r, h, now):
+		return false // the person's earlier date stays
+	case h.holdMark() != nil && !logState.Expires.IsZero():
+		// Repeating the logged date would delay the end of the mark; see newStatusEvent.
+		return r.ExpiresAt != logState.Expires
+	}
+
+	return isExpiryDue(r.ExpiresAt, now)
 }
 
 // replacementProblem decides whether r may replace e, the adverse event in force, by another status
@@ -115,30 +142,25 @@ func (v *View) decideEvent(r *Row, h history, now trust.Time) (*statuslog.Event,
 // person stated e, the table may simply not know of it: the table must then have shown an adverse
 // status itself, and have left it after e was recorded.
 func replacementProblem(r *Row, e *statuslog.Entry, now trust.Time) Problem {
-	changedAt := trust.Time(r.StatusChangedAt / 1e6)
-	byPerson := !isFromConnector(e)
-	startsEarlier := !r.EffectiveAt.IsZero() && r.EffectiveAt < e.Effective
-	provablyLater := !r.IsUndated && changedAt > e.Recorded && !startsEarlier
-
 	switch {
-	case !byPerson && e.Status == statuslog.StatusOther && r.Status != statuslog.StatusValid:
+	case isFromConnector(e) && e.Status == statuslog.StatusOther && !r.saysValid():
 		return 0 // the licence stays invalid, and gets a more specific status
-	case isOwnHoldMark(e) && r.EffectiveAt <= now+MaxClockSkew:
+	case isOwnHoldMark(e) && r.hasTakenEffect(now):
 		return 0 // effectOnMark decides whether a person must confirm this
 	case r.StatusChangedAt <= r.HighWaterMark:
 		// The database was restored, or its times are too coarse to show that it was not.
 		return ProblemOlder
-	case r.EffectiveAt > now+MaxClockSkew:
+	case !r.hasTakenEffect(now):
 		return ProblemNotYet
 	case isMissingFromOtherSource(e): // the licence has moved to this source
 		return 0
-	case byPerson && (!r.FollowsAdverse || changedAt <= e.Recorded):
+	case isByPerson(e) && !r.hasShownAndEnded(e):
 		return ProblemByPerson
-	case byPerson, isCausedByRowDefect(e):
+	case isByPerson(e), isCausedByRowDefect(e):
 		return 0
-	case e.Status != statuslog.StatusOther && changedAt < e.Effective:
+	case e.Status != statuslog.StatusOther && r.changedAt() < e.Effective:
 		return ProblemOlder
-	case e.Number > r.LastAgreedBatch && !provablyLater:
+	case e.Number > r.LastAgreedBatch && !r.isProvablyLaterThan(e):
 		// This state directory has not seen the row behind e, because the directory is new or comes
 		// from a backup. The source may have backdated e, so only the time at which the log
 		// recorded it shows that a row is later.
@@ -146,6 +168,18 @@ func replacementProblem(r *Row, e *statuslog.Entry, now trust.Time) Problem {
 	}
 
 	return 0
+}
+
+// hasShownAndEnded reports whether the table has shown an adverse status, and ended it after the log
+// recorded e.
+func (r *Row) hasShownAndEnded(e *statuslog.Entry) bool {
+	return r.FollowsAdverse && r.changedAt() > e.Recorded
+}
+
+// isProvablyLaterThan reports whether the row's own times show that its status follows e.
+func (r *Row) isProvablyLaterThan(e *statuslog.Entry) bool {
+	startsEarlier := !r.EffectiveAt.IsZero() && r.EffectiveAt < e.Effective
+	return !r.IsUndated && !startsEarlier && r.changedAt() > e.Recorded
 }
 
 // isCausedByRowDefect reports whether the connector sent e because of a defect of the row, such as
@@ -166,21 +200,7 @@ func isCausedByRowDefect(e *statuslog.Entry) bool {
 // ProblemHistoryFull, and the event is nil unless a correction is the only way to end the licence's
 // validity.
 func newStatusEvent(r *Row, h history, logState statuslog.State, now trust.Time) (*statuslog.Event, Problem) {
-	var minEffective trust.Time // by rule 4 of the fold, an earlier event would not replace an adverse one
-	if logState.Status != statuslog.StatusValid && !r.Status.IsFinal() {
-		minEffective = logState.Since
-	}
-
-	if r.Status == statuslog.StatusValid && !r.ExpiresAt.IsZero() && logState.ExpiryEntry != nil {
-		minEffective = max(minEffective, logState.ExpiryEntry.Effective) // or the old expiry date would prevail
-	}
-
-	effective := r.EffectiveAt
-	if effective.IsZero() || effective < minEffective {
-		effective = cmp.Or(trust.Time(r.StatusChangedAt/1e6), now)
-	}
-
-	e := r.ToEvent(h.subject, max(min(effective, now), minEffective))
+	e := r.ToEvent(h.subject, effectiveTime(r, logState, now))
 	if e.Kind == statuslog.KindCredential && e.Status == statuslog.StatusValid && !r.ExpiresAt.IsZero() {
 		e.Expires = max(r.ExpiresAt, e.Effective+1) // an event cannot expire before it takes effect
 	}
@@ -200,4 +220,24 @@ func newStatusEvent(r *Row, h history, logState statuslog.State, now trust.Time)
 	default:
 		return nil, ProblemHistoryFull
 	}
+}
+
+// effectiveTime returns when the status of r takes effect in the log: as the row says, but not in the
+// future, and late enough to replace the events in force.
+func effectiveTime(r *Row, logState statuslog.State, now trust.Time) trust.Time {
+	var minEffective trust.Time // by rule 4 of the fold, an earlier event would not replace an adverse one
+	if logState.Status != statuslog.StatusValid && !r.Status.IsFinal() {
+		minEffective = logState.Since
+	}
+
+	if r.saysValid() && !r.ExpiresAt.IsZero() && logState.ExpiryEntry != nil {
+		minEffective = max(minEffective, logState.ExpiryEntry.Effective) // or the old expiry date would prevail
+	}
+
+	effective := r.EffectiveAt
+	if effective.IsZero() || effective < minEffective {
+		effective = cmp.Or(r.changedAt(), now)
+	}
+
+	return max(min(effective, now), minEffective)
 }

@@ -12,10 +12,16 @@ import (
 // isBlockedByLowerVersion reports whether the event of r would let a new version escape a person's
 // suspension, revocation or rescission of a lower one. The table may not know of it. Without the
 // event, readers find the new version in doubt.
-func (v *View) isBlockedByLowerVersion(r *Row) bool {
-	statusIsKnown := !r.IsMissing && !r.Flaw.LeavesStatusUnknown()
-	if r.VersionSubjects == nil || !statusIsKnown || statement.CastsDoubt(r.Status) {
+func (v *View) isBlockedByLowerVersion(r *Row, h history) bool {
+	switch {
+	case r.VersionSubjects == nil:
 		return false
+	case !v.HasEvents():
+		return false // a first load has nothing to wait for, and the lookups would slow it down
+	case h.foldState().IsFinal:
+		return false
+	case r.IsStatusUnknown(), statement.CastsDoubt(r.Status):
+		return false // the row's event lets nothing pass
 	}
 
 	subjectKeyCount := len(r.AllSubjects())
@@ -31,12 +37,12 @@ func (v *View) isBlockedByLowerVersion(r *Row) bool {
 	}
 
 	// Versions below the nearest one that has events do not matter to readers of the new version.
-	isAffected := r.Status == statuslog.StatusValid
+	isAffected := r.saysValid()
 	for subjects := range slices.Chunk(r.VersionSubjects[subjectKeyCount:], subjectKeyCount) {
 		isAffected = isAffected || slices.Contains(subjects, r.Key.Subject())
-		h := v.historyOf(statuslog.KindCredential, subjects...)
-		if e := h.foldState().Entry; e != nil {
-			return isAffected && statement.CastsDoubt(e.Status) && !isFromConnector(h.attributedEntry(e))
+		lower := v.historyOf(statuslog.KindCredential, subjects...)
+		if e := lower.foldState().Entry; e != nil {
+			return isAffected && statement.CastsDoubt(e.Status) && isByPerson(lower.attributedEntry(e))
 		}
 	}
 
@@ -63,7 +69,8 @@ func heldVersionEvent(r *Row, h history, logState statuslog.State, now trust.Tim
 // force.
 func IsReinstatingCorrection(e *statuslog.Entry) bool {
 	isCorrection := e.Kind == statuslog.KindCredential && e.Corrects != nil && !e.Void
-	return isCorrection && !e.Status.IsFinal() && !isFromConnector(e) && !isFromOtherSource(e)
+	isByOfficer := isByPerson(e) && !isFromOtherSource(e)
+	return isCorrection && isByOfficer && !e.Status.IsFinal()
 }
 
 // IsSupersessionUndone reports whether a person has undone the replacement of lower by higher:
@@ -92,16 +99,21 @@ func firstEvent(r *Row, h history, now trust.Time) *statuslog.Event {
 	}
 
 	// Even a pin would tell readers that this version has replaced the lower ones.
-	inForce := r.Status == statuslog.StatusValid && r.VersionSubjects != nil && !r.IsMissing
+	inForce := r.saysValid() && r.VersionSubjects != nil && !r.IsMissing
 	if !inForce || h.foldState().Entry != nil {
 		return nil
 	}
 
+	return newValidEvent(r, h, min(cmp.Or(r.EffectiveAt, r.changedAt(), now), now))
+}
+
+// newValidEvent returns an event that states that the licence of r is valid, without an expiry date.
+func newValidEvent(r *Row, h history, effectiveAt trust.Time) *statuslog.Event {
 	return &statuslog.Event{
 		Kind:             statuslog.KindCredential,
 		Subject:          h.subject,
 		Status:           statuslog.StatusValid,
-		Effective:        min(cmp.Or(r.EffectiveAt, trust.Time(r.StatusChangedAt/1e6), now), now),
+		Effective:        effectiveAt,
 		SourceStatusCode: connectorStatusCode(r.SourceStatus),
 	}
 }
@@ -115,7 +127,7 @@ func mayBeListed(r *Row, logState statuslog.State) bool {
 // needsListing reports whether positive coverage calls for a listing of the licence of r. problem is
 // the result of decideEvent.
 func needsListing(r *Row, h history, problem Problem) bool {
-	if r.Status != statuslog.StatusValid || r.IsMissing || problem.LeavesStatusUnknown() {
+	if !r.saysValid() || r.IsMissing || problem.LeavesStatusUnknown() {
 		return false
 	}
 
@@ -126,13 +138,7 @@ func needsListing(r *Row, h history, problem Problem) bool {
 // listingEvent returns the listing of a valid row, with its expiry date if that is known. See
 // statement.IsListing.
 func (v *View) listingEvent(r *Row, h history, now trust.Time) *statuslog.Event {
-	e := &statuslog.Event{
-		Kind:             statuslog.KindCredential,
-		Subject:          h.subject,
-		Status:           statuslog.StatusValid,
-		Effective:        statuslog.MinEffectiveTime,
-		SourceStatusCode: connectorStatusCode(r.SourceStatus),
-	}
+	e := newValidEvent(r, h, statuslog.MinEffectiveTime)
 	if !r.IsExpiryUnknown() && !v.hasVoidExpiryByPerson(r, h, now) {
 		e.Expires = r.StatedExpiry()
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/restate"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -32,6 +33,9 @@ type View struct {
 	HasSecondOfficer bool                    // the province requires a second officer
 }
 
+// listsLicences reports whether the authority has positive coverage, now or from a later time.
+func (v *View) listsLicences() bool { return !v.PositiveSince.IsZero() }
+
 // A history is the authority's events about one licence, under all its subjects.
 type history struct {
 	entries                 []statuslog.Entry // in log order
@@ -43,26 +47,35 @@ func (v *View) rowHistory(r *Row) history {
 	subjects := r.SubjectsUnder(v.SubjectKeys)
 	h := v.historyOf(r.Key.Kind(), subjects...)
 
-	// A file's first status goes under the subject of its affirmation, and later ones follow it. Once
-	// the row is lost, that is the only subject by which the connector can find a reinstatement.
-	if r.Key.Kind() == statuslog.KindFile && h.entries == nil && len(subjects) > 1 {
+	switch {
+	case len(subjects) == 1: // there is no subject to choose
+	case r.isFile() && h.entries == nil:
+		// A file's first status goes under the subject of its affirmation, and later ones follow it. Once
+		// the row is lost, that is the only subject by which the connector can find a reinstatement.
 		h.subject = v.historyOf(statuslog.KindAffirmation, subjects...).subject
+	case r.isLicence() && r.Status.IsFinal():
+		// A final status under a different subject does not reach the licence's files.
+		h = h.firstPartWithoutFinalStatus()
 	}
 
-	// A final status under a different subject does not reach the licence's files.
-	if r.Key.Kind() == statuslog.KindCredential && r.Status.IsFinal() && h.entries != nil && len(subjects) > 1 {
-		for _, entries := range restate.SplitBySubject(h.entries) {
-			if part := (history{entries: entries, subject: entries[0].Subject}); !part.foldState().IsFinal {
-				h = part
-				break
-			}
+	h.isBlockedByLowerVersion = v.isBlockedByLowerVersion(r, h)
+	return h
+}
+
+// firstPartWithoutFinalStatus returns the events of the first subject that has no final status, or all
+// of h if there is no such subject.
+func (h *history) firstPartWithoutFinalStatus() history {
+	if h.entries == nil {
+		return *h
+	}
+
+	for _, entries := range restate.SplitBySubject(h.entries) {
+		if part := (history{entries: entries, subject: entries[0].Subject}); !part.foldState().IsFinal {
+			return part
 		}
 	}
 
-	// A first load has no events to wait for, and looking at other versions breaks the order of keys.
-	h.isBlockedByLowerVersion = r.VersionSubjects != nil && v.HasEvents() && !h.foldState().IsFinal &&
-		v.isBlockedByLowerVersion(r)
-	return h
+	return *h
 }
 
 // historyOf merges the events under subjects. The subject for the next event is the same as
@@ -88,7 +101,7 @@ func (v *View) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 
 // WithCopies returns the events of r, followed by their copies under its licence's other subjects.
 func (v *View) WithCopies(r *Row, events ...statuslog.Event) []statuslog.Event {
-	if len(v.SubjectKeys) < 2 || r.Key.Kind() != statuslog.KindCredential {
+	if len(v.SubjectKeys) < 2 || !r.isLicence() {
 		return events
 	}
 
@@ -125,13 +138,12 @@ func (h *history) freeSlots() int {
 
 // attributedEntry returns e, which is an event in force or nil, attributed to the author who is
 // responsible for it. A person's backdated event can leave an older event in force, or put it back in
-// force, and the table must not undo the person's decision by undoing that event. So if a person's
-// adverse status follows any adverse event in the log, or a person's correction follows an expiry of
-// the connector and states one too, the result is a copy with the person's source status code and
-// recorded time, and the later of the two expiry dates.
+// force, and the table must not undo the person's decision by undoing that event. So if a later event
+// takes responsibility for e, the result is a copy with that event's source status code and recorded
+// time, and the later of the two expiry dates.
 func (h *history) attributedEntry(e *statuslog.Entry) *statuslog.Entry {
-	if e == nil || (!isFromConnector(e) && e.Status == statuslog.StatusValid) {
-		return e
+	if e == nil {
+		return nil
 	}
 
 	attributed := *e
@@ -142,15 +154,7 @@ func (h *history) attributedEntry(e *statuslog.Entry) *statuslog.Entry {
 			continue
 		}
 
-		if !isFromConnector(e) && isFromOtherSource(&entry) {
-			continue // a different source's status may be easier to lift than e
-		}
-
-		isByPerson := !entry.Void && !isFromConnector(&entry)
-		bothAreExpiries := e.Status == statuslog.StatusValid && entry.Status == statuslog.StatusValid &&
-			!entry.Expires.IsZero()
-		bothAdverse := e.Status != statuslog.StatusValid && entry.Status != statuslog.StatusValid
-		if isByPerson && ((bothAreExpiries && entry.Corrects != nil) || bothAdverse) {
+		if takesResponsibility(&entry, e) {
 			attributed.SourceStatusCode = entry.SourceStatusCode
 			attributed.Recorded = entry.Recorded
 			attributed.Expires = max(e.Expires, entry.Expires)
@@ -158,4 +162,27 @@ func (h *history) attributedEntry(e *statuslog.Entry) *statuslog.Entry {
 	}
 
 	return &attributed
+}
+
+// takesResponsibility reports whether the author of a later event is responsible for the event in force.
+func takesResponsibility(later, inForce *statuslog.Entry) bool {
+	if later.Void || isFromConnector(later) {
+		return false
+	}
+
+	if inForce.Status == statuslog.StatusValid {
+		statesExpiry := later.Status == statuslog.StatusValid && !later.Expires.IsZero()
+		return isFromConnector(inForce) && statesExpiry && later.Corrects != nil
+	}
+
+	if isByPerson(inForce) && isFromOtherSource(later) {
+		return false // a different source's status may be easier to lift than the person's
+	}
+
+	return later.Status != statuslog.StatusValid
+}
+
+// isInDoubt reports whether a void event puts the status in doubt, or would once a suspension is lifted.
+func (h *history) isInDoubt(logState statuslog.State) bool {
+	return logState.Status == statuslog.StatusInDoubt || statement.HasFinalStatusInDoubt(h.entries)
 }
