@@ -57,6 +57,7 @@ type cast struct {
 
 	documents      []*document
 	namesBySubject map[trust.Subject]string // the model's name for each subject, under every key
+	unlistedFile   []byte                   // a PDF without an identifier, under a certificate that no list has
 }
 
 var (
@@ -169,6 +170,9 @@ func (c *cast) addDocuments(t *testing.T) {
 
 	// A licence whose row is always valid, and which no operation touches.
 	addOFD("bystander", "bystander", "RULES2", 1)
+
+	renewal := ofdtest.Value{Signer: ofdtest.NewAuthority(t, a.Code).Signer}
+	c.unlistedFile = pdftest.Seal(t, page("renewal"), pdftest.SignatureSpec{Value: renewal}).Data
 }
 
 // document returns the document with this name, or nil.

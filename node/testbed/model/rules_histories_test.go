@@ -213,6 +213,36 @@ var shrunkHistories = map[string]string{
 		affirm permit-resealed permanent unlisted
 		delete-row permit-resealed`,
 
+	"ended rows are archived": `
+		require-heartbeats
+		row licence revoked
+		row permit revoked
+		archive`,
+
+	"many rows get a new status word": `
+		require-heartbeats
+		row licence valid
+		row permit valid
+		mass-change gibberish
+		confirm
+		repair`,
+
+	"a suspension ends without a time while a row is archived": `
+		require-heartbeats
+		row licence suspended
+		row permit revoked
+		lift-and-archive`,
+
+	"files are sealed under an unlisted renewal": `
+		require-heartbeats
+		sync
+		unlisted-files valid`,
+
+	"cancelled files are sealed under an unlisted renewal": `
+		require-heartbeats
+		sync
+		unlisted-files cancelled`,
+
 	"a hold counts a bad row whose past expiry date is sent anyway": `
 		row permit valid
 		row permit valid undated

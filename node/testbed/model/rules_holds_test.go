@@ -75,15 +75,8 @@ func (s *simulation) confirmHold([]string) {
 	s.sync(nil)
 }
 
-// looksIncomplete reports whether the connector has a reason to stop the heartbeat. Status changes
-// are a reason only in a first load.
-func (t *ruleTable) looksIncomplete() bool {
-	if t.hold == nil || t.hold.Contained {
-		return false
-	}
-
-	return t.hold.Missing+t.hold.Flawed > 0 || len(t.seenRows) == 0
-}
+// isStopped reports whether the connector withholds its heartbeat. checkOutage has checked the reason.
+func (t *ruleTable) isStopped() bool { return t.hold != nil && !t.hold.Contained }
 
 // checkEndOfMark fails if the connector's event f enacts a held change that nobody has confirmed.
 func (s *simulation) checkEndOfMark(f model.Fact) {
@@ -104,12 +97,26 @@ func (s *simulation) checkMarks() {
 		return
 	}
 
-	if s.table.hold == nil {
-		s.failf("Nothing is held, but %v still have hold marks.", slices.Sorted(maps.Keys(s.table.marks)))
+	for _, name := range slices.Sorted(maps.Keys(s.table.marks)) {
+		if s.table.hold == nil && !s.table.needsRepair(name) {
+			s.failf("Nothing is held, but %s still has a hold mark.", name)
+		}
 	}
 
 	held := must(s.registry.newClient().HeldChanges(context.Background(), officerToken))
 	if held.Count < len(s.table.marks) {
 		s.failf("The node shows %d held changes, but the log has %d hold marks.", held.Count, len(s.table.marks))
 	}
+}
+
+// needsRepair reports whether the rows about a document are unreadable or contradict each other. No
+// confirmation ends the mark of such a document.
+func (t *ruleTable) needsRepair(name string) bool {
+	row, exists := t.rows[rowName(name)]
+	laterRow, hasLaterRow := t.rows["permit-resealed"]
+	if name == "permit" && hasLaterRow {
+		return laterRow.Status == "gibberish" || (exists && row.Status != laterRow.Status)
+	}
+
+	return row.Status == "gibberish"
 }

@@ -108,7 +108,7 @@ func (c *Connector) recordHold(hold *Hold) error {
 		)
 	case hold.Contained:
 		c.cfg.Log.Warn("a mass change is held until a person confirms it", "code", hold.Code, "rows", hold.Rows,
-			"adverse", hold.Adverse, "lifted", hold.Lifted)
+			"adverse", hold.Adverse, "lifted", hold.Lifted, "flawed", hold.Flawed)
 	default:
 		c.cfg.Log.Warn("the table looks incomplete or corrupt; no issuer heartbeat is sent until a person repairs it or confirms the mass change",
 			"code", hold.Code, "rows", hold.Rows,

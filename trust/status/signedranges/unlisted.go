@@ -11,12 +11,20 @@ import (
 // OnUnlistedSigner returns a Reader that calls report for each intact file whose signer's certificate
 // the operator has yet to list for the authority. That includes a renewed certificate for a listed key,
 // whose files the Reader accepts. report must be safe for concurrent use if the Reader is shared.
+// Any function that r already has is called first.
 //
 // The certificates are the signer's, followed by those of the CAs and seal makers in the file. They
 // omit additional signers, who may be holders. Anybody can make such a file, so they prove nothing.
 func (r *Reader) OnUnlistedSigner(report func(certificates []*certs.Certificate)) *Reader {
 	clone := *r
-	clone.reportUnlisted = report
+	clone.reportUnlisted = func(certificates []*certs.Certificate) {
+		if r.reportUnlisted != nil {
+			r.reportUnlisted(certificates)
+		}
+
+		report(certificates)
+	}
+
 	return &clone
 }
 

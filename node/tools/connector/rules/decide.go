@@ -17,6 +17,8 @@ type Decision struct {
 	Problem Problem
 	// Effect tells the mass-change limit what the events do to the licence.
 	Effect Effect
+	// StopsLicence is set if the row is missing or unreadable, and its licence would otherwise pass.
+	StopsLicence bool
 
 	history history
 }
@@ -43,12 +45,17 @@ func Decide(r *Row, v *View, now trust.Time) Decision {
 		}
 	}
 
+	if r.IsUnreadable() && h.holdMark() != nil { // the row needs no event, but is still part of its hold
+		d.Effect = Effect{IsAdverse: true, NeedsConfirmation: true}
+	}
+
 	if d.Events == nil { // most rows
 		return d
 	}
 
 	d.Events = v.WithCopies(r, d.Events...)
 	d.Effect = v.effectOf(r, h, statusEvent, now)
+	d.StopsLicence = r.IsStatusUnknown() && statusEvent != nil && v.isInForce(r, h, now)
 	if r.WasProposed {
 		isAdverse := d.Effect.IsAdverse || slices.ContainsFunc(d.Events, v.restrictsValidity)
 		d.Effect = Effect{IsAdverse: isAdverse, LiftsStatus: !isAdverse, NeedsConfirmation: true}
@@ -57,12 +64,18 @@ func Decide(r *Row, v *View, now trust.Time) Decision {
 	return d
 }
 
-// effectOf returns the effect of a row and of its status event, which may be nil. Only the row's own
-// status is adverse. An edit that moves the expiry date into or out of the past counts like a status.
+// isInForce reports whether the licence of r has neither an adverse status nor an expiry date that has
+// passed.
+func (v *View) isInForce(r *Row, h history, now trust.Time) bool {
+	return h.foldState().ApplyExpiry(now).Status == statuslog.StatusValid && !v.hasAcceptedExpiry(r, now)
+}
+
+// effectOf returns the effect of a row and of its status event, which may be nil. A missing row has
+// none, because deletions have their own limit.
 func (v *View) effectOf(r *Row, h history, e *statuslog.Event, now trust.Time) Effect {
 	mark := h.holdMark()
 	switch {
-	case r.IsStatusUnknown(), h.isBlockedByLowerVersion:
+	case r.IsMissing, h.isBlockedByLowerVersion:
 		return Effect{}
 	case e == nil:
 		return v.effectOfExpiry(r, now)
@@ -152,9 +165,9 @@ func (d *Decision) NewHoldMark(r *Row, now trust.Time) *statuslog.Event {
 	}
 
 	markRow := Row{Key: r.Key, Status: statuslog.StatusOther, SourceStatus: connectorStatusCode(statement.HoldMarkWord)}
-	if !r.saysValid() {
-		markRow.EffectiveAt = r.EffectiveAt
-		markRow.StatusChangedAt = r.StatusChangedAt
+	if desired := r.desiredRow(); !desired.saysValid() {
+		markRow.EffectiveAt = desired.EffectiveAt
+		markRow.StatusChangedAt = desired.StatusChangedAt
 	} else if hasExpired(r.ExpiresAt, now) { // the event that replaces the mark must start before it expires
 		markRow.EffectiveAt = max(r.ExpiresAt-1, statuslog.MinEffectiveTime)
 	}

@@ -132,7 +132,7 @@ func (r *Row) showsAdverseStatus() bool {
 
 // needsLimitCheck reports whether the mass-change limit must see r, although it has the status of prev.
 func (r *Row) needsLimitCheck(prev *Row) bool {
-	if r.defect() != prev.defect() {
+	if r.defect() != prev.defect() || r.HasUnlistedSigner() != prev.HasUnlistedSigner() {
 		return true
 	}
 

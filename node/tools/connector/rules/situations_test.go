@@ -128,6 +128,8 @@ func (s *situation) decide(r *Row, results map[string]string) {
 	results["report"] = d.Problem.String()
 	results["effect"] = formatEffect(d.Effect)
 	results["agreed"] = formatBool(d.AgreesOnAdverse(r))
+	results["stops"] = formatBool(d.StopsLicence)
+	results["misnamed"] = formatBool(r.MayBeMisnamed())
 	results["forget"] = formatBool(r.IsObsolete(today))
 	results["paper"] = formatBool(r.HasEmptyName)
 	results["relink"] = formatBool(s.view.RelinkIdentifier(r) != "")

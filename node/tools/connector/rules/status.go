@@ -33,7 +33,7 @@ func (v *View) decideEvent(r *Row, h history, now trust.Time) (*statuslog.Event,
 
 	desired := r.desiredRow()
 	problem := r.defect()
-	if isMarked && desired.replacesMarkWithOther() {
+	if isMarked && r.replacesMarkWithOther() {
 		if r.IsObsolete(now) {
 			problem = 0
 		}
@@ -77,9 +77,16 @@ func (r *Row) desiredRow() Row {
 	return desired
 }
 
-// replacesMarkWithOther reports whether r, a result of desiredRow, ends a hold mark although the status
-// stays the same. Officers must see that the licence no longer waits for them.
+// replacesMarkWithOther reports whether r ends a hold mark although the status stays the same. Officers
+// must see that the licence no longer waits for them.
 func (r *Row) replacesMarkWithOther() bool {
+	switch {
+	case r.IsMissing:
+		return true
+	case r.IsUnreadable():
+		return false // the mark waits for the repair, which then counts against no limit
+	}
+
 	return r.Status == statuslog.StatusOther && r.SourceStatus != statement.HoldMarkWord
 }
 
@@ -138,18 +145,19 @@ func (v *View) statusCarriesExpiry(r *Row, h history, logState statuslog.State, 
 //
 // The danger is a database that was restored from a backup, and so says "valid" about licences that
 // were suspended since. The row must therefore have changed later than every earlier status that
-// the connector has seen for it, and later than e took effect. An equal time is not later. If a
-// person stated e, the table may simply not know of it: the table must then have shown an adverse
-// status itself, and have left it after e was recorded.
+// the connector has seen for it, and later than e took effect. If a person stated e, the table may
+// simply not know of it: the table must then have shown an adverse status itself, and have left it
+// after e was recorded.
 func replacementProblem(r *Row, e *statuslog.Entry, now trust.Time) Problem {
 	switch {
 	case isFromConnector(e) && e.Status == statuslog.StatusOther && !r.saysValid():
 		return 0 // the licence stays invalid, and gets a more specific status
 	case isOwnHoldMark(e) && r.hasTakenEffect(now):
 		return 0 // effectOnMark decides whether a person must confirm this
-	case r.StatusChangedAt <= r.HighWaterMark:
-		// The database was restored, or its times are too coarse to show that it was not.
-		return ProblemOlder
+	case r.StatusChangedAt < r.HighWaterMark:
+		return ProblemOlder // the database was restored
+	case r.StatusChangedAt == r.HighWaterMark && !mayBeCausedByExport(e):
+		return ProblemOlder // the times are too coarse to show that the database was not restored
 	case !r.hasTakenEffect(now):
 		return ProblemNotYet
 	case isMissingFromOtherSource(e): // the licence has moved to this source
@@ -186,8 +194,19 @@ func (r *Row) isProvablyLaterThan(e *statuslog.Entry) bool {
 // its absence, and not because of its status. The source has no time for such a defect, so the
 // event ends when the defect does, without a comparison of times.
 func isCausedByRowDefect(e *statuslog.Entry) bool {
-	defects := []Problem{ProblemMissing, ProblemTwice, ProblemMalformed, ProblemByPerson} // see heldVersionEvent
-	return slices.ContainsFunc(defects, func(p Problem) bool {
+	return isCausedBy(e, ProblemMissing, ProblemTwice, ProblemMalformed, ProblemByPerson) // see heldVersionEvent
+}
+
+// mayBeCausedByExport reports whether a garbled export may have caused e. Neither the fault nor its
+// repair then moves the row's time of change.
+func mayBeCausedByExport(e *statuslog.Entry) bool {
+	return isCausedByRowDefect(e) || isCausedBy(e, ProblemUnknownStatus, ProblemFuture)
+}
+
+// isCausedBy reports whether this source sent e because of one of the problems. A table's own word for
+// a suspension may happen to be a problem's name.
+func isCausedBy(e *statuslog.Entry, problems ...Problem) bool {
+	return e.Status == statuslog.StatusOther && slices.ContainsFunc(problems, func(p Problem) bool {
 		return e.SourceStatusCode == connectorStatusCode(p.String())
 	})
 }

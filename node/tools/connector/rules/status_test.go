@@ -122,7 +122,7 @@ func TestDecide(t *testing.T) {
 		// the suspension left the time alone
 		"valid@1 suspended@1 valid@1":                     "suspended older",
 		"suspended@1 valid@1":                             "suspended older",
-		"valid@1 gibberish@1 valid@1":                     "other older",
+		"valid@1 gibberish@1 valid@1":                     "valid -", // a garbled export
 		"suspended@2 valid@3 suspended@2 valid@3":         "valid -", // a slow comparison
 		"valid@1 suspended@2 valid@1 missing valid@9":     "suspended older",
 		"valid@1 suspended@2 valid@1 twice valid@9":       "suspended older",

@@ -1,0 +1,203 @@
+package connector
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// pendingCounts counts pending rows for the mass-change limit.
+type pendingCounts struct {
+	ChangeCounts
+	impliedAdverse int // the adverse rows that other rows imply
+	newAdverse     int // the adverse rows that no budget has seen
+	unreadable     int // the flawed rows that are adverse changes; Adverse does not include them
+	misnamed       int // the new rows that may be missing rows under a garbled name
+
+	archived          sourceRowCount // missing rows whose licences would not pass anyway
+	garbled           sourceRowCount // rows that have lost their status or their file's expiry date
+	hasGarbledInForce bool           // one of the garbled rows is about a licence in force
+
+	latestPass     uint64 // pass of the newest row that counts
+	wasHeldBefore  bool   // a row needs a confirmation whatever the counts are
+	hasUndatedLift bool   // a row without a time lifts a status
+	hasLostChange  bool   // a licence or a final status has left the table, as after a restore
+}
+
+// A sourceRowCount estimates how many rows of the source lie behind some of the connector's rows. One
+// source row can give rows for a licence, its key, its lower versions and each revision of its file.
+type sourceRowCount struct{ licences, filesOfLicences, otherFiles int }
+
+func (c *sourceRowCount) add(r *rules.Row) {
+	switch {
+	case r.IsLicenceKey(), r.ImpliedByHigherVersion:
+	case r.Key.Kind() == statuslog.KindCredential:
+		c.licences++
+	case !r.AffirmsFile: // an earlier revision, or a row that names nothing
+	case r.LicenceSubjects == nil, r.UsesLicenceKey:
+		c.otherFiles++
+	default:
+		c.filesOfLicences++
+	}
+}
+
+func (c *sourceRowCount) total() int { return max(c.licences, c.filesOfLicences) + c.otherFiles }
+
+// countHeldRows counts the pending rows of the passes after afterPass that may not be sent yet.
+func (s *store) countHeldRows(
+	ctx context.Context,
+	v *storeView,
+	afterPass uint64,
+	now trust.Time,
+) (counts pendingCounts, _ error) {
+	for r := range v.rows(tablePending) {
+		if r.FirstSeenPass <= afterPass || s.isExemptFromLimit(r) {
+			continue
+		}
+
+		if r.IsObsolete(now) {
+			counts.archived.add(r)
+			continue
+		}
+
+		d := rules.Decide(r, v.View, now)
+		if s.holds(r, d.Effect) {
+			counts.add(r, &d)
+		}
+
+		if r.Flaw != 0 && !r.IsMissing {
+			counts.addFlaw(r, v.Reconciled(r.Key), &d)
+		}
+
+		if d.Effect.IsAdverse && !r.IsUnreadable() && r.FirstSeenPass > s.Adverse {
+			counts.newAdverse++
+		}
+	}
+
+	return counts, errors.Join(v.err, ctx.Err())
+}
+
+func (s *store) isExemptFromLimit(r *rules.Row) bool {
+	switch {
+	case r.IsOrphan:
+		return true // see holdOrphans
+	case r.IsLicenceKey():
+		return !r.WasProposed // the key's files count instead
+	}
+
+	return r.HasEmptyName && s.ignoresEmptyNames()
+}
+
+func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
+	prevCounts := c.ChangeCounts
+	switch {
+	case d.Effect.IsAdverse && r.IsUnreadable():
+		c.unreadable++
+	case d.Effect.IsAdverse:
+		c.Adverse++
+		if r.ImpliedByHigherVersion {
+			c.impliedAdverse++
+		}
+	case d.Effect.LiftsStatus:
+		c.Lifted++
+		c.hasUndatedLift = c.hasUndatedLift || r.IsUndated
+	}
+
+	switch {
+	case r.ImpliedByHigherVersion: // its higher version counts
+	case r.IsMissing && d.StopsLicence:
+		c.Missing++
+	case r.IsMissing:
+		c.archived.add(r)
+	case suggestsWrongQuery(r):
+		c.Flawed++
+	}
+
+	c.wasHeldBefore = c.wasHeldBefore || d.Effect.NeedsConfirmation
+	c.hasLostChange = c.hasLostChange || isLostChange(r, d.Problem)
+	if c.ChangeCounts != prevCounts || d.Problem == rules.ProblemFinal {
+		c.latestPass = max(c.latestPass, r.FirstSeenPass)
+	}
+}
+
+// addFlaw counts the signs of a garbled table in a flawed row. reconciled may be nil.
+func (c *pendingCounts) addFlaw(r, reconciled *rules.Row, d *rules.Decision) {
+	c.misnamed += countNewMisnamedRows(r, reconciled)
+
+	// The file keeps the date in the log, although the table may have shortened it.
+	isValidFile := r.AffirmsFile && r.Status == statuslog.StatusValid
+	hadExpiry := reconciled != nil && !reconciled.StatedExpiry().IsZero()
+	hasLostExpiry := isValidFile && hadExpiry && r.StatedExpiry().IsZero()
+	if r.IsUnreadable() || hasLostExpiry {
+		c.garbled.add(r)
+		c.hasGarbledInForce = c.hasGarbledInForce || d.StopsLicence || hasLostExpiry
+	}
+}
+
+// countNewMisnamedRows returns how many source rows with a doubtful name r adds to prev, which may be nil.
+func countNewMisnamedRows(r, prev *rules.Row) int {
+	switch {
+	case !r.MayBeMisnamed():
+		return 0
+	case r.IsUnnamed() && prev != nil: // SpellingChecksum counts such rows
+		return int(max(r.SpellingChecksum-prev.SpellingChecksum, 0))
+	case r.IsUnnamed():
+		return int(r.SpellingChecksum)
+	case prev == nil, prev.IsMissing:
+		return 1
+	}
+
+	return 0
+}
+
+// suggestsWrongQuery reports whether r has a flaw that a correct query would rarely return.
+func suggestsWrongQuery(r *rules.Row) bool {
+	switch r.Flaw {
+	case 0, rules.ProblemBadFile, rules.ProblemFileExpiry:
+		return false
+	case rules.ProblemLowerVersions: // with the prefix, the authority says that the row is right
+		return !strings.HasPrefix(r.Name, identifier.VerbatimPrefix)
+	default:
+		return true
+	}
+}
+
+// isLostChange reports whether the table has lost a final status, or a licence that has not ended.
+func isLostChange(r *rules.Row, problem rules.Problem) bool {
+	if problem == rules.ProblemMissing {
+		return !r.MayBeMisnamed() // a repair also removes such rows
+	}
+
+	return problem == rules.ProblemFinal && r.FollowsAdverse
+}
+
+// isPlausibleFirstLoad reports whether a first load of rowCount rows needs no confirmation. It has years
+// of changes, but few tables have mostly adverse rows or only bad ones.
+func (c *pendingCounts) isPlausibleFirstLoad(rowCount int, limits ChangeCounts) bool {
+	isMostlyAdverse := c.Adverse-c.impliedAdverse > max(rowCount/2, limits.Adverse)
+	hasTooManyFlaws := c.Flawed > min(limits.Flawed, max(rowCount-1, 0))
+	return !isMostlyAdverse && !hasTooManyFlaws && c.Lifted <= limits.Lifted
+}
+
+// maxGarbledRows is the number of garbled rows that even the smallest table may have.
+const maxGarbledRows = 20
+
+// isMostlyGarbled reports whether too many of rowCount rows are garbled to treat them individually.
+// Every such export would cost each licence two events of its limited history.
+func (c *pendingCounts) isMostlyGarbled(rowCount int) bool {
+	return c.hasGarbledInForce && c.garbled.total() > max(rowCount/2, maxGarbledRows)
+}
+
+// vanishedCount returns the number of missing licences in force that no new row makes up for, as when a
+// renewal replaces a file. shrinkage is the number of rows by which the table has shrunk.
+func (c *pendingCounts) vanishedCount(shrinkage int) int {
+	return min(c.Missing, max(shrinkage-c.archived.total()+c.misnamed, 0))
+}
+
+// looksRestored reports whether reinstatements without a time may come from a backup.
+func (c *pendingCounts) looksRestored() bool { return c.hasUndatedLift && c.hasLostChange }
