@@ -162,7 +162,7 @@ func testBadRows(o *office) {
 	o.execSQL("DELETE FROM $T WHERE n < 0")
 	o.assertPassSends(0)
 	got := must(os.ReadFile(filepath.Join(o.cfg.StateDir, connector.DroppedStatusesFile)))
-	want := other.licenceID(2) + ",revoked,unconfirmed,,\n"
+	want := "\ufeff" + other.licenceID(2) + ",revoked,unconfirmed,,\n"
 	if string(got) != want {
 		o.Errorf("the dropped rows = %q, want %q", got, want)
 	}

@@ -1,8 +1,7 @@
 package connector
 
 import (
-	"regexp"
-
+	"github.com/hutong-project/hutong/node/base/sheet"
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust/credential/fields"
@@ -22,9 +21,6 @@ import (
 // report an officer's status that contradicts the table, and to lift a suspension; see
 // replacementProblem.
 
-// roundedNumberPattern matches a long number that a spreadsheet has rounded, such as 1.23457E+17.
-var roundedNumberPattern = regexp.MustCompile(`^\d(\.\d+)?[Ee]\+\d+$`)
-
 // isEmptyCell reports whether text is empty or stands for a missing value. Exports from MySQL and
 // PostgreSQL write NULL as \N.
 func isEmptyCell(text string) bool {
@@ -34,7 +30,7 @@ func isEmptyCell(text string) bool {
 // isUsableLicenceKey reports whether text can identify one licence. Unrelated licences would share
 // a placeholder or a rounded number, so that revoking one of them would revoke them all.
 func isUsableLicenceKey(text string) bool {
-	return !isEmptyCell(text) && !roundedNumberPattern.MatchString(text)
+	return !isEmptyCell(text) && !sheet.IsRoundedNumber(text)
 }
 
 // namesLicence reports whether sourceRow has a name for its licence that takes precedence over a

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/hutong-project/hutong/node/base/sheet"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
@@ -210,8 +211,13 @@ func normaliseText(text string) string {
 // isPrintedNumber reports whether a value in the identifier column is really a 证照编号. Even a 证照标识
 // that breaks the standard has dots between its parts.
 func isPrintedNumber(text string) bool {
-	return text != "" && !strings.HasPrefix(text, identifier.VerbatimPrefix) &&
-		!strings.Contains(normaliseText(text), ".")
+	name, isVerbatim := strings.CutPrefix(text, identifier.VerbatimPrefix)
+	name = normaliseText(name)
+	if sheet.IsRoundedNumber(name) { // its dot is a decimal point, and no credential carries it
+		return true
+	}
+
+	return text != "" && !isVerbatim && !strings.Contains(name, ".")
 }
 
 // resolveIdentifier returns the subject of an identifier under the oldest key, or zero. It follows

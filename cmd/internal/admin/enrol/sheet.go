@@ -13,50 +13,11 @@
 package enrol
 
 import (
-	"bytes"
-	"encoding/csv"
 	"errors"
 	"fmt"
-	"regexp"
 
 	"github.com/hutong-project/hutong/node/base/sheet"
 )
-
-const (
-	byteOrderMark = sheet.ByteOrderMark
-	textPrefix    = sheet.TextPrefix
-)
-
-var (
-	// needsTextPrefixPattern matches cells that a spreadsheet program would run as a formula, or
-	// round to 15 digits.
-	needsTextPrefixPattern = regexp.MustCompile(`^\s*[=+\-@'＝＋－＠]|^\d{12,}$|^\d+[Ee]\d+$`)
-	// innerFormulaPattern matches the start of a formula for a program that splits lines at
-	// semicolons.
-	innerFormulaPattern = regexp.MustCompile(`;([=+\-@])`)
-)
-
-// encodeCSV returns records in a form that Excel opens correctly on any system: UTF-8 with a byte
-// order mark, commas and CRLF.
-func encodeCSV(records [][]string) []byte {
-	file := bytes.NewBufferString(byteOrderMark)
-	w := csv.NewWriter(file)
-	w.UseCRLF = true
-	for _, record := range records {
-		cells := make([]string, len(record))
-		for i, cell := range record {
-			cells[i] = innerFormulaPattern.ReplaceAllString(cell, "; $1")
-			if needsTextPrefixPattern.MatchString(cell) {
-				cells[i] = textPrefix + cells[i]
-			}
-		}
-
-		_ = w.Write(cells) // a buffer never fails
-	}
-
-	w.Flush()
-	return file.Bytes()
-}
 
 // readCSV returns the rows below the header, with the columns that an import reads.
 func readCSV(file []byte) ([]sheet.Row, error) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/sheet"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -50,7 +51,7 @@ func sampleRow(t ofdtest.T) *Row {
 
 func parseCSV(t *testing.T, file []byte) [][]string {
 	t.Helper()
-	records, err := csv.NewReader(bytes.NewReader(bytes.TrimPrefix(file, []byte(byteOrderMark)))).ReadAll()
+	records, err := csv.NewReader(bytes.NewReader(bytes.TrimPrefix(file, []byte(sheet.ByteOrderMark)))).ReadAll()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +71,7 @@ func saveAsCSV(records [][]string, comma rune) []byte {
 func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 	want := sampleRow(t)
 	written := EncodeSheet([]*Row{want}, i18n.ZH)
-	if !bytes.HasPrefix(written, []byte(byteOrderMark+"同意,")) ||
+	if !bytes.HasPrefix(written, []byte(sheet.ByteOrderMark+"同意,")) ||
 		!bytes.Contains(written, []byte(",'"+allDigits+",")) {
 		t.Errorf("EncodeSheet = %.300q, want a byte order mark, Chinese names and a protected code", written)
 	}
@@ -200,7 +201,7 @@ func TestNamesAreNotFormulas(t *testing.T) {
 		file := EncodeSheet([]*Row{r}, i18n.EN)
 		cells := parseCSV(t, file)
 		rows, _, _ := ReadSheet(file)
-		if cell := cells[1][slices.Index(cells[0], "name")]; cell != textPrefix+r.Name || rows[0].Name != r.Name {
+		if cell := cells[1][slices.Index(cells[0], "name")]; cell != sheet.TextPrefix+r.Name || rows[0].Name != r.Name {
 			t.Errorf("the name %q is written as %q and read as %q, want a mark only in the file",
 				r.Name, cell, rows[0].Name)
 		}

@@ -2,7 +2,6 @@ package issuer
 
 import (
 	"context"
-	"encoding/csv"
 	"errors"
 	"maps"
 	"net/http"
@@ -17,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/sheet"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/statusimport"
@@ -287,5 +287,5 @@ func printStatusesInDoubt(
 			undatedCount)
 	}
 
-	return csv.NewWriter(c.OutOrStdout()).WriteAll(rows)
+	return sheet.NewWriter(c.OutOrStdout()).WriteAll(rows)
 }

@@ -1,10 +1,14 @@
 // Writes tables for spreadsheet programs.
 
-// File names come from outside, so a cell must not start a formula. Excel with an East Asian locale
-// also accepts the full-width signs.
-const formulaPrefixPattern = /^\s*[=+\-@＝＋－＠]/;
+// These are the rules of node/base/sheet/writer.go. A cell must neither start a formula nor be rounded
+// as a number, and a program that splits lines at semicolons must not find a formula either.
+const needsTextPrefixPattern = /^\s*(?:[=+@'＝＋－＠]|-[\s\S])|^\d{12,}$|^\d+[Ee]\d+$/;
+const innerFormulaPattern = /;([=+\-@＝＋－＠])/g;
 
-const quoteCell = (cell) => `"${String(cell ?? "").replace(formulaPrefixPattern, "'$&").replaceAll('"', '""')}"`;
+function quoteCell(cell) {
+  const text = String(cell ?? "").replace(needsTextPrefixPattern, "'$&").replace(innerFormulaPattern, "; $1");
+  return `"${text.replaceAll('"', '""')}"`;
+}
 
 /** Encodes an array of rows as CSV. The byte order mark tells Excel that the text is UTF-8. */
 export const toCSV = (rows) => `\ufeff${rows.map((cells) => `${cells.map(quoteCell).join(",")}\r\n`).join("")}`;
