@@ -55,6 +55,7 @@ func TestDatabases(t *testing.T) {
 				"an earlier date inside the file is reported":  testFilesWithTaggedExpiry,
 				"rows that the server hides fail the pass":     testWithheldRows,
 				"a reload during a read changes nothing":       testReloadDuringRead,
+				"the table is not locked during parsing":       testStatementEndsBeforeParsing,
 				"inserts during a read do not fail it":         testChangingTable,
 				"a query runs in the time zone of the server":  testServerTimeZone,
 				"GBK text is read once it is converted":        testGBKEncoding,
@@ -395,5 +396,29 @@ func testBadQueries(o *office) {
 	assertPassFails("a database that hangs", "has sent nothing")
 	if !o.fetchProfile().Overdue {
 		o.Error("an issuer heartbeat without a successful read")
+	}
+}
+
+// Dropping a table waits for every transaction that has read it.
+func testStatementEndsBeforeParsing(o *office) {
+	o.insertValidRows(100, 5000)
+	o.database.CreateTemp = func() (*os.File, error) { return os.CreateTemp(o.cfg.StateDir, connector.TempPrefix) }
+	db := must(source.NewDatabase(o.database))
+	defer db.Close()
+
+	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
+	defer cancel()
+
+	rowCount := 0
+	_, err := db.Read(ctx, time.Time{}, func(*source.Row) error {
+		rowCount++
+		if rowCount > 1 {
+			return nil
+		}
+
+		return o.db.Exec(ctx, "DROP TABLE "+o.table)
+	})
+	if err != nil || rowCount != 5000 {
+		o.Errorf("Read() = %v after %d rows, want 5000 rows", err, rowCount)
 	}
 }
