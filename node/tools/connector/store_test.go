@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -27,5 +29,24 @@ func TestOpenStoreRemovesOnlyItsOwnLeftovers(t *testing.T) {
 
 	if _, err := os.Stat(unrelated); err != nil {
 		t.Errorf("Stat(%s) = %v, want it kept", unrelated, err)
+	}
+}
+
+type smallDisk struct {
+	vfs.FS
+	usage vfs.DiskUsage
+}
+
+func (d smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) { return d.usage, nil }
+
+func TestCheckFreeSpace(t *testing.T) {
+	for usage, wantErr := range map[vfs.DiskUsage]bool{
+		{TotalBytes: 1 << 30, AvailBytes: 15 << 20}: true,
+		{TotalBytes: 1 << 30, AvailBytes: 16 << 20}: false,
+		{}: false,
+	} {
+		if err := checkFreeSpace(smallDisk{usage: usage}, "state"); (err != nil) != wantErr {
+			t.Errorf("checkFreeSpace(%+v) = %v, want an error: %t", usage, err, wantErr)
+		}
 	}
 }
