@@ -119,7 +119,9 @@ func TestWhenTheHeartbeatStops(t *testing.T) {
 		"new licences have odd identifiers": {dated, allValid, allValid + rows(61, 200, odd), "running", ""},
 		"the export is truncated":           {dated, mostlyCancelled, rows(1, 17, valid), "stopped", "running"},
 		"odd identifiers are truncated":     {dated, rows(1, 60, odd), rows(1, 50, odd), "stopped", "running"},
-		"ten identifiers are garbled":       {dated, allValid, rows(1, 50, valid) + rows(51, 60, odd), "stopped", "running"},
+		"ten identifiers are garbled": {
+			dated, allValid, rows(1, 50, valid) + rows(51, 60, odd), "stopped", "running",
+		},
 		"ten identifiers get the same placeholder": {
 			dated, allValid, rows(1, 50, valid) + rows(51, 60, "无,正常,2020-01-01"), "stopped", "running",
 		},
