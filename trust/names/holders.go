@@ -34,8 +34,10 @@ func SplitHolders(fields query.Holder) (holders []query.Holder) {
 	return holders
 }
 
+// splitList splits at list punctuation, and at the caret with which some implementations of
+// GB/T 36903 join co-owners.
 func splitList(list string) []string {
-	return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(",，、;；", r) })
+	return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(",，、;；^", r) })
 }
 
 // MatchHolder compares the non-blank fields of statedHolder with each of a licence's holders, and

@@ -37,6 +37,8 @@ func TestMatchHolder(t *testing.T) {
 			fields{"甲, 乙", one + "，" + two, "111"},
 			query.Same,
 		},
+		"a co-owner after a caret":  {fields{"乙", two}, fields{"甲^乙", one + "^" + two, "111^111"}, query.Same},
+		"halves around a caret":     {fields{"甲", two}, fields{"甲^乙", one + "^" + two}, query.Different},
 		"halves of two owners":      {fields{"甲", two}, fields{"甲、乙", one + "、" + two}, query.Different},
 		"co-owners without numbers": {fields{"乙"}, fields{"甲*,乙"}, query.Same},
 		"none of them":              {fields{"丙"}, fields{"甲,乙"}, query.Different},

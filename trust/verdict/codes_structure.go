@@ -65,8 +65,8 @@ var (
 		"没有签名或电子签章，本系统无法确认真伪",
 		"The document has no signature and no electronic seal, so it cannot be confirmed here.",
 		Advice{
-			"不要仅凭此结果接受或拒绝：数电发票、成绩报告单、参保证明等文件，出具时就可能不带签章。请到出具单位的官方网站查验：发票为 inv-veri.chinatax.gov.cn，英语四六级成绩为 www.neea.edu.cn。请手工输入网址，不要使用文件中的链接或二维码。如该单位的文件通常带有电子签章，请出示者提供下载时的原文件。",
-			"Do not accept or refuse the document on this result alone: some issuers do not sign, as with fully digital tax invoices, score reports and social-insurance proofs. Check it on the issuer's official website: inv-veri.chinatax.gov.cn for invoices, or www.neea.edu.cn for CET scores. Type the address yourself, and do not follow a link or QR code in the document. If this issuer normally seals its documents, ask for the file as it was downloaded.",
+			"印章图片不能证明真伪。请出示者提供下载时的原文件：归档、压缩、扫描或打印都可能使电子签章丢失。不要仅凭此结果接受或拒绝：数电发票、成绩报告单、参保证明等文件，出具时就可能不带签章。这类文件请到出具单位的官方网站查验：发票为 inv-veri.chinatax.gov.cn，英语四六级成绩为 www.neea.edu.cn。请手工输入网址，不要使用文件中的链接或二维码。",
+			"A picture of a seal proves nothing. Ask for the original file as it was downloaded: archiving, compressing, scanning or printing can remove the electronic seal. Do not accept or refuse the document on this result alone: some issuers do not sign, as with fully digital tax invoices, score reports and social-insurance proofs. Check such a document on the issuer's official website: inv-veri.chinatax.gov.cn for invoices, or www.neea.edu.cn for CET scores. Type the address yourself, and do not follow a link or QR code in the document.",
 		},
 	)
 	Unsigned = unsigned.addFinding("unsigned", StepStructure, "文件没有签名或电子签章，本系统无法确认其真伪",

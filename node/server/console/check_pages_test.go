@@ -219,3 +219,11 @@ func TestFolderRowsOpen(t *testing.T) {
 		p.WaitFor(`document.querySelector(".verdict.no")`)
 	})
 }
+
+// A store may seal a file years after the licence was issued.
+func TestSealingDateIsNotAnIssueDate(t *testing.T) {
+	g := startNodeWithFiles(t)
+	p := browsertest.Open(t, "http://"+g.node.APIAddress()+"/console/")
+	p.Upload("#files", g.largePageFile(t))
+	p.WaitForText(".verdict .facts", "日签章")
+}

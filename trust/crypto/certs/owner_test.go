@@ -39,6 +39,9 @@ func TestInstitutionName(t *testing.T) {
 	for subject, want := range map[string]string{
 		"O=示例省财政厅/CN=seal01.example":             "示例省财政厅",
 		"O=示例省财政厅/CN=office.example":             "示例省财政厅",
+		"O=XYZ/CN=示例作品登记专用章":                     "示例作品登记专用章",
+		"O=示例省财政厅/CN=行政审批专用章":                    "示例省财政厅",
+		"O=示例出版社/CN=李文章":                         "示例出版社",
 		"O=示例大学/CN=张三":                           "示例大学",
 		"O=Example University/CN=San Zhang":      "Example University",
 		"O=示例市政府/CN=示例市公安局":                      "示例市公安局",

@@ -215,7 +215,11 @@ var outcomeLabelsZH = map[verdict.Outcome]string{
 func validityText(v *verdict.Verdict) phrase.Text {
 	cred := v.Credential
 	var parts []phrase.Text
-	if !cred.Issued.IsZero() {
+	switch {
+	case cred.Issued.IsZero():
+	case cred.Format == ofd.Format || cred.Format == pdf.Format: // a store may seal a file long after the issue
+		parts = append(parts, phrase.New("sealed %s", cred.Issued))
+	default:
 		parts = append(parts, phrase.New("issued %s", cred.Issued))
 	}
 

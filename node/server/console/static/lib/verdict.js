@@ -293,6 +293,12 @@ export function describeMissingExpiry({ permanent }) {
 /** Reports whether a verdict says that its credential is permanent, or that no expiry date is known. */
 export const explainsMissingExpiry = (verdict) => Boolean(verdict.credential?.permanent || expiryNoteOf(verdict));
 
+/** A store may seal a file years after the licence was issued, so a file's date is not an issue date. */
+function describeSigningDate({ format, issued }) {
+  const date = formatDate(issued);
+  return ["PDF", "OFD"].includes(format) ? t(`${date}签章`, `sealed ${date}`) : t(`${date}签发`, `issued ${date}`);
+}
+
 function renderDateFact(verdict) {
   const { credential, statusSince, evaluatedAt } = verdict;
   if (statusSince) {
@@ -303,8 +309,7 @@ function renderDateFact(verdict) {
     );
   }
 
-  const issued =
-    credential.issued && t(`${formatDate(credential.issued)}签发`, `issued ${formatDate(credential.issued)}`);
+  const issued = credential.issued && describeSigningDate(credential);
   if (credential.copy?.until) {
     return renderFact(t("加注件有效至", "Copy expires"), formatDayAndTime(credential.copy.until));
   }
