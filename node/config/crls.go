@@ -12,7 +12,7 @@ type CRLs struct {
 	// Allow lists address ranges in addition to the public and private ones. It does not apply to
 	// requests through Proxy.
 	Allow []string `yaml:"allow,omitempty" scope:"shared"`
-	// Proxy is this machine's forward proxy for all http and https addresses, in the form
+	// Proxy is this machine's forward proxy for http, https and ldap addresses, in the form
 	// http[s]://[USER@]HOST:PORT. By default the node connects directly, whatever the environment says.
 	Proxy string `yaml:"proxy,omitempty"`
 	// ProxyPasswordFile is set if Proxy has a user name.

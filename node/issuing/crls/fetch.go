@@ -26,9 +26,13 @@ type fetchedCRL struct {
 	isCAOnly bool   // from authorityRevocationList
 }
 
+// A dialFunc is like net.Dialer.DialContext.
+type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
 // A fetcher downloads CRLs. It is safe for concurrent use.
 type fetcher struct {
-	dial                   func(ctx context.Context, network, address string) (net.Conn, error)
+	dial                   dialFunc
+	dialTunnel             dialFunc // nil without a proxy
 	client                 *http.Client
 	timeout                time.Duration
 	largeResponseSemaphore chan struct{} // held while a large LDAP response is decoded
@@ -47,7 +51,7 @@ func newFetcher(dialer restrictedDialer, timeout time.Duration) *fetcher {
 // protocols.
 func (f *fetcher) fetch(ctx context.Context, address crladdress.Address) ([]fetchedCRL, error) {
 	if address.URL == "" {
-		return f.fetchWithTimeout(ctx, address, f.fetchLDAP)
+		return f.fetchLDAPByAnyRoute(ctx, address)
 	}
 
 	crls, err := f.fetchWithTimeout(ctx, address, f.fetchHTTP)
@@ -55,9 +59,35 @@ func (f *fetcher) fetch(ctx context.Context, address crladdress.Address) ([]fetc
 		return crls, err
 	}
 
-	crls, ldapErr := f.fetchWithTimeout(ctx, address, f.fetchLDAP)
+	crls, ldapErr := f.fetchLDAPByAnyRoute(ctx, address)
 	if ldapErr != nil {
 		return nil, fmt.Errorf("over LDAP: %w; over HTTP: %w", ldapErr, err)
+	}
+
+	return crls, nil
+}
+
+// fetchLDAPByAnyRoute tries the proxy, if there is one, and then a direct connection. Many proxies
+// refuse tunnels to LDAP ports, or accept a tunnel and then close it because it does not carry TLS.
+func (f *fetcher) fetchLDAPByAnyRoute(ctx context.Context, address crladdress.Address) ([]fetchedCRL, error) {
+	fetchWith := func(dial dialFunc) ([]fetchedCRL, error) {
+		return f.fetchWithTimeout(ctx, address, func(ctx context.Context, a crladdress.Address) ([]fetchedCRL, error) {
+			return f.fetchLDAP(ctx, dial, a)
+		})
+	}
+
+	if f.dialTunnel == nil {
+		return fetchWith(f.dial)
+	}
+
+	crls, proxyErr := fetchWith(f.dialTunnel)
+	if proxyErr == nil {
+		return crls, nil
+	}
+
+	crls, err := fetchWith(f.dial)
+	if err != nil {
+		return nil, fmt.Errorf("through the proxy: %w; directly: %w", proxyErr, err)
 	}
 
 	return crls, nil

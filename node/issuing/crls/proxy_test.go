@@ -13,7 +13,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/testbed/pkitest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func TestDownloadThroughProxy(t *testing.T) {
@@ -86,6 +90,48 @@ func TestDownloadThroughProxy(t *testing.T) {
 		_, err := downloadThrough(correct, unreachable)
 		if err == nil || !strings.HasPrefix(err.Error(), "the proxy returned an error page with HTTP status 5") {
 			t.Errorf("download(%s) = %v, want the proxy's error page", unreachable, err)
+		}
+	}
+}
+
+// The fetcher gets a CRL from OpenLDAP through Tinyproxy. Its own dialer refuses loopback addresses
+// unless a case allows them, so a success can only have come through the tunnel.
+func TestLDAPThroughProxy(t *testing.T) {
+	const dn = "cn=crl1,c=cn"
+
+	tier.RequireTool(t, "openssl")
+	slapd := servers.StartForTest(t, servers.StartLDAP)
+	pki := pkitest.New(t, t.TempDir(), pkitest.Options{})
+	if err := slapd.PutCRL(dn, pki.CRL(0)); err != nil {
+		t.Fatal(err)
+	}
+
+	open := servers.StartForTest(t, servers.ProxyConfig{User: "hutong", Password: "right"}.Start)
+	httpsOnly := servers.StartForTest(t, servers.ProxyConfig{User: "hutong", Password: "right", ConnectPort: 443}.Start)
+	noRoute := restrictedDialer{}
+	directRoute := restrictedDialer{AllowedRanges: loopbackRanges}
+	for _, test := range []struct {
+		name, proxy, password string
+		dialer                restrictedDialer
+		wantErr               string
+	}{
+		{"tunnel", open.Address, "right", noRoute, ""},
+		{"wrong password", open.Address, "wrong", noRoute, errProxyPassword.Error()},
+		{"refused port", httpsOnly.Address, "right", noRoute, "SSL_ports"},
+		{"stopped proxy", "127.0.0.1:1", "right", noRoute, errProxyUnreachable.Error()},
+		{"not a proxy", slapd.Address, "right", noRoute, errNoTunnel.Error()},
+		{"refused port, but a direct route", httpsOnly.Address, "right", directRoute, ""},
+	} {
+		f := newFetcher(test.dialer, fetchTimeout)
+		proxy := &url.URL{Scheme: "http", Host: test.proxy, User: url.UserPassword("hutong", test.password)}
+		f.dialTunnel = tunnelDialer{proxy}.Dial
+		crls, err := f.fetch(t.Context(), trusttest.Must(crladdress.Parse(slapd.URL(dn))))
+		if test.wantErr == "" {
+			if len(crls) != 1 {
+				t.Errorf("%s: fetch() = %d CRLs, %v; want one CRL", test.name, len(crls), err)
+			}
+		} else if !errors.Is(err, errNotPublic) || !strings.Contains(err.Error(), test.wantErr) {
+			t.Errorf("%s: fetch() = %v, want %q and the error of the direct connection", test.name, err, test.wantErr)
 		}
 	}
 }

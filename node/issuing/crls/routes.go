@@ -6,7 +6,7 @@
 // can neither direct the node to a server nor make a verdict wait for one. The servers are not
 // trusted: a CRL counts because its CA signed it. Downloads are bounded in size and time, and go
 // only to public addresses and to those that the operator has allowed. If the machine has a forward
-// proxy, HTTP requests go to that proxy instead.
+// proxy, HTTP requests go to that proxy instead, and LDAP tries a tunnel through it first.
 package crls
 
 import (
@@ -55,6 +55,7 @@ func (service *Service) Feature() feature.Feature {
 				}
 
 				fetcher.client = newProxyClient(proxy)
+				fetcher.dialTunnel = tunnelDialer{proxy: proxy}.Dial
 			}
 
 			s.open(h, fetcher, time.Duration(h.Config.CRLs.Interval))

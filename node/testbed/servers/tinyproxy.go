@@ -17,6 +17,8 @@ type ProxyConfig struct {
 	// Upstream is the host:port of an HTTP server that receives every request, whatever server the
 	// request names. It simulates a network that only the proxy can reach. Empty means none.
 	Upstream string
+	// ConnectPort is the only port to which the proxy opens tunnels. Zero allows all ports.
+	ConnectPort int
 }
 
 // A Proxy is Debian's Tinyproxy.
@@ -45,6 +47,10 @@ func (c ProxyConfig) Start(ctx context.Context) (*Proxy, error) {
 	config := fmt.Sprintf("Listen 127.0.0.1\nPort %d\nBasicAuth %s %s\n", ports[0], c.User, c.Password)
 	if c.Upstream != "" {
 		config += "Upstream http " + c.Upstream + "\n"
+	}
+
+	if c.ConnectPort != 0 {
+		config += fmt.Sprintln("ConnectPort", c.ConnectPort)
 	}
 
 	configFile := filepath.Join(dir, "tinyproxy.conf")
