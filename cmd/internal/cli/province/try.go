@@ -34,15 +34,9 @@ func newTryCommand() *cobra.Command {
 	return cli.SetAction(c, func(paths []string) error {
 		progress := cli.NewProgress(c)
 		cfg := dryrun.Config{
-			Now:      cli.Now(),
-			Progress: progress.TrackItems(phrase.New("verifying")),
-			ReadSample: func(file string) (string, error) {
-				if file == "-" {
-					file = "./-"
-				}
-
-				return cli.ReadCredentialArg(c, file)
-			},
+			Now:        cli.Now(),
+			Progress:   progress.TrackItems(phrase.New("verifying")),
+			ReadSample: cli.NewSampleReader(c),
 		}
 
 		// the lock is not held while the samples are judged

@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/province/dryrun"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
@@ -122,6 +123,11 @@ func (p *pilotCommand) run(folders []string) (err error) {
 	}
 
 	out.CRLs = crls
+	out.FailingSamples, err = p.findFailingSamples(keyDir, folders)
+	if err != nil { // the pilot exists, so its passphrase and the next steps must still be printed
+		cli.Stderr(p.cmd).Printf("warning: %s\n", err)
+	}
+
 	return cli.Emit(p.cmd, out, func(w i18n.Printer) { out.print(w, bundlePassphrase) })
 }
 
@@ -268,6 +274,8 @@ type pilotOutput struct {
 	Certificate string           `json:"certificate"` // SHA-256 of the node's HTTPS certificate, as browsers show it
 	Authorities []pilotAuthority `json:"authorities"`
 	CRLs        *crlChoice       `json:"crls,omitzero"` // nil if there is no CRL to fetch
+
+	FailingSamples []dryrun.Group `json:"failingSamples,omitzero"`
 }
 
 type pilotAuthority struct {
@@ -306,6 +314,7 @@ func describePilot(keyDir *province.Province, rows []*enrol.Row) (*pilotOutput, 
 }
 
 func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
+	printFailingSamples(w, out.FailingSamples)
 	w.Printf("\nCreated the key directory %s, with these authorities:\n", out.Dir)
 	var authorities cli.Table
 	for _, a := range out.Authorities {
