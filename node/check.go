@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/records/postgres"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -20,6 +21,19 @@ import (
 // each file that is unreadable or exposed to other users. Without a passphrase, the contents of key
 // files are not checked and keysDecrypted is false.
 func Check(cfg *config.Config) (keysDecrypted bool, err error) {
+	return checkFiles(cfg, checkDataDir)
+}
+
+// CheckBeforeInstall is like Check, but accepts a data directory that Move has yet to convert.
+func CheckBeforeInstall(cfg *config.Config) (keysDecrypted bool, err error) {
+	if !repair.NeedsMove(cfg.DataDir, cfg.NationalPinDigest()) {
+		return Check(cfg)
+	}
+
+	return checkFiles(cfg, func(cfg *config.Config) error { return datadir.CheckLocation(cfg.DataDir) })
+}
+
+func checkFiles(cfg *config.Config, checkData func(*config.Config) error) (keysDecrypted bool, err error) {
 	if cfg.Mirror != nil {
 		return false, ErrMirrorConfig
 	}
@@ -32,7 +46,7 @@ func Check(cfg *config.Config) (keysDecrypted bool, err error) {
 		return false, err
 	}
 
-	if err := errors.Join(checkDataDir(cfg), server.CheckNationalList(cfg)); err != nil {
+	if err := errors.Join(checkData(cfg), server.CheckNationalList(cfg)); err != nil {
 		return false, err
 	}
 

@@ -94,6 +94,8 @@ func InspectStorage(cfg *config.Config) (report StorageReport, err error) {
 	for _, dir := range []string{
 		cfg.DataDir + datadir.BeforeRestoreSuffix,
 		cfg.DataDir + datadir.BeforeRecoverSuffix,
+		cfg.DataDir + datadir.BeforeMoveSuffix,
+		cfg.DataDir + datadir.MovingSuffix,
 		cfg.DataDir + datadir.RestoringSuffix,
 		cfg.DataDir + datadir.RecoveringSuffix,
 		recordsDB.dir + local.CorruptDirSuffix,

@@ -78,7 +78,7 @@ func TestExamplesParse(t *testing.T) {
 	for name, line := range examplesByName() {
 		_, words, _ := strings.Cut(line, "hutong ")
 		words, _, _ = strings.Cut(words, " > ")
-		err := parseCommandLine(words)
+		err := parseCommandLine(strings.ReplaceAll(words, "$NATIONAL_DIGEST", strings.Repeat("ab", 32)))
 		if err != nil && (onlyParsed[name] != "" || !strings.Contains(err.Error(), "no such file")) {
 			t.Errorf("%s: %v", line, err) // some flags read their file at once, which only a story has
 		}

@@ -164,7 +164,7 @@ func buildLater(t *testing.T) (program string) {
 }
 
 // buildCandidate builds the working tree as it is.
-func buildCandidate(t *testing.T) string {
+func buildCandidate(t testing.TB) string {
 	program := filepath.Join(t.TempDir(), "hutong-candidate")
 	runIn(t, sourceRoot, "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")
 	return program
@@ -210,7 +210,7 @@ func assertVersion(t *testing.T, program, want string) {
 }
 
 // runIn keeps the caller's GOFLAGS, so that the builds share its cache.
-func runIn(t *testing.T, dir, program string, args ...string) string {
+func runIn(t testing.TB, dir, program string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Dir = dir

@@ -37,12 +37,14 @@ const (
 	maxIdentityBytes = 4 << 10
 )
 
-// Suffixes of the sibling directories that a restore or a recovery creates.
+// Suffixes of the sibling directories that a restore, a recovery or a move creates.
 const (
 	RestoringSuffix     = ".restoring"      // the new directory, until it is swapped in
 	BeforeRestoreSuffix = ".before-restore" // the original
 	RecoveringSuffix    = ".recovering"     // the working copy, until it is swapped in
 	BeforeRecoverSuffix = ".before-recover" // the original
+	MovingSuffix        = ".moving"         // the working copy, until it is swapped in
+	BeforeMoveSuffix    = ".before-move"    // the original
 )
 
 // ErrWrongDir is returned for a data directory that is not this node's.
@@ -204,12 +206,13 @@ func open(fsys vfs.FS, path string, want Identity) (*Dir, error) {
 	return d, nil
 }
 
-// checkNoInterruptedRepair fails if a restore or a recovery was interrupted. The data is then in a
-// sibling directory.
+// checkNoInterruptedRepair fails if a restore, a recovery or a move was interrupted. The data is then
+// in a sibling directory.
 func checkNoInterruptedRepair(dir string, fsys vfs.FS) error {
 	for _, op := range []struct{ description, workSuffix, originalSuffix string }{
 		{"restore into", RestoringSuffix, BeforeRestoreSuffix},
 		{"recovery of", RecoveringSuffix, BeforeRecoverSuffix},
+		{"move of", MovingSuffix, BeforeMoveSuffix},
 	} {
 		if _, err := fsys.Stat(dir + op.workSuffix); errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -230,6 +233,9 @@ func (id Identity) checkMatches(want Identity, dir string) error {
 	case id.Province != want.Province:
 		return fmt.Errorf("%w: %s belongs to province %s, expected %s; %s",
 			ErrWrongDir, dir, id.Province, want.Province, remedy)
+	case id.Pin != want.Pin && id.Node != "": // unlike a mirror, a node may have the only copy of a log
+		return fmt.Errorf("%w: %s was initialised with national list %s, but the configuration pins %s; keep the data, and correct the configuration, or finish a move with `hutong node install BUNDLE`",
+			ErrWrongDir, dir, id.Pin.Short(), want.Pin.Short())
 	case id.Pin != want.Pin:
 		return fmt.Errorf("%w: %s was initialised with national list %s, but the configuration pins %s; %s",
 			ErrWrongDir, dir, id.Pin.Short(), want.Pin.Short(), remedy)

@@ -49,7 +49,8 @@ func Recover(ctx context.Context, cfg replica.Config, opts RecoverOptions) (Insp
 		return Inspection{}, err
 	}
 
-	if err := undoInterruptedRecovery(cfg.FileSystem(), cfg.Dir); err != nil {
+	err := undoInterruptedSwap(cfg.FileSystem(), cfg.Dir, datadir.RecoveringSuffix, datadir.BeforeRecoverSuffix)
+	if err != nil {
 		return Inspection{}, fmt.Errorf("undoing an interrupted recovery: %w", err)
 	}
 
@@ -83,15 +84,15 @@ func Recover(ctx context.Context, cfg replica.Config, opts RecoverOptions) (Insp
 	})
 }
 
-// undoInterruptedRecovery moves the original back if Recover crashed between its two renames. dir
-// is then missing, or empty after a failed start.
-func undoInterruptedRecovery(fsys vfs.FS, dir string) error {
+// undoInterruptedSwap moves the original back if Recover or Move crashed between its two renames.
+// dir is then missing, or empty after a failed start.
+func undoInterruptedSwap(fsys vfs.FS, dir, workSuffix, originalSuffix string) error {
 	names, err := fsys.List(dir)
 	if len(names) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
 		return err
 	}
 
-	for _, suffix := range []string{datadir.RecoveringSuffix, datadir.BeforeRecoverSuffix} {
+	for _, suffix := range []string{workSuffix, originalSuffix} {
 		if _, err := fsys.Stat(dir + suffix); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		} else if err != nil {
@@ -99,7 +100,7 @@ func undoInterruptedRecovery(fsys vfs.FS, dir string) error {
 		}
 	}
 
-	return replaceDir(fsys, dir+datadir.BeforeRecoverSuffix, dir)
+	return replaceDir(fsys, dir+originalSuffix, dir)
 }
 
 // replaceDir moves src to dst. It removes dst first, because a rename does not replace even an
@@ -188,25 +189,8 @@ func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts Re
 	singleNodeConfig := raft.Configuration{Servers: []raft.Server{self}}
 	_, offlineTransport := raft.NewInmemTransport(self.Address)
 	err = withReplica(cfg, func(rep *replica.Replica, _ *datadir.Dir) error {
-		if err := rep.CheckLog(); err != nil {
-			return err
-		}
-
-		fsm := recoveryFSM{rep.FSM(), func() error { return opts.markRecovering(cfg, rep, singleNodeConfig) }}
-		err := raft.RecoverCluster(
-			cfg.RaftConfig(),
-			fsm,
-			rep.Log(),
-			rep.Log(),
-			rep.Snapshots(),
-			offlineTransport,
-			singleNodeConfig,
-		)
-		if err != nil {
-			return err
-		}
-
-		if err := rep.Supervisor().Failure(); err != nil {
+		markRecovering := func() error { return opts.markRecovering(cfg, rep, singleNodeConfig) }
+		if err := replayLog(cfg, rep, singleNodeConfig, markRecovering); err != nil {
 			return err
 		}
 
@@ -225,6 +209,23 @@ func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts Re
 	}
 
 	return checkRecoveredNodeStarts(ctx, cfg, offlineTransport)
+}
+
+// replayLog applies every entry of the Raft log, calls afterReplay, and empties the log. The state
+// is then the only snapshot, so nodes that join later receive what afterReplay has written.
+func replayLog(cfg replica.Config, rep *replica.Replica, members raft.Configuration, afterReplay func() error) error {
+	if err := rep.CheckLog(); err != nil {
+		return err
+	}
+
+	_, offlineTransport := raft.NewInmemTransport("")
+	fsm := recoveryFSM{rep.FSM(), afterReplay}
+	err := raft.RecoverCluster(cfg.RaftConfig(), fsm, rep.Log(), rep.Log(), rep.Snapshots(), offlineTransport, members)
+	if err != nil {
+		return err
+	}
+
+	return rep.Supervisor().Failure()
 }
 
 // markRecovering removes the lost members from the state and marks it as recovering.

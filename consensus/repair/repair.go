@@ -3,9 +3,10 @@
 //   - Restore creates the directory from a backup, when the whole cluster is lost.
 //   - Recover turns a surviving node into a cluster of one, when the majority is permanently lost.
 //   - Resync replaces a state that has diverged with that of the other nodes.
+//   - Move takes the only node of a pilot into a different federation.
 //   - Inspect, CompactLog, EncryptLog and VerifyLog examine or rewrite the Raft log.
 //
-// The first three build their result beside the original and swap it in when it is complete. After
+// The first four build their result beside the original and swap it in when it is complete. After
 // Restore or Recover the cluster may be missing heads that it has published, so both mark the state
 // as recovering: the cluster signs nothing until it has asked the other provinces (see
 // leader.Recoverer).
@@ -27,7 +28,7 @@ import (
 )
 
 var (
-	// ErrNodeRunning is returned by CompactLog and WithNodeLocked when the node is running.
+	// ErrNodeRunning is returned by CompactLog, Move and WithNodeLocked when the node is running.
 	ErrNodeRunning = errors.New("the node is running; stop it first")
 	// ErrRestoreRefused is returned when an intact backup is rejected.
 	ErrRestoreRefused = errors.New("cannot restore the backup")

@@ -10,6 +10,8 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -57,6 +59,27 @@ func CallNode[T any](address string, fn func(*client.Client) (T, error)) (result
 // FetchNodeState asks the node at address for its state.
 func FetchNodeState(ctx context.Context, address string) (api.NodeState, error) {
 	return CallNode(address, func(n *client.Client) (api.NodeState, error) { return n.Node(ctx) })
+}
+
+// FetchHead fetches a province's latest head from a node. It does not verify the signature.
+func FetchHead(ctx context.Context, n *client.Client, province trust.Province) (*head.Document, error) {
+	response, err := n.FetchRaw(ctx, "/v1/heads")
+	if err != nil {
+		return nil, err
+	}
+
+	var heads []api.HeadState
+	if err := strictjson.UnmarshalResponse(response, &heads); err != nil {
+		return nil, fmt.Errorf("reading the heads of %s: %w", n.BaseURL(), err)
+	}
+
+	for _, h := range heads {
+		if h.Province == province {
+			return head.Read(h.Envelope)
+		}
+	}
+
+	return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", n.BaseURL(), province)
 }
 
 // FetchNationalList fetches the node's newest national list. It does not verify the signatures.

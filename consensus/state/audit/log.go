@@ -100,6 +100,10 @@ func (a *Auditor) auditLeaf(ctx context.Context, v *store.View, province trust.P
 		}
 
 		switch {
+		case key == nil && hasNoTrustList(v, province):
+			// A province that has just moved to this federation brings its log, and publishes the
+			// keys afterwards. The next pass verifies the signature.
+			return a.appendLeaf(v, province, raw)
 		case key == nil:
 			return newVerificationError(
 				fmt.Errorf("no trust list of %s has ever listed the signing key %s",

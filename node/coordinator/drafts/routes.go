@@ -14,13 +14,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
+// DirName is the subdirectory of the data directory that holds the drafts.
+const DirName = "drafts"
+
 // Feature opens m in the data directory, runs it and serves its routes.
 func (m *Manager) Feature() feature.Feature {
 	return feature.Feature{
 		Step: "opening the drafts of the national list",
 		Open: func(h *feature.Host) error {
 			return m.Open(Config{
-				Dir:         filepath.Join(h.Config.DataDir, "drafts"),
+				Dir:         filepath.Join(h.Config.DataDir, DirName),
 				AcceptLists: h.Registry.AcceptNationalLists,
 				Log:         h.Log.With("part", "drafts"),
 				ListInForce: func() *national.Document { return h.RegistryReader.View().National },

@@ -20,6 +20,9 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
+// LastBackupFileName is the file in the data directory that records the last backup.
+const LastBackupFileName = "last-backup.json"
+
 // The calls between the nodes.
 const (
 	callNodeReport   = "node-report"
@@ -94,7 +97,7 @@ func (r *Reporter) open(host *feature.Host) error {
 	r.history = newMetricsHistory(host.Metrics, host.Clock)
 	r.checkHistory = openCheckHistory(filepath.Join(host.Config.DataDir, CheckCountsFileName), host.Clock, host.Log)
 	r.backupWriter = newBackupWriter(
-		filepath.Join(host.Config.DataDir, "last-backup.json"),
+		filepath.Join(host.Config.DataDir, LastBackupFileName),
 		r.writeRegistryBackup,
 		host.Now,
 		host.Log,

@@ -40,6 +40,9 @@ type Target struct {
 	AllowReplaceNode  bool // accept the bundle of a different node, if the installed node has no data left
 	// CheckConfig opens the files of the new configuration. Nothing is replaced unless it succeeds.
 	CheckConfig func(*config.Config) error
+	// MoveData converts the node's data if the new configuration pins a different federation. It runs
+	// after all checks, and no file is replaced unless it succeeds. If it is nil, such a bundle is refused.
+	MoveData func(*config.Config) error
 }
 
 // InstallResult describes a finished installation.
@@ -52,6 +55,7 @@ type InstallResult struct {
 	KeptIn  string   `json:"keptIn,omitzero"`  // the directory with copies of Edited and SubjectKeys
 
 	SubjectKeys []string `json:"subjectKeys,omitzero"` // subject key files that may be missing from the bundle
+	FormerData  string   `json:"formerData,omitzero"`  // after a move to a different federation, the pilot's data
 }
 
 // An installation holds the state of one call to Install.
@@ -108,6 +112,7 @@ func (b *Bundle) Install(target Target) (result InstallResult, err error) {
 		inst.checkStagedConfig,
 		inst.backUpLocalFiles,
 		inst.createDataHome,
+		inst.moveData,
 		inst.commitStagedFiles,
 	} {
 		if err := step(); err != nil {

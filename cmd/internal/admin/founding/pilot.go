@@ -26,7 +26,7 @@ import (
 // What a pilot's directory has in addition to the files of a province's key directory.
 const (
 	PilotCoordinatorDir = "national"
-	PilotProfileDir     = "profiles"
+	PilotProfileDir     = province.ProfileDir
 	PilotClerkProfile   = "clerk.profile" // in PilotProfileDir; it has no token, because checks need none
 	// PilotOfficerSuffix follows an authority's code in the name of its officer's token and profile.
 	PilotOfficerSuffix = "-officer"

@@ -94,25 +94,6 @@ func (m *Membership) readNationalList(raw []byte) (*national.Document, error) {
 	return doc, nil
 }
 
-// readNewerNationalList parses a national list and checks that it may replace the imported one.
-func (m *Membership) readNewerNationalList(raw []byte) (*national.Document, error) {
-	doc, err := m.readNationalList(raw)
-	if err != nil {
-		return nil, err
-	}
-
-	if err := m.checkListHasProvinceKeys(doc); err != nil {
-		return nil, err
-	}
-
-	if m.NationalList != nil && doc.Sequence < m.NationalList.Sequence {
-		return nil, trust.Refuse(trust.Rollback, "national list %d is older than list %d in the key directory",
-			doc.Sequence, m.NationalList.Sequence)
-	}
-
-	return doc, nil
-}
-
 // checkListHasProvinceKeys rejects a national list that has none of the province's list keys or
 // none of its head keys. Keys from both the request and the imported list count, because the
 // request is ahead of the lists during a key change.
@@ -178,21 +159,20 @@ func (m *Membership) checkCredentialTypes(types []string, force bool) error {
 // errKeyOffline is returned when a key of the request is not in the key directory.
 var errKeyOffline = errors.New("put the key file back to run this command")
 
-// signAndSaveRequest signs request with all its keys, and writes it. If a key is missing, it
-// changes nothing and returns errKeyOffline.
-func (m *Membership) signAndSaveRequest(request Request, protector keyfile.Protector) error {
+// openRequestKeys opens all keys of request. It returns errKeyOffline if one is missing.
+func (m *Membership) openRequestKeys(request Request, protector keyfile.Protector) ([]*sm2sig.PrivateKey, error) {
 	keysDir := filepath.Join(m.dir, "keys")
 	keysByID := map[trust.KeyID]*sm2sig.PrivateKey{}
 	for _, pattern := range []string{"list-*.pem", "head*.pem", "ca.pem"} {
 		names, err := fs.Glob(os.DirFS(keysDir), pattern)
 		if err != nil {
-			return err
+			return nil, err
 		}
 
 		for _, name := range names {
 			key, err := keyfile.LoadSM2(filepath.Join(keysDir, name), protector)
 			if err != nil {
-				return err
+				return nil, err
 			}
 
 			keysByID[key.Public().ID()] = key
@@ -202,11 +182,22 @@ func (m *Membership) signAndSaveRequest(request Request, protector keyfile.Prote
 	var signingKeys []*sm2sig.PrivateKey
 	for _, publicKey := range request.publicKeys() {
 		if keysByID[publicKey.ID()] == nil {
-			return fmt.Errorf("signing the request: the file of key %s is missing from %s; %w",
+			return nil, fmt.Errorf("signing the request: the file of key %s is missing from %s; %w",
 				publicKey.ID().Short(), keysDir, errKeyOffline)
 		}
 
 		signingKeys = append(signingKeys, keysByID[publicKey.ID()])
+	}
+
+	return signingKeys, nil
+}
+
+// signAndSaveRequest signs request with all its keys, and writes it. If a key is missing, it
+// changes nothing and returns errKeyOffline.
+func (m *Membership) signAndSaveRequest(request Request, protector keyfile.Protector) error {
+	signingKeys, err := m.openRequestKeys(request, protector)
+	if err != nil {
+		return err
 	}
 
 	raw, err := keydir.SignRequest(RequestType, request, signingKeys...)

@@ -48,7 +48,7 @@ func TestAllBundlesPinTheFirstList(t *testing.T) {
 
 // Node bundles pin the digest of the first national list. If the coordinator discards that list,
 // importing its replacement moves the pin only while no bundle exists. After that,
-// RepinNationalList is required. The type patterns only serve to make each list different.
+// JoinOptions.Repin is required. The type patterns only serve to make each list different.
 func TestRepin(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	replacePendingList := func(types string) []byte {
@@ -68,10 +68,12 @@ func TestRepin(t *testing.T) {
 		t.Errorf("ImportNationalList(a list in place of the pinned one) = %v, want %s", err, trust.NotPinned)
 	}
 
-	d := trusttest.Must(w.province.RepinNationalList(list))
+	d := trusttest.Must(w.province.Join(list, province.JoinOptions{Repin: true}))
 	trusttest.Must(0, w.coordinator.MarkPublished())
 	w.admit("c*")
-	trusttest.Must(w.province.RepinNationalList(w.signNationalList())) // a later list changes no pin
+
+	// A later list changes no pin.
+	trusttest.Must(w.province.Join(w.signNationalList(), province.JoinOptions{Repin: true}))
 	if got := w.installAndLoadConfig("node-2").NationalPinDigest(); got != d.Digest {
 		t.Errorf("pin = %s, want %s", got.Short(), d.Digest.Short())
 	}

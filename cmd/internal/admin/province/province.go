@@ -12,6 +12,8 @@
 //	nodes/NAME/          the keys and certificates of one node or mirror, under their names in its bundle
 //	NAME.tar             its bundle
 //	request.json         the request to the coordinator, signed by all its keys
+//	move.json            a pilot's request to a different coordinator; moves.json has the logs of all such requests
+//	former/              the files that a move has replaced
 //	received/            the national lists that were imported
 //	draft.json           the content of the next trust list
 //	pending.json         the list that is being signed
@@ -150,7 +152,7 @@ func (p *Province) updateState(edit func(s *State) error) error {
 		return err
 	}
 
-	if err := p.updateOperatorProfile(&newState); err != nil {
+	if err := p.updateProfiles(&newState); err != nil {
 		return err
 	}
 

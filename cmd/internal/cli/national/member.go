@@ -2,7 +2,6 @@ package national
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,10 +9,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator/signer"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -169,28 +166,12 @@ func fetchHead(
 	node string,
 	province trust.Province,
 ) (*head.Document, error) {
-	response, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.FetchRaw(ctx, "/v1/heads") })
+	d, err := cli.CallNode(node, func(n *client.Client) (*head.Document, error) {
+		return cli.FetchHead(ctx, n, province)
+	})
 	if err != nil {
 		return nil, err
 	}
 
-	var heads []api.HeadState
-	if err := strictjson.UnmarshalResponse(response, &heads); err != nil {
-		return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
-	}
-
-	for _, h := range heads {
-		if h.Province != province {
-			continue
-		}
-
-		d, err := head.Read(h.Envelope)
-		if err != nil {
-			return nil, err
-		}
-
-		return d, verify(province, d)
-	}
-
-	return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, province)
+	return d, verify(province, d)
 }

@@ -49,6 +49,7 @@ FILE: shows the list in that file.
 changes [CODE]: shows anything suspicious in the members' trust lists, and the history of
 changes to those lists.`
 	ws := addWorkspaceFlags(c)
+	ws.isReadOnly = true
 	number := c.Flags().Uint64("number", 0, "show the list with this number instead of the newest")
 	showAll := c.Flags().Bool("all", false, "show every field of the list")
 	return cli.SetAction(c, func(args []string) (err error) {

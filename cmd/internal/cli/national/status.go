@@ -27,6 +27,7 @@ func newStatusCommand() *cobra.Command {
 	c := cli.Command("status [CODE [WORD...]]", cobra.ArbitraryArgs,
 		"Show the state of all members and any actions that are due, or show one member and its authorities, or those whose name or code contains every word")
 	ws := addWorkspaceFlags(c)
+	ws.isReadOnly = true
 	return cli.SetAction(c, ws.newNodeRequestRunner(func(args []string) error {
 		if len(args) == 0 {
 			country, err := cli.CallNode(ws.nodeAddresses, func(n *client.Client) (api.Country, error) {

@@ -46,6 +46,7 @@ type workspace struct {
 	excludedProvince trust.Province // The nodes of excludedProvince are never chosen as the default.
 	keyFileFlag      *string
 	listFromFile     *national.Document // the list on the command line
+	isReadOnly       bool               // the command may use any node, because it posts no draft
 
 	coord         *coordinator.Coordinator // nil outside a coordinator's directory
 	members       []national.Province      // of the newest known list
@@ -266,7 +267,8 @@ func (w *workspace) chooseNode(members []national.Province) error {
 		}
 	}
 
-	nodeclient.SetAdditionalProfiles(profiles)
+	pilotProfile := w.pilotProfile()
+	nodeclient.SetAdditionalProfiles(append(profiles, pilotProfile))
 	if w.offline {
 		return nil
 	}
@@ -274,6 +276,12 @@ func (w *workspace) chooseNode(members []national.Province) error {
 	configuredNodes, err := cli.NodeAddresses(w.cmd)
 	if w.nodeAddresses = strings.Join(configuredNodes, ","); w.nodeAddresses == "" && oldestMember != nil {
 		w.nodeAddresses = oldestMember.API.URLs[0]
+		if w.isReadOnly {
+			fallbacks := append(admittedNodes(members), pilotProfile.Nodes...)
+			w.nodeAddresses = w.findRespondingNode(w.nodeAddresses, fallbacks)
+		}
+	} else if w.isReadOnly && len(configuredNodes) > 1 {
+		w.nodeAddresses = w.findRespondingNode(configuredNodes[0], configuredNodes)
 	}
 
 	return err

@@ -3,6 +3,7 @@
 package operate
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -104,6 +105,38 @@ func TestValidateUnitValues(t *testing.T) {
 	} {
 		if err := validateUnitValues(config.InstallDataDir, value); (err == nil) != want {
 			t.Errorf("validateUnitValues(%q) = %v, want it accepted: %t", value, err, want)
+		}
+	}
+}
+
+func TestRefusedMoveRestartsTheService(t *testing.T) {
+	for _, test := range []struct {
+		name      string
+		wasActive bool
+		moveErr   error
+		want      string
+	}{
+		{"moved", true, nil, "is-active stop move"},
+		{"refused", true, os.ErrInvalid, "is-active stop move start"},
+		{"refused while stopped", false, os.ErrInvalid, "is-active stop move"},
+	} {
+		var steps []string
+		s := &systemdService{isSystemdRunning: true}
+		s.runCommand = func(_ []byte, argv ...string) error {
+			steps = append(steps, argv[1])
+			if argv[1] == "is-active" && !test.wasActive {
+				return os.ErrProcessDone
+			}
+
+			return nil
+		}
+
+		err := s.stopFor(func() error {
+			steps = append(steps, "move")
+			return test.moveErr
+		})
+		if got := strings.Join(steps, " "); got != test.want || !errors.Is(err, test.moveErr) {
+			t.Errorf("%s: stopFor() = %v after %q, want %v after %q", test.name, err, got, test.moveErr, test.want)
 		}
 	}
 }

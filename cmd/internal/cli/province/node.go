@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -153,6 +154,8 @@ URL, the mirror serves only its own machine. To change a mirror, run the command
 			out.Bundles.print(w)
 			out.printRemainingStep(w, clusterCommand)
 			w.Printf("Run `hutong province publish`; other provinces admit the node once a published trust list includes it.\n")
+			cli.PrintIndented(w, 0, "Clients fail over only to the nodes in their profiles. Hand out the updated files in %s again, and add %s to \"nodes\" in any other profile.",
+				filepath.Join(p.Dir(), province.ProfileDir), p.NodeURL(node))
 		})
 	}, func(args []string) (nodeChangeOutput, error) {
 		if mirrorOpts.isMirror || len(args) != 2 || config.CheckAddress(args[1]) != nil {

@@ -44,7 +44,14 @@ type nodeFlags struct {
 }
 
 func addNodeFlags(c *cobra.Command) *nodeFlags {
-	f := &nodeFlags{tokenFile: cli.TokenFlag(c, cli.OperatorTokenUsage)}
+	f := addNodeAddressFlag(c)
+	f.tokenFile = cli.TokenFlag(c, cli.OperatorTokenUsage)
+	return f
+}
+
+// addNodeAddressFlag is like addNodeFlags, for a command that needs no token.
+func addNodeAddressFlag(c *cobra.Command) *nodeFlags {
+	f := new(nodeFlags)
 	nodeclient.AddNodeFlag(c.Flags(), &f.addresses,
 		"address of a node; may be repeated (default: $HUTONG_NODE, or all nodes of the key directory or the profile)")
 	return f
@@ -305,7 +312,7 @@ func (s *targetSet) importNationalLists(p *province.Province) error {
 		return province.ErrNoNationalList
 	}
 
-	if len(s.reachable()) == 0 {
+	if len(s.reachable()) == 0 || s.isAwaitingMove(p) {
 		return nil
 	}
 

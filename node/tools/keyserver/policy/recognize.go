@@ -27,6 +27,7 @@ var (
 		"application/vnd.hutong.receipt+json":          "receipt",
 		"application/vnd.hutong.feed+json":             "feed",
 		"application/vnd.hutong.province-request+json": "province-request",
+		"application/vnd.hutong.province-move+json":    "province-request",
 		"application/vnd.hutong.issuer-request+json":   "issuer-request",
 		"application/vnd.hutong.issuer-heartbeat+json": "issuer-heartbeat",
 		"application/vnd.hutong.audit-signature+json":  "audit-signature",
