@@ -74,14 +74,50 @@ func TestPilotPage(t *testing.T) {
 			p.startService(p.person("machine 1"))
 			p.waitForVerdict(p.permitFile, cli.ExitRefused, "  credential-revoked: …\n")
 		},
-		"request": func(string) {
-			p.play("Zhejiang", "```sh\nhutong province init 330000 --host 10.33.0.1 --allow 10.33.0.0/16\n```")
-		},
+		"send":   func(string) { p.sharedFiles["national.json"] = p.path("workstation", "national/national.json") },
 		"joined": func(string) { p.assertFederationHasGrown() },
+		"second": func(string) { p.startSecondPilot() },
+		"moved": func(string) {
+			p.waitForVerdict(p.sharedFiles["jiangsu/valid.ofd"], cli.ExitOK, "VALID\n")
+			p.waitForVerdict(p.sharedFiles["jiangsu/revoked.ofd"], cli.ExitRefused, "  credential-revoked: …\n")
+			p.assertSurvivesFirstNode()
+		},
 	}
 
-	// On the stage, a machine's directory stands for /etc/hutong, so the node cannot share the operator's.
+	// On the stage, a machine's directory stands for /etc/hutong, so the node cannot share the operator's,
+	// and `node install` does not stop the service.
+	const moveInstall = "hutong node install node-1.tar # machine J\n"
+	page = strings.ReplaceAll(page, moveInstall, "systemctl stop hutong # machine J\n"+moveInstall)
 	p.play("workstation", strings.ReplaceAll(page, "node-1.tar\n", "node-1.tar # machine 1\n"))
+}
+
+// startSecondPilot starts Jiangsu's pilot under a root of its own, and revokes one of its two licences.
+func (p *pilotTest) startSecondPilot() {
+	pki := pkitest.New(p.T, p.TempDir(), pkitest.Options{Province: "320000", AuthorityCount: 1})
+	signer := pki.Authorities[0]
+	p.writeFile("Jiangsu", "jiangsu-root.pem", trusttest.Must(os.ReadFile(pki.Root.CertificateFile)))
+	p.writeFile("Jiangsu", "jiangsu/ca.cer", pki.CA.Certificate.Raw)
+	p.writeFile("Jiangsu", "jiangsu/valid.ofd", pki.Seal(pkitest.Licence{Signer: signer, Serial: 1}).Zip(p.T))
+	p.writeFile("Jiangsu", "jiangsu/revoked.ofd", pki.Seal(pkitest.Licence{Signer: signer, Serial: 2}).Zip(p.T))
+	for _, line := range []string{
+		"hutong pilot 320000 jiangsu --root jiangsu-root.pem --host 10.32.0.1 --allow 127.0.0.0/8 --enrol 1 --manual 1",
+		"cd pilot",
+		"hutong node install node-1.tar # machine J",
+		"hutong province publish",
+		"hutong use " + signer.Code + "-officer.profile # officer",
+		"hutong issuer revoke jiangsu/revoked.ofd # officer",
+	} {
+		p.runLine("Jiangsu", p.addresses.Replace(line), anyOutput)
+	}
+}
+
+// assertSurvivesFirstNode checks that the clerk and the coordinator can work without Shanghai's first
+// node. The other provinces are stopped too, so no address in the national list responds.
+func (p *pilotTest) assertSurvivesFirstNode() {
+	p.runLine("clerk", "hutong use "+p.path("workstation", "profiles/clerk.profile"), anyOutput)
+	p.runLine("workstation", "systemctl stop hutong # machine 1, machine Z, machine J", anyOutput)
+	p.waitForVerdict(p.permitFile, cli.ExitRefused, "  credential-revoked: …\n")
+	p.runLine("coordinator", "hutong national status --dir "+p.path("workstation", "national"), anyOutput)
 }
 
 func newPilotTest(t *testing.T, query string) *pilotTest {
@@ -172,10 +208,6 @@ func (p *pilotTest) affirmAndRevoke() {
 // assertFederationHasGrown checks that the pilot has three voters, and that a second province learns of
 // a revocation from the time when there was only one node.
 func (p *pilotTest) assertFederationHasGrown() {
-	p.sharedFiles["national.json"] = p.path("workstation", "national/national.json")
-	p.runLine("Zhejiang", "hutong province join national.json", anyOutput)
-	p.runLine("machine Z", "hutong node install node-1.tar", anyOutput)
-	p.runLine("Zhejiang", "hutong province publish", anyOutput)
 	p.runLine("Zhejiang", "hutong use ./hutong.profile", anyOutput)
 	p.runAndExpect(p.person("Zhejiang"), "hutong verify "+p.permitFile, cli.ExitRefused, "  credential-revoked: …\n")
 

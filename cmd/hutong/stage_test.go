@@ -40,6 +40,7 @@ type stage struct {
 	people           map[string]*person
 	sharedFiles      map[string]string // the path of each file that can be carried, by the name that commands use
 	bundlePassphrase string            // the passphrase of bundles that was printed last
+	digest           string            // what $DIGEST has matched in the output that a page shows
 
 	steps       map[string]func(text string) // for <!-- then: NAME -->, and "sql" for a block of SQL
 	flags       map[string]string            // more flags for the commands that begin with a key
@@ -74,7 +75,7 @@ func newStage(t *testing.T) *stage {
 		if claim, err := net.Listen("tcp", network+"254:7099"); err == nil {
 			t.Cleanup(func() { claim.Close() })
 			s.addresses = strings.NewReplacer("10.31.0.0/16", "127.0.0.0/8", "10.33.0.0/16", "127.0.0.0/8",
-				"10.31.0.", network, "10.31.5.", network+"5", "10.33.0.", network+"3")
+				"10.31.0.", network, "10.31.5.", network+"5", "10.33.0.", network+"3", "10.32.0.", network+"2")
 		}
 	}
 
@@ -202,7 +203,7 @@ var lineComment = regexp.MustCompile(`^(.*?)(?: # (.*?)(?:; exit code (\d))?)?$`
 func (s *stage) runLine(who, line, shown string) {
 	s.Helper()
 	m := lineComment.FindStringSubmatch(line)
-	command := m[1]
+	command := strings.ReplaceAll(m[1], "$DIGEST", s.digest)
 	names := strings.Split(cmp.Or(m[2], who), ", ")
 	code, _ := strconv.Atoi(m[3])
 	if m[2] == "each machine" {
@@ -268,6 +269,10 @@ func (s *stage) runAndExpect(p *person, command string, code int, shown string) 
 
 	if m := printedPassphrase.FindStringSubmatch(out); m != nil {
 		s.bundlePassphrase = m[1]
+	}
+
+	if pattern := outputPattern(shown); pattern.SubexpIndex("DIGEST") >= 0 {
+		s.digest = pattern.FindStringSubmatch(out)[pattern.SubexpIndex("DIGEST")]
 	}
 
 	if !p.isMachine() {
