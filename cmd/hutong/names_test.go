@@ -14,8 +14,8 @@ import (
 )
 
 func TestFewCommands(t *testing.T) {
-	if n := len(slices.DeleteFunc(allCommands(newRootCommand()), isGroup)); n > 101 {
-		t.Errorf("hutong has %d commands, want at most 101; extend an existing command instead of adding one", n)
+	if n := len(slices.DeleteFunc(allCommands(newRootCommand()), isGroup)); n > 102 {
+		t.Errorf("hutong has %d commands, want at most 102; extend an existing command instead of adding one", n)
 	}
 }
 

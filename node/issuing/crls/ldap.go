@@ -32,7 +32,11 @@ var (
 
 // fetchLDAP reads the CRLs of an entry anonymously. If the entry has none, it is only a base, and
 // fetchLDAP searches below it.
-func (f *fetcher) fetchLDAP(ctx context.Context, dial dialFunc, address crladdress.Address) (_ []fetchedCRL, err error) {
+func (f *fetcher) fetchLDAP(
+	ctx context.Context,
+	dial dialFunc,
+	address crladdress.Address,
+) (_ []fetchedCRL, err error) {
 	rawConn, err := dial(ctx, "tcp", address.HostPort)
 	if err != nil {
 		return nil, err
