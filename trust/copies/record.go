@@ -7,16 +7,33 @@ import (
 
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+var (
+	// bracketFolder unifies the brackets around the year in a number such as 沪〔2020〕字第1号.
+	bracketFolder = strings.NewReplacer("〔", "(", "〕", ")", "[", "(", "]", ")", "【", "(", "】", ")")
+	// separatorFolder unifies the separators between the names of co-owners.
+	separatorFolder = strings.NewReplacer("^", ",", "/", ",")
 )
 
 // CompareWithRecord returns ErrLicenceMismatch if the file's signed fields or tags contradict a
 // store's record, given its holders and its 证照编号. A value that is missing or masked on either side
 // contradicts nothing, and most PDFs have no signed fields at all.
 func (f *File) CompareWithRecord(holders []query.Holder, number string) error {
-	claims := f.signedClaims()
+	var tags []credential.Claim
+	if f.cred.Tags != nil {
+		tags = f.cred.Tags.AllFields()
+	}
+
+	if !hasIdentifierOf(f.cred, f.query) && slices.ContainsFunc(tags, f.namesOtherLicence) {
+		return fmt.Errorf("%w: tagged identifier or type mismatch", ErrLicenceMismatch)
+	}
+
+	claims := f.signedClaims(tags)
 	signedHolders := verdict.SignedHolders(claims)
 
 	// Either side may list only some of the co-owners.
@@ -26,6 +43,7 @@ func (f *File) CompareWithRecord(holders []query.Holder, number string) error {
 
 	// Without an identifier, only the number tells two licences of one holder apart.
 	signedNumber, _ := credential.FieldValue(claims, fields.Number)
+	number, signedNumber = bracketFolder.Replace(number), bracketFolder.Replace(signedNumber)
 	numbersDiffer := names.CompareNumbers(number, signedNumber) == query.Different &&
 		names.CompareNumbers(signedNumber, number) == query.Different // only the second argument may be masked
 	if f.cred.Identifier == "" && numbersDiffer {
@@ -35,16 +53,34 @@ func (f *File) CompareWithRecord(holders []query.Holder, number string) error {
 	return nil
 }
 
+// namesOtherLicence reports whether tag is a complete identifier or type code, and differs from the
+// query's.
+func (f *File) namesOtherLicence(tag credential.Claim) bool {
+	licence, _ := identifier.ParseName(f.query.Identifier)
+	if fields.Lookup(tag.Name) == fields.TypeCode {
+		return len(tag.Value) == len(licence.Type) && !strings.EqualFold(tag.Value, licence.Type)
+	}
+
+	tagged, err := identifier.ParseName(identifier.Canonical(tag.Value))
+	return fields.Lookup(tag.Name) == fields.Identifier && err == nil && tagged.Text() != licence.Text()
+}
+
 // signedClaims returns one claim for each compared field that the metadata, or else the tags, state.
 // Repeated values, such as the names of co-owners, become a list.
-func (f *File) signedClaims() (claims []credential.Claim) {
-	comparedFields := []fields.Field{
-		fields.Number, fields.HolderName, fields.HolderNumber, fields.PersonName, fields.PersonNumber,
+func (f *File) signedClaims(tags []credential.Claim) (claims []credential.Claim) {
+	comparedFields := []fields.Field{fields.Number, fields.HolderName, fields.HolderNumber}
+	if f.cred.Identifier == "" { // the person may be a representative, so an identifier is better evidence
+		comparedFields = append(comparedFields, fields.PersonName, fields.PersonNumber)
 	}
+
 	for _, field := range comparedFields {
 		claim := joinClaims(f.cred.Fields, field)
-		if claim.Value == "" && f.cred.Tags != nil {
-			claim = joinClaims(f.cred.Tags.Fields(), field)
+		if claim.Value == "" {
+			claim = joinClaims(tags, field)
+		}
+
+		if field == fields.HolderName {
+			claim.Value = separatorFolder.Replace(claim.Value)
 		}
 
 		if claim.Value != "" {

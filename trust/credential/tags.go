@@ -18,6 +18,9 @@ type Tags interface {
 	// Fields returns the tagged fields in the order of the file, each name once. It omits a name
 	// whose tags have different values.
 	Fields() []Claim
+
+	// AllFields is like Fields, but returns every value of a repeated name.
+	AllFields() []Claim
 }
 
 // Period returns the first and last second of validity that a sealed file states: the stricter of
