@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -65,6 +66,41 @@ func (p *Province) CheckClientKey(name string) error {
 		return nil
 	}
 
+	return p.missingClientKeyError(name)
+}
+
+// CheckDroppedClientKeys refuses a draft that keeps a token, but no longer has the entry in
+// api.sharing.clientKeys that last has for it. last may be nil.
+func (p *Province) CheckDroppedClientKeys(last *settings.SignedDocument, draft settings.Document) error {
+	if last == nil {
+		return nil
+	}
+
+	before, after := sharingOf(last.Document), sharingOf(draft)
+	if before == nil || after == nil || after.PublicKey != "" {
+		return nil
+	}
+
+	for _, principal := range draft.Access {
+		if _, hasEntry := after.ClientKeys[principal.Name]; !hasEntry && before.ClientKeys[principal.Name] != "" {
+			return p.missingClientKeyError(principal.Name)
+		}
+	}
+
+	return nil
+}
+
+// sharingOf returns api.sharing, or nil if doc has no readable one.
+func sharingOf(doc settings.Document) *config.Sharing {
+	shared, err := config.ParseShared([]byte(doc.Shared))
+	if err != nil {
+		return nil
+	}
+
+	return shared.API.Sharing
+}
+
+func (p *Province) missingClientKeyError(name string) error {
 	return fmt.Errorf("%q has no key, so its CertShare responses would not be encrypted; under api.sharing.clientKeys in %s, add `%q: \"KEY\"` with the client's public key, or with an empty value for no encryption",
 		name, p.path(SettingsFile), name)
 }
