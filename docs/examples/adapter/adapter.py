@@ -32,6 +32,7 @@ CREATE TABLE IF NOT EXISTS licences (
     identifier    TEXT COLLATE NOCASE UNIQUE, -- 证照标识, if the licence has one
     local_number  TEXT COLLATE NOCASE,        -- the province's own number, if the licence has one
     title         TEXT NOT NULL,
+    number        TEXT,                       -- 证照编号; lets the node refuse the holder's earlier licence
     holder_name   TEXT NOT NULL,
     holder_number TEXT NOT NULL COLLATE NOCASE,
     status        TEXT NOT NULL,              -- active, not-yet-valid, suspended, expired, revoked or unknown
@@ -68,7 +69,9 @@ def to_licence(row):
         authority=row["authority"],
         status=row["status"],
         holders=[omit_empty(name=row["holder_name"], number=row["holder_number"])],
-        fields=omit_empty(certificateName=row["title"], certificateExpiringDate=row["expires"]),
+        fields=omit_empty(
+            certificateName=row["title"], certificateNumber=row["number"], certificateExpiringDate=row["expires"]
+        ),
     )
 
 

@@ -137,6 +137,8 @@ func (s *Client) currentToken() string {
 	return *s.token.Load()
 }
 
+var errWrongAddress = errors.New("the store's address does not offer this call")
+
 // failedAnswer returns the answer for a call that failed with err.
 func failedAnswer(err error) query.Answer {
 	switch {
@@ -157,7 +159,7 @@ func badAnswer(cause string) query.Answer {
 // withTokenAccepted corrects the answer to one call, given that the store has accepted the token for
 // another. GB/T 36906 has the same status for a bad token and for an operation that is not allowed.
 func withTokenAccepted(a query.Answer) query.Answer {
-	if errors.Is(a.StoreErr, adapter.ErrTokenRejected) {
+	if errors.Is(a.StoreErr, adapter.ErrTokenRejected) || errors.Is(a.StoreErr, errWrongAddress) {
 		return failedAnswer(fmt.Errorf("%w: the node's account may not use this operation", adapter.ErrRefused))
 	}
 
@@ -180,6 +182,10 @@ func (s *Client) callDialect(
 	}
 
 	resp, err := s.postDialectRequest(ctx, operation, request, limit)
+	if resp.status == http.StatusForbidden { // from a gateway, because a store refuses a query in the body
+		err = fmt.Errorf("%w: HTTP status %d", adapter.ErrTokenRejected, resp.status)
+	}
+
 	if err != nil {
 		return failedAnswer(err)
 	}
@@ -280,6 +286,8 @@ func (s *Client) postJSON(
 	switch {
 	case resp.status == http.StatusUnauthorized:
 		return resp, adapter.ErrTokenRejected
+	case resp.status == http.StatusNotFound, resp.status == http.StatusMethodNotAllowed:
+		return resp, fmt.Errorf("%w: HTTP status %d", errWrongAddress, resp.status)
 	case resp.status >= 500, resp.status == http.StatusTooManyRequests, resp.status == http.StatusRequestTimeout:
 		return resp, fmt.Errorf("HTTP status %d", resp.status)
 	case resp.status != http.StatusOK:
@@ -327,5 +335,6 @@ func (s *Client) isBadToken(code dialect.ResponseCode) bool {
 		return code.Number == dialect.BadToken[dialect.CertShare].Number
 	}
 
-	return slices.Contains(dialect.BadToken[:], code)
+	mentionsToken := strings.Contains(strings.ToLower(code.Message), "token") || strings.Contains(code.Message, "令牌")
+	return mentionsToken || slices.Contains(dialect.BadToken[:], code)
 }

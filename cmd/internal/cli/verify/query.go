@@ -250,7 +250,9 @@ func emitQueryResponse(c *cobra.Command, resp queryResult) error {
 		}
 
 		for _, f := range resp.Found {
-			w.Printf("  %q: %q\n", f.Identifier, f.Name)
+			if resp.SavedAs == "" {
+				w.Printf("  %q: %q\n", f.Identifier, f.Name)
+			}
 		}
 
 		if resp.SavedAs != "" {

@@ -117,7 +117,7 @@ func TestAnswerInChinese(t *testing.T) {
 		a := api.Answer{}
 		c.SetOut(&b)
 		a.Status = status
-		_ = emitQueryResponse(c, a)
+		_ = emitQueryResponse(c, queryResult{Answer: a})
 		if !strings.Contains(b.String(), "\n状态 "+want+"\n") {
 			t.Errorf("the answer for %s is\n%s\nwant %s", status, &b, want)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/query/slots"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/copies"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -309,4 +310,24 @@ func TestFileWaitsForTheLinkBeforeItsCodeIsSpent(t *testing.T) {
 		finishDelivery()
 		assertAnswer(t.Context(), withCode, "original ofd")
 	})
+}
+
+func TestGenuineOriginalsWithUnusualFields(t *testing.T) {
+	f := newFixture(t)
+	store := f.useStoreWithCardAndTitle()
+	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("copy", "original")}
+	store.licences[0].Fields = map[string]string{"certificateNumber": "沪(2020)字第1号"}
+	assertDelivered := func(licence string, metadata ...string) {
+		store.file = f.sealOFD(f.policeSigner(), metadata...)
+		if got := describeFile(f.home.Ask(t.Context(), f.newQueryAbout(query.OpCopy, licence))); got != "original ofd" {
+			t.Errorf("a file with %q: answer = %s, want the original", metadata, got)
+		}
+	}
+
+	assertDelivered(f.licenceID, "ZZBS", f.licenceID, "姓名", "示例乙", "证件号码", "E12345678")
+	assertDelivered(f.licenceID, "持证主体", holderName+"^示例乙")
+	assertDelivered(f.licenceID, "证照编号", "沪〔2020〕字第1号")
+
+	store.licences[0].Identifier = ""
+	assertDelivered(identifier.LocalName(cardType, f.police.Code, localNumber), "ZZBS", localNumber)
 }

@@ -42,6 +42,9 @@ const (
 // compares the holder's name. No real query has this operation.
 const opSearchWithName query.Operation = "named-search"
 
+// searchedNamePrefix, followed by the type, names the counters for the holder's name in such a search.
+const searchedNamePrefix = "name/"
+
 // guessLimiter keeps a requester from finding personal data by trial and error, for example by
 // comparing one name with many identity numbers. It limits the misses in each clock hour. The
 // counters are in the Raft state, so they hold across the nodes of the cluster, and only a miss
@@ -96,7 +99,7 @@ func targetsOf(q *query.Query) (group string, targets map[string]string) {
 	case query.OpStatus, query.OpSearch: // a search compares the name in a separate attempt
 		return "misses", nil
 	case opSearchWithName:
-		return "named-searches", map[string]string{q.Type: number, "name/" + q.Type: name}
+		return "named-searches", map[string]string{q.Type: number, searchedNamePrefix + q.Type: name}
 	}
 
 	return "misses", targets
@@ -130,10 +133,15 @@ func (g *guessLimiter) countersOf(q *query.Query, windowEnd trust.Time) (counter
 
 	personLimit := cmp.Or(settings.MissesPerPerson, defaultMissesPerPerson)
 	for name, value := range targets {
+		provinceLimit := provincePersonFactor * personLimit
+		if name == searchedNamePrefix+q.Type { // honest searches for namesakes are often empty
+			provinceLimit = max(provinceLimit, settings.MissesPerProvince())
+		}
+
 		if value != "" {
 			counters = append(counters,
 				counter{key: key(name+"/"+office, value), kind: personCounter, limit: personLimit},
-				counter{key: key(name, value), kind: personCounter, limit: provincePersonFactor * personLimit})
+				counter{key: key(name, value), kind: personCounter, limit: provinceLimit})
 		}
 	}
 

@@ -104,6 +104,10 @@ func (h *Home) dispatch(ctx context.Context, q query.Query) (query.Answer, error
 
 	r := responder{home: h, cfg: &h.cfg, query: q}
 	a, err := r.answer(ctx)
+	if err == nil {
+		r.recordUsableAnswer()
+	}
+
 	a = refusal.ToAnswer(h.cfg.Logger, &q, a, err)
 	return a, r.recordUsage(&a)
 }

@@ -1,6 +1,7 @@
 package home
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -112,5 +113,25 @@ func TestSearchListsTheLicenceInForceFirst(t *testing.T) {
 	found := f.home.Ask(t.Context(), f.newMatchingQuery(query.OpSearch)).Found
 	if len(found) != 2 || found[0].Identifier != f.licenceID {
 		t.Errorf("Found = %v, want %s and then the expired licence", found, f.licenceID)
+	}
+}
+
+func TestSearchesForNamesakesLockNobodyOut(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("search")}
+	f.store = func(q query.Query) query.Answer {
+		if q.Operation == query.OpSearch && q.Holder.Name == "" {
+			return query.Answer{Outcome: query.NotProvided, Reason: "store-refused"}
+		}
+
+		return f.answerHonestly(q)
+	}
+
+	for office := range 30 {
+		q := f.newIdentityCheck(office, holderName)
+		q.Operation = query.OpSearch
+		q.Identifier = ""
+		q.Holder.Number = fmt.Sprint("E100", office)
+		f.assertAnswerAndNoLeak(q, "not-found")
 	}
 }

@@ -51,6 +51,7 @@ const (
 	lookupCall callKind = iota
 	fileCall
 	resolveCall
+	answerCheck // the node's own checks of a response that was well-formed
 	callKindCount
 )
 
@@ -71,6 +72,19 @@ type storeHealth struct {
 	mu       sync.Mutex
 	failures [callKindCount]failureStreak
 	busy     failureStreak
+
+	lastUnusableFile string // the name of its licence
+}
+
+// isRepeatedUnusableFile reports whether the previous unusable file also belonged to licence, and
+// remembers licence. A clerk who retries one licence does not show that the whole store is failing.
+func (h *storeHealth) isRepeatedUnusableFile(licence string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	isRepeated := licence == h.lastUnusableFile
+	h.lastUnusableFile = licence
+	return isRepeated
 }
 
 func (h *storeHealth) recordCall(kind callKind, err error, now trust.Time) {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/trust/query"
 )
@@ -49,9 +50,16 @@ func TestFailingStoreIsVisibleAndLocksNobodyOut(t *testing.T) {
 
 func TestWorkingLookupsDoNotHideFailingFiles(t *testing.T) {
 	f := newFixture(t)
-	f.useStoreWithCardAndTitle().file = make([]byte, query.MaxFileBytes+1)
+	store := f.useStoreWithCardAndTitle()
+	store.file = make([]byte, query.MaxFileBytes+1)
 	for range faultThreshold {
 		f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpCopy), "bad-store-answer")
+	}
+
+	f.assertStoreFault("after retries for one licence", "")
+	for _, id := range []string{f.otherLicenceID, f.licenceID, f.otherLicenceID, f.licenceID} {
+		store.licences[0].Identifier = id
+		f.assertAnswerAndNoLeak(f.newQueryAbout(query.OpCopy, id), "bad-store-answer")
 	}
 
 	f.assertStoreFault("after five unusable files", FaultBadAnswer)
@@ -81,4 +89,18 @@ func TestDisabledStoreKeepsItsLicences(t *testing.T) {
 	f.restartHome()
 	f.assertStoreFault("at the start", FaultDisabled)
 	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpStatus), "store-unavailable")
+}
+
+func TestRejectedAnswersAreTheStoresFailures(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
+	f.store = func(query.Query) query.Answer { return query.Answer{Outcome: query.Answered} }
+	for range faultThreshold {
+		f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpInfo), "bad-store-answer")
+	}
+
+	f.assertStoreFault("after five licences without fields", FaultBadAnswer)
+	f.store = f.answerHonestly
+	f.home.Ask(t.Context(), f.newMatchingQuery(query.OpInfo))
+	f.assertStoreFault("after a usable answer", "")
 }

@@ -140,7 +140,9 @@ func (r *responder) callStore(ctx context.Context, s *limitedStore, kind callKin
 
 	// The store is not to blame if the requester has left, or the query spent its time on waiting.
 	wasCutShort := ctx.Err() != nil && time.Since(startedAt) < minTimeForStore
-	if !wasCutShort {
+	isUnusableFile := kind == fileCall && errors.Is(err, adapter.ErrBadResponse)
+	isRetry := isUnusableFile && s.health.isRepeatedUnusableFile(r.query.Identifier)
+	if !wasCutShort && !isRetry {
 		s.health.recordCall(kind, err, r.cfg.Now())
 	}
 
@@ -172,7 +174,17 @@ func (r *responder) logStoreFailure(s *limitedStore, err error) {
 // the answer.
 func (r *responder) rejectAnswer(s *limitedStore, cause string) error {
 	r.logStoreFailure(s, fmt.Errorf("%w: %s", adapter.ErrBadResponse, cause))
+	s.health.recordCall(answerCheck, adapter.ErrBadResponse, r.cfg.Now())
 	return refusal.ErrBadStoreAnswer
+}
+
+// recordUsableAnswer ends the streak of rejected answers for the stores that answered the query.
+func (r *responder) recordUsableAnswer() {
+	for _, cred := range r.recordedCreds {
+		if s := r.storeOf(cred); s != nil {
+			s.health.recordCall(answerCheck, nil, r.cfg.Now())
+		}
+	}
 }
 
 // askStore answers a status, info, compare or copy query about one credential.

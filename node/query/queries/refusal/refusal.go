@@ -98,8 +98,8 @@ var (
 		"The credential belongs to another province")
 	ErrNotOffered = defineRefusal(query.NotProvided, "not-offered", "发证省未开通此服务；请核验证照文件，或联系签发机关",
 		"The home province has not set up this service; verify the licence's file, or contact its issuer")
-	ErrBadStoreAnswer = defineRefusal(query.NotProvided, "bad-store-answer", "发证省证照库的答复与请求不符",
-		"The licence store's response does not match the query")
+	ErrBadStoreAnswer = defineRefusal(query.NotProvided, "bad-store-answer", "发证省证照库的数据缺失或无法使用",
+		"The licence store's data is missing or unusable")
 	ErrStatusUnclear = defineRefusal(query.NotProvided, "status-unclear", "证照可能已失效或已迁出，请联系签发机关",
 		"The credential may no longer be in force or may have been transferred; contact its issuer")
 	ErrBadCopy = defineRefusal(query.NotProvided, "bad-copy", "发证省证照库提供的文件未通过校验；请持查询编号联系发证省运维人员",
@@ -107,7 +107,7 @@ var (
 	ErrWrongFile = defineRefusal(query.NotProvided, "wrong-file", "发证省证照库提供的文件不属于该证照；请持查询编号联系发证省运维人员",
 		"The store's file belongs to a different licence; give the query's ID to the home province's operator")
 	ErrOriginalNotAllowed = defineRefusal(query.NotAllowed, "original-not-allowed",
-		"该证照只有原件，没有加注件；调取原件须经持证人同意，或由发证省另行授权",
+		"该证照只有原件，没有加注件；调取原件须经持证人同意，已获发证省授权的单位可改为依法调取",
 		"Only the original is available, which requires the holder's consent to an original, or a separate right")
 	ErrHomeBusy = defineRefusal(query.TryLater, relay.ReasonBusy, "发往发证省的请求过多，请稍后再试；授权码仍可使用",
 		"The home province is busy; try again later. The holder's code has not been used")
@@ -168,7 +168,7 @@ var (
 
 // originalExplanation accompanies every original, because a node cannot read the name on a page.
 var originalExplanation = explanation{
-	"这是证照原件，请核对页面上的持证人姓名",
+	"这是证照原件，请打开文件，核对持证人姓名",
 	"This is the original; compare the name on the page with the holder's",
 }
 
