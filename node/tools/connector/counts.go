@@ -27,6 +27,9 @@ type pendingCounts struct {
 	wasHeldBefore  bool   // a row needs a confirmation whatever the counts are
 	hasUndatedLift bool   // a row without a time lifts a status
 	hasLostChange  bool   // a licence or a final status has left the table, as after a restore
+
+	hasUndatedReinstatement bool // a row without a time lifts a status that the table itself has shown
+	hasMissingRow           bool // a row has left the table without having ended, whatever its name
 }
 
 // A sourceRowCount estimates how many rows of the source lie behind some of the connector's rows. One
@@ -106,6 +109,9 @@ func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
 	case d.Effect.LiftsStatus:
 		c.Lifted++
 		c.hasUndatedLift = c.hasUndatedLift || r.IsUndated
+		if r.IsUndated && r.FollowsAdverse {
+			c.hasUndatedReinstatement = true
+		}
 	}
 
 	switch {
@@ -119,6 +125,7 @@ func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
 	}
 
 	c.wasHeldBefore = c.wasHeldBefore || d.Effect.NeedsConfirmation
+	c.hasMissingRow = c.hasMissingRow || d.Problem == rules.ProblemMissing
 	c.hasLostChange = c.hasLostChange || isLostChange(r, d.Problem)
 	if c.ChangeCounts != prevCounts || d.Problem == rules.ProblemFinal {
 		c.latestPass = max(c.latestPass, r.FirstSeenPass)
@@ -200,4 +207,10 @@ func (c *pendingCounts) vanishedCount(shrinkage int) int {
 }
 
 // looksRestored reports whether reinstatements without a time may come from a backup.
-func (c *pendingCounts) looksRestored() bool { return c.hasUndatedLift && c.hasLostChange }
+func (c *pendingCounts) looksRestored() bool {
+	if c.hasUndatedReinstatement && c.hasMissingRow { // real licences have odd identifiers too
+		return true
+	}
+
+	return c.hasUndatedLift && c.hasLostChange
+}

@@ -119,6 +119,23 @@ func TestWhenTheHeartbeatStops(t *testing.T) {
 		"new licences have odd identifiers": {dated, allValid, allValid + rows(61, 200, odd), "running", ""},
 		"the export is truncated":           {dated, mostlyCancelled, rows(1, 17, valid), "stopped", "running"},
 		"odd identifiers are truncated":     {dated, rows(1, 60, odd), rows(1, 50, odd), "stopped", "running"},
+		"the export ends inside a cancelled row": {
+			dated, mostlyCancelled, rows(1, 20, valid) + strings.TrimSpace(rows(21, 21, cancelled)), "stopped", "running",
+		},
+		"a restore loses a suspension and an odd identifier": {
+			"identifier,status",
+			rows(1, 1, "1.2.X$N,暂扣") + rows(2, 60, "1.2.X$N,正常"),
+			rows(1, 59, "1.2.X$N,正常"),
+			"holding, 1 other",
+			"",
+		},
+		"bad rows accompany a cancellation": {
+			dated,
+			allValid,
+			rows(1, 5, garbled) + rows(6, 59, valid) + rows(60, 60, cancelled),
+			"holding, 1 cancelled, 5 other",
+			"",
+		},
 		"ten identifiers are garbled": {
 			dated, allValid, rows(1, 50, valid) + rows(51, 60, odd), "stopped", "running",
 		},
@@ -181,6 +198,17 @@ func TestConfirmationLeavesBadRowsMarked(t *testing.T) {
 			n.assertSummary("the repair", export(word), want)
 		})
 	}
+}
+
+func TestRepairedTimeOfChangeEndsASuspension(t *testing.T) {
+	export := func(firstRow string) source.File {
+		return exportOf("identifier,status,changed", numberedRows(1, 1, firstRow)+numberedRows(2, 9, "$ID,正常,2020-01-01"))
+	}
+
+	n := newOfflineConnector(t)
+	n.loadAndConfirm(export("$ID,暂扣,2020-01-01"))
+	n.assertSummary("an unreadable time", export("$ID,正常,####"), "running")
+	n.assertSummary("the repair", export("$ID,正常,2021-01-01"), "running, 1 valid")
 }
 
 // A polledTable returns all its rows to an incremental read too.

@@ -97,11 +97,20 @@ func (r *Row) keepStatusOf(prev *Row) {
 		r.HighWaterMark = max(r.HighWaterMark, r.StatusChangedAt)
 	}
 
+	if !r.repairsChangeTimeOf(prev) {
+		r.StatusChangedAt = prev.StatusChangedAt
+	}
+
 	r.Status = prev.Status
-	r.StatusChangedAt = prev.StatusChangedAt
 	r.IsUndated = prev.IsUndated
 	r.FollowsAdverse = prev.FollowsAdverse
 	r.LastAgreedBatch = prev.LastAgreedBatch
+}
+
+// repairsChangeTimeOf reports whether r gives the first readable time for the valid status of prev.
+func (r *Row) repairsChangeTimeOf(prev *Row) bool {
+	wasUnreadable := prev.HasBadChanged && prev.StatusChangedAt == UnknownChangeTime
+	return wasUnreadable && r.isKnownValid() && !r.IsUndated
 }
 
 // hasLiftableStatus reports whether r shows an adverse status that a later row could lift.
