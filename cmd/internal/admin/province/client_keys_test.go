@@ -20,6 +20,7 @@ func TestLiveTokenKeepsItsClientKey(t *testing.T) {
 		}
 	}
 
+	p := Province{Membership: &Membership{}}
 	last := &settings.SignedDocument{Document: newDocument("old", "old: "+key)}
 	for _, c := range []struct {
 		token, keys string
@@ -29,7 +30,7 @@ func TestLiveTokenKeepsItsClientKey(t *testing.T) {
 		{"new", "new: " + key, false},
 		{"old", `old: ""`, false},
 	} {
-		if err := new(Province).CheckDroppedClientKeys(last, newDocument(c.token, c.keys)); (err != nil) != c.wantErr {
+		if err := p.CheckDroppedClientKeys(last, newDocument(c.token, c.keys)); (err != nil) != c.wantErr {
 			t.Errorf("token %s with keys {%s}: error = %v, want an error: %t", c.token, c.keys, err, c.wantErr)
 		}
 	}

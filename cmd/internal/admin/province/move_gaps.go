@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -170,7 +171,10 @@ func checkKeepsAnchors(inPilot *list.Evaluated, trustList *list.Document, newLis
 	}
 
 	entry, _ := newList.Province(trustList.Province)
-	for _, a := range list.Evaluate(trustList, entry, newList.Roots).RefusedAnchors {
+	afterMove := list.Evaluate(trustList, entry, newList.Roots)
+	isRefused := map[string]bool{}
+	for _, a := range afterMove.RefusedAnchors {
+		isRefused[a.ID] = true
 		if !wasRefused[a.ID] {
 			return trust.Refuse(a.Code,
 				"the new federation would reject anchor %s; ask the coordinator to add the roots and grants that `hutong national admit move.json` lists, and to sign again",
@@ -178,5 +182,28 @@ func checkKeepsAnchors(inPilot *list.Evaluated, trustList *list.Document, newLis
 		}
 	}
 
+	// The pilot's coordinator may have removed a root or a grant in order to distrust an anchor.
+	for _, a := range inPilot.RefusedAnchors {
+		if !isRefused[a.ID] && a.Entry.Status == list.Granted {
+			return trust.Refuse(trust.WrongSuccession,
+				"the pilot rejects anchor %s, but the new federation would trust it again; withdraw the anchor and publish, or ask the coordinator to remove its root or grant",
+				a.ID)
+		}
+	}
+
 	return nil
+}
+
+// AuthoritiesOfOtherMembers returns the sorted credit codes of the authorities in trustList whose home
+// is another member of newList. If that member lists them too, its status log takes precedence.
+func AuthoritiesOfOtherMembers(trustList *list.Document, newList *national.Document) (codes []string) {
+	for _, anchor := range trustList.Anchors {
+		home, _ := identifier.HomeProvince(string(anchor.Authority))
+		if _, isMember := newList.Province(home); isMember && home != trustList.Province {
+			codes = append(codes, string(anchor.Authority))
+		}
+	}
+
+	slices.Sort(codes)
+	return slices.Compact(codes)
 }

@@ -111,6 +111,10 @@ func TestCheckMove(t *testing.T) {
 	assertErrorContains(t, "no digest", err, "by telephone")
 	_, err = w.province.CheckMove(admitted.Raw, admitted.Digest, pilot, admitted.NextUpdate+1)
 	assertErrorContains(t, "expired list", err, "expired")
+	distrustful := pilot
+	distrustful.NationalList = signAsStranger(pilot.NationalList, func(l *list) { l.Roots[0] = otherRoot })
+	_, err = w.province.CheckMove(admitted.Raw, admitted.Digest, distrustful, now)
+	assertErrorContains(t, "root that the pilot has removed", err, "trust it again")
 	pilot.Head.Log.Size--
 	_, err = w.province.CheckMove(admitted.Raw, admitted.Digest, pilot, now)
 	assertErrorContains(t, "node that has lost leaves", err, "does not continue")

@@ -52,7 +52,7 @@ func (p *Province) Join(raw []byte, opts JoinOptions) (*national.Document, error
 
 	// A pinned forgery may have any number, so the genuine list need not conflict with it.
 	replacesSigners := opts.Repin && !p.isSignedByKnownKeys(doc)
-	needsNewPin := p.Pin.IsZero() || p.replacesPinnedList(doc) || replacesSigners
+	needsNewPin := p.Pin.IsZero() || p.replacesPinnedList(doc) || replacesSigners || p.isOtherMembership(doc)
 	if needsNewPin {
 		if err := p.checkCanPin(doc, opts.Repin); err != nil {
 			return nil, err
@@ -84,6 +84,19 @@ func (p *Province) knownList() *national.Document {
 func (p *Province) isSignedByKnownKeys(doc *national.Document) bool {
 	knownList := p.knownList()
 	return knownList != nil && doc.CheckSignedAsSuccessor(knownList) == nil
+}
+
+// isOtherMembership reports whether doc admits the province at a different time than the pinned
+// list. No successor of the pinned list can change that time.
+func (p *Province) isOtherMembership(doc *national.Document) bool {
+	pinnedList, err := keydir.ParseFile(p.path(pinnedListFile), p.readNationalList)
+	if err != nil || pinnedList.Digest != p.Pin {
+		return false // Join repairs this file
+	}
+
+	pinnedEntry, _ := pinnedList.Province(p.Code)
+	entry, _ := doc.Province(p.Code)
+	return entry.JoinedAt() != pinnedEntry.JoinedAt()
 }
 
 // checkSuccession checks that doc may replace the stored list.

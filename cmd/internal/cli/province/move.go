@@ -155,6 +155,12 @@ func (r moveRun) acceptList(file string, digest trust.Digest) error {
 		cli.PrintHangingIndent(cli.PreviewPrinter(r.cmd), 0, "! %s", warning)
 	}
 
+	for _, authority := range province.AuthoritiesOfOtherMembers(trustList, newList) {
+		cli.PrintHangingIndent(cli.PreviewPrinter(r.cmd), 0, "! %s", phrase.New(
+			"Authority %s belongs to another member. If that member lists it too, the revocations recorded here stop counting. Have them recorded there before you install the bundle.",
+			authority))
+	}
+
 	if err := p.Move(newList, founding.PilotCoordinatorDir, r.protector); err != nil {
 		return err
 	}
