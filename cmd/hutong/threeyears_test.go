@@ -147,6 +147,8 @@ func (c *simCountry) doOperatorTasks(p *simProvince) {
 		switch task.Kind {
 		case "backup", "records-no-database", "records-room", "disk-space":
 			continue // these concern the nightly job and the machine, which the scenario leaves out
+		case "inquiry":
+			continue // the forgeries cause it
 		case "seals", "seal-maker", "ca":
 			for _, expiring := range trusttest.Must(p.client.ExpiringCertificates(c.t.Context(), p.token)) {
 				if expiring.Kind == task.Kind {

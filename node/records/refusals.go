@@ -60,6 +60,8 @@ func refusalReason(reasons []string) verdict.Code {
 		return reasonUnconfirmed // the seal may be stolen, so no task may advise enrolling it
 	case slices.Contains(reasons, string(reasonNotEnrolled)):
 		return reasonNotEnrolled // issuer-in-doubt comes first, but only qualifies this code
+	case slices.Contains(reasons, string(reasonIncomplete)):
+		return reasonIncomplete // an earlier reason must not hide the task
 	}
 
 	for _, reason := range reasons {

@@ -101,6 +101,7 @@ func TestRefusalReason(t *testing.T) {
 		"disclosed made-up content-unconfirmed status-unknown": "content-unconfirmed",
 		"issuer-in-doubt issuer-not-enrolled":                  "issuer-not-enrolled",
 		"enrolment-incomplete signer-unconfirmed":              "signer-unconfirmed",
+		"content-unconfirmed enrolment-incomplete":             "enrolment-incomplete",
 		"clock-in-doubt crl-unavailable":                       "crl-unavailable",
 		"stale-data crl-not-checked":                           "",
 		"requirement-not-met":                                  "",

@@ -137,6 +137,7 @@ func (r *report) checkOwnCertificates(certificates []api.ExpiringCertificate, no
 // checkOwnRefusals is checkRefusals for an officer.
 func (r *report) checkOwnRefusals(refusals api.Refusals) {
 	r.checkMissingRefusals(refusals)
+	r.checkInquiries(refusals)
 	if count, level := countUnresolved(refusals); count > 0 {
 		r.addTask(level, kindRefusals, "licences in your name were turned away because your enrolment does not cover them", advice{
 			WhoAuthority,

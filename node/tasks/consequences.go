@@ -50,6 +50,7 @@ var consequences = map[string]string{
 	kindSealMaker: "Every new seal depends on its maker, so licences of many authorities will be turned away.",
 	kindCA:        "Licences that are sealed after the CA or root expires do not pass verification.",
 	kindUnknown:   "This list may be incomplete.",
+	kindInquiry:   "If these licences are genuine, their holders will go on being turned away.",
 	kindRefusals:  "If these licences are genuine, their holders will go on being turned away.",
 
 	kindRevoked:         "New licences under these anchors are turned away. Unless the end was orderly, so are earlier ones.",

@@ -130,6 +130,7 @@ func (r *report) checkRefusals(refusals api.Refusals) {
 	}
 
 	r.checkMissingRefusals(refusals)
+	r.checkInquiries(refusals)
 	if count, level := countUnresolved(refusals); count > 0 {
 		symptom := fmt.Sprintf("authorities whose licences were turned away because their enrolment does not cover them: %d", count)
 		task := r.addTask(level, kindRefusals, symptom, advice{

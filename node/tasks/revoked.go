@@ -68,6 +68,8 @@ func (p *anchorProblems) judgeAnchor(
 	switch {
 	case state.RejectsOld:
 		kind = kindRevoked
+	case anchor.Certificate.NotAfter.Add(list.ExpiredReportPeriod) < now:
+		return // the anchor is listed only for its earlier licences, which pass
 	case state.RejectsNew && !view.Provinces[anchor.Province].List.HasReplacement(anchor, state.EndedAt):
 		kind = kindEnded
 	default:

@@ -28,7 +28,8 @@ func (g *Group) addCorrections() {
 // the finding, as with an expired licence.
 func (g *Group) correctionFor(f verdict.Finding) phrase.Text {
 	switch f {
-	case verdict.IssuerNotEnrolled, verdict.IssuerImpersonated, verdict.IssuerRuledOut, verdict.RenewalNotListed:
+	case verdict.IssuerNotEnrolled, verdict.IssuerImpersonated, verdict.IssuerRuledOut, verdict.RenewalNotListed,
+		verdict.CertificateReplaced:
 		return phrase.New("if the authority confirms the sample, list its signer and the CAs above it; `hutong province anchor discover` finds them")
 	case verdict.AnchorRefused:
 		return phrase.New("correct the anchor that nodes would reject")

@@ -16,6 +16,7 @@ const screenByKind = {
   "seal-maker": "#expiring",
   ca: "#expiring",
   revoked: "#expiring",
+  inquiry: "#refusals",
   held: "#refusals",
   refusals: "#refusals",
   crl: "#crls",

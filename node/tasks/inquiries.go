@@ -1,0 +1,49 @@
+package tasks
+
+import (
+	"fmt"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// kindInquiry is a task about refusals whose cause may appear in neither the lists nor the status log.
+const kindInquiry = "inquiry"
+
+// The remedies suit both the operator and an officer.
+var inquiries = []struct {
+	reason verdict.Code
+	advice advice
+}{
+	{verdict.KeyInDoubt.Reason().Code, advice{
+		WhoAuthority,
+		"Unless the cause is known, the authority checks whether a seal was lost or a certificate revoked, and sends its latest certificates to the operator. `hutong province anchor discover` then says whether to withdraw an anchor. Do not enrol anything because of this count.",
+	}},
+	{verdict.FileStatusNotStated.Reason().Code, advice{
+		WhoAuthority,
+		"The authority affirms the files in its own archive. Never affirm a file from a counter.",
+	}},
+	{reasonHeld, advice{
+		WhoAuthority,
+		"The authority's engineer reads the connector's report, and repairs missing rows and unknown status words.",
+	}},
+}
+
+// checkInquiries adds at most one task for each of the inquiries. The tasks are routine, because anybody
+// can cause refusals, and only a week without any shows that the cause is gone.
+func (r *report) checkInquiries(refusals api.Refusals) {
+	authorityCounts := map[verdict.Code]int{}
+	for _, count := range refusals.Counts {
+		if count.Last7Days > 0 {
+			authorityCounts[count.Reason]++
+		}
+	}
+
+	for _, inquiry := range inquiries {
+		if count := authorityCounts[inquiry.reason]; count > 0 {
+			symptom := fmt.Sprintf("authorities whose licences were turned away as %s in the last 7 days: %d",
+				inquiry.reason, count)
+			r.addTask(LevelRoutine, kindInquiry, symptom, inquiry.advice)
+		}
+	}
+}
