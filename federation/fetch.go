@@ -71,7 +71,8 @@ func (f *fetcher) fetchAndAccept(ctx context.Context, cand *headCandidate) headR
 // hasHead reports whether the view has the head or a later one.
 func (f *fetcher) hasHead(doc *head.Document) bool {
 	_, state := lookupProvince(f.registry, doc.Province)
-	return state != nil && state.Head != nil && (state.Head.Digest == doc.Digest || isOlder(doc, state.Head))
+	hasAnyHead := state != nil && state.Head != nil
+	return hasAnyHead && (state.Head.Digest == doc.Digest || isOlder(doc, state.Head))
 }
 
 // acceptUpdate passes an update to the registry. A follower's view may show it slightly later.

@@ -176,7 +176,9 @@ func (b *Budgets) Prune(set *PeerSet) {
 	defer b.mu.Unlock()
 
 	for key := range b.budgetsByOwner {
-		if (key.peerID != "" && set.Peers[key.peerID] == nil) || (key.peerID == "" && !accountsInUse[key.account]) {
+		isFormerPeer := key.peerID != "" && set.Peers[key.peerID] == nil
+		isUnusedAccount := key.peerID == "" && !accountsInUse[key.account]
+		if isFormerPeer || isUnusedAccount {
 			delete(b.budgetsByOwner, key)
 		}
 	}

@@ -68,8 +68,9 @@ func (j *syncJob) importTruncatedEvents(ctx context.Context, storedState *regist
 	isUnchanged := lastReport.isFromSource && slices.Equal(lastReport.digests, report.digests)
 	isBehind := storedState.Head != nil && storedState.Head.Epoch == j.head.Epoch &&
 		storedState.Head.Log.Size < j.head.Log.Size
+	hasNothingNew := isUnchanged && (isBehind || lastReport.prevDocuments == nil)
 	switch {
-	case !canImport || (isUnchanged && (isBehind || lastReport.prevDocuments == nil)):
+	case !canImport || hasNothingNew:
 		return nil
 	case len(j.TruncatedDocuments) > 0 && storedState.Entry.Epoch == 1 && !storedState.Entry.InCompromisedEpoch():
 		return trust.Refuse(trust.Malformed, "a province cannot have truncated events in its first epoch")

@@ -120,7 +120,10 @@ func (u *UsageRecord) Validate() error {
 func checkUsageReason(code string) error {
 	ok := code != "" && len(code) <= maxCodeBytes
 	for _, c := range []byte(code) {
-		ok = ok && (c == '-' || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'))
+		isLetter := c >= 'a' && c <= 'z'
+		isDigit := c >= '0' && c <= '9'
+		isAllowed := c == '-' || isLetter || isDigit
+		ok = ok && isAllowed
 	}
 
 	if !ok {

@@ -84,7 +84,8 @@ func (c *Config) checkShared(errs *validationErrors) {
 	checkBounds(errs, "records.keepQueries", time.Duration(c.Records.KeepQueries), 24*time.Hour, 10*366*24*time.Hour,
 		"24h to 87840h (ten years)")
 	u, err := url.Parse(c.Records.Postgres)
-	if c.Records.Postgres != "" && (err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql")) {
+	isPostgresURL := err == nil && (u.Scheme == "postgres" || u.Scheme == "postgresql")
+	if c.Records.Postgres != "" && !isPostgresURL {
 		errs.add("records.postgres", "must be a URL such as postgres://hutong@db.example/records?sslmode=verify-full")
 	} else if c.Records.Postgres != "" && c.Mirror != nil {
 		errs.add("records.postgres", "a mirror cannot have a database, because it sends its records to a node")
@@ -142,7 +143,9 @@ func (c *Config) checkAPI(errs *validationErrors) {
 
 	c.API.checkSignIn(errs)
 	c.API.Sharing.check(errs)
-	if r := c.API.Rate; r.PerSecond < 0 || r.Burst < 0 || (r.PerSecond > 0 && r.Burst == 0) {
+	r := c.API.Rate
+	isBurstMissing := r.PerSecond > 0 && r.Burst == 0
+	if r.PerSecond < 0 || r.Burst < 0 || isBurstMissing {
 		errs.add("api.rate",
 			"perSecond is %v and burst is %d; both must be positive, or perSecond must be 0 for no limit",
 			r.PerSecond, r.Burst)

@@ -150,8 +150,10 @@ func (c *Config) fillFilePaths() {
 // discoverFiles enables the features whose files exist in the directory, and sets the paths of the
 // numbered keys.
 func (c *Config) discoverFiles() error {
-	if c.Mirror == nil && c.Cluster.TLCP == nil &&
-		(c.HasFile(ClusterCertificateFile) || c.HasFile(ClusterKeyFile) || !c.IsLoopbackCluster()) {
+	needsTLS := func() bool {
+		return c.HasFile(ClusterCertificateFile) || c.HasFile(ClusterKeyFile) || !c.IsLoopbackCluster()
+	}
+	if c.Mirror == nil && c.Cluster.TLCP == nil && needsTLS() {
 		c.Cluster.TLS = new(TLS)
 	}
 
@@ -166,7 +168,8 @@ func (c *Config) discoverFiles() error {
 			return fmt.Errorf("listing the keys: %w", err)
 		}
 
-		if len(paths) == 0 && c.Mirror == nil && (kind == HeadKey || kind == ClusterSecretKey) {
+		isRequired := c.Mirror == nil && (kind == HeadKey || kind == ClusterSecretKey)
+		if len(paths) == 0 && isRequired {
 			paths = []string{c.Path(kind.FileName(1))} // required, so opening the missing file must fail
 		}
 

@@ -16,8 +16,8 @@ func IsValidHomeURL(address string) bool {
 		return false
 	}
 
-	return u.Scheme == "https" ||
-		(u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()))
+	isLoopback := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
+	return u.Scheme == "https" || (u.Scheme == "http" && isLoopback)
 }
 
 func (m *Mirror) checkHomeNodes(errs *validationErrors) {

@@ -60,10 +60,9 @@ func (o *OIDC) check(errs *validationErrors) {
 	}
 
 	u, err := url.Parse(o.RedirectURL)
-	if err != nil ||
-		u.Host == "" ||
-		!strings.HasSuffix(u.Path, callbackPath) ||
-		(u.Scheme != "https" && (u.Scheme != "http" || u.Hostname() != "localhost")) {
+	isCallbackURL := err == nil && u.Host != "" && strings.HasSuffix(u.Path, callbackPath)
+	isLocalHTTP := isCallbackURL && u.Scheme == "http" && u.Hostname() == "localhost"
+	if !isCallbackURL || (u.Scheme != "https" && !isLocalHTTP) {
 		errs.add("api.oidc.redirectURL", "invalid value %.60q, must be https://HOST%s", o.RedirectURL, callbackPath)
 	}
 

@@ -94,8 +94,9 @@ func (h *Handler) findOverruledEvents(
 	events []statuslog.Event,
 ) (indexes []int, err error) {
 	isReversible := func(e statuslog.Event) bool {
-		return (e.Kind == statuslog.KindCredential || e.Kind == statuslog.KindFile || e.Kind == statuslog.KindSeal) &&
-			!e.Status.IsFinal()
+		hasReversibleKind := e.Kind == statuslog.KindCredential || e.Kind == statuslog.KindFile ||
+			e.Kind == statuslog.KindSeal
+		return hasReversibleKind && !e.Status.IsFinal()
 	}
 	if !slices.ContainsFunc(events, isReversible) {
 		return nil, nil

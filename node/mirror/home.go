@@ -72,9 +72,8 @@ func (m *Mirror) loadHomeLinkConfig() (cfg home.Config, err error) {
 
 	tokenFile := m.cfg.Mirror.TokenFile
 	cfg.Token, err = m.readToken(tokenFile)
-	if err == nil &&
-		tokenFile != "" &&
-		(!strings.HasPrefix(cfg.Token, access.TokenPrefix) || strings.ContainsAny(cfg.Token, " \r\n")) {
+	looksLikeToken := strings.HasPrefix(cfg.Token, access.TokenPrefix) && !strings.ContainsAny(cfg.Token, " \r\n")
+	if err == nil && tokenFile != "" && !looksLikeToken {
 		err = fmt.Errorf("%s does not contain an access token", tokenFile)
 	}
 

@@ -169,7 +169,8 @@ func (m *Manager) observeSummary(s storeSummary) {
 		return
 	}
 
-	if hasPrev && prev.RunID != s.RunID && (prev.StoreID != s.StoreID || prev.Seq > s.ResumedSeq) {
+	hasRestarted := hasPrev && prev.RunID != s.RunID
+	if hasRestarted && (prev.StoreID != s.StoreID || prev.Seq > s.ResumedSeq) {
 		m.markStoreLost(&prev)
 	}
 

@@ -115,7 +115,8 @@ func findProfile(c *cobra.Command) (result foundProfile, err error) {
 	}
 
 	result.Profile, result.path, err = profile.Find()
-	if !isOperatorCommand || !province.IsKeyDir(".") || (err != nil && topCommand != "province") {
+	operatesInKeyDir := isOperatorCommand && province.IsKeyDir(".")
+	if !operatesInKeyDir || (err != nil && topCommand != "province") {
 		return result, err
 	}
 
@@ -177,8 +178,8 @@ func startInvocation(c *cobra.Command) error {
 	}, inv.optionalProfile)
 
 	nodeFlag := c.Flags().Lookup("node")
-	if nodeFlag == nil || nodeFlag.Changed ||
-		(!isRequired(nodeFlag) && nodeFlag.Annotations[takesDefaultAnnotation] == nil) {
+	takesDefault := nodeFlag != nil && (isRequired(nodeFlag) || nodeFlag.Annotations[takesDefaultAnnotation] != nil)
+	if !takesDefault || nodeFlag.Changed {
 		return nil
 	}
 

@@ -308,7 +308,8 @@ func (d *filesDemo) retryWhileUnavailable(ctx context.Context, request func(cont
 	return d.retry(ctx, "the node", localnet.Timeout, func(ctx context.Context) error {
 		err := request(ctx)
 		_, isResponse := errors.AsType[*client.ProblemError](err)
-		if err == nil || errors.Is(err, errNoSubjectKey) || (isResponse && cli.ExitCode(err) != cli.ExitRefused) {
+		isTemporaryRefusal := isResponse && cli.ExitCode(err) != cli.ExitRefused
+		if err == nil || errors.Is(err, errNoSubjectKey) || isTemporaryRefusal {
 			return err
 		}
 

@@ -38,7 +38,9 @@ type outcome struct{ verdict, reason string }
 
 // isUnexpected reports whether the verdict or its reason is unexpected.
 func (l StepLine) isUnexpected() bool {
-	return (l.Expected != "" && l.Verdict != l.Expected) || (l.ExpectedReason != "" && l.Reason != l.ExpectedReason)
+	hasWrongVerdict := l.Expected != "" && l.Verdict != l.Expected
+	hasWrongReason := l.ExpectedReason != "" && l.Reason != l.ExpectedReason
+	return hasWrongVerdict || hasWrongReason
 }
 
 // A Format is a way to print the story.
@@ -168,14 +170,10 @@ func padOrTruncate(s string, width int) string {
 // runeWidth returns the terminal width of a character. It covers the wide blocks of Unicode TR11
 // that occur here.
 func runeWidth(c rune) int {
-	if c >= 0x1100 && (c <= 0x115f ||
-		(c >= 0x2e80 && c <= 0xa4cf) ||
-		(c >= 0xac00 && c <= 0xd7a3) ||
-		(c >= 0xf900 && c <= 0xfaff) ||
-		(c >= 0xfe30 && c <= 0xfe6f) ||
-		(c >= 0xff00 && c <= 0xff60) ||
-		(c >= 0xffe0 && c <= 0xffe6) ||
-		(c >= 0x20000 && c <= 0x3fffd)) {
+	isIn := func(first, last rune) bool { return first <= c && c <= last }
+	isWide := isIn(0x1100, 0x115f) || isIn(0x2e80, 0xa4cf) || isIn(0xac00, 0xd7a3) || isIn(0xf900, 0xfaff) ||
+		isIn(0xfe30, 0xfe6f) || isIn(0xff00, 0xff60) || isIn(0xffe0, 0xffe6) || isIn(0x20000, 0x3fffd)
+	if isWide {
 		return 2
 	}
 

@@ -153,9 +153,8 @@ func (b *batchVerification) sendChunk(ctx context.Context, chunk []byte) error {
 			return err
 		}
 
-		if b.wasRequestAccepted ||
-			(!IsBusy(err) && statusOf(err) != http.StatusTooManyRequests) ||
-			time.Since(start) >= busyTimeout {
+		isOverloaded := IsBusy(err) || statusOf(err) == http.StatusTooManyRequests
+		if b.wasRequestAccepted || !isOverloaded || time.Since(start) >= busyTimeout {
 			return err
 		}
 

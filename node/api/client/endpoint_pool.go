@@ -142,8 +142,9 @@ func (p *endpointPool) startDueProbes(s *endpointSelection, now time.Time) {
 	}
 
 	for _, ep := range p.endpoints {
-		if (!ep.nextProbeAt.IsZero() && !now.Before(ep.nextProbeAt)) ||
-			(ep.healthUpdatedAt.IsZero() && (p.prefersNearest() || s.target != anyEndpoint)) {
+		isProbeDue := !ep.nextProbeAt.IsZero() && !now.Before(ep.nextProbeAt)
+		needsFirstProbe := ep.healthUpdatedAt.IsZero() && (p.prefersNearest() || s.target != anyEndpoint)
+		if isProbeDue || needsFirstProbe {
 			p.startProbe(ep, now)
 		}
 	}
@@ -168,8 +169,12 @@ func (p *endpointPool) isCandidate(s *endpointSelection, ep *endpoint) bool {
 		return false
 	}
 
-	return !slices.Contains(s.triedEndpoints, ep) && (s.target == anyEndpoint || !ep.isMirror()) &&
-		(s.target != firstNode || ep == p.primaryEndpoint())
+	if slices.Contains(s.triedEndpoints, ep) {
+		return false
+	}
+
+	isSuitableKind := s.target == anyEndpoint || !ep.isMirror()
+	return isSuitableKind && (s.target != firstNode || ep == p.primaryEndpoint())
 }
 
 // hasOneEndpoint reports whether there is a single endpoint and no others can be discovered.

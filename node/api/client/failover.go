@@ -241,9 +241,9 @@ func (f *failoverCall) recordFailure(ep *endpoint, unsent bool, err error) bool 
 // isEndpointSpecific reports whether another address might not have this problem. A rate limit does
 // not count, because the caller must obey it.
 func (f *failoverCall) isEndpointSpecific(p api.Problem) bool {
-	return (p.Status >= http.StatusInternalServerError && p.Receipt == nil) ||
-		p.Status == http.StatusMisdirectedRequest ||
-		(p.Status == http.StatusForbidden && f.target == anyEndpoint) // rejected by api.allow
+	isServerFailure := p.Status >= http.StatusInternalServerError && p.Receipt == nil
+	isAddressRejected := p.Status == http.StatusForbidden && f.target == anyEndpoint // rejected by api.allow
+	return isServerFailure || p.Status == http.StatusMisdirectedRequest || isAddressRejected
 }
 
 // tryWithWatchdog runs one attempt, and aborts it if the endpoint hangs. unsent means that the
@@ -269,8 +269,8 @@ func (f *failoverCall) tryWithWatchdog(
 		f.runWatchdog(ctx, ep, func(cause error) {
 			// A transfer that saturates the network link delays the probes too, and would be no
 			// faster to another address.
-			if !watchdog.IsInTransit() && (f.request.retry != retryIfUnsent || isUnsent()) &&
-				f.pool.hasAlternative(&f.endpointSelection, ep) {
+			mayAbort := !watchdog.IsInTransit() && (f.request.retry != retryIfUnsent || isUnsent())
+			if mayAbort && f.pool.hasAlternative(&f.endpointSelection, ep) {
 				abort(cause)
 			}
 		})
@@ -283,8 +283,8 @@ func (f *failoverCall) tryWithWatchdog(
 	}
 
 	cause := context.Cause(ctx)
-	if err != nil && (errors.Is(cause, errUnresponsive) || errors.Is(cause, errSlow)) &&
-		!errors.Is(err, errMissingData) {
+	wasAborted := err != nil && (errors.Is(cause, errUnresponsive) || errors.Is(cause, errSlow))
+	if wasAborted && !errors.Is(err, errMissingData) {
 		err = fmt.Errorf("calling %s: %w", ep.baseURL, cause)
 	}
 

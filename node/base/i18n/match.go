@@ -135,7 +135,9 @@ func newIndex(entries []Entry) *messageIndex {
 
 func countLetters(s string) (n int) {
 	for _, r := range s {
-		if ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') {
+		isLower := 'a' <= r && r <= 'z'
+		isUpper := 'A' <= r && r <= 'Z'
+		if isLower || isUpper {
 			n++
 		}
 	}
@@ -294,7 +296,11 @@ func (f parsedFormat) canHavePrinted(n int, arg string) bool {
 		return hasBalancedQuotes(arg) && strings.IndexAny(arg, `"'[…`) == 0
 	}
 
-	return hasBalancedQuotes(arg) && (f.isClause(n) || (!strings.Contains(arg, ": ") && !strings.Contains(arg, "; ")))
+	if !hasBalancedQuotes(arg) {
+		return false
+	}
+
+	return f.isClause(n) || (!strings.Contains(arg, ": ") && !strings.Contains(arg, "; "))
 }
 
 // isClause reports whether punctuation sets verb n off from the sentence, so that it can hold a
@@ -302,8 +308,9 @@ func (f parsedFormat) canHavePrinted(n int, arg string) bool {
 func (f parsedFormat) isClause(n int) bool {
 	textBefore := strings.TrimSpace(f.literals[n])
 	textAfter := strings.TrimSpace(f.literals[n+1])
-	return (textBefore == "" || strings.ContainsAny(textBefore[len(textBefore)-1:], ":;,(]")) &&
-		(textAfter == "" || strings.ContainsAny(textAfter[:1], ":;,.()"))
+	startsClause := textBefore == "" || strings.ContainsAny(textBefore[len(textBefore)-1:], ":;,(]")
+	endsClause := textAfter == "" || strings.ContainsAny(textAfter[:1], ":;,.()")
+	return startsClause && endsClause
 }
 
 // isOperationTarget reports whether verb n stands between the first word and a colon, like the file

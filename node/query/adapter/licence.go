@@ -146,10 +146,9 @@ func (f *FindResponse) Check(r *FindRequest) error {
 			requestedName = identifier.LocalName(l.Type, l.Authority, r.LocalNumber)
 		}
 
+		hasOtherName := func() bool { return requestedName != "" && !slices.Contains(l.Names(), requestedName) }
 		switch {
-		case l.Type != r.Type ||
-			l.Authority != cmp.Or(r.Authority, l.Authority) ||
-			(requestedName != "" && !slices.Contains(l.Names(), requestedName)):
+		case l.Type != r.Type || l.Authority != cmp.Or(r.Authority, l.Authority) || hasOtherName():
 			return contractError("licences", "only licences that match the requested type, authority and number")
 		case requestedName == "" &&
 			l.MatchHolder(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Same:

@@ -148,11 +148,9 @@ func (s *Service) syncWithHome(ctx context.Context, r *record) query.Outcome {
 	if answer.Outcome != query.Answered {
 		newProgress = progress{r.Steps, r.Due, r.HolidaysUnknown}
 		reason = cmp.Or(answer.Reason, string(answer.Outcome))
-		if r.state() == api.ObjectionSending &&
-			(answer.Outcome == query.NotFound ||
-				answer.Outcome == query.Malformed ||
-				reason == "not-offered" ||
-				reason == "wrong-home") {
+		isFinalRefusal := answer.Outcome == query.NotFound || answer.Outcome == query.Malformed ||
+			reason == "not-offered" || reason == "wrong-home"
+		if r.state() == api.ObjectionSending && isFinalRefusal {
 			newProgress.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
 		}
 	}

@@ -124,8 +124,10 @@ func (s *Service) runMaintenance(ctx context.Context) error {
 			side = sideFiling
 		}
 
+		isUndeliverable := side == sideFiling && r.Reason != ""
+		isDisposable := !r.Active || unreadable || isUndeliverable
 		switch {
-		case r.ChangedAt < retentionCutoff && (!r.Active || unreadable || (side == sideFiling && r.Reason != "")):
+		case r.ChangedAt < retentionCutoff && isDisposable:
 			toDelete = append(toDelete, r)
 			return
 		case unreadable:

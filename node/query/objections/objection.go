@@ -109,8 +109,9 @@ func checkDecision(d api.Decision) error {
 	}
 
 	_, _, err := identifier.ParseLicence(d.Successor)
-	if (d.State == api.ObjectionCorrected && err != nil) ||
-		(d.State != api.ObjectionCorrected && (d.Successor != "" || d.Supersede)) {
+	isSuccessorInvalid := d.State == api.ObjectionCorrected && err != nil
+	isSuccessorUnexpected := d.State != api.ObjectionCorrected && (d.Successor != "" || d.Supersede)
+	if isSuccessorInvalid || isSuccessorUnexpected {
 		return trust.BadField("successor",
 			"must be a GB/T 36904 identifier if the state is corrected, and empty otherwise")
 	}

@@ -53,8 +53,9 @@ func (s *Service) syncDisputeFlag(ctx context.Context, records []*record) error 
 	isDisputingRecord := func(r *record) bool { return marksCredentialDisputed(r.state()) }
 	isDisputed := slices.ContainsFunc(records, isDisputingRecord)
 	events, err := s.missingDisputeEvents(records[0].Filing.Claim.Identifier, isDisputed)
-	if len(events) > 0 &&
-		(len(reliableRecords) == 0 || (isDisputed && !slices.ContainsFunc(reliableRecords, isDisputingRecord))) {
+	isUnreliable := len(reliableRecords) == 0 ||
+		(isDisputed && !slices.ContainsFunc(reliableRecords, isDisputingRecord))
+	if len(events) > 0 && isUnreliable {
 		return nil
 	}
 

@@ -83,9 +83,8 @@ func openDatabase(fileStorage cryptfs.Database, dir string, log *slog.Logger) *d
 // missing file counts as corruption.
 func isSystemError(err error) bool {
 	var errno syscall.Errno
-	return errors.Is(err, ErrNoSpace) ||
-		(errors.As(err, &errno) && errno != syscall.ENOENT) ||
-		strings.Contains(err.Error(), "lock held")
+	isSyscallFailure := errors.As(err, &errno) && errno != syscall.ENOENT
+	return errors.Is(err, ErrNoSpace) || isSyscallFailure || strings.Contains(err.Error(), "lock held")
 }
 
 func (d *database) open() (err error) {

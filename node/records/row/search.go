@@ -87,12 +87,12 @@ func (c *Collector) Collect(r Range, rows iter.Seq2[wire.UsageRecord, error]) {
 			break
 		}
 
+		matchesAuthority := q.Authority == "" || record.Authority == q.Authority
 		if r.Partition.Kind == KindGap {
 			c.Gaps = append(c.Gaps, record)
 		} else if record.Time < c.startTime(r.Partition.Kind) || matchCount == q.Limit {
 			break
-		} else if record.HomeProvince == q.HomeProvince &&
-			(q.Authority == "" || record.Authority == q.Authority) &&
+		} else if record.HomeProvince == q.HomeProvince && matchesAuthority &&
 			record.Position().Compare(q.EndPosition) < 0 {
 			c.Records = append(c.Records, record)
 			matchCount++

@@ -37,12 +37,13 @@ func (p *Principal) parseCertificate() error {
 	}
 
 	c, err := certs.Parse(der)
+	forbidsSigning := err == nil && c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0
 	switch {
 	case err != nil:
 		return err
 	case c.Digest().String() != p.Digest:
 		return errors.New("digest does not match the SM3 hash of the certificate")
-	case c.SM2Key() == nil || c.IsCA || (c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0):
+	case c.SM2Key() == nil || c.IsCA || forbidsSigning:
 		return errors.New("the certificate must be an SM2 signing certificate and must not be a CA certificate")
 	}
 

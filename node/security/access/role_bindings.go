@@ -17,8 +17,9 @@ type RoleBinding struct {
 
 // Valid reports whether b names a group and has exactly the fields that its role requires.
 func (b RoleBinding) Valid() bool {
-	return b.Group != "" &&
-		((b.Role == RoleOperator && b.Authority == "") || (b.Role == RoleAuthority && b.Authority != ""))
+	bindsOperator := b.Role == RoleOperator && b.Authority == ""
+	bindsAuthority := b.Role == RoleAuthority && b.Authority != ""
+	return b.Group != "" && (bindsOperator || bindsAuthority)
 }
 
 // ChooseRoleBinding picks one of the bindings that apply to groups: the first that has

@@ -29,7 +29,12 @@ type blockDecoder struct {
 // would name the wrong client.
 func (d *blockDecoder) decodeBlock(lineNumber uint64, block []byte) (entries []Entry) {
 	prevLine, n := binary.Uvarint(block)
-	if n <= 0 || (prevLine != 0 && (prevLine != d.reencoder.lastLine || d.reencoder.isFull())) {
+	if n <= 0 {
+		return nil
+	}
+
+	continuesBlock := prevLine != 0
+	if continuesBlock && (prevLine != d.reencoder.lastLine || d.reencoder.isFull()) {
 		return nil
 	}
 

@@ -270,6 +270,7 @@ func (s *scanner) processHeader(l *line) {
 	}
 
 	s.Log = cmp.Or(s.Log, h.Log)
+	wasInterrupted := !s.stoppedCleanly || h.Discarded > 0
 	switch {
 	case h.Log != s.Log:
 		s.addFinding(OtherLog, l.number)
@@ -277,7 +278,7 @@ func (s *scanner) processHeader(l *line) {
 		s.addFinding(LinesReordered, l.number)
 	case explanations[h.Found] != "" && s.cfg.TrustedKeys != nil: // a node reports it only once
 		s.addFinding(h.Found, s.Lines.To+1)
-	case h.Start && s.Segments > 0 && (!s.stoppedCleanly || h.Discarded > 0):
+	case h.Start && s.Segments > 0 && wasInterrupted:
 		s.Crashes = append(s.Crashes, Crash{l.number, h.Time, h.Discarded})
 	}
 

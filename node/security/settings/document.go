@@ -127,7 +127,9 @@ func Verify(raw []byte, pin Pin) (*SignedDocument, error) {
 		return nil, err
 	}
 
-	if (pin.Province != "" && doc.Province != pin.Province) || (pin.ClusterID != "" && doc.Cluster != pin.ClusterID) {
+	isOtherProvince := pin.Province != "" && doc.Province != pin.Province
+	isOtherCluster := pin.ClusterID != "" && doc.Cluster != pin.ClusterID
+	if isOtherProvince || isOtherCluster {
 		return nil, trust.Refuse(
 			trust.BadSignature,
 			"the province settings are for cluster %.64q of %s, not for %q of %s; "+

@@ -113,9 +113,12 @@ func NewCAPool(roots []*certs.Certificate, revokedKeys ...trust.KeyID) *CAPool {
 
 // IsRevoked reports whether a key of p is revoked. The receiver may be nil.
 func (a *CAPool) IsRevoked(p *Peer) bool {
-	return a != nil &&
-		(a.revokedKeys[p.SignCert.CanonicalKeyID()] ||
-			(p.EncryptCert != nil && a.revokedKeys[p.EncryptCert.CanonicalKeyID()]))
+	if a == nil {
+		return false
+	}
+
+	return a.revokedKeys[p.SignCert.CanonicalKeyID()] ||
+		(p.EncryptCert != nil && a.revokedKeys[p.EncryptCert.CanonicalKeyID()])
 }
 
 var errNoTrustedCA = errors.New("no CA is configured for TLCP peers")

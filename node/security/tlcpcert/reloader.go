@@ -196,7 +196,8 @@ func (r *Reloader) currentContent() *fileContent {
 func (r *Reloader) refresh() {
 	changed, _ := r.watch.Changed() // a missing key must not keep load from reading revocations
 	isRetryDue := !r.retryAt.IsZero() && !time.Now().Before(r.retryAt)
-	if !changed && !isRetryDue && (!r.awaitsCASignature || r.isCAFileUnusable()) {
+	isReloadDue := changed || isRetryDue
+	if !isReloadDue && (!r.awaitsCASignature || r.isCAFileUnusable()) {
 		return
 	}
 

@@ -23,11 +23,9 @@ type Console interface {
 // isConsoleNavigation reports whether r comes from a browser that navigates to the root or to a
 // page of the console.
 func (s *Server) isConsoleNavigation(r *http.Request) bool {
-	return s.console != nil &&
-		route.ScopeOf(r) == route.APIAndPages &&
-		r.Method == http.MethodGet &&
-		strings.Contains(r.Header.Get("Accept"), "text/html") &&
-		(r.URL.Path == "/" || strings.HasPrefix(r.URL.Path+"/", consolePath))
+	asksForPage := s.console != nil && route.ScopeOf(r) == route.APIAndPages && r.Method == http.MethodGet &&
+		strings.Contains(r.Header.Get("Accept"), "text/html")
+	return asksForPage && (r.URL.Path == "/" || strings.HasPrefix(r.URL.Path+"/", consolePath))
 }
 
 // relativeURL returns the URL of a path on this node, relative to the URL of r. Unlike the absolute

@@ -216,9 +216,8 @@ func (h *Handler) nodeChecks(view *registry.View) []readinessCheck {
 func (h *Handler) handshakeCheck() readinessCheck {
 	c := readinessCheck{name: "tlcp"}
 	id := h.cfg.TLCP.Identity()
-	if h.cfg.KeyServerWarning != nil &&
-		h.cfg.KeyServerWarning() == KeyServerWarning &&
-		(id.SignKey.Remote() != nil || id.EncryptKey.Remote() != nil) {
+	isKeyServerDown := h.cfg.KeyServerWarning != nil && h.cfg.KeyServerWarning() == KeyServerWarning
+	if isKeyServerDown && (id.SignKey.Remote() != nil || id.EncryptKey.Remote() != nil) {
 		c.failure = "no client can connect while the TLCP keys are unavailable"
 	}
 

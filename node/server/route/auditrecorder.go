@@ -91,13 +91,14 @@ func (a *AuditRecorder) recordOutcome(status int) {
 	entry.Outcome = cmp.Or(entry.Outcome, strconv.Itoa(status))
 	entry.Refused = entry.Refused || (status >= 400 && status < 500)
 	succeeded := status < 400 && !entry.Refused
+	isAcceptedOrAuthenticated := succeeded || entry.Who != ""
 	switch {
 	case a.class == AuditNone && status != http.StatusUnauthorized && status != http.StatusForbidden:
 	case a.class == AuditVerdicts && succeeded && a.hasVerdictEntries.Load():
 	case a.class == AuditSignIn && succeeded && entry.Who != "":
 		// The log reports its own failure, and an operator may need the console to repair the log.
 		_ = a.guard.auditLog.Commit(entry)
-	case a.class == AuditChange && entry.Request != "" && (succeeded || entry.Who != ""):
+	case a.class == AuditChange && entry.Request != "" && isAcceptedOrAuthenticated:
 		if a.guard.commitAuditEntry(entry) != nil && !entry.Refused {
 			a.isResponseWithheld = true
 			clear(a.Header())

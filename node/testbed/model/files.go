@@ -12,7 +12,8 @@ import (
 // lastAffirmation returns the affirmation that decides the expiry date of a file, or nil.
 func lastAffirmation(file string, facts []*Fact) (result *Fact) {
 	for _, f := range facts {
-		if f.Kind == Affirmation && f.Subject == file && (result == nil || f.EffectiveAt >= result.EffectiveAt) {
+		affirmsFile := f.Kind == Affirmation && f.Subject == file
+		if affirmsFile && (result == nil || f.EffectiveAt >= result.EffectiveAt) {
 			result = f
 		}
 	}

@@ -56,10 +56,12 @@ func (w *World) overdueInterval(c Credential, t int64) *Fact {
 // have missed its revocation.
 func (w *World) hidesOverdue(n *Node, c Credential, s Statement) bool {
 	f := w.overdueInterval(c, s.AsOf)
-	return f != nil &&
-		s.Answer == Valid &&
-		!s.EventsOnly &&
-		((s.IsLive && n.knownFacts[f]) || (f.AcknowledgedBefore(s.AsOf) && c.IssuedAt < s.AsOf))
+	if f == nil || s.Answer != Valid || s.EventsOnly {
+		return false
+	}
+
+	isKnownToNode := s.IsLive && n.knownFacts[f]
+	return isKnownToNode || (f.AcknowledgedBefore(s.AsOf) && c.IssuedAt < s.AsOf)
 }
 
 // WhenOverdue returns what becomes of the answers that HealedAnswers gives about c if its

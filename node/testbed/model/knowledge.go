@@ -225,7 +225,8 @@ func (w *World) relevantFacts(n *Node, c Credential, s Statement) (facts, option
 		}
 
 		mustKnow := (s.IsLive && n.knownFacts[f]) || f.AcknowledgedBefore(s.AsOf)
-		if !mustKnow || (f.isTruncated && (s.Answer != Valid || w.isLifted(f))) {
+		mayBeForgotten := func() bool { return f.isTruncated && (s.Answer != Valid || w.isLifted(f)) }
+		if !mustKnow || mayBeForgotten() {
 			optional = append(optional, f)
 		}
 
@@ -255,7 +256,8 @@ func (w *World) isLifted(f *Fact) bool {
 			return e != f && e.Subject == f.Subject && e.Kind == Affirmation
 		}
 
-		return e.Subject == f.Subject && e.Status == "valid" && (e.Kind != Affirmation || e == f)
+		makesSubjectValid := e.Subject == f.Subject && e.Status == "valid"
+		return makesSubjectValid && (e.Kind != Affirmation || e == f)
 	})
 }
 
@@ -273,8 +275,8 @@ func possibleStates(facts, optional []*Fact) iter.Seq[[]*Fact] {
 			f := rest[0]
 			mustKnow := !slices.Contains(optional, f)
 			isOrdered := f.Kind.Record() != StatusLog || (!f.IsOpen() && !f.isRestated)
-			if (mustKnow || !isOrdered || !isCutOff[f.Kind.Record()]) &&
-				!walk(append(knownFacts, f), rest[1:], isCutOff) {
+			mayKnow := mustKnow || !isOrdered || !isCutOff[f.Kind.Record()]
+			if mayKnow && !walk(append(knownFacts, f), rest[1:], isCutOff) {
 				return false
 			}
 

@@ -10,9 +10,9 @@ import (
 
 // reaches reports whether f is an event about the licence or file with this name, or implies one.
 func (f *Fact) reaches(name string) bool {
-	return (f.Subject == name && f.Kind == Event) ||
-		slices.Contains(f.Supersedes, name) ||
-		(name != "" && f.PassesTo == name)
+	isDirectEvent := f.Subject == name && f.Kind == Event
+	passesToName := name != "" && f.PassesTo == name
+	return isDirectEvent || slices.Contains(f.Supersedes, name) || passesToName
 }
 
 // eventsUnder returns the events that the facts state or imply under a name. A licence with a final

@@ -24,12 +24,13 @@ func lastStatusIs(facts []*Fact, status string) bool {
 func judgeOutsider(c Credential, factsByKind *[kindCount][]*Fact) Answer {
 	isAdmitted := len(factsByKind[Membership]) == 0 || lastStatusIs(factsByKind[Membership], "admitted")
 	isListed := c.Outsider != Unenrolled && !lastStatusIs(factsByKind[Grant], "refused")
+	isUnauthorized := !isListed || c.Outsider == Impostor
 	switch {
 	case c.Outsider == Stranger:
 		return Unknown
 	case (c.Outsider == Unenrolled || c.Outsider == Renewed) && judgeCA(c, factsByKind[RootCRL]) == Invalid:
 		return Invalid
-	case isAdmitted && (!isListed || c.Outsider == Impostor) && lastStatusIs(factsByKind[Completeness], "stated"):
+	case isAdmitted && isUnauthorized && lastStatusIs(factsByKind[Completeness], "stated"):
 		return Invalid
 	}
 

@@ -48,24 +48,28 @@ func (w *World) CheckFromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	events := eventsUnder(f.Subject, w.facts)
 	expiryEvent := lastExpiry(events)
 	_, isConnectorExpiry := causes[expiryEvent]
-	switch e := fold(events); {
+	e := fold(events)
+	isValidNow := e == nil || e.Status == "valid"
+	hasMark := row.IsMarked || (e != nil && e.IsHoldMark)
+	predatesStatus := e != nil && e.Status != "other" && row.ChangedAt < e.EffectiveAt
+	switch {
 	case expiresDeletedRow && !isConnectorExpiry && expiryEvent.EffectiveAt > row.Expires:
 		return errors.New("a person has renewed the licence since the end of its deleted row")
-	case f.Status == "valid" && f.Expires != 0 && f.Expires != expiryEvent.Expires && (e == nil || e.Status == "valid"):
+	case f.Status == "valid" && f.Expires != 0 && f.Expires != expiryEvent.Expires && isValidNow:
 		// The event is an expiry or a renewal.
 	case e == nil && f.Status == "valid" && row.MustBeListed && f.EffectiveAt == ListingTime:
 		// The event lists the licence.
 	case row.Status == "" && f.Status == "other" && f.EffectiveAt == ListingTime:
 		// Without a row, the connector cannot see the events under other subject keys. This event is
 		// too early to replace any of them that is adverse.
-	case (row.IsMarked || (e != nil && e.IsHoldMark)) && (f.Status == "other" || row.IsConfirmed):
+	case hasMark && (f.Status == "other" || row.IsConfirmed):
 		// A defect of the row replaces the mark, or a person vouches for the row whatever its age.
 	case e == nil && f.Status == "valid" && !row.IsLaterVersion, e != nil && e.Status == f.Status:
 		return errors.New("that status is in force already")
 	case e == nil || e.Status == "valid":
 	case IsFinal(e.Status):
 		return errors.New("the licence has a final status")
-	case f.Status == "valid" && ((e.Status != "other" && row.ChangedAt < e.EffectiveAt) || row.ChangedAt < causes[e]):
+	case f.Status == "valid" && (predatesStatus || row.ChangedAt < causes[e]):
 		return errors.New("the row is older than the status that it lifts")
 	}
 

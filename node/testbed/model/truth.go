@@ -209,7 +209,8 @@ func judge(c Credential, scope Scope, facts []*Fact, now int64) Answer {
 
 	isUnlisted := !c.IsFile && len(eventsUnder(c.Licence, nonVoidFacts)) == 0 &&
 		isPositive(factsByKind[PositiveCoverage], now)
-	if (c.IsFile && len(c.affirmations) == 0) || isUnlisted || scope == ScopeExtended {
+	isUnaffirmed := c.IsFile && len(c.affirmations) == 0
+	if isUnaffirmed || isUnlisted || scope == ScopeExtended {
 		answer = worst(answer, Unknown)
 	}
 

@@ -122,8 +122,8 @@ func (s *Server) loadKey(keyFile *keyclient.WrappedKey, caller string) (*loadedK
 	}
 
 	plaintext, err := cipher.Decrypt(keyFile.Ciphertext, keyFile.Header())
-	if err != nil || strictjson.Unmarshal(plaintext, &k.keyFileContent) != nil ||
-		(k.Origin.Index != 0 && s.device == nil) {
+	isDecoded := err == nil && strictjson.Unmarshal(plaintext, &k.keyFileContent) == nil
+	if !isDecoded || (k.Origin.Index != 0 && s.device == nil) {
 		return nil, errForeignKeyFile
 	}
 

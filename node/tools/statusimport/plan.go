@@ -150,8 +150,9 @@ func (r *Row) validate(doubt api.Change, inDoubt bool) error {
 		previousStatus != statuslog.StatusInDoubt
 	needsDoubt := r.HasStatusValid() || r.Event.Kind != statuslog.KindCredential
 	isDateInDoubt := !doubt.InDoubtAfter.IsZero()
+	liftsAdverseStatus := r.HasStatusValid() && isAdverseNow
 	switch {
-	case (needsDoubt && !inDoubt) || (r.HasStatusValid() && isAdverseNow):
+	case (needsDoubt && !inDoubt) || liftsAdverseStatus:
 		return errNotInDoubt
 	case r.HasStatusValid() && isDateInDoubt && r.Event.Expires.IsZero():
 		return statement.ErrNoExpiry

@@ -153,8 +153,9 @@ func (c *cluster) waitReplicated(ctx context.Context) error {
 		localnet.Timeout,
 		func(n *localnet.Node, ctx context.Context) error {
 			p, _, err := n.ProvinceState(ctx, sample.Code)
-			if err == nil &&
-				(p.Log.Size != leafCount || p.Log.IgnoredLeaves > 0 || p.TrustList == 0 || len(p.RefusedAnchors) > 0) {
+			isReady := err == nil && p.Log.Size == leafCount && p.Log.IgnoredLeaves == 0 && p.TrustList != 0 &&
+				len(p.RefusedAnchors) == 0
+			if err == nil && !isReady {
 				err = fmt.Errorf("the province's state is %+v", p)
 			}
 

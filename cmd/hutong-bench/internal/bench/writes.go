@@ -136,7 +136,8 @@ func (p *push) checkReceipt(r api.Receipt) error {
 		r.Number > 0 &&
 		r.Index > 0 &&
 		!r.Digest.IsZero()
-	if !isComplete || (!p.authority.Operated && (r.Number != p.batchNumber || r.Digest != p.digest)) {
+	isOtherBatch := !p.authority.Operated && (r.Number != p.batchNumber || r.Digest != p.digest)
+	if !isComplete || isOtherBatch {
 		return fmt.Errorf("%w: unexpected receipt for batch %d of %s: %+v",
 			errWrongResult, p.batchNumber, p.authority.Code, r)
 	}

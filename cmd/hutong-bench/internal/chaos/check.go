@@ -55,7 +55,8 @@ func (h *history) checkReads(final finalLog) (violations []error) {
 
 		finalReceipt, found := final.receiptsByHandle[r.handle]
 		wantPresent := found && finalReceipt.position < r.logSize
-		if r.isPresent != wantPresent || (wantPresent && (r.position != finalReceipt.position || r.eventCount != 1)) {
+		hasWrongEvents := wantPresent && (r.position != finalReceipt.position || r.eventCount != 1)
+		if r.isPresent != wantPresent || hasWrongEvents {
 			violations = append(
 				violations,
 				fmt.Errorf("node %d with %d batches contradicts the final log: event %s present %v, position %d, %d times; in the final log present %v, position %d",

@@ -94,8 +94,8 @@ func (h *history) checkFinalLog(final finalLog) (violations []error) {
 			}
 
 			writes[w.handle] = true
-			if b.authority != w.authority || b.isOperatorSigned != w.isOperated() ||
-				(!w.isOperated() && b.number != w.batchNumber) {
+			hasWrongNumber := !w.isOperated() && b.number != w.batchNumber
+			if b.authority != w.authority || b.isOperatorSigned != w.isOperated() || hasWrongNumber {
 				violations = append(
 					violations,
 					fmt.Errorf("position %d contains number %d of %s, operator %v; write %x in it has number %d of %s",

@@ -139,8 +139,8 @@ func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness cl
 // recordIfUnexpected records err if it is a response that no fault justifies.
 func (h *history) recordIfUnexpected(err error) {
 	p, ok := errors.AsType[*client.ProblemError](err)
-	if errors.Is(err, client.ErrUnexpectedResponse) ||
-		(ok && p.Status != 503 && p.Code != "wrong-number" && p.Code != "from-future") {
+	isUnjustifiedRefusal := ok && p.Status != 503 && p.Code != "wrong-number" && p.Code != "from-future"
+	if errors.Is(err, client.ErrUnexpectedResponse) || isUnjustifiedRefusal {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.unexpectedResponses[err.Error()]++

@@ -91,7 +91,8 @@ func applyWrite(l *modelLog, w write) (bool, *modelLog) {
 	}
 
 	next := l.append(w.authority, w.handle)
-	if next.size != r.position+1 || next.number != r.number || (w.batchNumber != 0 && w.batchNumber != r.number) {
+	isRenumbered := w.batchNumber != 0 && w.batchNumber != r.number
+	if next.size != r.position+1 || next.number != r.number || isRenumbered {
 		return false, l
 	}
 

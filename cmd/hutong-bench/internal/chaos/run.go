@@ -290,8 +290,8 @@ func (c *cluster) injectFaults(ctx context.Context, opts Options, h *history, st
 	start := time.Now()
 	poll(ctx, opts.Duration/10, maxDurationFactor*opts.Duration, func() bool {
 		_, countAfter := stats.countAcknowledged(h)
-		return time.Since(start) >= opts.Duration && countAfter >= minOperations &&
-			(!opts.Restore || isBackupDone.Load())
+		hasRunEnough := time.Since(start) >= opts.Duration && countAfter >= minOperations
+		return hasRunEnough && (!opts.Restore || isBackupDone.Load())
 	})
 
 	cancel()

@@ -164,10 +164,9 @@ func (w *world) checkUpToDate(s, reference *server) error {
 
 	for _, m := range w.liveMembers() {
 		p := s.provinceState(m.Code)
-		if (p.Local && s.state.Applied < m.lastReceiptIndex) ||
-			p.TrustListDigest != m.TrustList.LastPublished().Digest ||
-			p.Issued < w.now().Add(-day/2) ||
-			p.Freshness != "fresh" ||
+		isMissingWrites := p.Local && s.state.Applied < m.lastReceiptIndex
+		if isMissingWrites || p.TrustListDigest != m.TrustList.LastPublished().Digest ||
+			p.Issued < w.now().Add(-day/2) || p.Freshness != "fresh" ||
 			p.Log.Root != reference.provinceState(m.Code).Log.Root {
 			return fmt.Errorf("either this node or %s is behind: %+v", reference.Name, p)
 		}

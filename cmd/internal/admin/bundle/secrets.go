@@ -142,8 +142,8 @@ func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 	// A forger's own key server must not vouch for passphrase-protected keys, or vice versa.
 	for name, content := range b.Files {
 		protection := keyfile.ProtectionOf(content)
-		if protection != keyfile.Unencrypted && protection != bindingProtection &&
-			(bindingProtection != keyfile.ByKeyServer || !strings.HasPrefix(name, "tlcp-api-")) {
+		isExempt := bindingProtection == keyfile.ByKeyServer && strings.HasPrefix(name, "tlcp-api-")
+		if protection != keyfile.Unencrypted && protection != bindingProtection && !isExempt {
 			return forgedErr
 		}
 	}

@@ -227,8 +227,8 @@ func (c *certIssuer) ensureHTTPSCert(m machine, renew bool) error {
 	var publicKey *ecdsa.PublicKey
 	if oldChain, err := keydir.ParseFile(certFile, clustertls.ParseCertificates); err == nil && keydir.Exists(keyFile) {
 		oldKey, ok := oldChain[0].PublicKey.(*ecdsa.PublicKey)
-		if !ok || !clustertls.HasServerCAIssuer(c.province.Code, oldChain[0]) ||
-			(!renew && coversHosts(oldChain[0], hosts)) {
+		isIssuedByProvince := ok && clustertls.HasServerCAIssuer(c.province.Code, oldChain[0])
+		if !isIssuedByProvince || (!renew && coversHosts(oldChain[0], hosts)) {
 			return nil
 		}
 

@@ -58,8 +58,9 @@ func (p *Province) FindNode(hostOrID string) (node Node, ok bool) {
 func (p *Province) FindAddedNode(hostOrID string, basePort int) (_ Node, ok bool, err error) {
 	node, ok := p.FindNode(hostOrID)
 	ip, _ := netip.ParseAddr(hostOrID)
+	canShareHost := ip.IsLoopback() || basePort != 0
 	switch {
-	case !ok, !node.Joining && hostOrID == node.Host && (ip.IsLoopback() || basePort != 0):
+	case !ok, !node.Joining && hostOrID == node.Host && canShareHost:
 		return node, false, nil
 	case slices.Index(p.Nodes, node) < p.Founding:
 		return node, false, fmt.Errorf("%s is already at %s; to replace it, first run `hutong province node remove %[1]s`; for a second node there, pass --base-port",
@@ -100,9 +101,8 @@ func (p *Province) AddNode(addresses Addresses, protector keyfile.Protector) (no
 // validateNodeAddresses rejects malformed hosts, and ports that another node uses.
 func (s *State) validateNodeAddresses(node Node) error {
 	for _, otherNode := range s.currentNodes() {
-		if otherNode.ID != node.ID &&
-			otherNode.Host == node.Host &&
-			(otherNode.Raft == node.Raft || otherNode.P2P == node.P2P || otherNode.API == node.API) {
+		sharesPort := otherNode.Raft == node.Raft || otherNode.P2P == node.P2P || otherNode.API == node.API
+		if otherNode.ID != node.ID && otherNode.Host == node.Host && sharesPort {
 			return fmt.Errorf("node %s already uses one of the ports %s:%d, %d, %d; choose another host or --base-port",
 				otherNode.ID, node.Host, node.Raft, node.P2P, node.API)
 		}

@@ -10,8 +10,8 @@ import (
 // its next epoch began.
 func (l *TrustList) PinnedListDigest() trust.Digest {
 	entry := l.membership.NationalEntry()
-	if entry == nil || entry.Compromised == nil ||
-		(l.LastPublished() != nil && l.LastPublished().Epoch > entry.Compromised.Head.Epoch) {
+	isCompromised := entry != nil && entry.Compromised != nil
+	if !isCompromised || (l.LastPublished() != nil && l.LastPublished().Epoch > entry.Compromised.Head.Epoch) {
 		return trust.Digest{}
 	}
 

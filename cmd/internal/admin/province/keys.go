@@ -67,10 +67,8 @@ func (p *Province) ChangeKeys(change KeyChange, protector keyfile.Protector) (*K
 		listKeyCount++
 	}
 
-	if (len(request.HeadKeys) == 0 && !change.AddKey) ||
-		request.ListThreshold < 1 ||
-		request.ListThreshold > listKeyCount ||
-		listKeyCount > 9 ||
+	leavesNoHeadKey := len(request.HeadKeys) == 0 && !change.AddKey
+	if leavesNoHeadKey || request.ListThreshold < 1 || request.ListThreshold > listKeyCount || listKeyCount > 9 ||
 		len(request.HeadKeys) > 9 {
 		return nil, trust.Refuse(trust.Contradiction,
 			"invalid threshold or key count: threshold %d with %d list keys and %d head keys; there must be 1 to 9 keys of each kind, and a threshold that the list keys can reach",
@@ -108,8 +106,8 @@ func (p *Province) ChangeKeys(change KeyChange, protector keyfile.Protector) (*K
 // checkListStaysValid rejects keys that would invalidate the published trust list. None of the
 // province's credentials could be verified until the next list had reached every node.
 func (p *Province) checkListStaysValid(change KeyChange, request *Request) error {
-	if p.TrustList.LastPublished() == nil || change.IsStolen ||
-		(change.Role != national.RoleList && change.ListThreshold == 0) {
+	affectsListSigning := change.Role == national.RoleList || change.ListThreshold != 0
+	if p.TrustList.LastPublished() == nil || change.IsStolen || !affectsListSigning {
 		return nil
 	}
 

@@ -133,7 +133,8 @@ func (x *SignerIndex) FindPredecessor(cert *certs.Certificate, role list.Role, a
 	seen := map[*ListedSigner]bool{}
 	for _, signers := range [][]*ListedSigner{x.bySubject[cert.Subject()], x.WithKey(cert)} {
 		for _, s := range signers {
-			matches := (authority == "" || s.Authority == authority) && (role == "" || s.HasRole(role))
+			matchesAuthority := authority == "" || s.Authority == authority
+			matches := matchesAuthority && (role == "" || s.HasRole(role))
 			if !matches || seen[s] || s.Certificate.Digest() == cert.Digest() || x.hasNewerCertificateForKey(s, cert) {
 				continue
 			}

@@ -130,10 +130,14 @@ func (file *publicationFile) parse() (publication *Publication, ok bool) {
 	}
 
 	entry, isListed := publication.NationalList.Province(publication.Province)
-	return publication, isListed && (publication.TrustList == nil || publication.TrustList.CheckSigned(entry) == nil) &&
-		(publication.PendingList == nil ||
-			(publication.PendingList.Province == publication.Province &&
-				publication.PendingList.CheckFollows(publication.TrustList) == nil))
+	isAuthentic := isListed && (publication.TrustList == nil || publication.TrustList.CheckSigned(entry) == nil)
+	if !isAuthentic {
+		return publication, false
+	}
+
+	return publication, publication.PendingList == nil ||
+		(publication.PendingList.Province == publication.Province &&
+			publication.PendingList.CheckFollows(publication.TrustList) == nil)
 }
 
 // Quorum returns the keys that must sign the list.

@@ -67,8 +67,8 @@ func (l *TrustList) MarkPendingSent() error {
 func (l *TrustList) SentListDigests() (digests []trust.Digest) {
 	lastList := l.LastPublished()
 	for _, s := range l.sentRecord.Lists {
-		isLater := lastList == nil || s.Epoch > lastList.Epoch ||
-			(s.Epoch == lastList.Epoch && s.Number > lastList.Number)
+		isInLaterEpoch := lastList == nil || s.Epoch > lastList.Epoch
+		isLater := isInLaterEpoch || (s.Epoch == lastList.Epoch && s.Number > lastList.Number)
 		if isLater {
 			digests = append(digests, s.Digest)
 		}
@@ -89,17 +89,20 @@ func (l *TrustList) IsBehind(doc *list.Document) bool {
 	}
 
 	lastList := l.LastPublished()
-	return lastList == nil || doc.Epoch > lastList.Epoch ||
-		(doc.Epoch == lastList.Epoch && doc.Number >= lastList.Number)
+	if lastList == nil {
+		return true
+	}
+
+	return doc.Epoch > lastList.Epoch || (doc.Epoch == lastList.Epoch && doc.Number >= lastList.Number)
 }
 
 // isLocalList reports whether this directory created the list doc, and doc is the last published
 // list or a later one.
 func (l *TrustList) isLocalList(doc *list.Document) bool {
 	pending, _ := l.PendingList()
-	return l.wasSent(doc) ||
-		(l.LastPublished() != nil && l.LastPublished().Digest == doc.Digest) ||
-		(pending != nil && pending.Digest == doc.Digest)
+	isLastPublished := l.LastPublished() != nil && l.LastPublished().Digest == doc.Digest
+	isPending := pending != nil && pending.Digest == doc.Digest
+	return l.wasSent(doc) || isLastPublished || isPending
 }
 
 // HasPublishedInEpoch reports whether the directory has published a list in the current epoch, to

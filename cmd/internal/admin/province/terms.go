@@ -136,9 +136,8 @@ func (l *TrustList) ChangeAnchorTerms(
 		}
 	}
 
-	if (terms.StatusSigner != "" || terms.StatusCoverage != "") &&
-		anchor.StatusSigner == list.SignerSelf &&
-		anchor.StatusCoverage.Kind == list.CoverageLog &&
+	changesStatusTerms := terms.StatusSigner != "" || terms.StatusCoverage != ""
+	if changesStatusTerms && anchor.StatusSigner == list.SignerSelf && anchor.StatusCoverage.Kind == list.CoverageLog &&
 		!draft.hasStatusKey(anchor.Authority) {
 		return nil, nil, errNoStatusKey
 	}

@@ -67,16 +67,15 @@ func (s *credentialSelector) parseArgument(c *cobra.Command, args []string) (err
 	canonicalID := identifier.Canonical(args[0])
 	_, identifierErr := identifier.ParseName(canonicalID)
 	_, handleErr := parseHandle(args[0])
+	looksLikeIdentifier := identifierErr == nil || identifier.IsLocalName(args[0]) ||
+		strings.HasPrefix(canonicalID, identifier.RootOID+".") ||
+		strings.HasPrefix(args[0], identifier.VerbatimPrefix)
 	switch isFile := cli.LooksLikeFileName(args[0]); {
 	case identifierErr == nil && keydir.Exists(args[0]):
 		return errors.New("the argument is both an identifier and the name of a file; put --identifier or ./ before it")
 	case !isFile && strings.HasPrefix(args[0], statement.RangePrefix):
 		return errors.New("the argument looks like the digest of a signed range; to change the file's status, put --digest before it")
-	case !isFile &&
-		(identifierErr == nil ||
-			identifier.IsLocalName(args[0]) ||
-			strings.HasPrefix(canonicalID, identifier.RootOID+".") ||
-			strings.HasPrefix(args[0], identifier.VerbatimPrefix)):
+	case !isFile && looksLikeIdentifier:
 		s.identifier = args[0]
 	case !isFile && handleErr == nil:
 		return errors.New("the argument looks like a status handle; put --handle before it")
@@ -175,8 +174,12 @@ func parseCredential(owner *authority.Authority, text string) (*credential.Crede
 // checkIssuedBy refuses a credential that does not name owner as its issuer. A nil owner accepts
 // any credential.
 func checkIssuedBy(owner *authority.Authority, cred *credential.Credential) error {
-	if owner != nil &&
-		((cred.Province != "" && cred.Province != owner.Province) || cred.Authority != owner.Authority) {
+	if owner == nil {
+		return nil
+	}
+
+	isOtherProvince := cred.Province != "" && cred.Province != owner.Province
+	if isOtherProvince || cred.Authority != owner.Authority {
 		return trust.Refuse(trust.UnknownAuthority,
 			"the credential belongs to authority %s in %s, but you are acting for %s in %s; only the issuer may change a status",
 			cred.Authority, cred.Province, owner.Authority, owner.Province)

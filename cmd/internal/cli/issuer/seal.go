@@ -159,7 +159,9 @@ func (ss *sealSelector) resolve(c *cobra.Command) (seal credential.Seal, err err
 	}
 
 	matches := slices.DeleteFunc(slices.Clone(seals), func(s credential.Seal) bool {
-		return (ss.id != "" && s.ID != ss.id) || (ss.name != "" && s.Name != ss.name)
+		hasOtherID := ss.id != "" && s.ID != ss.id
+		hasOtherName := ss.name != "" && s.Name != ss.name
+		return hasOtherID || hasOtherName
 	})
 	if len(matches) == 0 ||
 		slices.ContainsFunc(matches, func(s credential.Seal) bool { return s.Subject != matches[0].Subject }) {

@@ -182,8 +182,8 @@ func (s *sender) chooseSigner(c *cobra.Command) error {
 		s.authorityProfile.Anchors,
 		func(a list.Anchor) bool { return len(a.StatusKeys) > 0 },
 	)
-	s.clusterSigns = s.keyDir == "" || c.Flag("operator").Value.String() == "true" ||
-		(s.authorityProfile.Operated && !hasStatusKey)
+	onlyClusterCanSign := s.authorityProfile.Operated && !hasStatusKey
+	s.clusterSigns = s.keyDir == "" || c.Flag("operator").Value.String() == "true" || onlyClusterCanSign
 	if s.clusterSigns || s.keysUnlocked {
 		return nil
 	}

@@ -63,8 +63,8 @@ func (w *workspace) chooseNodeAndSync() error {
 // signatures on the next list. It stores any error in nodeErr instead of returning it, because a
 // node must not be able to block the coordinator's work.
 func (w *workspace) syncFromNode() {
-	if !w.probeNode() || w.listInForce == nil ||
-		(w.coord.LastPublished() != nil && w.listInForce.Sequence < w.coord.LastPublished().Sequence) {
+	nodeHasList := w.probeNode() && w.listInForce != nil
+	if !nodeHasList || (w.coord.LastPublished() != nil && w.listInForce.Sequence < w.coord.LastPublished().Sequence) {
 		return
 	}
 

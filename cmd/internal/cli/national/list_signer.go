@@ -121,9 +121,8 @@ type localListCopy struct {
 // signNewList signs a list that the node may not have yet.
 func (ls *listSigner) signNewList(session *signer.Session, doc *national.Document, localCopy *localListCopy) error {
 	rivals := session.ConflictingLists(doc)
-	if !ls.allowRival &&
-		((len(rivals) > 0 && session.FindWaitingList(doc.Digest) == nil) ||
-			slices.ContainsFunc(rivals, (*draft.Draft).IsEmergency)) {
+	isNewRival := !ls.allowRival && len(rivals) > 0 && session.FindWaitingList(doc.Digest) == nil
+	if !ls.allowRival && (isNewRival || slices.ContainsFunc(rivals, (*draft.Draft).IsEmergency)) {
 		ls.printWaitingLists(rivals)
 		return trust.Refuse(trust.Contradiction,
 			"this list would void another list that is waiting for signatures; complete that list first (pass --digest and no FILE), or add --rival")

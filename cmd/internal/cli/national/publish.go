@@ -169,7 +169,8 @@ func (w *workspace) sendListChain(n *client.Client, newestList *national.Documen
 	for i, raw := range chain {
 		_, err := n.PublishNationalList(w.cmd.Context(), raw)
 		var problem *client.ProblemError
-		if err != nil && !nodeHasList && i < len(chain)-1 && errors.As(err, &problem) &&
+		isPredecessorRefused := err != nil && !nodeHasList && i < len(chain)-1 && errors.As(err, &problem)
+		if isPredecessorRefused &&
 			(problem.Code == string(trust.NotPinned) || problem.Code == string(trust.Rollback)) {
 			continue // the node is pinned to a later list, which a peer may have sent meanwhile
 		}

@@ -102,7 +102,8 @@ func (ls *listSigner) signFile(file, predecessorFile string) error {
 
 	keyPath, keyErr := ls.keyFile()
 	// Without its predecessor, a list may look complete and still need one of the previous keys.
-	if progress.Complete && (predecessor != nil || doc.Sequence == 1 || keyErr != nil) {
+	mayNeedPreviousKey := predecessor == nil && doc.Sequence != 1 && keyErr == nil
+	if progress.Complete && !mayNeedPreviousKey {
 		return ls.publishAndReport(doc, file, progress, nil)
 	}
 
@@ -293,7 +294,8 @@ func (ls *listSigner) signInCoordinatorDir(coord *coordinator.Coordinator, file 
 // signatures only for the list that follows its current list.
 func (ls *listSigner) sendMissingLists(coord *coordinator.Coordinator) (err error) {
 	lastList := coord.LastPublished()
-	if lastList != nil && ls.probeNode() && (ls.listInForce == nil || ls.listInForce.Sequence < lastList.Sequence) {
+	canSend := lastList != nil && ls.probeNode()
+	if canSend && (ls.listInForce == nil || ls.listInForce.Sequence < lastList.Sequence) {
 		if _, ls.nodeErr = ls.sendList(ls.firstNode(), lastList); ls.nodeErr == nil {
 			ls.listInForce = lastList
 		}

@@ -261,8 +261,8 @@ func (w *workspace) chooseNode(members []national.Province) error {
 		}
 
 		profiles = append(profiles, &profile.Profile{Name: string(m.Code), Nodes: m.API.URLs, CA: m.API.CAsAsPEM()})
-		if m.Status == national.Admitted && m.Code != w.excludedProvince &&
-			(oldestMember == nil || m.JoinedAt() < oldestMember.JoinedAt()) {
+		isEligible := m.Status == national.Admitted && m.Code != w.excludedProvince
+		if isEligible && (oldestMember == nil || m.JoinedAt() < oldestMember.JoinedAt()) {
 			oldestMember = &members[i]
 		}
 	}

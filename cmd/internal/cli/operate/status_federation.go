@@ -26,7 +26,8 @@ func (r *statusRunner) showFederation(n *client.Client) error {
 
 	state, err := n.Federation(r.cmd.Context(), token)
 	problem, ok := errors.AsType[*client.ProblemError](err)
-	if ok && token != "" && (problem.Code == "forbidden" || problem.Code == "unknown-certificate") {
+	isAccessDenied := ok && (problem.Code == "forbidden" || problem.Code == "unknown-certificate")
+	if isAccessDenied && token != "" {
 		// The caller has an authority's profile, or a certificate that is only used to connect.
 		state, err = n.Federation(r.cmd.Context(), "")
 	}

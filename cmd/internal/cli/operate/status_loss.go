@@ -71,8 +71,11 @@ func (r *statusRunner) showLoss(n *client.Client) error {
 func lostTrustListNumber(keyDir *province.Province, state *api.NodeState) uint64 {
 	lastList := keyDir.TrustList.LastPublished()
 	hasLastList := func(s api.ProvinceState) bool {
-		return s.Province == keyDir.Code &&
-			(s.Epoch > lastList.Epoch || (s.Epoch == lastList.Epoch && s.TrustList >= lastList.Number))
+		if s.Province != keyDir.Code {
+			return false
+		}
+
+		return s.Epoch > lastList.Epoch || (s.Epoch == lastList.Epoch && s.TrustList >= lastList.Number)
 	}
 	if lastList == nil || slices.ContainsFunc(state.Provinces, hasLastList) {
 		return 0

@@ -143,7 +143,8 @@ plain-http: serve HTTP without TLS, for use behind a reverse proxy or in a trial
 func (s *setRunner) validateArgs(t setTopic, topicFlags []string) error {
 	for _, name := range topicFlags {
 		isAllowed := slices.Contains(t.allowedFlags, name)
-		isRequired := (isAllowed && name == "type") || (!s.turnOff && slices.Contains(t.requiredFlags, name))
+		isRequiredToTurnOn := !s.turnOff && slices.Contains(t.requiredFlags, name)
+		isRequired := (isAllowed && name == "type") || isRequiredToTurnOn
 		isSet := s.cmd.Flags().Changed(name)
 		if name == "type" {
 			isSet = len(s.types) > 0 // --type "" does not specify a type

@@ -207,8 +207,8 @@ func (f *auditFilter) resolveAboutItems(protector keyfile.Protector) error {
 
 func (f *auditFilter) matches(e *auditlog.Entry) bool {
 	mentionsItem := func(item string) bool { return slices.Contains(e.About, item) }
-	return (f.principal == "" || f.principal == e.Who) &&
-		(len(f.aboutItems) == 0 || slices.ContainsFunc(f.aboutItems, mentionsItem))
+	matchesPrincipal := f.principal == "" || f.principal == e.Who
+	return matchesPrincipal && (len(f.aboutItems) == 0 || slices.ContainsFunc(f.aboutItems, mentionsItem))
 }
 
 func newAuditExportCommand() *cobra.Command {

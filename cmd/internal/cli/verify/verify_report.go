@@ -45,7 +45,8 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 
 	var table cli.Table
 	cred := v.Credential
-	if cred != nil && (cred.Format == pdf.Format || cred.Format == ofd.Format) && cred.Type == "" && cred.Copy == nil {
+	isFile := cred != nil && (cred.Format == pdf.Format || cred.Format == ofd.Format)
+	if isFile && cred.Type == "" && cred.Copy == nil {
 		addSealedFileRows(&table, v)
 		addFieldRows(&table, cred)
 	} else if cred != nil {

@@ -150,10 +150,11 @@ func setAt(text []byte, path []string, value []byte) []byte {
 		values = append(values, v)
 	}
 
+	canAppend := isObject || path[0] == strconv.Itoa(len(names))
 	switch i := slices.Index(names, path[0]); {
 	case i >= 0:
 		values[i] = setAt(values[i], path[1:], value)
-	case len(path) == 1 && value != nil && (isObject || path[0] == strconv.Itoa(len(names))):
+	case len(path) == 1 && value != nil && canAppend:
 		names = append(names, path[0])
 		values = append(values, value)
 	default:

@@ -95,8 +95,8 @@ func inBothDialects(number int, message string) CodesByDialect {
 func (d Dialect) LicenceStatusOf(table map[string]CodesByDialect, c ResponseCode) (matchedStatus string) {
 	for _, status := range []string{"revoked", "suspended", "expired", "not-yet-valid", "active"} {
 		codes, ok := table[status]
-		if ok && codes[d].Number == c.Number &&
-			(matchedStatus == "" || strings.HasPrefix(c.Message, codes[d].Message)) {
+		matchesNumber := ok && codes[d].Number == c.Number
+		if matchesNumber && (matchedStatus == "" || strings.HasPrefix(c.Message, codes[d].Message)) {
 			matchedStatus = status
 		}
 	}

@@ -99,8 +99,14 @@ func parseMatchingKey(header jose.Header, entry []byte) any {
 		N         string `json:"n,omitempty"`
 		E         string `json:"e,omitempty"`
 	}
-	if json.Unmarshal(entry, &jwk) != nil || (header.KeyID != "" && jwk.ID != header.KeyID) ||
-		(jwk.Use != "" && jwk.Use != "sig") || (jwk.Algorithm != "" && jwk.Algorithm != header.Algorithm) {
+	if json.Unmarshal(entry, &jwk) != nil {
+		return nil
+	}
+
+	hasOtherID := header.KeyID != "" && jwk.ID != header.KeyID
+	hasOtherUse := jwk.Use != "" && jwk.Use != "sig"
+	hasOtherAlgorithm := jwk.Algorithm != "" && jwk.Algorithm != header.Algorithm
+	if hasOtherID || hasOtherUse || hasOtherAlgorithm {
 		return nil
 	}
 

@@ -95,8 +95,10 @@ func (c *Config) readLines(name string, requiredExtent *extent) ([]logLine, erro
 
 	lines := c.decodeLines(name, data)
 	for _, l := range lines {
-		if (requiredExtent == nil && l.endOffset == int64(len(data))) ||
-			(requiredExtent != nil && l.endOffset == requiredExtent.Size && l.checkValue == requiredExtent.Check) {
+		endsFile := requiredExtent == nil && l.endOffset == int64(len(data))
+		endsExtent := requiredExtent != nil && l.endOffset == requiredExtent.Size &&
+			l.checkValue == requiredExtent.Check
+		if endsFile || endsExtent {
 			return lines, nil
 		}
 	}

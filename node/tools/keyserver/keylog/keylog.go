@@ -178,7 +178,8 @@ func (l *Log) Append(e Entry) error {
 
 	writtenExtent := l.writtenExtent
 	l.mu.Unlock()
-	if err == nil && e.Failure == "" && (e.HighWaterMark != nil || e.Origin != nil || e.Op == OpDestroy) {
+	mustBeDurable := e.HighWaterMark != nil || e.Origin != nil || e.Op == OpDestroy
+	if err == nil && e.Failure == "" && mustBeDurable {
 		return l.syncUpTo(writtenExtent)
 	}
 

@@ -78,9 +78,8 @@ func CheckDecrypt(role keyclient.Role, ciphertext []byte) error {
 
 // CheckDerive returns an error unless a key of role may derive a key for purpose.
 func CheckDerive(role keyclient.Role, purpose []byte) error {
-	if (role != keyclient.RoleClusterSecret && role != keyclient.RoleStorage) ||
-		!bytes.HasPrefix(purpose, []byte("hutong/v1/")) ||
-		len(purpose) > 256 {
+	roleMayDerive := role == keyclient.RoleClusterSecret || role == keyclient.RoleStorage
+	if !roleMayDerive || !bytes.HasPrefix(purpose, []byte("hutong/v1/")) || len(purpose) > 256 {
 		return fmt.Errorf("a key with the role %s cannot derive a key for this purpose", role)
 	}
 

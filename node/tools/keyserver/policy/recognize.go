@@ -68,9 +68,9 @@ func classifyEnvelope(message []byte) (kind string, payload []byte) {
 func classifyKeyProof(message []byte) string {
 	for _, role := range []national.Role{national.RoleNational, national.RoleList, national.RoleHead} {
 		province, found := bytes.CutPrefix(message, national.KeyProofMessage(role, ""))
-		if found &&
-			((role == national.RoleNational && len(province) == 0) ||
-				(role != national.RoleNational && trust.Province(province).Valid())) {
+		isNationalProof := found && role == national.RoleNational && len(province) == 0
+		isProvincialProof := found && role != national.RoleNational && trust.Province(province).Valid()
+		if isNationalProof || isProvincialProof {
 			return "key-proof-" + string(role)
 		}
 	}
