@@ -181,7 +181,10 @@ func (p *pilotTest) affirmAndRevoke() {
 
 	confirm := func() {
 		officer.WaitFor(`document.querySelector("#confirm")`)
-		officer.Eval(`document.querySelector("#confirm").click(); document.querySelector("button.final").click()`, nil)
+		officer.Eval(
+			`document.querySelector("#confirm").click(); document.querySelector("button.destructive").click()`,
+			nil,
+		)
 	}
 
 	assertClerkSees("无法判定")

@@ -307,7 +307,7 @@ func revokeOpenFile(p *browsertest.Page, language i18n.Language, format string) 
 	p.Press(revoke)
 	p.WaitFor(`audit.focus("#confirm", "")`)
 	p.SendKeys(" ")
-	p.Eval(`document.querySelector("#main .button.final").click()`, nil)
+	p.Eval(`document.querySelector("#main .button.destructive").click()`, nil)
 	p.WaitForText("h1", text("全国已吊销", "Revoked nationwide"))
 
 	p.Press(text("到浙江核验", "Check it in Zhejiang"))

@@ -54,7 +54,7 @@ func (c *country) testHealthyCountry(t *testing.T, p *browsertest.Page) {
 	refreshUntilText(p, ".state", "34 个成员中，34 个已同步")
 	p.WaitFor(
 		`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`)
-	p.WaitFor(`document.querySelector(".state .sign.ok")`)
+	p.WaitFor(`document.querySelector(".state .status-icon.ok")`)
 	p.WaitForText(".state", "本节点无法判断")
 	refreshUntilText(p, ".nothing", "未发现")
 	var ms float64
@@ -272,7 +272,7 @@ func (c *country) testFork(t *testing.T, p *browsertest.Page) {
 	}
 
 	refreshUntilText(p, ".pairs", "第 6 号，尚未解决")
-	p.WaitFor(`document.querySelector(".state .sign.no")`)
+	p.WaitFor(`document.querySelector(".state .status-icon.no")`)
 	p.WaitForText(".todo li:first-child", "分叉")
 	p.AssertScreenAccessibleAndErrorFree("country-fork")
 }

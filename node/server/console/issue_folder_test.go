@@ -144,7 +144,7 @@ func clickOn(p *browsertest.Page, selector string) {
 // parsed clears the pledge.
 func confirmChange(p *browsertest.Page) {
 	p.WaitFor(`document.querySelector("#confirm")`)
-	p.Eval(`document.querySelector("#confirm").click(); document.querySelector("button.final").click()`, nil)
+	p.Eval(`document.querySelector("#confirm").click(); document.querySelector("button.destructive").click()`, nil)
 }
 
 // fillEmptyDates gives a date to every row that has none.
@@ -337,7 +337,7 @@ func (f *folderTest) refuseTables() {
 	} {
 		f.chooseFiles(f.page, table.name+".csv")
 		f.waitForScreen("upload-"+table.name, table.zh, table.en)
-		f.page.WaitFor(`!document.querySelector("button.final")`)
+		f.page.WaitFor(`!document.querySelector("button.destructive")`)
 	}
 
 	f.assertBatchCount(2)
@@ -425,7 +425,7 @@ func (f *folderTest) confirmWithoutPromise() {
 	f.page.WaitFor(`document.querySelector(".says") && !document.querySelector(".says .shown")`)
 	confirmChange(f.page)
 	f.page.WaitForText("h1", f.localize("已记录，各省均已收到", "Recorded, and received"))
-	f.page.WaitFor(`!document.querySelector(".state .sign.ok")`)
+	f.page.WaitFor(`!document.querySelector(".state .status-icon.ok")`)
 }
 
 // promiseOnlyWhatWasChecked makes two revocations that leave the holder's file valid.
@@ -443,7 +443,7 @@ func (f *folderTest) promiseOnlyWhatWasChecked() {
 	f.waitForScreen("regenerated", "从未确认过", "never affirmed")
 	confirmChange(f.page)
 	f.waitForScreen("regenerated-revoked", "已记录，各省均已收到", "Recorded, and received")
-	f.page.WaitFor(`document.querySelector(".state .sign.open")`)
+	f.page.WaitFor(`document.querySelector(".state .status-icon.open")`)
 	f.waitForRemoteResult(verdict.Invalid, "regenerated.pdf")
 }
 

@@ -192,7 +192,7 @@ func (o *issueOffice) suspendDespiteFailures(code string) {
 	o.assertBatchCount(1)
 	li.Press("返回证照")
 	li.WaitForText(".story", "违法待处理"+issueMarkup)
-	li.WaitForText(".now .first", "解除暂扣")
+	li.WaitForText(".now .primary", "解除暂扣")
 	li.AssertScreenAccessibleAndErrorFree("issue-suspended")
 }
 

@@ -64,7 +64,7 @@ func TestOperateTasks(t *testing.T) {
 	officerToken := browsertest.AddToken(t, n, "li", code)
 	refreshUntilShown(p, "tasks", "1 个机关的证照因登记不全而核验受阻")
 	p.WaitForText(`[data-kind="seals"][data-level="notice"]`, "hutong province anchor import")
-	p.WaitFor(`!document.querySelector(".state .sign.ok")`)
+	p.WaitFor(`!document.querySelector(".state .status-icon.ok")`)
 
 	p.Eval(`document.querySelector('[data-kind="seals"] a').click()`, nil)
 	refreshUntilShown(p, "tasks-expiring", "bureau-0")
@@ -143,7 +143,7 @@ func TestOperateExpiringList(t *testing.T) {
 	trusttest.Must(0, f.Publish(t.Context(), draft))
 	refreshUntilShown(p, "tasks-list", "信任清单需要续签")
 	p.WaitForText(`[data-kind="trust-list"][data-level="urgent"] .code`, "hutong province publish")
-	p.WaitFor(`!!document.querySelector(".state .sign.no")`)
+	p.WaitFor(`!!document.querySelector(".state .status-icon.no")`)
 }
 
 func TestObjectionIsATaskUntilDecided(t *testing.T) {

@@ -36,7 +36,7 @@ export function renderReceipt({ verdict, province, node, envelope, png }, onClos
     "article.receipt",
     h(
       "p.buttons",
-      h("button.button.first", { type: "button", onclick: () => window.print() }, t("打印", "Print"), h("kbd", "F8")),
+      h("button.button.primary", { type: "button", onclick: () => window.print() }, t("打印", "Print"), h("kbd", "F8")),
       button(t("保存文件", "Save as a file"), () => download("receipt.json", "application/json", envelope)),
       button(t("返回核验", "Back"), onClose, "Esc")
     ),

@@ -72,7 +72,7 @@ export function changeScreen({ page, show }, credential, initialStatus) {
       fill(footer, commandFooter(readDraft(), credential, cancelButton));
     }
 
-    $(".final", footer)?.replaceChildren(
+    $(".destructive", footer)?.replaceChildren(
       needsApproval(event)
         ? t(`提请复核：${verb}`, `Request approval: ${verb}`)
         : t(`向全国发布：${verb}`, `Publish nationwide: ${verb}`)

@@ -121,7 +121,7 @@ export function searchForm(signal, onQueries = openQueries) {
     "form.scan",
     { onsubmit },
     h("div", label, input),
-    h("button.button.first", t("查找", "Find")),
+    h("button.button.primary", t("查找", "Find")),
     filePicker(t("选择文件", "Files"), { id: "files", multiple: true }, onQueries),
     h("span.workstation-only", filePicker(t("文件夹", "Folder"), { id: "folder", webkitdirectory: true }, onQueries))
   );

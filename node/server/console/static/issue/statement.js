@@ -199,7 +199,7 @@ export function confirmationForm({ checkboxLabel, lines, text, action }, ...butt
     ),
     element,
     messages,
-    h("div.buttons", h("button.button.final", { type: "button", onclick }, text), buttons)
+    h("div.buttons", h("button.button.destructive", { type: "button", onclick }, text), buttons)
   );
 }
 

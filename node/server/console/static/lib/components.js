@@ -29,7 +29,7 @@ export function field(label, input, hint) {
 }
 
 /** Creates the main button of a screen. */
-export const primaryButton = (text, onclick) => h("button.button.first", { type: "button", onclick }, text);
+export const primaryButton = (text, onclick) => h("button.button.primary", { type: "button", onclick }, text);
 
 /** Resolves after a number of milliseconds. */
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -34,7 +34,7 @@ function createElement(namespace, name, children) {
 }
 
 /**
- * Creates an element: h("a.button.first", { href, onclick }, "text", child). The attributes are
+ * Creates an element: h("a.button.primary", { href, onclick }, "text", child). The attributes are
  * optional.
  */
 export const h = (name, ...children) => createElement("http://www.w3.org/1999/xhtml", name, children);
@@ -48,11 +48,11 @@ export const button = (text, onclick, key) =>
 
 // The SVG paths of each icon, keyed by CSS class.
 const iconPaths = {
-  ok: { f: "M4 48a44 44 0 1 0 88 0a44 44 0 1 0-88 0z", l: "M27 50l14 14 29-32" },
-  no: { f: "M30 4h36l26 26v36L66 92H30L4 66V30z", l: "M33 33l30 30M63 33L33 63" },
-  open: { f: "M48 6L94 88H2z", l: "M48 38v22M48 75v.1" },
-  paper: { d: "M20 8h38l18 18v62H20zM34 44h28M34 64h28" },
-  unread: { d: "M8 30V8h22M66 8h22v22M88 66v22H66M30 88H8V66M24 48h48" },
+  ok: { fill: "M4 48a44 44 0 1 0 88 0a44 44 0 1 0-88 0z", stroke: "M27 50l14 14 29-32" },
+  no: { fill: "M30 4h36l26 26v36L66 92H30L4 66V30z", stroke: "M33 33l30 30M63 33L33 63" },
+  open: { fill: "M48 6L94 88H2z", stroke: "M48 38v22M48 75v.1" },
+  paper: { outline: "M20 8h38l18 18v62H20zM34 44h28M34 64h28" },
+  unread: { outline: "M8 30V8h22M66 8h22v22M88 66v22H66M30 88H8V66M24 48h48" },
 };
 
 /**
@@ -62,7 +62,7 @@ const iconPaths = {
 export function statusIcon(kind, label) {
   const aria = label ? { role: "img", "aria-label": label } : { "aria-hidden": "true" };
   const paths = Object.entries(iconPaths[kind]).map(([name, d]) => svg(`path.${name}`, { d }));
-  return svg(`svg.sign.${kind}`, { viewBox: "0 0 96 96", ...aria }, paths);
+  return svg(`svg.status-icon.${kind}`, { viewBox: "0 0 96 96", ...aria }, paths);
 }
 
 /** Creates a notice. kind is open (yellow) or no (red). */

@@ -211,7 +211,7 @@ export function signInForm(session, { role, validateUser, onDone }) {
       ),
       h(
         "div.buttons",
-        h("button.button.first", { type: "submit" }, t("登录", "Sign in")),
+        h("button.button.primary", { type: "submit" }, t("登录", "Sign in")),
         button(t("从文件读取", "Load from a file"), () => filePicker.click()),
         session.certificate &&
           button(

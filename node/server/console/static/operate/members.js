@@ -102,7 +102,7 @@ function quorumHeadline({ healthyVoters, voterCount, failureTolerance }) {
 function removalForm(id, remove, closeConfirmation) {
   const acceptLossCheckbox = h("input", { type: "checkbox", id: "lose-records" });
   const confirmButton = h(
-    "button.button.final",
+    "button.button.destructive",
     { type: "button", disabled: true, onclick: () => remove(acceptLossCheckbox.checked)() },
     t(`移除 ${id}`, `Remove ${id}`)
   );

@@ -103,7 +103,7 @@ export function copyScreen() {
       holderCode: values.holderCode && normalizeNumber(values.holderCode),
     });
     fill(resultArea, answer.outcome === "answered" ? copyReceivedSheet(answer, query) : unansweredSheet(answer));
-    $(".first", resultArea)?.focus(); // Another Enter saves the copy instead of discarding it.
+    $(".primary", resultArea)?.focus(); // Another Enter saves the copy instead of discarding it.
   }
 
   const shortcutHint = t(

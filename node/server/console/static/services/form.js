@@ -129,7 +129,7 @@ export function queryForm(fields, submitLabel, send) {
     "form",
     { autocomplete: "off", onsubmit, oninput: clear, onreset: clear },
     fields,
-    h("div.buttons", h("button.button.first", submitLabel), h("button.button", { type: "reset" }, t("清空", "Clear")))
+    h("div.buttons", h("button.button.primary", submitLabel), h("button.button", { type: "reset" }, t("清空", "Clear")))
   );
   return [form, answerArea];
 }

@@ -84,7 +84,7 @@ export async function objectionsScreen(id) {
   }
 
   return [
-    h("div.buttons", h("a.button.first", { href: "#objections=new" }, t("提出异议", "File an objection"))),
+    h("div.buttons", h("a.button.primary", { href: "#objections=new" }, t("提出异议", "File an objection"))),
     await showList(h("div"), []),
   ];
 }

@@ -61,13 +61,13 @@ function showAccount(user) {
       ),
       h(
         "div.buttons",
-        h("a.button.first", { href: roles[user.role].home }, t("进入系统", "Start work")),
+        h("a.button.primary", { href: roles[user.role].home }, t("进入系统", "Start work")),
         button(t("退出登录", "Sign out"), handleSignOut),
         h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))
       )
     )
   );
-  $("#main .first").focus();
+  $("#main .primary").focus();
 }
 
 const outcome = location.hash.slice(1);
