@@ -45,7 +45,7 @@ func (b *rowBuilder) reviewReports(readReports ReportReader) {
 			for _, report := range reports.byCertificate[certificateSubject(cert)] {
 				// CAs routinely revoke the certificate that they have replaced.
 				if report.Status != statuslog.StatusSuperseded || cert == r.row.Certificate {
-					r.row.addRemarkOnce(phrase.New("the status log reports this signer's certificate with serial number %s as revoked, suspended or ended; ask the authority why",
+					r.row.addRemarkOnce(phrase.New("the status log reports this signer's certificate with serial number %s as revoked, suspended or ended; ask the authority why, because a theft or a revocation without a reason requires a new key",
 						cert.SerialText))
 				}
 			}
@@ -94,6 +94,7 @@ func (b *rowBuilder) reviewTheft(row *Row, reports *signerReports) {
 	if (isRevoked && entry.ReportsCompromise()) || reports.hasTheftOf(row.Certificate, keyOwners) {
 		row.addCaution("this certificate is revoked as stolen, but its key is listed, so forgeries that carry the listed certificate may be valid; ask the authority when the key was stolen, run `hutong province anchor change %s --withdraw --compromised-since TIME --last-trusted POSITION --reason TEXT`, and publish",
 			keyOwners[len(keyOwners)-1].ID)
+		row.Alerts = append(row.Alerts, row.Cautions[len(row.Cautions)-1])
 	}
 }
 

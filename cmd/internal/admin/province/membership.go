@@ -87,7 +87,7 @@ func (m *Membership) readNationalList(raw []byte) (*national.Document, error) {
 
 	if _, ok := doc.Province(m.Request.Code); !ok {
 		return nil, trust.Refuse(trust.UnknownProvince,
-			"national list %d does not include province %s; ask the coordinator to admit it with `hutong national admit`",
+			"national list %d does not include province %s; ask the coordinator to admit it with `hutong national admit`, or run `hutong province move` if this is a running pilot",
 			doc.Sequence, m.Request.Code)
 	}
 

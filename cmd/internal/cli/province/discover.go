@@ -33,6 +33,7 @@ type discoverOutput struct {
 	Renewals  int                    `json:"renewals"`  // rows with consent that renew anchors
 	Undecided int                    `json:"undecided"` // rows that chain to a national root but have no consent
 	Unchained int                    `json:"unchained"`
+	Alerts    []phrase.Text          `json:"alerts,omitzero"` // see enrol.Row
 }
 
 func newAnchorDiscoverCommand() *cobra.Command {
@@ -91,6 +92,7 @@ func newAnchorDiscoverCommand() *cobra.Command {
 		}
 		out.National = dryrun.NationalListRef{Sequence: p.NationalList.Sequence, Issued: p.NationalList.Issued}
 		for _, r := range rows {
+			out.Alerts = append(out.Alerts, r.Alerts...)
 			switch {
 			case r.HasConsent:
 				out.Proposed++
@@ -154,6 +156,10 @@ func (out discoverOutput) print(w i18n.Printer) {
 	printNationalList(w, out.National)
 	if out.Earlier != "" {
 		w.Printf("the previous spreadsheet was renamed to %s\n", out.Earlier)
+	}
+
+	for _, alert := range out.Alerts {
+		cli.PrintHangingIndent(w, 0, "! %s", alert)
 	}
 
 	w.Printf("Check every row, then run `hutong province anchor import %s`.\n", out.File)
