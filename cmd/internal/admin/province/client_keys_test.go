@@ -4,15 +4,13 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/emmansun/gmsm/sm2"
-
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/settings"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 func TestLiveTokenKeepsItsClientKey(t *testing.T) {
-	curve := sm2.P256().Params()
-	key := fmt.Sprintf("04%064x%064x", curve.Gx, curve.Gy)
+	key := fmt.Sprintf("%x", trusttest.NewKey().Public().Point())
 	newDocument := func(token, keys string) settings.Document {
 		return settings.Document{
 			Access: []access.Principal{{Name: token}},
