@@ -68,10 +68,12 @@ func TestAppendCopies(t *testing.T) {
 		{"different licence", "A:valid B:valid", "C:revoked", "C:revoked"},
 		{"suspension", "A:valid B:valid", "A:suspended", "A:suspended B:suspended"},
 		{"reinstatement without effect", "A:suspended B:valid", "A:valid", "A:valid"},
+		{"reinstatement", "A:suspended B:suspended", "A:valid", "A:valid B:valid"},
 		{"final subject", "A:valid B:revoked", "A:superseded", "A:superseded"},
 		{"repeated revocation", "A:revoked B:valid C:valid", "A:revoked", "B:revoked C:revoked"},
 		{"revocation after a correction", "A:revoked B:valid", "A:valid:0 A:revoked", "A:valid:0 A:revoked B:revoked"},
 		{"suspension of a full subject", full, "A:suspended", "A:suspended B:suspended:64"},
+		{"full subject keeps its suspension", oneSlotLeft + " B:suspended", "A:other", "A:other"},
 		{"revocation of a full subject", full, "A:revoked", "A:revoked B:revoked"},
 		{"expiry in the last slot", oneSlotLeft, "A:valid:expiring", "A:valid B:valid"},
 		{"renewal in the last slot", oneSlotLeft + ":expiring", "A:valid:expiring", "A:valid"},
@@ -91,6 +93,7 @@ func TestAppendCopiesOfCorrection(t *testing.T) {
 	for _, test := range []struct{ history, batch, want string }{
 		{"A:revoked B:revoked", "A:valid:0", "A:valid:0 B:valid:0"},
 		{"A:valid B:valid", "A:other:0", "A:other:0 B:other:0"},
+		{"A:valid" + strings.Repeat(" B:valid", statuslog.MaxHistory), "A:other:0", "A:other:0 B:other:0"},
 		{"A:valid B:valid B:revoked", "A:other:0", "A:other:0"},
 	} {
 		history := parseHistory(t, test.history)
@@ -108,12 +111,13 @@ func TestResolve(t *testing.T) {
 		isFinal, needsRestating, hasMultipleFinal bool
 	}
 	for history, want := range map[string]result{
-		"A:valid B:valid":     {subject: 'A'},
-		"A:valid B:suspended": {subject: 'B'},
-		"A:revoked B:valid":   {subject: 'A', isFinal: true, needsRestating: true},
-		"A:valid B:revoked":   {subject: 'B', isFinal: true, needsRestating: true},
-		"A:revoked B:revoked": {subject: 'A', isFinal: true},
-		"A:revoked A:revoked": {subject: 'A', isFinal: true, hasMultipleFinal: true},
+		"A:valid B:valid":         {subject: 'A'},
+		"A:valid B:suspended":     {subject: 'B'},
+		"A:revoked B:valid":       {subject: 'A', isFinal: true, needsRestating: true},
+		"A:other B:valid C:other": {subject: 'A'},
+		"A:valid B:revoked":       {subject: 'B', isFinal: true, needsRestating: true},
+		"A:revoked B:revoked":     {subject: 'A', isFinal: true},
+		"A:revoked A:revoked":     {subject: 'A', isFinal: true, hasMultipleFinal: true},
 	} {
 		subject, state := Resolve(trust.Subject{'A'}, parseHistory(t, history))
 		if got := (result{subject[0], state.IsFinal, state.NeedsRestating, state.HasMultipleFinal}); got != want {
@@ -146,6 +150,7 @@ func TestNewVersionSupersedesEverySubject(t *testing.T) {
 	statements := []statement.Statement{{Event: parseEvents(t, "N:valid", now)[0], Identifier: licence.Text()}}
 	for text, want := range map[string]string{
 		"A:valid B:superseded":                "N:valid A:superseded",
+		"A:superseded":                        "N:valid",
 		"A:superseded B:valid":                "N:valid B:superseded",
 		"A:revoked B:revoked":                 "N:valid A:superseded B:superseded",
 		"A:revoked A:superseded B:superseded": "N:valid",
@@ -155,5 +160,13 @@ func TestNewVersionSupersedesEverySubject(t *testing.T) {
 		if got := formatEvents(AppendCopies(events, history)); err != nil || got != want {
 			t.Errorf("events after %s = %s, %v, want %s", text, got, err, want)
 		}
+	}
+}
+
+func TestEarlierRevocationIsNotRedundant(t *testing.T) {
+	history := parseHistory(t, "A:revoked B:valid")
+	batch := parseEvents(t, "A:revoked", history[0].Effective-1)
+	if got, want := formatEvents(AppendCopies(batch, history)), "A:revoked B:revoked"; got != want {
+		t.Errorf("AppendCopies() = %s, want %s", got, want)
 	}
 }

@@ -1,6 +1,7 @@
 package revocation_test
 
 import (
+	"crypto/x509/pkix"
 	"math/big"
 	"testing"
 
@@ -142,5 +143,23 @@ func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
 	importAndCountEvents(2, nil)
 	if got := importAndCountEvents(4, big.NewInt(2)); got != 1 {
 		t.Errorf("a delta with its base gives %d events, want its own", got)
+	}
+}
+
+// The log must show that a CA publishes delta CRLs even before the first delta CRL arrives.
+func TestCompleteCRLAnnouncesDeltas(t *testing.T) {
+	w := newWorld(t)
+	marker := statuslog.FreshestCRLMarkerSubject(statuslog.CRLSubject(w.ca, nil))
+	w.importInPages(w.signNextCRL(now-2*hour), smallPageSize)
+	if got := len(w.log.entries[marker]); got != 0 {
+		t.Errorf("a CRL without freshestCRL logs %d markers, want 0", got)
+	}
+
+	freshestCRL := pkix.Extension{Id: []int{2, 5, 29, 46}, Value: []byte{0x30, 0}}
+	template := w.nextTemplate(now - hour)
+	template.ExtraExtensions = []pkix.Extension{freshestCRL}
+	w.importInPages(w.signCRL(template), smallPageSize)
+	if got := len(w.log.entries[marker]); got != 1 {
+		t.Errorf("a CRL with freshestCRL logs %d markers, want 1", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -216,5 +217,24 @@ func TestWeakSignatureCannotBeAffirmed(t *testing.T) {
 				t.Errorf("ReadIssued() = %v, want %v", err, row.want)
 			}
 		})
+	}
+}
+
+// Anybody can append a broken signature that carries the issuer's certificate.
+func TestBrokenLaterSignatureLeavesFileIntact(t *testing.T) {
+	signer := ofdtest.NewRootCA(t, "issuer")
+	impostor := ofdtest.Identity{Certificate: signer.Certificate, Key: ofdtest.NewRootCA(t, "impostor").Key}
+	file := pdftest.Document()
+	for _, by := range []ofdtest.Identity{signer, impostor} {
+		file = pdftest.Seal(t, file, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: by}})
+	}
+
+	cred, err := pdf.Read(file.Data, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err := signedranges.CheckIntact(cred); err != nil {
+		t.Errorf("CheckIntact() = %v, want nil", err)
 	}
 }

@@ -1,6 +1,7 @@
 package statement_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -67,5 +68,30 @@ func TestOtherCopiesWarnings(t *testing.T) {
 				t.Errorf("OtherCopiesWarnings() = %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+func TestRangeSeparators(t *testing.T) {
+	want := []trust.Digest{{1}, {2}}
+	for _, separator := range []string{" ", "\n", ",", ";"} {
+		text := statement.FormatRange(want[0]) + separator + statement.FormatRange(want[1])
+		if got, err := statement.ParseRanges(text); err != nil || !slices.Equal(got, want) {
+			t.Errorf("ParseRanges(%q) = %v, %v, want %v", text, got, err, want)
+		}
+	}
+}
+
+func TestCheckRangesKnown(t *testing.T) {
+	for name, test := range map[string]struct {
+		signedRange statement.Range
+		want        error
+	}{
+		"no history":     {statement.Range{}, statement.ErrUnknownRange},
+		"only affirmed":  {affirmedRange(""), nil},
+		"only suspended": {rangeWithStatus(statuslog.StatusSuspended, 0), nil},
+	} {
+		if err := statement.CheckRangesKnown([]statement.Range{test.signedRange}); !errors.Is(err, test.want) {
+			t.Errorf("%s: CheckRangesKnown() = %v, want %v", name, err, test.want)
+		}
 	}
 }

@@ -1,10 +1,13 @@
 package statement
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // IsCopyOfTable accepts the ordinary statuses that a connector copies from a table, but no event
@@ -41,6 +44,8 @@ func TestIsCopyOfTable(t *testing.T) {
 	link := valid
 	link.Kind = statuslog.KindAffirmation
 	link.Licence = &licence
+	noLink := link
+	noLink.Licence = nil
 	relink := link
 	relink.Licence = &otherLicence
 	overflow := statuslog.OverflowEntries("", statuslog.KindCredential, licence, statuslog.EventRef{}, nil)[0]
@@ -64,6 +69,7 @@ func TestIsCopyOfTable(t *testing.T) {
 		"keeping a link":               {log{link, revoked}, link, true},
 		"leaving a superseded licence": {log{link, superseded}, relink, true},
 		"leaving a revoked licence":    {log{link, revoked}, relink, false},
+		"leaving an older link":        {log{link, noLink, revoked}, relink, false},
 		"leaving a hidden revocation":  {log{link, superseded, revoked}, relink, false},
 		"leaving a void revocation":    {log{link, voided(revoked), other}, relink, false},
 		"leaving an unread history":    {log{link, overflow}, relink, false},
@@ -91,5 +97,40 @@ func TestIsCopyOfTable(t *testing.T) {
 				t.Errorf("IsCopyOfTable() = %t, want %t", got, test.want)
 			}
 		})
+	}
+}
+
+// A file moves from version 1 to version 3 of its licence, and one version has a status.
+func TestRelinkDoesNotEscapeStatus(t *testing.T) {
+	key := trusttest.Must(statuslog.ReadSubjectKey(bytes.Repeat([]byte{1}, statuslog.SubjectKeySize)))
+	versionID := func(version int) string {
+		return trusttest.Must(identifier.NewLicence("11100000000013338W011", "11430000006122244L", "1", version)).Text()
+	}
+
+	relink := Relink{From: key.Subject(versionID(1)), To: key.Subject(versionID(3)), Identifier: versionID(3)}
+	for _, test := range []struct {
+		version int
+		status  statuslog.Status
+		want    bool
+	}{
+		{1, statuslog.StatusSuperseded, true},
+		{1, statuslog.StatusRevoked, false},
+		{2, statuslog.StatusRevoked, false},
+		{3, statuslog.StatusRevoked, false},
+		{3, statuslog.StatusSuspended, true},
+	} {
+		historyOf := func(kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
+			if subject != key.Subject(versionID(test.version)) {
+				return nil, nil
+			}
+
+			return []statuslog.Entry{{Event: statuslog.Event{Kind: kind, Subject: subject, Status: test.status}}}, nil
+		}
+
+		got, err := relink.FollowsVersion([]*statuslog.SubjectKey{key}, historyOf)
+		if err != nil || got != test.want {
+			t.Errorf("version %d %s: FollowsVersion() = %t, %v, want %t",
+				test.version, test.status, got, err, test.want)
+		}
 	}
 }

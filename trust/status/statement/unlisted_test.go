@@ -46,6 +46,11 @@ func TestAffirmingBesideConnector(t *testing.T) {
 		want    string // the kind and source status code of each statement
 		wantErr error
 	}{
+		"third revision, of which the table has the first": {
+			ranges: ranges{inTable, byHand, {}},
+			given:  given{HasSource: true},
+			want:   "affirmation:",
+		},
 		"first, no choice": {
 			ranges:  ranges{{}},
 			given:   given{ExpiresAt: 200},

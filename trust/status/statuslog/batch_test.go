@@ -718,3 +718,39 @@ func TestCheckCorrectsOnlyEarlier(t *testing.T) {
 	assertRefusalMentions(t, "CheckCorrectsOnlyEarlier(9) of a correction of 9",
 		b.CheckCorrectsOnlyEarlier(9), trust.Malformed, "event 1")
 }
+
+func TestSignWithoutKey(t *testing.T) {
+	if _, err := newFullBatch().Sign(nil); err == nil {
+		t.Error("Sign(nil) succeeded, want an error")
+	}
+}
+
+func TestAffirmingEventCannotCorrect(t *testing.T) {
+	for _, kind := range []Kind{KindIssuance, KindAffirmation} {
+		b := newFullBatch()
+		b.Events = []Event{correctionOf(1, onDay(StatusValid, 5))}
+		b.Events[0].Kind = kind
+		assertRefusalMentions(t, kind.String(), b.Check(), trust.Malformed, "no link or correction")
+	}
+}
+
+func TestNewEventMustExpireAfterTakingEffect(t *testing.T) {
+	b := Batch{Events: []Event{validUntil(6 * day)}}
+	if err := b.CheckNewDates(); err != nil {
+		t.Errorf("CheckNewDates() = %v, want nil", err)
+	}
+
+	b.Events[0].Effective = b.Events[0].Expires
+	assertRefusalMentions(t, "equal dates", b.CheckNewDates(), trust.Malformed, "expires must be later")
+}
+
+func TestEventRefOrder(t *testing.T) {
+	ordered := []EventRef{{Position: 1}, {Position: 1, Index: 5}, {Position: 2}}
+	for i, a := range ordered {
+		for k, b := range ordered {
+			if got := a.Before(b); got != (i < k) {
+				t.Errorf("%v.Before(%v) = %t, want %t", a, b, got, i < k)
+			}
+		}
+	}
+}

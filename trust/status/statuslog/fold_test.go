@@ -474,3 +474,36 @@ func TestCorrectedEntryRemainsUntilTheCorrectionTakesEffect(t *testing.T) {
 		})
 	}
 }
+
+// Reinstating a file must not lift a suspension that its licence has for a separate cause.
+func TestFoldFindsSeveralCauses(t *testing.T) {
+	suspension := func(cause string, from trust.Time) Event {
+		e := onDay(StatusSuspended, from)
+		e.SourceStatusCode = cause
+		return e
+	}
+
+	for name, test := range map[string]struct {
+		events []Event
+		want   bool
+	}{
+		"same cause":            {[]Event{suspension("a", 2), suspension("a", 3)}, false},
+		"different causes":      {[]Event{suspension("a", 2), suspension("b", 3)}, true},
+		"backdated cause":       {[]Event{suspension("a", 2), suspension("b", 1)}, true},
+		"second cause repeated": {[]Event{suspension("a", 2), suspension("b", 3), suspension("b", 4)}, true},
+		"reinstated in between": {[]Event{suspension("a", 2), onDay(StatusValid, 3), suspension("b", 4)}, false},
+		"reinstated afterwards": {[]Event{suspension("a", 2), suspension("b", 3), onDay(StatusValid, 4)}, false},
+	} {
+		if got := Fold(entriesOf(test.events...), 9*day).HasSeveralCauses; got != test.want {
+			t.Errorf("%s: HasSeveralCauses = %t, want %t", name, got, test.want)
+		}
+	}
+}
+
+func TestRecordedTimeAloneDoesNotMarkOverflow(t *testing.T) {
+	entries := entriesOf(onDay(StatusValid, 1), onDay(StatusSuspended, 2))
+	entries[0].Recorded = MinEffectiveTime
+	if got := Fold(entries, 9*day).Status; got != StatusSuspended {
+		t.Errorf("Status = %s, want suspended", got)
+	}
+}

@@ -133,3 +133,65 @@ func TestVoidTermsMatterOnlyToAnAffirmedFile(t *testing.T) {
 		t.Errorf("Fold(void) = %+v, want no doubt", s)
 	}
 }
+
+// validUntil returns a valid event that takes effect on day 1.
+func validUntil(expiresAt trust.Time) Event {
+	e := onDay(StatusValid, 1)
+	e.Expires = expiresAt
+	return e
+}
+
+func TestOnlyExpiryDateLimitsValidity(t *testing.T) {
+	for expiresAt, want := range map[trust.Time]bool{0: false, 9 * day: true, NoExpiry: false} {
+		e := validUntil(expiresAt)
+		if got := e.LimitsValidity(); got != want {
+			t.Errorf("LimitsValidity(expires %d) = %t, want %t", expiresAt, got, want)
+		}
+	}
+}
+
+func TestRepeatedLink(t *testing.T) {
+	linkAt := func(position uint64, licence int) *Entry {
+		e := Entry{Ref: EventRef{Position: position}, Event: validUntil(NoExpiry)}
+		e.Kind = KindAffirmation
+		e.Licence = new(testSubject(licence))
+		return &e
+	}
+
+	const licence, otherLicence = 7, 8
+	original := linkAt(2, licence)
+	for name, test := range map[string]struct {
+		entry                 *Entry
+		isDuplicate, restates bool
+	}{
+		"later":             {entry: linkAt(3, licence), isDuplicate: true, restates: true},
+		"earlier":           {entry: linkAt(1, licence), isDuplicate: true},
+		"different licence": {entry: linkAt(3, otherLicence)},
+	} {
+		if got := test.entry.IsDuplicateOf(original); got != test.isDuplicate {
+			t.Errorf("%s: IsDuplicateOf() = %t, want %t", name, got, test.isDuplicate)
+		}
+
+		if got := test.entry.RestatesTermsOf(original); got != test.restates {
+			t.Errorf("%s: RestatesTermsOf() = %t, want %t", name, got, test.restates)
+		}
+	}
+}
+
+func TestDropsExpiry(t *testing.T) {
+	history := entriesOf(validUntil(9*day), onDay(StatusSuspended, 2))
+	for name, test := range map[string]struct {
+		event Event
+		want  bool
+	}{
+		"correction without a date":  {correctionOf(1, validUntil(0)), true},
+		"correction with a date":     {correctionOf(1, validUntil(8*day)), false},
+		"correction to a revocation": {correctionOf(1, onDay(StatusRevoked, 3)), false},
+		"correction of a suspension": {correctionOf(2, validUntil(0)), false},
+		"not a correction":           {validUntil(0), false},
+	} {
+		if got := test.event.DropsExpiry(history); got != test.want {
+			t.Errorf("%s: DropsExpiry() = %t, want %t", name, got, test.want)
+		}
+	}
+}
