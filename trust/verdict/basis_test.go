@@ -103,6 +103,16 @@ var homeRows = map[string]struct {
 		verdict.Indeterminate,
 		findingList{verdict.StatusesDiffer},
 	},
+	"the reason for an expired code with a different outcome": {
+		answer:   query.Answer{Outcome: query.Limited, Reason: query.ReasonCodeEnded},
+		want:     verdict.Indeterminate,
+		findings: findingList{verdict.HomeUnavailable},
+	},
+	"the reason for a rate limit with a different outcome": {
+		answer:   query.Answer{Outcome: query.Malformed, Reason: "too-many-guesses"},
+		want:     verdict.Indeterminate,
+		findings: findingList{verdict.HomeUnavailable},
+	},
 	"a new status": {
 		answerWithLicences("", "dormant"),
 		false,

@@ -419,3 +419,14 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 		})
 	}
 }
+
+// A copy maker's anchor does not decide on the licence, so the expiry date has not been reported yet.
+func TestLicenceExpiryIsNotCodeExpiry(t *testing.T) {
+	w := newWorld(t)
+	useDefaultOFD(w)
+	w.policeAnchor().Roles = []list.Role{list.RoleCopyMaker}
+	w.cred.ExpiresAt = now - day
+	if v := w.judge(); v.Issuer == nil || v.HasFinding(verdict.CodeEnded) {
+		t.Errorf("issuer = %v with %v, want an issuer and no %s", v.Issuer, findingsOf(v), verdict.CodeEnded)
+	}
+}

@@ -132,3 +132,17 @@ func TestVerdictHasTheAgeOfTheAuthority(t *testing.T) {
 		t.Errorf("AgeSeconds = %d, want 70", *got.AgeSeconds)
 	}
 }
+
+func TestUnknownHeartbeatAgeIsOmitted(t *testing.T) {
+	for name, change := range map[string]worldChange{
+		"no heartbeat":   func(w *world) { w.setHeartbeats() },
+		"clock in doubt": func(w *world) { w.input.ClockInDoubt = true },
+	} {
+		w := newWorld(t)
+		w.setHeartbeatAge(10)
+		change(w)
+		if age := w.judge().Evidence.Authority.AgeSeconds; age != nil {
+			t.Errorf("%s: AgeSeconds = %d, want nil", name, *age)
+		}
+	}
+}

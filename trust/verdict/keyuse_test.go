@@ -419,6 +419,24 @@ var keyRows = func() []verdictCase {
 		sealRow("further beyond the certificate's end",
 			verdict.Invalid, findingList{verdict.CertificateNotInForce}, withPoliceCertUntil(issuedAt-zone-1),
 			useDefaultOFD),
+		{"a withdrawn authority of the same province does not block an affirmed file", func(w *world) {
+			withSharedKeyPDF(library, map[string]statuslog.Status{police: statuslog.StatusValid})(w)
+			withdraw(w.anchor(shanghai, "zz"), issuedAt-day)
+			// This event makes the library a candidate, but does not affirm the file.
+			withFileStatus(library, lastRangeDigest(w.file), statuslog.StatusValid)(w)
+		}, verdict.Valid, nil},
+		{"an unaffirmed file is judged under each of a few authorities", func(w *world) {
+			withSharedKeyPDF(library, nil)(w)
+			withdraw(w.anchor(shanghai, "zz"), issuedAt-day)
+		}, verdict.Indeterminate, findingList{verdict.IssuersDisagree}},
+		{"another authority revokes its own certificate for the key", func(w *world) {
+			a := w.listForLibrary(recertifyKey(keys().policeKey, library))
+			w.revokeCertificate(shanghai, library, mustParseCert(a.Certificate))
+		}, verdict.Indeterminate, findingList{verdict.KeyInDoubt}},
+		{"a shared key without a status log", func(w *world) {
+			w.listForLibrary(keys().police)
+			w.noStatusLog = true
+		}, verdict.Indeterminate, findingList{verdict.StatusNotConfigured}},
 	}
 }()
 

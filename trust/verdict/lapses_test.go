@@ -79,4 +79,6 @@ var lapseRows = []verdictCase{
 	{"seal dated before its maker's certificate", func(w *world) {
 		withSealMakerCert(makerListed, func(t *certs.Template) { t.NotBefore = issuedAt - day })(w)
 	}, verdict.Valid, findingList{verdict.StatusNotPublished}},
+	sealRow("seal used before its maker's certificate", verdict.Indeterminate, findingList{verdict.SealMakerLapse},
+		withSealMakerCert(makerListed, func(t *certs.Template) { t.NotBefore = issuedAt + day })),
 }

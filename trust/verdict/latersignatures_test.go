@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
@@ -361,5 +362,16 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 				t.Errorf("findings = %v, want %s among them", findingsOf(v), verdict.LaterSignature)
 			}
 		})
+	}
+}
+
+func TestLaterSignatureDoesNotRepairFlawedFile(t *testing.T) {
+	w := newWorld(t)
+	w.allowPDFs()
+	once := pdftest.Seal(t, pdftest.Document(), policeSignature())
+	w.cred = must(pdf.Read(pdftest.Seal(t, once, harbourSignature()).Data, nil))
+	w.cred.File.SignatureErr = credential.ErrRewritten
+	if got, want := findingsOf(w.judge()), (findingList{verdict.FileRewritten}); !slices.Equal(got, want) {
+		t.Errorf("findings = %v, want %v", got, want)
 	}
 }

@@ -115,6 +115,29 @@ func TestCertificateSharedByManyAuthorities(t *testing.T) {
 	assertVerdict(t, "another reports a theft", withAuthority, verdict.Indeterminate, verdict.KeyInDoubt)
 }
 
+// An authority with several anchors must not appear to be the issuer of a file that nobody affirmed.
+func TestPlatformSampleHasDistinctAuthorities(t *testing.T) {
+	w := newPlatformWorld(t, 6)
+	w.anchor(shanghai, "tenant-0001").Authority = police
+	file := pdftest.Seal(t, pdftest.Document(), policeSignature()).Data
+	if v := w.judgeAndDisclose(file); !v.HasFinding(verdict.SeveralIssuers) {
+		t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), verdict.SeveralIssuers)
+	}
+}
+
+// A platform seals a file for an unlisted authority, with a type that none of its tenants may issue.
+func TestPlatformSealsForRuledOutIssuer(t *testing.T) {
+	w := newPlatformWorld(t, 140)
+	for i := range w.lists[shanghai].Anchors {
+		w.lists[shanghai].Anchors[i].CredentialTypes = []string{health}
+	}
+
+	declareAllIssuersListed(w, shanghai)
+	if v := w.judgeAndDisclose(sealPlatformOFD(w, licenceIDOf(unenrolled))); !v.HasFinding(verdict.IssuerRuledOut) {
+		t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), verdict.IssuerRuledOut)
+	}
+}
+
 // Each authority lists the same CA for its own certificates.
 func TestManyAuthoritiesUnderOneCA(t *testing.T) {
 	w := newWorld(t)

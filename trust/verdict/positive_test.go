@@ -51,6 +51,14 @@ func TestRecordUnderPositiveCoverage(t *testing.T) {
 			})
 		})
 	}
+	renewalByOther := inOrder(listing(unlisted, now-day), func(w *world) {
+		w.logEvent(shanghai, cityHall, 2, statuslog.Event{
+			Subject:   subjectKey1.Subject(licenceIDOf(unlisted)),
+			Status:    statuslog.StatusValid,
+			Effective: now - 2*day,
+			Expires:   now + day,
+		})
+	})
 	onlyPoliceIsPositive := func(w *world) { w.anchor(shanghai, "second").StatusCoverage.PositiveSince = 0 }
 	secondBelongsToPolice := func(w *world) { w.anchor(shanghai, "second").Authority = police }
 
@@ -71,6 +79,7 @@ func TestRecordUnderPositiveCoverage(t *testing.T) {
 		"unknown issuer, renewed":            {unlisted, renewal(now + day), active, active},
 		"unknown issuer, renewed, revoked":   {unlisted, renewal(now + day), revoked, revoked},
 		"unknown issuer, renewed, expired":   {unlisted, renewal(now - 1), active, unknown},
+		"unknown issuer, renewed by another": {unlisted, renewalByOther, active, unknown},
 		"unknown issuer may not be positive": {unlisted, onlyPoliceIsPositive, active, active},
 		"unknown issuer, positive by another anchor": {
 			unlisted, inOrder(onlyPoliceIsPositive, secondBelongsToPolice), active, unknown,

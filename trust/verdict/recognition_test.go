@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"image"
 	"image/draw"
@@ -15,6 +16,7 @@ import (
 	"rsc.io/qr"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -353,5 +355,18 @@ func TestCredentialsWinOverPatterns(t *testing.T) {
 				t.Errorf("Read(a credential) = %v, want no error, so that no pattern sees it", err)
 			}
 		})
+	}
+}
+
+func TestScannedCodeRecognitionIgnoresOrder(t *testing.T) {
+	w := newScanWorld(t)
+	_, err := formats.Read(photoOf(shopCode, appCode), nil)
+	codes, _ := errors.AsType[credential.MultipleForeignCodesError](err)
+	for _, order := range []string{"as read", "reversed"} {
+		if v := verdict.JudgeReadError(w.view(), codes, w.input); !v.HasFinding(verdict.CodeNeedsHome) {
+			t.Errorf("%s: findings = %v, want %s", order, findingsOf(v), verdict.CodeNeedsHome)
+		}
+
+		slices.Reverse(codes)
 	}
 }

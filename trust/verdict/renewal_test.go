@@ -59,6 +59,15 @@ func sealAfterReplacement(w *world) {
 	logCertStatus(w, w.policeAnchor().Certificate, statuslog.StatusSuperseded, issuedAt-day)
 }
 
+// newCACertUntil returns an additional certificate with the name and the key of the test CA.
+func newCACertUntil(until trust.Time) []byte {
+	k := keys()
+	return issueCert("test CA", k.caKey, k.root, k.rootKey, func(t *certs.Template) {
+		asCA(certStart, until, -1)(t)
+		t.Organization = "Hutong test"
+	}).Raw
+}
+
 var renewalRows = []verdictCase{
 	sealRow("the predecessor of an unlisted renewal is superseded", verdict.Indeterminate,
 		findingList{verdict.CertificateReplaced}, sealAfterReplacement),
@@ -124,4 +133,23 @@ var renewalRows = []verdictCase{
 		w.cred.Authority = ""
 	},
 		verdict.Indeterminate, findingList{verdict.IssuersDisagree}},
+	sealRow("the unlisted renewal starts within the time zone's offset", verdict.Indeterminate,
+		findingList{verdict.RenewalNotListed},
+		func(w *world) { w.policeAnchor().Certificate = newPoliceCert(issuedAt+3600, certEnd) }, sealUnderRenewal),
+	{"a newer certificate of a CA does not override its withdrawal", func(w *world) {
+		renewed := newAnchor("zz", police, newCACertUntil(certEnd+day))
+		renewed.Subjects = []string{police}
+		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, renewed)
+		withdraw(w.anchor(shanghai, "ca"), issuedAt-day)
+		w.useCodeWithChain(keys().leaf)
+		w.cred.Anchor = ""
+	}, verdict.Indeterminate, findingList{verdict.IssuersDisagree}},
+	{"a signer's certificate for the key of an expired CA is not a renewal", func(w *world) {
+		k := keys()
+		w.anchor(shanghai, "ca").Certificate = newCACertUntil(issuedAt - day)
+		leaf := issueCert("leaf", k.caKey, k.ca, k.caKey, func(*certs.Template) {})
+		claims := defaultClaims()
+		claims.Anchor = "ca"
+		w.cred = w.issueCode(claims, k.caKey, leaf.Raw, k.ca.Raw)
+	}, verdict.Invalid, findingList{verdict.CertificateNotInForce}},
 }

@@ -65,6 +65,13 @@ var requirementRows = func() []verdictCase {
 			valid,
 			nil,
 		},
+		{
+			"the person has the holder's number",
+			withRequest(request{HolderName: new("张三")},
+				codeWithFields("持证主体代码", holderID, "姓名", "张三", "身份证号", holderID)),
+			valid,
+			nil,
+		},
 		{"an empty name", withRequest(request{HolderName: new("")}, person), indeterminate, findingList{unchecked}},
 		{
 			"a blank number",

@@ -183,6 +183,32 @@ func TestSignersOfPDFs(t *testing.T) {
 			want:     indeterminate,
 			findings: refused,
 		},
+		"a refused and withdrawn CA, listed again for others": {
+			by: underCA,
+			change: func(w *world, _ signer) {
+				w.makeAnchorRefused(listCAFor(w, unenrolled))
+				again := *w.anchor(shanghai, "ca")
+				again.ID = "zz"
+				again.Subjects = []string{cityHall}
+				withdraw(w.anchor(shanghai, "ca"), issuedAt-day)
+				w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, again)
+			},
+			want:     invalid,
+			findings: findingList{verdict.AnchorWithdrawn, verdict.AnchorRefused},
+		},
+		"a refused and withdrawn CA, listed again and withdrawn again": {
+			by: underCA,
+			change: func(w *world, _ signer) {
+				w.makeAnchorRefused(listCAFor(w, unenrolled))
+				again := *w.anchor(shanghai, "ca")
+				again.ID = "zz"
+				withdraw(&again, issuedAt-day)
+				withdraw(w.anchor(shanghai, "ca"), issuedAt-day)
+				w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, again)
+			},
+			want:     invalid,
+			findings: findingList{verdict.AnchorWithdrawn, verdict.AnchorRefused},
+		},
 		"a refused CA that names the subject": {
 			by: uncoded,
 			change: func(w *world, by signer) {

@@ -161,6 +161,13 @@ var unlistedRows = []verdictCase{
 		inDoubt,
 	},
 
+	{"code with a certificate whose subject is not listed under the named CA", func(w *world) {
+		w.useCodeWithChain(keys().unlisted)
+		// Without a key hint, the CA's own key is tried too if it may sign. That failure proves no forgery.
+		w.anchor(shanghai, "ca").Subjects = []string{keys().ca.SubjectDigest().String()}
+		w.cred.KID = nil
+	}, verdict.Indeterminate, inDoubt},
+
 	// What is broken stays invalid.
 	{"unlisted, signature broken", func(w *world) {
 		useStrangerOFD(w)
@@ -387,6 +394,16 @@ var unlistedRows = []verdictCase{
 		makeHeadStale(w)
 	},
 		verdict.Indeterminate, findingList{verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList}},
+	{"all issuers listed, clock in doubt", func(w *world) {
+		w.useCodeOfUnlistedKey(shanghai, unenrolled)
+		declareAllIssuersListed(w, shanghai)
+		w.input.ClockInDoubt = true
+	}, verdict.Indeterminate,
+		findingList{verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.ClockInDoubt}},
+	{"the home's list has not arrived", func(w *world) {
+		w.useOFDFrom(unenrolled, newCertifiedSigner("局", unenrolled))
+		delete(w.lists, shanghai)
+	}, verdict.Indeterminate, findingList{verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList}},
 	{"all issuers listed, this one for another type", func(w *world) {
 		w.policeAnchor().CredentialTypes = []string{health}
 		declareAllIssuersListed(w, shanghai)
@@ -470,5 +487,13 @@ func TestUnlistedIssuerIsOnlyClaimed(t *testing.T) {
 	w.useCodeOfUnlistedKey(shanghai, unenrolled)
 	if c := w.judge().Claimed; *c != (verdict.ClaimedIssuer{Authority: unenrolled}) {
 		t.Errorf("claimed = %+v, want only the authority", c)
+	}
+}
+
+func TestApparentIssuerIsTheNamedAuthority(t *testing.T) {
+	w := newWorld(t)
+	w.useOFDFrom(harbour, newCertifiedSigner("港务局", harbour))
+	if got := w.judge().ApparentIssuer; got == nil || got.Authority != harbour {
+		t.Errorf("ApparentIssuer = %v, want the authority %s", got, harbour)
 	}
 }

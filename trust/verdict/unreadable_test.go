@@ -129,3 +129,11 @@ func TestJudgeReadError(t *testing.T) {
 		})
 	}
 }
+
+func TestNotACredentialKeepsItsDetail(t *testing.T) {
+	const detail = "a spreadsheet"
+	v := verdict.JudgeReadError(nil, credential.NotCredentialError(detail), verdict.Input{Now: now})
+	if v.Result != verdict.NotRead || v.Reasons[0].Detail != detail {
+		t.Errorf("verdict = %s %v, want %s with the detail %q", v.Result, v.Reasons, verdict.NotRead, detail)
+	}
+}
