@@ -72,7 +72,7 @@ type DisclosedLicence struct {
 	Fields map[string]string `json:"fields,omitempty"`
 	// the holder's photo was too large or unreadable, and is left out
 	PhotoOmitted bool `json:"photoOmitted,omitzero"`
-	// present only together with HolderCode
+	// present with a holder's code, or if the home province releases certificateIdentifier
 	Identifier string `json:"identifier,omitempty"`
 	// authorises one info or copy query with the same purpose
 	HolderCode string `json:"holderCode,omitempty"`

@@ -68,6 +68,11 @@ func (r *codeResponder) discloseLicence(cred credentialWithStatus) query.Disclos
 		licence.Fields[dialect.FieldNumber] = maskedNumber(number)
 	}
 
+	// The identifier lets the requester ask for the holder's consent. It does not authorize a query.
+	if slices.Contains(r.releasePolicy.Fields, dialect.FieldIdentifier) {
+		licence.Identifier = cred.Text()
+	}
+
 	// A printed code does not involve any action by the holder.
 	if allowedOps := r.releasePolicy.HolderCode; r.isLiveCode && len(allowedOps) > 0 {
 		p := HolderPermission{

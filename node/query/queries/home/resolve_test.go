@@ -280,6 +280,32 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	f.assertCodeAnswer("another store keeps it", f.newCodeQuery(liveCode), "answered revoked:示**")
 }
 
+// A scan yields the identifier only if the policy lists that field and the licence is in force.
+// The identifier does not come with a holder's code.
+func TestCodeReleasesIdentifier(t *testing.T) {
+	for _, row := range []struct {
+		field, status  string
+		wantIdentifier bool
+	}{
+		{"address", "active", false},
+		{"certificateIdentifier", "active", true},
+		{"certificateIdentifier", "revoked", false},
+	} {
+		f := newCodeFixture(t)
+		f.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: []string{row.field}}}
+		f.restartHome()
+		f.resolveCodesTo(f.newActiveCard())
+		if row.status == "revoked" {
+			f.revokedInLog = f.licenceID
+		}
+
+		licence := f.assertCodeAnswer(row.field, f.newCodeQuery(liveCode), "answered "+row.status+":示**")[0]
+		if (licence.Identifier != "") != row.wantIdentifier || licence.HolderCode != "" {
+			t.Errorf("%+v: got identifier %q and holder's code %q", row, licence.Identifier, licence.HolderCode)
+		}
+	}
+}
+
 // verdictOnCode returns the clerk's verdict on the live code.
 func (f *codeFixture) verdictOnCode() *verdict.Verdict {
 	q := f.newCodeQuery(liveCode)
