@@ -54,19 +54,24 @@ func startDemo(t *testing.T) (c ConsoleLine) {
 	return c
 }
 
-// Two browser pages, the holder's phone and a clerk's counter, follow the demo's instructions for
-// newcomers in both languages. At the end, the phone must report a failing server. The "demo-…"
+// A visitor plays the phone's scenes in both languages, and a clerk in a second browser checks the
+// samples. At the end, the phone must report a failing server. The "demo-…"
 // strings name screenshots, and "A … B" gives a licence's first and last field labels.
 func TestFirstMinute(t *testing.T) {
 	c := startDemo(t)
 	phone := browsertest.Open(t, c.Phone)
-	phone.WaitForText("#text", appCodePattern.Start)
+	phone.WaitFor(`document.querySelector("#picture")?.naturalWidth`)
 	phone.AssertScreenAccessibleAndErrorFree("demo-phone")
 
-	var token string
-	phone.Eval(`navigator.clipboard.writeText = async (text) => { window.copied = text; }; 0`, nil)
-	phone.Press("复制令牌")
-	phone.Eval("copied", &token)
+	for _, language := range []string{"en", "zh"} {
+		v := visitor{Page: phone, t: t, demo: c, language: language}
+		v.checkInAtHotel()
+		v.applyOnline()
+		v.seeWhoChecked()
+	}
+
+	phone.Navigate(c.Phone)
+	token := strings.TrimSpace(string(must(os.ReadFile(filepath.Join(c.Tokens, "requester.token")))))
 	counter := browsertest.Open(t, c.URL+"signin.html")
 	counter.SignIn(token)
 
@@ -84,8 +89,9 @@ func TestFirstMinute(t *testing.T) {
 	counter.WaitFor(`document.documentElement.lang === "en"`)
 	assertLicenceIsShown(t, counter, c, "demo-licence-en", "Holder … Identifier")
 	phone.Navigate(newStory(Options{Out: i18n.EN.NewPrinter(io.Discard)}).withLanguage(c.Phone))
-	phone.WaitForText("#copy", "Copy the code")
-	phone.WaitFor(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
+	phone.WaitForText(".scenes", "Who checked")
+	phone.Press("Sample files")
+	phone.WaitFor(`location.search === "" && document.querySelector("#counter").search === "?lang=en"`)
 	phone.AssertScreenAccessibleAndErrorFree("demo-phone-english")
 	defer phone.Intercept("*/requests", http.StatusBadGateway, "{}")()
 
@@ -174,7 +180,7 @@ func assertOnlyDemoPageGetsSession(t *testing.T, c ConsoleLine) {
 	}
 }
 
-// assertLicenceIsShown shows the driving licence. The README and the manual have the pictures of these states.
+// assertLicenceIsShown shows the driving licence.
 func assertLicenceIsShown(t *testing.T, counter *browsertest.Page, c ConsoleLine, state, wantLabels string) {
 	uploadAtCounter(counter, c, filepath.Join(c.Documents, drivingLicenceFile))
 	counter.WaitForText(".at-once", vehicleClassField)
@@ -195,7 +201,7 @@ func assertLicenceIsShown(t *testing.T, counter *browsertest.Page, c ConsoleLine
 	counter.AssertScreenAccessibleAndErrorFree(state)
 }
 
-// assertPhoneCodesAreValid gives the counter a picture of the phone's code, and then the text of the next code.
+// assertPhoneCodesAreValid gives the counter a picture of the phone's code, and waits for the next code.
 func assertPhoneCodesAreValid(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine) {
 	var first struct{ PNG []byte }
 	phone.Eval(
@@ -209,16 +215,10 @@ func assertPhoneCodesAreValid(t *testing.T, phone, counter *browsertest.Page, c 
 	uploadAtCounter(counter, c, file)
 	counter.WaitFor(`document.querySelector(".verdict.ok")`)
 
-	old := phone.Text("#text")
+	var oldPicture string
+	phone.Eval(`document.querySelector("#picture").src`, &oldPicture)
 	phone.Eval(`{ const now = Date.now; Date.now = () => now() + 31000; }`, nil)
-	phone.WaitFor(fmt.Sprintf(`document.querySelector("#text").textContent !== %q`, old))
-	var code string
-	phone.Press("复制动态码")
-	phone.Eval("copied", &code)
-	counter.Navigate(c.URL)
-	counter.WaitForText(".account", "hall")
-	counter.SendKeys(code + kb.Enter)
-	counter.WaitFor(`document.querySelector(".verdict.ok")`)
+	phone.WaitFor(fmt.Sprintf(`document.querySelector("#picture").src !== %q`, oldPicture))
 }
 
 func uploadAtCounter(counter *browsertest.Page, c ConsoleLine, file string) {

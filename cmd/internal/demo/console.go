@@ -123,11 +123,9 @@ func (s *story) printConsoleGuide(m *member, tokenDir, phoneURL string) error {
 	s.out.Printf(`
 Now try it yourself; it takes a minute. Ctrl-C stops the demo.
   1. Open the holder's phone: %s
-  2. Copy the token there, and sign in at the counter: %s
-  3. Drop this file on the counter: %s
-  4. Press F2 to see the licence. Ask for a copy, and agree on the phone.
-  5. Press "Revoke a licence" there, and see another province refuse it.
-`, s.withLanguage(phoneURL), s.withLanguage(m.consoleURL()), filepath.Join(s.saveDir, drivingLicenceFile))
+  2. Check in at a hotel, apply online, and see who checked your card.
+  3. Press "Revoke a licence" there, and see another province refuse it.
+`, s.withLanguage(phoneURL))
 	return nil
 }
 

@@ -39,16 +39,18 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 	return phone.Open(phone.Config{
 		Holder: holderName,
 		Licences: []phone.Licence{
+			{Title: identityCardTitle, Identifier: scenario.identityCardID},
 			{Title: drivingLicenceTitle, Identifier: scenario.drivingLicenceID},
 			{Title: scenario.homeProvince.typeName, Identifier: scenario.validDeedID},
 		},
-		Counter:    scenario.counterProvince.consoleURL(),
-		ClerkToken: scenario.clerk.token,
-		Samples:    samples,
-		SampleDir:  s.saveDir,
-		Platform:   holderApp{scenario},
-		NewLicence: scenario.sealNewTitleDeed,
+		Counter:         scenario.counterProvince.consoleURL(),
+		Samples:         samples,
+		SampleDir:       s.saveDir,
+		Platform:        holderApp{scenario},
+		NewLicence:      scenario.sealNewTitleDeed,
+		RequestCardCopy: scenario.requestCardCopy,
 		Consoles: []phone.RoleConsole{
+			{Name: "hotel", NodeURL: shanghaiURL, Token: scenario.hotelClerk.token, GuideScript: phone.HotelGuide},
 			{
 				Name:        "authority",
 				NodeURL:     guangdongURL,
@@ -89,22 +91,37 @@ func (a holderApp) NewLiveCode(ctx context.Context, identifier string) (string, 
 
 func (a holderApp) PendingRequests(ctx context.Context) ([]phone.ConsentRequest, error) {
 	pending, err := a.homeProvince.counterClient(ctx).Consents(ctx, a.holderPlatformToken, "")
-	officeNames := map[string]string{
-		string(a.hallCreditCode):                       serviceHallName,
-		a.counterProvince.mainIssuer.Request.Authority: a.counterProvince.mainIssuer.Request.Name,
-	}
 	requests := []phone.ConsentRequest{}
 	for _, c := range pending.Consents {
 		if title := a.licenceTitles[identifier.Canonical(c.Identifier)]; title != "" {
 			requests = append(requests, phone.ConsentRequest{
 				PendingConsent: c,
-				Office:         cmp.Or(officeNames[string(c.Authority)], string(c.Authority)),
+				Office:         cmp.Or(a.officeName(string(c.Authority)), string(c.Authority)),
 				Licence:        title,
 			})
 		}
 	}
 
 	return requests, err
+}
+
+func (a holderApp) UsageRecords(ctx context.Context, identifier string) (api.UsagePage, error) {
+	page, err := a.homeProvince.counterClient(ctx).
+		UsageRecords(ctx, a.holderPlatformToken, api.UsageRequest{Identifier: identifier})
+	for i, use := range page.Uses {
+		page.Uses[i].RequesterName = cmp.Or(use.RequesterName, a.officeName(use.Requester))
+	}
+
+	return page, err
+}
+
+// officeName returns the name of an office in the platform's own directory, or "".
+func (a holderApp) officeName(creditCode string) string {
+	if police := a.counterProvince.mainIssuer.Request; creditCode == police.Authority {
+		return police.Name
+	}
+
+	return a.requesterNames()[creditCode]
 }
 
 func (a holderApp) DecideConsent(ctx context.Context, id string, granted bool) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
@@ -25,6 +26,8 @@ const holderNumber = "990000199001010017"
 
 const (
 	serviceHallName     = "示例区政务服务中心"
+	hotelName           = "示例酒店"
+	identityCardTitle   = "居民身份证"
 	drivingLicenceTitle = "机动车驾驶证"
 	drivingLicenceFile  = "driving.ofd"
 	vehicleClassField   = "准驾车型"
@@ -38,8 +41,11 @@ type counterScenario struct {
 	storeDir, storeAddress        string
 	hallCreditCode                identifier.USCC // identifies the service hall that has the counter
 	clerk                         account         // works at the service hall
+	hotelCreditCode               identifier.USCC
+	hotelClerk                    account
 	holderPlatformToken           string
 	validDeedID, revokedDeedID    string // identifiers of the citizen's two title deeds
+	identityCardID                string
 	drivingLicenceID              string
 	licenceTitles                 map[string]string // for all licences in the store, by canonical identifier
 	lastSerial                    atomic.Int32
@@ -52,6 +58,11 @@ func (s *counterScenario) nextSerial() int { return int(s.lastSerial.Add(1)) }
 // issuers returns the authorities whose licences are in the store.
 func (s *counterScenario) issuers() []*issuer {
 	return []*issuer{s.homeProvince.sealer, s.policeIssuer}
+}
+
+// requesterNames returns the names of the offices in 上海 that issue nothing, by credit code.
+func (s *counterScenario) requesterNames() map[string]string {
+	return map[string]string{string(s.hallCreditCode): serviceHallName, string(s.hotelCreditCode): hotelName}
 }
 
 // createCounterScenario creates the authorities, the tokens and the empty store.
@@ -97,6 +108,20 @@ func (f *demoFederation) createCounterScenario() (err error) {
 		return err
 	}
 
+	scenario.hotelCreditCode, err = identifier.MakeUSCC("91", string(scenario.counterProvince.Code), "00000010")
+	if err != nil {
+		return err
+	}
+
+	scenario.hotelClerk, err = f.createAccount(scenario.counterProvince, access.Principal{
+		Name:   "hotel",
+		Role:   access.RoleRequester,
+		Office: string(scenario.hotelCreditCode),
+	})
+	if err != nil {
+		return err
+	}
+
 	platform := access.Principal{Name: "holders", Role: access.RoleHolders, Machine: f.gm != nil}
 	scenario.holderPlatformToken, err = access.AddPrincipal(scenario.homeProvince.AccessFilePath(), platform)
 	if err != nil {
@@ -128,7 +153,7 @@ func (f *demoFederation) createCounterScenario() (err error) {
 func (s *counterScenario) configureSharing(m *member, cfg *config.Config) error {
 	cfg.API.Sharing = &config.Sharing{}
 	if m == s.counterProvince {
-		cfg.Services.Offices = map[string]string{string(s.hallCreditCode): serviceHallName}
+		cfg.Services.Offices = s.requesterNames()
 	}
 
 	if m != s.homeProvince {
@@ -139,9 +164,11 @@ func (s *counterScenario) configureSharing(m *member, cfg *config.Config) error 
 	cfg.Stores[0].Patterns = []string{appCodePattern.ID, unprefixedCodePattern.ID}
 	cfg.Services = config.Services{
 		IdentityType: typeIdentity,
+		// Each request for consent counts, and a visitor may repeat a scene many times.
+		MissesPerPerson: 300,
 		Codes: []config.CodeDisclosurePolicy{
-			{Pattern: appCodePattern.ID, Fields: []string{query.PhotoField}},
-			{Pattern: unprefixedCodePattern.ID, Fields: []string{query.PhotoField}},
+			{Pattern: appCodePattern.ID, Fields: []string{query.PhotoField, dialect.FieldIdentifier}},
+			{Pattern: unprefixedCodePattern.ID, Fields: []string{query.PhotoField, dialect.FieldIdentifier}},
 		},
 		Rights: []config.QueryPermission{{
 			Province:   string(s.counterProvince.Code),
@@ -176,7 +203,7 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 		identifier *string
 		saveAs     string
 	}{
-		{licenceSpec{scenario.policeIssuer, typeIdentity, "居民身份证", nil}, new(string), ""},
+		{licenceSpec{scenario.policeIssuer, typeIdentity, identityCardTitle, nil}, &scenario.identityCardID, ""},
 		{
 			licenceSpec{
 				scenario.homeProvince.sealer,

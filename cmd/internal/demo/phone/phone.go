@@ -1,6 +1,7 @@
 // Package phone serves the demo's simulation of a citizen's app. The page shows a short-lived QR
-// code, and lets the holder agree to a request for a copy or refuse it. Because a newcomer plays
-// every role, it also offers the sample files, the clerk's token, and a [Desk] for each other role.
+// code and who checked the licence, and lets the holder agree to a request for a copy or refuse it.
+// Because a newcomer plays every role, it also offers a simulated portal, the sample files, and a
+// [RoleConsole] for each other role.
 // A demo on the user's own files has only these consoles: see [OpenFiles].
 //
 // A real app authenticates the holder. This page does not, so it listens on loopback only, below a
@@ -37,6 +38,8 @@ type Platform interface {
 	PendingRequests(ctx context.Context) ([]ConsentRequest, error)
 	// DecideConsent stores the holder's decision about a request.
 	DecideConsent(ctx context.Context, id string, granted bool) error
+	// UsageRecords returns the latest usage records of the licence, newest first.
+	UsageRecords(ctx context.Context, identifier string) (api.UsagePage, error)
 }
 
 // A ConsentRequest is a request for consent, with the names that the holder reads.
@@ -62,18 +65,22 @@ type Sample struct {
 
 // Config is what the page shows.
 type Config struct {
-	Holder     string        `json:"holder"`
-	Licences   []Licence     `json:"licences"`
-	Counter    string        `json:"counter"` // URL of the check page
-	ClerkToken string        `json:"clerkToken"`
-	Samples    []Sample      `json:"samples"`
-	SampleDir  string        `json:"-"`
-	Platform   Platform      `json:"-"`
-	Consoles   []RoleConsole `json:"-"`
+	Holder    string        `json:"holder"`
+	Licences  []Licence     `json:"licences"`
+	Counter   string        `json:"counter"` // URL of the check page
+	Samples   []Sample      `json:"samples"`
+	SampleDir string        `json:"-"`
+	Platform  Platform      `json:"-"`
+	Consoles  []RoleConsole `json:"-"`
 
 	// NewLicence returns an OFD file with a new identifier, for the visitor to revoke. It is called
 	// concurrently.
 	NewLicence func() ([]byte, error) `json:"-"`
+
+	// RequestCardCopy asks the holder for a copy of the identity card or, if consentID is not empty,
+	// polls that request. It returns the answer to the consent query until the holder agrees, and
+	// then the answer to the copy query. It is called concurrently.
+	RequestCardCopy func(ctx context.Context, consentID string) (api.Answer, error) `json:"-"`
 }
 
 // A Server serves the page until it is closed.
@@ -144,6 +151,14 @@ func (s *Server) routes() http.Handler {
 		jsonHandler(func(r *http.Request) (any, error) { return platform.PendingRequests(r.Context()) }))
 	mux.Handle("POST /codes/{identifier}", jsonHandler(s.handleNewCode))
 	mux.Handle("POST /licences", jsonHandler(func(*http.Request) (any, error) { return s.config.NewLicence() }))
+	mux.Handle("GET /uses/{identifier}", jsonHandler(func(r *http.Request) (any, error) {
+		return platform.UsageRecords(r.Context(), r.PathValue("identifier"))
+	}))
+
+	mux.Handle("POST /attachments", jsonHandler(func(r *http.Request) (any, error) {
+		return s.config.RequestCardCopy(r.Context(), r.URL.Query().Get("consent"))
+	}))
+
 	for decision, granted := range map[string]bool{"agree": true, "refuse": false} {
 		mux.Handle("POST /requests/{id}/"+decision, jsonHandler(func(r *http.Request) (any, error) {
 			return nil, platform.DecideConsent(r.Context(), r.PathValue("id"), granted)

@@ -22,16 +22,17 @@ type RoleConsole struct {
 	NodeURL     string // base URL, plain HTTP
 	Page        string // relative to console.Path; "" is the check page
 	Token       string // signs the visitor in, unless it is empty; the browser never receives it
-	GuideScript string // added to the page to open the file to revoke; may be empty
+	GuideScript string // added to the page to play a scene; may be empty
 }
 
-// The values of Desk.GuideScript.
+// The values of RoleConsole.GuideScript.
 const (
 	SpecimenGuide = "guide-specimen.js" // for Open
+	HotelGuide    = "guide-hotel.js"    // for Open
 	FilesGuide    = "guide-files.js"    // for OpenFiles
 )
 
-// A consoleProxy serves one Desk.
+// A consoleProxy serves one RoleConsole.
 type consoleProxy struct {
 	RoleConsole
 	nodeURL    *url.URL
@@ -128,7 +129,7 @@ func (p consoleProxy) injectGuideScript(response *http.Response) error {
 		return err
 	}
 
-	guide := `<link rel="stylesheet" href="../../guide.css">` +
+	guide := `<link rel="stylesheet" href="../../demo.css">` +
 		`<script type="module" src="../../` + p.GuideScript + `"></script>`
 	page = bytes.Replace(page, []byte("</head>"), []byte(guide+"</head>"), 1)
 	response.Body = io.NopCloser(bytes.NewReader(page))

@@ -1,7 +1,13 @@
 // Sends requests to the demo and reports their results.
 
-import { $, button, fill, notice } from "/console/lib/dom.js";
+import { $, fill, notice } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
+
+/** Resolves a path relative to the demo's start page. */
+export const demoURL = (path) => new URL(path, import.meta.url).href;
+
+/** Returns the bytes of a base64 text. */
+export const decodeBase64 = (text) => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
 
 /**
  * Returns the JSON body of a response. On failure it throws, and shows a notice until a later
@@ -9,7 +15,7 @@ import { t } from "/console/lib/text.js";
  */
 export async function callDemo(method, path) {
   try {
-    const response = await fetch(path, { method });
+    const response = await fetch(demoURL(path), { method });
     if (!response.ok) {
       throw new Error(await response.text());
     }
@@ -34,17 +40,4 @@ export async function callDemo(method, path) {
  */
 export function repeatEverySecond(step) {
   step().catch(() => {}).then(() => setTimeout(repeatEverySecond, 1000, step));
-}
-
-/**
- * Returns a button that copies getText(). If the browser refuses, it offers the text in a dialog.
- */
-export function copyButton(label, getText) {
-  const element = button(label, async () => {
-    await navigator.clipboard.writeText(getText()).catch(() => prompt(label, getText()));
-    fill(element, t("已复制", "Copied"));
-    setTimeout(fill, 2000, element, label);
-  });
-
-  return element;
 }

@@ -21,6 +21,9 @@ function showRequest(id, content) {
   visibleRequestID = id;
   $("#wallet").hidden = Boolean(id);
   fill($("#request"), content);
+  if (id) {
+    $("#request").scrollIntoView({ block: "center" });
+  }
 }
 
 function renderRequest(request) {
@@ -29,9 +32,9 @@ function renderRequest(request) {
     t("证照信息或加注件", "Licence details or a copy");
   const row = (name, value) => [h("dt", name), h("dd", value)];
   const agreeButton = button(t("同意", "Agree"), () =>
-    submitDecision(request, "agree", t("已同意。窗口可以继续办理。", "You agreed. The clerk can now continue."))
+    submitDecision(request, "agree", t("已同意。对方可以继续办理。", "You agreed. The office can now continue."))
   );
-  agreeButton.classList.add("first");
+  agreeButton.classList.add("suggested");
   return h(
     "div.asked.pad",
     h("h2", t("有单位申请使用您的证照", "An office is requesting your licence")),
@@ -46,7 +49,7 @@ function renderRequest(request) {
     h(
       "p.buttons",
       button(t("拒绝", "Refuse"), () =>
-        submitDecision(request, "refuse", t("已拒绝。窗口得不到这份证照。", "You refused. The clerk will not receive your licence."))
+        submitDecision(request, "refuse", t("已拒绝。对方得不到这份证照。", "You refused. The office will not receive your licence."))
       ),
       agreeButton
     )

@@ -6,7 +6,7 @@ import { callDemo } from "./call.js";
 import { isAuthority, openDesk, showGuide } from "./guide.js";
 
 showGuide(async () => {
-  const files = await callDemo("GET", "../../files");
+  const files = await callDemo("GET", "files");
   const index = Number(sessionStorage.file ?? 0);
   const onchange = ({ target }) => {
     sessionStorage.file = target.selectedIndex;
@@ -17,7 +17,7 @@ showGuide(async () => {
   menu.selectedIndex = index;
   return {
     name: files[index].name.split(/[\\/]/).pop(),
-    base64: await callDemo("GET", `../../files/${index}`),
+    base64: await callDemo("GET", `files/${index}`),
     authorityDesk: files[index].desk,
     controls: [h("label", { for: menu.id }, t("您的文件", "Your file")), menu],
   };

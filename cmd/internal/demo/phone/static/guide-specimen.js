@@ -11,7 +11,7 @@ function startAgain() {
 }
 
 showGuide(async () => {
-  sessionStorage.licence ??= await callDemo("POST", "../../licences");
+  sessionStorage.licence ??= await callDemo("POST", "licences");
   return {
     name: "title.ofd",
     base64: sessionStorage.licence,

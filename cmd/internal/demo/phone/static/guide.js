@@ -3,6 +3,7 @@
 
 import { $, button, fill, h } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
+import { decodeBase64 } from "./call.js";
 
 const authorityInstructions = {
   text: t(
@@ -40,12 +41,8 @@ function selectFile(file) {
   input.dispatchEvent(new Event("change"));
 }
 
-/**
- * Adds the instructions, and opens the file that load resolves to: { name, base64, authorityDesk,
- * controls }. The controls let the user take a different file.
- */
-export function showGuide(load) {
-  const { text, label } = isAuthority ? authorityInstructions : counterInstructions;
+/** Adds text above a page of the console, and returns an empty row for buttons. */
+export function showInstructions(text) {
   const buttons = h("div.buttons");
   $("#main").before(
     h(
@@ -55,10 +52,20 @@ export function showGuide(load) {
     )
   );
 
+  return buttons;
+}
+
+/**
+ * Adds the instructions, and opens the file that load resolves to: { name, base64, authorityDesk,
+ * controls }. The controls let the user take a different file.
+ */
+export function showGuide(load) {
+  const { text, label } = isAuthority ? authorityInstructions : counterInstructions;
+  const buttons = showInstructions(text);
   load().then(
     ({ name, base64, authorityDesk, controls }) => {
       fill(buttons, button(label, () => openDesk(isAuthority ? "counter" : authorityDesk)), controls);
-      selectFile(new File([Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))], name));
+      selectFile(new File([decodeBase64(base64)], name));
     },
     () => {} // callDemo has already shown the error.
   );
