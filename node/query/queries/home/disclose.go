@@ -69,7 +69,9 @@ func (r *codeResponder) discloseLicence(cred credentialWithStatus) query.Disclos
 	}
 
 	// The identifier lets the requester ask for the holder's consent. It does not authorize a query.
-	if slices.Contains(r.releasePolicy.Fields, dialect.FieldIdentifier) {
+	// A local name contains the printed number, which may be the holder's identity number.
+	mayReleaseName := cred.LocalNumber() == "" || slices.Contains(r.releasePolicy.Fields, "localNumber")
+	if mayReleaseName && slices.Contains(r.releasePolicy.Fields, dialect.FieldIdentifier) {
 		licence.Identifier = cred.Text()
 	}
 

@@ -306,6 +306,24 @@ func TestCodeReleasesIdentifier(t *testing.T) {
 	}
 }
 
+func TestCodeReleasesLocalNameOnlyWithTheNumber(t *testing.T) {
+	for field, want := range map[string]bool{"address": false, "localNumber": true} {
+		f := newCodeFixture(t)
+		fields := []string{"certificateIdentifier", field}
+		f.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: fields}}
+		f.restartHome()
+		card := f.newActiveCard()
+		card.Identifier = ""
+		card.LocalNumber = localNumber
+		f.resolveCodesTo(card)
+
+		licence := f.assertCodeAnswer(field, f.newCodeQuery(liveCode), "answered active:示**")[0]
+		if (licence.Identifier != "") != want {
+			t.Errorf("fields %v: identifier = %q, want one: %t", fields, licence.Identifier, want)
+		}
+	}
+}
+
 // verdictOnCode returns the clerk's verdict on the live code.
 func (f *codeFixture) verdictOnCode() *verdict.Verdict {
 	q := f.newCodeQuery(liveCode)
