@@ -52,7 +52,10 @@ func (m *Mirror) warnings(status files.Status) (warnings []string) {
 		warnings = append(warnings, diskProblem)
 	}
 
-	warnings = append(warnings, m.homeLink.Warnings()...)
+	if m.homeLink != nil {
+		warnings = append(warnings, m.homeLink.Warnings()...)
+	}
+
 	for _, u := range status.Upstreams {
 		if u.Error != "" && (u.Name != status.BestSource || isDisconnected(status)) {
 			warnings = append(warnings, fmt.Sprintf("this mirror cannot follow the upstream %s: %s", u.Name, u.Error))
