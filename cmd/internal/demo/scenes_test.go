@@ -29,7 +29,7 @@ func (v visitor) translate(zh, en string) string {
 
 func (v visitor) openScene(zh, en string) {
 	v.Navigate(v.demo.Phone + "?lang=" + v.language)
-	v.WaitForText("#licences [aria-pressed=true]", identityCardTitle)
+	v.WaitForText("#licences [aria-pressed=true]", v.translate(identityCardTitle, "Identity card"))
 	v.Press(v.translate(zh, en))
 }
 
@@ -64,7 +64,8 @@ func (v visitor) applyOnline() {
 	attach := v.translate("添加我的身份证", "Attach my identity card")
 	v.openScene("网上办事", "Apply online")
 	v.Press(attach)
-	for _, text := range []string{serviceHallName, identityCardTitle, portalPurpose} {
+	purpose := v.translate(portalPurpose, "residence permit")
+	for _, text := range []string{serviceHallName, v.translate(identityCardTitle, "Identity card"), purpose} {
 		v.WaitForText(".asked", text)
 	}
 
@@ -109,7 +110,7 @@ func (v visitor) seeWhoChecked() {
 	v.openScene("谁查验过", "Who checked")
 	for _, text := range []string{
 		hotelName, v.translate("酒店入住登记", "Hotel check-in"),
-		serviceHallName, portalPurpose,
+		serviceHallName, v.translate(portalPurpose, "residence permit"),
 		v.translate("匿名查验", "Anonymous check"),
 	} {
 		v.WaitForText("#uses", text)

@@ -3,6 +3,7 @@
 import { $, button, fill } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
 import { callDemo, decodeBase64, repeatEverySecond } from "./call.js";
+import { translateSpecimen } from "./specimens.js";
 
 const codeLifetimeMs = 30_000; // The licence store accepts a code for longer than this.
 
@@ -12,7 +13,7 @@ const codeLifetimeMs = 30_000; // The licence store accepts a code for longer th
  */
 export function startCodes(licences) {
   const picture = $("#picture");
-  const buttons = licences.map((licence) => button(licence.title, () => selectLicence(licence)));
+  const buttons = licences.map((licence) => button(translateSpecimen(licence.title), () => selectLicence(licence)));
   let selectedLicence, renewAt, latestRequest;
 
   function selectLicence(licence) {

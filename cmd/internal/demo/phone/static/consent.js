@@ -3,6 +3,7 @@
 import { $, button, fill, h } from "/console/lib/dom.js";
 import { formatTime, t } from "/console/lib/text.js";
 import { callDemo, repeatEverySecond } from "./call.js";
+import { translateSpecimen } from "./specimens.js";
 
 const decidedIDs = new Set(); // A list fetched just before a decision still contains the request.
 let visibleRequestID;
@@ -41,9 +42,9 @@ function renderRequest(request) {
     h(
       "dl",
       row(t("申请单位", "Office"), request.office),
-      row(t("证照", "Licence"), request.licence),
+      row(t("证照", "Licence"), translateSpecimen(request.licence)),
       row(t("申请内容", "Request"), operationLabel),
-      row(t("仅限用于", "Permitted use"), request.purpose),
+      row(t("仅限用于", "Permitted use"), translateSpecimen(request.purpose)),
       row(t("答复期限", "Respond by"), formatTime(request.expires))
     ),
     h(

@@ -24,7 +24,7 @@ export function showHandset(parent, { holder, licences }) {
       h(
         "div",
         { id: "wallet" },
-        h("div", { id: "licences", lang: "zh-CN" }),
+        h("div", { id: "licences" }),
         h(
           "div",
           { id: "live-code" },

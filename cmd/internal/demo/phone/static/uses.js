@@ -4,6 +4,7 @@ import { $, fill, h, notice } from "/console/lib/dom.js";
 import { shortProvinceName } from "/console/lib/provinces.js";
 import { formatDayAndTime, t } from "/console/lib/text.js";
 import { callDemo, repeatEverySecond } from "./call.js";
+import { translateSpecimen } from "./specimens.js";
 
 const operationLabels = {
   code: t("扫码核验", "Scanned your code"),
@@ -52,6 +53,7 @@ const renderPage = ({ uses, gaps = [], missing = [], next }) => [
     ? h("ol", { tabindex: 0, "aria-label": t("使用记录", "Usage records") }, uses.map(renderUse))
     : h("p", t("暂无记录。", "There are no records yet.")),
   next && h("p", t("仅显示最近的记录。", "Only the latest records are shown.")),
+  h("p.muted", t("最早的几条记录来自演示启动时的查验。", "The oldest records come from the demo's own checks.")),
   gaps.map(renderGap),
   missing.length > 0 &&
     notice("open", t("部分节点没有应答，记录可能不全。", "A node did not respond, so the list may be incomplete.")),
@@ -66,8 +68,8 @@ function renderUse(use) {
   return h(
     "li",
     h("b", use.requesterName ?? use.requester ?? t("匿名查验", "Anonymous check")),
-    h("p", action, use.outcome === "not-allowed" && t("（未获准）", " (not allowed)")),
-    h("p", t("用途：", "Purpose: "), use.purpose ?? t("未说明", "not stated")),
+    h("p", action, use.outcome === "not-allowed" && t("（尚无授权，未提供）", " (not sent, because it had no permission yet)")),
+    h("p", t("用途：", "Purpose: "), translateSpecimen(use.purpose) ?? t("未说明", "not stated")),
     h("p.muted", formatDayAndTime(use.time)),
     h("p.muted", [shortProvinceName(use.province), use.requester].filter(Boolean).join(" · "))
   );

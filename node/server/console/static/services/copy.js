@@ -161,7 +161,7 @@ export async function awaitConsent(query, resultArea, callAPI) {
       : t("持证人未同意", "The holder declined");
   fill(
     resultArea,
-    answer.consent ? answerSheet("open", title, t("未调取任何文件。", "No file was requested.")) : unansweredSheet(answer)
+    answer.consent ? answerSheet("open", title, t("未调取任何文件。", "No file was sent.")) : unansweredSheet(answer)
   );
 }
 
