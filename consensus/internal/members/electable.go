@@ -30,6 +30,7 @@ func (n *Network) isElectable(ctx context.Context, id string) bool {
 	if conn.Acquire(ctx, 1) != nil {
 		return false
 	}
+
 	defer conn.Release(1)
 
 	electable, err := transport.Invoke[bool](ctx, n.replica.Endpoint(), id, callElectable, true)

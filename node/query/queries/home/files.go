@@ -66,11 +66,13 @@ func (r *responder) answerCopy(ctx context.Context) (query.Answer, error) {
 	if release == nil {
 		return query.Answer{}, refusal.ErrHomeBusy
 	}
+
 	defer release()
 
 	if r.home.filesInMemory.Acquire(ctx, 1) != nil {
 		return query.Answer{}, refusal.ErrHomeBusy
 	}
+
 	defer r.home.filesInMemory.Release(1)
 
 	answer, err := r.fetchFile(ctx, cred)
