@@ -65,6 +65,7 @@ func newRootCommand() *cobra.Command {
 		newRegistryCommand(),
 		newFederationCommand(),
 		newMirrorCommand(),
+		newServicesCommand(),
 		newHostileCommand(),
 		newRecordsCommand(),
 		newSyncCommand(),
