@@ -120,7 +120,8 @@ func TestWhenTheHeartbeatStops(t *testing.T) {
 		"the export is truncated":           {dated, mostlyCancelled, rows(1, 17, valid), "stopped", "running"},
 		"odd identifiers are truncated":     {dated, rows(1, 60, odd), rows(1, 50, odd), "stopped", "running"},
 		"the export ends inside a cancelled row": {
-			dated, mostlyCancelled, rows(1, 20, valid) + strings.TrimSpace(rows(21, 21, cancelled)), "stopped", "running",
+			dated, mostlyCancelled, rows(1, 20, valid) + strings.TrimSpace(rows(21, 21, cancelled)),
+			"stopped", "running",
 		},
 		"a restore loses a suspension and an odd identifier": {
 			"identifier,status",
@@ -202,7 +203,8 @@ func TestConfirmationLeavesBadRowsMarked(t *testing.T) {
 
 func TestRepairedTimeOfChangeEndsASuspension(t *testing.T) {
 	export := func(firstRow string) source.File {
-		return exportOf("identifier,status,changed", numberedRows(1, 1, firstRow)+numberedRows(2, 9, "$ID,正常,2020-01-01"))
+		rows := numberedRows(1, 1, firstRow) + numberedRows(2, 9, "$ID,正常,2020-01-01")
+		return exportOf("identifier,status,changed", rows)
 	}
 
 	n := newOfflineConnector(t)

@@ -70,7 +70,8 @@ func TestListedAnchorIsRecordedAsRenewal(t *testing.T) {
 	assertEqual(t, "anchor", result.Anchor.ID, "next")
 
 	w.changeStatus("next", list.Suspended)
-	assertEqual(t, "record after a suspension", w.province.TrustList.Draft.AnchorsOf(bureauCode)[1].RenewedID(), "bureau")
+	suspended := w.province.TrustList.Draft.AnchorsOf(bureauCode)[1]
+	assertEqual(t, "record after a suspension", suspended.RenewedID(), "bureau")
 
 	other := w.ca.Issue(t, w.renewalTemplate())
 	w.listIssuer("other", bureauCode, other)
