@@ -283,10 +283,11 @@ func (s *Client) postJSON(
 	}
 
 	encoding := strings.ToLower(response.Header.Get("Content-Encoding"))
+	isRedirect := resp.status >= 300 && resp.status < 400
 	switch {
 	case resp.status == http.StatusUnauthorized:
 		return resp, adapter.ErrTokenRejected
-	case resp.status == http.StatusNotFound, resp.status == http.StatusMethodNotAllowed:
+	case isRedirect, resp.status == http.StatusNotFound, resp.status == http.StatusMethodNotAllowed:
 		return resp, fmt.Errorf("%w: HTTP status %d", errWrongAddress, resp.status)
 	case resp.status >= 500, resp.status == http.StatusTooManyRequests, resp.status == http.StatusRequestTimeout:
 		return resp, fmt.Errorf("HTTP status %d", resp.status)

@@ -136,7 +136,7 @@ func TestOddAndHostileStores(t *testing.T) {
 		{"gbt36906", query.OpInfo, 404, "", tryLater},
 		{"gbt36906", query.OpInfo, 403, "", tryLater},
 		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"accessToken已过期"}}`, tryLater},
-		{"gbt36906", query.OpInfo, 307, "", denied},
+		{"gbt36906", query.OpInfo, 307, "", tryLater},
 		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"3"}}`, "not-found"},
 		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"2"}}`, tryLater},
 		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"未获得授权"}}`, tryLater},
