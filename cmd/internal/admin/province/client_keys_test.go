@@ -2,6 +2,7 @@ package province
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/security/access"
@@ -9,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func TestLiveTokenKeepsItsClientKey(t *testing.T) {
+func TestTokensLosingTheirKey(t *testing.T) {
 	key := fmt.Sprintf("%x", trusttest.NewKey().Public().Point())
 	newDocument := func(token, keys string) settings.Document {
 		return settings.Document{
@@ -18,18 +19,17 @@ func TestLiveTokenKeepsItsClientKey(t *testing.T) {
 		}
 	}
 
-	p := Province{Membership: &Membership{}}
 	last := &settings.SignedDocument{Document: newDocument("old", "old: "+key)}
 	for _, c := range []struct {
 		token, keys string
-		wantErr     bool
+		want        []string
 	}{
-		{"old", "new: " + key, true},
-		{"new", "new: " + key, false},
-		{"old", `old: ""`, false},
+		{"old", "new: " + key, []string{"old"}},
+		{"new", "new: " + key, nil},
+		{"old", `old: ""`, nil},
 	} {
-		if err := p.CheckDroppedClientKeys(last, newDocument(c.token, c.keys)); (err != nil) != c.wantErr {
-			t.Errorf("token %s with keys {%s}: error = %v, want an error: %t", c.token, c.keys, err, c.wantErr)
+		if got := TokensLosingTheirKey(last, newDocument(c.token, c.keys)); !slices.Equal(got, c.want) {
+			t.Errorf("token %s with keys {%s}: names = %q, want %q", c.token, c.keys, got, c.want)
 		}
 	}
 }

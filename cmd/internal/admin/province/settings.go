@@ -66,12 +66,13 @@ func (p *Province) CheckClientKey(name string) error {
 		return nil
 	}
 
-	return p.missingClientKeyError(name)
+	return fmt.Errorf("%q has no key, so its CertShare responses would not be encrypted; under api.sharing.clientKeys in %s, add `%q: \"KEY\"` with the client's public key, or with an empty value for no encryption",
+		name, p.path(SettingsFile), name)
 }
 
-// CheckDroppedClientKeys refuses a draft that keeps a token, but no longer has the entry in
-// api.sharing.clientKeys that last has for it. last may be nil.
-func (p *Province) CheckDroppedClientKeys(last *settings.SignedDocument, draft settings.Document) error {
+// TokensLosingTheirKey returns the names of the tokens that draft keeps without the entry in
+// api.sharing.clientKeys that last has for them. last may be nil.
+func TokensLosingTheirKey(last *settings.SignedDocument, draft settings.Document) (names []string) {
 	if last == nil {
 		return nil
 	}
@@ -83,11 +84,11 @@ func (p *Province) CheckDroppedClientKeys(last *settings.SignedDocument, draft s
 
 	for _, principal := range draft.Access {
 		if _, hasEntry := after.ClientKeys[principal.Name]; !hasEntry && before.ClientKeys[principal.Name] != "" {
-			return p.missingClientKeyError(principal.Name)
+			names = append(names, principal.Name)
 		}
 	}
 
-	return nil
+	return names
 }
 
 // sharingOf returns api.sharing, or nil if doc has no readable one.
@@ -98,11 +99,6 @@ func sharingOf(doc settings.Document) *config.Sharing {
 	}
 
 	return shared.API.Sharing
-}
-
-func (p *Province) missingClientKeyError(name string) error {
-	return fmt.Errorf("%q has no key, so its CertShare responses would not be encrypted; under api.sharing.clientKeys in %s, add `%q: \"KEY\"` with the client's public key, or with an empty value for no encryption",
-		name, p.path(SettingsFile), name)
 }
 
 func (p *Province) verifySettings(raw []byte) (*settings.SignedDocument, error) {
