@@ -31,6 +31,7 @@ type fixture struct {
 	token          string
 	sentQueries    []query.Query
 	answerOverride string // JSON that overrides members of each answer
+	isOriginal     bool   // whether each answer's file is an original
 }
 
 func newFixture(settings config.Sharing) *fixture {
@@ -50,6 +51,7 @@ func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
 		Outcome: query.Answered,
 		Status:  "active",
 		Match:   query.Same,
+		Format:  q.Format,
 		File:    []byte("copy"),
 		Found:   []query.SearchResult{{Identifier: testID, Name: "示例证"}},
 		Fields: map[string]string{
@@ -62,6 +64,7 @@ func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
 				`","holderCode":"K"}]}`,
 		),
 	}
+	a.IsOriginal = f.isOriginal
 	if err := json.Unmarshal([]byte(f.answerOverride), &a); err != nil {
 		panic(err)
 	}

@@ -186,6 +186,30 @@ func TestDownloadLinks(t *testing.T) {
 	}
 }
 
+// Both dialects' links request an OFD file by default, but the store decides what it returns.
+func TestDownloadStatesTheKindAndFormatOfItsFile(t *testing.T) {
+	linkPattern := regexp.MustCompile(`http://[^"]+`)
+	for path, body := range map[string]string{
+		DefaultPrefix + "/getdownloadurl": `{$HEAD,"data":{"certificateIdentifier":"$ID"}}`,
+		"/CertShare/downloadUrl":          `{$HEAD,"data":{"certIdentifier":"$ID"}}`,
+	} {
+		for _, kind := range []string{"copy", "original"} {
+			f := newFixture(config.Sharing{})
+			f.answerOverride = `{"format":"pdf"}`
+			f.isOriginal = kind == "original"
+			link := linkPattern.FindString(f.send("POST", path, body).Body.String())
+			header := f.send("GET", link, "").Header()
+			if got := header.Get("Content-Type"); got != "application/pdf" {
+				t.Errorf("%s, %s: Content-Type = %q, want application/pdf", path, kind, got)
+			}
+
+			if got, want := header.Get("Content-Disposition"), "attachment; filename="+kind+".pdf"; got != want {
+				t.Errorf("%s: Content-Disposition = %q, want %q", path, got, want)
+			}
+		}
+	}
+}
+
 func FuzzRequest(f *testing.F) {
 	f.Add(`{$HEAD,"data":{"certIdentifier":"$ID","useCause":"{}","certData":{"holder":1},"expiryTime":1800000000000}}`)
 	f.Add(`ParamJson=%7B%7D`)

@@ -133,7 +133,7 @@ func QueryCommand() *cobra.Command {
 		}
 
 		result := queryResult{Answer: resp}
-		if resp.Original {
+		if resp.Format != "" {
 			result.SavedAs = correctExtension(*outFile, resp.Format)
 		}
 
@@ -144,11 +144,11 @@ func QueryCommand() *cobra.Command {
 // A queryResult is the output of `hutong query`.
 type queryResult struct {
 	api.Answer
-	SavedAs string `json:"savedAs,omitzero"` // the name of an original's file
+	SavedAs string `json:"savedAs,omitzero"` // the name of the saved file
 }
 
-// correctExtension renames a saved original whose name states the other format, because an original
-// keeps its own. It returns the file's name, which stays the same if the new name is taken.
+// correctExtension renames a saved file whose name states the other format, because a store may have
+// only one format. It returns the file's name, which stays the same if the new name is taken.
 func correctExtension(path, format string) string {
 	extension := filepath.Ext(path)
 	otherFormat := map[string]string{"ofd": ".pdf", "pdf": ".ofd"}[format]
@@ -255,8 +255,11 @@ func emitQueryResponse(c *cobra.Command, resp queryResult) error {
 			}
 		}
 
-		if resp.SavedAs != "" {
-			w.Printf("saved the original (%s) as %s\n", strings.ToUpper(resp.Format), resp.SavedAs)
+		switch format := strings.ToUpper(resp.Format); {
+		case resp.Original:
+			w.Printf("saved the original (%s) as %s\n", format, resp.SavedAs)
+		case resp.SavedAs != "":
+			w.Printf("saved the copy (%s) as %s\n", format, resp.SavedAs)
 		}
 
 		w.Printf("query %s\n", resp.ID)

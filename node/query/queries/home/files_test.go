@@ -141,6 +141,25 @@ func TestBothNodesCheckFiles(t *testing.T) {
 	}
 }
 
+// A GB/T 36906 store cannot be asked for a format, and its copy needs no permission for originals.
+func TestCopyInTheOtherFormatIsStillACopy(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("copy")}
+	f.store = func(q query.Query) query.Answer {
+		a := f.answerHonestly(q)
+		a.File = f.makeCopy(f.policeSigner(), f.licenceID, q)
+		return a
+	}
+
+	for side, node := range map[string]Answerer{"home": f.home, "sender": f.newSenderInShanghai(f.store)} {
+		q := f.newMatchingQuery(query.OpCopy)
+		q.Format = copies.PDF
+		if got := describeFile(node.Ask(t.Context(), q)); got != "copy ofd" {
+			t.Errorf("at the %s: answer = %s, want copy ofd", side, got)
+		}
+	}
+}
+
 func TestOriginalNeedsItsOwnPermission(t *testing.T) {
 	f := newFixture(t)
 	original := f.sealOFD(f.policeSigner())

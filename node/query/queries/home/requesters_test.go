@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -95,6 +96,21 @@ func TestRightListsOfficesAndOneIsBlocked(t *testing.T) {
 	f.assertAnswerAndNoLeak(f.newIdentityCheck(2, holderName), "right-needed")
 	f.assertAnswerAndNoLeak(f.newMatchingQuery(query.OpIdentity), "requester-blocked")
 	f.assertAnswerAndNoLeak(f.newQueryWithHolderCode(query.OpInfo), "requester-blocked")
+}
+
+// The name is looked up when the request is read, so it may be added after the request.
+func TestHolderSeesTheOfficeByName(t *testing.T) {
+	const name = "示例区政务服务中心"
+	f := newFixture(t)
+	q := f.newMatchingQuery(query.OpConsent)
+	q.Body = trusttest.Must(strictjson.Marshal(query.ConsentRequest{Operation: query.OpCopy}))
+	f.home.Ask(t.Context(), q)
+	f.cfg.Settings().Offices = map[string]string{string(requestingOffice): name}
+
+	requests := trusttest.Must(f.home.PendingConsents(t.Context(), ""))
+	if len(requests) != 1 || requests[0].AuthorityName != name {
+		t.Errorf("PendingConsents() = %+v, want one request from %s", requests, name)
+	}
 }
 
 func TestSearchListsTheLicenceInForceFirst(t *testing.T) {
