@@ -79,13 +79,16 @@ func (s *simulation) checkOutage() {
 		return
 	}
 
-	hasVanishedInForce := func(name string) bool {
+	// Without a valid row, nothing tells a truncated table from an archived one.
+	isValid := func(row tableRow) bool { return row.Status == "valid" }
+	hasValidRow := slices.ContainsFunc(slices.Collect(maps.Values(t.rows)), isValid)
+	mayBeCutOff := func(name string) bool {
 		_, exists := t.rows[name]
 		reportedRow, isReported := s.records.reportedRows[name]
 		hasEnded := isReported && reportedRow.Status != "valid"
-		return !exists && !hasEnded
+		return !exists && (!hasEnded || !hasValidRow)
 	}
-	if t.limit == largeAllowance || !slices.ContainsFunc(t.recentNames, hasVanishedInForce) {
+	if t.limit == largeAllowance || !slices.ContainsFunc(t.recentNames, mayBeCutOff) {
 		s.failf("The connector stops the whole authority, although its table is complete: %+v.", *t.hold)
 	}
 }

@@ -17,16 +17,19 @@ type pendingCounts struct {
 	impliedAdverse int // the adverse rows that other rows imply
 	newAdverse     int // the adverse rows that no budget has seen
 	unreadable     int // the flawed rows that are adverse changes; Adverse does not include them
-	misnamed       int // the new rows that may be missing rows under a garbled name
+	misnamed       int // the growth of the rows that may be missing rows under a garbled name
+	repairs        int // the lifting rows that no budget counts; see rules.Effect.IsRepair
 
 	archived          sourceRowCount // missing rows whose licences would not pass anyway
 	garbled           sourceRowCount // rows that have lost their status or their file's expiry date
-	hasGarbledInForce bool           // one of the garbled rows is about a licence in force
+	unreadableInForce sourceRowCount // the garbled rows that have lost the status of a licence in force
+	withoutExpiry     sourceRowCount // the other garbled rows of licences in force
 
 	latestPass     uint64 // pass of the newest row that counts
 	wasHeldBefore  bool   // a row needs a confirmation whatever the counts are
 	hasUndatedLift bool   // a row without a time lifts a status
-	hasLostChange  bool   // a licence or a final status has left the table, as after a restore
+	hasLostLicence bool   // a licence that has not ended has left the table, as after a restore
+	hasLostEnd     bool   // a final status has left the table, as after a restore
 
 	hasUndatedReinstatement bool // a row without a time lifts a status that the table itself has shown
 	hasMissingRow           bool // a row has left the table without having ended, whatever its name
@@ -64,7 +67,7 @@ func (s *store) countHeldRows(
 		}
 
 		if r.IsObsolete(now) {
-			counts.archived.add(r)
+			counts.addObsolete(r)
 			continue
 		}
 
@@ -96,6 +99,16 @@ func (s *store) isExemptFromLimit(r *rules.Row) bool {
 	return r.HasEmptyName && s.ignoresEmptyNames()
 }
 
+// addObsolete counts a missing row that concerns no licence that could still pass.
+func (c *pendingCounts) addObsolete(r *rules.Row) {
+	c.archived.add(r)
+
+	// A row without a name is known by its line, so it seems to be replaced whenever it moves.
+	if r.IsUnnamed() {
+		c.misnamed -= countNewMisnamedRows(r, nil)
+	}
+}
+
 func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
 	prevCounts := c.ChangeCounts
 	switch {
@@ -108,6 +121,10 @@ func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
 		}
 	case d.Effect.LiftsStatus:
 		c.Lifted++
+		if d.Effect.IsRepair {
+			c.repairs++
+		}
+
 		c.hasUndatedLift = c.hasUndatedLift || r.IsUndated
 		if r.IsUndated && r.FollowsAdverse {
 			c.hasUndatedReinstatement = true
@@ -125,8 +142,14 @@ func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
 	}
 
 	c.wasHeldBefore = c.wasHeldBefore || d.Effect.NeedsConfirmation
-	c.hasMissingRow = c.hasMissingRow || d.Problem == rules.ProblemMissing
-	c.hasLostChange = c.hasLostChange || isLostChange(r, d.Problem)
+	switch d.Problem {
+	case rules.ProblemMissing:
+		c.hasMissingRow = true
+		c.hasLostLicence = c.hasLostLicence || !r.MayBeMisnamed() // a repair also removes such rows
+	case rules.ProblemFinal:
+		c.hasLostEnd = c.hasLostEnd || r.FollowsAdverse
+	}
+
 	if c.ChangeCounts != prevCounts || d.Problem == rules.ProblemFinal {
 		c.latestPass = max(c.latestPass, r.FirstSeenPass)
 	}
@@ -142,7 +165,12 @@ func (c *pendingCounts) addFlaw(r, reconciled *rules.Row, d *rules.Decision) {
 	hasLostExpiry := isValidFile && hadExpiry && r.StatedExpiry().IsZero()
 	if r.IsUnreadable() || hasLostExpiry {
 		c.garbled.add(r)
-		c.hasGarbledInForce = c.hasGarbledInForce || d.StopsLicence || hasLostExpiry
+	}
+
+	if d.StopsLicence {
+		c.unreadableInForce.add(r)
+	} else if hasLostExpiry {
+		c.withoutExpiry.add(r)
 	}
 }
 
@@ -174,15 +202,6 @@ func suggestsWrongQuery(r *rules.Row) bool {
 	}
 }
 
-// isLostChange reports whether the table has lost a final status, or a licence that has not ended.
-func isLostChange(r *rules.Row, problem rules.Problem) bool {
-	if problem == rules.ProblemMissing {
-		return !r.MayBeMisnamed() // a repair also removes such rows
-	}
-
-	return problem == rules.ProblemFinal && r.FollowsAdverse
-}
-
 // isPlausibleFirstLoad reports whether a first load of rowCount rows needs no confirmation. It has years
 // of changes, but few tables have mostly adverse rows or only bad ones.
 func (c *pendingCounts) isPlausibleFirstLoad(rowCount int, limits ChangeCounts) bool {
@@ -195,9 +214,12 @@ func (c *pendingCounts) isPlausibleFirstLoad(rowCount int, limits ChangeCounts) 
 const maxGarbledRows = 20
 
 // isMostlyGarbled reports whether too many of rowCount rows are garbled to treat them individually.
-// Every such export would cost each licence two events of its limited history.
-func (c *pendingCounts) isMostlyGarbled(rowCount int) bool {
-	return c.hasGarbledInForce && c.garbled.total() > max(rowCount/2, maxGarbledRows)
+// Every such export would cost each licence in force two events of its limited history. validCount is the
+// number of rows that still say valid.
+func (c *pendingCounts) isMostlyGarbled(rowCount, validCount int) bool {
+	garbledInForce := c.unreadableInForce.total() + c.withoutExpiry.total()
+	intactInForce := validCount - c.withoutExpiry.total()
+	return garbledInForce > intactInForce && c.garbled.total() > max(rowCount/2, maxGarbledRows)
 }
 
 // vanishedCount returns the number of missing licences in force that no new row makes up for, as when a
@@ -206,11 +228,13 @@ func (c *pendingCounts) vanishedCount(shrinkage int) int {
 	return min(c.Missing, max(shrinkage-c.archived.total()+c.misnamed, 0))
 }
 
-// looksRestored reports whether reinstatements without a time may come from a backup.
-func (c *pendingCounts) looksRestored() bool {
+// looksRestored reports whether reinstatements without a time may come from a backup. vanished is the
+// result of vanishedCount.
+func (c *pendingCounts) looksRestored(vanished int) bool {
 	if c.hasUndatedReinstatement && c.hasMissingRow { // real licences have odd identifiers too
 		return true
 	}
 
-	return c.hasUndatedLift && c.hasLostChange
+	hasShrunk := c.hasLostLicence && vanished > 0 // a renewal only replaces a row
+	return c.hasUndatedLift && (hasShrunk || c.hasLostEnd)
 }

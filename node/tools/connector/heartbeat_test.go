@@ -81,6 +81,7 @@ func TestWhenTheHeartbeatStops(t *testing.T) {
 		valid     = "$ID,正常,2020-01-01"
 		cancelled = "$ID,注销,2020-01-01"
 		garbled   = "$ID,??,2020-01-01"
+		paper     = ",正常,2020-01-01"
 		odd       = "1.2.X$N,正常,2020-01-01"
 
 		files     = "licence,digest,status,expires"
@@ -95,6 +96,22 @@ func TestWhenTheHeartbeatStops(t *testing.T) {
 		"cancelled rows are archived": {dated, mostlyCancelled, rows(1, 20, valid), "running", "running"},
 		"cancelled rows get a new word": {
 			dated, mostlyCancelled, rows(1, 20, valid) + rows(21, 60, garbled), "running", "running",
+		},
+		"an export that never ends with a line break is archived": {
+			dated, strings.TrimSpace(mostlyCancelled), strings.TrimSpace(rows(1, 20, valid)), "running", "running",
+		},
+		"an export of only cancelled rows is truncated": {
+			dated, rows(1, 60, cancelled), rows(1, 10, cancelled), "stopped", "running",
+		},
+		"cancelled rows get a new word, and one more is cancelled": {
+			dated, mostlyCancelled, rows(1, 19, valid) + rows(20, 60, garbled), "running, 1 other", "running, 1 valid",
+		},
+		"paper licences move to other lines while licences are replaced": {
+			dated,
+			rows(1, 30, valid+"\n"+paper),
+			rows(70, 70, valid) + rows(1, 25, valid+"\n"+paper) + rows(61, 65, valid+"\n"+paper),
+			"running, 5 other",
+			"",
 		},
 		"two statuses are garbled": {
 			dated, allValid, rows(1, 2, garbled) + rows(3, 60, valid), "running, 2 other", "running, 2 valid",
@@ -114,7 +131,7 @@ func TestWhenTheHeartbeatStops(t *testing.T) {
 		},
 		"the times of change get a new format": {dated, allValid, rows(1, 60, "$ID,正常,1-JAN-20"), "running", "running"},
 		"many paper licences are added": {
-			dated, allValid, allValid + rows(61, 200, ",正常,2020-01-01"), "running", "running",
+			dated, allValid, allValid + rows(61, 200, paper), "running", "running",
 		},
 		"new licences have odd identifiers": {dated, allValid, allValid + rows(61, 200, odd), "running", ""},
 		"the export is truncated":           {dated, mostlyCancelled, rows(1, 17, valid), "stopped", "running"},
@@ -199,6 +216,39 @@ func TestConfirmationLeavesBadRowsMarked(t *testing.T) {
 			n.assertSummary("the repair", export(word), want)
 		})
 	}
+}
+
+// The table has no times, so only its other rows tell a repair from a restore.
+func TestRepairOrRestoreAfterConfirmedBadRows(t *testing.T) {
+	export := func(rows string) source.File { return exportOf("identifier,status", rows) }
+	allValid := numberedRows(1, 60, "$ID,正常")
+	withNewWord := numberedRows(1, 10, "$ID,停业") + numberedRows(11, 60, "$ID,正常")
+	for name, test := range map[string]struct{ after, want string }{
+		"a repair":                       {allValid, "running, 10 valid"},
+		"a restore that loses a licence": {numberedRows(1, 59, "$ID,正常"), "holding, 1 other"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newOfflineConnector(t)
+			n.loadAndConfirm(export(allValid))
+			n.assertSummary("the new word", export(withNewWord), "holding, 10 other")
+			trusttest.Must(0, ConfirmHold(n.storeDir, n.hold.Code))
+			n.assertSummary("the confirmation", export(withNewWord), "running")
+			n.assertSummary(name, export(test.after), test.want)
+		})
+	}
+}
+
+func TestRepairBesideARenewalNeedsNoOfficer(t *testing.T) {
+	const valid = "$N,$FILE,正常,长期"
+	export := func(rows string) source.File { return exportOf("licence,digest,status,expires", rows) }
+	n := newOfflineConnector(t)
+	n.loadAndConfirm(export(numberedRows(1, 60, valid)))
+
+	garbled := numberedRows(1, 2, "$N,$FILE,??,长期") + numberedRows(3, 60, valid)
+	n.assertSummary("two bad rows", export(garbled), "running, 2 file-other")
+
+	renewed := numberedRows(1, 59, valid) + numberedRows(61, 61, valid)
+	n.assertSummary("the repair", export(renewed), "running, 1 affirmation-valid, 1 file-other, 2 file-valid")
 }
 
 func TestRepairedTimeOfChangeEndsASuspension(t *testing.T) {

@@ -30,6 +30,8 @@ type Effect struct {
 	// NeedsConfirmation is set if the change was held before, perhaps by another state directory. It
 	// then waits for a person even if it is the day's only change.
 	NeedsConfirmation bool
+	// IsRepair is set if the lifted status is the mark of a bad row. No daily limit counts a repair.
+	IsRepair bool
 }
 
 // Decide compares a row with the log at the time now. It changes neither.
@@ -114,6 +116,12 @@ func (v *View) effectOnMark(r *Row, mark *statuslog.Entry, now trust.Time) Effec
 	predatesMark := mark.Number > r.LastAgreedBatch && r.changedAt() <= mark.Recorded
 	if r.StatusChangedAt < r.HighWaterMark || predatesMark {
 		return Effect{LiftsStatus: true, NeedsConfirmation: true}
+	}
+
+	// A person has confirmed the bad row, so its unknown word may have been a real status. Without a
+	// time, only the rest of the table can tell a repair from a restore.
+	if reconciled := v.Reconciled(r.Key); r.IsUndated && reconciled != nil && reconciled.IsUnreadable() {
+		return Effect{LiftsStatus: true, IsRepair: true}
 	}
 
 	return Effect{}

@@ -158,6 +158,10 @@ func formatEffect(e Effect) string {
 		words = append(words, "lift")
 	}
 
+	if e.IsRepair {
+		words = append(words, "repair")
+	}
+
 	if e.NeedsConfirmation {
 		words = append(words, "confirm")
 	}
