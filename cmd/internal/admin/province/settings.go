@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -68,37 +67,6 @@ func (p *Province) CheckClientKey(name string) error {
 
 	return fmt.Errorf("%q has no key, so its CertShare responses would not be encrypted; under api.sharing.clientKeys in %s, add `%q: \"KEY\"` with the client's public key, or with an empty value for no encryption",
 		name, p.path(SettingsFile), name)
-}
-
-// TokensLosingTheirKey returns the names of the tokens that draft keeps without the entry in
-// api.sharing.clientKeys that last has for them. last may be nil.
-func TokensLosingTheirKey(last *settings.SignedDocument, draft settings.Document) (names []string) {
-	if last == nil {
-		return nil
-	}
-
-	before, after := sharingOf(last.Document), sharingOf(draft)
-	if before == nil || after == nil || after.PublicKey != "" {
-		return nil
-	}
-
-	for _, principal := range draft.Access {
-		if _, hasEntry := after.ClientKeys[principal.Name]; !hasEntry && before.ClientKeys[principal.Name] != "" {
-			names = append(names, principal.Name)
-		}
-	}
-
-	return names
-}
-
-// sharingOf returns api.sharing, or nil if doc has no readable one.
-func sharingOf(doc settings.Document) *config.Sharing {
-	shared, err := config.ParseShared([]byte(doc.Shared))
-	if err != nil {
-		return nil
-	}
-
-	return shared.API.Sharing
 }
 
 func (p *Province) verifySettings(raw []byte) (*settings.SignedDocument, error) {
