@@ -165,7 +165,7 @@ class Handler(BaseHTTPRequestHandler):
 
         call = {"/find": find, "/resolve": resolve, "/copy": copy}.get(self.path)
         if call is None:
-            return HTTPStatus.NOT_IMPLEMENTED, {}
+            return HTTPStatus.NOT_FOUND, {}  # the store's address is wrong
 
         with open_database() as db:
             return HTTPStatus.OK, call(db, json.loads(body))
