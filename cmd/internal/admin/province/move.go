@@ -35,11 +35,19 @@ type PilotState struct {
 	NationalList *national.Document
 	Head         *head.Document // the province's latest
 	TrustList    trust.Digest   // of the list in force
+	AppliedIndex uint64         // of the node's Raft log
 }
 
 // A moveHistory records every request, because the coordinator may admit an earlier one.
 type moveHistory struct {
-	Logs []offeredLog `json:"logs"`
+	Logs     []offeredLog `json:"logs"`
+	Accepted acceptedMove `json:"accepted,omitzero"`
+}
+
+// An acceptedMove describes the latest national list that the key directory has moved to.
+type acceptedMove struct {
+	Epoch        uint64 `json:"epoch"`        // of the province in that list
+	AppliedIndex uint64 `json:"appliedIndex"` // of the pilot's node at that time
 }
 
 type offeredLog struct {
@@ -61,6 +69,19 @@ func (p *Province) readMoveHistory() (history moveHistory, err error) {
 func (p *Province) IsEpochBeforeMove(epoch uint64) bool {
 	history, _ := p.readMoveHistory() // the answer only improves advice, and the move reports the error
 	return slices.ContainsFunc(history.Logs, func(l offeredLog) bool { return l.Pin != p.Pin && l.Epoch == epoch })
+}
+
+// UnfinishedMove reports whether the key directory has moved, and has not published a trust list since.
+// A node that has the pilot's data has applied at least minAppliedIndex Raft entries, whereas a node
+// in an empty directory has applied only a few.
+func (p *Province) UnfinishedMove() (minAppliedIndex uint64, isUnfinished bool, err error) {
+	history, err := p.readMoveHistory()
+	if err != nil {
+		return 0, false, err
+	}
+
+	isInEpochOfMove := history.Accepted != acceptedMove{} && history.Accepted.Epoch == p.NationalEntry().Epoch
+	return history.Accepted.AppliedIndex, isInEpochOfMove && !p.TrustList.HasPublishedInEpoch(), nil
 }
 
 // isAcrossMove reports whether doc belongs to the federation that the key directory has left, or
@@ -269,8 +290,17 @@ func (l offeredLog) precedes(h *head.Document) bool {
 // Move pins doc, a result of CheckMove. Call WriteBundles afterwards. The replaced files are kept in
 // FormerDir, and so is the subdirectory coordinatorDir, if it exists. After an interruption, call
 // Move again.
-func (p *Province) Move(doc *national.Document, coordinatorDir string, protector keyfile.Protector) error {
+func (p *Province) Move(
+	doc *national.Document,
+	pilot PilotState,
+	coordinatorDir string,
+	protector keyfile.Protector,
+) error {
 	if _, err := p.openConfigKeys(protector); err != nil { // a wrong passphrase must change nothing
+		return err
+	}
+
+	if err := p.recordAcceptedMove(doc, pilot); err != nil {
 		return err
 	}
 
@@ -296,6 +326,17 @@ func (p *Province) Move(doc *national.Document, coordinatorDir string, protector
 	}
 
 	return p.storeNationalList(doc, true)
+}
+
+func (p *Province) recordAcceptedMove(doc *national.Document, pilot PilotState) error {
+	history, err := p.readMoveHistory()
+	if err != nil {
+		return err
+	}
+
+	entry, _ := doc.Province(p.Code)
+	history.Accepted = acceptedMove{entry.Epoch, pilot.AppliedIndex}
+	return keydir.WriteJSON(p.path(moveHistoryFile), history)
 }
 
 // keepFormerFiles copies the files that a move replaces to FormerDir. province.json comes last, and

@@ -90,6 +90,7 @@ func (r moveRun) fetchPilotState() (pilot province.PilotState, err error) {
 	}
 
 	pilot.TrustList = local.TrustListDigest
+	pilot.AppliedIndex = node.state.Applied
 	if pilot.NationalList, err = national.Read(rawList); err != nil {
 		return pilot, err
 	}
@@ -119,6 +120,7 @@ func (r moveRun) writeRequest() error {
 		w.Printf("  %s\n  %s\n", "hutong national admit move.json", "hutong national sign")
 		w.Printf("When you have the new national list and its digest, run:\n")
 		w.Printf("  %s\n", "hutong province move national.json --digest DIGEST")
+		cli.PrintIndented(w, 0, "That step cannot be undone, and no trust list can be published until the node has moved. Run it only when you are ready to install the bundle.")
 	})
 }
 
@@ -161,7 +163,7 @@ func (r moveRun) acceptList(file string, digest trust.Digest) error {
 			authority))
 	}
 
-	if err := p.Move(newList, founding.PilotCoordinatorDir, r.protector); err != nil {
+	if err := p.Move(newList, pilot, founding.PilotCoordinatorDir, r.protector); err != nil {
 		return err
 	}
 
@@ -200,6 +202,30 @@ func printMoveLosses(w i18n.Printer) {
 // isAwaitingMove reports whether p has moved to a different federation, and its node has not.
 func (s *targetSet) isAwaitingMove(p *province.Province) bool {
 	return p.IsEpochBeforeMove(s.provinceState(s.mostUpToDate()).Epoch)
+}
+
+// checkHasMovedData refuses a node that was installed in an empty directory after a move. If the log
+// was empty when the move was requested, nothing in the national list would reveal that mistake.
+func (s *targetSet) checkHasMovedData(p *province.Province) error {
+	minAppliedIndex, isUnfinished, err := p.UnfinishedMove()
+	if err != nil || !isUnfinished || s.mostUpToDate().state.Applied >= minAppliedIndex {
+		return err
+	}
+
+	return trust.Refuse(trust.Rollback,
+		"this node does not have the pilot's data, and publishing a list would make revoked credentials valid. Stop it, and install the bundle on the pilot's own server, in the node's existing directory. If that data is lost, ask the coordinator to run `hutong national new-epoch CODE` (docs/operate/backup.md)")
+}
+
+// checkCanPublishOffline refuses to write the first trust list after a move to a file, because
+// checkHasMovedData needs the node.
+func (r *publishRun) checkCanPublishOffline() error {
+	_, isUnfinished, err := r.province.UnfinishedMove()
+	if err != nil || !isUnfinished || r.settingsOnly {
+		return err
+	}
+
+	return trust.Refuse(trust.NotReady,
+		"the first trust list after a move must go to the node directly; install the bundle, and run `hutong province publish` without --out")
 }
 
 // publishBeforeMove publishes only the settings, which may remove a stolen token. The node would

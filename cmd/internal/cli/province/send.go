@@ -109,6 +109,10 @@ func (r *publishRun) publishToFile() error {
 		return err
 	}
 
+	if err := r.checkCanPublishOffline(); err != nil {
+		return err
+	}
+
 	hadPublished := r.province.TrustList.HasPublishedInEpoch() // before this run's list counts as published
 	for _, step := range []func() error{r.publishSettings, r.publishTrustList} {
 		if err := r.runStep(step); err != nil {
