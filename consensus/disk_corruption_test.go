@@ -202,6 +202,7 @@ func (c *cluster) assertCorruptionIsHandled(stopped *stoppedNode, path, what str
 
 		if !strings.Contains(err.Error(), "data") ||
 			(!strings.Contains(err.Error(), "new id") &&
+				!strings.Contains(err.Error(), "correct the configuration") &&
 				!strings.Contains(err.Error(), "a different directory") &&
 				!strings.Contains(err.Error(), "empty directory") &&
 				!strings.Contains(err.Error(), "version of hutong") &&

@@ -127,6 +127,31 @@ func (tx *ReadTx) Events(
 	return Events(v, province, authority, kind, subject)
 }
 
+// Uncached returns a reader for scans of many certificates. It bypasses the cache of certificate events,
+// from which a scan would evict the entries that verdicts need.
+func (tx *ReadTx) Uncached() registry.StatusReader { return uncachedReader{tx} }
+
+type uncachedReader struct{ tx *ReadTx }
+
+func (r uncachedReader) Events(
+	code trust.Province,
+	authority string,
+	kind statuslog.Kind,
+	subject trust.Subject,
+) ([]statuslog.Entry, error) {
+	province := r.tx.View.Provinces[code]
+	if province == nil {
+		return nil, nil
+	}
+
+	v, err := r.tx.StoreView()
+	if err != nil {
+		return nil, err
+	}
+
+	return Events(v, province, authority, kind, subject)
+}
+
 // EachSubject calls f for each subject of the given kind in a province's log, with its events in
 // log order, until f returns an error. f must not retain entries. The subjects are visited in
 // ascending order, beginning with start.

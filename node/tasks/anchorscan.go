@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -73,7 +72,7 @@ func (s *service) scanAnchors(ctx context.Context, scanner *anchorScanner) *scan
 		return result
 	}
 
-	err := scanner.update(ctx, tx.View, uncachedReader{tx}, now)
+	err := scanner.update(ctx, tx.View, tx.Uncached(), now)
 	result.problems = scanner.collectProblems()
 	result.problems.isIncomplete = err != nil || len(scanner.pendingIDs) > 0
 	if len(result.problems.stopped) > 0 {
@@ -110,23 +109,6 @@ func (s *service) problemsOfProvince(ctx context.Context) anchorProblems {
 			return outdated
 		}
 	}
-}
-
-// An uncachedReader keeps a scan from filling the cache of certificate events, which verdicts need.
-type uncachedReader struct{ tx *state.ReadTx }
-
-func (r uncachedReader) Events(
-	province trust.Province,
-	authority string,
-	kind statuslog.Kind,
-	subject trust.Subject,
-) ([]statuslog.Entry, error) {
-	storeView, err := r.tx.StoreView()
-	if err != nil {
-		return nil, err
-	}
-
-	return state.Events(storeView, r.tx.View.Provinces[province], authority, kind, subject)
 }
 
 // A watchedCertificate is a certificate of the trust list.
