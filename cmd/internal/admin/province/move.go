@@ -278,7 +278,7 @@ func (p *Province) checkMovedEntry(doc *national.Document, latestHead *head.Docu
 	}
 
 	return trust.Refuse(trust.DigestMismatch,
-		"the national list does not continue this node's status log; run `hutong province move` again, and ask the coordinator to admit the new move.json")
+		"the national list does not continue this node's status log, perhaps because request.json was admitted instead of move.json; run `hutong province move` again, and ask the coordinator to admit the new move.json")
 }
 
 // precedes reports whether the log can have grown into that of h. Within an epoch, only a restore

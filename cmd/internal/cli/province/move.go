@@ -116,7 +116,7 @@ func (r moveRun) writeRequest() error {
 	out := moveRequestOutput{filepath.Join(r.province.Dir(), province.MoveFile), move.Digest, move.Head.Log}
 	return cli.Emit(r.cmd, out, func(w i18n.Printer) {
 		w.Printf("wrote %s, with the digest\n  %s\n", out.File, out.Request)
-		cli.PrintIndented(w, 0, "The pilot keeps working. Send the file to the other federation's coordinator, and read out its digest by telephone. The coordinator runs:")
+		cli.PrintIndented(w, 0, "The pilot keeps working. Send this file, not request.json, to the other federation's coordinator, and read out its digest by telephone. The coordinator runs:")
 		w.Printf("  %s\n  %s\n", "hutong national admit move.json", "hutong national sign")
 		w.Printf("When you have the new national list and its digest, run:\n")
 		w.Printf("  %s\n", "hutong province move national.json --digest DIGEST")
