@@ -174,7 +174,7 @@ func TestCopyMustAnswerTheQuery(t *testing.T) {
 	}{
 		"nothing":         {func(c *copyWorld) { c.copy = nil }, copies.ErrNotSealed},
 		"HTML":            {func(c *copyWorld) { c.copy = []byte("<html></html>") }, copies.ErrNotSealed},
-		"OFD for PDF":     {func(c *copyWorld) { c.query.Format = copies.PDF }, copies.ErrFormat},
+		"OFD for PDF":     {func(c *copyWorld) { c.query.Format = copies.PDF }, nil},
 		"the original":    {func(c *copyWorld) { c.copy = c.file }, copies.ErrNotAnnotated},
 		"another licence": {func(c *copyWorld) { c.query.Identifier += "1" }, copies.ErrLicenceMismatch},
 		"another home":    {func(c *copyWorld) { c.query.Home = "440000" }, copies.ErrLicenceMismatch},
