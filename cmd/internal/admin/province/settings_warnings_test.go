@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/emmansun/gmsm/sm2"
-
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -14,8 +12,7 @@ import (
 
 // The last settings have one token, which is named "old" and has a key.
 func TestSettingsWarnings(t *testing.T) {
-	curve := sm2.P256().Params()
-	key := fmt.Sprintf("04%064x%064x", curve.Gx, curve.Gy)
+	key := fmt.Sprintf("%x", trusttest.NewKey().Public().Point())
 	withKeys := func(keys string) string { return "api: {sharing: {clientKeys: {" + keys + "}}}" }
 	blockingZhejiangOffice := func(province string) string {
 		return fmt.Sprintf("services: {requesters: [{province: %q, authority: %q, blocked: true}]}",
