@@ -269,6 +269,21 @@ var shrunkHistories = map[string]string{
 		delete-row permit-resealed
 		wait 2h`,
 
+	"a row returns after its licence has expired": `
+		row licence valid until-1h
+		set-expiry licence until-1h
+		delete-row licence
+		wait 2h
+		repair`,
+
+	"a restore goes back behind the second of two unknown words": `
+		row licence valid
+		row licence gibberish
+		row licence valid unsynced
+		officer licence valid
+		row licence gibberish
+		repair from-backup`,
+
 	"an expiry date that would fall on midnight": `
 		row licence valid until-2d same-second
 		wait 30h

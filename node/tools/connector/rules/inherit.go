@@ -97,6 +97,10 @@ func (r *Row) keepStatusOf(prev *Row) {
 		r.HighWaterMark = max(r.HighWaterMark, r.StatusChangedAt)
 	}
 
+	if wasEdited && r.Flaw == ProblemUnknownStatus { // a repair may keep this time, but not go back before it
+		r.HighWaterMark = max(r.HighWaterMark, r.StatusChangedAt-1)
+	}
+
 	if !r.repairsChangeTimeOf(prev) {
 		r.StatusChangedAt = prev.StatusChangedAt
 	}

@@ -132,6 +132,8 @@ func (v *View) statusCarriesExpiry(r *Row, h history, logState statuslog.State, 
 		return status.IsFinal()
 	case v.isShortenedByPerson(r, h.attributedEntry(logState.ExpiryEntry), now), v.hasVoidExpiryByPerson(r, h, now):
 		return false // the person's earlier date stays
+	case hasExpired(r.ExpiresAt, now) && hasExpired(logState.Expires, now):
+		return false // an event cannot expire before it takes effect, so it would revive the licence for a second
 	case h.holdMark() != nil && !logState.Expires.IsZero():
 		// Repeating the logged date would delay the end of the mark; see newStatusEvent.
 		return r.ExpiresAt != logState.Expires
