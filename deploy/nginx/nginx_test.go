@@ -295,7 +295,8 @@ func TestBehindNginx(t *testing.T) {
 		cmd.Stdin = strings.NewReader(batch)
 		cmd.Env = append(os.Environ(), "HUTONG_LANG=en")
 		out, err := cmd.CombinedOutput()
-		if err != nil || !strings.HasPrefix(string(out), "30000 lines: 30000 valid,") {
+		// A slow run prints its progress before the summary.
+		if err != nil || !strings.Contains(string(out), "30000 lines: 30000 valid,") {
 			t.Errorf("hutong verify --batch: %v\n%.500s", err, out)
 		}
 	})
