@@ -65,3 +65,11 @@ func refusalCode(err error) trust.RefusalCode {
 
 	return ""
 }
+
+func TestCRLWithTheSameNumberMustHaveTheSameDate(t *testing.T) {
+	prev := &Event{SourceStatusCode: "7", Effective: 2 * day}
+	next := &Event{SourceStatusCode: "7", Effective: 3 * day}
+	if err := CheckCRLFollows(prev, next); err == nil {
+		t.Error("CheckCRLFollows() = nil, want a refusal")
+	}
+}

@@ -507,3 +507,35 @@ func TestRecordedTimeAloneDoesNotMarkOverflow(t *testing.T) {
 		t.Errorf("Status = %s, want suspended", got)
 	}
 }
+
+func TestBackdatedValidEventDoesNotReplaceALaterOne(t *testing.T) {
+	if got := Fold(entriesOf(onDay(StatusValid, 8), onDay(StatusValid, 5)), 9*day).Since; got != 8*day {
+		t.Errorf("Since = %d, want day 8", got)
+	}
+}
+
+func TestOverflowKeepsAFinalStatus(t *testing.T) {
+	for last, want := range map[Status]Status{StatusRevoked: StatusRevoked, StatusValid: StatusOther} {
+		lastEntry := &entriesOf(onDay(last, 2))[0]
+		entries := OverflowEntries("A", KindCredential, testSubject(1), EventRef{}, lastEntry)
+		if got := Fold(entries, 9*day).Status; got != want {
+			t.Errorf("last event %s: Status = %s, want %s", last, got, want)
+		}
+	}
+}
+
+func TestAuthorityCannotDateAnEventBefore1970(t *testing.T) {
+	for _, kind := range []Kind{KindCredential, KindSeal, KindFile, KindAffirmation} {
+		if e := (Event{Kind: kind, Effective: MinEffectiveTime - 1}); e.dateProblem() == "" {
+			t.Errorf("kind %s: the date was accepted", kind)
+		}
+	}
+}
+
+func TestSuccessorInAnotherProvinceMayHaveTheSameSubject(t *testing.T) {
+	e := onDay(StatusTransferred, 2)
+	e.Successor = &Link{Province: "330000", Subject: e.Subject}
+	if err := e.checkLinks("310000", 0); err != nil {
+		t.Errorf("checkLinks() = %v, want nil", err)
+	}
+}

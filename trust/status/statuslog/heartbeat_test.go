@@ -116,3 +116,21 @@ func TestHeartbeatFields(t *testing.T) {
 		})
 	}
 }
+
+func TestSourceNameHasAtMostSixteenCharacters(t *testing.T) {
+	for name, want := range map[string]bool{"abcdefghijklmnop": true, "abcdefghijklmnopq": false} {
+		if got := statuslog.CheckSourceName(name) == nil; got != want {
+			t.Errorf("CheckSourceName(%q) accepts the name: %t, want %t", name, got, want)
+		}
+	}
+}
+
+func TestHeartbeatActions(t *testing.T) {
+	h := exampleHeartbeat
+	for _, action := range []statuslog.SourceAction{"", statuslog.AnnounceSource, statuslog.RetireSource} {
+		h.Action = action
+		if err := h.Check(); err != nil {
+			t.Errorf("action %q: Check() = %v, want nil", h.Action, err)
+		}
+	}
+}

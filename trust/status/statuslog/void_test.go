@@ -195,3 +195,66 @@ func TestDropsExpiry(t *testing.T) {
 		}
 	}
 }
+
+// withVoidEntry returns the entries of events, with the n-th one void, counted from 1.
+func withVoidEntry(n int, events ...Event) []Entry {
+	entries := entriesOf(events...)
+	entries[n-1].Void = true
+	return entries
+}
+
+func TestVoidExpiryCausesDoubtUntilItIsSettled(t *testing.T) {
+	unsettled := withVoidEntry(2, validUntil(9*day), validUntil(5*day))
+	settled := withVoidEntry(2, validUntil(9*day), validUntil(5*day), validUntil(8*day))
+	for name, test := range map[string]struct {
+		entries []Entry
+		asOf    trust.Time
+		want    Status
+	}{
+		"before the void date":       {unsettled, 4 * day, StatusValid},
+		"after the void date":        {unsettled, 6 * day, StatusInDoubt},
+		"a later date has been sent": {settled, 6 * day, StatusValid},
+	} {
+		if got := Fold(test.entries, test.asOf).ApplyExpiry(test.asOf).Status; got != test.want {
+			t.Errorf("%s: Status = %s, want %s", name, got, test.want)
+		}
+	}
+}
+
+func TestLaterLinkSettlesAVoidLink(t *testing.T) {
+	linkTo := func(licence int) Event {
+		e := validUntil(NoExpiry)
+		e.Kind = KindAffirmation
+		e.Licence = new(testSubject(licence))
+		return e
+	}
+
+	if got := Fold(withVoidEntry(1, linkTo(7), linkTo(8)), 9*day).VoidLinkEntry; got != nil {
+		t.Errorf("VoidLinkEntry = %+v, want nil", got)
+	}
+}
+
+func TestOnlyVoidFinalStatusMustBeSettledUnderItsOwnSubject(t *testing.T) {
+	validUnderOtherKey := onDay(StatusValid, 3)
+	validUnderOtherKey.Subject = testSubject(2)
+	for name, test := range map[string]struct {
+		events []Event
+		want   Status
+	}{
+		"a suspension": {[]Event{onDay(StatusSuspended, 2), validUnderOtherKey}, StatusValid},
+		"a revocation": {[]Event{onDay(StatusRevoked, 2), validUnderOtherKey}, StatusInDoubt},
+		"a revocation that is settled only later": {
+			[]Event{onDay(StatusRevoked, 2), validUnderOtherKey, onDay(StatusValid, 20)}, StatusInDoubt,
+		},
+	} {
+		if got := Fold(withVoidEntry(1, test.events...), 9*day).Status; got != test.want {
+			t.Errorf("%s: Status = %s, want %s", name, got, test.want)
+		}
+	}
+}
+
+func TestLeafThatCountsVoidsNothing(t *testing.T) {
+	if NotIgnored.VoidsEntries() {
+		t.Error("NotIgnored.VoidsEntries() = true, want false")
+	}
+}
