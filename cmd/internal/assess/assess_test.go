@@ -226,7 +226,8 @@ func TestOtherAlgorithmsAreDeclared(t *testing.T) {
 		cmd/internal/admin/bundle cmd/internal/admin/province node/security/clustertls node/security/connect
 		node/server/console node/tools/doctor node/server/httpapi node/security/keys/keyfile
 		node/security/access/openid federation/files
-		node/issuing/crls node/security/outbound node/tools/connector/source node/query/upstream node/query/queries/home trust/crypto/certs
+		node/issuing/crls node/security/outbound node/tools/connector/source
+		node/query/upstream node/query/queries/home trust/crypto/certs
 		trust/crypto/digests trust/credential/sealcheck trust/crypto/sm2sig`,
 	)
 	slices.Sort(declared)
