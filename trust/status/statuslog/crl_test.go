@@ -73,3 +73,10 @@ func TestCRLWithTheSameNumberMustHaveTheSameDate(t *testing.T) {
 		t.Error("CheckCRLFollows() = nil, want a refusal")
 	}
 }
+
+func TestCRLEventHasNoSuccessor(t *testing.T) {
+	e := Event{Kind: KindCRL, Status: StatusValid, Expires: 9 * day, Successor: &Link{Province: "330000"}}
+	if err := e.checkCRL(0); err == nil {
+		t.Error("checkCRL() = nil, want a refusal")
+	}
+}

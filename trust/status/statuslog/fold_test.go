@@ -539,3 +539,11 @@ func TestSuccessorInAnotherProvinceMayHaveTheSameSubject(t *testing.T) {
 		t.Errorf("checkLinks() = %v, want nil", err)
 	}
 }
+
+// No event has the position 0, and the search for it ends at the revocation.
+func TestCorrectionOfAMissingEventReversesNothing(t *testing.T) {
+	entries := entriesOf(onDay(StatusRevoked, 2), correctionOf(0, onDay(StatusValid, 3)))
+	if got := Fold(entries, 9*day).Status; got != StatusRevoked {
+		t.Errorf("Status = %s, want revoked", got)
+	}
+}

@@ -206,6 +206,17 @@ func withVoidEntry(n int, events ...Event) []Entry {
 func TestVoidExpiryCausesDoubtUntilItIsSettled(t *testing.T) {
 	unsettled := withVoidEntry(2, validUntil(9*day), validUntil(5*day))
 	settled := withVoidEntry(2, validUntil(9*day), validUntil(5*day), validUntil(8*day))
+	fromDay := func(start trust.Time, e Event) Event {
+		e.Effective = start * day
+		return e
+	}
+
+	notYetEffective := withVoidEntry(2, validUntil(9*day), fromDay(4, validUntil(5*day)))
+	if got := Fold(notYetEffective, 3*day).VoidExpiryEntry; got != nil {
+		t.Errorf("before the void event takes effect: VoidExpiryEntry = %+v, want nil", got)
+	}
+
+	backdated := entriesOf(fromDay(2, validUntil(9*day)), validUntil(5*day))
 	for name, test := range map[string]struct {
 		entries []Entry
 		asOf    trust.Time
@@ -214,6 +225,7 @@ func TestVoidExpiryCausesDoubtUntilItIsSettled(t *testing.T) {
 		"before the void date":       {unsettled, 4 * day, StatusValid},
 		"after the void date":        {unsettled, 6 * day, StatusInDoubt},
 		"a later date has been sent": {settled, 6 * day, StatusValid},
+		"a backdated date, not void": {backdated, 6 * day, StatusValid},
 	} {
 		if got := Fold(test.entries, test.asOf).ApplyExpiry(test.asOf).Status; got != test.want {
 			t.Errorf("%s: Status = %s, want %s", name, got, test.want)
@@ -250,6 +262,14 @@ func TestOnlyVoidFinalStatusMustBeSettledUnderItsOwnSubject(t *testing.T) {
 		if got := Fold(withVoidEntry(1, test.events...), 9*day).Status; got != test.want {
 			t.Errorf("%s: Status = %s, want %s", name, got, test.want)
 		}
+	}
+}
+
+func TestDuplicateRevocationMayHaveADifferentExpiry(t *testing.T) {
+	entries := entriesOf(onDay(StatusRevoked, 2), onDay(StatusRevoked, 2))
+	entries[1].Expires = 9 * day
+	if !entries[1].IsDuplicateOf(&entries[0]) {
+		t.Error("IsDuplicateOf() = false, want true")
 	}
 }
 
