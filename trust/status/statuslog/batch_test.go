@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 const day trust.Time = 86400
@@ -753,4 +754,11 @@ func TestEventRefOrder(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestBatchUnderAnUnlistedKeyIsRefused(t *testing.T) {
+	var batch SignedBatch
+	batch.Authority = "A"
+	_, err := batch.VerifyUnder(&list.List{Anchors: []list.Anchor{{Authority: "A"}}})
+	assertRefusal(t, "VerifyUnder", err, trust.UnknownKey)
 }

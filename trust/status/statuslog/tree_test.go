@@ -208,3 +208,9 @@ func TestUnmarshalTreeRefuses(t *testing.T) {
 		})
 	}
 }
+
+func TestExtendRefusesAWrongSizeWithTheRightRoot(t *testing.T) {
+	tree := NewTree()
+	_, err := tree.Extend(nil, 1, tree.Root())
+	assertRefusal(t, "Extend to a wrong size", err, trust.RootMismatch)
+}
