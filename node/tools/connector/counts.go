@@ -21,7 +21,7 @@ type pendingCounts struct {
 	repairs        int // the lifting rows that no budget counts; see rules.Effect.IsRepair
 
 	archived          sourceRowCount // missing rows whose licences would not pass anyway
-	garbled           sourceRowCount // rows that have lost their status or their file's expiry date
+	garbled           sourceRowCount // rows that have lost their status or their expiry date
 	unreadableInForce sourceRowCount // the garbled rows that have lost the status of a licence in force
 	withoutExpiry     sourceRowCount // the other garbled rows of licences in force
 
@@ -159,7 +159,7 @@ func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
 func (c *pendingCounts) addFlaw(r, reconciled *rules.Row, d *rules.Decision) {
 	c.misnamed += countNewMisnamedRows(r, reconciled)
 
-	// The file keeps the date in the log, although the table may have shortened it.
+	// A file whose cell is empty keeps the date in the log.
 	isValidFile := r.AffirmsFile && r.Status == statuslog.StatusValid
 	hadExpiry := reconciled != nil && !reconciled.StatedExpiry().IsZero()
 	hasLostExpiry := isValidFile && hadExpiry && r.StatedExpiry().IsZero()
@@ -167,9 +167,9 @@ func (c *pendingCounts) addFlaw(r, reconciled *rules.Row, d *rules.Decision) {
 		c.garbled.add(r)
 	}
 
-	if d.StopsLicence {
+	if d.StopsLicence && !r.HasBadExpires {
 		c.unreadableInForce.add(r)
-	} else if hasLostExpiry {
+	} else if d.StopsLicence || hasLostExpiry {
 		c.withoutExpiry.add(r)
 	}
 }

@@ -177,6 +177,19 @@ func TestWhenTheHeartbeatStops(t *testing.T) {
 		"the dates of all files are garbled": {
 			files, rows(1, 60, validFile), rows(1, 60, "$N,$FILE,正常,####"), "stopped", "running",
 		},
+		"the dates of all files are empty": {
+			files, rows(1, 60, validFile), rows(1, 60, "$N,$FILE,正常,"), "stopped", "running",
+		},
+		"the dates of half the files are garbled": {
+			files,
+			rows(1, 60, validFile),
+			rows(1, 30, validFile) + rows(31, 60, "$N,$FILE,正常,####"),
+			"holding, 30 file-other",
+			"running, 30 file-valid",
+		},
+		"the dates of all identifiers are garbled": {
+			"identifier,status,expires", rows(1, 60, "$ID,正常,长期"), rows(1, 60, "$ID,正常,####"), "stopped", "running",
+		},
 		"a third of the rows with files and identifiers are garbled": {
 			"identifier,digest,status,expires",
 			rows(1, 60, "$ID,$FILE,正常,长期"),

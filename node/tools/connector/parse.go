@@ -299,11 +299,11 @@ func (p *rowParser) parseTimes(sourceRow *source.Row, r *rules.Row) {
 		r.EffectiveAt = trust.TimeOf(effectiveAt)
 	}
 
-	isLicence := r.Key.Kind() == statuslog.KindCredential && !r.IsLicenceKey()
+	isLicenceOrFile := !r.IsUnnamed() && !r.IsLicenceKey()
 	switch expires, err := statement.ParseExpiry(sourceRow.Fields[source.ColumnExpires], p.zone); {
 	case errors.Is(err, statement.ErrNoExpiry):
 	case err != nil:
-		r.HasBadExpires = isLicence && r.Status == statuslog.StatusValid // see rules.Row.InheritFrom
+		r.HasBadExpires = isLicenceOrFile && r.Status == statuslog.StatusValid // see rules.Row.InheritFrom
 		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
 	case expires == statuslog.NoExpiry:
 		r.IsPermanent = true

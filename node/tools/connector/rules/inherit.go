@@ -157,7 +157,8 @@ func (r *Row) needsLimitCheck(prev *Row) bool {
 }
 
 // wasAcceptedWithBadExpiry reports whether r, which may be nil, is stored as release 1.0 stores a valid
-// row with an unreadable expiry date. An upgrade must send nothing for an unchanged table.
+// row with an unreadable expiry date, or as release 1.1 stores such a row about a file. An upgrade must
+// send nothing for an unchanged table.
 func (r *Row) wasAcceptedWithBadExpiry() bool {
 	if r == nil || !r.isKnownValid() {
 		return false
