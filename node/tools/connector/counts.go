@@ -21,7 +21,7 @@ type pendingCounts struct {
 	repairs        int // the lifting rows that no budget counts; see rules.Effect.IsRepair
 
 	archived          sourceRowCount // missing rows whose licences would not pass anyway
-	garbled           sourceRowCount // rows that have lost their status or their expiry date
+	garbled           sourceRowCount // rows that have lost their status or their file's expiry date
 	unreadableInForce sourceRowCount // the garbled rows that have lost the status of a licence in force
 	withoutExpiry     sourceRowCount // the other garbled rows of licences in force
 
@@ -167,10 +167,10 @@ func (c *pendingCounts) addFlaw(r, reconciled *rules.Row, d *rules.Decision) {
 		c.garbled.add(r)
 	}
 
-	if d.StopsLicence && !r.HasBadExpires {
-		c.unreadableInForce.add(r)
-	} else if d.StopsLicence || hasLostExpiry {
+	if hasLostExpiry && (r.HasBadExpires || !d.StopsLicence) { // the row still says valid
 		c.withoutExpiry.add(r)
+	} else if d.StopsLicence {
+		c.unreadableInForce.add(r)
 	}
 }
 

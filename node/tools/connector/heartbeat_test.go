@@ -187,8 +187,8 @@ func TestWhenTheHeartbeatStops(t *testing.T) {
 			"holding, 30 file-other",
 			"running, 30 file-valid",
 		},
-		"the dates of all identifiers are garbled": {
-			"identifier,status,expires", rows(1, 60, "$ID,正常,长期"), rows(1, 60, "$ID,正常,####"), "stopped", "running",
+		"many new files have garbled dates": {
+			files, rows(1, 60, validFile), rows(1, 60, validFile) + rows(61, 200, "$N,$FILE,正常,####"), "running", "",
 		},
 		"a third of the rows with files and identifiers are garbled": {
 			"identifier,digest,status,expires",
