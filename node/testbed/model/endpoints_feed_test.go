@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -116,8 +117,9 @@ func askFeed(v *visit) {
 		}
 
 		linkInDoubt = linkInDoubt || affirmed.LinkInDoubt
-		if c, ok := reader.rows[feedRow{l.authority().Code, kind, s}]; ok && c.Position >= last.Position {
-			last = c
+		c, ok := reader.rows[feedRow{l.authority().Code, kind, s}]
+		if ok && !model.IsFinal(last.Status) && (model.IsFinal(c.Status) || c.Position >= last.Position) {
+			last = c // a final status outranks later rows under other keys
 		}
 	}
 
