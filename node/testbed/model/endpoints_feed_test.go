@@ -46,6 +46,15 @@ func (c feedChange) status() string {
 	return status
 }
 
+// outranks reports whether c decides the status instead of other, a row under a different subject key.
+func (c feedChange) outranks(other feedChange) bool {
+	if model.IsFinal(other.Status) {
+		return false
+	}
+
+	return model.IsFinal(c.Status) || c.Position >= other.Position
+}
+
 func (c feedChange) hasDoubt() bool {
 	if c.Status == "" || c.Status == "valid" {
 		return !c.InDoubtAfter.IsZero() || c.LinkInDoubt
@@ -117,9 +126,8 @@ func askFeed(v *visit) {
 		}
 
 		linkInDoubt = linkInDoubt || affirmed.LinkInDoubt
-		c, ok := reader.rows[feedRow{l.authority().Code, kind, s}]
-		if ok && !model.IsFinal(last.Status) && (model.IsFinal(c.Status) || c.Position >= last.Position) {
-			last = c // a final status outranks later rows under other keys
+		if c, ok := reader.rows[feedRow{l.authority().Code, kind, s}]; ok && c.outranks(last) {
+			last = c
 		}
 	}
 
