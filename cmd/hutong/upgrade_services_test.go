@@ -80,9 +80,9 @@ services:
 	}
 }
 
-// useAndRemoveNewSettings publishes the settings that 1.1.0 cannot read, and removes them again, as
-// an operator must before a rollback.
-func (u *upgrade) useAndRemoveNewSettings() {
+// useAndRemoveQuerySettings allows originals and blocks an office, and then removes those settings.
+// Each change must reach every server.
+func (u *upgrade) useAndRemoveQuerySettings() {
 	oldSettings := string(u.readFile("shanghai/settings.yaml"))
 	u.waitForFileAnswer("hall", "original-not-allowed")
 
@@ -96,7 +96,7 @@ func (u *upgrade) useAndRemoveNewSettings() {
 	u.publishTrustList(u.candidate)
 	u.waitForFileAnswer("hall", "answered")
 	u.waitForFileAnswer("hotel", "requester-blocked")
-	u.waitForFileAnswer("portal", "bad-copy") // an old requesting node refuses originals
+	u.waitForFileAnswer("portal", "bad-copy") // a requesting node on 1.0.0 refuses originals
 
 	u.writeFile("shanghai/settings.yaml", oldSettings)
 	u.publishTrustList(u.candidate)

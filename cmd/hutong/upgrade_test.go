@@ -38,7 +38,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.recordUsage(u.candidate)
 	u.waitForAudits()
 	u.assertReleasesAgree("after the upgrade", u.candidate)
-	u.useAndRemoveNewSettings()
+	u.useAndRemoveQuerySettings()
 	u.assertOldReleaseReadsMirrorFiles()
 	u.installBundles(u.candidate, u.old)
 
@@ -49,7 +49,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.recordUsage(u.old)
 	u.waitForAudits()
 	u.assertReleasesAgree("after the rollback", u.old)
-	u.waitForFileAnswer("hall", "bad-copy")
+	u.waitForFileAnswer("hall", "original-not-allowed")
 
 	u.restoreOldBackup(u.candidate)
 	u.assertReleasesAgree("after restoring the old backup", u.candidate)
