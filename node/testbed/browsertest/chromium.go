@@ -9,6 +9,7 @@ import (
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/fetch"
+	"github.com/chromedp/cdproto/inspector"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 )
@@ -71,6 +72,8 @@ func (w chromiumWindow) watchErrors(onError func(string)) error {
 			onError(exception.Error())
 		case *runtime.EventBindingCalled:
 			onError("policy: " + e.Payload)
+		case *inspector.EventTargetCrashed: // later commands would only time out
+			onError("the browser's renderer process crashed")
 		}
 	})
 	if err != nil {

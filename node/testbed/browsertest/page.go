@@ -19,7 +19,7 @@ type Page struct {
 	window window
 
 	mu         sync.Mutex
-	pageErrors []string // uncaught exceptions and policy violations that have not been reported yet
+	pageErrors []string // uncaught exceptions, policy violations and crashes that have not been reported yet
 }
 
 // Open opens url in a new window of desktop size, after running the actions in setup. The window
@@ -109,7 +109,9 @@ func (p *Page) WaitFor(expression string) {
 		return err == nil && ok, nil
 	})
 	if err != nil {
-		p.t.Fatalf("%v; its last error is %v; the page shows:\n%s", err, lastErr, p.Text("body"))
+		// Report the error first, because Text ends the test if the page does not respond.
+		p.t.Errorf("%v; its last error is %v", err, lastErr)
+		p.t.Fatalf("the page shows:\n%s", p.Text("body"))
 	}
 }
 

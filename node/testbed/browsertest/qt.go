@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -62,6 +63,11 @@ func openQt(t testing.TB, onError func(string)) (window, error) {
 	t.Cleanup(func() {
 		stop()
 		disconnect()
+
+		if t.Failed() {
+			output, _ := os.ReadFile(filepath.Join(dir, logFileName)) // only a diagnostic
+			t.Logf("the browser printed:\n%s", output)
+		}
 	})
 
 	ctx, err := waitForFirstPage(root)

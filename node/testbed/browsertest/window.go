@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
@@ -75,12 +76,15 @@ func isKeyDown(e input.DispatchKeyEventParams) bool {
 
 const timeZoneEnv = "TZ=Asia/Shanghai"
 
+// logFileName is the file in a browser's directory that receives the browser's output.
+const logFileName = "browser.log"
+
 var listenAddressPattern = regexp.MustCompile(`listening on (ws://\S+)\n`)
 
 // startProcess starts a browser that keeps its files in dir, and returns the address on which it
 // takes commands.
 func startProcess(cmd *exec.Cmd, dir string) (address string, stop func(), err error) {
-	logFile, err := os.CreateTemp(dir, "log")
+	logFile, err := os.Create(filepath.Join(dir, logFileName))
 	if err != nil {
 		return "", nil, err
 	}
