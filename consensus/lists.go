@@ -20,7 +20,7 @@ func (r *Registry) AcceptNationalLists(ctx context.Context, chain [][]byte) erro
 // PublishNationalLists is like AcceptNationalLists and also returns a Raft index at which the lists
 // are in force.
 func (r *Registry) PublishNationalLists(ctx context.Context, chain [][]byte) (index uint64, err error) {
-	for _, req := range accept.SplitNationalChain(chain) {
+	for _, req := range accept.SplitNationalChain(r.View(), chain) {
 		reply, err := r.submit(ctx, req)
 		if err != nil {
 			return 0, fmt.Errorf("accepting a national list: %w", err)

@@ -20,7 +20,7 @@ import (
 // AcceptNationalLists appends national lists, given in ascending order. The first list must be the
 // pinned one.
 func (r *Registry) AcceptNationalLists(ctx context.Context, chain [][]byte) error {
-	for _, req := range accept.SplitNationalChain(chain) {
+	for _, req := range accept.SplitNationalChain(r.View(), chain) {
 		if _, err := r.verifier.AcceptNationalLists(ctx, req); err != nil {
 			return fmt.Errorf("accepting a national list: %w", err)
 		}

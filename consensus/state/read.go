@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // errStopScan ends a scan early.
@@ -111,7 +112,8 @@ func collectUpTo(maxBytes int, iterate func(f func(value []byte) error) error) (
 }
 
 // readNationalChain returns the envelopes of the national lists starting at fromSequence, up to
-// maxBytes. The first one may exceed the limit.
+// maxBytes. The first one may exceed the limit. A list that raises the format version is the last;
+// see national.TruncateAfterRaise.
 func readNationalChain(v store.Reader, fromSequence uint64, maxBytes int) ([][]byte, error) {
 	lists, err := collectUpTo(maxBytes, func(f func([]byte) error) error {
 		return v.Scan(
@@ -124,7 +126,17 @@ func readNationalChain(v store.Reader, fromSequence uint64, maxBytes int) ([][]b
 		return nil, fmt.Errorf("reading the national lists from %d: %w", fromSequence, err)
 	}
 
-	return lists, nil
+	if len(lists) < 2 {
+		return lists, nil
+	}
+
+	// If the predecessor is not stored, it may have had any version.
+	predecessor, err := v.Load(store.NationalListKey(fromSequence - 1))
+	if err != nil {
+		return nil, fmt.Errorf("reading national list %d: %w", fromSequence-1, err)
+	}
+
+	return national.TruncateAfterRaise(lists, max(1, national.FormatVersionOf(predecessor))), nil
 }
 
 // Leaves returns the leaves at [from, to), up to maxBytes. The first one may exceed the limit.

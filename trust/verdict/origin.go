@@ -163,7 +163,7 @@ func (j *judgement) withListedCAs(
 // through the CAs that any province lists.
 func (j *judgement) findPathToRoot(origin *claimedOrigin, carriedCerts []*certs.Certificate) {
 	poolCerts := j.withListedCAs(carriedCerts, (*registry.Province).CAs)
-	pool := certs.NewPool(j.view.National.Roots, poolCerts[1:])
+	pool := certs.NewPoolFor(j.view.National.Roots, poolCerts)
 	path, _ := pool.FindPath(origin.signerCert, certs.PathOptions{}, j.input.Budget)
 	isSingleSigner := len(path) == 1 && !origin.signerCert.IsCA // rule C3
 	if len(path) > 1 || isSingleSigner {

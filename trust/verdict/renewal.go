@@ -98,7 +98,7 @@ func (j *judgement) carriesRenewal(issuer *signer, use *keyUse) bool {
 
 	// A CA may have several certificates, so the search avoids those that would fail.
 	wouldFail := func(c *certs.Certificate) bool { return c.IsCA && j.rankCA(&carriedUse, c) >= list.RankRevoked }
-	pool := certs.NewPool(j.view.National.Roots, j.withListedCAs(chain, allCAsNamed)[1:])
+	pool := certs.NewPoolFor(j.view.National.Roots, j.withListedCAs(chain, allCAsNamed))
 	path, err := pool.FindPath(chain[0], certs.PathOptions{Exclude: wouldFail}, j.input.Budget)
 	if err != nil {
 		return false

@@ -21,7 +21,7 @@ import (
 
 // maxSigners is how many certificates the national list can admit in addition to the coordinator's
 // root.
-const maxSigners = national.MaxRoots - 1
+const maxSigners = national.NewestFormatVersion*32 - 1
 
 // An enrolmentPlan makes the decisions that an operator makes in the spreadsheet of `hutong
 // province anchor discover`, always in the signer's favour. Every certificate is admitted

@@ -5,6 +5,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -22,9 +23,21 @@ type NationalListsRequest struct {
 const targetCommandBytes = 3 << 20
 
 // SplitNationalChain divides a chain of national lists into requests that each fit one command.
-func SplitNationalChain(chain [][]byte) (requests []NationalListsRequest) {
+// A list that raises the format version ends its request, so that a follower with an older release
+// can still apply that command. view is the local view, and may be outdated.
+func SplitNationalChain(view *registry.View, chain [][]byte) (requests []NationalListsRequest) {
+	formatVersion := 1
+	if view.National != nil {
+		formatVersion = view.National.Policy.FormatVersion
+	}
+
 	for _, chunk := range splitBySize(chain, targetCommandBytes) {
-		requests = append(requests, NationalListsRequest{Chain: chunk})
+		for len(chunk) > 0 {
+			lists := national.TruncateAfterRaise(chunk, formatVersion)
+			requests = append(requests, NationalListsRequest{Chain: lists})
+			formatVersion = max(formatVersion, national.FormatVersionOf(lists[len(lists)-1]))
+			chunk = chunk[len(lists):]
+		}
 	}
 
 	return requests

@@ -42,6 +42,26 @@ func NewPool(roots, intermediates []*Certificate) *Pool {
 	return (*SignatureCache)(nil).NewPool(roots, intermediates)
 }
 
+// NewPoolFor returns a pool for finding the paths of chain[0] through the other certificates of
+// chain. It leaves out the roots that no such path can reach, because indexing hundreds of roots
+// for one search would take longer than the search.
+func NewPoolFor(roots, chain []*Certificate) *Pool {
+	names := make(map[Name]bool, 2*len(chain))
+	for _, c := range chain {
+		names[c.subject] = true
+		names[c.issuer] = true
+	}
+
+	var reachableRoots []*Certificate
+	for _, root := range roots {
+		if names[root.subject] {
+			reachableRoots = append(reachableRoots, root)
+		}
+	}
+
+	return NewPool(reachableRoots, chain[1:])
+}
+
 // NewPool is like the function NewPool, but the pool uses s to avoid repeated verification.
 func (s *SignatureCache) NewPool(roots, intermediates []*Certificate) *Pool {
 	p := &Pool{

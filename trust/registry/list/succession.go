@@ -79,6 +79,22 @@ func (d *Document) CheckFollows(prev *Document) error {
 	return d.Summary().CheckFollows(prev.Summary())
 }
 
+// CheckFormat returns a Malformed refusal if the list has a member that does not exist in the
+// format version in force. Read cannot check this, because a trust list does not state that version.
+func (l *List) CheckFormat(versionInForce int) error {
+	if versionInForce >= national.SingleSignersVersion {
+		return nil
+	}
+
+	for i := range l.Anchors {
+		if a := &l.Anchors[i]; a.Single {
+			return trust.BadField(a.fieldPath()+".single", "requires format version %d", national.SingleSignersVersion)
+		}
+	}
+
+	return nil
+}
+
 // CheckNotFromFuture returns a FromFuture refusal if d was issued more than skew seconds after now.
 // A list past its nextUpdate is stale but accepted.
 func (d *Document) CheckNotFromFuture(now trust.Time, skew int) error {

@@ -141,6 +141,10 @@ type Anchor struct {
 	Roles     []Role `json:"roles"`
 	// Certificate is a CA or end-entity certificate in DER.
 	Certificate []byte `json:"certificate"`
+	// Single marks an end-entity certificate for which the province itself vouches, so that it needs
+	// no path to a root. It requires national.Province.SingleSigners. The mark is explicit because
+	// removing a compromised root would otherwise turn its signers into single signers.
+	Single bool `json:"single,omitzero"`
 	// Subjects lists whom a CA covers, by organization code or by the hexadecimal SM3 of the
 	// subject name. Only a CA may have subjects, and a CA without any covers nobody.
 	Subjects         []string   `json:"subjects"`

@@ -14,10 +14,10 @@ import (
 const minAuthorityPrefixLength = 8
 
 // checkAuthorities rejects patterns that span several regions.
-func (p *Province) checkAuthorities() error {
+func (p *Province) checkAuthorities(maxPatterns int) error {
 	path := p.fieldPath() + ".authorities"
-	if len(p.Authorities) > MaxAuthorities {
-		return trust.BadField(path, "has %d patterns, must have at most %d", len(p.Authorities), MaxAuthorities)
+	if len(p.Authorities) > maxPatterns {
+		return trust.BadField(path, "has %d patterns, must have at most %d", len(p.Authorities), maxPatterns)
 	}
 
 	seen := make(map[string]bool, len(p.Authorities))

@@ -10,10 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// Limits of the catalogue. The country has about 1,000 types.
+// Limits of the catalogue. The country has about 1,000 types. Limits.CatalogueEntries bounds their
+// number.
 const (
-	// MaxCatalogueEntries limits the number of credential types.
-	MaxCatalogueEntries = 2048
 	// MaxCatalogueBytes limits the total size of the catalogue's texts, so that the list always has
 	// room for an emergency change.
 	MaxCatalogueBytes = 384 << 10
@@ -141,9 +140,9 @@ func (c Catalogue) Label(code string) string {
 	return code
 }
 
-func (c Catalogue) validate() error {
-	if len(c) > MaxCatalogueEntries {
-		return trust.BadField("catalogue", "has %d entries, must have at most %d", len(c), MaxCatalogueEntries)
+func (c Catalogue) validate(maxEntries int) error {
+	if len(c) > maxEntries {
+		return trust.BadField("catalogue", "has %d entries, must have at most %d", len(c), maxEntries)
 	}
 
 	textBytes := 0

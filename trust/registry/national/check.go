@@ -12,14 +12,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// Limits of a list.
+// Limits of a list in every format version. See also LimitsOf.
 const (
 	MaxProvinces   = 256
-	MaxKeys        = 32  // per role and province; old and new signatures together fit in one envelope
-	MaxRetiredKeys = 256 // of one province
-	MaxRoots       = 64
+	MaxKeys        = 32   // per role and province; old and new signatures together fit in one envelope
+	MaxRetiredKeys = 256  // of one province
 	MaxTypes       = 1024 // patterns of one province
-	MaxAuthorities = 1024 // patterns of one province
 	MaxHistory     = 1024 // past statuses of one entry
 )
 
@@ -79,7 +77,7 @@ func (l *List) validate() ([]*certs.Certificate, error) {
 		return nil, err
 	}
 
-	if err := l.Catalogue.validate(); err != nil {
+	if err := l.Catalogue.validate(l.Limits().CatalogueEntries); err != nil {
 		return nil, err
 	}
 
@@ -157,8 +155,8 @@ func (l *List) checkPeersUnique() error {
 }
 
 func (l *List) parseRoots() ([]*certs.Certificate, error) {
-	if len(l.Roots) > MaxRoots {
-		return nil, trust.BadField("roots", "has %d certificates, must have at most %d", len(l.Roots), MaxRoots)
+	if maxRoots := l.Limits().Roots; len(l.Roots) > maxRoots {
+		return nil, trust.BadField("roots", "has %d certificates, must have at most %d", len(l.Roots), maxRoots)
 	}
 
 	roots := make([]*certs.Certificate, len(l.Roots))

@@ -10,15 +10,17 @@ import (
 
 // DangerousChanges describes the changes from old to new that need special attention: changes to
 // roots and revocations, which decide whose certificates count in all provinces; changes to who
-// receives live codes; and changes that close or rename a credential type. old may be nil. Diff
-// reports these changes too, among all the others. The roots come last, next to the signer's
-// prompt.
+// receives live codes; changes that close or rename a credential type; changes to who may list
+// single signers; and a higher format version. old may be nil. Diff reports these changes too, among
+// all the others. The roots come last, next to the signer's prompt.
 func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	if old == nil {
 		old = &Document{}
 	}
 
 	lines = append(dangerousCatalogueChanges(old.Catalogue, new.Catalogue), dangerousCodeChanges(old, new)...)
+	lines = append(lines, dangerousFormatChanges(old, new)...)
+	lines = append(lines, dangerousSingleSignerChanges(old, new)...)
 	for _, crl := range old.RevokedCertificates {
 		for _, oldEntry := range crl.Entries {
 			newEntry, ok := new.revocations[certs.CanonicalName(crl.Issuer)][oldEntry.Serial]
@@ -73,6 +75,43 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 			phrase.New("DANGEROUS: the root %s is removed. No credential that depends on it stays valid, in any province",
 				root.SubjectText),
 		)
+	}
+
+	return lines
+}
+
+// dangerousFormatChanges describes a higher format version. A first list raises nothing.
+func dangerousFormatChanges(old, new *Document) []phrase.Text {
+	if old.Sequence == 0 || new.Policy.FormatVersion <= old.Policy.FormatVersion {
+		return nil
+	}
+
+	return []phrase.Text{
+		phrase.New("DANGEROUS: format version %d comes into force everywhere, and can never be lowered. No node, mirror or workstation can go back to a release that does not read it; for version 2, that is 1.2 or earlier",
+			new.Policy.FormatVersion),
+	}
+}
+
+// dangerousSingleSignerChanges describes the provinces that gain or lose the grant for single signers.
+func dangerousSingleSignerChanges(old, new *Document) (lines []phrase.Text) {
+	for i := range new.Provinces {
+		entry := &new.Provinces[i]
+		oldEntry, wasMember := old.Province(entry.Code)
+		hadGrant := wasMember && oldEntry.SingleSigners
+		switch {
+		case entry.SingleSigners && !hadGrant:
+			lines = append(
+				lines,
+				phrase.New("DANGEROUS: %s may list its own single signers. No CA vouches for them, and the national signers no longer see their fingerprints beforehand",
+					entry.Code),
+			)
+		case !entry.SingleSigners && hadGrant:
+			lines = append(
+				lines,
+				phrase.New("DANGEROUS: %s may no longer list its own single signers. No credential that depends on one stays valid, in any province",
+					entry.Code),
+			)
+		}
 	}
 
 	return lines

@@ -163,10 +163,19 @@ func (b *diffBuilder) diffProvince(old, new *Province) {
 	b.diffPeers(old.Peers, new.Peers)
 	b.add(phrase.DiffSets("HTTP API", old.API.diffLines(), new.API.diffLines())...)
 	b.diffValue("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
+	b.add(phrase.DiffSets("permission", permissionLines(old), permissionLines(new))...)
 	b.add(phrase.DiffSets("type", old.Types, new.Types)...)
 	b.add(phrase.DiffSets("external authority", old.Authorities, new.Authorities)...)
 	b.add(phrase.DiffSets("grant of", pattern.DescribeAll(old.CodeStarts), pattern.DescribeAll(new.CodeStarts))...)
 	b.diffClocks([...]string{"own head interval (s)", "own max head age (s)", "own grace (s)"}, old.Clocks, new.Clocks)
+}
+
+func permissionLines(p *Province) []phrase.Text {
+	if !p.SingleSigners {
+		return nil
+	}
+
+	return []phrase.Text{phrase.New("to list its own single signers")}
 }
 
 func (b *diffBuilder) diffPeers(old, new []Peer) {

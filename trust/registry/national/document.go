@@ -72,12 +72,12 @@ func ReadTrusted(raw []byte) (*Document, error) {
 func readPayload(payload []byte) (*Document, error) {
 	doc := new(Document)
 	if err := strictjson.UnmarshalCoreFormat(envelopeFormat.Name, payload, FormatVersion, &doc.List); err != nil {
-		return nil, err
+		return nil, explainUnreadable(payload, err)
 	}
 
 	roots, err := doc.List.validate()
 	if err != nil {
-		return nil, wrapCheckErr(err, doc)
+		return nil, explainUnreadable(payload, wrapCheckErr(err, doc))
 	}
 
 	doc.Roots = roots

@@ -168,7 +168,11 @@ func (p *Province) checkGrants(nationalList *List) error {
 		}
 	}
 
-	if err := p.checkAuthorities(); err != nil {
+	if p.SingleSigners && nationalList.Policy.FormatVersion < SingleSignersVersion {
+		return trust.BadField(p.fieldPath()+".singleSigners", "requires format version %d", SingleSignersVersion)
+	}
+
+	if err := p.checkAuthorities(nationalList.Limits().Authorities); err != nil {
 		return err
 	}
 

@@ -31,7 +31,8 @@ func (d *Document) CheckPinned(pin trust.Digest) error {
 //
 // Refusals: Rollback (prev itself, or a lower number, time, epoch or format version), Incomplete (a
 // gap), WrongSuccession, ThresholdMissed, Equivocation (a different, fully signed list with prev's
-// number). To detect a fork at any number, use Contradicts and CheckSignedAsSuccessor.
+// number), Malformed (see CheckReadableAfter). To detect a fork at any number, use Contradicts and
+// CheckSignedAsSuccessor.
 func (d *Document) CheckFollows(prev *Document) error {
 	if err := d.checkSequence(prev); err != nil {
 		return err
@@ -103,6 +104,10 @@ func (d *Document) checkContentFollows(prev *Document) error {
 		// Data written under the newer rules may violate the older rules.
 		return trust.Refuse(trust.Rollback, "policy.formatVersion is %d in national list %d, must be at least %d",
 			d.Policy.FormatVersion, d.Sequence, prev.Policy.FormatVersion)
+	}
+
+	if err := d.CheckReadableAfter(prev); err != nil {
+		return err
 	}
 
 	for i := range prev.Provinces {

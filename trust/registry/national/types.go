@@ -124,6 +124,9 @@ type Province struct {
 	// Authorities are the outside issuers that the province may list. Each is an exact code, or a
 	// prefix ending in *.
 	Authorities []string `json:"authorities,omitzero"`
+	// SingleSigners allows the province to list signers that have no path to a root (see
+	// list.Anchor.Single). It requires SingleSignersVersion.
+	SingleSigners bool `json:"singleSigners,omitzero"`
 	// Clocks overrides the clocks in the policy.
 	Clocks *Clocks `json:"clocks,omitzero"`
 	// CAKey certifies the TLCP key pairs of the province's nodes, and nothing else. It is used if
@@ -170,11 +173,3 @@ type Policy struct {
 	Skew          int    `json:"skew"`          // how many seconds in the future a signed time may be; default 60
 	FormatVersion int    `json:"formatVersion"` // version of the rules for all signed formats; see NewestFormatVersion
 }
-
-// NewestFormatVersion is the highest policy.formatVersion that this program implements. It
-// implements all lower ones too. The rules of a version never change. New rules need a higher
-// number, which the national list activates for all provinces at once (docs/spec.md).
-const NewestFormatVersion = 1
-
-// formatVersionLimit bounds policy.formatVersion to catch typing errors.
-const formatVersionLimit = 1000

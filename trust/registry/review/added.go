@@ -81,6 +81,10 @@ func (d *Difference) recordNewAnchor(anchor *list.Anchor, oldIndex anchorIndex) 
 		}
 	}
 
+	if anchor.Single {
+		d.recordChange(riskSingleSigner, anchor.ID, describeSingleSigner(anchor))
+	}
+
 	d.recordChange(riskCASubjects, anchor.ID, phrase.DiffSets("subject", nil, anchor.Subjects)...)
 	d.recordForeignCRLs(anchor.ID, cert, anchor.CRLs)
 	if anchor.HasRole(list.RoleTimestamp) {

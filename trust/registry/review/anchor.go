@@ -35,6 +35,13 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 		d.recordChange(riskAnchorIdentity, anchorID, phrase.New("roles: %s → %s", rolesText(old), rolesText(new)))
 	}
 
+	switch {
+	case new.Single && !old.Single:
+		d.recordChange(riskSingleSigner, anchorID, describeSingleSigner(new))
+	case old.Single && !new.Single:
+		d.recordChange(riskNone, anchorID, phrase.New("is no longer a single signer, and needs a path to a root"))
+	}
+
 	if old.Name != new.Name {
 		d.recordChange(riskNone, anchorID, phrase.New("name: %s → %s", old.Name, new.Name))
 	}
@@ -61,6 +68,10 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 			anchorID,
 			phrase.DiffSets("CRL address", nil, subtract(addedAddresses, foreignAddresses))...)
 	}
+}
+
+func describeSingleSigner(a *list.Anchor) phrase.Text {
+	return phrase.New("is listed as a single signer: %s, SM3 %s", a.Name, sm3.Sum(a.Certificate))
 }
 
 func describeSignerChange(old, new list.SignerKind) phrase.Text {

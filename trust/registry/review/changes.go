@@ -18,6 +18,7 @@ type risk int
 const (
 	riskAnchorIdentity risk = iota
 	riskAuthorityMismatch
+	riskSingleSigner
 	riskCASubjects
 	riskRegrant
 	riskCompromise
@@ -42,6 +43,7 @@ const (
 var riskHeadings = [riskNone]phrase.Text{
 	riskAnchorIdentity:        phrase.New("An anchor is removed or its identity changes"),
 	riskAuthorityMismatch:     phrase.New("A certificate and its anchor name different authorities"),
+	riskSingleSigner:          phrase.New("No CA vouches for these single signers; confirm each fingerprint with its authority"),
 	riskCASubjects:            phrase.New("A CA can issue certificates that sign for these subjects"),
 	riskRegrant:               phrase.New("A suspended, withdrawn or compromised key is granted again"),
 	riskCompromise:            phrase.New("The record of a stolen key changes"),

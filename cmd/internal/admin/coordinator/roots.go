@@ -66,12 +66,12 @@ func ReadSingleSigner(file []byte) ([]*certs.Certificate, error) {
 }
 
 // rootWarningCount is the number of roots at which commands start to warn.
-const rootWarningCount = national.MaxRoots * 3 / 4
+const rootWarningCount = 64 * 3 / 4
 
 // DescribeRootCapacity says how many more roots fit into the draft, followed by a warning if few do.
 func (d Draft) DescribeRootCapacity() []phrase.Text {
 	lines := []phrase.Text{phrase.New("Places left for roots and single signers in the national list: %d of %d",
-		national.MaxRoots-len(d.Roots), national.MaxRoots)}
+		64-len(d.Roots), 64)}
 	if len(d.Roots) >= rootWarningCount {
 		lines = append(lines, phrase.New("warning: the places are running out, and the limit cannot be raised. The whole country shares them, and every renewal of a single signer takes another. Admit the signers' CAs instead; see docs/reference/limits.md."))
 	}
@@ -80,9 +80,9 @@ func (d Draft) DescribeRootCapacity() []phrase.Text {
 }
 
 func (d Draft) checkRootCount() error {
-	if len(d.Roots) > national.MaxRoots {
+	if len(d.Roots) > 64 {
 		return trust.Refuse(trust.TooLarge, "the national list would have %d roots and single signers, but can hold only %d; admit the root of the signers' CA instead of each signer, with `hutong national root add` or `hutong pilot --root`",
-			len(d.Roots), national.MaxRoots)
+			len(d.Roots), 64)
 	}
 
 	return nil

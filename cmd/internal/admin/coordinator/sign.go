@@ -61,7 +61,18 @@ func (d Draft) buildList(prev *national.Document, now trust.Time, lifetimeDays i
 		return nil, err
 	}
 
-	return national.Read(raw)
+	doc, err := national.Read(raw)
+	if err != nil {
+		return nil, err
+	}
+
+	if prev != nil {
+		if err := doc.CheckReadableAfter(prev); err != nil {
+			return nil, err
+		}
+	}
+
+	return doc, nil
 }
 
 // ExchangeFile returns the path of the list that is passed to the signers and then to the
