@@ -10,7 +10,7 @@ import (
 
 // A Cluster lists and changes the members, from any node. It is safe for concurrent use.
 type Cluster struct {
-	*members.Monitor // provides HasMember, Members, UnhealthyMembers, OtherMembers and ClusterVersions
+	*members.Monitor // provides HasMember, Members, UnhealthyMembers, OtherMembers, Versions and FormatVersions
 
 	registry *Registry
 }

@@ -129,6 +129,7 @@ func startRegistry(r *Registry) error {
 	supervisor := r.replica.Supervisor()
 	ctx := r.replica.Supervisor().Context()
 	supervisor.Go(func() error { return r.network.Run(ctx) })
+	supervisor.Go(func() error { return r.cluster.PollFormatVersions(ctx) })
 	supervisor.Go(func() error { return r.leader.ClockMonitor.Run(ctx) })
 	supervisor.Go(func() error { return r.replica.DivergenceDetector().Run(ctx) })
 	return nil

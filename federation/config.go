@@ -33,10 +33,9 @@ type Config struct {
 	// UsageRecords stores the usage records that other provinces send. If it is nil, they are
 	// dropped.
 	UsageRecords UsageRecordStore
-	// MirrorFormatVersion returns the newest format version that all of the province's mirrors can
-	// read, or 0 if that is unknown. The node never announces a higher version. The function may be
-	// nil.
-	MirrorFormatVersion func() uint64
+	// ProvinceFormatVersion returns the newest format version that all of the province's nodes and
+	// mirrors can read, which the node announces. If it is nil, the node announces its own version.
+	ProvinceFormatVersion func() uint64
 
 	// AllowedRanges restricts inbound and outbound connections to these ranges. Empty means no
 	// restriction.

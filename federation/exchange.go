@@ -34,29 +34,40 @@ const (
 
 // An exchanger compares summaries with peers and swaps the heads that either side is missing.
 type exchanger struct {
-	registry            Registry
-	net                 *transport.Transport
-	fetcher             *fetcher
-	receiver            *headReceiver
-	pusher              *pusher
-	reporter            *statusReporter
-	clock               func() time.Time
-	log                 *slog.Logger
-	mirrorFormatVersion func() uint64 // see Config
+	registry              Registry
+	net                   *transport.Transport
+	fetcher               *fetcher
+	receiver              *headReceiver
+	pusher                *pusher
+	reporter              *statusReporter
+	clock                 func() time.Time
+	log                   *slog.Logger
+	provinceFormatVersion func() uint64 // see Config
 
 	processingLimiter admission.StreamLimiter // inbound exchanges that are still being processed
 	randomExchanges   sync.Map                // has a trust.Province as a key while a periodic exchange with it runs
 }
 
-// localSummary is like summarizeView, but announces only a format version that the province's
-// mirrors can also read, because other provinces never hear from the mirrors directly.
+// localSummary is like summarizeView, but announces the format version that the whole province can
+// read, because other provinces never hear from its mirrors, and rarely from its followers.
 func (e *exchanger) localSummary(view *registry.View) wire.Summary {
 	s := summarizeView(view)
-	if e.mirrorFormatVersion != nil {
-		s.Reads = min(s.Reads, cmp.Or(e.mirrorFormatVersion(), s.Reads))
+	if e.provinceFormatVersion != nil {
+		s.Reads = e.provinceFormatVersion()
 	}
 
 	return s
+}
+
+// recordFormatVersion records the format version that a peer has announced. Each peer speaks for its
+// whole province, so the latest announcement counts: a follower hears only from leaders, and would
+// otherwise remember a former leader's version for ever. A release before 1.3 speaks only for itself,
+// but its version 1 is the lowest anyway.
+func (e *exchanger) recordFormatVersion(id peer.ID, version uint64) {
+	e.net.UpdatePeerState(id, func(p *transport.PeerState) { p.MaxFormatVersion = version })
+	if province, isAdmitted := e.net.AdmittedSet().ProvinceOf(id); isAdmitted {
+		e.reporter.provinces.withValue(province, func(p *provinceReport) { p.status.FormatVersion = version })
+	}
 }
 
 func summarizeView(view *registry.View) wire.Summary {
@@ -162,8 +173,8 @@ func (e *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 		}
 
 		offset := estimateClockOffset(sentAt, e.clock(), response.Time)
+		e.recordFormatVersion(id, response.Summary.Reads)
 		e.net.UpdatePeerState(id, func(p *transport.PeerState) {
-			p.MaxFormatVersion = response.Summary.Reads
 			p.ClockOffset = offset
 			p.ClockSampledAt = time.Now()
 		})
@@ -196,7 +207,7 @@ func (e *exchanger) handleExchange(ctx context.Context, caller transport.Caller,
 		return err
 	}
 
-	e.net.UpdatePeerState(caller.ID, func(p *transport.PeerState) { p.MaxFormatVersion = peerSummary.Reads })
+	e.recordFormatVersion(caller.ID, peerSummary.Reads)
 	response := &wire.ExchangeResponse{Current: peerSummary.Recovering && e.tryLinearize(ctx)}
 	view := e.registry.View()
 	response.Summary = e.localSummary(view)

@@ -27,6 +27,10 @@ type ProvinceStatus struct {
 	LastHeadSender peer.ID          // for the last head that this node fetched; may be empty
 	CatchUp        *CatchUpProgress // nil unless the log is being fetched
 
+	// FormatVersion is the newest format version that the province last said all its nodes and mirrors
+	// can read, or 0 if it has not said.
+	FormatVersion uint64
+
 	LastError     string // the last error in the province's data; truncated, possibly old
 	LastErrorAt   trust.Time
 	RefusalCounts map[trust.RefusalCode]uint64 // since this node started

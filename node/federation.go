@@ -28,28 +28,28 @@ type federationAdapter struct {
 func (n *Node) federationFeature(
 	subjectKeys registry.SubjectKeys,
 	records federation.UsageRecordStore,
-	mirrorFormatVersion func() uint64,
+	provinceFormatVersion func() uint64,
 ) feature.Feature {
 	return feature.Feature{
 		Step: "starting the federation",
 		Open: func(host *feature.Host) (err error) {
 			settings := host.Config.Federation
 			federationCfg := federation.Config{
-				Listen:               settings.Listen,
-				LocalProvince:        host.Config.ProvinceCode(),
-				PinnedNationalDigest: host.Config.NationalPinDigest(),
-				Registry:             host.PublishedRegistry,
-				SubjectKeys:          subjectKeys,
-				UsageRecords:         records,
-				Identity:             n.peerKey,
-				Network:              host.Network,
-				AllowedRanges:        settings.AllowedRanges(),
-				GatewayMap:           settings.Gateways(),
-				MirrorFormatVersion:  mirrorFormatVersion,
-				ExchangeInterval:     time.Duration(settings.ExchangeInterval),
-				Clock:                host.Clock,
-				Logger:               host.Log.With("part", "federation"),
-				Registerer:           host.Metrics,
+				Listen:                settings.Listen,
+				LocalProvince:         host.Config.ProvinceCode(),
+				PinnedNationalDigest:  host.Config.NationalPinDigest(),
+				Registry:              host.PublishedRegistry,
+				SubjectKeys:           subjectKeys,
+				UsageRecords:          records,
+				Identity:              n.peerKey,
+				Network:               host.Network,
+				AllowedRanges:         settings.AllowedRanges(),
+				GatewayMap:            settings.Gateways(),
+				ProvinceFormatVersion: provinceFormatVersion,
+				ExchangeInterval:      time.Duration(settings.ExchangeInterval),
+				Clock:                 host.Clock,
+				Logger:                host.Log.With("part", "federation"),
+				Registerer:            host.Metrics,
 			}
 			if n.federationTLCP != nil {
 				federationCfg.TLCP = n.federationTLCP
@@ -91,6 +91,7 @@ func (a *federationAdapter) Provinces() []operate.ProvinceSyncState {
 			Refusals:      map[string]uint64{},
 			LastPush:      status.LastPushOutcome,
 			LastPushError: status.LastPushError,
+			FormatVersion: status.FormatVersion,
 		}
 		for reason, count := range status.RefusalCounts {
 			syncState.Refusals[string(reason)] = count

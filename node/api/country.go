@@ -93,8 +93,8 @@ type Member struct {
 	// when the member's newest head was issued; absent if there is no head
 	Issued     trust.Time `json:"issued,omitzero"`
 	AgeSeconds int64      `json:"ageSeconds"` // the age of the member's newest head
-	// FormatVersion is the newest format version that can be read by all of the member's nodes and
-	// mirrors that have been heard from, or 0 if unknown.
+	// FormatVersion is the newest format version that all of the member's nodes and mirrors are known
+	// to read, or 0 if the member has not reported one.
 	FormatVersion uint64 `json:"formatVersion"`
 
 	// the number of the member's trust list; 0 if the node has none, in which case Anchors and
@@ -104,6 +104,9 @@ type Member struct {
 	Anchors        int              `json:"anchors"` // the number of anchors that count
 	Authorities    AuthorityCounts  `json:"authorities"`
 	Evidence       []MemberEvidence `json:"evidence,omitzero"`
+
+	// the number of anchors that count although no CA vouches for them
+	SingleSigners int `json:"singleSigners,omitzero"`
 }
 
 // AuthorityCounts counts the authorities of a member that may issue. Log and None add up to Total.

@@ -59,8 +59,9 @@ type FederationProvince struct {
 	NationalList uint64                  `json:"nationalList"`
 	Holds        registry.ListComparison `json:"holds"`
 
-	// FormatVersion is the newest version that all nodes and mirrors of the province have announced
-	// support for; 0 if none has announced one.
+	// FormatVersion is the newest version that all nodes and mirrors of the province can read,
+	// according to its latest report; 0 if there is none. A node or mirror that is down may lower it to
+	// the version in force.
 	FormatVersion uint64 `json:"formatVersion"`
 
 	// For operators only.

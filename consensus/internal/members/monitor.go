@@ -57,6 +57,8 @@ type Monitor struct {
 	network        *Network
 	memberRecords  RecordReader
 	autopilotState atomic.Pointer[autopilot.State]
+
+	formatVersionsByID atomic.Pointer[map[string]uint64] // see PollFormatVersions
 }
 
 // NewMonitor returns a Monitor and registers its calls.
@@ -84,6 +86,11 @@ func NewMonitor(cfg replica.Config, rep *replica.Replica, network *Network) *Mon
 		rep.Endpoint().Handlers(),
 		callVersion,
 		func(context.Context, string, transport.Empty) (uint64, error) { return cfg.NewestClusterVersion(), nil },
+	)
+	transport.Handle(
+		rep.Endpoint().Handlers(),
+		callFormat,
+		func(context.Context, string, transport.Empty) (uint64, error) { return m.localFormatVersion(), nil },
 	)
 	return m
 }

@@ -53,6 +53,7 @@ func examineMember(
 		m.TrustList = l.Number
 		m.TrustListUntil = l.NextUpdate
 		m.Anchors = int(l.AcceptedCount)
+		m.SingleSigners = l.CountSingleSigners()
 		m.Authorities = countAuthorities(authoritiesOf(view, province, now))
 	}
 

@@ -200,19 +200,6 @@ func (t *Tracker) MirrorStates() (states []api.AdmittedMirror) {
 	return states
 }
 
-// CommonFormatVersion returns the newest format version that all admitted mirrors can read,
-// according to their last reports, or 0 if none has reported. A mirror behind a one-way gate never
-// reports, so it cannot count.
-func (t *Tracker) CommonFormatVersion() (lowest uint64) {
-	for _, m := range t.MirrorStates() {
-		if m.FormatVersion > 0 && (lowest == 0 || m.FormatVersion < lowest) {
-			lowest = m.FormatVersion
-		}
-	}
-
-	return lowest
-}
-
 // MirrorSettings returns the province settings that the admitted mirrors have reported, ordered by
 // name.
 func (t *Tracker) MirrorSettings() (peers []api.SettingsPeer) {

@@ -19,6 +19,9 @@ type ProvinceSyncState struct {
 	CatchUp   *api.CatchUp   `json:"catchUp,omitzero"`
 
 	LastErrorAt trust.Time `json:"lastErrorAt,omitzero"`
+	// FormatVersion is the newest format version that the province last said all its nodes and mirrors
+	// can read, or 0.
+	FormatVersion uint64 `json:"-"`
 	// HeadLag and LogLag are the numbers of heads and leaves by which this node trails the highest
 	// validly signed head seen.
 	HeadLag, LogLag uint64 `json:"-"`
@@ -87,7 +90,7 @@ func (h *Handler) federationProvince(
 		Shrunk:         p.DroppedEntries,
 		NationalList:   state.NationalList,
 		Holds:          state.Holds,
-		FormatVersion:  h.lowestFormatVersion(view, p, syncState.Peers),
+		FormatVersion:  h.formatVersionOf(p, syncState),
 		RefusedAnchors: state.RefusedAnchors,
 		RefusedCount:   state.RefusedCount,
 		NotCovered:     p.List.SelectByFlags(list.FlagNoStatusCoverage).CountAccepted(),
@@ -112,33 +115,21 @@ func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
 	syncStates := h.syncStates()
 	for province, p := range v.Provinces {
 		if p.Entry != nil {
-			versions[province] = h.lowestFormatVersion(v, p, syncStates[province].Peers)
+			versions[province] = h.formatVersionOf(p, syncStates[province])
 		}
 	}
 
 	return versions
 }
 
-// lowestFormatVersion returns the lowest format version announced by the peers of a province. A
-// peer's version also covers the mirrors of its province.
-func (h *Handler) lowestFormatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
-	lowest := uint64(0)
-	if p.IsLocal {
-		lowest = uint64(cmp.Or(v.MaxFormatVersion, national.NewestFormatVersion))
-		if h.cfg.AdmittedMirrors != nil {
-			for _, m := range h.cfg.AdmittedMirrors() {
-				lowest = min(lowest, cmp.Or(m.FormatVersion, lowest))
-			}
-		}
+// formatVersionOf returns the newest format version that all nodes and mirrors of a province can read,
+// or 0 if that is unknown.
+func (h *Handler) formatVersionOf(p *registry.Province, syncState ProvinceSyncState) uint64 {
+	if p.IsLocal && h.cfg.FormatVersion != nil {
+		return h.cfg.FormatVersion()
 	}
 
-	for _, peer := range peers {
-		if peer.FormatVersion > 0 && (lowest == 0 || peer.FormatVersion < lowest) {
-			lowest = peer.FormatVersion
-		}
-	}
-
-	return lowest
+	return syncState.FormatVersion
 }
 
 // expiringAnchors describes the first anchors whose certificates need renewal, and counts all of

@@ -38,6 +38,9 @@ type Config struct {
 
 	AdmittedMirrors func() []api.AdmittedMirror
 	SettingsState   func() api.SettingsState
+	// FormatVersion returns the newest format version that all nodes and mirrors of the local province
+	// can read. It is nil for a mirror, which cannot know that.
+	FormatVersion func() uint64
 
 	DoubtWarnings    func() []string // about statuses in doubt
 	TLCPWarnings     func() []string // about the pair in tlcp-federation.pem

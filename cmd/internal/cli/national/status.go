@@ -187,6 +187,7 @@ func printMember(w i18n.Printer, detail api.MemberDetail) {
 			phrase.New("%d, valid until %s, with %d anchors", member.TrustList, member.TrustListUntil, member.Anchors),
 		),
 	)
+	t.AddField("  single signers", valueIfKnown(member.TrustList > 0, member.SingleSigners))
 	t.Print(w)
 	for _, e := range member.Evidence {
 		cli.PrintHangingIndent(w, 0, "! %s", displayText(w, e.Text))
