@@ -19,16 +19,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// maxSigners is how many certificates the national list can admit in addition to the coordinator's
-// root.
-const maxSigners = national.NewestFormatVersion*32 - 1
+// maxCASigners is how many signers with a CA certificate the national list can admit in addition to
+// the coordinator's root. A province cannot vouch for those itself.
+var maxCASigners = national.LimitsOf(national.NewestFormatVersion).Roots - 1
 
 // An enrolmentPlan makes the decisions that an operator makes in the spreadsheet of `hutong
-// province anchor discover`, always in the signer's favour. Every certificate is admitted
-// individually, so it needs no chain, and no anchor gets a CRL address, so no node contacts a CA.
+// province anchor discover`, always in the signer's favour. Every end entity is a single signer, so
+// it needs no chain, and no anchor gets a CRL address, so no node contacts a CA.
 type enrolmentPlan struct {
 	homeProvince        trust.Province
-	admittedCerts       map[trust.Digest]*certs.Certificate
+	caSigners           map[trust.Digest]*certs.Certificate // they become national roots
 	anchorsByID         map[string]*province.AnchorSpec
 	filesByAnchor       map[string][]*userFile
 	authorityNames      map[string]string      // by credit code
@@ -40,7 +40,7 @@ type enrolmentPlan struct {
 func planEnrolment(homeProvince trust.Province, files []*userFile) (*enrolmentPlan, error) {
 	e := &enrolmentPlan{
 		homeProvince:        homeProvince,
-		admittedCerts:       map[trust.Digest]*certs.Certificate{},
+		caSigners:           map[trust.Digest]*certs.Certificate{},
 		anchorsByID:         map[string]*province.AnchorSpec{},
 		filesByAnchor:       map[string][]*userFile{},
 		authorityNames:      map[string]string{},
@@ -74,7 +74,7 @@ func (e *enrolmentPlan) addFile(f *userFile) (err error) {
 	}
 
 	if !e.tryAdmitSigners(requiredSigners...) {
-		f.obstacle = phrase.New("the demo can enrol at most %d certificates; run it again with fewer files", maxSigners)
+		f.obstacle = phrase.New("the demo can enrol at most %d signers that have a CA certificate; run it again with fewer files", maxCASigners)
 		return nil
 	}
 
@@ -94,18 +94,21 @@ func (e *enrolmentPlan) addFile(f *userFile) (err error) {
 	return nil
 }
 
-// tryAdmitSigners adds the certificates of all the signers, or of none if they do not fit.
+// tryAdmitSigners makes roots of the CA certificates among signers. It adds none if they do not all
+// fit.
 func (e *enrolmentPlan) tryAdmitSigners(signers ...enrol.Signer) bool {
-	certificates := maps.Clone(e.admittedCerts)
+	certificates := maps.Clone(e.caSigners)
 	for _, signer := range signers {
-		certificates[signer.Certificate.Digest()] = signer.Certificate
+		if signer.Certificate.IsCA {
+			certificates[signer.Certificate.Digest()] = signer.Certificate
+		}
 	}
 
-	if len(certificates) > maxSigners {
+	if len(certificates) > maxCASigners {
 		return false
 	}
 
-	e.admittedCerts = certificates
+	e.caSigners = certificates
 	return true
 }
 
@@ -140,6 +143,7 @@ func (e *enrolmentPlan) addAnchor(f *userFile, signer enrol.Signer) {
 			Certificate: certificate,
 			ID:          id,
 			Name:        name,
+			AllowSingle: true,
 			AnchorGrant: province.AnchorGrant{Roles: []list.Role{signer.Role}, Force: true},
 		}
 	}
@@ -174,14 +178,18 @@ func anchorName(certificate *certs.Certificate) string {
 // authorityCodes returns the credit codes of the enrolled authorities, sorted.
 func (e *enrolmentPlan) authorityCodes() []string { return slices.Sorted(maps.Keys(e.authorityNames)) }
 
-// admissionTerms returns the home province's terms of admission, which allow RSA, all types, and
-// authorities of other provinces.
+// admissionTerms returns the home province's terms of admission, which allow single signers, RSA,
+// all types, and authorities of other provinces.
 func (e *enrolmentPlan) admissionTerms() coordinator.AdmissionTerms {
-	return coordinator.AdmissionTerms{AllowRSA: new(true), AuthorityPatterns: e.authorityCodes()}
+	return coordinator.AdmissionTerms{
+		AllowSingleSigners: new(true),
+		AllowRSA:           new(true),
+		AuthorityPatterns:  e.authorityCodes(),
+	}
 }
 
-// importAnchors does what `hutong province anchor import --force` does. If an anchor cannot be
-// listed, the error is recorded as the obstacle of its files, and the other anchors are not
+// importAnchors does what `hutong province anchor import --single --force` does. If an anchor
+// cannot be listed, the error is recorded as the obstacle of its files, and the other anchors are not
 // affected.
 func (e *enrolmentPlan) importAnchors(p *province.Province) error {
 	var rows []*enrol.Row

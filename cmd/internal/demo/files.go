@@ -243,7 +243,7 @@ func (d *filesDemo) admitProvincesAndSigners() error {
 		}
 	}
 
-	if err := d.coordinator.AddRoots(slices.Collect(maps.Values(d.enrolment.admittedCerts)), now()); err != nil {
+	if err := d.coordinator.AddRoots(slices.Collect(maps.Values(d.enrolment.caSigners)), now()); err != nil {
 		return err
 	}
 

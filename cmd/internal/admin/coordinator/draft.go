@@ -110,7 +110,7 @@ func (c *Coordinator) draftEntry(province trust.Province) *national.Province {
 
 // saveDraft stores d if it yields a well-formed list.
 func (c *Coordinator) saveDraft(d Draft, now trust.Time) error {
-	if err := d.checkRootCount(); err != nil {
+	if err := d.checkFormat(); err != nil {
 		return err
 	}
 

@@ -65,24 +65,34 @@ func ReadSingleSigner(file []byte) ([]*certs.Certificate, error) {
 	return certificates, nil
 }
 
-// rootWarningCount is the number of roots at which commands start to warn.
-const rootWarningCount = 64 * 3 / 4
+func (d Draft) maxRoots() int { return national.LimitsOf(d.Policy.FormatVersion).Roots }
 
-// DescribeRootCapacity says how many more roots fit into the draft, followed by a warning if few do.
+// DescribeRootCapacity says how many more roots fit into the draft, followed by a warning if three
+// quarters of the places are taken.
 func (d Draft) DescribeRootCapacity() []phrase.Text {
 	lines := []phrase.Text{phrase.New("Places left for roots and single signers in the national list: %d of %d",
-		64-len(d.Roots), 64)}
-	if len(d.Roots) >= rootWarningCount {
-		lines = append(lines, phrase.New("warning: the places are running out, and the limit cannot be raised. The whole country shares them, and every renewal of a single signer takes another. Admit the signers' CAs instead; see docs/reference/limits.md."))
+		d.maxRoots()-len(d.Roots), d.maxRoots())}
+	if len(d.Roots) >= d.maxRoots()*3/4 {
+		lines = append(lines, phrase.New("warning: the places are running out. The whole country shares them, and every renewal of a single signer takes another. Admit the signers' CAs instead, or let provinces list their own single signers, which needs format version 2; see docs/coordinate/found.md."))
 	}
 
 	return lines
 }
 
-func (d Draft) checkRootCount() error {
-	if len(d.Roots) > 64 {
-		return trust.Refuse(trust.TooLarge, "the national list would have %d roots and single signers, but can hold only %d; admit the root of the signers' CA instead of each signer, with `hutong national root add` or `hutong pilot --root`",
-			len(d.Roots), 64)
+// checkFormat explains the most common ways in which a draft exceeds its format version. Building the
+// list finds all others.
+func (d Draft) checkFormat() error {
+	if len(d.Roots) > d.maxRoots() {
+		return trust.Refuse(trust.TooLarge,
+			"the national list would have %d roots and single signers, but format version %d allows only %d; admit the root of the signers' CA instead of each signer, or let provinces list their own single signers; see docs/coordinate/found.md",
+			len(d.Roots), d.Policy.FormatVersion, d.maxRoots())
+	}
+
+	hasGrant := slices.ContainsFunc(d.Provinces, func(p national.Province) bool { return p.SingleSigners })
+	if hasGrant && d.Policy.FormatVersion < national.SingleSignersVersion {
+		return trust.Refuse(trust.Malformed,
+			"a province can list its own single signers only from format version %d; run `hutong national set format %d`, and sign and publish that list first",
+			national.SingleSignersVersion, national.SingleSignersVersion)
 	}
 
 	return nil

@@ -383,7 +383,18 @@ func (b *rowBuilder) addRow(row *Row, matchAnyAuthority bool) []*certs.Certifica
 func (b *rowBuilder) appendRow(row *Row) []*certs.Certificate {
 	b.rows = append(b.rows, row)
 	path, err := b.findPathToRoot(row.Certificate)
-	if row.ChainsToRoot = err == nil; !row.ChainsToRoot {
+	row.ChainsToRoot = err == nil
+	hasGrant := b.keyDir.NationalEntry().SingleSigners
+	switch {
+	case row.ChainsToRoot && row.isMarkedSingle:
+		row.CRLAddresses = b.keyDir.TrustList.UsableCRLAddresses(row.Certificate) // an import removes the mark
+	case row.ChainsToRoot:
+	case row.isMarkedSingle && hasGrant:
+		row.ChainsToRoot = true // it is its own root
+	case hasGrant && !row.Certificate.IsCA:
+		row.addRemark("no chain leads to a national root; look for the certificate of its CA %s first; otherwise, once the authority has confirmed the fingerprint, import the row with --single",
+			row.Certificate.IssuerText)
+	default:
 		row.addRemark("cannot be imported: no chain leads to a national root; if the authority confirms the certificate, add the certificate of its CA %s, or ask the coordinator to run `hutong national root add` (with --single to admit only this certificate)",
 			row.Certificate.IssuerText)
 	}
@@ -401,6 +412,7 @@ func (r *Row) copyTermsFrom(anchor *list.Anchor) {
 	}
 
 	r.IsListed = true
+	r.isMarkedSingle = anchor.Single
 	r.ID = anchor.ID
 	r.Name = anchor.Name
 	r.Authority = anchor.Authority

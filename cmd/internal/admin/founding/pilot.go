@@ -21,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // What a pilot's directory has in addition to the files of a province's key directory.
@@ -37,6 +38,10 @@ type PilotOptions struct {
 	Dir      string // becomes the province's key directory; must not exist
 	Province province.Options
 	Roots    []*certs.Certificate // if there are none, the coordinator gets a root of its own
+
+	// FormatVersion defaults to the newest. From national.SingleSignersVersion on, the province lists
+	// its own single signers. Otherwise each takes a place in the national list.
+	FormatVersion int
 }
 
 // stagingDir is where a pilot is built. Renaming it to Dir is the last step, so Dir is either
@@ -117,14 +122,25 @@ func (p *Pilot) createKeyDirs(protector keyfile.Protector, now func() trust.Time
 	}
 
 	p.province = &Province{keyDir, protector, now}
-	p.coordinator, err = CreateCoordinator(filepath.Join(keyDir.Dir(), PilotCoordinatorDir), protector,
-		coordinator.Options{OperatorName: keyDir.NameZH + "试点", NewKeyCount: 1, Threshold: 1, Roots: p.options.Roots},
-		now)
+	opts := coordinator.Options{
+		OperatorName:  keyDir.NameZH + "试点",
+		NewKeyCount:   1,
+		Threshold:     1,
+		FormatVersion: p.options.FormatVersion,
+		Roots:         p.options.Roots,
+	}
+	p.coordinator, err = CreateCoordinator(filepath.Join(keyDir.Dir(), PilotCoordinatorDir), protector, opts, now)
 	if err != nil {
 		return err
 	}
 
-	return p.admitProvince(coordinator.AdmissionTerms{})
+	return p.admitProvince(coordinator.AdmissionTerms{AllowSingleSigners: new(p.ListsOwnSingleSigners())})
+}
+
+// ListsOwnSingleSigners reports whether the province has the grant for single signers. Otherwise
+// each signer without a chain takes a place in the national list.
+func (p *Pilot) ListsOwnSingleSigners() bool {
+	return p.coordinator.Draft.Policy.FormatVersion >= national.SingleSignersVersion
 }
 
 // Close removes the temporary directory. After Finish there is nothing to remove.
@@ -154,8 +170,8 @@ func (p *Pilot) DescribeRootCapacity() []phrase.Text {
 	return p.coordinator.Draft.DescribeRootCapacity()
 }
 
-// Admit changes the draft of the national list so that the province may list rows. It admits the
-// certificates without a chain individually, and allows RSA and the codes of other provinces'
+// Admit changes the draft of the national list so that the province may list rows. It makes the
+// certificates without a chain single signers, and allows RSA and the codes of other provinces'
 // authorities if a row needs them. It sets the Err of each row that still cannot be listed, and
 // returns the plan for their import. Each call replaces the changes of the previous one.
 func (p *Pilot) Admit(rows []*enrol.Row) (*province.ImportPlan, error) {
@@ -165,7 +181,8 @@ func (p *Pilot) Admit(rows []*enrol.Row) (*province.ImportPlan, error) {
 	var terms coordinator.AdmissionTerms
 	for _, row := range rows {
 		row.Err = nil
-		if !row.ChainsToRoot {
+		row.AllowSingle = p.ListsOwnSingleSigners()
+		if !row.ChainsToRoot && !row.AllowSingle {
 			var signer []*certs.Certificate
 			signer, row.Err = coordinator.ReadSingleSigner(row.Certificate.Raw)
 			singleSigners = append(singleSigners, signer...)

@@ -26,6 +26,10 @@ func (l *TrustList) omittedCRLAddresses(anchor *list.Anchor) []string {
 
 // certifiedCRLAddresses returns the usable addresses in an anchor's certificate.
 func (l *TrustList) certifiedCRLAddresses(anchor *list.Anchor) []string {
+	if anchor.Single {
+		return nil // no listed CA can verify its CRL
+	}
+
 	cert, err := certs.Parse(anchor.Certificate)
 	if err != nil {
 		return nil // nodes ignore such an anchor

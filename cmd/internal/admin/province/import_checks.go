@@ -145,6 +145,10 @@ func (x *draftIndex) reviewNewAnchor(result *ImportResult, cert *certs.Certifica
 // reviewCRLAddresses reports the addresses of cert that a new anchor cannot have. If one of them
 // was needed, `hutong status crls` says so.
 func (l *TrustList) reviewCRLAddresses(result *ImportResult, cert *certs.Certificate) {
+	if result.Anchor.Single {
+		return
+	}
+
 	_, omissionNotes := l.splitCRLAddresses(cert)
 	result.Notes = append(result.Notes, omissionNotes...)
 	if len(omissionNotes) > 0 && len(result.Anchor.CRLs) == 0 && !result.spec.isSuccessor {

@@ -72,8 +72,8 @@ func (m *Membership) loadNationalList() (err error) {
 	return m.loadCACertificate()
 }
 
-// readNationalList reads a national list and checks that it is fully signed and includes this
-// province.
+// readNationalList reads a national list and checks that it is fully signed, has a format version that
+// this program implements, and includes this province.
 func (m *Membership) readNationalList(raw []byte) (*national.Document, error) {
 	doc, err := national.Read(raw)
 	if err != nil {
@@ -83,6 +83,10 @@ func (m *Membership) readNationalList(raw []byte) (*national.Document, error) {
 	if err := doc.CheckPinned(doc.Digest); err != nil { // checks only the list's own threshold
 		return nil, fmt.Errorf("%w; ask the coordinator to collect all signatures with `hutong national sign` and send the national list again",
 			err)
+	}
+
+	if err := doc.CheckImplemented(); err != nil {
+		return nil, err
 	}
 
 	if _, ok := doc.Province(m.Request.Code); !ok {

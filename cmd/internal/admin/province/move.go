@@ -185,6 +185,11 @@ func (p *Province) signMoveRequest(
 	}
 
 	for _, a := range evaluation.Anchors {
+		if a.Single {
+			payload.UsesSingleSigners = true
+			continue
+		}
+
 		if root := a.Path[len(a.Path)-1].Digest(); !slices.Contains(payload.UsedRoots, root) {
 			payload.UsedRoots = append(payload.UsedRoots, root)
 		}
@@ -229,7 +234,7 @@ func (p *Province) CheckMove(
 		return nil, err
 	}
 
-	if err := checkKeepsAnchors(evaluation, p.TrustList.LastPublished(), doc); err != nil {
+	if err := checkKeepsAnchors(evaluation, pilot.NationalList, doc); err != nil {
 		return nil, err
 	}
 
@@ -241,12 +246,6 @@ func checkUsableNow(doc *national.Document, now trust.Time) error {
 	if now > doc.NextUpdate {
 		return trust.Refuse(trust.Rollback, "national list %d has expired; ask the coordinator for the newest list",
 			doc.Sequence)
-	}
-
-	if doc.Policy.FormatVersion > national.NewestFormatVersion {
-		return trust.Refuse(trust.NotReady,
-			"national list %d requires format version %d, which this node cannot read: install the version of hutong that the other provinces run",
-			doc.Sequence, doc.Policy.FormatVersion)
 	}
 
 	return doc.CheckNotFromFuture(now, doc.Policy.Skew)
@@ -290,11 +289,14 @@ func (l offeredLog) precedes(h *head.Document) bool {
 // Move pins doc, a result of CheckMove. Call WriteBundles afterwards. The replaced files are kept in
 // FormerDir, and so is the subdirectory coordinatorDir, if it exists. After an interruption, call
 // Move again.
+//
+// Move also marks the draft's anchors as MarkForMove does, so that the next trust list keeps them.
 func (p *Province) Move(
 	doc *national.Document,
 	pilot PilotState,
 	coordinatorDir string,
 	protector keyfile.Protector,
+	now trust.Time,
 ) error {
 	if _, err := p.openConfigKeys(protector); err != nil { // a wrong passphrase must change nothing
 		return err
@@ -304,6 +306,21 @@ func (p *Province) Move(
 		return err
 	}
 
+	if err := p.replacePin(doc, coordinatorDir); err != nil {
+		return err
+	}
+
+	draft := p.TrustList.Draft.clone()
+	var markedIDs []string
+	if draft.Anchors, markedIDs = MarkForMove(draft.Anchors, p.Code, pilot.NationalList, doc); len(markedIDs) == 0 {
+		return nil
+	}
+
+	return p.TrustList.saveDraft(draft, now)
+}
+
+// replacePin makes doc the key directory's first national list, unless it is already.
+func (p *Province) replacePin(doc *national.Document, coordinatorDir string) error {
 	if p.Pin == doc.Digest {
 		return nil
 	}

@@ -2,6 +2,7 @@ package province
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
@@ -20,16 +21,47 @@ type Gap struct {
 	Command string `json:"command"`
 }
 
-// Gaps returns the roots, grants, revocations and sensitive types of the pilot that are missing from
-// newList, which must include the province.
-func (m *MoveRequest) Gaps(newList *national.Document) (gaps []Gap) {
-	for _, root := range m.UsedRoots {
-		if slices.ContainsFunc(newList.Roots, func(r *certs.Certificate) bool { return r.Digest() == root.Digest() }) {
-			continue
-		}
+// Gaps returns the format version, roots, grants, revocations and sensitive types of the pilot that
+// are missing from newList, which must include the province.
+func (m *MoveRequest) Gaps(newList *national.Document) []Gap {
+	newEntry, _ := newList.Province(m.Request.Code)
+	return slices.Concat(
+		formatGaps(m.PilotList, newList),
+		m.rootGaps(newList),
+		m.singleSignerGaps(newList, newEntry),
+		grantGaps(m.PilotEntry, newEntry),
+		revocationGaps(m.PilotList, newList, slices.Concat(newList.Roots, m.UsedRoots)),
+		sensitiveTypeGaps(m.PilotList, newList),
+	)
+}
 
+// formatGaps returns a gap if newList has a lower format version, under which the pilot's data might
+// not be valid.
+func formatGaps(oldList, newList *national.Document) []Gap {
+	version := oldList.Policy.FormatVersion
+	if version <= newList.Policy.FormatVersion {
+		return nil
+	}
+
+	problem := phrase.New("the pilot has format version %d, but the new federation still has version %d",
+		version, newList.Policy.FormatVersion)
+	return []Gap{{problem, "hutong national set format " + strconv.Itoa(version)}}
+}
+
+func (m *MoveRequest) missingRoots(newList *national.Document) []*certs.Certificate {
+	return slices.DeleteFunc(slices.Clone(m.UsedRoots), func(root *certs.Certificate) bool {
+		return slices.ContainsFunc(newList.Roots, func(r *certs.Certificate) bool { return r.Digest() == root.Digest() })
+	})
+}
+
+func (m *MoveRequest) rootGaps(newList *national.Document) (gaps []Gap) {
+	for _, root := range m.missingRoots(newList) {
 		command := "hutong national root add FILE"
 		if !root.IsCA {
+			if newList.Policy.FormatVersion >= national.SingleSignersVersion {
+				continue // one grant covers all of them; see singleSignerGaps
+			}
+
 			command += " --single"
 		}
 
@@ -37,13 +69,21 @@ func (m *MoveRequest) Gaps(newList *national.Document) (gaps []Gap) {
 		gaps = append(gaps, Gap{problem, command})
 	}
 
-	newEntry, _ := newList.Province(m.Request.Code)
-	return slices.Concat(
-		gaps,
-		grantGaps(m.PilotEntry, newEntry),
-		revocationGaps(m.PilotList, newList, slices.Concat(newList.Roots, m.UsedRoots)),
-		sensitiveTypeGaps(m.PilotList, newList),
-	)
+	return gaps
+}
+
+// singleSignerGaps returns a gap if the pilot's single signers need a grant that newEntry does not
+// have. That includes those among the pilot's roots, which the move marks; see MarkForMove.
+func (m *MoveRequest) singleSignerGaps(newList *national.Document, newEntry *national.Province) []Gap {
+	canGrant := newList.Policy.FormatVersion >= national.SingleSignersVersion
+	losesSigner := slices.ContainsFunc(m.missingRoots(newList), func(root *certs.Certificate) bool { return !root.IsCA })
+	needsGrant := m.UsesSingleSigners || (losesSigner && canGrant)
+	if !needsGrant || newEntry.SingleSigners {
+		return nil
+	}
+
+	problem := phrase.New("the pilot has single signers, which no CA vouches for, and may not list them here")
+	return []Gap{{problem, "hutong national admit " + MoveFile + " --single-signers"}}
 }
 
 func grantGaps(oldEntry, newEntry *national.Province) (gaps []Gap) {
@@ -150,9 +190,13 @@ func sensitiveTypeGaps(oldList, newList *national.Document) (gaps []Gap) {
 }
 
 // CheckKeepsRestrictions returns a WrongSuccession refusal, with the remedy, if a move from oldList
-// to newList would revive a revoked certificate or open a sensitive type.
+// to newList would lower the format version, revive a revoked certificate or open a sensitive type.
 func CheckKeepsRestrictions(oldList, newList *national.Document) error {
-	gaps := slices.Concat(revocationGaps(oldList, newList, newList.Roots), sensitiveTypeGaps(oldList, newList))
+	gaps := slices.Concat(
+		formatGaps(oldList, newList),
+		revocationGaps(oldList, newList, newList.Roots),
+		sensitiveTypeGaps(oldList, newList),
+	)
 	if len(gaps) == 0 {
 		return nil
 	}
@@ -164,22 +208,32 @@ func CheckKeepsRestrictions(oldList, newList *national.Document) error {
 
 // checkKeepsAnchors refuses newList if it rejects an anchor that counts in the pilot. Withdrawn
 // anchors matter too, because their old credentials and their status events still count.
-func checkKeepsAnchors(inPilot *list.Evaluated, trustList *list.Document, newList *national.Document) error {
+func checkKeepsAnchors(inPilot *list.Evaluated, pilotList, newList *national.Document) error {
 	wasRefused := map[string]bool{}
 	for _, a := range inPilot.RefusedAnchors {
 		wasRefused[a.ID] = true
 	}
 
-	entry, _ := newList.Province(trustList.Province)
-	afterMove := list.Evaluate(trustList, entry, newList.Roots)
+	movedList := *inPilot.Document
+	movedList.Anchors, _ = MarkForMove(movedList.Anchors, movedList.Province, pilotList, newList)
+	entry, _ := newList.Province(movedList.Province)
 	isRefused := map[string]bool{}
-	for _, a := range afterMove.RefusedAnchors {
+	for _, a := range list.Evaluate(&movedList, entry, newList.Roots).RefusedAnchors {
 		isRefused[a.ID] = true
-		if !wasRefused[a.ID] {
+		if wasRefused[a.ID] {
+			continue
+		}
+
+		isSingleSigner := a.Entry.Single || isNationalSingleSigner(pilotList, a.Entry.Certificate)
+		if isSingleSigner && !entry.SingleSigners {
 			return trust.Refuse(a.Code,
-				"the new federation would reject anchor %s; ask the coordinator to add the roots and grants that `hutong national admit move.json` lists, and to sign again",
+				"the new federation would reject anchor %s, because it does not let this province list single signers; ask the coordinator to close the gaps that `hutong national admit move.json` lists, and to sign again",
 				a.ID)
 		}
+
+		return trust.Refuse(a.Code,
+			"the new federation would reject anchor %s; ask the coordinator to add the roots and grants that `hutong national admit move.json` lists, and to sign again",
+			a.ID)
 	}
 
 	// The pilot's coordinator may have removed a root or a grant in order to distrust an anchor.

@@ -21,6 +21,8 @@ type movePayload struct {
 	Head         []byte         `json:"head"`
 	NationalList []byte         `json:"nationalList"`
 	UsedRoots    []trust.Digest `json:"usedRoots,omitzero"`
+
+	UsesSingleSigners bool `json:"usesSingleSigners,omitzero"` // an anchor that counts is marked as single
 }
 
 // A MoveRequest asks a coordinator to admit a running pilot together with its status log.
@@ -31,6 +33,8 @@ type MoveRequest struct {
 	PilotList  *national.Document   // the pilot's own national list
 	PilotEntry *national.Province   // the only entry of PilotList
 	UsedRoots  []*certs.Certificate // the roots of PilotList to which an anchor chains
+
+	UsesSingleSigners bool // an anchor depends on the pilot's grant for single signers
 }
 
 // IsMoveRequest reports whether raw claims to be a MoveRequest.
@@ -48,7 +52,7 @@ func ReadMoveRequest(raw []byte) (*MoveRequest, error) {
 		return nil, err
 	}
 
-	move := &MoveRequest{Request: &payload.Request, Digest: digest}
+	move := &MoveRequest{Request: &payload.Request, Digest: digest, UsesSingleSigners: payload.UsesSingleSigners}
 	if err := move.Request.validate(); err != nil {
 		return nil, err
 	}

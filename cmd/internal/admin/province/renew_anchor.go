@@ -18,11 +18,16 @@ import (
 // FingerprintPrefix precedes the SM3 digest of a certificate in a spreadsheet.
 const FingerprintPrefix = "sm3:"
 
+// RenewOptions are the options of RenewAnchor. They have the same meaning as in AnchorSpec.
+type RenewOptions struct {
+	Force, AllowSingle bool
+}
+
 // RenewAnchor lists the certificate in file as a new anchor with the terms of anchor id, which
 // stays for the credentials that it issued. If the certificate is already listed, its anchor is
 // recorded as the renewal instead. See CheckRenewable for the refusals. The results are as for
 // ImportAnchor.
-func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Time) ([]ImportResult, error) {
+func (l *TrustList) RenewAnchor(id string, file []byte, opts RenewOptions, now trust.Time) ([]ImportResult, error) {
 	if err := l.checkHasNationalList(); err != nil {
 		return nil, err
 	}
@@ -37,12 +42,13 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 		return nil, err
 	}
 
-	if err := old.CheckRenewable(cert, force, now); err != nil {
+	if err := old.CheckRenewable(cert, opts.Force, now); err != nil {
 		return nil, err
 	}
 
 	spec := l.InheritTerms(old, cert)
-	spec.Force = force
+	spec.Force = opts.Force
+	spec.AllowSingle = opts.AllowSingle
 	spec.renewedID = old.ID
 	if listed := l.Draft.findListedRenewal(old, cert); listed != nil && l.Draft.findAnchor(spec.ID) == nil {
 		spec.ID = listed.ID

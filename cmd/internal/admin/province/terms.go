@@ -84,7 +84,8 @@ func (l *TrustList) ChangeAnchorTerms(
 		}
 	}
 
-	if len(terms.AddCRLs) > 0 && l.isSingleSigner(anchor.Certificate) {
+	isSingleSigner := anchor.Single || isNationalSingleSigner(l.membership.NationalList, anchor.Certificate)
+	if len(terms.AddCRLs) > 0 && isSingleSigner {
 		return nil, nil, fmt.Errorf("changing anchor %s: nodes cannot check a CRL for a single signer", id)
 	}
 

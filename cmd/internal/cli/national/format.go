@@ -55,7 +55,7 @@ func newSetFormatAction(ws *workspace) action {
 			}
 
 			return cli.Emitf(c, formatOutput{version, append([]trust.Province{}, laggingProvinces...)},
-				"format version %d is in the draft; sign and publish the draft\n", version)
+				"format version %d is in the draft. It can never be lowered, and earlier releases cannot read it. This command cannot check workstations, so have all signers and operators upgrade theirs. Then sign and publish the draft.\n", version)
 		}),
 	}
 }
@@ -87,7 +87,7 @@ func provincesBehindFormat(
 
 	if len(blockers) > 0 {
 		return nil, trust.Refuse(trust.NotReady,
-			"not all nodes and mirrors can read format version %d: %v; upgrade them first, or specify their provinces with --leave-behind",
+			"not all nodes and mirrors can read format version %d: %v; upgrade them first, and start those that are down, or specify their provinces with --leave-behind",
 			version, blockers)
 	}
 

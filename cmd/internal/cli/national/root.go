@@ -3,9 +3,7 @@ package national
 import (
 	"bytes"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -116,30 +114,21 @@ func warnOfRootChange(c *cobra.Command, coord *coordinator.Coordinator) {
 func newRootAddAction(ws *workspace) action {
 	c := ws.cmd
 	trustSingleSigners := c.Flags().Bool("single", false,
-		"trust individual signers but not their CAs; each file is one signer's certificate, or a spreadsheet of anchors (only rows with consent are used)")
+		`trust individual signers but not their CAs; each file is one signer's certificate; for many signers, use "hutong national admit --single-signers" instead`)
 	return action{
 		"add",
 		1,
 		-1,
 		"single",
 		ws.newDraftEditRunner(func(coord *coordinator.Coordinator, files []string) error {
-			var roots []*certs.Certificate
-			for _, file := range files {
-				parse := coordinator.ReadRoots
-				if *trustSingleSigners && strings.EqualFold(filepath.Ext(file), ".csv") {
-					parse = func(sheet []byte) ([]*certs.Certificate, error) {
-						return singleSignersInSheet(sheet, coord, cli.Stderr(c))
-					}
-				} else if *trustSingleSigners {
-					parse = coordinator.ReadSingleSigner
-				}
+			parse := coordinator.ReadRoots
+			if *trustSingleSigners {
+				parse = coordinator.ReadSingleSigner
+			}
 
-				fileRoots, err := keydir.ParseFile(file, parse)
-				if err != nil {
-					return err
-				}
-
-				roots = append(roots, fileRoots...)
+			roots, err := readRoots(files, parse)
+			if err != nil {
+				return err
 			}
 
 			if err := coord.AddRoots(roots, cli.Now()); err != nil {

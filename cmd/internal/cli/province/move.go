@@ -152,7 +152,15 @@ func (r moveRun) acceptList(file string, digest trust.Digest) error {
 
 	// The new federation may have revoked a CA that the pilot still trusts. That must not block the
 	// move, but the operator must know.
-	trustList := p.TrustList.LastPublished()
+	trustList := new(*p.TrustList.LastPublished())
+	var markedIDs []string
+	trustList.Anchors, markedIDs = province.MarkForMove(trustList.Anchors, p.Code, pilot.NationalList, newList)
+	if len(markedIDs) > 0 {
+		cli.PrintHangingIndent(cli.PreviewPrinter(r.cmd), 0, "! %s", phrase.New(
+			"Single signers that the pilot's national list admitted, and that the province will now list itself: %d. The next `hutong province publish` shows their fingerprints.",
+			len(markedIDs)))
+	}
+
 	for _, warning := range previewList(r.cmd, trustList, trustList, newList).Warnings {
 		cli.PrintHangingIndent(cli.PreviewPrinter(r.cmd), 0, "! %s", warning)
 	}
@@ -163,7 +171,7 @@ func (r moveRun) acceptList(file string, digest trust.Digest) error {
 			authority))
 	}
 
-	if err := p.Move(newList, pilot, founding.PilotCoordinatorDir, r.protector); err != nil {
+	if err := p.Move(newList, pilot, founding.PilotCoordinatorDir, r.protector, cli.Now()); err != nil {
 		return err
 	}
 

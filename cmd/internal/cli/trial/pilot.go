@@ -65,6 +65,8 @@ the samples.`
 		"signers whose authorities manage statuses in the browser, without a connector (default: none)")
 	f.String("fetch-crls", "",
 		"yes if the node can reach the CRL servers that the certificates name, or no to do without CRLs")
+	cli.ParsedFlag(c, &p.options.FormatVersion, coordinator.ParseFormatVersion, "format", "",
+		"format version of the signed lists; specify 1 if the pilot will move into a federation that still has version 1 (default: 2)")
 	f.IntVar(&p.basePort, "base-port", province.DefaultBasePort, `base port, as in "hutong province init"`)
 	return cli.SetAction(c, func(args []string) error {
 		if stdin, ok := c.InOrStdin().(*os.File); ok && term.IsTerminal(int(stdin.Fd())) {

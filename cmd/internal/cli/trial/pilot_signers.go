@@ -63,7 +63,11 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 	menu := newSignerMenu(proposedRows)
 	menu.print(w)
 
-	if slices.ContainsFunc(withNeededRows(menu), hasNoChain) {
+	switch {
+	case !slices.ContainsFunc(withNeededRows(menu), hasNoChain):
+	case pilot.ListsOwnSingleSigners():
+		cli.PrintIndented(w, 0, "The province itself vouches for each signer or seal maker without a chain, and will need a grant for that if it joins another federation. It is better to admit the CA: add the CA's certificate to the samples, specify the CA's root with --root, and start again.")
+	default:
 		cli.PrintIndented(w, 0, "Each signer or seal maker without a chain takes a place in the national list. It is better to admit its CA: add the CA's certificate to the samples, specify the CA's root with --root, and start again.")
 		cli.PrintParagraphs(w, pilot.DescribeRootCapacity())
 	}
@@ -93,7 +97,7 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 		return nil, err
 	}
 
-	if slices.ContainsFunc(rows, hasNoChain) {
+	if slices.ContainsFunc(rows, hasNoChain) && !pilot.ListsOwnSingleSigners() {
 		cli.PrintParagraphs(w, pilot.DescribeRootCapacity())
 	}
 
