@@ -9,7 +9,10 @@ api:
   followers: [10.31.8.0/24]
   trustedProxies: [10.31.0.250/32]   # reverse proxies that set X-Forwarded-For and X-Forwarded-Proto
   machineTokensOnly: true            # people must sign in with SM2 certificates: docs/operate/assessment.md
-  sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/integrate/sharing.md
+  sharing:                           # serve GB/T 36906 and CertShare: docs/integrate/sharing.md
+    publicURL: https://hutong.example
+    # If a search finds nothing here, ask the province in the holder's number about these types. Default: none.
+    holderProvinces: {"440000": [11100000000013338W011]}
   oidc:                              # single sign-on: docs/operate/routine.md
     issuer: https://id.example
     clientID: hutong

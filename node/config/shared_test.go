@@ -44,6 +44,37 @@ func TestSharedSettingsAreChecked(t *testing.T) {
 // TestShared checks that the example settings survive rendering, get the node's file paths when
 // they are applied, and give way to the defaults when empty settings are applied. The example has
 // two stores: housing, which uses TLCP, and library.
+func TestHolderProvincesAreChecked(t *testing.T) {
+	for entry, want := range map[string]string{
+		`"310000": [11100000000013338W011]`: "",
+		`"3100": [11100000000013338W011]`:   "holderProvinces: invalid value",
+		`"*": [11100000000013338W011]`:      "holderProvinces: invalid value",
+		`"310000": []`:                      "holderProvinces.310000: missing",
+		`"310000": null`:                    "holderProvinces.310000: missing",
+		`"310000": ["*"]`:                   "holderProvinces.310000: invalid value",
+	} {
+		_, err := ParseShared([]byte("api: {sharing: {holderProvinces: {" + entry + "}}}"))
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
+			t.Errorf("ParseShared(%s) = %v, want %q", entry, err, want)
+		}
+	}
+}
+
+// Release 1.2.0 refuses settings that mention holderProvinces.
+func TestUnusedHolderProvincesAreNotSigned(t *testing.T) {
+	for _, text := range []string{"api: {sharing: {}}", "api: {sharing: {holderProvinces: {}}}"} {
+		shared, err := ParseShared([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		const want = "api:\n  sharing: {}\n"
+		if got, err := shared.Render(); err != nil || string(got) != want {
+			t.Errorf("Render() of %s = %q, %v, want %q", text, got, err, want)
+		}
+	}
+}
+
 func TestShared(t *testing.T) {
 	shared := trusttest.Must(ParseShared(trusttest.Must(os.ReadFile("../../configs/settings.yaml"))))
 	text := trusttest.Must(shared.Render())

@@ -279,16 +279,17 @@ func (s *Store) reconfigure(next *Snapshot) {
 	cfg.API.Allow = newConfig.API.Allow
 	cfg.API.Rate = newConfig.API.Rate
 	cfg.API.Followers = newConfig.API.Followers
-	cfg.API.Sharing = withClientSettings(next.Config.API.Sharing, newConfig.API.Sharing)
+	cfg.API.Sharing = withLiveSharingSettings(next.Config.API.Sharing, newConfig.API.Sharing)
 	cfg.Services = newConfig.Services
 	cfg.Objections = newConfig.Objections
 	next.Config = &cfg
 	next.Stamp.Restart = cfg.SharedSettings().Differences(newConfig.SharedSettings())
 }
 
-// withClientSettings returns current with the keys and charsets of next, which belong to tokens and
-// so change together with them. Either may be nil: turning the dialects on or off needs a restart.
-func withClientSettings(current, next *config.Sharing) *config.Sharing {
+// withLiveSharingSettings returns current with those settings of next that apply at once. Keys and
+// charsets change together with their tokens, and HolderProvinces decides where personal data is sent.
+// Either argument may be nil: turning the dialects on or off needs a restart.
+func withLiveSharingSettings(current, next *config.Sharing) *config.Sharing {
 	if current == nil || next == nil {
 		return current
 	}
@@ -297,6 +298,7 @@ func withClientSettings(current, next *config.Sharing) *config.Sharing {
 	merged.PublicKey = next.PublicKey
 	merged.ClientKeys = next.ClientKeys
 	merged.ClientCharsets = next.ClientCharsets
+	merged.HolderProvinces = next.HolderProvinces
 	return &merged
 }
 
