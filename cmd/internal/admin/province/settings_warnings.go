@@ -9,12 +9,17 @@ import (
 	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // SettingsWarnings describes the entries of draft that are valid, but probably do not protect what the
 // operator intends. last is the newest signed document, and may be nil. These are not errors, because
 // a stale name must never delay the removal of a token or a right.
-func SettingsWarnings(last *settings.SignedDocument, draft settings.Document) []phrase.Text {
+func SettingsWarnings(
+	last *settings.SignedDocument,
+	draft settings.Document,
+	nationalList *national.Document,
+) []phrase.Text {
 	shared, err := config.ParseShared([]byte(draft.Shared))
 	if err != nil {
 		return nil // signing reports the error
@@ -22,7 +27,8 @@ func SettingsWarnings(last *settings.SignedDocument, draft settings.Document) []
 
 	warnings := requesterWarnings(shared.Services.Requesters)
 	if sharing := shared.API.Sharing; sharing != nil {
-		warnings = append(warnings, clientKeyWarnings(clientKeysOf(last), sharing, draft.Access)...)
+		warnings = append(warnings, clientKeyWarnings(signedSharingOf(last).ClientKeys, sharing, draft.Access)...)
+		warnings = append(warnings, holderProvinceWarnings(nationalList, sharing)...)
 	}
 
 	return warnings
@@ -68,18 +74,4 @@ func clientKeyWarnings(
 	}
 
 	return warnings
-}
-
-// clientKeysOf returns api.sharing.clientKeys, or nil if doc is nil or has no readable keys.
-func clientKeysOf(doc *settings.SignedDocument) map[string]config.RecipientKey {
-	if doc == nil {
-		return nil
-	}
-
-	shared, err := config.ParseShared([]byte(doc.Shared))
-	if err != nil || shared.API.Sharing == nil {
-		return nil
-	}
-
-	return shared.API.Sharing.ClientKeys
 }

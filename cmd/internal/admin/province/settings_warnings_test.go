@@ -34,7 +34,7 @@ func TestSettingsWarnings(t *testing.T) {
 		"an office under its province":   {"old", blockingZhejiangOffice("330000"), ""},
 		"an office under the wrong code": {"old", blockingZhejiangOffice("310000"), "belongs to 330000"},
 	} {
-		warnings := SettingsWarnings(last, newDocument(c.token, c.shared))
+		warnings := SettingsWarnings(last, newDocument(c.token, c.shared), nil)
 		if (len(warnings) == 0) != (c.want == "") || !strings.Contains(fmt.Sprint(warnings), c.want) {
 			t.Errorf("%s: warnings = %v, want %q", name, warnings, c.want)
 		}
