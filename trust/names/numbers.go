@@ -11,6 +11,9 @@ import (
 // CitizenNumberType is the number type of a citizen's identity number (GB/T 36903).
 const CitizenNumberType = "111"
 
+// CreditCodeType is the number type of a 统一社会信用代码 (GB/T 36903).
+const CreditCodeType = "001"
+
 // Lengths of numbers, in characters.
 const (
 	citizenNumberLength    = 18 // GB 11643-1999; also residence permits, and permanent residents' cards since 2023

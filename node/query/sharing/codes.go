@@ -25,9 +25,9 @@ const identityCardType = "11100000000013127D001"
 // refusalsByFinding maps the findings of verdicts on codes to refusals. Kiosks look for the words
 // 二维码已过期 and 二维码已失效.
 var refusalsByFinding = map[verdict.Finding]*refusal{
-	verdict.CodeEnded:            {dialect.OutcomeCodes[query.NotAllowed], "二维码已过期"},
-	verdict.CodeUsed:             {dialect.OutcomeCodes[query.NotAllowed], "二维码已失效"},
-	verdict.CodeUnknown:          {dialect.OutcomeCodes[query.NotFound], "二维码已失效"},
+	verdict.CodeEnded:            {codes: dialect.OutcomeCodes[query.NotAllowed], detail: "二维码已过期"},
+	verdict.CodeUsed:             {codes: dialect.OutcomeCodes[query.NotAllowed], detail: "二维码已失效"},
+	verdict.CodeUnknown:          {codes: dialect.OutcomeCodes[query.NotFound], detail: "二维码已失效"},
 	verdict.RegisterShowsNothing: {codes: dialect.OutcomeCodes[query.NotFound]},
 	verdict.CodeOfAnother:        {codes: dialect.OutcomeCodes[query.NotFound]},
 	verdict.CodeNotAllowed:       {codes: dialect.OutcomeCodes[query.NotAllowed]},
@@ -95,8 +95,9 @@ func (e *exchange) resolveCode(
 	}
 
 	return v, nil, &refusal{
-		baseRefusal.codes,
-		fmt.Sprintf("%s %s [%s]", cmp.Or(baseRefusal.detail, reason.ZH), cmp.Or(reason.Detail, reason.EN), reason.Code),
+		codes: baseRefusal.codes,
+		detail: fmt.Sprintf("%s %s [%s]",
+			cmp.Or(baseRefusal.detail, reason.ZH), cmp.Or(reason.Detail, reason.EN), reason.Code),
 	}
 }
 

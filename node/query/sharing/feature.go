@@ -53,14 +53,15 @@ func newHandlerForHost(host *feature.Host, cfg FeatureConfig) (*Handler, error) 
 	}
 
 	handler := New(Config{
-		Sender:         cfg.Queries,
-		Settings:       *host.Config.API.Sharing,
-		Now:            host.Now,
-		Explain:        queryrefusal.Explain,
-		LinkKey:        [16]byte(key[:]),
-		SpentLinks:     clusterSpentLinks{host.PublishedRegistry},
-		HomeOf:         cfg.Queries.Destination,
-		ClientSettings: func() *config.Sharing { return host.Settings.Config().API.Sharing },
+		Sender:        cfg.Queries,
+		LocalProvince: host.Config.ProvinceCode(),
+		Settings:      *host.Config.API.Sharing,
+		Now:           host.Now,
+		Explain:       queryrefusal.Explain,
+		LinkKey:       [16]byte(key[:]),
+		SpentLinks:    clusterSpentLinks{host.PublishedRegistry},
+		HomeOf:        cfg.Queries.Destination,
+		LiveSettings:  func() *config.Sharing { return host.Settings.Config().API.Sharing },
 		Authenticate: func(token string) (Client, bool) {
 			p, err := cfg.Tokens.AuthenticateAPIClient(token)
 			return Client{Name: p.Name, Authority: p.RequesterCode()}, err == nil && p.RequesterCode() != ""

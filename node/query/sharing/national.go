@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/query"
 )
 
@@ -33,17 +34,18 @@ func handleSearch(x *exchange) (any, error) {
 		NumberType: x.takeText(dialect.FieldHolderType),
 	}
 	q.Type = x.takeRequired(dialect.FieldTypeCode)
-	a, err := x.ask(q)
-	if err != nil {
-		return nil, err
-	}
+	return x.searchByHolder(q, func(_ trust.Province, found []query.SearchResult) (any, error) {
+		return listIdentifiers(x, found)
+	})
+}
 
-	if len(a.Found) == 0 {
+func listIdentifiers(x *exchange, found []query.SearchResult) (any, error) {
+	if len(found) == 0 {
 		return nil, refuse(query.NotFound, "")
 	}
 
 	var items []dialect.Object
-	for _, f := range a.Found {
+	for _, f := range found {
 		items = append(items, dialect.Object{dialect.FieldIdentifier: f.Identifier, dialect.FieldTitle: f.Name})
 	}
 

@@ -40,7 +40,7 @@ func inferNumberType(h query.Holder) string {
 	number := names.NumberKey(h.Number)
 	_, citizenErr := identifier.ParseCitizenNumber(number)
 	if _, err := identifier.ParseUSCC(number); err == nil && citizenErr != nil {
-		return cmp.Or(h.NumberType, "001")
+		return cmp.Or(h.NumberType, names.CreditCodeType)
 	}
 
 	return cmp.Or(h.NumberType, names.CitizenNumberType)

@@ -22,7 +22,7 @@ func TestWhoLearnsWhatInMemory(t *testing.T) {
 	defer cancel()
 
 	v := startCounterRelayAndHome(t, ctx, program)
-	personalData := v.useEveryServiceForOneHolder()
+	personalData := append(v.useEveryServiceForOneHolder(), v.searchWithoutProvince()...)
 
 	v.assertNotInMetrics(personalData)
 	v.assertOnlyHomeWasQueried()

@@ -17,7 +17,7 @@ func TestWhoLearnsWhat(t *testing.T) {
 	const inProcess = "" // no program to start
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		v := startCounterRelayAndHome(t, ctx, inProcess)
-		personalData := v.useEveryServiceForOneHolder()
+		personalData := append(v.useEveryServiceForOneHolder(), v.searchWithoutProvince()...)
 
 		v.assertNotInMetrics(personalData)
 		v.assertOnlyHomeWasQueried()

@@ -36,6 +36,10 @@ const (
 	purpose      = "申请某种疾病的医疗救助"
 	clerk        = "三号窗口的司马示例"
 	ground       = "姓名中有一个错别字"
+
+	// The county 9999 does not exist.
+	visitorNumber  = "449999198711230468" // from 广东
+	strangerNumber = "339999198711230462" // from 浙江
 )
 
 // privacyScenario checks docs/secure/privacy.md. 上海 asks 广东. 浙江 relays everyone's lists and logs.
@@ -53,13 +57,26 @@ func startCounterRelayAndHome(t *testing.T, ctx context.Context, program string)
 
 	log := slog.New(slog.NewJSONHandler(logFile, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	enableDebugLog := func(c *config.Config) { c.Log.Level = "debug" }
+	rightToSearch := config.QueryPermission{
+		Province:   string(askingProvince),
+		Authority:  "*",
+		Operations: []string{"search"},
+		Law:        "test",
+	}
 	f := nodetest.StartReady(t, ctx, nodetest.Plan{
 		Dir:           dir,
 		Binary:        program,
 		EnableQueries: true,
 		Logger:        log,
 		Clusters: []nodetest.ClusterPlan{
-			{Province: askingProvince, Configure: enableDebugLog},
+			{
+				Province: askingProvince,
+				Configure: func(c *config.Config) {
+					enableDebugLog(c)
+					c.Services.Rights = append(c.Services.Rights, rightToSearch)
+					c.API.Sharing.HolderProvinces = map[string][]string{string(home): {nodetest.LicenceType}}
+				},
+			},
 			{Province: relayProvince, LiveCodes: true, Configure: enableDebugLog},
 			{
 				Province:     home,
@@ -67,6 +84,7 @@ func startCounterRelayAndHome(t *testing.T, ctx context.Context, program string)
 				LiveCodes:    true,
 				Configure: func(c *config.Config) {
 					enableDebugLog(c)
+					c.Services.Rights = append(c.Services.Rights, rightToSearch)
 					c.Services.Codes = []config.CodeDisclosurePolicy{
 						{Pattern: "app", HolderCode: []string{"info"}},
 						{Pattern: "bare"},
@@ -116,6 +134,36 @@ func (v visit) useEveryServiceForOneHolder() []string {
 		scans.secrets, holderName, holderNumber, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]),
 		scans.photo[200:240],
 	)
+}
+
+// searchWithoutProvince searches for two holders as existing clients do, and returns their personal
+// data. The settings list only 广东, so 浙江 must not hear of its own holder.
+func (v visit) searchWithoutProvince() []string {
+	id, _, err := v.store.Issue(holderName, visitorNumber)
+	v.must(err)
+	v.assertSearchResponse(holderName, visitorNumber, "", id)
+	v.assertSearchResponse(holderName, strangerNumber, "", "[no-store]")
+	return []string{id, visitorNumber, strangerNumber}
+}
+
+// searchByHolder returns the response to a search in GB/T 36906. province may be empty.
+func (v visit) searchByHolder(name, number string, province trust.Province) string {
+	v.Helper()
+	request := must(json.Marshal(map[string]any{"data": map[string]string{
+		"certificateHolder":     name,
+		"certificateHolderCode": number,
+		"certificateTypeCode":   nodetest.LicenceType,
+		"useCause":              purpose,
+		"province":              string(province),
+	}}))
+	return string(v.sendHTTP(v.counter, "POST", "/license/national/query", v.requester.Token, string(request)))
+}
+
+func (v visit) assertSearchResponse(name, number string, province trust.Province, want string) {
+	v.Helper()
+	if got := v.searchByHolder(name, number, province); !strings.Contains(got, want) {
+		v.Fatalf("a search with the province %q = %s, want %s", province, got, want)
+	}
 }
 
 func (v privacyScenario) assertNotInMetrics(personalData []string) {
