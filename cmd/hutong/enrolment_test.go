@@ -126,6 +126,7 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		"cas/old.cer":        ca.Certificate.Raw,
 		"new/ca.cer":         newCertificate,
 		"maker.cer":          maker.Certificate.Raw,
+		"office.cer":         office.Certificate.Raw,
 		"renewed/bureau.cer": renewBureau(daysAgo(5)).Certificate.Raw,
 		"renewed-again.pdf": sign(ofdtest.Value{
 			Form:   ofdtest.FormV4,

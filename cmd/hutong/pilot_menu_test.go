@@ -23,14 +23,14 @@ import (
 )
 
 // A choice of signers that cannot be enrolled is asked for again. The earlier answers are kept, and
-// the rejected choice leaves nothing in the national list.
+// the rejected choice leaves nothing in the national list, where format 1 keeps its single signers.
 func TestPilotMenuKeepsAnswers(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
 	now := trust.TimeOf(time.Now())
 	unknownCA := ofdtest.NewRootCA(t, "Unknown CA")
 	var numbers []string
-	for number := 1; number <= national.MaxRoots; number++ {
+	for number := 1; number <= national.LimitsOf(1).Roots; number++ {
 		template := certs.Template{CommonName: "示例局", NotBefore: now - trusttest.Day, NotAfter: now + trusttest.Day}
 		if number > 2 { // the menu starts with the signers that have no code
 			template.OrganizationCode = trusttest.AuthorityCode("310000", number)
@@ -56,11 +56,11 @@ func TestPilotMenuKeepsAnswers(t *testing.T) {
 		strings.Join(numbers[:47], " "),
 		"",
 	}
-	out := s.runAndExpect(s.person("workstation"), "hutong pilot 310000 samples", cli.ExitOK, anyOutput)
+	out := s.runAndExpect(s.person("workstation"), "hutong pilot 310000 samples --format 1", cli.ExitOK, anyOutput)
 	out = strings.Join(strings.Fields(out), " ")
 	for _, want := range []string{
 		"national list: 63 of 64 Which signers",
-		"can hold only 64; admit the root of the signers' CA",
+		"allows only 64; admit the root of the signers' CA",
 		"signer 60 cannot be enrolled",
 		"national list: 16 of 64 warning: the places are running out",
 	} {

@@ -241,18 +241,19 @@ func TestOwnFiles(t *testing.T) {
 	})
 }
 
-func TestSignersBeyondTheLimitAffectOnlyTheirFiles(t *testing.T) {
+// The province lists the signers itself, so their number does not depend on the national list.
+func TestManySigners(t *testing.T) {
+	const signerCount = 70
 	var files []sampleFile
-	for i := range maxSigners + 1 {
+	for i := range signerCount {
 		name := fmt.Sprintf("%03d\x1b.pdf", i)
 		files = append(files, sampleFile{name: name, content: signedPDF(t, "", ofdtest.NewAuthority(t, "").Signer)})
 	}
 
 	output := strings.Join(startFilesDemo(t, files, "--lang", "en").lines, "\n")
-	for _, want := range []string{fmt.Sprintf("(valid %d, indeterminate 1)", maxSigners), "again with fewer files"} {
-		if !strings.Contains(output, want) || strings.Contains(output, "\x1b") {
-			t.Errorf("the output is %q, want %q and no control characters", output, want)
-		}
+	want := fmt.Sprintf("(valid %d)", signerCount)
+	if !strings.Contains(output, want) || strings.Contains(output, "\x1b") {
+		t.Errorf("the output is %q, want %q and no control characters", output, want)
 	}
 }
 

@@ -71,6 +71,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			Name:   "pudong",
 			Region: "310115",
 		}))
+		waitFor("that a mirror without a report is not ready", reportsVersions(p.otherNode, next-1, next-1))
 		sendMirrorReport := func(release string, version uint64) int {
 			body := trusttest.Must(json.Marshal(api.MirrorReport{
 				Release:       release,
@@ -121,5 +122,42 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		waitFor("a verdict of the newer program", givesVerdict(p.homeNode, verdict.Valid, anyFinding))
 		restartWithFormatVersion(p.otherNode, next)
 		waitFor("a verdict after the update", givesVerdict(p.otherNode, verdict.Valid, anyFinding))
+	})
+}
+
+// A province is ready for a format version only if all its nodes are. Every node must know that,
+// because the coordinator may ask any of them, and other provinces hear mostly from the leader.
+func TestProvinceReadsWhatItsOldestNodeReads(t *testing.T) {
+	t.Parallel()
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		const next = national.NewestFormatVersion + 1
+		p := startTwoProvinces(t, ctx, threeNodes)
+		nodes := p.Clusters[0].Nodes
+		waitForVersion := func(what string, want uint64) {
+			t.Helper()
+			for _, n := range []*nodetest.Node{nodes[0], nodes[1], p.otherNode} {
+				err := nodetest.WaitFor(ctx, what, func() (bool, error) {
+					state, err := n.Client.Federation(ctx, "")
+					return err == nil && state.Provinces[0].FormatVersion == want, nil
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+
+		upgrade := func(n *nodetest.Node) {
+			trusttest.Must(0, n.Stop())
+			n.MaxFormatVersion = next
+			trusttest.Must(0, n.Start())
+		}
+
+		upgrade(nodes[0])
+		upgrade(nodes[1])
+		waitForVersion("the version of the outdated node", next-1)
+		upgrade(nodes[2])
+		waitForVersion("the new version", next)
+		trusttest.Must(0, nodes[2].Stop())
+		waitForVersion("that a node that is down is not ready", next-1)
 	})
 }

@@ -129,6 +129,11 @@ func TestFindPath(t *testing.T) {
 			t.Errorf("%s: FindPath = %d certificates, %v, want %d", name, len(got), err, len(c.want))
 		}
 
+		pool := certs.NewPoolFor(c.roots, append(certsOf(c.leaf), c.intermediates...))
+		if got, err := pool.FindPath(c.leaf.Certificate, certs.PathOptions{}, nil); !slices.Equal(got, c.want) {
+			t.Errorf("%s: FindPath with NewPoolFor = %d certificates, %v, want %d", name, len(got), err, len(c.want))
+		}
+
 		if (c.want == nil) != errors.Is(err, certs.ErrNoPath) || (c.wantCause != nil && !errors.Is(err, c.wantCause)) {
 			t.Errorf("%s: FindPath = %v, want ErrNoPath with %v", name, err, c.wantCause)
 		}

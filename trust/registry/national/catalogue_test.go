@@ -29,7 +29,7 @@ func newCatalogue(n int) (all national.Catalogue) {
 
 func TestCatalogueIsChecked(t *testing.T) {
 	for name, corrupt := range map[string]func(*national.Catalogue){
-		"too many":     func(c *national.Catalogue) { *c = newCatalogue(national.MaxCatalogueEntries + 1) },
+		"too many":     func(c *national.Catalogue) { *c = newCatalogue(national.LimitsOf(2).CatalogueEntries + 1) },
 		"out of order": func(c *national.Catalogue) { slices.Reverse(*c) },
 		"a code twice": func(c *national.Catalogue) { (*c)[1].Code = (*c)[0].Code },
 		"a pattern":    func(c *national.Catalogue) { (*c)[1].Code = "2*" },
@@ -62,7 +62,7 @@ func TestCatalogueIsChecked(t *testing.T) {
 func TestCatalogueLeavesRoom(t *testing.T) {
 	l := newFirstList()
 	baseSize := len(signWithQuorum(t, l).Raw)
-	for _, n := range []int{1000, national.MaxCatalogueEntries} {
+	for _, n := range []int{1000, 3000} {
 		l.Catalogue = newCatalogue(n)
 		d := signWithQuorum(t, l)
 		t.Logf("%d types add %d bytes", n, len(d.Raw)-baseSize)

@@ -193,7 +193,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"root is not a certificate", malformed, "roots[0]", func(l *national.List) { l.Roots[0] = []byte{0x30, 0} }},
 		{"root twice", malformed, "roots[1]", func(l *national.List) { l.Roots = append(l.Roots, l.Roots[0]) }},
 		{"too many roots", malformed, "roots", func(l *national.List) {
-			l.Roots = make([][]byte, national.MaxRoots+1)
+			l.Roots = make([][]byte, l.Limits().Roots+1)
 		}},
 		{"provinces without roots", contradiction, "roots", func(l *national.List) { l.Roots = nil }},
 

@@ -71,7 +71,7 @@ type world struct {
 }
 
 // withoutForce is an argument of RenewAnchor.
-const withoutForce = false
+var withoutForce province.RenewOptions
 
 func newWorld(t *testing.T) *world {
 	tier.RequireTool(t, "openssl")

@@ -18,13 +18,17 @@ import (
 )
 
 // newPilot returns a province with one node and one authority, and the state of that node.
-func newPilot(t *testing.T) (*world, province.PilotState) {
+func newPilot(t *testing.T) (*world, province.PilotState) { return newPilotWith(t, func(*world) {}) }
+
+// newPilotWith is like newPilot, but calls prepare before the trust list is published.
+func newPilotWith(t *testing.T, prepare func(*world)) (*world, province.PilotState) {
 	addresses := trusttest.Must(province.LayOutNodes([]string{"127.0.0.1"}, 7100, 1))
 	w := newWorld(t, province.Options{NodeAddresses: addresses})
 	w.joinFederation()
 	request, _ := w.newIssuerRequest("police")
 	grant := province.AnchorGrant{Types: []string{licence}}
 	trusttest.Must(w.province.TrustList.AddAnchor(request, grant, protector, now))
+	prepare(w)
 	trustList := w.publishTrustList(now)
 	nationalList := w.province.NationalList
 	latestHead := head.Head{
@@ -35,7 +39,7 @@ func newPilot(t *testing.T) (*world, province.PilotState) {
 		Issued:       now,
 		TrustList:    head.ListRef{Number: trustList.Number, Digest: trustList.Digest},
 		Log:          national.LogState{Size: 5, Root: trust.Digest{5}},
-		NationalList: head.NationalRef{Sequence: 1, Digest: nationalList.Digest},
+		NationalList: head.NationalRef{Sequence: nationalList.Sequence, Digest: nationalList.Digest},
 	}
 	key := trusttest.Must(keyfile.LoadSM2(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector))
 	signedHead := trusttest.Must(head.Read(trusttest.Must(latestHead.Sign(key))))
@@ -97,6 +101,8 @@ func TestCheckMove(t *testing.T) {
 		{"opened type", func(l *list) { l.Catalogue[0].Sensitive = false }, "--sensitive"},
 		{"missing root", func(l *list) { l.Roots[0] = otherRoot }, "would reject anchor"},
 		{"missing grant", func(l *list) { l.Provinces[0].Types = []string{"9*"} }, "would reject anchor"},
+		{"lower format", func(l *list) { l.Policy.FormatVersion = 1 }, "set format 2"},
+		{"unknown format", func(l *list) { l.Policy.FormatVersion++ }, "install a newer release"},
 		{"different log", func(l *list) { l.Provinces[0].LogState.Root[0]++ }, "does not continue"},
 		{"same epoch", func(l *list) { l.Provinces = pilot.NationalList.Provinces }, "does not continue"},
 		{"added key", func(l *list) { l.Provinces[0].HeadKeys = append(l.Provinces[0].HeadKeys, otherKey) }, "keys"},

@@ -1,0 +1,162 @@
+package province_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// newPrivateSigner returns a signer's certificate that names a CRL, and the root of its private CA.
+func newPrivateSigner() (signer, root *certs.Certificate) {
+	ca := trusttest.NewWorld(trusttest.Config{Start: now}).Root
+	template := certs.Template{
+		CommonName:       "某局",
+		OrganizationCode: trusttest.AuthorityCode(shanghai, 7),
+		CRLAddresses:     []string{"http://crl.example/1.crl"},
+	}
+	return ca.Certify(template, trusttest.NewKey().Public()), ca.Certificate
+}
+
+// changeNationalList sets the grant for single signers, adds roots, and imports the new list.
+func (w *world) changeNationalList(hasGrant bool, roots ...*certs.Certificate) {
+	request := trusttest.Must(os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile)))
+	trusttest.Must(w.coordinator.Admit(request, coordinator.AdmissionTerms{AllowSingleSigners: &hasGrant}, protector, now))
+	trusttest.Must(0, w.coordinator.AddRoots(roots, now))
+	w.joinFederation()
+}
+
+func (w *world) importSigner(cert *certs.Certificate, allowSingle bool) (list.Anchor, error) {
+	spec := province.AnchorSpec{
+		ID:          "office",
+		Name:        "某局",
+		Authority:   cert.OrganizationCode(),
+		AllowSingle: allowSingle,
+		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
+	}
+	results, err := w.province.TrustList.ImportAnchor(cert.Raw, spec, now)
+	if err != nil {
+		return list.Anchor{}, err
+	}
+
+	return results[0].Anchor, nil
+}
+
+func TestWhichSignersAnImportMarks(t *testing.T) {
+	signer, privateRoot := newPrivateSigner()
+	type situation struct {
+		hasGrant    bool
+		roots       []*certs.Certificate
+		allowSingle bool
+	}
+
+	underRoot := []*certs.Certificate{privateRoot}
+	admitted := []*certs.Certificate{signer}
+	marked := &situation{hasGrant: true, allowSingle: true}
+	for _, test := range []struct {
+		name       string
+		before     *situation // of an earlier import
+		now        situation
+		wantCode   trust.RefusalCode
+		wantSingle bool
+		wantCRLs   int
+	}{
+		{name: "no chain", now: *marked, wantSingle: true},
+		{name: "no chain, and not asked for", now: situation{hasGrant: true}, wantCode: trust.NotChained},
+		{name: "no chain, and no grant", now: situation{allowSingle: true}, wantCode: trust.OverClaim},
+		{name: "a chain", now: situation{true, underRoot, true}, wantCRLs: 1},
+		{name: "admitted by the coordinator, without the grant", now: situation{false, admitted, true}},
+		{
+			name:       "admitted by the coordinator, and taken over by the province",
+			before:     &situation{roots: admitted},
+			now:        *marked,
+			wantSingle: true,
+		},
+		{name: "marked, and imported again", before: marked, now: situation{hasGrant: true}, wantSingle: true},
+		{name: "marked, and the grant has ended", before: marked, wantSingle: true},
+		{name: "marked, and its CA is admitted later", before: marked, now: situation{true, underRoot, true}, wantCRLs: 1},
+		{name: "marked, and admitted by the coordinator instead", before: marked, now: situation{roots: admitted}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			w := newWorld(t, province.Options{})
+			if test.before != nil {
+				w.changeNationalList(test.before.hasGrant, test.before.roots...)
+				trusttest.Must(w.importSigner(signer, test.before.allowSingle))
+			}
+
+			w.changeNationalList(test.now.hasGrant, test.now.roots...)
+			anchor, err := w.importSigner(signer, test.now.allowSingle)
+			if refusalCode(err) != test.wantCode {
+				t.Fatalf("ImportAnchor() = %v, want code %q", err, test.wantCode)
+			}
+
+			if anchor.Single != test.wantSingle || len(anchor.CRLs) != test.wantCRLs {
+				t.Errorf("the anchor has Single = %v and %d CRLs, want %v and %d",
+					anchor.Single, len(anchor.CRLs), test.wantSingle, test.wantCRLs)
+			}
+		})
+	}
+}
+
+func TestMoveWithSingleSigners(t *testing.T) {
+	signer, _ := newPrivateSigner()
+	for name, isMarkedInPilot := range map[string]bool{"marked in the pilot": true, "among the pilot's roots": false} {
+		t.Run(name, func(t *testing.T) {
+			w, pilot := newPilotWith(t, func(w *world) {
+				if isMarkedInPilot {
+					w.changeNationalList(true)
+				} else {
+					w.changeNationalList(false, signer)
+				}
+
+				trusttest.Must(w.importSigner(signer, isMarkedInPilot))
+			})
+
+			move := trusttest.Must(w.province.RequestMove(pilot, protector))
+			newFederation := func(formatVersion int, hasGrant bool) *national.Document {
+				return signAsStranger(pilot.NationalList, func(l *national.List) {
+					l.Roots = l.Roots[:1]
+					l.Policy.FormatVersion = formatVersion
+					l.Provinces[0].Epoch = 2
+					l.Provinces[0].LogState = &move.Head.Log
+					l.Provinces[0].SingleSigners = hasGrant
+				})
+			}
+
+			for wantCommand, doc := range map[string]*national.Document{
+				"set format 2":     newFederation(1, false),
+				"--single-signers": newFederation(2, false),
+			} {
+				hasCommand := func(gap province.Gap) bool { return strings.HasSuffix(gap.Command, wantCommand) }
+				if gaps := move.Gaps(doc); !slices.ContainsFunc(gaps, hasCommand) {
+					t.Errorf("Gaps() = %v, want one with %q", gaps, wantCommand)
+				}
+
+				_, err := w.province.CheckMove(doc.Raw, doc.Digest, pilot, now)
+				assertErrorContains(t, "missing "+wantCommand, err, "list single signers")
+			}
+
+			doc := newFederation(2, true)
+			if gaps := move.Gaps(doc); len(gaps) > 0 {
+				t.Errorf("Gaps() with the grant = %v, want none", gaps)
+			}
+
+			trusttest.Must(w.province.CheckMove(doc.Raw, doc.Digest, pilot, now))
+			trusttest.Must(0, w.province.Move(doc, pilot, "national", protector, now))
+			for _, anchor := range trusttest.Must(province.Load(w.province.Dir())).TrustList.Draft.Anchors {
+				if want := anchor.ID == "office"; anchor.Single != want {
+					t.Errorf("after the move, anchor %s has Single = %v, want %v", anchor.ID, anchor.Single, want)
+				}
+			}
+		})
+	}
+}
