@@ -46,6 +46,7 @@ type exchanger struct {
 
 	processingLimiter admission.StreamLimiter // inbound exchanges that are still being processed
 	randomExchanges   sync.Map                // has a trust.Province as a key while a periodic exchange with it runs
+	receptions        receptionTracker
 }
 
 // localSummary is like summarizeView, but announces only a format version that the province's
@@ -167,6 +168,7 @@ func (e *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 			p.ClockOffset = offset
 			p.ClockSampledAt = time.Now()
 		})
+		e.receptions.recordSummary(e.registry.View(), id, &response.Summary, e.clock())
 
 		exchangeRest := &wire.ExchangeRest{Heads: headsToSend(e.registry.View(), &response.Summary)}
 		if err := wire.Write(stream, exchangeRest); err != nil {
@@ -197,6 +199,7 @@ func (e *exchanger) handleExchange(ctx context.Context, caller transport.Caller,
 	}
 
 	e.net.UpdatePeerState(caller.ID, func(p *transport.PeerState) { p.MaxFormatVersion = peerSummary.Reads })
+	e.receptions.recordSummary(e.registry.View(), caller.ID, &peerSummary, e.clock())
 	response := &wire.ExchangeResponse{Current: peerSummary.Recovering && e.tryLinearize(ctx)}
 	view := e.registry.View()
 	response.Summary = e.localSummary(view)
