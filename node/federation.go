@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/coordinator/overview"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/trust"
@@ -131,6 +132,16 @@ func (a *federationAdapter) Provinces() []operate.ProvinceSyncState {
 	}
 
 	return provinces
+}
+
+// memberReceptions implements overview.Config.Receptions.
+func (a *federationAdapter) memberReceptions(view *registry.View) map[trust.Province]overview.Reception {
+	receptions := map[trust.Province]overview.Reception{}
+	for province, reception := range a.Receptions(view) {
+		receptions[province] = overview.Reception(reception)
+	}
+
+	return receptions
 }
 
 // federationRef gives the registry access to the federation. The registry opens before the

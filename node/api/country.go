@@ -26,8 +26,8 @@ type Country struct {
 	Level    Level          `json:"level"`    // LevelUnknown, or else the highest level in Due
 	Headline Sentence       `json:"headline"`
 	Summary  Sentence       `json:"summary"` // the line below the headline
-	// what the node has checked and what it cannot know; present if there are several members and
-	// nothing needs attention today
+	// how old the members' reports of what they receive are; present if there are several members,
+	// unless the node's own data is unreliable
 	Scope Sentence `json:"scope,omitzero"`
 	// the national list in force; absent until the node has accepted one
 	National *CountryList `json:"nationalList,omitzero"`
@@ -97,6 +97,16 @@ type Member struct {
 	// mirrors that have been heard from, or 0 if unknown.
 	FormatVersion uint64 `json:"formatVersion"`
 
+	// Receives says whether the member receives the data of the other admitted members: all,
+	// incomplete or unknown. It is the member's own unsigned claim. Nodes up to 1.2 omit it.
+	Receives Reception `json:"receives,omitzero"`
+	// the members whose data this member does not receive, sorted by code; present if Receives is
+	// incomplete
+	Missing []trust.Province `json:"missing,omitzero"`
+	// when the oldest of the reports from the member's nodes arrived; absent if there is none from
+	// the last 30 minutes, and for the node's own province
+	ReportedAt trust.Time `json:"reportedAt,omitzero"`
+
 	// the number of the member's trust list; 0 if the node has none, in which case Anchors and
 	// Authorities are unknown
 	TrustList      uint64           `json:"trustList"`
@@ -105,6 +115,16 @@ type Member struct {
 	Authorities    AuthorityCounts  `json:"authorities"`
 	Evidence       []MemberEvidence `json:"evidence,omitzero"`
 }
+
+// A Reception says whether a member receives the data of the other members.
+type Reception string
+
+// The values of Member.Receives. Treat any other value as ReceivesUnknown.
+const (
+	ReceivesAll        Reception = "all"        // the member keeps up with the responding node
+	ReceivesIncomplete Reception = "incomplete" // see Member.Missing
+	ReceivesUnknown    Reception = "unknown"
+)
 
 // AuthorityCounts counts the authorities of a member that may issue. Log and None add up to Total.
 type AuthorityCounts struct {

@@ -1,6 +1,7 @@
 package coordinator_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -84,6 +85,13 @@ func (s *scene) ageNationalList(days trust.Time, crlIssuer []byte) {
 	n.RevokedCertificates = []national.RootCRL{{Issuer: crlIssuer, ThisUpdate: n.Issued}}
 }
 
+// setReceptions makes Jiangsu and Zhejiang both report reception.
+func (s *scene) setReceptions(reception overview.Reception) {
+	s.config.Receptions = func(*registry.View) map[trust.Province]overview.Reception {
+		return map[trust.Province]overview.Reception{jiangsu: reception, zhejiang: reception}
+	}
+}
+
 // Each case changes Shanghai's view of three healthy provinces, and checks the level and the to-do items
 // of the country overview. A head is stale after 300 seconds. ageNationalList takes the age in days of a
 // list that lasts 180, and the issuer of an equally old CRL in it.
@@ -133,6 +141,12 @@ func TestWhatIsDue(t *testing.T) {
 			s.view.National.Policy.FormatVersion = 2
 			s.formats = map[trust.Province]uint64{jiangsu: 1}
 		}, api.LevelUrgent, "unfit-build 320000"},
+		"one summary lacks a province": {func(s *scene) {
+			s.setReceptions(overview.Reception{Missing: []trust.Province{shanghai}})
+		}, api.LevelOK, ""},
+		"successive summaries lack a province": {func(s *scene) {
+			s.setReceptions(overview.Reception{Missing: []trust.Province{shanghai}, IsPersistent: true})
+		}, api.LevelNotice, "not-receiving 320000 330000"},
 		"list ends": {func(s *scene) { s.advanceExceptHeadsOf(29 * trusttest.Day) }, api.LevelUrgent, "national-list"},
 		"last third of the list": {func(s *scene) {
 			s.ageNationalList(120, nil)
@@ -175,10 +189,62 @@ func TestWhatIsDue(t *testing.T) {
 		if state.Level != c.level {
 			t.Errorf("%s: level = %s, want %s", name, state.Level, c.level)
 		}
+	}
+}
 
-		looksWell := c.level == api.LevelOK || c.level == api.LevelNotice
-		if statesLimits := strings.Contains(state.Scope.EN, "cannot tell"); statesLimits != looksWell {
-			t.Errorf("%s: scope = %q; want what the node cannot know: %v", name, state.Scope.EN, looksWell)
+// Jiangsu has reported twice that it does not receive Zhejiang, and Zhejiang has not reported.
+func newSceneWithReports() *scene {
+	s := newScene()
+	s.config.Receptions = func(*registry.View) map[trust.Province]overview.Reception {
+		return map[trust.Province]overview.Reception{
+			shanghai: {ReceivesAll: true, ReportedAt: (start - 10).Std()},
+			jiangsu:  {Missing: []trust.Province{zhejiang}, IsPersistent: true, ReportedAt: (start - 600).Std()},
 		}
+	}
+
+	return s
+}
+
+func TestReceivesColumn(t *testing.T) {
+	for _, c := range []struct {
+		name                string
+		change              func(*scene)
+		wantRows, wantScope string
+	}{
+		{
+			name:      "a node",
+			change:    func(*scene) {},
+			wantRows:  "all [] ok, incomplete [330000] notice, unknown [] ok",
+			wantScope: "The oldest report arrived at 15:50 Beijing time.",
+		},
+		{
+			name:      "a mirror",
+			change:    func(s *scene) { s.config.Receptions = nil },
+			wantRows:  "unknown [] ok, unknown [] ok, unknown [] ok",
+			wantScope: "no recent report",
+		},
+		{
+			name:     "a node whose own data is unreliable",
+			change:   func(s *scene) { s.unreliableReason = "no leader" },
+			wantRows: "unknown [] unknown, unknown [] unknown, unknown [] unknown",
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newSceneWithReports()
+			c.change(s)
+			country := s.config.BuildCountryOverview(registry.NewView(s.view), s.now)
+			var rows []string
+			for _, m := range country.Members {
+				rows = append(rows, fmt.Sprint(m.Receives, " ", m.Missing, " ", m.Level))
+			}
+
+			if got := strings.Join(rows, ", "); got != c.wantRows {
+				t.Errorf("rows = %q, want %q", got, c.wantRows)
+			}
+
+			if got := country.Scope.EN; !strings.Contains(got, c.wantScope) || (got == "") != (c.wantScope == "") {
+				t.Errorf("scope = %q, want %q", got, c.wantScope)
+			}
+		})
 	}
 }

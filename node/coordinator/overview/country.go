@@ -32,6 +32,11 @@ func (c Config) BuildCountryOverview(view *registry.View, now trust.Time) api.Co
 	if isUnreliable {
 		out.Due = append(out.Due, localProblem)
 		members = keepProvenFindings(members)
+	} else if c.Receptions != nil {
+		receptions := c.Receptions(view)
+		for _, m := range members {
+			m.examineReception(receptions[m.Province])
+		}
 	}
 
 	out.Due = append(out.Due, forkDueItems(view)...)
@@ -61,13 +66,10 @@ func (c Config) BuildCountryOverview(view *registry.View, now trust.Time) api.Co
 		out.Headline = out.Due[0].Title
 	}
 
-	// Members send no reports, so a link that is broken between two other members is invisible here.
-	if levelRank(out.Level) <= levelRank(api.LevelNotice) && len(members) > 1 {
-		out.Scope = i18n.Sentence("This node checked the lists and heads that it has received. It cannot tell whether the other members receive each other's data; each member's operator sees that in `hutong doctor`.")
-	}
-
 	if isUnreliable {
 		out.Summary = i18n.Sentence("This node therefore does not judge the other members, and its figures may be out of date. Ask another node.")
+	} else if len(members) > 1 {
+		out.Scope = describeReports(members)
 	}
 
 	return out

@@ -42,6 +42,7 @@ func examineMember(
 		Local:         province.IsLocal,
 		Standing:      view.Standing(province.Code, now),
 		FormatVersion: formatVersion,
+		Receives:      api.ReceivesUnknown,
 	}}
 	m.NationalList, m.Holds = view.CompareNationalList(province)
 	if province.Head != nil {

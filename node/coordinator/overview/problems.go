@@ -31,6 +31,7 @@ var allProblems = []*problemType{
 	problemTrustListExpiring,
 	problemHeartbeatOverdue,
 	problemSuspended,
+	problemNotReceiving,
 	problemOldBuild,
 }
 
@@ -137,6 +138,16 @@ var problemNoData = &problemType{
 	label:            phrase.New("no data"),
 	title:            phrase.New("no usable trust list and status log have arrived"),
 	text:             phrase.New("The member's credentials are indeterminate. It must start its nodes and publish a trust list under its current keys."),
+}
+
+var problemNotReceiving = &problemType{
+	kind:             "not-receiving",
+	level:            api.LevelNotice,
+	responsibleParty: partyMemberOperator,
+	command:          doctorCommand,
+	label:            phrase.New("missing data"),
+	title:            phrase.New("some other members' data is not arriving there"),
+	text:             phrase.New("A node of the member has twice reported that it has no recent data of another member, whose credentials are therefore indeterminate at that node. The table of members shows whose data is missing."),
 }
 
 var problemOlderNationalList = &problemType{

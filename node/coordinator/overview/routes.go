@@ -2,10 +2,10 @@
 // their data is, what is wrong, what expires soon, and who must act. It is the source of `hutong
 // national status` and of the coordinator's dashboard.
 //
-// Everything is derived from signed public data, so members need not send reports, and the routes
-// need no token. Because anybody may call them, the state is computed from stored summaries of the
-// trust lists without parsing a certificate, and is cached for a second. The package stores nothing
-// and changes no verdict.
+// The state is derived from signed public data, except that each member's own unsigned summaries
+// say whose data the member receives. The routes need no token. Because anybody may call them, the
+// state is computed from stored summaries of the trust lists without parsing a certificate, and is
+// cached for a second. The package stores nothing and changes no verdict.
 package overview
 
 import (
@@ -35,6 +35,9 @@ type Config struct {
 	Node           Node
 	PendingDrafts  func() []api.NationalDraft // those waiting for signatures
 	RecentWarnings func() []api.ChangeWarning // most severe kind first
+	// Receptions returns whose data each admitted member receives. It is nil on a mirror, which
+	// takes no part in the exchange between provinces.
+	Receptions func(*registry.View) map[trust.Province]Reception
 }
 
 // Feature serves GET /v1/country and GET /v1/country/members/{province}.

@@ -95,7 +95,7 @@ func printCountry(w i18n.Printer, country api.Country) {
 	printDueItems(w, country.Due)
 	w.Printf("\n")
 	t := cli.Table{NoWrap: true}
-	t.AddHeader("member", "state", "list", "age", "format", "auth.", "uncovered", "overdue")
+	t.AddHeader("member", "state", "list", "age", "format", "auth.", "uncovered", "overdue", "receives")
 	for _, m := range country.Members {
 		authorityCounts := m.Authorities
 		t.AddRow(
@@ -107,6 +107,7 @@ func printCountry(w i18n.Printer, country api.Country) {
 			valueIfKnown(m.TrustList > 0, authorityCounts.Total),
 			valueIfKnown(m.TrustList > 0, authorityCounts.None),
 			valueIfKnown(m.TrustList > 0, authorityCounts.Overdue),
+			receptionCell(m, maxMissingInTable),
 		)
 	}
 
@@ -171,6 +172,32 @@ func headAgeCell(m api.Member) any {
 	return valueIfKnown(!m.Issued.IsZero(), age)
 }
 
+// maxMissingInTable is the number of missing provinces that the table of all members names.
+const maxMissingInTable = 3
+
+// receptionCell says whose data a member receives. It names at most maxCodes missing provinces, and
+// counts the others.
+func receptionCell(m api.Member, maxCodes int) phrase.Text {
+	if m.Receives == api.ReceivesAll {
+		return phrase.New("all")
+	}
+
+	if len(m.Missing) == 0 {
+		return phrase.New("unknown") // also the response of an older node
+	}
+
+	var codes []string
+	for _, province := range m.Missing[:min(len(m.Missing), maxCodes)] {
+		codes = append(codes, i18n.Printable(string(province)))
+	}
+
+	if omitted := len(m.Missing) - len(codes); omitted > 0 {
+		codes = append(codes, fmt.Sprint("+", omitted))
+	}
+
+	return phrase.New("lacks %s", strings.Join(codes, " "))
+}
+
 var labelsByCoverage = map[string]phrase.Text{"log": phrase.New("status log"), "none": phrase.New("not reported")}
 
 func printMember(w i18n.Printer, detail api.MemberDetail) {
@@ -180,6 +207,7 @@ func printMember(w i18n.Printer, detail api.MemberDetail) {
 	t.AddField("  national list", nationalListCell(member))
 	t.AddField("  age", headAgeCell(member))
 	t.AddField("  format", valueIfKnown(member.FormatVersion > 0, member.FormatVersion))
+	t.AddField("  receives", receptionCell(member, len(member.Missing)))
 	t.AddField(
 		"  trust list",
 		valueIfKnown(
