@@ -145,7 +145,7 @@ var problemNotReceiving = &problemType{
 	level:            api.LevelNotice,
 	responsibleParty: partyMemberOperator,
 	command:          doctorCommand,
-	label:            phrase.New("missing data"),
+	label:            phrase.New("data gaps"),
 	title:            phrase.New("some other members' data is not arriving there"),
 	text:             phrase.New("A node of the member has twice reported that it has no recent data of another member, whose credentials are therefore indeterminate at that node. The table of members shows whose data is missing."),
 }
