@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -30,6 +32,7 @@ func TestCountry(t *testing.T) {
 		{"a forged ministry causes a warning that names the last honest head", c.testCompromised},
 		{"markup in names is shown as text", c.testMarkup},
 		{"the history lists dangerous changes before routine ones", c.testHistory},
+		{"members that do not receive a province say which one", c.testMissingData},
 		{"a fork of the national list is the first task", c.testFork},
 	} {
 		t.Run(step.name, func(t *testing.T) {
@@ -45,6 +48,18 @@ func TestCountry(t *testing.T) {
 	}
 }
 
+// As on the operator's page, two members are enough for tiles.
+func TestSmallCountryHasTiles(t *testing.T) {
+	f := browsertest.StartFederation(t, nodetest.Plan{
+		Clusters:      []nodetest.ClusterPlan{{Province: shanghai}},
+		FakeProvinces: []trust.Province{guangdong},
+	})
+	p := browsertest.Open(t, browsertest.ConsoleURL(f.Nodes()[0], "country.html"))
+	p.WaitFor(`document.querySelectorAll("a.tile").length === 2`)
+	p.WaitForText(".members", "广东省")
+	p.AssertScreenAccessibleAndErrorFree("country-small")
+}
+
 // countryScript notes when the members are first drawn.
 const countryScript = `
 	new MutationObserver(() => document.querySelector(".members") && (window.drawnAt ??= performance.now()))
@@ -55,7 +70,9 @@ func (c *country) testHealthyCountry(t *testing.T, p *browsertest.Page) {
 	p.WaitFor(
 		`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`)
 	p.WaitFor(`document.querySelector(".state .status-icon.ok")`)
-	p.WaitForText(".state", "本节点无法判断")
+	p.WaitFor(`document.querySelectorAll("a.tile").length === 34`)
+	refreshUntilText(p, ".state", "最早的一份报告")
+	refreshUntilText(p, `.members [data-h="数据接收"]`, "全部")
 	refreshUntilText(p, ".nothing", "未发现")
 	var ms float64
 	p.Eval("drawnAt", &ms)
@@ -265,13 +282,36 @@ func (c *country) testHistory(t *testing.T, p *browsertest.Page) {
 	p.WaitFor(`document.querySelector(".history").innerText.match(/第\d+区/g).length === 301`)
 }
 
+// The other members refuse Shanghai's heads, which now go stale within seconds.
+func (c *country) testMissingData(t *testing.T, p *browsertest.Page) {
+	c.NextNational(func(l *national.List) {
+		memberEntry(l, shanghai).Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 8, Grace: 86400}
+	})
+	c.publishNational(t, guangdong)
+	c.RefuseHeads(trust.Refuse(trust.Malformed, "the test refuses every head"))
+	defer c.RefuseHeads(nil)
+
+	refreshUntilText(p, ".todo", "收不到部分成员的数据")
+	p.WaitForText(`.members [data-h="数据接收"]`, "缺上海")
+	p.WaitForText(".tile", "接收不全")
+	p.AssertScreenAccessibleAndErrorFree("country-missing")
+
+	p.Press("English")
+	p.WaitForText(`.members [data-h="Receives"]`, "lacks Shanghai")
+	p.AssertScreenAccessibleAndErrorFree("country-missing-en")
+
+	p.Press("data gaps")
+	p.WaitForText(".pairs", "lacks Shanghai (reported by the member")
+	p.AssertScreenAccessibleAndErrorFree("country-missing-member-en")
+}
+
 func (c *country) testFork(t *testing.T, p *browsertest.Page) {
 	rival := c.ConflictingNational(func(l *national.List) { l.Operator = "somebody else" })
 	if _, err := c.node.Client.PublishNationalList(t.Context(), rival.Raw); err != nil {
 		t.Log(err)
 	}
 
-	refreshUntilText(p, ".pairs", "第 6 号，尚未解决")
+	refreshUntilText(p, ".pairs", "第 7 号，尚未解决")
 	p.WaitFor(`document.querySelector(".state .status-icon.no")`)
 	p.WaitForText(".todo li:first-child", "分叉")
 	p.AssertScreenAccessibleAndErrorFree("country-fork")

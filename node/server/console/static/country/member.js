@@ -4,6 +4,8 @@
 import { authoritySheet, fetchMemberDetail } from "../lib/authorities.js";
 import { createPanel, definitionList, formatCount, headline, redraw, sheet } from "../lib/dashboard.js";
 import { h, statusIcon } from "../lib/dom.js";
+import { shortProvinceName } from "../lib/provinces.js";
+import { provinceName } from "../lib/shell.js";
 import { taskSheet } from "../lib/tasks.js";
 import { formatAge, formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { warningSheet } from "./changes.js";
@@ -32,6 +34,31 @@ export function describeNationalList(member) {
 }
 
 export const describeDataAge = (member) => (member.issued ? formatAge(member.ageSeconds) : t("从未收到", "never"));
+
+/** Says whose data a member receives. It names at most maxNames missing provinces, and counts the others. */
+export function describeReception({ receives, missing }, maxNames = Infinity) {
+  if (receives === "all") {
+    return t("全部", "all");
+  }
+
+  if (!missing) {
+    return unknownLabel;
+  }
+
+  const nameOf = (code) => shortProvinceName(code) ?? provinceName(code);
+  const names = missing.slice(0, maxNames).map(nameOf).join(t("、", ", "));
+  const omittedCount = missing.length - maxNames;
+  return h(
+    "b",
+    t(`缺${names}`, `lacks ${names}`),
+    omittedCount > 0 && t(`等 ${missing.length} 个成员`, ` and ${omittedCount} more`)
+  );
+}
+
+function describeReportTime({ reportedAt }) {
+  const time = reportedAt && formatDayAndTime(reportedAt);
+  return time && t(`（该成员于 ${time} 报告）`, ` (reported by the member, ${time})`);
+}
 
 /** Says how many of a member's authorities have committed to reporting revocations. */
 export const describeCoverage = ({ total, none }) =>
@@ -71,6 +98,7 @@ function stateSheet(member, now) {
             member.issued && t(`（${formatDayAndTime(member.issued)}）`, ` (${formatDayAndTime(member.issued)})`),
           ],
         ],
+        [t("数据接收", "Receives"), [describeReception(member), describeReportTime(member)]],
         [t("支持的格式版本", "Format version"), member.formatVersion || unknownLabel],
         [
           t("信任清单", "Trust list"),

@@ -24,11 +24,12 @@ import {
   describeCoverage,
   describeDataAge,
   describeNationalList,
+  describeReception,
   describeTrustListExpiry,
 } from "./member.js";
 
-// A table of this many members can be read at a glance, so it needs no grid as a summary.
-const maxMembersWithoutGrid = 8;
+// The member's own screen names all the provinces that it lacks.
+const maxMissingInTable = 3;
 
 const needsAttention = (member) => iconByLevel[member.level] !== "ok";
 const hasProblem = (member) => member.standing === "suspended" || !["ok", "notice"].includes(member.level);
@@ -136,6 +137,7 @@ function memberTable({ members, now }) {
     t("状态", "State"),
     t("所用国家清单", "National list in use"),
     t("数据更新时间", "Data updated"),
+    t("数据接收", "Receives"),
     t("格式版本", "Format version"),
     t("签发机关", "Authorities"),
     t("吊销报送承诺", "Revocation commitment"),
@@ -149,6 +151,7 @@ function memberTable({ members, now }) {
     const cells = [
       describeNationalList(member),
       describeDataAge(member),
+      describeReception(member, maxMissingInTable),
       member.formatVersion || t("未知", "unknown"),
       valueIfKnown(formatCount(member.authorities.total)),
       valueIfKnown(describeCoverage(member.authorities)),
@@ -205,14 +208,13 @@ export function overviewScreen() {
     () => fetchJSON("country"),
     (country) => {
       const hasMembers = country.members.length > 0;
-      const hasGrid = country.members.length > maxMembersWithoutGrid;
       redraw(taskArea, hasMembers && figureSheet(country), taskSheet(country.due, taskLink));
-      redraw(memberArea, hasGrid ? gridSheet(country) : hasMembers && memberTable(country));
+      redraw(memberArea, country.members.length > 1 && gridSheet(country));
       redraw(nationalListArea, nationalListSheet(country));
-      redraw(tableArea, hasGrid && memberTable(country));
+      redraw(tableArea, hasMembers && memberTable(country));
       return headline(iconByLevel[country.level], localizedText(country.headline), [
         localizedText(country.summary),
-        country.scope && h("small.scope", localizedText(country.scope).replaceAll("`", "")),
+        country.scope && h("small.scope", localizedText(country.scope)),
       ]);
     },
     areas
