@@ -119,6 +119,8 @@ func forEachField(t *testing.T, v reflect.Value, path string, visit func(path st
 		visit(path+" emptied", v.SetZero)
 	case v.Kind() == reflect.String:
 		visit(path, func() { v.SetString(v.String() + "x") })
+	case v.Kind() == reflect.Bool:
+		visit(path, func() { v.SetBool(!v.Bool()) })
 	case v.CanInt():
 		visit(path, func() { v.SetInt(v.Int() + 1) })
 	case v.CanUint():
@@ -226,6 +228,16 @@ func TestDangerousChanges(t *testing.T) {
 			addAnchor(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }),
 			riskCASubjects,
 			"anchor b + subject victim",
+		},
+		"a new single signer": {
+			addAnchor(2, foreign, func(a *list.Anchor) { a.Single = true }),
+			riskSingleSigner,
+			foreign.Digest().String(),
+		},
+		"an anchor becomes a single signer": {
+			editAnchor(func(a *list.Anchor) { a.Single = true }),
+			riskSingleSigner,
+			firstCertificate().Digest().String(),
 		},
 		"an additional subject": {
 			editAnchor(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }),

@@ -12,6 +12,7 @@ import (
 func TestRaiseFormat(t *testing.T) {
 	const lifetimeDays = 30
 	c, _ := newCoordinator(t)
+	c.Draft.Policy.FormatVersion = 1
 	signWithKeys(t, c, twoOfThreeKeys, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 
 // newPrivateSigner returns a signer's certificate that names a CRL, and the root of its private CA.
 func newPrivateSigner() (signer, root *certs.Certificate) {
-	ca := trusttest.NewWorld(trusttest.Config{Start: now}).Root
+	ca := trusttest.NewWorld(trusttest.Config{Time: now}).Root
 	template := certs.Template{
 		CommonName:       "某局",
 		OrganizationCode: trusttest.AuthorityCode(shanghai, 7),
