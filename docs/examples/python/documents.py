@@ -44,6 +44,11 @@ EXTENSIONS = {"extensions?": extensions(binary)}
 LOG_STATE = record({"size": number(), "root": digest})
 PEERS = unique(peer, 0, 64, by=lambda value: value.id)
 REGIONS = {*range(10, 16), *range(21, 24), *range(31, 38), *range(41, 47), *range(50, 55), *range(61, 66), 71, 81, 82}
+NEWEST_VERSION = 2
+LIMITS = {  # by format version
+    1: {"roots": 64, "authorities": 1024, "catalogue": 2048},
+    2: {"roots": 256, "authorities": 4096, "catalogue": 4096},
+}
 
 
 def home_of(authority):
@@ -116,7 +121,8 @@ ENTRY = record(
         "peers": PEERS,
         "algorithms": unique(one_of("SM2", "RS256"), 1),
         "types": unique(pattern, 0, 1024),
-        "authorities?": unique(AUTHORITIES, 1, 1024),
+        "authorities?": unique(AUTHORITIES, 1),
+        "singleSigners?": one_of(True),
         "clocks?": CLOCKS,
         "caKey?": key,
         "caCertificate?": binary(1, 4096),
@@ -162,7 +168,7 @@ NATIONAL_LIST = versioned(
         "operator": text,
         "keys": PROVED_KEYS,
         "threshold": number(),
-        "roots": unique(lambda value: certificate(binary()(value)), 0, 64),
+        "roots": unique(lambda value: certificate(binary()(value))),
         "provinces": _ascending(ENTRY, "code", 256),
         "policy": record({"clocks": CLOCKS, "skew": number(1, 3600), "formatVersion": number(1, 1000)}),
         "revokedCertificates?": array(SERIES, 1, 128),
@@ -214,9 +220,22 @@ def _check_proofs(proved_keys, role, code):
     require(all(sm2.verify_der(proved.key, message, proved.proof) for proved in proved_keys), "N3", "bad-signature")
 
 
-def national_list(data):
-    """Parses and validates a national list (N1 to N4)."""
+def check_version(doc, version):
+    """Checks that a national list has only the members and limits of a format version (N1, F4)."""
+    limits = LIMITS[version]
+    require(len(doc.roots) <= limits["roots"], "N1: too many roots")
+    require(len(doc.catalogue or ()) <= limits["catalogue"], "N1: too many entries in the catalogue")
+    for entry in doc.provinces:
+        require(len(entry.authorities or ()) <= limits["authorities"], "N1: too many authorities")
+        require(version >= 2 or not entry.singleSigners, "N1: singleSigners requires version 2")
+
+
+def national_list(data, newest_version):
+    """Parses and validates a national list (N1 to N4). A list of a version above `newest_version`,
+    the newest that the reader implements, is checked as one of that version (F4).
+    """
     doc = _parse_signed(data, "national-list", 2 << 20, NATIONAL_LIST)
+    check_version(doc, min(doc.policy.formatVersion, newest_version))
     entries, all_series = doc.provinces, doc.revokedCertificates or ()
     require(distinct(s.series for s in all_series) and sum(len(s.entries) for s in all_series) <= 4096, "N4")
     for series in all_series:
@@ -260,6 +279,7 @@ ANCHOR = record(
             "roles that go together",
         ),
         "certificate": binary(),
+        "single?": one_of(True),
         "subjects": unique(matching("[A-Za-z0-9-]{1,64}"), 0, 65536),
         "credentialTypes": unique(credential_type, 0, 4096),
         "formats": unique(matching("[A-Za-z0-9.+-]{1,16}"), 0, 16),
@@ -324,16 +344,17 @@ def _check_anchor(anchor):
         )
 
 
-def trust_list(data):
-    """Parses and validates a trust list (T1, T2). The result also has `status_keys`,
-    `subject_keys`, and by authority the heartbeat `intervals` and `covered_since` (F5), and
-    `positive_since` (V12).
+def trust_list(data, version):
+    """Parses and validates a trust list under the format version in force (T1, T2). The result also
+    has `status_keys`, `subject_keys`, and by authority the heartbeat `intervals` and `covered_since`
+    (F5), and `positive_since` (V12).
     """
     doc = _parse_signed(data, "trust-list", 192 << 20, TRUST_LIST)
     doc.status_keys = doc.operatorStatusKeys + [k for anchor in doc.anchors for k in anchor.statusKeys]
     doc.subject_keys = [d for d in (*(doc.earlierSubjectKeys or ()), doc.subjectKeyDigest) if d]
     doc.intervals, doc.covered_since, doc.positive_since = {}, {}, {}
     for anchor in doc.anchors:
+        require(version >= 2 or not anchor.single, "T1: single requires version 2")
         _check_anchor(anchor)
         if interval := anchor.statusCoverage.interval:
             doc.intervals[anchor.authority] = min(interval, doc.intervals.get(anchor.authority, interval))

@@ -6,6 +6,7 @@ import re
 from urllib.parse import unquote_to_bytes
 
 from encoding import (
+    MAX_NUMBER,
     address,
     array,
     constrained,
@@ -49,7 +50,8 @@ CATALOGUE_ENTRY = record(
         "nationwide?": one_of(*NATIONWIDE_KINDS),
     }
 )
-CATALOGUE = constrained(_sorted_by(lambda e: e.code, CATALOGUE_ENTRY, 2048), _catalogue_texts_fit, "a catalogue")
+# documents.check_version limits the number of entries.
+CATALOGUE = constrained(_sorted_by(lambda e: e.code, CATALOGUE_ENTRY, MAX_NUMBER), _catalogue_texts_fit, "a catalogue")
 
 FIELD_NAME = constrained(
     _text_of_bytes(96),

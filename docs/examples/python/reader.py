@@ -165,7 +165,8 @@ def _extended_log(stored, new, head, accepted):
 class Reader:
     """Each accept_ method returns if the input is accepted, and raises Refused otherwise."""
 
-    def __init__(self, pin, subject_keys=()):
+    def __init__(self, pin, subject_keys=(), newest_version=documents.NEWEST_VERSION):
+        self.newest_version = newest_version  # the newest format version that it implements (F4)
         self.pin, self.subject_keys = pin, {sm3(key): key for key in subject_keys}
         self.national = None  # the list in force
         self.lists, self.provinces = {}, {}
@@ -175,7 +176,7 @@ class Reader:
     @property
     def ready(self):
         """Reports whether the reader has a national list with a supported format version (H2, F4)."""
-        return self.national is not None and self.national.policy.formatVersion == 1
+        return self.national is not None and self.national.policy.formatVersion <= self.newest_version
 
     @property
     def contested(self):
@@ -188,7 +189,7 @@ class Reader:
     def accept_national_list(self, data, now):
         old = self.national
         require(not old or self.ready, "F4", "not-ready")
-        new = documents.national_list(data)
+        new = documents.national_list(data, self.newest_version)
         adjacent = [self.lists[n] for n in (new.sequence - 1, new.sequence) if n in self.lists]
         if not old:
             require(new.digest == self.pin, "N5", "not-pinned")
@@ -203,6 +204,9 @@ class Reader:
             require(new.sequence == old.sequence + 1, "N6", "incomplete")
             require(_meets_threshold(new, old), "N7", "threshold-missed")
             require(new.issued >= old.issued and new.policy.formatVersion >= old.policy.formatVersion, "N8", "rollback")
+            if new.policy.formatVersion > old.policy.formatVersion:
+                documents.check_version(new, old.policy.formatVersion)  # F4
+
             for entry in old.provinces:
                 _check_succession(entry, new.entries.get(entry.code))
 
@@ -235,7 +239,7 @@ class Reader:
     def _trust_list(self, data, head, entry, old, now):
         """Validates and returns the trust list that the head refers to (H7, T3, T4)."""
         require(data is not None or old and old.digest == head.trustList.digest, "H7", "incomplete")
-        new = old if data is None else documents.trust_list(data)
+        new = old if data is None else documents.trust_list(data, self.national.policy.formatVersion)
         require((new.digest, new.version) == (head.trustList.digest, head.trustList.version), "H7", "digest-mismatch")
         require(new.province == entry.code, "T3", "foreign-province")
         require(new.epoch == entry.epoch, "T3", "wrong-epoch")
@@ -304,7 +308,8 @@ class Reader:
     def _check_fork_of_lists(self, proof):
         """Verifies a proof that the national list has forked (E3)."""
         require(self.ready, "F4", "not-ready")
-        a, b = sorted(map(documents.national_list, (proof.a, proof.b)), key=lambda doc: doc.sequence)
+        lists = [documents.national_list(data, self.newest_version) for data in (proof.a, proof.b)]
+        a, b = sorted(lists, key=lambda doc: doc.sequence)
         require(lists_contradict(b, a), "E3: no contradiction")
         require(
             all(_meets_threshold(doc, doc) and _meets_threshold(doc, self.national) for doc in (a, b)),

@@ -11,11 +11,14 @@ from pathlib import Path
 
 import verdict
 import view
+from documents import NEWEST_VERSION
 from encoding import Refused, time
 from reader import Reader
 from statuslog import subject_of
 
 UNAVAILABLE = {"result": "unavailable", "reason": "unavailable"}
+# These vectors describe a reader that does not implement format version 2.
+VERSION_1_ONLY = {"F4-version-2.json", "V1-version-2-in-force.json"}
 
 
 def decode(text):
@@ -84,10 +87,10 @@ def answer(reader, query, now):
     return status(province, argument, valid_at) if kind == "status" else anchor(province, argument)
 
 
-def comparisons(vector):
+def comparisons(vector, newest_version):
     """Yields (what, got, want) for each input and each member of the answer."""
     yield "formatVersion", 1, vector["formatVersion"]
-    reader = Reader(bytes.fromhex(vector["pin"]), map(decode, vector.get("subjectKeys", ())))
+    reader = Reader(bytes.fromhex(vector["pin"]), map(decode, vector.get("subjectKeys", ())), newest_version)
     for index, item in enumerate(vector["inputs"]):
         yield f"inputs[{index}]", offer(reader, item, time(item.get("clock", vector["clock"]))), item["expect"]
 
@@ -107,7 +110,8 @@ def main(arguments):
                 outside += 1
                 continue
 
-            mismatches = [(what, got, want) for what, got, want in comparisons(vector) if got != want]
+            version = 1 if file.name in VERSION_1_ONLY else NEWEST_VERSION
+            mismatches = [(what, got, want) for what, got, want in comparisons(vector, version) if got != want]
         except Exception as error:  # any error in a vector fails the run
             print(f"{file}: cannot be run: {error!r}")
             unreadable += 1

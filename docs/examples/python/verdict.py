@@ -146,7 +146,7 @@ class Verification:
             path
             for signer in signers
             for lower in paths([signer], embedded_certs[1:], [anchor_cert, *renewals])
-            for path in paths(lower, province.path_cas, self.national.roots)
+            for path in paths(lower, province.path_cas, province.roots_for(anchor))
         ]
 
     def in_force(self, path):

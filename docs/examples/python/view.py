@@ -68,11 +68,15 @@ class Province:
     def path_cas(self):
         """V5: the CAs in the first paths (T8) of the anchors that count."""
         first_paths = [
-            min(paths([certificate_of(anchor)], self.cas, self.national.roots), key=len)
+            min(paths([certificate_of(anchor)], self.cas, self.roots_for(anchor)), key=len)
             for anchor in self.anchors.values()
             if not self.rejection(anchor)
         ]
         return [cert for path in first_paths for cert in path if cert.is_ca]
+
+    def roots_for(self, anchor):
+        """T8: the certificates at which the paths of an anchor end."""
+        return [certificate_of(anchor)] if anchor.single else self.national.roots
 
     def rejection(self, anchor):
         """T6 to T8: the code with which an anchor is rejected, or None if it counts."""
@@ -82,6 +86,12 @@ class Province:
 
         if not cert.is_ca and (anchor.subjects or "ca" in anchor.roles):
             return "contradiction"
+
+        if cert.is_ca and anchor.single:
+            return "contradiction"
+
+        if anchor.single and not entry.singleSigners:
+            return "over-claim"
 
         foreign = home_of(anchor.authority) not in (None, entry.code) and not matches(
             entry.authorities, anchor.authority
@@ -94,7 +104,7 @@ class Province:
         ):
             return "over-claim"
 
-        return None if any(paths([cert], self.cas, self.national.roots)) else "not-chained"
+        return None if any(paths([cert], self.cas, self.roots_for(anchor))) else "not-chained"
 
     def lists(self, anchor):
         """V3: whether an anchor makes its authority listed."""
