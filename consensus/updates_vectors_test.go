@@ -27,6 +27,13 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
+// readerVersionLimits names the vectors that describe a reader without the newest format version,
+// and the newest version of that reader. All other vectors must pass without a limit.
+var readerVersionLimits = map[string]int{
+	"core/F4-version-2.json":                 1,
+	"credentials/V1-version-2-in-force.json": 1,
+}
+
 // TestVectors offers the inputs of each file in docs/vectors to the registry of a new mirror, and
 // answers its query from that registry.
 func TestVectors(t *testing.T) {
@@ -38,7 +45,7 @@ func TestVectors(t *testing.T) {
 	for _, path := range slices.Sorted(maps.Keys(all)) {
 		t.Run(path, func(t *testing.T) {
 			v := all[path]
-			r := openEmptyMirrorFor(t, v)
+			r := openEmptyMirrorFor(t, v, readerVersionLimits[path])
 			defer r.Close()
 
 			for i, in := range v.Inputs {
@@ -66,8 +73,9 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// openEmptyMirrorFor opens a mirror with the pin and the subject keys of v.
-func openEmptyMirrorFor(t *testing.T, v *vector.Vector) *vectorReader {
+// openEmptyMirrorFor opens a mirror with the pin and the subject keys of v. A maxFormatVersion of 0
+// means the newest version.
+func openEmptyMirrorFor(t *testing.T, v *vector.Vector, maxFormatVersion int) *vectorReader {
 	r := &vectorReader{t: t, keys: map[trust.Digest]*statuslog.SubjectKey{}}
 	for _, secret := range v.SubjectKeys {
 		key, err := statuslog.ReadSubjectKey(secret)
@@ -82,6 +90,8 @@ func openEmptyMirrorFor(t *testing.T, v *vector.Vector) *vectorReader {
 		FS:    vfs.NewMem(),
 		Clock: func() time.Time { return r.now().Std() },
 		Exit:  func(code int) { t.Errorf("the mirror exits with %d", code) },
+
+		MaxFormatVersion: maxFormatVersion,
 	})
 	r.assertNoError(err)
 	return r

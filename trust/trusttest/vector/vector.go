@@ -195,13 +195,27 @@ func (v *Vector) Marshal() ([]byte, error) {
 }
 
 // Path returns the slash-separated path below docs/vectors of the vector with this name.
-func (v *Vector) Path(name string) string {
+// readerVersion is the format version (rule F4) that a reader must implement to pass the vector.
+func (v *Vector) Path(readerVersion int, name string) string {
 	dir := "core"
 	if v.Query.Credential != nil {
 		dir = "credentials"
 	}
 
+	if readerVersion > 1 {
+		dir = path.Join(fmt.Sprint("format-", readerVersion), dir)
+	}
+
 	return path.Join(dir, v.Rule+"-"+name+".json")
+}
+
+// readerVersionOf returns the readerVersion for which Path puts a vector into the directory of file.
+func readerVersionOf(file string) (version int) {
+	if _, err := fmt.Sscanf(file, "format-%d/", &version); err != nil {
+		return 1
+	}
+
+	return version
 }
 
 // ReadAll returns the vectors in dir, keyed by their Path. It fails if there are no vectors, or if
@@ -228,7 +242,7 @@ func ReadAll(dir fs.FS) (map[string]*Vector, error) {
 		}
 
 		_, name, _ := strings.Cut(strings.TrimSuffix(entry.Name(), ".json"), "-")
-		if want := v.Path(name); file != want {
+		if want := v.Path(readerVersionOf(file), name); file != want {
 			return fmt.Errorf("misplaced vector: %s must be at %s", file, want)
 		}
 

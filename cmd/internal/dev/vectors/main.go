@@ -46,6 +46,7 @@ func definitions() []definition {
 		revocationVectors(),
 		sealedFileVectors(),
 		receiptVectors(),
+		formatVersionVectors(),
 	)
 }
 
@@ -83,7 +84,7 @@ func (d definition) build() (v *vector.Vector, path string) {
 	v.Rule = rule
 	v.Passes = d.passes
 	v.Description = d.description
-	return v, v.Path(name)
+	return v, v.Path(w.readerVersion, name)
 }
 
 func main() {
@@ -116,6 +117,10 @@ func writeMissing(dir, pattern string) error {
 func writeNewFile(path string, v *vector.Vector) error {
 	data, err := v.Marshal()
 	if err != nil {
+		return err
+	}
+
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
 

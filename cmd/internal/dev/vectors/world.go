@@ -61,6 +61,8 @@ type world struct {
 	// issued.
 	clock  trust.Time
 	vector vector.Vector
+	// readerVersion is the format version that the reader must implement. See forVersion2.
+	readerVersion int
 }
 
 func newWorld() *world {
@@ -68,9 +70,18 @@ func newWorld() *world {
 		return trusttest.NewWorld(trusttest.Config{Time: start, Keys: &keyring}).Root
 	})
 
+	// A vector states any later version explicitly, so that it does not depend on the default.
+	policy := national.DefaultPolicy()
+	policy.FormatVersion = 1
 	w := &world{
-		World: trusttest.NewWorld(trusttest.Config{Time: start, Keys: &keyring, Roots: [][]byte{root.Certificate.Raw}}),
-		clock: start,
+		World: trusttest.NewWorld(trusttest.Config{
+			Time:   start,
+			Keys:   &keyring,
+			Roots:  [][]byte{root.Certificate.Raw},
+			Policy: policy,
+		}),
+		clock:         start,
+		readerVersion: 1,
 	}
 	w.Root = root
 	w.province = w.admitProvince(shanghai)
