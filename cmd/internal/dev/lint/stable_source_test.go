@@ -235,7 +235,7 @@ func (r *release) collectEncoding(at string, in declaration, x ast.Expr) {
 			return
 		}
 	case *ast.StructType:
-		r.addFact("%s has %d members", at, r.collectMembers(at, in, x))
+		r.addMemberCounts(at, r.collectMembers(at, in, x))
 		return
 	}
 
@@ -249,12 +249,27 @@ func (r *release) collectEncoding(at string, in declaration, x ast.Expr) {
 	}
 }
 
-// collectMembers adds the members of a JSON object, CBOR map or CBOR array, and returns their number.
-func (r *release) collectMembers(at string, in declaration, form *ast.StructType) (count int) {
+// addMemberCounts adds the number of members in format version 1, and in version 2 if that differs.
+func (r *release) addMemberCounts(at string, members []string) {
+	version1Count := 0
+	for _, member := range members {
+		if !slices.Contains(version2Members, member) {
+			version1Count++
+		}
+	}
+
+	r.addFact("%s has %d members", at, version1Count)
+	if len(members) > version1Count {
+		r.addFact("%s has %d members in format version 2", at, len(members))
+	}
+}
+
+// collectMembers adds the members of a JSON object, CBOR map or CBOR array, and returns their paths.
+func (r *release) collectMembers(at string, in declaration, form *ast.StructType) (members []string) {
 	for _, f := range form.Fields.List {
 		name, options, _ := strings.Cut(tagOf(f).Get("json")+tagOf(f).Get("cbor"), ",")
 		if d, spec := r.resolve(in, f.Type); f.Names == nil && spec != nil {
-			count += r.collectMembers(at, d, spec.Type.(*ast.StructType))
+			members = append(members, r.collectMembers(at, d, spec.Type.(*ast.StructType))...)
 		}
 
 		for _, field := range f.Names {
@@ -264,7 +279,7 @@ func (r *release) collectMembers(at string, in declaration, form *ast.StructType
 
 			member := name
 			if name == "" || types.ExprString(form.Fields.List[0].Type) == "struct{}" { // toarray
-				member = strconv.Itoa(count) + "-" + field.Name
+				member = strconv.Itoa(len(members)) + "-" + field.Name
 			}
 
 			if strings.Contains(options, "omit") {
@@ -272,16 +287,18 @@ func (r *release) collectMembers(at string, in declaration, form *ast.StructType
 			}
 
 			r.collectEncoding(at+"."+member, in, f.Type)
-			count++
+			members = append(members, at+"."+member)
 		}
 	}
 
-	return count
+	return members
 }
 
 func (r *release) collectVectors() {
-	names, _ := fs.Glob(r.tree, "docs/vectors/core/*") // the pattern is well-formed
-	for _, name := range names {
-		r.addFact("vector %s has the SM3 %s", path.Base(name), sm3.Sum(r.read(name)))
+	for _, prefix := range []string{"", "format-2/"} {
+		names, _ := fs.Glob(r.tree, "docs/vectors/"+prefix+"core/*") // the pattern is well-formed
+		for _, name := range names {
+			r.addFact("vector %s has the SM3 %s", prefix+path.Base(name), sm3.Sum(r.read(name)))
+		}
 	}
 }

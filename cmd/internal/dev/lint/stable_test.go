@@ -52,6 +52,13 @@ var stableFormats = map[string]string{
 	"batch-receipt": "trust/verdict/receipt.Batch",
 }
 
+// version2Members lists the members that exist only from format version 2. They are counted
+// separately, so that the number of members stays fixed in each version.
+var version2Members = []string{
+	"format national-list.provinces[].singleSigners?",
+	"format trust-list.anchors[].single?",
+}
+
 // stableProtocols names the messages of each protocol in federation/wire.
 var stableProtocols = map[string]string{
 	"HeadProtocol":       "Push PushResponse",
@@ -139,7 +146,10 @@ func TestStableFindsBreaks(t *testing.T) {
 	)
 	source := os.DirFS(".")
 	routes := (*release).collectRoutes
-	vectors := fstest.MapFS{"docs/vectors/core/a.json": {Data: []byte("valid")}}
+	vectors := fstest.MapFS{
+		"docs/vectors/core/a.json":          {Data: []byte("valid")},
+		"docs/vectors/format-2/core/a.json": {Data: []byte("valid")},
+	}
 	for _, c := range []struct {
 		name   string
 		part   func(*release)
@@ -213,6 +223,12 @@ func TestStableFindsBreaks(t *testing.T) {
 			breaking,
 		},
 		{
+			"a member of format version 2 is gone",
+			(*release).collectFormats,
+			editedFS{source, "trust/registry/list/types.go", "type Anchor struct", `"single,omitzero"`, `"-"`},
+			breaking,
+		},
+		{
 			"a new key in an event",
 			(*release).collectFormats,
 			editedFS{
@@ -240,6 +256,12 @@ func TestStableFindsBreaks(t *testing.T) {
 			"a vector changes",
 			(*release).collectVectors,
 			editedFS{vectors, "docs/vectors/core/a.json", "", "valid", "invalid"},
+			breaking,
+		},
+		{
+			"a vector of format version 2 changes",
+			(*release).collectVectors,
+			editedFS{vectors, "docs/vectors/format-2/core/a.json", "", "valid", "invalid"},
 			breaking,
 		},
 	} {
