@@ -109,7 +109,7 @@ function stateSheet(member, now) {
               )
             : unknownLabel,
         ],
-        [t("单独准入的签章证书", "Single signers"), member.trustList ? formatCount(member.singleSigners ?? 0) : unknownLabel],
+        [t("单个签章单位", "Single signers"), member.trustList ? formatCount(member.singleSigners ?? 0) : unknownLabel],
         [t("信任清单有效期至", "Trust list expires"), describeTrustListExpiry(member, now)],
         [t("吊销报送承诺", "Revocation commitment"), coverageCounts.join(t("，", ", "))],
         [t("证书最早到期日", "Earliest certificate expiry"), authorities.firstEnd && formatDate(authorities.firstEnd)]
