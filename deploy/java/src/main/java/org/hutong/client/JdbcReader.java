@@ -1,0 +1,257 @@
+package org.hutong.client;
+
+import java.io.BufferedOutputStream;
+import java.io.DataInputStream;
+import java.io.FileDescriptor;
+import java.io.FileOutputStream;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.io.PrintStream;
+import java.nio.charset.StandardCharsets;
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.ResultSet;
+import java.sql.ResultSetMetaData;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.sql.Timestamp;
+import java.sql.Types;
+import java.time.ZoneId;
+import java.util.TimeZone;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
+
+/**
+ * Reads a database for {@code hutong issuer sync}, which starts this class as a child process. It is not part of the
+ * client's API. The only argument is the time zone, such as Asia/Shanghai or +08:00.
+ *
+ * <p>Standard input carries the JDBC address and then one statement after another, each as UTF-8 after its length in
+ * four bytes. Standard output carries one JSON object per line:
+ *
+ * <pre>
+ * {"ready":1}                              the version of this protocol; sent before the address is read
+ * {"columns":[{"name":"ZT","quotedName":"\"ZT\"","typeName":"VARCHAR","isTime":false}]}
+ * {"row":["text"]}                         NULL is empty; a time is local time in the zone
+ * {"end":1}                                the number of rows; the transaction has been rolled back
+ * {"error":{"step":"connect","sqlState":"08001","vendorCode":0,"exception":"java.sql.SQLException"}}
+ * </pre>
+ *
+ * <p>The process exits after an error, and as soon as its input ends. It never prints an exception's message, because
+ * drivers quote the address with its password, and the values of rows.
+ */
+final class JdbcReader {
+    private static final int PROTOCOL_VERSION = 1;
+
+    /** Bounds the memory: some drivers would otherwise load the whole result, and Oracle's would fetch ten rows. */
+    private static final int FETCH_SIZE = 2000;
+
+    /** A pipe does not interleave a write of this size with the warnings that the JVM itself prints. */
+    private static final int ATOMIC_WRITE_BYTES = 4096;
+
+    // Oracle's driver does not use Types.TIMESTAMP_WITH_TIMEZONE.
+    private static final int ORACLE_TIMESTAMP_WITH_TIME_ZONE = -101;
+    private static final int ORACLE_TIMESTAMP_WITH_LOCAL_TIME_ZONE = -102;
+
+    // Roughly the years 1 and 10003, in milliseconds since 1970.
+    private static final long MIN_TIME = -62_200_000_000_000L;
+    private static final long MAX_TIME = 253_500_000_000_000L;
+
+    private final OutputStream out =
+            new BufferedOutputStream(new FileOutputStream(FileDescriptor.out), ATOMIC_WRITE_BYTES);
+    private final BlockingQueue<String> requests = new LinkedBlockingQueue<>();
+
+    /** What an error is attributed to: zone, driver, connect or query. */
+    private String step;
+
+    private JdbcReader() {}
+
+    public static void main(String[] args) throws IOException {
+        silenceDrivers();
+        JdbcReader reader = new JdbcReader();
+        try {
+            reader.serve(args[0]);
+        } catch (Throwable e) {
+            reader.sendError(e);
+        } finally {
+            Runtime.getRuntime().halt(1); // a driver's threads and shutdown hooks must not keep the process alive
+        }
+    }
+
+    /** Discards whatever drivers print, such as a warning that quotes the address. */
+    private static void silenceDrivers() {
+        PrintStream nowhere = new PrintStream(new OutputStream() {
+            @Override
+            public void write(int b) {}
+        });
+
+        System.setOut(nowhere);
+        System.setErr(nowhere);
+    }
+
+    private void serve(String zone) throws IOException, SQLException, InterruptedException {
+        new Thread(this::readRequests, "requests").start();
+        sendLine("\n{\"ready\":" + PROTOCOL_VERSION + "}"); // the JVM may have left a line unfinished
+        out.flush();
+        String address = requests.take();
+
+        step = "zone";
+        setZone(zone);
+
+        step = "driver";
+        DriverManager.getDriver(address);
+
+        step = "connect";
+        Connection connection = connect(address);
+
+        step = "query";
+        while (true) {
+            long rowCount = sendResult(connection, requests.take());
+            connection.rollback();
+            sendLine("{\"end\":" + rowCount + "}");
+            out.flush();
+        }
+    }
+
+    /** Runs in its own thread, so that the process ends with the connector even while a driver hangs. */
+    private void readRequests() {
+        try (DataInputStream in = new DataInputStream(System.in)) {
+            while (true) {
+                byte[] request = new byte[in.readInt()];
+                in.readFully(request);
+                requests.add(new String(request, StandardCharsets.UTF_8));
+            }
+        } catch (IOException e) {
+            // The connector has closed the pipe, or has died.
+        } finally {
+            Runtime.getRuntime().halt(0);
+        }
+    }
+
+    /** Fails for an unknown zone, which -Duser.timezone would silently replace by GMT. */
+    private static void setZone(String name) {
+        TimeZone zone = TimeZone.getTimeZone(ZoneId.of(name));
+        System.setProperty("user.timezone", zone.getID());
+        TimeZone.setDefault(zone);
+    }
+
+    private static Connection connect(String address) throws SQLException {
+        Connection connection = DriverManager.getConnection(address);
+        connection.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
+        try {
+            connection.setReadOnly(true);
+        } catch (SQLException e) {
+            // It is only a hint, which other drivers ignore. The read-only account is the protection.
+        }
+
+        connection.setAutoCommit(false);
+        return connection;
+    }
+
+    /** Sends the columns and the rows of a statement, and returns the number of rows. */
+    private long sendResult(Connection connection, String sql) throws IOException, SQLException {
+        String quote = connection.getMetaData().getIdentifierQuoteString().trim();
+        try (Statement statement = connection.createStatement()) {
+            statement.setFetchSize(FETCH_SIZE);
+            try (ResultSet rows = statement.executeQuery(sql)) {
+                return sendRows(rows, sendColumns(rows.getMetaData(), quote));
+            }
+        }
+    }
+
+    /** Returns for each column whether it has a time type. */
+    private boolean[] sendColumns(ResultSetMetaData columns, String quote) throws IOException, SQLException {
+        boolean[] isTime = new boolean[columns.getColumnCount()];
+        StringBuilder line = new StringBuilder("{\"columns\":[");
+        for (int i = 0; i < isTime.length; i++) {
+            isTime[i] = isTimeType(columns.getColumnType(i + 1));
+            String name = columns.getColumnLabel(i + 1);
+            appendString(line.append(i == 0 ? "" : ",").append("{\"name\":"), name);
+            appendString(line.append(",\"quotedName\":"), quote + name.replace(quote, quote + quote) + quote);
+            appendString(line.append(",\"typeName\":"), columns.getColumnTypeName(i + 1));
+            line.append(",\"isTime\":").append(isTime[i]).append('}');
+        }
+
+        sendLine(line.append("]}"));
+        return isTime;
+    }
+
+    private static boolean isTimeType(int type) {
+        switch (type) {
+            case Types.DATE:
+            case Types.TIMESTAMP:
+            case Types.TIMESTAMP_WITH_TIMEZONE:
+            case ORACLE_TIMESTAMP_WITH_TIME_ZONE:
+            case ORACLE_TIMESTAMP_WITH_LOCAL_TIME_ZONE:
+                return true;
+            default:
+                return false;
+        }
+    }
+
+    private long sendRows(ResultSet rows, boolean[] isTime) throws IOException, SQLException {
+        StringBuilder line = new StringBuilder();
+        long rowCount = 0;
+        while (rows.next()) {
+            line.setLength(0);
+            line.append("{\"row\":[");
+            for (int i = 0; i < isTime.length; i++) {
+                appendString(line.append(i == 0 ? "" : ","), isTime[i] ? readTime(rows, i + 1) : rows.getString(i + 1));
+            }
+
+            sendLine(line.append("]}"));
+            rowCount++;
+        }
+
+        return rowCount;
+    }
+
+    /** Returns a time such as 2026-06-30 16:00:00.25, or null. The driver's own text may be 30-JUN-26. */
+    private static String readTime(ResultSet rows, int column) throws SQLException {
+        Timestamp time = rows.getTimestamp(column);
+        if (time == null) {
+            return null;
+        }
+
+        if (time.getTime() < MIN_TIME || time.getTime() > MAX_TIME) {
+            return rows.getString(column); // such as PostgreSQL's "infinity"
+        }
+
+        Timestamp plain = new Timestamp(time.getTime()); // a driver's subclass may override toString
+        plain.setNanos(time.getNanos());
+        return plain.toString();
+    }
+
+    private void sendError(Throwable e) throws IOException {
+        StringBuilder line = new StringBuilder("{\"error\":{\"step\":");
+        appendString(line, step);
+        appendString(line.append(",\"exception\":"), e.getClass().getName());
+        if (e instanceof SQLException) {
+            appendString(line.append(",\"sqlState\":"), ((SQLException) e).getSQLState());
+            line.append(",\"vendorCode\":").append(((SQLException) e).getErrorCode());
+        }
+
+        sendLine(line.append("}}"));
+        out.flush();
+    }
+
+    /** Writes the line in one call, so that the buffer is only ever flushed between lines. */
+    private void sendLine(CharSequence line) throws IOException {
+        out.write(line.toString().concat("\n").getBytes(StandardCharsets.UTF_8));
+    }
+
+    /** Appends text as a JSON string. Null becomes the empty string. */
+    private static void appendString(StringBuilder line, String text) {
+        line.append('"');
+        int length = text == null ? 0 : text.length();
+        for (int i = 0; i < length; i++) {
+            char c = text.charAt(i);
+            if (c < ' ' || c == '"' || c == '\\') {
+                line.append("\\u00").append(Character.forDigit(c >> 4, 16)).append(Character.forDigit(c & 15, 16));
+            } else {
+                line.append(c);
+            }
+        }
+
+        line.append('"');
+    }
+}

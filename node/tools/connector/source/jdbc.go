@@ -1,0 +1,174 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// jdbcReaderClass is the class in hutong-client.jar that reads the database. Its source, in deploy/java,
+// describes the protocol.
+const jdbcReaderClass = "org.hutong.client.JdbcReader"
+
+// javaOptions precede the class path. The limit of the heap is left to JAVA_TOOL_OPTIONS, because it
+// depends on the driver.
+var javaOptions = []string{
+	"-Xms16m",                        // the default is a share of the machine's memory
+	"-XX:TieredStopAtLevel=1",        // the optimising compiler costs more time than it saves
+	"-XX:-UsePerfData",               // it needs a writable /tmp, where a killed process would leave a file
+	"-XX:+SuppressFatalErrorMessage", // a crash report quotes memory and exceptions, and so the password
+}
+
+// IsJDBCAddress reports whether text starts like the address of a JDBC driver.
+func IsJDBCAddress(text string) bool {
+	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(text)), "jdbc:")
+}
+
+// A jdbcConn is a Java process that holds one session.
+type jdbcConn struct {
+	process *exec.Cmd
+	input   io.WriteCloser
+	output  io.Closer // the pipe that stream reads
+	stream  *jdbcStream
+}
+
+func newJDBCDialer(cfg DatabaseConfig) (func(context.Context) (connection, error), error) {
+	if err := validateClassPath(cfg.ClassPath); err != nil {
+		return nil, err
+	}
+
+	java, err := exec.LookPath("java")
+	if err != nil {
+		return nil, errors.New("a jdbc: address needs Java, but there is no program java on the PATH; install Java 8 or later")
+	}
+
+	args := append(slices.Clone(javaOptions), "-cp", cfg.ClassPath, jdbcReaderClass, javaZoneName(cfg.Zone))
+	return func(ctx context.Context) (connection, error) {
+		conn, err := startJDBCReader(java, args)
+		if err != nil {
+			return nil, fmt.Errorf("starting java: %w", err)
+		}
+
+		if err := conn.sendAddress(ctx, cfg.Address); err != nil {
+			conn.close()
+			return nil, err
+		}
+
+		return conn, nil
+	}, nil
+}
+
+// validateClassPath checks that each entry exists, because Java ignores those that do not. Its errors do not
+// quote an entry, which may be part of a misplaced address.
+func validateClassPath(classPath string) error {
+	if classPath == "" {
+		return errors.New("a jdbc: address needs the database's driver; specify its jar file with --jdbc")
+	}
+
+	for i, entry := range filepath.SplitList(classPath) {
+		if filepath.Base(entry) == "*" { // it stands for the jar files of a folder
+			entry = filepath.Dir(entry)
+		}
+
+		file, err := os.Open(entry)
+		if err != nil {
+			return fmt.Errorf("file %d of --jdbc does not exist, or this user cannot read it; specify jar files, separated by %q",
+				i+1, string(filepath.ListSeparator))
+		}
+
+		_ = file.Close() // nothing was written
+	}
+
+	return nil
+}
+
+// javaZoneName returns the offset of a fixed zone, whose name means nothing to Java, or else the zone's name.
+func javaZoneName(zone *time.Location) string {
+	now := time.Now().In(zone)
+	if startsAt, endsAt := now.ZoneBounds(); startsAt.IsZero() && endsAt.IsZero() {
+		return now.Format("-07:00")
+	}
+
+	return zone.String()
+}
+
+func startJDBCReader(java string, args []string) (*jdbcConn, error) {
+	process := exec.Command(java, args...)
+
+	// These variables may hold the address, a token or a passphrase.
+	process.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		return strings.HasPrefix(strings.ToUpper(variable), "HUTONG_")
+	})
+
+	output, err := process.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+
+	process.Stderr = process.Stdout // it must not reach the log; see jdbcStream
+	input, err := process.StdinPipe()
+	if err != nil {
+		return nil, errors.Join(err, output.Close())
+	}
+
+	if err := process.Start(); err != nil {
+		return nil, err
+	}
+
+	return &jdbcConn{process: process, input: input, output: output, stream: newJDBCStream(output)}, nil
+}
+
+// sendAddress waits until the reader runs, and gives it the address. The first query reports whether the
+// reader could connect.
+func (j *jdbcConn) sendAddress(ctx context.Context, address string) error {
+	defer context.AfterFunc(ctx, j.interrupt)()
+
+	if err := j.stream.awaitReady(); err != nil {
+		return err
+	}
+
+	if err := writeJDBCRequest(j.input, address); err != nil {
+		return errReaderEnded
+	}
+
+	return nil
+}
+
+func (j *jdbcConn) query(
+	ctx context.Context,
+	statement string,
+	onHeader func([]resultColumn) error,
+	onRow func([][]byte) error,
+) error {
+	stopWatching := context.AfterFunc(ctx, j.interrupt)
+
+	// The write fails only if the reader has ended, and then its output has the reason.
+	_ = writeJDBCRequest(j.input, statement)
+	err := j.stream.readResult(onHeader, onRow)
+	if wasInterrupted := !stopWatching(); wasInterrupted {
+		return ctx.Err() // the caller must not keep this connection
+	}
+
+	return err
+}
+
+// interrupt ends the reader, and any read or write in progress. If java is a script, the signal misses the
+// JVM, which then exits because its input has ended.
+func (j *jdbcConn) interrupt() {
+	// Each call fails only if it has nothing left to do.
+	_ = j.process.Process.Kill()
+	_ = j.input.Close()
+	_ = j.output.Close()
+}
+
+func (j *jdbcConn) close() {
+	j.interrupt()
+	_ = j.process.Wait() // it reports the signal
+}
