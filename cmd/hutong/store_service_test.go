@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // TestStoreService runs the commands of the connector's unit for a store in a real database. The connector
@@ -22,6 +23,7 @@ func TestStoreService(t *testing.T) {
 	for name, start := range map[string]func(context.Context) (*servers.Database, error){
 		"PostgreSQL": servers.StartPostgreSQL,
 		"MariaDB":    servers.StartMariaDB,
+		"JDBC":       servers.StartPostgreSQLWithJDBC,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -50,7 +52,12 @@ func testStoreService(t *testing.T, db *servers.Database) {
 	// The last authority has no profile at first.
 	lateProfile := fmt.Sprintf("profiles/store-%s.profile", storeCode(authorityCount))
 	move(lateProfile, "late.profile")
-	s.startConnector("--profiles profiles --poll 100ms --compare 1s")
+	options := "--profiles profiles --poll 100ms --compare 1s"
+	if db.JDBCDriver != "" {
+		options += " --jdbc " + db.JDBCDriver + ":" + tier.JavaClient(t)
+	}
+
+	s.startConnector(options)
 	s.waitForServiceStatus("authorities up to date: 7; loading: 0; .* no connected authority: 30, not valid: 0;")
 	s.waitForVerdict(s.sealOFD(1, 1), "valid")
 	s.waitForVerdict(s.sealOFD(authorityCount, 1), "indeterminate")

@@ -12,15 +12,21 @@ const DatabasePassword = "s3cret-of-the-database"
 
 // A Database is a running SQL server with one empty database, in UTF-8 and in the zone +08:00.
 type Database struct {
-	Address string  // for `hutong issuer sync`: a URL with the user, the password and the database
-	DB      *sql.DB // has all privileges
-	Port    int
+	Address    string  // for `hutong issuer sync`: a URL with the user, the password and the database
+	JDBCDriver string  // the path of the jar file for a jdbc: address; otherwise empty
+	DB         *sql.DB // has all privileges; nil if Go has no driver for the server
+	Port       int
 
 	server *process
+	exec   func(ctx context.Context, statements string) error // used if DB is nil
 }
 
 // Exec runs SQL statements, separated by semicolons.
 func (d *Database) Exec(ctx context.Context, statements string) error {
+	if d.DB == nil {
+		return d.exec(ctx, statements)
+	}
+
 	_, err := d.DB.ExecContext(ctx, statements)
 	return err
 }
@@ -36,7 +42,7 @@ func (d *Database) Start(ctx context.Context) error {
 		d.server.dir,
 		&exec.Cmd{Path: prevCmd.Path, Args: prevCmd.Args, Dir: prevCmd.Dir, SysProcAttr: prevCmd.SysProcAttr},
 		d.server.stopSignal,
-		d.DB.PingContext,
+		d.server.checkReady,
 	)
 	if err == nil {
 		d.server = server
@@ -46,4 +52,10 @@ func (d *Database) Start(ctx context.Context) error {
 }
 
 // Close stops the server and removes its files.
-func (d *Database) Close() error { return errors.Join(d.DB.Close(), d.server.Close()) }
+func (d *Database) Close() error {
+	if d.DB == nil {
+		return d.server.Close()
+	}
+
+	return errors.Join(d.DB.Close(), d.server.Close())
+}

@@ -1,6 +1,6 @@
 // Package servers starts the programs that a province already runs, so that tests run against the
-// real software: Debian's OpenLDAP, PostgreSQL, MariaDB, nginx and Tinyproxy. Each listens on a free
-// port of 127.0.0.1 and keeps its files in a temporary directory, which Close removes.
+// real software: Debian's OpenLDAP, PostgreSQL, MariaDB, Derby, nginx and Tinyproxy. Each listens on a
+// free port of 127.0.0.1 and keeps its files in a temporary directory, which Close removes.
 package servers
 
 import (
@@ -63,6 +63,7 @@ type process struct {
 	dir        string
 	cmd        *exec.Cmd
 	stopSignal os.Signal // asks the server to exit immediately
+	checkReady func(context.Context) error
 	exited     chan struct{}
 }
 
@@ -87,7 +88,7 @@ func startProcess(
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 
-	p := &process{dir: dir, cmd: cmd, stopSignal: stopSignal, exited: make(chan struct{})}
+	p := &process{dir: dir, cmd: cmd, stopSignal: stopSignal, checkReady: checkReady, exited: make(chan struct{})}
 	go func() {
 		_ = cmd.Wait() // if the server exits, checkReady reports the error
 		close(p.exited)

@@ -31,7 +31,7 @@ func (o *office) newSealedPDF(serial int) pdfbuild.File {
 func (o *office) sealAgain(f pdfbuild.File) pdfbuild.File {
 	signer := ofdtest.Identity{Certificate: o.Certificate, Key: o.Key}
 	return pdftest.Seal(
-		o.T,
+		o.TB,
 		f,
 		pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}},
 	)
@@ -117,11 +117,11 @@ func testFilesByPath(o *office) {
 // testFilesWithTaggedExpiry has a file whose signed custom tag ends the licence before the table does.
 func testFilesWithTaggedExpiry(o *office) {
 	signer := ofdtest.Identity{Certificate: o.Certificate, Key: o.Key}
-	file := ofdtest.Document().WithTags("证号", o.table, "有效期至", "2098年04月01日").Sign(o.T, ofdtest.SignOptions{
+	file := ofdtest.Document().WithTags("证号", o.table, "有效期至", "2098年04月01日").Sign(o.TB, ofdtest.SignOptions{
 		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: trust.TimeOf(time.Now())},
 	})
 	path := filepath.Join(o.TempDir(), "permit.ofd")
-	must(0, os.WriteFile(path, file.Zip(o.T), 0o600))
+	must(0, os.WriteFile(path, file.Zip(o.TB), 0o600))
 
 	o.execSQL("ALTER TABLE $T ADD ends varchar(20) DEFAULT 'never'")
 	o.database.Query = fmt.Sprintf("SELECT n AS licence, '%s' AS file, ends AS expires, zt AS status, changed FROM %s WHERE n = 0",

@@ -48,7 +48,7 @@ type world struct {
 // noSecondOfficer is the value of approvalAbove with which no change needs an approval.
 const noSecondOfficer = 0
 
-func startWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
+func startWorld(t testing.TB, rate config.Rate, approvalAbove uint32) *world {
 	plan := nodetest.ClusterPlan{
 		Province:      province,
 		HasSubjectKey: true,
@@ -81,7 +81,7 @@ func startWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 
 // An office is an authority with a table, and the settings of its connector.
 type office struct {
-	*testing.T
+	testing.TB
 	*world
 	*trusttest.Authority
 	db       *servers.Database
@@ -117,10 +117,10 @@ var tableCount atomic.Int32
 const initialChangeTime = "'2024-01-01 08:00:00'"
 
 // newDatabaseOffice creates a table with the licences 0 to n-1, which are valid.
-func (w *world) newDatabaseOffice(t *testing.T, db *servers.Database, n int) *office {
+func (w *world) newDatabaseOffice(t testing.TB, db *servers.Database, n int) *office {
 	i := w.usedAuthorityCount.Add(1)
 	o := &office{
-		T:         t,
+		TB:        t,
 		world:     w,
 		Authority: w.Provinces[province].Authorities[i],
 		db:        db,
@@ -157,7 +157,7 @@ func (w *world) newDatabaseOffice(t *testing.T, db *servers.Database, n int) *of
 // newFileOffice returns an authority without a database. Its tests set cfg.Source.
 func (w *world) newFileOffice(t *testing.T) *office {
 	o := &office{
-		T:         t,
+		TB:        t,
 		world:     w,
 		Authority: w.Provinces[province].Authorities[w.usedAuthorityCount.Add(1)],
 		table:     t.Name(),
@@ -174,13 +174,20 @@ func (w *world) newFileOffice(t *testing.T) *office {
 
 func (o *office) isMySQL() bool { return strings.HasPrefix(o.db.Address, "mysql") }
 
+func (o *office) isDerby() bool { return strings.HasPrefix(o.db.Address, "jdbc:derby:") }
+
 func (o *office) licenceID(n int) string {
 	return must(identifier.NewLicence(licenceType, o.Code, fmt.Sprint(n), 1)).Text()
 }
 
 func (o *office) execSQL(format string, args ...any) {
 	o.Helper()
-	if err := o.db.Exec(o.Context(), strings.ReplaceAll(fmt.Sprintf(format, args...), "$T", o.table)); err != nil {
+	statements := strings.ReplaceAll(fmt.Sprintf(format, args...), "$T", o.table)
+	if o.isDerby() { // its timestamps have a fixed precision
+		statements = strings.ReplaceAll(statements, "(6)", "")
+	}
+
+	if err := o.db.Exec(o.Context(), statements); err != nil {
 		o.Fatal(err)
 	}
 }
@@ -191,7 +198,12 @@ func (o *office) insertValidRows(from, to int) {
 		values = append(values, fmt.Sprintf("(%d, '%s', '正常', %s)", n, o.licenceID(n), initialChangeTime))
 	}
 
-	for chunk := range slices.Chunk(values, 5000) {
+	chunkSize := 5000
+	if o.isDerby() { // it compiles the list of values recursively
+		chunkSize = 100
+	}
+
+	for chunk := range slices.Chunk(values, chunkSize) {
 		o.execSQL("INSERT INTO $T VALUES %s", strings.Join(chunk, ","))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -34,6 +35,7 @@ var debianPackages = map[string]string{
 	"pdfbox2.jar":                "libpdfbox2-java",
 	"fontbox2.jar":               "libpdfbox2-java",
 	"commons-logging.jar":        "libpdfbox2-java",
+	"h2.jar":                     "libh2-java",
 	"itext5.jar":                 "libitext5-java",
 }
 
@@ -82,4 +84,22 @@ func HutongBinary(t testing.TB) string {
 	}
 
 	return path
+}
+
+// JavaClient builds hutong-client.jar for t, and returns its path. The working directory must be inside the module.
+func JavaClient(t testing.TB) string {
+	t.Helper()
+	RequireTool(t, "javac")
+	goMod, err := exec.Command("go", "env", "GOMOD").Output()
+	if err != nil {
+		t.Fatalf("finding the module: %v", err)
+	}
+
+	dir := t.TempDir()
+	script := filepath.Join(filepath.Dir(strings.TrimSpace(string(goMod))), "deploy/java/build.sh")
+	if out, err := exec.Command(script, dir).CombinedOutput(); err != nil {
+		t.Fatalf("building hutong-client.jar: %v\n%s", err, out)
+	}
+
+	return filepath.Join(dir, "hutong-client.jar")
 }
