@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds all release files reproducibly from the HEAD commit (CONTRIBUTING.md). Requires Go, git,
-# OpenSSL 3, and Debian's mkdocs and mkdocs-material.
+# OpenSSL 3, and Debian's openjdk-17-jdk-headless, mkdocs and mkdocs-material.
 #
 #   deploy/release/build.sh [DIR]    DIR (default: dist) must not exist
 #
@@ -32,6 +32,9 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   cp LICENSE "$work/$manual/"
   cp /usr/share/doc/mkdocs-material/copyright "$work/$manual/assets/notices.txt" # for the theme's scripts, styles and icons
   mkdir "$work/out"
+  deploy/java/build.sh "$work"
+  jar=$work/out/hutong-$version-client.jar
+  mv "$work/hutong-client.jar" "$jar"
   cp deploy/release/vulnerabilities.txt "$work/out/hutong-$version-vulnerabilities.txt"
   tar -c -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$manual" |
     gzip -n >"$work/out/$manual.tar.gz"
@@ -42,7 +45,7 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
     [ "$arch" != loong64 ] || tags=purego # gmsm's assembly runs LASX instructions at start-up, which not every Loongson has
     GOOS=$os GOARCH=$arch go build -tags="$tags" -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
     [ "$os" != linux ] || GOOS=$os GOARCH=$arch go build -tags="$tags" -ldflags="-s -w" -o "$binary-sdf" ./cmd/hutong-sdf
-    "$work/package" -version "$version" -os "$os" -arch "$arch" -time "$SOURCE_DATE_EPOCH" -binary "$binary"
+    "$work/package" -version "$version" -os "$os" -arch "$arch" -time "$SOURCE_DATE_EPOCH" -binary "$binary" -jar "$jar"
   done
   cd "$work/out"
   sha256sum hutong* >SHA256SUMS

@@ -18,6 +18,7 @@ import (
 // A build is a binary and the facts that its packages state.
 type build struct {
 	binary, version string
+	jar             string       // the path of hutong-client.jar; if it is empty, the packages have no JDBC reader
 	os, arch        string       // as in GOOS and GOARCH
 	commitTime      time.Time    // the only time that appears in any output
 	components      []*component // see listComponents
@@ -27,6 +28,7 @@ func main() {
 	var b build
 	flag.StringVar(&b.binary, "binary", "",
 		"path of the hutong binary; for Linux, hutong-sdf must have the same path, followed by -sdf")
+	flag.StringVar(&b.jar, "jar", "", "path of hutong-client.jar; without it, the packages have no JDBC reader")
 	flag.StringVar(&b.os, "os", "linux", "operating system of the binary, as in GOOS")
 	flag.StringVar(&b.version, "version", "", "version of the binary")
 	flag.StringVar(&b.arch, "arch", "", "architecture of the binary, as in GOARCH")

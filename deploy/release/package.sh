@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Builds a deb and an rpm package of the HEAD commit for this machine's architecture (docs/pilot.md).
 # Requires git, and Go 1.26.4 or later with access to a module proxy. Unlike build.sh, it uses the
-# installed Go, and signs nothing.
+# installed Go, and signs nothing. The packages contain the JDBC reader only if a JDK, version 9 or
+# later, is installed.
 #
 #   deploy/release/package.sh [DIR]    writes DIR/hutong.deb and DIR/hutong.rpm (default: dist)
 set -euo pipefail
@@ -31,7 +32,16 @@ go -C deploy/release build -o "$work/package" .
 echo "2/3 正在编译互通，需要几分钟 compiling Hutong, which takes a few minutes" >&2
 go build -tags="$tags" -ldflags="-s -w -X $(go list -m)/node/base/release.Commit=$commit" -o "$work/" ./cmd/hutong ./cmd/hutong-sdf
 echo "3/3 正在打包 packaging" >&2
-"$work/package" -version "${version:?}" -arch "$arch" -time "$commit_time" -binary "$work/hutong"
+jar=
+if javac --release 8 -version >/dev/null 2>&1; then
+  deploy/java/build.sh "$work"
+  jar=$work/hutong-client.jar
+else
+  echo "package.sh: 未安装 JDK 9 或更高版本，软件包不含 JDBC 读取程序；只有 jdbc: 地址才用到它" >&2
+  echo "package.sh: the JDBC reader is left out, because no JDK 9 or later is installed; only a jdbc: address needs it" >&2
+fi
+
+"$work/package" -version "${version:?}" -arch "$arch" -time "$commit_time" -binary "$work/hutong" -jar "$jar"
 
 mkdir -p "$out"
 for format in deb rpm; do

@@ -79,6 +79,11 @@ func (b build) writePackage(format nfpm.Packager, unitDir string, depends ...str
 		{Source: "docs", Destination: docDir + "docs", Type: files.TypeTree},
 		{Source: "configs", Destination: docDir + "configs", Type: files.TypeTree},
 	}
+	if b.jar != "" { // hutong issuer sync looks for it at this path
+		info.Contents = append(info.Contents,
+			&files.Content{Source: b.jar, Destination: "/usr/share/hutong/hutong-client.jar"})
+	}
+
 	info = nfpm.WithDefaults(info) // turns 1.0.0-rc.1 into 1.0.0~rc.1, which dpkg and rpm sort before 1.0.0
 	path := filepath.Join(filepath.Dir(b.binary), format.ConventionalFileName(info))
 	return writeFile(path, func(w io.Writer) error { return format.Package(info, w) })

@@ -55,6 +55,7 @@ if timeout 15 docker version; then
   engine=yes
 fi
 test_build
+test_package_script
 test_notices
 test_signature
 if [ -z "$engine" ]; then

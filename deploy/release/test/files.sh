@@ -12,6 +12,8 @@ test_build() {
   expect 0 "$(tr - '~' <<<"$version")-1" dpkg-deb -f release/*_amd64.deb Version # a pre-release sorts before its release
   test -f "release/hutong-$(tr - '~' <<<"$version")-1.x86_64.rpm"
   expect 0 /zh-CN/index.html tar -tzf "release/hutong-$version-manual.tar.gz"
+  expect 0 org/hutong/client/JdbcReader.class jar -tf "release/hutong-$version-client.jar"
+  dpkg-deb --fsys-tarfile release/*_amd64.deb | tar -xO ./usr/share/hutong/hutong-client.jar | cmp - release/*-client.jar
   say "built $version: $(ls release | wc -l) files"
 
   git clone -q "$here/../.." clone
@@ -25,6 +27,19 @@ test_build() {
   expect 1 "is out of date" clone/deploy/release/build.sh stale
   grep -E "^(Database modified|NOT CHECKED) " "release/hutong-$version-vulnerabilities.txt"
   say "the release says how it was checked for vulnerabilities, and a stale statement is refused"
+}
+
+# test_package_script builds the packages as in a pilot, with a JDK and with a javac that fails.
+test_package_script() {
+  "$here/package.sh" with-jdk
+  expect 0 /usr/share/hutong/hutong-client.jar dpkg-deb -c with-jdk/hutong.deb
+  mkdir no-jdk
+  ln -s /bin/false no-jdk/javac
+  expect 0 "the JDBC reader is left out" env PATH="$PWD/no-jdk:$PATH" "$here/package.sh" no-jdk
+  dpkg-deb -c no-jdk/hutong.deb >no-jdk/contents
+  expect 0 /usr/bin/hutong cat no-jdk/contents
+  expect 1 "" grep -F hutong-client.jar no-jdk/contents
+  say "package.sh includes the JDBC reader, or says that it has left it out"
 }
 
 # test_notices compares the notices and the bill of materials with what the linker recorded. packages.sh looks into the rpm.

@@ -23,6 +23,7 @@ test_lifecycle() {
   local running='/proc/$(systemctl show -P MainPID hutong)/exe version'
   on others "$2 release/*$1; systemctl enable hutong; systemctl restart hutong"
   on others 'cmp /usr/share/doc/hutong/copyright release/*-linux-amd64.notices.txt'
+  on others 'cmp /usr/share/hutong/hutong-client.jar release/*-client.jar'
   on others 'systemctl cat hutong-sync'
   verdicts others "$zhejiang"
 
