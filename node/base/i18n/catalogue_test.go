@@ -10,7 +10,7 @@ import (
 // properNames are the products, formats and programs that have no Chinese name.
 var properNames = strings.Fields(`Raft Linux Unix Windows Go OpenID Connect Noise Office Word Excel Pod Service Secret
 	http https zip gzip zlib pcap pcapng systemd root shell bash zsh fish powershell zh en
-	deb rpm sudo chmod rm dmesg smartctl iostat tcpdump tshark openssl icacls`)
+	deb rpm sudo chmod rm dmesg smartctl iostat tcpdump tshark openssl icacls Java java jar`)
 
 var (
 	// literalPattern matches what a reader types or looks for: quotations, verbs, our commands, and the
