@@ -37,7 +37,7 @@ test_package_script() {
   ln -s /bin/false no-jdk/javac
   expect 0 "the JDBC reader is left out" env PATH="$PWD/no-jdk:$PATH" "$here/package.sh" no-jdk
   dpkg-deb -c no-jdk/hutong.deb >no-jdk/contents
-  expect 0 /usr/bin/hutong cat no-jdk/contents
+  grep -q "/usr/bin/hutong$" no-jdk/contents
   expect 1 "" grep -F hutong-client.jar no-jdk/contents
   say "package.sh includes the JDBC reader, or says that it has left it out"
 }
