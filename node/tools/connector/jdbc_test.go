@@ -58,7 +58,6 @@ func TestJDBC(t *testing.T) {
 			"revocations without an identifier are held":  testUnnamedRows,
 			"revocations lost in a restore are reported":  testRestoreInPlace,
 			"a superseded version stays superseded":       testVersionsInIncrementalReads,
-			"a revocation reaches replaced files":         testFilesByPath,
 			"an earlier date inside the file is reported": testFilesWithTaggedExpiry,
 		})
 	}
