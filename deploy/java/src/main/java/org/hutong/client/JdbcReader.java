@@ -241,17 +241,17 @@ final class JdbcReader {
 
     /** Appends text as a JSON string. Null becomes the empty string. */
     private static void appendString(StringBuilder line, String text) {
+        String value = text == null ? "" : text;
+        int copiedTo = 0; // copying whole runs is much faster than appending each character
         line.append('"');
-        int length = text == null ? 0 : text.length();
-        for (int i = 0; i < length; i++) {
-            char c = text.charAt(i);
+        for (int i = 0; i < value.length(); i++) {
+            char c = value.charAt(i);
             if (c < ' ' || c == '"' || c == '\\') {
-                line.append("\\u00").append(Character.forDigit(c >> 4, 16)).append(Character.forDigit(c & 15, 16));
-            } else {
-                line.append(c);
+                line.append(value.substring(copiedTo, i)).append(String.format("\\u%04x", (int) c));
+                copiedTo = i + 1;
             }
         }
 
-        line.append('"');
+        line.append(value.substring(copiedTo)).append('"');
     }
 }
