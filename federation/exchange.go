@@ -66,8 +66,11 @@ func (e *exchanger) localSummary(view *registry.View) wire.Summary {
 // but its version 1 is the lowest anyway.
 func (e *exchanger) recordFormatVersion(id peer.ID, version uint64) {
 	e.net.UpdatePeerState(id, func(p *transport.PeerState) { p.MaxFormatVersion = version })
-	if province, isAdmitted := e.net.AdmittedSet().ProvinceOf(id); isAdmitted {
-		e.reporter.provinces.withValue(province, func(p *provinceReport) { p.status.FormatVersion = version })
+	admittedSet := e.net.AdmittedSet()
+	for _, province := range admittedSet.TargetProvinces {
+		if admittedSet.IsInCluster(id, province) {
+			e.reporter.provinces.withValue(province, func(p *provinceReport) { p.status.FormatVersion = version })
+		}
 	}
 }
 

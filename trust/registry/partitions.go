@@ -230,7 +230,8 @@ func (l *listCache) partitionOfListedCert(c *certs.Certificate) (partition *CRLP
 
 	term := list.BySerial(c)
 	for a := range l.trustList.Select(term).Anchors() {
-		if !a.Certificate.SameIssuerAndSerial(c) {
+		// The certificate of a marked anchor may have any issuer and serial number.
+		if a.Single || !a.Certificate.SameIssuerAndSerial(c) {
 			continue
 		}
 

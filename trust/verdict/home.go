@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 // preferHomeProvince selects among the signers of a credential that names no province. Any province
@@ -63,7 +64,7 @@ func (s *signerSearch) homeProvincesOf(match *signer) []trust.Province {
 		return s.view.HomeProvinces(s.cred.Authority)
 	}
 
-	for _, authority := range [...]string{match.certificateOwnerCode(), match.anchor.Authority} {
+	for _, authority := range [...]string{s.certificateOwnerCode(match), match.anchor.Authority} {
 		if _, hasHome := identifier.HomeProvince(authority); hasHome {
 			return s.view.HomeProvinces(authority)
 		}
@@ -75,12 +76,29 @@ func (s *signerSearch) homeProvincesOf(match *signer) []trust.Province {
 // certificateOwnerCode returns the credit code in the signing certificate, or "". A central body
 // may sign under a company's code, as the patent office does, so the authority that the national
 // list grants to the province replaces such a code.
-func (s *signer) certificateOwnerCode() string {
-	code := ownerCreditCode(s.path[0])
+func (s *signerSearch) certificateOwnerCode(match *signer) string {
+	code := ownerCreditCode(s.ownerCertificate(match))
 	// In GB 32100, the prefix 9 denotes the register of companies.
-	if strings.HasPrefix(code, "9") && s.province.Entry.HasAuthorityGrant(s.anchor.Authority) {
-		return s.anchor.Authority
+	if strings.HasPrefix(code, "9") && match.province.Entry.HasAuthorityGrant(match.anchor.Authority) {
+		return match.anchor.Authority
 	}
 
 	return code
+}
+
+// ownerCertificate returns the certificate that says who owns the signing key. A province can make
+// the certificate of a marked anchor itself, for any key and with any code, and so claim to be the
+// home of another province's signer. The certificate in the credential then decides.
+func (s *signerSearch) ownerCertificate(match *signer) *certs.Certificate {
+	listedCert := match.path[0]
+	if !match.anchor.Single {
+		return listedCert
+	}
+
+	carriedCerts := parseCarriedChain(s.cred.Chain, s.cred.Signer).certificates
+	if len(carriedCerts) == 0 || carriedCerts[0].CanonicalKeyID() != listedCert.CanonicalKeyID() {
+		return listedCert
+	}
+
+	return carriedCerts[0]
 }

@@ -255,3 +255,40 @@ func TestSignersOfPDFs(t *testing.T) {
 		})
 	}
 }
+
+// Zhejiang has reported a platform's key as stolen. Shanghai lists that key too, and affirms a file. A
+// certificate that Shanghai has made itself, with one of its own codes, must achieve no more than the
+// platform's real certificate.
+func TestMarkedCertificateCannotChangeTheHomeOfAKey(t *testing.T) {
+	platform := newCertifiedSigner("平台", string(must(identifier.MakeUSCC("91", "110000", "00000005"))))
+	template := certs.Template{CommonName: "局", OrganizationCode: police, NotBefore: certStart, NotAfter: certEnd}
+	k := keys()
+	selfMade := must(certs.Issue(rand.Reader, template, platform.Key.Public(), k.foreignCA, k.foreignCAKey))
+	file := pdftest.Seal(t, pdftest.Document(), signatureBy(platform)).Data
+
+	judgeWith := func(certificate []byte, isMarked bool, change func(*world)) *verdict.Verdict {
+		w := newWorldAffirming(t, file)
+		w.province(shanghai).SingleSigners = true
+		w.policeAnchor().Certificate = certificate
+		w.policeAnchor().Single = isMarked
+		change(w)
+		return w.newVerifier().judgeFile(file)
+	}
+
+	if v := judgeWith(selfMade, true, func(*world) {}); v.Result != verdict.Valid {
+		t.Fatalf("verdict without Zhejiang's anchor = %s %v, want valid", v.Result, findingsOf(v))
+	}
+
+	reportTheft := func(w *world) {
+		w.province(zhejiang).SingleSigners = true
+		anchor := w.listPDFSignerInZhejiang(platform)
+		anchor.Single = true
+		markKeyStolen(anchor)
+	}
+
+	want := judgeWith(platform.Certificate.Raw, false, reportTheft)
+	if got := judgeWith(selfMade, true, reportTheft); got.Result != want.Result || got.Result == verdict.Valid {
+		t.Errorf("verdict = %s %v, want %s as with the real certificate, and not valid",
+			got.Result, findingsOf(got), want.Result)
+	}
+}

@@ -115,9 +115,9 @@ var problemOldBuild = &problemType{
 	kind:             "old-build",
 	level:            api.LevelNotice,
 	responsibleParty: partyMemberOperator,
-	label:            phrase.New("older build"),
-	title:            phrase.New("a node or mirror cannot read the newest format version"),
-	text:             phrase.New("Upgrade the server before the national list puts that version in force."),
+	label:            phrase.New("old or down"),
+	title:            phrase.New("a node or mirror is not known to read the newest format version"),
+	text:             phrase.New("It is outdated, is down or has not reported. Upgrade or start it before the national list puts that version in force."),
 }
 
 var problemStale = &problemType{

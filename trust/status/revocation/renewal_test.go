@@ -235,3 +235,32 @@ func TestNamesakeOfAHigherCA(t *testing.T) {
 		t.Errorf("Check(a CRL under a new key that the CA has certified itself) = %v, want nil", err)
 	}
 }
+
+// A single signer makes its own certificate, and so can give it the name of a CA and the key usage
+// cRLSign.
+func TestSingleSignerCannotSignCRLs(t *testing.T) {
+	w := newWorld(t)
+	impostor := newWorld(t)
+	der, err := certs.CreateSelfSigned(rand.Reader, certs.Template{
+		CommonName: w.ca.CommonName(),
+		NotBefore:  w.ca.NotBefore,
+		NotAfter:   w.ca.NotAfter,
+		KeyUsage:   certs.DigitalSignature | certs.CRLSign,
+	}, impostor.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	signerCert, err := certs.Parse(der)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	w.anchors[0].Path = []*certs.Certificate{signerCert}
+	crl := impostor.signNextCRL(now, entryForSerial(1, certs.KeyCompromise, now-hour))
+	for _, authority := range []string{otherAuthority, statuslog.CRLAuthority} {
+		if _, err := revocation.Check(crl, &national.Document{}, w.anchors, authority, w.log, now, skew); err == nil {
+			t.Errorf("Check(the single signer's CRL) for %s = nil, want a refusal", authority)
+		}
+	}
+}

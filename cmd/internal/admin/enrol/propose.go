@@ -391,6 +391,8 @@ func (b *rowBuilder) appendRow(row *Row) []*certs.Certificate {
 	case row.ChainsToRoot:
 	case row.isMarkedSingle && hasGrant:
 		row.ChainsToRoot = true // it is its own root
+	case hasGrant && row.IsListed && !row.Certificate.IsCA:
+		row.addRemark("cannot be imported as it is: %s", phrase.Message(province.ErrLostRoot.Error()))
 	case hasGrant && !row.Certificate.IsCA:
 		row.addRemark("no chain leads to a national root; look for the certificate of its CA %s first; otherwise, once the authority has confirmed the fingerprint, import the row with --single",
 			row.Certificate.IssuerText)

@@ -48,8 +48,15 @@ func formatGaps(oldList, newList *national.Document) []Gap {
 	return []Gap{{problem, "hutong national set format " + strconv.Itoa(version)}}
 }
 
+// missingRoots returns the used roots that newList does not have, except for single signers that one of
+// its roots has certified.
 func (m *MoveRequest) missingRoots(newList *national.Document) []*certs.Certificate {
+	pool := certs.NewPool(newList.Roots, nil)
 	return slices.DeleteFunc(slices.Clone(m.UsedRoots), func(root *certs.Certificate) bool {
+		if !root.IsCA {
+			return hasPath(pool, root)
+		}
+
 		return slices.ContainsFunc(newList.Roots, func(r *certs.Certificate) bool { return r.Digest() == root.Digest() })
 	})
 }

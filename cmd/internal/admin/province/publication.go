@@ -90,6 +90,10 @@ func ReadPublication(path string) (*Publication, error) {
 		return nil, err
 	}
 
+	if _, err := national.ReadTrusted(file.NationalList); trust.IsUnsupportedVersion(err) {
+		return nil, err
+	}
+
 	publication, ok := file.parse()
 	if err != nil || !ok {
 		return nil, trust.Refuse(trust.Malformed,

@@ -28,36 +28,54 @@ func (l *TrustList) newSingleSignerPolicy(specs []AnchorSpec) singleSignerPolicy
 	return singleSignerPolicy{l, sync.OnceValue(func() *certs.Pool { return l.CertPool(importedCAs) })}
 }
 
-// shouldMark reports whether the anchor for cert must have the mark list.Anchor.Single. isMarked says
-// whether the draft has marked it already, and isAllowed whether the operator has asked for the mark.
-// The refusal is OverClaim.
-func (p singleSignerPolicy) shouldMark(cert *certs.Certificate, isMarked, isAllowed bool) (bool, error) {
-	if !isMarked && !isAllowed {
+// shouldMark reports whether the anchor of spec must have the mark list.Anchor.Single. listedAnchor is
+// that anchor in the draft, or nil. The refusals are OverClaim and NotChained.
+func (p singleSignerPolicy) shouldMark(spec AnchorSpec, listedAnchor *list.Anchor) (bool, error) {
+	isMarked := listedAnchor != nil && listedAnchor.Single
+	if !isMarked && !spec.AllowSingle {
 		return false, nil
 	}
 
+	cert := spec.Certificate
 	if cert.IsCA || p.hasPathThroughCA(cert) {
 		return false, nil // a mark would escape the CA's revocations
 	}
 
 	entry := p.trustList.membership.NationalEntry()
 	switch {
-	case entry.SingleSigners:
-		return true, nil
 	case isNationalSingleSigner(p.trustList.membership.NationalList, cert.Raw):
-		return false, nil // the coordinator vouches for it
+		return entry.SingleSigners, nil // without the grant, the coordinator vouches for it
 	case isMarked:
-		return true, nil // it counts again if the grant returns
+		return true, nil // even without the grant, so that it counts again if the grant returns
+	case !entry.SingleSigners:
+		return false, trust.Refuse(trust.OverClaim,
+			"no chain leads to a national root, and %s may not list its own single signers; ask the coordinator to run `hutong national admit --single-signers`",
+			entry.Code)
+	case spec.Force:
+		return true, nil
+	case listedAnchor != nil || p.hasCAWithoutRoot(cert):
+		return false, ErrLostRoot
 	}
 
-	return false, trust.Refuse(trust.OverClaim,
-		"no chain leads to a national root, and %s may not list its own single signers; ask the coordinator to run `hutong national admit --single-signers`",
-		entry.Code)
+	return true, nil
 }
+
+// ErrLostRoot is the error for a signer that would become a single signer only because the coordinator
+// has removed its root, perhaps after a compromise. Its fingerprint is genuine, so its authority would
+// confirm it.
+var ErrLostRoot = trust.Refuse(trust.NotChained,
+	"the signer or its CA is listed, but its root is not in the national list; if the coordinator has removed that root, the authority needs a new certificate; otherwise ask for the root, or pass --single --force to vouch for the signer anyway")
 
 func (p singleSignerPolicy) hasPathThroughCA(cert *certs.Certificate) bool {
 	path, err := p.trustList.FindPathToRoot(p.certPool(), cert, nil)
 	return err == nil && len(path) > 1
+}
+
+// hasCAWithoutRoot reports whether a CA of the pool has signed cert. Call it after hasPathThroughCA has
+// returned false.
+func (p singleSignerPolicy) hasCAWithoutRoot(cert *certs.Certificate) bool {
+	top := p.certPool().UntrustedChainTop(cert)
+	return top != nil && top.Digest() != cert.Digest()
 }
 
 // isNationalSingleSigner reports whether nationalList, which may be nil, admits the DER certificate
@@ -69,8 +87,8 @@ func isNationalSingleSigner(nationalList *national.Document, certificate []byte)
 }
 
 // MarkForMove returns a copy of a pilot's anchors in which the province vouches for the single
-// signers that pilotList has among its roots and newList does not, and the ids of those anchors. It
-// marks nothing unless newList has the grant for that.
+// signers that pilotList has among its roots and that have no path under newList, and the ids of those
+// anchors. It marks nothing unless newList has the grant for that.
 func MarkForMove(
 	anchors []list.Anchor,
 	province trust.Province,
@@ -81,14 +99,23 @@ func MarkForMove(
 		return markedAnchors, nil
 	}
 
+	pool := sync.OnceValue(func() *certs.Pool { return certs.NewPool(newList.Roots, parseCAs(anchors)) })
 	for i := range markedAnchors {
 		a := &markedAnchors[i]
-		losesRoot := isNationalSingleSigner(pilotList, a.Certificate) && !isNationalSingleSigner(newList, a.Certificate)
-		if losesRoot && !a.Single {
+		if a.Single || !isNationalSingleSigner(pilotList, a.Certificate) {
+			continue
+		}
+
+		if cert, err := certs.Parse(a.Certificate); err == nil && !hasPath(pool(), cert) {
 			a.Single = true
 			markedIDs = append(markedIDs, a.ID)
 		}
 	}
 
 	return markedAnchors, markedIDs
+}
+
+func hasPath(pool *certs.Pool, cert *certs.Certificate) bool {
+	_, err := pool.FindPath(cert, certs.PathOptions{}, nil)
+	return err == nil
 }

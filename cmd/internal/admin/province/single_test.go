@@ -1,6 +1,8 @@
 package province_test
 
 import (
+	"crypto/rand"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -35,15 +37,19 @@ func (w *world) changeNationalList(hasGrant bool, roots ...*certs.Certificate) {
 	w.joinFederation()
 }
 
-func (w *world) importSigner(cert *certs.Certificate, allowSingle bool) (list.Anchor, error) {
-	spec := province.AnchorSpec{
+func newSignerSpec(cert *certs.Certificate, allowSingle bool) province.AnchorSpec {
+	return province.AnchorSpec{
+		Certificate: cert,
 		ID:          "office",
 		Name:        "某局",
 		Authority:   cert.OrganizationCode(),
 		AllowSingle: allowSingle,
 		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
 	}
-	results, err := w.province.TrustList.ImportAnchor(cert.Raw, spec, now)
+}
+
+func (w *world) importSigner(cert *certs.Certificate, allowSingle bool) (list.Anchor, error) {
+	results, err := w.province.TrustList.ImportAnchor(cert.Raw, newSignerSpec(cert, allowSingle), now)
 	if err != nil {
 		return list.Anchor{}, err
 	}
@@ -107,8 +113,45 @@ func TestWhichSignersAnImportMarks(t *testing.T) {
 	}
 }
 
+// The coordinator may have removed a root because it was compromised. An operator who then imports the
+// old spreadsheet with one more signer must not bring its signers back by accident.
+func TestSignersOfARemovedRootAreNotMarked(t *testing.T) {
+	root := trusttest.NewWorld(trusttest.Config{Time: now}).Root
+	caKey := trusttest.NewKey()
+	ca := root.Certify(certs.Template{CommonName: "CA", IsCA: true}, caKey.Public())
+	newSigner := func() *certs.Certificate {
+		template := certs.Template{CommonName: "某局", OrganizationCode: trusttest.AuthorityCode(shanghai, 7)}
+		template.NotBefore, template.NotAfter = ca.NotBefore, ca.NotAfter
+		der := trusttest.Must(certs.Issue(rand.Reader, template, trusttest.NewKey().Public(), ca, caKey))
+		return trusttest.Must(certs.Parse(der))
+	}
+
+	w := newWorld(t, province.Options{})
+	w.changeNationalList(true, root.Certificate)
+	trustList := w.province.TrustList
+	trusttest.Must(0, trusttest.Must(trustList.PlanImport([]province.AnchorSpec{trustList.CAAnchorSpec(ca)}, now)).Save(now))
+	listedSigner := newSigner()
+	trusttest.Must(w.importSigner(listedSigner, true))
+	w.coordinator.Draft.Roots = w.coordinator.Draft.Roots[:1]
+	w.changeNationalList(true)
+
+	listedSpec := newSignerSpec(listedSigner, true)
+	newSpec := newSignerSpec(newSigner(), true)
+	newSpec.ID = "another"
+	for name, spec := range map[string]province.AnchorSpec{"listed": listedSpec, "new": newSpec} {
+		if _, err := trustList.ImportAnchor(spec.Certificate.Raw, spec, now); !errors.Is(err, province.ErrLostRoot) {
+			t.Errorf("ImportAnchor(the %s signer) = %v, want ErrLostRoot", name, err)
+		}
+
+		spec.Force = true
+		if results := trusttest.Must(trustList.ImportAnchor(spec.Certificate.Raw, spec, now)); !results[0].Anchor.Single {
+			t.Errorf("ImportAnchor(the %s signer) with Force does not mark it", name)
+		}
+	}
+}
+
 func TestMoveWithSingleSigners(t *testing.T) {
-	signer, _ := newPrivateSigner()
+	signer, privateRoot := newPrivateSigner()
 	for name, isMarkedInPilot := range map[string]bool{"marked in the pilot": true, "among the pilot's roots": false} {
 		t.Run(name, func(t *testing.T) {
 			w, pilot := newPilotWith(t, func(w *world) {
@@ -143,6 +186,14 @@ func TestMoveWithSingleSigners(t *testing.T) {
 
 				_, err := w.province.CheckMove(doc.Raw, doc.Digest, pilot, now)
 				assertErrorContains(t, "missing "+wantCommand, err, "list single signers")
+			}
+
+			withRoot := signAsStranger(newFederation(2, true), func(l *national.List) {
+				l.Roots = append(l.Roots, privateRoot.Raw)
+			})
+			_, ids := province.MarkForMove(w.province.TrustList.Draft.Anchors, shanghai, pilot.NationalList, withRoot)
+			if len(ids) > 0 {
+				t.Errorf("MarkForMove() marks %v, although the new federation has their root", ids)
 			}
 
 			doc := newFederation(2, true)
