@@ -22,8 +22,8 @@ const (
 type Country struct {
 	Now      trust.Time     `json:"now"`
 	Node     string         `json:"node"`
-	Province trust.Province `json:"province"` // the province of the responding node
-	Level    Level          `json:"level"`    // LevelUnknown, or else the highest level in Due
+	Province trust.Province `json:"province,omitzero"` // of the responding node; absent for a mirror
+	Level    Level          `json:"level"`             // LevelUnknown, or else the highest level in Due
 	Headline Sentence       `json:"headline"`
 	Summary  Sentence       `json:"summary"` // the line below the headline
 	// how old the members' reports of what they receive are; present if there are several members,

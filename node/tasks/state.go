@@ -258,6 +258,16 @@ func (r *report) addRefusedAnchorTasks(province trust.Province, anchors []api.Re
 	reportedDetails := map[string]bool{}
 	for _, anchor := range anchors {
 		switch {
+		case strings.HasPrefix(anchor.Detail, "single: "): // the detail starts with the member at fault
+			r.addTask(
+				LevelProblem,
+				"anchor",
+				fmt.Sprintf("%s: anchor %s is rejected: %s: %s", province, anchor.ID, anchor.Code, anchor.Detail),
+				advice{
+					WhoListSigners,
+					"Ask the coordinator to restore the grant, or to admit the signer or its CA. Then run `hutong province join`, discover and import the signer again, and publish.",
+				},
+			)
 		case !anchor.CAReplaced:
 			r.addTask(
 				LevelProblem,

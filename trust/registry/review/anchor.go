@@ -39,7 +39,7 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 	case new.Single && !old.Single:
 		d.recordChange(riskSingleSigner, anchorID, describeSingleSigner(new))
 	case old.Single && !new.Single:
-		d.recordChange(riskNone, anchorID, phrase.New("is no longer a single signer, and needs a path to a root"))
+		d.recordChange(riskNone, anchorID, phrase.New("no longer marked as a single signer"))
 	}
 
 	if old.Name != new.Name {
@@ -71,7 +71,7 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 }
 
 func describeSingleSigner(a *list.Anchor) phrase.Text {
-	return phrase.New("is listed as a single signer: %s, SM3 %s", a.Name, sm3.Sum(a.Certificate))
+	return phrase.New("listed as a single signer: %s, SM3 %s", a.Name, sm3.Sum(a.Certificate))
 }
 
 func describeSignerChange(old, new list.SignerKind) phrase.Text {

@@ -34,6 +34,13 @@ func (c *Coordinator) AdmitMove(
 			"the pilot is already in this federation; send move.json to the coordinator of the other federation")
 	}
 
+	// Once the pilot is a member, it would block the raise, because it cannot report before it has moved.
+	if version := move.PilotList.Policy.FormatVersion; version > c.Draft.Policy.FormatVersion {
+		return nil, trust.Refuse(trust.NotReady,
+			"the pilot has format version %d, but this federation still has version %d; raise it, which cannot be undone (docs/coordinate/routine.md), and publish that list before you admit the pilot",
+			version, c.Draft.Policy.FormatVersion)
+	}
+
 	if move.Head.Epoch > maxPilotEpoch {
 		return nil, trust.Refuse(trust.TooLarge, "the pilot's epoch is %d, must be at most %d",
 			move.Head.Epoch, maxPilotEpoch)

@@ -397,7 +397,7 @@ func (b *rowBuilder) appendRow(row *Row) []*certs.Certificate {
 		row.addRemark("no chain leads to a national root; look for the certificate of its CA %s first; otherwise, once the authority has confirmed the fingerprint, import the row with --single",
 			row.Certificate.IssuerText)
 	default:
-		row.addRemark("cannot be imported: no chain leads to a national root; if the authority confirms the certificate, add the certificate of its CA %s, or ask the coordinator to run `hutong national root add` (with --single to admit only this certificate)",
+		row.addRemark("cannot be imported: no chain leads to a national root; if the authority confirms the certificate, add the certificate of its CA %s, or ask the coordinator to run `hutong national root add`, or to let the province list single signers",
 			row.Certificate.IssuerText)
 	}
 

@@ -38,6 +38,7 @@ type AnchorSummary struct {
 	Fingerprint  trust.Digest    `json:"fingerprint"` // SM3 of the certificate
 	NotBefore    trust.Time      `json:"notBefore"`
 	NotAfter     trust.Time      `json:"notAfter"`
+	Single       bool            `json:"single,omitzero"` // the province itself vouches for the certificate
 	Stage        AnchorStage     `json:"stage"`
 	NeedsRenewal bool            `json:"needsRenewal"`         // see list.Indexed.ExpiringBefore
 	StolenKeyOf  string          `json:"stolenKeyOf,omitzero"` // the id of a compromised anchor with the same key
@@ -99,6 +100,7 @@ func (l *TrustList) AnchorSummaries(now trust.Time) ([]AnchorSummary, error) {
 			Fingerprint:  cert.Digest(),
 			NotBefore:    cert.NotBefore,
 			NotAfter:     cert.NotAfter,
+			Single:       anchor.Single,
 			Stage:        StageChanged,
 			NeedsRenewal: expiringIDs[anchor.ID],
 			Problem:      problemsByID[anchor.ID],

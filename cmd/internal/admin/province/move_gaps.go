@@ -21,12 +21,11 @@ type Gap struct {
 	Command string `json:"command"`
 }
 
-// Gaps returns the format version, roots, grants, revocations and sensitive types of the pilot that
-// are missing from newList, which must include the province.
+// Gaps returns the roots, grants, revocations and sensitive types of the pilot that are missing from
+// newList, which must include the province.
 func (m *MoveRequest) Gaps(newList *national.Document) []Gap {
 	newEntry, _ := newList.Province(m.Request.Code)
 	return slices.Concat(
-		formatGaps(m.PilotList, newList),
 		m.rootGaps(newList),
 		m.singleSignerGaps(newList, newEntry),
 		grantGaps(m.PilotEntry, newEntry),

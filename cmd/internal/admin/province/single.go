@@ -49,7 +49,7 @@ func (p singleSignerPolicy) shouldMark(spec AnchorSpec, listedAnchor *list.Ancho
 		return true, nil // even without the grant, so that it counts again if the grant returns
 	case !entry.SingleSigners:
 		return false, trust.Refuse(trust.OverClaim,
-			"no chain leads to a national root, and %s may not list its own single signers; ask the coordinator to run `hutong national admit --single-signers`",
+			"no chain leads to a national root, and %s may not list its own single signers; ask the coordinator to run `hutong national admit request.json --single-signers`, which needs format version 2",
 			entry.Code)
 	case spec.Force:
 		return true, nil

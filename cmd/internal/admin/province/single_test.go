@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -165,30 +164,25 @@ func TestMoveWithSingleSigners(t *testing.T) {
 			})
 
 			move := trusttest.Must(w.province.RequestMove(pilot, protector))
-			newFederation := func(formatVersion int, hasGrant bool) *national.Document {
+			newFederation := func(hasGrant bool) *national.Document {
 				return signAsStranger(pilot.NationalList, func(l *national.List) {
 					l.Roots = l.Roots[:1]
-					l.Policy.FormatVersion = formatVersion
 					l.Provinces[0].Epoch = 2
 					l.Provinces[0].LogState = &move.Head.Log
 					l.Provinces[0].SingleSigners = hasGrant
 				})
 			}
 
-			for wantCommand, doc := range map[string]*national.Document{
-				"set format 2":     newFederation(1, false),
-				"--single-signers": newFederation(2, false),
-			} {
-				hasCommand := func(gap province.Gap) bool { return strings.HasSuffix(gap.Command, wantCommand) }
-				if gaps := move.Gaps(doc); !slices.ContainsFunc(gaps, hasCommand) {
-					t.Errorf("Gaps() = %v, want one with %q", gaps, wantCommand)
-				}
-
-				_, err := w.province.CheckMove(doc.Raw, doc.Digest, pilot, now)
-				assertErrorContains(t, "missing "+wantCommand, err, "list single signers")
+			withoutGrant := newFederation(false)
+			gaps := move.Gaps(withoutGrant)
+			if len(gaps) != 1 || !strings.HasSuffix(gaps[0].Command, "--single-signers") {
+				t.Errorf("Gaps() = %v, want one about the grant", gaps)
 			}
 
-			withRoot := signAsStranger(newFederation(2, true), func(l *national.List) {
+			_, err := w.province.CheckMove(withoutGrant.Raw, withoutGrant.Digest, pilot, now)
+			assertErrorContains(t, "no grant", err, "list single signers")
+
+			withRoot := signAsStranger(newFederation(true), func(l *national.List) {
 				l.Roots = append(l.Roots, privateRoot.Raw)
 			})
 			_, ids := province.MarkForMove(w.province.TrustList.Draft.Anchors, shanghai, pilot.NationalList, withRoot)
@@ -196,7 +190,7 @@ func TestMoveWithSingleSigners(t *testing.T) {
 				t.Errorf("MarkForMove() marks %v, although the new federation has their root", ids)
 			}
 
-			doc := newFederation(2, true)
+			doc := newFederation(true)
 			if gaps := move.Gaps(doc); len(gaps) > 0 {
 				t.Errorf("Gaps() with the grant = %v, want none", gaps)
 			}
@@ -210,4 +204,15 @@ func TestMoveWithSingleSigners(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A pilot that has been admitted cannot report its version, and would keep the federation from raising
+// its own.
+func TestPilotIsNotAdmittedUnderALowerFormat(t *testing.T) {
+	w, pilot := newPilot(t)
+	move := trusttest.Must(w.province.RequestMove(pilot, protector))
+	opts := coordinator.Options{OperatorName: "协调方", FormatVersion: 1}
+	host := trusttest.Must(coordinator.Create(filepath.Join(t.TempDir(), "national"), protector, opts, now))
+	_, err := host.AdmitMove(move, coordinator.AdmissionTerms{}, protector, now)
+	assertErrorContains(t, "format 1", err, "before you admit the pilot")
 }

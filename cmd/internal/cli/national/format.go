@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
@@ -32,6 +33,10 @@ func newSetFormatAction(ws *workspace) action {
 			version, err := strconv.Atoi(args[0])
 			if err != nil {
 				return fmt.Errorf("format: invalid version %.20q", args[0])
+			}
+
+			if version > national.NewestFormatVersion { // it would stop every node for good
+				return fmt.Errorf("format: this program reads only up to version %d", national.NewestFormatVersion)
 			}
 
 			if err := ws.checkHasNode(); err != nil {
@@ -76,19 +81,19 @@ func provincesBehindFormat(
 
 		laggingProvinces = append(laggingProvinces, p.Province)
 		if !slices.Contains(leaveBehind, string(p.Province)) {
-			versionText := fmt.Sprintf("reads %d", p.FormatVersion)
+			blocker := fmt.Sprintf("%s reads %d", p.Province, p.FormatVersion)
 			if p.FormatVersion == 0 {
-				versionText = "has reported no version"
+				blocker = fmt.Sprintf("%s has reported no version", p.Province)
 			}
 
-			blockers = append(blockers, fmt.Sprintf("%s %s", p.Province, versionText))
+			blockers = append(blockers, blocker)
 		}
 	}
 
 	if len(blockers) > 0 {
 		return nil, trust.Refuse(trust.NotReady,
-			"not all nodes and mirrors can read format version %d: %v; upgrade them first, and start those that are down, or specify their provinces with --leave-behind",
-			version, blockers)
+			"not all nodes and mirrors can read format version %d: [%s]; upgrade them first, and start those that are down, or specify their provinces with --leave-behind",
+			version, strings.Join(blockers, ", "))
 	}
 
 	return laggingProvinces, nil

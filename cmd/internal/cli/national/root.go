@@ -2,8 +2,11 @@ package national
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -121,6 +124,10 @@ func newRootAddAction(ws *workspace) action {
 		-1,
 		"single",
 		ws.newDraftEditRunner(func(coord *coordinator.Coordinator, files []string) error {
+			if slices.ContainsFunc(files, func(file string) bool { return strings.EqualFold(filepath.Ext(file), ".csv") }) {
+				return errors.New("a spreadsheet cannot be added to the roots; let the province list its single signers with `hutong national admit request.json --single-signers`")
+			}
+
 			parse := coordinator.ReadRoots
 			if *trustSingleSigners {
 				parse = coordinator.ReadSingleSigner

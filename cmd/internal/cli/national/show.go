@@ -202,7 +202,12 @@ func (o *showOutput) printSummary(w i18n.Printer) {
 	w.Printf("\n")
 	var t cli.Table
 	t.AddHeader("member", "status", "epoch", "may grant")
+	var mayListSingleSigners []string
 	for _, p := range doc.Provinces {
+		if p.SingleSigners {
+			mayListSingleSigners = append(mayListSingleSigners, string(p.Code))
+		}
+
 		t.AddRow(
 			string(p.Code)+" "+cli.Truncate(w.Pick(p.NameZH, p.NameEN), maxNameWidth),
 			phrase.Word(p.Status),
@@ -212,4 +217,7 @@ func (o *showOutput) printSummary(w i18n.Printer) {
 	}
 
 	t.Print(w)
+	if len(mayListSingleSigners) > 0 {
+		cli.PrintHangingIndent(w, 0, "may list their own single signers: %s", strings.Join(mayListSingleSigners, " "))
+	}
 }

@@ -34,6 +34,8 @@ type discoverOutput struct {
 	Undecided int                    `json:"undecided"` // rows that chain to a national root but have no consent
 	Unchained int                    `json:"unchained"`
 	Alerts    []phrase.Text          `json:"alerts,omitzero"` // see enrol.Row
+
+	mayListSingleSigners bool
 }
 
 func newAnchorDiscoverCommand() *cobra.Command {
@@ -90,6 +92,7 @@ func newAnchorDiscoverCommand() *cobra.Command {
 			Skipped:  survey.SkipGroups,
 			Rows:     len(rows),
 		}
+		out.mayListSingleSigners = p.NationalEntry().SingleSigners
 		out.National = dryrun.NationalListRef{Sequence: p.NationalList.Sequence, Issued: p.NationalList.Issued}
 		for _, r := range rows {
 			out.Alerts = append(out.Alerts, r.Alerts...)
@@ -163,6 +166,9 @@ func (out discoverOutput) print(w i18n.Printer) {
 	}
 
 	w.Printf("Check every row, then run `hutong province anchor import %s`.\n", out.File)
+	if out.Unchained > 0 && out.mayListSingleSigners {
+		w.Printf("Signers without a chain also need --single. Look for their CAs first.\n")
+	}
 }
 
 // matchesSearch reports whether every word in args occurs in one of the fields, in any case.
@@ -212,6 +218,10 @@ func describeAnchor(anchor *province.AnchorSummary, now trust.Time) phrase.Text 
 		if role != list.RoleIssuer {
 			parts = append(parts, phrase.New("%s", phrase.TermOf("anchor", role)))
 		}
+	}
+
+	if anchor.Single {
+		parts = append(parts, phrase.New("single signer"))
 	}
 
 	if anchor.Status != list.Granted {
