@@ -47,7 +47,9 @@ func startLivePilot(t testing.TB, program, code string) *livePilot {
 	p.police = p.pki.Authorities[1]
 	p.pki.WriteLicences(filepath.Join(p.dir, "samples"), 1)
 	p.writeFile("samples/ca.cer", string(p.pki.CA.Certificate.Raw))
-	p.run(fmt.Sprintf("pilot %s samples --root %s --host 127.0.0.1 --allow 127.0.0.0/8 --base-port %d --enrol 1,2 --manual %.16s",
+
+	// Format 1 lets the province roll back to 1.2.
+	p.run(fmt.Sprintf("pilot %s samples --format 1 --root %s --host 127.0.0.1 --allow 127.0.0.0/8 --base-port %d --enrol 1,2 --manual %.16s",
 		code, p.pki.Root.CertificateFile, freeBasePort(t.Fatalf, 1)+1, p.bureau.Certificate.Digest().String()))
 
 	p.dir = filepath.Join(p.dir, "pilot")
