@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -170,34 +171,52 @@ func buildCandidate(t testing.TB) string {
 	return program
 }
 
-// buildOld builds the commit that lastRelease names.
-func buildOld(t *testing.T) string {
+// A pastRelease names the commit of a released version.
+type pastRelease struct{ version, commit string }
+
+// formatOneReleases are the releases that read only format 1, oldest first. Every 1.x release must be
+// able to federate with them.
+var formatOneReleases = []pastRelease{
+	{"1.0.0", "5bb295fdef96c52999ef35694ea6239e664997b3"},
+	{"1.1.0", "fee01e4a1a8864e81b59efe30b77f37c4113435e"},
+	{"1.2.0", "4a1577ab1a078ef56120cb14889b6c327710a8a3"},
+}
+
+func readLastRelease(t *testing.T) pastRelease {
 	text := trusttest.Must(os.ReadFile(filepath.Join(sourceRoot, lastRelease)))
 	line := regexp.MustCompile(`^(\S+) ([0-9a-f]{40})\n$`).FindStringSubmatch(string(text))
 	if line == nil {
 		t.Fatalf("%s has %q, want one line with a version and a full commit hash", lastRelease, text)
 	}
 
-	return buildRelease(t, line[1], line[2])
+	return pastRelease{line[1], line[2]}
 }
 
-// buildFirstRelease builds 1.0.0, with which every 1.x release must be able to federate.
-func buildFirstRelease(t *testing.T) string {
-	return buildRelease(t, "1.0.0", "5bb295fdef96c52999ef35694ea6239e664997b3")
+// buildOld builds the commit that lastRelease names.
+func buildOld(t *testing.T) string { return buildRelease(t, readLastRelease(t)) }
+
+// buildPastReleases builds formatOneReleases and, if it is not among them, the last release. It
+// returns the programs oldest first.
+func buildPastReleases(t *testing.T) (programs []string) {
+	for _, r := range slices.Compact(slices.Concat(formatOneReleases, []pastRelease{readLastRelease(t)})) {
+		programs = append(programs, buildRelease(t, r))
+	}
+
+	return programs
 }
 
-func buildRelease(t *testing.T, version, commit string) string {
-	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+func buildRelease(t *testing.T, r pastRelease) string {
+	if err := exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run(); err != nil {
 		t.Fatalf("this clone is missing commit %s of release %s (%v); fetch the whole history, for example with `git fetch --unshallow`",
-			commit, version, err)
+			r.commit, r.version, err)
 	}
 
 	dir := t.TempDir()
-	program := filepath.Join(dir, "hutong-"+version)
-	runIn(t, sourceRoot, "git", "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), commit)
+	program := filepath.Join(dir, "hutong-"+r.version)
+	runIn(t, sourceRoot, "git", "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), r.commit)
 	runIn(t, dir, "tar", "-xf", "source.tar")
 	runIn(t, filepath.Join(dir, "source"), "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")
-	assertVersion(t, program, version)
+	assertVersion(t, program, r.version)
 	return program
 }
 

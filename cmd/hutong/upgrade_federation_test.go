@@ -34,10 +34,12 @@ type upgrade struct {
 	t   *testing.T
 	dir string // the working directory of all commands
 
-	old       string // the program of the last release
-	candidate string // the program of this source
-	later     string // the program of this source with laterEdits
-	newer     string // candidate or later: the program whose commands are compared with the old ones
+	pastReleases    []string // the programs of buildPastReleases
+	lastOfFormatOne string   // the program of the last release that cannot read format 2
+	old             string   // the program of the last release
+	candidate       string   // the program of this source
+	later           string   // the program of this source with laterEdits
+	readers         []string // the programs whose commands assertReleasesAgree compares, oldest first
 
 	shanghai         *localnet.Cluster
 	zhejiang, mirror *localnet.Node
@@ -60,10 +62,11 @@ func startOldFederation(t *testing.T) *upgrade {
 		shanghai:   &localnet.Cluster{Province: "310000"},
 		logOffsets: map[*localnet.Node]int64{},
 	}
-	firstRelease := buildFirstRelease(t)
-	u.old = buildOld(t)
+	u.pastReleases = buildPastReleases(t)
+	u.lastOfFormatOne = u.pastReleases[len(formatOneReleases)-1]
+	u.old = u.pastReleases[len(u.pastReleases)-1]
 	u.candidate = buildCandidate(t)
-	u.newer = u.candidate
+	u.readers = []string{u.old, u.candidate}
 	u.later = buildLater(t)
 	t.Cleanup(func() {
 		if err := localnet.Parallel(u.servers, (*localnet.Node).Stop); err != nil {
@@ -76,7 +79,8 @@ func startOldFederation(t *testing.T) *upgrade {
 		return u.runLine(u.old, line)
 	}
 
-	runOld("national init 国家政务服务平台 --dir national --keys 1 --threshold 1")
+	// Later releases would start with format 2, which 1.0.0 cannot read.
+	u.runLine(u.lastOfFormatOne, "national init 国家政务服务平台 --dir national --keys 1 --threshold 1")
 	runOld("province init 310000 --dir shanghai --plain-http --nodes 3 --base-port " + strconv.Itoa(freeBasePort(t.Fatalf, 3)))
 	runOld("province init 330000 --dir zhejiang --plain-http --nodes 1 --base-port " + strconv.Itoa(freeBasePort(t.Fatalf, 1)))
 	u.writeFile("shanghai/settings.yaml", fmt.Sprintf("nodes: {all: {api: {drain: %v}}}\n", drain))
@@ -124,7 +128,7 @@ func startOldFederation(t *testing.T) *upgrade {
 		u.shanghai.Nodes = append(u.shanghai.Nodes, start(u.old, "shanghai", bundle, ""))
 	}
 
-	u.zhejiang = start(firstRelease, "zhejiang", "node-1", "")
+	u.zhejiang = start(u.pastReleases[0], "zhejiang", "node-1", "")
 	for _, n := range u.servers {
 		runOld("status --wait 3m --node " + n.URL())
 	}
@@ -165,7 +169,7 @@ func (u *upgrade) makeLeader(n *localnet.Node) {
 		}
 
 		_, err := u.tryRun(
-			ctx, u.old, "cluster", "transfer-leader", n.Name, "--node", n.URL(),
+			ctx, u.readers[0], "cluster", "transfer-leader", n.Name, "--node", n.URL(),
 			"--token-file", "operator.token",
 		)
 		return err

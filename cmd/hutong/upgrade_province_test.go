@@ -91,6 +91,10 @@ func (u *upgrade) sealPDF(id, file string, want verdict.Result) {
 		Certificate: u.readCertificate("shanghai/certificates/" + id + ".pem"),
 		Key:         trusttest.Must(issuer.OpenCredentialKey()),
 	}
+	u.sealPDFAs(signer, file, want)
+}
+
+func (u *upgrade) sealPDFAs(signer ofdtest.Identity, file string, want verdict.Result) {
 	pdf := pdftest.Seal(u.t, pdfbuild.New(pdfbuild.Page{Lines: []string{file}}), pdftest.SignatureSpec{
 		Value:     ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())},
 		Placement: pdfbuild.Signature{ReservedBytes: 2048},
@@ -268,7 +272,7 @@ func (u *upgrade) installBundles(packer, installer string) {
 }
 
 // restoreOldBackup replaces the data of Shanghai's nodes with the old release's backup. The nodes
-// then recover everything newer from Zhejiang, which still runs the old release.
+// then recover everything newer from Zhejiang, which still runs 1.0.0.
 func (u *upgrade) restoreOldBackup(program string) {
 	nodes := u.shanghai.Nodes
 	u.must(localnet.Parallel(nodes, (*localnet.Node).Stop))
@@ -283,6 +287,7 @@ func (u *upgrade) restoreOldBackup(program string) {
 		u.waitFor("readiness", n.CheckReady)
 	}
 
+	u.finalized = false
 	u.proposalStage = "expired" // a decision on the proposal may have been lost
 	u.publishTrustList(program)
 	u.runConnector(program) // a restore resets the heartbeats

@@ -30,9 +30,9 @@ type issuedCredential struct {
 	firstFindings string // the findings of the first verdict, which all others must repeat
 }
 
-// assertReleasesAgree lets writer publish new lists, and both releases issue and revoke. When all
-// servers have that data, it asks each of them with the commands of both releases. No verdict is
-// asked for twice.
+// assertReleasesAgree lets writer publish new lists, and each reader issue and revoke. When all
+// servers have that data, it asks each of them with the commands of each reader. No verdict is asked
+// for twice.
 //
 // It also checks that the later release's documents and responses have the addition. Otherwise the
 // old readers would prove nothing.
@@ -42,7 +42,7 @@ func (u *upgrade) assertReleasesAgree(when, writer string) {
 	u.run(writer, "national", "sign", "--dir", "national", "--yes", "--node", nodes[2].URL())
 	u.run(writer, "province", "publish", "--dir", "shanghai", "--yes")
 	var revoked []verdict.Request
-	for _, program := range []string{u.old, u.newer} {
+	for _, program := range u.readers {
 		u.issue(program, "police")
 		revoked = append(
 			revoked,
@@ -85,7 +85,7 @@ func (u *upgrade) assertReleasesAgree(when, writer string) {
 
 	for _, n := range u.servers {
 		u.assertAdditionInResponses(n)
-		for _, program := range []string{u.old, u.newer} {
+		for _, program := range u.readers {
 			out, err := u.tryRun(
 				u.t.Context(),
 				program,
@@ -104,7 +104,7 @@ func (u *upgrade) assertReleasesAgree(when, writer string) {
 		var signed api.SignedVerdict
 		u.must(json.Unmarshal(u.post(n, "/v1/verify/receipt", u.readFile(files[0])), &signed))
 		u.assertReceiptVerifies(n, []byte(signed.Envelope))
-		for _, program := range []string{u.old, u.newer} {
+		for _, program := range u.readers {
 			for _, line := range []string{
 				"status members --token-file operator.token",
 				"status federation --token-file operator.token",
@@ -143,12 +143,13 @@ func (u *upgrade) revoke(program, authority string, n *localnet.Node) verdict.Re
 	return verdict.Request{Credential: strings.TrimSpace(string(u.readFile(c.file)))}
 }
 
-// assertReceiptVerifies has both releases confirm a receipt that n signed.
+// assertReceiptVerifies has each reader confirm a receipt that n signed.
 func (u *upgrade) assertReceiptVerifies(n *localnet.Node, envelope []byte) {
 	u.assertSignedAddition("a receipt of "+n.Name, envelope, n.Binary == u.later)
 	u.writeFile("receipt.json", string(envelope))
-	u.run(u.old, "verify", "receipt", "receipt.json", "--node", n.URL())
-	u.run(u.newer, "verify", "receipt", "receipt.json", "--node", n.URL())
+	for _, program := range u.readers {
+		u.run(program, "verify", "receipt", "receipt.json", "--node", n.URL())
+	}
 }
 
 // waitForLists waits until all servers have the last published lists, and returns the national list

@@ -21,9 +21,9 @@ import (
 )
 
 // TestRollingUpgrade follows docs/operate/nodes.md in a province that the last release has filled
-// with data. A second province runs 1.0.0 throughout. After each step, the commands of two releases
-// must get the same verdicts from all servers. The second argument of assertReleasesAgree is the
-// program that publishes new lists for that comparison.
+// with data. A second province runs 1.0.0 until the coordinator wants to raise the format. After
+// each step, the commands of two releases must get the same verdicts from all servers. The second
+// argument of assertReleasesAgree is the program that publishes new lists for that comparison.
 func TestRollingUpgrade(t *testing.T) {
 	u := startOldFederation(t)
 	u.writeProvinceData()
@@ -51,10 +51,23 @@ func TestRollingUpgrade(t *testing.T) {
 	u.assertReleasesAgree("after the rollback", u.old)
 	u.waitForFileAnswer("hall", "original-not-allowed")
 
+	u.switchNodesUnderLoad(u.candidate)
+	u.assertReleasesAgree("after the second upgrade", u.candidate)
+	u.waitUntilZhejiangReceivesAll()
+
+	assertUpgradeToFutureReleaseLosesNothing(t, u)
+
+	// Only a backup leads back from a finalized upgrade.
+	u.readers = []string{u.old, u.candidate}
 	u.restoreOldBackup(u.candidate)
 	u.assertReleasesAgree("after restoring the old backup", u.candidate)
 
-	assertUpgradeToFutureReleaseLosesNothing(t, u)
+	// Format 2 comes last, because 1.2.0 cannot run under it.
+	u.upgradeUntilFormatCanBeRaised()
+	u.raiseFormatUnderLoad()
+	u.assertFormatOneReleaseLosesNothing(u.assertGivesNoVerdicts)
+	u.listSingleSignerUnderLoad()
+	u.assertFormatOneReleaseLosesNothing(u.assertDoesNotStart)
 }
 
 // switchNodesUnderLoad restarts Shanghai's nodes with program, one at a time.
@@ -76,7 +89,7 @@ func (u *upgrade) switchNodesUnderLoad(program string) {
 // assertUpgradeToFutureReleaseLosesNothing installs a release with the additions of laterEdits
 // under load, goes back to the old release, upgrades again and finalizes.
 func assertUpgradeToFutureReleaseLosesNothing(t *testing.T, u *upgrade) {
-	u.newer = u.later
+	u.readers = []string{u.old, u.later}
 	nodes := u.shanghai.Nodes
 	first := nodes[0]
 	finalize := func(ctx context.Context) error {
