@@ -48,7 +48,7 @@ func (u *upgrade) waitUntilZhejiangReceivesAll() {
 // has only one node, so these restarts cannot happen under load.
 func (u *upgrade) upgradeUntilFormatCanBeRaised() {
 	u.restart(u.mirror, u.lastOfFormatOne)
-	u.waitForFormatBlockers("310000 reads 1 330000 reads 1")
+	u.waitForFormatBlockers("310000 reads 1, 330000 reads 1")
 	u.restart(u.mirror, u.candidate)
 	u.waitForFormatBlockers("330000 reads 1")
 
