@@ -5,6 +5,7 @@ package connector_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -78,9 +80,10 @@ func TestJDBC(t *testing.T) {
 				run(name, test)
 			}
 
-			if name == "PostgreSQL" { // Derby has no type with a zone, and the last two do not depend on the driver
+			if name == "PostgreSQL" { // Derby has no type with a zone, and the last three do not depend on the driver
 				run("times with and without a zone agree", testTimeZones)
 				run("a poll finds a time with a zone", testZonedColumnInPolls)
+				run("an abandoned read leaves no session", testAbandonedRead)
 				run("a frozen reader is replaced", testFrozenReader)
 				run("the reader ends with a killed connector", func(o *office) { testOrphanedReader(o, program) })
 			}
@@ -303,6 +306,38 @@ func testRestartedDatabase(o *office) {
 	o.updateStatus("吊销", "n = 0")
 	must(c.RunPass(o.Context()))
 	o.assertStatuses("revoked -")
+}
+
+// testAbandonedRead gives up a read that waits for a lock, as a timeout does.
+func testAbandonedRead(o *office) {
+	lockHolder := must(o.db.DB.Begin())
+	defer lockHolder.Rollback()
+
+	must(lockHolder.Exec("LOCK TABLE " + o.table))
+	isReaderBlocked := func() (isBlocked bool) {
+		const query = "SELECT count(*) > 0 FROM pg_locks WHERE NOT granted AND relation = $1::text::regclass"
+		must(0, lockHolder.QueryRow(query, o.table).Scan(&isBlocked))
+		return isBlocked
+	}
+
+	db := must(source.NewDatabase(o.database))
+	defer db.Close()
+
+	var read sync.WaitGroup
+	defer read.Wait()
+
+	ctx, cancel := context.WithCancel(o.Context())
+	defer cancel()
+
+	read.Go(func() {
+		if _, err := readRows(ctx, db, time.Time{}); !errors.Is(err, context.Canceled) {
+			o.Errorf("Read() = %v, want %v", err, context.Canceled)
+		}
+	})
+
+	o.waitFor("the reader waits for the lock", isReaderBlocked)
+	cancel()
+	o.waitFor("the server has ended the statement", func() bool { return !isReaderBlocked() })
 }
 
 // testOrphanedReader kills the program while its reader waits for the database.

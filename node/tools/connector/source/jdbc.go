@@ -17,6 +17,9 @@ import (
 // describes the protocol.
 const jdbcReaderClass = "org.hutong.client.JdbcReader"
 
+// jdbcExitTimeout exceeds the two seconds that the reader allows its driver for cancelling a statement.
+const jdbcExitTimeout = 3 * time.Second
+
 // javaOptions precede the class path. The limit of the heap is left to JAVA_TOOL_OPTIONS, because it
 // depends on the driver.
 var javaOptions = []string{
@@ -159,16 +162,20 @@ func (j *jdbcConn) query(
 	return err
 }
 
-// interrupt ends the reader, and any read or write in progress. If java is a script, the signal misses the
-// JVM, which then exits because its input has ended.
+// interrupt ends any read or write in progress. The end of its input makes the reader cancel its statement
+// and exit.
 func (j *jdbcConn) interrupt() {
 	// Each call fails only if it has nothing left to do.
-	_ = j.process.Process.Kill()
 	_ = j.input.Close()
 	_ = j.output.Close()
 }
 
+// close waits until the reader has exited, and kills it after jdbcExitTimeout. Killing it at once would
+// leave a blocked statement and its session on the server.
 func (j *jdbcConn) close() {
 	j.interrupt()
-	_ = j.process.Wait() // it reports the signal
+	killTimer := time.AfterFunc(jdbcExitTimeout, func() { _ = j.process.Process.Kill() }) // it may have exited
+	defer killTimer.Stop()
+
+	_ = j.process.Wait() // the reader reports its failures in its output
 }

@@ -19,7 +19,11 @@ import java.sql.Types;
 import java.time.ZoneId;
 import java.util.TimeZone;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 
 /**
  * Reads a database for {@code hutong issuer sync}, which starts this class as a child process. It is not part of the
@@ -36,8 +40,8 @@ import java.util.concurrent.LinkedBlockingQueue;
  * {"error":{"step":"connect","sqlState":"08001","vendorCode":0,"exception":"java.sql.SQLException"}}
  * </pre>
  *
- * <p>The process exits after an error, and as soon as its input ends. It never prints an exception's message, because
- * drivers quote the address with its password, and the values of rows.
+ * <p>The process exits after an error. When its input ends, it cancels any running statement and exits. It never prints
+ * an exception's message, because drivers quote the address with its password, and the values of rows.
  */
 final class JdbcReader {
     private static final int PROTOCOL_VERSION = 1;
@@ -47,6 +51,9 @@ final class JdbcReader {
 
     /** A pipe does not interleave a write of this size with the warnings that the JVM itself prints. */
     private static final int ATOMIC_WRITE_BYTES = 4096;
+
+    /** The longest wait for a driver to cancel a statement. The connector kills the process a second later. */
+    private static final long CANCEL_TIMEOUT_MILLIS = 2000;
 
     // Oracle's driver does not use Types.TIMESTAMP_WITH_TIMEZONE.
     private static final int ORACLE_TIMESTAMP_WITH_TIME_ZONE = -101;
@@ -62,6 +69,9 @@ final class JdbcReader {
 
     /** What an error is attributed to: zone, driver, connect or query. */
     private String step;
+
+    /** Null between statements. */
+    private volatile Statement runningStatement;
 
     private JdbcReader() {}
 
@@ -121,9 +131,29 @@ final class JdbcReader {
                 requests.add(new String(request, StandardCharsets.UTF_8));
             }
         } catch (IOException e) {
-            // The connector has closed the pipe, or has died.
+            cancelStatement(); // the connector has closed the pipe, or has died
         } finally {
             Runtime.getRuntime().halt(0);
+        }
+    }
+
+    /** A server does not notice a closed socket while a statement waits for a lock, and would keep the session. */
+    private void cancelStatement() {
+        Statement statement = runningStatement;
+        if (statement == null) {
+            return;
+        }
+
+        FutureTask<Void> cancellation = new FutureTask<>(() -> {
+            statement.cancel();
+            return null;
+        });
+
+        new Thread(cancellation, "cancel").start();
+        try {
+            cancellation.get(CANCEL_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
+        } catch (ExecutionException | InterruptedException | TimeoutException e) {
+            // The driver cannot cancel, or the server does not answer. Only closing the socket is left.
         }
     }
 
@@ -151,10 +181,13 @@ final class JdbcReader {
     private long sendResult(Connection connection, String sql) throws IOException, SQLException {
         String quote = connection.getMetaData().getIdentifierQuoteString().trim();
         try (Statement statement = connection.createStatement()) {
+            runningStatement = statement;
             statement.setFetchSize(FETCH_SIZE);
             try (ResultSet rows = statement.executeQuery(sql)) {
                 return sendRows(rows, sendColumns(rows.getMetaData(), quote));
             }
+        } finally {
+            runningStatement = null;
         }
     }
 
