@@ -86,7 +86,7 @@ func provinceInNumber(holder query.Holder) trust.Province {
 	case names.CitizenNumberType, "":
 		// One in 31 identity numbers also has the check character of a credit code. A mistyped number
 		// or a foreigner's number must not go to the province that this reading would give.
-		if checks := identifier.CheckCitizenNumber(number); checks.FormOK && checks.DateOK {
+		if looksLikeCitizenNumber(number) {
 			citizenNumber, _ := identifier.ParseCitizenNumber(number) // the zero value has no province
 			return citizenNumber.Province()
 		}
@@ -95,6 +95,17 @@ func provinceInNumber(holder query.Holder) trust.Province {
 	}
 
 	return ""
+}
+
+// looksLikeCitizenNumber reports whether number has the form of an identity number, with a date of birth
+// from 1900 to 2099. The digits of a credit code may form a date in any century.
+func looksLikeCitizenNumber(number string) bool {
+	if checks := identifier.CheckCitizenNumber(number); !checks.FormOK || !checks.DateOK {
+		return false
+	}
+
+	century := number[6:8]
+	return century == "19" || century == "20"
 }
 
 func provinceInCreditCode(number string) trust.Province {

@@ -255,12 +255,17 @@ func TestProvinceInNumber(t *testing.T) {
 	}
 
 	creditCode := trusttest.AuthorityCode(shanghai, 1)
+	bornIn2000 := citizenNumber("31999920000101001")
 	oldNumber := visitorNumber[:6] + visitorNumber[8:17]
 	endingInX := findNumber(t, "31999919000101", func(n string) bool { return hasCitizenChecksum(n) && n[17] == 'X' })
 
 	// These two would pass as credit codes from Shanghai.
 	mistyped := findNumber(t, "44319919000101", func(n string) bool { return !hasCitizenChecksum(n) && isCreditCode(n) })
 	foreign := findNumber(t, "93319919000101", func(n string) bool { return hasCitizenChecksum(n) && isCreditCode(n) })
+
+	// As identity numbers, these credit codes would have a date of birth.
+	codeWith1899 := findNumber(t, "91319918991231", isCreditCode)
+	codeWith2100 := findNumber(t, "91319921000101", isCreditCode)
 
 	for name, c := range map[string]struct {
 		number, numberType string
@@ -272,6 +277,9 @@ func TestProvinceInNumber(t *testing.T) {
 		"a lower-case x":                     {strings.ToLower(endingInX), "111", shanghai},
 		"a credit code":                      {creditCode, "001", shanghai},
 		"a credit code as an identity":       {creditCode, "111", shanghai},
+		"a credit code that reads as 1899":   {codeWith1899, "111", shanghai},
+		"a credit code that reads as 2100":   {codeWith2100, "", shanghai},
+		"a holder born in 2000":              {bornIn2000, "111", shanghai},
 		"a truncated credit code":            {creditCode[:17], "001", ""},
 		"a credit code's wrong last letter":  {creditCode[:17] + "I", "001", ""},
 		"a shop's registration number":       {oldNumber, "001", ""},
