@@ -14,8 +14,8 @@ const failureMessage = "cannot keep the status log up to date"
 // Run performs passes until ctx is done. It refuses to start unless the trust list has the
 // authority's heartbeat interval, without which nobody would notice that the connector has stopped.
 // It also returns an error if the first pass fails, which usually means a wrong setting, or if the
-// source is incomplete. Other failures and ErrApprovalRequired are logged, and no issuer heartbeat is
-// sent while they last.
+// source is incomplete. Other failures are logged, as are ErrApprovalRequired and source.ErrTableChanged
+// even in the first pass, and no issuer heartbeat is sent while they last.
 //
 // For a store, Run ends only if such a failure concerns every authority. Its passes do not wait for a
 // comparison or for a busy authority.
@@ -45,7 +45,8 @@ func (c *Connector) Run(ctx context.Context) error {
 		isFirstPass := !hasStarted && c.lastComparison != nil
 		hasStarted = c.lastComparison != nil
 		awaitsUpgrade := errors.Is(err, ErrApprovalRequired)
-		hasFailedToStart := err != nil && isFirstPass && !awaitsUpgrade
+		maySucceedLater := awaitsUpgrade || errors.Is(err, source.ErrTableChanged)
+		hasFailedToStart := err != nil && isFirstPass && !maySucceedLater
 		if hasFailedToStart || errors.Is(err, source.ErrIncomplete) {
 			return err
 		}

@@ -38,6 +38,7 @@ func TestRuns(t *testing.T) {
 		"a version that an officer has restored follows its row again": testMistakenVersion,
 		"a dry run lists the events and sends none":                    testDryRun,
 		"a failed full read stops reinstatements but not revocations":  testLaterComparisonFails,
+		"a changing table is read again":                               testTableChangesDuringFirstRead,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.newFileOffice(t)) })
 	}
@@ -227,6 +228,51 @@ func testLaterComparisonFails(o *office) {
 	if err := c.Run(ctx); !errors.Is(err, source.ErrIncomplete) {
 		o.Errorf("Run() = %v, want %v", err, source.ErrIncomplete)
 	}
+}
+
+// A changingSource is a table that changes during its first read.
+type changingSource struct {
+	*office
+	wasRead bool
+}
+
+func (s *changingSource) Read(
+	ctx context.Context,
+	since time.Time,
+	visit func(*source.Row) error,
+) (source.ReadResult, error) {
+	if !s.wasRead {
+		s.wasRead = true
+		return source.ReadResult{}, source.ErrTableChanged
+	}
+
+	return s.cfg.Source.Read(ctx, since, visit)
+}
+
+func testTableChangesDuringFirstRead(o *office) {
+	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
+	defer cancel()
+
+	o.setExport(o.hundredRowsStartingWith("吊销")...)
+	cfg := o.cfg
+	cfg.PollInterval = time.Millisecond
+	cfg.Source = &changingSource{office: o}
+	cfg.OnOutcome = func(_ connector.PassOutcome, err error) {
+		if err == nil {
+			cancel()
+		} else if !o.fetchProfile().Overdue {
+			o.Error("an issuer heartbeat after a failed read")
+		}
+	}
+
+	c := must(connector.Open(cfg))
+	defer c.Close()
+
+	if err := c.Run(ctx); err != nil {
+		o.Fatalf("Run() = %v, want it to repeat the read", err)
+	}
+
+	o.assertStatuses("revoked")
 }
 
 // testRestoredCluster loses a revocation while the table does not change. The very next pass must send

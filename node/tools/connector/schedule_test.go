@@ -132,6 +132,7 @@ func TestFailedComparison(t *testing.T) {
 		{"a bad row leaves the polls running", errBadRow, true, 1, true},
 		{"the table's failure is not logged for each authority", errNodeDown, true, 0, true},
 		{"an incomplete source ends the polls", source.ErrIncomplete, false, 1, true},
+		{"a table that changed during the read leaves them running", source.ErrTableChanged, true, 1, true},
 		{"a first comparison", errBadRow, false, 1, false},
 	} {
 		_, first, _, log := newPollingStore(t)

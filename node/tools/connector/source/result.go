@@ -43,15 +43,17 @@ func (q *queryResult) addRow(values [][]byte) (err error) {
 	return q.rows.add(values[:len(q.columns)])
 }
 
-// checkRowCount returns ErrIncomplete unless a full read has as many rows as the server has counted.
+// checkRowCount returns an error unless a full read has as many rows as the server has counted.
 func (q *queryResult) checkRowCount() error {
 	switch {
 	case !q.isFullRead:
 		return nil
 	case q.rows.rowCount == 0:
 		return errNoRowCount
-	case q.rows.rowCount != max(q.totalRows, 1):
-		return fmt.Errorf("%w: the server sent %d of %d rows; remove the row limit of the server or its proxy, such as sql_select_limit",
+	case q.rows.rowCount > max(q.totalRows, 1):
+		return ErrTableChanged
+	case q.rows.rowCount < q.totalRows:
+		return fmt.Errorf("%w: the server sent %d of %d rows; remove the row limit of the server or its proxy, such as sql_select_limit. If there is none, the table changed during the read, so turn on snapshot reads in the database",
 			ErrIncomplete, q.rows.rowCount, q.totalRows)
 	}
 
