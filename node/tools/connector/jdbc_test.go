@@ -435,6 +435,13 @@ func testMissingJavaParts(t *testing.T, readerJar string) {
 		_, err := readRows(t.Context(), db, time.Time{})
 		assertExplains(t, test.name, err, test.want)
 	}
+
+	db := must(source.NewDatabase(source.DatabaseConfig{
+		Address:   "jdbc:postgresql://127.0.0.1/licences?socketFactory=Missing&password=" + servers.DatabasePassword,
+		ClassPath: tier.RequireTool(t, "/usr/share/java/postgresql.jar") + ":" + readerJar,
+	}))
+	_, err := readRows(t.Context(), db, time.Time{})
+	assertExplains(t, "a missing class behind an SQLException", err, "add the driver's other jar files")
 }
 
 // testReproducibleJar builds the jar again, later and from a copy of the sources, with another zone and umask.

@@ -184,6 +184,10 @@ func (f *jdbcFailure) explain() error {
 	switch {
 	case f.Exception == "java.lang.OutOfMemoryError":
 		return errors.New("the JDBC reader has run out of memory; raise -Xmx in JAVA_TOOL_OPTIONS")
+	case f.Exception == "java.lang.NoClassDefFoundError", f.Exception == "java.lang.ClassNotFoundException":
+		return errors.New("java cannot find a class that the JDBC driver needs; add the driver's other jar files to --jdbc, and check any class that the address names")
+	case f.Exception == "java.lang.UnsupportedClassVersionError":
+		return errors.New("the JDBC driver needs a newer version of Java; install one, or use the driver's build for this version")
 	case f.Step == "zone":
 		return errors.New("java does not know the time zone; pass --zone with a name such as Asia/Shanghai, or an offset such as +08:00")
 	case f.Step == "driver":

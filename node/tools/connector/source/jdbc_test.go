@@ -47,6 +47,16 @@ var readerOutputs = []struct{ name, output, want string }{
 		"cannot connect to the database (java.sql.SQLException)",
 	},
 	{"a full heap", header + `{"error":{"step":"query","exception":"java.lang.OutOfMemoryError"}}`, "raise -Xmx"},
+	{
+		"a driver without its other jar files",
+		readyLine + `{"error":{"step":"connect","exception":"java.lang.NoClassDefFoundError"}}`,
+		"add the driver's other jar files",
+	},
+	{
+		"a driver for a later Java",
+		readyLine + `{"error":{"step":"connect","exception":"java.lang.UnsupportedClassVersionError"}}`,
+		"needs a newer version of Java",
+	},
 }
 
 func parseReaderOutput(output string) (rows string, _ error) {

@@ -55,6 +55,9 @@ final class JdbcReader {
     /** The longest wait for a driver to cancel a statement. The connector kills the process a second later. */
     private static final long CANCEL_TIMEOUT_MILLIS = 2000;
 
+    /** The causes of an exception may form a cycle. */
+    private static final int MAX_CAUSES = 16;
+
     // Oracle's driver does not use Types.TIMESTAMP_WITH_TIMEZONE.
     private static final int ORACLE_TIMESTAMP_WITH_TIME_ZONE = -101;
     private static final int ORACLE_TIMESTAMP_WITH_LOCAL_TIME_ZONE = -102;
@@ -81,7 +84,7 @@ final class JdbcReader {
         try {
             reader.serve(args[0]);
         } catch (Throwable e) {
-            reader.sendError(e);
+            reader.sendError(unwrapLoadFailure(e));
         } finally {
             Runtime.getRuntime().halt(1); // a driver's threads and shutdown hooks must not keep the process alive
         }
@@ -252,6 +255,20 @@ final class JdbcReader {
         Timestamp plain = new Timestamp(time.getTime()); // a driver's subclass may override toString
         plain.setNanos(time.getNanos());
         return plain.toString();
+    }
+
+    /** Returns the failure to load a class that has caused e, or else e. Drivers wrap it in an SQLException. */
+    private static Throwable unwrapLoadFailure(Throwable e) {
+        Throwable cause = e;
+        for (int depth = 0; cause != null && depth < MAX_CAUSES; depth++) {
+            if (cause instanceof ClassNotFoundException || cause instanceof UnsupportedClassVersionError) {
+                return cause;
+            }
+
+            cause = cause.getCause();
+        }
+
+        return e;
     }
 
     private void sendError(Throwable e) throws IOException {
