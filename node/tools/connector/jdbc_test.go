@@ -304,7 +304,11 @@ func testRestartedDatabase(o *office) {
 
 	must(0, o.db.Start(o.Context()))
 	o.updateStatus("吊销", "n = 0")
-	must(c.RunPass(o.Context()))
+	o.waitFor("a reader has connected again", func() bool {
+		_, err := c.RunPass(o.Context())
+		return err == nil
+	})
+
 	o.assertStatuses("revoked -")
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,6 +20,10 @@ const jdbcReaderClass = "org.hutong.client.JdbcReader"
 
 // jdbcExitTimeout exceeds the two seconds that the reader allows its driver for cancelling a statement.
 const jdbcExitTimeout = 3 * time.Second
+
+// jdbcReconnectDelay is the time after a failed connection in which no reader is started, because starting
+// Java for every poll would keep a core busy. It is short, because it can delay a revocation.
+const jdbcReconnectDelay = 3 * time.Second
 
 // javaOptions precede the class path. The limit of the heap is left to JAVA_TOOL_OPTIONS, because it
 // depends on the driver.
@@ -34,8 +39,23 @@ func IsJDBCAddress(text string) bool {
 	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(text)), "jdbc:")
 }
 
+// A jdbcDialer starts readers. It is safe for concurrent use.
+type jdbcDialer struct {
+	java        string // the path of the program
+	args        []string
+	address     string
+	lastFailure atomic.Pointer[connectFailure]
+}
+
+// A connectFailure records that a reader could not connect to the database.
+type connectFailure struct {
+	err      error
+	failedAt time.Time
+}
+
 // A jdbcConn is a Java process that holds one session.
 type jdbcConn struct {
+	dialer  *jdbcDialer
 	process *exec.Cmd
 	input   io.WriteCloser
 	output  io.Closer // the pipe that stream reads
@@ -52,20 +72,31 @@ func newJDBCDialer(cfg DatabaseConfig) (func(context.Context) (connection, error
 		return nil, errors.New("a jdbc: address needs Java, but there is no program java on the PATH; install Java 8 or later")
 	}
 
-	args := append(slices.Clone(javaOptions), "-cp", cfg.ClassPath, jdbcReaderClass, javaZoneName(cfg.Zone))
-	return func(ctx context.Context) (connection, error) {
-		conn, err := startJDBCReader(java, args)
-		if err != nil {
-			return nil, fmt.Errorf("starting java: %w", err)
-		}
+	dialer := &jdbcDialer{
+		java:    java,
+		args:    append(slices.Clone(javaOptions), "-cp", cfg.ClassPath, jdbcReaderClass, javaZoneName(cfg.Zone)),
+		address: cfg.Address,
+	}
+	return dialer.dial, nil
+}
 
-		if err := conn.sendAddress(ctx, cfg.Address); err != nil {
-			conn.close()
-			return nil, err
-		}
+// dial starts a reader. For jdbcReconnectDelay after a reader could not connect, it returns that error instead.
+func (d *jdbcDialer) dial(ctx context.Context) (connection, error) {
+	if failure := d.lastFailure.Load(); failure != nil && time.Since(failure.failedAt) < jdbcReconnectDelay {
+		return nil, failure.err
+	}
 
-		return conn, nil
-	}, nil
+	conn, err := d.startReader()
+	if err != nil {
+		return nil, fmt.Errorf("starting java: %w", err)
+	}
+
+	if err := conn.sendAddress(ctx, d.address); err != nil {
+		conn.close()
+		return nil, err
+	}
+
+	return conn, nil
 }
 
 // validateClassPath checks that each entry exists, because Java ignores those that do not. Its errors do not
@@ -102,8 +133,8 @@ func javaZoneName(zone *time.Location) string {
 	return zone.String()
 }
 
-func startJDBCReader(java string, args []string) (*jdbcConn, error) {
-	process := exec.Command(java, args...)
+func (d *jdbcDialer) startReader() (*jdbcConn, error) {
+	process := exec.Command(d.java, d.args...)
 
 	// These variables may hold the address, a token or a passphrase.
 	process.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
@@ -125,7 +156,7 @@ func startJDBCReader(java string, args []string) (*jdbcConn, error) {
 		return nil, err
 	}
 
-	return &jdbcConn{process: process, input: input, output: output, stream: newJDBCStream(output)}, nil
+	return &jdbcConn{dialer: d, process: process, input: input, output: output, stream: newJDBCStream(output)}, nil
 }
 
 // sendAddress waits until the reader runs, and gives it the address. The first query reports whether the
@@ -157,6 +188,10 @@ func (j *jdbcConn) query(
 	err := j.stream.readResult(onHeader, onRow)
 	if wasInterrupted := !stopWatching(); wasInterrupted {
 		return ctx.Err() // the caller must not keep this connection
+	}
+
+	if j.stream.hasFailedToConnect {
+		j.dialer.lastFailure.Store(&connectFailure{err: err, failedAt: time.Now()})
 	}
 
 	return err

@@ -39,6 +39,8 @@ type jdbcStream struct {
 	// mentionsReaderClass is set once a skipped line has named the class. That is how Java says, in any
 	// language, that it cannot load the class.
 	mentionsReaderClass bool
+	// hasFailedToConnect is set once the reader has reported a failure before its first statement.
+	hasFailedToConnect bool
 }
 
 // A jdbcMessage is one line of the reader's output. It has exactly one member.
@@ -86,6 +88,7 @@ func (s *jdbcStream) next(message *jdbcMessage) error {
 		}
 
 		if message.Error != nil {
+			s.hasFailedToConnect = message.Error.Step != "query"
 			return message.Error.explain()
 		}
 

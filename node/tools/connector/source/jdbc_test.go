@@ -2,10 +2,12 @@ package source
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
@@ -123,6 +125,37 @@ func TestMissingPartsOfJDBC(t *testing.T) {
 		if text := fmt.Sprint(err); !strings.Contains(text, test.want) || strings.Contains(text, "SECRET") {
 			t.Errorf("%s: NewDatabase() = %v, want %q and no password", test.name, err, test.want)
 		}
+	}
+}
+
+// A discardedInput stands for the input of a reader.
+type discardedInput struct{ io.Closer }
+
+func (discardedInput) Write(p []byte) (int, error) { return len(p), nil }
+
+func TestNoReaderStartsSoonAfterFailedConnection(t *testing.T) {
+	for _, test := range []struct {
+		name, failedStep string
+		pause            time.Duration
+		want             string
+	}{
+		{"the next poll", "connect", time.Second, "cannot connect to the database"},
+		{"a later poll", "connect", 3 * time.Second, "starting java"},
+		{"a session that was cut off", "query", 0, "starting java"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			dialer := &jdbcDialer{java: filepath.Join(t.TempDir(), "missing")}
+			output := strings.NewReader(`{"error":{"step":"` + test.failedStep + `"}}`)
+			conn := &jdbcConn{dialer: dialer, input: discardedInput{}, stream: newJDBCStream(output)}
+			if err := conn.query(t.Context(), "", nil, nil); err == nil {
+				t.Fatalf("%s: query() = nil, want an error", test.name)
+			}
+
+			time.Sleep(test.pause)
+			if _, err := dialer.dial(t.Context()); !strings.Contains(fmt.Sprint(err), test.want) {
+				t.Errorf("%s: dial() = %v, want %q", test.name, err, test.want)
+			}
+		})
 	}
 }
 
