@@ -30,6 +30,8 @@ type searchResponder func(home trust.Province, found []query.SearchResult) (any,
 // records therefore apply as to any other search. Its result replaces the first one, so an
 // unreachable province means "try later". A "not found" names the provinces that were searched.
 func (e *exchange) searchByHolder(q query.Query, respond searchResponder) (any, error) {
+	q.HolderCode = "" // it cannot authorise a search, and no other province may learn an unspent code
+
 	var searchedInVain []trust.Province
 	searchIn := func(home trust.Province) (data any, err error) {
 		q.Home = home

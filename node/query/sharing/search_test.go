@@ -78,7 +78,7 @@ func (f *searchFixture) Ask(_ context.Context, q query.Query) query.Answer {
 // search sends the members of both dialects, and returns the response. province may be empty.
 func (f *searchFixture) search(path, number, credentialType string, province trust.Province) string {
 	body := fmt.Sprintf(`{$HEAD,"data":{"holderCode":%[1]q,"certificateHolderCode":%[1]q,"holderTypeCode":"111",
-		"certTypeCode":%[2]q,"certificateTypeCode":%[2]q,"useCause":"事项","province":%[3]q}}`,
+		"certTypeCode":%[2]q,"certificateTypeCode":%[2]q,"useCause":"事项","authCode":"K","province":%[3]q}}`,
 		number, credentialType, province)
 	return f.send("POST", path, body).Body.String()
 }
@@ -245,6 +245,22 @@ func findNumber(t *testing.T, prefix string, matches func(number string) bool) s
 
 	t.Fatalf("no number that starts with %s matches", prefix)
 	return ""
+}
+
+func TestSearchOmitsTheHoldersCode(t *testing.T) {
+	for _, path := range searchPaths {
+		f := newSearchFixture(query.Answer{Outcome: query.NotFound}, answerWithLicence("active"))
+		f.search(path, visitorNumber, testType, "")
+		if got, want := f.searchedProvinces(), "330000 310000"; got != want {
+			t.Errorf("%s: searched provinces = %s, want %s", path, got, want)
+		}
+
+		for _, q := range f.sentQueries {
+			if q.Operation == query.OpSearch && q.HolderCode != "" {
+				t.Errorf("%s: the search in %q has the holder's code", path, q.Home)
+			}
+		}
+	}
 }
 
 func TestProvinceInNumber(t *testing.T) {
