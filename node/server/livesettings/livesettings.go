@@ -290,11 +290,16 @@ func (s *Store) reconfigure(next *Snapshot) {
 // charsets change together with their tokens, and HolderProvinces decides where personal data is sent.
 // Either argument may be nil: turning the dialects on or off needs a restart.
 func withLiveSharingSettings(current, next *config.Sharing) *config.Sharing {
-	if current == nil || next == nil {
-		return current
+	if current == nil {
+		return nil
 	}
 
 	merged := *current
+	if next == nil { // the dialects run until the restart, so their clients' keys must stay
+		merged.HolderProvinces = nil
+		return &merged
+	}
+
 	merged.PublicKey = next.PublicKey
 	merged.ClientKeys = next.ClientKeys
 	merged.ClientCharsets = next.ClientCharsets
