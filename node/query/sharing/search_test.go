@@ -78,7 +78,7 @@ func (f *searchFixture) Ask(_ context.Context, q query.Query) query.Answer {
 // search sends the members of both dialects, and returns the response. province may be empty.
 func (f *searchFixture) search(path, number, credentialType string, province trust.Province) string {
 	body := fmt.Sprintf(`{$HEAD,"data":{"holderCode":%[1]q,"certificateHolderCode":%[1]q,"holderTypeCode":"111",
-		"certTypeCode":%[2]q,"certificateTypeCode":%[2]q,"useCause":"事项","province":%[3]q}}`,
+		"certTypeCode":%[2]q,"certificateTypeCode":%[2]q,"useCause":"事项","authCode":"K","province":%[3]q}}`,
 		number, credentialType, province)
 	return f.send("POST", path, body).Body.String()
 }
@@ -247,6 +247,22 @@ func findNumber(t *testing.T, prefix string, matches func(number string) bool) s
 	return ""
 }
 
+func TestSearchOmitsTheHoldersCode(t *testing.T) {
+	for _, path := range searchPaths {
+		f := newSearchFixture(query.Answer{Outcome: query.NotFound}, answerWithLicence("active"))
+		f.search(path, visitorNumber, testType, "")
+		if got, want := f.searchedProvinces(), "330000 310000"; got != want {
+			t.Errorf("%s: searched provinces = %s, want %s", path, got, want)
+		}
+
+		for _, q := range f.sentQueries {
+			if q.Operation == query.OpSearch && q.HolderCode != "" {
+				t.Errorf("%s: the search in %q has the holder's code", path, q.Home)
+			}
+		}
+	}
+}
+
 func TestProvinceInNumber(t *testing.T) {
 	hasCitizenChecksum := func(number string) bool { return identifier.CheckCitizenNumber(number).ChecksumOK }
 	isCreditCode := func(number string) bool {
@@ -255,12 +271,17 @@ func TestProvinceInNumber(t *testing.T) {
 	}
 
 	creditCode := trusttest.AuthorityCode(shanghai, 1)
+	bornIn2000 := citizenNumber("31999920000101001")
 	oldNumber := visitorNumber[:6] + visitorNumber[8:17]
 	endingInX := findNumber(t, "31999919000101", func(n string) bool { return hasCitizenChecksum(n) && n[17] == 'X' })
 
 	// These two would pass as credit codes from Shanghai.
 	mistyped := findNumber(t, "44319919000101", func(n string) bool { return !hasCitizenChecksum(n) && isCreditCode(n) })
 	foreign := findNumber(t, "93319919000101", func(n string) bool { return hasCitizenChecksum(n) && isCreditCode(n) })
+
+	// As identity numbers, these credit codes would have a date of birth.
+	codeWith1899 := findNumber(t, "91319918991231", isCreditCode)
+	codeWith2100 := findNumber(t, "91319921000101", isCreditCode)
 
 	for name, c := range map[string]struct {
 		number, numberType string
@@ -272,6 +293,9 @@ func TestProvinceInNumber(t *testing.T) {
 		"a lower-case x":                     {strings.ToLower(endingInX), "111", shanghai},
 		"a credit code":                      {creditCode, "001", shanghai},
 		"a credit code as an identity":       {creditCode, "111", shanghai},
+		"a credit code that reads as 1899":   {codeWith1899, "111", shanghai},
+		"a credit code that reads as 2100":   {codeWith2100, "", shanghai},
+		"a holder born in 2000":              {bornIn2000, "111", shanghai},
 		"a truncated credit code":            {creditCode[:17], "001", ""},
 		"a credit code's wrong last letter":  {creditCode[:17] + "I", "001", ""},
 		"a shop's registration number":       {oldNumber, "001", ""},
