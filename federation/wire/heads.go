@@ -94,7 +94,7 @@ type Summary struct {
 	NationalSequence uint64
 	NationalDigest   trust.Digest
 	Provinces        []ProvinceSummary
-	Reads            uint64         // the newest format version that all nodes and mirrors of the node's province support
+	Reads            uint64         // the newest format version that all nodes and mirrors of the province support
 	Rivals           []trust.Digest // the rival lists of the proven forks of the national list; at most MaxRivals
 	Recovering       bool           // the cluster may be missing data that it published
 }

@@ -14,8 +14,9 @@ import (
 // unlisted signer, whose path is searched for each verdict. 64 and 256 are the limits of formats 1
 // and 2.
 func BenchmarkRoots(b *testing.B) {
+	resultsBySigner := map[string]verdict.Result{"listed": verdict.Valid, "unlisted": verdict.Indeterminate}
 	for _, rootCount := range []int{64, 256} {
-		for signer, want := range map[string]verdict.Result{"listed": verdict.Valid, "unlisted": verdict.Indeterminate} {
+		for signer, want := range resultsBySigner {
 			b.Run(fmt.Sprintf("signer=%s/roots=%d", signer, rootCount), func(b *testing.B) {
 				w := newWorld(b)
 				for i := len(w.national.Roots); i < rootCount; i++ {

@@ -276,7 +276,9 @@ func TestProvinceInNumber(t *testing.T) {
 	endingInX := findNumber(t, "31999919000101", func(n string) bool { return hasCitizenChecksum(n) && n[17] == 'X' })
 
 	// These two would pass as credit codes from Shanghai.
-	mistyped := findNumber(t, "44319919000101", func(n string) bool { return !hasCitizenChecksum(n) && isCreditCode(n) })
+	mistyped := findNumber(t, "44319919000101", func(n string) bool {
+		return !hasCitizenChecksum(n) && isCreditCode(n)
+	})
 	foreign := findNumber(t, "93319919000101", func(n string) bool { return hasCitizenChecksum(n) && isCreditCode(n) })
 
 	// As identity numbers, these credit codes would have a date of birth.

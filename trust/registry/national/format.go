@@ -1,9 +1,8 @@
 package national
 
 import (
-	"encoding/json"
-
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // NewestFormatVersion is the highest policy.formatVersion that this program implements. It
@@ -72,7 +71,7 @@ func peekFormatVersion(payload []byte) int {
 			FormatVersion int `json:"formatVersion"`
 		} `json:"policy"`
 	}
-	if json.Unmarshal(payload, &list) != nil {
+	if strictjson.UnmarshalResponse(payload, &list) != nil { // it ignores unknown members
 		return 0
 	}
 

@@ -17,7 +17,8 @@ import (
 
 var manyRoots = sync.OnceValue(func() (roots [][]byte) {
 	for i := range 257 {
-		template := certs.Template{CommonName: fmt.Sprint("root ", i), IsCA: true, NotBefore: start, NotAfter: start + day}
+		template := certs.Template{CommonName: fmt.Sprint("root ", i), IsCA: true}
+		template.NotBefore, template.NotAfter = start, start+day
 		roots = append(roots, must(certs.CreateSelfSigned(rand.Reader, template, testKey(99))))
 	}
 

@@ -56,7 +56,8 @@ func (m *MoveRequest) missingRoots(newList *national.Document) []*certs.Certific
 			return hasPath(pool, root)
 		}
 
-		return slices.ContainsFunc(newList.Roots, func(r *certs.Certificate) bool { return r.Digest() == root.Digest() })
+		isSameCert := func(c *certs.Certificate) bool { return c.Digest() == root.Digest() }
+		return slices.ContainsFunc(newList.Roots, isSameCert)
 	})
 }
 
@@ -82,7 +83,7 @@ func (m *MoveRequest) rootGaps(newList *national.Document) (gaps []Gap) {
 // have. That includes those among the pilot's roots, which the move marks; see MarkForMove.
 func (m *MoveRequest) singleSignerGaps(newList *national.Document, newEntry *national.Province) []Gap {
 	canGrant := newList.Policy.FormatVersion >= national.SingleSignersVersion
-	losesSigner := slices.ContainsFunc(m.missingRoots(newList), func(root *certs.Certificate) bool { return !root.IsCA })
+	losesSigner := slices.ContainsFunc(m.missingRoots(newList), func(c *certs.Certificate) bool { return !c.IsCA })
 	needsGrant := m.UsesSingleSigners || (losesSigner && canGrant)
 	if !needsGrant || newEntry.SingleSigners {
 		return nil

@@ -31,7 +31,8 @@ func newPrivateSigner() (signer, root *certs.Certificate) {
 // changeNationalList sets the grant for single signers, adds roots, and imports the new list.
 func (w *world) changeNationalList(hasGrant bool, roots ...*certs.Certificate) {
 	request := trusttest.Must(os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile)))
-	trusttest.Must(w.coordinator.Admit(request, coordinator.AdmissionTerms{AllowSingleSigners: &hasGrant}, protector, now))
+	terms := coordinator.AdmissionTerms{AllowSingleSigners: &hasGrant}
+	trusttest.Must(w.coordinator.Admit(request, terms, protector, now))
 	trusttest.Must(0, w.coordinator.AddRoots(roots, now))
 	w.joinFederation()
 }
@@ -88,7 +89,7 @@ func TestWhichSignersAnImportMarks(t *testing.T) {
 		},
 		{name: "marked, and imported again", before: marked, now: situation{hasGrant: true}, wantSingle: true},
 		{name: "marked, and the grant has ended", before: marked, wantSingle: true},
-		{name: "marked, and its CA is admitted later", before: marked, now: situation{true, underRoot, true}, wantCRLs: 1},
+		{name: "marked, and its CA is admitted", before: marked, now: situation{true, underRoot, true}, wantCRLs: 1},
 		{name: "marked, and admitted by the coordinator instead", before: marked, now: situation{roots: admitted}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -128,7 +129,8 @@ func TestSignersOfARemovedRootAreNotMarked(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.changeNationalList(true, root.Certificate)
 	trustList := w.province.TrustList
-	trusttest.Must(0, trusttest.Must(trustList.PlanImport([]province.AnchorSpec{trustList.CAAnchorSpec(ca)}, now)).Save(now))
+	plan := trusttest.Must(trustList.PlanImport([]province.AnchorSpec{trustList.CAAnchorSpec(ca)}, now))
+	trusttest.Must(0, plan.Save(now))
 	listedSigner := newSigner()
 	trusttest.Must(w.importSigner(listedSigner, true))
 	w.coordinator.Draft.Roots = w.coordinator.Draft.Roots[:1]
@@ -143,7 +145,8 @@ func TestSignersOfARemovedRootAreNotMarked(t *testing.T) {
 		}
 
 		spec.Force = true
-		if results := trusttest.Must(trustList.ImportAnchor(spec.Certificate.Raw, spec, now)); !results[0].Anchor.Single {
+		results := trusttest.Must(trustList.ImportAnchor(spec.Certificate.Raw, spec, now))
+		if !results[0].Anchor.Single {
 			t.Errorf("ImportAnchor(the %s signer) with Force does not mark it", name)
 		}
 	}

@@ -124,7 +124,8 @@ func newRootAddAction(ws *workspace) action {
 		-1,
 		"single",
 		ws.newDraftEditRunner(func(coord *coordinator.Coordinator, files []string) error {
-			if slices.ContainsFunc(files, func(file string) bool { return strings.EqualFold(filepath.Ext(file), ".csv") }) {
+			isSheet := func(file string) bool { return strings.EqualFold(filepath.Ext(file), ".csv") }
+			if slices.ContainsFunc(files, isSheet) {
 				return errors.New("a spreadsheet cannot be added to the roots; let the province list its single signers with `hutong national admit request.json --single-signers`")
 			}
 
