@@ -64,14 +64,14 @@ func explainUnreadable(payload []byte, readErr error) error {
 }
 
 // peekFormatVersion returns the policy.formatVersion of a payload of any format version, or 0 if it
-// has none. It does not validate the payload.
+// has none. It ignores unknown members, so the result must never decide whether a list is accepted.
 func peekFormatVersion(payload []byte) int {
 	var list struct {
 		Policy struct {
 			FormatVersion int `json:"formatVersion"`
 		} `json:"policy"`
 	}
-	if strictjson.UnmarshalResponse(payload, &list) != nil { // it ignores unknown members
+	if strictjson.UnmarshalResponse(payload, &list) != nil {
 		return 0
 	}
 
