@@ -20,7 +20,8 @@ var onlyParsed = map[string]string{
 	"cluster upgrade 2": "needs a newer release; TestRollingUpgrade builds one",
 	"issuer sync 1":     "needs a database; TestDatabases starts two",
 	"issuer sync 3":     "likewise; TestPages runs it in docs/operate/connect-store.md",
-	"national set 3":    "needs a release that reads format version 2",
+	"issuer sync 4":     "needs Oracle; TestJDBC uses other drivers",
+	"national set 3":    "needs a federation of format 1; testdata/script/single-signers.txtar has one",
 	"node install 1":    "needs root and the package; deploy/release/test.sh has both",
 	"node install 2":    "likewise",
 }

@@ -20,12 +20,12 @@ const (
 // A Country is the state of all members as one node knows it. It is the response of GET
 // /v1/country, which needs no token.
 type Country struct {
-	Now      trust.Time     `json:"now"`
-	Node     string         `json:"node"`
-	Province trust.Province `json:"province,omitzero"` // of the responding node; absent for a mirror
-	Level    Level          `json:"level"`             // LevelUnknown, or else the highest level in Due
-	Headline Sentence       `json:"headline"`
-	Summary  Sentence       `json:"summary"` // the line below the headline
+	Now      trust.Time `json:"now"`
+	Node     string     `json:"node"`
+	Province string     `json:"province"` // the code of the responding node's province; empty for a mirror
+	Level    Level      `json:"level"`    // LevelUnknown, or else the highest level in Due
+	Headline Sentence   `json:"headline"`
+	Summary  Sentence   `json:"summary"` // the line below the headline
 	// how old the members' reports of what they receive are; present if there are several members,
 	// unless the node's own data is unreliable
 	Scope Sentence `json:"scope,omitzero"`

@@ -22,7 +22,12 @@ func levelRank(l api.Level) int { return slices.Index(levels, l) }
 // BuildCountryOverview returns the state of the country according to view at time now, without the
 // node's name. It takes time proportional to the number of anchors, but does not parse them.
 func (c Config) BuildCountryOverview(view *registry.View, now trust.Time) api.Country {
-	out := api.Country{Now: now, Province: view.LocalProvince, Due: []api.DueAction{}, Members: []api.Member{}}
+	out := api.Country{
+		Now:      now,
+		Province: string(view.LocalProvince),
+		Due:      []api.DueAction{},
+		Members:  []api.Member{},
+	}
 	members := c.examineMembers(view, now)
 	if view.National != nil {
 		out.National = describeNationalList(view)
