@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -43,7 +45,7 @@ func (p *Province) checkHolderProvinces(sharing *config.Sharing) error {
 	return nil
 }
 
-// holderProvinceWarnings finds the listed provinces that have left the federation.
+// holderProvinceWarnings finds the listed provinces that have left the federation, and mistyped types.
 func holderProvinceWarnings(nationalList *national.Document, sharing *config.Sharing) (warnings []phrase.Text) {
 	for _, code := range holderProvincesOutside(nationalList, sharing) {
 		warnings = append(warnings, phrase.New(
@@ -51,7 +53,25 @@ func holderProvinceWarnings(nationalList *national.Document, sharing *config.Sha
 			code))
 	}
 
+	for _, code := range slices.Sorted(maps.Keys(sharing.HolderProvinces)) {
+		for _, typeCode := range sharing.HolderProvinces[code] {
+			if !startsWithCreditCode(typeCode) {
+				warnings = append(warnings, phrase.New(
+					"api.sharing.holderProvinces lists the type %q for %s, which looks mistyped. Only searches for exactly this type go there.",
+					typeCode, code))
+			}
+		}
+	}
+
 	return warnings
+}
+
+// startsWithCreditCode reports whether a type code is in upper case and starts with a valid credit
+// code, which names the body that defines the type.
+func startsWithCreditCode(typeCode string) bool {
+	const creditCodeLength = 18
+	_, err := identifier.ParseUSCC(typeCode[:min(len(typeCode), creditCodeLength)])
+	return err == nil && typeCode == strings.ToUpper(typeCode)
 }
 
 // holderProvincesOutside returns, in order, the listed provinces that the national list does not have
