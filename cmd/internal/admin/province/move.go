@@ -311,11 +311,12 @@ func (p *Province) Move(
 	}
 
 	draft := p.TrustList.Draft.clone()
-	var markedIDs []string
-	if draft.Anchors, markedIDs = MarkForMove(draft.Anchors, p.Code, pilot.NationalList, doc); len(markedIDs) == 0 {
+	markedAnchors, markedIDs := MarkForMove(draft.Anchors, p.Code, pilot.NationalList, doc)
+	if len(markedIDs) == 0 {
 		return nil
 	}
 
+	draft.Anchors = markedAnchors
 	return p.TrustList.saveDraft(draft, now)
 }
 

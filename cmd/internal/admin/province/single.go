@@ -29,7 +29,7 @@ func (l *TrustList) newSingleSignerPolicy(specs []AnchorSpec) singleSignerPolicy
 }
 
 // shouldMark reports whether the anchor of spec must have the mark list.Anchor.Single. listedAnchor is
-// that anchor in the draft, or nil. The refusals are OverClaim and NotChained.
+// that anchor in the draft, or nil. The refusal is OverClaim.
 func (p singleSignerPolicy) shouldMark(spec AnchorSpec, listedAnchor *list.Anchor) (bool, error) {
 	isMarked := listedAnchor != nil && listedAnchor.Single
 	if !isMarked && !spec.AllowSingle {
@@ -51,10 +51,6 @@ func (p singleSignerPolicy) shouldMark(spec AnchorSpec, listedAnchor *list.Ancho
 		return false, trust.Refuse(trust.OverClaim,
 			"no chain leads to a national root, and %s may not list its own single signers; ask the coordinator to run `hutong national admit request.json --single-signers`, which needs format version 2",
 			entry.Code)
-	case spec.Force:
-		return true, nil
-	case listedAnchor != nil || p.hasCAWithoutRoot(cert):
-		return false, ErrLostRoot
 	}
 
 	return true, nil
@@ -71,9 +67,17 @@ func (p singleSignerPolicy) hasPathThroughCA(cert *certs.Certificate) bool {
 	return err == nil && len(path) > 1
 }
 
-// hasCAWithoutRoot reports whether a CA of the pool has signed cert. Call it after hasPathThroughCA has
-// returned false.
-func (p singleSignerPolicy) hasCAWithoutRoot(cert *certs.Certificate) bool {
+// hasLostRoot reports whether a certificate that shouldMark marks once had a root: its anchor is listed
+// without the mark, or a CA of the pool has signed it.
+func (p singleSignerPolicy) hasLostRoot(cert *certs.Certificate, listedAnchor *list.Anchor) bool {
+	if isNationalSingleSigner(p.trustList.membership.NationalList, cert.Raw) {
+		return false
+	}
+
+	if listedAnchor != nil {
+		return !listedAnchor.Single
+	}
+
 	top := p.certPool().UntrustedChainTop(cert)
 	return top != nil && top.Digest() != cert.Digest()
 }

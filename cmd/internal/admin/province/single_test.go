@@ -149,6 +149,11 @@ func TestSignersOfARemovedRootAreNotMarked(t *testing.T) {
 		if !results[0].Anchor.Single {
 			t.Errorf("ImportAnchor(the %s signer) with Force does not mark it", name)
 		}
+
+		warnings := strings.Join(trusttest.English(results[0].Warnings), "\n")
+		if !strings.Contains(warnings, "its root is not in the national list") {
+			t.Errorf("ImportAnchor(the %s signer) with Force warns %q, want the lost root", name, warnings)
+		}
 	}
 }
 
