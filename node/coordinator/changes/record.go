@@ -27,7 +27,7 @@ var warningKinds = []api.WarningKind{
 }
 
 // A memberRecord is what the node has found out about one member, and how far it has read. One file
-// holds both, so a crash only repeats work.
+// holds both, so a crash only repeats work. A Watcher keeps only the record's summary in memory.
 type memberRecord struct {
 	// Epoch, List and Digest identify the last trust list that was examined. Epoch is 0 if there
 	// is none.
@@ -39,18 +39,46 @@ type memberRecord struct {
 	History  []api.HistoryEntry  `json:"history"` // oldest first
 	Dropped  uint64              `json:"dropped"`
 	Warnings []api.ChangeWarning `json:"warnings"` // oldest first
+
+	// These are used only in a summary.
+	isOnDisk       bool               // the member's file has the earlier history
+	unsavedEntries []api.HistoryEntry // whole entries that the file does not have yet, oldest first
+}
+
+// summary returns a copy of r whose history has only what the overview of all members shows.
+func (r *memberRecord) summary() *memberRecord {
+	s := r.clone()
+	s.History = nil
+	for _, e := range r.History[max(0, len(r.History)-overviewEntriesPerMember):] {
+		s.History = append(s.History, truncateEntry(e))
+	}
+
+	return s
+}
+
+// addUnsavedEntry adds an entry to a summary.
+func (r *memberRecord) addUnsavedEntry(e api.HistoryEntry) {
+	r.unsavedEntries = append(r.unsavedEntries, e)
+	r.History = append(r.History, truncateEntry(e))
+	r.History = r.History[max(0, len(r.History)-overviewEntriesPerMember):]
+}
+
+// isBefore reports whether the given trust list is later than the last one that r covers.
+func (r *memberRecord) isBefore(epoch, listNumber uint64) bool {
+	return epoch > r.Epoch || (epoch == r.Epoch && listNumber > r.List)
 }
 
 func (r *memberRecord) clone() *memberRecord {
 	c := *r
 	c.History = slices.Clone(r.History)
+	c.unsavedEntries = slices.Clone(r.unsavedEntries)
 	c.Warnings = slices.Clone(r.Warnings)
 	c.Log.Days = slices.Clone(r.Log.Days)
 	return &c
 }
 
-// addHistoryEntry appends an entry, and drops the oldest ones that no longer fit. Their warnings
-// stay.
+// addHistoryEntry appends an entry to a whole record, and drops the oldest ones that no longer fit.
+// Their warnings stay.
 func (r *memberRecord) addHistoryEntry(e api.HistoryEntry) {
 	r.History = append(r.History, e)
 	size := 0

@@ -156,6 +156,8 @@ func truncateEntry(entry api.HistoryEntry) api.HistoryEntry {
 		if i < maxSummaryRows {
 			row.Changes, omittedChanges = splitAt(row.Changes, maxSummaryChanges)
 			row.Details, omittedDetails = splitAt(row.Details, maxSummaryChanges)
+			row.Changes = slices.Clone(row.Changes) // the copies let the omitted changes be freed
+			row.Details = slices.Clone(row.Details)
 			entry.Rows = append(entry.Rows, row)
 		}
 
