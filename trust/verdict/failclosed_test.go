@@ -161,6 +161,26 @@ func TestListThatIsFoundCorruptDuringTheSteps(t *testing.T) {
 	}
 }
 
+// The unreadable part of a different province's list may have had evidence about the signer.
+func TestCorruptListOfADifferentProvince(t *testing.T) {
+	w := newWorld(t)
+	view := w.view()
+	for code, p := range view.Provinces {
+		if code == shanghai || p.List == nil {
+			continue
+		}
+
+		source := list.Source{Read: func() ([]byte, error) { return nil, errors.New("a block is missing") }}
+		p.List = list.NewIndexed(source, &p.List.Summary, &p.List.Findings, view.National.Roots)
+		p.List.ReadRaw() // the list remembers the failed read
+	}
+
+	v := verdict.Judge(view, &w.log, w.cred, w.input)
+	if v.Result != verdict.Indeterminate || !v.HasFinding(verdict.TrustListUnavailable) {
+		t.Errorf("Judge() = %s %v, want indeterminate with %s", v.Result, findingsOf(v), verdict.TrustListUnavailable)
+	}
+}
+
 func TestUnlistedSignerWithAnUnreadableLog(t *testing.T) {
 	w := newWorld(t)
 	w.useCodeOfUnlistedKey(shanghai, police)
