@@ -22,7 +22,11 @@ func startClusterWithAlteredFindings(
 	findingsVersion uint64,
 	changeAnchor func(*list.Anchor),
 ) (_ *cluster, anchorID string) {
-	c := startCluster(t, 1, func(cfg *Config) { cfg.AuditInterval = time.Minute })
+	c := startCluster(t, 1, func(cfg *Config) {
+		cfg.AuditInterval = time.Minute
+		cfg.MaxClusterVersion = 1 // so that a single command carries the list
+	})
+
 	c.publishInitialLists()
 	province := c.leader().View().Provinces[local]
 	nationalList := c.world.National()

@@ -165,7 +165,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		},
 		"the trust list in force": {
 			key: func(c *cluster, m *node) []byte {
-				return store.TrustListKey(local, m.View().Provinces[local].List.Digest)
+				return lastBlockKey(c.t, m, local, m.View().Provinces[local].List.Digest)
 			},
 			offsetFromEnd: 40,
 			want:          "trust list",
@@ -318,7 +318,8 @@ func TestAuditDoesNotReadOldLists(t *testing.T) {
 	const offsetFromEnd = 40
 	synctest.Test(t, func(t *testing.T) {
 		m := startAuditedCluster(t, 1).nodes[0]
-		corruptStoredValue(t, m, store.TrustListKey(local, m.View().Provinces[local].List.Previous), offsetFromEnd)
+		oldDigest := m.View().Provinces[local].List.Previous
+		corruptStoredValue(t, m, store.ListManifestKey(local, oldDigest), offsetFromEnd)
 		if err := runAudit(t, m, local); err != nil {
 			t.Errorf("AuditOnce() = %v, want nil", err)
 		}
@@ -343,7 +344,7 @@ func TestAuditFindsADroppedKeyInAnOldList(t *testing.T) {
 			t.Fatalf("AuditOnce() = %v, want nil", err)
 		}
 
-		corruptStoredValue(t, m, store.TrustListKey(foreign, shrunkList.Previous), offsetFromEnd)
+		corruptStoredValue(t, m, lastBlockKey(t, m, foreign, shrunkList.Previous), offsetFromEnd)
 		err := runAudit(t, m, foreign)
 		if _, ok := errors.AsType[*audit.VerificationError](err); !ok {
 			t.Errorf("AuditOnce() with the key in a corrupt list = %v, want a VerificationError", err)

@@ -169,6 +169,16 @@ func (c *cluster) stop(m *node) {
 	c.disconnect(m)
 }
 
+// restartEach restarts one node at a time, as in an upgrade.
+func (c *cluster) restartEach() {
+	for _, m := range c.nodes {
+		c.stop(m)
+		c.start(m)
+		c.leader()
+		c.waitForReplication()
+	}
+}
+
 // reconnect connects a node to all running nodes that are not disconnected.
 func (c *cluster) reconnect(m *node) {
 	m.disconnected = false

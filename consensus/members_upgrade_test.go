@@ -62,7 +62,7 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 			c.stop(m)
 			maxVersion[m.id] = version
 			c.start(m)
-			assertClusterVersion(t, c, 1)
+			assertClusterVersion(t, c, state.MaxClusterVersion)
 		}
 
 		restartWithMaxVersion(c.nodes[0], nextVersion)
@@ -82,7 +82,7 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 			}
 
 			assertRefused(t, "FinalizeUpgrade() beside old nodes", m.Cluster().FinalizeUpgrade(ctx), trust.Behind)
-			assertClusterVersion(t, c, 1)
+			assertClusterVersion(t, c, state.MaxClusterVersion)
 		}
 
 		restartWithMaxVersion(c.nodes[0], thisBuild)
@@ -128,10 +128,11 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 func TestOldBuildInANewerCluster(t *testing.T) {
 	for _, snapshot := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			maxVersion := uint64(nextVersion)
+			maxVersion := uint64(thisBuild)
 			c := startCluster(t, 3, func(cfg *Config) { cfg.MaxClusterVersion = maxVersion })
 			c.publishInitialLists()
-			c.waitForReplication()
+			maxVersion = nextVersion
+			c.restartEach()
 			old := c.follower()
 			leader := c.leader()
 			c.stop(old)

@@ -96,6 +96,10 @@ func (r *Registry) Run(ctx context.Context) error {
 		}
 	})
 
+	conversionCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	wg.Go(func() { r.verifier.RunConversion(conversionCtx, r.leader.Proposer.IsReady, r.cfg.Logger) })
 	return r.leader.Run(ctx, r.memberManager)
 }
 

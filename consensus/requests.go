@@ -23,12 +23,7 @@ import (
 //   - what the leader runs.
 var requestSpecs = []requestSpec{
 	// Signed documents. Their handlers verify the signatures.
-	newSpec[accept.NationalListsRequest](
-		1,
-		allowAnyMember,
-		idempotent,
-		verifierHandler((*accept.Verifier).AcceptNationalLists),
-	),
+	newSpec[accept.NationalListsRequest](1, allowAnyMember, idempotent, acceptNationalLists),
 	newSpec[accept.TrustListRequest](
 		2,
 		allowAnyMember,
@@ -207,6 +202,18 @@ func managerHandler[Q any](method func(*members.Manager, context.Context, Q) err
 	return func(ctx context.Context, r *Registry, req Q) (state.Reply, error) {
 		return state.ReplyFromRefusal(method(r.memberManager, ctx, req))
 	}
+}
+
+// acceptNationalLists first gives a new cluster its version, because every other write needs a
+// national list.
+func acceptNationalLists(ctx context.Context, r *Registry, req accept.NationalListsRequest) (state.Reply, error) {
+	if r.View().National == nil {
+		if err := r.memberManager.SetVersionOfNewCluster(ctx); err != nil {
+			return state.ReplyFromRefusal(err)
+		}
+	}
+
+	return verifierHandler((*accept.Verifier).AcceptNationalLists)(ctx, r, req)
 }
 
 func appendSignedBatch(ctx context.Context, r *Registry, req accept.BatchRequest) (state.Reply, error) {

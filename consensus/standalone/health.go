@@ -57,15 +57,17 @@ func (r *Registry) Health() Health {
 	return h
 }
 
-// Run audits the stored signatures in the background, as a node does, and records the manifest's
-// checksum. It returns nil when ctx is done or the registry is closed, and a *consensus.StopError
-// when the registry stops. Read transactions are empty from then on. Call it at most once.
+// Run audits the stored signatures in the background, as a node does, converts the trust lists of
+// an earlier cluster version, and records the manifest's checksum. It returns nil when ctx is done
+// or the registry is closed, and a *consensus.StopError when the registry stops. Read transactions
+// are empty from then on. Call it at most once.
 func (r *Registry) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer context.AfterFunc(r.runningCtx, cancel)()
 
 	var wg sync.WaitGroup
 	wg.Go(func() { r.runAudit(ctx) })
+	wg.Go(func() { r.verifier.RunConversion(ctx, func() bool { return true }, r.cfg.Logger) })
 	for recordedIndex := r.View().AppliedIndex; ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():

@@ -34,6 +34,7 @@ type Registry struct {
 
 	mu      sync.Mutex // held while a command is applied; readers never wait for it
 	mode    accessMode
+	dataDir *datadir.Dir // nil in modeReadOnly
 	machine *state.Machine
 }
 
@@ -125,7 +126,8 @@ func (r *Registry) open() error {
 		return err
 	}
 
-	if _, err := datadir.Claim(r.cfg.FS, r.cfg.dataDir(), r.cfg.identity()); err != nil {
+	var err error
+	if r.dataDir, err = datadir.Claim(r.cfg.FS, r.cfg.dataDir(), r.cfg.identity()); err != nil {
 		if errors.Is(err, datadir.ErrWrongDir) && r.tryOpenWithNewPin() {
 			return nil
 		}
@@ -160,8 +162,7 @@ func (r *Registry) tryOpenWithNewPin() bool {
 
 	oldIdentity := r.cfg.identity()
 	oldIdentity.Pin = storedIdentity.Pin
-	dir, err := datadir.Load(r.cfg.FS, r.cfg.dataDir(), oldIdentity)
-	if err != nil {
+	if r.dataDir, err = datadir.Load(r.cfg.FS, r.cfg.dataDir(), oldIdentity); err != nil {
 		return false
 	}
 
@@ -174,7 +175,7 @@ func (r *Registry) tryOpenWithNewPin() bool {
 		return false // the old pin has been used
 	}
 
-	return dir.UpdateIdentity(func(id *datadir.Identity) { id.Pin = r.cfg.Pin }) == nil
+	return r.dataDir.UpdateIdentity(func(id *datadir.Identity) { id.Pin = r.cfg.Pin }) == nil
 }
 
 // openWritable opens the database for writes. The caller holds mu.

@@ -76,8 +76,8 @@ func (r *Registry) apply(command any) (state.Reply, error) {
 
 	commit := (*store.Batch).CommitDurably
 	switch command.(type) {
-	case *state.StageLeaves, *state.MarkLeavesVerified: // no verdict depends on them before the next durable commit
-		commit = (*store.Batch).Commit
+	case *state.StageLeaves, *state.MarkLeavesVerified, *state.PutListBlocks:
+		commit = (*store.Batch).Commit // no verdict depends on them before the next durable commit
 	}
 
 	return r.writeEntry(commit, func(b *store.Batch, index uint64) (state.Reply, error) {
@@ -102,6 +102,12 @@ func (r *Registry) writeEntry(
 	b := r.store.Load().NewBatch()
 	reply, err := fillBatch(b, r.machine.AppliedIndex()+1)
 	if err != nil {
+		b.Discard()
+		return state.Reply{}, r.stop(err)
+	}
+
+	// The mark keeps an older release from opening the database, so it must be written first.
+	if err := r.dataDir.RaiseClusterVersion(r.machine.ClusterVersion()); err != nil {
 		b.Discard()
 		return state.Reply{}, r.stop(err)
 	}

@@ -13,7 +13,7 @@ import (
 // CommandVersion is the version of commands that this package writes, and the only one it applies.
 const CommandVersion = 1
 
-// Limits of a command. A trust list must fit into one command; leaves can be split.
+// Limits of a command. Before VersionListBlocks, a whole trust list must fit into one command.
 const (
 	MaxCommandBytes      = 64 << 20 // a compressed list and its metadata
 	MaxBatchesPerCommand = 256
@@ -60,7 +60,7 @@ type PublishTrustList struct {
 	_     struct{} `cbor:",toarray"`
 	Now   trust.Time
 	Basis VerificationBasis
-	Raw   []byte // the envelope; see CompressList
+	Raw   []byte // see EncodeManifest; before VersionListBlocks, see list.Compress
 	// VerifiedIndexes identifies the leaves below Basis.LogSize whose signatures verify under keys
 	// that are new in the list.
 	VerifiedIndexes []uint64

@@ -91,6 +91,8 @@ var coverageByTable = [256]digestCoverage{
 	'u': coveredByCommand, // leaves that are saved as unpublished
 	'C': coveredByCommand, // events that a new epoch removed
 	'W': coveredByCommand, // who submitted a batch
+	'K': coveredByCommand, // blocks of trust lists
+	'L': coveredByCommand, // manifests of trust lists
 	'A': coveredByCommand,
 	'E': coveredByCommand, // proposals
 	'e': coveredByDecision,

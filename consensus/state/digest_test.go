@@ -40,7 +40,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"diverged":            func(p *province) { p.log.diverged = true },
 		"reservedEndPosition": func(p *province) { p.log.reservedEndPosition++ },
 		"list": func(p *province) {
-			p.list = newStoredList(nil, &ListFacts{Summary: list.Summary{Digest: digest}}, nil)
+			p.list = newStoredList(list.Source{}, &ListFacts{Summary: list.Summary{Digest: digest}}, nil)
 		},
 		"omissions":              func(p *province) { p.omissions = "an anchor" },
 		"subjectKeyDropped":      func(p *province) { p.subjectKeyDropped = true },

@@ -206,6 +206,10 @@ func (m *Machine) apply(b *store.Batch, body any) error {
 	}
 
 	def := definitionOf(body)
+	if m.clusterVersion < def.minClusterVersion {
+		return errStale
+	}
+
 	for _, check := range def.checks {
 		if err := check(m, b, body); err != nil {
 			return err

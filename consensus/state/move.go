@@ -34,8 +34,7 @@ func LeaveFederation(b *store.Batch, v *store.View, entry *national.Province) er
 	}
 
 	code := entry.Code
-	b.Delete(store.ListFactsKey(code))
-	b.DeleteRange(store.TrustListRange(code))
+	deleteLists(b, code)
 	b.Delete(store.HeadKey(code))
 	b.Delete(store.MinHeadKey(code))
 	b.DeleteRange(store.PastHeadKey(code, 0, 0, 0), store.PastHeadKey(code, entry.Epoch, 0, 0))

@@ -166,7 +166,7 @@ func checkNationalList(prev, next *national.Document, cmd *AcceptNationalLists) 
 // affectedTrustLists returns the trust lists that nationalList affects, with their new findings. It
 // returns errStale if the findings for any of them are missing.
 func affectedTrustLists(
-	r store.Reader,
+	r storeReader,
 	provinces []*province,
 	nationalList *national.Document,
 	findings []UpdatedFindings,

@@ -39,8 +39,8 @@ func (p *Publisher) Publish(appliedView *registry.View, storeView *store.View) e
 	return old.release()
 }
 
-// With manyAnchorsThreshold anchors or more, the compressed trust lists make up most of an idle
-// node's heap, which should not grow to twice their size.
+// With manyAnchorsThreshold anchors or more, the findings about the trust lists make up most of an
+// idle node's heap, which should not grow to twice their size.
 const (
 	manyAnchorsThreshold = 20_000
 	manyAnchorsGCPercent = 40

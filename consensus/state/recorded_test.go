@@ -5,8 +5,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -47,8 +50,10 @@ type entryResult struct {
 // toolchains and settings.
 func TestRecordedLogs(t *testing.T) {
 	appliedKinds := map[CommandKind]bool{}
+	lastRelease := ""
 	for _, path := range consensustest.Must(filepath.Glob("testdata/recorded/*/*.zst")) {
 		release := filepath.Base(filepath.Dir(path))
+		lastRelease = release
 		for _, log := range readRecordedLogs(path) {
 			t.Run(release+"/"+log.Name, func(t *testing.T) {
 				replayer := newLogReplayer(t)
@@ -76,19 +81,45 @@ func TestRecordedLogs(t *testing.T) {
 	}
 
 	for _, definition := range commandDefinitions {
-		if !appliedKinds[definition.kind] {
+		isReleased := definition.minClusterVersion <= clusterVersionsByRelease[lastRelease]
+		if isReleased && !appliedKinds[definition.kind] {
 			t.Errorf("no release has applied the command %s\n%s", definition.kind, changedRuleAdvice)
 		}
 	}
 }
 
+// clusterVersionsByRelease has the MaxClusterVersion of each release, as docs/reference/stability.md
+// states it.
+var clusterVersionsByRelease = map[string]uint64{"1.0.0": 1, "1.1.0": 1, "1.2.0": 1, "1.3.0": 2}
+
+// An upgraded cluster can go back to the previous release until it is finalized. So a release adds
+// at most one cluster version, keeps the encoding of commands, and writes nothing that the previous
+// release would not read until that version is in force.
 func TestVersionsAllowRollback(t *testing.T) {
-	for name, version := range map[string]int{
-		"MaxClusterVersion": MaxClusterVersion,
-		"CommandVersion":    CommandVersion,
-	} {
-		if version != 1 {
-			t.Errorf("%s = %d, want 1: docs/reference/stability.md promises a rollback to 1.0.0", name, version)
+	if CommandVersion != 1 {
+		t.Errorf("CommandVersion = %d, want 1, which every release reads", CommandVersion)
+	}
+
+	if want := slices.Max(slices.Collect(maps.Values(clusterVersionsByRelease))); MaxClusterVersion != want {
+		t.Errorf("MaxClusterVersion = %d, want %d: update docs/reference/stability.md", MaxClusterVersion, want)
+	}
+
+	for _, dir := range consensustest.Must(filepath.Glob("testdata/recorded/*")) {
+		if release := filepath.Base(dir); clusterVersionsByRelease[release] == 0 {
+			t.Errorf("clusterVersionsByRelease is missing release %s", release)
+		}
+	}
+
+	replayer := newLogReplayer(t)
+	for _, definition := range commandDefinitions {
+		if definition.minClusterVersion <= 1 {
+			continue
+		}
+
+		data := consensustest.Must(EncodeCommand(reflect.New(definition.bodyType.Elem()).Interface()))
+		entry := recordedEntry{Index: replayer.machine.AppliedIndex() + 1, Term: 1, Kind: definition.kind, Data: data}
+		if reply, _, err := replayer.apply(entry); err != nil || reply.Outcome != Stale {
+			t.Errorf("applying %s under cluster version 1 = %+v, %v, want no effect", definition.kind, reply, err)
 		}
 	}
 }
@@ -107,7 +138,7 @@ type logReplayer struct {
 	machine *Machine
 }
 
-func newLogReplayer(t *testing.T) *logReplayer {
+func newLogReplayer(t testing.TB) *logReplayer {
 	db := consensustest.Must(store.Open(store.Config{
 		FS:      vfs.NewMem(),
 		Dir:     "state",
@@ -146,7 +177,7 @@ func (r *logReplayer) hashDatabase() []byte {
 	view := consensustest.Must(r.db.View())
 	defer view.Close()
 
-	listTable := store.TrustListKey(consensustest.LocalProvince, trust.Digest{})[0]
+	listTable := store.LegacyListKey(consensustest.LocalProvince, trust.Digest{})[0]
 	hash := sha256.New()
 	consensustest.Must(0, view.Scan([]byte{0}, []byte{0xff}, func(key, value []byte) error {
 		if key[0] == listTable {

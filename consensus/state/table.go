@@ -13,11 +13,11 @@ import (
 // log and must never be reused.
 var commandDefinitions = []commandDefinition{
 	define[*AcceptNationalLists](1, (*Machine).acceptNationalLists),
-	define[*PublishTrustList](2, (*Machine).publishTrustList, checkBasis),
+	define[*PublishTrustList](2, (*Machine).publishTrustList, checkBasis, checkListForm),
 	define[*AppendBatches](3, (*Machine).appendBatches, checkBatchCount, checkNotRecovering),
 	define[*PrepareHead](4, (*Machine).prepareHead, checkNotRecovering),
 	define[*SignHead](5, (*Machine).acceptSignedHead, checkNotRecovering, checkBasis),
-	define[*AcceptUpdate](6, (*Machine).acceptUpdate, checkBasis),
+	define[*AcceptUpdate](6, (*Machine).acceptUpdate, checkBasis, checkListForm),
 	define[*StageLeaves](7, (*Machine).stageLeaves),
 	define[*RecordEquivocation](8, withProvince((*Machine).listedProvince, (*province).recordEquivocation), checkBasis),
 	define[*AppendEvents](9, (*Machine).appendEvents, checkNotRecovering),
@@ -43,6 +43,8 @@ var commandDefinitions = []commandDefinition{
 	define[*IncrementCounters](51, incrementCounters, checkNotRecovering),
 	define[*PutObjection](55, putObjection, checkNotRecovering),
 	define[*PutSettings](60, putSettings),
+	define[*PutListBlocks](70, putListBlocks).since(VersionListBlocks),
+	define[*ConvertTrustList](71, (*Machine).convertTrustList).since(VersionListBlocks),
 }
 
 // A commandDefinition is one row of the table.
@@ -51,6 +53,15 @@ type commandDefinition struct {
 	bodyType reflect.Type // pointer to the command's struct
 	checks   []precondition[any]
 	apply    applyFunc[any]
+
+	minClusterVersion uint64 // the cluster version that introduced the command; 0 means 1
+}
+
+// since returns the row for a command that needs a cluster version. An older release cannot decode
+// such a command, so a leader must not propose it earlier.
+func (d commandDefinition) since(clusterVersion uint64) commandDefinition {
+	d.minClusterVersion = clusterVersion
+	return d
 }
 
 // A precondition is a check that a command of type C must pass. It does not change the state.

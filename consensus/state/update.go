@@ -120,7 +120,9 @@ func (p *province) applyUpdate(
 			return p.setList(b, cmd.List, cmd.Metadata, roots) // also counts the new leaves
 		}
 
-		p.replaceEnvelope(b, cmd.List, cmd.Metadata, roots)
+		if err := p.replaceEnvelope(b, cmd.List, cmd.Metadata, roots); err != nil {
+			return err
+		}
 	}
 
 	return p.log.countLeavesFrom(b, oldSize)

@@ -14,7 +14,11 @@ import (
 // effects, the calls, and the formats in the data directory. Code that changes one of them must keep
 // the old behavior until the version in force is high enough. An operator raises it with a command in
 // the Raft log, so all nodes switch at the same entry, and can be downgraded until then.
-const MaxClusterVersion = 1
+const MaxClusterVersion = 2
+
+// VersionListBlocks is the cluster version from which trust lists are stored as shared blocks (see
+// package liststore). Release 1.3 introduced it.
+const VersionListBlocks = 2
 
 // ErrNeedsNewerRelease is returned for data that only a later build supports.
 var ErrNeedsNewerRelease = errors.New("the data needs a newer release of hutong")
@@ -41,7 +45,20 @@ func (m *Machine) raiseClusterVersion(b *store.Batch, c *RaiseClusterVersion) er
 // ClusterVersion returns the cluster version for the next entry.
 func (m *Machine) ClusterVersion() uint64 { return m.clusterVersion }
 
-// ClusterVersion returns the cluster version of a stored state. Every cluster starts with 1.
+// IsUnused reports whether a state has never had a national list. A pilot that is moving to a
+// different federation has no national list either, but has kept its log.
+func IsUnused(r store.Reader) (bool, error) {
+	isUnused := true
+	lower, upper := store.ProvinceRange()
+	err := r.Scan(lower, upper, func(_, _ []byte) error {
+		isUnused = false
+		return nil
+	})
+
+	return isUnused, err
+}
+
+// ClusterVersion returns the cluster version of a stored state. An empty state has version 1.
 func ClusterVersion(r store.Reader) (uint64, error) {
 	version := uint64(1)
 	_, err := loadOptional(r, clusterVersionKey, &version)

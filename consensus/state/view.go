@@ -14,6 +14,7 @@ func (m *Machine) View() *registry.View {
 		National:          m.nationalChain.list,
 		LatestCommandTime: m.latestTime,
 		AppliedIndex:      m.appliedIndex,
+		ClusterVersion:    m.clusterVersion,
 		Recovery:          m.recovery.status,
 		LossReport:        m.recovery.lossReport,
 		Forks:             m.nationalChain.forks,

@@ -166,7 +166,7 @@ func (s *ViewSource) ListEnvelope(province trust.Province, digest trust.Digest) 
 	return raw, nil
 }
 
-// CompressedList is like ListEnvelope, but returns the form of list.Compress.
+// CompressedList is like ListEnvelope, but returns a form that list.Decompress reads.
 func (s *ViewSource) CompressedList(province trust.Province, digest trust.Digest) ([]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()

@@ -24,6 +24,10 @@ const URLPath = "/v1/files/"
 // NotFreshHeader is present in the responses of a node or mirror that is not ready or is cut off.
 const NotFreshHeader = "Hutong-Not-Fresh"
 
+// ClusterVersionHeader has the cluster version of the responding node or mirror, as a decimal
+// number. Releases before 1.3 do not send it.
+const ClusterVersionHeader = "Hutong-Cluster-Version"
+
 // MediaType is the type of every file.
 const MediaType = "application/octet-stream"
 
@@ -122,7 +126,11 @@ func (s *httpSource) get(ctx context.Context, name mirrorfile.FileName) (raw []b
 
 	if response.Header.Get("Age") == "" { // not from a cache
 		date, _ := http.ParseTime(response.Header.Get("Date")) // zero if absent
-		s.lastInfo.Store(&publisherInfo{date, response.Header.Get(NotFreshHeader) != ""})
+		s.lastInfo.Store(&publisherInfo{
+			remoteTime:     date,
+			notFresh:       response.Header.Get(NotFreshHeader) != "",
+			clusterVersion: parseClusterVersion(response.Header),
+		})
 	}
 
 	if response.StatusCode != http.StatusOK {
@@ -136,6 +144,16 @@ func (s *httpSource) get(ctx context.Context, name mirrorfile.FileName) (raw []b
 	}
 
 	return raw, http.StatusOK, err
+}
+
+// parseClusterVersion returns 0 if ClusterVersionHeader is missing or malformed.
+func parseClusterVersion(h http.Header) uint64 {
+	version, err := strconv.ParseUint(h.Get(ClusterVersionHeader), 10, 64)
+	if err != nil {
+		return 0
+	}
+
+	return version
 }
 
 // ServeHTTP serves the file that the last element of the path names, to anybody.

@@ -47,6 +47,8 @@ type liveSource interface {
 type publisherInfo struct {
 	remoteTime time.Time // zero if unknown
 	notFresh   bool      // the publisher itself may be missing new data
+
+	clusterVersion uint64 // 0 if unknown
 }
 
 // ErrMissing is returned when a source does not have a file, or does not have it yet.

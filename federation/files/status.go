@@ -113,6 +113,18 @@ func (f *Follower) Status() Status {
 	return status
 }
 
+// UpstreamClusterVersion returns the highest cluster version in the last responses of the sources,
+// or 0 if none has stated one. A directory never does.
+func (f *Follower) UpstreamClusterVersion() (version uint64) {
+	for _, source := range f.cfg.Sources {
+		if live, ok := source.(liveSource); ok {
+			version = max(version, live.lastPublisherInfo().clusterVersion)
+		}
+	}
+
+	return version
+}
+
 // unresolvedErr returns the error of a failed offer, unless an offer that is at least as new has
 // been accepted. The caller holds mu.
 func (p *provinceSync) unresolvedErr() error {

@@ -198,14 +198,16 @@ func (w *clockWatch) observeUpdate(update registry.Update, write func() error) e
 	return err
 }
 
-// An observedRegistry reports its updates to a clockWatch.
+// An observedRegistry reports its updates to a clockWatch, and calls beforeUpdate first.
 type observedRegistry struct {
 	*standalone.Registry
-	clockWatch *clockWatch
+	clockWatch   *clockWatch
+	beforeUpdate func()
 }
 
 // AcceptUpdate implements files.Registry.
 func (r observedRegistry) AcceptUpdate(ctx context.Context, u registry.Update) error {
+	r.beforeUpdate()
 	return r.clockWatch.observeUpdate(u, func() error { return r.Registry.AcceptUpdate(ctx, u) })
 }
 

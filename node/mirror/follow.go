@@ -59,7 +59,7 @@ func (m *Mirror) openFollower() error {
 	m.clockWatch = newClockWatch(m.server.Clock, m.registry.View, func() files.Status { return m.follower.Status() })
 	m.follower, err = files.NewFollower(files.FollowerConfig{
 		Sources:              sources,
-		Registry:             observedRegistry{m.registry, m.clockWatch},
+		Registry:             observedRegistry{m.registry, m.clockWatch, m.followClusterVersion},
 		PinnedNationalDigest: m.cfg.NationalPinDigest(),
 		Clock:                m.server.Clock,
 		Logger:               m.server.Log.With("part", "follower"),

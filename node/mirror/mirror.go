@@ -54,6 +54,7 @@ type Mirror struct {
 	operatorHandler operate.Handler
 	upstreamDirs    []*files.Directory
 	clockWatch      *clockWatch
+	versionFollower versionFollower
 	homeLink        *home.Link    // nil in SyncOnce
 	caughtUp        atomic.Bool   // the first catch-up has completed
 	verifyConfig    verify.Config // earlier features may add to it
@@ -143,6 +144,7 @@ func SyncOnce(ctx context.Context, cfg Config) (state api.MirrorState, err error
 	}
 
 	err = errors.Join(err, m.publishOnce(ctx)) // one refused province must not hold back the others
+	err = errors.Join(err, m.registry.ConvertLists(ctx))
 	if reason := m.clockWatch.contradictionReason(); reason != "" {
 		err = errors.Join(errors.New(reason), err)
 	}

@@ -52,6 +52,10 @@ func (m *Mirror) warnings(status files.Status) (warnings []string) {
 		warnings = append(warnings, diskProblem)
 	}
 
+	if err := m.versionFollower.err(); err != nil {
+		warnings = append(warnings, fmt.Sprintf("this mirror cannot raise its cluster version: %s", err))
+	}
+
 	if m.homeLink != nil {
 		warnings = append(warnings, m.homeLink.Warnings()...)
 	}

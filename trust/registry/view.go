@@ -29,6 +29,8 @@ type View struct {
 	LatestCommandTime trust.Time
 	// AppliedIndex is the index of the last applied command.
 	AppliedIndex uint64
+	// ClusterVersion selects the formats in which the node or mirror stores its data.
+	ClusterVersion uint64
 	// MaxFormatVersion is the newest format version that this node implements. Zero means
 	// national.NewestFormatVersion.
 	MaxFormatVersion int

@@ -205,8 +205,12 @@ func (v *Verifier) publishTrustList(ctx context.Context, doc *list.Document) (st
 			return nil, err
 		}
 
-		command := &state.PublishTrustList{Basis: basis, Raw: doc.Compressed()}
+		command := &state.PublishTrustList{Basis: basis}
 		if command.Metadata, err = v.EvaluateNewList(ctx, tx, province, doc, verifiedIndexes); err != nil {
+			return nil, err
+		}
+
+		if command.Raw, err = v.prepareList(ctx, tx, doc); err != nil {
 			return nil, err
 		}
 

@@ -190,7 +190,6 @@ func (v *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 		StagedList: tail.storedLog.StagedListDigest,
 	}
 	if listDoc != nil {
-		command.List = listDoc.Compressed()
 		if command.Metadata, err = v.EvaluateNewList(ctx, tx, province, listDoc, verifiedIndexes); err != nil {
 			return nil, err
 		}
@@ -200,6 +199,12 @@ func (v *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 	command.UnverifiedIndexes, err = v.verifyLeaves(tx, province, headDoc, trustList, tail.firstIndex, tail.leaves)
 	if err != nil {
 		return nil, err
+	}
+
+	if listDoc != nil {
+		if command.List, err = v.prepareList(ctx, tx, listDoc); err != nil {
+			return nil, err
+		}
 	}
 
 	command.VerifiedIndexes, err = v.markExcessLeavesVerified(ctx, province, verifiedIndexes)

@@ -89,6 +89,11 @@ func NewMonitor(cfg replica.Config, rep *replica.Replica, network *Network) *Mon
 	)
 	transport.Handle(
 		rep.Endpoint().Handlers(),
+		callFreeSpace,
+		func(context.Context, string, transport.Empty) (uint64, error) { return m.localFreeSpace(), nil },
+	)
+	transport.Handle(
+		rep.Endpoint().Handlers(),
 		callFormat,
 		func(context.Context, string, transport.Empty) (uint64, error) { return m.localFormatVersion(), nil },
 	)

@@ -2,6 +2,7 @@ package members
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 
@@ -11,13 +12,21 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// callVersion asks for the newest cluster version that the called node supports.
-const callVersion = "version"
+const (
+	// callVersion asks for the newest cluster version that the called node supports.
+	callVersion = "version"
+	// callFreeSpace asks for the free space on the called node's disk, in bytes. Releases before 1.3
+	// do not have it.
+	callFreeSpace = "free-space"
+)
 
 // ClusterVersions describes the progress of an upgrade.
 type ClusterVersions struct {
 	InForce uint64        `json:"inForce"` // the cluster version that the responding node has applied
 	Nodes   []NodeVersion `json:"nodes"`
+	// Unconverted is the number of provinces whose trust lists the responding node still has in the
+	// form of an earlier version than InForce.
+	Unconverted int `json:"unconverted,omitzero"`
 }
 
 // A NodeVersion is the newest cluster version that a member's build supports.
@@ -39,7 +48,7 @@ func (v ClusterVersions) Target() (version uint64, err error) {
 
 	switch {
 	case oldestNode.Newest == 0:
-		err = trust.Refuse(trust.Behind, "%s is not responding; start it or remove it from the cluster", oldestNode.ID)
+		err = refuseUnresponsive(oldestNode.ID)
 	case oldestNode.Newest < version:
 		err = trust.Refuse(trust.Behind, "%s supports cluster version %d, but other nodes support %d; upgrade it first",
 			oldestNode.ID, oldestNode.Newest, version)
@@ -50,6 +59,25 @@ func (v ClusterVersions) Target() (version uint64, err error) {
 
 // Versions polls all members, including non-voters.
 func (m *Monitor) Versions(ctx context.Context) (versions ClusterVersions, err error) {
+	versions.Nodes = m.pollVersions(ctx)
+
+	tx := m.replica.StateSource().ReadTx()
+	defer tx.Close()
+
+	db, err := tx.StoreView()
+	if err != nil {
+		return versions, err
+	}
+
+	versions.InForce = tx.View.ClusterVersion
+	if versions.InForce >= state.VersionListBlocks {
+		versions.Unconverted, err = state.CountUnconvertedProvinces(db)
+	}
+
+	return versions, err
+}
+
+func (m *Monitor) pollVersions(ctx context.Context) (nodes []NodeVersion) {
 	ids := replica.ServerIDs(m.replica.Servers())
 	slices.Sort(ids)
 	versionsByID := transport.Poll(ctx, ids, func(ctx context.Context, id string) (uint64, error) {
@@ -61,33 +89,126 @@ func (m *Monitor) Versions(ctx context.Context) (versions ClusterVersions, err e
 	})
 
 	for _, id := range ids {
-		versions.Nodes = append(versions.Nodes, NodeVersion{id, versionsByID[id]})
+		nodes = append(nodes, NodeVersion{id, versionsByID[id]})
 	}
 
-	tx := m.replica.StateSource().ReadTx()
-	defer tx.Close()
+	return nodes
+}
 
-	db, err := tx.StoreView()
+// localFreeSpace returns the free bytes on this node's disk. A file system that does not report them
+// is treated as unlimited.
+func (m *Monitor) localFreeSpace() uint64 {
+	usage, err := m.cfg.FileSystem().GetDiskUsage(m.cfg.Dir)
 	if err != nil {
-		return versions, err
+		return math.MaxUint64
 	}
 
-	versions.InForce, err = state.ClusterVersion(db)
-	return versions, err
+	return usage.AvailBytes
+}
+
+// checkFreeSpace returns a Behind refusal unless every member has neededBytes of free disk space.
+func (m *Monitor) checkFreeSpace(ctx context.Context, neededBytes uint64) error {
+	ids := replica.ServerIDs(m.replica.Servers())
+	slices.Sort(ids)
+	freeBytesByID := transport.Poll(ctx, ids, func(ctx context.Context, id string) (uint64, error) {
+		if id == m.cfg.NodeID {
+			return m.localFreeSpace(), nil
+		}
+
+		return transport.Invoke[uint64](ctx, m.replica.Endpoint(), id, callFreeSpace, transport.Empty{})
+	})
+
+	for _, id := range ids {
+		freeBytes, hasResponded := freeBytesByID[id]
+		if !hasResponded {
+			return refuseUnresponsive(id)
+		}
+
+		if freeBytes < neededBytes {
+			const mib = 1 << 20
+			return trust.Refuse(trust.Behind,
+				"%s has %d MiB of free disk space, but converting the trust lists needs %d MiB on every node; free up space and finalize again",
+				id, freeBytes/mib, (neededBytes+mib-1)/mib)
+		}
+	}
+
+	return nil
+}
+
+func refuseUnresponsive(id string) error {
+	return trust.Refuse(trust.Behind, "%s is not responding; start it or remove it from the cluster", id)
 }
 
 // finalizeUpgrade runs under the membership change lock, so no node joins between the poll and the
 // commit.
 func (m *Manager) finalizeUpgrade(ctx context.Context) error {
-	versions, err := m.monitor.Versions(ctx)
+	target, err := ClusterVersions{Nodes: m.monitor.pollVersions(ctx)}.Target()
 	if err != nil {
 		return err
 	}
 
-	target, err := versions.Target()
-	if err != nil {
+	if err := m.checkConversionFits(ctx, target); err != nil {
 		return err
 	}
 
 	return m.commit(ctx, &state.RaiseClusterVersion{Version: target})
+}
+
+// checkConversionFits returns nil if all members have room for what raising the cluster version to
+// target will write.
+func (m *Manager) checkConversionFits(ctx context.Context, target uint64) error {
+	tx := m.replica.StateSource().ReadTx()
+	defer tx.Close()
+
+	startsConversion := tx.View.ClusterVersion < state.VersionListBlocks && target >= state.VersionListBlocks
+	if !startsConversion {
+		return nil
+	}
+
+	neededBytes, err := state.ConversionSpace(tx)
+	if err != nil {
+		return err
+	}
+
+	return m.monitor.checkFreeSpace(ctx, neededBytes)
+}
+
+// SetVersionOfNewCluster raises the version of a cluster that has stored nothing yet, so that its
+// operator has nothing to finalize. It does nothing for any other cluster.
+//
+// The version is the newest that all responding members support. A founder that is down must not
+// hold up the others, nor leave them on an old version unnoticed.
+func (m *Manager) SetVersionOfNewCluster(ctx context.Context) error {
+	return m.runMembershipChange(ctx, func() error {
+		if !m.proposer.IsReady() { // the state may be missing the entries of earlier leaders
+			if err := m.replica.Barrier(ctx); err != nil {
+				return err
+			}
+		}
+
+		tx := m.replica.StateSource().ReadTx()
+		defer tx.Close()
+
+		isUnused, err := state.IsUnused(tx.StoreReader())
+		if err != nil {
+			return fmt.Errorf("reading the records of the provinces: %w", err)
+		}
+
+		if !isUnused {
+			return nil
+		}
+
+		version := m.cfg.NewestClusterVersion()
+		for _, n := range m.monitor.pollVersions(ctx) {
+			if n.Newest > 0 {
+				version = min(version, n.Newest)
+			}
+		}
+
+		if version <= tx.View.ClusterVersion {
+			return nil
+		}
+
+		return m.commit(ctx, &state.RaiseClusterVersion{Version: version})
+	})
 }

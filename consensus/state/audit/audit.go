@@ -78,7 +78,7 @@ type Auditor struct {
 	pendingPause     time.Duration // pause earned by past work and not yet taken
 	resumedAt        time.Time     // when the last pause ended
 
-	listsWithKnownKeys map[string]bool                   // by store.TrustListKey
+	listsWithKnownKeys map[listID]bool
 	statusKeys         map[statusKeyID]*sm2sig.PublicKey // those of listsWithKnownKeys
 
 	signatureCount, passCount atomic.Uint64
@@ -89,7 +89,7 @@ func New(cfg Config) *Auditor {
 	return &Auditor{
 		cfg:                cfg,
 		limiter:            rate.NewLimiter(rate.Limit(cfg.SignatureRate), max(cfg.SignatureRate/10, 64)),
-		listsWithKnownKeys: map[string]bool{},
+		listsWithKnownKeys: map[listID]bool{},
 		statusKeys:         map[statusKeyID]*sm2sig.PublicKey{},
 	}
 }

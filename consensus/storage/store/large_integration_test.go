@@ -95,7 +95,7 @@ func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 	s := openWithSmallShards(t)
 	large := make([]byte, 2*minShardBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
-	tables := []byte{tableList, tableListFacts}
+	tables := []byte{tableLegacyList, tableListFacts}
 	b := s.NewBatch()
 	for _, table := range tables {
 		b.Set([]byte{table - 1, 1}, []byte{1})

@@ -70,8 +70,14 @@ func newCleaner() pebble.Cleaner {
 // fileBoundaries are the bounds of the tables that share no file with others, in ascending order.
 // Leaves arrive in key order and are most of the bytes, so they need not be rewritten with the keys
 // of events, which arrive in random order. A trust list or its facts may be too large for the
-// cache, so other keys must not share its block.
-var fileBoundaries = []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1, tableListFacts, tableListFacts + 1}
+// cache, so other keys must not share its block. The blocks and manifests of trust lists rarely
+// change, and need not be rewritten with their neighbours.
+var fileBoundaries = []byte{
+	tableListBlock, tableListManifest, tableListManifest + 1,
+	tableLeaf, tableLeaf + 1,
+	tableLegacyList, tableLegacyList + 1,
+	tableListFacts, tableListFacts + 1,
+}
 
 // spanPolicy ends files at fileBoundaries.
 func spanPolicy(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {

@@ -56,8 +56,8 @@ type Config struct {
 	// OnBackgroundError, if set, is called for each failed flush or compaction. It must not block.
 	OnBackgroundError func(error)
 
-	// OnCorruption, if set, is called when a read or a compaction finds a corrupt file. It must not
-	// block. The read also returns an error.
+	// OnCorruption, if set, is called when a read or a compaction finds a corrupt file, and by
+	// ReportReadFailure. It must not block. The read also returns an error.
 	OnCorruption func(error)
 }
 

@@ -16,9 +16,11 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/limit"
@@ -37,6 +39,7 @@ const maxConcurrentSends = 16
 // Feature.
 type Service struct {
 	publisher *files.Publisher
+	registry  *state.ViewSource
 	settings  *livesettings.Store
 }
 
@@ -47,6 +50,7 @@ func Feature() feature.Feature { return new(Service).Feature() }
 func (s *Service) Feature() feature.Feature {
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
+			s.registry = host.RegistryReader
 			s.settings = host.Settings
 			s.publisher = files.NewPublisher(files.PublisherConfig{
 				Registry: NewStore(host.RegistryReader),
@@ -159,6 +163,8 @@ func (h *handler) handleFile(c *route.Call) error {
 	if !h.IsFresh() {
 		c.W.Header().Set(files.NotFreshHeader, "true")
 	}
+
+	c.W.Header().Set(files.ClusterVersionHeader, strconv.FormatUint(h.registry.View().ClusterVersion, 10))
 
 	switch {
 	case errors.Is(err, files.ErrNoNewDelta):

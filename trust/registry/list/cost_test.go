@@ -55,9 +55,10 @@ func newCountingProvince(t *testing.T, fill func(i int, a *list.Anchor)) *counti
 	c := new(countingProvince)
 	source := sourceOf(d.Raw)
 	source.Cache = list.NewCache(1)
-	source.StorePayload = func(payload []byte) io.ReaderAt {
+	source.OpenPayload = func(readPayload func() ([]byte, error)) (io.ReaderAt, error) {
+		payload, err := readPayload()
 		c.payload = bytes.NewReader(payload)
-		return c
+		return c, err
 	}
 
 	c.Province = &registry.Province{

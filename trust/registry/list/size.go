@@ -71,8 +71,12 @@ func (d *Document) CheckCompressedSize() error {
 	return nil
 }
 
-// Size returns the size of the list in bytes, as SizeOf does, and its size as it is stored.
-func (h *Indexed) Size() (envelopeBytes, storedBytes int) {
+// Size returns the size of the list in bytes, as SizeOf does, and its size in the form of Compress.
+func (h *Indexed) Size() (envelopeBytes, compressedBytes int) {
+	if h.source.Size != nil {
+		return h.source.Size()
+	}
+
 	data, err := h.source.Read()
 	h.recordLoadErr(err)
 	return SizeOf(data), len(data)

@@ -40,6 +40,11 @@ func printVersions(w i18n.Printer, v api.Versions) {
 		}
 	}
 
+	if v.Unconverted > 0 {
+		w.Printf("the leader is converting the stored trust lists; provinces left: %d. Writes and verdicts continue; run `hutong cluster upgrade` to see the progress\n",
+			v.Unconverted)
+	}
+
 	if target, err := upgradeTargetVersion(v); err != nil {
 		w.Printf("%s\n", err)
 	} else if target > v.InForce {

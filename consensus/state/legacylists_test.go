@@ -9,17 +9,17 @@ import (
 
 // ReadAt on a payload that is compressed in blocks returns the original bytes, also across block
 // boundaries, and io.EOF exactly when the read is short.
-func TestBlocksReadLikeThePayload(t *testing.T) {
+func TestLegacyBlocksReadLikeThePayload(t *testing.T) {
 	for name, size := range map[string]int{
-		"whole blocks":       2 * blockSize,
-		"partial last block": 2*blockSize + 9,
+		"whole blocks":       2 * legacyBlockSize,
+		"partial last block": 2*legacyBlockSize + 9,
 	} {
 		t.Run(name, func(t *testing.T) {
 			payload := make([]byte, size)
-			rand.Read(payload[:blockSize+5])
-			blocks := newCompressedBlocks(payload)
-			for _, from := range []int{0, blockSize - 1, blockSize, size - 1, size, size + 1} {
-				for _, length := range []int{1, 2, blockSize, size} {
+			rand.Read(payload[:legacyBlockSize+5])
+			blocks, _ := newLegacyBlocks(func() ([]byte, error) { return payload, nil })
+			for _, from := range []int{0, legacyBlockSize - 1, legacyBlockSize, size - 1, size, size + 1} {
+				for _, length := range []int{1, 2, legacyBlockSize, size} {
 					got := make([]byte, length)
 					want := payload[min(from, size):min(from+length, size)]
 					n, err := blocks.ReadAt(got, int64(from))

@@ -1,0 +1,248 @@
+package state
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// This file has the code for legacy lists: the form in which cluster version 1 keeps a trust list.
+// Such a list is one value in the form of list.Compress, and stays in memory while it is in force.
+// Once VersionListBlocks is in force, no legacy list is added, and the leader converts the existing
+// ones (accept.Verifier.RunConversion).
+//
+// This file, the conversion and store.LegacyListKey can go in the first release that neither
+// applies the logs nor restores the backups of cluster version 1. docs/reference/stability.md
+// promises the latter for all of 1.x, so that is 2.0.
+
+// isLegacyList reports whether raw, a list as a command carries it, is not an encoded manifest.
+func isLegacyList(raw []byte) bool {
+	const majorTypeMap = 5
+	return len(raw) == 0 || raw[0]>>5 != majorTypeMap
+}
+
+// checkListForm returns errStale if the command's list has the form of a different cluster version.
+// The version may have been raised while the leader was evaluating the list.
+func checkListForm[C listCommand](m *Machine, _ store.Reader, c C) error {
+	raw := c.carriedList()
+	if raw != nil && isLegacyList(raw) != (m.clusterVersion < VersionListBlocks) {
+		return errStale
+	}
+
+	return nil
+}
+
+// A listCommand may carry a trust list.
+type listCommand interface{ carriedList() []byte }
+
+func (c *PublishTrustList) carriedList() []byte { return c.Raw }
+func (c *AcceptUpdate) carriedList() []byte     { return c.List }
+
+// ConvertTrustList replaces a legacy list with a manifest of the same list, whose blocks are stored.
+// It has no effect if the list already has a manifest.
+type ConvertTrustList struct {
+	_          struct{} `cbor:",toarray"`
+	Province   trust.Province
+	ListDigest trust.Digest
+	Manifest   []byte // see EncodeManifest
+}
+
+func (m *Machine) convertTrustList(b *store.Batch, cmd *ConvertTrustList) error {
+	storedManifest, err := b.Load(store.ListManifestKey(cmd.Province, cmd.ListDigest))
+	if err != nil {
+		return err
+	}
+
+	if storedManifest != nil {
+		return nil // it may have newer signatures; see replaceEnvelope
+	}
+
+	source, err := putManifest(b, cmd.Province, cmd.ListDigest, cmd.Manifest)
+	if err != nil {
+		return err
+	}
+
+	p := m.provinces[cmd.Province]
+	if p != nil && p.list != nil && p.list.Digest == cmd.ListDigest { // free the copies in memory
+		p.list = newStoredList(source, p.list.facts, m.nationalChain.list.Roots)
+		p.dirty = true
+	}
+
+	return nil
+}
+
+func putLegacyList(b *store.Batch, province trust.Province, digest trust.Digest, raw []byte) (list.Source, error) {
+	b.Set(store.LegacyListKey(province, digest), raw)
+	return newLegacySource(raw), nil
+}
+
+// deleteLegacyList deletes a legacy list if it exists. It deletes a range, for which Pebble knows
+// how much space a compaction would free.
+func deleteLegacyList(b *store.Batch, province trust.Province, digest trust.Digest) error {
+	key := store.LegacyListKey(province, digest)
+	return b.WithValue(key, func([]byte) error {
+		b.DeleteRange(key, append(slices.Clone(key), 0))
+		return nil
+	})
+}
+
+func loadLegacyList(r store.Reader, province trust.Province, digest trust.Digest) ([]byte, error) {
+	return r.Load(store.LegacyListKey(province, digest))
+}
+
+func loadLegacyListSource(r store.Reader, province trust.Province, digest trust.Digest) (*list.Source, error) {
+	compressed, err := loadLegacyList(r, province, digest)
+	if compressed == nil {
+		return nil, err
+	}
+
+	return new(newLegacySource(compressed)), nil
+}
+
+func newLegacySource(compressed []byte) list.Source {
+	return list.Source{Read: func() ([]byte, error) { return compressed, nil }, OpenPayload: newLegacyBlocks}
+}
+
+// A LegacyList is a trust list that is stored in the form of cluster version 1.
+type LegacyList struct {
+	Province   trust.Province
+	Digest     trust.Digest
+	Compressed []byte // see list.Compress
+}
+
+// LoadLegacyList returns a legacy list, or nil if that list is not stored in the legacy form.
+func LoadLegacyList(r store.Reader, province trust.Province, digest trust.Digest) (*LegacyList, error) {
+	compressed, err := loadLegacyList(r, province, digest)
+	if compressed == nil {
+		return nil, err
+	}
+
+	return &LegacyList{Province: province, Digest: digest, Compressed: compressed}, nil
+}
+
+// NextLegacyList returns the legacy list that follows prev in the order of provinces and digests,
+// or nil if there is none. If prev is nil, it returns the first.
+func NextLegacyList(r store.Reader, prev *LegacyList) (*LegacyList, error) {
+	lower, _ := store.AllLegacyListsRange()
+	if prev != nil {
+		lower = append(store.LegacyListKey(prev.Province, prev.Digest), 0)
+	}
+
+	return firstLegacyListFrom(r, lower)
+}
+
+func firstLegacyListFrom(r store.Reader, lower []byte) (first *LegacyList, _ error) {
+	errFound := errors.New("found")
+	_, upper := store.AllLegacyListsRange()
+	err := r.Scan(lower, upper, func(key, value []byte) error {
+		first = &LegacyList{store.ProvinceOf(key), store.ListDigestOf(key), bytes.Clone(value)}
+		return errFound
+	})
+	if err != nil && !errors.Is(err, errFound) {
+		return nil, fmt.Errorf("reading the unconverted trust lists: %w", err)
+	}
+
+	return first, nil
+}
+
+// CountUnconvertedProvinces returns the number of provinces that have a legacy list. It reads one
+// list of each.
+func CountUnconvertedProvinces(r store.Reader) (count int, _ error) {
+	lower, _ := store.AllLegacyListsRange()
+	for {
+		legacyList, err := firstLegacyListFrom(r, lower)
+		if legacyList == nil {
+			return count, err
+		}
+
+		count++
+		_, lower = store.LegacyListRange(legacyList.Province)
+	}
+}
+
+// ConversionSpace returns the free disk space in bytes that a node or mirror needs to convert its
+// legacy lists, or 0 if no list in force needs converting.
+//
+// The lists in force are written once more to the Raft log, to Pebble's log and to its tables, and
+// blocks are somewhat larger than a list that is compressed as a whole. Earlier lists share most of
+// those blocks, so converting them frees more space than it takes.
+func ConversionSpace(tx *ReadTx) (uint64, error) {
+	const (
+		copies        = 4
+		headroomBytes = 64 << 20
+	)
+
+	var listBytes uint64
+	for code, p := range tx.View.Provinces {
+		if p.List == nil {
+			continue
+		}
+
+		compressed, err := loadLegacyList(tx.StoreReader(), code, p.List.Digest)
+		if err != nil {
+			return 0, err
+		}
+
+		listBytes += uint64(len(compressed))
+	}
+
+	if listBytes == 0 {
+		return 0, nil
+	}
+
+	return copies*listBytes + headroomBytes, nil
+}
+
+// legacyBlockSize is large enough for about 14 anchors. Decompressing a block costs less than
+// parsing one anchor.
+const legacyBlockSize = 16 << 10
+
+// legacyBlocks keeps the payload of a trust list in memory at less than half its size. Blocks
+// are compressed separately, so that one anchor can be read without the others.
+type legacyBlocks [][]byte
+
+func newLegacyBlocks(readPayload func() ([]byte, error)) (io.ReaderAt, error) {
+	payload, err := readPayload()
+	if err != nil {
+		return nil, err
+	}
+
+	var blocks legacyBlocks
+	buffer := make([]byte, s2.MaxEncodedLen(legacyBlockSize))
+	for block := range slices.Chunk(payload, legacyBlockSize) {
+		blocks = append(blocks, bytes.Clone(s2.EncodeSnappyBetter(buffer, block)))
+	}
+
+	return blocks, nil
+}
+
+// ReadAt implements io.ReaderAt.
+func (b legacyBlocks) ReadAt(p []byte, offset int64) (n int, err error) {
+	var block []byte
+	for n < len(p) {
+		pos := offset + int64(n)
+		if pos < 0 || pos/legacyBlockSize >= int64(len(b)) {
+			return n, io.EOF
+		}
+
+		if block, err = s2.Decode(block, b[pos/legacyBlockSize]); err != nil {
+			return n, fmt.Errorf("decompressing a block of a trust list: %w", err)
+		}
+
+		if pos%legacyBlockSize >= int64(len(block)) {
+			return n, io.EOF
+		}
+
+		n += copy(p[n:], block[pos%legacyBlockSize:])
+	}
+
+	return n, nil
+}
