@@ -153,13 +153,14 @@ func (u *upgrade) listSingleSignerUnderLoad() {
 	load.stopAndAssertNothingLost()
 }
 
-// assertFormatOneReleaseLosesNothing starts 1.2.0 under format 2 on the data of a follower, of a
-// province's only node and of the mirror, and calls assertRefuses for each. Shanghai revokes a
-// credential in the meantime. The candidate must then give all verdicts from the same directories.
+// assertFormatOneReleaseLosesNothing starts 1.2.0 under format 2 on the data of a follower and of a
+// province's only node, which have not finalized, and calls assertRefuses for each. Shanghai revokes
+// a credential in the meantime. The mirror has converted its data, so 1.2.0 must not open it. The
+// candidate must then give all verdicts from the same directories.
 func (u *upgrade) assertFormatOneReleaseLosesNothing(assertRefuses func(*localnet.Node)) {
 	leader := u.shanghai.Nodes[0]
 	u.makeLeader(leader)
-	for _, n := range []*localnet.Node{u.shanghai.Nodes[1], u.zhejiang, u.mirror} {
+	for _, n := range []*localnet.Node{u.shanghai.Nodes[1], u.zhejiang} {
 		u.must(n.Stop())
 		u.start(n, u.lastOfFormatOne)
 		u.revoke(u.candidate, "police", leader)
@@ -167,6 +168,11 @@ func (u *upgrade) assertFormatOneReleaseLosesNothing(assertRefuses func(*localne
 		u.start(n, u.candidate)
 		u.waitFor("readiness", n.CheckReady)
 	}
+
+	u.must(u.mirror.Stop())
+	u.assertAsksForUpgrade(u.mirror, u.lastOfFormatOne)
+	u.start(u.mirror, u.candidate)
+	u.waitFor("readiness", u.mirror.CheckReady)
 
 	u.assertReleasesAgree("after starting "+filepath.Base(u.lastOfFormatOne)+" under format 2", u.candidate)
 }

@@ -8,14 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -54,6 +52,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.switchNodesUnderLoad(u.candidate)
 	u.assertReleasesAgree("after the second upgrade", u.candidate)
 	u.waitUntilZhejiangReceivesAll()
+	u.finalizeUnderLoad()
 
 	assertUpgradeToFutureReleaseLosesNothing(t, u)
 
@@ -87,18 +86,12 @@ func (u *upgrade) switchNodesUnderLoad(program string) {
 }
 
 // assertUpgradeToFutureReleaseLosesNothing installs a release with the additions of laterEdits
-// under load, goes back to the old release, upgrades again and finalizes.
+// under load, goes back to the candidate, upgrades again and finalizes.
 func assertUpgradeToFutureReleaseLosesNothing(t *testing.T, u *upgrade) {
 	u.readers = []string{u.old, u.later}
 	nodes := u.shanghai.Nodes
 	first := nodes[0]
-	finalize := func(ctx context.Context) error {
-		_, err := u.tryRun(
-			ctx, u.later, "cluster", "upgrade", "--finalize", "--node", first.URL(),
-			"--token-file", "operator.token",
-		)
-		return err
-	}
+	finalize := func(ctx context.Context) error { return u.finalize(ctx, u.later) }
 
 	requestLongToken := func(ctx context.Context) error {
 		_, err := first.Client.NewJoinToken(ctx, u.readToken("operator"), 2*time.Hour)
@@ -122,13 +115,12 @@ func assertUpgradeToFutureReleaseLosesNothing(t *testing.T, u *upgrade) {
 		return trusttest.Must(first.Client.Upgrade(t.Context(), u.readToken("operator"), false)).InForce
 	}
 
-	u.waitFor("the old release's version", finalize)
 	before := clusterVersion()
 
 	load := startUpgradeLoad(u)
 	defer load.stop()
 
-	for _, program := range []string{u.later, u.old, u.later} {
+	for _, program := range []string{u.later, u.candidate, u.later} {
 		for i, n := range nodes {
 			u.restart(n, program)
 			u.waitFor("a command under the old rule", requestLongToken)
@@ -154,20 +146,7 @@ func assertUpgradeToFutureReleaseLosesNothing(t *testing.T, u *upgrade) {
 	load.stopAndAssertNothingLost()
 	load.assertLeadersOfBothReleasesSigned()
 
-	u.must(first.Stop())
-	files := fingerprints(t, first.DataDir())
-	old := u.newCommand(t.Context(), u.old, "node", "run", "--config", first.ConfigFile)
-	old.Env = append(old.Env, first.Env...)
-	out, err := old.CombinedOutput()
-	if old.ProcessState.ExitCode() != consensus.ExitUpgradeRequired {
-		t.Errorf("the old release on newer data: %v, want exit code %d\n%s", err, consensus.ExitUpgradeRequired, out)
-	}
-
-	if !maps.Equal(files, fingerprints(t, first.DataDir())) {
-		t.Error("the old release changed the data directory")
-	}
-
-	u.must(first.Start())
+	u.assertOldReleaseRefusesData(first)
 	for _, n := range u.servers {
 		u.waitFor("readiness", n.CheckReady)
 		u.waitFor("all revocations", func(ctx context.Context) error { return checkAllRevoked(ctx, n, load.revoked) })
