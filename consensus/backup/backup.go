@@ -324,7 +324,7 @@ func Unpack(r io.Reader, label Label, cfg store.Config) (*store.Store, error) {
 	return db, nil
 }
 
-// LoadView returns the View of the state in a store.
+// LoadView returns the View of the state in a store. Its anchors can be read only while db is open.
 func LoadView(db *store.Store, localProvince trust.Province) (*registry.View, error) {
 	v, err := db.View()
 	if err != nil {

@@ -47,7 +47,7 @@ func (c *PublishTrustList) carriedList() []byte { return c.Raw }
 func (c *AcceptUpdate) carriedList() []byte     { return c.List }
 
 // ConvertTrustList replaces a legacy list with a manifest of the same list, whose blocks are stored.
-// It has no effect if the list already has a manifest.
+// If the list already has a manifest, that one stays.
 type ConvertTrustList struct {
 	_          struct{} `cbor:",toarray"`
 	Province   trust.Province
@@ -56,6 +56,10 @@ type ConvertTrustList struct {
 }
 
 func (m *Machine) convertTrustList(b *store.Batch, cmd *ConvertTrustList) error {
+	// Unlike a deleted key, a deleted range can be skipped without reading the large value.
+	key := store.LegacyListKey(cmd.Province, cmd.ListDigest)
+	b.DeleteRange(key, append(slices.Clone(key), 0))
+
 	storedManifest, err := b.Load(store.ListManifestKey(cmd.Province, cmd.ListDigest))
 	if err != nil {
 		return err
@@ -82,16 +86,6 @@ func (m *Machine) convertTrustList(b *store.Batch, cmd *ConvertTrustList) error 
 func putLegacyList(b *store.Batch, province trust.Province, digest trust.Digest, raw []byte) (list.Source, error) {
 	b.Set(store.LegacyListKey(province, digest), raw)
 	return newLegacySource(raw), nil
-}
-
-// deleteLegacyList deletes a legacy list if it exists. It deletes a range, for which Pebble knows
-// how much space a compaction would free.
-func deleteLegacyList(b *store.Batch, province trust.Province, digest trust.Digest) error {
-	key := store.LegacyListKey(province, digest)
-	return b.WithValue(key, func([]byte) error {
-		b.DeleteRange(key, append(slices.Clone(key), 0))
-		return nil
-	})
 }
 
 func loadLegacyList(r store.Reader, province trust.Province, digest trust.Digest) ([]byte, error) {

@@ -76,10 +76,6 @@ func putManifest(b *store.Batch, province trust.Province, digest trust.Digest, r
 	}
 
 	b.Set(store.ListManifestKey(province, digest), raw)
-	if err := deleteLegacyList(b, province, digest); err != nil {
-		return list.Source{}, err
-	}
-
 	return liststore.NewSource(b.Store(), province, manifest), nil
 }
 
@@ -143,7 +139,7 @@ func loadCompressedList(r store.Reader, province trust.Province, digest trust.Di
 }
 
 // EachListDigest calls f with the digest of each stored trust list of a province, in no particular
-// order, until f returns an error.
+// order and possibly twice, until f returns an error.
 func EachListDigest(r store.Reader, province trust.Province, f func(trust.Digest) error) error {
 	visitKey := func(key, _ []byte) error { return f(store.ListDigestOf(key)) }
 	lower, upper := store.ListManifestRange(province)
