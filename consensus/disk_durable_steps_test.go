@@ -23,6 +23,7 @@ const (
 	reactionOpenFails = "Open returns an error"
 	reactionExit      = "the process ends with exit code 74"
 	reactionContinue  = "all is done in spite of it"
+	reactionStopEarly = "it stops after batch 0"
 )
 
 // expectedReaction returns the expected reaction when the n-th step of a kind fails.
@@ -32,7 +33,9 @@ func expectedReaction(kind string, n int) string {
 		return reactionExit // the content of the disk is unknown, and Raft would continue
 	case strings.Contains(kind, "canary"), strings.Contains(kind, "audit.json"):
 		return reactionContinue
-	case kind == "sync data/" && n > 5: // the first five are Open's
+	case strings.Contains(kind, "identity.json") && n == 3, kind == "sync data/" && n == 6:
+		return reactionStopEarly // the earlier ones are Open's; this one records the cluster version
+	case kind == "sync data/" && n > 6:
 		return reactionContinue // of the audit's progress
 	}
 
@@ -52,8 +55,8 @@ func runNodeWithFaults(t *testing.T, i *faultInjector) (run *diskRun) {
 
 // A node starts and appends batches while one disk operation fails, before or after taking effect.
 // A failure in Raft's log or vote must exit the process, one in the disk probe or the audit's
-// progress file must be tolerated, and any other must fail Open. After a restart the node has every
-// acknowledged write.
+// progress file must be tolerated, and any other must fail Open or stop the node before its first
+// write. After a restart the node has every acknowledged write.
 func TestEachStepOfANodeFails(t *testing.T) {
 	faultless := &faultInjector{}
 	runNodeWithFaults(t, faultless)

@@ -21,7 +21,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
-	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // A splitCluster has nodes that refuse the second trust list, as builds with other character tables
@@ -40,7 +39,7 @@ func startSplitCluster(t *testing.T, nodes int, reasons map[string]trust.Refusal
 		reason := reasons[cfg.NodeID]
 		cfg.CommandFilter = func(command any) error {
 			c, publishes := command.(*state.PublishTrustList)
-			if !publishes || reason == "" || consensustest.Must(list.ReadCompressed(c.Raw)).Number < 2 {
+			if !publishes || reason == "" || c.Metadata.Facts.Summary.Number < 2 {
 				return nil
 			}
 

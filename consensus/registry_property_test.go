@@ -157,7 +157,10 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 			d.index, body, reply.Outcome, reply.Code, reply.Detail, want)
 	}
 
-	if _, sign := body.(*state.SignHead); !sign {
+	switch body.(type) {
+	case *state.SignHead, *state.RaiseClusterVersion, *state.PutListBlocks, *state.ConvertTrustList:
+		// These commands carry no time.
+	default:
 		d.newest = max(d.newest, d.clock)
 	}
 
@@ -196,10 +199,10 @@ func (d *driver) evaluateAsLeader(body any) (reply state.Reply, decided bool) {
 		}
 	case *state.PublishTrustList:
 		c.VerifiedIndexes, c.Metadata, err = d.evaluateList(tx, c.Raw)
-		c.Raw = consensustest.Must(list.CompressEnvelope(c.Raw))
+		c.Raw = d.prepareList(c.Raw)
 	case *state.AcceptUpdate:
 		c.VerifiedIndexes, c.Metadata, err = d.evaluateList(tx, c.List)
-		c.List = consensustest.Must(list.CompressEnvelope(c.List))
+		c.List = d.prepareList(c.List)
 	}
 
 	refusal, refused := trust.AsRefusal(err)
@@ -295,6 +298,7 @@ func (d *driver) restartOrRestoreReplica(t *rapid.T) {
 	switch rapid.SampledFrom([]string{"restart a", "restart b", "power", "snapshot"}).Draw(t, "what") {
 	case "restart a":
 		d.reference = d.reference.reopen()
+		d.observed = observeState(t, d.reference) // the old view would read its lists from the closed store
 	case "restart b":
 		d.follower = d.follower.reopen()
 	case "power":
@@ -357,7 +361,7 @@ func TestRandomCommands(t *testing.T) {
 		&state.AcceptNationalLists{}, &state.PublishTrustList{}, &state.AppendBatches{}, &state.PrepareHead{},
 		&state.SignHead{}, &state.AcceptUpdate{}, &state.StageLeaves{}, &state.RecordEquivocation{},
 		&state.StartRecovery{}, &state.FinishRecovery{}, &state.AddJoinToken{}, &state.EnrollMember{},
-		&state.RemoveMember{},
+		&state.RemoveMember{}, &state.PutListBlocks{}, &state.ConvertTrustList{},
 	} {
 		if outcomeCounts[fmt.Sprintf("%T true", body)] == 0 {
 			t.Errorf("of %d commands no %T was applied: the test shows nothing of it", total, body)
@@ -372,6 +376,7 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
 		"national":       d.acceptNational,
 		"list":           d.publishList,
+		"conversion":     d.advanceConversion,
 		"batches":        d.appendBatches,
 		"more batches":   d.appendBatches,
 		"prepare":        d.prepareHead,
