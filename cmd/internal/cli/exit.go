@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/remedy"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/backup"
@@ -32,6 +33,15 @@ const (
 type ExitCodeError int
 
 func (ExitCodeError) Error() string { return "" }
+
+// ErrorMessage returns the line to print on standard error for err, or "" if there is none.
+func ErrorMessage(err error) string {
+	if err == nil || errors.As(err, new(ExitCodeError)) {
+		return ""
+	}
+
+	return remedy.Explain(err)
+}
 
 // VerdictError returns the exit code of a verdict as an error, or nil for valid.
 func VerdictError(r verdict.Result) error {

@@ -1,4 +1,5 @@
-package cli
+// Package remedy words errors for people who run a command, and says what to do about common ones.
+package remedy
 
 import (
 	"archive/tar"
@@ -23,13 +24,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// ErrorMessage returns the line to print on standard error for err. It rewords errors that come
+// Explain returns the English message for err, which must not be nil. It rewords errors that come
 // from libraries, and adds a remedy for common errors.
-func ErrorMessage(err error) string {
-	if err == nil || errors.As(err, new(ExitCodeError)) {
-		return ""
-	}
-
+func Explain(err error) string {
 	if errors.Is(err, context.Canceled) {
 		return "interrupted"
 	}
