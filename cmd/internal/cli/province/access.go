@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/rollout"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/i18n"
@@ -375,18 +376,18 @@ func fetchSettingsInForce(
 	if err != nil {
 		return nil, nil, err
 	}
-	defer nodes.close()
+	defer nodes.Close()
 
-	if err := nodes.refreshStates(); err != nil {
+	if err := nodes.RefreshStates(c.Context()); err != nil {
 		return nil, nil, err
 	}
 
-	node := nodes.mostUpToDate()
-	if lastSettings != nil && node.settingsState().InForce.Matches(api.SettingsStamp{Digest: lastSettings.Digest}) {
+	node := nodes.MostUpToDate()
+	if lastSettings != nil && node.SettingsState().InForce.Matches(api.SettingsStamp{Digest: lastSettings.Digest}) {
 		return lastSettings, nil, nil
 	}
 
-	nodeSettings, err := withToken(
+	nodeSettings, err := rollout.WithToken(
 		nodes,
 		func(token string) (api.Settings, error) { return node.Settings(c.Context(), token) },
 	)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/rollout"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
@@ -26,8 +27,8 @@ import (
 
 // An accessRemoval holds the state of one run of `hutong province access remove`.
 type accessRemoval struct {
-	Removed int          `json:"removed"` // number of entries removed from the draft or on the nodes
-	Nodes   []nodeReport `json:"nodes,omitzero"`
+	Removed int                  `json:"removed"` // number of entries removed from the draft or on the nodes
+	Nodes   []rollout.NodeReport `json:"nodes,omitzero"`
 	// RowsWithoutEffect has the numbers of a spreadsheet's rows for which no token was found.
 	RowsWithoutEffect []int `json:"rowsWithoutEffect,omitzero"`
 
@@ -38,7 +39,7 @@ type accessRemoval struct {
 	foundNames         map[string]bool     // of the selected entries that the nodes or the draft had
 	stampsAfterRemoval []api.SettingsStamp // from the nodes that have removed an entry
 	isCallerLockedOut  bool                // the caller has lost their own access
-	report             rolloutReport
+	report             rollout.Report
 }
 
 func newAccessRemoveCommand() *cobra.Command {
@@ -61,14 +62,14 @@ func newAccessRemoveCommand() *cobra.Command {
 			mayBeInForce := lastSettings != nil || err != nil
 			if mayBeInForce {
 				if err := r.removeOnNodes(p, flags); err != nil {
-					r.report.addProblem(cli.ExitCode(err),
+					r.report.AddFailure(err,
 						"%s; `hutong province publish` also removes the entry, and does not need a token",
-						errorText(err))
+						rollout.ErrorText(err))
 				}
 			}
 
 			cli.PrintTargetDir(c, p.Dir())
-			r.report.addError(cli.ProvinceKeyDir.RunLocked(r.cmd, p.Dir(), r.removeFromDraft))
+			r.report.AddError(cli.ProvinceKeyDir.RunLocked(r.cmd, p.Dir(), r.removeFromDraft))
 		}
 
 		if r.Removed == 0 && len(r.report.Problems) == 0 {
@@ -225,7 +226,7 @@ func (r *accessRemoval) removeFromDraft(p *province.Province) error {
 
 	unknownToNodes := len(r.stampsAfterRemoval) == 0 && len(r.report.Problems) == 0
 	if unknownToNodes && lastSettings != nil && slices.ContainsFunc(lastSettings.Access, r.selection.Contains) {
-		r.report.addProblem(exitPending,
+		r.report.AddPending(
 			"the entry is in province settings %d, which are signed but have not reached the nodes yet; replace them with `hutong province publish`",
 			lastSettings.Number)
 	}
@@ -240,21 +241,21 @@ func (r *accessRemoval) removeOnNodes(p *province.Province, flags *nodeFlags) er
 	if err != nil {
 		return err
 	}
-	defer nodes.close()
+	defer nodes.Close()
 
-	token, err := nodes.readToken()
+	token, err := nodes.ReadToken()
 	if err != nil {
 		return err
 	}
 
 	cli.PrintTargetNode(r.cmd, flags.addresses)
-	responses := make([]api.RemovalResponse, len(nodes.nodes))
-	nodes.forEachReachable(func(t *targetNode) {
-		nodes.refreshState(t)
-		if t.stateErr == nil {
+	responses := make([]api.RemovalResponse, len(nodes.All))
+	nodes.ForEachReachable(func(t *rollout.Node) {
+		nodes.RefreshState(r.cmd.Context(), t)
+		if t.StateErr == nil {
 			ctx, cancel := context.WithTimeout(r.cmd.Context(), max(flags.maxWait, defaultWait))
 			defer cancel()
-			responses[slices.Index(nodes.nodes, t)], t.settingsErr = client.RetryWhileBusy(
+			responses[slices.Index(nodes.All, t)], t.SettingsErr = client.RetryWhileBusy(
 				ctx,
 				func() (api.RemovalResponse, error) {
 					return t.RemoveAccess(ctx, token, r.namesOrDigests()...)
@@ -280,7 +281,7 @@ func (r *accessRemoval) removeOnNodes(p *province.Province, flags *nodeFlags) er
 	// A node may reject the request because the removal of the caller's own token has reached it
 	// first. The node's state then confirms the removal.
 	if len(r.stampsAfterRemoval) > 0 {
-		nodes.waitForNodes(r.isConfirmedBy, r.isReflectedIn)
+		nodes.WaitForNodes(r.cmd.Context(), r.isConfirmedBy, r.isReflectedIn)
 	}
 
 	r.addNodeReports(nodes, p != nil)
@@ -292,17 +293,17 @@ func (r *accessRemoval) isReflectedIn(stamp api.SettingsStamp) bool {
 }
 
 // isConfirmedBy reports whether t refuses the entries. That includes a node that never had them.
-func (r *accessRemoval) isConfirmedBy(t *targetNode) bool {
-	if t.stateErr != nil {
+func (r *accessRemoval) isConfirmedBy(t *rollout.Node) bool {
+	if t.StateErr != nil {
 		return false
 	}
 
-	problem, isProblem := errors.AsType[*client.ProblemError](t.settingsErr)
+	problem, isProblem := errors.AsType[*client.ProblemError](t.SettingsErr)
 	neverHadEntries := isProblem && problem.Status == http.StatusNotFound
-	return t.settingsErr == nil || neverHadEntries || r.isReflectedIn(t.settingsState().InForce)
+	return t.SettingsErr == nil || neverHadEntries || r.isReflectedIn(t.SettingsState().InForce)
 }
 
-func (r *accessRemoval) addNodeReports(nodes *targetSet, hasKeyDir bool) {
+func (r *accessRemoval) addNodeReports(nodes *rollout.Nodes, hasKeyDir bool) {
 	retryAdvice := phrase.New("repeat this command")
 	if hasKeyDir {
 		retryAdvice = phrase.New("repeat this command, or run `hutong province publish`, which needs no token")
@@ -314,13 +315,13 @@ func (r *accessRemoval) addNodeReports(nodes *targetSet, hasKeyDir bool) {
 	}
 
 	unconfirmedText := phrase.New("did not confirm")
-	for _, t := range nodes.nodes {
-		entry := nodeReport{Node: t.address, Taken: r.isConfirmedBy(t), summary: confirmedText}
+	for _, t := range nodes.All {
+		entry := rollout.NodeReport{Node: t.Address, Taken: r.isConfirmedBy(t), Summary: confirmedText}
 		if !entry.Taken {
-			err := t.firstError()
+			err := t.FirstError()
 			entry.Error = err.Error()
-			entry.summary = unconfirmedText
-			r.report.addProblem(cli.ExitCode(err), "%s: %s; %s", t.address, errorText(err), retryAdvice)
+			entry.Summary = unconfirmedText
+			r.report.AddFailure(err, "%s: %s; %s", t.Address, rollout.ErrorText(err), retryAdvice)
 		}
 
 		r.report.Nodes = append(r.report.Nodes, entry)
@@ -330,20 +331,20 @@ func (r *accessRemoval) addNodeReports(nodes *targetSet, hasKeyDir bool) {
 		return // no node has a removal to pass on
 	}
 
-	for _, peer := range nodes.indirectPeers() {
-		entry := nodeReport{
+	for _, peer := range nodes.IndirectPeers() {
+		entry := rollout.NodeReport{
 			Node:    peer.Name,
 			Mirror:  peer.Mirror,
 			Taken:   r.isReflectedIn(peer.Has),
-			summary: confirmedText,
+			Summary: confirmedText,
 		}
 		switch {
 		case entry.Taken:
 		case peer.Mirror:
-			entry.summary = phrase.New("is a mirror, and will learn of the removal with its next report")
+			entry.Summary = phrase.New("is a mirror, and will learn of the removal with its next report")
 		default:
-			entry.summary = unconfirmedText
-			r.report.addProblem(cli.ExitCouldNotRun, "%s: %s; %s", peer.Name, unconfirmedText, retryAdvice)
+			entry.Summary = unconfirmedText
+			r.report.AddFailure(rollout.ErrNotConfirmed, "%s: %s; %s", peer.Name, unconfirmedText, retryAdvice)
 		}
 
 		r.report.Nodes = append(r.report.Nodes, entry)
@@ -353,14 +354,14 @@ func (r *accessRemoval) addNodeReports(nodes *targetSet, hasKeyDir bool) {
 func (r *accessRemoval) emitResult() error {
 	r.Nodes = r.report.Nodes
 	err := cli.Emit(r.cmd, r, func(w i18n.Printer) {
-		r.report.printNodes(w)
+		printNodes(w, &r.report)
 		if r.isCallerLockedOut {
 			cli.PrintIndented(w, 0,
 				"You have removed operator access that you still need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.")
 		}
 	})
 
-	resultErr := r.report.reportProblems(r.cmd) // prints the problems even if standard output has failed
+	resultErr := reportProblems(r.cmd, &r.report) // prints the problems even if standard output has failed
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/rollout"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/cli/province/dryrun"
 	"github.com/hutong-project/hutong/node/base/i18n"
@@ -82,7 +83,7 @@ func newAnchorDiscoverCommand() *cobra.Command {
 
 		if reports.lastErr != nil {
 			cli.PrintHangingIndent(cli.Stderr(c), 0, "warning: no renewal is proposed, because the status log could not be read: %s",
-				errorText(reports.lastErr))
+				rollout.ErrorText(reports.lastErr))
 		}
 
 		out := discoverOutput{

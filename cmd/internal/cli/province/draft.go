@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/rollout"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
@@ -113,7 +114,7 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 	if err != nil {
 		return err
 	}
-	defer nodes.close()
+	defer nodes.Close()
 
 	pendingList, _ := p.TrustList.PendingList()
 	trustList := cmp.Or(pendingList, p.TrustList.LastPublished())
@@ -121,8 +122,8 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 		return nil
 	}
 
-	nodesResponded := nodes.refreshStates() == nil
-	if nodesResponded && nodes.trustListDigestInForce() == trustList.Digest {
+	nodesResponded := nodes.RefreshStates(c.Context()) == nil
+	if nodesResponded && nodes.TrustListDigestInForce() == trustList.Digest {
 		return trust.Refuse(trust.Rollback,
 			"trust list %d is in force on the nodes; correct the draft, and run `hutong province publish`",
 			trustList.Number)
@@ -170,26 +171,26 @@ func restoreDraftFromNodes(c *cobra.Command, p *province.Province, flags *nodeFl
 	if err != nil {
 		return err
 	}
-	defer nodes.close()
+	defer nodes.Close()
 
-	nodes.allowAnyProvince = true // after a compromise, the province's own nodes may be down
-	if err := nodes.refreshStates(); err != nil {
+	nodes.AllowAnyProvince = true // after a compromise, the province's own nodes may be down
+	if err := nodes.RefreshStates(c.Context()); err != nil {
 		return err
 	}
 
-	if err := nodes.importNationalLists(p); err != nil {
+	if err := nodes.ImportNationalLists(c.Context(), p); err != nil {
 		return err
 	}
 
 	var out restoreOutput
 	pinnedDigest := p.TrustList.PinnedListDigest()
-	trustList, err := nodes.fetchTrustList(cmp.Or(pinnedDigest, nodes.trustListDigestInForce()), nil)
+	trustList, err := nodes.FetchTrustList(c.Context(), cmp.Or(pinnedDigest, nodes.TrustListDigestInForce()), nil)
 	if err != nil {
 		return err
 	}
 
-	wasKeyDirOutdated := isKeyDirOutdated(p, trustList)
-	listRestored, err := nodes.restoreTrustList(p, trustList)
+	wasKeyDirOutdated := rollout.IsKeyDirOutdated(p, trustList)
+	listRestored, err := nodes.RestoreTrustList(c.Context(), p, trustList)
 	if err != nil {
 		return err
 	}
@@ -208,11 +209,11 @@ func restoreDraftFromNodes(c *cobra.Command, p *province.Province, flags *nodeFl
 	// While offline, an old copy of the key directory may have signed settings with higher numbers
 	// than those on the nodes.
 	if wasKeyDirOutdated && lastSettings != nil &&
-		lastSettings.Digest != nodes.mostUpToDate().settingsState().InForce.Digest {
+		lastSettings.Digest != nodes.MostUpToDate().SettingsState().InForce.Digest {
 		lastSettings = nil
 	}
 
-	if nodeAhead := nodes.nodeWithNewerSettings(lastSettings); nodeAhead != nil {
+	if nodeAhead := nodes.NodeWithNewerSettings(lastSettings); nodeAhead != nil {
 		restoredSettings, err := restoreSettings(c, p, nodes, nodeAhead)
 		if err != nil {
 			return err
@@ -234,7 +235,7 @@ func restoreDraftFromNodes(c *cobra.Command, p *province.Province, flags *nodeFl
 	// key.
 	if publishedList := p.TrustList.LastPublished(); publishedList != nil {
 		if err := p.CheckSubjectKeys(publishedList); err != nil {
-			cli.Stderr(c).Printf("warning: %s\n", errorText(err))
+			cli.Stderr(c).Printf("warning: %s\n", rollout.ErrorText(err))
 		}
 	}
 
@@ -250,10 +251,10 @@ func restoreDraftFromNodes(c *cobra.Command, p *province.Province, flags *nodeFl
 func restoreSettings(
 	c *cobra.Command,
 	p *province.Province,
-	nodes *targetSet,
-	nodeAhead *targetNode,
+	nodes *rollout.Nodes,
+	nodeAhead *rollout.Node,
 ) (*settings.SignedDocument, error) {
-	nodeSettings, err := withToken(nodes, func(token string) (api.Settings, error) {
+	nodeSettings, err := rollout.WithToken(nodes, func(token string) (api.Settings, error) {
 		return nodeAhead.Settings(c.Context(), token)
 	})
 	if err != nil {

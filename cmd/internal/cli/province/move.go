@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/rollout"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -28,7 +29,7 @@ type moveRun struct {
 	cmd       *cobra.Command
 	province  *province.Province
 	protector keyfile.Protector
-	nodes     *targetSet
+	nodes     *rollout.Nodes
 }
 
 func newMoveCommand() *cobra.Command {
@@ -54,9 +55,9 @@ node. Everything that the pilot records until you install that bundle is kept. S
 			if err != nil {
 				return err
 			}
-			defer nodes.close()
+			defer nodes.Close()
 
-			if err := nodes.refreshStates(); err != nil {
+			if err := nodes.RefreshStates(c.Context()); err != nil {
 				return err
 			}
 
@@ -72,9 +73,9 @@ node. Everything that the pilot records until you install that bundle is kept. S
 
 func (r moveRun) fetchPilotState() (pilot province.PilotState, err error) {
 	ctx := r.cmd.Context()
-	node := r.nodes.mostUpToDate()
-	local := r.nodes.provinceState(node)
-	if node.state.Recovering != "" || local.Diverged {
+	node := r.nodes.MostUpToDate()
+	local := r.nodes.ProvinceState(node)
+	if node.State.Recovering != "" || local.Diverged {
 		return pilot, trust.Refuse(trust.NotReady,
 			"the node's status log may be incomplete; follow the advice of `hutong doctor` before you move")
 	}
@@ -90,7 +91,7 @@ func (r moveRun) fetchPilotState() (pilot province.PilotState, err error) {
 	}
 
 	pilot.TrustList = local.TrustListDigest
-	pilot.AppliedIndex = node.state.Applied
+	pilot.AppliedIndex = node.State.Applied
 	if pilot.NationalList, err = national.Read(rawList); err != nil {
 		return pilot, err
 	}
@@ -126,7 +127,7 @@ func (r moveRun) writeRequest() error {
 
 func (r moveRun) acceptList(file string, digest trust.Digest) error {
 	p := r.province
-	if p.Pin == digest && !r.nodes.isAwaitingMove(p) {
+	if p.Pin == digest && !r.nodes.IsAwaitingMove(p) {
 		return trust.Refuse(trust.Rollback,
 			"the node is already in the federation of this national list; if it has just moved, run `hutong province publish`")
 	}
@@ -161,7 +162,7 @@ func (r moveRun) acceptList(file string, digest trust.Digest) error {
 			len(markedIDs)))
 	}
 
-	for _, warning := range previewList(r.cmd, trustList, trustList, newList).Warnings {
+	for _, warning := range rollout.PreviewList(display{r.cmd}, trustList, trustList, newList).Warnings {
 		cli.PrintHangingIndent(cli.PreviewPrinter(r.cmd), 0, "! %s", warning)
 	}
 
@@ -205,45 +206,4 @@ func printMoveLosses(w i18n.Printer) {
 	} {
 		cli.PrintHangingIndent(w, 0, "! %s", loss)
 	}
-}
-
-// isAwaitingMove reports whether p has moved to a different federation, and its node has not.
-func (s *targetSet) isAwaitingMove(p *province.Province) bool {
-	return p.IsEpochBeforeMove(s.provinceState(s.mostUpToDate()).Epoch)
-}
-
-// checkHasMovedData refuses a node that was installed in an empty directory after a move. If the log
-// was empty when the move was requested, nothing in the national list would reveal that mistake.
-func (s *targetSet) checkHasMovedData(p *province.Province) error {
-	minAppliedIndex, isUnfinished, err := p.UnfinishedMove()
-	if err != nil || !isUnfinished || s.mostUpToDate().state.Applied >= minAppliedIndex {
-		return err
-	}
-
-	return trust.Refuse(trust.Rollback,
-		"this node does not have the pilot's data, and publishing a list would make revoked credentials valid. Stop it, and install the bundle on the pilot's own server, in the node's existing directory. If that data is lost, ask the coordinator to run `hutong national new-epoch CODE` (docs/operate/backup.md)")
-}
-
-// checkCanPublishOffline refuses to write the first trust list after a move to a file, because
-// checkHasMovedData needs the node.
-func (r *publishRun) checkCanPublishOffline() error {
-	_, isUnfinished, err := r.province.UnfinishedMove()
-	if err != nil || !isUnfinished || r.settingsOnly {
-		return err
-	}
-
-	return trust.Refuse(trust.NotReady,
-		"the first trust list after a move must go to the node directly; install the bundle, and run `hutong province publish` without --out")
-}
-
-// publishBeforeMove publishes only the settings, which may remove a stolen token. The node would
-// refuse the lists of the new federation.
-func (r *publishRun) publishBeforeMove() error {
-	if err := r.runStep(r.publishSettings); err != nil {
-		return err
-	}
-
-	r.addProblem(exitPending,
-		"the node has not moved yet, so no trust list was published; run `hutong node install BUNDLE` on its machine, and publish again")
-	return r.awaitConfirmation()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/rollout"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 )
@@ -24,7 +25,7 @@ type reportFetcher struct {
 	keyDir *province.Province
 	flags  *nodeFlags
 
-	nodes   *targetSet
+	nodes   *rollout.Nodes
 	lastErr error
 }
 
@@ -34,7 +35,7 @@ func (f *reportFetcher) fetch(req api.SignerReportsRequest) (reports api.SignerR
 		return reports, f.lastErr
 	}
 
-	for _, node := range f.nodes.reachable() {
+	for _, node := range f.nodes.Reachable() {
 		if reports, f.lastErr = f.fetchFrom(node, req); f.lastErr == nil {
 			break
 		}
@@ -45,7 +46,7 @@ func (f *reportFetcher) fetch(req api.SignerReportsRequest) (reports api.SignerR
 
 // connect fails unless at least one node is reachable.
 func (f *reportFetcher) connect() (err error) {
-	if f.nodes != nil && len(f.nodes.reachable()) > 0 {
+	if f.nodes != nil && len(f.nodes.Reachable()) > 0 {
 		return nil
 	}
 
@@ -54,18 +55,18 @@ func (f *reportFetcher) connect() (err error) {
 		return err
 	}
 
-	return f.nodes.refreshStates()
+	return f.nodes.RefreshStates(f.cmd.Context())
 }
 
-func (f *reportFetcher) fetchFrom(node *targetNode, req api.SignerReportsRequest) (api.SignerReports, error) {
+func (f *reportFetcher) fetchFrom(node *rollout.Node, req api.SignerReportsRequest) (api.SignerReports, error) {
 	ctx, cancel := context.WithTimeout(f.cmd.Context(), signerReportsTimeout)
 	defer cancel()
 
-	reports, err := withToken(f.nodes, func(token string) (api.SignerReports, error) {
+	reports, err := rollout.WithToken(f.nodes, func(token string) (api.SignerReports, error) {
 		return node.SignerReports(ctx, token, req)
 	})
 	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Status == http.StatusNotFound {
-		return reports, fmt.Errorf("%s cannot report lost seals; upgrade the nodes to 1.1 or later", node.address)
+		return reports, fmt.Errorf("%s cannot report lost seals; upgrade the nodes to 1.1 or later", node.Address)
 	}
 
 	return reports, err
@@ -73,6 +74,6 @@ func (f *reportFetcher) fetchFrom(node *targetNode, req api.SignerReportsRequest
 
 func (f *reportFetcher) close() {
 	if f.nodes != nil {
-		f.nodes.close()
+		f.nodes.Close()
 	}
 }

@@ -1,4 +1,4 @@
-package province
+package rollout
 
 import (
 	"fmt"
@@ -6,20 +6,20 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// checkNoDataLoss refuses a cluster that has no trust list although the province has published one
+// CheckNoDataLoss refuses a cluster that has no trust list although the province has published one
 // in this epoch. Such a cluster has also lost its status log. Its verdicts are indeterminate while
 // it has no list, but with a list it would treat revoked credentials as valid. Until they connect
 // to a peer, the nodes cannot distinguish this state from their first start.
 //
 // wasInForce is true if a node has confirmed a list. Otherwise the list may only have been written
 // to a file.
-func (s *targetSet) checkNoDataLoss(hasPublished, wasInForce bool) error {
-	if !hasPublished || !s.trustListDigestInForce().IsZero() {
+func (s *Nodes) CheckNoDataLoss(hasPublished, wasInForce bool) error {
+	if !hasPublished || !s.TrustListDigestInForce().IsZero() {
 		return nil
 	}
 
 	// A recovery has ended without finding a list, and its report tells the operator what is lost.
-	if s.mostUpToDate().state.Loss != nil {
+	if s.MostUpToDate().State.Loss != nil {
 		return nil
 	}
 

@@ -1,4 +1,4 @@
-package province
+package rollout
 
 import (
 	"slices"
@@ -32,16 +32,16 @@ func newlyRequiredKeys(prevList, nextList *list.Document) []trust.Digest {
 
 // nodeMissingKeys returns the id of a reachable node that is missing one of keys, or "" if there is
 // none.
-func (s *targetSet) nodeMissingKeys(keys ...trust.Digest) string {
+func (s *Nodes) nodeMissingKeys(keys ...trust.Digest) string {
 	if s == nil {
 		return ""
 	}
 
-	for _, t := range s.reachable() {
-		nodeKeys := t.state.Keys
+	for _, t := range s.Reachable() {
+		nodeKeys := t.State.Keys
 		if nodeKeys != nil &&
 			slices.ContainsFunc(keys, func(key trust.Digest) bool { return !slices.Contains(nodeKeys, key) }) {
-			return t.state.Node
+			return t.State.Node
 		}
 	}
 
@@ -50,9 +50,9 @@ func (s *targetSet) nodeMissingKeys(keys ...trust.Digest) string {
 
 // checkKeysInstalled refuses a list that would put a key into force before a node has it, because
 // that node would stop responding.
-func (r *publishRun) checkKeysInstalled(trustList *list.Document) error {
+func (r *run) checkKeysInstalled(trustList *list.Document) error {
 	nodeID := r.nodes.nodeMissingKeys(newlyRequiredKeys(r.listInForce, trustList)...)
-	if nodeID == "" || r.allowUninstalledKeys {
+	if nodeID == "" || r.AllowUninstalledKeys {
 		return nil
 	}
 
@@ -71,9 +71,9 @@ func (r *publishRun) checkKeysInstalled(trustList *list.Document) error {
 }
 
 // bundleInstallWarnings tells the signer of nextList which bundles the nodes need.
-func (r *publishRun) bundleInstallWarnings(lastList, nextList *list.Document) (warnings []phrase.Text) {
+func (r *run) bundleInstallWarnings(lastList, nextList *list.Document) (warnings []phrase.Text) {
 	// A node that was not reached may be missing any key that is new since the last list.
-	hasUnreachedNode := r.nodes == nil || len(r.nodes.reachable()) < len(r.nodes.nodes)
+	hasUnreachedNode := r.nodes == nil || len(r.nodes.Reachable()) < len(r.nodes.All)
 	mayMissNewKeys := hasUnreachedNode && lastList != nil
 
 	newKeys := newlyRequiredKeys(lastList, nextList)

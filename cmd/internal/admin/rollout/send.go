@@ -1,0 +1,96 @@
+package rollout
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// sendSettings sends the settings directly to every node that does not have them, so that they also
+// reach a cluster without a quorum. It fails only if all nodes refuse them with api.CodeLocksOut,
+// in which case the publication continues without settings. Other failures are reported per node.
+func (r *run) sendSettings() error {
+	if r.nodes == nil {
+		return nil
+	}
+
+	for _, t := range r.nodes.Reachable() {
+		r.hadNonRenewalWork = r.hadNonRenewalWork || !r.Docs.matchesSettings(t.SettingsState().InForce)
+	}
+
+	r.nodes.ForEachReachable(func(t *Node) {
+		if !r.Docs.matchesSettings(t.SettingsState().InForce) || !t.SettingsState().Replicated {
+			_, t.SettingsErr = client.RetryWhileBusy(r.ctx, func() (api.SettingsState, error) {
+				return t.PublishSettings(r.ctx, r.Docs.Settings.Raw)
+			})
+		}
+	})
+
+	var lockoutErr error
+	for _, t := range r.nodes.Reachable() {
+		problem, isProblem := errors.AsType[*client.ProblemError](t.SettingsErr)
+		if !isProblem || problem.Code != string(api.CodeLocksOut) {
+			return nil // this node may have accepted them, and then passes them to the others
+		}
+
+		lockoutErr = t.SettingsErr
+	}
+
+	r.Docs.Settings = nil
+	return lockoutErr
+}
+
+// sendNationalList sends a national list if it is newer than the cluster's, since the trust list
+// may be signed by keys that appear only in the newer national list.
+func (r *run) sendNationalList(nationalList *national.Document) error {
+	// A new cluster accepts the national list from its bundle.
+	clusterList := r.nodes.MostUpToDate().State.National
+	if clusterList == nil || clusterList.Sequence >= nationalList.Sequence {
+		return nil
+	}
+
+	err := r.nodes.submitList(r.ctx, func(n *client.Client) (api.ListAccepted, error) {
+		return n.PublishNationalList(r.ctx, nationalList.Raw)
+	})
+	if err != nil {
+		return fmt.Errorf("sending national list %d: %w; run `hutong doctor`", nationalList.Sequence, err)
+	}
+
+	return nil
+}
+
+// sendTrustList sends trustList unless it is in force.
+func (r *run) sendTrustList(trustList *list.Document) error {
+	if r.nodes.TrustListDigestInForce() != trustList.Digest {
+		r.hadNonRenewalWork = true
+		err := r.nodes.submitList(r.ctx, func(n *client.Client) (api.ListAccepted, error) {
+			return r.uploadTrustList(n, trustList)
+		})
+		if err != nil {
+			return err
+		}
+
+		r.Display.Printf("the cluster accepted trust list %d\n", trustList.Number)
+	}
+
+	r.Docs.List = trustList
+	return nil
+}
+
+// uploadTrustList sends trustList and shows the progress. --wait does not apply while the node is
+// working on the list.
+func (r *run) uploadTrustList(n *client.Client, trustList *list.Document) (api.ListAccepted, error) {
+	ctx, stop := r.Display.ShowTransfer(r.ctx, Transfer{
+		Name:       phrase.New("sending trust list %d", trustList.Number),
+		TotalBytes: len(trustList.Raw),
+		Afterwards: phrase.New("waiting for the cluster to check trust list %d", trustList.Number),
+	})
+	defer stop()
+
+	return n.PublishTrustList(ctx, trustList.Raw)
+}
