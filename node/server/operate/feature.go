@@ -22,6 +22,7 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 		Open: func(openedHost *feature.Host) error {
 			host = openedHost
 			h.keyIDs = collectKeyIDs(&openedHost.Keys)
+			h.bundle = host.Config.SourceFile.Bundle
 			cfg.Metrics = promhttp.HandlerFor(host.Metrics, promhttp.HandlerOpts{})
 			cfg.TLCP = host.APITLCPConfig()
 			if r := host.Registry; r != nil {

@@ -57,8 +57,9 @@ type Handler struct {
 	*route.Shared
 	cfg         Config
 	keyIDs      []trust.Digest
-	backupMu    sync.Mutex // allows one backup at a time
-	directoryMu sync.Mutex // see respondFromDirectory
+	bundle      *api.BundleState // as of the start, because a later installation takes effect only with a restart
+	backupMu    sync.Mutex       // allows one backup at a time
+	directoryMu sync.Mutex       // see respondFromDirectory
 
 	cachedPeerClaims atomic.Pointer[peerClaims]
 	isRunning        atomic.Bool // Shared and cfg are set

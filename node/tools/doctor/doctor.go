@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/tasks"
@@ -34,6 +35,8 @@ type Report struct {
 	// RecordDays is how many days of usage records fit at the current rate. It is absent if there
 	// are no records, or if they are kept in PostgreSQL.
 	RecordDays int64 `json:"recordDays,omitzero"`
+	// States holds what the servers that responded have reported about themselves.
+	States []api.NodeState `json:"-"`
 }
 
 // Count returns the number of findings with a level.
@@ -111,6 +114,7 @@ func ExamineAll(ctx context.Context, nodeOptions []Options) *Report {
 	combined := &Report{Findings: []Finding{}}
 	for i, r := range reports {
 		combined.Examined = append(combined.Examined, r.Examined...)
+		combined.States = append(combined.States, r.States...)
 		if r.RecordDays > 0 {
 			combined.RecordDays = min(cmp.Or(combined.RecordDays, r.RecordDays), r.RecordDays)
 		}

@@ -44,6 +44,7 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 		return r.addRequestFailure(err)
 	}
 
+	r.States = append(r.States, state)
 	r.checkServedCertificate(servedCertificate.Load(), state.Deadlines, opts.Now)
 	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.ProvinceCode()) {
 		r.addFinding(

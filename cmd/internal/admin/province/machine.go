@@ -94,8 +94,8 @@ func (s *State) certificateHosts(m machine) []string {
 	})
 }
 
-// renderConfig returns the node.yaml of a machine.
-func (p *Province) renderConfig(m machine, draft *settingsDraft) ([]byte, error) {
+// buildConfig returns the configuration of a machine, which has not been validated.
+func (p *Province) buildConfig(m machine, draft *settingsDraft) (*config.Config, error) {
 	settingsKey, err := p.ConfigPublicKey().MarshalText()
 	if err != nil {
 		return nil, err
@@ -152,6 +152,16 @@ func (p *Province) renderConfig(m machine, draft *settingsDraft) ([]byte, error)
 				return nil, fmt.Errorf("reading %s, section nodes.%s: %w", p.path(SettingsFile), section, err)
 			}
 		}
+	}
+
+	return cfg, nil
+}
+
+// renderConfig returns the node.yaml of a machine.
+func (p *Province) renderConfig(m machine, draft *settingsDraft) ([]byte, error) {
+	cfg, err := p.buildConfig(m, draft)
+	if err != nil {
+		return nil, err
 	}
 
 	text, err := cfg.Render()

@@ -53,7 +53,7 @@ func (r *run) publishToFile() error {
 	publication.ContinuesEpoch = hadPublished
 	publication.SentListDigests = r.province.TrustList.SentListDigests()
 	publication.IsPartial = len(r.Problems) > 0
-	r.RecordStaleBundles(r.province)
+	r.RecordBundles(r.Display, r.province, nil)
 	return r.writePublication(publication)
 }
 
@@ -163,6 +163,7 @@ func (r *run) publishFromFile(path string, updateKeyDir KeyDirUpdater) error {
 
 	r.sendPublication(publication)
 	r.AddError(updateKeyDir.ifMatching(publication, func(p *province.Province) error {
+		r.RecordBundles(r.Display, p, r.nodes)
 		return p.TrustList.RecordConfirmed(r.Docs.List)
 	}))
 	if publication.IsPartial {

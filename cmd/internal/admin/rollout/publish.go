@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/trust"
@@ -41,7 +42,8 @@ type run struct {
 }
 
 // Publish signs what has changed in the draft of p, or else a renewal of the trust list, and sends
-// it to the nodes or writes it to opts.OutFile. The caller must hold the lock of the key directory.
+// it to the nodes or writes it to opts.OutFile. It also writes the bundles that the nodes need. The
+// caller must hold the lock of the key directory.
 //
 // An error means that the publication was refused as a whole, not confirmed, or interrupted.
 // Otherwise the report says whether the draft is in force, and what failed or remains to be done.
@@ -134,6 +136,7 @@ func (r *run) publishToNodes() error {
 		return dataLossErr
 	}
 
+	r.hadNonRenewalWork = r.hasBundlesToWrite()
 	if err := r.runStep(r.publishSettings); err != nil {
 		return err
 	}
@@ -151,7 +154,7 @@ func (r *run) publishToNodes() error {
 	return r.awaitConfirmation()
 }
 
-// awaitConfirmation waits for the nodes, and reports on each.
+// awaitConfirmation waits for the nodes, reports on each, and writes the bundles that they need.
 func (r *run) awaitConfirmation() error {
 	r.nodes.waitForDocs(r.ctx, r.Docs)
 	r.CompareNodesAndPeers(r.nodes)
@@ -159,7 +162,16 @@ func (r *run) awaitConfirmation() error {
 		r.RecordRemovedAccessEntries(r.nodes)
 	}
 
-	r.RecordStaleBundles(r.province)
+	if r.province == nil || r.ctx.Err() != nil {
+		return nil
+	}
+
+	// The bundles come last, so that they contain the new settings and cannot delay an urgent list.
+	if err := r.writeBundles(); err != nil {
+		r.AddError(fmt.Errorf("writing the bundles: %w; fix the problem, then run `hutong province pack`", err))
+	}
+
+	r.RecordBundles(r.Display, r.province, r.nodes)
 	return nil
 }
 

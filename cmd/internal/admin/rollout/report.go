@@ -25,6 +25,7 @@ type Report struct {
 	Signing  *signing.Progress `json:"signing,omitzero"` // set if a list still needs signatures
 	Changes  []phrase.Text     `json:"changes,omitzero"`
 	File     string            `json:"file,omitzero"`
+	Bundles  []string          `json:"bundles,omitzero"` // the files that were written for the nodes
 	Nodes    []NodeReport      `json:"nodes,omitzero"`
 	Problems []phrase.Text     `json:"problems,omitzero"`
 
@@ -134,7 +135,7 @@ func (r *Report) compareNode(nodes *Nodes, t *Node, docs Docs) {
 			t.Address, phrase.Message(api.RestoredAccessWarning(t.SettingsState().Restored)))
 	}
 
-	r.addNode(entry, stamp)
+	r.addNode(entry, stamp, t.State.Bundle != nil)
 }
 
 // comparePeer reports on a mirror or a cluster member, based on what the nodes have heard from it.
@@ -163,14 +164,20 @@ func (r *Report) comparePeer(peer api.SettingsPeer, docs Docs) {
 			peer.Name)
 	}
 
-	r.addNode(entry, peer.Has)
+	r.addNode(entry, peer.Has, false)
 }
 
-func (r *Report) addNode(n NodeReport, stamp api.SettingsStamp) {
+// addNode also records whether the node needs a restart. If the node reports its bundle, a publication
+// writes the bundle that the node needs.
+func (r *Report) addNode(n NodeReport, stamp api.SettingsStamp, reportsBundle bool) {
 	r.Nodes = append(r.Nodes, n)
+	mayNeedBundle := slices.Contains(stamp.Restart, "stores") // a store's token and CA file travel only in a bundle
 	switch {
 	case n.Error != "":
-	case slices.Contains(stamp.Restart, "stores"): // a store's token and CA file travel only in a bundle
+	case mayNeedBundle && reportsBundle:
+		r.AddPending("%s needs a restart to apply %s; install its newest bundle and restart it, one machine at a time",
+			n.Node, strings.Join(stamp.Restart, ", "))
+	case mayNeedBundle:
 		r.AddPending(
 			"%s needs a restart to apply %s; run `hutong province pack`, and then `hutong node install BUNDLE` and `systemctl restart hutong` on one machine at a time",
 			n.Node, strings.Join(stamp.Restart, ", "))

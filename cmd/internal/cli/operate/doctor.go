@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/rollout"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/base/i18n"
@@ -25,7 +27,9 @@ no token.
 
 Without flags, it examines $HUTONG_NODE if that is set, otherwise the node installed on this
 machine, and otherwise all nodes in the profile. The exit code is 1 if it finds a problem, and
-0 if it finds only warnings.`
+0 if it finds only warnings.
+
+In a province's key directory, it also names the nodes that do not run their newest bundle.`
 	resolveConfigFile := cli.NodeDirFlags(c)
 	nodeclient.AddNodeFlag(c.Flags(), new(string),
 		"address of a node; may be repeated (default: the address in the configuration)")
@@ -38,6 +42,11 @@ machine, and otherwise all nodes in the profile. The exit code is 1 if it finds 
 		report := doctor.ExamineAll(c.Context(), targets)
 		if err := c.Context().Err(); err != nil {
 			return err
+		}
+
+		if province.IsKeyDir(".") {
+			report.Findings = append(report.Findings, rollout.BundleTasks(".", report.States)...)
+			tasks.Sort(report.Findings)
 		}
 
 		err = cli.Emit(c, report, func(w i18n.Printer) { printFindings(w, report) })
