@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -43,9 +44,28 @@ func (c *Config) HTTPTLCPConfigs() []NamedTLCPConfig {
 	return slices.DeleteFunc(connections, func(s NamedTLCPConfig) bool { return s.TLCP == nil })
 }
 
+// monitorAddress returns the zero value if Monitor is empty or invalid.
+func (a API) monitorAddress() netip.AddrPort {
+	addrPort, _ := netip.ParseAddrPort(a.Monitor)
+	return addrPort
+}
+
+// IsMonitorExposed reports whether Monitor listens on all addresses, so that other machines can probe it.
+func (a API) IsMonitorExposed() bool { return a.monitorAddress().Addr().IsUnspecified() }
+
+// LocalMonitorAddress returns the host:port at which the node's own machine reaches Monitor, or "".
+func (a API) LocalMonitorAddress() string {
+	if a.IsMonitorExposed() {
+		return fmt.Sprint("127.0.0.1:", a.monitorAddress().Port())
+	}
+
+	return a.Monitor
+}
+
 func (a API) checkListeners(errs *validationErrors) {
-	if addrPort, _ := netip.ParseAddrPort(a.Monitor); a.Monitor != "" && !addrPort.Addr().IsLoopback() {
-		errs.add("api.monitor", "invalid address %.60q, must be a loopback address with a port, such as 127.0.0.1:8102",
+	// Any other address would cut the machine's own agents off from the metrics.
+	if a.Monitor != "" && !a.monitorAddress().Addr().IsLoopback() && !a.IsMonitorExposed() {
+		errs.add("api.monitor", "invalid address %.60q, must be a loopback address or 0.0.0.0 with a port, such as 127.0.0.1:8102",
 			a.Monitor)
 	}
 

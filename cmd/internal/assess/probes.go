@@ -39,8 +39,8 @@ type listener struct {
 	isBehindGateway    bool // the settings leave TLCP to a separate device
 }
 
-// listenersOf returns the node's listeners, starting with the API. It omits api.monitor, which is
-// reachable only from the local machine.
+// listenersOf returns the node's listeners, starting with the API. It omits api.monitor, which
+// never speaks TLCP; see checkMonitor.
 func listenersOf(cfg *config.Config) []listener {
 	api := cfg.API
 	federation := cfg.Federation
@@ -88,6 +88,17 @@ func (c *collector) checkListeners(ctx context.Context) {
 		}
 	}
 }
+
+// checkMonitor declares a monitor that other machines can reach. Whether that is acceptable is for the
+// assessor to decide.
+func (c *collector) checkMonitor() {
+	if c.cfg.API.IsMonitorExposed() {
+		c.newCheck("http/monitor", "监控端口仅限本机访问", "").
+			recordSkipped(exposedMonitorNote + "。请出示网络拓扑和防火墙规则，证明只有负载均衡器能访问该端口")
+	}
+}
+
+const exposedMonitorNote = "监听所有地址：api.allow 内的其他机器可通过明文 HTTP 访问 /livez 和 /readyz，只能得知节点是否存活、是否就绪"
 
 // clientConfigFor returns a client configuration that accepts only the listener's own certificate
 // pair. The client presents the same pair if the listener requires a client certificate.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -14,6 +15,9 @@ import (
 
 // monitorPaths need no token and return no personal data.
 var monitorPaths = []string{"/livez", "/readyz", "/metrics", "/v1/node", "/v1/crls", "/v1/tasks/enrolment"}
+
+// probePaths are all that the monitor serves to other machines, such as a load balancer.
+var probePaths = []string{"/livez", "/readyz"}
 
 type scopedListener struct {
 	net.Listener
@@ -25,11 +29,28 @@ func baseContext(l net.Listener) context.Context {
 	return route.WithScope(context.Background(), l.(scopedListener).scope)
 }
 
+// connContext implements http.Server.ConnContext. It narrows the monitor's scope by the peer of the
+// socket, because any header could be forged.
+func connContext(ctx context.Context, conn net.Conn) context.Context {
+	if route.ScopeOfContext(ctx) == route.MonitorOnly && !isLoopback(conn.RemoteAddr().String()) {
+		ctx = route.WithScope(ctx, route.ProbesOnly)
+	}
+
+	return tlcp.NewContext(ctx, conn)
+}
+
+func isLoopback(remoteAddr string) bool {
+	addrPort, _ := netip.ParseAddrPort(remoteAddr) // the zero address is not a loopback address
+	return addrPort.Addr().IsLoopback()
+}
+
 // isInScope reports whether the listener that received r serves its path.
 func isInScope(r *http.Request) bool {
 	switch route.ScopeOf(r) {
 	case route.MonitorOnly:
 		return r.Method != http.MethodPost && slices.Contains(monitorPaths, r.URL.EscapedPath())
+	case route.ProbesOnly:
+		return r.Method != http.MethodPost && slices.Contains(probePaths, r.URL.EscapedPath())
 	case route.APIOnly:
 		return !strings.HasPrefix(r.URL.Path+"/", consolePath)
 	}
@@ -42,10 +63,14 @@ func (s *Server) ServeConsole(l net.Listener, config *tlcp.Config) error {
 	return s.serveScope(s.newTLCPListener(l, config), route.APIAndPages)
 }
 
-// ServeMonitor serves the probes, the metrics and the node's state over plain HTTP on l. It returns
-// nil after Shutdown.
+// ServeMonitor serves the probes, the metrics and the node's state over plain HTTP on l. Other
+// machines get only the probes. It returns nil after Shutdown.
 func (s *Server) ServeMonitor(l net.Listener) error {
-	return s.serveScope(limitedListener{l, s.connLimiter}, route.MonitorOnly)
+	isAllowed := func(remoteAddr string) bool {
+		return isLoopback(remoteAddr) || s.shared.AddressFilter.Allows(remoteAddr)
+	}
+
+	return s.serveScope(limitedListener{filteredListener{l, isAllowed}, s.connLimiter}, route.MonitorOnly)
 }
 
 func (s *Server) serveScope(l net.Listener, scope route.ListenerScope) error {
@@ -57,14 +82,18 @@ func (s *Server) serveScope(l net.Listener, scope route.ListenerScope) error {
 }
 
 func (s *Server) newTLCPListener(l net.Listener, config *tlcp.Config) net.Listener {
-	return tlcp.NewListener(limitedListener{filteredListener{l, s}, s.connLimiter}, config)
+	isAllowed := func(remoteAddr string) bool {
+		return s.shared.AddressFilter.Allows(remoteAddr) || s.proxies.Contains(remoteAddr)
+	}
+
+	return tlcp.NewListener(limitedListener{filteredListener{l, isAllowed}, s.connLimiter}, config)
 }
 
-// A filteredListener closes connections from addresses that are not allowed. A TLCP handshake would
-// let them occupy the key server, which also signs the heads.
+// A filteredListener closes connections from addresses that are not allowed. Otherwise they could
+// displace clients, and a TLCP handshake would let them occupy the key server, which signs the heads.
 type filteredListener struct {
 	net.Listener
-	server *Server
+	isAllowed func(remoteAddr string) bool
 }
 
 // Accept implements net.Listener.
@@ -75,8 +104,7 @@ func (l filteredListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 
-		remoteAddr := conn.RemoteAddr().String()
-		if l.server.shared.AddressFilter.Allows(remoteAddr) || l.server.proxies.Contains(remoteAddr) {
+		if l.isAllowed(conn.RemoteAddr().String()) {
 			return conn, nil
 		}
 

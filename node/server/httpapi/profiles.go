@@ -11,7 +11,7 @@ import (
 const profilesPath = "/debug/pprof/"
 
 // isProfileRequest reports whether r asks for a runtime profile that the server may serve. Profiles
-// need no token and are expensive, so only the loopback listener for monitoring has them.
+// need no token and are expensive, so only the monitor serves them, and only to its own machine.
 func (s *Server) isProfileRequest(r *http.Request) bool {
 	return s.servesProfiles && route.ScopeOf(r) == route.MonitorOnly && strings.HasPrefix(r.URL.Path, profilesPath)
 }

@@ -127,7 +127,7 @@ func New(cfg Config) *Server {
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnState:         s.connLimiter.trackState,
 		BaseContext:       baseContext,
-		ConnContext:       tlcp.NewContext,
+		ConnContext:       connContext,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	if cfg.TLCP != nil {

@@ -35,7 +35,9 @@ func (h *Handler) handleReadyz(c *route.Call) error {
 
 	// The handshake check applies only to the monitor listener: a gateway that asks over an open
 	// connection can keep using that connection.
-	if route.ScopeOf(c.R) == route.MonitorOnly && h.cfg.TLCP != nil {
+	scope := route.ScopeOf(c.R)
+	isMonitor := scope == route.MonitorOnly || scope == route.ProbesOnly
+	if isMonitor && h.cfg.TLCP != nil {
 		checks = append(checks, h.handshakeCheck())
 	}
 
@@ -49,6 +51,11 @@ func (h *Handler) handleReadyz(c *route.Call) error {
 		result = "not ready"
 		c.W.Header().Set("Retry-After", "1")
 		c.W.WriteHeader(http.StatusServiceUnavailable)
+	}
+
+	if scope == route.ProbesOnly { // no details may leave the machine in plain HTTP
+		fmt.Fprintln(c.W, result)
+		return nil
 	}
 
 	if c.R.URL.Query().Has("verbose") {

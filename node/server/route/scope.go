@@ -12,7 +12,8 @@ type ListenerScope int
 const (
 	APIAndPages ListenerScope = iota
 	APIOnly
-	MonitorOnly
+	MonitorOnly // api.monitor, for a peer on the loopback interface
+	ProbesOnly  // api.monitor, for any other peer
 )
 
 type scopeKey struct{}
@@ -23,7 +24,10 @@ func WithScope(ctx context.Context, s ListenerScope) context.Context {
 }
 
 // ScopeOf returns the scope of the listener that received r.
-func ScopeOf(r *http.Request) ListenerScope {
-	s, _ := r.Context().Value(scopeKey{}).(ListenerScope)
+func ScopeOf(r *http.Request) ListenerScope { return ScopeOfContext(r.Context()) }
+
+// ScopeOfContext returns the scope that WithScope has set.
+func ScopeOfContext(ctx context.Context) ListenerScope {
+	s, _ := ctx.Value(scopeKey{}).(ListenerScope)
 	return s
 }

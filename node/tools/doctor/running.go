@@ -165,7 +165,7 @@ func NewNodeClient(cfg *config.Config, address string, clientConfig connect.Conf
 // connectTLCP prefers apiCfg.monitor, which needs neither the key server nor a client certificate.
 func connectTLCP(apiCfg config.API, address string, clientConfig connect.Config) (*client.Client, error) {
 	if apiCfg.Monitor != "" {
-		return connect.NewClient("http://"+apiCfg.Monitor, clientConfig)
+		return connect.NewClient("http://"+apiCfg.LocalMonitorAddress(), clientConfig)
 	}
 
 	localPair, err := tlcpcert.ReadPair(apiCfg.TLCP.Certificate)
