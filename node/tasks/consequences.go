@@ -32,6 +32,7 @@ var consequences = map[string]string{
 	"equivocation":  consequenceIndeterminate,
 	"freshness":     consequenceIndeterminate,
 	"anchor":        consequenceIndeterminate,
+	"former-peer":   "Whoever has a removed machine or its old key can still connect to other provinces as one of your nodes.",
 	"shrunk":        "A withdrawn or compromised anchor may be trusted again.",
 	"loss":          "Revoked licences may be judged valid.",
 	"crl":           "Revoked seals may go unnoticed. Without a usable CRL, licences become indeterminate.",

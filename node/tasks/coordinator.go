@@ -14,9 +14,14 @@ import (
 
 const day = 24 * 60 * 60
 
-// ForCoordinator returns the renewals that are due for a national list, which summary describes.
+// ForCoordinator returns what is due for a national list, which summary describes.
 func ForCoordinator(nationalList *national.Document, summary *api.CountryList, now trust.Time) []api.DueAction {
-	return slices.Concat(nationalListDueItems(summary, now), rootCRLDueItems(nationalList, now))
+	var r report
+	if nationalList.HasTrialRoot() {
+		r.addTrialRootTask()
+	}
+
+	return slices.Concat(nationalListDueItems(summary, now), rootCRLDueItems(nationalList, now), toActions(r.tasks))
 }
 
 // rootNoticePeriod is how far in advance a root's expiry is reported. Every authority under the

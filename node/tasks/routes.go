@@ -201,6 +201,10 @@ func (s *service) checkEnrolment(r *report, request *http.Request) {
 	now := s.host.Now()
 	r.checkExpiring(expiringCertificates(province.List, "", now), now)
 	r.checkAnchors(s.problemsOfProvince(ctx), operatorAnchorAdvice)
+	if province.Entry != nil && province.List != nil {
+		r.checkAdmittedPeers(province.Entry.Peers, province.List.Peers)
+	}
+
 	refusals := s.clusterRefusals(ctx)
 	r.checkRefusals(refusals)
 	s.checkHolds(r, request, refusals, province.LastBatchNumbers)
