@@ -18,6 +18,7 @@ type provinceInitOutput struct {
 	Code    trust.Province  `json:"province"`
 	NameZH  string          `json:"nameZh"`
 	Request trust.Digest    `json:"request"`
+	Entry   trust.Digest    `json:"entry"`
 	Nodes   []province.Node `json:"nodes"`
 }
 
@@ -94,7 +95,8 @@ nodes are configured to run on this machine.`
 			return cli.AsUsageError(err, trust.UnknownProvince)
 		}
 
-		return cli.Emit(c, provinceInitOutput{*dir, p.Code, p.NameZH, p.RequestDigest, p.Nodes}, func(w i18n.Printer) {
+		out := provinceInitOutput{*dir, p.Code, p.NameZH, p.RequestDigest, p.Request.EntryDigest(), p.Nodes}
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			printCreatedProvince(w, p)
 		})
 	})
@@ -104,7 +106,7 @@ var errInvalidNodeCount = errors.New("--nodes must be from 1 to 9 (use 3 or 5 to
 
 func printCreatedProvince(w i18n.Printer, p *province.Province) {
 	pathOf := func(name string) string { return filepath.Join(p.Dir(), name) }
-	w.Printf("%s %s, request digest\n  %s\n", p.Code, p.NameZH, p.RequestDigest)
+	w.Printf("%s %s, entry digest\n  %s\n", p.Code, p.NameZH, p.Request.EntryDigest())
 	for _, n := range p.Nodes {
 		w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.NodeURL(n), n.Peer)
 	}

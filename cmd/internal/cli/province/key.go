@@ -118,7 +118,7 @@ func newKeyRotateCommand() *cobra.Command {
 				case province.AuditKey:
 					w.Printf("Give %s to the auditor.\n", p.AuditKeysPath(rotation.machineName))
 				case peerKind:
-					printPeerChangeAdvice(w, out.Request)
+					printPeerChangeAdvice(w, p, out.Request)
 				}
 
 				if rotation.hasNewCA {
@@ -142,7 +142,7 @@ func shortID(id string) string {
 }
 
 func printRequestForCoordinator(w i18n.Printer, p *province.Province) {
-	w.Printf("request digest\n  %s\n", p.RequestDigest)
+	w.Printf("entry digest\n  %s\n", p.Request.EntryDigest())
 	w.Printf("Send %s to the national coordinator; the change takes effect with a new national list.\n",
 		filepath.Join(p.Dir(), province.RequestFile))
 }

@@ -124,7 +124,7 @@ func finishPeerRotation(c *cobra.Command, p *province.Province, nodeID string) e
 			w.Printf("node %s is peer\n  %s\n", result.Node.ID, result.Node.Peer)
 			newBundles.print(w)
 			w.Printf("Once the node is running with its new bundle, run `hutong province publish`; the old peer is then rejected.\n")
-			printPeerChangeAdvice(w, result.RequestDigest)
+			printPeerChangeAdvice(w, p, result.RequestDigest)
 		},
 	)
 }

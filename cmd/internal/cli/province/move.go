@@ -21,6 +21,7 @@ import (
 type moveRequestOutput struct {
 	File    string            `json:"file"`
 	Request trust.Digest      `json:"request"` // digest: `national admit` prints the same one
+	Entry   trust.Digest      `json:"entry"`   // digest: `national sign` prints the same one
 	Log     national.LogState `json:"log"`
 }
 
@@ -114,11 +115,17 @@ func (r moveRun) writeRequest() error {
 	}
 
 	printMoveLosses(cli.PreviewPrinter(r.cmd))
-	out := moveRequestOutput{filepath.Join(r.province.Dir(), province.MoveFile), move.Digest, move.Head.Log}
+	out := moveRequestOutput{
+		File:    filepath.Join(r.province.Dir(), province.MoveFile),
+		Request: move.Digest,
+		Entry:   move.Request.EntryDigest(),
+		Log:     move.Head.Log,
+	}
 	return cli.Emit(r.cmd, out, func(w i18n.Printer) {
 		w.Printf("wrote %s, with the digest\n  %s\n", out.File, out.Request)
 		cli.PrintIndented(w, 0, "The pilot keeps working. Send this file, not request.json, to the other federation's coordinator, and read out its digest by telephone. The coordinator runs:")
 		w.Printf("  %s\n  %s\n", "hutong national admit move.json", "hutong national sign")
+		w.Printf("The signers will ask you for the entry digest\n  %s\n", out.Entry)
 		w.Printf("When you have the new national list and its digest, run:\n")
 		w.Printf("  %s\n", "hutong province move national.json --digest DIGEST")
 		cli.PrintIndented(w, 0, "That step cannot be undone, and no trust list can be published until the node has moved. Run it only when you are ready to install the bundle.")

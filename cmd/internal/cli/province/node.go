@@ -262,7 +262,7 @@ port.`
 			out.printRemainingStep(w, "hutong province node move "+node.ID+" "+node.MemberAddress())
 			w.Printf("Run `hutong province publish` to inform the other provinces.\n")
 			warnOfOldAddress(w, p, oldURL)
-			printPeerChangeAdvice(w, out.Request)
+			printPeerChangeAdvice(w, p, out.Request)
 		})
 	}, func(args []string) (out nodeChangeOutput, err error) {
 		out = nodeChangeOutput{Node: args[0], Address: args[1]}
@@ -358,7 +358,7 @@ mirror loses its token immediately and deletes its subject keys.`
 			out.Bundles.print(w)
 			out.printRemainingStep(w, "hutong province node remove "+node.ID)
 			warnOfOldAddress(w, p, p.NodeURL(node))
-			printPeerChangeAdvice(w, out.Request)
+			printPeerChangeAdvice(w, p, out.Request)
 		})
 	}, func(args []string) (nodeChangeOutput, error) {
 		req.ID = args[0]
@@ -380,12 +380,12 @@ func warnOfOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
 }
 
 // printPeerChangeAdvice prints the next step after a change of peers.
-func printPeerChangeAdvice(w i18n.Printer, requestDigest trust.Digest) {
+func printPeerChangeAdvice(w i18n.Printer, p *province.Province, requestDigest trust.Digest) {
 	if requestDigest.IsZero() {
 		w.Printf("The national list keeps the old peer until a new request is admitted, but the keys needed to sign a request are not available here.\n")
 		return
 	}
 
-	w.Printf("A new request with the digest\n  %s\nlists the current peers; ask the coordinator to admit it with the next national list.\n",
-		requestDigest)
+	w.Printf("A new request with the entry digest\n  %s\nlists the current peers; ask the coordinator to admit it with the next national list.\n",
+		p.Request.EntryDigest())
 }
