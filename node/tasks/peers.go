@@ -11,6 +11,10 @@ import (
 // checkAdmittedPeers reports the peers that the province's entry in the national list has, and that its
 // trust list does not. Other provinces accept a peer that either list names.
 func (r *report) checkAdmittedPeers(nationalPeers, trustListPeers []national.Peer) {
+	if len(trustListPeers) == 0 {
+		return // the province relies on the national list alone
+	}
+
 	var formerIDs []string
 	for _, peer := range nationalPeers {
 		if !slices.ContainsFunc(trustListPeers, func(p national.Peer) bool { return p.ID == peer.ID }) {

@@ -1,11 +1,7 @@
-//go:build integration
-
-package scenarios_test
+package tasks_test
 
 import (
 	"context"
-	"encoding/json"
-	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -34,27 +30,7 @@ func TestRevokedCertificateBecomesATask(t *testing.T) {
 		police, health := province.Authorities[0], province.Authorities[1]
 		assertKinds := func(path, token string, want ...string) {
 			t.Helper()
-			request := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodGet, node.URL()+path, nil))
-			if token != "" {
-				request.Header.Set("Authorization", "Bearer "+token)
-			}
-
-			response := trusttest.Must(f.HTTP.Do(request))
-			defer response.Body.Close()
-
-			var page api.TaskList
-			if err := json.NewDecoder(response.Body).Decode(&page); err != nil || response.StatusCode != http.StatusOK {
-				t.Fatalf("GET %s: %s, %v", path, response.Status, err)
-			}
-
-			var got []string
-			for _, task := range page.Tasks {
-				got = append(got, task.Kind)
-			}
-
-			if !slices.Equal(got, want) {
-				t.Errorf("%s has the tasks %v, want %v", path, got, want)
-			}
+			assertTaskKinds(t, f, path, token, want...)
 		}
 		publishStatus := func(status list.Status) {
 			draft := province.DraftList()
@@ -67,7 +43,6 @@ func TestRevokedCertificateBecomesATask(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 
-		const doctorPath, officerPath = "/v1/tasks/enrolment", "/v1/authority/tasks"
 		subject := statuslog.CertificateSubject(police.Certificate.Issuer(), police.Certificate.SerialDER)
 		effectiveAt := trust.TimeOf(time.Now().Add(50 * time.Second))
 		event := api.Event{Kind: "certificate", Subject: &subject, Status: "revoked", Effective: &effectiveAt}
@@ -83,6 +58,11 @@ func TestRevokedCertificateBecomesATask(t *testing.T) {
 		assertKinds("/v1/authorities/"+police.Code, operatorToken, "revoked")
 		assertKinds(officerPath, police.Token, "revoked")
 		assertKinds(officerPath, health.Token)
+		assertKinds("/v1/authorities/"+health.Code, operatorToken)
+		stopped := trusttest.Must(node.Client.ExpiringCertificates(ctx, operatorToken))
+		if len(stopped) != 1 || stopped[0].Anchor != "police" {
+			t.Errorf("the anchors that need a successor are %v, want only police", stopped)
+		}
 
 		publishStatus(list.Suspended)
 		assertKinds(doctorPath, "", "anchor-suspended")
