@@ -4,6 +4,7 @@ package assess
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"net"
@@ -255,5 +256,22 @@ func TestOtherAlgorithmsAreDeclared(t *testing.T) {
 
 	if got := slices.Sorted(maps.Keys(found)); !slices.Equal(got, declared) {
 		t.Errorf("other algorithms than SM are in %v, want %v; update algorithms.go and this list", got, declared)
+	}
+}
+
+func TestMonitorOnAllAddressesIsDeclared(t *testing.T) {
+	for address, want := range map[string][]Result{"127.0.0.1:8250": nil, "0.0.0.0:8250": {NotChecked}} {
+		cfg := &config.Config{API: config.API{Monitor: address}}
+		assertResults(t, address, func(c *collector, _ pendingCheck) {
+			c.cfg = cfg
+			c.checkMonitor()
+		}, want...)
+
+		isDeclared := slices.ContainsFunc(listAlgorithms(cfg), func(a AlgorithmUse) bool {
+			return strings.Contains(fmt.Sprint(a), exposedMonitorNote)
+		})
+		if isDeclared != (want != nil) {
+			t.Errorf("%s is declared among the algorithms: %t, want %t", address, isDeclared, want != nil)
+		}
 	}
 }

@@ -117,7 +117,7 @@ func (r *Report) RecordBundles(d Display, p *province.Province, nodes *Nodes) {
 		return // any other advice would spread the bundles of this copy
 	}
 
-	r.recordNeededBundles(c, p.Placement.Kubernetes != "")
+	r.recordNeededBundles(c, p)
 	if len(c.Unreported) > 0 {
 		d.Warnf("warning: cannot tell which bundle runs on %s until release 1.3 and a new bundle from `hutong province pack` are installed there\n",
 			joinNames(c.Unreported))
@@ -130,7 +130,7 @@ func (r *Report) RecordBundles(d Display, p *province.Province, nodes *Nodes) {
 	}
 }
 
-func (r *Report) recordNeededBundles(c *BundleComparison, isKubernetes bool) {
+func (r *Report) recordNeededBundles(c *BundleComparison, p *province.Province) {
 	if len(c.NotWritten) > 0 {
 		r.AddPending("a new bundle is needed for %s; run `hutong province publish` to write it, then install it",
 			joinNames(c.NotWritten))
@@ -138,7 +138,10 @@ func (r *Report) recordNeededBundles(c *BundleComparison, isKubernetes bool) {
 
 	switch {
 	case len(c.NotInstalled) == 0:
-	case isKubernetes:
+	case hasUnpublishedOperatorKey(p):
+		r.AddPending("the newest bundle is not running on %s; do not install it until the trust list with the new operator key is in force",
+			joinNames(c.NotInstalled))
+	case p.Placement.Kubernetes != "":
 		r.AddPending("the newest bundle is not running on %s; apply the secrets.json that `hutong province publish` writes, and restart the StatefulSet",
 			joinNames(c.NotInstalled))
 	default:
@@ -150,6 +153,13 @@ func (r *Report) recordNeededBundles(c *BundleComparison, isKubernetes bool) {
 		r.AddPending("the draft changes the bundle of %s; run `hutong province pack`, then run `hutong node install BUNDLE` on each of these machines",
 			joinNames(c.Stale))
 	}
+}
+
+// hasUnpublishedOperatorKey reports whether the bundles have an operator key whose signatures would not
+// count yet. A bundle has only the newest operator key.
+func hasUnpublishedOperatorKey(p *province.Province) bool {
+	lastList := p.TrustList.LastPublished()
+	return lastList != nil && len(lastList.OperatorStatusKeys) < len(p.TrustList.Draft.OperatorStatusKeys)
 }
 
 func joinNames(names []string) string { return strings.Join(names, ", ") }

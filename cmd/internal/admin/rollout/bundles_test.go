@@ -139,6 +139,15 @@ func TestPublishNamesTheNodesThatNeedABundle(t *testing.T) {
 	})
 }
 
+func TestOperatorKeyIsPublishedBeforeItsBundleIsInstalled(t *testing.T) {
+	runInWorld(t, func(w *world) {
+		w.mustPublish()
+		w.rotate(province.OperatorKey)
+		w.assert(w.publish(Options{KeyFile: w.listKey(1)}), want{outcome: stepRemains, text: "do not install it until"})
+		w.assert(w.publish(Options{KeyFile: w.listKey(2)}), want{outcome: stepRemains, text: "run the playbook"})
+	})
+}
+
 func TestOfflineKeyDirectoryNamesChangedBundles(t *testing.T) {
 	runInWorld(t, func(w *world) {
 		changeSecondNode(w)
