@@ -62,8 +62,8 @@ func TestPublishNamesStaleBundles(t *testing.T) {
 	f.mustRun("pack --dir sh")
 	writeSettings("api: {allow: [10.32.0.0/16]}\nnodes: {all: {log: {level: debug}}}\n")
 	f.assertCommand(exitStepRemains, publishDraft,
-		"node.yaml of node-1;", "hutong province pack", "hutong node install")
-	f.assertCommand(cli.ExitOK, "show --dir sh", "node.yaml of node-1")
+		"bundle of node-1;", "hutong province pack", "hutong node install")
+	f.assertCommand(cli.ExitOK, "show --dir sh", "bundle of node-1")
 	f.mustRun("pack --dir sh")
 	f.mustRun(publishDraft)
 }

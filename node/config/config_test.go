@@ -81,7 +81,7 @@ func TestParseRefusesInvalidSettings(t *testing.T) {
 		},
 		{"client certificates without TLCP", "# tlcp:", "tlcp: {requireClientCertificate: [api]}", `requires "api"`},
 		{"profiles without a monitor", "# pprof:", "pprof:", "api.pprof"},
-		{"a monitor that the machine's own agents cannot reach", "# monitor: 127.0.0.1", "monitor: 10.31.0.1", "api.monitor"},
+		{"a monitor that local agents cannot reach", "# monitor: 127.0.0.1", "monitor: 10.31.0.1", "api.monitor"},
 		{"second document", "\nlog:\n", "\n---\nlog:\n", "more than one"},
 	} {
 		if !strings.Contains(text, c.old) {

@@ -87,8 +87,10 @@ func TestNodeRules(t *testing.T) {
 		"a member is down": {
 			withFacts(NodeFacts{State: api.NodeState{Missing: make([]api.MissingNode, 1)}}), "problem member",
 		},
-		"a restore lost changes": {withFacts(NodeFacts{State: api.NodeState{Loss: new(api.LossPeriod)}}), "problem loss"},
-		"no settings yet":        {withFacts(NodeFacts{State: api.NodeState{Settings: new(api.SettingsState)}}), ""},
+		"a restore lost changes": {
+			withFacts(NodeFacts{State: api.NodeState{Loss: new(api.LossPeriod)}}), "problem loss",
+		},
+		"no settings yet": {withFacts(NodeFacts{State: api.NodeState{Settings: new(api.SettingsState)}}), ""},
 		"a mirror does not replicate its settings": {
 			withFacts(NodeFacts{State: api.NodeState{Mirror: new(api.MirrorState), Settings: unreplicated}}), "",
 		},
@@ -123,15 +125,18 @@ func TestNodeRules(t *testing.T) {
 			withLocalRefusedAnchors(2, api.RefusedAnchor{}, api.RefusedAnchor{}), "problem anchor, problem anchor",
 		},
 
-		"records wait for an hour":          {withUndeliveredRecords(3600, shanghai, zhejiang), ""},
-		"records wait for longer":           {withUndeliveredRecords(3601, shanghai, zhejiang), "problem records-undelivered"},
+		"records wait for an hour": {withUndeliveredRecords(3600, shanghai, zhejiang), ""},
+		"records wait for longer": {
+			withUndeliveredRecords(3601, shanghai, zhejiang), "problem records-undelivered",
+		},
 		"records for a suspended province":  {withUndeliveredRecords(3601, suspendedZhejiang), ""},
 		"records from a suspended province": {withUndeliveredRecords(3601, suspendedShanghai, zhejiang), ""},
 		"a third province has been suspended": {
 			withUndeliveredRecords(3601, suspendedJiangsu, zhejiang), "problem records-undelivered",
 		},
 		"too little room for records": {
-			withMetrics("hutong_use_records_capacity_days 90\nhutong_use_records_keep_days 180"), "warning records-room",
+			withMetrics("hutong_use_records_capacity_days 90\nhutong_use_records_keep_days 180"),
+			"warning records-room",
 		},
 		"enough room for records": {
 			withMetrics("hutong_use_records_capacity_days 180\nhutong_use_records_keep_days 180"), "",
@@ -144,8 +149,12 @@ func TestNodeRules(t *testing.T) {
 		"few files are open":          {withMetrics("process_open_fds 800\nprocess_max_fds 1024"), ""},
 		"the file limit is unknown":   {withMetrics("process_open_fds 800"), ""},
 		"a backup is due":             {withMetrics("hutong_backup_due_timestamp_seconds 1"), "warning backup"},
-		"a store is overloaded":       {withMetrics(`hutong_store_failing{cause="busy",store="a"} 1`), "warning store-busy"},
-		"a store is down":             {withMetrics(`hutong_store_failing{cause="timeout",store="a"} 1`), "problem store"},
+		"a store is overloaded": {
+			withMetrics(`hutong_store_failing{cause="busy",store="a"} 1`), "warning store-busy",
+		},
+		"a store is down": {
+			withMetrics(`hutong_store_failing{cause="timeout",store="a"} 1`), "problem store",
+		},
 	})
 }
 
@@ -201,9 +210,11 @@ func TestAuthorityRules(t *testing.T) {
 		"the objections cannot be read":   {withObjections(0, 0, errors.New("no leader")), "warning unknown"},
 		"the own seal expires tomorrow":   {withExpiry(testNow + day), "problem seals"},
 		"the own seal expired a year ago": {withExpiry(testNow - 365*day), "routine seals"},
-		"refusals this week":              {withRefusals(api.RefusalCount{Unresolved: true, Last7Days: 1}), "warning refusals"},
-		"earlier refusals":                {withRefusals(api.RefusalCount{Unresolved: true}), "routine refusals"},
-		"refusals before an enrolment":    {withRefusals(api.RefusalCount{Last7Days: 1}), ""},
+		"refusals this week": {
+			withRefusals(api.RefusalCount{Unresolved: true, Last7Days: 1}), "warning refusals",
+		},
+		"earlier refusals":             {withRefusals(api.RefusalCount{Unresolved: true}), "routine refusals"},
+		"refusals before an enrolment": {withRefusals(api.RefusalCount{Last7Days: 1}), ""},
 		"an anchor could not be judged": {
 			func(r *report) { r.checkAnchors(anchorProblems{isIncomplete: true}, officerAnchorAdvice) },
 			"warning unknown",
@@ -389,7 +400,9 @@ func TestRefusalsOfAllNodesAreAddedUp(t *testing.T) {
 			{Authority: "police", Last7Days: 1, Unresolved: true},
 			{Authority: "quiet", Last7Days: 2},
 		}},
-		"node-2": {Counts: []api.RefusalCount{{Authority: "police", Last7Days: 2}, {Authority: "tax", Unresolved: true}}},
+		"node-2": {
+			Counts: []api.RefusalCount{{Authority: "police", Last7Days: 2}, {Authority: "tax", Unresolved: true}},
+		},
 	})
 
 	var got []string

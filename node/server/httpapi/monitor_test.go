@@ -62,7 +62,8 @@ func TestMonitorGivesOtherMachinesOnlyTheProbes(t *testing.T) {
 	}
 
 	server.Drain()
-	if status, body := get(balancer, "/readyz?verbose"); status != http.StatusServiceUnavailable || body != "not ready\n" {
+	status, body := get(balancer, "/readyz?verbose")
+	if status != http.StatusServiceUnavailable || body != "not ready\n" {
 		t.Errorf("a draining node tells the balancer %d %q, want 503 without details", status, body)
 	}
 

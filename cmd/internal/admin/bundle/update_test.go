@@ -71,8 +71,14 @@ func TestWhichBundleMayFollow(t *testing.T) {
 		prepare         func(*testing.T, *Target)
 		wantErr         string
 	}{
-		"a new secret":               {installed: withFiles("secret-1.pem"), next: withFiles("secret-1.pem", "secret-2.pem")},
-		"the old secret is gone":     {installed: withFiles("secret-1.pem", "secret-2.pem"), next: withFiles("secret-2.pem")},
+		"a new secret": {
+			installed: withFiles("secret-1.pem"),
+			next:      withFiles("secret-1.pem", "secret-2.pem"),
+		},
+		"the old secret is gone": {
+			installed: withFiles("secret-1.pem", "secret-2.pem"),
+			next:      withFiles("secret-2.pem"),
+		},
 		"secret 10 follows secret 9": {installed: withFiles("secret-9.pem"), next: withFiles("secret-10.pem")},
 		"an old copy brings back the stolen secret": {
 			installed: withFiles("secret-1.pem", "secret-2.pem"),
@@ -117,7 +123,10 @@ func TestWhichBundleMayFollow(t *testing.T) {
 			wantErr: "national list 1, but",
 		},
 		"the node's own data": {prepare: withData(func(*datadir.Identity) {})},
-		"another node's data": {prepare: withData(func(id *datadir.Identity) { id.Node = "b" }), wantErr: "different node"},
+		"another node's data": {
+			prepare: withData(func(id *datadir.Identity) { id.Node = "b" }),
+			wantErr: "different node",
+		},
 		"another province's data": {
 			prepare: withData(func(id *datadir.Identity) { id.Province = "330000" }),
 			wantErr: "different node",
@@ -178,7 +187,9 @@ func TestWhichBundleMayFollow(t *testing.T) {
 			prepare: func(t *testing.T, at *Target) { at.DataHome = filepath.Join(t.TempDir(), "hutong") },
 		},
 		"--data-dir contradicts dataDir": {
-			next:    func(b *Bundle) { b.Files[config.NodeFile] = append(b.Files[config.NodeFile], "dataDir: /srv/a\n"...) },
+			next: func(b *Bundle) {
+				b.Files[config.NodeFile] = append(b.Files[config.NodeFile], "dataDir: /srv/a\n"...)
+			},
 			prepare: func(t *testing.T, at *Target) { at.DataHome = t.TempDir() },
 			wantErr: "omit --data-dir",
 		},

@@ -42,7 +42,11 @@ func TestPublishNamesTheNodesThatNeedABundle(t *testing.T) {
 	assertPublishIn(t, map[string]situation{
 		"one machine was forgotten after a rotation": {
 			prepare: rotateAndForgetThirdNode,
-			want:    want{outcome: stepRemains, text: "is not running on node-3; run the playbook", absentText: "wrote"},
+			want: want{
+				outcome:    stepRemains,
+				text:       "is not running on node-3; run the playbook",
+				absentText: "wrote",
+			},
 		},
 		"a node's setting has changed, which renews no list": {
 			prepare: changeSecondNode,
@@ -90,7 +94,12 @@ func TestPublishNamesTheNodesThatNeedABundle(t *testing.T) {
 				useCopyFromBeforeRotation(w)
 				w.nodes[1].bundle.Serial = 1
 			},
-			want: want{outcome: stepRemains, trustList: 2, text: "made the bundle of node-1, node-3;", absentText: "wrote"},
+			want: want{
+				outcome:    stepRemains,
+				trustList:  2,
+				text:       "made the bundle of node-1, node-3;",
+				absentText: "wrote",
+			},
 		},
 		"a node runs release 1.2": {
 			prepare: runOldRelease,
@@ -114,7 +123,8 @@ func TestPublishNamesTheNodesThatNeedABundle(t *testing.T) {
 		"writing a node's bundle does not hide a mirror's": {
 			prepare: func(w *world) {
 				addMirror(w)
-				w.writeFile(province.SettingsFile, "nodes:\n  all: {log: {level: debug}}\n  pudong: {log: {level: debug}}\n")
+				w.writeFile(province.SettingsFile,
+					"nodes:\n  all: {log: {level: debug}}\n  pudong: {log: {level: debug}}\n")
 			},
 			want: want{outcome: stepRemains, text: "changes the bundle of pudong;"},
 		},

@@ -367,7 +367,12 @@ func TestPublishNeverUndoesARemoval(t *testing.T) {
 				w.trustLists = w.trustLists[:1]
 				w.restoredAt = now()
 			},
-			want: want{outcome: inForce, trustList: 2, settings: 2, text: "restored: true, overwrites: false, entries shown: 1"},
+			want: want{
+				outcome:   inForce,
+				trustList: 2,
+				settings:  2,
+				text:      "restored: true, overwrites: false, entries shown: 1",
+			},
 		},
 		"the cluster has lost its data": {
 			prepare: func(w *world) {
@@ -398,8 +403,8 @@ func TestPublishNeverUndoesARemoval(t *testing.T) {
 		"the node has not installed the bundle of a move": {
 			prepare: func(w *world) {
 				changeBoth(w)
-				w.writeFile("moves.json", fmt.Sprintf(`{"logs":[{"pin":"%s","epoch":1,"log":{"size":1,"root":"%[1]s"}}]}`,
-					trust.Digest{1}))
+				const history = `{"logs":[{"pin":"%s","epoch":1,"log":{"size":1,"root":"%[1]s"}}]}`
+				w.writeFile("moves.json", fmt.Sprintf(history, trust.Digest{1}))
 			},
 			want: want{outcome: stepRemains, trustList: 1, settings: 2, text: "has not moved yet"},
 		},
@@ -467,11 +472,21 @@ func TestPublishWaitsForNewKeys(t *testing.T) {
 				w.rotate(province.SubjectKey)
 				w.nodes[2].isDown = true
 			},
-			want: want{outcome: couldNotRun, trustList: 2, text: "encryption key is new", absentText: "operator key is new"},
+			want: want{
+				outcome:    couldNotRun,
+				trustList:  2,
+				text:       "encryption key is new",
+				absentText: "operator key is new",
+			},
 		},
 		"an operator key is published first": {
 			prepare: rotateOnly(province.OperatorKey),
-			want:    want{outcome: stepRemains, trustList: 2, text: "operator key is new", absentText: "encryption key is new"},
+			want: want{
+				outcome:    stepRemains,
+				trustList:  2,
+				text:       "operator key is new",
+				absentText: "encryption key is new",
+			},
 		},
 		"a node that is down may be missing the operator key": {
 			prepare: func(w *world) {
@@ -563,7 +578,8 @@ func TestRestoreTrustList(t *testing.T) {
 
 				restored, err := nodes.RestoreTrustList(w.t.Context(), w.p, w.listInForce())
 				if restored != test.wantRestored || !errors.Is(err, test.wantErr) {
-					w.t.Fatalf("RestoreTrustList() = %t, %v, want %t, %v", restored, err, test.wantRestored, test.wantErr)
+					w.t.Fatalf("RestoreTrustList() = %t, %v, want %t, %v",
+						restored, err, test.wantRestored, test.wantErr)
 				}
 
 				if err == nil && w.p.TrustList.LastPublished().Digest != w.listInForce().Digest {
