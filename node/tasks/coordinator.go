@@ -14,14 +14,9 @@ import (
 
 const day = 24 * 60 * 60
 
-// ForCoordinator returns what is due for a national list, which summary describes.
+// ForCoordinator returns the renewals that are due for a national list, which summary describes.
 func ForCoordinator(nationalList *national.Document, summary *api.CountryList, now trust.Time) []api.DueAction {
-	var r report
-	if nationalList.HasTrialRoot() {
-		r.addTrialRootTask()
-	}
-
-	return slices.Concat(nationalListDueItems(summary, now), rootCRLDueItems(nationalList, now), toActions(r.tasks))
+	return slices.Concat(nationalListDueItems(summary, now), rootCRLDueItems(nationalList, now))
 }
 
 // rootNoticePeriod is how far in advance a root's expiry is reported. Every authority under the

@@ -88,3 +88,15 @@ func TestOfficerLearnsThatTheProvinceIsNotFresh(t *testing.T) {
 		t.Errorf("tasks = %v, want one of the kind province", r.tasks)
 	}
 }
+
+func TestOnlyRefusalsOfHeldLicencesCauseACount(t *testing.T) {
+	s := &service{holdsTurn: make(chan struct{}, 1), holdCounts: map[string]holdCount{}}
+	s.cfg.CountHeld = func(*http.Request, string) (int, error) { return 1, nil }
+	refusals := api.Refusals{Counts: []api.RefusalCount{{Authority: "1", Reason: "signer-unconfirmed", Last7Days: 1}}}
+
+	var r report
+	s.checkHolds(&r, new(http.Request), refusals, map[string]uint64{"1": 1})
+	if len(r.tasks) > 0 {
+		t.Errorf("tasks = %v, want none", r.tasks)
+	}
+}

@@ -37,7 +37,15 @@ func ForNode(facts *NodeFacts, now trust.Time) []Task {
 	}
 
 	if facts.HasTrialRoot {
-		r.addTrialRootTask()
+		r.addTask(
+			LevelWarning,
+			"trial-root",
+			"the national list contains a root that the coordinator created itself, which is for trials only: 电子签名法 requires a licensed CA",
+			advice{
+				WhoCoordinator,
+				"Before production, add the state's roots with `hutong national root add`, and remove the trial root with `hutong national root remove`.",
+			},
+		)
 	}
 
 	r.checkCRLs(facts.CRLs)
@@ -45,18 +53,6 @@ func ForNode(facts *NodeFacts, now trust.Time) []Task {
 	r.checkStores(facts.Metrics)
 	r.checkUsageRecordDelivery(&facts.State, facts.Metrics)
 	return r.tasks
-}
-
-func (r *report) addTrialRootTask() {
-	r.addTask(
-		LevelWarning,
-		"trial-root",
-		"the national list contains a root that the coordinator created itself, which is for trials only: 电子签名法 requires a licensed CA",
-		advice{
-			WhoCoordinator,
-			"Before production, add the state's roots with `hutong national root add`, and remove the trial root with `hutong national root remove`.",
-		},
-	)
 }
 
 // checkMetrics checks the samples without labels. It skips a check whose metric is absent.

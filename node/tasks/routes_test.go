@@ -12,8 +12,14 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 const (
@@ -156,5 +162,77 @@ func TestPeerThatOnlyTheNationalListHasIsATask(t *testing.T) {
 
 		publishPeers([]national.Peer{newPeer})
 		assertTaskKinds(t, f, doctorPath, "", "former-peer")
+	})
+}
+
+func TestTasksBeforeTheFirstTrustList(t *testing.T) {
+	t.Parallel()
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: twoAuthorities}}}
+		f := nodetest.StartForTest(t, ctx, plan)
+		assertTaskKinds(t, f, doctorPath, "")
+		assertTaskKinds(t, f, officerPath, f.Provinces[home].Authorities[0].Token, "province")
+	})
+}
+
+func TestExpiringSealIsATaskOfItsOwnAuthority(t *testing.T) {
+	t.Parallel()
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: twoAuthorities}}}
+	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
+		province := f.Provinces[home]
+		police, health := province.Authorities[0], province.Authorities[1]
+		addSeal := func(id string, expiresAt trust.Time) {
+			template := certs.Template{
+				CommonName:       id,
+				OrganizationCode: police.Code,
+				NotBefore:        f.Now() - 300*trusttest.Day,
+				NotAfter:         expiresAt,
+			}
+			anchor := trusttest.Anchor(id, police.Code, province.CA.Certify(template, trusttest.NewKey().Public()))
+			anchor.CredentialTypes = []string{id}
+			anchor.StatusSigner = list.SignerOperator
+			province.NewAnchors = append(province.NewAnchors, anchor)
+		}
+
+		addSeal("expiring", f.Now()+10*trusttest.Day)
+		addSeal("retired", f.Now().Add(time.Minute-list.ExpiredReportPeriod))
+		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
+		time.Sleep(time.Second)
+		assertTaskKinds(t, f, doctorPath, "", "seals")
+		assertTaskKinds(t, f, officerPath, police.Token, "seals", "seals")
+		assertTaskKinds(t, f, officerPath, health.Token)
+
+		// By now, the older seal counts as listed only for its earlier licences.
+		time.Sleep(time.Minute)
+		assertTaskKinds(t, f, officerPath, police.Token, "seals")
+	})
+}
+
+func TestOfficersSeeOnlyTheirOwnRefusals(t *testing.T) {
+	t.Parallel()
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: twoAuthorities}}}
+	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
+		node := f.Clusters[0].Nodes[0]
+		province := f.Provinces[home]
+		police, health := province.Authorities[0], province.Authorities[1]
+		province.AddAuthority(trusttest.AuthorityConfig{ID: "police-2", Code: police.Code, Types: police.Types})
+		province.NewAnchors[len(province.NewAnchors)-1].Name = "公安局"
+		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
+		time.Sleep(5 * time.Second)
+
+		// The signer has the name of the police, but is not listed.
+		template := certs.Template{CommonName: "公安局", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter}
+		value := ofdtest.Value{Signer: ofdtest.NewRootCA(t, "CA").Issue(t, template), Time: f.Now()}
+		page := pdfbuild.New(pdfbuild.Page{Lines: []string{"permit"}})
+		file := pdftest.Seal(t, page, pdftest.SignatureSpec{Value: value}).Data
+		trusttest.Must(node.Client.Verify(ctx, verdict.Request{Credential: string(file)}))
+		time.Sleep(10 * time.Second)
+
+		assertTaskKinds(t, f, officerPath, police.Token, "refusals")
+		assertTaskKinds(t, f, officerPath, health.Token)
+		operatorToken := trusttest.Must(node.AddOperator("engineer"))
+		if got := trusttest.Must(node.Client.Refusals(ctx, operatorToken)).Counts; len(got) != 1 {
+			t.Errorf("the operator sees the refusals %v, want those of the police", got)
+		}
 	})
 }

@@ -3,7 +3,9 @@ package bundle
 import (
 	"archive/tar"
 	"bytes"
+	"fmt"
 	"maps"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -138,4 +140,69 @@ func FuzzRead(f *testing.F) {
 			t.Errorf("Read() = %+v, %v", b, err)
 		}
 	})
+}
+
+func TestReadNamesTheFaultyFile(t *testing.T) {
+	key := newKey()
+	b := newSignedBundle(key)
+	b.Files["empty.pem"] = nil
+	trusttest.Must(0, b.Sign(key))
+
+	// change edits the header and the content of empty.pem, and returns how often it is written.
+	for name, change := range map[string]func(*tar.Header, *[]byte) int{
+		"missing":  func(*tar.Header, *[]byte) int { return 0 },
+		"repeated": func(*tar.Header, *[]byte) int { return 2 },
+		"changed": func(_ *tar.Header, content *[]byte) int {
+			*content = []byte("x")
+			return 1
+		},
+		"a link": func(h *tar.Header, _ *[]byte) int {
+			h.Typeflag = tar.TypeSymlink
+			return 1
+		},
+		"in a format that allows sparse files": func(h *tar.Header, _ *[]byte) int {
+			h.Format = tar.FormatGNU
+			return 1
+		},
+	} {
+		var out bytes.Buffer
+		w := tar.NewWriter(&out)
+		for file, content := range b.Files {
+			header := &tar.Header{Typeflag: tar.TypeReg, Name: file, Format: tar.FormatUSTAR}
+			count := 1
+			if file == "empty.pem" {
+				count = change(header, &content)
+			}
+
+			header.Size = int64(len(content))
+			for range count {
+				trusttest.Must(0, w.WriteHeader(header))
+				trusttest.Must(w.Write(content))
+			}
+		}
+
+		trusttest.Must(0, w.Close())
+		if _, err := Read(out.Bytes()); !strings.Contains(fmt.Sprint(err), "empty.pem") {
+			t.Errorf("%s: Read() = %v, want an error that names empty.pem", name, err)
+		}
+	}
+}
+
+func TestManifestNeedsKeysAndAKnownVersion(t *testing.T) {
+	key := newKey()
+	for name, test := range map[string]struct {
+		change           func(*Manifest)
+		wantNewerRelease bool
+	}{
+		"no keys":         {change: func(m *Manifest) { m.Keys = []*sm2sig.PublicKey{} }},
+		"a null key":      {change: func(m *Manifest) { m.Keys = []*sm2sig.PublicKey{nil} }},
+		"a later version": {func(m *Manifest) { m.Version = 2 }, true},
+	} {
+		m := newSignedBundle(key).Manifest
+		test.change(&m)
+		_, err := ReadManifest(trusttest.Must(keydir.SignRequest(PayloadType, m, key)))
+		if err == nil || trust.IsUnsupportedVersion(err) != test.wantNewerRelease {
+			t.Errorf("%s: ReadManifest() = %v, want a refusal; for its version: %t", name, err, test.wantNewerRelease)
+		}
+	}
 }

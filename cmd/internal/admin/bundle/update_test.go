@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -258,6 +259,30 @@ func TestFormerDataIsMentionedOnlyByTheMove(t *testing.T) {
 	for _, want := range []bool{true, false} {
 		if got := trusttest.Must(moved.Install(at)).FormerData; (got != "") != want {
 			t.Errorf("FormerData = %q, want a directory: %t", got, want)
+		}
+	}
+}
+
+func TestHugeFileInTheNodesDirectoryIsNotRead(t *testing.T) {
+	at := newInstalledTarget(t)
+	trusttest.Must(0, os.Truncate(filepath.Join(at.Dir, "head-1.pem"), keydir.MaxFileBytes+1))
+	_, err := newBundle(t, nil).Install(at)
+	assertErrorContains(t, err, "too large to be a node's file")
+}
+
+func TestDataHomeIsCreatedOnlyOnRequest(t *testing.T) {
+	for _, isRequested := range []bool{false, true} {
+		dataHome := filepath.Join(t.TempDir(), "disk", "hutong")
+		at := Target{Dir: t.TempDir(), CheckConfig: (*config.Config).CheckSignature}
+		if isRequested {
+			at.DataHome = dataHome
+		}
+
+		trusttest.Must(newBundle(t, func(b *Bundle) {
+			b.Files[config.NodeFile] = fmt.Appendf(b.Files[config.NodeFile], "dataDir: %s/data\n", dataHome)
+		}).Install(at))
+		if got := keydir.Exists(dataHome); got != isRequested {
+			t.Errorf("with --data-dir: %t; the directory exists: %t", isRequested, got)
 		}
 	}
 }
