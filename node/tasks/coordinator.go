@@ -19,6 +19,23 @@ func ForCoordinator(nationalList *national.Document, summary *api.CountryList, n
 	return slices.Concat(nationalListDueItems(summary, now), rootCRLDueItems(nationalList, now))
 }
 
+// ForTrialRoot returns the coordinator's item about a root for trials, or nothing. It is only a notice,
+// because it lasts for the whole trial and must not hide a member's fault.
+func ForTrialRoot(nationalList *national.Document) []api.DueAction {
+	if !nationalList.HasTrialRoot() {
+		return nil
+	}
+
+	return []api.DueAction{{
+		Kind:    "trial-root",
+		Level:   api.LevelNotice,
+		Who:     translate(WhoCoordinator),
+		Command: "hutong national root add FILE",
+		Title:   i18n.Sentence("The national list contains a root for trials"),
+		Text:    i18n.Sentence("电子签名法 requires a licensed CA. Before production, add the state's roots, and remove the trial root with `hutong national root remove`."),
+	}}
+}
+
 // rootNoticePeriod is how far in advance a root's expiry is reported. Every authority under the
 // root needs a new certificate before it expires.
 const rootNoticePeriod = 180 * day

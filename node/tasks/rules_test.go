@@ -275,6 +275,11 @@ func TestTasksNameTheCause(t *testing.T) {
 		"(police: cars, boats)": withProvince(func(p *api.ProvinceState) {
 			p.Overdue = []api.OverdueAuthority{{Authority: "police", Sources: []string{"cars", "boats"}}}
 		}),
+		"the mirror's connection to its province's nodes": func(r *report) {
+			provinces := []api.ProvinceState{freshProvince("330000")}
+			samples := ParseMetrics(`hutong_use_records_waiting_seconds{province="330000"} 4000`)
+			r.checkUsageRecordDelivery(&api.NodeState{Mirror: new(api.MirrorState), Provinces: provinces}, samples)
+		},
 		"cars has not finished reporting": func(r *report) {
 			r.checkHeartbeats(true, []registry.SourceState{{Name: "cars", Overdue: true}})
 		},
@@ -331,7 +336,7 @@ func TestCoordinatorsTasks(t *testing.T) {
 		"an old CRL of a removed root":        {withCRL(31, []byte("removed")), ""},
 		"a trial root": {
 			func(d *national.Document, _ *summary) { d.Roots = append(d.Roots, trialRoot) },
-			"for trials only",
+			"a root for trials",
 		},
 	} {
 		doc := &national.Document{Roots: []*certs.Certificate{stateRoot}}
@@ -339,7 +344,7 @@ func TestCoordinatorsTasks(t *testing.T) {
 		test.change(doc, s)
 
 		var titles []string
-		for _, item := range ForCoordinator(doc, s, testNow) {
+		for _, item := range slices.Concat(ForCoordinator(doc, s, testNow), ForTrialRoot(doc)) {
 			titles = append(titles, item.Title.EN)
 		}
 

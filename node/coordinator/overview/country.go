@@ -55,6 +55,10 @@ func (c Config) BuildCountryOverview(view *registry.View, now trust.Time) api.Co
 	}
 
 	out.Due = append(out.Due, memberDueItems(members)...)
+	if !isUnreliable {
+		out.Due = append(out.Due, tasks.ForTrialRoot(view.National)...)
+	}
+
 	slices.SortStableFunc(
 		out.Due,
 		func(a, b api.DueAction) int { return cmp.Compare(levelRank(b.Level), levelRank(a.Level)) },
