@@ -173,7 +173,7 @@ func TestPublishReportsEachNode(t *testing.T) {
 	assertPublishIn(t, map[string]situation{
 		"one node is down": {
 			prepare: func(w *world) { w.nodes[2].isDown = true },
-			want:    want{outcome: couldNotRun, trustList: 2, text: "http://310000-3: ", absentText: "omit --node"},
+			want:    want{outcome: couldNotRun, trustList: 2, text: "connection refused", absentText: "omit --node"},
 		},
 		"one node hangs": {
 			prepare: func(w *world) { w.nodes[0].hangs = true },
@@ -550,9 +550,10 @@ func TestRestoreTrustList(t *testing.T) {
 		wantRestored bool
 		wantErr      error
 	}{
-		"the key directory is up to date": {prepare: func(*world) {}},
-		"it is an old copy":               {prepare: func(w *world) { w.useKeyDir("copy") }, wantRestored: true},
-		"it was rebuilt":                  {prepare: rebuild, wantRestored: true},
+		"the key directory is up to date":           {prepare: func(*world) {}},
+		"it is up to date, and the nodes are empty": {prepare: loseData},
+		"it is an old copy":                         {prepare: func(w *world) { w.useKeyDir("copy") }, wantRestored: true},
+		"it was rebuilt":                            {prepare: rebuild, wantRestored: true},
 		"it was rebuilt, and its own empty nodes are asked": {
 			prepare: func(w *world) {
 				rebuild(w)
@@ -582,10 +583,28 @@ func TestRestoreTrustList(t *testing.T) {
 						restored, err, test.wantRestored, test.wantErr)
 				}
 
-				if err == nil && w.p.TrustList.LastPublished().Digest != w.listInForce().Digest {
+				if restored && w.p.TrustList.LastPublished().Digest != w.listInForce().Digest {
 					w.t.Error("the key directory does not continue the list in force")
 				}
 			})
 		})
 	}
+}
+
+func TestImportNationalListsNeedsAFirstListButNoNode(t *testing.T) {
+	runInWorld(t, func(w *world) {
+		nodes := w.connect()
+		for _, n := range nodes.All {
+			n.StateErr = ErrNotConfirmed
+		}
+
+		if err := nodes.ImportNationalLists(w.t.Context(), w.p); err != nil {
+			w.t.Errorf("without a node: ImportNationalLists() = %v, want nil", err)
+		}
+
+		w.p.NationalList = nil
+		if err := nodes.ImportNationalLists(w.t.Context(), w.p); !errors.Is(err, province.ErrNoNationalList) {
+			w.t.Errorf("before joining: ImportNationalLists() = %v, want %v", err, province.ErrNoNationalList)
+		}
+	})
 }
