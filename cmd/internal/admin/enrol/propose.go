@@ -78,7 +78,8 @@ func (s *Survey) ProposeRows(keyDir *province.Province, readReports ReportReader
 
 	renewals, neededDigests := builder.findRenewals()
 	for _, r := range builder.caRowsByDigest {
-		isUnused := r.SampleCount == 0 && !neededDigests[r.Certificate.Digest()]
+		r.renewsCA = neededDigests[r.Certificate.Digest()]
+		isUnused := r.SampleCount == 0 && !r.renewsCA
 		if isUnused && r.ChainsToRoot && !r.IsListed {
 			r.addRemark("no sample needs this CA")
 		}
@@ -385,16 +386,18 @@ func (b *rowBuilder) appendRow(row *Row) []*certs.Certificate {
 	path, err := b.findPathToRoot(row.Certificate)
 	row.ChainsToRoot = err == nil
 	hasGrant := b.keyDir.NationalEntry().SingleSigners
+	isMarkedSingle := row.IsListed && row.listedAnchor.Single
 	switch {
-	case row.ChainsToRoot && row.isMarkedSingle:
+	case row.ChainsToRoot && isMarkedSingle:
+		row.GainsChain = len(path) > 1
 		row.CRLAddresses = b.keyDir.TrustList.UsableCRLAddresses(row.Certificate) // an import removes the mark
 	case row.ChainsToRoot:
-	case row.isMarkedSingle && hasGrant:
+	case isMarkedSingle && hasGrant:
 		row.ChainsToRoot = true // it is its own root
 	case hasGrant && row.IsListed && !row.Certificate.IsCA:
 		row.addRemark("cannot be imported as it is: %s", phrase.Message(province.ErrLostRoot.Error()))
 	case hasGrant && !row.Certificate.IsCA:
-		row.addRemark("no chain leads to a national root; look for the certificate of its CA %s first; otherwise, once the authority has confirmed the fingerprint, import the row with --single",
+		row.addRemark("no chain leads to a national root; look for the certificate of its CA %s first; otherwise, once the authority has confirmed the fingerprint, the province may vouch for it as a single signer",
 			row.Certificate.IssuerText)
 	default:
 		row.addRemark("cannot be imported: no chain leads to a national root; if the authority confirms the certificate, add the certificate of its CA %s, or ask the coordinator to run `hutong national root add`, or to let the province list single signers",
@@ -414,7 +417,7 @@ func (r *Row) copyTermsFrom(anchor *list.Anchor) {
 	}
 
 	r.IsListed = true
-	r.isMarkedSingle = anchor.Single
+	r.listedAnchor = anchor
 	r.ID = anchor.ID
 	r.Name = anchor.Name
 	r.Authority = anchor.Authority

@@ -91,7 +91,7 @@ func (o PilotOptions) CheckProvince() error {
 }
 
 // A Pilot is a federation of one province that is being founded. Its coordinator has a single key.
-// Call Propose, Admit and Finish in this order, and always call Close.
+// Call NewMenu, Admit and Finish in this order, and always call Close.
 type Pilot struct {
 	options      PilotOptions
 	coordinator  *Coordinator
@@ -157,12 +157,18 @@ func (p *Pilot) admitProvince(terms coordinator.AdmissionTerms) (err error) {
 	return err
 }
 
-// Propose returns the rows that `hutong province anchor discover` would write.
-func (p *Pilot) Propose(survey *enrol.Survey) ([]*enrol.Row, error) {
+// NewMenu returns the signers of survey that the pilot can enrol.
+func (p *Pilot) NewMenu(survey *enrol.Survey) (*enrol.Menu, error) {
 	rows, err := survey.ProposeRows(p.province.Province, enrol.WithoutLog, p.province.now())
+	if err != nil {
+		return nil, err
+	}
 
-	// A new province has nothing to renew, so a signer needs a sample.
-	return slices.DeleteFunc(rows, func(r *enrol.Row) bool { return r.SampleCount == 0 && !r.Certificate.IsCA }), err
+	// A new province has nothing to renew, so a row needs a sample.
+	rows = slices.DeleteFunc(rows, func(r *enrol.Row) bool { return r.SampleCount == 0 })
+
+	const allowsNoChain = true // see Admit
+	return enrol.NewMenu(&p.province.TrustList.Draft, rows, allowsNoChain), nil
 }
 
 // DescribeRootCapacity says how many more signers without a chain the national list can hold.

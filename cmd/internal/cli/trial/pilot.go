@@ -1,18 +1,15 @@
 package trial
 
 import (
-	"bufio"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
@@ -20,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/cli/province/dryrun"
+	"github.com/hutong-project/hutong/cmd/internal/cli/province/menu"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
@@ -35,7 +33,7 @@ type pilotCommand struct {
 	options   founding.PilotOptions
 	rootFiles []string
 	basePort  int
-	terminal  *bufio.Reader // nil if nobody can be asked
+	prompter  *cli.Prompter
 }
 
 // PilotCommand returns `hutong pilot`.
@@ -59,20 +57,14 @@ the samples.`
 	f.StringArrayVar(&p.rootFiles, "root", nil, "file with a national root certificate; may be repeated")
 	f.String("host", "", "IP address or host name at which the clerks reach this machine")
 	f.String("allow", "", "address ranges from which clients may connect, such as 10.31.0.0/16")
-	f.String("enrol", "",
-		`signers to enrol: numbers, fingerprints or "proposed"; append =CODE or =CODE=NAME to set the authority`)
-	f.String("manual", "",
-		"signers whose authorities manage statuses in the browser, without a connector (default: none)")
+	menu.AddFlags(c)
 	f.String("fetch-crls", "",
 		"yes if the node can reach the CRL servers that the certificates name, or no to do without CRLs")
 	cli.ParsedFlag(c, &p.options.FormatVersion, coordinator.ParseFormatVersion, "format", "",
 		"format version of the signed lists; specify 1 if the pilot will move into a federation that still has version 1 (default: 2)")
 	f.IntVar(&p.basePort, "base-port", province.DefaultBasePort, `base port, as in "hutong province init"`)
 	return cli.SetAction(c, func(args []string) error {
-		if stdin, ok := c.InOrStdin().(*os.File); ok && term.IsTerminal(int(stdin.Fd())) {
-			p.terminal = bufio.NewReader(stdin)
-		}
-
+		p.prompter = cli.NewPrompter(c)
 		p.options.Province.Code = trust.Province(args[0])
 		return p.run(args[1:])
 	})
@@ -160,7 +152,7 @@ func (p *pilotCommand) readOptions() error {
 	}
 
 	hostQuestion := phrase.New("At which address do the clerks reach this machine? It has %s.", localAddresses())
-	err := p.ask("host", hostQuestion, func(answer string) (err error) {
+	err := p.prompter.Ask("host", hostQuestion, func(answer string) (err error) {
 		opts.NodeAddresses, err = province.LayOutNodes([]string{answer}, p.basePort, 0)
 		if err != nil {
 			return err
@@ -173,8 +165,8 @@ func (p *pilotCommand) readOptions() error {
 	}
 
 	allowQuestion := phrase.New("From which networks do the clerks and the authorities connect? Example: 10.31.0.0/16")
-	return p.ask("allow", allowQuestion, func(answer string) error {
-		if opts.AllowedRanges = splitAnswer(answer); len(opts.AllowedRanges) == 0 {
+	return p.prompter.Ask("allow", allowQuestion, func(answer string) error {
+		if opts.AllowedRanges = cli.SplitAnswer(answer); len(opts.AllowedRanges) == 0 {
 			return errors.New("specify at least one address range, or no other machine can connect")
 		}
 
@@ -197,55 +189,6 @@ func localAddresses() string {
 	}
 
 	return strings.Join(texts, ", ")
-}
-
-// ask passes the value of a flag to accept. If the flag is not set, it asks the question on the
-// terminal until accept returns nil.
-func (p *pilotCommand) ask(flagName string, question phrase.Text, accept func(answer string) error) error {
-	if flag := p.cmd.Flag(flagName); flag.Changed {
-		return accept(flag.Value.String())
-	}
-
-	if p.terminal == nil {
-		return fmt.Errorf("standard input is not a terminal, so --%s is required; nothing was created", flagName)
-	}
-
-	return p.prompt(question, accept)
-}
-
-// errUnanswered is returned when the input ends or the user interrupts a question.
-var errUnanswered = errors.New("the question was not answered; nothing was created")
-
-// prompt asks the question on the terminal until accept returns nil. accept may itself call prompt.
-func (p *pilotCommand) prompt(question phrase.Text, accept func(answer string) error) error {
-	w := cli.Stderr(p.cmd)
-	for {
-		cli.PrintIndented(w, 0, "%s", question)
-		fmt.Fprint(w.Out, "> ")
-		answer, err := cli.ReadInterruptibly(p.cmd.Context(), func() (string, error) {
-			return p.terminal.ReadString('\n')
-		})
-		if err != nil {
-			fmt.Fprintln(w.Out)
-			return errUnanswered
-		}
-
-		err = accept(strings.TrimSpace(answer))
-		if err == nil {
-			return nil
-		}
-
-		if errors.Is(err, errUnanswered) {
-			return err
-		}
-
-		cli.PrintIndented(w, 0, "%s", err)
-	}
-}
-
-// splitAnswer splits at spaces and commas, including those of a Chinese keyboard.
-func splitAnswer(answer string) []string {
-	return cli.SplitList(strings.NewReplacer("，", ",", "、", ",", "＝", "=").Replace(answer))
 }
 
 func (p *pilotCommand) readSamples(folders []string) (*enrol.Survey, error) {
@@ -302,7 +245,7 @@ func describePilot(keyDir *province.Province, rows []*enrol.Row) (*pilotOutput, 
 	}
 	for _, row := range rows {
 		isListed := slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return a.Code == row.Authority })
-		if isIssuer(row) && !isListed {
+		if row.IsIssuer() && !isListed {
 			out.Authorities = append(out.Authorities, pilotAuthority{
 				Code:     row.Authority,
 				Name:     row.Name,

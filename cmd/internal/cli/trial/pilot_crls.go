@@ -39,7 +39,7 @@ func (p *pilotCommand) chooseCRLs(rows []*enrol.Row) (*crlChoice, error) {
 	cli.PrintCRLServers(w, choice.Servers)
 
 	question := phrase.New("Can this machine reach these servers? Enter yes, or no to run the pilot without CRLs for now.")
-	err := p.ask("fetch-crls", question, func(answer string) (err error) {
+	err := p.prompter.Ask("fetch-crls", question, func(answer string) (err error) {
 		choice.Fetch, err = parseYesOrNo(answer)
 		return err
 	})

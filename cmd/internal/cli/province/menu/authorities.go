@@ -1,4 +1,4 @@
-package trial
+package menu
 
 import (
 	"cmp"
@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
-	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -23,8 +22,7 @@ const skipAnswer = "-"
 // certificates have no credit code. It keeps the answers, so that the user can correct the choice of
 // signers without entering them again.
 type authorityForm struct {
-	command *pilotCommand
-	menu    signerMenu
+	*Dialog
 	answers map[int]authorityAnswer // by the signer's number
 }
 
@@ -35,16 +33,16 @@ func (f *authorityForm) codeOf(signer *enrol.Row) string {
 	return cmp.Or(f.answers[signer.Number].code, signer.Authority)
 }
 
-// chooseSigners returns copies of the rows that answer names, each with its authority's code and
-// name. At a terminal, it asks for those that are missing.
-func (f *authorityForm) chooseSigners(answer string) (chosen []*enrol.Row, _ error) {
-	signers, err := f.parseSelection(answer)
+// pickSigners returns the entries that answer names, each with its authority's code and name. At a
+// terminal, it asks for those that are missing.
+func (f *authorityForm) pickSigners(answer string) (picks []enrol.Pick, _ error) {
+	signers, isNamed, err := f.parseSelection(answer)
 	if err != nil {
 		return nil, err
 	}
 
 	for _, signer := range signers {
-		if isIssuer(signer) {
+		if signer.HasOpenAuthority() {
 			isSkipped, err := f.completeAuthority(signer, signers)
 			if err != nil {
 				return nil, err
@@ -55,41 +53,56 @@ func (f *authorityForm) chooseSigners(answer string) (chosen []*enrol.Row, _ err
 			}
 		}
 
-		chosen = append(chosen, f.applyAnswer(signer))
+		entered := f.answers[signer.Number]
+		picks = append(picks,
+			enrol.Pick{Entry: signer, IsNamed: isNamed[signer], Code: entered.code, Name: entered.name})
 	}
 
-	if !slices.ContainsFunc(chosen, isIssuer) {
-		return nil, errors.New("choose at least one issuing authority")
-	}
-
-	return chosen, nil
+	return picks, nil
 }
 
-// parseSelection returns the signers that answer names. Each item of answer has the form
-// SIGNER[=CODE[=NAME]]. The codes and names are recorded even if another item is wrong.
-func (f *authorityForm) parseSelection(answer string) (signers []*enrol.Row, _ error) {
+// parseSelection returns the signers that answer chooses, and which of them it names by number or
+// fingerprint. Each item of answer has the form SIGNER[=CODE[=NAME]]. The codes and names are recorded
+// even if another item is wrong.
+func (f *authorityForm) parseSelection(answer string) (signers []*enrol.Row, isNamed map[*enrol.Row]bool, _ error) {
 	var errs []error
-	for _, item := range splitAnswer(answer) {
+	isNamed = map[*enrol.Row]bool{}
+	for _, item := range cli.SplitAnswer(answer) {
 		selector, authority, _ := strings.Cut(item, "=")
-		code, name, _ := strings.Cut(authority, "=")
-		rows, err := f.menu.find(selector)
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
+		rows, err := f.Menu.Find(selector)
+		errs = append(errs, err, f.recordAuthority(rows, authority))
 
 		for _, row := range rows {
-			if authority != "" {
-				f.answers[row.Number] = authorityAnswer{code: strings.ToUpper(code), name: name}
-			}
-
-			if !slices.Contains(signers, row) {
+			wasNamed, isChosen := isNamed[row]
+			isNamed[row] = wasNamed || selector != enrol.Proposed
+			if !isChosen {
 				signers = append(signers, row)
 			}
 		}
 	}
 
-	return signers, errors.Join(errs...)
+	return signers, isNamed, errors.Join(errs...)
+}
+
+// recordAuthority records CODE[=NAME] for the new issuers among rows. It fails if there is none.
+func (f *authorityForm) recordAuthority(rows []*enrol.Row, authority string) error {
+	if authority == "" || len(rows) == 0 {
+		return nil
+	}
+
+	if !slices.ContainsFunc(rows, (*enrol.Row).HasOpenAuthority) {
+		return fmt.Errorf("signer %d is not a new issuer, so its authority cannot be set; enter only its number",
+			rows[0].Number)
+	}
+
+	code, name, _ := strings.Cut(authority, "=")
+	for _, row := range rows {
+		if row.HasOpenAuthority() {
+			f.answers[row.Number] = authorityAnswer{code: strings.ToUpper(code), name: name}
+		}
+	}
+
+	return nil
 }
 
 // completeAuthority makes sure that signer, one of signers, has a valid credit code and a name,
@@ -108,7 +121,7 @@ func (f *authorityForm) completeAuthority(signer *enrol.Row, signers []*enrol.Ro
 	}
 
 	if answer.code != "" && answer.name == "" {
-		answer.name = f.nameOfAuthority(answer.code, signers)
+		answer.name = cmp.Or(f.Menu.ListedName(answer.code), f.nameOfAuthority(answer.code, signers))
 	}
 
 	if answer.name == "" && (needsCode || signer.Name == "") {
@@ -130,7 +143,7 @@ func (f *authorityForm) completeAuthority(signer *enrol.Row, signers []*enrol.Ro
 func (f *authorityForm) nameOfAuthority(code string, signers []*enrol.Row) string {
 	var proposedName string
 	for _, signer := range signers {
-		if !isIssuer(signer) || f.codeOf(signer) != code {
+		if !signer.IsIssuer() || f.codeOf(signer) != code {
 			continue
 		}
 
@@ -148,17 +161,17 @@ func (f *authorityForm) nameOfAuthority(code string, signers []*enrol.Row) strin
 
 // askForCode returns a valid credit code, or skipAnswer.
 func (f *authorityForm) askForCode(signer *enrol.Row) (code string, err error) {
-	if f.command.terminal == nil {
+	if !f.Prompter.HasTerminal() {
 		return "", newIncompleteSignerError(signer)
 	}
 
 	if invalidCode := f.codeOf(signer); invalidCode != "" {
-		cli.PrintIndented(cli.Stderr(f.command.cmd), 0, "%s", newInvalidCodeError(invalidCode))
+		cli.PrintIndented(cli.Stderr(f.Cmd), 0, "%s", newInvalidCodeError(invalidCode))
 	}
 
 	question := phrase.New("Signer %d, %s: what is the authority's credit code? For a second key of the same authority, enter the number of its other signer. To leave this signer out, enter a hyphen (-).",
-		signer.Number, signerTitle(signer))
-	err = f.command.prompt(question, func(answer string) (err error) {
+		signer.Number, Title(signer))
+	err = f.Prompter.Prompt(question, func(answer string) (err error) {
 		code, err = f.parseCode(answer)
 		return err
 	})
@@ -173,12 +186,12 @@ func (f *authorityForm) parseCode(answer string) (string, error) {
 	}
 
 	number, err := strconv.Atoi(answer)
-	if err != nil || number < 1 || number > len(f.menu) {
+	if err != nil || number < 1 || number > len(f.Menu.Entries) {
 		return "", newInvalidCodeError(answer)
 	}
 
-	otherSigner := f.menu[number-1]
-	if !isIssuer(otherSigner) || !review.IsCreditCode(f.codeOf(otherSigner)) {
+	otherSigner := f.Menu.Entries[number-1]
+	if !otherSigner.IsIssuer() || !review.IsCreditCode(f.codeOf(otherSigner)) {
 		return "", fmt.Errorf("signer %d has no credit code yet; enter the code itself", number)
 	}
 
@@ -186,7 +199,7 @@ func (f *authorityForm) parseCode(answer string) (string, error) {
 }
 
 func (f *authorityForm) askForName(signer *enrol.Row) (name string, err error) {
-	if f.command.terminal == nil {
+	if !f.Prompter.HasTerminal() {
 		return "", newIncompleteSignerError(signer)
 	}
 
@@ -196,30 +209,12 @@ func (f *authorityForm) askForName(signer *enrol.Row) (name string, err error) {
 			signer.Number, signer.Name)
 	}
 
-	err = f.command.prompt(question, func(answer string) error {
+	err = f.Prompter.Prompt(question, func(answer string) error {
 		name = cmp.Or(answer, signer.Name)
 		return national.CheckText("name", name)
 	})
 
 	return name, err
-}
-
-// applyAnswer returns a copy of signer with the code and the name that the user has entered.
-func (f *authorityForm) applyAnswer(signer *enrol.Row) *enrol.Row {
-	answer := f.answers[signer.Number]
-	row := *signer
-	row.Err = nil
-	row.Name = cmp.Or(answer.name, row.Name)
-	if answer.code != "" {
-		row.Authority = answer.code
-		row.IsAuthorityConfirmed = true
-	}
-
-	if isIssuer(signer) {
-		row.ID = province.ProposeAnchorID(row.Authority, row.Certificate)
-	}
-
-	return &row
 }
 
 // forgetRejectedAnswers forgets what was entered for the rows that cannot be enrolled, since that may
