@@ -138,9 +138,14 @@ func assertRevocationReachesZhejiang(p *browsertest.Page, c ConsoleLine) {
 		p.WaitForText(".verdict.no", text("吊销", "revoked"))
 		p.AssertScreenAccessibleAndErrorFree("demo-refused-" + language)
 
-		p.Press(text("换一份新证照", "Start again with a new licence"))
-		p.WaitFor(`document.querySelector(".verdict.ok")`)
+		if language == "en" { // the next round must not find this revoked licence
+			p.Press("Back to the start")
+			p.WaitFor(`document.querySelector("#revoke")`)
+		}
 	}
+
+	p.Press("换一份新证照")
+	p.WaitForText("#main", "吊销、注销或撤销")
 }
 
 func assertOperatorAndCoordinatorPagesOpen(p *browsertest.Page, c ConsoleLine) {

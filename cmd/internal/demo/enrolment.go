@@ -24,7 +24,7 @@ import (
 var maxCASigners = national.LimitsOf(national.NewestFormatVersion).Roots - 1
 
 // An enrolmentPlan makes the decisions that an operator makes in the spreadsheet of `hutong
-// province anchor discover`, always in the signer's favour. Every end entity is a single signer, so
+// province enrol --sheet`, always in the signer's favour. Every end entity is a single signer, so
 // it needs no chain, and no anchor gets a CRL address, so no node contacts a CA.
 type enrolmentPlan struct {
 	homeProvince        trust.Province
@@ -188,7 +188,7 @@ func (e *enrolmentPlan) admissionTerms() coordinator.AdmissionTerms {
 	}
 }
 
-// importAnchors does what `hutong province anchor import --single --force` does. If an anchor
+// importAnchors does what `hutong province enrol FILE.csv --single --force` does. If an anchor
 // cannot be listed, the error is recorded as the obstacle of its files, and the other anchors are not
 // affected.
 func (e *enrolmentPlan) importAnchors(p *province.Province) error {

@@ -3,7 +3,6 @@ package demo
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/cmd/internal/demo/phone"
@@ -47,7 +46,7 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 		Samples:         samples,
 		SampleDir:       s.saveDir,
 		Platform:        holderApp{scenario},
-		NewLicence:      scenario.sealNewTitleDeed,
+		NewLicence:      scenario.sealNewDrivingLicence,
 		RequestCardCopy: scenario.requestCardCopy,
 		Consoles: []phone.RoleConsole{
 			{Name: "hotel", NodeURL: shanghaiURL, Token: scenario.hotelClerk.token, GuideScript: phone.HotelGuide},
@@ -55,7 +54,7 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 				Name:        "authority",
 				NodeURL:     guangdongURL,
 				Page:        "issue.html",
-				Token:       scenario.homeProvince.sealer.token,
+				Token:       scenario.policeIssuer.token,
 				GuideScript: phone.SpecimenGuide,
 			},
 			{Name: "counter", NodeURL: zhejiangURL, GuideScript: phone.SpecimenGuide},
@@ -65,15 +64,10 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 	})
 }
 
-// sealNewTitleDeed seals a new title deed. A revocation is final, so the visitor gets a new licence
-// for each attempt, and the samples keep their verdicts.
-func (s *counterScenario) sealNewTitleDeed() ([]byte, error) {
-	serial := s.nextSerial()
-	address := fmt.Sprintf("示例市示例路%d号", serial)
-	files, err := s.homeProvince.sealLicence(
-		licenceSpec{s.homeProvince.sealer, typeTitleDeed, s.homeProvince.typeName, []string{"坐落", address}},
-		serial,
-	)
+// sealNewDrivingLicence seals a new driving licence. A revocation is final, so the visitor gets a new
+// licence for each attempt, and the samples keep their verdicts.
+func (s *counterScenario) sealNewDrivingLicence() ([]byte, error) {
+	files, err := s.homeProvince.sealLicence(s.drivingLicenceSpec(), s.nextSerial())
 	if err != nil {
 		return nil, err
 	}

@@ -55,6 +55,15 @@ type counterScenario struct {
 // use.
 func (s *counterScenario) nextSerial() int { return int(s.lastSerial.Add(1)) }
 
+func (s *counterScenario) drivingLicenceSpec() licenceSpec {
+	return licenceSpec{
+		issuer:      s.policeIssuer,
+		typeCode:    typeDriving,
+		title:       drivingLicenceTitle,
+		extraFields: []string{"住址", "示例市示例路2号", "初次领证日期", "20150618", vehicleClassField, "C1"},
+	}
+}
+
 // issuers returns the authorities whose licences are in the store.
 func (s *counterScenario) issuers() []*issuer {
 	return []*issuer{s.homeProvince.sealer, s.policeIssuer}
@@ -224,16 +233,7 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 			&scenario.validDeedID,
 			"licence.ofd",
 		},
-		{
-			licenceSpec{
-				scenario.policeIssuer,
-				typeDriving,
-				drivingLicenceTitle,
-				[]string{"住址", "示例市示例路2号", "初次领证日期", "20150618", vehicleClassField, "C1"},
-			},
-			&scenario.drivingLicenceID,
-			drivingLicenceFile,
-		},
+		{scenario.drivingLicenceSpec(), &scenario.drivingLicenceID, drivingLicenceFile},
 	} {
 		files, err := scenario.homeProvince.sealLicence(entry.licenceSpec, scenario.nextSerial())
 		if err != nil {

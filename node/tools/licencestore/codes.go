@@ -103,8 +103,8 @@ func (s *Store) resolveLicences(identifiers []string) (adapter.Resolution, error
 		}
 
 		licence := l.toAdapterLicence()
-		if slices.ContainsFunc(licence.Holders, isSpecimenHolder) {
-			licence.Fields = map[string]string{query.PhotoField: placeholderPortrait()}
+		if i := slices.IndexFunc(licence.Holders, isSpecimenHolder); i >= 0 {
+			licence.Fields = map[string]string{query.PhotoField: specimenPortrait(licence.Holders[i])}
 			maps.Copy(licence.Fields, l.Fields)
 		}
 

@@ -13,7 +13,7 @@ function startAgain() {
 showGuide(async () => {
   sessionStorage.licence ??= await callDemo("POST", "licences");
   return {
-    name: "title.ofd",
+    name: "driving-licence.ofd",
     base64: sessionStorage.licence,
     authorityDesk: "authority",
     controls: button(t("换一份新证照", "Start again with a new licence"), startAgain),

@@ -64,7 +64,12 @@ export function showGuide(load) {
   const buttons = showInstructions(text);
   load().then(
     ({ name, base64, authorityDesk, controls }) => {
-      fill(buttons, button(label, () => openDesk(isAuthority ? "counter" : authorityDesk)), controls);
+      fill(
+        buttons,
+        button(label, () => openDesk(isAuthority ? "counter" : authorityDesk)),
+        controls,
+        h("a.button", { href: "../../" }, t("回到演示首页", "Back to the start"))
+      );
       selectFile(new File([decodeBase64(base64)], name));
     },
     () => {} // callDemo has already shown the error.

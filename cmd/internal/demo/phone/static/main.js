@@ -16,6 +16,9 @@ const renderSample = ({ file, valid, zh, en }) =>
 
 startShell({ title: t("演示", "Demo"), watch: false });
 
+// The tab may still have the specimen that the visitor revoked last time; see guide-specimen.js.
+$("#revoke").addEventListener("click", () => sessionStorage.removeItem("licence"));
+
 callDemo("GET", "config").then(
   (config) => {
     showHandset($("#main"), config);

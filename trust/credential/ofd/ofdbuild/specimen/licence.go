@@ -78,7 +78,7 @@ func Document(metadata ...string) ofdbuild.Files {
 	c.drawFrame()
 	c.drawHeading(cmp.Or(fixedFields["证照名称"], "电子证照"))
 	c.drawRows(rows[:min(len(rows), maxRows)])
-	c.drawImage(152, 46, 30, 40, drawPortrait(holder))
+	c.drawImage(152, 46, 30, 40, Portrait(holder))
 	c.drawPath(pen{stroke: gold, width: 0.3}, rectangle(151.2, 45.2, 31.6, 41.6))
 	c.drawCentredText(167, 108, font{size: 4, colour: ink}, 56, fixedFields["证照颁发机构"])
 	c.drawCentredText(167, 115, font{size: 3.6, colour: ink}, 56, formatDate(fixedFields["证照颁发日期"]))

@@ -96,8 +96,8 @@ func portraitLayers(seed uint32) []layer {
 	}
 }
 
-// drawPortrait returns a JPEG of 240 by 320 pixels. A name always gets the same face.
-func drawPortrait(name string) []byte {
+// Portrait returns a JPEG of 240 by 320 pixels. A name always gets the same face.
+func Portrait(name string) []byte {
 	picture := image.NewRGBA(image.Rect(0, 0, 3*pixelsPerUnit, 4*pixelsPerUnit))
 	layers := portraitLayers(crc32.ChecksumIEEE([]byte(name)))
 	for i := range len(picture.Pix) / 4 {
