@@ -169,7 +169,7 @@ func TestOperateStates(t *testing.T) {
 	p.SendKeys(kb.ArrowRight + kb.Enter)
 	p.WaitForText("tbody", "年")
 	for standing, want := range map[string]string{
-		"fresh":        "数据及时",
+		"fresh":        "同步正常",
 		"stale":        "过时 47 分钟",
 		"expired":      "数据已失效",
 		"unavailable":  "尚无数据",
@@ -276,6 +276,6 @@ func TestOperateMirrors(t *testing.T) {
 		nil,
 	)
 	refreshUntilShown(p, "operate-mirrors", "7 分钟\t数据落后")
-	p.WaitForText("#main", "共 4 个，其中 1 个数据及时")
+	p.WaitForText("#main", "共 4 个，其中 1 个同步正常")
 	p.WaitForText(".checks", "不含 4 个镜像节点")
 }

@@ -94,10 +94,9 @@ function renderProgress({ position, recorded, provinces }, updatedCredential, co
   const resultDiffers =
     updatedCredential && (updatedCredential.verdict ? !isInForce : updatedCredential.status !== event.status);
   const unconfirmedProvinces = provinces.filter((p) => !p.confirmed).map((p) => provinceName(p.province));
-  const [recordedAt, recordNumber] = [
-    `${formatDate(recorded)} ${formatTime(recorded, true)}`,
-    index === undefined ? position : `${position}/${index}`,
-  ];
+  const recordedAt = `${formatDate(recorded)} ${formatTime(recorded, true)}`;
+  const recordNumber = index === undefined ? position : `${position}/${index}`;
+  const recordNumberText = t(`记录号：${recordNumber}`, `Record number: ${recordNumber}`);
   const describeTile = (code) => {
     if (code === node.state?.province) {
       return { kind: "own", note: t("本省", "local") };
@@ -122,10 +121,7 @@ function renderProgress({ position, recorded, provinces }, updatedCredential, co
     screenHeader(
       needsAttention ? "open" : normalIcon,
       headline(provinces, unconfirmedProvinces, statusLabel),
-      t(
-        `${recordedAt} 由本省集群记录，记录号 ${recordNumber}。`,
-        `Recorded by this province on ${recordedAt}, with record number ${recordNumber}.`
-      ),
+      t(`${recordedAt} 由本省集群记录。`, `Recorded by this province on ${recordedAt}.`),
       button(t("打印声明回执", "Print the receipt"), () => print())
     ),
     summary && h("p.lead", summary),
@@ -167,5 +163,7 @@ function renderProgress({ position, recorded, provinces }, updatedCredential, co
           "The change will be delivered automatically once the connection is restored. Until then, checks there use the previous status, and show “Indeterminate” once the data is stale."
         )
       ),
+    h("details.noprint", h("summary", t("详细信息", "Details")), h("p", recordNumberText)),
+    h("p.printonly", recordNumberText),
   ];
 }

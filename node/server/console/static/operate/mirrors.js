@@ -14,7 +14,7 @@ const headings = [
 ];
 
 const healthLabels = {
-  current: t("数据及时", "up to date"),
+  current: t("同步正常", "up to date"),
   behind: t("数据落后", "behind"),
   silent: t("已停止上报", "no longer reporting"),
   "never-reported": t("从未上报", "never reported"),
@@ -49,7 +49,7 @@ export function mirrorSheet({ node: { mirrors = [] } }) {
     mirrors.length > 0 &&
     sheet(
       t("镜像节点", "Mirrors"),
-      muted(t(`共 ${mirrors.length} 个，其中 ${current.length} 个数据及时`, `${current.length} of ${mirrors.length} up to date`)),
+      muted(t(`共 ${mirrors.length} 个，其中 ${current.length} 个同步正常`, `${current.length} of ${mirrors.length} up to date`)),
       stackTable(headings, [...others, ...current].map(mirrorCells))
     )
   );

@@ -61,7 +61,7 @@ function overviewHeadline(data, tasks) {
     data.provinces.length === 1
       ? t("目前仅本省接入。", "This is the only province so far. ")
       : t(
-          `已接入 ${admittedProvinces.length} 个省份，其中 ${freshCount} 个数据及时。`,
+          `已接入 ${admittedProvinces.length} 个省份，其中 ${freshCount} 个同步正常。`,
           `Provinces: ${admittedProvinces.length} connected, ${freshCount} with fresh data. `
         ),
   ]);

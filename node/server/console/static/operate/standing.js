@@ -16,7 +16,7 @@ const coordinatorDecisionText = t(
 );
 
 const standingStyles = {
-  fresh: ["ok", t("数据及时", "fresh"), t("该省证照可正常核验。", "Its credentials can be checked.")],
+  fresh: ["ok", t("同步正常", "fresh"), t("该省证照可正常核验。", "Its credentials can be checked.")],
   stale: ["open", t("数据过时", "stale"), indeterminateText],
   expired: [
     "no",
